@@ -22,8 +22,8 @@ func init() { register(&AlterTable{}) }
 // are converted.
 type AlterTable wire.AlterTable
 
-func (c *AlterTable) kind() kind {
-	return kind{"alter_table", transactional}
+func (c *AlterTable) kind() changeKind {
+	return changeKind{"alter_table", transactional}
 }
 
 func (c *AlterTable) audit(_ *State, r Result) audit.Entry {
@@ -52,9 +52,9 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 
 	v, isView := s.Namespace.views.Get(a.Name)
 	switch {
-	case changes(a) != 1:
+	case countAlterations(a) != 1:
 		return Result{}, fault.Errorf(fault.InvalidArgument, "ALTER of table %q has %d changes; want 1",
-			a.Name, changes(a))
+			a.Name, countAlterations(a))
 	case isView && a.RenameTo != "":
 		renamed := *v
 		renamed.Rules = rights.Redefined(s.caller(), v.Rules)
@@ -88,7 +88,7 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 }
 
 // checkAlter rejects a change that the table's kind or its rows do not allow. altered is the changed copy of t.
-func (t *table) checkAlter(a wire.AlterTable, altered *table) error {
+func (t *tableState) checkAlter(a wire.AlterTable, altered *tableState) error {
 	if err := t.checkTopicAlter(a, altered); err != nil {
 		return err
 	}
@@ -121,13 +121,13 @@ func (s *State) Preview(table string, a wire.AlterTable) (*Snapshot, error) {
 }
 
 // preview returns the definition of t, an unpublished copy, without segments.
-func (t *table) preview() *Snapshot {
+func (t *tableState) preview() *Snapshot {
 	return t.snapshot(Commit{SchemaID: t.lastSchema()}, nil)
 }
 
 // alterDefinition changes the definition of t, an unpublished copy, and returns a description for its history. It does
 // not change s.
-func (s *State) alterDefinition(t *table, a wire.AlterTable) (string, error) {
+func (s *State) alterDefinition(t *tableState, a wire.AlterTable) (string, error) {
 	switch {
 	case a.Options != nil:
 		if err := t.alterOptions(a); err != nil {
@@ -184,7 +184,7 @@ func (c *AlterTable) newFields() []schema.Field {
 	return []schema.Field{*c.Add}
 }
 
-func (t *table) alterOptions(a wire.AlterTable) (err error) {
+func (t *tableState) alterOptions(a wire.AlterTable) (err error) {
 	before := t.options.PrimaryKey
 	if name := a.Options.PrimaryKeyName; name != "" && name != t.options.PrimaryKeyName {
 		if err := t.checkConstraintName(name); err != nil {
@@ -203,8 +203,8 @@ func (t *table) alterOptions(a wire.AlterTable) (err error) {
 	return checkOptions(t.options)
 }
 
-// changes counts the alterations in an ALTER TABLE request.
-func changes(a wire.AlterTable) int {
+// countAlterations counts the alterations in an ALTER TABLE request.
+func countAlterations(a wire.AlterTable) int {
 	isSet := []bool{
 		a.Add != nil, a.Drop != "", a.Rename != nil, a.Widen != nil, a.Options != nil, a.RenameTo != "",
 		a.Column != nil, a.AddCheck != nil, a.DropConstraint != "", a.Comment != nil, a.Properties != nil,
@@ -221,7 +221,7 @@ func changes(a wire.AlterTable) int {
 
 // alterSchema applies an ALTER TABLE column change to t, an unpublished copy, as a new schema. It returns a description
 // for the table's history.
-func (t *table) alterSchema(a wire.AlterTable) (string, error) {
+func (t *tableState) alterSchema(a wire.AlterTable) (string, error) {
 	current := t.newest.Schema
 	next := &schema.Schema{ID: current.ID + 1, Fields: slices.Clone(current.Fields)}
 	detail, err := t.evolve(next, a)
@@ -243,7 +243,7 @@ func (t *table) alterSchema(a wire.AlterTable) (string, error) {
 }
 
 // evolve applies an ALTER TABLE column change to the schema next.
-func (t *table) evolve(next *schema.Schema, a wire.AlterTable) (string, error) {
+func (t *tableState) evolve(next *schema.Schema, a wire.AlterTable) (string, error) {
 	switch {
 	case a.Add != nil:
 		return t.addColumn(next, *a.Add, a.ValidatedAt != 0)
@@ -264,8 +264,8 @@ func (t *table) evolve(next *schema.Schema, a wire.AlterTable) (string, error) {
 }
 
 // alterColumn changes a column's default, nullability, comment or position.
-func (t *table) alterColumn(next *schema.Schema, c wire.AlterColumn) (string, error) {
-	i, err := t.column(next, c.Name)
+func (t *tableState) alterColumn(next *schema.Schema, c wire.AlterColumn) (string, error) {
+	i, err := t.columnIndex(next, c.Name)
 	if err != nil {
 		return "", err
 	}
@@ -292,11 +292,11 @@ func (t *table) alterColumn(next *schema.Schema, c wire.AlterColumn) (string, er
 }
 
 // moveColumn moves the column at position from behind another column, or to the front if after is "".
-func (t *table) moveColumn(next *schema.Schema, from int, after string) error {
+func (t *tableState) moveColumn(next *schema.Schema, from int, after string) error {
 	f := next.Fields[from]
 	to := 0
 	if after != "" {
-		i, err := t.column(next, after)
+		i, err := t.columnIndex(next, after)
 		switch {
 		case err != nil:
 			return err
@@ -313,8 +313,8 @@ func (t *table) moveColumn(next *schema.Schema, from int, after string) error {
 }
 
 // alterField renames or drops a struct field.
-func (t *table) alterField(next *schema.Schema, a wire.AlterField) (string, error) {
-	i, err := t.column(next, a.Column)
+func (t *tableState) alterField(next *schema.Schema, a wire.AlterField) (string, error) {
+	i, err := t.columnIndex(next, a.Column)
 	if err != nil {
 		return "", err
 	}
@@ -341,7 +341,7 @@ func (t *table) alterField(next *schema.Schema, a wire.AlterField) (string, erro
 }
 
 // addColumn appends a column. filled is whether the node has made sure that all existing rows get a value.
-func (t *table) addColumn(next *schema.Schema, f schema.Field, filled bool) (string, error) {
+func (t *tableState) addColumn(next *schema.Schema, f schema.Field, filled bool) (string, error) {
 	if err := checkType(f); err != nil {
 		return "", err
 	}
@@ -362,8 +362,8 @@ func (t *table) addColumn(next *schema.Schema, f schema.Field, filled bool) (str
 	return fmt.Sprintf("add %s %s", f.Name, schema.TypeText(f.Type)), nil
 }
 
-func (t *table) dropColumn(next *schema.Schema, column string) (string, error) {
-	i, err := t.column(next, column)
+func (t *tableState) dropColumn(next *schema.Schema, column string) (string, error) {
+	i, err := t.columnIndex(next, column)
 	if err != nil {
 		return "", err
 	}
@@ -382,7 +382,7 @@ func (t *table) dropColumn(next *schema.Schema, column string) (string, error) {
 }
 
 // useOf returns why a column cannot be dropped, such as its use in the sort key, or "".
-func (t *table) useOf(s *schema.Schema, id int32) string {
+func (t *tableState) useOf(s *schema.Schema, id int32) string {
 	for _, p := range t.partition {
 		if p.FieldID == id {
 			return "the table is partitioned by " + p.Text(s)
@@ -407,8 +407,8 @@ func (t *table) useOf(s *schema.Schema, id int32) string {
 	return ""
 }
 
-func (t *table) renameColumn(next *schema.Schema, r wire.Rename) (string, error) {
-	i, err := t.column(next, r.From)
+func (t *tableState) renameColumn(next *schema.Schema, r wire.Rename) (string, error) {
+	i, err := t.columnIndex(next, r.From)
 	if err != nil {
 		return "", err
 	}
@@ -421,7 +421,7 @@ func (t *table) renameColumn(next *schema.Schema, r wire.Rename) (string, error)
 	return fmt.Sprintf("rename %s to %s", from, r.To), nil
 }
 
-func (t *table) column(s *schema.Schema, name string) (int, error) {
+func (t *tableState) columnIndex(s *schema.Schema, name string) (int, error) {
 	i := s.Index(name)
 	if i < 0 {
 		return 0, noColumn(s, fmt.Sprintf("table %q", t.name), name)

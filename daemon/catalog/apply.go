@@ -44,7 +44,7 @@ func (s *State) WithPlacement(newer *State, stripes []NewStripe) *State {
 		if !exists || (isKnown && slices.Equal(old.Slots, now.Slots)) {
 			continue
 		}
-		g := &group{Group: now.Group}
+		g := &groupState{Group: now.Group}
 		if isKnown {
 			g.load = old.load
 		}
@@ -86,19 +86,20 @@ func (s *State) execute(cmd Command) (*State, Result) {
 		return s, r
 	}
 	if !s.isPrivate {
-		if err := next.finish(s); err != nil {
+		if err := next.finishCommand(s); err != nil {
 			r.Err = fault.FromError(err)
 			return s, r
 		}
 	}
 
 	next.rememberStatement(cmd.Statement, r)
-	next.record(cmd.Change, s, r)
+	next.recordAudit(cmd.Change, s, r)
 	return &next, r
 }
 
-// finish applies the rules that concern all commands to the tables that have changed since the state before a command.
-func (s *State) finish(before *State) error {
+// finishCommand applies the rules that concern all commands to the tables that have changed since the state before a
+// command.
+func (s *State) finishCommand(before *State) error {
 	changed := s.TableStore.changes.since(before.TableStore.changes)
 	if err := s.checkReplicas(before, changed); err != nil {
 		return err
@@ -140,7 +141,7 @@ func CheckText(what, text string, limit int) error {
 }
 
 // commitTo adds a version to t, an unpublished copy, and stores t in s. c.Version is a lower bound for its number.
-func (s *State) commitTo(t *table, c Commit) Result {
+func (s *State) commitTo(t *tableState, c Commit) Result {
 	c.Version = cmp.Or(c.Version, 1)
 	c.Time = s.time
 	c.Clock = s.proposedAt()

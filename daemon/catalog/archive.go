@@ -60,7 +60,7 @@ type NoteCopies struct {
 	Restored bool        `json:"restored,omitempty"` // the copies are the files from which the segments were restored
 }
 
-func (*NoteCopies) kind() kind { return kind{"note_copies", routine | onFollower} }
+func (*NoteCopies) kind() changeKind { return changeKind{"note_copies", routine | onFollower} }
 
 func (*NoteCopies) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -99,7 +99,7 @@ type WantSegments struct {
 	Until    time.Time   `json:"until"` // zero cancels the request
 }
 
-func (*WantSegments) kind() kind { return kind{"want_segments", onFollower} }
+func (*WantSegments) kind() changeKind { return changeKind{"want_segments", onFollower} }
 
 func (*WantSegments) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -232,7 +232,7 @@ func (ts *TableStore) editArchived(seg *Segment, change func(*Archived)) {
 }
 
 // replaceEntry replaces a live segment's catalog entry in place, without a new table version.
-func (t *table) replaceEntry(old, next *Segment) {
+func (t *tableState) replaceEntry(old, next *Segment) {
 	t.all = t.all.update([]*Segment{old}, []*Segment{next})
 	t.live = t.live.update([]*Segment{old}, []*Segment{next})
 }
@@ -261,7 +261,7 @@ func (c *CommitSegments) checkArchived(s *State) error {
 
 // checkKeepsArchived rejects a change of archived rows, except by a merge, the storage policy or replication from the
 // primary cluster.
-func (c *CommitSegments) checkKeepsArchived(s *State, t *table, changes map[SegmentID]segmentChange) error {
+func (c *CommitSegments) checkKeepsArchived(s *State, t *tableState, changes map[SegmentID]segmentChange) error {
 	if c.Operation == OperationMerge || c.Expired || c.Restore != nil {
 		return nil
 	}
@@ -291,7 +291,7 @@ func (vs *Vaults) checkKnown(t *Snapshot) error {
 // EachInVaults calls f for the files that vaults must keep: archived segments of any version, and copies of segments
 // that are still on disk. Backup files are not included.
 func (s *State) EachInVaults(f func(FileHash)) {
-	s.TableStore.eachTable(func(t *table) bool {
+	s.TableStore.eachTable(func(t *tableState) bool {
 		for seg := range t.all.inVaults() {
 			for _, file := range seg.vaultFiles() {
 				f(file)

@@ -27,9 +27,9 @@ func (s *State) RestoredAuditLogs() (names []string) {
 	return names
 }
 
-// record adds an applied change to the audit log, once for each client that requested it. Duplicates and retries are
-// not recorded.
-func (s *State) record(c Change, before *State, r Result) {
+// recordAudit adds an applied change to the audit log, once for each client that requested it. Duplicates and retries
+// are not recorded.
+func (s *State) recordAudit(c Change, before *State, r Result) {
 	if r.Duplicate || r.Index != s.index {
 		return
 	}
@@ -77,7 +77,9 @@ type RecordAudit struct {
 var ErrAuditFull = fault.Errorf(fault.LimitExceeded,
 	"too many audit entries of this user wait to be written to system.audit")
 
-func (*RecordAudit) kind() kind { return kind{"record_audit", routine | onFollower | onFullDisk} }
+func (*RecordAudit) kind() changeKind {
+	return changeKind{"record_audit", routine | onFollower | onFullDisk}
+}
 
 func (*RecordAudit) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -103,7 +105,9 @@ type SealAudit struct {
 	Until time.Time `json:"until"`
 }
 
-func (*SealAudit) kind() kind { return kind{"seal_audit", routine | onFollower | onFullDisk} }
+func (*SealAudit) kind() changeKind {
+	return changeKind{"seal_audit", routine | onFollower | onFullDisk}
+}
 
 func (*SealAudit) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -128,7 +132,9 @@ type ExpireAudit struct {
 	Through int64 `json:"through"` // number of the last entry to remove
 }
 
-func (*ExpireAudit) kind() kind { return kind{"expire_audit", routine | onFollower | onFullDisk} }
+func (*ExpireAudit) kind() changeKind {
+	return changeKind{"expire_audit", routine | onFollower | onFullDisk}
+}
 
 func (c *ExpireAudit) audit(before *State, _ Result) audit.Entry {
 	return audit.Entry{

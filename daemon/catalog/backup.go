@@ -71,7 +71,7 @@ type TableCopy struct {
 // OperationRestore is the CommitSegments.Operation of a commit that copies a table from a backup.
 const OperationRestore = "restore"
 
-func (*ApplyBackup) kind() kind { return kind{"apply_backup", onFollower} }
+func (*ApplyBackup) kind() changeKind { return changeKind{"apply_backup", onFollower} }
 
 func (c *ApplyBackup) audit(*State, Result) audit.Entry {
 	switch {
@@ -184,7 +184,7 @@ func (s *State) applyNested(c Change) error {
 		return err
 	}
 	r.Index = s.index
-	s.record(c, &before, r)
+	s.recordAudit(c, &before, r)
 	return nil
 }
 
@@ -236,7 +236,7 @@ func (c *ApplyBackup) setViews(s *State) error {
 func (s *State) restoreHolds(holds []wire.Hold) {
 	for _, h := range holds {
 		again := SetHold(h.Again())
-		again.Vaults = s.Vaults.known(again.Vaults)
+		again.Vaults = s.Vaults.onlyRegistered(again.Vaults)
 		_ = s.applyNested(&again) // after an error it has changed nothing
 	}
 }
@@ -285,7 +285,7 @@ func (c *CommitSegments) restoreFor(s *State) error {
 }
 
 // redefined returns a copy of t with the definition of another table.
-func (t table) redefined(as *table) *table {
+func (t tableState) redefined(as *tableState) *tableState {
 	if !slices.Equal(t.newest.keyFields(), as.newest.keyFields()) {
 		t.keyedSince = as.newest.Schema.ID
 	}
@@ -329,7 +329,7 @@ type NoteBackup struct {
 // maxBackupNotes limits the vaults whose last backup is recorded.
 const maxBackupNotes = 1000
 
-func (*NoteBackup) kind() kind { return kind{"note_backup", onFollower | onFullDisk} }
+func (*NoteBackup) kind() changeKind { return changeKind{"note_backup", onFollower | onFullDisk} }
 
 func (c *NoteBackup) audit(*State, Result) audit.Entry {
 	if c.Replaces != "" {

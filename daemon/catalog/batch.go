@@ -18,7 +18,7 @@ type BatchedCommit struct {
 	By     []audit.Caller `json:"by,omitempty"`
 }
 
-func (*Batch) kind() kind { return kind{"batch", routine | onFollower} } // each commit is checked, too
+func (*Batch) kind() changeKind { return changeKind{"batch", routine | onFollower} } // each commit is checked, too
 
 func (*Batch) audit(*State, Result) audit.Entry { return audit.Entry{} }
 

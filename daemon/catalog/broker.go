@@ -11,7 +11,7 @@ type SuspendBroker struct {
 	Suspended bool   `json:"suspended,omitempty"`
 }
 
-func (*SuspendBroker) kind() kind { return kind{"suspend_broker", onFollower | onFullDisk} }
+func (*SuspendBroker) kind() changeKind { return changeKind{"suspend_broker", onFollower | onFullDisk} }
 
 func (*SuspendBroker) audit(*State, Result) audit.Entry { return audit.Entry{} }
 

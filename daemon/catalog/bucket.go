@@ -31,11 +31,11 @@ const reservedSequences = 1 << 40
 
 // skipSequences makes t, a copy of a table from a backup, skip the ids of the versions and uploads that were written
 // after the backup, because clients may still have them.
-func (t *table) skipSequences() {
+func (t *tableState) skipSequences() {
 	if t.options.Bucket != nil {
 		p, _ := t.positions.Get(SequencePosition)
 		p.Name = SequencePosition
-		p.Value = strconv.FormatInt(t.number(SequencePosition)+reservedSequences, 10)
+		p.Value = strconv.FormatInt(t.positionNumber(SequencePosition)+reservedSequences, 10)
 		edit(&t.positions).Set(p.Name, p)
 	}
 }
@@ -87,7 +87,7 @@ func withBucketLayout(c wire.CreateTable) (wire.CreateTable, error) {
 }
 
 // bucketCompanion completes the definition of a companion of the bucket t.
-func (t *table) bucketCompanion(c *wire.CreateTable, suffix string) {
+func (t *tableState) bucketCompanion(c *wire.CreateTable, suffix string) {
 	c.Fields = wire.ObjectFields()
 	c.SortBy = []string{c.Fields[0].Name}
 	c.Options.RetainFor = t.options.RetainFor
@@ -176,7 +176,7 @@ func HasTransitions(rules []wire.LifecycleRule) bool {
 func ChunkPolicy(o wire.TableOptions) *policy.Policy { return parsePolicy(o.StoragePolicy) }
 
 // checkBucketAlter rejects a change of a bucket other than its options and comments. next is the altered copy of t.
-func (t *table) checkBucketAlter(a wire.AlterTable, next *table) error {
+func (t *tableState) checkBucketAlter(a wire.AlterTable, next *tableState) error {
 	isComment := a.Comment != nil || a.Column.IsComment()
 	switch old := t.options.Bucket; {
 	case old == nil && next.options.Bucket != nil:
@@ -204,7 +204,7 @@ func (t *Snapshot) CheckNotBucket(operation string) error {
 		WithHint("write objects with an S3 client; CREATE TABLE … AS SELECT copies the rows")
 }
 
-func (t *table) checkBucketCommit(c *CommitSegments) error {
+func (t *tableState) checkBucketCommit(c *CommitSegments) error {
 	if c.Operation == OperationObjects || c.Operation == OperationMerge || c.Restore != nil {
 		return nil
 	}
@@ -212,7 +212,7 @@ func (t *table) checkBucketCommit(c *CommitSegments) error {
 }
 
 // checkBucketDrop rejects the drop of a bucket with objects if it has object lock, or if it must be empty.
-func (s *State) checkBucketDrop(t *table, ifEmpty bool) error {
+func (s *State) checkBucketDrop(t *tableState, ifEmpty bool) error {
 	if t.options.Bucket == nil {
 		return nil
 	}

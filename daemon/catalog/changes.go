@@ -21,7 +21,7 @@ func (t *Snapshot) ChangesSince(v Version) (added, removed []*Segment, ok bool) 
 	return added, removed, ok
 }
 
-func (t *table) changesBetween(old, next Version) (added, removed []*Segment) {
+func (t *tableState) changesBetween(old, next Version) (added, removed []*Segment) {
 	for seg := range t.all.ChangedAfter(min(old, next)) {
 		switch {
 		case seg.isIn(old) == seg.isIn(next):

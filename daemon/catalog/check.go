@@ -39,7 +39,7 @@ func (s *State) Check() error {
 }
 
 // checkEntries checks the segment entries of all versions of a table, and returns the number of their files.
-func (s *State) checkEntries(t *table) (files int, _ error) {
+func (s *State) checkEntries(t *tableState) (files int, _ error) {
 	deletions := map[SegmentID]bool{}
 	var last *Segment
 	for seg := range t.all.All() {
@@ -49,7 +49,7 @@ func (s *State) checkEntries(t *table) (files int, _ error) {
 		if isUnsorted || overlaps {
 			return 0, fmt.Errorf("segment %s is out of order after segment %s", seg.ID, last.ID)
 		}
-		if ref, _ := s.TableStore.segments.Get(seg.ID); !t.fits(seg) || ref.added != seg.Added {
+		if ref, _ := s.TableStore.segments.Get(seg.ID); !t.isValidEntry(seg) || ref.added != seg.Added {
 			return 0, fmt.Errorf("segment %s does not match its table", seg.ID)
 		}
 		for _, id := range seg.Files() {
@@ -68,8 +68,8 @@ func (s *State) checkEntries(t *table) (files int, _ error) {
 	return files + len(deletions), nil
 }
 
-// fits reports whether an entry's versions, schema and partition are possible in the table.
-func (t *table) fits(s *Segment) bool {
+// isValidEntry reports whether an entry's versions, schema and partition are possible in the table.
+func (t *tableState) isValidEntry(s *Segment) bool {
 	newest := t.newest.Version
 	if s.Added < 1 || s.Added > newest || s.From > newest {
 		return false
@@ -93,7 +93,7 @@ func (t *table) fits(s *Segment) bool {
 }
 
 // checkTrees checks that each tree of the newest version has exactly the live entries.
-func (t *table) checkTrees() error {
+func (t *tableState) checkTrees() error {
 	live := 0
 	for seg := range t.all.All() {
 		if seg.Removed != 0 {
@@ -123,7 +123,7 @@ func (s *State) checkStripes() error {
 		for id := range top.members.of(g.ID, 0) {
 			st, ok := top.stripes.Get(id)
 			isMember := ok && st.ID == id && st.Group == g.ID
-			if !isMember || !s.isValid(&st.Stripe, st.live, retired) || !top.hasValidShards(g, st) {
+			if !isMember || !s.isValidStripe(&st.Stripe, st.live, retired) || !top.hasValidShards(g, st) {
 				return fmt.Errorf("stripe %s of group %d is invalid", id, g.ID)
 			}
 			load.count(st, 1)
@@ -139,7 +139,7 @@ func (s *State) checkStripes() error {
 
 	for _, d := range top.garbage.Values() {
 		g, _ := top.groups.Get(d.Group)
-		if !s.isValid(&d.Stripe, 0, retired) || d.slots == 0 || d.slots&^d.used(g.Scheme) != 0 {
+		if !s.isValidStripe(&d.Stripe, 0, retired) || d.slots == 0 || d.slots&^d.used(g.Scheme) != 0 {
 			return fmt.Errorf("garbage stripe %s is invalid", d.ID)
 		}
 		shards += len(d.Data)
@@ -152,9 +152,9 @@ func (s *State) checkStripes() error {
 	return nil
 }
 
-// isValid reports whether a stripe matches its placement group, and has the given number of referenced or retired
+// isValidStripe reports whether a stripe matches its placement group, and has the given number of referenced or retired
 // segments.
-func (s *State) isValid(st *Stripe, live int, retired map[SegmentID]bool) bool {
+func (s *State) isValidStripe(st *Stripe, live int, retired map[SegmentID]bool) bool {
 	g, ok := s.Topology.groups.Get(st.Group)
 	if !ok || len(st.Data) == 0 || st.Data[0].Segment != st.ID || len(st.Data) > g.Scheme.Data {
 		return false
@@ -171,7 +171,7 @@ func (s *State) isValid(st *Stripe, live int, retired map[SegmentID]bool) bool {
 
 // hasValidShards reports whether the missing, moving and quarantined shards of a live stripe are possible in its
 // placement group.
-func (top *Topology) hasValidShards(g *group, st *stripe) bool {
+func (top *Topology) hasValidShards(g *groupState, st *stripeState) bool {
 	for i, slot := range g.Slots {
 		if slot.From == "" && st.gone.Has(i) {
 			return false

@@ -27,7 +27,7 @@ type SetClock struct {
 	To time.Time `json:"to"`
 }
 
-func (*SetClock) kind() kind { return kind{"set_clock", onFollower} }
+func (*SetClock) kind() changeKind { return changeKind{"set_clock", onFollower} }
 
 func (*SetClock) audit(before *State, _ Result) audit.Entry {
 	return audit.Entry{Change: "cluster clock", Detail: "from " + timeText(before.time)}
@@ -44,8 +44,8 @@ func (c *SetClock) apply(s *State) (Result, error) {
 		s.recovery.Time = to
 	}
 
-	var wrong []*table
-	s.TableStore.tables.Scan(func(_ TableID, t *table) bool {
+	var wrong []*tableState
+	s.TableStore.tables.Scan(func(_ TableID, t *tableState) bool {
 		if t.lastCommit().Time.After(to) {
 			wrong = append(wrong, t)
 		}
@@ -70,7 +70,9 @@ func (c *SetClock) apply(s *State) (Result, error) {
 // AdvanceClock changes only the cluster time, as any command does. Afterwards no commit can get an earlier time.
 type AdvanceClock struct{}
 
-func (*AdvanceClock) kind() kind { return kind{"advance_clock", routine | onFollower | onFullDisk} }
+func (*AdvanceClock) kind() changeKind {
+	return changeKind{"advance_clock", routine | onFollower | onFullDisk}
+}
 
 func (*AdvanceClock) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -99,11 +101,11 @@ func (s *State) proposedAt() time.Time {
 
 // withClock returns a copy of the table t in which commit times after now are corrected, for setting cluster time
 // backwards.
-func (t *table) withClock(now time.Time) *table {
+func (t *tableState) withClock(now time.Time) *tableState {
 	right := *t
 	right.commits = collections.ListOf(correctTimes(t.commits.View(), now))
-	if right.forgot.After(now) {
-		right.forgot = now
+	if right.producersEvictedAt.After(now) {
+		right.producersEvictedAt = now
 	}
 	if right.created.After(now) {
 		right.created = right.commits.View()[0].Time

@@ -30,7 +30,7 @@ type CloneTable struct {
 
 const operationClone = "clone"
 
-func (*CloneTable) kind() kind { return kind{"clone_table", 0} }
+func (*CloneTable) kind() changeKind { return changeKind{"clone_table", 0} }
 
 func (c *CloneTable) tableNames() []string { return []string{c.As} }
 
@@ -115,7 +115,7 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 
 // branch returns the start of a table clone: t's columns and options at a version, without history. It inherits the
 // idempotency keys of the loads in that version, but no producer sequence numbers, which are per table.
-func (t *table) branch(at *Snapshot) *table {
+func (t *tableState) branch(at *Snapshot) *tableState {
 	next := *t
 	next.schemas = maps.Clone(t.schemas)
 	maps.DeleteFunc(next.schemas, func(id int, _ *schema.Schema) bool { return id > at.Schema.ID })
@@ -123,21 +123,21 @@ func (t *table) branch(at *Snapshot) *table {
 	next.options.Topic = wire.TopicOptions{}
 	next.options.View = nil
 	next.webhooks = nil
-	next.holds = nil
-	next.legal = nil
-	next.named = nil
+	next.leases = nil
+	next.legalHolds = nil
+	next.namedVersions = nil
 	next.positions = newPositions()
 	next.predecessors = nil
 	next.sources = append([]TableID{t.id}, t.sources...)
 	next.commits = collections.List[Commit]{}
-	next.producers = collections.NewWindow[producer]()
-	next.forgot = time.Time{}
+	next.producers = collections.NewWindow[producerState]()
+	next.producersEvictedAt = time.Time{}
 	next.keys = t.keysIn(at.Version)
 	return &next
 }
 
 // optionsFor returns the table's options for one of its older schemas, in which columns may have other names.
-func (t *table) optionsFor(older *schema.Schema) wire.TableOptions {
+func (t *tableState) optionsFor(older *schema.Schema) wire.TableOptions {
 	// named translates column names to the older schema. It omits the columns that the option could not use there.
 	named := func(option string, names []string) []string {
 		var olderNames []string

@@ -35,7 +35,7 @@ type Command struct {
 // Change is a transition of the catalog state, such as *DropTable. Each type must be passed to register, so that it can
 // be decoded. See docs/internals/catalog.md.
 type Change interface {
-	kind() kind
+	kind() changeKind
 
 	// apply changes s, an unpublished copy that is discarded after an error. It must be deterministic, must not modify
 	// the change, and must reject invalid input with an error, because the command is already in the log.
@@ -46,23 +46,31 @@ type Change interface {
 	audit(before *State, r Result) audit.Entry
 }
 
-// kind is the name of a Change in the Raft log, and the situations that allow it.
-type kind struct {
+// changeKind is the name of a Change in the Raft log, and the situations that allow it.
+type changeKind struct {
 	name   string
-	traits traits
+	traits changeTraits
 }
 
-// traits are flags for the restricted situations in which a change is allowed, such as a transaction or a full disk.
-type traits uint8
+// changeTraits are flags for the restricted situations in which a change is allowed, such as a transaction or a full
+// disk.
+type changeTraits uint8
 
 const (
-	transactional traits = 1 << iota // allowed in a Transaction; implies routine
-	onFullDisk                       // allowed on a full disk: it frees space, is needed before that, or revokes access
-	onFollower                       // allowed on a read-only second site, see Follow
-	routine                          // allowed in an incremental checkpoint: it neither contains nor reads secrets
+	// transactional allows a change in a Transaction. It implies routine.
+	transactional changeTraits = 1 << iota
+
+	// onFullDisk allows a change on a full disk, because it frees space, is needed before that, or revokes access.
+	onFullDisk
+
+	// onFollower allows a change on a read-only second site; see Follow.
+	onFollower
+
+	// routine allows a change in an incremental checkpoint, because it neither contains nor reads secrets.
+	routine
 )
 
-func (c Command) has(t traits) bool { return c.Change != nil && c.Change.kind().traits&t != 0 }
+func (c Command) has(t changeTraits) bool { return c.Change != nil && c.Change.kind().traits&t != 0 }
 
 // IsTransactional reports whether the command may be part of a transaction.
 func (c Command) IsTransactional() bool { return c.has(transactional) }

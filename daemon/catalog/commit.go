@@ -100,11 +100,11 @@ type CommitSegments struct {
 	Noncanonical []int32 `json:"noncanonical,omitempty"`
 }
 
-func (c *CommitSegments) kind() kind {
+func (c *CommitSegments) kind() changeKind {
 	if c.Operation == OperationMerge {
-		return kind{"commit_segments", transactional | onFollower}
+		return changeKind{"commit_segments", transactional | onFollower}
 	}
-	return kind{"commit_segments", transactional}
+	return changeKind{"commit_segments", transactional}
 }
 
 func (c *CommitSegments) audit(_ *State, r Result) audit.Entry {
@@ -278,10 +278,10 @@ func (c *CommitSegments) committed(s *State) (Result, bool) {
 		version = ref.added
 	}
 
-	return s.TableStore.outcome(txn{index: s.index, table: c.Table, version: version}), true
+	return s.TableStore.outcome(commitOutcome{index: s.index, table: c.Table, version: version}), true
 }
 
-func (ts *TableStore) outcome(x txn) Result {
+func (ts *TableStore) outcome(x commitOutcome) Result {
 	r := Result{Index: x.index, Version: x.version}
 	if t, ok := ts.tables.Get(x.table); ok {
 		r.Table = t.newest
@@ -290,7 +290,7 @@ func (ts *TableStore) outcome(x txn) Result {
 }
 
 // admit validates the commit against the catalog state and returns its table.
-func (c *CommitSegments) admit(s *State) (*table, error) {
+func (c *CommitSegments) admit(s *State) (*tableState, error) {
 	t, ok := s.TableStore.tables.Get(c.Table)
 	if !ok {
 		return nil, fault.Errorf(fault.TableNotFound, "table id %d does not exist or was dropped", c.Table)
@@ -310,7 +310,7 @@ func (c *CommitSegments) admit(s *State) (*table, error) {
 			return nil, fault.Errorf(fault.SchemaMismatch, "segment %s has %s; table %q has %d",
 				seg.ID, fault.Count(len(seg.Partition), "partition value"), t.name, len(t.partition))
 		}
-		if err := t.checkOlder(&seg, t.newest.Schema.ID); err != nil {
+		if err := t.checkOlderSegment(&seg, t.newest.Schema.ID); err != nil {
 			return nil, fault.Errorf(fault.SchemaMismatch, "table %q was altered concurrently: %w", t.name, err).
 				WithHint("try again: rows are then checked against the new type")
 		}
@@ -338,7 +338,7 @@ func (c *CommitSegments) admit(s *State) (*table, error) {
 }
 
 // checkCommit rejects a commit that the table's kind does not allow, or whose writer has missed a concurrent change.
-func (t *table) checkCommit(c *CommitSegments) error {
+func (t *tableState) checkCommit(c *CommitSegments) error {
 	if err := t.checkNoncanonical(c); err != nil {
 		return err
 	}
@@ -368,7 +368,7 @@ func (ts *TableStore) duplicates(table TableID, batches []wire.BatchID) []Duplic
 }
 
 // commit applies the commit's new segments, removals and deletions to t, a copy of the table, as a new version.
-func (c *CommitSegments) commit(s *State, t table) (Result, error) {
+func (c *CommitSegments) commit(s *State, t tableState) (Result, error) {
 	version := t.newest.Version + 1
 	changes, err := c.changes(version)
 	if err != nil {
@@ -377,7 +377,7 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 
 	isMerge := c.Operation == OperationMerge
 	changedIDs := slices.Sorted(maps.Keys(changes))
-	if err := s.TableStore.checkFreeOfHolds(s.time, &t, c.Hold, changedIDs, isMerge); err != nil {
+	if err := s.TableStore.checkNotLeased(s.time, &t, c.Hold, changedIDs, isMerge); err != nil {
 		return Result{}, err
 	}
 	for _, move := range c.Positions {
@@ -403,14 +403,14 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 		t.allowDeleteFiles()
 	}
 	if c.Hold != "" {
-		t.holds = t.holdsBeside(c.Hold, s.time)
+		t.leases = t.leasesExcept(c.Hold, s.time)
 	}
 	for _, id := range c.Remove {
 		if !s.TableStore.isLiveIn(id, t.id) {
 			edit(&s.Vaults.wanted).Delete(id)
 		}
 	}
-	added := s.TableStore.add(&t, c.newSegments(version), version)
+	added := s.TableStore.addSegments(&t, c.newSegments(version), version)
 
 	// Describe the version in the table's history.
 	entry := Commit{
@@ -454,7 +454,7 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 	c.Snapshot.addTo(&entry)
 
 	t.noteNoncanonical(c.Noncanonical)
-	t.remember(c, version, s.time)
+	t.rememberCommit(c, version, s.time)
 	r := s.commitTo(&t, entry)
 
 	// Remember the outcome for a retry.
@@ -463,9 +463,9 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 		return r, nil
 	}
 	txns := e.txns.Edit()
-	txns.Put(c.Txn, txn{index: s.index, table: t.id, version: version})
-	txns.Trim(txnWindow, func(txn) bool { return false })
-	edit(&s.Epochs.open).Set(c.Epoch, &epoch{e.node, txns})
+	txns.Put(c.Txn, commitOutcome{index: s.index, table: t.id, version: version})
+	txns.Trim(txnWindow, func(commitOutcome) bool { return false })
+	edit(&s.Epochs.open).Set(c.Epoch, &epochState{e.node, txns})
 	return r, nil
 }
 
@@ -483,8 +483,8 @@ func (c *CommitSegments) newSegments(version Version) []Segment {
 	return all
 }
 
-// add adds new segments to the table t at a version, and returns their entries ordered by id.
-func (ts *TableStore) add(t *table, segments []Segment, version Version) []*Segment {
+// addSegments adds new segments to the table t at a version, and returns their entries ordered by id.
+func (ts *TableStore) addSegments(t *tableState, segments []Segment, version Version) []*Segment {
 	if len(segments) == 0 {
 		return nil
 	}
@@ -503,15 +503,15 @@ func (ts *TableStore) add(t *table, segments []Segment, version Version) []*Segm
 	return added
 }
 
-// remember records a commit's producer sequence numbers and idempotency key, to detect duplicates, and drops the oldest
-// records.
-func (t *table) remember(c *CommitSegments, version Version, at time.Time) {
+// rememberCommit records a commit's producer sequence numbers and idempotency key, to detect duplicates, and drops the
+// oldest records.
+func (t *tableState) rememberCommit(c *CommitSegments, version Version, at time.Time) {
 	if len(c.Producers) > 0 {
 		t.producers = t.producers.Edit()
 		for _, b := range c.Producers {
 			last, known := t.producers.Get(b.Producer)
 			if !known || b.Seq > last.seq {
-				t.producers.Put(b.Producer, producer{
+				t.producers.Put(b.Producer, producerState{
 					seq:      b.Seq,
 					version:  version,
 					at:       at,
@@ -519,9 +519,9 @@ func (t *table) remember(c *CommitSegments, version Version, at time.Time) {
 				})
 			}
 		}
-		t.producers.Trim(producerWindow, func(p producer) bool {
-			if t.forgot.Before(p.at) {
-				t.forgot = p.at
+		t.producers.Trim(producerWindow, func(p producerState) bool {
+			if t.producersEvictedAt.Before(p.at) {
+				t.producersEvictedAt = p.at
 			}
 			return false
 		})
@@ -535,7 +535,7 @@ func (t *table) remember(c *CommitSegments, version Version, at time.Time) {
 }
 
 // trimKeys drops the oldest idempotency keys whose versions have expired.
-func (t *table) trimKeys() {
+func (t *tableState) trimKeys() {
 	oldest := t.commits.View()[0].Version
 	t.keys.Trim(keyWindow, func(k Keyed) bool { return k.Version >= oldest })
 }

@@ -27,7 +27,7 @@ import (
 // docs/internals/streams.md.
 
 // companionSuffixes returns the suffixes of the companions that a table, which may be nil, must have.
-func (t *table) companionSuffixes() (suffixes []string) {
+func (t *tableState) companionSuffixes() (suffixes []string) {
 	if t == nil {
 		return nil
 	}
@@ -50,7 +50,7 @@ func (t *table) companionSuffixes() (suffixes []string) {
 }
 
 // parentChange is a table before and after a command. nil means that it did not exist, or was dropped.
-type parentChange struct{ old, now *table }
+type parentChange struct{ old, now *tableState }
 
 func (c parentChange) affectsCompanions() bool {
 	old := c.old.companionSuffixes()
@@ -77,7 +77,7 @@ type companionOf struct {
 type companionSync struct {
 	*State
 	before   *State
-	detached map[companionOf]*table // companions without a name, so that two parents can swap their names
+	detached map[companionOf]*tableState // companions without a name, so that two parents can swap their names
 }
 
 // syncCompanions updates the companions of the tables that have changed since an earlier state. A second site copies
@@ -99,7 +99,7 @@ func (s *State) syncCompanions(before *State, changed []TableID) error {
 		return nil
 	}
 
-	sync := companionSync{State: s, before: before, detached: map[companionOf]*table{}}
+	sync := companionSync{State: s, before: before, detached: map[companionOf]*tableState{}}
 	for _, c := range changes {
 		sync.detach(c.old)
 	}
@@ -113,7 +113,7 @@ func (s *State) syncCompanions(before *State, changed []TableID) error {
 	return sync.dropDetached(changes)
 }
 
-func (s companionSync) detach(parent *table) {
+func (s companionSync) detach(parent *tableState) {
 	for _, suffix := range parent.companionSuffixes() {
 		if c, ok := s.findTable(parent.name + suffix); ok {
 			edit(&s.Namespace.tables).Delete(c.name)
@@ -153,12 +153,12 @@ func (s companionSync) attach(id TableID, suffix string) error {
 			return err
 		}
 	}
-	return s.mirror(old, want)
+	return s.mirrorCompanion(old, want)
 }
 
 // replaySchemas gives a feed the intermediate schemas of a transaction on its parent, because old values are converted
 // step by step.
-func (s companionSync) replaySchemas(parent, feed *table) (*table, error) {
+func (s companionSync) replaySchemas(parent, feed *tableState) (*tableState, error) {
 	oldParent, _ := s.before.TableStore.tables.Get(parent.id)
 	oldFeed, _ := s.before.TableStore.tables.Get(feed.id)
 	if oldParent == nil || oldFeed == nil || oldFeed.newest.Schema != feed.newest.Schema { // undropped or restored
@@ -171,7 +171,7 @@ func (s companionSync) replaySchemas(parent, feed *table) (*table, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := s.mirror(feed, want); err != nil {
+		if err := s.mirrorCompanion(feed, want); err != nil {
 			return nil, err
 		}
 		feed, _ = s.TableStore.tables.Get(feed.id)
@@ -180,7 +180,7 @@ func (s companionSync) replaySchemas(parent, feed *table) (*table, error) {
 }
 
 // checkParentName rejects the name of a table with companions.
-func (t *table) checkParentName() error {
+func (t *tableState) checkParentName() error {
 	if wire.IsUploads(t.name) {
 		return nil
 	}
@@ -198,7 +198,7 @@ func (t *table) checkParentName() error {
 }
 
 // beginCompanion sets the positions of a new companion, and returns its parent with the matching positions.
-func (s companionSync) beginCompanion(parent table, c *table) *table {
+func (s companionSync) beginCompanion(parent tableState, c *tableState) *tableState {
 	switch _, suffix := wire.SplitCompanion(c.name); suffix {
 	case wire.LogSuffix:
 		parent.dropPositions(AppliedPrefix)
@@ -209,7 +209,7 @@ func (s companionSync) beginCompanion(parent table, c *table) *table {
 }
 
 // find returns the existing table that becomes a companion, or nil.
-func (s companionSync) find(parent *table, suffix string) *table {
+func (s companionSync) find(parent *tableState, suffix string) *tableState {
 	if c := s.take(companionOf{parent.id, suffix}); c != nil {
 		return c
 	}
@@ -233,7 +233,7 @@ func (s companionSync) find(parent *table, suffix string) *table {
 }
 
 // inheritedLog returns the records of the topic that a new typed topic has just replaced, or nil.
-func (s companionSync) inheritedLog(parent *table) *table {
+func (s companionSync) inheritedLog(parent *tableState) *tableState {
 	for _, id := range slices.Backward(parent.predecessors) { // a transaction may replace a table several times
 		if _, existed := s.before.TableStore.tables.Get(id); !existed {
 			continue
@@ -246,15 +246,15 @@ func (s companionSync) inheritedLog(parent *table) *table {
 	return nil
 }
 
-func (s companionSync) take(of companionOf) *table {
+func (s companionSync) take(of companionOf) *tableState {
 	defer delete(s.detached, of)
 	return s.detached[of]
 }
 
-func (s companionSync) undrop(d *droppedTable) *table {
+func (s companionSync) undrop(d *droppedTable) *tableState {
 	edit(&s.TableStore.dropped).Delete(d.id)
-	s.TableStore.set(d.table)
-	return d.table
+	s.TableStore.set(d.tableState)
+	return d.tableState
 }
 
 // dropDetached drops the companions that no table needs any more.
@@ -280,7 +280,7 @@ func (s companionSync) dropDetached(changes []parentChange) error {
 }
 
 // endCompanion removes the positions that a parent had for a companion.
-func (s *State) endCompanion(change parentChange, c *table) error {
+func (s *State) endCompanion(change parentChange, c *tableState) error {
 	_, isNameTaken := s.findTable(change.old.name)
 	parentContinues := change.now != nil || isNameTaken
 	if len(c.webhooks) > 0 && parentContinues {
@@ -299,11 +299,11 @@ func (s *State) endCompanion(change parentChange, c *table) error {
 		parent.dropPositions(AppliedPrefix)
 	}
 	s.TableStore.set(&parent)
-	return parent.checkHolds(s.time, c.removal(), anyHold)
+	return parent.checkLegalHolds(s.time, c.removalRefusal(), anyHold)
 }
 
 // companion returns the definition that a companion of t must have, as an unpublished table without an id.
-func (t *table) companion(suffix string) (*table, error) {
+func (t *tableState) companion(suffix string) (*tableState, error) {
 	o := t.options
 	c := wire.CreateTable{Name: t.name + suffix, Options: wire.TableOptions{Scheme: o.Scheme, Tier: o.Tier}}
 	rules := rights.ForRawRecords(t.rules)
@@ -341,8 +341,8 @@ func (t *table) companion(suffix string) (*table, error) {
 	return companion, nil
 }
 
-// mirror gives a companion the definition of want.
-func (s *State) mirror(old, want *table) error {
+// mirrorCompanion gives a companion the definition of want.
+func (s *State) mirrorCompanion(old, want *tableState) error {
 	t := *old
 	t.name = want.name
 	t.options = want.options
@@ -355,7 +355,7 @@ func (s *State) mirror(old, want *table) error {
 
 	switch {
 	case !slices.EqualFunc(old.newest.Schema.Fields, fields, isSame):
-		if err := old.checkFollows(fields); err != nil {
+		if err := old.checkFeedColumns(fields); err != nil {
 			return err
 		}
 		next := &schema.Schema{ID: old.lastSchema() + 1, Fields: fields}
@@ -397,12 +397,12 @@ func (s *State) checkNotCompanion(name, operation string) error {
 }
 
 // checkParentHolds rejects a commit that deletes rows of a companion whose parent has a legal hold.
-func (s *State) checkParentHolds(t *table) error {
+func (s *State) checkParentHolds(t *tableState) error {
 	name, suffix := wire.SplitCompanion(t.name)
 	parent, exists := s.findTable(name)
 	hasUnfinishedUploads := suffix == wire.UploadsSuffix || suffix == wire.PartsSuffix
 	if exists && suffix != "" && !hasUnfinishedUploads {
-		return parent.checkHolds(s.time, t.removal(), anyHold)
+		return parent.checkLegalHolds(s.time, t.removalRefusal(), anyHold)
 	}
 	return nil
 }

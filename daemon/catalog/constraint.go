@@ -87,7 +87,7 @@ func (t *Snapshot) asAdded(field int32) schema.Field {
 
 // checkValidated rejects an ALTER TABLE whose new constraints were not validated against all rows. next is the altered
 // table.
-func (t *table) checkValidated(next *Snapshot, at Version) error {
+func (t *tableState) checkValidated(next *Snapshot, at Version) error {
 	added := next.ConstraintsAfter(t.newest.Schema.ID)
 	if added.IsEmpty() || t.newest.Commit.TotalRows == 0 || !t.mayHaveNewKeys(at) {
 		return nil
@@ -99,7 +99,7 @@ func (t *table) checkValidated(next *Snapshot, at Version) error {
 }
 
 // checkWriter rejects new rows whose writer has not seen all of the table's constraints.
-func (t *table) checkWriter(c *CommitSegments) error {
+func (t *tableState) checkWriter(c *CommitSegments) error {
 	if len(c.Segments) == 0 || c.Operation == OperationMerge || c.Restore != nil {
 		return nil
 	}
@@ -121,7 +121,7 @@ func (t *table) checkWriter(c *CommitSegments) error {
 }
 
 // checkRollbackConstraints rejects a rollback to a version whose rows may violate a constraint.
-func (t *table) checkRollbackConstraints(to *Snapshot) error {
+func (t *tableState) checkRollbackConstraints(to *Snapshot) error {
 	added := t.newest.ConstraintsAfter(to.Schema.ID)
 	if added.IsEmpty() || to.Commit.TotalRows == 0 {
 		return nil
@@ -144,13 +144,13 @@ func (ts *TableStore) CheckComplete(at *Snapshot) error {
 // checkComplete rejects a version in the middle of a transaction as the source of a rollback, clone or query. A
 // transaction commits its DDL before its rows, so the version may violate its own constraints, or lack the rows of a
 // writer's position.
-func (t *table) checkComplete(at *Snapshot) error {
+func (t *tableState) checkComplete(at *Snapshot) error {
 	commits := t.commits.View()
 	last, _ := findVersion(commits, at.Version)
 	for last+1 < len(commits) && commits[last+1].isAtomicWith(commits[last]) {
 		last++
 	}
-	hasMoved := slices.ContainsFunc(t.positions.Values(), func(p position) bool {
+	hasMoved := slices.ContainsFunc(t.positions.Values(), func(p storedPosition) bool {
 		return p.Retain == 0 && p.Index == at.Commit.Index
 	})
 	if commits[last].Version == at.Version || (at.Commit.TotalRows == 0 && !hasMoved) {
@@ -162,13 +162,13 @@ func (t *table) checkComplete(at *Snapshot) error {
 }
 
 // addCheck adds a check constraint that holds from schema s on.
-func (t *table) addCheck(s *schema.Schema, c wire.Check) (string, error) {
+func (t *tableState) addCheck(s *schema.Schema, c wire.Check) (string, error) {
 	c, err := resolveCheck(s, c)
 	if err != nil {
 		return "", err
 	}
 	c.Since = s.ID
-	c.Name = cmp.Or(c.Name, t.checkName(c))
+	c.Name = cmp.Or(c.Name, t.defaultCheckName(c))
 	if err := t.checkConstraintName(c.Name); err != nil {
 		return "", err
 	}
@@ -176,8 +176,8 @@ func (t *table) addCheck(s *schema.Schema, c wire.Check) (string, error) {
 	return "add constraint " + c.Name, nil
 }
 
-// checkName generates a name for a check constraint, as PostgreSQL does: orders_price_check, or orders_check1.
-func (t *table) checkName(c wire.Check) string {
+// defaultCheckName generates a name for a check constraint, as PostgreSQL does: orders_price_check, or orders_check1.
+func (t *tableState) defaultCheckName(c wire.Check) string {
 	_, stem := wire.SplitName(t.name)
 	columns := CheckedColumns(c)
 	if len(columns) == 1 && len(stem)+len(columns[0]) < schema.MaxNameBytes-len("__check9999") {
@@ -190,14 +190,14 @@ func (t *table) checkName(c wire.Check) string {
 	return name
 }
 
-func (t *table) checkConstraintName(name string) error {
+func (t *tableState) checkConstraintName(name string) error {
 	if t.hasConstraint(name) {
 		return fault.Errorf(fault.InvalidArgument, "table %q already has a constraint %q", t.name, name)
 	}
 	return CheckText("constraint name", name, 2*schema.MaxNameBytes)
 }
 
-func (t *table) hasConstraint(name string) bool {
+func (t *tableState) hasConstraint(name string) bool {
 	return slices.Contains(ConstraintNames(t.name, t.options), name)
 }
 
@@ -213,7 +213,7 @@ func ConstraintNames(table string, o wire.TableOptions) (names []string) {
 }
 
 // dropConstraint removes a check constraint or the primary key. The key's columns stay NOT NULL.
-func (t *table) dropConstraint(name string) error {
+func (t *tableState) dropConstraint(name string) error {
 	names := ConstraintNames(t.name, t.options)
 	switch i := slices.Index(names, name); {
 	case i < 0:
@@ -285,7 +285,7 @@ func renameColumns(condition *expr.Expr, rename func(string) string) *expr.Expr 
 
 // revalidateChecks marks the check constraints on a column as new in a schema, because its new type may change their
 // results.
-func (t *table) revalidateChecks(column string, schemaID int) {
+func (t *tableState) revalidateChecks(column string, schemaID int) {
 	t.options.Checks = slices.Clone(t.options.Checks)
 	for i, c := range t.options.Checks {
 		if slices.Contains(CheckedColumns(c), column) {

@@ -24,7 +24,7 @@ type NoteFiles struct {
 	Job   uint64  `json:"job,omitempty"` // the CopyJob that loads the files, which must still exist; 0: none
 }
 
-func (*NoteFiles) kind() kind { return kind{"note_files", transactional} }
+func (*NoteFiles) kind() changeKind { return changeKind{"note_files", transactional} }
 
 func (*NoteFiles) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -63,7 +63,7 @@ const maxCopyJobs = 1000
 // SetCopyJob adds or replaces a copy job. The proposer has validated its URL and options.
 type SetCopyJob CopyJob
 
-func (*SetCopyJob) kind() kind { return kind{"set_copy_job", routine} }
+func (*SetCopyJob) kind() changeKind { return changeKind{"set_copy_job", routine} }
 
 func (c *SetCopyJob) audit(_ *State, r Result) audit.Entry {
 	return audit.Entry{Change: "copy job create", Object: r.Table.Name, Detail: c.URL + " every " + span.Text(c.Every)}
@@ -102,7 +102,7 @@ type DropCopyJob struct {
 	IfExists bool   `json:"if_exists,omitempty"`
 }
 
-func (*DropCopyJob) kind() kind { return kind{"drop_copy_job", routine | onFullDisk} }
+func (*DropCopyJob) kind() changeKind { return changeKind{"drop_copy_job", routine | onFullDisk} }
 
 func (c *DropCopyJob) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "copy job drop", Object: c.Table, Detail: c.URL}
@@ -133,12 +133,12 @@ type NoteCopyJob struct {
 	Error string `json:"error,omitempty"` // "": success
 }
 
-func (*NoteCopyJob) kind() kind { return kind{"note_copy_job", routine | onFullDisk} }
+func (*NoteCopyJob) kind() changeKind { return changeKind{"note_copy_job", routine | onFullDisk} }
 
 func (*NoteCopyJob) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *NoteCopyJob) apply(s *State) (Result, error) {
-	i := s.External.job(c.ID)
+	i := s.External.jobIndex(c.ID)
 	if i < 0 { // dropped during the run
 		return Result{}, nil
 	}
@@ -155,10 +155,10 @@ func (c *NoteCopyJob) apply(s *State) (Result, error) {
 }
 
 // HasJob reports whether a copy job exists.
-func (e External) HasJob(id uint64) bool { return e.job(id) >= 0 }
+func (e External) HasJob(id uint64) bool { return e.jobIndex(id) >= 0 }
 
-// job returns the index of a copy job, or -1.
-func (e External) job(id uint64) int {
+// jobIndex returns the index of a copy job, or -1.
+func (e External) jobIndex(id uint64) int {
 	return slices.IndexFunc(e.Jobs, func(j CopyJob) bool { return j.ID == id })
 }
 

@@ -20,7 +20,7 @@ type CreateTable struct {
 	Reserved TableID `json:"reserved,omitempty"` // table id from ReserveTable; 0: the next id
 }
 
-func (*CreateTable) kind() kind { return kind{"create_table", transactional} }
+func (*CreateTable) kind() changeKind { return changeKind{"create_table", transactional} }
 
 func (c *CreateTable) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "table create", Object: c.Name}
@@ -30,7 +30,7 @@ func (c *CreateTable) apply(s *State) (Result, error) {
 	if err := checkTableName(c.Name); err != nil {
 		return Result{}, err
 	}
-	old, err := s.existing(c.Name)
+	old, err := s.authorizeCreate(c.Name)
 	switch {
 	case err != nil:
 		return Result{}, err
@@ -48,8 +48,8 @@ func (c *CreateTable) apply(s *State) (Result, error) {
 	return s.createAs(c.CreateTable, c.Reserved, old)
 }
 
-// existing authorizes the creation of a table, and returns the table that has its name, or nil.
-func (s *State) existing(name string) (*table, error) {
+// authorizeCreate authorizes the creation of a table, and returns the table that has its name, or nil.
+func (s *State) authorizeCreate(name string) (*tableState, error) {
 	who := s.caller()
 	if err := s.CheckCreates(who, name); err != nil {
 		return nil, err
@@ -68,7 +68,7 @@ func (c *CreateTable) newFields() []schema.Field { return c.Fields }
 // ReserveTable returns an unused table id, for segments that are written before their table exists.
 type ReserveTable struct{}
 
-func (*ReserveTable) kind() kind { return kind{"reserve_table", routine | onFollower} }
+func (*ReserveTable) kind() changeKind { return changeKind{"reserve_table", routine | onFollower} }
 
 func (*ReserveTable) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -86,7 +86,7 @@ func (s *State) Reserve(id TableID) *State {
 
 // createAs creates a table with an unused id. It drops the table replaced, unless that is nil, and keeps its access
 // rules.
-func (s *State) createAs(c wire.CreateTable, id TableID, replaced *table) (Result, error) {
+func (s *State) createAs(c wire.CreateTable, id TableID, replaced *tableState) (Result, error) {
 	if err := replaced.checkReplaces(c); err != nil {
 		return Result{}, err
 	}
@@ -151,7 +151,7 @@ func (c *CommitSegments) createFor(s *State) (Result, error) {
 		return Result{}, err
 	}
 
-	old, err := s.existing(c.Create.Name)
+	old, err := s.authorizeCreate(c.Create.Name)
 	if err != nil {
 		return Result{}, err
 	}
@@ -204,7 +204,7 @@ func FutureTable(c wire.CreateTable, id TableID) (*Snapshot, error) {
 	return t.publish().newest, nil
 }
 
-func newTable(c wire.CreateTable) (*table, error) {
+func newTable(c wire.CreateTable) (*tableState, error) {
 	c, err := withTopicLayout(c)
 	if err != nil {
 		return nil, err
@@ -221,12 +221,12 @@ func newTable(c wire.CreateTable) (*table, error) {
 		return nil, err
 	}
 
-	t := &table{
+	t := &tableState{
 		name:      c.Name,
 		options:   c.Options,
 		lastField: int32(len(first.Fields)),
 		schemas:   map[int]*schema.Schema{1: first},
-		producers: collections.NewWindow[producer](),
+		producers: collections.NewWindow[producerState](),
 		keys:      collections.NewWindow[Keyed](),
 		positions: newPositions(),
 	}

@@ -69,7 +69,7 @@ func openRecords(r io.Reader) (*zstd.Decoder, error) {
 
 // decodeRecords builds a catalog state from a Raft snapshot's JSON records, one per line.
 func decodeRecords(r io.Reader, store *manifest.Store) (*State, error) {
-	d := &decoder{s: NewState(), store: store, hash: xxh3.New()}
+	d := &stateDecoder{s: NewState(), store: store, hash: xxh3.New()}
 	if err := d.read(r); err != nil {
 		return nil, fmt.Errorf("catalog snapshot: record %d: %w", d.records+1, err)
 	}
@@ -79,8 +79,8 @@ func decodeRecords(r io.Reader, store *manifest.Store) (*State, error) {
 // maxWindowBytes limits the zstd window size; Encode uses less.
 const maxWindowBytes = 64 << 20
 
-// decoder builds a catalog state from the records of a Raft snapshot.
-type decoder struct {
+// stateDecoder builds a catalog state from the records of a Raft snapshot.
+type stateDecoder struct {
 	s         *State
 	store     *manifest.Store
 	hash      *xxh3.Hasher
@@ -91,21 +91,21 @@ type decoder struct {
 
 	proposed uint64 // index of the last proposal
 
-	epoch   *epoch      // epoch to which the next txn records belong
-	table   *table      // table to which the next records belong; added to s when complete
+	epoch   *epochState // epoch to which the next txn records belong
+	table   *tableState // table to which the next records belong; added to s when complete
 	dropped *dropRecord // nil: table was not dropped
 	commits []Commit
 	trees   []byte
 }
 
-func (d *decoder) read(r io.Reader) error {
+func (d *stateDecoder) read(r io.Reader) error {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(make([]byte, 0, 1<<16), maxRecordBytes)
 	for lines.Scan() {
 		if d.ended {
 			return errors.New("there is data after the end record")
 		}
-		var rec record
+		var rec stateRecord
 		if err := strictJSON(lines.Bytes(), &rec); err != nil {
 			return err
 		}
@@ -127,7 +127,7 @@ func (d *decoder) read(r io.Reader) error {
 	return nil
 }
 
-func (d *decoder) take(r record) error {
+func (d *stateDecoder) take(r stateRecord) error {
 	if (d.records == 0) != (r.Meta != nil) {
 		return errors.New("the meta record must come first, and only once")
 	}
@@ -179,10 +179,10 @@ func (d *decoder) take(r record) error {
 		return errors.New("a table's record precedes the table itself")
 	}
 
-	return d.takePart(r)
+	return d.takeTableDetail(r)
 }
 
-func (d *decoder) takeMeta(m *metaRecord) (err error) {
+func (d *stateDecoder) takeMeta(m *metaRecord) (err error) {
 	d.s.index = m.Index
 	d.s.barrier = m.Index
 	d.s.time = m.Time
@@ -202,8 +202,9 @@ func (d *decoder) takeMeta(m *metaRecord) (err error) {
 	return errors.Join(err, d.takeRecovery(m.Recovery))
 }
 
-// takePart decodes a Raft snapshot record about the current table: its trees, a commit, producer or idempotency key.
-func (d *decoder) takePart(r record) error {
+// takeTableDetail decodes a Raft snapshot record about the current table: its trees, a commit, producer or idempotency
+// key.
+func (d *stateDecoder) takeTableDetail(r stateRecord) error {
 	switch {
 	case r.Commit != nil:
 		return d.takeCommit(*r.Commit)
@@ -212,7 +213,7 @@ func (d *decoder) takePart(r record) error {
 		return nil
 	case r.Producer != nil:
 		p := r.Producer
-		last := producer{seq: p.Seq, version: p.Version, at: p.At, affected: p.Affected}
+		last := producerState{seq: p.Seq, version: p.Version, at: p.At, affected: p.Affected}
 		return takeEntry(d.table.producers, p.ID, last)
 	case r.Key != nil:
 		return takeEntry(d.table.keys, r.Key.Key, r.Key.Keyed)
@@ -228,7 +229,7 @@ func takeEntry[V any](w collections.Window[V], key string, value V) error {
 	return nil
 }
 
-func (d *decoder) takeProposal(r proposalRecord) error {
+func (d *stateDecoder) takeProposal(r proposalRecord) error {
 	isInWindow := r.Index <= d.s.index && d.s.index-r.Index < ProposalWindow
 	if r.Index <= d.proposed || !isInWindow || len(r.ID) > MaxIDBytes {
 		return fmt.Errorf("proposal %q at index %d of %d is invalid", r.ID, r.Index, d.s.index)
@@ -237,24 +238,24 @@ func (d *decoder) takeProposal(r proposalRecord) error {
 	return takeEntry(d.s.Proposals, r.ID, r.Index)
 }
 
-func (d *decoder) takeEpoch(r epochRecord) error {
+func (d *stateDecoder) takeEpoch(r epochRecord) error {
 	isAssigned := r.ID != 0 && r.ID <= d.s.Epochs.last
 	if d.s.Epochs.open.Contains(r.ID) || !isAssigned || r.Node == "" {
 		return fmt.Errorf("epoch %d of node %q is invalid or a duplicate", r.ID, r.Node)
 	}
-	d.epoch = &epoch{r.Node, collections.NewWindow[txn]()}
+	d.epoch = &epochState{r.Node, collections.NewWindow[commitOutcome]()}
 	d.s.Epochs.open.Set(r.ID, d.epoch)
 	return nil
 }
 
-func (d *decoder) takeTxn(r txnRecord) error {
+func (d *stateDecoder) takeTxn(r txnRecord) error {
 	if d.epoch == nil {
 		return errors.New("there is no epoch record before a txn record")
 	}
-	return takeEntry(d.epoch.txns, r.ID, txn{r.Index, r.Table, r.Version})
+	return takeEntry(d.epoch.txns, r.ID, commitOutcome{r.Index, r.Table, r.Version})
 }
 
-func (d *decoder) takeTable(r tableRecord) error {
+func (d *stateDecoder) takeTable(r tableRecord) error {
 	if err := d.finishTable(); err != nil {
 		return err
 	}
@@ -272,14 +273,14 @@ func (d *decoder) takeTable(r tableRecord) error {
 	}
 	t.id = r.ID
 	t.created = r.Created
-	t.forgot = r.Forgot
+	t.producersEvictedAt = r.Forgot
 	t.sources = r.Sources
 	t.inputs = r.Inputs
 	t.predecessors = r.Replaces
 	t.keyedSince = r.KeyedSince
-	t.holds = r.Holds
-	t.legal = r.Legal
-	t.named = r.Named
+	t.leases = r.Holds
+	t.legalHolds = r.Legal
+	t.namedVersions = r.Named
 	if err := errors.Join(t.checkHeldVersions(), t.setPositions(r.Positions)); err != nil {
 		return err
 	}
@@ -291,7 +292,7 @@ func (d *decoder) takeTable(r tableRecord) error {
 	return nil
 }
 
-func (d *decoder) takeCommit(c Commit) error {
+func (d *stateDecoder) takeCommit(c Commit) error {
 	if c.Version < 1 || d.table.schemas[c.SchemaID] == nil {
 		return fmt.Errorf("table version %d with schema %d is invalid", c.Version, c.SchemaID)
 	}
@@ -305,7 +306,7 @@ func (d *decoder) takeCommit(c Commit) error {
 }
 
 // finishTable adds the table being decoded to the catalog state, once all its Raft snapshot records were read.
-func (d *decoder) finishTable() error {
+func (d *stateDecoder) finishTable() error {
 	t := d.table
 	if t == nil {
 		return nil
@@ -335,13 +336,13 @@ func (d *decoder) finishTable() error {
 	}
 
 	d.s.TableStore.tables.Set(t.id, t)
-	d.s.TableStore.index(t, true)
+	d.s.TableStore.updateTableSets(t, true)
 	d.s.Namespace.tables.Set(t.name, t.id)
 	return nil
 }
 
 // checkFieldsOf checks that a schema has all columns of the table's partition expressions and sort key.
-func (t *table) checkFieldsOf(s *schema.Schema) error {
+func (t *tableState) checkFieldsOf(s *schema.Schema) error {
 	var ids []int32
 	for _, p := range t.partition {
 		ids = append(ids, p.FieldID)
@@ -357,7 +358,7 @@ func (t *table) checkFieldsOf(s *schema.Schema) error {
 	return nil
 }
 
-func (d *decoder) takeEnd(r endRecord) error {
+func (d *stateDecoder) takeEnd(r endRecord) error {
 	if r.Records != d.records || r.Hash != hashText(d.hash) {
 		return errors.New("the number or hash of the records does not match: the snapshot is damaged")
 	}
@@ -371,7 +372,7 @@ func (d *decoder) takeEnd(r endRecord) error {
 	return d.s.Check()
 }
 
-func (d *decoder) takePurge(p *Purge) error {
+func (d *stateDecoder) takePurge(p *Purge) error {
 	d.s.purges = append(d.s.purges, p)
 	if p.ID != int64(len(d.s.purges)) || len(p.Names) == 0 || len(p.Targets) == 0 {
 		return fmt.Errorf("purge %d is invalid or out of order", p.ID)
@@ -379,7 +380,7 @@ func (d *decoder) takePurge(p *Purge) error {
 	return nil
 }
 
-func (d *decoder) takeVault(r record) error {
+func (d *stateDecoder) takeVault(r stateRecord) error {
 	if v := r.Vault; v != nil {
 		if _, twice := d.s.Vaults.byName.Set(v.Name, *v); twice || v.Name == "" {
 			return fmt.Errorf("vault %q is invalid or a duplicate", v.Name)
@@ -388,7 +389,7 @@ func (d *decoder) takeVault(r record) error {
 	}
 	if r.Part != nil {
 		p, _ := d.s.parts.Get(r.Part.Of)
-		d.s.parts.Set(r.Part.Of, parts{r.Part.Since, append(p.bytes, r.Part.Bytes)})
+		d.s.parts.Set(r.Part.Of, partialCommand{r.Part.Since, append(p.bytes, r.Part.Bytes)})
 		return nil
 	}
 	d.s.Vaults.wanted.Set(r.Wanted.Segment, r.Wanted.Until)
@@ -396,16 +397,16 @@ func (d *decoder) takeVault(r record) error {
 }
 
 // takeNames decodes a Raft snapshot record for a view, a schema, or the outcomes of writes.
-func (d *decoder) takeNames(r record) error {
+func (d *stateDecoder) takeNames(r stateRecord) error {
 	if err := d.finishTable(); err != nil {
 		return err
 	}
 	switch {
 	case r.Statement != nil:
-		return takeEntry(d.s.statements, r.Statement.ID, r.Statement.statement)
+		return takeEntry(d.s.statements, r.Statement.ID, r.Statement.statementOutcome)
 	case r.Outcomes != nil:
-		d.s.forgot = r.Outcomes.Forgot
-		d.s.horizon = r.Outcomes.Horizon
+		d.s.statementsEvictedAt = r.Outcomes.Forgot
+		d.s.fenceHorizon = r.Outcomes.Horizon
 		for _, id := range r.Outcomes.Fences {
 			d.s.fences.Set(id, struct{}{})
 		}
@@ -424,7 +425,7 @@ func (d *decoder) takeNames(r record) error {
 	return checkView(r.View)
 }
 
-func (d *decoder) takeRecovery(r *Recovery) error {
+func (d *stateDecoder) takeRecovery(r *Recovery) error {
 	if r == nil {
 		return nil
 	}

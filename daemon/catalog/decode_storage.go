@@ -8,7 +8,7 @@ import (
 )
 
 // takeStorage decodes a Raft snapshot record for a node, disk, placement group or stripe.
-func (d *decoder) takeStorage(r record) error {
+func (d *stateDecoder) takeStorage(r stateRecord) error {
 	if err := d.finishTable(); err != nil {
 		return err
 	}
@@ -28,7 +28,7 @@ func (d *decoder) takeStorage(r record) error {
 	return takeStripe(d.s.Topology.garbage, garbage.ID, garbage)
 }
 
-func (d *decoder) takeNode(n *Node) error {
+func (d *stateDecoder) takeNode(n *Node) error {
 	_, twice := d.s.Topology.nodes.Set(n.ID, n)
 	if twice || n.ID == "" || !n.State.isValid() {
 		return fmt.Errorf("node %q in state %q is invalid or a duplicate", n.ID, n.State)
@@ -36,17 +36,17 @@ func (d *decoder) takeNode(n *Node) error {
 	return nil
 }
 
-func (d *decoder) takeDisk(k *Disk) error {
+func (d *stateDecoder) takeDisk(k *Disk) error {
 	if _, ok := d.s.Topology.nodes.Get(k.Node); !ok {
 		return fmt.Errorf("disk %q belongs to node %q, which does not exist", k.ID, k.Node)
 	}
-	if _, twice := d.s.Topology.disks.Set(k.ID, k); twice || k.ID == "" || !k.State.known() {
+	if _, twice := d.s.Topology.disks.Set(k.ID, k); twice || k.ID == "" || !k.State.isValid() {
 		return fmt.Errorf("disk %q in state %q is invalid or a duplicate", k.ID, k.State)
 	}
 	return nil
 }
 
-func (d *decoder) takeGroup(g groupRecord) error {
+func (d *stateDecoder) takeGroup(g groupRecord) error {
 	if err := checkScheme(g.Scheme); err != nil {
 		return err
 	}
@@ -66,14 +66,14 @@ func (d *decoder) takeGroup(g groupRecord) error {
 		seen[slot.From] = true
 	}
 
-	if _, twice := d.s.Topology.groups.Set(g.ID, &group{g.Group, g.groupLoad}); twice {
+	if _, twice := d.s.Topology.groups.Set(g.ID, &groupState{g.Group, g.groupLoad}); twice {
 		return fmt.Errorf("placement group %d is a duplicate", g.ID)
 	}
 
 	return nil
 }
 
-func (d *decoder) takeFiles(encoded []byte) error {
+func (d *stateDecoder) takeFiles(encoded []byte) error {
 	if d.hasFiles {
 		return errors.New("the files record is a duplicate")
 	}

@@ -28,7 +28,7 @@ type TableDefinition struct {
 	Originals   []Original         `json:"originals,omitempty"` // the sources of a restored table, oldest first
 }
 
-func (t *table) definition() TableDefinition {
+func (t *tableState) definition() TableDefinition {
 	d := TableDefinition{
 		Name:        t.name,
 		Options:     t.options,
@@ -104,8 +104,8 @@ func (ts *TableStore) Continues(id TableID, d TableDefinition) bool {
 }
 
 // table builds a table from the definition, without id and versions.
-func (d TableDefinition) table() (*table, error) {
-	t := &table{
+func (d TableDefinition) table() (*tableState, error) {
+	t := &tableState{
 		name:      d.Name,
 		options:   d.Options,
 		lastField: d.LastField,
@@ -115,7 +115,7 @@ func (d TableDefinition) table() (*table, error) {
 		rules:     d.Rules,
 		webhooks:  d.Webhooks,
 		originals: d.Originals,
-		producers: collections.NewWindow[producer](),
+		producers: collections.NewWindow[producerState](),
 		keys:      collections.NewWindow[Keyed](),
 		positions: newPositions(),
 	}
@@ -139,7 +139,7 @@ func (d TableDefinition) table() (*table, error) {
 }
 
 // restored builds an empty table from a backup's table definition. Its version is 0 until the first commit.
-func (d TableDefinition) restored(id TableID) (*table, error) {
+func (d TableDefinition) restored(id TableID) (*tableState, error) {
 	if len(d.Schemas) == 0 {
 		return nil, fault.Errorf(fault.InvalidArgument, "table %q has no columns", d.Name)
 	}

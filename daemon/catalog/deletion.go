@@ -143,7 +143,7 @@ func (c *CommitSegments) deletedFromNew() map[SegmentID]int64 {
 
 // changeSegments applies changes to live segments of t, a copy of the table, and returns the number of removed rows.
 func (ts *TableStore) changeSegments(
-	t *table, changes map[SegmentID]segmentChange, version Version,
+	t *tableState, changes map[SegmentID]segmentChange, version Version,
 ) (rows int64, err error) {
 	var old, next []*Segment
 	for _, id := range slices.Sorted(maps.Keys(changes)) {
@@ -151,7 +151,7 @@ func (ts *TableStore) changeSegments(
 		if seg == nil {
 			continue
 		}
-		changed, err := t.changed(seg, changes[id])
+		changed, err := t.changedEntry(seg, changes[id])
 		if err != nil {
 			return 0, err
 		}
@@ -172,7 +172,7 @@ func (ts *TableStore) changeSegments(
 }
 
 // replace marks the live segment entries old as removed at a version, and adds the entries next.
-func (t *table) replace(old, next []*Segment, version Version) {
+func (t *tableState) replace(old, next []*Segment, version Version) {
 	ended := make([]*Segment, len(old))
 	for i, seg := range old {
 		last := *seg
@@ -183,9 +183,9 @@ func (t *table) replace(old, next []*Segment, version Version) {
 	t.live = t.live.update(old, next)
 }
 
-// changed returns a live segment's entry after a commit deletes rows, or nil if the whole segment is removed. A
+// changedEntry returns a live segment's entry after a commit deletes rows, or nil if the whole segment is removed. A
 // concurrent deletion is a write conflict.
-func (t *table) changed(seg *Segment, change segmentChange) (*Segment, error) {
+func (t *tableState) changedEntry(seg *Segment, change segmentChange) (*Segment, error) {
 	if change.source != nil {
 		next := *seg
 		next.From = change.from

@@ -28,7 +28,7 @@ type AddDisk struct {
 	Disk DiskFacts `json:"disk"`
 }
 
-func (*AddDisk) kind() kind { return kind{"add_disk", onFollower} }
+func (*AddDisk) kind() changeKind { return changeKind{"add_disk", onFollower} }
 
 func (c *AddDisk) audit(before *State, _ Result) audit.Entry {
 	return audit.Entry{Change: "disk add", Object: c.Disk.ID, Detail: "node " + before.Topology.nodeName(c.Node)}
@@ -53,7 +53,7 @@ type RemoveDisk struct {
 	Disk string `json:"disk"`
 }
 
-func (*RemoveDisk) kind() kind { return kind{"remove_disk", onFollower} }
+func (*RemoveDisk) kind() changeKind { return changeKind{"remove_disk", onFollower} }
 
 func (c *RemoveDisk) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "disk remove", Object: c.Disk}
@@ -79,7 +79,7 @@ type SetDiskState struct {
 	Reason string    `json:"reason,omitempty"`
 }
 
-func (*SetDiskState) kind() kind { return kind{"set_disk_state", onFollower} }
+func (*SetDiskState) kind() changeKind { return changeKind{"set_disk_state", onFollower} }
 
 func (c *SetDiskState) audit(before *State, _ Result) audit.Entry {
 	isAutomatic := len(before.by) == 0 && c.Reason != OperatorSaid
@@ -94,7 +94,7 @@ func (c *SetDiskState) apply(s *State) (Result, error) {
 	if !ok {
 		return Result{}, noSuchDisk(c.Disk)
 	}
-	if !c.State.known() {
+	if !c.State.isValid() {
 		return Result{}, fault.Errorf(fault.InvalidArgument, "invalid disk state %q", c.State)
 	}
 
@@ -129,7 +129,7 @@ type DescribeDisk struct {
 	Cost *float64 `json:"cost,omitempty"` // per TB (10^12 bytes) and month; nil: unchanged
 }
 
-func (*DescribeDisk) kind() kind { return kind{"describe_disk", onFollower} }
+func (*DescribeDisk) kind() changeKind { return changeKind{"describe_disk", onFollower} }
 
 func (c *DescribeDisk) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "disk set", Object: c.Disk, Detail: c.String()}
@@ -264,7 +264,7 @@ func (top *Topology) diskHolds(id string) bool {
 	return ok && (d.State != DiskLost || failpoint.On(failpoint.CountLostDisk))
 }
 
-func (st DiskState) known() bool {
+func (st DiskState) isValid() bool {
 	switch st {
 	case DiskUp, DiskSuspect, DiskDown, DiskDraining, DiskLost:
 		return true

@@ -29,7 +29,7 @@ type DropTable struct {
 	copied   bool // a second site repeats the primary's drop
 }
 
-func (*DropTable) kind() kind { return kind{"drop_table", transactional | onFullDisk} }
+func (*DropTable) kind() changeKind { return changeKind{"drop_table", transactional | onFullDisk} }
 
 func (c *DropTable) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "table drop", Object: c.Name}
@@ -62,8 +62,8 @@ func (c *DropTable) apply(s *State) (Result, error) {
 }
 
 // drop drops or purges a table whose name was removed.
-func (s *State) drop(t *table, replaced, purge bool) error {
-	if err := t.checkHolds(s.time, fmt.Sprintf("table %q cannot be dropped", t.name), anyHold); err != nil {
+func (s *State) drop(t *tableState, replaced, purge bool) error {
+	if err := t.checkLegalHolds(s.time, fmt.Sprintf("table %q cannot be dropped", t.name), anyHold); err != nil {
 		return err
 	}
 	if err := t.checkNoNames(s.time); err != nil {
@@ -72,7 +72,7 @@ func (s *State) drop(t *table, replaced, purge bool) error {
 
 	s.TableStore.retireFeed(t)
 	edit(&s.TableStore.tables).Delete(t.id)
-	s.TableStore.index(t, false /* exists */)
+	s.TableStore.updateTableSets(t, false /* exists */)
 	s.TableStore.changes.add(t.id, true /* changesAccess */)
 	if purge {
 		s.purgeEntries(t)
@@ -109,7 +109,7 @@ func (s *State) limitDropped(name string) {
 }
 
 // hasRows reports whether any kept version of the table has a segment.
-func (t *table) hasRows() bool { return t.all.Len() > 0 }
+func (t *tableState) hasRows() bool { return t.all.Len() > 0 }
 
 func (c *DropTable) tableNames() []string { return []string{c.Name} }
 
@@ -120,7 +120,7 @@ type UndropTable struct {
 	As   string `json:"as,omitempty"` // new name; default: the old name
 }
 
-func (*UndropTable) kind() kind { return kind{"undrop_table", 0} }
+func (*UndropTable) kind() changeKind { return changeKind{"undrop_table", 0} }
 
 func (c *UndropTable) tableNames() []string { return []string{cmp.Or(c.As, c.Name)} }
 
@@ -149,7 +149,7 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 			WithHint("tarn table undrop %s", parent)
 	}
 
-	t := *d.table
+	t := *d.tableState
 	t.rules = s.EvenDropped(d.id).Rules
 	t.name = cmp.Or(c.As, t.name)
 	t.webhooks = nil
@@ -181,7 +181,7 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 // nearly full.
 type PurgeDropped struct{}
 
-func (*PurgeDropped) kind() kind { return kind{"purge_dropped", onFollower | onFullDisk} }
+func (*PurgeDropped) kind() changeKind { return changeKind{"purge_dropped", onFollower | onFullDisk} }
 
 func (*PurgeDropped) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -201,7 +201,7 @@ func (*PurgeDropped) apply(s *State) (Result, error) {
 			break
 		}
 		if !d.replaced {
-			wanted -= s.TableStore.bytesOnlyOf(d.table)
+			wanted -= s.TableStore.bytesOnlyOf(d.tableState)
 			s.purge(d)
 		}
 	}
@@ -221,7 +221,7 @@ const maxDropped = 1000
 // droppedTable is a table that can be undropped. Its segments are still referenced, so they are still repaired and
 // scrubbed.
 type droppedTable struct {
-	*table
+	*tableState
 	at time.Time
 	by string // names of the clients, see audit.Names
 
@@ -252,7 +252,7 @@ func (ts *TableStore) Dropped() []Dropped {
 			Table: d.newest,
 			Time:  d.at,
 			By:    d.by,
-			Bytes: ts.bytesOnlyOf(d.table),
+			Bytes: ts.bytesOnlyOf(d.tableState),
 			Until: d.until(),
 		})
 	}
@@ -321,13 +321,13 @@ func (s *State) droppedNamed(name string) (*droppedTable, error) {
 		WithHint("tarn table list --dropped")
 }
 
-// outdated returns the dropped tables whose undrop period has ended.
-func (ts *TableStore) outdated(now time.Time) []*droppedTable {
+// expiredDrops returns the dropped tables whose undrop period has ended.
+func (ts *TableStore) expiredDrops(now time.Time) []*droppedTable {
 	return slices.DeleteFunc(ts.dropped.Values(), func(d *droppedTable) bool { return now.Before(d.until()) })
 }
 
 // bytesOnlyOf returns the size of a table's segments that no clone shares.
-func (ts *TableStore) bytesOnlyOf(t *table) (total int64) {
+func (ts *TableStore) bytesOnlyOf(t *tableState) (total int64) {
 	if ts.shared.Len() == 0 && !t.hasOldEntries() {
 		return t.newest.Bytes()
 	}

@@ -8,11 +8,11 @@ var purgeStep = 4 * WindowSize
 // purge deletes a dropped table: its segments become garbage.
 func (s *State) purge(d *droppedTable) {
 	edit(&s.TableStore.dropped).Delete(d.id)
-	s.purgeEntries(d.table)
+	s.purgeEntries(d.tableState)
 }
 
 // purgeEntries removes the references of a deleted table's first entries.
-func (s *State) purgeEntries(t *table) {
+func (s *State) purgeEntries(t *tableState) {
 	var gone []*Segment
 	for seg := range t.all.All() {
 		if len(gone) == purgeStep {
@@ -47,7 +47,7 @@ func (s *State) continuePurge() bool {
 }
 
 // referrer returns a table that tablesOf lists.
-func (ts *TableStore) referrer(id TableID) *table {
+func (ts *TableStore) referrer(id TableID) *tableState {
 	if t, ok := ts.purging.Get(id); ok {
 		return t
 	}
@@ -55,7 +55,7 @@ func (ts *TableStore) referrer(id TableID) *table {
 }
 
 // referrers yields all tables that may have segment entries.
-func (ts *TableStore) referrers(yield func(*table) bool) {
+func (ts *TableStore) referrers(yield func(*tableState) bool) {
 	for _, t := range ts.purging.Scan {
 		if !yield(t) {
 			return

@@ -46,9 +46,9 @@ const stateMagic = "TARNCAT\x03"
 // (MaxCommandBytes), but a table record has all schemas that the table ever had.
 const maxRecordBytes = 512 << 20
 
-// record is one JSON line of the catalog's Raft snapshot. Exactly one field is set. The JSON names are part of the disk
-// format.
-type record struct {
+// stateRecord is one JSON line of the catalog's Raft snapshot. Exactly one field is set. The JSON names are part of the
+// disk format.
+type stateRecord struct {
 	Meta     *metaRecord     `json:"meta,omitempty"`
 	Proposal *proposalRecord `json:"proposal,omitempty"`
 	Epoch    *epochRecord    `json:"epoch,omitempty"`
@@ -143,10 +143,10 @@ type tableRecord struct {
 	Dropped *dropRecord `json:"dropped,omitempty"`
 	Provenance
 	KeyedSince int                 `json:"keyed_since,omitempty"`
-	Holds      []hold              `json:"holds,omitempty"`
+	Holds      []segmentLease      `json:"holds,omitempty"`
 	Legal      []legalHold         `json:"legal_holds,omitempty"`
 	Named      []wire.NamedVersion `json:"named_versions,omitempty"`
-	Positions  []position          `json:"positions,omitempty"`
+	Positions  []storedPosition    `json:"positions,omitempty"`
 }
 
 type dropRecord struct {
@@ -177,7 +177,7 @@ type schemaRecord struct {
 
 type statementRecord struct {
 	ID string `json:"id"`
-	statement
+	statementOutcome
 }
 
 type outcomesRecord struct {
@@ -232,29 +232,29 @@ func (s *State) encode(w io.Writer, attached manifest.Set) error {
 	if err != nil {
 		return err
 	}
-	e := newEncoder(z)
+	e := newStateEncoder(z)
 	e.state(s)
 	err = attached.Each(func(name string, content []byte) error {
-		e.put(record{Manifest: &manifestRecord{name, content}})
+		e.put(stateRecord{Manifest: &manifestRecord{name, content}})
 		return nil
 	})
 	e.end()
 	return errors.Join(err, e.err, z.Close())
 }
 
-// encoder writes the records of the catalog's Raft snapshot, and keeps the first error.
-type encoder struct {
+// stateEncoder writes the records of the catalog's Raft snapshot, and keeps the first error.
+type stateEncoder struct {
 	out     *bufio.Writer
 	hash    *xxh3.Hasher
 	records int64
 	err     error
 }
 
-func newEncoder(w io.Writer) *encoder {
-	return &encoder{out: bufio.NewWriterSize(w, 1<<16), hash: xxh3.New()}
+func newStateEncoder(w io.Writer) *stateEncoder {
+	return &stateEncoder{out: bufio.NewWriterSize(w, 1<<16), hash: xxh3.New()}
 }
 
-func (e *encoder) put(r record) {
+func (e *stateEncoder) put(r stateRecord) {
 	if e.err != nil {
 		return
 	}
@@ -270,7 +270,7 @@ func (e *encoder) put(r record) {
 	e.line(append(line, '\n'))
 }
 
-func (e *encoder) line(b []byte) {
+func (e *stateEncoder) line(b []byte) {
 	e.hash.Write(b)
 	e.records++
 	if e.err == nil {
@@ -279,14 +279,14 @@ func (e *encoder) line(b []byte) {
 }
 
 // end writes the Raft snapshot's last record, with the count and hash of all others, and flushes the output.
-func (e *encoder) end() {
-	e.put(record{End: &endRecord{e.records, hashText(e.hash)}})
+func (e *stateEncoder) end() {
+	e.put(stateRecord{End: &endRecord{e.records, hashText(e.hash)}})
 	if e.err == nil {
 		e.err = e.out.Flush()
 	}
 }
 
-func (e *encoder) state(s *State) {
+func (e *stateEncoder) state(s *State) {
 	meta := metaRecord{
 		Index:       s.index,
 		Time:        s.time,
@@ -307,34 +307,34 @@ func (e *encoder) state(s *State) {
 		meta.Recovery = &s.recovery
 	}
 
-	e.put(record{Meta: &meta})
+	e.put(stateRecord{Meta: &meta})
 	s.Proposals.Each(func(id string, index uint64) {
-		e.put(record{Proposal: &proposalRecord{id, index}})
+		e.put(stateRecord{Proposal: &proposalRecord{id, index}})
 	})
-	s.Epochs.open.Scan(func(id Epoch, o *epoch) bool {
-		e.put(record{Epoch: &epochRecord{id, o.node}})
-		o.txns.Each(func(name string, x txn) {
-			e.put(record{Txn: &txnRecord{name, x.index, x.table, x.version}})
+	s.Epochs.open.Scan(func(id Epoch, o *epochState) bool {
+		e.put(stateRecord{Epoch: &epochRecord{id, o.node}})
+		o.txns.Each(func(name string, x commitOutcome) {
+			e.put(stateRecord{Txn: &txnRecord{name, x.index, x.table, x.version}})
 		})
 		return e.err == nil
 	})
 
 	e.trust(s.trust)
 	if s.audit.Head.Number > 0 {
-		e.put(record{AuditEnds: &s.audit.Ends})
+		e.put(stateRecord{AuditEnds: &s.audit.Ends})
 	}
 	for _, entry := range s.audit.All() {
-		e.put(record{Audit: &entry})
+		e.put(stateRecord{Audit: &entry})
 	}
 
 	e.storage(s)
-	s.TableStore.tables.Scan(func(_ TableID, t *table) bool {
+	s.TableStore.tables.Scan(func(_ TableID, t *tableState) bool {
 		e.table(t, nil)
 		return e.err == nil
 	})
 
 	s.TableStore.dropped.Scan(func(_ TableID, d *droppedTable) bool {
-		e.table(d.table, &dropRecord{At: d.at, By: d.by, Replaced: d.replaced})
+		e.table(d.tableState, &dropRecord{At: d.at, By: d.by, Replaced: d.replaced})
 		return e.err == nil
 	})
 
@@ -343,77 +343,77 @@ func (e *encoder) state(s *State) {
 	}
 
 	e.names(s)
-	e.put(record{Files: manifest.Encode(s.codeFileMaps)})
+	e.put(stateRecord{Files: manifest.Encode(s.codeFileMaps)})
 	for id := range s.Topology.incomplete.Scan {
-		e.put(record{Incomplete: id})
+		e.put(stateRecord{Incomplete: id})
 	}
 
 	s.Topology.garbage.Scan(func(_ SegmentID, d *garbageStripe) bool {
-		e.put(record{Garbage: &garbageRecord{d.Stripe, d.slots, d.replaced}})
+		e.put(stateRecord{Garbage: &garbageRecord{d.Stripe, d.slots, d.replaced}})
 		return e.err == nil
 	})
 	for _, p := range s.purges {
-		e.put(record{Purge: p})
+		e.put(stateRecord{Purge: p})
 	}
 	e.vaults(s)
 }
 
-func (e *encoder) names(s *State) {
+func (e *stateEncoder) names(s *State) {
 	for _, name := range s.Namespace.schemas.Keys() {
 		entry, _ := s.Namespace.schemas.Get(name)
-		e.put(record{Schema: &schemaRecord{name, entry.token, entry.properties}})
+		e.put(stateRecord{Schema: &schemaRecord{name, entry.token, entry.properties}})
 	}
-	e.put(record{Rights: s.Rights})
+	e.put(stateRecord{Rights: s.Rights})
 	if s.Registry.Revision > 0 {
-		e.put(record{Registry: s.Registry})
+		e.put(stateRecord{Registry: s.Registry})
 	}
 	for _, v := range s.Namespace.Views() {
-		e.put(record{View: v})
+		e.put(stateRecord{View: v})
 	}
-	s.statements.Each(func(id string, done statement) {
-		e.put(record{Statement: &statementRecord{id, done}})
+	s.statements.Each(func(id string, done statementOutcome) {
+		e.put(stateRecord{Statement: &statementRecord{id, done}})
 	})
-	if s.fences.Len() > 0 || !s.forgot.IsZero() {
-		e.put(record{Outcomes: &outcomesRecord{s.forgot, s.horizon, s.fences.Keys()}})
+	if s.fences.Len() > 0 || !s.statementsEvictedAt.IsZero() {
+		e.put(stateRecord{Outcomes: &outcomesRecord{s.statementsEvictedAt, s.fenceHorizon, s.fences.Keys()}})
 	}
 }
 
-func (e *encoder) storage(s *State) {
+func (e *stateEncoder) storage(s *State) {
 	for _, n := range s.Topology.Nodes() {
-		e.put(record{Node: n})
+		e.put(stateRecord{Node: n})
 	}
 	for _, d := range s.Topology.Disks() {
-		e.put(record{Disk: d})
+		e.put(stateRecord{Disk: d})
 	}
 	for _, g := range s.Topology.groups.Values() {
-		e.put(record{Group: &groupRecord{g.Group, g.load}})
+		e.put(stateRecord{Group: &groupRecord{g.Group, g.load}})
 	}
 }
 
-func (e *encoder) table(t *table, dropped *dropRecord) {
+func (e *stateEncoder) table(t *tableState, dropped *dropRecord) {
 	r := tableRecord{
 		ID:              t.id,
 		TableDefinition: t.definition(),
 		Created:         t.created,
-		Forgot:          t.forgot,
+		Forgot:          t.producersEvictedAt,
 		Dropped:         dropped,
 		Provenance:      Provenance{t.sources, t.predecessors, t.inputs},
 		KeyedSince:      t.keyedSince,
-		Holds:           t.holds,
-		Legal:           t.legal,
-		Named:           t.named,
+		Holds:           t.leases,
+		Legal:           t.legalHolds,
+		Named:           t.namedVersions,
 		Positions:       t.positions.Values(),
 	}
-	e.put(record{Table: &r})
+	e.put(stateRecord{Table: &r})
 	for _, c := range t.commits.View() {
-		e.put(record{Commit: &c})
+		e.put(stateRecord{Commit: &c})
 	}
-	e.put(record{Trees: manifest.Encode(t.codeTrees)})
-	t.producers.Each(func(id string, p producer) {
-		e.put(record{Producer: &producerRecord{id, p.seq, p.version, p.at, p.affected}})
+	e.put(stateRecord{Trees: manifest.Encode(t.codeTrees)})
+	t.producers.Each(func(id string, p producerState) {
+		e.put(stateRecord{Producer: &producerRecord{id, p.seq, p.version, p.at, p.affected}})
 	})
 	t.keys.Each(func(key string, k Keyed) {
-		e.put(record{Key: &keyRecord{key, k}})
+		e.put(stateRecord{Key: &keyRecord{key, k}})
 	})
 }
 
@@ -422,17 +422,17 @@ func hashText(h *xxh3.Hasher) string {
 	return fmt.Sprintf("%x", b)
 }
 
-func (e *encoder) vaults(s *State) {
+func (e *stateEncoder) vaults(s *State) {
 	for _, v := range s.Vaults.byName.Values() {
-		e.put(record{Vault: &v})
+		e.put(stateRecord{Vault: &v})
 	}
 	s.Vaults.wanted.Scan(func(id SegmentID, until time.Time) bool {
-		e.put(record{Wanted: &wantedRecord{id, until}})
+		e.put(stateRecord{Wanted: &wantedRecord{id, until}})
 		return e.err == nil
 	})
-	s.parts.Scan(func(of string, p parts) bool {
+	s.parts.Scan(func(of string, p partialCommand) bool {
 		for _, b := range p.bytes {
-			e.put(record{Part: &partRecord{of, p.since, b}})
+			e.put(stateRecord{Part: &partRecord{of, p.since, b}})
 		}
 		return e.err == nil
 	})

@@ -136,7 +136,7 @@ func plainRecords(t testing.TB, b []byte) string {
 func decodeLines(t testing.TB, lines ...string) (*State, error) {
 	t.Helper()
 	var b bytes.Buffer
-	e := newEncoder(&b)
+	e := newStateEncoder(&b)
 	for _, line := range lines {
 		e.line([]byte(line + "\n"))
 	}

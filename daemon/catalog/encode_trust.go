@@ -21,30 +21,30 @@ type trustRecord struct {
 	Provider *wire.Provider `json:"provider,omitempty"`
 }
 
-func (e *encoder) trust(t auth.State) {
+func (e *stateEncoder) trust(t auth.State) {
 	if t.Cluster == "" {
 		return
 	}
 
-	e.put(record{Trust: &trustRecord{t.Cluster, t.CAs, t.GossipKeys, t.Rotation, t.S3Root, t.Provider}})
+	e.put(stateRecord{Trust: &trustRecord{t.Cluster, t.CAs, t.GossipKeys, t.Rotation, t.S3Root, t.Provider}})
 	for _, id := range slices.Sorted(maps.Keys(t.Joins)) {
 		j := t.Joins[id]
-		e.put(record{Join: &j})
+		e.put(stateRecord{Join: &j})
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(t.Tokens)) {
 		a := t.Tokens[id]
-		e.put(record{Token: &a})
+		e.put(stateRecord{Token: &a})
 	}
 
 	for _, serial := range slices.Sorted(maps.Keys(t.Certificates)) {
 		c := t.Certificates[serial]
-		e.put(record{Certificate: &c})
+		e.put(stateRecord{Certificate: &c})
 	}
 }
 
 // takeTrust decodes a Raft snapshot record for the cluster's keys, a token or a client certificate.
-func (d *decoder) takeTrust(r record) error {
+func (d *stateDecoder) takeTrust(r stateRecord) error {
 	t := &d.s.trust
 	if (t.Cluster == "") != (r.Trust != nil) {
 		return errTrust

@@ -14,7 +14,7 @@ type OpenEpoch struct {
 	Node string `json:"node"`
 }
 
-func (*OpenEpoch) kind() kind { return kind{"open_epoch", onFollower | onFullDisk} }
+func (*OpenEpoch) kind() changeKind { return changeKind{"open_epoch", onFollower | onFullDisk} }
 
 func (*OpenEpoch) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -33,7 +33,7 @@ func (c *OpenEpoch) apply(s *State) (Result, error) {
 
 	s.Epochs.close(c.Node)
 	s.Epochs.last++
-	edit(&s.Epochs.open).Set(s.Epochs.last, &epoch{c.Node, collections.NewWindow[txn]()})
+	edit(&s.Epochs.open).Set(s.Epochs.last, &epochState{c.Node, collections.NewWindow[commitOutcome]()})
 	return Result{Epoch: s.Epochs.last}, nil
 }
 
@@ -41,17 +41,17 @@ func (c *OpenEpoch) apply(s *State) (Result, error) {
 // committed.
 type Epochs struct {
 	last Epoch
-	open collections.Map[Epoch, *epoch]
+	open collections.Map[Epoch, *epochState]
 }
 
-// epoch is a node's current incarnation, with the results of its recent commits, for recognizing retries.
-type epoch struct {
+// epochState is a node's current incarnation, with the results of its recent commits, for recognizing retries.
+type epochState struct {
 	node string
-	txns collections.Window[txn] // its newest commits, by transaction id
+	txns collections.Window[commitOutcome] // its newest commits, by transaction id
 }
 
-// txn is the result of a commit, in case the node retries it.
-type txn struct {
+// commitOutcome is the result of a commit, in case the node retries it.
+type commitOutcome struct {
 	index   uint64
 	table   TableID
 	version Version
@@ -60,7 +60,7 @@ type txn struct {
 // Of returns the number of a node's current incarnation (its open epoch), or 0.
 func (es *Epochs) Of(node string) Epoch {
 	var open Epoch
-	es.open.Scan(func(e Epoch, o *epoch) bool {
+	es.open.Scan(func(e Epoch, o *epochState) bool {
 		if o.node == node {
 			open = e
 		}

@@ -24,7 +24,9 @@ type ExpireVersions struct {
 	InUse []TableVersion `json:"in_use,omitempty"` // versions that queries read, which are kept
 }
 
-func (*ExpireVersions) kind() kind { return kind{"expire_versions", routine | onFollower | onFullDisk} }
+func (*ExpireVersions) kind() changeKind {
+	return changeKind{"expire_versions", routine | onFollower | onFullDisk}
+}
 
 func (*ExpireVersions) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -38,7 +40,7 @@ func (c *ExpireVersions) apply(s *State) (Result, error) {
 	if s.purgeIsDue() {
 		s.continuePurge()
 	}
-	for _, d := range s.TableStore.outdated(s.time) {
+	for _, d := range s.TableStore.expiredDrops(s.time) {
 		s.purge(d)
 	}
 	for _, t := range s.TableStore.tables.Values() {
@@ -55,28 +57,28 @@ func (s *State) Expirable(now time.Time, inUse ...TableVersion) bool {
 	if now.Before(s.time) {
 		now = s.time
 	}
-	if s.purgeIsDue() || len(s.TableStore.outdated(now)) > 0 || len(s.abandonedSchemas(now)) > 0 {
+	if s.purgeIsDue() || len(s.TableStore.expiredDrops(now)) > 0 || len(s.abandonedSchemas(now)) > 0 {
 		return true
 	}
-	return slices.ContainsFunc(s.TableStore.tables.Values(), func(t *table) bool {
+	return slices.ContainsFunc(s.TableStore.tables.Values(), func(t *tableState) bool {
 		return t.mayExpire() && s.retained(t, now, inUse).changesTable(now, inUse)
 	})
 }
 
 // mayExpire is false for a table of which retention certainly keeps everything: its versions are few, and take no extra
 // space.
-func (t *table) mayExpire() bool {
+func (t *tableState) mayExpire() bool {
 	span := int64(t.newest.Version - t.commits.View()[0].Version)
-	return len(t.legal)+len(t.named) > 0 || t.hasOldEntries() || span >= t.newest.Options.RetainVersions
+	return len(t.legalHolds)+len(t.namedVersions) > 0 || t.hasOldEntries() || span >= t.newest.Options.RetainVersions
 }
 
 // hasOldEntries reports whether old versions have segment entries that the newest version lacks, and so take extra
 // space.
-func (t *table) hasOldEntries() bool { return t.all.Len() > t.live[byPosition].Len() }
+func (t *tableState) hasOldEntries() bool { return t.all.Len() > t.live[byPosition].Len() }
 
 // retained selects the versions of a table that retention keeps at a time.
-func (s *State) retained(t *table, now time.Time, inUse []TableVersion) *selection {
-	kept := newSelection(t, inUse)
+func (s *State) retained(t *tableState, now time.Time, inUse []TableVersion) *versionSelection {
+	kept := newVersionSelection(t, inUse)
 	files := versionedFiles{}
 	if t.hasOldEntries() {
 		files = s.filesOf(t, t.retentionHorizon())
@@ -97,7 +99,7 @@ type ExpireEarly struct {
 	Force  bool           `json:"force,omitempty"`  // readers' positions retain nothing
 }
 
-func (*ExpireEarly) kind() kind { return kind{"expire_early", onFollower | onFullDisk} }
+func (*ExpireEarly) kind() changeKind { return changeKind{"expire_early", onFollower | onFullDisk} }
 
 func (c *ExpireEarly) audit(*State, Result) audit.Entry {
 	e := audit.Entry{
@@ -120,7 +122,7 @@ func (c *ExpireEarly) apply(s *State) (Result, error) {
 
 	s.continuePurge()
 	for _, d := range s.TableStore.dropped.Values() {
-		if c.covers(d.table) && !d.at.After(c.Before) {
+		if c.covers(d.tableState) && !d.at.After(c.Before) {
 			s.purge(d)
 		}
 	}
@@ -128,7 +130,7 @@ func (c *ExpireEarly) apply(s *State) (Result, error) {
 		if !c.covers(t) {
 			continue
 		}
-		kept := newSelection(t, c.InUse)
+		kept := newVersionSelection(t, c.InUse)
 		kept.keepFrom(kept.currentAt(c.Before))
 		kept.keepNamed(s.time)
 		if !c.Force {
@@ -142,30 +144,30 @@ func (c *ExpireEarly) apply(s *State) (Result, error) {
 }
 
 // covers includes all tables of a bucket, because its rows are useless without their chunks.
-func (c *ExpireEarly) covers(t *table) bool {
+func (c *ExpireEarly) covers(t *tableState) bool {
 	return c.Table == "" || wire.BucketParent(c.Table) == wire.BucketParent(t.name)
 }
 
 // changesTable reports whether State.expire would change the table at a time.
-func (s *selection) changesTable(now time.Time, inUse []TableVersion) bool {
+func (s *versionSelection) changesTable(now time.Time, inUse []TableVersion) bool {
 	if s.dropsInherited || slices.Contains(s.kept, false) {
 		return true
 	}
 	t := s.table
-	dropsHolds := len(t.lastingHolds(now, inUse)) < len(t.legal)
-	dropsNames := len(t.lastingNames(now)) < len(t.named)
+	dropsHolds := len(t.lastingLegalHolds(now, inUse)) < len(t.legalHolds)
+	dropsNames := len(t.lastingNames(now)) < len(t.namedVersions)
 	return dropsHolds || dropsNames
 }
 
 // expire drops a table's versions that are not selected, and its legal holds that have ended.
-func (s *State) expire(kept *selection, inUse []TableVersion) {
+func (s *State) expire(kept *versionSelection, inUse []TableVersion) {
 	if !kept.changesTable(s.time, inUse) {
 		return
 	}
 	t := *kept.table
 	t.commits = kept.commits()
-	t.legal = t.lastingHolds(s.time, inUse)
-	t.named = t.lastingNames(s.time)
+	t.legalHolds = t.lastingLegalHolds(s.time, inUse)
+	t.namedVersions = t.lastingNames(s.time)
 	t.markLostPositions()
 	s.dropUnreferenced(&t, kept.dropsInherited)
 	t.keys = t.keys.Edit()
@@ -174,11 +176,11 @@ func (s *State) expire(kept *selection, inUse []TableVersion) {
 }
 
 // dropUnreferenced turns the segments of t that no retained version contains into garbage.
-func (s *State) dropUnreferenced(t *table, dropsInherited bool) {
+func (s *State) dropUnreferenced(t *tableState, dropsInherited bool) {
 	var gone []*Segment
 	hasRemoved := func(sum Totals) bool { return sum.removed > 0 }
 	for seg := range t.all.where(hasRemoved) {
-		if !t.sees(seg) && (dropsInherited || !t.isInherited(seg)) {
+		if !t.retainsEntry(seg) && (dropsInherited || !t.isInherited(seg)) {
 			gone = append(gone, seg)
 		}
 	}
@@ -189,7 +191,7 @@ func (s *State) dropUnreferenced(t *table, dropsInherited bool) {
 }
 
 // sharingFiles yields at least one entry for each file of the given entries that the table still references.
-func (t *table) sharingFiles(entries []*Segment) iter.Seq[*Segment] {
+func (t *tableState) sharingFiles(entries []*Segment) iter.Seq[*Segment] {
 	return func(yield func(*Segment) bool) {
 		var deletions []SegmentID
 		for _, seg := range entries {
@@ -204,8 +206,8 @@ func (t *table) sharingFiles(entries []*Segment) iter.Seq[*Segment] {
 	}
 }
 
-// sees reports whether a retained version contains a segment entry.
-func (t *table) sees(seg *Segment) bool {
+// retainsEntry reports whether a retained version contains a segment entry.
+func (t *tableState) retainsEntry(seg *Segment) bool {
 	if seg.Removed == 0 || t.isHeldEntry(seg) {
 		return true
 	}

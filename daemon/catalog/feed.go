@@ -59,11 +59,11 @@ func (s *State) Feed(name string) (*Feed, error) {
 		Table:     t.newest,
 		state:     s,
 		Retention: feedRetention(source.options),
-		Start:     t.number(feedStart),
-		End:       t.number(feedEnd),
-		Since:     Version(t.number(feedSince)),
+		Start:     t.positionNumber(feedStart),
+		End:       t.positionNumber(feedEnd),
+		Since:     Version(t.positionNumber(feedSince)),
 		Reached:   Version(reached.Retain),
-		IsBroken:  reached.Lost || reached.Retain == 0 || t.number(feedOrigin) != int64(s.recovery.Number),
+		IsBroken:  reached.Lost || reached.Retain == 0 || t.positionNumber(feedOrigin) != int64(s.recovery.Number),
 	}, nil
 }
 
@@ -77,8 +77,8 @@ func (s *State) HasFeed(table string) bool {
 	return s.Namespace.tables.Contains(table + wire.FeedSuffix)
 }
 
-// number returns the value of a position that holds a number, or 0.
-func (t *table) number(name string) int64 {
+// positionNumber returns the value of a position that holds a number, or 0.
+func (t *tableState) positionNumber(name string) int64 {
 	p, _ := t.positions.Get(name)
 	n, _ := strconv.ParseInt(p.Value, 10, 64)
 	return n
@@ -160,7 +160,7 @@ func (f *Feed) CheckSince(v Version) error {
 	return nil
 }
 
-func (s *State) checkSince(t *table, v Version) error {
+func (s *State) checkSince(t *tableState, v Version) error {
 	if !wire.IsFeed(t.name) {
 		return fault.Errorf(fault.InvalidArgument, "SINCE VERSION applies to a change feed, not to table %q", t.name).
 			WithHint("FROM %s%s SINCE VERSION %d", t.name, wire.FeedSuffix, v)
@@ -180,11 +180,11 @@ func (f *Feed) Gap(which string) *fault.Error {
 }
 
 // beginFeed sets the positions of an empty feed and of its source, which are unpublished copies.
-func (s *State) beginFeed(source, feed *table) {
+func (s *State) beginFeed(source, feed *tableState) {
 	version := int64(source.newest.Version)
-	set := func(t *table, name string, value, retain int64) {
+	set := func(t *tableState, name string, value, retain int64) {
 		p := wire.Position{Name: name, Value: strconv.FormatInt(value, 10), Moved: s.time, Retain: retain}
-		edit(&t.positions).Set(name, position{Position: p, Index: s.index})
+		edit(&t.positions).Set(name, storedPosition{Position: p, Index: s.index})
 	}
 	set(source, feedPosition, version, version)
 	set(feed, feedSince, version, 0)
@@ -197,7 +197,7 @@ func (s *State) beginFeed(source, feed *table) {
 }
 
 // feed completes the definition of t's change feed. It has t's field ids, so that renames and t's rules apply to it.
-func (t *table) feed(c wire.CreateTable) (*table, error) {
+func (t *tableState) feed(c wire.CreateTable) (*tableState, error) {
 	own := wire.FeedFields()
 	c.Fields = own
 	c.SortBy = []string{wire.ChangeOffsetColumn, wire.ChangeTypeColumn + " desc"}
@@ -231,8 +231,8 @@ func (t *table) feed(c wire.CreateTable) (*table, error) {
 	return feed, nil
 }
 
-// checkFollows rejects new columns of a feed if its rows or its webhooks cannot have them.
-func (t *table) checkFollows(fields []schema.Field) error {
+// checkFeedColumns rejects new columns of a feed if its rows or its webhooks cannot have them.
+func (t *tableState) checkFeedColumns(fields []schema.Field) error {
 	next := &schema.Schema{Fields: fields}
 	for _, f := range t.newest.Schema.Fields {
 		i := next.ByID(f.ID)

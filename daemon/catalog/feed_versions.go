@@ -29,7 +29,7 @@ const (
 )
 
 // retireFeed records the last version of a table that loses its name or its change feed.
-func (ts *TableStore) retireFeed(t *table) {
+func (ts *TableStore) retireFeed(t *tableState) {
 	if t.options.Changes != "" {
 		kept := lastN(ts.formerFeeds, maxFormerFeeds-1)
 		ts.formerFeeds = append(slices.Clip(kept), formerFeed{t.name, t.id, t.newest.Version})
@@ -49,13 +49,13 @@ func (ts *TableStore) lastFormerVersion(name string, except TableID) (last Versi
 
 // lastReservedVersion returns the highest version that the readers of a feed may know, if t is an earlier state or a
 // copy of their table.
-func (t *table) lastReservedVersion() Version {
+func (t *tableState) lastReservedVersion() Version {
 	reached, _ := t.positions.Get(feedPosition)
 	return max(t.newest.Version, Version(reached.Retain)) + reservedVersions
 }
 
 // lastVersionBefore returns the version after which a table from a backup begins.
-func (s *State) lastVersionBefore(restored *table) Version {
+func (s *State) lastVersionBefore(restored *tableState) Version {
 	last := s.TableStore.lastFormerVersion(restored.name, 0)
 	if restored.options.Changes != "" {
 		return max(last, restored.lastReservedVersion())

@@ -49,7 +49,7 @@ var ErrFenced = fault.Errorf(fault.Conflict,
 	"the write was abandoned by its client, or began too long ago; nothing was committed").
 	WithHint("run it again; if the error persists, check the client's clock")
 
-func (*Fence) kind() kind { return kind{"fence", routine | onFollower | onFullDisk} }
+func (*Fence) kind() changeKind { return changeKind{"fence", routine | onFollower | onFullDisk} }
 
 func (*Fence) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -97,12 +97,12 @@ func (c *Fence) mayBeForgotten(s *State, sent time.Time) bool {
 		sent = sent.Add(-ClockSlack)
 	}
 
-	if !s.forgot.Before(sent) {
+	if !s.statementsEvictedAt.Before(sent) {
 		return true
 	}
 	if c.Seq > 0 { // tables remember the statements and loads
 		for t := range s.TableStore.eachTable {
-			if !t.forgot.Before(sent) {
+			if !t.producersEvictedAt.Before(sent) {
 				return true
 			}
 		}
@@ -119,7 +119,7 @@ func (s *State) addFence(id string) error {
 				maxFences, keepFences)
 		}
 		fences.Delete(oldest)
-		s.horizon = max(s.horizon, oldest)
+		s.fenceHorizon = max(s.fenceHorizon, oldest)
 	}
 	fences.Set(id, struct{}{})
 	return nil
@@ -137,7 +137,7 @@ func (s *State) IsFenced(id string) bool {
 	if s.fences.Contains(id) {
 		return true
 	}
-	if id > s.horizon {
+	if id > s.fenceHorizon {
 		return false
 	}
 	_, isDated := wire.TimeOfID(id)
@@ -150,7 +150,7 @@ func (ts *TableStore) FindBatch(batch wire.BatchID) (in *Snapshot, v Version, fo
 	if batch.Seq == 0 {
 		return nil, 0, false
 	}
-	ts.eachTable(func(t *table) bool {
+	ts.eachTable(func(t *tableState) bool {
 		v, found = t.committedBatch(batch)
 		if found {
 			in = t.newest

@@ -105,11 +105,11 @@ func newGroupMembers() groupMembers {
 	return groupMembers{root: btree.New(&fileLayout{noValue}, nil)}
 }
 
-func (m *groupMembers) add(st *stripe) {
+func (m *groupMembers) add(st *stripeState) {
 	m.root = m.root.Update(nil, []fileEntry{{group: st.Group, id: st.ID}})
 }
 
-func (m *groupMembers) remove(st *stripe) {
+func (m *groupMembers) remove(st *stripeState) {
 	m.root = m.root.Update([]fileEntry{{group: st.Group, id: st.ID}}, nil)
 }
 
@@ -135,7 +135,7 @@ func codeTableIDs(ids *[]TableID, c *manifest.Codec) {
 	}
 }
 
-func codeStripe(p **stripe, c *manifest.Codec) {
+func codeStripe(p **stripeState, c *manifest.Codec) {
 	st := manifest.Pointer(c, p)
 	manifest.Int(c, &st.ID)
 	manifest.Int(c, &st.Group)

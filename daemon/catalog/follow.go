@@ -42,7 +42,7 @@ type Promote struct {
 	Purges []BeginPurge `json:"purges,omitempty"` // the primary cluster's purges after that backup
 }
 
-func (*Promote) kind() kind { return kind{"promote", onFollower} }
+func (*Promote) kind() changeKind { return changeKind{"promote", onFollower} }
 
 func (c *Promote) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "backup promote", Object: c.Backup}

@@ -13,7 +13,9 @@ type ForgetShards struct {
 	Shards []GarbageShards `json:"shards"`
 }
 
-func (*ForgetShards) kind() kind { return kind{"forget_shards", routine | onFollower | onFullDisk} }
+func (*ForgetShards) kind() changeKind {
+	return changeKind{"forget_shards", routine | onFollower | onFullDisk}
+}
 
 func (*ForgetShards) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -21,7 +23,7 @@ func (*ForgetShards) audit(*State, Result) audit.Entry { return audit.Entry{} }
 // is repeated.
 func (c *ForgetShards) apply(s *State) (Result, error) {
 	for _, m := range c.Shards {
-		s.Topology.forget(m.Stripe, m.Slots)
+		s.Topology.forgetGarbage(m.Stripe, m.Slots)
 	}
 	return Result{}, nil
 }
@@ -48,7 +50,7 @@ func (top *Topology) release(id SegmentID, replaced bool) {
 	}
 
 	g := top.editGroup(old.Group)
-	top.change(g, old, func(st *stripe) {
+	top.changeStripe(g, old, func(st *stripeState) {
 		st.missing = 0
 		st.gone = 0
 	})
@@ -61,11 +63,11 @@ func (top *Topology) release(id SegmentID, replaced bool) {
 	}
 
 	edit(&top.garbage).Set(at, &garbageStripe{old.Stripe, old.used(g.Scheme), replaced})
-	top.forget(at, top.lostSlots(g))
+	top.forgetGarbage(at, top.lostSlots(g))
 }
 
 // lostSlots returns a placement group's slots (shard positions) on lost disks, where no file needs to be deleted.
-func (top *Topology) lostSlots(g *group) Slots {
+func (top *Topology) lostSlots(g *groupState) Slots {
 	var lost Slots
 	for i, slot := range g.Slots {
 		if !top.diskHolds(slot.Disk) {
@@ -75,7 +77,7 @@ func (top *Topology) lostSlots(g *group) Slots {
 	return lost
 }
 
-func (top *Topology) forget(id SegmentID, slots Slots) {
+func (top *Topology) forgetGarbage(id SegmentID, slots Slots) {
 	d, ok := top.garbage.Get(id)
 	if !ok {
 		return
@@ -101,7 +103,7 @@ func (top *Topology) dropGarbageOn(disk string) {
 		}
 		for i, slot := range g.Slots {
 			if slot.Disk == disk {
-				top.forget(d.ID, slotBit(i))
+				top.forgetGarbage(d.ID, slotBit(i))
 			}
 		}
 	}

@@ -22,7 +22,7 @@ type SetGroup struct {
 	Disks   []string       `json:"disks"` // by slot
 }
 
-func (*SetGroup) kind() kind { return kind{"set_group", onFollower} }
+func (*SetGroup) kind() changeKind { return changeKind{"set_group", onFollower} }
 
 func (*SetGroup) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -34,11 +34,11 @@ func (c *SetGroup) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 
-	var g *group
+	var g *groupState
 	if exists {
 		g = s.Topology.editGroup(c.ID)
 	} else {
-		g = &group{Group: Group{ID: c.ID, Tier: c.Tier}}
+		g = &groupState{Group: Group{ID: c.ID, Tier: c.Tier}}
 		edit(&s.Topology.groups).Set(g.ID, g)
 	}
 
@@ -68,7 +68,7 @@ type RemoveGroup struct {
 	IfIndex uint64  `json:"if_index"`
 }
 
-func (*RemoveGroup) kind() kind { return kind{"remove_group", onFollower} }
+func (*RemoveGroup) kind() changeKind { return changeKind{"remove_group", onFollower} }
 
 func (*RemoveGroup) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -88,7 +88,7 @@ func (c *RemoveGroup) apply(s *State) (Result, error) {
 }
 
 // check validates a placement group's scheme and disks. old is nil for a new group.
-func (c *SetGroup) check(s *State, old *group) error {
+func (c *SetGroup) check(s *State, old *groupState) error {
 	if err := checkScheme(c.Scheme); err != nil {
 		return err
 	}
@@ -98,14 +98,14 @@ func (c *SetGroup) check(s *State, old *group) error {
 			c.ID, c.Scheme, len(c.Disks))
 	case (old == nil) != (c.IfIndex == 0), old != nil && old.Index != c.IfIndex:
 		return fault.Errorf(fault.Conflict, "placement group %d has changed since catalog index %d", c.ID, c.IfIndex)
-	case old != nil && !grows(old.Scheme, c.Scheme):
+	case old != nil && !isSchemeGrowth(old.Scheme, c.Scheme):
 		return fault.Errorf(fault.InvalidArgument, "placement group %d cannot change its scheme from %s to %s",
 			c.ID, old.Scheme, c.Scheme)
 	}
 	return c.checkSlots(s, old)
 }
 
-func (c *SetGroup) checkSlots(s *State, old *group) error {
+func (c *SetGroup) checkSlots(s *State, old *groupState) error {
 	seen := map[string]bool{}
 	for i, id := range c.Disks {
 		if seen[id] {
@@ -136,8 +136,9 @@ func (c *SetGroup) checkSlots(s *State, old *group) error {
 	return nil
 }
 
-// grows reports whether a placement group can change its scheme in place: only the number of copies can increase.
-func grows(from, to tiering.Scheme) bool {
+// isSchemeGrowth reports whether a placement group can change its scheme in place: only the number of copies can
+// increase.
+func isSchemeGrowth(from, to tiering.Scheme) bool {
 	return from == to || (from.Data == 1 && to.Data == 1 && to.Parity > from.Parity)
 }
 
@@ -150,13 +151,13 @@ func checkScheme(sc tiering.Scheme) error {
 
 // moveSlot assigns a placement group's slot (shard position) to another disk. The old disk keeps its shards until all
 // have moved.
-func (top *Topology) moveSlot(g *group, i int, disk string) {
+func (top *Topology) moveSlot(g *groupState, i int, disk string) {
 	old := g.Slots[i].Disk
 	g.Slots[i] = Slot{Disk: disk}
 	if top.diskHolds(old) {
 		g.Slots[i].From = old
 	}
-	top.eachStripe(g, i, func(st *stripe) {
+	top.eachStripe(g, i, func(st *stripeState) {
 		if g.Slots[i].From != "" {
 			st.gone |= st.missing & slotBit(i)
 		}
@@ -166,38 +167,38 @@ func (top *Topology) moveSlot(g *group, i int, disk string) {
 }
 
 // revertSlot cancels the move of a placement group's slot (shard position), and assigns it to its old disk again.
-func (top *Topology) revertSlot(g *group, i int) {
+func (top *Topology) revertSlot(g *groupState, i int) {
 	g.Slots[i] = Slot{Disk: g.Slots[i].From}
-	top.eachStripe(g, i, func(st *stripe) {
+	top.eachStripe(g, i, func(st *stripeState) {
 		st.missing = (st.missing &^ slotBit(i)) | (st.gone & slotBit(i))
 		st.gone &^= slotBit(i)
 	})
 }
 
 // markSlotMissing marks shard i of every stripe in a placement group as missing.
-func (top *Topology) markSlotMissing(g *group, i int) {
-	top.eachStripe(g, i, func(st *stripe) { st.missing |= slotBit(i) })
+func (top *Topology) markSlotMissing(g *groupState, i int) {
+	top.eachStripe(g, i, func(st *stripeState) { st.missing |= slotBit(i) })
 }
 
 // endMove forgets the old disk of a placement group's moving slot (shard position), because that disk is lost or no
 // longer needed.
-func (top *Topology) endMove(g *group, i int) {
+func (top *Topology) endMove(g *groupState, i int) {
 	g.Slots[i].From = ""
-	top.eachStripe(g, i, func(st *stripe) { st.gone &^= slotBit(i) })
+	top.eachStripe(g, i, func(st *stripeState) { st.gone &^= slotBit(i) })
 }
 
 // finishMove completes the move of a placement group's slot (shard position) if the new disk has all its shards.
-func (top *Topology) finishMove(g *group, i int) {
+func (top *Topology) finishMove(g *groupState, i int) {
 	if g.load.Missing[i] == 0 && g.Slots[i].From != "" {
 		top.endMove(g, i)
 	}
 }
 
 // eachStripe applies change to every stripe of a placement group that has a shard at the position slot.
-func (top *Topology) eachStripe(g *group, slot int, change func(*stripe)) {
+func (top *Topology) eachStripe(g *groupState, slot int, change func(*stripeState)) {
 	for id := range top.members.of(g.ID, 0) {
 		if st, _ := top.stripes.Get(id); st.used(g.Scheme).Has(slot) {
-			top.change(g, st, change)
+			top.changeStripe(g, st, change)
 		}
 	}
 }
@@ -226,8 +227,8 @@ func (top *Topology) markDiskMissing(id string) {
 }
 
 // groupsOn returns the placement groups that use a disk, or are still moving shards off it.
-func (top *Topology) groupsOn(disk string) []*group {
-	var on []*group
+func (top *Topology) groupsOn(disk string) []*groupState {
+	var on []*groupState
 	for _, g := range top.groups.Values() {
 		if g.usesDisk(disk) {
 			on = append(on, g)
@@ -236,7 +237,7 @@ func (top *Topology) groupsOn(disk string) []*group {
 	return on
 }
 
-func (g *group) usesDisk(disk string) bool {
+func (g *groupState) usesDisk(disk string) bool {
 	return slices.ContainsFunc(g.Slots, func(s Slot) bool { return s.Disk == disk || s.From == disk })
 }
 

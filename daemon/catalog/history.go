@@ -73,7 +73,7 @@ func (s *State) Stored(name, id string, schemaID int, segments []string) (*Snaps
 
 // undoneAt returns a test for the entries whose commit was rolled back or truncated as of a version. On a second site,
 // it also holds for the entries that a backup has ended, because each backup has all tombstones that still count.
-func (t *table) undoneAt(at *Snapshot) func(*Segment) bool {
+func (t *tableState) undoneAt(at *Snapshot) func(*Segment) bool {
 	v := at.Version
 	var rollbacks [][2]Version // each has undone the versions between these
 	for _, c := range slices.Backward(t.commits.View()) {

@@ -103,7 +103,7 @@ func (c *TableCopy) snapshotOperation(entry *Commit, added []*Segment, changed i
 
 // allowDeleteFiles upgrades a table from Iceberg's format version 1, which cannot represent deleted rows. t must be a
 // copy.
-func (t *table) allowDeleteFiles() {
+func (t *tableState) allowDeleteFiles() {
 	if t.options.Properties[wire.FormatProperty] == "1" {
 		t.options.Properties = t.options.Properties.With(wire.PropertyChanges{wire.FormatProperty: new("2")})
 	}

@@ -11,7 +11,7 @@ func init() { register(&CreateJoin{}, &RevokeJoin{}, &AdmitNode{}) }
 // CreateJoin stores a join token.
 type CreateJoin auth.JoinSecret
 
-func (*CreateJoin) kind() kind { return kind{"create_join", onFollower} }
+func (*CreateJoin) kind() changeKind { return changeKind{"create_join", onFollower} }
 
 func (c *CreateJoin) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "cluster token", Object: c.ID}
@@ -26,7 +26,7 @@ type RevokeJoin struct {
 	ID string `json:"id"`
 }
 
-func (*RevokeJoin) kind() kind { return kind{"revoke_join", onFollower | onFullDisk} }
+func (*RevokeJoin) kind() changeKind { return changeKind{"revoke_join", onFollower | onFullDisk} }
 
 func (c *RevokeJoin) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "cluster token revoke", Object: c.ID}
@@ -44,7 +44,7 @@ type AdmitNode struct {
 	Node RegisterNode `json:"node"` // without disks, which the node registers when it starts
 }
 
-func (*AdmitNode) kind() kind { return kind{"admit_node", onFollower} }
+func (*AdmitNode) kind() changeKind { return changeKind{"admit_node", onFollower} }
 
 func (c *AdmitNode) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "node join", Object: c.Node.Name, Detail: "join token " + c.Join}

@@ -69,7 +69,9 @@ func (s *State) KeyActivationIsDue() bool {
 // SetKeyRing replaces the key ring by a later revision that has all its keys.
 type SetKeyRing crypt.Ring
 
-func (*SetKeyRing) kind() kind { return kind{"set_key_ring", routine | onFollower | onFullDisk} }
+func (*SetKeyRing) kind() changeKind {
+	return changeKind{"set_key_ring", routine | onFollower | onFullDisk}
+}
 
 func (c *SetKeyRing) audit(before *State, _ Result) audit.Entry {
 	if !before.Keys.IsEncrypted() || before.Keys.Ring.Newest == c.Newest {
@@ -104,7 +106,9 @@ type NoteKeyRing struct {
 	NodeKeys
 }
 
-func (*NoteKeyRing) kind() kind { return kind{"note_key_ring", routine | onFollower | onFullDisk} }
+func (*NoteKeyRing) kind() changeKind {
+	return changeKind{"note_key_ring", routine | onFollower | onFullDisk}
+}
 
 func (*NoteKeyRing) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -126,7 +130,9 @@ type NoteArchiveKeyRing struct {
 	Revision int64  `json:"revision"`
 }
 
-func (*NoteArchiveKeyRing) kind() kind { return kind{"note_archive_key_ring", routine | onFollower} }
+func (*NoteArchiveKeyRing) kind() changeKind {
+	return changeKind{"note_archive_key_ring", routine | onFollower}
+}
 
 func (*NoteArchiveKeyRing) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -143,8 +149,8 @@ type ConfirmMasterKey struct {
 	Fingerprint string `json:"fingerprint"`
 }
 
-func (*ConfirmMasterKey) kind() kind {
-	return kind{"confirm_master_key", routine | onFollower | onFullDisk}
+func (*ConfirmMasterKey) kind() changeKind {
+	return changeKind{"confirm_master_key", routine | onFollower | onFullDisk}
 }
 
 func (c *ConfirmMasterKey) audit(*State, Result) audit.Entry {

@@ -106,7 +106,7 @@ type MarkLaterRowsLoaded struct {
 	ID string `json:"id"`
 }
 
-func (*MarkLaterRowsLoaded) kind() kind { return kind{"mark_later_rows_loaded", 0} }
+func (*MarkLaterRowsLoaded) kind() changeKind { return changeKind{"mark_later_rows_loaded", 0} }
 
 func (*MarkLaterRowsLoaded) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -124,7 +124,9 @@ func (c *MarkLaterRowsLoaded) apply(s *State) (Result, error) {
 // see.
 type DiscardLaterRows struct{}
 
-func (*DiscardLaterRows) kind() kind { return kind{"discard_later_rows", onFollower | onFullDisk} }
+func (*DiscardLaterRows) kind() changeKind {
+	return changeKind{"discard_later_rows", onFollower | onFullDisk}
+}
 
 func (*DiscardLaterRows) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "recover discard"}

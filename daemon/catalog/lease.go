@@ -31,7 +31,7 @@ type HoldSegments struct {
 	IsCommitLease bool `json:"commit_lease,omitempty"`
 }
 
-func (*HoldSegments) kind() kind { return kind{"hold_segments", routine | onFollower} }
+func (*HoldSegments) kind() changeKind { return changeKind{"hold_segments", routine | onFollower} }
 
 func (*HoldSegments) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -49,13 +49,15 @@ func (c *HoldSegments) apply(s *State) (Result, error) {
 	}
 
 	t := *old
-	t.holds = t.holdsBeside(c.ID, s.time)
-	renewed := slices.ContainsFunc(old.holds, func(h hold) bool { return h.ID == c.ID && h.Until.After(s.time) })
+	t.leases = t.leasesExcept(c.ID, s.time)
+	renewed := slices.ContainsFunc(old.leases, func(h segmentLease) bool {
+		return h.ID == c.ID && h.Until.After(s.time)
+	})
 	if c.For > 0 {
 		if err := c.check(s, &t); err != nil && !renewed {
 			return Result{}, err
 		}
-		t.holds = append(t.holds, hold{
+		t.leases = append(t.leases, segmentLease{
 			ID:            c.ID,
 			Until:         s.time.Add(c.For),
 			Version:       c.Version,
@@ -76,8 +78,9 @@ const (
 	maxHolds = 1000 // per table
 )
 
-// hold is a short lease that protects segments from concurrent merges or changes. Its JSON is part of the disk format.
-type hold struct {
+// segmentLease is a short lease that protects segments from concurrent merges or changes. Its JSON is part of the disk
+// format.
+type segmentLease struct {
 	ID            string      `json:"id"`
 	Until         time.Time   `json:"until"`
 	Version       Version     `json:"version,omitempty"`
@@ -85,17 +88,17 @@ type hold struct {
 	IsCommitLease bool        `json:"commit_lease,omitempty"`
 }
 
-// against reports whether the lease blocks a commit that changes a segment.
-func (h hold) against(seg *Segment, merges bool) bool {
-	if h.Version == 0 { // a merge holds the lease
-		return slices.Contains(h.Segments, seg.ID)
+// blocks reports whether the lease blocks a commit that changes a segment.
+func (l segmentLease) blocks(seg *Segment, merges bool) bool {
+	if l.Version == 0 { // a merge holds the lease
+		return slices.Contains(l.Segments, seg.ID)
 	}
-	return merges && seg.Added <= h.Version
+	return merges && seg.Added <= l.Version
 }
 
-// holdsBeside returns the table's unexpired segment leases, except the lease with this id.
-func (t *table) holdsBeside(id string, now time.Time) (others []hold) {
-	for _, h := range t.holds {
+// leasesExcept returns the table's unexpired segment leases, except the lease with this id.
+func (t *tableState) leasesExcept(id string, now time.Time) (others []segmentLease) {
+	for _, h := range t.leases {
 		if h.ID != id && h.Until.After(now) {
 			others = append(others, h)
 		}
@@ -105,10 +108,10 @@ func (t *table) holdsBeside(id string, now time.Time) (others []hold) {
 
 // check rejects a segment lease if the table has too many, or the segments are already merged or leased. t has the
 // other leases.
-func (c *HoldSegments) check(s *State, t *table) error {
-	if len(t.holds) >= maxHolds {
+func (c *HoldSegments) check(s *State, t *tableState) error {
+	if len(t.leases) >= maxHolds {
 		return fault.Errorf(fault.LimitExceeded,
-			"too many concurrent statements and merges (%d) hold segments of table %q", len(t.holds), t.name)
+			"too many concurrent statements and merges (%d) hold segments of table %q", len(t.leases), t.name)
 	}
 	if c.Version > 0 {
 		if t.mergedSince(c.Version) {
@@ -117,12 +120,12 @@ func (c *HoldSegments) check(s *State, t *table) error {
 		}
 		return nil
 	}
-	return s.TableStore.checkFreeOfHolds(s.time, t, c.ID, c.Segments, true /* merges */)
+	return s.TableStore.checkNotLeased(s.time, t, c.ID, c.Segments, true /* merges */)
 }
 
-// checkFreeOfHolds rejects a commit or lease that affects segments under another lease.
-func (ts *TableStore) checkFreeOfHolds(now time.Time, t *table, id string, changed []SegmentID, merges bool) error {
-	others := t.holdsBeside(id, now)
+// checkNotLeased rejects a commit or lease that affects segments under another lease.
+func (ts *TableStore) checkNotLeased(now time.Time, t *tableState, id string, changed []SegmentID, merges bool) error {
+	others := t.leasesExcept(id, now)
 	if len(others) == 0 {
 		return nil
 	}
@@ -132,7 +135,7 @@ func (ts *TableStore) checkFreeOfHolds(now time.Time, t *table, id string, chang
 			continue
 		}
 		for _, lease := range others {
-			if lease.against(seg, merges) {
+			if lease.blocks(seg, merges) {
 				return ErrLeased
 			}
 		}
@@ -141,7 +144,7 @@ func (ts *TableStore) checkFreeOfHolds(now time.Time, t *table, id string, chang
 }
 
 // mergedSince reports whether merges have replaced segments after a version.
-func (t *table) mergedSince(v Version) bool {
+func (t *tableState) mergedSince(v Version) bool {
 	commits := t.commits.View()
 	for i := len(commits) - 1; i >= 0 && commits[i].Version > v; i-- {
 		if commits[i].Operation == OperationMerge {
@@ -164,7 +167,7 @@ func (s *State) HeldVersion(table TableID, now time.Time) (newest Version) {
 	if !ok {
 		return 0
 	}
-	for _, h := range t.holds {
+	for _, h := range t.leases {
 		if h.Until.After(now) && h.Until.After(s.time) {
 			newest = max(newest, h.Version)
 		}
@@ -185,7 +188,7 @@ func (s *State) CommitLeases(table TableID) (leases []CommitLease) {
 	if !ok {
 		return nil
 	}
-	for _, h := range t.holds {
+	for _, h := range t.leases {
 		if h.IsCommitLease && h.Until.After(s.time) {
 			leases = append(leases, CommitLease{h.ID, min(h.Until.Sub(s.time), MaxHold)})
 		}

@@ -30,7 +30,7 @@ type legalHold struct {
 // SetHold sets a legal hold, or extends the hold with the same name.
 type SetHold wire.SetHold
 
-func (*SetHold) kind() kind { return kind{"set_hold", 0} }
+func (*SetHold) kind() changeKind { return changeKind{"set_hold", 0} }
 
 func (c *SetHold) audit(before *State, _ Result) audit.Entry {
 	on := "table " + c.Table
@@ -63,7 +63,7 @@ func (c *SetHold) apply(s *State) (Result, error) {
 
 	t := *old
 	t.putLegalHold(next, s.time)
-	if len(t.legal) > maxHolds {
+	if len(t.legalHolds) > maxHolds {
 		return Result{}, fault.Errorf(fault.LimitExceeded, "table %q has %d holds, which is the limit",
 			t.name, maxHolds).
 			WithHint("tarn hold list")
@@ -88,7 +88,7 @@ func (c *SetHold) check() error {
 	return CheckText("hold name", c.Name, MaxIDBytes)
 }
 
-func (c *SetHold) newHold(s *State, t *table) (h legalHold, err error) {
+func (c *SetHold) newHold(s *State, t *tableState) (h legalHold, err error) {
 	h.Hold = legal.Hold{
 		Name:    c.Name,
 		Version: c.Version,
@@ -120,7 +120,7 @@ func (c *SetHold) newHold(s *State, t *table) (h legalHold, err error) {
 	}
 	vaults := c.Vaults
 	if in == nil {
-		vaults = slices.Concat(vaults, s.Vaults.known(t.vaultsOf(h)))
+		vaults = slices.Concat(vaults, s.Vaults.onlyRegistered(t.vaultsOf(h)))
 	}
 	h.Vaults, err = s.Vaults.placesOf(vaults)
 	if err != nil {
@@ -147,7 +147,7 @@ func (c *SetHold) end(now time.Time) time.Time {
 // needed.
 type ReleaseHold wire.ReleaseHold
 
-func (*ReleaseHold) kind() kind { return kind{"release_hold", onFollower} }
+func (*ReleaseHold) kind() changeKind { return changeKind{"release_hold", onFollower} }
 
 func (c *ReleaseHold) audit(before *State, _ Result) audit.Entry {
 	in, _ := before.TableStore.legalHoldNamed(before.time, c.Name)
@@ -173,7 +173,7 @@ func (c *ReleaseHold) apply(s *State) (Result, error) {
 
 // partitionNamed returns the values of a partition from its text, as in "country=DE/day=2026-12-24". Trailing values
 // may be omitted.
-func (t *table) partitionNamed(text string) (found []schema.PartitionValue, err error) {
+func (t *tableState) partitionNamed(text string) (found []schema.PartitionValue, err error) {
 	texts := map[string]string{} // by key
 	for seg := range t.live.All() {
 		for n := range seg.Partition {
@@ -203,23 +203,23 @@ func (t *table) partitionNamed(text string) (found []schema.PartitionValue, err 
 }
 
 // putLegalHold stores a legal hold in t, a copy of its table, replacing the active hold with the same name.
-func (t *table) putLegalHold(h legalHold, now time.Time) {
-	t.legal = slices.Clone(t.legal)
-	i := slices.IndexFunc(t.legal, func(old legalHold) bool { return old.Name == h.Name && old.Active(now) })
+func (t *tableState) putLegalHold(h legalHold, now time.Time) {
+	t.legalHolds = slices.Clone(t.legalHolds)
+	i := slices.IndexFunc(t.legalHolds, func(old legalHold) bool { return old.Name == h.Name && old.Active(now) })
 	if i < 0 {
-		t.legal = append(t.legal, h)
+		t.legalHolds = append(t.legalHolds, h)
 		return
 	}
-	t.legal[i] = h
+	t.legalHolds[i] = h
 }
 
 // legalHoldNamed finds an active legal hold by name, and its table. The table is nil if there is none.
-func (ts *TableStore) legalHoldNamed(now time.Time, name string) (in *table, found legalHold) {
-	ts.tables.Scan(func(_ TableID, t *table) bool {
-		i := slices.IndexFunc(t.legal, func(h legalHold) bool { return h.Name == name && h.Active(now) })
+func (ts *TableStore) legalHoldNamed(now time.Time, name string) (in *tableState, found legalHold) {
+	ts.tables.Scan(func(_ TableID, t *tableState) bool {
+		i := slices.IndexFunc(t.legalHolds, func(h legalHold) bool { return h.Name == name && h.Active(now) })
 		if i >= 0 {
 			in = t
-			found = t.legal[i]
+			found = t.legalHolds[i]
 		}
 		return in == nil
 	})
@@ -229,8 +229,8 @@ func (ts *TableStore) legalHoldNamed(now time.Time, name string) (in *table, fou
 // LegalHolds returns the legal holds that have not ended, ordered by name.
 func (s *State) LegalHolds() []wire.Hold {
 	all := []wire.Hold{}
-	s.TableStore.tables.Scan(func(_ TableID, t *table) bool {
-		for _, h := range t.legal {
+	s.TableStore.tables.Scan(func(_ TableID, t *tableState) bool {
+		for _, h := range t.legalHolds {
 			if !h.Active(s.time) {
 				continue
 			}
@@ -253,9 +253,9 @@ func (s *State) LegalHolds() []wire.Hold {
 	return all
 }
 
-// checkHolds rejects a change to a table if an active legal hold forbids it, as the function forbids decides.
-func (t *table) checkHolds(now time.Time, change string, forbids func(legalHold) bool) error {
-	for _, h := range t.legal {
+// checkLegalHolds rejects a change to a table if an active legal hold forbids it, as the function forbids decides.
+func (t *tableState) checkLegalHolds(now time.Time, change string, forbids func(legalHold) bool) error {
+	for _, h := range t.legalHolds {
 		if h.Active(now) && forbids(h) {
 			return h.Refusal(change)
 		}
@@ -269,7 +269,7 @@ func (s *State) CheckHeld(table TableID, segments []*Segment) error {
 	if !ok {
 		return nil
 	}
-	return t.checkHolds(s.time, t.removal(), func(h legalHold) bool {
+	return t.checkLegalHolds(s.time, t.removalRefusal(), func(h legalHold) bool {
 		return slices.ContainsFunc(segments, func(seg *Segment) bool { return h.Covers(seg.Partition) })
 	})
 }
@@ -280,8 +280,8 @@ func (s *State) IsHeld(table TableID, seg *Segment) bool {
 	return ok && t.isHeld(seg, s.time)
 }
 
-func (t *table) isHeld(seg *Segment, now time.Time) bool {
-	return slices.ContainsFunc(t.legal, func(h legalHold) bool { return h.Active(now) && h.Covers(seg.Partition) })
+func (t *tableState) isHeld(seg *Segment, now time.Time) bool {
+	return slices.ContainsFunc(t.legalHolds, func(h legalHold) bool { return h.Active(now) && h.Covers(seg.Partition) })
 }
 
 // rows counts the rows in these segments that the legal hold covers.
@@ -296,13 +296,13 @@ func (h legalHold) rows(of []*Segment) (n int64) {
 
 // checkHeldRows rejects a commit that removes rows under a legal hold. A merge may replace their segments if the row
 // count stays the same.
-func (c *CommitSegments) checkHeldRows(s *State, t *table, changes map[SegmentID]segmentChange) error {
+func (c *CommitSegments) checkHeldRows(s *State, t *tableState, changes map[SegmentID]segmentChange) error {
 	if len(changes) > 0 && c.Operation != OperationMerge && c.Restore == nil {
 		if err := s.checkParentHolds(t); err != nil {
 			return err
 		}
 	}
-	if len(t.legal) == 0 {
+	if len(t.legalHolds) == 0 {
 		return nil
 	}
 	var before, after []*Segment
@@ -323,18 +323,22 @@ func (c *CommitSegments) checkHeldRows(s *State, t *table, changes map[SegmentID
 			after = append(after, &seg)
 		}
 	}
-	return t.checkHolds(s.time, t.removal(), func(h legalHold) bool { return h.rows(after) < h.rows(before) })
+	return t.checkLegalHolds(s.time, t.removalRefusal(), func(h legalHold) bool {
+		return h.rows(after) < h.rows(before)
+	})
 }
 
-func (t *table) removal() string { return fmt.Sprintf("rows of table %q cannot be removed", t.name) }
+func (t *tableState) removalRefusal() string {
+	return fmt.Sprintf("rows of table %q cannot be removed", t.name)
+}
 
 // checkHeldRollback rejects a rollback that removes rows under a legal hold. ended and again are the segment entries
 // that it removes and adds.
 //
 // Since a hold was set, held rows were only added. So a version from that period with the same row count has the same
 // rows, even after merges. An older version may have different rows.
-func (t *table) checkHeldRollback(now time.Time, to Version, ended, again []*Segment) error {
-	return t.checkHolds(now, t.removal(), func(h legalHold) bool {
+func (t *tableState) checkHeldRollback(now time.Time, to Version, ended, again []*Segment) error {
+	return t.checkLegalHolds(now, t.removalRefusal(), func(h legalHold) bool {
 		lost := h.rows(ended)
 		return lost > h.rows(again) || (lost > 0 && int64(to) < h.Since)
 	})
@@ -342,14 +346,14 @@ func (t *table) checkHeldRollback(now time.Time, to Version, ended, again []*Seg
 
 // checkHeldColumn rejects a change of a column, "dropped" or "renamed", in rows under a legal hold. A held version has
 // its own schema.
-func (t *table) checkHeldColumn(now time.Time, column, changed string) error {
+func (t *tableState) checkHeldColumn(now time.Time, column, changed string) error {
 	change := fmt.Sprintf("column %q of table %q cannot be %s", column, t.name, changed)
-	return t.checkHolds(now, change, func(h legalHold) bool { return h.Version == 0 })
+	return t.checkLegalHolds(now, change, func(h legalHold) bool { return h.Version == 0 })
 }
 
 // heldVersion returns the commit of a version that a legal hold keeps.
-func (t *table) heldVersion(v Version) (Commit, bool) {
-	for _, h := range t.legal {
+func (t *tableState) heldVersion(v Version) (Commit, bool) {
+	for _, h := range t.legalHolds {
 		if h.Commit != nil && h.Commit.Version == v {
 			return *h.Commit, true
 		}
@@ -358,15 +362,15 @@ func (t *table) heldVersion(v Version) (Commit, bool) {
 }
 
 // isHeldEntry reports whether a segment entry belongs to a version under a legal hold.
-func (t *table) isHeldEntry(seg *Segment) bool {
-	return slices.ContainsFunc(t.legal, func(h legalHold) bool {
+func (t *tableState) isHeldEntry(seg *Segment) bool {
+	return slices.ContainsFunc(t.legalHolds, func(h legalHold) bool {
 		return h.Commit != nil && seg.Since() <= h.Commit.Version && h.Commit.Version < seg.Removed
 	})
 }
 
-// lastingHolds returns the active legal holds, and ended holds whose version a query still reads.
-func (t *table) lastingHolds(now time.Time, inUse []TableVersion) (lasting []legalHold) {
-	for _, h := range t.legal {
+// lastingLegalHolds returns the active legal holds, and ended holds whose version a query still reads.
+func (t *tableState) lastingLegalHolds(now time.Time, inUse []TableVersion) (lasting []legalHold) {
+	for _, h := range t.legalHolds {
 		if h.Active(now) || slices.Contains(inUse, TableVersion{t.id, Version(h.Version)}) {
 			lasting = append(lasting, h)
 		}
@@ -375,8 +379,8 @@ func (t *table) lastingHolds(now time.Time, inUse []TableVersion) (lasting []leg
 }
 
 // checkHeldVersions rejects a decoded legal hold whose version or schema is missing.
-func (t *table) checkHeldVersions() error {
-	for _, h := range t.legal {
+func (t *tableState) checkHeldVersions() error {
+	for _, h := range t.legalHolds {
 		if h.Version != 0 && (h.Commit == nil || t.schemas[h.Commit.SchemaID] == nil) {
 			return fmt.Errorf("hold %q of table %q refers to a missing version or schema", h.Name, t.name)
 		}

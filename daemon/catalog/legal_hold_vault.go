@@ -12,11 +12,11 @@ import (
 // CheckMayArchive returns fault.Held if a legal hold keeps a table's segment from being archived to the named vaults.
 func (s *State) CheckMayArchive(table TableID, seg *Segment, vaults []string) error {
 	t, ok := s.TableStore.tables.Get(table)
-	if !ok || len(t.legal) == 0 {
+	if !ok || len(t.legalHolds) == 0 {
 		return nil
 	}
 	change := fmt.Sprintf("rows of table %q cannot be archived to vault %s", t.name, strings.Join(vaults, " and "))
-	return t.checkHolds(s.time, change, func(h legalHold) bool {
+	return t.checkLegalHolds(s.time, change, func(h legalHold) bool {
 		isUnapproved := func(name string) bool {
 			v, err := s.Vaults.Named(name)
 			return err != nil || h.Vaults[name] != v.Place
@@ -26,7 +26,7 @@ func (s *State) CheckMayArchive(table TableID, seg *Segment, vaults []string) er
 }
 
 // vaultsOf returns the vaults that have archived rows under a legal hold. A new hold names them.
-func (t *table) vaultsOf(h legalHold) (names []string) {
+func (t *tableState) vaultsOf(h legalHold) (names []string) {
 	for seg := range t.all.inVaults() {
 		isHeld := seg.Removed == 0 && h.Covers(seg.Partition)
 		if h.Commit != nil {
@@ -41,15 +41,15 @@ func (t *table) vaultsOf(h legalHold) (names []string) {
 }
 
 // checkVaultIsNotHeld rejects the removal of a vault that a legal hold names, while the vault has held rows.
-func (s *State) checkVaultIsNotHeld(t *table, vault string) error {
+func (s *State) checkVaultIsNotHeld(t *tableState, vault string) error {
 	change := fmt.Sprintf("vault %q has rows of table %q and cannot be removed", vault, t.name)
-	return t.checkHolds(s.time, change, func(h legalHold) bool {
+	return t.checkLegalHolds(s.time, change, func(h legalHold) bool {
 		return h.Vaults[vault] != "" && slices.Contains(t.vaultsOf(h), vault)
 	})
 }
 
-// known returns the names that are registered vaults.
-func (vs *Vaults) known(names []string) []string {
+// onlyRegistered returns the names that are registered vaults.
+func (vs *Vaults) onlyRegistered(names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !vs.isRegistered(name) })
 }
 

@@ -58,7 +58,7 @@ func (s *State) Recovered(node, id string, at time.Time, seen Epoch) *State {
 	}
 
 	first := s.Epochs.last + 1
-	s.Epochs.open.Scan(func(e Epoch, _ *epoch) bool {
+	s.Epochs.open.Scan(func(e Epoch, _ *epochState) bool {
 		first = min(first, e)
 		return true
 	})
@@ -70,7 +70,7 @@ func (s *State) Recovered(node, id string, at time.Time, seen Epoch) *State {
 	next.TableStore.changes.index = next.index
 	next.by = nil
 	next.skipReservedVersions()
-	next.Epochs.open = collections.NewMap[Epoch, *epoch]()
+	next.Epochs.open = collections.NewMap[Epoch, *epochState]()
 	next.recovery = Recovery{
 		Number:  s.recovery.Number + 1,
 		ID:      id,

@@ -28,7 +28,7 @@ func (k Keyed) isIn(v Version) bool {
 
 // rollBackKeys records in t, a copy of the table, which loads a rollback undoes or brings back. version is the
 // rollback's own.
-func (t *table) rollBackKeys(to, version Version) {
+func (t *tableState) rollBackKeys(to, version Version) {
 	t.keys = t.keys.Map(func(k Keyed) (Keyed, bool) {
 		if k.isIn(to) == k.IsUndone() {
 			k.Rollbacks = append(slices.Clip(k.Rollbacks), version)
@@ -38,7 +38,7 @@ func (t *table) rollBackKeys(to, version Version) {
 }
 
 // keysIn returns the idempotency keys of the loads that a table version includes.
-func (t *table) keysIn(v Version) collections.Window[Keyed] {
+func (t *tableState) keysIn(v Version) collections.Window[Keyed] {
 	return t.keys.Map(func(k Keyed) (Keyed, bool) { return Keyed{Version: k.Version, Content: k.Content}, k.isIn(v) })
 }
 
@@ -75,10 +75,10 @@ func (ts *TableStore) Loads(id TableID) (l Loads) {
 			l.Keys = append(l.Keys, LoadKey{key, k.Content})
 		}
 	})
-	t.producers.Each(func(id string, p producer) {
+	t.producers.Each(func(id string, p producerState) {
 		l.Producers = append(l.Producers, LastBatch{id, p.seq, p.at.UnixNano()})
 	})
-	l.Evicted = t.forgot
+	l.Evicted = t.producersEvictedAt
 	return l
 }
 
@@ -117,7 +117,7 @@ func (l Loads) check() error {
 
 // replaceLoads changes the records of t, a copy of the table. The new records refer to the version that copies their
 // rows.
-func (t *table) replaceLoads(forget, remember Loads, version Version) {
+func (t *tableState) replaceLoads(forget, remember Loads, version Version) {
 	t.keys = t.keys.Edit()
 	for _, k := range forget.Keys {
 		t.keys.Delete(k.Key)
@@ -132,7 +132,7 @@ func (t *table) replaceLoads(forget, remember Loads, version Version) {
 	}
 	for _, b := range remember.Producers {
 		at := time.Unix(0, b.UnixNanos).UTC()
-		t.producers.Put(b.Producer, producer{seq: b.Seq, version: version, at: at})
+		t.producers.Put(b.Producer, producerState{seq: b.Seq, version: version, at: at})
 	}
-	t.forgot = remember.Evicted.UTC()
+	t.producersEvictedAt = remember.Evicted.UTC()
 }

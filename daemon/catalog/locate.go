@@ -145,7 +145,7 @@ func (top *Topology) Locate(id SegmentID) (Location, bool) {
 	return top.location(st, max(0, st.slotOf(id))), true
 }
 
-func (top *Topology) location(st *stripe, slot int) Location {
+func (top *Topology) location(st *stripeState, slot int) Location {
 	g, _ := top.groups.Get(st.Group)
 	return Location{
 		Stripe:      &st.Stripe,
@@ -209,7 +209,7 @@ func (s *State) Verdict(disk string, f ShardFile) Verdict {
 		at, _ = s.Topology.shards.Get(f.ID)
 	}
 	if st, ok := s.Topology.stripes.Get(at); ok {
-		return s.Topology.belongs(disk, st, f, s.recovery.isRecent(s.time))
+		return s.Topology.shardVerdict(disk, st, f, s.recovery.isRecent(s.time))
 	}
 	if _, gone := s.Topology.garbage.Get(at); gone {
 		return Trash
@@ -234,11 +234,11 @@ func (s *State) OwnedBy(node string, e Epoch, f ShardFile) bool {
 	return open && epoch.node == node && f.ID.Epoch() == e && !committed
 }
 
-// belongs decides whether to keep a shard file of a stripe that is in use. A shard on the wrong disk may still be
+// shardVerdict decides whether to keep a shard file of a stripe that is in use. A shard on the wrong disk may still be
 // needed: an evicted disk can return with shards that were not rebuilt yet, or a catalog recovery may have lost a move
 // between disks. So the file stays until the stripe is complete on readable disks, and until all nodes had time to
 // report missing shards after a recovery.
-func (top *Topology) belongs(disk string, st *stripe, f ShardFile, recovering bool) Verdict {
+func (top *Topology) shardVerdict(disk string, st *stripeState, f ShardFile, recovering bool) Verdict {
 	g, _ := top.groups.Get(st.Group)
 	for i, slot := range g.Slots {
 		if slot.Disk != disk && slot.From != disk {

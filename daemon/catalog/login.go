@@ -14,7 +14,7 @@ func init() { register(&SetProvider{}, &Login{}, &Logout{}) }
 // SetProvider replaces or removes the identity provider. The proposer has validated it.
 type SetProvider wire.SetProvider
 
-func (*SetProvider) kind() kind { return kind{"set_provider", onFollower | onFullDisk} }
+func (*SetProvider) kind() changeKind { return changeKind{"set_provider", onFollower | onFullDisk} }
 
 func (c *SetProvider) audit(*State, Result) audit.Entry {
 	if c.Provider == nil {
@@ -36,7 +36,7 @@ type Login struct {
 	Renews   string           `json:"renews,omitempty"` // the id of a token, which must not have been revoked
 }
 
-func (*Login) kind() kind { return kind{"login", onFollower | onFullDisk | routine} }
+func (*Login) kind() changeKind { return changeKind{"login", onFollower | onFullDisk | routine} }
 
 func (c *Login) audit(before *State, _ Result) audit.Entry {
 	detail := "token " + c.Token.ID
@@ -91,7 +91,7 @@ type Logout struct {
 	Token string `json:"token"` // its id
 }
 
-func (*Logout) kind() kind { return kind{"logout", onFollower | onFullDisk | routine} }
+func (*Logout) kind() changeKind { return changeKind{"logout", onFollower | onFullDisk | routine} }
 
 func (c *Logout) audit(before *State, _ Result) audit.Entry {
 	return audit.Entry{Change: "user logout", Object: before.trust.Tokens[c.Token].Name, Detail: "token " + c.Token}

@@ -19,7 +19,9 @@ type SetMaintenance struct {
 	For  time.Duration `json:"for,omitempty"` // from the time of the command; 0: end the maintenance
 }
 
-func (*SetMaintenance) kind() kind { return kind{"set_maintenance", onFollower | onFullDisk} }
+func (*SetMaintenance) kind() changeKind {
+	return changeKind{"set_maintenance", onFollower | onFullDisk}
+}
 
 func (c *SetMaintenance) audit(before *State, _ Result) audit.Entry {
 	detail := "end"

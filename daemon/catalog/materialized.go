@@ -43,7 +43,7 @@ func checkViewOptions(o wire.TableOptions) error {
 	return CheckText("view query", o.View.Query, maxViewBytes)
 }
 
-func (t *table) checkViewAlter(a wire.AlterTable, next *table) error {
+func (t *tableState) checkViewAlter(a wire.AlterTable, next *tableState) error {
 	if next.lastSchema() == t.lastSchema() || a.Column.IsComment() {
 		return nil
 	}
@@ -51,7 +51,7 @@ func (t *table) checkViewAlter(a wire.AlterTable, next *table) error {
 }
 
 // setRefreshInterval changes t, an unpublished copy.
-func (t *table) setRefreshInterval(a wire.AlterTable) error {
+func (t *tableState) setRefreshInterval(a wire.AlterTable) error {
 	if t.options.View == nil || *a.RefreshEvery < 0 {
 		return fault.Errorf(fault.InvalidArgument, "REFRESH EVERY needs a materialized view and a positive interval").
 			WithState(fault.WrongObjectType)
@@ -62,7 +62,7 @@ func (t *table) setRefreshInterval(a wire.AlterTable) error {
 }
 
 // checkReplaces rejects the replacement of a table by a materialized view, and the reverse. t may be nil.
-func (t *table) checkReplaces(c wire.CreateTable) error {
+func (t *tableState) checkReplaces(c wire.CreateTable) error {
 	if t == nil || (t.options.View == nil) == (c.Options.View == nil) {
 		return nil
 	}

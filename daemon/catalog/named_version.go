@@ -25,11 +25,11 @@ var versionName = regexp.MustCompile(`^\pL[\pL\pN_.-]*$`)
 
 const maxVersionName = 128 // characters
 
-func (c *NameVersion) kind() kind {
+func (c *NameVersion) kind() changeKind {
 	if c.Drop {
-		return kind{"name_version", onFullDisk}
+		return changeKind{"name_version", onFullDisk}
 	}
-	return kind{"name_version", 0}
+	return changeKind{"name_version", 0}
 }
 
 func (c *NameVersion) audit(*State, Result) audit.Entry {
@@ -45,14 +45,15 @@ func (c *NameVersion) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 	t := *old
-	t.named = slices.DeleteFunc(t.lastingNames(s.time), func(n wire.NamedVersion) bool { return n.Name == c.Name })
+	hasName := func(n wire.NamedVersion) bool { return n.Name == c.Name }
+	t.namedVersions = slices.DeleteFunc(t.lastingNames(s.time), hasName)
 
 	var named wire.NamedVersion
 	if c.Drop {
 		named, err = old.versionNamed(c.Name, s.time)
 	} else {
 		named, err = c.resolve(s, old)
-		t.named = append(t.named, named)
+		t.namedVersions = append(t.namedVersions, named)
 	}
 	if err != nil {
 		return Result{}, err
@@ -62,7 +63,7 @@ func (c *NameVersion) apply(s *State) (Result, error) {
 }
 
 // resolve returns the new named version. Naming the same version again changes only the expiry.
-func (c *NameVersion) resolve(s *State, t *table) (named wire.NamedVersion, _ error) {
+func (c *NameVersion) resolve(s *State, t *tableState) (named wire.NamedVersion, _ error) {
 	at, err := s.Snapshot(c.Table, c.At)
 	if err != nil {
 		return named, err
@@ -76,7 +77,7 @@ func (c *NameVersion) resolve(s *State, t *table) (named wire.NamedVersion, _ er
 }
 
 // check rejects an invalid name, and a table or version that cannot get it.
-func (c *NameVersion) check(s *State, t *table, at *Snapshot) error {
+func (c *NameVersion) check(s *State, t *tableState, at *Snapshot) error {
 	old, missing := t.versionNamed(c.Name, s.time)
 	_, isRetained := findVersion(t.commits.View(), at.Version)
 	switch {
@@ -108,7 +109,7 @@ func (c *NameVersion) check(s *State, t *table, at *Snapshot) error {
 	return t.checkComplete(at)
 }
 
-func (t *table) versionNamed(name string, now time.Time) (wire.NamedVersion, error) {
+func (t *tableState) versionNamed(name string, now time.Time) (wire.NamedVersion, error) {
 	for _, n := range t.lastingNames(now) {
 		if n.Name == name {
 			return n, nil
@@ -120,8 +121,8 @@ func (t *table) versionNamed(name string, now time.Time) (wire.NamedVersion, err
 }
 
 // lastingNames returns the named versions that have not expired at a time.
-func (t *table) lastingNames(now time.Time) (lasting []wire.NamedVersion) {
-	for _, n := range t.named {
+func (t *tableState) lastingNames(now time.Time) (lasting []wire.NamedVersion) {
+	for _, n := range t.namedVersions {
 		if n.Until.IsZero() || now.Before(n.Until) {
 			lasting = append(lasting, n)
 		}
@@ -130,7 +131,7 @@ func (t *table) lastingNames(now time.Time) (lasting []wire.NamedVersion) {
 }
 
 // keepNamed selects the named versions that have not expired at a time.
-func (s *selection) keepNamed(now time.Time) {
+func (s *versionSelection) keepNamed(now time.Time) {
 	for _, n := range s.table.lastingNames(now) {
 		if i, found := findVersion(s.versions, Version(n.Version)); found {
 			s.keep(i)
@@ -139,7 +140,7 @@ func (s *selection) keepNamed(now time.Time) {
 }
 
 // checkNoNames rejects dropping a table with named versions, which would be deleted with it.
-func (t *table) checkNoNames(now time.Time) error {
+func (t *tableState) checkNoNames(now time.Time) error {
 	lasting := t.lastingNames(now)
 	if len(lasting) == 0 {
 		return nil

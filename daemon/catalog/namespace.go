@@ -63,11 +63,11 @@ func (ns *Namespace) CreatedSchemas() []string { return ns.schemas.Keys() }
 // HasSchema reports whether a schema exists.
 func (ns *Namespace) HasSchema(name string) bool {
 	_, created := ns.schemas.Get(name)
-	return created || wire.IsDefaultSchema(name) || wire.IsSystemSchema(name) || len(ns.in(name)) > 0
+	return created || wire.IsDefaultSchema(name) || wire.IsSystemSchema(name) || len(ns.namesInSchema(name)) > 0
 }
 
-// in returns the names of the tables and views in a schema.
-func (ns *Namespace) in(schemaName string) []string {
+// namesInSchema returns the names of the tables and views in a schema.
+func (ns *Namespace) namesInSchema(schemaName string) []string {
 	var found []string
 	prefix := schemaName + "."
 	add := func(name string) bool {
@@ -166,7 +166,7 @@ func notATable(name string) error {
 }
 
 // renameTable gives t, a copy of a table, another name. It returns a description for the table's history.
-func (ns *Namespace) renameTable(t *table, to string) (string, error) {
+func (ns *Namespace) renameTable(t *tableState, to string) (string, error) {
 	if err := checkTableName(to); err != nil {
 		return "", err
 	}

@@ -25,7 +25,7 @@ type RegisterNode struct {
 	Disks     []DiskFacts   `json:"disks,omitempty"`    // all disks of the node
 }
 
-func (*RegisterNode) kind() kind { return kind{"register_node", onFollower | onFullDisk} }
+func (*RegisterNode) kind() changeKind { return changeKind{"register_node", onFollower | onFullDisk} }
 
 func (*RegisterNode) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -112,7 +112,7 @@ type SetNodeState struct {
 	Reason string    `json:"reason,omitempty"`
 }
 
-func (*SetNodeState) kind() kind { return kind{"set_node_state", onFollower} }
+func (*SetNodeState) kind() changeKind { return changeKind{"set_node_state", onFollower} }
 
 func (c *SetNodeState) audit(before *State, _ Result) audit.Entry {
 	if c.State != NodeLost {
@@ -155,7 +155,7 @@ type RemoveNode struct {
 	Node string `json:"node"`
 }
 
-func (*RemoveNode) kind() kind { return kind{"remove_node", onFollower} }
+func (*RemoveNode) kind() changeKind { return changeKind{"remove_node", onFollower} }
 
 func (c *RemoveNode) audit(before *State, _ Result) audit.Entry {
 	return audit.Entry{Change: "node remove", Object: before.Topology.nodeName(c.Node)}
@@ -234,15 +234,15 @@ func (top *Topology) Node(id string) (*Node, bool) { return top.nodes.Get(id) }
 // may be empty.
 func CheckNodeNames(name, zone string) error {
 	if !credential.IsName(name) {
-		return misnamed("node", "--name", name)
+		return errInvalidName("node", "--name", name)
 	}
 	if zone != "" && !credential.IsName(zone) {
-		return misnamed("zone", "--zone", zone)
+		return errInvalidName("zone", "--zone", zone)
 	}
 	return nil
 }
 
-func misnamed(what, flag, name string) error {
+func errInvalidName(what, flag, name string) error {
 	return fault.Errorf(fault.InvalidArgument, "%s cannot be the name of a %s", credential.Quote(name), what).
 		WithHint("%s: %s %s1", credential.NameRule, flag, what)
 }

@@ -9,7 +9,7 @@ import (
 
 // checkNoncanonical rejects a commit if a numeric column was converted to text after the input was parsed: the rows
 // would have 17850 where the file has 17850.0. A retry parses the column as text.
-func (t *table) checkNoncanonical(c *CommitSegments) error {
+func (t *tableState) checkNoncanonical(c *CommitSegments) error {
 	read := t.schemas[c.SchemaID]
 	now := t.newest.Schema
 	for _, id := range c.Noncanonical {
@@ -26,7 +26,7 @@ func (t *table) checkNoncanonical(c *CommitSegments) error {
 
 // noteNoncanonical records in the table options that loaded files had integers such as 17850.0 in these columns, which
 // prevents their automatic conversion to text. t must be a copy.
-func (t *table) noteNoncanonical(ids []int32) {
+func (t *tableState) noteNoncanonical(ids []int32) {
 	for _, id := range ids {
 		i := t.newest.Schema.ByID(id)
 		if i < 0 {

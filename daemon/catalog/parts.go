@@ -24,7 +24,7 @@ type CommandPart struct {
 	Last  bool   `json:"last,omitempty"`
 }
 
-func (*CommandPart) kind() kind { return kind{"command_part", onFollower} }
+func (*CommandPart) kind() changeKind { return changeKind{"command_part", onFollower} }
 
 func (*CommandPart) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -75,8 +75,8 @@ func (c Command) Parts(of string) (all []Command, err error) {
 	return all, nil
 }
 
-// parts has the chunks applied so far of a command that is too large for one Raft log entry.
-type parts struct {
+// partialCommand has the chunks applied so far of a command that is too large for one Raft log entry.
+type partialCommand struct {
 	since time.Time
 	bytes [][]byte
 }

@@ -15,7 +15,7 @@ import (
 func init() { register(&MovePosition{}) }
 
 // MovePosition changes a named value of a table by compare-and-set; see wire.MovePosition. It adds no table version. A
-// Transaction commits it together with rows. See docs/internals/streams.md.
+// Transaction commits it together with rows. See docs/internals/catalog.md.
 type MovePosition struct {
 	Table  TableID `json:"table"`
 	Name   string  `json:"name"`
@@ -40,7 +40,7 @@ const (
 // the state table of a replication, which has a position for each table.
 const MaxTopicPositions = 25_000
 
-func (t *table) maxPositions() int {
+func (t *tableState) maxPositions() int {
 	if t.options.Topic.Format != "" || wire.IsFeed(t.name) || wire.IsSyncState(t.name) {
 		return MaxTopicPositions
 	}
@@ -52,7 +52,7 @@ func (t *table) maxPositions() int {
 func IsOwnPosition(name string) bool { return strings.HasPrefix(name, "$") }
 
 // dropPositions removes the positions with a prefix from t, a copy of a table.
-func (t *table) dropPositions(prefix string) {
+func (t *tableState) dropPositions(prefix string) {
 	for _, name := range t.positions.Keys() {
 		if strings.HasPrefix(name, prefix) {
 			edit(&t.positions).Delete(name)
@@ -60,19 +60,21 @@ func (t *table) dropPositions(prefix string) {
 	}
 }
 
-func newPositions() collections.Map[string, position] { return collections.NewMap[string, position]() }
+func newPositions() collections.Map[string, storedPosition] {
+	return collections.NewMap[string, storedPosition]()
+}
 
-// position is a table's record of a wire.Position.
-type position struct {
+// storedPosition is a table's record of a wire.Position.
+type storedPosition struct {
 	wire.Position
 	Index uint64 `json:"index"` // Raft index of its last move
 }
 
-func (c *MovePosition) kind() kind {
+func (c *MovePosition) kind() changeKind {
 	if c.To == "" {
-		return kind{"move_position", transactional | onFullDisk}
+		return changeKind{"move_position", transactional | onFullDisk}
 	}
-	return kind{"move_position", transactional}
+	return changeKind{"move_position", transactional}
 }
 
 func (c *MovePosition) audit(_ *State, r Result) audit.Entry {
@@ -104,7 +106,7 @@ func (c *MovePosition) apply(s *State) (Result, error) {
 }
 
 // applyTo moves the position in t, a copy of a table.
-func (c *MovePosition) applyTo(s *State, t *table) error {
+func (c *MovePosition) applyTo(s *State, t *tableState) error {
 	if err := c.check(); err != nil {
 		return err
 	}
@@ -115,7 +117,7 @@ func (c *MovePosition) applyTo(s *State, t *table) error {
 
 	if c.To != "" {
 		moved := wire.Position{Name: c.Name, Value: c.To, Moved: s.time, Retain: int64(c.Retain)}
-		edit(&t.positions).Set(c.Name, position{Position: moved, Index: s.index})
+		edit(&t.positions).Set(c.Name, storedPosition{Position: moved, Index: s.index})
 		return nil
 	}
 
@@ -145,7 +147,7 @@ func (c *MovePosition) check() error {
 }
 
 // admit compares the move with the current position, which is zero if it does not exist.
-func (c *MovePosition) admit(t *table, current position) error {
+func (c *MovePosition) admit(t *tableState, current storedPosition) error {
 	var err *fault.Error
 	switch {
 	case current.Value == "" && c.From != "":
@@ -184,14 +186,14 @@ func (c *MovePosition) admit(t *table, current position) error {
 }
 
 // keepsAllFrom reports whether the table has a version and all later versions.
-func (t *table) keepsAllFrom(v Version) bool {
+func (t *tableState) keepsAllFrom(v Version) bool {
 	i, found := findVersion(t.commits.View(), v)
 	return found && Version(t.commits.Len()-1-i) == t.newest.Version-v
 }
 
 // keepPositions selects the versions that readers' positions retain. A position loses that right when it is more than
 // RetainFor or maxPositionLag versions behind, so that a forgotten reader cannot fill the disks.
-func (s *selection) keepPositions(now time.Time) {
+func (s *versionSelection) keepPositions(now time.Time) {
 	o := s.table.newest.Options
 	first := len(s.versions)
 	for _, p := range s.table.positions.Scan {
@@ -212,7 +214,7 @@ func (s *selection) keepPositions(now time.Time) {
 }
 
 // markLostPositions updates the positions of t, a copy of a table, after versions have expired.
-func (t *table) markLostPositions() {
+func (t *tableState) markLostPositions() {
 	for _, p := range t.positions.Scan {
 		if !p.Lost && p.Retain != 0 && !t.keepsAllFrom(Version(p.Retain)) {
 			p.Lost = true
@@ -223,7 +225,7 @@ func (t *table) markLostPositions() {
 
 // checkRollbackPositions rejects a rollback past the last move of a writer's position, because the writer would never
 // send the removed rows again.
-func (t *table) checkRollbackPositions(to *Snapshot) error {
+func (t *tableState) checkRollbackPositions(to *Snapshot) error {
 	for _, p := range t.positions.Scan {
 		switch {
 		case p.Retain != 0 || p.Index <= to.Commit.Index:
@@ -253,24 +255,24 @@ func (t *table) checkRollbackPositions(to *Snapshot) error {
 }
 
 // wasNewestAt reports whether a version is known to have had no successor at a Raft index.
-func (t *table) wasNewestAt(v Version, index uint64) bool {
+func (t *tableState) wasNewestAt(v Version, index uint64) bool {
 	i, found := findVersion(t.commits.View(), v+1)
 	return v == t.newest.Version || (found && t.commits.View()[i].Index > index)
 }
 
 // restorePositions replaces the positions of t, a copy of a table, with a backup's positions. Readers' positions are
 // lost, because a restored table has other version numbers.
-func (t *table) restorePositions(all []wire.Position, index uint64) error {
-	var restored []position
+func (t *tableState) restorePositions(all []wire.Position, index uint64) error {
+	var restored []storedPosition
 	for _, p := range all {
 		p.Lost = p.Retain != 0
-		restored = append(restored, position{p, index})
+		restored = append(restored, storedPosition{p, index})
 	}
 	return t.setPositions(restored)
 }
 
 // setPositions validates positions from a backup or a Raft snapshot, and gives them to t, a copy of a table.
-func (t *table) setPositions(all []position) error {
+func (t *tableState) setPositions(all []storedPosition) error {
 	t.positions = newPositions()
 	for i, p := range all { // a former topic, or a table with a change feed, may have more than maxPositions
 		isUnsorted := i > 0 && p.Name <= all[i-1].Name

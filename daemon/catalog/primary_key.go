@@ -46,7 +46,7 @@ func requireValues(s *schema.Schema, columns []string) {
 }
 
 // checkKeysAt rejects new rows whose primary keys were not checked against all current rows of the table.
-func (t *table) checkKeysAt(c *CommitSegments) error {
+func (t *tableState) checkKeysAt(c *CommitSegments) error {
 	hasKey := len(t.options.PrimaryKey) > 0 || c.KeysAt != 0
 	addsKeys := len(c.Segments) > 0 && c.Operation != OperationMerge && c.KeysAt != KeysKept
 	if !hasKey || !addsKeys {
@@ -61,7 +61,7 @@ func (t *table) checkKeysAt(c *CommitSegments) error {
 
 // mayHaveNewKeys reports whether a table version after v may have added rows, and so primary keys. An expired version
 // counts as yes.
-func (t *table) mayHaveNewKeys(v Version) bool {
+func (t *tableState) mayHaveNewKeys(v Version) bool {
 	commits := t.commits.View()
 	if commits[0].Operation == "create" { // a replacement may begin at a later version than its writer has assumed
 		v = max(v, commits[0].Version)
@@ -86,7 +86,7 @@ func (c *Commit) addsKeys() bool { return c.Segments > 0 && c.Operation != Opera
 
 // alterKey applies a changed primary key to t, a copy of the table, and makes the key columns NOT NULL. at is the table
 // version in which a node has verified that the keys are unique and not null.
-func (t *table) alterKey(at Version) error {
+func (t *tableState) alterKey(at Version) error {
 	if len(t.options.PrimaryKey) == 0 {
 		return nil
 	}
@@ -106,10 +106,10 @@ func (t *table) alterKey(at Version) error {
 }
 
 // lastSchema returns the id of the newest schema.
-func (t *table) lastSchema() int { return slices.Max(slices.Collect(maps.Keys(t.schemas))) }
+func (t *tableState) lastSchema() int { return slices.Max(slices.Collect(maps.Keys(t.schemas))) }
 
-// checkRollback rejects a rollback to a version that may have duplicate primary keys.
-func (t *table) checkRollback(to *Snapshot) error {
+// checkRollbackKey rejects a rollback to a version that may have duplicate primary keys.
+func (t *tableState) checkRollbackKey(to *Snapshot) error {
 	if len(t.options.PrimaryKey) == 0 || to.Schema.ID >= t.keyedSince {
 		return nil
 	}

@@ -26,7 +26,7 @@ type AlterSchema struct {
 	Properties wire.PropertyChanges `json:"properties"`
 }
 
-func (*AlterSchema) kind() kind { return kind{"alter_schema", transactional} }
+func (*AlterSchema) kind() changeKind { return changeKind{"alter_schema", transactional} }
 
 func (c *AlterSchema) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "schema alter", Object: c.Name, Detail: "properties"}

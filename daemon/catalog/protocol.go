@@ -116,7 +116,7 @@ type UpgradeProtocol struct {
 	To Protocol `json:"to"`
 }
 
-func (*UpgradeProtocol) kind() kind { return kind{"upgrade_protocol", onFollower} }
+func (*UpgradeProtocol) kind() changeKind { return changeKind{"upgrade_protocol", onFollower} }
 
 func (*UpgradeProtocol) audit(*State, Result) audit.Entry { return audit.Entry{} }
 

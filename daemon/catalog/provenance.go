@@ -62,7 +62,7 @@ const maxViewDepth = 32
 
 // noteInputs adds the tables that a materialized view reads to the inputs of t, which is a copy of the view. It follows
 // each ordinary view once, because the number of paths through layered views is exponential.
-func (s *State) noteInputs(t *table) {
+func (s *State) noteInputs(t *tableState) {
 	inputs := slices.Clone(t.inputs)
 	visited := map[string]bool{}
 	layer := t.options.View.Dependencies

@@ -15,7 +15,7 @@ func init() { register(&BeginPurge{}, &AdvancePurge{}) }
 // Stage is the progress of a purge on the cluster's disks. Each RewriteSegments returns the purge to Rewriting.
 type Stage int
 
-// The stages of a purge, in order. See docs/internals/security.md.
+// The stages of a purge, in order. See docs/internals/backup.md.
 const (
 	Rewriting  Stage = iota // the leader rewrites segments, and rebuilds materialized views
 	Draining                // each node waits for the queries, transactions and merges that read the replaced segments
@@ -107,7 +107,7 @@ type BeginPurge struct {
 	Searched bool `json:"searched,omitempty"` // only archived segments may have the rows
 }
 
-func (*BeginPurge) kind() kind { return kind{"begin_purge", 0} }
+func (*BeginPurge) kind() changeKind { return changeKind{"begin_purge", 0} }
 
 func (c *BeginPurge) audit(*State, Result) audit.Entry {
 	return audit.Entry{
@@ -202,7 +202,7 @@ type AdvancePurge struct {
 	Rebuilt map[TableID]Version `json:"rebuilt,omitempty"` // for the end of Rewriting
 }
 
-func (*AdvancePurge) kind() kind { return kind{"advance_purge", onFollower | onFullDisk} }
+func (*AdvancePurge) kind() changeKind { return changeKind{"advance_purge", onFollower | onFullDisk} }
 
 func (*AdvancePurge) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -258,7 +258,7 @@ func (s *State) releaseRetired(p *Purge) {
 
 	for _, id := range slices.Sorted(maps.Keys(p.Rebuilt)) {
 		if t, isLive := s.TableStore.tables.Get(id); isLive {
-			kept := newSelection(t, nil)
+			kept := newVersionSelection(t, nil)
 			first, _ := findVersion(kept.versions, p.Rebuilt[id])
 			kept.keepFrom(first)
 			s.expire(kept, nil)

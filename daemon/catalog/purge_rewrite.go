@@ -73,7 +73,7 @@ func (r Rewritten) Of(old *Segment) (_ *Segment, ok bool) {
 	return &next, ok
 }
 
-func (*RewriteSegments) kind() kind { return kind{"rewrite_segments", onFollower} }
+func (*RewriteSegments) kind() changeKind { return changeKind{"rewrite_segments", onFollower} }
 
 func (*RewriteSegments) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -133,7 +133,7 @@ func (c *RewriteSegments) admit(s *State) error {
 }
 
 // rewriteTable replaces segments in t, a copy of a table, and stores it.
-func (c *RewriteSegments) rewriteTable(s *State, p *Purge, t table, all []Rewritten) error {
+func (c *RewriteSegments) rewriteTable(s *State, p *Purge, t tableState, all []Rewritten) error {
 	var old, next []*Segment
 	commits := slices.Clone(t.commits.View())
 	for _, r := range all {
@@ -164,7 +164,7 @@ func (c *RewriteSegments) rewriteTable(s *State, p *Purge, t table, all []Rewrit
 	}
 
 	s.replaceEntries(p, &t, old, next)
-	t.holds = t.holdsBeside(c.Hold, s.time)
+	t.leases = t.leasesExcept(c.Hold, s.time)
 	s.storePurged(p, &t, commits)
 	return nil
 }
@@ -179,7 +179,7 @@ func subtractRows(commits []Commit, seg *Segment, rows int64) {
 
 // replaceEntries replaces segment entries of t, a copy of a table. The purge keeps the files that lose their last
 // reference.
-func (s *State) replaceEntries(p *Purge, t *table, old, next []*Segment) {
+func (s *State) replaceEntries(p *Purge, t *tableState, old, next []*Segment) {
 	isOld := func(seg *Segment) bool { return seg.Removed != 0 }
 	t.all = t.all.update(old, next)
 	t.live = t.live.update(omit(old, isOld), omit(next, isOld))
@@ -195,7 +195,7 @@ func (s *State) replaceEntries(p *Purge, t *table, old, next []*Segment) {
 
 // storePurged stores a table with corrected commits. Commit.TotalDeleted grows in all versions, because caches and
 // views compare it.
-func (s *State) storePurged(p *Purge, t *table, commits []Commit) {
+func (s *State) storePurged(p *Purge, t *tableState, commits []Commit) {
 	t.commits = collections.List[Commit]{}
 	commits[len(commits)-1].LastPurge = t.newest.Version + 1
 	for _, c := range commits {
@@ -207,7 +207,7 @@ func (s *State) storePurged(p *Purge, t *table, commits []Commit) {
 
 	if d, isDropped := s.TableStore.dropped.Get(t.id); isDropped {
 		next := *d
-		next.table = t.publish()
+		next.tableState = t.publish()
 		edit(&s.TableStore.dropped).Set(t.id, &next)
 		return
 	}
@@ -215,7 +215,7 @@ func (s *State) storePurged(p *Purge, t *table, commits []Commit) {
 }
 
 // entriesOf yields a segment's entries in a table, oldest first.
-func (ts *TableStore) entriesOf(t *table, id SegmentID) iter.Seq[*Segment] {
+func (ts *TableStore) entriesOf(t *tableState, id SegmentID) iter.Seq[*Segment] {
 	return func(yield func(*Segment) bool) {
 		ref, _ := ts.segments.Get(id)
 		for seg := range t.all.from(&Segment{ID: id, Added: ref.added}) {
@@ -263,14 +263,14 @@ func (s *State) CheckPurgeHolds(id SegmentID) error {
 	return nil
 }
 
-func (s *State) checkPurgeHolds(t *table, seg *Segment) error {
+func (s *State) checkPurgeHolds(t *tableState, seg *Segment) error {
 	if wire.IsCompanion(t.name) && s.TableStore.tables.Contains(t.id) {
 		if err := s.checkParentHolds(t); err != nil {
 			return err
 		}
 	}
 	change := fmt.Sprintf("rows of table %q cannot be purged", t.name)
-	return t.checkHolds(s.time, change, func(h legalHold) bool {
+	return t.checkLegalHolds(s.time, change, func(h legalHold) bool {
 		return h.Covers(seg.Partition) || (h.Version != 0 && seg.isIn(Version(h.Version)))
 	})
 }

@@ -183,7 +183,7 @@ type NotePurge struct {
 	Abandon  []SegmentID `json:"abandon,omitempty"`  // see Purge.Abandoned; committed files are skipped
 }
 
-func (*NotePurge) kind() kind { return kind{"note_purge", onFollower | onFullDisk} }
+func (*NotePurge) kind() changeKind { return changeKind{"note_purge", onFollower | onFullDisk} }
 
 func (*NotePurge) audit(*State, Result) audit.Entry { return audit.Entry{} }
 

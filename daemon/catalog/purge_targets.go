@@ -80,7 +80,7 @@ func (e Erasure) Of(cluster string) (_ Erasure, ok bool) {
 // clones, restored copies, the sources of both, companions, and materialized views. A view comes after the views that
 // it reads.
 func (e *Erasure) TargetsIn(tables []Relative) []Target {
-	f := family{Erasure: e, tables: map[TableID]Relative{}, all: slices.Clone(e.Targets)}
+	f := purgeTargetFinder{Erasure: e, tables: map[TableID]Relative{}, all: slices.Clone(e.Targets)}
 	for _, t := range tables {
 		f.tables[t.ID] = t
 	}
@@ -106,30 +106,30 @@ func (e *Erasure) TargetsIn(tables []Relative) []Target {
 	return f.all
 }
 
-// family collects the targets of a purge.
-type family struct {
+// purgeTargetFinder collects the targets of a purge.
+type purgeTargetFinder struct {
 	*Erasure
 	tables map[TableID]Relative
 	all    []Target
 }
 
-func (f *family) find(id TableID) *Target {
+func (f *purgeTargetFinder) find(id TableID) *Target {
 	if i := slices.IndexFunc(f.all, func(t Target) bool { return t.Table == id }); i >= 0 {
 		return &f.all[i]
 	}
 	return nil
 }
 
-func (f *family) has(id TableID) bool { return f.find(id) != nil }
+func (f *purgeTargetFinder) has(id TableID) bool { return f.find(id) != nil }
 
-func (f *family) add(id TableID) {
+func (f *purgeTargetFinder) add(id TableID) {
 	if !f.has(id) {
 		f.all = append(f.all, Target{Table: id})
 	}
 }
 
 // sourcesOf returns the tables of the purge's cluster whose segments a table has copied.
-func (f *family) sourcesOf(t Relative) []TableID {
+func (f *purgeTargetFinder) sourcesOf(t Relative) []TableID {
 	ids := slices.Clone(t.Sources)
 	for _, o := range t.Originals {
 		if o.Cluster == f.Cluster && f.Repeats == "" { // the original may have newer rows of the person
@@ -140,7 +140,7 @@ func (f *family) sourcesOf(t Relative) []TableID {
 }
 
 // consider adds a table if it is related to a target.
-func (f *family) consider(t Relative) {
+func (f *purgeTargetFinder) consider(t Relative) {
 	isCopy := slices.ContainsFunc(f.sourcesOf(t), f.has)
 	isDerived := slices.ContainsFunc(t.Inputs, f.has)
 	isNamesake := t.Name == f.Table && t.Options.View == nil && f.Repeats == ""
@@ -173,7 +173,7 @@ func isLoadHistory(name string) bool {
 	return suffix == wire.FilesSuffix
 }
 
-func (f *family) describeCompanion(target *Target, name string, parent Relative) {
+func (f *purgeTargetFinder) describeCompanion(target *Target, name string, parent Relative) {
 	switch _, suffix := wire.SplitCompanion(name); suffix {
 	case wire.FeedSuffix:
 		target.IsDerived = parent.Options.View != nil
@@ -217,7 +217,7 @@ func (t Relative) current() *schema.Schema {
 }
 
 // depth returns the length of the longest chain of views that ends with a table.
-func (f *family) depth(id TableID, known map[TableID]int) int {
+func (f *purgeTargetFinder) depth(id TableID, known map[TableID]int) int {
 	if _, isKnown := known[id]; !isKnown {
 		known[id] = 0 // ends a cycle
 		for _, input := range f.tables[id].Inputs {

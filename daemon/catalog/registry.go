@@ -15,7 +15,7 @@ type EditRegistry struct {
 	Detail string `json:"detail,omitempty"`
 }
 
-func (*EditRegistry) kind() kind { return kind{"edit_registry", routine} }
+func (*EditRegistry) kind() changeKind { return changeKind{"edit_registry", routine} }
 
 func (c *EditRegistry) audit(*State, Result) audit.Entry {
 	e := audit.Entry{Change: "registry " + c.Action, Detail: c.Detail}

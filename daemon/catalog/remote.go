@@ -25,7 +25,7 @@ const maxRemotes = 100
 // SetRemote adds or replaces a remote. The proposer has validated its endpoint.
 type SetRemote wire.Remote
 
-func (*SetRemote) kind() kind { return kind{"set_remote", onFollower | onFullDisk} }
+func (*SetRemote) kind() changeKind { return changeKind{"set_remote", onFollower | onFullDisk} }
 
 func (c *SetRemote) audit(*State, Result) audit.Entry {
 	return audit.Entry{
@@ -63,7 +63,7 @@ func (c *SetRemote) apply(s *State) (Result, error) {
 // RemoveRemote removes a remote. Its copy jobs fail until it is added again.
 type RemoveRemote wire.RemoteName
 
-func (*RemoveRemote) kind() kind { return kind{"remove_remote", onFollower | onFullDisk} }
+func (*RemoveRemote) kind() changeKind { return changeKind{"remove_remote", onFollower | onFullDisk} }
 
 func (c *RemoveRemote) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "remote remove", Object: c.Name}

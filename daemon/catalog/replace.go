@@ -15,7 +15,7 @@ type ReplaceDisk struct {
 	Node string    `json:"node,omitempty"`
 }
 
-func (*ReplaceDisk) kind() kind { return kind{"replace_disk", onFollower} }
+func (*ReplaceDisk) kind() changeKind { return changeKind{"replace_disk", onFollower} }
 
 func (c *ReplaceDisk) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "disk replace", Object: c.Disk, Detail: "by " + c.By.ID}

@@ -72,7 +72,7 @@ func firstInstant(start, now time.Time) time.Time {
 
 // guarantees returns for each period until when it is guaranteed to stay, because a statement ended it by removing
 // rows; otherwise zero. Only the last RetainVersions such statements count.
-func (t *table) guarantees(periods []period) []time.Time {
+func (t *tableState) guarantees(periods []versionPeriod) []time.Time {
 	o := t.newest.Options
 	until := make([]time.Time, len(periods))
 	left := o.RetainVersions
@@ -85,19 +85,24 @@ func (t *table) guarantees(periods []period) []time.Time {
 	return until
 }
 
-// selection is a table's history, with a flag for each version that stays.
-type selection struct {
-	table    *table
+// versionSelection is a table's history, with a flag for each version that stays.
+type versionSelection struct {
+	table    *tableState
 	versions []Commit
-	periods  []period
+	periods  []versionPeriod
 	kept     []bool
 
 	dropsInherited bool // see expireInherited
 }
 
-// newSelection selects a table's newest version, and the versions that queries read.
-func newSelection(t *table, inUse []TableVersion) *selection {
-	s := &selection{table: t, versions: t.commits.View(), periods: t.periods(), kept: make([]bool, t.commits.Len())}
+// newVersionSelection selects a table's newest version, and the versions that queries read.
+func newVersionSelection(t *tableState, inUse []TableVersion) *versionSelection {
+	s := &versionSelection{
+		table:    t,
+		versions: t.commits.View(),
+		periods:  t.periods(),
+		kept:     make([]bool, t.commits.Len()),
+	}
 	s.keepFrom(len(s.versions) - 1)
 	for _, v := range inUse {
 		if i, found := v.findIn(t.id, s.versions); found {
@@ -108,7 +113,7 @@ func newSelection(t *table, inUse []TableVersion) *selection {
 }
 
 // keep selects the version at index i, and the rest of its transaction.
-func (s *selection) keep(i int) {
+func (s *versionSelection) keep(i int) {
 	s.kept[i] = true
 	if s.isPartial(i) {
 		s.keep(i + 1)
@@ -116,18 +121,18 @@ func (s *selection) keep(i int) {
 }
 
 // isPartial reports whether the version at index i is in the middle of a transaction.
-func (s *selection) isPartial(i int) bool {
+func (s *versionSelection) isPartial(i int) bool {
 	return i+1 < len(s.versions) && s.versions[i].isAtomicWith(s.versions[i+1])
 }
 
-func (s *selection) keepFrom(first int) {
+func (s *versionSelection) keepFrom(first int) {
 	for i := first; i < len(s.kept); i++ {
 		s.kept[i] = true
 	}
 }
 
 // currentAt returns the index of the first version that had not been replaced at a time.
-func (s *selection) currentAt(at time.Time) int {
+func (s *versionSelection) currentAt(at time.Time) int {
 	return sort.Search(len(s.versions)-1, func(i int) bool {
 		if until := s.versions[i].Until; until != nil {
 			return until.Time.After(at)
@@ -137,13 +142,13 @@ func (s *selection) currentAt(at time.Time) int {
 }
 
 // newest returns the index of the first retained version among the last n that were committed.
-func (s *selection) newest(n int64) int {
+func (s *versionSelection) newest(n int64) int {
 	i, _ := findVersion(s.versions, s.table.newest.Version-Version(n)+1)
 	return i
 }
 
 // retain selects the versions that retention keeps at a time.
-func (s *selection) retain(files versionedFiles, now time.Time) {
+func (s *versionSelection) retain(files versionedFiles, now time.Time) {
 	o := s.table.newest.Options
 	guaranteed := s.keepGuaranteed(now)
 	s.keepTombstones(now)
@@ -182,7 +187,7 @@ func (s *selection) retain(files versionedFiles, now time.Time) {
 
 // keepRollbacks selects the rollbacks of selected versions, because nothing else records that a version was undone; see
 // undoneAt.
-func (s *selection) keepRollbacks() {
+func (s *versionSelection) keepRollbacks() {
 	last := Version(0) // the newest selected version so far
 	for i := range s.versions {
 		c := &s.versions[i]
@@ -196,7 +201,7 @@ func (s *selection) keepRollbacks() {
 }
 
 // keepGuaranteed selects the versions before statements that removed rows, and returns their periods.
-func (s *selection) keepGuaranteed(now time.Time) (guaranteed []period) {
+func (s *versionSelection) keepGuaranteed(now time.Time) (guaranteed []versionPeriod) {
 	for n, until := range s.table.guarantees(s.periods) {
 		if !now.Before(until) || failpoint.On(failpoint.ExpireGuaranteed) {
 			continue
@@ -209,7 +214,7 @@ func (s *selection) keepGuaranteed(now time.Time) (guaranteed []period) {
 }
 
 // keepInstants selects a version for each full minute or hour.
-func (s *selection) keepInstants(now time.Time) {
+func (s *versionSelection) keepInstants(now time.Time) {
 	for _, p := range s.periods[:len(s.periods)-1] {
 		at := lastInstant(p.until.Time, now)
 		if p.contains(at) && now.Sub(at) <= s.table.newest.Options.RetainFor {
@@ -219,7 +224,7 @@ func (s *selection) keepInstants(now time.Time) {
 }
 
 // commits returns the selected versions, with the bounds of their periods where their neighbours expire.
-func (s *selection) commits() collections.List[Commit] {
+func (s *versionSelection) commits() collections.List[Commit] {
 	if !slices.Contains(s.kept, false) {
 		return s.table.commits
 	}

@@ -20,7 +20,7 @@ type versionedFiles map[SegmentID]versionedFile
 
 // retentionHorizon returns the version up to which retention takes revised entries from Totals instead of visiting
 // them. That ignores their deletion files, so it is done only if there are many.
-func (t *table) retentionHorizon() Version {
+func (t *tableState) retentionHorizon() Version {
 	if t.all.Totals().revised <= WindowSize {
 		return 0
 	}
@@ -29,7 +29,7 @@ func (t *table) retentionHorizon() Version {
 
 // filesOf returns the files of a table's entries that were revised after a version. The live segments that were revised
 // earlier count as one file with id 0. Archived segments take no disk space, and are left out.
-func (s *State) filesOf(t *table, after Version) versionedFiles {
+func (s *State) filesOf(t *tableState, after Version) versionedFiles {
 	files := versionedFiles{}
 	commits := t.commits.View()
 	earlier := t.all.Totals().revisedSpace
@@ -68,7 +68,7 @@ func (top *Topology) bytesOf(id SegmentID) (bytes int64, onDisk bool) {
 // budget returns the disk space for versions that are not guaranteed: the size of the largest kept version. An eighth
 // is added because merged segments are smaller than their inputs, and the versions before a table's first merge should
 // fit.
-func (s *selection) budget(files versionedFiles) int64 {
+func (s *versionSelection) budget(files versionedFiles) int64 {
 	sizes, _ := files.costs(make([]bool, len(s.kept)))
 	largest := int64(0)
 	for i, size := range sizes {
@@ -118,7 +118,7 @@ func (s *State) OldVersions(id TableID) wire.OldVersions {
 	for _, d := range s.TableStore.dropped.Values() {
 		if d.replaced && d.name == t.name {
 			old.Replaced++
-			old.Bytes += s.TableStore.bytesOnlyOf(d.table)
+			old.Bytes += s.TableStore.bytesOnlyOf(d.tableState)
 		}
 	}
 	return old

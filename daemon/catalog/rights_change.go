@@ -17,7 +17,9 @@ func init() { register(&ChangeRights{}) }
 // apply to all versions. The proposer has validated the expressions, because the catalog cannot bind them.
 type ChangeRights wire.ChangeRights
 
-func (*ChangeRights) kind() kind { return kind{"change_rights", transactional | onFullDisk} }
+func (*ChangeRights) kind() changeKind {
+	return changeKind{"change_rights", transactional | onFullDisk}
+}
 
 func (c *ChangeRights) audit(*State, Result) audit.Entry {
 	switch {
@@ -186,7 +188,7 @@ func (s *State) editRules(who rights.Subject, name string, change func(*rights.E
 	}
 
 	if v, ok := s.Namespace.views.Get(name); ok {
-		rules, err := edited(s.Rights.Edit(name, v.Rules, nil), change)
+		rules, err := editedRules(s.Rights.Edit(name, v.Rules, nil), change)
 		if err != nil {
 			return err
 		}
@@ -197,7 +199,7 @@ func (s *State) editRules(who rights.Subject, name string, change func(*rights.E
 	if err != nil {
 		return err
 	}
-	rules, err := edited(s.Rights.Edit(name, t.rules, t.newest.Schema), change)
+	rules, err := editedRules(s.Rights.Edit(name, t.rules, t.newest.Schema), change)
 	if err != nil {
 		return err
 	}
@@ -205,7 +207,7 @@ func (s *State) editRules(who rights.Subject, name string, change func(*rights.E
 	return nil
 }
 
-func edited(e *rights.Editor, change func(*rights.Editor) error) (*wire.Rules, error) {
+func editedRules(e *rights.Editor, change func(*rights.Editor) error) (*wire.Rules, error) {
 	if err := change(e); err != nil {
 		return nil, err
 	}
@@ -219,7 +221,7 @@ func (s *State) setViewRules(v *wire.View, rules *wire.Rules) {
 }
 
 // withRules returns a published copy of t with other rules.
-func (t table) withRules(rules *wire.Rules) *table {
+func (t tableState) withRules(rules *wire.Rules) *tableState {
 	t.rules = rules
 	return t.publish()
 }
@@ -230,7 +232,7 @@ func (s *State) editSchemaRules(who rights.Subject, name string, change func(*ri
 	if !who.Owns(s.Rights.Schema(name)) {
 		return rights.Denied("permission denied: %s must be the owner of schema %q", who.User, name)
 	}
-	rules, err := edited(s.Rights.Edit(name, s.Rights.Schema(name), nil), change)
+	rules, err := editedRules(s.Rights.Edit(name, s.Rights.Schema(name), nil), change)
 	if err != nil {
 		return err
 	}
@@ -304,10 +306,10 @@ func (s *State) forgetRole(role string) error {
 }
 
 // evenDropped returns all tables, including those that can be undropped.
-func (ts *TableStore) evenDropped() []*table {
+func (ts *TableStore) evenDropped() []*tableState {
 	all := ts.tables.Values()
 	for _, d := range ts.dropped.Values() {
-		all = append(all, d.table)
+		all = append(all, d.tableState)
 	}
 	return all
 }

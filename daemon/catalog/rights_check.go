@@ -125,7 +125,7 @@ func (s *State) setSchemaOwner(name, owner string) error {
 	}
 
 	editor := s.Rights.Edit(name, &wire.Rules{Owner: who.Owner}, nil)
-	rules, err := edited(editor, func(e *rights.Editor) error {
+	rules, err := editedRules(editor, func(e *rights.Editor) error {
 		if owner == "" {
 			return nil
 		}
@@ -139,7 +139,7 @@ func (s *State) setSchemaOwner(name, owner string) error {
 }
 
 // checkUnprotected rejects a change of a column that a policy reads.
-func (t *table) checkUnprotected(column, change string) error {
+func (t *tableState) checkUnprotected(column, change string) error {
 	i := t.newest.Schema.Index(column)
 	if i < 0 {
 		return nil

@@ -23,7 +23,7 @@ type RollbackTable struct {
 	ByEngine bool `json:"by_engine,omitempty"` // an Iceberg engine resets its branch main; see SnapshotRequirement
 }
 
-func (*RollbackTable) kind() kind { return kind{"rollback_table", 0} }
+func (*RollbackTable) kind() changeKind { return changeKind{"rollback_table", 0} }
 
 func (c *RollbackTable) tableNames() []string { return []string{c.Name} }
 
@@ -109,7 +109,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 }
 
 // checkRollbackTo rejects a rollback that the table's kind, positions or constraints do not allow.
-func (t *table) checkRollbackTo(to *Snapshot) error {
+func (t *tableState) checkRollbackTo(to *Snapshot) error {
 	if err := t.newest.CheckNotTopic("a rollback"); err != nil {
 		return err
 	}
@@ -122,7 +122,7 @@ func (t *table) checkRollbackTo(to *Snapshot) error {
 	if err := t.checkRollbackPositions(to); err != nil {
 		return err
 	}
-	if err := t.checkRollback(to); err != nil {
+	if err := t.checkRollbackKey(to); err != nil {
 		return err
 	}
 	if err := t.checkRollbackConstraints(to); err != nil {

@@ -23,7 +23,7 @@ const (
 // schedule for following.
 type SetSchedule wire.Schedule
 
-func (*SetSchedule) kind() kind { return kind{"set_schedule", onFollower} }
+func (*SetSchedule) kind() changeKind { return changeKind{"set_schedule", onFollower} }
 
 func (c *SetSchedule) audit(*State, Result) audit.Entry {
 	detail := "back up every " + span.Text(c.Every)
@@ -88,7 +88,9 @@ type RemoveSchedule struct {
 	Vault string `json:"vault"`
 }
 
-func (*RemoveSchedule) kind() kind { return kind{"remove_schedule", onFollower | onFullDisk} }
+func (*RemoveSchedule) kind() changeKind {
+	return changeKind{"remove_schedule", onFollower | onFullDisk}
+}
 
 func (c *RemoveSchedule) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "backup schedule remove", Object: c.Vault}
@@ -110,8 +112,8 @@ type NoteScheduledRun struct {
 	Error   string    `json:"error,omitempty"` // "": success
 }
 
-func (*NoteScheduledRun) kind() kind {
-	return kind{"note_scheduled_run", onFollower | onFullDisk | routine}
+func (*NoteScheduledRun) kind() changeKind {
+	return changeKind{"note_scheduled_run", onFollower | onFullDisk | routine}
 }
 
 func (*NoteScheduledRun) audit(*State, Result) audit.Entry { return audit.Entry{} }

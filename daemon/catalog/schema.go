@@ -16,7 +16,7 @@ func init() { register(&CreateSchema{}, &DropSchema{}) }
 // CreateSchema creates a schema, which then exists even without tables or views.
 type CreateSchema wire.CreateSchema
 
-func (*CreateSchema) kind() kind { return kind{"create_schema", transactional} }
+func (*CreateSchema) kind() changeKind { return changeKind{"create_schema", transactional} }
 
 func (c *CreateSchema) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "schema create", Object: c.Name}
@@ -64,8 +64,8 @@ func (s *State) abandonedSchemas(now time.Time) (names []string) {
 // DropSchema removes an empty schema or, with Cascade, a schema with its tables and views.
 type DropSchema wire.DropSchema
 
-func (*DropSchema) kind() kind {
-	return kind{"drop_schema", transactional | onFullDisk}
+func (*DropSchema) kind() changeKind {
+	return changeKind{"drop_schema", transactional | onFullDisk}
 }
 
 func (c *DropSchema) audit(*State, Result) audit.Entry {
@@ -80,7 +80,7 @@ func (c *DropSchema) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 
-	inside := s.Namespace.in(c.Name)
+	inside := s.Namespace.namesInSchema(c.Name)
 	if err := s.checkNoneHidden(c.Name, inside); err != nil {
 		return Result{}, err
 	}

@@ -20,18 +20,18 @@ const (
 	treeKinds
 )
 
-// forest has the trees of a table's newest version.
-type forest [treeKinds]*Tree
+// segmentTrees has the trees of a table's newest version.
+type segmentTrees [treeKinds]*Tree
 
 // update is Tree.update for all trees.
-func (f forest) update(remove, add []*Segment) forest {
-	return f.mapped(func(tree *Tree) *Tree { return tree.update(remove, add) })
+func (trees segmentTrees) update(remove, add []*Segment) segmentTrees {
+	return trees.mapped(func(tree *Tree) *Tree { return tree.update(remove, add) })
 }
 
 // mapped returns the result of change for each tree.
-func (f forest) mapped(change func(*Tree) *Tree) (next forest) {
-	for kind, tree := range f {
-		if same := slices.Index(f[:kind], tree); same >= 0 {
+func (trees segmentTrees) mapped(change func(*Tree) *Tree) (next segmentTrees) {
+	for kind, tree := range trees {
+		if same := slices.Index(trees[:kind], tree); same >= 0 {
 			next[kind] = next[same]
 		} else {
 			next[kind] = change(tree)
@@ -41,22 +41,22 @@ func (f forest) mapped(change func(*Tree) *Tree) (next forest) {
 }
 
 // sortedBy rebuilds the trees whose order has changed, as after a new sort key.
-func (f forest) sortedBy(orders [treeKinds]order) forest {
+func (trees segmentTrees) sortedBy(orders [treeKinds]treeOrder) segmentTrees {
 	for kind, o := range orders {
 		if same := slices.Index(orders[:kind], o); same >= 0 {
-			f[kind] = f[same]
-		} else if f[kind].order() != o {
-			f[kind] = newTree(o, slices.Collect(f.All()))
+			trees[kind] = trees[same]
+		} else if trees[kind].order() != o {
+			trees[kind] = newTree(o, slices.Collect(trees.All()))
 		}
 	}
-	return f
+	return trees
 }
 
 // All yields the entries in table order.
-func (f forest) All() iter.Seq[*Segment] { return f[byPosition].All() }
+func (trees segmentTrees) All() iter.Seq[*Segment] { return trees[byPosition].All() }
 
 // treeOrders returns the order of each kind of tree.
-func (t *Snapshot) treeOrders() (orders [treeKinds]order) {
+func (t *Snapshot) treeOrders() (orders [treeKinds]treeOrder) {
 	orders[byID].id = true
 	orders[byPartition].partition = len(t.PartitionBy) > 0
 	if len(t.SortBy) > 0 {
@@ -76,14 +76,14 @@ type segmentSet struct {
 		*Tree
 	}
 
-	table     *table // nil: the segments were listed, see Snapshot.WithSegments
+	table     *tableState // nil: the segments were listed, see Snapshot.WithSegments
 	list      []*Segment
 	positions func() map[SegmentID]int // the indexes of listed segments, which may have any order
 }
 
 // segmentsAt returns the segments of a retained version. An old version's trees are the newest trees with the later
 // changes undone.
-func (t *table) segmentsAt(v Version) *segmentSet {
+func (t *tableState) segmentsAt(v Version) *segmentSet {
 	return &segmentSet{table: t, build: func(kind int) *Tree {
 		if v == t.newest.Version {
 			return t.live[kind]
@@ -98,9 +98,9 @@ func listedSegments(list []*Segment) *segmentSet {
 		list: list,
 		build: func(kind int) *Tree {
 			if kind == byPosition {
-				return (*Tree)(btree.New(order{}, list))
+				return (*Tree)(btree.New(treeOrder{}, list))
 			}
-			return newTree(order{id: kind == byID, partition: kind == byPartition}, list)
+			return newTree(treeOrder{id: kind == byID, partition: kind == byPartition}, list)
 		},
 		positions: sync.OnceValue(func() map[SegmentID]int {
 			all := make(map[SegmentID]int, len(list))

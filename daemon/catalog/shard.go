@@ -23,7 +23,7 @@ type PlaceShards struct {
 	Shards []ShardAt `json:"shards"`
 }
 
-func (*PlaceShards) kind() kind { return kind{"place_shards", routine | onFollower} }
+func (*PlaceShards) kind() changeKind { return changeKind{"place_shards", routine | onFollower} }
 
 func (*PlaceShards) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -39,7 +39,7 @@ func (c *PlaceShards) apply(s *State) (Result, error) {
 			continue
 		}
 		g = s.Topology.editGroup(g.ID)
-		s.Topology.change(g, st, func(st *stripe) { st.missing &^= slotBit(m.Slot) })
+		s.Topology.changeStripe(g, st, func(st *stripeState) { st.missing &^= slotBit(m.Slot) })
 		s.Topology.finishMove(g, m.Slot)
 	}
 	return Result{}, nil
@@ -50,7 +50,7 @@ type MissShards struct {
 	Shards []ShardAt `json:"shards"`
 }
 
-func (*MissShards) kind() kind { return kind{"miss_shards", routine | onFollower} }
+func (*MissShards) kind() changeKind { return changeKind{"miss_shards", routine | onFollower} }
 
 func (*MissShards) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -61,7 +61,7 @@ func (c *MissShards) apply(s *State) (Result, error) {
 			continue
 		}
 		g = s.Topology.editGroup(g.ID)
-		s.Topology.change(g, st, func(st *stripe) {
+		s.Topology.changeStripe(g, st, func(st *stripeState) {
 			switch m.Disk {
 			case g.Slots[m.Slot].Disk:
 				st.missing |= slotBit(m.Slot)
@@ -81,7 +81,7 @@ type QuarantineShard struct {
 	Reason string    `json:"reason"`
 }
 
-func (*QuarantineShard) kind() kind { return kind{"quarantine_shard", onFollower} }
+func (*QuarantineShard) kind() changeKind { return changeKind{"quarantine_shard", onFollower} }
 
 func (*QuarantineShard) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -105,7 +105,7 @@ func (c *QuarantineShard) apply(s *State) (Result, error) {
 // ReadmitShards ends the quarantine of all shards whose rebuild has failed, so that it is tried again.
 type ReadmitShards struct{}
 
-func (*ReadmitShards) kind() kind { return kind{"readmit_shards", onFollower} }
+func (*ReadmitShards) kind() changeKind { return changeKind{"readmit_shards", onFollower} }
 
 func (*ReadmitShards) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -115,7 +115,7 @@ func (*ReadmitShards) apply(s *State) (Result, error) {
 }
 
 // shardAt returns a shard's stripe and placement group, or nil if it does not exist.
-func (top *Topology) shardAt(m ShardAt) (*stripe, *group) {
+func (top *Topology) shardAt(m ShardAt) (*stripeState, *groupState) {
 	st, ok := top.stripes.Get(m.Stripe)
 	if !ok || m.Slot < 0 || m.Slot >= maxWidth || m.Disk == "" {
 		return nil, nil
@@ -128,7 +128,7 @@ func (top *Topology) shardAt(m ShardAt) (*stripe, *group) {
 }
 
 // readmit is endQuarantine for the stripes of a placement group.
-func (top *Topology) readmit(g *group) {
+func (top *Topology) readmit(g *groupState) {
 	if slices.Max(g.load.Missing) > 0 {
 		top.endQuarantine(top.members.of(g.ID, 0))
 	}

@@ -83,7 +83,7 @@ func (s *State) pages() (refs []*manifest.Ref) {
 // spill is not a change of the tables, so it bypasses the change log.
 func (ts *TableStore) spill(w *manifest.Writer) {
 	ts.unspilled = 0
-	for _, tables := range []*collections.Map[TableID, *table]{&ts.tables, &ts.purging} {
+	for _, tables := range []*collections.Map[TableID, *tableState]{&ts.tables, &ts.purging} {
 		for _, t := range tables.Values() {
 			if next := t.spilled(w); next != t {
 				edit(tables).Set(t.id, next)
@@ -92,14 +92,14 @@ func (ts *TableStore) spill(w *manifest.Writer) {
 	}
 	for _, d := range ts.dropped.Values() {
 		next := *d
-		next.table = d.spilled(w)
-		if next.table != d.table {
+		next.tableState = d.spilled(w)
+		if next.tableState != d.tableState {
 			edit(&ts.dropped).Set(d.id, &next)
 		}
 	}
 }
 
-func (t *table) spilled(w *manifest.Writer) *table {
+func (t *tableState) spilled(w *manifest.Writer) *tableState {
 	spill := func(tree *Tree) *Tree { return (*Tree)(tree.node().Spill(w)) }
 	all := spill(t.all)
 	live := t.live.mapped(spill)
@@ -113,7 +113,7 @@ func (t *table) spilled(w *manifest.Writer) *table {
 }
 
 // trees yields each of the table's trees once.
-func (t *table) trees(yield func(*Tree) bool) {
+func (t *tableState) trees(yield func(*Tree) bool) {
 	for kind, tree := range t.live {
 		if !slices.Contains(t.live[:kind], tree) && !yield(tree) {
 			return
@@ -123,7 +123,7 @@ func (t *table) trees(yield func(*Tree) bool) {
 }
 
 // unspilled returns the number of tree nodes that are only in memory, without the roots. t may be nil.
-func (t *table) unspilled() (nodes int) {
+func (t *tableState) unspilled() (nodes int) {
 	if t != nil {
 		for tree := range t.trees {
 			nodes += tree.node().Unspilled()

@@ -51,12 +51,12 @@ type State struct {
 	by    []audit.Caller // clients that requested the current command
 
 	// Proposals has the newest proposals by id, with the index of their entry.
-	Proposals  collections.Window[uint64]
-	statements collections.Window[statement]     // newest DDL statements and transactions, by id
-	forgot     time.Time                         // the time of the newest statement that was evicted
-	fences     collections.Map[string, struct{}] // ids of writes that must not be committed; see Fence
-	horizon    string                            // the highest id that was evicted from fences
-	parts      collections.Map[string, parts]    // incomplete large commands, by id
+	Proposals           collections.Window[uint64]
+	statements          collections.Window[statementOutcome]    // newest DDL statements and transactions, by id
+	statementsEvictedAt time.Time                               // the time of the newest statement that was evicted
+	fences              collections.Map[string, struct{}]       // ids of writes that must not be committed; see Fence
+	fenceHorizon        string                                  // the highest id that was evicted from fences
+	parts               collections.Map[string, partialCommand] // incomplete large commands, by id
 }
 
 // NewState returns the empty state before the first command.
@@ -66,14 +66,14 @@ func NewState() *State {
 		TableStore: newTableStore(),
 		Namespace:  newNamespace(),
 		Vaults:     newVaults(),
-		Epochs:     Epochs{open: collections.NewMap[Epoch, *epoch]()},
+		Epochs:     Epochs{open: collections.NewMap[Epoch, *epochState]()},
 		Rights:     &rights.State{},
 		Registry:   &subjects.State{},
 		audit:      audit.NewLog(),
 		Proposals:  collections.NewWindow[uint64](),
-		statements: collections.NewWindow[statement](),
+		statements: collections.NewWindow[statementOutcome](),
 		fences:     collections.NewMap[string, struct{}](),
-		parts:      collections.NewMap[string, parts](),
+		parts:      collections.NewMap[string, partialCommand](),
 	}
 }
 
@@ -110,7 +110,7 @@ func (s *State) HasName(name string) bool { return s.Namespace.kindOf(name) != "
 
 // findTable is tableNamed for callers that expect a missing table: the error of tableNamed compares the name with all
 // table names.
-func (s *State) findTable(name string) (*table, bool) {
+func (s *State) findTable(name string) (*tableState, bool) {
 	id, ok := s.Namespace.tables.Get(name)
 	if !ok {
 		return nil, false
@@ -120,7 +120,7 @@ func (s *State) findTable(name string) (*table, bool) {
 
 // tableNamed finds a table by its exact name. The result type is error, not *fault.Error, so that a
 // nil error compares as nil.
-func (s *State) tableNamed(name string) (*table, error) {
+func (s *State) tableNamed(name string) (*tableState, error) {
 	if t, ok := s.findTable(name); ok {
 		return t, nil
 	}
@@ -138,7 +138,7 @@ func (s *State) tableNamed(name string) (*table, error) {
 }
 
 // tableOf finds a table by its id, or by its name if the id is "".
-func (s *State) tableOf(name, id string) (*table, error) {
+func (s *State) tableOf(name, id string) (*tableState, error) {
 	if id == "" {
 		return s.tableNamed(name)
 	}

@@ -13,8 +13,8 @@ import (
 // statementWindow is the number of remembered DDL statements and transactions.
 const statementWindow = 10_000
 
-// statement is the result of a DDL statement or transaction. Its JSON is part of the disk format.
-type statement struct {
+// statementOutcome is the result of a DDL statement or transaction. Its JSON is part of the disk format.
+type statementOutcome struct {
 	Table   TableID   `json:"table,omitempty"` // 0: the result has no table
 	Version Version   `json:"version,omitempty"`
 	Time    time.Time `json:"time,omitzero"`
@@ -41,16 +41,16 @@ func (s *State) rememberStatement(id string, r Result) {
 	if id == "" {
 		return
 	}
-	done := statement{Version: r.Version, Time: s.time}
+	done := statementOutcome{Version: r.Version, Time: s.time}
 	if r.Table != nil {
 		done.Table = r.Table.ID
 	}
 
 	s.statements = s.statements.Edit()
 	s.statements.Put(id, done)
-	s.statements.Trim(statementWindow, func(oldest statement) bool {
-		if s.forgot.Before(oldest.Time) {
-			s.forgot = oldest.Time
+	s.statements.Trim(statementWindow, func(oldest statementOutcome) bool {
+		if s.statementsEvictedAt.Before(oldest.Time) {
+			s.statementsEvictedAt = oldest.Time
 		}
 		return false
 	})

@@ -89,7 +89,7 @@ func isDateOrTimestamp(t arrow.DataType) bool {
 
 // policyIn returns the table's storage policy with the column names of an older schema, or "" if that schema lacks the
 // policy's time column.
-func (t *table) policyIn(older *schema.Schema) string {
+func (t *tableState) policyIn(older *schema.Schema) string {
 	p := PolicyOf(t.options)
 	if p == nil {
 		return ""
@@ -104,7 +104,7 @@ func (t *table) policyIn(older *schema.Schema) string {
 }
 
 // checkPolicy rejects a storage policy that archives to too few vaults, or that archives a table with a primary key.
-func (vs *Vaults) checkPolicy(t *table) error {
+func (vs *Vaults) checkPolicy(t *tableState) error {
 	by := parsePolicy(t.options.StoragePolicy)
 	if by == nil || by.Vaults == nil {
 		return nil

@@ -367,7 +367,7 @@ func (r *clusterModel) checkCounts(t *rapid.T, missing map[GroupID]int, incomple
 
 // checkData: a group knows how much its stripes hold, and each segment that a
 // version refers to is found.
-func (r *clusterModel) checkData(t *rapid.T, g *group) {
+func (r *clusterModel) checkData(t *rapid.T, g *groupState) {
 	data := int64(0)
 	r.s.Topology.Stripes(g.ID, 0, func(l Location) bool {
 		for _, m := range l.Data {

@@ -77,13 +77,13 @@ func (top *Topology) admitStripes(stripes []NewStripe) error {
 // checkDurable rejects a new stripe that is on too few disks. A replicated stripe needs two copies on two nodes, or
 // fewer if its placement group has no more. An erasure-coded stripe needs every shard, because the merge inputs are
 // dropped.
-func (top *Topology) checkDurable(g *group, st NewStripe) error {
-	durable, nodes := top.durable(g, st)
+func (top *Topology) checkDurable(g *groupState, st NewStripe) error {
+	durable, nodes := top.durableSlots(g, st)
 	want := st.used(g.Scheme).Len()
 	wantNodes := 1
 	if g.Scheme.Copies() {
 		want = top.CopiesNeeded(g.ID)
-		_, on := top.holding(g)
+		_, on := top.countSurviving(g)
 		wantNodes = min(2, on)
 	}
 
@@ -112,13 +112,13 @@ func (top *Topology) CopiesNeeded(id GroupID) int {
 	if !ok {
 		return 1
 	}
-	disks, _ := top.holding(g)
+	disks, _ := top.countSurviving(g)
 	return min(2, max(1, disks))
 }
 
-// durable returns the slots (shard positions) at which a new stripe's shard is on its assigned disk, and how many nodes
-// these disks span.
-func (top *Topology) durable(g *group, st NewStripe) (slots Slots, nodes int) {
+// durableSlots returns the slots (shard positions) at which a new stripe's shard is on its assigned disk, and how many
+// nodes these disks span.
+func (top *Topology) durableSlots(g *groupState, st NewStripe) (slots Slots, nodes int) {
 	on := map[string]bool{}
 	used := st.used(g.Scheme)
 	for i, disk := range st.Placed {
@@ -136,8 +136,8 @@ func (top *Topology) durable(g *group, st NewStripe) (slots Slots, nodes int) {
 	return slots, len(on)
 }
 
-// holding counts a placement group's disks that are not lost, and their nodes.
-func (top *Topology) holding(g *group) (disks, nodes int) {
+// countSurviving counts a placement group's disks that are not lost, and their nodes.
+func (top *Topology) countSurviving(g *groupState) (disks, nodes int) {
 	on := map[string]bool{}
 	for _, slot := range g.Slots {
 		if d, ok := top.disks.Get(slot.Disk); ok && d.State != DiskLost {
@@ -152,10 +152,10 @@ func (top *Topology) holding(g *group) (disks, nodes int) {
 func (top *Topology) addStripes(stripes []NewStripe) {
 	for _, ns := range stripes {
 		g := top.editGroup(ns.Group)
-		st := &stripe{Stripe: ns.Stripe, live: len(ns.Data)}
+		st := &stripeState{Stripe: ns.Stripe, live: len(ns.Data)}
 		g.load.count(st, 1)
 		top.members.add(st)
-		top.change(g, st, func(st *stripe) {
+		top.changeStripe(g, st, func(st *stripeState) {
 			for i, slot := range g.Slots {
 				if !st.used(g.Scheme).Has(i) {
 					continue
@@ -181,9 +181,9 @@ func (ns NewStripe) placedOn(slot int, disk string) bool {
 	return slot < len(ns.Placed) && ns.Placed[slot] == disk
 }
 
-// change replaces a stripe with a changed copy, and updates the missing shard counts of its placement group g, an
+// changeStripe replaces a stripe with a changed copy, and updates the missing shard counts of its placement group g, an
 // unpublished copy.
-func (top *Topology) change(g *group, st *stripe, change func(*stripe)) {
+func (top *Topology) changeStripe(g *groupState, st *stripeState, change func(*stripeState)) {
 	next := *st
 	change(&next)
 	before := Slots(0)
@@ -212,7 +212,7 @@ func btoi(b bool) int {
 }
 
 // editGroup replaces a placement group with a copy that may be changed until readers can see the new catalog state.
-func (top *Topology) editGroup(id GroupID) *group {
+func (top *Topology) editGroup(id GroupID) *groupState {
 	g, _ := top.groups.Get(id)
 	next := *g
 	next.Slots = slices.Clone(g.Slots)

@@ -16,7 +16,7 @@ import (
 const maxPredecessors = 10_000
 
 // lineageAfter returns the predecessors of the table that replaces t.
-func (t *table) lineageAfter() []TableID {
+func (t *tableState) lineageAfter() []TableID {
 	kept := lastN(t.predecessors, maxPredecessors-1)
 	return append(slices.Clip(kept), t.id)
 }
@@ -35,9 +35,9 @@ func (s *State) setPredecessors(name string, ids []TableID) error {
 	}
 	for _, id := range ids {
 		if d, ok := s.TableStore.dropped.Get(id); ok && !d.replaced {
-			old := *d.table
+			old := *d.tableState
 			old.predecessors = nil
-			edit(&s.TableStore.dropped).Set(id, &droppedTable{table: &old, at: d.at, by: d.by, replaced: true})
+			edit(&s.TableStore.dropped).Set(id, &droppedTable{tableState: &old, at: d.at, by: d.by, replaced: true})
 		}
 	}
 	next := *t
@@ -46,12 +46,12 @@ func (s *State) setPredecessors(name string, ids []TableID) error {
 	return nil
 }
 
-// successors maps the ids of replaced tables to their successors.
-type successors map[TableID]*table
+// successorMap maps the ids of replaced tables to their successors.
+type successorMap map[TableID]*tableState
 
-func (ts *TableStore) successors() successors {
-	all := successors{}
-	ts.eachTable(func(t *table) bool {
+func (ts *TableStore) successors() successorMap {
+	all := successorMap{}
+	ts.eachTable(func(t *tableState) bool {
 		for _, id := range t.predecessors {
 			all[id] = t
 		}
@@ -61,7 +61,7 @@ func (ts *TableStore) successors() successors {
 }
 
 // rulesOf returns the current rules of a replaced table, which had rules and columns of its own.
-func (all successors) rulesOf(s *State, id TableID, own *wire.Rules, columns *schema.Schema) *wire.Rules {
+func (all successorMap) rulesOf(s *State, id TableID, own *wire.Rules, columns *schema.Schema) *wire.Rules {
 	t := all[id]
 	if t == nil {
 		return rights.OwnerOnly(own, own)
@@ -70,7 +70,7 @@ func (all successors) rulesOf(s *State, id TableID, own *wire.Rules, columns *sc
 }
 
 // newestOf returns the newest snapshot of a table, which may be dropped, with its current rules.
-func (all successors) newestOf(s *State, t *Snapshot) *Snapshot {
+func (all successorMap) newestOf(s *State, t *Snapshot) *Snapshot {
 	if !s.TableStore.isReplaced(t.ID) {
 		return t
 	}

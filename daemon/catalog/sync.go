@@ -39,7 +39,7 @@ func (s *State) checkReplicas(before *State, changed []TableID) error {
 	return nil
 }
 
-func (t *table) changedRowsAfter(v Version) bool {
+func (t *tableState) changedRowsAfter(v Version) bool {
 	commits := t.commits.View()
 	first, _ := findVersion(commits, v+1)
 	return slices.ContainsFunc(commits[first:], Commit.ChangesRows)
@@ -47,7 +47,7 @@ func (t *table) changedRowsAfter(v Version) bool {
 
 // isDefinedLike reports whether a replica has kept the part of its definition that follows the source, and has gained
 // no storage policy that removes rows.
-func (t *table) isDefinedLike(old *table) bool {
+func (t *tableState) isDefinedLike(old *tableState) bool {
 	a := old.options
 	b := t.options
 	sameColumns := slices.EqualFunc(t.newest.Schema.Fields, old.newest.Schema.Fields, isSameExceptComment)

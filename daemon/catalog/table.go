@@ -12,26 +12,26 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
-// table is one table at its newest version, with the history that retention has kept. It is
-// immutable once it is in a State: a command changes a copy, and stores that with TableStore.set.
-type table struct {
-	id        TableID
-	name      string
-	created   time.Time         // zero: unknown
-	options   wire.TableOptions // as set by the user; zero means the default
-	lastField int32
-	schemas   map[int]*schema.Schema // by id; all that the table ever had
-	partition []schema.Transform
-	sort      []schema.SortKey
-	rules     *wire.Rules // nil: none
-	holds     []hold
-	legal     []legalHold
-	named     []wire.NamedVersion
-	positions collections.Map[string, position] // by name
-	webhooks  []wire.Webhook                    // only in a change feed; sorted by name
-	sources   []TableID                         // clone ancestry: the source table, its source, and so on
-	inputs    []TableID                         // see Provenance
-	originals []Original                        // the sources of a restored table, oldest first
+// tableState is one table at its newest version, with the history that retention has kept. It is immutable once it is
+// in a State: a command changes a copy, and stores that with TableStore.set.
+type tableState struct {
+	id            TableID
+	name          string
+	created       time.Time         // zero: unknown
+	options       wire.TableOptions // as set by the user; zero means the default
+	lastField     int32
+	schemas       map[int]*schema.Schema // by id; all that the table ever had
+	partition     []schema.Transform
+	sort          []schema.SortKey
+	rules         *wire.Rules // nil: none
+	leases        []segmentLease
+	legalHolds    []legalHold
+	namedVersions []wire.NamedVersion
+	positions     collections.Map[string, storedPosition] // by name
+	webhooks      []wire.Webhook                          // only in a change feed; sorted by name
+	sources       []TableID                               // clone ancestry: the source table, its source, and so on
+	inputs        []TableID                               // see Provenance
+	originals     []Original                              // the sources of a restored table, oldest first
 
 	// predecessors are the tables that this table has replaced, directly or not, oldest first. It is nil once the table
 	// is replaced itself.
@@ -39,41 +39,41 @@ type table struct {
 
 	keyedSince int // the first schema whose versions have the primary key; 0: all have it
 
-	commits   collections.List[Commit] // kept versions, oldest first
-	all       *Tree                    // the entries of all kept versions, in the order of compareSegments
-	live      forest                   // the segment entries in the newest version
-	producers collections.Window[producer]
-	keys      collections.Window[Keyed]
-	forgot    time.Time // time of the newest commit of a dropped producer; zero: none was dropped
+	commits            collections.List[Commit] // kept versions, oldest first
+	all                *Tree                    // the entries of all kept versions, in the order of compareSegments
+	live               segmentTrees             // the segment entries in the newest version
+	producers          collections.Window[producerState]
+	keys               collections.Window[Keyed]
+	producersEvictedAt time.Time // time of the newest commit of an evicted producer; zero: none was evicted
 
 	newest *Snapshot
 }
 
-// producer records a producer's newest committed batch.
-type producer struct {
+// producerState records a producer's newest committed batch.
+type producerState struct {
 	seq      int64
 	version  Version
 	at       time.Time // commit time
 	affected int64     // see CommitSegments.Affected
 }
 
-func (t *table) lastCommit() Commit { return t.commits.View()[t.commits.Len()-1] }
+func (t *tableState) lastCommit() Commit { return t.commits.View()[t.commits.Len()-1] }
 
 // setSegments gives a new table its segments, which are all live.
-func (t *table) setSegments(all []*Segment) {
-	t.all = newTree(order{}, all)
-	t.live = forest{t.all, t.all, t.all, t.all} // publish sorts them
+func (t *tableState) setSegments(all []*Segment) {
+	t.all = newTree(treeOrder{}, all)
+	t.live = segmentTrees{t.all, t.all, t.all, t.all} // publish sorts them
 }
 
 // publish creates the snapshot of the table's newest version, after a change. t is immutable from then on.
-func (t *table) publish() *table {
+func (t *tableState) publish() *tableState {
 	t.rules = rights.WithoutDropped(t.rules, t.schemas[t.lastCommit().SchemaID])
 	t.newest = t.snapshot(t.lastCommit(), t.segmentsAt(t.lastCommit().Version))
 	t.live = t.live.sortedBy(t.newest.treeOrders())
 	return t
 }
 
-func (t *table) snapshot(c Commit, segments *segmentSet) *Snapshot {
+func (t *tableState) snapshot(c Commit, segments *segmentSet) *Snapshot {
 	var lastPurge Version
 	if t.commits.Len() > 0 {
 		lastPurge = t.lastCommit().LastPurge
@@ -96,7 +96,7 @@ func (t *table) snapshot(c Commit, segments *segmentSet) *Snapshot {
 }
 
 // at returns the snapshot of a retained table version, with the current options.
-func (t *table) at(c Commit) *Snapshot {
+func (t *tableState) at(c Commit) *Snapshot {
 	if c.Version == t.newest.Version {
 		return t.newest
 	}
@@ -110,7 +110,7 @@ func findVersion(commits []Commit, v Version) (i int, found bool) {
 
 // lastEntry returns a segment's newest catalog entry in the table, or nil. added is the table version that added the
 // segment.
-func (t *table) lastEntry(id SegmentID, added Version) (last *Segment) {
+func (t *tableState) lastEntry(id SegmentID, added Version) (last *Segment) {
 	for seg := range t.all.from(&Segment{ID: id, Added: added}) {
 		if seg.ID != id {
 			break
@@ -122,7 +122,7 @@ func (t *table) lastEntry(id SegmentID, added Version) (last *Segment) {
 
 // lastEntries returns the newest catalog entry of each segment in the table. A segment gets a new entry when rows are
 // deleted from it.
-func (t *table) lastEntries() iter.Seq[*Segment] {
+func (t *tableState) lastEntries() iter.Seq[*Segment] {
 	return func(yield func(*Segment) bool) {
 		var last *Segment
 		for seg := range t.all.All() {

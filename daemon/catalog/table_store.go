@@ -13,11 +13,11 @@ import (
 // TableStore has the tables by id, with their versions and segments. To find a table by name, use State.Table.
 type TableStore struct {
 	lastID   TableID // also counts views
-	tables   collections.Map[TableID, *table]
+	tables   collections.Map[TableID, *tableState]
 	dropped  collections.Map[TableID, *droppedTable]
-	purging  collections.Map[TableID, *table] // see purgeStep
-	segments fileMap[segmentRef]              // all referenced segments, including old versions and dropped tables
-	shared   fileMap[[]TableID]               // for segments in several tables: these tables, ordered by id
+	purging  collections.Map[TableID, *tableState] // see purgeStep
+	segments fileMap[segmentRef]                   // all referenced segments, including old versions and dropped tables
+	shared   fileMap[[]TableID]                    // for segments in several tables: these tables, ordered by id
 
 	topics     tableSet // see Topics
 	syncStates tableSet // see SyncStates
@@ -32,18 +32,18 @@ type TableStore struct {
 
 func newTableStore() TableStore {
 	return TableStore{
-		tables:     collections.NewMap[TableID, *table](),
+		tables:     collections.NewMap[TableID, *tableState](),
 		topics:     collections.NewMap[TableID, bool](),
 		syncStates: collections.NewMap[TableID, bool](),
 		dropped:    collections.NewMap[TableID, *droppedTable](),
-		purging:    collections.NewMap[TableID, *table](),
+		purging:    collections.NewMap[TableID, *tableState](),
 		segments:   newFileMap((*segmentRef).code),
 		shared:     newFileMap(codeTableIDs),
 	}
 }
 
 // set stores a table under its id, replacing its previous state.
-func (ts *TableStore) set(t *table) {
+func (ts *TableStore) set(t *tableState) {
 	old, ok := edit(&ts.tables).Set(t.id, t)
 	changesAccess := ok && (old.name != t.name || old.rules != t.rules)
 	ts.changes.add(t.id, changesAccess)
@@ -51,14 +51,14 @@ func (ts *TableStore) set(t *table) {
 	if ok && (old.newest.Schema != t.newest.Schema || old.rules != t.rules) {
 		ts.altered = new(bool)
 	}
-	ts.index(t, true /* exists */)
+	ts.updateTableSets(t, true /* exists */)
 }
 
 // tableSet has the ids of the tables of one kind.
 type tableSet = collections.Map[TableID, bool]
 
-// index updates the sets of tables after a table was stored or dropped.
-func (ts *TableStore) index(t *table, exists bool) {
+// updateTableSets updates the sets of tables after a table was stored or dropped.
+func (ts *TableStore) updateTableSets(t *tableState, exists bool) {
 	setMember(&ts.topics, t.id, exists && (t.options.IsTopic() || wire.IsFeed(t.name)))
 	setMember(&ts.syncStates, t.id, exists && wire.IsSyncState(t.name))
 }
@@ -86,12 +86,12 @@ func (ts *TableStore) snapshotsOf(set tableSet) (all []*Snapshot) {
 }
 
 // tableEvenDropped returns a table, even if it is dropped but not yet purged, or nil.
-func (ts *TableStore) tableEvenDropped(id TableID) *table {
+func (ts *TableStore) tableEvenDropped(id TableID) *tableState {
 	if t, ok := ts.tables.Get(id); ok {
 		return t
 	}
 	if d, ok := ts.dropped.Get(id); ok {
-		return d.table
+		return d.tableState
 	}
 	return nil
 }
@@ -105,19 +105,19 @@ func (ts *TableStore) EvenDropped(id TableID) *Snapshot {
 }
 
 // eachTable calls f for all tables, including dropped tables, until f returns false.
-func (ts *TableStore) eachTable(f func(*table) bool) {
+func (ts *TableStore) eachTable(f func(*tableState) bool) {
 	more := true
-	ts.tables.Scan(func(_ TableID, t *table) bool {
+	ts.tables.Scan(func(_ TableID, t *tableState) bool {
 		more = f(t)
 		return more
 	})
 	if more {
-		ts.dropped.Scan(func(_ TableID, d *droppedTable) bool { return f(d.table) })
+		ts.dropped.Scan(func(_ TableID, d *droppedTable) bool { return f(d.tableState) })
 	}
 }
 
 // liveEntry returns the entry of a segment in the newest version of a table, or nil.
-func (ts *TableStore) liveEntry(t *table, id SegmentID) *Segment {
+func (ts *TableStore) liveEntry(t *tableState, id SegmentID) *Segment {
 	ref, _ := ts.segments.Get(id)
 	return t.live[byPosition].firstOf(id, ref.added)
 }
@@ -177,7 +177,7 @@ func (ts *TableStore) CommittedBatch(id TableID, batch wire.BatchID) (Version, b
 	return t.committedBatch(batch)
 }
 
-func (t *table) committedBatch(batch wire.BatchID) (Version, bool) {
+func (t *tableState) committedBatch(batch wire.BatchID) (Version, bool) {
 	p, ok := t.producers.Get(batch.Producer)
 	if !ok || batch.Seq > p.seq || failpoint.On(failpoint.ForgetBatches) {
 		return 0, false
@@ -189,7 +189,7 @@ func (t *table) committedBatch(batch wire.BatchID) (Version, bool) {
 // has evicted producers from its deduplication window since the batch was first sent.
 func (ts *TableStore) MayHaveForgotten(id TableID, sent time.Time) bool {
 	t, ok := ts.tables.Get(id)
-	return ok && !t.forgot.IsZero() && !t.forgot.Before(sent)
+	return ok && !t.producersEvictedAt.IsZero() && !t.producersEvictedAt.Before(sent)
 }
 
 // MayHaveForgottenAfter is MayHaveForgotten for a batch that was first sent when the table had the given version.

@@ -111,7 +111,7 @@ func NoTaskError(name string) error {
 // CreateTask adds or replaces a task. The proposer has validated its statement and its schedule.
 type CreateTask wire.CreateTask
 
-func (*CreateTask) kind() kind { return kind{"create_task", transactional} }
+func (*CreateTask) kind() changeKind { return changeKind{"create_task", transactional} }
 
 func (c *CreateTask) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "task create", Object: c.Name}
@@ -201,7 +201,7 @@ func (c *CreateTask) checkAfter(s *State) error {
 // AlterTask suspends, resumes, requests or drops a task.
 type AlterTask wire.AlterTask
 
-func (*AlterTask) kind() kind { return kind{"alter_task", transactional | onFullDisk} }
+func (*AlterTask) kind() changeKind { return changeKind{"alter_task", transactional | onFullDisk} }
 
 func (c *AlterTask) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "task " + c.Do, Object: c.Name}
@@ -250,7 +250,7 @@ type StartTask struct {
 	Run  TaskRun `json:"run"`
 }
 
-func (*StartTask) kind() kind { return kind{"start_task", routine | onFullDisk} }
+func (*StartTask) kind() changeKind { return changeKind{"start_task", routine | onFullDisk} }
 
 func (*StartTask) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -276,7 +276,7 @@ type FinishTask struct {
 	Run  TaskRun `json:"run"`
 }
 
-func (*FinishTask) kind() kind { return kind{"finish_task", routine | onFullDisk} }
+func (*FinishTask) kind() changeKind { return changeKind{"finish_task", routine | onFullDisk} }
 
 func (*FinishTask) audit(*State, Result) audit.Entry { return audit.Entry{} }
 

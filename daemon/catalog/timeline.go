@@ -32,22 +32,22 @@ type Bound struct {
 	Removes bool `json:"removes,omitempty"`
 }
 
-// period is the time during which a table had the same rows. Its retained versions are at the indexes first to last of
-// the history.
-type period struct {
+// versionPeriod is the time during which a table had the same rows. Its retained versions are at the indexes first to
+// last of the history.
+type versionPeriod struct {
 	first, last  int
 	since, until Bound // until is zero for the current period
 }
 
-func (p period) isCurrent() bool { return p.until.Version == 0 }
+func (p versionPeriod) isCurrent() bool { return p.until.Version == 0 }
 
 // contains reports whether the table had the period's rows at a time.
-func (p period) contains(at time.Time) bool {
+func (p versionPeriod) contains(at time.Time) bool {
 	return !at.Before(p.since.Time) && (p.isCurrent() || at.Before(p.until.Time))
 }
 
 // periods returns the periods that have a retained version, oldest first.
-func (t *table) periods() (all []period) {
+func (t *tableState) periods() (all []versionPeriod) {
 	for i := 0; i < t.commits.Len(); i = all[len(all)-1].last + 1 {
 		all = append(all, t.periodOf(i))
 	}
@@ -55,10 +55,10 @@ func (t *table) periods() (all []period) {
 }
 
 // periodOf returns the period of the version at index i of the history.
-func (t *table) periodOf(i int) period {
+func (t *tableState) periodOf(i int) versionPeriod {
 	commits := t.commits.View()
 	continues := func(i int) bool { return commits[i].Operation == OperationMerge && commits[i-1].Until == nil }
-	p := period{first: i, last: i}
+	p := versionPeriod{first: i, last: i}
 	for p.first > 0 && continues(p.first) {
 		p.first--
 	}
@@ -81,7 +81,7 @@ func (t *table) periodOf(i int) period {
 
 // removesAfter reports whether the next statement or transaction after the version at index i removed or changed rows,
 // or dropped a column. It is false for a version in the middle of a transaction.
-func (t *table) removesAfter(i int) bool {
+func (t *tableState) removesAfter(i int) bool {
 	commits := t.commits.View()
 	if commits[i].isAtomicWith(commits[i+1]) {
 		return false
@@ -97,7 +97,7 @@ func (t *table) removesAfter(i int) bool {
 	return false
 }
 
-func (t *table) dropsColumn(before, after int) bool {
+func (t *tableState) dropsColumn(before, after int) bool {
 	if before == after {
 		return false
 	}
@@ -112,7 +112,7 @@ func (c Commit) isAtomicWith(other Commit) bool {
 
 // endPeriod records in t, a copy of a table, that its current period ended before the next commit, because the table
 // was dropped.
-func (t *table) endPeriod(at time.Time) {
+func (t *tableState) endPeriod(at time.Time) {
 	last := t.lastCommit()
 	last.Until = &Bound{Version: last.Version + 1, Time: at}
 	commits := slices.Clone(t.commits.View())
@@ -121,7 +121,7 @@ func (t *table) endPeriod(at time.Time) {
 }
 
 // commitAt returns a retained version with exactly the rows that the table had at a time, or fault.VersionNotFound.
-func (s *State) commitAt(t *table, at time.Time) (Commit, error) {
+func (s *State) commitAt(t *tableState, at time.Time) (Commit, error) {
 	if at.After(s.time) {
 		return Commit{}, fault.Errorf(fault.VersionNotFound,
 			"table %q cannot be read as of %s, which is in the future; its newest version is from %s",
@@ -159,7 +159,7 @@ func (s *State) commitAt(t *table, at time.Time) (Commit, error) {
 }
 
 // notCreated returns the error for a time before a table's creation.
-func (s *State) notCreated(t *table, at time.Time) error {
+func (s *State) notCreated(t *tableState, at time.Time) error {
 	err := fault.Errorf(fault.VersionNotFound, "table %q has no version as old as %s, because it was created later; %s",
 		t.name, timeText(at), t.nearestTimes(at, s.time))
 	for _, d := range s.TableStore.droppedByAge() {
@@ -172,7 +172,7 @@ func (s *State) notCreated(t *table, at time.Time) error {
 }
 
 // nearestTimes names a time in the retained periods before and after at. It prefers the instants that all tables keep.
-func (t *table) nearestTimes(at, now time.Time) string {
+func (t *tableState) nearestTimes(at, now time.Time) string {
 	var before string
 	for _, p := range t.periods() {
 		switch {
@@ -191,7 +191,7 @@ func (t *table) nearestTimes(at, now time.Time) string {
 }
 
 // prefer returns the given time if it is in the period and not in the future, and otherwise the period's start.
-func (p period) prefer(at, now time.Time) time.Time {
+func (p versionPeriod) prefer(at, now time.Time) time.Time {
 	if p.contains(at) && !at.After(now) {
 		return at
 	}
@@ -201,7 +201,7 @@ func (p period) prefer(at, now time.Time) time.Time {
 func timeText(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
 // commitOf returns a retained or held version, or fault.VersionNotFound.
-func (t *table) commitOf(v Version) (Commit, error) {
+func (t *tableState) commitOf(v Version) (Commit, error) {
 	commits := t.commits.View()
 	next, kept := findVersion(commits, v)
 	if kept {
@@ -214,7 +214,7 @@ func (t *table) commitOf(v Version) (Commit, error) {
 }
 
 // notRetained returns the error for a missing version, which would be at index next of the history.
-func (t *table) notRetained(v Version, next int) *fault.Error {
+func (t *tableState) notRetained(v Version, next int) *fault.Error {
 	commits := t.commits.View()
 	for i := max(0, next-1); i <= next && next < len(commits); i++ {
 		p := t.periodOf(i)

@@ -14,7 +14,7 @@ func init() { register(&CreateToken{}, &RevokeToken{}, &IssueCertificate{}, &Rev
 // CreateToken stores an access token.
 type CreateToken auth.AccessToken
 
-func (*CreateToken) kind() kind { return kind{"create_token", onFollower} }
+func (*CreateToken) kind() changeKind { return changeKind{"create_token", onFollower} }
 
 func (c *CreateToken) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "token create", Object: c.Name, Detail: string(c.Role) + ", id " + c.ID}
@@ -34,7 +34,7 @@ type RevokeToken struct {
 	Force bool   `json:"force,omitempty"`
 }
 
-func (*RevokeToken) kind() kind { return kind{"revoke_token", onFollower | onFullDisk} }
+func (*RevokeToken) kind() changeKind { return changeKind{"revoke_token", onFollower | onFullDisk} }
 
 func (c *RevokeToken) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "token revoke", Object: c.Token}
@@ -48,7 +48,7 @@ func (c *RevokeToken) apply(s *State) (Result, error) {
 // IssueCertificate records a client certificate that was signed before.
 type IssueCertificate auth.Certificate
 
-func (*IssueCertificate) kind() kind { return kind{"issue_certificate", onFollower} }
+func (*IssueCertificate) kind() changeKind { return changeKind{"issue_certificate", onFollower} }
 
 func (c *IssueCertificate) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "cluster cert issue", Object: c.Name, Detail: string(c.Role) + ", serial " + c.Serial}
@@ -70,7 +70,9 @@ type RevokeCertificate struct {
 	Force       bool   `json:"force,omitempty"`
 }
 
-func (*RevokeCertificate) kind() kind { return kind{"revoke_certificate", onFollower | onFullDisk} }
+func (*RevokeCertificate) kind() changeKind {
+	return changeKind{"revoke_certificate", onFollower | onFullDisk}
+}
 
 func (c *RevokeCertificate) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "cluster cert revoke", Object: c.Certificate}

@@ -11,7 +11,7 @@ import (
 func (ts *TableStore) Tombstones(id TableID) Walker {
 	t, ok := ts.tables.Get(id)
 	if !ok {
-		return newTree(order{}, nil).Walk
+		return newTree(treeOrder{}, nil).Walk
 	}
 
 	isUndone := t.undoneAt(t.newest)
@@ -31,19 +31,19 @@ func (ts *TableStore) RemovedTombstones(at *Snapshot) (found []*Segment) {
 	isUndone := t.undoneAt(at)
 	for seg := range t.removedTombstones() {
 		isGone := seg.Removed <= at.Version && at.Segment(seg.ID) == nil
-		if isGone && !isUndone(seg) && !seg.IsArchived() && t.checkOlder(seg, at.Schema.ID) == nil {
+		if isGone && !isUndone(seg) && !seg.IsArchived() && t.checkOlderSegment(seg, at.Schema.ID) == nil {
 			found = append(found, new(*seg))
 		}
 	}
 	return slices.CompactFunc(found, func(a, b *Segment) bool { return a.ID == b.ID }) // a rollback adds a second entry
 }
 
-func (t *table) removedTombstones() iter.Seq[*Segment] {
+func (t *tableState) removedTombstones() iter.Seq[*Segment] {
 	return t.all.where(func(sum Totals) bool { return sum.removed > 0 && sum.tombstones > 0 })
 }
 
 // operationOf returns the operation of a version, or "" if it has expired.
-func (t *table) operationOf(v Version) string {
+func (t *tableState) operationOf(v Version) string {
 	if i, kept := findVersion(t.commits.View(), v); kept {
 		return t.commits.View()[i].Operation
 	}
@@ -52,7 +52,7 @@ func (t *table) operationOf(v Version) string {
 
 // keepTombstones selects the last retained version of each removed tombstone segment. Otherwise the sequence values of
 // deletes would expire with the space budget, within seconds, and late upserts would bring the rows back.
-func (s *selection) keepTombstones(now time.Time) {
+func (s *versionSelection) keepTombstones(now time.Time) {
 	t := s.table
 	if len(t.options.PrimaryKey) == 0 {
 		return
@@ -76,14 +76,14 @@ func (s *selection) keepTombstones(now time.Time) {
 }
 
 // isInherited reports whether an entry has tombstones from a clone's source table.
-func (t *table) isInherited(seg *Segment) bool {
+func (t *tableState) isInherited(seg *Segment) bool {
 	first := &t.commits.View()[0]
 	return first.Operation == operationClone && seg.Removed != 0 && seg.Removed < first.Version
 }
 
 // expireInherited expires a clone's inherited tombstones in a selection, if the clone was created at or before a cutoff
 // time. They also expire with the clone's first version.
-func (s *selection) expireInherited(until time.Time) {
+func (s *versionSelection) expireInherited(until time.Time) {
 	first := s.versions[0]
 	if first.Operation != operationClone || first.Time.After(until) || len(s.table.options.PrimaryKey) == 0 {
 		return

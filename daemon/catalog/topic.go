@@ -164,7 +164,7 @@ func checkTopicName(name string) error {
 }
 
 // checkTopicAlter rejects a change of a topic's columns, format or offsets. next is the altered copy of t.
-func (t *table) checkTopicAlter(a wire.AlterTable, next *table) error {
+func (t *tableState) checkTopicAlter(a wire.AlterTable, next *tableState) error {
 	old := t.options.Topic
 	now := next.options.Topic
 	switch {
@@ -194,7 +194,7 @@ func (t *Snapshot) CheckNotTopic(operation string) error {
 }
 
 // checkTopicCommit rejects new rows of a topic that have not been assigned offsets.
-func (t *table) checkTopicCommit(c *CommitSegments) error {
+func (t *tableState) checkTopicCommit(c *CommitSegments) error {
 	if len(c.Segments) == 0 || len(c.Positions) > 0 || c.Operation == OperationMerge || c.Restore != nil {
 		return nil
 	}
@@ -202,7 +202,7 @@ func (t *table) checkTopicCommit(c *CommitSegments) error {
 }
 
 // directWriteAt returns the Commit.DirectWrite of a direct write. Only typed topics record it.
-func (t *table) directWriteAt(now time.Time) time.Time {
+func (t *tableState) directWriteAt(now time.Time) time.Time {
 	if !t.options.IsTypedTopic() {
 		return time.Time{}
 	}

@@ -28,13 +28,13 @@ func checkTypedTopic(o wire.TableOptions) error {
 }
 
 // passesLogTo reports whether a table that replaces t, which may be nil, takes over its records.
-func (t *table) passesLogTo(c wire.CreateTable) bool {
+func (t *tableState) passesLogTo(c wire.CreateTable) bool {
 	return t != nil && t.options.Topic.Format != "" && c.Options.IsTypedTopic()
 }
 
 // inheritTopic gives t, a new typed topic, the options and the feed's retention of the topic that it replaces, unless t
 // sets them.
-func (t *table) inheritTopic(old *table) error {
+func (t *tableState) inheritTopic(old *tableState) error {
 	t.options.Topic = mergeTopicOptions(old.options.Topic, t.options.Topic)
 	t.options.Changes = cmp.Or(t.options.Changes, old.options.Changes)
 	if t.options.Topic.Partitions < old.options.Topic.Partitions {
@@ -52,7 +52,7 @@ func (t *table) inheritTopic(old *table) error {
 
 // checkKeepsTags rejects t as the successor of a topic if it lacks a tagged column, because the log has the values of
 // that column.
-func (t *table) checkKeepsTags(old *table) error {
+func (t *tableState) checkKeepsTags(old *tableState) error {
 	if old.rules == nil || len(t.rules.Tags) == len(old.rules.Tags) {
 		return nil
 	}
@@ -61,12 +61,12 @@ func (t *table) checkKeepsTags(old *table) error {
 		WithHint("list all tagged columns (SHOW TAGS), or remove their tags")
 }
 
-func errFewerPartitions(t *table) error {
+func errFewerPartitions(t *tableState) error {
 	return fault.Errorf(fault.InvalidArgument, "topic %q has %d partitions, and partitions cannot be removed",
 		t.name, t.options.Topic.Partitions)
 }
 
-func errReplaceTopicAs(t *table) error {
+func errReplaceTopicAs(t *tableState) error {
 	return fault.Errorf(fault.Unsupported,
 		"CREATE OR REPLACE TABLE … AS cannot replace topic %q, because the new table is filled from the topic's log",
 		t.name).

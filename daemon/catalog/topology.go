@@ -9,12 +9,12 @@ import (
 )
 
 // Topology is the cluster's physical layout: nodes have disks, placement groups are lists of disks, stripes belong to
-// placement groups, and a stripe's shards are segments or parity. See docs/internals/cluster.md.
+// placement groups, and a stripe's shards are segments or parity. See docs/internals/storage.md.
 type Topology struct {
 	nodes      collections.Map[string, *Node]
 	disks      collections.Map[string, *Disk]
-	groups     collections.Map[GroupID, *group]
-	stripes    fileMap[*stripe] // with at least one referenced segment
+	groups     collections.Map[GroupID, *groupState]
+	stripes    fileMap[*stripeState] // with at least one referenced segment
 	members    groupMembers
 	incomplete collections.Map[SegmentID, struct{}]       // stripes with missing shards
 	garbage    collections.Map[SegmentID, *garbageStripe] // stripes without references, whose files may still exist
@@ -25,7 +25,7 @@ func newTopology() Topology {
 	return Topology{
 		nodes:      collections.NewMap[string, *Node](),
 		disks:      collections.NewMap[string, *Disk](),
-		groups:     collections.NewMap[GroupID, *group](),
+		groups:     collections.NewMap[GroupID, *groupState](),
 		stripes:    newFileMap(codeStripe),
 		members:    newGroupMembers(),
 		incomplete: collections.NewMap[SegmentID, struct{}](),
@@ -236,8 +236,8 @@ type Quarantined struct {
 	Since  time.Time `json:"since,omitzero"`
 }
 
-// stripe is a stripe with the state of its shards.
-type stripe struct {
+// stripeState is a stripe with the state of its shards.
+type stripeState struct {
 	Stripe
 	live        int           // data shards that a version of a table refers to
 	missing     Slots         // shards that are not on the slot's Disk
@@ -245,8 +245,8 @@ type stripe struct {
 	quarantined []Quarantined // missing shards whose rebuild has failed
 }
 
-// group is a placement group with the totals of its stripes.
-type group struct {
+// groupState is a placement group with the totals of its stripes.
+type groupState struct {
 	Group
 	load groupLoad
 }
@@ -260,7 +260,7 @@ type groupLoad struct {
 }
 
 // count adds a stripe if sign is 1, and subtracts it if sign is -1.
-func (l *groupLoad) count(st *stripe, sign int) {
+func (l *groupLoad) count(st *stripeState, sign int) {
 	l.Stripes += sign
 	l.Bytes += int64(sign) * st.slotBytes()
 	l.Data += int64(sign) * st.dataBytes()

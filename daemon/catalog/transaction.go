@@ -24,7 +24,7 @@ type Transaction struct {
 	Changes []Command `json:"changes"` // without Proposal, Time and By
 }
 
-func (*Transaction) kind() kind { return kind{"transaction", routine} }
+func (*Transaction) kind() changeKind { return changeKind{"transaction", routine} }
 
 func (*Transaction) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -53,7 +53,7 @@ func (c *Transaction) apply(s *State) (Result, error) {
 			return r, fault.Errorf(fault.Conflict, "a change of the transaction was committed before")
 		}
 		r.Index = s.index
-		s.record(cmd.Change, &before, r)
+		s.recordAudit(cmd.Change, &before, r)
 	}
 	return Result{}, nil
 }

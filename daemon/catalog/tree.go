@@ -14,14 +14,14 @@ import (
 // docs/internals/catalog.md.
 type Tree treeNode
 
-type treeNode = btree.Node[*Segment, summary]
+type treeNode = btree.Node[*Segment, treeSummary]
 
 func (t *Tree) node() *treeNode { return (*treeNode)(t) }
 
-func (t *Tree) order() order { return t.Layout.(order) }
+func (t *Tree) order() treeOrder { return t.Layout.(treeOrder) }
 
 // newTree returns a tree of the entries in the given order. It does not retain the slice.
-func newTree(o order, entries []*Segment) *Tree { return (*Tree)(btree.New(o, o.sorted(entries))) }
+func newTree(o treeOrder, entries []*Segment) *Tree { return (*Tree)(btree.New(o, o.sorted(entries))) }
 
 // Len returns the number of entries.
 func (t *Tree) Len() int { return t.Entries }

@@ -9,8 +9,8 @@ import (
 )
 
 // codeTrees codes a table's trees. Kinds with the same order share a tree.
-func (t *table) codeTrees(c *manifest.Codec) {
-	codeTree(c, order{}, &t.all)
+func (t *tableState) codeTrees(c *manifest.Codec) {
+	codeTree(c, treeOrder{}, &t.all)
 	orders := t.snapshot(t.lastCommit(), nil).treeOrders()
 	for kind, o := range orders {
 		if same := slices.Index(orders[:kind], o); same < 0 {
@@ -21,7 +21,7 @@ func (t *table) codeTrees(c *manifest.Codec) {
 	}
 }
 
-func codeTree(c *manifest.Codec, o order, tree **Tree) {
+func codeTree(c *manifest.Codec, o treeOrder, tree **Tree) {
 	root := (*tree).node()
 	btree.Code(c, o, &root)
 	if c.Decoding() {
@@ -30,7 +30,7 @@ func codeTree(c *manifest.Codec, o order, tree **Tree) {
 }
 
 // CodeEntry implements btree.Layout.
-func (order) CodeEntry(c *manifest.Codec, entry **Segment) {
+func (treeOrder) CodeEntry(c *manifest.Codec, entry **Segment) {
 	s := manifest.Pointer(c, entry)
 	s.codeKey(c)
 	manifest.Int(c, &s.Rows)
@@ -80,7 +80,7 @@ func (s *Segment) codeKey(c *manifest.Codec) {
 }
 
 // codeKey codes only the part of an entry that the order compares.
-func (o order) codeKey(c *manifest.Codec, entry **Segment) {
+func (o treeOrder) codeKey(c *manifest.Codec, entry **Segment) {
 	if c.Decoding() {
 		manifest.Pointer(c, entry).codeKey(c)
 		return
@@ -95,7 +95,7 @@ func (o order) codeKey(c *manifest.Codec, entry **Segment) {
 }
 
 // CodeSummary implements btree.Layout.
-func (o order) CodeSummary(c *manifest.Codec, n *treeNode) {
+func (o treeOrder) CodeSummary(c *manifest.Codec, n *treeNode) {
 	var sum *Totals
 	var bounds []*Segment
 	if !c.Decoding() {
@@ -124,5 +124,5 @@ func (t *Totals) code(c *manifest.Codec) {
 	manifest.Int(c, &t.changed)
 	manifest.Int(c, &t.deletions.low)
 	manifest.Int(c, &t.deletions.high)
-	order{}.codeKey(c, &t.last)
+	treeOrder{}.codeKey(c, &t.last)
 }

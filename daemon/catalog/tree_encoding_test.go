@@ -37,13 +37,13 @@ func fillFields(v reflect.Value, next *int64, depth int) {
 func TestPagesHaveAllFields(t *testing.T) {
 	type values struct {
 		Segment *Segment
-		Stripe  *stripe
+		Stripe  *stripeState
 		Ref     segmentRef
 		Totals  Totals
 	}
 	code := func(v *values) func(*manifest.Codec) {
 		return func(c *manifest.Codec) {
-			order{}.CodeEntry(c, &v.Segment)
+			treeOrder{}.CodeEntry(c, &v.Segment)
 			codeStripe(&v.Stripe, c)
 			v.Ref.code(c)
 			v.Totals.code(c)

@@ -9,15 +9,15 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// order is the sort order of a Tree. Ties are in table order (compareSegments), which is also the zero value.
-type order struct {
+// treeOrder is the sort order of a Tree. Ties are in table order (compareSegments), which is also the zero value.
+type treeOrder struct {
 	id        bool  // by segment id
 	partition bool  // by partition values
 	field     int32 // then by the minimum of this column; 0: none
 }
 
 // Compare implements btree.Layout.
-func (o order) Compare(a, b *Segment) int {
+func (o treeOrder) Compare(a, b *Segment) int {
 	if o.id && a.ID != b.ID {
 		return cmp.Compare(a.ID, b.ID)
 	}
@@ -43,7 +43,7 @@ func comparePartitions(a, b []schema.PartitionValue) int {
 }
 
 // sorted returns the entries if they are in order, and otherwise a sorted copy.
-func (o order) sorted(entries []*Segment) []*Segment {
+func (o treeOrder) sorted(entries []*Segment) []*Segment {
 	if slices.IsSortedFunc(entries, o.Compare) {
 		return entries
 	}

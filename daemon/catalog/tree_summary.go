@@ -11,9 +11,9 @@ import (
 // FinalLevel is the level of a segment that has reached its target size, and is not merged with other segments again.
 const FinalLevel = 9
 
-// summary is computed on first use for a subtree in memory, and is stored with the reference to a subtree in a
+// treeSummary is computed on first use for a subtree in memory, and is stored with the reference to a subtree in a
 // manifest.
-type summary struct {
+type treeSummary struct {
 	totals atomic.Pointer[Totals]
 	bounds atomic.Pointer[[]*Segment]
 }

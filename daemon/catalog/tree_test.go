@@ -40,7 +40,7 @@ func randomEntry(r *rand.Rand) *Segment {
 
 // TestTreeAgainstSlices changes trees at random. Every earlier tree keeps its entries.
 func TestTreeAgainstSlices(t *testing.T) {
-	for seed, o := range []order{{}, {id: true}, {field: 1}, {partition: true, field: 1}} {
+	for seed, o := range []treeOrder{{}, {id: true}, {field: 1}, {partition: true, field: 1}} {
 		r := rand.New(rand.NewPCG(uint64(seed), 0))
 		tree := newTree(o, nil)
 		models := map[*Tree][]*Segment{}
@@ -75,7 +75,7 @@ func TestTreeAgainstSlices(t *testing.T) {
 // derives new trees.
 func TestTreeConcurrentReads(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 0))
-	tree := newTree(order{field: 1}, nil)
+	tree := newTree(treeOrder{field: 1}, nil)
 	var readers sync.WaitGroup
 	for n := range int64(300) {
 		read := tree
@@ -107,7 +107,7 @@ func checkEntries(t *testing.T, tree *Tree, want []*Segment) {
 			space += DiskSpace(seg.Bytes)
 		}
 	}
-	if got := tree.plainSpaceAt(50); tree.order() == (order{}) && got != space {
+	if got := tree.plainSpaceAt(50); tree.order() == (treeOrder{}) && got != space {
 		t.Fatalf("version 50 takes %d bytes, want %d", got, space)
 	}
 	if !slices.Equal(
@@ -195,7 +195,7 @@ func TestRetentionSkipsOldDeletions(t *testing.T) {
 		})
 	}
 	gone := entries[:3]
-	kept := &table{all: newTree(order{}, entries[3:]), commits: collections.ListOf([]Commit{{Version: 3}})}
+	kept := &tableState{all: newTree(treeOrder{}, entries[3:]), commits: collections.ListOf([]Commit{{Version: 3}})}
 
 	sharing := slices.Collect(kept.sharingFiles(gone))
 	got := unreferenced(gone, slices.Values(sharing))

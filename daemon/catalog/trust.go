@@ -13,7 +13,7 @@ func init() { register(&InitTrust{}, &RotateAuthority{}, &SetGossipKeys{}, &SetS
 // out every client that trusts the first.
 type InitTrust auth.State
 
-func (*InitTrust) kind() kind { return kind{"init_trust", onFollower} }
+func (*InitTrust) kind() changeKind { return changeKind{"init_trust", onFollower} }
 
 func (*InitTrust) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -39,7 +39,7 @@ type RotateAuthority struct {
 	Next *auth.CA      `json:"next,omitempty"`
 }
 
-func (*RotateAuthority) kind() kind { return kind{"rotate_authority", onFollower} }
+func (*RotateAuthority) kind() changeKind { return changeKind{"rotate_authority", onFollower} }
 
 func (c *RotateAuthority) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "cluster rotate-authority", Detail: rotationSteps[c.To]}
@@ -61,7 +61,7 @@ type SetGossipKeys struct {
 	Keys [][]byte `json:"keys"`
 }
 
-func (*SetGossipKeys) kind() kind { return kind{"set_gossip_keys", onFollower} }
+func (*SetGossipKeys) kind() changeKind { return changeKind{"set_gossip_keys", onFollower} }
 
 func (c *SetGossipKeys) audit(*State, Result) audit.Entry {
 	if len(c.Keys) != 1 { // only the last of three steps is recorded
@@ -79,7 +79,7 @@ type SetS3Root struct {
 	Root []byte `json:"root"`
 }
 
-func (*SetS3Root) kind() kind { return kind{"set_s3_root", onFollower} }
+func (*SetS3Root) kind() changeKind { return changeKind{"set_s3_root", onFollower} }
 
 func (*SetS3Root) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -113,7 +113,7 @@ func (s *State) Trust() auth.State { return s.trust }
 // lost, sold and sent in for repair. KeysFrom restores the keys.
 func (s *State) ForDisks() *State {
 	next := *s
-	next.parts = collections.NewMap[string, parts]() // a recovery cannot complete them
+	next.parts = collections.NewMap[string, partialCommand]() // a recovery cannot complete them
 	next.External = s.External.WithoutSecrets()
 	if s.Vaults.byName.Len() > 0 {
 		next.Vaults.byName = collections.NewMap[string, Vault]()

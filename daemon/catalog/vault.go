@@ -50,7 +50,7 @@ type Vault struct {
 // AddVault adds a vault, or records the new location or key of a known vault.
 type AddVault Vault
 
-func (*AddVault) kind() kind { return kind{"add_vault", onFollower} }
+func (*AddVault) kind() changeKind { return changeKind{"add_vault", onFollower} }
 
 func (c *AddVault) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "vault add", Object: c.Name, Detail: c.Place}
@@ -110,7 +110,7 @@ type RemoveVault struct {
 	Name string `json:"name"`
 }
 
-func (*RemoveVault) kind() kind { return kind{"remove_vault", onFollower} }
+func (*RemoveVault) kind() changeKind { return changeKind{"remove_vault", onFollower} }
 
 func (c *RemoveVault) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "vault remove", Object: c.Name}
@@ -194,7 +194,7 @@ func (c *RemoveVault) check(s *State) error {
 	}
 
 	for _, d := range s.TableStore.dropped.Scan {
-		if s.Vaults.checkRowsIn(d.table, c.Name) != nil {
+		if s.Vaults.checkRowsIn(d.tableState, c.Name) != nil {
 			return fault.Errorf(fault.Conflict, "table %q was dropped and has rows in vault %q; it is kept until %s",
 				d.name, c.Name, d.until().Format(time.DateTime)).
 				WithHint("remove the vault after that")
@@ -205,7 +205,7 @@ func (c *RemoveVault) check(s *State) error {
 
 // refersTo returns a table, dropped or not, with a version that references a vault, or "".
 func (ts *TableStore) refersTo(vault string) (name string) {
-	ts.eachTable(func(t *table) bool {
+	ts.eachTable(func(t *tableState) bool {
 		for seg := range t.all.inVaults() {
 			if seg.Archived != nil && slices.Contains(seg.Archived.Vaults, vault) {
 				name = t.name
@@ -218,7 +218,7 @@ func (ts *TableStore) refersTo(vault string) (name string) {
 }
 
 // checkRowsIn rejects the removal of a vault with rows of a table, unless enough other vaults have them.
-func (vs *Vaults) checkRowsIn(t *table, vault string) error {
+func (vs *Vaults) checkRowsIn(t *tableState, vault string) error {
 	for seg := range t.all.inVaults() {
 		if !seg.IsArchived() || !slices.Contains(seg.Archived.Vaults, vault) {
 			continue
@@ -241,7 +241,7 @@ func (vs *Vaults) checkRowsIn(t *table, vault string) error {
 // forgetVault removes a vault from the archive locations of all live segments, because its name may be reused.
 func (ts *TableStore) forgetVault(vault string) {
 	var in []*Segment
-	ts.tables.Scan(func(_ TableID, t *table) bool {
+	ts.tables.Scan(func(_ TableID, t *tableState) bool {
 		for seg := range t.newest.InVaults() {
 			if seg.Archived != nil && slices.Contains(seg.Archived.Vaults, vault) {
 				in = append(in, seg)

@@ -15,7 +15,7 @@ func init() { register(&CreateView{}, &DropView{}) }
 // CreateView stores a view. The proposer has validated the query, because the catalog cannot parse SQL.
 type CreateView struct{ wire.CreateView }
 
-func (*CreateView) kind() kind { return kind{"create_view", transactional} }
+func (*CreateView) kind() changeKind { return changeKind{"create_view", transactional} }
 
 func (c *CreateView) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "view create", Object: c.Name}
@@ -85,8 +85,8 @@ func checkPermanent(v *wire.View) error {
 // DropView removes a view.
 type DropView wire.DropView
 
-func (*DropView) kind() kind {
-	return kind{"drop_view", transactional | onFullDisk}
+func (*DropView) kind() changeKind {
+	return changeKind{"drop_view", transactional | onFullDisk}
 }
 
 func (c *DropView) audit(*State, Result) audit.Entry {

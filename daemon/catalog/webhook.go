@@ -28,7 +28,7 @@ type CreateWebhook struct {
 	Webhook wire.Webhook `json:"webhook"`
 }
 
-func (*CreateWebhook) kind() kind { return kind{"create_webhook", 0} }
+func (*CreateWebhook) kind() changeKind { return changeKind{"create_webhook", 0} }
 
 func (c *CreateWebhook) audit(*State, Result) audit.Entry {
 	return audit.Entry{
@@ -47,7 +47,7 @@ func (c *CreateWebhook) apply(s *State) (Result, error) {
 	case checkTableName(w.Name) != nil || len(WebhookPrefix+w.Name) > MaxIDBytes:
 		return Result{}, fault.Errorf(fault.InvalidArgument,
 			"webhook name %.80q: want up to 240 letters, digits, '_', '-' or '.'", w.Name)
-	case old.webhook(w.Name) >= 0:
+	case old.webhookIndex(w.Name) >= 0:
 		return Result{}, fault.Errorf(fault.TableExists, "table %q already has a webhook %q", c.Table, w.Name).
 			WithHint("tarn webhook list")
 	case len(old.webhooks) == maxWebhooks:
@@ -61,11 +61,11 @@ func (c *CreateWebhook) apply(s *State) (Result, error) {
 	t := *old
 	t.webhooks = append(slices.Clip(t.webhooks), w)
 	slices.SortFunc(t.webhooks, func(a, b wire.Webhook) int { return cmp.Compare(a.Name, b.Name) })
-	return Result{}, s.moveWebhook(&t, w.Name, t.number(feedEnd))
+	return Result{}, s.moveWebhook(&t, w.Name, t.positionNumber(feedEnd))
 }
 
 // moveWebhook moves a webhook to an offset of its feed, an unpublished copy, and stores the feed.
-func (s *State) moveWebhook(t *table, webhook string, offset int64) error {
+func (s *State) moveWebhook(t *tableState, webhook string, offset int64) error {
 	old, _ := t.positions.Get(WebhookPrefix + webhook)
 	move := MovePosition{Name: WebhookPrefix + webhook, From: old.Value, To: strconv.FormatInt(offset, 10)}
 	if err := move.applyTo(s, t); err != nil {
@@ -81,7 +81,7 @@ type SkipWebhook struct {
 	To int64 `json:"to"`
 }
 
-func (*SkipWebhook) kind() kind { return kind{"skip_webhook", 0} }
+func (*SkipWebhook) kind() changeKind { return changeKind{"skip_webhook", 0} }
 
 func (c *SkipWebhook) audit(*State, Result) audit.Entry {
 	return audit.Entry{
@@ -102,7 +102,7 @@ func (c *SkipWebhook) apply(s *State) (Result, error) {
 // DropWebhook removes a webhook with its position.
 type DropWebhook wire.WebhookName
 
-func (*DropWebhook) kind() kind { return kind{"drop_webhook", onFullDisk} }
+func (*DropWebhook) kind() changeKind { return changeKind{"drop_webhook", onFullDisk} }
 
 func (c *DropWebhook) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "webhook drop", Object: c.Table, Detail: c.Name}
@@ -120,16 +120,16 @@ func (c *DropWebhook) apply(s *State) (Result, error) {
 }
 
 // feedWith returns a copy of the feed that has a webhook.
-func (s *State) feedWith(w wire.WebhookName) (*table, error) {
+func (s *State) feedWith(w wire.WebhookName) (*tableState, error) {
 	t, ok := s.findTable(w.Table + wire.FeedSuffix)
-	if !ok || t.webhook(w.Name) < 0 {
+	if !ok || t.webhookIndex(w.Name) < 0 {
 		return nil, fault.Errorf(fault.InvalidArgument, "table %q has no webhook %q", w.Table, w.Name).
 			WithHint("tarn webhook list")
 	}
 	return new(*t), nil
 }
 
-func (t *table) webhook(name string) int {
+func (t *tableState) webhookIndex(name string) int {
 	return slices.IndexFunc(t.webhooks, func(w wire.Webhook) bool { return w.Name == name })
 }
 
@@ -143,7 +143,7 @@ func (ts *TableStore) Webhooks(feed TableID) []wire.Webhook {
 
 // checkNoWebhookReads rejects the removal of a feed's column, or a change of its type, if a webhook's condition reads
 // it.
-func (t *table) checkNoWebhookReads(f schema.Field) error {
+func (t *tableState) checkNoWebhookReads(f schema.Field) error {
 	for _, w := range t.webhooks {
 		if rights.Reads(w.Where, f.ID) {
 			return t.neededByWebhook(w, "column "+strconv.Quote(f.Name))
@@ -154,14 +154,14 @@ func (t *table) checkNoWebhookReads(f schema.Field) error {
 
 // checkNoWebhookRunsAs rejects the removal of a webhook's user, because a later user with that name could have other
 // privileges.
-func (t *table) checkNoWebhookRunsAs(role string) error {
+func (t *tableState) checkNoWebhookRunsAs(role string) error {
 	if i := slices.IndexFunc(t.webhooks, func(w wire.Webhook) bool { return w.User == role }); i >= 0 {
 		return t.neededByWebhook(t.webhooks[i], "role "+strconv.Quote(role))
 	}
 	return nil
 }
 
-func (t *table) neededByWebhook(w wire.Webhook, what string) error {
+func (t *tableState) neededByWebhook(w wire.Webhook, what string) error {
 	source, _ := wire.SplitCompanion(t.name)
 	return fault.Errorf(fault.InvalidArgument, "webhook %q of table %q depends on %s", w.Name, source, what).
 		WithState(fault.DependentObjects).WithHint("tarn webhook drop %s %s", source, w.Name)

@@ -19,8 +19,8 @@ import (
 // committed later.
 
 // widenColumn widens a column's type in the schema next.
-func (t *table) widenColumn(next *schema.Schema, w wire.Widen) (string, error) {
-	i, err := t.column(next, w.Column)
+func (t *tableState) widenColumn(next *schema.Schema, w wire.Widen) (string, error) {
+	i, err := t.columnIndex(next, w.Column)
 	if err != nil {
 		return "", err
 	}
@@ -48,7 +48,7 @@ func (t *table) widenColumn(next *schema.Schema, w wire.Widen) (string, error) {
 
 // checkWiden rejects a type that does not hold all values of a column, or that would change the
 // partitions or the order of its rows.
-func (t *table) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataType) error {
+func (t *tableState) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataType) error {
 	reject := func(code fault.Code, reason string) *fault.Error {
 		return fault.Errorf(code, "table %q: column %q cannot be converted from %s to %s: %s",
 			t.name, f.Name, schema.TypeText(f.Type), schema.TypeText(to), reason)
@@ -83,14 +83,14 @@ func (t *table) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataType) 
 	}
 	if err != nil {
 		return reject(fault.InvalidArgument, err.Error()).
-			WithHint("tarn table alter %s widen %s %q", t.name, f.Name, schema.TypeText(roomyType(f.Type, to)))
+			WithHint("tarn table alter %s widen %s %q", t.name, f.Name, schema.TypeText(suggestedType(f.Type, to)))
 	}
 	return nil
 }
 
 // changesPartitions reports whether a column's new type lacks the source of a partition expression, or would give it
 // other values.
-func (t *table) changesPartitions(f schema.Field, to arrow.DataType) bool {
+func (t *tableState) changesPartitions(f schema.Field, to arrow.DataType) bool {
 	return slices.ContainsFunc(t.partition, func(p schema.Transform) bool {
 		if p.FieldID != f.ID {
 			return false
@@ -105,7 +105,7 @@ func (t *table) changesPartitions(f schema.Field, to arrow.DataType) bool {
 }
 
 // proveFit uses zone maps to check that all values of a column fit into a new type.
-func (t *table) proveFit(f schema.Field, to arrow.DataType) error {
+func (t *tableState) proveFit(f schema.Field, to arrow.DataType) error {
 	if schema.Converts(f.Type, to) == schema.AllValues {
 		return nil
 	}
@@ -135,9 +135,9 @@ func zoneOf(seg *Segment, field int32) index.Zone {
 	return index.Zone{Rows: seg.Rows}
 }
 
-// roomyType returns a type to suggest after a rejected conversion: a decimal with to's scale that holds all values of
-// from, or string.
-func roomyType(from, to arrow.DataType) arrow.DataType {
+// suggestedType returns a type to suggest after a rejected conversion: a decimal with to's scale that holds all values
+// of from, or string.
+func suggestedType(from, to arrow.DataType) arrow.DataType {
 	scale := int32(0)
 	if d, ok := to.(*arrow.Decimal128Type); ok {
 		scale = d.Scale
@@ -157,7 +157,7 @@ func (t *Snapshot) TypesSince(schemaID int, field int32) []arrow.DataType {
 	return typesBetween(t.Schemas, schemaID, t.Schema.ID, field)
 }
 
-func (t *table) typesSince(schemaID, upTo int, field int32) []arrow.DataType {
+func (t *tableState) typesSince(schemaID, upTo int, field int32) []arrow.DataType {
 	return typesBetween(t.schemas, schemaID, upTo, field)
 }
 
@@ -176,15 +176,15 @@ func typesBetween(schemas map[int]*schema.Schema, first, last int, field int32) 
 	return types
 }
 
-// checkOlder rejects a segment with an older schema if its values do not fit a column's current type. newest is the
-// current schema id.
-func (t *table) checkOlder(seg *Segment, newest int) error {
+// checkOlderSegment rejects a segment with an older schema if its values do not fit a column's current type. newest is
+// the current schema id.
+func (t *tableState) checkOlderSegment(seg *Segment, newest int) error {
 	written := t.schemas[seg.SchemaID]
 	if seg.SchemaID == newest || written == nil {
 		return nil
 	}
 	for _, f := range written.Fields {
-		types := doubtful(t.typesSince(seg.SchemaID, newest, f.ID))
+		types := upToLastLossy(t.typesSince(seg.SchemaID, newest, f.ID))
 		if len(types) == 0 {
 			continue
 		}
@@ -196,9 +196,9 @@ func (t *table) checkOlder(seg *Segment, newest int) error {
 	return nil
 }
 
-// doubtful cuts a column's type history after the last conversion that may lose values. It returns nil if all
+// upToLastLossy cuts a column's type history after the last conversion that may lose values. It returns nil if all
 // conversions are safe.
-func doubtful(types []arrow.DataType) []arrow.DataType {
+func upToLastLossy(types []arrow.DataType) []arrow.DataType {
 	for i := len(types) - 1; i > 0; i-- {
 		if schema.Converts(types[i-1], types[i]) == schema.SomeValues {
 			return types[:i+1]
