@@ -23,17 +23,19 @@ var ErrTooFewDisks = errors.New("too few disks")
 func (t *Topology) AssignDisks(g Group) ([]string, error) {
 	slots := t.keptSlots(g)
 	drawn := t.draw(g, slots)
+
 	// Disks with a high weight tend to be drawn first. Shuffle, so that they do not get data shards more often.
 	slices.SortFunc(drawn, func(a, b int) int {
 		return cmp.Or(cmp.Compare(t.hash(g.ID, a), t.hash(g.ID, b)), cmp.Compare(a, b))
 	})
+
 	for i, d := range slots {
-		if d == none && len(drawn) > 0 {
+		if d == noDisk && len(drawn) > 0 {
 			slots[i] = drawn[0]
 			drawn = drawn[1:]
 		}
 	}
-	return t.names(slots), t.checkFull(g, slots)
+	return t.diskIDs(slots), t.checkFull(g, slots)
 }
 
 // draw chooses disks for a placement group's empty slots, until no suitable disk is left.
@@ -43,11 +45,11 @@ func (t *Topology) draw(g Group, slots []int) []int {
 	scores := t.scores(g.ID)
 	var drawn []int
 	for i, d := range slots {
-		if d != none {
+		if d != noDisk {
 			continue
 		}
-		best := t.best(shards, l, func(a, b int) bool { return scores[a] < scores[b] })
-		if best == none {
+		best := t.bestDisk(shards, l, func(a, b int) bool { return scores[a] < scores[b] })
+		if best == noDisk {
 			break
 		}
 		shards[i] = best
@@ -57,20 +59,20 @@ func (t *Topology) draw(g Group, slots []int) []int {
 	return drawn
 }
 
-// best returns the disk for one more shard of a stripe: the disk that violates the fewest per-node and per-zone shard
-// limits, with ties broken by the function before. It returns -1 if no disk is left.
-func (t *Topology) best(shards []int, l limits, before func(a, b int) bool) int {
-	best := none
+// bestDisk returns the disk for one more shard of a stripe: the disk that violates the fewest per-node and per-zone
+// shard limits, with ties broken by the function before. It returns -1 if no disk is left.
+func (t *Topology) bestDisk(shards []int, l shardLimits, before func(a, b int) bool) int {
+	best := noDisk
 	bestOver := 0
 	for d := range t.disks {
-		if best != none && bestOver == 0 && !before(d, best) { // the common case, checked first
+		if best != noDisk && bestOver == 0 && !before(d, best) { // the common case, checked first
 			continue
 		}
 		if !t.isOpen(d) || slices.Contains(shards, d) {
 			continue
 		}
-		over := t.overWith(shards, d, l)
-		if best == none || over < bestOver || (over == bestOver && before(d, best)) {
+		over := t.limitsExceededWith(shards, d, l)
+		if best == noDisk || over < bestOver || (over == bestOver && before(d, best)) {
 			best = d
 			bestOver = over
 		}
@@ -79,25 +81,34 @@ func (t *Topology) best(shards []int, l limits, before func(a, b int) bool) int 
 	return best
 }
 
-// overWith returns how many shard limits (per node, per zone) a stripe would exceed with one more shard on disk d.
-func (t *Topology) overWith(shards []int, d int, l limits) int {
+// limitsExceededWith returns how many shard limits (per node, per zone) a stripe would exceed with one more shard on
+// disk d.
+func (t *Topology) limitsExceededWith(shards []int, d int, l shardLimits) int {
 	inNode := 1
 	inZone := 1
 	for _, m := range shards {
-		if m != none && t.nodes[m] == t.nodes[d] {
+		if m != noDisk && t.nodes[m] == t.nodes[d] {
 			inNode++
 		}
-		if m != none && t.zones[m] == t.zones[d] {
+		if m != noDisk && t.zones[m] == t.zones[d] {
 			inZone++
 		}
 	}
-	return min(max(inNode-l.node, 0), 1) + min(max(inZone-l.zone, 0), 1)
+
+	exceeded := 0
+	if inNode > l.node {
+		exceeded++
+	}
+	if inZone > l.zone {
+		exceeded++
+	}
+	return exceeded
 }
 
-func (t *Topology) names(slots []int) []string {
+func (t *Topology) diskIDs(slots []int) []string {
 	names := make([]string, len(slots))
 	for i, d := range slots {
-		if d != none {
+		if d != noDisk {
 			names[i] = t.disks[d].ID
 		}
 	}
@@ -105,7 +116,7 @@ func (t *Topology) names(slots []int) []string {
 }
 
 func (t *Topology) checkFull(g Group, slots []int) error {
-	if n := missing(slots); n > 0 {
+	if n := countEmptySlots(slots); n > 0 {
 		return fmt.Errorf("group %d (%v): %w: %d slots have no disk; a stripe needs %d disks",
 			g.ID, g.Scheme, ErrTooFewDisks, n, g.Scheme.Width())
 	}

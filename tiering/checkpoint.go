@@ -21,27 +21,27 @@ const (
 const ManifestDir = "manifests"
 
 // FS returns the disk's filesystem.
-func (m *Disk) FS() FS { return m.fs }
+func (d *Disk) FS() FS { return d.fs }
 
 // PutCheckpoint writes a catalog checkpoint to the disk and makes it durable, replacing any checkpoint of the same
 // name. Only the two checkpoints whose names sort last are kept. It may use the reserve of a full disk, because garbage
 // is collected only after a checkpoint.
-func (m *Disk) PutCheckpoint(name string, content []byte) error {
+func (d *Disk) PutCheckpoint(name string, content []byte) error {
 	if err := checkName(name); err != nil {
 		return err
 	}
 
-	defer m.lockCheckpoints()()
-	path := filepath.Join(m.dir, checkpointDir, name+checkpointEnd)
-	if err := m.Change(func() error { return ReplaceFile(m.fs, path, content) }); err != nil {
+	defer d.lockCheckpoints()()
+	path := filepath.Join(d.dir, checkpointDir, name+checkpointEnd)
+	if err := d.Change(func() error { return ReplaceFile(d.fs, path, content) }); err != nil {
 		return err
 	}
-	return m.keepCheckpoints(checkpointKeep)
+	return d.keepCheckpoints(checkpointKeep)
 }
 
 // ReadCheckpoint calls read with the content of a catalog checkpoint, given a path from Checkpoints.
-func (m *Disk) ReadCheckpoint(path string, read func(*io.SectionReader) error) error {
-	f, err := m.fs.Open(path)
+func (d *Disk) ReadCheckpoint(path string, read func(*io.SectionReader) error) error {
+	f, err := d.fs.Open(path)
 	if err != nil {
 		return err
 	}
@@ -54,23 +54,23 @@ func (m *Disk) ReadCheckpoint(path string, read func(*io.SectionReader) error) e
 }
 
 // DropCheckpoints removes all catalog checkpoints from a disk that leaves the cluster.
-func (m *Disk) DropCheckpoints() error {
-	defer m.lockCheckpoints()()
-	return m.keepCheckpoints(0)
+func (d *Disk) DropCheckpoints() error {
+	defer d.lockCheckpoints()()
+	return d.keepCheckpoints(0)
 }
 
-func (m *Disk) lockCheckpoints() (unlock func()) {
-	m.points <- struct{}{}
-	return func() { <-m.points }
+func (d *Disk) lockCheckpoints() (unlock func()) {
+	d.checkpointLock <- struct{}{}
+	return func() { <-d.checkpointLock }
 }
 
-func (m *Disk) keepCheckpoints(newest int) error {
-	all, err := m.Checkpoints()
+func (d *Disk) keepCheckpoints(newest int) error {
+	all, err := d.Checkpoints()
 	if err != nil {
 		return err
 	}
 	for _, path := range all[min(newest, len(all)):] {
-		if err := m.fs.Remove(path); err != nil {
+		if err := d.fs.Remove(path); err != nil {
 			return err
 		}
 	}
@@ -78,8 +78,8 @@ func (m *Disk) keepCheckpoints(newest int) error {
 }
 
 // Checkpoints returns the paths of the disk's catalog checkpoints, in descending order of name.
-func (m *Disk) Checkpoints() ([]string, error) {
-	entries, err := m.fs.ReadDir(filepath.Join(m.dir, checkpointDir))
+func (d *Disk) Checkpoints() ([]string, error) {
+	entries, err := d.fs.ReadDir(filepath.Join(d.dir, checkpointDir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -90,7 +90,7 @@ func (m *Disk) Checkpoints() ([]string, error) {
 	var all []string
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name(), checkpointEnd) {
-			all = append(all, filepath.Join(m.dir, checkpointDir, e.Name()))
+			all = append(all, filepath.Join(d.dir, checkpointDir, e.Name()))
 		}
 	}
 

@@ -9,12 +9,12 @@ import (
 
 // copyTo copies a replicated stripe's file to each writer, and verifies its hash.
 func (s *Stripe) copyTo(ctx context.Context, src Source, to []io.Writer) ([]Receipt, error) {
-	out := newSinks(to)
+	out := newHashingWriters(to)
 	err := copyHashed(ctx, src, s.Data[0], out)
 	return receiptsOf(out), err
 }
 
-func copyHashed(ctx context.Context, src Source, m Shard, out []*sink) error {
+func copyHashed(ctx context.Context, src Source, m Shard, out []*hashingWriter) error {
 	return readHashed(ctx, src, m, func(_ int64, b []byte) error {
 		return writeAll(out, func(int) []byte { return b })
 	})
@@ -23,7 +23,7 @@ func copyHashed(ctx context.Context, src Source, m Shard, out []*sink) error {
 // readHashed reads a data shard or a copy in blocks, and fails at the end if its hash is wrong. A block is valid only
 // during the callback.
 func readHashed(ctx context.Context, src Source, m Shard, use func(n int64, b []byte) error) error {
-	buf := blockPool.Get().(*block)
+	buf := blockPool.Get().(*blockBuffer)
 	defer blockPool.Put(buf)
 	h := xxh3.New()
 	for at := int64(0); at < m.Size; at += blockSize {
@@ -56,22 +56,22 @@ func (d *Decoder) readCopy(ctx context.Context, slot int, p []byte, off int64) (
 		if bad[other] == nil {
 			return len(p), nil
 		}
-		d.blame(ctx, other, bad[other])
+		d.reportDamage(ctx, other, bad[other])
 	}
 	if ctx.Err() != nil {
 		return 0, context.Cause(ctx)
 	}
 
-	return 0, d.stripe.fault(bad, ErrTooFew)
+	return 0, d.stripe.damageError(bad, ErrTooFew)
 }
 
 // copies yields the positions of a segment's replicas, in the order in which to try reading them. The caller records
 // failures in bad.
 func (d *Decoder) copies(bad []error) func(yield func(int) bool) {
 	return func(yield func(int) bool) {
-		r := newRow(len(bad))
+		r := newStripeRow(len(bad))
 		for {
-			next := d.pick(r, bad, 1)
+			next := d.pickSources(r, bad, 1)
 			if len(next) == 0 || !yield(next[0]) {
 				return
 			}
@@ -81,7 +81,7 @@ func (d *Decoder) copies(bad []error) func(yield func(int) bool) {
 
 // rebuildCopies finds a replica with the right hash, then reads it again to write the lost replicas, because writes
 // cannot be undone.
-func (d *Decoder) rebuildCopies(ctx context.Context, b *rebuild) error {
+func (d *Decoder) rebuildCopies(ctx context.Context, b *stripeRebuilder) error {
 	bad := make([]error, len(d.sources))
 	for _, slot := range b.slots {
 		bad[slot] = errToDecode
@@ -96,8 +96,8 @@ func (d *Decoder) rebuildCopies(ctx context.Context, b *rebuild) error {
 			return context.Cause(ctx)
 		}
 		bad[slot] = err
-		d.blame(ctx, slot, err)
+		d.reportDamage(ctx, slot, err)
 	}
 
-	return d.stripe.fault(bad, ErrTooFew)
+	return d.stripe.damageError(bad, ErrTooFew)
 }

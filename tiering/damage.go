@@ -58,8 +58,8 @@ func (e *StripeError) Unwrap() []error {
 	return all
 }
 
-// fault builds a StripeError from per-shard errors, or returns nil if no shard has an error.
-func (s *Stripe) fault(bad []error, follows error) error {
+// damageError builds a StripeError from per-shard errors, or returns nil if no shard has an error.
+func (s *Stripe) damageError(bad []error, follows error) error {
 	e := &StripeError{Stripe: s.ID, Scheme: s.Scheme, Err: follows}
 	for slot, err := range bad {
 		if err != nil {

@@ -23,7 +23,7 @@ var (
 // use.
 type Decoder struct {
 	stripe  *Stripe
-	coder   *coder
+	coder   *erasureCoder
 	sources []Source
 	report  func(Damage)
 	failed  []atomic.Bool // by slot: an earlier read failed, so the source is tried last
@@ -47,16 +47,19 @@ func NewDecoder(s *Stripe, sources []Source, report func(Damage)) *Decoder {
 }
 
 // Shard returns a Source that reconstructs a data shard on demand. Reads fail once ctx is canceled.
-func (d *Decoder) Shard(ctx context.Context, slot int) Source { return decoded{ctx, d, slot} }
+func (d *Decoder) Shard(ctx context.Context, slot int) Source { return decodedShard{ctx, d, slot} }
 
-type decoded struct {
+// decodedShard is a lost data shard that is reconstructed as it is read.
+type decodedShard struct {
 	ctx  context.Context
 	d    *Decoder
 	slot int
 }
 
-func (m decoded) ReadAt(p []byte, off int64) (int, error) { return m.d.ReadAt(m.ctx, m.slot, p, off) }
-func (m decoded) Size() int64                             { return m.d.stripe.Size(m.slot) }
+func (s decodedShard) ReadAt(p []byte, off int64) (int, error) {
+	return s.d.ReadAt(s.ctx, s.slot, p, off)
+}
+func (s decodedShard) Size() int64 { return s.d.stripe.Size(s.slot) }
 
 // ReadAt reads a range of a data shard, or of a copy, by decoding it from the other
 // shards. It does not read the shard's own source. For each block of 256 KiB that the
@@ -81,16 +84,18 @@ func (d *Decoder) ReadAt(ctx context.Context, slot int, p []byte, off int64) (in
 	}
 
 	done, err := read(ctx, slot, p[:n], off)
-	if err == nil && n < len(p) {
-		err = io.EOF
+	if err != nil {
+		return done, err
 	}
-
-	return done, err
+	if n < len(p) {
+		return done, io.EOF
+	}
+	return done, nil
 }
 
 // readRange reconstructs a byte range of a lost shard, block by block.
 func (d *Decoder) readRange(ctx context.Context, slot int, p []byte, off int64) (int, error) {
-	r := newRow(d.stripe.Scheme.Width())
+	r := newStripeRow(d.stripe.Scheme.Width())
 	defer r.release()
 	want := []int{slot}
 	done := 0
@@ -111,13 +116,13 @@ func (d *Decoder) readRange(ctx context.Context, slot int, p []byte, off int64) 
 
 // solve reconstructs the wanted blocks of a stripe row (the blocks at one offset in all shards), and verifies their
 // checksums.
-func (d *Decoder) solve(r *row, want []int) error {
+func (d *Decoder) solve(r *stripeRow, want []int) error {
 	d.coder.solve(r, want)
 	bad := make([]error, len(r.shards))
 	for _, slot := range want {
 		bad[slot] = d.stripe.checkBlock(slot, r.n, r.shards[slot][:d.stripe.blockLen(slot, r.n)])
 	}
-	return d.stripe.fault(bad, errDecoded)
+	return d.stripe.damageError(bad, errDecoded)
 }
 
 // errDecoded means that a block decoded from intact blocks has a wrong checksum: the parity is inconsistent with the
@@ -125,7 +130,7 @@ func (d *Decoder) solve(r *row, want []int) error {
 var errDecoded = errors.New("the decoded data differs from the written data")
 
 // gather reads the block at one offset from enough surviving shards to reconstruct the shards in want.
-func (d *Decoder) gather(ctx context.Context, r *row, want []int) error {
+func (d *Decoder) gather(ctx context.Context, r *stripeRow, want []int) error {
 	bad := make([]error, len(r.shards)) // by slot: the reason to skip it
 	for _, slot := range want {
 		bad[slot] = errToDecode
@@ -136,11 +141,11 @@ func (d *Decoder) gather(ctx context.Context, r *row, want []int) error {
 		if err := ctx.Err(); err != nil {
 			return context.Cause(ctx)
 		}
-		slots := d.pick(r, bad, left)
+		slots := d.pickSources(r, bad, left)
 		if len(slots) == 0 {
-			return d.stripe.fault(bad, ErrTooFew)
+			return d.stripe.damageError(bad, ErrTooFew)
 		}
-		parallel(slots, func(slot int) { bad[slot] = d.readBlock(ctx, r, slot) })
+		inParallel(slots, func(slot int) { bad[slot] = d.readBlock(ctx, r, slot) })
 		for _, slot := range slots {
 			if bad[slot] == nil {
 				left--
@@ -153,11 +158,11 @@ func (d *Decoder) gather(ctx context.Context, r *row, want []int) error {
 
 // addZeroes supplies all-zero blocks for the data shards that end before the offset being decoded, and returns their
 // count.
-func (d *Decoder) addZeroes(r *row) int {
+func (d *Decoder) addZeroes(r *stripeRow) int {
 	known := 0
 	for slot := range d.stripe.Scheme.Data {
 		if d.stripe.blockLen(slot, r.n) == 0 {
-			r.shards[slot] = r.room(slot)
+			r.shards[slot] = r.buffer(slot)
 			clear(r.shards[slot])
 			known++
 		}
@@ -165,9 +170,9 @@ func (d *Decoder) addZeroes(r *row) int {
 	return known
 }
 
-// pick chooses up to n shards to read next for decoding: data shards before parity, and shards with earlier read errors
-// last.
-func (d *Decoder) pick(r *row, bad []error, n int) []int {
+// pickSources chooses up to n shards to read next for decoding: data shards before parity, and shards with earlier read
+// errors last.
+func (d *Decoder) pickSources(r *stripeRow, bad []error, n int) []int {
 	var good, doubtful []int
 	for slot := range r.shards {
 		switch {
@@ -184,15 +189,15 @@ func (d *Decoder) pick(r *row, bad []error, n int) []int {
 	return all[:min(n, len(all))]
 }
 
-func (d *Decoder) readBlock(ctx context.Context, r *row, slot int) error {
+func (d *Decoder) readBlock(ctx context.Context, r *stripeRow, slot int) error {
 	_, err := r.readChecked(d.stripe, slot, d.sources[slot])
-	d.blame(ctx, slot, err)
+	d.reportDamage(ctx, slot, err)
 	return err
 }
 
-// blame records and reports a damaged shard. It ignores errors after ctx is canceled, because cancellation may have
-// caused them.
-func (d *Decoder) blame(ctx context.Context, slot int, err error) {
+// reportDamage records and reports a damaged shard. It ignores errors after ctx is canceled, because cancellation may
+// have caused them.
+func (d *Decoder) reportDamage(ctx context.Context, slot int, err error) {
 	if err == nil || ctx.Err() != nil {
 		return
 	}

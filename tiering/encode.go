@@ -31,7 +31,7 @@ func (s *Stripe) Encode(ctx context.Context, sources []Source, parity []io.Write
 		return s, receipts, nil
 	}
 
-	e := newEncoder(s, sources, parity)
+	e := newStripeEncoder(s, sources, parity)
 	if err := e.run(ctx); err != nil {
 		return nil, nil, fmt.Errorf("encode stripe %s (%v): %w", s.ID, s.Scheme, err)
 	}
@@ -49,23 +49,24 @@ func (s *Stripe) checkSizes(sources []Source) error {
 			bad[slot] = fmt.Errorf("%w: %d bytes; want %d", ErrCorrupt, src.Size(), s.Size(slot))
 		}
 	}
-	return s.fault(bad, nil)
+	return s.damageError(bad, nil)
 }
 
-type encoder struct {
+// stripeEncoder is the working state of Stripe.Encode.
+type stripeEncoder struct {
 	stripe  *Stripe // with the checksums computed so far
-	coder   *coder
+	coder   *erasureCoder
 	sources []Source
-	hashes  []*xxh3.Hasher // of the data shards
-	out     []*sink        // of the parity shards
-	data    []int          // slots
-	parity  []int
+	hashes  []*xxh3.Hasher   // one for each data shard
+	out     []*hashingWriter // one for each parity shard
+	data    []int            // slots of the data shards
+	parity  []int            // slots of the parity shards
 }
 
-func newEncoder(s *Stripe, sources []Source, parity []io.Writer) *encoder {
+func newStripeEncoder(s *Stripe, sources []Source, parity []io.Writer) *stripeEncoder {
 	sealed := *s
 	sealed.sums = s.newSums()
-	e := &encoder{stripe: &sealed, coder: coderFor(s.Scheme), sources: sources, out: newSinks(parity)}
+	e := &stripeEncoder{stripe: &sealed, coder: coderFor(s.Scheme), sources: sources, out: newHashingWriters(parity)}
 	e.data = slotsFrom(0, s.Scheme.Data)
 	e.parity = slotsFrom(s.Scheme.Data, s.Scheme.Width())
 	for range sources {
@@ -74,41 +75,41 @@ func newEncoder(s *Stripe, sources []Source, parity []io.Writer) *encoder {
 	return e
 }
 
-func (e *encoder) run(ctx context.Context) error {
-	if err := e.writeAll(func(slot int) []byte { return e.stripe.head(slot) }); err != nil {
+func (e *stripeEncoder) run(ctx context.Context) error {
+	if err := e.writeAll(e.stripe.head); err != nil {
 		return err
 	}
-	if err := eachRow(ctx, e.stripe, blocksOf(e.stripe.coded()), e.fill, e.encode); err != nil {
+	if err := eachRow(ctx, e.stripe, blocksOf(e.stripe.codedSize()), e.fill, e.encode); err != nil {
 		return err
 	}
 	if err := e.checkHashes(); err != nil {
 		return err
 	}
-	return e.writeAll(func(slot int) []byte { return e.stripe.foot(slot) })
+	return e.writeAll(e.stripe.foot)
 }
 
 // fill reads one block from each data shard and computes the checksums.
-func (e *encoder) fill(r *row) error {
+func (e *stripeEncoder) fill(r *stripeRow) error {
 	bad := make([]error, len(r.shards))
-	parallel(e.data, func(slot int) {
+	inParallel(e.data, func(slot int) {
 		var b []byte
 		b, bad[slot] = r.read(e.stripe, slot, e.sources[slot])
 		e.hashes[slot].Write(b)
 		e.sum(r.n, slot, b)
 	})
-	return e.stripe.fault(bad, nil)
+	return e.stripe.damageError(bad, nil)
 }
 
-func (e *encoder) sum(n int64, slot int, b []byte) {
+func (e *stripeEncoder) sum(n int64, slot int, b []byte) {
 	if len(b) > 0 {
 		e.stripe.sums[slot][n] = xxh3.Hash(b)
 	}
 }
 
 // encode computes, verifies and writes one block of each parity shard.
-func (e *encoder) encode(r *row) error {
+func (e *stripeEncoder) encode(r *stripeRow) error {
 	e.coder.solve(r, e.parity)
-	if err := e.coder.checkBack(r, e.parity, e.data); err != nil {
+	if err := e.coder.selfCheck(r, e.parity, e.data); err != nil {
 		return err
 	}
 	return e.writeAll(func(slot int) []byte {
@@ -117,16 +118,16 @@ func (e *encoder) encode(r *row) error {
 	})
 }
 
-func (e *encoder) writeAll(bytes func(slot int) []byte) error {
+func (e *stripeEncoder) writeAll(bytes func(slot int) []byte) error {
 	return writeAll(e.out, func(i int) []byte { return bytes(e.parity[i]) })
 }
 
-func (e *encoder) checkHashes() error {
+func (e *stripeEncoder) checkHashes() error {
 	bad := make([]error, e.stripe.Scheme.Width())
 	for slot, h := range e.hashes {
 		bad[slot] = checkHash(h, e.stripe.Data[slot].Hash)
 	}
-	return e.stripe.fault(bad, nil)
+	return e.stripe.damageError(bad, nil)
 }
 
 func checkHash(h *xxh3.Hasher, want string) error {

@@ -8,24 +8,25 @@ import (
 
 // Erase durably deletes the whole trash, the temporary files without a Writer, and the catalog checkpoints whose names
 // sort before a name. It is for purges.
-func (m *Disk) Erase(checkpoint string) error {
-	err := errors.Join(
-		m.RemoveLeftovers(), m.syncDir(filepath.Join(m.dir, tmpDir)), m.EmptyTrash(func(uint64) bool { return true }),
-	)
-	if err != nil {
+func (d *Disk) Erase(checkpoint string) error {
+	// Each step runs even if an earlier one fails, so that as much as possible is erased.
+	leftoversErr := d.RemoveLeftovers()
+	syncErr := d.syncDir(filepath.Join(d.dir, tmpDir))
+	trashErr := d.EmptyTrash(func(uint64) bool { return true })
+	if err := errors.Join(leftoversErr, syncErr, trashErr); err != nil {
 		return err
 	}
 
-	defer m.lockCheckpoints()()
-	dir := filepath.Join(m.dir, checkpointDir)
-	entries, err := m.fs.ReadDir(dir)
+	defer d.lockCheckpoints()()
+	dir := filepath.Join(d.dir, checkpointDir)
+	entries, err := d.fs.ReadDir(dir)
 	if IsNotExist(err) {
-		return m.syncDir(filepath.Join(m.dir, trashDir))
+		return d.syncDir(filepath.Join(d.dir, trashDir))
 	}
 	for _, e := range entries {
 		if e.Name() < checkpoint || !strings.HasSuffix(e.Name(), checkpointEnd) {
-			err = errors.Join(err, m.fs.Remove(filepath.Join(dir, e.Name())))
+			err = errors.Join(err, d.fs.Remove(filepath.Join(dir, e.Name())))
 		}
 	}
-	return errors.Join(err, m.syncDir(dir), m.syncDir(filepath.Join(m.dir, trashDir)))
+	return errors.Join(err, d.syncDir(dir), d.syncDir(filepath.Join(d.dir, trashDir)))
 }

@@ -38,12 +38,12 @@ func cpuTime(b *testing.B) time.Duration {
 }
 
 // benchRow makes a row with data and parity.
-func benchRow(scheme Scheme, size int) (*row, *coder) {
-	r := newRow(scheme.Width())
+func benchRow(scheme Scheme, size int) (*stripeRow, *erasureCoder) {
+	r := newStripeRow(scheme.Width())
 	c := coderFor(scheme)
 	r.size = size
 	for slot := range scheme.Data {
-		r.shards[slot] = r.room(slot)
+		r.shards[slot] = r.buffer(slot)
 	}
 	c.solve(r, slotsFrom(scheme.Data, scheme.Width()))
 	return r, c

@@ -212,7 +212,7 @@ func TestParityIsTheReference(t *testing.T) {
 		for _, sizes := range ragged {
 			e := encode(t, scheme, sizes...)
 			data := e.files[:scheme.Data]
-			longest := int(e.coded())
+			longest := int(e.codedSize())
 			step := 1 + longest/2000
 			for slot := scheme.Data; slot < scheme.Width(); slot++ {
 				for i := 0; i < longest; i += step {
@@ -463,7 +463,7 @@ func TestSelfCheck(t *testing.T) {
 		c := coderFor(scheme)
 		data := slotsFrom(0, scheme.Data)
 		parity := slotsFrom(scheme.Data, scheme.Width())
-		r := newRow(scheme.Width())
+		r := newStripeRow(scheme.Width())
 		r.begin(e.Stripe, 0)
 		for _, slot := range data {
 			if _, err := r.read(e.Stripe, slot, memory(e.files[slot])); err != nil {
@@ -472,12 +472,12 @@ func TestSelfCheck(t *testing.T) {
 		}
 		c.solve(r, parity)
 		for r.n = range int64(scheme.Data) {
-			if err := c.checkBack(r, parity, data); err != nil {
+			if err := c.selfCheck(r, parity, data); err != nil {
 				t.Errorf("%v, row %d: %v", scheme, r.n, err)
 			}
 			flipped := r.shards[parity[int(r.n)%min(scheme.Data, scheme.Parity)]]
 			flipped[499] ^= 4
-			if err := c.checkBack(r, parity, data); err != errSelfCheck {
+			if err := c.selfCheck(r, parity, data); err != errSelfCheck {
 				t.Errorf("%v, row %d with a flipped bit: got %v; want %v", scheme, r.n, err, errSelfCheck)
 			}
 			flipped[499] ^= 4

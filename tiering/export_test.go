@@ -14,12 +14,12 @@ const (
 
 var ParseHeader = parseHeader
 
-func (h header) Sum() string { return h.sum() }
+func (h diskHeader) Sum() string { return h.sum() }
 
-func (m *Disk) Has(name string) (bool, error) { return m.has(name) }
+func (d *Disk) Has(name string) (bool, error) { return d.has(name) }
 
-func (m *Disk) OpenTrashed(index uint64, name string) (Handle, error) {
-	return m.fs.Open(m.trashAt(index) + "/" + name)
+func (d *Disk) OpenTrashed(index uint64, name string) (Handle, error) {
+	return d.fs.Open(d.trashAt(index) + "/" + name)
 }
 
 // Uncached returns a guarded file whose reads bypass the fast path for the kernel's cache.

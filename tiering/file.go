@@ -1,7 +1,6 @@
 package tiering
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -23,45 +22,46 @@ type Receipt struct {
 // Writer writes one new file. It is not safe for concurrent use. It ends with Commit or
 // Abort. The file does not exist before Commit has returned without an error.
 type Writer struct {
-	m    *Disk
-	name string
-	file Handle // nil once the writer has ended
-	hash *xxh3.Hasher
-	head []byte // the unwritten bytes of a small file
-	size int64
-	sent int64 // bytes for which kernel writeback has started
-	room int64 // file size up to which free space was checked
-	err  error // the first failure
+	disk        *Disk
+	name        string
+	file        Handle // nil once the writer has ended
+	hash        *xxh3.Hasher
+	head        []byte // the unwritten bytes of a small file
+	size        int64
+	sent        int64 // bytes for which kernel writeback has started
+	checkedSize int64 // file size up to which free space was checked
+	err         error // the first failure
 }
 
 // Create starts writing a new file. It fails with ErrDiskFull if free space is below the reserve, with ErrSuspect if
 // the disk is suspect (which includes read-only and missing disks), and with fs.ErrExist if the file exists or is being
 // written.
-func (m *Disk) Create(name string) (*Writer, error) {
+func (d *Disk) Create(name string) (*Writer, error) {
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
-	if err := m.Suspect(); err != nil {
+	if err := d.Suspect(); err != nil {
 		return nil, err
 	}
-	if err := m.checkSpace(); err != nil {
+	if err := d.checkSpace(); err != nil {
 		return nil, err
 	}
 
-	w := &Writer{m: m, name: name, hash: xxh3.New()}
-	if _, taken := m.writing.LoadOrStore(name, w); taken {
-		return nil, &fs.PathError{Op: "create shard", Path: m.tmp(name), Err: fs.ErrExist}
+	w := &Writer{disk: d, name: name, hash: xxh3.New()}
+	if _, taken := d.writing.LoadOrStore(name, w); taken {
+		return nil, &fs.PathError{Op: "create shard", Path: d.tmp(name), Err: fs.ErrExist}
 	}
 	if err := w.open(); err != nil {
 		w.end()
-		return nil, fmt.Errorf("create shard: %w", m.createError(err))
+		return nil, fmt.Errorf("create shard: %w", d.createError(err))
 	}
 
 	// Check only after the name is claimed, so that no other writer can commit it concurrently.
-	if there, err := m.has(name); err != nil || there {
-		if there {
-			err = &fs.PathError{Op: "create shard", Path: m.Path(name), Err: fs.ErrExist}
-		}
+	exists, err := d.has(name)
+	if exists {
+		err = &fs.PathError{Op: "create shard", Path: d.Path(name), Err: fs.ErrExist}
+	}
+	if err != nil {
 		return nil, errors.Join(err, w.Abort())
 	}
 
@@ -71,33 +71,34 @@ func (m *Disk) Create(name string) (*Writer, error) {
 // open creates the shard's temporary file. It replaces a stale file that an earlier writer could not remove while the
 // disk was stalled.
 func (w *Writer) open() (err error) {
-	tmp := w.m.tmp(w.name)
-	w.file, err = w.m.fs.Create(tmp, modeShard)
+	tmp := w.disk.tmp(w.name)
+	w.file, err = w.disk.fs.Create(tmp, modeShard)
 	if !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	err = w.m.fs.Remove(tmp)
-	if err == nil || IsNotExist(err) {
-		w.file, err = w.m.fs.Create(tmp, modeShard)
+
+	if err := w.disk.fs.Remove(tmp); err != nil && !IsNotExist(err) {
+		return err
 	}
+	w.file, err = w.disk.fs.Create(tmp, modeShard)
 	return err
 }
 
 // end unregisters the writer from its disk, so that the file name can be used again.
-func (w *Writer) end() { w.m.writing.CompareAndDelete(w.name, w) }
+func (w *Writer) end() { w.disk.writing.CompareAndDelete(w.name, w) }
 
 // createError classifies a failed create. An existing file or the open file limit does not count as a disk fault.
-func (m *Disk) createError(err error) error {
+func (d *Disk) createError(err error) error {
 	for _, fine := range []error{fs.ErrExist, syscall.EMFILE, syscall.ENFILE} {
 		if errors.Is(err, fine) {
 			return err
 		}
 	}
-	return m.blame(err)
+	return d.classifyWriteError(err)
 }
 
-func (m *Disk) has(name string) (bool, error) {
-	f, err := m.fs.Open(m.Path(name))
+func (d *Disk) has(name string) (bool, error) {
+	f, err := d.fs.Open(d.Path(name))
 	if IsNotExist(err) {
 		return false, nil
 	}
@@ -120,9 +121,9 @@ func (w *Writer) Write(p []byte) (int, error) {
 	if w.err != nil {
 		return 0, w.err
 	}
-	if w.size+int64(len(p)) >= w.room+checkSpaceBytes {
-		w.room = w.size + int64(len(p))
-		w.err = w.m.checkSpace()
+	if w.size+int64(len(p)) >= w.checkedSize+checkSpaceBytes {
+		w.checkedSize = w.size + int64(len(p))
+		w.err = w.disk.checkSpace()
 		if w.err != nil {
 			return 0, w.err
 		}
@@ -138,7 +139,7 @@ func (w *Writer) Write(p []byte) (int, error) {
 		return 0, err
 	}
 	if w.size-w.sent >= writeBehind {
-		w.writeOut()
+		w.startWriteback()
 	}
 	return len(p), nil
 }
@@ -153,7 +154,7 @@ func (w *Writer) flush(p []byte) error {
 			continue
 		}
 		if _, err := w.file.Write(part); err != nil {
-			w.err = w.m.blame(err)
+			w.err = w.disk.classifyWriteError(err)
 		}
 	}
 	w.head = nil
@@ -163,17 +164,22 @@ func (w *Writer) flush(p []byte) error {
 // writeBehind is the number of bytes after which kernel writeback is started, to shorten the final sync.
 const writeBehind = 8 << 20
 
-// writeOut starts asynchronous writeback of dirty pages. It hides no error from the final sync.
-func (w *Writer) writeOut() {
+// startWriteback starts asynchronous writeback of dirty pages. It hides no error from the final sync.
+func (w *Writer) startWriteback() {
 	from := w.sent
 	w.sent = w.size
-	onFile(w.file, func(fd int) { _ = unix.SyncFileRange(fd, from, w.size-from, unix.SYNC_FILE_RANGE_WRITE) }) // a hint
+	onFile(w.file, func(fd int) {
+		_ = unix.SyncFileRange(fd, from, w.size-from, unix.SYNC_FILE_RANGE_WRITE) // only a hint
+	})
 }
 
 // onFile calls f with the descriptor of a file. It does nothing for files without a descriptor.
 func onFile(file any, f func(fd int)) {
 	if g, ok := file.(*guardedFile); ok {
-		_ = g.guard.run("advise", g.path, func() error { onFile(g.file, f); return nil })
+		_ = g.guard.run("advise", g.path, func() error {
+			onFile(g.file, f)
+			return nil
+		})
 		return
 	}
 	of, ok := file.(syscall.Conn)
@@ -199,13 +205,13 @@ func (w *Writer) Commit() (Receipt, error) {
 	if err := w.syncAndClose(); err != nil {
 		return Receipt{}, errors.Join(err, w.Abort())
 	}
-	if err := w.m.fs.Rename(w.m.tmp(w.name), w.m.Path(w.name)); err != nil {
-		return Receipt{}, errors.Join(w.m.blame(err), w.m.fs.Remove(w.m.tmp(w.name)))
+	if err := w.disk.fs.Rename(w.disk.tmp(w.name), w.disk.Path(w.name)); err != nil {
+		return Receipt{}, errors.Join(w.disk.classifyWriteError(err), w.disk.fs.Remove(w.disk.tmp(w.name)))
 	}
 
 	// The tmp directory needs no sync: after a crash the old name is removed as a leftover, which does not affect the
 	// shard.
-	if err := w.m.syncDir(w.m.dataDirOf(w.name)); err != nil {
+	if err := w.disk.syncDir(w.disk.dataDirOf(w.name)); err != nil {
 		return Receipt{}, err
 	}
 
@@ -214,17 +220,22 @@ func (w *Writer) Commit() (Receipt, error) {
 
 // Keep syncs the directory entry of an existing file, in case its Commit failed or was interrupted. It waits for a
 // running TrashIf. If the file is gone, the error satisfies IsNotExist.
-func (m *Disk) Keep(name string) error {
+func (d *Disk) Keep(name string) error {
 	if err := checkName(name); err != nil {
 		return err
 	}
-	m.trash.Lock()
-	there, err := m.has(name)
-	m.trash.Unlock()
-	if err != nil || !there {
-		return cmp.Or[error](err, &fs.PathError{Op: "keep shard", Path: m.Path(name), Err: fs.ErrNotExist})
+
+	d.trashMu.Lock()
+	exists, err := d.has(name)
+	d.trashMu.Unlock()
+	if err != nil {
+		return err
 	}
-	return m.syncDir(m.dataDirOf(name))
+	if !exists {
+		return &fs.PathError{Op: "keep shard", Path: d.Path(name), Err: fs.ErrNotExist}
+	}
+
+	return d.syncDir(d.dataDirOf(name))
 }
 
 // syncAndClose makes the content durable and closes the file.
@@ -232,16 +243,17 @@ func (w *Writer) syncAndClose() error {
 	if err := w.flush(nil); err != nil {
 		return err
 	}
-	if err := w.m.Suspect(); err != nil {
+	if err := w.disk.Suspect(); err != nil {
 		return err
 	}
 	if err := w.sync(); err != nil {
 		return err
 	}
+
 	f := w.file
 	w.file = nil
 	if err := f.Close(); err != nil {
-		return errors.Join(w.m.markSuspect(err), w.m.fs.Remove(w.m.tmp(w.name)))
+		return errors.Join(w.disk.markSuspect(err), w.disk.fs.Remove(w.disk.tmp(w.name)))
 	}
 	return nil
 }
@@ -249,7 +261,7 @@ func (w *Writer) syncAndClose() error {
 // sync flushes the file to the disk. A failure marks the disk as suspect, which blocks further writes.
 func (w *Writer) sync() error {
 	if err := w.file.Sync(); err != nil {
-		return w.m.markSuspect(err)
+		return w.disk.markSuspect(err)
 	}
 	return nil
 }
@@ -262,7 +274,7 @@ func (w *Writer) Abort() error {
 	defer w.end()
 	f := w.file
 	w.file = nil
-	return errors.Join(f.Close(), w.m.fs.Remove(w.m.tmp(w.name)))
+	return errors.Join(f.Close(), w.disk.fs.Remove(w.disk.tmp(w.name)))
 }
 
 // File is a file open for reading. It is safe for concurrent use. It stays readable after
@@ -293,14 +305,16 @@ func (f *File) WillNeed(off, n int64) {
 const readAhead = 128 << 10
 
 // Open opens a file for reading. If the file does not exist, the error satisfies IsNotExist.
-func (m *Disk) Open(name string) (*File, error) {
+func (d *Disk) Open(name string) (*File, error) {
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
-	f, err := m.fs.Open(m.Path(name))
+
+	f, err := d.fs.Open(d.Path(name))
 	if err != nil {
 		return nil, fmt.Errorf("open shard: %w", err)
 	}
+
 	info, err := f.Stat()
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
@@ -315,10 +329,10 @@ type Entry struct {
 }
 
 // Inventory lists all committed shard files on the disk, in no particular order.
-func (m *Disk) Inventory() ([]Entry, error) {
+func (d *Disk) Inventory() ([]Entry, error) {
 	var all []Entry
 	for i := range dataDirs {
-		some, err := m.list(filepath.Join(m.dir, dataDir, dataDirName(byte(i))))
+		some, err := d.list(filepath.Join(d.dir, dataDir, dataDirName(byte(i))))
 		if err != nil {
 			return nil, err
 		}
@@ -328,26 +342,26 @@ func (m *Disk) Inventory() ([]Entry, error) {
 }
 
 // Temporary lists the files that are being written, and the leftovers of interrupted writes.
-func (m *Disk) Temporary() ([]Entry, error) { return m.list(filepath.Join(m.dir, tmpDir)) }
+func (d *Disk) Temporary() ([]Entry, error) { return d.list(filepath.Join(d.dir, tmpDir)) }
 
 // RemoveLeftovers removes the temporary files that no Writer has open, which a crash or a stall leaves.
-func (m *Disk) RemoveLeftovers() error {
-	files, err := m.Temporary()
+func (d *Disk) RemoveLeftovers() error {
+	files, err := d.Temporary()
 	for _, e := range files {
-		if _, isOpen := m.writing.LoadOrStore(e.Name, nil); isOpen {
+		if _, isOpen := d.writing.LoadOrStore(e.Name, nil); isOpen {
 			continue
 		}
-		if failed := m.fs.Remove(m.tmp(e.Name)); !IsNotExist(failed) {
+		if failed := d.fs.Remove(d.tmp(e.Name)); !IsNotExist(failed) {
 			err = errors.Join(err, failed)
 		}
-		m.writing.Delete(e.Name)
+		d.writing.Delete(e.Name)
 	}
 	return err
 }
 
 // list returns the files in a directory, skipping files that are removed concurrently.
-func (m *Disk) list(dir string) ([]Entry, error) {
-	entries, err := m.fs.ReadDir(dir)
+func (d *Disk) list(dir string) ([]Entry, error) {
+	entries, err := d.fs.ReadDir(dir)
 	if err != nil {
 		return nil, err
 	}

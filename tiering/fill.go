@@ -33,7 +33,9 @@ func (w Watermarks) Next(had Fill, percent float64) Fill {
 	level := FillOpen
 	for i, mark := range w {
 		at := Fill(i) + 1
-		if mark > 0 && (percent >= mark || (at <= had && percent >= mark-fillHysteresis)) {
+		reached := percent >= mark
+		stillHeld := at <= had && percent >= mark-fillHysteresis
+		if mark > 0 && (reached || stillHeld) {
 			level = at
 		}
 	}
@@ -42,15 +44,15 @@ func (w Watermarks) Next(had Fill, percent float64) Fill {
 
 // SetWatermarks sets the usage percentages at which the disk restricts writes. Without watermarks its fill level is
 // always FillOpen.
-func (m *Disk) SetWatermarks(w Watermarks) { m.marks.Store(&w) }
+func (d *Disk) SetWatermarks(w Watermarks) { d.marks.Store(&w) }
 
 // Fill returns the disk's fill level (the highest usage watermark reached), as of the last Space, Create or Write.
-func (m *Disk) Fill() Fill { return Fill(m.fill.Load()) }
+func (d *Disk) Fill() Fill { return Fill(d.fill.Load()) }
 
 // updateFill recomputes which usage watermark the disk has reached.
-func (m *Disk) updateFill(s Space) {
-	if w := m.marks.Load(); w != nil && s.Total > 0 {
-		m.fill.Store(int32(w.Next(m.Fill(), s.Percent())))
+func (d *Disk) updateFill(s Space) {
+	if w := d.marks.Load(); w != nil && s.Total > 0 {
+		d.fill.Store(int32(w.Next(d.Fill(), s.Percent())))
 	}
 }
 
@@ -63,31 +65,36 @@ func (s Space) Percent() float64 {
 }
 
 // CheckFill returns an error that wraps ErrDiskFull if the disk's usage has reached the given level's watermark.
-func (m *Disk) CheckFill(level Fill) error { return m.CheckSpace(level, 0) }
+func (d *Disk) CheckFill(level Fill) error { return d.CheckSpace(level, 0) }
 
 // CheckSpace returns ErrDiskFull if the disk's usage has reached the given level's watermark, or if a new file of the
 // given size would take it to the watermark that stops all writes. The file may cross the given level; otherwise a disk
 // just below that level could refuse a large file indefinitely.
-func (m *Disk) CheckSpace(level Fill, bytes int64) error {
-	s, err := m.Space()
+func (d *Disk) CheckSpace(level Fill, bytes int64) error {
+	s, err := d.Space()
 	if err != nil {
 		return err
 	}
-	if err := m.tooFull(s, level); err != nil {
+	if err := d.tooFull(s, level); err != nil {
 		return err
 	}
-	then := s
-	then.Free -= max(bytes, 0)
-	if w := m.marks.Load(); w != nil && bytes > 0 && s.Total > 0 && w.Next(FillOpen, then.Percent()) >= FillNoWrites {
+
+	marks := d.marks.Load()
+	if marks == nil || bytes <= 0 || s.Total <= 0 {
+		return nil
+	}
+	after := s
+	after.Free -= bytes
+	if marks.Next(FillOpen, after.Percent()) >= FillNoWrites {
 		return fmt.Errorf("disk %s: %w: %.1f %% of %s bytes would be used",
-			m.dir, ErrDiskFull, then.Percent(), digits(s.Total))
+			d.dir, ErrDiskFull, after.Percent(), digits(s.Total))
 	}
 	return nil
 }
 
-func (m *Disk) tooFull(s Space, level Fill) error {
-	if m.Fill() >= level {
-		return fmt.Errorf("disk %s: %w: %.1f %% of %s bytes are used", m.dir, ErrDiskFull, s.Percent(), digits(s.Total))
+func (d *Disk) tooFull(s Space, level Fill) error {
+	if d.Fill() >= level {
+		return fmt.Errorf("disk %s: %w: %.1f %% of %s bytes are used", d.dir, ErrDiskFull, s.Percent(), digits(s.Total))
 	}
 	return nil
 }

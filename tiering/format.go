@@ -13,9 +13,9 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// header is the content of disk.json, which identifies a disk and its cluster. JSON keys may be added, but never
+// diskHeader is the content of disk.json, which identifies a disk and its cluster. JSON keys may be added, but never
 // changed. Checksum is the xxh3-128 of the same JSON with an empty checksum.
-type header struct {
+type diskHeader struct {
 	Format   string `json:"format"`  // headerFormat
 	Version  int    `json:"version"` // headerVersion
 	Disk     string `json:"disk"`    // UUID
@@ -29,7 +29,7 @@ const (
 	maxHeaderBytes = 4096
 )
 
-func (h header) sum() string {
+func (h diskHeader) sum() string {
 	h.Checksum = ""
 	b, _ := json.Marshal(h) // strings and a number: cannot fail
 	return HashText(xxh3.Hash128(b))
@@ -56,7 +56,7 @@ func Format(fsys FS, dir, cluster, id string) error {
 	if err := makeDirs(fsys, dir); err != nil {
 		return err
 	}
-	return writeHeader(fsys, dir, header{Format: headerFormat, Version: headerVersion, Disk: id, Cluster: cluster})
+	return writeHeader(fsys, dir, diskHeader{Format: headerFormat, Version: headerVersion, Disk: id, Cluster: cluster})
 }
 
 // checkUnused rejects a directory that cannot be formatted as a disk, because it contains files.
@@ -111,6 +111,7 @@ func makeDirs(fsys FS, dir string) error {
 			return err
 		}
 	}
+
 	data := filepath.Join(dir, dataDir)
 	for i := range dataDirs {
 		if err := mkdir(fsys, filepath.Join(data, dataDirName(byte(i)))); err != nil {
@@ -127,7 +128,7 @@ func mkdir(fsys FS, dir string) error {
 	return nil
 }
 
-func writeHeader(fsys FS, dir string, h header) error {
+func writeHeader(fsys FS, dir string, h diskHeader) error {
 	h.Checksum = h.sum()
 	b, err := json.MarshalIndent(h, "", "  ")
 	if err != nil {
@@ -144,13 +145,10 @@ func writeHeader(fsys FS, dir string, h header) error {
 		return err
 	}
 
-	_, err = f.Write(append(b, '\n'))
-	if err == nil {
-		err = f.Sync()
+	if _, err := f.Write(append(b, '\n')); err != nil {
+		return errors.Join(err, f.Close())
 	}
-
-	err = errors.Join(err, f.Close())
-	if err != nil {
+	if err := errors.Join(f.Sync(), f.Close()); err != nil {
 		return err
 	}
 	if err := fsys.Rename(at+".tmp", at); err != nil {
@@ -180,10 +178,11 @@ func Mount(fsys FS, dir, cluster string) (*Disk, error) {
 	if err := checkDirs(fsys, dir); err != nil {
 		return nil, err
 	}
-	m := &Disk{fs: fsys, dir: dir, header: h, points: make(chan struct{}, 1)}
-	m.SetReserve(-1)
-	m.fitReads(m.Speed())
-	return m, nil
+
+	d := &Disk{fs: fsys, dir: dir, header: h, checkpointLock: make(chan struct{}, 1)}
+	d.SetReserve(-1)
+	d.configureReadQueue(d.Speed())
+	return d, nil
 }
 
 // ClusterOf returns the id of the cluster for which the disk in dir was formatted.
@@ -192,25 +191,25 @@ func ClusterOf(fsys FS, dir string) (string, error) {
 	return h.Cluster, err
 }
 
-func readHeader(fsys FS, dir string) (header, error) {
+func readHeader(fsys FS, dir string) (diskHeader, error) {
 	at := filepath.Join(dir, HeaderName)
 	f, err := fsys.Open(at)
 	if IsNotExist(err) && hasOldHeader(fsys, dir) {
-		return header{}, fmt.Errorf("mount %s: %w", dir, ErrOldFormat)
+		return diskHeader{}, fmt.Errorf("mount %s: %w", dir, ErrOldFormat)
 	}
 	if IsNotExist(err) {
-		return header{}, fmt.Errorf(
+		return diskHeader{}, fmt.Errorf(
 			"mount %s: there is no %s: the directory is not a disk, or its disk is not mounted: %w",
 			dir, HeaderName, err)
 	}
 	if err != nil {
-		return header{}, err
+		return diskHeader{}, err
 	}
-
 	defer f.Close()
+
 	b, err := io.ReadAll(io.NewSectionReader(f, 0, maxHeaderBytes))
 	if err != nil {
-		return header{}, fmt.Errorf("read %s: %w", at, err)
+		return diskHeader{}, fmt.Errorf("read %s: %w", at, err)
 	}
 
 	h, err := parseHeader(b)
@@ -228,8 +227,8 @@ func hasOldHeader(fsys FS, dir string) bool {
 }
 
 // parseHeader parses and verifies the content of disk.json.
-func parseHeader(b []byte) (header, error) {
-	var h header
+func parseHeader(b []byte) (diskHeader, error) {
+	var h diskHeader
 	if err := json.Unmarshal(b, &h); err != nil {
 		return h, fmt.Errorf("is damaged: %w", err)
 	}

@@ -24,23 +24,23 @@ var ErrStalled = fmt.Errorf("%w: the disk is stalled", ErrUnreachable)
 // The outcome of an abandoned operation is unknown, as after a crash, so its file must be discarded. If an abandoned
 // sync fails later, Failed returns the error.
 type Guard struct {
-	fs    FS
-	bound time.Duration
-	queue atomic.Pointer[readQueue] // serializes reads on a rotating disk; nil otherwise
+	fs      FS
+	timeout time.Duration
+	queue   atomic.Pointer[readQueue] // serializes reads on a rotating disk; nil otherwise
 
-	mu     sync.Mutex
-	stuck  int       // abandoned operations that have not returned
-	what   string    // description of the first abandoned operation
-	since  time.Time // when the first operation was abandoned
-	back   time.Time // when the last abandoned operation returned
-	failed error
+	mu     sync.Mutex // guards the fields below
+	stuck  int        // abandoned operations that have not returned
+	what   string     // description of the first abandoned operation
+	since  time.Time  // when the first operation was abandoned
+	back   time.Time  // when the last abandoned operation returned
+	failed error      // the first sync that failed after its timeout
 }
 
 // stallRecovery is how long a disk is avoided after a stall has ended.
 const stallRecovery = time.Minute
 
 // NewGuard wraps a disk's filesystem so that each operation times out after bound.
-func NewGuard(fs FS, bound time.Duration) *Guard { return &Guard{fs: fs, bound: bound} }
+func NewGuard(fs FS, bound time.Duration) *Guard { return &Guard{fs: fs, timeout: bound} }
 
 // Stalled returns an error while a timed-out system call on the disk has not returned, and nil otherwise.
 func (g *Guard) Stalled() error {
@@ -49,7 +49,7 @@ func (g *Guard) Stalled() error {
 	if g.stuck == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w in %s for %v", ErrStalled, g.what, (time.Since(g.since) + g.bound).Round(time.Second))
+	return fmt.Errorf("%w in %s for %v", ErrStalled, g.what, (time.Since(g.since) + g.timeout).Round(time.Second))
 }
 
 // RecentlyStalled returns an error if the disk is stalled, or was stalled within the last minute.
@@ -87,29 +87,30 @@ func (g *Guard) Failed() error {
 	return g.failed
 }
 
-// guarded runs a filesystem operation with a timeout, or fails at once if the disk is stalled. After a timeout, late
+// runGuarded runs a filesystem operation with a timeout, or fails at once if the disk is stalled. After a timeout, late
 // receives the operation's eventual result.
-func guarded[R any](g *Guard, what, path string, do func() (R, error), late func(R, error)) (R, error) {
+func runGuarded[R any](g *Guard, what, path string, do func() (R, error), late func(R, error)) (R, error) {
 	if err := g.Stalled(); err != nil {
 		var none R
 		return none, &fs.PathError{Op: what, Path: path, Err: err}
 	}
-	return bounded(g, what, path, do, late)
+	return runWithTimeout(g, what, path, do, late)
 }
 
-// bounded runs a filesystem operation with a timeout, even if the disk is already stalled.
-func bounded[R any](g *Guard, what, path string, do func() (R, error), late func(R, error)) (R, error) {
-	type outcome struct {
+// runWithTimeout runs a filesystem operation with a timeout, even if the disk is already stalled.
+func runWithTimeout[R any](g *Guard, what, path string, do func() (R, error), late func(R, error)) (R, error) {
+	type callResult struct {
 		r   R
 		err error
 	}
 
-	done := make(chan outcome, 1)
+	done := make(chan callResult, 1)
 	go func() {
 		r, err := do()
-		done <- outcome{r, err}
+		done <- callResult{r, err}
 	}()
-	t := time.NewTimer(g.bound)
+
+	t := time.NewTimer(g.timeout)
 	defer t.Stop()
 	select {
 	case o := <-done:
@@ -117,17 +118,17 @@ func bounded[R any](g *Guard, what, path string, do func() (R, error), late func
 	case <-t.C:
 	}
 
-	g.leaveBehind(what + " of " + path)
+	g.abandon(what + " of " + path)
 	go func() {
 		o := <-done
 		g.returned()
 		late(o.r, o.err)
 	}()
 	var none R
-	return none, &fs.PathError{Op: what, Path: path, Err: fmt.Errorf("%w for %v", ErrStalled, g.bound)}
+	return none, &fs.PathError{Op: what, Path: path, Err: fmt.Errorf("%w for %v", ErrStalled, g.timeout)}
 }
 
-func (g *Guard) leaveBehind(what string) {
+func (g *Guard) abandon(what string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.stuck++
@@ -144,16 +145,24 @@ func (g *Guard) returned() {
 	g.back = time.Now()
 }
 
+// withoutResult adapts an operation that returns only an error to runGuarded and runWithTimeout.
+func withoutResult(do func() error) func() (struct{}, error) {
+	return func() (struct{}, error) { return struct{}{}, do() }
+}
+
+// ignoreLate discards the result of an abandoned operation that needs no cleanup.
+func ignoreLate[R any](R, error) {}
+
 // run runs a filesystem operation that returns only an error, with a timeout.
 func (g *Guard) run(what, path string, do func() error) error {
-	_, err := guarded(g, what, path, func() (struct{}, error) { return struct{}{}, do() }, func(struct{}, error) {})
+	_, err := runGuarded(g, what, path, withoutResult(do), ignoreLate)
 	return err
 }
 
 // sync runs an fsync with a timeout. If the fsync fails after the timeout, the error is recorded for Failed.
 func (g *Guard) sync(what, path string, do func() error) error {
-	_, err := guarded(g, what, path, func() (struct{}, error) { return struct{}{}, do() },
-		func(_ struct{}, err error) { g.fail(err) })
+	recordLate := func(_ struct{}, err error) { g.fail(err) }
+	_, err := runGuarded(g, what, path, withoutResult(do), recordLate)
 	return err
 }
 
@@ -174,11 +183,12 @@ func (g *Guard) Create(path string, mode fs.FileMode) (Handle, error) {
 func (g *Guard) Open(path string) (Handle, error) { return g.handle("open", path, g.fs.Open) }
 
 func (g *Guard) handle(what, path string, open func(string) (Handle, error)) (Handle, error) {
-	h, err := guarded(g, what, path, func() (Handle, error) { return open(path) }, func(h Handle, err error) {
+	closeLate := func(h Handle, err error) {
 		if err == nil {
 			h.Close()
 		}
-	})
+	}
+	h, err := runGuarded(g, what, path, func() (Handle, error) { return open(path) }, closeLate)
 	if err != nil {
 		return nil, err
 	}
@@ -202,9 +212,7 @@ func (g *Guard) Mkdir(path string, mode fs.FileMode) error {
 
 // ReadDir lists a directory.
 func (g *Guard) ReadDir(path string) ([]fs.DirEntry, error) {
-	return guarded(
-		g, "readdir", path, func() ([]fs.DirEntry, error) { return g.fs.ReadDir(path) }, func([]fs.DirEntry, error) {},
-	)
+	return runGuarded(g, "readdir", path, func() ([]fs.DirEntry, error) { return g.fs.ReadDir(path) }, ignoreLate)
 }
 
 // SyncDir makes the names in a directory durable.
@@ -214,7 +222,7 @@ func (g *Guard) SyncDir(path string) error {
 
 // Space returns the space on the filesystem that holds path.
 func (g *Guard) Space(path string) (Space, error) {
-	return guarded(g, "statfs", path, func() (Space, error) { return g.fs.Space(path) }, func(Space, error) {})
+	return runGuarded(g, "statfs", path, func() (Space, error) { return g.fs.Space(path) }, ignoreLate)
 }
 
 // guardedFile is an open file of a Guard.
@@ -227,13 +235,13 @@ type guardedFile struct {
 // Write appends. After ErrStalled the system call may still read p while the caller
 // reuses it. That is harmless, because the file must be discarded.
 func (f *guardedFile) Write(p []byte) (int, error) {
-	return guarded(f.guard, "write", f.path, func() (int, error) { return f.file.Write(p) }, func(int, error) {})
+	return runGuarded(f.guard, "write", f.path, func() (int, error) { return f.file.Write(p) }, ignoreLate)
 }
 
 func (f *guardedFile) Sync() error { return f.guard.sync("fsync", f.path, f.file.Sync) }
 
 func (f *guardedFile) Stat() (fs.FileInfo, error) {
-	return guarded(f.guard, "stat", f.path, f.file.Stat, func(fs.FileInfo, error) {})
+	return runGuarded(f.guard, "stat", f.path, f.file.Stat, ignoreLate)
 }
 
 // Close closes the file, in the background if the disk is stalled.
@@ -242,21 +250,15 @@ func (f *guardedFile) Close() error {
 		go f.file.Close()
 		return nil
 	}
-	_, err := bounded(
-		f.guard,
-		"close",
-		f.path,
-		func() (struct{}, error) { return struct{}{}, f.file.Close() },
-		func(struct{}, error) {},
-	)
+	_, err := runWithTimeout(f.guard, "close", f.path, withoutResult(f.file.Close), ignoreLate)
 	return err
 }
 
 // maxGuardedRead is the maximum size of one read system call, in bytes.
 const maxGuardedRead = 1 << 20
 
-// buffers holds read buffers, because an abandoned read must not write into the caller's memory.
-var buffers = sync.Pool{New: func() any { return new([maxGuardedRead]byte) }}
+// readBuffers holds read buffers, because an abandoned read must not write into the caller's memory.
+var readBuffers = sync.Pool{New: func() any { return new([maxGuardedRead]byte) }}
 
 // ReadAt reads cached pages directly, and the rest from the disk.
 func (f *guardedFile) ReadAt(p []byte, off int64) (int, error) {
@@ -283,14 +285,15 @@ func (f *guardedFile) readDisk(p []byte, off int64) (int, error) {
 	queue := f.guard.queue.Load()
 	queue.enter(f.path, off)
 	defer queue.leave(f.path, off+int64(len(p)))
-	buf := buffers.Get().(*[maxGuardedRead]byte)
-	n, err := guarded(f.guard, "read", f.path,
-		func() (int, error) { return f.file.ReadAt(buf[:len(p)], off) },
-		func(int, error) { buffers.Put(buf) })
+
+	buf := readBuffers.Get().(*[maxGuardedRead]byte)
+	read := func() (int, error) { return f.file.ReadAt(buf[:len(p)], off) }
+	releaseLate := func(int, error) { readBuffers.Put(buf) }
+	n, err := runGuarded(f.guard, "read", f.path, read, releaseLate)
 	if errors.Is(err, ErrStalled) {
 		return 0, err // the system call may still write to buf
 	}
 	copy(p, buf[:n])
-	buffers.Put(buf)
+	readBuffers.Put(buf)
 	return n, err
 }

@@ -47,11 +47,12 @@ func (s *Stripe) head(slot int) []byte {
 // foot returns the end of a parity shard's file, after the parity data: padding, the trailer that describes the stripe,
 // and the footer.
 func (s *Stripe) foot(slot int) []byte {
-	end := headSize + s.coded()
+	end := headSize + s.codedSize()
 	at := (end + 7) &^ 7
 	b := make([]byte, at-end, at-end+s.trailerSize()+tailSize)
 	b = s.appendTrailer(b)
 	body := b[at-end:]
+
 	tail := make([]byte, 0, tailSize)
 	tail = le.AppendUint64(tail, uint64(at))
 	tail = le.AppendUint64(tail, uint64(len(body)))
@@ -67,7 +68,7 @@ func (s *Stripe) foot(slot int) []byte {
 }
 
 // tailAt returns the file offset of the fixed-size footer in the stripe's parity shards.
-func (s *Stripe) tailAt() int64 { return (headSize+s.coded()+7)&^7 + s.trailerSize() }
+func (s *Stripe) tailAt() int64 { return (headSize+s.codedSize()+7)&^7 + s.trailerSize() }
 
 // trailerSize returns the byte size of a parity shard's trailer, which lists the stripe's shards and block checksums.
 func (s *Stripe) trailerSize() int64 {
@@ -80,7 +81,7 @@ func (s *Stripe) trailerSize() int64 {
 
 // countSums returns the number of block checksums across all shards.
 func (s *Stripe) countSums() int64 {
-	n := int64(s.Scheme.Parity) * blocksOf(s.coded())
+	n := int64(s.Scheme.Parity) * blocksOf(s.codedSize())
 	for _, m := range s.Data {
 		n += blocksOf(m.Size)
 	}
@@ -143,7 +144,8 @@ func ReadStripe(parity Source) (*Stripe, int, error) {
 	if err != nil {
 		return nil, 0, fmt.Errorf("%w: trailer: %w", ErrCorrupt, err)
 	}
-	if s.tailAt()+tailSize != parity.Size() || t.slot < s.Scheme.Data || t.slot >= s.Scheme.Width() {
+	isParitySlot := s.Scheme.Data <= t.slot && t.slot < s.Scheme.Width()
+	if s.tailAt()+tailSize != parity.Size() || !isParitySlot {
 		return nil, 0, fmt.Errorf("%w: the shard in slot %d, with %d bytes, does not match the stripe in its trailer",
 			ErrCorrupt, t.slot, parity.Size())
 	}
@@ -157,10 +159,7 @@ func ReadStripe(parity Source) (*Stripe, int, error) {
 func FindStripe(id string, scheme Scheme, sources []Source) (*Stripe, error) {
 	e := &StripeError{Stripe: id, Scheme: scheme, Err: errors.New("no parity shard has an intact trailer")}
 	for slot := scheme.Data; slot < scheme.Width(); slot++ {
-		s, err := findIn(sources, slot)
-		if err == nil && (s.ID != id || s.Scheme != scheme) {
-			err = fmt.Errorf("%w: the shard belongs to stripe %s (%v)", ErrCorrupt, s.ID, s.Scheme)
-		}
+		s, err := readStripeInSlot(id, scheme, sources, slot)
 		if err == nil {
 			return s, nil
 		}
@@ -169,55 +168,75 @@ func FindStripe(id string, scheme Scheme, sources []Source) (*Stripe, error) {
 	return nil, e
 }
 
-func findIn(sources []Source, slot int) (*Stripe, error) {
+// readStripeInSlot reads the trailer of one parity shard, and verifies that it belongs to this stripe and slot.
+func readStripeInSlot(id string, scheme Scheme, sources []Source, slot int) (*Stripe, error) {
 	if slot >= len(sources) || sources[slot] == nil {
 		return nil, errMissing
 	}
 	s, at, err := ReadStripe(sources[slot])
-	if err == nil && at != slot {
-		err = fmt.Errorf("%w: the shard belongs to slot %d", ErrCorrupt, at)
+	if err != nil {
+		return nil, err
 	}
-	return s, err
+	if at != slot {
+		return nil, fmt.Errorf("%w: the shard belongs to slot %d", ErrCorrupt, at)
+	}
+	if s.ID != id || s.Scheme != scheme {
+		return nil, fmt.Errorf("%w: the shard belongs to stripe %s (%v)", ErrCorrupt, s.ID, s.Scheme)
+	}
+	return s, nil
 }
 
-// tail is a parity shard's fixed-size footer, which locates the trailer.
-type tail struct {
+// parityTail is a parity shard's fixed-size footer, which locates the trailer.
+type parityTail struct {
 	at, length int64 // position of the trailer
 	sum        uint64
 	slot       int
 }
 
-func readTail(parity Source) (tail, error) {
+func readTail(parity Source) (parityTail, error) {
 	size := parity.Size()
 	if size < headSize+tailSize {
-		return tail{}, fmt.Errorf("%w: a file of %d bytes cannot be a parity shard", ErrCorrupt, size)
+		return parityTail{}, fmt.Errorf("%w: a file of %d bytes cannot be a parity shard", ErrCorrupt, size)
 	}
+
 	b := make([]byte, tailSize)
 	if err := readFull(parity, b, size-tailSize); err != nil {
-		return tail{}, fmt.Errorf("tail: %w", err)
+		return parityTail{}, fmt.Errorf("tail: %w", err)
 	}
+
 	t, err := decodeTail(b, size)
 	if err != nil {
-		return tail{}, fmt.Errorf("%w: tail: %w", ErrCorrupt, err)
+		return parityTail{}, fmt.Errorf("%w: tail: %w", ErrCorrupt, err)
 	}
 	return t, nil
 }
 
 // decodeTail parses and verifies the footer of a parity shard with the given file size.
-func decodeTail(b []byte, size int64) (tail, error) {
+func decodeTail(b []byte, size int64) (parityTail, error) {
 	if string(b[48:52]) != parityMagic || le.Uint64(b[56:]) != xxh3.Hash(b[:56]) {
-		return tail{}, errors.New("invalid magic or checksum")
+		return parityTail{}, errors.New("invalid magic or checksum")
 	}
 	if v := le.Uint16(b[52:]); v != parityMajor {
-		return tail{}, fmt.Errorf("unknown parity shard version %d; this build reads %d", v, parityMajor)
+		return parityTail{}, fmt.Errorf("unknown parity shard version %d; this build reads %d", v, parityMajor)
 	}
 	if f := le.Uint64(b[32:]); f != 0 {
-		return tail{}, fmt.Errorf("the parity shard has unknown required features %#x", f)
+		return parityTail{}, fmt.Errorf("the parity shard has unknown required features %#x", f)
 	}
-	t := tail{int64(le.Uint64(b)), int64(le.Uint64(b[8:])), le.Uint64(b[16:]), int(le.Uint16(b[40:]))}
-	if t.length < 0 || t.length > maxTrailer || t.at < headSize || t.at > size || t.at+t.length+tailSize != size ||
-		int64(le.Uint64(b[24:])) != size || !allZero(b[42:48]) {
-		return tail{}, fmt.Errorf("a trailer of %d bytes at offset %d does not fit a file of %d bytes",
+
+	t := parityTail{
+		at:     int64(le.Uint64(b)),
+		length: int64(le.Uint64(b[8:])),
+		sum:    le.Uint64(b[16:]),
+		slot:   int(le.Uint16(b[40:])),
+	}
+	recordedSize := int64(le.Uint64(b[24:]))
+	reserved := b[42:48]
+
+	lengthInRange := 0 <= t.length && t.length <= maxTrailer
+	offsetInRange := headSize <= t.at && t.at <= size
+	endsAtTail := t.at+t.length+tailSize == size
+	if !lengthInRange || !offsetInRange || !endsAtTail || recordedSize != size || !allZero(reserved) {
+		return parityTail{}, fmt.Errorf("a trailer of %d bytes at offset %d does not fit a file of %d bytes",
 			t.length, t.at, size)
 	}
 	return t, nil
@@ -226,7 +245,7 @@ func decodeTail(b []byte, size int64) (tail, error) {
 // decodeTrailer parses and validates the stripe description in a parity shard's trailer. It does not retain b.
 func decodeTrailer(b []byte) (*Stripe, error) {
 	s := &Stripe{}
-	c := cursor{rest: b}
+	c := trailerReader{rest: b}
 	s.ID = c.text()
 	s.Scheme = Scheme{int(c.u16()), int(c.u16())}
 	if n := c.u32(); c.err == nil && n != blockSize {
@@ -268,7 +287,7 @@ func (s *Stripe) newSums() [][]uint64 {
 	all := make([]uint64, s.countSums())
 	by := make([][]uint64, s.Scheme.Width())
 	for slot := range by {
-		n := blocksOf(s.payload(slot))
+		n := blocksOf(s.payloadSize(slot))
 		by[slot] = all[:n:n]
 		all = all[n:]
 	}
@@ -286,7 +305,7 @@ func (s *Stripe) checkEnvelope(slot int, src Source) error {
 	if err := checkBytes(src, 0, s.head(slot)); err != nil {
 		return fmt.Errorf("head: %w", err)
 	}
-	if err := checkBytes(src, headSize+s.coded(), s.foot(slot)); err != nil {
+	if err := checkBytes(src, headSize+s.codedSize(), s.foot(slot)); err != nil {
 		return fmt.Errorf("trailer: %w", err)
 	}
 	return nil

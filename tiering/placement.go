@@ -47,10 +47,10 @@ type Group struct {
 // safe for concurrent use. Results depend only on the disks and the arguments: they are the same on every machine, and
 // do not depend on the order of the disks.
 type Topology struct {
-	disks []Candidate // sorted by id
-	index map[string]int
-	nodes []int // node number of each disk
-	zones []int
+	disks []Candidate    // sorted by id
+	index map[string]int // position in disks, by id
+	nodes []int          // node number of each disk
+	zones []int          // zone number of each disk
 
 	nodeCount, zoneCount int
 }
@@ -66,8 +66,8 @@ func NewTopology(disks []Candidate, tier string) (*Topology, error) {
 	}
 
 	slices.SortFunc(t.disks, func(a, b Candidate) int { return cmp.Compare(a.ID, b.ID) })
-	nodes := numbers{}
-	zones := numbers{}
+	nodes := domainNumbers{}
+	zones := domainNumbers{}
 	zoneOf := map[string]string{}
 	for i, d := range t.disks {
 		if _, twice := t.index[d.ID]; d.ID == "" || twice || d.Weight <= 0 {
@@ -88,10 +88,10 @@ func NewTopology(disks []Candidate, tier string) (*Topology, error) {
 	return t, nil
 }
 
-// numbers assigns dense integers to node or zone names, in order of first use.
-type numbers map[string]int
+// domainNumbers assigns dense integers to node or zone names, in order of first use.
+type domainNumbers map[string]int
 
-func (n numbers) of(name string) int {
+func (n domainNumbers) of(name string) int {
 	if _, ok := n[name]; !ok {
 		n[name] = len(n)
 	}
@@ -119,14 +119,14 @@ func (t *Topology) Groups(s Scheme) int {
 	return (slots + s.Width() - 1) / s.Width()
 }
 
-// none marks a placement group's slot (shard position) that has no disk.
-const none = -1
+// noDisk marks a placement group's slot (shard position) that has no disk.
+const noDisk = -1
 
 // resolve converts a placement group's disk ids to indexes into Topology.disks; -1 for unknown disks and duplicates.
 func (t *Topology) resolve(g Group) []int {
 	slots := make([]int, g.Scheme.Width())
 	for i := range slots {
-		slots[i] = none
+		slots[i] = noDisk
 		if i >= len(g.Slots) {
 			continue
 		}
@@ -137,8 +137,8 @@ func (t *Topology) resolve(g Group) []int {
 	return slots
 }
 
-// numbered converts disk ids to indexes into Topology.disks, omitting disks outside this tier.
-func (t *Topology) numbered(disks []string) (all []int) {
+// diskIndexes converts disk ids to indexes into Topology.disks, omitting disks outside this tier.
+func (t *Topology) diskIndexes(disks []string) (all []int) {
 	for _, id := range disks {
 		if d, ok := t.index[id]; ok {
 			all = append(all, d)
@@ -151,8 +151,8 @@ func (t *Topology) numbered(disks []string) (all []int) {
 func (t *Topology) keptSlots(g Group) []int {
 	slots := t.resolve(g)
 	for i, d := range slots {
-		if d != none && t.disks[d].State == DiskLeaving {
-			slots[i] = none
+		if d != noDisk && t.disks[d].State == DiskLeaving {
+			slots[i] = noDisk
 		}
 	}
 	return slots

@@ -212,7 +212,7 @@ func TestTooFewDisks(t *testing.T) {
 	if !errors.Is(err, ErrTooFewDisks) || len(slots) != 6 {
 		t.Errorf("got %v, %v; want ErrTooFewDisks", slots, err)
 	}
-	if n := missing(top.resolve(Group{Scheme: Scheme{4, 2}, Slots: slots})); n != 3 {
+	if n := countEmptySlots(top.resolve(Group{Scheme: Scheme{4, 2}, Slots: slots})); n != 3 {
 		t.Errorf("%d slots are empty; want 3 in %v", n, slots)
 	}
 	if moves := top.Rebalance([]Group{{ID: 1, Scheme: Scheme{4, 2}, Slots: slots, Bytes: 1}}, 10); len(moves) != 0 {
@@ -639,21 +639,21 @@ func checkMoves(t *rapid.T, top *Topology, groups []Group, moves []Move) []Group
 		groups = apply(groups, []Move{m})
 		was := top.measure(before)
 		is := top.measure(groups[m.Group])
-		if homeless := top.keptSlots(before)[m.Slot] == none; !homeless && is.worse(was) {
+		if homeless := top.keptSlots(before)[m.Slot] == noDisk; !homeless && is.worse(was) {
 			t.Fatalf("%+v: from %+v to %+v", m, was, is)
 		}
 	}
 	return groups
 }
 
-func (t *Topology) measure(g Group) spread {
+func (t *Topology) measure(g Group) shardSpread {
 	return t.spreadOf(g.Scheme, t.keptSlots(g), t.limitsFor(g.Scheme))
 }
 
 // checkSlots expects a slot to be without a good disk only if there is none.
 func checkSlots(t *rapid.T, top *Topology, g Group) {
 	slots := top.keptSlots(g)
-	if missing(slots) == 0 {
+	if countEmptySlots(slots) == 0 {
 		return
 	}
 	for d := range top.disks {

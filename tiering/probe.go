@@ -14,25 +14,26 @@ const (
 
 // SyncTime measures the latency of a durable 4 KiB write: the median of up to five writes to a temporary file. Failures
 // are handled as in Create and Commit, and may mark the disk as suspect.
-func (m *Disk) SyncTime() (time.Duration, error) {
-	w, err := m.Create(probeName)
+func (d *Disk) SyncTime() (time.Duration, error) {
+	w, err := d.Create(probeName)
 	if err != nil {
 		return 0, err
 	}
 
 	took := make([]time.Duration, 0, probeCount)
+	page := make([]byte, 4<<10)
 	first := time.Now()
-	for page := make([]byte, 4<<10); err == nil && len(took) < probeCount && time.Since(first) < maxProbeTime; {
+	for len(took) < probeCount && time.Since(first) < maxProbeTime {
 		began := time.Now()
-		_, err = w.Write(page)
-		if err == nil {
-			err = w.sync()
+		if _, err := w.Write(page); err != nil {
+			return 0, errors.Join(err, w.Abort())
+		}
+		if err := w.sync(); err != nil {
+			return 0, errors.Join(err, w.Abort())
 		}
 		took = append(took, max(time.Since(began), 1))
 	}
-
-	err = errors.Join(err, w.Abort())
-	if err != nil {
+	if err := w.Abort(); err != nil {
 		return 0, err
 	}
 

@@ -13,23 +13,23 @@ import (
 // It is safe for concurrent use. A nil readQueue admits all reads.
 type readQueue struct {
 	mu      sync.Mutex
-	busy    bool
-	head    place
-	waiting []waitingRead // sorted by place
+	busy    bool          // a read is running
+	head    readPosition  // where the last read ended
+	waiting []waitingRead // sorted by position
 }
 
-// place is a read position: a file and an offset. Files in one directory are often physically close.
-type place struct {
+// readPosition is a read position: a file and an offset. Files in one directory are often physically close.
+type readPosition struct {
 	file string
 	off  int64
 }
 
-func (p place) compare(q place) int {
+func (p readPosition) compare(q readPosition) int {
 	return cmp.Or(cmp.Compare(p.file, q.file), cmp.Compare(p.off, q.off))
 }
 
 type waitingRead struct {
-	place
+	readPosition
 	begin chan struct{}
 }
 
@@ -38,14 +38,16 @@ func (q *readQueue) enter(file string, off int64) {
 	if q == nil {
 		return
 	}
+
 	q.mu.Lock()
 	if !q.busy {
 		q.busy = true
 		q.mu.Unlock()
 		return
 	}
-	r := waitingRead{place{file, off}, make(chan struct{})}
-	i, _ := slices.BinarySearchFunc(q.waiting, r, func(a, b waitingRead) int { return a.compare(b.place) })
+
+	r := waitingRead{readPosition{file, off}, make(chan struct{})}
+	i, _ := slices.BinarySearchFunc(q.waiting, r, func(a, b waitingRead) int { return a.compare(b.readPosition) })
 	q.waiting = slices.Insert(q.waiting, i, r)
 	q.mu.Unlock()
 	<-r.begin
@@ -56,15 +58,17 @@ func (q *readQueue) leave(file string, off int64) {
 	if q == nil {
 		return
 	}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.head = place{file, off}
+	q.head = readPosition{file, off}
 	if len(q.waiting) == 0 {
 		q.busy = false
 		return
 	}
+
 	i := slices.IndexFunc(q.waiting, func(r waitingRead) bool { return r.compare(q.head) >= 0 })
-	i = max(i, 0)
+	i = max(i, 0) // if no read lies ahead, the next sweep begins
 	next := q.waiting[i]
 	q.waiting = slices.Delete(q.waiting, i, i+1)
 	close(next.begin)

@@ -17,7 +17,7 @@ func TestReadQueue(t *testing.T) {
 		var mu sync.Mutex
 		var order []string
 		at := 0
-		for _, p := range []place{{"a", 10}, {"c", 5}, {"b", 70}, {"a", 3}, {"b", 60}, {"b", 40}} {
+		for _, p := range []readPosition{{"a", 10}, {"c", 5}, {"b", 70}, {"a", 3}, {"b", 60}, {"b", 40}} {
 			go func() {
 				q.enter(p.file, p.off)
 				mu.Lock()

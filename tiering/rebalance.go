@@ -26,7 +26,7 @@ type Move struct {
 // Slots without a suitable target are omitted. groups must include all groups with slots on these disks, including
 // moving groups, whose target disks would otherwise appear empty.
 func (t *Topology) Rebalance(groups []Group, most int) []Move {
-	b := t.newBalance(groups, most)
+	b := t.newRebalancer(groups, most)
 	b.fillEmptySlots()
 	b.separate()
 	b.evenOut()
@@ -37,7 +37,7 @@ func (t *Topology) Rebalance(groups []Group, most int) []Move {
 // affected groups first. Unlike Rebalance, it has no move limit and includes groups that are already moving. Slots
 // without a suitable target are omitted. groups must include all groups that use these disks.
 func (t *Topology) ReplaceLost(groups []Group) []Move {
-	b := t.newBalance(groups, math.MaxInt)
+	b := t.newRebalancer(groups, math.MaxInt)
 	for g := range b.groups {
 		clear(b.groups[g].moved)
 	}
@@ -45,40 +45,43 @@ func (t *Topology) ReplaceLost(groups []Group) []Move {
 	return b.moves
 }
 
-// balance is the working state of Rebalance: the placement groups and disk usage after the moves planned so far.
-type balance struct {
+// rebalancer is the working state of Rebalance: the placement groups and disk usage after the moves planned so far.
+type rebalancer struct {
 	*Topology
-	most   int
-	moves  []Move
-	groups []groupState
-	limits map[Scheme]limits
-	used   []float64  // bytes of each disk
-	on     [][]slotID // slots on each disk
-	order  []int      // disks that are not draining, emptiest first
+	maxMoves int // limit of len(moves)
+	moves    []Move
+	groups   []groupState
+	limits   map[Scheme]shardLimits
+	used     []float64  // bytes of each disk
+	slotsOn  [][]slotID // slots on each disk
+	order    []int      // disks that are not draining, emptiest first
 }
 
 // groupState is a placement group's state during a Rebalance.
 type groupState struct {
 	Group
-	slots []int
-	from  []int
-	moved []bool
+	slots []int  // planned disk of each slot, or noDisk
+	from  []int  // Group.From, as indexes into Topology.disks
+	moved []bool // by slot: the slot may not move again in this plan
 }
 
 // slotID identifies one shard position of one placement group.
 type slotID struct{ group, slot int }
 
-func (t *Topology) newBalance(groups []Group, most int) *balance {
-	b := &balance{
+func (t *Topology) newRebalancer(groups []Group, most int) *rebalancer {
+	b := &rebalancer{
 		Topology: t,
-		most:     most,
-		limits:   map[Scheme]limits{},
+		maxMoves: most,
+		limits:   map[Scheme]shardLimits{},
 		used:     make([]float64, len(t.disks)),
-		on:       make([][]slotID, len(t.disks)),
+		slotsOn:  make([][]slotID, len(t.disks)),
 	}
 	for _, g := range groups {
 		b.groups = append(b.groups, groupState{
-			g, t.keptSlots(g), t.numbered(g.From), slices.Repeat([]bool{g.Moving}, g.Scheme.Width()),
+			Group: g,
+			slots: t.keptSlots(g),
+			from:  t.diskIndexes(g.From),
+			moved: slices.Repeat([]bool{g.Moving}, g.Scheme.Width()),
 		})
 		if _, ok := b.limits[g.Scheme]; !ok {
 			b.limits[g.Scheme] = t.limitsFor(g.Scheme)
@@ -86,11 +89,11 @@ func (t *Topology) newBalance(groups []Group, most int) *balance {
 	}
 
 	slices.SortFunc(b.groups, func(x, y groupState) int {
-		return cmp.Or(cmp.Compare(missing(y.slots), missing(x.slots)), cmp.Compare(x.ID, y.ID))
+		return cmp.Or(cmp.Compare(countEmptySlots(y.slots), countEmptySlots(x.slots)), cmp.Compare(x.ID, y.ID))
 	})
 	for g, p := range b.groups {
 		for slot, d := range p.slots {
-			if d != none {
+			if d != noDisk {
 				b.put(slotID{g, slot}, d)
 			}
 		}
@@ -106,44 +109,45 @@ func (t *Topology) newBalance(groups []Group, most int) *balance {
 	return b
 }
 
-func (b *balance) full() bool { return len(b.moves) >= b.most }
+func (b *rebalancer) atMoveLimit() bool { return len(b.moves) >= b.maxMoves }
 
-func (b *balance) fill(d int) float64 { return b.used[d] / float64(b.disks[d].Weight) }
+func (b *rebalancer) fill(d int) float64 { return b.used[d] / float64(b.disks[d].Weight) }
 
-func (b *balance) byFill(x, y int) int {
+func (b *rebalancer) byFill(x, y int) int {
 	return cmp.Or(cmp.Compare(b.fill(x), b.fill(y)), cmp.Compare(x, y))
 }
 
-func (b *balance) put(s slotID, d int) {
+func (b *rebalancer) put(s slotID, d int) {
 	b.groups[s.group].slots[s.slot] = d
 	b.used[d] += float64(b.groups[s.group].Bytes)
-	b.on[d] = append(b.on[d], s)
+	b.slotsOn[d] = append(b.slotsOn[d], s)
 }
 
-func (b *balance) take(s slotID, d int) {
-	b.groups[s.group].slots[s.slot] = none
+func (b *rebalancer) take(s slotID, d int) {
+	b.groups[s.group].slots[s.slot] = noDisk
 	b.used[d] -= float64(b.groups[s.group].Bytes)
-	b.on[d] = slices.DeleteFunc(b.on[d], func(x slotID) bool { return x == s })
+	b.slotsOn[d] = slices.DeleteFunc(b.slotsOn[d], func(x slotID) bool { return x == s })
 }
 
 // move plans the move of a placement group's slot (shard position) to another disk, and updates the planned disk usage.
-func (b *balance) move(s slotID, to int) {
+func (b *rebalancer) move(s slotID, to int) {
 	g := &b.groups[s.group]
 	m := Move{Group: g.ID, Slot: s.slot, To: b.disks[to].ID}
 	if s.slot < len(g.Slots) {
 		m.From = g.Slots[s.slot]
 	}
-	if from := g.slots[s.slot]; from != none {
-		b.refill(from, func() { b.take(s, from) })
+
+	if from := g.slots[s.slot]; from != noDisk {
+		b.updateUsage(from, func() { b.take(s, from) })
 		g.moved = slices.Repeat([]bool{true}, len(g.moved))
 	}
-	b.refill(to, func() { b.put(s, to) })
+	b.updateUsage(to, func() { b.put(s, to) })
 	g.moved[s.slot] = true
 	b.moves = append(b.moves, m)
 }
 
-// refill applies change to the planned usage of disk d, and keeps the disks sorted by usage.
-func (b *balance) refill(d int, change func()) {
+// updateUsage applies change to the planned usage of disk d, and keeps the disks sorted by usage.
+func (b *rebalancer) updateUsage(d int, change func()) {
 	i, _ := slices.BinarySearchFunc(b.order, d, b.byFill)
 	b.order = slices.Delete(b.order, i, i+1)
 	change()
@@ -153,14 +157,14 @@ func (b *balance) refill(d int, change func()) {
 
 // fillEmptySlots plans new disks for placement group slots (shard positions) on lost disks first, then for slots on
 // draining disks. Draining disks still have their shards, so a lost slot has priority for the last free disk.
-func (b *balance) fillEmptySlots() {
+func (b *rebalancer) fillEmptySlots() {
 	b.fillSlots(b.lost)
 	b.fillSlots(b.leaving)
 }
 
-func (b *balance) lost(p *groupState, slot int) bool { return !b.leaving(p, slot) }
+func (b *rebalancer) lost(p *groupState, slot int) bool { return !b.leaving(p, slot) }
 
-func (b *balance) leaving(p *groupState, slot int) bool {
+func (b *rebalancer) leaving(p *groupState, slot int) bool {
 	if slot >= len(p.Slots) {
 		return false
 	}
@@ -168,14 +172,16 @@ func (b *balance) leaving(p *groupState, slot int) bool {
 	return ok && b.disks[d].State == DiskLeaving
 }
 
-func (b *balance) fillSlots(which func(p *groupState, slot int) bool) {
+func (b *rebalancer) fillSlots(which func(p *groupState, slot int) bool) {
 	for g := range b.groups {
 		p := &b.groups[g]
 		for slot, d := range p.slots {
-			if d != none || p.moved[slot] || b.full() || !which(p, slot) {
+			if d != noDisk || p.moved[slot] || b.atMoveLimit() || !which(p, slot) {
 				continue
 			}
-			if to := b.best(slices.Concat(p.slots, p.from), b.limits[p.Scheme], b.emptier(p.Group)); to != none {
+			occupied := slices.Concat(p.slots, p.from)
+			to := b.bestDisk(occupied, b.limits[p.Scheme], b.emptier(p.Group))
+			if to != noDisk {
 				b.move(slotID{g, slot}, to)
 			}
 		}
@@ -184,7 +190,7 @@ func (b *balance) fillSlots(which func(p *groupState, slot int) bool) {
 
 // emptier returns a disk comparison that prefers the lower usage after taking on placement group g's shards, and then
 // the better rendezvous hash.
-func (b *balance) emptier(g Group) func(x, y int) bool {
+func (b *rebalancer) emptier(g Group) func(x, y int) bool {
 	with := func(d int) float64 { return (b.used[d] + float64(g.Bytes)) / float64(b.disks[d].Weight) }
 	return func(x, y int) bool {
 		fx := with(x)
@@ -194,31 +200,31 @@ func (b *balance) emptier(g Group) func(x, y int) bool {
 }
 
 // separate plans moves off nodes and zones that hold too many shards of one placement group.
-func (b *balance) separate() {
+func (b *rebalancer) separate() {
 	for g := range b.groups {
-		for !b.full() && b.separateOne(g) {
+		for !b.atMoveLimit() && b.separateOne(g) {
 		}
 	}
 }
 
 // separateOne plans the move that most reduces a placement group's shards above the node and zone limits.
-func (b *balance) separateOne(g int) bool {
+func (b *rebalancer) separateOne(g int) bool {
 	p := &b.groups[g]
 	l := b.limits[p.Scheme]
 	best := b.spreadOf(p.Scheme, p.slots, l)
-	bestSlot := none
-	bestTo := none
+	bestSlot := noDisk
+	bestTo := noDisk
 	if best.excess == 0 {
 		return false
 	}
 
 	for slot, from := range p.slots {
-		if from == none || p.moved[slot] {
+		if from == noDisk || p.moved[slot] {
 			continue
 		}
-		p.slots[slot] = none
-		to := b.best(p.slots, l, b.emptier(p.Group))
-		if to != none {
+		p.slots[slot] = noDisk
+		to := b.bestDisk(p.slots, l, b.emptier(p.Group))
+		if to != noDisk {
 			p.slots[slot] = to
 			if s := b.spreadOf(p.Scheme, p.slots, l); s.excess < best.excess && !s.worse(best) {
 				best = s
@@ -228,7 +234,7 @@ func (b *balance) separateOne(g int) bool {
 		}
 		p.slots[slot] = from
 	}
-	if bestSlot == none {
+	if bestSlot == noDisk {
 		return false
 	}
 
@@ -244,21 +250,24 @@ const (
 )
 
 // evenOut balances disk usage: it plans shard moves from the fullest disks to the emptiest disks that accept shards.
-func (b *balance) evenOut() {
+func (b *rebalancer) evenOut() {
 	enough := balancedFraction * b.mean()
 	stuck := make([]bool, len(b.disks))
-	for i := len(b.order) - 1; i >= 0 && !b.full(); i-- {
-		if from := b.order[i]; !stuck[from] {
-			stuck[from] = !b.relieve(from, enough)
-			if !stuck[from] {
-				i = len(b.order) // another disk may be the fullest now
-			}
+	for i := len(b.order) - 1; i >= 0 && !b.atMoveLimit(); i-- {
+		from := b.order[i]
+		if stuck[from] {
+			continue
+		}
+		if b.relieve(from, enough) {
+			i = len(b.order) // start over, because another disk may be the fullest now
+		} else {
+			stuck[from] = true
 		}
 	}
 }
 
 // mean returns the average disk usage.
-func (b *balance) mean() float64 {
+func (b *rebalancer) mean() float64 {
 	used := 0.0
 	weight := 0.0
 	for _, d := range b.order {
@@ -270,7 +279,7 @@ func (b *balance) mean() float64 {
 
 // relieve plans one move of a placement group's shards from a disk to another whose usage is lower by more than the
 // given margin. It reports whether it found such a move.
-func (b *balance) relieve(from int, enough float64) bool {
+func (b *rebalancer) relieve(from int, enough float64) bool {
 	tries := 0
 	for _, to := range b.order {
 		if tries == maxTargets || b.fill(from)-b.fill(to) <= enough {
@@ -289,11 +298,12 @@ func (b *balance) relieve(from int, enough float64) bool {
 }
 
 // choose returns the placement group slot (shard position) whose move between two disks evens out their usage most.
-func (b *balance) choose(from, to int) (best slotID, ok bool) {
+func (b *rebalancer) choose(from, to int) (best slotID, ok bool) {
 	most := 0.0
-	for _, s := range b.on[from] {
+	for _, s := range b.slotsOn[from] {
 		p := &b.groups[s.group]
-		if gain := b.gain(float64(p.Bytes), from, to); gain > most && !p.moved[s.slot] && b.mayMove(s, to) {
+		gain := b.gain(float64(p.Bytes), from, to)
+		if gain > most && !p.moved[s.slot] && b.mayMove(s, to) {
 			best = s
 			most = gain
 			ok = true
@@ -305,7 +315,7 @@ func (b *balance) choose(from, to int) (best slotID, ok bool) {
 // gain scores a move of bytes between two disks: the reduction in the sum of capacity × usage², which guarantees that
 // rebalancing ends. A move that narrows the usage gap by less than a tenth scores 0, because it would only chase
 // rounding errors.
-func (b *balance) gain(bytes float64, from, to int) float64 {
+func (b *rebalancer) gain(bytes float64, from, to int) float64 {
 	apart := b.fill(from) - b.fill(to)
 	closer := bytes/float64(b.disks[from].Weight) + bytes/float64(b.disks[to].Weight)
 	if closer > 1.9*apart {
@@ -316,11 +326,12 @@ func (b *balance) gain(bytes float64, from, to int) float64 {
 
 // mayMove reports whether a placement group keeps its fault tolerance if one of its shard positions moves to another
 // disk.
-func (b *balance) mayMove(s slotID, to int) bool {
+func (b *rebalancer) mayMove(s slotID, to int) bool {
 	p := &b.groups[s.group]
 	if slices.Contains(p.slots, to) {
 		return false
 	}
+
 	l := b.limits[p.Scheme]
 	from := p.slots[s.slot]
 	before := b.spreadOf(p.Scheme, p.slots, l)

@@ -21,7 +21,7 @@ type Output struct {
 // hashes match, and one block of each row decodes back from the rebuilt blocks. Otherwise the written files must be
 // discarded. If too few shards are left, the error is a *StripeError that wraps ErrTooFew.
 func (d *Decoder) Rebuild(ctx context.Context, lost []Output) ([]Receipt, error) {
-	b, err := d.newRebuild(lost)
+	b, err := d.newStripeRebuilder(lost)
 	if err != nil {
 		return nil, err
 	}
@@ -30,63 +30,62 @@ func (d *Decoder) Rebuild(ctx context.Context, lost []Output) ([]Receipt, error)
 	} else {
 		err = b.run(ctx)
 	}
-	if err == nil {
-		err = b.checkHashes()
-	}
 	if err != nil {
+		return nil, fmt.Errorf("rebuild: %w", err)
+	}
+	if err := b.checkHashes(); err != nil {
 		return nil, fmt.Errorf("rebuild: %w", err)
 	}
 
 	return receiptsOf(b.out), nil
 }
 
-// rebuild is the working state for reconstructing a stripe's lost shards.
-type rebuild struct {
+// stripeRebuilder is the working state for reconstructing a stripe's lost shards.
+type stripeRebuilder struct {
 	d     *Decoder
 	lost  []Output
 	slots []int // slots of the lost shards
-	out   []*sink
+	out   []*hashingWriter
 }
 
-func (d *Decoder) newRebuild(lost []Output) (*rebuild, error) {
-	b := &rebuild{d: d, lost: lost}
+func (d *Decoder) newStripeRebuilder(lost []Output) (*stripeRebuilder, error) {
+	b := &stripeRebuilder{d: d, lost: lost}
 	for _, o := range lost {
 		if o.Slot < 0 || o.Slot >= d.stripe.Scheme.Width() || slices.Contains(b.slots, o.Slot) {
 			panic(fmt.Sprintf("BUG: invalid or duplicate slot %d in a rebuild of %v", o.Slot, d.stripe.Scheme))
 		}
 		b.slots = append(b.slots, o.Slot)
-		b.out = append(b.out, newSink(o.To))
+		b.out = append(b.out, newHashingWriter(o.To))
 	}
 	if len(lost) > d.stripe.Scheme.Parity {
 		bad := make([]error, d.stripe.Scheme.Width())
 		for _, slot := range b.slots {
 			bad[slot] = errToDecode
 		}
-		return nil, d.stripe.fault(bad, ErrTooFew)
+		return nil, d.stripe.damageError(bad, ErrTooFew)
 	}
 
 	return b, nil
 }
 
-func (b *rebuild) run(ctx context.Context) error {
+func (b *stripeRebuilder) run(ctx context.Context) error {
 	if err := b.writeParity(b.d.stripe.head); err != nil {
 		return err
 	}
+
 	longest := int64(0)
 	for _, slot := range b.slots {
-		longest = max(longest, b.d.stripe.payload(slot))
+		longest = max(longest, b.d.stripe.payloadSize(slot))
 	}
-	err := eachRow(
-		ctx, b.d.stripe, blocksOf(longest), func(r *row) error { return b.d.gather(ctx, r, b.slots) }, b.solve,
-	)
-	if err != nil {
+	gather := func(r *stripeRow) error { return b.d.gather(ctx, r, b.slots) }
+	if err := eachRow(ctx, b.d.stripe, blocksOf(longest), gather, b.solve); err != nil {
 		return err
 	}
 	return b.writeParity(b.d.stripe.foot)
 }
 
 // writeParity writes the header or footer of each lost parity shard.
-func (b *rebuild) writeParity(part func(slot int) []byte) error {
+func (b *stripeRebuilder) writeParity(part func(slot int) []byte) error {
 	return writeAll(b.out, func(i int) []byte {
 		if b.slots[i] < b.d.stripe.Scheme.Data {
 			return nil
@@ -96,7 +95,7 @@ func (b *rebuild) writeParity(part func(slot int) []byte) error {
 }
 
 // solve reconstructs, verifies and writes one block of each lost shard.
-func (b *rebuild) solve(r *row) error {
+func (b *stripeRebuilder) solve(r *stripeRow) error {
 	s := b.d.stripe
 	var made, known []int
 	for slot := range r.shards {
@@ -109,15 +108,18 @@ func (b *rebuild) solve(r *row) error {
 	if err := b.d.solve(r, made); err != nil {
 		return err
 	}
-	if err := b.d.coder.checkBack(r, made, known); err != nil {
+	if err := b.d.coder.selfCheck(r, made, known); err != nil {
 		return fmt.Errorf("stripe %s (%v): %w", s.ID, s.Scheme, err)
 	}
 
-	return writeAll(b.out, func(i int) []byte { return r.shards[b.slots[i]][:s.blockLen(b.slots[i], r.n)] })
+	return writeAll(b.out, func(i int) []byte {
+		slot := b.slots[i]
+		return r.shards[slot][:s.blockLen(slot, r.n)]
+	})
 }
 
 // checkHashes compares the hashes of the written files with the expected hashes.
-func (b *rebuild) checkHashes() error {
+func (b *stripeRebuilder) checkHashes() error {
 	bad := make([]error, b.d.stripe.Scheme.Width())
 	for i, slot := range b.slots {
 		for _, want := range []string{b.lost[i].Hash, b.d.stripe.hash(slot)} {
@@ -126,7 +128,7 @@ func (b *rebuild) checkHashes() error {
 			}
 		}
 	}
-	return b.d.stripe.fault(bad, errDecoded)
+	return b.d.stripe.damageError(bad, errDecoded)
 }
 
 // hash returns the expected file hash of the shard at position slot, or "" for a parity shard, whose hash the stripe

@@ -59,16 +59,16 @@ func SyncNames(on FS, dir string) error {
 
 // Change runs ReplaceFile or SyncNames on the disk, unless it is suspect. It ignores the disk's watermarks. A failed
 // fsync, and any failure except a full or stalled disk, makes the disk suspect.
-func (m *Disk) Change(change func() error) error {
-	if err := m.Suspect(); err != nil {
+func (d *Disk) Change(change func() error) error {
+	if err := d.Suspect(); err != nil {
 		return err
 	}
 	err := change()
 	if _, failedSync := errors.AsType[syncError](err); failedSync {
-		return m.markSuspect(err)
+		return d.markSuspect(err)
 	}
 	if err != nil {
-		return m.blame(err)
+		return d.classifyWriteError(err)
 	}
 	return nil
 }

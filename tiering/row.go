@@ -7,25 +7,25 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// row holds block n of every known shard of a stripe. It is the unit of encoding and decoding. Shorter shards are
+// stripeRow holds block n of every known shard of a stripe. It is the unit of encoding and decoding. Shorter shards are
 // padded with zeros.
-type row struct {
+type stripeRow struct {
 	n      int64
-	size   int      // bytes of the longest shard in this row
-	shards [][]byte // by slot: size bytes, or empty if unknown
-	blocks []*block // by slot; nil until needed
+	size   int            // bytes of the longest shard in this row
+	shards [][]byte       // by slot: size bytes, or empty if unknown
+	blocks []*blockBuffer // by slot; nil until needed
 }
 
-type block [blockSize]byte
+type blockBuffer [blockSize]byte
 
-var blockPool = sync.Pool{New: func() any { return new(block) }}
+var blockPool = sync.Pool{New: func() any { return new(blockBuffer) }}
 
-func newRow(width int) *row {
-	return &row{shards: make([][]byte, width), blocks: make([]*block, width)}
+func newStripeRow(width int) *stripeRow {
+	return &stripeRow{shards: make([][]byte, width), blocks: make([]*blockBuffer, width)}
 }
 
 // begin resets the stripe row's buffers to hold block n of each shard, with no block read yet.
-func (r *row) begin(s *Stripe, n int64) {
+func (r *stripeRow) begin(s *Stripe, n int64) {
 	r.n = n
 	r.size = s.blockLen(s.Scheme.Data, n)
 	for slot := range r.shards {
@@ -33,16 +33,17 @@ func (r *row) begin(s *Stripe, n int64) {
 	}
 }
 
-// room returns the buffer for one shard's block, taken from the pool on first use. It does not mark the block as read.
-func (r *row) room(slot int) []byte {
+// buffer returns the buffer for one shard's block, taken from the pool on first use. It does not mark the block as
+// read.
+func (r *stripeRow) buffer(slot int) []byte {
 	if r.blocks[slot] == nil {
-		r.blocks[slot] = blockPool.Get().(*block)
+		r.blocks[slot] = blockPool.Get().(*blockBuffer)
 	}
 	return r.blocks[slot][:r.size]
 }
 
 // release returns a stripe row's block buffers to the pool. The row must not be used afterwards.
-func (r *row) release() {
+func (r *stripeRow) release() {
 	for slot, b := range r.blocks {
 		if b != nil {
 			blockPool.Put(b)
@@ -53,8 +54,8 @@ func (r *row) release() {
 }
 
 // read reads one shard's current block into its buffer, zero-padded for erasure coding, and returns the unpadded bytes.
-func (r *row) read(s *Stripe, slot int, src Source) ([]byte, error) {
-	b := r.room(slot)
+func (r *stripeRow) read(s *Stripe, slot int, src Source) ([]byte, error) {
+	b := r.buffer(slot)
 	got := b[:s.blockLen(slot, r.n)]
 	if err := readFull(src, got, s.blockAt(slot, r.n)); err != nil {
 		return nil, err
@@ -65,26 +66,28 @@ func (r *row) read(s *Stripe, slot int, src Source) ([]byte, error) {
 }
 
 // readChecked reads one shard's current block and verifies its checksum.
-func (r *row) readChecked(s *Stripe, slot int, src Source) ([]byte, error) {
+func (r *stripeRow) readChecked(s *Stripe, slot int, src Source) ([]byte, error) {
 	b, err := r.read(s, slot, src)
-	if err == nil {
-		err = s.checkBlock(slot, r.n, b)
-	}
 	if err != nil {
 		r.shards[slot] = nil
+		return nil, err
 	}
-	return b, err
+	if err := s.checkBlock(slot, r.n, b); err != nil {
+		r.shards[slot] = nil
+		return b, err
+	}
+	return b, nil
 }
 
 // eachRow calls fill and then use for each stripe row (the blocks at one offset in all shards), in order, as a
 // pipeline: fill runs up to two rows ahead. Neither function runs concurrently with itself. After an error or
 // cancellation, eachRow waits for running calls and returns.
-func eachRow(ctx context.Context, s *Stripe, rows int64, fill, use func(*row) error) error {
+func eachRow(ctx context.Context, s *Stripe, rows int64, fill, use func(*stripeRow) error) error {
 	const ahead = 2
-	free := make(chan *row, ahead)
-	full := make(chan *row, ahead)
+	free := make(chan *stripeRow, ahead)
+	full := make(chan *stripeRow, ahead)
 	for range ahead {
-		r := newRow(s.Scheme.Width())
+		r := newStripeRow(s.Scheme.Width())
 		defer r.release()
 		free <- r
 	}
@@ -118,8 +121,8 @@ func eachRow(ctx context.Context, s *Stripe, rows int64, fill, use func(*row) er
 	return group.Wait()
 }
 
-// parallel runs f concurrently for each given shard position, and waits for all calls.
-func parallel(slots []int, f func(slot int)) {
+// inParallel runs f concurrently for each given shard position, and waits for all calls.
+func inParallel(slots []int, f func(slot int)) {
 	if len(slots) == 1 {
 		f(slots[0])
 		return

@@ -22,15 +22,15 @@ const maxWidth = 64
 // must pass Check.
 func ParseScheme(text string) (Scheme, error) {
 	data, parity, ok := strings.Cut(text, "+")
-	s := Scheme{number(data), number(parity)}
+	s := Scheme{parseShardCount(data), parseShardCount(parity)}
 	if !ok || s.Data < 0 || s.Parity < 0 {
 		return Scheme{}, fmt.Errorf("scheme %.40q: expected data+parity, as in 4+2", text)
 	}
 	return s, s.Check()
 }
 
-// number parses a decimal number without leading zeros, or returns -1.
-func number(text string) int {
+// parseShardCount parses a decimal number without leading zeros, or returns -1.
+func parseShardCount(text string) int {
 	n, err := strconv.ParseUint(text, 10, 8)
 	if err != nil || strconv.FormatUint(n, 10) != text {
 		return -1

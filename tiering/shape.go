@@ -69,7 +69,7 @@ type Schemes struct {
 // DefaultSchemes returns the default schemes for a cluster shape. Even if a stripe has more shards than there are
 // nodes, no node holds more shards than the scheme can lose.
 func DefaultSchemes(s Shape) Schemes {
-	return Schemes{L0: copies(s), Merged: merged(s)}
+	return Schemes{L0: defaultL0Scheme(s), Merged: defaultMergedScheme(s)}
 }
 
 // IsSlow reports whether a tier is for rows that are seldom read: cold or archive.
@@ -81,16 +81,21 @@ func MergedScheme(tier string, disks []Candidate) Scheme {
 	shape := ShapeOf(disks)
 	usual := DefaultSchemes(shape).Merged
 	wide := Scheme{8, 3}
-	if IsSlow(tier) && wide.Fits(disks) == nil && wide.Overhead() < usual.Overhead() &&
-		wide.Survives(shape).Nodes >= usual.Survives(shape).Nodes {
+	if !IsSlow(tier) || wide.Fits(disks) != nil {
+		return usual
+	}
+
+	savesSpace := wide.Overhead() < usual.Overhead()
+	isAsSafe := wide.Survives(shape).Nodes >= usual.Survives(shape).Nodes
+	if savesSpace && isAsSafe {
 		return wide
 	}
 	return usual
 }
 
-// copies returns the replication scheme for L0 segments: three copies where possible, because two would be less safe
-// than merged segments.
-func copies(s Shape) Scheme {
+// defaultL0Scheme returns the replication scheme for L0 segments: three copies where possible, because two would be
+// less safe than merged segments.
+func defaultL0Scheme(s Shape) Scheme {
 	places := s.Nodes
 	if s.Nodes == 1 {
 		places = s.DisksPerNode
@@ -98,10 +103,10 @@ func copies(s Shape) Scheme {
 	return Scheme{1, min(max(places, 1), 3) - 1}
 }
 
-func merged(s Shape) Scheme {
+func defaultMergedScheme(s Shape) Scheme {
 	switch {
 	case s.Nodes >= 18 && s.Zones != 3:
-		// with three zones, one zone would hold five of 14 shards, more than may be lost
+		// With three zones, one zone would hold five of 14 shards, more than may be lost.
 		return Scheme{10, 4}
 	case s.Nodes >= 10:
 		return Scheme{6, 3}
@@ -117,7 +122,7 @@ func merged(s Shape) Scheme {
 		return Scheme{min(s.DisksPerNode-2, 4), 2}
 	}
 
-	return copies(s)
+	return defaultL0Scheme(s)
 }
 
 // Loss is a fault tolerance: no rows are lost if any Disks disks, any Nodes nodes, or any Zones zones fail.

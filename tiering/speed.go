@@ -23,49 +23,58 @@ type Speed struct {
 }
 
 const (
-	speedFile  = "speed.json"
-	speedBytes = 256 << 20
-	speedChunk = 1 << 20
-	smallRead  = 4 << 10
-	readers    = 16
-	readFor    = time.Second
+	speedFile    = "speed.json"
+	speedBytes   = 256 << 20
+	speedChunk   = 1 << 20
+	smallRead    = 4 << 10
+	speedReaders = 16
+	readFor      = time.Second
 )
 
 // MeasureSpeed benchmarks a disk with a temporary file of 256 MiB, and stores the result on the disk. It takes a few
 // seconds, or longer on a slow disk. Concurrent I/O is allowed, but slowed down.
-func (m *Disk) MeasureSpeed(ctx context.Context) (Speed, error) {
-	f, err := os.CreateTemp(filepath.Join(m.dir, tmpDir), "speed") // a crash leaves it to RemoveLeftovers
+func (d *Disk) MeasureSpeed(ctx context.Context) (Speed, error) {
+	f, err := os.CreateTemp(filepath.Join(d.dir, tmpDir), "speed") // a crash leaves it to RemoveLeftovers
 	if err != nil {
 		return Speed{}, err
 	}
 	defer os.Remove(f.Name())
 	defer f.Close()
 
-	s := Speed{At: time.Now().UTC()}
-	s.Write, err = writeSpeed(ctx, f)
-	if err == nil {
-		s.Read, err = readSpeed(ctx, f)
-	}
-	if err == nil {
-		s.Reads, err = randomSpeed(ctx, f)
-	}
+	s, err := benchmarkFile(ctx, f)
 	if err != nil {
-		return s, fmt.Errorf("disk %s: %w", m.ID(), err)
+		return s, fmt.Errorf("disk %s: %w", d.ID(), err)
 	}
-	m.fitReads(&s)
+	d.configureReadQueue(&s)
+
 	text, err := json.Marshal(s)
-	if err == nil {
-		err = os.WriteFile(filepath.Join(m.dir, speedFile), text, 0o600)
+	if err != nil {
+		return s, err
 	}
+	return s, os.WriteFile(filepath.Join(d.dir, speedFile), text, 0o600)
+}
+
+// benchmarkFile fills an empty file, and then reads it sequentially and at random.
+func benchmarkFile(ctx context.Context, f *os.File) (s Speed, err error) {
+	s.At = time.Now().UTC()
+	s.Write, err = writeSpeed(ctx, f)
+	if err != nil {
+		return s, err
+	}
+	s.Read, err = readSpeed(ctx, f)
+	if err != nil {
+		return s, err
+	}
+	s.Reads, err = randomSpeed(ctx, f)
 	return s, err
 }
 
 // fewReads is the rate of random reads per second below which a disk is treated as rotating.
 const fewReads = 1000
 
-// fitReads enables the disk's elevator read queue if the benchmark result s shows slow seeks. s may be nil.
-func (m *Disk) fitReads(s *Speed) {
-	g, guarded := m.fs.(*Guard)
+// configureReadQueue enables the disk's elevator read queue if the benchmark result s shows slow seeks. s may be nil.
+func (d *Disk) configureReadQueue(s *Speed) {
+	g, guarded := d.fs.(*Guard)
 	switch {
 	case !guarded || s == nil:
 	case s.Reads < fewReads:
@@ -76,8 +85,8 @@ func (m *Disk) fitReads(s *Speed) {
 }
 
 // Speed returns the disk's stored benchmark result, or nil if it was never measured.
-func (m *Disk) Speed() *Speed {
-	text, err := os.ReadFile(filepath.Join(m.dir, speedFile))
+func (d *Disk) Speed() *Speed {
+	text, err := os.ReadFile(filepath.Join(d.dir, speedFile))
 	s := &Speed{}
 	if err != nil || json.Unmarshal(text, s) != nil {
 		return nil
@@ -125,18 +134,21 @@ func randomSpeed(ctx context.Context, f *os.File) (int64, error) {
 	if err := forgetPages(f, unix.FADV_RANDOM); err != nil {
 		return 0, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, readFor)
 	defer cancel()
+
 	var reads atomic.Int64
 	var failed atomic.Pointer[error]
 	var all sync.WaitGroup
 	began := time.Now()
-	for i := range readers {
+	for i := range speedReaders {
 		all.Go(func() {
 			rng := rand.New(rand.NewPCG(uint64(i), 0))
 			p := make([]byte, smallRead)
 			for ctx.Err() == nil {
-				if _, err := f.ReadAt(p, rng.Int64N(speedBytes/smallRead)*smallRead); err != nil {
+				off := rng.Int64N(speedBytes/smallRead) * smallRead
+				if _, err := f.ReadAt(p, off); err != nil {
 					failed.Store(&err)
 					return
 				}
@@ -145,6 +157,7 @@ func randomSpeed(ctx context.Context, f *os.File) (int64, error) {
 		})
 	}
 	all.Wait()
+
 	if err := failed.Load(); err != nil {
 		return 0, *err
 	}

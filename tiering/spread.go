@@ -5,24 +5,24 @@ import (
 	"slices"
 )
 
-// limits are the maximum shard counts of one stripe per zone and per node.
-type limits struct {
+// shardLimits are the maximum shard counts of one stripe per zone and per node.
+type shardLimits struct {
 	zone, node int
 }
 
 // limitsFor returns a stripe's shard limits per zone and per node that maximize the tolerated zone failures, and then
 // the tolerated node failures. If not even one zone (or node) failure can be tolerated, that limit is omitted.
-func (t *Topology) limitsFor(s Scheme) limits {
-	width := min(s.Width(), t.room(limits{maxWidth, maxWidth}))
-	l := limits{maxWidth, maxWidth}
-	l.zone = least(s, func(n int) bool { return t.room(limits{n, maxWidth}) >= width })
-	l.node = least(s, func(n int) bool { return t.room(limits{l.zone, n}) >= width })
+func (t *Topology) limitsFor(s Scheme) shardLimits {
+	width := min(s.Width(), t.shardCapacity(shardLimits{maxWidth, maxWidth}))
+	l := shardLimits{maxWidth, maxWidth}
+	l.zone = domainLimit(s, func(n int) bool { return t.shardCapacity(shardLimits{n, maxWidth}) >= width })
+	l.node = domainLimit(s, func(n int) bool { return t.shardCapacity(shardLimits{l.zone, n}) >= width })
 	return l
 }
 
-// least returns the highest shard limit per failure domain (node or zone) that tolerates as many domain failures as the
-// lowest feasible limit.
-func least(s Scheme, enough func(int) bool) int {
+// domainLimit returns the highest shard limit per failure domain (node or zone) that tolerates as many domain failures
+// as the lowest feasible limit.
+func domainLimit(s Scheme, enough func(int) bool) int {
 	for n := 1; n <= s.Parity; n++ {
 		if enough(n) {
 			return s.Parity / (s.Parity / n)
@@ -31,8 +31,9 @@ func least(s Scheme, enough func(int) bool) int {
 	return maxWidth
 }
 
-// room returns how many shards of one stripe fit on the tier's disks under the given per-node and per-zone limits.
-func (t *Topology) room(l limits) int {
+// shardCapacity returns how many shards of one stripe fit on the tier's disks under the given per-node and per-zone
+// limits.
+func (t *Topology) shardCapacity(l shardLimits) int {
 	inNode := make([]int, t.nodeCount)
 	inZone := make([]int, t.zoneCount)
 	for d := range t.disks {
@@ -50,8 +51,8 @@ func (t *Topology) room(l limits) int {
 	return n
 }
 
-// spread measures how well the shards of one stripe are separated across failure domains.
-type spread struct {
+// shardSpread measures how well the shards of one stripe are separated across failure domains.
+type shardSpread struct {
 	zones, nodes int // tolerated failures
 	excess       int // shards above the limits
 }
@@ -60,25 +61,29 @@ type spread struct {
 func (t *Topology) NodesToLose(s Scheme) int { return s.Parity / t.limitsFor(s).node }
 
 // worse reports whether shard distribution s is less fault tolerant than before.
-func (s spread) worse(before spread) bool {
+func (s shardSpread) worse(before shardSpread) bool {
 	return s.zones < before.zones || s.nodes < before.nodes || s.excess > before.excess
 }
 
 // spreadOf measures how well a placement group's disks are separated across nodes and zones. Shards without a disk
 // count as lost.
-func (t *Topology) spreadOf(s Scheme, slots []int, l limits) spread {
-	zones := domains(slots, t.zones)
-	nodes := domains(slots, t.nodes)
-	budget := s.Parity - missing(slots)
-	return spread{survives(zones, budget), survives(nodes, budget), over(zones, l.zone) + over(nodes, l.node)}
+func (t *Topology) spreadOf(s Scheme, slots []int, l shardLimits) shardSpread {
+	zones := shardsPerDomain(slots, t.zones)
+	nodes := shardsPerDomain(slots, t.nodes)
+	budget := s.Parity - countEmptySlots(slots)
+	return shardSpread{
+		zones:  survives(zones, budget),
+		nodes:  survives(nodes, budget),
+		excess: shardsOverLimit(zones, l.zone) + shardsOverLimit(nodes, l.node),
+	}
 }
 
-// domains returns a placement group's shard count in each failure domain (node or zone), the largest first.
-func domains(slots, of []int) []int {
+// shardsPerDomain returns a placement group's shard count in each failure domain (node or zone), the largest first.
+func shardsPerDomain(slots, of []int) []int {
 	var in, counts [maxWidth]int
 	n := 0
 	for _, d := range slots {
-		if d == none {
+		if d == noDisk {
 			continue
 		}
 		i := slices.Index(in[:n], of[d])
@@ -105,7 +110,7 @@ func survives(fullestFirst []int, budget int) int {
 	return len(fullestFirst)
 }
 
-func over(counts []int, limit int) int {
+func shardsOverLimit(counts []int, limit int) int {
 	sum := 0
 	for _, n := range counts {
 		sum += max(n-limit, 0)
@@ -113,10 +118,10 @@ func over(counts []int, limit int) int {
 	return sum
 }
 
-func missing(slots []int) int {
+func countEmptySlots(slots []int) int {
 	n := 0
 	for _, d := range slots {
-		if d == none {
+		if d == noDisk {
 			n++
 		}
 	}
@@ -127,6 +132,6 @@ func missing(slots []int) int {
 // as lost.
 func (t *Topology) Survives(g Group) Loss {
 	slots := t.resolve(g)
-	now := t.spreadOf(g.Scheme, slots, limits{maxWidth, maxWidth})
-	return Loss{Disks: max(g.Scheme.Parity-missing(slots), 0), Nodes: now.nodes, Zones: now.zones}
+	now := t.spreadOf(g.Scheme, slots, shardLimits{maxWidth, maxWidth})
+	return Loss{Disks: max(g.Scheme.Parity-countEmptySlots(slots), 0), Nodes: now.nodes, Zones: now.zones}
 }

@@ -82,15 +82,16 @@ func (s *Stripe) check() error {
 	return nil
 }
 
-func (m Shard) check() error {
-	if err := checkName(m.Name); err != nil {
+func (s Shard) check() error {
+	if err := checkName(s.Name); err != nil {
 		return err
 	}
-	if m.Size < 0 || m.Size > maxShardSize {
-		return fmt.Errorf("shard %s of %d bytes: the size must be between 0 and 2^40", m.Name, m.Size)
+	if s.Size < 0 || s.Size > maxShardSize {
+		return fmt.Errorf("shard %s of %d bytes: the size must be between 0 and 2^40", s.Name, s.Size)
 	}
-	if b, err := hex.DecodeString(m.Hash); err != nil || len(b) != 16 || hex.EncodeToString(b) != m.Hash {
-		return fmt.Errorf("shard %s: hash %.40q: expected 32 hexadecimal digits", m.Name, m.Hash)
+	b, err := hex.DecodeString(s.Hash)
+	if err != nil || len(b) != 16 || hex.EncodeToString(b) != s.Hash {
+		return fmt.Errorf("shard %s: hash %.40q: expected 32 hexadecimal digits", s.Name, s.Hash)
 	}
 	return nil
 }
@@ -119,9 +120,9 @@ func (s *Stripe) Size(slot int) int64 {
 	return s.tailAt() + tailSize
 }
 
-// payload returns a shard's erasure-coded byte count: the whole file for a data shard, and the longest data shard's
+// payloadSize returns a shard's erasure-coded byte count: the whole file for a data shard, and the longest data shard's
 // size for parity.
-func (s *Stripe) payload(slot int) int64 {
+func (s *Stripe) payloadSize(slot int) int64 {
 	if slot < s.Scheme.Data {
 		return s.Data[slot].Size
 	}
@@ -132,14 +133,14 @@ func (s *Stripe) payload(slot int) int64 {
 	return longest
 }
 
-// coded returns the parity bytes in each parity shard, which equals the longest data shard's size.
-func (s *Stripe) coded() int64 { return s.payload(s.Scheme.Data) }
+// codedSize returns the parity bytes in each parity shard, which equals the longest data shard's size.
+func (s *Stripe) codedSize() int64 { return s.payloadSize(s.Scheme.Data) }
 
 func blocksOf(size int64) int64 { return (size + blockSize - 1) / blockSize }
 
 // blockLen returns the size of a shard's nth checksummed block; 0 past the shard's end.
 func (s *Stripe) blockLen(slot int, n int64) int {
-	return int(min(max(s.payload(slot)-n*blockSize, 0), blockSize))
+	return int(min(max(s.payloadSize(slot)-n*blockSize, 0), blockSize))
 }
 
 // blockAt returns the file offset of a shard's nth checksummed block.

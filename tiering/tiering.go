@@ -1,23 +1,3 @@
-// Package tiering stores files on disks, and protects them with an erasure code. It has
-// three independent parts:
-//   - [Disk] stores named, immutable files in a directory: Create, Write, Commit, then Open.
-//   - [Stripe] and [Decoder] compute parity for a set of files, and lost files from the others.
-//   - [Topology] decides on which disks the shards of a stripe go.
-//
-// A disk is one formatted directory, known by a UUID. One directory on each device:
-//
-//	disk.json            the header of the disk
-//	tmp/NAME               files that are being written
-//	data/00…ff/NAME        committed files, in 256 directories by a hash of their name
-//	catalog/NAME.ckpt      checkpoints of the catalog, the two newest
-//	trash/INDEX/NAME       deleted files; INDEX is the catalog index that allowed it
-//
-// A file is written to tmp, synced, renamed into data and never changed again. A delete
-// is a rename into the trash, which is emptied later.
-//
-// The package does not know what is in the files, and does not decide when one may be
-// deleted: callers ask the catalog. Disk.Open verifies nothing. Readers verify the
-// checksums of their format, and Commit returns the hash of the whole file.
 package tiering
 
 import (
@@ -47,7 +27,7 @@ func IsNotExist(err error) bool { return errors.Is(err, fs.ErrNotExist) }
 type Disk struct {
 	fs      FS
 	dir     string
-	header  header
+	header  diskHeader
 	reserve atomic.Int64 // bytes; negative: the default
 	marks   atomic.Pointer[Watermarks]
 	fill    atomic.Int32 // a Fill
@@ -55,41 +35,46 @@ type Disk struct {
 	suspect atomic.Pointer[error]
 	slow    atomic.Pointer[error] // see SetSlow
 	faults  atomic.Int32
-	trash   sync.Mutex // held while trash directories change
-	// a lock for changes of checkpoints; the simulation's clock would stand still while goroutines wait for a mutex
-	points chan struct{}
+	trashMu sync.Mutex // held while trash directories change
+
+	// checkpointLock is held while checkpoints change. It is a channel, because the simulation's clock would stand
+	// still while goroutines wait for a mutex.
+	checkpointLock chan struct{}
 }
 
 // ID returns the UUID of the disk.
-func (m *Disk) ID() string { return m.header.Disk }
+func (d *Disk) ID() string { return d.header.Disk }
 
 // Dir returns the directory from which the disk was mounted.
-func (m *Disk) Dir() string { return m.dir }
+func (d *Disk) Dir() string { return d.dir }
 
 // Check returns an error if the disk is no longer where it was mounted. An unmounted disk
 // looks like an empty directory.
-func (m *Disk) Check() error {
-	h, err := readHeader(m.fs, m.dir)
-	if err == nil && h.Disk != m.header.Disk {
-		err = fmt.Errorf("disk %s: the directory now has disk %s, but disk %s was mounted",
-			m.dir, h.Disk, m.header.Disk)
+func (d *Disk) Check() error {
+	h, err := readHeader(d.fs, d.dir)
+	if err != nil {
+		return err
 	}
-	return err
+	if h.Disk != d.header.Disk {
+		return fmt.Errorf("disk %s: the directory now has disk %s, but disk %s was mounted",
+			d.dir, h.Disk, d.header.Disk)
+	}
+	return nil
 }
 
 // Path returns the path of a file with that name, whether it exists or not. It is for
 // messages; use Open to read the file.
-func (m *Disk) Path(name string) string {
-	return filepath.Join(m.dataDirOf(name), name)
+func (d *Disk) Path(name string) string {
+	return filepath.Join(d.dataDirOf(name), name)
 }
 
 // dataDirOf returns the directory for a file. It hashes the name, because names are sequential, so their prefixes would
 // fill one directory at a time.
-func (m *Disk) dataDirOf(name string) string {
-	return filepath.Join(m.dir, dataDir, dataDirName(byte(xxh3.HashString(name))))
+func (d *Disk) dataDirOf(name string) string {
+	return filepath.Join(d.dir, dataDir, dataDirName(byte(xxh3.HashString(name))))
 }
 
-func (m *Disk) tmp(name string) string { return filepath.Join(m.dir, tmpDir, name) }
+func (d *Disk) tmp(name string) string { return filepath.Join(d.dir, tmpDir, name) }
 
 // HeaderName is the file that marks a directory as a disk.
 const HeaderName = "disk.json"
@@ -109,8 +94,9 @@ func checkName(name string) error {
 	ok := name != "" && len(name) <= 255 && name[0] != '.'
 	for i := 0; ok && i < len(name); i++ {
 		c := name[i]
-		ok = ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || ('0' <= c && c <= '9') || c == '-' || c == '_' ||
-			c == '.'
+		isLetter := ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z')
+		isDigit := '0' <= c && c <= '9'
+		ok = isLetter || isDigit || c == '-' || c == '_' || c == '.'
 	}
 	if !ok {
 		return fmt.Errorf("shard name %.80q: expected 1 to 255 characters from a-z, A-Z, 0-9, '-', '_' and '.', "+
@@ -119,58 +105,58 @@ func checkName(name string) error {
 	return nil
 }
 
-// blame classifies a failed write or rename and returns the error for the caller. Any error other than a full or
-// stalled disk marks the disk as suspect, which blocks further writes.
-func (m *Disk) blame(err error) error {
+// classifyWriteError classifies a failed write or rename and returns the error for the caller. Any error other than a
+// full or stalled disk marks the disk as suspect, which blocks further writes.
+func (d *Disk) classifyWriteError(err error) error {
 	if errors.Is(err, ErrStalled) { // a stall can be temporary
-		return fmt.Errorf("disk %s: %w", m.dir, err)
+		return fmt.Errorf("disk %s: %w", d.dir, err)
 	}
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		return fmt.Errorf("disk %s: %w: %w", m.dir, ErrDiskFull, err)
+		return fmt.Errorf("disk %s: %w: %w", d.dir, ErrDiskFull, err)
 	}
-	return m.markSuspect(err)
+	return d.markSuspect(err)
 }
 
 // markSuspect marks the disk as suspect because of err, which blocks further writes. Every failed sync must do so,
 // because the kernel may have dropped the dirty pages.
-func (m *Disk) markSuspect(err error) error {
+func (d *Disk) markSuspect(err error) error {
 	if errors.Is(err, ErrStalled) { // its Guard reports the outcome later
-		return fmt.Errorf("disk %s: %w", m.dir, err)
+		return fmt.Errorf("disk %s: %w", d.dir, err)
 	}
-	m.faults.Add(1)
-	m.suspect.CompareAndSwap(nil, &err)
-	return fmt.Errorf("disk %s: %w: %w", m.dir, ErrSuspect, err)
+	d.faults.Add(1)
+	d.suspect.CompareAndSwap(nil, &err)
+	return fmt.Errorf("disk %s: %w: %w", d.dir, ErrSuspect, err)
 }
 
 // SetSuspect marks the disk as suspect, which blocks writes, because of an error that the caller observed.
-func (m *Disk) SetSuspect(err error) { _ = m.markSuspect(err) }
+func (d *Disk) SetSuspect(err error) { _ = d.markSuspect(err) }
 
 // Suspect returns the reason why the disk accepts no writes, or nil.
-func (m *Disk) Suspect() error {
-	if g, guarded := m.fs.(*Guard); guarded && m.suspect.Load() == nil {
+func (d *Disk) Suspect() error {
+	if g, guarded := d.fs.(*Guard); guarded && d.suspect.Load() == nil {
 		if err := g.Failed(); err != nil {
-			m.SetSuspect(err)
+			d.SetSuspect(err)
 		}
 	}
-	if p := m.suspect.Load(); p != nil {
-		return fmt.Errorf("disk %s: %w since: %w", m.dir, ErrSuspect, *p)
+	if p := d.suspect.Load(); p != nil {
+		return fmt.Errorf("disk %s: %w since: %w", d.dir, ErrSuspect, *p)
 	}
 	return nil
 }
 
 // SetSlow marks the disk as slower than its peers, with a reason; nil removes the mark.
-func (m *Disk) SetSlow(why error) {
+func (d *Disk) SetSlow(why error) {
 	if why == nil {
-		m.slow.Store(nil)
+		d.slow.Store(nil)
 		return
 	}
-	m.slow.Store(&why)
+	d.slow.Store(&why)
 }
 
 // Slow returns why the disk is marked as slower than its peers, or nil. A slow disk works, but should be the last
 // choice for I/O.
-func (m *Disk) Slow() error {
-	if why := m.slow.Load(); why != nil {
+func (d *Disk) Slow() error {
+	if why := d.slow.Load(); why != nil {
 		return *why
 	}
 	return nil
@@ -178,8 +164,8 @@ func (m *Disk) Slow() error {
 
 // RecentlyStalled returns an error if the disk is stalled, or was stalled within the last minute. Such a disk should be
 // a last resort. Without a Guard the result is nil.
-func (m *Disk) RecentlyStalled() error {
-	if g, guarded := m.fs.(*Guard); guarded {
+func (d *Disk) RecentlyStalled() error {
+	if g, guarded := d.fs.(*Guard); guarded {
 		return g.RecentlyStalled()
 	}
 	return nil
@@ -187,19 +173,19 @@ func (m *Disk) RecentlyStalled() error {
 
 // Hung returns an error if the disk has been stalled for at least a minute, and may never recover. Without a Guard the
 // result is nil.
-func (m *Disk) Hung() error {
-	if g, guarded := m.fs.(*Guard); guarded {
+func (d *Disk) Hung() error {
+	if g, guarded := d.fs.(*Guard); guarded {
 		return g.Hung()
 	}
 	return nil
 }
 
 // Faults returns how many writes and syncs have failed since Mount, excluding disk-full errors.
-func (m *Disk) Faults() int { return int(m.faults.Load()) }
+func (d *Disk) Faults() int { return int(d.faults.Load()) }
 
-func (m *Disk) syncDir(dir string) error {
-	if err := m.fs.SyncDir(dir); err != nil {
-		return m.markSuspect(fmt.Errorf("fsync %s: %w", dir, err))
+func (d *Disk) syncDir(dir string) error {
+	if err := d.fs.SyncDir(dir); err != nil {
+		return d.markSuspect(fmt.Errorf("fsync %s: %w", dir, err))
 	}
 	return nil
 }
@@ -212,35 +198,35 @@ type Space struct {
 }
 
 // Space returns the disk's total and free bytes, and updates its fill level.
-func (m *Disk) Space() (Space, error) {
-	s, err := m.fs.Space(m.dir)
+func (d *Disk) Space() (Space, error) {
+	s, err := d.fs.Space(d.dir)
 	if err != nil {
-		return s, fmt.Errorf("disk %s: %w", m.dir, err)
+		return s, fmt.Errorf("disk %s: %w", d.dir, err)
 	}
-	s.Reserve = m.reserve.Load()
+	s.Reserve = d.reserve.Load()
 	if s.Reserve < 0 {
 		s.Reserve = min(s.Total/20, 1<<30)
 	}
-	m.updateFill(s)
+	d.updateFill(s)
 	return s, nil
 }
 
 // SetReserve sets how many bytes must be free for Create and Write. A negative number
 // restores the default: 5 % of the filesystem, but at most 1 GiB. The reserve is for
 // deletes, the catalog and repair.
-func (m *Disk) SetReserve(bytes int64) { m.reserve.Store(max(bytes, -1)) }
+func (d *Disk) SetReserve(bytes int64) { d.reserve.Store(max(bytes, -1)) }
 
-func (m *Disk) checkSpace() error {
-	s, err := m.Space()
+func (d *Disk) checkSpace() error {
+	s, err := d.Space()
 	if err != nil {
-		return m.blame(err) // the file no longer exists
+		return d.classifyWriteError(err) // the file no longer exists
 	}
-	if err := m.tooFull(s, FillNoWrites); err != nil {
+	if err := d.tooFull(s, FillNoWrites); err != nil {
 		return err
 	}
 	if s.Free < s.Reserve {
 		return fmt.Errorf("disk %s: %w: %s of %s bytes are free and %s are kept in reserve",
-			m.dir, ErrDiskFull, digits(s.Free), digits(s.Total), digits(s.Reserve))
+			d.dir, ErrDiskFull, digits(s.Free), digits(s.Total), digits(s.Reserve))
 	}
 	return nil
 }

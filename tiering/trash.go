@@ -1,7 +1,6 @@
 package tiering
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,44 +14,48 @@ import (
 
 // trashAt returns the trash directory for files that were deleted at a catalog log index. Its name has 16 hexadecimal
 // digits, so that names sort like indexes.
-func (m *Disk) trashAt(index uint64) string {
-	return filepath.Join(m.dir, trashDir, fmt.Sprintf("%016x", index))
+func (d *Disk) trashAt(index uint64) string {
+	return filepath.Join(d.dir, trashDir, fmt.Sprintf("%016x", index))
 }
 
 // Trash moves a file to the trash. index is the catalog log index that authorizes the deletion. Trash is idempotent. If
 // the file is neither on the disk nor in the trash of that index, the error satisfies IsNotExist.
-func (m *Disk) Trash(name string, index uint64) error {
-	return m.TrashAll([]string{name}, index)[0]
+func (d *Disk) Trash(name string, index uint64) error {
+	return d.TrashAll([]string{name}, index)[0]
 }
 
 // TrashIf is like Trash, but first calls isGarbage, and reports whether it has trashed the file. No Keep succeeds
 // between that call and the move.
-func (m *Disk) TrashIf(name string, index uint64, isGarbage func() bool) (trashed bool, err error) {
-	m.trash.Lock()
-	defer m.trash.Unlock()
+func (d *Disk) TrashIf(name string, index uint64, isGarbage func() bool) (trashed bool, err error) {
+	d.trashMu.Lock()
+	defer d.trashMu.Unlock()
 	if !isGarbage() {
 		return false, nil
 	}
-	err = m.trashAllLocked([]string{name}, index)[0]
+	err = d.trashAllLocked([]string{name}, index)[0]
 	return err == nil, err
 }
 
 // TrashAll moves several files to the disk's trash, with one sync per directory. It returns an error or nil for each
 // file.
-func (m *Disk) TrashAll(names []string, index uint64) []error {
-	m.trash.Lock()
-	defer m.trash.Unlock()
-	return m.trashAllLocked(names, index)
+func (d *Disk) TrashAll(names []string, index uint64) []error {
+	d.trashMu.Lock()
+	defer d.trashMu.Unlock()
+	return d.trashAllLocked(names, index)
 }
 
-func (m *Disk) trashAllLocked(names []string, index uint64) []error {
+func (d *Disk) trashAllLocked(names []string, index uint64) []error {
 	errs := make([]error, len(names))
-	bin := m.trashAt(index)
-	made := mkdir(m.fs, bin)
+	bin := d.trashAt(index)
+	mkdirErr := mkdir(d.fs, bin)
 	for i, name := range names {
-		errs[i] = cmp.Or(checkName(name), made)
-		if errs[i] == nil {
-			errs[i] = m.trashOne(name, bin)
+		switch err := checkName(name); {
+		case err != nil:
+			errs[i] = err
+		case mkdirErr != nil:
+			errs[i] = mkdirErr
+		default:
+			errs[i] = d.trashOne(name, bin)
 		}
 	}
 
@@ -60,13 +63,13 @@ func (m *Disk) trashAllLocked(names []string, index uint64) []error {
 	synced := map[string]error{}
 	sync := func(dir string) error {
 		if _, done := synced[dir]; !done {
-			synced[dir] = m.syncDir(dir)
+			synced[dir] = d.syncDir(dir)
 		}
 		return synced[dir]
 	}
 
 	for i, name := range names {
-		for _, dir := range []string{filepath.Join(m.dir, trashDir), bin, m.dataDirOf(name)} {
+		for _, dir := range []string{filepath.Join(d.dir, trashDir), bin, d.dataDirOf(name)} {
 			if errs[i] == nil {
 				errs[i] = sync(dir)
 			}
@@ -76,9 +79,9 @@ func (m *Disk) trashAllLocked(names []string, index uint64) []error {
 	return errs
 }
 
-func (m *Disk) trashOne(name, bin string) error {
-	err := m.fs.Rename(m.Path(name), filepath.Join(bin, name))
-	if IsNotExist(err) && m.isTrashed(name, bin) {
+func (d *Disk) trashOne(name, bin string) error {
+	err := d.fs.Rename(d.Path(name), filepath.Join(bin, name))
+	if IsNotExist(err) && d.isTrashed(name, bin) {
 		return nil // moved by an earlier attempt, which may not have synced
 	}
 	if err != nil {
@@ -87,8 +90,8 @@ func (m *Disk) trashOne(name, bin string) error {
 	return nil
 }
 
-func (m *Disk) isTrashed(name, bin string) bool {
-	f, err := m.fs.Open(filepath.Join(bin, name))
+func (d *Disk) isTrashed(name, bin string) bool {
+	f, err := d.fs.Open(filepath.Join(bin, name))
 	if err != nil {
 		return false
 	}
@@ -97,38 +100,41 @@ func (m *Disk) isTrashed(name, bin string) bool {
 }
 
 // Undelete moves a file back from a catalog index's trash directory. It never replaces an existing file.
-func (m *Disk) Undelete(name string, index uint64) error {
+func (d *Disk) Undelete(name string, index uint64) error {
 	if err := checkName(name); err != nil {
 		return err
 	}
-	m.trash.Lock()
-	defer m.trash.Unlock()
-	if there, err := m.has(name); err != nil || there {
-		if there {
-			err = &fs.PathError{Op: "undelete shard", Path: m.Path(name), Err: fs.ErrExist}
-		}
+
+	d.trashMu.Lock()
+	defer d.trashMu.Unlock()
+	exists, err := d.has(name)
+	if exists {
+		return &fs.PathError{Op: "undelete shard", Path: d.Path(name), Err: fs.ErrExist}
+	}
+	if err != nil {
 		return err
 	}
-	if err := m.fs.Rename(filepath.Join(m.trashAt(index), name), m.Path(name)); err != nil {
+
+	if err := d.fs.Rename(filepath.Join(d.trashAt(index), name), d.Path(name)); err != nil {
 		return fmt.Errorf("undelete shard: %w", err)
 	}
-	return errors.Join(m.syncDir(m.dataDirOf(name)), m.syncBin(index))
+	return errors.Join(d.syncDir(d.dataDirOf(name)), d.syncBin(index))
 }
 
 // syncBin syncs a catalog index's trash directory, unless it has been removed concurrently.
-func (m *Disk) syncBin(index uint64) error {
-	if bins, err := m.bins(); err == nil && !slices.Contains(bins, index) {
+func (d *Disk) syncBin(index uint64) error {
+	if bins, err := d.bins(); err == nil && !slices.Contains(bins, index) {
 		return nil
 	}
-	return m.syncDir(m.trashAt(index))
+	return d.syncDir(d.trashAt(index))
 }
 
 // EmptyTrash permanently deletes the trash of every catalog index for which ripe returns true, in ascending order. It
 // does not sync: files that reappear after a crash are deleted by the next call.
-func (m *Disk) EmptyTrash(ripe func(index uint64) bool) error {
-	m.trash.Lock()
-	defer m.trash.Unlock()
-	bins, err := m.bins()
+func (d *Disk) EmptyTrash(ripe func(index uint64) bool) error {
+	d.trashMu.Lock()
+	defer d.trashMu.Unlock()
+	bins, err := d.bins()
 	if err != nil {
 		return err
 	}
@@ -136,7 +142,7 @@ func (m *Disk) EmptyTrash(ripe func(index uint64) bool) error {
 		if !ripe(index) {
 			continue
 		}
-		if err := m.emptyBin(m.trashAt(index)); err != nil {
+		if err := d.emptyBin(d.trashAt(index)); err != nil {
 			return err
 		}
 	}
@@ -145,24 +151,24 @@ func (m *Disk) EmptyTrash(ripe func(index uint64) bool) error {
 
 // Purge permanently deletes the named files from the trash of a catalog index. Missing files are ignored. Like
 // EmptyTrash it does not sync.
-func (m *Disk) Purge(index uint64, names ...string) error {
-	m.trash.Lock()
-	defer m.trash.Unlock()
-	bin := m.trashAt(index)
+func (d *Disk) Purge(index uint64, names ...string) error {
+	d.trashMu.Lock()
+	defer d.trashMu.Unlock()
+	bin := d.trashAt(index)
 	for _, name := range names {
 		if err := checkName(name); err != nil {
 			return err
 		}
-		if err := m.fs.Remove(filepath.Join(bin, name)); err != nil && !IsNotExist(err) {
+		if err := d.fs.Remove(filepath.Join(bin, name)); err != nil && !IsNotExist(err) {
 			return fmt.Errorf("purge trash: %w", err)
 		}
 	}
 
-	left, err := m.fs.ReadDir(bin)
+	left, err := d.fs.ReadDir(bin)
 	if err != nil || len(left) > 0 {
 		return ignoreNotExist(err)
 	}
-	return ignoreNotExist(m.fs.Remove(bin))
+	return ignoreNotExist(d.fs.Remove(bin))
 }
 
 func ignoreNotExist(err error) error {
@@ -173,15 +179,15 @@ func ignoreNotExist(err error) error {
 }
 
 // bins returns the catalog indexes that have a trash directory, in ascending order.
-func (m *Disk) bins() ([]uint64, error) {
-	entries, err := m.fs.ReadDir(filepath.Join(m.dir, trashDir))
+func (d *Disk) bins() ([]uint64, error) {
+	entries, err := d.fs.ReadDir(filepath.Join(d.dir, trashDir))
 	if err != nil {
 		return nil, err
 	}
 	var all []uint64
 	for _, e := range entries {
 		index, err := strconv.ParseUint(e.Name(), 16, 64)
-		if err == nil && e.IsDir() && filepath.Base(m.trashAt(index)) == e.Name() {
+		if err == nil && e.IsDir() && filepath.Base(d.trashAt(index)) == e.Name() {
 			all = append(all, index)
 		}
 	}
@@ -191,39 +197,40 @@ func (m *Disk) bins() ([]uint64, error) {
 
 // EmptyTrashAt permanently deletes trash, oldest first, while the disk is at or above a fill level, or below its
 // reserve. It returns the number of catalog indexes whose trash was deleted. Like EmptyTrash it does not sync.
-func (m *Disk) EmptyTrashAt(level Fill) (emptied int, err error) {
-	var pressed error
-	err = m.EmptyTrash(func(uint64) bool { // in the order of indexes
-		s, err := m.Space()
-		pressed = errors.Join(pressed, err)
-		if pressed != nil || (m.Fill() < level && s.Free >= s.Reserve) {
+func (d *Disk) EmptyTrashAt(level Fill) (emptied int, err error) {
+	var spaceErr error
+	err = d.EmptyTrash(func(uint64) bool { // called in ascending order of index
+		s, err := d.Space()
+		spaceErr = errors.Join(spaceErr, err)
+		hasSpace := d.Fill() < level && s.Free >= s.Reserve
+		if spaceErr != nil || hasSpace {
 			return false
 		}
 		emptied++
 		return true
 	})
-	return emptied, errors.Join(pressed, err)
+	return emptied, errors.Join(spaceErr, err)
 }
 
-func (m *Disk) emptyBin(bin string) error {
-	entries, err := m.fs.ReadDir(bin)
+func (d *Disk) emptyBin(bin string) error {
+	entries, err := d.fs.ReadDir(bin)
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
-		if err := m.fs.Remove(filepath.Join(bin, e.Name())); err != nil && !IsNotExist(err) { // undeleted meanwhile
+		if err := d.fs.Remove(filepath.Join(bin, e.Name())); err != nil && !IsNotExist(err) { // undeleted meanwhile
 			return fmt.Errorf("empty trash: %w", err)
 		}
 	}
-	if err := m.fs.Remove(bin); err != nil {
+	if err := d.fs.Remove(bin); err != nil {
 		return fmt.Errorf("empty trash: %w", err)
 	}
 	return nil
 }
 
 // Trashed lists the files in the disk's trash that were deleted at the given catalog log index.
-func (m *Disk) Trashed(index uint64) ([]Entry, error) {
-	entries, err := m.list(m.trashAt(index))
+func (d *Disk) Trashed(index uint64) ([]Entry, error) {
+	entries, err := d.list(d.trashAt(index))
 	if IsNotExist(err) {
 		return nil, nil
 	}
@@ -237,14 +244,14 @@ type Deleted struct {
 }
 
 // Deleted lists all files in the trash, in ascending order of catalog index.
-func (m *Disk) Deleted() ([]Deleted, error) {
-	bins, err := m.bins()
+func (d *Disk) Deleted() ([]Deleted, error) {
+	bins, err := d.bins()
 	if err != nil {
 		return nil, err
 	}
 	var all []Deleted
 	for _, index := range bins {
-		files, err := m.Trashed(index)
+		files, err := d.Trashed(index)
 		if err != nil {
 			return all, err
 		}

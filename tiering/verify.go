@@ -24,9 +24,9 @@ func (s *Stripe) VerifyShard(ctx context.Context, slot int, src Source) error {
 		return readHashed(ctx, src, s.Data[slot], func(n int64, b []byte) error { return s.checkBlock(slot, n, b) })
 	}
 
-	r := newRow(s.Scheme.Width())
+	r := newStripeRow(s.Scheme.Width())
 	defer r.release()
-	for n := range blocksOf(s.coded()) {
+	for n := range blocksOf(s.codedSize()) {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -46,7 +46,13 @@ func (s *Stripe) Verify(ctx context.Context, sources []Source) error {
 	if len(sources) != s.Scheme.Width() {
 		panic("BUG: verify: source count differs from the stripe width")
 	}
-	v := &verifier{stripe: s, sources: sources, bad: make([]error, len(sources)), mismatch: make([]error, len(sources))}
+
+	v := &stripeVerifier{
+		stripe:   s,
+		sources:  sources,
+		bad:      make([]error, len(sources)),
+		mismatch: make([]error, len(sources)),
+	}
 	run := v.run
 	if s.Scheme.Copies() {
 		run = v.runCopies
@@ -54,22 +60,24 @@ func (s *Stripe) Verify(ctx context.Context, sources []Source) error {
 	if err := run(ctx); err != nil {
 		return err
 	}
-	return s.fault(v.bad, nil)
+	return s.damageError(v.bad, nil)
 }
 
-// verifier is the working state for checking all shards and the parity of one stripe.
-type verifier struct {
+// stripeVerifier is the working state for checking all shards and the parity of one stripe.
+type stripeVerifier struct {
 	stripe   *Stripe
 	sources  []Source
-	coder    *coder
-	hashes   []*xxh3.Hasher // of the data shards
+	coder    *erasureCoder
+	hashes   []*xxh3.Hasher // one for each data shard
 	bad      []error        // by slot: the damage found; such a slot is not read further
-	mismatch []error        // by slot: parity mismatches; separate from bad, because compare and fill run concurrently
-	expected *row           // recomputed parity
+	expected *stripeRow     // recomputed parity
+
+	// mismatch has the parity mismatches by slot. It is separate from bad, because compare and fill run concurrently.
+	mismatch []error
 }
 
 // each runs a check on all intact shards concurrently.
-func (v *verifier) each(check func(slot int) error) {
+func (v *stripeVerifier) each(check func(slot int) error) {
 	var slots []int
 	for slot, src := range v.sources {
 		if src == nil {
@@ -79,24 +87,24 @@ func (v *verifier) each(check func(slot int) error) {
 			slots = append(slots, slot)
 		}
 	}
-	parallel(slots, func(slot int) { v.bad[slot] = check(slot) })
+	inParallel(slots, func(slot int) { v.bad[slot] = check(slot) })
 }
 
-func (v *verifier) runCopies(ctx context.Context) error {
+func (v *stripeVerifier) runCopies(ctx context.Context) error {
 	v.each(func(slot int) error { return v.stripe.VerifyShard(ctx, slot, v.sources[slot]) })
 	return context.Cause(ctx)
 }
 
-func (v *verifier) run(ctx context.Context) error {
+func (v *stripeVerifier) run(ctx context.Context) error {
 	v.each(func(slot int) error { return v.stripe.checkEnvelope(slot, v.sources[slot]) })
 	v.coder = coderFor(v.stripe.Scheme)
-	v.expected = newRow(len(v.sources))
+	v.expected = newStripeRow(len(v.sources))
 	defer v.expected.release()
 	for range v.stripe.Scheme.Data {
 		v.hashes = append(v.hashes, xxh3.New())
 	}
 
-	err := eachRow(ctx, v.stripe, blocksOf(v.stripe.coded()), v.fill, v.compare)
+	err := eachRow(ctx, v.stripe, blocksOf(v.stripe.codedSize()), v.fill, v.compare)
 	if err != nil {
 		return err
 	}
@@ -112,10 +120,10 @@ func (v *verifier) run(ctx context.Context) error {
 }
 
 // fill reads one block from each shard that is not damaged.
-func (v *verifier) fill(r *row) error {
+func (v *stripeVerifier) fill(r *stripeRow) error {
 	v.each(func(slot int) error {
 		if v.stripe.blockLen(slot, r.n) == 0 {
-			r.shards[slot] = r.room(slot)
+			r.shards[slot] = r.buffer(slot)
 			clear(r.shards[slot])
 			return nil
 		}
@@ -132,7 +140,7 @@ func (v *verifier) fill(r *row) error {
 var errParityMismatch = fmt.Errorf("%w: parity does not match the data", ErrCorrupt)
 
 // compare recomputes the parity for one block of each data shard, and compares it with the stored parity.
-func (v *verifier) compare(r *row) error {
+func (v *stripeVerifier) compare(r *stripeRow) error {
 	p := v.expected
 	p.begin(v.stripe, r.n)
 	for slot := range v.stripe.Scheme.Data {

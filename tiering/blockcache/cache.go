@@ -20,7 +20,7 @@ const BlockBytes = 1 << 20
 
 // Cache is a persistent block cache. Its methods are safe for concurrent use.
 type Cache struct {
-	slots        *slots
+	slots        *slotFile
 	hits, misses atomic.Int64
 }
 
@@ -29,7 +29,7 @@ type Stats struct{ Hits, Misses int64 }
 
 // Open opens or creates a cache file with the given maximum size in bytes.
 func Open(path string, bytes int64) (*Cache, error) {
-	s, err := openSlots(path, int(bytes/slotBytes))
+	s, err := openSlotFile(path, int(bytes/slotBytes))
 	if err != nil {
 		return nil, err
 	}
@@ -85,6 +85,7 @@ func (f *File) read(p []byte, off int64, index bool) (int, error) {
 	if off < 0 || off >= f.size {
 		return f.source.ReadAt(p, off)
 	}
+
 	done := 0
 	for done < len(p) && off < f.size {
 		block := off / BlockBytes
@@ -112,7 +113,7 @@ func (f *File) readBlock(block int64, p []byte, from int64, index bool) error {
 	}
 	f.cache.misses.Add(1)
 	start := block * BlockBytes
-	if !f.cache.slots.isWanted(at) && !index {
+	if !f.cache.slots.shouldAdmit(at) && !index {
 		return readFull(f.source, p, start+from)
 	}
 
@@ -131,10 +132,10 @@ func readFull(r io.ReaderAt, p []byte, off int64) error {
 	if n == len(p) {
 		return nil
 	}
-	if err == nil {
-		err = io.ErrUnexpectedEOF
+	if err != nil {
+		return err
 	}
-	return err
+	return io.ErrUnexpectedEOF
 }
 
 // Clear evicts all blocks, and removes their bytes from the cache file.

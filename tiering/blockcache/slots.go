@@ -41,16 +41,16 @@ type blockID struct {
 	block uint32
 }
 
-// slots is the cache file and its in-memory index, which takes about 250 bytes per slot.
-type slots struct {
+// slotFile is the cache file and its in-memory index, which takes about 250 bytes per slot.
+type slotFile struct {
 	file *os.File
 
-	mu      sync.Mutex
-	ended   bool // after an error or close
-	at      map[blockID]int32
-	blocks  []slot
-	hand    int // clock hand: the next candidate for eviction
-	indexes int // slots that hold index blocks
+	mu       sync.Mutex        // guards the fields below; a slot's bytes are read and written under a pin instead
+	disabled bool              // the cache is disabled, after an error or close
+	at       map[blockID]int32 // position of each cached block in blocks
+	blocks   []cacheSlot
+	hand     int // clock hand: the next candidate for eviction
+	indexes  int // slots that hold index blocks
 
 	// seen holds the blocks that were read once, with FIFO eviction.
 	seen      map[blockID]bool
@@ -58,19 +58,19 @@ type slots struct {
 	seenNext  int
 }
 
-// slot is the in-memory state of one cache entry. Its block survives a CLOCK eviction sweep if it was read since the
-// previous sweep, or if it holds index data.
-type slot struct {
+// cacheSlot is the in-memory state of one cache entry. Its block survives a CLOCK eviction sweep if it was read since
+// the previous sweep, or if it holds index data.
+type cacheSlot struct {
 	id    blockID
-	index bool
-	full  bool
-	read  bool
-	users int // current readers and writers
+	index bool // the block holds index data
+	full  bool // the slot holds a block
+	read  bool // the block was read since the previous sweep
+	users int  // current readers and writers
 	bytes int64
 	sums  [parts]uint64
 }
 
-func openSlots(path string, count int) (*slots, error) {
+func openSlotFile(path string, count int) (*slotFile, error) {
 	if count < 1 {
 		return nil, fmt.Errorf("block cache %s: a cache needs at least %d bytes", path, slotBytes)
 	}
@@ -78,10 +78,11 @@ func openSlots(path string, count int) (*slots, error) {
 	if err != nil {
 		return nil, fmt.Errorf("block cache: %w", err)
 	}
-	s := &slots{
+
+	s := &slotFile{
 		file:      f,
 		at:        map[blockID]int32{},
-		blocks:    make([]slot, count),
+		blocks:    make([]cacheSlot, count),
 		seen:      map[blockID]bool{},
 		seenOrder: make([]blockID, count),
 	}
@@ -94,7 +95,7 @@ func openSlots(path string, count int) (*slots, error) {
 
 // load rebuilds the in-memory index from the cache file's slot headers. A file above the size limit is truncated
 // instead.
-func (s *slots) load() error {
+func (s *slotFile) load() error {
 	info, err := s.file.Stat()
 	if err != nil {
 		return err
@@ -102,54 +103,57 @@ func (s *slots) load() error {
 	if most := int64(len(s.blocks)) * slotBytes; info.Size() > most {
 		return s.file.Truncate(most)
 	}
+
 	for i := range s.blocks {
 		if int64(i)*slotBytes >= info.Size() {
 			break
 		}
-		h, err := s.header(i)
+		h, err := s.readHeader(i)
 		if err != nil {
 			continue // an empty slot, or one that was being written
 		}
 		id := h.id()
 		if _, twice := s.at[id]; !twice {
 			s.at[id] = int32(i)
-			s.fill(i, id, h)
+			s.indexSlot(i, id, h)
 		}
 	}
 	return nil
 }
 
-// header is the on-disk header of a cached block: file number, block number, length and checksums.
-type header []byte
+// slotHeader is the on-disk header of a cached block: file number, block number, length and checksums.
+type slotHeader []byte
 
-func (h header) id() blockID {
+func (h slotHeader) id() blockID {
 	return blockID{binary.LittleEndian.Uint64(h[8:]), binary.LittleEndian.Uint32(h[16:])}
 }
-func (h header) bytes() int64        { return int64(binary.LittleEndian.Uint32(h[20:]) &^ hasIndex) }
-func (h header) isIndex() bool       { return binary.LittleEndian.Uint32(h[20:])&hasIndex != 0 }
-func (h header) sum(part int) uint64 { return binary.LittleEndian.Uint64(h[sumsAt+8*part:]) }
+func (h slotHeader) bytes() int64        { return int64(binary.LittleEndian.Uint32(h[20:]) &^ hasIndex) }
+func (h slotHeader) isIndex() bool       { return binary.LittleEndian.Uint32(h[20:])&hasIndex != 0 }
+func (h slotHeader) sum(part int) uint64 { return binary.LittleEndian.Uint64(h[sumsAt+8*part:]) }
 
 var errNoHeader = errors.New("the cache slot has no valid header")
 
-func (s *slots) header(i int) (header, error) {
-	h := make(header, usedHeader)
+func (s *slotFile) readHeader(i int) (slotHeader, error) {
+	h := make(slotHeader, usedHeader)
 	if err := readFull(s.file, h, int64(i)*slotBytes); err != nil {
 		return nil, err
 	}
-	if string(h[:8]) != magic || binary.LittleEndian.Uint64(h[usedHeader-8:]) != xxh3.Hash(h[:usedHeader-8]) ||
-		h.bytes() > BlockBytes {
+	checksum := binary.LittleEndian.Uint64(h[usedHeader-8:])
+	isIntact := string(h[:8]) == magic && checksum == xxh3.Hash(h[:usedHeader-8])
+	if !isIntact || h.bytes() > BlockBytes {
 		return nil, errNoHeader
 	}
 	return h, nil
 }
 
 // read reads part of a block if the block is cached and intact.
-func (s *slots) read(id blockID, p []byte, from int64) bool {
-	i, b, ok := s.use(id)
+func (s *slotFile) read(id blockID, p []byte, from int64) bool {
+	i, b, ok := s.pin(id)
 	if !ok {
 		return false
 	}
 	intact := s.readSlot(i, b, p, from) == nil
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.blocks[i].users--
@@ -159,19 +163,19 @@ func (s *slots) read(id blockID, p []byte, from int64) bool {
 	return intact
 }
 
-func (s *slots) has(id blockID) bool {
+func (s *slotFile) has(id blockID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, ok := s.at[id]
-	return ok && !s.ended
+	return ok && !s.disabled
 }
 
-// use finds a block in the cache and pins it against eviction.
-func (s *slots) use(id blockID) (i int, b slot, ok bool) {
+// pin finds a block in the cache and pins it against eviction.
+func (s *slotFile) pin(id blockID) (i int, b cacheSlot, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	at, ok := s.at[id]
-	if !ok || s.ended {
+	if !ok || s.disabled {
 		return 0, b, false
 	}
 	s.blocks[at].users++
@@ -181,11 +185,12 @@ func (s *slots) use(id blockID) (i int, b slot, ok bool) {
 
 // readSlot reads and verifies a byte range of a cached block. The 64 KiB checksum units at both ends of the range are
 // read in full.
-func (s *slots) readSlot(i int, b slot, p []byte, from int64) error {
+func (s *slotFile) readSlot(i int, b cacheSlot, p []byte, from int64) error {
 	to := from + int64(len(p))
 	if to > b.bytes {
 		return errDamaged
 	}
+
 	room := edges.Get().(*[2 * partBytes]byte)
 	defer edges.Put(room)
 	start := from / partBytes * partBytes
@@ -220,7 +225,7 @@ var errDamaged = errors.New("the cached block is damaged")
 var edges = sync.Pool{New: func() any { return new([2 * partBytes]byte) }}
 
 // readInto fills buffers with successive bytes of the cache file.
-func (s *slots) readInto(off int64, buffers ...[]byte) error {
+func (s *slotFile) readInto(off int64, buffers ...[]byte) error {
 	n, err := unix.Preadv(int(s.file.Fd()), buffers, off)
 	if err != nil {
 		return err
@@ -238,13 +243,17 @@ func (s *slots) readInto(off int64, buffers ...[]byte) error {
 	return nil
 }
 
-// isWanted reports whether an uncached block should be admitted, because it was read before.
-func (s *slots) isWanted(id blockID) bool {
+// shouldAdmit reports whether an uncached block should be admitted, because it was read before.
+func (s *slotFile) shouldAdmit(id blockID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.ended || s.seen[id] {
-		return !s.ended
+	if s.disabled {
+		return false
 	}
+	if s.seen[id] {
+		return true
+	}
+
 	delete(s.seen, s.seenOrder[s.seenNext])
 	s.seenOrder[s.seenNext] = id
 	s.seenNext = (s.seenNext + 1) % len(s.seenOrder)
@@ -254,12 +263,27 @@ func (s *slots) isWanted(id blockID) bool {
 
 // write stores a block, unless it is already cached or all slots are pinned. An error disables the cache, because the
 // disk may be full or broken.
-func (s *slots) write(id blockID, block []byte, index bool) {
-	i, ok := s.take(id)
+func (s *slotFile) write(id blockID, block []byte, index bool) {
+	i, ok := s.claimSlot(id)
 	if !ok {
 		return
 	}
-	h := make(header, usedHeader)
+
+	h := newSlotHeader(id, block, index)
+	err := s.writeSlot(i, h, block)
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.blocks[i].users--
+	if err != nil {
+		_ = s.disable()
+		return
+	}
+	s.indexSlot(i, id, h)
+}
+
+func newSlotHeader(id blockID, block []byte, index bool) slotHeader {
+	h := make(slotHeader, usedHeader)
 	copy(h, magic)
 	binary.LittleEndian.PutUint64(h[8:], id.file)
 	binary.LittleEndian.PutUint32(h[16:], id.block)
@@ -269,28 +293,27 @@ func (s *slots) write(id blockID, block []byte, index bool) {
 	}
 	binary.LittleEndian.PutUint32(h[20:], length)
 	for n := 0; n*partBytes < len(block); n++ {
-		binary.LittleEndian.PutUint64(h[sumsAt+8*n:], xxh3.Hash(block[n*partBytes:min((n+1)*partBytes, len(block))]))
+		part := block[n*partBytes : min((n+1)*partBytes, len(block))]
+		binary.LittleEndian.PutUint64(h[sumsAt+8*n:], xxh3.Hash(part))
 	}
 	binary.LittleEndian.PutUint64(h[usedHeader-8:], xxh3.Hash(h[:usedHeader-8]))
-
-	_, err := s.file.WriteAt(block, int64(i)*slotBytes+headerBytes)
-	if err == nil {
-		_, err = s.file.WriteAt(h, int64(i)*slotBytes)
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.blocks[i].users--
-	if err != nil {
-		_ = s.end()
-		return
-	}
-	s.fill(i, id, h)
+	return h
 }
 
-// fill records in the in-memory index that cache slot i holds the given block.
-func (s *slots) fill(i int, id blockID, h header) {
+// writeSlot writes a block and then its header to slot i, which the caller has pinned.
+func (s *slotFile) writeSlot(i int, h slotHeader, block []byte) error {
+	start := int64(i) * slotBytes
+	if _, err := s.file.WriteAt(block, start+headerBytes); err != nil {
+		return err
+	}
+	_, err := s.file.WriteAt(h, start)
+	return err
+}
+
+// indexSlot records in the in-memory index that cache slot i holds the given block.
+func (s *slotFile) indexSlot(i int, id blockID, h slotHeader) {
 	s.at[id] = int32(i)
-	b := slot{id: id, full: true, index: h.isIndex(), bytes: h.bytes()}
+	b := cacheSlot{id: id, full: true, index: h.isIndex(), bytes: h.bytes()}
 	for part := range b.sums {
 		b.sums[part] = h.sum(part)
 	}
@@ -300,20 +323,22 @@ func (s *slots) fill(i int, id blockID, h header) {
 	}
 }
 
-// take chooses a cache slot for a new block by CLOCK eviction. Blocks with index data are evicted only once they occupy
-// half of the cache.
-func (s *slots) take(id blockID) (i int, ok bool) {
+// claimSlot chooses a cache slot for a new block by CLOCK eviction. Blocks with index data are evicted only once they
+// occupy half of the cache.
+func (s *slotFile) claimSlot(id blockID) (i int, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if _, there := s.at[id]; there || s.ended {
+	if _, there := s.at[id]; there || s.disabled {
 		return 0, false
 	}
+
 	for range 2 * len(s.blocks) {
 		i = s.hand
 		s.hand = (s.hand + 1) % len(s.blocks)
 		b := &s.blocks[i]
+		isProtectedIndex := b.full && b.index && s.indexes <= len(s.blocks)/2
 		switch {
-		case b.users > 0, b.full && b.index && s.indexes <= len(s.blocks)/2:
+		case b.users > 0 || isProtectedIndex:
 		case b.full && b.read:
 			b.read = false
 		default:
@@ -326,22 +351,22 @@ func (s *slots) take(id blockID) (i int, ok bool) {
 }
 
 // drop evicts the blocks of a file, in memory and on disk.
-func (s *slots) drop(file uint64) {
+func (s *slotFile) drop(file uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range s.blocks {
-		if b := s.blocks[i]; !b.full || b.id.file != file || s.ended {
+		if b := s.blocks[i]; !b.full || b.id.file != file || s.disabled {
 			continue
 		}
 		s.forget(i)
 		if _, err := s.file.WriteAt(make([]byte, usedHeader), int64(i)*slotBytes); err != nil {
-			_ = s.end()
+			_ = s.disable()
 		}
 	}
 }
 
 // forget removes the block in cache slot i from the in-memory index.
-func (s *slots) forget(i int) {
+func (s *slotFile) forget(i int) {
 	if b := &s.blocks[i]; b.full {
 		delete(s.at, b.id)
 		b.full = false
@@ -351,23 +376,23 @@ func (s *slots) forget(i int) {
 	}
 }
 
-// end disables the cache file. Pending reads fail, and fall back to the slow disk.
-func (s *slots) end() error {
-	if s.ended {
+// disable disables the cache file. Pending reads fail, and fall back to the slow disk.
+func (s *slotFile) disable() error {
+	if s.disabled {
 		return nil
 	}
-	s.ended = true
+	s.disabled = true
 	return s.file.Close()
 }
 
-func (s *slots) close() error {
+func (s *slotFile) close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.end()
+	return s.disable()
 }
 
 // clear truncates the file by its path, which also works after an error has disabled the cache.
-func (s *slots) clear() error {
+func (s *slotFile) clear() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range s.blocks {

@@ -110,7 +110,7 @@ func (c *FS) Before(f func(op Op, path string) error) {
 	c.before = f
 }
 
-func (c *FS) ask(op Op, path string) error {
+func (c *FS) runHook(op Op, path string) error {
 	c.mu.Lock()
 	f := c.before
 	c.mu.Unlock()
@@ -225,8 +225,8 @@ func (n *crashNode) survivor(rng *rand.Rand) []byte {
 	return torn
 }
 
-// change counts a modifying operation, and fails if the power is cut.
-func (c *FS) change() error {
+// countChange counts a modifying operation, and fails if the power is cut.
+func (c *FS) countChange() error {
 	if c.dead || c.ops == c.cut {
 		c.dead = true
 		return ErrCrashed
@@ -258,23 +258,26 @@ func (c *FS) find(op, name string) (*crashNode, error) {
 func (c *FS) parent(op, name string) (*crashNode, string, error) {
 	dir, base := path.Split(path.Clean("/" + name))
 	n, err := c.find(op, dir)
-	if err == nil && n.names == nil {
-		err = &fs.PathError{Op: op, Path: name, Err: syscall.ENOTDIR}
+	if err != nil {
+		return nil, base, err
 	}
-	return n, base, err
+	if n.names == nil {
+		return n, base, &fs.PathError{Op: op, Path: name, Err: syscall.ENOTDIR}
+	}
+	return n, base, nil
 }
 
 func (c *FS) add(op, name string, child *crashNode) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	dir, base, err := c.parent(op, name)
-	if err == nil && dir.names[base] != nil {
-		err = &fs.PathError{Op: op, Path: name, Err: fs.ErrExist}
-	}
-	if err == nil {
-		err = c.change()
-	}
 	if err != nil {
+		return err
+	}
+	if dir.names[base] != nil {
+		return &fs.PathError{Op: op, Path: name, Err: fs.ErrExist}
+	}
+	if err := c.countChange(); err != nil {
 		return err
 	}
 	dir.names[base] = child
@@ -283,7 +286,7 @@ func (c *FS) add(op, name string, child *crashNode) error {
 
 // Create creates a file for writing.
 func (c *FS) Create(name string, mode fs.FileMode) (tiering.Handle, error) {
-	if err := c.ask(OpCreate, name); err != nil {
+	if err := c.runHook(OpCreate, name); err != nil {
 		return nil, err
 	}
 	n := &crashNode{mode: mode}
@@ -300,7 +303,7 @@ func (c *FS) Mkdir(name string, mode fs.FileMode) error {
 
 // Open opens a file for reading.
 func (c *FS) Open(name string) (tiering.Handle, error) {
-	if err := c.ask(OpOpen, name); err != nil {
+	if err := c.runHook(OpOpen, name); err != nil {
 		return nil, err
 	}
 	c.mu.Lock()
@@ -314,7 +317,7 @@ func (c *FS) Open(name string) (tiering.Handle, error) {
 
 // Rename renames a file or directory.
 func (c *FS) Rename(from, to string) error {
-	if err := c.ask(OpRename, from); err != nil {
+	if err := c.runHook(OpRename, from); err != nil {
 		return err
 	}
 
@@ -330,7 +333,7 @@ func (c *FS) Rename(from, to string) error {
 	if err != nil {
 		return err
 	}
-	if err := c.change(); err != nil {
+	if err := c.countChange(); err != nil {
 		return err
 	}
 	if over := target.names[name]; over != nil && over != n {
@@ -353,7 +356,7 @@ func (c *FS) Remove(name string) error {
 	if len(n.names) > 0 {
 		return &fs.PathError{Op: "remove", Path: name, Err: syscall.ENOTEMPTY}
 	}
-	if err := c.change(); err != nil {
+	if err := c.countChange(); err != nil {
 		return err
 	}
 
@@ -383,7 +386,7 @@ func (c *FS) ReadDir(name string) ([]fs.DirEntry, error) {
 
 // SyncDir makes the names in a directory durable.
 func (c *FS) SyncDir(name string) error {
-	if err := c.ask(OpSyncDir, name); err != nil {
+	if err := c.runHook(OpSyncDir, name); err != nil {
 		return err
 	}
 	c.mu.Lock()
@@ -401,7 +404,7 @@ func (c *FS) SyncDir(name string) error {
 
 // sync counts an fsync as a modifying operation, and returns the injected error, if any.
 func (c *FS) sync(name string) error {
-	if err := c.change(); err != nil {
+	if err := c.countChange(); err != nil {
 		return err
 	}
 	if c.failSync == nil {
@@ -436,12 +439,12 @@ type crashHandle struct {
 }
 
 func (h *crashHandle) Write(p []byte) (int, error) {
-	if err := h.fs.ask(OpWrite, h.name); err != nil {
+	if err := h.fs.runHook(OpWrite, h.name); err != nil {
 		return 0, err
 	}
 	h.fs.mu.Lock()
 	defer h.fs.mu.Unlock()
-	if err := h.fs.change(); err != nil {
+	if err := h.fs.countChange(); err != nil {
 		return 0, err
 	}
 	n := min(int64(len(p)), max(h.fs.capacity-h.fs.used, 0))
@@ -454,7 +457,7 @@ func (h *crashHandle) Write(p []byte) (int, error) {
 }
 
 func (h *crashHandle) ReadAt(p []byte, off int64) (int, error) {
-	if err := h.fs.ask(OpRead, h.name); err != nil {
+	if err := h.fs.runHook(OpRead, h.name); err != nil {
 		return 0, err
 	}
 
@@ -476,7 +479,7 @@ func (h *crashHandle) ReadAt(p []byte, off int64) (int, error) {
 }
 
 func (h *crashHandle) Sync() error {
-	if err := h.fs.ask(OpSync, h.name); err != nil {
+	if err := h.fs.runHook(OpSync, h.name); err != nil {
 		return err
 	}
 

@@ -16,7 +16,8 @@ func (p *Policy) Forecast(now []Rows, perMonth float64, months int) []map[string
 		all[m] = map[string]float64{}
 		passed := time.Duration(m) * Month
 		for _, r := range now {
-			p.place(all[m], Rows{min(r.Age, maxAge-passed) + passed, r.Bytes})
+			age := min(r.Age, maxAge-passed) + passed // at most maxAge, without overflow
+			p.place(all[m], Rows{age, r.Bytes})
 		}
 		for since := range m {
 			p.place(all[m], Rows{time.Duration(since) * Month, perMonth})

@@ -59,13 +59,15 @@ func Parse(text string) (p *Policy, err error) {
 	if len(text) > MaxBytes {
 		return nil, fault.Errorf(fault.InvalidArgument, "the policy has %d bytes; the limit is %d", len(text), MaxBytes)
 	}
-	r := &reader{text: text, policy: &Policy{}}
+
+	r := &policyParser{text: text, policy: &Policy{}}
 	defer func() {
 		if bad, ok := recover().(*fault.Error); ok {
 			p = nil
 			err = bad
 		}
 	}()
+
 	r.next()
 	for {
 		r.clause()
@@ -83,8 +85,8 @@ func Parse(text string) (p *Policy, err error) {
 	return r.policy, nil
 }
 
-// reader is the policy parser. It aborts by panicking with a *fault.Error.
-type reader struct {
+// policyParser is the policy parser. It aborts by panicking with a *fault.Error.
+type policyParser struct {
 	text   string
 	at     int    // start offset of word
 	end    int    // end offset of word
@@ -93,15 +95,14 @@ type reader struct {
 }
 
 // next advances the parser to the next token: a word, number, symbol or double-quoted name.
-func (r *reader) next() {
+func (r *policyParser) next() {
 	r.at = r.end
 	for r.at < len(r.text) && strings.ContainsRune(" \t\r\n", rune(r.text[r.at])) {
 		r.at++
 	}
+
 	rest := r.text[r.at:]
-	n := strings.IndexFunc(rest, func(c rune) bool {
-		return !unicode.IsLetter(c) && !unicode.IsDigit(c) && c != '_' && c != '.'
-	})
+	n := strings.IndexFunc(rest, endsWord)
 	switch {
 	case rest == "":
 		n = 0
@@ -119,24 +120,31 @@ func (r *reader) next() {
 	r.word = strings.ToLower(r.text[r.at:r.end])
 }
 
-// fail ends the parse with an error about the current word.
-func (r *reader) fail(format string, args ...any) {
-	before := r.text[:r.at]
-	line := strings.Count(before, "\n") + 1
-	column := len([]rune(before[strings.LastIndexByte(before, '\n')+1:])) + 1
-	panic(fault.Errorf(fault.InvalidArgument, "policy, line %d, column %d: %s",
-		line, column, fmt.Sprintf(format, args...)).
-		WithHint("for example: %s", Example))
+// endsWord reports whether c cannot be part of a keyword, a number or an unquoted name.
+func endsWord(c rune) bool {
+	return !unicode.IsLetter(c) && !unicode.IsDigit(c) && c != '_' && c != '.'
 }
 
-func (r *reader) found() string {
+// fail ends the parse with an error about the current word.
+func (r *policyParser) fail(format string, args ...any) {
+	before := r.text[:r.at]
+	line := strings.Count(before, "\n") + 1
+	lineStart := strings.LastIndexByte(before, '\n') + 1
+	column := len([]rune(before[lineStart:])) + 1
+
+	message := fmt.Sprintf(format, args...)
+	err := fault.Errorf(fault.InvalidArgument, "policy, line %d, column %d: %s", line, column, message)
+	panic(err.WithHint("for example: %s", Example))
+}
+
+func (r *policyParser) found() string {
 	if r.word == "" {
 		return "the end"
 	}
 	return strconv.Quote(r.text[r.at:r.end])
 }
 
-func (r *reader) expect(words ...string) {
+func (r *policyParser) expect(words ...string) {
 	for _, w := range words {
 		if r.word != w {
 			r.fail("expected %q, found %s", w, r.found())
@@ -145,7 +153,7 @@ func (r *reader) expect(words ...string) {
 	}
 }
 
-func (r *reader) accept(word string) bool {
+func (r *policyParser) accept(word string) bool {
 	if r.word != word {
 		return false
 	}
@@ -153,7 +161,7 @@ func (r *reader) accept(word string) bool {
 	return true
 }
 
-func (r *reader) clause() {
+func (r *policyParser) clause() {
 	p := r.policy
 	switch {
 	case r.accept("keep"):
@@ -181,7 +189,7 @@ func (r *reader) clause() {
 }
 
 // step parses one tier and its age limit.
-func (r *reader) step() {
+func (r *policyParser) step() {
 	p := r.policy
 	if p.Vaults != nil {
 		r.fail("a vault must be the last step")
@@ -221,7 +229,7 @@ func (r *reader) step() {
 }
 
 // vaults parses a policy's list of vault names, joined by "and".
-func (r *reader) vaults() {
+func (r *policyParser) vaults() {
 	for {
 		name := r.name()
 		if slices.Contains(r.policy.Vaults, name) {
@@ -234,7 +242,7 @@ func (r *reader) vaults() {
 	}
 }
 
-func (r *reader) keep() {
+func (r *policyParser) keep() {
 	k := Keep{Tier: r.tier()}
 	if slices.ContainsFunc(r.policy.Keep, func(other Keep) bool { return other.Tier == k.Tier }) {
 		r.fail("duplicate keep clause for %s", k.Tier)
@@ -252,7 +260,7 @@ func (r *reader) keep() {
 	r.policy.Keep = append(r.policy.Keep, k)
 }
 
-func (r *reader) tier() string {
+func (r *policyParser) tier() string {
 	tier := r.word
 	if !slices.Contains(tiering.Tiers, tier) {
 		r.fail("expected a tier (%s), found %s", strings.Join(tiering.Tiers, ", "), r.found())
@@ -261,7 +269,7 @@ func (r *reader) tier() string {
 	return tier
 }
 
-func (r *reader) age() time.Duration {
+func (r *policyParser) age() time.Duration {
 	n := r.number()
 	unit := r.unit()
 	hours := math.Round(n * float64(unit) / float64(time.Hour))
@@ -271,7 +279,7 @@ func (r *reader) age() time.Duration {
 	return time.Duration(hours) * time.Hour
 }
 
-func (r *reader) number() float64 {
+func (r *policyParser) number() float64 {
 	n, err := strconv.ParseFloat(r.word, 64)
 	if err != nil || n < 0 || math.IsNaN(n) || math.IsInf(n, 0) {
 		r.fail("expected a number, found %s", r.found())
@@ -280,7 +288,7 @@ func (r *reader) number() float64 {
 	return n
 }
 
-func (r *reader) unit() time.Duration {
+func (r *policyParser) unit() time.Duration {
 	for _, u := range units {
 		if r.word == u.name || r.word == u.name+"s" {
 			r.next()
@@ -292,7 +300,7 @@ func (r *reader) unit() time.Duration {
 }
 
 // name parses a column or vault name, which may be in double quotes.
-func (r *reader) name() string {
+func (r *policyParser) name() string {
 	name := r.text[r.at:r.end]
 	if name == "" || name == ";" {
 		r.fail("expected a name, found %s", r.found())
@@ -329,10 +337,7 @@ func eachQuoted(names []string) []string {
 
 // quoted quotes a column or vault name if the parser requires it.
 func quoted(name string) string {
-	plain := strings.IndexFunc(name, func(c rune) bool {
-		return !unicode.IsLetter(c) && !unicode.IsDigit(c) && c != '_' && c != '.'
-	}) < 0
-	if plain && name != "" {
+	if name != "" && !strings.ContainsFunc(name, endsWord) {
 		return name
 	}
 	return `"` + strings.ReplaceAll(name, `"`, `""`) + `"`

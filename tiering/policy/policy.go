@@ -60,6 +60,7 @@ func (p *Policy) At(age time.Duration, reads func(per time.Duration) float64) De
 		}
 		d.Next = p.Delete - age
 	}
+
 	d.Vaults = p.Vaults
 	for _, s := range p.Steps {
 		d.Tier = s.Tier
@@ -74,7 +75,8 @@ func (p *Policy) At(age time.Duration, reads func(per time.Duration) float64) De
 	}
 
 	for i, k := range p.Keep {
-		if reads != nil && (Slower(d.Tier, k.Tier) || d.Vaults != nil) && reads(k.Per) > k.Reads {
+		wouldLeave := Slower(d.Tier, k.Tier) || d.Vaults != nil
+		if wouldLeave && reads != nil && reads(k.Per) > k.Reads {
 			d.Tier = k.Tier
 			d.Vaults = nil
 			d.Kept = &p.Keep[i]
@@ -123,9 +125,8 @@ func (p *Policy) String() string {
 
 	clauses := []string{strings.Join(steps, ", ")}
 	for _, k := range p.Keep {
-		clauses = append(
-			clauses, fmt.Sprintf("keep %s while read more than %.0f times a %s", k.Tier, k.Reads, unitOf(k.Per)),
-		)
+		keep := fmt.Sprintf("keep %s while read more than %.0f times a %s", k.Tier, k.Reads, unitOf(k.Per))
+		clauses = append(clauses, keep)
 	}
 	if p.Delete > 0 {
 		clauses = append(clauses, "delete after "+Text(p.Delete))
@@ -139,7 +140,10 @@ func (p *Policy) String() string {
 // Text formats an age in years, days or hours, such as "30 days" or "1 year".
 func Text(d time.Duration) string {
 	for _, u := range units {
-		if d%u.length == 0 && d >= u.length && u.length != Month && u.length != Week {
+		if u.length == Month || u.length == Week {
+			continue
+		}
+		if d >= u.length && d%u.length == 0 {
 			n := int64(d / u.length)
 			if n == 1 {
 				return "1 " + u.name

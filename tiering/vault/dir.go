@@ -42,7 +42,7 @@ func (d Dir) Create(name string) (Object, error) {
 
 type dirObject struct {
 	*os.File
-	dir   directory
+	dir   dirHandle
 	base  string
 	ended bool
 }
@@ -51,12 +51,13 @@ type dirObject struct {
 func (o *dirObject) Commit() error {
 	o.ended = true
 	defer o.dir.Close()
-	err := errors.Join(o.Sync(), o.Close())
-	if err == nil {
-		err = o.dir.wrap("rename", o.base, unix.Renameat(o.dir.fd(), o.base+partSuffix, o.dir.fd(), o.base))
+
+	unfinished := o.base + partSuffix
+	if err := errors.Join(o.Sync(), o.Close()); err != nil {
+		return errors.Join(err, o.dir.remove(unfinished))
 	}
-	if err != nil {
-		return errors.Join(err, o.dir.remove(o.base+partSuffix))
+	if err := unix.Renameat(o.dir.fd(), unfinished, o.dir.fd(), o.base); err != nil {
+		return errors.Join(o.dir.wrap("rename", o.base, err), o.dir.remove(unfinished))
 	}
 	return o.dir.sync()
 }
@@ -127,14 +128,17 @@ func (d Dir) Lock(shared bool) (unlock func(), err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	how := unix.LOCK_EX
 	if shared {
 		how = unix.LOCK_SH
 	}
+	// Errors other than EWOULDBLOCK mean that the file system has no locks.
 	if err := unix.Flock(int(f.Fd()), how|unix.LOCK_NB); errors.Is(err, unix.EWOULDBLOCK) {
 		f.Close()
 		return nil, ErrInUse
-	} // other errors mean that the file system has no locks
+	}
+
 	if !shared {
 		d.removeUnfinished(volumes)
 		d.removeUnfinished("backups")

@@ -28,10 +28,11 @@ func (v *Vault) Erase(files map[Ref]bool) error {
 			continue
 		}
 
-		var kept []place
+		var kept []volumeEntry
 		for _, f := range v.filesIn(volume) {
-			if !files[f.Ref()] && (!f.Damaged || !v.Has(f.Ref())) {
-				kept = append(kept, place{volume, f})
+			isReplaced := f.Damaged && v.Has(f.Ref())
+			if !files[f.Ref()] && !isReplaced {
+				kept = append(kept, volumeEntry{volume, f})
 			}
 		}
 		if err := v.rewrite(kept, isArchive(volume)); err != nil {

@@ -21,17 +21,17 @@ var errOffline = errors.New("the vault is offline")
 // ErrNotRegular means that a directory vault has a symbolic link, a device or a pipe in place of a file or folder.
 var ErrNotRegular = errors.New("is a symbolic link or a special file, which a vault must not contain")
 
-// directory is an open directory.
-type directory struct{ *os.File }
+// dirHandle is an open directory.
+type dirHandle struct{ *os.File }
 
 // openFolder opens a folder of the vault, or the vault itself for "". If create is set, it creates a missing folder,
 // but never the vault's directory: a missing mount point would fill another disk.
-func (d Dir) openFolder(folder string, create bool) (directory, error) {
+func (d Dir) openFolder(folder string, create bool) (dirHandle, error) {
 	top, err := os.Open("/")
 	if err != nil {
-		return directory{}, err
+		return dirHandle{}, err
 	}
-	root, err := directory{top}.descend(string(d), false)
+	root, err := dirHandle{top}.descend(string(d), false)
 	if err != nil {
 		return root, fmt.Errorf("%w: %w", errOffline, err)
 	}
@@ -39,24 +39,24 @@ func (d Dir) openFolder(folder string, create bool) (directory, error) {
 }
 
 // descend opens a directory below dir for reading, and closes dir.
-func (dir directory) descend(below string, create bool) (directory, error) {
+func (dir dirHandle) descend(below string, create bool) (dirHandle, error) {
 	defer dir.Close()
 	name, rest, _ := strings.Cut(strings.TrimLeft(below, "/"), "/")
 	if name == "" {
 		f, err := dir.open(".", unix.O_RDONLY)
-		return directory{f}, err
+		return dirHandle{f}, err
 	}
 	if create && unix.Mkdirat(dir.fd(), name, 0o700) == nil { // otherwise it exists, or open fails
 		if err := dir.sync(); err != nil {
-			return directory{}, err
+			return dirHandle{}, err
 		}
 	}
 
 	f, err := dir.open(name, unix.O_PATH|unix.O_DIRECTORY)
 	if err != nil {
-		return directory{}, err
+		return dirHandle{}, err
 	}
-	return directory{f}.descend(rest, create)
+	return dirHandle{f}.descend(rest, create)
 }
 
 // openFile opens a regular file of the vault, and returns its size in bytes.
@@ -73,11 +73,11 @@ func (d Dir) openFile(name string, flags int) (*os.File, int64, error) {
 		return nil, 0, err
 	}
 	info, err := f.Stat()
-	if err == nil && !info.Mode().IsRegular() {
-		err = dir.wrap("open", base, ErrNotRegular)
-	}
 	if err != nil {
 		return nil, 0, errors.Join(err, f.Close())
+	}
+	if !info.Mode().IsRegular() {
+		return nil, 0, errors.Join(dir.wrap("open", base, ErrNotRegular), f.Close())
 	}
 	return f, info.Size(), nil
 }
@@ -91,9 +91,9 @@ func (d Dir) entries(folder string) ([]fs.DirEntry, error) {
 	return dir.ReadDir(-1)
 }
 
-func (dir directory) fd() int { return int(dir.Fd()) }
+func (dir dirHandle) fd() int { return int(dir.Fd()) }
 
-func (dir directory) open(name string, flags int) (*os.File, error) {
+func (dir dirHandle) open(name string, flags int) (*os.File, error) {
 	fd, err := unix.Openat(dir.fd(), name, flags|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0o600)
 	if err == unix.ELOOP || err == unix.ENOTDIR {
 		err = ErrNotRegular
@@ -104,11 +104,11 @@ func (dir directory) open(name string, flags int) (*os.File, error) {
 	return os.NewFile(uintptr(fd), filepath.Join(dir.Name(), name)), nil
 }
 
-func (dir directory) remove(name string) error {
+func (dir dirHandle) remove(name string) error {
 	return dir.wrap("remove", name, unix.Unlinkat(dir.fd(), name, 0))
 }
 
-func (dir directory) sync() error {
+func (dir dirHandle) sync() error {
 	f, err := dir.open(".", unix.O_RDONLY)
 	if err != nil {
 		return err
@@ -121,7 +121,7 @@ func (dir directory) sync() error {
 }
 
 // wrap adds the path of an entry to an error, which may be nil.
-func (dir directory) wrap(op, name string, err error) error {
+func (dir dirHandle) wrap(op, name string, err error) error {
 	if err == nil {
 		return nil
 	}

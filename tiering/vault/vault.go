@@ -1,19 +1,3 @@
-// Package vault keeps copies of files outside the disks of a cluster: on a removable disk, on a tape with a file
-// system, or on another machine.
-//
-//	v, err := vault.Open(vault.Dir("/mnt/shelf"))
-//	w, err := v.Begin(false)                  // a volume
-//	err = w.Add(vault.File{Name: "orders/0000000a-00000001.seg", Size: size, Hash: hash}, file)
-//	err = w.Close()
-//	r, err := v.File(vault.Ref{Base: "0000000a-00000001.seg", Hash: hash})
-//
-// Volumes are plain tar archives, so that every machine can list and copy them. A volume never changes:
-//
-//	volumes/TIME.tar     the files, and a catalogue at the end
-//	volumes/TIME.json    the same catalogue, readable without opening the volume
-//	backups/TIME.json    the manifest of a backup; see package backup
-//
-// If the catalogue beside a volume is gone, the headers in the volume are read instead.
 package vault
 
 import (
@@ -105,15 +89,15 @@ const (
 type Vault struct {
 	store Store
 
-	mu      sync.Mutex
-	files   map[Ref]place
-	damaged map[Ref]place
-	live    map[string]bool // volumes
-	bad     []Damage        // volumes that cannot be read
+	mu      sync.Mutex          // guards changes of the fields below
+	files   map[Ref]volumeEntry // the preferred copy of each file
+	damaged map[Ref]volumeEntry // copies that failed verification
+	live    map[string]bool     // volumes that can be read
+	bad     []Damage            // volumes that cannot be read
 }
 
-// place is a vault file and the volume (tar archive) that contains it.
-type place struct {
+// volumeEntry is a vault file and the volume (tar archive) that contains it.
+type volumeEntry struct {
 	volume string
 	File
 }
@@ -121,13 +105,14 @@ type place struct {
 // Open opens a vault and reads the file list of each volume (tar archive). Unreadable volumes are skipped; Verify
 // reports them.
 func Open(s Store) (*Vault, error) {
-	v := &Vault{store: s, files: map[Ref]place{}, damaged: map[Ref]place{}, live: map[string]bool{}}
+	v := &Vault{store: s, files: map[Ref]volumeEntry{}, damaged: map[Ref]volumeEntry{}, live: map[string]bool{}}
 	names, err := s.List(volumes)
 	if err != nil {
 		return nil, err
 	}
+
 	var calls errgroup.Group
-	calls.SetLimit(parallel(s))
+	calls.SetLimit(parallelismOf(s))
 	for _, name := range names {
 		if volume, isTar := strings.CutSuffix(name, tarSuffix); isTar {
 			calls.Go(func() error {
@@ -151,8 +136,8 @@ func (v *Vault) load(volume string) {
 	v.bad = append(v.bad, Damage{Volume: volume, Err: err})
 }
 
-// parallel returns the number of concurrent requests to use for a store.
-func parallel(s Store) int {
+// parallelismOf returns the number of concurrent requests to use for a store.
+func parallelismOf(s Store) int {
 	if remote, ok := s.(Remote); ok {
 		return remote.Parallel()
 	}
@@ -166,9 +151,9 @@ func (v *Vault) add(volume string, files []File) {
 	for _, f := range files {
 		switch {
 		case f.Damaged:
-			v.damaged[f.Ref()] = place{volume, f}
+			v.damaged[f.Ref()] = volumeEntry{volume, f}
 		case isArchive(volume) || !isArchive(v.files[f.Ref()].volume): // prefer archive volumes, which Prune keeps
-			v.files[f.Ref()] = place{volume, f}
+			v.files[f.Ref()] = volumeEntry{volume, f}
 		}
 	}
 }
@@ -180,15 +165,21 @@ func (v *Vault) catalogueOf(volume string) ([]File, error) {
 		return nil, err
 	}
 	defer src.Close()
-	var files []File
-	text, err := v.Read(path.Join(volumes, volume+jsonSuffix))
-	if err == nil {
-		files, err = parseCatalogue(text)
-	}
+
+	files, err := v.readCatalogue(volume)
 	if err != nil {
-		files, err = scan(src)
+		files, err = scanTarHeaders(src)
 	}
 	return slices.DeleteFunc(files, func(f File) bool { return f.Offset+f.Size > src.Size() }), err
+}
+
+// readCatalogue reads the file list that is stored beside a volume.
+func (v *Vault) readCatalogue(volume string) ([]File, error) {
+	text, err := v.Read(path.Join(volumes, volume+jsonSuffix))
+	if err != nil {
+		return nil, err
+	}
+	return parseCatalogue(text)
 }
 
 // IsEmpty reports whether the vault has no volumes.
@@ -225,15 +216,16 @@ func (v *Vault) File(f Ref) (Source, error) {
 	if !ok {
 		return nil, fmt.Errorf("file %s is in no volume: %w", f.Base, fs.ErrNotExist)
 	}
+
 	src, err := v.store.Open(path.Join(volumes, at.volume+tarSuffix))
 	if err != nil {
 		return nil, err
 	}
-	return &member{io.NewSectionReader(src, at.Offset, at.Size), src}, nil
+	return &memberReader{io.NewSectionReader(src, at.Offset, at.Size), src}, nil
 }
 
-// member reads one file within an open tar volume.
-type member struct {
+// memberReader reads one file within an open tar volume.
+type memberReader struct {
 	*io.SectionReader
 	io.Closer
 }
@@ -258,7 +250,8 @@ func (v *Vault) Verify(want func(Ref) bool, progress func(File) error) (damaged 
 		}
 	}
 	v.mu.Unlock()
-	for _, at := range v.sorted(want) {
+
+	for _, at := range v.sortedEntries(want) {
 		if err := v.verify(at); err != nil {
 			damaged = append(damaged, Damage{at.volume, at.File, err})
 		}
@@ -269,8 +262,8 @@ func (v *Vault) Verify(want func(Ref) bool, progress func(File) error) (damaged 
 	return damaged, v.noteDamage(damaged)
 }
 
-// sorted returns the vault files that want selects, ordered by volume and offset for sequential reading.
-func (v *Vault) sorted(want func(Ref) bool) (all []place) {
+// sortedEntries returns the vault files that want selects, ordered by volume and offset for sequential reading.
+func (v *Vault) sortedEntries(want func(Ref) bool) (all []volumeEntry) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for f, at := range v.files {
@@ -278,40 +271,44 @@ func (v *Vault) sorted(want func(Ref) bool) (all []place) {
 			all = append(all, at)
 		}
 	}
-	slices.SortFunc(all, func(a, b place) int {
+	slices.SortFunc(all, func(a, b volumeEntry) int {
 		return cmp.Or(cmp.Compare(a.volume, b.volume), cmp.Compare(a.Offset, b.Offset))
 	})
 	return all
 }
 
-func (v *Vault) verify(at place) error {
+func (v *Vault) verify(at volumeEntry) error {
 	src, err := v.File(at.Ref())
 	if err != nil {
 		return err
 	}
 	defer src.Close()
 	hash, err := hashOf(io.NewSectionReader(src, 0, at.Size))
-	if err == nil && hash != at.Hash {
-		err = fmt.Errorf("the file's hash is %s, expected %s", hash, at.Hash)
+	if err != nil {
+		return err
 	}
-	return err
+	if hash != at.Hash {
+		return fmt.Errorf("the file's hash is %s, expected %s", hash, at.Hash)
+	}
+	return nil
 }
 
 // noteDamage marks files as damaged in their volumes' JSON file lists, so that the next backup copies them again.
 func (v *Vault) noteDamage(damaged []Damage) error {
-	of := map[string]bool{}
+	affected := map[string]bool{}
 	v.mu.Lock()
 	for _, d := range damaged {
 		if d.Name != "" {
-			of[d.Volume] = true
+			affected[d.Volume] = true
 			delete(v.files, d.Ref())
 			d.Damaged = true
-			v.damaged[d.Ref()] = place{d.Volume, d.File}
+			v.damaged[d.Ref()] = volumeEntry{d.Volume, d.File}
 		}
 	}
 	v.mu.Unlock()
-	for volume := range of {
-		text, err := json.Marshal(catalogue{Files: v.filesIn(volume)})
+
+	for volume := range affected {
+		text, err := json.Marshal(volumeCatalogue{Files: v.filesIn(volume)})
 		if err != nil {
 			return err
 		}
@@ -331,7 +328,7 @@ func (v *Vault) filesIn(volume string) []File {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	files := []File{}
-	for _, all := range []map[Ref]place{v.files, v.damaged} {
+	for _, all := range []map[Ref]volumeEntry{v.files, v.damaged} {
 		for _, at := range all {
 			if at.volume == volume {
 				files = append(files, at.File)
@@ -348,11 +345,11 @@ func (v *Vault) filesIn(volume string) []File {
 func (v *Vault) Prune(wanted func(Ref) bool, archives bool) (removed int, err error) {
 	total := map[string]int64{}
 	used := map[string]int64{}
-	keep := map[string][]place{}
+	keep := map[string][]volumeEntry{}
 	for volume := range v.live {
 		total[volume] = 0
 	}
-	for _, at := range v.sorted(func(Ref) bool { return true }) {
+	for _, at := range v.sortedEntries(func(Ref) bool { return true }) {
 		total[at.volume] += at.Size
 		if wanted(at.Ref()) {
 			used[at.volume] += at.Size
@@ -363,17 +360,19 @@ func (v *Vault) Prune(wanted func(Ref) bool, archives bool) (removed int, err er
 	needed := v.onlyDamaged(wanted)
 	for volume, bytes := range total {
 		archive := isArchive(volume)
-		if (3*used[volume] >= bytes && len(keep[volume]) > 0) || needed[volume] || (archive && !archives) {
+		isWellUsed := 3*used[volume] >= bytes && len(keep[volume]) > 0
+		isKeptArchive := archive && !archives
+		if isWellUsed || isKeptArchive || needed[volume] {
 			continue
 		}
 		err := v.rewrite(keep[volume], archive)
 		if errors.Is(err, ErrWrongBytes) {
 			continue
 		}
-		if err == nil {
-			err = v.removeVolume(volume)
-		}
 		if err != nil {
+			return removed, err
+		}
+		if err := v.removeVolume(volume); err != nil {
 			return removed, err
 		}
 		removed++
@@ -396,7 +395,7 @@ func (v *Vault) onlyDamaged(wanted func(Ref) bool) map[string]bool {
 }
 
 // rewrite copies files to a new volume.
-func (v *Vault) rewrite(files []place, archive bool) error {
+func (v *Vault) rewrite(files []volumeEntry, archive bool) error {
 	if len(files) == 0 {
 		return nil
 	}
@@ -405,6 +404,7 @@ func (v *Vault) rewrite(files []place, archive bool) error {
 		return err
 	}
 	defer w.Abort()
+
 	for _, at := range files {
 		src, err := v.File(at.Ref())
 		if err != nil {
@@ -423,7 +423,7 @@ func (v *Vault) rewrite(files []place, archive bool) error {
 func (v *Vault) removeVolume(volume string) error {
 	v.mu.Lock()
 	delete(v.live, volume)
-	gone := func(_ Ref, at place) bool { return at.volume == volume }
+	gone := func(_ Ref, at volumeEntry) bool { return at.volume == volume }
 	maps.DeleteFunc(v.files, gone)
 	maps.DeleteFunc(v.damaged, gone)
 	v.mu.Unlock()
@@ -477,13 +477,13 @@ func (v *Vault) List(folder string) ([]string, error) { return v.store.List(fold
 // Remove removes an object other than a volume.
 func (v *Vault) Remove(name string) error { return v.store.Remove(name) }
 
-// catalogue is a volume's file list, stored both at the end of the volume and in a separate JSON object.
-type catalogue struct {
+// volumeCatalogue is a volume's file list, stored both at the end of the volume and in a separate JSON object.
+type volumeCatalogue struct {
 	Files []File `json:"files"`
 }
 
 func parseCatalogue(text []byte) ([]File, error) {
-	var c catalogue
+	var c volumeCatalogue
 	if err := json.Unmarshal(text, &c); err != nil {
 		return nil, err
 	}

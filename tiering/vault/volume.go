@@ -95,9 +95,10 @@ func (w *Volume) Add(f File, r io.Reader) error {
 	if err := w.out.WriteHeader(head); err != nil {
 		return err
 	}
+
 	f.Offset = w.size
 	hash := xxh3.New()
-	bad, err := w.fill(f.Size, io.TeeReader(r, hash))
+	bad, err := w.copyPadded(f.Size, io.TeeReader(r, hash))
 	if err != nil {
 		return err
 	}
@@ -108,8 +109,9 @@ func (w *Volume) Add(f File, r io.Reader) error {
 	return nil
 }
 
-// fill copies size bytes from r into the tar archive, padding with zeros if r ends early or fails. bad is r's error.
-func (w *Volume) fill(size int64, r io.Reader) (bad, err error) {
+// copyPadded copies size bytes from r into the tar archive, padding with zeros if r ends early or fails. bad is r's
+// error.
+func (w *Volume) copyPadded(size int64, r io.Reader) (bad, err error) {
 	buf := make([]byte, 1<<20)
 	for size > 0 {
 		n := min(size, int64(len(buf)))
@@ -132,31 +134,37 @@ func (w *Volume) Close() error {
 	if len(w.files) == 0 {
 		return w.Abort()
 	}
-	text, err := json.Marshal(catalogue{w.files})
+	text, err := json.Marshal(volumeCatalogue{w.files})
 	if err != nil {
 		return err
 	}
-	err = w.out.WriteHeader(&tar.Header{
-		Name:    catalogueName,
-		Size:    int64(len(text)),
-		Mode:    0o444,
-		ModTime: time.Unix(0, 0),
-	})
-	if err == nil {
-		_, err = w.out.Write(text)
-	}
-	if err == nil {
-		err = w.out.Close()
-	}
-	if err != nil {
+	if err := w.finishTar(text); err != nil {
 		return errors.Join(err, w.Abort())
 	}
+
 	w.ended = true
 	if err := w.object.Commit(); err != nil {
 		return err
 	}
 	w.vault.add(w.name, w.files)
 	return w.vault.Write(path.Join(volumes, w.name+jsonSuffix), text)
+}
+
+// finishTar appends the volume's catalogue as its last file, and ends the tar archive.
+func (w *Volume) finishTar(catalogueJSON []byte) error {
+	head := &tar.Header{
+		Name:    catalogueName,
+		Size:    int64(len(catalogueJSON)),
+		Mode:    0o444,
+		ModTime: time.Unix(0, 0),
+	}
+	if err := w.out.WriteHeader(head); err != nil {
+		return err
+	}
+	if _, err := w.out.Write(catalogueJSON); err != nil {
+		return err
+	}
+	return w.out.Close()
 }
 
 // Abort discards the volume. After Close it does nothing.
@@ -168,9 +176,9 @@ func (w *Volume) Abort() error {
 	return w.object.Abort()
 }
 
-// scan recovers the file list of a volume without a catalogue from its tar headers, as far as they are readable. As in
-// tar, the last of several entries with the same name and hash wins.
-func scan(src Source) ([]File, error) {
+// scanTarHeaders recovers the file list of a volume without a catalogue from its tar headers, as far as they are
+// readable. As in tar, the last of several entries with the same name and hash wins.
+func scanTarHeaders(src Source) ([]File, error) {
 	all := io.NewSectionReader(src, 0, src.Size())
 	archive := tar.NewReader(all)
 	var files []File
@@ -186,8 +194,8 @@ func scan(src Source) ([]File, error) {
 		if err != nil {
 			return nil, err
 		}
-		hash, is := strings.CutPrefix(head.PAXRecords[hashRecord], hashPrefix)
-		if !is { // the catalogue
+		hash, hasHash := strings.CutPrefix(head.PAXRecords[hashRecord], hashPrefix)
+		if !hasHash { // only the catalogue has none
 			continue
 		}
 		files = slices.DeleteFunc(files, func(f File) bool { return f.Name == head.Name && f.Hash == hash })

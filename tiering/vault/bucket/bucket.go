@@ -1,13 +1,3 @@
-// Package bucket keeps a vault in a bucket of S3 or an S3-compatible server.
-//
-//	store, err := bucket.Open(ctx, "s3://company-backups/tarn?endpoint=https://s3.example.com&region=eu-1")
-//	v, err := vault.Open(store)
-//
-// Each object of the vault is an object of the bucket, under the prefix: tarn/volumes/20261223T003000.000000000Z.tar.
-// Locks are objects, too; see lock.go.
-//
-// The package relies only on read-after-write and list-after-write consistency, because few S3-compatible servers offer
-// more.
 package bucket
 
 import (
@@ -29,11 +19,11 @@ import (
 type Store struct {
 	ctx    context.Context // from Open, because vault.Store methods take no context
 	client minio.Core
-	location
-	clock clock
+	bucketAddress
+	clock storeClock
 
 	mu    sync.Mutex
-	locks map[*lock]bool // locks currently held
+	locks map[*bucketLock]bool // locks currently held
 }
 
 var _ vault.Remote = (*Store)(nil)
@@ -50,16 +40,23 @@ const openPatience = 10 * time.Second
 // machine's IAM role, in this order.
 func Open(ctx context.Context, address string) (*Store, error) { return open(ctx, address, wallClock) }
 
-func open(ctx context.Context, address string, clock clock) (*Store, error) {
-	at, err := parse(address)
+func open(ctx context.Context, address string, clock storeClock) (*Store, error) {
+	at, err := parseAddress(address)
 	if err != nil {
 		return nil, err
 	}
-	client, err := connect(ctx, at, clock, credentials.New(newKeys()))
+	client, err := connect(ctx, at, clock, credentials.New(newCredentialChain()))
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{ctx: ctx, client: minio.Core{Client: client}, location: at, clock: clock, locks: map[*lock]bool{}}
+
+	s := &Store{
+		ctx:           ctx,
+		client:        minio.Core{Client: client},
+		bucketAddress: at,
+		clock:         clock,
+		locks:         map[*bucketLock]bool{},
+	}
 	err = s.probe()
 	if at.region == "" && minio.ToErrorResponse(err).Region != "" {
 		err = s.probe() // the client has learned the region from the first answer
@@ -112,14 +109,13 @@ func (s *Store) List(folder string) (names []string, err error) {
 func (s *Store) list(folder string, limit int) (objects []minio.ObjectInfo, err error) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	defer cancel()
-	for o := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{
-		Prefix:  s.key(folder) + "/",
-		MaxKeys: limit,
-	}) {
+
+	options := minio.ListObjectsOptions{Prefix: s.key(folder) + "/", MaxKeys: limit}
+	for o := range s.client.ListObjectsIter(ctx, s.bucket, options) {
 		if o.Err != nil {
 			return nil, o.Err
 		}
-		if !strings.HasSuffix(o.Key, "/") { // a subfolder
+		if isFolder := strings.HasSuffix(o.Key, "/"); !isFolder {
 			objects = append(objects, o)
 		}
 		if limit > 0 {
@@ -158,7 +154,7 @@ func (s *Store) stat(name string) (info minio.ObjectInfo, err error) {
 func (s *Store) checkAbsent(name string) error {
 	_, err := s.stat(name)
 	if err == nil {
-		return &fs.PathError{Op: "create", Path: s.at(name), Err: fs.ErrExist}
+		return &fs.PathError{Op: "create", Path: s.objectURL(name), Err: fs.ErrExist}
 	}
 	err = s.explain("create", name, err)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -167,5 +163,7 @@ func (s *Store) checkAbsent(name string) error {
 	return err
 }
 
-// at returns the s3:// URL of an object, for messages.
-func (s *Store) at(name string) string { return fmt.Sprintf("s3://%s/%s", s.bucket, s.key(name)) }
+// objectURL returns the s3:// URL of an object, for messages.
+func (s *Store) objectURL(name string) string {
+	return fmt.Sprintf("s3://%s/%s", s.bucket, s.key(name))
+}

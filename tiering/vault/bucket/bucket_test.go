@@ -24,9 +24,9 @@ func TestMain(m *testing.M) {
 }
 
 // hasty is a clock on which the pauses between attempts take no time.
-func hasty() clock {
+func hasty() storeClock {
 	var slept atomic.Int64
-	return clock{
+	return storeClock{
 		now: func() time.Time { return time.Now().Add(time.Duration(slept.Load())) },
 		sleep: func(ctx context.Context, d time.Duration) error {
 			if d >= renewEvery {
@@ -44,7 +44,7 @@ func openStore(t *testing.T, server *s3test.Server, folder string) *Store {
 	return openWith(t, server, folder, hasty())
 }
 
-func openWith(t *testing.T, server *s3test.Server, folder string, c clock) *Store {
+func openWith(t *testing.T, server *s3test.Server, folder string, c storeClock) *Store {
 	t.Helper()
 	s, err := open(t.Context(), server.Address(folder), c)
 	if err != nil {

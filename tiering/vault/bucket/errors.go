@@ -12,31 +12,32 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// explained reports whether an error already has a code and a hint.
-func explained(err error) bool {
+// isExplained reports whether an error already has a code and a hint.
+func isExplained(err error) bool {
 	var known *fault.Error
 	return errors.As(err, &known) || errors.Is(err, fs.ErrExist)
 }
 
-// transient reports whether a retry of the request may succeed.
-func transient(err error) bool {
+// isTransient reports whether a retry of the request may succeed.
+func isTransient(err error) bool {
 	var response minio.ErrorResponse
 	if errors.As(err, &response) && response.StatusCode != 0 {
 		return transientResponse(response)
 	}
 	var certificate *tls.CertificateVerificationError
 	var authority x509.UnknownAuthorityError
-	return !explained(err) && !errors.As(err, &certificate) && !errors.As(err, &authority) &&
-		!errors.Is(err, http.ErrSchemeMismatch) && !errors.Is(err, errNoCredentials)
+	isUntrusted := errors.As(err, &certificate) || errors.As(err, &authority)
+	isMisconfigured := errors.Is(err, http.ErrSchemeMismatch) || errors.Is(err, errNoCredentials)
+	return !isExplained(err) && !isUntrusted && !isMisconfigured
 }
 
 func transientResponse(r minio.ErrorResponse) bool {
 	switch r.Code {
 	case "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch", "RequestTimeout", "SlowDown":
-		// the first three mean corruption in transit
+		// The first three mean corruption in transit.
 		return true
 	case "OperationAborted", "ConditionalRequestConflict", "ExistingObjectIsDirectory":
-		// a race; the last if a DELETE has just removed the key's directory in versitygw
+		// The request lost a race. versitygw returns the last code if a DELETE has just removed the key's directory.
 		return true
 	}
 	switch r.StatusCode {
@@ -56,12 +57,13 @@ func (s *Store) explain(op, name string, err error) error {
 	if cause := context.Cause(s.ctx); cause != nil {
 		return cause
 	}
-	if explained(err) {
+	if isExplained(err) {
 		return err
 	}
 	if s.isRemote() {
 		return s.explainRemote(op, name, err)
 	}
+
 	response := minio.ErrorResponse{}
 	errors.As(err, &response)
 	switch {
@@ -69,10 +71,10 @@ func (s *Store) explain(op, name string, err error) error {
 		return fault.Errorf(fault.InvalidArgument, "there is no bucket %s at %s", s.bucket, s.server()).
 			WithHint("create the bucket, or correct its name")
 	case response.Code == minio.NoSuchUpload:
-		return fault.Errorf(fault.Conflict, "another process has removed the upload of %s", s.at(name)).
+		return fault.Errorf(fault.Conflict, "another process has removed the upload of %s", s.objectURL(name)).
 			WithHint("run the command again")
 	case response.StatusCode == http.StatusNotFound:
-		return &fs.PathError{Op: op, Path: s.at(name), Err: fs.ErrNotExist}
+		return &fs.PathError{Op: op, Path: s.objectURL(name), Err: fs.ErrNotExist}
 	case response.Code == minio.RequestTimeTooSkewed:
 		return fault.Errorf(fault.Unavailable, "%s rejects requests, because the clock of this machine is wrong",
 			s.server()).
@@ -81,18 +83,19 @@ func (s *Store) explain(op, name string, err error) error {
 		return fault.Errorf(fault.InvalidArgument, "bucket %s is in region %s", s.bucket, response.Region).
 			WithHint("%s", s.address(response.Region))
 	case response.StatusCode == http.StatusForbidden:
-		return fault.Errorf(fault.PermissionDenied, "%s %s: %s denies access: %w", op, s.at(name), s.server(), err).
+		return fault.Errorf(fault.PermissionDenied, "%s %s: %s denies access: %w",
+			op, s.objectURL(name), s.server(), err).
 			WithHint("%s, and check the bucket policy", environment)
 	case response.StatusCode == http.StatusInsufficientStorage:
-		return fault.Errorf(fault.DiskFull, "%s %s: %s is full: %w", op, s.at(name), s.server(), err).
+		return fault.Errorf(fault.DiskFull, "%s %s: %s is full: %w", op, s.objectURL(name), s.server(), err).
 			WithHint("tarn backup prune VAULT --keep 30d")
 	}
-	return fault.Errorf(fault.Unavailable, "%s %s: %s: %w", op, s.at(name), s.server(), err).
+	return fault.Errorf(fault.Unavailable, "%s %s: %s: %w", op, s.objectURL(name), s.server(), err).
 		WithHint("check that this machine reaches the server, then try again")
 }
 
 // address returns the address of the vault with another region.
-func (at location) address(region string) string {
+func (at bucketAddress) address(region string) string {
 	text := "s3://" + at.bucket + "/" + at.folder + "?"
 	if at.endpoint != awsEndpoint {
 		text += "endpoint=" + at.server() + "&"

@@ -15,8 +15,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// location is a parsed bucket address.
-type location struct {
+// bucketAddress is a parsed bucket address.
+type bucketAddress struct {
 	bucket   string
 	folder   string // without leading and trailing slashes
 	endpoint string // host and port
@@ -30,30 +30,32 @@ const (
 	environment = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, where the node runs"
 )
 
-// parse parses an s3:// vault address. Its errors do not quote the address, because it may contain a password.
-func parse(address string) (at location, err error) {
+// parseAddress parses an s3:// vault address. Its errors do not quote the address, because it may contain a password.
+func parseAddress(address string) (at bucketAddress, err error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "s3" || u.Host == "" {
-		return at, invalid("the bucket address is malformed")
+		return at, invalidAddress("the bucket address is malformed")
 	}
 	if u.User != nil {
 		return at, secretInAddress()
 	}
 	if err := s3utils.CheckValidBucketName(u.Host); err != nil {
-		return at, invalid("bucket %q: %w", u.Host, err)
+		return at, invalidAddress("bucket %q: %w", u.Host, err)
 	}
-	at = location{
+
+	at = bucketAddress{
 		bucket:   u.Host,
 		folder:   strings.Trim(path.Clean("/"+u.Path), "/"),
 		endpoint: awsEndpoint,
 		secure:   true,
 	}
 	if at.folder == "" {
-		return at, invalid("the address of bucket %s names no folder", at.bucket)
+		return at, invalidAddress("the address of bucket %s names no folder", at.bucket)
 	}
+
 	options, err := url.ParseQuery(u.RawQuery)
 	if err != nil {
-		return at, invalid("the query parameters of s3://%s/%s are malformed", at.bucket, at.folder)
+		return at, invalidAddress("the query parameters of s3://%s/%s are malformed", at.bucket, at.folder)
 	}
 	for name, values := range options {
 		switch name {
@@ -71,21 +73,27 @@ func parse(address string) (at location, err error) {
 	return at, nil
 }
 
-func (at *location) setEndpoint(text string) error {
+func (at *bucketAddress) setEndpoint(text string) error {
 	u, err := url.Parse(text)
 	if err == nil && u.User != nil {
 		return secretInAddress()
 	}
-	if err != nil || u.Host == "" || (u.Scheme != "https" && u.Scheme != "http") || strings.Trim(u.Path, "/") != "" ||
-		u.RawQuery != "" {
-		return invalid("the endpoint of bucket %s is not of the form https://HOST:PORT", at.bucket)
+	if err != nil || !isServerURL(u) {
+		return invalidAddress("the endpoint of bucket %s is not of the form https://HOST:PORT", at.bucket)
 	}
 	at.endpoint = u.Host
 	at.secure = u.Scheme == "https"
 	return nil
 }
 
-func invalid(format string, args ...any) error {
+// isServerURL reports whether u names an HTTP or HTTPS server, without a path or a query.
+func isServerURL(u *url.URL) bool {
+	isHTTP := u.Scheme == "https" || u.Scheme == "http"
+	hasPath := strings.Trim(u.Path, "/") != ""
+	return isHTTP && u.Host != "" && !hasPath && u.RawQuery == ""
+}
+
+func invalidAddress(format string, args ...any) error {
 	return fault.Errorf(fault.InvalidArgument, format, args...).WithHint(example)
 }
 
@@ -102,11 +110,11 @@ func unknownOption(name string) error {
 			return secretInAddress()
 		}
 	}
-	return invalid("unknown bucket option %q", name)
+	return invalidAddress("unknown bucket option %q", name)
 }
 
 // server returns the server's name for messages.
-func (at location) server() string {
+func (at bucketAddress) server() string {
 	if at.secure {
 		return "https://" + at.endpoint
 	}
@@ -114,7 +122,9 @@ func (at location) server() string {
 }
 
 // connect returns an S3 client with credentials. It sends nothing to the server. Its idle connections end with ctx.
-func connect(ctx context.Context, at location, clock clock, keys *credentials.Credentials) (*minio.Client, error) {
+func connect(
+	ctx context.Context, at bucketAddress, clock storeClock, keys *credentials.Credentials,
+) (*minio.Client, error) {
 	transport, err := minio.DefaultTransport(at.secure)
 	if err != nil {
 		return nil, err
@@ -122,6 +132,7 @@ func connect(ctx context.Context, at location, clock clock, keys *credentials.Cr
 	transport.DialContext = clock.dial
 	transport.ResponseHeaderTimeout = 0 // connections have their own idle timeout
 	context.AfterFunc(ctx, transport.CloseIdleConnections)
+
 	client, err := minio.New(at.endpoint, &minio.Options{
 		Creds:      keys,
 		Secure:     at.secure,
@@ -130,7 +141,7 @@ func connect(ctx context.Context, at location, clock clock, keys *credentials.Cr
 		MaxRetries: 1, // minio's retries would reread a body that the previous connection may still be reading
 	})
 	if err != nil {
-		return nil, invalid("bucket %s at %s: %w", at.bucket, at.server(), err)
+		return nil, invalidAddress("bucket %s at %s: %w", at.bucket, at.server(), err)
 	}
 	if _, err := client.GetCreds(); err != nil {
 		return nil, fault.Errorf(fault.Unauthenticated, "bucket %s: %w", at.bucket, err).WithHint(environment)
@@ -138,28 +149,32 @@ func connect(ctx context.Context, at location, clock clock, keys *credentials.Cr
 	return client, nil
 }
 
-// keys is a credential chain that fails if it finds no credentials. A plain credentials.Chain would send unsigned
-// requests, which get misleading errors.
-type keys struct{ credentials.Chain }
+// credentialChain is a credential chain that fails if it finds no credentials. A plain credentials.Chain would send
+// unsigned requests, which get misleading errors.
+type credentialChain struct{ credentials.Chain }
 
-func newKeys() *keys {
-	// short timeout: machines outside AWS have no metadata service
+func newCredentialChain() *credentialChain {
+	// The timeout is short, because machines outside AWS have no metadata service.
 	role := &credentials.IAM{Client: &http.Client{Timeout: 5 * time.Second}}
-	return &keys{credentials.Chain{Providers: []credentials.Provider{
-		&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}, role,
-	}}}
+	providers := []credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}, role}
+	return &credentialChain{credentials.Chain{Providers: providers}}
 }
 
 var errNoCredentials = errors.New("this machine has no credentials")
 
 // RetrieveWithCredContext implements credentials.Provider.
-func (k *keys) RetrieveWithCredContext(c *credentials.CredContext) (credentials.Value, error) {
+func (k *credentialChain) RetrieveWithCredContext(c *credentials.CredContext) (credentials.Value, error) {
 	value, err := k.Chain.RetrieveWithCredContext(c)
-	if err == nil && (value.AccessKeyID == "" || value.SecretAccessKey == "") {
-		err = errNoCredentials
+	if err != nil {
+		return value, err
 	}
-	return value, err
+	if value.AccessKeyID == "" || value.SecretAccessKey == "" {
+		return value, errNoCredentials
+	}
+	return value, nil
 }
 
 // Retrieve implements credentials.Provider.
-func (k *keys) Retrieve() (credentials.Value, error) { return k.RetrieveWithCredContext(nil) }
+func (k *credentialChain) Retrieve() (credentials.Value, error) {
+	return k.RetrieveWithCredContext(nil)
+}

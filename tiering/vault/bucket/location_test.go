@@ -11,13 +11,13 @@ import (
 )
 
 func TestParse(t *testing.T) {
-	for address, want := range map[string]location{
+	for address, want := range map[string]bucketAddress{
 		"s3://bucket/tarn":                                        {"bucket", "tarn", awsEndpoint, true, ""},
 		"s3://bucket/a/tarn/?region=eu-west-1":                    {"bucket", "a/tarn", awsEndpoint, true, "eu-west-1"},
 		"s3://bucket/tarn?endpoint=https://host:9000&region=eu-1": {"bucket", "tarn", "host:9000", true, "eu-1"},
 		"s3://bucket/tarn?endpoint=http://[::1]:9000/":            {"bucket", "tarn", "[::1]:9000", false, ""},
 	} {
-		if got, err := parse(address); err != nil || got != want {
+		if got, err := parseAddress(address); err != nil || got != want {
 			t.Errorf("%s: %+v, %v; want %+v", address, got, err, want)
 		}
 	}

@@ -33,15 +33,15 @@ const (
 	lockTries  = 4
 )
 
-// lock is a vault lock that this process holds: a lease, stored as an object in the bucket.
-type lock struct {
+// bucketLock is a vault lock that this process holds: a lease, stored as an object in the bucket.
+type bucketLock struct {
 	store *Store
 	name  string
-	stop  context.CancelFunc
-	ended chan struct{}
+	stop  context.CancelFunc // stops the renewals
+	ended chan struct{}      // closed when the renewals have stopped
 
 	mu      sync.Mutex
-	renewed time.Time
+	renewed time.Time // when the last successful write began
 }
 
 // Lock implements vault.Store. Taking an exclusive lock also aborts unfinished uploads.
@@ -50,7 +50,7 @@ func (s *Store) Lock(shared bool) (unlock func(), err error) {
 	if shared {
 		prefix = sharedPrefix
 	}
-	l := &lock{store: s, name: path.Join(lockFolder, prefix+rand.Text()), ended: make(chan struct{})}
+	l := &bucketLock{store: s, name: path.Join(lockFolder, prefix+rand.Text()), ended: make(chan struct{})}
 	err = l.acquire(shared)
 	if shared && fault.IsCode(err, fault.PermissionDenied) { // the bucket is read-only
 		return func() {}, nil
@@ -58,6 +58,7 @@ func (s *Store) Lock(shared bool) (unlock func(), err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s.hold(l)
 	if !shared {
 		s.removeUploads()
@@ -65,12 +66,12 @@ func (s *Store) Lock(shared bool) (unlock func(), err error) {
 	return l.release, nil
 }
 
-func (l *lock) acquire(shared bool) error {
+func (l *bucketLock) acquire(shared bool) error {
 	for try := 1; ; try++ {
 		if err := l.write(patience); err != nil {
 			return l.store.explain("lock", l.name, err)
 		}
-		free, err := l.free(shared)
+		free, err := l.isUncontended(shared)
 		if free {
 			return nil
 		}
@@ -88,24 +89,27 @@ func (l *lock) acquire(shared bool) error {
 }
 
 // write writes the lock object, which the server timestamps.
-func (l *lock) write(limit time.Duration) error {
-	ctx := context.WithoutCancel(l.store.ctx)
-	began := l.store.clock.now()
-	err := l.store.retryIn(ctx, limit, func() error {
-		_, err := l.store.client.PutObject(ctx, l.store.bucket, l.store.key(l.name), http.NoBody, 0, "", hashOf(nil),
-			minio.PutObjectOptions{DisableContentSha256: true})
+func (l *bucketLock) write(limit time.Duration) error {
+	s := l.store
+	ctx := context.WithoutCancel(s.ctx)
+	began := s.clock.now()
+	err := s.retryIn(ctx, limit, func() error {
+		options := minio.PutObjectOptions{DisableContentSha256: true}
+		_, err := s.client.PutObject(ctx, s.bucket, s.key(l.name), http.NoBody, 0, "", hashOf(nil), options)
 		return err
 	})
-	if err == nil {
-		l.mu.Lock()
-		l.renewed = began
-		l.mu.Unlock()
+	if err != nil {
+		return err
 	}
-	return err
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.renewed = began
+	return nil
 }
 
-// free reports whether no other lock conflicts, and removes stale locks.
-func (l *lock) free(shared bool) (bool, error) {
+// isUncontended reports whether no other lock conflicts, and removes stale locks.
+func (l *bucketLock) isUncontended(shared bool) (bool, error) {
 	var all []minio.ObjectInfo
 	err := l.store.retry(patience, func() (err error) {
 		all, err = l.store.list(lockFolder, 0)
@@ -114,16 +118,20 @@ func (l *lock) free(shared bool) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	var now time.Time
+
+	var now time.Time // on the server's clock
 	for _, o := range all {
 		if path.Base(o.Key) == path.Base(l.name) {
 			now = o.LastModified
 		}
 	}
+
 	free := !now.IsZero()
 	for _, o := range all {
+		isOwn := path.Base(o.Key) == path.Base(l.name)
+		isCompatible := shared && strings.HasPrefix(path.Base(o.Key), sharedPrefix)
 		switch {
-		case path.Base(o.Key) == path.Base(l.name), shared && strings.HasPrefix(path.Base(o.Key), sharedPrefix):
+		case isOwn || isCompatible:
 		case now.Sub(o.LastModified) > staleAfter:
 			err = l.store.remove(l.store.ctx, o.Key)
 			free = free && err == nil
@@ -135,7 +143,7 @@ func (l *lock) free(shared bool) (bool, error) {
 }
 
 // hold renews a lock until it is released.
-func (s *Store) hold(l *lock) {
+func (s *Store) hold(l *bucketLock) {
 	ctx, stop := context.WithCancel(context.WithoutCancel(s.ctx))
 	l.stop = stop
 	s.mu.Lock()
@@ -150,14 +158,14 @@ func (s *Store) hold(l *lock) {
 }
 
 // valid reports whether the lock was renewed in time, and so is still held.
-func (l *lock) valid() bool {
+func (l *bucketLock) valid() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.store.clock.now().Sub(l.renewed) < lostAfter
 }
 
 // release releases a lock. It waits for a running renewal, which would otherwise recreate the lock.
-func (l *lock) release() {
+func (l *bucketLock) release() {
 	l.stop()
 	<-l.ended
 	l.store.mu.Lock()
@@ -167,7 +175,7 @@ func (l *lock) release() {
 }
 
 // remove deletes the lock object. If that fails, the lock eventually becomes stale.
-func (l *lock) remove() {
+func (l *bucketLock) remove() {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(l.store.ctx), abortPatience)
 	defer cancel()
 	_ = l.store.remove(ctx, l.store.key(l.name))
@@ -180,7 +188,7 @@ func (s *Store) checkLocks() error {
 	for l := range s.locks {
 		if !l.valid() {
 			return fault.Errorf(fault.Unavailable,
-				"the lock of %s was lost, because the server could not be reached for %v", s.at(""), lostAfter).
+				"the lock of %s was lost, because the server could not be reached for %v", s.objectURL(""), lostAfter).
 				WithHint("run the command again")
 		}
 	}

@@ -20,9 +20,11 @@ const (
 	markHeader = "Tarn-Upload"
 )
 
-func (u *upload) options() minio.PutObjectOptions {
-	// because we compute it
-	return minio.PutObjectOptions{UserMetadata: map[string]string{markHeader: u.mark}, DisableContentSha256: true}
+func (u *objectUpload) options() minio.PutObjectOptions {
+	return minio.PutObjectOptions{
+		UserMetadata:         map[string]string{markHeader: u.mark},
+		DisableContentSha256: true, // the upload computes the hash itself
+	}
 }
 
 // errUnclear means that a request may or may not have created the object.
@@ -30,7 +32,7 @@ var errUnclear = errors.New("the uploaded object is not visible yet")
 
 // publish completes an upload, which creates the S3 object, unless the name exists. Servers without conditional writes
 // get an unconditional write, which may replace an object that another process has written since Create.
-func (u *upload) publish(write func(minio.PutObjectOptions) error) error {
+func (u *objectUpload) publish(write func(minio.PutObjectOptions) error) error {
 	options := u.options()
 	options.SetMatchETagExcept("*")
 	attempts := 0
@@ -38,14 +40,15 @@ func (u *upload) publish(write func(minio.PutObjectOptions) error) error {
 		attempts++
 		err := write(options)
 		response := minio.ToErrorResponse(err)
+		uploadIsGone := response.Code == minio.NoSuchUpload
+		nameIsTaken := response.StatusCode == http.StatusPreconditionFailed
 		switch {
-		case response.Code == minio.NoSuchUpload && attempts == 1:
+		case uploadIsGone && attempts == 1:
 			return err
 		case response.StatusCode == http.StatusNotImplemented:
 			options = u.options()
 			return errUnclear
-		case err == errUnclear, response.StatusCode == http.StatusPreconditionFailed,
-			response.Code == minio.NoSuchUpload:
+		case err == errUnclear || nameIsTaken || uploadIsGone: // an earlier attempt may have succeeded
 			return u.checkPublished()
 		}
 		return err
@@ -54,7 +57,7 @@ func (u *upload) publish(write func(minio.PutObjectOptions) error) error {
 
 // checkPublished checks after an ambiguous response that the S3 object exists and comes from this upload, not from
 // another writer.
-func (u *upload) checkPublished() error {
+func (u *objectUpload) checkPublished() error {
 	info, err := u.store.client.StatObject(u.store.ctx, u.store.bucket, u.store.key(u.name), minio.StatObjectOptions{})
 	switch {
 	case minio.ToErrorResponse(err).StatusCode == http.StatusNotFound:
@@ -62,28 +65,29 @@ func (u *upload) checkPublished() error {
 	case err != nil:
 		return err
 	case info.Metadata.Get("X-Amz-Meta-"+markHeader) != u.mark:
-		return &fs.PathError{Op: "create", Path: u.store.at(u.name), Err: fs.ErrExist}
+		return &fs.PathError{Op: "create", Path: u.store.objectURL(u.name), Err: fs.ErrExist}
 	}
 	return nil
 }
 
-func (u *upload) putWhole(options minio.PutObjectOptions) error {
-	_, err := u.store.client.PutObject(u.store.ctx, u.store.bucket, u.store.key(u.name), bytes.NewReader(u.part),
-		int64(len(u.part)), "", hashOf(u.part), options)
+func (u *objectUpload) putWhole(options minio.PutObjectOptions) error {
+	s := u.store
+	body := bytes.NewReader(u.part)
+	_, err := s.client.PutObject(s.ctx, s.bucket, s.key(u.name), body, body.Size(), "", hashOf(u.part), options)
 	return err
 }
 
-func (u *upload) complete(options minio.PutObjectOptions) error {
+func (u *objectUpload) complete(options minio.PutObjectOptions) error {
 	parts := make([]minio.CompletePart, len(u.sent))
 	for i, part := range u.sent {
 		parts[i] = *part
 	}
 	options.UserMetadata = nil // already set when the upload was created
-	_, err := u.store.client.CompleteMultipartUpload(
-		u.store.ctx, u.store.bucket, u.store.key(u.name), u.id, parts, options,
-	)
-	if err == nil { // a server may report success while an earlier request is still running
-		err = errUnclear
+
+	s := u.store
+	if _, err := s.client.CompleteMultipartUpload(s.ctx, s.bucket, s.key(u.name), u.id, parts, options); err != nil {
+		return err
 	}
-	return err
+	// A server may report success while an earlier request is still running, so the caller must check the object.
+	return errUnclear
 }

@@ -21,7 +21,7 @@ type Server struct {
 
 // Check rejects an invalid endpoint. The error does not quote it, because it may contain a password.
 func (s Server) Check() error {
-	if new(location).setEndpoint(s.Endpoint) != nil {
+	if new(bucketAddress).setEndpoint(s.Endpoint) != nil {
 		return fault.Errorf(fault.InvalidArgument,
 			"an endpoint must have the form https://HOST:PORT, without credentials or a path")
 	}
@@ -43,12 +43,12 @@ func (s Server) Connect(ctx context.Context, bucket string) (*Remote, error) {
 	if err := s3utils.CheckValidBucketName(bucket); err != nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "bucket %.80q: %w", bucket, err)
 	}
-	at := location{bucket: bucket, region: s.Region}
+	at := bucketAddress{bucket: bucket, region: s.Region}
 	if err := at.setEndpoint(s.Endpoint); err != nil {
 		return nil, err
 	}
 	client, err := connect(ctx, at, wallClock, credentials.NewStaticV4(s.KeyID, s.Secret, ""))
-	return &Remote{&Store{ctx: ctx, client: minio.Core{Client: client}, location: at, clock: wallClock}}, err
+	return &Remote{&Store{ctx: ctx, client: minio.Core{Client: client}, bucketAddress: at, clock: wallClock}}, err
 }
 
 // List returns up to limit objects with a prefix, in the order of their keys, after a key.
@@ -56,12 +56,8 @@ func (r *Remote) List(prefix, after string, limit int) (entries []Entry, _ error
 	s := r.store
 	err := s.retry(openPatience, func() error {
 		entries = nil
-		for o := range s.client.ListObjectsIter(s.ctx, s.bucket, minio.ListObjectsOptions{
-			Prefix:     prefix,
-			StartAfter: after,
-			Recursive:  true,
-			MaxKeys:    limit,
-		}) {
+		options := minio.ListObjectsOptions{Prefix: prefix, StartAfter: after, Recursive: true, MaxKeys: limit}
+		for o := range s.client.ListObjectsIter(s.ctx, s.bucket, options) {
 			entries = append(entries, Entry{o.Key, o.ETag, o.Size})
 			if o.Err != nil || len(entries) == limit {
 				return o.Err
@@ -75,7 +71,7 @@ func (r *Remote) List(prefix, after string, limit int) (entries []Entry, _ error
 // Open returns the content of a listed object. Reads fail with fault.Conflict if it has been overwritten or deleted.
 func (r *Remote) Open(e Entry) vault.Source {
 	ctx, cancel := context.WithCancel(r.store.ctx)
-	return &source{store: r.store, name: e.Key, etag: e.ETag, size: e.Size, ctx: ctx, close: cancel}
+	return &objectReader{store: r.store, name: e.Key, etag: e.ETag, size: e.Size, ctx: ctx, close: cancel}
 }
 
 // Put creates or overwrites an object. It ends only with body, so that it can abort the upload after a cancellation.
@@ -88,7 +84,7 @@ func (r *Remote) Put(key, contentType string, body io.Reader) error {
 		DisableContentSha256: true,
 	}
 	_, err := s.client.Client.PutObject(context.WithoutCancel(s.ctx), s.bucket, key, &limitedBody{r: body}, -1, options)
-	return s.explain("write", key, reason(err))
+	return s.explain("write", key, withoutURL(err))
 }
 
 // limitedBody fails before the last possible part is full, because the client would complete the upload without the
@@ -114,14 +110,15 @@ func (s *Store) explainRemote(op, key string, err error) error {
 	case response.Code == minio.NoSuchBucket:
 		return fault.Errorf(fault.TableNotFound, "the remote has no bucket %q", s.bucket)
 	case op == "read" && (status == http.StatusNotFound || status == http.StatusPreconditionFailed):
-		return fault.Errorf(fault.Conflict, "%s was overwritten or deleted while it was read", s.at(key)).
+		return fault.Errorf(fault.Conflict, "%s was overwritten or deleted while it was read", s.objectURL(key)).
 			WithHint("run the statement again")
 	case status == http.StatusForbidden:
-		return fault.Errorf(fault.PermissionDenied, "%s %s: the remote denies access: %w", op, s.at(key), err).
+		return fault.Errorf(fault.PermissionDenied, "%s %s: the remote denies access: %w", op, s.objectURL(key), err).
 			WithHint("an administrator can check its credentials: tarn remote list")
-	case !transient(err):
-		return fault.Errorf(fault.InvalidArgument, "%s %s: the remote rejects the request: %w", op, s.at(key), err)
+	case !isTransient(err):
+		return fault.Errorf(fault.InvalidArgument, "%s %s: the remote rejects the request: %w",
+			op, s.objectURL(key), err)
 	}
-	return fault.Errorf(fault.Unavailable, "%s %s: %w", op, s.at(key), err).
+	return fault.Errorf(fault.Unavailable, "%s %s: %w", op, s.objectURL(key), err).
 		WithHint("check that the node reaches the remote, then try again")
 }

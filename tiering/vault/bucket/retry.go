@@ -16,50 +16,50 @@ const patience = time.Minute // time limit for a server that keeps failing
 
 var backoff = retry.Policy{Delay: 100 * time.Millisecond, MaxDelay: 5 * time.Second, Jitter: true}
 
-// clock holds the time functions and timeouts, so that tests can replace them.
-type clock struct {
+// storeClock holds the time functions and timeouts, so that tests can replace them.
+type storeClock struct {
 	now     func() time.Time
 	sleep   func(context.Context, time.Duration) error
 	silence time.Duration // idle timeout of a connection
 }
 
-var wallClock = clock{now: time.Now, sleep: retry.Sleep, silence: 30 * time.Second}
+var wallClock = storeClock{now: time.Now, sleep: retry.Sleep, silence: 30 * time.Second}
 
-// retries is the backoff state for retrying one S3 request.
-type retries struct {
-	clock
+// retryState is the backoff state for retrying one S3 request.
+type retryState struct {
+	storeClock
 	limit    time.Duration // maximum time without progress
 	since    time.Time     // time of the last progress
 	failures int
 }
 
-func (c clock) retries(limit time.Duration) *retries {
-	return &retries{clock: c, limit: limit, since: c.now()}
+func (c storeClock) newRetryState(limit time.Duration) *retryState {
+	return &retryState{storeClock: c, limit: limit, since: c.now()}
 }
 
 // progress resets the backoff and the retry deadline, because the last attempt transferred some data.
-func (r *retries) progress() {
+func (r *retryState) progress() {
 	r.since = r.now()
 	r.failures = 0
 }
 
 // wait sleeps until the next attempt and returns nil, or returns err if there will be no retry.
-func (r *retries) wait(ctx context.Context, err error) error {
+func (r *retryState) wait(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if !transient(err) {
-		return reason(err)
+	if !isTransient(err) {
+		return withoutURL(err)
 	}
 	if waited := r.now().Sub(r.since); waited >= r.limit {
-		return fmt.Errorf("still failing after %v: %w", waited.Round(time.Second), reason(err))
+		return fmt.Errorf("still failing after %v: %w", waited.Round(time.Second), withoutURL(err))
 	}
 	r.failures++
 	return r.sleep(ctx, backoff.Backoff(r.failures))
 }
 
-// reason strips the request's method and URL from an error, for readability.
-func reason(err error) error {
+// withoutURL strips the request's method and URL from an error, for readability.
+func withoutURL(err error) error {
 	var request *url.Error
 	if errors.As(err, &request) {
 		return request.Err
@@ -76,7 +76,7 @@ func (s *Store) retry(limit time.Duration, try func() error) error {
 }
 
 func (s *Store) retryIn(ctx context.Context, limit time.Duration, try func() error) error {
-	r := s.clock.retries(limit)
+	r := s.clock.newRetryState(limit)
 	for {
 		err := try()
 		if err == nil {
@@ -88,23 +88,23 @@ func (s *Store) retryIn(ctx context.Context, limit time.Duration, try func() err
 	}
 }
 
-// conn is a connection with an idle timeout. A request may take any time while bytes are transferred.
-type conn struct {
+// idleTimeoutConn is a connection with an idle timeout. A request may take any time while bytes are transferred.
+type idleTimeoutConn struct {
 	net.Conn
 	silence time.Duration
 }
 
-func (c clock) dial(ctx context.Context, network, address string) (net.Conn, error) {
+func (c storeClock) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	dialer := net.Dialer{Timeout: c.silence}
 	connected, err := dialer.DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
-	return &conn{connected, c.silence}, nil
+	return &idleTimeoutConn{connected, c.silence}, nil
 }
 
 // Read implements net.Conn. Progress of a write also extends the deadline of a pending read.
-func (c *conn) Read(p []byte) (int, error) {
+func (c *idleTimeoutConn) Read(p []byte) (int, error) {
 	if err := c.SetDeadline(time.Now().Add(c.silence)); err != nil {
 		return 0, err
 	}
@@ -112,7 +112,7 @@ func (c *conn) Read(p []byte) (int, error) {
 }
 
 // Write implements net.Conn.
-func (c *conn) Write(p []byte) (int, error) {
+func (c *idleTimeoutConn) Write(p []byte) (int, error) {
 	if err := c.SetDeadline(time.Now().Add(c.silence)); err != nil {
 		return 0, err
 	}

@@ -21,7 +21,8 @@ const (
 	maxRuns  = 4
 )
 
-// source is an S3 object that is open for reading. Its readahead equals the number of bytes read sequentially so far:
+// objectReader is an S3 object that is open for reading. Its readahead equals the number of bytes read sequentially so
+// far:
 //
 //	read        requested
 //	0-4K        0-64K
@@ -30,7 +31,7 @@ const (
 //	900M-900.1M 900M-900.1M, and the previous run is retained
 //
 // A small random read thus costs one small request, and a long sequential read saturates the network.
-type source struct {
+type objectReader struct {
 	store *Store
 	name  string
 	etag  string
@@ -39,25 +40,25 @@ type source struct {
 	close context.CancelFunc
 
 	mu   sync.Mutex
-	runs []*run // most recently used last
+	runs []*sequentialRun // most recently used last
 }
 
-// run is the readahead state for one sequential read of an S3 object.
-type run struct {
+// sequentialRun is the readahead state for one sequential read of an S3 object.
+type sequentialRun struct {
 	start  int64
-	end    int64    // end offset of the last chunk
-	chunks []*chunk // without gaps
+	end    int64         // end offset of the last chunk
+	chunks []*rangeChunk // without gaps
 }
 
-// chunk is the response to one S3 range request.
-type chunk struct {
+// rangeChunk is the response to one S3 range request.
+type rangeChunk struct {
 	offset int64
 	data   []byte
 	err    error
 	done   chan struct{}
 }
 
-func (c *chunk) end() int64 { return c.offset + int64(len(c.data)) }
+func (c *rangeChunk) end() int64 { return c.offset + int64(len(c.data)) }
 
 // Open implements vault.Store.
 func (s *Store) Open(name string) (vault.Source, error) {
@@ -66,22 +67,22 @@ func (s *Store) Open(name string) (vault.Source, error) {
 		return nil, s.explain("open", name, err)
 	}
 	ctx, cancel := context.WithCancel(s.ctx)
-	return &source{store: s, name: name, etag: info.ETag, size: info.Size, ctx: ctx, close: cancel}, nil
+	return &objectReader{store: s, name: name, etag: info.ETag, size: info.Size, ctx: ctx, close: cancel}, nil
 }
 
 // Size implements vault.Source.
-func (s *source) Size() int64 { return s.size }
+func (s *objectReader) Size() int64 { return s.size }
 
 // Close implements vault.Source. Pending reads fail.
-func (s *source) Close() error {
+func (s *objectReader) Close() error {
 	s.close()
 	return nil
 }
 
 // ReadAt implements vault.Source.
-func (s *source) ReadAt(p []byte, offset int64) (n int, err error) {
+func (s *objectReader) ReadAt(p []byte, offset int64) (n int, err error) {
 	if offset < 0 {
-		return 0, fmt.Errorf("read %s: offset %d is negative", s.store.at(s.name), offset)
+		return 0, fmt.Errorf("read %s: offset %d is negative", s.store.objectURL(s.name), offset)
 	}
 	for n < len(p) {
 		at := offset + int64(n)
@@ -99,7 +100,7 @@ func (s *source) ReadAt(p []byte, offset int64) (n int, err error) {
 }
 
 // chunkAt returns the S3 range request that covers offset, for a read of size bytes, and starts readahead.
-func (s *source) chunkAt(offset, size int64) *chunk {
+func (s *objectReader) chunkAt(offset, size int64) *rangeChunk {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := s.runAt(offset)
@@ -111,16 +112,17 @@ func (s *source) chunkAt(offset, size int64) *chunk {
 		s.request(r, read)
 	}
 
-	i := slices.IndexFunc(r.chunks, func(c *chunk) bool { return c.end() > offset })
+	i := slices.IndexFunc(r.chunks, func(c *rangeChunk) bool { return c.end() > offset })
 	c := r.chunks[i]
 	r.chunks = slices.Delete(r.chunks, 0, max(i-1, 0)) // keep one extra chunk for slower readers
 	return c
 }
 
 // runAt returns the sequential read range that contains offset or ends there, or starts a new range.
-func (s *source) runAt(offset int64) *run {
+func (s *objectReader) runAt(offset int64) *sequentialRun {
 	for i, r := range s.runs {
-		if len(r.chunks) > 0 && r.chunks[0].offset <= offset && offset <= r.end && !r.failed() {
+		covers := len(r.chunks) > 0 && r.chunks[0].offset <= offset && offset <= r.end
+		if covers && !r.failed() {
 			s.runs = append(slices.Delete(s.runs, i, i+1), r)
 			return r
 		}
@@ -128,14 +130,14 @@ func (s *source) runAt(offset int64) *run {
 	if len(s.runs) == maxRuns {
 		s.runs = slices.Delete(s.runs, 0, 1)
 	}
-	r := &run{start: offset, end: offset}
+	r := &sequentialRun{start: offset, end: offset}
 	s.runs = append(s.runs, r)
 	return r
 }
 
 // failed reports whether any S3 range request of a sequential read has failed. The next reader retries it.
-func (r *run) failed() bool {
-	return slices.ContainsFunc(r.chunks, func(c *chunk) bool {
+func (r *sequentialRun) failed() bool {
+	return slices.ContainsFunc(r.chunks, func(c *rangeChunk) bool {
 		select {
 		case <-c.done:
 			return c.err != nil
@@ -146,9 +148,9 @@ func (r *run) failed() bool {
 }
 
 // request starts a range request for the next size bytes of a sequential read.
-func (s *source) request(r *run, size int64) {
+func (s *objectReader) request(r *sequentialRun, size int64) {
 	size = min(max(size, minChunk), maxChunk, s.size-r.end)
-	c := &chunk{offset: r.end, data: make([]byte, size), done: make(chan struct{})}
+	c := &rangeChunk{offset: r.end, data: make([]byte, size), done: make(chan struct{})}
 	r.end = c.end()
 	r.chunks = append(r.chunks, c)
 	go func() {
@@ -158,9 +160,9 @@ func (s *source) request(r *run, size int64) {
 }
 
 // fetch downloads a byte range of the S3 object. After an error it resumes at the first missing byte.
-func (s *source) fetch(c *chunk) error {
+func (s *objectReader) fetch(c *rangeChunk) error {
 	got := 0
-	attempts := s.store.clock.retries(patience)
+	attempts := s.store.clock.newRetryState(patience)
 	for {
 		n, err := s.get(c.data[got:], c.offset+int64(got))
 		got += n
@@ -177,12 +179,13 @@ func (s *source) fetch(c *chunk) error {
 }
 
 // get sends one range request. The server rejects it if the object has been replaced.
-func (s *source) get(p []byte, offset int64) (int, error) {
+func (s *objectReader) get(p []byte, offset int64) (int, error) {
 	var options minio.GetObjectOptions
 	err := errors.Join(options.SetRange(offset, offset+int64(len(p))-1), options.SetMatchETag(s.etag))
 	if err != nil {
 		return 0, err
 	}
+
 	body, _, header, err := s.store.client.GetObject(s.ctx, s.store.bucket, s.store.key(s.name), options)
 	if err != nil {
 		return 0, err

@@ -23,17 +23,17 @@ const (
 	abortPatience = 10 * time.Second
 )
 
-// upload writes an S3 object as a multipart upload. It has at most partsInFlight+1 parts in memory. An object of at
-// most one part is sent in a single request.
-type upload struct {
+// objectUpload writes an S3 object as a multipart upload. It has at most partsInFlight+1 parts in memory. An object of
+// at most one part is sent in a single request.
+type objectUpload struct {
 	store *Store
 	name  string
-	mark  string
+	mark  string // random value of markHeader
 	id    string // multipart upload id; empty while the first part is filled
 	ended bool
 
-	part  []byte      // being filled
-	free  chan []byte // buffers
+	part  []byte      // the part that is being filled
+	free  chan []byte // unused buffers; nil stands for one that is not allocated yet
 	sent  []*minio.CompletePart
 	group *errgroup.Group // uploads the parts in flight
 	ctx   context.Context // canceled when a part fails
@@ -48,7 +48,8 @@ func (s *Store) Create(name string) (vault.Object, error) {
 	if err := s.checkAbsent(name); err != nil {
 		return nil, err
 	}
-	u := &upload{store: s, name: name, mark: rand.Text(), free: make(chan []byte, partsInFlight+1)}
+
+	u := &objectUpload{store: s, name: name, mark: rand.Text(), free: make(chan []byte, partsInFlight+1)}
 	for range partsInFlight {
 		u.free <- nil
 	}
@@ -59,7 +60,7 @@ func (s *Store) Create(name string) (vault.Object, error) {
 }
 
 // Write implements vault.Object.
-func (u *upload) Write(p []byte) (n int, err error) {
+func (u *objectUpload) Write(p []byte) (n int, err error) {
 	for n < len(p) {
 		if len(u.part) == partBytes {
 			if err := u.send(); err != nil {
@@ -74,7 +75,7 @@ func (u *upload) Write(p []byte) (n int, err error) {
 }
 
 // send uploads the current part of a multipart upload in the background, and waits for an empty buffer.
-func (u *upload) send() error {
+func (u *objectUpload) send() error {
 	if err := u.start(); err != nil {
 		return err
 	}
@@ -90,15 +91,16 @@ func (u *upload) send() error {
 }
 
 // start begins sending the current part of a multipart upload, and creates the upload if necessary.
-func (u *upload) start() error {
+func (u *objectUpload) start() error {
 	if u.id == "" {
 		if err := u.begin(); err != nil {
 			return err
 		}
 	}
 	if len(u.sent) == maxParts {
-		return fault.Errorf(fault.LimitExceeded, "%s would be larger than 160 GB", u.store.at(u.name))
+		return fault.Errorf(fault.LimitExceeded, "%s would be larger than 160 GB", u.store.objectURL(u.name))
 	}
+
 	part := &minio.CompletePart{PartNumber: len(u.sent) + 1}
 	u.sent = append(u.sent, part)
 	body := u.part
@@ -111,7 +113,7 @@ func (u *upload) start() error {
 	return nil
 }
 
-func (u *upload) begin() error {
+func (u *objectUpload) begin() error {
 	return u.store.retry(patience, func() (err error) {
 		u.id, err = u.store.client.NewMultipartUpload(u.ctx, u.store.bucket, u.store.key(u.name), u.options())
 		return err
@@ -119,28 +121,28 @@ func (u *upload) begin() error {
 }
 
 // put uploads one part of a multipart upload. The server verifies its hash.
-func (u *upload) put(part *minio.CompletePart, body []byte) error {
+func (u *objectUpload) put(part *minio.CompletePart, body []byte) error {
 	options := minio.PutObjectPartOptions{Sha256Hex: hashOf(body), DisableContentSha256: true}
-	return u.store.retryIn(u.ctx, patience, func() error {
-		r := &reader{rest: body}
-		defer r.end()
-		done, err := u.store.client.PutObjectPart(
-			u.ctx, u.store.bucket, u.store.key(u.name), u.id, part.PartNumber, r, int64(len(body)), options,
-		)
+	s := u.store
+	size := int64(len(body))
+	return s.retryIn(u.ctx, patience, func() error {
+		r := &detachableBody{rest: body}
+		defer r.detach()
+		done, err := s.client.PutObjectPart(u.ctx, s.bucket, s.key(u.name), u.id, part.PartNumber, r, size, options)
 		part.ETag = done.ETag
 		return err
 	})
 }
 
-// reader is an HTTP request body that can be detached from its buffer by calling end. The HTTP transport may keep
-// reading after the response, when the buffer is already reused.
-type reader struct {
+// detachableBody is an HTTP request body that can be detached from its buffer by calling detach. The HTTP transport may
+// keep reading after the response, when the buffer is already reused.
+type detachableBody struct {
 	mu   sync.Mutex
 	rest []byte
 }
 
 // Read implements io.Reader.
-func (r *reader) Read(p []byte) (int, error) {
+func (r *detachableBody) Read(p []byte) (int, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.rest) == 0 {
@@ -151,7 +153,7 @@ func (r *reader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-func (r *reader) end() {
+func (r *detachableBody) detach() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.rest = nil
@@ -163,7 +165,7 @@ func hashOf(body []byte) string {
 }
 
 // Commit implements vault.Object.
-func (u *upload) Commit() error {
+func (u *objectUpload) Commit() error {
 	err := u.commit()
 	if err != nil {
 		return errors.Join(u.store.explain("write", u.name, err), u.Abort())
@@ -173,7 +175,7 @@ func (u *upload) Commit() error {
 	return nil
 }
 
-func (u *upload) commit() error {
+func (u *objectUpload) commit() error {
 	if err := u.store.checkLocks(); err != nil {
 		return err
 	}
@@ -192,7 +194,7 @@ func (u *upload) commit() error {
 }
 
 // Abort implements vault.Object.
-func (u *upload) Abort() error {
+func (u *objectUpload) Abort() error {
 	if u.ended {
 		return nil
 	}

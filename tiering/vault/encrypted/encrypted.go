@@ -38,8 +38,8 @@ func NewKey() string {
 	return key.String()
 }
 
-// store encrypts the objects of another store.
-type store struct {
+// encryptedStore encrypts the objects of another store.
+type encryptedStore struct {
 	vault.Store
 	key     *age.X25519Identity
 	checked atomic.Bool // the key has been verified against the vault
@@ -53,19 +53,19 @@ func New(s vault.Store, key string) (vault.Store, error) {
 		return nil, fault.Errorf(fault.InvalidArgument, "the vault's encryption key is malformed").
 			WithHint("give the line that begins with AGE-SECRET-KEY-1")
 	}
-	return &store{Store: s, key: parsed}, nil
+	return &encryptedStore{Store: s, key: parsed}, nil
 }
 
 // MAC implements vault.Keyed with HMAC-SHA256. Encryption alone does not authenticate an object, because age encrypts
 // to a public key.
-func (s *store) MAC(text []byte) []byte {
+func (s *encryptedStore) MAC(text []byte) []byte {
 	mac := hmac.New(sha256.New, []byte("tarn vault mac\x00"+s.key.String()))
 	mac.Write(text)
 	return mac.Sum(nil)
 }
 
 // Parallel implements vault.Remote.
-func (s *store) Parallel() int {
+func (s *encryptedStore) Parallel() int {
 	if remote, ok := s.Store.(vault.Remote); ok {
 		return remote.Parallel()
 	}
@@ -73,7 +73,7 @@ func (s *store) Parallel() int {
 }
 
 // Create implements vault.Store.
-func (s *store) Create(name string) (vault.Object, error) {
+func (s *encryptedStore) Create(name string) (vault.Object, error) {
 	o, err := s.Store.Create(name + Suffix)
 	if err != nil {
 		return nil, err
@@ -82,17 +82,17 @@ func (s *store) Create(name string) (vault.Object, error) {
 	if err != nil {
 		return nil, errors.Join(err, o.Abort())
 	}
-	return &object{WriteCloser: w, to: o}, nil
+	return &encryptingObject{WriteCloser: w, to: o}, nil
 }
 
-// object is a vault object that is encrypted as it is written.
-type object struct {
+// encryptingObject is a vault object that is encrypted as it is written.
+type encryptingObject struct {
 	io.WriteCloser
 	to vault.Object
 }
 
 // Commit implements vault.Object.
-func (o *object) Commit() error {
+func (o *encryptingObject) Commit() error {
 	if err := o.Close(); err != nil { // it writes the last block
 		return errors.Join(err, o.Abort())
 	}
@@ -100,23 +100,23 @@ func (o *object) Commit() error {
 }
 
 // Abort implements vault.Object.
-func (o *object) Abort() error { return o.to.Abort() }
+func (o *encryptingObject) Abort() error { return o.to.Abort() }
 
 // Open implements vault.Store.
-func (s *store) Open(name string) (vault.Source, error) {
+func (s *encryptedStore) Open(name string) (vault.Source, error) {
 	src, err := s.Store.Open(name + Suffix)
 	if err != nil {
 		return nil, err
 	}
-	plain, size, err := age.DecryptReaderAt(reader{src}, src.Size(), s.key)
+	plain, size, err := age.DecryptReaderAt(errorTaggingReader{src}, src.Size(), s.key)
 	if err != nil {
 		return nil, errors.Join(explain(name, err), src.Close())
 	}
-	return &source{plain: plain, Closer: src, name: name, size: size}, nil
+	return &decryptingSource{plain: plain, Closer: src, name: name, size: size}, nil
 }
 
-// source is an open vault object that is decrypted as it is read.
-type source struct {
+// decryptingSource is an open vault object that is decrypted as it is read.
+type decryptingSource struct {
 	plain io.ReaderAt
 	io.Closer
 	name string
@@ -124,10 +124,10 @@ type source struct {
 }
 
 // Size implements vault.Source.
-func (s *source) Size() int64 { return s.size }
+func (s *decryptingSource) Size() int64 { return s.size }
 
 // ReadAt implements vault.Source.
-func (s *source) ReadAt(p []byte, offset int64) (int, error) {
+func (s *decryptingSource) ReadAt(p []byte, offset int64) (int, error) {
 	if offset >= s.size {
 		return 0, io.EOF
 	}
@@ -138,15 +138,15 @@ func (s *source) ReadAt(p []byte, offset int64) (int, error) {
 	return n, explain(s.name, err)
 }
 
-// reader tags errors of the underlying store, because all other errors mean corruption.
-type reader struct{ io.ReaderAt }
+// errorTaggingReader tags errors of the underlying store, because all other errors mean corruption.
+type errorTaggingReader struct{ io.ReaderAt }
 
 type readError struct{ error }
 
 func (e readError) Unwrap() error { return e.error }
 
 // ReadAt implements io.ReaderAt.
-func (r reader) ReadAt(p []byte, offset int64) (int, error) {
+func (r errorTaggingReader) ReadAt(p []byte, offset int64) (int, error) {
 	n, err := r.ReaderAt.ReadAt(p, offset)
 	if err != nil && err != io.EOF {
 		err = readError{err}
@@ -170,7 +170,7 @@ func explain(name string, err error) error {
 
 // List implements vault.Store. The first call tries the key with an object, because a vault whose volumes cannot be
 // read would look empty.
-func (s *store) List(folder string) (names []string, err error) {
+func (s *encryptedStore) List(folder string) (names []string, err error) {
 	all, err := s.Store.List(folder)
 	if err != nil {
 		return nil, err
@@ -181,13 +181,13 @@ func (s *store) List(folder string) (names []string, err error) {
 		}
 	}
 	if len(names) > 0 && !s.checked.Load() {
-		err = s.check(path.Join(folder, names[len(names)-1]))
+		err = s.checkKey(path.Join(folder, names[len(names)-1]))
 	}
 	return names, err
 }
 
-// check returns an error if an object was encrypted with a different key. It ignores corruption.
-func (s *store) check(name string) error {
+// checkKey returns an error if an object was encrypted with a different key. It ignores corruption.
+func (s *encryptedStore) checkKey(name string) error {
 	src, err := s.Open(name)
 	if fault.IsCode(err, fault.InvalidArgument) {
 		return err
@@ -200,4 +200,4 @@ func (s *store) check(name string) error {
 }
 
 // Remove implements vault.Store.
-func (s *store) Remove(name string) error { return s.Store.Remove(name + Suffix) }
+func (s *encryptedStore) Remove(name string) error { return s.Store.Remove(name + Suffix) }

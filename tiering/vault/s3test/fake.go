@@ -14,8 +14,8 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 )
 
-// fake adds the parts of S3 that vaults need and gofakes3 lacks.
-type fake struct {
+// fakeServer adds the parts of S3 that vaults need and gofakes3 lacks.
+type fakeServer struct {
 	objects   *s3mem.Backend
 	library   http.Handler
 	hadUpload atomic.Bool
@@ -30,13 +30,13 @@ func (s *Server) startFake(t testing.TB) {
 		t.Fatal(err)
 	}
 
-	server := httptest.NewServer(&fake{objects: objects, library: gofakes3.New(objects).Server()})
+	server := httptest.NewServer(&fakeServer{objects: objects, library: gofakes3.New(objects).Server()})
 	t.Cleanup(server.Close)
 	s.server = transportTo("tcp", server.Listener.Addr().String())
 }
 
 // ServeHTTP implements http.Handler.
-func (f *fake) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (f *fakeServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	isAboutUploads := r.URL.Query().Has("uploads")
 	if isAboutUploads && r.Method == http.MethodPost {
 		f.hadUpload.Store(true)
@@ -52,7 +52,7 @@ func (f *fake) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // meetsCondition checks the condition of a read, or of the completion of an upload. gofakes3 checks that of a PUT.
-func (f *fake) meetsCondition(r *http.Request) bool {
+func (f *fakeServer) meetsCondition(r *http.Request) bool {
 	object, err := f.objects.HeadObject(bucketName, strings.TrimPrefix(r.URL.Path, "/"+bucketName+"/"))
 	if err != nil { // there is no such object
 		return true

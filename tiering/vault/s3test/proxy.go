@@ -26,17 +26,16 @@ const (
 	Broken        // 500 InternalError
 	Unknown       // 501 NotImplemented
 	Denied        // 403 AccessDenied
-	// 409 ExistingObjectIsDirectory, which versitygw returns if a PUT races with a DELETE in the same directory
-	Raced
-	Reset  // the connection is reset before the server sees the request
-	Lost   // the server processes the request, but the connection is reset before the response
-	Cut    // the response is truncated
-	Silent // no response
-	Slow   // the response arrives in small pieces
+	Raced         // 409 ExistingObjectIsDirectory, as from versitygw if a PUT races with a DELETE in its directory
+	Reset         // the connection is reset before the server sees the request
+	Lost          // the server processes the request, but the connection is reset before the response
+	Cut           // the response is truncated
+	Silent        // no response
+	Slow          // the response arrives in small pieces
 )
 
-// proxy is a fault-injecting HTTP proxy in front of the S3 server.
-type proxy struct {
+// faultProxy is a fault-injecting HTTP proxy in front of the S3 server.
+type faultProxy struct {
 	server   *http.Transport // connections to the server
 	mu       sync.Mutex
 	fail     func(*http.Request) Fault
@@ -46,19 +45,19 @@ type proxy struct {
 
 // Fail sets the function that chooses the fault for each request; nil injects none. The function may be called
 // concurrently.
-func (p *proxy) Fail(fail func(*http.Request) Fault) {
+func (p *faultProxy) Fail(fail func(*http.Request) Fault) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.fail = fail
 }
 
 // Requests returns the number of requests so far.
-func (p *proxy) Requests() int64 { return p.requests.Load() }
+func (p *faultProxy) Requests() int64 { return p.requests.Load() }
 
 // Sent returns the total bytes of all responses so far.
-func (p *proxy) Sent() int64 { return p.sent.Load() }
+func (p *faultProxy) Sent() int64 { return p.sent.Load() }
 
-func (p *proxy) faultOf(r *http.Request) Fault {
+func (p *faultProxy) faultOf(r *http.Request) Fault {
 	p.requests.Add(1)
 	p.mu.Lock()
 	fail := p.fail
@@ -71,7 +70,7 @@ func (p *proxy) faultOf(r *http.Request) Fault {
 
 type faultKey struct{}
 
-func (p *proxy) start(t testing.TB) (endpoint string) {
+func (p *faultProxy) start(t testing.TB) (endpoint string) {
 	silent := log.New(io.Discard, "", 0) // aborted responses are expected
 	forward := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
@@ -119,7 +118,7 @@ func (p *proxy) start(t testing.TB) (endpoint string) {
 func refuse(w http.ResponseWriter, status int, code string) {
 	w.Header().Set("Content-Type", "application/xml")
 	w.WriteHeader(status)
-	// the client may be gone
+	// The error is ignored, because the client may be gone.
 	_, _ = io.WriteString(w, "<Error><Code>"+code+"</Code><Message>a fault of the test</Message></Error>")
 }
 
@@ -136,8 +135,8 @@ func reset(w http.ResponseWriter) {
 }
 
 // damage injects a fault into the server's response.
-func (p *proxy) damage(r *http.Response) error {
-	body := &body{ReadCloser: r.Body, sent: &p.sent, left: -1}
+func (p *faultProxy) damage(r *http.Response) error {
+	body := &faultyBody{ReadCloser: r.Body, sent: &p.sent, left: -1}
 	r.Body = body
 	switch r.Request.Context().Value(faultKey{}) {
 	case Lost:
@@ -150,8 +149,8 @@ func (p *proxy) damage(r *http.Response) error {
 	return nil
 }
 
-// body wraps a response body to count, delay or truncate it.
-type body struct {
+// faultyBody wraps a response body to count, delay or truncate it.
+type faultyBody struct {
 	io.ReadCloser
 	sent  *atomic.Int64
 	left  int64 // bytes until truncation; negative: never
@@ -159,7 +158,7 @@ type body struct {
 }
 
 // Read implements io.Reader.
-func (b *body) Read(p []byte) (int, error) {
+func (b *faultyBody) Read(p []byte) (int, error) {
 	if b.left == 0 {
 		return 0, io.ErrUnexpectedEOF
 	}

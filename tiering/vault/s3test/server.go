@@ -4,8 +4,8 @@
 //	store, err := bucket.Open(ctx, server.Address("nightly"))
 //	server.Fail(func(r *http.Request) s3test.Fault { return s3test.Reset })
 //
-// The server is gofakes3, in memory. "make test-s3" runs the same tests on a real server: it builds Versity's gateway,
-// and sets TARN_S3_SERVER to its path.
+// The server is gofakes3, in memory. "make integration SUITE=s3" runs the same tests on a real server, Versity's
+// gateway, whose path is in TARN_S3_SERVER.
 package s3test
 
 import (
@@ -44,7 +44,7 @@ type Server struct {
 	// Backdate makes all objects older, compared with those that are written later.
 	Backdate func(by time.Duration)
 
-	proxy
+	faultProxy
 }
 
 // Start starts a server whose proxy listens on loopback.
@@ -68,7 +68,7 @@ func Start(t testing.TB) *Server {
 func StartReal(t testing.TB) *Server {
 	t.Helper()
 	if os.Getenv(Program) == "" {
-		t.Skip("needs a real S3 server: make test-s3")
+		t.Skip("needs a real S3 server: make integration SUITE=s3")
 	}
 	return Start(t)
 }

@@ -28,7 +28,7 @@ type Place func(t *testing.T) (open func() vault.Store)
 
 // Run runs all conformance tests, each in a new location.
 func Run(t *testing.T, place Place) {
-	for _, test := range []struct {
+	tests := []struct {
 		name string
 		run  func(*testing.T, func() vault.Store)
 	}{
@@ -39,7 +39,8 @@ func Run(t *testing.T, place Place) {
 		{"Locks", testLocks},
 		{"LeftOvers", testLeftOvers},
 		{"Vault", testVault},
-	} {
+	}
+	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) { test.run(t, place(t)) })
 	}
 }
@@ -164,16 +165,17 @@ func testAppearance(t *testing.T, open func() vault.Store) {
 // testNames checks that List returns only a folder's own objects, sorted.
 func testNames(t *testing.T, open func() vault.Store) {
 	s := open()
-	for _, name := range []string{
-		"volumes/b.tar", "volumes/a.tar", "volumes/a.json", "backups/2026.json", "volumes2/c.tar",
-	} {
+	objects := []string{"volumes/b.tar", "volumes/a.tar", "volumes/a.json", "backups/2026.json", "volumes2/c.tar"}
+	for _, name := range objects {
 		Write(t, s, name, Bytes(10))
 	}
-	for folder, want := range map[string][]string{
+
+	listings := map[string][]string{
 		"volumes": {"a.json", "a.tar", "b.tar"},
 		"backups": {"2026.json"},
 		"other":   nil,
-	} {
+	}
+	for folder, want := range listings {
 		if names, err := open().List(folder); err != nil || !slices.Equal(names, want) {
 			t.Errorf("list %s: %v, %v; want %v", folder, names, err, want)
 		}

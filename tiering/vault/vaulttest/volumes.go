@@ -26,7 +26,8 @@ func testVault(t *testing.T, open func() vault.Store) {
 		t.Errorf("%v, %v; want no damage", damaged, err)
 	}
 
-	removed, err := v.Prune(func(f vault.Ref) bool { return f == fileOf(100).Ref() || f == fileOf(4000).Ref() }, false)
+	wanted := func(f vault.Ref) bool { return f == fileOf(100).Ref() || f == fileOf(4000).Ref() }
+	removed, err := v.Prune(wanted, false)
 	if err != nil || removed != 1 {
 		t.Errorf("%d volumes were removed, %v; want 1", removed, err)
 	}
