@@ -79,15 +79,16 @@ type Files struct {
 }
 
 type openFile struct {
-	file
+	deletionFile
 	reader *format.Reader
 }
 
-// file is a deletion file loaded into memory. It is immutable, because queries share it through the segment cache.
-type file map[catalog.SegmentID]entry
+// deletionFile is a deletion file loaded into memory. It is immutable, because queries share it through the segment
+// cache.
+type deletionFile map[catalog.SegmentID]parsedDelta
 
-// entry is a parsed Delta.
-type entry struct {
+// parsedDelta is a parsed Delta.
+type parsedDelta struct {
 	Delta
 	bitmap *roaring.Bitmap // shares the memory of Rows
 	count  int64
@@ -119,23 +120,24 @@ func (f *Files) deleted(ctx context.Context, seg *catalog.Segment) (index.RowNum
 		return chain[0].Rows, nil
 	}
 
-	return format.Derived(f.read[seg.DeletedFile()].reader, uint64(seg.ID), func() (index.RowNumbers, int, error) {
+	newest := f.read[seg.DeletedFile()].reader
+	return format.Derived(newest, uint64(seg.ID), func() (index.RowNumbers, int, error) {
 		all, err := union(seg, chain, roaring.New(), seg.Deleted.Rows)
 		return all, cap(all), err
 	})
 }
 
-func (f *Files) file(ctx context.Context, id catalog.SegmentID) (file, error) {
+func (f *Files) load(ctx context.Context, id catalog.SegmentID) (deletionFile, error) {
 	if known, ok := f.read[id]; ok {
-		return known.file, nil
+		return known.deletionFile, nil
 	}
 
 	r, err := f.Open(ctx, &catalog.Segment{ID: id})
 	if err != nil {
 		return nil, err
 	}
-	out, err := format.Derived(r, 0, func() (file, int, error) { // no segment has id 0
-		out, err := read(ctx, r)
+	out, err := format.Derived(r, 0, func() (deletionFile, int, error) { // no segment has id 0
+		out, err := readDeletionFile(ctx, r)
 		return out, out.bytes(), err
 	})
 	if err != nil {
@@ -148,9 +150,10 @@ func (f *Files) file(ctx context.Context, id catalog.SegmentID) (file, error) {
 	return out, nil
 }
 
-func read(ctx context.Context, r *format.Reader) (file, error) {
-	out := file{}
-	fields := slices.DeleteFunc([]int32{1, 2, 3, 4}, func(id int32) bool { return id > 2 && !r.Has(id) })
+func readDeletionFile(ctx context.Context, r *format.Reader) (deletionFile, error) {
+	out := deletionFile{}
+	isOmitted := func(id int32) bool { return id > 2 && !r.Has(id) } // the last two columns are optional
+	fields := slices.DeleteFunc([]int32{1, 2, 3, 4}, isOmitted)
 	for b := range r.Blocks() {
 		block, err := r.ReadBlock(ctx, memory.DefaultAllocator, b, fields)
 		if err != nil {
@@ -162,26 +165,27 @@ func read(ctx context.Context, r *format.Reader) (file, error) {
 				d.Base = catalog.SegmentID(block[2].(*array.Uint64).Value(i))
 				d.BaseRows = block[3].(*array.Int64).Value(i)
 			}
-			out[catalog.SegmentID(segment)] = parse(d)
+			out[catalog.SegmentID(segment)] = parseDelta(d)
 		}
 	}
 	return out, nil
 }
 
-func parse(d Delta) entry {
-	count, err := d.Rows.Count()
-	bitmap := roaring.New()
-	if err == nil {
-		_, err = bitmap.FromBuffer(d.Rows)
+func parseDelta(d Delta) parsedDelta {
+	e := parsedDelta{Delta: d, bitmap: roaring.New()}
+	e.count, e.err = d.Rows.Count()
+	if e.err != nil {
+		return e
 	}
-	if err != nil {
-		bitmap.Clear()
+	_, e.err = e.bitmap.FromBuffer(d.Rows)
+	if e.err != nil {
+		e.bitmap.Clear()
 	}
-	return entry{d, bitmap, count, err}
+	return e
 }
 
 // bytes estimates the memory of the file.
-func (f file) bytes() (n int) {
+func (f deletionFile) bytes() (n int) {
 	const perEntry, perContainer = 256, 64
 	for _, e := range f {
 		n += perEntry + len(e.Rows) + perContainer*int(e.bitmap.Stats().Containers)
@@ -200,7 +204,7 @@ func Count(ctx context.Context, r *format.Reader) (totals map[catalog.SegmentID]
 	if r.Info().Properties[Property] == "" {
 		return nil, false, nil
 	}
-	f, err := read(ctx, r)
+	f, err := readDeletionFile(ctx, r)
 	if err != nil {
 		return nil, true, err
 	}

@@ -17,18 +17,18 @@ import (
 //	delete 10 rows      10,000 ← 900 ← 100 ← 10
 //	delete 30 rows      10,000 ← 900 ← 140
 //
-// See docs/decisions/0197-deletion-deltas.md.
+// See docs/internals/writes.md.
 
 const (
 	foldRatio = 3 // each bitmap has at least this many times the rows of the next
-	maxChain  = 8 // files
+	maxChain  = 8 // the most files in a chain
 )
 
 // Delta is the entry of one segment in a deletion file.
 type Delta struct {
 	Rows     index.RowNumbers
 	Base     catalog.SegmentID // the deletion file with the segment's other deleted rows; 0: there are none
-	BaseRows int64             // in Base and its bases
+	BaseRows int64             // the number of deleted rows in Base and its bases
 }
 
 // Extend returns the delta that deletes more rows of a segment. They must be live. It reads only the files that the
@@ -54,7 +54,8 @@ func baseFor(seg *catalog.Segment, total int64) *catalog.Deleted {
 		if d.Base != nil {
 			own -= d.Base.Rows
 		}
-		if own >= foldRatio*(total-d.Rows) && len(chain)-i < maxChain {
+		isMuchLarger := own >= foldRatio*(total-d.Rows)
+		if isMuchLarger && len(chain)-i < maxChain {
 			return d
 		}
 	}
@@ -62,16 +63,16 @@ func baseFor(seg *catalog.Segment, total int64) *catalog.Deleted {
 }
 
 // Chain is a segment's deleted rows as disjoint sets, the newest first. It is safe for concurrent use.
-type Chain []entry
+type Chain []parsedDelta
 
 // Contains reports whether a row is deleted.
 func (c Chain) Contains(row uint32) bool {
-	return slices.ContainsFunc(c, func(e entry) bool { return e.bitmap.Contains(row) })
+	return slices.ContainsFunc(c, func(e parsedDelta) bool { return e.bitmap.Contains(row) })
 }
 
 // Intersects reports whether any of the rows is deleted.
 func (c Chain) Intersects(rows *roaring.Bitmap) bool {
-	return slices.ContainsFunc(c, func(e entry) bool { return e.bitmap.Intersects(rows) })
+	return slices.ContainsFunc(c, func(e parsedDelta) bool { return e.bitmap.Intersects(rows) })
 }
 
 // Chain returns a segment's deleted rows without computing their union, which is cheaper than Rows. It ignores
@@ -84,7 +85,7 @@ func (f *Files) Chain(ctx context.Context, seg *catalog.Segment) (Chain, error) 
 func (f *Files) chainAbove(ctx context.Context, seg *catalog.Segment, baseRows int64) (chain Chain, _ error) {
 	id := seg.DeletedFile()
 	for left := seg.Rows - seg.LiveRows(); left > baseRows; {
-		from, err := f.file(ctx, id)
+		from, err := f.load(ctx, id)
 		if err != nil {
 			return nil, err
 		}

@@ -40,10 +40,11 @@ type Store struct {
 	node    atomic.Pointer[Node]
 	ring    atomic.Pointer[crypt.Ring] // as stored in home
 
-	// a lock; the simulation's clock would stand still while goroutines wait for a mutex
+	// storing is the lock for changes of the stored rings, and guards the fields below. It is a channel, because the
+	// simulation's clock would stand still while goroutines wait for a mutex.
 	storing chan struct{}
-	onDisks map[*tiering.Disk]crypt.Ring // guarded by storing
-	checked time.Time                    // of the last successful check; guarded by storing
+	onDisks map[*tiering.Disk]crypt.Ring // the last known ring of each disk
+	checked time.Time                    // when the last successful check ended
 }
 
 // Node is the running node of a Store.
@@ -66,6 +67,7 @@ func Open(ctx context.Context, cfg Config, home Dir, ring crypt.Ring, older ...c
 	if err != nil {
 		return nil, err
 	}
+
 	s := &Store{cfg: cfg, home: home, foreign: crypt.NewKeyring(nil), storing: make(chan struct{}, 1)}
 	s.Keys = crypt.NewKeyring(s.fetch)
 	s.Keys.Add(secrets)
@@ -79,7 +81,8 @@ func Open(ctx context.Context, cfg Config, home Dir, ring crypt.Ring, older ...c
 
 // addKeys adds the keys of a ring to a keyring. It needs the master key only if any of them is new.
 func addKeys(ctx context.Context, to *crypt.Keyring, ring crypt.Ring, master crypt.Master) error {
-	if !slices.ContainsFunc(ring.Keys, func(id crypt.KeyID) bool { return !to.Has(id) }) {
+	isNew := func(id crypt.KeyID) bool { return !to.Has(id) }
+	if !slices.ContainsFunc(ring.Keys, isNew) {
 		return nil
 	}
 	secrets, err := ring.Unwrap(ctx, master)
@@ -115,20 +118,22 @@ func (s *Store) lock() (unlock func()) {
 func (s *Store) adopt(ctx context.Context) (revision int64, _ error) {
 	defer s.lock()()
 	keys := s.node.Load().Catalog.View().Keys
-	err := s.store(ctx, keys.Ring)
+	err := s.storeRing(ctx, keys.Ring)
 	if s.Ring().Has(keys.Active) {
 		s.Keys.Activate(keys.Active)
 	}
 	return keys.Ring.Revision, err
 }
 
-// store decrypts a key ring, unless the node's ring supersedes it. It replaces the node's ring only if no key would be
-// lost.
-func (s *Store) store(ctx context.Context, ring crypt.Ring) error {
+// storeRing decrypts a key ring, unless the node's ring supersedes it. It replaces the node's ring only if no key would
+// be lost.
+func (s *Store) storeRing(ctx context.Context, ring crypt.Ring) error {
 	own := s.Ring()
-	if ring.Equal(own) || (ring.Revision < own.Revision && own.Covers(ring)) {
+	isSuperseded := ring.Revision < own.Revision && own.Covers(ring)
+	if ring.Equal(own) || isSuperseded {
 		return nil
 	}
+
 	secrets, err := ring.Unwrap(ctx, s.cfg.Master)
 	if err != nil {
 		return err
@@ -137,6 +142,7 @@ func (s *Store) store(ctx context.Context, ring crypt.Ring) error {
 	if !ring.Covers(own) {
 		return nil
 	}
+
 	if err := s.home.Write(ring); err != nil {
 		return fmt.Errorf("storing the key ring: %w", err)
 	}
@@ -147,8 +153,8 @@ func (s *Store) store(ctx context.Context, ring crypt.Ring) error {
 // checkInterval is the interval between checks of the master key and of the stored key rings.
 const checkInterval = 10 * time.Minute
 
-// check makes sure that the next start can unlock the node, and makes replicate read the disks again.
-func (s *Store) check(ctx context.Context) error {
+// checkUnlockable makes sure that the next start can unlock the node, and makes replicate read the disks again.
+func (s *Store) checkUnlockable(ctx context.Context) error {
 	s.onDisks = nil
 	if stored, _ := s.home.Read(); !stored.Equal(s.Ring()) {
 		if err := s.home.Write(s.Ring()); err != nil {
@@ -156,8 +162,8 @@ func (s *Store) check(ctx context.Context) error {
 		}
 	}
 	if _, err := s.Ring().Unwrap(ctx, s.cfg.Master); err != nil {
-		return fault.Errorf(fault.FromError(err).Code, "the node could not start again: %s",
-			fault.FromError(err).Message)
+		cause := fault.FromError(err)
+		return fault.Errorf(cause.Code, "the node could not start again: %s", cause.Message)
 	}
 	s.checked = time.Now()
 	return nil
@@ -169,7 +175,7 @@ func (s *Store) check(ctx context.Context) error {
 func (s *Store) replicate(ctx context.Context) (err error) {
 	defer s.lock()()
 	if time.Since(s.checked) > checkInterval {
-		err = s.check(ctx)
+		err = s.checkUnlockable(ctx)
 	}
 
 	ring := s.Ring()
@@ -180,8 +186,8 @@ func (s *Store) replicate(ctx context.Context) (err error) {
 			current[m] = copyTo(m, ring)
 		}
 		if failed := addKeys(ctx, s.Keys, current[m], s.cfg.Master); failed != nil {
-			err = fault.Errorf(fault.FromError(failed).Code, "disk %s has additional lake keys: %s",
-				m.Dir(), fault.FromError(failed).Message)
+			cause := fault.FromError(failed)
+			err = fault.Errorf(cause.Code, "disk %s has additional lake keys: %s", m.Dir(), cause.Message)
 		}
 	}
 	s.onDisks = current
@@ -193,10 +199,13 @@ func (s *Store) replicate(ctx context.Context) (err error) {
 func copyTo(m *tiering.Disk, ring crypt.Ring) crypt.Ring {
 	dir := Dir{m.FS(), m.Dir()}
 	stored, err := dir.Read()
-	switch {
-	case stored.Equal(ring) || !ring.Covers(stored):
+	if stored.Equal(ring) || !ring.Covers(stored) {
 		return stored
-	case err != nil && !errors.Is(err, crypt.ErrDamaged), m.Change(func() error { return dir.Write(ring) }) != nil:
+	}
+	if err != nil && !errors.Is(err, crypt.ErrDamaged) {
+		return crypt.Ring{}
+	}
+	if err := m.Change(func() error { return dir.Write(ring) }); err != nil {
 		return crypt.Ring{}
 	}
 	return ring
@@ -208,18 +217,19 @@ func (s *Store) Sync(ctx context.Context) error {
 	if s.Keys == nil {
 		return nil
 	}
+
 	n := s.node.Load()
 	var note catalog.NodeKeys
 	revision, err := s.adopt(ctx)
+	replicateErr := s.replicate(ctx) // the disks need the node's ring even if it has refused a newer one
 	if err != nil {
 		note.Refused = revision
-	}
-	replicated := s.replicate(ctx)
-	if err == nil && (!n.Catalog.View().Keys.Ring.Equal(s.Ring()) || s.Keys.Len() > len(s.Ring().Keys)) {
+	} else if s.differsFrom(n.Catalog.View().Keys.Ring) {
 		err = s.publish(ctx)
 	}
 
-	err = cmp.Or(err, replicated)
+	// A failure does not end Sync, because the catalog must learn of it.
+	err = cmp.Or(err, replicateErr)
 	if err != nil {
 		note.Problem = fmt.Sprintf("%.500s", fault.FromError(err).Message)
 	}
@@ -227,8 +237,13 @@ func (s *Store) Sync(ctx context.Context) error {
 	if view := n.Catalog.View(); view.Keys.Nodes[n.ID] == note && !view.KeyActivationIsDue() {
 		return err
 	}
-	_, noted := n.Catalog.Change(ctx, catalog.Command{Change: &catalog.NoteKeyRing{Node: n.ID, NodeKeys: note}})
-	return errors.Join(err, noted)
+	_, noteErr := n.Catalog.Change(ctx, catalog.Command{Change: &catalog.NoteKeyRing{Node: n.ID, NodeKeys: note}})
+	return errors.Join(err, noteErr)
+}
+
+// differsFrom reports whether the node has another ring than the catalog, or keys that its own ring lacks.
+func (s *Store) differsFrom(shared crypt.Ring) bool {
+	return !shared.Equal(s.Ring()) || s.Keys.Len() > len(s.Ring().Keys)
 }
 
 // publish makes sure that the catalog's key ring has all keys of this node.
@@ -237,6 +252,7 @@ func (s *Store) publish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	own := s.Ring()
 	shared := view.Keys.Ring
 	switch isComplete := s.Keys.Len() == len(own.Keys); {
@@ -252,11 +268,13 @@ func (s *Store) publish(ctx context.Context) error {
 		next.Newest = shared.Newest
 	}
 	next, err = next.With(ctx, s.cfg.Master, s.Keys.Secrets())
-	if err == nil && next.Master != own.Master {
-		err = view.Keys.CheckSaved(next)
-	}
 	if err != nil {
 		return err
+	}
+	if next.Master != own.Master {
+		if err := view.Keys.CheckSaved(next); err != nil {
+			return err
+		}
 	}
 	return s.propose(ctx, next)
 }
@@ -272,7 +290,8 @@ func (s *Store) current(ctx context.Context) (*catalog.State, error) {
 }
 
 func (s *Store) propose(ctx context.Context, ring crypt.Ring) error {
-	if _, err := s.node.Load().Catalog.Change(ctx, catalog.Command{Change: (*catalog.SetKeyRing)(&ring)}); err != nil {
+	cmd := catalog.Command{Change: (*catalog.SetKeyRing)(&ring)}
+	if _, err := s.node.Load().Catalog.Change(ctx, cmd); err != nil {
 		return err
 	}
 	_, err := s.current(ctx)
@@ -302,20 +321,24 @@ func (s *Store) Rotate(ctx context.Context, patience time.Duration) error {
 		return err
 	}
 	next, err := view.Keys.Ring.Rotate(ctx, s.cfg.Master, s.Keys.Secrets())
-	if err == nil && next.Master != view.Keys.Ring.Master {
-		err = view.Keys.CheckSaved(next)
-	}
-	if err == nil {
-		err = s.propose(ctx, next)
-	}
 	if err != nil {
+		return err
+	}
+	if next.Master != view.Keys.Ring.Master {
+		if err := view.Keys.CheckSaved(next); err != nil {
+			return err
+		}
+	}
+
+	if err := s.propose(ctx, next); err != nil {
 		return err
 	}
 	return s.awaitActivation(ctx, next.Revision, time.After(patience))
 }
 
 func (s *Store) awaitActivation(ctx context.Context, revision int64, timeout <-chan time.Time) error {
-	for c := s.node.Load().Catalog; ; {
+	c := s.node.Load().Catalog
+	for {
 		changed := c.Changed()
 		view := c.View()
 		if view.Keys.Active == view.Keys.Ring.Newest {

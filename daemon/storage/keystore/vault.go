@@ -24,8 +24,11 @@ import (
 // It writes two copies, because all backups depend on them. It fails unless the operator has saved the master key.
 // isOnlyRing is false if an earlier ring with additional keys remains.
 func SaveToVault(v *vault.Vault, keys catalog.Keys) (isOnlyRing bool, _ error) {
-	if err := keys.CheckSaved(keys.Ring); err != nil || !keys.IsEncrypted() {
+	if err := keys.CheckSaved(keys.Ring); err != nil {
 		return true, err
+	}
+	if !keys.IsEncrypted() {
+		return true, nil
 	}
 	rings, err := ringsIn(v)
 	if err != nil {
@@ -35,7 +38,7 @@ func SaveToVault(v *vault.Vault, keys catalog.Keys) (isOnlyRing bool, _ error) {
 	for _, suffix := range []string{"a", "b"} {
 		name := fmt.Sprintf("%s/ring-%06d-%s-%s.json", Folder, keys.Ring.Revision, keys.Ring.Newest, suffix)
 		if _, isIntact := rings[name]; !isIntact {
-			if err := replace(v, name, keys.Ring.Encode()); err != nil {
+			if err := replaceInVault(v, name, keys.Ring.Encode()); err != nil {
 				return false, err
 			}
 		}
@@ -56,7 +59,7 @@ func SaveToVault(v *vault.Vault, keys catalog.Keys) (isOnlyRing bool, _ error) {
 	return isOnlyRing, nil
 }
 
-func replace(v *vault.Vault, name string, content []byte) error {
+func replaceInVault(v *vault.Vault, name string, content []byte) error {
 	if err := v.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -94,13 +97,16 @@ func CheckVault(v *vault.Vault, id crypt.KeyID) error {
 // ringsWith returns the intact key rings of a vault that have a lake key, newest first: at least one.
 func ringsWith(v *vault.Vault, id crypt.KeyID) ([]crypt.Ring, error) {
 	rings, err := ringsIn(v)
+	if err != nil {
+		return nil, err
+	}
 	maps.DeleteFunc(rings, func(_ string, ring crypt.Ring) bool { return !ring.Has(id) })
-	if err == nil && len(rings) == 0 {
-		err = fault.Errorf(fault.Corrupt, "the vault has no intact key ring with lake key %s", id).
+	if len(rings) == 0 {
+		return nil, fault.Errorf(fault.Corrupt, "the vault has no intact key ring with lake key %s", id).
 			WithHint("take a new backup, or copy %s/ring.json from any node or disk of the lake to the vault's "+
 				"directory %[1]s", Folder)
 	}
-	return slices.SortedFunc(maps.Values(rings), newestFirst), err
+	return slices.SortedFunc(maps.Values(rings), newestFirst), nil
 }
 
 // ErrLocked is wrapped by the error for a vault whose master key is missing or unreachable.
@@ -125,14 +131,18 @@ func (s *Store) KeysFor(ctx context.Context, v *vault.Vault, file io.ReaderAt) (
 	}
 
 	rings, err := ringsWith(v, id)
+	if err != nil {
+		return nil, err
+	}
+	var firstErr error
 	for _, ring := range rings {
-		failed := addKeys(ctx, s.foreign, ring, crypt.Masters{s.cfg.Master, s.cfg.Backup})
-		if failed == nil {
+		err := addKeys(ctx, s.foreign, ring, crypt.Masters{s.cfg.Master, s.cfg.Backup})
+		if err == nil {
 			return s.foreign, nil
 		}
-		err = cmp.Or(err, lockedError(failed))
+		firstErr = cmp.Or(firstErr, err)
 	}
-	return nil, err
+	return nil, lockedError(firstErr)
 }
 
 // Import adds the keys of a vault to the lake's key ring, so that their files do not depend on another master key. The

@@ -24,15 +24,16 @@ func Report(view *catalog.State) (r wire.TierReport) {
 	}
 
 	prices := pricesOf(view)
-	shares := map[[2]string]*wire.TierShare{}
+	type shareKey struct{ table, tier string }
+	shares := map[shareKey]*wire.TierShare{}
 	total := int64(0)
 	for _, g := range view.Topology.Groups() {
 		view.Topology.Stripes(g.ID, 0, func(at catalog.Location) bool {
-			of := [2]string{ownerOf(owners, at), g.Tier}
-			if shares[of] == nil {
-				shares[of] = &wire.TierShare{Table: of[0], Tier: of[1]}
+			key := shareKey{ownerOf(owners, at), g.Tier}
+			if shares[key] == nil {
+				shares[key] = &wire.TierShare{Table: key.table, Tier: key.tier}
 			}
-			total += addStripe(shares[of], at, prices)
+			total += addStripe(shares[key], at, prices)
 			return true
 		})
 	}
@@ -42,7 +43,8 @@ func Report(view *catalog.State) (r wire.TierReport) {
 	}
 	slices.SortFunc(r.Shares, func(a, b wire.TierShare) int {
 		return cmp.Or(
-			cmp.Compare(a.Table, b.Table), slices.Index(tiering.Tiers, a.Tier)-slices.Index(tiering.Tiers, b.Tier),
+			cmp.Compare(a.Table, b.Table),
+			cmp.Compare(slices.Index(tiering.Tiers, a.Tier), slices.Index(tiering.Tiers, b.Tier)),
 		)
 	})
 	r.Hot = float64(total) / terabyte * hotPrice(view)

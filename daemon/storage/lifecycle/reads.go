@@ -30,8 +30,8 @@ type Reads struct {
 	Now func() time.Time
 
 	mu     sync.Mutex
-	own    map[readKey]readCount
-	others map[readKey]float64
+	own    map[readKey]readCount // reads that this node has planned
+	others map[readKey]float64   // sum of the other nodes' counts; see SetOthers
 }
 
 // readKey identifies a table partition for read counting; see groupKey.
@@ -46,7 +46,7 @@ type readCount struct {
 	at    time.Time
 }
 
-func (c readCount) now(now time.Time) float64 {
+func (c readCount) valueAt(now time.Time) float64 {
 	return c.count * math.Exp(-float64(now.Sub(c.at))/float64(policy.Week))
 }
 
@@ -68,12 +68,14 @@ func (r *Reads) Count(t *catalog.Snapshot, segments iter.Seq[*catalog.Segment]) 
 	if by == nil || len(by.Keep) == 0 || len(t.PartitionBy) == 0 {
 		return
 	}
+
 	now := r.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.own == nil {
 		r.own = map[readKey]readCount{}
 	}
+
 	seen := map[string]bool{}
 	for seg := range segments {
 		key := groupKey(seg)
@@ -83,17 +85,17 @@ func (r *Reads) Count(t *catalog.Snapshot, segments iter.Seq[*catalog.Segment]) 
 		seen[key] = true
 		at := readKey{t.ID, key}
 		if before, known := r.own[at]; known || len(r.own) < maxReads {
-			r.own[at] = readCount{before.now(now) + 1, now}
+			r.own[at] = readCount{before.valueAt(now) + 1, now}
 		}
 	}
 }
 
-// of estimates how often all nodes have read a partition in the last week.
-func (r *Reads) of(table catalog.TableID, group string) float64 {
+// weeklyReads estimates how often all nodes have read a partition in the last week.
+func (r *Reads) weeklyReads(table catalog.TableID, group string) float64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	at := readKey{table, group}
-	return r.own[at].now(r.Now()) + r.others[at]
+	return r.own[at].valueAt(r.Now()) + r.others[at]
 }
 
 // Own returns this node's read counts, the highest first. It drops negligible counts.
@@ -102,7 +104,7 @@ func (r *Reads) Own() (all []PartitionReads) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for at, c := range r.own {
-		count := c.now(now)
+		count := c.valueAt(now)
 		if count < minReads {
 			delete(r.own, at)
 			continue
@@ -111,7 +113,9 @@ func (r *Reads) Own() (all []PartitionReads) {
 	}
 	slices.SortFunc(all, func(a, b PartitionReads) int {
 		return cmp.Or(
-			cmp.Compare(b.Count, a.Count), cmp.Compare(a.Table, b.Table), cmp.Compare(a.Partition, b.Partition),
+			cmp.Compare(b.Count, a.Count),
+			cmp.Compare(a.Table, b.Table),
+			cmp.Compare(a.Partition, b.Partition),
 		)
 	})
 	return all
@@ -156,11 +160,11 @@ func (r *Reads) Load(keys *crypt.Keyring, file string) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	var all []PartitionReads
-	if err == nil {
-		err = json.Unmarshal(text, &all)
-	}
 	if err != nil {
+		return err
+	}
+	var all []PartitionReads
+	if err := json.Unmarshal(text, &all); err != nil {
 		return err
 	}
 

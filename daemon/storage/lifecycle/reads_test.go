@@ -28,7 +28,7 @@ func TestReads(t *testing.T) {
 	recent := &catalog.Segment{ID: 2}
 	check := func(when string, seg *catalog.Segment, want float64) {
 		t.Helper()
-		if got := r.of(table.ID, groupKey(seg)); math.Abs(got-want) > 0.01 {
+		if got := r.weeklyReads(table.ID, groupKey(seg)); math.Abs(got-want) > 0.01 {
 			t.Errorf("%s: segment %s was read %.2f times; want %.2f", when, seg.ID, got, want)
 		}
 	}
@@ -64,7 +64,7 @@ func TestReads(t *testing.T) {
 		t.Errorf("without a file: %v", err)
 	}
 	r.Count(&catalog.Snapshot{ID: 8}, slices.Values([]*catalog.Segment{old}))
-	if got := r.of(8, groupKey(old)); got != 0 {
+	if got := r.weeklyReads(8, groupKey(old)); got != 0 {
 		t.Errorf("a table without a policy has %v reads", got)
 	}
 }

@@ -18,8 +18,8 @@ const (
 	roomAt = 0.65 // lower than fullAt, so that partitions do not oscillate
 )
 
-// member is a partition (see Group) that competes for space on a storage tier.
-type member struct {
+// tierMember is a partition (see Group) that competes for space on a storage tier.
+type tierMember struct {
 	*Group
 	at     readKey
 	policy *policy.Policy
@@ -37,16 +37,19 @@ func (p *Placer) makeRoom(view *catalog.State) (moved map[readKey]string, cutoff
 	}
 
 	members, used := p.members(view)
-	moved = fit(members, used, size)
+	moved = demoteToFit(members, used, size)
 	return moved, cutoffsOf(members, moved)
 }
 
 // cutoffsOf returns for each table the group of the highest priority that was demoted to each tier.
-func cutoffsOf(members []*member, moved map[readKey]string) map[catalog.TableID][]*Group {
+func cutoffsOf(members []*tierMember, moved map[readKey]string) map[catalog.TableID][]*Group {
 	all := map[catalog.TableID][]*Group{}
 	for _, m := range members {
+		if moved[m.at] == "" {
+			continue
+		}
 		known := all[m.at.table]
-		if moved[m.at] != "" && (known == nil || policy.Slower(m.Tier, known[len(known)-1].Tier)) {
+		if known == nil || policy.Slower(m.Tier, known[len(known)-1].Tier) {
 			all[m.at.table] = append(known, m.Group)
 		}
 	}
@@ -66,9 +69,9 @@ func (p *Placer) demotedTo(t *catalog.Snapshot, g *Group) (tier string) {
 	return tier
 }
 
-// fit demotes partitions to slower tiers until no tier is overfull, and returns their new tiers. used has the bytes of
-// tables without a storage policy by tier, and size the tier capacities.
-func fit(members []*member, used, size map[string]float64) map[readKey]string {
+// demoteToFit demotes partitions to slower tiers until no tier is overfull, and returns their new tiers. used has the
+// bytes of tables without a storage policy by tier, and size the tier capacities.
+func demoteToFit(members []*tierMember, used, size map[string]float64) map[readKey]string {
 	moved := map[readKey]string{}
 	for _, tier := range tiering.Tiers { // a demoted group needs space on the next tier
 		for _, m := range members {
@@ -82,7 +85,8 @@ func fit(members []*member, used, size map[string]float64) map[readKey]string {
 				most = roomAt * size[tier]
 			}
 			next := m.policy.After(tier)
-			if used[tier]+bytes > most && size[tier] > 0 && next != "" {
+			overflows := size[tier] > 0 && used[tier]+bytes > most
+			if overflows && next != "" {
 				m.Tier = next
 				moved[m.at] = next
 				continue
@@ -95,9 +99,9 @@ func fit(members []*member, used, size map[string]float64) map[readKey]string {
 
 // members returns the partitions of all tables with a storage policy, by priority: frequently read, then newest. used
 // has the bytes of the other tables by tier.
-func (p *Placer) members(view *catalog.State) (members []*member, used map[string]float64) {
+func (p *Placer) members(view *catalog.State) (members []*tierMember, used map[string]float64) {
 	used = map[string]float64{}
-	samples := map[catalog.TableID]sample{}
+	samples := map[catalog.TableID]spaceSample{}
 	for _, t := range view.Tables() {
 		s := p.sampleOf(view, t)
 		if t.IsLarge() {
@@ -107,11 +111,11 @@ func (p *Placer) members(view *catalog.State) (members []*member, used map[strin
 			used[tier] += bytes
 		}
 		for _, m := range s.members {
-			m.Group = new(*m.Group) // fit changes it
+			m.Group = new(*m.Group) // a copy, because demoteToFit changes it
 			members = append(members, &m)
 		}
 	}
-	slices.SortStableFunc(members, func(a, b *member) int { return byPriority(a.Group, b.Group) })
+	slices.SortStableFunc(members, func(a, b *tierMember) int { return byPriority(a.Group, b.Group) })
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -121,7 +125,9 @@ func (p *Placer) members(view *catalog.State) (members []*member, used map[strin
 
 func byPriority(a, b *Group) int {
 	return cmp.Or(
-		before(a.Kept != nil, b.Kept != nil), before(a.Newest.IsZero(), b.Newest.IsZero()), b.Newest.Compare(a.Newest),
+		trueFirst(a.Kept != nil, b.Kept != nil),
+		trueFirst(a.Newest.IsZero(), b.Newest.IsZero()),
+		b.Newest.Compare(a.Newest),
 	)
 }
 
@@ -131,15 +137,15 @@ const (
 	sampleEvery = 10 * time.Minute
 )
 
-// sample is the disk space of a table. It is exact for a small table.
-type sample struct {
-	members []member           // with a storage policy
-	used    map[string]float64 // without: bytes by tier
+// spaceSample is the disk space of a table. It is exact for a small table.
+type spaceSample struct {
+	members []tierMember       // the partitions of a table with a storage policy
+	used    map[string]float64 // the bytes by tier of a table without one
 	policy  string
 	at      time.Time
 }
 
-func (p *Placer) sampleOf(view *catalog.State, t *catalog.Snapshot) sample {
+func (p *Placer) sampleOf(view *catalog.State, t *catalog.Snapshot) spaceSample {
 	if !t.IsLarge() {
 		return p.measure(view, t, 1)
 	}
@@ -159,8 +165,8 @@ func (p *Placer) sampleOf(view *catalog.State, t *catalog.Snapshot) sample {
 }
 
 // measure returns the space of t's segments, each of which counts weight times.
-func (p *Placer) measure(view *catalog.State, t *catalog.Snapshot, weight int64) sample {
-	s := sample{used: map[string]float64{}, policy: t.Options.StoragePolicy, at: p.Now()}
+func (p *Placer) measure(view *catalog.State, t *catalog.Snapshot, weight int64) spaceSample {
+	s := spaceSample{used: map[string]float64{}, policy: t.Options.StoragePolicy, at: p.Now()}
 	by := catalog.PolicyOf(t.Options)
 	if by == nil {
 		for seg := range t.All() {
@@ -170,8 +176,8 @@ func (p *Placer) measure(view *catalog.State, t *catalog.Snapshot, weight int64)
 		return s
 	}
 
-	for _, g := range p.decided(context.Background(), t, by) {
-		m := member{Group: g, at: readKey{t.ID, groupKey(g.Segments[0])}, policy: by}
+	for _, g := range p.groupsByPolicy(context.Background(), t, by) {
+		m := tierMember{Group: g, at: readKey{t.ID, groupKey(g.Segments[0])}, policy: by}
 		for _, seg := range g.Segments {
 			on, bytes := storedOn(view, seg)
 			m.on = on
@@ -183,8 +189,8 @@ func (p *Placer) measure(view *catalog.State, t *catalog.Snapshot, weight int64)
 	return s
 }
 
-// before orders true before false.
-func before(a, b bool) int {
+// trueFirst orders true before false.
+func trueFirst(a, b bool) int {
 	switch {
 	case a == b:
 		return 0

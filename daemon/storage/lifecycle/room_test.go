@@ -18,13 +18,13 @@ func TestRoom(t *testing.T) {
 	}
 	size := map[string]float64{"hot": 100, "warm": 200, "cold": 1000}
 	begin := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	var all []*member
+	var all []*tierMember
 	moves := 0
 	step := func(used map[string]float64) {
 		for _, m := range all {
 			m.Group = &Group{Newest: m.Newest, Decision: policy.Decision{Tier: "hot"}}
 		}
-		moved := fit(all, used, size)
+		moved := demoteToFit(all, used, size)
 		for _, m := range all {
 			if m.on != m.Tier {
 				moves++
@@ -44,7 +44,7 @@ func TestRoom(t *testing.T) {
 	}
 
 	for day := range 40 {
-		all = slices.Insert(all, 0, &member{
+		all = slices.Insert(all, 0, &tierMember{
 			Group:  &Group{Newest: begin.AddDate(0, 0, day)},
 			at:     readKey{partition: begin.AddDate(0, 0, day).String()},
 			policy: by,

@@ -21,14 +21,15 @@ type Sweep struct {
 	Tables   func(*catalog.Snapshot) bool // nil: all large tables
 	Segments func(catalog.Totals) bool    // see Snapshot.Where; nil: all
 
-	cursors map[catalog.TableID]*cursor
+	cursors map[catalog.TableID]*sweepCursor
 	listed  time.Time // when cursors was last updated
 }
 
-type cursor struct {
-	first   *catalog.Segment // of the next window
-	due     time.Time
-	storage [3]string
+// sweepCursor is the position of a Sweep in one table.
+type sweepCursor struct {
+	first   *catalog.Segment // where the next window begins
+	due     time.Time        // when the next window is visited
+	storage [3]string        // the table's storage options; see isDue
 }
 
 func storageOf(t *catalog.Snapshot) [3]string {
@@ -49,7 +50,8 @@ func (s *Sweep) Step(
 		if err != nil || !t.IsLarge() || !c.isDue(t, now) {
 			continue
 		}
-		if window, next := t.Window(c.first, s.Segments); visit(view, window) {
+		window, next := t.Window(c.first, s.Segments)
+		if visit(view, window) {
 			busy = true
 		} else {
 			c.first = next
@@ -62,7 +64,7 @@ func (s *Sweep) Step(
 // listTables gives each large table a cursor. It starts at a random segment, so that frequent restarts starve no part
 // of a table.
 func (s *Sweep) listTables(view *catalog.State, now time.Time) {
-	cursors := map[catalog.TableID]*cursor{}
+	cursors := map[catalog.TableID]*sweepCursor{}
 	for _, t := range view.Tables() {
 		switch {
 		case !t.IsLarge() || (s.Tables != nil && !s.Tables(t)):
@@ -70,7 +72,8 @@ func (s *Sweep) listTables(view *catalog.State, now time.Time) {
 			cursors[t.ID] = s.cursors[t.ID]
 		default:
 			due := now.Add(time.Duration(len(cursors)+1) * windowPause)
-			cursors[t.ID] = &cursor{t.SegmentAt(rand.IntN(t.SegmentCount())), due, storageOf(t)}
+			first := t.SegmentAt(rand.IntN(t.SegmentCount()))
+			cursors[t.ID] = &sweepCursor{first: first, due: due, storage: storageOf(t)}
 		}
 	}
 	s.cursors = cursors
@@ -78,9 +81,9 @@ func (s *Sweep) listTables(view *catalog.State, now time.Time) {
 }
 
 // isDue reports whether the pause has ended. New storage options end it, and rewind the cursor to the oldest segments.
-func (c *cursor) isDue(t *catalog.Snapshot, now time.Time) bool {
+func (c *sweepCursor) isDue(t *catalog.Snapshot, now time.Time) bool {
 	if c.storage != storageOf(t) {
-		*c = cursor{storage: storageOf(t)}
+		*c = sweepCursor{storage: storageOf(t)}
 	}
 	return !now.Before(c.due)
 }

@@ -1,11 +1,3 @@
-// Package lifecycle applies the storage policies of tables: it computes each segment's target tier.
-//
-//	placer := &lifecycle.Placer{Open: readers.OpenSegment, Now: catalog.Now}
-//	placer.ByTier(state)       // for package merge, which rewrites segments that are on the wrong tier
-//	placer.Of(ctx, t, policy)  // for reports
-//
-// A segment's age is the age of its newest row, and a partition's age is the age of its newest segment. So a partition
-// moves as a whole, and its stripes stay complete. See docs/decisions/0144-storage-policies.md.
 package lifecycle
 
 import (
@@ -34,19 +26,19 @@ type Placer struct {
 	Logger *slog.Logger
 	Reads  Reads
 
-	mu       sync.Mutex
+	mu       sync.Mutex // guards the caches below
 	newest   map[segmentColumn]time.Time
-	divided  map[catalog.TableID]division
+	divided  map[catalog.TableID]tierDivision
 	moved    map[readKey]string           // new tiers of the groups that were demoted for lack of space
 	cutoffs  map[catalog.TableID][]*Group // replaces moved for large tables; see cutoffsOf
-	samples  map[catalog.TableID]sample
+	samples  map[catalog.TableID]spaceSample
 	movedAt  time.Time
 	policies []string // as of movedAt
 }
 
-// division is the target tier of each segment of a table version. It holds no snapshot, which would pin obsolete
+// tierDivision is the target tier of each segment of a table version. It holds no snapshot, which would pin obsolete
 // manifests.
-type division struct {
+type tierDivision struct {
 	version catalog.Version
 	at      time.Time
 	on      map[string]map[catalog.SegmentID]bool // by tier
@@ -75,7 +67,7 @@ type Group struct {
 // Of returns a table's partitions with their target tiers, according to its storage policy and the tiers' last known
 // free space.
 func (p *Placer) Of(ctx context.Context, t *catalog.Snapshot, by *policy.Policy) []*Group {
-	groups := p.decided(ctx, t, by)
+	groups := p.groupsByPolicy(ctx, t, by)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, g := range groups {
@@ -87,18 +79,20 @@ func (p *Placer) Of(ctx context.Context, t *catalog.Snapshot, by *policy.Policy)
 	return groups
 }
 
-// decided returns a table's partitions with their target tiers according to the policy alone.
-func (p *Placer) decided(ctx context.Context, t *catalog.Snapshot, by *policy.Policy) []*Group {
+// groupsByPolicy returns a table's partitions with their target tiers according to the policy alone.
+func (p *Placer) groupsByPolicy(ctx context.Context, t *catalog.Snapshot, by *policy.Policy) []*Group {
 	now := p.Now()
 	groups := groupsOf(t)
 	for _, g := range groups {
-		g.Err = p.findNewest(ctx, t.Whole(), g, t.Schema.Fields[t.Schema.Index(by.By)].ID)
-		if g.Err == nil {
-			if len(by.Keep) > 0 {
-				g.Reads = p.Reads.of(t.ID, groupKey(g.Segments[0]))
-			}
-			g.decide(by, now)
+		field := t.Schema.Fields[t.Schema.Index(by.By)].ID
+		g.Err = p.findNewest(ctx, t.Whole(), g, field)
+		if g.Err != nil {
+			continue
 		}
+		if len(by.Keep) > 0 {
+			g.Reads = p.Reads.weeklyReads(t.ID, groupKey(g.Segments[0]))
+		}
+		g.decide(by, now)
 	}
 	return groups
 }
@@ -108,7 +102,8 @@ func (p *Placer) decided(ctx context.Context, t *catalog.Snapshot, by *policy.Po
 func (p *Placer) findNewest(ctx context.Context, t *catalog.Snapshot, g *Group, field int32) error {
 	segments := slices.Values(g.Segments)
 	if t.IsLarge() && len(g.Partition) > 0 {
-		segments = t.WalkPartition(g.Partition, func(sub *catalog.Tree) bool { return !g.includeBounds(t, sub, field) })
+		mustDescend := func(sub *catalog.Tree) bool { return !g.includeBounds(t, sub, field) }
+		segments = t.WalkPartition(g.Partition, mustDescend)
 	}
 	for seg := range segments {
 		newest, err := p.newestRow(ctx, t, seg, field)
@@ -218,8 +213,11 @@ func newestInCatalog(t *catalog.Snapshot, seg *catalog.Segment, field int32) (ne
 	if len(zone.Max) != 8 {
 		return newest, known && zone.Nulls >= zone.Rows
 	}
-	return timeOf(of.Fields[i].Type, int64(binary.BigEndian.Uint64(zone.Max)^1<<63)), true
+	return timeOf(of.Fields[i].Type, decodeZoneBound(zone.Max)), true
 }
+
+// decodeZoneBound decodes an integer in a zone map: 8 bytes in big-endian order, with the sign bit flipped.
+func decodeZoneBound(b []byte) int64 { return int64(binary.BigEndian.Uint64(b) ^ (1 << 63)) }
 
 // maxRemembered limits the number of cached segment ages, which take 40 bytes each.
 const maxRemembered = 1 << 20
@@ -247,7 +245,7 @@ func newestValue(r *format.Reader, of *schema.Schema, field int32) (newest time.
 		if len(zone.Max) != 8 {
 			continue
 		}
-		if value := timeOf(of.Fields[i].Type, int64(binary.BigEndian.Uint64(zone.Max)^1<<63)); value.After(newest) {
+		if value := timeOf(of.Fields[i].Type, decodeZoneBound(zone.Max)); value.After(newest) {
 			newest = value
 		}
 	}
@@ -271,7 +269,7 @@ func timeOf(t arrow.DataType, value int64) time.Time {
 func (p *Placer) ByTier(view *catalog.State) []*catalog.Snapshot {
 	p.updateRoom(view)
 	var all []*catalog.Snapshot
-	divided := map[catalog.TableID]division{}
+	divided := map[catalog.TableID]tierDivision{}
 	for _, t := range SmallTables(view) {
 		by := catalog.PolicyOf(t.Options)
 		if by == nil {
@@ -284,6 +282,7 @@ func (p *Placer) ByTier(view *catalog.State) []*catalog.Snapshot {
 			all = append(all, onlyOnDisks(view, t))
 		}
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.divided = divided
@@ -308,14 +307,19 @@ func onlyOnDisks(view *catalog.State, t *catalog.Snapshot) *catalog.Snapshot {
 	if view.Following() != nil && (!wire.IsSystemTable(t.Name) || wire.IsRestoredAudit(t.Name)) {
 		return t.WithSegments(nil) // a merge would make them differ from those of the other cluster
 	}
+
 	by := catalog.PolicyOf(t.Options)
 	toVaults := by != nil && by.Vaults != nil
 	if len(view.Vaults.All()) == 0 || (!toVaults && t.Totals().Archived == 0) {
 		return t
 	}
-	return t.WithSegments(slices.DeleteFunc(t.Segments(), func(seg *catalog.Segment) bool {
-		return seg.IsArchived() || (toVaults && (seg.Archived != nil || len(view.Vaults.CopiesOf(seg.ID)) > 0))
-	}))
+	isInVault := func(seg *catalog.Segment) bool {
+		if seg.IsArchived() {
+			return true
+		}
+		return toVaults && (seg.Archived != nil || len(view.Vaults.CopiesOf(seg.ID)) > 0)
+	}
+	return t.WithSegments(slices.DeleteFunc(t.Segments(), isInVault))
 }
 
 // updateRoom finds the partitions that do not fit on their tier. A recent result for the same policies is reused.
@@ -327,13 +331,16 @@ func (p *Placer) updateRoom(view *catalog.State) {
 			policies = append(policies, t.Options.StoragePolicy)
 		}
 	}
+
 	p.mu.Lock()
 	passed := now.Sub(p.movedAt)
 	same := slices.Equal(policies, p.policies)
 	p.mu.Unlock()
-	if same && ((passed >= 0 && passed < divideEvery) || len(policies) == 0) {
+	isRecent := 0 <= passed && passed < divideEvery
+	if same && (isRecent || len(policies) == 0) {
 		return
 	}
+
 	moved, cutoffs := p.makeRoom(view)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -345,23 +352,25 @@ func (p *Placer) updateRoom(view *catalog.State) {
 }
 
 // divisionOf splits a table's segments by target tier, reusing a recent result for the same table version.
-func (p *Placer) divisionOf(t *catalog.Snapshot, by *policy.Policy) division {
+func (p *Placer) divisionOf(t *catalog.Snapshot, by *policy.Policy) tierDivision {
 	now := p.Now()
 	p.mu.Lock()
 	last := p.divided[t.ID]
 	p.mu.Unlock()
-	if passed := now.Sub(last.at); last.version == t.Version && passed >= 0 && passed < divideEvery {
+	passed := now.Sub(last.at)
+	isRecent := 0 <= passed && passed < divideEvery
+	if last.version == t.Version && isRecent {
 		return last
 	}
 	return p.divide(t, by)
 }
 
-func (p *Placer) divide(t *catalog.Snapshot, by *policy.Policy) division {
+func (p *Placer) divide(t *catalog.Snapshot, by *policy.Policy) tierDivision {
 	on := map[string]map[catalog.SegmentID]bool{}
 	for _, g := range p.Of(context.Background(), t, by) {
 		if g.Err != nil {
-			p.Logger.Warn("cannot determine the age of rows; they stay on their tier", "table", t.Name, "segments",
-				len(g.Segments), "error", g.Err)
+			p.Logger.Warn("cannot determine the age of rows; they stay on their tier",
+				"table", t.Name, "segments", len(g.Segments), "error", g.Err)
 			continue
 		}
 		if on[g.Tier] == nil {
@@ -371,11 +380,11 @@ func (p *Placer) divide(t *catalog.Snapshot, by *policy.Policy) division {
 			on[g.Tier][seg.ID] = true
 		}
 	}
-	return division{t.Version, p.Now(), on}
+	return tierDivision{t.Version, p.Now(), on}
 }
 
 // split returns a snapshot of t for each target tier, with the segments that belong on that tier.
-func (d division) split(t *catalog.Snapshot) (tables []*catalog.Snapshot) {
+func (d tierDivision) split(t *catalog.Snapshot) (tables []*catalog.Snapshot) {
 	for _, tier := range tiering.Tiers {
 		if d.on[tier] == nil {
 			continue

@@ -48,15 +48,18 @@ func TestSharing(t *testing.T) {
 	for _, c := range []struct {
 		own   string
 		disks []string
-		want  []shared
+		want  []sharedDevice
 	}{
 		{"/lake", []string{"/lake/disks/0"}, nil},
 		{"/lake", []string{"/mnt/a", "/mnt/b", "/mnt/gone"}, nil},
-		{"/lake", []string{"/mnt/a", "/mnt/unmounted"}, []shared{{"/mnt/unmounted", "/"}}},
+		{"/lake", []string{"/mnt/a", "/mnt/unmounted"}, []sharedDevice{{"/mnt/unmounted", "/"}}},
 		{"/lake", []string{"/lake/disks/0", "/mnt/unmounted"}, nil}, // a trial: all on one device
-		{"/lake", []string{"/lake/disks/0", "/mnt/a", "/mnt/unmounted"}, []shared{{"/mnt/unmounted", "/lake/disks/0"}}},
-		{"/mnt/a/lake", []string{"/mnt/unmounted"}, []shared{{"/mnt/unmounted", "/"}}},
-		{"/lake", []string{"/mnt/b", "/mnt/b/again"}, []shared{{"/mnt/b/again", "/mnt/b"}}},
+		{
+			"/lake", []string{"/lake/disks/0", "/mnt/a", "/mnt/unmounted"},
+			[]sharedDevice{{"/mnt/unmounted", "/lake/disks/0"}},
+		},
+		{"/mnt/a/lake", []string{"/mnt/unmounted"}, []sharedDevice{{"/mnt/unmounted", "/"}}},
+		{"/lake", []string{"/mnt/b", "/mnt/b/again"}, []sharedDevice{{"/mnt/b/again", "/mnt/b"}}},
 	} {
 		if got := findShared(c.own, c.disks, device); !slices.Equal(got, c.want) {
 			t.Errorf("%v: got %v; want %v", c.disks, got, c.want)

@@ -57,7 +57,7 @@ type Dir struct {
 	path       string
 	stallAfter time.Duration // time limit of an operation; after that the disk is stalled
 	Logger     *slog.Logger
-	locks      []*os.File // of the directory, and of each disk
+	locks      []*os.File // open files that hold the locks of the directory and of each disk
 	added      []string   // ids of disks that are new since this start
 
 	// FS returns the file system of the disk at a path. Nil: the operating system's.
@@ -122,7 +122,7 @@ func (n *Dir) MountDisks(given []DiskConfig) ([]*tiering.Disk, error) {
 	}
 
 	for _, m := range disks {
-		if err := m.RemoveLeftovers(); err != nil { // of writes that a crash cut off
+		if err := m.RemoveLeftovers(); err != nil { // a crash may have cut off writes
 			return nil, fault.Errorf(fault.Unavailable, "removing unfinished writes: %w", err)
 		}
 	}
@@ -140,14 +140,7 @@ func OtherTier(disk, path, has, wanted string) *fault.Error {
 // mountKnown mounts the disks listed in node.json. missing has an error for each disk that failed.
 func (n *Dir) mountKnown() (disks []*tiering.Disk, missing error) {
 	for _, d := range n.Disks {
-		m, err := tiering.Mount(n.guard(Absolute(n.path, d.Path)), Absolute(n.path, d.Path), n.Cluster)
-		if err == nil && m.ID() != d.ID {
-			err = fault.Errorf(fault.Conflict, "the disk in %s is %s; this node's is %s", d.Path, m.ID(), d.ID).
-				WithHint("put back the node's own disk")
-		}
-		if err == nil {
-			err = n.lockDisk(m.Dir())
-		}
+		m, err := n.mountAndLock(d)
 		if err != nil {
 			missing = errors.Join(missing, err)
 			continue
@@ -156,6 +149,23 @@ func (n *Dir) mountKnown() (disks []*tiering.Disk, missing error) {
 	}
 
 	return disks, missing
+}
+
+// mountAndLock mounts and locks a disk of node.json. It fails if another disk is at its path.
+func (n *Dir) mountAndLock(d DiskEntry) (*tiering.Disk, error) {
+	path := Absolute(n.path, d.Path)
+	m, err := tiering.Mount(n.guard(path), path, n.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	if m.ID() != d.ID {
+		return nil, fault.Errorf(fault.Conflict, "the disk in %s is %s; this node's is %s", d.Path, m.ID(), d.ID).
+			WithHint("put back the node's own disk")
+	}
+	if err := n.lockDisk(m.Dir()); err != nil {
+		return nil, err
+	}
+	return m, nil
 }
 
 // guard returns the file system of a disk, with a time limit for its operations.
@@ -176,9 +186,8 @@ func (n *Dir) AddDisk(d DiskConfig) (*tiering.Disk, error) {
 		return nil, err
 	}
 
-	if slices.ContainsFunc(id.Disks, func(have DiskEntry) bool {
-		return Absolute(dir, have.Path) == Absolute(dir, at)
-	}) {
+	hasSamePath := func(have DiskEntry) bool { return Absolute(dir, have.Path) == Absolute(dir, at) }
+	if slices.ContainsFunc(id.Disks, hasSamePath) {
 		return nil, nil
 	}
 
@@ -267,13 +276,13 @@ func (n *Dir) WarnShared(disks []*tiering.Disk) {
 	}
 }
 
-// shared names a disk and another directory on the same file system.
-type shared struct{ disk, other string }
+// sharedDevice names a disk and another directory on the same file system.
+type sharedDevice struct{ disk, other string }
 
 // findShared finds the disks that share a file system with the root directory or with an earlier disk. A disk below
 // own, the node directory, may be on the root file system, because a node without --disk has its disk there. It finds
 // nothing if everything is on one file system.
-func findShared(own string, disks []string, device func(dir string) (uint64, bool)) (all []shared) {
+func findShared(own string, disks []string, device func(dir string) (uint64, bool)) (all []sharedDevice) {
 	if onOneDevice(own, disks, device) {
 		return nil
 	}
@@ -289,11 +298,12 @@ func findShared(own string, disks []string, device func(dir string) (uint64, boo
 			continue
 		}
 		other, taken := first[at]
-		if !taken || (other == "/" && !filepath.IsAbs(Relative(own, dir))) {
+		mayShareRoot := other == "/" && !filepath.IsAbs(Relative(own, dir))
+		if !taken || mayShareRoot {
 			first[at] = dir
 			continue
 		}
-		all = append(all, shared{dir, other})
+		all = append(all, sharedDevice{dir, other})
 	}
 
 	return all
@@ -350,12 +360,15 @@ func mountOrFormat(disk tiering.FS, at, cluster string) (*tiering.Disk, error) {
 // Relative returns a path below dir relative to dir, so that a node directory can be moved. Other paths are returned
 // unchanged.
 func Relative(dir, path string) string {
-	if abs, err := filepath.Abs(dir); err == nil {
-		if rel, err := filepath.Rel(abs, path); err == nil && filepath.IsLocal(rel) {
-			return rel
-		}
+	abs, err := filepath.Abs(dir)
+	if err != nil {
+		return path
 	}
-	return path
+	rel, err := filepath.Rel(abs, path)
+	if err != nil || !filepath.IsLocal(rel) {
+		return path
+	}
+	return rel
 }
 
 // Absolute returns a disk's absolute path. A relative path starts at dir, the node directory.

@@ -12,8 +12,8 @@ import (
 // symbolic links.
 func Enclosing(dir string) string {
 	for ; dir != "/"; dir = filepath.Dir(dir) {
-		if (exists(filepath.Join(dir, IdentityName)) && exists(filepath.Join(dir, LockName))) ||
-			exists(filepath.Join(dir, tiering.HeaderName)) {
+		isNodeDir := exists(filepath.Join(dir, IdentityName)) && exists(filepath.Join(dir, LockName))
+		if isNodeDir || exists(filepath.Join(dir, tiering.HeaderName)) {
 			return dir
 		}
 	}

@@ -22,8 +22,12 @@ func CheckFormat(dir string) error {
 		FormatVersion int `json:"format_version"`
 	}
 	b, err := os.ReadFile(filepath.Join(dir, IdentityName))
+	if err != nil || json.Unmarshal(b, &id) != nil {
+		return nil
+	}
+
 	switch {
-	case err != nil || json.Unmarshal(b, &id) != nil || id.FormatVersion == IdentityVersion:
+	case id.FormatVersion == IdentityVersion:
 		return nil
 	case id.FormatVersion < IdentityVersion:
 		return oldFormatError("node directory", dir)

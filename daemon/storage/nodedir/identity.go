@@ -1,16 +1,3 @@
-// Package nodedir reads and writes the directory of a node:
-//
-//	node.json     identity: UUID of the node and of its cluster, and its disks
-//	LOCK          held while the node runs
-//	keys/         the key ring, in an encrypted lake; node.pem and peers.json are then encrypted too
-//	raft/         log and snapshots of the catalog
-//	disks/0/      a disk, unless --disk names others
-//	node.pem      certificate and key, in a cluster
-//	peers.json    last known addresses of the other nodes
-//	node.key      key of a joining node that has no certificate yet
-//
-// A running node holds the lock of the directory and of each of its disks, so that no two processes use the same files.
-// Files are replaced atomically. The package does not read the catalog.
 package nodedir
 
 import (
@@ -112,7 +99,8 @@ func CheckForeign(dir string) error {
 		return DirError(dir, err)
 	}
 	foreign := slices.DeleteFunc(entries, func(e os.DirEntry) bool { return ownNames[e.Name()] })
-	if len(foreign) == 0 || slices.ContainsFunc(foreign, func(e os.DirEntry) bool { return e.Name() == "node.json" }) {
+	hasIdentity := slices.ContainsFunc(foreign, func(e os.DirEntry) bool { return e.Name() == IdentityName })
+	if len(foreign) == 0 || hasIdentity {
 		return nil
 	}
 	return fault.Errorf(fault.InvalidArgument, "%s is not a node's directory and not empty (it holds %q)",

@@ -29,11 +29,11 @@ func (id Identity) Unlock(
 		dirs = append(dirs, keystore.In(d.Path))
 	}
 	rings, damage := keystore.RingsIn(id.Cluster, dirs...)
+	knownEncrypted := id.Encrypted || errors.Is(damage, crypt.ErrDamaged)
+	disks := dirs[1:]
 
 	switch {
-	case rings == nil &&
-		(id.Encrypted || errors.Is(damage, crypt.ErrDamaged) ||
-			slices.ContainsFunc(dirs[1:], id.hasEncryptedCheckpoint)):
+	case rings == nil && (knownEncrypted || slices.ContainsFunc(disks, id.hasEncryptedCheckpoint)):
 		return nil, fault.Errorf(fault.Corrupt,
 			"the lake is encrypted, but no intact key ring was found; nothing was changed: %w",
 			cmp.Or(damage, fs.ErrNotExist)).
@@ -81,7 +81,8 @@ func (id Identity) hasEncryptedCheckpoint(disk keystore.Dir) (found bool) {
 func (id *Identity) OpenKeys(ctx context.Context, cfg keystore.Config, dir string) (*keystore.Store, error) {
 	own, _ := keystore.RingsIn(id.Cluster, keystore.In(dir)) // Unlock reports damage
 	_, err := os.Stat(RaftDir(dir))
-	if own == nil && cfg.Master != nil && id.Fresh && !id.Secured && errors.Is(err, fs.ErrNotExist) {
+	isNewLake := id.Fresh && !id.Secured && errors.Is(err, fs.ErrNotExist)
+	if isNewLake && own == nil && cfg.Master != nil {
 		ring, err := crypt.Ring{Cluster: id.Cluster}.Rotate(ctx, cfg.Master, nil)
 		if err != nil {
 			return nil, err
@@ -94,8 +95,12 @@ func (id *Identity) OpenKeys(ctx context.Context, cfg keystore.Config, dir strin
 		searched.Disks = nil
 	}
 	store, err := searched.Unlock(ctx, cfg, dir)
-	if err != nil || store.Keys == nil || (own != nil && id.Encrypted) {
+	if err != nil {
 		return store, err
+	}
+	ringIsStored := own != nil && id.Encrypted
+	if store.Keys == nil || ringIsStored {
+		return store, nil
 	}
 	return store, id.WriteKeyRing(dir, store.Ring())
 }
@@ -132,8 +137,9 @@ func ReadFile(keys *crypt.Keyring, path string) ([]byte, error) {
 // CheckMasterKey rejects a key file in a node's directory or on one of its disks, because a thief would get it together
 // with the data. For a new node it also checks that the master key is usable, before anything is written.
 func CheckMasterKey(ctx context.Context, master crypt.Master, dir string, disks []DiskConfig) error {
+	dataDirs := append([]DiskConfig{{Path: dir}}, disks...)
 	for _, file := range crypt.Files(master) {
-		for _, d := range append([]DiskConfig{{Path: dir}}, disks...) {
+		for _, d := range dataDirs {
 			if isBelow(file, d.Path) {
 				return fault.Errorf(fault.InvalidArgument,
 					"%s, which unlocks the master key, is in %s, beside the data that it protects", file, d.Path).
@@ -150,10 +156,20 @@ func CheckMasterKey(ctx context.Context, master crypt.Master, dir string, disks 
 
 // isBelow reports whether an existing file is below a directory, after resolving symbolic links.
 func isBelow(file, dir string) bool {
-	root, err1 := os.Stat(dir)
-	path, err2 := filepath.EvalSymlinks(file)
-	path, err3 := filepath.Abs(path)
-	for errors.Join(err1, err2, err3) == nil && path != filepath.Dir(path) {
+	root, err := os.Stat(dir)
+	if err != nil {
+		return false
+	}
+	path, err := filepath.EvalSymlinks(file)
+	if err != nil {
+		return false
+	}
+	path, err = filepath.Abs(path)
+	if err != nil {
+		return false
+	}
+
+	for path != filepath.Dir(path) {
 		path = filepath.Dir(path)
 		if parent, err := os.Stat(path); err == nil && os.SameFile(parent, root) {
 			return true

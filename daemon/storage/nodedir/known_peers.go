@@ -24,7 +24,7 @@ type KnownPeers struct {
 	path string
 	keys *crypt.Keyring
 
-	mu    sync.Mutex
+	mu    sync.Mutex // guards known, and is held while the file is written
 	known KnownPeersFile
 }
 
@@ -32,7 +32,7 @@ type KnownPeers struct {
 type KnownPeersFile struct {
 	Keys  [][]byte           `json:"gossip_keys"` // the first one encrypts, all decrypt
 	Nodes []auth.NodeAddress `json:"nodes"`
-	Index uint64             `json:"index"` // of the catalog state in which the content last changed
+	Index uint64             `json:"index"` // the catalog index at which the content last changed
 
 	// CAs are the cluster's certificate authorities. They let a node renew its own certificate if it expired while the
 	// node was off.
@@ -51,19 +51,23 @@ const KnownPeersName = "peers.json"
 // LoadKnownPeers reads peers.json in a node directory. A missing file counts as empty.
 func LoadKnownPeers(keys *crypt.Keyring, dir string) (*KnownPeers, error) {
 	f := &KnownPeers{path: filepath.Join(dir, KnownPeersName), keys: keys}
-	b, err := ReadFile(keys, f.path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return f, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(b, &f.known)
-	}
-	if err != nil {
+	if err := f.read(); err != nil {
 		return nil, fault.Errorf(fault.Corrupt, "the addresses of the other nodes in %s cannot be read: %w",
 			f.path, err).
 			WithHint("copy the file from another node of the cluster")
 	}
 	return f, nil
+}
+
+func (f *KnownPeers) read() error {
+	b, err := ReadFile(f.keys, f.path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(b, &f.known)
 }
 
 // Save durably replaces peers.json, which holds the other nodes' addresses and the cluster's keys. It writes nothing if
@@ -76,6 +80,7 @@ func (f *KnownPeers) Save(known KnownPeersFile) error {
 	if reflect.DeepEqual(known, unchanged) {
 		return nil
 	}
+
 	b, err := json.MarshalIndent(known, "", "  ")
 	if err != nil {
 		return err
@@ -96,8 +101,12 @@ func (f *KnownPeers) Update(view *catalog.State, caughtUp bool) error {
 		return nil
 	}
 	return f.Save(KnownPeersFile{
-		Index: view.Index(), Nodes: Addresses(view),
-		Keys: trust.GossipKeys, CAs: trust.CAs, Rotation: trust.Rotation, S3Root: trust.S3Root,
+		Index:    view.Index(),
+		Nodes:    Addresses(view),
+		Keys:     trust.GossipKeys,
+		CAs:      trust.CAs,
+		Rotation: trust.Rotation,
+		S3Root:   trust.S3Root,
 	})
 }
 

@@ -18,7 +18,7 @@ func openFiles(t *testing.T, dir string) (open []string) {
 			return err
 		}
 		info, err := d.Info()
-		if err == nil && info.Mode().Perm()&others != 0 {
+		if err == nil && info.Mode().Perm()&groupAndOtherBits != 0 {
 			open = append(open, info.Mode().String()+" "+path)
 		}
 		return err

@@ -41,7 +41,7 @@ func ExportCheckpoint(ctx context.Context, master crypt.Master, dir, file string
 	return index, err
 }
 
-func (n node) export(file string) (index uint64, _ error) {
+func (n offlineNode) export(file string) (index uint64, _ error) {
 	s, err := NewestCheckpoint(n.keys, n.dir, n.id)
 	if err != nil {
 		return 0, err
@@ -75,7 +75,8 @@ func NewestCheckpoint(keys *crypt.Keyring, dir string, id nodedir.Identity) (*ca
 	}
 	s, err := recovery.NewestOf(keys, disks, manifestDir(dir))
 	if s == nil {
-		why := cmp.Or(errors.Join(append(errs, err)...), fs.ErrNotExist)
+		errs = append(errs, err)
+		why := cmp.Or(errors.Join(errs...), fs.ErrNotExist)
 		return nil, fault.Errorf(fault.Corrupt, "there is no intact checkpoint of the catalog in %s: %w", dir, why)
 	}
 	return s.KeysFrom(nodedir.KeysIn(keys, dir, id.Cluster)), nil
@@ -91,28 +92,32 @@ func RecoverFromCheckpoint(
 	if err != nil {
 		return done, err
 	}
-
 	defer lock.Close()
+
 	s, err := recovery.ReadCheckpoint(n.keys, file)
 	if err != nil {
 		return done, fault.Errorf(fault.Corrupt, "the checkpoint cannot be used: %w", err)
 	}
 
 	id := n.id
-	if t := s.Trust().Cluster; (t != "" && t != id.Cluster) || (len(s.Topology.Nodes()) > 0 && !hasNode(s, id)) {
+	cluster := s.Trust().Cluster
+	namesOtherCluster := cluster != "" && cluster != id.Cluster
+	lacksThisNode := len(s.Topology.Nodes()) > 0 && !hasNode(s, id)
+	if namesOtherCluster || lacksThisNode {
 		return done, fault.Errorf(fault.Conflict,
 			"the checkpoint belongs to another cluster: it does not contain this node, %s of cluster %s",
 			id.Node, id.Cluster)
 	}
 
-	hadTrust := s.Trust().Cluster != ""
+	hadTrust := cluster != ""
 	s = s.KeysFrom(n.savedTrust())
 	if hadTrust && s.Trust().Cluster == "" {
 		return done, noKeys(dir)
 	}
 
-	r := &recoverer{node: n, base: s, disks: availableDisks(dir, id)}
-	if newest, _ := n.newestOn(r.disks); newest != nil && recovery.CheckpointName(newest) > recovery.CheckpointName(s) {
+	r := &catalogRecoverer{offlineNode: n, base: s, disks: availableDisks(dir, id)}
+	newest, _ := n.newestOn(r.disks)
+	if newest != nil && recovery.CheckpointName(newest) > recovery.CheckpointName(s) {
 		r.problem(recovery.Problem{
 			Kind:  recovery.Unknown,
 			Where: dir,

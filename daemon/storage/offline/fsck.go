@@ -1,14 +1,3 @@
-// Package offline has the commands for a stopped node: Fsck checks it; Recover,
-// RecoverFromCheckpoint, RecoverFromDisks and Rejoin restore a catalog; InitCluster
-// gives the node certificates; Undelete restores files from the trash of a disk.
-//
-// Example: two of three nodes are lost, and the last one has no majority. "tarn recover"
-// calls Recover on it: the node becomes the only voter, with everything in its log.
-//
-// Each command takes the lock of the directory first, so that the node cannot start
-// meanwhile; ExportCheckpoint and Undelete also work while it runs. Commands that change a
-// catalog ask for a confirmation first, and keep the old catalog under another name. Their parameter master is nil for
-// a lake without encryption.
 package offline
 
 import (
@@ -60,8 +49,8 @@ func lockStopped(dir string, how int) (*os.File, error) {
 	return f, nil
 }
 
-// node is the directory of a node, with its identity and its keys.
-type node struct {
+// offlineNode is the directory of a node, with its identity and its keys.
+type offlineNode struct {
 	dir  string
 	id   nodedir.Identity
 	keys *crypt.Keyring // nil: no encryption
@@ -69,29 +58,33 @@ type node struct {
 }
 
 // unlock decrypts the node's keys. master is nil for a lake without encryption.
-func (n *node) unlock(ctx context.Context, master crypt.Master, more ...nodedir.DiskConfig) error {
+func (n *offlineNode) unlock(ctx context.Context, master crypt.Master, more ...nodedir.DiskConfig) error {
 	store, err := n.id.Unlock(ctx, keystore.Config{Master: master}, n.dir, more...)
-	if err == nil && store.Keys != nil {
+	if err != nil {
+		return err
+	}
+	if store.Keys != nil {
 		n.keys = store.Keys
 		n.ring = store.Ring()
 	}
-	return err
+	return nil
 }
 
-func openNode(ctx context.Context, master crypt.Master, dir string) (n node, err error) {
+func openNode(ctx context.Context, master crypt.Master, dir string) (n offlineNode, err error) {
 	n.dir = dir
 	n.id, err = nodedir.LoadIdentity(dir, "")
-	if err == nil {
-		err = n.unlock(ctx, master)
+	if err != nil {
+		return n, err
 	}
+	err = n.unlock(ctx, master)
 	return n, err
 }
 
 // openStopped locks a stopped node's directory, and reads the node's identity and keys.
-func openStopped(ctx context.Context, master crypt.Master, dir string, how int) (*os.File, node, error) {
+func openStopped(ctx context.Context, master crypt.Master, dir string, how int) (*os.File, offlineNode, error) {
 	lock, err := lockStopped(dir, how)
 	if err != nil {
-		return nil, node{}, err
+		return nil, offlineNode{}, err
 	}
 	n, err := openNode(ctx, master, dir)
 	if err != nil {
@@ -101,26 +94,26 @@ func openStopped(ctx context.Context, master crypt.Master, dir string, how int) 
 }
 
 // inspect reads the node's catalog replica.
-func (n node) inspect(disks []*tiering.Disk) (*replica.Contents, error) {
+func (n offlineNode) inspect(disks []*tiering.Disk) (*replica.Contents, error) {
 	return replica.Inspect(n.keys, nodedir.RaftDir(n.dir), disks...)
 }
 
 // newestOn returns the newest intact checkpoint on some disks; see recovery.NewestOf.
-func (n node) newestOn(disks []*tiering.Disk) (*catalog.State, error) {
+func (n offlineNode) newestOn(disks []*tiering.Disk) (*catalog.State, error) {
 	return recovery.NewestOf(n.keys, disks, manifestDir(n.dir))
 }
 
 // savedTrust returns the cluster's secrets from the file with the known peers.
-func (n node) savedTrust() auth.State { return nodedir.KeysIn(n.keys, n.dir, n.id.Cluster) }
+func (n offlineNode) savedTrust() auth.State { return nodedir.KeysIn(n.keys, n.dir, n.id.Cluster) }
 
-// CatalogReport describes the catalog replica of a stopped node.
+// CatalogReport describes the catalog replica of a stopped node. The node with the highest (LastTerm, Last) has the
+// newest catalog.
 type CatalogReport struct {
-	Intact bool   `json:"intact"`
-	Term   uint64 `json:"term"` // term of the newest vote
-	Last   uint64 `json:"last"` // index of the newest entry
-	// its term; the node with the highest (last_term, last) has the newest catalog
-	LastTerm uint64    `json:"last_term"`
-	Time     time.Time `json:"time"` // of the newest command
+	Intact   bool      `json:"intact"`
+	Term     uint64    `json:"term"`      // term of the newest vote
+	Last     uint64    `json:"last"`      // index of the newest entry
+	LastTerm uint64    `json:"last_term"` // term of the newest entry
+	Time     time.Time `json:"time"`      // time of the newest command
 	Snapshot uint64    `json:"snapshot"`
 	Entries  uint64    `json:"entries"`
 	Voters   []string  `json:"voters"`
@@ -179,17 +172,18 @@ func Fsck(ctx context.Context, master crypt.Master, dir string, disks []nodedir.
 		return c, err
 	}
 	defer lock.Close()
+
 	c.Node = n.id.Node
 	c.Cluster = n.id.Cluster
-	c.keyRing(dir)
-	state, err := c.catalog(n)
+	c.checkKeyRing(dir)
+	state, err := c.checkCatalog(n)
 	if err != nil {
 		return c, err
 	}
-	return c, c.disks(ctx, n, state, disks)
+	return c, c.checkDisks(ctx, n, state, disks)
 }
 
-func (c *FsckReport) keyRing(dir string) {
+func (c *FsckReport) checkKeyRing(dir string) {
 	if _, err := keystore.In(dir).Read(); err != nil {
 		c.problem(recovery.Problem{
 			Kind:  recovery.Damaged,
@@ -200,12 +194,12 @@ func (c *FsckReport) keyRing(dir string) {
 	}
 }
 
-const nextCatalog = "in a cluster: tarn recover --rejoin --dir DIR, if other voters have the catalog; else: " +
+const catalogAdvice = "in a cluster: tarn recover --rejoin --dir DIR, if other voters have the catalog; else: " +
 	"tarn recover --from-disks --dir DIR"
 
-// catalog checks a stopped node's catalog replica and records its problems. It returns the catalog state, or nil if it
-// is unreadable.
-func (c *FsckReport) catalog(n node) (*catalog.State, error) {
+// checkCatalog checks a stopped node's catalog replica and records its problems. It returns the catalog state, or nil
+// if it is unreadable.
+func (c *FsckReport) checkCatalog(n offlineNode) (*catalog.State, error) {
 	dir := n.dir
 	id := n.id
 	disks := availableDisks(dir, id)
@@ -219,7 +213,7 @@ func (c *FsckReport) catalog(n node) (*catalog.State, error) {
 			Kind:  recovery.Unreadable,
 			Where: nodedir.RaftDir(dir),
 			What:  err.Error(),
-			Next:  nextCatalog,
+			Next:  catalogAdvice,
 		})
 		return nil, nil
 	}
@@ -229,7 +223,7 @@ func (c *FsckReport) catalog(n node) (*catalog.State, error) {
 			Kind:  recovery.Damaged,
 			Where: nodedir.RaftDir(dir),
 			What:  p.Error(),
-			Next:  nextCatalog,
+			Next:  catalogAdvice,
 		})
 	}
 
@@ -244,7 +238,7 @@ func (c *FsckReport) catalog(n node) (*catalog.State, error) {
 	}
 
 	c.Catalog = reportCatalog(r)
-	c.manifests(n, disks, r.State)
+	c.checkManifests(n, disks, r.State)
 	if r.State == nil {
 		return nil, nil
 	}
@@ -253,14 +247,16 @@ func (c *FsckReport) catalog(n node) (*catalog.State, error) {
 			Kind:  recovery.Damaged,
 			Where: nodedir.RaftDir(dir),
 			What:  err.Error(),
-			Next:  nextCatalog,
+			Next:  catalogAdvice,
 		})
 	}
 	return r.State, nil
 }
 
-// disks checks the node's disks, and the additional disks in more.
-func (c *FsckReport) disks(ctx context.Context, n node, state *catalog.State, more []nodedir.DiskConfig) error {
+// checkDisks checks the node's disks, and the additional disks in more.
+func (c *FsckReport) checkDisks(
+	ctx context.Context, n offlineNode, state *catalog.State, more []nodedir.DiskConfig,
+) error {
 	places := n.id.Disks
 	for _, d := range more {
 		if err := nodedir.CheckFormat(d.Path); err != nil {
@@ -276,19 +272,16 @@ func (c *FsckReport) disks(ctx context.Context, n node, state *catalog.State, mo
 		if p.ID == "" { // an additional disk: relative to the working directory
 			at = p.Path
 		}
-		m, err := tiering.Mount(tiering.OSFS{}, at, n.id.Cluster)
-		if err == nil && p.ID != "" && m.ID() != p.ID {
-			err = fmt.Errorf("the disk there is %s; this node's is %s", m.ID(), p.ID)
-		}
+		m, err := mountExpected(at, n.id.Cluster, p.ID)
 		if err != nil {
-			c.problem(recovery.Problem{Kind: recovery.Unreadable, Where: at, What: err.Error(), Next: nextDisk(err)})
+			c.problem(recovery.Problem{Kind: recovery.Unreadable, Where: at, What: err.Error(), Next: diskAdvice(err)})
 			continue
 		}
 		if seen[m.ID()] {
 			continue
 		}
 		seen[m.ID()] = true
-		c.keyRing(at)
+		c.checkKeyRing(at)
 		r, err := check.Disk(ctx, m)
 		if err != nil {
 			return err
@@ -299,7 +292,19 @@ func (c *FsckReport) disks(ctx context.Context, n node, state *catalog.State, mo
 	return nil
 }
 
-func nextDisk(err error) string {
+// mountExpected mounts the disk at a path, which must have the given id, unless that is empty.
+func mountExpected(path, cluster, id string) (*tiering.Disk, error) {
+	m, err := tiering.Mount(tiering.OSFS{}, path, cluster)
+	if err != nil {
+		return nil, err
+	}
+	if id != "" && m.ID() != id {
+		return nil, fmt.Errorf("the disk there is %s; this node's is %s", m.ID(), id)
+	}
+	return m, nil
+}
+
+func diskAdvice(err error) string {
 	if errors.Is(err, fs.ErrNotExist) {
 		return "mount the disk; if it is gone for good: tarn disk evict DISK, in the running cluster"
 	}

@@ -11,13 +11,10 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// manifests checks the manifests beside the Raft log and on the disks. state is nil if the catalog is unreadable.
-func (c *FsckReport) manifests(n node, disks []*tiering.Disk, state *catalog.State) {
-	check := manifestCheck{
-		report: c,
-		keys:   n.keys,
-		store:  manifest.Offline(n.keys, append(manifest.On(disks...), manifestDir(n.dir))...),
-	}
+// checkManifests checks the manifests beside the Raft log and on the disks. state is nil if the catalog is unreadable.
+func (c *FsckReport) checkManifests(n offlineNode, disks []*tiering.Disk, state *catalog.State) {
+	dirs := append(manifest.On(disks...), manifestDir(n.dir))
+	check := manifestCheck{report: c, keys: n.keys, store: manifest.Offline(n.keys, dirs...)}
 	if state != nil {
 		check.current = state.Manifests().Names()
 	}
@@ -31,9 +28,9 @@ func (c *FsckReport) manifests(n node, disks []*tiering.Disk, state *catalog.Sta
 				Next:  "start the node: new checkpoints replace the file",
 			})
 		}
-		check.directory(d, names)
+		check.checkDirectory(d, names)
 	}
-	check.directory(manifestDir(n.dir), check.current)
+	check.checkDirectory(manifestDir(n.dir), check.current)
 }
 
 type manifestCheck struct {
@@ -43,8 +40,8 @@ type manifestCheck struct {
 	current []string // manifests of the newest catalog state
 }
 
-// directory verifies all copies in a directory, and reports missing copies of the required manifests.
-func (m manifestCheck) directory(d manifest.Dir, required []string) {
+// checkDirectory verifies all copies in a directory, and reports missing copies of the required manifests.
+func (m manifestCheck) checkDirectory(d manifest.Dir, required []string) {
 	names, err := d.Names()
 	if err != nil {
 		m.report.problem(recovery.Problem{

@@ -38,8 +38,8 @@ func InitCluster(ctx context.Context, master crypt.Master, dir string, logger *s
 	if err != nil {
 		return f, err
 	}
-
 	defer lock.Close()
+
 	if err := nodedir.CheckMasterKey(ctx, master, dir, nil); err != nil {
 		return f, err
 	}
@@ -71,10 +71,10 @@ func InitCluster(ctx context.Context, master crypt.Master, dir string, logger *s
 	if err != nil {
 		return f, err
 	}
-
 	defer c.Close()
+
 	f = InitResult{Cluster: id.Cluster, Node: id.Node, Admin: filepath.Join(dir, adminName)}
-	if err := createAuthority(ctx, node{dir: dir, id: id, keys: store.Keys}, c, f.Admin); err != nil {
+	if err := createAuthority(ctx, offlineNode{dir: dir, id: id, keys: store.Keys}, c, f.Admin); err != nil {
 		return f, err
 	}
 
@@ -84,7 +84,7 @@ func InitCluster(ctx context.Context, master crypt.Master, dir string, logger *s
 
 // createAuthority creates the certificate authority in the catalog, and issues the first
 // certificates.
-func createAuthority(ctx context.Context, n node, c *replica.Catalog, admin string) error {
+func createAuthority(ctx context.Context, n offlineNode, c *replica.Catalog, admin string) error {
 	if c.View().Trust().Cluster == "" {
 		t, err := auth.NewState(n.id.Cluster, time.Now(), rand.Reader)
 		if err != nil {

@@ -26,9 +26,10 @@ type RecoveryPlan struct {
 	Others    []string      `json:"others"`     // names of nodes that would be down
 	SoleVoter bool          `json:"sole_voter"` // the node is already the only voter and needs no recovery
 
-	// Catalog describes a checkpoint, not the node's own replica; its Last is 0 if none was found
+	// Checkpoint means that Catalog describes a checkpoint, not the node's own replica. Catalog.Last is then 0 if no
+	// checkpoint was found.
 	Checkpoint bool                   `json:"checkpoint"`
-	Disks      int                    `json:"disks"` // that were examined; Rejoin examines none
+	Disks      int                    `json:"disks"` // number of examined disks; Rejoin examines none
 	Later      []wire.LaterRows       `json:"later"`
 	Missing    []recovery.MissingRows `json:"missing"`
 	Problems   []recovery.Problem     `json:"problems"`
@@ -54,8 +55,8 @@ func Recover(
 	if err != nil {
 		return done, err
 	}
-
 	defer lock.Close()
+
 	disks := availableDisks(dir, n.id)
 	own, err := n.inspect(disks)
 	if err != nil {
@@ -66,7 +67,7 @@ func Recover(
 		return done, err
 	}
 
-	r := &recoverer{node: n, own: own, disks: disks}
+	r := &catalogRecoverer{offlineNode: n, own: own, disks: disks}
 	r.chooseNewest()
 	return r.run(ctx, confirm)
 }
@@ -133,8 +134,8 @@ func Rejoin(
 	if err != nil {
 		return "", err
 	}
-
 	defer lock.Close()
+
 	id := n.id
 	if !id.Secured {
 		return "", fault.Errorf(fault.InvalidArgument, "the node in %s is a single node: its catalog is the only one",
@@ -170,6 +171,7 @@ func Rejoin(
 			}
 		}
 	}
+
 	before = nodedir.RaftDir(dir) + ".before-" + uuid.NewString()
 	if err := os.Rename(nodedir.RaftDir(dir), before); err != nil {
 		return "", err

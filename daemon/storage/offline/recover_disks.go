@@ -39,9 +39,9 @@ func RecoverFromDisks(
 	if err != nil {
 		return done, err
 	}
-
 	defer lock.Close()
-	r := &recoverer{node: node{dir: dir}}
+
+	r := &catalogRecoverer{offlineNode: offlineNode{dir: dir}}
 	if err := r.identify(ctx, master, more); err != nil {
 		return done, err
 	}
@@ -55,14 +55,14 @@ func RecoverFromDisks(
 
 // succeedSingleNode gives a new directory the id of the catalog's only node, which would otherwise keep its name and
 // count as down.
-func (r *recoverer) succeedSingleNode() {
+func (r *catalogRecoverer) succeedSingleNode() {
 	if nodes := r.base.Topology.Nodes(); len(nodes) == 1 {
 		r.id.Node = nodes[0].ID
 	}
 }
 
 // identify reads or creates the node's identity, decrypts its keys, and mounts the disks.
-func (r *recoverer) identify(ctx context.Context, master crypt.Master, more []nodedir.DiskConfig) error {
+func (r *catalogRecoverer) identify(ctx context.Context, master crypt.Master, more []nodedir.DiskConfig) error {
 	_, err := os.Stat(filepath.Join(r.dir, "node.json"))
 	switch {
 	case err == nil:
@@ -74,15 +74,15 @@ func (r *recoverer) identify(ctx context.Context, master crypt.Master, more []no
 		err = fault.Errorf(fault.InvalidArgument, "%s is not a node's directory, and no disk was given", r.dir).
 			WithHint("--disk PATH")
 	}
-
-	if err == nil {
-		err = r.unlock(ctx, master, more...)
-	}
 	if err != nil {
 		return err
 	}
 
-	if err := r.examine(); err != nil {
+	if err := r.unlock(ctx, master, more...); err != nil {
+		return err
+	}
+
+	if err := r.readOwnReplica(); err != nil {
 		return err
 	}
 
@@ -90,8 +90,8 @@ func (r *recoverer) identify(ctx context.Context, master crypt.Master, more []no
 		return err
 	}
 
-	if r.own != nil && len(r.own.Problems) == 0 && r.own.SoleVoter(r.id.Node) &&
-		recovery.AheadOf(r.own.State, r.disks) == nil {
+	isIntactSoleVoter := r.own != nil && len(r.own.Problems) == 0 && r.own.SoleVoter(r.id.Node)
+	if isIntactSoleVoter && recovery.AheadOf(r.own.State, r.disks) == nil {
 		return fault.Errorf(fault.Conflict,
 			"the node in %s needs no recovery: its catalog is intact and it is the only voter", r.dir).
 			WithHint("tarn server --dir %s", r.dir)
@@ -100,8 +100,8 @@ func (r *recoverer) identify(ctx context.Context, master crypt.Master, more []no
 	return nil
 }
 
-// examine reads the node's own catalog replica, if it is readable.
-func (r *recoverer) examine() error {
+// readOwnReplica reads the node's own catalog replica, if it is readable.
+func (r *catalogRecoverer) readOwnReplica() error {
 	x, err := r.inspect(availableDisks(r.dir, r.id))
 	if err != nil || x.State == nil || x.Last == 0 {
 		return nil // missing or damaged: the checkpoints remain
@@ -123,7 +123,20 @@ func identityOfDisk(dir, path string) (nodedir.Identity, error) {
 	return nodedir.Identity{FormatVersion: nodedir.IdentityVersion, Node: uuid.NewString(), Cluster: cluster}, nil
 }
 
-func (r *recoverer) mount(more []nodedir.DiskConfig) error {
+// mountEntry mounts a disk, which must have the entry's id, unless that is empty.
+func (r *catalogRecoverer) mountEntry(d nodedir.DiskEntry) (*tiering.Disk, error) {
+	m, err := tiering.Mount(tiering.OSFS{}, nodedir.Absolute(r.dir, d.Path), r.id.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	if d.ID != "" && m.ID() != d.ID {
+		return nil, fmt.Errorf("the disk in %s is %s; this node's is %s", d.Path, m.ID(), d.ID)
+	}
+	return m, nil
+}
+
+// mount mounts the node's disks and those in more. A known disk that fails is only reported; one in more is an error.
+func (r *catalogRecoverer) mount(more []nodedir.DiskConfig) error {
 	known := len(r.id.Disks)
 	for _, d := range more {
 		at, err := filepath.Abs(d.Path)
@@ -138,10 +151,7 @@ func (r *recoverer) mount(more []nodedir.DiskConfig) error {
 
 	var mounted []nodedir.DiskEntry
 	for i, d := range r.id.Disks {
-		m, err := tiering.Mount(tiering.OSFS{}, nodedir.Absolute(r.dir, d.Path), r.id.Cluster)
-		if err == nil && d.ID != "" && m.ID() != d.ID {
-			err = fmt.Errorf("the disk in %s is %s; this node's is %s", d.Path, m.ID(), d.ID)
-		}
+		m, err := r.mountEntry(d)
 		if err != nil && i < known {
 			r.problem(recovery.Problem{
 				Kind:  recovery.Unreadable,

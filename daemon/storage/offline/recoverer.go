@@ -2,7 +2,6 @@ package offline
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"time"
 
@@ -17,10 +16,11 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// recoverer makes a stopped node the only voter of an earlier catalog state. All forms of recovery share it, and differ
-// only in how they choose that state. The tables of the state are never changed, so the result is a state that existed.
-type recoverer struct {
-	node
+// catalogRecoverer makes a stopped node the only voter of an earlier catalog state. All forms of recovery share it, and
+// differ only in how they choose that state. The tables of the state are never changed, so the result is a state that
+// existed.
+type catalogRecoverer struct {
+	offlineNode
 	hasIdentity bool              // dir had an identity before RecoverFromDisks
 	own         *replica.Contents // nil: none, or damaged
 	disks       []*tiering.Disk
@@ -29,11 +29,11 @@ type recoverer struct {
 	problems    []recovery.Problem
 }
 
-func (r *recoverer) problem(p recovery.Problem) { r.problems = append(r.problems, p) }
+func (r *catalogRecoverer) problem(p recovery.Problem) { r.problems = append(r.problems, p) }
 
 // chooseNewest chooses the node's own catalog or a checkpoint on the disks, whichever is newer, or else an empty
 // catalog.
-func (r *recoverer) chooseNewest() {
+func (r *catalogRecoverer) chooseNewest() {
 	r.base = catalog.NewState()
 	if r.own != nil {
 		r.base = r.own.State
@@ -56,7 +56,7 @@ func (r *recoverer) chooseNewest() {
 
 // trust returns the keys of the cluster, which checkpoints on disks do not have: from the node's own
 // catalog, or from the file with the known peers.
-func (r *recoverer) trust() auth.State {
+func (r *catalogRecoverer) trust() auth.State {
 	if r.own != nil && r.own.State.Trust().HasKeys() {
 		return r.own.State.Trust()
 	}
@@ -64,7 +64,7 @@ func (r *recoverer) trust() auth.State {
 }
 
 // run compares the disks with the chosen state, asks for the confirmation, and installs the state.
-func (r *recoverer) run(
+func (r *catalogRecoverer) run(
 	ctx context.Context, confirm func(RecoveryPlan) (string, error),
 ) (done RecoveryResult, err error) {
 	if t := r.base.Trust().Cluster; t != "" && t != r.id.Cluster {
@@ -83,12 +83,14 @@ func (r *recoverer) run(
 			})
 		}
 	}
+
 	later, err := g.Later(ctx, r.base)
 	if err != nil {
 		return done, err
 	}
-	next := r.base.AfterRecovery(r.lastRecovery()).Recovered(r.id.Node, uuid.NewString(), time.Now(), g.LastEpoch()).
-		WithLaterRows(later)
+	next := r.base.AfterRecovery(r.lastRecovery())
+	next = next.Recovered(r.id.Node, uuid.NewString(), time.Now(), g.LastEpoch())
+	next = next.WithLaterRows(later)
 	if err := checkRecovered(next); err != nil {
 		return done, fault.Errorf(fault.Internal, "the recovered catalog is inconsistent; nothing was changed: %w", err)
 	}
@@ -111,7 +113,7 @@ func (r *recoverer) run(
 
 // lastRecovery returns the number of the latest catalog recovery that the node's replica or checkpoints record. The
 // next recovery needs a higher number, or it would count as older.
-func (r *recoverer) lastRecovery() (last uint64) {
+func (r *catalogRecoverer) lastRecovery() (last uint64) {
 	if own, err := r.inspect(r.disks); err == nil && own.State != nil {
 		last = own.State.Recovery().Number
 	}
@@ -130,11 +132,13 @@ func checkRecovered(s *catalog.State) error {
 	if err := s.EncodeRoot(&b); err != nil {
 		return err
 	}
-	_, err := catalog.DecodeRoot(&b, manifest.Offline(nil))
-	return cmp.Or(err, s.Check())
+	if _, err := catalog.DecodeRoot(&b, manifest.Offline(nil)); err != nil {
+		return err
+	}
+	return s.Check()
 }
 
-func (r *recoverer) plan(next *catalog.State, g *recovery.Gatherer) RecoveryPlan {
+func (r *catalogRecoverer) plan(next *catalog.State, g *recovery.Gatherer) RecoveryPlan {
 	p := RecoveryPlan{
 		Node:       r.id.Node,
 		Cluster:    r.id.Cluster,
@@ -156,7 +160,7 @@ func (r *recoverer) plan(next *catalog.State, g *recovery.Gatherer) RecoveryPlan
 }
 
 // install writes the node's identity and its new catalog, and returns the path of the old catalog.
-func (r *recoverer) install(s *catalog.State, noTrust bool) (before string, err error) {
+func (r *catalogRecoverer) install(s *catalog.State, noTrust bool) (before string, err error) {
 	if noTrust {
 		r.id.Secured = false // the authority of its certificate is lost
 	}
@@ -175,7 +179,6 @@ func (r *recoverer) install(s *catalog.State, noTrust bool) (before string, err 
 	if r.own != nil {
 		term += max(r.own.Term, r.own.LastTerm)
 	}
-	return replica.Rebuild(
-		replica.Config{Dir: nodedir.RaftDir(r.dir), Node: r.id.Node, Cluster: r.id.Cluster, Keys: r.keys}, s, term,
-	)
+	cfg := replica.Config{Dir: nodedir.RaftDir(r.dir), Node: r.id.Node, Cluster: r.id.Cluster, Keys: r.keys}
+	return replica.Rebuild(cfg, s, term)
 }

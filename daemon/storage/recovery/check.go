@@ -1,8 +1,3 @@
-// Package recovery writes catalog checkpoints to a node's disks, and examines the disks of a stopped node.
-//
-// [Checkpointer] saves the states to which a recovery can return. [Checker] compares files with their checksums and
-// with a catalog state, and reports each [Problem]. [Gatherer] compares disks with the state of a recovery: it finds
-// the rows that are missing from the disks, and the later rows that the state does not know.
 package recovery
 
 import (
@@ -52,10 +47,10 @@ type DiskReport struct {
 
 // Checker verifies the files on a node's disks against a catalog state. It is not safe for concurrent use.
 type Checker struct {
-	State   *catalog.State       // nil: check only the files' own checksums
-	Keys    *crypt.Keyring       // nil: no encryption
-	Report  func(Problem)        // called for each problem
-	stripes map[string]Reference // expected files of the current disk, by name
+	State    *catalog.State       // nil: check only the files' own checksums
+	Keys     *crypt.Keyring       // nil: no encryption
+	Report   func(Problem)        // called for each problem
+	expected map[string]Reference // expected files of the current disk, by name
 }
 
 // Reference is a shard file that the catalog expects on a disk.
@@ -86,9 +81,9 @@ func References(s *catalog.State, disk string) map[string]Reference {
 // reported as problems.
 func (c *Checker) Disk(ctx context.Context, m *tiering.Disk) (DiskReport, error) {
 	r := DiskReport{Disk: m.ID(), Path: m.Dir()}
-	c.stripes = map[string]Reference{}
+	c.expected = map[string]Reference{}
 	if c.State != nil {
-		c.stripes = References(c.State, m.ID())
+		c.expected = References(c.State, m.ID())
 	}
 
 	files, err := m.Inventory()
@@ -102,12 +97,12 @@ func (c *Checker) Disk(ctx context.Context, m *tiering.Disk) (DiskReport, error)
 		if err := ctx.Err(); err != nil {
 			return r, err
 		}
-		c.file(ctx, m, f, &r)
-		delete(c.stripes, f.Name)
+		c.checkFile(ctx, m, f, &r)
+		delete(c.expected, f.Name)
 	}
 
-	for _, name := range sortedKeys(c.stripes) {
-		if !c.stripes[name].Missing {
+	for _, name := range sortedKeys(c.expected) {
+		if !c.expected[name].Missing {
 			c.problem(Missing, m.Path(name), "tarn server --dir DIR: "+
 				"the node reports it, and the cluster rebuilds it from other copies if there are any",
 				"the catalog lists this file, but it does not exist")
@@ -129,9 +124,9 @@ func (c *Checker) problem(kind Kind, where, next, what string, args ...any) {
 
 const nextUnknown = "keep it; after a recovery: tarn recover rows"
 
-// file verifies one shard file, and counts it in the disk's report as intact, garbage or unknown, or reports it as
+// checkFile verifies one shard file, and counts it in the disk's report as intact, garbage or unknown, or reports it as
 // damaged.
-func (c *Checker) file(ctx context.Context, m *tiering.Disk, f tiering.Entry, r *DiskReport) {
+func (c *Checker) checkFile(ctx context.Context, m *tiering.Disk, f tiering.Entry, r *DiskReport) {
 	name, err := catalog.ParseShardFile(f.Name)
 	if err != nil {
 		r.Unknown++
@@ -140,7 +135,7 @@ func (c *Checker) file(ctx context.Context, m *tiering.Disk, f tiering.Entry, r 
 		return
 	}
 
-	want, expected := c.stripes[f.Name]
+	want, expected := c.expected[f.Name]
 	switch {
 	case c.State == nil || expected:
 		if err := verifyFile(ctx, c.Keys, m, name, want.Shard); err != nil {
@@ -169,8 +164,8 @@ func verifyFile(
 	if err != nil {
 		return err
 	}
-
 	defer f.Close()
+
 	if want.Hash != "" {
 		if err := verifyHash(f, want); err != nil {
 			return err

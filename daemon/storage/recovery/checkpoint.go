@@ -39,11 +39,14 @@ func NewestName(m *tiering.Disk) (recovery, index uint64, ok bool) {
 func AheadOf(s *catalog.State, disks []*tiering.Disk) error {
 	for _, m := range disks {
 		recovery, index, ok := NewestName(m)
-		if ok && (recovery > s.Recovery().Number || (recovery == s.Recovery().Number && index > s.Index())) {
+		isLaterRecovery := recovery > s.Recovery().Number
+		isLaterEntry := recovery == s.Recovery().Number && index > s.Index()
+		if ok && (isLaterRecovery || isLaterEntry) {
 			return fmt.Errorf(
 				"disk %s has a checkpoint of entry %d of recovery %d; the catalog ends with entry %d of recovery %d",
 				m.Dir(), index, recovery, s.Index(), s.Recovery().Number)
 		}
+
 		files, err := m.Inventory()
 		if err != nil {
 			continue // readers of the disk report the error
@@ -75,7 +78,8 @@ func NewestOf(keys *crypt.Keyring, disks []*tiering.Disk, more ...manifest.Dir) 
 	}
 	for _, path := range slices.SortedFunc(maps.Keys(on), newestFirst) {
 		err := readCheckpoint(keys, on[path], path, func(r io.Reader) (err error) {
-			s, err = decodeCheckpoint(r, manifest.Offline(keys, append(manifest.On(disks...), more...)...))
+			dirs := append(manifest.On(disks...), more...)
+			s, err = decodeCheckpoint(r, manifest.Offline(keys, dirs...))
 			return err
 		})
 		if err == nil {
@@ -105,6 +109,7 @@ func ReadCheckpoint(keys *crypt.Keyring, path string) (*catalog.State, error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	size, err := f.Seek(0, io.SeekEnd)
 	if err != nil {
 		return nil, err
@@ -113,7 +118,9 @@ func ReadCheckpoint(keys *crypt.Keyring, path string) (*catalog.State, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	s, err := decodeCheckpoint(content, manifest.Offline(keys, manifest.In(filepath.Join(path, "..", ".."))))
+
+	diskDir := filepath.Join(path, "..", "..")
+	s, err := decodeCheckpoint(content, manifest.Offline(keys, manifest.In(diskDir)))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

@@ -18,13 +18,16 @@ import (
 
 // Checkpointer writes catalog checkpoints to all disks of a node. A node saves a checkpoint before it collects garbage,
 // so the newest checkpoint on any set of disks refers to no file that was removed from them. See
-// docs/decisions/0177-recovery-to-a-checkpoint.md. It is safe for concurrent use.
+// docs/internals/backup.md. It is safe for concurrent use.
 type Checkpointer struct {
-	cfg    CheckpointConfig
-	base   *base         // guarded by saving; nil: the newest checkpoint is complete in itself
-	saving chan struct{} // a lock; the simulation's clock would stand still while goroutines wait for a mutex
+	cfg CheckpointConfig
 
-	mu       sync.Mutex
+	// saving is the lock that Save holds, and guards base. It is a channel, because the simulation's clock would stand
+	// still while goroutines wait for a mutex.
+	saving chan struct{}
+	base   *checkpointBase // nil: the newest checkpoint is complete in itself
+
+	mu       sync.Mutex     // guards the fields below
 	newest   *catalog.State // nil: this process has saved none
 	previous uint64         // index of the checkpoint before newest
 	bytes    int            // size of newest
@@ -57,6 +60,7 @@ func NewCheckpointer(cfg CheckpointConfig) *Checkpointer {
 func (c *Checkpointer) Save() error {
 	c.saving <- struct{}{}
 	defer func() { <-c.saving }()
+
 	view := c.cfg.View()
 	before := c.Newest()
 	if before != nil && before.Index() >= view.Index() {
@@ -64,11 +68,11 @@ func (c *Checkpointer) Save() error {
 	}
 
 	encoded, manifests, err := c.encode(view)
-	if err == nil {
-		err = c.write(view, c.cfg.Keys.Encrypt(encoded, 0), manifests)
-	}
 	if err != nil {
-		c.base = nil // it may be the manifest that cannot be read
+		return err
+	}
+	if err := c.write(view, c.cfg.Keys.Encrypt(encoded, 0), manifests); err != nil {
+		c.base = nil // the base's manifest may be the one that cannot be read
 		return err
 	}
 
@@ -118,14 +122,17 @@ func (c *Checkpointer) write(view *catalog.State, encoded []byte, manifests []st
 // Drop deletes the checkpoints and manifests of a disk that is being removed, unless another disk is mounted at its
 // path.
 func (c *Checkpointer) Drop(m *tiering.Disk) {
-	err := m.Check()
-	if err == nil {
-		err = errors.Join(m.DropCheckpoints(), c.cfg.Manifests.Drop(manifest.On(m)[0]))
+	if err := c.deleteFrom(m); err != nil {
+		c.cfg.Logger.Warn("cannot delete the catalog checkpoint from a disk that is being removed",
+			"disk", m.ID(), "path", m.Dir(), "error", err)
 	}
-	if err != nil {
-		c.cfg.Logger.Warn("cannot delete the catalog checkpoint from a disk that is being removed", "disk", m.ID(),
-			"path", m.Dir(), "error", err)
+}
+
+func (c *Checkpointer) deleteFrom(m *tiering.Disk) error {
+	if err := m.Check(); err != nil {
+		return err
 	}
+	return errors.Join(m.DropCheckpoints(), c.cfg.Manifests.Drop(manifest.On(m)[0]))
 }
 
 // Newest returns the state in the newest checkpoint that this process has saved, or nil.

@@ -36,7 +36,7 @@ type Gatherer struct {
 type Found struct {
 	Segments []Segment
 	Deleted  []Deletion
-	Stripes  []catalog.LaterStripe // of both
+	Stripes  []catalog.LaterStripe // the stripes of Segments and Deleted
 }
 
 // Segment is a segment on a disk, with the table metadata from its file.
@@ -72,6 +72,7 @@ type diskFile struct {
 }
 
 func (p diskFile) open() (*tiering.File, error) { return p.disk.Open(p.file.String()) }
+func (p diskFile) path() string                 { return p.disk.Path(p.file.String()) }
 
 // Add registers a disk's shard files and its trash.
 func (g *Gatherer) Add(m *tiering.Disk) error {
@@ -140,13 +141,13 @@ func (g *Gatherer) Gather(ctx context.Context, want func(catalog.ShardFile) bool
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(parity)) {
-		if err := g.stripe(ctx, id); err != nil {
+		if err := g.gatherStripe(ctx, id); err != nil {
 			return Found{}, err
 		}
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(g.copied)) {
-		if err := g.copies(ctx, id); err != nil {
+		if err := g.gatherCopies(ctx, id); err != nil {
 			return Found{}, err
 		}
 	}
@@ -170,22 +171,22 @@ func (g *Gatherer) lineage(id catalog.SegmentID) *catalog.Merged {
 	return nil
 }
 
-// copies verifies a replicated segment's files, and records the intact replicas.
-func (g *Gatherer) copies(ctx context.Context, id catalog.SegmentID) error {
+// gatherCopies verifies a replicated segment's files, and records the intact replicas.
+func (g *Gatherer) gatherCopies(ctx context.Context, id catalog.SegmentID) error {
 	whole := map[string][]diskFile{} // by hash
 	for _, p := range g.files[catalog.SegmentFile(id)] {
-		hash, err := p.verified(ctx, g.Keys)
+		hash, err := p.verifyAndHash(ctx, g.Keys)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		if err != nil {
-			g.problem(Damaged, p.disk.Path(p.file.String()), "%v", err)
+			g.problem(Damaged, p.path(), "%v", err)
 			continue
 		}
 		whole[hash] = append(whole[hash], p)
 	}
 
-	hash, some := most(whole)
+	hash, some := mostFrequentCopies(whole)
 	if len(some) == 0 {
 		return nil
 	}
@@ -199,18 +200,18 @@ func (g *Gatherer) copies(ctx context.Context, id catalog.SegmentID) error {
 
 	f, err := some[0].open()
 	if err != nil {
-		g.problem(Unreadable, some[0].disk.Path(some[0].file.String()), "%v", err)
+		g.problem(Unreadable, some[0].path(), "%v", err)
 		return nil
 	}
-
 	defer f.Close()
-	g.take(f, st.Data[0], some[0].disk.Path(some[0].file.String()))
+
+	g.recordFile(f, st.Data[0], some[0].path())
 	g.found.Stripes = append(g.found.Stripes, st)
 	return nil
 }
 
-// most returns the copies of a segment that have the most frequent hash, up to maxCopies.
-func most(by map[string][]diskFile) (hash string, places []diskFile) {
+// mostFrequentCopies returns the copies of a segment that have the most frequent hash, up to maxCopies.
+func mostFrequentCopies(by map[string][]diskFile) (hash string, places []diskFile) {
 	for _, h := range slices.Sorted(maps.Keys(by)) {
 		if len(by[h]) > len(places) {
 			hash = h
@@ -223,8 +224,8 @@ func most(by map[string][]diskFile) (hash string, places []diskFile) {
 
 const maxCopies = 3
 
-// verified verifies a copy of a segment and returns its hash.
-func (p diskFile) verified(ctx context.Context, keys *crypt.Keyring) (string, error) {
+// verifyAndHash verifies a copy of a segment and returns its hash.
+func (p diskFile) verifyAndHash(ctx context.Context, keys *crypt.Keyring) (string, error) {
 	if err := verifyFile(ctx, keys, p.disk, p.file, catalog.Shard{}); err != nil {
 		return "", err
 	}
@@ -236,9 +237,9 @@ func (p diskFile) verified(ctx context.Context, keys *crypt.Keyring) (string, er
 	return hashOf(f)
 }
 
-// take records a readable segment's or deletion file's metadata.
-func (g *Gatherer) take(src tiering.Source, m catalog.Shard, where string) {
-	if g.takeDeletion(src, m, where) {
+// recordFile records a readable segment's or deletion file's metadata.
+func (g *Gatherer) recordFile(src tiering.Source, m catalog.Shard, where string) {
+	if g.recordDeletion(src, m, where) {
 		return
 	}
 	s, err := g.describe(src, m)
@@ -249,14 +250,14 @@ func (g *Gatherer) take(src tiering.Source, m catalog.Shard, where string) {
 	g.found.Segments = append(g.found.Segments, s)
 }
 
-// takeDeletion records a deletion file's row counts. It reports false for all other files.
-func (g *Gatherer) takeDeletion(src tiering.Source, m catalog.Shard, where string) bool {
+// recordDeletion records a deletion file's row counts. It reports false for all other files.
+func (g *Gatherer) recordDeletion(src tiering.Source, m catalog.Shard, where string) bool {
 	r, err := shards.OpenReader(g.Keys, m.Segment, src, src.Size())
 	if err != nil {
 		return false
 	}
-	rows, is, err := deletion.Count(context.Background(), r)
-	if !is {
+	rows, isDeletion, err := deletion.Count(context.Background(), r)
+	if !isDeletion {
 		return false
 	}
 	table, invalid := tableOf(r.Info())
@@ -305,8 +306,8 @@ func tableOf(info format.Info) (catalog.TableID, error) {
 	return catalog.TableID(id), nil
 }
 
-// stripe locates and verifies an erasure-coded stripe's shards, and records the stripe and its segments.
-func (g *Gatherer) stripe(ctx context.Context, id catalog.SegmentID) error {
+// gatherStripe locates and verifies an erasure-coded stripe's shards, and records the stripe and its segments.
+func (g *Gatherer) gatherStripe(ctx context.Context, id catalog.SegmentID) error {
 	o := &openStripe{g: g}
 	defer o.close()
 	if !o.describe(id) {
@@ -319,27 +320,27 @@ func (g *Gatherer) stripe(ctx context.Context, id catalog.SegmentID) error {
 		g.problem(Damaged, id.String(), "%v", err)
 		return nil
 	}
-	if err := o.parity(ctx, &st); err != nil {
+	if err := o.hashParity(ctx, &st); err != nil {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		g.problem(Damaged, id.String(), "the stripe's parity is unusable, so only its intact data shards are kept: %v",
-			err)
+		g.problem(Damaged, id.String(),
+			"the stripe's parity is unusable, so only its intact data shards are kept: %v", err)
 		return nil // its data shards are treated as copies
 	}
 
 	for slot, m := range st.Data {
 		delete(g.copied, m.Segment)
-		o.take(ctx, slot, &st)
+		o.recordSegment(ctx, slot, &st)
 	}
 
 	g.found.Stripes = append(g.found.Stripes, st)
 	return ctx.Err()
 }
 
-// take records a data shard's segment. If its file is unusable, the segment is decoded from the other
+// recordSegment records a data shard's segment. If its file is unusable, the segment is decoded from the other
 // shards.
-func (o *openStripe) take(ctx context.Context, slot int, st *catalog.LaterStripe) {
+func (o *openStripe) recordSegment(ctx context.Context, slot int, st *catalog.LaterStripe) {
 	m := st.Data[slot]
 	if src := o.sources[slot]; src != nil {
 		s, err := o.g.describe(src, m)
@@ -351,7 +352,9 @@ func (o *openStripe) take(ctx context.Context, slot int, st *catalog.LaterStripe
 		o.sources[slot] = nil
 		st.Disks[slot] = ""
 	}
-	o.g.take(tiering.NewDecoder(o.described, o.sources, nil).Shard(ctx, slot), m, "stripe "+st.ID.String())
+
+	decoded := tiering.NewDecoder(o.described, o.sources, nil).Shard(ctx, slot)
+	o.g.recordFile(decoded, m, "stripe "+st.ID.String())
 }
 
 // openStripe is a stripe whose shard files a recovery has opened.
@@ -378,7 +381,7 @@ func (o *openStripe) describe(id catalog.SegmentID) bool {
 		}
 		for _, p := range o.g.files[catalog.ShardFile{ID: id, Parity: n}] {
 			if err := o.openParity(id, n, p); err != nil {
-				o.g.problem(Damaged, p.disk.Path(p.file.String()), "%v", err)
+				o.g.problem(Damaged, p.path(), "%v", err)
 			}
 		}
 	}
@@ -432,7 +435,7 @@ func (o *openStripe) openData(st *catalog.LaterStripe) error {
 			}
 			f, err := p.open()
 			if err != nil {
-				o.g.problem(Unreadable, p.disk.Path(file.String()), "%v", err)
+				o.g.problem(Unreadable, p.path(), "%v", err)
 				continue
 			}
 			o.closers = append(o.closers, f)
@@ -448,8 +451,8 @@ func (o *openStripe) openData(st *catalog.LaterStripe) error {
 	return nil
 }
 
-// parity finds the size and hash of all parity shards. It reads existing shards and computes missing shards.
-func (o *openStripe) parity(ctx context.Context, st *catalog.LaterStripe) error {
+// hashParity finds the size and hash of all parity shards. It reads existing shards and computes missing shards.
+func (o *openStripe) hashParity(ctx context.Context, st *catalog.LaterStripe) error {
 	sc := o.described.Scheme
 	st.Parity = make([]catalog.Shard, sc.Parity)
 	var lost []tiering.Output

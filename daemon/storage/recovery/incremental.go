@@ -17,16 +17,16 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// increment is a checkpoint that consists of an earlier state, its base, and the commands since. Its file has
-// incrementMagic, the xxh3 checksum of the rest, and the fields. See docs/decisions/0202-incremental-checkpoints.md.
-type increment struct {
+// incrementalCheckpoint is a checkpoint that consists of an earlier state, its base, and the commands since. Its file
+// has incrementMagic, the xxh3 checksum of the rest, and the fields. See docs/internals/backup.md.
+type incrementalCheckpoint struct {
 	manifests []string // the first has the encoded base as its only page; the base refers to the others
 	batches   [][]byte // S2 blocks of commands
 }
 
 const incrementMagic = "TARNINC\x01"
 
-func (in *increment) code(c *manifest.Codec) {
+func (in *incrementalCheckpoint) code(c *manifest.Codec) {
 	c.Strings(&in.manifests)
 	c.Require(len(in.manifests) > 0)
 	for i := range manifest.Slice(c, &in.batches) {
@@ -34,13 +34,14 @@ func (in *increment) code(c *manifest.Codec) {
 	}
 }
 
-func (in *increment) encode() []byte {
+func (in *incrementalCheckpoint) encode() []byte {
 	fields := manifest.Encode(in.code)
-	return append(binary.LittleEndian.AppendUint64([]byte(incrementMagic), xxh3.Hash(fields)), fields...)
+	header := binary.LittleEndian.AppendUint64([]byte(incrementMagic), xxh3.Hash(fields))
+	return append(header, fields...)
 }
 
 // readIncrement returns nil, and consumes nothing, if the checkpoint is not incremental.
-func readIncrement(r *bufio.Reader) (*increment, error) {
+func readIncrement(r *bufio.Reader) (*incrementalCheckpoint, error) {
 	if magic, _ := r.Peek(len(incrementMagic)); string(magic) != incrementMagic {
 		return nil, nil
 	}
@@ -52,23 +53,24 @@ func readIncrement(r *bufio.Reader) (*increment, error) {
 	if len(b) < 8 || binary.LittleEndian.Uint64(b) != xxh3.Hash(b[8:]) {
 		return nil, errors.New("incremental checkpoint: checksum mismatch")
 	}
-	in := new(increment)
+	in := new(incrementalCheckpoint)
 	return in, manifest.Decode(b[8:], in.code)
 }
 
-type batch []replica.Entry
+// commandBatch holds the commands between two checkpoints.
+type commandBatch []replica.Entry
 
-func (b *batch) code(c *manifest.Codec) {
+func (b *commandBatch) code(c *manifest.Codec) {
 	for i := range manifest.Slice(c, b) {
 		manifest.Int(c, &(*b)[i].Index)
 		c.Bytes(&(*b)[i].Command)
 	}
 }
 
-// base is the increment that a Checkpointer extends.
-type base struct {
-	increment
-	pinned [2]manifest.Set // keeps the manifests of increment
+// checkpointBase is the incremental checkpoint that a Checkpointer extends.
+type checkpointBase struct {
+	incrementalCheckpoint
+	pinned [2]manifest.Set // keeps the checkpoint's manifests from being collected
 	last   *catalog.State  // the result of all batches
 	budget int             // bytes of batches that may be written before a new base is cheaper
 }
@@ -77,7 +79,7 @@ type base struct {
 // written again.
 const rewriteRatio = 16
 
-// encode returns the checkpoint of a state, and the manifests that it needs.
+// encode returns the checkpoint of a state, and the manifests that it needs. After an error c.base is nil.
 func (c *Checkpointer) encode(view *catalog.State) (encoded []byte, manifests []string, _ error) {
 	if c.extend(view) {
 		return c.base.encode(), c.base.manifests, nil
@@ -85,13 +87,21 @@ func (c *Checkpointer) encode(view *catalog.State) (encoded []byte, manifests []
 
 	c.base = nil
 	var root bytes.Buffer
-	if err := view.ForDisks().EncodeRoot(&root); err != nil || root.Len() < c.cfg.IncrementalFrom {
-		return root.Bytes(), view.Manifests().Names(), err
+	if err := view.ForDisks().EncodeRoot(&root); err != nil {
+		return nil, nil, err
 	}
+	if root.Len() < c.cfg.IncrementalFrom {
+		return root.Bytes(), view.Manifests().Names(), nil
+	}
+
 	w := manifest.Set{}.NewWriter(c.cfg.Manifests, 0)
 	page := w.Add(func(c *manifest.Codec) { c.Bytes(new(root.Bytes())) })
 	own := w.Finish(&page)
-	c.base = &base{pinned: [...]manifest.Set{own, view.Manifests()}, last: view, budget: rewriteRatio * root.Len()}
+	c.base = &checkpointBase{
+		pinned: [...]manifest.Set{own, view.Manifests()},
+		last:   view,
+		budget: rewriteRatio * root.Len(),
+	}
 	c.base.manifests = append(own.Names(), view.Manifests().Names()...)
 	return c.base.encode(), c.base.manifests, nil
 }
@@ -107,7 +117,8 @@ func (c *Checkpointer) extend(view *catalog.State) bool {
 		return false
 	}
 
-	b.batches = append(b.batches, s2.Encode(nil, manifest.Encode((*batch)(&entries).code)))
+	commands := manifest.Encode((*commandBatch)(&entries).code)
+	b.batches = append(b.batches, s2.Encode(nil, commands))
 	b.last = view
 	for _, block := range b.batches {
 		b.budget -= len(block)
@@ -140,26 +151,32 @@ func decodeComplete(r io.Reader, store *manifest.Store) (*catalog.State, error) 
 	return s, nil
 }
 
-func (in *increment) replay(store *manifest.Store) (*catalog.State, error) {
-	var root []byte
+func (in *incrementalCheckpoint) replay(store *manifest.Store) (*catalog.State, error) {
 	page, err := store.Page(in.manifests[0], 0)
-	if err == nil {
-		err = manifest.Decode(page, func(c *manifest.Codec) { c.Bytes(&root) })
+	if err != nil {
+		return nil, err
 	}
+	var root []byte
+	if err := manifest.Decode(page, func(c *manifest.Codec) { c.Bytes(&root) }); err != nil {
+		return nil, err
+	}
+	s, err := decodeComplete(bytes.NewReader(root), store)
 	if err != nil {
 		return nil, err
 	}
 
-	s, err := decodeComplete(bytes.NewReader(root), store)
-	for i := 0; i < len(in.batches) && err == nil; i++ {
-		s, err = applyBatch(s, in.batches[i])
+	for _, block := range in.batches {
+		s, err = applyBatch(s, block)
+		if err != nil {
+			return nil, err
+		}
 	}
-	return s, err
+	return s, nil
 }
 
 func applyBatch(s *catalog.State, block []byte) (_ *catalog.State, err error) {
 	defer manifest.Recover(&err)
-	var entries batch
+	var entries commandBatch
 	encoded, err := s2.Decode(nil, block)
 	if err := errors.Join(err, manifest.Decode(encoded, entries.code)); err != nil {
 		return nil, err

@@ -39,9 +39,11 @@ func laterTables(
 		}
 		return files[id]
 	}
+
 	for _, f := range found.Segments {
 		of(f.Table).segments = append(of(f.Table).segments, f)
 	}
+
 	deletions := deletionFiles{}
 	for _, d := range found.Deleted {
 		deletions[d.File] = d
@@ -58,14 +60,17 @@ func laterTables(
 	}
 
 	names := map[string]bool{}
-	for _, id := range slices.Backward(slices.Sorted(maps.Keys(files))) { // the newest table gets a contested name
+	ids := slices.Sorted(maps.Keys(files))
+	for _, id := range slices.Backward(ids) { // the newest table gets a contested name
 		files[id].dropMergedBefore(lineage)
 		t, changed := files[id].summarize(id)
 		if !changed || wire.IsTemporary(t.Table) || wire.IsSystemTable(t.Table) {
-			// its session has ended, or its rows are expendable
+			// The session of a temporary table has ended, and the rows of system tables are expendable.
 			continue
 		}
-		if _, err := base.Table(t.Table); t.New && (err == nil || names[t.Table]) {
+		_, err := base.Table(t.Table)
+		nameIsTaken := err == nil || names[t.Table]
+		if t.New && nameIsTaken {
 			t.Table = fmt.Sprintf("%s_%d", t.Table, id)
 		}
 		names[t.Table] = true
@@ -118,7 +123,8 @@ func (t *tableFiles) recovered() *catalog.Snapshot { return cmp.Or(t.table, new(
 func (t *tableFiles) dropMergedBefore(lineage func(catalog.SegmentID) *catalog.Merged) {
 	var ids []catalog.SegmentID
 	for _, f := range t.segments {
-		ids = append(append(ids, f.ID), f.inputs()...)
+		ids = append(ids, f.ID)
+		ids = append(ids, f.inputs()...)
 	}
 	if len(ids) == 0 {
 		return
@@ -157,9 +163,10 @@ func (t *tableFiles) summarize(id catalog.TableID) (later catalog.LaterTable, ch
 		LaterRows: wire.LaterRows{ID: "recovery " + uuid.NewString(), New: t.table == nil},
 	}
 	if len(t.segments) > 0 {
-		later.Definition = definitionOf(slices.MaxFunc(t.segments, func(a, b Segment) int {
+		newest := slices.MaxFunc(t.segments, func(a, b Segment) int {
 			return cmp.Or(cmp.Compare(a.Schema.ID, b.Schema.ID), byAge(a, b))
-		}))
+		})
+		later.Definition = definitionOf(newest)
 		later.Table = later.Definition.Name
 	}
 	if t.table != nil {
@@ -174,7 +181,8 @@ func (t *tableFiles) summarize(id catalog.TableID) (later catalog.LaterTable, ch
 	} else {
 		t.addWrittenRows(&later)
 	}
-	return later, later.Table != "" && (later.Inserted+later.Updated+later.Deleted > 0 || later.Incomplete)
+	hasChanges := later.Inserted+later.Updated+later.Deleted > 0 || later.Incomplete
+	return later, later.Table != "" && hasChanges
 }
 
 // byAge orders segments by the start of their write.
@@ -187,7 +195,8 @@ func byAge(a, b Segment) int {
 func (t *tableFiles) addWrittenRows(later *catalog.LaterTable) {
 	later.Incomplete = t.lacksInputs()
 	for seg := range t.recovered().All() {
-		later.Deleted += max(0, t.deleted[seg.ID].Rows-(seg.Rows-seg.LiveRows()))
+		deletedInBase := seg.Rows - seg.LiveRows()
+		later.Deleted += max(0, t.deleted[seg.ID].Rows-deletedInBase)
 	}
 
 	for _, f := range t.segments {

@@ -18,10 +18,11 @@ type MissingRows struct {
 // Missing returns the tables of s with segments or deletion files of which too few shards are on the disks or in their
 // trash.
 func (g *Gatherer) Missing(s *catalog.State) (missing []MissingRows) {
+	isUnreadable := func(id catalog.SegmentID) bool { return !g.canRead(s, id) }
 	for _, t := range s.Tables() {
 		rows := int64(0)
 		for seg := range t.All() {
-			if slices.ContainsFunc(seg.Files(), func(id catalog.SegmentID) bool { return !g.canRead(s, id) }) {
+			if slices.ContainsFunc(seg.Files(), isUnreadable) {
 				rows += seg.LiveRows()
 			}
 		}

@@ -38,8 +38,8 @@ func (p *mergedPart) whole() bool { return p.rows == p.Rows }
 // committed reports whether a merge whose outputs a catalog recovery has found was certainly committed.
 func (p *mergedPart) committed() bool { return p.whole() && (p.proven || p.gap) }
 
-// merges decides for each merge whether a recovery takes its output or its input segments.
-type merges struct {
+// mergeResolver decides for each merge whether a recovery takes its output or its input segments.
+type mergeResolver struct {
 	rows map[catalog.SegmentID]int64       // row counts of the restorable segments
 	ids  []catalog.SegmentID               // the keys of rows, sorted
 	part map[catalog.SegmentID]*mergedPart // by Merged.Part
@@ -50,9 +50,11 @@ type merges struct {
 // superseded returns the segments to skip, because merges have put their rows into other segments too. deleted has the
 // segments with deleted rows, which proves that they were committed.
 func superseded(found []Segment, deleted map[catalog.SegmentID]catalog.Deleted) map[catalog.SegmentID]bool {
-	m := &merges{
-		rows: map[catalog.SegmentID]int64{}, gone: map[catalog.SegmentID]bool{},
-		part: map[catalog.SegmentID]*mergedPart{}, of: map[catalog.SegmentID]*mergedPart{},
+	m := &mergeResolver{
+		rows: map[catalog.SegmentID]int64{},
+		part: map[catalog.SegmentID]*mergedPart{},
+		of:   map[catalog.SegmentID]*mergedPart{},
+		gone: map[catalog.SegmentID]bool{},
 	}
 	for _, f := range found {
 		m.rows[f.ID] = f.Rows
@@ -80,21 +82,21 @@ func superseded(found []Segment, deleted map[catalog.SegmentID]catalog.Deleted) 
 	return m.gone
 }
 
-func (m *merges) markSuperseded(ids []catalog.SegmentID) {
+func (m *mergeResolver) markSuperseded(ids []catalog.SegmentID) {
 	for _, id := range ids {
 		m.gone[id] = true
 	}
 }
 
 // keepInputs makes a recovery take a merge's input segments and skip its outputs.
-func (m *merges) keepInputs(p *mergedPart) {
+func (m *mergeResolver) keepInputs(p *mergedPart) {
 	p.decided = true
 	m.markSuperseded(p.outputs)
 }
 
 // dropUncommitted makes a catalog recovery skip the outputs of merges that cannot have been committed, because another
 // merge used one of their inputs.
-func (m *merges) dropUncommitted(all []*mergedPart) {
+func (m *mergeResolver) dropUncommitted(all []*mergedPart) {
 	replacing := map[catalog.SegmentID][]*mergedPart{}
 	for _, p := range all {
 		for _, id := range p.Replaces {
@@ -117,7 +119,7 @@ func (m *merges) dropUncommitted(all []*mergedPart) {
 // prefersOutputs reports whether a recovery takes a merge's outputs instead of its inputs. It does not if another
 // restored merge has replaced one of the inputs, because then this merge was not committed. Without proof of its
 // commit, complete inputs win, because rows may have been deleted from them while the merge ran.
-func (m *merges) prefersOutputs(p *mergedPart) bool {
+func (m *mergeResolver) prefersOutputs(p *mergedPart) bool {
 	if slices.ContainsFunc(p.Replaces, func(id catalog.SegmentID) bool { return m.gone[id] }) {
 		return false
 	}
@@ -125,7 +127,7 @@ func (m *merges) prefersOutputs(p *mergedPart) bool {
 }
 
 // inputRows counts the rows that a catalog recovery could restore from a merge's input segments.
-func (m *merges) inputRows(p *mergedPart) (rows int64) {
+func (m *mergeResolver) inputRows(p *mergedPart) (rows int64) {
 	covered := map[catalog.SegmentID]bool{}
 	below := slices.Concat(p.Replaces, p.older)
 	for _, id := range below {
@@ -148,7 +150,7 @@ func (m *merges) inputRows(p *mergedPart) (rows int64) {
 }
 
 // keepOutputs makes a recovery take a merge's output segments and skip its direct and indirect inputs.
-func (m *merges) keepOutputs(p *mergedPart) {
+func (m *mergeResolver) keepOutputs(p *mergedPart) {
 	if p.decided {
 		return
 	}
@@ -163,7 +165,7 @@ func (m *merges) keepOutputs(p *mergedPart) {
 // parts returns the merges that a catalog recovery has found, in the order in which it decides on them. Certainly
 // committed merges come first: their outputs were merged again, or their inputs were deleted. Then later merges come
 // before earlier merges, because of several merges with the same input only the last can have been committed.
-func (m *merges) parts() []*mergedPart {
+func (m *mergeResolver) parts() []*mergedPart {
 	names := slices.Sorted(maps.Keys(m.part))
 	all := make([]*mergedPart, 0, len(names))
 	for _, name := range names {
@@ -177,15 +179,19 @@ func (m *merges) parts() []*mergedPart {
 	}
 
 	slices.SortFunc(all, func(a, b *mergedPart) int {
-		return cmp.Or(falseFirst(b.proven && b.whole(), a.proven && a.whole()),
+		return cmp.Or(
+			falseFirst(b.proven && b.whole(), a.proven && a.whole()),
 			falseFirst(b.committed(), a.committed()),
-			cmp.Compare(b.version, a.version), falseFirst(b.whole(), a.whole()), cmp.Compare(b.Part, a.Part))
+			cmp.Compare(b.version, a.version),
+			falseFirst(b.whole(), a.whole()),
+			cmp.Compare(b.Part, a.Part),
+		)
 	})
 
 	return all
 }
 
-func (m *merges) collect(found []Segment) {
+func (m *mergeResolver) collect(found []Segment) {
 	for _, f := range found {
 		from := f.Origin.Merged
 		if from == nil {
@@ -205,7 +211,7 @@ func (m *merges) collect(found []Segment) {
 
 // findAncestors finds the earlier merges whose outputs went into the merge p. names are the sorted ids of all merges
 // found on disk.
-func (m *merges) findAncestors(p *mergedPart, names []catalog.SegmentID) {
+func (m *mergeResolver) findAncestors(p *mergedPart, names []catalog.SegmentID) {
 	p.older = idset.Among(p.Older, m.ids)
 	for _, name := range slices.Concat(idset.Among(p.Older, names), idset.Among(p.Parts, names)) {
 		m.addAncestor(p, m.part[name])
@@ -220,7 +226,7 @@ func (m *merges) findAncestors(p *mergedPart, names []catalog.SegmentID) {
 
 // addAncestor records that the outputs of merge q went into merge p, which proves that q was committed. It ignores a
 // merge that lists itself as its input.
-func (m *merges) addAncestor(p, q *mergedPart) {
+func (m *mergeResolver) addAncestor(p, q *mergedPart) {
 	if q != nil && q != p {
 		p.ancestors = append(p.ancestors, q)
 		q.proven = true

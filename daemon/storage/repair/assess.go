@@ -13,7 +13,7 @@ import (
 // but single stripes only if they miss shards or their group is less safe than others. The nodes in silent count as
 // unreachable, although the catalog says that they are up.
 func HealthOf(view *catalog.State, silent ...string) Health {
-	j := assessment{
+	h := healthAssessment{
 		view: view,
 		Health: Health{
 			Spare:       tiering.Loss{Disks: 1 << 30, Nodes: 1 << 30, Zones: 1 << 30},
@@ -25,26 +25,27 @@ func HealthOf(view *catalog.State, silent ...string) Health {
 		staying:    stayingDisks(view),
 		classes:    map[int]*Class{},
 		pending:    map[pendingKey]*PendingShards{},
-		counted:    map[loss]bool{},
+		counted:    map[groupLoss]bool{},
 		incomplete: map[catalog.GroupID]*Class{},
 	}
+
 	view.Topology.Incomplete(func(at catalog.Location) bool {
-		j.stripe(at)
-		j.addMissing(at)
+		h.addStripe(at)
+		h.addMissing(at)
 		return true
 	})
-	j.groups()
-	if j.Stripes == 0 {
-		j.Spare = tiering.Loss{}
+	h.addGroups()
+	if h.Stripes == 0 {
+		h.Spare = tiering.Loss{}
 	}
 
-	j.Classes = slices.SortedFunc(deref(maps.Values(j.classes)), func(a, b Class) int {
+	h.Classes = slices.SortedFunc(deref(maps.Values(h.classes)), func(a, b Class) int {
 		return cmp.Compare(a.Spare, b.Spare)
 	})
-	j.Pending = slices.SortedFunc(deref(maps.Values(j.pending)), func(a, b PendingShards) int {
+	h.Pending = slices.SortedFunc(deref(maps.Values(h.pending)), func(a, b PendingShards) int {
 		return cmp.Or(cmp.Compare(a.Disk, b.Disk), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Spare, b.Spare))
 	})
-	return j.Health
+	return h.Health
 }
 
 // CountUnrecoverable counts the stripes that have lost more shards than can be rebuilt.
@@ -84,8 +85,8 @@ func deref[T any](all func(func(*T) bool)) func(func(T) bool) {
 	}
 }
 
-// assessment is the working state for computing the cluster's redundancy and pending repairs.
-type assessment struct {
+// healthAssessment is the working state for computing the cluster's redundancy and pending repairs.
+type healthAssessment struct {
 	Health
 	view       *catalog.State
 	topologies map[string]*tiering.Topology // by tier
@@ -93,10 +94,10 @@ type assessment struct {
 
 	staying map[string]int // number of disks that keep their data, by tier
 
-	classes    map[int]*Class
-	rows       int64 // counted in classes
+	classes    map[int]*Class // by Class.Spare
+	rows       int64          // the rows that classes counts so far
 	pending    map[pendingKey]*PendingShards
-	counted    map[loss]bool
+	counted    map[groupLoss]bool         // the cases that updateSpare has seen
 	incomplete map[catalog.GroupID]*Class // incomplete stripes that are counted already, by group
 }
 
@@ -106,8 +107,8 @@ type pendingKey struct {
 	spare int
 }
 
-// loss identifies a placement group together with a set of unavailable shard positions.
-type loss struct {
+// groupLoss identifies a placement group together with a set of unavailable shard positions.
+type groupLoss struct {
 	group catalog.GroupID
 	slots catalog.Slots
 }
@@ -124,57 +125,57 @@ func UnreadableDisks(view *catalog.State, silent ...string) map[string]bool {
 	return away
 }
 
-// groups adds the stripes without missing shards to the redundancy summary. For the placement groups with the most
+// addGroups adds the stripes without missing shards to the redundancy summary. For the placement groups with the most
 // parity, which hold most stripes, it uses the group totals.
-func (j *assessment) groups() {
+func (h *healthAssessment) addGroups() {
 	most := -1
 	data := int64(0)
-	whole := func(g catalog.Group) bool { return j.unreadableSlots(g) == 0 }
-	all := j.view.Topology.Groups()
+	whole := func(g catalog.Group) bool { return h.unreadableSlots(g) == 0 }
+	all := h.view.Topology.Groups()
 	for _, g := range all {
-		stripes, _, _ := j.view.Topology.GroupLoad(g.ID)
-		j.Stripes += stripes
-		data += j.view.Topology.GroupData(g.ID)
+		stripes, _, _ := h.view.Topology.GroupLoad(g.ID)
+		h.Stripes += stripes
+		data += h.view.Topology.GroupData(g.ID)
 		if stripes > 0 && whole(g) {
 			most = max(most, g.Scheme.Parity)
 		}
 	}
 
-	rowsPerByte := float64(newestRows(j.view)) / float64(max(1, data))
+	rowsPerByte := float64(newestRows(h.view)) / float64(max(1, data))
 	for _, g := range all {
-		j.addHeld(g)
-		j.addUnplaceable(g)
-		if stripes, _, _ := j.view.Topology.GroupLoad(g.ID); stripes == 0 {
+		h.addHeld(g)
+		h.addUnplaceable(g)
+		if stripes, _, _ := h.view.Topology.GroupLoad(g.ID); stripes == 0 {
 			continue
 		}
 		if whole(g) {
-			j.updateSpare(g, 0)
+			h.updateSpare(g, 0)
 		}
 		if !whole(g) || g.Scheme.Parity < most {
-			j.addWeakerGroup(g, rowsPerByte)
+			h.addWeakerGroup(g, rowsPerByte)
 			continue
 		}
-		j.addWholeGroup(g, 0, 0)
+		h.addWholeGroup(g, 0, 0)
 	}
 
-	if c := j.classes[most]; c != nil {
-		c.Rows = max(0, c.Rows+newestRows(j.view)-j.rows)
+	if c := h.classes[most]; c != nil {
+		c.Rows = max(0, c.Rows+newestRows(h.view)-h.rows)
 	}
 }
 
 // addWholeGroup adds a placement group's complete stripes to the redundancy summary, using the group's totals.
-func (j *assessment) addWholeGroup(g catalog.Group, unread catalog.Slots, rowsPerByte float64) {
-	stripes, _, _ := j.view.Topology.GroupLoad(g.ID)
-	bytes := j.view.Topology.GroupData(g.ID)
-	if counted := j.incomplete[g.ID]; counted != nil {
+func (h *healthAssessment) addWholeGroup(g catalog.Group, unread catalog.Slots, rowsPerByte float64) {
+	stripes, _, _ := h.view.Topology.GroupLoad(g.ID)
+	bytes := h.view.Topology.GroupData(g.ID)
+	if counted := h.incomplete[g.ID]; counted != nil {
 		stripes -= counted.Stripes
 		bytes -= counted.Bytes
 	}
 	if stripes > 0 {
-		j.updateSpare(g, unread)
+		h.updateSpare(g, unread)
 		rows := int64(float64(bytes) * rowsPerByte)
-		j.rows += rows
-		c := j.class(g.Scheme.Parity - unread.Len())
+		h.rows += rows
+		c := h.class(g.Scheme.Parity - unread.Len())
 		c.Rows += rows
 		c.Stripes += stripes
 		c.Bytes += bytes
@@ -186,38 +187,39 @@ const maxExactStripes = 50_000
 
 // addWeakerGroup adds the complete stripes of a group that has less redundancy than others. In a large lake it
 // estimates their rows, and assumes that they use all slots. Unreadable stripes are always counted exactly.
-func (j *assessment) addWeakerGroup(g catalog.Group, rowsPerByte float64) {
-	if unread := j.unreadableSlots(g); j.Stripes > maxExactStripes && unread.Len() <= g.Scheme.Parity {
-		j.addWholeGroup(g, unread, rowsPerByte)
+func (h *healthAssessment) addWeakerGroup(g catalog.Group, rowsPerByte float64) {
+	unread := h.unreadableSlots(g)
+	if h.Stripes > maxExactStripes && unread.Len() <= g.Scheme.Parity {
+		h.addWholeGroup(g, unread, rowsPerByte)
 		return
 	}
-	j.view.Topology.Stripes(g.ID, 0, func(at catalog.Location) bool {
+	h.view.Topology.Stripes(g.ID, 0, func(at catalog.Location) bool {
 		if at.Missing == 0 {
-			j.stripe(at)
+			h.addStripe(at)
 		}
 		return true
 	})
 }
 
 // unreadableSlots returns a placement group's slots (shard positions) whose disk cannot be read.
-func (j *assessment) unreadableSlots(g catalog.Group) (away catalog.Slots) {
+func (h *healthAssessment) unreadableSlots(g catalog.Group) (away catalog.Slots) {
 	for i, slot := range g.Slots {
-		if j.unreadable[slot.Disk] {
+		if h.unreadable[slot.Disk] {
 			away |= 1 << i
 		}
 	}
 	return away
 }
 
-// stripe counts a stripe in its redundancy class: the stripes that can lose equally many shards.
-func (j *assessment) stripe(at catalog.Location) {
-	unread := j.unreadSlots(at)
-	c := j.class(at.Group.Scheme.Parity - unread.Len())
+// addStripe counts a stripe in its redundancy class: the stripes that can lose equally many shards.
+func (h *healthAssessment) addStripe(at catalog.Location) {
+	unread := h.unreadSlots(at)
+	c := h.class(at.Group.Scheme.Parity - unread.Len())
 	rows := int64(0)
 	bytes := int64(0)
 	for _, m := range at.Data {
 		bytes += m.Bytes
-		if seg, _, ok := j.view.TableStore.SegmentOf(m.Segment); ok && seg.Removed == 0 {
+		if seg, _, ok := h.view.TableStore.SegmentOf(m.Segment); ok && seg.Removed == 0 {
 			rows += seg.LiveRows()
 		}
 	}
@@ -225,107 +227,107 @@ func (j *assessment) stripe(at catalog.Location) {
 	c.Stripes++
 	c.Rows += rows
 	c.Bytes += bytes
-	j.rows += rows
+	h.rows += rows
 	if c.Spare < 0 {
-		j.Unreadable++
+		h.Unreadable++
 	}
 
 	if at.Missing != 0 {
-		counted := j.incomplete[at.Group.ID]
+		counted := h.incomplete[at.Group.ID]
 		if counted == nil {
 			counted = &Class{}
-			j.incomplete[at.Group.ID] = counted
+			h.incomplete[at.Group.ID] = counted
 		}
 		counted.Stripes++
 		counted.Bytes += bytes
 	}
 
-	j.updateSpare(at.Group, unread)
+	h.updateSpare(at.Group, unread)
 }
 
-func (j *assessment) class(spare int) *Class {
-	c := j.classes[spare]
+func (h *healthAssessment) class(spare int) *Class {
+	c := h.classes[spare]
 	if c == nil {
 		c = &Class{Spare: spare}
-		j.classes[spare] = c
+		h.classes[spare] = c
 	}
 	return c
 }
 
 // unreadSlots returns the positions of a stripe's shards that are on no readable disk.
-func (j *assessment) unreadSlots(at catalog.Location) catalog.Slots {
-	return at.Unread(j.isDiskReadable)
+func (h *healthAssessment) unreadSlots(at catalog.Location) catalog.Slots {
+	return at.Unread(h.isDiskReadable)
 }
 
-func (j *assessment) isReadable(at catalog.Location, slot int) bool {
-	return slices.ContainsFunc(at.DisksOf(slot), j.isDiskReadable)
+func (h *healthAssessment) isReadable(at catalog.Location, slot int) bool {
+	return slices.ContainsFunc(at.DisksOf(slot), h.isDiskReadable)
 }
 
-func (j *assessment) isDiskReadable(disk string) bool { return !j.unreadable[disk] }
+func (h *healthAssessment) isDiskReadable(disk string) bool { return !h.unreadable[disk] }
 
 // addMissing adds a stripe's missing shards to the health counters: lost, quarantined or waiting for repair.
-func (j *assessment) addMissing(at catalog.Location) {
+func (h *healthAssessment) addMissing(at catalog.Location) {
 	lost := at.Lost()
-	j.Missing += at.Missing.Len()
-	j.Lost += lost.Len()
-	j.Quarantined += len(at.Quarantined)
+	h.Missing += at.Missing.Len()
+	h.Lost += lost.Len()
+	h.Quarantined += len(at.Quarantined)
 	if at.Spare() < 0 {
-		j.Unrecoverable++
+		h.Unrecoverable++
 	}
 
-	spare := at.Group.Scheme.Parity - j.unreadSlots(at).Len()
+	spare := at.Group.Scheme.Parity - h.unreadSlots(at).Len()
 	for slot := range at.Group.Slots {
-		i := item{at, slot}
-		switch {
-		case !at.Missing.Has(slot):
-			continue
-		case i.quarantined():
-			j.addQuarantined(i)
+		if !at.Missing.Has(slot) {
 			continue
 		}
-		j.addPending(i, spare)
+		shard := stripeShard{at, slot}
+		if shard.quarantined() {
+			h.addQuarantined(shard)
+		} else {
+			h.addPending(shard, spare)
+		}
 	}
 }
 
-func (j *assessment) addQuarantined(i item) {
-	if len(j.QuarantinedShards) == maxQuarantined {
+func (h *healthAssessment) addQuarantined(shard stripeShard) {
+	if len(h.QuarantinedShards) == maxQuarantined {
 		return
 	}
-	for _, p := range i.at.Quarantined {
-		if p.Slot == i.slot {
-			j.QuarantinedShards = append(j.QuarantinedShards, QuarantinedShard{
+	for _, p := range shard.at.Quarantined {
+		if p.Slot == shard.slot {
+			h.QuarantinedShards = append(h.QuarantinedShards, QuarantinedShard{
 				Quarantined: p,
-				Stripe:      i.at.ID,
-				Disk:        i.disk(),
+				Stripe:      shard.at.ID,
+				Disk:        shard.disk(),
 			})
 		}
 	}
 }
 
-func (j *assessment) addPending(i item, spare int) {
-	key := pendingKey{i.disk(), j.kind(i), spare}
-	l := j.pending[key]
+func (h *healthAssessment) addPending(shard stripeShard, spare int) {
+	key := pendingKey{shard.disk(), h.kind(shard), spare}
+	l := h.pending[key]
 	if l == nil {
 		l = &PendingShards{Disk: key.disk, Kind: key.kind, Spare: spare}
-		j.pending[key] = l
+		h.pending[key] = l
 	}
-	bytes := i.want().Bytes
+	bytes := shard.expected().Bytes
 	l.Shards++
 	l.Bytes += bytes
-	if from := i.at.Group.Slots[i.slot].From; from != "" && !i.at.Gone.Has(i.slot) {
-		held := j.Held[from]
+	if from := shard.at.Group.Slots[shard.slot].From; from != "" && !shard.at.Gone.Has(shard.slot) {
+		held := h.Held[from]
 		held.Bytes += bytes
-		j.Held[from] = held
+		h.Held[from] = held
 	}
 }
 
-func (j *assessment) kind(i item) Kind {
-	if !j.isReadable(i.at, i.slot) {
+func (h *healthAssessment) kind(shard stripeShard) Kind {
+	if !h.isReadable(shard.at, shard.slot) {
 		return Rebuild
 	}
-	from, ok := j.view.Topology.Disk(i.at.Group.Slots[i.slot].From)
+	from, ok := h.view.Topology.Disk(shard.at.Group.Slots[shard.slot].From)
 	switch {
-	case ok && from.ReplacedBy == i.disk():
+	case ok && from.ReplacedBy == shard.disk():
 		return Replace
 	case ok && from.Leaves():
 		return Drain
@@ -334,31 +336,31 @@ func (j *assessment) kind(i item) Kind {
 }
 
 // addHeld adds a placement group to each of its disks' totals of data that must move before the disk can be removed.
-func (j *assessment) addHeld(g catalog.Group) {
-	_, bytes, _ := j.view.Topology.GroupLoad(g.ID)
+func (h *healthAssessment) addHeld(g catalog.Group) {
+	_, bytes, _ := h.view.Topology.GroupLoad(g.ID)
 	for _, slot := range g.Slots {
-		held := j.Held[slot.Disk]
+		held := h.Held[slot.Disk]
 		held.Slots++
 		held.Bytes += bytes
-		j.Held[slot.Disk] = held
+		h.Held[slot.Disk] = held
 		if slot.From != "" {
-			held = j.Held[slot.From] // its bytes: see addPending
+			held = h.Held[slot.From] // its bytes: see addPending
 			held.Slots++
-			j.Held[slot.From] = held
+			h.Held[slot.From] = held
 		}
 	}
 }
 
 // addUnplaceable counts a placement group's slots (shard positions) that cannot move off a drained or evicted disk,
 // because the tier has too few other disks to give each slot its own.
-func (j *assessment) addUnplaceable(g catalog.Group) {
-	stripes, _, _ := j.view.Topology.GroupLoad(g.ID)
-	if stripes == 0 || j.staying[g.Tier] >= len(g.Slots) {
+func (h *healthAssessment) addUnplaceable(g catalog.Group) {
+	stripes, _, _ := h.view.Topology.GroupLoad(g.ID)
+	if stripes == 0 || h.staying[g.Tier] >= len(g.Slots) {
 		return
 	}
 	for _, slot := range g.Slots {
-		if d, ok := j.view.Topology.Disk(slot.Disk); ok && mustEmpty(d) {
-			j.Unplaceable[d.ID]++
+		if d, ok := h.view.Topology.Disk(slot.Disk); ok && mustEmpty(d) {
+			h.Unplaceable[d.ID]++
 		}
 	}
 }
@@ -381,21 +383,22 @@ func mustEmpty(d *catalog.Disk) bool {
 
 // updateSpare lowers the cluster's tolerated disk, node and zone failures to those of a placement group that lacks the
 // given shards.
-func (j *assessment) updateSpare(g catalog.Group, without catalog.Slots) {
-	if j.counted[loss{g.ID, without}] {
+func (h *healthAssessment) updateSpare(g catalog.Group, without catalog.Slots) {
+	if h.counted[groupLoss{g.ID, without}] {
 		return
 	}
 
-	j.counted[loss{g.ID, without}] = true
-	top := j.topologies[g.Tier]
+	h.counted[groupLoss{g.ID, without}] = true
+	top := h.topologies[g.Tier]
 	if top == nil {
+		disks := append(disksOf(h.view, g.Tier), formerDisks(h.view, g.Tier)...)
 		var err error
-		top, err = tiering.NewTopology(append(disksOf(j.view, g.Tier), formerDisks(j.view, g.Tier)...), g.Tier)
+		top, err = tiering.NewTopology(disks, g.Tier)
 		if err != nil {
-			j.Spare = tiering.Loss{} // unknown, because the disks are inconsistent
+			h.Spare = tiering.Loss{} // unknown, because the disks are inconsistent
 			return
 		}
-		j.topologies[g.Tier] = top
+		h.topologies[g.Tier] = top
 	}
 
 	slots := make([]string, len(g.Slots))
@@ -410,10 +413,10 @@ func (j *assessment) updateSpare(g catalog.Group, without catalog.Slots) {
 	}
 
 	now := top.Survives(tiering.Group{ID: uint64(g.ID), Scheme: g.Scheme, Slots: slots})
-	j.Spare = tiering.Loss{
-		Disks: min(j.Spare.Disks, now.Disks),
-		Nodes: min(j.Spare.Nodes, now.Nodes),
-		Zones: min(j.Spare.Zones, now.Zones),
+	h.Spare = tiering.Loss{
+		Disks: min(h.Spare.Disks, now.Disks),
+		Nodes: min(h.Spare.Nodes, now.Nodes),
+		Zones: min(h.Spare.Zones, now.Zones),
 	}
 }
 

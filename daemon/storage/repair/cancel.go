@@ -5,7 +5,7 @@ import "github.com/tarnlake/tarn/daemon/catalog"
 // cancelMoves cancels a placement group's shard moves whose destination disk has failed or is down: it may never
 // return, and the group's other moves wait meanwhile. No data is lost, because the old disk keeps its shards until all
 // have moved. A move to a replacement disk that an operator has chosen is not canceled.
-func (p *planner) cancelMoves() {
+func (p *placementPlanner) cancelMoves() {
 	for _, g := range p.groups {
 		for slot, s := range g.Slots {
 			if s.From != "" && p.isAway(s.Disk) && !p.isReplacement(s) && p.canReturn(g, slot) {
@@ -16,7 +16,7 @@ func (p *planner) cancelMoves() {
 }
 
 // isAway reports whether a disk has failed or is down, and so accepts no shards until an operator acts.
-func (p *planner) isAway(disk string) bool {
+func (p *placementPlanner) isAway(disk string) bool {
 	d, ok := p.view.Topology.Disk(disk)
 	if !ok || d.State == catalog.DiskDown || d.State == catalog.DiskSuspect {
 		return true
@@ -25,7 +25,7 @@ func (p *planner) isAway(disk string) bool {
 	return !ok || n.State != catalog.NodeUp
 }
 
-func (p *planner) isReplacement(s catalog.Slot) bool {
+func (p *placementPlanner) isReplacement(s catalog.Slot) bool {
 	from, ok := p.view.Topology.Disk(s.From)
 	return ok && from.ReplacedBy == s.Disk
 }
@@ -33,7 +33,7 @@ func (p *planner) isReplacement(s catalog.Slot) bool {
 // canReturn reports whether the move of a placement group's slot (shard position) can be canceled: the old disk is
 // readable, and no stripe loses data. Stripes that were written during the move may have their shard only on the new
 // disk.
-func (p *planner) canReturn(g catalog.Group, slot int) bool {
+func (p *placementPlanner) canReturn(g catalog.Group, slot int) bool {
 	if !p.view.Topology.Readable(g.Slots[slot].From) {
 		return false
 	}

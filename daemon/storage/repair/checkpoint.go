@@ -19,7 +19,8 @@ func (s *Sweeper) mayCollect(force bool, knows func(checkpoint *catalog.State) b
 	}
 
 	err := s.Checkpoints.Save()
-	if err != nil && !(force && errors.Is(err, tiering.ErrDiskFull)) {
+	mayGoWithout := force && errors.Is(err, tiering.ErrDiskFull)
+	if err != nil && !mayGoWithout {
 		s.Logger.Warn("garbage is kept until a catalog checkpoint can be written", "error", err)
 		return false
 	}

@@ -42,8 +42,12 @@ func (s *Scrub) CountDamage() (damaged, unrecoverable int) {
 	for _, d := range s.Damaged() {
 		damaged++
 		at, ok := view.Topology.Locate(d.Stripe)
-		if ok && (item{at, d.Slot}.quarantined() || (d.Unrecoverable && !at.Missing.Has(d.Slot))) {
-			// the others are being rebuilt
+		if !ok {
+			continue
+		}
+		isQuarantined := stripeShard{at, d.Slot}.quarantined()
+		awaitsRebuild := at.Missing.Has(d.Slot)
+		if isQuarantined || (d.Unrecoverable && !awaitsRebuild) {
 			unrecoverable++
 		}
 	}

@@ -9,10 +9,10 @@ import (
 
 // copyBlindly is a deliberate bug for tests (failpoint.BlindRebuild): it rebuilds a shard by copying it from any disk,
 // unverified.
-func (r *Rebuilder) copyBlindly(ctx context.Context, i item, to io.Writer) error {
-	for _, m := range i.at.DataCopies() {
-		src, err := r.Shards.OpenOn(ctx, m.Disk, i.file(), i.want().Bytes)
-		if err != nil || m.Disk == i.disk() {
+func (r *Rebuilder) copyBlindly(ctx context.Context, shard stripeShard, to io.Writer) error {
+	for _, m := range shard.at.DataCopies() {
+		src, err := r.Shards.OpenOn(ctx, m.Disk, shard.file(), shard.expected().Bytes)
+		if err != nil || m.Disk == shard.disk() {
 			continue
 		}
 		defer src.Close()

@@ -75,30 +75,30 @@ type Held struct {
 // String returns one line with the losses that the cluster survives now, and the repairs
 // in progress.
 func (h Health) String() string {
-	return h.promise() + h.work()
+	return h.toleranceText() + h.repairText()
 }
 
-func (h Health) promise() string {
+func (h Health) toleranceText() string {
 	switch {
 	case h.Unreadable > 0 && !h.losesRows():
 		return fmt.Sprintf("older versions of tables cannot be read: %s too many shards on lost or unreachable disks",
-			count(h.Unreadable, "stripe has", "stripes have"))
+			countNoun(h.Unreadable, "stripe has", "stripes have"))
 	case h.Unrecoverable > 0:
 		return fmt.Sprintf("ROWS CANNOT BE READ: %s lost more shards than can be rebuilt; bring the missing disks back",
-			count(h.Unrecoverable, "stripe has", "stripes have"))
+			countNoun(h.Unrecoverable, "stripe has", "stripes have"))
 	case h.Unreadable > 0:
 		return fmt.Sprintf(
 			"ROWS CANNOT BE READ for now: %s too many shards on unreachable disks; bring these disks back",
-			count(h.Unreadable, "stripe has", "stripes have"))
+			countNoun(h.Unreadable, "stripe has", "stripes have"))
 	case h.Stripes == 0:
 		return "there are no rows yet"
 	case h.Spare.Disks == 0:
 		return "not redundant: losing one disk loses rows"
 	case h.Spare.Nodes == 0:
-		return fmt.Sprintf("any %s may be lost, but not a node", count(h.Spare.Disks, "disk", "disks"))
+		return fmt.Sprintf("any %s may be lost, but not a node", countNoun(h.Spare.Disks, "disk", "disks"))
 	}
 	return fmt.Sprintf("any %s or %s may be lost",
-		count(h.Spare.Disks, "disk", "disks"), count(h.Spare.Nodes, "node", "nodes"))
+		countNoun(h.Spare.Disks, "disk", "disks"), countNoun(h.Spare.Nodes, "node", "nodes"))
 }
 
 // losesRows reports whether the current version of any table has rows that cannot be read.
@@ -106,22 +106,22 @@ func (h Health) losesRows() bool {
 	return slices.ContainsFunc(h.Classes, func(c Class) bool { return c.Spare < 0 && c.Rows > 0 })
 }
 
-func (h Health) work() string {
+func (h Health) repairText() string {
 	if h.Missing == 0 {
 		return ""
 	}
-	text := fmt.Sprintf("; %s being moved or rebuilt", count(h.Missing-h.Quarantined, "shard is", "shards are"))
+	text := fmt.Sprintf("; %s being moved or rebuilt", countNoun(h.Missing-h.Quarantined, "shard is", "shards are"))
 	if h.Lost > 0 {
 		text += fmt.Sprintf(", %d of them from other shards", h.Lost)
 	}
 	if h.Quarantined > 0 {
 		text += fmt.Sprintf("; %s quarantined, because rebuilding failed",
-			count(h.Quarantined, "shard is", "shards are"))
+			countNoun(h.Quarantined, "shard is", "shards are"))
 	}
 	return text
 }
 
-func count(n int, one, many string) string {
+func countNoun(n int, one, many string) string {
 	if n == 1 {
 		return "1 " + one
 	}

@@ -27,17 +27,19 @@ const limiterSlack = time.Second
 
 // Wait blocks until the limit admits bytes, or ctx ends.
 func (l *Limiter) Wait(ctx context.Context, bytes int64) error {
-	if ahead := l.take(bytes); ahead > 0 {
+	if ahead := l.reserve(bytes); ahead > 0 {
 		return l.sleep(ctx, ahead)
 	}
 	return ctx.Err()
 }
 
-// take reserves bytes from the rate limit, and returns how long the caller must wait before transferring them.
-func (l *Limiter) take(bytes int64) time.Duration {
+// reserve reserves bytes from the rate limit, and returns how long the caller must wait before transferring them.
+func (l *Limiter) reserve(bytes int64) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.now()
-	l.free = latest(l.free, now.Add(-limiterSlack)).Add(time.Duration(float64(bytes) / l.rate * float64(time.Second)))
+	start := latest(l.free, now.Add(-limiterSlack))
+	cost := time.Duration(float64(bytes) / l.rate * float64(time.Second))
+	l.free = start.Add(cost)
 	return l.free.Sub(now)
 }

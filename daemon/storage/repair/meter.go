@@ -12,15 +12,15 @@ type Meter struct {
 
 	mu      sync.Mutex
 	since   time.Time
-	buckets [meterSeconds]bucket
+	buckets [meterSeconds]meterBucket
 	total   int64
 	earlier int64 // the part of total before the last EndRepair
 }
 
 const meterSeconds = 60
 
-// bucket counts the bytes measured in one second.
-type bucket struct {
+// meterBucket counts the bytes measured in one second.
+type meterBucket struct {
 	second int64
 	bytes  int64
 }
@@ -35,7 +35,7 @@ func (m *Meter) Add(bytes int64) {
 	second := m.now().Unix()
 	b := &m.buckets[second%meterSeconds]
 	if b.second != second {
-		*b = bucket{second: second}
+		*b = meterBucket{second: second}
 	}
 	b.bytes += bytes
 	m.total += bytes

@@ -1,15 +1,3 @@
-// Package repair brings every shard to the disk where the catalog expects it. It has four parts:
-//   - PlanPlacement decides which disks the placement groups should have (leader only).
-//   - Rebuilder writes the shards that are missing on the disks of this node.
-//   - Scrub reads all shards of a disk back and reports damage.
-//   - Sweeper compares disks with the catalog and moves garbage to the trash.
-//
-// Example: a disk is lost. PlanPlacement assigns its slots (its shard positions in placement groups) to other disks;
-// the catalog then calls the shards of these slots missing; the Rebuilder of each new disk's node copies or decodes
-// them, most endangered stripes first, and confirms them in the catalog.
-//
-// HealthOf computes the fault tolerance. Plans are pure functions of a catalog state, and it is harmless to execute a
-// plan twice or in part. The package does not decide when a disk or node is lost; see package liveness.
 package repair
 
 import (
@@ -67,9 +55,10 @@ func PlanPlacement(view *catalog.State, most int, fill func(disk string) tiering
 	if len(all) > 0 { // the other plans follow once the groups are on their new tier
 		return all, nil
 	}
+
 	last := catalog.GroupID(0)
 	for _, tier := range tiers(view) {
-		p, err := newPlanner(view, tier, fill)
+		p, err := newPlacementPlanner(view, tier, fill)
 		if err != nil {
 			return nil, fmt.Errorf("tier %s: %w", tier, err)
 		}
@@ -82,7 +71,7 @@ func PlanPlacement(view *catalog.State, most int, fill func(disk string) tiering
 			p.addGroups(merged, func(s tiering.Scheme) bool { return s == merged })
 		}
 		p.addCopies()
-		left := p.moveToReplacements(most - p.moving())
+		left := p.moveToReplacements(most - p.countMoving())
 		left -= p.rebalance(p.disks, left, func(tiering.Move) bool { return true })
 		p.drainToFullerDisks(left)
 		all = append(all, p.commands()...)
@@ -102,7 +91,7 @@ func CountUnplaceable(
 		return 0, 0, nil
 	}
 
-	p, err := newPlanner(view, d.Tier, fill)
+	p, err := newPlacementPlanner(view, d.Tier, fill)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -134,8 +123,8 @@ func tiers(view *catalog.State) []string {
 	return slices.Compact(all)
 }
 
-// planner plans the placement groups of one tier.
-type planner struct {
+// placementPlanner plans the placement groups of one tier.
+type placementPlanner struct {
 	view       *catalog.State
 	tier       string
 	disks      *tiering.Topology
@@ -150,8 +139,8 @@ type planner struct {
 	removed    []catalog.RemoveGroup
 }
 
-func newPlanner(view *catalog.State, tier string, fill func(string) tiering.Fill) (*planner, error) {
-	p := &planner{view: view, tier: tier, writable: map[string]bool{}, reassigned: map[catalog.GroupID]int{}}
+func newPlacementPlanner(view *catalog.State, tier string, fill func(string) tiering.Fill) (*placementPlanner, error) {
+	p := &placementPlanner{view: view, tier: tier, writable: map[string]bool{}, reassigned: map[catalog.GroupID]int{}}
 	disks := disksOf(view, tier)
 	p.want = tiering.DefaultSchemes(tiering.ShapeOf(disks))
 	p.merged = mergedSchemes(view, tier, disks)
@@ -303,7 +292,7 @@ func disksOf(view *catalog.State, tier string) []tiering.Candidate {
 
 // addGroups plans new placement groups with a scheme, until the tier has enough for its disks. Existing groups count if
 // like accepts their scheme. Groups with an outdated scheme keep their stripes and get no more.
-func (p *planner) addGroups(scheme tiering.Scheme, like func(tiering.Scheme) bool) {
+func (p *placementPlanner) addGroups(scheme tiering.Scheme, like func(tiering.Scheme) bool) {
 	there := 0
 	for _, g := range p.groups {
 		if like(g.Scheme) {
@@ -323,10 +312,11 @@ func (p *planner) addGroups(scheme tiering.Scheme, like func(tiering.Scheme) boo
 
 // removeEmptyGroups plans the removal of empty erasure-coded placement groups whose scheme is no longer used for new
 // stripes.
-func (p *planner) removeEmptyGroups() {
+func (p *placementPlanner) removeEmptyGroups() {
 	p.groups = slices.DeleteFunc(p.groups, func(g catalog.Group) bool {
 		stripes, _, _ := p.view.Topology.GroupLoad(g.ID)
-		if g.Scheme.Copies() || slices.Contains(p.merged, g.Scheme) || stripes > 0 || p.view.Topology.HasGarbage(g.ID) {
+		takesNewStripes := g.Scheme.Copies() || slices.Contains(p.merged, g.Scheme)
+		if takesNewStripes || stripes > 0 || p.view.Topology.HasGarbage(g.ID) {
 			return false
 		}
 		p.removed = append(p.removed, catalog.RemoveGroup{ID: g.ID, IfIndex: g.Index})
@@ -334,7 +324,7 @@ func (p *planner) removeEmptyGroups() {
 	})
 }
 
-func (p *planner) commands() (all []catalog.Command) {
+func (p *placementPlanner) commands() (all []catalog.Command) {
 	for _, c := range p.removed {
 		all = append(all, catalog.Command{Change: &c})
 	}
@@ -345,7 +335,7 @@ func (p *planner) commands() (all []catalog.Command) {
 }
 
 // addCopies raises the copy count of replicated placement groups as far as the cluster now allows.
-func (p *planner) addCopies() {
+func (p *placementPlanner) addCopies() {
 	for i, g := range p.groups {
 		if !g.Scheme.Copies() || g.Scheme.Parity >= p.want.L0.Parity || p.isMoving(g) {
 			continue
@@ -361,13 +351,13 @@ func (p *planner) addCopies() {
 			Scheme:  p.want.L0,
 			Disks:   slots,
 		})
-		p.groups[i].Slots = nil // done for now
+		p.groups[i].Slots = nil // excludes the group from the rest of this plan
 	}
 }
 
-// moving counts the placement group slots (shard positions) that are moving to another disk. A move to an unwritable
-// disk does not count, because it may wait for long and must not block other moves.
-func (p *planner) moving() int {
+// countMoving counts the placement group slots (shard positions) that are moving to another disk. A move to an
+// unwritable disk does not count, because it may wait for long and must not block other moves.
+func (p *placementPlanner) countMoving() int {
 	n := 0
 	for _, g := range p.groups {
 		for _, s := range g.Slots {
@@ -391,7 +381,7 @@ func movingSlots(g catalog.Group) int {
 
 // isMoving reports whether a placement group has a shard move in progress or planned, for which its further moves must
 // wait.
-func (p *planner) isMoving(g catalog.Group) bool {
+func (p *placementPlanner) isMoving(g catalog.Group) bool {
 	_, given := p.reassigned[g.ID]
 	return given || movingSlots(g) > 0
 }
@@ -407,22 +397,22 @@ func slotsOf(g catalog.Group) []string {
 // replaceLostDisks plans a new disk for each lost disk in a placement group: the replacement that an operator has
 // named, else any disk, else a nearly full disk. These changes do not wait for other moves, because redundancy is
 // reduced until the shards are rebuilt.
-func (p *planner) replaceLostDisks() {
+func (p *placementPlanner) replaceLostDisks() {
 	for _, g := range p.groups {
 		for slot, s := range g.Slots {
 			if !p.isLost(s.Disk) {
 				continue
 			}
-			if by := p.replacement(g, slot, slices.Concat(p.disksOf(g), sourcesOf(g))); by != "" {
+			occupied := slices.Concat(p.disksOf(g), sourcesOf(g))
+			if by := p.replacement(g, slot, occupied); by != "" {
 				p.assign(g, slot, by)
 			}
 		}
 	}
 
+	hasLostDisk := func(g catalog.Group) bool { return slices.ContainsFunc(p.disksOf(g), p.isLost) }
 	for _, disks := range []*tiering.Topology{p.disks, p.overflow} {
-		if !slices.ContainsFunc(p.groups, func(g catalog.Group) bool {
-			return slices.ContainsFunc(p.disksOf(g), p.isLost)
-		}) {
+		if !slices.ContainsFunc(p.groups, hasLostDisk) {
 			return
 		}
 		groups, at := p.currentGroups()
@@ -434,13 +424,13 @@ func (p *planner) replaceLostDisks() {
 	}
 }
 
-func (p *planner) isLost(disk string) bool {
+func (p *placementPlanner) isLost(disk string) bool {
 	d, ok := p.view.Topology.Disk(disk)
 	return !ok || d.State == catalog.DiskLost
 }
 
 // assign plans to give a placement group's slot (shard position) another disk.
-func (p *planner) assign(g catalog.Group, slot int, disk string) {
+func (p *placementPlanner) assign(g catalog.Group, slot int, disk string) {
 	i, ok := p.reassigned[g.ID]
 	if !ok {
 		i = len(p.changed)
@@ -457,7 +447,7 @@ func (p *planner) assign(g catalog.Group, slot int, disk string) {
 }
 
 // disksOf returns a placement group's disks in shard order, including planned changes.
-func (p *planner) disksOf(g catalog.Group) []string {
+func (p *placementPlanner) disksOf(g catalog.Group) []string {
 	if i, ok := p.reassigned[g.ID]; ok {
 		return p.changed[i].Disks
 	}
@@ -465,7 +455,7 @@ func (p *planner) disksOf(g catalog.Group) []string {
 }
 
 // currentGroups returns the placement groups, including planned changes, as input for tiering.Topology.
-func (p *planner) currentGroups() (groups []tiering.Group, at map[uint64]catalog.Group) {
+func (p *placementPlanner) currentGroups() (groups []tiering.Group, at map[uint64]catalog.Group) {
 	at = map[uint64]catalog.Group{}
 	for _, g := range p.groups {
 		if g.Slots == nil {
@@ -497,7 +487,7 @@ func sourcesOf(g catalog.Group) (disks []string) {
 
 // rebalance plans up to most shard moves that even out disk usage, keeping only those that wanted accepts. It returns
 // their count.
-func (p *planner) rebalance(disks *tiering.Topology, most int, wanted func(tiering.Move) bool) (moved int) {
+func (p *placementPlanner) rebalance(disks *tiering.Topology, most int, wanted func(tiering.Move) bool) (moved int) {
 	groups, at := p.currentGroups()
 	for _, m := range disks.Rebalance(groups, max(most, 0)) {
 		if wanted(m) {
@@ -510,19 +500,20 @@ func (p *planner) rebalance(disks *tiering.Topology, most int, wanted func(tieri
 
 // drainToFullerDisks plans shard moves from lost and draining disks to nearly full disks, for placement groups that
 // found no emptier disk.
-func (p *planner) drainToFullerDisks(most int) {
+func (p *placementPlanner) drainToFullerDisks(most int) {
 	planned := map[catalog.GroupID]bool{}
 	for _, cmd := range p.changed {
 		planned[cmd.ID] = true
 	}
+	mustMove := func(s catalog.Slot) bool { return p.mustEmpty(s.Disk) }
 	p.groups = slices.DeleteFunc(p.groups, func(g catalog.Group) bool {
-		return planned[g.ID] || !slices.ContainsFunc(g.Slots, func(s catalog.Slot) bool { return p.mustEmpty(s.Disk) })
+		return planned[g.ID] || !slices.ContainsFunc(g.Slots, mustMove)
 	})
 	p.rebalance(p.overflow, most, func(m tiering.Move) bool { return p.mustEmpty(m.From) })
 }
 
 // mustEmpty reports whether the shards on a disk have to move to other disks.
-func (p *planner) mustEmpty(disk string) bool {
+func (p *placementPlanner) mustEmpty(disk string) bool {
 	d, ok := p.view.Topology.Disk(disk)
 	return !ok || d.State == catalog.DiskLost || d.State == catalog.DiskDraining || d.Drains || d.Tier != p.tier
 }

@@ -391,7 +391,7 @@ func TestMoveThatMustGoOn(t *testing.T) {
 	written := r.Stripe(g, content(2, 100)) // on the new disk only
 	miss(r, written, "n2d1")
 	r.Apply(setNode("n3", catalog.NodeDown))
-	if p, err := newPlanner(r.State(), "hot", nil); err != nil || p.canReturn(p.groups[0], 0) {
+	if p, err := newPlacementPlanner(r.State(), "hot", nil); err != nil || p.canReturn(p.groups[0], 0) {
 		t.Errorf("%v: the slot returns; want it to wait for the last shard of stripe %s", err, written.ID)
 	}
 

@@ -57,12 +57,12 @@ type Rebuilder struct {
 	Meter *Meter
 }
 
-func (r *Rebuilder) limitRate(ctx context.Context, i item, bytes int64) error {
-	if r.Throttle == nil || i.at.Spare() < 1 {
+func (r *Rebuilder) limitRate(ctx context.Context, shard stripeShard, bytes int64) error {
+	if r.Throttle == nil || shard.at.Spare() < 1 {
 		return nil
 	}
-	lost := i.at.Lost()
-	return r.Throttle(ctx, lost.Has(i.slot), bytes)
+	lost := shard.at.Lost()
+	return r.Throttle(ctx, lost.Has(shard.slot), bytes)
 }
 
 // Pass rebuilds the missing shards of this node's disks, those of the most endangered
@@ -72,24 +72,25 @@ func (r *Rebuilder) Pass(ctx context.Context, view *catalog.State) (placed int, 
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	defer r.logPlaced()
+
 	var done []catalog.ShardAt
 	r.waiting = map[catalog.ShardAt]waitingShard{}
-	l := r.newWorkQueue(view)
-	outcomes := r.rebuildAll(ctx, l)
+	q := r.newWorkQueue(view)
+	outcomes := r.rebuildAll(ctx, q)
 	for o := range outcomes {
-		delete(r.waiting, o.shard())
+		delete(r.waiting, o.shardAt())
 		switch {
 		case err != nil: // commits fail; the next pass finds the shards on their disks
 		case o.err != nil && (ctx.Err() != nil || isTemporary(o.err)):
-			r.waiting[o.shard()] = waitingShard{o.item, o.err}
-			l.retry(o.item)
+			r.waiting[o.shardAt()] = waitingShard{o.stripeShard, o.err}
+			q.retry(o.stripeShard)
 		case o.err != nil:
-			r.quarantine(ctx, o.item, o.err)
+			r.quarantine(ctx, o.stripeShard, o.err)
 		default:
-			done = append(done, o.shard())
+			done = append(done, o.shardAt())
 		}
 		if len(done) == maxConfirmed || (len(done) > 0 && len(outcomes) == 0) {
-			// shards that arrive during a commit share the next one
+			// Shards that arrive during a commit share the next one.
 			err = r.confirm(ctx, done)
 			if err != nil {
 				stop()
@@ -104,39 +105,45 @@ func (r *Rebuilder) Pass(ctx context.Context, view *catalog.State) (placed int, 
 		r.logWaiting()
 	}
 
-	return placed + len(done), cmp.Or(err, errors.Join(r.confirm(ctx, done), ctx.Err()))
+	confirmErr := r.confirm(ctx, done)
+	placed += len(done)
+	if err != nil {
+		return placed, err
+	}
+	return placed, errors.Join(confirmErr, ctx.Err())
 }
 
 // maxConfirmed is how many rebuilt shards one catalog command confirms.
 const maxConfirmed = 64
 
-// item is a shard to rebuild or to verify.
-type item struct {
+// stripeShard is a shard to rebuild or to verify.
+type stripeShard struct {
 	at   catalog.Location
 	slot int
 }
 
-func (i item) disk() string { return i.at.Group.Slots[i.slot].Disk }
+func (s stripeShard) disk() string { return s.at.Group.Slots[s.slot].Disk }
 
-func (i item) shard() catalog.ShardAt {
-	return catalog.ShardAt{Stripe: i.at.ID, Slot: i.slot, Disk: i.disk()}
+func (s stripeShard) shardAt() catalog.ShardAt {
+	return catalog.ShardAt{Stripe: s.at.ID, Slot: s.slot, Disk: s.disk()}
 }
 
-// queue returns the shards that this node has to rebuild, the most urgent first.
-func (r *Rebuilder) queue(view *catalog.State) []item {
+// missingShards returns the shards that this node has to rebuild, the most urgent first.
+func (r *Rebuilder) missingShards(view *catalog.State) []stripeShard {
 	if !r.missesShards(view) {
 		return nil
 	}
-	var all []item
+	var all []stripeShard
 	view.Topology.Incomplete(func(at catalog.Location) bool {
 		for slot := range at.Group.Slots {
-			if i := (item{at, slot}); at.Missing.Has(slot) && !i.quarantined() && r.isWritable(view, i) {
-				all = append(all, i)
+			shard := stripeShard{at, slot}
+			if at.Missing.Has(slot) && !shard.quarantined() && r.isWritable(view, shard) {
+				all = append(all, shard)
 			}
 		}
 		return true
 	})
-	slices.SortStableFunc(all, func(a, b item) int { return cmp.Compare(a.at.Spare(), b.at.Spare()) })
+	slices.SortStableFunc(all, func(a, b stripeShard) int { return cmp.Compare(a.at.Spare(), b.at.Spare()) })
 	return all
 }
 
@@ -152,23 +159,24 @@ func (r *Rebuilder) missesShards(view *catalog.State) bool {
 
 // isWritable reports whether a rebuilt shard can be written to its disk. A draining disk still receives the shards that
 // were already moving to it, because they can move elsewhere only after they have arrived.
-func (r *Rebuilder) isWritable(view *catalog.State, i item) bool {
-	d, ok := view.Topology.Disk(i.disk())
-	if !ok || d.State != catalog.DiskDraining || i.at.Group.Slots[i.slot].From == "" {
-		return r.Shards.IsWritable(view, i.disk())
+func (r *Rebuilder) isWritable(view *catalog.State, shard stripeShard) bool {
+	d, ok := view.Topology.Disk(shard.disk())
+	isMovingToDraining := ok && d.State == catalog.DiskDraining && shard.at.Group.Slots[shard.slot].From != ""
+	if !isMovingToDraining {
+		return r.Shards.IsWritable(view, shard.disk())
 	}
-	m, here := r.Shards.LocalDisk(i.disk())
+	m, here := r.Shards.LocalDisk(shard.disk())
 	return here && m.Suspect() == nil
 }
 
-func (i item) quarantined() bool {
-	return slices.ContainsFunc(i.at.Quarantined, func(p catalog.Quarantined) bool { return p.Slot == i.slot })
+func (s stripeShard) quarantined() bool {
+	return slices.ContainsFunc(s.at.Quarantined, func(p catalog.Quarantined) bool { return p.Slot == s.slot })
 }
 
-func (i item) file() catalog.ShardFile { return i.at.FileOf(i.at.Group.Scheme, i.slot) }
+func (s stripeShard) file() catalog.ShardFile { return s.at.FileOf(s.at.Group.Scheme, s.slot) }
 
-func (i item) want() catalog.Shard {
-	m, _ := i.at.Shard(i.at.Group.Scheme, i.slot)
+func (s stripeShard) expected() catalog.Shard {
+	m, _ := s.at.Shard(s.at.Group.Scheme, s.slot)
 	return m
 }
 
@@ -186,38 +194,39 @@ func (r *Rebuilder) RunsBefore(index uint64) bool {
 
 // rebuild restores one missing or damaged shard on its assigned disk, unless it is there intact, and verifies it by
 // reading it back.
-func (r *Rebuilder) rebuild(ctx context.Context, view *catalog.State, i item) error {
+func (r *Rebuilder) rebuild(ctx context.Context, view *catalog.State, shard stripeShard) error {
 	if failpoint.On(failpoint.PlaceUnwritten) {
 		return nil
 	}
 
-	r.running.Store(i.shard(), view.Index())
-	defer r.running.Delete(i.shard())
-	if r.View != nil && r.View().Verdict(i.disk(), i.file()) == catalog.Trash {
-		// after Store, so that a purge misses no rebuild
+	r.running.Store(shard.shardAt(), view.Index())
+	defer r.running.Delete(shard.shardAt())
+	// The verdict is checked after the rebuild is registered, so that a purge misses no rebuild.
+	if r.View != nil && r.View().Verdict(shard.disk(), shard.file()) == catalog.Trash {
 		return errObsolete
 	}
 
-	found := r.readBack(ctx, i)
-	if found == nil {
-		// it was there already: the disk was unreachable, its writer was slow, or the shard has moved back
-		found = r.syncExisting(i)
-		if !tiering.IsNotExist(found) { // otherwise the sweeper has just trashed it
-			return found
+	existingErr := r.readBack(ctx, shard)
+	if existingErr == nil {
+		// The shard was there already: the disk was unreachable, its writer was slow, or the shard has moved back.
+		existingErr = r.syncExisting(shard)
+		if !tiering.IsNotExist(existingErr) { // otherwise the sweeper has just trashed it
+			return existingErr
 		}
 	}
-	if ctx.Err() != nil || shards.NoFilesLeft(found) {
-		return found
+	if ctx.Err() != nil || shards.NoFilesLeft(existingErr) {
+		return existingErr
 	}
 
+	damaged := !tiering.IsNotExist(existingErr)
 	var errs []error
-	for way := range r.methods(ctx, view, i) {
-		err := r.rebuildBy(ctx, way, i, !tiering.IsNotExist(found), view.Index())
+	for way := range r.methods(ctx, view, shard) {
+		err := r.rebuildBy(ctx, way, shard, damaged, view.Index())
 		if err == nil && failpoint.On(failpoint.BlindRebuild) {
 			return nil
 		}
 		if err == nil {
-			return r.readBack(ctx, i)
+			return r.readBack(ctx, shard)
 		}
 		errs = append(errs, err)
 		if ctx.Err() != nil {
@@ -230,65 +239,64 @@ func (r *Rebuilder) rebuild(ctx context.Context, view *catalog.State, i item) er
 
 // syncExisting syncs the directory entry of a shard file that already exists, because its writer may have failed before
 // that.
-func (r *Rebuilder) syncExisting(i item) error {
-	disk, here := r.Shards.LocalDisk(i.disk())
+func (r *Rebuilder) syncExisting(shard stripeShard) error {
+	disk, here := r.Shards.LocalDisk(shard.disk())
 	if !here {
-		return fmt.Errorf("disk %s: %w: it is no longer attached to this node", i.disk(), shards.ErrUnreachable)
+		return fmt.Errorf("disk %s: %w: it is no longer attached to this node", shard.disk(), shards.ErrUnreachable)
 	}
-	return disk.Keep(i.file().String())
+	return disk.Keep(shard.file().String())
 }
 
-// method is one way to rebuild a shard. It returns nil only if it has written the right
+// rebuildMethod is one way to rebuild a shard. It returns nil only if it has written the right
 // content.
-type method func(ctx context.Context, i item, to io.Writer) error
+type rebuildMethod func(ctx context.Context, shard stripeShard, to io.Writer) error
 
 // methods yields the ways to rebuild a shard, the cheapest first: copy it from the disk that it is moving away from;
 // decode it from the other shards; encode lost parity from the data; and, if too few shards are left or readable, copy
 // it from any disk that has it.
-func (r *Rebuilder) methods(ctx context.Context, view *catalog.State, i item) iter.Seq[method] {
+func (r *Rebuilder) methods(ctx context.Context, view *catalog.State, shard stripeShard) iter.Seq[rebuildMethod] {
 	if failpoint.On(failpoint.BlindRebuild) {
-		return slices.Values([]method{r.copyBlindly})
+		return slices.Values([]rebuildMethod{r.copyBlindly})
 	}
 
-	var all []method
-	if len(i.at.DisksOf(i.slot)) > 0 {
+	var all []rebuildMethod
+	if len(shard.at.DisksOf(shard.slot)) > 0 {
 		all = append(all, r.copyFromSource)
 	}
 
 	all = append(all, r.decode)
-	if sc := i.at.Group.Scheme; !sc.Copies() && i.slot >= sc.Data {
+	if sc := shard.at.Group.Scheme; !sc.Copies() && shard.slot >= sc.Data {
 		all = append(all, r.encode)
 	}
 
-	return func(yield func(method) bool) {
+	return func(yield func(rebuildMethod) bool) {
 		for _, w := range all {
 			if !yield(w) {
 				return
 			}
 		}
-		if i.at.Spare() < 1 || tooFewReadable(view, i.at) { // the remaining shards may be damaged
-			r.search(ctx, view, i)(yield)
+		if shard.at.Spare() < 1 || tooFewReadable(view, shard.at) { // the remaining shards may be damaged
+			r.search(ctx, view, shard)(yield)
 		}
 	}
 }
 
 // copyFromSource copies a shard from the disk that it is moving away from.
-func (r *Rebuilder) copyFromSource(ctx context.Context, i item, to io.Writer) error {
-	return r.copyFrom(ctx, i.at.DisksOf(i.slot)[0], i, to)
+func (r *Rebuilder) copyFromSource(ctx context.Context, shard stripeShard, to io.Writer) error {
+	return r.copyFrom(ctx, shard.at.DisksOf(shard.slot)[0], shard, to)
 }
 
-func (r *Rebuilder) copyFrom(ctx context.Context, disk string, i item, to io.Writer) error {
-	name := i.file().String()
-	want := i.want()
-	copied, err := tiering.NewStripe(name, tiering.Scheme{Data: 1, Parity: 1}, []tiering.Shard{{
-		Name: name,
-		Size: want.Bytes,
-		Hash: want.Hash,
-	}})
+func (r *Rebuilder) copyFrom(ctx context.Context, disk string, shard stripeShard, to io.Writer) error {
+	name := shard.file().String()
+	want := shard.expected()
+
+	// Encoding a stripe of two copies copies the file and verifies its hash.
+	data := []tiering.Shard{{Name: name, Size: want.Bytes, Hash: want.Hash}}
+	copied, err := tiering.NewStripe(name, tiering.Scheme{Data: 1, Parity: 1}, data)
 	if err != nil {
 		return err
 	}
-	f, err := r.Shards.OpenOn(ctx, disk, i.file(), want.Bytes)
+	f, err := r.Shards.OpenOn(ctx, disk, shard.file(), want.Bytes)
 	if err != nil {
 		return err
 	}
@@ -296,24 +304,24 @@ func (r *Rebuilder) copyFrom(ctx context.Context, disk string, i item, to io.Wri
 	return errors.Join(err, f.Close())
 }
 
-func (r *Rebuilder) decode(ctx context.Context, i item, to io.Writer) error {
-	stripe := r.Shards.OpenStripe(ctx, i.at)
+func (r *Rebuilder) decode(ctx context.Context, shard stripeShard, to io.Writer) error {
+	stripe := r.Shards.OpenStripe(ctx, shard.at)
 	defer stripe.Close()
 	decoder, err := stripe.Decoder(r.Report)
 	if err != nil {
 		return errors.Join(err, stripe.Unreachable())
 	}
-	_, err = decoder.Rebuild(ctx, []tiering.Output{{Slot: stripe.StripeSlot(i.slot), To: to, Hash: i.want().Hash}})
-	if err != nil {
+	lost := []tiering.Output{{Slot: stripe.StripeSlot(shard.slot), To: to, Hash: shard.expected().Hash}}
+	if _, err := decoder.Rebuild(ctx, lost); err != nil {
 		return errors.Join(err, stripe.Unreachable())
 	}
 	return nil
 }
 
-func (r *Rebuilder) encode(ctx context.Context, i item, to io.Writer) error {
-	stripe := r.Shards.OpenStripe(ctx, i.at)
+func (r *Rebuilder) encode(ctx context.Context, shard stripeShard, to io.Writer) error {
+	stripe := r.Shards.OpenStripe(ctx, shard.at)
 	defer stripe.Close()
-	if err := stripe.EncodeParity(ctx, i.slot-i.at.Group.Scheme.Data, to); err != nil {
+	if err := stripe.EncodeParity(ctx, shard.slot-shard.at.Group.Scheme.Data, to); err != nil {
 		return errors.Join(err, stripe.Unreachable())
 	}
 	return nil
@@ -321,11 +329,13 @@ func (r *Rebuilder) encode(ctx context.Context, i item, to io.Writer) error {
 
 // rebuildBy rebuilds a shard with one method. A damaged file is trashed only after a trial run has succeeded, because
 // it may be the last copy.
-func (r *Rebuilder) rebuildBy(ctx context.Context, way method, i item, damaged bool, index uint64) error {
-	disk, _ := r.Shards.LocalDisk(i.disk())
-	name := i.file().String()
+func (r *Rebuilder) rebuildBy(
+	ctx context.Context, way rebuildMethod, shard stripeShard, damaged bool, index uint64,
+) error {
+	disk, _ := r.Shards.LocalDisk(shard.disk())
+	name := shard.file().String()
 	if damaged {
-		if err := way(ctx, i, io.Discard); err != nil {
+		if err := way(ctx, shard, io.Discard); err != nil {
 			return err
 		}
 		if err := disk.Trash(name, index); err != nil && !tiering.IsNotExist(err) {
@@ -333,7 +343,7 @@ func (r *Rebuilder) rebuildBy(ctx context.Context, way method, i item, damaged b
 		}
 	}
 
-	if err := disk.CheckSpace(tiering.FillNoRepair, i.want().Bytes); err != nil {
+	if err := disk.CheckSpace(tiering.FillNoRepair, shard.expected().Bytes); err != nil {
 		return err
 	}
 
@@ -342,7 +352,7 @@ func (r *Rebuilder) rebuildBy(ctx context.Context, way method, i item, damaged b
 		return err
 	}
 
-	if err := way(ctx, i, throttledWriter{ctx, r, i, w}); err != nil {
+	if err := way(ctx, shard, throttledWriter{ctx, r, shard, w}); err != nil {
 		return errors.Join(err, w.Abort())
 	}
 
@@ -351,35 +361,34 @@ func (r *Rebuilder) rebuildBy(ctx context.Context, way method, i item, damaged b
 }
 
 // readBack reads a shard from its disk, bypassing caches, and verifies it.
-func (r *Rebuilder) readBack(ctx context.Context, i item) error {
-	got, err := r.Shards.HashLocal(ctx, i.disk(), i.file(), func(ctx context.Context, bytes int64) error {
-		return r.limitRate(ctx, i, bytes)
-	})
+func (r *Rebuilder) readBack(ctx context.Context, shard stripeShard) error {
+	throttle := func(ctx context.Context, bytes int64) error { return r.limitRate(ctx, shard, bytes) }
+	got, err := r.Shards.HashLocal(ctx, shard.disk(), shard.file(), throttle)
 	if err != nil {
 		return err
 	}
 	if failpoint.On(failpoint.BlindRebuild) {
 		return nil
 	}
-	return i.verify(got)
+	return shard.verify(got)
 }
 
-func verifyOn(ctx context.Context, disk shards.Disk, i item) error {
-	got, err := disk.Hash(ctx, i.file())
+func verifyOn(ctx context.Context, disk shards.Disk, shard stripeShard) error {
+	got, err := disk.Hash(ctx, shard.file())
 	if err != nil {
 		return err
 	}
 	if failpoint.On(failpoint.BlindRebuild) {
 		return nil
 	}
-	return i.verify(got)
+	return shard.verify(got)
 }
 
 // verify compares a shard's size and hash with the catalog.
-func (i item) verify(got tiering.Receipt) error {
-	if want := i.want(); got.Size != want.Bytes || got.Hash != want.Hash {
+func (s stripeShard) verify(got tiering.Receipt) error {
+	if want := s.expected(); got.Size != want.Bytes || got.Hash != want.Hash {
 		return fmt.Errorf("%w: %s has %d bytes with hash %s; the catalog expects %d bytes with hash %s",
-			tiering.ErrCorrupt, i.file(), got.Size, got.Hash, want.Bytes, want.Hash)
+			tiering.ErrCorrupt, s.file(), got.Size, got.Hash, want.Bytes, want.Hash)
 	}
 	return nil
 }
@@ -391,7 +400,7 @@ func (r *Rebuilder) IsIntact(ctx context.Context, at catalog.Location, slot int,
 	if err != nil {
 		return false, err
 	}
-	err = verifyOn(ctx, d, item{at, slot})
+	err = verifyOn(ctx, d, stripeShard{at, slot})
 	if err != nil && (ctx.Err() != nil || errors.Is(err, shards.ErrUnreachable)) {
 		return false, err
 	}
@@ -414,22 +423,22 @@ func (r *Rebuilder) ReportDamaged(ctx context.Context, view *catalog.State, m ca
 		return false
 	}
 
-	if whole, err := r.IsIntact(ctx, at, m.Slot, m.Disk); whole || err != nil {
-		if err != nil {
-			r.noteDamaged(m)
-		} else {
-			r.markWhole(m)
-		}
+	intact, err := r.IsIntact(ctx, at, m.Slot, m.Disk)
+	if err != nil {
+		r.noteDamaged(m)
+		return false
+	}
+	if intact {
+		r.markWhole(m)
 		return false
 	}
 
 	cmd := catalog.Command{Change: &catalog.MissShards{Shards: []catalog.ShardAt{m}}}
-	err := r.Propose(ctx, cmd)
-	if err != nil {
+	if err := r.Propose(ctx, cmd); err != nil {
 		r.Logger.Warn("reporting a damaged shard", "stripe", m.Stripe, "slot", m.Slot, "disk", m.Disk, "error", err)
+		return false
 	}
-
-	return err == nil
+	return true
 }
 
 // RetryDamaged rechecks the damaged shards that could not be rebuilt before, and reports whether any of them is now
@@ -459,19 +468,19 @@ const maxDamaged = 10_000
 
 // throttledWriter limits the speed of a rebuild and counts its bytes.
 type throttledWriter struct {
-	ctx context.Context
-	r   *Rebuilder
-	i   item
-	to  io.Writer
+	ctx   context.Context
+	r     *Rebuilder
+	shard stripeShard
+	to    io.Writer
 }
 
-func (p throttledWriter) Write(b []byte) (int, error) {
-	if err := p.r.limitRate(p.ctx, p.i, int64(len(b))); err != nil {
+func (w throttledWriter) Write(b []byte) (int, error) {
+	if err := w.r.limitRate(w.ctx, w.shard, int64(len(b))); err != nil {
 		return 0, err
 	}
-	n, err := p.to.Write(b)
-	if p.r.Meter != nil {
-		p.r.Meter.Add(int64(n))
+	n, err := w.to.Write(b)
+	if w.r.Meter != nil {
+		w.r.Meter.Add(int64(n))
 	}
 	return n, err
 }
@@ -481,12 +490,12 @@ func (r *Rebuilder) confirm(ctx context.Context, done []catalog.ShardAt) error {
 	if len(done) == 0 {
 		return nil
 	}
-	err := r.Propose(ctx, catalog.Command{Change: &catalog.PlaceShards{Shards: done}})
-	if err == nil {
-		r.markWhole(done...)
-		r.unlogged += len(done)
+	if err := r.Propose(ctx, catalog.Command{Change: &catalog.PlaceShards{Shards: done}}); err != nil {
+		return err
 	}
-	return err
+	r.markWhole(done...)
+	r.unlogged += len(done)
+	return nil
 }
 
 // logPlaced logs the number of shards that were placed since the last such line, at most once a minute.
@@ -509,18 +518,18 @@ func (r *Rebuilder) markWhole(shards ...catalog.ShardAt) {
 }
 
 // quarantine records in the catalog why a shard's rebuild failed, so that repair skips the shard.
-func (r *Rebuilder) quarantine(ctx context.Context, i item, why error) {
-	r.Logger.Error("a shard cannot be rebuilt and is quarantined", "stripe", i.at.ID, "slot", i.slot, "disk", i.disk(),
-		"error", why)
-	cmd := catalog.Command{Change: &catalog.QuarantineShard{Stripe: i.at.ID, Slot: i.slot, Reason: why.Error()}}
+func (r *Rebuilder) quarantine(ctx context.Context, shard stripeShard, why error) {
+	r.Logger.Error("a shard cannot be rebuilt and is quarantined",
+		"stripe", shard.at.ID, "slot", shard.slot, "disk", shard.disk(), "error", why)
+	cmd := catalog.Command{Change: &catalog.QuarantineShard{Stripe: shard.at.ID, Slot: shard.slot, Reason: why.Error()}}
 	if err := r.Propose(ctx, cmd); err != nil {
-		r.Logger.Warn("a shard could not be quarantined", "stripe", i.at.ID, "slot", i.slot, "error", err)
+		r.Logger.Warn("a shard could not be quarantined", "stripe", shard.at.ID, "slot", shard.slot, "error", err)
 	}
 }
 
 // waitingShard is a shard that cannot be rebuilt yet.
 type waitingShard struct {
-	item
+	stripeShard
 	why error
 }
 
@@ -528,8 +537,8 @@ type waitingShard struct {
 // it reaches zero.
 func (r *Rebuilder) logWaiting() {
 	for _, w := range r.waiting {
-		r.Logger.Debug("a shard waits to be rebuilt", "stripe", w.at.ID, "slot", w.slot, "disk", w.disk(), "error",
-			w.why)
+		r.Logger.Debug("a shard waits to be rebuilt",
+			"stripe", w.at.ID, "slot", w.slot, "disk", w.disk(), "error", w.why)
 	}
 	switch n := len(r.waiting); {
 	case n == 0 && r.loggedWaiting > 0:
@@ -548,11 +557,17 @@ func (r *Rebuilder) logWaiting() {
 // isTemporary reports whether a failed shard rebuild may succeed later: the target disk is full or failing, source
 // disks are unreachable, or the shard is being written right now.
 func isTemporary(err error) bool {
-	for _, may := range []error{
-		tiering.ErrDiskFull, tiering.ErrSuspect, shards.ErrUnreachable, fs.ErrExist, errObsolete, context.Canceled,
+	temporary := []error{
+		tiering.ErrDiskFull,
+		tiering.ErrSuspect,
+		shards.ErrUnreachable,
+		fs.ErrExist,
+		errObsolete,
+		context.Canceled,
 		context.DeadlineExceeded,
-	} {
-		if errors.Is(err, may) {
+	}
+	for _, target := range temporary {
+		if errors.Is(err, target) {
 			return true
 		}
 	}

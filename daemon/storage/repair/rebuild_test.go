@@ -383,7 +383,7 @@ func TestMostUrgentFirst(t *testing.T) {
 	}
 	miss(r, urgent, "n2d1")
 	var order []catalog.SegmentID
-	for _, i := range bench(r, "n1").queue(r.State()) {
+	for _, i := range bench(r, "n1").missingShards(r.State()) {
 		order = append(order, i.at.ID)
 	}
 	if len(order) != 2 || order[0] != urgent.ID {

@@ -8,7 +8,7 @@ import (
 
 // moveToReplacements plans up to most shard moves from disks that an operator is replacing to their replacement disks,
 // and returns the unused part of the limit. Further moves wait for a later plan.
-func (p *planner) moveToReplacements(most int) (left int) {
+func (p *placementPlanner) moveToReplacements(most int) (left int) {
 	for i, g := range p.groups {
 		if g.Slots == nil || p.isMoving(g) {
 			continue
@@ -24,7 +24,7 @@ func (p *planner) moveToReplacements(most int) (left int) {
 		if moves == 0 {
 			continue
 		}
-		p.groups[i].Slots = nil // done for now
+		p.groups[i].Slots = nil // excludes the group from the rest of this plan
 		if moves <= most {
 			most -= moves
 			p.changed = append(p.changed, catalog.SetGroup{
@@ -42,7 +42,7 @@ func (p *planner) moveToReplacements(most int) (left int) {
 
 // replacement returns the disk that an operator has named to replace a placement group's disk at position slot, or ""
 // if there is none or it is unsuitable. disks lists the group's disks in shard order.
-func (p *planner) replacement(g catalog.Group, slot int, disks []string) string {
+func (p *placementPlanner) replacement(g catalog.Group, slot int, disks []string) string {
 	old, ok := p.view.Topology.Disk(disks[slot])
 	if !ok || old.ReplacedBy == "" || slices.Contains(disks, old.ReplacedBy) {
 		return ""
@@ -60,7 +60,7 @@ func (p *planner) replacement(g catalog.Group, slot int, disks []string) string 
 
 // reducesSafety reports whether replacing disk old with disk by would put more of a placement group's shards in one
 // node or zone.
-func (p *planner) reducesSafety(by, old *catalog.Disk, disks []string) bool {
+func (p *placementPlanner) reducesSafety(by, old *catalog.Disk, disks []string) bool {
 	if by.Node == old.Node {
 		return false
 	}
@@ -73,7 +73,8 @@ func (p *planner) reducesSafety(by, old *catalog.Disk, disks []string) bool {
 			continue
 		}
 		n, _ := p.view.Topology.Node(d.Node)
-		sameZone := to.Zone != "" && n.Zone == to.Zone && !(known && from.Zone == to.Zone)
+		staysInZone := known && from.Zone == to.Zone
+		sameZone := to.Zone != "" && n.Zone == to.Zone && !staysInZone
 		if d.Node == by.Node || sameZone {
 			return true
 		}

@@ -54,9 +54,14 @@ func (r *replacedFiles) excess(disk string, limit int64, last uint64) map[uint64
 
 	old := map[uint64][]string{}
 	n := 0
-	for ; n < len(files) && files[n].index <= last && (total > limit || len(files)-n > maxReplaced); n++ {
-		total -= files[n].space
-		old[files[n].index] = append(old[files[n].index], files[n].name)
+	for _, f := range files {
+		withinLimits := total <= limit && len(files)-n <= maxReplaced
+		if withinLimits || f.index > last {
+			break
+		}
+		total -= f.space
+		old[f.index] = append(old[f.index], f.name)
+		n++
 	}
 
 	if n > 0 {
@@ -74,7 +79,8 @@ func (s *Sweeper) emptyReplaced(view *catalog.State) {
 	}
 
 	for _, m := range s.Shards.LocalDisks() {
-		for index, names := range s.replaced.excess(m.ID(), bytesOn(view, m.ID())/replacedShare, last) {
+		limit := bytesOn(view, m.ID()) / replacedShare
+		for index, names := range s.replaced.excess(m.ID(), limit, last) {
 			if err := m.Purge(index, names...); err != nil {
 				s.Logger.Warn("deleting replaced files from the trash", "disk", m.ID(), "error", err)
 			}

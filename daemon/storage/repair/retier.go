@@ -59,11 +59,16 @@ func retierGroups(view *catalog.State) (all []catalog.Command) {
 	}
 	for _, g := range view.Topology.Groups() {
 		hasDisks := staying[g.Tier] > 0
-		if hasDisks && !(g.Scheme.Copies() && staying[g.Tier] < g.Scheme.Width() && drains(view, g)) {
+		blocksDrain := g.Scheme.Copies() && staying[g.Tier] < g.Scheme.Width() && drains(view, g)
+		if hasDisks && !blocksDrain {
 			continue
 		}
 		to := successorOf(view, g, staying)
-		if to != "" && (!hasDisks || (policy.Slower(g.Tier, to) && staying[to] >= g.Scheme.Width())) {
+		if to == "" {
+			continue
+		}
+		fitsFasterTier := policy.Slower(g.Tier, to) && staying[to] >= g.Scheme.Width()
+		if !hasDisks || fitsFasterTier {
 			all = append(all, catalog.Command{Change: &catalog.SetGroup{
 				ID:      g.ID,
 				IfIndex: g.Index,
@@ -94,6 +99,7 @@ func successorOf(view *catalog.State, g catalog.Group, staying map[string]int) s
 			now[d.Tier]++
 		}
 	}
+
 	at := slices.Index(tiering.Tiers, g.Tier)
 	best := ""
 	bestRank := []int{}
@@ -101,7 +107,9 @@ func successorOf(view *catalog.State, g catalog.Group, staying map[string]int) s
 		if staying[tier] == 0 || tier == g.Tier {
 			continue
 		}
-		rank := []int{max(0, g.Scheme.Width()-staying[tier]), -now[tier], max(at-i, i-at)}
+		lackingDisks := max(0, g.Scheme.Width()-staying[tier])
+		distance := max(at-i, i-at)
+		rank := []int{lackingDisks, -now[tier], distance}
 		if best == "" || slices.Compare(rank, bestRank) < 0 {
 			best = tier
 			bestRank = rank

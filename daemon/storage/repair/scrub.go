@@ -79,7 +79,7 @@ type ScrubPass struct {
 // goroutine; the other methods are safe for concurrent use.
 type Scrub struct {
 	cfg  ScrubConfig
-	wake chan struct{} // of capacity 1: a pass was requested
+	wake chan struct{} // holds one value if a pass was requested
 
 	mu    sync.Mutex
 	state ScrubState
@@ -141,7 +141,7 @@ func (s *Scrub) Run(ctx context.Context) {
 	for s.waitForPass(ctx, begun.Add(s.cfg.Wait)) == nil {
 		if err := s.pass(ctx); err != nil && ctx.Err() == nil {
 			s.cfg.Logger.Warn("a scrub was interrupted", "disk", s.cfg.Disk, "error", err)
-			begun = time.Now() // later
+			begun = time.Now() // delays the next attempt by cfg.Wait
 		}
 		s.save(0)
 	}
@@ -192,7 +192,7 @@ func (s *Scrub) pass(ctx context.Context) error {
 		if !ok {
 			return nil
 		}
-		if err := s.check(ctx, at, slot); err != nil {
+		if err := s.checkShard(ctx, at, slot); err != nil {
 			return err
 		}
 		s.save(saveInterval)
@@ -209,8 +209,9 @@ func (s *Scrub) finish() {
 	last.Group = 0
 	last.Stripe = 0
 	s.state = ScrubState{Last: last, Damage: s.state.Damage}
-	s.cfg.Logger.Info("a disk was scrubbed", "disk", s.cfg.Disk, "shards", last.Shards, "bytes", last.Bytes, "bad",
-		last.Bad, "unrecoverable", last.Unrecoverable,
+	s.cfg.Logger.Info("a disk was scrubbed",
+		"disk", s.cfg.Disk, "shards", last.Shards, "bytes", last.Bytes,
+		"bad", last.Bad, "unrecoverable", last.Unrecoverable,
 		"took", last.Ended.Sub(last.Started).Round(time.Second))
 }
 
@@ -231,7 +232,7 @@ func (s *Scrub) next() (at catalog.Location, slot int, ok bool) {
 			from = pass.Stripe
 		}
 		view.Topology.Stripes(g.ID, from, func(l catalog.Location) bool {
-			ok = slices.Contains(l.DisksOf(i), s.cfg.Disk) && holds(l, i)
+			ok = slices.Contains(l.DisksOf(i), s.cfg.Disk) && usesSlot(l, i)
 			at = l
 			slot = i
 			return !ok
@@ -247,7 +248,7 @@ func (s *Scrub) next() (at catalog.Location, slot int, ok bool) {
 	return at, slot, false
 }
 
-func holds(at catalog.Location, slot int) bool {
+func usesSlot(at catalog.Location, slot int) bool {
 	_, used := at.Shard(at.Group.Scheme, slot)
 	return used
 }
@@ -269,32 +270,29 @@ func bytesOn(view *catalog.State, disk string) (bytes int64) {
 	return bytes
 }
 
-// check reads a shard and reports damage. It returns an error only if the disk is gone or ctx ends.
-func (s *Scrub) check(ctx context.Context, at catalog.Location, slot int) error {
-	i := item{at, slot}
-	err := s.read(ctx, i)
+// checkShard reads a shard and reports damage. It returns an error only if the disk is gone or ctx ends.
+func (s *Scrub) checkShard(ctx context.Context, at catalog.Location, slot int) error {
+	shard := stripeShard{at, slot}
+	err := s.read(ctx, shard)
 	for shards.NoFilesLeft(err) { // too many open files: not an error of the disk
 		if err := retry.Sleep(ctx, time.Second); err != nil {
 			return err
 		}
-		err = s.read(ctx, i)
+		err = s.read(ctx, shard)
 	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 
+	// A shard that has expired or moved while it was read is not damaged.
+	if err != nil && s.isStillExpected(shard) {
+		return s.reportDamage(ctx, shard, err)
+	}
 	whole := err == nil
-	if err != nil && !s.belongs(i) {
-		err = nil // it has expired or moved while it was read
-	}
-
-	if err != nil {
-		return s.reportDamage(ctx, i, err)
-	}
 
 	s.update(func(st *ScrubState) {
 		st.Pass.Shards++
-		st.Pass.Bytes += i.want().Bytes
+		st.Pass.Bytes += shard.expected().Bytes
 		if whole {
 			st.repaired(catalog.ShardAt{Stripe: at.ID, Slot: slot, Disk: s.cfg.Disk})
 		}
@@ -302,25 +300,26 @@ func (s *Scrub) check(ctx context.Context, at catalog.Location, slot int) error 
 	return nil
 }
 
-func (s *Scrub) read(ctx context.Context, i item) error {
-	if failpoint.On(failpoint.ScrubDataOnly) && i.slot >= i.at.Group.Scheme.Data {
+func (s *Scrub) read(ctx context.Context, shard stripeShard) error {
+	if failpoint.On(failpoint.ScrubDataOnly) && shard.slot >= shard.at.Group.Scheme.Data {
 		return nil
 	}
-	got, err := s.cfg.Shards.HashLocal(ctx, s.cfg.Disk, i.file(), s.limitRate)
+	got, err := s.cfg.Shards.HashLocal(ctx, s.cfg.Disk, shard.file(), s.limitRate)
 	if err != nil {
 		return err
 	}
-	return i.verify(got)
+	return shard.verify(got)
 }
 
 // reportDamage counts and reports a bad shard, unless the whole disk is gone.
-func (s *Scrub) reportDamage(ctx context.Context, i item, err error) error {
+func (s *Scrub) reportDamage(ctx context.Context, shard stripeShard, err error) error {
 	if m, here := s.cfg.Shards.LocalDisk(s.cfg.Disk); here {
 		if gone := m.Check(); gone != nil {
 			return fmt.Errorf("the disk is not mounted: %w", errors.Join(gone, err))
 		}
 	}
-	at := catalog.ShardAt{Stripe: i.at.ID, Slot: i.slot, Disk: s.cfg.Disk}
+
+	at := catalog.ShardAt{Stripe: shard.at.ID, Slot: shard.slot, Disk: s.cfg.Disk}
 	s.update(func(st *ScrubState) { st.damaged(at) }) // first, because it may be rebuilt at once
 	rebuilt := s.cfg.ReportDamaged(ctx, at, err)
 	s.update(func(st *ScrubState) {
@@ -333,11 +332,13 @@ func (s *Scrub) reportDamage(ctx context.Context, i item, err error) error {
 	return nil
 }
 
-// belongs reports whether the catalog still expects a shard on the disk.
-func (s *Scrub) belongs(i item) bool {
-	now, ok := s.cfg.View().Topology.Locate(i.at.ID)
-	return ok && now.Group.ID == i.at.Group.ID && i.slot < len(now.Group.Slots) &&
-		slices.Contains(now.DisksOf(i.slot), s.cfg.Disk)
+// isStillExpected reports whether the catalog still expects a shard on the disk.
+func (s *Scrub) isStillExpected(shard stripeShard) bool {
+	now, ok := s.cfg.View().Topology.Locate(shard.at.ID)
+	if !ok || now.Group.ID != shard.at.Group.ID || shard.slot >= len(now.Group.Slots) {
+		return false
+	}
+	return slices.Contains(now.DisksOf(shard.slot), s.cfg.Disk)
 }
 
 // limitRate throttles the scrub: it blocks while there is more urgent work, or while the scrub is ahead of its

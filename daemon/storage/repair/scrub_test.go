@@ -140,7 +140,7 @@ func TestDamageIsForgotten(t *testing.T) {
 
 		s = scrubOf(r, "n1d1", s.State(), &found)
 		s.cfg.ReportDamaged = func(context.Context, catalog.ShardAt, error) bool { return false }
-		if err := s.check(t.Context(), read, 0); err != nil {
+		if err := s.checkShard(t.Context(), read, 0); err != nil {
 			t.Fatal(err)
 		}
 		want(2, 0) // it is missing in the catalog, and so it is being rebuilt
@@ -153,12 +153,12 @@ func TestDamageIsForgotten(t *testing.T) {
 		want(0, 0)
 
 		r.Flip("n1d1", catalog.SegmentFile(read.ID), 77)
-		if err := s.check(t.Context(), read, 0); err != nil {
+		if err := s.checkShard(t.Context(), read, 0); err != nil {
 			t.Fatal(err)
 		}
 		want(1, 1)
 		r.Flip("n1d1", catalog.SegmentFile(read.ID), 77) // as if it had been restored
-		if err := s.check(t.Context(), read, 0); err != nil {
+		if err := s.checkShard(t.Context(), read, 0); err != nil {
 			t.Fatal(err)
 		}
 		want(0, 0)
@@ -212,7 +212,7 @@ func TestScrubOfADiskThatIsGone(t *testing.T) {
 			t.Fatal("nothing to read")
 		}
 		r.Remove("n1d1", catalog.SegmentFile(at.ID))
-		if err := s.check(t.Context(), at, 0); !tiering.IsNotExist(err) || len(found) > 0 {
+		if err := s.checkShard(t.Context(), at, 0); !tiering.IsNotExist(err) || len(found) > 0 {
 			t.Errorf("found %v, %v; want none, and that the disk is not there", found, err)
 		}
 	})

@@ -29,21 +29,24 @@ func tooFewReadable(view *catalog.State, at catalog.Location) bool {
 // search yields a rebuild method for each disk that has a shard although the catalog does not expect it there, such as
 // a lost disk that has returned after its shards were reassigned. Only the right hash counts. An unreachable disk is
 // included, because it may have the shard; its method fails with ErrUnreachable.
-func (r *Rebuilder) search(ctx context.Context, view *catalog.State, i item) iter.Seq[method] {
-	return func(yield func(method) bool) {
+func (r *Rebuilder) search(ctx context.Context, view *catalog.State, shard stripeShard) iter.Seq[rebuildMethod] {
+	return func(yield func(rebuildMethod) bool) {
 		for _, d := range view.Topology.Disks() {
 			n, ok := view.Topology.Node(d.Node)
-			if !ok || n.State != catalog.NodeUp || d.State == catalog.DiskDown || d.ID == i.disk() {
+			if !ok || n.State != catalog.NodeUp || d.State == catalog.DiskDown || d.ID == shard.disk() {
 				continue
 			}
-			f, err := r.Shards.OpenOn(ctx, d.ID, i.file(), i.want().Bytes)
+			f, err := r.Shards.OpenOn(ctx, d.ID, shard.file(), shard.expected().Bytes)
 			if err != nil && !errors.Is(err, shards.ErrUnreachable) {
 				continue
 			}
 			if err == nil {
 				f.Close() // read-only
 			}
-			if !yield(func(ctx context.Context, i item, to io.Writer) error { return r.copyFrom(ctx, d.ID, i, to) }) {
+			copyFromDisk := func(ctx context.Context, shard stripeShard, to io.Writer) error {
+				return r.copyFrom(ctx, d.ID, shard, to)
+			}
+			if !yield(copyFromDisk) {
 				return
 			}
 		}

@@ -62,6 +62,7 @@ func (s *Sweeper) sweep(ctx context.Context, view *catalog.State, force bool) {
 			s.trashIfGarbage(m, w.file, force)
 		}
 	}
+
 	for some := range slices.Chunk(view.Topology.Garbage(), maxPerCommand) {
 		gone := s.trash(some, view.Index(), force)
 		if len(gone) == 0 {
@@ -95,17 +96,18 @@ func (s *Sweeper) trash(dead []catalog.GarbageStripe, index uint64, force bool) 
 		for i, slot := range d.Group.Slots {
 			if m, here := s.Shards.LocalDisk(slot.Disk); here && d.Slots.Has(i) {
 				shard, _ := d.Shard(d.Group.Scheme, i)
-				files[m] = append(files[m], garbageFile{n, i, d.FileOf(d.Group.Scheme, i).String(), shard.Bytes})
+				name := d.FileOf(d.Group.Scheme, i).String()
+				files[m] = append(files[m], garbageFile{stripe: n, slot: i, name: name, bytes: shard.Bytes})
 			}
 		}
 	}
 
-	if len(files) == 0 ||
-		!s.mayCollect(force, func(checkpoint *catalog.State) bool { return checkpoint.Index() >= index }) {
+	knowsGarbage := func(checkpoint *catalog.State) bool { return checkpoint.Index() >= index }
+	if len(files) == 0 || !s.mayCollect(force, knowsGarbage) {
 		return nil
 	}
 
-	var mu sync.Mutex
+	var mu sync.Mutex // guards done
 	done := make([]catalog.Slots, len(dead))
 	var disks sync.WaitGroup
 	for m, some := range files {
@@ -118,17 +120,17 @@ func (s *Sweeper) trash(dead []catalog.GarbageStripe, index uint64, force bool) 
 			mu.Lock()
 			defer mu.Unlock()
 			for i, f := range some {
-				if errs[i] == nil {
+				switch err := errs[i]; {
+				case err == nil:
 					s.trashed.add()
+					if dead[f.stripe].Replaced {
+						s.replaced.add(m.ID(), trashedFile{f.name, index, catalog.DiskSpace(f.bytes)})
+					}
+				case !tiering.IsNotExist(err):
+					s.Logger.Warn("moving a file to the trash", "file", f.name, "disk", m.ID(), "error", err)
+					continue
 				}
-				if errs[i] == nil && dead[f.stripe].Replaced {
-					s.replaced.add(m.ID(), trashedFile{f.name, index, catalog.DiskSpace(f.bytes)})
-				}
-				if errs[i] == nil || tiering.IsNotExist(errs[i]) {
-					done[f.stripe] |= 1 << f.slot
-				} else {
-					s.Logger.Warn("moving a file to the trash", "file", f.name, "disk", m.ID(), "error", errs[i])
-				}
+				done[f.stripe] |= 1 << f.slot
 			}
 		})
 	}
@@ -163,14 +165,13 @@ func (s *Sweeper) Reconcile(ctx context.Context, disks ...*tiering.Disk) (missin
 		return 0, errors.Join(append(errs, err)...)
 	}
 
-	// first, because a missing shard keeps the rest of its stripe from being garbage
+	// Missing shards are reported first, because they keep the rest of their stripe from being garbage.
 	missing = s.reportMissing(ctx, view, there)
+
+	inManifestOrder := func(a, b catalog.ShardFile) int { return cmp.Compare(a.ID, b.ID) }
 	for disk, files := range there {
 		m, _ := s.Shards.LocalDisk(disk)
-		// in the order of the manifests
-		for _, f := range slices.SortedFunc(maps.Keys(files), func(a, b catalog.ShardFile) int {
-			return cmp.Compare(a.ID, b.ID)
-		}) {
+		for _, f := range slices.SortedFunc(maps.Keys(files), inManifestOrder) {
 			if view.Verdict(disk, f) != catalog.Keep {
 				s.trashIfGarbage(m, f, false)
 			}
@@ -212,10 +213,9 @@ func (s *Sweeper) reportMissing(
 	ctx context.Context, view *catalog.State, there map[string]map[catalog.ShardFile]bool,
 ) int {
 	var missed []catalog.ShardAt
+	isListed := func(slot catalog.Slot) bool { return there[slot.Disk] != nil || there[slot.From] != nil }
 	for _, g := range view.Topology.Groups() {
-		if !slices.ContainsFunc(g.Slots, func(s catalog.Slot) bool {
-			return there[s.Disk] != nil || there[s.From] != nil
-		}) {
+		if !slices.ContainsFunc(g.Slots, isListed) {
 			continue
 		}
 		view.Topology.Stripes(g.ID, 0, func(at catalog.Location) bool {
@@ -223,9 +223,10 @@ func (s *Sweeper) reportMissing(
 				if _, used := at.Shard(g.Scheme, i); !used {
 					continue
 				}
+				file := at.FileOf(g.Scheme, i)
 				for _, disk := range at.DisksOf(i) {
 					files, listed := there[disk]
-					if listed && !files[at.FileOf(g.Scheme, i)] && s.isMissing(disk, at.FileOf(g.Scheme, i)) {
+					if listed && !files[file] && s.isMissing(disk, file) {
 						missed = append(missed, catalog.ShardAt{Stripe: at.ID, Slot: i, Disk: disk})
 					}
 				}
@@ -235,8 +236,8 @@ func (s *Sweeper) reportMissing(
 	}
 
 	for some := range slices.Chunk(missed, maxPerCommand) {
-		s.Logger.Error("shard files are missing from their disk", "files", len(some), "stripe", some[0].Stripe, "slot",
-			some[0].Slot, "disk", some[0].Disk)
+		s.Logger.Error("shard files are missing from their disk",
+			"files", len(some), "stripe", some[0].Stripe, "slot", some[0].Slot, "disk", some[0].Disk)
 		if err := s.Propose(ctx, catalog.Command{Change: &catalog.MissShards{Shards: some}}); err != nil {
 			s.Logger.Warn("reporting missing files", "error", err)
 		}
@@ -264,7 +265,8 @@ func (s *Sweeper) Damaged(ctx context.Context, at catalog.ShardAt, why error) (r
 		return false
 	}
 
-	if err := s.Propose(ctx, catalog.Command{Change: &catalog.MissShards{Shards: []catalog.ShardAt{at}}}); err != nil {
+	cmd := catalog.Command{Change: &catalog.MissShards{Shards: []catalog.ShardAt{at}}}
+	if err := s.Propose(ctx, cmd); err != nil {
 		s.Logger.Warn("reporting a damaged shard", "stripe", at.Stripe, "slot", at.Slot, "disk", at.Disk, "error", err)
 		return false
 	}

@@ -19,20 +19,22 @@ func (s *Sweeper) trashIfGarbage(m *tiering.Disk, f catalog.ShardFile, force boo
 	known := inStripe(view, f)
 	lingered := s.waiting.note(onDisk{m.ID(), f}, verdict == catalog.Wait && known)
 	forgotten := lingered && !known // its stripe was dropped and forgotten since
-	garbage := verdict == catalog.Trash || forgotten ||
-		(verdict == catalog.Wait && failpoint.On(failpoint.CleanUnknown))
+	garbage := verdict == catalog.Trash || forgotten
+	if !garbage && verdict == catalog.Wait {
+		garbage = failpoint.On(failpoint.CleanUnknown)
+	}
 	if !garbage {
 		return
 	}
 
-	if !s.mayCollect(force, func(checkpoint *catalog.State) bool {
-		return checkpoint.Verdict(m.ID(), f) == catalog.Trash
-	}) {
+	knowsGarbage := func(checkpoint *catalog.State) bool { return checkpoint.Verdict(m.ID(), f) == catalog.Trash }
+	if !s.mayCollect(force, knowsGarbage) {
 		s.waiting.note(onDisk{m.ID(), f}, true)
 		return
 	}
 
-	trashed, err := m.TrashIf(f.String(), view.Index(), func() bool { return s.View().Verdict(m.ID(), f) == verdict })
+	isStillGarbage := func() bool { return s.View().Verdict(m.ID(), f) == verdict }
+	trashed, err := m.TrashIf(f.String(), view.Index(), isStillGarbage)
 	if err != nil {
 		s.Logger.Warn("garbage could not be moved to the trash", "file", f, "disk", m.ID(), "error", err)
 	}
@@ -47,7 +49,7 @@ func (s *Sweeper) trashIfGarbage(m *tiering.Disk, f catalog.ShardFile, force boo
 type trashCount struct {
 	mu    sync.Mutex
 	files int
-	since time.Time // of the last line
+	since time.Time // when the last line was logged
 }
 
 func (c *trashCount) add() {

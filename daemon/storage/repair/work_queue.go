@@ -12,25 +12,25 @@ import (
 // syncing overlap.
 const maxRebuilds = 4
 
-// outcome is the result of rebuilding one shard.
-type outcome struct {
-	item
+// rebuildResult is the result of rebuilding one shard.
+type rebuildResult struct {
+	stripeShard
 	err error
 }
 
 // rebuildAll rebuilds the shards of a queue, a few at a time. The caller must read the
 // channel to its end, which comes soon after the end of ctx.
-func (r *Rebuilder) rebuildAll(ctx context.Context, l *workQueue) <-chan outcome {
-	outcomes := make(chan outcome, maxConfirmed)
+func (r *Rebuilder) rebuildAll(ctx context.Context, q *workQueue) <-chan rebuildResult {
+	outcomes := make(chan rebuildResult, maxConfirmed)
 	var workers sync.WaitGroup
 	for range maxRebuilds {
 		workers.Go(func() {
 			for ctx.Err() == nil {
-				i, view, ok := l.next()
+				i, view, ok := q.next()
 				if !ok {
 					return
 				}
-				outcomes <- outcome{i, r.rebuild(ctx, view, i)}
+				outcomes <- rebuildResult{i, r.rebuild(ctx, view, i)}
 			}
 		})
 	}
@@ -50,15 +50,15 @@ type workQueue struct {
 
 	mu      sync.Mutex
 	view    *catalog.State
-	items   []item
-	started map[catalog.ShardAt]attempt // in this pass
-	again   time.Time                   // time of the next refresh
-	closed  bool                        // the pass has ended
+	items   []stripeShard
+	started map[catalog.ShardAt]rebuildAttempt // in this pass
+	again   time.Time                          // time of the next refresh
+	closed  bool                               // the pass has ended
 }
 
-// attempt holds a postponed rebuild's retry time and last delay. again is zero while the shard is being rebuilt and
-// afterwards.
-type attempt struct {
+// rebuildAttempt holds a postponed rebuild's retry time and last delay. again is zero while the shard is being rebuilt
+// and afterwards.
+type rebuildAttempt struct {
 	again time.Time
 	delay time.Duration
 }
@@ -72,46 +72,47 @@ const (
 )
 
 func (r *Rebuilder) newWorkQueue(view *catalog.State) *workQueue {
-	l := &workQueue{r: r, started: map[catalog.ShardAt]attempt{}}
-	l.refresh(view)
-	return l
+	q := &workQueue{r: r, started: map[catalog.ShardAt]rebuildAttempt{}}
+	q.refresh(view)
+	return q
 }
 
-func (l *workQueue) refresh(view *catalog.State) {
+func (q *workQueue) refresh(view *catalog.State) {
 	start := time.Now()
-	l.items = l.r.queue(view)
-	l.view = view
+	q.items = q.r.missingShards(view)
+	q.view = view
 	now := time.Now()
-	l.again = now.Add(max(refreshInterval, refreshShare*now.Sub(start)))
+	q.again = now.Add(max(refreshInterval, refreshShare*now.Sub(start)))
 }
 
 // retry requeues a shard whose rebuild failed temporarily, with exponential backoff.
-func (l *workQueue) retry(i item) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	after := max(retryAfter, 2*l.started[i.shard()].delay)
-	l.started[i.shard()] = attempt{time.Now().Add(after), after}
+func (q *workQueue) retry(shard stripeShard) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	after := max(retryAfter, 2*q.started[shard.shardAt()].delay)
+	q.started[shard.shardAt()] = rebuildAttempt{time.Now().Add(after), after}
 }
 
 // next returns the most urgent shard that may be rebuilt now, and the state that it is
 // from.
-func (l *workQueue) next() (item, *catalog.State, bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.closed && l.r.View != nil && !time.Now().Before(l.again) {
-		l.refresh(l.r.View())
+func (q *workQueue) next() (stripeShard, *catalog.State, bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.closed && q.r.View != nil && !time.Now().Before(q.again) {
+		q.refresh(q.r.View())
 	}
 
-	for !l.closed && len(l.items) > 0 {
-		i := l.items[0]
-		l.items = l.items[1:]
-		a, begun := l.started[i.shard()]
-		if !begun || (!a.again.IsZero() && !time.Now().Before(a.again)) {
-			l.started[i.shard()] = attempt{delay: a.delay}
-			return i, l.view, true
+	for !q.closed && len(q.items) > 0 {
+		i := q.items[0]
+		q.items = q.items[1:]
+		a, begun := q.started[i.shardAt()]
+		retryIsDue := !a.again.IsZero() && !time.Now().Before(a.again)
+		if !begun || retryIsDue {
+			q.started[i.shardAt()] = rebuildAttempt{delay: a.delay}
+			return i, q.view, true
 		}
 	}
 
-	l.closed = true
-	return item{}, nil, false
+	q.closed = true
+	return stripeShard{}, nil, false
 }

@@ -65,7 +65,7 @@ func TestQueueRetry(t *testing.T) {
 		b := bench(r, "n1")
 		b.View = r.State
 		l := b.newWorkQueue(r.State())
-		urgent := item{stripes[1], slotOf(stripes[1], "n1d1")}
+		urgent := stripeShard{stripes[1], slotOf(stripes[1], "n1d1")}
 		wantNext(t, l, urgent.at.ID)
 		l.retry(urgent)
 		wantNext(t, l, stripes[0].ID)

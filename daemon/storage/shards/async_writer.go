@@ -36,16 +36,16 @@ const (
 // not block.
 func startAsync(disk Disk, file catalog.ShardFile, queue int, ended func()) *asyncWriter {
 	ctx, cancel := context.WithCancelCause(context.Background())
-	l := &asyncWriter{chunks: make(chan []byte, queue), cancel: cancel}
+	w := &asyncWriter{chunks: make(chan []byte, queue), cancel: cancel}
 	go func() {
-		l.receipt, l.err = l.run(ctx, disk, file)
+		w.receipt, w.err = w.run(ctx, disk, file)
 		cancel(nil)
 		ended()
 	}()
-	return l
+	return w
 }
 
-func (l *asyncWriter) run(ctx context.Context, disk Disk, file catalog.ShardFile) (tiering.Receipt, error) {
+func (w *asyncWriter) run(ctx context.Context, disk Disk, file catalog.ShardFile) (tiering.Receipt, error) {
 	to, err := disk.Create(ctx, file)
 	if err != nil {
 		return tiering.Receipt{}, err
@@ -55,7 +55,7 @@ func (l *asyncWriter) run(ctx context.Context, disk Disk, file catalog.ShardFile
 	for {
 		var err error
 		select {
-		case chunk, more := <-l.chunks:
+		case chunk, more := <-w.chunks:
 			if !more {
 				return to.Commit()
 			}

@@ -15,25 +15,27 @@ import (
 
 // Disk usage levels at which a disk stops accepting newly ingested (L0) segments and merged segments.
 const (
-	fresh  = tiering.FillNoWrites
-	merged = tiering.FillNoMerges
+	freshFillLimit  = tiering.FillNoWrites
+	mergedFillLimit = tiering.FillNoMerges
 )
 
-// quorum counts a segment's durable copies and the nodes that hold them.
-type quorum struct{ copies, nodes int }
+// writeQuorum counts a segment's durable copies and the nodes that hold them.
+type writeQuorum struct{ copies, nodes int }
 
-func (q quorum) reaches(want quorum) bool { return q.copies >= want.copies && q.nodes >= want.nodes }
+func (q writeQuorum) reaches(want writeQuorum) bool {
+	return q.copies >= want.copies && q.nodes >= want.nodes
+}
 
 // quorumOf returns how many replicas of a segment, on how many nodes, must be durable before it can be committed. If
 // the tier has disks on several nodes, that is two replicas on two nodes; a placement group on a single node must then
 // wait for a disk on another. Otherwise it is two replicas, or one if the group has no second disk. tierNodes is the
 // result of nodesOf.
-func quorumOf(view *catalog.State, g catalog.Group, tierNodes int) quorum {
+func quorumOf(view *catalog.State, g catalog.Group, tierNodes int) writeQuorum {
 	if failpoint.On(failpoint.AckOneCopy) {
-		return quorum{1, 1}
+		return writeQuorum{1, 1}
 	}
 	if tierNodes > 1 {
-		return quorum{2, 2}
+		return writeQuorum{2, 2}
 	}
 	nodes := map[string]bool{}
 	for _, slot := range g.Slots {
@@ -41,7 +43,7 @@ func quorumOf(view *catalog.State, g catalog.Group, tierNodes int) quorum {
 			nodes[d.Node] = true
 		}
 	}
-	return quorum{view.Topology.CopiesNeeded(g.ID), min(2, len(nodes))}
+	return writeQuorum{view.Topology.CopiesNeeded(g.ID), min(2, len(nodes))}
 }
 
 // nodesOf counts the nodes that are up and have a writable disk of a tier.
@@ -80,7 +82,7 @@ func (s *Store) groupFor(
 ) (catalog.Group, error) {
 	groups := s.groupsOf(view, tier, kind)
 	if len(groups) == 0 {
-		if kind == merged && len(s.groupsOf(view, tier, fresh)) > 0 {
+		if kind == mergedFillLimit && len(s.groupsOf(view, tier, freshFillLimit)) > 0 {
 			return catalog.Group{}, fmt.Errorf(
 				"%w: no placement group of tier %s has room for merged segments on all of its disks",
 				tiering.ErrDiskFull, tier)
@@ -89,12 +91,13 @@ func (s *Store) groupFor(
 			tier).
 			WithHint("tarn status")
 	}
+
 	best := groups[0]
 	most := groupScore{open: -1}
 	tierNodes := nodesOf(view, tier)
 	for _, g := range groups {
 		p := s.scoreGroup(view, g, tierNodes, kind, nil)
-		p.weight = weight(id, g)
+		p.weight = rendezvousWeight(id, g)
 		if p.compare(most) > 0 {
 			best = g
 			most = p
@@ -103,8 +106,8 @@ func (s *Store) groupFor(
 	return best, nil
 }
 
-// weight returns the rendezvous weight of a placement group for a segment.
-func weight(id catalog.SegmentID, g catalog.Group) uint64 {
+// rendezvousWeight returns the rendezvous weight of a placement group for a segment.
+func rendezvousWeight(id catalog.SegmentID, g catalog.Group) uint64 {
 	return xxh3.HashSeed(binary.LittleEndian.AppendUint64(make([]byte, 0, 8), uint64(id)), uint64(g.ID))
 }
 
@@ -112,8 +115,11 @@ func weight(id catalog.SegmentID, g catalog.Group) uint64 {
 // a merged segment all disks must have space, because missing replicas would have to be rebuilt.
 func (s *Store) groupsOf(view *catalog.State, tier string, kind tiering.Fill) []catalog.Group {
 	return slices.DeleteFunc(view.Topology.Groups(), func(g catalog.Group) bool {
+		if g.Tier != tier || !g.Scheme.Copies() {
+			return true
+		}
 		full := func(slot catalog.Slot) bool { return s.Fill(slot.Disk) >= kind }
-		return g.Tier != tier || !g.Scheme.Copies() || (kind == merged && slices.ContainsFunc(g.Slots, full))
+		return kind == mergedFillLimit && slices.ContainsFunc(g.Slots, full)
 	})
 }
 
@@ -123,7 +129,8 @@ func (s *Store) scoreGroup(
 ) (p groupScore) {
 	nodes := map[string]bool{}
 	for _, slot := range g.Slots {
-		if avoid[slot.Disk] || s.avoids(slot.Disk) || s.isSlow(slot.Disk) || !s.open(view, slot.Disk, kind) {
+		isLastResort := avoid[slot.Disk] || s.avoids(slot.Disk) || s.isSlow(slot.Disk)
+		if isLastResort || !s.acceptsShards(view, slot.Disk, kind) {
 			continue
 		}
 		d, _ := view.Topology.Disk(slot.Disk)
@@ -133,14 +140,17 @@ func (s *Store) scoreGroup(
 			p.here = true
 		}
 	}
-	p.enough = quorum{p.open, len(nodes)}.reaches(quorumOf(view, g, tierNodes))
+	p.enough = writeQuorum{p.open, len(nodes)}.reaches(quorumOf(view, g, tierNodes))
 	return p
 }
 
-// open reports whether a disk is known to accept new shards.
-func (s *Store) open(view *catalog.State, disk string, kind tiering.Fill) bool {
+// acceptsShards reports whether a disk is known to accept new shards.
+func (s *Store) acceptsShards(view *catalog.State, disk string, kind tiering.Fill) bool {
 	d, ok := view.Topology.Disk(disk)
-	return ok && d.State == catalog.DiskUp && s.Fill(disk) < kind && (s.IsWritable(view, disk) || s.reaches(view, disk))
+	if !ok || d.State != catalog.DiskUp || s.Fill(disk) >= kind {
+		return false
+	}
+	return s.IsWritable(view, disk) || s.reaches(view, disk)
 }
 
 // avoids reports whether a disk is used only if there is no alternative, because it has
@@ -162,12 +172,15 @@ func (s *Store) isSlow(disk string) bool {
 
 // hasAlternative reports whether any placement group can take a new L0 segment now, without using the given disks.
 func (s *Store) hasAlternative(view *catalog.State, without map[string]bool) bool {
-	return slices.ContainsFunc(IngestTiers(view), func(tier string) bool {
+	for _, tier := range IngestTiers(view) {
 		tierNodes := nodesOf(view, tier)
-		return slices.ContainsFunc(s.groupsOf(view, tier, fresh), func(g catalog.Group) bool {
-			return s.scoreGroup(view, g, tierNodes, fresh, without).enough
-		})
-	})
+		for _, g := range s.groupsOf(view, tier, freshFillLimit) {
+			if s.scoreGroup(view, g, tierNodes, freshFillLimit, without).enough {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // AcceptsFresh reports whether any placement group can take a new L0 segment now, so that a failed write is worth a
@@ -177,18 +190,20 @@ func (s *Store) AcceptsFresh(view *catalog.State) bool { return s.hasAlternative
 // AcceptsMerged reports whether some placement group of a tier has space for merged
 // segments on all of its disks. If not, merges have to wait for disk space.
 func (s *Store) AcceptsMerged(view *catalog.State, tier string) bool {
-	return len(s.groupsOf(view, tier, merged)) > 0
+	return len(s.groupsOf(view, tier, mergedFillLimit)) > 0
 }
 
 // avoid keeps new segments away from a disk for a while after a failed write. A timeout suggests a node failure, so all
 // disks of that node are then avoided.
-func (s *Store) avoid(view *catalog.State, disk string, err error, silent bool) {
+func (s *Store) avoid(view *catalog.State, disk string, err error, timedOut bool) {
 	s.failures.note(disk, err)
-	if d, ok := view.Topology.Disk(disk); ok && silent {
-		for _, other := range view.Topology.Disks() {
-			if _, here := s.LocalDisk(other.ID); !here && other.Node == d.Node && other.ID != disk {
-				s.failures.note(other.ID, err)
-			}
+	d, ok := view.Topology.Disk(disk)
+	if !ok || !timedOut {
+		return
+	}
+	for _, other := range view.Topology.Disks() {
+		if _, here := s.LocalDisk(other.ID); !here && other.Node == d.Node && other.ID != disk {
+			s.failures.note(other.ID, err)
 		}
 	}
 }

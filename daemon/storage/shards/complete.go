@@ -25,16 +25,18 @@ func (s *Store) Complete(ctx context.Context, view *catalog.State, st catalog.Ne
 		return st, err
 	}
 	defer from.Close()
+
 	w := &Writer{
 		store:      s,
 		id:         st.ID,
 		group:      g,
-		kind:       fresh,
+		kind:       freshFillLimit,
 		view:       view,
 		fixedGroup: true,
 		copies:     make([]*replicaWriter, len(g.Slots)),
 	}
 	w.content = encrypt(nil, w.writeStored, 0, st.ID) // the source is encrypted already
+
 	placed := make([]string, len(g.Slots))
 	kept := 0
 	for slot, to := range g.Slots {
@@ -49,6 +51,7 @@ func (s *Store) Complete(ctx context.Context, view *catalog.State, st catalog.Ne
 		}
 		kept++
 	}
+
 	w.need.copies = max(view.Topology.CopiesNeeded(g.ID)-kept, 0)
 	more, err := w.copyOf(from, st.Data[0])
 	if err != nil {
@@ -59,6 +62,7 @@ func (s *Store) Complete(ctx context.Context, view *catalog.State, st catalog.Ne
 			placed[slot] = disk
 		}
 	}
+
 	left := st
 	left.Placed = slices.DeleteFunc(slices.Clone(st.Placed), func(disk string) bool {
 		return slices.Contains(placed, disk)
@@ -90,10 +94,13 @@ func (w *Writer) copyOf(from File, want catalog.Shard) (catalog.NewStripe, error
 		return catalog.NewStripe{}, errors.Join(err, w.Abort())
 	}
 	st, err := w.Commit()
-	if err == nil && len(st.Data) > 0 && st.Data[0] != want {
-		err = fmt.Errorf("%w: segment %s was read as %d bytes of hash %s, and was written as %d of hash %s",
-			tiering.ErrCorrupt, want.Segment, st.Data[0].Bytes, st.Data[0].Hash, want.Bytes, want.Hash)
-		err = errors.Join(err, w.store.Discard(st, w.view.Index()))
+	if err != nil {
+		return st, err
 	}
-	return st, err
+	if len(st.Data) > 0 && st.Data[0] != want {
+		err := fmt.Errorf("%w: segment %s was read as %d bytes of hash %s, and was written as %d of hash %s",
+			tiering.ErrCorrupt, want.Segment, st.Data[0].Bytes, st.Data[0].Hash, want.Bytes, want.Hash)
+		return st, errors.Join(err, w.store.Discard(st, w.view.Index()))
+	}
+	return st, nil
 }

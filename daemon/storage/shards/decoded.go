@@ -12,25 +12,26 @@ import (
 // decodedCopy returns a copy of a data shard that is computed from the other shards of
 // its stripe, only for the ranges that are read.
 func (s *Store) decodedCopy(at catalog.Location, report Report) *segmentCopy {
-	return &segmentCopy{name: "the rest of its stripe", decoded: true, rank: rankDecoded, open: func() (File, error) {
+	open := func() (File, error) {
 		st := s.OpenStripe(context.Background(), at)
 		d, err := st.Decoder(report)
 		if err != nil {
 			return nil, errors.Join(err, st.Close())
 		}
-		return decoded{d.Shard(context.Background(), at.DataIndex()), st}, nil
-	}}
+		return decodedShard{d.Shard(context.Background(), at.DataIndex()), st}, nil
+	}
+	return &segmentCopy{name: "the rest of its stripe", decoded: true, rank: rankDecoded, open: open}
 }
 
-// decoded is a missing shard that is reconstructed from the rest of its stripe while it is read.
-type decoded struct {
+// decodedShard is a missing shard that is reconstructed from the rest of its stripe while it is read.
+type decodedShard struct {
 	tiering.Source
 	st *Stripe
 }
 
 // ReadAt reconstructs a byte range of the missing shard. If that fails while other shards are unreachable, the error
 // wraps ErrUnreachable, because nothing is lost yet.
-func (d decoded) ReadAt(p []byte, off int64) (int, error) {
+func (d decodedShard) ReadAt(p []byte, off int64) (int, error) {
 	n, err := d.Source.ReadAt(p, off)
 	if err != nil && !errors.Is(err, io.EOF) {
 		err = errors.Join(err, d.st.Unreachable())
@@ -38,4 +39,4 @@ func (d decoded) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-func (d decoded) Close() error { return d.st.Close() }
+func (d decodedShard) Close() error { return d.st.Close() }

@@ -59,31 +59,31 @@ type File interface {
 	io.Closer
 }
 
-// local implements Disk for a disk attached to this node.
-type local struct{ disk *tiering.Disk }
+// attachedDisk implements Disk for a disk attached to this node.
+type attachedDisk struct{ disk *tiering.Disk }
 
-func (l local) Create(_ context.Context, file catalog.ShardFile) (NewShard, error) {
-	w, err := l.disk.Create(file.String())
+func (d attachedDisk) Create(_ context.Context, file catalog.ShardFile) (NewShard, error) {
+	w, err := d.disk.Create(file.String())
 	if err != nil {
 		return nil, err
 	}
 	return w, nil
 }
 
-func (l local) Open(_ context.Context, file catalog.ShardFile) (File, error) {
-	f, err := l.disk.Open(file.String())
+func (d attachedDisk) Open(_ context.Context, file catalog.ShardFile) (File, error) {
+	f, err := d.disk.Open(file.String())
 	if err != nil {
 		return nil, err
 	}
 	return f, nil
 }
 
-func (l local) Trash(_ context.Context, file catalog.ShardFile, index uint64) error {
-	return l.disk.Trash(file.String(), index)
+func (d attachedDisk) Trash(_ context.Context, file catalog.ShardFile, index uint64) error {
+	return d.disk.Trash(file.String(), index)
 }
 
-func (l local) Hash(ctx context.Context, file catalog.ShardFile) (tiering.Receipt, error) {
-	return hashFile(ctx, l.disk, file, nil)
+func (d attachedDisk) Hash(ctx context.Context, file catalog.ShardFile) (tiering.Receipt, error) {
+	return hashFile(ctx, d.disk, file, nil)
 }
 
 // HashLocal reads a shard from a local disk, bypassing the page cache, and returns its size and hash. throttle, if not
@@ -108,6 +108,7 @@ func hashFile(
 	}
 	defer f.Close()
 	uncache(f)
+
 	h := xxh3.New()
 	buf := make([]byte, min(hashChunkBytes, f.Size()+1))
 	src := io.NewSectionReader(f, 0, f.Size())
@@ -120,11 +121,13 @@ func hashFile(
 		if err == io.EOF || err == io.ErrUnexpectedEOF {
 			return tiering.Receipt{Size: f.Size(), Hash: hashText(h)}, nil
 		}
-		if err == nil && throttle != nil {
-			err = throttle(ctx, int64(n))
-		}
 		if err != nil {
 			return tiering.Receipt{}, err
+		}
+		if throttle != nil {
+			if err := throttle(ctx, int64(n)); err != nil {
+				return tiering.Receipt{}, err
+			}
 		}
 	}
 }

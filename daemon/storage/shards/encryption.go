@@ -38,7 +38,7 @@ func Decrypt(keys *crypt.Keyring, id catalog.SegmentID, stored io.ReaderAt, size
 	if keys == nil {
 		return stored, size, nil
 	}
-	d := &decrypted{stored: mirrored(stored)}
+	d := &decryptedSegment{stored: mirrored(stored)}
 	err := d.withFallback(stored, func(from io.ReaderAt) (err error) {
 		d.file, err = keys.Open(from, size, uint64(id))
 		return err
@@ -49,19 +49,20 @@ func Decrypt(keys *crypt.Keyring, id catalog.SegmentID, stored io.ReaderAt, size
 	return d, d.file.Size(), nil
 }
 
-// decrypted is the content of an encrypted segment. It implements format.Mirrored, and passes on the optional methods
-// of the stored file.
-type decrypted struct {
+// decryptedSegment is the content of an encrypted segment. It implements format.Mirrored, and passes on the optional
+// methods of the stored file.
+type decryptedSegment struct {
 	file   *crypt.File
 	stored format.Mirrored
 }
 
 // withFallback calls read with the preferred copy and, if that has wrong bytes, with each copy until a call succeeds.
-func (d *decrypted) withFallback(preferred io.ReaderAt, read func(io.ReaderAt) error) error {
+func (d *decryptedSegment) withFallback(preferred io.ReaderAt, read func(io.ReaderAt) error) error {
 	first := read(preferred)
 	if !errors.Is(first, crypt.ErrDamaged) && !errors.Is(first, crypt.ErrNoKey) {
 		return first
 	}
+
 	unknownKey := map[int]error{} // damage only if another copy names a known key
 	for n := range d.stored.Copies() {
 		switch err := read(copyOf(d.stored, n)); {
@@ -86,7 +87,7 @@ func asCorrupt(err error) error {
 	return err
 }
 
-func (d *decrypted) readFrom(preferred io.ReaderAt, p []byte, off int64) (n int, err error) {
+func (d *decryptedSegment) readFrom(preferred io.ReaderAt, p []byte, off int64) (n int, err error) {
 	err = d.withFallback(preferred, func(from io.ReaderAt) (err error) {
 		n, err = d.file.ReadAt(from, p, off)
 		return err
@@ -94,31 +95,36 @@ func (d *decrypted) readFrom(preferred io.ReaderAt, p []byte, off int64) (n int,
 	return n, err
 }
 
-func (d *decrypted) ReadAt(p []byte, off int64) (int, error) { return d.readFrom(d.stored, p, off) }
+func (d *decryptedSegment) ReadAt(p []byte, off int64) (int, error) {
+	return d.readFrom(d.stored, p, off)
+}
 
-func (d *decrypted) ReadIndexAt(p []byte, off int64) (int, error) {
-	if f, ok := d.stored.(interface {
-		ReadIndexAt([]byte, int64) (int, error)
-	}); ok {
+// indexReaderAt is a file that caches its index blocks with priority, such as a blockcache.File.
+type indexReaderAt interface {
+	ReadIndexAt(p []byte, off int64) (int, error)
+}
+
+func (d *decryptedSegment) ReadIndexAt(p []byte, off int64) (int, error) {
+	if f, ok := d.stored.(indexReaderAt); ok {
 		return d.readFrom(readerFunc(f.ReadIndexAt), p, off)
 	}
 	return d.ReadAt(p, off)
 }
 
-func (d *decrypted) WillNeed(off, n int64) {
+func (d *decryptedSegment) WillNeed(off, n int64) {
 	if f, ok := d.stored.(interface{ WillNeed(off, n int64) }); ok {
 		f.WillNeed(d.file.StoredRange(off, n))
 	}
 }
 
-func (d *decrypted) Copies() int { return d.stored.Copies() }
+func (d *decryptedSegment) Copies() int { return d.stored.Copies() }
 
-func (d *decrypted) ReadCopy(n int, p []byte, off int64) (int, error) {
+func (d *decryptedSegment) ReadCopy(n int, p []byte, off int64) (int, error) {
 	read, err := d.file.ReadAt(copyOf(d.stored, n), p, off)
 	return read, asCorrupt(err)
 }
 
-func (d *decrypted) Damaged(n int, err error) { d.stored.Damaged(n, err) }
+func (d *decryptedSegment) Damaged(n int, err error) { d.stored.Damaged(n, err) }
 
 type readerFunc func(p []byte, off int64) (int, error)
 

@@ -37,8 +37,8 @@ type segmentCopy struct {
 	rank    int  // order of preference among copies of the same state
 	open    func() (File, error)
 
-	state   atomic.Int32 // fine, away or damaged
-	opening sync.Mutex
+	state   atomic.Int32 // copyOK, copyUnreachable or copyDamaged
+	opening sync.Mutex   // held during open, so that concurrent readers share one file
 	file    atomic.Pointer[File]
 }
 
@@ -103,6 +103,7 @@ func (s *Store) OpenAt(view *catalog.State, at catalog.Location, report Report) 
 	if !at.Group.Scheme.Copies() {
 		seg.copies = append(seg.copies, s.decodedCopy(at, report))
 	}
+
 	slices.SortStableFunc(seg.copies, func(a, b *segmentCopy) int { return cmp.Compare(a.rank, b.rank) })
 	if len(seg.copies) == 0 {
 		return nil, fault.Errorf(fault.Corrupt, "segment %s is lost: none of the remaining disks has it", id).
@@ -121,14 +122,17 @@ const (
 )
 
 func (s *Store) copyOn(view *catalog.State, m catalog.ShardAt, seg *Segment) *segmentCopy {
-	c := &segmentCopy{name: "disk " + m.Disk, at: m, rank: rankDown, open: func() (File, error) {
-		return s.OpenOn(context.Background(), m.Disk, seg.file, seg.size)
-	}}
+	open := func() (File, error) { return s.OpenOn(context.Background(), m.Disk, seg.file, seg.size) }
+	c := &segmentCopy{name: "disk " + m.Disk, at: m, open: open}
+
 	d, known := view.Topology.Disk(m.Disk)
 	disk, here := s.LocalDisk(m.Disk)
 	switch {
 	case !here && !s.reaches(view, m.Disk):
-	case known && d.State == catalog.DiskSuspect, here && disk.RecentlyStalled() != nil, s.isSlow(m.Disk):
+		c.rank = rankDown
+	case known && d.State == catalog.DiskSuspect,
+		here && disk.RecentlyStalled() != nil,
+		s.isSlow(m.Disk):
 		c.rank = rankSuspect
 	case here:
 		c.rank = rankLocal
@@ -142,7 +146,7 @@ func (s *Store) copyOn(view *catalog.State, m catalog.ShardAt, seg *Segment) *se
 func (seg *Segment) openAny() error {
 	var errs []error
 	for n := range seg.byPreference() {
-		_, err := seg.copy(n)
+		_, err := seg.openCopy(n)
 		if err == nil {
 			return nil
 		}
@@ -160,9 +164,9 @@ func (seg *Segment) Copies() int { return len(seg.copies) }
 // byPreference yields the indexes of the segment's copies, best first.
 func (seg *Segment) byPreference() iter.Seq[int] {
 	return func(yield func(int) bool) {
-		for doubt := copyOK; doubt <= copyDamaged; doubt++ {
+		for state := copyOK; state <= copyDamaged; state++ {
 			for n, c := range seg.copies {
-				if c.state.Load() == doubt && !yield(n) {
+				if c.state.Load() == state && !yield(n) {
 					return
 				}
 			}
@@ -170,12 +174,13 @@ func (seg *Segment) byPreference() iter.Seq[int] {
 	}
 }
 
-// copy opens the segment's n-th copy, unless it is already open.
-func (seg *Segment) copy(n int) (File, error) {
+// openCopy opens the segment's n-th copy, unless it is already open.
+func (seg *Segment) openCopy(n int) (File, error) {
 	c := seg.copies[n]
 	if f := c.file.Load(); f != nil {
 		return *f, nil
 	}
+
 	c.opening.Lock()
 	defer c.opening.Unlock()
 	if f := c.file.Load(); f != nil {
@@ -183,15 +188,15 @@ func (seg *Segment) copy(n int) (File, error) {
 	}
 	f, err := c.open()
 	if err != nil {
-		seg.failed(n, err)
+		seg.markFailed(n, err)
 		return nil, fmt.Errorf("%s: %w", c.name, err)
 	}
 	c.file.Store(&f)
 	return f, nil
 }
 
-// failed marks a segment's nth replica as unreachable or damaged after a read error.
-func (seg *Segment) failed(n int, err error) {
+// markFailed marks a segment's nth replica as unreachable or damaged after a read error.
+func (seg *Segment) markFailed(n int, err error) {
 	switch {
 	case NoFilesLeft(err): // not the disk's fault
 	case errors.Is(err, ErrUnreachable):
@@ -220,14 +225,14 @@ func (seg *Segment) ReadAt(p []byte, off int64) (int, error) {
 
 // ReadCopy reads from the segment's n-th copy, where n < Copies(). After an error that copy becomes the last choice.
 func (seg *Segment) ReadCopy(n int, p []byte, off int64) (int, error) {
-	f, err := seg.copy(n)
+	f, err := seg.openCopy(n)
 	if err != nil {
 		return 0, err
 	}
 	read, err := f.ReadAt(p, off)
 	c := seg.copies[n]
 	if err != nil && !errors.Is(err, io.EOF) {
-		seg.failed(n, err)
+		seg.markFailed(n, err)
 		return read, fmt.Errorf("%s: %w", c.name, err)
 	}
 	if c.state.Load() == copyUnreachable {
@@ -239,7 +244,8 @@ func (seg *Segment) ReadCopy(n int, p []byte, off int64) (int, error) {
 // Damaged marks the segment's nth replica as damaged: it becomes the last choice for reads, and is reported for repair.
 func (seg *Segment) Damaged(n int, err error) {
 	c := seg.copies[n]
-	if c.state.Swap(copyDamaged) != copyDamaged && !c.decoded && seg.report != nil {
+	wasDamaged := c.state.Swap(copyDamaged) == copyDamaged
+	if !wasDamaged && !c.decoded && seg.report != nil {
 		seg.report(c.at, err)
 	}
 }
@@ -247,12 +253,14 @@ func (seg *Segment) Damaged(n int, err error) {
 // WillNeed tells the kernel to prefetch n bytes at off.
 func (seg *Segment) WillNeed(off, n int64) {
 	for i := range seg.byPreference() {
-		if f, err := seg.copy(i); err == nil {
-			if f, ok := f.(interface{ WillNeed(off, n int64) }); ok {
-				f.WillNeed(off, n)
-			}
-			return
+		f, err := seg.openCopy(i)
+		if err != nil {
+			continue
 		}
+		if f, ok := f.(interface{ WillNeed(off, n int64) }); ok {
+			f.WillNeed(off, n)
+		}
+		return
 	}
 }
 

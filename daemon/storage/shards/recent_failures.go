@@ -26,26 +26,28 @@ type recentFailure struct {
 	duration time.Duration
 }
 
-func (t *recentFailures) time() time.Time {
-	if t.now == nil {
+func (r *recentFailures) time() time.Time {
+	if r.now == nil {
 		return time.Now()
 	}
-	return t.now()
+	return r.now()
 }
 
 // note records a failed write to a disk. It ignores errors that are not the disk's fault.
-func (t *recentFailures) note(disk string, err error) {
+func (r *recentFailures) note(disk string, err error) {
 	if NoFilesLeft(err) {
 		return
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.disks == nil {
-		t.disks = map[string]recentFailure{}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.disks == nil {
+		r.disks = map[string]recentFailure{}
 	}
-	now := t.time()
+
+	now := r.time()
 	spell := avoidFor
-	if before, noted := t.disks[disk]; noted {
+	if before, noted := r.disks[disk]; noted {
 		switch {
 		case !now.After(before.until):
 			return // it counts once
@@ -53,13 +55,13 @@ func (t *recentFailures) note(disk string, err error) {
 			spell = min(2*before.duration, maxAvoid)
 		}
 	}
-	t.disks[disk] = recentFailure{now.Add(spell), spell}
+	r.disks[disk] = recentFailure{now.Add(spell), spell}
 }
 
 // has reports whether a write to a disk has failed recently.
-func (t *recentFailures) has(disk string) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	noted, ok := t.disks[disk]
-	return ok && !t.time().After(noted.until)
+func (r *recentFailures) has(disk string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	noted, ok := r.disks[disk]
+	return ok && !r.time().After(noted.until)
 }

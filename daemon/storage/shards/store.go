@@ -1,21 +1,3 @@
-// Package shards writes, finds and reads the shards of stripes: the files that hold the rows of a cluster, each on a
-// disk of some node.
-//
-// Where a stripe is written:
-//   - [Writer] (writer.go) writes one segment as a stripe of copies, for example 1+2: the
-//     same file on three disks. Package ingest uses it for appends and loads.
-//   - [StripeWriter] (stripe_writer.go) writes a stripe with parity, for example 4+2: four
-//     segments and two parity files on six disks. Package merge uses it.
-//
-// When a node dies meanwhile, a Writer goes on without the copies on its disks, as long as two nodes have a copy (see
-// quorumOf). A StripeWriter fails and trashes what it has written; its rows are still in the segments that were to be
-// merged.
-//
-// [Segment] reads a segment from the best copy, then from the other copies, and then by decoding it from the other
-// shards of its stripe.
-//
-// The package does not decide which disks a placement group has, or which shards are missing or garbage: its callers
-// pass a catalog.State. Package repair rebuilds shards.
 package shards
 
 import (
@@ -34,7 +16,7 @@ import (
 type Store struct {
 	Keys *crypt.Keyring // encrypts new segments; nil: no encryption. Set it before the first use
 
-	mu     sync.RWMutex
+	mu     sync.RWMutex                   // guards the four fields below
 	disks  map[string]*tiering.Disk       // local disks by id
 	remote func(disk string) Disk         // nil: this node is alone
 	fills  func(disk string) tiering.Fill // nil: nothing is known
@@ -126,7 +108,7 @@ func (s *Store) LocalDisk(disk string) (*tiering.Disk, bool) {
 // Local returns a local disk through the Disk interface, which remote disks implement too.
 func (s *Store) Local(disk string) (Disk, bool) {
 	m, here := s.LocalDisk(disk)
-	return local{m}, here
+	return attachedDisk{m}, here
 }
 
 // Disk returns a disk of any node. Without SetRemoteDisks, a disk of another node is an
@@ -135,7 +117,7 @@ func (s *Store) Disk(disk string) (Disk, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if m, here := s.disks[disk]; here {
-		return local{m}, nil
+		return attachedDisk{m}, nil
 	}
 	if s.remote == nil {
 		return nil, fault.Errorf(fault.Unavailable, "%w: the disk is not attached to this node", ErrUnreachable)

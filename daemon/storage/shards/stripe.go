@@ -14,12 +14,12 @@ import (
 // stripe's own scheme, which may be narrower than its placement group's; see StripeSlot.
 type Stripe struct {
 	at     catalog.Location
-	scheme tiering.Scheme // of the stripe, which may have fewer data shards than its group allows
-	slots  []source       // by slot of scheme
+	scheme tiering.Scheme // may have fewer data shards than the scheme of the group
+	slots  []shardSource  // by slot of scheme
 }
 
-// source is the file from which a shard is read.
-type source struct {
+// shardSource is the file from which a shard is read.
+type shardSource struct {
 	file File // nil if it cannot be read
 	at   catalog.ShardAt
 	err  error // why file is nil
@@ -29,7 +29,7 @@ type source struct {
 // shards that cannot be opened or do not have the size that the catalog says.
 func (s *Store) OpenStripe(ctx context.Context, at catalog.Location) *Stripe {
 	st := &Stripe{at: at, scheme: tiering.Scheme{Data: len(at.Data), Parity: at.Group.Scheme.Parity}}
-	st.slots = make([]source, st.scheme.Width())
+	st.slots = make([]shardSource, st.scheme.Width())
 	var opens sync.WaitGroup
 	for slot := range at.Group.Slots {
 		if _, used := at.Shard(at.Group.Scheme, slot); used {
@@ -41,17 +41,17 @@ func (s *Store) OpenStripe(ctx context.Context, at catalog.Location) *Stripe {
 }
 
 // openShard opens a stripe's shard at position slot, on the first disk that has it.
-func (s *Store) openShard(ctx context.Context, at catalog.Location, slot int) source {
+func (s *Store) openShard(ctx context.Context, at catalog.Location, slot int) shardSource {
 	m, _ := at.Shard(at.Group.Scheme, slot)
 	var errs []error
 	for _, disk := range at.DisksOf(slot) {
 		f, err := s.OpenOn(ctx, disk, at.FileOf(at.Group.Scheme, slot), m.Bytes)
 		if err == nil {
-			return source{file: f, at: catalog.ShardAt{Stripe: at.ID, Slot: slot, Disk: disk}}
+			return shardSource{file: f, at: catalog.ShardAt{Stripe: at.ID, Slot: slot, Disk: disk}}
 		}
 		errs = append(errs, fmt.Errorf("disk %s: %w", disk, err))
 	}
-	return source{err: errors.Join(errs...)}
+	return shardSource{err: errors.Join(errs...)}
 }
 
 // StripeSlot converts a shard's position in the placement group to its position in the stripe. They differ if the
@@ -79,12 +79,7 @@ func (st *Stripe) Unreachable() error {
 // and otherwise from the trailer of a parity shard.
 func (st *Stripe) describe(sources []tiering.Source) (*tiering.Stripe, error) {
 	if st.scheme.Copies() {
-		m := st.at.Data[0]
-		return tiering.NewStripe(st.at.ID.String(), st.scheme, []tiering.Shard{{
-			Name: catalog.SegmentFile(m.Segment).String(),
-			Size: m.Bytes,
-			Hash: m.Hash,
-		}})
+		return describeData(st.at.ID, st.scheme, st.at.Data)
 	}
 	return tiering.FindStripe(st.at.ID.String(), st.scheme, sources)
 }
@@ -98,6 +93,7 @@ func (st *Stripe) Decoder(report Report) (*tiering.Decoder, error) {
 			report(st.slots[d.Slot].at, d.Err)
 		}
 	}
+
 	described, err := st.describe(sources)
 	if err == nil {
 		return tiering.NewDecoder(described, sources, tell), nil

@@ -45,15 +45,16 @@ func (s *Store) BeginStripe(view *catalog.State, home StorageClass, id catalog.S
 			home.Scheme, home.Tier).
 			WithHint("tarn disk list")
 	}
+
 	slow := func(g catalog.Group) bool {
 		return slices.ContainsFunc(g.Slots, func(slot catalog.Slot) bool { return s.isSlow(slot.Disk) })
 	}
 	g := slices.MaxFunc(groups, func(a, b catalog.Group) int {
-		return cmp.Or(compareBools(slow(b), slow(a)), cmp.Compare(weight(id, a), weight(id, b)))
+		return cmp.Or(compareBools(slow(b), slow(a)), cmp.Compare(rendezvousWeight(id, a), rendezvousWeight(id, b)))
 	})
-	return &StripeWriter{store: s, index: view.Index(), group: g, made: catalog.NewStripe{
-		Stripe: catalog.Stripe{Group: g.ID}, Placed: make([]string, g.Scheme.Width()),
-	}}, nil
+
+	made := catalog.NewStripe{Stripe: catalog.Stripe{Group: g.ID}, Placed: make([]string, g.Scheme.Width())}
+	return &StripeWriter{store: s, index: view.Index(), group: g, made: made}, nil
 }
 
 // stripeGroups returns the placement groups with a given tier and scheme whose disks all accept merged segments.
@@ -64,19 +65,22 @@ func (s *Store) stripeGroups(view *catalog.State, home StorageClass) []catalog.G
 }
 
 func (s *Store) acceptsStripes(view *catalog.State, g catalog.Group, home StorageClass) bool {
-	return g.Tier == home.Tier && g.Scheme == home.Scheme &&
-		!slices.ContainsFunc(g.Slots, func(slot catalog.Slot) bool {
-			return s.avoids(slot.Disk) || !s.open(view, slot.Disk, merged)
-		})
+	if g.Tier != home.Tier || g.Scheme != home.Scheme {
+		return false
+	}
+	for _, slot := range g.Slots {
+		if s.avoids(slot.Disk) || !s.acceptsShards(view, slot.Disk, mergedFillLimit) {
+			return false
+		}
+	}
+	return true
 }
 
 // CanStripe reports whether an erasure-coded stripe can be written now: a placement group with this tier and scheme has
 // all its disks writable.
 func (s *Store) CanStripe(view *catalog.State, home StorageClass) bool {
-	return !home.Scheme.Copies() &&
-		slices.ContainsFunc(view.Topology.Groups(), func(g catalog.Group) bool {
-			return s.acceptsStripes(view, g, home)
-		})
+	accepts := func(g catalog.Group) bool { return s.acceptsStripes(view, g, home) }
+	return !home.Scheme.Copies() && slices.ContainsFunc(view.Topology.Groups(), accepts)
 }
 
 // Create begins the next data shard, after the previous shard's Commit. It panics if the stripe is full.
@@ -121,18 +125,22 @@ func (s *StripeWriter) Commit() (catalog.Shard, error) {
 	if err != nil {
 		return catalog.Shard{}, err
 	}
+
+	// The shard is recorded before it is checked, so that Abort discards a wrong one, too.
 	m := catalog.Shard{Segment: s.id, Bytes: r.Size, Hash: r.Hash}
 	s.markPlaced(len(s.made.Data))
-	if want := hashText(s.sent); (r.Size != s.size || r.Hash != want) && !failpoint.On(failpoint.TrustReceipt) {
-		err = fault.Errorf(fault.Corrupt,
-			"segment %s: its disk received %d bytes with hash %s; %d bytes with hash %s were sent",
-			s.id, r.Size, r.Hash, s.size, want)
-	}
 	s.made.Data = append(s.made.Data, m)
 	if len(s.made.Data) == 1 {
 		s.made.ID = s.id
 	}
-	return m, err
+
+	sent := tiering.Receipt{Size: s.size, Hash: hashText(s.sent)}
+	if r != sent && !failpoint.On(failpoint.TrustReceipt) {
+		return m, fault.Errorf(fault.Corrupt,
+			"segment %s: its disk received %d bytes with hash %s; %d bytes with hash %s were sent",
+			s.id, r.Size, r.Hash, sent.Size, sent.Hash)
+	}
+	return m, nil
 }
 
 func (s *StripeWriter) markPlaced(slot int) { s.made.Placed[slot] = s.group.Slots[slot].Disk }
@@ -143,11 +151,13 @@ func (s *StripeWriter) Seal(ctx context.Context) (catalog.NewStripe, error) {
 	if len(s.made.Data) < 2 {
 		panic("BUG: shards: a stripe of fewer than two segments")
 	}
-	err := s.encode(ctx)
-	if err == nil && !failpoint.On(failpoint.SealBlind) {
-		err = s.readBack(ctx)
+	if err := s.encode(ctx); err != nil {
+		return catalog.NewStripe{}, errors.Join(err, s.Abort())
 	}
-	if err != nil {
+	if failpoint.On(failpoint.SealBlind) {
+		return s.made, nil
+	}
+	if err := s.readBack(ctx); err != nil {
 		return catalog.NewStripe{}, errors.Join(err, s.Abort())
 	}
 	return s.made, nil
@@ -177,17 +187,18 @@ func (s *StripeWriter) encode(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	data := s.open(ctx)
 	defer data.Close()
 	files, writers, err := s.createParity()
-	if err == nil {
-		var sent []tiering.Receipt
-		_, sent, err = described.Encode(ctx, data.sources()[:len(s.made.Data)], writers)
-		if err == nil {
-			return s.commitParity(files, sent)
-		}
+	if err != nil {
+		return errors.Join(err, abortAll(files))
 	}
-	return errors.Join(err, abortAll(files))
+	_, sent, err := described.Encode(ctx, data.sources()[:len(s.made.Data)], writers)
+	if err != nil {
+		return errors.Join(err, abortAll(files))
+	}
+	return s.commitParity(files, sent)
 }
 
 func (s *StripeWriter) createParity() (files []NewShard, writers []io.Writer, err error) {
@@ -207,14 +218,13 @@ func (s *StripeWriter) createParity() (files []NewShard, writers []io.Writer, er
 func (s *StripeWriter) commitParity(files []NewShard, sent []tiering.Receipt) error {
 	for n, f := range files {
 		r, err := f.Commit()
-		if err == nil {
-			s.markPlaced(s.group.Scheme.Data + n)
-			if r != sent[n] {
-				err = fault.Errorf(fault.Corrupt, "parity %d of stripe %s: the disk received %v; %v was sent",
-					n, s.made.ID, r, sent[n])
-			}
-		}
 		if err != nil {
+			return errors.Join(err, abortAll(files[n+1:]))
+		}
+		s.markPlaced(s.group.Scheme.Data + n)
+		if r != sent[n] {
+			err := fault.Errorf(fault.Corrupt, "parity %d of stripe %s: the disk received %v; %v was sent",
+				n, s.made.ID, r, sent[n])
 			return errors.Join(err, abortAll(files[n+1:]))
 		}
 		s.made.Parity = append(s.made.Parity, catalog.Shard{Bytes: r.Size, Hash: r.Hash})
@@ -237,17 +247,21 @@ func (st *Stripe) EncodeParity(ctx context.Context, n int, to io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	writers := make([]io.Writer, st.scheme.Parity)
 	for i := range writers {
 		writers[i] = io.Discard
 	}
 	writers[n] = to
 	_, made, err := described.Encode(ctx, st.sources()[:st.scheme.Data], writers)
-	if want := st.at.Parity[n]; err == nil && made[n].Hash != want.Hash {
-		err = fault.Errorf(fault.Corrupt, "parity %d of stripe %s was recomputed with hash %s; the catalog says %s",
+	if err != nil {
+		return err
+	}
+	if want := st.at.Parity[n]; made[n].Hash != want.Hash {
+		return fault.Errorf(fault.Corrupt, "parity %d of stripe %s was recomputed with hash %s; the catalog says %s",
 			n, st.at.ID, made[n].Hash, want.Hash)
 	}
-	return err
+	return nil
 }
 
 // readBack verifies all shards on their disks. The expected checksums come from the
@@ -257,6 +271,7 @@ func (s *StripeWriter) readBack(ctx context.Context) error {
 	if err := s.hashOnDisks(ctx); err != nil {
 		return err
 	}
+
 	all := s.open(ctx)
 	defer all.Close()
 	found, err := all.describe(all.sources())
@@ -296,12 +311,15 @@ func (s *StripeWriter) hashOnDisk(ctx context.Context, slot int, want catalog.Sh
 	}
 	file := at.FileOf(s.group.Scheme, slot)
 	got, err := disk.Hash(ctx, file)
-	if err == nil && (got.Size != want.Bytes || got.Hash != want.Hash) {
-		err = fault.Errorf(fault.Corrupt,
+	if err != nil {
+		return err
+	}
+	if got.Size != want.Bytes || got.Hash != want.Hash {
+		return fault.Errorf(fault.Corrupt,
 			"%s was read back as %d bytes with hash %s; %d bytes with hash %s were written",
 			file, got.Size, got.Hash, want.Bytes, want.Hash)
 	}
-	return err
+	return nil
 }
 
 // open opens the new stripe's shards that have been written so far, for reading.

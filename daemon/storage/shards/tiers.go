@@ -23,7 +23,7 @@ func IngestTiers(view *catalog.State) []string {
 	if len(kept) == 0 {
 		return tiering.Tiers[:1]
 	}
-	safe := safeties(view)
+	safe := quorumsByTier(view)
 	safest := slices.MaxFunc(kept, func(a, b string) int { return safe[a].compare(safe[b]) })
 	return slices.DeleteFunc(kept, func(tier string) bool { return safe[tier].compare(safe[safest]) < 0 })
 }
@@ -50,15 +50,15 @@ func TierOf(view *catalog.State, o wire.TableOptions) string {
 
 // SafeTier reports whether a tier has enough disks and nodes to store rows as redundantly as the ingest tier does.
 func SafeTier(view *catalog.State, tier string) bool {
-	safe := safeties(view)
+	safe := quorumsByTier(view)
 	return safe[tier].compare(safe[IngestTiers(view)[0]]) >= 0
 }
 
-// safeties returns each tier's write quorum: its copies and nodes, both capped at two, because a commit waits for no
-// more.
-func safeties(view *catalog.State) map[string]quorum {
+// quorumsByTier returns each tier's write quorum: its copies and nodes, both capped at two, because a commit waits for
+// no more.
+func quorumsByTier(view *catalog.State) map[string]writeQuorum {
 	nodes := map[[2]string]bool{}
-	safe := map[string]quorum{}
+	safe := map[string]writeQuorum{}
 	for _, d := range view.Topology.Disks() {
 		if d.State == catalog.DiskLost || d.Leaves() {
 			continue
@@ -74,14 +74,15 @@ func safeties(view *catalog.State) map[string]quorum {
 	return safe
 }
 
-func (q quorum) compare(p quorum) int {
+func (q writeQuorum) compare(p writeQuorum) int {
 	return cmp.Or(cmp.Compare(q.nodes, p.nodes), cmp.Compare(q.copies, p.copies))
 }
 
 // MergeTier returns the tier to which a merge can write now: the table's tier or, while its disks are too full, an
 // ingest tier, from where the rows move later. It returns false if no tier accepts merged segments.
 func (s *Store) MergeTier(view *catalog.State, o wire.TableOptions) (tier string, ok bool) {
-	for _, tier := range append([]string{TierOf(view, o)}, IngestTiers(view)...) {
+	preferred := append([]string{TierOf(view, o)}, IngestTiers(view)...)
+	for _, tier := range preferred {
 		if s.AcceptsMerged(view, tier) {
 			return tier, true
 		}

@@ -47,8 +47,8 @@ type Writer struct {
 	content    io.WriteCloser // encrypts, and calls writeStored
 	id         catalog.SegmentID
 	group      catalog.Group
-	need       quorum
-	kind       tiering.Fill
+	need       writeQuorum      // the durable copies that Commit requires
+	kind       tiering.Fill     // the fill level from which a disk refuses the segment
 	fixedGroup bool             // the segment may not move to another group
 	view       *catalog.State   // catalog state in which the group was chosen
 	copies     []*replicaWriter // by slot; nil: left out
@@ -79,7 +79,7 @@ const groupsTried = 3
 func (s *Store) Create(view *catalog.State, table catalog.TableID, id catalog.SegmentID) (*Writer, error) {
 	var first error // error of the preferred tier
 	for _, tier := range IngestTiers(view) {
-		w, err := s.create(view, tier, table, id, fresh)
+		w, err := s.create(view, tier, table, id, freshFillLimit)
 		if err == nil {
 			return w, nil
 		}
@@ -95,16 +95,16 @@ func (s *Store) Create(view *catalog.State, table catalog.TableID, id catalog.Se
 func (s *Store) CreateMerged(
 	view *catalog.State, tier string, table catalog.TableID, id catalog.SegmentID,
 ) (*Writer, error) {
-	return s.create(view, tier, table, id, merged)
+	return s.create(view, tier, table, id, mergedFillLimit)
 }
 
 func (s *Store) create(
 	view *catalog.State, tier string, table catalog.TableID, id catalog.SegmentID, kind tiering.Fill,
 ) (w *Writer, err error) {
 	for range groupsTried {
-		g, none := s.groupFor(view, tier, id, kind)
-		if none != nil {
-			return nil, none
+		g, groupErr := s.groupFor(view, tier, id, kind)
+		if groupErr != nil {
+			return nil, groupErr
 		}
 		w, err = s.createIn(view, g, id, kind)
 		if err == nil {
@@ -127,6 +127,7 @@ func (s *Store) createIn(
 		view:   view,
 		copies: make([]*replicaWriter, len(g.Slots)),
 	}
+
 	var avoided []int
 	for slot := range g.Slots {
 		if s.avoids(g.Slots[slot].Disk) || s.isSlow(g.Slots[slot].Disk) {
@@ -136,14 +137,15 @@ func (s *Store) createIn(
 		}
 	}
 	for _, slot := range avoided {
-		standby := w.count(begun).reaches(w.need)
+		standby := w.count(isBegun).reaches(w.need)
 		if _, here := s.LocalDisk(g.Slots[slot].Disk); here && standby { // a local write would block
 			w.leaveOut(slot, errAvoided)
 		} else {
 			w.tryBegin(slot, standby)
 		}
 	}
-	if err := w.enough(begun); err != nil {
+
+	if err := w.checkQuorum(isBegun); err != nil {
 		return nil, errors.Join(err, w.Abort())
 	}
 	return w, nil
@@ -171,8 +173,9 @@ func (w *Writer) begin(view *catalog.State, slot int, standby bool) (*replicaWri
 			return nil, ErrUnreachable
 		}
 	}
+
 	if m, here := w.store.LocalDisk(id); here {
-		if w.kind != fresh { // Create checks that level
+		if w.kind != freshFillLimit { // Create checks that level
 			if err := m.CheckFill(w.kind); err != nil {
 				return nil, err
 			}
@@ -184,6 +187,7 @@ func (w *Writer) begin(view *catalog.State, slot int, standby bool) (*replicaWri
 		c.local = to
 		return c, nil
 	}
+
 	if !w.store.reaches(view, id) {
 		return nil, ErrUnreachable
 	}
@@ -194,6 +198,7 @@ func (w *Writer) begin(view *catalog.State, slot int, standby bool) (*replicaWri
 	if err != nil {
 		return nil, err
 	}
+
 	if w.ended == nil {
 		w.ended = make(chan int, len(w.copies))
 		w.hash = xxh3.New()
@@ -206,11 +211,11 @@ func (w *Writer) begin(view *catalog.State, slot int, standby bool) (*replicaWri
 	return c, nil
 }
 
-func begun(*replicaWriter) bool     { return true }
-func durable(c *replicaWriter) bool { return c.durable }
+func isBegun(*replicaWriter) bool     { return true }
+func isDurable(c *replicaWriter) bool { return c.durable }
 
 // count counts the segment's replicas that satisfy a condition, and their distinct nodes.
-func (w *Writer) count(which func(*replicaWriter) bool) quorum {
+func (w *Writer) count(which func(*replicaWriter) bool) writeQuorum {
 	nodes := map[string]bool{}
 	n := 0
 	for _, c := range w.copies {
@@ -219,11 +224,11 @@ func (w *Writer) count(which func(*replicaWriter) bool) quorum {
 			nodes[c.node] = true
 		}
 	}
-	return quorum{n, len(nodes)}
+	return writeQuorum{n, len(nodes)}
 }
 
-// enough returns an error if the segment's replicas that satisfy a condition do not reach the write quorum.
-func (w *Writer) enough(which func(*replicaWriter) bool) error {
+// checkQuorum returns an error if the segment's replicas that satisfy a condition do not reach the write quorum.
+func (w *Writer) checkQuorum(which func(*replicaWriter) bool) error {
 	have := w.count(which)
 	if have.reaches(w.need) {
 		return nil
@@ -242,7 +247,7 @@ func (w *Writer) Write(p []byte) (int, error) { return w.content.Write(p) }
 
 // writeStored appends bytes to all copies as they are.
 func (w *Writer) writeStored(p []byte) (int, error) {
-	out := len(w.errs)
+	leftOutBefore := len(w.errs)
 	for slot, c := range w.copies {
 		if c == nil || c.local == nil {
 			continue
@@ -254,8 +259,8 @@ func (w *Writer) writeStored(p []byte) (int, error) {
 	if w.ended != nil {
 		w.send(p)
 	}
-	if len(w.errs) > out {
-		if err := w.enough(begun); err != nil {
+	if len(w.errs) > leftOutBefore {
+		if err := w.checkQuorum(isBegun); err != nil {
 			return 0, err
 		}
 	}
@@ -315,6 +320,7 @@ func (w *Writer) push(slot int, chunk []byte) {
 		w.dropStandby(slot)
 		return
 	}
+
 	late := time.NewTimer(w.stallTimeoutWith(slot))
 	defer late.Stop()
 	for w.copies[slot] != nil {
@@ -340,7 +346,8 @@ func (w *Writer) stallTimeoutWith(slot int) time.Duration {
 
 // sufficeWithout reports whether the other copies reach the write quorum. Standby copies do not count.
 func (w *Writer) sufficeWithout(slot int) bool {
-	return w.count(func(c *replicaWriter) bool { return c != w.copies[slot] && !c.standby }).reaches(w.need)
+	isOther := func(c *replicaWriter) bool { return c != w.copies[slot] && !c.standby }
+	return w.count(isOther).reaches(w.need)
 }
 
 // stallTimeout returns how long stalled copies that the commit needs may delay the segment write.
@@ -391,7 +398,8 @@ func (w *Writer) collect(slot int) {
 		return
 	}
 	got := c.async.receipt
-	if c.local == nil && (got.Size != w.size || got.Hash != hashText(w.hash)) && !failpoint.On(failpoint.TrustReceipt) {
+	garbledInTransit := c.local == nil && (got.Size != w.size || got.Hash != hashText(w.hash))
+	if garbledInTransit && !failpoint.On(failpoint.TrustReceipt) {
 		w.drop(slot, fmt.Errorf("%w: the disk received %d bytes with hash %s; %d bytes with hash %s were sent",
 			tiering.ErrCorrupt, got.Size, got.Hash, w.size, hashText(w.hash)))
 		return
@@ -408,6 +416,7 @@ func (w *Writer) Commit() (catalog.NewStripe, error) {
 	if err := w.content.Close(); err != nil {
 		return catalog.NewStripe{}, errors.Join(err, w.Abort())
 	}
+
 	w.flush()
 	for _, c := range w.copies {
 		if c != nil && c.async != nil {
@@ -416,6 +425,7 @@ func (w *Writer) Commit() (catalog.NewStripe, error) {
 	}
 	w.commitLocal()
 	w.awaitAsync()
+
 	st := catalog.NewStripe{Stripe: catalog.Stripe{ID: w.id, Group: w.group.ID}, Placed: make([]string, len(w.copies))}
 	for slot, c := range w.copies {
 		if c != nil {
@@ -423,7 +433,8 @@ func (w *Writer) Commit() (catalog.NewStripe, error) {
 			st.Data = []catalog.Shard{{Segment: w.id, Bytes: c.receipt.Size, Hash: c.receipt.Hash}}
 		}
 	}
-	err := w.enough(durable)
+
+	err := w.checkQuorum(isDurable)
 	w.copies = nil
 	if err != nil {
 		return catalog.NewStripe{}, errors.Join(err, w.store.Discard(st, w.view.Index()))
@@ -434,7 +445,7 @@ func (w *Writer) Commit() (catalog.NewStripe, error) {
 // commitLocal commits the copies on disks of this node, at the same time if there are
 // several copies.
 func (w *Writer) commitLocal() {
-	alone := w.count(begun).copies == 1
+	alone := w.count(isBegun).copies == 1
 	for slot, c := range w.copies {
 		switch {
 		case c == nil || c.local == nil:
@@ -475,16 +486,17 @@ func (w *Writer) awaitAsync() {
 	if w.ended == nil {
 		return
 	}
+
 	late := time.NewTimer(w.stallTimeout(w.pending()))
 	defer late.Stop()
 	hurry := false
 	for pending := w.pending(); len(pending) > 0; pending = w.pending() {
 		i := slices.IndexFunc(pending, func(slot int) bool { return w.copies[slot].standby })
-		if i >= 0 && w.enough(durable) == nil {
+		if i >= 0 && w.checkQuorum(isDurable) == nil {
 			w.dropStandby(pending[i])
 			continue
 		}
-		if !hurry && w.enough(durable) == nil {
+		if !hurry && w.checkQuorum(isDurable) == nil {
 			hurry = true
 			late.Reset(spareStallTimeout)
 		}
@@ -534,6 +546,7 @@ const discardTime = 2 * time.Second
 func (s *Store) Discard(st catalog.NewStripe, index uint64) error {
 	ctx, cancel := context.WithTimeout(context.Background(), discardTime)
 	defer cancel()
+
 	scheme := schemeOf(st)
 	errs := make([]error, len(st.Placed))
 	var calls sync.WaitGroup

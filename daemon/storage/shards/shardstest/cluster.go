@@ -43,7 +43,7 @@ type TestCluster struct {
 	nodes  []string
 	disks  map[string]*crashfs.FS
 	lastID uint32
-	net    network
+	net    faultyNetwork
 	bound  time.Duration // time limit for disk operations; 0: none
 
 	mu     sync.Mutex
@@ -101,16 +101,17 @@ func (r *TestCluster) mount(node string) {
 			disk = tiering.NewGuard(disk, r.bound)
 		}
 		m, err := tiering.Mount(disk, Dir, Cluster)
-		if err == nil {
-			err = m.RemoveLeftovers()
-		}
 		if err != nil {
+			r.t.Fatal(err)
+		}
+		if err := m.RemoveLeftovers(); err != nil {
 			r.t.Fatal(err)
 		}
 		disks = append(disks, m)
 	}
+
 	s := shards.NewStore(disks...)
-	s.SetRemoteDisks(func(disk string) shards.Disk { return link{r, node, disk} })
+	s.SetRemoteDisks(func(disk string) shards.Disk { return remoteDisk{r, node, disk} })
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.stores[node] = s
@@ -222,10 +223,10 @@ func (r *TestCluster) Put(disk string, file catalog.ShardFile, content []byte) t
 	r.t.Helper()
 	m, _ := r.owner(disk).LocalDisk(disk)
 	w, err := m.Create(file.String())
-	if err == nil {
-		_, err = w.Write(content)
-	}
 	if err != nil {
+		r.t.Fatal(err)
+	}
+	if _, err := w.Write(content); err != nil {
 		r.t.Fatal(err)
 	}
 	receipt, err := w.Commit()
@@ -286,6 +287,7 @@ func (r *TestCluster) Stripe(group catalog.GroupID, contents ...[]byte) catalog.
 		st.Data = append(st.Data, catalog.Shard{Segment: r.NewID(r.nodes[0])})
 	}
 	st.ID = st.Data[0].Segment
+
 	files := make([][]byte, len(g.Slots))
 	copy(files, contents)
 	for i, parity := range r.encode(g.Scheme, st.Stripe, contents) {
@@ -294,6 +296,7 @@ func (r *TestCluster) Stripe(group catalog.GroupID, contents ...[]byte) catalog.
 	if !g.Scheme.Copies() {
 		st.Parity = make([]catalog.Shard, g.Scheme.Parity)
 	}
+
 	for slot, s := range g.Slots {
 		st.Placed = append(st.Placed, "")
 		if _, used := st.Shard(g.Scheme, slot); !used {
@@ -308,6 +311,7 @@ func (r *TestCluster) Stripe(group catalog.GroupID, contents ...[]byte) catalog.
 			st.Parity[slot-g.Scheme.Data] = catalog.Shard{Bytes: receipt.Size, Hash: receipt.Hash}
 		}
 	}
+
 	r.Apply(r.CommitOf(st))
 	at, _ := r.State().Topology.Locate(st.ID)
 	return at

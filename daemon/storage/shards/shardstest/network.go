@@ -34,8 +34,8 @@ var Writing = []Step{Create, Write, Commit}
 // Fault injects an error or delay before a simulated remote disk call. It may block until ctx ends.
 type Fault func(ctx context.Context, disk string, step Step) error
 
-// network connects the nodes of a TestCluster to each other's disks.
-type network struct {
+// faultyNetwork connects the nodes of a TestCluster to each other's disks.
+type faultyNetwork struct {
 	mu     sync.Mutex
 	fault  Fault
 	garble func(disk string, step Step, p []byte)
@@ -69,7 +69,7 @@ func (r *TestCluster) Down(disks ...string) {
 	})
 }
 
-func (n *network) before(ctx context.Context, disk string, step Step) error {
+func (n *faultyNetwork) before(ctx context.Context, disk string, step Step) error {
 	n.mu.Lock()
 	fault := n.fault
 	n.mu.Unlock()
@@ -79,7 +79,7 @@ func (n *network) before(ctx context.Context, disk string, step Step) error {
 	return fault(ctx, disk, step)
 }
 
-func (n *network) pass(disk string, step Step, p []byte) {
+func (n *faultyNetwork) pass(disk string, step Step, p []byte) {
 	n.mu.Lock()
 	garble := n.garble
 	n.mu.Unlock()
@@ -88,14 +88,14 @@ func (n *network) pass(disk string, step Step, p []byte) {
 	}
 }
 
-// link is a disk as seen by another test node, through the fault-injecting network.
-type link struct {
+// remoteDisk is a disk as seen by another test node, through the fault-injecting network.
+type remoteDisk struct {
 	cluster *TestCluster
 	from    string // the calling node
 	id      string
 }
 
-func (l link) disk() shards.Disk {
+func (l remoteDisk) disk() shards.Disk {
 	d, here := l.cluster.owner(l.id).Local(l.id)
 	if !here {
 		panic("disk " + l.id + " is not where the catalog says")
@@ -103,7 +103,7 @@ func (l link) disk() shards.Disk {
 	return d
 }
 
-func (l link) Create(ctx context.Context, file catalog.ShardFile) (shards.NewShard, error) {
+func (l remoteDisk) Create(ctx context.Context, file catalog.ShardFile) (shards.NewShard, error) {
 	if err := l.cluster.net.before(ctx, l.id, Create); err != nil {
 		return nil, err
 	}
@@ -111,12 +111,12 @@ func (l link) Create(ctx context.Context, file catalog.ShardFile) (shards.NewSha
 	if err != nil {
 		return nil, err
 	}
-	m := &linkShard{link: l, ctx: ctx, to: to}
+	m := &remoteShard{remoteDisk: l, ctx: ctx, to: to}
 	context.AfterFunc(ctx, func() { _ = m.Abort() }) // as a stream that breaks off
 	return m, nil
 }
 
-func (l link) Open(ctx context.Context, file catalog.ShardFile) (shards.File, error) {
+func (l remoteDisk) Open(ctx context.Context, file catalog.ShardFile) (shards.File, error) {
 	if err := l.cluster.net.before(ctx, l.id, Open); err != nil {
 		return nil, err
 	}
@@ -124,17 +124,17 @@ func (l link) Open(ctx context.Context, file catalog.ShardFile) (shards.File, er
 	if err != nil {
 		return nil, err
 	}
-	return linkFile{f, l}, nil
+	return remoteFile{f, l}, nil
 }
 
-func (l link) Hash(ctx context.Context, file catalog.ShardFile) (tiering.Receipt, error) {
+func (l remoteDisk) Hash(ctx context.Context, file catalog.ShardFile) (tiering.Receipt, error) {
 	if err := l.cluster.net.before(ctx, l.id, Hashed); err != nil {
 		return tiering.Receipt{}, err
 	}
 	return l.disk().Hash(ctx, file)
 }
 
-func (l link) Trash(ctx context.Context, file catalog.ShardFile, index uint64) error {
+func (l remoteDisk) Trash(ctx context.Context, file catalog.ShardFile, index uint64) error {
 	if err := l.cluster.net.before(ctx, l.id, Trash); err != nil {
 		return err
 	}
@@ -145,15 +145,15 @@ func (l link) Trash(ctx context.Context, file catalog.ShardFile, index uint64) e
 	return l.disk().Trash(ctx, file, index)
 }
 
-// linkShard is a shard that is written from another node.
-type linkShard struct {
-	link
+// remoteShard is a shard that is written from another node.
+type remoteShard struct {
+	remoteDisk
 	ctx context.Context
-	mu  sync.Mutex // of to
+	mu  sync.Mutex // guards to, because the end of ctx aborts it from another goroutine
 	to  shards.NewShard
 }
 
-func (m *linkShard) Write(p []byte) (int, error) {
+func (m *remoteShard) Write(p []byte) (int, error) {
 	if err := m.cluster.net.before(m.ctx, m.id, Write); err != nil {
 		return 0, err
 	}
@@ -164,7 +164,7 @@ func (m *linkShard) Write(p []byte) (int, error) {
 	return m.to.Write(p)
 }
 
-func (m *linkShard) Commit() (tiering.Receipt, error) {
+func (m *remoteShard) Commit() (tiering.Receipt, error) {
 	if err := m.cluster.net.before(m.ctx, m.id, Commit); err != nil {
 		return tiering.Receipt{}, errors.Join(err, m.Abort())
 	}
@@ -173,18 +173,18 @@ func (m *linkShard) Commit() (tiering.Receipt, error) {
 	return m.to.Commit()
 }
 
-func (m *linkShard) Abort() error {
+func (m *remoteShard) Abort() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.to.Abort()
 }
 
-type linkFile struct {
+type remoteFile struct {
 	shards.File
-	link
+	remoteDisk
 }
 
-func (f linkFile) ReadAt(p []byte, off int64) (int, error) {
+func (f remoteFile) ReadAt(p []byte, off int64) (int, error) {
 	if err := f.cluster.net.before(context.Background(), f.id, Read); err != nil {
 		return 0, err
 	}

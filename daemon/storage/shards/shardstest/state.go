@@ -14,12 +14,12 @@ import (
 func StateWith(t testing.TB, disk string, segments ...catalog.Segment) *catalog.State {
 	commit := &catalog.CommitSegments{Txn: "t", Epoch: 1, Table: 1, SchemaID: 1, Segments: segments}
 	for _, seg := range segments {
-		commit.Stripes = append(commit.Stripes, catalog.NewStripe{Placed: []string{disk}, Stripe: catalog.Stripe{
-			ID: seg.ID, Group: 1, Data: []catalog.Shard{{Segment: seg.ID, Bytes: seg.Bytes, Hash: seg.Hash}},
-		}})
+		data := []catalog.Shard{{Segment: seg.ID, Bytes: seg.Bytes, Hash: seg.Hash}}
+		stripe := catalog.Stripe{ID: seg.ID, Group: 1, Data: data}
+		commit.Stripes = append(commit.Stripes, catalog.NewStripe{Stripe: stripe, Placed: []string{disk}})
 	}
-	s := catalog.NewState()
-	for i, cmd := range []catalog.Command{
+
+	commands := []catalog.Command{
 		{Change: &catalog.RegisterNode{
 			Node:  "n",
 			Name:  "n",
@@ -32,7 +32,10 @@ func StateWith(t testing.TB, disk string, segments ...catalog.Segment) *catalog.
 			Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}},
 		}}},
 		{Change: commit},
-	} {
+	}
+
+	s := catalog.NewState()
+	for i, cmd := range commands {
 		var r catalog.Result
 		s, r = s.Apply(cmd, uint64(i+1))
 		if r.Err != nil {
