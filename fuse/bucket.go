@@ -20,7 +20,7 @@ const (
 )
 
 // bucketsNode is the inode of the directory .buckets.
-type bucketsNode struct{ node }
+type bucketsNode struct{ baseNode }
 
 var (
 	_ fs.NodeLookuper  = (*bucketsNode)(nil)
@@ -71,11 +71,11 @@ func (m *lakeFS) bucket(ctx context.Context, name string) (*wire.TableInfo, erro
 	return nil, syscall.ENOENT
 }
 
-func (f keyFolder) stable() fs.StableAttr { return stable(syscall.S_IFDIR, f.path()) }
+func (f keyFolder) stable() fs.StableAttr { return stableAttr(syscall.S_IFDIR, f.path()) }
 
 // folderNode is the inode of a bucket, or of a directory in it.
 type folderNode struct {
-	node
+	baseNode
 	keyFolder
 }
 
@@ -85,8 +85,8 @@ var (
 	_ fs.NodeOpendirHandler = (*folderNode)(nil)
 )
 
-func (n *node) folderChild(ctx context.Context, f keyFolder, out *fuse.EntryOut) *fs.Inode {
-	child := &folderNode{node{m: n.m}, f}
+func (n *baseNode) folderChild(ctx context.Context, f keyFolder, out *fuse.EntryOut) *fs.Inode {
+	child := &folderNode{baseNode{m: n.m}, f}
 	n.m.attr(&out.Attr, 0o555, 0, child.mtime())
 	out.SetEntryTimeout(n.m.dirTimeout)
 	out.SetAttrTimeout(n.m.dirTimeout)
@@ -114,7 +114,7 @@ func (n *folderNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut
 	if err != nil {
 		return nil, n.m.fail("lookup", n.path()+name, err)
 	}
-	e, err := request(ctx, n.m, func(ctx context.Context) (keyEntry, error) {
+	e, err := callCluster(ctx, n.m, func(ctx context.Context) (keyEntry, error) {
 		return n.find(ctx, n.m.opts.Buckets, name)
 	})
 	if err != nil {
@@ -137,10 +137,10 @@ func (n *folderNode) child(ctx context.Context, table *wire.TableInfo, e keyEntr
 // stableChild gives each version of an object its own inode, so that the size and the bytes of an inode never change.
 func (n *folderNode) stableChild(table *wire.TableInfo, e keyEntry) fs.StableAttr {
 	if o := e.object; o != nil {
-		return stable(
-			syscall.S_IFREG,
-			fmt.Sprintln(bucketsName, table.ID, part.Generation(table), o.Sequence, o.Modified.UnixMilli(), o.Key),
+		version := fmt.Sprintln(
+			bucketsName, table.ID, part.Generation(table), o.Sequence, o.Modified.UnixMilli(), o.Key,
 		)
+		return stableAttr(syscall.S_IFREG, version)
 	}
 	return keyFolder{n.bucket, e.prefix}.stable()
 }
@@ -160,7 +160,7 @@ type folderHandle struct {
 	table *wire.TableInfo
 
 	page   keyPage
-	next   int    // in page
+	next   int    // index of the next entry in page
 	offset uint64 // number of entries that were read
 }
 
@@ -178,11 +178,11 @@ func (h *folderHandle) Readdirent(ctx context.Context) (*fuse.DirEntry, syscall.
 			return nil, 0
 		}
 		after := h.page.after
-		page, err := request(ctx, n.m, func(ctx context.Context) (keyPage, error) {
+		page, err := callCluster(ctx, n.m, func(ctx context.Context) (keyPage, error) {
 			return n.page(ctx, n.m.opts.Buckets, "", after)
 		})
 		if err != nil {
-			return nil, n.m.failed("list", n.path(), err) // programs take ENOENT for the end of the directory
+			return nil, n.m.failFile("list", n.path(), err) // programs take ENOENT for the end of the directory
 		}
 		h.page = page
 		h.next = 0

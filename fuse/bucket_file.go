@@ -21,7 +21,7 @@ const maxOpenObjects = 900
 
 // objectNode is the inode of one version of an object.
 type objectNode struct {
-	node
+	baseNode
 	table  *wire.TableInfo
 	object wire.Object
 }
@@ -36,8 +36,9 @@ var (
 
 func newObjectNode(m *lakeFS, table *wire.TableInfo, o *wire.Object) *objectNode {
 	return &objectNode{
-		node{m: m}, table,
-		wire.Object{Key: o.Key, Size: o.Size, ETag: o.ETag, Modified: o.Modified, Sequence: o.Sequence},
+		baseNode: baseNode{m: m},
+		table:    table,
+		object:   wire.Object{Key: o.Key, Size: o.Size, ETag: o.ETag, Modified: o.Modified, Sequence: o.Sequence},
 	}
 }
 
@@ -75,7 +76,7 @@ func (*objectNode) Listxattr(_ context.Context, dest []byte) (uint32, syscall.Er
 // OnForget is called when the kernel has dropped the inode and its pages.
 func (n *objectNode) OnForget() { n.m.opened.nodes.Delete(n) }
 
-func (n *objectNode) checkIn(l *listing) error {
+func (n *objectNode) checkIn(l *tableListing) error {
 	return l.checkTable(n.table.Name, n.table.ID, part.Generation(n.table))
 }
 
@@ -87,9 +88,10 @@ var (
 // Open opens the object. If it was overwritten since its lookup, the result is ESTALE, and the kernel looks up the name
 // again.
 func (n *objectNode) Open(ctx context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
-	if writes(flags) {
+	if opensForWriting(flags) {
 		return nil, 0, syscall.EROFS
 	}
+
 	h := &objectHandle{n: n}
 	h.life, h.cancel = context.WithCancel(n.m.life)
 	if n.m.objects.Add(1) > maxOpenObjects {
@@ -103,7 +105,7 @@ func (n *objectNode) Open(ctx context.Context, flags uint32) (fs.FileHandle, uin
 		if err == errReplaced {
 			return nil, 0, syscall.ESTALE
 		}
-		return nil, 0, n.m.failed("open", n.path(), err)
+		return nil, 0, n.m.failFile("open", n.path(), err)
 	}
 	return h, fuse.FOPEN_KEEP_CACHE | fuse.FOPEN_NOFLUSH, 0
 }
@@ -114,9 +116,9 @@ type objectHandle struct {
 	life   context.Context
 	cancel context.CancelFunc
 
-	mu     sync.Mutex
+	mu     sync.Mutex           // serializes reads, and guards the fields below
 	reader *client.ObjectReader // nil: the next read opens the object
-	end    context.CancelFunc   // of the reader's call
+	end    context.CancelFunc   // ends the reader's call
 }
 
 var (
@@ -135,7 +137,7 @@ func (h *objectHandle) Release(context.Context) syscall.Errno {
 func (h *objectHandle) Read(ctx context.Context, dest []byte, off int64) (fuse.ReadResult, syscall.Errno) {
 	data, err := h.read(ctx, off, len(dest))
 	if err != nil {
-		return nil, h.n.m.failed("read", h.n.path(), err)
+		return nil, h.n.m.failFile("read", h.n.path(), err)
 	}
 	h.n.m.counters.bytes.Add(int64(len(data)))
 	return fuse.ReadResultData(data), 0
@@ -147,7 +149,7 @@ func (h *objectHandle) read(ctx context.Context, off int64, length int) ([]byte,
 	if err := h.n.checkIn(m.newest.catalog.latest()); err != nil {
 		return nil, err
 	}
-	return share(ctx, new(singleflight.Group), "", func() (data []byte, _ error) {
+	return runShared(ctx, new(singleflight.Group), "", func() (data []byte, _ error) {
 		err := m.lake.persist(h.life, func(attempt context.Context) (err error) {
 			data, err = h.readOnce(attempt, off, length)
 			return err
@@ -160,6 +162,7 @@ func (h *objectHandle) read(ctx context.Context, off int64, length int) ([]byte,
 func (h *objectHandle) readOnce(attempt context.Context, off int64, length int) (_ []byte, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	var call context.Context
 	if h.reader == nil {
 		call, h.end = context.WithCancel(h.life)
@@ -167,13 +170,14 @@ func (h *objectHandle) readOnce(attempt context.Context, off int64, length int) 
 	defer context.AfterFunc(attempt, h.end)()
 	if h.reader == nil {
 		h.reader, err = h.n.open(call)
+		if err != nil {
+			h.end()
+			return nil, err
+		}
 	}
 
 	data := make([]byte, length)
-	n := 0
-	if err == nil {
-		n, err = h.reader.ReadAt(data, off)
-	}
+	n, err := h.reader.ReadAt(data, off)
 	if err != nil && err != io.EOF {
 		h.end()
 		h.reader = nil

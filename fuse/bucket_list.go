@@ -23,7 +23,7 @@ func (f keyFolder) path() string { return "/" + bucketsDir + f.bucket + "/" + f.
 // keyEntry is a directory or a file in a keyFolder.
 type keyEntry struct {
 	name   string
-	prefix string       // of a directory
+	prefix string       // the key prefix, if it is a directory
 	object *wire.Object // nil: it is a directory
 }
 
@@ -34,9 +34,11 @@ type keyPage struct {
 	isLast  bool
 }
 
-// request runs calls to the cluster for a FUSE request. They continue if the calling process is killed.
-func request[T any](ctx context.Context, m *lakeFS, calls func(context.Context) (T, error)) (T, error) {
-	return share(ctx, new(singleflight.Group), "", func() (T, error) { return ask(m.life, m.lake, calls) })
+// callCluster runs calls to the cluster for a FUSE request. They continue if the calling process is killed.
+func callCluster[T any](ctx context.Context, m *lakeFS, calls func(context.Context) (T, error)) (T, error) {
+	return runShared(ctx, new(singleflight.Group), "", func() (T, error) {
+		return callWithFailover(m.life, m.lake, calls)
+	})
 }
 
 // page returns the entries after a key whose components begin with stem.
@@ -66,9 +68,9 @@ func (f keyFolder) page(ctx context.Context, c *client.Client, stem, after strin
 		_, isBeside := slices.BinarySearch(list.Prefixes, o.Key+"/")
 		if list.IsTruncated && o.Key+"/" > list.After { // the directory would be on a later page
 			isBeside, err = f.hasKeys(ctx, c, o.Key+"/")
-		}
-		if err != nil {
-			return keyPage{}, err
+			if err != nil {
+				return keyPage{}, err
+			}
 		}
 		p.entries = append(p.entries, keyEntry{name: nameOf(o.Key[len(f.prefix):], isBeside), object: &o})
 	}
@@ -93,21 +95,24 @@ func (f keyFolder) find(ctx context.Context, c *client.Client, name string) (key
 		return f.search(ctx, c, stem, name)
 	}
 	component, isBeside, ok := componentOf(name)
-	key := f.prefix + component
 	if !ok {
 		return keyEntry{}, syscall.ENOENT
 	}
 
+	key := f.prefix + component
 	if !isBeside {
 		if found, err := f.hasKeys(ctx, c, key+"/"); found || err != nil {
 			return keyEntry{name: name, prefix: key + "/"}, err
 		}
 	}
 	r, err := c.HeadObject(ctx, f.bucket, wire.ObjectVersion{Key: key})
-	if err == nil && r.Refusal != "" {
-		err = syscall.ENOENT
+	if err != nil {
+		return keyEntry{}, err
 	}
-	return keyEntry{name: name, object: &r.Object}, err
+	if r.Refusal != "" {
+		return keyEntry{}, syscall.ENOENT
+	}
+	return keyEntry{name: name, object: &r.Object}, nil
 }
 
 // search is find for a name that was cut.

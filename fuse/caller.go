@@ -12,37 +12,37 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// caller is the origin of a FUSE request. For a process of another pid namespace, it is {0, unknownThread}.
-type caller struct{ process, thread int }
+// callerID is the origin of a FUSE request. For a process of another pid namespace, it is {0, unknownThread}.
+type callerID struct{ process, thread int }
 
 const unknownThread = -1
 
-// threads maps thread ids to process ids. It caches results for a second, because reading /proc takes longer than
+// threadCache maps thread ids to process ids. It caches results for a second, because reading /proc takes longer than
 // listing a directory. It is safe for concurrent use.
-type threads [64]atomic.Pointer[knownThread]
+type threadCache [64]atomic.Pointer[knownThread]
 
 type knownThread struct {
-	caller
+	callerID
 	at time.Time
 }
 
 // callerOf returns the calling process and thread of a FUSE request.
-func (t *threads) callerOf(ctx context.Context) caller {
+func (t *threadCache) callerOf(ctx context.Context) callerID {
 	request, ok := fuse.FromContext(ctx)
 	if !ok || request.Pid == 0 {
-		return caller{0, unknownThread}
+		return callerID{0, unknownThread}
 	}
 	thread := int(request.Pid)
 	slot := &t[thread%len(t)]
 	if known := slot.Load(); known != nil && known.thread == thread && time.Since(known.at) < time.Second {
-		return known.caller
+		return known.callerID
 	}
 
 	status, err := os.ReadFile("/proc/" + strconv.Itoa(thread) + "/status")
 	if err != nil {
-		return caller{0, unknownThread}
+		return callerID{0, unknownThread}
 	}
-	c := caller{threadGroup(string(status)), thread}
+	c := callerID{threadGroup(string(status)), thread}
 	slot.Store(&knownThread{c, time.Now()})
 	return c
 }

@@ -16,52 +16,57 @@ import (
 	"github.com/tarnlake/tarn/format/files/part"
 )
 
-// catalog caches the cluster's table list and each table's directory tree for at most maxAge. It also keeps data files
-// that have left a listing readable for a grace period (see lease). It is safe for concurrent use.
-type catalog struct {
+// catalogCache caches the cluster's table list and each table's directory tree for at most maxAge. It also keeps data
+// files that have left a listing readable for a grace period (see lease). It is safe for concurrent use.
+type catalogCache struct {
 	lake   Lake
 	life   context.Context // lasts as long as the mount, so that a shared request outlives its first caller
 	maxAge time.Duration
 	now    func() time.Time
 	asking singleflight.Group
 
-	mu      sync.Mutex
-	listing *listing
-	expired time.Time            // a listing up to this time is stale, whatever its age
-	tables  map[string]*table    // newest loaded snapshots, by directory
-	leases  map[string]leaseHold // by path within a tree, from its "/"
-	swept   time.Time            // when expired leases were last dropped
+	mu      sync.Mutex // guards the fields below; never held during a request to the cluster
+	listing *tableListing
+	expired time.Time                 // a listing up to this time is stale, whatever its age
+	tables  map[string]*tableSnapshot // newest loaded snapshots, by directory
+	leases  map[string]leaseHold      // by path within a tree, from its "/"
+	swept   time.Time                 // when expired leases were last dropped
 }
 
 // leaseHold is a file or directory that a commit has removed from the listing, but that stays readable for a grace
 // period.
 type leaseHold struct {
-	entry entry
+	entry treeEntry
 	until time.Time
 }
 
-func newCatalog(life context.Context, lake Lake, maxAge time.Duration, now func() time.Time) *catalog {
-	return &catalog{
-		lake: lake, life: life, maxAge: maxAge, now: now,
-		listing: &listing{}, tables: map[string]*table{}, leases: map[string]leaseHold{},
+func newCatalogCache(life context.Context, lake Lake, maxAge time.Duration, now func() time.Time) *catalogCache {
+	return &catalogCache{
+		lake:    lake,
+		life:    life,
+		maxAge:  maxAge,
+		now:     now,
+		listing: &tableListing{},
+		tables:  map[string]*tableSnapshot{},
+		leases:  map[string]leaseHold{},
 	}
 }
 
 // clear drops all cached listings and snapshots.
-func (c *catalog) clear() {
+func (c *catalogCache) clear() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.listing = &listing{}
-	c.tables = map[string]*table{}
+	c.listing = &tableListing{}
+	c.tables = map[string]*tableSnapshot{}
 	c.leases = map[string]leaseHold{}
 }
 
 // list returns the cluster's tables; the list is at most maxAge old.
-func (c *catalog) list(ctx context.Context) (*listing, error) {
+func (c *catalogCache) list(ctx context.Context) (*tableListing, error) {
 	if l := c.fresh(); l != nil {
 		return l, nil
 	}
-	return share(ctx, &c.asking, "", func() (*listing, error) {
+	return runShared(ctx, &c.asking, "", func() (*tableListing, error) {
 		if l := c.fresh(); l != nil { // another caller has refreshed the listing meanwhile
 			return l, nil
 		}
@@ -70,7 +75,7 @@ func (c *catalog) list(ctx context.Context) (*listing, error) {
 }
 
 // fresh returns the cached table list, or nil if it is older than maxAge.
-func (c *catalog) fresh() *listing {
+func (c *catalogCache) fresh() *tableListing {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if l := c.listing; l.at.After(c.expired) && c.now().Sub(l.at) < c.maxAge {
@@ -80,14 +85,14 @@ func (c *catalog) fresh() *listing {
 }
 
 // expire makes the next call of list ask the cluster.
-func (c *catalog) expire() {
+func (c *catalogCache) expire() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.expired = c.listing.at
 }
 
 // latest returns the cached table listing without a request. It is empty until the first refresh.
-func (c *catalog) latest() *listing {
+func (c *catalogCache) latest() *tableListing {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.listing
@@ -95,7 +100,7 @@ func (c *catalog) latest() *listing {
 
 // refresh applies the changes since the cached listing. If the cluster rejects the mount's credentials, all tables
 // leave the listing.
-func (c *catalog) refresh() (*listing, error) {
+func (c *catalogCache) refresh() (*tableListing, error) {
 	old := c.latest()
 	begun := c.now()
 	changes, err := c.lake.Watch(c.life, old.cursor)
@@ -113,9 +118,12 @@ func (c *catalog) refresh() (*listing, error) {
 	defer c.mu.Unlock()
 	c.listing = l
 	for _, dir := range changed {
-		if t := c.tables[dir]; t != nil &&
-			(l.Table(dir) == nil || part.Generation(l.Table(dir)) != part.Generation(&t.info)) {
-			c.retire(dir, t, t.missingIn(&table{}))
+		t := c.tables[dir]
+		if t == nil {
+			continue
+		}
+		if info := l.Table(dir); info == nil || part.Generation(info) != part.Generation(&t.info) {
+			c.retire(dir, t, t.missingIn(&tableSnapshot{}))
 			delete(c.tables, dir)
 		}
 	}
@@ -124,7 +132,7 @@ func (c *catalog) refresh() (*listing, error) {
 
 // table returns the snapshot of the table in dir, at most maxAge old, or ENOENT
 // if there is no such table.
-func (c *catalog) table(ctx context.Context, dir string) (*table, error) {
+func (c *catalogCache) table(ctx context.Context, dir string) (*tableSnapshot, error) {
 	l, err := c.list(ctx)
 	if err != nil {
 		return nil, err
@@ -134,15 +142,15 @@ func (c *catalog) table(ctx context.Context, dir string) (*table, error) {
 	if info == nil {
 		return nil, syscall.ENOENT
 	}
-	isCurrent := func(t *table) bool {
-		return t.cursor.Lineage == l.cursor.Lineage && t.info.ID == info.ID &&
-			part.Generation(&t.info) == part.Generation(info) && t.info.Version >= info.Version
+	isCurrent := func(t *tableSnapshot) bool {
+		isSameTable := t.cursor.Lineage == l.cursor.Lineage && t.info.ID == info.ID
+		return isSameTable && part.Generation(&t.info) == part.Generation(info) && t.info.Version >= info.Version
 	}
 	if t := c.cached(dir); isCurrent(t) {
 		return t, nil
 	}
 
-	return share(ctx, &c.asking, "/"+dir, func() (*table, error) {
+	return runShared(ctx, &c.asking, "/"+dir, func() (*tableSnapshot, error) {
 		if t := c.cached(dir); isCurrent(t) {
 			return t, nil
 		}
@@ -151,17 +159,17 @@ func (c *catalog) table(ctx context.Context, dir string) (*table, error) {
 }
 
 // cached returns the last loaded snapshot of a table directory, or a snapshot without a tree.
-func (c *catalog) cached(dir string) *table {
+func (c *catalogCache) cached(dir string) *tableSnapshot {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if t := c.tables[dir]; t != nil {
 		return t
 	}
-	return &table{}
+	return &tableSnapshot{}
 }
 
 // load advances the cached snapshot to the table version in info.
-func (c *catalog) load(dir string, info *wire.TableInfo) (*table, error) {
+func (c *catalogCache) load(dir string, info *wire.TableInfo) (*tableSnapshot, error) {
 	old := c.cached(dir)
 	changes, err := c.lake.WatchTable(c.life, wire.WatchTable{
 		Name:  info.Name,
@@ -174,6 +182,7 @@ func (c *catalog) load(dir string, info *wire.TableInfo) (*table, error) {
 	if changes.Incomplete != nil {
 		return nil, changes.Incomplete
 	}
+
 	changes.Table.Name = info.Name // the table may have been renamed since that version
 	t, removed, err := old.apply(changes)
 	if err != nil {
@@ -184,7 +193,7 @@ func (c *catalog) load(dir string, info *wire.TableInfo) (*table, error) {
 	defer c.mu.Unlock()
 	c.retire(dir, old, removed)
 	if c.listing.Table(dir) == nil { // concurrently dropped or renamed
-		c.retire(dir, t, t.missingIn(&table{}))
+		c.retire(dir, t, t.missingIn(&tableSnapshot{}))
 	} else {
 		c.tables[dir] = t
 	}
@@ -193,7 +202,7 @@ func (c *catalog) load(dir string, info *wire.TableInfo) (*table, error) {
 
 // retire starts the grace period (lease) of entries whose last snapshot was old. At most once a minute, it drops the
 // expired leases. The caller holds c.mu.
-func (c *catalog) retire(dir string, old *table, removed removals) {
+func (c *catalogCache) retire(dir string, old *tableSnapshot, removed removedEntries) {
 	now := c.now()
 	if now.Sub(c.swept) >= time.Minute {
 		maps.DeleteFunc(c.leases, func(_ string, l leaseHold) bool { return !now.Before(l.until) })
@@ -210,24 +219,33 @@ func (c *catalog) retire(dir string, old *table, removed removals) {
 
 // find resolves a path such as /TABLE/PARTITION/FILE in the newest snapshot, or else among recently removed entries. If
 // the cluster does not respond, it uses the last known snapshot.
-func (c *catalog) find(ctx context.Context, path string) (entry, error) {
+func (c *catalogCache) find(ctx context.Context, path string) (treeEntry, error) {
 	names := strings.Split(strings.TrimPrefix(path, "/"), "/")
-	t, err := c.table(ctx, names[0])
+	e, err := c.findNewest(ctx, names)
 	if err == nil {
-		if e := t.root.find(names[1:]); e.ok() {
-			return e, nil
-		}
-		err = syscall.ENOENT
-	}
-	if e := c.remembered(path, names); e.ok() {
 		return e, nil
 	}
-	return entry{}, err
+	if e := c.findCached(path, names); e.ok() {
+		return e, nil
+	}
+	return treeEntry{}, err
+}
+
+func (c *catalogCache) findNewest(ctx context.Context, names []string) (treeEntry, error) {
+	t, err := c.table(ctx, names[0])
+	if err != nil {
+		return treeEntry{}, err
+	}
+	e := t.root.find(names[1:])
+	if !e.ok() {
+		return treeEntry{}, syscall.ENOENT
+	}
+	return e, nil
 }
 
 // tableOrOutage returns a table's newest snapshot or, if the cluster is unavailable, placeholder directories whose
 // files fail to open (see newOutage).
-func (c *catalog) tableOrOutage(ctx context.Context, dir string) (*table, error) {
+func (c *catalogCache) tableOrOutage(ctx context.Context, dir string) (*tableSnapshot, error) {
 	t, err := c.table(ctx, dir)
 	switch errnoOf(err) {
 	case 0, syscall.ENOENT:
@@ -250,7 +268,7 @@ func (c *catalog) tableOrOutage(ctx context.Context, dir string) (*table, error)
 }
 
 // outageAt returns the placeholder directory at path, if it was listed during a recent cluster outage.
-func (c *catalog) outageAt(path string) *folder {
+func (c *catalogCache) outageAt(path string) *treeFolder {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if f := c.leases[path].entry.folder; f != nil && f.cause != nil {
@@ -259,7 +277,8 @@ func (c *catalog) outageAt(path string) *folder {
 	return nil
 }
 
-func (c *catalog) remembered(path string, names []string) entry {
+// findCached resolves a path, whose components are names, from the cached snapshots and leases alone.
+func (c *catalogCache) findCached(path string, names []string) treeEntry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if t := c.tables[names[0]]; t != nil {
@@ -271,7 +290,7 @@ func (c *catalog) remembered(path string, names []string) entry {
 		return l.entry
 	}
 	if info := c.listing.Table(names[0]); info != nil && len(names) == 1 {
-		return entry{folder: &folder{mtime: info.Committed}}
+		return treeEntry{folder: &treeFolder{mtime: info.Committed}}
 	}
-	return entry{}
+	return treeEntry{}
 }

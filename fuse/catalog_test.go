@@ -33,7 +33,7 @@ func (c *clock) advance(d time.Duration) {
 func TestCatalogAge(t *testing.T) {
 	l := shopLake()
 	at := &clock{now: epoch}
-	c := newCatalog(t.Context(), l, time.Second, at.Now)
+	c := newCatalogCache(t.Context(), l, time.Second, at.Now)
 	parts := func() int {
 		tb, err := c.table(t.Context(), "log")
 		if err != nil {
@@ -58,7 +58,7 @@ func TestCatalogAge(t *testing.T) {
 func TestLongOutageRevokesParts(t *testing.T) {
 	l := shopLake()
 	at := &clock{now: epoch}
-	c := newCatalog(t.Context(), l, time.Second, at.Now)
+	c := newCatalogCache(t.Context(), l, time.Second, at.Now)
 	_, e, _ := kit.Must(c.table(t.Context(), "log")).root.entries.Min()
 	l.setDown(fault.Errorf(fault.Unavailable, "down"))
 	for _, step := range []struct {
@@ -82,7 +82,7 @@ func TestLongOutageRevokesParts(t *testing.T) {
 func TestLease(t *testing.T) {
 	l := shopLake()
 	at := &clock{now: epoch}
-	c := newCatalog(t.Context(), l, time.Second, at.Now)
+	c := newCatalogCache(t.Context(), l, time.Second, at.Now)
 	part := "/" + sePart
 	folder := "/orders/country=SE"
 	find := func(path string) error {
@@ -120,7 +120,7 @@ func TestLease(t *testing.T) {
 func TestRecreatedTable(t *testing.T) {
 	l := shopLake()
 	at := &clock{now: epoch}
-	c := newCatalog(t.Context(), l, time.Second, at.Now)
+	c := newCatalogCache(t.Context(), l, time.Second, at.Now)
 	before, err := c.find(t.Context(), "/"+logPart)
 	if err != nil {
 		t.Fatal(err)
@@ -141,7 +141,7 @@ func TestRecreatedTable(t *testing.T) {
 // TestConcurrentRequestsAreShared: concurrent callers cause one request.
 func TestConcurrentRequestsAreShared(t *testing.T) {
 	l := &countingLake{fakeLake: shopLake(), entered: make(chan struct{}, 100), gate: make(chan struct{})}
-	c := newCatalog(t.Context(), l, time.Hour, time.Now)
+	c := newCatalogCache(t.Context(), l, time.Hour, time.Now)
 	var wg sync.WaitGroup
 	for range 8 {
 		wg.Go(func() {
@@ -172,7 +172,7 @@ func (l *countingLake) Watch(ctx context.Context, after wire.Cursor) (wire.Chang
 func TestMalformedSnapshot(t *testing.T) {
 	l := shopLake()
 	l.tables["orders"].segments[0].Partition = nil
-	c := newCatalog(t.Context(), l, time.Second, time.Now)
+	c := newCatalogCache(t.Context(), l, time.Second, time.Now)
 	if _, err := c.table(t.Context(), "orders"); err == nil || !strings.Contains(err.Error(), "partition values") {
 		t.Errorf("a segment without partition values: %v", err)
 	}

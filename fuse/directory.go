@@ -28,8 +28,10 @@ func (d *dirNode) OpendirHandle(ctx context.Context, _ uint32) (fs.FileHandle, u
 
 	// Directories with subdirectories are listed each time, because that refreshes the attributes of all entries at
 	// once.
-	h.kept = f.hasParts() && f.cause == nil &&
-		d.kept.use(f.entries.Keys(), time.Now(), func() bool { return d.NotifyContent(0, 0) == 0 })
+	if f.hasParts() && f.cause == nil {
+		invalidate := func() bool { return d.NotifyContent(0, 0) == 0 }
+		h.kept = d.kept.use(f.entries.Keys(), time.Now(), invalidate)
+	}
 	if !h.kept {
 		return h, 0, 0
 	}
@@ -39,19 +41,22 @@ func (d *dirNode) OpendirHandle(ctx context.Context, _ uint32) (fs.FileHandle, u
 
 // visit returns a table or partition directory as the calling process sees it: at the snapshot pinned for its current
 // table traversal, or else at the newest snapshot.
-func (d *dirNode) visit(ctx context.Context) (*folder, holdWalk, error) {
+func (d *dirNode) visit(ctx context.Context) (*treeFolder, holdWalk, error) {
 	table, _, _ := strings.Cut(d.path[1:], "/")
 	by := d.m.threads.callerOf(ctx)
 	dir := d.path[1+len(table):]
+
 	var outage error
-	f, hold, err := d.view.walks.list(ctx, place{by.process, d.format, table}, by.thread, dir, func() (*folder, error) {
+	loadNewest := func() (*treeFolder, error) {
 		t, err := d.view.catalog.tableOrOutage(ctx, table)
 		if err != nil {
 			return nil, err
 		}
 		outage = t.root.cause
 		return t.root, nil
-	})
+	}
+	key := walkKey{process: by.process, format: d.format, table: table}
+	f, hold, err := d.view.walks.list(ctx, key, by.thread, dir, loadNewest)
 	d.m.fail("list", d.path, outage)
 	if f != nil || err != nil {
 		return f, hold, err
@@ -63,7 +68,7 @@ func (d *dirNode) visit(ctx context.Context) (*folder, holdWalk, error) {
 	return nil, nil, syscall.ENOENT
 }
 
-func (d *dirNode) entries(f *folder) []fuse.DirEntry {
+func (d *dirNode) entries(f *treeFolder) []fuse.DirEntry {
 	entries := make([]fuse.DirEntry, 0, f.entries.Len())
 	for name, e := range f.entries.Scan {
 		if p := e.part; p != nil {
@@ -94,8 +99,8 @@ func (d *dirNode) tables(ctx context.Context) ([]fuse.DirEntry, error) {
 	var entries []fuse.DirEntry
 	if d.IsRoot() {
 		entries = append(entries,
-			fuse.DirEntry{Name: pastName, Mode: syscall.S_IFDIR, Ino: stable(syscall.S_IFDIR, pastName).Ino},
-			fuse.DirEntry{Name: statusName, Mode: syscall.S_IFREG, Ino: stable(syscall.S_IFREG, statusName).Ino})
+			fuse.DirEntry{Name: pastName, Mode: syscall.S_IFDIR, Ino: stableAttr(syscall.S_IFDIR, pastName).Ino},
+			fuse.DirEntry{Name: statusName, Mode: syscall.S_IFREG, Ino: stableAttr(syscall.S_IFREG, statusName).Ino})
 	}
 	if d.isTop() {
 		for _, name := range slices.Sorted(maps.Keys(hiddenTrees)) {
@@ -113,7 +118,7 @@ func (d *dirNode) tables(ctx context.Context) ([]fuse.DirEntry, error) {
 		entries = append(entries, fuse.DirEntry{
 			Name: bucketsName,
 			Mode: syscall.S_IFDIR,
-			Ino:  stable(syscall.S_IFDIR, bucketsName).Ino,
+			Ino:  stableAttr(syscall.S_IFDIR, bucketsName).Ino,
 		})
 	}
 	for _, name := range l.Dirs() {
@@ -129,15 +134,15 @@ func (d *dirNode) tables(ctx context.Context) ([]fuse.DirEntry, error) {
 // dirHandle is an open directory. If a cluster error left its listing incomplete, readdir fails after the last entry.
 type dirHandle struct {
 	d      *dirNode
-	folder *folder // nil at the root of a tree
-	kept   bool    // uses d.kept
+	folder *treeFolder // nil at the root of a tree
+	kept   bool        // uses d.kept
 
-	entries []fuse.DirEntry // of folder, when the first one is read
+	entries []fuse.DirEntry // filled from folder at the first read
 	next    int
-	ended   bool // a request has got the last entry
-	end     syscall.Errno
-	hold    holdWalk // nil after the first read, or outside a walk
-	leave   func()   // nil: nothing to do
+	ended   bool          // a request has got the last entry
+	end     syscall.Errno // returned after the last entry
+	hold    holdWalk      // nil after the first read, or outside a walk
+	leave   func()        // ends the hold; nil if there is none
 }
 
 var (
@@ -167,7 +172,8 @@ func (h *dirHandle) Lookup(ctx context.Context, name string, out *fuse.EntryOut)
 	}
 
 	p := h.folder.get(strings.TrimSuffix(name, extension(d.format))).part
-	if _, known := (partFile{d.view, p, d.format}).size(); !known {
+	file := partFile{d.view, p, d.format}
+	if _, known := file.size(); !known {
 		return nil, syscall.ENOENT
 	}
 	return d.partChild(ctx, p, out), 0

@@ -66,7 +66,7 @@ func TestPending(t *testing.T) {
 		{"SigPnd:\t0000000000000000\nShdPnd:\t0000000000004000\n", true},  // SIGTERM
 		{"SigPnd:\t?\n", true},
 	} {
-		if got := pending(c.status, deadly); got != c.want {
+		if got := hasPendingSignal(c.status, fatalSignals); got != c.want {
 			t.Errorf("pending in %q = %t; want %t", c.status, got, c.want)
 		}
 	}

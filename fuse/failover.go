@@ -37,7 +37,7 @@ type failoverLake struct {
 	probing singleflight.Group
 	cursor  atomic.Pointer[wire.Cursor] // a recent one, which keeps probes cheap
 
-	mu     sync.Mutex
+	mu     sync.Mutex      // guards the fields below
 	outage error           // nil: calls are sent
 	calls  context.Context // canceled when the node is abandoned
 	giveUp context.CancelCauseFunc
@@ -76,22 +76,26 @@ func (w *failoverLake) runOnce(ctx context.Context, call func(context.Context) e
 	defer cancel()
 	defer context.AfterFunc(calls, cancel)()
 	defer time.AfterFunc(patience, func() { w.watchCall(ctx) }).Stop()
+
 	err := call(ctx)
-	if err == nil {
-		w.mu.Lock()
-		w.down = time.Time{}
-		w.mu.Unlock()
+	if err != nil {
+		if calls.Err() != nil {
+			return context.Cause(calls)
+		}
+		return err
 	}
-	if err != nil && calls.Err() != nil {
-		return context.Cause(calls)
-	}
-	return err
+
+	w.mu.Lock()
+	w.down = time.Time{}
+	w.mu.Unlock()
+	return nil
 }
 
 // persist sends a request like run, but also retries while a node restarts or the cluster elects a leader. It retries
 // only during the first probeTimeout of an outage.
 func (w *failoverLake) persist(ctx context.Context, call func(context.Context) error) error {
-	for begun := time.Now(); ; {
+	begun := time.Now()
+	for {
 		err := w.run(ctx, call)
 		if !fault.IsCode(err, fault.Unavailable) || max(w.downFor(), time.Since(begun)) >= probeTimeout {
 			return err
@@ -136,7 +140,9 @@ func (w *failoverLake) check() {
 	}
 
 	w.restart(err, err)
-	for w.lake.NextNode(); w.probe() != nil; w.lake.NextNode() {
+	w.lake.NextNode()
+	for w.probe() != nil {
+		w.lake.NextNode()
 	}
 	w.restart(errNextNode, nil)
 }
@@ -168,7 +174,10 @@ func (w *failoverLake) probe() error {
 	return nil
 }
 
-func ask[T any](ctx context.Context, w *failoverLake, call func(context.Context) (T, error)) (answer T, err error) {
+// callWithFailover is failoverLake.run for a call with a result.
+func callWithFailover[T any](
+	ctx context.Context, w *failoverLake, call func(context.Context) (T, error),
+) (answer T, err error) {
 	err = w.run(ctx, func(ctx context.Context) error {
 		answer, err = call(ctx)
 		return err
@@ -178,7 +187,9 @@ func ask[T any](ctx context.Context, w *failoverLake, call func(context.Context)
 
 // Watch implements Lake.
 func (w *failoverLake) Watch(ctx context.Context, after wire.Cursor) (wire.Changes, error) {
-	changes, err := ask(ctx, w, func(ctx context.Context) (wire.Changes, error) { return w.lake.Watch(ctx, after) })
+	changes, err := callWithFailover(ctx, w, func(ctx context.Context) (wire.Changes, error) {
+		return w.lake.Watch(ctx, after)
+	})
 	if err == nil {
 		w.cursor.Store(new(changes.Cursor))
 	}
@@ -187,17 +198,21 @@ func (w *failoverLake) Watch(ctx context.Context, after wire.Cursor) (wire.Chang
 
 // Table implements Lake.
 func (w *failoverLake) Table(ctx context.Context, name string, at expr.At) (wire.TableInfo, error) {
-	return ask(ctx, w, func(ctx context.Context) (wire.TableInfo, error) { return w.lake.Table(ctx, name, at) })
+	return callWithFailover(ctx, w, func(ctx context.Context) (wire.TableInfo, error) {
+		return w.lake.Table(ctx, name, at)
+	})
 }
 
 // WatchTable implements Lake.
 func (w *failoverLake) WatchTable(ctx context.Context, req wire.WatchTable) (wire.TableChanges, error) {
-	return ask(ctx, w, func(ctx context.Context) (wire.TableChanges, error) { return w.lake.WatchTable(ctx, req) })
+	return callWithFailover(ctx, w, func(ctx context.Context) (wire.TableChanges, error) {
+		return w.lake.WatchTable(ctx, req)
+	})
 }
 
 // Layout implements Lake.
 func (w *failoverLake) Layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error) {
-	return ask(ctx, w, func(ctx context.Context) (wire.Layout, error) { return w.lake.Layout(ctx, req) })
+	return callWithFailover(ctx, w, func(ctx context.Context) (wire.Layout, error) { return w.lake.Layout(ctx, req) })
 }
 
 // NextNode implements Lake.

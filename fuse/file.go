@@ -21,7 +21,7 @@ const partTimeout = time.Minute
 // partFile is a segment presented as a data file in one format, such as Parquet. It is never stored on the local disk:
 // its size is computed from catalog metadata, and its bytes are rendered on read and kept in the kernel's page cache.
 type partFile struct {
-	view   *view
+	view   *lakeView
 	part   *tablePart
 	format part.Format
 }
@@ -58,18 +58,17 @@ func (f partFile) open(ctx context.Context) (*part.File, error) {
 		return nil, err
 	}
 
-	file, err := patiently(ctx, func(ctx context.Context) (*part.File, error) {
-		return files.Open(
-			ctx,
-			f.view.lake,
-			part.Part{Key: p.key, Table: p.table, Segment: p.segment, At: f.at, Restriction: p.restriction},
-			f.view.cache,
-		)
+	source := part.Part{Key: p.key, Table: p.table, Segment: p.segment, At: f.at, Restriction: p.restriction}
+	file, err := waitThroughSignals(ctx, func(ctx context.Context) (*part.File, error) {
+		return files.Open(ctx, f.view.lake, source, f.view.cache)
 	})
-	if _, known := f.size(); err == nil && !known {
+	if err != nil {
+		return nil, err
+	}
+	if _, known := f.size(); !known {
 		p.measured.Store(f.format, file.Size())
 	}
-	return file, err
+	return file, nil
 }
 
 // at returns the newest known table version that contains the part, because retention drops the oldest versions first.
@@ -83,7 +82,7 @@ func (f partFile) at(ctx context.Context) expr.At {
 
 // measureLater queues a directory's files of unknown size, so that their sizes are computed in the background: a
 // program that lists files usually stats them next. If the queue is full, stat computes the size.
-func (d *dirNode) measureLater(in *folder) {
+func (d *dirNode) measureLater(in *treeFolder) {
 	var unsized []partFile
 	for _, e := range in.entries.Scan {
 		f := partFile{d.view, e.part, d.format}
@@ -122,7 +121,7 @@ func (m *lakeFS) measure() {
 
 // partNode is the inode of a table's data file.
 type partNode struct {
-	node
+	baseNode
 	partFile
 }
 
@@ -152,8 +151,8 @@ func (n *partNode) fill(ctx context.Context, out *fuse.Attr) (exact bool) {
 
 	n.m.attr(out, 0o444, size, n.part.segment.Committed)
 	out.Blksize = 4096
-	// the stored size in the cluster
-	out.Blocks = uint64(max(1, n.part.segment.Bytes+n.part.segment.DeletionBytes)+511) / 512
+	storedBytes := n.part.segment.Bytes + n.part.segment.DeletionBytes
+	out.Blocks = uint64(max(1, storedBytes)+511) / 512
 	return exact
 }
 
@@ -165,9 +164,9 @@ func (n *partNode) Getattr(ctx context.Context, _ fs.FileHandle, out *fuse.AttrO
 	return 0
 }
 
-// failed returns the errno for a file's error. It avoids ENOENT, because a reader must not treat a listed file as
+// failFile returns the errno for a file's error. It avoids ENOENT, because a reader must not treat a listed file as
 // missing.
-func (m *lakeFS) failed(op, path string, err error) syscall.Errno {
+func (m *lakeFS) failFile(op, path string, err error) syscall.Errno {
 	if no := m.fail(op, path, err); no != syscall.ENOENT {
 		return no
 	}
@@ -176,46 +175,48 @@ func (m *lakeFS) failed(op, path string, err error) syscall.Errno {
 
 // Open opens the file for reading.
 func (n *partNode) Open(ctx context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
-	if writes(flags) {
+	if opensForWriting(flags) {
 		return nil, 0, syscall.EROFS
 	}
 	by := n.m.threads.callerOf(ctx)
-	if err := n.view.walks.openFile(place{by.process, n.format, n.part.dir}, by.thread, n.part); err != nil {
-		return nil, 0, n.m.failed("open", n.path(), err)
+	key := walkKey{process: by.process, format: n.format, table: n.part.dir}
+	if err := n.view.walks.openFile(key, by.thread, n.part); err != nil {
+		return nil, 0, n.m.failFile("open", n.path(), err)
 	}
 
 	n.m.opened.nodes.Store(n, nil)
 	file, err := n.open(ctx)
 	if err != nil {
-		return nil, 0, n.m.failed("open", n.path(), err)
+		return nil, 0, n.m.failFile("open", n.path(), err)
 	}
-	return &handle{n, file}, fuse.FOPEN_KEEP_CACHE | fuse.FOPEN_NOFLUSH, 0
+	return &partHandle{n, file}, fuse.FOPEN_KEEP_CACHE | fuse.FOPEN_NOFLUSH, 0
 }
 
-func writes(flags uint32) bool {
+func opensForWriting(flags uint32) bool {
 	return flags&syscall.O_ACCMODE != syscall.O_RDONLY || flags&syscall.O_TRUNC != 0
 }
 
-// handle is an open data file.
-type handle struct {
+// partHandle is an open data file.
+type partHandle struct {
 	n    *partNode
 	file *part.File
 }
 
 var (
-	_ fs.FileReader  = (*handle)(nil)
-	_ fs.FileLseeker = (*handle)(nil)
+	_ fs.FileReader  = (*partHandle)(nil)
+	_ fs.FileLseeker = (*partHandle)(nil)
 )
 
 // Read fills dest. It returns fewer bytes only at the end of the file.
-func (h *handle) Read(ctx context.Context, dest []byte, off int64) (fuse.ReadResult, syscall.Errno) {
+func (h *partHandle) Read(ctx context.Context, dest []byte, off int64) (fuse.ReadResult, syscall.Errno) {
 	if len(dest) == 0 { // go-fuse does not call Done for an empty answer
 		return fuse.ReadResultData(nil), 0
 	}
 	if err := h.n.m.newest.catalog.latest().check(h.n.part); err != nil {
-		return nil, h.n.m.failed("read", h.n.path(), err)
+		return nil, h.n.m.failFile("read", h.n.path(), err)
 	}
-	l, err := patiently(ctx, func(ctx context.Context) (part.Loan, error) {
+
+	l, err := waitThroughSignals(ctx, func(ctx context.Context) (part.Loan, error) {
 		first, err := h.file.Borrow(ctx, off, len(dest))
 		if err != nil || len(first.Bytes) == len(dest) { // within one piece, so nothing is copied
 			return first, err
@@ -226,7 +227,7 @@ func (h *handle) Read(ctx context.Context, dest []byte, off int64) (fuse.ReadRes
 		return part.Loan{Bytes: dest[:n+more]}, err
 	})
 	if err != nil && err != io.EOF {
-		return nil, h.n.m.failed("read", h.n.path(), err)
+		return nil, h.n.m.failFile("read", h.n.path(), err)
 	}
 	h.n.m.counters.bytes.Add(int64(len(l.Bytes)))
 	return lentResult{l}, 0
@@ -250,7 +251,7 @@ func (r lentResult) Bytes(dest []byte) ([]byte, fuse.Status) {
 func (r lentResult) Done() { r.loan.Return() }
 
 // Lseek reports the padding before a data file's footer as a hole (SEEK_HOLE), so that cp and rsync do not copy it.
-func (h *handle) Lseek(_ context.Context, off uint64, whence uint32) (uint64, syscall.Errno) {
+func (h *partHandle) Lseek(_ context.Context, off uint64, whence uint32) (uint64, syscall.Errno) {
 	at, ok := h.file.SeekData(int64(off), whence == unix.SEEK_HOLE)
 	if !ok {
 		return 0, syscall.ENXIO

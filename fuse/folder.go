@@ -8,41 +8,41 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// folder is a table or partition directory. Except in an outage, it has either subdirectories or parts. It is immutable
-// once built, and table snapshots share it until a commit changes it.
-type folder struct {
+// treeFolder is a table or partition directory. Except in an outage, it has either subdirectories or parts. It is
+// immutable once built, and table snapshots share it until a commit changes it.
+type treeFolder struct {
 	mtime   time.Time
-	entries btree.Map[string, entry] // by name, without extension
-	cause   error                    // why the listing is not complete, see newOutage
+	entries btree.Map[string, treeEntry] // by name, without extension
+	cause   error                        // why the listing is not complete, see newOutage
 }
 
-// entry is the result of a path lookup: either a directory or a data file.
-type entry struct {
-	folder *folder
+// treeEntry is the result of a path lookup: either a directory or a data file.
+type treeEntry struct {
+	folder *treeFolder
 	part   *tablePart
 }
 
-func (e entry) ok() bool { return e.folder != nil || e.part != nil }
+func (e treeEntry) ok() bool { return e.folder != nil || e.part != nil }
 
-func (e entry) mtime() time.Time {
+func (e treeEntry) mtime() time.Time {
 	if e.folder != nil {
 		return e.folder.mtime
 	}
 	return e.part.segment.Committed
 }
 
-func (f *folder) get(name string) entry {
+func (f *treeFolder) get(name string) treeEntry {
 	e, _ := f.entries.Get(name)
 	return e
 }
 
-func (f *folder) hasParts() bool {
+func (f *treeFolder) hasParts() bool {
 	_, first, _ := f.entries.Min()
 	return first.part != nil
 }
 
 // firstPart returns the first data file below f, or nil.
-func (f *folder) firstPart() *tablePart {
+func (f *treeFolder) firstPart() *tablePart {
 	_, first, _ := f.entries.Min()
 	if first.folder != nil {
 		return first.folder.firstPart()
@@ -52,19 +52,21 @@ func (f *folder) firstPart() *tablePart {
 
 // isRevokedBy reports whether a snapshot's files cannot be opened, because the newest snapshot has another table id or
 // part.Generation.
-func (f *folder) isRevokedBy(newest *folder) bool {
+func (f *treeFolder) isRevokedBy(newest *treeFolder) bool {
 	old := f.firstPart()
 	next := newest.firstPart()
-	return old != nil && next != nil && newest.cause == nil &&
-		(old.tableID != next.tableID || old.generation != next.generation)
+	if old == nil || next == nil || newest.cause != nil {
+		return false
+	}
+	return old.tableID != next.tableID || old.generation != next.generation
 }
 
 // find returns the entry at a path relative to f, which may be nil.
-func (f *folder) find(path []string) entry {
-	e := entry{folder: f}
+func (f *treeFolder) find(path []string) treeEntry {
+	e := treeEntry{folder: f}
 	for _, name := range path {
 		if e.folder == nil {
-			return entry{}
+			return treeEntry{}
 		}
 		e = e.folder.get(name)
 	}
@@ -72,10 +74,10 @@ func (f *folder) find(path []string) entry {
 }
 
 // at returns the directory at a path such as "/year=2025/month=3", or nil. The path "" is f.
-func (f *folder) at(dir string) *folder { return f.find(strings.Split(dir, "/")[1:]).folder }
+func (f *treeFolder) at(dir string) *treeFolder { return f.find(strings.Split(dir, "/")[1:]).folder }
 
 // subdirectories returns the number of subdirectories of f, which may be nil.
-func (f *folder) subdirectories() int {
+func (f *treeFolder) subdirectories() int {
 	if f == nil || f.hasParts() {
 		return 0
 	}
@@ -83,12 +85,12 @@ func (f *folder) subdirectories() int {
 }
 
 // hasSameNames reports whether two directories have the same listing, or are both nil.
-func (f *folder) hasSameNames(other *folder) bool {
+func (f *treeFolder) hasSameNames(other *treeFolder) bool {
 	return f == other || (f != nil && other != nil && slices.Equal(f.entries.Keys(), other.entries.Keys()))
 }
 
 // every reports whether test is true for f and all directories below it.
-func (f *folder) every(test func(*folder) bool) bool {
+func (f *treeFolder) every(test func(*treeFolder) bool) bool {
 	for _, e := range f.entries.Scan {
 		if e.folder == nil {
 			break
@@ -100,12 +102,12 @@ func (f *folder) every(test func(*folder) bool) bool {
 	return test(f)
 }
 
-// removals has the entries that have left a table's tree, by path: "" is the table's directory, and "/country=SE" a
-// partition.
-type removals map[string]entry
+// removedEntries has the entries that have left a table's tree, by path: "" is the table's directory, and "/country=SE"
+// a partition.
+type removedEntries map[string]treeEntry
 
 // addMissing adds the entries at and below old that next lacks.
-func (r removals) addMissing(path string, old, next entry) {
+func (r removedEntries) addMissing(path string, old, next treeEntry) {
 	if !next.ok() || old.part != next.part {
 		r[path] = old
 	}

@@ -1,17 +1,3 @@
-// Package fuse mounts a cluster's tables as a read-only filesystem, so that any program that opens files can read them.
-//
-//	DIR/TABLE/KEY=VALUE/…/part-SEGMENT-HASH.parquet
-//	DIR/.csv/TABLE/…/part-….csv    the same rows as CSV; likewise .ndjson and .arrow
-//	DIR/.at/42/…                   all of these at an older version, or at a time
-//	DIR/.buckets/BUCKET/KEY        the objects of buckets
-//	DIR/.status                    the state of the mount, as JSON
-//
-// Each format has its own directory tree, with one file (a part) per segment and schema. A part never changes:
-// different rows or a different schema give it a new name. Package part computes its size and renders its bytes on
-// read; nothing is written to disk.
-//
-// The package reads tables through a Lake, such as a *client.Client. Only the drop box, package dropbox, writes to
-// them.
 package fuse
 
 import (

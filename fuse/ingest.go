@@ -8,7 +8,7 @@ import (
 
 // openDropBox opens the drop box of the mount at point. It returns nil if the
 // mount has none.
-func openDropBox(ctx context.Context, c *catalog, point string, opts Options) (*dropbox.Box, error) {
+func openDropBox(ctx context.Context, c *catalogCache, point string, opts Options) (*dropbox.Box, error) {
 	if opts.Ingest == nil {
 		return nil, nil
 	}

@@ -13,7 +13,7 @@ type keptListing struct {
 	mu      sync.Mutex
 	names   []string // nil: the kernel has none
 	since   time.Time
-	handles int // that use it
+	handles int // open directories that use the kernel's listing
 }
 
 // use reports whether a new handle with these names may use the kernel's cached listing; if so, the caller calls done
@@ -22,7 +22,7 @@ func (k *keptListing) use(names []string, now time.Time, forget func() bool) boo
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	same := slices.Equal(k.names, names)
-	// a new listing brings all attributes at once, before they expire one by one
+	// A new listing brings all attributes at once, before they expire one by one.
 	stale := now.Sub(k.since) >= partTimeout/2
 	if k.handles == 0 && (!same || stale) {
 		if k.names != nil && !forget() {

@@ -11,11 +11,11 @@ import (
 	"github.com/tarnlake/tarn/format/files/part"
 )
 
-// listing is the cluster's tables at a cursor. It is immutable, and shares unchanged entries with its predecessor.
-type listing struct {
+// tableListing is the cluster's tables at a cursor. It is immutable, and shares unchanged entries with its predecessor.
+type tableListing struct {
 	at        time.Time // when it was known to be current
 	cursor    wire.Cursor
-	committed time.Time                          // of the newest known commit
+	committed time.Time                          // time of the newest known commit
 	infos     btree.Map[string, *wire.TableInfo] // by directory; see dirOf
 	dirs      btree.Map[string, string]          // by table id
 
@@ -25,8 +25,8 @@ type listing struct {
 
 // apply returns the listing after some changes, and the former directories of the changed tables. Calls must not be
 // concurrent.
-func (l *listing) apply(changes wire.Changes, at time.Time) (next *listing, changed []string) {
-	next = &listing{at: at, cursor: changes.Cursor, revocations: l.revocations}
+func (l *tableListing) apply(changes wire.Changes, at time.Time) (next *tableListing, changed []string) {
+	next = &tableListing{at: at, cursor: changes.Cursor, revocations: l.revocations}
 	if changes.Reset {
 		changed = l.infos.Keys()
 	} else {
@@ -71,24 +71,24 @@ func dirOf(info *wire.TableInfo) string {
 }
 
 // has reports whether the listing has a table with a part.Generation.
-func (l *listing) has(id, generation string) bool {
+func (l *tableListing) has(id, generation string) bool {
 	dir, found := l.dirs.Get(id)
 	return found && part.Generation(l.Table(dir)) == generation
 }
 
 // Table returns the table in a directory, or nil.
-func (l *listing) Table(dir string) *wire.TableInfo {
+func (l *tableListing) Table(dir string) *wire.TableInfo {
 	info, _ := l.infos.Get(dir)
 	return info
 }
 
 // Dirs returns the sorted directory names of all tables.
-func (l *listing) Dirs() []string {
+func (l *tableListing) Dirs() []string {
 	return slices.DeleteFunc(l.infos.Keys(), func(dir string) bool { return strings.HasPrefix(dir, bucketsDir) })
 }
 
 // buckets returns the sorted names of all buckets.
-func (l *listing) buckets() (names []string) {
+func (l *tableListing) buckets() (names []string) {
 	l.infos.Ascend(bucketsDir, func(dir string, _ *wire.TableInfo) bool {
 		name, isBucket := strings.CutPrefix(dir, bucketsDir)
 		if isBucket {

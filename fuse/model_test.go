@@ -22,7 +22,7 @@ func TestCatalogFollowsChanges(t *testing.T) {
 	c := testnode.Start(t, daemon.Config{MergeTarget: 4 << 10}).Client
 
 	random := rand.New(rand.NewPCG(1, 2))
-	follower := newCatalog(t.Context(), c, 0, time.Now)
+	follower := newCatalogCache(t.Context(), c, 0, time.Now)
 	var before []string
 	for step := range 120 {
 		for range 1 + random.IntN(3) {
@@ -31,12 +31,12 @@ func TestCatalogFollowsChanges(t *testing.T) {
 
 		start, _ := c.Watch(t.Context(), wire.Cursor{})
 		got := allPaths(t, follower)
-		want := allPaths(t, newCatalog(t.Context(), c, 0, time.Now))
+		want := allPaths(t, newCatalogCache(t.Context(), c, 0, time.Now))
 		if merged, _ := c.Watch(t.Context(), start.Cursor); len(merged.Tables) == 0 && !slices.Equal(got, want) {
 			t.Fatalf("step %d: got %q; want %q", step, got, want)
 		}
 		for _, path := range before {
-			if !follower.remembered(path, strings.Split(path[1:], "/")).ok() {
+			if !follower.findCached(path, strings.Split(path[1:], "/")).ok() {
 				t.Fatalf("step %d: %s has no lease", step, path)
 			}
 		}
@@ -79,25 +79,25 @@ func changeRandomly(t *testing.T, c *client.Client, random *rand.Rand) {
 }
 
 // allPaths returns the sorted paths of all directories and parts.
-func allPaths(t *testing.T, c *catalog) []string {
+func allPaths(t *testing.T, c *catalogCache) []string {
 	l, err := c.list(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := removals{}
+	all := removedEntries{}
 	for _, dir := range l.Dirs() {
 		tb, err := c.table(t.Context(), dir)
 		if err != nil {
 			t.Fatal(err)
 		}
-		all.addMissing("/"+dir, entry{folder: tb.root}, entry{})
+		all.addMissing("/"+dir, treeEntry{folder: tb.root}, treeEntry{})
 	}
 	return slices.Sorted(maps.Keys(all))
 }
 
 func TestCommitSharesOtherPartitions(t *testing.T) {
 	l := shopLake()
-	c := newCatalog(t.Context(), l, 0, time.Now)
+	c := newCatalogCache(t.Context(), l, 0, time.Now)
 	before, _ := c.find(t.Context(), "/orders/country=SE")
 	segments := l.tables["orders"].segments
 	l.add("orders", 1, segments[len(segments)-1].Partition...)
@@ -107,7 +107,7 @@ func TestCommitSharesOtherPartitions(t *testing.T) {
 }
 
 func TestListingExchangesNames(t *testing.T) {
-	l, _ := new(listing).apply(
+	l, _ := new(tableListing).apply(
 		wire.Changes{Reset: true, Tables: []wire.TableInfo{{ID: "1", Name: "a"}, {ID: "2", Name: "b"}}}, epoch,
 	)
 	next, _ := l.apply(

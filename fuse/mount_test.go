@@ -657,7 +657,7 @@ func TestPartComesBack(t *testing.T) {
 func TestStatus(t *testing.T) {
 	l := shopLake()
 	dir := mountLake(t, l, Options{})
-	read := func() (s status) {
+	read := func() (s mountStatus) {
 		t.Helper()
 		text, err := os.ReadFile(filepath.Join(dir, statusName))
 		if err == nil {

@@ -41,7 +41,7 @@ func startOf(pid int) string {
 	}
 	// Fields follow the name in parentheses, which may hold anything.
 	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-	const start = 22 - 3 // of proc_pid_stat(5), which counts from 1; two are cut off
+	const start = 22 - 3 // field 22 of proc_pid_stat(5), which counts from 1; two are cut off
 	if len(fields) <= start || fields[0] == "Z" {
 		return ""
 	}
@@ -107,7 +107,7 @@ func mountAt(dir string) (point string, m mountEntry, found bool, err error) {
 	}
 
 	for _, follow := range []bool{false, true} {
-		point, err = resolve(dir, follow)
+		point, err = resolveLinks(dir, follow)
 		if err != nil {
 			return point, m, false, err
 		}
@@ -125,8 +125,8 @@ func mountAt(dir string) (point string, m mountEntry, found bool, err error) {
 	return point, m, found, nil
 }
 
-// resolve resolves the symbolic links in dir; in its last element only if follow is set.
-func resolve(dir string, follow bool) (string, error) {
+// resolveLinks resolves the symbolic links in dir; in its last element only if follow is set.
+func resolveLinks(dir string, follow bool) (string, error) {
 	abs, err := filepath.Abs(dir)
 	if err != nil {
 		return "", err
@@ -138,9 +138,9 @@ func resolve(dir string, follow bool) (string, error) {
 	return filepath.Join(parent, filepath.Base(abs)), err
 }
 
-// prepare readies a mount point: it creates dir if necessary, removes mounts left by dead processes, and checks that
-// dir is empty. It returns the path with symbolic links resolved.
-func prepare(dir string) (string, error) {
+// prepareMountPoint readies a mount point: it creates dir if necessary, removes mounts left by dead processes, and
+// checks that dir is empty. It returns the path with symbolic links resolved.
+func prepareMountPoint(dir string) (string, error) {
 	const stacked = 16 // limit for dead mounts in one directory
 	for range stacked {
 		point, m, found, err := mountAt(dir)

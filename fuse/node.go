@@ -22,41 +22,43 @@ type lakeFS struct {
 	lake     *failoverLake
 	life     context.Context // ends with the mount
 	past     pastViews
-	newest   *view
+	newest   *lakeView
 	opened   openedFiles
-	objects  atomic.Int64 // that are open
+	objects  atomic.Int64 // number of open objects
 	cache    *part.Cache
 	box      *dropbox.Box    // nil: the mount has no drop box
 	unsized  chan []partFile // to be measured in the background
-	threads  threads
-	counters counters
+	threads  threadCache
+	counters mountCounters
 	opts     Options
 	log      *slog.Logger
 	started  time.Time
 	owner    fuse.Owner
 
-	dirTimeout time.Duration
+	dirTimeout time.Duration // how long the kernel may cache a directory's name and attributes
 }
 
-// view is the mount's set of tables, either at their newest versions or at one past point (.at/POINT). It has one
+// lakeView is the mount's set of tables, either at their newest versions or at one past point (.at/POINT). It has one
 // directory tree per file format.
-type view struct {
+type lakeView struct {
 	*lakeFS
 	dir     string // "" or "/.at/POINT"
-	catalog *catalog
-	walks   *walks
+	catalog *catalogCache
+	walks   *walkTracker
 }
 
 // newView returns the directory trees for lake's tables, with listings cached for at most maxAge.
-func (m *lakeFS) newView(dir string, lake Lake, maxAge time.Duration) *view {
-	return &view{
-		lakeFS: m, dir: dir, catalog: newCatalog(m.life, lake, maxAge, time.Now),
-		walks: &walks{
+func (m *lakeFS) newView(dir string, lake Lake, maxAge time.Duration) *lakeView {
+	return &lakeView{
+		lakeFS:  m,
+		dir:     dir,
+		catalog: newCatalogCache(m.life, lake, maxAge, time.Now),
+		walks: &walkTracker{
 			pause:     m.dirTimeout,
 			now:       time.Now,
 			sleep:     time.Sleep,
 			hasExited: hasExited,
-			of:        map[place]*reader{},
+			byProcess: map[walkKey]*processWalks{},
 		},
 	}
 }
@@ -66,18 +68,18 @@ var hiddenTrees = map[string]part.Format{".arrow": part.Arrow, ".csv": part.CSV,
 
 func extension(f part.Format) string { return "." + string(f) }
 
-// stable derives an inode number from a name, so that it is the same at all times and in all mounts.
-func stable(mode uint32, name string) fs.StableAttr {
+// stableAttr derives an inode number from a name, so that it is the same at all times and in all mounts.
+func stableAttr(mode uint32, name string) fs.StableAttr {
 	h := xxh3.HashString128(name)
 	return fs.StableAttr{Mode: mode, Ino: h.Lo>>1 | 2, Gen: h.Hi} // never 0, 1 or the reserved top
 }
 
-func (v *view) stableDir(f part.Format, path string) fs.StableAttr {
-	return stable(syscall.S_IFDIR, v.dir+"\x00"+string(f)+"\x00"+path)
+func (v *lakeView) stableDir(f part.Format, path string) fs.StableAttr {
+	return stableAttr(syscall.S_IFDIR, v.dir+"\x00"+string(f)+"\x00"+path)
 }
 
-func (v *view) stablePart(f part.Format, p *tablePart) fs.StableAttr {
-	return stable(syscall.S_IFREG, v.dir+"\x00"+string(f)+"\x00"+p.identity)
+func (v *lakeView) stablePart(f part.Format, p *tablePart) fs.StableAttr {
+	return stableAttr(syscall.S_IFREG, v.dir+"\x00"+string(f)+"\x00"+p.identity)
 }
 
 // fail converts an error to an errno, and logs errors that the errno does not
@@ -100,21 +102,21 @@ func (m *lakeFS) attr(out *fuse.Attr, mode uint32, size int64, mtime time.Time) 
 	out.SetTimes(&mtime, &mtime, &mtime)
 }
 
-// node implements the operations common to all files and directories.
-type node struct {
+// baseNode implements the operations common to all files and directories.
+type baseNode struct {
 	fs.Inode
 	readOnly
 	m *lakeFS
 }
 
 var (
-	_ fs.NodeStatfser = (*node)(nil)
-	_ fs.NodeAccesser = (*node)(nil)
+	_ fs.NodeStatfser = (*baseNode)(nil)
+	_ fs.NodeAccesser = (*baseNode)(nil)
 )
 
 // Access allows everything except writing and executing files. The kernel keeps other users out, unless
 // Options.AllowOther is set.
-func (n *node) Access(_ context.Context, mask uint32) syscall.Errno {
+func (n *baseNode) Access(_ context.Context, mask uint32) syscall.Errno {
 	switch {
 	case mask&unix.W_OK != 0:
 		return syscall.EROFS
@@ -125,7 +127,7 @@ func (n *node) Access(_ context.Context, mask uint32) syscall.Errno {
 }
 
 // Statfs reports the total size of all tables, and no free space.
-func (n *node) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Errno {
+func (n *baseNode) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Errno {
 	const block = 4096
 	out.Bsize = block
 	out.Frsize = block
@@ -139,8 +141,8 @@ func (n *node) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Errno {
 
 // dirNode is the inode of a directory that lists tables, a table's directory, or a partition's directory.
 type dirNode struct {
-	node
-	view   *view
+	baseNode
+	view   *lakeView
 	format part.Format
 	path   string // below the root of the tree, "" or from "/"
 	kept   keptListing
@@ -151,8 +153,8 @@ var (
 	_ fs.NodeGetattrer = (*dirNode)(nil)
 )
 
-func (v *view) newDir(f part.Format, path string) *dirNode {
-	return &dirNode{node: node{m: v.lakeFS}, view: v, format: f, path: path}
+func (v *lakeView) newDir(f part.Format, path string) *dirNode {
+	return &dirNode{baseNode: baseNode{m: v.lakeFS}, view: v, format: f, path: path}
 }
 
 // isTop reports whether the directory is the mount root or a time travel root (.at/POINT). Only these contain .csv,
@@ -185,21 +187,21 @@ func (d *dirNode) lookupHidden(ctx context.Context, name string, out *fuse.Entry
 		return d.m.box.Root(ctx, &d.Inode, out)
 	case name == pastName && d.IsRoot():
 		d.m.attr(&out.Attr, 0o555, 0, d.m.started)
-		return d.NewInode(ctx, &pastNode{node{m: d.m}}, stable(syscall.S_IFDIR, name))
+		return d.NewInode(ctx, &pastNode{baseNode{m: d.m}}, stableAttr(syscall.S_IFDIR, name))
 	case name == bucketsName && d.IsRoot() && d.m.opts.Buckets != nil:
 		d.m.attr(&out.Attr, 0o555, 0, d.view.treeTime())
 		out.SetEntryTimeout(partTimeout)
-		return d.NewInode(ctx, &bucketsNode{node{m: d.m}}, stable(syscall.S_IFDIR, name))
+		return d.NewInode(ctx, &bucketsNode{baseNode{m: d.m}}, stableAttr(syscall.S_IFDIR, name))
 	case name == statusName && d.IsRoot():
 		d.m.attr(&out.Attr, 0o444, statusBytes, d.m.started)
-		return d.NewInode(ctx, &statusNode{node{m: d.m}}, stable(syscall.S_IFREG, name))
+		return d.NewInode(ctx, &statusNode{baseNode{m: d.m}}, stableAttr(syscall.S_IFREG, name))
 	}
 	return nil
 }
 
 // find resolves a name in the directory to a subdirectory or a data file. A file name must have the directory's format
 // extension.
-func (d *dirNode) find(ctx context.Context, name string) (entry, error) {
+func (d *dirNode) find(ctx context.Context, name string) (treeEntry, error) {
 	if base, ok := strings.CutSuffix(name, extension(d.format)); ok {
 		e, err := d.view.find(ctx, d.path+"/"+base)
 		if e.part != nil || (err != nil && err != syscall.ENOENT) {
@@ -208,13 +210,13 @@ func (d *dirNode) find(ctx context.Context, name string) (entry, error) {
 	}
 	e, err := d.view.find(ctx, d.path+"/"+name)
 	if err == nil && e.folder == nil {
-		return entry{}, syscall.ENOENT // a part without its extension
+		return treeEntry{}, syscall.ENOENT // a part without its extension
 	}
 	return e, err
 }
 
 // find returns the entry at a path in the newest snapshot, or in an older snapshot that a program may still use.
-func (v *view) find(ctx context.Context, path string) (entry, error) {
+func (v *lakeView) find(ctx context.Context, path string) (treeEntry, error) {
 	e, err := v.catalog.find(ctx, path)
 	if err == nil {
 		return e, nil
@@ -222,7 +224,7 @@ func (v *view) find(ctx context.Context, path string) (entry, error) {
 	if e := v.walks.find(path); e.ok() {
 		return e, nil
 	}
-	return entry{}, err
+	return treeEntry{}, err
 }
 
 func (d *dirNode) child(
@@ -247,7 +249,7 @@ func (m *lakeFS) attrTimeout(path string) time.Duration {
 }
 
 func (d *dirNode) partChild(ctx context.Context, p *tablePart, out *fuse.EntryOut) *fs.Inode {
-	n := &partNode{node{m: d.m}, partFile{d.view, p, d.format}}
+	n := &partNode{baseNode{m: d.m}, partFile{d.view, p, d.format}}
 	if n.fill(ctx, &out.Attr) {
 		out.SetEntryTimeout(partTimeout)
 		out.SetAttrTimeout(partTimeout)
@@ -282,4 +284,4 @@ func (d *dirNode) mtime(ctx context.Context) (time.Time, error) {
 
 // treeTime returns the modification time for top-level directories: the newest known commit of any table. It does not
 // contact the cluster, so the mount root is always accessible.
-func (v *view) treeTime() time.Time { return cmp.Or(v.catalog.latest().committed, v.started) }
+func (v *lakeView) treeTime() time.Time { return cmp.Or(v.catalog.latest().committed, v.started) }

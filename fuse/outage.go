@@ -18,7 +18,7 @@ const unavailable = "unavailable"
 //
 // The part cannot be opened. DuckDB and ClickHouse silently skip a directory that cannot be listed, but they report a
 // file that cannot be opened.
-func newOutage(info wire.TableInfo, old *table, cause error) *table {
+func newOutage(info wire.TableInfo, old *tableSnapshot, cause error) *tableSnapshot {
 	keys := part.NewPartitions(info)
 	p := unavailablePart(info, len(keys), cause)
 	p.dirs = keys.Dirs(p.segment.Partition)
@@ -30,10 +30,10 @@ func newOutage(info wire.TableInfo, old *table, cause error) *table {
 
 	root := edit.finish(info.Committed)
 	root.setCause(cause)
-	return &table{info: info, root: root}
+	return &tableSnapshot{info: info, root: root}
 }
 
-func (f *folder) setCause(cause error) {
+func (f *treeFolder) setCause(cause error) {
 	f.cause = cause
 	for _, e := range f.entries.Scan {
 		if e.folder != nil {
@@ -59,14 +59,14 @@ func unavailablePart(info wire.TableInfo, keys int, cause error) *tablePart {
 }
 
 // withOnly copies f's directory tree, with the placeholder file p as the only file in each partition.
-func (f *folder) withOnly(p *tablePart) *folder {
-	same := &folder{mtime: f.mtime}
+func (f *treeFolder) withOnly(p *tablePart) *treeFolder {
+	same := &treeFolder{mtime: f.mtime}
 	if f.hasParts() {
-		same.entries.Set(p.name, entry{part: p})
+		same.entries.Set(p.name, treeEntry{part: p})
 		return same
 	}
 	for name, e := range f.entries.Scan {
-		same.entries.Set(name, entry{folder: e.folder.withOnly(p)})
+		same.entries.Set(name, treeEntry{folder: e.folder.withOnly(p)})
 	}
 	return same
 }

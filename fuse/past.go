@@ -28,7 +28,7 @@ import (
 const pastName = ".at"
 
 // pastNode is the inode of the time travel directory, .at.
-type pastNode struct{ node }
+type pastNode struct{ baseNode }
 
 var (
 	_ fs.NodeLookuper  = (*pastNode)(nil)
@@ -46,12 +46,11 @@ func (n *pastNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) 
 
 	child := n.GetChild(name)
 	if child == nil {
-		// refresh this many times less often than the newest versions, because only retention changes the past
+		// The past is refreshed this many times less often than the present, because only retention changes it.
 		const slower = 10
-		var v *view
-		v = n.m.newView(
-			"/"+pastName+"/"+name, pastLake{n.m.lake, at, func() { n.m.past.use(v) }}, slower*n.m.dirTimeout,
-		)
+		var v *lakeView
+		lake := pastLake{Lake: n.m.lake, at: at, used: func() { n.m.past.use(v) }}
+		v = n.m.newView("/"+pastName+"/"+name, lake, slower*n.m.dirTimeout)
 		child = n.NewInode(ctx, v.newDir(part.Parquet, ""), v.stableDir(part.Parquet, ""))
 	}
 	n.m.attr(&out.Attr, 0o555, 0, child.Operations().(*dirNode).view.treeTime())
@@ -83,17 +82,18 @@ func parsePoint(name string, now time.Time) (at expr.At, ok bool) {
 // safe for concurrent use.
 type pastViews struct {
 	mu     sync.Mutex
-	loaded []*view // views that may hold snapshots, most recently used last
+	loaded []*lakeView // views that may hold snapshots, most recently used last
 }
 
 const loadedViews = 8
 
 // use marks a time travel directory as recently used. The least recently used directory drops its snapshots, and
 // reloads them on demand.
-func (p *pastViews) use(v *view) {
+func (p *pastViews) use(v *lakeView) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.loaded = append(slices.DeleteFunc(p.loaded, func(other *view) bool { return other == v }), v)
+	p.loaded = slices.DeleteFunc(p.loaded, func(other *lakeView) bool { return other == v })
+	p.loaded = append(p.loaded, v)
 	if len(p.loaded) > loadedViews {
 		p.loaded[0].catalog.clear()
 		p.loaded[0].walks.clear()
@@ -131,6 +131,7 @@ func (l pastLake) Watch(ctx context.Context, _ wire.Cursor) (wire.Changes, error
 		if info.Version < l.at.Version || wire.IsOfBucket(info.Name, info.Options) {
 			continue
 		}
+		existedAtTime := l.at.Version == 0 && !l.at.Time.Before(info.Created)
 		old, err := l.Table(ctx, info.Name, l.at)
 		switch {
 		case err == nil:
@@ -138,7 +139,7 @@ func (l pastLake) Watch(ctx context.Context, _ wire.Cursor) (wire.Changes, error
 			old.Restriction = info.Restriction
 			old.LastPurge = info.LastPurge
 			then = append(then, old)
-		case fault.IsCode(err, fault.VersionNotFound) && l.at.Version == 0 && !l.at.Time.Before(info.Created):
+		case fault.IsCode(err, fault.VersionNotFound) && existedAtTime:
 			then = append(then, wire.TableInfo{
 				Name:        info.Name,
 				ID:          info.ID,

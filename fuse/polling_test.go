@@ -59,7 +59,7 @@ func TestGlobAfterPolling(t *testing.T) {
 			t.Run(fmt.Sprint(c.before, " to ", c.after, g), func(t *testing.T) {
 				h, at := newHike(t)
 				h.newest = editFiles(nil, "", c.before)
-				list := func(dir string) *folder { // with equal intervals, isPoll cannot recognize the glob
+				list := func(dir string) *treeFolder { // with equal intervals, isPoll cannot recognize the glob
 					f, leave := h.open(dir)
 					leave()
 					at.advance(h.walks.pause / 100)
@@ -123,11 +123,11 @@ func TestReadingAfterPolling(t *testing.T) {
 
 // globWith takes subdirectories from a directory's first listing and files from its last listing. It ignores errors, as
 // DuckDB does.
-func globWith(list func(dir string) *folder, dir string, listings int) (files []string) {
-	first := cmp.Or(list(dir), &folder{})
+func globWith(list func(dir string) *treeFolder, dir string, listings int) (files []string) {
+	first := cmp.Or(list(dir), &treeFolder{})
 	last := first
 	if listings > 1 {
-		last = cmp.Or(list(dir), &folder{})
+		last = cmp.Or(list(dir), &treeFolder{})
 	}
 	for name, e := range last.entries.Scan {
 		if e.part != nil {
@@ -143,7 +143,7 @@ func globWith(list func(dir string) *folder, dir string, listings int) (files []
 }
 
 // editFiles commits the difference between two space-separated lists of paths.
-func editFiles(root *folder, before, after string) *folder {
+func editFiles(root *treeFolder, before, after string) *treeFolder {
 	edit := editTree(root)
 	apply := func(paths, except string, change func(*tablePart)) {
 		for path := range strings.FieldsSeq(paths) {

@@ -77,7 +77,7 @@ func TestQueryBesidePartitionQueries(t *testing.T) {
 	h.walks.sleep(0)
 
 	h.newest = editFiles(nil, "", strings.ReplaceAll(strings.Join(files, " "), "/1", "/2"))
-	f, _, err := h.walks.list(t.Context(), h.at, 3, "", func() (*folder, error) { return h.newest, nil })
+	f, _, err := h.walks.list(t.Context(), h.at, 3, "", func() (*treeFolder, error) { return h.newest, nil })
 	if err != nil || f != h.newest || next < 10 {
 		t.Errorf("got %v after %d partitions; want a wait, and then the newest snapshot", err, next)
 	}
@@ -92,9 +92,9 @@ const poolVersions = 80
 // listingPool is a thread pool that lists a table with one commit a second. It needs the clock of synctest.
 type listingPool struct {
 	t        *testing.T
-	walks    *walks
+	walks    *walkTracker
 	begun    time.Time
-	versions []*folder
+	versions []*treeFolder
 	tasks    chan func(thread int)
 }
 
@@ -126,8 +126,8 @@ func (p *listingPool) start(seed uint64, threads int) {
 
 func (p *listingPool) version() int { return int(time.Since(p.begun) / time.Second) }
 
-func (p *listingPool) list(thread int, dir string) *folder {
-	f, _, err := p.walks.list(p.t.Context(), place{}, thread, dir, func() (*folder, error) {
+func (p *listingPool) list(thread int, dir string) *treeFolder {
+	f, _, err := p.walks.list(p.t.Context(), walkKey{}, thread, dir, func() (*treeFolder, error) {
 		return p.versions[p.version()], nil
 	})
 	if err != nil {

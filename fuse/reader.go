@@ -8,37 +8,41 @@ import (
 	"time"
 )
 
-// reader assigns a process's listings of one table to its traversals. FUSE identifies the calling thread but not its
-// query. Most programs traverse in one thread, so a listing continues the thread's own traversal if possible, and
+// processWalks assigns a process's listings of one table to its traversals. FUSE identifies the calling thread but not
+// its query. Most programs traverse in one thread, so a listing continues the thread's own traversal if possible, and
 // otherwise helps another thread.
-type reader struct {
-	walks  []*walk        // that helpers may join, newest first
-	traces map[int]*trace // by thread
+type processWalks struct {
+	walks  []*pinnedWalk        // the walks that helpers may join, newest first
+	traces map[int]*threadTrace // by thread
 
 	helpedAt time.Time // the last listing by a helper
 	directAt time.Time // the last query that began below the table's directory
 }
 
-// maxWalks limits reader.walks.
+// maxWalks limits processWalks.walks.
 const maxWalks = 64
 
-// opendir is a thread's request to list a directory.
-type opendir struct {
+// listRequest is a thread's request to list a directory.
+type listRequest struct {
 	thread int
-	dir    string  // relative to the table's directory, as in removals
-	newest *folder // the table's directory in the newest snapshot; nil: not loaded
+	dir    string      // relative to the table's directory, as in removedEntries
+	newest *treeFolder // the table's directory in the newest snapshot; nil: not loaded
 	now    time.Time
-	pause  time.Duration // see walks.pause
+	pause  time.Duration // see walkTracker.pause
 
 	arrived time.Time // before any wait
 }
 
 // list returns the directory, and the walk that has served it, if any. It changes nothing and fails if it needs
 // req.newest, or must wait.
-func (r *reader) list(req opendir) (f *folder, k *walk, ok bool) {
+func (r *processWalks) list(req listRequest) (f *treeFolder, k *pinnedWalk, ok bool) {
 	own := r.traces[req.thread]
 	k, isOwn := r.assign(own, req)
-	if (req.newest == nil && (k == nil || k.isIdle(req))) || (k == nil && r.mustWait(own, req)) {
+	needsNewest := k == nil || k.isIdle(req)
+	if needsNewest && req.newest == nil {
+		return nil, nil, false
+	}
+	if k == nil && r.mustWait(own, req) {
 		return nil, nil, false
 	}
 
@@ -61,7 +65,7 @@ func (r *reader) list(req opendir) (f *folder, k *walk, ok bool) {
 	case isOwn:
 		own.add(req, snapshot, k)
 	case f.subdirectories() > 0 && req.thread != unknownThread:
-		r.traces[req.thread] = newTrace(k, own, req)
+		r.traces[req.thread] = newThreadTrace(k, own, req)
 	case f != nil:
 		delete(r.traces, req.thread)
 	}
@@ -70,15 +74,15 @@ func (r *reader) list(req opendir) (f *folder, k *walk, ok bool) {
 
 // beginQuery records a listing that no walk covers. Idle walks accept no more helpers, because the process would go
 // back in time.
-func (r *reader) beginQuery(req opendir) {
-	r.walks = slices.DeleteFunc(r.walks, func(k *walk) bool { return k.isIdle(req) })
+func (r *processWalks) beginQuery(req listRequest) {
+	r.walks = slices.DeleteFunc(r.walks, func(k *pinnedWalk) bool { return k.isIdle(req) })
 	if req.dir != "" {
 		r.directAt = req.now
 	}
 }
 
 // serve records a listing in a walk, and returns the walk's snapshot.
-func (r *reader) serve(k *walk, req opendir) *folder {
+func (r *processWalks) serve(k *pinnedWalk, req listRequest) *treeFolder {
 	if k.isIdle(req) {
 		k.advance(req)
 	}
@@ -91,7 +95,7 @@ func (r *reader) serve(k *walk, req opendir) *folder {
 
 // help records a helper's listing in a walk. It may belong to any running walk with that snapshot, so none of these
 // becomes idle.
-func (r *reader) help(k *walk, req opendir) {
+func (r *processWalks) help(k *pinnedWalk, req listRequest) {
 	r.helpedAt = req.now
 	for _, other := range r.walks {
 		if other.snapshot == k.snapshot && other.pending > 0 && !other.isIdle(req) {
@@ -102,7 +106,7 @@ func (r *reader) help(k *walk, req opendir) {
 }
 
 // assign returns the walk that serves a listing, or nil, and whether the listing continues the thread's own trace.
-func (r *reader) assign(own *trace, req opendir) (_ *walk, isOwn bool) {
+func (r *processWalks) assign(own *threadTrace, req listRequest) (_ *pinnedWalk, isOwn bool) {
 	if own == nil {
 		return r.helpedWalk(req), false
 	}
@@ -115,17 +119,17 @@ func (r *reader) assign(own *trace, req opendir) (_ *walk, isOwn bool) {
 		return k, own.expects(req.dir) && k.snapshot == own.walk.snapshot
 	}
 	if isOwn {
-		return own.pinnedWalk(req), true
+		return own.walkFor(req), true
 	}
 	return nil, false
 }
 
 // laterWalk returns a traversal that has moved to this thread, although the listing also fits the thread's own trace.
-func (r *reader) laterWalk(own *trace, req opendir) *walk {
+func (r *processWalks) laterWalk(own *threadTrace, req listRequest) *pinnedWalk {
 	if own.isDoubled && own.walk.owner == req.thread && (own.isRepeat(req) || len(own.listed) > 2) {
 		return nil
 	}
-	return r.find(func(k *walk) bool {
+	return r.find(func(k *pinnedWalk) bool {
 		return k != own.walk && !k.isIdle(req) && k.lacks(req) && r.hasMoved(k, own, req)
 	})
 }
@@ -133,7 +137,7 @@ func (r *reader) laterWalk(own *trace, req opendir) *walk {
 // hasMoved reports whether a walk takes precedence over a thread's trace. A helper's trace ends with its snapshot. An
 // owner's trace ends when helpers have continued it, as with goroutines. Queries of single partitions look like
 // helpers, so after such a query they must have completed it, and the later walk must have reached the directory.
-func (r *reader) hasMoved(k *walk, own *trace, req opendir) bool {
+func (r *processWalks) hasMoved(k *pinnedWalk, own *threadTrace, req listRequest) bool {
 	if own.walk.owner != req.thread {
 		return req.dir == own.start || k.begun.After(own.listedAt)
 	}
@@ -147,62 +151,76 @@ func (r *reader) hasMoved(k *walk, own *trace, req opendir) bool {
 }
 
 // helpedWalk returns the walk that a thread helps with a listing, or nil. A helper may list a directory twice.
-func (r *reader) helpedWalk(req opendir) *walk {
-	if k := r.find(func(k *walk) bool { return k.lacks(req) }); k != nil {
+func (r *processWalks) helpedWalk(req listRequest) *pinnedWalk {
+	if k := r.find(func(k *pinnedWalk) bool { return k.lacks(req) }); k != nil {
 		return k
 	}
-	return r.find(func(k *walk) bool {
+	return r.find(func(k *pinnedWalk) bool {
 		return k.hasHelpers && k.served[req.dir].toHelpers < 2 && !k.isIdle(req) && k.contains(req)
 	})
 }
 
 // mustWait reports whether a listing starts a traversal while helpers may still serve an older snapshot. A helper's
 // listing could belong to either traversal, so the older traversal must end first.
-func (r *reader) mustWait(own *trace, req opendir) bool {
-	if req.newest.at(req.dir).subdirectories() == 0 || (own != nil && own.keepsSnapshot(req)) || r.mayBePair(req) {
+func (r *processWalks) mustWait(own *threadTrace, req listRequest) bool {
+	if req.newest.at(req.dir).subdirectories() == 0 {
 		return false
 	}
-	k := r.find(func(k *walk) bool { return k.isRunning(req) && r.expectsHelpers(k, req) })
-	return k != nil && k.snapshot != req.newest && !k.takenAt.After(req.arrived) &&
-		req.now.Sub(req.arrived) < maxWait(k)
+	isRepeat := (own != nil && own.keepsSnapshot(req)) || r.mayBePair(req)
+	if isRepeat {
+		return false
+	}
+
+	k := r.find(func(k *pinnedWalk) bool { return k.isRunning(req) && r.expectsHelpers(k, req) })
+	if k == nil {
+		return false
+	}
+	hasOlderSnapshot := k.snapshot != req.newest && !k.takenAt.After(req.arrived)
+	return hasOlderSnapshot && req.now.Sub(req.arrived) < maxWait(k)
 }
 
 // maxWait returns the timeout for waiting on a walk. It exceeds a query engine's listing time, so later listings count
 // as single-partition queries.
-func maxWait(k *walk) time.Duration {
+func maxWait(k *pinnedWalk) time.Duration {
 	return shortWalkLife + time.Duration(len(k.served)+k.pending)*10*time.Millisecond
 }
 
 // expectsHelpers reports whether the process uses helpers, and the walk began or had a helper recently. It is false
 // during a long os.walk.
-func (r *reader) expectsHelpers(k *walk, req opendir) bool {
-	return req.now.Sub(r.helpedAt) < walkLife && req.now.Sub(later(k.begun, r.helpedAt)) < 4*req.pause
+func (r *processWalks) expectsHelpers(k *pinnedWalk, req listRequest) bool {
+	usesHelpers := req.now.Sub(r.helpedAt) < walkLife
+	isRecent := req.now.Sub(later(k.begun, r.helpedAt)) < 4*req.pause
+	return usesHelpers && isRecent
 }
 
 // mayBePair reports whether an unknown thread may be repeating its listing, as DuckDB does, just after the
 // subdirectories have changed. It has no trace that could detect the change.
-func (r *reader) mayBePair(req opendir) bool {
+func (r *processWalks) mayBePair(req listRequest) bool {
 	k := r.sharedWalk(req)
-	return req.thread == unknownThread && k != nil && req.now.Sub(k.begun) < req.pause/20 &&
-		!k.snapshot.at(req.dir).hasSameNames(req.newest.at(req.dir))
+	if req.thread != unknownThread || k == nil {
+		return false
+	}
+	hasJustBegun := req.now.Sub(k.begun) < req.pause/20
+	return hasJustBegun && !k.snapshot.at(req.dir).hasSameNames(req.newest.at(req.dir))
 }
 
 // sharedWalk returns a running walk whose snapshot still counts as the newest, or nil.
-func (r *reader) sharedWalk(req opendir) *walk {
-	return r.find(func(k *walk) bool { return k.isRunning(req) && req.now.Sub(k.takenAt) < req.pause })
+func (r *processWalks) sharedWalk(req listRequest) *pinnedWalk {
+	return r.find(func(k *pinnedWalk) bool { return k.isRunning(req) && req.now.Sub(k.takenAt) < req.pause })
 }
 
 // startWalk begins a traversal. own is the thread's previous traversal, or nil.
-func (r *reader) startWalk(own *trace, req opendir) *walk {
+func (r *processWalks) startWalk(own *threadTrace, req listRequest) *pinnedWalk {
 	shared := r.sharedWalk(req)
 	if own != nil && own.keepsSnapshot(req) {
 		shared = cmp.Or(own.subtree, own.walk)
 	} else if shared != nil && shared.snapshot == req.newest {
 		shared = nil
 	}
-	k := newWalk(req, req.newest, req.now)
+
+	k := newPinnedWalk(req, req.newest, req.now)
 	if shared != nil && shared.snapshot.at(req.dir).subdirectories() > 0 && !shared.snapshot.isRevokedBy(req.newest) {
-		k = newWalk(req, shared.snapshot, shared.takenAt)
+		k = newPinnedWalk(req, shared.snapshot, shared.takenAt)
 	}
 	r.admit(k)
 	return k
@@ -210,11 +228,15 @@ func (r *reader) startWalk(own *trace, req opendir) *walk {
 
 // admit lets helpers join a walk, unless a newer snapshot has replaced the walk's. Walks with other snapshots go on
 // without helpers.
-func (r *reader) admit(k *walk) {
-	if r.find(func(other *walk) bool { return other.snapshot != k.snapshot && other.takenAt.After(k.takenAt) }) != nil {
+func (r *processWalks) admit(k *pinnedWalk) {
+	hasNewerSnapshot := func(other *pinnedWalk) bool {
+		return other.snapshot != k.snapshot && other.takenAt.After(k.takenAt)
+	}
+	if slices.ContainsFunc(r.walks, hasNewerSnapshot) {
 		return
 	}
-	r.walks = slices.DeleteFunc(r.walks, func(old *walk) bool {
+
+	r.walks = slices.DeleteFunc(r.walks, func(old *pinnedWalk) bool {
 		isPoll := old.owner == k.owner && r.helpedAt.Before(old.begun) && len(old.served) == 1
 		return isPoll || old.snapshot != k.snapshot
 	})
@@ -224,7 +246,7 @@ func (r *reader) admit(k *walk) {
 // openFile reports whether a thread may open a data file. After a traversal with mixed listings, each thread fails
 // once, because engines open files in worker threads. That ends when the traversal's own thread fails, exits or begins
 // another query.
-func (r *reader) openFile(thread int, p *tablePart, now time.Time) (allowed bool) {
+func (r *processWalks) openFile(thread int, p *tablePart, now time.Time) (allowed bool) {
 	dir := "/" + strings.Join(p.dirs, "/")
 	for k := range r.allWalks {
 		k.openFile(dir, p, now)
@@ -243,21 +265,24 @@ func (r *reader) openFile(thread int, p *tablePart, now time.Time) (allowed bool
 	return allowed
 }
 
-// expire drops expired walks and traces, and reports whether the reader is empty. An unfinished trace lasts as long as
+// expire drops expired walks and traces, and reports whether none is left. An unfinished trace lasts as long as
 // its thread.
-func (r *reader) expire(now time.Time, hasExited func(thread int) bool) bool {
-	r.walks = slices.DeleteFunc(r.walks, func(k *walk) bool { return k.hasExpired(now) })
-	maps.DeleteFunc(r.traces, func(thread int, t *trace) bool {
+func (r *processWalks) expire(now time.Time, hasExited func(thread int) bool) bool {
+	r.walks = slices.DeleteFunc(r.walks, func(k *pinnedWalk) bool { return k.hasExpired(now) })
+	maps.DeleteFunc(r.traces, func(thread int, t *threadTrace) bool {
 		isUnreported := t.isMixed && len(t.failed) == 0
 		hasEnded := hasExited(thread)
 		isOld := t.walk.hasExpired(now) && now.Sub(t.listedAt) >= lease
-		return (isOld && (hasEnded || !t.mayResume())) || (hasEnded && !isUnreported)
+		if hasEnded {
+			return isOld || !isUnreported
+		}
+		return isOld && !t.mayResume()
 	})
 	return len(r.walks)+len(r.traces) == 0
 }
 
 // allWalks yields each walk at least once.
-func (r *reader) allWalks(yield func(*walk) bool) {
+func (r *processWalks) allWalks(yield func(*pinnedWalk) bool) {
 	for _, k := range r.walks {
 		if !yield(k) {
 			return
@@ -270,7 +295,7 @@ func (r *reader) allWalks(yield func(*walk) bool) {
 	}
 }
 
-func (r *reader) find(test func(*walk) bool) *walk {
+func (r *processWalks) find(test func(*pinnedWalk) bool) *pinnedWalk {
 	if i := slices.IndexFunc(r.walks, test); i >= 0 {
 		return r.walks[i]
 	}

@@ -260,7 +260,7 @@ func (w workload) run(t *testing.T, seed uint64) (failures int) {
 func stepwiseGlob(t *testing.T, h *hike, start string, listings int) func() ([]string, bool) {
 	next, stop := iter.Pull(func(yield func([]string) bool) {
 		isStarted := false
-		yield(append([]string{}, globWith(func(dir string) *folder {
+		yield(append([]string{}, globWith(func(dir string) *treeFolder {
 			if isStarted && !yield(nil) {
 				return nil
 			}
@@ -290,7 +290,7 @@ func (v *randomVersions) has(dir string, files []string) bool {
 	})
 }
 
-func (v *randomVersions) commit(root *folder) *folder {
+func (v *randomVersions) commit(root *treeFolder) *treeFolder {
 	before := ""
 	if len(v.all) > 0 {
 		before = v.all[len(v.all)-1]

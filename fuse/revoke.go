@@ -1,7 +1,6 @@
 package fuse
 
 import (
-	"cmp"
 	"context"
 	"sync"
 	"syscall"
@@ -17,25 +16,27 @@ import (
 // reveal hidden tables.
 
 // check rejects a part that the mount's user may no longer read.
-func (l *listing) check(p *tablePart) error { return l.checkTable(p.table, p.tableID, p.generation) }
+func (l *tableListing) check(p *tablePart) error {
+	return l.checkTable(p.table, p.tableID, p.generation)
+}
 
 // checkTable rejects the files of a table or bucket that were listed before a purge, or under a restriction that no
 // longer holds.
-func (l *listing) checkTable(name, id, generation string) error {
-	if l.refusal == nil && l.has(id, generation) {
-		return nil
+func (l *tableListing) checkTable(name, id, generation string) error {
+	if l.refusal != nil {
+		return l.refusal
 	}
-	return cmp.Or[error](
-		l.refusal,
-		fault.Errorf(fault.VersionNotFound,
+	if !l.has(id, generation) {
+		return fault.Errorf(fault.VersionNotFound,
 			"table %q was dropped or purged, or its privileges, policies or masks have changed", name).
-			WithHint("list the table again"),
-	)
+			WithHint("list the table again")
+	}
+	return nil
 }
 
 // suspendIfStale rejects all parts until the next refresh, if an outage has lasted for maxOutage. The listing keeps its
 // tables, because engines would take an empty directory for an empty table.
-func (c *catalog) suspendIfStale(old *listing, cause error) {
+func (c *catalogCache) suspendIfStale(old *tableListing, cause error) {
 	if old.refusal != nil || c.now().Sub(old.at) < maxOutage {
 		return
 	}
@@ -50,7 +51,7 @@ func (c *catalog) suspendIfStale(old *listing, cause error) {
 
 // checkOpen is like check, but refreshes the listing before it rejects a part, because the part may be newer than the
 // listing.
-func (c *catalog) checkOpen(ctx context.Context, p *tablePart) error {
+func (c *catalogCache) checkOpen(ctx context.Context, p *tablePart) error {
 	if c.latest().check(p) == nil {
 		return nil
 	}
@@ -64,21 +65,21 @@ func (c *catalog) checkOpen(ctx context.Context, p *tablePart) error {
 // openedFiles is the set of data files of which the kernel may have pages. It is safe for concurrent use.
 type openedFiles struct{ nodes sync.Map }
 
-// revocable is a member of openedFiles.
-type revocable interface {
-	checkIn(*listing) error
+// revocableNode is a member of openedFiles.
+type revocableNode interface {
+	checkIn(*tableListing) error
 	NotifyContent(off, size int64) syscall.Errno
 }
 
-func (n *partNode) checkIn(l *listing) error { return l.check(n.part) }
+func (n *partNode) checkIn(l *tableListing) error { return l.check(n.part) }
 
 // OnForget is called when the kernel has dropped the inode and its pages.
 func (n *partNode) OnForget() { n.m.opened.nodes.Delete(n) }
 
 // invalidate drops the kernel's pages of the files that a listing rejects, also from memory mappings.
-func (o *openedFiles) invalidate(l *listing) {
+func (o *openedFiles) invalidate(l *tableListing) {
 	for key := range o.nodes.Range {
-		if n := key.(revocable); n.checkIn(l) != nil {
+		if n := key.(revocableNode); n.checkIn(l) != nil {
 			n.NotifyContent(0, 0) // it fails only if the kernel no longer has the inode
 		}
 	}

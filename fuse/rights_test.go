@@ -30,8 +30,10 @@ func mountAsUser(t *testing.T) (dir string, admin *client.Client, run func(scrip
 			}
 		}
 	}
-	run(`CREATE TABLE t (id BIGINT, country VARCHAR, email VARCHAR) PARTITION BY (country); ALTER TABLE t ALTER email SET TAG pii;
-		INSERT INTO t VALUES (1, 'DE', 'secret1'), (2, 'secret', 'secret2'), (3, 'DE', 'secret3'); CREATE USER bob; GRANT SELECT ON t TO bob`)
+	run(`CREATE TABLE t (id BIGINT, country VARCHAR, email VARCHAR) PARTITION BY (country);
+		ALTER TABLE t ALTER email SET TAG pii;
+		INSERT INTO t VALUES (1, 'DE', 'secret1'), (2, 'secret', 'secret2'), (3, 'DE', 'secret3');
+		CREATE USER bob; GRANT SELECT ON t TO bob`)
 	token := kit.Must(client.Call(
 		t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: "laptop", Role: "bob"},
 	))

@@ -30,9 +30,9 @@ type Server struct {
 	ending sync.Once
 	gone   chan struct{} // closed when everything has ended
 
-	mu        sync.Mutex
+	mu        sync.Mutex // held for the whole of Unmount; guards the fields below
 	unmounted bool
-	err       error // of Unmount
+	err       error // the result of Unmount
 }
 
 // Mount mounts the tables of lake at dir until Unmount is called, ctx is done,
@@ -84,7 +84,7 @@ func mount(ctx, life context.Context, dir string, lake Lake, opts Options) (*Ser
 		return nil, err
 	}
 
-	point, err := prepare(dir)
+	point, err := prepareMountPoint(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -154,13 +154,14 @@ func mountOptions(opts Options, source string) *fs.Options {
 	o.FsName = source
 	o.Name = fsType
 	o.AllowOther = opts.AllowOther
-	// also limits reads, their buffers and the read-ahead window; Linux reads two windows ahead
+	// MaxWrite also limits reads, their buffers and the read-ahead window. Linux reads two windows ahead.
 	o.MaxWrite = part.ColumnGap / 2
 	o.MaxBackground = 64
 	o.MaxInflightRequestBytes = 64 << 20
 	o.ExplicitDataCacheControl = true // contents never change, so a read needs no fresh attributes
 	o.DisableSplice = true            // slower than a plain copy for random reads
 	o.MountOptions.Logger = o.Logger
+
 	writable := opts.writable || opts.Ingest != nil
 	if os.Geteuid() == 0 {
 		o.DirectMountStrict = true

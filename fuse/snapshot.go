@@ -39,11 +39,11 @@ type tablePart struct {
 // path returns the part's path in its table's directory.
 func (p *tablePart) path() []string { return append(slices.Clip(p.dirs), p.name) }
 
-// table is one table snapshot as a directory tree of partitions and data files. It is immutable.
-type table struct {
+// tableSnapshot is one table snapshot as a directory tree of partitions and data files. It is immutable.
+type tableSnapshot struct {
 	info   wire.TableInfo
 	cursor wire.TableCursor
-	root   *folder // nil: the table is not loaded
+	root   *treeFolder // nil: the table is not loaded
 	keys   part.Partitions
 	namer  part.Namer
 	files  func(part.Format) (*part.Files, error)
@@ -51,7 +51,7 @@ type table struct {
 
 // apply returns the snapshot after some changes, and the entries that they have removed. Unchanged parts are shared,
 // even after a reset.
-func (t *table) apply(changes wire.TableChanges) (*table, removals, error) {
+func (t *tableSnapshot) apply(changes wire.TableChanges) (*tableSnapshot, removedEntries, error) {
 	next, err := t.successor(changes)
 	if err != nil {
 		return nil, nil, err
@@ -74,7 +74,7 @@ func (t *table) apply(changes wire.TableChanges) (*table, removals, error) {
 }
 
 // successor returns the snapshot of changes, with the tree to which they apply.
-func (t *table) successor(changes wire.TableChanges) (_ *table, err error) {
+func (t *tableSnapshot) successor(changes wire.TableChanges) (_ *tableSnapshot, err error) {
 	info := changes.Table
 	for _, seg := range changes.Added {
 		if len(seg.Partition) != len(info.PartitionBy) {
@@ -86,32 +86,35 @@ func (t *table) successor(changes wire.TableChanges) (_ *table, err error) {
 
 	next := *t
 	if changes.Reset {
-		next = table{keys: part.NewPartitions(info), files: part.FilesOf(info.Schema)}
+		next = tableSnapshot{keys: part.NewPartitions(info), files: part.FilesOf(info.Schema)}
 		next.namer, err = part.NewNamer(info)
+		if err != nil {
+			return nil, err
+		}
 	}
 	next.info = info
 	next.cursor = changes.Cursor
-	return &next, err
+	return &next, nil
 }
 
 // missingIn returns the entries that another snapshot lacks. It visits the whole tree.
-func (t *table) missingIn(other *table) removals {
-	missing := removals{}
+func (t *tableSnapshot) missingIn(other *tableSnapshot) removedEntries {
+	missing := removedEntries{}
 	if t.root != nil {
-		missing.addMissing("", entry{folder: t.root}, entry{folder: other.root})
+		missing.addMissing("", treeEntry{folder: t.root}, treeEntry{folder: other.root})
 	}
 	return missing
 }
 
 // same returns the snapshot's part with the identity of p, or nil.
-func (t *table) same(p *tablePart) *tablePart {
+func (t *tableSnapshot) same(p *tablePart) *tablePart {
 	if own := t.root.find(p.path()).part; own != nil && own.identity == p.identity {
 		return own
 	}
 	return nil
 }
 
-func (t *table) newPart(seg wire.Segment) *tablePart {
+func (t *tableSnapshot) newPart(seg wire.Segment) *tablePart {
 	info := &t.info
 	name, key := t.namer.Name(seg)
 	p := &tablePart{
@@ -129,8 +132,8 @@ func (t *table) newPart(seg wire.Segment) *tablePart {
 	}
 	p.version.Store(info.Version)
 	if len(seg.Archived) > 0 {
-		p.cause = fault.Errorf(fault.Archived, "the rows are archived in vault %s",
-			strings.Join(seg.Archived, " and ")).
+		vaults := strings.Join(seg.Archived, " and ")
+		p.cause = fault.Errorf(fault.Archived, "the rows are archived in vault %s", vaults).
 			WithHint("tarn tier restore %s --for 7d", info.Name)
 	}
 	return p

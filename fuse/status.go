@@ -24,47 +24,53 @@ const (
 	statusBytes = 12 << 10
 )
 
-// status is the content of the mount's .status file.
-type status struct {
-	Cluster     string    `json:"cluster"` // "ok", or why the tables cannot be listed
-	Tables      int       `json:"tables"`
-	Listed      time.Time `json:"listed"` // when a node last sent the list of tables
-	Process     int       `json:"pid"`
-	Started     time.Time `json:"started"`
-	MemoryBytes int64     `json:"memory_bytes"`
-	MemoryLimit int64     `json:"memory_limit"`
-	ReadBytes   int64     `json:"read_bytes"`
-	Failures    int64     `json:"failures"`
-	LastFailure *failure  `json:"last_failure,omitempty"`
+// mountStatus is the content of the mount's .status file.
+type mountStatus struct {
+	Cluster     string           `json:"cluster"` // "ok", or why the tables cannot be listed
+	Tables      int              `json:"tables"`
+	Listed      time.Time        `json:"listed"` // when a node last sent the list of tables
+	Process     int              `json:"pid"`
+	Started     time.Time        `json:"started"`
+	MemoryBytes int64            `json:"memory_bytes"`
+	MemoryLimit int64            `json:"memory_limit"`
+	ReadBytes   int64            `json:"read_bytes"`
+	Failures    int64            `json:"failures"`
+	LastFailure *failedOperation `json:"last_failure,omitempty"`
 
 	Ingest *dropbox.Stats `json:"ingest,omitempty"`
 }
 
-// failure describes a failed filesystem operation, for the .status file.
-type failure struct {
+// failedOperation describes a failed filesystem operation, for the .status file.
+type failedOperation struct {
 	At        time.Time `json:"at"`
 	Operation string    `json:"operation"`
 	Path      string    `json:"path"`
 	Error     string    `json:"error"`
 }
 
-// counters are the mount's statistics. They are safe for concurrent use.
-type counters struct {
+// mountCounters are the mount's statistics. They are safe for concurrent use.
+type mountCounters struct {
 	bytes    atomic.Int64
 	failures atomic.Int64
-	last     atomic.Pointer[failure]
+	last     atomic.Pointer[failedOperation]
 }
 
-func (c *counters) fail(op, path string, err error) {
+func (c *mountCounters) fail(op, path string, err error) {
 	c.failures.Add(1)
-	c.last.Store(&failure{time.Now().UTC(), op, brief(path), brief(err.Error())})
+	c.last.Store(&failedOperation{
+		At:        time.Now().UTC(),
+		Operation: op,
+		Path:      truncateForStatus(path),
+		Error:     truncateForStatus(err.Error()),
+	})
 }
 
-// brief truncates a text for the fixed-size .status file: five such texts fit, even at six JSON bytes per character.
-func brief(text string) string { return fmt.Sprintf("%.300s", text) }
+// truncateForStatus truncates a text for the fixed-size .status file: five such texts fit, even at six JSON bytes per
+// character.
+func truncateForStatus(text string) string { return fmt.Sprintf("%.300s", text) }
 
-func (m *lakeFS) status(ctx context.Context) status {
-	s := status{
+func (m *lakeFS) status(ctx context.Context) mountStatus {
+	s := mountStatus{
 		Cluster:     "ok",
 		Process:     os.Getpid(),
 		Started:     m.started.UTC(),
@@ -75,12 +81,12 @@ func (m *lakeFS) status(ctx context.Context) status {
 		LastFailure: m.counters.last.Load(),
 	}
 	if _, err := m.newest.catalog.list(ctx); err != nil {
-		s.Cluster = brief(err.Error())
+		s.Cluster = truncateForStatus(err.Error())
 	}
 	if m.box != nil {
 		s.Ingest = new(m.box.Stats())
-		s.Ingest.LastError = brief(s.Ingest.LastError)
-		s.Ingest.Spool = brief(s.Ingest.Spool)
+		s.Ingest.LastError = truncateForStatus(s.Ingest.LastError)
+		s.Ingest.Spool = truncateForStatus(s.Ingest.Spool)
 	}
 
 	l := m.newest.catalog.latest()
@@ -90,7 +96,7 @@ func (m *lakeFS) status(ctx context.Context) status {
 }
 
 // statusNode is the inode of the .status file.
-type statusNode struct{ node }
+type statusNode struct{ baseNode }
 
 var (
 	_ fs.NodeOpener    = (*statusNode)(nil)
@@ -106,7 +112,7 @@ func (n *statusNode) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrO
 
 // Open renders the mount's current status as JSON, which stays fixed while the file is open.
 func (n *statusNode) Open(ctx context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
-	if writes(flags) {
+	if opensForWriting(flags) {
 		return nil, 0, syscall.EROFS
 	}
 	text, err := json.MarshalIndent(n.m.status(ctx), "", "  ")

@@ -6,19 +6,19 @@ import (
 	"time"
 )
 
-// trace records one thread's listings in its current traversal. When the thread has listed every directory, the trace
-// checks that the listed files match one snapshot:
+// threadTrace records one thread's listings in its current traversal. When the thread has listed every directory, the
+// trace checks that the listed files match one snapshot:
 //
 //	version 1    t/a/1  t/b/1    the thread lists t and t/a, and pauses until its walk has expired
 //	version 2    t/a/2  t/b/2    it lists t/b, and so has the files t/a/1 and t/b/2
-type trace struct {
-	walk    *walk
-	subtree *walk // of the current subdirectory, after the trace has lost walk; it may be a new query
+type threadTrace struct {
+	walk    *pinnedWalk
+	subtree *pinnedWalk // pins the current subdirectory after the trace has lost walk; it may be a new query
 	start   string
-	listed  map[string]*folder // by directory; nil: the directory no longer existed
-	skipped map[string]bool    // listed without their parents, as for t/*/month=3/*.parquet
-	pending int                // subdirectories of listed directories that have not been listed
-	sources []*folder          // the snapshots of the listings
+	listed  map[string]*treeFolder // by directory; nil: the directory no longer existed
+	skipped map[string]bool        // listed without their parents, as for t/*/month=3/*.parquet
+	pending int                    // subdirectories of listed directories that have not been listed
+	sources []*treeFolder          // the snapshots of the listings
 
 	last      string // the directory of the last listing
 	listedAt  time.Time
@@ -26,21 +26,21 @@ type trace struct {
 	isDoubled bool // the thread lists each directory twice, as DuckDB does: first for subdirectories and then for files
 
 	// Each listing of start begins a new trace, whether it is a poll or the second of a pair.
-	rounds   int       // consecutive listings of start with one snapshot
-	begun    time.Time // the first of these listings
-	oldStart *folder   // the preceding listing of start, while the traversal may be using its names
+	rounds   int         // consecutive listings of start with one snapshot
+	begun    time.Time   // the first of these listings
+	oldStart *treeFolder // the preceding listing of start, while the traversal may be using its names
 
 	isUnpinned bool  // a listing has not had the walk's snapshot
 	isMixed    bool  // complete, and matches no snapshot
 	failed     []int // the threads whose open it has failed
 }
 
-// newTrace begins a traversal in a walk. previous is the thread's previous trace, or nil.
-func newTrace(k *walk, previous *trace, req opendir) *trace {
-	t := &trace{
+// newThreadTrace begins a traversal in a walk. previous is the thread's previous trace, or nil.
+func newThreadTrace(k *pinnedWalk, previous *threadTrace, req listRequest) *threadTrace {
+	t := &threadTrace{
 		walk:    k,
 		start:   req.dir,
-		listed:  map[string]*folder{},
+		listed:  map[string]*treeFolder{},
 		skipped: map[string]bool{},
 		pending: 1,
 		rounds:  1,
@@ -50,13 +50,15 @@ func newTrace(k *walk, previous *trace, req opendir) *trace {
 	t.last = req.dir
 	t.listedAt = req.now
 
-	switch {
-	case previous == nil || previous.last != req.dir || previous.listed[req.dir] == nil:
-	case previous.keepsSnapshot(req):
+	repeatsStart := previous != nil && previous.last == req.dir && previous.listed[req.dir] != nil
+	if !repeatsStart {
+		return t
+	}
+	if previous.keepsSnapshot(req) {
 		t.rounds = previous.rounds + 1
 		t.begun = previous.begun
 		t.isDoubled = t.rounds == 2
-	default:
+	} else {
 		t.oldStart = previous.listed[req.dir]
 		t.sources = append(t.sources, previous.walk.snapshot)
 	}
@@ -65,37 +67,46 @@ func newTrace(k *walk, previous *trace, req opendir) *trace {
 
 // keepsSnapshot reports whether a listing seems to be the second of a pair, and not part of a polling loop, which must
 // see new partitions. The second listing of a pair usually follows much sooner than the mean polling interval.
-func (t *trace) keepsSnapshot(req opendir) bool {
+func (t *threadTrace) keepsSnapshot(req listRequest) bool {
 	interval := req.now.Sub(t.listedAt)
 	elapsed := req.now.Sub(t.begun)
 	isPoll := t.rounds > 1 && elapsed >= req.pause && interval >= elapsed/time.Duration(2*t.rounds-1)
-	return req.dir == t.last && interval < req.pause && elapsed < shortWalkLife && !isPoll &&
-		!t.isFinishedByHelpers(req)
+	isPromptRepeat := req.dir == t.last && interval < req.pause && elapsed < shortWalkLife
+	return isPromptRepeat && !isPoll && !t.isFinishedByHelpers(req)
 }
 
 // isFinishedByHelpers reports whether another listing of start follows a query in a thread pool. That query may have
 // pruned partitions. If the listing is the second of a pair after all, the newest snapshot is harmless as long as it
 // has the same names.
-func (t *trace) isFinishedByHelpers(req opendir) bool {
+func (t *threadTrace) isFinishedByHelpers(req listRequest) bool {
 	k := t.walk
-	return t.start == k.start &&
-		(k.pending == 0 || (!k.helpedAt.Before(t.listedAt) && t.listed[t.start].hasSameNames(req.newest.at(t.start))))
+	if t.start != k.start {
+		return false
+	}
+	if k.pending == 0 {
+		return true
+	}
+	wasHelpedSince := !k.helpedAt.Before(t.listedAt)
+	return wasHelpedSince && t.listed[t.start].hasSameNames(req.newest.at(t.start))
 }
 
 // mayResume reports whether the thread alone can still complete the traversal.
-func (t *trace) mayResume() bool { return t.pending > 0 && t.walk.pending > 0 }
+func (t *threadTrace) mayResume() bool { return t.pending > 0 && t.walk.pending > 0 }
 
 // isRepeat reports whether a listing is the second of a pair below start.
-func (t *trace) isRepeat(req opendir) bool {
-	return t.mayRepeat && req.dir == t.last &&
-		(t.isDoubled || t.pending > 0 || t.oldStart != nil || req.now.Sub(t.listedAt) < req.pause)
+func (t *threadTrace) isRepeat(req listRequest) bool {
+	if !t.mayRepeat || req.dir != t.last {
+		return false
+	}
+	return t.isDoubled || t.pending > 0 || t.oldStart != nil || req.now.Sub(t.listedAt) < req.pause
 }
 
-// pinnedWalk returns the walk for a listing of the traversal, or nil. A late repetition is probably a new query.
-func (t *trace) pinnedWalk(req opendir) *walk {
+// walkFor returns the walk for a listing of the traversal, or nil. A late repetition is probably a new query.
+func (t *threadTrace) walkFor(req listRequest) *pinnedWalk {
 	isLate := t.isRepeat(req) && !t.isDoubled && req.now.Sub(t.listedAt) >= req.pause
 	switch k := t.subtree; {
 	case isLate:
+		return nil
 	case !t.isUnpinned && !t.walk.hasExpired(req.now):
 		return t.walk
 	case k != nil && (k.contains(req) || (req.dir == k.start && !k.isIdle(req))):
@@ -105,7 +116,7 @@ func (t *trace) pinnedWalk(req opendir) *walk {
 }
 
 // expects reports whether the traversal has yet to list a directory.
-func (t *trace) expects(dir string) bool {
+func (t *threadTrace) expects(dir string) bool {
 	if _, isListed := t.listed[dir]; isListed || !strings.HasPrefix(dir, t.start+"/") {
 		return false
 	}
@@ -117,7 +128,7 @@ func (t *trace) expects(dir string) bool {
 }
 
 // contains reports whether a directory is an entry in the listing of its parent.
-func (t *trace) contains(dir string) bool {
+func (t *threadTrace) contains(dir string) bool {
 	parent, name := splitDir(dir)
 	return t.listed[parent] != nil && t.listed[parent].get(name).ok()
 }
@@ -128,7 +139,7 @@ func splitDir(dir string) (parent, name string) {
 }
 
 // add records a listing that isRepeat or expects has accepted. k has served it, or is nil.
-func (t *trace) add(req opendir, snapshot *folder, k *walk) {
+func (t *threadTrace) add(req listRequest, snapshot *treeFolder, k *pinnedWalk) {
 	t.isUnpinned = k == nil || k == t.subtree
 	if !t.isUnpinned {
 		t.walk = k // a later walk may have moved to the thread
@@ -136,6 +147,7 @@ func (t *trace) add(req opendir, snapshot *folder, k *walk) {
 	if t.subtree != nil && t.subtree.snapshot != snapshot { // the thread must not go back in time
 		t.subtree = nil
 	}
+
 	isRepeat := t.isRepeat(req)
 	t.isDoubled = isRepeat || (t.isDoubled && !t.mayRepeat)
 	t.mayRepeat = !isRepeat
@@ -148,13 +160,17 @@ func (t *trace) add(req opendir, snapshot *folder, k *walk) {
 	}
 
 	t.store(req.dir, snapshot)
-	isComplete := t.pending == 0 ||
-		(isRepeat && t.oldStart != nil && t.pending+t.oldStart.subdirectories() == t.listed[t.start].subdirectories())
+	isComplete := t.pending == 0
+	if !isComplete && isRepeat && t.oldStart != nil {
+		// The thread may be following the older listing of start, which lacks the new subdirectories.
+		added := t.listed[t.start].subdirectories() - t.oldStart.subdirectories()
+		isComplete = t.pending == added
+	}
 	t.isMixed = isComplete && len(t.sources) > 1 && !slices.ContainsFunc(t.sources, t.matches)
 }
 
 // resolveStart chooses between the two listings of start, if a subdirectory exists in only one listing.
-func (t *trace) resolveStart(dir string) {
+func (t *threadTrace) resolveStart(dir string) {
 	parent, name := splitDir(dir)
 	if t.oldStart == nil || parent != t.start || t.oldStart.get(name).ok() == t.contains(dir) {
 		return
@@ -167,7 +183,7 @@ func (t *trace) resolveStart(dir string) {
 }
 
 // store keeps the subdirectories of a directory's first listing, and the files of its last listing.
-func (t *trace) store(dir string, snapshot *folder) {
+func (t *threadTrace) store(dir string, snapshot *treeFolder) {
 	f := snapshot.at(dir)
 	switch old, isListed := t.listed[dir]; {
 	case !isListed:
@@ -182,7 +198,7 @@ func (t *trace) store(dir string, snapshot *folder) {
 }
 
 // matches reports whether the listed files are exactly the files of a snapshot.
-func (t *trace) matches(snapshot *folder) bool {
+func (t *threadTrace) matches(snapshot *treeFolder) bool {
 	partitions := 0
 	for dir, f := range t.listed {
 		if f == nil || !f.hasParts() {
@@ -195,7 +211,7 @@ func (t *trace) matches(snapshot *folder) bool {
 	}
 
 	start := snapshot.at(t.start)
-	return start == nil || start.every(func(f *folder) bool {
+	return start == nil || start.every(func(f *treeFolder) bool {
 		if f.hasParts() {
 			partitions--
 		}

@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// walk is the pinned snapshot of one traversal. Its owner is the thread that listed the start directory, and helpers
-// are all other threads.
-type walk struct {
-	snapshot *folder   // the table's directory
-	takenAt  time.Time // when snapshot was the newest
+// pinnedWalk is the pinned snapshot of one traversal. Its owner is the thread that listed the start directory, and
+// helpers are all other threads.
+type pinnedWalk struct {
+	snapshot *treeFolder // the table's directory
+	takenAt  time.Time   // when snapshot was the newest
 	owner    int
 	start    string
 
@@ -29,8 +29,8 @@ type walk struct {
 }
 
 type servedListing struct {
-	folder    *folder
-	toHelpers int
+	folder    *treeFolder
+	toHelpers int // how often helpers have listed the directory
 }
 
 const (
@@ -45,15 +45,22 @@ const (
 	descentTime = time.Second
 )
 
-func newWalk(req opendir, snapshot *folder, takenAt time.Time) *walk {
-	return &walk{
-		snapshot: snapshot, takenAt: takenAt, owner: req.thread, start: req.dir, begun: req.now, active: req.now,
-		served: map[string]servedListing{}, early: map[string]int{}, opened: map[*tablePart]bool{},
+func newPinnedWalk(req listRequest, snapshot *treeFolder, takenAt time.Time) *pinnedWalk {
+	return &pinnedWalk{
+		snapshot: snapshot,
+		takenAt:  takenAt,
+		owner:    req.thread,
+		start:    req.dir,
+		served:   map[string]servedListing{},
+		early:    map[string]int{},
+		opened:   map[*tablePart]bool{},
+		begun:    req.now,
+		active:   req.now,
 	}
 }
 
 // serve records a listing.
-func (k *walk) serve(req opendir) {
+func (k *pinnedWalk) serve(req listRequest) {
 	l, isServed := k.served[req.dir]
 	l.folder = k.snapshot.at(req.dir)
 	if !isServed && l.folder != nil {
@@ -61,7 +68,9 @@ func (k *walk) serve(req opendir) {
 	}
 
 	hasFiles := l.folder != nil && l.folder.hasParts()
-	k.isLasting = k.isLasting || (hasFiles && req.thread == k.owner && req.now.Sub(k.begun) < descentTime)
+	if hasFiles && req.thread == k.owner && req.now.Sub(k.begun) < descentTime {
+		k.isLasting = true
+	}
 	if k.isHelper(req.thread) {
 		l.toHelpers++
 		k.hasHelpers = true
@@ -71,7 +80,7 @@ func (k *walk) serve(req opendir) {
 }
 
 // countPending updates pending for a directory's first listing, in constant time.
-func (k *walk) countPending(dir string, f *folder) {
+func (k *pinnedWalk) countPending(dir string, f *treeFolder) {
 	k.pending += f.subdirectories() - k.early[dir]
 	if dir == k.start {
 		return
@@ -83,10 +92,10 @@ func (k *walk) countPending(dir string, f *folder) {
 	}
 }
 
-func (k *walk) isHelper(thread int) bool { return thread != k.owner || thread == unknownThread }
+func (k *pinnedWalk) isHelper(thread int) bool { return thread != k.owner || thread == unknownThread }
 
 // advance moves the walk to the newest snapshot, if all served listings are also listings of that snapshot.
-func (k *walk) advance(req opendir) {
+func (k *pinnedWalk) advance(req listRequest) {
 	if req.newest.cause != nil || req.newest == k.snapshot {
 		return
 	}
@@ -100,18 +109,18 @@ func (k *walk) advance(req opendir) {
 }
 
 // contains reports whether the walk is still pinned, and has a directory below its start.
-func (k *walk) contains(req opendir) bool {
+func (k *pinnedWalk) contains(req listRequest) bool {
 	return strings.HasPrefix(req.dir, k.start+"/") && k.snapshot.at(req.dir) != nil && !k.hasExpired(req.now)
 }
 
 // lacks reports whether the walk contains a directory that it has not served.
-func (k *walk) lacks(req opendir) bool {
+func (k *pinnedWalk) lacks(req listRequest) bool {
 	_, isServed := k.served[req.dir]
 	return !isServed && k.contains(req)
 }
 
 // isNext reports whether a directory is the first subdirectory of its parent that the walk has not served.
-func (k *walk) isNext(dir string) bool {
+func (k *pinnedWalk) isNext(dir string) bool {
 	parent, _ := splitDir(dir)
 	if f := k.served[parent].folder; f != nil {
 		for name := range f.entries.Scan {
@@ -125,23 +134,24 @@ func (k *walk) isNext(dir string) bool {
 
 // isRunning reports whether the walk can expect more listings. A walk with helpers has no known end, because some of
 // their listings may have been independent queries.
-func (k *walk) isRunning(req opendir) bool {
+func (k *pinnedWalk) isRunning(req listRequest) bool {
 	return !k.isIdle(req) && k.snapshot.cause == nil && (k.pending > 0 || k.hasHelpers)
 }
 
 // openFile keeps the walk alive for a program that reads each partition before it lists the next, such as cp -r. Only
 // the first open of a file is progress.
-func (k *walk) openFile(dir string, p *tablePart, now time.Time) {
+func (k *pinnedWalk) openFile(dir string, p *tablePart, now time.Time) {
 	f := k.served[dir].folder
-	if f != nil && k.pending > 0 && f.get(p.name).ok() && !k.opened[p] && !k.hasExpired(now) {
+	isFirstOpen := f != nil && f.get(p.name).ok() && !k.opened[p]
+	if isFirstOpen && k.pending > 0 && !k.hasExpired(now) {
 		k.opened[p] = true
 		k.read = now
 	}
 }
 
-func (k *walk) isIdle(req opendir) bool { return req.now.Sub(k.active) >= req.pause }
+func (k *pinnedWalk) isIdle(req listRequest) bool { return req.now.Sub(k.active) >= req.pause }
 
-func (k *walk) hasExpired(now time.Time) bool {
+func (k *pinnedWalk) hasExpired(now time.Time) bool {
 	idle := now.Sub(later(k.active, k.read))
 	switch {
 	case k.snapshot.cause != nil: // the outage may be over

@@ -11,14 +11,14 @@ import (
 // listing has: the name of the folder's only part.
 type hike struct {
 	t      *testing.T
-	walks  *walks
-	at     place
+	walks  *walkTracker
+	at     walkKey
 	thread int
-	newest *folder
+	newest *treeFolder
 }
 
 // treeAt is the tree of a table with two partitions at a version.
-func treeAt(version string) *folder {
+func treeAt(version string) *treeFolder {
 	edit := editTree(nil)
 	for _, name := range []string{"a", "b"} {
 		edit.add(&tablePart{dirs: []string{name}, name: version})
@@ -33,13 +33,13 @@ func (h *hike) list(name string) (version string) {
 	return versionOf(f)
 }
 
-func (h *hike) open(name string) (*folder, func()) {
+func (h *hike) open(name string) (*treeFolder, func()) {
 	f, hold, _ := h.walks.list(
 		h.t.Context(),
 		h.at,
 		h.thread,
 		strings.TrimSuffix("/"+name, "/"),
-		func() (*folder, error) { return h.newest, nil },
+		func() (*treeFolder, error) { return h.newest, nil },
 	)
 	if hold == nil {
 		return f, func() {}
@@ -48,9 +48,9 @@ func (h *hike) open(name string) (*folder, func()) {
 }
 
 // pinned returns the snapshot of the newest walk.
-func (h *hike) pinned() *folder { return h.walks.of[h.at].walks[0].snapshot }
+func (h *hike) pinned() *treeFolder { return h.walks.byProcess[h.at].walks[0].snapshot }
 
-func versionOf(f *folder) string {
+func versionOf(f *treeFolder) string {
 	if sub := f.get("a").folder; sub != nil {
 		f = sub
 	}
@@ -71,14 +71,14 @@ func (h *hike) want(names, versions string) {
 
 func newHike(t *testing.T) (*hike, *clock) {
 	at := &clock{now: epoch}
-	w := &walks{
+	w := &walkTracker{
 		pause:     time.Second,
 		now:       at.Now,
 		sleep:     at.advance,
 		hasExited: func(int) bool { return false },
-		of:        map[place]*reader{},
+		byProcess: map[walkKey]*processWalks{},
 	}
-	return &hike{t: t, walks: w, at: place{process: 1, table: "t"}, thread: 1, newest: treeAt("1")}, at
+	return &hike{t: t, walks: w, at: walkKey{process: 1, table: "t"}, thread: 1, newest: treeAt("1")}, at
 }
 
 // TestWalkSeesOneVersion: commits do not show while a process goes through a
@@ -130,7 +130,7 @@ func TestOpenDirectoriesKeepAWalk(t *testing.T) {
 	leave() // the kernel reports closing as well
 	at.advance(time.Second)
 	h.want("/", "2")
-	if n := len(h.walks.of); n != 1 {
+	if n := len(h.walks.byProcess); n != 1 {
 		t.Errorf("%d walks are kept; want 1", n)
 	}
 
@@ -138,7 +138,7 @@ func TestOpenDirectoriesKeepAWalk(t *testing.T) {
 	at.advance(lease)
 	h.at.process = 9
 	h.want("/", "2")
-	if n := len(h.walks.of); n != 1 {
+	if n := len(h.walks.byProcess); n != 1 {
 		t.Errorf("%d walks are kept after a pause; want the new one", n)
 	}
 }
@@ -154,7 +154,7 @@ func TestThreadGroup(t *testing.T) {
 // TestUnreadDirectoryKeepsNoWalk opens a table's directory as for openat or flock.
 func TestUnreadDirectoryKeepsNoWalk(t *testing.T) {
 	h, at := newHike(t)
-	h.walks.tryList(h.at, opendir{thread: h.thread, newest: h.newest})
+	h.walks.tryList(h.at, listRequest{thread: h.thread, newest: h.newest})
 	h.newest = treeAt("2")
 	at.advance(h.walks.pause)
 	h.want("/ a b", "2 2 2")
@@ -194,7 +194,7 @@ func TestExitedProcessesAreForgotten(t *testing.T) {
 	at.advance(time.Second)
 	h.at.process = 2
 	h.want("/", "1")
-	if n := len(h.walks.of); n != 1 {
+	if n := len(h.walks.byProcess); n != 1 {
 		t.Errorf("%d processes are kept; want 1", n)
 	}
 }

@@ -15,7 +15,7 @@ var xattrs = []struct {
 	{"user.tarn.table", func(p *tablePart) string { return p.table }},
 	{"user.tarn.segment", func(p *tablePart) string { return p.segment.ID }},
 	{"user.tarn.rows", func(p *tablePart) string { return strconv.FormatInt(p.segment.Rows, 10) }},
-	// version that added the segment
+	// This is the version that added the segment.
 	{"user.tarn.version", func(p *tablePart) string { return strconv.FormatInt(p.segment.Added, 10) }},
 	{"user.tarn.checksum", func(p *tablePart) string { return p.segment.Hash }}, // hash of the segment file
 }
@@ -31,7 +31,7 @@ func (n *partNode) Getxattr(_ context.Context, name string, dest []byte) (uint32
 }
 
 // Getxattr finds nothing, because only data files have extended attributes.
-func (*node) Getxattr(_ context.Context, name string, _ []byte) (uint32, syscall.Errno) {
+func (*baseNode) Getxattr(_ context.Context, name string, _ []byte) (uint32, syscall.Errno) {
 	return noXattr(name)
 }
 

@@ -1,16 +1,3 @@
-// Package dropbox is the writable directory of a mount. A file that a program
-// writes to .ingest/TABLE/ is loaded into that table, once and in one commit.
-//
-//	.ingest/orders/may.csv             being written, waiting, or rejected
-//	.ingest/orders/may.csv.done        the receipt of a loaded file
-//	.ingest/orders/may.csv.rejected    the reasons why it was not loaded
-//
-// The files are kept in the spool, a local directory that outlives the mount.
-// The name of a file is the idempotency key of its load, so every attempt can
-// be repeated. docs/guides/drop-box.md has the rules for users.
-//
-// The drop box depends on FLUSH requests. No file of the same mount may answer
-// one with ENOSYS, because the kernel then sends none for any file.
 package dropbox
 
 import (
@@ -94,7 +81,7 @@ const (
 type Box struct {
 	lake    Lake
 	opts    Options
-	spool   *spool
+	spool   *spoolDir
 	owner   uint32 // user id
 	opened  time.Time
 	stop    context.CancelFunc
@@ -102,10 +89,10 @@ type Box struct {
 
 	mu      sync.Mutex // also guards all folders, files and handles
 	ready   *sync.Cond // signals a new file in queue, or closed
-	queue   list.List  // of *file, whose delay is over
-	folders map[string]*folder
-	files   int    // in all folders
-	lastID  uint64 // of files
+	queue   list.List  // the *spooledFile values whose delay is over
+	folders map[string]*tableFolder
+	files   int    // number of files in all folders
+	lastID  uint64 // the id of the newest file
 	stats   Stats
 	closed  bool
 }
@@ -141,7 +128,7 @@ func Open(ctx context.Context, lake Lake, opts Options) (*Box, error) {
 		spool:   spool,
 		owner:   uint32(os.Geteuid()),
 		opened:  time.Now(),
-		folders: map[string]*folder{},
+		folders: map[string]*tableFolder{},
 	}
 	b.ready = sync.NewCond(&b.mu)
 	b.stats.Spool = spool.dir
@@ -153,7 +140,7 @@ func Open(ctx context.Context, lake Lake, opts Options) (*Box, error) {
 	life, stop := context.WithCancel(context.WithoutCancel(ctx))
 	b.stop = stop
 	for range loaders {
-		b.workers.Go(func() { b.work(life) })
+		b.workers.Go(func() { b.runLoader(life) })
 	}
 	b.workers.Go(func() { b.expireReceipts(life) })
 	return b, nil
@@ -186,7 +173,7 @@ func (b *Box) Close() {
 
 // noteError logs an error about a file, and keeps it for Stats. The caller
 // holds b.mu.
-func (b *Box) noteError(what string, f *file, err error) {
+func (b *Box) noteError(what string, f *spooledFile, err error) {
 	path := f.folder.name + "/" + f.name
 	cause := fault.FromError(err).Message
 	b.stats.LastError = path + ": " + what + ": " + cause

@@ -273,7 +273,7 @@ func TestOtherUser(t *testing.T) {
 		"echo 1 >> /proc/self/fd/3", "touch -c /proc/self/fd/3",
 	} {
 		out, err := x.command(
-			"setpriv --reuid 65534 --regid 65534 --clear-groups sh -c " + quote(script) + " 3< a.tmp",
+			"setpriv --reuid 65534 --regid 65534 --clear-groups sh -c " + shellQuote(script) + " 3< a.tmp",
 		).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), "Permission denied") {
 			t.Errorf("%s: %v, %s; want Permission denied", script, err, out)
@@ -300,10 +300,10 @@ func TestSpoolOfEachMount(t *testing.T) {
 // TestSpoolThatOthersCanWrite: files that another user has put into the spool would be loaded with the mount's token.
 func TestSpoolThatOthersCanWrite(t *testing.T) {
 	x := start(t, never)
-	for want, prepare := range map[string]func(*spool) error{
-		"other users can write": func(s *spool) error { return os.Chmod(filepath.Dir(filepath.Dir(s.dir)), 0o777) },
-		"belongs to user 54321": func(s *spool) error { return os.Chown(s.tablesDir(), 54321, -1) },
-		"is a symbolic link": func(s *spool) error {
+	for want, prepare := range map[string]func(*spoolDir) error{
+		"other users can write": func(s *spoolDir) error { return os.Chmod(filepath.Dir(filepath.Dir(s.dir)), 0o777) },
+		"belongs to user 54321": func(s *spoolDir) error { return os.Chown(s.tablesDir(), 54321, -1) },
+		"is a symbolic link": func(s *spoolDir) error {
 			return os.Symlink("/etc", filepath.Join(s.tablesDir(), "orders"))
 		},
 	} {

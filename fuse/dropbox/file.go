@@ -8,42 +8,43 @@ import (
 	"time"
 )
 
-// file is a user's data file, spooled until it is loaded. The callers of its methods hold the box's mutex.
+// spooledFile is a user's data file, spooled until it is loaded. The callers of its methods hold the box's mutex.
 //
 //	incomplete --close--> complete --load--> removed, with NAME.done
 //	    |                    |
 //	    +---> rejected <-----+               with NAME.rejected
 //
 // A write makes any file incomplete again.
-type file struct {
-	folder  *folder
+type spooledFile struct {
+	folder  *tableFolder
 	id      uint64
 	name    string
-	mark    mark
+	mark    fileMark
 	removed bool
 
-	writers map[*handle]bool // handles that are open for writing
-	changed bool             // by these writers
-	changes int              // counts writes, to notice one during an fsync
-	damage  string           // why the contents may be truncated; "": no known reason
+	writers map[*fileHandle]bool // handles that are open for writing
+	changed bool                 // the current writers have changed the file
+	changes int                  // counts writes, to notice one during an fsync
+	damage  string               // why the contents may be truncated; "": no known reason
 
 	timer    *time.Timer   // runs during the delay
 	queued   *list.Element // in the queue of the box
 	loading  bool          // a loader owns the file; nothing else changes it
 	failures int           // failed attempts in a row
-	first    *attempt      // nil: no rows were sent yet
+	first    *loadAttempt  // nil: no rows were sent yet
 }
 
-func (f *file) path() string { return f.folder.path(f.name) }
+func (f *spooledFile) path() string { return f.folder.path(f.name) }
 
 // busy reports whether the file has been accepted for loading. Its name and contents must then stay fixed, because its
 // rows may already be in the table, and the spool may hold their only copy while the cluster is down.
-func (f *file) busy() bool {
-	return f.loading || f.first != nil || (f.mark == complete && (f.queued != nil || f.failures > 0))
+func (f *spooledFile) busy() bool {
+	isWaiting := f.mark == complete && (f.queued != nil || f.failures > 0)
+	return f.loading || f.first != nil || isWaiting
 }
 
 // setMark sets the file's state (incomplete, complete or rejected), which is durable after the next fsync.
-func (f *file) setMark(m mark) error {
+func (f *spooledFile) setMark(m fileMark) error {
 	if !f.removed {
 		if err := os.Chmod(f.path(), fs.FileMode(m)); err != nil {
 			return err
@@ -55,7 +56,7 @@ func (f *file) setMark(m mark) error {
 
 // beginChange durably marks a spooled file as incomplete before a write, so that a half-written file is not loaded
 // after a crash.
-func (f *file) beginChange() error {
+func (f *spooledFile) beginChange() error {
 	f.changed = true
 	f.changes++
 	if f.mark == incomplete || f.removed {
@@ -66,15 +67,15 @@ func (f *file) beginChange() error {
 	return errors.Join(f.setMark(incomplete), syncPath(f.path()))
 }
 
-// spoil marks the file as possibly truncated, and records the reason.
-func (f *file) spoil(why string) error {
+// markDamaged marks the file as possibly truncated, and records the reason.
+func (f *spooledFile) markDamaged(why string) error {
 	err := f.beginChange()
 	f.damage = why
 	return err
 }
 
 // retry queues a rejected file for another load attempt, unchanged.
-func (f *file) retry() error {
+func (f *spooledFile) retry() error {
 	f.damage = ""
 	f.folder.removeReceipts(f.name)
 	if err := errors.Join(f.setMark(complete), syncPath(f.path())); err != nil {
@@ -85,7 +86,7 @@ func (f *file) retry() error {
 }
 
 // forget drops a file's in-memory state after the file was deleted from the spool directory.
-func (f *file) forget() {
+func (f *spooledFile) forget() {
 	f.unschedule()
 	f.removed = true
 	f.folder.box.files--
@@ -94,7 +95,7 @@ func (f *file) forget() {
 
 // isDue reports whether a spooled file is ready for a load attempt: closed by all writers, not rejected, and without a
 // temporary name.
-func (f *file) isDue() bool {
+func (f *spooledFile) isDue() bool {
 	if f.removed || f.mark == rejected || len(f.writers) > 0 || isTemporary(f.name) {
 		return false
 	}
@@ -105,7 +106,7 @@ func (f *file) isDue() bool {
 }
 
 // schedule queues the file for loading after a delay, if it is ready.
-func (f *file) schedule(delay time.Duration) {
+func (f *spooledFile) schedule(delay time.Duration) {
 	f.unschedule()
 	b := f.folder.box
 	if b.closed || !f.isDue() {
@@ -125,7 +126,7 @@ func (f *file) schedule(delay time.Duration) {
 	f.timer = timer
 }
 
-func (f *file) unschedule() {
+func (f *spooledFile) unschedule() {
 	if f.timer == nil {
 		return
 	}

@@ -9,35 +9,35 @@ import (
 	"syscall"
 )
 
-// folder is one table's drop box directory. Unless noted otherwise, callers of its methods hold the box's mutex.
-type folder struct {
+// tableFolder is one table's drop box directory. Unless noted otherwise, callers of its methods hold the box's mutex.
+type tableFolder struct {
 	box    *Box
-	name   string // in the mount
+	name   string // the directory's name in the mount
 	table  string
-	stored bool             // it exists in the spool
-	files  map[string]*file // without receipts
+	stored bool                    // it exists in the spool
+	files  map[string]*spooledFile // without receipts
 }
 
 // folderOf returns a table's drop box directory, and creates its in-memory state if necessary.
-func (b *Box) folderOf(name, table string) *folder {
+func (b *Box) folderOf(name, table string) *tableFolder {
 	if b.folders[name] == nil {
-		b.folders[name] = &folder{box: b, name: name, table: table, files: map[string]*file{}}
+		b.folders[name] = &tableFolder{box: b, name: name, table: table, files: map[string]*spooledFile{}}
 	}
 	return b.folders[name]
 }
 
-func (d *folder) spoolPath(names ...string) string {
+func (d *tableFolder) spoolPath(names ...string) string {
 	return filepath.Join(d.box.spool.tablesDir(), d.name, filepath.Join(names...))
 }
 
 // path returns the local spool path of a data file or load receipt; for "", their directory.
-func (d *folder) path(name string) string { return d.spoolPath("files", name) }
+func (d *tableFolder) path(name string) string { return d.spoolPath("files", name) }
 
-func (d *folder) attemptPath(name string) string { return d.spoolPath("attempts", name) }
+func (d *tableFolder) attemptPath(name string) string { return d.spoolPath("attempts", name) }
 
 // store creates a table's directory in the local spool. The file that records the table name is written last, so a
 // directory without it has no data files.
-func (d *folder) store() error {
+func (d *tableFolder) store() error {
 	if d.stored {
 		return nil
 	}
@@ -45,13 +45,15 @@ func (d *folder) store() error {
 		return err
 	}
 
-	err := d.box.spool.write(d.spoolPath("table"), []byte(d.table))
-	d.stored = err == nil
-	return err
+	if err := d.box.spool.write(d.spoolPath("table"), []byte(d.table)); err != nil {
+		return err
+	}
+	d.stored = true
+	return nil
 }
 
 // isEmpty reports whether a table's drop box directory has neither data files nor load receipts.
-func (d *folder) isEmpty() bool {
+func (d *tableFolder) isEmpty() bool {
 	dir, err := os.Open(d.path(""))
 	if err != nil {
 		return true
@@ -61,16 +63,16 @@ func (d *folder) isEmpty() bool {
 	return len(names) == 0
 }
 
-func (d *folder) add(name string, m mark) *file {
+func (d *tableFolder) add(name string, m fileMark) *spooledFile {
 	d.box.lastID++
 	d.box.files++
-	f := &file{folder: d, id: d.box.lastID, name: name, mark: m, writers: map[*handle]bool{}}
+	f := &spooledFile{folder: d, id: d.box.lastID, name: name, mark: m, writers: map[*fileHandle]bool{}}
 	d.files[name] = f
 	return f
 }
 
 // create creates and opens an empty data file in the spool.
-func (d *folder) create(name string) (*file, *os.File, error) {
+func (d *tableFolder) create(name string) (*spooledFile, *os.File, error) {
 	if d.box.files >= maxFiles {
 		return nil, nil, syscall.ENOSPC
 	}
@@ -91,19 +93,22 @@ func (d *folder) create(name string) (*file, *os.File, error) {
 
 // removeReceipts removes the NAME.done and NAME.rejected of an earlier file with this name, so that they are not
 // mistaken for the new file's.
-func (d *folder) removeReceipts(name string) {
+func (d *tableFolder) removeReceipts(name string) {
 	os.Remove(d.path(name + doneSuffix)) // most names have none
 	os.Remove(d.path(name + rejectedSuffix))
 }
 
 // remove deletes a spooled file or a load receipt. It fails with EBUSY while the file is being loaded.
-func (d *folder) remove(name string) error {
+func (d *tableFolder) remove(name string) error {
 	f := d.files[name]
 	if f != nil && f.loading {
 		return syscall.EBUSY
 	}
-	if err := os.Remove(d.path(name)); err != nil || f == nil {
+	if err := os.Remove(d.path(name)); err != nil {
 		return err
+	}
+	if f == nil { // it was a receipt
+		return nil
 	}
 
 	f.forget()
@@ -111,7 +116,7 @@ func (d *folder) remove(name string) error {
 }
 
 // rename renames a spooled file, replacing any file with the new name. If its load was rejected, it is retried.
-func (d *folder) rename(from, to string) error {
+func (d *tableFolder) rename(from, to string) error {
 	f := d.files[from]
 	replaced := d.files[to]
 	switch {
@@ -167,7 +172,7 @@ func (b *Box) readSpool() error {
 	return nil
 }
 
-func (d *folder) readFiles() error {
+func (d *tableFolder) readFiles() error {
 	entries, err := os.ReadDir(d.path(""))
 	if err != nil {
 		return err
@@ -182,7 +187,7 @@ func (d *folder) readFiles() error {
 			return err
 		}
 
-		m := mark(info.Mode())
+		m := fileMark(info.Mode())
 		if m != complete && m != rejected {
 			m = incomplete
 		}
@@ -197,7 +202,7 @@ func (d *folder) readFiles() error {
 
 // readAttempts restores the on-disk records of load attempts that a restart interrupted, and deletes records that are
 // no longer needed.
-func (d *folder) readAttempts() error {
+func (d *tableFolder) readAttempts() error {
 	entries, err := os.ReadDir(d.attemptPath(""))
 	if err != nil {
 		return err

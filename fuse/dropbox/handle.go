@@ -12,27 +12,27 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
-// handle is an open data file or load receipt in the drop box.
+// fileHandle is an open data file or load receipt in the drop box.
 //
 // The kernel sends FLUSH at each close(2), which waits for the answer, and RELEASE some time after the last one. So a
 // file becomes durable and complete at the FLUSH that seems to be the last one, but is loaded only after RELEASE.
-type handle struct {
+type fileHandle struct {
 	box  *Box
 	data *os.File
-	file *file // nil: the handle only reads
+	file *spooledFile // nil: the handle only reads
 
-	opener    uint32          // process
+	opener    uint32          // the process that opened the file
 	processes map[uint32]bool // the opener, and those that have written
-	thread    uint32          // of the last write
+	thread    uint32          // the thread that wrote last
 	closed    bool            // the opener has no descriptor left, and nobody has written since
 }
 
 var (
-	_ fs.FileReader   = (*handle)(nil)
-	_ fs.FileWriter   = (*handle)(nil)
-	_ fs.FileFlusher  = (*handle)(nil)
-	_ fs.FileFsyncer  = (*handle)(nil)
-	_ fs.FileReleaser = (*handle)(nil)
+	_ fs.FileReader   = (*fileHandle)(nil)
+	_ fs.FileWriter   = (*fileHandle)(nil)
+	_ fs.FileFlusher  = (*fileHandle)(nil)
+	_ fs.FileFsyncer  = (*fileHandle)(nil)
+	_ fs.FileReleaser = (*fileHandle)(nil)
 )
 
 // Open flags for drop box files. They bypass the page cache, so that each write identifies its process, and none
@@ -44,9 +44,9 @@ const (
 
 // addWriter returns a write handle for a spooled file, and postpones its load. data is the open local file. The caller
 // holds the mutex.
-func (f *file) addWriter(ctx context.Context, data *os.File) *handle {
-	h := &handle{box: f.folder.box, data: data, file: f, thread: threadOf(ctx)}
-	h.opener = inspect(h.thread).process
+func (f *spooledFile) addWriter(ctx context.Context, data *os.File) *fileHandle {
+	h := &fileHandle{box: f.folder.box, data: data, file: f, thread: threadOf(ctx)}
+	h.opener = inspectThread(h.thread).process
 	h.processes = map[uint32]bool{h.opener: true}
 	f.writers[h] = true
 	f.unschedule()
@@ -61,7 +61,7 @@ func threadOf(ctx context.Context) uint32 {
 }
 
 // Read fills dest. It returns less only at the end of the file.
-func (h *handle) Read(_ context.Context, dest []byte, off int64) (fuse.ReadResult, syscall.Errno) {
+func (h *fileHandle) Read(_ context.Context, dest []byte, off int64) (fuse.ReadResult, syscall.Errno) {
 	n, err := h.data.ReadAt(dest, off)
 	if err != nil && err != io.EOF {
 		return nil, errnoOf(err)
@@ -70,7 +70,7 @@ func (h *handle) Read(_ context.Context, dest []byte, off int64) (fuse.ReadResul
 }
 
 // Write writes to the file's local copy in the spool directory.
-func (h *handle) Write(ctx context.Context, data []byte, off int64) (uint32, syscall.Errno) {
+func (h *fileHandle) Write(ctx context.Context, data []byte, off int64) (uint32, syscall.Errno) {
 	err := h.change(ctx, func() error {
 		_, err := h.data.WriteAt(data, off)
 		return err
@@ -82,9 +82,13 @@ func (h *handle) Write(ctx context.Context, data []byte, off int64) (uint32, sys
 }
 
 // truncate changes the size. Truncating to zero starts the file afresh.
-func (h *handle) truncate(ctx context.Context, size int64) error {
-	if err := h.change(ctx, func() error { return h.data.Truncate(size) }); err != nil || size > 0 {
+func (h *fileHandle) truncate(ctx context.Context, size int64) error {
+	err := h.change(ctx, func() error { return h.data.Truncate(size) })
+	if err != nil {
 		return err
+	}
+	if size > 0 {
+		return nil
 	}
 	return h.box.locked(func() error {
 		h.file.damage = ""
@@ -93,52 +97,52 @@ func (h *handle) truncate(ctx context.Context, size int64) error {
 }
 
 // change runs a write or truncation, after marking the file as incomplete.
-func (h *handle) change(ctx context.Context, operation func() error) error {
+func (h *fileHandle) change(ctx context.Context, operation func() error) error {
 	err := h.box.locked(func() error {
 		if id := threadOf(ctx); id != h.thread {
 			h.thread = id
-			h.processes[inspect(id).process] = true
+			h.processes[inspectThread(id).process] = true
 		}
 		h.closed = false
 		return h.file.beginChange()
 	})
-	if err == nil {
-		err = operation()
+	if err != nil {
+		return h.markDamagedOnError(err)
 	}
-	return h.spoilAfter(err)
+	return h.markDamagedOnError(operation())
 }
 
-// spoilAfter marks the file as damaged if err is not nil, so that it is not loaded. It returns err.
-func (h *handle) spoilAfter(err error) error {
+// markDamagedOnError marks the file as damaged if err is not nil, so that it is not loaded. It returns err.
+func (h *fileHandle) markDamagedOnError(err error) error {
 	if err == nil {
 		return nil
 	}
 	why := "it could not be stored: " + errnoOf(err).Error()
-	return errors.Join(err, h.box.locked(func() error { return h.file.spoil(why) }))
+	return errors.Join(err, h.box.locked(func() error { return h.file.markDamaged(why) }))
 }
 
 // Fsync makes the file's contents durable. It does not mark the file as ready for loading; only close does.
-func (h *handle) Fsync(context.Context, uint32) syscall.Errno {
+func (h *fileHandle) Fsync(context.Context, uint32) syscall.Errno {
 	if h.file == nil {
 		return 0
 	}
-	return errnoOf(h.spoilAfter(h.data.Sync()))
+	return errnoOf(h.markDamagedOnError(h.data.Sync()))
 }
 
 // Flush handles close(2). It marks the file as damaged if its writer was killed or has failed, and otherwise, at the
 // last close, as ready for loading.
-func (h *handle) Flush(ctx context.Context) syscall.Errno {
+func (h *fileHandle) Flush(ctx context.Context) syscall.Errno {
 	if h.file == nil {
 		return 0
 	}
 
-	sender := inspect(threadOf(ctx))
+	sender := inspectThread(threadOf(ctx))
 	failure := sender.failure()
 	var suffix string
 	err := h.box.locked(func() error {
 		suffix = path.Join("/", h.file.folder.name, h.file.name)
 		if failure != "" && h.file.changed && h.processes[sender.process] {
-			return h.file.spoil(failure)
+			return h.file.markDamaged(failure)
 		}
 		return nil
 	})
@@ -150,7 +154,7 @@ func (h *handle) Flush(ctx context.Context) syscall.Errno {
 }
 
 // seal syncs a spooled file and marks it as ready for loading, if all its writers have closed it.
-func (h *handle) seal() error {
+func (h *fileHandle) seal() error {
 	f := h.file
 	var changes int
 	var sealable bool
@@ -164,7 +168,7 @@ func (h *handle) seal() error {
 		return err
 	}
 	if err := h.data.Sync(); err != nil {
-		return h.spoilAfter(err)
+		return h.markDamagedOnError(err)
 	}
 
 	err = h.box.locked(func() error {
@@ -173,10 +177,10 @@ func (h *handle) seal() error {
 		}
 		return f.setMark(complete)
 	})
-	return h.spoilAfter(errors.Join(err, h.data.Sync(), syncPath(f.folder.path(""))))
+	return h.markDamagedOnError(errors.Join(err, h.data.Sync(), syncPath(f.folder.path(""))))
 }
 
-func (f *file) isSealable() bool {
+func (f *spooledFile) isSealable() bool {
 	for h := range f.writers {
 		if !h.closed {
 			return false
@@ -186,18 +190,19 @@ func (f *file) isSealable() bool {
 }
 
 // Release closes the handle. After the last writer, the file is scheduled for loading.
-func (h *handle) Release(context.Context) syscall.Errno {
+func (h *fileHandle) Release(context.Context) syscall.Errno {
 	defer h.data.Close()
 	f := h.file
 	if f == nil {
 		return 0
 	}
 
-	err := h.seal()
-	return errnoOf(errors.Join(err, h.box.locked(func() error {
+	sealErr := h.seal()
+	err := h.box.locked(func() error {
 		delete(f.writers, h)
 		f.changed = f.changed && len(f.writers) > 0
 		f.schedule(h.box.opts.Delay)
 		return nil
-	})))
+	})
+	return errnoOf(errors.Join(sealErr, err))
 }

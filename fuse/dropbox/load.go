@@ -20,23 +20,23 @@ import (
 	"github.com/tarnlake/tarn/format/files/source"
 )
 
-// job is one attempt to load a spooled file. It reads the file without the mutex, because nothing else changes a file
-// that is loading.
-type job struct {
+// loadJob is one attempt to load a spooled file. It reads the file without the mutex, because nothing else changes a
+// file that is loading.
+type loadJob struct {
 	box     *Box
-	file    *file
+	file    *spooledFile
 	rejects []source.Reject
 }
 
-// attempt records the table's id and version, durably, before a file's rows are first sent. A retry uses it to tell
+// loadAttempt records the table's id and version, durably, before a file's rows are first sent. A retry uses it to tell
 // whether the table would still remember the idempotency key, and whether a commit with that key was its own.
-type attempt struct {
+type loadAttempt struct {
 	Table   string `json:"table"` // id
 	Version int64  `json:"version"`
 }
 
-// result describes the commit with a file's rows.
-type result struct {
+// loadResult describes the commit with a file's rows.
+type loadResult struct {
 	version   int64 // 0: the file has no rows
 	rows      int64 // -1: no longer known
 	duplicate bool  // the commit is that of an earlier file
@@ -56,46 +56,41 @@ const (
 )
 
 // run makes one attempt to load the file into its table.
-func (j *job) run(ctx context.Context) (result, error) {
+func (j *loadJob) run(ctx context.Context) (loadResult, error) {
 	if err := j.checkComplete(); err != nil {
-		return result{}, err
+		return loadResult{}, err
 	}
 	table, err := j.box.lake.Table(ctx, j.file.folder.table, expr.At{})
 	if fault.IsCode(err, fault.TableNotFound) && j.file.first != nil {
-		return result{}, j.unknownOutcome("the table was renamed or dropped")
+		return loadResult{}, j.unknownOutcome("the table was renamed or dropped")
 	}
 	if err != nil {
-		return result{}, err
+		return loadResult{}, err
 	}
 
-	receipt, known, err := load.Previous(ctx, j.box.lake, table.Name, keyOf(j.file.name), j.file.path())
-	var comments int64
-	if err == nil && !known {
-		receipt, comments, err = j.send(ctx, table)
-	}
-
+	receipt, comments, err := j.sendUnlessLoaded(ctx, table)
 	switch {
 	case errors.Is(err, client.ErrUndone):
-		return result{}, fault.Errorf(fault.BadInput,
+		return loadResult{}, fault.Errorf(fault.BadInput,
 			"the file was loaded in version %d, but the table has since been rolled back to an earlier version",
 			receipt.Version).
 			WithHint("%s", j.renameHint("to load it again"))
 	case errors.Is(err, client.ErrOtherContent):
-		return result{}, fault.Errorf(fault.BadInput,
+		return loadResult{}, fault.Errorf(fault.BadInput,
 			"a file with this name but different contents was loaded in version %d", receipt.Version).
 			WithHint("%s", j.renameHint("to add all its rows to those of the earlier file"))
 	case err != nil:
-		return result{}, err
+		return loadResult{}, err
 	case receipt.Duplicate:
 		return j.earlier(ctx, receipt.Version)
 	case receipt.Rows == 0:
-		return result{comments: comments}, nil
+		return loadResult{comments: comments}, nil
 	}
-	return result{version: receipt.Version, rows: receipt.Rows, comments: comments}, nil
+	return loadResult{version: receipt.Version, rows: receipt.Rows, comments: comments}, nil
 }
 
 // checkComplete rejects a file that may be truncated or has disappeared.
-func (j *job) checkComplete() error {
+func (j *loadJob) checkComplete() error {
 	if _, err := os.Stat(j.file.path()); errors.Is(err, fs.ErrNotExist) {
 		return fault.Errorf(fault.BadInput, "the file was removed from the spool %s", j.box.spool.dir).
 			WithHint("write the file again")
@@ -109,16 +104,28 @@ func (j *job) checkComplete() error {
 		WithHint("write the file again\ntouch %s   (to load it as it is)", j.shellPath())
 }
 
+// sendUnlessLoaded returns the receipt of an earlier load of the file, or else calls send.
+func (j *loadJob) sendUnlessLoaded(ctx context.Context, table wire.TableInfo) (wire.Receipt, int64, error) {
+	receipt, known, err := load.Previous(ctx, j.box.lake, table.Name, keyOf(j.file.name), j.file.path())
+	if err != nil || known {
+		return receipt, 0, err
+	}
+	return j.send(ctx, table)
+}
+
 // send loads a spooled file's rows into the table in one commit. It also returns the number of comment lines skipped.
-func (j *job) send(ctx context.Context, table wire.TableInfo) (wire.Receipt, int64, error) {
+func (j *loadJob) send(ctx context.Context, table wire.TableInfo) (wire.Receipt, int64, error) {
 	if err := j.begin(ctx, table); err != nil {
 		return wire.Receipt{}, 0, err
 	}
 
 	j.rejects = nil
 	src, err := source.Open(ctx, j.file.path(), source.Options{
-		Name: j.file.name, Want: table.Schema.Schema(), Hash: true, MaxRejects: shownRejects - 1,
-		OnReject: func(r source.Reject) { j.rejects = append(j.rejects, r) },
+		Name:       j.file.name,
+		Want:       table.Schema.Schema(),
+		Hash:       true,
+		MaxRejects: shownRejects - 1,
+		OnReject:   func(r source.Reject) { j.rejects = append(j.rejects, r) },
 	})
 	if err != nil {
 		return wire.Receipt{}, 0, err
@@ -131,7 +138,7 @@ func (j *job) send(ctx context.Context, table wire.TableInfo) (wire.Receipt, int
 
 // batches yields a file's rows. After a bad row it only collects further bad rows, and ends with an error, so that
 // nothing is committed.
-func (j *job) batches(src *source.Source) iter.Seq2[arrow.RecordBatch, error] {
+func (j *loadJob) batches(src *source.Source) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for batch, err := range src.Batches() {
 			if len(j.rejects) == 0 && !yield(batch, err) {
@@ -150,10 +157,10 @@ func (j *job) batches(src *source.Source) iter.Seq2[arrow.RecordBatch, error] {
 
 // begin records a file's first load attempt. On a retry, it checks that the table still remembers the idempotency key,
 // so that the file cannot be loaded twice.
-func (j *job) begin(ctx context.Context, table wire.TableInfo) error {
+func (j *loadJob) begin(ctx context.Context, table wire.TableInfo) error {
 	first := j.file.first
 	if first == nil {
-		return j.record(&attempt{Table: table.ID, Version: table.Version})
+		return j.record(&loadAttempt{Table: table.ID, Version: table.Version})
 	}
 	if first.Table != table.ID {
 		return j.unknownOutcome("the table was replaced by another table with the same name")
@@ -163,16 +170,18 @@ func (j *job) begin(ctx context.Context, table wire.TableInfo) error {
 	}
 
 	commits, err := j.history(ctx)
-	if err != nil || (len(commits) > 0 && commits[0].Version <= first.Version+1) {
+	if err != nil {
 		return err
 	}
-	return j.unknownOutcome(
-		"the table has had too many commits since version " + strconv.FormatInt(first.Version, 10) + " to remember it",
-	)
+	if len(commits) > 0 && commits[0].Version <= first.Version+1 { // all versions since the attempt are retained
+		return nil
+	}
+	since := strconv.FormatInt(first.Version, 10)
+	return j.unknownOutcome("the table has had too many commits since version " + since + " to remember it")
 }
 
 // history returns the retained versions of the table, or none if the user may not read all of it.
-func (j *job) history(ctx context.Context) ([]wire.Commit, error) {
+func (j *loadJob) history(ctx context.Context) ([]wire.Commit, error) {
 	commits, err := j.box.lake.History(ctx, j.file.folder.table)
 	if fault.IsCode(err, fault.PermissionDenied) {
 		return nil, nil
@@ -180,12 +189,12 @@ func (j *job) history(ctx context.Context) ([]wire.Commit, error) {
 	return commits, err
 }
 
-func (j *job) unknownOutcome(why string) error {
+func (j *loadJob) unknownOutcome(why string) error {
 	return fault.Errorf(fault.BadInput, "it is unknown whether an earlier attempt loaded the file: %s", why).
 		WithHint("look for its rows in the table\ntouch %s   (to load it if they are missing)", j.shellPath())
 }
 
-func (j *job) record(first *attempt) error {
+func (j *loadJob) record(first *loadAttempt) error {
 	data, err := json.Marshal(first)
 	if err != nil {
 		return err
@@ -201,13 +210,14 @@ func (j *job) record(first *attempt) error {
 }
 
 // earlier describes the earlier commit with the file's idempotency key.
-func (j *job) earlier(ctx context.Context, version int64) (result, error) {
+func (j *loadJob) earlier(ctx context.Context, version int64) (loadResult, error) {
 	commits, err := j.history(ctx)
 	if err != nil {
-		return result{}, err
+		return loadResult{}, err
 	}
 
-	r := result{version: version, rows: -1, duplicate: j.file.first == nil || version <= j.file.first.Version}
+	isOwnCommit := j.file.first != nil && version > j.file.first.Version
+	r := loadResult{version: version, rows: -1, duplicate: !isOwnCommit}
 	for _, c := range commits {
 		if c.Version == version && c.Key == keyOf(j.file.name) {
 			r.rows = c.Rows
@@ -217,12 +227,12 @@ func (j *job) earlier(ctx context.Context, version int64) (result, error) {
 }
 
 // mountPath returns the user-visible path of a name in the file's drop box directory.
-func (j *job) mountPath(name string) string {
+func (j *loadJob) mountPath(name string) string {
 	return filepath.Join(j.box.opts.MountDir, Name, j.file.folder.name, name)
 }
 
-func (j *job) shellPath() string { return quote(j.mountPath(j.file.name)) }
+func (j *loadJob) shellPath() string { return shellQuote(j.mountPath(j.file.name)) }
 
-func (j *job) renameHint(purpose string) string {
-	return "mv " + j.shellPath() + " " + quote(j.mountPath("2-"+j.file.name)) + "   (" + purpose + ")"
+func (j *loadJob) renameHint(purpose string) string {
+	return "mv " + j.shellPath() + " " + shellQuote(j.mountPath("2-"+j.file.name)) + "   (" + purpose + ")"
 }

@@ -18,10 +18,10 @@ const (
 	lastWait  = 30 * time.Second
 )
 
-// work loads queued files into their tables until the drop box is closed.
-func (b *Box) work(ctx context.Context) {
+// runLoader loads queued files into their tables until the drop box is closed.
+func (b *Box) runLoader(ctx context.Context) {
 	for f := b.next(); f != nil; f = b.next() {
-		j := &job{box: b, file: f}
+		j := &loadJob{box: b, file: f}
 		if err := j.finish(ctx); err != nil && ctx.Err() == nil {
 			b.retryLater(f, err)
 			retry.Sleep(ctx, firstWait) // limits the requests to a cluster that is down
@@ -30,7 +30,7 @@ func (b *Box) work(ctx context.Context) {
 }
 
 // next waits for a queued file, marks it as loading, and returns it. It returns nil after Close.
-func (b *Box) next() *file {
+func (b *Box) next() *spooledFile {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for b.queue.Len() == 0 && !b.closed {
@@ -40,7 +40,7 @@ func (b *Box) next() *file {
 		return nil
 	}
 
-	f := b.queue.Front().Value.(*file)
+	f := b.queue.Front().Value.(*spooledFile)
 	f.unschedule()
 	f.loading = true
 	b.stats.Loading++
@@ -48,12 +48,12 @@ func (b *Box) next() *file {
 }
 
 // endLoad marks the file as no longer loading. The caller holds the mutex.
-func (f *file) endLoad() {
+func (f *spooledFile) endLoad() {
 	f.loading = false
 	f.folder.box.stats.Loading--
 }
 
-func (b *Box) retryLater(f *file, err error) {
+func (b *Box) retryLater(f *spooledFile, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.noteError("the load failed and will be retried", f, err)
@@ -64,7 +64,7 @@ func (b *Box) retryLater(f *file, err error) {
 
 // finish loads or rejects a spooled file, and writes its receipt (NAME.done or NAME.rejected). An error means that the
 // load must be retried.
-func (j *job) finish(ctx context.Context) error {
+func (j *loadJob) finish(ctx context.Context) error {
 	result, err := j.run(ctx)
 	if err != nil && slices.Contains(mismatches, fault.FromError(err).Code) {
 		// The table may have changed meanwhile, also by a late commit of an earlier attempt.
@@ -91,7 +91,7 @@ var permanent = append([]fault.Code{
 }, mismatches...)
 
 func isPermanent(err error) bool {
-	var local *fs.PathError // of the spool, such as too many open files
+	var local *fs.PathError // an error of the spool, such as too many open files
 	if errors.As(err, &local) {
 		return false
 	}
@@ -100,7 +100,7 @@ func isPermanent(err error) bool {
 
 // publish writes a file's load receipt and calls mark to update the file's state, atomically as seen through the mount.
 // After a crash in between, the next load attempt has the same result.
-func (j *job) publish(suffix, text string, mark func() error) error {
+func (j *loadJob) publish(suffix, text string, mark func() error) error {
 	f := j.file
 	staged, err := j.box.spool.stage([]byte(text))
 	if err != nil {
@@ -126,7 +126,7 @@ func (j *job) publish(suffix, text string, mark func() error) error {
 	return nil
 }
 
-func (j *job) markDone() error {
+func (j *loadJob) markDone() error {
 	if err := os.Remove(j.file.path()); err != nil {
 		return err
 	}
@@ -135,7 +135,7 @@ func (j *job) markDone() error {
 	return nil
 }
 
-func (j *job) markRejected(why error) error {
+func (j *loadJob) markRejected(why error) error {
 	err := errors.Join(os.Chmod(j.file.path(), fs.FileMode(rejected)), syncPath(j.file.path()))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -28,8 +28,9 @@ var (
 // renamed.
 func isTemporary(name string) bool {
 	name = strings.ToLower(name)
-	return slices.ContainsFunc(temporaryPrefixes, func(p string) bool { return strings.HasPrefix(name, p) }) ||
-		slices.ContainsFunc(temporarySuffixes, func(s string) bool { return strings.HasSuffix(name, s) })
+	isPrefix := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
+	isSuffix := func(suffix string) bool { return strings.HasSuffix(name, suffix) }
+	return slices.ContainsFunc(temporaryPrefixes, isPrefix) || slices.ContainsFunc(temporarySuffixes, isSuffix)
 }
 
 func isReceipt(name string) bool {
@@ -54,8 +55,8 @@ func keyOf(name string) string {
 	return Name + "/" + url.PathEscape(name)
 }
 
-// quote returns s as one word for a shell.
-func quote(s string) string {
+// shellQuote returns s as one word for a shell.
+func shellQuote(s string) string {
 	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./=+,:@%"
 	if strings.Trim(s, plain) == "" {
 		return s

@@ -12,17 +12,17 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// node is the base of all drop box inodes. The kernel caches nothing about them, because a file disappears as soon as
-// it is loaded.
-type node struct {
+// baseNode is the base of all drop box inodes. The kernel caches nothing about them, because a file disappears as soon
+// as it is loaded.
+type baseNode struct {
 	fs.Inode
 	box *Box
 }
 
 var (
-	_ fs.NodeAccesser   = (*node)(nil)
-	_ fs.NodeStatfser   = (*node)(nil)
-	_ fs.NodeSetxattrer = (*node)(nil)
+	_ fs.NodeAccesser   = (*baseNode)(nil)
+	_ fs.NodeStatfser   = (*baseNode)(nil)
+	_ fs.NodeSetxattrer = (*baseNode)(nil)
 )
 
 // admit allows access only for the mount's owner and root, because files are loaded with the mount's credentials.
@@ -78,7 +78,7 @@ func (b *Box) setAttr(out *fuse.Attr, mode uint32, size int64, mtime time.Time) 
 }
 
 // Access answers access(2) and chdir(2).
-func (n *node) Access(ctx context.Context, mask uint32) syscall.Errno {
+func (n *baseNode) Access(ctx context.Context, mask uint32) syscall.Errno {
 	if mask&fuse.X_OK != 0 && !n.IsDir() {
 		return syscall.EACCES
 	}
@@ -86,7 +86,7 @@ func (n *node) Access(ctx context.Context, mask uint32) syscall.Errno {
 }
 
 // Statfs returns the free space of the spool.
-func (n *node) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Errno {
+func (n *baseNode) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Errno {
 	var s syscall.Statfs_t
 	if err := syscall.Statfs(n.box.spool.dir, &s); err != nil {
 		return errnoOf(err)
@@ -96,38 +96,38 @@ func (n *node) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Errno {
 }
 
 // Setxattr returns EOPNOTSUPP, which cp and mv accept.
-func (*node) Setxattr(context.Context, string, []byte, uint32) syscall.Errno {
+func (*baseNode) Setxattr(context.Context, string, []byte, uint32) syscall.Errno {
 	return syscall.EOPNOTSUPP
 }
 
-// directory is the base of drop box directories, in which only regular files can be created.
-type directory struct{ node }
+// baseDirNode is the base of drop box directories, in which only regular files can be created.
+type baseDirNode struct{ baseNode }
 
 // Mkdir returns EPERM.
-func (*directory) Mkdir(context.Context, string, uint32, *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+func (*baseDirNode) Mkdir(context.Context, string, uint32, *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	return nil, syscall.EPERM
 }
 
 // Rmdir returns EPERM.
-func (*directory) Rmdir(context.Context, string) syscall.Errno { return syscall.EPERM }
+func (*baseDirNode) Rmdir(context.Context, string) syscall.Errno { return syscall.EPERM }
 
 // Mknod returns EPERM.
-func (*directory) Mknod(context.Context, string, uint32, uint32, *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+func (*baseDirNode) Mknod(context.Context, string, uint32, uint32, *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	return nil, syscall.EPERM
 }
 
 // Symlink returns EPERM.
-func (*directory) Symlink(context.Context, string, string, *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+func (*baseDirNode) Symlink(context.Context, string, string, *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	return nil, syscall.EPERM
 }
 
 // Link returns EPERM.
-func (*directory) Link(context.Context, fs.InodeEmbedder, string, *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+func (*baseDirNode) Link(context.Context, fs.InodeEmbedder, string, *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	return nil, syscall.EPERM
 }
 
 // Fsync succeeds, because new names are durable already.
-func (*directory) Fsync(context.Context, fs.FileHandle, uint32) syscall.Errno { return 0 }
+func (*baseDirNode) Fsync(context.Context, fs.FileHandle, uint32) syscall.Errno { return 0 }
 
 // Opendir checks that the calling user may access the drop box.
-func (d *directory) Opendir(ctx context.Context) syscall.Errno { return d.box.admit(ctx) }
+func (d *baseDirNode) Opendir(ctx context.Context) syscall.Errno { return d.box.admit(ctx) }

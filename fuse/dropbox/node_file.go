@@ -13,9 +13,9 @@ import (
 
 // fileNode is the inode of a spooled file or a load receipt.
 type fileNode struct {
-	node
-	file    *file  // nil for a receipt
-	receipt string // its path in the spool
+	baseNode
+	file    *spooledFile // nil for a receipt
+	receipt string       // its path in the spool
 }
 
 var (
@@ -38,7 +38,7 @@ func (n *fileNode) path() (string, error) {
 
 // stat returns the file's attributes, even if it was removed while open. The caller holds the mutex.
 func (n *fileNode) stat(open fs.FileHandle) (os.FileInfo, error) {
-	if h, ok := open.(*handle); ok && (n.file == nil || n.file.removed) {
+	if h, ok := open.(*fileHandle); ok && (n.file == nil || n.file.removed) {
 		return h.data.Stat()
 	}
 	path, err := n.path()
@@ -50,10 +50,11 @@ func (n *fileNode) stat(open fs.FileHandle) (os.FileInfo, error) {
 
 func (n *fileNode) fill(open fs.FileHandle, out *fuse.Attr) error {
 	info, err := n.stat(open)
-	if err == nil {
-		n.box.setAttr(out, 0o600, info.Size(), info.ModTime())
+	if err != nil {
+		return err
 	}
-	return err
+	n.box.setAttr(out, 0o600, info.Size(), info.ModTime())
+	return nil
 }
 
 // Getattr returns the file's size and modification time.
@@ -71,18 +72,19 @@ func (n *fileNode) Open(ctx context.Context, flags uint32) (fs.FileHandle, uint3
 	return h, writeFlags, no
 }
 
-func (n *fileNode) openReader(ctx context.Context) (*handle, syscall.Errno) {
-	h := &handle{box: n.box}
+func (n *fileNode) openReader(ctx context.Context) (*fileHandle, syscall.Errno) {
+	h := &fileHandle{box: n.box}
 	return h, n.box.serve(ctx, func() error {
 		path, err := n.path()
-		if err == nil {
-			h.data, err = os.Open(path)
+		if err != nil {
+			return err
 		}
+		h.data, err = os.Open(path)
 		return err
 	})
 }
 
-func (n *fileNode) openWriter(ctx context.Context) (h *handle, no syscall.Errno) {
+func (n *fileNode) openWriter(ctx context.Context) (h *fileHandle, no syscall.Errno) {
 	no = n.box.serve(ctx, func() error {
 		path, err := n.path()
 		switch {
@@ -95,10 +97,11 @@ func (n *fileNode) openWriter(ctx context.Context) (h *handle, no syscall.Errno)
 		}
 
 		data, err := os.OpenFile(path, os.O_RDWR, 0)
-		if err == nil {
-			h = n.file.addWriter(ctx, data)
+		if err != nil {
+			return err
 		}
-		return err
+		h = n.file.addWriter(ctx, data)
+		return nil
 	})
 	return h, no
 }
@@ -125,7 +128,7 @@ func (n *fileNode) Setattr(
 }
 
 func (n *fileNode) truncate(ctx context.Context, open fs.FileHandle, size int64) syscall.Errno {
-	if h, ok := open.(*handle); ok && h.file != nil {
+	if h, ok := open.(*fileHandle); ok && h.file != nil {
 		return errnoOf(h.truncate(ctx, size))
 	}
 

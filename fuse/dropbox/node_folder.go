@@ -14,8 +14,8 @@ import (
 
 // folderNode is the inode of the directory .ingest/TABLE.
 type folderNode struct {
-	directory
-	folder *folder
+	baseDirNode
+	folder *tableFolder
 }
 
 var (
@@ -49,7 +49,7 @@ func (n *folderNode) Setattr(ctx context.Context, _ fs.FileHandle, _ *fuse.SetAt
 }
 
 // inode returns a directory entry's stable inode number, which a file keeps across renames. The caller holds the mutex.
-func (d *folder) inode(name string) fs.StableAttr {
+func (d *tableFolder) inode(name string) fs.StableAttr {
 	if f := d.files[name]; f != nil {
 		return inodeOf(syscall.S_IFREG, "/"+strconv.FormatUint(f.id, 10))
 	}
@@ -124,7 +124,7 @@ func (n *folderNode) Unlink(ctx context.Context, name string) syscall.Errno {
 	if no != 0 || isReceipt(name) {
 		return no
 	}
-	// otherwise the file could reappear after a power failure, and be loaded
+	// Without the sync, the file could reappear after a power failure, and be loaded.
 	return errnoOf(syncPath(n.folder.path("")))
 }
 

@@ -14,7 +14,7 @@ import (
 
 // rootNode is the inode of the drop box directory, .ingest. It has a subdirectory for each table, and for each dropped
 // table that still has spooled files or load receipts.
-type rootNode struct{ directory }
+type rootNode struct{ baseDirNode }
 
 var (
 	_ fs.NodeGetattrer = (*rootNode)(nil)
@@ -61,7 +61,7 @@ func (r *rootNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) 
 
 // findFolder returns a table's drop box directory, or nil. A non-empty directory needs no cluster request, so a hung
 // cluster does not delay its writers.
-func (b *Box) findFolder(ctx context.Context, name string) *folder {
+func (b *Box) findFolder(ctx context.Context, name string) *tableFolder {
 	b.mu.Lock()
 	d := b.folders[name]
 	b.mu.Unlock()
@@ -85,13 +85,14 @@ func (b *Box) findTable(ctx context.Context, name string) *wire.TableInfo {
 	if info := b.opts.Tables(ctx).Table(name); info != nil {
 		return info
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
-	if info, err := b.lake.Table(ctx, name, expr.At{}); err == nil && info.Restricted &&
-		!wire.IsOfBucket(info.Name, info.Options) {
-		return &info
+	info, err := b.lake.Table(ctx, name, expr.At{})
+	if err != nil || !info.Restricted || wire.IsOfBucket(info.Name, info.Options) {
+		return nil
 	}
-	return nil
+	return &info
 }
 
 // findTimeout limits how long a cluster that is down delays the lookup of an unlisted table.

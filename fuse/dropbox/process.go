@@ -15,8 +15,8 @@ import (
 // shows what it is doing. A thread in a pid namespace that the mount cannot see
 // has the id 0, and nothing is known about it.
 
-// thread holds the /proc information about the thread that caused a FUSE request.
-type thread struct {
+// threadInfo holds the /proc information about the thread that caused a FUSE request.
+type threadInfo struct {
 	id      uint32
 	process uint32 // 0: unknown
 	name    string
@@ -25,9 +25,9 @@ type thread struct {
 
 func procPath(id uint32, name string) string { return fmt.Sprintf("/proc/%d/%s", id, name) }
 
-// inspect reads /proc/ID/status, which never waits for the thread.
-func inspect(id uint32) thread {
-	t := thread{id: id}
+// inspectThread reads /proc/ID/status, which never waits for the thread.
+func inspectThread(id uint32) threadInfo {
+	t := threadInfo{id: id}
 	status, err := os.ReadFile(procPath(id, "status"))
 	if err != nil {
 		return t
@@ -52,7 +52,7 @@ func inspect(id uint32) thread {
 
 // failure describes the signal or exit status of a failed process, or returns "". It reads /proc/ID/stat only for
 // exiting processes, because that read waits for an execve, which may be waiting for the FLUSH.
-func (t thread) failure() string {
+func (t threadInfo) failure() string {
 	if !t.exiting {
 		return ""
 	}

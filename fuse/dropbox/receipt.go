@@ -17,22 +17,22 @@ import (
 // removes them.
 const doneAge = 7 * 24 * time.Hour
 
-// receipt builds the text of a .done or .rejected file, as "key: value" lines.
-type receipt struct{ strings.Builder }
+// receiptBuilder builds the text of a .done or .rejected file, as "key: value" lines.
+type receiptBuilder struct{ strings.Builder }
 
-func (r *receipt) add(key string, value any) {
+func (r *receiptBuilder) add(key string, value any) {
 	fmt.Fprintf(r, "%s: %s\n", key, strings.ReplaceAll(fmt.Sprint(value), "\n", "\n  "))
 }
 
-func (j *job) newReceipt() *receipt {
-	r := &receipt{}
+func (j *loadJob) newReceipt() *receiptBuilder {
+	r := &receiptBuilder{}
 	r.add("file", j.file.name)
 	r.add("table", j.file.folder.table)
 	r.add("time", time.Now().UTC().Format(time.RFC3339))
 	return r
 }
 
-func (j *job) doneText(done result) string {
+func (j *loadJob) doneText(done loadResult) string {
 	r := j.newReceipt()
 	if done.rows >= 0 {
 		r.add("rows", done.rows)
@@ -47,7 +47,7 @@ func (j *job) doneText(done result) string {
 	return r.String()
 }
 
-func (j *job) rejectedText(err error) string {
+func (j *loadJob) rejectedText(err error) string {
 	e := fault.FromError(err)
 	r := j.newReceipt()
 	r.add("code", e.Code)
@@ -67,8 +67,8 @@ func (j *job) rejectedText(err error) string {
 
 // hints returns suggested commands for a rejected file. Hints from package source are flags of tarn ingest, so that
 // command is prepended.
-func (j *job) hints(e *fault.Error) []string {
-	ingest := "tarn ingest " + quote(j.file.folder.table) + " " + j.shellPath()
+func (j *loadJob) hints(e *fault.Error) []string {
+	ingest := "tarn ingest " + shellQuote(j.file.folder.table) + " " + j.shellPath()
 	correct := "correct " + j.shellPath() + ", which is then retried"
 	touch := "touch " + j.shellPath() + "   (to retry after altering the table)"
 	switch {

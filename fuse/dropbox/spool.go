@@ -17,42 +17,41 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// spool is the local directory that holds a drop box's files until they are loaded:
+// spoolDir is the local directory that holds a drop box's files until they are loaded:
 //
 //	CACHE/ingest/CLUSTER-HASH/
 //	    lock                       locked by the mount; has the path of the mount
 //	    tmp/                       emptied at each start
 //	    tables/DIR/table           the name of the table
 //	    tables/DIR/files/NAME      what .ingest/DIR shows: files and receipts
-//	    tables/DIR/attempts/NAME   see attempt
-type spool struct {
+//	    tables/DIR/attempts/NAME   see loadAttempt
+type spoolDir struct {
 	dir  string
 	lock *os.File
 }
 
-// mark is a spooled file's durable state: incomplete, complete or rejected. It is stored as the file's mode, so that
-// one rename moves name, contents and state together. The mode bits grant nothing, because other users cannot enter the
-// spool directory.
-type mark fs.FileMode
+// fileMark is a spooled file's durable state: incomplete, complete or rejected. It is stored as the file's mode, so
+// that one rename moves name, contents and state together. The mode bits grant nothing, because other users cannot
+// enter the spool directory.
+type fileMark fs.FileMode
 
 const (
-	incomplete mark = 0o600 // being written, or its writer has failed
-	complete   mark = 0o640 // closed and durable
-	rejected   mark = 0o644 // not loaded, until the user changes it
+	incomplete fileMark = 0o600 // being written, or its writer has failed
+	complete   fileMark = 0o640 // closed and durable
+	rejected   fileMark = 0o644 // not loaded, until the user changes it
 )
 
 // lockWait is how long a mount waits for the previous mount to release the spool.
 const lockWait = 10 * time.Second
 
-func openSpool(ctx context.Context, cacheDir, cluster, mountDir string) (*spool, error) {
-	dir, err := private.Dir(
-		cacheDir, "ingest", fmt.Sprintf("%s-%016x", url.PathEscape(cluster), xxh3.HashString(mountDir)),
-	)
+func openSpool(ctx context.Context, cacheDir, cluster, mountDir string) (*spoolDir, error) {
+	name := fmt.Sprintf("%s-%016x", url.PathEscape(cluster), xxh3.HashString(mountDir))
+	dir, err := private.Dir(cacheDir, "ingest", name)
 	if err != nil {
 		return nil, CacheDirError(cacheDir, err)
 	}
 
-	s := &spool{dir: dir}
+	s := &spoolDir{dir: dir}
 	if err := makeDirs(s.tablesDir()); err != nil {
 		return nil, CacheDirError(dir, err)
 	}
@@ -78,12 +77,12 @@ func CacheDirError(dir string, err error) error {
 		WithHint("%s", hint)
 }
 
-func (s *spool) tablesDir() string { return filepath.Join(s.dir, "tables") }
+func (s *spoolDir) tablesDir() string { return filepath.Join(s.dir, "tables") }
 
-func (s *spool) tmpDir() string { return filepath.Join(s.dir, "tmp") }
+func (s *spoolDir) tmpDir() string { return filepath.Join(s.dir, "tmp") }
 
 // acquire takes an exclusive file lock on the spool directory, so that only one mount uses it.
-func (s *spool) acquire(ctx context.Context) (err error) {
+func (s *spoolDir) acquire(ctx context.Context) (err error) {
 	s.lock, err = os.OpenFile(filepath.Join(s.dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return CacheDirError(s.dir, err)
@@ -106,28 +105,28 @@ func (s *spool) acquire(ctx context.Context) (err error) {
 }
 
 // prepare empties tmp, and checks that the filesystem preserves file modes, which store the file states.
-func (s *spool) prepare(mountDir string) error {
+func (s *spoolDir) prepare(mountDir string) error {
 	_, err := s.lock.WriteAt([]byte(mountDir+"\n"), 0)
 	err = errors.Join(err, os.Chmod(s.dir, 0o700), os.RemoveAll(s.tmpDir()), os.Mkdir(s.tmpDir(), 0o700))
 	if err != nil {
 		return err
 	}
 
-	for _, m := range []mark{complete, incomplete} {
+	for _, m := range []fileMark{complete, incomplete} {
 		if err := s.lock.Chmod(fs.FileMode(m)); err != nil {
 			return err
 		}
-		if info, err := s.lock.Stat(); err != nil || mark(info.Mode()) != m {
+		if info, err := s.lock.Stat(); err != nil || fileMark(info.Mode()) != m {
 			return errors.Join(err, errors.New("its filesystem does not preserve file modes"))
 		}
 	}
 	return nil
 }
 
-func (s *spool) close() { s.lock.Close() }
+func (s *spoolDir) close() { s.lock.Close() }
 
 // stage writes and syncs a temporary file, which the caller renames.
-func (s *spool) stage(data []byte) (path string, err error) {
+func (s *spoolDir) stage(data []byte) (path string, err error) {
 	f, err := os.CreateTemp(s.tmpDir(), "")
 	if err != nil {
 		return "", err
@@ -142,7 +141,7 @@ func (s *spool) stage(data []byte) (path string, err error) {
 }
 
 // write replaces a small file atomically and durably.
-func (s *spool) write(path string, data []byte) error {
+func (s *spoolDir) write(path string, data []byte) error {
 	staged, err := s.stage(data)
 	if err != nil {
 		return err

@@ -26,7 +26,7 @@ func Start(ctx context.Context, args []string, log string) (pid int, err error) 
 	defer reports.Close()
 
 	unwatch := context.AfterFunc(ctx, func() { child.Process.Signal(syscall.SIGTERM) })
-	var r report
+	var r startupReport
 	err = json.NewDecoder(reports).Decode(&r)
 	if unwatch() && err == nil && r.Error == nil {
 		go child.Wait() // for callers that keep running
@@ -92,9 +92,8 @@ func DefaultLog(dir string) string {
 		dir = abs
 	}
 	state := cmp.Or(os.Getenv("XDG_STATE_HOME"), filepath.Join(home(), ".local", "state"))
-	return filepath.Join(
-		state, "tarn", fmt.Sprintf("mount-%.50s-%08x.log", filepath.Base(dir), uint32(xxh3.HashString(dir))),
-	)
+	name := fmt.Sprintf("mount-%.50s-%08x.log", filepath.Base(dir), uint32(xxh3.HashString(dir)))
+	return filepath.Join(state, "tarn", name)
 }
 
 // home returns the home directory of the user. HOME is not set during boot.

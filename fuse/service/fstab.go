@@ -24,7 +24,7 @@ func Args(argv []string) []string {
 	args := argv[1:]
 	program := filepath.Base(argv[0])
 	byLink := program == "mount.tarn" || program == "mount.fuse.tarn"
-	// no command has a colon
+	// An address has a colon, and no command has one.
 	byFuse := len(args) >= 2 && !strings.HasPrefix(args[0], "-") && strings.Contains(args[0], ":")
 	if byLink || byFuse {
 		return append([]string{HelperCommand}, args...)
@@ -91,8 +91,8 @@ func setOption(flags *pflag.FlagSet, option string, sloppy bool) error {
 }
 
 func isIgnored(name string) bool {
-	return name == "ro" || slices.Contains(ignored, name) ||
-		slices.ContainsFunc(ignoredPrefixes, func(p string) bool { return strings.HasPrefix(name, p) })
+	isPrefix := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
+	return name == "ro" || slices.Contains(ignored, name) || slices.ContainsFunc(ignoredPrefixes, isPrefix)
 }
 
 // isOption reports whether a "tarn mount" flag may be given as a mount option (-o). --addr is the mount source instead,

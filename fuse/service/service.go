@@ -19,15 +19,15 @@ const (
 	reportFD      = 3
 )
 
-// report is the startup result that a background mount process sends to its parent.
-type report struct {
+// startupReport is the startup result that a background mount process sends to its parent.
+type startupReport struct {
 	Error *fault.Error `json:"error,omitempty"` // nil: the mount is ready
 }
 
 // Supervisor is the process that waits for this mount to become ready, if any: systemd, or the parent that started it
 // in the background.
 type Supervisor struct {
-	socket string   // of systemd
+	socket string   // systemd's notification socket
 	pipe   *os.File // to Start; nil after the report
 }
 
@@ -45,32 +45,37 @@ func FindSupervisor(getenv func(string) string) *Supervisor {
 // keep that filesystem busy.
 func (s *Supervisor) Ready() error {
 	if s.pipe != nil {
-		return errors.Join(os.Chdir("/"), s.report(report{}))
+		return errors.Join(os.Chdir("/"), s.report(startupReport{}))
 	}
 	if s.socket == "" {
 		return nil
 	}
 
-	conn, err := net.Dial("unixgram", s.socket)
-	if err == nil {
-		defer conn.Close()
-		_, err = conn.Write([]byte("READY=1"))
-	}
-	if err != nil {
+	if err := s.notifySystemd(); err != nil {
 		return fault.Errorf(fault.Unavailable, "cannot notify systemd: %w", err).
 			WithHint("unset NOTIFY_SOCKET, unless systemd starts this command")
 	}
 	return nil
 }
 
+func (s *Supervisor) notifySystemd() error {
+	conn, err := net.Dial("unixgram", s.socket)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	_, err = conn.Write([]byte("READY=1"))
+	return err
+}
+
 // Failed reports a startup error to the parent process waiting in Start. systemd needs only the exit status.
 func (s *Supervisor) Failed(err error) {
 	if s.pipe != nil && err != nil {
-		_ = s.report(report{Error: fault.FromError(err)}) // the log has the error, too
+		_ = s.report(startupReport{Error: fault.FromError(err)}) // the log has the error, too
 	}
 }
 
-func (s *Supervisor) report(r report) error {
+func (s *Supervisor) report(r startupReport) error {
 	err := errors.Join(json.NewEncoder(s.pipe).Encode(r), s.pipe.Close())
 	s.pipe = nil
 	return err

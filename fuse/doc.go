@@ -1,0 +1,35 @@
+// Package fuse mounts a cluster's tables as a read-only filesystem, so that any program that opens files can read them.
+//
+//	DIR/TABLE/KEY=VALUE/…/part-SEGMENT-HASH.parquet
+//	DIR/.csv/TABLE/…/part-….csv    the same rows as CSV; likewise .ndjson and .arrow
+//	DIR/.at/42/…                   all of these at an older version, or at a time
+//	DIR/.buckets/BUCKET/KEY        the objects of buckets
+//	DIR/.status                    the state of the mount, as JSON
+//
+// Each format has its own directory tree, with one file (a part) per segment and schema. A part never changes:
+// different rows or a different schema give it a new name. Package part computes its size and renders its bytes on
+// read; nothing is written to disk.
+//
+// The package reads tables through a Lake, such as a *client.Client. Only the drop box, package dropbox, writes to
+// them.
+//
+// # Invariants
+//
+//   - The bytes of a part's or an object's inode never change, so the kernel may keep its pages. The mount drops them
+//     when its user loses the right to read them.
+//   - Snapshots are immutable, and share the directories that a commit has not changed.
+//   - A traversal of a table is pinned to one snapshot. If a thread has listed all partitions and they match no
+//     version, its next open of a data file fails.
+//   - A failure never looks like missing rows. Query engines skip what they cannot list or stat, so a table that cannot
+//     be listed shows placeholder files, and the error is reported when a file is opened.
+//   - A part that has left the listing can still be opened by name for a grace period.
+//
+// # Files to read first
+//
+//   - server.go mounts and unmounts.
+//   - node.go, directory.go and file.go answer the kernel's requests.
+//   - catalog.go and snapshot.go turn the cluster's changes into directory trees.
+//   - walks.go pins a snapshot for each traversal.
+//
+// See docs/internals/files.md for the design.
+package fuse
