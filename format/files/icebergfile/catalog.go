@@ -28,7 +28,7 @@ type restCatalog struct {
 	ctx        context.Context
 	uri        string // ends with /v1/
 	properties map[string]string
-	path       string // of the table, below uri
+	path       string // the table's path below uri
 
 	vended time.Time     // when the table was last loaded
 	server *minio.Client // with the credentials of that load; nil: not connected yet
@@ -55,6 +55,7 @@ func LoadTable(ctx context.Context, uri string, properties map[string]string, na
 		return nil, fault.Errorf(fault.InvalidArgument,
 			"the URL of an Iceberg catalog must begin with http:// or https://")
 	}
+
 	c := &restCatalog{
 		ctx:        ctx,
 		uri:        strings.TrimSuffix(strings.TrimRight(uri, "/"), "/v1") + "/v1/",
@@ -69,8 +70,8 @@ func LoadTable(ctx context.Context, uri string, properties map[string]string, na
 	}
 
 	namespace := strings.ReplaceAll(name[:dot], ".", "\x1f")
-	c.path = strings.TrimPrefix(c.properties["prefix"]+"/namespaces/", "/") + url.PathEscape(namespace) + "/tables/" +
-		url.PathEscape(name[dot+1:])
+	namespaces := strings.TrimPrefix(c.properties["prefix"]+"/namespaces/", "/")
+	c.path = namespaces + url.PathEscape(namespace) + "/tables/" + url.PathEscape(name[dot+1:])
 	m, err := c.load()
 	if err != nil {
 		return nil, err
@@ -89,6 +90,7 @@ func (c *restCatalog) login() error {
 		id = ""
 		secret = credential
 	}
+
 	form := url.Values{
 		"grant_type":    {"client_credentials"},
 		"client_id":     {id},
@@ -99,9 +101,8 @@ func (c *restCatalog) login() error {
 		Token string `json:"access_token"`
 	}
 	delete(c.properties, "token")
-	err := c.call(
-		http.MethodPost, cmp.Or(c.properties["oauth2-server-uri"], c.uri+"oauth/tokens"), form.Encode(), &answer,
-	)
+	endpoint := cmp.Or(c.properties["oauth2-server-uri"], c.uri+"oauth/tokens")
+	err := c.call(http.MethodPost, endpoint, form.Encode(), &answer)
 	c.properties["token"] = answer.Token
 	return err
 }
@@ -112,12 +113,15 @@ func (c *restCatalog) configure() error {
 	if warehouse := c.properties["warehouse"]; warehouse != "" {
 		query = "?warehouse=" + url.QueryEscape(warehouse)
 	}
-	err := c.call(http.MethodGet, c.uri+"config"+query, "", &config)
+	if err := c.call(http.MethodGet, c.uri+"config"+query, "", &config); err != nil {
+		return err
+	}
+
 	for name, value := range config.Defaults {
 		c.properties[name] = cmp.Or(c.properties[name], value)
 	}
 	maps.Copy(c.properties, config.Overrides)
-	return err
+	return nil
 }
 
 // load returns the table's metadata, and keeps the vended credentials.
@@ -158,8 +162,8 @@ func (c *restCatalog) call(method, address, form string, answer any) error {
 	if err != nil || res.StatusCode != http.StatusOK || json.Unmarshal(body, answer) != nil {
 		var failure struct{ Error struct{ Message string } }
 		_ = json.Unmarshal(body, &failure) // other bodies are shown as they are
-		return fault.Errorf(fault.BadInput, "%s %s: %s: %.500s", method, address, res.Status,
-			cmp.Or(failure.Error.Message, string(body))).
+		message := cmp.Or(failure.Error.Message, string(body))
+		return fault.Errorf(fault.BadInput, "%s %s: %s: %.500s", method, address, res.Status, message).
 			WithHint("check the table name, and the catalog properties warehouse, and token or credential")
 	}
 	return nil

@@ -62,14 +62,15 @@ func (c *restCatalog) download(path string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = os.Remove(file.Name())
-	if err == nil {
-		_, err = io.Copy(file, object)
-	}
-	if err != nil {
+	if err := os.Remove(file.Name()); err != nil {
 		file.Close()
+		return nil, err
 	}
-	return file, err
+	if _, err := io.Copy(file, object); err != nil {
+		file.Close()
+		return nil, err
+	}
+	return file, nil
 }
 
 // s3 returns an S3 client. It uses vended credentials, and falls back to the AWS environment variables and credentials

@@ -58,8 +58,11 @@ func FuzzDeletionVector(f *testing.F) {
 
 // manifestOf returns a manifest with an added, an existing and a deleted file.
 func manifestOf() []byte {
-	entry := kit.Must(avro.Parse(`{"type": "record", "name": "e", "fields": [{"name": "status", "type": "int"}, {"name": "sequence_number", "type": ["null", "long"]},
-		{"name": "data_file", "type": {"type": "record", "name": "f", "fields": [{"name": "file_path", "type": "string"}]}}]}`))
+	entry := kit.Must(avro.Parse(`{"type": "record", "name": "e", "fields": [
+		{"name": "status", "type": "int"},
+		{"name": "sequence_number", "type": ["null", "long"]},
+		{"name": "data_file", "type": {"type": "record", "name": "f", "fields": [
+			{"name": "file_path", "type": "string"}]}}]}`))
 	var file bytes.Buffer
 	w := kit.Must(ocf.NewWriter(&file, entry))
 	for status, sequence := range []any{int64(3), nil, int64(2)} {

@@ -15,12 +15,12 @@ import (
 // Limits of a manifest or manifest list, in bytes. Engines aim at manifests of 8 MiB, with blocks of 64 KiB.
 const (
 	MaxManifestBytes = 32 << 20
-	MaxEntryBytes    = 64 << 20 // of the result; see EntryBytes
+	MaxEntryBytes    = 64 << 20 // for all entries that are kept; see EntryBytes
 
 	maxHeaderBytes  = 2 << 20 // it has the schema of the table
 	maxBlockBytes   = 4 << 20
-	maxRecordBytes  = 32 << 20 // decoded
-	maxDecodedBytes = 1 << 30  // of all records
+	maxRecordBytes  = 32 << 20 // for one decoded record
+	maxDecodedBytes = 1 << 30  // for all decoded records
 )
 
 // EntryBytes estimates the memory of a manifest entry.
@@ -29,20 +29,20 @@ func EntryBytes(f wire.IcebergFile) int {
 	return overhead + len(f.URL) + len(f.Format) + len(f.DataFile) + len(f.Partition) + 4*len(f.EqualityIDs)
 }
 
-// record is a decoded Avro record or JSON object. A missing or mistyped field reads as zero.
-type record map[string]any
+// decodedRecord is a decoded Avro record or JSON object. A missing or mistyped field reads as zero.
+type decodedRecord map[string]any
 
-func recordOf(v any) record {
+func recordOf(v any) decodedRecord {
 	r, _ := v.(map[string]any)
 	return r
 }
 
-func (r record) text(name string) string {
+func (r decodedRecord) text(name string) string {
 	text, _ := r[name].(string)
 	return strings.Clone(text)
 }
 
-func (r record) number(name string) int64 { return numberOf(r[name]) }
+func (r decodedRecord) number(name string) int64 { return numberOf(r[name]) }
 
 func numberOf(v any) int64 {
 	switch v := v.(type) {
@@ -57,11 +57,11 @@ func numberOf(v any) int64 {
 
 var errTooLarge = errors.New("its entries need too much memory")
 
-// budget limits decoding. The size of a block does not, because it is compressed, and records and nulls need no bytes
-// in it.
-type budget struct{ record, all int }
+// decodeBudget limits decoding. The size of a block does not, because it is compressed, and records and nulls need no
+// bytes in it.
+type decodeBudget struct{ record, all int }
 
-func (b *budget) account(v any, _ *avro.SchemaNode) (any, error) {
+func (b *decodeBudget) account(v any, _ *avro.SchemaNode) (any, error) {
 	bytes := 0
 	switch v := v.(type) {
 	case []any:
@@ -82,12 +82,13 @@ func (b *budget) account(v any, _ *avro.SchemaNode) (any, error) {
 }
 
 // eachRecord decodes an Avro object container file. visit returns the bytes that it keeps.
-func eachRecord(file []byte, visit func(record, *avro.SchemaNode) (int, error)) error {
-	var b budget
+func eachRecord(file []byte, visit func(decodedRecord, *avro.SchemaNode) (int, error)) error {
+	var b decodeBudget
 	var accounted []avro.SchemaOpt
 	for _, name := range []string{"record", "array", "map", "string", "bytes"} {
 		accounted = append(accounted, avro.CustomType{AvroType: name, Decode: b.account})
 	}
+
 	header := &io.LimitedReader{R: bytes.NewReader(file), N: maxHeaderBytes}
 	r, err := ocf.NewReader(
 		header,
@@ -134,10 +135,12 @@ type Manifest struct {
 
 // ReadList decodes a manifest list.
 func ReadList(file []byte) (all []Manifest, err error) {
-	err = eachRecord(file, func(r record, _ *avro.SchemaNode) (int, error) {
+	err = eachRecord(file, func(r decodedRecord, _ *avro.SchemaNode) (int, error) {
 		m := Manifest{
-			r.text("manifest_path"), r.number("manifest_length"), r.number("partition_spec_id"),
-			r.number("sequence_number"),
+			URL:      r.text("manifest_path"),
+			Bytes:    r.number("manifest_length"),
+			spec:     r.number("partition_spec_id"),
+			sequence: r.number("sequence_number"),
 		}
 		if m.URL == "" {
 			return 0, errors.New("an entry has no manifest_path")
@@ -156,10 +159,11 @@ func ReadManifest(file []byte, m Manifest) (live []wire.IcebergFile, err error) 
 	if int64(len(file)) != m.Bytes { // a file that ends after a block would look complete
 		return nil, fmt.Errorf("it has %d bytes, but %d in its manifest list", len(file), m.Bytes)
 	}
-	err = eachRecord(file, func(entry record, root *avro.SchemaNode) (int, error) {
+	err = eachRecord(file, func(entry decodedRecord, root *avro.SchemaNode) (int, error) {
 		r := recordOf(entry["data_file"])
 		f := fileOf(r)
-		f.Partition = partitionOf(m.spec, recordOf(r["partition"]), child(child(root, "data_file"), "partition"))
+		partitionType := avroFieldType(avroFieldType(root, "data_file"), "partition")
+		f.Partition = partitionOf(m.spec, recordOf(r["partition"]), partitionType)
 		f.Sequence = m.sequence
 		if own := entry["sequence_number"]; own != nil {
 			f.Sequence = numberOf(own)
@@ -175,7 +179,7 @@ func ReadManifest(file []byte, m Manifest) (live []wire.IcebergFile, err error) 
 	return live, err
 }
 
-func fileOf(r record) wire.IcebergFile {
+func fileOf(r decodedRecord) wire.IcebergFile {
 	f := wire.IcebergFile{
 		URL:      r.text("file_path"),
 		Content:  int(r.number("content")),
@@ -193,7 +197,7 @@ func fileOf(r record) wire.IcebergFile {
 	return f
 }
 
-func child(n *avro.SchemaNode, name string) *avro.SchemaNode {
+func avroFieldType(n *avro.SchemaNode, name string) *avro.SchemaNode {
 	for i := range n.Fields {
 		if n.Fields[i].Name == name {
 			return &n.Fields[i].Type
@@ -203,7 +207,7 @@ func child(n *avro.SchemaNode, name string) *avro.SchemaNode {
 }
 
 // partitionOf returns wire.IcebergFile.Partition. It omits the names of the fields, because they can change.
-func partitionOf(spec int64, values record, of *avro.SchemaNode) string {
+func partitionOf(spec int64, values decodedRecord, of *avro.SchemaNode) string {
 	if len(of.Fields) == 0 {
 		return ""
 	}

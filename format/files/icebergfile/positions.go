@@ -65,6 +65,7 @@ func (r Reader) add(p *Positions, url string, rows *roaring.Bitmap) error {
 		p.ByFile[strings.Clone(url)] = all
 		p.bytes += int64(overhead + len(url))
 	}
+
 	p.bytes -= int64(all.GetSizeInBytes())
 	all.Or(rows)
 	p.bytes += int64(all.GetSizeInBytes())
@@ -87,10 +88,12 @@ func (r Reader) ReadPositions(ctx context.Context, f wire.IcebergFile, to *Posit
 
 	columns := Columns{PositionColumns, map[int32]string{PathField: "file_path", PositionField: "pos"}}
 	for batch, err := range r.Rows(ctx, f, columns, nil) {
-		if err == nil {
-			err = r.addBatch(to, f, batch.Column(0).(*array.String), batch.Column(1).(*array.Int64).Int64Values())
-		}
 		if err != nil {
+			return err
+		}
+		urls := batch.Column(0).(*array.String)
+		positions := batch.Column(1).(*array.Int64).Int64Values()
+		if err := r.addBatch(to, f, urls, positions); err != nil {
 			return err
 		}
 	}
@@ -120,6 +123,7 @@ func (r Reader) readVector(f wire.IcebergFile) (*roaring.Bitmap, error) {
 		return nil, damaged(f, "the deletion vector of %d bytes at offset %d is outside the file, or too large",
 			f.Length, f.Offset)
 	}
+
 	file, err := r.open(f)
 	if err != nil {
 		return nil, err
@@ -130,12 +134,21 @@ func (r Reader) readVector(f wire.IcebergFile) (*roaring.Bitmap, error) {
 		return nil, err
 	}
 
-	rows, err := decodeVector(blob)
-	if err == nil && int64(rows.GetCardinality()) != f.Rows {
-		err = errors.New("its cardinality differs from the manifest")
-	}
+	rows, err := decodeCountedVector(blob, f.Rows)
 	if err != nil {
 		return nil, damaged(f, "the deletion vector is damaged: %w", err)
+	}
+	return rows, nil
+}
+
+// decodeCountedVector is decodeVector for a vector whose cardinality the manifest states.
+func decodeCountedVector(blob []byte, cardinality int64) (*roaring.Bitmap, error) {
+	rows, err := decodeVector(blob)
+	if err != nil {
+		return nil, err
+	}
+	if int64(rows.GetCardinality()) != cardinality {
+		return nil, errors.New("its cardinality differs from the manifest")
 	}
 	return rows, nil
 }

@@ -50,11 +50,14 @@ func damaged(f wire.IcebergFile, format string, args ...any) error {
 // open checks that a file has the size of its manifest entry.
 func (r Reader) open(f wire.IcebergFile) (source.File, error) {
 	file, err := r.Open(f.URL)
-	if err == nil && file.Size() != f.Bytes {
+	if err != nil {
+		return nil, err
+	}
+	if file.Size() != f.Bytes {
 		defer file.Close()
 		return nil, damaged(f, "the file has %d bytes, but %d in its manifest", file.Size(), f.Bytes)
 	}
-	return file, err
+	return file, nil
 }
 
 // Rows yields the rows of a Parquet or Avro file, except the deleted positions, which may be nil. The caller owns the
@@ -63,7 +66,8 @@ func (r Reader) Rows(
 	ctx context.Context, f wire.IcebergFile, c Columns, deleted *roaring.Bitmap,
 ) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
-		if err := r.read(ctx, f, c, deleted, func(b arrow.RecordBatch) bool { return yield(b, nil) }); err != nil {
+		yieldBatch := func(b arrow.RecordBatch) bool { return yield(b, nil) }
+		if err := r.read(ctx, f, c, deleted, yieldBatch); err != nil {
 			yield(nil, err)
 		}
 	}
@@ -80,6 +84,7 @@ func (r Reader) read(
 	if err := CheckPositions(f, deleted); err != nil {
 		return err
 	}
+
 	open := func(string) (source.File, error) { return r.open(f) }
 	src, err := source.Open(ctx, f.URL, source.Options{
 		Format:     strings.ToLower(f.Format),
@@ -102,11 +107,15 @@ func (r Reader) read(
 		done += batch.NumRows()
 		if deleted != nil && deleted.IntersectsWithInterval(uint64(first), uint64(done)) {
 			batch, err = schema.Filter(batch, func(row int) bool {
-				return first+int64(row) > maxPosition || !deleted.Contains(uint32(first+int64(row)))
+				position := first + int64(row)
+				return position > maxPosition || !deleted.Contains(uint32(position))
 			})
+			if err != nil {
+				return err
+			}
 		}
-		if err != nil || !yield(batch) {
-			return err
+		if !yield(batch) {
+			return nil
 		}
 	}
 	if done != f.Rows {

@@ -25,8 +25,8 @@ type Metadata struct {
 	} `json:"snapshots"`
 }
 
-// scan reads one snapshot. It keeps all deletes in memory.
-type scan struct {
+// snapshotScan reads one snapshot. It keeps all deletes in memory.
+type snapshotScan struct {
 	Reader
 	columns   Columns
 	data      []wire.IcebergFile
@@ -44,7 +44,7 @@ type equalityDeletes struct {
 // Table reads the manifests and delete files of a table's current snapshot, and returns its rows with the current
 // schema.
 func (r Reader) Table(ctx context.Context, m Metadata) (_ *source.Table, err error) {
-	s := &scan{Reader: r, equality: map[string][]*equalityDeletes{}}
+	s := &snapshotScan{Reader: r, equality: map[string][]*equalityDeletes{}}
 	s.columns, err = m.columns()
 	if err != nil {
 		return nil, err
@@ -71,9 +71,10 @@ func (m Metadata) columns() (Columns, error) {
 
 	for _, f := range current {
 		column, err := f.Column()
-		if err == nil {
-			column.Default, err = f.Default(f.InitialDefault) // for files without the column
+		if err != nil {
+			return c, err
 		}
+		column.Default, err = f.Default(f.InitialDefault) // for files without the column
 		if err != nil {
 			return c, err
 		}
@@ -83,7 +84,7 @@ func (m Metadata) columns() (Columns, error) {
 	return c, nil
 }
 
-func (s *scan) plan(ctx context.Context, m Metadata) error {
+func (s *snapshotScan) plan(ctx context.Context, m Metadata) error {
 	for _, snapshot := range m.Snapshots {
 		if snapshot.ID == *m.Current {
 			return s.addList(ctx, snapshot.List)
@@ -92,20 +93,26 @@ func (s *scan) plan(ctx context.Context, m Metadata) error {
 	return fault.Errorf(fault.BadInput, "the table metadata lacks its current snapshot %d", *m.Current)
 }
 
-func (s *scan) addList(ctx context.Context, url string) error {
-	manifests, err := Decode(s.whole, url, ReadList)
+func (s *snapshotScan) addList(ctx context.Context, url string) error {
+	manifests, err := Decode(s.readFile, url, ReadList)
+	if err != nil {
+		return err
+	}
+
 	for _, m := range manifests {
-		files, err := Decode(s.whole, m.URL, func(file []byte) ([]wire.IcebergFile, error) {
+		files, err := Decode(s.readFile, m.URL, func(file []byte) ([]wire.IcebergFile, error) {
 			return ReadManifest(file, m)
 		})
-		for i := 0; err == nil && i < len(files); i++ {
-			err = s.addFile(ctx, files[i])
-		}
 		if err != nil {
 			return err
 		}
+		for _, f := range files {
+			if err := s.addFile(ctx, f); err != nil {
+				return err
+			}
+		}
 	}
-	return err
+	return nil
 }
 
 // Decode reads and decodes a manifest or manifest list. Decoding errors are fault.BadInput with the URL.
@@ -121,7 +128,7 @@ func Decode[T any](read func(url string) ([]byte, error), url string, decode fun
 	return all, nil
 }
 
-func (s *scan) whole(url string) ([]byte, error) {
+func (s *snapshotScan) readFile(url string) ([]byte, error) {
 	file, err := s.Open(url)
 	if err != nil {
 		return nil, err
@@ -130,7 +137,7 @@ func (s *scan) whole(url string) ([]byte, error) {
 	return io.ReadAll(io.NewSectionReader(file, 0, file.Size()))
 }
 
-func (s *scan) addFile(ctx context.Context, f wire.IcebergFile) error {
+func (s *snapshotScan) addFile(ctx context.Context, f wire.IcebergFile) error {
 	switch f.Content {
 	case wire.IcebergPositionDeletes:
 		return s.ReadPositions(ctx, f, &s.positions)
@@ -141,7 +148,7 @@ func (s *scan) addFile(ctx context.Context, f wire.IcebergFile) error {
 	return nil
 }
 
-func (s *scan) addEqualityDeletes(ctx context.Context, f wire.IcebergFile) error {
+func (s *snapshotScan) addEqualityDeletes(ctx context.Context, f wire.IcebergFile) error {
 	keys, ok := s.columns.Only(f.EqualityIDs)
 	if !ok {
 		return fault.Errorf(fault.Unsupported, "%s: equality deletes compare a nested or dropped column", f.URL).
@@ -159,7 +166,7 @@ func (s *scan) addEqualityDeletes(ctx context.Context, f wire.IcebergFile) error
 	return nil
 }
 
-func (s *scan) deletesFor(f wire.IcebergFile, keys Columns) *equalityDeletes {
+func (s *snapshotScan) deletesFor(f wire.IcebergFile, keys Columns) *equalityDeletes {
 	ids := fmt.Sprint(f.EqualityIDs)
 	for _, d := range s.equality[f.Partition] {
 		if d.ids == ids {
@@ -174,13 +181,15 @@ func (s *scan) deletesFor(f wire.IcebergFile, keys Columns) *equalityDeletes {
 	return d
 }
 
-func (s *scan) rows(ctx context.Context) iter.Seq2[arrow.RecordBatch, error] {
+func (s *snapshotScan) rows(ctx context.Context) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for _, f := range s.data {
 			for batch, err := range s.Rows(ctx, f, s.columns, s.positions.ByFile[f.URL]) {
-				if err == nil {
-					batch, err = s.withoutEqual(batch, f)
+				if err != nil {
+					yield(nil, err)
+					return
 				}
+				batch, err = s.withoutEqual(batch, f)
 				if !yield(batch, err) || err != nil {
 					return
 				}
@@ -190,7 +199,7 @@ func (s *scan) rows(ctx context.Context) iter.Seq2[arrow.RecordBatch, error] {
 }
 
 // withoutEqual applies the equality deletes that are newer than a data file.
-func (s *scan) withoutEqual(batch arrow.RecordBatch, f wire.IcebergFile) (_ arrow.RecordBatch, err error) {
+func (s *snapshotScan) withoutEqual(batch arrow.RecordBatch, f wire.IcebergFile) (_ arrow.RecordBatch, err error) {
 	all := s.equality[""]
 	if f.Partition != "" {
 		all = slices.Concat(all, s.equality[f.Partition])

@@ -1,12 +1,3 @@
-// Package icebergfile reads the files that Iceberg engines write. The gateway reads the manifests of a commit with it,
-// the node the data and delete files, and tarn ingest whole tables:
-//
-//	manifests, err := icebergfile.ReadList(list)
-//	files, err := icebergfile.ReadManifest(body, manifests[0])
-//	err = reader.ReadPositions(ctx, deletes, positions)
-//	for batch, err := range reader.Rows(ctx, data, columns, positions[data.URL]) {
-//
-// All input is untrusted. Source: the Iceberg Table Spec, versions 1 to 3, and the Puffin Spec.
 package icebergfile
 
 import (
@@ -54,6 +45,9 @@ func (t *Type) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
+// childNames has the JSON keys of the children of a list and a map.
+var childNames = map[string][]string{"list": {"element"}, "map": {"key", "value"}}
+
 // typeOf converts decoded JSON. Anything invalid becomes a type that Arrow rejects.
 func typeOf(tree any) Type {
 	if name, is := tree.(string); is {
@@ -61,7 +55,7 @@ func typeOf(tree any) Type {
 	}
 	r := recordOf(tree)
 	t := Type{Name: r.text("type")}
-	for _, part := range map[string][]string{"list": {"element"}, "map": {"key", "value"}}[t.Name] {
+	for _, part := range childNames[t.Name] {
 		t.Children = append(t.Children, Field{ID: int32(r.number(part + "-id")), Name: part, Type: typeOf(r[part])})
 	}
 	if fields, _ := r["fields"].([]any); t.Name == "struct" {
@@ -148,9 +142,10 @@ func (t Type) Nested(children []arrow.DataType) (arrow.DataType, error) {
 // Column returns the field as a column of a table, without an id and defaults.
 func (f Field) Column() (schema.Field, error) {
 	t, err := f.Type.Arrow()
-	if err == nil {
-		t, err = schema.Canonical(t)
+	if err != nil {
+		return schema.Field{}, fault.Errorf(fault.Unsupported, "column %q: %w", f.Name, err)
 	}
+	t, err = schema.Canonical(t)
 	if err != nil {
 		return schema.Field{}, fault.Errorf(fault.Unsupported, "column %q: %w", f.Name, err)
 	}

@@ -50,8 +50,8 @@ func (a *arrowFiles) size(s wire.Segment) (int64, bool) {
 		return 0, false
 	}
 	blocks := int64(s.Blocks)
-	size := int64(len(a.head)) + blocks*(a.header+blockBytes) + s.Bounds.Arrow +
-		int64(len(endOfStream)+len(a.footer(nil)))
+	tail := int64(len(endOfStream) + len(a.footer(nil)))
+	size := int64(len(a.head)) + blocks*(a.header+blockBytes) + s.Bounds.Arrow + tail
 	for _, f := range a.columns.Fields() {
 		if !schema.HasLeaves(f.Type) {
 			size += s.Rows*int64(1+schema.BitWidth(f.Type))/8 + blocks*2*alignment
@@ -60,12 +60,12 @@ func (a *arrowFiles) size(s wire.Segment) (int64, bool) {
 	return int64(aligned(int(size))) + int64(len(arrowMagic)+4), true // the footer begins at a multiple of 8
 }
 
-func (a *arrowFiles) plan(layout wire.Layout) (*plan, error) {
+func (a *arrowFiles) plan(layout wire.Layout) (*filePlan, error) {
 	if err := checkLayout(layout, a.columns); err != nil {
 		return nil, err
 	}
 
-	p := newPlan(a.head)
+	p := newFilePlan(a.head)
 	for block, rows := range layout.Rows {
 		if rows == 0 {
 			continue
@@ -141,12 +141,16 @@ func checkLayout(layout wire.Layout, columns *arrow.Schema) error {
 	if len(layout.Columns) != columns.NumFields() {
 		return fmt.Errorf("the layout has %d columns; expected %d", len(layout.Columns), columns.NumFields())
 	}
+
 	blocks := len(layout.Rows)
 	for i, c := range layout.Columns {
 		f := columns.Field(i)
-		fits := len(c.Nulls) == blocks && len(c.Min) == len(c.Max) && (c.Min == nil || len(c.Min) == blocks)
-		fits = fits &&
-			((c.Leaves == nil && !schema.HasLeaves(f.Type)) || (len(c.Leaves) == blocks && schema.HasLeaves(f.Type)))
+		boundsFit := len(c.Min) == len(c.Max) && (c.Min == nil || len(c.Min) == blocks)
+		leavesFit := c.Leaves == nil
+		if schema.HasLeaves(f.Type) {
+			leavesFit = len(c.Leaves) == blocks
+		}
+		fits := len(c.Nulls) == blocks && boundsFit && leavesFit
 		for _, leaves := range c.Leaves {
 			fits = fits && len(leaves) == schema.CountLeaves(f.Type)
 		}

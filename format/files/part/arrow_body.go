@@ -20,26 +20,26 @@ func pad(b []byte) []byte { return append(b, make([]byte, aligned(len(b))-len(b)
 // scans. To make the output deterministic, a null is written as zeros, an empty string or an empty list.
 type arrowBody struct {
 	b       []byte
-	start   int        // of the body in b
+	start   int        // offset of the body in b
 	nodes   [][2]int64 // length and nulls of each array
 	buffers [][2]int64 // offset and length
 }
 
-// run is the range [from, to) of an Arrow array. A nil array stands for that many nulls.
-type run struct {
+// arrayRun is the range [from, to) of an Arrow array. A nil array stands for that many nulls.
+type arrayRun struct {
 	a        arrow.Array
 	from, to int
 }
 
-func wholeRuns(arrays []arrow.Array) (runs []run) {
+func wholeRuns(arrays []arrow.Array) (runs []arrayRun) {
 	for _, a := range arrays {
-		runs = append(runs, run{a, 0, a.Len()})
+		runs = append(runs, arrayRun{a, 0, a.Len()})
 	}
 	return runs
 }
 
 // splitNulls splits array ranges so that each range is either all null or free of nulls.
-func splitNulls(runs []run) (out []run, length, nulls int) {
+func splitNulls(runs []arrayRun) (out []arrayRun, length, nulls int) {
 	for _, r := range runs {
 		length += r.to - r.from
 		if r.a != nil && r.a.NullN() == 0 {
@@ -47,7 +47,7 @@ func splitNulls(runs []run) (out []run, length, nulls int) {
 			continue
 		}
 		for from := r.from; from < r.to; {
-			next := run{r.a, from, from + 1}
+			next := arrayRun{r.a, from, from + 1}
 			null := r.a == nil || r.a.IsNull(from)
 			for next.to < r.to && (r.a == nil || r.a.IsNull(next.to) == null) {
 				next.to++
@@ -64,12 +64,12 @@ func splitNulls(runs []run) (out []run, length, nulls int) {
 }
 
 // column writes the Arrow IPC buffers for an array of type t and for its child arrays.
-func (w *arrowBody) column(t arrow.DataType, runs []run) {
+func (w *arrowBody) column(t arrow.DataType, runs []arrayRun) {
 	runs, length, nulls := splitNulls(runs)
 	w.nodes = append(w.nodes, [2]int64{int64(length), int64(nulls)})
 	w.buffer(func() {
 		if nulls > 0 {
-			w.bits(runs, length, func(bits []byte, at int, r run) {
+			w.bits(runs, length, func(bits []byte, at int, r arrayRun) {
 				bitutil.SetBitsTo(bits, int64(at), int64(r.to-r.from), true)
 			})
 		}
@@ -102,7 +102,7 @@ func (w *arrowBody) buffer(write func()) {
 }
 
 // bits writes a bitmap buffer, calling set for each non-null array range.
-func (w *arrowBody) bits(runs []run, length int, set func(bits []byte, at int, r run)) {
+func (w *arrowBody) bits(runs []arrayRun, length int, set func(bits []byte, at int, r arrayRun)) {
 	start := len(w.b)
 	w.b = append(w.b, make([]byte, (length+7)/8)...)
 	at := 0
@@ -114,7 +114,7 @@ func (w *arrowBody) bits(runs []run, length int, set func(bits []byte, at int, r
 	}
 }
 
-func copyBools(bits []byte, at int, r run) {
+func copyBools(bits []byte, at int, r arrayRun) {
 	values := r.a.(*array.Boolean)
 	for i := r.from; i < r.to; i++ {
 		if values.Value(i) {
@@ -123,26 +123,30 @@ func copyBools(bits []byte, at int, r run) {
 	}
 }
 
-func (w *arrowBody) fixed(runs []run, width int) {
+func (w *arrowBody) fixed(runs []arrayRun, width int) {
 	for _, r := range runs {
 		n := (r.to - r.from) * width
 		if r.a == nil {
 			w.b = append(w.b, make([]byte, n)...)
 		} else if n > 0 {
-			w.b = append(w.b, r.a.Data().Buffers()[1].Bytes()[(r.a.Data().Offset()+r.from)*width:][:n]...)
+			data := r.a.Data()
+			values := data.Buffers()[1].Bytes()
+			w.b = append(w.b, values[(data.Offset()+r.from)*width:][:n]...)
 		}
 	}
 }
 
 // offsetsOf returns the n+1 Arrow offsets for an array range of n non-null strings or lists.
-func offsetsOf(r run) []int32 {
+func offsetsOf(r arrayRun) []int32 {
 	if r.from == r.to {
 		return []int32{0}
 	}
-	return arrow.Int32Traits.CastFromBytes(r.a.Data().Buffers()[1].Bytes())[r.a.Data().Offset():][r.from : r.to+1]
+	data := r.a.Data()
+	offsets := arrow.Int32Traits.CastFromBytes(data.Buffers()[1].Bytes())
+	return offsets[data.Offset():][r.from : r.to+1]
 }
 
-func (w *arrowBody) offsets(runs []run) {
+func (w *arrowBody) offsets(runs []arrayRun) {
 	b := binary.LittleEndian.AppendUint32(w.b, 0)
 	end := int32(0)
 	for _, r := range runs {
@@ -162,20 +166,23 @@ func (w *arrowBody) offsets(runs []run) {
 	w.b = b
 }
 
-func (w *arrowBody) texts(runs []run) {
+func (w *arrowBody) texts(runs []arrayRun) {
 	for _, r := range runs {
 		if r.a == nil {
 			continue
 		}
-		if offsets := offsetsOf(r); offsets[0] < offsets[len(offsets)-1] {
-			w.b = append(w.b, r.a.Data().Buffers()[2].Bytes()[offsets[0]:offsets[len(offsets)-1]]...)
+		offsets := offsetsOf(r)
+		from := offsets[0]
+		to := offsets[len(offsets)-1]
+		if from < to {
+			w.b = append(w.b, r.a.Data().Buffers()[2].Bytes()[from:to]...)
 		}
 	}
 }
 
 // fieldRuns returns the array ranges for one struct field, which is null wherever the struct is null.
-func fieldRuns(structs []run, field int) []run {
-	out := make([]run, len(structs))
+func fieldRuns(structs []arrayRun, field int) []arrayRun {
+	out := make([]arrayRun, len(structs))
 	for i, r := range structs {
 		out[i] = r
 		if r.a != nil {
@@ -186,11 +193,12 @@ func fieldRuns(structs []run, field int) []run {
 }
 
 // elementRuns returns the child array ranges that hold the elements of lists or maps.
-func elementRuns(lists []run) (out []run) {
+func elementRuns(lists []arrayRun) (out []arrayRun) {
 	for _, r := range lists {
 		if r.a != nil {
 			offsets := offsetsOf(r)
-			out = append(out, run{r.a.(array.ListLike).ListValues(), int(offsets[0]), int(offsets[len(offsets)-1])})
+			elements := r.a.(array.ListLike).ListValues()
+			out = append(out, arrayRun{elements, int(offsets[0]), int(offsets[len(offsets)-1])})
 		}
 	}
 	return out

@@ -9,9 +9,9 @@ import "encoding/binary"
 
 const (
 	prefixBytes     = 8  // before each message
-	blockBytes      = 24 // of a record batch in the footer
+	blockBytes      = 24 // for each record batch in the footer
 	metadataVersion = 4  // V5
-	recordBatchType = 3  // of a message's header
+	recordBatchType = 3  // the header type of a message with a record batch
 )
 
 var le = binary.LittleEndian
@@ -59,19 +59,20 @@ func (w *arrowBody) message(rows, bodyBytes int) []byte {
 	b = append32(b, 16, nodesAt-60)            // 56: RecordBatch
 	b = le.AppendUint64(b, uint64(rows))       // 64
 	b = append32(b, buffersAt-72, 0)           // 72
-	b = pad(appendPairs(appendPairs(b, w.nodes), w.buffers))
+	b = appendPairs(b, w.nodes)
+	b = appendPairs(b, w.buffers)
+	b = pad(b)
 	le.PutUint32(b[4:], uint32(len(b)-prefixBytes))
 	return b
 }
 
 // footer returns the footer and the closing magic string of an Arrow IPC file with these record batches. The footer
 // embeds a copy of the schema message.
-func (a *arrowFiles) footer(batches []piece) []byte {
+func (a *arrowFiles) footer(batches []filePiece) []byte {
 	messageAt := 48 + blockBytes*len(batches)
 
-	b := append32(nil, 16) //  0: offset of the Footer
-	//  4: its vtable: version, schema, dictionaries, record batches
-	b = append16(b, 12, 20, 4, 8, 12, 16)
+	b := append32(nil, 16)                                  //  0: offset of the Footer
+	b = append16(b, 12, 20, 4, 8, 12, 16)                   //  4: its vtable: version, schema, dictionaries, batches
 	b = append32(b, 12, metadataVersion)                    // 16: Footer
 	b = append32(b, messageAt+headerOf(a.schema)-24, 8, 12) // 24
 	b = append32(b, 0, 0, len(batches))                     // 36: no dictionaries; 44: the record batches

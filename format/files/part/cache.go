@@ -12,7 +12,7 @@ import (
 // Cache holds the rendered byte ranges (pieces) of parts and their offset tables (plans) in memory, and limits
 // concurrent rendering. It serves any number of files and is safe for concurrent use.
 type Cache struct {
-	plans, pieces *pool
+	plans, pieces *cachePool
 	memory        memory.Allocator // for pieces
 	layouts       string           // directory
 
@@ -25,12 +25,12 @@ type Cache struct {
 // being rendered and for garbage. A byte range that exceeds the limit is rendered only while nothing else is cached.
 // Segment size statistics that a node had to compute are stored in the directory layouts, unless it is "".
 func NewCache(memory int64, layouts string) *Cache {
-	const workerBytes = 32 << 20 // of memory
+	const workerBytes = 32 << 20 // the memory for each worker
 	workers := min(max(memory/workerBytes, 2), 2*int64(cpu.Count()))
 	c := &Cache{memory: format.Recycled, layouts: layouts, workers: make(chan struct{}, workers)}
-	c.plans = newPool(memory/8, memory/8)
-	// keep few fully read pieces: the page cache has them, and reused memory causes no page faults
-	c.pieces = newPool(memory*3/8, memory/32)
+	c.plans = newCachePool(memory/8, memory/8)
+	// Keep few fully read pieces: the page cache has them, and reused memory causes no page faults.
+	c.pieces = newCachePool(memory*3/8, memory/32)
 	c.pieces.free = func(piece any) { format.Recycled.Free(piece.([]byte)) }
 	c.work, c.stop = context.WithCancel(context.Background())
 	return c
@@ -41,7 +41,7 @@ func NewCache(memory int64, layouts string) *Cache {
 func NewServerCache(memory int64) *Cache {
 	c := NewCache(memory, "")
 	c.memory = format.Unzeroed
-	c.pieces = newPool(memory*5/8, memory*5/8)
+	c.pieces = newCachePool(memory*5/8, memory*5/8)
 	return c
 }
 
@@ -56,17 +56,17 @@ func (c *Cache) scanBytes() int64 { return min(16<<20, c.pieces.limit/int64(2*ca
 
 var errClosed = fault.Errorf(fault.Unavailable, "the file cache is closed")
 
-// get returns the cache entry for key, which the caller must release. On a miss it calls make in a new goroutine to
-// fill the entry. Canceling ctx does not stop make, because other readers may be waiting for the same entry.
+// get returns the cache entry for key, which the caller must release. On a miss it calls fill in a new goroutine.
+// Canceling ctx does not stop fill, because other readers may be waiting for the same entry.
 func (c *Cache) get(
-	ctx context.Context, from *pool, key pieceKey, bytes int64, make func(context.Context, *entry),
-) (*entry, error) {
+	ctx context.Context, from *cachePool, key pieceKey, bytes int64, fill func(context.Context, *cacheEntry),
+) (*cacheEntry, error) {
 	e, isNew, err := from.take(ctx, key, bytes)
 	if err != nil {
 		return nil, err
 	}
 	if isNew {
-		go make(c.work, e)
+		go fill(c.work, e)
 	}
 
 	select {

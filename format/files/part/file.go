@@ -9,64 +9,64 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// plan is a rendered file's offset table. It locates the header, the footer and each piece (a byte range that is
+// filePlan is a rendered file's offset table. It locates the header, the footer and each piece (a byte range that is
 // rendered on demand):
 //
 //	head │ piece │ piece │ unused │ piece │ … │ unused │ footer
-type plan struct {
+type filePlan struct {
 	head   []byte
-	pieces []piece
-	end    int64  // of the last piece, or of the unused bytes behind it
+	pieces []filePiece
+	end    int64  // offset behind the last piece and the unused bytes that follow it
 	footer []byte // nil: the file has no unused bytes either
 
 	// encode appends the bytes of a piece, given its rows. A piece of one column finds it at an index in these rows.
 	encode func(dst []byte, piece int, rows []arrow.RecordBatch, column int) ([]byte, error)
 }
 
-// piece is a byte range of a file that is rendered and cached as a unit. It encodes one column of a block, or all the
-// block's columns.
-type piece struct {
+// filePiece is a byte range of a file that is rendered and cached as a unit. It encodes one column of a block, or all
+// the block's columns.
+type filePiece struct {
 	at, size      int64
 	block, column int
 }
 
 const allColumns = -1
 
-func newPlan(head []byte) *plan { return &plan{head: head, end: int64(len(head))} }
+func newFilePlan(head []byte) *filePlan { return &filePlan{head: head, end: int64(len(head))} }
 
-func (p *plan) add(block, column int, size int64) {
-	p.pieces = append(p.pieces, piece{at: p.end, size: size, block: block, column: column})
+func (p *filePlan) add(block, column int, size int64) {
+	p.pieces = append(p.pieces, filePiece{at: p.end, size: size, block: block, column: column})
 	p.end += size
 }
 
 // File is a segment presented as a file in one format. It is safe for concurrent use, and needs no Close.
 type File struct {
-	*file
+	*sharedFile
 	lake Lake
 	part Part
 }
 
-// file is the state shared by all open handles of a file.
-type file struct {
-	*plan
+// sharedFile is the state shared by all open handles of a file.
+type sharedFile struct {
+	*filePlan
 	files *Files
 	cache *Cache
-	rows  []int // of each block
+	rows  []int // row count by block
 	size  int64
 
-	mu      sync.Mutex
-	streams map[int]stream // by column
+	mu      sync.Mutex             // guards streams
+	streams map[int]readAheadState // by column
 }
 
 // Size returns the size of the file in bytes.
 func (f *File) Size() int64 { return f.size }
 
 // footerAt returns the offset of the footer, which ends the file.
-func (f *file) footerAt() int64 { return f.size - int64(len(f.footer)) }
+func (f *sharedFile) footerAt() int64 { return f.size - int64(len(f.footer)) }
 
 // extent returns the end of the file region that contains an offset: the header, rendered byte range i, the footer, or
 // unused padding.
-func (f *file) extent(off int64) (end int64, i int, unused bool) {
+func (f *sharedFile) extent(off int64) (end int64, i int, unused bool) {
 	i = sort.Search(len(f.pieces), func(i int) bool { return f.pieces[i].at+f.pieces[i].size > off })
 	switch {
 	case off < int64(len(f.head)):
@@ -115,8 +115,8 @@ func (f *File) ReadAt(ctx context.Context, b []byte, off int64) (n int, err erro
 type Loan struct {
 	Bytes []byte
 
-	piece *entry // nil: the bytes are not part of a piece
-	pool  *pool
+	piece *cacheEntry // nil: the bytes are not part of a piece
+	pool  *cachePool
 }
 
 // Return releases the borrowed bytes, after which their memory may be reused. Call it exactly once, and promptly,
@@ -152,26 +152,28 @@ func (f *File) Borrow(ctx context.Context, off int64, most int) (Loan, error) {
 // borrowPiece returns a zero-copy view of n bytes within the file's byte range f.pieces[i], which it renders on a cache
 // miss.
 func (f *File) borrowPiece(ctx context.Context, i int, from, n int64) (Loan, error) {
-	f.files.projection.add(f.pieces[i].column)
-	e, err := f.cache.get(
-		ctx, f.cache.pieces, f.key(i), f.pieces[i].size, func(ctx context.Context, e *entry) { f.make(ctx, i, e) },
-	)
+	p := &f.pieces[i]
+	f.files.projection.add(p.column)
+	render := func(ctx context.Context, e *cacheEntry) { f.renderFrom(ctx, i, e) }
+	e, err := f.cache.get(ctx, f.cache.pieces, f.key(i), p.size, render)
 	if err != nil {
 		return Loan{}, err
 	}
-	if half := f.pieces[i].size / 2; from <= half && half < from+n && f.pieces[i].column == allColumns {
-		f.makeNext(i + 1)
+
+	readsMiddle := from <= p.size/2 && p.size/2 < from+n
+	if readsMiddle && p.column == allColumns {
+		f.renderAhead(i + 1)
 	}
-	return Loan{e.value.([]byte)[from:][:n], e, f.cache.pieces}, nil
+	return Loan{Bytes: e.value.([]byte)[from:][:n], piece: e, pool: f.cache.pieces}, nil
 }
 
-// makeNext starts rendering the file's byte range f.pieces[i] in the background, as read-ahead.
-func (f *File) makeNext(i int) {
+// renderAhead starts rendering the file's byte range f.pieces[i] in the background, as read-ahead.
+func (f *File) renderAhead(i int) {
 	if i == len(f.pieces) {
 		return
 	}
 	if e := f.cache.pieces.takeNew(f.key(i), f.pieces[i].size); e != nil {
-		go f.make(f.cache.work, i, e)
+		go f.renderFrom(f.cache.work, i, e)
 	}
 }
 

@@ -33,23 +33,32 @@ func (c *Cache) layout(ctx context.Context, lake Lake, p Part, text bool) (wire.
 		Stored:      p.Stored,
 		Restriction: p.Restriction,
 	})
-	if err == nil && layout.Measured && c.layouts != "" {
+	if err != nil {
+		return wire.Layout{}, err
+	}
+	if layout.Measured && c.layouts != "" {
 		writeLayout(path, layout)
 	}
-	return layout, err
+	return layout, nil
 }
 
 // writeLayout caches a segment's size statistics in a local file, as JSON preceded by its hash.
 func writeLayout(path string, layout wire.Layout) {
-	if text, err := json.Marshal(layout); err == nil {
-		_ = os.WriteFile(path, append(binary.LittleEndian.AppendUint64(nil, xxh3.Hash(text)), text...), 0o600)
+	text, err := json.Marshal(layout)
+	if err != nil {
+		return
 	}
+	hash := binary.LittleEndian.AppendUint64(nil, xxh3.Hash(text))
+	_ = os.WriteFile(path, append(hash, text...), 0o600)
 }
 
 func readLayout(path string) (layout wire.Layout, ok bool) {
 	b, err := os.ReadFile(path)
-	if err != nil || len(b) < 8 || binary.LittleEndian.Uint64(b) != xxh3.Hash(b[8:]) ||
-		json.Unmarshal(b[8:], &layout) != nil {
+	if err != nil || len(b) < 8 {
+		return wire.Layout{}, false
+	}
+	text := b[8:]
+	if binary.LittleEndian.Uint64(b) != xxh3.Hash(text) || json.Unmarshal(text, &layout) != nil {
 		return wire.Layout{}, false
 	}
 	_ = os.Chtimes(path, time.Time{}, time.Now()) // see DropLayouts
@@ -61,8 +70,10 @@ func readLayout(path string) (layout wire.Layout, ok bool) {
 func (c *Cache) DropLayouts(since time.Time) {
 	files, _ := os.ReadDir(c.layouts) // without a directory there is nothing to remove
 	for _, f := range files {
-		ext := filepath.Ext(f.Name())
-		if info, err := f.Info(); err == nil && info.ModTime().Before(since) && (ext == ".text" || ext == ".columns") {
+		if ext := filepath.Ext(f.Name()); ext != ".text" && ext != ".columns" {
+			continue
+		}
+		if info, err := f.Info(); err == nil && info.ModTime().Before(since) {
 			_ = os.Remove(filepath.Join(c.layouts, f.Name()))
 		}
 	}

@@ -51,11 +51,11 @@ func (p *parquetFiles) largestGroup() int64 {
 			if l.physical != typeByteArray {
 				bound = bound[:min(longestBound, max(1, l.plainWidth()))]
 			}
-			c := chunk{
+			c := columnChunk{
 				leaf:     &leaves[i],
 				LeafSize: wire.LeafSize{Entries: most, Bytes: most, Distinct: most, DistinctBytes: most},
 			}
-			g.chunks = append(g.chunks, placed{chunk: c, at: math.MaxInt64 >> 2, min: bound, max: bound})
+			g.chunks = append(g.chunks, placedChunk{columnChunk: c, at: math.MaxInt64 >> 2, min: bound, max: bound})
 		}
 	}
 	return int64(len(p.schema.appendFooter(nil, []rowGroup{g})))
@@ -74,25 +74,31 @@ func gapOf(rows int64) int64 {
 }
 
 func (p *parquetFiles) size(s wire.Segment) (int64, bool) {
-	const chunkRoom, footerRoom = 48, 16 // for the header of a page; for counts of rows and row groups
+	const (
+		chunkRoom  = 48 // for the header of a page
+		footerRoom = 16 // for the counts of rows and row groups
+	)
 	if s.Bounds == nil {
 		return 0, false
 	}
+
 	blocks := int64(s.Blocks)
 	size := int64(len(parquetMagic)) + s.Bounds.Parquet + p.footer + blocks*p.perGroup + footerRoom
 	for i, leaves := range p.schema.leaves {
 		size += gapOf(s.Rows)
 		if !schema.HasLeaves(p.stored.Field(i).Type) {
-			size += s.Rows*int64(leaves[0].maxDef+max(1, 8*leaves[0].plainWidth()))/8 + blocks*chunkRoom
+			rowBits := leaves[0].maxDef + max(1, 8*leaves[0].plainWidth())
+			size += s.Rows*int64(rowBits)/8 + blocks*chunkRoom
 		}
 	}
 	return size, true
 }
 
-func (p *parquetFiles) plan(layout wire.Layout) (*plan, error) {
+func (p *parquetFiles) plan(layout wire.Layout) (*filePlan, error) {
 	if err := checkLayout(layout, p.stored); err != nil {
 		return nil, err
 	}
+
 	var blocks []int
 	var groups []rowGroup
 	total := int64(0)
@@ -104,8 +110,8 @@ func (p *parquetFiles) plan(layout wire.Layout) (*plan, error) {
 		}
 	}
 
-	out := newPlan([]byte(parquetMagic))
-	var chunks [][]chunk // of each piece
+	out := newFilePlan([]byte(parquetMagic))
+	var chunks [][]columnChunk // by piece
 	for column := range layout.Columns {
 		for g, block := range blocks {
 			piece := p.chunksOf(column, layout, block)
@@ -113,7 +119,7 @@ func (p *parquetFiles) plan(layout wire.Layout) (*plan, error) {
 			for i := range piece {
 				c := p.place(piece[i], at, column, layout, block)
 				c.useRange()
-				piece[i] = c.chunk
+				piece[i] = c.columnChunk
 				groups[g].chunks = append(groups[g].chunks, c)
 				dictionary, data := c.sizes()
 				at += int64(dictionary + data)
@@ -136,36 +142,39 @@ func (p *parquetFiles) plan(layout wire.Layout) (*plan, error) {
 
 // join makes all columns of a small, single-block Parquet file one unit of rendering, so that one scan produces the
 // whole file.
-func (p *parquetFiles) join(out *plan, chunks [][]chunk) {
+func (p *parquetFiles) join(out *filePlan, chunks [][]columnChunk) {
 	first := out.pieces[0]
-	out.pieces = []piece{{at: first.at, size: out.end - first.at, block: first.block, column: allColumns}}
+	out.pieces = []filePiece{{at: first.at, size: out.end - first.at, block: first.block, column: allColumns}}
 	out.encode = func(dst []byte, _ int, rows []arrow.RecordBatch, _ int) (_ []byte, err error) {
-		for i := 0; i < len(chunks) && err == nil; i++ {
+		for i := range chunks {
 			dst, err = p.encode(dst, p.file.Field(i), chunks[i], columnOf(rows, i))
+			if err != nil {
+				return nil, err
+			}
 		}
-		return dst, err
+		return dst, nil
 	}
 }
 
 // chunksOf returns a column's Parquet column chunks for one block.
-func (p *parquetFiles) chunksOf(column int, layout wire.Layout, block int) (chunks []chunk) {
+func (p *parquetFiles) chunksOf(column int, layout wire.Layout, block int) (chunks []columnChunk) {
 	c := &layout.Columns[column]
 	leaves := p.schema.leaves[column]
 	if c.Leaves == nil {
-		return []chunk{{
+		return []columnChunk{{
 			leaf:     &leaves[0],
 			LeafSize: wire.LeafSize{Entries: layout.Rows[block], Values: layout.Rows[block] - c.Nulls[block]},
 		}}
 	}
 	for i, size := range c.Leaves[block] {
-		chunks = append(chunks, chunk{leaf: &leaves[i], LeafSize: size})
+		chunks = append(chunks, columnChunk{leaf: &leaves[i], LeafSize: size})
 	}
 	return chunks
 }
 
 // place returns a column chunk's footer entry.
-func (p *parquetFiles) place(c chunk, at int64, column int, layout wire.Layout, block int) placed {
-	out := placed{chunk: c, at: at}
+func (p *parquetFiles) place(c columnChunk, at int64, column int, layout wire.Layout, block int) placedChunk {
+	out := placedChunk{columnChunk: c, at: at}
 	t := p.stored.Field(column).Type
 	if bounds := &layout.Columns[column]; bounds.Min != nil && c.Values > 0 && schema.HasOrder(t) {
 		out.min = c.leaf.plainBound(t, bounds.Min[block], false)
@@ -175,15 +184,17 @@ func (p *parquetFiles) place(c chunk, at int64, column int, layout wire.Layout, 
 }
 
 // encode appends a column's Parquet column chunks, given its rows in one block.
-func (p *parquetFiles) encode(dst []byte, f arrow.Field, chunks []chunk, rows []arrow.Array) (_ []byte, err error) {
+func (p *parquetFiles) encode(
+	dst []byte, f arrow.Field, chunks []columnChunk, rows []arrow.Array,
+) (_ []byte, err error) {
 	leaves := make([][]schema.Leaf, len(chunks))
 	for _, a := range rows {
 		if !arrow.TypeEqual(format.Expanded(a.DataType()), f.Type) {
 			a, err = sink.ToParquet(a, f.Type)
-		}
-		if err != nil {
-			return nil, fault.Errorf(fault.Unsupported, "column %q: %w", f.Name, err).
-				WithHint("read the table as Arrow, CSV or NDJSON")
+			if err != nil {
+				return nil, fault.Errorf(fault.Unsupported, "column %q: %w", f.Name, err).
+					WithHint("read the table as Arrow, CSV or NDJSON")
+			}
 		}
 		for i, l := range schema.Leaves(a, f.Nullable) {
 			leaves[i] = append(leaves[i], l)

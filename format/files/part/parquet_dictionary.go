@@ -9,27 +9,31 @@ import (
 	"github.com/tarnlake/tarn/internal/seeded"
 )
 
-// dictionary assigns codes to strings in order of first occurrence. It is a hash table with linear probing, because a
-// Go map is five times slower and every row passes through it.
-type dictionary struct {
-	texts [][]byte // by code; they share the memory of the arrays
-	bytes int      // of all texts
-	slots []slot   // at most a quarter is in use
-	shift uint     // turns a hash into a slot index
+// stringDictionary assigns codes to strings in order of first occurrence. It is a hash table with linear probing,
+// because a Go map is five times slower and every row passes through it.
+type stringDictionary struct {
+	texts [][]byte         // by code; they share the memory of the arrays
+	bytes int              // total length of texts
+	slots []dictionarySlot // at most a quarter is in use
+	shift uint             // turns a hash into a slot index
 }
 
-// slot is a hash table entry: a string's key and dictionary code. The key for a string below 8 bytes is the string
-// itself with its length, so it needs no comparison. Other keys are hashes. Key 0 marks a free slot.
-type slot struct {
+// dictionarySlot is a hash table entry: a string's key and dictionary code. The key for a string below 8 bytes is the
+// string itself with its length, so it needs no comparison. Other keys are hashes. Key 0 marks a free slot.
+type dictionarySlot struct {
 	key  uint64
 	code uint32
 }
 
 // encodeTexts builds the Parquet dictionary for a string column chunk, and stores each value's dictionary code in
 // codes. It returns false if there are more than distinct different values.
-func encodeTexts(codes []uint32, parts []schema.Leaf, distinct int) (d *dictionary, ok bool) {
+func encodeTexts(codes []uint32, parts []schema.Leaf, distinct int) (d *stringDictionary, ok bool) {
 	width := uint(max(6, 2+bits.Len(uint(distinct))))
-	d = &dictionary{texts: make([][]byte, 0, distinct), slots: make([]slot, 1<<width), shift: 64 - width}
+	d = &stringDictionary{
+		texts: make([][]byte, 0, distinct),
+		slots: make([]dictionarySlot, 1<<width),
+		shift: 64 - width,
+	}
 	for _, part := range parts {
 		encode := d.encode
 		if _, hasCodes := part.Values.(*array.Dictionary); hasCodes {
@@ -45,10 +49,10 @@ func encodeTexts(codes []uint32, parts []schema.Leaf, distinct int) (d *dictiona
 
 // recode sets the Parquet dictionary codes for input that is already dictionary-encoded. It looks up each distinct
 // value once.
-func (d *dictionary) recode(codes []uint32, l schema.Leaf) bool {
+func (d *stringDictionary) recode(codes []uint32, l schema.Leaf) bool {
 	a := l.Values.(*array.Dictionary)
 	known := make([]uint32, a.Dictionary().Len()) // new code plus 1, indexed by the page's code
-	stored := present(codesOf(a), l)[:len(codes)]
+	stored := nonNullValues(codesOf(a), l)[:len(codes)]
 	for i := translate(codes, stored, known); i < len(codes); i += translate(codes[i:], stored[i:], known) {
 		code, ok := d.codeOf(schema.BytesAt(a.Dictionary(), int(stored[i])))
 		if !ok {
@@ -75,7 +79,7 @@ func translate(codes []uint32, stored []uint16, known []uint32) int {
 
 // encode sets the dictionary code for each value in a leaf column. The common case, a short string found at the first
 // probe, needs no call.
-func (d *dictionary) encode(codes []uint32, l schema.Leaf) (ok bool) {
+func (d *stringDictionary) encode(codes []uint32, l schema.Leaf) (ok bool) {
 	offsets, all := textsOf(l)
 	slots := d.slots
 	for i := range codes {
@@ -103,11 +107,11 @@ func shortKey(word uint64, n int) uint64 {
 	return word&(end-1) | end
 }
 
-func (d *dictionary) home(key uint64) uint64 { return seeded.Word(key) >> (d.shift & 63) }
+func (d *stringDictionary) home(key uint64) uint64 { return seeded.Word(key) >> (d.shift & 63) }
 
 // codeOf returns a string's dictionary code, and adds the string if it is new. It returns false if the dictionary is
 // full.
-func (d *dictionary) codeOf(text []byte) (code uint32, ok bool) {
+func (d *stringDictionary) codeOf(text []byte) (code uint32, ok bool) {
 	var key uint64
 	if len(text) < 8 {
 		var word [8]byte
@@ -123,7 +127,7 @@ func (d *dictionary) codeOf(text []byte) (code uint32, ok bool) {
 			if len(d.texts) == cap(d.texts) {
 				return 0, false
 			}
-			*s = slot{key, uint32(len(d.texts))}
+			*s = dictionarySlot{key, uint32(len(d.texts))}
 			d.texts = append(d.texts, text)
 			d.bytes += len(text)
 		}

@@ -8,10 +8,10 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// placed is a column chunk with its file offset, and its min and max values in Parquet's plain encoding (nil if
+// placedChunk is a column chunk with its file offset, and its min and max values in Parquet's plain encoding (nil if
 // unknown).
-type placed struct {
-	chunk
+type placedChunk struct {
+	columnChunk
 	at       int64
 	min, max []byte
 }
@@ -19,7 +19,7 @@ type placed struct {
 // rowGroup is a Parquet row group, which holds one block of the segment.
 type rowGroup struct {
 	rows   int
-	chunks []placed
+	chunks []placedChunk
 }
 
 // appendFooter appends a Parquet footer: the FileMetaData, its length and the magic string.
@@ -34,10 +34,10 @@ func (s *parquetSchema) appendFooter(b []byte, groups []rowGroup) []byte {
 		leaves += len(l)
 	}
 
-	c := compact{b: b}
+	c := thriftWriter{b: b}
 	c.begin()
-	c.i32(1, 2)
-	c.structures(2, len(s.elements)+1, func(i int) {
+	c.i32(1, 2)                                      // version
+	c.structures(2, len(s.elements)+1, func(i int) { // schema
 		if i == 0 {
 			c.i32(3, required)
 			c.bytes(4, []byte("schema"))
@@ -46,10 +46,10 @@ func (s *parquetSchema) appendFooter(b []byte, groups []rowGroup) []byte {
 		}
 		s.elements[i-1].write(&c)
 	})
-	c.i64(3, rows)
-	c.structures(4, len(groups), func(i int) { groups[i].write(&c) })
-	c.bytes(6, []byte("tarn"))
-	// the order of each type, for min_value and max_value
+	c.i64(3, rows)                                                    // num_rows
+	c.structures(4, len(groups), func(i int) { groups[i].write(&c) }) // row_groups
+	c.bytes(6, []byte("tarn"))                                        // created_by
+	// column_orders says that min_value and max_value use the order of each type.
 	c.structures(7, leaves, func(int) { c.structure(1, func() {}) })
 	c.end()
 	b = le.AppendUint32(c.b, uint32(len(c.b)-start))
@@ -58,22 +58,22 @@ func (s *parquetSchema) appendFooter(b []byte, groups []rowGroup) []byte {
 
 const parquetMagic = "PAR1"
 
-func (g *rowGroup) write(c *compact) {
+func (g *rowGroup) write(c *thriftWriter) {
 	size := int64(0)
 	for i := range g.chunks {
 		dictionary, data := g.chunks[i].sizes()
 		size += int64(dictionary + data)
 	}
 	c.structures(1, len(g.chunks), func(i int) {
-		c.i64(2, 0)
-		c.structure(3, func() { g.chunks[i].write(c) })
+		c.i64(2, 0)                                     // file_offset
+		c.structure(3, func() { g.chunks[i].write(c) }) // meta_data
 	})
-	c.i64(2, size)
-	c.i64(3, int64(g.rows))
+	c.i64(2, size)          // total_byte_size
+	c.i64(3, int64(g.rows)) // num_rows
 }
 
 // write encodes a column chunk's ColumnMetaData for the Parquet footer.
-func (p *placed) write(c *compact) {
+func (p *placedChunk) write(c *thriftWriter) {
 	dictionary, data := p.sizes()
 	c.i32(1, p.leaf.physical)
 	if p.Distinct > 0 {
@@ -82,19 +82,19 @@ func (p *placed) write(c *compact) {
 		c.i32s(2, plain, rle)
 	}
 	c.texts(3, p.leaf.path)
-	c.i32(4, 0) // uncompressed
-	c.i64(5, int64(p.Entries))
-	c.i64(6, int64(dictionary+data))
-	c.i64(7, int64(dictionary+data))
-	c.i64(9, p.at+int64(dictionary))
+	c.i32(4, 0)                      // uncompressed
+	c.i64(5, int64(p.Entries))       // num_values
+	c.i64(6, int64(dictionary+data)) // total_uncompressed_size
+	c.i64(7, int64(dictionary+data)) // total_compressed_size
+	c.i64(9, p.at+int64(dictionary)) // data_page_offset
 	if p.Distinct > 0 {
-		c.i64(11, p.at)
+		c.i64(11, p.at) // dictionary_page_offset
 	}
 	if p.leaf.maxRep > 0 {
 		return
 	}
-	c.structure(12, func() {
-		c.i64(3, int64(p.Entries-p.Values))
+	c.structure(12, func() { // statistics
+		c.i64(3, int64(p.Entries-p.Values)) // null_count
 		if p.min != nil && p.max != nil {
 			c.bytes(5, p.max)
 			c.bytes(6, p.min)
@@ -104,7 +104,7 @@ func (p *placed) write(c *compact) {
 
 // plainBound converts a zone map's min or max (upper) from its key encoding (see index.AppendKey) to Parquet's plain
 // encoding, for column statistics. It returns nil if the value is unknown. t is the table column's type.
-func (l *leaf) plainBound(t arrow.DataType, key []byte, upper bool) []byte {
+func (l *leafColumn) plainBound(t arrow.DataType, key []byte, upper bool) []byte {
 	if (len(key) == 0 && l.physical != typeByteArray) || key == nil {
 		return nil
 	}
@@ -149,7 +149,7 @@ func floatBound(t arrow.DataType, key []byte, upper bool) []byte {
 	return le.AppendUint64(nil, math.Float64bits(v))
 }
 
-func (l *leaf) decimalBound(t *arrow.Decimal128Type, key []byte) []byte {
+func (l *leafColumn) decimalBound(t *arrow.Decimal128Type, key []byte) []byte {
 	if t.Scale < 0 || len(key) != 16 {
 		return nil
 	}

@@ -20,16 +20,16 @@ const (
 	rleDictionary = 8
 )
 
-// chunk is a Parquet column chunk: one leaf column of one block, with an optional dictionary page and a data page. Its
-// size follows from the segment's size statistics, because nothing is compressed, and levels and dictionary codes are
-// bit-packed.
-type chunk struct {
-	leaf *leaf
+// columnChunk is a Parquet column chunk: one leaf column of one block, with an optional dictionary page and a data
+// page. Its size follows from the segment's size statistics, because nothing is compressed, and levels and dictionary
+// codes are bit-packed.
+type columnChunk struct {
+	leaf *leafColumn
 	wire.LeafSize
 	base uint64 // first value of an integer dictionary; see useRange
 }
 
-func (c *chunk) dictionaryBytes() int {
+func (c *columnChunk) dictionaryBytes() int {
 	if c.leaf.physical == typeInt64 {
 		return 8 * c.Distinct
 	}
@@ -37,7 +37,7 @@ func (c *chunk) dictionaryBytes() int {
 }
 
 // sizes returns the dictionary page size and the data page size, including their headers.
-func (c *chunk) sizes() (dictionary, data int) {
+func (c *columnChunk) sizes() (dictionary, data int) {
 	if c.Distinct > 0 {
 		n := c.dictionaryBytes()
 		dictionary = len(pageHeader(true, n, c.Distinct, plain)) + n
@@ -46,14 +46,14 @@ func (c *chunk) sizes() (dictionary, data int) {
 	return dictionary, len(pageHeader(false, n, c.Entries, c.encoding())) + n
 }
 
-func (c *chunk) encoding() int32 {
+func (c *columnChunk) encoding() int32 {
 	if c.Distinct > 0 {
 		return rleDictionary
 	}
 	return plain
 }
 
-func (c *chunk) dataBytes() int {
+func (c *columnChunk) dataBytes() int {
 	n := levelBytes(c.leaf.maxRep, c.Entries, false) + levelBytes(c.leaf.maxDef, c.Entries, c.isFlat())
 	switch {
 	case c.Distinct > 0:
@@ -66,7 +66,7 @@ func (c *chunk) dataBytes() int {
 	return n + c.Values*c.leaf.plainWidth()
 }
 
-func (l *leaf) plainWidth() int {
+func (l *leafColumn) plainWidth() int {
 	switch l.physical {
 	case typeInt32, typeFloat:
 		return 4
@@ -78,21 +78,21 @@ func (l *leaf) plainWidth() int {
 
 // isFlat reports whether all entries of a Parquet column chunk have the same definition level, because the column is
 // not nested and all or none of its values are null.
-func (c *chunk) isFlat() bool {
+func (c *columnChunk) isFlat() bool {
 	return c.leaf.maxDef == 1 && c.leaf.maxRep == 0 && (c.Values == 0 || c.Values == c.Entries)
 }
 
 // pageHeader returns the PageHeader of a dictionary page or a version 1 data page.
 func pageHeader(dictionary bool, size, n int, encoding int32) []byte {
-	c := compact{b: make([]byte, 0, 32)}
+	c := thriftWriter{b: make([]byte, 0, 32)}
 	c.begin()
 	if dictionary {
-		c.i32(1, 2)
+		c.i32(1, 2) // type: DICTIONARY_PAGE
 	} else {
-		c.i32(1, 0)
+		c.i32(1, 0) // type: DATA_PAGE
 	}
-	c.i32(2, int32(size))
-	c.i32(3, int32(size))
+	c.i32(2, int32(size)) // uncompressed_page_size
+	c.i32(3, int32(size)) // compressed_page_size
 	if dictionary {
 		c.structure(7, func() {
 			c.i32(1, int32(n))
@@ -102,8 +102,8 @@ func pageHeader(dictionary bool, size, n int, encoding int32) []byte {
 		c.structure(5, func() {
 			c.i32(1, int32(n))
 			c.i32(2, encoding)
-			c.i32(3, rle)
-			c.i32(4, rle)
+			c.i32(3, rle) // definition_level_encoding
+			c.i32(4, rle) // repetition_level_encoding
 		})
 	}
 	c.end()
@@ -135,7 +135,7 @@ func uvarintBytes(v uint64) int { return max(1, (bits.Len64(v)+6)/7) }
 func codeBits(n int) int { return max(1, bits.Len(uint(n-1))) }
 
 // append encodes the column chunk. parts holds the leaf column's values for one block, in consecutive slices.
-func (c *chunk) append(b []byte, parts []schema.Leaf) ([]byte, error) {
+func (c *columnChunk) append(b []byte, parts []schema.Leaf) ([]byte, error) {
 	var have wire.LeafSize
 	for _, l := range parts {
 		have.Entries += l.Entries
@@ -158,7 +158,7 @@ func (c *chunk) append(b []byte, parts []schema.Leaf) ([]byte, error) {
 }
 
 // appendTexts encodes a string column chunk with a dictionary.
-func (c *chunk) appendTexts(b []byte, parts []schema.Leaf) ([]byte, error) {
+func (c *columnChunk) appendTexts(b []byte, parts []schema.Leaf) ([]byte, error) {
 	scratch := format.Recycled.Allocate(4 * c.Values)
 	defer format.Recycled.Free(scratch)
 	codes := arrow.GetData[uint32](scratch)
@@ -167,6 +167,7 @@ func (c *chunk) appendTexts(b []byte, parts []schema.Leaf) ([]byte, error) {
 		return nil, fmt.Errorf("the dictionary does not match the layout, which has %d distinct values in %d bytes",
 			c.Distinct, c.DistinctBytes)
 	}
+
 	b = append(b, pageHeader(true, c.dictionaryBytes(), c.Distinct, plain)...)
 	for _, text := range d.texts {
 		b = appendText(b, text)
@@ -175,7 +176,7 @@ func (c *chunk) appendTexts(b []byte, parts []schema.Leaf) ([]byte, error) {
 }
 
 // appendLevels writes the data page header and the length-prefixed repetition and definition levels.
-func (c *chunk) appendLevels(b []byte, parts []schema.Leaf) []byte {
+func (c *columnChunk) appendLevels(b []byte, parts []schema.Leaf) []byte {
 	b = append(b, pageHeader(false, c.dataBytes(), c.Entries, c.encoding())...)
 	if most := c.leaf.maxRep; most > 0 {
 		var levels []uint8
@@ -256,9 +257,8 @@ func packGroups[T uint8 | uint32 | uint64](out []byte, values []T, base, most T,
 		if v[4]-base > most || v[5]-base > most || v[6]-base > most || v[7]-base > most {
 			break
 		}
-		carry, high := bits.Mul64(
-			four, uint64(v[4]-base)+one*(uint64(v[5]-base)+one*(uint64(v[6]-base)+one*uint64(v[7]-base))),
-		)
+		upper := uint64(v[4]-base) + one*(uint64(v[5]-base)+one*(uint64(v[6]-base)+one*uint64(v[7]-base)))
+		carry, high := bits.Mul64(four, upper)
 		le.PutUint64(group[:], low|high)
 		le.PutUint64(group[8:], carry)
 	}

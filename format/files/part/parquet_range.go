@@ -12,7 +12,7 @@ import (
 // bytes. This is frame-of-reference encoding in Parquet's terms, and its size follows from the zone map:
 //
 //	values 103 100 103    dictionary 100 101 102 103    codes 3 0 3
-func (p *placed) useRange() {
+func (p *placedChunk) useRange() {
 	const minValues = 1024 // so that the savings exceed the second page header
 	if p.min == nil || p.max == nil || p.Values < minValues {
 		return
@@ -30,15 +30,18 @@ func (p *placed) useRange() {
 		return
 	}
 
+	width := p.leaf.plainWidth()
 	n := int(min(span, format.BlockRows)) + 1
-	if width := p.leaf.plainWidth(); n*width+packedBytes(p.Values, codeBits(n)) <= p.Values*width*2/3 {
+	plainBytes := p.Values * width
+	encodedBytes := n*width + packedBytes(p.Values, codeBits(n))
+	if encodedBytes <= plainBytes*2/3 {
 		p.base = base
 		p.Distinct = n
 	}
 }
 
 // appendRange encodes a column chunk with the dictionary of useRange. T has the width of its physical type.
-func appendRange[T uint32 | uint64](b []byte, c *chunk, parts []schema.Leaf) ([]byte, error) {
+func appendRange[T uint32 | uint64](b []byte, c *columnChunk, parts []schema.Leaf) ([]byte, error) {
 	width := c.leaf.plainWidth()
 	b = append(b, pageHeader(true, c.dictionaryBytes(), c.Distinct, plain)...)
 	for i := range uint64(c.Distinct) {

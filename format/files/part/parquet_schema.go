@@ -20,46 +20,79 @@ const (
 	typeFixed     = 7
 )
 
+// Repetition types of Parquet.
 const (
 	required = 0
 	optional = 1
 	repeated = 2
 )
 
-// element is one SchemaElement of a Parquet footer.
-type element struct {
+// Converted types of Parquet, for readers that do not know logical types.
+const (
+	convertedUTF8    = 0
+	convertedMap     = 1
+	convertedList    = 3
+	convertedDecimal = 5
+	convertedDate    = 6
+	convertedUint8   = 11 // UINT_16, UINT_32 and UINT_64 follow
+	convertedInt8    = 15 // INT_16, INT_32 and INT_64 follow
+	convertedJSON    = 19
+)
+
+// Field ids in Parquet's union LogicalType.
+const (
+	logicalString    = 1
+	logicalMap       = 2
+	logicalList      = 3
+	logicalDecimal   = 5
+	logicalDate      = 6
+	logicalTime      = 7
+	logicalTimestamp = 8
+	logicalInteger   = 10
+	logicalJSON      = 12
+	logicalUUID      = 14
+	logicalFloat16   = 15
+)
+
+// logicalType returns the writer of a LogicalType without parameters.
+func logicalType(id int16) func(*thriftWriter) {
+	return func(c *thriftWriter) { c.structure(id, func() {}) }
+}
+
+// schemaElement is one SchemaElement of a Parquet footer.
+type schemaElement struct {
 	name       string
 	physical   int32 // -1: a group
-	width      int   // of typeFixed
+	width      int   // in bytes; only for typeFixed
 	repetition int32
 	children   int
 	converted  int32 // ConvertedType; -1: none
-	scale      int32 // of decimals
+	scale      int32 // only for decimals, like precision
 	precision  int32
-	id         int32            // of the field; 0: none
-	logical    func(c *compact) // writes the LogicalType; nil: none
+	id         int32                 // the field id; 0: none
+	logical    func(c *thriftWriter) // writes the LogicalType; nil: none
 }
 
-// leaf is a primitive (leaf) column of a Parquet schema, with its path and its maximum definition and repetition
+// leafColumn is a primitive (leaf) column of a Parquet schema, with its path and its maximum definition and repetition
 // levels.
-type leaf struct {
-	element
+type leafColumn struct {
+	schemaElement
 	path           []string
 	maxDef, maxRep int
 }
 
 // parquetSchema is the schema of a file: its elements in preorder, without the root, and each column's leaves.
 type parquetSchema struct {
-	elements []element
-	leaves   [][]leaf
+	elements []schemaElement
+	leaves   [][]leafColumn
 }
 
 // newParquetSchema converts an Arrow schema, which must come from sink.ParquetSchema, to a Parquet schema.
 func newParquetSchema(s *arrow.Schema) (*parquetSchema, error) {
-	out := &parquetSchema{leaves: make([][]leaf, s.NumFields())}
+	out := &parquetSchema{leaves: make([][]leafColumn, s.NumFields())}
 	for i, f := range s.Fields() {
 		b := schemaBuilder{out: out}
-		if err := b.column(f, leaf{}); err != nil {
+		if err := b.column(f, leafColumn{}); err != nil {
 			return nil, fmt.Errorf("column %q: %w", f.Name, err)
 		}
 		out.leaves[i] = b.leaves
@@ -80,20 +113,21 @@ func (s *parquetSchema) number(ids []int32) {
 
 type schemaBuilder struct {
 	out    *parquetSchema
-	leaves []leaf
+	leaves []leafColumn
 }
 
 // column adds a field to the Parquet schema, below the parent group at.
-func (b *schemaBuilder) column(f arrow.Field, at leaf) error {
+func (b *schemaBuilder) column(f arrow.Field, at leafColumn) error {
 	repetition := int32(required)
 	if f.Nullable {
 		repetition = optional
 	}
 	id, _ := f.Metadata.GetValue(schema.FieldIDKey)
-	e := element{name: f.Name, repetition: repetition, physical: -1, converted: -1}
+	e := schemaElement{name: f.Name, repetition: repetition, physical: -1, converted: -1}
 	if n, err := strconv.ParseInt(id, 10, 32); err == nil {
 		e.id = int32(n)
 	}
+
 	switch t := f.Type.(type) {
 	case *arrow.StructType:
 		e.children = t.NumFields()
@@ -106,36 +140,40 @@ func (b *schemaBuilder) column(f arrow.Field, at leaf) error {
 		}
 		return nil
 	case *arrow.MapType:
-		e.converted = 1
-		e.logical = func(c *compact) { c.structure(2, func() {}) }
+		e.converted = convertedMap
+		e.logical = logicalType(logicalMap)
 		e.children = 1
-		at = b.group(
-			element{name: "key_value", repetition: repeated, physical: -1, converted: -1, children: 2}, b.group(e, at),
-		)
+		at = b.group(e, at)
+		at = b.group(repeatedGroup("key_value", 2), at)
 		if err := b.column(arrow.Field{Name: "key", Type: t.KeyType()}, at); err != nil {
 			return err
 		}
 		return b.column(arrow.Field{Name: "value", Type: t.ItemType(), Nullable: true}, at)
 	case *arrow.ListType:
-		e.converted = 3
-		e.logical = func(c *compact) { c.structure(3, func() {}) }
+		e.converted = convertedList
+		e.logical = logicalType(logicalList)
 		e.children = 1
-		at = b.group(
-			element{name: "list", repetition: repeated, physical: -1, converted: -1, children: 1}, b.group(e, at),
-		)
+		at = b.group(e, at)
+		at = b.group(repeatedGroup("list", 1), at)
 		return b.column(arrow.Field{Name: "element", Type: t.Elem(), Nullable: true}, at)
 	}
+
 	if err := e.setType(f.Type); err != nil {
 		return err
 	}
 	l := b.group(e, at)
-	l.element = e
+	l.schemaElement = e
 	b.leaves = append(b.leaves, l)
 	return nil
 }
 
+// repeatedGroup returns the middle level of a list or a map.
+func repeatedGroup(name string, children int) schemaElement {
+	return schemaElement{name: name, repetition: repeated, physical: -1, converted: -1, children: children}
+}
+
 // group adds a group element to the Parquet schema, and returns the path and levels that its children inherit.
-func (b *schemaBuilder) group(e element, at leaf) leaf {
+func (b *schemaBuilder) group(e schemaElement, at leafColumn) leafColumn {
 	b.out.elements = append(b.out.elements, e)
 	at.path = append(at.path[:len(at.path):len(at.path)], e.name)
 	if e.repetition != required {
@@ -148,7 +186,7 @@ func (b *schemaBuilder) group(e element, at leaf) leaf {
 }
 
 // setType sets a leaf element's physical and logical Parquet types.
-func (e *element) setType(t arrow.DataType) error {
+func (e *schemaElement) setType(t arrow.DataType) error {
 	switch t := t.(type) {
 	case *arrow.BooleanType:
 		e.physical = typeBoolean
@@ -163,15 +201,15 @@ func (e *element) setType(t arrow.DataType) error {
 	case *arrow.Float16Type:
 		e.physical = typeFixed
 		e.width = 2
-		e.logical = func(c *compact) { c.structure(15, func() {}) }
+		e.logical = logicalType(logicalFloat16)
 	case *arrow.Float32Type:
 		e.physical = typeFloat
 	case *arrow.Float64Type:
 		e.physical = typeDouble
 	case *arrow.StringType:
 		e.physical = typeByteArray
-		e.converted = 0
-		e.logical = func(c *compact) { c.structure(1, func() {}) }
+		e.converted = convertedUTF8
+		e.logical = logicalType(logicalString)
 	case *arrow.BinaryType:
 		e.physical = typeByteArray
 	case *arrow.FixedSizeBinaryType:
@@ -181,17 +219,17 @@ func (e *element) setType(t arrow.DataType) error {
 		e.decimal(t)
 	case *arrow.Date32Type:
 		e.physical = typeInt32
-		e.converted = 6
-		e.logical = func(c *compact) { c.structure(6, func() {}) }
+		e.converted = convertedDate
+		e.logical = logicalType(logicalDate)
 	case *arrow.Time32Type:
 		e.physical = typeInt32
-		e.time(7, arrow.Millisecond, false)
+		e.time(logicalTime, arrow.Millisecond, false)
 	case *arrow.Time64Type:
 		e.physical = typeInt64
-		e.time(7, t.Unit, false)
+		e.time(logicalTime, t.Unit, false)
 	case *arrow.TimestampType:
 		e.physical = typeInt64
-		e.time(8, t.Unit, t.TimeZone != "")
+		e.time(logicalTimestamp, t.Unit, t.TimeZone != "")
 	case arrow.ExtensionType:
 		e.extension(t)
 	default:
@@ -201,26 +239,26 @@ func (e *element) setType(t arrow.DataType) error {
 }
 
 // extension sets the Parquet type for a JSON or UUID column.
-func (e *element) extension(t arrow.DataType) {
+func (e *schemaElement) extension(t arrow.DataType) {
 	if schema.IsJSON(t) {
 		e.physical = typeByteArray
-		e.converted = 19
-		e.logical = func(c *compact) { c.structure(12, func() {}) }
+		e.converted = convertedJSON
+		e.logical = logicalType(logicalJSON)
 		return
 	}
 	e.physical = typeFixed
 	e.width = 16
-	e.logical = func(c *compact) { c.structure(14, func() {}) }
+	e.logical = logicalType(logicalUUID)
 }
 
-func (e *element) integer(bits int, signed bool) {
-	first := int32(11) // UINT_8, …, UINT_64, INT_8, …
+func (e *schemaElement) integer(bits int, signed bool) {
+	first := int32(convertedUint8)
 	if signed {
-		first = 15
+		first = convertedInt8
 	}
 	e.converted = first + int32(map[int]int{8: 0, 16: 1, 32: 2, 64: 3}[bits])
-	e.logical = func(c *compact) {
-		c.structure(10, func() {
+	e.logical = func(c *thriftWriter) {
+		c.structure(logicalInteger, func() {
 			c.field(1, compactByte)
 			c.b = append(c.b, byte(bits))
 			c.bool(2, signed)
@@ -230,7 +268,7 @@ func (e *element) integer(bits int, signed bool) {
 
 // decimal sets the Parquet type for a decimal column. Up to 9 digits use INT32 and up to 18 INT64, which readers decode
 // fastest.
-func (e *element) decimal(t *arrow.Decimal128Type) {
+func (e *schemaElement) decimal(t *arrow.Decimal128Type) {
 	switch {
 	case t.Precision <= 9:
 		e.physical = typeInt32
@@ -240,11 +278,11 @@ func (e *element) decimal(t *arrow.Decimal128Type) {
 		e.physical = typeFixed
 		e.width = DecimalWidth(t.Precision)
 	}
-	e.converted = 5
+	e.converted = convertedDecimal
 	e.scale = t.Scale
 	e.precision = t.Precision
-	e.logical = func(c *compact) {
-		c.structure(5, func() {
+	e.logical = func(c *thriftWriter) {
+		c.structure(logicalDecimal, func() {
 			c.i32(1, t.Scale)
 			c.i32(2, t.Precision)
 		})
@@ -257,14 +295,14 @@ func DecimalWidth(digits int32) int {
 	return int(math.Ceil(bits / 8))
 }
 
-// time annotates a Parquet schema element as a time (logical type 7) or a timestamp (8) with the given unit.
-func (e *element) time(logical int16, unit arrow.TimeUnit, utc bool) {
+// time annotates a Parquet schema element as logicalTime or logicalTimestamp, with the given unit.
+func (e *schemaElement) time(logical int16, unit arrow.TimeUnit, utc bool) {
 	id := map[arrow.TimeUnit]int16{arrow.Millisecond: 1, arrow.Microsecond: 2, arrow.Nanosecond: 3}[unit]
 	if utc && unit != arrow.Nanosecond {
 		// TIME_MILLIS 7, TIME_MICROS 8, TIMESTAMP_MILLIS 9, TIMESTAMP_MICROS 10
 		e.converted = int32(2*logical-7) + int32(id) - 1
 	}
-	e.logical = func(c *compact) {
+	e.logical = func(c *thriftWriter) {
 		c.structure(logical, func() {
 			c.bool(1, utc)
 			c.structure(2, func() { c.structure(id, func() {}) })
@@ -272,7 +310,7 @@ func (e *element) time(logical int16, unit arrow.TimeUnit, utc bool) {
 	}
 }
 
-func (e *element) write(c *compact) {
+func (e *schemaElement) write(c *thriftWriter) {
 	if e.physical >= 0 {
 		c.i32(1, e.physical)
 	}
@@ -287,7 +325,7 @@ func (e *element) write(c *compact) {
 	if e.converted >= 0 {
 		c.i32(6, e.converted)
 	}
-	if e.converted == 5 {
+	if e.converted == convertedDecimal {
 		c.i32(7, e.scale)
 		c.i32(8, e.precision)
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // appendValues writes a leaf column's non-null values in Parquet's plain encoding.
-func appendValues(b []byte, l *leaf, parts []schema.Leaf) []byte {
+func appendValues(b []byte, l *leafColumn, parts []schema.Leaf) []byte {
 	if l.physical == typeBoolean {
 		return appendBools(b, parts)
 	}
@@ -22,23 +22,23 @@ func appendValues(b []byte, l *leaf, parts []schema.Leaf) []byte {
 		}
 		switch a := part.Values.(type) {
 		case *array.Int8:
-			b = appendWords(b, present(a.Int8Values(), part))
+			b = appendWords(b, nonNullValues(a.Int8Values(), part))
 		case *array.Int16:
-			b = appendWords(b, present(a.Int16Values(), part))
+			b = appendWords(b, nonNullValues(a.Int16Values(), part))
 		case *array.Uint8:
-			b = appendWords(b, present(a.Uint8Values(), part))
+			b = appendWords(b, nonNullValues(a.Uint8Values(), part))
 		case *array.Uint16:
-			b = appendWords(b, present(a.Uint16Values(), part))
+			b = appendWords(b, nonNullValues(a.Uint16Values(), part))
 		case *array.Decimal128:
-			b = appendDecimals(b, l, present(a.Values(), part))
+			b = appendDecimals(b, l, nonNullValues(a.Values(), part))
 		case *array.Decimal64:
 			if l.physical == typeInt32 {
-				b = appendWords(b, present(a.Values(), part))
+				b = appendWords(b, nonNullValues(a.Values(), part))
 			} else {
 				b = appendMemory(b, part, 8)
 			}
 		case *array.Dictionary:
-			for _, code := range present(codesOf(a), part) {
+			for _, code := range nonNullValues(codesOf(a), part) {
 				b = appendText(b, schema.BytesAt(a.Dictionary(), int(code)))
 			}
 		case *array.String, *array.Binary:
@@ -54,8 +54,8 @@ func appendValues(b []byte, l *leaf, parts []schema.Leaf) []byte {
 	return b
 }
 
-// present returns a leaf column's non-null values.
-func present[T any](values []T, l schema.Leaf) []T {
+// nonNullValues returns a leaf column's non-null values.
+func nonNullValues[T any](values []T, l schema.Leaf) []T {
 	if l.Rows == nil {
 		return values
 	}
@@ -80,9 +80,9 @@ func appendMemory(b []byte, l schema.Leaf, width int) []byte {
 	case l.Rows == nil:
 		return append(b, all...)
 	case width == 4:
-		return append(b, arrow.GetBytes(present(arrow.GetData[uint32](all), l))...)
+		return append(b, arrow.GetBytes(nonNullValues(arrow.GetData[uint32](all), l))...)
 	case width == 8:
-		return append(b, arrow.GetBytes(present(arrow.GetData[uint64](all), l))...)
+		return append(b, arrow.GetBytes(nonNullValues(arrow.GetData[uint64](all), l))...)
 	}
 	for _, row := range l.Rows {
 		b = append(b, all[int(row)*width:][:width]...)
@@ -115,7 +115,7 @@ func appendBools(b []byte, parts []schema.Leaf) []byte {
 	return b
 }
 
-func appendDecimals(b []byte, l *leaf, values []decimal128.Num) []byte {
+func appendDecimals(b []byte, l *leafColumn, values []decimal128.Num) []byte {
 	b, out := extend(b, l.plainWidth()*len(values))
 	switch l.physical {
 	case typeInt32:
@@ -142,7 +142,7 @@ func textsOf(l schema.Leaf) (offsets []int32, all []byte) {
 	if data := l.Values.Data().Buffers()[2]; data != nil {
 		all = data.Bytes()
 	}
-	return offsetsOf(run{l.Values, 0, l.Values.Len()}), all
+	return offsetsOf(arrayRun{l.Values, 0, l.Values.Len()}), all
 }
 
 func codesOf(a *array.Dictionary) []uint16 { return a.Indices().(*array.Uint16).Values() }

@@ -1,19 +1,3 @@
-// Package part presents a segment as a Parquet, CSV, NDJSON or Arrow file. The file size is known in advance, and each
-// piece of a file (a block, or one column of a block) is rendered on demand.
-//
-//	files, err := part.NewFiles(part.Parquet, table.Schema.Schema())
-//	…
-//	size, known := files.Size(segment) // for a listing
-//	file, err := files.Open(ctx, lake, part.Part{…}, cache)
-//	…
-//	n, err := file.ReadAt(ctx, buffer, offset)
-//
-// Files are uncompressed, so the size of each piece follows from the segment's layout: stored statistics about value
-// sizes. Parquet and Arrow files are padded to an upper bound that is computed from the catalog.
-//
-// A file depends on nothing but the segment, its deleted rows, the table's columns and the reader's restriction, so it
-// has the same bytes on every node. See [Namer] for what keeps that true from release to release, and
-// docs/decisions/0152-files-without-rendering.md for the reasons.
 package part
 
 import (
@@ -67,7 +51,7 @@ type Part struct {
 
 	Stored int // see expr.Query.Stored
 
-	Restriction string // of the listing that has the segment; see wire.TableInfo.Restriction
+	Restriction string // from the listing that has the segment; see wire.TableInfo.Restriction
 }
 
 // Empty returns a segment without rows. Its files expose the schema of an empty table.
@@ -102,26 +86,26 @@ func FilesOf(columns wire.SchemaInfo) func(Format) (*Files, error) {
 type Files struct {
 	format  Format
 	columns *arrow.Schema
-	encoding
+	fileEncoding
 
-	projection projection
+	projection projectionPredictor
 }
 
 func newFiles(format Format, s *schema.Schema) *Files {
 	return &Files{
 		format:     format,
 		columns:    s.Arrow(),
-		projection: projection{expires: make([]atomic.Int64, len(s.Fields))},
+		projection: projectionPredictor{expires: make([]atomic.Int64, len(s.Fields))},
 	}
 }
 
-// encoding renders segments in one file format: Parquet, Arrow, or text (CSV and NDJSON).
-type encoding interface {
+// fileEncoding renders segments in one file format: Parquet, Arrow, or text (CSV and NDJSON).
+type fileEncoding interface {
 	// size returns the file size for a segment, if it can be computed from the catalog.
 	size(wire.Segment) (size int64, known bool)
 
 	// plan computes the offset of each piece of a file.
-	plan(wire.Layout) (*plan, error)
+	plan(wire.Layout) (*filePlan, error)
 }
 
 // NewFiles returns a renderer that presents a table's segments as files in one format. It fails with fault.Unsupported
@@ -131,11 +115,11 @@ func NewFiles(format Format, s *schema.Schema) (*Files, error) {
 	var err error
 	switch format {
 	case Parquet:
-		f.encoding, err = newParquetFiles(f.columns, nil)
+		f.fileEncoding, err = newParquetFiles(f.columns, nil)
 	case Arrow:
-		f.encoding, err = newArrowFiles(f.columns)
+		f.fileEncoding, err = newArrowFiles(f.columns)
 	case CSV, NDJSON:
-		f.encoding = newTextFiles(format, f.columns)
+		f.fileEncoding = newTextFiles(format, f.columns)
 	default:
 		err = fault.Errorf(fault.InvalidArgument, "unknown file format %q", format)
 	}
@@ -153,7 +137,7 @@ func NewNumberedFiles(s *schema.Schema, ids []int32) (*Files, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.encoding = p
+	f.fileEncoding = p
 	return f, nil
 }
 
@@ -166,33 +150,34 @@ func (f *Files) Size(s wire.Segment) (size int64, known bool) { return f.size(s)
 // renders a small file at once. Besides the errors of File.Borrow, it fails with fault.Internal if the statistics do
 // not match the catalog.
 func (f *Files) Open(ctx context.Context, lake Lake, p Part, cache *Cache) (*File, error) {
-	const pieceBytes, fileBytes = 400, 1 << 10 // of the plan and the footer; estimates
+	const pieceBytes, fileBytes = 400, 1 << 10 // estimates for the plan and the footer
 	pieces := p.Segment.Blocks
 	if !f.format.isText() {
 		pieces *= f.columns.NumFields()
 	}
+	planBytes := int64(fileBytes + pieces*pieceBytes)
 
-	e, err := cache.get(ctx, cache.plans, pieceKey{part: p.Key, format: f.format}, int64(fileBytes+pieces*pieceBytes),
-		func(ctx context.Context, e *entry) {
-			var opened *file
-			err := guarded(p, func() (err error) {
-				opened, err = f.open(ctx, lake, p, cache)
-				return err
-			})
-			cache.plans.fill(e, opened, err)
+	load := func(ctx context.Context, e *cacheEntry) {
+		var opened *sharedFile
+		err := recoverAsError(p, func() (err error) {
+			opened, err = f.open(ctx, lake, p, cache)
+			return err
 		})
+		cache.plans.fill(e, opened, err)
+	}
+	e, err := cache.get(ctx, cache.plans, pieceKey{part: p.Key, format: f.format}, planBytes, load)
 	if err != nil {
 		return nil, err
 	}
 	defer cache.plans.release(e, e.bytes)
-	return &File{e.value.(*file), lake, p}, nil
+	return &File{e.value.(*sharedFile), lake, p}, nil
 }
 
 // smallFile is the size up to which a file is rendered on open, because the kernel reads all of it anyway. Programs
 // that use mmap survive a failed open, but not a failed read.
 const smallFile = 256 << 10
 
-func (f *Files) open(ctx context.Context, lake Lake, p Part, cache *Cache) (*file, error) {
+func (f *Files) open(ctx context.Context, lake Lake, p Part, cache *Cache) (*sharedFile, error) {
 	layout := wire.Layout{Columns: make([]wire.ColumnLayout, f.columns.NumFields())}
 	if p.Segment.ID != emptyID {
 		var err error
@@ -218,11 +203,21 @@ func (f *Files) open(ctx context.Context, lake Lake, p Part, cache *Cache) (*fil
 			p.Segment.ID, p.Table, f.format, needed, size)
 	}
 
-	opened := &file{plan: plan, files: f, cache: cache, rows: layout.Rows, size: size, streams: map[int]stream{}}
-	if len(plan.pieces) == 1 && plan.end <= smallFile {
-		var none Loan
-		none, err = (&File{opened, lake, p}).borrowPiece(ctx, 0, 0, 0)
-		none.Return()
+	opened := &sharedFile{
+		filePlan: plan,
+		files:    f,
+		cache:    cache,
+		rows:     layout.Rows,
+		size:     size,
+		streams:  map[int]readAheadState{},
 	}
-	return opened, err
+	if len(plan.pieces) == 1 && plan.end <= smallFile {
+		small := &File{opened, lake, p}
+		empty, err := small.borrowPiece(ctx, 0, 0, 0) // renders the piece
+		if err != nil {
+			return nil, err
+		}
+		empty.Return()
+	}
+	return opened, nil
 }

@@ -15,7 +15,7 @@ import (
 func TableDir(table string) string {
 	name := escapeVisible(table)
 	if len(name) > maxName {
-		return cut(name)
+		return shortenName(name)
 	}
 	return name
 }
@@ -38,10 +38,11 @@ func escape(s string) string {
 	var b strings.Builder
 	for i := 0; i < len(s); {
 		r, n := utf8.DecodeRuneInString(s[i:])
-		switch {
-		case r == utf8.RuneError && n == 1, r < ' ', r < utf8.RuneSelf && strings.ContainsRune(special, r):
+		isInvalid := r == utf8.RuneError && n == 1
+		isSpecial := r < ' ' || (r < utf8.RuneSelf && strings.ContainsRune(special, r))
+		if isInvalid || isSpecial {
 			fmt.Fprintf(&b, "%%%02X", s[i])
-		default:
+		} else {
 			b.WriteString(s[i : i+n])
 		}
 		i += n
@@ -63,8 +64,8 @@ func escapeVisible(s string) string {
 	return escape(s)
 }
 
-// cut shortens a file name that exceeds the length limit to a prefix and a hash of the whole name.
-func cut(name string) string {
+// shortenName shortens a file name that exceeds the length limit to a prefix and a hash of the whole name.
+func shortenName(name string) string {
 	h := xxh3.HashString128(name)
 	tail := fmt.Sprintf("-%016x%016x", h.Hi, h.Lo)
 	end := maxName - len(tail)
@@ -120,19 +121,19 @@ func partitionKeys(s *schema.Schema, by []schema.Transform) []partitionKey {
 	taken := map[string]bool{}
 	for i, t := range by {
 		dt := t.SourceType(s)
-		k := partitionKey{
-			name: t.Name(s),
-			text: dt != nil && dt.ID() == arrow.STRING && (t.Kind == schema.Identity || t.Kind == schema.Truncate),
-		}
-		standsForColumn := t.Kind == schema.Identity && t.Path == "" && survivesGuess(dt) &&
-			!taken[strings.ToLower(k.name)]
+		isString := dt != nil && dt.ID() == arrow.STRING
+		keepsType := t.Kind == schema.Identity || t.Kind == schema.Truncate
+		k := partitionKey{name: t.Name(s), text: isString && keepsType}
+
+		isColumn := t.Kind == schema.Identity && t.Path == ""
+		standsForColumn := isColumn && survivesGuess(dt) && !taken[strings.ToLower(k.name)]
 		if standsForColumn {
 			k.other = k.name + "-text"
 		} else if t.Kind == schema.Identity && !survivesGuess(dt) {
 			k.name += "_text"
 		}
 		if !standsForColumn {
-			k.name = unused(k.name, s, taken)
+			k.name = unusedName(k.name, s, taken)
 		}
 		taken[strings.ToLower(k.name)] = true
 		keys[i] = k
@@ -140,15 +141,15 @@ func partitionKeys(s *schema.Schema, by []schema.Transform) []partitionKey {
 
 	for i, k := range keys {
 		if k.other != "" {
-			keys[i].other = unused(k.other, s, taken)
+			keys[i].other = unusedName(k.other, s, taken)
 			taken[strings.ToLower(keys[i].other)] = true
 		}
 	}
 	return keys
 }
 
-// unused appends underscores to name until it matches neither a column name nor a name in taken.
-func unused(name string, s *schema.Schema, taken map[string]bool) string {
+// unusedName appends underscores to name until it matches neither a column name nor a name in taken.
+func unusedName(name string, s *schema.Schema, taken map[string]bool) string {
 	for s.Index(name) >= 0 || taken[strings.ToLower(name)] {
 		name += "_"
 	}
@@ -196,7 +197,7 @@ func (k partitionKey) dir(v schema.PartitionValue) string {
 	if name := key + "=" + value; len(name) <= maxName {
 		return name
 	}
-	return cut(key + "_cut=" + value)
+	return shortenName(key + "_cut=" + value)
 }
 
 // looksTyped reports whether a reader that guesses types could read the string

@@ -7,33 +7,33 @@ import (
 	"time"
 )
 
-// pool is a reference-counted cache for rendered file data, with a limit in bytes. It is safe for concurrent use.
+// cachePool is a reference-counted cache for rendered file data, with a limit in bytes. It is safe for concurrent use.
 //
 // Fully read entries are evicted first. A partly read entry has a grace period even if readers are waiting for memory;
 // otherwise many readers would evict each other's data on every read. Waiting readers get memory in FIFO order.
-type pool struct {
+type cachePool struct {
 	limit int64
 	keep  int64           // byte limit for fully read entries
 	free  func(value any) // called for an evicted entry; may be nil
 	freed chan struct{}   // signaled when an entry becomes evictable
 	turn  chan struct{}   // held by the reader that is waiting for memory
 
-	mu        sync.Mutex
+	mu        sync.Mutex // guards the fields below
 	used      int64
-	readBytes int64     // of read
+	readBytes int64     // total size of the entries in read
 	blocked   time.Time // since when waiting readers have got no memory; zero: none is waiting
-	all       map[pieceKey]*entry
-	read      list.List // of *entry without users that were read to their end, oldest first
-	unread    list.List // of the other *entry without users, oldest first
+	all       map[pieceKey]*cacheEntry
+	read      list.List // entries without users that were read to their end, oldest first
+	unread    list.List // the other entries without users, oldest first
 }
 
-func newPool(limit, keep int64) *pool {
-	return &pool{
+func newCachePool(limit, keep int64) *cachePool {
+	return &cachePool{
 		limit: limit,
 		keep:  keep,
 		freed: make(chan struct{}, 1),
 		turn:  make(chan struct{}, 1),
-		all:   map[pieceKey]*entry{},
+		all:   map[pieceKey]*cacheEntry{},
 	}
 }
 
@@ -51,23 +51,23 @@ type pieceKey struct {
 	piece  int
 }
 
-// entry is a cache entry: a file's rendered byte range, or its offset table. value and err are set before ready is
+// cacheEntry is a cache entry: a file's rendered byte range, or its offset table. value and err are set before ready is
 // closed.
-type entry struct {
+type cacheEntry struct {
 	key   pieceKey
 	bytes int64
 	ready chan struct{}
 	value any
 	err   error
 
-	// Guarded by pool.mu.
+	// Guarded by cachePool.mu.
 	users  int
 	copied int64     // bytes that readers have taken
 	idle   time.Time // when the last user released it
 	place  *list.Element
 }
 
-func (p *pool) bytes() int64 {
+func (p *cachePool) bytes() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.used
@@ -75,7 +75,7 @@ func (p *pool) bytes() int64 {
 
 // take returns the cache entry for a key, or adds an empty entry, waiting for memory if necessary. A new entry has two
 // references: the caller's and that of the goroutine that fills it.
-func (p *pool) take(ctx context.Context, key pieceKey, bytes int64) (e *entry, isNew bool, err error) {
+func (p *cachePool) take(ctx context.Context, key pieceKey, bytes int64) (e *cacheEntry, isNew bool, err error) {
 	if e := p.find(key); e != nil {
 		return e, false, nil
 	}
@@ -99,13 +99,13 @@ func (p *pool) take(ctx context.Context, key pieceKey, bytes int64) (e *entry, i
 	}
 }
 
-func (p *pool) find(key pieceKey) *entry {
+func (p *cachePool) find(key pieceKey) *cacheEntry {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.use(p.all[key])
 }
 
-func (p *pool) findOrAdd(key pieceKey, bytes int64) (e *entry, isNew bool) {
+func (p *cachePool) findOrAdd(key pieceKey, bytes int64) (e *cacheEntry, isNew bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if e := p.all[key]; e != nil {
@@ -122,7 +122,7 @@ func (p *pool) findOrAdd(key pieceKey, bytes int64) (e *entry, isNew bool) {
 }
 
 // use increments a cache entry's reference count, unless e is nil.
-func (p *pool) use(e *entry) *entry {
+func (p *cachePool) use(e *cacheEntry) *cacheEntry {
 	if e != nil {
 		e.users++
 		p.unlist(e)
@@ -132,7 +132,7 @@ func (p *pool) use(e *entry) *entry {
 
 // takeNew returns a new cache entry for the caller to fill, or nil if the key is already cached or readers are waiting
 // for memory.
-func (p *pool) takeNew(key pieceKey, bytes int64) *entry {
+func (p *cachePool) takeNew(key pieceKey, bytes int64) *cacheEntry {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.all[key] != nil || !p.blocked.IsZero() {
@@ -143,7 +143,7 @@ func (p *pool) takeNew(key pieceKey, bytes int64) *entry {
 
 // add evicts cache entries until the new entry fits, and adds it with one reference. It returns nil if too little can
 // be evicted yet.
-func (p *pool) add(key pieceKey, bytes int64) *entry {
+func (p *cachePool) add(key pieceKey, bytes int64) *cacheEntry {
 	for (p.used > 0 && p.used+bytes > p.limit) || p.readBytes > p.keep {
 		oldest := p.evictable()
 		if oldest == nil {
@@ -156,28 +156,34 @@ func (p *pool) add(key pieceKey, bytes int64) *entry {
 			p.free(oldest.value)
 		}
 	}
-	e := &entry{key: key, bytes: bytes, ready: make(chan struct{}), users: 1}
+	e := &cacheEntry{key: key, bytes: bytes, ready: make(chan struct{}), users: 1}
 	p.all[key] = e
 	p.used += bytes
 	return e
 }
 
 // evictable returns the next cache entry to evict, or nil.
-func (p *pool) evictable() *entry {
+func (p *cachePool) evictable() *cacheEntry {
 	const abandoned = time.Minute
-	unread := p.unread.Front()
-	switch {
-	case p.read.Len() > 0 && (unread == nil || time.Since(unread.Value.(*entry).idle) < abandoned):
-		return p.read.Front().Value.(*entry)
-	case unread != nil &&
-		(time.Since(unread.Value.(*entry).idle) >= grace ||
-			(!p.blocked.IsZero() && time.Since(p.blocked) >= mostBlocked)):
-		return unread.Value.(*entry)
+	var unread *cacheEntry
+	if oldest := p.unread.Front(); oldest != nil {
+		unread = oldest.Value.(*cacheEntry)
+	}
+	if p.read.Len() > 0 && (unread == nil || time.Since(unread.idle) < abandoned) {
+		return p.read.Front().Value.(*cacheEntry)
+	}
+	if unread == nil {
+		return nil
+	}
+
+	areReadersStarved := !p.blocked.IsZero() && time.Since(p.blocked) >= mostBlocked
+	if time.Since(unread.idle) >= grace || areReadersStarved {
+		return unread
 	}
 	return nil
 }
 
-func (p *pool) unlist(e *entry) {
+func (p *cachePool) unlist(e *cacheEntry) {
 	switch {
 	case e.place == nil:
 	case e.copied >= e.bytes:
@@ -191,7 +197,7 @@ func (p *pool) unlist(e *entry) {
 
 // fill stores a value or an error in a pending cache entry, and wakes its readers. After an error, the next reader
 // tries again.
-func (p *pool) fill(e *entry, value any, err error) {
+func (p *cachePool) fill(e *cacheEntry, value any, err error) {
 	p.mu.Lock()
 	e.value = value
 	e.err = err
@@ -205,7 +211,7 @@ func (p *pool) fill(e *entry, value any, err error) {
 }
 
 // release decrements a cache entry's reference count. copied is the number of bytes that the caller has read.
-func (p *pool) release(e *entry, copied int64) {
+func (p *cachePool) release(e *cacheEntry, copied int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	e.copied += copied

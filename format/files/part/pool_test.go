@@ -7,7 +7,7 @@ import (
 )
 
 // read reads some bytes of a piece, and reports whether it had to be made.
-func read(t *testing.T, p *pool, piece int, size, bytes int64) (made bool) {
+func read(t *testing.T, p *cachePool, piece int, size, bytes int64) (made bool) {
 	e, made, err := p.take(t.Context(), pieceKey{piece: piece}, size)
 	if err != nil {
 		return false
@@ -23,7 +23,7 @@ func read(t *testing.T, p *pool, piece int, size, bytes int64) (made bool) {
 // synctest.
 func TestPiecesOutliveTheirReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPool(200, 200)
+		p := newCachePool(200, 200)
 		for piece := range 10 {
 			go func() {
 				for i := range 10 {
@@ -41,7 +41,7 @@ func TestPiecesOutliveTheirReads(t *testing.T) {
 // TestLargePieceIsNotStarved: a slow reader does not keep its piece for ever.
 func TestLargePieceIsNotStarved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPool(200, 200)
+		p := newCachePool(200, 200)
 		go func() {
 			for range 1000 {
 				read(t, p, 0, 100, 0)

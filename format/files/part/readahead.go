@@ -9,24 +9,24 @@ import (
 // Limits on how much of a file one scan renders.
 const (
 	fewBytes   = 2 << 20 // minimum read-ahead, because a request costs as much as rendering half of it
-	mostPieces = 32      // of one column
+	mostPieces = 32      // for each column
 )
 
-// stream is the read-ahead state of one column.
-type stream struct {
+// readAheadState is the read-ahead state of one column.
+type readAheadState struct {
 	next  int   // first piece that has not been rendered yet
 	bytes int64 // size of the read-ahead window
 }
 
-// window is a range of consecutive pieces in one column.
-type window struct {
+// pieceWindow is a range of consecutive pieces in one column.
+type pieceWindow struct {
 	first   int
-	entries []*entry // to be filled; nil for a piece that is cached already
+	entries []*cacheEntry // to be filled; nil for a piece that is cached already
 }
 
-// projection predicts the columns that a query reads in its next file or block from the columns that it read recently.
-// It is safe for concurrent use.
-type projection struct {
+// projectionPredictor predicts the columns that a query reads in its next file or block from the columns that it read
+// recently. It is safe for concurrent use.
+type projectionPredictor struct {
 	scans   atomic.Int64
 	expires []atomic.Int64 // by column, as a value of scans
 }
@@ -34,20 +34,20 @@ type projection struct {
 // projectionScans is the number of scans after which an unread column leaves the projection.
 const projectionScans = 8
 
-func (p *projection) add(column int) {
+func (p *projectionPredictor) add(column int) {
 	if column != allColumns {
 		p.expires[column].Store(p.scans.Load() + projectionScans)
 	}
 }
 
-func (p *projection) has(column int) bool { return p.scans.Load() < p.expires[column].Load() }
+func (p *projectionPredictor) has(column int) bool { return p.scans.Load() < p.expires[column].Load() }
 
 // reserve returns the cache entries for one scan to fill: e, which is for f.pieces[first], the following blocks of its
 // column, and the same blocks of the predicted columns.
-func (f *File) reserve(first int, e *entry) []window {
+func (f *File) reserve(first int, e *cacheEntry) []pieceWindow {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	windows := []window{{first, f.takeAhead(first, e)}}
+	windows := []pieceWindow{{first, f.takeAhead(first, e)}}
 	if f.pieces[first].column == allColumns {
 		return windows
 	}
@@ -58,7 +58,7 @@ func (f *File) reserve(first int, e *entry) []window {
 	budget := f.cache.scanBytes() - f.bytesOf(first, n)
 	for i := first % perColumn; i < len(f.pieces); i += perColumn {
 		column := f.pieces[i].column
-		// a decoded block may be larger than its pieces
+		// A decoded block may be larger than its pieces.
 		cost := max(f.bytesOf(i, n), 8*min(f.part.Segment.Rows, format.BlockRows))
 		if !f.files.projection.has(column) || f.streams[column].next > i || cost > budget {
 			continue
@@ -66,15 +66,15 @@ func (f *File) reserve(first int, e *entry) []window {
 		if w, ok := f.takeWindow(i, n); ok {
 			windows = append(windows, w)
 			budget -= cost
-			f.streams[column] = stream{next: i + n, bytes: f.bytesOf(i, n)}
+			f.streams[column] = readAheadState{next: i + n, bytes: f.bytesOf(i, n)}
 		}
 	}
 	return windows
 }
 
 // takeWindow reserves cache entries for n pieces, and reports whether it got any.
-func (f *File) takeWindow(first, n int) (w window, ok bool) {
-	w = window{first, make([]*entry, n)}
+func (f *File) takeWindow(first, n int) (w pieceWindow, ok bool) {
+	w = pieceWindow{first, make([]*cacheEntry, n)}
 	for i := range n {
 		w.entries[i] = f.cache.pieces.takeNew(f.key(first+i), f.pieces[first+i].size)
 		ok = ok || w.entries[i] != nil
@@ -83,14 +83,14 @@ func (f *File) takeWindow(first, n int) (w window, ok bool) {
 }
 
 // bytesOf returns the size of n consecutive pieces of one column.
-func (f *file) bytesOf(first, n int) int64 {
+func (f *sharedFile) bytesOf(first, n int) int64 {
 	last := f.pieces[first+n-1]
 	return last.at + last.size - f.pieces[first].at
 }
 
 // takeAhead reserves cache entries in one column, beginning with e. The read-ahead grows while a column is read
 // sequentially. The caller holds f.mu.
-func (f *File) takeAhead(first int, e *entry) []*entry {
+func (f *File) takeAhead(first int, e *cacheEntry) []*cacheEntry {
 	column := f.pieces[first].column
 	s := f.streams[column]
 	switch {
@@ -103,7 +103,7 @@ func (f *File) takeAhead(first int, e *entry) []*entry {
 	}
 	s.bytes = min(s.bytes, f.cache.scanBytes())
 
-	entries := []*entry{e}
+	entries := []*cacheEntry{e}
 	bytes := e.bytes
 	for s.next = first + 1; s.next < len(f.pieces) && len(entries) < mostPieces; s.next++ {
 		p := f.pieces[s.next]
@@ -122,7 +122,7 @@ func (f *File) takeAhead(first int, e *entry) []*entry {
 }
 
 // restOfColumn returns the number of file bytes from the start of f.pieces[first] to the end of that column's data.
-func (f *file) restOfColumn(first int) (bytes int64) {
+func (f *sharedFile) restOfColumn(first int) (bytes int64) {
 	for _, p := range f.pieces[first:] {
 		if p.column != f.pieces[first].column {
 			break

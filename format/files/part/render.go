@@ -12,9 +12,9 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// make scans the segment to fill cache entry e with the file's byte range f.pieces[first]. The same scan renders the
-// read-ahead.
-func (f *File) make(ctx context.Context, first int, e *entry) {
+// renderFrom scans the segment to fill cache entry e with the file's byte range f.pieces[first]. The same scan renders
+// the read-ahead.
+func (f *File) renderFrom(ctx context.Context, first int, e *cacheEntry) {
 	f.cache.workers <- struct{}{}
 	defer func() { <-f.cache.workers }()
 	f.fill(ctx, f.reserve(first, e))
@@ -22,8 +22,8 @@ func (f *File) make(ctx context.Context, first int, e *entry) {
 
 // fill stores data or an error in all entries. A failed scan is repeated for each column, because damage in one column
 // must not affect the readers of another.
-func (f *File) fill(ctx context.Context, windows []window) {
-	err := guarded(f.part, func() error { return f.render(ctx, windows) })
+func (f *File) fill(ctx context.Context, windows []pieceWindow) {
+	err := recoverAsError(f.part, func() error { return f.render(ctx, windows) })
 	for i, w := range windows {
 		if err != nil && len(windows) > 1 && !fault.IsCode(err, fault.Unavailable) {
 			f.fill(ctx, windows[i:i+1])
@@ -37,9 +37,9 @@ func (f *File) fill(ctx context.Context, windows []window) {
 	}
 }
 
-// guarded turns a panic during rendering into an error, so that one segment with wrong size statistics does not crash
-// the process.
-func guarded(p Part, work func() error) (err error) {
+// recoverAsError turns a panic during rendering into an error, so that one segment with wrong size statistics does not
+// crash the process.
+func recoverAsError(p Part, work func() error) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			err = fault.Errorf(fault.Internal, "segment %s of table %q: %v\n%s",
@@ -51,10 +51,10 @@ func guarded(p Part, work func() error) (err error) {
 
 // render fills windows over the same blocks with one scan. The last block is held back until the scan ends, to detect
 // surplus rows.
-func (f *File) render(ctx context.Context, windows []window) error {
+func (f *File) render(ctx context.Context, windows []pieceWindow) error {
 	pieces := f.pieces[windows[0].first:][:len(windows[0].entries)]
 	columns := f.columnsOf(windows)
-	var rows []arrow.RecordBatch // of the next piece
+	var rows []arrow.RecordBatch // collected for the next piece
 	defer func() { release(rows) }()
 	next := 0
 	missing := int64(f.rows[pieces[next].block])
@@ -64,13 +64,15 @@ func (f *File) render(ctx context.Context, windows []window) error {
 		Unexpanded:  f.files.format != Arrow,
 		WholeBlocks: f.files.format == Parquet,
 	}
-	for batch, err := range f.lake.Scan(wire.WithDecoding(ctx, decoding), f.query(ctx, pieces, columns)) {
-		if err == nil {
-			err = f.checkColumns(batch, columns)
-		}
+	q := f.query(ctx, pieces, columns)
+	for batch, err := range f.lake.Scan(wire.WithDecoding(ctx, decoding), q) {
 		if err != nil {
 			return err
 		}
+		if err := f.checkColumns(batch, columns); err != nil {
+			return err
+		}
+
 		for from := int64(0); from < batch.NumRows(); {
 			if missing == 0 {
 				return f.damaged("the scan returned more rows than the segment layout predicts")
@@ -98,7 +100,7 @@ func (f *File) render(ctx context.Context, windows []window) error {
 }
 
 // columnsOf returns the columns that a scan must read to fill the windows.
-func (f *File) columnsOf(windows []window) (columns []arrow.Field) {
+func (f *File) columnsOf(windows []pieceWindow) (columns []arrow.Field) {
 	for _, w := range windows {
 		column := f.pieces[w.first].column
 		if column == allColumns {
@@ -109,7 +111,7 @@ func (f *File) columnsOf(windows []window) (columns []arrow.Field) {
 	return columns
 }
 
-func (f *File) query(ctx context.Context, pieces []piece, columns []arrow.Field) *expr.Query {
+func (f *File) query(ctx context.Context, pieces []filePiece, columns []arrow.Field) *expr.Query {
 	q := &expr.Query{
 		Table:         f.part.Table,
 		At:            f.part.At(ctx),
@@ -137,7 +139,7 @@ func (f *File) checkColumns(batch arrow.RecordBatch, want []arrow.Field) error {
 }
 
 // finish fills entry i of each window from one block's rows.
-func (f *File) finish(windows []window, i int, rows []arrow.RecordBatch) error {
+func (f *File) finish(windows []pieceWindow, i int, rows []arrow.RecordBatch) error {
 	for column, w := range windows {
 		if w.entries[i] == nil {
 			continue
@@ -156,7 +158,8 @@ func (f *File) finish(windows []window, i int, rows []arrow.RecordBatch) error {
 func (f *File) encodePiece(i int, rows []arrow.RecordBatch, column int) ([]byte, error) {
 	const slack = 64 // encoders write whole words
 	size := f.pieces[i].size
-	data, err := f.encode(f.cache.memory.Allocate(int(size) + slack)[:0], i, rows, column)
+	buffer := f.cache.memory.Allocate(int(size) + slack)
+	data, err := f.encode(buffer[:0], i, rows, column)
 	if fault.IsCode(err, fault.Unsupported) {
 		return nil, err
 	}
@@ -179,9 +182,8 @@ func release(rows []arrow.RecordBatch) (empty []arrow.RecordBatch) {
 }
 
 func (f *File) damaged(text string, args ...any) error {
-	return fault.Errorf(fault.Corrupt, "segment %s of table %q: "+text,
-		append([]any{f.part.Segment.ID, f.part.Table}, args...)...).
-		WithHint("tarn segment verify")
+	all := append([]any{f.part.Segment.ID, f.part.Table}, args...)
+	return fault.Errorf(fault.Corrupt, "segment %s of table %q: "+text, all...).WithHint("tarn segment verify")
 }
 
 // columnOf returns one column of several batches.

@@ -38,12 +38,12 @@ func (t *textFiles) size(s wire.Segment) (int64, bool) {
 	return int64(len(t.head)) + t.values(*s.Text) + s.Rows*t.separators, true
 }
 
-func (t *textFiles) plan(layout wire.Layout) (*plan, error) {
+func (t *textFiles) plan(layout wire.Layout) (*filePlan, error) {
 	if len(layout.Text) != len(layout.Rows) {
 		return nil, fmt.Errorf("the layout has text lengths for %d blocks; expected %d",
 			len(layout.Text), len(layout.Rows))
 	}
-	p := newPlan(t.head)
+	p := newFilePlan(t.head)
 	for block, rows := range layout.Rows {
 		if rows > 0 {
 			p.add(block, allColumns, t.values(layout.Text[block])+int64(rows)*t.separators)

@@ -2,9 +2,9 @@ package part
 
 import "encoding/binary"
 
-// compact writes Thrift's compact protocol, in which Parquet has its headers and its footer. Fields of a struct are
-// written in ascending order of their ids. Source: Apache Thrift, doc/specs/thrift-compact-protocol.md.
-type compact struct {
+// thriftWriter writes Thrift's compact protocol, in which Parquet has its headers and its footer. Fields of a struct
+// are written in ascending order of their ids. Source: Apache Thrift, doc/specs/thrift-compact-protocol.md.
+type thriftWriter struct {
 	b    []byte
 	last []int16 // id of the last field of each open struct
 }
@@ -21,14 +21,14 @@ const (
 	compactStruct = 12
 )
 
-func (c *compact) begin() { c.last = append(c.last, 0) }
+func (c *thriftWriter) begin() { c.last = append(c.last, 0) }
 
-func (c *compact) end() {
+func (c *thriftWriter) end() {
 	c.b = append(c.b, 0)
 	c.last = c.last[:len(c.last)-1]
 }
 
-func (c *compact) field(id int16, kind byte) {
+func (c *thriftWriter) field(id int16, kind byte) {
 	last := &c.last[len(c.last)-1]
 	if delta := id - *last; delta > 0 && delta <= 15 {
 		c.b = append(c.b, byte(delta)<<4|kind)
@@ -38,17 +38,17 @@ func (c *compact) field(id int16, kind byte) {
 	*last = id
 }
 
-func (c *compact) i32(id int16, v int32) {
+func (c *thriftWriter) i32(id int16, v int32) {
 	c.field(id, compactI32)
 	c.b = binary.AppendVarint(c.b, int64(v))
 }
 
-func (c *compact) i64(id int16, v int64) {
+func (c *thriftWriter) i64(id int16, v int64) {
 	c.field(id, compactI64)
 	c.b = binary.AppendVarint(c.b, v)
 }
 
-func (c *compact) bool(id int16, v bool) {
+func (c *thriftWriter) bool(id int16, v bool) {
 	if v {
 		c.field(id, compactTrue)
 	} else {
@@ -56,15 +56,15 @@ func (c *compact) bool(id int16, v bool) {
 	}
 }
 
-func (c *compact) bytes(id int16, v []byte) {
+func (c *thriftWriter) bytes(id int16, v []byte) {
 	c.field(id, compactBinary)
 	c.text(v)
 }
 
-func (c *compact) text(v []byte) { c.b = append(binary.AppendUvarint(c.b, uint64(len(v))), v...) }
+func (c *thriftWriter) text(v []byte) { c.b = append(binary.AppendUvarint(c.b, uint64(len(v))), v...) }
 
 // structure writes a Thrift struct field, whose members the write callback adds.
-func (c *compact) structure(id int16, write func()) {
+func (c *thriftWriter) structure(id int16, write func()) {
 	c.field(id, compactStruct)
 	c.begin()
 	write()
@@ -72,7 +72,7 @@ func (c *compact) structure(id int16, write func()) {
 }
 
 // list writes the header of a Thrift list field. The caller then writes its n elements.
-func (c *compact) list(id int16, kind byte, n int) {
+func (c *thriftWriter) list(id int16, kind byte, n int) {
 	c.field(id, compactList)
 	if n < 15 {
 		c.b = append(c.b, byte(n)<<4|kind)
@@ -81,14 +81,14 @@ func (c *compact) list(id int16, kind byte, n int) {
 	}
 }
 
-func (c *compact) i32s(id int16, values ...int32) {
+func (c *thriftWriter) i32s(id int16, values ...int32) {
 	c.list(id, compactI32, len(values))
 	for _, v := range values {
 		c.b = binary.AppendVarint(c.b, int64(v))
 	}
 }
 
-func (c *compact) texts(id int16, values []string) {
+func (c *thriftWriter) texts(id int16, values []string) {
 	c.list(id, compactBinary, len(values))
 	for _, v := range values {
 		c.text([]byte(v))
@@ -96,7 +96,7 @@ func (c *compact) texts(id int16, values []string) {
 }
 
 // structures writes a Thrift field that is a list of n structs.
-func (c *compact) structures(id int16, n int, write func(i int)) {
+func (c *thriftWriter) structures(id int16, n int, write func(i int)) {
 	c.list(id, compactStruct, n)
 	for i := range n {
 		c.begin()

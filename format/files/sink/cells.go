@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// run holds the rendered text cells for a batch's rows [from, to), with width cells per row.
-type run struct {
+// cellRun holds the rendered text cells for a batch's rows [from, to), with width cells per row.
+type cellRun struct {
 	cells    [][]byte
 	width    int
 	from, to int
@@ -19,10 +19,10 @@ type run struct {
 // lineColumn renders one column's values as CSV or JSON cells. Each cell starts with prefix, unless it points directly
 // into the array.
 type lineColumn struct {
-	prefix  []byte // separator and key
-	null    []byte // the cell for null
-	memo    *memo  // nil: not needed yet
-	scratch []byte // backs the cells rendered for the current run
+	prefix  []byte    // separator and key
+	null    []byte    // the cell for null
+	memo    *textMemo // nil: not needed yet
+	scratch []byte    // backs the cells rendered for the current run
 
 	// For the current batch.
 	values arrow.Array
@@ -30,7 +30,7 @@ type lineColumn struct {
 	place  int         // index of the column's cell in a line
 	kind   cellKind
 	text   schema.AppendText
-	codes  []uint16 // of each row, if kind is coded
+	codes  []uint16 // the dictionary code of each row, if kind is coded
 	coded  [][]byte // the cell of each code
 }
 
@@ -56,13 +56,15 @@ func (l *Lines) choose(c *lineColumn, a arrow.Array) {
 
 	c.text = l.textOf(a)
 	strings, isString := a.(*array.String)
+	isDefaultCSV := !l.json && l.null == ""
+	isWorthMemo := a.Len() >= memoRows && a.NullN() < a.Len() && len(l.columns) <= memoColumns
 	switch {
-	case !l.json && l.null == "" && isString && a.Len() > 0 && needsNoQuotes(strings.ValueBytes()):
+	case isDefaultCSV && isString && a.Len() > 0 && needsNoQuotes(strings.ValueBytes()):
 		c.kind = copied
-	case !schema.HasLeaves(a.DataType()) && a.Len() >= memoRows && a.NullN() < a.Len() && len(l.columns) <= memoColumns:
+	case isWorthMemo && !schema.HasLeaves(a.DataType()):
 		c.kind = remembered
 		if c.memo == nil {
-			c.memo = new(memo)
+			c.memo = new(textMemo)
 		}
 	}
 }
@@ -130,7 +132,7 @@ func (c *lineColumn) forget() {
 }
 
 // setCells renders the column's values for the rows in r. The cells are valid until the next call.
-func (c *lineColumn) setCells(r run) {
+func (c *lineColumn) setCells(r cellRun) {
 	r.cells = r.cells[c.place:]
 	if c.kind == remembered && !c.memo.fetch(c.values, r.from, r.to) {
 		c.kind = written
@@ -159,7 +161,7 @@ func (c *lineColumn) setCells(r run) {
 }
 
 // writeCells formats the column's non-null values for the rows in r.
-func (c *lineColumn) writeCells(r run) {
+func (c *lineColumn) writeCells(r cellRun) {
 	b := c.scratch[:0]
 	for i := range r.to - r.from {
 		if c.nulls == nil || c.nulls.IsValid(r.from+i) {
@@ -174,7 +176,7 @@ func (c *lineColumn) writeCells(r run) {
 var emptyCell = padded(`""`)
 
 // copyCells sets CSV cells for strings without special characters. Only the empty string is quoted.
-func copyCells(r run, a *array.String) {
+func copyCells(r cellRun, a *array.String) {
 	data := a.ValueBytes()
 	first := a.ValueOffsets()[0]
 	offsets := a.ValueOffsets()[r.from : r.to+1]

@@ -20,8 +20,10 @@ type lineSink struct {
 
 // newCSV returns a sink for CSV with a header, commas and LF. Null is an empty cell, and the empty text is "".
 func newCSV(w io.Writer, s *arrow.Schema, opts Options) (*lineSink, error) {
-	_, err := w.Write(CSVHeader(s, opts.Null))
-	return &lineSink{w: w, lines: NewCSVLines(s, opts.Null)}, err
+	if _, err := w.Write(CSVHeader(s, opts.Null)); err != nil {
+		return nil, err
+	}
+	return &lineSink{w: w, lines: NewCSVLines(s, opts.Null)}, nil
 }
 
 // CSVHeader returns the CSV header line. null is the text that represents NULL.

@@ -17,7 +17,7 @@ type Lines struct {
 	end     []byte // line terminator
 	null    string
 	json    bool
-	cells   [][]byte // of a run, row by row
+	cells   [][]byte // the cells of the current run, row by row
 }
 
 // Size limits that keep the rows being rendered in the CPU caches.
@@ -45,7 +45,9 @@ func NewJSONLines(s *arrow.Schema) *Lines {
 	for _, f := range s.Fields() {
 		name := array.NewStringBuilder(mem)
 		name.Append(f.Name)
-		l.addColumn(string(schema.JSONOf(name.NewArray())([]byte(separator), 0)) + ":")
+		appendKey := schema.JSONOf(name.NewArray())
+		prefix := appendKey([]byte(separator), 0)
+		l.addColumn(string(prefix) + ":")
 		separator = ","
 	}
 	if len(l.columns) == 0 {
@@ -79,7 +81,7 @@ func (l *Lines) Append(dst []byte, batch arrow.RecordBatch) []byte {
 	}
 
 	for from := 0; from < rows; from += atOnce {
-		r := run{cells: l.cells, width: len(line), from: from, to: min(from+atOnce, rows)}
+		r := cellRun{cells: l.cells, width: len(line), from: from, to: min(from+atOnce, rows)}
 		for i := range l.columns {
 			l.columns[i].setCells(r)
 		}

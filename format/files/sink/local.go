@@ -9,11 +9,11 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// localizer wraps a Sink for text. It replaces each timestamp whose type has a time zone by its local time and offset,
-// such as 2024-05-06 22:04:06+09:00. The wrapped Sink would write it in UTC.
-type localizer struct{ Sink }
+// localTimeSink wraps a Sink for text. It replaces each timestamp whose type has a time zone by its local time and
+// offset, such as 2024-05-06 22:04:06+09:00. The wrapped Sink would write it in UTC.
+type localTimeSink struct{ Sink }
 
-func (l localizer) Write(b arrow.RecordBatch) error {
+func (l localTimeSink) Write(b arrow.RecordBatch) error {
 	rows := array.NewStructData(localized(array.RecordToStructArray(b).Data()))
 	return l.Sink.Write(array.RecordFromStructArray(rows, nil))
 }
@@ -30,9 +30,8 @@ func localized(data arrow.ArrayData) arrow.ArrayData {
 		for _, child := range data.Children() {
 			children = append(children, localized(child))
 		}
-		return array.NewData(
-			typeWith(t.(arrow.NestedType), children), data.Len(), data.Buffers(), children, data.NullN(), data.Offset(),
-		)
+		localType := typeWith(t.(arrow.NestedType), children)
+		return array.NewData(localType, data.Len(), data.Buffers(), children, data.NullN(), data.Offset())
 	}
 	return data
 }

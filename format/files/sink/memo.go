@@ -14,12 +14,12 @@ const (
 	memoColumns = 64       // and so are wider rows, because a memo takes up to 150 KiB
 )
 
-// memo caches the formatted text of a column's recent values, because looking up a date or a price is several times
+// textMemo caches the formatted text of a column's recent values, because looking up a date or a price is several times
 // faster than formatting it. The key is the value's bit pattern.
-type memo struct {
+type textMemo struct {
 	slots [1 << memoBits]memoSlot // by hash
 	texts []byte
-	keys  [runRows]uint64 // of the next rows
+	keys  [runRows]uint64 // the keys of the current run; see fetch
 
 	rows, misses int
 }
@@ -33,8 +33,9 @@ type memoSlot struct {
 
 // fetch prepares lookups in the formatted-value cache: it reads an array's rows [from, to) as 64-bit keys. It returns
 // false if the values do not fit 64 bits, or if most lookups miss.
-func (m *memo) fetch(a arrow.Array, from, to int) bool {
-	if m.misses > 2*len(m.slots)+m.rows/2 || !m.readKeys(a, from, to) {
+func (m *textMemo) fetch(a arrow.Array, from, to int) bool {
+	mostlyMisses := m.misses > 2*len(m.slots)+m.rows/2
+	if mostlyMisses || !m.readKeys(a, from, to) {
 		return false
 	}
 	if len(m.texts) > memoBytes {
@@ -47,7 +48,7 @@ func (m *memo) fetch(a arrow.Array, from, to int) bool {
 
 // setCells sets the text cells for the non-null rows in r from the formatted-value cache, and formats and caches each
 // miss. fetch must be called first; the cells are valid until the next fetch.
-func (m *memo) setCells(r run, c *lineColumn) {
+func (m *textMemo) setCells(r cellRun, c *lineColumn) {
 	for i := m.setKnown(r, 0); i < r.to-r.from; i = m.setKnown(r, i+1) {
 		if c.nulls != nil && c.nulls.IsNull(r.from+i) {
 			continue
@@ -64,7 +65,7 @@ func (m *memo) setCells(r run, c *lineColumn) {
 // first miss. It has no calls; see joinShort.
 //
 //go:noinline
-func (m *memo) setKnown(r run, i int) int {
+func (m *textMemo) setKnown(r cellRun, i int) int {
 	texts := m.texts
 	for keys := m.keys[:r.to-r.from]; i < len(keys); i++ {
 		s := m.slotOf(keys[i])
@@ -76,9 +77,11 @@ func (m *memo) setKnown(r run, i int) int {
 	return i
 }
 
-func (m *memo) slotOf(key uint64) *memoSlot { return &m.slots[key*0x9e3779b97f4a7c15>>(64-memoBits)] }
+func (m *textMemo) slotOf(key uint64) *memoSlot {
+	return &m.slots[key*0x9e3779b97f4a7c15>>(64-memoBits)]
+}
 
-func (m *memo) readKeys(a arrow.Array, from, to int) bool {
+func (m *textMemo) readKeys(a arrow.Array, from, to int) bool {
 	values := a.Data().Buffers()[1].Bytes()
 	from += a.Data().Offset()
 	to += a.Data().Offset()

@@ -34,14 +34,21 @@ func newParquet(w io.Writer, s *arrow.Schema) (*parquetSink, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &parquetSink{schema: s}
-	props := parquet.NewWriterProperties(parquet.WithCompression(compress.Codecs.Zstd), parquet.WithStats(true),
-		parquet.WithVersion(parquet.V2_LATEST), parquet.WithCreatedBy("tarn"), parquet.WithMaxRowGroupLength(groupRows),
-		parquet.WithAllocator(mem))
-	p.file, err = pqarrow.NewFileWriter(
-		p.schema, unclosed{w}, props, pqarrow.NewArrowWriterProperties(pqarrow.WithAllocator(mem)),
+
+	props := parquet.NewWriterProperties(
+		parquet.WithCompression(compress.Codecs.Zstd),
+		parquet.WithStats(true),
+		parquet.WithVersion(parquet.V2_LATEST),
+		parquet.WithCreatedBy("tarn"),
+		parquet.WithMaxRowGroupLength(groupRows),
+		parquet.WithAllocator(mem),
 	)
-	return p, err
+	arrowProps := pqarrow.NewArrowWriterProperties(pqarrow.WithAllocator(mem))
+	file, err := pqarrow.NewFileWriter(s, writerOnly{w}, props, arrowProps)
+	if err != nil {
+		return nil, err
+	}
+	return &parquetSink{file: file, schema: s}, nil
 }
 
 // ParquetSchema returns s with the types that Parquet stores. The error names the first column that Parquet cannot
@@ -59,8 +66,8 @@ func ParquetSchema(s *arrow.Schema) (*arrow.Schema, error) {
 	return arrow.NewSchema(fields, nil), nil
 }
 
-// unclosed hides the Close method of the underlying writer.
-type unclosed struct{ io.Writer }
+// writerOnly hides the Close method of the underlying writer.
+type writerOnly struct{ io.Writer }
 
 func (p *parquetSink) Write(b arrow.RecordBatch) error {
 	if b.NumRows() == 0 {
@@ -74,6 +81,7 @@ func (p *parquetSink) Write(b arrow.RecordBatch) error {
 			return fmt.Errorf("column %q: %w", f.Name, err)
 		}
 	}
+
 	if p.file.RowGroupTotalCompressedBytes() > groupBytes {
 		if err := p.file.NewBufferedRowGroupChecked(); err != nil {
 			return err
@@ -179,6 +187,7 @@ func ToParquet(a arrow.Array, t arrow.DataType) (arrow.Array, error) {
 	})
 }
 
+// rebuild builds an array of type t with the nulls of a, and calls value to append each of the other rows.
 func rebuild(a arrow.Array, t arrow.DataType, value func(array.Builder, int) error) (arrow.Array, error) {
 	b := array.NewBuilder(mem, t)
 	defer b.Release()

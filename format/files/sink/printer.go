@@ -74,8 +74,8 @@ func (p Printer) PrintText(batches iter.Seq2[arrow.RecordBatch, error]) error {
 		}
 		texts := batch.Column(int(batch.NumCols()) - 1)
 		for row := range texts.Len() {
-			_, err := io.WriteString(NewPrintableWriter(p.Out), strings.TrimRight(texts.ValueStr(row), "\n")+"\n")
-			if err != nil {
+			text := strings.TrimRight(texts.ValueStr(row), "\n") + "\n"
+			if _, err := io.WriteString(NewPrintableWriter(p.Out), text); err != nil {
 				return err
 			}
 		}

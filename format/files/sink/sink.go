@@ -1,16 +1,3 @@
-// Package sink writes Arrow batches as files and text: table, CSV, NDJSON,
-// JSON, Arrow IPC, Parquet.
-//
-//	out, err := sink.New("csv", os.Stdout, rows.Schema(), sink.Options{})
-//	…
-//	err = out.Write(rows)
-//	…
-//	err = out.Close()
-//
-// The same batches give the same bytes on every host and in every time zone,
-// because the mount reports the size of a file before anybody reads it. Package
-// source reads every format except the table back without loss, given the
-// schema. docs/reference/file-formats.md says how each type is written.
 package sink
 
 import (
@@ -61,6 +48,7 @@ func New(format string, w io.Writer, s *arrow.Schema, opts Options) (Sink, error
 	if err != nil {
 		return nil, err
 	}
+
 	var out Sink
 	switch format {
 	case "table":
@@ -83,10 +71,11 @@ func New(format string, w io.Writer, s *arrow.Schema, opts Options) (Sink, error
 	if err != nil {
 		return nil, err
 	}
+
 	if opts.LocalTimes && format != "arrow" && format != "parquet" {
-		out = localizer{out}
+		out = localTimeSink{out}
 	}
-	return &canonicalizer{out, s}, nil
+	return &resultTypeSink{out, s}, nil
 }
 
 // canonical returns the schema with the types used in query results (see schema.ResultType) and with unique column
@@ -109,13 +98,13 @@ func canonical(s *arrow.Schema) (*arrow.Schema, error) {
 	return arrow.NewSchema(fields, nil), nil
 }
 
-// canonicalizer wraps a Sink, and converts each batch to the types used in query results (see schema.ResultType).
-type canonicalizer struct {
+// resultTypeSink wraps a Sink, and converts each batch to the types used in query results (see schema.ResultType).
+type resultTypeSink struct {
 	Sink
 	schema *arrow.Schema
 }
 
-func (c *canonicalizer) Write(b arrow.RecordBatch) error {
+func (c *resultTypeSink) Write(b arrow.RecordBatch) error {
 	if int(b.NumCols()) != c.schema.NumFields() {
 		return fmt.Errorf("the batch has %d columns instead of %d", b.NumCols(), c.schema.NumFields())
 	}

@@ -30,11 +30,15 @@ func sample(t *testing.T) (*schema.Schema, arrow.RecordBatch) {
 		s.Fields = append(s.Fields, schema.Field{ID: int32(i + 1), Name: c[0], Type: typ, Nullable: true})
 	}
 	const rows = `[
-	{"id": 1, "text": "say \"hi\", you", "price": "-2.50", "f": 0.1, "ok": true, "day": "2010-12-01", "at": "2010-12-01 08:26:00.5", "zoned": "2010-12-01 08:26:00Z",
-	 "clock": "08:26:00.000001", "took": 1500, "bytes": "AP8=", "tags": ["a", null], "m": [{"key": "k", "value": 1}, {"key": "j", "value": null}]},
+	{"id": 1, "text": "say \"hi\", you", "price": "-2.50", "f": 0.1, "ok": true, "day": "2010-12-01",
+	 "at": "2010-12-01 08:26:00.5", "zoned": "2010-12-01 08:26:00Z",
+	 "clock": "08:26:00.000001", "took": 1500, "bytes": "AP8=", "tags": ["a", null],
+	 "m": [{"key": "k", "value": 1}, {"key": "j", "value": null}]},
 	{"id": null},
-	{"id": 3, "text": "", "price": "0.05", "f": -1e300, "ok": false, "day": "1969-12-31", "at": "1969-12-31 23:59:59", "zoned": "1969-12-31 23:59:59.999Z",
-	 "clock": "00:00:00", "took": -1, "bytes": "", "tags": [], "m": [{"key": "k", "value": 1}, {"key": "k", "value": 2}]}]`
+	{"id": 3, "text": "", "price": "0.05", "f": -1e300, "ok": false, "day": "1969-12-31",
+	 "at": "1969-12-31 23:59:59", "zoned": "1969-12-31 23:59:59.999Z",
+	 "clock": "00:00:00", "took": -1, "bytes": "", "tags": [],
+	 "m": [{"key": "k", "value": 1}, {"key": "k", "value": 2}]}]`
 	b, _, err := array.RecordFromJSON(mem, s.Arrow(), strings.NewReader(rows))
 	if err != nil {
 		t.Fatal(err)
@@ -45,9 +49,11 @@ func sample(t *testing.T) (*schema.Schema, arrow.RecordBatch) {
 func TestCSV(t *testing.T) {
 	s, b := sample(t)
 	want := `id,text,price,f,ok,day,at,zoned,clock,took,bytes,tags,m
-1,"say ""hi"", you",-2.50,0.1,true,2010-12-01,2010-12-01 08:26:00.500000,2010-12-01 08:26:00Z,08:26:00.000001,1500ms,00ff,"[""a"",null]","{""k"":1,""j"":null}"
+1,"say ""hi"", you",-2.50,0.1,true,2010-12-01,2010-12-01 08:26:00.500000,2010-12-01 08:26:00Z,` +
+		`08:26:00.000001,1500ms,00ff,"[""a"",null]","{""k"":1,""j"":null}"
 ,,,,,,,,,,,,
-3,"",0.05,-1e+300,false,1969-12-31,1969-12-31 23:59:59,1969-12-31 23:59:59.999Z,00:00:00,-1ms,"",[],"[{""key"":""k"",""value"":1},{""key"":""k"",""value"":2}]"
+3,"",0.05,-1e+300,false,1969-12-31,1969-12-31 23:59:59,1969-12-31 23:59:59.999Z,` +
+		`00:00:00,-1ms,"",[],"[{""key"":""k"",""value"":1},{""key"":""k"",""value"":2}]"
 `
 	if got := string(render(t, "csv", s, []arrow.RecordBatch{b})); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
@@ -56,9 +62,14 @@ func TestCSV(t *testing.T) {
 
 func TestNDJSON(t *testing.T) {
 	s, b := sample(t)
-	want := `{"id":1,"text":"say \"hi\", you","price":-2.50,"f":0.1,"ok":true,"day":"2010-12-01","at":"2010-12-01 08:26:00.500000","zoned":"2010-12-01 08:26:00Z","clock":"08:26:00.000001","took":"1500ms","bytes":"00ff","tags":["a",null],"m":{"k":1,"j":null}}
-{"id":null,"text":null,"price":null,"f":null,"ok":null,"day":null,"at":null,"zoned":null,"clock":null,"took":null,"bytes":null,"tags":null,"m":null}
-{"id":3,"text":"","price":0.05,"f":-1e+300,"ok":false,"day":"1969-12-31","at":"1969-12-31 23:59:59","zoned":"1969-12-31 23:59:59.999Z","clock":"00:00:00","took":"-1ms","bytes":"","tags":[],"m":[{"key":"k","value":1},{"key":"k","value":2}]}
+	want := `{"id":1,"text":"say \"hi\", you","price":-2.50,"f":0.1,"ok":true,"day":"2010-12-01",` +
+		`"at":"2010-12-01 08:26:00.500000","zoned":"2010-12-01 08:26:00Z","clock":"08:26:00.000001",` +
+		`"took":"1500ms","bytes":"00ff","tags":["a",null],"m":{"k":1,"j":null}}
+{"id":null,"text":null,"price":null,"f":null,"ok":null,"day":null,` +
+		`"at":null,"zoned":null,"clock":null,"took":null,"bytes":null,"tags":null,"m":null}
+{"id":3,"text":"","price":0.05,"f":-1e+300,"ok":false,"day":"1969-12-31",` +
+		`"at":"1969-12-31 23:59:59","zoned":"1969-12-31 23:59:59.999Z","clock":"00:00:00",` +
+		`"took":"-1ms","bytes":"","tags":[],"m":[{"key":"k","value":1},{"key":"k","value":2}]}
 `
 	if got := string(render(t, "ndjson", s, []arrow.RecordBatch{b})); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)

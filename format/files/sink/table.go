@@ -22,7 +22,7 @@ type tableSink struct {
 	w      io.Writer
 	schema *arrow.Schema
 	opts   Options
-	cells  [][]string // of the rows shown; in memory until Close, which knows the widths
+	cells  [][]string // the rows that are shown; kept until Close, which knows the widths
 	rows   int64
 }
 
@@ -95,6 +95,7 @@ func (t *tableSink) Write(b arrow.RecordBatch) error {
 		show = max(0, min(show, int64(t.opts.MaxRows)-t.rows))
 	}
 	t.rows += b.NumRows()
+
 	cells := make([]schema.AppendText, b.NumCols())
 	for i, col := range b.Columns() {
 		cells[i] = schema.CellOf(col)

@@ -12,9 +12,9 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// foreign is an unsupported file format, with a command that converts it. FILE and TABLE in the command are replaced by
-// the user's arguments.
-type foreign struct{ prefix, what, command string }
+// unsupportedFormat is an unsupported file format, with a command that converts it. FILE and TABLE in the command are
+// replaced by the user's arguments.
+type unsupportedFormat struct{ prefix, what, command string }
 
 // Magic strings that are not at the start of a file, and their offsets.
 const (
@@ -24,7 +24,7 @@ const (
 	tarMarkAt    = 257
 )
 
-var foreigners = []foreign{
+var unsupportedFormats = []unsupportedFormat{
 	{"\xfd7zXZ\x00", "is compressed with xz", "xz -dc FILE | tarn ingest TABLE -"},
 	{"\x04\x22\x4d\x18", "is compressed with lz4", "lz4 -dc FILE | tarn ingest TABLE -"},
 	{"7z\xbc\xaf\x27\x1c", "is a 7z archive", "7z x -so FILE | tarn ingest TABLE -"},
@@ -44,38 +44,46 @@ var foreigners = []foreign{
 	},
 }
 
+// The unsupported formats that no prefix identifies.
+var (
+	tarArchive = unsupportedFormat{
+		what:    "is a tar archive",
+		command: "unpack it and ingest its files, or, for a single file: tar -xOf FILE | tarn ingest TABLE -",
+	}
+	duckDBDatabase = unsupportedFormat{
+		what:    "is a DuckDB database",
+		command: `duckdb FILE "EXPORT DATABASE 'out' (FORMAT parquet)"`,
+	}
+)
+
 const toCSV = "save it as CSV, or: soffice --headless --convert-to csv FILE"
 
-// refuse returns an error if head is the start of a file in a known but unsupported format.
-func refuse(name string, head []byte) error {
+// refuseUnsupported returns an error if head is the start of a file in a known but unsupported format.
+func refuseUnsupported(name string, head []byte) error {
 	if len(head) > tarMarkAt && bytes.HasPrefix(head[tarMarkAt:], []byte(tarMark)) {
-		return foreign{
-			what:    "is a tar archive",
-			command: "unpack it and ingest its files, or, for a single file: tar -xOf FILE | tarn ingest TABLE -",
-		}.refuse(name)
+		return tarArchive.refuse(name)
 	}
-	if len(head) > duckDBMarkAt && bytes.HasPrefix(head[duckDBMarkAt:], []byte(duckDBMark)) &&
-		bytes.IndexByte(head, 0) >= 0 {
-		return foreign{
-			what:    "is a DuckDB database",
-			command: `duckdb FILE "EXPORT DATABASE 'out' (FORMAT parquet)"`,
-		}.refuse(name)
+
+	// Text may contain DUCK or begin with ORC, but has no zero byte.
+	hasZero := bytes.IndexByte(head, 0) >= 0
+	if hasZero && len(head) > duckDBMarkAt && bytes.HasPrefix(head[duckDBMarkAt:], []byte(duckDBMark)) {
+		return duckDBDatabase.refuse(name)
 	}
-	for _, f := range foreigners {
-		if bytes.HasPrefix(head, []byte(f.prefix)) && (f.prefix != "ORC" || bytes.IndexByte(head, 0) >= 0) {
+	for _, f := range unsupportedFormats {
+		if bytes.HasPrefix(head, []byte(f.prefix)) && (f.prefix != "ORC" || hasZero) {
 			return f.refuse(name)
 		}
 	}
 	return nil
 }
 
-func (f foreign) refuse(name string) error {
+func (f unsupportedFormat) refuse(name string) error {
 	return fault.Errorf(fault.Unsupported, "%s: %s, which Tarn does not read", name, f.what).
 		WithHint("%s", f.commandFor(name))
 }
 
 // commandFor returns the conversion command for an input name.
-func (f foreign) commandFor(name string) string {
+func (f unsupportedFormat) commandFor(name string) string {
 	extension := path.Ext(name)
 	switch {
 	case name == stdinName:
@@ -93,11 +101,12 @@ func isZip(head []byte) bool {
 }
 
 // openZip switches the input to a zip archive's only file, and returns that file's name.
-func (in *input) openZip() (string, error) {
+func (in *inputStream) openZip() (string, error) {
 	at, size, err := in.randomAccess()
 	if err != nil {
 		return "", err
 	}
+
 	limit := in.memory.limit(math.MaxInt, perHeaderByte)
 	directory := &limitedReaderAt{at, limit}
 	z, err := zip.NewReader(directory, size)
@@ -109,6 +118,7 @@ func (in *input) openZip() (string, error) {
 		return "", fault.Errorf(fault.BadInput, "%s: the zip archive is damaged or incomplete: %w", in.name, err).
 			WithHint("download or copy the file again; unzip -t %s shows the damage", in.name)
 	}
+
 	member, err := onlyMember(in.name, z.File)
 	if err != nil {
 		return "", err
@@ -118,7 +128,7 @@ func (in *input) openZip() (string, error) {
 		return "", fault.Errorf(fault.Unsupported, "%s: %s: %w", in.name, member.Name, err).WithHint("unzip it first")
 	}
 	in.onClose = append(in.onClose, r.Close)
-	in.head = bufio.NewReaderSize(unpacked{r, "zip", in}, 64<<10)
+	in.head = bufio.NewReaderSize(decompressedReader{r, "zip", in}, 64<<10)
 	in.at = nil
 	return member.Name, nil
 }
@@ -126,17 +136,17 @@ func (in *input) openZip() (string, error) {
 // onlyMember returns the only file with data in an archive, or an error.
 func onlyMember(name string, all []*zip.File) (*zip.File, error) {
 	files := slices.DeleteFunc(slices.Clone(all), func(f *zip.File) bool {
-		return f.FileInfo().IsDir() || strings.HasPrefix(f.Name, "__MACOSX/") ||
-			strings.HasPrefix(path.Base(f.Name), ".")
+		isHidden := strings.HasPrefix(f.Name, "__MACOSX/") || strings.HasPrefix(path.Base(f.Name), ".")
+		return isHidden || f.FileInfo().IsDir()
 	})
 	has := func(name string) bool {
 		return slices.ContainsFunc(files, func(f *zip.File) bool { return f.Name == name })
 	}
 	switch {
 	case has("xl/workbook.xml") || has("xl/workbook.bin"):
-		return nil, foreign{what: "is an Excel workbook", command: toCSV}.refuse(name)
+		return nil, unsupportedFormat{what: "is an Excel workbook", command: toCSV}.refuse(name)
 	case has("content.xml"):
-		return nil, foreign{what: "is an OpenDocument spreadsheet", command: toCSV}.refuse(name)
+		return nil, unsupportedFormat{what: "is an OpenDocument spreadsheet", command: toCSV}.refuse(name)
 	case len(files) == 0:
 		return nil, fault.Errorf(fault.BadInput, "%s: there is no file in this archive", name)
 	case len(files) > 1:

@@ -16,7 +16,7 @@ import (
 type arrowReader struct {
 	rows    *ipc.Reader
 	mem     *wire.Budget
-	conform *conformer
+	conform *batchConformer
 	done    int64
 	batch   arrow.RecordBatch // rows that next has not returned yet
 	maxRows int64
@@ -31,6 +31,7 @@ func (s *Source) startArrow(opts Options) error {
 		return fault.Errorf(fault.Unsupported,
 			"%s: is Feather version 1; Tarn reads Arrow IPC files and streams (Feather version 2)", s.name)
 	}
+
 	r := &arrowReader{maxRows: int64(opts.BatchRows), mem: opts.Memory.budget()}
 	messages, err := newIPCMessages(s.in.head, r.mem, opts.Memory)
 	if err != nil {
@@ -40,6 +41,7 @@ func (s *Source) startArrow(opts Options) error {
 	if err != nil {
 		return noEOF(err)
 	}
+
 	r.conform, err = s.conformTo(r.rows.Schema(), opts)
 	if err != nil {
 		return err
@@ -64,20 +66,21 @@ func (r *arrowReader) next() (arrow.RecordBatch, error) {
 			return nil, io.EOF
 		}
 		var err error
-		r.batch, err = r.sound(r.rows.RecordBatch())
+		r.batch, err = r.validateAndConform(r.rows.RecordBatch())
 		if err != nil {
 			return nil, err
 		}
 	}
+
 	n := min(r.maxRows, r.batch.NumRows())
 	out := r.batch.NewSlice(0, n)
 	r.batch = r.batch.NewSlice(n, r.batch.NumRows())
 	return out, nil
 }
 
-// sound validates a batch and converts it to the source's schema. Offsets, indices and lengths need checking, because a
-// file can make them point outside of the data.
-func (r *arrowReader) sound(batch arrow.RecordBatch) (arrow.RecordBatch, error) {
+// validateAndConform validates a batch and converts it to the source's schema. Offsets, indices and lengths need
+// checking, because a file can make them point outside of the data.
+func (r *arrowReader) validateAndConform(batch arrow.RecordBatch) (arrow.RecordBatch, error) {
 	first := r.done + 1
 	r.done += batch.NumRows()
 	for i, col := range batch.Columns() {

@@ -59,6 +59,7 @@ func (m *ipcMessages) Message() (*ipc.Message, error) {
 	if limit := m.memory.limit(maxIPCMetadata, perHeaderByte); int(n) > limit {
 		return nil, m.memory.explain(fmt.Errorf("message metadata has %d bytes; the limit is %d", n, limit))
 	}
+
 	meta := make([]byte, n)
 	if _, err := io.ReadFull(m.r, meta); err != nil {
 		return nil, noEOF(err)
@@ -67,6 +68,7 @@ func (m *ipcMessages) Message() (*ipc.Message, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if message.BodyBytes < 0 || message.BodyBytes > maxIPCBody {
 		return nil, fmt.Errorf("a message has %d bytes; the limit is %d: write smaller batches",
 			message.BodyBytes, maxIPCBody)
@@ -86,7 +88,10 @@ func (m *ipcMessages) metadataLength() (uint32, error) {
 	if errors.Is(err, io.EOF) && !m.isFile {
 		return 0, io.EOF
 	}
-	if err == nil && binary.LittleEndian.Uint32(word[:]) == 0xffffffff {
+	if err != nil {
+		return 0, noEOF(err)
+	}
+	if binary.LittleEndian.Uint32(word[:]) == 0xffffffff { // the continuation marker
 		_, err = io.ReadFull(m.r, word[:])
 	}
 	return binary.LittleEndian.Uint32(word[:]), noEOF(err)

@@ -26,7 +26,7 @@ type avroReader struct {
 	columns  []avroAppender
 	names    []string      // nil: the values are not records, and form a single column
 	iceberg  *arrow.Schema // nil: the file is not read by field ids
-	conform  *conformer
+	conform  *batchConformer
 	done     int64
 	maxRows  int
 	maxBytes int
@@ -97,6 +97,7 @@ func (r *avroReader) open(in io.Reader) (err error) {
 			types = append(types, avro.CustomType{AvroType: name, Decode: r.account})
 		}
 	}
+
 	limit := r.memory.limit(math.MaxInt, perHeaderByte)
 	header := &io.LimitedReader{R: in, N: int64(limit)}
 	block := int64(r.blockBytes())
@@ -135,10 +136,7 @@ func (s *Source) avroColumns(root *avro.SchemaNode, types avroTypes) (*schema.Sc
 	}
 	columns := &schema.Schema{}
 	for _, f := range fields {
-		t, err := types.arrowType(&f.Type)
-		if err == nil {
-			t, err = schema.Canonical(t)
-		}
+		t, err := types.columnType(&f.Type)
 		if err != nil {
 			return nil, fault.Errorf(fault.Unsupported, "%s: column %q: %w", s.name, f.Name, err).
 				WithHint("omit the column, or write it as another type")
@@ -164,14 +162,15 @@ func (r *avroReader) next() (arrow.RecordBatch, error) {
 		if errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 			break
 		}
-		if (err != nil && strings.Contains(err.Error(), "(raise WithMax")) ||
-			errors.Is(err, zstd.ErrDecoderSizeExceeded) {
-			// ocf has no error type
+		// Package ocf has no error type for its limits.
+		exceedsLimit := err != nil && strings.Contains(err.Error(), "(raise WithMax")
+		if exceedsLimit || errors.Is(err, zstd.ErrDecoderSizeExceeded) {
 			err = errExceeds("the Avro block", r.blockBytes())
 		}
 		if err != nil {
 			return nil, fmt.Errorf("row %d: %w", r.done+1, cutOff("Avro", err))
 		}
+
 		r.done++
 		n, err := r.row(v)
 		if err != nil {
@@ -179,6 +178,7 @@ func (r *avroReader) next() (arrow.RecordBatch, error) {
 		}
 		size += n
 	}
+
 	if r.batch.rows == 0 {
 		return nil, io.EOF
 	}
@@ -256,20 +256,23 @@ func newAvroAppender(b array.Builder) avroAppender {
 func avroValue(b array.Builder) avroAppender {
 	switch b := b.(type) {
 	case *array.BooleanBuilder:
-		return plain(b.Append)
+		return avroScalar(b.Append)
 	case *array.Int32Builder:
-		return plain(b.Append)
+		return avroScalar(b.Append)
 	case *array.Int64Builder:
-		return plain(b.Append)
+		return avroScalar(b.Append)
 	case *array.Float32Builder:
-		return plain(b.Append)
+		return avroScalar(b.Append)
 	case *array.Float64Builder:
-		return plain(b.Append)
+		return avroScalar(b.Append)
 	case *array.StringBuilder:
 		text := stringAppender(b)
 		return avroBytes(text)
 	case *array.BinaryBuilder:
-		return avroBytes(func(v []byte) error { b.Append(v); return nil })
+		return avroBytes(func(v []byte) error {
+			b.Append(v)
+			return nil
+		})
 	case *array.FixedSizeBinaryBuilder:
 		width := b.Type().(*arrow.FixedSizeBinaryType).ByteWidth
 		return avroBytes(func(v []byte) error {
@@ -284,13 +287,13 @@ func avroValue(b array.Builder) avroAppender {
 	case *array.Decimal128Builder:
 		return avroBytes(avroDecimal(b))
 	case *array.Date32Builder:
-		return plain(func(v int32) { b.Append(arrow.Date32(v)) })
+		return avroScalar(func(v int32) { b.Append(arrow.Date32(v)) })
 	case *array.Time32Builder:
-		return plain(func(v int32) { b.Append(arrow.Time32(v)) })
+		return avroScalar(func(v int32) { b.Append(arrow.Time32(v)) })
 	case *array.Time64Builder:
-		return plain(func(v int64) { b.Append(arrow.Time64(v)) })
+		return avroScalar(func(v int64) { b.Append(arrow.Time64(v)) })
 	case *array.TimestampBuilder:
-		return plain(func(v int64) { b.Append(arrow.Timestamp(v)) })
+		return avroScalar(func(v int64) { b.Append(arrow.Timestamp(v)) })
 	case *array.MapBuilder:
 		return avroMap(b)
 	case *array.ListBuilder:
@@ -301,7 +304,7 @@ func avroValue(b array.Builder) avroAppender {
 	panic("BUG: no Avro type becomes " + b.Type().String())
 }
 
-func plain[T any](add func(T)) avroAppender {
+func avroScalar[T any](add func(T)) avroAppender {
 	return func(v any) error {
 		t, ok := v.(T)
 		if !ok {

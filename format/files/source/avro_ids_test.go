@@ -15,11 +15,14 @@ import (
 func TestAvroByFieldIDs(t *testing.T) {
 	record := avro.MustParse(`{"type": "record", "name": "r", "fields": [
 		{"name": "dropped", "field-id": 1, "type": ["int", "string"]},
-		{"name": "a_x20b", "field-id": 2, "type": {"type": "long", "logicalType": "timestamp-micros", "adjust-to-utc": false}},
+		{"name": "a_x20b", "field-id": 2,
+			"type": {"type": "long", "logicalType": "timestamp-micros", "adjust-to-utc": false}},
 		{"name": "at", "field-id": 7, "type": {"type": "long", "logicalType": "timestamp-micros"}},
-		{"name": "m", "field-id": 3, "type": {"type": "array", "logicalType": "map", "items": {"type": "record", "name": "kv", "fields": [
+		{"name": "m", "field-id": 3, "type": {"type": "array", "logicalType": "map", "items": {
+			"type": "record", "name": "kv", "fields": [
 			{"name": "key", "field-id": 4, "type": "int"},
-			{"name": "value", "field-id": 5, "type": {"type": "record", "name": "v", "fields": [{"name": "old", "field-id": 6, "type": "string"}]}}]}}}]}`)
+			{"name": "value", "field-id": 5, "type": {"type": "record", "name": "v", "fields": [
+				{"name": "old", "field-id": 6, "type": "string"}]}}]}}}]}`)
 	var file bytes.Buffer
 	w, err := ocf.NewWriter(&file, record)
 	if err != nil {

@@ -38,10 +38,15 @@ var avroLogical = map[string]arrow.DataType{
 }
 
 var avroPlain = map[string]arrow.DataType{
-	"null": arrow.BinaryTypes.String, "boolean": arrow.FixedWidthTypes.Boolean,
-	"int": arrow.PrimitiveTypes.Int32, "long": arrow.PrimitiveTypes.Int64,
-	"float": arrow.PrimitiveTypes.Float32, "double": arrow.PrimitiveTypes.Float64,
-	"string": arrow.BinaryTypes.String, "bytes": arrow.BinaryTypes.Binary, "enum": arrow.BinaryTypes.String,
+	"null":    arrow.BinaryTypes.String,
+	"boolean": arrow.FixedWidthTypes.Boolean,
+	"int":     arrow.PrimitiveTypes.Int32,
+	"long":    arrow.PrimitiveTypes.Int64,
+	"float":   arrow.PrimitiveTypes.Float32,
+	"double":  arrow.PrimitiveTypes.Float64,
+	"string":  arrow.BinaryTypes.String,
+	"bytes":   arrow.BinaryTypes.Binary,
+	"enum":    arrow.BinaryTypes.String,
 }
 
 // avroTypes turns Avro schemas into Arrow types.
@@ -88,6 +93,15 @@ func fullName(n *avro.SchemaNode) string {
 	return n.Namespace + "." + n.Name
 }
 
+// columnType returns the canonical type for an Avro schema node.
+func (t *avroTypes) columnType(n *avro.SchemaNode) (arrow.DataType, error) {
+	plain, err := t.arrowType(n)
+	if err != nil {
+		return nil, err
+	}
+	return schema.Canonical(plain)
+}
+
 // arrowType returns the Arrow type for an Avro schema node.
 func (t *avroTypes) arrowType(n *avro.SchemaNode) (arrow.DataType, error) {
 	t.nodes++
@@ -105,6 +119,7 @@ func (t *avroTypes) arrowType(n *avro.SchemaNode) (arrow.DataType, error) {
 		t.open = append(t.open, fullName(n))
 		defer func() { t.open = t.open[:len(t.open)-1] }()
 	}
+
 	switch n.Type {
 	case "array":
 		elem, err := t.arrowType(n.Items)
@@ -124,7 +139,10 @@ func (t *avroTypes) arrowType(n *avro.SchemaNode) (arrow.DataType, error) {
 		return t.union(n)
 	}
 	scalar, err := AvroScalarType(n)
-	return t.annotated(n, scalar), err
+	if err != nil {
+		return nil, err
+	}
+	return t.annotated(n, scalar), nil
 }
 
 func (t *avroTypes) annotated(n *avro.SchemaNode, plain arrow.DataType) arrow.DataType {
@@ -183,5 +201,5 @@ func (t *avroTypes) union(n *avro.SchemaNode) (arrow.DataType, error) {
 	case 1:
 		return t.arrowType(others[0])
 	}
-	return nil, fmt.Errorf("an Avro union of %s cannot be a column", join(names))
+	return nil, fmt.Errorf("an Avro union of %s cannot be a column", joinWords(names))
 }

@@ -39,7 +39,8 @@ func newBatchBuilder(s *schema.Schema, r Reservation) *batchBuilder {
 
 // maxRows returns the number of rows in a batch. A row has a cell for each column, however short it is in the file.
 func (b *batchBuilder) maxRows(opts Options) int {
-	return max(1, opts.Memory.limit(opts.BatchRows, perCell*max(1, cellsOf(arrow.StructOf(b.schema.Fields()...)))))
+	rowCells := max(1, cellsOf(arrow.StructOf(b.schema.Fields()...)))
+	return max(1, opts.Memory.limit(opts.BatchRows, perCell*rowCells))
 }
 
 // cellsOf returns the number of cells that a value takes even if it is null.
@@ -62,6 +63,7 @@ func (b *batchBuilder) finish() (arrow.RecordBatch, error) {
 	if budget, ok := b.mem.(*wire.Budget); ok {
 		budget.Renew()
 	}
+
 	cols := make([]arrow.Array, len(b.builders))
 	for i, builder := range b.builders {
 		var err error
@@ -71,6 +73,7 @@ func (b *batchBuilder) finish() (arrow.RecordBatch, error) {
 		}
 		b.reserve(builder, cols[i])
 	}
+
 	good := b.rows - len(b.bad)
 	if len(b.bad) > 0 {
 		for i := range cols {
@@ -81,6 +84,7 @@ func (b *batchBuilder) finish() (arrow.RecordBatch, error) {
 			}
 		}
 	}
+
 	b.rows = 0
 	b.bad = b.bad[:0]
 	return array.NewRecordBatch(b.schema, cols, int64(good)), nil

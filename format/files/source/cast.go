@@ -12,9 +12,9 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// caster converts an Arrow array from one storable type to another, without loss. A value that the target type cannot
-// hold is an error.
-type caster func(arrow.Array) (arrow.Array, error)
+// arrayCaster converts an Arrow array from one storable type to another, without loss. A value that the target type
+// cannot hold is an error.
+type arrayCaster func(arrow.Array) (arrow.Array, error)
 
 // Convert casts a column to type to by the rules for loading files: a lossy conversion is an error, and so are
 // incompatible types.
@@ -26,7 +26,7 @@ func Convert(a arrow.Array, to arrow.DataType) (arrow.Array, error) {
 	if err != nil {
 		return nil, err
 	}
-	cast := newCaster(a.DataType(), to)
+	cast := newArrayCaster(a.DataType(), to)
 	if cast == nil {
 		return nil, fmt.Errorf("type %s cannot be implicitly cast to %s",
 			schema.TypeText(a.DataType()), schema.TypeText(to))
@@ -34,8 +34,8 @@ func Convert(a arrow.Array, to arrow.DataType) (arrow.Array, error) {
 	return cast(a)
 }
 
-// newCaster returns a converter between two types, or nil if they have no values in common.
-func newCaster(from, to arrow.DataType) caster {
+// newArrayCaster returns a converter between two types, or nil if they have no values in common.
+func newArrayCaster(from, to arrow.DataType) arrayCaster {
 	switch {
 	case arrow.TypeEqual(from, to):
 		return func(a arrow.Array) (arrow.Array, error) { return a, nil }
@@ -88,7 +88,7 @@ func nanosOfDay(a arrow.Array) (arrow.Array, error) {
 	to := arrow.FixedWidthTypes.Time64ns
 	for i, v := range a.(*array.Int64).Int64Values() {
 		if a.IsValid(i) && (v < 0 || v > secondsPerDay*1e9) {
-			return nil, misfit(view(a.ValueStr(i)), to)
+			return nil, misfit(bytesView(a.ValueStr(i)), to)
 		}
 	}
 	return relabel(a, to), nil
@@ -115,15 +115,15 @@ func convert(a arrow.Array, t arrow.DataType, value func(b array.Builder, i int)
 }
 
 // textCaster parses strings like the cells of a CSV file.
-func textCaster(to arrow.DataType) caster {
+func textCaster(to arrow.DataType) arrayCaster {
 	return func(a arrow.Array) (arrow.Array, error) {
-		var add appender
+		var add cellAppender
 		s := a.(*array.String)
 		return convert(a, to, func(b array.Builder, i int) error {
 			if add == nil {
 				add = newTextAppender(b, nil)
 			}
-			return add(view(s.Value(i)))
+			return add(bytesView(s.Value(i)))
 		})
 	}
 }
@@ -138,7 +138,7 @@ func bytesToString(a arrow.Array) (arrow.Array, error) {
 	return relabel(a, arrow.BinaryTypes.String), nil
 }
 
-func bytesToFixed(to *arrow.FixedSizeBinaryType) caster {
+func bytesToFixed(to *arrow.FixedSizeBinaryType) arrayCaster {
 	return func(a arrow.Array) (arrow.Array, error) {
 		return convert(a, to, func(b array.Builder, i int) error {
 			v := a.(*array.Binary).Value(i)
@@ -151,13 +151,13 @@ func bytesToFixed(to *arrow.FixedSizeBinaryType) caster {
 	}
 }
 
-func rescale(from, to *arrow.Decimal128Type) caster {
+func rescale(from, to *arrow.Decimal128Type) arrayCaster {
 	return func(a arrow.Array) (arrow.Array, error) {
 		d := a.(*array.Decimal128)
 		return convert(a, to, func(b array.Builder, i int) error {
 			v, err := d.Value(i).Rescale(from.Scale, to.Scale)
 			if err != nil || !v.FitsInPrecision(to.Precision) {
-				return misfit(view(d.ValueStr(i)), to)
+				return misfit(bytesView(d.ValueStr(i)), to)
 			}
 			b.(*array.Decimal128Builder).Append(v)
 			return nil
@@ -167,7 +167,7 @@ func rescale(from, to *arrow.Decimal128Type) caster {
 
 // unitCaster converts the unit of timestamps, times and durations. It does not convert between timestamps
 // with and without a zone.
-func unitCaster(from, to arrow.DataType) caster {
+func unitCaster(from, to arrow.DataType) arrayCaster {
 	fromUnit, fromClass, ok1 := unitOf(from)
 	toUnit, toClass, ok2 := unitOf(to)
 	if !ok1 || !ok2 || fromClass != toClass {
@@ -179,7 +179,7 @@ func unitCaster(from, to arrow.DataType) caster {
 		return convert(a, to, func(b array.Builder, i int) error {
 			v, ok := inUnit(count64(a, i), f, t)
 			if !ok || !appendCount(b, v) {
-				return misfit(view(a.ValueStr(i)), to)
+				return misfit(bytesView(a.ValueStr(i)), to)
 			}
 			return nil
 		})
@@ -187,7 +187,7 @@ func unitCaster(from, to arrow.DataType) caster {
 }
 
 // midnights returns a cast from timestamps without a zone to dates. The cast fails for any time other than midnight.
-func midnights(from *arrow.TimestampType) caster {
+func midnights(from *arrow.TimestampType) arrayCaster {
 	if from.TimeZone != "" {
 		return nil
 	}
@@ -197,7 +197,7 @@ func midnights(from *arrow.TimestampType) caster {
 			v := count64(a, i)
 			days := v / perDay
 			if v%perDay != 0 || int64(int32(days)) != days {
-				return misfit(view(a.ValueStr(i)), b.Type())
+				return misfit(bytesView(a.ValueStr(i)), b.Type())
 			}
 			b.(*array.Date32Builder).Append(arrow.Date32(days))
 			return nil
@@ -269,16 +269,17 @@ func nested(t arrow.DataType) bool {
 
 // nestedCaster returns a converter between nested types. Struct fields are matched by name, and missing fields are
 // null.
-func nestedCaster(from, to arrow.DataType) caster {
-	var children []conformed
+func nestedCaster(from, to arrow.DataType) arrayCaster {
+	var children []columnMapping
 	if from.ID() == arrow.STRUCT {
 		children = structCasters(from.(*arrow.StructType), to.(*arrow.StructType))
-	} else if c := newCaster(elemOf(from), elemOf(to)); c != nil {
-		children = []conformed{{field: schema.Field{Type: elemOf(to)}, cast: c}}
+	} else if c := newArrayCaster(elemOf(from), elemOf(to)); c != nil {
+		children = []columnMapping{{field: schema.Field{Type: elemOf(to)}, cast: c}}
 	}
 	if children == nil {
 		return nil
 	}
+
 	return func(a arrow.Array) (arrow.Array, error) {
 		d := a.Data()
 		out := make([]arrow.ArrayData, len(children))
@@ -304,17 +305,18 @@ func elemOf(t arrow.DataType) arrow.DataType {
 	return t.(arrow.ListLikeType).Elem()
 }
 
-func structCasters(from, to *arrow.StructType) []conformed {
+func structCasters(from, to *arrow.StructType) []columnMapping {
 	for _, f := range from.Fields() {
 		if _, ok := to.FieldIdx(f.Name); !ok && !strings.HasPrefix(f.Name, droppedPrefix) {
 			return nil // a field that would be lost
 		}
 	}
-	children := make([]conformed, to.NumFields())
+	children := make([]columnMapping, to.NumFields())
 	for i, f := range to.Fields() {
-		children[i] = conformed{field: schema.Field{Type: f.Type}, from: -1}
+		children[i] = columnMapping{field: schema.Field{Type: f.Type}, from: -1}
 		if at, ok := from.FieldIdx(f.Name); ok {
-			children[i].from, children[i].cast = at, newCaster(from.Field(at).Type, f.Type)
+			children[i].from = at
+			children[i].cast = newArrayCaster(from.Field(at).Type, f.Type)
 			if children[i].cast == nil {
 				return nil
 			}

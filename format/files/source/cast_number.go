@@ -12,9 +12,10 @@ import (
 // scalarCaster returns a lossless cast between type families, such as from the float 3.0 to the integer 3, or from a
 // date to its midnight timestamp. A float is never cast to a decimal, because its exact value is rarely the printed
 // value.
-func scalarCaster(from, to arrow.DataType) caster {
+func scalarCaster(from, to arrow.DataType) arrayCaster {
 	number := func(t arrow.DataType) bool { return arrow.IsInteger(t.ID()) || arrow.IsFloating(t.ID()) }
 	clock, isTimestamp := to.(*arrow.TimestampType)
+	isPrintable := number(from) || from.ID() == arrow.DECIMAL128 || from.ID() == arrow.BOOL || from.ID() == arrow.DATE32
 	switch {
 	case number(from) && number(to):
 		return floatCaster(to)
@@ -22,8 +23,7 @@ func scalarCaster(from, to arrow.DataType) caster {
 		return byText(to)
 	case from.ID() == arrow.DATE32 && isTimestamp && clock.TimeZone == "":
 		return byText(to)
-	case to.ID() == arrow.STRING &&
-		(number(from) || from.ID() == arrow.DECIMAL128 || from.ID() == arrow.BOOL || from.ID() == arrow.DATE32):
+	case to.ID() == arrow.STRING && isPrintable:
 		return byText(to)
 	}
 	return nil
@@ -31,30 +31,30 @@ func scalarCaster(from, to arrow.DataType) caster {
 
 // byText returns a cast that prints each value and parses it as the target type, like a CSV cell. It is slow, but
 // correct for all types and rarely needed.
-func byText(to arrow.DataType) caster {
+func byText(to arrow.DataType) arrayCaster {
 	return func(a arrow.Array) (arrow.Array, error) {
-		var add appender
+		var add cellAppender
 		return convert(a, to, func(b array.Builder, i int) error {
 			if add == nil {
 				add = newTextAppender(b, nil)
 			}
-			return add(view(textAt(a, i)))
+			return add(bytesView(textAt(a, i)))
 		})
 	}
 }
 
 // wholeDecimals converts decimals to integers. Each must be a whole number.
-func wholeDecimals(from *arrow.Decimal128Type, to arrow.DataType) caster {
+func wholeDecimals(from *arrow.Decimal128Type, to arrow.DataType) arrayCaster {
 	return func(a arrow.Array) (arrow.Array, error) {
-		var add appender
+		var add cellAppender
 		d := a.(*array.Decimal128)
 		return convert(a, to, func(b array.Builder, i int) error {
 			if add == nil {
 				add = newTextAppender(b, nil)
 			}
 			v, err := d.Value(i).Rescale(from.Scale, 0)
-			if err != nil || add(view(schema.DecimalText(v, 0))) != nil {
-				return misfit(view(textAt(a, i)), to)
+			if err != nil || add(bytesView(schema.DecimalText(v, 0))) != nil {
+				return misfit(bytesView(textAt(a, i)), to)
 			}
 			return nil
 		})
@@ -73,7 +73,7 @@ func textAt(a arrow.Array, i int) string {
 }
 
 // floatCaster returns a converter that goes through float64, for casts from or to a float type.
-func floatCaster(to arrow.DataType) caster {
+func floatCaster(to arrow.DataType) arrayCaster {
 	return func(a arrow.Array) (arrow.Array, error) {
 		var add func(float64) bool
 		return convert(a, to, func(b array.Builder, i int) error {
@@ -82,7 +82,7 @@ func floatCaster(to arrow.DataType) caster {
 			}
 			v, ok := floatAt(a, i)
 			if !ok || !add(v) {
-				return misfit(view(a.ValueStr(i)), to)
+				return misfit(bytesView(a.ValueStr(i)), to)
 			}
 			return nil
 		})
@@ -109,9 +109,15 @@ func floatAt(a arrow.Array, i int) (v float64, same bool) {
 func floatAppender(b array.Builder) func(float64) bool {
 	switch b := b.(type) {
 	case *array.Float64Builder:
-		return func(v float64) bool { b.Append(v); return true }
+		return func(v float64) bool {
+			b.Append(v)
+			return true
+		}
 	case *array.Float32Builder:
-		return func(v float64) bool { b.Append(float32(v)); return float64(float32(v)) == v || math.IsNaN(v) }
+		return func(v float64) bool {
+			b.Append(float32(v))
+			return float64(float32(v)) == v || math.IsNaN(v)
+		}
 	case *array.Float16Builder:
 		return func(v float64) bool {
 			n, fits := schema.ToHalf(v)

@@ -14,14 +14,14 @@ import (
 type Check func(cols []arrow.Array, reject func(row int, reason string) error) error
 
 // accept records the line and text of a row that was added to the current batch, in case the check rejects it.
-func (r *rejects) accept(line int64, text []byte) {
+func (r *rejectTracker) accept(line int64, text []byte) {
 	if r.check != nil {
 		r.accepted = append(r.accepted, Reject{Line: line, Text: string(text)})
 	}
 }
 
 // filter rejects the rows of a batch that fail the check, and returns the remaining rows.
-func (r *rejects) filter(batch arrow.RecordBatch) (arrow.RecordBatch, error) {
+func (r *rejectTracker) filter(batch arrow.RecordBatch) (arrow.RecordBatch, error) {
 	if r.check == nil || batch == nil {
 		return batch, nil
 	}
@@ -51,7 +51,7 @@ func (r *rejects) filter(batch arrow.RecordBatch) (arrow.RecordBatch, error) {
 }
 
 // origin returns a row's line and text. For a binary file, these are the row's number and its values as a JSON array.
-func (r *rejects) origin(batch arrow.RecordBatch, row int) Reject {
+func (r *rejectTracker) origin(batch arrow.RecordBatch, row int) Reject {
 	if row < len(r.accepted) {
 		return r.accepted[row]
 	}

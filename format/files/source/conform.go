@@ -11,24 +11,25 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// conformer converts batches from a file's column types to the source's output schema.
-type conformer struct {
+// batchConformer converts batches from a file's column types to the source's output schema.
+type batchConformer struct {
 	name    string
 	mem     *wire.Budget
 	schema  *arrow.Schema
-	now     time.Time   // for defaults
-	columns []conformed // by field of the schema
+	now     time.Time       // for defaults
+	columns []columnMapping // by field of the schema
 }
 
-type conformed struct {
+// columnMapping says where the values of an output column or struct field come from.
+type columnMapping struct {
 	field schema.Field
 	from  int // column of the file, or -1: the default
-	cast  caster
+	cast  arrayCaster
 }
 
 // conformTo sets the source's output schema, and plans the conversion of the file's columns.
-func (s *Source) conformTo(file *arrow.Schema, opts Options) (*conformer, error) {
-	from, err := s.tidy(file, opts.Want)
+func (s *Source) conformTo(file *arrow.Schema, opts Options) (*batchConformer, error) {
+	from, err := s.storableSchema(file, opts.Want)
 	if err != nil {
 		return nil, err
 	}
@@ -39,6 +40,7 @@ func (s *Source) conformTo(file *arrow.Schema, opts Options) (*conformer, error)
 			return nil, err
 		}
 	}
+
 	names := make([]string, from.NumFields())
 	for i := range names {
 		names[i] = from.Field(i).Name
@@ -47,14 +49,15 @@ func (s *Source) conformTo(file *arrow.Schema, opts Options) (*conformer, error)
 	if err != nil {
 		return nil, err
 	}
-	c := &conformer{name: s.name, mem: opts.Memory.budget(), schema: target.Arrow(), now: time.Now().UTC()}
+
+	c := &batchConformer{name: s.name, mem: opts.Memory.budget(), schema: target.Arrow(), now: time.Now().UTC()}
 	for _, f := range target.Fields {
-		c.columns = append(c.columns, conformed{field: f, from: -1})
+		c.columns = append(c.columns, columnMapping{field: f, from: -1})
 	}
 	for i, p := range positions {
 		col := &c.columns[p]
 		col.from = i
-		col.cast = newCaster(from.Field(i).Type, col.field.Type)
+		col.cast = newArrayCaster(from.Field(i).Type, col.field.Type)
 		if file.Field(i).Type.ID() == arrow.NULL { // fits any column
 			col.cast = nullsOf(col.field.Type)
 		}
@@ -76,7 +79,8 @@ func (s *Source) conformTo(file *arrow.Schema, opts Options) (*conformer, error)
 func losesText(from, to arrow.DataType) bool {
 	if arrow.IsInteger(to.ID()) {
 		d, isDecimal := from.(*arrow.Decimal128Type)
-		return !arrow.IsInteger(from.ID()) && from.ID() != arrow.NULL && !(isDecimal && d.Scale == 0)
+		isWhole := arrow.IsInteger(from.ID()) || (isDecimal && d.Scale == 0)
+		return !isWhole && from.ID() != arrow.NULL
 	}
 	outer, isNested := to.(arrow.NestedType)
 	if !isNested {
@@ -103,8 +107,8 @@ func childType(from arrow.DataType, i int, name string) arrow.DataType {
 	return from
 }
 
-// tidy returns the file's schema with types that a table can store and with valid, unique column names.
-func (s *Source) tidy(from *arrow.Schema, table *schema.Schema) (*arrow.Schema, error) {
+// storableSchema returns the file's schema with types that a table can store and with valid, unique column names.
+func (s *Source) storableSchema(from *arrow.Schema, table *schema.Schema) (*arrow.Schema, error) {
 	if from.NumFields() == 0 {
 		return nil, fault.Errorf(fault.BadInput, "%s: has no columns", s.name)
 	}
@@ -112,6 +116,7 @@ func (s *Source) tidy(from *arrow.Schema, table *schema.Schema) (*arrow.Schema, 
 		return nil, fault.Errorf(fault.LimitExceeded, "%s: has %d columns; the limit is %d",
 			s.name, from.NumFields(), maxColumns)
 	}
+
 	names := make([]string, from.NumFields())
 	for i := range names {
 		names[i] = from.Field(i).Name
@@ -129,7 +134,7 @@ func (s *Source) tidy(from *arrow.Schema, table *schema.Schema) (*arrow.Schema, 
 }
 
 // nullsOf returns a cast that produces an all-null array of type t.
-func nullsOf(t arrow.DataType) caster {
+func nullsOf(t arrow.DataType) arrayCaster {
 	return func(a arrow.Array) (arrow.Array, error) { return array.MakeArrayOfNull(mem, t, a.Len()), nil }
 }
 
@@ -139,10 +144,11 @@ func (s *Source) fileSchema(file, from *arrow.Schema, opts Options) (*schema.Sch
 	if err != nil {
 		return nil, fault.Errorf(fault.Unsupported, "%s: %w", s.name, err)
 	}
-	types, err := overrides(s.name, opts.Types, out.Names())
+	types, err := parseOverrides(s.name, opts.Types, out.Names())
 	if err != nil {
 		return nil, err
 	}
+
 	for i, f := range out.Fields {
 		why := "the file's own type"
 		if file.Field(i).Type.ID() == arrow.NULL {
@@ -151,7 +157,8 @@ func (s *Source) fileSchema(file, from *arrow.Schema, opts Options) (*schema.Sch
 		s.keepSampled(f.Name, sampledType(file.Field(i).Type, f.Type))
 		if t := types[f.Name]; t != nil {
 			s.keepSampled(f.Name, t)
-			out.Fields[i].Type, why = t, fmt.Sprintf("as asked; %s in the file", schema.TypeText(f.Type))
+			out.Fields[i].Type = t
+			why = fmt.Sprintf("as asked; %s in the file", schema.TypeText(f.Type))
 		}
 		s.found(f.Name, schema.TypeText(out.Fields[i].Type), why)
 	}
@@ -186,7 +193,7 @@ func sampledType(file, stored arrow.DataType) arrow.DataType {
 
 // conform casts a batch from the file's column types to the output schema. firstRow is its first row's number, for
 // error messages.
-func (c *conformer) conform(batch arrow.RecordBatch, firstRow int64) (arrow.RecordBatch, error) {
+func (c *batchConformer) conform(batch arrow.RecordBatch, firstRow int64) (arrow.RecordBatch, error) {
 	cols := make([]arrow.Array, len(c.columns))
 	for i, col := range c.columns {
 		var err error
@@ -199,7 +206,7 @@ func (c *conformer) conform(batch arrow.RecordBatch, firstRow int64) (arrow.Reco
 	return array.NewRecordBatch(c.schema, cols, batch.NumRows()), nil
 }
 
-func (c *conformer) column(col conformed, batch arrow.RecordBatch) (arrow.Array, error) {
+func (c *batchConformer) column(col columnMapping, batch arrow.RecordBatch) (arrow.Array, error) {
 	if col.from < 0 {
 		return col.field.Defaults(c.mem, int(batch.NumRows()), c.now)
 	}

@@ -16,22 +16,22 @@ import (
 
 // csvReader reads CSV rows into batches.
 type csvReader struct {
-	split    *splitter
+	split    *csvSplitter
 	columns  []csvColumn // by position in the file
 	batch    *batchBuilder
 	maxRows  int
 	maxBytes int
-	rejects  *rejects
+	rejects  *rejectTracker
 
-	plain    stretch
-	misfits  []misfitCell // of plain
+	plain    plainRows
+	misfits  []misfitCell // the fields of plain that were rejected
 	oneByOne bool         // disables the fast path for plain rows, which records no lines
 }
 
 // csvColumn parses one CSV column's cells and appends them to the Arrow batch.
 type csvColumn struct {
 	name     string
-	add      appender
+	add      cellAppender
 	plain    plainColumn // may be nil
 	null     func()
 	nullable bool
@@ -47,6 +47,7 @@ func (s *Source) startCSV(format string, opts Options) error {
 	if err != nil {
 		return err
 	}
+
 	first := text.First
 	if first == nil && !text.whole && opts.Memory != 0 {
 		return errExceeds("the first row", opts.Memory.rowBytes())
@@ -58,7 +59,8 @@ func (s *Source) startCSV(format string, opts Options) error {
 		return rejectError(s.name, Reject{Line: first.Line, Reason: first.Broken})
 	}
 	d := text.Dialect
-	if i := slices.IndexFunc(first.Fields, func(f field) bool { return !utf8.Valid(f.Text) }); d.Header && i >= 0 {
+	isInvalid := func(f csvField) bool { return !utf8.Valid(f.Text) }
+	if i := slices.IndexFunc(first.Fields, isInvalid); d.Header && i >= 0 {
 		return rejectError(s.name, Reject{
 			Line:   first.Line,
 			Reason: fmt.Sprintf("the name %s %s", quoted(first.Fields[i].Text), notUTF8),
@@ -69,11 +71,13 @@ func (s *Source) startCSV(format string, opts Options) error {
 			s.name, first.Line-1).
 			WithHint("add the missing name; or match the columns by position: --header=false --skip %d", first.Line-1)
 	}
+
 	names := s.columnNames(first.Fields, d, opts.Want)
 	target, err := s.csvSchema(names, text, opts)
 	if err != nil {
 		return err
 	}
+
 	r := &csvReader{
 		batch:    newBatchBuilder(target, opts.Memory),
 		maxBytes: opts.Memory.batchBytes(),
@@ -85,7 +89,7 @@ func (s *Source) startCSV(format string, opts Options) error {
 	if err != nil {
 		return s.calledInFile(err)
 	}
-	r.split = newSplitter(s.in.windowAfter(text.sample, text.whole), d)
+	r.split = newCSVSplitter(s.in.windowAfter(text.sample, text.whole), d)
 	r.split.comments = &s.comments
 	r.plain.fields = len(r.columns)
 	s.schema = target
@@ -107,7 +111,7 @@ func (s *Source) startEmpty(opts Options) error {
 			WithHint("create the table first: tarn table create")
 	}
 	s.schema = opts.Want
-	s.rows = ended{}
+	s.rows = emptyReader{}
 	return nil
 }
 
@@ -123,7 +127,8 @@ func (s *Source) calledInFile(err error) error {
 		return err
 	}
 	e := fault.FromError(err)
-	return e.WithHint("%s", strings.Join(append(mended[:min(len(mended), 3)], e.Hint), "\n"))
+	hints := append(mended[:min(len(mended), 3)], e.Hint)
+	return e.WithHint("%s", strings.Join(hints, "\n"))
 }
 
 // csvSchema returns the output schema for a CSV file: Options.Want, or else a schema inferred from the file's first
@@ -135,11 +140,12 @@ func (s *Source) csvSchema(names []string, text csvText, opts Options) (*schema.
 	if len(names) > maxColumns {
 		return nil, fault.Errorf(fault.LimitExceeded, "%s: has more than %d columns", s.name, maxColumns)
 	}
-	types, err := overrides(s.name, opts.Types, names)
+	types, err := parseOverrides(s.name, opts.Types, names)
 	if err != nil {
 		return nil, err
 	}
-	var guesses []guess
+
+	var guesses []typeGuess
 	if len(types) < len(names) {
 		guesses = guessColumns(len(names), text)
 	}
@@ -159,9 +165,9 @@ func (s *Source) csvSchema(names []string, text csvText, opts Options) (*schema.
 	return out, nil
 }
 
-// overrides parses the user's column type overrides (Options.Types), and checks that names, the file's columns, include
-// each column.
-func overrides(file string, types map[string]string, names []string) (map[string]arrow.DataType, error) {
+// parseOverrides parses the user's column type overrides (Options.Types), and checks that names, the file's columns,
+// include each column.
+func parseOverrides(file string, types map[string]string, names []string) (map[string]arrow.DataType, error) {
 	out := map[string]arrow.DataType{}
 	for name, text := range types {
 		if !slices.Contains(names, name) {
@@ -178,8 +184,8 @@ func overrides(file string, types map[string]string, names []string) (map[string
 	return out, nil
 }
 
-func guessColumns(n int, text csvText) []guess {
-	guesses := make([]guess, n)
+func guessColumns(n int, text csvText) []typeGuess {
+	guesses := make([]typeGuess, n)
 	sample := dialect.NewSample(text.sample, text.whole, text.Dialect)
 	header := text.Header
 	for {
@@ -194,10 +200,11 @@ func guessColumns(n int, text csvText) []guess {
 			continue
 		}
 		fields, fits := text.Align(row.Fields)
+		if !fits {
+			continue
+		}
 		for i := range guesses {
-			if fits {
-				guesses[i].see(fields[i].Text, row.Line)
-			}
+			guesses[i].see(fields[i].Text, row.Line)
 		}
 	}
 }
@@ -255,6 +262,8 @@ func matchColumns(file string, names []string, target *schema.Schema, byName boo
 			file, len(names), len(target.Fields)).
 			WithHint("columns without a header are matched by position; use --header if the first row has names")
 	}
+
+	isInTable := func(name string) bool { return fieldNamed(target, name) >= 0 }
 	positions := make([]int, len(names))
 	filled := make([]bool, len(target.Fields))
 	for i, name := range names {
@@ -262,7 +271,7 @@ func matchColumns(file string, names []string, target *schema.Schema, byName boo
 		if byName {
 			p = fieldNamed(target, name)
 		}
-		if p < 0 && !slices.ContainsFunc(names, func(name string) bool { return fieldNamed(target, name) >= 0 }) {
+		if p < 0 && !slices.ContainsFunc(names, isInTable) {
 			return nil, fault.Errorf(fault.SchemaMismatch, "%s: column %q is not in the table%s",
 				file, name, fault.DidYouMean(name, target.Names())).
 				WithHint("use --header=false if the first row is data; "+
@@ -280,6 +289,7 @@ func matchColumns(file string, names []string, target *schema.Schema, byName boo
 		positions[i] = p
 		filled[p] = true
 	}
+
 	for p, f := range target.Fields {
 		if !filled[p] && !f.Nullable && !f.HasDefault() {
 			return nil, fault.Errorf(fault.SchemaMismatch, "%s: column %q is missing, and may not be null",
@@ -302,32 +312,33 @@ func (r *csvReader) close() error { return nil }
 
 func (r *csvReader) next() (arrow.RecordBatch, error) {
 	for taken := 0; r.batch.rows < r.maxRows && taken < r.maxBytes; {
-		n := 0
-		var err error
 		if !r.oneByOne {
-			n, err = r.nextPlain(r.maxBytes - taken)
+			n, err := r.nextPlain(r.maxBytes - taken)
+			if err != nil {
+				return nil, err
+			}
+			if n > 0 {
+				taken += n
+				continue
+			}
 		}
-		if err != nil {
-			return nil, err
-		}
-		taken += n
-		if n > 0 {
-			continue
-		}
+
 		fields, err := r.split.row()
 		if errors.Is(err, io.EOF) {
 			break
 		}
 		taken += r.split.consumedBy
-		if err == nil {
+		switch failure := err.(type) {
+		case nil:
 			err = r.row(fields)
-		} else if broken, ok := err.(dialect.Broken); ok {
-			err = r.reject("", broken.Reason)
+		case dialect.Broken:
+			err = r.reject("", failure.Reason)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
+
 	if r.batch.rows == 0 {
 		return nil, io.EOF
 	}
@@ -335,7 +346,7 @@ func (r *csvReader) next() (arrow.RecordBatch, error) {
 }
 
 // row parses a CSV row's fields into the batch. A row with a wrong field count or an invalid value is rejected.
-func (r *csvReader) row(fields []field) error {
+func (r *csvReader) row(fields []csvField) error {
 	if len(r.columns) > 1 && dialect.IsBlank(fields) {
 		return nil
 	}
@@ -344,6 +355,7 @@ func (r *csvReader) row(fields []field) error {
 	if !fits {
 		return r.reject("", fmt.Sprintf("has %s where most rows have %d", fault.Count(has, "field"), r.split.Columns()))
 	}
+
 	var bad *csvColumn
 	var why error
 	for i := range r.columns {
@@ -365,7 +377,7 @@ func (r *csvReader) reject(column, reason string) error {
 	return r.rejects.add(Reject{Line: r.split.start, Column: column, Reason: reason, Text: string(r.split.raw)})
 }
 
-func (c *csvColumn) append(f field) error {
+func (c *csvColumn) append(f csvField) error {
 	if !c.isNull(f) {
 		return c.add(f.Text)
 	}
@@ -378,7 +390,7 @@ func (c *csvColumn) append(f field) error {
 
 var errNull = errors.New("is null, but the column is NOT NULL")
 
-func (c *csvColumn) isNull(f field) bool {
+func (c *csvColumn) isNull(f csvField) bool {
 	if len(f.Text) == 0 {
 		return !c.text || (!f.Quoted && !c.emptyOK)
 	}

@@ -13,29 +13,29 @@ import (
 // plainColumn). The splitter reads all other rows one by one, because it knows all uses of quotes and reports
 // errors.
 
-// span is a CSV field's byte range in the fast path's buffer, without its quotes.
-type span struct{ from, to uint32 }
+// fieldSpan is a CSV field's byte range in the fast path's buffer, without its quotes.
+type fieldSpan struct{ from, to uint32 }
 
-// stretch is a run of plain CSV rows (one line each, with simple quoting), split into fields for the fast path.
-type stretch struct {
-	data   []byte // starts at the first row; bytes past the last row are readable
-	spans  []span // of all fields, row by row
-	ends   []int  // per row: offset of the next row
-	texts  bool   // the whole stretch is valid UTF-8
-	fields int    // of a row
+// plainRows is a run of plain CSV rows (one line each, with simple quoting), split into fields for the fast path.
+type plainRows struct {
+	data   []byte      // starts at the first row; bytes past the last row are readable
+	spans  []fieldSpan // all fields, row by row
+	ends   []int       // per row: offset of the next row
+	texts  bool        // all rows are valid UTF-8
+	fields int         // number of fields in a row
 }
 
 // Size limits for the CSV rows that the fast path splits at once, so that their fields stay in the CPU cache until they
 // are parsed.
 const (
-	stretchBytes = 64 << 10
-	stretchRows  = 4096
+	maxPlainBytes = 64 << 10
+	maxPlainRows  = 4096
 )
 
-func (s *stretch) rows() int { return len(s.ends) }
+func (s *plainRows) rows() int { return len(s.ends) }
 
 // start returns a CSV row's byte offset in the buffer.
-func (s *stretch) start(row int) int {
+func (s *plainRows) start(row int) int {
 	if row == 0 {
 		return 0
 	}
@@ -43,23 +43,23 @@ func (s *stretch) start(row int) int {
 }
 
 // raw returns a CSV row's original text, without its line end.
-func (s *stretch) raw(row int) []byte { return trimEOL(s.data[s.start(row):s.ends[row]]) }
+func (s *plainRows) raw(row int) []byte { return trimEOL(s.data[s.start(row):s.ends[row]]) }
 
 // cell returns a field from the CSV fast path in the form that the general CSV splitter produces.
-func (s *stretch) cell(row, column int, quote byte) field {
+func (s *plainRows) cell(row, column int, quote byte) csvField {
 	at := s.spans[row*s.fields+column]
-	return field{Text: s.data[at.from:at.to], Quoted: at.from > 0 && s.data[at.from-1] == quote}
+	return csvField{Text: s.data[at.from:at.to], Quoted: at.from > 0 && s.data[at.from-1] == quote}
 }
 
 // cut splits the simple CSV rows (one line each, no escapes) at the start of data into fields. It stops after rows
 // rows, or at a row that starts at or after limit.
-func (s *stretch) cut(data []byte, delim, quote byte, rows, limit int) {
+func (s *plainRows) cut(data []byte, delim, quote byte, rows, limit int) {
 	s.data = data
 	s.spans = s.spans[:0]
 	s.ends = s.ends[:0]
-	rows = min(rows, stretchRows)
-	limit = min(limit, stretchBytes)
-	cutter := plainCutter{stretch: s, delim: delim, quote: quote, rows: rows, limit: limit}
+	rows = min(rows, maxPlainRows)
+	limit = min(limit, maxPlainBytes)
+	cutter := plainCutter{plainRows: s, delim: delim, quote: quote, rows: rows, limit: limit}
 	cutter.run()
 	s.spans = s.spans[:len(s.ends)*s.fields]
 	s.texts = len(s.ends) > 0 && utf8.Valid(data[:s.ends[len(s.ends)-1]])
@@ -67,7 +67,7 @@ func (s *stretch) cut(data []byte, delim, quote byte, rows, limit int) {
 
 // plainCutter finds the field boundaries in simple CSV rows (one line each, no escapes), for the fast path.
 type plainCutter struct {
-	*stretch
+	*plainRows
 	delim, quote byte
 	rows, limit  int
 	from         int // start of the current field
@@ -115,7 +115,7 @@ func (c *plainCutter) see(at int) bool {
 	}
 	switch c.data[at] {
 	case c.delim:
-		c.spans = append(c.spans, span{uint32(c.from), uint32(at)})
+		c.spans = append(c.spans, fieldSpan{uint32(c.from), uint32(at)})
 		c.from = at + 1
 		return len(c.spans)-c.row < c.fields
 	case '\n':
@@ -123,7 +123,7 @@ func (c *plainCutter) see(at int) bool {
 		if end > c.from && c.data[end-1] == '\r' {
 			end--
 		}
-		c.spans = append(c.spans, span{uint32(c.from), uint32(end)})
+		c.spans = append(c.spans, fieldSpan{uint32(c.from), uint32(end)})
 		return c.endRow(at + 1)
 	case c.quote:
 		return c.quoted(at)
@@ -160,7 +160,7 @@ func (c *plainCutter) quoted(at int) bool {
 	if next == len(c.data) {
 		return false
 	}
-	c.spans = append(c.spans, span{uint32(at + 1), uint32(end)})
+	c.spans = append(c.spans, fieldSpan{uint32(at + 1), uint32(end)})
 	c.skip = next + 1
 	switch c.data[next] {
 	case c.delim:
@@ -186,6 +186,7 @@ func (r *csvReader) nextPlain(limit int) (int, error) {
 	if rows == 0 {
 		return 0, nil
 	}
+
 	r.misfits = r.misfits[:0]
 	for i := range r.columns {
 		r.takeColumn(i)
@@ -195,6 +196,7 @@ func (r *csvReader) nextPlain(limit int) (int, error) {
 	r.batch.rows += rows
 	r.split.line += int64(rows)
 	r.split.w.pos += s.ends[rows-1]
+
 	slices.SortStableFunc(r.misfits, func(a, b misfitCell) int { return a.row - b.row })
 	for i, m := range r.misfits {
 		if i > 0 && m.row == r.misfits[i-1].row {
@@ -217,7 +219,7 @@ func (r *csvReader) nextPlain(limit int) (int, error) {
 // plainLimit returns the offset of the first line with a comment or an escape, which the CSV fast path cannot handle,
 // or else limit.
 func (r *csvReader) plainLimit(data []byte, limit int) int {
-	data = data[:min(len(data), limit, stretchBytes)]
+	data = data[:min(len(data), limit, maxPlainBytes)]
 	if r.split.Comment != 0 && len(data) > 0 && data[0] == r.split.Comment {
 		return 0
 	}

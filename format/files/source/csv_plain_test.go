@@ -186,7 +186,7 @@ func TestPlainCuts(t *testing.T) {
 		"1,2\n3,\"4\"":           1,
 		"1,2\n\"3,4\",5\n,\n":    3,
 	} {
-		s := stretch{fields: 2}
+		s := plainRows{fields: 2}
 		s.cut([]byte(text), ',', '"', 100, 1<<20)
 		if s.rows() != want {
 			t.Errorf("%q: %d rows are plain; want %d", text, s.rows(), want)

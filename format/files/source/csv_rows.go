@@ -9,26 +9,26 @@ import (
 	"github.com/tarnlake/tarn/format/files/source/dialect"
 )
 
-type field = dialect.Field
+type csvField = dialect.Field
 
-// splitter splits a stream into CSV rows.
-type splitter struct {
+// csvSplitter splits a stream into CSV rows.
+type csvSplitter struct {
 	dialect.Splitter
-	w          *window
-	line       int64  // of the next row
-	start      int64  // of the row that row returned last
+	w          *readWindow
+	line       int64  // line number of the next row
+	start      int64  // line number of the last row
 	raw        []byte // the unparsed row, without its line end
 	consumedBy int    // bytes of the last row
 	comments   *atomic.Int64
 }
 
-func newSplitter(w *window, d dialect.Dialect) *splitter {
-	return &splitter{Splitter: dialect.Splitter{Dialect: d, Strict: true}, w: w, line: max(1, d.Line)}
+func newCSVSplitter(w *readWindow, d dialect.Dialect) *csvSplitter {
+	return &csvSplitter{Splitter: dialect.Splitter{Dialect: d, Strict: true}, w: w, line: max(1, d.Line)}
 }
 
 // row returns the next CSV row's fields, which are valid until the next call. The error is io.EOF at the end, or a
 // dialect.Broken for invalid quoting.
-func (s *splitter) row() ([]field, error) {
+func (s *csvSplitter) row() ([]csvField, error) {
 	for {
 		n, err := s.Split(s.w.rest(), s.w.eof)
 		if err == dialect.ErrMore {
@@ -37,7 +37,7 @@ func (s *splitter) row() ([]field, error) {
 				continue
 			}
 			if errors.As(failed, new(errTooLong)) && s.w.max >= maxRowBytes {
-				// below that, the quote may well be closed
+				// With a smaller buffer, the quote may well be closed.
 				n, err = s.Incomplete(s.w.rest())
 			}
 			if err == dialect.ErrMore {
@@ -55,7 +55,7 @@ func (s *splitter) row() ([]field, error) {
 }
 
 // take advances the input past a CSV row of n bytes, and records the row's line number and text for error messages.
-func (s *splitter) take(n int) {
+func (s *csvSplitter) take(n int) {
 	used := s.w.rest()[:n]
 	s.start = s.line
 	s.raw = trimEOL(used)

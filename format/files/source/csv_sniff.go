@@ -16,13 +16,17 @@ type CSVOptions struct {
 	Quote     rune // one ASCII character, or NoCharacter; sniffed among " ' and none
 	Escape    rune // escapes a quote inside quotes; equal to Quote if quotes are doubled; sniffed among Quote and \
 	Comment   rune // starts comment lines, or NoCharacter; sniffed among # and none
-	// other files of the same export use \ as escape (see AnyEscapes), even if this file does not show it
-	Parts  bool
+
+	// Parts says that other files of the same export use \ as escape (see AnyEscapes), even if this file does not
+	// show it.
+	Parts bool
+
 	Skip   *int  // lines above the header or the first row
 	Header *bool // whether the first row is column names
 	Pad    *bool // whether rows may end early: the missing fields are null
-	// texts that mean null; nil: the empty field, and in non-string columns also NULL, null, NA, N/A, #N/A, \N, None
-	// and -
+
+	// Null has the texts that mean null. If it is nil, these are the empty field, and in non-string columns also
+	// NULL, null, NA, N/A, #N/A, \N, None and -.
 	Null []string
 }
 
@@ -50,14 +54,18 @@ func (s *Source) sniffCSV(format string, opts Options) (csvText, error) {
 	if err != nil {
 		return csvText{}, err
 	}
+
 	if t.OldLineEnds {
 		sample, err = s.in.endLines(sample, t.Quote, t.Escape)
+		if err != nil {
+			return csvText{}, err
+		}
 		s.found("", "old line ends", "carriage returns end lines")
 	}
 	for _, f := range t.Findings {
 		s.found("", f.Found, f.Why)
 	}
-	return csvText{Table: t, sample: sample[t.Start:], whole: whole}, err
+	return csvText{Table: t, sample: sample[t.Start:], whole: whole}, nil
 }
 
 // AnyEscapes reports whether one of the CSV files has a backslash before quotes as an escape. Then the other
@@ -68,7 +76,7 @@ func AnyEscapes(ctx context.Context, paths []string, opts Options) bool {
 	return slices.ContainsFunc(paths, func(path string) bool {
 		found := false
 		opts.Name = path
-		err := guard(path, func() (err error) {
+		err := guardDecoder(path, func() (err error) {
 			found, err = hasEscapes(ctx, path, opts)
 			return err
 		})
@@ -91,7 +99,10 @@ func hasEscapes(ctx context.Context, path string, opts Options) (bool, error) {
 		return false, err
 	}
 	t, err := dialect.Find(sample, whole, opts.dialect(format))
-	return err == nil && t.Escape == '\\', err
+	if err != nil {
+		return false, err
+	}
+	return t.Escape == '\\', nil
 }
 
 func (o Options) dialect(format string) dialect.Options {
@@ -108,7 +119,7 @@ func (o Options) dialect(format string) dialect.Options {
 		Skip:      c.Skip,
 		Header:    c.Header,
 		Pad:       c.Pad,
-		Look:      new(guess).look,
+		Look:      new(typeGuess).look,
 	}
 	if o.Want != nil {
 		out.Known = func(name string) bool { return o.Want.Index(name) >= 0 }
@@ -116,7 +127,7 @@ func (o Options) dialect(format string) dialect.Options {
 	return out
 }
 
-func (g *guess) look(text []byte) dialect.Look {
+func (g *typeGuess) look(text []byte) dialect.Look {
 	switch g.classify(text) {
 	case kindNull, kindToken:
 		return dialect.Nothing
@@ -132,7 +143,7 @@ func (g *guess) look(text []byte) dialect.Look {
 
 // endLines replaces carriage returns outside of quotes by line feeds, in the sample and in the rest of the
 // file. It returns the new sample.
-func (in *input) endLines(sample []byte, quote, escape byte) ([]byte, error) {
+func (in *inputStream) endLines(sample []byte, quote, escape byte) ([]byte, error) {
 	all := io.MultiReader(bytes.NewReader(sample), in.head)
 	in.head = bufio.NewReaderSize(dialect.NewLineEnds(all, quote, escape), 64<<10)
 	return io.ReadAll(io.LimitReader(in.head, int64(len(sample))))

@@ -10,18 +10,18 @@ import (
 
 // Document parses single JSON values, such as the records of a topic, and reuses its memory. The zero value is ready
 // for use.
-type Document struct{ v value }
+type Document struct{ v jsonValue }
 
 // Parse parses text, which must be exactly one JSON value. The nodes refer to text, and are valid until the next call.
 func (d *Document) Parse(text []byte) (Node, error) {
 	d.v.isRecord = true
 	d.v.budget = baseBudget + budgetPerByte*int64(len(text))
 	n, err := d.v.parse(text, true)
-	if err == nil && n < len(text) && len(bytes.TrimLeft(text[n:], " \t\r\n")) > 0 {
-		err = errors.New("not JSON: text after the value")
-	}
 	if err != nil {
 		return Node{}, err
+	}
+	if n < len(text) && len(bytes.TrimLeft(text[n:], " \t\r\n")) > 0 {
+		return Node{}, errors.New("not JSON: text after the value")
 	}
 	return Node{&d.v, 0}, nil
 }
@@ -36,14 +36,14 @@ const (
 var errSparse = errors.New("has too many empty elements for its size")
 
 // charge subtracts an element's size from the budget, and reports whether the budget covers it.
-func (v *value) charge(bytes int64) bool {
+func (v *jsonValue) charge(bytes int64) bool {
 	v.budget -= bytes
 	return v.budget >= 0 || !v.isRecord
 }
 
 // Node is a value in a Document. The zero Node is a missing value: it counts as null, and has no text and no members.
 type Node struct {
-	v *value
+	v *jsonValue
 	i int32
 }
 
@@ -120,7 +120,7 @@ func (n Node) Get(key string) Node {
 
 // Inference infers a column's type from its values, by the rules for JSON files. But numbers with a fraction are
 // floats, because a few records say nothing about the scale of later numbers. The zero value is ready for use.
-type Inference struct{ shape shape }
+type Inference struct{ shape jsonShape }
 
 // See adds a value to the sample.
 func (f *Inference) See(n Node) {

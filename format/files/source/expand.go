@@ -38,17 +38,18 @@ func expandOne(pattern string) ([]string, error) {
 	}
 	if info, err := os.Stat(pattern); err == nil {
 		if info.IsDir() {
-			return walk(pattern)
+			return dataFilesBelow(pattern)
 		}
 		return []string{pattern}, nil // even if its name contains [ or *
 	}
+
 	matches, err := filepath.Glob(pattern)
 	if err != nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "pattern %q: %w", pattern, err)
 	}
 	var files []string
 	for _, m := range matches {
-		if hidden(m) && !hidden(pattern) {
+		if isHiddenName(m) && !isHiddenName(pattern) {
 			continue
 		}
 		found, err := expandOne(m)
@@ -64,7 +65,7 @@ func expandOne(pattern string) ([]string, error) {
 	return files, nil
 }
 
-func walk(dir string) ([]string, error) {
+func dataFilesBelow(dir string) ([]string, error) {
 	var files []string
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		switch {
@@ -96,19 +97,18 @@ func isFile(path string, d fs.DirEntry) bool {
 }
 
 // IsAuxiliary reports whether the load of a directory skips a file or directory, because it is hidden or has no data.
-func IsAuxiliary(path string) bool { return path != "" && (hidden(path) || marker(path)) }
+func IsAuxiliary(path string) bool { return path != "" && (isHiddenName(path) || isMetadataName(path)) }
 
-// marker reports whether a file name denotes metadata that a directory load skips, such as _SUCCESS, _delta_log, README
-// or LICENSE.
-func marker(path string) bool {
+var metadataNames = []string{"README", "LICENSE", "LICENCE", "COPYING", "NOTICE", "CHANGELOG", "MD5SUMS", "SHA256SUMS"}
+
+// isMetadataName reports whether a file name denotes metadata that a directory load skips, such as _SUCCESS,
+// _delta_log, README or LICENSE.
+func isMetadataName(path string) bool {
 	name := strings.ToUpper(filepath.Base(path))
 	if strings.HasPrefix(name, "_") || strings.HasSuffix(name, ".MD") {
 		return true
 	}
-	name = strings.TrimSuffix(name, ".TXT")
-	return slices.Contains(
-		[]string{"README", "LICENSE", "LICENCE", "COPYING", "NOTICE", "CHANGELOG", "MD5SUMS", "SHA256SUMS"}, name,
-	)
+	return slices.Contains(metadataNames, strings.TrimSuffix(name, ".TXT"))
 }
 
-func hidden(path string) bool { return strings.HasPrefix(filepath.Base(path), ".") }
+func isHiddenName(path string) bool { return strings.HasPrefix(filepath.Base(path), ".") }

@@ -41,7 +41,7 @@ func parseFloat(b []byte, bitSize int) (float64, bool) {
 	if n <= sureDigits(bitSize) && (n == 0 || math.Abs(v) >= smallestNormal(bitSize)) {
 		return v, true
 	}
-	return v, spells(v, b, bitSize)
+	return v, roundTrips(v, b, bitSize)
 }
 
 // mantissaDigits counts the digits from the first that is not zero, including those of an exponent. It fails
@@ -58,9 +58,9 @@ func mantissaDigits(b []byte) (n int, ok bool) {
 	return n, len(b) > 0
 }
 
-// spells reports whether text survives a round trip through the float v: it equals v printed with as many digits, or
-// v's shortest form.
-func spells(v float64, text []byte, bitSize int) bool {
+// roundTrips reports whether text survives a round trip through the float v: it equals v printed with as many digits,
+// or v's shortest form.
+func roundTrips(v float64, text []byte, bitSize int) bool {
 	var room, room2, room3 [48]byte
 	want, exponent := significand(text, room[:0])
 	if len(want) == 0 || len(want) > maxFloatDigits {

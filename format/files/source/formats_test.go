@@ -64,7 +64,7 @@ func outcome(t *testing.T, path, name string) string {
 	if len(list) > 6 {
 		list = append(list[:6], "…")
 	}
-	return fmt.Sprintf("%s rows of %s", count(countRows(batches)), short(strings.Join(list, ", ")))
+	return fmt.Sprintf("%s rows of %s", formatCount(countRows(batches)), short(strings.Join(list, ", ")))
 }
 
 // refusal wants an error that names the file, and its kind.

@@ -61,9 +61,9 @@ func wantSameRows(t *testing.T, data []byte) {
 	if err != nil {
 		return
 	}
-	w := newWindow(iotestOneByte{bytes.NewReader(data)}, maxRowBytes)
+	w := newReadWindow(iotestOneByte{bytes.NewReader(data)}, maxRowBytes)
 	w.buf = make([]byte, 1) // grows from almost nothing
-	sp := newSplitter(w, dialect.Dialect{Delimiter: ',', Quote: '"'})
+	sp := newCSVSplitter(w, dialect.Dialect{Delimiter: ',', Quote: '"'})
 	for {
 		row, err := sp.row()
 		if errors.Is(err, io.EOF) {
@@ -157,8 +157,10 @@ func seedArrow(file bool, opts ...ipc.Option) []byte {
 const seedAvroSchema = `{"type":"record","name":"r","fields":[
  {"name":"a","type":["null","long"]}, {"name":"b","type":{"type":"array","items":"string"}},
  {"name":"c","type":{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}},
- {"name":"d","type":{"type":"map","values":"double"}}, {"name":"e","type":{"type":"enum","name":"e","symbols":["X","Y"]}},
- {"name":"f","type":{"type":"fixed","name":"f","size":3}}, {"name":"g","type":{"type":"long","logicalType":"timestamp-micros"}},
+ {"name":"d","type":{"type":"map","values":"double"}},
+ {"name":"e","type":{"type":"enum","name":"e","symbols":["X","Y"]}},
+ {"name":"f","type":{"type":"fixed","name":"f","size":3}},
+ {"name":"g","type":{"type":"long","logicalType":"timestamp-micros"}},
  {"name":"h","type":{"type":"int","logicalType":"date"}}, {"name":"i","type":["null","f"]}]}`
 
 func seedAvro(codec ocf.WriterOpt) []byte {

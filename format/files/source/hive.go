@@ -49,12 +49,19 @@ func Roots(patterns []string) []string {
 		}
 	}
 	if len(dirs) > 0 {
-		roots = append(roots, slices.MinFunc(dirs, func(a, b string) int { return len(a) - len(b) }))
-		for last := len(roots) - 1; slices.ContainsFunc(dirs, func(d string) bool { return !below(roots[last], d) }); {
-			roots[last] = filepath.Dir(roots[last])
-		}
+		roots = append(roots, commonParent(dirs))
 	}
 	return roots
+}
+
+// commonParent returns the deepest directory that is at or above each of dirs.
+func commonParent(dirs []string) string {
+	parent := slices.MinFunc(dirs, func(a, b string) int { return len(a) - len(b) })
+	isOutside := func(dir string) bool { return !below(parent, dir) }
+	for slices.ContainsFunc(dirs, isOutside) {
+		parent = filepath.Dir(parent)
+	}
+	return parent
 }
 
 // plainPrefix returns a glob's leading directories, up to the first wildcard.
@@ -66,9 +73,11 @@ func plainPrefix(glob string) string {
 }
 
 func below(root, path string) bool {
+	if filepath.Dir(root) == root {
+		return true
+	}
 	rel, err := filepath.Rel(root, path)
-	return (err == nil && rel != ".." && !strings.HasPrefix(rel, ".."+string(filepath.Separator))) ||
-		filepath.Dir(root) == root
+	return err == nil && rel != ".." && !strings.HasPrefix(rel, ".."+string(filepath.Separator))
 }
 
 // PathParts returns the Hive partition columns (key=value directories) in a file's path, outermost first. Those at or
@@ -82,11 +91,12 @@ func PathParts(roots []string, file string) []Part {
 	if err != nil {
 		return nil
 	}
+
 	var parts []Part
 	for dir := range strings.SplitSeq(filepath.ToSlash(roots[i]), "/") {
 		if p, ok := partOf(dir); ok {
 			p.Maybe = true
-			// the innermost value wins
+			// The innermost value wins.
 			parts = slices.DeleteFunc(parts, func(outer Part) bool { return strings.EqualFold(outer.Name, p.Name) })
 			parts = append(parts, p)
 		}
@@ -140,10 +150,11 @@ func openParts(ctx context.Context, path string, opts Options) (*Source, error) 
 
 // openWith opens a file, and returns the Hive partition columns that the file lacks.
 func openWith(ctx context.Context, path string, opts Options, parts []Part) (*Source, []Part, error) {
-	if twice := doubled(parts); twice != "" {
+	if twice := duplicatePart(parts); twice != "" {
 		return nil, nil, fault.Errorf(fault.BadInput, "%s: %s= appears twice in the path", path, twice).
 			WithHint("use --hive=false to ignore columns in paths")
 	}
+
 	opts.Parts = nil
 	plain := opts
 	plain.Want = nil
@@ -157,20 +168,24 @@ func openWith(ctx context.Context, path string, opts Options, parts []Part) (*So
 			return s.schema.Index(p.Name) >= 0 || ofMount(path, p.Name, s.schema)
 		})
 	}
-	if err != nil || opts.Want != nil || len(plain.Types) != len(opts.Types) { // reopen with the final options
-		if s != nil {
-			s.Close()
-		}
-		inner := opts
-		inner.Types = withoutTypes(opts.Types, parts)
-		inner.Want, err = withoutParts(path, opts.Want, parts)
-		if err != nil {
-			return nil, nil, err
-		}
-		s, err = Open(ctx, path, inner)
-		if err != nil {
-			return nil, nil, err
-		}
+	hasFinalOptions := opts.Want == nil && len(plain.Types) == len(opts.Types)
+	if hasFinalOptions {
+		return s, parts, nil
+	}
+
+	// Reopen the file, now that the partition columns are known.
+	if s != nil {
+		s.Close()
+	}
+	inner := opts
+	inner.Types = withoutTypes(opts.Types, parts)
+	inner.Want, err = withoutParts(path, opts.Want, parts)
+	if err != nil {
+		return nil, nil, err
+	}
+	s, err = Open(ctx, path, inner)
+	if err != nil {
+		return nil, nil, err
 	}
 	return s, parts, nil
 }
@@ -181,13 +196,16 @@ var mountPart = regexp.MustCompile(`^part-[0-9a-f]{8}-[0-9a-f]{8}-`)
 // ofMount reports whether a partition key in a path was derived by a Tarn mount. Mounted files contain all columns, but
 // their directories may be named country-text=007 or time_day=2025-01-02, after the columns country and time.
 func ofMount(path, name string, s *schema.Schema) bool {
-	return mountPart.MatchString(filepath.Base(path)) && slices.ContainsFunc(s.Names(), func(column string) bool {
+	if !mountPart.MatchString(filepath.Base(path)) {
+		return false
+	}
+	return slices.ContainsFunc(s.Names(), func(column string) bool {
 		n := len(column)
 		return len(name) > n && strings.EqualFold(name[:n], column) && strings.ContainsRune("-_", rune(name[n]))
 	})
 }
 
-func doubled(parts []Part) string {
+func duplicatePart(parts []Part) string {
 	for i, p := range parts {
 		if slices.ContainsFunc(parts[:i], func(o Part) bool { return strings.EqualFold(o.Name, p.Name) }) {
 			return p.Name
@@ -241,6 +259,7 @@ func (s *Source) addParts(parts []Part, opts Options) error {
 	if len(parts) == 0 {
 		return nil
 	}
+
 	target := opts.Want
 	if target == nil {
 		target = &schema.Schema{ID: s.schema.ID, Fields: slices.Clone(s.schema.Fields)}
@@ -262,10 +281,11 @@ func (s *Source) addParts(parts []Part, opts Options) error {
 				WithHint("use --hive=false to ignore columns in paths")
 		}
 	}
-	r := &partReader{inner: s.rows, schema: target.Arrow(), constant: make([]*constant, len(target.Fields))}
+
+	r := &partReader{inner: s.rows, schema: target.Arrow(), constant: make([]*constantColumn, len(target.Fields))}
 	for _, p := range parts {
 		i := target.Index(p.Name)
-		c, err := newConstant(p, target.Fields[i], s.spellingOf(target.Fields[i].Name))
+		c, err := newConstantColumn(p, target.Fields[i], s.spellingOf(target.Fields[i].Name))
 		if err != nil {
 			return fault.Errorf(fault.BadInput, "%s: %s= in the path: %w", s.name, p.Name, err).
 				WithHint("use --hive=false to ignore columns in paths")
@@ -299,15 +319,15 @@ func (p Part) decide(types map[string]string) (arrow.DataType, string, error) {
 	return arrow.BinaryTypes.String, why, nil
 }
 
-// constant generates a Hive partition column, which has the same value in every row of a file.
-type constant struct {
+// constantColumn generates a Hive partition column, which has the same value in every row of a file.
+type constantColumn struct {
 	b     array.Builder
 	add   func() error
 	array arrow.Array
 }
 
-func newConstant(p Part, f schema.Field, s *spelling) (*constant, error) {
-	c := &constant{b: array.NewBuilder(mem, f.Type)}
+func newConstantColumn(p Part, f schema.Field, s *integerSpelling) (*constantColumn, error) {
+	c := &constantColumn{b: array.NewBuilder(mem, f.Type)}
 	text := newTextAppender(c.b, s)
 	if n, err := strconv.ParseUint(p.Text, 10, 64); err == nil && arrow.IsInteger(f.Type.ID()) { // month=01
 		p.Text = strconv.FormatUint(n, 10)
@@ -317,14 +337,17 @@ func newConstant(p Part, f schema.Field, s *spelling) (*constant, error) {
 		if !f.Nullable {
 			return nil, errNull
 		}
-		c.add = func() error { c.b.AppendNull(); return nil }
+		c.add = func() error {
+			c.b.AppendNull()
+			return nil
+		}
 	}
 	err := c.add()
 	c.array = c.b.NewArray()
 	return c, err
 }
 
-func (c *constant) of(n int) (arrow.Array, error) {
+func (c *constantColumn) of(n int) (arrow.Array, error) {
 	if c.array.Len() < n {
 		for range n {
 			if err := c.add(); err != nil {
@@ -338,9 +361,9 @@ func (c *constant) of(n int) (arrow.Array, error) {
 
 // partReader adds constant partition columns to another reader's batches.
 type partReader struct {
-	inner    reader
+	inner    formatReader
 	schema   *arrow.Schema
-	constant []*constant // by column; nil: take the next column of inner
+	constant []*constantColumn // by column; nil: take the next column of inner
 }
 
 func (r *partReader) next() (arrow.RecordBatch, error) {

@@ -11,20 +11,20 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// kind is the lexical class of a field, such as integer or date.
-type kind int
+// lexicalKind is the lexical class of a field, such as integer or date.
+type lexicalKind int
 
 const (
-	kindNull    kind = iota // empty
-	kindToken               // a word that may stand for null, such as NA
-	kindBool                // true, false
-	kindInt                 // 17850
-	kindWhole               // 17850.0
-	kindDecimal             // 2.55, and whole numbers beyond int64
-	kindFloat               // 1e9, inf, nan
-	kindDate                // 2010-12-01
-	kindStamp               // 2010-12-01 08:26:00
-	kindZoned               // 2010-12-01T08:26:00Z
+	kindNull    lexicalKind = iota // empty
+	kindToken                      // a word that may stand for null, such as NA
+	kindBool                       // true, false
+	kindInt                        // 17850
+	kindWhole                      // 17850.0
+	kindDecimal                    // 2.55, and whole numbers beyond int64
+	kindFloat                      // 1e9, inf, nan
+	kindDate                       // 2010-12-01
+	kindStamp                      // 2010-12-01 08:26:00
+	kindZoned                      // 2010-12-01T08:26:00Z
 	kindText
 	kinds
 )
@@ -37,10 +37,10 @@ var kindNames = [kinds]string{
 // nullTokens are texts that mean null, unless the column is of type string.
 var nullTokens = []string{"NULL", "null", "NA", "N/A", "#N/A", `\N`, "None", "-"}
 
-// guess collects statistics about one column's sampled values, for type inference.
-type guess struct {
+// typeGuess collects statistics about one column's sampled values, for type inference.
+type typeGuess struct {
 	seen     [kinds]int64
-	first    [kinds]sighting
+	first    [kinds]sampledValue
 	whole    int    // most digits before the point
 	frac     int    // most digits after it
 	fine     string // the first timestamp with more than six digits of fraction
@@ -49,21 +49,22 @@ type guess struct {
 	notFloat string // the first number that a float cannot represent
 }
 
-type sighting struct {
+// sampledValue is an example from the sample, for the reason of a Finding.
+type sampledValue struct {
 	line int64
 	text string
 }
 
 // see records a sampled value and its line number for type inference.
-func (g *guess) see(text []byte, line int64) {
+func (g *typeGuess) see(text []byte, line int64) {
 	k := g.classify(text)
 	g.seen[k]++
 	if g.seen[k] == 1 {
-		g.first[k] = sighting{line, string(text[:min(len(text), 40)])}
+		g.first[k] = sampledValue{line, string(text[:min(len(text), 40)])}
 	}
 }
 
-func (g *guess) classify(text []byte) kind {
+func (g *typeGuess) classify(text []byte) lexicalKind {
 	if len(text) == 0 {
 		return kindNull
 	}
@@ -88,18 +89,24 @@ func (g *guess) classify(text []byte) kind {
 
 func isFloatWord(text []byte) bool {
 	word := bytes.TrimLeft(text, "-+")
-	return len(text)-len(word) <= 1 &&
-		(bytes.EqualFold(word, []byte("nan")) || bytes.EqualFold(word, []byte("inf")) ||
-			bytes.EqualFold(word, []byte("infinity")))
+	if signs := len(text) - len(word); signs > 1 {
+		return false
+	}
+	return bytes.EqualFold(word, []byte("nan")) ||
+		bytes.EqualFold(word, []byte("inf")) ||
+		bytes.EqualFold(word, []byte("infinity"))
 }
 
 // classifyNumber distinguishes numbers from codes. A number with a leading zero (00123) or a plus sign (+49
 // 30…) is a code, and stays text. So is 12E5, because programs print one digit before the point (1.2E6), or a
 // sign in the exponent (12E+5).
-func (g *guess) classifyNumber(text []byte) (kind, bool) {
-	if c := text[len(text)-1]; text[0] == '+' || ((c < '0' || c > '9') && c != '.') {
+func (g *typeGuess) classifyNumber(text []byte) (lexicalKind, bool) {
+	last := text[len(text)-1]
+	endsLikeNumber := isDigit(last) || last == '.'
+	if text[0] == '+' || !endsLikeNumber {
 		return 0, false
 	}
+
 	n, fixed := splitNumeral(text)
 	if !fixed {
 		i := bytes.IndexAny(text, "eE")
@@ -113,6 +120,7 @@ func (g *guess) classifyNumber(text []byte) (kind, bool) {
 		_, isFloat := parseFloat(text, 64)
 		return kindFloat, isFloat
 	}
+
 	g.whole = max(g.whole, len(n.whole))
 	g.frac = max(g.frac, len(n.frac))
 	g.seeFloat(text, n)
@@ -121,7 +129,8 @@ func (g *guess) classifyNumber(text []byte) (kind, bool) {
 			return kindWhole, true
 		}
 	}
-	if len(n.whole) == len(text) || (n.negative && len(n.whole)+1 == len(text)) {
+	hasNoPoint := len(n.whole) == len(text) || (n.negative && len(n.whole)+1 == len(text))
+	if hasNoPoint {
 		if _, ok := parseInt64(text); ok {
 			return kindInt, true
 		}
@@ -131,7 +140,7 @@ func (g *guess) classifyNumber(text []byte) (kind, bool) {
 }
 
 // seeFloat records a number that a column of floats would reject.
-func (g *guess) seeFloat(text []byte, n numeral) {
+func (g *typeGuess) seeFloat(text []byte, n numeralParts) {
 	if g.notFloat != "" || len(n.whole)+len(n.frac) <= sureDigits(64) {
 		return
 	}
@@ -140,7 +149,7 @@ func (g *guess) seeFloat(text []byte, n numeral) {
 	}
 }
 
-func (g *guess) classifyStamp(text []byte) (kind, bool) {
+func (g *typeGuess) classifyStamp(text []byte) (lexicalKind, bool) {
 	s, err := schema.ParseTimestamp(text, schema.FileSyntax)
 	if err != nil || s.Days != int64(int32(s.Days)) {
 		return 0, false
@@ -161,7 +170,7 @@ func (g *guess) classifyStamp(text []byte) (kind, bool) {
 }
 
 // only reports whether all sampled values other than nulls are of the given kinds, and at least one such value exists.
-func (g *guess) only(allowed ...kind) bool {
+func (g *typeGuess) only(allowed ...lexicalKind) bool {
 	var in, all int64
 	for k := kindBool; k < kinds; k++ {
 		all += g.seen[k]
@@ -173,7 +182,7 @@ func (g *guess) only(allowed ...kind) bool {
 }
 
 // typed counts a column's sampled non-null values.
-func (g *guess) typed() (n int64) {
+func (g *typeGuess) typed() (n int64) {
 	for k := kindBool; k < kinds; k++ {
 		n += g.seen[k]
 	}
@@ -197,14 +206,15 @@ func IsEmpty(f Finding) bool {
 }
 
 // decide returns the narrowest type that holds all values of the sample exactly, and the reason.
-func (g *guess) decide() (arrow.DataType, string) {
-	all := fmt.Sprintf("all %s sampled values", count(g.typed()))
+func (g *typeGuess) decide() (arrow.DataType, string) {
+	all := fmt.Sprintf("all %s sampled values", formatCount(g.typed()))
 	if g.typed() == 1 {
 		all = "the one sampled value"
 	}
 	if n := g.seen[kindToken]; n > 0 {
-		all += fmt.Sprintf("; %q (%s times) is null", g.first[kindToken].text, count(n))
+		all += fmt.Sprintf("; %q (%s times) is null", g.first[kindToken].text, formatCount(n))
 	}
+
 	switch {
 	case g.typed() == 0 && g.seen[kindToken] == 0:
 		return arrow.BinaryTypes.String, NoValue
@@ -213,15 +223,15 @@ func (g *guess) decide() (arrow.DataType, string) {
 	case g.only(kindInt):
 		return arrow.PrimitiveTypes.Int64, all
 	case g.only(kindInt, kindWhole):
-		return arrow.PrimitiveTypes.Int64, all +
-			fmt.Sprintf("; they are whole, though written like %s", g.first[kindWhole].text)
+		why := fmt.Sprintf("%s; they are whole, though written like %s", all, g.first[kindWhole].text)
+		return arrow.PrimitiveTypes.Int64, why
 	case g.only(kindInt, kindWhole, kindDecimal):
 		return g.decideDecimal(all)
 	case g.only(kindInt, kindWhole, kindDecimal, kindFloat):
 		f := g.first[kindFloat]
 		if g.notFloat != "" {
-			return arrow.BinaryTypes.String, fmt.Sprintf("line %d has %s, and %s has more digits than a float holds",
-				f.line, f.text, g.notFloat)
+			why := fmt.Sprintf("line %d has %s, and %s has more digits than a float holds", f.line, f.text, g.notFloat)
+			return arrow.BinaryTypes.String, why
 		}
 		return arrow.PrimitiveTypes.Float64, fmt.Sprintf("line %d has %s", f.line, f.text)
 	case g.only(kindDate):
@@ -236,7 +246,7 @@ func (g *guess) decide() (arrow.DataType, string) {
 	return arrow.BinaryTypes.String, g.whyText()
 }
 
-func (g *guess) unit() arrow.TimeUnit {
+func (g *typeGuess) unit() arrow.TimeUnit {
 	if g.fine != "" {
 		return arrow.Nanosecond
 	}
@@ -245,7 +255,7 @@ func (g *guess) unit() arrow.TimeUnit {
 
 // decideDecimal infers a decimal type for a sampled column, with spare digits for later rows: a scale of at least 3, as
 // in DECIMAL(18,3), at least two more integer digits than sampled, and a precision of 18 or 38.
-func (g *guess) decideDecimal(all string) (arrow.DataType, string) {
+func (g *typeGuess) decideDecimal(all string) (arrow.DataType, string) {
 	scale := max(3, g.frac)
 	if g.frac == 0 && g.bigInt {
 		scale = 0
@@ -263,7 +273,7 @@ func (g *guess) decideDecimal(all string) (arrow.DataType, string) {
 }
 
 // whyText explains why the column is a string, citing the first value that ruled out a narrower type.
-func (g *guess) whyText() string {
+func (g *typeGuess) whyText() string {
 	if t := g.first[kindText]; g.seen[kindText] > 0 {
 		if g.seen[kindText] == g.typed() {
 			return fmt.Sprintf("text, such as %q", t.text)
@@ -279,10 +289,10 @@ func (g *guess) whyText() string {
 	if len(kinds) == 0 {
 		return fmt.Sprintf("text, such as %q", g.first[kindToken].text)
 	}
-	return fmt.Sprintf("a mix of %s", join(kinds))
+	return fmt.Sprintf("a mix of %s", joinWords(kinds))
 }
 
-func join(words []string) string {
+func joinWords(words []string) string {
 	if len(words) == 1 {
 		return words[0]
 	}
@@ -293,8 +303,8 @@ func join(words []string) string {
 	return out + " and " + words[len(words)-1]
 }
 
-// count formats 8192 as 8,192.
-func count(n int64) string {
+// formatCount formats 8192 as 8,192.
+func formatCount(n int64) string {
 	s := strconv.FormatInt(n, 10)
 	for i := len(s) - 3; i > 0 && s[i-1] != '-'; i -= 3 {
 		s = s[:i] + "," + s[i:]

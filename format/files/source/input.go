@@ -23,8 +23,8 @@ import (
 	"github.com/tarnlake/tarn/format/files/source/pipe"
 )
 
-// input reads the bytes of a file or a stream, and detects compression, encoding and format.
-type input struct {
+// inputStream reads the bytes of a file or a stream, and detects compression, encoding and format.
+type inputStream struct {
 	name    string
 	raw     *hashingReader // the bytes as they are in the file
 	head    *bufio.Reader  // the same bytes after decompression
@@ -36,7 +36,7 @@ type input struct {
 	memory  Reservation
 	onClose []func() error
 
-	encoding    string // of text that is not UTF-8
+	encoding    string // empty for UTF-8 and for binary formats
 	whyEncoding string
 }
 
@@ -46,7 +46,7 @@ func openStdin(ctx context.Context, opts Options) (*Source, error) {
 	if opts.Name == "" {
 		opts.Name = stdinName
 	}
-	return open(ctx, newInput(interruptible(ctx, os.Stdin), opts.Name), "", opts)
+	return open(ctx, newInputStream(interruptible(ctx, os.Stdin), opts.Name), "", opts)
 }
 
 // interruptible returns a reader whose reads fail when ctx is canceled, even while r is a pipe that blocks. The
@@ -61,7 +61,7 @@ func interruptible(ctx context.Context, r io.Reader) *io.PipeReader {
 	return out
 }
 
-func openFile(ctx context.Context, path string, opts Options) (*input, error) {
+func openFile(ctx context.Context, path string, opts Options) (*inputStream, error) {
 	if opts.Open != nil {
 		return openGiven(path, opts)
 	}
@@ -73,33 +73,37 @@ func openFile(ctx context.Context, path string, opts Options) (*input, error) {
 		return nil, fault.Errorf(fault.BadInput, "%w", err).
 			WithHint("check the path; tarn reads files on this machine, not on the node")
 	}
+
 	info, err := f.Stat()
-	if err == nil && info.IsDir() {
-		err = fault.Errorf(fault.BadInput, "%s is a directory", opts.Name).WithHint("give the names of the files in it")
-	}
 	if err != nil {
 		f.Close()
 		return nil, err
 	}
+	if info.IsDir() {
+		f.Close()
+		return nil, fault.Errorf(fault.BadInput, "%s is a directory", opts.Name).
+			WithHint("give the names of the files in it")
+	}
+
 	if !info.Mode().IsRegular() {
 		r := interruptible(ctx, f)
-		in := newInput(r, opts.Name)
+		in := newInputStream(r, opts.Name)
 		in.onClose = append(in.onClose, f.Close, r.Close)
 		return in, nil
 	}
-	in := newInput(f, opts.Name)
+	in := newInputStream(f, opts.Name)
 	in.onClose = append(in.onClose, f.Close)
 	in.size = info.Size()
 	in.at = f
 	return in, nil
 }
 
-func openGiven(path string, opts Options) (*input, error) {
+func openGiven(path string, opts Options) (*inputStream, error) {
 	f, err := opts.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	in := newInput(io.NewSectionReader(f, 0, f.Size()), opts.Name)
+	in := newInputStream(io.NewSectionReader(f, 0, f.Size()), opts.Name)
 	in.onClose = append(in.onClose, f.Close)
 	in.size = f.Size()
 	in.at = f
@@ -107,8 +111,8 @@ func openGiven(path string, opts Options) (*input, error) {
 	return in, nil
 }
 
-func newInput(r io.Reader, name string) *input {
-	in := &input{name: name, size: -1}
+func newInputStream(r io.Reader, name string) *inputStream {
+	in := &inputStream{name: name, size: -1}
 	in.raw = &hashingReader{r: r}
 	in.head = bufio.NewReaderSize(&countingReader{in.raw, &in.read}, 64<<10)
 	return in
@@ -125,7 +129,7 @@ func (c *countingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (in *input) close() error {
+func (in *inputStream) close() error {
 	var err error
 	for _, f := range slices.Backward(in.onClose) {
 		err = errors.Join(err, f())
@@ -143,7 +147,7 @@ var extensions = map[string]string{
 }
 
 // detect sets up decompression and returns the file format. It records the reason in in.why.
-func (in *input) detect(path, asked, encoding string) (string, error) {
+func (in *inputStream) detect(path, asked, encoding string) (string, error) {
 	head, err := in.peek()
 	if err != nil {
 		return "", err
@@ -166,13 +170,15 @@ func (in *input) detect(path, asked, encoding string) (string, error) {
 			}
 		}
 	}
-	if err := refuse(in.name, head); err != nil {
+
+	if err := refuseUnsupported(in.name, head); err != nil {
 		return "", err
 	}
 	head, err = in.decode(head, asked, encoding)
 	if err != nil {
 		return "", err
 	}
+
 	if asked != "" {
 		if !slices.Contains(formats, asked) {
 			return "", fault.Errorf(fault.InvalidArgument, "unknown input format %q%s",
@@ -182,6 +188,7 @@ func (in *input) detect(path, asked, encoding string) (string, error) {
 		in.why = "as asked"
 		return asked, nil
 	}
+
 	base := strings.ToLower(filepath.Base(path))
 	for _, packed := range []string{".gz", ".zst", ".bz2"} {
 		base = strings.TrimSuffix(base, packed)
@@ -199,7 +206,7 @@ const maxPacked = 3
 
 // compare checks the format that the file extension suggests against the file's first bytes. Text with a binary
 // format's extension is an error, and so is the reverse. JSON is always read as JSON.
-func (in *input) compare(named string, head []byte) (string, error) {
+func (in *inputStream) compare(named string, head []byte) (string, error) {
 	switch is := magicFormat(head); {
 	case !isBinary(named):
 		if err := in.checkText(named, head); err != nil {
@@ -220,7 +227,7 @@ func (in *input) compare(named string, head []byte) (string, error) {
 }
 
 // startsWithObject reports whether the first line is a JSON object, or the beginning of a list of objects.
-func (in *input) startsWithObject() bool {
+func (in *inputStream) startsWithObject() bool {
 	text, _ := in.head.Peek(in.head.Size()) // the reader of the format will find the same error
 	text = bytes.TrimLeft(bytes.TrimPrefix(text, utf8BOM), " \t\r\n")
 	list, isList := bytes.CutPrefix(text, []byte("["))
@@ -231,7 +238,7 @@ func (in *input) startsWithObject() bool {
 	var object map[string]json.RawMessage
 	d := json.NewDecoder(bytes.NewReader(text))
 	if err := d.Decode(&object); err != nil {
-		// it is longer than the buffer
+		// The object may be longer than the buffer.
 		return errors.Is(err, io.ErrUnexpectedEOF) && bytes.HasPrefix(text, []byte(`{"`))
 	}
 	rest := bytes.TrimLeft(text[d.InputOffset():], " \t\r")
@@ -242,7 +249,7 @@ func (in *input) startsWithObject() bool {
 	return len(rest) == 0 || rest[0] == '\n'
 }
 
-func (in *input) peek() ([]byte, error) {
+func (in *inputStream) peek() ([]byte, error) {
 	head, err := in.head.Peek(512)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("read: %w", err)
@@ -264,7 +271,7 @@ func magicFormat(head []byte) string {
 	return ""
 }
 
-func (in *input) sniff(head []byte) (string, error) {
+func (in *inputStream) sniff(head []byte) (string, error) {
 	if format := magicFormat(head); format != "" {
 		return format, nil
 	}
@@ -287,7 +294,7 @@ func textFormat(head []byte) string {
 var utf8BOM = []byte("\xef\xbb\xbf")
 
 // checkText rejects a binary file that has the name of a text format.
-func (in *input) checkText(format string, head []byte) error {
+func (in *inputStream) checkText(format string, head []byte) error {
 	if isBinary(format) {
 		return nil
 	}
@@ -299,13 +306,13 @@ func (in *input) checkText(format string, head []byte) error {
 	return nil
 }
 
-func (in *input) looksLike(is, named string) error {
+func (in *inputStream) looksLike(is, named string) error {
 	return fault.Errorf(fault.BadInput, "%s: looks like a file of format %s, not %s", in.name, is, named).
 		WithHint("--format %s", is)
 }
 
 // checkNoBinary rejects a file that is neither text nor of a known binary format.
-func (in *input) checkNoBinary(head []byte) error {
+func (in *inputStream) checkNoBinary(head []byte) error {
 	if bytes.IndexByte(head, 0) >= 0 {
 		return fault.Errorf(fault.BadInput, "%s: is not text: it has a zero byte among its first %d bytes",
 			in.name, len(head)).
@@ -315,7 +322,7 @@ func (in *input) checkNoBinary(head []byte) error {
 }
 
 // decode switches the input to UTF-8, transcoding if necessary, and returns the first decoded bytes.
-func (in *input) decode(head []byte, format, encoding string) ([]byte, error) {
+func (in *inputStream) decode(head []byte, format, encoding string) ([]byte, error) {
 	name, why := charset.Sniff(head)
 	if encoding != "" {
 		found := false
@@ -329,6 +336,7 @@ func (in *input) decode(head []byte, format, encoding string) ([]byte, error) {
 	if name == "" || name == charset.UTF8 || isBinary(format) || magicFormat(head) != "" {
 		return head, nil
 	}
+
 	r, err := charset.NewReader(in.head, name)
 	if err != nil {
 		return nil, err
@@ -358,24 +366,24 @@ func compression(head []byte) string {
 
 const maxZstdWindow = 128 << 20 // what zstd --long=27 makes
 
-func (in *input) zstdWindow() int { return in.memory.limit(maxZstdWindow, perWindowByte) }
+func (in *inputStream) zstdWindow() int { return in.memory.limit(maxZstdWindow, perWindowByte) }
 
 // unpack switches the input to its decompressed stream, and returns the first decompressed bytes.
-func (in *input) unpack(packer string) ([]byte, error) {
+func (in *inputStream) unpack(packer string) ([]byte, error) {
 	r, err := in.decompressor(packer)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", packer, err)
 	}
-	in.head = bufio.NewReaderSize(unpacked{r, packer, in}, 64<<10)
+	in.head = bufio.NewReaderSize(decompressedReader{r, packer, in}, 64<<10)
 	in.at = nil
 	return in.peek()
 }
 
-// unpacked wraps the errors of a decompressor to say that the stream is damaged.
-type unpacked struct {
+// decompressedReader wraps the errors of a decompressor to say that the stream is damaged.
+type decompressedReader struct {
 	r      io.Reader
 	packer string
-	in     *input
+	in     *inputStream
 }
 
 // packedError is the error for a compressed stream that is cut off.
@@ -383,7 +391,7 @@ type packedError struct{ error }
 
 func (e packedError) Unwrap() error { return e.error }
 
-func (u unpacked) Read(p []byte) (int, error) {
+func (u decompressedReader) Read(p []byte) (int, error) {
 	n, err := u.r.Read(p)
 	switch {
 	case err == nil || err == io.EOF || errors.Is(err, context.Canceled):
@@ -396,25 +404,28 @@ func (u unpacked) Read(p []byte) (int, error) {
 	return n, fmt.Errorf("the %s stream is damaged: %w", u.packer, err)
 }
 
-func (in *input) decompressor(packer string) (io.Reader, error) {
+func (in *inputStream) decompressor(packer string) (io.Reader, error) {
 	if packer == "gzip" {
 		return gzip.NewReader(in.head)
 	}
 	if packer == "bzip2" {
 		return bzip2.NewReader(in.head), nil
 	}
-	r, err := zstd.NewReader(
-		in.head, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(uint64(in.zstdWindow())),
-	)
+
+	maxWindow := uint64(in.zstdWindow())
+	r, err := zstd.NewReader(in.head, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
 	if err != nil {
 		return nil, err
 	}
-	in.onClose = append(in.onClose, func() error { r.Close(); return nil })
+	in.onClose = append(in.onClose, func() error {
+		r.Close()
+		return nil
+	})
 	return r, nil
 }
 
 // randomAccess returns the input as an io.ReaderAt. A stream is first copied to an unlinked temporary file.
-func (in *input) randomAccess() (io.ReaderAt, int64, error) {
+func (in *inputStream) randomAccess() (io.ReaderAt, int64, error) {
 	if in.at != nil {
 		return &countingReaderAt{in.at, &in.read, in.size}, in.size, nil
 	}
@@ -423,6 +434,7 @@ func (in *input) randomAccess() (io.ReaderAt, int64, error) {
 			in.name).
 			WithHint("store it uncompressed, or load it with tarn ingest")
 	}
+
 	f, err := os.CreateTemp("", "tarn-spool-*")
 	if err != nil {
 		return nil, 0, in.spoolError(err)
@@ -440,7 +452,7 @@ func (in *input) randomAccess() (io.ReaderAt, int64, error) {
 
 // spoolError explains a failure to write the temporary copy, such as a full or missing directory. Input errors are
 // returned unchanged.
-func (in *input) spoolError(err error) error {
+func (in *inputStream) spoolError(err error) error {
 	var ofFile *fs.PathError
 	if !errors.As(err, &ofFile) {
 		return fmt.Errorf("spool: %w", err)

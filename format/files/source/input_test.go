@@ -208,7 +208,7 @@ func TestNoTemporarySpace(t *testing.T) {
 		t.Errorf("without the directory: %v, %s; want UNAVAILABLE and TMPDIR", err, hint)
 	}
 
-	full := (&input{name: "x.parquet"}).spoolError(&os.PathError{
+	full := (&inputStream{name: "x.parquet"}).spoolError(&os.PathError{
 		Op:   "write",
 		Path: "/tmp/tarn-spool-1",
 		Err:  syscall.ENOSPC,

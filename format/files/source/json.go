@@ -30,8 +30,8 @@ const valueColumn = "value"
 
 // jsonScanner reads one top-level JSON value at a time from NDJSON or from a JSON document.
 type jsonScanner struct {
-	w       *window
-	v       value
+	w       *readWindow
+	v       jsonValue
 	lines   bool
 	arrays  bool // top-level arrays are values, because there are several
 	inArray bool
@@ -39,7 +39,7 @@ type jsonScanner struct {
 	open    bool   // no line end yet after the last value
 	joins   byte   // first byte of a value that may directly follow the last one, or 0
 	rest    []byte // lines: the text after the last value
-	line    int64  // of the next value
+	line    int64  // line of the next value
 	start   int64  // line of the last value
 	raw     []byte
 	used    int // bytes of the last value
@@ -126,6 +126,7 @@ func (s *jsonScanner) nextInDocument() error {
 		return fmt.Errorf("line %d: not JSON: %q after the value", s.line, rune(c))
 	}
 	s.open = false
+
 	if !s.inArray && !s.arrays && c == '[' {
 		s.inArray = true
 		s.comma = false
@@ -140,6 +141,7 @@ func (s *jsonScanner) nextInDocument() error {
 	} else if s.inArray && c == ']' {
 		return s.closeArray()
 	}
+
 	if s.inArray && s.comma {
 		if c != ',' {
 			return fmt.Errorf("line %d: not JSON: %q instead of ',' or ']'", s.line, rune(c))
@@ -216,12 +218,16 @@ func isLines(sample []byte, whole bool) bool {
 	if !found && !whole {
 		return false
 	}
-	s := jsonScanner{v: value{skims: true}}
-	err := s.parseLine(line)
-	for err == nil && len(s.rest) > 0 {
-		err = s.parseLine(s.rest)
+	s := jsonScanner{v: jsonValue{skims: true}}
+	for {
+		if err := s.parseLine(line); err != nil {
+			return false
+		}
+		if len(s.rest) == 0 {
+			return true
+		}
+		line = s.rest
 	}
-	return err == nil
 }
 
 // isDocument reports whether a file named as NDJSON is really a multi-line JSON document: its first value extends past
@@ -232,7 +238,7 @@ func isDocument(sample []byte, whole bool) bool {
 	if !found {
 		return !whole
 	}
-	v := value{skims: true}
+	v := jsonValue{skims: true}
 	if _, err := v.parse(line, true); !errors.Is(err, errShort) {
 		return false
 	}
@@ -247,7 +253,7 @@ func hasArrays(sample []byte) bool {
 	if len(text) == 0 || text[0] != '[' {
 		return false
 	}
-	v := value{skims: true}
+	v := jsonValue{skims: true}
 	n, err := v.parse(text, false)
 	return err == nil && len(bytes.TrimLeft(text[n:], " \t\r\n")) > 0
 }
@@ -259,22 +265,32 @@ type jsonReader struct {
 	columns  []jsonAppender
 	byKey    map[string]int // nil: each value is the single column of a row
 	fields   []schema.Field
-	at       []int32
+	at       []int32 // by column: the node with its value in the current row; see locateFields
 	maxRows  int
 	maxBytes int
-	rejects  *rejects
+	rejects  *rejectTracker
 }
 
 func (s *Source) startJSON(format string, opts Options) error {
 	sample, whole, err := s.in.sample(coveredByValues)
-	if err == nil && bytes.IndexByte(sample, '\n') < 0 && bytes.IndexByte(sample, '\r') >= 0 {
-		sample, err = s.in.endLines(sample, 0, 0)
-	}
 	if err != nil {
 		return err
 	}
+	hasOldLineEnds := bytes.IndexByte(sample, '\n') < 0 && bytes.IndexByte(sample, '\r') >= 0
+	if hasOldLineEnds {
+		sample, err = s.in.endLines(sample, 0, 0)
+		if err != nil {
+			return err
+		}
+	}
+
 	lines := isLines(sample, whole) || (format == "ndjson" && !isDocument(sample, whole))
-	s.found("", map[bool]string{true: "one value a line", false: "a JSON document"}[lines], "by the first value")
+	form := "a JSON document"
+	if lines {
+		form = "one value a line"
+	}
+	s.found("", form, "by the first value")
+
 	target := opts.Want
 	var byKey map[string]int
 	if target == nil {
@@ -288,6 +304,7 @@ func (s *Source) startJSON(format string, opts Options) error {
 			return err
 		}
 	}
+
 	r := &jsonReader{
 		batch:    newBatchBuilder(target, opts.Memory),
 		fields:   target.Fields,
@@ -301,7 +318,7 @@ func (s *Source) startJSON(format string, opts Options) error {
 	}
 	r.at = make([]int32, len(r.columns))
 	w := s.in.windowAfter(sample, whole)
-	r.scan = &jsonScanner{w: w, v: value{memory: opts.Memory}, lines: lines, arrays: hasArrays(sample), line: 1}
+	r.scan = &jsonScanner{w: w, v: jsonValue{memory: opts.Memory}, lines: lines, arrays: hasArrays(sample), line: 1}
 	s.schema = target
 	s.rows = r
 	return nil
@@ -309,15 +326,15 @@ func (s *Source) startJSON(format string, opts Options) error {
 
 // sampleShape collects type statistics for the sample's JSON rows. bad is the error for the first line that is not
 // JSON.
-func sampleShape(sample []byte, whole, lines bool, memory Reservation) (root *shape, bad, err error) {
+func sampleShape(sample []byte, whole, lines bool, memory Reservation) (root *jsonShape, bad, err error) {
 	scan := &jsonScanner{
-		w:      &window{buf: sample, end: len(sample), eof: whole},
-		v:      value{memory: memory},
+		w:      &readWindow{buf: sample, end: len(sample), eof: whole},
+		v:      jsonValue{memory: memory},
 		lines:  lines,
 		arrays: hasArrays(sample),
 		line:   1,
 	}
-	root = &shape{}
+	root = &jsonShape{}
 	for {
 		err := scan.next()
 		var line errLine
@@ -345,16 +362,18 @@ func (s *Source) jsonSchema(sample []byte, whole, lines bool, opts Options) (*sc
 	if err != nil {
 		return nil, nil, err
 	}
-	if root.typed()+root.seen[nodeNull] == 0 && bad != nil {
+	isEmpty := root.isEmpty()
+	if isEmpty && bad != nil {
 		return nil, nil, fmt.Errorf("no line is JSON; %w", bad)
 	}
-	if root.typed()+root.seen[nodeNull] == 0 && (lines || len(bytes.TrimSpace(sample)) == 0) {
+	if isEmpty && (lines || len(bytes.TrimSpace(sample)) == 0) {
 		return nil, nil, s.startEmpty(opts)
 	}
-	shapes := []*shape{root}
+
+	shapes := []*jsonShape{root}
 	names := []string{valueColumn}
 	var byKey map[string]int
-	s.noRows = whole && root.typed()+root.seen[nodeNull] == 0
+	s.noRows = whole && isEmpty
 	if root.haveKeys() {
 		shapes = nil
 		byKey = map[string]int{}
@@ -365,7 +384,7 @@ func (s *Source) jsonSchema(sample []byte, whole, lines bool, opts Options) (*sc
 		for _, name := range slices.Sorted(maps.Keys(opts.Types)) { // keys that are not in the sample
 			if _, ok := byKey[name]; !ok {
 				byKey[name] = len(shapes)
-				shapes = append(shapes, &shape{})
+				shapes = append(shapes, &jsonShape{})
 				root.keys = append(root.keys, name)
 			}
 		}
@@ -374,7 +393,8 @@ func (s *Source) jsonSchema(sample []byte, whole, lines bool, opts Options) (*sc
 	if len(names) > maxColumns {
 		return nil, nil, fault.Errorf(fault.LimitExceeded, "%s: has more than %d columns", s.name, maxColumns)
 	}
-	types, err := overrides(s.name, opts.Types, names)
+
+	types, err := parseOverrides(s.name, opts.Types, names)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -386,9 +406,9 @@ func (s *Source) jsonSchema(sample []byte, whole, lines bool, opts Options) (*sc
 			t, why = shapes[i].decide(1)
 			s.keepSampled(name, t)
 			t, err = schema.Canonical(t)
-		}
-		if err != nil {
-			return nil, nil, fault.Errorf(fault.Unsupported, "%s: column %q: %w", s.name, name, err)
+			if err != nil {
+				return nil, nil, fault.Errorf(fault.Unsupported, "%s: column %q: %w", s.name, name, err)
+			}
 		}
 		s.found(name, schema.TypeText(t), why)
 		out.Fields = append(out.Fields, schema.Field{ID: int32(i + 1), Name: name, Type: t, Nullable: true})
@@ -404,13 +424,18 @@ func (s *Source) wantedKeys(sample []byte, whole, lines bool, want *schema.Schem
 	if err != nil {
 		return nil, err
 	}
-	whole = len(want.Fields) == 1 && want.Fields[0].Name == valueColumn && !root.haveKeys()
-	if bare := (!root.areRows() || whole) && root.typed()+root.seen[nodeNull] > 0; bare && len(want.Fields) == 1 {
+
+	// Bare values are not split into columns.
+	wantsWholeValues := len(want.Fields) == 1 && want.Fields[0].Name == valueColumn && !root.haveKeys()
+	areBare := (!root.areRows() || wantsWholeValues) && !root.isEmpty()
+	if areBare && len(want.Fields) == 1 {
 		return nil, nil
-	} else if bare && root.typed() > 0 {
+	}
+	if areBare && root.typed() > 0 {
 		return nil, fault.Errorf(fault.SchemaMismatch, "%s: some rows are not objects, but the table has %d columns",
 			s.name, len(want.Fields))
 	}
+
 	byKey := map[string]int{}
 	for i, f := range want.Fields {
 		byKey[f.Name] = i
@@ -435,18 +460,21 @@ func (s *Source) wantedKeys(sample []byte, whole, lines bool, want *schema.Schem
 	return byKey, nil
 }
 
+// isEmpty reports whether the sample has no value at this JSON path, not even a null.
+func (s *jsonShape) isEmpty() bool { return s.typed()+s.seen[nodeNull] == 0 }
+
 // areRows reports whether most sampled JSON values are objects. If so, each object is a row, and all other values are
 // rejected.
-func (s *shape) areRows() bool { return 2*s.seen[nodeObject] > s.typed() }
+func (s *jsonShape) areRows() bool { return 2*s.seen[nodeObject] > s.typed() }
 
 // haveKeys reports whether the JSON objects' keys can become columns, which requires that most objects have no
 // duplicate key.
-func (s *shape) haveKeys() bool {
+func (s *jsonShape) haveKeys() bool {
 	return s.areRows() && len(s.keys) > 0 && 2*s.repeated <= s.seen[nodeObject]
 }
 
 // line returns the first sample line with a value at this JSON path.
-func (s *shape) line() int64 {
+func (s *jsonShape) line() int64 {
 	var line int64
 	for k, n := range s.seen {
 		if n > 0 && (line == 0 || s.first[k].line < line) {
@@ -499,7 +527,7 @@ func (r *jsonReader) row() error {
 
 // fill appends a JSON row's fields to the column builders, exactly one value each. It returns the first error and its
 // column.
-func (r *jsonReader) fill(v *value) (column string, err error) {
+func (r *jsonReader) fill(v *jsonValue) (column string, err error) {
 	isRow := r.byKey == nil || v.nodes[0].kind == nodeObject
 	switch {
 	case r.byKey == nil:
@@ -509,9 +537,13 @@ func (r *jsonReader) fill(v *value) (column string, err error) {
 		err = fmt.Errorf("%s %s is not an object", nodeNames[v.nodes[0].kind], quoted(v.nodes[0].raw))
 	default:
 		var bad errKey
-		if errors.As(locate(v, 0, r.byKey, r.at), &bad) {
+		if errors.As(locateFields(v, 0, r.byKey, r.at), &bad) {
 			column = bad.key
-			err = fmt.Errorf("key %q %s", bad.key, map[bool]string{true: keyTwice, false: "is not a column"}[bad.twice])
+			problem := "is not a column"
+			if bad.twice {
+				problem = keyTwice
+			}
+			err = fmt.Errorf("key %q %s", bad.key, problem)
 		}
 	}
 	for i, add := range r.columns {
@@ -525,7 +557,7 @@ func (r *jsonReader) fill(v *value) (column string, err error) {
 
 const keyTwice = "appears twice"
 
-func (r *jsonReader) cell(v *value, i int, add jsonAppender) error {
+func (r *jsonReader) cell(v *jsonValue, i int, add jsonAppender) error {
 	missing := r.byKey != nil && r.at[i] == 0
 	switch {
 	case missing:

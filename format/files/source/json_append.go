@@ -14,13 +14,13 @@ import (
 
 // jsonAppender appends node i of a parsed JSON value to an Arrow builder. It always appends exactly one value, which is
 // meaningless after an error.
-type jsonAppender func(v *value, i int32) error
+type jsonAppender func(v *jsonValue, i int32) error
 
 // newJSONAppender returns the appender for b. declared is the values' type according to their schema, or nil for plain
 // JSON.
-func newJSONAppender(b array.Builder, s *spelling, declared arrow.DataType) jsonAppender {
+func newJSONAppender(b array.Builder, s *integerSpelling, declared arrow.DataType) jsonAppender {
 	add := valueAppender(b, s, declared)
-	return func(v *value, i int32) error {
+	return func(v *jsonValue, i int32) error {
 		if v.nodes[i].kind == nodeNull {
 			b.AppendNull()
 			return nil
@@ -30,7 +30,7 @@ func newJSONAppender(b array.Builder, s *spelling, declared arrow.DataType) json
 }
 
 // valueAppender returns the appender for values that are not null.
-func valueAppender(b array.Builder, s *spelling, declared arrow.DataType) jsonAppender {
+func valueAppender(b array.Builder, s *integerSpelling, declared arrow.DataType) jsonAppender {
 	if declared != nil && !castsByText(declared, b.Type()) {
 		return castAppender(b, declared)
 	}
@@ -52,22 +52,22 @@ func valueAppender(b array.Builder, s *spelling, declared arrow.DataType) jsonAp
 }
 
 // misfitNode returns the error for a JSON value that does not match its column's type.
-func misfitNode(n node, t arrow.DataType) error {
+func misfitNode(n jsonNode, t arrow.DataType) error {
 	return fmt.Errorf("%s %s is not of type %s", nodeNames[n.kind], quoted(n.raw), schema.TypeText(t))
 }
 
 // scalarAppender returns a function that appends JSON numbers, booleans and strings to a scalar column, parsing their
 // text with add. A JSON column takes any value verbatim.
-func scalarAppender(b array.Builder, add appender) jsonAppender {
+func scalarAppender(b array.Builder, add cellAppender) jsonAppender {
 	if schema.IsJSON(b.Type()) {
-		return func(v *value, i int32) error { return add(v.nodes[i].raw) }
+		return func(v *jsonValue, i int32) error { return add(v.nodes[i].raw) }
 	}
 
 	isBool := b.Type().ID() == arrow.BOOL
-	return func(v *value, i int32) error {
+	return func(v *jsonValue, i int32) error {
 		n := v.nodes[i]
-		if n.kind == nodeArray || n.kind == nodeObject || (n.kind == nodeBool && !isBool) ||
-			(n.kind == nodeNumber && isBool) {
+		isNested := n.kind == nodeArray || n.kind == nodeObject
+		if isNested || (n.kind == nodeBool && !isBool) || (n.kind == nodeNumber && isBool) {
 			b.AppendNull()
 			return misfitNode(n, b.Type())
 		}
@@ -78,19 +78,19 @@ func scalarAppender(b array.Builder, add appender) jsonAppender {
 // textValueAppender returns a function that appends JSON values to a string column: strings unchanged, other values as
 // JSON text.
 func textValueAppender(b *array.StringBuilder) jsonAppender {
-	return func(v *value, i int32) error {
+	return func(v *jsonValue, i int32) error {
 		b.BinaryBuilder.Append(v.nodes[i].text)
 		return nil
 	}
 }
 
-func listAppender(b *array.ListBuilder, s *spelling, declared arrow.DataType) jsonAppender {
+func listAppender(b *array.ListBuilder, s *integerSpelling, declared arrow.DataType) jsonAppender {
 	elem := newJSONAppender(b.ValueBuilder(), s, declaredChild(declared, "item"))
 	if schema.Dimensions(b.Type()) > 0 {
 		elem = roundingAppender(b.ValueBuilder().(*array.Float32Builder), elem)
 	}
 	elemBytes := schema.NullBytes(b.ValueBuilder().Type(), 1)
-	return func(v *value, i int32) error {
+	return func(v *jsonValue, i int32) error {
 		n := v.nodes[i]
 		if n.kind != nodeArray {
 			b.AppendNull()
@@ -113,7 +113,7 @@ func listAppender(b *array.ListBuilder, s *spelling, declared arrow.DataType) js
 // roundingAppender appends the numbers of a vector, whatever their precision; see schema.RoundsToVector. It passes
 // other values to strict.
 func roundingAppender(b *array.Float32Builder, strict jsonAppender) jsonAppender {
-	return func(v *value, i int32) error {
+	return func(v *jsonValue, i int32) error {
 		x, err := strconv.ParseFloat(string(v.nodes[i].raw), 32)
 		if err != nil {
 			return strict(v, i)
@@ -125,7 +125,7 @@ func roundingAppender(b *array.Float32Builder, strict jsonAppender) jsonAppender
 
 // structAppender returns a function that appends JSON objects to a struct column. An unknown or duplicate key is an
 // error, because its value would be lost.
-func structAppender(b *array.StructBuilder, s *spelling, declared arrow.DataType) jsonAppender {
+func structAppender(b *array.StructBuilder, s *integerSpelling, declared arrow.DataType) jsonAppender {
 	t := b.Type().(*arrow.StructType)
 	fields := make([]jsonAppender, t.NumFields())
 	index := map[string]int{}
@@ -134,14 +134,14 @@ func structAppender(b *array.StructBuilder, s *spelling, declared arrow.DataType
 		index[t.Field(f).Name] = f
 	}
 	at := make([]int32, len(fields))
-	return func(v *value, i int32) error {
+	return func(v *jsonValue, i int32) error {
 		n := v.nodes[i]
 		if n.kind != nodeObject {
 			b.AppendNull()
 			return misfitNode(n, t)
 		}
 		b.Append(true)
-		first := locate(v, i, index, at)
+		first := locateFields(v, i, index, at)
 		for f, add := range fields {
 			if at[f] == 0 {
 				b.FieldBuilder(f).AppendNull()
@@ -153,9 +153,9 @@ func structAppender(b *array.StructBuilder, s *spelling, declared arrow.DataType
 	}
 }
 
-// locate matches the JSON object at node i to a struct's fields: it sets at[f] to the node with field f's value, or to
-// 0 if the key is missing. An unknown or duplicate key is an error.
-func locate(v *value, i int32, index map[string]int, at []int32) error {
+// locateFields matches the JSON object at node i to a struct's fields: it sets at[f] to the node with field f's value,
+// or to 0 if the key is missing. An unknown or duplicate key is an error.
+func locateFields(v *jsonValue, i int32, index map[string]int, at []int32) error {
 	clear(at)
 	var bad error
 	for k := i + 1; k < v.nodes[i].end; k = v.nodes[k+1].end {
@@ -187,17 +187,18 @@ func (e errKey) Error() string {
 
 // mapAppender returns a function that appends to a map column from JSON objects, or from arrays of {"key": …, "value":
 // …}, the form for non-string keys.
-func mapAppender(b *array.MapBuilder, s *spelling, declared arrow.DataType) jsonAppender {
+func mapAppender(b *array.MapBuilder, s *integerSpelling, declared arrow.DataType) jsonAppender {
 	checkKey := keyChecker(b.KeyBuilder().Type(), declaredChild(declared, "key"))
 	key := newJSONAppender(b.KeyBuilder(), s, declaredChild(declared, "key"))
 	item := newJSONAppender(b.ItemBuilder(), s, declaredChild(declared, "value"))
 	entryBytes := schema.NullBytes(b.ValueBuilder().Type(), 1)
-	return func(v *value, i int32) error {
+	return func(v *jsonValue, i int32) error {
 		n := v.nodes[i]
 		if n.kind != nodeArray && n.kind != nodeObject {
 			b.AppendNull()
 			return misfitNode(n, b.Type())
 		}
+
 		b.Append(true)
 		var first error
 		next := func(i int32) int32 { return v.nodes[i+1].end }
@@ -209,7 +210,7 @@ func mapAppender(b *array.MapBuilder, s *spelling, declared arrow.DataType) json
 			val := at + 1
 			var err error
 			if n.kind == nodeArray {
-				k, val, err = entry(v, at)
+				k, val, err = mapEntry(v, at)
 				if err != nil {
 					first = err
 					continue
@@ -233,11 +234,11 @@ func mapAppender(b *array.MapBuilder, s *spelling, declared arrow.DataType) json
 // because it would be appended as null, and Arrow panics on a null key.
 func keyChecker(t, declared arrow.DataType) jsonAppender {
 	if t.ID() == arrow.STRING && (declared == nil || declared.ID() == arrow.STRING) {
-		return func(*value, int32) error { return nil }
+		return func(*jsonValue, int32) error { return nil }
 	}
 	b := array.NewBuilder(mem, t)
 	add := newJSONAppender(b, nil, declared)
-	return func(v *value, i int32) error {
+	return func(v *jsonValue, i int32) error {
 		if b.Len() == 256 {
 			b.NewArray().Release()
 		}
@@ -245,35 +246,36 @@ func keyChecker(t, declared arrow.DataType) jsonAppender {
 	}
 }
 
-// entry returns the key and value nodes of a map entry written as {"key": …, "value": …}.
-func entry(v *value, i int32) (key, val int32, err error) {
+var entryFields = map[string]int{"key": 0, "value": 1}
+
+// mapEntry returns the key and value nodes of a map entry written as {"key": …, "value": …}.
+func mapEntry(v *jsonValue, i int32) (key, val int32, err error) {
 	at := make([]int32, 2)
 	n := v.nodes[i]
-	if n.kind == nodeObject {
-		err = locate(v, i, map[string]int{"key": 0, "value": 1}, at)
-	}
-	if n.kind != nodeObject || err != nil || at[0] == 0 || at[1] == 0 || v.nodes[at[0]].kind == nodeNull {
+	hasBoth := n.kind == nodeObject && locateFields(v, i, entryFields, at) == nil && at[0] != 0 && at[1] != 0
+	if !hasBoth || v.nodes[at[0]].kind == nodeNull {
 		return 0, 0, fmt.Errorf(`%s is not {"key": …, "value": …}`, quoted(n.raw))
 	}
 	return at[0], at[1], nil
 }
 
 // jsonTextAppender returns a function that parses a text cell as JSON and appends it to a list, struct or map column.
-func jsonTextAppender(b array.Builder, s *spelling) appender {
+func jsonTextAppender(b array.Builder, s *integerSpelling) cellAppender {
 	add := newJSONAppender(b, s, nil)
-	v := &value{}
+	v := &jsonValue{}
 	return func(text []byte) error {
 		v := v
 		if len(text) > 4<<10 { // each column would keep the nodes of its largest cell
-			v = &value{}
+			v = &jsonValue{}
 		}
 		n, err := v.parse(text, true)
-		if err == nil && len(bytes.TrimSpace(text[n:])) > 0 {
-			err = errors.New("not JSON: more than one value")
-		}
 		if err != nil {
 			b.AppendNull()
 			return err
+		}
+		if len(bytes.TrimSpace(text[n:])) > 0 {
+			b.AppendNull()
+			return errors.New("not JSON: more than one value")
 		}
 		return add(v, 0)
 	}

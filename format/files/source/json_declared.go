@@ -60,18 +60,20 @@ func castAppender(b array.Builder, from arrow.DataType) jsonAppender {
 	}
 	if from.ID() == arrow.STRING && b.Type().ID() != arrow.BINARY {
 		add := newTextAppender(b, nil)
-		return func(v *value, i int32) error { return add(v.nodes[i].text) }
+		return func(v *jsonValue, i int32) error { return add(v.nodes[i].text) }
 	}
 
 	cast := valueCaster(from, b.Type())
 	add := newJSONAppender(b, nil, nil)
-	var result value
-	return func(v *value, i int32) error {
+	var result jsonValue
+	return func(v *jsonValue, i int32) error {
 		a, err := cast(v, i)
-		if err == nil {
-			_, err = result.parse(schema.JSONOf(a)(nil, 0), true)
-		}
 		if err != nil {
+			b.AppendNull()
+			return err
+		}
+		text := schema.JSONOf(a)(nil, 0)
+		if _, err := result.parse(text, true); err != nil {
 			b.AppendNull()
 			return err
 		}
@@ -80,16 +82,16 @@ func castAppender(b array.Builder, from arrow.DataType) jsonAppender {
 }
 
 // valueCaster returns a function that reads a JSON value as type from, and casts it to an array of type to.
-func valueCaster(from, to arrow.DataType) func(*value, int32) (arrow.Array, error) {
-	cast := newCaster(from, to)
+func valueCaster(from, to arrow.DataType) func(*jsonValue, int32) (arrow.Array, error) {
+	cast := newArrayCaster(from, to)
 	if cast == nil {
 		err := fmt.Errorf("type %s cannot be implicitly cast to %s", schema.TypeText(from), schema.TypeText(to))
-		return func(*value, int32) (arrow.Array, error) { return nil, err }
+		return func(*jsonValue, int32) (arrow.Array, error) { return nil, err }
 	}
 
 	b := array.NewBuilder(mem, from)
 	add := newJSONAppender(b, nil, nil)
-	return func(v *value, i int32) (arrow.Array, error) {
+	return func(v *jsonValue, i int32) (arrow.Array, error) {
 		err := add(v, i)
 		a := b.NewArray()
 		if err != nil {

@@ -8,17 +8,17 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// shape counts the kinds of JSON values seen at one path in the sample.
-type shape struct {
+// jsonShape counts the kinds of JSON values seen at one path in the sample.
+type jsonShape struct {
 	seen    [nodeObject + 1]int64
-	first   [nodeObject + 1]sighting
-	strings guess // for dates and times
-	numbers guess
-	elem    *shape // of arrays
+	first   [nodeObject + 1]sampledValue
+	strings typeGuess // for dates and times
+	numbers typeGuess
+	elem    *jsonShape // the elements of arrays
 	keys    []string
-	fields  map[string]*shape // of objects
+	fields  map[string]*jsonShape // the members of objects, by key
 
-	object   int64 // of a field: number of the last object that had it
+	object   int64 // for a field: the number of the last object that had it
 	repeated int64 // objects that have a key twice
 
 	prefersFloat bool // for numbers with a fraction, also in elem and fields
@@ -38,14 +38,14 @@ const (
 var nodeNames = [...]string{"null", "bool", "number", "string", "array", "object"}
 
 // see records the JSON value at node i for type inference.
-func (s *shape) see(v *value, i int32, line int64, depth int) {
+func (s *jsonShape) see(v *jsonValue, i int32, line int64, depth int) {
 	if v.paths > v.maxPaths() {
 		return
 	}
 	n := v.nodes[i]
 	s.seen[n.kind]++
 	if s.seen[n.kind] == 1 {
-		s.first[n.kind] = sighting{line, string(n.raw[:min(len(n.raw), 40)])}
+		s.first[n.kind] = sampledValue{line, string(n.raw[:min(len(n.raw), 40)])}
 	}
 	switch n.kind {
 	case nodeNumber:
@@ -60,14 +60,14 @@ func (s *shape) see(v *value, i int32, line int64, depth int) {
 }
 
 // child returns the shape for a new path below s.
-func (s *shape) child(v *value) *shape {
+func (s *jsonShape) child(v *jsonValue) *jsonShape {
 	v.paths++
-	return &shape{prefersFloat: s.prefersFloat}
+	return &jsonShape{prefersFloat: s.prefersFloat}
 }
 
-func (v *value) maxPaths() int { return v.memory.limit(math.MaxInt, perJSONPath) }
+func (v *jsonValue) maxPaths() int { return v.memory.limit(math.MaxInt, perJSONPath) }
 
-func (s *shape) seeArray(v *value, i int32, line int64, depth int) {
+func (s *jsonShape) seeArray(v *jsonValue, i int32, line int64, depth int) {
 	if s.elem == nil {
 		s.elem = s.child(v)
 	}
@@ -79,13 +79,14 @@ func (s *shape) seeArray(v *value, i int32, line int64, depth int) {
 	}
 }
 
-func (s *shape) seeObject(v *value, i int32, line int64, depth int) {
+func (s *jsonShape) seeObject(v *jsonValue, i int32, line int64, depth int) {
 	if s.fields == nil {
-		s.fields = map[string]*shape{}
+		s.fields = map[string]*jsonShape{}
 	}
 	if depth >= maxShapedDepth || (depth > 0 && len(s.keys) > maxNestedKeys) {
 		return
 	}
+
 	twice := false
 	for at := i + 1; at < v.nodes[i].end && v.paths <= v.maxPaths(); at = v.nodes[at+1].end {
 		key := v.nodes[at].text
@@ -108,9 +109,9 @@ func (s *shape) seeObject(v *value, i int32, line int64, depth int) {
 }
 
 // only reports whether all sampled non-null values at this JSON path are of kind k, such as number or string.
-func (s *shape) only(k nodeKind) bool { return s.seen[k] > 0 && s.seen[k] == s.typed() }
+func (s *jsonShape) only(k nodeKind) bool { return s.seen[k] > 0 && s.seen[k] == s.typed() }
 
-func (s *shape) typed() (n int64) {
+func (s *jsonShape) typed() (n int64) {
 	for _, seen := range s.seen[nodeBool:] {
 		n += seen
 	}
@@ -119,8 +120,8 @@ func (s *shape) typed() (n int64) {
 
 // decide returns the inferred type for the values at one JSON path, and the reason. Nested fields without any value
 // have type arrow.Null.
-func (s *shape) decide(depth int) (arrow.DataType, string) {
-	all := fmt.Sprintf("all %s sampled values", count(s.typed()))
+func (s *jsonShape) decide(depth int) (arrow.DataType, string) {
+	all := fmt.Sprintf("all %s sampled values", formatCount(s.typed()))
 	switch {
 	case s.typed() == 0:
 		return arrow.Null, NoValue
@@ -145,26 +146,26 @@ func (s *shape) decide(depth int) (arrow.DataType, string) {
 
 // decideString returns a temporal type if all strings are dates or times, and string otherwise, even for "17" and
 // "true".
-func (s *shape) decideString() (arrow.DataType, string) {
+func (s *jsonShape) decideString() (arrow.DataType, string) {
 	g := &s.strings
-	if g.only(kindDate) || g.only(kindDate, kindStamp) || g.only(kindZoned) {
-		if g.seen[kindNull] == 0 && g.seen[kindToken] == 0 {
-			return g.decide()
-		}
+	isTemporal := g.only(kindDate) || g.only(kindDate, kindStamp) || g.only(kindZoned)
+	if isTemporal && g.seen[kindNull] == 0 && g.seen[kindToken] == 0 {
+		return g.decide()
 	}
 	return arrow.BinaryTypes.String, fmt.Sprintf("text, such as %s", s.first[nodeString].text)
 }
 
-func (s *shape) decideObject(all string, depth int) (arrow.DataType, string) {
+func (s *jsonShape) decideObject(all string, depth int) (arrow.DataType, string) {
 	switch {
 	case len(s.keys) == 0:
 		return arrow.Null, noKeysWhy
 	case s.repeated > 0:
 		return arrow.BinaryTypes.String, "some objects have a key twice: JSON text"
 	case len(s.keys) > maxNestedKeys:
-		return arrow.BinaryTypes.String, fmt.Sprintf("objects with more than %d different keys: JSON text",
-			maxNestedKeys)
+		why := fmt.Sprintf("objects with more than %d different keys: JSON text", maxNestedKeys)
+		return arrow.BinaryTypes.String, why
 	}
+
 	fields := make([]arrow.Field, len(s.keys))
 	for i, key := range s.keys {
 		t, _ := s.fields[key].decide(depth + 1)
@@ -177,12 +178,12 @@ func (s *shape) decideObject(all string, depth int) (arrow.DataType, string) {
 	return t, all
 }
 
-func (s *shape) whyMixed() string {
+func (s *jsonShape) whyMixed() string {
 	var parts []string
 	for k, n := range s.seen {
 		if nodeKind(k) != nodeNull && n > 0 {
 			parts = append(parts, fmt.Sprintf("%s (line %d: %s)", nodeNames[k], s.first[k].line, s.first[k].text))
 		}
 	}
-	return "a mix of " + join(parts) + ": JSON text"
+	return "a mix of " + joinWords(parts) + ": JSON text"
 }

@@ -258,7 +258,7 @@ func FuzzJSON(f *testing.F) {
 
 // wantSameString compares a decoded string with encoding/json's.
 func wantSameString(t *testing.T, data []byte) {
-	var v value
+	var v jsonValue
 	var want string
 	if _, err := v.parse(data, true); err != nil || v.nodes[0].kind != nodeString {
 		return

@@ -10,10 +10,10 @@ import (
 	"unicode/utf8"
 )
 
-// value is a parsed JSON value, flattened into nodes in text order. An array or object node precedes its members, and
-// records where they end. The memory is reused for the next value.
-type value struct {
-	nodes   []node
+// jsonValue is a parsed JSON value, flattened into nodes in text order. An array or object node precedes its members,
+// and records where they end. The memory is reused for the next value.
+type jsonValue struct {
+	nodes   []jsonNode
 	scratch []byte // strings that had escapes
 
 	memory Reservation
@@ -35,7 +35,7 @@ const (
 	nodeObject // members are key, value, key, value…; a key is a string node
 )
 
-type node struct {
+type jsonNode struct {
 	kind nodeKind
 	end  int32  // index of the node after this node and its members
 	text []byte // a string decoded; anything else verbatim
@@ -45,7 +45,7 @@ type node struct {
 // Limits of JSON values.
 const (
 	maxJSONDepth = 512
-	maxJSONNodes = 1 << 20 // of 56 bytes each, also on a node
+	maxJSONNodes = 1 << 20 // a jsonNode takes 56 bytes
 )
 
 // errShort is the error about a text that ends inside a value.
@@ -55,7 +55,7 @@ var errShort = errors.New("ends inside a JSON value")
 // UTF-8, and rejects an escape of half a surrogate pair, because UTF-8 cannot hold it. final means that the
 // text ends with data. Otherwise parse returns errShort if more bytes could change the result, as for a
 // number at the end.
-func (v *value) parse(data []byte, final bool) (n int, err error) {
+func (v *jsonValue) parse(data []byte, final bool) (n int, err error) {
 	v.nodes = v.nodes[:0]
 	v.scratch = v.scratch[:0]
 	p := jsonParser{in: data, v: v, final: final, maxNodes: v.memory.limit(maxJSONNodes, perJSONNode)}
@@ -65,7 +65,7 @@ func (v *value) parse(data []byte, final bool) (n int, err error) {
 
 // joins returns the first byte of a JSON value that may follow v without a separator, or 0. An object may follow an
 // object, as in {"a":1}{"a":2}, and a string may follow a string.
-func (v *value) joins() byte {
+func (v *jsonValue) joins() byte {
 	switch v.nodes[0].kind {
 	case nodeObject:
 		return '{'
@@ -78,7 +78,7 @@ func (v *value) joins() byte {
 type jsonParser struct {
 	in    []byte
 	pos   int
-	v     *value
+	v     *jsonValue
 	final bool
 
 	maxNodes int
@@ -118,6 +118,7 @@ func (p *jsonParser) value(depth int) error {
 	if len(p.v.nodes)+p.skimmed >= p.maxNodes {
 		return p.v.memory.explain(fmt.Errorf("a JSON value has more than %d keys and elements", p.maxNodes))
 	}
+
 	switch {
 	case c == '{':
 		return p.container(nodeObject, '}', depth)
@@ -144,7 +145,7 @@ func (p *jsonParser) leaf(k nodeKind, start int) {
 }
 
 // add appends a node without members. It sets the fields in place, which is faster than copying a node.
-func (v *value) add(k nodeKind, text, raw []byte) {
+func (v *jsonValue) add(k nodeKind, text, raw []byte) {
 	v.nodes = slices.Grow(v.nodes, 1)[:len(v.nodes)+1]
 	n := &v.nodes[len(v.nodes)-1]
 	n.kind = k
@@ -170,12 +171,13 @@ func (p *jsonParser) word(w string, k nodeKind) error {
 func (p *jsonParser) container(k nodeKind, closing byte, depth int) error {
 	at := len(p.v.nodes)
 	start := p.pos
-	p.v.nodes = append(p.v.nodes, node{kind: k})
+	p.v.nodes = append(p.v.nodes, jsonNode{kind: k})
 	p.pos++
 	c, err := p.peek()
 	if err != nil {
 		return err
 	}
+
 	for more := c != closing; more; {
 		if err := p.member(k, depth); err != nil {
 			return err
@@ -196,25 +198,31 @@ func (p *jsonParser) container(k nodeKind, closing byte, depth int) error {
 			return p.unexpected(fmt.Sprintf("',' or '%c'", closing))
 		}
 	}
+
 	p.pos++
 	text := p.in[start:p.pos]
-	p.v.nodes[at] = node{k, int32(len(p.v.nodes)), text, text}
+	p.v.nodes[at] = jsonNode{k, int32(len(p.v.nodes)), text, text}
 	return nil
 }
 
 func (p *jsonParser) member(k nodeKind, depth int) error {
 	if k == nodeObject {
-		if c, err := p.peek(); err != nil {
+		c, err := p.peek()
+		if err != nil {
 			return err
-		} else if c != '"' {
+		}
+		if c != '"' {
 			return p.unexpected("a key in quotes")
 		}
 		if err := p.string(); err != nil {
 			return err
 		}
-		if c, err := p.peek(); err != nil {
+
+		c, err = p.peek()
+		if err != nil {
 			return err
-		} else if c != ':' {
+		}
+		if c != ':' {
 			return p.unexpected("':'")
 		}
 		p.pos++
@@ -335,7 +343,7 @@ func (p *jsonParser) finishString(start int, escaped, ascii bool) error {
 
 var escapes = map[byte]byte{'"': '"', '\\': '\\', '/': '/', 'b': '\b', 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t'}
 
-func (v *value) unescape(text []byte) ([]byte, error) {
+func (v *jsonValue) unescape(text []byte) ([]byte, error) {
 	start := len(v.scratch)
 	for i := 0; i < len(text); i++ {
 		if text[i] != '\\' {

@@ -11,9 +11,9 @@ import (
 
 // columnNames returns a CSV file's column names: from its header, or else column1, column2 and so on. Invalid or
 // duplicate names are changed, and Source.Explain reports each change.
-func (s *Source) columnNames(first []field, d dialect.Dialect, table *schema.Schema) []string {
+func (s *Source) columnNames(first []csvField, d dialect.Dialect, table *schema.Schema) []string {
 	if d.RowNames {
-		first = slices.Insert(slices.Clone(first), 0, field{Text: []byte("row")})
+		first = slices.Insert(slices.Clone(first), 0, csvField{Text: []byte("row")})
 	}
 	names := make([]string, d.Columns())
 	for i := range names {
@@ -75,8 +75,9 @@ func mendName(name string, i int) string {
 	if name == "" {
 		return fmt.Sprintf("column%d", i+1)
 	}
-	if cut := schema.MaxNameBytes - 10; len(name) > schema.MaxNameBytes { // room for a number
-		name = strings.ToValidUTF8(name[:cut], "")
+	if len(name) > schema.MaxNameBytes {
+		const numberBytes = 10 // room for the suffix of a duplicate
+		name = strings.ToValidUTF8(name[:schema.MaxNameBytes-numberBytes], "")
 	}
 	return name
 }

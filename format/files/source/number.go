@@ -11,15 +11,15 @@ import (
 // These parsers do not allocate, and are exact: a number that the type cannot hold is rejected, never
 // rounded. For floats, float.go has the rule.
 
-// numeral has the parts of a number in fixed notation.
-type numeral struct {
+// numeralParts has the parts of a number in fixed notation.
+type numeralParts struct {
 	negative    bool
 	whole, frac []byte // digits before and after the point
 }
 
 // splitNumeral parses [-]digits[.digits] with at least one digit. It rejects a plus sign or leading zeros, as in +49
 // and 01234.
-func splitNumeral(b []byte) (n numeral, ok bool) {
+func splitNumeral(b []byte) (n numeralParts, ok bool) {
 	if isCode(b) {
 		return n, false
 	}
@@ -37,27 +37,29 @@ func splitNumeral(b []byte) (n numeral, ok bool) {
 }
 
 // maybeThousands reports whether a number such as 1.000 may mean a thousand, as in many European countries.
-func (n numeral) maybeThousands() bool { return len(n.frac) == 3 && len(n.whole) <= 3 }
+func (n numeralParts) maybeThousands() bool { return len(n.frac) == 3 && len(n.whole) <= 3 }
 
-// spelling records whether a file spells an integer in a non-canonical form, such as 17850.0 or -0. A nil *spelling
-// records nothing.
-type spelling struct {
+// integerSpelling records whether a file spells an integer in a non-canonical form, such as 17850.0 or -0. A nil
+// pointer records nothing.
+type integerSpelling struct {
 	column       string
 	noncanonical bool
 }
 
 // noting wraps an integer column's parser, to record whether the file spells any value in a non-canonical form, such as
 // 17850.0 or -0.
-func (s *spelling) noting(add appender) appender {
+func (s *integerSpelling) noting(add cellAppender) cellAppender {
 	if s == nil {
 		return add
 	}
 	return func(text []byte) error {
-		err := add(text)
-		if err == nil && (bytes.IndexByte(text, '.') >= 0 || string(text) == "-0") {
+		if err := add(text); err != nil {
+			return err
+		}
+		if bytes.IndexByte(text, '.') >= 0 || string(text) == "-0" {
 			s.noncanonical = true
 		}
-		return err
+		return nil
 	}
 }
 

@@ -22,21 +22,21 @@ import (
 // parquetReader reads one row group after the other. It has only one page of each column and one batch of
 // rows in memory.
 type parquetReader struct {
-	at        io.ReaderAt
-	file      *file.Reader
-	columns   []*pqarrow.ColumnReader
-	flat      []*flatColumn    // of each column; nil: its ColumnReader reads it
-	flatTypes []arrow.DataType // of each column that is or was in flat
-	remedy    []remedy         // of each column
-	wanted    []int            // the columns that are not skipped
-	schema    *arrow.Schema    // of the wanted columns, remedied
-	total     int64            // rows, as the row groups say
-	conform   *conformer
-	done      int64 // rows handed out
-	checked   int   // row groups whose checksums are verified
-	ahead     int64 // rows in them
-	batch     int64
-	mem       *wire.Budget
+	at          io.ReaderAt
+	file        *file.Reader
+	columns     []*pqarrow.ColumnReader
+	flat        []*flatColumn    // by column; nil: its ColumnReader reads it
+	flatTypes   []arrow.DataType // by column; set if the column is or was in flat
+	corrections []typeCorrection // by column
+	wanted      []int            // the columns that are not skipped
+	schema      *arrow.Schema    // the wanted columns, with their corrected types
+	total       int64            // rows, as the row groups say
+	conform     *batchConformer
+	done        int64 // rows handed out
+	checked     int   // row groups whose checksums are verified
+	ahead       int64 // rows in them
+	batch       int64
+	mem         *wire.Budget
 }
 
 // maxParquetRows is the largest number of rows in a batch. Batches of large rows have fewer, according to the
@@ -72,6 +72,7 @@ func (s *Source) startParquet(opts Options) error {
 	if err != nil {
 		return err
 	}
+
 	budget := opts.Memory.budget()
 	props := parquet.NewReaderProperties(budget)
 	props.BufferedStreamEnabled = true
@@ -85,13 +86,16 @@ func (s *Source) startParquet(opts Options) error {
 	if err := touchChunks(pf, size); err != nil {
 		return err
 	}
+
 	r.wanted, err = nameByIDs(pf, opts.FieldNames)
-	if err == nil {
-		r.remedy, err = remedyTypes(pf)
-	}
 	if err != nil {
 		return err
 	}
+	r.corrections, err = correctTypes(pf)
+	if err != nil {
+		return err
+	}
+
 	fr, err := pqarrow.NewFileReader(pf, pqarrow.ArrowReadProperties{BatchSize: r.batch}, budget)
 	if err != nil {
 		return s.badParquetColumn(pf, err)
@@ -100,20 +104,23 @@ func (s *Source) startParquet(opts Options) error {
 	if err != nil {
 		return err
 	}
-	s.chooseUnits(fr, r.remedy, r.batch, opts)
-	remedyNested(fileSchema, r.remedy)
-	r.conform, err = s.conformTo(project(remedied(fileSchema, r.remedy), r.wanted), opts)
+	s.chooseUnits(fr, r.corrections, r.batch, opts)
+	correctNested(fileSchema, r.corrections)
+	wanted := project(correctedSchema(fileSchema, r.corrections), r.wanted)
+	r.conform, err = s.conformTo(wanted, opts)
 	if err != nil {
 		return err
 	}
 	r.conform.mem = budget
-	r.columns, fileSchema, err = fr.GetFieldReaders(
-		s.ctx, upTo(pf.MetaData().Schema.NumColumns()), upTo(pf.NumRowGroups()),
-	)
+
+	leaves := upTo(pf.MetaData().Schema.NumColumns())
+	r.columns, fileSchema, err = fr.GetFieldReaders(s.ctx, leaves, upTo(pf.NumRowGroups()))
 	if err != nil {
 		return err
 	}
-	r.schema = project(remedied(r.openFlat(fr.Manifest, fileSchema), r.remedy), r.wanted)
+	fileSchema = r.openFlat(fr.Manifest, fileSchema)
+	r.schema = project(correctedSchema(fileSchema, r.corrections), r.wanted)
+
 	for g := range pf.NumRowGroups() {
 		r.total += pf.MetaData().RowGroup(g).NumRows()
 	}
@@ -218,22 +225,33 @@ func (r *parquetReader) next() (arrow.RecordBatch, error) {
 	if err := r.verifyAhead(); err != nil {
 		return nil, err
 	}
+
 	r.mem.Renew()
 	cols := make([]arrow.Array, len(r.wanted))
 	for i, column := range r.wanted {
 		var err error
-		cols[i], err = r.column(column)
-		if cast := r.remedy[column].cast; err == nil && cast != nil {
-			cols[i], err = cast(cols[i])
-		}
+		cols[i], err = r.correctedColumn(column)
 		if err != nil {
 			return nil, fmt.Errorf("column %q, from row %d: %w", r.schema.Field(i).Name, r.done+1, err)
 		}
 	}
+
 	rows := int64(cols[0].Len())
 	first := r.done + 1
 	r.done += rows
 	return r.conform.conform(array.NewRecordBatch(r.schema, cols, rows), first)
+}
+
+// correctedColumn reads a column's values for the next batch, and applies its typeCorrection.
+func (r *parquetReader) correctedColumn(i int) (arrow.Array, error) {
+	a, err := r.column(i)
+	if err != nil {
+		return nil, err
+	}
+	if cast := r.corrections[i].cast; cast != nil {
+		return cast(a)
+	}
+	return a, nil
 }
 
 // column reads one Parquet column's values for the next batch, and validates them.
@@ -251,10 +269,13 @@ func (r *parquetReader) column(i int) (_ arrow.Array, err error) {
 	}
 
 	a, err := r.decode(i, want)
-	if t := r.flatTypes[i]; err == nil && t != nil && !arrow.TypeEqual(a.DataType(), t) {
+	if err != nil {
+		return nil, err
+	}
+	if t := r.flatTypes[i]; t != nil && !arrow.TypeEqual(a.DataType(), t) {
 		return Convert(a, t)
 	}
-	return a, err
+	return a, nil
 }
 
 // recoverBadPage turns a panic of arrow-go, whose decoders trust the lengths and codes in a page, into errBadPage. It

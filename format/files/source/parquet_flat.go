@@ -140,17 +140,18 @@ func (c *flatColumn) nextPage() (err error) {
 		c.values.setDictionary(nil, 0)
 		return err
 	case !c.pages.Next():
-		err = cmp.Or(c.pages.Err(), c.pages.Close())
+		readErr := c.pages.Err()
+		closeErr := c.pages.Close()
 		c.pages = nil
-		return err
+		return cmp.Or(readErr, closeErr)
 	}
 	return c.openPage(c.pages.Page())
 }
 
 func (c *flatColumn) openPage(page file.Page) error {
 	encoding := parquet.Encoding(page.Encoding())
-	if encoding != parquet.Encodings.Plain && encoding != parquet.Encodings.PlainDict &&
-		encoding != parquet.Encodings.RLEDict {
+	usesDictionary := encoding == parquet.Encodings.PlainDict || encoding == parquet.Encodings.RLEDict
+	if encoding != parquet.Encodings.Plain && !usesDictionary {
 		return errEncoding
 	}
 	if page.Type() == file.PageTypeDictionaryPage {
@@ -161,6 +162,9 @@ func (c *flatColumn) openPage(page file.Page) error {
 	}
 
 	levels, values, err := c.splitPage(page)
+	if err != nil {
+		return err
+	}
 	c.left = int(page.NumValues())
 	c.levels = rleDecoder{data: levels, width: 1}
 	c.isPlain = encoding == parquet.Encodings.Plain
@@ -169,7 +173,7 @@ func (c *flatColumn) openPage(page file.Page) error {
 	if len(values) > 0 { // a page of nulls may lack the bit width
 		c.codes = rleDecoder{data: values[1:], width: uint(values[0])}
 	}
-	return err
+	return nil
 }
 
 // splitPage returns the definition levels and the values of a data page.

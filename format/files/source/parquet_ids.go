@@ -25,10 +25,11 @@ func nameByIDs(pf *file.Reader, names fieldNames) (wanted []int, _ error) {
 	}
 
 	renamed, err := renamedGroup(root, root.Name(), names)
-	if err == nil {
-		pf.MetaData().Schema = pqschema.NewSchema(renamed)
+	if err != nil {
+		return nil, err
 	}
-	return wanted, err
+	pf.MetaData().Schema = pqschema.NewSchema(renamed)
+	return wanted, nil
 }
 
 func renamedNode(n pqschema.Node, names fieldNames) (pqschema.Node, error) {

@@ -12,7 +12,7 @@ type rleDecoder struct {
 	width uint   // bits per value
 
 	left   int    // values of the current run
-	value  uint32 // of a repeated run
+	value  uint32 // the value of a repeated run
 	packed []byte // from the start of a bit-packed run on; nil in a repeated run
 	bit    uint   // position in packed
 }

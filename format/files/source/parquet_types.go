@@ -25,45 +25,46 @@ import (
 // schema, and the values are converted afterwards. For example, an INT96 is read as 12 bytes, which are then converted
 // to a timestamp.
 
-// remedy is a workaround for a Parquet column that arrow-go misreads: the column's actual type, and the cast from the
-// type that arrow-go returns.
-type remedy struct {
+// typeCorrection is a workaround for a Parquet column that arrow-go misreads: the column's actual type, and the cast
+// from the type that arrow-go returns.
+type typeCorrection struct {
 	t     arrow.DataType
-	cast  caster // nil: arrow-go is right
-	toMap bool   // t and cast follow from the list that arrow-go reads
+	cast  arrayCaster // nil: arrow-go is right
+	toMap bool        // t and cast follow from the list that arrow-go reads
 
 	leaves []arrow.DataType // for each leaf column: JSON or INTERVAL, which arrow-go reads as their storage, or nil
 }
 
-// remedyTypes patches the Parquet column types that arrow-go misreads, and returns each column's conversion to its
+// correctTypes patches the Parquet column types that arrow-go misreads, and returns each column's conversion to its
 // actual type.
-func remedyTypes(pf *file.Reader) ([]remedy, error) {
+func correctTypes(pf *file.Reader) ([]typeCorrection, error) {
 	meta := pf.MetaData()
 	root := meta.Schema.Root()
 	fields := make(pqschema.FieldList, root.NumFields())
-	remedies := make([]remedy, len(fields))
+	corrections := make([]typeCorrection, len(fields))
 	for i := range fields {
 		n, err := textNode(root.Field(i))
 		if err != nil {
 			return nil, err
 		}
-		fields[i], remedies[i], err = remedyOf(n)
+		fields[i], corrections[i], err = correctionOf(n)
 		if err != nil {
 			return nil, err
 		}
-		remedies[i].leaves = annotatedLeaves(root.Field(i))
+		corrections[i].leaves = annotatedLeaves(root.Field(i))
 	}
+
 	changed, err := pqschema.NewGroupNode(root.Name(), root.RepetitionType(), fields, root.FieldID())
 	if err != nil {
 		return nil, err
 	}
 	meta.Schema = pqschema.NewSchema(changed)
-	return remedies, remedyDurations(meta.KeyValueMetadata(), remedies)
+	return corrections, correctDurations(meta.KeyValueMetadata(), corrections)
 }
 
-// remedyDurations makes arrow-go read durations as integers, which is their type in Parquet. Only the Arrow
+// correctDurations makes arrow-go read durations as integers, which is their type in Parquet. Only the Arrow
 // schema that pandas and others add to a file shows that they are durations.
-func remedyDurations(meta metadata.KeyValueMetadata, remedies []remedy) error {
+func correctDurations(meta metadata.KeyValueMetadata, corrections []typeCorrection) error {
 	stored := meta.FindValue("ARROW:schema")
 	if stored == nil {
 		return nil
@@ -73,15 +74,16 @@ func remedyDurations(meta metadata.KeyValueMetadata, remedies []remedy) error {
 		return fmt.Errorf("the Arrow schema in the footer: %w", err)
 	}
 	origin, err := flight.DeserializeSchema(bytes, mem)
-	if err != nil || origin.NumFields() != len(remedies) {
+	if err != nil || origin.NumFields() != len(corrections) {
 		return err
 	}
+
 	fields := origin.Fields()
 	found := false
 	for i, f := range fields {
 		if f.Type.ID() == arrow.DURATION {
 			fields[i].Type = arrow.PrimitiveTypes.Int64
-			remedies[i] = remedy{t: f.Type, cast: newCaster(arrow.PrimitiveTypes.Int64, f.Type)}
+			corrections[i] = typeCorrection{t: f.Type, cast: newArrayCaster(arrow.PrimitiveTypes.Int64, f.Type)}
 			found = true
 		}
 	}
@@ -91,10 +93,10 @@ func remedyDurations(meta metadata.KeyValueMetadata, remedies []remedy) error {
 	return nil
 }
 
-// remedied returns the schema that arrow-go reports for a Parquet file, with the misread column types corrected.
-func remedied(s *arrow.Schema, remedies []remedy) *arrow.Schema {
+// correctedSchema returns the schema that arrow-go reports for a Parquet file, with the misread column types corrected.
+func correctedSchema(s *arrow.Schema, corrections []typeCorrection) *arrow.Schema {
 	fields := s.Fields()
-	for i, r := range remedies {
+	for i, r := range corrections {
 		if r.cast != nil {
 			fields[i].Type = r.t
 		}
@@ -102,34 +104,35 @@ func remedied(s *arrow.Schema, remedies []remedy) *arrow.Schema {
 	return arrow.NewSchema(fields, nil)
 }
 
-// remedyOf returns a top-level column as arrow-go should read it, and the conversion to its actual type.
-func remedyOf(n pqschema.Node) (pqschema.Node, remedy, error) {
+// correctionOf returns a top-level column as arrow-go should read it, and the conversion to its actual type.
+func correctionOf(n pqschema.Node) (pqschema.Node, typeCorrection, error) {
 	if g, ok := n.(*pqschema.GroupNode); ok && hasOptionalKeys(g) {
 		list, err := pqschema.NewGroupNodeLogical(
 			g.Name(), g.RepetitionType(), pqschema.FieldList{g.Field(0)}, pqschema.NewListLogicalType(), g.FieldID(),
 		)
-		return list, remedy{toMap: true}, err
+		return list, typeCorrection{toMap: true}, err
 	}
+
 	p, ok := n.(*pqschema.PrimitiveNode)
 	if !ok || n.RepetitionType() == parquet.Repetitions.Repeated {
-		return n, remedy{}, nil
+		return n, typeCorrection{}, nil
 	}
 	if clock, ok := p.LogicalType().(pqschema.TimeLogicalType); ok {
-		return n, clockRemedy(clock.TimeUnit()), nil
+		return n, clockCorrection(clock.TimeUnit()), nil
 	}
 	if p.PhysicalType() == parquet.Types.Int96 {
 		bytes, err := pqschema.NewPrimitiveNode(
 			n.Name(), n.RepetitionType(), parquet.Types.FixedLenByteArray, n.FieldID(), int32(parquet.Int96SizeBytes),
 		)
-		return bytes, int96Remedy(arrow.Nanosecond), err
+		return bytes, int96Correction(arrow.Nanosecond), err
 	}
-	if d, ok := p.LogicalType().(pqschema.DecimalLogicalType); ok && p.PhysicalType() == parquet.Types.ByteArray &&
-		d.Precision() <= 38 {
+	d, isDecimal := p.LogicalType().(pqschema.DecimalLogicalType)
+	if isDecimal && p.PhysicalType() == parquet.Types.ByteArray && d.Precision() <= 38 {
 		t := &arrow.Decimal128Type{Precision: d.Precision(), Scale: d.Scale()}
 		bytes, err := pqschema.NewPrimitiveNode(n.Name(), n.RepetitionType(), parquet.Types.ByteArray, n.FieldID(), -1)
-		return bytes, remedy{t: t, cast: bytesDecimal(t)}, err
+		return bytes, typeCorrection{t: t, cast: bytesDecimal(t)}, err
 	}
-	return n, remedy{}, nil
+	return n, typeCorrection{}, nil
 }
 
 // hasOptionalKeys reports whether g is a map with optional keys. Some programs write such maps, although
@@ -142,24 +145,24 @@ func hasOptionalKeys(g *pqschema.GroupNode) bool {
 	return ok && pair.NumFields() == 2 && pair.Field(0).RepetitionType() == parquet.Repetitions.Optional
 }
 
-// remedyNested adds the conversions for nested columns, which depend on the types that arrow-go has chosen.
-func remedyNested(s *arrow.Schema, remedies []remedy) {
+// correctNested adds the conversions for nested columns, which depend on the types that arrow-go has chosen.
+func correctNested(s *arrow.Schema, corrections []typeCorrection) {
 	for i, f := range s.Fields() {
 		switch {
-		case remedies[i].toMap:
+		case corrections[i].toMap:
 			pair := f.Type.(arrow.ListLikeType).Elem().(*arrow.StructType)
 			t := arrow.MapOf(pair.Field(0).Type, pair.Field(1).Type)
-			remedies[i] = remedy{t: t, cast: listToMap(t)}
+			corrections[i] = typeCorrection{t: t, cast: listToMap(t)}
 		case holdsVariant(f.Type):
 			t := withoutVariants(f.Type)
-			remedies[i] = remedy{t: t, cast: newCaster(f.Type, t)}
-		case slices.ContainsFunc(remedies[i].leaves, func(t arrow.DataType) bool { return t != nil }):
-			remedies[i] = leafRemedy(f.Type, remedies[i].leaves)
+			corrections[i] = typeCorrection{t: t, cast: newArrayCaster(f.Type, t)}
+		case slices.ContainsFunc(corrections[i].leaves, func(t arrow.DataType) bool { return t != nil }):
+			corrections[i] = leafCorrection(f.Type, corrections[i].leaves)
 		}
 	}
 }
 
-// annotatedLeaves returns remedy.leaves for a column.
+// annotatedLeaves returns typeCorrection.leaves for a column.
 func annotatedLeaves(n pqschema.Node) (leaves []arrow.DataType) {
 	if g, ok := n.(*pqschema.GroupNode); ok {
 		for i := range g.NumFields() {
@@ -176,22 +179,22 @@ func annotatedLeaves(n pqschema.Node) (leaves []arrow.DataType) {
 	return []arrow.DataType{nil}
 }
 
-// leafRemedy returns the conversion that gives the leaf columns of read their annotated types.
-func leafRemedy(read arrow.DataType, leaves []arrow.DataType) remedy {
+// leafCorrection returns the conversion that gives the leaf columns of read their annotated types.
+func leafCorrection(read arrow.DataType, leaves []arrow.DataType) typeCorrection {
 	t, err := schema.Canonical(read)
 	if err != nil || schema.CountLeaves(t) != len(leaves) {
-		return remedy{}
+		return typeCorrection{}
 	}
 	t = replaceLeaves(t, func(leaf arrow.DataType) arrow.DataType {
 		leaf = cmp.Or(leaves[0], leaf)
 		leaves = leaves[1:]
 		return leaf
 	})
-	return remedy{t: t, cast: func(a arrow.Array) (arrow.Array, error) { return Convert(a, t) }}
+	return typeCorrection{t: t, cast: func(a arrow.Array) (arrow.Array, error) { return Convert(a, t) }}
 }
 
 // listToMap converts lists of pairs to maps.
-func listToMap(t *arrow.MapType) caster {
+func listToMap(t *arrow.MapType) arrayCaster {
 	return func(a arrow.Array) (arrow.Array, error) {
 		pairs := a.(array.ListLike).ListValues().(*array.Struct)
 		if pairs.NullN() > 0 || pairs.Field(0).NullN() > 0 {
@@ -199,9 +202,8 @@ func listToMap(t *arrow.MapType) caster {
 		}
 		entries := relabel(pairs, t.Elem()).Data()
 		d := a.Data()
-		return array.MakeFromData(array.NewData(
-			t, d.Len(), d.Buffers(), []arrow.ArrayData{entries}, d.NullN(), d.Offset(),
-		)), nil
+		data := array.NewData(t, d.Len(), d.Buffers(), []arrow.ArrayData{entries}, d.NullN(), d.Offset())
+		return array.MakeFromData(data), nil
 	}
 }
 
@@ -241,11 +243,11 @@ func textGroup(n *pqschema.GroupNode) (pqschema.Node, error) {
 	return pqschema.NewGroupNodeLogical(n.Name(), n.RepetitionType(), fields, logical, n.FieldID())
 }
 
-// clockRemedy returns a cast that wraps Parquet TIME values into the range of one day, because some programs write
+// clockCorrection returns a cast that wraps Parquet TIME values into the range of one day, because some programs write
 // 20:08:21 UTC as -03:51:39.
-func clockRemedy(unit pqschema.TimeUnitType) remedy {
+func clockCorrection(unit pqschema.TimeUnitType) typeCorrection {
 	if unit == pqschema.TimeUnitMillis {
-		return remedy{t: arrow.FixedWidthTypes.Time32ms, cast: func(a arrow.Array) (arrow.Array, error) {
+		return typeCorrection{t: arrow.FixedWidthTypes.Time32ms, cast: func(a arrow.Array) (arrow.Array, error) {
 			return withinDay(a, a.(*array.Time32).Time32Values(), secondsPerDay*1e3)
 		}}
 	}
@@ -255,7 +257,7 @@ func clockRemedy(unit pqschema.TimeUnitType) remedy {
 		t = arrow.FixedWidthTypes.Time64ns
 		day *= 1000
 	}
-	return remedy{
+	return typeCorrection{
 		t:    t,
 		cast: func(a arrow.Array) (arrow.Array, error) { return withinDay(a, a.(*array.Time64).Time64Values(), day) },
 	}
@@ -277,7 +279,7 @@ func withinDay[T arrow.Time32 | arrow.Time64](a arrow.Array, values []T, day T) 
 
 // bytesDecimal returns a cast from Parquet's variable-length, big-endian decimals to decimal128. An empty value means
 // zero.
-func bytesDecimal(t *arrow.Decimal128Type) caster {
+func bytesDecimal(t *arrow.Decimal128Type) arrayCaster {
 	return func(a arrow.Array) (arrow.Array, error) {
 		return convert(a, t, func(b array.Builder, i int) error {
 			bytes := a.(*array.Binary).Value(i)
@@ -298,11 +300,11 @@ func bytesDecimal(t *arrow.Decimal128Type) caster {
 	}
 }
 
-// int96Remedy returns a cast from Parquet's INT96 (a Julian day and the nanoseconds within it) to UTC timestamps in the
-// given unit.
-func int96Remedy(unit arrow.TimeUnit) remedy {
+// int96Correction returns a cast from Parquet's INT96 (a Julian day and the nanoseconds within it) to UTC timestamps in
+// the given unit.
+func int96Correction(unit arrow.TimeUnit) typeCorrection {
 	t := &arrow.TimestampType{Unit: unit, TimeZone: "UTC"}
-	return remedy{t: t, cast: func(a arrow.Array) (arrow.Array, error) {
+	return typeCorrection{t: t, cast: func(a arrow.Array) (arrow.Array, error) {
 		return convert(a, t, func(b array.Builder, i int) error {
 			at := parquet.Int96(a.(*array.FixedSizeBinary).Value(i))
 			v, ok := int96In(at, unit)
@@ -328,31 +330,36 @@ func int96In(at parquet.Int96, unit arrow.TimeUnit) (int64, bool) {
 	start, ok := inUnit(days*secondsPerDay, second, size)
 	rest, exact := inUnit(nanos, 1, size)
 	sum := start + rest
-	return sum, ok && exact && 0 <= nanos && nanos < secondsPerDay*second && sum >= start
+	isWithinDay := 0 <= nanos && nanos < secondsPerDay*second
+	return sum, ok && exact && isWithinDay && sum >= start
 }
 
 const secondsPerDay = 24 * 60 * 60
 
 // chooseUnits sets each INT96 column's timestamp unit: the target column's unit, or else nanoseconds, or microseconds
 // if the first values do not fit, because nanoseconds end in 2262.
-func (s *Source) chooseUnits(fr *pqarrow.FileReader, remedies []remedy, rows int64, opts Options) {
+func (s *Source) chooseUnits(fr *pqarrow.FileReader, corrections []typeCorrection, rows int64, opts Options) {
 	root := fr.ParquetReader().MetaData().Schema.Root()
-	for i, r := range remedies {
+	for i, r := range corrections {
 		if t, ok := r.t.(*arrow.TimestampType); !ok || t.Unit != arrow.Nanosecond {
 			continue
 		}
 		if want, ok := opts.wanted(root.Field(i).Name()).(*arrow.TimestampType); ok {
-			remedies[i] = int96Remedy(want.Unit)
+			corrections[i] = int96Correction(want.Unit)
 			continue
 		}
+
 		c, err := fr.GetColumn(s.ctx, i)
 		if err != nil {
 			continue // the error recurs during reading
 		}
+		failsCast := func(a arrow.Array) bool {
+			_, err := r.cast(a)
+			return err != nil
+		}
 		chunks, err := c.NextBatch(rows)
-		if err == nil &&
-			slices.ContainsFunc(chunks.Chunks(), func(a arrow.Array) bool { _, err := r.cast(a); return err != nil }) {
-			remedies[i] = int96Remedy(arrow.Microsecond)
+		if err == nil && slices.ContainsFunc(chunks.Chunks(), failsCast) {
+			corrections[i] = int96Correction(arrow.Microsecond)
 		}
 		c.Release()
 	}

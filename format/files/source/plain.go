@@ -14,7 +14,7 @@ import (
 
 // plainColumn is the CSV fast path for one column. It parses and appends fields in bulk, starting at row, until a field
 // is null or in an unusual notation, and returns the number appended. The general parser would produce the same values.
-type plainColumn func(s *stretch, column, row int) int
+type plainColumn func(s *plainRows, column, row int) int
 
 // newPlainColumn returns the fast bulk CSV parser for a column's type, or nil if the type has none.
 func newPlainColumn(b array.Builder) plainColumn {
@@ -30,7 +30,7 @@ func newPlainColumn(b array.Builder) plainColumn {
 	case *array.Int64Builder:
 		return plainValues(b, plainInt[int64])
 	case *array.Float64Builder:
-		return plainValues(b, func(s *stretch, at span) (float64, bool) {
+		return plainValues(b, func(s *plainRows, at fieldSpan) (float64, bool) {
 			return parseFloat(s.data[at.from:at.to], 64)
 		})
 	case *array.Decimal128Builder:
@@ -43,12 +43,15 @@ func newPlainColumn(b array.Builder) plainColumn {
 	return nil
 }
 
+// bulkBuilder is an Arrow builder for values of type T.
+type bulkBuilder[T any] interface {
+	AppendValues(values []T, valid []bool)
+}
+
 // plainValues wraps a field parser as the CSV fast path for one column.
-func plainValues[T any](b interface {
-	AppendValues([]T, []bool)
-}, parse func(s *stretch, at span) (T, bool)) plainColumn {
+func plainValues[T any](b bulkBuilder[T], parse func(s *plainRows, at fieldSpan) (T, bool)) plainColumn {
 	var values []T
-	return func(s *stretch, column, row int) int {
+	return func(s *plainRows, column, row int) int {
 		values = slices.Grow(values[:0], s.rows()-row)
 		for at := row*s.fields + column; at < len(s.spans); at += s.fields {
 			v, ok := parse(s, s.spans[at])
@@ -64,7 +67,7 @@ func plainValues[T any](b interface {
 
 // plainTexts is the CSV fast path for non-empty strings. An empty string may mean null.
 func plainTexts(b *array.StringBuilder) plainColumn {
-	return func(s *stretch, column, row int) int {
+	return func(s *plainRows, column, row int) int {
 		if !s.texts {
 			return 0
 		}
@@ -106,14 +109,14 @@ func eightDigits(w uint64) (uint64, bool) {
 	return ((w&mask)*(100+1000000<<32) + (w>>16&mask)*(1+10000<<32)) >> 32, ok
 }
 
-// padded reports whether a number has a leading zero, as in 01234.
-func padded(s *stretch, at span) bool {
+// hasLeadingZero reports whether a number has a leading zero, as in 01234.
+func hasLeadingZero(s *plainRows, at fieldSpan) bool {
 	return at.to-at.from > 1 && s.data[at.from] == '0' && s.data[at.from+1] != '.'
 }
 
 // plainUint parses a CSV field of 1 to 16 digits, without leading zeros, as an unsigned integer.
-func plainUint(s *stretch, at span) (uint64, bool) {
-	if padded(s, at) {
+func plainUint(s *plainRows, at fieldSpan) (uint64, bool) {
+	if hasLeadingZero(s, at) {
 		return 0, false
 	}
 	n := int(at.to - at.from)
@@ -132,7 +135,7 @@ func plainUint(s *stretch, at span) (uint64, bool) {
 }
 
 // cutSign removes a minus sign.
-func cutSign(s *stretch, at span) (span, bool) {
+func cutSign(s *plainRows, at fieldSpan) (fieldSpan, bool) {
 	negative := at.from < at.to && s.data[at.from] == '-'
 	if negative {
 		at.from++
@@ -140,7 +143,7 @@ func cutSign(s *stretch, at span) (span, bool) {
 	return at, negative
 }
 
-func plainInt[T int8 | int16 | int32 | int64](s *stretch, at span) (T, bool) {
+func plainInt[T int8 | int16 | int32 | int64](s *plainRows, at fieldSpan) (T, bool) {
 	at, negative := cutSign(s, at)
 	u, ok := plainUint(s, at)
 	v := int64(u)
@@ -168,7 +171,7 @@ func plainDecimals(b *array.Decimal128Builder, t *arrow.Decimal128Type) plainCol
 	}
 	scale := int(t.Scale)
 	most := powers[min(t.Precision, 18)]
-	return plainValues(b, func(s *stretch, at span) (decimal128.Num, bool) {
+	return plainValues(b, func(s *plainRows, at fieldSpan) (decimal128.Num, bool) {
 		at, negative := cutSign(s, at)
 		v, behind, ok := plainFixed(s, at)
 		if !ok || behind > scale || scale-behind > 18 {
@@ -186,8 +189,8 @@ func plainDecimals(b *array.Decimal128Builder, t *arrow.Decimal128Type) plainCol
 }
 
 // plainFixed parses a CSV field such as 12.50 into its unscaled integer and the number of digits after the point.
-func plainFixed(s *stretch, at span) (v uint64, behind int, ok bool) {
-	if padded(s, at) {
+func plainFixed(s *plainRows, at fieldSpan) (v uint64, behind int, ok bool) {
+	if hasLeadingZero(s, at) {
 		return 0, 0, false
 	}
 	n := int(at.to - at.from)
@@ -207,7 +210,7 @@ func plainFixed(s *stretch, at span) (v uint64, behind int, ok bool) {
 
 // longFixed parses a number such as 12.50 byte by byte. It is plainFixed's fallback for long numbers and for the end of
 // the buffer.
-func longFixed(s *stretch, at span) (v uint64, behind int, ok bool) {
+func longFixed(s *plainRows, at fieldSpan) (v uint64, behind int, ok bool) {
 	text := s.data[at.from:at.to]
 	if len(text) == 0 || len(text) > 17 {
 		return 0, 0, false
@@ -244,7 +247,7 @@ var monthStarts = func() (days [(lastYear-firstYear+1)*12 + 1]int32) {
 }()
 
 // plainDate parses YYYY-MM-DD for the years firstYear to lastYear.
-func plainDate(s *stretch, at span) (arrow.Date32, bool) {
+func plainDate(s *plainRows, at fieldSpan) (arrow.Date32, bool) {
 	if at.to-at.from != 10 {
 		return 0, false
 	}
@@ -283,7 +286,7 @@ func plainStamps(b *array.TimestampBuilder, t *arrow.TimestampType) plainColumn 
 	if perSecond > most {
 		return nil
 	}
-	return plainValues(b, func(s *stretch, at span) (arrow.Timestamp, bool) {
+	return plainValues(b, func(s *plainRows, at fieldSpan) (arrow.Timestamp, bool) {
 		if at.to-at.from != 19 {
 			return 0, false
 		}

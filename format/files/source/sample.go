@@ -10,7 +10,7 @@ import (
 // sample reads the start of a text file, without its byte order mark. whole reports whether that is the entire file.
 // covered returns the length of the complete rows in a text. While they are less than half of the sample, the sample
 // grows to include the long row.
-func (in *input) sample(covered func(text []byte) int) (sample []byte, whole bool, err error) {
+func (in *inputStream) sample(covered func(text []byte) int) (sample []byte, whole bool, err error) {
 	if head, _ := in.head.Peek(3); bytes.Equal(head, utf8BOM) {
 		in.head.Discard(3)
 	}
@@ -41,7 +41,7 @@ func coveredByLines(text []byte) int {
 // coveredByValues returns the length of the complete JSON values in a text, or of the complete elements of its leading
 // array. It stops counting at half of the usual sample size.
 func coveredByValues(text []byte) int {
-	scan := &jsonScanner{w: &window{buf: text, end: len(text)}, v: value{skims: true}}
+	scan := &jsonScanner{w: &readWindow{buf: text, end: len(text)}, v: jsonValue{skims: true}}
 	for scan.w.pos < sampleBytes/2 {
 		err := scan.next()
 		if errors.Is(err, io.ErrUnexpectedEOF) {

@@ -1,10 +1,3 @@
-// Package source reads CSV, NDJSON, JSON, Parquet, Avro and Arrow files into Arrow batches of canonical types. It
-// explains what it has inferred, reports bad rows with their line, and needs little memory for files of any size.
-//
-// The sample is the first bytes of a text file, from which the dialect and the types are inferred. A finding is one
-// inferred fact. A reject is a row that could not be read.
-//
-// The package does not connect to a cluster; see client.Load.
 package source
 
 import (
@@ -144,19 +137,19 @@ type Source struct {
 	name     string
 	schema   *schema.Schema
 	findings []Finding
-	rows     reader
-	in       *input
-	rejects  *rejects
-	spelled  []*spelling // by column, in no order
+	rows     formatReader
+	in       *inputStream
+	rejects  *rejectTracker
+	spelled  []*integerSpelling // by column, in no order
 	sampled  map[string]arrow.DataType
 	rowsRead atomic.Int64
 	comments atomic.Int64
 	noRows   bool
 }
 
-// reader decodes one file format. next returns a batch in the output schema, which the caller owns, or io.EOF. It is
-// not called again after an error.
-type reader interface {
+// formatReader decodes one file format. next returns a batch in the output schema, which the caller owns, or io.EOF. It
+// is not called again after an error.
+type formatReader interface {
 	next() (arrow.RecordBatch, error)
 	close() error
 }
@@ -189,20 +182,20 @@ func OpenReader(ctx context.Context, r io.Reader, name string, opts Options) (*S
 	if opts.Name == "" {
 		opts.Name = name
 	}
-	return open(ctx, newInput(r, opts.Name), name, opts)
+	return open(ctx, newInputStream(r, opts.Name), name, opts)
 }
 
-func open(ctx context.Context, in *input, path string, opts Options) (*Source, error) {
+func open(ctx context.Context, in *inputStream, path string, opts Options) (*Source, error) {
 	s := &Source{ctx: ctx, name: opts.Name, in: in}
 	in.memory = opts.Memory
 	if opts.Hash {
 		in.raw.sum = xxh3.New()
 	}
-	s.rejects = &rejects{name: opts.Name, max: opts.MaxRejects, on: opts.OnReject, check: opts.Check}
+	s.rejects = &rejectTracker{name: opts.Name, max: opts.MaxRejects, on: opts.OnReject, check: opts.Check}
 	if opts.BatchRows <= 0 {
 		opts.BatchRows = batchRows
 	}
-	err := guard(opts.Name, func() error { return s.start(path, opts) })
+	err := guardDecoder(opts.Name, func() error { return s.start(path, opts) })
 	if err != nil {
 		in.close()
 		return nil, err
@@ -218,6 +211,7 @@ func (s *Source) start(path string, opts Options) error {
 	if opts.Table != nil {
 		return s.startTable(opts)
 	}
+
 	format, err := s.in.detect(path, opts.Format, opts.Encoding)
 	if err != nil {
 		return err
@@ -226,6 +220,7 @@ func (s *Source) start(path string, opts Options) error {
 	if s.in.encoding != "" {
 		s.found("", "encoding "+s.in.encoding, s.in.whyEncoding)
 	}
+
 	switch format {
 	case "csv", "tsv":
 		return s.startCSV(format, opts)
@@ -275,8 +270,8 @@ func (s *Source) Noncanonical() []string {
 	return names
 }
 
-func (s *Source) spellingOf(column string) *spelling {
-	sp := &spelling{column: column}
+func (s *Source) spellingOf(column string) *integerSpelling {
+	sp := &integerSpelling{column: column}
 	s.spelled = append(s.spelled, sp)
 	return sp
 }
@@ -312,14 +307,18 @@ func (s *Source) next() (batch arrow.RecordBatch, err error) {
 	if err := s.ctx.Err(); err != nil {
 		return nil, err
 	}
-	err = guard(s.name, func() (err error) {
-		for err == nil && (batch == nil || batch.NumRows() == 0) {
+	err = guardDecoder(s.name, func() (err error) {
+		for batch == nil || batch.NumRows() == 0 {
 			batch, err = s.rows.next()
-			if err == nil {
-				batch, err = s.rejects.filter(batch)
+			if err != nil {
+				return err
+			}
+			batch, err = s.rejects.filter(batch)
+			if err != nil {
+				return err
 			}
 		}
-		return err
+		return nil
 	})
 	return batch, err
 }
@@ -330,9 +329,9 @@ func isBug(p any) bool {
 	return strings.HasPrefix(text, "BUG:")
 }
 
-// guard runs a decoder, and returns an error with the name of the file if the decoder fails or panics because
+// guardDecoder runs a decoder, and returns an error with the name of the file if the decoder fails or panics because
 // the file is damaged. Panics that begin with BUG are passed on.
-func guard(name string, f func() error) (err error) {
+func guardDecoder(name string, f func() error) (err error) {
 	defer func() {
 		p := recover()
 		if p == nil {
@@ -346,6 +345,7 @@ func guard(name string, f func() error) (err error) {
 			err = fault.Errorf(fault.BadInput, "%s: %w", name, cause)
 		}
 	}()
+
 	err = f()
 	var known *fault.Error
 	if err == nil || err == io.EOF || errors.As(err, &known) {
@@ -396,20 +396,20 @@ func (s *Source) Comments() int64 { return s.comments.Load() }
 func (s *Source) Close() error {
 	var err error
 	if s.rows != nil {
-		err = guard(s.name, s.rows.close)
-		s.rows = ended{}
+		err = guardDecoder(s.name, s.rows.close)
+		s.rows = emptyReader{}
 	}
 	return errors.Join(err, s.in.close())
 }
 
-// ended is a reader without rows, for an empty or closed file.
-type ended struct{}
+// emptyReader is a reader without rows, for an empty or closed file.
+type emptyReader struct{}
 
-func (ended) next() (arrow.RecordBatch, error) { return nil, io.EOF }
-func (ended) close() error                     { return nil }
+func (emptyReader) next() (arrow.RecordBatch, error) { return nil, io.EOF }
+func (emptyReader) close() error                     { return nil }
 
-// rejects counts rejected rows, and fails if there are too many.
-type rejects struct {
+// rejectTracker counts rejected rows, and fails if there are too many.
+type rejectTracker struct {
 	name string
 	max  int64
 	on   func(Reject)
@@ -420,7 +420,7 @@ type rejects struct {
 	checked  int64    // rows in earlier batches
 }
 
-func (r *rejects) add(x Reject) error {
+func (r *rejectTracker) add(x Reject) error {
 	if len(x.Text) > maxTextBytes {
 		x.Text = x.Text[:maxTextBytes]
 	}

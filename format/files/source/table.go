@@ -20,7 +20,7 @@ type Table struct {
 type tableReader struct {
 	pull    func() (arrow.RecordBatch, error, bool)
 	stop    func()
-	conform *conformer
+	conform *batchConformer
 	done    int64
 }
 

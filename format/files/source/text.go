@@ -15,9 +15,9 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// appender parses a text cell and appends the value to an Arrow builder. It always appends exactly one value, which is
-// null after an error. The error does not name the line or column.
-type appender func(text []byte) error
+// cellAppender parses a text cell and appends the value to an Arrow builder. It always appends exactly one value, which
+// is null after an error. The error does not name the line or column.
+type cellAppender func(text []byte) error
 
 // TextAppender returns a function that parses a database's text like a cell of a CSV file, and appends the value to b.
 // Text that the builder's type cannot represent exactly is an error. Unlike in a file, a date or a timestamp may be
@@ -33,7 +33,7 @@ func TextAppender(b array.Builder) func(text []byte) error {
 	return parse
 }
 
-func withInfinity[T arrow.Date32 | arrow.Timestamp](add func(T), infinity T, parse appender) appender {
+func withInfinity[T arrow.Date32 | arrow.Timestamp](add func(T), infinity T, parse cellAppender) cellAppender {
 	return func(text []byte) error {
 		switch string(text) {
 		case "infinity":
@@ -49,7 +49,7 @@ func withInfinity[T arrow.Date32 | arrow.Timestamp](add func(T), infinity T, par
 
 // newTextAppender returns a function that parses text as the builder's type and appends the value. Nested types are
 // parsed as JSON. Non-canonical integers, such as 17850.0, are recorded in s.
-func newTextAppender(b array.Builder, s *spelling) appender {
+func newTextAppender(b array.Builder, s *integerSpelling) cellAppender {
 	if add := integerAppender(b); add != nil {
 		return s.noting(add)
 	}
@@ -62,7 +62,10 @@ func newTextAppender(b array.Builder, s *spelling) appender {
 	case *array.Float16Builder:
 		return scalar(b, t, parseFloat16)
 	case *array.Float32Builder:
-		return scalar(b, t, func(text []byte) (float32, bool) { v, ok := parseFloat(text, 32); return float32(v), ok })
+		return scalar(b, t, func(text []byte) (float32, bool) {
+			v, ok := parseFloat(text, 32)
+			return float32(v), ok
+		})
 	case *array.Float64Builder:
 		return scalar(b, t, func(text []byte) (float64, bool) { return parseFloat(text, 64) })
 	case *array.Decimal128Builder:
@@ -96,7 +99,7 @@ func newTextAppender(b array.Builder, s *spelling) appender {
 }
 
 // integerAppender returns the text parser for an integer column, or nil for other types.
-func integerAppender(b array.Builder) appender {
+func integerAppender(b array.Builder) cellAppender {
 	t := b.Type()
 	switch b := b.(type) {
 	case *array.Int8Builder:
@@ -119,11 +122,14 @@ func integerAppender(b array.Builder) appender {
 	return nil
 }
 
-// scalar returns a function that parses a text cell and appends the value to b, or a null if parsing fails.
-func scalar[T any](b interface {
+// scalarBuilder is an Arrow builder for values of type T.
+type scalarBuilder[T any] interface {
 	Append(T)
 	AppendNull()
-}, t arrow.DataType, parse func([]byte) (T, bool)) appender {
+}
+
+// scalar returns a function that parses a text cell and appends the value to b, or a null if parsing fails.
+func scalar[T any](b scalarBuilder[T], t arrow.DataType, parse func([]byte) (T, bool)) cellAppender {
 	return func(text []byte) error {
 		v, ok := parse(text)
 		if !ok {
@@ -150,7 +156,7 @@ func quoted(text []byte) string {
 
 const notUTF8 = "is not valid UTF-8"
 
-func stringAppender(b *array.StringBuilder) appender {
+func stringAppender(b *array.StringBuilder) cellAppender {
 	return func(text []byte) error {
 		if !utf8.Valid(text) {
 			b.AppendNull()
@@ -181,7 +187,7 @@ func unsigned[T uint8 | uint16 | uint32](text []byte) (T, bool) {
 func parseFloat16(text []byte) (float16.Num, bool) {
 	v, ok := parseFloat(text, 64)
 	n, fits := schema.ToHalf(v)
-	return n, ok && fits && spells(schema.HalfFloat(n), text, 32)
+	return n, ok && fits && roundTrips(schema.HalfFloat(n), text, 32)
 }
 
 // parseHex parses the hexadecimal digits of a binary value, optionally after \x or 0x, as databases write
@@ -203,7 +209,7 @@ func fixedHex(width int) func([]byte) ([]byte, bool) {
 }
 
 // documentAppender appends valid JSON documents unchanged.
-func documentAppender(b *array.StringBuilder) appender {
+func documentAppender(b *array.StringBuilder) cellAppender {
 	return func(text []byte) error {
 		if err := schema.CheckJSON(text); err != nil {
 			b.AppendNull()
@@ -215,7 +221,7 @@ func documentAppender(b *array.StringBuilder) appender {
 }
 
 // uuidAppender parses UUIDs.
-func uuidAppender(b *array.ExtensionBuilder) appender {
+func uuidAppender(b *array.ExtensionBuilder) cellAppender {
 	storage := b.StorageBuilder().(*array.FixedSizeBinaryBuilder)
 	return scalar(storage, b.Type(), func(text []byte) ([]byte, bool) {
 		id, ok := schema.ParseUUID(text)
@@ -226,7 +232,11 @@ func uuidAppender(b *array.ExtensionBuilder) appender {
 // parseDate parses a date. It accepts a timestamp at midnight.
 func parseDate(text []byte) (arrow.Date32, bool) {
 	s, err := schema.ParseTimestamp(text, schema.FileSyntax)
-	return arrow.Date32(s.Days), err == nil && s.Clock == schema.Clock{} && !s.Zoned && int64(int32(s.Days)) == s.Days
+	if err != nil {
+		return 0, false
+	}
+	isMidnight := s.Clock == schema.Clock{} && !s.Zoned
+	return arrow.Date32(s.Days), isMidnight && int64(int32(s.Days)) == s.Days
 }
 
 func clockParser[T arrow.Time32 | arrow.Time64](unit arrow.TimeUnit) func([]byte) (T, bool) {
@@ -255,7 +265,7 @@ func durationParser(unit arrow.TimeUnit) func([]byte) (arrow.Duration, bool) {
 
 // stampAppender parses timestamps. For a column with a zone, the text needs an offset, unless the zone is
 // UTC. For a column without one, an offset is an error, because the meaning of a time is never guessed.
-func stampAppender(b *array.TimestampBuilder, t *arrow.TimestampType) appender {
+func stampAppender(b *array.TimestampBuilder, t *arrow.TimestampType) cellAppender {
 	utc := readsUTC(t)
 	return func(text []byte) error {
 		s, err := schema.ParseTimestamp(text, schema.FileSyntax)
@@ -286,5 +296,5 @@ func readsUTC(t *arrow.TimestampType) bool {
 	return false
 }
 
-// view returns the bytes of s without a copy. They must not be changed.
-func view(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
+// bytesView returns the bytes of s without a copy. They must not be changed.
+func bytesView(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }

@@ -8,9 +8,9 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// window is a buffer over a stream: buf[pos:end] was read but not used yet. It grows up to max if a row does
+// readWindow is a buffer over a stream: buf[pos:end] was read but not used yet. It grows up to max if a row does
 // not fit.
-type window struct {
+type readWindow struct {
 	r        io.Reader
 	buf      []byte
 	pos, end int
@@ -20,25 +20,25 @@ type window struct {
 
 const windowBytes = 1 << 20
 
-func newWindow(r io.Reader, max int) *window {
-	return &window{r: r, buf: make([]byte, windowBytes), max: max}
+func newReadWindow(r io.Reader, max int) *readWindow {
+	return &readWindow{r: r, buf: make([]byte, windowBytes), max: max}
 }
 
 // windowAfter returns the window over a sample and the rest of the input. whole means that there is no rest, so a small
 // file needs little memory.
-func (in *input) windowAfter(sample []byte, whole bool) *window {
+func (in *inputStream) windowAfter(sample []byte, whole bool) *readWindow {
 	r := io.MultiReader(bytes.NewReader(sample), in.head)
 	if whole && len(sample) < windowBytes {
-		return &window{r: r, buf: make([]byte, len(sample)+1), max: in.memory.rowBytes()}
+		return &readWindow{r: r, buf: make([]byte, len(sample)+1), max: in.memory.rowBytes()}
 	}
-	return newWindow(r, in.memory.rowBytes())
+	return newReadWindow(r, in.memory.rowBytes())
 }
 
 // rest returns the buffered bytes that are not consumed yet. They are valid until the next refill.
-func (w *window) rest() []byte { return w.buf[w.pos:w.end] }
+func (w *readWindow) rest() []byte { return w.buf[w.pos:w.end] }
 
 // more refills the buffer, keeping the unconsumed bytes. At the end of the stream it sets eof.
-func (w *window) more() error {
+func (w *readWindow) more() error {
 	if w.r == nil { // a sample has no further data and must not be moved
 		return io.ErrUnexpectedEOF
 	}
@@ -66,7 +66,7 @@ func (e errTooLong) Error() string { return fmt.Sprintf("longer than %d MiB", e.
 func (errTooLong) Unwrap() error { return wire.ErrBudget }
 
 // fill reads until the buffer is full, because a row that grows is parsed again after each read.
-func (w *window) fill() error {
+func (w *readWindow) fill() error {
 	for w.end < len(w.buf) && !w.eof {
 		n, err := w.r.Read(w.buf[w.end:])
 		w.end += n

@@ -45,7 +45,7 @@ var aliases = map[string]string{
 
 // Find returns the canonical name of an encoding, or false.
 func Find(name string) (string, bool) {
-	plain := squeeze(name)
+	plain := normalizeName(name)
 	if alias, ok := aliases[plain]; ok {
 		plain = alias
 	}
@@ -58,8 +58,8 @@ func Find(name string) (string, bool) {
 	return "", false
 }
 
-// squeeze drops case and punctuation: ISO 8859-1 and iso_8859-1 are the same name.
-func squeeze(name string) string {
+// normalizeName drops case and punctuation: ISO 8859-1 and iso_8859-1 are the same name.
+func normalizeName(name string) string {
 	return strings.NewReplacer("-", "", "_", "", " ", "", ".", "").Replace(strings.ToLower(name))
 }
 
@@ -74,7 +74,7 @@ func codePage(plain string) *charmap.Charmap {
 		if !ok {
 			continue
 		}
-		name := squeeze(page.String())
+		name := normalizeName(page.String())
 		if name == plain || (isPage && (name == "windows"+number || name == "ibmcodepage"+number)) {
 			return page
 		}
@@ -90,6 +90,7 @@ func Sniff(head []byte) (name, why string) {
 	case bytes.HasPrefix(head, []byte{0xfe, 0xff}):
 		return utf16BE, "it begins with a byte order mark"
 	}
+
 	var zeros [2]int
 	for i, b := range head {
 		if b == 0 {
@@ -113,20 +114,20 @@ func NewReader(r io.Reader, name string) (io.Reader, error) {
 	case UTF8:
 		return r, nil
 	case utf16LE:
-		return newReader(r, decodeUTF16(0)), nil
+		return newTranscodingReader(r, decodeUTF16(0)), nil
 	case utf16BE:
-		return newReader(r, decodeUTF16(1)), nil
+		return newTranscodingReader(r, decodeUTF16(1)), nil
 	}
-	page := codePage(squeeze(name))
+	page := codePage(normalizeName(name))
 	if page == nil {
 		return nil, fmt.Errorf("%q is not a known encoding", name)
 	}
-	return newReader(r, decodePage(page)), nil
+	return newTranscodingReader(r, decodePage(page)), nil
 }
 
 // decodePage returns the decoder for a code page. An undefined byte is passed through, which makes the output invalid
 // UTF-8.
-func decodePage(page *charmap.Charmap) decoder {
+func decodePage(page *charmap.Charmap) decodeFunc {
 	var table [256][]byte
 	for b := range table {
 		table[b] = []byte{byte(b)}

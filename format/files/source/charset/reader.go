@@ -6,27 +6,27 @@ import (
 	"unicode/utf8"
 )
 
-// A decoder appends src to dst as UTF-8, and returns the number of source bytes consumed. At the end of the stream, it
-// consumes all of src.
-type decoder func(dst, src []byte, atEnd bool) (out []byte, used int)
+// A decodeFunc appends src to dst as UTF-8, and returns the number of source bytes consumed. At the end of the stream,
+// it consumes all of src.
+type decodeFunc func(dst, src []byte, atEnd bool) (out []byte, used int)
 
 const chunkBytes = 32 << 10
 
-// reader transcodes a stream to UTF-8, one chunk at a time.
-type reader struct {
+// transcodingReader transcodes a stream to UTF-8, one chunk at a time.
+type transcodingReader struct {
 	r       io.Reader
-	decode  decoder
+	decode  decodeFunc
 	in, out []byte
-	taken   int // of out
+	taken   int // bytes of out that were read
 	pending int // undecoded bytes of an incomplete character at the start of in
 	err     error
 }
 
-func newReader(r io.Reader, d decoder) io.Reader {
-	return &reader{r: r, decode: d, in: make([]byte, chunkBytes)}
+func newTranscodingReader(r io.Reader, d decodeFunc) io.Reader {
+	return &transcodingReader{r: r, decode: d, in: make([]byte, chunkBytes)}
 }
 
-func (r *reader) Read(p []byte) (int, error) {
+func (r *transcodingReader) Read(p []byte) (int, error) {
 	for r.taken == len(r.out) {
 		if r.err != nil {
 			return 0, r.err
@@ -38,7 +38,7 @@ func (r *reader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-func (r *reader) fill() {
+func (r *transcodingReader) fill() {
 	n, err := r.r.Read(r.in[r.pending:])
 	r.err = err
 	n += r.pending
@@ -51,7 +51,7 @@ func (r *reader) fill() {
 
 // decodeUTF16 returns the decoder for units whose high byte comes first (bigEndian 1) or last (0). The byte order mark
 // is decoded like any other character.
-func decodeUTF16(bigEndian int) decoder {
+func decodeUTF16(bigEndian int) decodeFunc {
 	unit := func(b []byte) rune { return rune(b[bigEndian]) | rune(b[1-bigEndian])<<8 }
 	return func(dst, src []byte, atEnd bool) ([]byte, int) {
 		at := 0

@@ -1,7 +1,3 @@
-// Package dialect detects the dialect of a CSV file, and splits it into rows.
-//
-// A cut is the file's sample as split by one candidate dialect. A look is the rough class of a field, such as number or
-// word, before types are inferred. A preamble is the lines above the header or the first row.
 package dialect
 
 import (
@@ -101,7 +97,7 @@ var delimiters = []byte{',', ';', '\t', '|'}
 // characters validates the delimiter, quote, escape and comment characters in the options, and returns them as a
 // Dialect. Characters still to be detected are 0.
 func (o Options) characters() (d Dialect, err error) {
-	for _, c := range []struct {
+	settings := []struct {
 		name  string
 		asked rune
 		to    *byte
@@ -110,7 +106,8 @@ func (o Options) characters() (d Dialect, err error) {
 		{"quote", o.Quote, &d.Quote},
 		{"escape", o.Escape, &d.Escape},
 		{"comment", o.Comment, &d.Comment},
-	} {
+	}
+	for _, c := range settings {
 		switch r := c.asked; {
 		case r == 0 || (r == None && c.to != &d.Delimiter):
 		case r < 0 || r > 126 || r == '\n' || r == '\r':
@@ -120,6 +117,7 @@ func (o Options) characters() (d Dialect, err error) {
 			*c.to = byte(r)
 		}
 	}
+
 	if d.Delimiter != 0 && d.Delimiter == d.Quote {
 		return d, fault.Errorf(fault.InvalidArgument, "delimiter and quote are both %q", d.Quote)
 	}

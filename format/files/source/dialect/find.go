@@ -11,7 +11,7 @@ import (
 // lines.
 type Table struct {
 	Dialect
-	Start       int  // of the header or the first row in the sample; its length if there is no row
+	Start       int  // offset of the header or the first row in the sample; its length if there is no row
 	First       *Row // nil: there is no row
 	OldLineEnds bool // carriage returns end lines; use NewLineEnds
 	Findings    []Finding
@@ -40,6 +40,7 @@ func Find(sample []byte, whole bool, o Options) (*Table, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	skipped := 0
 	if o.Skip != nil {
 		skipped, err = skipLines(sample, *o.Skip)
@@ -50,7 +51,7 @@ func Find(sample []byte, whole bool, o Options) (*Table, error) {
 		return t, err
 	}
 
-	n := newSniffer(o, asked, sample[skipped:], whole)
+	n := newDialectSniffer(o, asked, sample[skipped:], whole)
 	best := n.best()
 	if other, c := n.withCR(best); c != nil {
 		t.OldLineEnds = true
@@ -64,6 +65,7 @@ func Find(sample []byte, whole bool, o Options) (*Table, error) {
 		n.takeEscape(best, text, whole)
 	}
 	best.LoneEscapes = hasLoneEscapes(text, whole, best.Dialect)
+
 	v := n.finish(best)
 	t.Dialect = best.Dialect
 	t.Findings = append(t.Findings, n.explain(best, v)...)
@@ -79,16 +81,16 @@ func Find(sample []byte, whole bool, o Options) (*Table, error) {
 func excelDelimiter(sample []byte) rune {
 	line, _, _ := bytes.Cut(sample, []byte{'\n'})
 	line = bytes.TrimSuffix(line, []byte{'\r'})
-	if len(line) != len("sep=;") || !bytes.EqualFold(line[:4], []byte("sep=")) ||
-		!bytes.Contains(delimiters, line[4:]) {
+	isSetting := len(line) == len("sep=;") && bytes.EqualFold(line[:4], []byte("sep="))
+	if !isSetting || !bytes.Contains(delimiters, line[4:]) {
 		return 0
 	}
 	return rune(line[4])
 }
 
-// newSniffer returns a dialect detector for the start of the sample, extended if the first line is long.
-func newSniffer(o Options, asked Dialect, sample []byte, whole bool) *sniffer {
-	n := &sniffer{opts: o, asked: asked, text: sample, whole: whole}
+// newDialectSniffer returns a dialect detector for the start of the sample, extended if the first line is long.
+func newDialectSniffer(o Options, asked Dialect, sample []byte, whole bool) *dialectSniffer {
+	n := &dialectSniffer{opts: o, asked: asked, text: sample, whole: whole}
 	if len(sample) > sniffBytes && bytes.IndexByte(sample[:sniffBytes], '\n') >= 0 {
 		n.text = sample[:sniffBytes]
 		n.whole = false
@@ -99,7 +101,7 @@ func newSniffer(o Options, asked Dialect, sample []byte, whole bool) *sniffer {
 // takeEscape makes the backslash the CSV escape character if it precedes a quote anywhere in the sample and more rows
 // parse with it. If other files of the same export use it (Options.Parts), it is enough that as many rows parse;
 // otherwise C:\\dir would keep both backslashes in some files.
-func (n *sniffer) takeEscape(c *cut, sample []byte, whole bool) {
+func (n *dialectSniffer) takeEscape(c *dialectCandidate, sample []byte, whole bool) {
 	shown := bytes.Contains(sample, []byte{'\\', c.Quote})
 	part := n.opts.Parts && bytes.IndexByte(sample, '\\') >= 0
 	if c.Escape != 0 || c.Quote == 0 || n.opts.Escape != 0 || (!shown && !part) {
@@ -108,7 +110,7 @@ func (n *sniffer) takeEscape(c *cut, sample []byte, whole bool) {
 	escaped := c.Dialect
 	escaped.Escape = '\\'
 	more := oddRows(sample, whole, escaped) - oddRows(sample, whole, c.Dialect)
-	if (shown && more < 0) || (part && more <= 0 && n.cut(escaped).fit >= c.fit) {
+	if (shown && more < 0) || (part && more <= 0 && n.tryDialect(escaped).fit >= c.fit) {
 		c.Escape = '\\'
 	}
 }
@@ -144,7 +146,7 @@ func hasLoneEscapes(sample []byte, whole bool, d Dialect) bool {
 
 // withCR repeats dialect detection with carriage returns as line ends. If more rows parse than in best, it returns the
 // new detector and its result; otherwise nil.
-func (n *sniffer) withCR(best *cut) (other *sniffer, table *cut) {
+func (n *dialectSniffer) withCR(best *dialectCandidate) (other *dialectSniffer, table *dialectCandidate) {
 	if bytes.Count(n.text, []byte{'\r'}) == bytes.Count(n.text, []byte("\r\n")) {
 		return nil, nil
 	}
@@ -154,8 +156,11 @@ func (n *sniffer) withCR(best *cut) (other *sniffer, table *cut) {
 		if err != nil {
 			panic("BUG: reading from memory failed: " + err.Error())
 		}
-		s := &sniffer{opts: n.opts, asked: n.asked, text: text, whole: n.whole}
-		if c := s.best(); c.Quote == d.Quote && c.Escape == d.Escape && (anyway || (c.width > 1 && c.fit > best.fit)) {
+		s := &dialectSniffer{opts: n.opts, asked: n.asked, text: text, whole: n.whole}
+		c := s.best()
+		hasSameQuoting := c.Quote == d.Quote && c.Escape == d.Escape
+		fitsBetter := c.width > 1 && c.fit > best.fit
+		if hasSameQuoting && (anyway || fitsBetter) {
 			other = s
 			table = c
 			best = c
@@ -167,7 +172,7 @@ func (n *sniffer) withCR(best *cut) (other *sniffer, table *cut) {
 
 // quotings returns the candidate pairs of CSV quote and escape characters, for finding out which carriage returns are
 // inside quotes.
-func (n *sniffer) quotings() []Dialect {
+func (n *dialectSniffer) quotings() []Dialect {
 	if n.opts.Quote != 0 {
 		return []Dialect{{Quote: n.asked.Quote, Escape: n.asked.Escape}, {Quote: n.asked.Quote, Escape: '\\'}}
 	}

@@ -12,7 +12,7 @@ const lookRows = 200 // rows that are compared with the first row
 
 // columnLooks returns each column's value class, such as number or time: the class shared by at least 90% of its
 // values, or else words. Rows with a different field count are ignored.
-func (n *sniffer) columnLooks(rows []Row, width int) []Look {
+func (n *dialectSniffer) columnLooks(rows []Row, width int) []Look {
 	seen := make([][looks]int, width)
 	for _, r := range rows[:min(len(rows), lookRows)] {
 		if !r.has(width) {
@@ -40,31 +40,34 @@ func (n *sniffer) columnLooks(rows []Row, width int) []Look {
 	return out
 }
 
-// verdict is the decision whether a CSV file's first row is a header, with the reason.
-type verdict struct {
+// headerVerdict is the decision whether a CSV file's first row is a header, with the reason.
+type headerVerdict struct {
 	header bool
 	sure   bool // a column's values look different from its first cell, or the name is a column of the table
 	why    string
 }
 
-// evaluate decides whether the first row is a header by comparing it with the rows below. A word or a date above
+// detectHeader decides whether the first row is a header by comparing it with the rows below. A word or a date above
 // numbers is a column name; a number above numbers or text is a value. Empty fields are neither.
-func (n *sniffer) evaluate(rows []Row, width int) verdict {
+func (n *dialectSniffer) detectHeader(rows []Row, width int) headerVerdict {
 	if len(rows) == 0 {
-		return verdict{why: "no rows"}
+		return headerVerdict{why: "no rows"}
 	}
 	first := rows[0].Fields
 	if known := n.knownName(first); known != "" {
-		return verdict{true, true, fmt.Sprintf("column %q is in the table", known)}
+		return headerVerdict{header: true, sure: true, why: fmt.Sprintf("column %q is in the table", known)}
 	}
+
 	below := n.columnLooks(rows[1:], width)
 	names := 0
 	values := 0
 	var name, value string
 	for i, f := range first[:min(len(first), width)] {
-		switch l := n.opts.Look(f.Text); {
+		l := n.opts.Look(f.Text)
+		standsOut := below[i] > Word && (l == Word || l == Time) && !alike(l, below[i])
+		switch {
 		case l == Nothing || (l == Word && below[i] <= Word):
-		case below[i] > Word && (l == Word || l == Time) && !alike(l, below[i]) && !recurs(rows[1:], i, f.Text):
+		case standsOut && !recurs(rows[1:], i, f.Text):
 			names++
 			name = fmt.Sprintf("%s is above a column of %ss", quoted(f.Text), lookNames[below[i]])
 		default:
@@ -72,18 +75,20 @@ func (n *sniffer) evaluate(rows []Row, width int) verdict {
 			value = fmt.Sprintf("the first row has the %s %s", lookNames[l], quoted(f.Text))
 		}
 	}
+
 	switch {
 	case names > 0 && names >= values:
-		return verdict{true, true, name}
+		return headerVerdict{header: true, sure: true, why: name}
 	case values > 1 && n.areYears(rows, width):
-		return verdict{true, true, "the numbers of the first row are years, and those below are not"}
+		why := "the numbers of the first row are years, and those below are not"
+		return headerVerdict{header: true, sure: true, why: why}
 	case values > 0:
-		return verdict{why: value}
+		return headerVerdict{why: value}
 	}
-	if i := gap(first, below); i > 0 {
-		return verdict{why: fmt.Sprintf("cell %d of the first row is empty", i+1)}
+	if i := firstUnnamed(first, below); i > 0 {
+		return headerVerdict{why: fmt.Sprintf("cell %d of the first row is empty", i+1)}
 	}
-	return verdict{header: true, why: ByLook}
+	return headerVerdict{header: true, why: ByLook}
 }
 
 // recurs reports whether a first-row cell occurs again in its column, which makes it a value, such as "unknown" among
@@ -99,7 +104,7 @@ func recurs(rows []Row, column int, text []byte) bool {
 const ByLook = "all cells of the first row look like names"
 
 // knownName returns a first-row cell that names a target table column, provided that at least half of the cells do.
-func (n *sniffer) knownName(first []Field) string {
+func (n *dialectSniffer) knownName(first []Field) string {
 	if n.opts.Known == nil {
 		return ""
 	}
@@ -123,14 +128,15 @@ func (n *sniffer) knownName(first []Field) string {
 }
 
 // areYears reports whether the first row's numbers are years that head numeric columns, as in country,2019,2020.
-func (n *sniffer) areYears(rows []Row, width int) bool {
+func (n *dialectSniffer) areYears(rows []Row, width int) bool {
 	last := 0
 	for i, f := range rows[0].Fields[:min(len(rows[0].Fields), width)] {
 		if n.opts.Look(f.Text) <= Word {
 			continue
 		}
 		year, ok := parseYear(f.Text)
-		if !ok || (last != 0 && year != last+1 && year != last-1) || len(rows) < 2 {
+		isConsecutive := last == 0 || year == last+1 || year == last-1
+		if !ok || !isConsecutive || len(rows) < 2 {
 			return false
 		}
 		last = year
@@ -150,10 +156,10 @@ func parseYear(text []byte) (int, bool) {
 	return n, err == nil && n >= 1800 && n <= 2200
 }
 
-// gap looks for evidence that the first row is not a header: it returns the index of an empty cell that follows a
-// non-empty cell and is above a column with values, or 0. Leading empty cells do not count, because row numbers often
-// have no name.
-func gap(first []Field, below []Look) int {
+// firstUnnamed looks for evidence that the first row is not a header: it returns the index of an empty cell that
+// follows a non-empty cell and is above a column with values, or 0. Leading empty cells do not count, because row
+// numbers often have no name.
+func firstUnnamed(first []Field, below []Look) int {
 	named := false
 	for i, f := range first[:min(len(first), len(below))] {
 		if len(f.Text) > 0 {

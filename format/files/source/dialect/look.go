@@ -26,8 +26,8 @@ var lookNames = [looks]string{"nothing", "text", "number", "time", "bool", "figu
 // LookOfText classifies a CSV field that parses as no type: Figure if it has digits and no letters, such as $9.99, and
 // otherwise Word.
 func LookOfText(text string) Look {
-	if strings.ContainsAny(text, "0123456789") && !strings.ContainsFunc(text, unicode.IsLetter) &&
-		!strings.Contains(text, "_") {
+	hasDigit := strings.ContainsAny(text, "0123456789")
+	if hasDigit && !strings.ContainsFunc(text, unicode.IsLetter) && !strings.Contains(text, "_") {
 		return Figure
 	}
 	return Word

@@ -7,7 +7,7 @@ type Sample struct {
 	Splitter
 	text  []byte
 	whole bool // text is the whole file
-	at    int  // of the next row
+	at    int  // offset of the next row
 	line  int64
 }
 

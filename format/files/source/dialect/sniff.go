@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// A sniffer finds a file's dialect by trial: it splits the sample with each candidate and picks the one that yields the
-// best table. For
+// A dialectSniffer finds a file's dialect by trial: it splits the sample with each candidate and picks the one that
+// yields the best table. For
 //
 //	Report of May
 //	id;price
@@ -15,7 +15,7 @@ import (
 //	2;3,50
 //
 // the comma makes a table of two rows below two lines that do not fit, the semicolon one of three rows below a title.
-type sniffer struct {
+type dialectSniffer struct {
 	opts  Options
 	asked Dialect // 0 where the options leave a character open
 	text  []byte
@@ -26,8 +26,8 @@ type sniffer struct {
 // have the same field count.
 const goodScore = 0.25
 
-// A cut is the sample as split into rows by one candidate dialect.
-type cut struct {
+// A dialectCandidate is the sample as split into rows by one candidate dialect.
+type dialectCandidate struct {
 	Dialect
 	rows   []Row   // without blank lines
 	width  int     // columns of the table
@@ -46,23 +46,25 @@ func (r *Row) has(width int) bool {
 }
 
 // best tries all candidate dialects, and returns the split of the sample with the highest score.
-func (n *sniffer) best() *cut {
+func (n *dialectSniffer) best() *dialectCandidate {
 	if n.asked.Delimiter != 0 {
 		return n.quoting(n.asked.Delimiter)
 	}
-	var best *cut
+	var best *dialectCandidate
 	for _, delim := range delimiters {
 		if bytes.IndexByte(n.text, delim) < 0 {
 			continue
 		}
 		c := n.quoting(delim)
-		if c.width > 1 && (best == nil || c.score > best.score || (c.score == best.score && c.width > best.width)) {
+		isBetter := best == nil || c.score > best.score || (c.score == best.score && c.width > best.width)
+		if c.width > 1 && isBetter {
 			best = c
 		}
 	}
 	if best != nil && best.score >= goodScore && (best.width > 2 || best.fit == len(best.rows)) {
 		return best
 	}
+
 	one := n.quoting(0)
 	if best == nil || (best.score < goodScore && one.score > best.score) || (one.score == 1 && one.stray == 0) {
 		return one
@@ -72,24 +74,26 @@ func (n *sniffer) best() *cut {
 
 // quoting splits the sample at delim, with the quote and escape characters that fit best. The default quote is ",
 // unless another choice parses more rows.
-func (n *sniffer) quoting(delim byte) *cut {
+func (n *dialectSniffer) quoting(delim byte) *dialectCandidate {
 	d := n.asked
 	d.Delimiter = delim
 	if n.opts.Quote != 0 {
 		return n.escaping(d)
 	}
+
 	d.Quote = '"'
 	best := n.escaping(d)
 	if n.opens('\'', delim) {
 		d.Quote = '\''
 		c := n.escaping(d)
-		if c.broken <= best.broken && c.quoted > 2*best.quoted && (c.fit > best.fit || n.quotesAllWords(c)) {
+		quotesMoreRows := c.broken <= best.broken && c.quoted > 2*best.quoted
+		if quotesMoreRows && (c.fit > best.fit || n.quotesAllWords(c)) {
 			return c
 		}
 	}
 	if best.broken >= 3 && 2*best.quoted < len(best.rows) {
 		d.Quote = 0
-		if c := n.cut(d); 20*c.fit > 21*best.fit {
+		if c := n.tryDialect(d); 20*c.fit > 21*best.fit {
 			return c
 		}
 	}
@@ -98,7 +102,7 @@ func (n *sniffer) quoting(delim byte) *cut {
 
 // quotesAllWords reports whether all text fields below the first row are quoted, as some programs write them. Otherwise
 // the apostrophes in 'q' may be literal.
-func (n *sniffer) quotesAllWords(c *cut) bool {
+func (n *dialectSniffer) quotesAllWords(c *dialectCandidate) bool {
 	for i := range c.rows[min(len(c.rows), c.from+1):] {
 		r := &c.rows[c.from+1+i]
 		isWord := func(f Field) bool { return !f.Quoted && n.opts.Look(f.Text) == Word }
@@ -110,31 +114,33 @@ func (n *sniffer) quotesAllWords(c *cut) bool {
 }
 
 // opens reports whether some field begins with a quote.
-func (n *sniffer) opens(quote, delim byte) bool {
-	return n.text[0] == quote || bytes.Contains(n.text, []byte{'\n', quote}) ||
-		(delim != 0 && bytes.Contains(n.text, []byte{delim, quote}))
+func (n *dialectSniffer) opens(quote, delim byte) bool {
+	if n.text[0] == quote || bytes.Contains(n.text, []byte{'\n', quote}) {
+		return true
+	}
+	return delim != 0 && bytes.Contains(n.text, []byte{delim, quote})
 }
 
 // escaping tries backslash as the escape, if none is configured and a backslash precedes a quote, delimiter or line
 // end. It is chosen only if it repairs otherwise invalid rows: "[""\""""]" is the JSON ["\""].
-func (n *sniffer) escaping(d Dialect) *cut {
-	best := n.cut(d)
+func (n *dialectSniffer) escaping(d Dialect) *dialectCandidate {
+	best := n.tryDialect(d)
 	before := func(c byte) bool { return c != 0 && bytes.Contains(n.text, []byte{'\\', c}) }
 	if n.opts.Escape != 0 || (!before(d.Quote) && !before(d.Delimiter) && !before('\n')) {
 		return best
 	}
 	d.Escape = '\\'
-	c := n.cut(d)
-	odd := best.broken + best.stray
-	if (c.broken+c.stray < odd && c.score >= best.score) || (c.broken+c.stray <= odd && c.fit > best.fit) {
+	c := n.tryDialect(d)
+	repaired := (best.broken + best.stray) - (c.broken + c.stray)
+	if (repaired > 0 && c.score >= best.score) || (repaired >= 0 && c.fit > best.fit) {
 		return c
 	}
 	return best
 }
 
-// cut splits the CSV sample with a candidate dialect, and scores how well the rows form a table.
-func (n *sniffer) cut(d Dialect) *cut {
-	c := &cut{Dialect: d}
+// tryDialect splits the CSV sample with a candidate dialect, and scores how well the rows form a table.
+func (n *dialectSniffer) tryDialect(d Dialect) *dialectCandidate {
+	c := &dialectCandidate{Dialect: d}
 	sample := NewSample(n.text, n.whole, d)
 	for len(c.rows) < sniffRows {
 		row, ok := sample.Next()
@@ -152,7 +158,7 @@ func (n *sniffer) cut(d Dialect) *cut {
 	return c
 }
 
-func (c *cut) add(r Row) {
+func (c *dialectCandidate) add(r Row) {
 	c.rows = append(c.rows, r)
 	if r.Broken != "" {
 		c.broken++
@@ -163,7 +169,7 @@ func (c *cut) add(r Row) {
 
 // findTable picks the CSV sample's most common field count, and starts the table at the first row with that count.
 // Earlier lines are titles or bad rows.
-func (n *sniffer) findTable(c *cut) {
+func (n *dialectSniffer) findTable(c *dialectCandidate) {
 	c.width = 1
 	first := map[int]int{}
 	for i, r := range c.rows {
@@ -178,6 +184,7 @@ func (n *sniffer) findTable(c *cut) {
 		c.score *= c.tidy() * c.tidy()
 		return
 	}
+
 	for w, i := range first {
 		if w == 1 {
 			continue
@@ -193,7 +200,7 @@ func (n *sniffer) findTable(c *cut) {
 
 // measure scores the hypothesis that the CSV data has width columns and starts at row from, and records it in c if it
 // is the best so far. Short rows count half if the first row is complete, because they may omit empty fields.
-func (n *sniffer) measure(c *cut, width, from int) {
+func (n *dialectSniffer) measure(c *dialectCandidate, width, from int) {
 	fit := 0
 	short := 0
 	rows := 0
@@ -209,6 +216,7 @@ func (n *sniffer) measure(c *cut, width, from int) {
 		}
 		rows++
 	}
+
 	good := float64(fit)
 	if fit+short == rows && c.rows[from].has(width) {
 		good += float64(short) / 2
@@ -230,13 +238,13 @@ func (n *sniffer) measure(c *cut, width, from int) {
 
 // tidy returns the fraction of sampled CSV fields that do not contain another likely delimiter. A low value suggests a
 // wrong delimiter.
-func (c *cut) tidy() float64 {
+func (c *dialectCandidate) tidy() float64 {
 	all := 0
 	tidy := 0
 	for _, r := range c.rows[c.from:min(len(c.rows), c.from+200)] {
 		for _, f := range r.Fields {
 			all++
-			if f.Quoted || !c.isLump(f.Text) {
+			if f.Quoted || !c.looksUnsplit(f.Text) {
 				tidy++
 			}
 		}
@@ -244,9 +252,9 @@ func (c *cut) tidy() float64 {
 	return float64(tidy) / float64(max(1, all))
 }
 
-// isLump reports whether a field looks like several unsplit fields: it contains another delimiter that is neither
+// looksUnsplit reports whether a field looks like several unsplit fields: it contains another delimiter that is neither
 // punctuation, as in "Rome, Italy", nor part of a number.
-func (c *cut) isLump(text []byte) bool {
+func (c *dialectCandidate) looksUnsplit(text []byte) bool {
 	if len(bytes.Trim(text, "0123456789.,+-% $€£")) == 0 {
 		return false
 	}
@@ -258,7 +266,7 @@ func (c *cut) isLump(text []byte) bool {
 	return false
 }
 
-func (c *cut) whyDelimiter() string {
+func (c *dialectCandidate) whyDelimiter() string {
 	if c.width == 1 {
 		return "no delimiter splits the sample into columns"
 	}

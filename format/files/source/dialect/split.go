@@ -15,7 +15,7 @@ import (
 // Function unescape has the rules for an escape such as the backslash.
 type Splitter struct {
 	Dialect
-	Fields []Field // of the last row, until the next one
+	Fields []Field // the fields of the last row, valid until the next one
 	Stray  int     // fields so far with quotes inside quotes that are neither doubled nor escaped
 	Lone   int     // escapes so far that precede ordinary characters, as in C:\new
 	Strict bool    // a lone escape breaks its row, unless the dialect has them
@@ -181,6 +181,7 @@ func (s *Splitter) splitField(data []byte) (int, error) {
 		s.Fields = append(s.Fields, Field{Text: text})
 		return n, err
 	}
+
 	end, escaped, err := s.closingQuote(data)
 	if err != nil {
 		return 0, err
@@ -193,6 +194,7 @@ func (s *Splitter) splitField(data []byte) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	text := data[1:end]
 	if escaped {
 		text = s.plainText(text, true)
@@ -233,7 +235,9 @@ func (s *Splitter) behindQuote(data []byte, end int) (int, error) {
 	}
 	rest := data[p:]
 	switch {
-	case len(rest) == 0 && s.atEnd, len(rest) > 0 && ((rest[0] == s.Delimiter && s.Delimiter != 0) || rest[0] == '\n'):
+	case len(rest) == 0 && s.atEnd:
+		return p, nil
+	case len(rest) > 0 && ((rest[0] == s.Delimiter && s.Delimiter != 0) || rest[0] == '\n'):
 		return p, nil
 	case len(rest) == 0, len(rest) == 1 && rest[0] == '\r' && !s.atEnd:
 		return 0, ErrMore
@@ -247,7 +251,7 @@ func (s *Splitter) behindQuote(data []byte, end int) (int, error) {
 // returns that quote and the end of the field.
 func (s *Splitter) laterQuote(data []byte, end int) (quote, next int, err error) {
 	if bytes.IndexByte(data[:end], '\n') >= 0 || data[end-1] == '\\' {
-		// the quote may open a field of another row, or the backslash escape it
+		// The quote may open a field of another row, or the backslash may escape it.
 		return 0, 0, Broken{s.afterQuote(data[:end])}
 	}
 	lineEnd := end + bytes.IndexByte(data[end:], '\n')

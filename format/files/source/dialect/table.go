@@ -8,7 +8,7 @@ import (
 
 // isComment reports whether a line may be a comment: it begins with #, and the user has configured no comment
 // character.
-func (n *sniffer) isComment(c *cut, r *Row) bool {
+func (n *dialectSniffer) isComment(c *dialectCandidate, r *Row) bool {
 	return n.opts.Comment == 0 && c.Delimiter != 0 && bytes.HasPrefix(r.Raw, []byte{'#'})
 }
 
@@ -16,7 +16,7 @@ const maxTitles = 20 // maximum of non-comment lines above a table
 
 // isPreamble reports whether the lines above a table are titles and notes. They are not if they form another table, or
 // if a line has as many delimiters as a row, which suggests a row with a stray quote.
-func (n *sniffer) isPreamble(c *cut, from, width int) bool {
+func (n *dialectSniffer) isPreamble(c *dialectCandidate, from, width int) bool {
 	if n.opts.Skip != nil {
 		return false
 	}
@@ -32,7 +32,7 @@ func (n *sniffer) isPreamble(c *cut, from, width int) bool {
 			return false
 		}
 		titles++
-		prose = prose && fields == 1 && !c.isLump(r.Raw) && n.opts.Look(r.Raw) == Word
+		prose = prose && fields == 1 && !c.looksUnsplit(r.Raw) && n.opts.Look(r.Raw) == Word
 	}
 
 	rows := len(c.rows) - from
@@ -41,52 +41,55 @@ func (n *sniffer) isPreamble(c *cut, from, width int) bool {
 		return true
 	case titles > maxTitles || n.hasHeader(c.rows[:from]):
 		return false
-	case n.evaluate(c.rows[from:], width).sure || n.isShortHeader(c, from, width):
+	case n.detectHeader(c.rows[from:], width).sure || n.isShortHeader(c, from, width):
 		return true
 	}
-	// so the lines above may be rows, too
+
+	// If the table has rows with one field, the lines above may be rows, too.
 	short := func(r Row) bool { return len(r.Fields) == 1 && !n.isComment(c, &r) }
 	return prose && width > 2 && rows >= 3 && rows >= titles && !slices.ContainsFunc(c.rows[from:], short)
 }
 
 // hasHeader reports whether the lines above the main CSV data form a separate table with its own header. Key-value
 // lines such as "From,2024-01-01" do not.
-func (n *sniffer) hasHeader(rows []Row) bool {
+func (n *dialectSniffer) hasHeader(rows []Row) bool {
 	i := slices.IndexFunc(rows, func(r Row) bool { return len(r.Fields) > 1 })
 	if i < 0 {
 		return false
 	}
 	width := len(rows[i].Fields)
-	return n.evaluate(rows[i:], width).sure && (width > 2 || n.columnLooks(rows[i+1:], width)[0] > Word)
+	return n.detectHeader(rows[i:], width).sure && (width > 2 || n.columnLooks(rows[i+1:], width)[0] > Word)
 }
 
 // hasValue reports whether a CSV row has a field that looks like data rather than a name: a number, a time or a
 // boolean.
-func (n *sniffer) hasValue(r *Row) bool {
+func (n *dialectSniffer) hasValue(r *Row) bool {
 	return slices.ContainsFunc(r.Fields, func(f Field) bool { return n.opts.Look(f.Text) > Word })
 }
 
 // finish detects the remaining dialect properties: comments, titles padded with delimiters, trailing delimiters, short
 // rows, and the header.
-func (n *sniffer) finish(c *cut) verdict {
+func (n *dialectSniffer) finish(c *dialectCandidate) headerVerdict {
 	n.takeComments(c)
 	n.skipTitles(c)
 	rows := c.rows[c.from:]
 	c.Fields = c.width
 	c.Line = 1
 	if len(rows) == 0 {
-		return n.evaluate(nil, c.width)
+		return n.detectHeader(nil, c.width)
 	}
 	c.Line = rows[0].Line
 	n.takeShortRows(c)
-	v := n.evaluate(rows, c.width)
+
+	v := n.detectHeader(rows, c.width)
 	switch {
 	case n.opts.Header != nil:
-		v = verdict{header: *n.opts.Header, why: "as asked"}
+		v = headerVerdict{header: *n.opts.Header, why: "as asked"}
 	case c.from > 0 && !v.header && n.isShortHeader(c, c.from, c.width):
 		v = n.takeShortHeader(c)
 	case !c.Pad && !rows[0].has(c.width):
-		v = verdict{why: fmt.Sprintf("the first row has %d fields, most rows have %d", len(rows[0].Fields), c.width)}
+		why := fmt.Sprintf("the first row has %d fields, most rows have %d", len(rows[0].Fields), c.width)
+		v = headerVerdict{why: why}
 	}
 	c.Header = v.header
 	n.dropUnnamed(c)
@@ -96,20 +99,22 @@ func (n *sniffer) finish(c *cut) verdict {
 
 // isShortHeader reports whether the row above a table has a name for all
 // columns but one.
-func (n *sniffer) isShortHeader(c *cut, from, width int) bool {
+func (n *dialectSniffer) isShortHeader(c *dialectCandidate, from, width int) bool {
 	if n.opts.Skip != nil || width < 3 || from == len(c.rows) || !n.hasValue(&c.rows[from]) {
 		return false
 	}
 	header := c.rows[from-1].Fields
 	notWord := func(f Field) bool { return n.opts.Look(f.Text) != Word }
-	return len(header) == width-1 && !slices.ContainsFunc(header, notWord) &&
-		(from == 1 || len(c.rows[from-2].Fields) < width-1)
+	if len(header) != width-1 || slices.ContainsFunc(header, notWord) {
+		return false
+	}
+	return from == 1 || len(c.rows[from-2].Fields) < width-1
 }
 
 // takeShortHeader handles a CSV header with one name too few. The unnamed column is either a mostly empty last column,
 // or a first column of quoted row names as R writes them. Otherwise the header is not used, because wrong names are
 // worse than none.
-func (n *sniffer) takeShortHeader(c *cut) verdict {
+func (n *dialectSniffer) takeShortHeader(c *dialectCandidate) headerVerdict {
 	rows := 0
 	empty := 0
 	quoted := 0
@@ -125,31 +130,36 @@ func (n *sniffer) takeShortHeader(c *cut) verdict {
 			quoted++
 		}
 	}
+
+	isUnquoted := func(f Field) bool { return !f.Quoted }
 	why := "the last column has no name"
 	switch {
 	case 2*empty >= rows:
-	case quoted == rows && !slices.ContainsFunc(c.rows[c.from-1].Fields, func(f Field) bool { return !f.Quoted }):
+	case quoted == rows && !slices.ContainsFunc(c.rows[c.from-1].Fields, isUnquoted):
 		c.RowNames = true
 		why = "the first column has no name, like the row names that R writes"
 	default:
 		c.NoNames = true
-		return verdict{why: "the line above the first row is one name short"}
+		return headerVerdict{why: "the line above the first row is one name short"}
 	}
 	c.from--
 	c.Line = c.rows[c.from].Line
-	return verdict{header: true, why: why}
+	return headerVerdict{header: true, why: why}
 }
 
 // takeComments skips comments above the table. It makes # the comment character if lines in the table begin with # and
 // hardly any of them parse as rows.
-func (n *sniffer) takeComments(c *cut) {
-	for c.from < len(c.rows) && n.isComment(c, &c.rows[c.from]) &&
-		(!c.rows[c.from].has(c.width) || n.isAboveHeader(c)) {
+func (n *dialectSniffer) takeComments(c *dialectCandidate) {
+	for c.from < len(c.rows) && n.isComment(c, &c.rows[c.from]) {
+		if c.rows[c.from].has(c.width) && !n.isAboveHeader(c) {
+			break
+		}
 		c.from++
 	}
 	if c.from == len(c.rows) || n.isComment(c, &c.rows[c.from]) {
 		return // the header begins with #
 	}
+
 	fit := 0
 	others := 0
 	for i := range c.rows[c.from:] {
@@ -173,9 +183,9 @@ func (n *sniffer) takeComments(c *cut) {
 
 // isAboveHeader reports whether the header stands below the first row, which begins with #. So "# made by x, 2024" is a
 // comment above id,name, and "# id,name" is a header above 1,x.
-func (n *sniffer) isAboveHeader(c *cut) bool {
-	first := n.evaluate(c.rows[c.from:], c.width)
-	second := n.evaluate(c.rows[c.from+1:], c.width)
+func (n *dialectSniffer) isAboveHeader(c *dialectCandidate) bool {
+	first := n.detectHeader(c.rows[c.from:], c.width)
+	second := n.detectHeader(c.rows[c.from+1:], c.width)
 	return second.header && (second.sure || !first.header)
 }
 
@@ -185,7 +195,7 @@ func (n *sniffer) isAboveHeader(c *cut) bool {
 //	Report of May,,
 //	,,
 //	id,name,price
-func (n *sniffer) skipTitles(c *cut) {
+func (n *dialectSniffer) skipTitles(c *dialectCandidate) {
 	if n.opts.Skip != nil || c.width < 3 {
 		return
 	}
@@ -203,13 +213,16 @@ func (n *sniffer) skipTitles(c *cut) {
 	for titles < min(len(rows), maxTitles) && isTitle(&rows[titles]) {
 		titles++
 	}
-	if titles > 0 && titles < len(rows) && n.evaluate(rows[titles:], c.width).sure && !n.evaluate(rows, c.width).sure {
+	if titles == 0 || titles == len(rows) {
+		return
+	}
+	if n.detectHeader(rows[titles:], c.width).sure && !n.detectHeader(rows, c.width).sure {
 		c.from += titles
 	}
 }
 
 // dropUnnamed omits a last column that has no name and no values, unless the target table has a column for it.
-func (n *sniffer) dropUnnamed(c *cut) {
+func (n *dialectSniffer) dropUnnamed(c *dialectCandidate) {
 	if n.opts.Known == nil || !c.Header || c.width < 2 || n.opts.Known(fmt.Sprintf("column%d", c.width)) {
 		return
 	}
@@ -222,7 +235,7 @@ func (n *sniffer) dropUnnamed(c *cut) {
 }
 
 // takeTrailing detects whether the rows end with a delimiter that the header lacks.
-func (c *cut) takeTrailing() {
+func (c *dialectCandidate) takeTrailing() {
 	open := 0
 	exact := 0
 	for i := range c.rows[c.from:] {
@@ -242,7 +255,7 @@ func (c *cut) takeTrailing() {
 // takeShortRows detects whether rows omit trailing empty fields. That requires a complete first row, several short rows
 // and no longer row. The values must also fit their columns, because an unquoted line break produces two short rows as
 // well.
-func (n *sniffer) takeShortRows(c *cut) {
+func (n *dialectSniffer) takeShortRows(c *dialectCandidate) {
 	rows := c.rows[c.from:]
 	width := len(rows[0].Fields)
 	if n.opts.Pad != nil {
@@ -255,6 +268,7 @@ func (n *sniffer) takeShortRows(c *cut) {
 	if width < c.width || (width == c.width+1 && endsOpen(rows[0].Fields)) || c.stray > 0 {
 		return
 	}
+
 	short := 0
 	for i := range rows {
 		r := &rows[i]
@@ -273,7 +287,7 @@ func (n *sniffer) takeShortRows(c *cut) {
 
 // isTorn reports whether short rows have words in numeric columns, which suggests a row split by an unquoted line
 // break.
-func (n *sniffer) isTorn(rows []Row, width int) bool {
+func (n *dialectSniffer) isTorn(rows []Row, width int) bool {
 	looks := n.columnLooks(rows, width)
 	for i := range rows {
 		if rows[i].has(width) {
@@ -288,7 +302,7 @@ func (n *sniffer) isTorn(rows []Row, width int) bool {
 	return false
 }
 
-func (c *cut) setWidth(width int) {
+func (c *dialectCandidate) setWidth(width int) {
 	c.width = width
 	c.Fields = width
 }

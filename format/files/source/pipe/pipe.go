@@ -31,7 +31,7 @@ func OpenFile(ctx context.Context, path string, flag int, mode fs.FileMode, wait
 		return os.OpenFile(path, flag, mode)
 	}
 
-	opened := make(chan result)
+	opened := make(chan openResult)
 	go open(ctx, path, flag, mode, opened)
 	notice := time.NewTimer(noticeAfter)
 	defer notice.Stop()
@@ -48,17 +48,17 @@ func OpenFile(ctx context.Context, path string, flag int, mode fs.FileMode, wait
 	}
 }
 
-type result struct {
+type openResult struct {
 	file *os.File
 	err  error
 }
 
 // open opens a named pipe and sends the result to opened, or closes the file if ctx has been canceled. It blocks until
 // a process opens the other end, even after cancellation.
-func open(ctx context.Context, path string, flag int, mode fs.FileMode, opened chan<- result) {
+func open(ctx context.Context, path string, flag int, mode fs.FileMode, opened chan<- openResult) {
 	file, err := os.OpenFile(path, flag, mode)
 	select {
-	case opened <- result{file, err}:
+	case opened <- openResult{file, err}:
 	case <-ctx.Done():
 		if err == nil {
 			file.Close()

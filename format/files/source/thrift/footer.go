@@ -62,7 +62,7 @@ func hide(footer []byte, head int) {
 
 // unknownTypes returns the offsets of the logical types that arrow-go does not know.
 func unknownTypes(footer []byte) (heads []int) {
-	t := &reader{r: bufio.NewReader(bytes.NewReader(footer)), left: len(footer)}
+	t := &compactReader{r: bufio.NewReader(bytes.NewReader(footer)), left: len(footer)}
 	for id := int16(0); t.err == nil; {
 		kind := t.field(&id)
 		if kind == 0 {
@@ -85,7 +85,7 @@ func unknownTypes(footer []byte) (heads []int) {
 
 // unknownTypeOf reads one Parquet SchemaElement, and returns the footer offset of its logical type if arrow-go does not
 // know that type.
-func (t *reader) unknownTypeOf(length int) (head []int) {
+func (t *compactReader) unknownTypeOf(length int) (head []int) {
 	for id := int16(0); t.err == nil; {
 		at := length - t.left
 		kind := t.field(&id)
@@ -104,7 +104,7 @@ func (t *reader) unknownTypeOf(length int) (head []int) {
 }
 
 // isKnownType reads a Parquet LogicalType, and reports whether arrow-go supports it.
-func (t *reader) isKnownType() (known bool) {
+func (t *compactReader) isKnownType() (known bool) {
 	for id, kind := range t.fields() {
 		known = kind == kindStruct && 0 < id && id <= newestType && id != unusedType
 		if known && (id == timeType || id == timestampType) {
@@ -117,7 +117,7 @@ func (t *reader) isKnownType() (known bool) {
 }
 
 // isKnownTime reads a Parquet TimeType or TimestampType, and reports whether arrow-go supports its unit.
-func (t *reader) isKnownTime() bool {
+func (t *compactReader) isKnownTime() bool {
 	unit := int16(0)
 	for id, kind := range t.fields() {
 		if id == unitOfTime && kind == kindStruct {
@@ -130,7 +130,7 @@ func (t *reader) isKnownTime() bool {
 }
 
 // member reads a Thrift union, and returns the field id that is set, or 0.
-func (t *reader) member() (member int16) {
+func (t *compactReader) member() (member int16) {
 	for id, kind := range t.fields() {
 		member = id
 		t.skip(kind, 0)

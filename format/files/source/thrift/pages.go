@@ -57,7 +57,7 @@ type pageHeader struct {
 }
 
 func readPageHeader(r *bufio.Reader) (h pageHeader, err error) {
-	t := &reader{r: r, left: 16 << 20}
+	t := &compactReader{r: r, left: 16 << 20}
 	for id := int16(0); ; {
 		kind := t.field(&id)
 		if t.err != nil || kind == 0 {

@@ -22,15 +22,15 @@ const (
 	kindStruct = 12
 )
 
-// A reader decodes the Thrift compact protocol. After its first error, it returns only zeros. left limits the bytes
-// that it may consume.
-type reader struct {
+// A compactReader decodes the Thrift compact protocol. After its first error, it returns only zeros. left limits the
+// bytes that it may consume.
+type compactReader struct {
 	r    *bufio.Reader
 	left int
 	err  error
 }
 
-func (t *reader) byte() byte {
+func (t *compactReader) byte() byte {
 	if t.err == nil && t.left == 0 {
 		t.err = errors.New("Thrift struct exceeds the available bytes")
 	}
@@ -43,7 +43,7 @@ func (t *reader) byte() byte {
 	return b
 }
 
-func (t *reader) varint() (v uint64) {
+func (t *compactReader) varint() (v uint64) {
 	for shift := 0; shift < 64; shift += 7 {
 		b := t.byte()
 		v |= uint64(b&0x7f) << shift
@@ -55,20 +55,20 @@ func (t *reader) varint() (v uint64) {
 	return 0
 }
 
-func (t *reader) fail(why string) {
+func (t *compactReader) fail(why string) {
 	if t.err == nil {
 		t.err = errors.New(why)
 	}
 }
 
-func (t *reader) zigzag() int64 {
+func (t *compactReader) zigzag() int64 {
 	v := t.varint()
 	return int64(v>>1) ^ -int64(v&1)
 }
 
 // field reads the next Thrift field header: it updates id, and returns the field's type code, or 0 at the end of the
 // struct.
-func (t *reader) field(id *int16) (kind byte) {
+func (t *compactReader) field(id *int16) (kind byte) {
 	b := t.byte()
 	if b == 0 {
 		return 0
@@ -83,7 +83,7 @@ func (t *reader) field(id *int16) (kind byte) {
 
 // fields yields the id and the kind of each field, until the end of the struct or an error.
 // The caller reads or skips each value.
-func (t *reader) fields() iter.Seq2[int16, byte] {
+func (t *compactReader) fields() iter.Seq2[int16, byte] {
 	return func(yield func(int16, byte) bool) {
 		id := int16(0)
 		for {
@@ -95,7 +95,7 @@ func (t *reader) fields() iter.Seq2[int16, byte] {
 	}
 }
 
-func (t *reader) skip(kind byte, depth int) {
+func (t *compactReader) skip(kind byte, depth int) {
 	if depth > 16 {
 		t.fail("Thrift struct is nested too deeply")
 	}
@@ -124,7 +124,7 @@ func (t *reader) skip(kind byte, depth int) {
 }
 
 // list reads a Thrift list header, and returns the element count and the element type code.
-func (t *reader) list() (n uint64, kind byte) {
+func (t *compactReader) list() (n uint64, kind byte) {
 	b := t.byte()
 	n = uint64(b >> 4)
 	if n == 15 {
@@ -133,7 +133,7 @@ func (t *reader) list() (n uint64, kind byte) {
 	return n, b & 0x0f
 }
 
-func (t *reader) skipList(depth int) {
+func (t *compactReader) skipList(depth int) {
 	n, kind := t.list()
 	if kind == kindTrue || kind == kindFalse {
 		kind = kindByte // a bool in a list takes a byte
@@ -143,7 +143,7 @@ func (t *reader) skipList(depth int) {
 	}
 }
 
-func (t *reader) discard(n uint64) {
+func (t *compactReader) discard(n uint64) {
 	if n > uint64(t.left) {
 		t.fail("too long")
 		return
