@@ -1,8 +1,8 @@
 // Package access gives API handlers the tables that their caller may use.
 //
-// Resolve is the only way from a table name to its snapshot, and check is the only privilege check for reads and writes
-// of rows. The caller is the principal in the context (see auth.PrincipalOf), and package rights decides on its
-// privileges. Temporary tables are private to their session, whatever the role.
+// Resolve is the only way from a table name to its snapshot, and checkPrivileges is the only privilege check for reads
+// and writes of rows. The caller is the principal in the context (see auth.PrincipalOf), and package rights decides on
+// its privileges. Temporary tables are private to their session, whatever the role.
 package access
 
 import (
@@ -23,25 +23,34 @@ import (
 // Need is what an operation requires of its caller on a table or view.
 type Need struct {
 	verb       string          // for errors
-	role       auth.Role       // of a caller who is not a user
+	role       auth.Role       // the role that a caller needs if it is not a user
 	privileges wire.Privileges // 0: any privilege
 	restricted bool            // the operation applies row policies and masks itself, or reads no rows
 	columns    bool            // the operation checks column privileges itself
-	manages    bool
-	files      bool // the operation presents segments as data files
-	keepsRows  bool // the operation needs the privileges of a write, but changes no row
+	manages    bool            // the caller must manage the table; see rights.Access.Manages
+	files      bool            // the operation presents segments as data files
+	keepsRows  bool            // the operation needs the privileges of a write, but changes no row
 }
 
 // The needs of operations. Read and Write are safe for any operation, because they refuse a caller with a row policy or
 // mask.
 var (
-	Describe = Need{verb: "reading", role: auth.Reader, restricted: true, columns: true} // the definition
-	// rows, through Query
+	// Describe reads the definition.
+	Describe = Need{verb: "reading", role: auth.Reader, restricted: true, columns: true}
+
+	// Select reads rows through Query.
 	Select = Need{verb: "reading", role: auth.Reader, privileges: wire.Select, restricted: true, columns: true}
-	Read   = Need{verb: "reading", role: auth.Reader, privileges: wire.Select} // statistics, history and stored rows
-	Write  = Changing(wire.PolicyCommands)
-	Alter  = Need{verb: "altering", role: auth.Writer, manages: true} // create, change and drop
-	// keep a version from expiring, without reading it
+
+	// Read reads statistics, history and stored rows.
+	Read = Need{verb: "reading", role: auth.Reader, privileges: wire.Select}
+
+	// Write changes rows in any way.
+	Write = Changing(wire.PolicyCommands)
+
+	// Alter creates, changes or drops the object.
+	Alter = Need{verb: "altering", role: auth.Writer, manages: true}
+
+	// Pin keeps a version from expiring, without reading it.
 	Pin = Need{verb: "pinning", role: auth.Gateway, restricted: true}
 
 	// Files is Select for the data files of the mount and the gateway.
@@ -103,22 +112,29 @@ func Of(ctx context.Context, view *catalog.State, t *catalog.Snapshot) rights.Ac
 // need not exist. For DDL that is enough, because the catalog checks the rest.
 func Authorize(ctx context.Context, name string, n Need) error {
 	return cmp.Or(
-		auth.CheckRoleOrUser(ctx, n.role, n.verb+" "+name), checkSession(ctx, name), checkSystem(ctx, name, n),
+		auth.CheckRoleOrUser(ctx, n.role, n.verb+" "+name),
+		checkSession(ctx, name),
+		checkSystem(ctx, name, n),
 	)
 }
 
-// check rejects an access that does not meet a need.
-func check(a rights.Access, name string, n Need) error {
+// checkPrivileges rejects an access that does not meet a need.
+func checkPrivileges(a rights.Access, name string, n Need) error {
 	switch {
 	case n == Pin:
 	case n.manages && !a.Manages():
 		return a.NeedsOwner(name)
-	case !a.IsVisible() || (!a.Has(n.privileges) && !(n.columns && a.HasSome(n.privileges))):
+	case !a.IsVisible() || !hasPrivileges(a, n):
 		return a.Lacks(name, n.privileges, "")
 	case !n.restricted && a.IsRestricted():
 		return a.NeedsAll(name)
 	}
 	return nil
+}
+
+// hasPrivileges accepts privileges on only some columns if the operation checks the columns itself.
+func hasPrivileges(a rights.Access, n Need) bool {
+	return a.Has(n.privileges) || (n.columns && a.HasSome(n.privileges))
 }
 
 // Resolve returns a version of a table, if the caller meets a need on it. A zero at means the newest version. A table
@@ -134,33 +150,48 @@ func resolve(
 	if err := checkSession(ctx, name); err != nil { // before any error that shows whether the table exists
 		return nil, a, err
 	}
+
 	who := Caller(ctx, view)
 	t, err := view.Snapshot(name, expr.At{Table: at.Table})
 	if err != nil {
+		// A user must not learn whether the table exists. A view that the user can see keeps its error.
 		if who.Rank == "" && (at.Table != "" || !view.AccessTo(who, name).IsVisible()) {
-			// a visible view keeps its error
 			err = who.Hidden(name)
 		}
 		return nil, a, err
 	}
 
 	a = view.Rights.Access(who, t.Name, t.Rules) // not name, because at.Table overrides it
-	if n != Pin && (who.Rank == "" || wire.IsSyncInternal(t.Name)) && !a.IsVisible() {
+	mayBeHidden := who.Rank == "" || wire.IsSyncInternal(t.Name)
+	if n != Pin && mayBeHidden && !a.IsVisible() {
 		return nil, a, a.Lacks(name, n.privileges, "")
 	}
-	err = cmp.Or(
-		Authorize(ctx, t.Name, n),
-		checkBucket(t, n),
-		checkMaterialized(ctx, t, n),
-		checkCompanion(ctx, a, t.Name, n),
-		check(a, t.Name, n),
-		checkUnchanged(ctx, t, n),
-	)
-	if err != nil {
+	if err := checkTable(ctx, a, t, n); err != nil {
 		return nil, a, err
 	}
+
 	t, err = view.Snapshot(name, at) // its errors describe the table's history
 	return t, a, err
+}
+
+// checkTable rejects an operation that the caller's role, the kind of the table or the caller's access rules out.
+func checkTable(ctx context.Context, a rights.Access, t *catalog.Snapshot, n Need) error {
+	if err := Authorize(ctx, t.Name, n); err != nil {
+		return err
+	}
+	if err := checkBucket(t, n); err != nil {
+		return err
+	}
+	if err := checkMaterialized(ctx, t, n); err != nil {
+		return err
+	}
+	if err := checkCompanion(ctx, a, t.Name, n); err != nil {
+		return err
+	}
+	if err := checkPrivileges(a, t.Name, n); err != nil {
+		return err
+	}
+	return checkUnchanged(ctx, t, n)
 }
 
 // checkUnchanged rejects a use of a table in a transaction if the caller's access to the table has changed since the
@@ -182,8 +213,9 @@ func checkUnchanged(ctx context.Context, t *catalog.Snapshot, n Need) error {
 	if before == nil || now == nil {
 		return nil
 	}
-	changed := (base.Rights != newest.Rights || before.Rules != now.Rules) &&
-		!reflect.DeepEqual(Of(ctx, base, before), Of(ctx, newest, now))
+
+	rulesChanged := base.Rights != newest.Rights || before.Rules != now.Rules
+	changed := rulesChanged && !reflect.DeepEqual(Of(ctx, base, before), Of(ctx, newest, now))
 	named, err := newest.Table(before.Name)
 	isReplaced := err == nil && named.ID != t.ID // GRANT and REVOKE no longer reach a dropped table
 	if changed || (isReplaced && isRevoked(ctx, before.Name, n)) {
@@ -197,7 +229,9 @@ func checkUnchanged(ctx context.Context, t *catalog.Snapshot, n Need) error {
 // isRevoked reports whether the caller met a need on a name when its transaction began, but does not meet it in the
 // newest state.
 func isRevoked(ctx context.Context, name string, n Need) bool {
-	meets := func(view *catalog.State) bool { return check(view.AccessTo(Caller(ctx, view), name), name, n) == nil }
+	meets := func(view *catalog.State) bool {
+		return checkPrivileges(view.AccessTo(Caller(ctx, view), name), name, n) == nil
+	}
 	tx := replica.TransactionOf(ctx)
 	return tx != nil && !meets(tx.Newest()) && meets(tx.Base())
 }
@@ -209,10 +243,16 @@ func Recheck(ctx context.Context, view *catalog.State, t *catalog.Snapshot, n Ne
 	if err != nil {
 		return nil
 	}
+
 	a := Of(ctx, view, now)
-	err = cmp.Or(check(a, t.Name, n), checkUnchanged(ctx, t, n))
-	if err != nil || !a.IsRestricted() || reflect.DeepEqual(a, before) {
+	if err := checkPrivileges(a, t.Name, n); err != nil {
 		return err
+	}
+	if err := checkUnchanged(ctx, t, n); err != nil {
+		return err
+	}
+	if !a.IsRestricted() || reflect.DeepEqual(a, before) {
+		return nil
 	}
 	return fault.Errorf(fault.Conflict, "the policies or masks of table %q have changed during the write", t.Name).
 		WithHint("try again")
@@ -237,13 +277,18 @@ func Query(ctx context.Context, view *catalog.State, q *expr.Query) (*catalog.Sn
 		}
 		now = time.Time{}
 	}
+
 	t, err = view.Queried(q.Table, q)
-	if err == nil {
-		err = applySince(view, t, q)
-	}
-	if err != nil || IsTrusted(ctx) {
+	if err != nil {
 		return t, err
 	}
+	if err := applySince(view, t, q); err != nil {
+		return t, err
+	}
+	if IsTrusted(ctx) {
+		return t, nil
+	}
+
 	q.Restriction = a.Restriction(t.Schema, now)
 	if q.Restriction != nil {
 		q.Restriction.IDKey = RowIDKey(view, t)

@@ -14,7 +14,9 @@ import (
 
 // CheckReadsAudit rejects a caller who may not read the audit log. Neither a gateway nor a view lends that privilege.
 func CheckReadsAudit(ctx context.Context, view *catalog.State) error {
-	if p, _ := auth.PrincipalOf(ctx); p.Role == auth.Node || p.Via == auth.ViaGateway || p.Via == auth.ViaView {
+	p, _ := auth.PrincipalOf(ctx)
+	isIndirect := p.Role == auth.Node || p.Via == auth.ViaGateway || p.Via == auth.ViaView
+	if isIndirect {
 		return rights.Denied(
 			"permission denied: %s cannot be read through a gateway, or through a view that runs as its owner",
 			wire.AuditTable)

@@ -16,13 +16,14 @@ import (
 // may delete raw records, but no changes, because a feed must not have gaps.
 func checkCompanion(ctx context.Context, a rights.Access, name string, n Need) error {
 	parent, suffix := wire.SplitCompanion(name)
+	addsRows := n.privileges&(wire.Insert|wire.Update) != 0
+	removesRows := n.privileges&(wire.Delete|wire.Truncate) != 0
 	switch {
 	case suffix == "" || IsTrusted(ctx):
-	case suffix == wire.StateSuffix && n.privileges&(wire.Insert|wire.Update|wire.Delete|wire.Truncate) != 0:
+	case suffix == wire.StateSuffix && (addsRows || removesRows):
 		return fault.Errorf(fault.Unsupported, "table %q is maintained by materialized view %q", name, parent).
 			WithHint("REFRESH MATERIALIZED VIEW %s", parent)
-	case n.privileges&(wire.Insert|wire.Update) != 0 ||
-		(n.privileges&(wire.Delete|wire.Truncate) != 0 && suffix == wire.FeedSuffix):
+	case addsRows || (removesRows && suffix == wire.FeedSuffix):
 		return fault.Errorf(fault.Unsupported, "table %q is maintained by table %q, and does not accept this write",
 			name, parent).
 			WithHint("write to %s", parent)
@@ -34,9 +35,11 @@ func checkCompanion(ctx context.Context, a rights.Access, name string, n Need) e
 	return nil
 }
 
+func (n Need) changesRows() bool { return n.role == auth.Writer && !n.manages && !n.keepsRows }
+
 // checkMaterialized rejects a client's write of rows to a materialized view.
 func checkMaterialized(ctx context.Context, t *catalog.Snapshot, n Need) error {
-	if n.role != auth.Writer || n.manages || n.keepsRows || IsTrusted(ctx) {
+	if !n.changesRows() || IsTrusted(ctx) {
 		return nil
 	}
 	return t.CheckNotMaterialized("changing rows")
@@ -49,7 +52,7 @@ func checkBucket(t *catalog.Snapshot, n Need) error {
 	case n.files && wire.IsOfBucket(t.Name, t.Options):
 		return fault.Errorf(fault.TableNotFound,
 			"table %q belongs to a bucket, and has no data files; read its objects, or query it with SQL", t.Name)
-	case n.role != auth.Writer || n.manages || n.keepsRows:
+	case !n.changesRows():
 		return nil
 	}
 	return t.CheckNotBucket("changing rows")
@@ -79,11 +82,13 @@ func applySince(view *catalog.State, t *catalog.Snapshot, q *expr.Query) error {
 	if err != nil {
 		return err
 	}
+
 	compare := func(column string, op expr.Op, n int64) *expr.Expr {
 		return expr.New(op, expr.Col(column), expr.Num(strconv.FormatInt(n, 10)))
 	}
 	all := []*expr.Expr{
-		compare(wire.CommitVersionColumn, expr.Gt, q.At.Since), compare(wire.ChangeOffsetColumn, expr.Ge, f.Start),
+		compare(wire.CommitVersionColumn, expr.Gt, q.At.Since),
+		compare(wire.ChangeOffsetColumn, expr.Ge, f.Start),
 	}
 	if q.Where != nil {
 		all = append(all, q.Where)

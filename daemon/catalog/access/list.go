@@ -25,8 +25,10 @@ func isNameUsable(ctx context.Context, view *catalog.State, name string, n Need)
 }
 
 func isUsable(ctx context.Context, a rights.Access, name string, n Need) bool {
-	return !wire.IsSystemTable(name) && checkSession(ctx, name) == nil && check(a, name, n) == nil &&
-		checkCompanion(ctx, a, name, n) == nil
+	if wire.IsSystemTable(name) || checkSession(ctx, name) != nil {
+		return false
+	}
+	return checkPrivileges(a, name, n) == nil && checkCompanion(ctx, a, name, n) == nil
 }
 
 // Segment returns a segment and its table, if the caller may read all of that table.
@@ -53,7 +55,9 @@ func View(ctx context.Context, view *catalog.State, name string) (*wire.View, bo
 // views of other owners, because they could replace them by any query.
 func isReadable(ctx context.Context, view *catalog.State, v *wire.View) bool {
 	if p, _ := auth.PrincipalOf(ctx); p.Via == auth.ViaView && !v.AsOwner {
-		if name, role := rights.OwnerOf(v.Rules); role != auth.Admin && (name != p.Name || role != p.As) {
+		name, role := rights.OwnerOf(v.Rules)
+		sameOwner := name == p.Name && role == p.As
+		if role != auth.Admin && !sameOwner {
 			return false
 		}
 	}

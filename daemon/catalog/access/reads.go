@@ -26,10 +26,10 @@ type Baseline struct {
 // Reads returns the caller's access to the tables and views with these names, and to the dependencies of the views. It
 // omits what the caller cannot read, uncommitted objects, and the system tables other than audit logs.
 func (b Baseline) Reads(ctx context.Context, names []string) []wire.Read {
-	r := &recorder{visible: newChecker(ctx, b.Names), seen: map[wire.Read]bool{}}
+	r := &readRecorder{visible: newReadChecker(ctx, b.Names), seen: map[wire.Read]bool{}}
 	r.committed = r.visible
 	if b.Rules != b.Names {
-		r.committed = newChecker(ctx, b.Rules)
+		r.committed = newReadChecker(ctx, b.Rules)
 	}
 	r.addNames(names, "")
 	return r.reads
@@ -37,19 +37,20 @@ func (b Baseline) Reads(ctx context.Context, names []string) []wire.Read {
 
 // TableReads is Reads for a table that is already resolved.
 func (b Baseline) TableReads(ctx context.Context, t *catalog.Snapshot) []wire.Read {
-	r := &recorder{committed: newChecker(ctx, b.Rules)}
+	r := &readRecorder{committed: newReadChecker(ctx, b.Rules)}
 	r.add(wire.Read{Table: int64(t.ID)})
 	return r.reads
 }
 
-// recorder collects reads.
-type recorder struct {
-	visible, committed *checker
-	seen               map[wire.Read]bool
-	reads              []wire.Read
+// readRecorder collects reads.
+type readRecorder struct {
+	visible   *readChecker // for Baseline.Names
+	committed *readChecker // for Baseline.Rules
+	seen      map[wire.Read]bool
+	reads     []wire.Read
 }
 
-func (r *recorder) addNames(names []string, ownerView string) {
+func (r *readRecorder) addNames(names []string, ownerView string) {
 	for _, pattern := range names {
 		if folded := strings.ToLower(pattern); folded == wire.AuditTable || wire.IsRestoredAudit(folded) {
 			r.add(wire.Read{Audit: true})
@@ -63,7 +64,7 @@ func (r *recorder) addNames(names []string, ownerView string) {
 	}
 }
 
-func (r *recorder) addName(name, ownerView string) {
+func (r *readRecorder) addName(name, ownerView string) {
 	read := wire.Read{OwnerView: ownerView}
 	v, isView := r.visible.view.Namespace.View(name)
 	if isView {
@@ -86,7 +87,7 @@ func (r *recorder) addName(name, ownerView string) {
 	r.addNames(v.Dependencies, ownerView)
 }
 
-func (r *recorder) add(read wire.Read) {
+func (r *readRecorder) add(read wire.Read) {
 	read.Access = r.committed.digest(read)
 	if read.Access != noAccess && read.Access != missing {
 		r.reads = append(r.reads, read)
@@ -96,10 +97,11 @@ func (r *recorder) add(read wire.Read) {
 // CheckReads rejects a caller who no longer has the access that Baseline.Reads has recorded. Purged tables and dropped
 // views pass, except for the sources of a view that ran as its owner.
 func CheckReads(ctx context.Context, view *catalog.State, reads []wire.Read) error {
-	c := newChecker(ctx, view)
+	c := newReadChecker(ctx, view)
 	for _, read := range reads {
 		now := c.digest(read)
-		if now == noAccess || (now != read.Access && now != fullAccess && now != missing) {
+		mayBeNarrower := now != read.Access && now != fullAccess && now != missing
+		if now == noAccess || mayBeNarrower {
 			return rights.Denied("the privileges, policies or masks of %s have changed since the query began",
 				c.caller.User).
 				WithHint("run the query again")
@@ -115,19 +117,19 @@ const (
 	missing    = "missing"
 )
 
-// checker computes the access of one caller in one catalog state.
-type checker struct {
+// readChecker computes the access of one caller in one catalog state.
+type readChecker struct {
 	view   *catalog.State
 	caller rights.Subject
 	views  map[string]*wire.View // by id; nil: not needed yet
 }
 
-func newChecker(ctx context.Context, view *catalog.State) *checker {
-	return &checker{view: view, caller: Caller(ctx, view)}
+func newReadChecker(ctx context.Context, view *catalog.State) *readChecker {
+	return &readChecker{view: view, caller: Caller(ctx, view)}
 }
 
 // digest identifies the readable part of a read's table or view.
-func (c *checker) digest(read wire.Read) string {
+func (c *readChecker) digest(read wire.Read) string {
 	switch {
 	case read.Audit && c.view.Rights.CheckReadsAudit(c.caller) == nil:
 		return fullAccess
@@ -151,7 +153,7 @@ func (c *checker) digest(read wire.Read) string {
 	return fmt.Sprintf("%.16x", mac.Sum(nil))
 }
 
-func (c *checker) digestFor(who rights.Subject, read wire.Read) string {
+func (c *readChecker) digestFor(who rights.Subject, read wire.Read) string {
 	var a rights.Access
 	if v := c.viewByID(read.View); v != nil {
 		a = c.view.Rights.Access(who, v.Name, v.Rules)
@@ -166,7 +168,7 @@ func (c *checker) digestFor(who rights.Subject, read wire.Read) string {
 	return cmp.Or(a.RestrictionID(""), fullAccess)
 }
 
-func (c *checker) viewByID(id string) *wire.View {
+func (c *readChecker) viewByID(id string) *wire.View {
 	if id != "" && c.views == nil {
 		c.views = map[string]*wire.View{}
 		for _, v := range c.view.Namespace.Views() {

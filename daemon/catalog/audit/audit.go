@@ -5,7 +5,7 @@
 //	sealed   it has a number and a hash, and never changes again
 //	stored   it is a row of system.audit, and has left the catalog
 //
-// All functions are pure. See docs/decisions/0223-audit-log.md.
+// All functions are pure. See docs/internals/security.md.
 package audit
 
 import (

@@ -90,9 +90,8 @@ func hashOf(e Entry) string {
 	h := sha256.New()
 	fmt.Fprintf(h, "%d,%d,%d,%d,%d,%d,%d,",
 		e.Number, e.Time.UnixMicro(), e.Last.UnixMicro(), e.Times, e.Version, e.Added, e.Deleted)
-	for _, text := range []string{
-		e.User, e.Credential, e.Via, e.Change, e.Object, e.Columns, e.Detail, e.Query, e.Previous,
-	} {
+	texts := []string{e.User, e.Credential, e.Via, e.Change, e.Object, e.Columns, e.Detail, e.Query, e.Previous}
+	for _, text := range texts {
 		fmt.Fprintf(h, "%d:%s,", len(text), text)
 	}
 	return hex.EncodeToString(h.Sum(nil))

@@ -31,13 +31,13 @@ type Ends struct {
 // Log has the open and the sealed entries. It is immutable: its methods return another log that shares its entries.
 type Log struct {
 	Ends
-	open   collections.Map[string, Entry] // by Key
-	sealed collections.Map[int64, Entry]  // by number, up to Head
-	bytes  collections.Map[account, int]
+	open   collections.Map[string, Entry]     // by Key
+	sealed collections.Map[int64, Entry]      // by number, up to Head
+	bytes  collections.Map[quotaAccount, int] // the memory that the open and sealed entries take
 }
 
-// account is the class of an event, as one letter, followed by its user.
-type account string
+// quotaAccount is the class of an event, as one letter, followed by its user.
+type quotaAccount string
 
 // Classes of events.
 const (
@@ -46,14 +46,14 @@ const (
 	refusals = 'x'
 )
 
-func accountOf(e Entry) account {
+func accountOf(e Entry) quotaAccount {
 	switch e.Change {
 	case Refusal:
-		return account(string(refusals) + e.User)
+		return quotaAccount(string(refusals) + e.User)
 	case Read, MaskedRead:
-		return account(string(reads) + e.User)
+		return quotaAccount(string(reads) + e.User)
 	}
-	return account(string(changes) + e.User)
+	return quotaAccount(string(changes) + e.User)
 }
 
 // NewLog returns an empty audit log.
@@ -61,7 +61,7 @@ func NewLog() Log {
 	return Log{
 		open:   collections.NewMap[string, Entry](),
 		sealed: collections.NewMap[int64, Entry](),
-		bytes:  collections.NewMap[account, int](),
+		bytes:  collections.NewMap[quotaAccount, int](),
 	}
 }
 
@@ -101,13 +101,16 @@ func (l Log) Fits(e Entry) bool {
 	a := accountOf(e)
 	used, _ := l.bytes.Get(a)
 	switch {
-	case used < maxRefusalBytes || (e.Times > 0 && l.open.Contains(Key(normalized(e)))):
+	case used < maxRefusalBytes: // below the lowest limit
+		return true
+	case e.Times > 0 && l.open.Contains(Key(normalized(e))): // the event has an open entry
 		return true
 	case a[0] == refusals:
 		return false
 	case a[0] == reads:
 		return used < maxReadBytes
 	}
+
 	oldest, waits := l.sealed.Get(l.sealed.Min())
 	return used < maxChangeBytes || !waits || e.Time.Sub(oldest.Last) < stalledAfter
 }
@@ -187,8 +190,9 @@ func (l Log) IsLarge() bool {
 // the order of All.
 func (l *Log) Restore(e Entry) error {
 	isNext := l.sealed.Len() == 0 || e.Number == l.sealed.Max()+1
+	badNumber := e.Number < 0 || e.Number > l.Head.Number || (e.Number > 0 && !isNext)
 	switch {
-	case e.Change == "" || e.Times < 1 || e.Number < 0 || e.Number > l.Head.Number || (e.Number > 0 && !isNext):
+	case e.Change == "" || e.Times < 1 || badNumber:
 		return fmt.Errorf("audit entry %d is invalid", e.Number)
 	case e.Number == 0:
 		if _, isDoubled := l.open.Set(Key(e), e); isDoubled {

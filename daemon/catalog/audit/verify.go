@@ -42,14 +42,15 @@ func Verify(pages iter.Seq2[wire.AuditPage, error], anchor wire.AuditLink) (v Ve
 
 	switch {
 	case v.Head.Number < head.Number:
-		return v, missing(v.Head.Number+1, head.Number)
+		return v, missingEntriesError(v.Head.Number+1, head.Number)
 	case v.Head != head:
-		return v, broken("its last entry %d differs from the last entry %d in the catalog", v.Head.Number, head.Number)
+		return v, brokenChainError("its last entry %d differs from the last entry %d in the catalog",
+			v.Head.Number, head.Number)
 	case !isAnchored && anchor.Number < v.Head.Number-v.Entries:
 		return v, fault.Errorf(fault.VersionNotFound, "entry %d of the anchor has expired", anchor.Number).
 			WithHint("use a newer anchor")
 	case !isAnchored:
-		return v, broken("it has no entry %d with the hash of the anchor", anchor.Number)
+		return v, brokenChainError("it has no entry %d with the hash of the anchor", anchor.Number)
 	}
 	return v, nil
 }
@@ -57,25 +58,25 @@ func Verify(pages iter.Seq2[wire.AuditPage, error], anchor wire.AuditLink) (v Ve
 func checkNext(last wire.AuditLink, e Entry) error {
 	switch {
 	case e.Hash != hashOf(e):
-		return broken("entry %d was edited", e.Number)
+		return brokenChainError("entry %d was edited", e.Number)
 	case e.Number <= last.Number:
-		return broken("entry %d was inserted after entry %d", e.Number, last.Number)
+		return brokenChainError("entry %d was inserted after entry %d", e.Number, last.Number)
 	case e.Number > last.Number+1:
-		return missing(last.Number+1, e.Number-1)
+		return missingEntriesError(last.Number+1, e.Number-1)
 	case e.Previous != last.Hash:
-		return broken("entry %d or entry %d was replaced", last.Number, e.Number)
+		return brokenChainError("entry %d or entry %d was replaced", last.Number, e.Number)
 	}
 	return nil
 }
 
-func missing(first, last int64) error {
+func missingEntriesError(first, last int64) error {
 	if first == last {
-		return broken("entry %d is missing", first)
+		return brokenChainError("entry %d is missing", first)
 	}
-	return broken("entries %d to %d are missing", first, last)
+	return brokenChainError("entries %d to %d are missing", first, last)
 }
 
-func broken(format string, args ...any) error {
+func brokenChainError(format string, args ...any) error {
 	return fault.Errorf(fault.Corrupt, "the audit log is not intact: "+format, args...).
 		WithHint("compare it with an earlier output of tarn audit export")
 }

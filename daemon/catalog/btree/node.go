@@ -41,10 +41,11 @@ type Node[E, S any] struct {
 	width    int // number of children or entries
 	resident int // nodes of the subtree that have no page
 	page     manifest.Ref
-	items    *items[E, S] // nil: they are in the page
+	items    *nodeItems[E, S] // nil: they are in the page
 }
 
-type items[E, S any] struct {
+// nodeItems is the content of a node: children for an inner node, entries for a leaf.
+type nodeItems[E, S any] struct {
 	children []*Node[E, S] // none is empty
 	entries  []E
 }
@@ -59,7 +60,7 @@ func New[E, S any](l Layout[E, S], entries []E) *Node[E, S] {
 func (n *Node[E, S]) Items() (children []*Node[E, S], entries []E) {
 	in := n.items
 	if in == nil {
-		in = n.page.Read(n.Layout, n.decodePage).(*items[E, S])
+		in = n.page.Read(n.Layout, n.decodePage).(*nodeItems[E, S])
 	}
 	return in.children, in.entries
 }

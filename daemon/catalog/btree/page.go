@@ -23,17 +23,18 @@ func (n *Node[E, S]) AppendPages(refs []*manifest.Ref) []*manifest.Ref {
 // Spill returns an equal tree whose subtrees are all in manifests that w keeps. It returns n if that is already so.
 func (n *Node[E, S]) Spill(w *manifest.Writer) *Node[E, S] {
 	children, _ := n.Items()
-	if !slices.ContainsFunc(children, func(child *Node[E, S]) bool { return !w.Keeps(&child.page) }) {
+	needsPage := func(child *Node[E, S]) bool { return !w.Keeps(&child.page) }
+	if !slices.ContainsFunc(children, needsPage) {
 		return n
 	}
 
 	children = slices.Clone(children)
 	for i, child := range children {
-		if !w.Keeps(&child.page) {
+		if needsPage(child) {
 			children[i] = child.Spill(w).write(w)
 		}
 	}
-	return new(Node[E, S]).init(n.Layout, items[E, S]{children: children})
+	return new(Node[E, S]).init(n.Layout, nodeItems[E, S]{children: children})
 }
 
 // write adds a page for a node whose children have pages. The result shares no memory with the node.
@@ -45,7 +46,7 @@ func (n *Node[E, S]) write(w *manifest.Writer) *Node[E, S] {
 	}
 
 	stored := &Node[E, S]{Layout: n.Layout, height: n.height}
-	stored.page = w.Add(func(c *manifest.Codec) { n.codeItems(c, &items[E, S]{children, entries}) }, refs...)
+	stored.page = w.Add(func(c *manifest.Codec) { n.codeItems(c, &nodeItems[E, S]{children, entries}) }, refs...)
 	if err := manifest.Decode(manifest.Encode(n.codeHeader), stored.codeHeader); err != nil {
 		panic("BUG: " + err.Error())
 	}
@@ -74,13 +75,13 @@ func (n *Node[E, S]) codeResident(c *manifest.Codec) {
 }
 
 func (n *Node[E, S]) decodePage(c *manifest.Codec) any {
-	in := new(items[E, S])
+	in := new(nodeItems[E, S])
 	n.codeItems(c, in)
 	c.Require(len(in.children)+len(in.entries) == n.width)
 	return in
 }
 
-func (n *Node[E, S]) codeItems(c *manifest.Codec, in *items[E, S]) {
+func (n *Node[E, S]) codeItems(c *manifest.Codec, in *nodeItems[E, S]) {
 	if n.height == 0 {
 		for i := range manifest.Slice(c, &in.entries) {
 			n.Layout.CodeEntry(c, &in.entries[i])

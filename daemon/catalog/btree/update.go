@@ -30,7 +30,8 @@ func (n *Node[E, S]) updated(remove, add []E) []*Node[E, S] {
 			r = n.search(remove, children[i+1].First)
 			a = n.search(add, children[i+1].First)
 		}
-		nodes = appendSiblings(appendSiblings(nodes, children[:i]), children[i].updated(remove[:r], add[:a]))
+		nodes = appendSiblings(nodes, children[:i])
+		nodes = appendSiblings(nodes, children[i].updated(remove[:r], add[:a]))
 		children = children[i+1:]
 		remove = remove[r:]
 		add = add[a:]
@@ -75,12 +76,16 @@ func appendSiblings[E, S any](nodes, more []*Node[E, S]) []*Node[E, S] {
 			nodes = append(nodes, next)
 			continue
 		}
+
 		children, entries := nodes[last].Items()
-		if moreChildren, moreEntries := next.Items(); children == nil {
-			nodes = append(nodes[:last], leaves(next.Layout, slices.Concat(entries, moreEntries))...)
+		moreChildren, moreEntries := next.Items()
+		var joined []*Node[E, S]
+		if children == nil {
+			joined = leaves(next.Layout, slices.Concat(entries, moreEntries))
 		} else {
-			nodes = append(nodes[:last], parents(appendSiblings(slices.Clone(children), moreChildren))...)
+			joined = parents(appendSiblings(slices.Clone(children), moreChildren))
 		}
+		nodes = append(nodes[:last], joined...)
 	}
 	return nodes
 }
@@ -89,7 +94,7 @@ func appendSiblings[E, S any](nodes, more []*Node[E, S]) []*Node[E, S] {
 func rootOf[E, S any](l Layout[E, S], nodes []*Node[E, S]) *Node[E, S] {
 	switch {
 	case len(nodes) == 0:
-		return new(Node[E, S]).init(l, items[E, S]{})
+		return new(Node[E, S]).init(l, nodeItems[E, S]{})
 	case len(nodes) > 1:
 		return rootOf(l, parents(nodes))
 	}
@@ -98,13 +103,13 @@ func rootOf[E, S any](l Layout[E, S], nodes []*Node[E, S]) *Node[E, S] {
 	case len(children) == 1:
 		return rootOf(l, children)
 	case nodes[0].items == nil: // a root is always in memory
-		return new(Node[E, S]).init(l, items[E, S]{children, entries})
+		return new(Node[E, S]).init(l, nodeItems[E, S]{children, entries})
 	}
 	return nodes[0]
 }
 
 // init makes n a node in memory.
-func (n *Node[E, S]) init(l Layout[E, S], in items[E, S]) *Node[E, S] {
+func (n *Node[E, S]) init(l Layout[E, S], in nodeItems[E, S]) *Node[E, S] {
 	n.Layout = l
 	n.items = &in
 	n.Entries = len(in.entries)
@@ -126,14 +131,14 @@ func (n *Node[E, S]) init(l Layout[E, S], in items[E, S]) *Node[E, S] {
 
 func leaves[E, S any](l Layout[E, S], entries []E) (nodes []*Node[E, S]) {
 	for some := range evenChunks(entries) {
-		nodes = append(nodes, new(Node[E, S]).init(l, items[E, S]{entries: some}))
+		nodes = append(nodes, new(Node[E, S]).init(l, nodeItems[E, S]{entries: some}))
 	}
 	return nodes
 }
 
 func parents[E, S any](children []*Node[E, S]) (nodes []*Node[E, S]) {
 	for some := range evenChunks(children) {
-		nodes = append(nodes, new(Node[E, S]).init(some[0].Layout, items[E, S]{children: some}))
+		nodes = append(nodes, new(Node[E, S]).init(some[0].Layout, nodeItems[E, S]{children: some}))
 	}
 	return nodes
 }

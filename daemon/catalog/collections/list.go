@@ -17,7 +17,8 @@ func (l List[T]) Append(more ...T) List[T] {
 		return List[T]{append(l.items, more...), l.free}
 	}
 	items := make([]T, 0, (len(l.items)+len(more))*3/2+4)
-	return withSpare(append(append(items, l.items...), more...))
+	items = append(items, l.items...)
+	return withSpare(append(items, more...))
 }
 
 // ListOf returns a list backed by items, which the caller must not change afterwards.

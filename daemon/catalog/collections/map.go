@@ -11,7 +11,7 @@ import (
 // see it.
 //
 // Go compiles all methods of a generic type again in each package that can reach the type, even through unexported
-// fields. So the B-tree is behind an interface, and its values have one type (docs/decisions/0160-build-time.md).
+// fields. So the B-tree is behind an interface, and its values have one type (docs/internals/build.md).
 type Map[K cmp.Ordered, V any] struct{ tree mapTree[K] }
 
 type mapTree[K cmp.Ordered] interface {

@@ -5,18 +5,18 @@ package collections
 // Window is a map that knows the age of its entries, so that the oldest can be dropped. Change only a copy-on-write
 // clone from Edit, before readers can see it.
 type Window[V any] struct {
-	byKey Map[string, aged[V]]
+	byKey Map[string, agedValue[V]]
 	byAge Map[uint64, string]
 }
 
-type aged[V any] struct {
+type agedValue[V any] struct {
 	age   uint64 // a counter; greater is newer
 	value V
 }
 
 // NewWindow returns an empty map that tracks the age of its entries.
 func NewWindow[V any]() Window[V] {
-	return Window[V]{NewMap[string, aged[V]](), NewMap[uint64, string]()}
+	return Window[V]{NewMap[string, agedValue[V]](), NewMap[uint64, string]()}
 }
 
 // Edit returns a copy-on-write clone that may be changed.
@@ -40,7 +40,7 @@ func (w Window[V]) Oldest() (v V, ok bool) {
 // Put sets an entry and makes it the newest.
 func (w Window[V]) Put(key string, value V) {
 	newest := w.byAge.Max()
-	old, replaced := w.byKey.Set(key, aged[V]{newest + 1, value})
+	old, replaced := w.byKey.Set(key, agedValue[V]{newest + 1, value})
 	if replaced {
 		w.byAge.Delete(old.age)
 	}

@@ -63,11 +63,15 @@ func Runs[ID ~uint64](s Set) (all []Run[ID], err error) {
 		if n <= 0 || k <= 0 {
 			return nil, errors.New("a set of ids is truncated")
 		}
+
 		last := gap
+		badGap := gap == 0
 		if len(all) > 0 {
-			last = uint64(all[len(all)-1].First) - gap
+			above := uint64(all[len(all)-1].First)
+			last = above - gap
+			badGap = badGap || gap >= above
 		}
-		if gap == 0 || (len(all) > 0 && gap >= uint64(all[len(all)-1].First)) || more >= last {
+		if badGap || more >= last {
 			return nil, errors.New("a set of ids is out of order")
 		}
 		all = append(all, Run[ID]{ID(last - more), ID(last)})

@@ -47,8 +47,10 @@ func (h Hold) Active(now time.Time) bool { return h.Until.IsZero() || now.Before
 
 // Covers reports whether the legal hold protects a partition's current rows. A hold on a table version does not.
 func (h Hold) Covers(partition []schema.PartitionValue) bool {
-	return h.Version == 0 && len(h.Partition) <= len(partition) &&
-		slices.Equal(h.Partition, partition[:len(h.Partition)])
+	if h.Version != 0 || len(h.Partition) > len(partition) {
+		return false
+	}
+	return slices.Equal(h.Partition, partition[:len(h.Partition)])
 }
 
 // VaultNames returns the names of the vaults that may keep held rows, sorted.

@@ -20,9 +20,9 @@ type Codec struct {
 	buf      []byte
 	decoding bool
 	err      error
-	memory   int   // bytes that the decoded values take beside buf
-	within   *span // the manifests that decoded references may name
-	last     *span // of the previous reference, which the next may share
+	memory   int           // bytes that the decoded values take beside buf
+	within   *manifestSpan // the manifests that decoded references may name
+	last     *manifestSpan // of the previous reference, which the next may share
 }
 
 // Encode returns the encoding of the values that code visits.

@@ -48,18 +48,28 @@ func (d Dir) Names() (names []string, _ error) {
 	return names, err
 }
 
+// durableNames lists the manifests and syncs the directory, because the previous process may have ended after a rename.
+func (d Dir) durableNames() ([]string, error) {
+	names, err := d.Names()
+	if err != nil || len(names) == 0 {
+		return nil, err
+	}
+	return names, d.sync()
+}
+
 // Verify reads a manifest and compares it with its checksums. keys is nil in a lake without encryption.
 func (d Dir) Verify(keys *crypt.Keyring, name string) error {
-	_, err := d.read(keys, name, source.content)
+	_, err := d.read(keys, name, fileReader.content)
 	return err
 }
 
-func (d Dir) read(keys *crypt.Keyring, name string, part func(source) ([]byte, error)) ([]byte, error) {
+func (d Dir) read(keys *crypt.Keyring, name string, part func(fileReader) ([]byte, error)) ([]byte, error) {
 	f, err := d.FS.Open(filepath.Join(d.Path, name))
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
+
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
@@ -68,7 +78,7 @@ func (d Dir) read(keys *crypt.Keyring, name string, part func(source) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
-	return part(source{content, name})
+	return part(fileReader{content, name})
 }
 
 // Write stores a manifest durably, and replaces an existing copy. Like a checkpoint, it ignores the watermarks of a

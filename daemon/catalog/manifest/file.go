@@ -1,12 +1,3 @@
-// Package manifest stores the pages of the catalog's trees in immutable files, the manifests.
-//
-//	w := set.NewWriter(store, liveBytes)
-//	ref := w.Add(leaf.code)
-//	set = w.Finish(&ref)                    // the page is now readable, from memory
-//	store.Save(set.Names())                 // copies it to each directory of the node
-//
-// A manifest is named by the hash of its pages. All nodes derive the same manifests from the Raft log, so a [Store] can
-// replace a damaged copy from another disk or another node. See docs/decisions/0201-manifests.md.
 package manifest
 
 import (
@@ -38,8 +29,8 @@ func IsName(text string) bool {
 
 var errDamaged = errors.New("checksum mismatch")
 
-// builder collects the pages of one manifest. Equal pages are stored once.
-type builder struct {
+// fileBuilder collects the pages of one manifest. Equal pages are stored once.
+type fileBuilder struct {
 	blocks  [][]byte
 	numbers map[xxh3.Uint128]int // by the hash of the page
 	hashes  []byte               // of the uncompressed pages, because compression may differ between nodes
@@ -47,7 +38,7 @@ type builder struct {
 }
 
 // add returns the number of a page. It does not retain the slice.
-func (b *builder) add(page []byte) int {
+func (b *fileBuilder) add(page []byte) int {
 	hash := xxh3.Hash128(page)
 	if number, known := b.numbers[hash]; known {
 		return number
@@ -57,13 +48,14 @@ func (b *builder) add(page []byte) int {
 	}
 
 	b.numbers[hash] = len(b.blocks)
-	b.hashes = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b.hashes, hash.Lo), hash.Hi)
+	b.hashes = binary.LittleEndian.AppendUint64(b.hashes, hash.Lo)
+	b.hashes = binary.LittleEndian.AppendUint64(b.hashes, hash.Hi)
 	b.scratch = s2.Encode(b.scratch[:cap(b.scratch)], page)
 	b.blocks = append(b.blocks, bytes.Clone(b.scratch))
 	return len(b.blocks) - 1
 }
 
-func (b *builder) finish() (name string, content []byte) {
+func (b *fileBuilder) finish() (name string, content []byte) {
 	name = fmt.Sprintf("%x.manifest", xxh3.Hash128(b.hashes).Bytes())
 	end := offsetAt(len(b.blocks) + 1)
 	head := binary.LittleEndian.AppendUint64([]byte(magic), uint64(end))
@@ -74,7 +66,8 @@ func (b *builder) finish() (name string, content []byte) {
 
 	content = append(make([]byte, 0, end), head...)
 	for number, block := range b.blocks {
-		content = append(binary.LittleEndian.AppendUint64(content, checksum(name, number, block)), block...)
+		content = binary.LittleEndian.AppendUint64(content, checksum(name, number, block))
+		content = append(content, block...)
 	}
 	return name, content
 }
@@ -86,18 +79,18 @@ func checksum(name string, page int, block []byte) uint64 {
 	return xxh3.HashSeed(block, xxh3.HashString(name)+uint64(page))
 }
 
-// source is one copy of a manifest.
-type source struct {
+// fileReader is one copy of a manifest.
+type fileReader struct {
 	*io.SectionReader
 	name string
 }
 
-func sourceOf(name string, content []byte) source {
-	return source{io.NewSectionReader(bytes.NewReader(content), 0, int64(len(content))), name}
+func newFileReader(name string, content []byte) fileReader {
+	return fileReader{io.NewSectionReader(bytes.NewReader(content), 0, int64(len(content))), name}
 }
 
 // block returns a verified, compressed page, and the offset of its end.
-func (s source) block(page int) (block []byte, end int64, _ error) {
+func (s fileReader) block(page int) (block []byte, end int64, _ error) {
 	var offsets [16]byte
 	if _, err := s.ReadAt(offsets[:], offsetAt(page)); err != nil {
 		return nil, 0, err
@@ -118,7 +111,7 @@ func (s source) block(page int) (block []byte, end int64, _ error) {
 	return stored[8:], end, nil
 }
 
-func (s source) page(number int) ([]byte, error) {
+func (s fileReader) page(number int) ([]byte, error) {
 	block, _, err := s.block(number)
 	if err != nil {
 		return nil, err
@@ -127,7 +120,7 @@ func (s source) page(number int) ([]byte, error) {
 }
 
 // content returns the whole file, verified.
-func (s source) content() ([]byte, error) {
+func (s fileReader) content() ([]byte, error) {
 	content := make([]byte, s.Size())
 	if _, err := s.ReadAt(content, 0); err != nil {
 		return nil, err
@@ -136,7 +129,7 @@ func (s source) content() ([]byte, error) {
 }
 
 func verify(name string, content []byte) (err error) {
-	s := sourceOf(name, content)
+	s := newFileReader(name, content)
 	pages := 0
 	for end := int64(-1); end != s.Size(); pages++ {
 		_, end, err = s.block(pages)
@@ -144,7 +137,10 @@ func verify(name string, content []byte) (err error) {
 			return err
 		}
 	}
-	if !bytes.HasPrefix(content, binary.LittleEndian.AppendUint64([]byte(magic), uint64(offsetAt(pages+1)))) {
+
+	// The first page must start directly after the offsets.
+	head := binary.LittleEndian.AppendUint64([]byte(magic), uint64(offsetAt(pages+1)))
+	if !bytes.HasPrefix(content, head) {
 		return errDamaged
 	}
 	return nil

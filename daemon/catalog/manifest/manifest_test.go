@@ -47,7 +47,7 @@ func mustSave(t *testing.T, store *Store, s Set) {
 }
 
 func sample() (name string, content []byte) {
-	var b builder
+	var b fileBuilder
 	b.add([]byte("first"))
 	b.add([]byte(strings.Repeat("second", 20)))
 	return b.finish()
@@ -64,7 +64,7 @@ func TestEveryDamageIsDetected(t *testing.T) {
 		if verify(name, flipped) == nil || verify(name, content[:bit/8]) == nil {
 			t.Errorf("a flip or cut at bit %d passes", bit)
 		}
-		if page, err := sourceOf(name, flipped).page(0); err == nil && string(page) != "first" {
+		if page, err := newFileReader(name, flipped).page(0); err == nil && string(page) != "first" {
 			t.Errorf("bit %d: read %q", bit, page)
 		}
 	}

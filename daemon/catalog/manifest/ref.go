@@ -4,11 +4,11 @@ import "fmt"
 
 // Ref refers to a page, and through it to the pages of a subtree. The zero value refers to nothing.
 type Ref struct {
-	span   *span // the manifests from oldest to file
-	file   int   // manifest number
+	span   *manifestSpan // the manifests from oldest to file
+	file   int           // manifest number
 	page   int
 	oldest int   // lowest manifest number in the subtree
-	bytes  int64 // of the subtree's pages
+	bytes  int64 // uncompressed size of the subtree's pages
 }
 
 // IsZero reports whether r refers to nothing.
@@ -23,18 +23,25 @@ func (r *Ref) Code(c *Codec) {
 	Int(c, &r.page)
 	Int(c, &r.oldest)
 	Int(c, &r.bytes)
-	s := c.within
-	if c.decoding && c.Require(s != nil && s.first <= r.oldest && r.oldest <= r.file && r.file < s.end()) {
-		if c.last == nil || c.last.first != r.oldest || c.last.end() != r.file+1 {
-			c.last = s.part(r.oldest, r.file+1)
-		}
-		r.span = c.last
+	if !c.decoding {
+		return
 	}
+
+	s := c.within
+	inRange := s != nil && s.first <= r.oldest && r.oldest <= r.file && r.file < s.end()
+	if !c.Require(inRange) {
+		return
+	}
+	sharesSpan := c.last != nil && c.last.first == r.oldest && c.last.end() == r.file+1
+	if !sharesSpan {
+		c.last = s.part(r.oldest, r.file+1)
+	}
+	r.span = c.last
 }
 
 // pageKey identifies a decoded page in the cache.
 type pageKey struct {
-	history *history
+	history *manifestHistory
 	file    int
 	page    int
 	oldest  int
@@ -45,7 +52,7 @@ type pageKey struct {
 // distinguishes the decoders. If no disk and no node has an intact copy, Read calls Config.Fatal.
 func (r *Ref) Read(kind any, decode func(*Codec) any) (value any) {
 	store := r.span.store
-	key := pageKey{r.span.history, r.file, r.page, r.oldest, kind}
+	key := pageKey{r.span.manifestHistory, r.file, r.page, r.oldest, kind}
 	if value, ok := store.cache.Get(key); ok {
 		return value
 	}

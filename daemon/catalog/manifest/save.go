@@ -13,9 +13,11 @@ import (
 func (s *Store) Save(names []string, more ...Dir) map[Dir]error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
+
 	dirs := slices.DeleteFunc(slices.Clone(s.cfg.Dirs()), func(d Dir) bool { return slices.Contains(more, d) })
 	dirs = append(dirs, more...)
 	failed := s.list(dirs)
+
 	incomplete := map[Dir]error{} // these directories still get the other manifests
 	for _, name := range names {
 		if err := s.copyTo(dirs, name, failed); err != nil {
@@ -55,10 +57,7 @@ func (s *Store) list(dirs []Dir) map[Dir]error {
 			listed[d] = known
 			continue
 		}
-		names, err := d.Names()
-		if err == nil && len(names) > 0 {
-			err = d.sync() // the previous process may have ended after a rename
-		}
+		names, err := d.durableNames()
 		if err != nil {
 			failed[d] = err
 			continue
@@ -110,12 +109,12 @@ func (s *Store) copyTo(dirs []Dir, name string, failed map[Dir]error) error {
 	if len(s.lacking(dirs, name, failed)) == 0 {
 		return nil
 	}
-	content, unreadable := s.Content(name)
-	if unreadable != nil && s.fetch(s.cfg.Running, name) {
-		content, unreadable = s.Content(name)
+	content, err := s.Content(name)
+	if err != nil && s.fetch(s.cfg.Running, name) {
+		content, err = s.Content(name)
 	}
-	if unreadable != nil {
-		return unreadable
+	if err != nil {
+		return err
 	}
 
 	var writers sync.WaitGroup

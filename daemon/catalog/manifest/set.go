@@ -8,9 +8,9 @@ import (
 // Set is the list of manifests of one catalog state, numbered in the order of their creation. It is immutable. The zero
 // value is empty.
 type Set struct {
-	all    *span // nil: no manifest was ever written
-	live   int64 // bytes of the pages that were in use when the newest manifest was written
-	credit int64 // bytes of old manifests that the next Writer may clean
+	all    *manifestSpan // nil: no manifest was ever written
+	live   int64         // bytes of the pages that were in use when the newest manifest was written
+	credit int64         // bytes of old manifests that the next Writer may clean
 }
 
 // Listing describes a Set in a Raft snapshot.
@@ -27,30 +27,32 @@ type File struct {
 	Bytes int64  `json:"bytes"` // of all pages, before deduplication and compression
 }
 
-// span is a range of consecutive manifests. Store.Sweep keeps their files while the span is reachable, so that a query
-// can go on reading an old catalog state.
-type span struct {
-	*history
+// manifestSpan is a range of consecutive manifests. Store.Sweep keeps their files while the span is reachable, so that
+// a query can go on reading an old catalog state.
+type manifestSpan struct {
+	*manifestHistory
 	first int
 	files []File
 }
 
-// history is a sequence of sets that follow from each other, so that equal numbers mean equal manifests.
-type history struct{ store *Store }
+// manifestHistory is a sequence of sets that follow from each other, so that equal numbers mean equal manifests.
+type manifestHistory struct{ store *Store }
 
 // part returns a pinned span with the manifests from first to end-1.
-func (s *span) part(first, end int) *span {
-	return s.store.pin(&span{s.history, first, s.files[first-s.first : end-s.first]})
+func (s *manifestSpan) part(first, end int) *manifestSpan {
+	files := s.files[first-s.first : end-s.first]
+	return s.store.pin(&manifestSpan{s.manifestHistory, first, files})
 }
 
-func (s *span) end() int { return s.first + len(s.files) }
+func (s *manifestSpan) end() int { return s.first + len(s.files) }
 
 // Open returns the Set of a listing. It reads no file.
 func (s *Store) Open(l Listing) (Set, error) {
 	if i := slices.IndexFunc(l.Files, func(f File) bool { return !IsName(f.Name) }); i >= 0 {
 		return Set{}, fmt.Errorf("%.50q is not the name of a manifest", l.Files[i].Name)
 	}
-	return Set{s.pin(&span{&history{s}, l.First, l.Files}), l.Live, l.Credit}, nil
+	all := s.pin(&manifestSpan{&manifestHistory{s}, l.First, l.Files})
+	return Set{all: all, live: l.Live, credit: l.Credit}, nil
 }
 
 // Listing returns the description of the set. Do not change its files, because they are shared.
@@ -82,10 +84,10 @@ func (s Set) Len() int { return len(s.Listing().Files) }
 func (s Set) Each(f func(name string, content []byte) error) error {
 	for _, name := range s.Names() {
 		content, err := s.all.store.Content(name)
-		if err == nil {
-			err = f(name, content)
-		}
 		if err != nil {
+			return err
+		}
+		if err := f(name, content); err != nil {
 			return err
 		}
 	}

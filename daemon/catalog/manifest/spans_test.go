@@ -8,17 +8,17 @@ import (
 )
 
 func TestNamesOfOverlappingSpans(t *testing.T) {
-	of := func(h *history, first int, names string) *span {
-		s := &span{history: h, first: first}
+	of := func(h *manifestHistory, first int, names string) *manifestSpan {
+		s := &manifestSpan{manifestHistory: h, first: first}
 		for _, name := range names {
 			s.files = append(s.files, File{Name: string(name)})
 		}
 		return s
 	}
-	one := new(history)
+	one := new(manifestHistory)
 	names := map[string]bool{}
-	addNames(names, []*span{
-		of(one, 7, "h"), of(one, 2, "cde"), of(one, 0, "abcd"), of(one, 1, "b"), of(new(history), 1, "xy"),
+	addNames(names, []*manifestSpan{
+		of(one, 7, "h"), of(one, 2, "cde"), of(one, 0, "abcd"), of(one, 1, "b"), of(new(manifestHistory), 1, "xy"),
 	})
 	if got := strings.Join(slices.Sorted(maps.Keys(names)), ""); got != "abcdehxy" {
 		t.Errorf("manifests %q; want abcdehxy", got)

@@ -44,19 +44,22 @@ type Store struct {
 
 	cfg     Config
 	cache   *lru.Cache[pageKey, any]
-	writing longlock.Mutex
+	writing longlock.Mutex // held while files are written or deleted; locked before mu
 
-	mu     sync.Mutex
-	held   map[string][]byte       // manifests that are in no directory yet
-	intact map[Dir]map[string]bool // the copies in each listed directory; false: damaged or lost
-	pins   []weak.Pointer[span]
+	mu     sync.Mutex                   // guards the fields below
+	held   map[string][]byte            // manifests that are in no directory yet
+	intact map[Dir]map[string]bool      // the copies in each listed directory; false: damaged or lost
+	pins   []weak.Pointer[manifestSpan] // see pin
 }
 
 // NewStore returns a Store. It reads no file.
 func NewStore(cfg Config) *Store {
 	return &Store{
-		Unsaved: job.NewSignal(), cfg: cfg, cache: lru.New[pageKey, any](cmp.Or(cfg.CacheBytes, 32<<20)),
-		held: map[string][]byte{}, intact: map[Dir]map[string]bool{},
+		Unsaved: job.NewSignal(),
+		cfg:     cfg,
+		cache:   lru.New[pageKey, any](cmp.Or(cfg.CacheBytes, 32<<20)),
+		held:    map[string][]byte{},
+		intact:  map[Dir]map[string]bool{},
 	}
 }
 
@@ -64,19 +67,24 @@ func NewStore(cfg Config) *Store {
 func Offline(keys *crypt.Keyring, dirs ...Dir) *Store {
 	all := func() []Dir { return dirs }
 	return NewStore(Config{
-		Dirs: all, Sources: all, Keys: keys, Running: context.Background(),
-		Fetch:  func(context.Context, string) iter.Seq[[]byte] { return func(func([]byte) bool) {} },
-		Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { panic(unreadable{err}) },
+		Dirs:    all,
+		Sources: all,
+		Keys:    keys,
+		Running: context.Background(),
+		Fetch:   func(context.Context, string) iter.Seq[[]byte] { return func(func([]byte) bool) {} },
+		Logger:  slog.New(slog.DiscardHandler),
+		Fatal:   func(err error) { panic(unreadablePanic{err}) },
 	})
 }
 
-type unreadable struct{ error }
+// unreadablePanic is the value with which an Offline store panics.
+type unreadablePanic struct{ error }
 
 // Recover, when deferred, turns the panic of an Offline store into an error.
 func Recover(err *error) {
 	switch p := recover().(type) {
 	case nil:
-	case unreadable:
+	case unreadablePanic:
 		*err = p.error
 	default:
 		panic(p)
@@ -101,12 +109,12 @@ func (s *Store) hold(name string, content []byte) {
 
 // Content returns a verified manifest from this node, or fault.Corrupt. Do not change it, because it may be shared.
 func (s *Store) Content(name string) ([]byte, error) {
-	content, err := s.read(name, source.content)
+	content, err := s.read(name, fileReader.content)
 	if err == nil {
 		return content, nil
 	}
 
-	var b builder // all copies are damaged, but perhaps in different pages
+	var b fileBuilder // all copies are damaged, but perhaps in different pages
 	for number := 0; ; number++ {
 		page, err := s.Page(name, number)
 		if err != nil {
@@ -138,11 +146,11 @@ func (s *Store) Lost(set Set) (lost int) {
 
 // Page returns a verified page from this node, or fault.Corrupt.
 func (s *Store) Page(name string, number int) ([]byte, error) {
-	return s.read(name, func(from source) ([]byte, error) { return from.page(number) })
+	return s.read(name, func(from fileReader) ([]byte, error) { return from.page(number) })
 }
 
 // read returns a part of the first copy in which that part is intact.
-func (s *Store) read(name string, part func(source) ([]byte, error)) ([]byte, error) {
+func (s *Store) read(name string, part func(fileReader) ([]byte, error)) ([]byte, error) {
 	if !IsName(name) {
 		return nil, fault.Errorf(fault.InvalidArgument, "%.50q is not the name of a manifest", name)
 	}
@@ -150,7 +158,7 @@ func (s *Store) read(name string, part func(source) ([]byte, error)) ([]byte, er
 	content, held := s.held[name]
 	s.mu.Unlock()
 	if held {
-		return part(sourceOf(name, content))
+		return part(newFileReader(name, content))
 	}
 
 	var failures []string

@@ -10,11 +10,11 @@ import (
 )
 
 // pin registers a span, so that Sweep keeps its manifests until the Go runtime has freed it.
-func (s *Store) pin(p *span) *span {
+func (s *Store) pin(p *manifestSpan) *manifestSpan {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.pins) == cap(s.pins) {
-		s.pins = slices.DeleteFunc(s.pins, func(p weak.Pointer[span]) bool { return p.Value() == nil })
+		s.pins = slices.DeleteFunc(s.pins, func(p weak.Pointer[manifestSpan]) bool { return p.Value() == nil })
 		s.pins = slices.Grow(s.pins, len(s.pins))
 	}
 	s.pins = append(s.pins, weak.Make(p))
@@ -31,7 +31,7 @@ func (s *Store) pinned(newest Set) map[string]bool {
 	for _, f := range newest.Listing().Files {
 		names[f.Name] = true
 	}
-	var spans []*span
+	var spans []*manifestSpan
 	for _, pin := range pins {
 		if p := pin.Value(); p != nil && !p.isWithin(newest.all) {
 			spans = append(spans, p)
@@ -42,14 +42,14 @@ func (s *Store) pinned(newest Set) map[string]bool {
 }
 
 // addNames adds the manifests of spans to a set. It visits each manifest once, because most spans overlap.
-func addNames(names map[string]bool, spans []*span) {
-	slices.SortFunc(spans, func(a, b *span) int { return a.first - b.first })
-	next := map[*history]int{}
+func addNames(names map[string]bool, spans []*manifestSpan) {
+	slices.SortFunc(spans, func(a, b *manifestSpan) int { return a.first - b.first })
+	next := map[*manifestHistory]int{}
 	for _, p := range spans {
-		for n := max(p.first, next[p.history]); n < p.end(); n++ {
+		for n := max(p.first, next[p.manifestHistory]); n < p.end(); n++ {
 			names[p.files[n-p.first].Name] = true
 		}
-		next[p.history] = max(next[p.history], p.end())
+		next[p.manifestHistory] = max(next[p.manifestHistory], p.end())
 	}
 }
 
@@ -75,8 +75,8 @@ func (s *Store) unpinned(names []string) map[string]bool {
 	return rest
 }
 
-func (s *span) isWithin(o *span) bool {
-	return o != nil && s.history == o.history && s.first >= o.first && s.end() <= o.end()
+func (s *manifestSpan) isWithin(o *manifestSpan) bool {
+	return o != nil && s.manifestHistory == o.manifestHistory && s.first >= o.first && s.end() <= o.end()
 }
 
 // Sweep deletes the manifests that neither this process nor a stored state needs. newest is the set of the current
@@ -86,7 +86,7 @@ func (s *Store) Sweep(newest Set, stored func(Dir) ([]string, error)) (errs erro
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	s.cache.RemoveFunc(func(key pageKey) bool { // they pin old manifests
-		return newest.all == nil || key.history != newest.all.history || key.oldest < newest.all.first
+		return newest.all == nil || key.history != newest.all.manifestHistory || key.oldest < newest.all.first
 	})
 
 	unsaved := s.unsaved()     // before pinned: a new manifest is pinned before it is held
@@ -98,10 +98,11 @@ func (s *Store) Sweep(newest Set, stored func(Dir) ([]string, error)) (errs erro
 			continue
 		}
 		keep, err := stored(d)
-		if err == nil {
-			err = s.remove(d, unused, keep)
+		if err != nil {
+			errs = errors.Join(errs, err)
+			continue
 		}
-		errs = errors.Join(errs, err)
+		errs = errors.Join(errs, s.remove(d, unused, keep))
 	}
 	return errs
 }
@@ -160,14 +161,15 @@ func (s *Store) Erase(d Dir, newest Set, stored func() ([]string, error)) ([]str
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	pinned := s.pinned(newest)
-	entries, err := d.FS.ReadDir(d.Path)
-	if tiering.IsNotExist(err) {
+	entries, listErr := d.FS.ReadDir(d.Path)
+	if tiering.IsNotExist(listErr) {
 		return nil, nil
 	}
-	needed, failed := stored()
-	if failed != nil {
-		return nil, failed
+	needed, err := stored()
+	if err != nil {
+		return nil, err
 	}
+
 	var unused []string // also the files of interrupted writes
 	for _, e := range entries {
 		if !pinned[e.Name()] {
@@ -177,5 +179,8 @@ func (s *Store) Erase(d Dir, newest Set, stored func() ([]string, error)) ([]str
 	for _, name := range slices.Concat(needed, newest.Names()) {
 		delete(pinned, name)
 	}
-	return slices.Sorted(maps.Keys(pinned)), errors.Join(err, s.remove(d, unused, needed), d.sync())
+
+	// The files that could be listed are removed even after an error.
+	err = errors.Join(listErr, s.remove(d, unused, needed), d.sync())
+	return slices.Sorted(maps.Keys(pinned)), err
 }

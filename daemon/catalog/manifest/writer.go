@@ -11,24 +11,25 @@ const fileBytes = 16 << 20
 // Space is reclaimed as in a log-structured file system (Rosenblum and Ousterhout, 1992): while less than half of the
 // bytes are in use, the pages of the oldest manifests are written again, and these manifests leave the set.
 type Writer struct {
-	all     span
+	all     manifestSpan
 	horizon int // pages of older manifests must be written again
 	credit  int64
-	open    builder
-	bytes   int64   // of the open manifest
-	spans   []*span // that end with the open manifest
+	open    fileBuilder
+	bytes   int64           // uncompressed size of the open manifest
+	spans   []*manifestSpan // the spans that end with the open manifest; seal gives them their files
 	codec   Codec
 }
 
 // NewWriter begins the set that follows s, in the store of s or else in the given store. live is the sum of Ref.Bytes
 // over all subtrees that are still in use.
 func (s Set) NewWriter(store *Store, live int64) *Writer {
-	h := &history{store}
+	h := &manifestHistory{store}
 	if s.all != nil {
-		h = s.all.history
+		h = s.all.manifestHistory
 	}
 	l := s.Listing()
-	w := &Writer{all: span{h, l.First, slices.Clip(l.Files)}, horizon: l.First}
+	w := &Writer{all: manifestSpan{h, l.First, slices.Clip(l.Files)}, horizon: l.First}
+
 	total := int64(0)
 	for _, f := range l.Files {
 		total += f.Bytes
@@ -66,14 +67,15 @@ func (w *Writer) Keeps(r *Ref) bool { return !r.IsZero() && r.oldest >= w.horizo
 func (w *Writer) Add(code func(*Codec), subtrees ...*Ref) Ref {
 	w.codec.buf = w.codec.buf[:0]
 	code(&w.codec)
-	r := Ref{file: w.all.end(), page: w.open.add(w.codec.buf), oldest: w.all.end(), bytes: int64(len(w.codec.buf))}
+	page := w.open.add(w.codec.buf)
+	r := Ref{file: w.all.end(), page: page, oldest: w.all.end(), bytes: int64(len(w.codec.buf))}
 	w.bytes += r.bytes
 	for _, sub := range subtrees {
 		r.oldest = min(r.oldest, sub.oldest)
 		r.bytes += sub.bytes
 	}
 
-	r.span = &span{history: w.all.history, first: r.oldest}
+	r.span = &manifestSpan{manifestHistory: w.all.manifestHistory, first: r.oldest}
 	w.spans = append(w.spans, r.span)
 	if w.bytes >= fileBytes {
 		w.seal()
@@ -81,6 +83,7 @@ func (w *Writer) Add(code func(*Codec), subtrees ...*Ref) Ref {
 	return r
 }
 
+// seal completes the open manifest. It pins the manifest before the store holds it, so that Sweep cannot drop it.
 func (w *Writer) seal() {
 	if len(w.spans) == 0 {
 		return
@@ -92,7 +95,8 @@ func (w *Writer) seal() {
 		s.store.pin(s)
 	}
 	w.all.store.hold(name, content)
-	w.open = builder{}
+
+	w.open = fileBuilder{}
 	w.bytes = 0
 	w.spans = nil
 }

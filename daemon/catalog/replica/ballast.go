@@ -32,8 +32,8 @@ func (c *Catalog) checkSpace(cmd catalog.Command) error {
 	}
 	if cmd.AllowedOnFullDisk() {
 		if err := os.Remove(ballastPath(c.cfg.Dir)); err == nil {
-			c.cfg.Logger.Warn("the catalog's disk is full: the ballast was removed so that deletes still work", "dir",
-				c.cfg.Dir, "free", free)
+			c.cfg.Logger.Warn("the catalog's disk is full: the ballast was removed so that deletes still work",
+				"dir", c.cfg.Dir, "free", free)
 			return nil
 		}
 		if free >= noSpace {

@@ -11,7 +11,7 @@ import (
 )
 
 // A node has one Raft log entry with small commits in flight. Queued commits, of any table, share the next entry.
-// So an idle node proposes at once. See docs/decisions/0198-shared-entries-and-table-owners.md.
+// So an idle node proposes at once. See docs/internals/writes.md.
 
 const (
 	maxBatchCommits    = 128
@@ -36,8 +36,11 @@ type queuedCommit struct {
 // smallCommit returns the change of a command that may share a Raft log entry, or nil.
 func smallCommit(cmd catalog.Command) *catalog.CommitSegments {
 	c, _ := cmd.Change.(*catalog.CommitSegments)
-	if c == nil || cmd.Statement != "" || cmd.Needs != 0 || c.Create != nil || c.Restore != nil ||
-		len(c.Segments)+len(c.Remove) > maxBatchedSegments {
+	if c == nil || cmd.Statement != "" || cmd.Needs != 0 {
+		return nil
+	}
+	isLarge := len(c.Segments)+len(c.Remove) > maxBatchedSegments
+	if isLarge || c.Create != nil || c.Restore != nil {
 		return nil
 	}
 	return c
@@ -104,6 +107,7 @@ func (q *commitQueue) add(commit *queuedCommit) (start bool) {
 func (q *commitQueue) take() (next []*queuedCommit) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	var later []*queuedCommit
 	taken := map[catalog.TableID]bool{}
 	for _, one := range q.waiting {
@@ -114,6 +118,7 @@ func (q *commitQueue) take() (next []*queuedCommit) {
 		taken[one.Commit.Table] = true
 		next = append(next, one)
 	}
+
 	q.waiting = later
 	q.active = len(next) > 0
 	return next

@@ -42,12 +42,12 @@ func damagedLog(path string, err error) error {
 
 // boltPageSize reads a bbolt file's page size from its first meta page.
 func boltPageSize(f io.ReaderAt) (int64, error) {
-	if checkMeta(f, 0) == nil {
-		var b [4]byte
-		_, err := f.ReadAt(b[:], boltPageHead+8)
-		return int64(binary.LittleEndian.Uint32(b[:])), err
+	if checkMeta(f, 0) != nil {
+		return 0, errors.New("the checksum of meta page 0 does not match")
 	}
-	return 0, errors.New("the checksum of meta page 0 does not match")
+	var b [4]byte
+	_, err := f.ReadAt(b[:], boltPageHead+8)
+	return int64(binary.LittleEndian.Uint32(b[:])), err
 }
 
 func checkMeta(f io.ReaderAt, at int64) error {

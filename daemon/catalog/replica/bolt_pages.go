@@ -35,6 +35,17 @@ const (
 	boltNoFreelist = 1<<64 - 1
 )
 
+// Offsets of the fields in the content of a meta page.
+const (
+	boltMetaRoot     = 16
+	boltMetaFreelist = 32
+	boltMetaPages    = 40
+	boltMetaTxID     = 48
+)
+
+// leafVisitor is called for each leaf element of a bbolt B-tree.
+type leafVisitor func(key, value []byte, bucket bool) error
+
 var le = binary.LittleEndian
 
 // checkLog rejects a Raft log file that is damaged, or that another process writes (fault.Conflict). A missing file is
@@ -47,8 +58,8 @@ func checkLog(path string) error {
 	if err != nil {
 		return err
 	}
-
 	defer f.Close()
+
 	info, err := f.Stat()
 	if err != nil || info.Size() == 0 {
 		return err // created and never written
@@ -59,18 +70,17 @@ func checkLog(path string) error {
 		return damagedLog(path, err)
 	}
 
-	_, err = walkPages(f, info.Size(), size)
-	if err != nil && errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB), unix.EWOULDBLOCK) {
-		return inUse(path) // it changed during the check
-	}
-	if err != nil {
+	if _, err := walkPages(f, info.Size(), size); err != nil {
+		lockErr := unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB)
+		if errors.Is(lockErr, unix.EWOULDBLOCK) {
+			return logInUseError(path) // it changed during the check
+		}
 		return damagedLog(path, err)
 	}
-
 	return nil
 }
 
-func inUse(path string) error {
+func logInUseError(path string) error {
 	return fault.Errorf(fault.Conflict, "the catalog's log %s is in use by another process", path).
 		WithHint("stop the other server, or use another directory")
 }
@@ -81,20 +91,21 @@ func walkPages(f io.ReaderAt, bytes, size int64) (map[uint64]bool, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	w := &boltPages{
 		f:        f,
 		pageSize: uint64(size),
-		pages:    le.Uint64(meta[40:]),
+		pages:    le.Uint64(meta[boltMetaPages:]),
 		reached:  map[uint64]bool{0: true, 1: true},
 	}
 	if size < 512 || w.pages > uint64(bytes)/w.pageSize {
 		return nil, fmt.Errorf("%d bbolt pages of %d bytes do not fit into the file size of %d bytes",
 			w.pages, size, bytes)
 	}
-	if le.Uint64(meta[32:]) != boltNoFreelist {
+	if le.Uint64(meta[boltMetaFreelist:]) != boltNoFreelist {
 		return nil, errors.New("the bbolt file has a freelist, which Tarn never writes")
 	}
-	return w.reached, w.root(le.Uint64(meta[16:]))
+	return w.reached, w.checkRoot(le.Uint64(meta[boltMetaRoot:]))
 }
 
 // newestMeta returns the content of the meta page that bbolt uses.
@@ -105,28 +116,31 @@ func newestMeta(f io.ReaderAt, pageSize int64) ([]byte, error) {
 			return nil, err
 		}
 	}
-	if le.Uint64(metas[1][48:]) > le.Uint64(metas[0][48:]) {
+	if le.Uint64(metas[1][boltMetaTxID:]) > le.Uint64(metas[0][boltMetaTxID:]) {
 		return metas[1][:], nil
 	}
 	return metas[0][:], nil
 }
 
-// root validates a bbolt file from its root page. Raft's two buckets must exist, because bbolt would silently recreate
-// them empty.
-func (w *boltPages) root(id uint64) error {
+// checkRoot validates a bbolt file from its root page. Raft's two buckets must exist, because bbolt would silently
+// recreate them empty.
+func (w *boltPages) checkRoot(id uint64) error {
 	buckets := map[string]bool{}
-	err := w.tree(id, nil, nil, 0, func(key, _ []byte, bucket bool) error {
+	err := w.checkTree(id, nil, nil, 0, func(key, _ []byte, bucket bool) error {
 		buckets[string(key)] = bucket
 		return nil
 	})
-	if err == nil && !(len(buckets) == 2 && buckets["logs"] && buckets["conf"]) {
-		err = errors.New("the bbolt file does not have exactly the buckets logs and conf")
+	if err != nil {
+		return err
 	}
-	return err
+	if len(buckets) != 2 || !buckets["logs"] || !buckets["conf"] {
+		return errors.New("the bbolt file does not have exactly the buckets logs and conf")
+	}
+	return nil
 }
 
-// page reads a bbolt page with its overflow pages, and rejects pages that were already visited.
-func (w *boltPages) page(id uint64) ([]byte, error) {
+// readPage reads a bbolt page with its overflow pages, and rejects pages that were already visited.
+func (w *boltPages) readPage(id uint64) ([]byte, error) {
 	if id < 2 || id >= w.pages {
 		return nil, fmt.Errorf("bbolt page %d does not exist", id)
 	}
@@ -153,12 +167,10 @@ func (w *boltPages) page(id uint64) ([]byte, error) {
 	return b, err
 }
 
-// tree validates a bbolt B-tree page and all pages below it. Its keys must be at least low, and less than high unless
-// high is nil. each is called for every leaf element.
-func (w *boltPages) tree(
-	id uint64, low, high []byte, depth int, each func(key, value []byte, bucket bool) error,
-) error {
-	b, err := w.page(id)
+// checkTree validates a bbolt B-tree page and all pages below it. Its keys must be at least low, and less than high
+// unless high is nil. each is called for every leaf element.
+func (w *boltPages) checkTree(id uint64, low, high []byte, depth int, each leafVisitor) error {
+	b, err := w.readPage(id)
 	if err != nil {
 		return err
 	}
@@ -167,9 +179,9 @@ func (w *boltPages) tree(
 	case depth > boltDepth:
 		return fmt.Errorf("bbolt page %d exceeds the maximum B-tree depth", id)
 	case flags == boltBranch:
-		err = w.branch(b, low, high, depth, each)
+		err = w.checkBranch(b, low, high, depth, each)
 	case flags == boltLeaf:
-		err = w.leaf(b, low, high, each)
+		err = w.checkLeaf(b, low, high, each)
 	default:
 		err = fmt.Errorf("unknown bbolt page type %#x", flags)
 	}
@@ -203,7 +215,7 @@ func elements(b []byte) ([][]byte, error) {
 	return all, nil
 }
 
-func (w *boltPages) branch(b, low, high []byte, depth int, each func(key, value []byte, bucket bool) error) error {
+func (w *boltPages) checkBranch(b, low, high []byte, depth int, each leafVisitor) error {
 	all, err := elements(b)
 	if err != nil {
 		return err
@@ -220,7 +232,7 @@ func (w *boltPages) branch(b, low, high []byte, depth int, each func(key, value 
 		}
 	}
 
-	if err := ordered(keys, low, high); err != nil {
+	if err := checkKeyOrder(keys, low, high); err != nil {
 		return err
 	}
 
@@ -229,7 +241,7 @@ func (w *boltPages) branch(b, low, high []byte, depth int, each func(key, value 
 		if i+1 < len(keys) {
 			next = keys[i+1]
 		}
-		if err := w.tree(le.Uint64(e[8:]), keys[i], next, depth+1, each); err != nil {
+		if err := w.checkTree(le.Uint64(e[8:]), keys[i], next, depth+1, each); err != nil {
 			return err
 		}
 	}
@@ -237,7 +249,7 @@ func (w *boltPages) branch(b, low, high []byte, depth int, each func(key, value 
 	return nil
 }
 
-func (w *boltPages) leaf(b, low, high []byte, each func(key, value []byte, bucket bool) error) error {
+func (w *boltPages) checkLeaf(b, low, high []byte, each leafVisitor) error {
 	all, err := elements(b)
 	if err != nil {
 		return err
@@ -252,12 +264,13 @@ func (w *boltPages) leaf(b, low, high []byte, each func(key, value []byte, bucke
 			return err
 		}
 		keys[i] = pair[:ksize]
+
 		bucket := le.Uint32(e) == boltIsBucket
 		if !bucket && le.Uint32(e) != 0 {
 			return fmt.Errorf("B-tree leaf element %d has unknown flags", i)
 		}
 		if bucket {
-			if err := w.bucket(pair[ksize:]); err != nil {
+			if err := w.checkBucket(pair[ksize:]); err != nil {
 				return err
 			}
 		}
@@ -266,12 +279,12 @@ func (w *boltPages) leaf(b, low, high []byte, each func(key, value []byte, bucke
 		}
 	}
 
-	return ordered(keys, low, high)
+	return checkKeyOrder(keys, low, high)
 }
 
-// bucket validates a bbolt bucket's value: its root page or, for a small bucket, its inline content. Buckets must not
-// be nested.
-func (w *boltPages) bucket(b []byte) error {
+// checkBucket validates a bbolt bucket's value: its root page or, for a small bucket, its inline content. Buckets must
+// not be nested.
+func (w *boltPages) checkBucket(b []byte) error {
 	if len(b) < boltBucketHead {
 		return errors.New("a bbolt bucket is truncated")
 	}
@@ -284,7 +297,7 @@ func (w *boltPages) bucket(b []byte) error {
 	}
 
 	if root := le.Uint64(b); root != 0 {
-		return w.tree(root, nil, nil, 0, plain)
+		return w.checkTree(root, nil, nil, 0, plain)
 	}
 
 	b = b[boltBucketHead:]
@@ -292,13 +305,14 @@ func (w *boltPages) bucket(b []byte) error {
 		return errors.New("an inline bbolt bucket has no valid leaf page")
 	}
 
-	return w.leaf(b, nil, nil, plain)
+	return w.checkLeaf(b, nil, nil, plain)
 }
 
-func ordered(keys [][]byte, low, high []byte) error {
+func checkKeyOrder(keys [][]byte, low, high []byte) error {
 	for i, k := range keys {
-		if (i > 0 && bytes.Compare(keys[i-1], k) >= 0) || bytes.Compare(k, low) < 0 ||
-			(high != nil && bytes.Compare(k, high) >= 0) {
+		ascends := i == 0 || bytes.Compare(keys[i-1], k) < 0
+		inRange := bytes.Compare(k, low) >= 0 && (high == nil || bytes.Compare(k, high) < 0)
+		if !ascends || !inRange {
 			return fmt.Errorf("B-tree key %d is out of order", i)
 		}
 	}

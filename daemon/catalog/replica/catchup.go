@@ -25,25 +25,25 @@ type catchUp struct {
 }
 
 // read loads from Raft's stable store whether this replica is still catching up with the leader.
-func (f *catchUp) read(from raft.StableStore) error {
-	f.store = from
+func (c *catchUp) read(from raft.StableStore) error {
+	c.store = from
 	mark, err := from.Get(keyCatchUp)
 	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		return nil
 	}
-	f.active.Store(len(mark) > 0)
+	c.active.Store(len(mark) > 0)
 	return err
 }
 
 // end records durably that the replica has caught up with the Raft leader, so that it may vote.
-func (f *catchUp) end() error {
-	if !f.active.Load() {
+func (c *catchUp) end() error {
+	if !c.active.Load() {
 		return nil
 	}
-	if err := f.store.Set(keyCatchUp, nil); err != nil {
+	if err := c.store.Set(keyCatchUp, nil); err != nil {
 		return err
 	}
-	f.active.Store(false)
+	c.active.Store(false)
 	return nil
 }
 
@@ -51,7 +51,7 @@ func (f *catchUp) end() error {
 var errCatchUp = errors.New("this node started with an empty catalog and is still catching up: it cannot lead")
 
 // RequestVote requests a Raft vote, unless this node started empty and is still catching up.
-func (l *link) RequestVote(
+func (l *guardedTransport) RequestVote(
 	id raft.ServerID, at raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
 ) error {
 	if l.catchUp.active.Load() {
@@ -61,7 +61,7 @@ func (l *link) RequestVote(
 }
 
 // RequestPreVote asks whether a Raft election could succeed, unless this node started empty and is still catching up.
-func (l *link) RequestPreVote(
+func (l *guardedTransport) RequestPreVote(
 	id raft.ServerID, at raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
 ) error {
 	if l.catchUp.active.Load() {

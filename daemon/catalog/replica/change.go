@@ -11,10 +11,13 @@ import (
 // Change commits a catalog command through Raft. Unlike Propose, it also returns a rejection (Result.Err) as the error.
 func (c *Catalog) Change(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
 	r, err := c.Propose(ctx, cmd)
-	if err == nil && r.Err != nil { // a nil *fault.Error would be an error
-		err = r.Err
+	if err != nil {
+		return r, err
 	}
-	return r, err
+	if r.Err != nil { // a nil *fault.Error would be an error
+		return r, r.Err
+	}
+	return r, nil
 }
 
 // Exit returns a handler for fatal catalog errors (Config.Fatal) that logs the reason and ends the process with status

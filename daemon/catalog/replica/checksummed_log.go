@@ -16,7 +16,7 @@ import (
 // checksummedLog adds checksums to Raft's log entries and stable store values. The checksum of an entry is the xxh3-64
 // of index, term, type and data (little-endian, 8 bytes), stored in Raft's extensions field. The leader computes it, it
 // travels with the entry, and each read verifies it. So a bit that flips on one disk does not spread to another.
-type checksummedLog struct{ backend }
+type checksummedLog struct{ logBackend }
 
 // errInvalidEntry rejects an append to the Raft log that has a damaged or undecodable entry. None of its entries was
 // written.
@@ -30,13 +30,13 @@ func (s checksummedLog) StoreLogs(logs []*raft.Log) error {
 	if err := addChecksums(logs, catalog.DecodeCommand); err != nil {
 		return err
 	}
-	return s.backend.StoreLogs(logs)
+	return s.logBackend.StoreLogs(logs)
 }
 
-type decoder func(entry []byte) (catalog.Command, error)
+type commandDecoder func(entry []byte) (catalog.Command, error)
 
 // addChecksums adds checksums to new Raft log entries, and verifies the checksums of replicated entries.
-func addChecksums(logs []*raft.Log, decode decoder) error {
+func addChecksums(logs []*raft.Log, decode commandDecoder) error {
 	for _, l := range logs {
 		if len(l.Extensions) == 0 {
 			l.Extensions = binary.LittleEndian.AppendUint64(nil, entrySum(l))
@@ -52,7 +52,7 @@ func addChecksums(logs []*raft.Log, decode decoder) error {
 
 // checkKind rejects Raft log entries that would crash the node at every start: commands that do not decode, unreadable
 // configurations, and entry types from before Raft had configurations.
-func checkKind(l *raft.Log, decode decoder) (err error) {
+func checkKind(l *raft.Log, decode commandDecoder) (err error) {
 	switch l.Type {
 	case raft.LogNoop, raft.LogBarrier:
 		return nil
@@ -80,7 +80,7 @@ func checkConfiguration(b []byte) (err error) {
 
 // GetLog reads a Raft log entry and verifies its checksum. A damaged entry is fault.Corrupt.
 func (s checksummedLog) GetLog(index uint64, l *raft.Log) error {
-	if err := s.backend.GetLog(index, l); err != nil {
+	if err := s.logBackend.GetLog(index, l); err != nil {
 		return err
 	}
 	if l.Index != index || !checksumMatches(l) {
@@ -92,12 +92,12 @@ func (s checksummedLog) GetLog(index uint64, l *raft.Log) error {
 
 // Set writes a value with its checksum to Raft's stable store.
 func (s checksummedLog) Set(key, value []byte) error {
-	return s.backend.Set(key, binary.LittleEndian.AppendUint64(bytes.Clone(value), valueSum(key, value)))
+	return s.logBackend.Set(key, binary.LittleEndian.AppendUint64(bytes.Clone(value), valueSum(key, value)))
 }
 
 // Get reads a value from Raft's stable store and verifies its checksum. A damaged value is fault.Corrupt.
 func (s checksummedLog) Get(key []byte) ([]byte, error) {
-	b, err := s.backend.Get(key)
+	b, err := s.logBackend.Get(key)
 	if err != nil {
 		return nil, err
 	}
@@ -116,11 +116,11 @@ func (s checksummedLog) SetUint64(key []byte, v uint64) error {
 // GetUint64 reads a number from Raft's stable store and verifies its checksum.
 func (s checksummedLog) GetUint64(key []byte) (uint64, error) {
 	b, err := s.Get(key)
-	if err == nil && len(b) != 8 {
-		err = damagedValue(key)
-	}
 	if err != nil {
 		return 0, err
+	}
+	if len(b) != 8 {
+		return 0, damagedValue(key)
 	}
 	return binary.BigEndian.Uint64(b), nil
 }
@@ -164,14 +164,15 @@ func (s checksummedLog) verify() error {
 	if err := s.verifyVotes(); err != nil {
 		return err
 	}
-	first, err := s.FirstIndex()
-	last, err2 := s.LastIndex()
-	if err := errors.Join(err, err2); err != nil || last == 0 {
+
+	first, firstErr := s.FirstIndex()
+	last, lastErr := s.LastIndex()
+	if err := errors.Join(firstErr, lastErr); err != nil || last == 0 {
 		return err
 	}
 	for i := first; i <= last; i++ {
+		// An entry may be missing, because installing a snapshot leaves a gap in the log.
 		if err := s.GetLog(i, new(raft.Log)); err != nil && !errors.Is(err, raft.ErrLogNotFound) {
-			// a snapshot leaves a gap
 			return err
 		}
 	}

@@ -246,7 +246,7 @@ func (m *memStore) stall(hang chan struct{}) {
 }
 
 // keep copies what a new store on disk holds into memory, once.
-func (m *member) keep(b backend) backend {
+func (m *member) keep(b logBackend) logBackend {
 	if m.mem != nil {
 		return m.mem
 	}

@@ -34,14 +34,17 @@ func commitNotice(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 
 // sendWhenCommitted sends a notice once its entries are committed in its term. In a later term, they may have been
 // overwritten.
-func (l *link) sendWhenCommitted(id raft.ServerID, at raft.ServerAddress, notice *raft.AppendEntriesRequest) {
+func (l *guardedTransport) sendWhenCommitted(
+	id raft.ServerID, at raft.ServerAddress, notice *raft.AppendEntriesRequest,
+) {
 	ctx, cancel := context.WithTimeout(l.open, 2*commitTimeout)
 	defer cancel()
-	_, err := l.fsm.await(ctx, func(p *published) bool {
+	_, err := l.fsm.await(ctx, func(p *publishedState) bool {
 		return p.applied.index >= notice.LeaderCommitIndex && p.applied.term == notice.Term
 	})
-	if err == nil {
-		// Raft repeats the commit index after commitTimeout
-		_ = l.AppendEntries(id, at, notice, new(raft.AppendEntriesResponse))
+	if err != nil {
+		return
 	}
+	// A failure does no harm, because Raft repeats the commit index after commitTimeout.
+	_ = l.AppendEntries(id, at, notice, new(raft.AppendEntriesResponse))
 }

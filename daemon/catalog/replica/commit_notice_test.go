@@ -27,19 +27,19 @@ func (f *follower) AppendEntries(
 func TestCommitNotice(t *testing.T) {
 	for name, c := range map[string]struct {
 		rejects bool
-		applied position
+		applied logPosition
 		want    []uint64
 	}{
-		"committed":                  {false, position{7, 3}, []uint64{5, 7}},
-		"beyond the follower's log":  {false, position{9, 3}, []uint64{5, 7}},
-		"not committed":              {false, position{6, 3}, []uint64{5}},
-		"overwritten by a successor": {false, position{7, 4}, []uint64{5}},
-		"replaced by a snapshot":     {false, position{9, 0}, []uint64{5}},
-		"rejected by the follower":   {true, position{7, 3}, []uint64{5}},
+		"committed":                  {false, logPosition{7, 3}, []uint64{5, 7}},
+		"beyond the follower's log":  {false, logPosition{9, 3}, []uint64{5, 7}},
+		"not committed":              {false, logPosition{6, 3}, []uint64{5}},
+		"overwritten by a successor": {false, logPosition{7, 4}, []uint64{5}},
+		"replaced by a snapshot":     {false, logPosition{9, 0}, []uint64{5}},
+		"rejected by the follower":   {true, logPosition{7, 3}, []uint64{5}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			to := &follower{rejects: c.rejects}
-			l := &link{
+			l := &guardedTransport{
 				Transport: to,
 				stalled:   func() bool { return false },
 				fsm:       newFSM(nil, Config{}.withDefaults(), nil),

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// countdown is a timer that ignores time in which the process is frozen or the machine sleeps. It counts short steps,
-// and a step that spans such a pause still counts as one.
-type countdown struct {
+// countdownTimer is a timer that ignores time in which the process is frozen or the machine sleeps. It counts short
+// steps, and a step that spans such a pause still counts as one.
+type countdownTimer struct {
 	step  time.Duration
 	end   func()
 	mu    sync.Mutex
@@ -19,8 +19,8 @@ type countdown struct {
 // time.
 const countdownSteps = 10
 
-func newCountdown(d time.Duration, end func()) *countdown {
-	c := &countdown{step: d / countdownSteps, end: end, left: countdownSteps}
+func newCountdownTimer(d time.Duration, end func()) *countdownTimer {
+	c := &countdownTimer{step: d / countdownSteps, end: end, left: countdownSteps}
 	c.mu.Lock() // the first step may end before c.timer is set
 	defer c.mu.Unlock()
 	c.timer = time.AfterFunc(c.step, c.next)
@@ -28,7 +28,7 @@ func newCountdown(d time.Duration, end func()) *countdown {
 }
 
 // next advances the countdown timer by one tick, and runs its callback after the last.
-func (c *countdown) next() {
+func (c *countdownTimer) next() {
 	c.mu.Lock()
 	if c.left > 0 {
 		c.left--
@@ -44,7 +44,7 @@ func (c *countdown) next() {
 }
 
 // stop cancels the countdown timer. It returns false if the timer has already expired.
-func (c *countdown) stop() bool {
+func (c *countdownTimer) stop() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.left == 0 {

@@ -15,16 +15,20 @@ type decodedCommands struct {
 }
 
 func newDecodedCommands() decodedCommands {
-	return decodedCommands{lru.New[xxh3.Uint128, catalog.Command](catalog.MaxCommandBytes), make(chan struct{}, 1)}
+	return decodedCommands{
+		cache: lru.New[xxh3.Uint128, catalog.Command](catalog.MaxCommandBytes),
+		large: make(chan struct{}, 1),
+	}
 }
 
 // decode returns the command in an entry, and caches it.
 func (d decodedCommands) decode(entry []byte) (catalog.Command, error) {
 	cmd, err := d.take(entry)
-	if err == nil {
-		d.cache.Put(xxh3.Hash128(entry), cmd, int64(len(entry)))
+	if err != nil {
+		return cmd, err
 	}
-	return cmd, err
+	d.cache.Put(xxh3.Hash128(entry), cmd, int64(len(entry)))
+	return cmd, nil
 }
 
 // take returns the command in an entry, and removes it from the cache.

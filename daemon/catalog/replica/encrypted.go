@@ -2,7 +2,6 @@ package replica
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"io"
 	"slices"
@@ -17,12 +16,12 @@ import (
 // encryptedLog encrypts the data of Raft log entries together with their checksum, which authenticates their term and
 // type.
 type encryptedLog struct {
-	backend
+	logBackend
 	keys *crypt.Keyring
 }
 
 // encryptLog returns log itself if keys is nil.
-func encryptLog(log backend, keys *crypt.Keyring) backend {
+func encryptLog(log logBackend, keys *crypt.Keyring) logBackend {
 	if keys == nil {
 		return log
 	}
@@ -40,12 +39,12 @@ func (s encryptedLog) StoreLogs(logs []*raft.Log) error {
 		encrypted[i].Data = s.keys.Encrypt(slices.Concat(l.Extensions, l.Data), l.Index)
 		encrypted[i].Extensions = nil
 	}
-	return s.backend.StoreLogs(encrypted)
+	return s.logBackend.StoreLogs(encrypted)
 }
 
 // GetLog implements raft.LogStore.
 func (s encryptedLog) GetLog(index uint64, l *raft.Log) error {
-	if err := s.backend.GetLog(index, l); err != nil {
+	if err := s.logBackend.GetLog(index, l); err != nil {
 		return err
 	}
 	content, err := s.keys.Decrypt(l.Data, index)
@@ -94,6 +93,7 @@ func (s encryptedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, 
 	if err := errors.Join(err, r.Close()); err != nil {
 		return nil, nil, err
 	}
+
 	content, err := s.keys.Decrypt(stored, meta.Index)
 	if err != nil {
 		return nil, nil, err
@@ -112,7 +112,8 @@ func (s encryptedSink) Write(p []byte) (int, error) { return s.content.Write(p) 
 
 func (s encryptedSink) Close() error {
 	if err := s.content.Close(); err != nil {
-		return cmp.Or(err, s.Cancel())
+		_ = s.Cancel() // the first error matters more
+		return err
 	}
 	return s.SnapshotSink.Close()
 }

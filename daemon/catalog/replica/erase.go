@@ -13,13 +13,13 @@ import (
 // EraseBefore removes the Raft snapshots and log entries before an applied index from this node's disk, for a purge. It
 // takes new snapshots instead. A follower that still needs these entries receives a snapshot.
 func (c *Catalog) EraseBefore(index uint64) error {
+	isOld := func(s *raft.SnapshotMeta) bool { return s.Index < index }
 	for {
 		snapshots, err := c.Manifests.storage.snapshots.List()
 		if err != nil {
 			return err
 		}
-		if len(snapshots) > 0 &&
-			!slices.ContainsFunc(snapshots, func(s *raft.SnapshotMeta) bool { return s.Index < index }) {
+		if len(snapshots) > 0 && !slices.ContainsFunc(snapshots, isOld) {
 			break
 		}
 		if err := c.raft.Snapshot().Error(); err != nil {
@@ -28,11 +28,16 @@ func (c *Catalog) EraseBefore(index uint64) error {
 	}
 
 	first, err := c.store.FirstIndex()
-	if err == nil && first != 0 && first < index {
-		err = c.store.DeleteRange(first, index-1)
-	}
-	if err != nil || c.cfg.Volume != nil {
+	if err != nil {
 		return err
+	}
+	if first != 0 && first < index {
+		if err := c.store.DeleteRange(first, index-1); err != nil {
+			return err
+		}
+	}
+	if c.cfg.Volume != nil {
+		return nil // there is no bbolt file
 	}
 
 	c.store.pages.Lock()
@@ -47,6 +52,7 @@ func zeroFreePages(path string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+
 	info, err := f.Stat()
 	if err != nil {
 		return err
@@ -60,18 +66,29 @@ func zeroFreePages(path string) (err error) {
 		return err
 	}
 
-	page := make([]byte, size)
-	zeros := make([]byte, size)
-	for id := int64(0); id < info.Size()/size && err == nil; id++ {
+	err = zeroPagesExcept(f, info.Size()/size, size, used)
+	return errors.Join(err, f.Sync())
+}
+
+// zeroPagesExcept overwrites the pages that are neither used nor zero already.
+func zeroPagesExcept(f *os.File, pages, pageSize int64, used map[uint64]bool) error {
+	page := make([]byte, pageSize)
+	zeros := make([]byte, pageSize)
+	for id := range pages {
 		if used[uint64(id)] {
 			continue
 		}
-		_, err = f.ReadAt(page, id*size)
-		if err == nil && !bytes.Equal(page, zeros) {
-			_, err = f.WriteAt(zeros, id*size)
+		if _, err := f.ReadAt(page, id*pageSize); err != nil {
+			return err
+		}
+		if bytes.Equal(page, zeros) {
+			continue
+		}
+		if _, err := f.WriteAt(zeros, id*pageSize); err != nil {
+			return err
 		}
 	}
-	return errors.Join(err, f.Sync())
+	return nil
 }
 
 // removeUnfinishedSnapshots deletes the snapshots that a crash has interrupted, which Raft would keep forever.

@@ -32,6 +32,7 @@ func ParseHello(text string) (h Hello, err error) {
 	if len(parts) != 3 || len(text) > maxHello {
 		return Hello{}, fmt.Errorf("invalid node handshake %.100q: want lineage and protocol versions", text)
 	}
+
 	h.Lineage = parts[0]
 	h.Protocols, err = catalog.ParseProtocolRange(parts[1])
 	if err != nil {
@@ -53,7 +54,10 @@ func (h Hello) CheckPeer(other Hello) error {
 			"the other node has the catalog of recovery %.100q; this node has that of %q", other.Lineage, h.Lineage).
 			WithHint("tarn recover --rejoin --dir DIR, on the node with the older catalog")
 	}
-	if own := h.Protocols.Known().Newest; max(other.Protocol, other.Protocols.Known().Oldest) > own {
+
+	own := h.Protocols.Known().Newest
+	needed := max(other.Protocol, other.Protocols.Known().Oldest)
+	if needed > own {
 		return fault.Errorf(fault.Unsupported,
 			"the other node supports protocols %s in a cluster that uses %d; this node supports up to %d",
 			other.Protocols, other.Protocol, own).

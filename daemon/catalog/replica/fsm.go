@@ -13,51 +13,52 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// fsm is Raft's state machine: one goroutine applies commands, any number of goroutines read.
-type fsm struct {
-	now       atomic.Pointer[published]
-	waiters   waiters
+// catalogFSM is Raft's state machine: one goroutine applies commands, any number of goroutines read.
+type catalogFSM struct {
+	now       atomic.Pointer[publishedState]
+	waiters   proposalWaiters
 	failStop  *failStop
 	protocols catalog.ProtocolRange
 
 	manifests   *Manifests
 	spillAfter  int
 	received    atomic.Pointer[catalog.State] // keeps the manifests of a snapshot that is being installed
-	replayBytes atomic.Int64                  // of the log entries that were applied since the last snapshot
+	replayBytes atomic.Int64                  // size of the log entries applied since the last snapshot
 
-	applying sync.Mutex // see State.Apply
+	applying sync.Mutex // held around State.Apply, because the states share memory
 	decoded  decodedCommands
 }
 
-var _ raft.BatchingFSM = (*fsm)(nil)
+var _ raft.BatchingFSM = (*catalogFSM)(nil)
 
-// published is the catalog state that readers see, with its Raft log position. Each channel is closed when its value is
-// replaced.
-type published struct {
+// publishedState is the catalog state that readers see, with its Raft log position. Each channel is closed when its
+// value is replaced.
+type publishedState struct {
 	state   *catalog.State
 	changed chan struct{}
-	applied position
+	applied logPosition
 	moved   chan struct{}
 }
 
-// position identifies a Raft log entry. The term is known only for entries after a snapshot.
-type position struct{ index, term uint64 }
+// logPosition identifies a Raft log entry. The term is known only for entries after a snapshot.
+type logPosition struct{ index, term uint64 }
 
-func newFSM(p *failStop, cfg Config, manifests *Manifests) *fsm {
-	f := &fsm{
+func newFSM(p *failStop, cfg Config, manifests *Manifests) *catalogFSM {
+	f := &catalogFSM{
 		failStop:   p,
 		protocols:  cfg.Protocols,
 		manifests:  manifests,
 		spillAfter: cfg.SpillAfter,
 		decoded:    newDecodedCommands(),
 	}
-	f.now.Store(&published{catalog.NewState(), make(chan struct{}), position{}, make(chan struct{})})
+	f.now.Store(&publishedState{state: catalog.NewState(), changed: make(chan struct{}), moved: make(chan struct{})})
 	return f
 }
 
-func (f *fsm) publish(s *catalog.State, at position) {
+// publish makes a state visible to readers, and then wakes those that wait for it.
+func (f *catalogFSM) publish(s *catalog.State, at logPosition) {
 	old := f.now.Load()
-	next := &published{s, old.changed, at, make(chan struct{})}
+	next := &publishedState{state: s, changed: old.changed, applied: at, moved: make(chan struct{})}
 	if s != old.state {
 		next.changed = make(chan struct{})
 		defer close(old.changed)
@@ -67,7 +68,7 @@ func (f *fsm) publish(s *catalog.State, at position) {
 }
 
 // await blocks until the applied catalog state satisfies ok, and returns it.
-func (f *fsm) await(ctx context.Context, ok func(*published) bool) (*catalog.State, error) {
+func (f *catalogFSM) await(ctx context.Context, ok func(*publishedState) bool) (*catalog.State, error) {
 	for {
 		p := f.now.Load()
 		if ok(p) {
@@ -82,15 +83,16 @@ func (f *fsm) await(ctx context.Context, ok func(*published) bool) (*catalog.Sta
 }
 
 // Apply applies one Raft log entry.
-func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
+func (f *catalogFSM) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 
 // ApplyBatch applies Raft log entries in order. Readers see the resulting catalog state before any of the entries is
 // acknowledged.
-func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
+func (f *catalogFSM) ApplyBatch(logs []*raft.Log) []any {
 	f.applying.Lock()
 	defer f.applying.Unlock()
+
 	s := f.now.Load().state
-	var answers []answer
+	var answers []proposalResult
 	for _, l := range logs {
 		if l.Type != raft.LogCommand || isBarrier(l.Data) {
 			continue
@@ -100,11 +102,12 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 			// Skipping the entry would make this replica differ from the others.
 			f.failStop.kill(fmt.Errorf("raft log entry %d: %w", l.Index, err))
 		}
+
 		var r catalog.Result
 		s, r = s.Apply(cmd, l.Index)
 		s = s.Spill(f.manifests.Store, f.spillAfter)
 		f.replayBytes.Add(int64(len(l.Data)))
-		answers = append(answers, answer{cmd.Proposal.ID, r})
+		answers = append(answers, proposalResult{cmd.Proposal.ID, r})
 	}
 
 	if err := f.protocols.Understands(s); err != nil {
@@ -112,13 +115,13 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	}
 
 	last := logs[len(logs)-1]
-	f.publish(s, position{last.Index, last.Term})
+	f.publish(s, logPosition{last.Index, last.Term})
 	f.waiters.answer(answers)
-	return make([]any, len(logs)) // not used: see waiters
+	return make([]any, len(logs)) // not used: see proposalWaiters
 }
 
 // dryRun returns the newest catalog state, and the state and result that cmd would give, without changing anything.
-func (f *fsm) dryRun(cmd catalog.Command) (now, then *catalog.State, r catalog.Result) {
+func (f *catalogFSM) dryRun(cmd catalog.Command) (now, then *catalog.State, r catalog.Result) {
 	f.applying.Lock()
 	defer f.applying.Unlock()
 	now = f.now.Load().state
@@ -132,35 +135,35 @@ var barrier []byte
 func isBarrier(data []byte) bool { return len(data) == 0 }
 
 // Snapshot captures the current catalog state for a Raft snapshot. It costs nothing, because states are immutable.
-func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
+func (f *catalogFSM) Snapshot() (raft.FSMSnapshot, error) {
 	f.replayBytes.Store(0)
-	return &snapshot{f.now.Load().state, f}, nil
+	return &fsmSnapshot{f.now.Load().state, f}, nil
 }
 
 // Restore replaces the catalog state with a Raft snapshot.
-func (f *fsm) Restore(r io.ReadCloser) error {
+func (f *catalogFSM) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	s, err := f.read(r)
 	if err != nil {
 		return err
 	}
-	f.publish(s, position{index: s.Index()})
+	f.publish(s, logPosition{index: s.Index()})
 	f.waiters.skipTo(s)
 	f.received.Store(nil)
 	return nil
 }
 
 // read decodes a Raft snapshot and checks that this node supports its cluster protocol version.
-func (f *fsm) read(r io.Reader) (*catalog.State, error) {
+func (f *catalogFSM) read(r io.Reader) (*catalog.State, error) {
 	s, err := catalog.DecodeRoot(r, f.manifests.Store)
-	if err == nil {
-		err = f.protocols.Understands(s)
+	if err != nil {
+		return nil, err
 	}
-	return s, err
+	return s, f.protocols.Understands(s)
 }
 
 // check validates a Raft snapshot from the leader and fetches its manifests, without installing it.
-func (f *fsm) check(r io.Reader) error {
+func (f *catalogFSM) check(r io.Reader) error {
 	s, err := f.read(r)
 	if err != nil {
 		return err
@@ -169,14 +172,14 @@ func (f *fsm) check(r io.Reader) error {
 	return f.manifests.save(s)
 }
 
-// snapshot is a catalog state that is written to disk as a Raft snapshot, while later commands are applied.
-type snapshot struct {
+// fsmSnapshot is a catalog state that is written to disk as a Raft snapshot, while later commands are applied.
+type fsmSnapshot struct {
 	state *catalog.State
-	fsm   *fsm
+	fsm   *catalogFSM
 }
 
 // Persist writes the Raft snapshot. A failed write only loses this snapshot; a failed fsync, in Close, stops the node.
-func (s *snapshot) Persist(sink raft.SnapshotSink) error {
+func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	if own, ok := sink.(*checkedSink); ok {
 		own.skipCheck()
 	}
@@ -192,4 +195,4 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 }
 
 // Release implements raft.FSMSnapshot. It does nothing, because the garbage collector frees the catalog state.
-func (s *snapshot) Release() {}
+func (s *fsmSnapshot) Release() {}

@@ -6,16 +6,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// heartbeats passes the heartbeats of leaders to Raft until it is closed. Raft handles them on
+// heartbeatGate passes the heartbeats of leaders to Raft until it is closed. Raft handles them on
 // goroutines of the transport, and does not wait for these when it stops. Without this, one of them
 // could write its term to a log that is already closed. It is safe for concurrent use.
-type heartbeats struct {
+type heartbeatGate struct {
 	mu     sync.RWMutex // read-locked while Raft handles a heartbeat
 	closed bool
 }
 
 // wrap wraps Raft's heartbeat handler, so that heartbeats are refused once the replica has closed.
-func (h *heartbeats) wrap(handle func(raft.RPC)) func(raft.RPC) {
+func (h *heartbeatGate) wrap(handle func(raft.RPC)) func(raft.RPC) {
 	return func(rpc raft.RPC) {
 		h.mu.RLock()
 		defer h.mu.RUnlock()
@@ -28,7 +28,7 @@ func (h *heartbeats) wrap(handle func(raft.RPC)) func(raft.RPC) {
 }
 
 // close refuses further Raft heartbeats, and waits for those being handled.
-func (h *heartbeats) close() {
+func (h *heartbeatGate) close() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.closed = true

@@ -19,7 +19,7 @@ func (d *directTransport) SetHeartbeatHandler(handle func(raft.RPC)) { d.heartbe
 
 // slowTerms tells when a term is being written, and writes it when it may.
 type slowTerms struct {
-	backend
+	logBackend
 	slow           atomic.Bool
 	started, write chan struct{}
 }
@@ -29,7 +29,7 @@ func (s *slowTerms) Set(key, value []byte) error {
 		s.started <- struct{}{}
 		<-s.write
 	}
-	return s.backend.Set(key, value)
+	return s.logBackend.Set(key, value)
 }
 
 // TestCloseWaitsForHeartbeats: a heartbeat writes the term of a new leader while the catalog closes.
@@ -39,7 +39,7 @@ func TestCloseWaitsForHeartbeats(t *testing.T) {
 	terms := &slowTerms{started: make(chan struct{}), write: make(chan struct{})}
 	cfg := testConfig(t.TempDir())
 	cfg.Transport = transport
-	cfg.wrap = func(b backend) backend { terms.backend = b; return terms }
+	cfg.wrap = func(b logBackend) logBackend { terms.logBackend = b; return terms }
 	cfg.Fatal = func(err error) { t.Errorf("the heartbeat ended the node: %v", err) }
 	c := openCatalog(t, cfg)
 

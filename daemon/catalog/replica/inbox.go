@@ -7,23 +7,23 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// inbox forwards the requests of other nodes to Raft. It rejects requests that would make Raft
+// raftInbox forwards the requests of other nodes to Raft. It rejects requests that would make Raft
 // panic, and vote requests while this node catches up.
-type inbox struct {
+type raftInbox struct {
 	from    <-chan raft.RPC
 	to      chan raft.RPC
 	catchUp *catchUp
 	end     <-chan struct{}
 }
 
-// newInbox starts filtering and forwarding incoming Raft requests, until end is closed.
-func newInbox(from <-chan raft.RPC, f *catchUp, end <-chan struct{}) *inbox {
-	b := &inbox{from: from, to: make(chan raft.RPC), catchUp: f, end: end}
+// newRaftInbox starts filtering and forwarding incoming Raft requests, until end is closed.
+func newRaftInbox(from <-chan raft.RPC, f *catchUp, end <-chan struct{}) *raftInbox {
+	b := &raftInbox{from: from, to: make(chan raft.RPC), catchUp: f, end: end}
 	go b.run()
 	return b
 }
 
-func (b *inbox) run() {
+func (b *raftInbox) run() {
 	for {
 		select {
 		case rpc := <-b.from:

@@ -15,7 +15,7 @@ func TestInboxKeepsPanicsOut(t *testing.T) {
 	from := make(chan raft.RPC)
 	end := make(chan struct{})
 	defer close(end)
-	b := newInbox(from, &catchUp{}, end)
+	b := newRaftInbox(from, &catchUp{}, end)
 	for name, req := range map[string]*raft.InstallSnapshotRequest{
 		"garbage":     {SnapshotVersion: raft.SnapshotVersionMax, Configuration: []byte{0xc1}},
 		"old version": {SnapshotVersion: 0, Peers: []byte{0xc1}},

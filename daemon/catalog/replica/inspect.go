@@ -52,25 +52,22 @@ type Contents struct {
 // Contents.Problems. The error is for a directory that cannot be read at all, or that a process
 // uses (fault.Conflict). The data disks have further copies of the manifests. keys is as in Config.
 func Inspect(keys *crypt.Keyring, dir string, disks ...*tiering.Disk) (*Contents, error) {
-	at := filepath.Join(storeDir(dir), "log.db")
+	at := filepath.Join(storeDir(dir), logFile)
 	if _, err := os.Stat(at); err != nil {
 		return nil, fault.Errorf(fault.Corrupt, "the catalog is missing: %w", err).WithHint(missingHint)
 	}
 
-	x := &inspection{
+	x := &storeInspector{
 		dir:       dir,
 		keys:      keys,
 		r:         &Contents{},
 		manifests: manifest.Offline(keys, append(manifest.On(disks...), ManifestDir(dir))...),
 	}
-	if err := x.snapshots(); err != nil {
+	if err := x.readSnapshots(); err != nil {
 		return nil, err
 	}
 
-	err := checkLog(at)
-	if err == nil {
-		err = catchDamage(at, func() error { return x.log(at) })
-	}
+	err := x.checkAndReplay(at)
 	if fault.IsCode(err, fault.Conflict) {
 		return nil, err
 	}
@@ -96,7 +93,7 @@ func LastEntry(dir string) (last uint64) {
 		}
 	}
 
-	at := filepath.Join(storeDir(dir), "log.db")
+	at := filepath.Join(storeDir(dir), logFile)
 	if _, err := os.Stat(at); err != nil {
 		return last
 	}
@@ -134,8 +131,8 @@ func catchDamage(at string, f func() error) (err error) {
 	return f()
 }
 
-// inspection is the working state while Inspect reads a stopped node's Raft snapshots and log.
-type inspection struct {
+// storeInspector is the working state while Inspect reads a stopped node's Raft snapshots and log.
+type storeInspector struct {
 	dir       string
 	keys      *crypt.Keyring
 	r         *Contents
@@ -144,9 +141,14 @@ type inspection struct {
 	broken    bool           // an entry after state is missing
 }
 
-func (x *inspection) problem(err error) { x.r.Problems = append(x.r.Problems, err) }
+func (x *storeInspector) problem(err error) { x.r.Problems = append(x.r.Problems, err) }
 
-func (x *inspection) conclude() {
+func (x *storeInspector) damagedEntry(index uint64, err error) {
+	path := filepath.Join(storeDir(x.dir), logFile)
+	x.problem(damagedLog(path, fmt.Errorf("entry %d: %w", index, err)))
+}
+
+func (x *storeInspector) conclude() {
 	if x.state == nil && !x.broken {
 		x.state = catalog.NewState()
 	}
@@ -158,8 +160,8 @@ func (x *inspection) conclude() {
 	}
 }
 
-// snapshots checks all Raft snapshots of a stopped node, and loads the newest that is intact.
-func (x *inspection) snapshots() error {
+// readSnapshots checks all Raft snapshots of a stopped node, and loads the newest that is intact.
+func (x *storeInspector) readSnapshots() error {
 	at := filepath.Join(storeDir(x.dir), "snapshots")
 	entries, err := os.ReadDir(at)
 	if err != nil {
@@ -170,11 +172,11 @@ func (x *inspection) snapshots() error {
 		if !e.IsDir() || strings.HasSuffix(e.Name(), ".tmp") {
 			continue
 		}
-		meta, s, err := x.readSnapshot(filepath.Join(at, e.Name()))
+		dir := filepath.Join(at, e.Name())
+		meta, s, err := x.readSnapshot(dir)
 		switch {
 		case err != nil:
-			x.problem(fault.Errorf(fault.Corrupt, "the catalog's snapshot %s is damaged: %w",
-				filepath.Join(at, e.Name()), err))
+			x.problem(fault.Errorf(fault.Corrupt, "the catalog's snapshot %s is damaged: %w", dir, err))
 		case x.state == nil || meta.Index > x.r.Snapshot:
 			x.state = s
 			x.r.Snapshot = meta.Index
@@ -191,7 +193,7 @@ func (x *inspection) snapshots() error {
 const maxMetaBytes = 1 << 20
 
 // readSnapshot reads a snapshot in Raft's layout: state.bin, and meta.json with its CRC-64.
-func (x *inspection) readSnapshot(dir string) (meta raft.SnapshotMeta, s *catalog.State, err error) {
+func (x *storeInspector) readSnapshot(dir string) (meta raft.SnapshotMeta, s *catalog.State, err error) {
 	b, err := readBounded(filepath.Join(dir, "meta.json"), maxMetaBytes)
 	if err != nil {
 		return meta, nil, err
@@ -209,8 +211,8 @@ func (x *inspection) readSnapshot(dir string) (meta raft.SnapshotMeta, s *catalo
 	if err != nil {
 		return meta, nil, err
 	}
-
 	defer f.Close()
+
 	sum := crc64.New(crc64.MakeTable(crc64.ECMA))
 	size, err := io.Copy(sum, bufio.NewReaderSize(f, 1<<20))
 	if err != nil {
@@ -225,10 +227,10 @@ func (x *inspection) readSnapshot(dir string) (meta raft.SnapshotMeta, s *catalo
 	}
 
 	s, err = catalog.DecodeRoot(bufio.NewReaderSize(content, 1<<20), x.manifests)
-	if err == nil {
-		err = s.Manifests().Verify()
+	if err != nil {
+		return meta, nil, err
 	}
-	return file.SnapshotMeta, s, err
+	return file.SnapshotMeta, s, s.Manifests().Verify()
 }
 
 func readBounded(path string, most int64) ([]byte, error) {
@@ -238,10 +240,13 @@ func readBounded(path string, most int64) ([]byte, error) {
 	}
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, most+1))
-	if err == nil && int64(len(b)) > most {
-		err = fmt.Errorf("%s is longer than %d bytes", path, most)
+	if err != nil {
+		return nil, err
 	}
-	return b, err
+	if int64(len(b)) > most {
+		return nil, fmt.Errorf("%s is longer than %d bytes", path, most)
+	}
+	return b, nil
 }
 
 func serversOf(c raft.Configuration) (all []Server) {
@@ -251,21 +256,29 @@ func serversOf(c raft.Configuration) (all []Server) {
 	return all
 }
 
-// log replays the Raft log, whose bbolt pages were already checked.
-func (x *inspection) log(at string) error {
+// checkAndReplay replays the Raft log, unless its bbolt pages are damaged.
+func (x *storeInspector) checkAndReplay(at string) error {
+	if err := checkLog(at); err != nil {
+		return err
+	}
+	return catchDamage(at, func() error { return x.replayLog(at) })
+}
+
+// replayLog replays the Raft log, whose bbolt pages were already checked.
+func (x *storeInspector) replayLog(at string) error {
 	bolt, err := openReadOnly(at)
 	if errors.Is(err, bolterrors.ErrTimeout) {
-		return inUse(at)
+		return logInUseError(at)
 	}
 	if err != nil {
 		return err
 	}
-
 	defer bolt.Close()
+
 	log := checksummedLog{encryptLog(bolt, x.keys)}
-	node, err1 := log.Get(keyNode)
-	cluster, err2 := log.Get(keyCluster)
-	if err := errors.Join(err1, err2); err != nil {
+	node, nodeErr := log.Get(keyNode)
+	cluster, clusterErr := log.Get(keyCluster)
+	if err := errors.Join(nodeErr, clusterErr); err != nil {
 		return fmt.Errorf("the stored node and cluster ids cannot be read: %w", err)
 	}
 
@@ -276,17 +289,17 @@ func (x *inspection) log(at string) error {
 	}
 
 	x.r.Term, _ = log.GetUint64(keyTerm) // missing if it has never voted
-	return x.entries(log)
+	return x.replayEntries(log)
 }
 
-// entries verifies a stopped node's whole Raft log, and applies the entries after the snapshot.
-func (x *inspection) entries(log checksummedLog) error {
-	first, err1 := log.FirstIndex()
-	last, err2 := log.LastIndex()
-	if err := errors.Join(err1, err2); err != nil || last == 0 {
+// replayEntries verifies a stopped node's whole Raft log, and applies the entries after the snapshot.
+func (x *storeInspector) replayEntries(log checksummedLog) error {
+	first, firstErr := log.FirstIndex()
+	last, lastErr := log.LastIndex()
+	if err := errors.Join(firstErr, lastErr); err != nil || last == 0 {
 		return err
 	}
-	if (x.r.Snapshot == 0 && first > 1) || first > x.r.Snapshot+1 {
+	if first > x.r.Snapshot+1 {
 		x.problem(fault.Errorf(fault.Corrupt, "the catalog's log begins at entry %d, and no snapshot reaches that far",
 			first))
 		x.broken = true
@@ -299,18 +312,18 @@ func (x *inspection) entries(log checksummedLog) error {
 			continue // installing a snapshot leaves a gap in the log
 		}
 		if err != nil {
-			x.problem(damagedLog(filepath.Join(storeDir(x.dir), "log.db"), fmt.Errorf("entry %d: %w", i, err)))
+			x.damagedEntry(i, err)
 			x.broken = x.broken || i > x.r.Snapshot
 			continue
 		}
 		x.r.Entries++
-		x.entry(&l)
+		x.replayEntry(&l)
 	}
 
 	return nil
 }
 
-func (x *inspection) entry(l *raft.Log) {
+func (x *storeInspector) replayEntry(l *raft.Log) {
 	if l.Index <= x.r.Snapshot {
 		return
 	}
@@ -324,7 +337,7 @@ func (x *inspection) entry(l *raft.Log) {
 	default:
 		cmd, err := catalog.DecodeCommand(l.Data)
 		if err != nil {
-			x.problem(damagedLog(filepath.Join(storeDir(x.dir), "log.db"), fmt.Errorf("entry %d: %w", l.Index, err)))
+			x.damagedEntry(l.Index, err)
 			x.broken = true
 			return
 		}

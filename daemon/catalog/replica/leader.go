@@ -11,28 +11,28 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// leadership signals changes of the Raft leader, and tracks how long there has been none.
-type leadership struct {
+// leaderTracker signals changes of the Raft leader, and tracks how long there has been none.
+type leaderTracker struct {
 	mu              sync.Mutex
 	now             context.Context // canceled by the next change
 	change          context.CancelFunc
 	leaderlessSince time.Time // zero: a leader is known
 }
 
-func newLeadership() *leadership {
-	l := &leadership{leaderlessSince: time.Now()}
+func newLeaderTracker() *leaderTracker {
+	l := &leaderTracker{leaderlessSince: time.Now()}
 	l.now, l.change = context.WithCancel(context.Background())
 	return l
 }
 
 // current returns a context that the next Raft leader change cancels.
-func (l *leadership) current() context.Context {
+func (l *leaderTracker) current() context.Context {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.now
 }
 
-func (l *leadership) changed() {
+func (l *leaderTracker) changed() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.change()
@@ -41,7 +41,7 @@ func (l *leadership) changed() {
 
 // observer returns a Raft observer that signals leader changes. It works in the filter function, which Raft calls
 // synchronously, so no change is missed.
-func (l *leadership) observer() *raft.Observer {
+func (l *leaderTracker) observer() *raft.Observer {
 	return raft.NewObserver(nil, false, func(o *raft.Observation) bool {
 		switch seen := o.Data.(type) {
 		case raft.LeaderObservation:
@@ -54,7 +54,7 @@ func (l *leadership) observer() *raft.Observer {
 	})
 }
 
-func (l *leadership) setLeader(known bool) {
+func (l *leaderTracker) setLeader(known bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if known {
@@ -66,7 +66,7 @@ func (l *leadership) setLeader(known bool) {
 
 // timeLeft returns how long a call should still wait for a Raft leader: the timeout (most) minus the time already spent
 // without a leader, but at least a second, because an election may end at any moment.
-func (l *leadership) timeLeft(most time.Duration) time.Duration {
+func (l *leaderTracker) timeLeft(most time.Duration) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.leaderlessSince.IsZero() {
@@ -95,18 +95,17 @@ func (c *Catalog) logLeaders() {
 	for {
 		now := c.lead.current()
 		leader := c.Leader()
-		pause := leaderlessTimeout
 		switch {
 		case leader != "" && leader != logged:
 			c.cfg.Logger.Info("the catalog has a new leader", "node", leader, "term", c.raft.CurrentTerm())
 			logged = leader
 		case leader == "" && logged != "" && c.lead.timeLeft(leaderlessTimeout+time.Second) <= time.Second:
 			c.cfg.Logger.Warn(
-				"the catalog has no leader: writes are blocked until a majority of the voters is connected", "last",
-				logged)
+				"the catalog has no leader: writes are blocked until a majority of the voters is connected",
+				"last", logged)
 			logged = ""
 		}
-		if !waitFor(c.open, now, pause) {
+		if !waitFor(c.open, now, leaderlessTimeout) {
 			return
 		}
 	}
@@ -133,18 +132,21 @@ func (c *Catalog) callLeader(
 		now := c.lead.current()
 		leader := cmp.Or(hint, c.Leader())
 		if leader != "" {
-			err := during(ctx, now, func(ctx context.Context) error { return ask(ctx, leader) })
-			if err == nil || rejected(err) {
+			err := untilLeaderChanges(ctx, now, func(ctx context.Context) error { return ask(ctx, leader) })
+			if err == nil || isFinalRejection(err) {
 				return err
 			}
 			last = err
 			hint = leaderIn(err)
 			end = time.Now().Add(leaderless)
-		}
-		if leader == "" { // during elections the state changes all the time
+		} else { // during elections the state changes all the time
 			pause = time.Until(end)
 		}
-		if !waitFor(ctx, now, pause) || (leader == "" && !time.Now().Before(end)) {
+
+		if !waitFor(ctx, now, pause) {
+			return last
+		}
+		if leader == "" && !time.Now().Before(end) {
 			return last
 		}
 	}
@@ -157,8 +159,8 @@ func (c *Catalog) noLeader() error {
 
 var errOtherLeader = errors.New("the leader has changed")
 
-// during calls f with a context that ends with either ctx or other.
-func during(ctx, other context.Context, f func(context.Context) error) error {
+// untilLeaderChanges calls f with a context that ends with either ctx or other.
+func untilLeaderChanges(ctx, other context.Context, f func(context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stop := context.AfterFunc(other, func() { cancel(errOtherLeader) })

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -18,38 +17,38 @@ type Transport interface {
 	raft.WithClose
 }
 
-// link wraps a Raft transport and enforces when this node may lead and vote.
-type link struct {
+// guardedTransport wraps a Raft transport and enforces when this node may lead and vote.
+type guardedTransport struct {
 	Transport
 	node    string
-	acks    acks
+	acks    leaderAcks
 	stalled func() bool // whether the log's disk hangs
 	catchUp *catchUp
-	inbox   *inbox
-	fsm     *fsm
+	inbox   *raftInbox
+	fsm     *catalogFSM
 	open    context.Context // ends with the catalog
 
-	heartbeats heartbeats
+	heartbeats heartbeatGate
 }
 
 // Consumer returns the channel of incoming Raft requests.
-func (l *link) Consumer() <-chan raft.RPC { return l.inbox.to }
+func (l *guardedTransport) Consumer() <-chan raft.RPC { return l.inbox.to }
 
 // SetHeartbeatHandler gives the transport Raft's heartbeat handler, wrapped so that it is not called after the replica
 // has closed.
-func (l *link) SetHeartbeatHandler(handle func(raft.RPC)) {
+func (l *guardedTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	l.Transport.SetHeartbeatHandler(l.heartbeats.wrap(handle))
 }
 
 // LocalAddr returns the node's UUID, whatever address the transport listens on.
-func (l *link) LocalAddr() raft.ServerAddress { return raft.ServerAddress(l.node) }
+func (l *guardedTransport) LocalAddr() raft.ServerAddress { return raft.ServerAddress(l.node) }
 
 // errStalled stops the heartbeats of a leader whose disk hangs.
 var errStalled = errors.New("the catalog's disk hangs: this node steps down as leader")
 
 // AppendEntries sends Raft log entries or a heartbeat. If the log's disk hangs it sends nothing, so that the other
 // voters elect another leader.
-func (l *link) AppendEntries(
+func (l *guardedTransport) AppendEntries(
 	id raft.ServerID, at raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
 	if l.stalled() {
@@ -61,7 +60,7 @@ func (l *link) AppendEntries(
 		return err
 	}
 
-	l.acks.record(string(id), ack{req.Term, probe})
+	l.acks.record(string(id), leaderAck{req.Term, probe})
 	if notice := commitNotice(req); notice != nil {
 		go l.sendWhenCommitted(id, at, notice)
 	}
@@ -72,12 +71,12 @@ func (l *link) AppendEntries(
 // to send after it has stopped reading responses. Then that follower gets no entries for the rest
 // of the term, and this node cannot stop. Single requests carry as many entries, and followers
 // write them one after the other anyway.
-func (l *link) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
+func (l *guardedTransport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
 // InstallSnapshot sends a Raft snapshot, unless the log's disk hangs: followers would count it as a heartbeat.
-func (l *link) InstallSnapshot(
+func (l *guardedTransport) InstallSnapshot(
 	id raft.ServerID,
 	at raft.ServerAddress,
 	req *raft.InstallSnapshotRequest,
@@ -90,63 +89,66 @@ func (l *link) InstallSnapshot(
 	return l.Transport.InstallSnapshot(id, at, req, resp, data)
 }
 
-// ack is a voter's confirmation of Raft leadership for a linearizable read: it has answered a request sent in this term
-// after the leadership check numbered probe began. raft.VerifyLeader is not enough, because it also counts answers to
-// heartbeats that were sent before the call, which may be arbitrarily old.
-type ack struct{ term, probe uint64 }
+// leaderAck is a voter's confirmation of Raft leadership for a linearizable read: it has answered a request sent in
+// this term after the leadership check numbered probe began. raft.VerifyLeader is not enough, because it also counts
+// answers to heartbeats that were sent before the call, which may be arbitrarily old.
+type leaderAck struct{ term, probe uint64 }
 
-// acks holds each Raft voter's newest confirmation of this node's leadership, for linearizable reads.
-type acks struct {
+// leaderAcks holds each Raft voter's newest confirmation of this node's leadership, for linearizable reads.
+type leaderAcks struct {
 	mu        sync.Mutex
 	lastProbe uint64
-	of        map[string]ack
+	of        map[string]leaderAck
 	news      chan struct{} // closed by the next ack; nil if no goroutine waits
 }
 
 // newProbe starts a Raft leadership check for linearizable reads, and returns its number.
-func (p *acks) newProbe() uint64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.lastProbe++
-	return p.lastProbe
+func (l *leaderAcks) newProbe() uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lastProbe++
+	return l.lastProbe
 }
 
 // probe returns the number of the newest Raft leadership check for linearizable reads.
-func (p *acks) probe() uint64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.lastProbe
+func (l *leaderAcks) probe() uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.lastProbe
 }
 
-func (p *acks) record(voter string, a ack) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.of == nil {
-		p.of = map[string]ack{}
+func (l *leaderAcks) record(voter string, a leaderAck) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.of == nil {
+		l.of = map[string]leaderAck{}
 	}
-	if old := p.of[voter]; cmp.Or(cmp.Compare(old.term, a.term), cmp.Compare(old.probe, a.probe)) >= 0 {
+	old := l.of[voter]
+	isNewer := a.term > old.term || (a.term == old.term && a.probe > old.probe)
+	if !isNewer {
 		return // responses may arrive out of order
 	}
-	p.of[voter] = a
-	if p.news != nil {
-		close(p.news)
-		p.news = nil
+
+	l.of[voter] = a
+	if l.news != nil {
+		close(l.news)
+		l.news = nil
 	}
 }
 
 // count returns how many Raft voters, including this node, have confirmed its leadership in a's term since a's
 // leadership check began. The next confirmation closes the channel.
-func (p *acks) count(self string, voters []string, a ack) (n int, news <-chan struct{}) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+func (l *leaderAcks) count(self string, voters []string, a leaderAck) (n int, news <-chan struct{}) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	for _, v := range voters {
-		given := p.of[v]
+		given := l.of[v]
 		if v == self || (given.term == a.term && given.probe >= a.probe) {
 			n++
 		}
 	}
-	if p.news == nil {
-		p.news = make(chan struct{})
+	if l.news == nil {
+		l.news = make(chan struct{})
 	}
-	return n, p.news
+	return n, l.news
 }

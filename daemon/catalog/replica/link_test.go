@@ -34,7 +34,7 @@ func (s *slowVoter) AppendEntries(
 func TestOldAnswersAreNoPledge(t *testing.T) {
 	_, inner := raft.NewInmemTransport("a")
 	v := &slowVoter{inner, make(chan struct{}), make(chan struct{}), true}
-	l := &link{Transport: v, node: "a", stalled: func() bool { return false }}
+	l := &guardedTransport{Transport: v, node: "a", stalled: func() bool { return false }}
 	heartbeat := func(between func()) {
 		var wg sync.WaitGroup
 		wg.Go(func() {
@@ -49,7 +49,7 @@ func TestOldAnswersAreNoPledge(t *testing.T) {
 		wg.Wait()
 	}
 	count := func(term, question uint64) int {
-		n, _ := l.acks.count("a", []string{"a", "b", "c"}, ack{term, question})
+		n, _ := l.acks.count("a", []string{"a", "b", "c"}, leaderAck{term, question})
 		return n
 	}
 	var question uint64
@@ -96,7 +96,7 @@ func (l *layer) Dial(id raft.ServerAddress, timeout time.Duration) (net.Conn, er
 // TestNoPipelines: see link.AppendEntriesPipeline.
 func TestNoPipelines(t *testing.T) {
 	_, inner := raft.NewInmemTransport("a")
-	l := &link{Transport: inner, node: "a", stalled: func() bool { return false }}
+	l := &guardedTransport{Transport: inner, node: "a", stalled: func() bool { return false }}
 	if _, err := l.AppendEntriesPipeline("b", "b"); !errors.Is(err, raft.ErrPipelineReplicationNotSupported) {
 		t.Errorf("got %v; want that there are none", err)
 	}
@@ -190,12 +190,12 @@ func TestASnapshotTakesThePlaceOfAnAnswer(t *testing.T) {
 	s := catalog.NewState()
 	s, _ = s.Apply(proposed(openEpoch("n"), "done", 0), 1)
 	s, _ = s.Apply(openEpoch("n"), catalog.ProposalWindow)
-	var w waiters
+	var w proposalWaiters
 	done := w.add(catalog.Proposal{ID: "done", After: 0})
 	late := w.add(catalog.Proposal{ID: "late", After: 0})
 	early := w.add(catalog.Proposal{ID: "early", After: 1})
 	w.skipTo(s)
-	for _, one := range []*waiter{done, late} {
+	for _, one := range []*proposalWaiter{done, late} {
 		select {
 		case <-one.done:
 			if one.result.Err != catalog.ErrAgain {
@@ -210,7 +210,7 @@ func TestASnapshotTakesThePlaceOfAnAnswer(t *testing.T) {
 		t.Errorf("early was told %v, and may yet be applied", early.result.Err)
 	default:
 	}
-	for _, one := range []*waiter{done, late, early} {
+	for _, one := range []*proposalWaiter{done, late, early} {
 		w.remove(one)
 	}
 	if len(w.by) != 0 {

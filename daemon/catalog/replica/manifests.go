@@ -18,7 +18,7 @@ import (
 type Manifests struct {
 	*manifest.Store
 	catalog          *Catalog
-	storage          *storage
+	storage          *raftStorage
 	started, stopped chan struct{}
 	ofSnapshot       map[string][]string // manifest names by snapshot id; guarded by Store.Sweep
 	snapshots        int                 // lower bound for the snapshot count
@@ -27,7 +27,7 @@ type Manifests struct {
 // patience is how long a page may be unreadable on all disks and nodes before the node stops.
 const patience = time.Minute
 
-func newManifests(c *Catalog, disk *storage) *Manifests {
+func newManifests(c *Catalog, disk *raftStorage) *Manifests {
 	m := &Manifests{catalog: c, storage: disk, started: make(chan struct{}), stopped: make(chan struct{})}
 	m.Store = manifest.NewStore(manifest.Config{
 		Dirs:       m.Dirs,
@@ -63,8 +63,10 @@ func (m *Manifests) fromPeers(ctx context.Context, name string) iter.Seq[[]byte]
 		<-m.started
 		c := m.catalog
 		leader := c.Leader()
-		for i, s := range append([]Server{{Node: leader}}, c.Servers()...) {
-			if s.Node == "" || s.Node == c.cfg.Node || (i > 0 && s.Node == leader) {
+		servers := append([]Server{{Node: leader}}, c.Servers()...)
+		for i, s := range servers {
+			alreadyAsked := i > 0 && s.Node == leader
+			if s.Node == "" || s.Node == c.cfg.Node || alreadyAsked {
 				continue
 			}
 			content, err := c.cfg.Peers.Manifest(ctx, s.Node, name)
@@ -104,15 +106,19 @@ func (m *Manifests) save(s *catalog.State) error {
 	for dir, err := range failed {
 		m.catalog.cfg.Logger.Warn("cannot save a manifest", "dir", dir.Path, "error", err)
 	}
-	if err := failed[dirs[0]]; !errors.Is(err, syscall.ENOSPC) || len(failed) >= len(dirs) {
-		return err
+
+	err := failed[dirs[0]]
+	isOnDataDisk := len(failed) < len(dirs)
+	if errors.Is(err, syscall.ENOSPC) && isOnDataDisk {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // maxReplayBytes limits the log that a start replays after a crash. Raft itself counts only entries.
 const maxReplayBytes = 16 << 20
 
+// snapshotAfter takes a Raft snapshot if a start would have to replay at least replayBytes of the log.
 func (m *Manifests) snapshotAfter(replayBytes int64) {
 	if c := m.catalog; c.fsm.replayBytes.Load() >= replayBytes && c.failStop.err() == nil {
 		_ = c.raft.Snapshot().Error() // Raft logs a failure
@@ -123,8 +129,9 @@ func (m *Manifests) snapshotAfter(replayBytes int64) {
 // Raft log.
 func (m *Manifests) ScrubDisk(ctx context.Context, disk *tiering.Disk) {
 	dirs := m.Dirs()
+	isFirstDisk := len(dirs) > 1 && dirs[1].Disk() == disk
 	for i, d := range dirs {
-		if d.Disk() == disk || (i == 0 && len(dirs) > 1 && dirs[1].Disk() == disk) {
+		if d.Disk() == disk || (i == 0 && isFirstDisk) {
 			m.Scrub(ctx, d)
 		}
 	}

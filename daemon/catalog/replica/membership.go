@@ -24,11 +24,7 @@ func (c *Catalog) Servers() []Server {
 	if f.Error() != nil {
 		return nil // Raft never returns an error here
 	}
-	var all []Server
-	for _, s := range f.Configuration().Servers {
-		all = append(all, Server{string(s.ID), s.Suffrage == raft.Voter})
-	}
-	return all
+	return serversOf(f.Configuration())
 }
 
 // AddNode adds a node as a non-voting replica. An existing replica keeps its voting status. Start the node with
@@ -88,17 +84,18 @@ func (c *Catalog) configure(ctx context.Context, change func() raft.IndexFuture)
 	if !c.Leads() {
 		return c.notLeader()
 	}
+
 	done := make(chan error, 1) // buffered, because the caller may stop waiting
 	go func() { done <- change().Error() }()
 	select {
 	case err := <-done:
-		return c.configured(err)
+		return c.membershipError(err)
 	case <-ctx.Done():
 		return unknownOutcome(context.Cause(ctx))
 	}
 }
 
-func (c *Catalog) configured(err error) error {
+func (c *Catalog) membershipError(err error) error {
 	switch {
 	case err == nil:
 		return nil

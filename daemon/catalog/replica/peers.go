@@ -25,8 +25,8 @@ type Peers interface {
 // NotLeader is the error that a follower returns for calls that only the leader answers. The call had no effect. Over
 // the network it is fault.Unavailable.
 type NotLeader struct {
-	Node   string // that was called
-	Leader string // that Node knows; empty: none
+	Node   string // the node that was called
+	Leader string // the leader that it knows; empty: none
 }
 
 // Error names the called node and the leader that it knows.
@@ -58,8 +58,8 @@ func unreachable(node string) error {
 		"node %s leads the catalog and cannot be reached: this node was started without a network", node)
 }
 
-// rejected reports whether err is a final rejection: the proposed entry is not in the Raft log and will not be.
-func rejected(err error) bool {
+// isFinalRejection reports whether err is a final rejection: the proposed entry is not in the Raft log and will not be.
+func isFinalRejection(err error) bool {
 	switch fault.FromError(err).Code {
 	case fault.OutcomeUnknown, fault.Unavailable, fault.Canceled, fault.DeadlineExceeded, fault.Internal:
 		return false

@@ -37,6 +37,7 @@ func (c *Catalog) Propose(ctx context.Context, cmd catalog.Command) (catalog.Res
 			return r, err
 		}
 	}
+
 	r, err := c.proposeWhole(ctx, cmd)
 	if fault.IsCode(err, fault.LimitExceeded) {
 		return c.proposeParts(ctx, cmd)
@@ -68,13 +69,16 @@ func (c *Catalog) proposeWhole(ctx context.Context, cmd catalog.Command) (catalo
 
 	for {
 		r, err := c.proposeOnce(ctx, cmd)
-		if err == nil && r.Err == catalog.ErrLate { // its entries never have an effect
+		if err != nil {
+			return r, err
+		}
+		if r.Err == catalog.ErrLate { // its entries never have an effect
 			continue
 		}
-		if err == nil && r.Err == catalog.ErrAgain {
+		if r.Err == catalog.ErrAgain {
 			return catalog.Result{}, unknownOutcome(errors.New("a snapshot replaced the log entry with the result"))
 		}
-		return r, err
+		return r, nil
 	}
 }
 
@@ -98,6 +102,7 @@ func (c *Catalog) proposeOnce(ctx context.Context, cmd catalog.Command) (catalog
 		return catalog.Result{}, notProposed(err)
 	}
 	defer done()
+
 	w := c.fsm.waiters.add(cmd.Proposal)
 	defer c.fsm.waiters.remove(w)
 	if err := c.submit(ctx, entry, w); err != nil {
@@ -117,13 +122,14 @@ func (c *Catalog) newProposal() catalog.Proposal {
 
 // submit sends a log entry to the Raft leader, and again to the next leader if it gets lost, until it is applied
 // locally and w has the result. The entry may then be in the log more than once, but takes effect once.
-func (c *Catalog) submit(ctx context.Context, entry []byte, w *waiter) error {
+func (c *Catalog) submit(ctx context.Context, entry []byte, w *proposalWaiter) error {
 	ctx, cancel := c.whileOpen(ctx)
 	defer cancel()
+
 	maybeLogged := false
 	err := c.callLeader(ctx, callTimeout, func(ctx context.Context, leader string) error {
 		err := c.sendTo(ctx, leader, entry, w)
-		if err != nil && maybeLogged && rejected(err) {
+		if err != nil && maybeLogged && isFinalRejection(err) {
 			return unknownOutcome(err) // an earlier leader may have logged it
 		}
 		var untouched *NotLeader
@@ -131,7 +137,7 @@ func (c *Catalog) submit(ctx context.Context, entry []byte, w *waiter) error {
 		return err
 	})
 
-	if err == nil || rejected(err) || !maybeLogged {
+	if err == nil || isFinalRejection(err) || !maybeLogged {
 		return err
 	}
 
@@ -139,7 +145,7 @@ func (c *Catalog) submit(ctx context.Context, entry []byte, w *waiter) error {
 }
 
 // sendTo sends a log entry to the presumed Raft leader, and returns when it is applied locally and w has the result.
-func (c *Catalog) sendTo(ctx context.Context, leader string, entry []byte, w *waiter) error {
+func (c *Catalog) sendTo(ctx context.Context, leader string, entry []byte, w *proposalWaiter) error {
 	failed := make(chan error, 1)
 	if leader == c.cfg.Node {
 		go c.raft.Apply(entry, 0) // blocks while the queue is full; after an error the leader changes
@@ -191,7 +197,7 @@ func (c *Catalog) ApplyEntry(ctx context.Context, entry []byte) (index uint64, e
 		return at, nil
 	}
 
-	err = during(ctx, now, func(ctx context.Context) error { return c.sendTo(ctx, c.cfg.Node, entry, w) })
+	err = untilLeaderChanges(ctx, now, func(ctx context.Context) error { return c.sendTo(ctx, c.cfg.Node, entry, w) })
 	if err != nil {
 		return 0, unknownOutcome(err)
 	}

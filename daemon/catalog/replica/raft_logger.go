@@ -19,12 +19,17 @@ func newRaftLogger(l *slog.Logger) hclog.Logger {
 
 type slogSink struct{ log *slog.Logger }
 
-// often lists the errors that Raft repeats for every message to an unreachable node. Package liveness already logs
-// which nodes are down.
-var often = []string{
-	"failed to appendEntries to", "failed to heartbeat to", "failed to accept connection",
+// repeatedRaftErrors lists the errors that Raft repeats for every message to an unreachable node. Package liveness
+// already logs which nodes are down.
+var repeatedRaftErrors = []string{
+	"failed to appendEntries to",
+	"failed to heartbeat to",
+	"failed to accept connection",
 	"failed to decode incoming command",
-	"failed to make requestVote RPC", "failed to send snapshot to", "failed to contact", "failed to pipeline",
+	"failed to make requestVote RPC",
+	"failed to send snapshot to",
+	"failed to contact",
+	"failed to pipeline",
 }
 
 // Accept receives one line of Raft's log. Raft's warnings go to the debug level, because it warns of every election,
@@ -34,7 +39,8 @@ func (s slogSink) Accept(name string, level hclog.Level, msg string, args ...any
 		return
 	}
 	as := slog.LevelDebug
-	if level >= hclog.Error && !slices.ContainsFunc(often, func(o string) bool { return strings.HasPrefix(msg, o) }) {
+	startsMessage := func(prefix string) bool { return strings.HasPrefix(msg, prefix) }
+	if level >= hclog.Error && !slices.ContainsFunc(repeatedRaftErrors, startsMessage) {
 		as = slog.LevelError
 	}
 	s.log.Log(context.Background(), as, "raft: "+msg, args...)

@@ -74,7 +74,7 @@ var errBehind = errors.New(
 // StateAt waits until this node has applied a Raft log index and returns the catalog state. If ctx ends first, it
 // returns the newest state and the reason.
 func (c *Catalog) StateAt(ctx context.Context, index uint64) (*catalog.State, error) {
-	s, err := c.fsm.await(ctx, func(p *published) bool { return p.state.Index() >= index })
+	s, err := c.fsm.await(ctx, func(p *publishedState) bool { return p.state.Index() >= index })
 	if err != nil {
 		return c.View(), err
 	}
@@ -133,8 +133,8 @@ func (c *Catalog) verifyIndex() (uint64, error) {
 		return 0, c.notLeader()
 	}
 	var index uint64
-	err := during(c.open, now, func(ctx context.Context) (err error) {
-		index, err = c.confirm(ctx, c.raft.CurrentTerm())
+	err := untilLeaderChanges(c.open, now, func(ctx context.Context) (err error) {
+		index, err = c.confirmLeadership(ctx, c.raft.CurrentTerm())
 		return err
 	})
 	if err != nil && now.Err() != nil {
@@ -143,7 +143,9 @@ func (c *Catalog) verifyIndex() (uint64, error) {
 	return index, err
 }
 
-func (c *Catalog) confirm(ctx context.Context, term uint64) (uint64, error) {
+// confirmLeadership is the ReadIndex algorithm of Raft: it notes the commit index, has a majority confirm the
+// leadership after that, and waits until the index is applied.
+func (c *Catalog) confirmLeadership(ctx context.Context, term uint64) (uint64, error) {
 	if failpoint.On(failpoint.ReadUnverified) {
 		return c.View().Index(), nil
 	}
@@ -153,11 +155,11 @@ func (c *Catalog) confirm(ctx context.Context, term uint64) (uint64, error) {
 
 	committed := c.raft.CommitIndex()
 	probe := c.link.acks.newProbe()
-	if err := c.majority(ctx, term, probe); err != nil {
+	if err := c.awaitMajority(ctx, term, probe); err != nil {
 		return 0, err
 	}
 
-	s, err := c.fsm.await(ctx, func(p *published) bool { return p.applied.index >= committed })
+	s, err := c.fsm.await(ctx, func(p *publishedState) bool { return p.applied.index >= committed })
 	if err != nil {
 		return 0, err
 	}
@@ -168,7 +170,7 @@ func (c *Catalog) confirm(ctx context.Context, term uint64) (uint64, error) {
 // applyEarlier waits until all Raft log entries of earlier terms are applied here. From then on the state machine sees
 // every log entry, so its position can be compared with the commit index.
 func (c *Catalog) applyEarlier(ctx context.Context, term uint64) error {
-	caughtUp := func(p *published) bool { return p.applied.term >= term }
+	caughtUp := func(p *publishedState) bool { return p.applied.term >= term }
 	if !caughtUp(c.fsm.now.Load()) {
 		go c.raft.Apply(barrier, 0)
 	}
@@ -176,14 +178,14 @@ func (c *Catalog) applyEarlier(ctx context.Context, term uint64) error {
 	return err
 }
 
-// majority waits until a majority of the voters has confirmed this node's leadership in this term.
-func (c *Catalog) majority(ctx context.Context, term, probe uint64) error {
+// awaitMajority waits until a majority of the voters has confirmed this node's leadership in this term.
+func (c *Catalog) awaitMajority(ctx context.Context, term, probe uint64) error {
 	for first := true; ; first = false {
 		voters, err := c.voters()
 		if err != nil {
 			return err
 		}
-		n, news := c.link.acks.count(c.cfg.Node, voters, ack{term, probe})
+		n, news := c.link.acks.count(c.cfg.Node, voters, leaderAck{term, probe})
 		if n > len(voters)/2 {
 			return nil
 		}

@@ -37,7 +37,7 @@ func Rebuild(cfg Config, s *catalog.State, term uint64) (before string, err erro
 		return "", err
 	}
 
-	before, err = install(cfg.Dir, tmp, s.Recovery().ID)
+	before, err = installStore(cfg.Dir, tmp, s.Recovery().ID)
 	return before, errors.Join(err, syncDir(cfg.Dir), syncDir(filepath.Dir(cfg.Dir)))
 }
 
@@ -51,16 +51,15 @@ func writeRebuilt(cfg Config, dir string, s *catalog.State, term uint64) error {
 		d.bolt.Set(keyCluster, []byte(cfg.Cluster)),
 		d.bolt.SetUint64(keyTerm, term),
 	)
-	if err == nil {
-		err = putSnapshot(cfg, d, s, term)
+	if err != nil {
+		return errors.Join(err, d.Close())
 	}
+	err = putSnapshot(cfg, d, s, term)
 	return errors.Join(err, d.Close())
 }
 
-func putSnapshot(cfg Config, d *storage, s *catalog.State, term uint64) error {
-	voters := raft.Configuration{Servers: []raft.Server{{
-		ID: raft.ServerID(cfg.Node), Address: raft.ServerAddress(cfg.Node), Suffrage: raft.Voter,
-	}}}
+func putSnapshot(cfg Config, d *raftStorage, s *catalog.State, term uint64) error {
+	voters := soleVoterConfiguration(cfg.Node)
 	sink, err := d.snapshots.Create(raft.SnapshotVersionMax, s.Index(), term, voters, s.Index(), cfg.Transport)
 	if err != nil {
 		return err
@@ -72,8 +71,9 @@ func putSnapshot(cfg Config, d *storage, s *catalog.State, term uint64) error {
 	return sink.Close()
 }
 
-// install renames the old Raft store directory and moves the rebuilt store into place. After a crash both still exist.
-func install(dir, tmp, id string) (before string, err error) {
+// installStore renames the old Raft store directory and moves the rebuilt store into place. After a crash both still
+// exist.
+func installStore(dir, tmp, id string) (before string, err error) {
 	at := storeDir(dir)
 	if _, err := os.Stat(at); errors.Is(err, fs.ErrNotExist) {
 		return "", os.Rename(tmp, at)

@@ -1,21 +1,3 @@
-// Package replica replicates the catalog: Raft around the pure state of package catalog.
-//
-// Each node has one [Catalog]. It keeps the Raft log and snapshots in its own directory, and the
-// newest state in memory. Five parts work together:
-//
-//   - proposals: [Catalog.Propose] sends a command to the leader and returns when it is applied
-//     here;
-//   - reads: [Catalog.View] is local and free, [Catalog.Read] is linearizable;
-//   - voters: [Voters] plans which nodes vote, [Catalog.Promote] and others carry it out;
-//   - storage: every log entry has a checksum; the first failed write stops the node;
-//   - stopped nodes: [Inspect] reads a directory, [Rebuild] writes a new one.
-//
-// For example, an append on node B while node A leads: B encodes the command as an entry and sends
-// it to A. A appends it to the log, and a majority of the voters syncs it. B then applies the entry
-// and finds the result in its own state, so a lost answer from A does not matter.
-//
-// The package does not decide what a command means, and never contacts other nodes except through
-// Config.Transport and Config.Peers.
 package replica
 
 import (
@@ -68,7 +50,7 @@ type Config struct {
 	// panic.
 	Fatal func(error)
 
-	wrap func(backend) backend           // tests inject a failing store
+	wrap func(logBackend) logBackend     // tests inject a failing store
 	free func(dir string) (int64, error) // free bytes; tests simulate a full disk
 	solo bool                            // there is no Transport
 
@@ -108,7 +90,7 @@ func (c Config) withDefaults() Config {
 		c.Disks = func() []*tiering.Disk { return nil }
 	}
 	if c.wrap == nil {
-		c.wrap = func(b backend) backend { return b }
+		c.wrap = func(b logBackend) logBackend { return b }
 	}
 
 	return c
@@ -119,24 +101,24 @@ func (c Config) withDefaults() Config {
 type Catalog struct {
 	cfg      Config
 	raft     *raft.Raft
-	link     *link
-	store    *store
-	fsm      *fsm
+	link     *guardedTransport
+	store    *failStopLog
+	fsm      *catalogFSM
 	failStop *failStop
-	lead     *leadership
+	lead     *leaderTracker
 
 	Manifests *Manifests
 
 	catchUp catchUp
 
-	claims  claims // rows deleted by open transactions
+	claims  rowClaims // rows deleted by open transactions
 	commits commitQueue
 
 	runID     string // names this process in its proposals
 	proposals atomic.Uint64
 
-	fresh    rounds // shared calls to the leader, see Read
-	verified rounds // shared calls to the voters, see ReadIndex
+	fresh    readIndexBatcher // shared calls to the leader, see Read
+	verified readIndexBatcher // shared calls to the voters, see ReadIndex
 
 	closing sync.Once
 
@@ -172,11 +154,11 @@ func Open(cfg Config) (*Catalog, error) {
 		return c, nil
 	}
 
-	err = c.checkVoter()
-	if err == nil {
-		err = c.Ready(context.Background())
+	if err := c.checkVoter(); err != nil {
+		_ = c.Close() // the first error matters more
+		return nil, err
 	}
-	if err != nil {
+	if err := c.Ready(context.Background()); err != nil {
 		_ = c.Close() // the first error matters more
 		return nil, err
 	}
@@ -194,7 +176,7 @@ func open(cfg Config) (*Catalog, error) {
 		return nil, errors.Join(err, disk.Close())
 	}
 
-	c := &Catalog{cfg: cfg, lead: newLeadership(), runID: rand.Text()}
+	c := &Catalog{cfg: cfg, lead: newLeaderTracker(), runID: rand.Text()}
 	c.open, c.end = context.WithCancelCause(context.Background())
 	c.fresh.ask = c.askIndex
 	c.verified.ask = c.verifyIndex
@@ -205,8 +187,8 @@ func open(cfg Config) (*Catalog, error) {
 
 	c.Manifests = newManifests(c, disk)
 	c.fsm = newFSM(c.failStop, cfg, c.Manifests)
-	c.store = &store{
-		checksummedLog: checksummedLog{cfg.wrap(disk.bolt.backend)},
+	c.store = &failStopLog{
+		checksummedLog: checksummedLog{cfg.wrap(disk.bolt.logBackend)},
 		failStop:       c.failStop,
 		decode:         c.fsm.decoded.decode,
 		close:          disk.Close,
@@ -218,18 +200,22 @@ func open(cfg Config) (*Catalog, error) {
 		return nil, errors.Join(err, disk.Close())
 	}
 
-	c.link = &link{
-		Transport: cfg.Transport, node: cfg.Node, stalled: func() bool { return false }, catchUp: &c.catchUp,
-		inbox: newInbox(cfg.Transport.Consumer(), &c.catchUp, c.open.Done()), fsm: c.fsm, open: c.open,
+	c.link = &guardedTransport{
+		Transport: cfg.Transport,
+		node:      cfg.Node,
+		stalled:   func() bool { return false },
+		catchUp:   &c.catchUp,
+		inbox:     newRaftInbox(cfg.Transport.Consumer(), &c.catchUp, c.open.Done()),
+		fsm:       c.fsm,
+		open:      c.open,
 	}
 	if !cfg.solo {
-		c.store.watch = &watchdog{slow: slowDisk, dead: cfg.deadDisk, failStop: c.failStop}
+		c.store.watch = &diskWatchdog{slow: slowDisk, dead: cfg.deadDisk, failStop: c.failStop}
 		c.link.stalled = c.store.watch.stalled
 	}
 
-	c.raft, err = raft.NewRaft(
-		raftConfig(cfg), c.fsm, c.store, c.store, receivedSnapshots{disk.snapshots, c.fsm.check}, c.link,
-	)
+	snapshots := receivedSnapshots{disk.snapshots, c.fsm.check}
+	c.raft, err = raft.NewRaft(raftConfig(cfg), c.fsm, c.store, c.store, snapshots, c.link)
 	if err != nil {
 		c.end(err)
 		return nil, errors.Join(fmt.Errorf("catalog in %s: %w", cfg.Dir, err), disk.Close())
@@ -308,7 +294,7 @@ func (c *Catalog) electSole() {
 	}
 	rc := c.raft.ReloadableConfig()
 	rc.HeartbeatTimeout = leaseTimeout // a shorter timeout makes Raft check its timer now
-	_ = c.raft.ReloadConfig(rc)        // valid
+	_ = c.raft.ReloadConfig(rc)        // cannot fail, because both timeouts are valid
 	rc.HeartbeatTimeout = heartbeatTimeout
 	_ = c.raft.ReloadConfig(rc)
 }
@@ -340,10 +326,8 @@ func (c *Catalog) checkVoter() error {
 	if c.soleVoter() {
 		return nil
 	}
-	return damagedLog(
-		c.cfg.Dir,
-		fmt.Errorf("the Raft configuration has the servers %v; want only the voter %s", c.Servers(), c.cfg.Node),
-	)
+	err := fmt.Errorf("the Raft configuration has the servers %v; want only the voter %s", c.Servers(), c.cfg.Node)
+	return damagedLog(c.cfg.Dir, err)
 }
 
 // View returns the newest catalog state that this node has applied. It takes no lock and may be behind the leader.

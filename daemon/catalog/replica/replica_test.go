@@ -440,7 +440,7 @@ func TestSecondProcessIsRefused(t *testing.T) {
 // failingStore fails appends once it is told to, and then claims success, as
 // an fsync after a failed one does.
 type failingStore struct {
-	backend
+	logBackend
 	fail   atomic.Bool
 	writes atomic.Int64 // after the failure
 }
@@ -451,13 +451,13 @@ func (s *failingStore) StoreLogs(logs []*raft.Log) error {
 			return errors.New("input/output error")
 		}
 	}
-	return s.backend.StoreLogs(logs)
+	return s.logBackend.StoreLogs(logs)
 }
 
 func TestFailedFsyncIsTheEnd(t *testing.T) {
 	cfg := testConfig(t.TempDir())
 	broken := &failingStore{}
-	cfg.wrap = func(b backend) backend { broken.backend = b; return broken }
+	cfg.wrap = func(b logBackend) logBackend { broken.logBackend = b; return broken }
 	fatal := make(chan error, 2)
 	cfg.Fatal = func(err error) { fatal <- err }
 	c := openCatalog(t, cfg)

@@ -5,26 +5,26 @@ import (
 	"sync"
 )
 
-// rounds lets concurrent linearizable reads share one read index request. A read never joins a request that has
-// started, because that may miss the caller's last write. For example, A starts a request; B and C arrive and share the
-// next request.
-type rounds struct {
+// readIndexBatcher lets concurrent linearizable reads share one read index request. A read never joins a request that
+// has started, because that may miss the caller's last write. For example, A starts a request; B and C arrive and share
+// the next request.
+type readIndexBatcher struct {
 	ask func() (uint64, error)
 
 	mu     sync.Mutex
-	next   *round // nil if no call waits
-	active bool   // run is running
+	next   *readIndexRequest // nil if no call waits
+	active bool              // run is running
 }
 
-// round is one shared read index request and its result.
-type round struct {
+// readIndexRequest is one shared read index request and its result.
+type readIndexRequest struct {
 	done  chan struct{} // closed when index and err are set
 	index uint64
 	err   error
 }
 
 // wait returns the result of the next shared read index request, or ctx's error.
-func (r *rounds) wait(ctx context.Context) (uint64, error) {
+func (r *readIndexBatcher) wait(ctx context.Context) (uint64, error) {
 	one := r.join()
 	select {
 	case <-one.done:
@@ -34,11 +34,11 @@ func (r *rounds) wait(ctx context.Context) (uint64, error) {
 	}
 }
 
-func (r *rounds) join() *round {
+func (r *readIndexBatcher) join() *readIndexRequest {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.next == nil {
-		r.next = &round{done: make(chan struct{})}
+		r.next = &readIndexRequest{done: make(chan struct{})}
 	}
 	if !r.active {
 		r.active = true
@@ -48,7 +48,7 @@ func (r *rounds) join() *round {
 }
 
 // take returns the next shared read index request to run, or nil if no call is waiting.
-func (r *rounds) take() *round {
+func (r *readIndexBatcher) take() *readIndexRequest {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	one := r.next
@@ -57,7 +57,7 @@ func (r *rounds) take() *round {
 	return one
 }
 
-func (r *rounds) run() {
+func (r *readIndexBatcher) run() {
 	for one := r.take(); one != nil; one = r.take() {
 		one.index, one.err = r.ask()
 		close(one.done)

@@ -78,7 +78,7 @@ func makeStore(cfg Config) error {
 	if err := os.Mkdir(tmp, dirMode); err != nil {
 		return err
 	}
-	if err := fill(cfg, tmp); err != nil {
+	if err := initializeStore(cfg, tmp); err != nil {
 		return fmt.Errorf("creating the catalog in %s: %w", cfg.Dir, err)
 	}
 	if err := errors.Join(syncDir(filepath.Join(tmp, "snapshots")), syncDir(tmp)); err != nil {
@@ -91,7 +91,7 @@ func makeStore(cfg Config) error {
 	return errors.Join(syncDir(cfg.Dir), syncDir(filepath.Dir(cfg.Dir)))
 }
 
-func fill(cfg Config, dir string) error {
+func initializeStore(cfg Config, dir string) error {
 	d, err := openStorage(cfg, dir)
 	if err != nil {
 		return err
@@ -100,7 +100,7 @@ func fill(cfg Config, dir string) error {
 }
 
 // begin writes the node and cluster ids to an empty Raft store, and prepares it to bootstrap or join a cluster.
-func (d *storage) begin(cfg Config) error {
+func (d *raftStorage) begin(cfg Config) error {
 	err := errors.Join(d.bolt.Set(keyNode, []byte(cfg.Node)), d.bolt.Set(keyCluster, []byte(cfg.Cluster)))
 	if cfg.Bootstrap {
 		return errors.Join(err, bootstrap(cfg, d))
@@ -109,11 +109,14 @@ func (d *storage) begin(cfg Config) error {
 }
 
 // bootstrap makes this node the only Raft voter of a new cluster. Its Raft address is its node id.
-func bootstrap(cfg Config, d *storage) error {
-	voters := raft.Configuration{Servers: []raft.Server{{
-		ID: raft.ServerID(cfg.Node), Address: raft.ServerAddress(cfg.Node), Suffrage: raft.Voter,
-	}}}
+func bootstrap(cfg Config, d *raftStorage) error {
+	voters := soleVoterConfiguration(cfg.Node)
 	return raft.BootstrapCluster(raftConfig(cfg), d.bolt, d.bolt, d.snapshots, cfg.Transport, voters)
+}
+
+func soleVoterConfiguration(node string) raft.Configuration {
+	voter := raft.Server{ID: raft.ServerID(node), Address: raft.ServerAddress(node), Suffrage: raft.Voter}
+	return raft.Configuration{Servers: []raft.Server{voter}}
 }
 
 func syncDir(dir string) error {
@@ -130,8 +133,8 @@ var (
 	keyCluster = []byte("tarn.cluster")
 )
 
-// storage is an open Raft log and snapshot store, in files or in a Volume.
-type storage struct {
+// raftStorage is an open Raft log and snapshot store, in files or in a Volume.
+type raftStorage struct {
 	bolt      checksummedLog
 	snapshots raft.SnapshotStore
 	manifests manifest.Dir
@@ -150,12 +153,12 @@ type Volume struct {
 }
 
 // storage returns the volume's stores, encrypted unless keys is nil.
-func (v *Volume) storage(keys *crypt.Keyring) *storage {
-	return &storage{
-		checksummedLog{encryptLog(v.Log, keys)},
-		encryptSnapshots(v.Snapshots, keys),
-		v.Manifests,
-		func() error { return nil },
+func (v *Volume) storage(keys *crypt.Keyring) *raftStorage {
+	return &raftStorage{
+		bolt:      checksummedLog{encryptLog(v.Log, keys)},
+		snapshots: encryptSnapshots(v.Snapshots, keys),
+		manifests: v.Manifests,
+		close:     func() error { return nil },
 	}
 }
 
@@ -176,7 +179,7 @@ func prepareVolume(cfg Config) error {
 // lockWait is how long opening the Raft log waits for another process's file lock.
 const lockWait = time.Second
 
-func openStorage(cfg Config, dir string) (*storage, error) {
+func openStorage(cfg Config, dir string) (*raftStorage, error) {
 	if cfg.Volume != nil {
 		return cfg.Volume.storage(cfg.Keys), nil
 	}
@@ -189,7 +192,9 @@ func openStorage(cfg Config, dir string) (*storage, error) {
 	bolt, err := raftboltdb.New(raftboltdb.Options{
 		Path: at,
 		BoltOptions: &bbolt.Options{
-			Timeout: lockWait, FreelistType: bbolt.FreelistMapType, NoFreelistSync: true,
+			Timeout:        lockWait,
+			FreelistType:   bbolt.FreelistMapType,
+			NoFreelistSync: true,
 		},
 	})
 
@@ -202,39 +207,38 @@ func openStorage(cfg Config, dir string) (*storage, error) {
 	}
 
 	snapshots, err := raft.NewFileSnapshotStoreWithLogger(dir, 2, newRaftLogger(cfg.Logger))
-	if err == nil {
-		err = removeUnfinishedSnapshots(dir)
-	}
 	if err != nil {
 		return nil, errors.Join(err, bolt.Close())
 	}
+	if err := removeUnfinishedSnapshots(dir); err != nil {
+		return nil, errors.Join(err, bolt.Close())
+	}
 
-	d := (&Volume{bolt, snapshots, manifest.In(dir)}).storage(cfg.Keys)
+	volume := &Volume{Log: bolt, Snapshots: snapshots, Manifests: manifest.In(dir)}
+	d := volume.storage(cfg.Keys)
 	d.close = bolt.Close
 	return d, nil
 }
 
-func (d *storage) Close() error { return d.close() }
+func (d *raftStorage) Close() error { return d.close() }
 
 // checkIdentity rejects the Raft store of another node or cluster.
-func (d *storage) checkIdentity(cfg Config) error {
-	for _, want := range []struct {
-		what string
-		key  []byte
-		id   string
-	}{{"cluster", keyCluster, cfg.Cluster}, {"node", keyNode, cfg.Node}} {
-		got, err := d.bolt.Get(want.key)
-		if err != nil {
-			return fault.Errorf(fault.Corrupt, "the node and cluster of the catalog in %s cannot be read: %w",
-				cfg.Dir, err)
-		}
-		if string(got) != want.id {
-			return fault.Errorf(fault.Conflict, "the catalog in %s belongs to %s %s, not to %s",
-				cfg.Dir, want.what, got, want.id).
-				WithHint("check that the right disk is mounted")
-		}
+func (d *raftStorage) checkIdentity(cfg Config) error {
+	if err := d.checkID(cfg.Dir, "cluster", keyCluster, cfg.Cluster); err != nil {
+		return err
 	}
+	return d.checkID(cfg.Dir, "node", keyNode, cfg.Node)
+}
 
+func (d *raftStorage) checkID(dir, kind string, key []byte, want string) error {
+	got, err := d.bolt.Get(key)
+	if err != nil {
+		return fault.Errorf(fault.Corrupt, "the node and cluster of the catalog in %s cannot be read: %w", dir, err)
+	}
+	if string(got) != want {
+		return fault.Errorf(fault.Conflict, "the catalog in %s belongs to %s %s, not to %s", dir, kind, got, want).
+			WithHint("check that the right disk is mounted")
+	}
 	return nil
 }
 
@@ -252,37 +256,37 @@ func newFailStop(call func(error)) *failStop {
 }
 
 // kill reports a fatal Raft storage failure and never returns.
-func (p *failStop) kill(err error) {
-	p.once.Do(func() {
-		p.cause = fmt.Errorf("the catalog was stopped: %w", err)
-		close(p.fatal)
-		p.call(p.cause)
+func (f *failStop) kill(err error) {
+	f.once.Do(func() {
+		f.cause = fmt.Errorf("the catalog was stopped: %w", err)
+		close(f.fatal)
+		f.call(f.cause)
 	})
 	select {}
 }
 
 // err returns the fatal storage failure, or nil.
-func (p *failStop) err() error {
+func (f *failStop) err() error {
 	select {
-	case <-p.fatal:
-		return p.cause
+	case <-f.fatal:
+		return f.cause
 	default:
 		return nil
 	}
 }
 
-// backend stores Raft's log and votes.
-type backend interface {
+// logBackend stores Raft's log and votes.
+type logBackend interface {
 	raft.LogStore
 	raft.StableStore
 }
 
-// store wraps Raft's log and vote storage, and stops the node at the first error.
-type store struct {
+// failStopLog wraps Raft's log and vote storage, and stops the node at the first error.
+type failStopLog struct {
 	checksummedLog
 	failStop *failStop
-	decode   decoder
-	watch    *watchdog // nil: there is no other voter
+	decode   commandDecoder
+	watch    *diskWatchdog // nil: there is no other voter
 	close    func() error
 	closed   atomic.Bool
 	pages    sync.RWMutex // read-locked by each transaction, so that a purge can overwrite free pages
@@ -290,22 +294,25 @@ type store struct {
 
 // Close closes the storage. Later calls fail without stopping the node, because Raft does not wait for its metrics
 // goroutine, which reads the log.
-func (s *store) Close() error {
+func (s *failStopLog) Close() error {
 	s.closed.Store(true)
 	return s.close()
 }
 
 // write runs a Raft log or vote write under the watchdog for hanging disks, and stops the node if it fails.
-func (s *store) write(op string, do func() error) error {
+func (s *failStopLog) write(op string, do func() error) error {
 	s.pages.RLock()
 	defer s.pages.RUnlock()
 	return s.check(op, s.watch.during(op, do))
 }
 
 // check stops the node for all errors of open Raft storage, except missing entries, missing keys and rejected appends.
-func (s *store) check(op string, err error) error {
-	if err == nil || s.closed.Load() || errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, errInvalidEntry) ||
-		errors.Is(err, raftboltdb.ErrKeyNotFound) {
+func (s *failStopLog) check(op string, err error) error {
+	if err == nil || s.closed.Load() {
+		return err
+	}
+	notFound := errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, raftboltdb.ErrKeyNotFound)
+	if notFound || errors.Is(err, errInvalidEntry) {
 		return err
 	}
 	s.failStop.kill(fmt.Errorf("raft log: %s: %w", op, err))
@@ -313,52 +320,52 @@ func (s *store) check(op string, err error) error {
 }
 
 // FirstIndex returns the index of the oldest Raft log entry.
-func (s *store) FirstIndex() (uint64, error) {
+func (s *failStopLog) FirstIndex() (uint64, error) {
 	s.pages.RLock()
 	defer s.pages.RUnlock()
-	i, err := s.backend.FirstIndex()
+	i, err := s.logBackend.FirstIndex()
 	return i, s.check("read", err)
 }
 
 // LastIndex returns the index of the newest Raft log entry.
-func (s *store) LastIndex() (uint64, error) {
+func (s *failStopLog) LastIndex() (uint64, error) {
 	s.pages.RLock()
 	defer s.pages.RUnlock()
-	i, err := s.backend.LastIndex()
+	i, err := s.logBackend.LastIndex()
 	return i, s.check("read", err)
 }
 
 // GetLog reads a Raft log entry.
-func (s *store) GetLog(index uint64, l *raft.Log) error {
+func (s *failStopLog) GetLog(index uint64, l *raft.Log) error {
 	s.pages.RLock()
 	defer s.pages.RUnlock()
 	return s.check("read", s.checksummedLog.GetLog(index, l))
 }
 
 // StoreLog appends a Raft log entry.
-func (s *store) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
+func (s *failStopLog) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
 // StoreLogs appends Raft log entries with one fsync. The watchdog for hanging disks does not count the time for
 // validation.
-func (s *store) StoreLogs(logs []*raft.Log) error {
+func (s *failStopLog) StoreLogs(logs []*raft.Log) error {
 	if err := addChecksums(logs, s.decode); err != nil {
 		return s.check("append", err)
 	}
-	return s.write("append", func() error { return s.backend.StoreLogs(logs) })
+	return s.write("append", func() error { return s.logBackend.StoreLogs(logs) })
 }
 
 // DeleteRange deletes the Raft log entries from first to last.
-func (s *store) DeleteRange(first, last uint64) error {
-	return s.write("truncate", func() error { return s.backend.DeleteRange(first, last) })
+func (s *failStopLog) DeleteRange(first, last uint64) error {
+	return s.write("truncate", func() error { return s.logBackend.DeleteRange(first, last) })
 }
 
 // Set writes a value, such as a vote, to Raft's stable store.
-func (s *store) Set(key, value []byte) error {
+func (s *failStopLog) Set(key, value []byte) error {
 	return s.write("vote", func() error { return s.checksummedLog.Set(key, value) })
 }
 
 // Get reads a value from Raft's stable store.
-func (s *store) Get(key []byte) ([]byte, error) {
+func (s *failStopLog) Get(key []byte) ([]byte, error) {
 	s.pages.RLock()
 	defer s.pages.RUnlock()
 	v, err := s.checksummedLog.Get(key)
@@ -366,12 +373,12 @@ func (s *store) Get(key []byte) ([]byte, error) {
 }
 
 // SetUint64 writes a number, such as the term, to Raft's stable store.
-func (s *store) SetUint64(key []byte, v uint64) error {
+func (s *failStopLog) SetUint64(key []byte, v uint64) error {
 	return s.write("term", func() error { return s.checksummedLog.SetUint64(key, v) })
 }
 
 // GetUint64 reads a number from Raft's stable store.
-func (s *store) GetUint64(key []byte) (uint64, error) {
+func (s *failStopLog) GetUint64(key []byte) (uint64, error) {
 	s.pages.RLock()
 	defer s.pages.RUnlock()
 	v, err := s.checksummedLog.GetUint64(key)

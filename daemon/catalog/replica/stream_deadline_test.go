@@ -31,7 +31,7 @@ func TestRequestsComeSoon(t *testing.T) {
 	snapshot := []byte{installSnapshot, 0x81, 0xa4, 'S', 'i', 'z', 'e', 2, 'a', 'b'} // {Size: 2}, and two bytes
 	for _, message := range [][]byte{heartbeat, snapshot} {
 		below := &slowConn{left: append(append([]byte{}, message...), 0)}
-		c := &boundedConn{Conn: below, in: scanner{requests: true, maxBytes: 1 << 20}}
+		c := &boundedConn{Conn: below, in: messageScanner{requests: true, maxBytes: 1 << 20}}
 		for i := range len(message) + 1 {
 			if _, err := c.Read(make([]byte, 1)); err != nil {
 				t.Fatal(err)

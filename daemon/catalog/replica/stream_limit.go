@@ -29,7 +29,7 @@ func (b boundedStreams) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &boundedConn{Conn: c, in: scanner{requests: true, maxBytes: maxRequestBytes}}, nil
+	return &boundedConn{Conn: c, in: messageScanner{requests: true, maxBytes: maxRequestBytes}}, nil
 }
 
 // Dial opens a Raft stream whose responses are limited in size.
@@ -38,13 +38,13 @@ func (b boundedStreams) Dial(to raft.ServerAddress, timeout time.Duration) (net.
 	if err != nil {
 		return nil, err
 	}
-	return &boundedConn{Conn: c, in: scanner{maxBytes: maxAnswerBytes}}, nil
+	return &boundedConn{Conn: c, in: messageScanner{maxBytes: maxAnswerBytes}}, nil
 }
 
 type boundedConn struct {
 	net.Conn
-	in      scanner
-	hurried bool // a read deadline is set
+	in          messageScanner
+	hasDeadline bool // a read deadline is set
 }
 
 // Read reads from a Raft stream, and fails on a message that is invalid or too large. Once a request has begun, its
@@ -52,7 +52,7 @@ type boundedConn struct {
 // meanwhile.
 func (c *boundedConn) Read(p []byte) (int, error) {
 	if c.in.requests {
-		if err := c.hurry(c.in.within || c.in.raw > 0); err != nil {
+		if err := c.updateDeadline(c.in.within || c.in.raw > 0); err != nil {
 			return 0, err
 		}
 	}
@@ -63,13 +63,14 @@ func (c *boundedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (c *boundedConn) hurry(now bool) error {
+// updateDeadline renews the read deadline within a request, and clears it between requests.
+func (c *boundedConn) updateDeadline(inRequest bool) error {
 	switch {
-	case now:
-		c.hurried = true
+	case inRequest:
+		c.hasDeadline = true
 		return c.SetReadDeadline(time.Now().Add(streamTimeout))
-	case c.hurried:
-		c.hurried = false
+	case c.hasDeadline:
+		c.hasDeadline = false
 		return c.SetReadDeadline(time.Time{})
 	}
 	return nil
@@ -79,17 +80,17 @@ func (c *boundedConn) hurry(now bool) error {
 // data.
 const installSnapshot = 2
 
-// scanner finds the ends of Raft's messages in a stream. A message is one value in MessagePack
+// messageScanner finds the ends of Raft's messages in a stream. A message is one value in MessagePack
 // (https://github.com/msgpack/msgpack/blob/master/spec.md). A request has a type byte before it.
-type scanner struct {
-	requests bool
+type messageScanner struct {
+	requests bool  // the stream carries requests, not responses
 	maxBytes int64 // message size limit
 
-	kind   byte
+	kind   byte   // the type byte of a request
 	within bool   // inside of a message
 	size   int64  // bytes of the message so far
 	seen   int64  // complete items of the message
-	head   []byte // of the current item, without its content
+	head   []byte // the header bytes of the current item
 	skip   int64  // remaining content bytes of the current item
 	items  int64  // remaining items of the message
 
@@ -100,7 +101,7 @@ type scanner struct {
 	raw   int64 // Size, then the remaining bytes of the snapshot
 }
 
-func (s *scanner) scan(p []byte) error {
+func (s *messageScanner) scan(p []byte) error {
 	for len(p) > 0 {
 		switch {
 		case s.within:
@@ -114,7 +115,7 @@ func (s *scanner) scan(p []byte) error {
 			s.raw -= n
 			p = p[n:]
 		default:
-			*s = scanner{
+			*s = messageScanner{
 				requests: s.requests,
 				maxBytes: s.maxBytes,
 				within:   true,
@@ -133,7 +134,7 @@ func (s *scanner) scan(p []byte) error {
 }
 
 // message scans the next bytes of a Raft message and returns how many it consumed.
-func (s *scanner) message(p []byte) (n int64, err error) {
+func (s *messageScanner) message(p []byte) (n int64, err error) {
 	if s.skip > 0 {
 		n = min(int64(len(p)), s.skip)
 		s.skip -= n
@@ -149,7 +150,8 @@ func (s *scanner) message(p []byte) (n int64, err error) {
 	}
 
 	s.size += n
-	if err == nil && (s.size+s.skip > s.maxBytes || s.seen+s.items > maxItems) {
+	isTooLarge := s.size+s.skip > s.maxBytes || s.seen+s.items > maxItems
+	if err == nil && isTooLarge {
 		err = fmt.Errorf("the message has more than %d bytes or %d values", s.maxBytes, int64(maxItems))
 	}
 	if s.items == 0 && s.skip == 0 {
@@ -160,8 +162,8 @@ func (s *scanner) message(p []byte) (n int64, err error) {
 }
 
 // item handles a MessagePack item whose header is complete.
-func (s *scanner) item() error {
-	bytes, items := announced(s.head)
+func (s *messageScanner) item() error {
+	bytes, items := msgpackContent(s.head)
 	if s.kind == installSnapshot && s.requests {
 		if err := s.field(items); err != nil {
 			return err
@@ -176,9 +178,11 @@ func (s *scanner) item() error {
 
 // field finds the Size field in a Raft InstallSnapshot request, which says how many snapshot bytes follow. If it occurs
 // twice, the last counts, as in Raft's decoder.
-func (s *scanner) field(items int64) error {
-	switch b := s.head[0]; {
-	case s.seen == 0 && (b>>4 == 8 || (b >= 0xde && b <= 0xdf)): // the map of fields
+func (s *messageScanner) field(items int64) error {
+	b := s.head[0]
+	isMap := b>>4 == 8 || b == 0xde || b == 0xdf
+	switch {
+	case s.seen == 0 && isMap: // the map of fields
 		return nil
 	case s.seen == 0:
 		return errors.New("malformed InstallSnapshot request")
@@ -193,7 +197,7 @@ func (s *scanner) field(items int64) error {
 		if string(s.key) != "Size" {
 			return nil
 		}
-		size, ok := integer(s.head)
+		size, ok := msgpackInt(s.head)
 		s.raw = size
 		if !ok || size < 0 {
 			return errors.New("the snapshot size is not a valid number")
@@ -219,50 +223,50 @@ func headLen(b byte) int {
 	return headLens[b-0xc4]
 }
 
-// announced returns how many content bytes and nested items follow a MessagePack header.
-func announced(head []byte) (bytes, items int64) {
+// msgpackContent returns how many content bytes and nested items follow a MessagePack header.
+func msgpackContent(head []byte) (bytes, items int64) {
 	b := head[0]
-	n := int64(number(head[1:]))
+	n := int64(bigEndianUint(head[1:]))
 	switch {
-	case b>>4 == 8:
+	case b>>4 == 8: // fixmap
 		return 0, 2 * int64(b&15)
-	case b>>4 == 9:
+	case b>>4 == 9: // fixarray
 		return 0, int64(b & 15)
-	case b>>5 == 5:
+	case b>>5 == 5: // fixstr
 		return int64(b & 31), 0
-	case b >= 0xc4 && b <= 0xc6, b >= 0xd9 && b <= 0xdb:
+	case b >= 0xc4 && b <= 0xc6, b >= 0xd9 && b <= 0xdb: // bin, str
 		return n, 0
-	case b >= 0xc7 && b <= 0xc9:
+	case b >= 0xc7 && b <= 0xc9: // ext
 		return n + 1, 0
-	case b >= 0xd4 && b <= 0xd8:
+	case b >= 0xd4 && b <= 0xd8: // fixext
 		return 1<<(b-0xd4) + 1, 0
-	case b == 0xdc, b == 0xdd:
+	case b == 0xdc, b == 0xdd: // array
 		return 0, n
-	case b == 0xde, b == 0xdf:
+	case b == 0xde, b == 0xdf: // map
 		return 0, 2 * n
 	}
 
 	return 0, 0
 }
 
-// number decodes up to eight bytes, big-endian.
-func number(b []byte) (n uint64) {
+// bigEndianUint decodes up to eight bytes, big-endian.
+func bigEndianUint(b []byte) (n uint64) {
 	for _, x := range b {
 		n = n<<8 | uint64(x)
 	}
 	return n
 }
 
-// integer decodes a MessagePack integer. ok is false for other types.
-func integer(head []byte) (v int64, ok bool) {
+// msgpackInt decodes a MessagePack integer. ok is false for other types.
+func msgpackInt(head []byte) (v int64, ok bool) {
 	b := head[0]
-	n := number(head[1:])
+	n := bigEndianUint(head[1:])
 	switch {
-	case b < 0x80, b >= 0xe0:
+	case b < 0x80, b >= 0xe0: // fixint
 		return int64(int8(b)), true
-	case b >= 0xcc && b <= 0xcf:
+	case b >= 0xcc && b <= 0xcf: // uint
 		return int64(n), true
-	case b >= 0xd0 && b <= 0xd3:
+	case b >= 0xd0 && b <= 0xd3: // int
 		unused := 64 - 8*(len(head)-1)
 		return int64(n<<unused) >> unused, true
 	}

@@ -47,7 +47,7 @@ func TestScannerFindsEnds(t *testing.T) {
 	for _, snapshot := range []int{0, 1, 100, 200, 300, 70_000} {
 		all := requests(t, snapshot)
 		for range 50 {
-			s := scanner{requests: true, maxBytes: 4 << 20}
+			s := messageScanner{requests: true, maxBytes: 4 << 20}
 			for p := all; len(p) > 0; {
 				n := 1 + rand.IntN(min(len(p), 1+rand.IntN(5000)))
 				if err := s.scan(p[:n]); err != nil {
@@ -75,7 +75,7 @@ func TestMessagesAreBounded(t *testing.T) {
 		"less than none": {installSnapshot, 0x81, 0xa4, 'S', 'i', 'z', 'e', 0xff},
 		"listed fields":  {installSnapshot, 0x91, 0x05},
 	} {
-		s := scanner{requests: true, maxBytes: maxRequestBytes}
+		s := messageScanner{requests: true, maxBytes: maxRequestBytes}
 		if err := s.scan(message); err == nil {
 			t.Errorf("%s: it was taken", name)
 		}
@@ -89,12 +89,12 @@ func FuzzRaftStream(f *testing.F) {
 	f.Add([]byte{installSnapshot, 0x82, 0xa4, 'S', 'i', 'z', 'e', 5, 0xa4, 'S', 'i', 'z', 'e', 1, 0, 3, 0x80})
 	f.Add([]byte{installSnapshot, 0x81, 0x81, 0xa4, 'S', 'i', 'z', 'e', 5, 1, 3, 0x80})
 	f.Fuzz(func(t *testing.T, stream []byte) {
-		s := scanner{requests: true, maxBytes: 1 << 16}
+		s := messageScanner{requests: true, maxBytes: 1 << 16}
 		if s.scan(stream) != nil {
 			return
 		}
 		at := 0
-		taken := scanner{requests: true, maxBytes: 1 << 16}
+		taken := messageScanner{requests: true, maxBytes: 1 << 16}
 		for at < len(stream) {
 			kind := stream[at]
 			r := bytes.NewReader(stream[at+1:])

@@ -37,10 +37,10 @@ type Transaction struct {
 	// Requirements are checked atomically with the commit. Only the transaction's owner may change them.
 	Requirements []catalog.SnapshotRequirement
 
-	mu      sync.Mutex
+	mu      sync.Mutex // guards the fields below
 	state   *catalog.State
 	changes []catalog.Command
-	claimed []claim                    // in order, for RollBack
+	claimed []rowClaim                 // in order, for RollBack
 	later   []func(context.Context)    // see AfterCommit
 	held    map[catalog.TableID]func() // release functions registered by Hold
 }
@@ -93,6 +93,7 @@ func (t *Transaction) RollBackTable(ctx context.Context, c *catalog.RollbackTabl
 	if r.Err != nil {
 		return r.Err
 	}
+
 	t.base = next
 	t.state = next
 	t.rollbacks = append(t.rollbacks, cmd)
@@ -138,6 +139,7 @@ func (t *Transaction) Hold(table catalog.TableID, begin func() (release func(), 
 	if t.held[table] != nil {
 		return nil
 	}
+
 	release, err := begin()
 	if err != nil {
 		return err
@@ -171,15 +173,15 @@ func (t *Transaction) End() {
 	}
 }
 
-// claims are the rows that open transactions of this node have deleted. They reveal a write conflict immediately,
+// rowClaims are the rows that open transactions of this node have deleted. They reveal a write conflict immediately,
 // instead of at commit.
-type claims struct {
+type rowClaims struct {
 	mu sync.Mutex
 	by map[catalog.SegmentID]map[*Transaction]*roaring.Bitmap
 }
 
-// claim has the rows that one call of Claim has added.
-type claim struct {
+// rowClaim has the rows that one call of Claim has added.
+type rowClaim struct {
 	segment catalog.SegmentID
 	rows    *roaring.Bitmap
 }
@@ -192,11 +194,13 @@ func (t *Transaction) Claim(id catalog.SegmentID, rows *roaring.Bitmap) bool {
 	all := &t.catalog.claims
 	all.mu.Lock()
 	defer all.mu.Unlock()
+
 	for other, theirs := range all.by[id] {
 		if other != t && theirs.Intersects(rows) {
 			return false
 		}
 	}
+
 	if all.by == nil {
 		all.by = map[catalog.SegmentID]map[*Transaction]*roaring.Bitmap{}
 	}
@@ -204,13 +208,13 @@ func (t *Transaction) Claim(id catalog.SegmentID, rows *roaring.Bitmap) bool {
 		all.by[id] = map[*Transaction]*roaring.Bitmap{}
 	}
 	before := cmp.Or(all.by[id][t], roaring.New())
-	t.claimed = append(t.claimed, claim{id, roaring.AndNot(rows, before)})
+	t.claimed = append(t.claimed, rowClaim{id, roaring.AndNot(rows, before)})
 	all.by[id][t] = roaring.Or(before, rows)
 	return true
 }
 
 // undo forgets some claims of a transaction.
-func (c *claims) undo(t *Transaction, undone []claim) {
+func (c *rowClaims) undo(t *Transaction, undone []rowClaim) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, claim := range undone {
@@ -221,7 +225,7 @@ func (c *claims) undo(t *Transaction, undone []claim) {
 }
 
 // release forgets which rows a transaction has deleted.
-func (c *claims) release(t *Transaction) {
+func (c *rowClaims) release(t *Transaction) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for id, of := range c.by {
@@ -262,7 +266,7 @@ func (t *Transaction) propose(ctx context.Context, cmd catalog.Command) (catalog
 			WithHint("COMMIT, then run it")
 	}
 	if create, ok := cmd.Change.(*catalog.CreateTable); ok && create.Reserved == 0 {
-		// its id must be the same after the commit
+		// The table's id must be the same after the commit.
 		reserved, err := t.reserve(ctx, catalog.Command{Change: &catalog.ReserveTable{}})
 		if err != nil || reserved.Err != nil {
 			return reserved, err
@@ -298,10 +302,12 @@ func (t *Transaction) apply(s *catalog.State, cmd catalog.Command) (*catalog.Sta
 // reserve gets an unused table id from the cluster, outside the transaction.
 func (t *Transaction) reserve(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
 	r, err := t.catalog.Propose(OutsideTransaction(ctx), cmd)
-	if err == nil && r.Err == nil {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		t.state = t.state.Reserve(r.Reserved)
+	if err != nil || r.Err != nil {
+		return r, err
 	}
-	return r, err
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.state = t.state.Reserve(r.Reserved)
+	return r, nil
 }

@@ -16,6 +16,9 @@ const (
 // NewTransport returns a Raft transport over streams between nodes. It logs Raft's warnings and errors to log.
 func NewTransport(streams raft.StreamLayer, log *slog.Logger) Transport {
 	return raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: boundedStreams{streams}, MaxPool: streamsKept, Timeout: streamTimeout, Logger: newRaftLogger(log),
+		Stream:  boundedStreams{streams},
+		MaxPool: streamsKept,
+		Timeout: streamTimeout,
+		Logger:  newRaftLogger(log),
 	})
 }

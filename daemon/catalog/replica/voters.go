@@ -42,7 +42,7 @@ const (
 //     it. So failures alone never reduce the number of voters; an operator must remove nodes for
 //     that.
 func Voters(servers []Server, nodes []Candidate) []Change {
-	p := newPlan(servers, nodes)
+	p := newMembershipPlan(servers, nodes)
 	changes := slices.Concat(p.additions(), p.replacements(), p.growth(), p.shrinking())
 	return slices.Concat(changes, p.removals())
 }
@@ -58,16 +58,16 @@ func votersFor(nodes int) int {
 	return 1
 }
 
-// plan is the Raft membership after the changes planned so far.
-type plan struct {
+// membershipPlan is the Raft membership after the changes planned so far.
+type membershipPlan struct {
 	nodes  map[string]Candidate
 	order  []string        // all ids, sorted, so that the plan is deterministic
 	voters map[string]bool // by server id
 	target int
 }
 
-func newPlan(servers []Server, nodes []Candidate) *plan {
-	p := &plan{nodes: map[string]Candidate{}, voters: map[string]bool{}}
+func newMembershipPlan(servers []Server, nodes []Candidate) *membershipPlan {
+	p := &membershipPlan{nodes: map[string]Candidate{}, voters: map[string]bool{}}
 	remaining := 0 // nodes that no operator has removed
 	for _, n := range nodes {
 		p.nodes[n.Node] = n
@@ -92,7 +92,7 @@ func newPlan(servers []Server, nodes []Candidate) *plan {
 
 // pick returns the nodes that satisfy ok, in id order. ok is told whether the node is a Raft member and a voter in the
 // plan so far.
-func (p *plan) pick(ok func(c Candidate, server, voter bool) bool) []Candidate {
+func (p *membershipPlan) pick(ok func(c Candidate, server, voter bool) bool) []Candidate {
 	var picked []Candidate
 	for _, id := range p.order {
 		voter, server := p.voters[id]
@@ -103,7 +103,7 @@ func (p *plan) pick(ok func(c Candidate, server, voter bool) bool) []Candidate {
 	return picked
 }
 
-func (p *plan) change(kind ChangeKind, c Candidate) Change {
+func (p *membershipPlan) change(kind ChangeKind, c Candidate) Change {
 	switch kind {
 	case RemoveServer:
 		delete(p.voters, c.Node)
@@ -114,29 +114,31 @@ func (p *plan) change(kind ChangeKind, c Candidate) Change {
 }
 
 // additions plans a catalog replica for each node that lacks one.
-func (p *plan) additions() (changes []Change) {
-	for _, c := range p.pick(func(c Candidate, server, _ bool) bool { return !server && !c.Gone && c.Up }) {
+func (p *membershipPlan) additions() (changes []Change) {
+	lacksReplica := func(c Candidate, server, _ bool) bool { return !server && !c.Gone && c.Up }
+	for _, c := range p.pick(lacksReplica) {
 		changes = append(changes, p.change(AddServer, c))
 	}
 	return changes
 }
 
-func (p *plan) current() []Candidate {
+func (p *membershipPlan) current() []Candidate {
 	return p.pick(func(_ Candidate, _, voter bool) bool { return voter })
 }
 
 // bestCandidate returns the next replica to promote to Raft voter: an up-to-date replica in the zone with the fewest of
 // the voters in besides.
-func (p *plan) bestCandidate(besides []Candidate) (best Candidate, ok bool) {
+func (p *membershipPlan) bestCandidate(besides []Candidate) (best Candidate, ok bool) {
 	fit := p.pick(func(c Candidate, server, voter bool) bool {
 		return server && !voter && !c.Gone && c.Up && c.CaughtUp
 	})
 	if len(fit) == 0 {
 		return best, false
 	}
-	return slices.MinFunc(fit, func(a, b Candidate) int {
+	best = slices.MinFunc(fit, func(a, b Candidate) int {
 		return cmp.Compare(inZone(besides, a), inZone(besides, b))
-	}), true
+	})
+	return best, true
 }
 
 // inZone counts the nodes of a list that are in c's zone (failure domain), without c itself.
@@ -151,7 +153,7 @@ func inZone(those []Candidate, c Candidate) (n int) {
 
 // replacements plans to move the Raft votes of lost or removed nodes to other nodes, one for one. The new voter is
 // promoted first. If no node can take a vote, it stays, unless there are more voters than the target.
-func (p *plan) replacements() (changes []Change) {
+func (p *membershipPlan) replacements() (changes []Change) {
 	for _, old := range p.current() {
 		if !old.Gone {
 			continue
@@ -166,15 +168,17 @@ func (p *plan) replacements() (changes []Change) {
 }
 
 // staying returns the Raft voters whose nodes are neither lost nor removed.
-func (p *plan) staying() []Candidate {
+func (p *membershipPlan) staying() []Candidate {
 	return slices.DeleteFunc(p.current(), func(c Candidate) bool { return c.Gone })
 }
 
 // growth plans promotions to Raft voter, two at a time, so that the voter count stays odd.
-func (p *plan) growth() (changes []Change) {
+func (p *membershipPlan) growth() (changes []Change) {
 	for len(p.current()) < p.target {
-		was := len(p.current())
-		want := 2 - (was+1)%2 // from an even number, one
+		want := 2
+		if len(p.current())%2 == 0 {
+			want = 1
+		}
 		var pair []Change
 		for range want {
 			if c, ok := p.bestCandidate(p.current()); ok {
@@ -192,7 +196,7 @@ func (p *plan) growth() (changes []Change) {
 }
 
 // undo reverts planned promotions to Raft voter.
-func (p *plan) undo(promotions []Change) {
+func (p *membershipPlan) undo(promotions []Change) {
 	for _, c := range promotions {
 		p.voters[c.Node] = false
 	}
@@ -201,20 +205,24 @@ func (p *plan) undo(promotions []Change) {
 // shrinking plans to demote surplus Raft voters, first those that are down or in the fullest zones. It also demotes one
 // of an even number of voters if no other node could make it odd, because that voter only adds a possible failure. Then
 // it balances zones.
-func (p *plan) shrinking() (changes []Change) {
-	for n := len(p.current()); n > p.target || (n > 0 && n%2 == 0 && !p.mayGrow()); n-- {
+func (p *membershipPlan) shrinking() (changes []Change) {
+	isTooMany := func(n int) bool {
+		isEven := n > 0 && n%2 == 0
+		return n > p.target || (isEven && !p.mayGrow())
+	}
+	for n := len(p.current()); isTooMany(n); n-- {
 		changes = append(changes, p.change(DemoteServer, p.leastNeeded()))
 	}
 	return append(changes, p.balanceZones()...)
 }
 
 // mayGrow reports whether any node that is neither lost nor removed could still become a Raft voter.
-func (p *plan) mayGrow() bool {
+func (p *membershipPlan) mayGrow() bool {
 	return len(p.pick(func(c Candidate, _, voter bool) bool { return !voter && !c.Gone })) > 0
 }
 
 // leastNeeded returns the Raft voter that should lose its vote first.
-func (p *plan) leastNeeded() Candidate {
+func (p *membershipPlan) leastNeeded() Candidate {
 	voters := p.current()
 	return slices.MaxFunc(voters, func(a, b Candidate) int {
 		return cmp.Or(
@@ -238,11 +246,12 @@ func compareBool(a, b bool) int {
 }
 
 // balanceZones plans to move one Raft vote out of a zone that has two more voters than another.
-func (p *plan) balanceZones() []Change {
+func (p *membershipPlan) balanceZones() []Change {
 	voters := p.current()
 	if len(voters)%2 == 0 || len(voters) < 3 {
 		return nil
 	}
+
 	crowded := slices.MaxFunc(voters, func(a, b Candidate) int {
 		return cmp.Compare(inZone(voters, a), inZone(voters, b))
 	})
@@ -255,8 +264,9 @@ func (p *plan) balanceZones() []Change {
 }
 
 // removals plans to remove lost or removed nodes from the Raft configuration, once they are no longer voters.
-func (p *plan) removals() (changes []Change) {
-	for _, c := range p.pick(func(c Candidate, server, voter bool) bool { return server && !voter && c.Gone }) {
+func (p *membershipPlan) removals() (changes []Change) {
+	isRemovable := func(c Candidate, server, voter bool) bool { return server && !voter && c.Gone }
+	for _, c := range p.pick(isRemovable) {
 		changes = append(changes, p.change(RemoveServer, c))
 	}
 	return changes

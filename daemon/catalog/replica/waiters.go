@@ -7,50 +7,50 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// waiters delivers the results of Raft proposals to the goroutines that wait for them. Results come from the local
-// replica when it applies the entry, so a lost response from the leader does not matter.
-type waiters struct {
+// proposalWaiters delivers the results of Raft proposals to the goroutines that wait for them. Results come from the
+// local replica when it applies the entry, so a lost response from the leader does not matter.
+type proposalWaiters struct {
 	mu sync.Mutex
-	by map[string][]*waiter // proposal id
+	by map[string][]*proposalWaiter // proposal id
 }
 
-// waiter waits for the result of one Raft proposal.
-type waiter struct {
+// proposalWaiter waits for the result of one Raft proposal.
+type proposalWaiter struct {
 	proposal catalog.Proposal
 	done     chan struct{} // closed when result is set
 	result   catalog.Result
 }
 
-// answer is a Raft proposal's id and result.
-type answer struct {
+// proposalResult is a Raft proposal's id and result.
+type proposalResult struct {
 	id     string
 	result catalog.Result
 }
 
 // add registers a waiter for a Raft proposal's result. The caller must remove it afterwards.
-func (w *waiters) add(p catalog.Proposal) *waiter {
-	one := &waiter{proposal: p, done: make(chan struct{})}
+func (w *proposalWaiters) add(p catalog.Proposal) *proposalWaiter {
+	one := &proposalWaiter{proposal: p, done: make(chan struct{})}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.by == nil {
-		w.by = map[string][]*waiter{}
+		w.by = map[string][]*proposalWaiter{}
 	}
 	w.by[p.ID] = append(w.by[p.ID], one)
 	return one
 }
 
-func (w *waiters) remove(one *waiter) {
+func (w *proposalWaiters) remove(one *proposalWaiter) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	id := one.proposal.ID
-	left := slices.DeleteFunc(w.by[id], func(other *waiter) bool { return other == one })
+	left := slices.DeleteFunc(w.by[id], func(other *proposalWaiter) bool { return other == one })
 	w.by[id] = left
 	if len(left) == 0 {
 		delete(w.by, id)
 	}
 }
 
-func (w *waiters) answer(answers []answer) {
+func (w *proposalWaiters) answer(answers []proposalResult) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, a := range answers {
@@ -59,7 +59,7 @@ func (w *waiters) answer(answers []answer) {
 }
 
 // resolve delivers a Raft proposal's result to all goroutines that wait for it.
-func (w *waiters) resolve(id string, r catalog.Result) {
+func (w *proposalWaiters) resolve(id string, r catalog.Result) {
 	for _, one := range w.by[id] {
 		one.result = r
 		close(one.done)
@@ -69,7 +69,7 @@ func (w *waiters) resolve(id string, r catalog.Result) {
 
 // skipTo fails the pending proposals whose results will never come, because a Raft snapshot with the state s has
 // replaced their entries.
-func (w *waiters) skipTo(s *catalog.State) {
+func (w *proposalWaiters) skipTo(s *catalog.State) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for id, those := range w.by {

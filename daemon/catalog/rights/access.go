@@ -39,6 +39,7 @@ func (s *State) Access(who Subject, name string, rules *wire.Rules) Access {
 	case who.Rank == credential.Reader:
 		a.table |= wire.Select
 	}
+
 	if rules != nil && !a.IsOwner {
 		a.addRules(s, rules)
 	}
@@ -58,8 +59,11 @@ func (a *Access) addRules(s *State, rules *wire.Rules) {
 			a.columns = set(a.columns, g.Field, a.columns[g.Field]|g.Privileges)
 		}
 	}
+
 	a.filtered = rules.RowSecurity || len(rules.Policies) > 0
-	a.policies = without(rules.Policies, func(p wire.Policy) bool { return !slices.ContainsFunc(p.Roles, a.Who.Is) })
+	isForOthers := func(p wire.Policy) bool { return !slices.ContainsFunc(p.Roles, a.Who.Is) }
+	a.policies = without(rules.Policies, isForOthers)
+
 	for _, tag := range rules.Tags {
 		if m, ok := s.MaskOf(tag.Name); ok && !slices.ContainsFunc(m.Except, a.Who.Is) {
 			m.Key += rules.Owner // see pseudonym.go
@@ -84,8 +88,8 @@ func (a Access) HasOn(field int32, p wire.Privileges) bool {
 	return !a.noUsage && (a.table|a.columns[field])&p == p
 }
 
-// some returns the privileges on the table or on any of its columns.
-func (a Access) some() wire.Privileges {
+// onAnyColumn returns the privileges on the table or on any of its columns.
+func (a Access) onAnyColumn() wire.Privileges {
 	p := a.table
 	for _, more := range a.columns {
 		p |= more
@@ -94,10 +98,10 @@ func (a Access) some() wire.Privileges {
 }
 
 // HasSome reports whether the subject has privileges on at least some columns.
-func (a Access) HasSome(p wire.Privileges) bool { return !a.noUsage && a.some()&p == p }
+func (a Access) HasSome(p wire.Privileges) bool { return !a.noUsage && a.onAnyColumn()&p == p }
 
 // IsVisible reports whether listings have the table.
-func (a Access) IsVisible() bool { return !a.noUsage && a.some() != 0 }
+func (a Access) IsVisible() bool { return !a.noUsage && a.onAnyColumn() != 0 }
 
 // IsMasked reports whether a mask hides a column's values.
 func (a Access) IsMasked(field int32) bool { return a.masks[field].Using != nil }
@@ -110,7 +114,8 @@ func (a Access) ReadsAll() bool { return a.Has(wire.Select) && !a.IsRestricted()
 
 // Manages reports whether the subject may alter, roll back and drop the table.
 func (a Access) Manages() bool {
-	return !a.noUsage && (a.IsOwner || (a.Who.Rank == credential.Writer && !a.IsRestricted()))
+	isUnrestrictedWriter := a.Who.Rank == credential.Writer && !a.IsRestricted()
+	return !a.noUsage && (a.IsOwner || isUnrestrictedWriter)
 }
 
 // Restriction returns the part of a table version that the subject may read, or nil for all of it.
@@ -146,6 +151,7 @@ func (a Access) condition(s *schema.Schema, commands, checked wire.Privileges) *
 	if !a.filtered {
 		return nil
 	}
+
 	var all []*expr.Expr
 	for command := wire.Select; command <= wire.Delete; command <<= 1 {
 		if commands&command == 0 {
@@ -234,7 +240,7 @@ func (who Subject) Hidden(name string) error {
 // Lacks returns the error for missing privileges on a table or view, or on one of its columns if column is not "".
 func (a Access) Lacks(name string, p wire.Privileges, column string) error {
 	switch {
-	case a.some() == 0:
+	case a.onAnyColumn() == 0:
 		return a.Who.Hidden(name)
 	case a.noUsage:
 		return a.Who.LacksOnSchema(SchemaOf(name), wire.Usage)

@@ -24,16 +24,19 @@ func (s *State) EditAudit(who Subject, change func(*Editor) error) error {
 		return Denied("permission denied: %s needs the role admin to change the privileges on %s",
 			who.User, wire.AuditTable)
 	}
+
 	e := s.Edit(wire.AuditTable, s.Audit, nil)
 	err := change(e)
-	if fault.IsCode(err, fault.Unsupported) || e.Owner != "" ||
-		slices.ContainsFunc(e.Grants, func(g wire.Grant) bool { return g.Privileges != wire.Select }) {
-		err = fault.Errorf(fault.Unsupported, "%s has no other rule than the privilege SELECT on the whole table",
+	exceedsSelect := slices.ContainsFunc(e.Grants, func(g wire.Grant) bool { return g.Privileges != wire.Select })
+	if fault.IsCode(err, fault.Unsupported) || e.Owner != "" || exceedsSelect {
+		return fault.Errorf(fault.Unsupported, "%s has no other rule than the privilege SELECT on the whole table",
 			wire.AuditTable).
 			WithHint("GRANT SELECT ON %s TO ROLE", wire.AuditTable)
 	}
-	if err == nil {
-		s.Audit, err = e.Result()
+	if err != nil {
+		return err
 	}
+
+	s.Audit, err = e.Result()
 	return err
 }

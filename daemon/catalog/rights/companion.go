@@ -38,15 +38,15 @@ func ForRawRecords(rules *wire.Rules) *wire.Rules {
 		return nil
 	}
 	raw := &wire.Rules{
-		Owner: rules.Owner, RowSecurity: rules.RowSecurity || len(rules.Policies) > 0,
-		Grants: without(rules.Grants, func(g wire.Grant) bool { return g.Field != 0 }),
+		Owner:       rules.Owner,
+		RowSecurity: rules.RowSecurity || len(rules.Policies) > 0,
+		Grants:      without(rules.Grants, func(g wire.Grant) bool { return g.Field != 0 }),
 	}
 	for _, tag := range rules.Tags {
-		if !slices.Contains(raw.Tags, wire.Tag{Field: keyField, Name: tag.Name}) {
-			raw.Tags = append(raw.Tags, wire.Tag{Field: keyField, Name: tag.Name}, wire.Tag{
-				Field: valueField,
-				Name:  tag.Name,
-			})
+		onKey := wire.Tag{Field: keyField, Name: tag.Name}
+		onValue := wire.Tag{Field: valueField, Name: tag.Name}
+		if !slices.Contains(raw.Tags, onKey) {
+			raw.Tags = append(raw.Tags, onKey, onValue)
 		}
 	}
 	return raw

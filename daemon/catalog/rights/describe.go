@@ -31,18 +31,23 @@ func (s *State) List(who Subject, objects []Object) (list wire.RightsList) {
 			list.Roles = append(list.Roles, wire.RoleInfo{Name: name, Role: s.Roles[name]})
 		}
 	}
+
 	for _, o := range objects {
 		s.listRules(&list, who, o)
 	}
 	for _, d := range s.Defaults {
-		if who.IsAdmin() || (d.Creator != "" && (d.Creator == who.Owner || who.Is(d.Creator))) {
-			list.Grants = appendGrants(
-				list.Grants, wire.GrantInfo{Type: "future tables", Object: d.Schema, Creator: d.Creator}, d.Grant,
-			)
+		if who.IsAdmin() || who.actsAs(d.Creator) {
+			info := wire.GrantInfo{Type: "future tables", Object: d.Schema, Creator: d.Creator}
+			list.Grants = appendGrants(list.Grants, info, d.Grant)
 		}
 	}
 	for _, m := range s.Masks {
-		list.Masks = append(list.Masks, wire.MaskInfo{Name: m.Name, Tag: m.Tag, Using: text(m.Using), Except: m.Except})
+		list.Masks = append(list.Masks, wire.MaskInfo{
+			Name:   m.Name,
+			Tag:    m.Tag,
+			Using:  policySQL(m.Using),
+			Except: m.Except,
+		})
 	}
 	return list
 }
@@ -68,10 +73,13 @@ func (s *State) listRules(list *wire.RightsList, who Subject, o Object) {
 		Privilege: "OWNER",
 	})
 	for _, g := range rules.Grants {
-		if column := o.column(g.Field); sees(g.Role) && (g.Field == 0 || column != "") {
+		column := o.column(g.Field)
+		isDropped := g.Field != 0 && column == ""
+		if sees(g.Role) && !isDropped {
 			list.Grants = appendGrants(list.Grants, wire.GrantInfo{Type: o.Type, Object: o.Name, Column: column}, g)
 		}
 	}
+
 	if rules.RowSecurity || len(rules.Policies) > 0 {
 		list.RowSecurity = append(list.RowSecurity, o.Name)
 	}
@@ -80,14 +88,11 @@ func (s *State) listRules(list *wire.RightsList, who Subject, o Object) {
 			list.Policies = append(list.Policies, o.describePolicy(p))
 		}
 	}
+
 	for _, tag := range rules.Tags {
-		if m, _ := s.MaskOf(tag.Name); o.column(tag.Field) != "" {
-			list.Tags = append(list.Tags, wire.TagInfo{
-				Table:  o.Name,
-				Column: o.column(tag.Field),
-				Tag:    tag.Name,
-				Mask:   m.Name,
-			})
+		if column := o.column(tag.Field); column != "" {
+			m, _ := s.MaskOf(tag.Name)
+			list.Tags = append(list.Tags, wire.TagInfo{Table: o.Name, Column: column, Tag: tag.Name, Mask: m.Name})
 		}
 	}
 }
@@ -106,8 +111,13 @@ func (o Object) describePolicy(p wire.Policy) wire.PolicyInfo {
 		command = "ALL"
 	}
 	return wire.PolicyInfo{
-		Table: o.Name, Name: p.Name, Restrictive: p.Restrictive, Command: command, Roles: p.Roles,
-		Using: text(WithNames(p.Using, o.Columns)), Check: text(WithNames(p.Check, o.Columns)),
+		Table:       o.Name,
+		Name:        p.Name,
+		Restrictive: p.Restrictive,
+		Command:     command,
+		Roles:       p.Roles,
+		Using:       policySQL(WithNames(p.Using, o.Columns)),
+		Check:       policySQL(WithNames(p.Check, o.Columns)),
 	}
 }
 
@@ -119,24 +129,29 @@ func appendGrants(list []wire.GrantInfo, info wire.GrantInfo, g wire.Grant) []wi
 	return list
 }
 
-// text returns an expression, which may be nil, in the SQL of CREATE POLICY.
-func text(e *expr.Expr) string {
+// policySQL returns an expression, which may be nil, in the SQL of CREATE POLICY.
+func policySQL(e *expr.Expr) string {
 	if e == nil {
 		return ""
 	}
-	return strings.ReplaceAll(expr.Rewrite(e, func(e *expr.Expr) *expr.Expr {
+	rewritten := expr.Rewrite(e, func(e *expr.Expr) *expr.Expr {
 		if e.Op == expr.Call && e.Name == wire.HasRole {
 			e.Args = append(e.Args, expr.Str("member"))
 		}
 		return e
-	}).String(), wire.CurrentUser+"()", wire.CurrentUser)
+	})
+	return strings.ReplaceAll(rewritten.String(), wire.CurrentUser+"()", wire.CurrentUser)
 }
 
 // Explain returns what a subject may do with a table or view, and why.
 func (s *State) Explain(who Subject, o Object) wire.Access {
 	a := s.Access(who, o.Name, o.Rules)
 	out := wire.Access{User: who.User, Roles: who.Roles}
-	for p := wire.Select; p <= wire.Truncate && (p == wire.Select || o.Columns != nil); p <<= 1 {
+	last := wire.Truncate
+	if o.Columns == nil {
+		last = wire.Select // a view can only be read
+	}
+	for p := wire.Select; p <= last; p <<= 1 {
 		c := wire.CommandAccess{Command: p.String(), Allowed: a.HasSome(p), Reason: a.reason(o, p)}
 		if p == wire.Truncate && c.Allowed && a.IsRestricted() {
 			c = wire.CommandAccess{Command: c.Command, Reason: "a row policy or mask applies"}
@@ -145,10 +160,10 @@ func (s *State) Explain(who Subject, o Object) wire.Access {
 			c.Reason += "; the view also needs privileges on its tables"
 		}
 		if c.Allowed && p != wire.Insert {
-			c.Rows = text(a.Using(o.Columns, p))
+			c.Rows = policySQL(a.Using(o.Columns, p))
 		}
 		if c.Allowed && p&(wire.Insert|wire.Update) != 0 {
-			c.Check = text(a.Check(o.Columns, p))
+			c.Check = policySQL(a.Check(o.Columns, p))
 		}
 		out.Commands = append(out.Commands, c)
 	}

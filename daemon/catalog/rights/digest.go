@@ -17,6 +17,7 @@ func (a Access) RestrictionID(table string) string {
 	if a.ReadsAll() {
 		return ""
 	}
+
 	var policies [][]any
 	for _, p := range a.policies {
 		if p.Commands&wire.Select != 0 {
@@ -34,7 +35,7 @@ func (a Access) RestrictionID(table string) string {
 		masks[field] = a.Who.Masked(m, "")
 	}
 
-	// the catalog stores these types as JSON
+	// Encoding cannot fail, because the catalog stores these types as JSON.
 	text, _ := json.Marshal([]any{table, a.Has(wire.Select), columns, a.filtered, policies, masks})
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:16])

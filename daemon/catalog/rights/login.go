@@ -51,8 +51,12 @@ func (s *State) isFirstOf(a wire.Account, name string) bool {
 func (s *State) GroupRoles(user string, groups []string) []string {
 	roles := without(groups, func(name string) bool {
 		r, exists := s.Roles[name]
-		return !exists || !credential.Role(name).IsUser() || r.Login || r.Account != (wire.Account{}) ||
-			slices.Contains(s.closure(name), user)
+		isReserved := !credential.Role(name).IsUser()
+		isUser := r.Login || r.Account != (wire.Account{})
+		if !exists || isReserved || isUser {
+			return true
+		}
+		return slices.Contains(s.roleClosure(name), user) // the membership would form a cycle
 	})
 	slices.Sort(roles)
 	return slices.Compact(roles)
@@ -66,6 +70,7 @@ func (s *State) AfterLogin(user string, c wire.Claims) (*State, error) {
 		return nil, fault.Errorf(fault.Unauthenticated, "user %s is not permitted to log in", user).
 			WithHint("an administrator can run: ALTER USER %s LOGIN", user)
 	}
+
 	r := wire.Role{
 		Login:      true,
 		Account:    c.Account,

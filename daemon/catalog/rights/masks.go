@@ -35,6 +35,7 @@ func (s *State) CreateMask(c wire.CreateMask) error {
 				WithHint("CREATE OR REPLACE MASK %s", old.Name)
 		}
 	}
+
 	s.Masks = append(without(s.Masks, func(m wire.Mask) bool { return m.Name == c.Name }), c.Mask)
 	if c.Using == nil || len(s.Masks) > maxMasks {
 		return invalid("a mask needs an expression, and the cluster may have %d masks", maxMasks)
@@ -62,13 +63,14 @@ func (s *State) CheckMasks(table string, rules *wire.Rules) error {
 	first := map[int32]string{}
 	for _, tag := range rules.Tags {
 		m, masked := s.MaskOf(tag.Name)
-		if masked && first[tag.Field] != "" {
+		if !masked {
+			continue
+		}
+		if first[tag.Field] != "" {
 			return invalid("a column of table %q would have two masks, %q and %q", table, first[tag.Field], m.Name).
 				WithHint("SHOW TAGS ON %s", table)
 		}
-		if masked {
-			first[tag.Field] = m.Name
-		}
+		first[tag.Field] = m.Name
 	}
 	return nil
 }

@@ -14,7 +14,9 @@ import (
 func (a Access) CheckInsert(table string, columns ...schema.Field) error {
 	isKeyedHash := func(e *expr.Expr) bool { return e.Op == expr.Call && e.Name == wire.KeyedHash }
 	for _, f := range columns {
-		if m := a.masks[f.ID]; m.Using != nil && a.HasOn(f.ID, wire.Select) && expr.Contains(m.Using, isKeyedHash) {
+		m := a.masks[f.ID]
+		readsPseudonyms := m.Using != nil && a.HasOn(f.ID, wire.Select) && expr.Contains(m.Using, isKeyedHash)
+		if readsPseudonyms {
 			return Denied("permission denied for table %q: column %q is masked with keyed_hash for %s, "+
 				"who could test guesses by inserting them", table, f.Name, a.Who.User).
 				WithHint("leave the column out of an INSERT, write as a user without SELECT on it, "+

@@ -19,6 +19,7 @@ func (s *State) Add(from *State) {
 			s.changeDefault(d, false)
 		}
 	}
+
 	for _, m := range from.Masks {
 		if _, exists := s.MaskOf(m.Tag); exists {
 			continue
@@ -55,7 +56,7 @@ func (s *State) WithKnownRoles(rules *wire.Rules) *wire.Rules {
 // Admins returns the sorted names of the users who are members of the role admin.
 func (s *State) Admins() (users []string) {
 	for _, name := range slices.Sorted(maps.Keys(s.Roles)) {
-		if s.Roles[name].Login && slices.Contains(s.closure(name), Admin) {
+		if s.Roles[name].Login && slices.Contains(s.roleClosure(name), Admin) {
 			users = append(users, name)
 		}
 	}
@@ -65,8 +66,8 @@ func (s *State) Admins() (users []string) {
 // CheckMemberships rejects memberships that no statement can create. A backup is not trusted.
 func (s *State) CheckMemberships() error {
 	for name, r := range s.Roles {
-		if (!credential.Role(name).IsUser() && r.MemberOf != nil) ||
-			slices.Contains(r.MemberOf, string(credential.Node)) {
+		changesBuiltIn := !credential.Role(name).IsUser() && r.MemberOf != nil
+		if changesBuiltIn || slices.Contains(r.MemberOf, string(credential.Node)) {
 			return invalid("the backup changes the memberships of a built-in role")
 		}
 	}

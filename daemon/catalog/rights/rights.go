@@ -1,11 +1,3 @@
-// Package rights decides what a caller may do with a table, from roles, grants, row policies and masks:
-//
-//	who := state.Subject("ana-laptop", "ana")
-//	a := state.Access(who, "shop.orders", table.Rules)
-//	if a.Has(wire.Select) { query.Restriction = a.Restriction(table.Schema, now) }
-//
-// All functions are pure, and all values are immutable and safe for concurrent use. The semantics follow PostgreSQL 17,
-// sections 5.8 and 5.9 of its manual. See docs/decisions/0221-grants-policies-and-masks.md.
 package rights
 
 import (
@@ -72,7 +64,7 @@ func (s *State) Subject(name string, role credential.Role) Subject {
 		return Subject{User: name}
 	}
 
-	who.Roles = append(s.closure(string(role)), wire.Public)
+	who.Roles = append(s.roleClosure(string(role)), wire.Public)
 	for _, rank := range []string{Reader, Writer, Admin} {
 		if who.Is(rank) {
 			who.Rank = credential.Role(rank)
@@ -81,8 +73,8 @@ func (s *State) Subject(name string, role credential.Role) Subject {
 	return who
 }
 
-// closure returns a role, followed by all roles of which it is a member.
-func (s *State) closure(role string) []string {
+// roleClosure returns a role, followed by all roles of which it is a member.
+func (s *State) roleClosure(role string) []string {
 	all := append(make([]string, 0, 8), role)
 	for i := 0; i < len(all); i++ {
 		for _, parent := range slices.Concat(includes[all[i]], s.Roles[all[i]].MemberOf) {
@@ -102,7 +94,12 @@ func (who Subject) IsAdmin() bool { return who.Rank == credential.Admin }
 
 // Owns reports whether the subject has the rights of an object's owner. rules may be nil.
 func (who Subject) Owns(rules *wire.Rules) bool {
-	return who.IsAdmin() || (rules != nil && rules.Owner != "" && (rules.Owner == who.Owner || who.Is(rules.Owner)))
+	return who.IsAdmin() || (rules != nil && who.actsAs(rules.Owner))
+}
+
+// actsAs reports whether the subject is an owner, as in wire.Rules.Owner, or a member of it. It is false for "".
+func (who Subject) actsAs(owner string) bool {
+	return owner != "" && (owner == who.Owner || who.Is(owner))
 }
 
 // Limits returns the lowest limits among the subject's roles. Administrators have none, so that they can always change

@@ -30,13 +30,16 @@ func TestReplacedTableHasTheRulesOfItsSuccessor(t *testing.T) {
 	t.Parallel()
 	vault := t.TempDir()
 	c, admin, ana := testnode.NewShop(t, 1, vault)
-	testnode.RunScript(t, admin, `CREATE TABLE t (mail VARCHAR, phone VARCHAR); INSERT INTO t VALUES ('secret', 'secret'); ALTER TABLE t ALTER phone SET TAG pii;
+	testnode.RunScript(t, admin, `CREATE TABLE t (mail VARCHAR, phone VARCHAR);
+		INSERT INTO t VALUES ('secret', 'secret'); ALTER TABLE t ALTER phone SET TAG pii;
 		GRANT SELECT ON t TO ana; CREATE TABLE plain (n BIGINT); GRANT SELECT ON plain TO ana`)
 	testnode.Call(t, admin, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
 	first := kit.Must(admin.Table(t.Context(), "t", expr.At{})).ID
 	in := kit.Must(ana.Begin(t.Context())).In(t.Context())
-	testnode.RunScript(t, admin, `CREATE OR REPLACE TABLE t AS SELECT mail FROM t; CREATE OR REPLACE TABLE t AS SELECT 1 AS n, mail FROM t; ALTER TABLE t RENAME TO u;
-		ALTER TABLE u ALTER mail SET TAG pii; CREATE OR REPLACE TABLE plain (n BIGINT); REVOKE SELECT ON plain FROM ana`)
+	testnode.RunScript(t, admin, `CREATE OR REPLACE TABLE t AS SELECT mail FROM t;
+		CREATE OR REPLACE TABLE t AS SELECT 1 AS n, mail FROM t; ALTER TABLE t RENAME TO u;
+		ALTER TABLE u ALTER mail SET TAG pii; CREATE OR REPLACE TABLE plain (n BIGINT);
+		REVOKE SELECT ON plain FROM ana`)
 	if got, err := testnode.TrySQL(in, ana, "SELECT mail FROM t"); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("in an older transaction: %q, %v", got, err)
 	}
@@ -163,7 +166,8 @@ func TestOwnerViewIsIndependentOfItsReader(t *testing.T) {
 	c.Form(1)
 	admin := c.Dial(0)
 	testnode.RunScript(t, admin, `CREATE USER eve; CREATE TABLE events (ts TIMESTAMPTZ, name VARCHAR);
-		INSERT INTO events VALUES ('2026-01-01 12:00:00+00', 'public'), ('2026-01-02 05:00:00+00', 'secret'), ('2026-01-03 00:00:00+00', 'secret')`)
+		INSERT INTO events VALUES ('2026-01-01 12:00:00+00', 'public'), ('2026-01-02 05:00:00+00', 'secret'),
+		('2026-01-03 00:00:00+00', 'secret')`)
 	// CREATE VIEW needs tarn-sqld
 	view := wire.CreateView{Name: "released", Query: "SELECT name FROM events WHERE ts < '2026-01-02'", AsOwner: true}
 	kit.Must(c.Nodes[0].Engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.CreateView{
@@ -218,7 +222,8 @@ func TestResultEndsOnANodeThatIsCutOff(t *testing.T) {
 func TestAuditOfReadsWithoutAQuery(t *testing.T) {
 	t.Parallel()
 	c, admin, _ := testnode.NewShop(t, 1)
-	testnode.RunScript(t, admin, `CREATE TABLE t (mail VARCHAR, phone VARCHAR) PARTITION BY (mail); INSERT INTO t VALUES ('a', '1'), ('b', '1');
+	testnode.RunScript(t, admin, `CREATE TABLE t (mail VARCHAR, phone VARCHAR) PARTITION BY (mail);
+		INSERT INTO t VALUES ('a', '1'), ('b', '1');
 		ALTER TABLE t ALTER mail SET TAG contact; ALTER TABLE t ALTER phone SET TAG contact`)
 	const session = wire.SessionKey("a:b")
 	inSession := metadata.AppendToOutgoingContext(t.Context(), wire.SessionHeader, string(session))
@@ -258,8 +263,10 @@ func loadMail(t *testing.T, c *client.Client, key, content string) (wire.Receipt
 func TestPseudonymsOfGuesses(t *testing.T) {
 	t.Parallel()
 	c, admin, ana := testnode.NewShop(t, 1)
-	testnode.RunScript(t, admin, `CREATE OR REPLACE MASK hide ON TAG pii USING upper(keyed_hash(value)); CREATE USER eve; CREATE USER loader; GRANT CREATE ON SCHEMA public TO eve;
-		CREATE TABLE t (n BIGINT, mail VARCHAR); INSERT INTO t VALUES (1, 'secret1'); ALTER TABLE t ALTER mail SET TAG pii; GRANT ALL ON t TO ana; GRANT INSERT ON t TO loader`)
+	testnode.RunScript(t, admin, `CREATE OR REPLACE MASK hide ON TAG pii USING upper(keyed_hash(value));
+		CREATE USER eve; CREATE USER loader; GRANT CREATE ON SCHEMA public TO eve;
+		CREATE TABLE t (n BIGINT, mail VARCHAR); INSERT INTO t VALUES (1, 'secret1');
+		ALTER TABLE t ALTER mail SET TAG pii; GRANT ALL ON t TO ana; GRANT INSERT ON t TO loader`)
 	for _, statement := range []string{
 		"INSERT INTO t VALUES (2, 'guess')",
 		"INSERT INTO t (mail) SELECT code FROM shop.orders",
@@ -276,7 +283,8 @@ func TestPseudonymsOfGuesses(t *testing.T) {
 	testnode.WantSQL(t, ana, "INSERT INTO t (n) VALUES (2)", "1")
 	kit.Must(loadMail(t, c.DialAs(0, "pipeline", "loader"), "", ""))
 
-	testnode.RunScript(t, c.DialAs(0, "desktop", "eve"), `CREATE TABLE guesses (n BIGINT, mail VARCHAR); INSERT INTO guesses VALUES (1, 'secret1');
+	testnode.RunScript(t, c.DialAs(0, "desktop", "eve"), `CREATE TABLE guesses (n BIGINT, mail VARCHAR);
+		INSERT INTO guesses VALUES (1, 'secret1');
 		ALTER TABLE guesses ALTER mail SET TAG pii; GRANT SELECT ON guesses TO ana`)
 	pseudonym := testnode.Execute(t, ana, "SELECT email FROM shop.orders WHERE id = 1")
 	testnode.WantSQL(t, ana, "SELECT n FROM t WHERE mail = '"+pseudonym+"'", "1")

@@ -49,7 +49,8 @@ func TestRightsOfReads(t *testing.T) {
 			}
 		}
 
-		testnode.RunScript(t, admin, `ALTER TABLE shop.orders RENAME email TO mail; ALTER TABLE shop.orders RENAME country TO land; ALTER TABLE shop.orders RENAME TO sales;
+		testnode.RunScript(t, admin, `ALTER TABLE shop.orders RENAME email TO mail;
+		ALTER TABLE shop.orders RENAME country TO land; ALTER TABLE shop.orders RENAME TO sales;
 		CREATE TABLE shop.copy CLONE shop.sales; CREATE OR REPLACE MASK hide ON TAG pii USING keyed_hash(value)`)
 		testnode.WantSQL(t, ana, "SELECT count(DISTINCT email), max(length(email)) FROM shop.sales AS OF VERSION 2",
 			"2|32")

@@ -1,7 +1,6 @@
 package rights
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -66,7 +65,10 @@ func (s *State) CreateRole(c wire.CreateRole) error {
 
 	r := c.Role
 	r.MemberOf = nil
-	return cmp.Or(s.setRole(c.Name, r), s.ChangeMembers(wire.Membership{Roles: c.MemberOf, Members: []string{c.Name}}))
+	if err := s.setRole(c.Name, r); err != nil {
+		return err
+	}
+	return s.ChangeMembers(wire.Membership{Roles: c.MemberOf, Members: []string{c.Name}})
 }
 
 // AlterRole changes a role. Of a built-in role only the limits can change.
@@ -74,7 +76,8 @@ func (s *State) AlterRole(c wire.AlterRole) error {
 	if err := s.CheckRoles(c.Name); err != nil {
 		return err
 	}
-	if c.Name == Admin || (isBuiltIn(c.Name) && (c.Login != nil || c.Attributes != nil)) {
+	changesMoreThanLimits := c.Login != nil || c.Attributes != nil
+	if c.Name == Admin || (isBuiltIn(c.Name) && changesMoreThanLimits) {
 		return invalid("the built-in role %q cannot be altered", c.Name).
 			WithHint("only the limits of reader, writer and public can be set")
 	}
@@ -126,7 +129,7 @@ func (s *State) ChangeMembers(c wire.Membership) error {
 				return invalid("the memberships of user %q are its groups at the identity provider", member).
 					WithHint("change its groups there, or grant %s to the role of one of its groups", role)
 			case c.Revoke:
-			case slices.Contains(s.closure(role), member):
+			case slices.Contains(s.roleClosure(role), member):
 				return invalid("role %q is a member of role %q, so the grant would form a cycle", role, member)
 			default:
 				r.MemberOf = append(r.MemberOf, role)
@@ -144,6 +147,7 @@ func (s *State) DropRole(name string) error {
 	if isBuiltIn(name) {
 		return invalid("the built-in role %q cannot be dropped", name)
 	}
+
 	is := func(role string) bool { return role == name }
 	s.Roles = maps.Clone(s.Roles)
 	delete(s.Roles, name)
@@ -151,6 +155,7 @@ func (s *State) DropRole(name string) error {
 		r.MemberOf = without(r.MemberOf, is)
 		s.Roles[other] = r
 	}
+
 	for _, schema := range slices.Sorted(maps.Keys(s.Schemas)) {
 		if err := CheckUnused(s.Schemas[schema], name, "schema", schema); err != nil {
 			return err
@@ -159,6 +164,7 @@ func (s *State) DropRole(name string) error {
 	}
 	s.Audit = WithoutRole(s.Audit, name)
 	s.Defaults = without(s.Defaults, func(d Default) bool { return is(d.Role) || is(d.Creator) })
+
 	s.Masks = slices.Clone(s.Masks)
 	for i, m := range s.Masks {
 		if slices.Contains(testedRoles(m.Using), name) {

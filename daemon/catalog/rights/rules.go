@@ -45,7 +45,7 @@ func (e *Editor) Result() (*wire.Rules, error) {
 	return new(e.Rules), e.state.CheckMasks(e.name, &e.Rules)
 }
 
-func (e *Editor) field(column string) (int32, error) {
+func (e *Editor) fieldID(column string) (int32, error) {
 	if e.columns == nil {
 		return 0, fault.Errorf(fault.Unsupported, "%q is not a table, so it has no column privileges, tags or policies",
 			e.name)
@@ -61,19 +61,19 @@ func (e *Editor) field(column string) (int32, error) {
 // Grant grants or revokes privileges. Revoking a privilege on a table also revokes it on its columns.
 func (e *Editor) Grant(c wire.GrantOn) error {
 	for _, role := range c.Roles {
-		e.change(wire.Grant{Role: role, Privileges: c.Privileges}, c.Revoke)
+		e.changeGrant(wire.Grant{Role: role, Privileges: c.Privileges}, c.Revoke)
 		for _, column := range slices.Sorted(maps.Keys(c.Columns)) {
-			field, err := e.field(column)
+			field, err := e.fieldID(column)
 			if err != nil {
 				return err
 			}
-			e.change(wire.Grant{Role: role, Field: field, Privileges: c.Columns[column]}, c.Revoke)
+			e.changeGrant(wire.Grant{Role: role, Field: field, Privileges: c.Columns[column]}, c.Revoke)
 		}
 	}
 	return nil
 }
 
-func (e *Editor) change(c wire.Grant, revoke bool) {
+func (e *Editor) changeGrant(c wire.Grant, revoke bool) {
 	var grants []wire.Grant
 	for _, g := range e.Grants {
 		switch {
@@ -98,10 +98,10 @@ func (e *Editor) Alter(who Subject, c wire.AlterRules) error {
 	case c.Owner != "":
 		return e.setOwner(who, c.Owner)
 	case e.columns == nil:
-		_, err := e.field("")
+		_, err := e.fieldID("")
 		return err
 	case c.Tags != nil:
-		return e.tag(*c.Tags)
+		return e.changeTags(*c.Tags)
 	case c.RowSecurity == nil:
 		return e.changePolicy(c)
 	case !*c.RowSecurity && len(e.Policies) > 0:
@@ -128,11 +128,15 @@ func (e *Editor) setOwner(who Subject, role string) error {
 	return e.state.CheckRoles(role)
 }
 
-func (e *Editor) tag(c wire.ColumnTags) error {
-	field, err := e.field(c.Column)
+func (e *Editor) changeTags(c wire.ColumnTags) error {
+	field, err := e.fieldID(c.Column)
+	if err != nil {
+		return err
+	}
+
 	for _, name := range c.Names {
 		tag := wire.Tag{Field: field, Name: name}
-		if c.Unset && err == nil && !slices.Contains(e.Tags, tag) {
+		if c.Unset && !slices.Contains(e.Tags, tag) {
 			return invalid("column %q of table %q has no tag %q", c.Column, e.name, name).
 				WithHint("SHOW TAGS ON %s", e.name)
 		}
@@ -141,7 +145,7 @@ func (e *Editor) tag(c wire.ColumnTags) error {
 			e.Tags = append(e.Tags, tag)
 		}
 	}
-	return err
+	return nil
 }
 
 func (e *Editor) changePolicy(c wire.AlterRules) error {
@@ -156,17 +160,30 @@ func (e *Editor) changePolicy(c wire.AlterRules) error {
 			WithHint("SHOW POLICIES ON %s", e.name)
 	}
 
-	var usingErr, checkErr error
-	p.Using, usingErr = e.withFields(p.Using)
-	p.Check, checkErr = e.withFields(p.Check)
+	var err error
+	p.Using, err = e.withFields(p.Using)
+	if err != nil {
+		return err
+	}
+	p.Check, err = e.withFields(p.Check)
+	if err != nil {
+		return err
+	}
 	if c.AlterPolicy != nil && i >= 0 {
 		p = altered(e.Policies[i], p)
 	}
+	if err := checkClauses(p); err != nil {
+		return err
+	}
+	if err := e.state.CheckRoles(rolesOf(p)...); err != nil {
+		return err
+	}
+
 	e.Policies = without(e.Policies, func(old wire.Policy) bool { return old.Name == p.Name })
 	if c.DropPolicy == "" {
 		e.Policies = append(e.Policies, p)
 	}
-	return cmp.Or(usingErr, checkErr, checkClauses(p), e.state.CheckRoles(rolesOf(p)...))
+	return nil
 }
 
 func altered(old, change wire.Policy) wire.Policy {
@@ -202,7 +219,7 @@ func (e *Editor) withFields(condition *expr.Expr) (_ *expr.Expr, err error) {
 		if n.Op != expr.Column {
 			return n
 		}
-		field, missing := e.field(n.Name)
+		field, missing := e.fieldID(n.Name)
 		err = cmp.Or(err, missing)
 		return expr.Col(strconv.Itoa(int(field)))
 	})
@@ -247,6 +264,7 @@ func (s *State) Carry(name string, rules *wire.Rules, from, to *schema.Schema) (
 		return nil, nil
 	}
 	e := s.Edit(name, &wire.Rules{Owner: rules.Owner, RowSecurity: rules.RowSecurity}, to)
+
 	ids := map[int32]int32{0: 0}
 	for _, f := range from.Fields {
 		if i := to.Index(f.Name); i >= 0 {
@@ -288,6 +306,7 @@ func (s *State) CarryBack(rules, own *wire.Rules, from, to *schema.Schema) *wire
 	if err != nil || len(carried.Tags) < len(rules.Tags) {
 		return OwnerOnly(rules, own)
 	}
+
 	for _, tag := range cmp.Or(own, &wire.Rules{}).Tags {
 		if i := to.ByID(tag.Field); i < 0 || from.Index(to.Fields[i].Name) < 0 {
 			carried.Tags = append(carried.Tags, tag)
@@ -315,9 +334,9 @@ func (s *State) ForNew(who Subject, name string, inherited *wire.Rules) *wire.Ru
 	}
 	for _, d := range s.Defaults {
 		byCreator := d.Creator == "" || d.Creator == cmp.Or(who.Owner, Admin)
-		if byCreator && (d.Schema == "" || d.Schema == SchemaOf(name)) && !wire.IsTemporary(name) &&
-			!wire.IsSystemTable(name) {
-			e.change(d.Grant, false)
+		inSchema := d.Schema == "" || d.Schema == SchemaOf(name)
+		if byCreator && inSchema && !wire.IsTemporary(name) && !wire.IsSystemTable(name) {
+			e.changeGrant(d.Grant, false)
 		}
 	}
 	if inherited == nil && e.Owner == "" && e.Grants == nil {
@@ -361,7 +380,7 @@ func (s *State) GrantDefault(who Subject, c wire.GrantOn) error {
 	}
 
 	for _, creator := range creators {
-		if !who.IsAdmin() && (creator == "" || (creator != who.Owner && !who.Is(creator))) {
+		if !who.IsAdmin() && !who.actsAs(creator) {
 			return Denied("permission denied: %s may only set the default privileges of its own tables", who.User).
 				WithHint("ALTER DEFAULT PRIVILEGES GRANT …")
 		}

@@ -5,7 +5,7 @@
 //
 // A schema has one id in all subjects. Package registry parses schemas, checks their compatibility and serves them. All
 // values are immutable, and their JSON is part of the disk and backup formats. See
-// docs/decisions/0232-schema-registry.md.
+// docs/internals/streams.md.
 package subjects
 
 import (
@@ -46,7 +46,8 @@ type Schema struct {
 	Type       string      `json:"type"`
 	Text       string      `json:"text"`
 	References []Reference `json:"references,omitempty"`
-	// of the normalized text and the references; equal schemas have equal digests
+
+	// Digest is the hash of the normalized text and the references. Equal schemas have equal digests.
 	Digest string `json:"digest"`
 }
 
@@ -130,6 +131,7 @@ func (s *State) Apply(e Edit) (*State, error) {
 	if e.Revision != s.Revision {
 		return nil, fault.Errorf(fault.Conflict, "the schema registry was changed concurrently").WithHint("try again")
 	}
+
 	next := s.successor()
 	if e.Config != nil {
 		next.Config = *e.Config
@@ -150,7 +152,13 @@ func (s *State) Apply(e Edit) (*State, error) {
 
 // successor returns a copy of s whose lists may be changed.
 func (s *State) successor() *State {
-	return &State{s.Revision + 1, s.LastID, s.Config, slices.Clone(s.Schemas), slices.Clone(s.Subjects)}
+	return &State{
+		Revision: s.Revision + 1,
+		LastID:   s.LastID,
+		Config:   s.Config,
+		Schemas:  slices.Clone(s.Schemas),
+		Subjects: slices.Clone(s.Subjects),
+	}
 }
 
 func (s *State) setSubject(subject *Subject) {
@@ -193,8 +201,8 @@ func (s *State) Check() error {
 	bytes := 0
 	for i, schema := range s.Schemas {
 		isBroken := func(r Reference) bool { return r.ID >= schema.ID || s.Schema(r.ID) == nil }
-		if (i > 0 && schema.ID <= s.Schemas[i-1].ID) || schema.ID > s.LastID ||
-			slices.ContainsFunc(schema.References, isBroken) {
+		outOfOrder := i > 0 && schema.ID <= s.Schemas[i-1].ID
+		if outOfOrder || schema.ID > s.LastID || slices.ContainsFunc(schema.References, isBroken) {
 			return damaged
 		}
 		bytes += len(schema.Text)
@@ -205,28 +213,29 @@ func (s *State) Check() error {
 
 	versions := 0
 	for i, subject := range s.Subjects {
-		if (i > 0 && subject.Name <= s.Subjects[i-1].Name) ||
-			slices.ContainsFunc(subject.Versions, func(v Version) bool { return s.Schema(v.ID) == nil }) {
+		lacksSchema := func(v Version) bool { return s.Schema(v.ID) == nil }
+		outOfOrder := i > 0 && subject.Name <= s.Subjects[i-1].Name
+		if outOfOrder || slices.ContainsFunc(subject.Versions, lacksSchema) {
 			return damaged
 		}
 		if len(subject.Versions) > MaxHistory {
-			return full("versions in subject "+subject.Name, MaxHistory)
+			return limitError("versions in subject "+subject.Name, MaxHistory)
 		}
 		versions += len(subject.Versions)
 	}
 
 	switch {
 	case bytes > MaxBytes:
-		return full("bytes of schemas", MaxBytes)
+		return limitError("bytes of schemas", MaxBytes)
 	case len(s.Subjects) > MaxSubjects:
-		return full("subjects", MaxSubjects)
+		return limitError("subjects", MaxSubjects)
 	case versions > MaxVersions:
-		return full("versions", MaxVersions)
+		return limitError("versions", MaxVersions)
 	}
 	return nil
 }
 
-func full(what string, limit int) error {
+func limitError(what string, limit int) error {
 	return fault.Errorf(fault.LimitExceeded, "the schema registry has reached its limit of %d %s", limit, what).
 		WithHint("delete unused versions permanently")
 }
@@ -267,6 +276,7 @@ func (s *State) Restore(backup *State, isOwn bool) (*State, error) {
 		}
 		next.setSubject(from)
 	}
+
 	if !isOwn && len(s.Subjects) == 0 {
 		next.Config = cmp.Or(s.Config, backup.Config)
 	}
@@ -282,7 +292,7 @@ func (s Subject) withDeleted(versions []Version) *Subject {
 	s.Versions = slices.Clone(s.Versions)
 	for _, v := range versions {
 		if !s.Has(v.ID) {
-			s.Versions = append(s.Versions, Version{max(v.Number, s.NextNumber()), v.ID, true})
+			s.Versions = append(s.Versions, Version{Number: max(v.Number, s.NextNumber()), ID: v.ID, Deleted: true})
 		}
 	}
 	return &s

@@ -1,5 +1,5 @@
 // Package syncstate reads the state that tarn-sync records in positions, for system.replication, metrics and health
-// warnings. A client writes these positions, so any value may be invalid. See docs/decisions/0270-sync.md.
+// warnings. A client writes these positions, so any value may be invalid. See docs/internals/streams.md.
 package syncstate
 
 import (
