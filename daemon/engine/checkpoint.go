@@ -12,8 +12,13 @@ import (
 
 func (e *Engine) newCheckpointer() *recovery.Checkpointer {
 	return recovery.NewCheckpointer(recovery.CheckpointConfig{
-		View: e.Catalog.View, Log: e.Catalog.Entries, Manifests: e.Catalog.Manifests.Store, Disks: e.Shards.LocalDisks,
-		Keys: e.Keys.Keys, IncrementalFrom: e.cfg.IncrementalFrom, Logger: e.cfg.Logger,
+		View:            e.Catalog.View,
+		Log:             e.Catalog.Entries,
+		Manifests:       e.Catalog.Manifests.Store,
+		Disks:           e.Shards.LocalDisks,
+		Keys:            e.Keys.Keys,
+		IncrementalFrom: e.cfg.IncrementalFrom,
+		Logger:          e.cfg.Logger,
 	})
 }
 
@@ -44,7 +49,8 @@ func (e *Engine) SaveCheckpoint() {
 // sweep collects garbage. Each sweep costs a checkpoint, so a large catalog is swept less often, unless space is short.
 func (e *Engine) sweep(ctx context.Context) {
 	view := e.Catalog.View()
-	if time.Since(time.Unix(0, e.swept.Load())) < e.Checkpoints.Spacing() && !e.nearlyFull(view) {
+	lastSweep := time.Unix(0, e.swept.Load())
+	if time.Since(lastSweep) < e.Checkpoints.Spacing() && !e.nearlyFull(view) {
 		return
 	}
 	e.swept.Store(time.Now().UnixNano())

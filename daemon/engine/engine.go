@@ -1,13 +1,3 @@
-// Package engine is the storage engine of a node: disks, catalog, ingest, merge, scrub and repair, wired together. A
-// node and the simulation open it with the same call:
-//
-//	e, err := engine.Open(cfg)   // disks and catalog; other nodes may call it from now on
-//	err = e.Register(ctx)        // catches up with the cluster and opens an epoch
-//	err = e.Begin(ctx)           // takes rows from now on, and merges
-//	e.Run(ctx)                   // places, rebuilds, scrubs and expires, until ctx ends
-//	err = e.Close()
-//
-// Networking, clients and flags belong to package daemon.
 package engine
 
 import (
@@ -100,14 +90,14 @@ type Network struct {
 	Disk      func(disk string) shards.Disk // a disk of another node
 
 	// Moved calls Engine.Moved on another node. If nil, only local merges are consulted.
-	Moved movedOf
+	Moved movedRowsFunc
 
 	// Forward calls Engine.Receive on another node. If nil, this node commits all its changes itself.
 	Forward ingest.Forwarder
 }
 
-// movedOf returns the new positions of a segment's rows after a merge on a node, or nil; see merge.Merger.Moved.
-type movedOf = func(
+// movedRowsFunc returns the new positions of a segment's rows after a merge on a node, or nil; see merge.Merger.Moved.
+type movedRowsFunc = func(
 	ctx context.Context, node string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers,
 ) (map[catalog.SegmentID]index.RowNumbers, error)
 
@@ -149,8 +139,8 @@ type Engine struct {
 	epoch   atomic.Uint32 // this process's epoch; 0 before Register
 	ingest  atomic.Pointer[ingest.Ingester]
 	merger  atomic.Pointer[merge.Merger]
-	scrubs  sync.Map // *repair.Scrub by disk
-	moved   movedOf  // asks other nodes for merged row positions; see Network.Moved
+	scrubs  sync.Map      // *repair.Scrub by disk
+	moved   movedRowsFunc // asks other nodes for merged row positions; see Network.Moved
 	forward ingest.Forwarder
 
 	receivers sync.Map // Receiver by tag
@@ -160,13 +150,13 @@ type Engine struct {
 	rebuildNow job.Signal
 	damaged    chan catalog.ShardAt
 	repairing  atomic.Bool
-	reconciled bool // by Begin
+	reconciled bool // Begin has compared the disks with the catalog, so Run need not
 
-	expireFrom time.Time    // no version expires before this time; see doubtLeap
+	expireFrom time.Time    // no version expires before this time; see delayExpiryAfterLeap
 	swept      atomic.Int64 // time of the last sweep, in Unix nanoseconds
 
-	moving longlock.Mutex
-	placed groupsByDisk // at the last ClearMoved
+	moving longlock.Mutex // guards placed
+	placed groupsByDisk   // at the last ClearMoved
 
 	wg sync.WaitGroup
 
@@ -177,8 +167,13 @@ type Engine struct {
 func Open(cfg Config) (*Engine, error) {
 	cfg = cfg.withDefaults()
 	e := &Engine{
-		cfg: cfg, Keys: cfg.Keys, Shards: shards.NewStore(cfg.Disks...), Rebuilt: repair.NewMeter(time.Now),
-		placeNow: job.NewSignal(), rebuildNow: job.NewSignal(), damaged: make(chan catalog.ShardAt, 64),
+		cfg:        cfg,
+		Keys:       cfg.Keys,
+		Shards:     shards.NewStore(cfg.Disks...),
+		Rebuilt:    repair.NewMeter(time.Now),
+		placeNow:   job.NewSignal(),
+		rebuildNow: job.NewSignal(),
+		damaged:    make(chan catalog.ShardAt, 64),
 	}
 	e.Shards.Keys = cfg.Keys.Keys
 	if cfg.Fill != nil {
@@ -207,6 +202,7 @@ func Open(cfg Config) (*Engine, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the catalog: %w", err)
 	}
+
 	e.Keys.Attach(keystore.Node{ID: cfg.Replica.Node, Catalog: e.Catalog, Disks: e.Shards.LocalDisks})
 	e.Jobs = &job.Runner{Leads: e.Catalog.Leads, Logger: cfg.Logger}
 	e.Readers = NewReaders(e.Shards, e.Catalog.View, e.ReportDamage, cfg.Parts)
@@ -237,11 +233,12 @@ func Open(cfg Config) (*Engine, error) {
 		Throttle: cfg.Throttle,
 		Whole:    e.markWhole,
 	}
+
 	for _, m := range cfg.Disks {
 		e.OpenScrub(m)
 	}
 	e.placed = groupsByDiskOf(e.Catalog.View())
-	e.doubtLeap()
+	e.delayExpiryAfterLeap()
 	return e, nil
 }
 
@@ -288,11 +285,12 @@ func (e *Engine) Register(ctx context.Context) error {
 	if err := e.Catalog.Ready(ctx); err != nil {
 		return err
 	}
-	if e.votesAlone() { // no other voter can have newer commits
+	if e.isSoleVoter() { // no other voter can have newer commits
 		if newer := recovery.AheadOf(e.Catalog.View(), e.Shards.LocalDisks()); newer != nil {
 			return fault.Errorf(fault.Conflict, "%w: %w", ErrOldCopy, newer)
 		}
 	}
+
 	epoch, err := e.register(ctx)
 	if err != nil {
 		return err
@@ -301,7 +299,7 @@ func (e *Engine) Register(ctx context.Context) error {
 	return nil
 }
 
-func (e *Engine) votesAlone() bool {
+func (e *Engine) isSoleVoter() bool {
 	for _, s := range e.Catalog.Servers() {
 		if s.Voter && s.Node != e.cfg.Replica.Node {
 			return false
@@ -324,6 +322,7 @@ func (e *Engine) register(ctx context.Context) (catalog.Epoch, error) {
 		case err != nil:
 			return 0, fmt.Errorf("registering the node: %w", err)
 		}
+
 		r, err := e.Catalog.Change(ctx, catalog.Command{Change: &catalog.OpenEpoch{Node: reg.Node}})
 		if err == nil {
 			return r.Epoch, nil
@@ -343,6 +342,7 @@ func (e *Engine) Begin(ctx context.Context) error {
 	if err := e.Place(ctx); err != nil {
 		return err
 	}
+
 	g := ingest.New(ingest.Config{
 		Catalog: e.Catalog,
 		Shards:  e.Shards,
@@ -356,6 +356,7 @@ func (e *Engine) Begin(ctx context.Context) error {
 		Open:    e.Readers.OpenSegment,
 		Moved:   e.movedOn,
 	})
+
 	e.reconciled = e.Catalog.View().Topology.StripeCount() <= reconcileAtStart
 	if e.reconciled {
 		e.reconcile(ctx)
@@ -387,6 +388,7 @@ func (e *Engine) Run(ctx context.Context) {
 			Run:   e.Keys.Sync,
 		})
 	}
+
 	e.wg.Go(func() { e.checkDamaged(ctx) })
 	if !e.reconciled {
 		e.wg.Go(func() { e.reconcile(ctx) })

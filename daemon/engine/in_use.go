@@ -92,8 +92,9 @@ func (u *VersionsInUse) List(view *catalog.State) []catalog.TableVersion {
 			return err == nil && t.Version == v.Version
 		})
 		slices.SortStableFunc(list, func(a, b catalog.TableVersion) int {
-			// table 0 pins all tables
-			return cmp.Or(cmp.Compare(min(a.Table, 1), min(b.Table, 1)), cmp.Compare(readers[b], readers[a]))
+			// Table 0 comes first, because it pins all tables.
+			byScope := cmp.Compare(min(a.Table, 1), min(b.Table, 1))
+			return cmp.Or(byScope, cmp.Compare(readers[b], readers[a]))
 		})
 	}
 	return list[:min(len(list), maxInUse)]
@@ -116,7 +117,8 @@ func (u *VersionsInUse) ReadSince(before time.Time, is func(catalog.TableID) boo
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for v, use := range u.all {
-		if use.queries > 0 && use.since.Before(before) && (v.Table == 0 || is(v.Table)) {
+		hasOlderQuery := use.queries > 0 && use.since.Before(before)
+		if hasOlderQuery && (v.Table == 0 || is(v.Table)) {
 			return true
 		}
 	}

@@ -51,8 +51,8 @@ func (e *Engine) Relieve() {
 		emptied, err := m.EmptyTrashAt(tiering.FillNoMerges)
 		e.warnOnce("emptying the trash early", m.ID(), err)
 		if emptied > 0 {
-			e.cfg.Logger.Info("the trash was emptied early, the disk is nearly full", "disk", m.ID(), "deletions",
-				emptied)
+			e.cfg.Logger.Info("the trash was emptied early, the disk is nearly full", "disk", m.ID(),
+				"deletions", emptied)
 		}
 	}
 }
@@ -68,15 +68,15 @@ func (e *Engine) Reclaim(ctx context.Context, since uint64) (freed int64, _ erro
 
 	var errs []error
 	for _, m := range e.Shards.LocalDisks() {
-		trash, listed := m.Deleted()
+		trash, listErr := m.Deleted()
 		for _, f := range trash {
 			if f.Index >= since {
 				freed += f.Size
 			}
 		}
-		emptied := m.EmptyTrash(func(index uint64) bool { return index >= since })
-		_, measured := m.Space() // updates the fill level, so that writes resume
-		errs = append(errs, listed, emptied, measured)
+		emptyErr := m.EmptyTrash(func(index uint64) bool { return index >= since })
+		_, spaceErr := m.Space() // updates the fill level, so that writes resume
+		errs = append(errs, listErr, emptyErr, spaceErr)
 	}
 	return freed, errors.Join(errs...)
 }
@@ -100,9 +100,9 @@ func groupsByDiskOf(view *catalog.State) groupsByDisk {
 }
 
 // left reports whether any placement group that used a disk in the earlier state, before, no longer uses it.
-func (h groupsByDisk) left(disk string, before groupsByDisk) bool {
+func (now groupsByDisk) left(disk string, before groupsByDisk) bool {
 	for g := range before[disk] {
-		if !h[disk][g] {
+		if !now[disk][g] {
 			return true
 		}
 	}
@@ -116,11 +116,12 @@ func (e *Engine) ClearMoved(ctx context.Context) {
 	now := groupsByDiskOf(e.Catalog.View())
 	before := e.placed
 	for _, m := range e.Shards.LocalDisks() {
-		if now.left(m.ID(), before) {
-			if _, err := e.Sweeper.Reconcile(ctx, m); err != nil {
-				e.cfg.Logger.Warn("removing shards that were moved to other disks", "disk", m.ID(), "error", err)
-				now[m.ID()] = before[m.ID()] // retried by the next call
-			}
+		if !now.left(m.ID(), before) {
+			continue
+		}
+		if _, err := e.Sweeper.Reconcile(ctx, m); err != nil {
+			e.cfg.Logger.Warn("removing shards that were moved to other disks", "disk", m.ID(), "error", err)
+			now[m.ID()] = before[m.ID()] // retried by the next call
 		}
 	}
 	e.placed = now
@@ -145,7 +146,8 @@ func (c trashClock) olderThan(age time.Duration) func(index uint64) bool {
 func (e *Engine) Expire(ctx context.Context) {
 	inUse, known := e.versionsInUse()
 	view := e.Catalog.View()
-	if e.Catalog.Leads() && known && e.clockRight() && view.Expirable(e.Catalog.Now(), inUse...) {
+	mayExpire := e.Catalog.Leads() && known && e.clockRight()
+	if mayExpire && view.Expirable(e.Catalog.Now(), inUse...) {
 		if err := e.Must(ctx, catalog.Command{Change: &catalog.ExpireVersions{InUse: inUse}}); err != nil {
 			e.cfg.Logger.Warn("dropping old versions", "error", err)
 			return
@@ -189,9 +191,9 @@ const (
 	leapWait = time.Hour
 )
 
-// doubtLeap delays table version expiry if the last catalog command was long ago, because the clock may have jumped
-// ahead.
-func (e *Engine) doubtLeap() {
+// delayExpiryAfterLeap delays table version expiry if the last catalog command was long ago, because the clock may have
+// jumped ahead.
+func (e *Engine) delayExpiryAfterLeap() {
 	last := e.Catalog.View().Time()
 	if !last.IsZero() && e.Catalog.Now().Sub(last) > maxLeap {
 		e.expireFrom = time.Now().Add(leapWait)

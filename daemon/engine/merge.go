@@ -24,13 +24,20 @@ func (e *Engine) startMerging(g *ingest.Ingester) {
 // MergeConfig returns the configuration for this node's segment merger, which commits through the ingester g.
 func (e *Engine) MergeConfig(g *ingest.Ingester) merge.Config {
 	cfg := merge.Config{
-		Node: e.cfg.Replica.Node, View: e.Catalog.View, Ingest: g, Shards: e.Shards, Open: e.Readers.OpenSegment,
+		Node:   e.cfg.Replica.Node,
+		View:   e.Catalog.View,
+		Ingest: g,
+		Shards: e.Shards,
+		Open:   e.Readers.OpenSegment,
 		StorageClassOf: func(view *catalog.State, t *catalog.Snapshot) shards.StorageClass {
 			return repair.StorageClassOf(view, t.Options)
 		},
-		Tiers:    e.Places,
-		LessSafe: repair.LessSafe,
-		Logger:   e.cfg.Logger, Target: e.cfg.MergeTarget, Memory: e.cfg.Memory / 8, HasMemory: e.cfg.MergeRoom,
+		Tiers:     e.Places,
+		LessSafe:  repair.LessSafe,
+		Logger:    e.cfg.Logger,
+		Target:    e.cfg.MergeTarget,
+		Memory:    e.cfg.Memory / 8,
+		HasMemory: e.cfg.MergeRoom,
 	}
 	if e.cfg.Throttle != nil {
 		cfg.Throttle = func(ctx context.Context, bytes int64) error { return e.cfg.Throttle(ctx, false, bytes) }

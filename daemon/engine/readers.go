@@ -42,7 +42,8 @@ type Readers struct {
 	cache  *format.Cache                    // shared by all readers
 	blocks func() *blockcache.Cache         // for segments on slow tiers; nil: none
 	opened atomic.Pointer[blockcache.Cache] // result of blocks; nil before the first call
-	mu     sync.Mutex
+
+	mu     sync.Mutex // guards open, recent and their entries
 	open   map[catalog.SegmentID]*list.Element
 	recent *list.List // of *openReader, newest first
 }
@@ -73,9 +74,10 @@ func (rs *Readers) OpenSegment(ctx context.Context, s *catalog.Segment) (*format
 	if r := rs.lookup(view, s.ID); r != nil {
 		return r, nil
 	}
+
 	r, err := rs.openFile(view, s)
 	for try := 0; shards.NoFilesLeft(err) && try < 5; try++ {
-		rs.letGo()
+		rs.releaseFiles()
 		r, err = rs.openFile(view, s)
 	}
 	if shards.NoFilesLeft(err) {
@@ -90,7 +92,8 @@ func (rs *Readers) OpenSegment(ctx context.Context, s *catalog.Segment) (*format
 	if err != nil {
 		return nil, err
 	}
-	rs.keep(&openReader{s.ID, copiesOf(view, s.ID), view.Index(), r})
+
+	rs.keep(&openReader{id: s.ID, copies: copiesOf(view, s.ID), checked: view.Index(), reader: r})
 	return r, nil
 }
 
@@ -106,9 +109,9 @@ func (rs *Readers) viewOf(ctx context.Context, file catalog.SegmentID) *catalog.
 	return rs.view()
 }
 
-// letGo empties the segment reader cache and runs the garbage collector, to free the file descriptors that no scan
-// uses.
-func (rs *Readers) letGo() {
+// releaseFiles empties the segment reader cache and runs the garbage collector, to free the file descriptors that no
+// scan uses.
+func (rs *Readers) releaseFiles() {
 	rs.mu.Lock()
 	clear(rs.open)
 	rs.recent.Init()
@@ -124,6 +127,7 @@ func (rs *Readers) openFile(view *catalog.State, s *catalog.Segment) (*format.Re
 	if err != nil {
 		return nil, fault.Errorf(fault.Corrupt, "segment %s: %w", s.ID, err).WithHint("tarn segment verify TABLE")
 	}
+
 	content, size, err := shards.Decrypt(rs.shards.Keys, s.ID, rs.blocksOf(view, s.ID, f), f.Size())
 	if err != nil {
 		return nil, segmentError(s, err)
@@ -141,11 +145,17 @@ func (rs *Readers) blocksOf(view *catalog.State, id catalog.SegmentID, f *shards
 	if !ok || at.Group.Tier == tiering.Tiers[0] || rs.blocks == nil {
 		return f
 	}
-	if cache := rs.blocks(); cache != nil {
-		rs.opened.Store(cache)
-		return cachedSegment{cache.File(uint64(id), f, f.Size()), f, func() { cache.Drop(uint64(id)) }}
+	cache := rs.blocks()
+	if cache == nil {
+		return f
 	}
-	return f
+
+	rs.opened.Store(cache)
+	return cachedSegment{
+		File:   cache.File(uint64(id), f, f.Size()),
+		on:     f,
+		forget: func() { cache.Drop(uint64(id)) },
+	}
 }
 
 // cachedSegment is a segment behind a block cache. Reads try the cache first, and the disks if its data is damaged (see
@@ -174,7 +184,8 @@ func (c cachedSegment) Damaged(n int, err error) {
 }
 
 func segmentError(s *catalog.Segment, err error) error {
-	if errors.Is(err, format.ErrCorrupt) || (errors.Is(err, crypt.ErrNoKey) && !fault.IsCode(err, fault.Unavailable)) {
+	keyIsLost := errors.Is(err, crypt.ErrNoKey) && !fault.IsCode(err, fault.Unavailable)
+	if errors.Is(err, format.ErrCorrupt) || keyIsLost {
 		return fault.Errorf(fault.Corrupt, "segment %s: %w", s.ID, err)
 	}
 	return err
@@ -190,9 +201,11 @@ func copiesOf(view *catalog.State, id catalog.SegmentID) []catalog.ShardAt {
 // lookup returns a segment's cached reader, or nil if there is none or the segment has moved to other disks since it
 // was opened.
 func (rs *Readers) lookup(view *catalog.State, id catalog.SegmentID) *format.Reader {
-	if r := rs.lookupIf(id, func(o *openReader) bool { return o.checked == view.Index() }); r != nil {
+	isChecked := func(o *openReader) bool { return o.checked == view.Index() }
+	if r := rs.lookupIf(id, isChecked); r != nil {
 		return r
 	}
+
 	copies := copiesOf(view, id) // may read a manifest, so not under the lock
 	return rs.lookupIf(id, func(o *openReader) bool {
 		if !slices.Equal(o.copies, copies) {

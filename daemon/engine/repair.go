@@ -22,20 +22,23 @@ func (e *Engine) Place(ctx context.Context) error {
 	if !e.Catalog.Leads() {
 		return nil
 	}
+
 	view := e.Catalog.View()
 	now := placementInput{index: view.Index()}
 	for _, d := range view.Topology.Disks() {
 		now.fills = append(now.fills, e.Shards.Fill(d.ID))
 	}
-	if last := e.planned.Load(); last != nil && last.index == now.index && slices.Equal(last.fills, now.fills) {
+	last := e.planned.Load()
+	isUnchanged := last != nil && last.index == now.index && slices.Equal(last.fills, now.fills)
+	if isUnchanged {
 		return nil
 	}
 
-	err := repair.UpdatePlacement(ctx, view, e.Shards.Fill, e.Must)
-	if err == nil {
-		e.planned.Store(&now)
+	if err := repair.UpdatePlacement(ctx, view, e.Shards.Fill, e.Must); err != nil {
+		return err
 	}
-	return err
+	e.planned.Store(&now)
+	return nil
 }
 
 // placementInput identifies the inputs of a placement plan, so that an idle cluster is not planned again.
@@ -104,10 +107,10 @@ func (e *Engine) ReportDamage(at catalog.ShardAt, err error) {
 	if e.cfg.Damaged != nil {
 		e.cfg.Damaged(at, err)
 	}
-	e.tryLater(at)
+	e.queueDamaged(at)
 }
 
-func (e *Engine) tryLater(at catalog.ShardAt) {
+func (e *Engine) queueDamaged(at catalog.ShardAt) {
 	select {
 	case e.damaged <- at:
 	default:

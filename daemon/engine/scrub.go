@@ -35,10 +35,11 @@ func (e *Engine) OpenScrub(m *tiering.Disk) *repair.Scrub {
 	cfg.ReportDamaged = e.damagedFound
 	cfg.Yield = e.yieldToRepair
 	cfg.SaveState = func(st repair.ScrubState) error { return e.cfg.KeepScrub(m.ID(), st) }
+
 	s := repair.NewScrub(cfg, e.cfg.LoadScrub(m.ID()))
 	e.scrubs.Store(m.ID(), s)
 	for _, d := range s.Damaged() { // which may have become possible to rebuild
-		e.tryLater(d.ShardAt)
+		e.queueDamaged(d.ShardAt)
 	}
 	return s
 }
@@ -73,7 +74,7 @@ func (e *Engine) damagedFound(ctx context.Context, at catalog.ShardAt, why error
 	}
 	rebuilt = e.Sweeper.Damaged(ctx, at, why)
 	if !rebuilt {
-		e.tryLater(at) // its intact parts may be needed until a node is back
+		e.queueDamaged(at) // its intact parts may be needed until a node is back
 	}
 	return rebuilt
 }

@@ -21,7 +21,10 @@ func (le *Leader) EvictionJob() job.Job {
 	var detector *liveness.DiskDetector
 	var since time.Time
 	return job.Job{
-		Name: "disk-eviction", Owner: job.Leader, Delay: EvictInterval, Every: EvictInterval,
+		Name:  "disk-eviction",
+		Owner: job.Leader,
+		Delay: EvictInterval,
+		Every: EvictInterval,
 		Run: func(ctx context.Context) error {
 			if detector == nil {
 				detector = liveness.NewDiskDetector(liveness.DiskConfig{})
@@ -39,22 +42,22 @@ func (le *Leader) EvictionJob() job.Job {
 
 // EvictDisks checks once for disks that have stayed down too long, and marks at most one as lost, so that its shards
 // are rebuilt elsewhere. now is the time since this node became the leader.
-func (le *Leader) EvictDisks(ctx context.Context, evaluate *liveness.DiskDetector, now time.Duration) {
+func (le *Leader) EvictDisks(ctx context.Context, detector *liveness.DiskDetector, now time.Duration) {
 	view := le.Engine.Catalog.View()
-	lost, pending := evaluate.Round(now, diskSigns(view, le.Engine.Catalog.Now()), le.whyKept)
+	lost, pending := detector.Round(now, diskSigns(view, le.Engine.Catalog.Now()), le.whyKept)
 	le.storeEvictions(pending)
 	if lost == "" {
 		return
 	}
-	le.Logger.Warn("a disk is evicted; its shards are rebuilt on other disks", "disk", lost, "reason",
-		catalog.StayedDown)
-	if err := le.Engine.Must(ctx, evict(lost)); err != nil {
+	le.Logger.Warn("a disk is evicted; its shards are rebuilt on other disks", "disk", lost,
+		"reason", catalog.StayedDown)
+	if err := le.Engine.Must(ctx, evictCommand(lost)); err != nil {
 		le.Logger.Warn("evicting a disk", "disk", lost, "error", err)
 	}
 	le.Engine.WakeRepair()
 }
 
-func evict(disk string) catalog.Command {
+func evictCommand(disk string) catalog.Command {
 	return catalog.Command{Change: &catalog.SetDiskState{
 		Disk:   disk,
 		State:  catalog.DiskLost,
@@ -67,10 +70,11 @@ func evict(disk string) catalog.Command {
 func diskSigns(view *catalog.State, now time.Time) (all []liveness.DiskSign) {
 	for _, d := range view.Topology.Disks() {
 		n, ok := view.Topology.Node(d.Node)
+		nodeWorks := ok && n.State == catalog.NodeUp && !n.InMaintenance(now)
 		all = append(all, liveness.DiskSign{
-			Disk: d.ID, Epoch: view.Epochs.Of(d.Node),
-			Down: d.State == catalog.DiskDown && d.ReplacedBy == "" && ok && n.State == catalog.NodeUp &&
-				!n.InMaintenance(now),
+			Disk:  d.ID,
+			Epoch: view.Epochs.Of(d.Node),
+			Down:  d.State == catalog.DiskDown && d.ReplacedBy == "" && nodeWorks,
 		})
 	}
 	return all
@@ -79,14 +83,16 @@ func diskSigns(view *catalog.State, now time.Time) (all []liveness.DiskSign) {
 // whyKept returns why a disk that is down must not be evicted, or "": rows would be lost, it may be needed to read rows
 // while other disks are unreachable, or no other disk has space for any of its shards.
 func (le *Leader) whyKept(disk string) string {
-	after, err := le.CheckRowLoss(evict(disk), "")
+	after, err := le.CheckRowLoss(evictCommand(disk), "")
 	if err != nil {
 		return fault.FromError(err).Message
 	}
 	if away := repair.CountUnreadable(after); away > 0 {
 		return fmt.Sprintf("other disks are unreachable, and it may be needed to read %d stripes", away)
 	}
-	switch slots, kept, err := repair.CountUnplaceable(after, disk, le.Engine.Shards.Fill); {
+
+	slots, kept, err := repair.CountUnplaceable(after, disk, le.Engine.Shards.Fill)
+	switch {
 	case err != nil:
 		return err.Error()
 	case kept > 0 && kept == slots:

@@ -19,7 +19,7 @@ const (
 // HandOver transfers the leadership before this node stops. Otherwise the cluster would
 // wait for an election, which begins only after a timeout.
 func (le *Leader) HandOver() {
-	if le.Peers == nil || !le.Engine.Catalog.Leads() || le.othersVote() == 0 {
+	if le.Peers == nil || !le.Engine.Catalog.Leads() || le.countOtherVoters() == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), handOverTime)
@@ -27,8 +27,8 @@ func (le *Leader) HandOver() {
 	le.handOverTo(ctx, "", "this node stops")
 }
 
-// othersVote counts the Raft voters other than this node.
-func (le *Leader) othersVote() (others int) {
+// countOtherVoters counts the Raft voters other than this node.
+func (le *Leader) countOtherVoters() (others int) {
 	for _, s := range le.Engine.Catalog.Servers() {
 		if s.Voter && s.Node != le.Node {
 			others++
@@ -50,7 +50,7 @@ func (le *Leader) handOverTo(ctx context.Context, successor, why string) bool {
 
 // reasonToYield returns why this node should give up the leadership, or "". The leader's health matters most, because
 // each commit is written to its log first.
-func (l *term) reasonToYield() string {
+func (l *leaderTerm) reasonToYield() string {
 	if len(l.ahead) > 2 && l.ahead[""].Abs() > clock.MaxSkew { // with two clocks it is unknown which one is right
 		return "the clock of this node is wrong"
 	}
@@ -60,9 +60,9 @@ func (l *term) reasonToYield() string {
 	return ""
 }
 
-// yield transfers the Raft leadership if this node's clock was wrong or its log disk slow in several successive checks.
-// It reports whether the leadership moved.
-func (l *term) yield(ctx context.Context, view *catalog.State) bool {
+// handOverIfUnfit transfers the Raft leadership if this node's clock was wrong or its log disk slow in several
+// successive checks. It reports whether the leadership moved.
+func (l *leaderTerm) handOverIfUnfit(ctx context.Context, view *catalog.State) bool {
 	why := l.reasonToYield()
 	if why == "" {
 		l.unfitRounds = 0
@@ -72,6 +72,7 @@ func (l *term) yield(ctx context.Context, view *catalog.State) bool {
 	if l.unfitRounds < minStreak || time.Since(l.since) < l.notBefore {
 		return false
 	}
+
 	successor := l.successor(view)
 	if successor == "" {
 		return false
@@ -82,10 +83,11 @@ func (l *term) yield(ctx context.Context, view *catalog.State) bool {
 
 // successor picks the next Raft leader: a voter with a correct clock, a fast enough log disk and an up-to-date replica,
 // or "".
-func (l *term) successor(view *catalog.State) string {
+func (l *leaderTerm) successor(view *catalog.State) string {
 	for _, s := range l.Engine.Catalog.Servers() {
 		ahead, asked := l.ahead[s.Node]
-		if s.Voter && asked && ahead.Abs() <= clock.MaxSkew && l.LogsFaster(s.Node) && l.caughtUp(s.Node, view) {
+		clockRight := asked && ahead.Abs() <= clock.MaxSkew
+		if s.Voter && clockRight && l.LogsFaster(s.Node) && l.caughtUp(s.Node, view) {
 			return s.Node
 		}
 	}

@@ -26,12 +26,15 @@ const roundTimeout = 4 * time.Second
 
 // MembershipJob returns the job that detects which nodes are up, down or lost, and chooses the Raft members and voters.
 func (le *Leader) MembershipJob() job.Job {
-	var current *term
+	var current *leaderTerm
 	return job.Job{
-		Name: "membership", Owner: job.Leader, Delay: roundInterval, Every: roundInterval,
+		Name:  "membership",
+		Owner: job.Leader,
+		Delay: roundInterval,
+		Every: roundInterval,
 		Run: func(ctx context.Context) error {
 			if current == nil {
-				current = &term{Leader: le, detector: liveness.New(liveness.Config{}), since: time.Now()}
+				current = &leaderTerm{Leader: le, detector: liveness.New(liveness.Config{}), since: time.Now()}
 			}
 			return current.round(ctx)
 		},
@@ -43,35 +46,37 @@ func (le *Leader) MembershipJob() job.Job {
 	}
 }
 
-// term holds the membership job's state for one Raft term as leader.
-type term struct {
+// leaderTerm holds the membership job's state for one Raft term as leader.
+type leaderTerm struct {
 	*Leader
 	detector *liveness.Detector
 	since    time.Time
 	hasRead  bool // all entries of earlier terms are applied
 
-	indexes      map[string]uint64 // applied log index of each node, from its last answer
-	answerStreak map[string]int    // successive rounds in which a node has answered
-	missStreak   map[string]int    // or has not answered
-	inUse        map[string]inUse  // versions that queries of each node read
+	indexes      map[string]uint64           // applied log index of each node, from its last answer
+	answerStreak map[string]int              // successive rounds in which a node has answered
+	missStreak   map[string]int              // successive rounds in which it has not
+	inUse        map[string]reportedVersions // versions that queries of each node read
 
 	ahead       map[string]time.Duration // clock differences in the last round; see clock.Compare
 	unfitRounds int                      // successive rounds in which this node was unfit to lead
 	notBefore   time.Duration            // earliest time of the next handover, from since
 }
 
-func (l *term) round(ctx context.Context) error {
+func (l *leaderTerm) round(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	if err := l.readCatalog(ctx); err != nil {
 		return err
 	}
+
 	view := l.Engine.Catalog.View()
 	l.evaluateNodes(ctx, view, l.ping(ctx, view))
 	l.suspendBrokers(ctx, view)
-	if l.yield(ctx, view) {
+	if l.handOverIfUnfit(ctx, view) {
 		return nil
 	}
+
 	if err := l.UpgradeProtocol(ctx); err != nil {
 		l.Logger.Warn("upgrading the protocol of the cluster", "error", err)
 	}
@@ -81,7 +86,7 @@ func (l *term) round(ctx context.Context) error {
 
 // readCatalog waits until this node has applied all entries of earlier terms. While it replays its log after a restart,
 // the state has fewer nodes, and a leader acting on that state would demote the other voters.
-func (l *term) readCatalog(ctx context.Context) error {
+func (l *leaderTerm) readCatalog(ctx context.Context) error {
 	if l.hasRead {
 		return nil
 	}
@@ -95,15 +100,16 @@ const PingTimeout = 900 * time.Millisecond
 
 // ping pings all other nodes in parallel, records their log indexes, clock offsets and table versions in use, and
 // returns the responders.
-func (l *term) ping(ctx context.Context, view *catalog.State) map[string]bool {
+func (l *leaderTerm) ping(ctx context.Context, view *catalog.State) map[string]bool {
 	ctx, cancel := context.WithTimeout(ctx, PingTimeout)
 	defer cancel()
+
 	var mu sync.Mutex
 	var asked sync.WaitGroup
 	answered := map[string]bool{}
 	indexes := map[string]uint64{l.Node: view.Index()}
 	clocks := map[string]clock.Offset{}
-	reading := map[string]inUse{}
+	reading := map[string]reportedVersions{}
 	maps.Copy(reading, l.inUse)
 	for _, node := range view.Topology.Nodes() {
 		if node.ID == l.Node || node.Address == "" || l.mustLeave(node) {
@@ -115,10 +121,13 @@ func (l *term) ping(ctx context.Context, view *catalog.State) map[string]bool {
 			began := time.Now()
 			pong, err := l.Peers.Ping(ctx, node.ID, ahead, known)
 			offset, isMeasured := clock.Measure(sent, l.Wall(), time.Since(began), time.Unix(0, pong.Clock))
-			if err != nil || pong.Protocols.Check(node.Name, view.Protocol()) != nil {
-				// an incompatible node counts as unreachable
+			if err != nil {
 				return
 			}
+			if pong.Protocols.Check(node.Name, view.Protocol()) != nil {
+				return // an incompatible node counts as unreachable
+			}
+
 			mu.Lock()
 			defer mu.Unlock()
 			if isMeasured {
@@ -126,7 +135,7 @@ func (l *term) ping(ctx context.Context, view *catalog.State) map[string]bool {
 			}
 			answered[node.ID] = true
 			indexes[node.ID] = pong.Index
-			reading[node.ID] = inUse{pong.InUse, time.Now()}
+			reading[node.ID] = reportedVersions{pong.InUse, time.Now()}
 		})
 	}
 
@@ -143,8 +152,8 @@ func (l *term) ping(ctx context.Context, view *catalog.State) map[string]bool {
 	return answered
 }
 
-// inUse lists the table versions that a node's running queries read, and when the node reported them.
-type inUse struct {
+// reportedVersions lists the table versions that a node's running queries read, and when the node reported them.
+type reportedVersions struct {
 	versions []catalog.TableVersion
 	at       time.Time
 }
@@ -153,8 +162,8 @@ type inUse struct {
 const silentFor = time.Minute
 
 // keepInUse publishes the table versions that other nodes' queries are reading, so that they do not expire.
-func (l *term) keepInUse(reading map[string]inUse) {
-	maps.DeleteFunc(reading, func(_ string, u inUse) bool { return time.Since(u.at) > silentFor })
+func (l *leaderTerm) keepInUse(reading map[string]reportedVersions) {
+	maps.DeleteFunc(reading, func(_ string, u reportedVersions) bool { return time.Since(u.at) > silentFor })
 	all := []catalog.TableVersion{}
 	for _, u := range reading {
 		all = append(all, u.versions...)
@@ -165,7 +174,7 @@ func (l *term) keepInUse(reading map[string]inUse) {
 
 // compareClocks finds nodes whose clock differs from the others. They receive the
 // difference with the next ping.
-func (l *term) compareClocks(clocks map[string]clock.Offset) {
+func (l *leaderTerm) compareClocks(clocks map[string]clock.Offset) {
 	l.ahead = clock.Compare(clocks)
 	if len(clocks) > 0 {
 		l.Clock.Observe(l.ahead[""])
@@ -174,7 +183,7 @@ func (l *term) compareClocks(clocks map[string]clock.Offset) {
 
 // evaluateNodes detects which nodes are up, down or lost, and commits changes to the
 // catalog.
-func (l *term) evaluateNodes(ctx context.Context, view *catalog.State, answered map[string]bool) {
+func (l *leaderTerm) evaluateNodes(ctx context.Context, view *catalog.State, answered map[string]bool) {
 	heard := map[string]bool{}
 	for _, m := range l.Gossip.Members() {
 		heard[m.Node] = m.State == gossip.Alive
@@ -205,19 +214,19 @@ func (l *term) evaluateNodes(ctx context.Context, view *catalog.State, answered 
 
 // updateVoters adds, promotes, demotes and removes Raft members, one at a time, until they match the plan of
 // replica.Voters.
-func (l *term) updateVoters(ctx context.Context, view *catalog.State) {
+func (l *leaderTerm) updateVoters(ctx context.Context, view *catalog.State) {
 	nodes := l.candidates(view)
 	for range maxChanges {
 		changes := replica.Voters(l.Engine.Catalog.Servers(), nodes)
 		if len(changes) == 0 {
 			return
 		}
-		if err := l.change(ctx, changes[0]); err != nil {
-			l.Logger.Warn("changing replicas and voters", "change", changes[0].Kind, "node", changes[0].Node, "error",
-				err)
+		next := changes[0]
+		if err := l.changeMembership(ctx, next); err != nil {
+			l.Logger.Warn("changing replicas and voters", "change", next.Kind, "node", next.Node, "error", err)
 			return
 		}
-		l.Logger.Info("replicas and voters have changed", "change", changes[0].Kind, "node", changes[0].Node)
+		l.Logger.Info("replicas and voters have changed", "change", next.Kind, "node", next.Node)
 	}
 }
 
@@ -232,13 +241,13 @@ const lockoutNotice = 5 * time.Second
 
 // mustLeave reports whether an evicted node must be cut off from the catalog even if it answers, because it may be
 // compromised.
-func (l *term) mustLeave(n *catalog.Node) bool {
+func (l *leaderTerm) mustLeave(n *catalog.Node) bool {
 	return n.LockedOut() && l.Engine.Catalog.Now().Sub(n.Since) > lockoutNotice
 }
 
 // candidates describes each node as input for choosing the Raft members and voters. A lost node has no catalog replica
 // unless it responds again: it then needs a replica to learn of its eviction, or to resume writing.
-func (l *term) candidates(view *catalog.State) (all []replica.Candidate) {
+func (l *leaderTerm) candidates(view *catalog.State) (all []replica.Candidate) {
 	servers := l.Engine.Catalog.Servers()
 	for _, n := range view.Topology.Nodes() {
 		// A node without a replica may need one before it can answer.
@@ -259,11 +268,11 @@ func (l *term) candidates(view *catalog.State) (all []replica.Candidate) {
 
 // caughtUp reports whether a node has answered successive pings and its catalog replica is nearly up to date, so that
 // it may become a Raft voter. An unresponsive voter would endanger the quorum.
-func (l *term) caughtUp(node string, view *catalog.State) bool {
+func (l *leaderTerm) caughtUp(node string, view *catalog.State) bool {
 	return l.answerStreak[node] >= minStreak && l.indexes[node]+maxLag >= view.Index()
 }
 
-func (l *term) change(ctx context.Context, c replica.Change) error {
+func (l *leaderTerm) changeMembership(ctx context.Context, c replica.Change) error {
 	switch c.Kind {
 	case replica.AddServer:
 		return l.Engine.Catalog.AddNode(ctx, c.Node)

@@ -9,7 +9,7 @@ import (
 // TestVoteNeedsAnswers expects no vote for a node that has not answered, because it could
 // cost the majority.
 func TestVoteNeedsAnswers(t *testing.T) {
-	l := &term{indexes: map[string]uint64{"new": 1}, answerStreak: map[string]int{"new": minStreak - 1}}
+	l := &leaderTerm{indexes: map[string]uint64{"new": 1}, answerStreak: map[string]int{"new": minStreak - 1}}
 	view := catalog.NewState()
 	if l.caughtUp("silent", view) || l.caughtUp("new", view) {
 		t.Error("a node is to get a vote that has not answered for long enough")

@@ -33,21 +33,22 @@ type Follower struct {
 	// table, after each of its tasks, and once a second.
 	Due func(*catalog.State, *catalog.Snapshot) []Task
 
+	// These fields need no lock: tasks only send to finished, and the job's goroutine does the rest.
 	seen     *catalog.State
 	followed map[catalog.TableID]bool
 	running  map[string]bool
-	failures map[string]failure
-	finished chan outcome
+	failures map[string]taskFailure
+	finished chan taskOutcome
 	wg       sync.WaitGroup
 }
 
-type failure struct {
+type taskFailure struct {
 	err   error
-	count int
-	next  time.Time
+	count int       // successive failures
+	next  time.Time // earliest time of the next attempt
 }
 
-type outcome struct {
+type taskOutcome struct {
 	table catalog.TableID
 	task  string
 	err   error
@@ -57,7 +58,7 @@ var taskRetries = retry.Policy{Delay: 100 * time.Millisecond, MaxDelay: 10 * tim
 
 var (
 	recheckInterval = time.Second           // for retries, and for tables whose owner has failed
-	reportInterval  = 10 * time.Second      // of errors, to the job runner
+	reportInterval  = 10 * time.Second      // between two reports of errors to the job runner
 	commitInterval  = 10 * time.Millisecond // between two looks at the catalog
 )
 
@@ -67,15 +68,23 @@ func init() { tuning.InTests(&recheckInterval, 250*time.Millisecond) }
 func (f *Follower) Job(name string) job.Job {
 	f.followed = map[catalog.TableID]bool{}
 	f.running = map[string]bool{}
-	f.failures = map[string]failure{}
-	f.finished = make(chan outcome)
-	return job.Job{Name: name, Pause: func() time.Duration { return time.Millisecond }, Run: f.run, Release: f.wg.Wait}
+	f.failures = map[string]taskFailure{}
+	f.finished = make(chan taskOutcome)
+	return job.Job{
+		Name:    name,
+		Pause:   func() time.Duration { return time.Millisecond },
+		Run:     f.run,
+		Release: f.wg.Wait,
+	}
 }
 
 func (f *Follower) run(ctx context.Context) error {
 	report := time.After(reportInterval)
 	recheck := time.NewTicker(recheckInterval)
 	defer recheck.Stop()
+
+	// Changes are handled at most once in each commitInterval. changed is nil while a change waits for the end of the
+	// pause, and paused is nil between pauses.
 	changed := f.startChanged(ctx)
 	var paused <-chan time.Time
 	for {
@@ -141,8 +150,9 @@ func (f *Follower) start(ctx context.Context, tables ...catalog.TableID) {
 			}
 			f.running[task.Name] = true
 			f.wg.Go(func() {
+				err := task.Run(ctx)
 				select {
-				case f.finished <- outcome{id, task.Name, task.Run(ctx)}:
+				case f.finished <- taskOutcome{table: id, task: task.Name, err: err}:
 				case <-ctx.Done():
 				}
 			})
@@ -150,14 +160,14 @@ func (f *Follower) start(ctx context.Context, tables ...catalog.TableID) {
 	}
 }
 
-func (f *Follower) finish(o outcome) {
+func (f *Follower) finish(o taskOutcome) {
 	delete(f.running, o.task)
 	if o.err == nil {
 		delete(f.failures, o.task)
 		return
 	}
 	count := f.failures[o.task].count + 1
-	f.failures[o.task] = failure{o.err, count, time.Now().Add(taskRetries.Backoff(count))}
+	f.failures[o.task] = taskFailure{o.err, count, time.Now().Add(taskRetries.Backoff(count))}
 }
 
 // persistentErrors returns the errors of the tasks that have failed repeatedly. It forgets the failures of tasks that

@@ -172,9 +172,9 @@ func (l *Lake) deleteOnce(
 		load.Abort()
 		return fault.Errorf(fault.TableNotFound, "table %q was renamed or dropped concurrently", t.Name)
 	}
-	deleted, err := l.markDeleted(
-		ctx, load, Query(load.Table(), where, slices.Concat(columns, []*expr.Expr{expr.Col(wire.RowID)})...), matches,
-	)
+
+	withRowID := slices.Concat(columns, []*expr.Expr{expr.Col(wire.RowID)})
+	deleted, err := l.markDeleted(ctx, load, Query(load.Table(), where, withRowID...), matches)
 	if err != nil || deleted == 0 {
 		load.Abort()
 		return err
@@ -195,7 +195,8 @@ func (l *Lake) markDeleted(
 			return 0, err
 		}
 		var ids []int64
-		for row, id := range batch.Column(len(q.Select) - 1).(*array.Int64).Int64Values() {
+		rowIDs := batch.Column(len(q.Select) - 1).(*array.Int64).Int64Values()
+		for row, id := range rowIDs {
 			if matches == nil || matches(batch.Columns(), row) {
 				ids = append(ids, id)
 			}
