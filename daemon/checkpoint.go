@@ -21,6 +21,7 @@ func (n *Node) rejectOldCatalog(disks []*tiering.Disk) error {
 	if last == 0 || newest <= last {
 		return nil
 	}
+
 	r, err := replica.Inspect(n.keys.Keys, nodedir.RaftDir(n.cfg.Dir), disks...)
 	if err != nil || r.State == nil || !r.SoleVoter(n.id.Node) {
 		return nil // opening the catalog returns the error
@@ -28,14 +29,14 @@ func (n *Node) rejectOldCatalog(disks []*tiering.Disk) error {
 	return n.oldCatalogError(recovery.AheadOf(r.State, disks))
 }
 
-// oldCatalogError returns the error for a stale catalog. something describes the newer data that was found; if it is
+// oldCatalogError returns the error for a stale catalog. newer describes the newer data that was found; if it is
 // nil, the result is nil.
-func (n *Node) oldCatalogError(something error) error {
-	if something == nil {
+func (n *Node) oldCatalogError(newer error) error {
+	if newer == nil {
 		return nil
 	}
-	return fault.Errorf(fault.Conflict, "the catalog of this node is an older copy that lacks acknowledged rows: %w",
-		something).
+	return fault.Errorf(fault.Conflict,
+		"the catalog of this node is an older copy that lacks acknowledged rows: %w", newer).
 		WithHint("nothing was changed; tarn recover --from-disks --dir %s restores a newer checkpoint and lists the "+
 			"later rows", n.cfg.Dir)
 }

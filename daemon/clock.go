@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/tarnlake/tarn/internal/job"
 )
 
@@ -18,8 +17,8 @@ func (n *Node) clockJob() job.Job {
 		err := n.clock.Wrong()
 		switch {
 		case err != nil && !wrong:
-			n.cfg.Logger.Error("the clock of this node is wrong; until it is right, versions do not expire", "error",
-				err)
+			n.cfg.Logger.Error("the clock of this node is wrong; until it is right, versions do not expire",
+				"error", err)
 		case err == nil && wrong:
 			n.cfg.Logger.Info("the clock of this node is right again")
 		}
@@ -37,9 +36,8 @@ func (n *Node) clockReport() string {
 }
 
 // watchClock registers the clock offset metric.
-func (m *metrics) watchClock(n *Node) {
-	m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "tarn_clock_ahead_seconds",
-		Help: "Offset of this node's clock from the other nodes, or size of its last jump; positive: ahead.",
-	}, func() float64 { return n.clock.Ahead().Seconds() }))
+func (m *nodeMetrics) watchClock(n *Node) {
+	m.gauge("tarn_clock_ahead_seconds",
+		"Offset of this node's clock from the other nodes, or size of its last jump; positive: ahead.",
+		func() float64 { return n.clock.Ahead().Seconds() })
 }

@@ -32,7 +32,13 @@ type Components struct {
 // Components returns the node's inner parts.
 func (n *Node) Components() Components {
 	return Components{
-		ID: n.id, Engine: n.engine, API: n.api, Archiver: n.archiver, Backups: n.backups, Clock: n.clock,
-		DeleteOldRows: n.deleteOldRows, RegistryHandler: n.registryHandler,
+		ID:              n.id,
+		Engine:          n.engine,
+		API:             n.api,
+		Archiver:        n.archiver,
+		Backups:         n.backups,
+		Clock:           n.clock,
+		DeleteOldRows:   n.deleteOldRows,
+		RegistryHandler: n.registryHandler,
 	}
 }

@@ -100,27 +100,30 @@ func (n *Node) consoleLink(ctx context.Context, _ wire.None) (wire.ConsoleLink, 
 
 // ConsoleLogin is the result of a login link.
 type ConsoleLogin struct {
-	// starts to serve the API on a connection, with the rights of the link's creator, until its peer closes it
-	Serve   func(net.Conn)
-	Role    string    // of the link's creator
-	Expires time.Time // of the creator's certificate; zero: none
+	// Serve starts to serve the API on a connection, with the rights of the link's creator, until its peer closes it.
+	Serve func(net.Conn)
+
+	Role    string    // the role of the link's creator
+	Expires time.Time // when the creator's certificate expires; zero: no certificate
 }
 
 // Redeem uses up the code of a login link. It fails with fault.Unauthenticated if the code is unknown, used or expired.
 func (n *Node) Redeem(code string) (ConsoleLogin, error) {
 	user, err := n.links.redeem(code, time.Now())
-	if err == nil {
-		return n.consoleLogin(user), nil
+	if err != nil {
+		if n.serving.Load() {
+			n.api.Refused(context.Background(), user, err)
+		}
+		return ConsoleLogin{}, err
 	}
-	if n.serving.Load() {
-		n.api.Refused(context.Background(), user, err)
-	}
-	return ConsoleLogin{}, err
+	return n.consoleLogin(user), nil
 }
 
 func (n *Node) consoleLogin(user auth.Principal) ConsoleLogin {
 	n.api.AuditConsoleLogin(user)
-	serve := func(conn net.Conn) { go n.serveLocal(inherit.Listener(conn), func(g *auth.Guard) { g.Own = &user }) }
+	asUser := func(g *auth.Guard) { g.Own = &user }
+	serve := func(conn net.Conn) { go n.serveLocal(inherit.Listener(conn), asUser) }
+
 	login := ConsoleLogin{Serve: serve, Role: string(user.Issued())}
 	if user.Role == auth.Admin {
 		login.Role = string(auth.Admin)
@@ -137,11 +140,13 @@ func (n *Node) consoleOrigin() string {
 	_, port, _ := net.SplitHostPort(n.httpAddr)
 	host, _, _ := net.SplitHostPort(n.cfg.HTTP)
 	everywhere := addr.Addr().IsUnspecified()
-	switch secure := n.cfg.HTTPCert != nil; {
+	secure := n.cfg.HTTPCert != nil
+
+	switch {
 	case secure && len(n.cfg.HTTPHosts) > 0:
 		return "https://" + net.JoinHostPort(hostName(n.cfg.HTTPHosts[0]), port)
 	case secure && everywhere:
-		return "https://" + net.JoinHostPort(hostName(advertised(n.cfg, n.listener)), port)
+		return "https://" + net.JoinHostPort(hostName(advertisedAddress(n.cfg, n.listener)), port)
 	case secure:
 		return "https://" + net.JoinHostPort(host, port)
 	case everywhere:

@@ -29,6 +29,7 @@ func (n *Node) Exchange(ctx context.Context, r openid.Redirect, code string) (Co
 		n.api.Refused(ctx, auth.Principal{}, err)
 		return ConsoleLogin{}, err
 	}
+
 	user := auth.Principal{Name: token.Name, Role: token.Role, Via: auth.ViaToken, ID: token.ID, As: token.Role}
 	if rank, _ := n.network.guard.Rank(token.Role); rank != "" {
 		user.Role = rank

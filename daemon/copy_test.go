@@ -325,7 +325,8 @@ func TestRightsOnFiles(t *testing.T) {
 		admin := buckettest.Create(t, c.Dial(0), wire.BucketOptions{})
 		admin.Put("ana/1.csv", "id\n1\n")
 		admin.Put("bob/secret.csv", "id\n2\n")
-		testnode.RunScript(t, admin.Client, `CREATE USER ana; GRANT USAGE ON SCHEMA photos TO ana; CREATE SCHEMA own AUTHORIZATION ana;
+		testnode.RunScript(t, admin.Client, `CREATE USER ana; GRANT USAGE ON SCHEMA photos TO ana;
+		CREATE SCHEMA own AUTHORIZATION ana;
 		CREATE TABLE t (id BIGINT); GRANT SELECT ON t TO ana`)
 		ana := c.DialAs(0, "laptop", "ana")
 		kit.WantEqual(t, "without a grant", firstColumnOfFiles(t.Context(), ana, "s3://photos/*"), "TABLE_NOT_FOUND")

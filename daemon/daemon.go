@@ -1,17 +1,3 @@
-// Package daemon starts, wires and stops a node. It opens the directory of the node, starts the storage engine, joins
-// the cluster, and serves Arrow Flight and HTTP until it is closed.
-//
-// The files are named after their part of the node:
-//
-//	serve.go     connects package api to the port, tarn-sqld and in-process clients
-//	disk_*.go    watches and attaches the disks of the node
-//	kafka.go     opens the Kafka port
-//	registry.go  serves the schema registry
-//	jobs.go      schedules the background jobs
-//	network.go   TLS, gossip and calls to other nodes
-//
-// Example: "tarn server --dir DIR" calls Start with Config.Dir, prints Node.Addr, and returns after Node.Wait. Rows,
-// segments and commits are the task of package engine and the packages below it.
 package daemon
 
 import (
@@ -66,45 +52,58 @@ type Config struct {
 	HTTPCert  *tls.Certificate     // makes the HTTP port use TLS; nil: plain HTTP
 	Kafka     KafkaConfig
 	Profiles  bool // serves pprof profiles over HTTP, to Users only
-	// local users who may use a node without TLS, and read profiles; default: this user and root
+
+	// Users are the local users who may use a node without TLS, and read profiles. The default is this user and root.
 	Users private.Users
-	Join  Join // the cluster that a new node joins; zero: a new cluster
-	// host:port of gossip, for a node of a cluster; default: DefaultGossip on the host of Listen
+
+	// Join names the cluster that a new node joins. If it is zero, the node creates a new cluster.
+	Join Join
+
+	// Gossip is the host:port of gossip, for a node of a cluster. The default is DefaultGossip on the host of Listen.
 	Gossip string
-	// host:port of Listen for other nodes; default: Listen, or an address of the machine
-	Advertise   string
+
+	// Advertise is the host:port that other nodes dial. The default is Listen, or an address of the machine.
+	Advertise string
+
 	Zone        string        // failure domain above the node, such as a rack; empty: none
 	MemoryLimit int64         // in bytes; default DefaultMemoryLimit; see also LimitMemory
 	TrashFor    time.Duration // how long deleted files can be restored; default 24 hours
 	SendTimeout time.Duration // time limit for a client to receive a batch; default 5 minutes
-	// limit for repair in bytes per second; default: RepairRates for moves, none for rebuilds
-	RepairRate      int64
+
+	// RepairRate limits repair, in bytes per second. By default RepairRates limits moves, and rebuilds have no limit.
+	RepairRate int64
+
 	CheckpointEvery time.Duration      // shortest interval between routine catalog checkpoints; default 10 seconds
 	SnapshotEvery   uint64             // Raft log entries between snapshots; default 4096
 	NoMerge         bool               // merges nothing; for tests and comparisons
 	MergeTarget     int64              // stored bytes of a merged segment; default merge.DefaultTarget
 	StallAfter      time.Duration      // timeout after which a disk operation counts as stalled; default 10 seconds
 	Watermarks      tiering.Watermarks // disk usage thresholds that restrict writes, in percent; zero: none
-	// free bytes that a voter needs on the catalog's disk to accept rows; 0: no check
-	LogReserve      int64
+
+	// LogReserve is the free bytes that a voter needs on the catalog's disk to accept rows. 0 turns the check off.
+	LogReserve int64
+
 	SQLD            string          // path of tarn-sqld, which need not exist; empty: only the engine's SQL subset
 	SQLDMemory      int64           // memory limit of all tarn-sqld processes, in bytes; default DefaultSQLDMemory
 	SQLDSpill       int64           // limit for their temporary files in Dir, in bytes; default DefaultSQLDSpill
 	ReadCache       int64           // size of the cache in Dir for slow tiers, in bytes; 0: none
-	SystemRetention time.Duration   // of system.query_log and system.metrics; 0: this node writes neither
-	AuditRetention  time.Duration   // of system.audit; 0: forever
+	SystemRetention time.Duration   // age limit of system.query_log and system.metrics; 0: neither is written
+	AuditRetention  time.Duration   // age limit of system.audit; 0: none
 	ResultCache     int64           // size of the result cache, in bytes; part of MemoryLimit; 0: none
 	VaultRoots      vaultcopy.Roots // allowed locations of vaults; default vaultcopy.DefaultRoots
 	Keys            keystore.Config // master keys; zero: the lake is not encrypted
-	// for tarn-sqld's spill files and the console's uploads, on storage that the operator declares encrypted; default:
-	// Dir, see TempPath
-	TempDir   string
+
+	// TempDir holds tarn-sqld's spill files and the console's uploads, on storage that the operator declares
+	// encrypted. The default is Dir; see TempPath.
+	TempDir string
+
 	Clock     clock.Config          // default: the machine's clock
 	Version   string                // build version, for status
 	Logger    *slog.Logger          // default: slog.Default()
 	Sockets   Sockets               // default: those of the operating system
 	Protocols catalog.ProtocolRange // default: those of this build; tests simulate other builds
-	// called after an error that must end the process; default: log and exit with status 1
+
+	// Fatal is called after an error that must end the process. The default logs it and exits with status 1.
 	Fatal func(error)
 
 	// Console returns the handler for the HTTP port's other paths; see Node.Redeem. Start calls it before it waits for
@@ -220,13 +219,13 @@ type Node struct {
 	cfg     Config
 	id      *nodedir.Dir
 	keys    *keystore.Store
-	engine  *engine.Engine // disks, catalog, ingest, merge, repair
-	network *network       // nil: the node is alone
-	serving atomic.Bool    // the start is complete
-	disks   disks
-	monitor monitor
+	engine  *engine.Engine  // disks, catalog, ingest, merge, repair
+	network *clusterNetwork // nil: the node is alone
+	serving atomic.Bool     // the start is complete
+	disks   diskManager
+	monitor healthMonitor
 	leader  leader.Leader
-	metrics *metrics
+	metrics *nodeMetrics
 	clock   *clock.Guard
 	started time.Time
 
@@ -247,7 +246,7 @@ type Node struct {
 	http     *http.Server
 	httpAddr string
 	links    consoleLinks
-	broker   broker
+	broker   kafkaBroker
 
 	work        *flight.Work // see drain
 	stop        context.CancelFunc
@@ -255,10 +254,10 @@ type Node struct {
 
 	background context.Context // ends with stop
 
-	wg       sync.WaitGroup
-	end      chan struct{}
-	err      error
-	stopping atomic.Bool
+	wg       sync.WaitGroup // the goroutines that release waits for
+	end      chan struct{}  // closed when the node has stopped
+	err      error          // why it has stopped; read it only after end is closed
+	stopping atomic.Bool    // see stopOnce
 }
 
 // linkParts gives the node's components their back references to the node.
@@ -286,24 +285,26 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		started: time.Now(),
 		clock:   clock.New(cfg.Clock),
 		end:     make(chan struct{}),
-		metrics: &metrics{prometheus.NewRegistry()},
+		metrics: &nodeMetrics{prometheus.NewRegistry()},
 	}
 	n.work = flight.NewWork()
 	n.linkParts()
 	n.scanMemory, n.parts = ReadMemory(cfg.MemoryLimit, cpu.Count())
 	n.parts.Lend(cfg.ResultCache)
+
 	background, cancel := context.WithCancel(context.Background())
 	n.background = background
 	n.stop = cancel
 	ctx, n.cancelStart = context.WithCancelCause(ctx)
 	defer func() {
 		cause := context.Cause(ctx)
-		if err != nil && (fault.IsCode(cause, fault.Conflict) || fault.IsCode(cause, fault.Unsupported)) {
+		refusedByCluster := fault.IsCode(cause, fault.Conflict) || fault.IsCode(cause, fault.Unsupported)
+		if err != nil && refusedByCluster {
 			err = cause // more specific than "canceled"
 		}
 		n.cancelStart(nil)
 		if err != nil {
-			n.abandon()
+			n.abandonStart()
 		}
 	}()
 
@@ -313,8 +314,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	n.id.FS = cfg.FS
 
-	err = n.identify(ctx)
-	if err != nil {
+	if err := n.identify(ctx); err != nil {
 		return nil, err
 	}
 
@@ -325,13 +325,13 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.cfg.Logger = slog.New(nodeNames{n.cfg.Logger.Handler(), &n.logCatalog}).With("self", n.cfg.Name)
 	n.id.Logger = n.cfg.Logger
 
-	n.cfg.Logger.Info("the node is starting", "id", n.id.Node, "version", n.cfg.Version, "dir", n.cfg.Dir, "encrypted",
-		n.id.Encrypted, "address", n.listener.Addr())
+	n.cfg.Logger.Info("the node is starting", "id", n.id.Node, "version", n.cfg.Version, "dir", n.cfg.Dir,
+		"encrypted", n.id.Encrypted, "address", n.listener.Addr())
 	if tuning.IsTest() {
 		n.cfg.Logger.Warn("TARN_TUNING=test is only for Tarn's own tests: it shortens the history of tables")
 	}
-	err = n.openStorage(background)
-	if err != nil {
+
+	if err := n.openStorage(background); err != nil {
 		return nil, err
 	}
 
@@ -366,8 +366,7 @@ func (n *Node) identify(ctx context.Context) error {
 		return err
 	}
 
-	err = n.id.Load(cluster)
-	if err != nil {
+	if err := n.id.Load(cluster); err != nil {
 		return err
 	}
 
@@ -384,7 +383,7 @@ func (n *Node) identify(ctx context.Context) error {
 	}
 
 	if n.id.Joining {
-		return n.join(ctx, advertised(n.cfg, n.listener))
+		return n.join(ctx, advertisedAddress(n.cfg, n.listener))
 	}
 
 	if err := n.checkExposed(); err != nil {
@@ -440,6 +439,7 @@ func (n *Node) openStorage(background context.Context) error {
 	}
 	n.logCatalog.Store(n.engine.Catalog)
 	n.connectLeader()
+
 	roots := n.cfg.VaultRoots
 	if len(roots) == 0 {
 		roots = vaultcopy.DefaultRoots(n.cfg.Dir, n.id.Secured)
@@ -458,14 +458,12 @@ func (n *Node) openStorage(background context.Context) error {
 	n.broker.topics = n.api.Topics
 
 	if n.id.Fresh {
-		err = n.id.MarkInitialized(n.cfg.Dir)
-		if err != nil {
+		if err := n.id.MarkInitialized(n.cfg.Dir); err != nil {
 			return err
 		}
 	}
 
-	err = n.engine.Catalog.KeepBallast()
-	if err != nil {
+	if err := n.engine.Catalog.KeepBallast(); err != nil {
 		return err
 	}
 
@@ -546,17 +544,22 @@ func (n *Node) serveHTTP() error {
 	}
 
 	n.httpAddr = l.Addr().String()
-	l = share.NewPort(share.PortConfig{Anonymous: httpConnections}).Listen(n.cfg.Users.Identify(l))
+	port := share.NewPort(share.PortConfig{Anonymous: httpConnections})
+	l = port.Listen(n.cfg.Users.Identify(l))
 	if n.cfg.HTTPCert != nil {
 		l = tls.NewListener(l, &tls.Config{
 			Certificates: []tls.Certificate{*n.cfg.HTTPCert},
 			MinVersion:   tls.VersionTLS12,
 		})
 	}
+
 	n.http = &http.Server{
-		ErrorLog: slog.NewLogLogger(n.cfg.Logger.Handler(), slog.LevelDebug),
-		Handler:  n.monitor.httpHandler(), MaxHeaderBytes: 16 << 10,
-		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 10 * time.Second, WriteTimeout: 5 * time.Minute,
+		ErrorLog:          slog.NewLogLogger(n.cfg.Logger.Handler(), slog.LevelDebug),
+		Handler:           n.monitor.httpHandler(),
+		MaxHeaderBytes:    16 << 10,
+		ReadHeaderTimeout: 10 * time.Second,
+		IdleTimeout:       10 * time.Second,
+		WriteTimeout:      5 * time.Minute,
 	}
 	n.wg.Go(func() {
 		if err := n.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
@@ -589,22 +592,24 @@ func (n *Node) Wait() error {
 	return n.err
 }
 
+// fail stops the node because of an error. It does not wait, because the shutdown may wait for the caller's goroutine.
 func (n *Node) fail(err error) {
 	n.cfg.Logger.Error("the node stops", "error", err)
-	go n.shut(err)
+	go n.shutdown(err)
 }
 
 // Close stops the node. Running calls have five seconds to end; waiting appends get an
 // error. Acknowledged rows are durable already.
 func (n *Node) Close() error {
-	n.shut(nil)
+	n.shutdown(nil)
 	return n.Wait()
 }
 
 // stopGrace is how long running requests may continue when the node shuts down.
 const stopGrace = 5 * time.Second
 
-func (n *Node) shut(reason error) {
+// shutdown stops a running node. It hands the leadership over first, while the node can still reach the others.
+func (n *Node) shutdown(reason error) {
 	n.stopOnce(func() {
 		n.leader.HandOver()
 		n.engine.StopMerging()
@@ -628,8 +633,8 @@ func (n *Node) stopOnce(stop func()) {
 	<-n.end
 }
 
-// abandon cleans up after a failed start.
-func (n *Node) abandon() {
+// abandonStart cleans up after a failed start.
+func (n *Node) abandonStart() {
 	n.stopOnce(func() {
 		if n.grpc != nil {
 			n.grpc.Stop()

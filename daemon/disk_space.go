@@ -27,15 +27,19 @@ func ParseWatermarks(text string) (w tiering.Watermarks, logReserve int64, err e
 		return w, 0, nil
 	}
 
+	invalid := fault.Errorf(fault.InvalidArgument, "invalid watermarks %q", text).
+		WithHint("give four ascending percentages, such as 85,90,93,95, or none")
 	parts := strings.Split(text, ",")
-	for i := range w {
-		v := -1.0
-		if len(parts) == len(w) {
-			v, err = strconv.ParseFloat(strings.TrimSpace(parts[i]), 64)
-		}
-		if err != nil || !(v > 0 && v <= 100) || (i > 0 && v < w[i-1]) {
-			return tiering.Watermarks{}, 0, fault.Errorf(fault.InvalidArgument, "invalid watermarks %q", text).
-				WithHint("give four ascending percentages, such as 85,90,93,95, or none")
+	if len(parts) != len(w) {
+		return tiering.Watermarks{}, 0, invalid
+	}
+
+	for i, part := range parts {
+		v, err := strconv.ParseFloat(strings.TrimSpace(part), 64)
+		isPercentage := v > 0 && v <= 100
+		descends := i > 0 && v < w[i-1]
+		if err != nil || !isPercentage || descends {
+			return tiering.Watermarks{}, 0, invalid
 		}
 		w[i] = v
 	}
@@ -44,23 +48,23 @@ func ParseWatermarks(text string) (w tiering.Watermarks, logReserve int64, err e
 }
 
 // checkLogSpace rejects rows if the catalog's disk is nearly full. Reads and drops still work.
-func (ds *disks) checkLogSpace() error {
-	if ds.n.network == nil || ds.n.cfg.LogReserve <= 0 || !ds.votesHere() {
+func (dm *diskManager) checkLogSpace() error {
+	if dm.n.network == nil || dm.n.cfg.LogReserve <= 0 || !dm.isVoter() {
 		return nil
 	}
-	space, err := tiering.OSFS{}.Space(ds.n.cfg.Dir)
-	if err != nil || space.Free >= ds.n.cfg.LogReserve {
+	space, err := tiering.OSFS{}.Space(dm.n.cfg.Dir)
+	if err != nil || space.Free >= dm.n.cfg.LogReserve {
 		return nil // if the space is unknown, a failed write of the log will show it
 	}
 	return fault.Errorf(fault.DiskFull, "no rows were accepted: the disk of the catalog on node %s has %d bytes "+
-		"free; %d are kept for the catalog's log", ds.n.cfg.Name, space.Free, ds.n.cfg.LogReserve).
+		"free; %d are kept for the catalog's log", dm.n.cfg.Name, space.Free, dm.n.cfg.LogReserve).
 		WithHint("free space on the disk that holds %s; reads, drops and other nodes still work\n%s",
-			ds.n.cfg.Dir, wire.ExpireHint)
+			dm.n.cfg.Dir, wire.ExpireHint)
 }
 
-func (ds *disks) votesHere() bool {
-	for _, s := range ds.n.engine.Catalog.Servers() {
-		if s.Node == ds.n.id.Node {
+func (dm *diskManager) isVoter() bool {
+	for _, s := range dm.n.engine.Catalog.Servers() {
+		if s.Node == dm.n.id.Node {
 			return s.Voter
 		}
 	}
@@ -75,52 +79,54 @@ const (
 
 // checkJob returns the job that periodically checks the local disks' usage, latency and health, and polls other nodes
 // for theirs.
-func (ds *disks) checkJob() job.Job {
+func (dm *diskManager) checkJob() job.Job {
 	pause := func() time.Duration {
-		return checkInterval + checkIntervalPerNode*time.Duration(len(ds.n.engine.Catalog.View().Topology.Nodes()))
+		nodes := len(dm.n.engine.Catalog.View().Topology.Nodes())
+		return checkInterval + checkIntervalPerNode*time.Duration(nodes)
 	}
 	return job.Job{Name: "disk-check", Pause: pause, Run: func(ctx context.Context) error {
-		ds.checkDisks(ctx)
+		dm.checkDisks(ctx)
 		return nil
 	}}
 }
 
 // checkDisks updates the fill level, latency and state of the local disks, and polls the other nodes for their disks.
-func (ds *disks) checkDisks(ctx context.Context) {
-	for _, m := range ds.n.engine.Shards.LocalDisks() {
+func (dm *diskManager) checkDisks(ctx context.Context) {
+	for _, m := range dm.n.engine.Shards.LocalDisks() {
 		if _, err := m.Space(); err != nil { // also updates the fill level
-			ds.n.cfg.Logger.Warn("the free space of a disk is unknown", "disk", m.ID(), "error", err)
+			dm.n.cfg.Logger.Warn("the free space of a disk is unknown", "disk", m.ID(), "error", err)
 		}
 		if err := m.Check(); err != nil && !shards.NoFilesLeft(err) && !errors.Is(err, shards.ErrUnreachable) {
 			m.SetSuspect(err)
 		}
-		ds.warnIfFilling(m)
-		ds.measureSync(m)
-		ds.reportState(ctx, m)
+		dm.warnIfFilling(m)
+		dm.measureSync(m)
+		dm.reportState(ctx, m)
 	}
-	ds.pollOthers(ctx)
+	dm.pollOthers(ctx)
 }
 
 // warnIfFilling logs a warning each time a disk reaches a higher watermark.
-func (ds *disks) warnIfFilling(m *tiering.Disk) {
+func (dm *diskManager) warnIfFilling(m *tiering.Disk) {
 	fill := m.Fill()
-	previous, _ := ds.warnedAt.Swap(m.ID(), fill)
+	previous, _ := dm.warnedAt.Swap(m.ID(), fill)
 	if had, _ := previous.(tiering.Fill); fill > had {
-		ds.n.cfg.Logger.Warn("a disk is nearly full", "disk", m.ID(), "path", m.Dir(), "hint",
-			"add a disk or a node; "+wire.ExpireHint)
+		dm.n.cfg.Logger.Warn("a disk is nearly full", "disk", m.ID(), "path", m.Dir(),
+			"hint", "add a disk or a node; "+wire.ExpireHint)
 	}
 }
 
 // pollOthers queries the other nodes about the fill level and latency of their disks.
-func (ds *disks) pollOthers(ctx context.Context) {
-	view := ds.n.engine.Catalog.View()
-	reports := ds.n.monitor.reports(ctx, view)
-	ds.evaluateLatencies(view, reports)
+func (dm *diskManager) pollOthers(ctx context.Context) {
+	view := dm.n.engine.Catalog.View()
+	reports := dm.n.monitor.reports(ctx, view)
+	dm.evaluateLatencies(view, reports)
+
 	fills := map[string]tiering.Fill{}
 	slow := map[string]bool{}
 	var reads [][]lifecycle.PartitionReads
 	for node, r := range reports {
-		if node != ds.n.id.Node {
+		if node != dm.n.id.Node {
 			reads = append(reads, r.Reads)
 		}
 		for _, d := range r.Disks {
@@ -128,20 +134,21 @@ func (ds *disks) pollOthers(ctx context.Context) {
 			slow[d.ID] = d.Slow
 		}
 	}
-	ds.fills.Store(&fills)
-	ds.slow.Store(&slow)
-	ds.n.engine.Places.Reads.SetOthers(reads)
+
+	dm.fills.Store(&fills)
+	dm.slow.Store(&slow)
+	dm.n.engine.Places.Reads.SetOthers(reads)
 }
 
 // slowElsewhere reports whether a remote disk was slow in the last poll.
-func (ds *disks) slowElsewhere(disk string) bool {
-	slow := ds.slow.Load()
+func (dm *diskManager) slowElsewhere(disk string) bool {
+	slow := dm.slow.Load()
 	return slow != nil && (*slow)[disk]
 }
 
 // fillElsewhere returns a remote disk's fill level as of the last poll.
-func (ds *disks) fillElsewhere(disk string) tiering.Fill {
-	if fills := ds.fills.Load(); fills != nil {
+func (dm *diskManager) fillElsewhere(disk string) tiering.Fill {
+	if fills := dm.fills.Load(); fills != nil {
 		return (*fills)[disk]
 	}
 	return tiering.FillOpen
@@ -154,9 +161,9 @@ func (ds *disks) fillElsewhere(disk string) tiering.Fill {
 //
 // An operator's decision has priority: a draining disk continues to drain when it works, and its shards are rebuilt
 // from other shards when it is down. A disk that was evicted automatically is used again when it works.
-func (ds *disks) reportState(ctx context.Context, m *tiering.Disk) {
-	d, ok := ds.n.engine.Catalog.View().Topology.Disk(m.ID())
-	if !ok || d.Node != ds.n.id.Node { // it was moved to another node
+func (dm *diskManager) reportState(ctx context.Context, m *tiering.Disk) {
+	d, ok := dm.n.engine.Catalog.View().Topology.Disk(m.ID())
+	if !ok || d.Node != dm.n.id.Node { // it was moved to another node
 		return
 	}
 	state, why := observedState(m)
@@ -171,15 +178,15 @@ func (ds *disks) reportState(ctx context.Context, m *tiering.Disk) {
 	reason := ""
 	if why != nil {
 		reason = why.Error()
-		ds.n.cfg.Logger.Error("a disk of this node has failed", "disk", m.ID(), "path", m.Dir(), "state", state,
+		dm.n.cfg.Logger.Error("a disk of this node has failed", "disk", m.ID(), "path", m.Dir(), "state", state,
 			"error", why)
 	} else {
-		ds.n.cfg.Logger.Info("a disk of this node works again", "disk", m.ID(), "path", m.Dir())
+		dm.n.cfg.Logger.Info("a disk of this node works again", "disk", m.ID(), "path", m.Dir())
 	}
 
 	cmd := catalog.Command{Change: &catalog.SetDiskState{Disk: m.ID(), State: state, Reason: reason}}
-	if _, err := ds.n.engine.Catalog.Change(ctx, cmd); err != nil {
-		ds.n.cfg.Logger.Warn("updating the state of a disk in the catalog", "disk", m.ID(), "error", err)
+	if _, err := dm.n.engine.Catalog.Change(ctx, cmd); err != nil {
+		dm.n.cfg.Logger.Warn("updating the state of a disk in the catalog", "disk", m.ID(), "error", err)
 	}
 }
 

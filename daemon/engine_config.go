@@ -25,8 +25,14 @@ func (n *Node) engineConfig(disks []*tiering.Disk) engine.Config {
 		Parts:        n.parts,
 		Blocks:       sync.OnceValue(n.openBlocks),
 		Replica: replica.Config{
-			Dir: nodedir.RaftDir(n.cfg.Dir), Node: n.id.Node, Cluster: n.id.Cluster, SnapshotEvery: n.cfg.SnapshotEvery,
-			Logger: n.cfg.Logger, Now: n.clock.Now, Fatal: n.cfg.Fatal, Protocols: n.cfg.Protocols,
+			Dir:           nodedir.RaftDir(n.cfg.Dir),
+			Node:          n.id.Node,
+			Cluster:       n.id.Cluster,
+			SnapshotEvery: n.cfg.SnapshotEvery,
+			Logger:        n.cfg.Logger,
+			Now:           n.clock.Now,
+			Fatal:         n.cfg.Fatal,
+			Protocols:     n.cfg.Protocols,
 		},
 		NoMerge:     n.cfg.NoMerge,
 		MergeTarget: n.cfg.MergeTarget,
@@ -35,9 +41,8 @@ func (n *Node) engineConfig(disks []*tiering.Disk) engine.Config {
 		Slow:        n.disks.slowElsewhere,
 		Throttle:    n.disks.repairThrottle(),
 		Damaged: func(at catalog.ShardAt, err error) {
-			n.cfg.Logger.Error(
-				"a shard is damaged", "stripe", at.Stripe, "slot", at.Slot, "disk", at.Disk, "error", err,
-			)
+			n.cfg.Logger.Error("a shard is damaged",
+				"stripe", at.Stripe, "slot", at.Slot, "disk", at.Disk, "error", err)
 		},
 		LoadScrub:       n.disks.readScrub,
 		KeepScrub:       n.disks.writeScrub,
@@ -92,5 +97,7 @@ func (n *Node) connect(e *engine.Engine) (engine.Network, error) {
 func hasMemory() bool {
 	heap := []rt.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
 	rt.Read(heap)
-	return heap[0].Value.Uint64() < heap[1].Value.Uint64()/6*7
+	live := heap[0].Value.Uint64()
+	softLimit := heap[1].Value.Uint64() // six eighths of the node's limit
+	return live < softLimit/6*7
 }

@@ -32,10 +32,11 @@ func (n *Node) expiredRows(ctx context.Context, t *catalog.Snapshot) *expr.Expr 
 		return n.expiredAudit(ctx, t.Name)
 	}
 	if wire.IsSystemTable(t.Name) && !wire.IsUploads(t.Name) && n.cfg.SystemRetention > 0 {
-		return isBefore(t, t.Schema.Fields[0].Name, n.clock.Now().Add(-n.cfg.SystemRetention).Truncate(24*time.Hour))
+		cutoff := n.clock.Now().Add(-n.cfg.SystemRetention).Truncate(24 * time.Hour)
+		return isBefore(t, t.Schema.Fields[0].Name, cutoff)
 	}
-	if by := catalog.PolicyOf(t.Options); by != nil && by.Delete != 0 {
-		return isBefore(t, by.By, n.clock.Now().Add(-by.Delete))
+	if policy := catalog.PolicyOf(t.Options); policy != nil && policy.Delete != 0 {
+		return isBefore(t, policy.By, n.clock.Now().Add(-policy.Delete))
 	}
 	return nil
 }
@@ -43,10 +44,13 @@ func (n *Node) expiredRows(ctx context.Context, t *catalog.Snapshot) *expr.Expr 
 // expiredAudit is expiredRows for an audit log, which only loses the start of its hash chain. A second site follows the
 // primary's retention.
 func (n *Node) expiredAudit(ctx context.Context, table string) *expr.Expr {
-	if n.cfg.AuditRetention == 0 || (table != wire.AuditTable && n.engine.Catalog.View().Following() != nil) {
+	isFromPrimary := table != wire.AuditTable && n.engine.Catalog.View().Following() != nil
+	if n.cfg.AuditRetention == 0 || isFromPrimary {
 		return nil
 	}
-	through, err := n.api.ExpireAudit(ctx, table, n.clock.Now().Add(-n.cfg.AuditRetention).Truncate(24*time.Hour))
+
+	cutoff := n.clock.Now().Add(-n.cfg.AuditRetention).Truncate(24 * time.Hour)
+	through, err := n.api.ExpireAudit(ctx, table, cutoff)
 	if err != nil && ctx.Err() == nil {
 		n.cfg.Logger.Warn("cannot expire audit entries; will retry", "error", err)
 	}

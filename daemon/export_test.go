@@ -50,7 +50,7 @@ func (n *Node) Gossip() *gossip.Gossip         { return n.network.gossip }
 func (n *Node) Guard() *auth.Guard             { return n.network.guard }
 func (n *Node) Roots() *auth.Roots             { return n.network.roots() }
 func (n *Node) Certificate() *x509.Certificate { return n.network.renewer.Certificate().Leaf }
-func (n *Node) SavedKeysIndex() uint64         { return n.network.keys.Load() }
+func (n *Node) SavedKeysIndex() uint64         { return n.network.savedKeysIndex.Load() }
 
 func (n *Node) CheckConnection(p auth.Peer) error { return n.network.checkConnection(p) }
 

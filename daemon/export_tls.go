@@ -44,6 +44,7 @@ func (n *Node) ExportTLS() (files TLSFiles, secured bool, err error) {
 		e.files.Server = filepath.Join(dir, "sql.pem")
 		renewal.Release = func() { _ = os.RemoveAll(dir) } // the next start replaces the file
 	}
+
 	if err := e.refresh(n.background); err != nil {
 		return files, true, err
 	}
@@ -62,6 +63,7 @@ type tlsExport struct {
 	renewAt  time.Time
 }
 
+// refresh writes the files again if the authorities have changed, or the certificate is due for renewal.
 func (e *tlsExport) refresh(context.Context) error {
 	trust := e.node.engine.Catalog.View().Trust()
 	roots, err := trust.Roots()
@@ -69,18 +71,12 @@ func (e *tlsExport) refresh(context.Context) error {
 		return err
 	}
 	now := e.node.clock.Now()
-	if bytes.Equal(roots.PEM(), e.roots) && trust.Rotation == e.rotation && now.Before(e.renewAt) {
+	sameAuthorities := bytes.Equal(roots.PEM(), e.roots) && trust.Rotation == e.rotation
+	if sameAuthorities && now.Before(e.renewAt) {
 		return nil
 	}
 
-	server, err := trust.IssueServer(now, e.node.hostNames())
-	if err == nil {
-		err = nodedir.ReplaceFile(e.files.Server, server, 0o600)
-	}
-	if err == nil {
-		err = nodedir.ReplaceFile(e.files.Authorities, roots.PEM(), 0o600)
-	}
-	if err != nil {
+	if err := e.writeFiles(trust, roots, now); err != nil {
 		return fmt.Errorf("writing the certificate for SQL clients: %w", err)
 	}
 
@@ -88,6 +84,17 @@ func (e *tlsExport) refresh(context.Context) error {
 	e.rotation = trust.Rotation
 	e.renewAt = now.Add(auth.NodeLife / 2)
 	return nil
+}
+
+func (e *tlsExport) writeFiles(trust auth.State, roots *auth.Roots, now time.Time) error {
+	server, err := trust.IssueServer(now, e.node.hostNames())
+	if err != nil {
+		return err
+	}
+	if err := nodedir.ReplaceFile(e.files.Server, server, 0o600); err != nil {
+		return err
+	}
+	return nodedir.ReplaceFile(e.files.Authorities, roots.PEM(), 0o600)
 }
 
 // hostNames returns the names and IP addresses under which clients may reach this machine.

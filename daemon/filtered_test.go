@@ -23,7 +23,8 @@ func TestFilteredFilesOfArchivedRows(t *testing.T) {
 		admin := c.Dial(0)
 		testnode.Call(t, admin, wire.ActionAddVault, wire.AddVault{Name: "tape", Place: vault, Durable: true})
 		today := c.Nodes[0].Clock.Now().UTC()
-		testnode.RunScript(t, admin, fmt.Sprintf(`CREATE TABLE t (team VARCHAR, at DATE) PARTITION BY (team, year(at)); CREATE USER ana; GRANT SELECT ON t TO ana;
+		testnode.RunScript(t, admin, fmt.Sprintf(`CREATE TABLE t (team VARCHAR, at DATE) PARTITION BY (team, year(at));
+		CREATE USER ana; GRANT SELECT ON t TO ana;
 		INSERT INTO t VALUES ('secret', DATE '%s'), ('new', DATE '%s'); CREATE POLICY p ON t USING (team = 'new')`,
 			today.AddDate(-5, 0, 0).Format(time.DateOnly), today.Format(time.DateOnly)))
 		ana := c.DialAs(0, "laptop", "ana")

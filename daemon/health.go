@@ -16,9 +16,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 )
 
-// monitor reports the state of the node and its cluster to `tarn status`, to probes, to
+// healthMonitor reports the state of the node and its cluster to `tarn status`, to probes, to
 // Prometheus and to other nodes. It is safe for concurrent use.
-type monitor struct {
+type healthMonitor struct {
 	n           *Node
 	healthCache healthCache // redundancy of all rows
 }
@@ -37,23 +37,25 @@ const healthCacheShare = 20
 
 // of returns the cached redundancy summary for a catalog state; the disks of the unresponsive nodes in silent count as
 // unreadable. The result may be slightly stale, but never from a state with more readable disks.
-func (j *healthCache) of(view *catalog.State, silent []string) repair.Health {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+func (c *healthCache) of(view *catalog.State, silent []string) repair.Health {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	away := repair.UnreadableDisks(view, silent...)
-	if maps.Equal(j.unreadable, away) && (j.view.Value() == view || time.Now().Before(j.expires)) {
-		return j.health
+	isRecent := c.view.Value() == view || time.Now().Before(c.expires)
+	if isRecent && maps.Equal(c.unreadable, away) {
+		return c.health
 	}
+
 	begun := time.Now()
-	j.health = repair.HealthOf(view, silent...)
-	j.view = weak.Make(view)
-	j.unreadable = away
-	j.expires = begun.Add(healthCacheShare * time.Since(begun))
-	return j.health
+	c.health = repair.HealthOf(view, silent...)
+	c.view = weak.Make(view)
+	c.unreadable = away
+	c.expires = begun.Add(healthCacheShare * time.Since(begun))
+	return c.health
 }
 
 // health returns the health of the cluster, with reports from all nodes that answer.
-func (mo *monitor) health(ctx context.Context) wire.Health {
+func (mo *healthMonitor) health(ctx context.Context) wire.Health {
 	view := mo.n.engine.Catalog.View()
 	f := health.Facts{
 		Now:          time.Now(),
@@ -76,10 +78,11 @@ func (mo *monitor) health(ctx context.Context) wire.Health {
 // silentNodes returns the nodes that are up in the catalog but seem to be unreachable,
 // from gossip and from the failure detector if this node leads. It sends no messages, so
 // it is for frequent calls.
-func (mo *monitor) silentNodes(view *catalog.State) (all []string) {
+func (mo *healthMonitor) silentNodes(view *catalog.State) (all []string) {
 	if mo.n.network == nil {
 		return nil
 	}
+
 	heard := mo.gossipStates()
 	held := mo.heldNodes()
 	for _, other := range view.Topology.Nodes() {
@@ -94,12 +97,12 @@ func (mo *monitor) silentNodes(view *catalog.State) (all []string) {
 }
 
 // nodeStates returns each node's Raft role and gossip state, and why the leader postpones marking it as down or lost.
-func (mo *monitor) nodeStates() (votes, gossip, held map[string]string) {
+func (mo *healthMonitor) nodeStates() (votes, gossip, held map[string]string) {
 	return mo.votes(), mo.gossipStates(), mo.heldNodes()
 }
 
 // votes returns the Raft role ("leader", "voter" or "learner") of each node with a catalog replica.
-func (mo *monitor) votes() map[string]string {
+func (mo *healthMonitor) votes() map[string]string {
 	all := map[string]string{}
 	for _, s := range mo.n.engine.Catalog.Servers() {
 		all[s.Node] = "learner"
@@ -114,7 +117,7 @@ func (mo *monitor) votes() map[string]string {
 }
 
 // gossipStates returns the state of each node in gossip.
-func (mo *monitor) gossipStates() map[string]string {
+func (mo *healthMonitor) gossipStates() map[string]string {
 	all := map[string]string{}
 	if mo.n.network == nil {
 		return all
@@ -127,7 +130,7 @@ func (mo *monitor) gossipStates() map[string]string {
 
 // heldNodes returns the nodes that seem down or lost but that the leader does not mark so, with the reason. It is empty
 // on followers.
-func (mo *monitor) heldNodes() map[string]string {
+func (mo *healthMonitor) heldNodes() map[string]string {
 	all := map[string]string{}
 	if held := mo.n.leader.Held(); held != nil {
 		for _, h := range *held {

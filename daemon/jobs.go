@@ -22,8 +22,16 @@ const (
 func (n *Node) startJobs(ctx context.Context) {
 	own := auth.AsNode(ctx)
 	n.engine.Jobs.Start(own,
-		n.removedDisksJob(), n.disks.checkJob(), n.clockJob(), n.readCountsJob(), n.archiver.Job(),
-		n.leader.EvictionJob(), n.retentionJob(), n.topicCleanupJob(), n.lifecycleJob(), n.backups.ScheduleJob(),
+		n.removedDisksJob(),
+		n.disks.checkJob(),
+		n.clockJob(),
+		n.readCountsJob(),
+		n.archiver.Job(),
+		n.leader.EvictionJob(),
+		n.retentionJob(),
+		n.topicCleanupJob(),
+		n.lifecycleJob(),
+		n.backups.ScheduleJob(),
 	)
 	n.engine.Jobs.Start(own, n.api.Jobs()...)
 	n.engine.Jobs.Start(ctx, n.api.UserJobs()...)
@@ -73,6 +81,7 @@ func (n *Node) checkEpoch() bool {
 	if own == 0 || view.Epochs.Of(n.id.Node) == own {
 		return true
 	}
+
 	reason := "another process has started with the same identity: was the directory copied?"
 	hint := "start it again: the shards on its disks will be used"
 	switch node, ok := view.Topology.Node(n.id.Node); {
@@ -139,8 +148,10 @@ func (n *Node) readCountsJob() job.Job {
 		n.cfg.Logger.Warn("cannot load partition read counts; counting from 0", "error", err)
 	}
 	return job.Job{
-		Name: "read-counts", Delay: retentionInterval, Every: retentionInterval,
-		Run: func(context.Context) error { return n.saveReads() },
+		Name:  "read-counts",
+		Delay: retentionInterval,
+		Every: retentionInterval,
+		Run:   func(context.Context) error { return n.saveReads() },
 		Release: func() {
 			if err := n.saveReads(); err != nil {
 				n.cfg.Logger.Warn("cannot save partition read counts", "error", err)

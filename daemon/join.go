@@ -32,10 +32,11 @@ type Join struct {
 // clusterOf returns the UUID of the cluster to join, or "" for none. An existing node in dir needs neither address nor
 // token.
 func (j Join) clusterOf(dir string) (string, error) {
+	isIncomplete := j.Address == "" || j.Token == ""
 	switch {
-	case j == (Join{}), (j.Address == "" || j.Token == "") && isNodeDir(dir):
+	case j == (Join{}), isIncomplete && isNodeDir(dir):
 		return "", nil
-	case j.Address == "" || j.Token == "":
+	case isIncomplete:
 		return "", fault.Errorf(fault.InvalidArgument,
 			"joining a cluster requires both a node address and a join token").
 			WithHint("tarn server --join HOST:PORT --token TOKEN; tarn cluster token creates a token")
@@ -137,26 +138,37 @@ func (n *Node) keepJoined(ctx context.Context, j auth.Joined) (err error) {
 // after a refused request.
 func joinKey(ctx context.Context, master crypt.Master, dir string) (*ecdsa.PrivateKey, error) {
 	at := filepath.Join(dir, keyName)
-	b, err := os.ReadFile(at)
-	var saved savedJoinKey
-	if err == nil {
-		err = json.Unmarshal(b, &saved)
-	}
-	if err == nil && master != nil {
-		saved.Plain, err = master.Unwrap(ctx, saved.Wrapped)
-	}
-
+	der, err := readJoinKey(ctx, master, at)
 	switch {
-	case errors.Is(err, fs.ErrNotExist), fault.IsCode(err, fault.InvalidArgument), err == nil && saved.Plain == nil:
+	case errors.Is(err, fs.ErrNotExist), fault.IsCode(err, fault.InvalidArgument):
 		return newJoinKey(ctx, master, at)
 	case err != nil:
 		return nil, fmt.Errorf("%s: %w", at, err)
+	case der == nil:
+		return newJoinKey(ctx, master, at)
 	}
-	key, err := x509.ParseECPrivateKey(saved.Plain)
+
+	key, err := x509.ParseECPrivateKey(der)
 	if err != nil {
 		return nil, fault.Errorf(fault.Corrupt, "%s: %w", at, err)
 	}
 	return key, nil
+}
+
+// readJoinKey returns the saved private key in DER. It is nil if the key is encrypted and there is no master key.
+func readJoinKey(ctx context.Context, master crypt.Master, at string) ([]byte, error) {
+	b, err := os.ReadFile(at)
+	if err != nil {
+		return nil, err
+	}
+	var saved savedJoinKey
+	if err := json.Unmarshal(b, &saved); err != nil {
+		return nil, err
+	}
+	if master == nil {
+		return saved.Plain, nil
+	}
+	return master.Unwrap(ctx, saved.Wrapped)
 }
 
 // savedJoinKey has a private key in DER, in one of its fields.
@@ -170,14 +182,18 @@ func newJoinKey(ctx context.Context, master crypt.Master, at string) (*ecdsa.Pri
 	if err != nil {
 		return nil, err
 	}
-	var saved savedJoinKey
-	saved.Plain, err = x509.MarshalECPrivateKey(key)
-	if err == nil && master != nil {
-		saved.Wrapped, err = master.Wrap(ctx, saved.Plain)
-		saved.Plain = nil
-	}
+	der, err := x509.MarshalECPrivateKey(key)
 	if err != nil {
 		return nil, err
+	}
+
+	saved := savedJoinKey{Plain: der}
+	if master != nil {
+		wrapped, err := master.Wrap(ctx, der)
+		if err != nil {
+			return nil, err
+		}
+		saved = savedJoinKey{Wrapped: wrapped}
 	}
 	b, _ := json.Marshal(saved) // these types always encode
 	return key, nodedir.ReplaceFile(at, b, 0o600)
@@ -206,17 +222,17 @@ func (n *Node) admit(ctx context.Context, r auth.JoinRequest) (auth.JoinAnswer, 
 	}
 
 	a, err := view.Trust().Admit(n.clock.Now(), r)
-	if err == nil {
-		err = checkMasterKey(view.Keys.Ring, r.Facts.MasterKey)
-	}
 	if err != nil {
+		return auth.JoinAnswer{}, err
+	}
+	if err := checkMasterKey(view.Keys.Ring, r.Facts.MasterKey); err != nil {
 		return auth.JoinAnswer{}, err
 	}
 	a.Answer.KeyRing = view.Keys.Ring
 	a.Answer.Nodes = n.seedNodes(view)
 	a.Answer.Index = view.Index()
 
-	if _, err := n.engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.AdmitNode{
+	admission := &catalog.AdmitNode{
 		Join: a.Join,
 		Use:  a.Use,
 		Node: catalog.RegisterNode{
@@ -228,13 +244,13 @@ func (n *Node) admit(ctx context.Context, r auth.JoinRequest) (auth.JoinAnswer, 
 			Version:   a.Facts.Version,
 			Protocols: protocols,
 		},
-	}}); err != nil {
+	}
+	if _, err := n.engine.Catalog.Change(ctx, catalog.Command{Change: admission}); err != nil {
 		return auth.JoinAnswer{}, err
 	}
 
-	n.cfg.Logger.Info(
-		"a node has joined", "node", a.Facts.Node, "name", a.Facts.Name, "address", a.Facts.Addr, "token", a.Join,
-	)
+	n.cfg.Logger.Info("a node has joined",
+		"node", a.Facts.Node, "name", a.Facts.Name, "address", a.Facts.Addr, "token", a.Join)
 	return a.Answer, nil
 }
 
@@ -280,6 +296,7 @@ func (n *Node) refuseForeign(other replica.Hello, why error) {
 		n.cfg.Logger.Warn("a node was rejected", "lineage", other.Lineage, "protocols", other.Protocols, "error", why)
 		return
 	}
+
 	n.cancelStart(why)
 	if n.serving.Load() {
 		n.fail(why)

@@ -19,11 +19,11 @@ type KafkaConfig struct {
 	Cert      *tls.Certificate // makes the port use TLS; nil: plain TCP, on loopback only
 }
 
-// broker has a node's topics, and its Kafka port if it has one.
-type broker struct {
+// kafkaBroker has a node's topics, and its Kafka port if it has one.
+type kafkaBroker struct {
 	topics   *topic.Service
 	listener net.Listener
-	address  string // advertised
+	address  string // the host:port that clients are told to dial
 	server   *kafka.Server
 }
 
@@ -34,6 +34,7 @@ func (n *Node) listenKafka() (err error) {
 	if cfg.Listen == "" {
 		return nil
 	}
+
 	if host, port, _ := net.SplitHostPort(cfg.Listen); host == "" && !n.id.Secured {
 		cfg.Listen = net.JoinHostPort("127.0.0.1", port)
 	}
@@ -42,7 +43,7 @@ func (n *Node) listenKafka() (err error) {
 		return fault.Errorf(fault.Unavailable, "listening on %s: %w", cfg.Listen, err).
 			WithHint("choose another port with --kafka")
 	}
-	n.broker.address = advertised(Config{Advertise: cfg.Advertise}, n.broker.listener)
+	n.broker.address = advertisedAddress(Config{Advertise: cfg.Advertise}, n.broker.listener)
 
 	switch addr := n.broker.listener.Addr().(*net.TCPAddr); {
 	case addr.IP.IsLoopback():
@@ -51,8 +52,8 @@ func (n *Node) listenKafka() (err error) {
 			"a node without logins serves Kafka clients on loopback only, not on %s", addr).
 			WithHint("tarn cluster init --dir %s enables logins; then restart the node with --kafka-cert", n.cfg.Dir)
 	case cfg.Cert == nil:
-		return fault.Errorf(fault.InvalidArgument, "the Kafka port %s needs TLS, because clients send access tokens",
-			addr).
+		return fault.Errorf(fault.InvalidArgument,
+			"the Kafka port %s needs TLS, because clients send access tokens", addr).
 			WithHint("--kafka-cert FILE --kafka-key FILE")
 	}
 	return nil
@@ -65,6 +66,7 @@ func (n *Node) serveKafka() {
 	if b.listener == nil {
 		return
 	}
+
 	cfg := kafka.Config{
 		Topics:  b.topics,
 		Cluster: n.id.Cluster,
@@ -76,6 +78,7 @@ func (n *Node) serveKafka() {
 	if cert := n.cfg.Kafka.Cert; cert != nil {
 		cfg.TLS = &tls.Config{Certificates: []tls.Certificate{*cert}, MinVersion: tls.VersionTLS12}
 	}
+
 	l := b.listener
 	if n.network != nil {
 		cfg.Guard = n.network.guard
@@ -89,7 +92,7 @@ func (n *Node) serveKafka() {
 func (n *Node) KafkaAddr() string { return n.broker.address }
 
 // closePort ends the connections of Kafka clients.
-func (b *broker) closePort() {
+func (b *kafkaBroker) closePort() {
 	if b.server != nil {
 		b.server.Close()
 	} else if b.listener != nil {

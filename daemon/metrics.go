@@ -84,41 +84,43 @@ func newHealthMetrics(n *Node) *healthMetrics {
 
 // Describe sends the descriptions of all metrics. It implements prometheus.Collector.
 func (m *healthMetrics) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{
+	all := []*prometheus.Desc{
 		m.survives, m.stripes, m.stripeRows, m.stripeBytes, m.missing, m.missingBytes, m.quarantined, m.repaired,
 		m.nodes, m.disks, m.voters, m.leads, m.term, m.committed, m.applied, m.lag, m.catalog,
 		m.size, m.free, m.suspect, m.synced, m.scrubbing, m.scrubRead, m.scrubLeft, m.scrubBad, m.scrubUnrecoverable,
 		m.scrubEnded, m.scrubAge, m.refused, backupAge, standbyAge, scheduleAge, scheduleInterval, scheduleFailing,
 		syncLag, syncHeld, syncStale, syncFailing,
-	} {
+	}
+	for _, d := range all {
 		out <- d
 	}
 }
 
-// emit is the channel that receives the metrics of one Prometheus scrape.
-type emit chan<- prometheus.Metric
+// metricSink is the channel that receives the metrics of one Prometheus scrape.
+type metricSink chan<- prometheus.Metric
 
-func (to emit) gauge(d *prometheus.Desc, v float64, labels ...string) {
+func (to metricSink) gauge(d *prometheus.Desc, v float64, labels ...string) {
 	to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 }
 
-func (to emit) counter(d *prometheus.Desc, v float64) {
+func (to metricSink) counter(d *prometheus.Desc, v float64) {
 	to <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, v)
 }
 
 // Collect sends the current values. It implements prometheus.Collector.
 func (m *healthMetrics) Collect(out chan<- prometheus.Metric) {
-	to := emit(out)
+	to := metricSink(out)
 	view := m.n.engine.Catalog.View()
-	m.rows(to, m.n.monitor.healthCache.of(view, m.n.monitor.silentNodes(view)))
-	m.shards(to, view)
-	m.agreement(to)
-	m.backups(to, view)
-	m.replications(to, view)
+	m.collectRedundancy(to, m.n.monitor.healthCache.of(view, m.n.monitor.silentNodes(view)))
+	m.collectTopology(to, view)
+	m.collectRaft(to)
+	m.collectBackups(to, view)
+	m.collectReplications(to, view)
 	for _, disk := range m.n.engine.Shards.LocalDisks() {
-		m.disk(to, disk)
+		m.collectDisk(to, disk)
 	}
 	to.counter(m.repaired, float64(m.n.engine.Rebuilt.Total()))
+
 	refused := uint64(0)
 	if w := m.n.network; w != nil {
 		refused = w.refusals.Total()
@@ -126,7 +128,7 @@ func (m *healthMetrics) Collect(out chan<- prometheus.Metric) {
 	to.counter(m.refused, float64(refused))
 }
 
-func (m *healthMetrics) rows(to emit, h repair.Health) {
+func (m *healthMetrics) collectRedundancy(to metricSink, h repair.Health) {
 	to.gauge(m.survives, float64(h.Spare.Disks), "disk")
 	to.gauge(m.survives, float64(h.Spare.Nodes), "node")
 	to.gauge(m.survives, float64(h.Spare.Zones), "zone")
@@ -137,28 +139,29 @@ func (m *healthMetrics) rows(to emit, h repair.Health) {
 		to.gauge(m.stripeBytes, float64(c.Bytes), spare)
 	}
 
-	type way struct {
+	type missingClass struct {
 		kind  repair.Kind
 		spare int
 	}
-	shards := map[way]int{}
-	bytes := map[way]int64{}
-	for _, l := range h.Pending {
-		w := way{l.Kind, l.Spare}
-		shards[w] += l.Shards
-		bytes[w] += l.Bytes
+	shards := map[missingClass]int{}
+	bytes := map[missingClass]int64{}
+	for _, pending := range h.Pending {
+		class := missingClass{pending.Kind, pending.Spare}
+		shards[class] += pending.Shards
+		bytes[class] += pending.Bytes
 	}
 
-	for w, n := range shards {
-		to.gauge(m.missing, float64(n), string(w.kind), strconv.Itoa(w.spare))
-		to.gauge(m.missingBytes, float64(bytes[w]), string(w.kind), strconv.Itoa(w.spare))
+	for class, n := range shards {
+		spare := strconv.Itoa(class.spare)
+		to.gauge(m.missing, float64(n), string(class.kind), spare)
+		to.gauge(m.missingBytes, float64(bytes[class]), string(class.kind), spare)
 	}
 
 	to.gauge(m.quarantined, float64(h.Quarantined))
 }
 
-// shards exports the node and disk counts by state. It includes zero counts, so that alerts on them work.
-func (m *healthMetrics) shards(to emit, view *catalog.State) {
+// collectTopology exports the node and disk counts by state. It includes zero counts, so that alerts on them work.
+func (m *healthMetrics) collectTopology(to metricSink, view *catalog.State) {
 	nodes := map[catalog.NodeState]int{catalog.NodeUp: 0, catalog.NodeDown: 0, catalog.NodeLost: 0}
 	for _, n := range view.Topology.Nodes() {
 		nodes[n.State]++
@@ -166,6 +169,7 @@ func (m *healthMetrics) shards(to emit, view *catalog.State) {
 	for state, n := range nodes {
 		to.gauge(m.nodes, float64(n), string(state))
 	}
+
 	disks := map[catalog.DiskState]int{
 		catalog.DiskUp:       0,
 		catalog.DiskSuspect:  0,
@@ -181,22 +185,22 @@ func (m *healthMetrics) shards(to emit, view *catalog.State) {
 	}
 }
 
-func (m *healthMetrics) agreement(to emit) {
+func (m *healthMetrics) collectRaft(to metricSink) {
 	voters := 0
 	for _, s := range m.n.engine.Catalog.Servers() {
-		voters += flag(s.Voter)
+		voters += boolToInt(s.Voter)
 	}
 	p := m.n.engine.Catalog.Progress()
 	to.gauge(m.voters, float64(voters))
-	to.gauge(m.leads, float64(flag(m.n.engine.Catalog.Leads())))
+	to.gauge(m.leads, float64(boolToInt(m.n.engine.Catalog.Leads())))
 	to.gauge(m.term, float64(p.Term))
 	to.gauge(m.committed, float64(p.Committed))
 	to.gauge(m.applied, float64(p.Applied))
 	to.gauge(m.lag, float64(max(p.Committed, p.Applied)-p.Applied))
-	to.gauge(m.catalog, float64(sizeOf(nodedir.RaftDir(m.n.cfg.Dir))))
+	to.gauge(m.catalog, float64(directorySize(nodedir.RaftDir(m.n.cfg.Dir))))
 }
 
-func (m *healthMetrics) disk(to emit, disk *tiering.Disk) {
+func (m *healthMetrics) collectDisk(to metricSink, disk *tiering.Disk) {
 	id := disk.ID()
 	free := -1.0
 	size := 0.0
@@ -207,10 +211,11 @@ func (m *healthMetrics) disk(to emit, disk *tiering.Disk) {
 
 	to.gauge(m.free, free, id)
 	to.gauge(m.size, size, id)
-	to.gauge(m.suspect, float64(flag(disk.Suspect() != nil)), id)
+	to.gauge(m.suspect, float64(boolToInt(disk.Suspect() != nil)), id)
 	took, _ := m.n.disks.syncTimes.Load(id)
 	seconds, _ := took.(time.Duration)
 	to.gauge(m.synced, seconds.Seconds(), id)
+
 	scrub, here := m.n.engine.ScrubOf(id)
 	if !here {
 		return
@@ -218,16 +223,16 @@ func (m *healthMetrics) disk(to emit, disk *tiering.Disk) {
 
 	s := scrubInfo(scrub)
 	bad := s.LastBad
-	ended := int64(0)
 	if s.Running {
 		bad = s.Bad
 	}
 
+	ended := int64(0)
 	if !s.Last.IsZero() {
 		ended = s.Last.Unix()
 	}
 
-	to.gauge(m.scrubbing, float64(flag(s.Running)), id)
+	to.gauge(m.scrubbing, float64(boolToInt(s.Running)), id)
 	to.gauge(m.scrubRead, float64(s.Bytes), id)
 	to.gauge(m.scrubLeft, float64(s.Left), id)
 	to.gauge(m.scrubBad, float64(bad), id)
@@ -247,16 +252,16 @@ func (m *healthMetrics) sinceScrub(disk string, ended time.Time) time.Duration {
 	return max(time.Since(ended), 0)
 }
 
-func flag(is bool) int {
+func boolToInt(is bool) int {
 	if is {
 		return 1
 	}
 	return 0
 }
 
-// sizeOf returns the size of all files in a directory. Files that disappear meanwhile do
+// directorySize returns the size of all files in a directory. Files that disappear meanwhile do
 // not count.
-func sizeOf(dir string) (bytes int64) {
+func directorySize(dir string) (bytes int64) {
 	_ = filepath.WalkDir(dir, func(_ string, d os.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return nil

@@ -20,7 +20,7 @@ var (
 		[]string{"vault"}, nil)
 )
 
-func (m *healthMetrics) backups(to emit, view *catalog.State) {
+func (m *healthMetrics) collectBackups(to metricSink, view *catalog.State) {
 	now := m.n.clock.Now()
 	if last := view.Vaults.LastBackup(); last != nil {
 		to.gauge(backupAge, now.Sub(last.Time).Seconds())
@@ -33,6 +33,6 @@ func (m *healthMetrics) backups(to emit, view *catalog.State) {
 	for _, s := range view.Vaults.Schedules() {
 		to.gauge(scheduleAge, s.Age(now).Seconds(), s.Vault)
 		to.gauge(scheduleInterval, s.Every.Seconds(), s.Vault)
-		to.gauge(scheduleFailing, float64(flag(s.Error != "")), s.Vault)
+		to.gauge(scheduleFailing, float64(boolToInt(s.Error != "")), s.Vault)
 	}
 }

@@ -11,8 +11,8 @@ import (
 // The metrics of replicated schemas.
 var (
 	syncLag = prometheus.NewDesc("tarn_sync_lag_seconds",
-		"Lag of a replicated schema behind its source. It grows while tarn sync is not running.", []string{"schema"},
-		nil)
+		"Lag of a replicated schema behind its source. It grows while tarn sync is not running.",
+		[]string{"schema"}, nil)
 	syncHeld = prometheus.NewDesc("tarn_sync_held_bytes",
 		"Bytes of log that the source retains for a replicated schema. "+
 			"stale is true while tarn sync is not running or is failing.", []string{"schema", "stale"}, nil)
@@ -22,13 +22,13 @@ var (
 		[]string{"schema"}, nil)
 )
 
-func (m *healthMetrics) replications(to emit, view *catalog.State) {
+func (m *healthMetrics) collectReplications(to metricSink, view *catalog.State) {
 	for _, r := range syncstate.Monitored(view, m.n.engine.Catalog.Now()) {
 		if r.HasLag() {
 			to.gauge(syncLag, r.Lag.Seconds(), r.Schema)
 		}
 		to.gauge(syncHeld, float64(r.HeldBytes), r.Schema, strconv.FormatBool(r.HasOldHeldBytes()))
 		to.gauge(syncStale, float64(r.StaleTables()), r.Schema)
-		to.gauge(syncFailing, float64(flag(r.Error != "")), r.Schema)
+		to.gauge(syncFailing, float64(boolToInt(r.Error != "")), r.Schema)
 	}
 }

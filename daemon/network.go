@@ -29,9 +29,9 @@ import (
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
-// network is the connection of a node to its cluster: one port, shared by Raft, gRPC and
+// clusterNetwork is the connection of a node to its cluster: one port, shared by Raft, gRPC and
 // joins, calls to other nodes, and gossip. A single node has none.
-type network struct {
+type clusterNetwork struct {
 	cfg     Config
 	cluster string // UUID
 	node    string // UUID
@@ -41,18 +41,18 @@ type network struct {
 	ready   func() bool                     // reports whether the start is complete
 	catalog atomic.Pointer[replica.Catalog] // nil until it is open
 
-	own           *auth.Roots // authorities from node.pem
-	renewer       *auth.Renewer
-	side          auth.Side
-	refusals      *auth.Refusals
-	guard         *auth.Guard
-	splitter      *auth.Splitter
-	closeSplitter func() error   // closes splitter, once
-	keyring       *crypt.Keyring // encrypts node.pem and peers.json
-	transport     replica.Transport
-	peers         *peer.Client
-	gossip        *gossip.Gossip
-	keys          atomic.Uint64 // see peer.Pong
+	ownRoots       *auth.Roots // authorities from node.pem
+	renewer        *auth.Renewer
+	side           auth.Side
+	refusals       *auth.Refusals
+	guard          *auth.Guard
+	splitter       *auth.Splitter
+	closeSplitter  func() error   // closes splitter, once
+	keyring        *crypt.Keyring // encrypts node.pem and peers.json
+	transport      replica.Transport
+	peers          *peer.Client
+	gossip         *gossip.Gossip
+	savedKeysIndex atomic.Uint64 // see peer.Pong
 }
 
 // connectionBytes is the memory limit that a node needs for each client connection.
@@ -68,13 +68,13 @@ func openNetwork(
 	now func() time.Time,
 	epoch func() catalog.Epoch,
 	ready func() bool,
-) (_ *network, err error) {
-	w := &network{
+) (_ *clusterNetwork, err error) {
+	w := &clusterNetwork{
 		cfg:      cfg,
 		keyring:  keyring,
 		cluster:  id.Cluster,
 		node:     id.Node,
-		address:  advertised(cfg, l),
+		address:  advertisedAddress(cfg, l),
 		now:      now,
 		ready:    ready,
 		refusals: auth.NewRefusals(cfg.Logger, time.Now),
@@ -90,8 +90,12 @@ func openNetwork(
 	}
 
 	w.renewer = auth.NewRenewer(cert, auth.RenewerConfig{
-		Now: now, Logger: cfg.Logger, Roots: w.roots, Issue: w.issue, Outdated: w.isOutdated,
-		Keep: func(next *tls.Certificate) error { return nodedir.WriteCertificate(keyring, cfg.Dir, next) },
+		Now:      now,
+		Logger:   cfg.Logger,
+		Roots:    w.roots,
+		Issue:    w.issueCertificate,
+		Outdated: w.isOutdated,
+		Keep:     func(next *tls.Certificate) error { return nodedir.WriteCertificate(keyring, cfg.Dir, next) },
 	})
 	w.side = auth.Side{Roots: w.roots, Certificate: w.renewer.Certificate, Now: now, Check: w.checkConnection}
 	w.guard = &auth.Guard{
@@ -99,19 +103,19 @@ func openNetwork(
 		Ready:    ready,
 		Now:      now,
 		Refusals: w.refusals,
-		Check:    w.check,
+		Check:    w.checkPeer,
 	}
 	w.guard.Rank = func(user auth.Role) (auth.Role, bool) {
 		all := w.view().Rights
 		return all.Subject("", user).Rank, all.CheckLogin(user) == nil
 	}
+
 	w.splitter = auth.NewSplitter(l, w.side, w.refusals, auth.SplitConfig{
 		Clients: int(cfg.MemoryLimit / connectionBytes),
 	})
 	w.closeSplitter = sync.OnceValue(w.splitter.Close)
-	streams := auth.NewRaftLayer(
-		w.splitter.Listener(auth.ProtocolRaft), w.side, w.locateServer, cfg.Sockets.DialContext,
-	)
+	raftPort := w.splitter.Listener(auth.ProtocolRaft)
+	streams := auth.NewRaftLayer(raftPort, w.side, w.locateServer, cfg.Sockets.DialContext)
 	w.transport = replica.NewTransport(replica.FencedStreams(streams, w.hello), cfg.Logger)
 	w.peers = peer.NewClient(peer.ClientConfig{
 		Cluster: id.Cluster,
@@ -126,6 +130,7 @@ func openNetwork(
 			return cfg.Sockets.DialContext(ctx, "tcp", address)
 		},
 	})
+
 	packets, err := cfg.Sockets.Gossip(cfg.Gossip)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("gossip: %w", err), w.close())
@@ -148,11 +153,11 @@ func openNetwork(
 }
 
 // listener returns the listener for gRPC.
-func (w *network) listener() net.Listener { return w.splitter.Listener(auth.ProtocolGRPC) }
+func (w *clusterNetwork) listener() net.Listener { return w.splitter.Listener(auth.ProtocolGRPC) }
 
 // leave announces this node's shutdown in gossip and stops accepting connections; open connections continue. It saves
 // the other nodes' last known addresses, because they may just have changed.
-func (w *network) leave() error {
+func (w *clusterNetwork) leave() error {
 	w.saveKnownPeers()
 	if err := w.gossip.Leave(); err != nil {
 		w.cfg.Logger.Debug("leaving gossip", "error", err) // the others notice the silence
@@ -160,16 +165,17 @@ func (w *network) leave() error {
 	return w.closeSplitter()
 }
 
-func (w *network) close() error {
+func (w *clusterNetwork) close() error {
 	var errs []error
 	if w.gossip != nil {
 		errs = append(errs, w.gossip.Close())
 	}
-	return errors.Join(append(errs, w.closeSplitter(), w.peers.Close(), w.transport.Close())...)
+	errs = append(errs, w.closeSplitter(), w.peers.Close(), w.transport.Close())
+	return errors.Join(errs...)
 }
 
 // announceEpoch publishes in gossip the epoch that the catalog has assigned to this run of the node.
-func (w *network) announceEpoch(epoch catalog.Epoch) {
+func (w *clusterNetwork) announceEpoch(epoch catalog.Epoch) {
 	meta := gossip.Meta{
 		Node:    w.node,
 		Address: w.address,
@@ -184,7 +190,7 @@ func (w *network) announceEpoch(epoch catalog.Epoch) {
 
 // hello returns this node's peer handshake: its catalog's recovery history and its protocol versions. It fails until
 // the catalog is open.
-func (w *network) hello() (replica.Hello, error) {
+func (w *clusterNetwork) hello() (replica.Hello, error) {
 	c := w.catalog.Load()
 	if c == nil {
 		return replica.Hello{Protocols: w.cfg.Protocols}, fault.Errorf(fault.Unavailable,
@@ -194,13 +200,13 @@ func (w *network) hello() (replica.Hello, error) {
 }
 
 // knownHello returns this node's handshake message, for callers that run only while the catalog is open.
-func (w *network) knownHello() replica.Hello {
+func (w *clusterNetwork) knownHello() replica.Hello {
 	hello, _ := w.hello()
 	return hello
 }
 
 // view returns the newest applied catalog state, or an empty state before the catalog is open.
-func (w *network) view() *catalog.State {
+func (w *clusterNetwork) view() *catalog.State {
 	if c := w.catalog.Load(); c != nil {
 		return c.View()
 	}
@@ -212,12 +218,13 @@ var emptyState = catalog.NewState()
 // roots returns the trusted certificate authorities from the catalog or, until the catalog has any, from the node's
 // certificate file. During the start it adds the authorities saved with the known peers, because the catalog may
 // predate a rotation.
-func (w *network) roots() *auth.Roots {
+func (w *clusterNetwork) roots() *auth.Roots {
 	view := w.view()
 	saved, known := w.known.Trust(w.cluster)
 	if !known && w.known.IsAheadOf(view) { // the node has joined after this state
-		return w.own
+		return w.ownRoots
 	}
+
 	t := view.Trust()
 	if known && !w.ready() {
 		t.Cluster = w.cluster
@@ -228,15 +235,15 @@ func (w *network) roots() *auth.Roots {
 			return r
 		}
 	}
-	return w.own
+	return w.ownRoots
 }
 
 // isOutdated reports whether a node certificate must be renewed, because the cluster has a new certificate authority.
-func (w *network) isOutdated(leaf *x509.Certificate) bool {
+func (w *clusterNetwork) isOutdated(leaf *x509.Certificate) bool {
 	return w.ready() && w.view().Trust().NodeIsOutdated(leaf)
 }
 
-func (w *network) gossipKeys() [][]byte {
+func (w *clusterNetwork) gossipKeys() [][]byte {
 	view := w.view()
 	if keys := view.Trust().GossipKeys; len(keys) > 0 && !w.known.IsAheadOf(view) {
 		return keys
@@ -244,15 +251,17 @@ func (w *network) gossipKeys() [][]byte {
 	return w.known.Keys()
 }
 
-// issue signs this node's next certificate; every node has the CA key. If the current certificate is not valid, issue
-// uses the saved authorities instead of the catalog: no peer would accept a connection, and after a long outage of the
-// whole cluster there is no leader.
-func (w *network) issue(ctx context.Context, csr []byte) ([][]byte, error) {
+// issueCertificate signs this node's next certificate; every node has the CA key. If the current certificate is not
+// valid, it uses the saved authorities instead of the catalog: no peer would accept a connection, and after a long
+// outage of the whole cluster there is no leader.
+func (w *clusterNetwork) issueCertificate(ctx context.Context, csr []byte) ([][]byte, error) {
 	now := w.now()
 	leaf := w.renewer.Certificate().Leaf
-	if t, known := w.known.Trust(w.cluster); known && (now.After(leaf.NotAfter) || now.Before(leaf.NotBefore)) {
+	isInvalid := now.After(leaf.NotAfter) || now.Before(leaf.NotBefore)
+	if t, known := w.known.Trust(w.cluster); known && isInvalid {
 		return t.SignNode(now, csr, w.node)
 	}
+
 	c := w.catalog.Load()
 	if c == nil {
 		return nil, fault.Errorf(fault.Unavailable, "the node has just started and has no catalog yet")
@@ -264,9 +273,9 @@ func (w *network) issue(ctx context.Context, csr []byte) ([][]byte, error) {
 	return view.Trust().SignNode(now, csr, w.node)
 }
 
-// check rejects nodes that were removed from the cluster, or evicted by an operator. The code
+// checkPeer rejects nodes that were removed from the cluster, or evicted by an operator. The code
 // fault.PermissionDenied tells a starting node that it cannot return; see watchLockout.
-func (w *network) check(p auth.Peer) error {
+func (w *clusterNetwork) checkPeer(p auth.Peer) error {
 	view := w.view()
 	if p.Role != auth.Node || len(view.Topology.Nodes()) == 0 {
 		return nil
@@ -288,10 +297,11 @@ func (w *network) check(p auth.Peer) error {
 	}
 }
 
-// checkConnection is check for a connection instead of a call. A node that has been stopped or cut off accepts Raft's
-// connections from nodes that its catalog lacks, because only the leader can update that, and may be such a node.
-func (w *network) checkConnection(p auth.Peer) error {
-	err := w.check(p)
+// checkConnection is checkPeer for a connection instead of a call. A node that has been stopped or cut off accepts
+// Raft's connections from nodes that its catalog lacks, because only the leader can update that, and may be such a
+// node.
+func (w *clusterNetwork) checkConnection(p auth.Peer) error {
+	err := w.checkPeer(p)
 	if err == nil || fault.IsCode(err, fault.PermissionDenied) {
 		return err
 	}
@@ -306,7 +316,7 @@ const rejoinHint = "to use the machine again, start it in an empty directory wit
 
 // watchLockout cancels the start if a peer reports that this node was evicted. Otherwise the start would wait for the
 // cluster forever.
-func (w *network) watchLockout(ctx context.Context, cancel context.CancelCauseFunc) {
+func (w *clusterNetwork) watchLockout(ctx context.Context, cancel context.CancelCauseFunc) {
 	for !w.ready() {
 		for _, node := range w.known.NodesExcept(w.node) {
 			ctx, done := context.WithTimeout(ctx, leader.PingTimeout)
@@ -324,7 +334,7 @@ func (w *network) watchLockout(ctx context.Context, cancel context.CancelCauseFu
 }
 
 // locateServer resolves a Raft server address, which is a node UUID, to host:port.
-func (w *network) locateServer(server raft.ServerAddress) (addr, node string, err error) {
+func (w *clusterNetwork) locateServer(server raft.ServerAddress) (addr, node string, err error) {
 	addr, err = w.locate(string(server))
 	return addr, string(server), err
 }
@@ -332,10 +342,11 @@ func (w *network) locateServer(server raft.ServerAddress) (addr, node string, er
 // locate returns the address of a node from gossip, or else from the catalog or the file of
 // known peers, whichever is newer. The catalog may have an old address for long, because a
 // node that has moved can update it only after its replica has caught up.
-func (w *network) locate(node string) (addr string, err error) {
+func (w *clusterNetwork) locate(node string) (addr string, err error) {
 	if addr := w.aliveAt(node); addr != "" {
 		return addr, nil
 	}
+
 	view := w.view()
 	saved := w.known.Address(node)
 	isSavedNewer := saved != "" && w.known.IsAheadOf(view)
@@ -349,7 +360,7 @@ func (w *network) locate(node string) (addr string, err error) {
 }
 
 // aliveAt returns the address of a node that is alive in gossip, or "".
-func (w *network) aliveAt(node string) string {
+func (w *clusterNetwork) aliveAt(node string) string {
 	if w.gossip == nil {
 		return ""
 	}
@@ -362,14 +373,14 @@ func (w *network) aliveAt(node string) string {
 }
 
 // isDown reports whether both the catalog and gossip consider a node down. Gossip notices first when the node is back.
-func (w *network) isDown(node string) bool {
+func (w *clusterNetwork) isDown(node string) bool {
 	n, ok := w.view().Topology.Node(node)
 	return ok && n.State != catalog.NodeUp && w.aliveAt(node) == ""
 }
 
 // maintainJob saves the addresses of the other nodes, closes connections of removed nodes,
 // and rejoins gossip after a network partition.
-func (w *network) maintainJob() job.Job {
+func (w *clusterNetwork) maintainJob() job.Job {
 	cert := w.renewer.Certificate()
 	return job.Job{Name: "network", Every: maintainInterval, Run: func(ctx context.Context) error {
 		w.updateKeys()
@@ -383,7 +394,7 @@ func (w *network) maintainJob() job.Job {
 	}}
 }
 
-func (w *network) saveKnownPeers() bool {
+func (w *clusterNetwork) saveKnownPeers() bool {
 	err := w.known.Update(w.view(), w.ready())
 	if err != nil {
 		w.cfg.Logger.Error("saving the addresses of the other nodes", "error", err)
@@ -393,7 +404,7 @@ func (w *network) saveKnownPeers() bool {
 
 // updateKeys saves the cluster's certificate authorities and keys to peers.json, and renews the node certificate if
 // there is a new authority.
-func (w *network) updateKeys() {
+func (w *clusterNetwork) updateKeys() {
 	index := w.view().Index()
 	saved := w.saveKnownPeers()
 	if w.isOutdated(w.renewer.Certificate().Leaf) {
@@ -401,14 +412,14 @@ func (w *network) updateKeys() {
 		return
 	}
 	if saved && w.ready() {
-		w.keys.Store(index)
+		w.savedKeysIndex.Store(index)
 	}
 }
 
 const maintainInterval = 2 * time.Second
 
 // rejoinGossip joins gossip again if this node sees no live peer.
-func (w *network) rejoinGossip(ctx context.Context) {
+func (w *clusterNetwork) rejoinGossip(ctx context.Context) {
 	heard := 0
 	for _, m := range w.gossip.Members() {
 		if m.Node != w.node && m.State == gossip.Alive {
@@ -419,6 +430,7 @@ func (w *network) rejoinGossip(ctx context.Context) {
 	if heard > 0 || len(others) == 0 {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, maintainInterval)
 	defer cancel()
 	if _, err := w.gossip.Join(ctx, others...); err != nil && ctx.Err() == nil {
@@ -426,11 +438,11 @@ func (w *network) rejoinGossip(ctx context.Context) {
 	}
 }
 
-func (w *network) readCertificate() (*tls.Certificate, error) {
+func (w *clusterNetwork) readCertificate() (*tls.Certificate, error) {
 	at := filepath.Join(w.cfg.Dir, nodedir.CertificateName)
 	b, err := nodedir.ReadFile(w.keyring, at)
 	if t, known := w.known.Trust(w.cluster); errors.Is(err, fs.ErrNotExist) && known {
-		// restored from a backup without keys
+		// The directory was restored from a backup without keys.
 		if err := nodedir.CertifyNode(w.keyring, w.cfg.Dir, t, w.node); err != nil {
 			return nil, err
 		}
@@ -443,21 +455,20 @@ func (w *network) readCertificate() (*tls.Certificate, error) {
 	}
 
 	cert, roots, err := credential.ParsePEM(b)
-	if err == nil && roots == nil {
-		err = errors.New("the node's certificate file has no CA certificate")
-	}
-
 	if err != nil {
 		return nil, fault.Errorf(fault.Corrupt, "%s: %w", at, err)
 	}
+	if roots == nil {
+		return nil, fault.Errorf(fault.Corrupt, "%s: the node's certificate file has no CA certificate", at)
+	}
 
-	w.own = roots
+	w.ownRoots = roots
 	return cert, nil
 }
 
-// advertised returns the address that other nodes dial: Config.Advertise, or the listener's address, or an address of
-// the machine if the node listens on all interfaces.
-func advertised(cfg Config, l net.Listener) string {
+// advertisedAddress returns the address that other nodes dial: Config.Advertise, or the listener's address, or an
+// address of the machine if the node listens on all interfaces.
+func advertisedAddress(cfg Config, l net.Listener) string {
 	if cfg.Advertise != "" {
 		return cfg.Advertise
 	}
@@ -482,9 +493,13 @@ func machineIP() net.IP {
 // gossipAdvertised returns the gossip address for other nodes, or "" if it equals the bind address.
 func gossipAdvertised(cfg Config, address string) string {
 	bind, port, err := net.SplitHostPort(cfg.Gossip)
-	host, _, _ := net.SplitHostPort(address)
-	if ip := net.ParseIP(bind); err != nil || port == "0" || (bind != "" && (ip == nil || !ip.IsUnspecified())) {
+	if err != nil || port == "0" {
 		return ""
 	}
+	onAllInterfaces := bind == "" || net.ParseIP(bind).IsUnspecified()
+	if !onAllInterfaces {
+		return ""
+	}
+	host, _, _ := net.SplitHostPort(address)
 	return net.JoinHostPort(host, port)
 }

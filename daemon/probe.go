@@ -17,14 +17,14 @@ import (
 const probeTime = 2 * time.Second
 
 // healthz answers 200 if at least one disk works. Otherwise a restart may help.
-func (mo *monitor) healthz(w http.ResponseWriter, r *http.Request) {
+func (mo *healthMonitor) healthz(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), probeTime)
 	defer cancel()
 	writeProbe(w, "ok", mo.failedDisks(ctx))
 }
 
 // readyz answers 200 if the node can execute calls.
-func (mo *monitor) readyz(w http.ResponseWriter, r *http.Request) {
+func (mo *healthMonitor) readyz(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), probeTime)
 	defer cancel()
 	writeProbe(w, "ready", mo.unready(ctx))
@@ -40,7 +40,7 @@ func writeProbe(w http.ResponseWriter, good string, why []string) {
 }
 
 // failedDisks returns the local disks' errors if all of them have failed, and nil if any disk works.
-func (mo *monitor) failedDisks(ctx context.Context) (why []string) {
+func (mo *healthMonitor) failedDisks(ctx context.Context) (why []string) {
 	disks := mo.n.engine.Shards.LocalDisks()
 	for _, m := range disks {
 		if err := checkDisk(ctx, m); err != nil {
@@ -66,7 +66,7 @@ func checkDisk(ctx context.Context, m *tiering.Disk) error {
 }
 
 // unready returns the reasons why this node cannot serve requests, for the readiness probe.
-func (mo *monitor) unready(ctx context.Context) []string {
+func (mo *healthMonitor) unready(ctx context.Context) []string {
 	why := mo.localProblems()
 	if _, err := mo.n.engine.Catalog.Read(ctx); err != nil {
 		p := mo.n.engine.Catalog.Progress()
@@ -83,7 +83,7 @@ const (
 )
 
 // logWaits periodically logs why the node is still starting, until stop is called.
-func (mo *monitor) logWaits(ctx context.Context) (stop func()) {
+func (mo *healthMonitor) logWaits(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	mo.n.wg.Go(func() {
 		for pause := firstWaitLog; ; pause = nextWaitLog {
@@ -96,7 +96,7 @@ func (mo *monitor) logWaits(ctx context.Context) (stop func()) {
 	return cancel
 }
 
-func (mo *monitor) logWait(ctx context.Context) {
+func (mo *healthMonitor) logWait(ctx context.Context) {
 	limited, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
 	why := mo.unready(limited)
@@ -106,7 +106,7 @@ func (mo *monitor) logWait(ctx context.Context) {
 }
 
 // localProblems returns the reasons why the node is not ready that it can find without other nodes.
-func (mo *monitor) localProblems() (why []string) {
+func (mo *healthMonitor) localProblems() (why []string) {
 	if !mo.n.serving.Load() {
 		why = append(why, "serving: "+flight.ErrStarting.Message)
 	}

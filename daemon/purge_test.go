@@ -123,7 +123,8 @@ func TestPurge(t *testing.T) {
 func checkPurge(r *testnode.Node) {
 	t := r.T.(*testing.T)
 	vault := t.TempDir()
-	r.RunAll(strings.ReplaceAll(`CREATE TABLE t (id BIGINT PRIMARY KEY, mail VARCHAR, n INTEGER) WITH (changes = '7 days');
+	r.RunAll(strings.ReplaceAll(`
+		CREATE TABLE t (id BIGINT PRIMARY KEY, mail VARCHAR, n INTEGER) WITH (changes = '7 days');
 		INSERT INTO t VALUES (1, 'a', 1), (2, '@', 2), (3, 'c', 3), (4, 'd', 4), (5, '@', 5), (6, 'f', 6);
 		CREATE MATERIALIZED VIEW by_mail AS SELECT mail, sum(n) AS n FROM t GROUP BY mail;
 		CREATE MATERIALIZED VIEW top AS SELECT max(mail) || '!' AS last FROM by_mail;
@@ -133,9 +134,12 @@ func checkPurge(r *testnode.Node) {
 	for _, name := range []string{"trial", "gone"} {
 		r.Query("CREATE TABLE " + name + " CLONE t")
 	}
-	r.RunAll(strings.ReplaceAll(`INSERT INTO gone VALUES (8, '@', 8), (9, 'i', 9); DROP TABLE gone; DELETE FROM trial WHERE id = 6;
-		DELETE FROM t WHERE id = 2; ALTER TABLE t ALTER n TYPE BIGINT; INSERT INTO t VALUES (10, '@', 10), (11, 'k', 11);
-		ALTER TABLE trial RENAME mail TO address; INSERT INTO trial VALUES (12, '@', 12); ALTER TABLE trial RENAME address TO mail`, "@", person))
+	r.RunAll(strings.ReplaceAll(`INSERT INTO gone VALUES (8, '@', 8), (9, 'i', 9); DROP TABLE gone;
+		DELETE FROM trial WHERE id = 6;
+		DELETE FROM t WHERE id = 2; ALTER TABLE t ALTER n TYPE BIGINT;
+		INSERT INTO t VALUES (10, '@', 10), (11, 'k', 11);
+		ALTER TABLE trial RENAME mail TO address; INSERT INTO trial VALUES (12, '@', 12);
+		ALTER TABLE trial RENAME address TO mail`, "@", person))
 	r.Query("SELECT count(*) FROM t$changes")
 	r.BackUpTo(vault)
 	r.Checkpoint()
@@ -247,10 +251,14 @@ func TestPurgeOfPartitionAndChangedColumn(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		r := testnode.StartWithDisks(t, 1)
 		vault := t.TempDir()
-		r.RunAll(strings.ReplaceAll(`CREATE TABLE t (mail VARCHAR, n BIGINT) WITH (partition_by = 'mail'); INSERT INTO t VALUES ('@', 1), ('b', 2);
-		CREATE OR REPLACE TABLE t (n BIGINT, mail VARCHAR); INSERT INTO t VALUES (3, '@'), (4, 'd'); ALTER TABLE t DROP mail;
-		CREATE TABLE u (id INTEGER, note VARCHAR); INSERT INTO u VALUES (7, '@'), (8, 'b'); ALTER TABLE u ALTER id TYPE BIGINT;
-		ALTER TABLE u RENAME id TO customer; ALTER TABLE u ADD id BIGINT; INSERT INTO u VALUES (9, 'c', 7), (7, '@', 1)`, "@", person))
+		r.RunAll(strings.ReplaceAll(`CREATE TABLE t (mail VARCHAR, n BIGINT) WITH (partition_by = 'mail');
+		INSERT INTO t VALUES ('@', 1), ('b', 2);
+		CREATE OR REPLACE TABLE t (n BIGINT, mail VARCHAR); INSERT INTO t VALUES (3, '@'), (4, 'd');
+		ALTER TABLE t DROP mail;
+		CREATE TABLE u (id INTEGER, note VARCHAR); INSERT INTO u VALUES (7, '@'), (8, 'b');
+		ALTER TABLE u ALTER id TYPE BIGINT;
+		ALTER TABLE u RENAME id TO customer; ALTER TABLE u ADD id BIGINT;
+		INSERT INTO u VALUES (9, 'c', 7), (7, '@', 1)`, "@", person))
 		r.BackUpTo(vault)
 		runPurge(r, wire.PurgeDone, "t", "mail", person)
 		runPurge(r, wire.PurgeDone, "u", "customer", "007")
@@ -276,12 +284,16 @@ func TestPurgeOfPartitionAndChangedColumn(t *testing.T) {
 // TestPurgeFollowsIDs has unrelated tables that have taken the names of copies, and copies that have lost their names.
 func TestPurgeFollowsIDs(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
-		r, k := kafkatest.StartNode(t, strings.ReplaceAll(`CREATE TABLE c (id BIGINT, mail VARCHAR); INSERT INTO c VALUES (7, '@'), (8, 'b');
+		r, k := kafkatest.StartNode(t, strings.ReplaceAll(`CREATE TABLE c (id BIGINT, mail VARCHAR);
+		INSERT INTO c VALUES (7, '@'), (8, 'b');
 		CREATE TABLE scratch CLONE c; CREATE OR REPLACE TABLE scratch (id BIGINT); INSERT INTO scratch VALUES (7);
-		CREATE TABLE tmp CLONE c; DROP TABLE tmp; CREATE TABLE tmp (id BIGINT PRIMARY KEY) WITH (changes = '7 days'); INSERT INTO tmp VALUES (7);
+		CREATE TABLE tmp CLONE c; DROP TABLE tmp; CREATE TABLE tmp (id BIGINT PRIMARY KEY) WITH (changes = '7 days');
+		INSERT INTO tmp VALUES (7);
 		CREATE MATERIALIZED VIEW m AS SELECT mail, count(*) AS n FROM c GROUP BY mail; DROP MATERIALIZED VIEW m;
-		CREATE TABLE events (id BIGINT, mail VARCHAR) WITH (topic = 'json'); ALTER TABLE events RENAME mail TO billing; ALTER TABLE events ADD mail VARCHAR;
-		CREATE TABLE moved (mail VARCHAR); INSERT INTO moved VALUES ('@'); ALTER TABLE moved RENAME mail TO old; ALTER TABLE moved ADD mail VARCHAR;
+		CREATE TABLE events (id BIGINT, mail VARCHAR) WITH (topic = 'json'); ALTER TABLE events RENAME mail TO billing;
+		ALTER TABLE events ADD mail VARCHAR;
+		CREATE TABLE moved (mail VARCHAR); INSERT INTO moved VALUES ('@'); ALTER TABLE moved RENAME mail TO old;
+		ALTER TABLE moved ADD mail VARCHAR;
 		ALTER TABLE moved DROP old`, "@", person))
 		k.Produce(
 			"events",

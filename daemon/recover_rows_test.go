@@ -49,7 +49,8 @@ func TestRecoveryGivesAStateThatExisted(t *testing.T) {
 	r.RunAll(`UPDATE keyed SET v = v + 1; UPDATE keyed SET v = v + 1 WHERE id = 2; INSERT INTO keyed VALUES (3, 30);
 		UPDATE plain SET v = 11 WHERE id = 1; INSERT INTO plain VALUES (4, 40), (5, 50);
 		ALTER TABLE wider ADD COLUMN v INT DEFAULT 5; INSERT INTO wider VALUES (2, 6);
-		DROP TABLE twice; CREATE TABLE twice (id INT PRIMARY KEY, v TEXT); INSERT INTO twice VALUES (7, 'a'); UPDATE twice SET v = 'b'`)
+		DROP TABLE twice; CREATE TABLE twice (id INT PRIMARY KEY, v TEXT); INSERT INTO twice VALUES (7, 'a');
+		UPDATE twice SET v = 'b'`)
 	tx, err := r.Client.Begin(t.Context())
 	if err != nil {
 		t.Fatal(err)

@@ -28,13 +28,15 @@ func (n *Node) RegistryURL() string {
 // registryHandler returns the schema registry. The HTTP port opens before the catalog.
 func (n *Node) registryHandler() http.Handler {
 	handler := sync.OnceValue(func() http.Handler {
-		return http.StripPrefix(registryPath, registry.NewHandler(registry.Config{
-			Catalog: n.engine.Catalog, Authenticate: n.authenticateRegistry,
+		cfg := registry.Config{
+			Catalog:      n.engine.Catalog,
+			Authenticate: n.authenticateRegistry,
 			Refused: func(ctx context.Context, err error) {
 				p, _ := auth.PrincipalOf(ctx)
 				n.api.Refused(ctx, p, err)
 			},
-		}))
+		}
+		return http.StripPrefix(registryPath, registry.NewHandler(cfg))
 	})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !n.serving.Load() {

@@ -15,24 +15,24 @@ var RepairRates = map[string]int64{"hot": 256 << 20, "warm": 128 << 20, "cold": 
 
 // repairThrottle limits the speed of repair, so that ingest and queries have enough
 // bandwidth. By default it limits only moves, and lost shards are rebuilt at full speed.
-func (ds *disks) repairThrottle() func(ctx context.Context, lost bool, bytes int64) error {
-	limiter := repair.NewLimiter(ds.repairRate(), time.Now, retry.Sleep)
+func (dm *diskManager) repairThrottle() func(ctx context.Context, lost bool, bytes int64) error {
+	limiter := repair.NewLimiter(dm.repairRate(), time.Now, retry.Sleep)
 	return func(ctx context.Context, lost bool, bytes int64) error {
-		if lost && ds.n.cfg.RepairRate <= 0 {
+		if lost && dm.n.cfg.RepairRate <= 0 {
 			return nil
 		}
 		return limiter.Wait(ctx, bytes)
 	}
 }
 
-func (ds *disks) repairRate() int64 {
-	if ds.n.cfg.RepairRate > 0 {
-		return ds.n.cfg.RepairRate
+func (dm *diskManager) repairRate() int64 {
+	if dm.n.cfg.RepairRate > 0 {
+		return dm.n.cfg.RepairRate
 	}
-	ds.listMu.Lock()
-	defer ds.listMu.Unlock()
+	dm.listMu.Lock()
+	defer dm.listMu.Unlock()
 	rate := RepairRates[tiering.Tiers[len(tiering.Tiers)-1]]
-	for _, d := range ds.n.id.Disks {
+	for _, d := range dm.n.id.Disks {
 		rate = max(rate, RepairRates[d.Tier])
 	}
 	return rate

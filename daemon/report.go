@@ -14,10 +14,11 @@ import (
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
+	"github.com/tarnlake/tarn/tiering"
 )
 
 // report returns this node's health report.
-func (mo *monitor) report() health.Report {
+func (mo *healthMonitor) report() health.Report {
 	r := health.Report{
 		Node:    mo.n.id.Node,
 		Rate:    mo.n.engine.Rebuilt.Rate(),
@@ -38,27 +39,30 @@ func (mo *monitor) report() health.Report {
 	r.Reads = mo.n.engine.Places.Reads.Own()
 	r.Reads = r.Reads[:min(len(r.Reads), maxReportedReads)]
 	for _, m := range mo.n.engine.Shards.LocalDisks() {
-		d := health.DiskReport{ID: m.ID(), Path: m.Dir(), Tier: givenTier(mo.n.cfg.Disks, m.Dir())}
-		if space, err := m.Space(); err == nil {
-			d.Total = space.Total
-			d.Free = space.Free
-			d.Fill = m.Fill()
-		}
-		if took, known := mo.n.disks.syncTimes.Load(m.ID()); known {
-			d.Sync = took.(time.Duration)
-		}
-		if err := cmp.Or(m.Suspect(), m.RecentlyStalled(), m.Slow()); err != nil {
-			d.Reason = err.Error()
-		}
-		d.Slow = m.Slow() != nil
-		d.Speed = m.Speed()
-		if s, here := mo.n.engine.ScrubOf(m.ID()); here {
-			d.Scrub = scrubInfo(s)
-		}
-		r.Disks = append(r.Disks, d)
+		r.Disks = append(r.Disks, mo.diskReport(m))
 	}
-
 	return r
+}
+
+func (mo *healthMonitor) diskReport(m *tiering.Disk) health.DiskReport {
+	d := health.DiskReport{ID: m.ID(), Path: m.Dir(), Tier: givenTier(mo.n.cfg.Disks, m.Dir())}
+	if space, err := m.Space(); err == nil {
+		d.Total = space.Total
+		d.Free = space.Free
+		d.Fill = m.Fill()
+	}
+	if took, known := mo.n.disks.syncTimes.Load(m.ID()); known {
+		d.Sync = took.(time.Duration)
+	}
+	if err := cmp.Or(m.Suspect(), m.RecentlyStalled(), m.Slow()); err != nil {
+		d.Reason = err.Error()
+	}
+	d.Slow = m.Slow() != nil
+	d.Speed = m.Speed()
+	if s, here := mo.n.engine.ScrubOf(m.ID()); here {
+		d.Scrub = scrubInfo(s)
+	}
+	return d
 }
 
 // maxReportedReads limits the partition read counts in a health report.
@@ -95,15 +99,18 @@ func scrubInfo(s *repair.Scrub) wire.Scrub {
 }
 
 // encodeReport returns this node's health report in JSON, for a peer.
-func (mo *monitor) encodeReport(context.Context) ([]byte, error) { return json.Marshal(mo.report()) }
+func (mo *healthMonitor) encodeReport(context.Context) ([]byte, error) {
+	return json.Marshal(mo.report())
+}
 
 // reportTime is the time limit for collecting other nodes' health reports.
 const reportTime = 2 * time.Second
 
 // reports collects, in parallel, the health reports of all nodes that are up and respond in time.
-func (mo *monitor) reports(ctx context.Context, view *catalog.State) map[string]health.Report {
+func (mo *healthMonitor) reports(ctx context.Context, view *catalog.State) map[string]health.Report {
 	ctx, cancel := context.WithTimeout(ctx, reportTime)
 	defer cancel()
+
 	var mu sync.Mutex
 	var asked sync.WaitGroup
 	all := map[string]health.Report{mo.n.id.Node: mo.report()}
@@ -127,7 +134,7 @@ func (mo *monitor) reports(ctx context.Context, view *catalog.State) map[string]
 	return all
 }
 
-func (mo *monitor) reportOf(ctx context.Context, node string) (r health.Report, err error) {
+func (mo *healthMonitor) reportOf(ctx context.Context, node string) (r health.Report, err error) {
 	b, err := mo.n.network.peers.Report(ctx, node)
 	if err != nil {
 		return r, err

@@ -63,6 +63,7 @@ func (n *Node) newAPI() *flight.Server {
 		n.sidecar = n.newSidecar()
 		cfg.Relay = n.newRelay()
 	}
+
 	server := flight.New(cfg)
 	if n.network != nil {
 		n.network.guard.Refused = server.Refused
@@ -75,11 +76,13 @@ func (n *Node) newAPI() *flight.Server {
 func (n *Node) newGRPC() *grpc.Server {
 	if n.network == nil {
 		refusals := auth.NewRefusals(n.cfg.Logger, time.Now)
-		return n.api.NewGRPC(private.GRPC(func(method string, from net.Addr, reason error) error {
+		refuse := func(method string, from net.Addr, reason error) error {
 			refusals.Note(method, from.String(), reason, "")
 			return reason
-		}))
+		}
+		return n.api.NewGRPC(private.GRPC(refuse))
 	}
+
 	guard := *n.network.guard
 	guard.Login = n.api.Logins.Serve
 	s := n.api.NewGRPC(guard.ServerOptions()...)
@@ -96,7 +99,7 @@ func (n *Node) newGRPC() *grpc.Server {
 		Now:          n.cfg.Clock.Wall,
 		ObserveClock: n.clock.Observe,
 		InUse:        n.engine.PinnedVersions,
-		Keys:         n.network.keys.Load,
+		Keys:         n.network.savedKeysIndex.Load,
 		Hello:        n.engine.Catalog.Hello,
 		Foreign:      n.refuseForeign,
 		Moved:        n.engine.Moved,
@@ -135,12 +138,12 @@ func (n *Node) serveSidecar(l net.Listener) {
 // rights. Close it before the node.
 func (n *Node) Connect() (net.Conn, error) {
 	ours, theirs, err := inherit.Both()
-	if err == nil {
-		go n.serveLocal(inherit.Listener(ours), func(g *auth.Guard) {
-			g.Own = &auth.Principal{Name: n.id.Node, Role: auth.Node}
-		})
+	if err != nil {
+		return nil, err
 	}
-	return theirs, err
+	asNode := func(g *auth.Guard) { g.Own = &auth.Principal{Name: n.id.Node, Role: auth.Node} }
+	go n.serveLocal(inherit.Listener(ours), asNode)
+	return theirs, nil
 }
 
 // serveLocal serves gRPC without TLS for tarn-sqld or an in-process client, until the listener closes. identify
@@ -165,10 +168,14 @@ func (n *Node) serveLocal(l net.Listener, identify func(*auth.Guard)) {
 
 // newRelay returns the relay that routes statements to a local or remote tarn-sqld.
 func (n *Node) newRelay() *relay.Relay {
-	return &relay.Relay{Own: n.sidecar, Delegates: &n.delegates, Others: n.otherNodes,
+	return &relay.Relay{
+		Own:       n.sidecar,
+		Delegates: &n.delegates,
+		Others:    n.otherNodes,
 		Ask: func(ctx context.Context, node string, request []byte) iter.Seq2[[]byte, error] {
 			return n.network.peers.Statement(ctx, node, request, n.meters.Of(ctx))
-		}}
+		},
+	}
 }
 
 // otherNodes returns the other nodes that are up.

@@ -311,7 +311,7 @@ func BenchmarkSystemQueryLog(b *testing.B) {
 // BenchmarkSystemIdle measures the CPU time of each node of an idle cluster and the file growth of all nodes, over one
 // interval between batches.
 func BenchmarkSystemIdle(b *testing.B) {
-	const interval = 5 * time.Minute
+	interval := kit.Size(time.Second, 5*time.Minute)
 	c := newRecordingCluster(b, 3)
 	kit.Must(testnode.TrySQL(b.Context(), c.Dial(0), "SELECT count(*) FROM system.metrics"))
 	size := func(dir string) (bytes int64) {
