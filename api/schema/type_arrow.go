@@ -33,8 +33,10 @@ var arrowNames = map[string]arrow.DataType{
 // ArrowText returns the name of a canonical type in the notation of segment footers, which follows Arrow's. People read
 // TypeText instead. Spellings may be added, never changed:
 //
-//	type = name | "decimal(" p "," s ")" | "fixed[" n "]" | "time[" unit "]" | "duration[" unit "]" | "timestamp[" unit ["," zone] "]"
-//	     | "float32[" n "]" | "list<" type ">" | "map<" type "," type ">" | "struct<" field ":" type {"," field ":" type} ">"
+//	type = name | "decimal(" p "," s ")" | "fixed[" n "]"
+//	     | "time[" unit "]" | "duration[" unit "]" | "timestamp[" unit ["," zone] "]"
+//	     | "float32[" n "]" | "list<" type ">" | "map<" type "," type ">"
+//	     | "struct<" field ":" type {"," field ":" type} ">"
 //
 // A field name that is not a plain identifier is in double quotes, with Go escapes.
 func ArrowText(t arrow.DataType) string {

@@ -75,7 +75,8 @@ func timeType(unit arrow.TimeUnit) arrow.DataType {
 // TypeText returns the SQL name of a canonical type or a result type (see ResultType), and panics for other types. It
 // is DuckDB's name if DuckDB has the type. ParseType restores a canonical type exactly.
 //
-//	BIGINT   DECIMAL(10,2)   TIMESTAMP WITH TIME ZONE   VARCHAR[]   STRUCT(a INTEGER, "b c" DATE)   MAP(VARCHAR, DOUBLE)
+//	BIGINT   DECIMAL(10,2)   TIMESTAMP WITH TIME ZONE
+//	VARCHAR[]   STRUCT(a INTEGER, "b c" DATE)   MAP(VARCHAR, DOUBLE)
 //	FLOAT16  BINARY(20)      TIMESTAMPTZ_MS('Europe/Berlin')        TIME_S      DURATION_NS         (not in DuckDB)
 func TypeText(t arrow.DataType) string {
 	switch t := t.(type) {
@@ -123,12 +124,14 @@ func quoteField(name string) string {
 
 // reservedWords cannot name a struct field in DuckDB without quotes: the categories reserved and type_function of
 // duckdb_keywords().
-var reservedWords = strings.Fields(`all analyse analyze and anti any array as asc asof asymmetric at authorization binary both by case cast check collate
-	collation column columns concurrently constraint create cross default deferrable desc describe distinct do else end except false fetch for foreign freeze
-	from full generated glob group having ilike in initially inner intersect into is isnull join lambda lateral leading left like limit map natural not
-	notnull null offset on only or order outer overlaps pivot pivot_longer pivot_wider placing positional primary qualify references returning right select
-	semi show similar some struct summarize symmetric table tablesample then to trailing true try_cast tuple union unique unpack unpivot using variadic
-	verbose when where window with`)
+var reservedWords = strings.Fields(`
+	all analyse analyze and anti any array as asc asof asymmetric at authorization binary both by case cast check
+	collate collation column columns concurrently constraint create cross default deferrable desc describe distinct do
+	else end except false fetch for foreign freeze from full generated glob group having ilike in initially inner
+	intersect into is isnull join lambda lateral leading left like limit map natural not notnull null offset on only or
+	order outer overlaps pivot pivot_longer pivot_wider placing positional primary qualify references returning right
+	select semi show similar some struct summarize symmetric table tablesample then to trailing true try_cast tuple
+	union unique unpack unpivot using variadic verbose when where window with`)
 
 func isIdentifier(s string) bool {
 	for i, r := range s {

@@ -93,7 +93,8 @@ func TestTypeNamesOfDuckDB(t *testing.T) {
 		"float8|double  precision|float(25)|float(53)": "DOUBLE",
 		"numeric|dec|decimal()":                        "DECIMAL(18,3)",
 		"numeric( 7 )":                                 "DECIMAL(7,0)",
-		"text|string|char|char(3)|bpchar|nvarchar|character varying(3)|national character varying(2)|text(3)": "VARCHAR",
+		"text|string|char|char(3)|bpchar|nvarchar|" +
+			"character varying(3)|national character varying(2)|text(3)": "VARCHAR",
 		"bytea|binary|varbinary":              "BLOB",
 		"guid":                                "UUID",
 		"json":                                "JSON",

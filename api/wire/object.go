@@ -207,7 +207,7 @@ type PartList struct {
 //	write   client: ObjectCall with Changes                          node: ObjectResults
 //	upload  client: ObjectCall with one change and HasMore, and a chunk; further chunks;
 //	                ObjectCall with the final change, and the last chunk   node: ObjectResults
-//	read    client: ObjectCall with Open                             node: ObjectResults, and the content if IsComplete
+//	read    client: ObjectCall with Open                             node: ObjectResults, and content if IsComplete
 //	        client: ByteRange, any number of times                   node: the bytes, in several messages
 const ObjectHeader = "tarn-object"
 

@@ -19,12 +19,12 @@ const (
 
 	noticesHead = `Third-party software in tarn and tarn-sqld
 
-Each section names a Go module and its version, followed by its license and notice files. Tarn uses the modules unmodified.
-"go mod download MODULE@VERSION" fetches the source code of a module.
+Each section names a Go module and its version, followed by its license and notice files. Tarn uses the modules
+unmodified. "go mod download MODULE@VERSION" fetches the source code of a module.
 
-The module go.duckdb.org/libduckdb is a build of DuckDB (https://github.com/duckdb/duckdb), which bundles the following libraries. The
-module has no texts of their licenses. These texts are at the addresses below, and in the directories "third_party" and "extension" of
-DuckDB's source code; provenance.json below names the commit.
+The module go.duckdb.org/libduckdb is a build of DuckDB (https://github.com/duckdb/duckdb), which bundles the
+following libraries. The module has no texts of their licenses. These texts are at the addresses below, and in the
+directories "third_party" and "extension" of DuckDB's source code; provenance.json below names the commit.
 
   Apache Arrow ADBC, nanoarrow  Apache-2.0               https://github.com/apache/arrow-adbc
   Apache Parquet format         Apache-2.0               https://github.com/apache/parquet-format
@@ -36,7 +36,8 @@ DuckDB's source code; provenance.json below names the commit.
   FastPFor                      Apache-2.0               https://github.com/fast-pack/FastPFor
   fmt                           MIT                      https://github.com/fmtlib/fmt
   FSST                          MIT                      https://github.com/cwida/fsst
-  HyperLogLog                   MIT and BSD-3-Clause     https://github.com/duckdb/duckdb/tree/main/third_party/hyperloglog
+  HyperLogLog                   MIT and BSD-3-Clause     ` +
+		`https://github.com/duckdb/duckdb/tree/main/third_party/hyperloglog
   ICU                           Unicode-3.0              https://github.com/unicode-org/icu
   jaro_winkler                  MIT                      https://github.com/rapidfuzz/jarowinkler-cpp
   jemalloc                      BSD-2-Clause             https://github.com/jemalloc/jemalloc
@@ -50,7 +51,8 @@ DuckDB's source code; provenance.json below names the commit.
   SkipList                      MIT                      https://github.com/paulross/skiplist
   Snappy                        BSD-3-Clause             https://github.com/google/snappy
   t-digest                      Apache-2.0               https://github.com/derrickburns/tdigest
-  TPC-H dbgen, TPC-DS dsdgen    TPC EULA                 https://github.com/duckdb/duckdb/blob/main/extension/tpch/dbgen/LICENSE
+  TPC-H dbgen, TPC-DS dsdgen    TPC EULA                 ` +
+		`https://github.com/duckdb/duckdb/blob/main/extension/tpch/dbgen/LICENSE
   utf8proc                      MIT                      https://github.com/JuliaStrings/utf8proc
   vergesort                     MIT                      https://github.com/Morwenn/vergesort
   yyjson                        MIT                      https://github.com/ibireme/yyjson

@@ -2,7 +2,8 @@
 // hundred clients that send 64 MiB each would make a server hold 6 GiB.
 //
 //	memory := receive.New(128<<20, 64<<20, "--memory-limit of the node")
-//	server := grpc.NewServer(grpc.ForceServerCodecV2(wire.Codec()), grpc.ChainStreamInterceptor(memory.Interceptor(desc.ServiceName), …))
+//	server := grpc.NewServer(grpc.ForceServerCodecV2(wire.Codec()),
+//		grpc.ChainStreamInterceptor(memory.Interceptor(desc.ServiceName), …))
 //	server.RegisterService(memory.Service(desc), impl)
 //
 // A message waits at its client until the server has memory for it. The memory is released when the handler has asked

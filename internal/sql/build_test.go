@@ -70,10 +70,13 @@ func TestGeneratedQueries(t *testing.T) {
 			"(WITH y AS (FROM x) VALUES ((1)))",
 		"INSERT OVERWRITE TABLE t SELECT 1 AS returning RETURNING *, a + 1 c": `SELECT 1 AS returning; ` +
 			`SELECT "t"."a", "t"."b", a + 1 c FROM "returned rows" AS "t"`,
-		"INSERT INTO t FROM u JOIN v ON conflict = b ON CONFLICT (a) DO UPDATE SET b = Excluded.b WHERE t.b < 5": `FROM u JOIN v ON conflict = b; ` +
+		"INSERT INTO t FROM u JOIN v ON conflict = b " +
+			"ON CONFLICT (a) DO UPDATE SET b = Excluded.b WHERE t.b < 5": `FROM u JOIN v ON conflict = b; ` +
 			`SELECT "t"."tarn.row", ("excluded.b") AS "tarn.0" FROM "returned rows" AS "t" WHERE (t.b < 5)`,
 
-		"MERGE INTO t USING u ON CASE WHEN t.a THEN true END WHEN MATCHED AND CASE WHEN u.a THEN u.end END THEN UPDATE SET a = CASE WHEN u.a THEN 1 END WHEN MATCHED THEN DO NOTHING": `CASE WHEN (CASE WHEN u.a THEN u.end END) ` +
+		"MERGE INTO t USING u ON CASE WHEN t.a THEN true END " +
+			"WHEN MATCHED AND CASE WHEN u.a THEN u.end END THEN UPDATE SET a = CASE WHEN u.a THEN 1 END " +
+			"WHEN MATCHED THEN DO NOTHING": `CASE WHEN (CASE WHEN u.a THEN u.end END) ` +
 			`THEN struct_pack(clause := 0, "tarn.0" := (CASE WHEN u.a THEN 1 END)) WHEN true THEN struct_pack(clause ` +
 			`:= -1) END`,
 		"MERGE INTO t USING (VALUES (1)) s(a) USING (a) WHEN NOT MATCHED THEN INSERT VALUES (a)": `FROM (VALUES ` +

@@ -248,7 +248,8 @@ func (p ddlParser) columnDefinition(o *wire.TableOptions) schema.Field {
 }
 
 // constraints are the keywords that start a clause after a column's type.
-var constraints = syntax.WordSet(`NOT NULL DEFAULT PRIMARY UNIQUE CHECK REFERENCES CONSTRAINT COLLATE GENERATED COMMENT USING DEFERRABLE
+var constraints = syntax.WordSet(`
+	NOT NULL DEFAULT PRIMARY UNIQUE CHECK REFERENCES CONSTRAINT COLLATE GENERATED COMMENT USING DEFERRABLE
 	AUTO_INCREMENT AUTOINCREMENT IDENTITY AS`)
 
 func (p ddlParser) columnConstraint(f *schema.Field, name string, o *wire.TableOptions) {

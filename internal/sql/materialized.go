@@ -12,7 +12,8 @@ import (
 
 // createMaterialized parses
 //
-//	[OR REPLACE] MATERIALIZED VIEW [IF NOT EXISTS] name [(columns)] [clauses] [INCREMENTAL] [REFRESH EVERY interval] AS query [WITH [NO] DATA]
+//	[OR REPLACE] MATERIALIZED VIEW [IF NOT EXISTS] name [(columns)] [clauses]
+//	    [INCREMENTAL] [REFRESH EVERY interval] AS query [WITH [NO] DATA]
 //
 // The clauses are the clauses of CREATE TABLE, and all of them may come in any order.
 func (p ddlParser) createMaterialized() *Change {

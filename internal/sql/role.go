@@ -76,7 +76,8 @@ func (p rightsParser) attributes() map[string]string {
 
 // alterRole parses the rest of
 //
-//	ALTER {ROLE | USER} name {[WITH] [NO]LOGIN | SET ATTRIBUTES (name = 'value', …) | RESET ATTRIBUTES (name, …) | SET limit = value | RESET limit}
+//	ALTER {ROLE | USER} name {[WITH] [NO]LOGIN | SET ATTRIBUTES (name = 'value', …) | RESET ATTRIBUTES (name, …)
+//	    | SET limit = value | RESET limit}
 func (p rightsParser) alterRole() *wire.AlterRole {
 	c := &wire.AlterRole{Name: p.foldedName()}
 	switch {

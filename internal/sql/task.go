@@ -12,7 +12,8 @@ import (
 
 // createTask parses
 //
-//	[OR REPLACE] TASK [IF NOT EXISTS] name {SCHEDULE 'cron' | AFTER task, …} [TIME ZONE 'zone'] [OWNER role] AS statement
+//	[OR REPLACE] TASK [IF NOT EXISTS] name {SCHEDULE 'cron' | AFTER task, …}
+//	    [TIME ZONE 'zone'] [OWNER role] AS statement
 func (p ddlParser) createTask() *Change {
 	t := &wire.CreateTask{}
 	t.Replace, t.IfNotExists = p.onExisting("TASK")

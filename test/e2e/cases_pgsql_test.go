@@ -13,8 +13,10 @@ func TestPostgresValues(t *testing.T) {
 		`SET TimeZone = 'America/Los_Angeles'`,
 		`CREATE TABLE v (id int CHECK (id = ANY (ARRAY[1, 2, 3])), j jsonb, s text, b bytea, ok bool, d date, ` +
 			`i interval, t timestamptz)`,
-		`INSERT INTO v VALUES (1, '{"a": 1, "b": [2, 10]}', '{"a":1}', '\x0001', 'on', '0044-03-15 BC', 'P1DT2H', '2023-11-05 01:40-07'),
-			(2, '{"b":[2,1e1],"a":1}', 'on', NULL, 'off', NULL, NULL, '2024-03-11'), (3, '{}', 'P1D', NULL, NULL, NULL, NULL, NULL)`,
+		`INSERT INTO v VALUES
+			(1, '{"a": 1, "b": [2, 10]}', '{"a":1}', '\x0001', 'on', '0044-03-15 BC', 'P1DT2H', '2023-11-05 01:40-07'),
+			(2, '{"b":[2,1e1],"a":1}', 'on', NULL, 'off', NULL, NULL, '2024-03-11'),
+			(3, '{}', 'P1D', NULL, NULL, NULL, NULL, NULL)`,
 	}
 	tarn := connectTo(t, startPostgresPort(t), setup...)
 	postgres := connectTo(t, startPostgreSQL(t), setup...)

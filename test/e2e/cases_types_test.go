@@ -108,8 +108,8 @@ func testFilesOfJSONAndIntervals(t *testing.T, n *testproc.Node) {
 	defer db.Close()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "duckdb.parquet")
-	_, err = db.Exec(`COPY (SELECT INTERVAL '1 month 2 days 3.5 seconds' AS span, [INTERVAL 1 DAY] AS list, '{"a": 1}'::JSON AS doc,
-		{'j': '[2]'::JSON, 's': 'x'} AS nested) TO '` + file + `'`)
+	_, err = db.Exec(`COPY (SELECT INTERVAL '1 month 2 days 3.5 seconds' AS span, [INTERVAL 1 DAY] AS list,
+		'{"a": 1}'::JSON AS doc, {'j': '[2]'::JSON, 's': 'x'} AS nested) TO '` + file + `'`)
 	if err != nil {
 		t.Fatal(err)
 	}

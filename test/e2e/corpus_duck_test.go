@@ -102,8 +102,8 @@ func (c *corpus) readText(path string, names []string) (*fileTable, error) {
 	for i, s := range dialect {
 		dialect[i] = duckText(strings.Replace(s, "(empty)", "", 1))
 	}
-	table, err := c.query(fmt.Sprintf(`FROM read_csv(%s, hive_partitioning = false, auto_detect = false, header = %t, skip = %d,
-		delim = %s, quote = %s, escape = %s, new_line = %s, comment = %s, columns = {%s})`,
+	table, err := c.query(fmt.Sprintf(`FROM read_csv(%s, hive_partitioning = false, auto_detect = false,
+		header = %t, skip = %d, delim = %s, quote = %s, escape = %s, new_line = %s, comment = %s, columns = {%s})`,
 		duckText(path), header, skip, dialect[0], dialect[1], dialect[2], dialect[3], dialect[4],
 		strings.Join(columns, ", ")))
 	if err != nil {

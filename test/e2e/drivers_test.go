@@ -28,11 +28,14 @@ import (
 // test-drivers" installs the drivers.
 
 const (
-	everyType = `(id INTEGER, bo BOOLEAN, i1 TINYINT, i2 SMALLINT, i4 INTEGER, i8 BIGINT, u8 UBIGINT, f4 REAL, f8 DOUBLE, n DECIMAL(38,10), s VARCHAR, b BLOB,
+	everyType = `(id INTEGER, bo BOOLEAN, i1 TINYINT, i2 SMALLINT, i4 INTEGER,
+		i8 BIGINT, u8 UBIGINT, f4 REAL, f8 DOUBLE, n DECIMAL(38,10), s VARCHAR, b BLOB,
 		d DATE, t TIME, ts TIMESTAMP, tz TIMESTAMPTZ, iv INTERVAL, u UUID, j JSON, li BIGINT[], ls VARCHAR[])`
-	ordinaryRow = `bo AND i1 = 1 AND i2 = 2 AND i4 = 4 AND i8 = 9007199254740993 AND u8 = 8 AND f4 = 1.5 AND f8 = 0.1 AND n = 19.99 AND s = 'it''s \ $1 é'
-		AND hex(b) = '00FF105C' AND d = '2024-02-29' AND t = '07:08:09.5' AND ts = '2024-07-01 00:30:00.123' AND epoch_ms(tz) = 1719786600123
-		AND iv::VARCHAR = '2 days 03:04:05.5' AND u = 'a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11' AND j->>'$.a[1]' = 'x' AND li::VARCHAR = '[1, NULL]' AND ls = ['a,"b"', 'NULL']`
+	ordinaryRow = `bo AND i1 = 1 AND i2 = 2 AND i4 = 4 AND i8 = 9007199254740993 AND u8 = 8 AND f4 = 1.5
+		AND f8 = 0.1 AND n = 19.99 AND s = 'it''s \ $1 é' AND hex(b) = '00FF105C' AND d = '2024-02-29'
+		AND t = '07:08:09.5' AND ts = '2024-07-01 00:30:00.123' AND epoch_ms(tz) = 1719786600123
+		AND iv::VARCHAR = '2 days 03:04:05.5' AND u = 'a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11'
+		AND j->>'$.a[1]' = 'x' AND li::VARCHAR = '[1, NULL]' AND ls = ['a,"b"', 'NULL']`
 )
 
 // withEveryType creates the table, runs a driver, and checks the row that it leaves.

@@ -18,11 +18,15 @@ const marker = "s3cr3t"
 // shop.orders has only a policy, and open has no restriction.
 const twinRules = `CREATE USER ana; CREATE SCHEMA shop; GRANT USAGE ON SCHEMA shop TO ana;
 	CREATE MASK hide ON TAG pii USING '***'; CREATE MASK nothing ON TAG money USING NULL;
-	CREATE TABLE t (COLUMNS) PARTITION BY (country); CREATE TABLE people (COLUMNS); CREATE TABLE shop.orders (COLUMNS); CREATE TABLE open (COLUMNS);
+	CREATE TABLE t (COLUMNS) PARTITION BY (country); CREATE TABLE people (COLUMNS);
+	CREATE TABLE shop.orders (COLUMNS); CREATE TABLE open (COLUMNS);
 	CREATE VIEW v AS SELECT * FROM t WHERE id > 100;
-	GRANT ALL ON t, shop.orders TO ana; GRANT SELECT (id, country, level, email, code) ON people TO ana; GRANT SELECT ON open, v TO ana;
-	CREATE POLICY own ON t USING (country IN ('DE', 'SE', 'FR') AND level < 5); CREATE POLICY own ON shop.orders USING (level < 5);
-	ALTER TABLE t ALTER email SET TAG pii; ALTER TABLE t ALTER salary SET TAG money; ALTER TABLE people ALTER email SET TAG pii`
+	GRANT ALL ON t, shop.orders TO ana;
+	GRANT SELECT (id, country, level, email, code) ON people TO ana; GRANT SELECT ON open, v TO ana;
+	CREATE POLICY own ON t USING (country IN ('DE', 'SE', 'FR') AND level < 5);
+	CREATE POLICY own ON shop.orders USING (level < 5);
+	ALTER TABLE t ALTER email SET TAG pii; ALTER TABLE t ALTER salary SET TAG money;
+	ALTER TABLE people ALTER email SET TAG pii`
 
 const twinColumns = "id BIGINT, country TEXT, level INTEGER, email TEXT, salary INTEGER, code TEXT"
 
@@ -37,7 +41,8 @@ func twinScript(secret bool) []string {
 			country, values, from)
 	}
 	hidden := func(from int, country string) string { // its values fail the casts that visible values pass
-		return fmt.Sprintf(`SELECT range + range %% 2 * 100000, CASE range %% 9 WHEN 0 THEN 's3cr3t' WHEN 1 THEN 'FR' WHEN 2 THEN NULL ELSE '%s' END,
+		return fmt.Sprintf(`SELECT range + range %% 2 * 100000,
+			CASE range %% 9 WHEN 0 THEN 's3cr3t' WHEN 1 THEN 'FR' WHEN 2 THEN NULL ELSE '%s' END,
 			9, 's3cr3t', range, 's3cr3t' || range FROM range(%d, %[2]d + 5000) WHERE range %% 50 > 0`, country, from)
 	}
 	insert := func(table string, from int, country, values string) string {

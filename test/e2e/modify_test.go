@@ -439,15 +439,19 @@ func TestValuesOfOtherRows(t *testing.T) {
 	}
 
 	for statement, want := range map[string]string{
-		"UPDATE odd SET nsz = b.nsz, dur = b.dur, time = b.time FROM odd b WHERE b.id = odd.id AND b.nsz > '2023-01-01'":                   "[[2]]",
-		"MERGE INTO odd USING (SELECT DISTINCT * FROM odd) n ON false WHEN NOT MATCHED BY SOURCE THEN DELETE WHEN NOT MATCHED THEN INSERT": "[[4]]",
+		"UPDATE odd SET nsz = b.nsz, dur = b.dur, time = b.time FROM odd b " +
+			"WHERE b.id = odd.id AND b.nsz > '2023-01-01'": "[[2]]",
+		"MERGE INTO odd USING (SELECT DISTINCT * FROM odd) n ON false " +
+			"WHEN NOT MATCHED BY SOURCE THEN DELETE WHEN NOT MATCHED THEN INSERT": "[[4]]",
 		"MERGE INTO odd USING odd AS OF VERSION " + version +
 			" o ON o.id = odd.id WHEN MATCHED THEN UPDATE": "[[2]]",
 		"MERGE INTO odd USING odd o AT (VERSION => " + version +
 			") ON o.id = odd.id WHEN MATCHED THEN UPDATE SET nsz = o.nsz": "[[2]]",
 		"INSERT OR REPLACE INTO odd SELECT * FROM odd": "[[2]]",
-		"INSERT INTO odd SELECT * FROM odd ON CONFLICT (id) DO UPDATE SET time = excluded.time + odd.time - 5, nsz = excluded.nsz":              "[[2]]",
-		"INSERT INTO odd VALUES (1, '2024-01-01T00:00:00.123456789Z', '1501us', 1, 'x') ON CONFLICT DO UPDATE SET nsz = excluded.nsz, time = 5": "[[1]]",
+		"INSERT INTO odd SELECT * FROM odd " +
+			"ON CONFLICT (id) DO UPDATE SET time = excluded.time + odd.time - 5, nsz = excluded.nsz": "[[2]]",
+		"INSERT INTO odd VALUES (1, '2024-01-01T00:00:00.123456789Z', '1501us', 1, 'x') " +
+			"ON CONFLICT DO UPDATE SET nsz = excluded.nsz, time = 5": "[[1]]",
 	} {
 		if got := run(statement); got != want {
 			t.Errorf("%s: changed %s rows; want %s", statement, got, want)

@@ -19,25 +19,32 @@ type pgType struct {
 
 // pgTypes is the grammar. It omits only the differences in docs/reference/postgresql.md.
 var pgTypes = []pgType{
-	{"ok", "boolean", strings.Fields("true false"), `<T> <op> <T>; <T> <op> <T>; <T> IS NULL; <T> IS DISTINCT FROM <T>; <T> BETWEEN <T> AND <T>; <T> NOT IN (<T>, <T>);
-		<ok> AND <ok>; <ok> OR <ok>; NOT <ok>; <ok> IS NOT TRUE; <i4> <op> <n>; <i8> <op> <f8>; <i2> <op> <i8>; <d> <op> <ts>; <ts> <op> <tz>; <d> <op> <tz>;
-		<s> <match> <regex>; <s> <match> <regex>; <s> || <s> <match> <regex>; <s> <match> ANY(ARRAY[<regex>, <regex>]); <s> <like> <pattern>; <s> <like> <pattern>;
-		<s> <like> <pattern> || '%'; <s> <like> ALL(ARRAY[<pattern>, <pattern>]); <s> LIKE <pattern> ESCAPE '!'; <s> ~~* <pattern>; <s> LIKE <s> || 'x';
-		<s> SIMILAR TO <similar>; <s> NOT SIMILAR TO <similar>; <i4> <op> ANY(<l>); <i4> <op> ALL(<l>); <s> = ANY(<names>); <i4> = ANY('{1,2,NULL}');
-		<s> <> ALL('{a,"a b"}'); starts_with(<s>, <s>); <l> && '{1,7}'; <T> IN (SELECT <column> FROM u); EXISTS (SELECT 1 FROM u WHERE u.id = t.id + 1);
+	{"ok", "boolean", strings.Fields("true false"), `<T> <op> <T>; <T> <op> <T>; <T> IS NULL;
+		<T> IS DISTINCT FROM <T>; <T> BETWEEN <T> AND <T>; <T> NOT IN (<T>, <T>); <ok> AND <ok>;
+		<ok> OR <ok>; NOT <ok>; <ok> IS NOT TRUE; <i4> <op> <n>; <i8> <op> <f8>; <i2> <op> <i8>;
+		<d> <op> <ts>; <ts> <op> <tz>; <d> <op> <tz>; <s> <match> <regex>; <s> <match> <regex>;
+		<s> || <s> <match> <regex>; <s> <match> ANY(ARRAY[<regex>, <regex>]); <s> <like> <pattern>;
+		<s> <like> <pattern>; <s> <like> <pattern> || '%'; <s> <like> ALL(ARRAY[<pattern>, <pattern>]);
+		<s> LIKE <pattern> ESCAPE '!'; <s> ~~* <pattern>; <s> LIKE <s> || 'x'; <s> SIMILAR TO <similar>;
+		<s> NOT SIMILAR TO <similar>; <i4> <op> ANY(<l>); <i4> <op> ALL(<l>); <s> = ANY(<names>);
+		<i4> = ANY('{1,2,NULL}'); <s> <> ALL('{a,"a b"}'); starts_with(<s>, <s>); <l> && '{1,7}';
+		<T> IN (SELECT <column> FROM u); EXISTS (SELECT 1 FROM u WHERE u.id = t.id + 1);
 		<j>::jsonb = <j>::jsonb; <j>::jsonb @> <j>::jsonb; <j>::jsonb ? <s>`},
 	{"i2", "smallint", strings.Fields("0 1 -1 7 32767 -32768"), `<i2> + <i2>; <i4>::smallint; abs(<i2>)`},
-	{"i4", "integer", strings.Fields("0 1 2 3 -1 -2 7 100 46341 2147483647 -2147483648"), `<i4> + <i4>; <i4> - <i2>; <i4> * <i4>; <i4> % <i4>; - <i4>; <i4> & <i4>;
-		<n>::int; CAST(<f8> AS integer); <ok>::int; length(<s>); strpos(<s>, <s>); position(<s> IN <s>); ascii(<s>); <d> - <d>; array_length(<l>, 1); cardinality(<l>);
-		(<l>)[2]; octet_length(<b>); length(<b>); array_position(<l>, <i4>)`},
+	{"i4", "integer", strings.Fields("0 1 2 3 -1 -2 7 100 46341 2147483647 -2147483648"), `<i4> + <i4>;
+		<i4> - <i2>; <i4> * <i4>; <i4> % <i4>; - <i4>; <i4> & <i4>; <n>::int; CAST(<f8> AS integer); <ok>::int;
+		length(<s>); strpos(<s>, <s>); position(<s> IN <s>); ascii(<s>); <d> - <d>; array_length(<l>, 1);
+		cardinality(<l>); (<l>)[2]; octet_length(<b>); length(<b>); array_position(<l>, <i4>)`},
 	{
 		"i8", "bigint", strings.Fields("0 1 -1 4294967296 9007199254740993 9223372036854775807 -9223372036854775808"),
 		`<i8> + <i4>; <i8> * <i2>; <i8> % <i8>; <i4>::bigint;
 		<n>::int8; abs(<i8>); (SELECT count(*) FROM u WHERE <column> IS NOT NULL)`,
 	},
-	{"n", "numeric(12,3)", strings.Fields("0 1 -1 0.5 2.5 -2.5 1.005 19.99 0.001 999999999.999"), `<n> + <n>; <n> - <i4>; <n> * 1.2345; <n> % 7; round(<n>); round(<n>, 2);
-		trunc(<n>, 1); ceil(<n>); floor(<n>); abs(<n>); sign(<n>); <n>::numeric; <i8>::numeric; <f8>::numeric; <n>::numeric(8,1); '1.23456'::numeric; <n>::text::decimal;
-		extract(<field> FROM <ts>); extract(<field> FROM <tz>); extract(year FROM <d>); extract(second FROM <span>)`},
+	{"n", "numeric(12,3)", strings.Fields("0 1 -1 0.5 2.5 -2.5 1.005 19.99 0.001 999999999.999"), `<n> + <n>;
+		<n> - <i4>; <n> * 1.2345; <n> % 7; round(<n>); round(<n>, 2); trunc(<n>, 1);
+		ceil(<n>); floor(<n>); abs(<n>); sign(<n>); <n>::numeric; <i8>::numeric; <f8>::numeric;
+		<n>::numeric(8,1); '1.23456'::numeric; <n>::text::decimal; extract(<field> FROM <ts>);
+		extract(<field> FROM <tz>); extract(year FROM <d>); extract(second FROM <span>)`},
 	{
 		"f4", "real", strings.Fields("0 1 -1.5 0.1 16777216 3e38 NaN Infinity"),
 		`<f4> + <f4>; - <f4>; <i2>::real; <i4>::float(24); abs(<f4>)`,
@@ -45,7 +52,8 @@ var pgTypes = []pgType{
 	{
 		"f8", "double precision", strings.Fields("0 -0 1 0.1 0.5 2.5 -3.5 16777217 1e15 1e300 NaN Infinity -Infinity"),
 		`<f8> + <f8>; <f8> * <i4>; <f8> / <f8>; <i8>::float;
-		<n>::float8; <f4>::float(53); round(<f8>); floor(<f8>); sqrt(abs(<f8>)); ln(<f8>); power(<f8>, 2); date_part('<field>', <ts>)`,
+		<n>::float8; <f4>::float(53); round(<f8>); floor(<f8>);
+		sqrt(abs(<f8>)); ln(<f8>); power(<f8>, 2); date_part('<field>', <ts>)`,
 	},
 	{
 		"s", "text",
@@ -53,12 +61,15 @@ var pgTypes = []pgType{
 			"", "a", "A", "ab", "a b", " a ", "a_b", "axb", `a\b`, "100%", "a.c", "it's", "a\nb", "é", "Éa", "日本", "😀",
 			"\u00a0x", `\x00`, "{a}", "12",
 		},
-		`<s> || <s>; <s> || <i4>; lower(<s>); upper(<s>); trim(<s>); ltrim(<s>); trim(TRAILING FROM <s>); btrim(<s>, 'a '); substring(<s> FROM <small> FOR <small>);
-		substr(<s>, <small>); substring(<s> FROM '[a-z](.)'); left(<s>, <small>); right(<s>, <small>); replace(<s>, <s>, <s>); reverse(<s>); repeat(<s>, <small>);
-		lpad(<s>, <small>, 'xy'); split_part(<s>, <s>, <small>); concat(<s>, <i4>, <d>); concat_ws('-', <s>, <s>); md5(<s>); translate(<s>, 'ab', 'é'); <i8>::text;
-		<s>::varchar(2); <id>::text; regexp_replace(<s>, <regex>, '<\&>', 'g'); array_to_string(<names>, ','); encode(<b>, 'hex'); encode(<b>, 'base64'); to_hex(<i8>);
-		format('%s=%L', <s>, <s>); E'\u00e9\t' || U&'\+01F600'; <j>->>'a'; <j>->'b'->>0; (<names>)[1]; <j>#>>'{b,-1}'; (<j>::jsonb || <j>::jsonb)::text;
-		to_char(<tz>, 'YYYY-MM-DD HH24:MI')`,
+		`<s> || <s>; <s> || <i4>; lower(<s>); upper(<s>); trim(<s>); ltrim(<s>); trim(TRAILING FROM <s>);
+		btrim(<s>, 'a '); substring(<s> FROM <small> FOR <small>); substr(<s>, <small>);
+		substring(<s> FROM '[a-z](.)'); left(<s>, <small>); right(<s>, <small>); replace(<s>, <s>, <s>);
+		reverse(<s>); repeat(<s>, <small>); lpad(<s>, <small>, 'xy'); split_part(<s>, <s>, <small>);
+		concat(<s>, <i4>, <d>); concat_ws('-', <s>, <s>); md5(<s>); translate(<s>, 'ab', 'é');
+		<i8>::text; <s>::varchar(2); <id>::text; regexp_replace(<s>, <regex>, '<\&>', 'g');
+		array_to_string(<names>, ','); encode(<b>, 'hex'); encode(<b>, 'base64'); to_hex(<i8>);
+		format('%s=%L', <s>, <s>); E'\u00e9\t' || U&'\+01F600'; <j>->>'a'; <j>->'b'->>0; (<names>)[1];
+		<j>#>>'{b,-1}'; (<j>::jsonb || <j>::jsonb)::text; to_char(<tz>, 'YYYY-MM-DD HH24:MI')`,
 	},
 	{
 		"b", "bytea", []string{`\x`, `\x00`, `\x00ff10`, `\x5c78`, "abc", `a\\b\001`},
@@ -84,8 +95,9 @@ var pgTypes = []pgType{
 			"2023-12-31 23:30:00+00", "2024-03-31 01:00:00+00", "2024-10-27 02:30:00+02", "2024-06-01 12:00:00",
 			"1970-01-01 00:00:00.000001-08",
 		},
-		`<tz> + <small> * interval '1 <step>'; <tz> - <small> * interval '1 <step>'; <ts>::timestamptz; <d>::timestamp with time zone; date_trunc('<unit>', <tz>); <ts> AT TIME ZONE <zone>; to_timestamp(<i4>);
-		date_trunc('<unit>', <tz>, <zone>)`,
+		`<tz> + <small> * interval '1 <step>'; <tz> - <small> * interval '1 <step>';
+		<ts>::timestamptz; <d>::timestamp with time zone; date_trunc('<unit>', <tz>);
+		<ts> AT TIME ZONE <zone>; to_timestamp(<i4>); date_trunc('<unit>', <tz>, <zone>)`,
 	},
 	{
 		"span", "interval",

@@ -249,18 +249,19 @@ func retailDuck(t *testing.T, mnt string) {
 // retailAwk reads the CSV tree with the oldest tools there are. Country is the
 // last column and, like the numbers before it, never quoted.
 func retailAwk(t *testing.T, mnt string) {
+	const rows = `cat $(find . -name '*.csv') | grep -v '^InvoiceNo' | `
 	for script, want := range map[string]string{
-		`cat $(find . -name '*.csv') | grep -v '^InvoiceNo' | wc -l`:                                                fmt.Sprint(retailRows),
-		`cat $(find . -name '*.csv') | grep -v '^InvoiceNo' | awk -F, '{print $NF}' | sort -u | wc -l`:              "38",
-		`cat $(find . -name '*.csv') | grep -v '^InvoiceNo' | awk -F, '$NF=="United Kingdom"' | wc -l`:              retailUKRows,
-		`cat $(find . -name '*.csv') | grep -v '^InvoiceNo' | cut -d, -f1 | sort -u | wc -l`:                        "25900",
-		`cat $(find . -name '*.csv') | grep -v '^InvoiceNo' | awk -F, '{s+=$(NF-4)} END {print s}'`:                 "5176450",
-		`cat $(find . -name '*.csv') | grep -v '^InvoiceNo' | awk -F, '$(NF-1)==""' | wc -l`:                        retailNullIDs,
-		`cat $(find . -name '*.csv') | grep -v '^InvoiceNo' | awk -F, '{print $(NF-3)}' | sort | sed -n 1p`:         retailFirst,
-		`cat $(find . -name '*.csv') | grep -v '^InvoiceNo' | awk -F, '{print $(NF-3)}' | sort | sed -n '$p'`:       retailLast,
-		`cat $(find . -name '*.csv') | grep -v '^InvoiceNo' | awk -F, '{s+=$(NF-4)*$(NF-2)} END {printf "%.3f",s}'`: retailRevenue,
+		`wc -l`: fmt.Sprint(retailRows),
+		`awk -F, '{print $NF}' | sort -u | wc -l`:              "38",
+		`awk -F, '$NF=="United Kingdom"' | wc -l`:              retailUKRows,
+		`cut -d, -f1 | sort -u | wc -l`:                        "25900",
+		`awk -F, '{s+=$(NF-4)} END {print s}'`:                 "5176450",
+		`awk -F, '$(NF-1)==""' | wc -l`:                        retailNullIDs,
+		`awk -F, '{print $(NF-3)}' | sort | sed -n 1p`:         retailFirst,
+		`awk -F, '{print $(NF-3)}' | sort | sed -n '$p'`:       retailLast,
+		`awk -F, '{s+=$(NF-4)*$(NF-2)} END {printf "%.3f",s}'`: retailRevenue,
 	} {
-		cmd := exec.Command("bash", "-o", "pipefail", "-c", "export LC_ALL=C; "+script)
+		cmd := exec.Command("bash", "-o", "pipefail", "-c", "export LC_ALL=C; "+rows+script)
 		cmd.Dir = filepath.Join(mnt, ".csv", "retail")
 		out, err := cmd.CombinedOutput()
 		if got := strings.TrimSpace(string(out)); err != nil || got != want {

@@ -140,7 +140,8 @@ func (l revocationLake) returning(t *testing.T) {
 
 // ownerView: the view's query runs while the reader's query is planned, and would take hours.
 func (l revocationLake) ownerView(t *testing.T) {
-	l.run(t, `CREATE VIEW slow WITH (security_invoker = false) AS SELECT count(*) AS n FROM range(10000000000000) r(i) WHERE i % 7 = 9;
+	l.run(t, `CREATE VIEW slow WITH (security_invoker = false)
+			AS SELECT count(*) AS n FROM range(10000000000000) r(i) WHERE i % 7 = 9;
 		GRANT SELECT ON slow TO ana`)
 	ended := make(chan error, 1)
 	go func() {

@@ -13,12 +13,16 @@ import (
 func TestCatalogsFollowRights(t *testing.T) {
 	t.Parallel()
 	lake := startSecuredLake(t)
-	admin := lake.connectAs(t, "admin", `CREATE ROLE analyst; CREATE ROLE keeper; CREATE ROLE secret; CREATE USER ana IN ROLE analyst;
-		CREATE TABLE t (id BIGINT, who TEXT); CREATE TABLE hidden (id BIGINT); INSERT INTO t VALUES (1, 'ana'), (2, 'bob'); ALTER TABLE t OWNER TO keeper;
+	admin := lake.connectAs(t, "admin", `CREATE ROLE analyst;
+		CREATE ROLE keeper; CREATE ROLE secret; CREATE USER ana IN ROLE analyst;
+		CREATE TABLE t (id BIGINT, who TEXT); CREATE TABLE hidden (id BIGINT);
+		INSERT INTO t VALUES (1, 'ana'), (2, 'bob'); ALTER TABLE t OWNER TO keeper;
 		GRANT SELECT ON t TO analyst, secret; GRANT UPDATE (who) ON t TO ana; GRANT INSERT ON t TO PUBLIC;
-		CREATE POLICY own ON t TO analyst USING (id > 0); CREATE POLICY other ON t FOR DELETE TO secret USING (true); CREATE POLICY everyone ON t FOR SELECT USING (true);
+		CREATE POLICY own ON t TO analyst USING (id > 0); CREATE POLICY other ON t FOR DELETE TO secret USING (true);
+		CREATE POLICY everyone ON t FOR SELECT USING (true);
 		CREATE VIEW mine AS SELECT id FROM t WHERE who = current_user; GRANT SELECT ON mine TO PUBLIC;
-		CREATE VIEW definer WITH (security_invoker = false) AS SELECT current_user AS name; GRANT SELECT ON definer TO PUBLIC`)
+		CREATE VIEW definer WITH (security_invoker = false) AS SELECT current_user AS name;
+		GRANT SELECT ON definer TO PUBLIC`)
 	ana := lake.connectAs(t, "ana")
 	reader := lake.connectAs(t, "reader")
 	writer := lake.connectAs(t, "writer", "CREATE TABLE model (name TEXT)",
@@ -104,7 +108,8 @@ func TestCatalogsFollowRights(t *testing.T) {
 				"tableowner FROM pg_tables WHERE tablename = 'model'", "t|t|token-writer",
 		},
 		{writer, `SELECT grantee, privilege_type FROM "writer".INFORMATION_SCHEMA.role_table_grants
-			WHERE grantor = current_role AND grantee != current_role AND table_schema = 'public' AND table_name = 'model'`, "analyst|SELECT"}, // from dbt
+			WHERE grantor = current_role AND grantee != current_role AND table_schema = 'public'
+			AND table_name = 'model'`, "analyst|SELECT"}, // from dbt
 	} {
 		got := answerOrError(t, test.caller, test.query)
 		if got != test.want &&

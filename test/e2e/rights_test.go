@@ -95,8 +95,10 @@ var rightsStatements = []string{
 }
 
 // privilegeQuery reports the privileges of the role %[1]s.
-const privilegeQuery = `SELECT has_table_privilege('%[1]s', 's.t', 'SELECT'), has_table_privilege('%[1]s', 's.t', 'insert, delete'), has_schema_privilege('%[1]s', 's', 'USAGE'),
-	has_column_privilege('%[1]s', 's.t', 'a', 'UPDATE'), has_any_column_privilege('%[1]s', 's.t', 'SELECT'), pg_has_role('%[1]s', 'g0', 'MEMBER')`
+const privilegeQuery = `SELECT has_table_privilege('%[1]s', 's.t', 'SELECT'),
+	has_table_privilege('%[1]s', 's.t', 'insert, delete'), has_schema_privilege('%[1]s', 's', 'USAGE'),
+	has_column_privilege('%[1]s', 's.t', 'a', 'UPDATE'), has_any_column_privilege('%[1]s', 's.t', 'SELECT'),
+	pg_has_role('%[1]s', 'g0', 'MEMBER')`
 
 // outcomeOf returns the command tag and the sorted rows of a statement, or "refused". It rolls the statement back.
 func outcomeOf(t *testing.T, c *pgx.Conn, statement string) (outcome string, err error) {
@@ -133,9 +135,12 @@ func TestRightsAgreeWithPostgreSQL(t *testing.T) {
 	sets := kit.Size(6, 1000)
 	for seed := range uint64(sets) {
 		r := rand.New(rand.NewPCG(seed, 44))
-		script := `DROP TABLE IF EXISTS s.t; REVOKE g0, g1 FROM u0, u1; REVOKE g0 FROM g1; REVOKE ALL ON SCHEMA s FROM u0, u1, g0, g1, PUBLIC;
+		script := `DROP TABLE IF EXISTS s.t; REVOKE g0, g1 FROM u0, u1;
+			REVOKE g0 FROM g1; REVOKE ALL ON SCHEMA s FROM u0, u1, g0, g1, PUBLIC;
 			CREATE TABLE s.t (id INTEGER PRIMARY KEY, a INTEGER, b INTEGER, who TEXT);
-			INSERT INTO s.t VALUES (1, 1, 1, 'u0'), (2, 2, 5, 'u1'), (3, 3, 3, NULL), (4, NULL, 2, 'u0'), (5, 5, NULL, 'u1');` + strings.Join(randomRules(r), ";\n")
+			INSERT INTO s.t
+				VALUES (1, 1, 1, 'u0'), (2, 2, 5, 'u1'), (3, 3, 3, NULL), (4, NULL, 2, 'u0'), (5, 5, NULL, 'u1');` +
+			strings.Join(randomRules(r), ";\n")
 		for _, admin := range admins {
 			if got := textAnswer(t, admin, script); got != "" {
 				t.Fatalf("%s: %s", script, got)
@@ -235,7 +240,8 @@ func testPortalAfterAPause(t *testing.T, last string) {
 	t.Parallel()
 	lake := startSecuredLake(t)
 	admin := lake.connectAs(t, "admin", `CREATE USER ana; GRANT CREATE ON SCHEMA public TO ana;
-		CREATE TABLE t AS SELECT range AS n FROM range(10); CREATE TABLE other (n BIGINT); GRANT ALL ON t, other TO ana`)
+		CREATE TABLE t AS SELECT range AS n FROM range(10);
+		CREATE TABLE other (n BIGINT); GRANT ALL ON t, other TO ana`)
 	ana := lake.connectAs(t, "ana", "CREATE TABLE own AS SELECT 7 AS n",
 		"DECLARE kept CURSOR WITH HOLD FOR SELECT n FROM own", "DROP TABLE own",
 		"BEGIN", "CREATE VIEW uncommitted AS SELECT 7 AS n", "DECLARE private CURSOR FOR SELECT n FROM uncommitted")

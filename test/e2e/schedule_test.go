@@ -23,11 +23,14 @@ func untilAnswerContains(t *testing.T, c *pgx.Conn, query, want string) {
 func TestTasksAndViewsRunAsTheirOwners(t *testing.T) {
 	t.Parallel()
 	lake := startSecuredLake(t)
-	admin := lake.connectAs(t, "admin", `CREATE TABLE pay (x INTEGER); INSERT INTO pay VALUES (1), (2); CREATE TABLE log (step TEXT, place BIGINT);
+	admin := lake.connectAs(t, "admin", `CREATE TABLE pay (x INTEGER);
+		INSERT INTO pay VALUES (1), (2); CREATE TABLE log (step TEXT, place BIGINT);
 		CREATE USER ana; GRANT SELECT, INSERT ON pay, log TO ana; GRANT CREATE ON SCHEMA public TO ana`)
 	etl := lake.connectAs(t, "writer")
 	for name, c := range map[string]*pgx.Conn{"a": admin, "b": lake.connectAs(t, "ana"), "c": etl} {
-		script := `CREATE TASK task_# SCHEDULE '@yearly' AS INSERT INTO log SELECT '#', rank() OVER (ORDER BY x) FROM pay; EXECUTE TASK task_#;
+		script := `CREATE TASK task_# SCHEDULE '@yearly'
+				AS INSERT INTO log SELECT '#', rank() OVER (ORDER BY x) FROM pay;
+			EXECUTE TASK task_#;
 			CREATE MATERIALIZED VIEW view_# REFRESH EVERY 1 SECOND AS SELECT *, rank() OVER (ORDER BY place) FROM log;
 			CREATE MATERIALIZED VIEW manual_# AS SELECT *, rank() OVER (ORDER BY x) FROM pay; SELECT 'done'`
 		untilAnswerContains(t, c, strings.ReplaceAll(script, "#", name), "done")

@@ -20,7 +20,8 @@ import (
 
 // All texts have two words, so a word that occurs once scores its IDF: 0.69 for wing, and 1.2 for flutter.
 const createPapers = `CREATE TABLE papers (id INTEGER, team TEXT, body TEXT) WITH (text = 'body');
-	INSERT INTO papers VALUES (1, 'a', 'wing flutter'), (2, 'a', 'wing tip'), (3, 'b', 'heated wings'), (4, 'b', 'boundary layer'), (5, 'b', NULL)`
+	INSERT INTO papers VALUES (1, 'a', 'wing flutter'), (2, 'a', 'wing tip'),
+		(3, 'b', 'heated wings'), (4, 'b', 'boundary layer'), (5, 'b', NULL)`
 
 // TestSearch runs bm25 in the engine and below DuckDB, on each port.
 func TestSearch(t *testing.T) {
@@ -33,36 +34,43 @@ func TestSearch(t *testing.T) {
 	flight := dialFlightSQL(t, n.Announced("Flight SQL"), insecure.NewCredentials())
 
 	const top = "(SELECT id, team, round(bm25(body, 'wing flutter'), 2) AS s FROM papers ORDER BY s DESC, id LIMIT 3)"
-	for query, want := range map[string]string{
-		top[1 : len(top)-1]: "1,a,1.9\n2,a,0.69\n3,b,0",
-		"SELECT id FROM papers p WHERE bm25(p.body, 'wings', 'english') > 0 ORDER BY id DESC LIMIT 5": "3\n2\n1",
-		"SELECT id, round(bm25(body, 'tip'), 2) AS s FROM team_a ORDER BY s DESC LIMIT 1":             "2,1.2",
-		"SELECT id FROM " + top +
-			" q WHERE s > 0 ORDER BY s": "2\n1",
-		"SELECT id, site FROM " + top +
-			" q JOIN teams USING (team) ORDER BY id": "1,Ames\n2,Ames",
-		"SELECT team, count(*) FROM " + top +
-			" q GROUP BY team ORDER BY team": "a,2\nb,1",
-		"SELECT count(*) FROM papers WHERE id IN (SELECT id FROM best)": "2",
-		"WITH q AS " + top +
-			" SELECT id, rank() OVER (ORDER BY s DESC) FROM q WHERE s < (SELECT max(s) FROM q) ORDER BY 2": "2,1\n3,2",
-		"SELECT reverse(body) FROM papers ORDER BY bm25(body, 'wing flutter') DESC LIMIT 1 OFFSET 1":                     "pit gniw",
-		"SELECT *, reverse(team), floor(BM25(body, 'tip'))::INTEGER FROM papers ORDER BY bm25(body, 'tip') DESC LIMIT 1": "2,a,wing tip,a,1",
-		"SELECT * EXCLUDE (body) FROM papers ORDER BY bm25(body, 'heat', 'english') DESC, id LIMIT 1":                    "3,b",
-		"SELECT p.* EXCLUDE team FROM papers p ORDER BY bm25(body, 'tip') DESC LIMIT 1":                                  "2,wing tip",
-		"SELECT reverse(team), id FROM (SELECT *, bm25(body, 'layer') AS s FROM papers) q ORDER BY s DESC LIMIT 1":       "b,4",
-		"SELECT (SELECT id FROM papers ORDER BY bm25(body, 'layer') DESC LIMIT 1) + 1":                                   "5",
-		"WITH bm25(x) AS (SELECT 7) SELECT x FROM bm25":                                                                  "7",
+	for _, test := range []struct{ query, want string }{
+		{top[1 : len(top)-1], "1,a,1.9\n2,a,0.69\n3,b,0"},
+		{"SELECT id FROM papers p WHERE bm25(p.body, 'wings', 'english') > 0 ORDER BY id DESC LIMIT 5", "3\n2\n1"},
+		{"SELECT id, round(bm25(body, 'tip'), 2) AS s FROM team_a ORDER BY s DESC LIMIT 1", "2,1.2"},
+		{"SELECT id FROM " + top + " q WHERE s > 0 ORDER BY s", "2\n1"},
+		{"SELECT id, site FROM " + top + " q JOIN teams USING (team) ORDER BY id", "1,Ames\n2,Ames"},
+		{"SELECT team, count(*) FROM " + top + " q GROUP BY team ORDER BY team", "a,2\nb,1"},
+		{"SELECT count(*) FROM papers WHERE id IN (SELECT id FROM best)", "2"},
+		{
+			"WITH q AS " + top +
+				" SELECT id, rank() OVER (ORDER BY s DESC) FROM q WHERE s < (SELECT max(s) FROM q) ORDER BY 2",
+			"2,1\n3,2",
+		},
+		{"SELECT reverse(body) FROM papers ORDER BY bm25(body, 'wing flutter') DESC LIMIT 1 OFFSET 1", "pit gniw"},
+		{
+			"SELECT *, reverse(team), floor(BM25(body, 'tip'))::INTEGER FROM papers " +
+				"ORDER BY bm25(body, 'tip') DESC LIMIT 1",
+			"2,a,wing tip,a,1",
+		},
+		{"SELECT * EXCLUDE (body) FROM papers ORDER BY bm25(body, 'heat', 'english') DESC, id LIMIT 1", "3,b"},
+		{"SELECT p.* EXCLUDE team FROM papers p ORDER BY bm25(body, 'tip') DESC LIMIT 1", "2,wing tip"},
+		{
+			"SELECT reverse(team), id FROM (SELECT *, bm25(body, 'layer') AS s FROM papers) q ORDER BY s DESC LIMIT 1",
+			"b,4",
+		},
+		{"SELECT (SELECT id FROM papers ORDER BY bm25(body, 'layer') DESC LIMIT 1) + 1", "5"},
+		{"WITH bm25(x) AS (SELECT 7) SELECT x FROM bm25", "7"},
 	} {
-		got := n.Try("query", query, "--output", "csv")
-		if !strings.HasSuffix(strings.ReplaceAll(got.Stdout, ".0\n", "\n"), "\n"+want+"\n") {
-			t.Errorf("%s: got %+v; want %q", query, got, want)
+		got := n.Try("query", test.query, "--output", "csv")
+		if !strings.HasSuffix(strings.ReplaceAll(got.Stdout, ".0\n", "\n"), "\n"+test.want+"\n") {
+			t.Errorf("%s: got %+v; want %q", test.query, got, test.want)
 			continue
 		}
-		if got := textAnswer(t, pg, query); strings.ReplaceAll(got, "|", ",") != want {
-			t.Errorf("PostgreSQL: %s: got %q; want %q", query, got, want)
+		if got := textAnswer(t, pg, test.query); strings.ReplaceAll(got, "|", ",") != test.want {
+			t.Errorf("PostgreSQL: %s: got %q; want %q", test.query, got, test.want)
 		}
-		flight.want(strings.ReplaceAll(want, ",", " ")+"\n", flight.info(flight.Execute(t.Context(), query)))
+		flight.want(strings.ReplaceAll(test.want, ",", " ")+"\n", flight.info(flight.Execute(t.Context(), test.query)))
 	}
 
 	for _, column := range []string{"body", "reverse(reverse(body))"} {

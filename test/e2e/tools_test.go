@@ -92,7 +92,8 @@ func TestDBT(t *testing.T) {
 // 2".
 func wantSnapshots(n *testproc.Node) {
 	n.T.Helper()
-	n.WantQuery(`SELECT id, city, dbt_valid_from::DATE, CASE WHEN dbt_valid_to > '2025-01-01' THEN 'run 2' ELSE dbt_valid_to::DATE::VARCHAR END
+	n.WantQuery(`SELECT id, city, dbt_valid_from::DATE,
+		CASE WHEN dbt_valid_to > '2025-01-01' THEN 'run 2' ELSE dbt_valid_to::DATE::VARCHAR END
 		FROM marts.customers_by_timestamp ORDER BY id, dbt_valid_from`, `1,Rome,2024-05-01,
 2,Lyon,2024-05-01,
 3,Graz,2024-05-01,2024-05-02
@@ -102,9 +103,11 @@ func wantSnapshots(n *testproc.Node) {
 5,,2024-05-03,
 6,Riga,2024-05-04,`)
 
-	n.WantQuery(`WITH runs AS (SELECT dbt_valid_from AS began, 'run ' || rank() OVER (ORDER BY dbt_valid_from) AS run FROM marts.customers_by_check GROUP BY 1)
+	n.WantQuery(`WITH runs AS (SELECT dbt_valid_from AS began, 'run ' || rank() OVER (ORDER BY dbt_valid_from) AS run
+		FROM marts.customers_by_check GROUP BY 1)
 		SELECT id, city, f.run, t.run, dbt_is_deleted
-		FROM marts.customers_by_check JOIN runs f ON f.began = dbt_valid_from LEFT JOIN runs t ON t.began = dbt_valid_to ORDER BY id, f.run`, `1,Rome,run 1,,False
+		FROM marts.customers_by_check JOIN runs f ON f.began = dbt_valid_from
+		LEFT JOIN runs t ON t.began = dbt_valid_to ORDER BY id, f.run`, `1,Rome,run 1,,False
 2,Lyon,run 1,run 2,False
 2,Nice,run 2,,False
 3,Graz,run 1,,False
@@ -164,7 +167,8 @@ func TestSuperset(t *testing.T) {
 	}
 
 	n.WantQuery(`SELECT epoch_ms(date_trunc('month', ordered_at)), country, sum(total) FROM shop.orders
-		WHERE country IN (SELECT country FROM shop.orders GROUP BY 1 ORDER BY sum(total) DESC LIMIT 5) GROUP BY 1, 2 ORDER BY 1, 2`, strings.TrimSpace(string(points)))
+		WHERE country IN (SELECT country FROM shop.orders GROUP BY 1 ORDER BY sum(total) DESC LIMIT 5)
+		GROUP BY 1, 2 ORDER BY 1, 2`, strings.TrimSpace(string(points)))
 	if info, err := os.Stat(picture); err != nil || info.Size() > 150_000 {
 		t.Errorf("the picture: %v, %+v; want at most 150 kB", err, info)
 	}

@@ -9,7 +9,8 @@ import (
 )
 
 const createItems = `CREATE TABLE items (id INTEGER PRIMARY KEY, kind TEXT, v FLOAT[3]);
-	INSERT INTO items VALUES (1, 'a', [1, 0, 0]), (2, 'a', '[3, 4, 0]'), (3, 'b', [0, 0, -2]), (4, 'b', [0, 0, 0]), (5, 'b', NULL)`
+	INSERT INTO items
+		VALUES (1, 'a', [1, 0, 0]), (2, 'a', '[3, 4, 0]'), (3, 'b', [0, 0, -2]), (4, 'b', [0, 0, 0]), (5, 'b', NULL)`
 
 // TestSearchVectors runs the distance functions in the engine and below DuckDB.
 func TestSearchVectors(t *testing.T) {
@@ -19,24 +20,31 @@ func TestSearchVectors(t *testing.T) {
 		"CREATE TABLE copied AS SELECT id, reverse(kind), v FROM items", "UPDATE copied SET v = [0, 9, 0] WHERE id = 5")
 
 	const top = "(SELECT id, kind, approx_distance(v, [3, 4, 0]) AS d FROM items ORDER BY d LIMIT 2)"
-	for query, want := range map[string]string{
-		"SELECT id FROM items ORDER BY approx_cosine_distance(v, [1, 0.1, 0]) LIMIT 9":                                "1\n2\n3\n4\n5",
-		"SELECT id FROM items WHERE kind = 'b' ORDER BY approx_distance('[0, 0, -3]', v) LIMIT 1":                     "3",
-		"SELECT id FROM items ORDER BY approx_negative_inner_product(v, ARRAY[1, 0, 0]::FLOAT[3]) LIMIT 1":            "2",
-		"SELECT id FROM items ORDER BY approx_distance(v, (SELECT v FROM items WHERE id = 3)) LIMIT 2":                "3\n4",
-		"SELECT id FROM items ORDER BY array_distance(v, (SELECT v FROM items WHERE id = 3)) LIMIT 2":                 "3\n4",
-		"SELECT reverse(kind), id FROM items ORDER BY approx_distance(v, (SELECT v FROM items WHERE id = 3)) LIMIT 1": "b,3",
-		"SELECT id, rank() OVER (ORDER BY d) FROM " + top +
-			" q ORDER BY 2": "2,1\n1,2",
-		"SELECT id FROM copied ORDER BY approx_cosine_distance(v, [0, 1, 0]) LIMIT 1":                                   "5",
-		"SELECT count(*) FROM items a, items b WHERE array_distance(a.v, b.v) = 5":                                      "2",
-		"SELECT typeof(v), v[2]::INTEGER FROM items WHERE id = 2":                                                       "FLOAT[3],4",
-		"SELECT count(*) FROM items WHERE array_cosine_similarity(v, [1, 0, 0]::FLOAT[3]) BETWEEN 0.5 AND 1 AND id > 1": "1",
+	for _, test := range []struct{ query, want string }{
+		{"SELECT id FROM items ORDER BY approx_cosine_distance(v, [1, 0.1, 0]) LIMIT 9", "1\n2\n3\n4\n5"},
+		{"SELECT id FROM items WHERE kind = 'b' ORDER BY approx_distance('[0, 0, -3]', v) LIMIT 1", "3"},
+		{"SELECT id FROM items ORDER BY approx_negative_inner_product(v, ARRAY[1, 0, 0]::FLOAT[3]) LIMIT 1", "2"},
+		{"SELECT id FROM items ORDER BY approx_distance(v, (SELECT v FROM items WHERE id = 3)) LIMIT 2", "3\n4"},
+		{"SELECT id FROM items ORDER BY array_distance(v, (SELECT v FROM items WHERE id = 3)) LIMIT 2", "3\n4"},
+		{
+			"SELECT reverse(kind), id FROM items " +
+				"ORDER BY approx_distance(v, (SELECT v FROM items WHERE id = 3)) LIMIT 1",
+			"b,3",
+		},
+		{"SELECT id, rank() OVER (ORDER BY d) FROM " + top + " q ORDER BY 2", "2,1\n1,2"},
+		{"SELECT id FROM copied ORDER BY approx_cosine_distance(v, [0, 1, 0]) LIMIT 1", "5"},
+		{"SELECT count(*) FROM items a, items b WHERE array_distance(a.v, b.v) = 5", "2"},
+		{"SELECT typeof(v), v[2]::INTEGER FROM items WHERE id = 2", "FLOAT[3],4"},
+		{
+			"SELECT count(*) FROM items " +
+				"WHERE array_cosine_similarity(v, [1, 0, 0]::FLOAT[3]) BETWEEN 0.5 AND 1 AND id > 1",
+			"1",
+		},
 	} {
-		if got := n.Try("query", query, "--output", "csv"); !strings.HasSuffix(got.Stdout, "\n"+want+"\n") {
-			t.Errorf("%s: got %+v; want %q", query, got, want)
-		} else if got := textAnswer(t, pg, query); strings.ReplaceAll(got, "|", ",") != want {
-			t.Errorf("PostgreSQL: %s: got %q; want %q", query, got, want)
+		if got := n.Try("query", test.query, "--output", "csv"); !strings.HasSuffix(got.Stdout, "\n"+test.want+"\n") {
+			t.Errorf("%s: got %+v; want %q", test.query, got, test.want)
+		} else if got := textAnswer(t, pg, test.query); strings.ReplaceAll(got, "|", ",") != test.want {
+			t.Errorf("PostgreSQL: %s: got %q; want %q", test.query, got, test.want)
 		}
 	}
 
@@ -80,8 +88,9 @@ func TestSearchVectors(t *testing.T) {
 		"CREATE TABLE d (w FLOAT[2] DEFAULT '[1]')":       "expected 2 dimensions, not 1",
 		"SELECT v::FLOAT[4] FROM items": "array of size 3 " +
 			"to array of size 4",
-		"CREATE TABLE nested (s STRUCT(v FLOAT[3]))":                                              "outside other types",
-		"MERGE INTO items USING (SELECT 1 AS k) s ON id = k WHEN MATCHED THEN UPDATE SET v = [1]": "expected 3 dimensions, not 1",
+		"CREATE TABLE nested (s STRUCT(v FLOAT[3]))": "outside other types",
+		"MERGE INTO items USING (SELECT 1 AS k) s ON id = k " +
+			"WHEN MATCHED THEN UPDATE SET v = [1]": "expected 3 dimensions, not 1",
 	} {
 		if got := n.Try("query", query).Stderr; !strings.Contains(got, want) {
 			t.Errorf("%s: got %q; want %q", query, got, want)
@@ -96,7 +105,9 @@ func TestSearchWithVectorIndex(t *testing.T) {
 	lake := startSecuredLake(t)
 	admin := lake.connectAs(t, "admin",
 		`CREATE TABLE items AS SELECT id, id % 100 AS kind, id % 2 AS team,
-			CASE WHEN id % 100 < 99 THEN list_transform(range(64), lambda i: sin(id % 991 * (i + 1)) + id / 1e6)::FLOAT[64] END AS v FROM range(9000) r(id)`,
+			CASE WHEN id % 100 < 99
+				THEN list_transform(range(64), lambda i: sin(id % 991 * (i + 1)) + id / 1e6)::FLOAT[64] END AS v
+			FROM range(9000) r(id)`,
 		"CREATE USER ana; GRANT SELECT ON items TO ana; CREATE POLICY own ON items TO ana USING (team = 1)")
 	ana := lake.connectAs(t, "ana")
 	const query = "SELECT id FROM items %s ORDER BY %s_distance(v, (SELECT v FROM items WHERE id = 7)), id LIMIT 4"

@@ -91,8 +91,10 @@ func TestKafkaConnect(t *testing.T) {
 	worker.Await("Finished starting connectors and tasks")
 
 	psql("CREATE TABLE orders (id INTEGER PRIMARY KEY, total INTEGER); INSERT INTO orders VALUES (1, 10), (2, 20)")
-	body := fmt.Sprintf(`{"name": "shop", "config": {"connector.class": "io.debezium.connector.postgresql.PostgresConnector", "plugin.name": "pgoutput",
-		"database.hostname": %q, "database.user": "ana", "database.dbname": "postgres", "topic.prefix": "shop"}}`, worker.IP)
+	body := fmt.Sprintf(`{"name": "shop",
+		"config": {"connector.class": "io.debezium.connector.postgresql.PostgresConnector", "plugin.name": "pgoutput",
+		"database.hostname": %q, "database.user": "ana", "database.dbname": "postgres", "topic.prefix": "shop"}}`,
+		worker.IP)
 	kit.Await(t, "the connector", func() bool {
 		res, err := http.Post("http://"+worker.IP+":8083/connectors", "application/json", strings.NewReader(body))
 		return err == nil && res.Body.Close() == nil && res.StatusCode == http.StatusCreated

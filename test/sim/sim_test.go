@@ -32,7 +32,8 @@ var (
 //	TARN_SIM_FROM=n     the first of them; default 1
 //	TARN_SIM_TIERS=1    only those with two tiers, so that rows move between disks
 //	TARN_SIM_VAULTS=1   all of them with vaults, to which old rows move; otherwise every eighth seed has some
-//	TARN_SIM_REPEATS=n  repeats of a failed seed; default 20, or 5 with -short. If set, TARN_SIM_SEED is always repeated
+//	TARN_SIM_REPEATS=n  repeats of a failed seed; default 20, or 5 with -short.
+//	                    If set, TARN_SIM_SEED is always repeated
 //	TARN_SIM_CHILD=n    that seed in this process, with the log on standard error: for a debugger or a profile
 func TestSeeds(t *testing.T) {
 	if runIfChild(t, (*cluster).run) {

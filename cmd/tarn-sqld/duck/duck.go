@@ -91,7 +91,8 @@ const schemaMacros = `CREATE MACRO current_schema() AS 'public';
 func rankingMacros() string {
 	const refusal = `error('` + wire.RankingRule + `')`
 	text := `CREATE MACRO bm25(body, words, language := '') AS
-		CASE WHEN concat(body::VARCHAR, words::VARCHAR, language::VARCHAR) IS NULL THEN 0::DOUBLE ELSE ` + refusal + ` END`
+		CASE WHEN concat(body::VARCHAR, words::VARCHAR, language::VARCHAR) IS NULL
+		THEN 0::DOUBLE ELSE ` + refusal + ` END`
 	for _, name := range expr.Rankings {
 		if expr.IsDistance(name) {
 			text += `; CREATE MACRO ` + name +

@@ -8,7 +8,12 @@ package duck
 
 // From duckdb_static_extension.h and duckdb_v2.h. The API is not stable yet: compare these after each DuckDB upgrade.
 typedef void *handle;
-typedef struct { uint32_t version; void *set_error, *internal; const char *name, *extension_version, *api_version; void *entry_cpp, *entry_v1, *entry_v2; } descriptor;
+typedef struct {
+	uint32_t version;
+	void *set_error, *internal;
+	const char *name, *extension_version, *api_version;
+	void *entry_cpp, *entry_v1, *entry_v2;
+} descriptor;
 typedef struct { void *get_api; handle extension, context, *err; } extension_input;
 typedef struct { const char *ptr; uint64_t len; } str;
 typedef struct { uintptr_t value; void *destroy, *equals; } opaque;

@@ -25,7 +25,8 @@ func (d *DB) lazyFunctions() func() map[string]builtinFunction {
 			SELECT json_group_object(name, {aggregate: aggregate, volatile: volatile, macro: macro}) FROM (
 				SELECT lower(function_name) AS name, bool_or(function_type = 'aggregate') AS aggregate,
 					bool_or(stability = 'VOLATILE') AS volatile, string_agg(macro_definition, ' ') AS macro
-				FROM duckdb_functions() WHERE function_type IN ('aggregate', 'macro') OR stability = 'VOLATILE' GROUP BY 1)`)), &all)
+				FROM duckdb_functions()
+				WHERE function_type IN ('aggregate', 'macro') OR stability = 'VOLATILE' GROUP BY 1)`)), &all)
 		return all
 	})
 }

@@ -87,9 +87,10 @@ func TestNanosecondCasts(t *testing.T) {
 		}
 
 		answers := map[string]string{
-			"SELECT [TIMESTAMP '2024-01-01', NULL]::TIMESTAMPTZ_NS[]::VARCHAR = [TIMESTAMPTZ '2024-01-01', NULL]::VARCHAR": "true",
-			"SELECT TRY_CAST(DATE '9999-01-01' AS TIMESTAMPTZ_NS)":                                                         "(null)",
-			"SELECT DATE '9999-01-01'::TIMESTAMPTZ_NS":                                                                     "!outside the range",
+			"SELECT [TIMESTAMP '2024-01-01', NULL]::TIMESTAMPTZ_NS[]::VARCHAR = " +
+				"[TIMESTAMPTZ '2024-01-01', NULL]::VARCHAR": "true",
+			"SELECT TRY_CAST(DATE '9999-01-01' AS TIMESTAMPTZ_NS)": "(null)",
+			"SELECT DATE '9999-01-01'::TIMESTAMPTZ_NS":             "!outside the range",
 		}
 		for _, local := range []string{"DATE", "TIMESTAMP_S", "TIMESTAMP_MS", "TIMESTAMP", "TIMESTAMP_NS"} {
 			for _, cast := range []string{"u::" + local + "::%s", "timezone('UTC', u)::%s::" + local} {

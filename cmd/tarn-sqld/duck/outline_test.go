@@ -42,15 +42,19 @@ func TestOutline(t *testing.T) {
 }
 
 const unusualQueries = `
-	SELECT extract(day FROM x), trim(FROM y), substring(z FROM (FROM a) FOR 1), x IS NOT DISTINCT FROM y, 1 AS from, b.from FROM b;
-	FROM a JOIN b ON CASE WHEN x THEN [y, z] END = {'i': j, 'k': l}, c, LATERAL (FROM d) e, unnest(f) WITH ORDINALITY AS g (h), i SELECT j, k;
+	SELECT extract(day FROM x), trim(FROM y), substring(z FROM (FROM a) FOR 1),
+		x IS NOT DISTINCT FROM y, 1 AS from, b.from FROM b;
+	FROM a JOIN b ON CASE WHEN x THEN [y, z] END = {'i': j, 'k': l}, c,
+		LATERAL (FROM d) e, unnest(f) WITH ORDINALITY AS g (h), i SELECT j, k;
 	FROM ((a x JOIN (b CROSS JOIN c) USING (i, j)) POSITIONAL JOIN d), e ASOF LEFT JOIN f USING (i) ORDER BY i DESC, j;
 	FROM VALUES (1), (x) v, a TABLESAMPLE 10%, b USING SAMPLE 5;
 	FROM a PIVOT (sum(x) FOR y IN (1, 2)), b UNPIVOT INCLUDE NULLS (x FOR y IN (i, j)), (PIVOT c ON x IN (1), y IN (2));
 	FROM VALUES (1), (2), AS v, a JOIN b APPROX NEAREST 1 BY DISTANCE x, c nearest ORDER BY 1;
 	((SELECT 1) UNION FROM a) EXCEPT TABLE s.b;
-	WITH a AS (FROM a), b (i) AS NOT MATERIALIZED (FROM a, c), c AS (FROM b) FROM A, main.b, (WITH d AS (FROM d) FROM d), d;
-	WITH RECURSIVE a (i) USING KEY (i) AS (FROM b UNION FROM a, recurring.a), b AS (FROM b UNION FROM b) SELECT i::TIMESTAMP WITH TIME ZONE, j FROM a;
+	WITH a AS (FROM a), b (i) AS NOT MATERIALIZED (FROM a, c), c AS (FROM b)
+		FROM A, main.b, (WITH d AS (FROM d) FROM d), d;
+	WITH RECURSIVE a (i) USING KEY (i) AS (FROM b UNION FROM a, recurring.a), b AS (FROM b UNION FROM b)
+		SELECT i::TIMESTAMP WITH TIME ZONE, j FROM a;
 	FROM x: s.a, 'b' AS 'y', "c d" "e" AT (VERSION => 1), values, update set WINDOW v AS (), w AS ();
 	FROM (DESCRIBE a), (SUMMARIZE TABLE b), (SHOW s.c), (DESC SELECT 1 FROM d), (SHOW TABLES)`
 

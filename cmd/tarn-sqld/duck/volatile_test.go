@@ -16,8 +16,8 @@ func TestVolatileFunctions(t *testing.T) {
 	harmless := strings.Fields(
 		"current_database current_schema current_schemas current_setting in_search_path error assert_true has_token",
 	)
-	functions := open(t, Options{MemoryBytes: 256 << 20}).text(`SELECT string_agg(concat_ws(chr(1), function_name, coalesce(stability, 'CONSISTENT'),
-		coalesce(macro_definition, '')), chr(2)) FROM duckdb_functions()`)
+	functions := open(t, Options{MemoryBytes: 256 << 20}).text(`SELECT string_agg(concat_ws(chr(1), function_name,
+		coalesce(stability, 'CONSISTENT'), coalesce(macro_definition, '')), chr(2)) FROM duckdb_functions()`)
 	if !strings.Contains(functions, "random\x01VOLATILE") {
 		t.Fatalf("random is not among the functions: %.200s", functions)
 	}

@@ -24,7 +24,10 @@ func TestMissingTable(t *testing.T) {
 
 func TestMissingColumn(t *testing.T) {
 	for message, want := range map[string]string{
-		"Referenced column \"contry\" not found in FROM clause!\nCandidate bindings: \"country\", \"id\"\n\nLINE 1: SELECT contry\n               ^": "no column \"contry\"; did you mean \"country\"?\nLINE 1: SELECT contry\n               ^",
+		"Referenced column \"contry\" not found in FROM clause!\n" +
+			"Candidate bindings: \"country\", \"id\"\n\n" +
+			"LINE 1: SELECT contry\n               ^": "no column \"contry\"; did you mean \"country\"?\n" +
+			"LINE 1: SELECT contry\n               ^",
 		`Referenced column "IT" not found in FROM clause!`:         `no column "IT"`,
 		`Table "o" does not have a column named "a"`:               `no column "a" in o`,
 		`Values list "o" does not have a column named "a"`:         `no column "a" in o`,

@@ -20,22 +20,32 @@ type informationView struct {
 }
 
 var informationViews = map[string]informationView{
-	"tables": {lakeNames, `SELECT t.* REPLACE (n.in_schema AS table_schema, n.name AS table_name, n.kind AS table_type, nullif(n.comment, '') AS TABLE_COMMENT)
+	"tables": {lakeNames, `
+		SELECT t.* REPLACE (n.in_schema AS table_schema, n.name AS table_name, n.kind AS table_type,
+			nullif(n.comment, '') AS TABLE_COMMENT)
 		FROM information_schema.tables t JOIN "lake names" n ON t.table_name = n.whole`},
-	"views": {lakeNames, `SELECT t.* REPLACE (n.in_schema AS table_schema, n.name AS table_name, n.query AS view_definition)
+	"views": {lakeNames, `
+		SELECT t.* REPLACE (n.in_schema AS table_schema, n.name AS table_name, n.query AS view_definition)
 		FROM information_schema.views t JOIN "lake names" n ON t.table_name = n.whole AND n.kind = 'VIEW'`},
-	"schemata": {lakeNames, `FROM information_schema.schemata WHERE schema_name <> 'main' UNION ALL SELECT s.* REPLACE (n.name AS schema_name)
-		FROM information_schema.schemata s, "lake names" n WHERE n.kind = 'SCHEMA' AND s.schema_name = 'main' AND s.catalog_name = 'temp'`},
-	"columns": {lakeColumns, `SELECT t.* REPLACE (n.in_schema AS table_schema, n.name AS table_name, n.nullable AS is_nullable,
+	"schemata": {lakeNames, `
+		FROM information_schema.schemata WHERE schema_name <> 'main'
+		UNION ALL
+		SELECT s.* REPLACE (n.name AS schema_name)
+		FROM information_schema.schemata s, "lake names" n
+		WHERE n.kind = 'SCHEMA' AND s.schema_name = 'main' AND s.catalog_name = 'temp'`},
+	"columns": {lakeColumns, `
+		SELECT t.* REPLACE (n.in_schema AS table_schema, n.name AS table_name, n.nullable AS is_nullable,
 			nullif(n.default_sql, '') AS column_default, nullif(n.comment, '') AS COLUMN_COMMENT)
-		FROM information_schema.columns t JOIN "lake columns" n ON t.table_name = n.whole AND n.column_name IN (t.column_name, '')`},
+		FROM information_schema.columns t
+		JOIN "lake columns" n ON t.table_name = n.whole AND n.column_name IN (t.column_name, '')`},
 	"table_constraints": {lakeConstraints, `SELECT ` + constraintColumns + `, kind AS constraint_type,
 			'NO' AS is_deferrable, 'NO' AS initially_deferred, 'YES' AS enforced, 'YES' AS nulls_distinct
 		FROM "lake constraints" WHERE position = '1'`},
 	"key_column_usage": {lakeConstraints, `SELECT ` + constraintColumns + `, detail AS column_name,
 			position::BIGINT AS ordinal_position, NULL::BIGINT AS position_in_unique_constraint
 		FROM "lake constraints" WHERE kind = 'PRIMARY KEY'`},
-	"check_constraints": {lakeConstraints, `SELECT 'temp' AS constraint_catalog, in_schema AS constraint_schema, constraint_name, detail AS check_clause
+	"check_constraints": {lakeConstraints, `
+		SELECT 'temp' AS constraint_catalog, in_schema AS constraint_schema, constraint_name, detail AS check_clause
 		FROM "lake constraints" WHERE kind = 'CHECK'`},
 }
 

@@ -68,8 +68,9 @@ func TestTargetIsReadByJoinKeys(t *testing.T) {
 			matched: {2, all},
 		"MERGE INTO t USING (SELECT name COLLATE nocase AS k FROM far) v ON name = k" +
 			matched: {1, all},
-		"DELETE FROM t WHERE name COLLATE nocase IN (SELECT name FROM far)":                                                         {1, all},
-		"DELETE FROM t USING s, LATERAL (SELECT unnest([1, 2]) x, unnest([20, 30]) y FROM range(s.id)) WHERE t.id = x AND t.id < y": {2, all},
+		"DELETE FROM t WHERE name COLLATE nocase IN (SELECT name FROM far)": {1, all},
+		"DELETE FROM t USING s, LATERAL (SELECT unnest([1, 2]) x, unnest([20, 30]) y FROM range(s.id)) " +
+			"WHERE t.id = x AND t.id < y": {2, all},
 
 		"DELETE FROM t WHERE id NOT IN (SELECT id FROM far)":                      {all - 2, all},
 		"DELETE FROM t USING unnest([7, 8]) WITH ORDINALITY v(k, n) WHERE id = n": {2, all},

@@ -34,7 +34,9 @@ func TestResultValues(t *testing.T) {
 		"row(1, 'x')":                             "(1, x)",
 		"[INTERVAL 1 DAY, NULL]":                  `["1 day",null]`,
 		"[[7::UHUGEINT]]":                         "[[7]]",
-		"{'id': 'a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11'::UUID, 'ids': ['a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11'::UUID]}": `{"id":"a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11","ids":["a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"]}`,
+		"{'id': 'a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11'::UUID, " +
+			"'ids': ['a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11'::UUID]}": "" +
+			`{"id":"a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11","ids":["a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"]}`,
 		"MAP {INTERVAL 1 DAY: INTERVAL 1 MONTH}": `[{"key":"1 day","value":"1 month"}]`,
 		"NULL::INTERVAL[]":                       "null",
 	} {

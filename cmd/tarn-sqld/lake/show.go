@@ -11,7 +11,8 @@ import (
 )
 
 // allTables is SHOW ALL TABLES with the schemas that are part of Tarn's table names.
-const allTables = `SELECT * REPLACE (if(contains(name, '.'), split_part(name, '.', 1), 'public') AS schema, name[instr(name, '.') + 1:] AS name, false AS temporary)
+const allTables = `SELECT * REPLACE (if(contains(name, '.'), split_part(name, '.', 1), 'public') AS schema,
+	name[instr(name, '.') + 1:] AS name, false AS temporary)
 	FROM (SHOW ALL TABLES) ORDER BY schema, name`
 
 // asQuery rewrites SHOW SCHEMAS, SHOW ALL TABLES and SHOW TABLES [FROM shop] as queries, because DuckDB does not know

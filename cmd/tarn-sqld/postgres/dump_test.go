@@ -16,8 +16,10 @@ func TestDumpWarnsAboutTopicsAndFeeds(t *testing.T) {
 		t.Skip("pg_dump is not installed")
 	}
 	l := servePort(t, dialerOf(startNode(t)), nil)
-	_, err = l.dial(t, "").PgConn().Exec(t.Context(), `CREATE TABLE plain (id bigint); CREATE TABLE raw WITH (topic = 'raw');
-		CREATE TABLE typed (id bigint) WITH (topic = 'json', changes = '1 day'); INSERT INTO typed VALUES (4711)`).ReadAll()
+	_, err = l.dial(t, "").PgConn().Exec(t.Context(), `CREATE TABLE plain (id bigint);
+		CREATE TABLE raw WITH (topic = 'raw');
+		CREATE TABLE typed (id bigint) WITH (topic = 'json', changes = '1 day');
+		INSERT INTO typed VALUES (4711)`).ReadAll()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,38 +13,68 @@ import (
 // ones.
 func TestInfer(t *testing.T) {
 	c := startLake(t, nil).dial(t, "").PgConn()
-	for text, want := range map[string]string{
-		"DELETE FROM orders WHERE id = $1":                                                                      "bigint",
-		"DELETE FROM orders o USING orders p WHERE o.id = ANY($1) AND p.placed < $2":                            "bigint[], timestamptz",
-		"UPDATE orders SET total = $1, id = id + $2, country = upper($3) WHERE placed IS DISTINCT FROM $4":      "numeric, bigint, text, timestamptz",
-		"UPDATE orders SET (id, placed) = ($1, $2), total = CASE WHEN id = $3 THEN $4 ELSE total END":           "bigint, timestamptz, bigint, numeric",
-		"WITH old AS (SELECT id FROM orders WHERE total < $1) DELETE FROM orders WHERE id IN (FROM old)":        "numeric",
-		"INSERT INTO orders VALUES ($1, $2, $3 * 2, now()), ($4::int, DEFAULT, NULL, $5)":                       "bigint, text, integer, integer, timestamptz",
-		"INSERT INTO orders (total, id) SELECT $1, $2 WHERE NOT EXISTS (SELECT 1 FROM orders WHERE id = $3)":    "numeric, bigint, bigint",
-		"INSERT INTO orders (id) VALUES ($1) ON CONFLICT (id) DO UPDATE SET placed = $2, id = excluded.id + $3": "bigint, timestamptz, bigint",
-		"MERGE INTO orders o USING orders p ON o.id = p.id + $1 WHEN MATCHED AND p.total > $2 THEN UPDATE SET " +
-			"placed = $3 " +
-			"WHEN NOT MATCHED THEN INSERT (id) VALUES ($4)": "bigint, numeric, timestamptz, bigint",
-		"DELETE FROM orders USING (VALUES ($1::bytea, 1), ($2, $3)) s":                                        "bytea, bytea, integer",
-		"CREATE TABLE t AS SELECT * FROM orders WHERE id = $1":                                                "bigint",
-		"DECLARE c CURSOR WITH HOLD FOR SELECT * FROM orders WHERE id = $1":                                   "bigint",
-		"SELECT $1, relname FROM pg_class WHERE ($2 IS NULL OR relname LIKE $2) LIMIT $3 OFFSET $4":           "text, text, bigint, bigint",
-		"SELECT $1 AT TIME ZONE $2, substr($3, $4), date_trunc($5, now())":                                    "timestamptz, text, text, integer, text",
-		"DELETE FROM orders WHERE ($1 IS NULL OR id = $1) AND placed > now() - $2 AND $3 = $4 AND total = $5": "bigint, interval, text, text, numeric",
-		"DELETE FROM orders WHERE (placed, id) > ($1, $2) OR (id, total) IN (($3, $4)) OR id IN ($5, 1)":      "timestamptz, bigint, bigint, numeric, bigint",
-		"DELETE FROM orders WHERE placed BETWEEN $1 AND $2 - INTERVAL '1 day' AND greatest(id, $3) > 0":       "timestamptz, timestamptz, bigint",
+	for _, test := range []struct{ text, want string }{
+		{"DELETE FROM orders WHERE id = $1", "bigint"},
+		{"DELETE FROM orders o USING orders p WHERE o.id = ANY($1) AND p.placed < $2", "bigint[], timestamptz"},
+		{
+			"UPDATE orders SET total = $1, id = id + $2, country = upper($3) WHERE placed IS DISTINCT FROM $4",
+			"numeric, bigint, text, timestamptz",
+		},
+		{
+			"UPDATE orders SET (id, placed) = ($1, $2), total = CASE WHEN id = $3 THEN $4 ELSE total END",
+			"bigint, timestamptz, bigint, numeric",
+		},
+		{"WITH old AS (SELECT id FROM orders WHERE total < $1) DELETE FROM orders WHERE id IN (FROM old)", "numeric"},
+		{
+			"INSERT INTO orders VALUES ($1, $2, $3 * 2, now()), ($4::int, DEFAULT, NULL, $5)",
+			"bigint, text, integer, integer, timestamptz",
+		},
+		{
+			"INSERT INTO orders (total, id) SELECT $1, $2 WHERE NOT EXISTS (SELECT 1 FROM orders WHERE id = $3)",
+			"numeric, bigint, bigint",
+		},
+		{
+			"INSERT INTO orders (id) VALUES ($1) ON CONFLICT (id) DO UPDATE SET placed = $2, id = excluded.id + $3",
+			"bigint, timestamptz, bigint",
+		},
+		{
+			"MERGE INTO orders o USING orders p ON o.id = p.id + $1 " +
+				"WHEN MATCHED AND p.total > $2 THEN UPDATE SET placed = $3 " +
+				"WHEN NOT MATCHED THEN INSERT (id) VALUES ($4)",
+			"bigint, numeric, timestamptz, bigint",
+		},
+		{"DELETE FROM orders USING (VALUES ($1::bytea, 1), ($2, $3)) s", "bytea, bytea, integer"},
+		{"CREATE TABLE t AS SELECT * FROM orders WHERE id = $1", "bigint"},
+		{"DECLARE c CURSOR WITH HOLD FOR SELECT * FROM orders WHERE id = $1", "bigint"},
+		{
+			"SELECT $1, relname FROM pg_class WHERE ($2 IS NULL OR relname LIKE $2) LIMIT $3 OFFSET $4",
+			"text, text, bigint, bigint",
+		},
+		{"SELECT $1 AT TIME ZONE $2, substr($3, $4), date_trunc($5, now())", "timestamptz, text, text, integer, text"},
+		{
+			"DELETE FROM orders WHERE ($1 IS NULL OR id = $1) AND placed > now() - $2 AND $3 = $4 AND total = $5",
+			"bigint, interval, text, text, numeric",
+		},
+		{
+			"DELETE FROM orders WHERE (placed, id) > ($1, $2) OR (id, total) IN (($3, $4)) OR id IN ($5, 1)",
+			"timestamptz, bigint, bigint, numeric, bigint",
+		},
+		{
+			"DELETE FROM orders WHERE placed BETWEEN $1 AND $2 - INTERVAL '1 day' AND greatest(id, $3) > 0",
+			"timestamptz, timestamptz, bigint",
+		},
 	} {
-		described, err := c.Prepare(t.Context(), "", text, nil)
+		described, err := c.Prepare(t.Context(), "", test.text, nil)
 		if err != nil {
-			t.Errorf("%s: %v", text, err)
+			t.Errorf("%s: %v", test.text, err)
 			continue
 		}
 		var got []string
 		for _, oid := range described.ParamOIDs {
 			got = append(got, value.Parameter{OID: oid}.Name())
 		}
-		if got := strings.Join(got, ", "); got != want {
-			t.Errorf("%s:\n got %s\nwant %s", text, got, want)
+		if got := strings.Join(got, ", "); got != test.want {
+			t.Errorf("%s:\n got %s\nwant %s", test.text, got, test.want)
 		}
 	}
 }

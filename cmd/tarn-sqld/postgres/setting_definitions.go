@@ -91,13 +91,15 @@ var definitions = withTuning(map[string]definition{
 
 // tuning lists the settings that cannot change an outcome, with their defaults. They concern PostgreSQL's planner,
 // memory and logs, or features that Tarn lacks. Commits are always durable.
-const tuning = `backslash_quote=safe_encoding check_function_bodies=on cursor_tuple_fraction=0.1 default_statistics_target=100 effective_cache_size=4GB
-	enable_bitmapscan=on enable_hashagg=on enable_hashjoin=on enable_indexonlyscan=on enable_indexscan=on enable_material=on enable_mergejoin=on
-	enable_nestloop=on enable_seqscan=on enable_sort=on escape_string_warning=on from_collapse_limit=8 geqo=on jit=off join_collapse_limit=8
-	lc_messages=C lc_monetary=C lc_numeric=C lc_time=C log_min_duration_statement=-1 log_statement=none maintenance_work_mem=64MB
-	max_parallel_workers_per_gather=2 plan_cache_mode=auto random_page_cost=4 row_security=on seq_page_cost=1 ssl_renegotiation_limit=0
-	synchronize_seqscans=on synchronous_commit=on tcp_keepalives_count=0 tcp_keepalives_idle=0 tcp_keepalives_interval=0 temp_buffers=8MB
-	work_mem=4MB xmloption=content`
+const tuning = `
+	backslash_quote=safe_encoding check_function_bodies=on cursor_tuple_fraction=0.1 default_statistics_target=100
+	effective_cache_size=4GB enable_bitmapscan=on enable_hashagg=on enable_hashjoin=on enable_indexonlyscan=on
+	enable_indexscan=on enable_material=on enable_mergejoin=on enable_nestloop=on enable_seqscan=on enable_sort=on
+	escape_string_warning=on from_collapse_limit=8 geqo=on jit=off join_collapse_limit=8 lc_messages=C lc_monetary=C
+	lc_numeric=C lc_time=C log_min_duration_statement=-1 log_statement=none maintenance_work_mem=64MB
+	max_parallel_workers_per_gather=2 plan_cache_mode=auto random_page_cost=4 row_security=on seq_page_cost=1
+	ssl_renegotiation_limit=0 synchronize_seqscans=on synchronous_commit=on tcp_keepalives_count=0 tcp_keepalives_idle=0
+	tcp_keepalives_interval=0 temp_buffers=8MB work_mem=4MB xmloption=content`
 
 func withTuning(all map[string]definition) map[string]definition {
 	for setting := range strings.FieldsSeq(tuning) {

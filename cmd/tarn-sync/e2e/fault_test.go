@@ -205,7 +205,8 @@ func TestPostgresLargeTransaction(t *testing.T) {
 	p, _ := postgresPair(t,
 		"CREATE TABLE t (id int PRIMARY KEY, n int); CREATE TABLE u (n int); ALTER TABLE u REPLICA IDENTITY FULL")
 	p.follow()
-	p.awaitFollowed(`INSERT INTO u SELECT i % 100 FROM generate_series(1, 1000) i; INSERT INTO t SELECT i, 0 FROM generate_series(1, 500000) i;
+	p.awaitFollowed(`INSERT INTO u SELECT i % 100 FROM generate_series(1, 1000) i;
+		INSERT INTO t SELECT i, 0 FROM generate_series(1, 500000) i;
 		UPDATE t SET n = 1 WHERE id % 2 = 0; DELETE FROM t WHERE id % 10 = 0; DELETE FROM u WHERE n < 10`, "t", "u")
 	for _, c := range kit.Must(p.History(t.Context(), "shop.t")) {
 		if c.TotalRows != 0 && c.TotalRows != 450000 {

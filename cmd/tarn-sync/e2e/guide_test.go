@@ -18,7 +18,8 @@ import (
 func TestGuide(t *testing.T) {
 	t.Parallel()
 	db := startPostgres(t)
-	kit.Must(0, db.try(`CREATE TABLE customers (id int PRIMARY KEY, name text); CREATE TABLE orders (id int PRIMARY KEY, customer int REFERENCES customers, total numeric(9,2));
+	kit.Must(0, db.try(`CREATE TABLE customers (id int PRIMARY KEY, name text);
+		CREATE TABLE orders (id int PRIMARY KEY, customer int REFERENCES customers, total numeric(9,2));
 		INSERT INTO customers VALUES (1, 'Ana'); INSERT INTO orders VALUES (1, 1, 2.50)`))
 	addr := kit.Loopback() + ":7460"
 	dir := t.TempDir()

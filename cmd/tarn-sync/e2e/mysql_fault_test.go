@@ -24,8 +24,11 @@ func (m *mysql) transfer() (stop func()) {
 	for range 2 {
 		clients.Go(func() {
 			for ; ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
-				_ = m.try(fmt.Sprintf(`BEGIN; UPDATE pgbench_accounts SET abalance = abalance + %d WHERE id = %d; UPDATE pgbench_tellers SET tbalance = tbalance + %[1]d;
-					UPDATE pgbench_branches SET bbalance = bbalance + %[1]d; INSERT INTO pgbench_history VALUES (%[1]d); COMMIT`, rand.N(100)-50, 1+rand.N(5000))) // the server may be down
+				// The server may be down.
+				_ = m.try(fmt.Sprintf(`BEGIN; UPDATE pgbench_accounts SET abalance = abalance + %d WHERE id = %d;
+					UPDATE pgbench_tellers SET tbalance = tbalance + %[1]d;
+					UPDATE pgbench_branches SET bbalance = bbalance + %[1]d;
+					INSERT INTO pgbench_history VALUES (%[1]d); COMMIT`, rand.N(100)-50, 1+rand.N(5000)))
 			}
 		})
 	}
@@ -46,7 +49,8 @@ func TestMySQLKills(t *testing.T) {
 	}
 	p, db := mysqlPair(t, `CREATE TABLE pgbench_accounts (id int PRIMARY KEY, abalance int) SELECT i AS id, `+
 		`0 AS abalance FROM `+series(5000)+`; ANALYZE TABLE pgbench_accounts;
-		CREATE TABLE pgbench_tellers (id int PRIMARY KEY, tbalance int); CREATE TABLE pgbench_branches (id int PRIMARY KEY, bbalance int); CREATE TABLE pgbench_history (delta int);
+		CREATE TABLE pgbench_tellers (id int PRIMARY KEY, tbalance int);
+		CREATE TABLE pgbench_branches (id int PRIMARY KEY, bbalance int); CREATE TABLE pgbench_history (delta int);
 		INSERT INTO pgbench_tellers VALUES (1, 0); INSERT INTO pgbench_branches VALUES (1, 0)`)
 	stop := db.transfer()
 	p.follow("--chunk-size", "32KiB")

@@ -39,19 +39,25 @@ func TestMySQLTypes(t *testing.T) {
 	p.await("SELECT count(*), sum(n) FROM shop.texts", "7,7")
 	p.cli.Tarn(p.args("verify")...)
 
-	p.exec(`CREATE TABLE computed (n int, stored_ int AS (n * 2) STORED, virtual_ text AS (CONCAT(n, 'x')) VIRTUAL, hidden int INVISIBLE DEFAULT 5, j json, INDEX ((n + 1)));
-		INSERT INTO computed (n) VALUES (1), (2); SET sql_generate_invisible_primary_key = ON; CREATE TABLE implicit (e enum('🏔', 'a'))`)
+	p.exec(`CREATE TABLE computed (n int, stored_ int AS (n * 2) STORED,
+			virtual_ text AS (CONCAT(n, 'x')) VIRTUAL, hidden int INVISIBLE DEFAULT 5, j json, INDEX ((n + 1)));
+		INSERT INTO computed (n) VALUES (1), (2); SET sql_generate_invisible_primary_key = ON;
+		CREATE TABLE implicit (e enum('🏔', 'a'))`)
 	p.awaitEqual("computed", "implicit")
-	p.awaitFollowed(`INSERT INTO computed (n) VALUES (3); UPDATE computed SET n = 4 WHERE n = 1; UPDATE computed SET hidden = 6; DELETE FROM computed WHERE n = 2;
+	p.awaitFollowed(`INSERT INTO computed (n) VALUES (3); UPDATE computed SET n = 4 WHERE n = 1;
+		UPDATE computed SET hidden = 6; DELETE FROM computed WHERE n = 2;
 		INSERT IGNORE INTO implicit VALUES ('a'), ('invalid'), (1)`, "computed", "implicit")
 }
 
 func TestMySQLValuesThatDoNotFit(t *testing.T) {
 	kit.Long(t)
-	p, _ := mysqlPair(t, `SET sql_mode = ''; CREATE TABLE a (id int PRIMARY KEY, v date); CREATE TABLE b (id int PRIMARY KEY, v datetime(1)); CREATE TABLE c LIKE a;
-		CREATE TABLE d (id int PRIMARY KEY, v timestamp); CREATE TABLE e (id int PRIMARY KEY, v json); CREATE TABLE fine (id int PRIMARY KEY); INSERT INTO a VALUES (1, '0000-00-00')`)
+	p, _ := mysqlPair(t, `SET sql_mode = ''; CREATE TABLE a (id int PRIMARY KEY, v date);
+		CREATE TABLE b (id int PRIMARY KEY, v datetime(1)); CREATE TABLE c LIKE a;
+		CREATE TABLE d (id int PRIMARY KEY, v timestamp); CREATE TABLE e (id int PRIMARY KEY, v json);
+		CREATE TABLE fine (id int PRIMARY KEY); INSERT INTO a VALUES (1, '0000-00-00')`)
 	p.follow()
-	const inserts = `SET sql_mode = 'ALLOW_INVALID_DATES'; INSERT INTO b VALUES (@, '2024-00-10 01:02:03.4'); INSERT INTO c VALUES (@, '2023-02-31'); INSERT INTO d VALUES (@, 0);
+	const inserts = `SET sql_mode = 'ALLOW_INVALID_DATES'; INSERT INTO b VALUES (@, '2024-00-10 01:02:03.4');
+		INSERT INTO c VALUES (@, '2023-02-31'); INSERT INTO d VALUES (@, 0);
 		INSERT INTO e VALUES (@, JSON_ARRAY(REPEAT(x'00', 58))); INSERT INTO fine VALUES (@)`
 	p.exec(strings.ReplaceAll(inserts, "@", "1"))
 	for _, table := range []string{"a", "b", "c", "d"} {
@@ -72,8 +78,10 @@ func TestMySQLValuesThatDoNotFit(t *testing.T) {
 }
 
 func TestMySQLDefinitions(t *testing.T) {
-	p, _ := mysqlPair(t, `CREATE TABLE t (id int PRIMARY KEY, a varchar(5), b decimal(5,2), m enum('sad'), f float); INSERT INTO t VALUES (1, 'a', 1.5, 'sad', 0.1);
-		CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY RANGE (id) (PARTITION p0 VALUES LESS THAN (10)); INSERT INTO parts VALUES (1); CREATE DATABASE other`)
+	p, _ := mysqlPair(t, `CREATE TABLE t (id int PRIMARY KEY, a varchar(5), b decimal(5,2), m enum('sad'), f float);
+		INSERT INTO t VALUES (1, 'a', 1.5, 'sad', 0.1);
+		CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY RANGE (id) (PARTITION p0 VALUES LESS THAN (10));
+		INSERT INTO parts VALUES (1); CREATE DATABASE other`)
 	p.follow()
 	for _, statements := range []string{
 		"ALTER TABLE t ADD c int NOT NULL DEFAULT -7 FIRST, ADD d char(4) DEFAULT 'ö ' AFTER id, " +
@@ -170,8 +178,10 @@ func TestMySQLKeyCharsets(t *testing.T) {
 // character do not.
 func TestMySQLUnassignedCodes(t *testing.T) {
 	kit.Long(t)
-	p, _ := mysqlPair(t, `CREATE TABLE fine (a char(3) CHARSET cp1251, b text CHARSET cp932, c text CHARSET gb18030, e enum('?', x'98') CHARSET cp1251, omitted text CHARSET cp1251);
-		CREATE TABLE filled (id int PRIMARY KEY); INSERT INTO filled VALUES (1); CREATE TABLE unlogged (v text CHARSET cp1251); INSERT INTO unlogged VALUES ('?')`)
+	p, _ := mysqlPair(t, `CREATE TABLE fine (a char(3) CHARSET cp1251, b text CHARSET cp932,
+			c text CHARSET gb18030, e enum('?', x'98') CHARSET cp1251, omitted text CHARSET cp1251);
+		CREATE TABLE filled (id int PRIMARY KEY); INSERT INTO filled VALUES (1);
+		CREATE TABLE unlogged (v text CHARSET cp1251); INSERT INTO unlogged VALUES ('?')`)
 	const fine = "INSERT INTO fine VALUES ('я? ', x'87903f81e0', '\ufffd?', '?', x'98'), (NULL, '', NULL, NULL, NULL)"
 	p.exec(fine)
 	values := map[string]string{
@@ -218,8 +228,10 @@ func TestMySQLUnassignedCodes(t *testing.T) {
 
 // Any session can change how its transactions are logged.
 func TestMySQLSessionSettings(t *testing.T) {
-	p, _ := mysqlPair(t, `CREATE TABLE t (id int PRIMARY KEY, n int, j json); INSERT INTO t VALUES (1, 0, JSON_OBJECT('a', 1, 'b', REPEAT('x', 200)));
-		CREATE DATABASE other; CREATE VIEW other.v AS SELECT * FROM shop.t; CREATE TABLE other.plain (n int) ENGINE MyISAM`)
+	p, _ := mysqlPair(t, `CREATE TABLE t (id int PRIMARY KEY, n int, j json);
+		INSERT INTO t VALUES (1, 0, JSON_OBJECT('a', 1, 'b', REPEAT('x', 200)));
+		CREATE DATABASE other; CREATE VIEW other.v AS SELECT * FROM shop.t;
+		CREATE TABLE other.plain (n int) ENGINE MyISAM`)
 	p.follow()
 	p.awaitFollowed("SET binlog_transaction_compression = ON, binlog_rows_query_log_events = ON; "+
 		"INSERT INTO t SELECT i + 100, i, '[]' FROM "+series(5000), "t")
@@ -288,7 +300,9 @@ func TestMySQLSnapshotBesideWriters(t *testing.T) {
 func TestMySQLForeignKeys(t *testing.T) {
 	kit.Long(t)
 	p, db := mysqlPair(t, `CREATE TABLE parent (id int PRIMARY KEY); INSERT INTO parent VALUES (1), (2);
-		CREATE TABLE child (id int PRIMARY KEY, p int, FOREIGN KEY (p) REFERENCES parent (id) ON DELETE CASCADE ON UPDATE SET NULL); INSERT INTO child VALUES (1, 1), (2, 2)`)
+		CREATE TABLE child (id int PRIMARY KEY, p int,
+			FOREIGN KEY (p) REFERENCES parent (id) ON DELETE CASCADE ON UPDATE SET NULL);
+		INSERT INTO child VALUES (1, 1), (2, 2)`)
 	const warning = "shop.child has the cascading foreign key"
 	if out := p.cli.Tarn(p.args("check")...); strings.Contains(out, warning) {
 		t.Errorf("got a warning although the log has the rows: %s", out)
@@ -333,7 +347,8 @@ func TestMySQLLostLog(t *testing.T) {
 }
 
 func TestMySQLCheck(t *testing.T) {
-	p, db := mysqlPair(t, `CREATE TABLE t (id int PRIMARY KEY, card text); CREATE TABLE cache (id int) ENGINE MyISAM; INSERT INTO t VALUES (1, 'x');
+	p, db := mysqlPair(t, `CREATE TABLE t (id int PRIMARY KEY, card text);
+		CREATE TABLE cache (id int) ENGINE MyISAM; INSERT INTO t VALUES (1, 'x');
 		CREATE USER reader IDENTIFIED BY 'hunter2'; GRANT SELECT (id) ON t TO reader; GRANT SELECT ON cache TO reader`,
 		"--gtid-mode=OFF", "--binlog-row-metadata=MINIMAL", "--binlog-row-image=NOBLOB", "--binlog-format=MIXED",
 		"--binlog-expire-logs-seconds=3600", "--binlog-ignore-db=shop")

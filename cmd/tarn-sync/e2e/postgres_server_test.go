@@ -113,7 +113,8 @@ func rawExpression(typ, value string) string {
 
 func (p *postgres) dump(table string) (columns, rows []string) {
 	var cells []string
-	for _, c := range kit.Must(p.rows(`SELECT attname, CASE WHEN attndims > 1 OR t.typname = '_box' THEN 'text' ELSE coalesce(base.typname, t.typname) END
+	for _, c := range kit.Must(p.rows(`SELECT attname,
+		CASE WHEN attndims > 1 OR t.typname = '_box' THEN 'text' ELSE coalesce(base.typname, t.typname) END
 		FROM pg_attribute JOIN pg_type t ON t.oid = atttypid LEFT JOIN pg_type base ON base.oid = t.typbasetype
 		WHERE attrelid = '` + table + `'::regclass AND attnum > 0 AND NOT attisdropped ORDER BY attnum`)) {
 		columns = append(columns, c[0])
@@ -129,8 +130,10 @@ func (p *postgres) dump(table string) (columns, rows []string) {
 const large = "large(%d)"
 
 const postgresTypes = `
-	CREATE FUNCTION large(seed int) RETURNS text IMMUTABLE RETURN (SELECT string_agg(md5((seed * 1000 + i)::text), '') FROM generate_series(1, 200) i);
-	CREATE TYPE mood AS ENUM ('sad', 'so so', 'NULL'); CREATE TYPE place AS (x int, name text); CREATE DOMAIN price AS numeric(9,2);`
+	CREATE FUNCTION large(seed int) RETURNS text IMMUTABLE
+		RETURN (SELECT string_agg(md5((seed * 1000 + i)::text), '') FROM generate_series(1, 200) i);
+	CREATE TYPE mood AS ENUM ('sad', 'so so', 'NULL');
+	CREATE TYPE place AS (x int, name text); CREATE DOMAIN price AS numeric(9,2);`
 
 var postgresDialect = dialect{
 	keyless:    "ALTER TABLE %s REPLICA IDENTITY FULL",

@@ -18,25 +18,33 @@ import (
 // The log omits large values that an update has not changed, also if they are in the key, or if the key changes.
 func TestPostgresUnchangedValues(t *testing.T) {
 	p, _ := postgresPair(t, postgresTypes+`
-		CREATE TABLE docs (id int PRIMARY KEY, n int, a text, b text); INSERT INTO docs SELECT i, 0, large(i), large(-i) FROM generate_series(1, 5) i;
-		CREATE TABLE keyed (id text PRIMARY KEY, n int); ALTER TABLE keyed ALTER id SET STORAGE EXTERNAL; INSERT INTO keyed VALUES (left(large(1), 2500), 0);
-		CREATE TABLE whole (id int PRIMARY KEY, n int, a text); ALTER TABLE whole REPLICA IDENTITY FULL; INSERT INTO whole VALUES (1, 0, large(1))`)
+		CREATE TABLE docs (id int PRIMARY KEY, n int, a text, b text);
+		INSERT INTO docs SELECT i, 0, large(i), large(-i) FROM generate_series(1, 5) i;
+		CREATE TABLE keyed (id text PRIMARY KEY, n int); ALTER TABLE keyed ALTER id SET STORAGE EXTERNAL;
+		INSERT INTO keyed VALUES (left(large(1), 2500), 0);
+		CREATE TABLE whole (id int PRIMARY KEY, n int, a text);
+		ALTER TABLE whole REPLICA IDENTITY FULL; INSERT INTO whole VALUES (1, 0, large(1))`)
 	p.follow()
-	p.awaitFollowed(`UPDATE docs SET n = 1; UPDATE docs SET id = 10 WHERE id = 1; UPDATE docs SET id = 1, a = 'short' WHERE id = 2; UPDATE docs SET id = 2 WHERE id = 10;
-		INSERT INTO docs VALUES (6, 0, large(6), NULL); UPDATE docs SET id = 7 WHERE id = 6; UPDATE keyed SET n = 1; UPDATE whole SET id = 2`, "docs", "keyed", "whole")
+	p.awaitFollowed(`UPDATE docs SET n = 1; UPDATE docs SET id = 10 WHERE id = 1;
+		UPDATE docs SET id = 1, a = 'short' WHERE id = 2; UPDATE docs SET id = 2 WHERE id = 10;
+		INSERT INTO docs VALUES (6, 0, large(6), NULL); UPDATE docs SET id = 7 WHERE id = 6;
+		UPDATE keyed SET n = 1; UPDATE whole SET id = 2`, "docs", "keyed", "whole")
 }
 
 func TestPostgresTablesWithoutKeys(t *testing.T) {
-	p, db := postgresPair(t, `CREATE TABLE events (n int, note text); INSERT INTO events VALUES (1, 'a'), (1, 'a'), (1, 'a'), (2, NULL);
+	p, db := postgresPair(t, `CREATE TABLE events (n int, note text);
+		INSERT INTO events VALUES (1, 'a'), (1, 'a'), (1, 'a'), (2, NULL);
 		CREATE TABLE seats (id int PRIMARY KEY DEFERRABLE, guest text); INSERT INTO seats VALUES (1, 'ana'), (2, 'ben');
-		CREATE TABLE users (id int, mail text NOT NULL UNIQUE); ALTER TABLE users REPLICA IDENTITY USING INDEX users_mail_key`)
+		CREATE TABLE users (id int, mail text NOT NULL UNIQUE);
+		ALTER TABLE users REPLICA IDENTITY USING INDEX users_mail_key`)
 	p.refuse(p.args(""), "public.events has no primary key", "public.seats has a deferrable primary key",
 		`ALTER TABLE "public"."events" REPLICA IDENTITY FULL`)
 	db.await("NOT EXISTS (SELECT FROM pg_publication) AND NOT EXISTS (SELECT FROM pg_replication_slots)")
 
 	p.exec("ALTER TABLE events REPLICA IDENTITY FULL; ALTER TABLE seats REPLICA IDENTITY FULL")
 	p.follow()
-	p.awaitFollowed(`DELETE FROM events WHERE ctid = '(0,1)'; UPDATE events SET n = 3 WHERE note IS NULL; UPDATE seats SET id = 3 - id;
+	p.awaitFollowed(`DELETE FROM events WHERE ctid = '(0,1)';
+		UPDATE events SET n = 3 WHERE note IS NULL; UPDATE seats SET id = 3 - id;
 		INSERT INTO users VALUES (1, 'a'), (1, 'b')`, "events", "seats", "users")
 	p.awaitFollowed("UPDATE users SET mail = 'c' WHERE mail = 'a'", "users")
 
@@ -78,8 +86,10 @@ func TestPostgresDefinitions(t *testing.T) {
 
 func TestPostgresPartitionsAndDroppedTables(t *testing.T) {
 	kit.Long(t)
-	p, _ := postgresPair(t, `CREATE TABLE t (id int PRIMARY KEY, n int) PARTITION BY RANGE (id); CREATE TABLE other (id int PRIMARY KEY);
-		CREATE TABLE t0 PARTITION OF t FOR VALUES FROM (0) TO (1000); CREATE TABLE t1 PARTITION OF t FOR VALUES FROM (1000) TO (2000);
+	p, _ := postgresPair(t, `CREATE TABLE t (id int PRIMARY KEY, n int) PARTITION BY RANGE (id);
+		CREATE TABLE other (id int PRIMARY KEY);
+		CREATE TABLE t0 PARTITION OF t FOR VALUES FROM (0) TO (1000);
+		CREATE TABLE t1 PARTITION OF t FOR VALUES FROM (1000) TO (2000);
 		INSERT INTO t SELECT i, i FROM generate_series(0, 1999) i`)
 	p.follow("--chunk-size", "16KiB")
 	p.awaitFollowed("CREATE TABLE t2 PARTITION OF t FOR VALUES FROM (2000) TO (3000); COMMIT; "+
@@ -113,8 +123,10 @@ func TestPostgresPartitionsAndDroppedTables(t *testing.T) {
 
 func TestPostgresChangedTypes(t *testing.T) {
 	kit.Long(t)
-	p, _ := postgresPair(t, `CREATE TYPE mood AS ENUM ('a'); CREATE TYPE point2 AS (x int, m mood); CREATE TYPE shape AS (p point2[]);
-		CREATE TABLE t (id int PRIMARY KEY, s shape); INSERT INTO t VALUES (1, ROW(ARRAY[ROW(1, 'a')::point2])); CREATE TABLE u (m mood); ALTER TABLE u REPLICA IDENTITY FULL`)
+	p, _ := postgresPair(t, `CREATE TYPE mood AS ENUM ('a');
+		CREATE TYPE point2 AS (x int, m mood); CREATE TYPE shape AS (p point2[]);
+		CREATE TABLE t (id int PRIMARY KEY, s shape); INSERT INTO t VALUES (1, ROW(ARRAY[ROW(1, 'a')::point2]));
+		CREATE TABLE u (m mood); ALTER TABLE u REPLICA IDENTITY FULL`)
 	p.follow()
 	p.awaitFollowed("ALTER TYPE mood ADD VALUE 'b'; COMMIT; INSERT INTO u VALUES ('b')", "u")
 	p.awaitRecopied("ALTER TYPE point2 ADD ATTRIBUTE y int", "t", `the type of column "s"`)
@@ -128,7 +140,8 @@ func TestPostgresChangedTypes(t *testing.T) {
 
 func TestPostgresAlteredPublicationAndLocks(t *testing.T) {
 	kit.Long(t)
-	p, db := postgresPair(t, `CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE locked (id int PRIMARY KEY); CREATE ROLE sync LOGIN SUPERUSER;
+	p, db := postgresPair(t, `CREATE TABLE t (id int PRIMARY KEY);
+		CREATE TABLE locked (id int PRIMARY KEY); CREATE ROLE sync LOGIN SUPERUSER;
 		ALTER ROLE sync SET default_transaction_read_only = on; ALTER ROLE sync SET statement_timeout = 1`)
 	if db.version() >= "17" {
 		p.exec("ALTER ROLE sync SET transaction_timeout = 1")
@@ -164,7 +177,8 @@ func TestPostgresInvalidEncoding(t *testing.T) {
 
 func TestPostgresProtectedColumns(t *testing.T) {
 	kit.Long(t)
-	p, _ := postgresPair(t, `CREATE TABLE t (id int PRIMARY KEY, n int, mail text, card text); INSERT INTO t VALUES (1, 1, 'a@b', '4111');
+	p, _ := postgresPair(t, `CREATE TABLE t (id int PRIMARY KEY, n int, mail text, card text);
+		INSERT INTO t VALUES (1, 1, 'a@b', '4111');
 		CREATE TABLE u (id int PRIMARY KEY, card text); INSERT INTO u VALUES (1, '4111')`)
 	flags := []string{"--exclude-columns", "t.card,u.card"}
 	p.follow(flags...)
@@ -227,8 +241,10 @@ func TestPostgresKeysAsText(t *testing.T) {
 
 func TestPostgresValuesThatDoNotFit(t *testing.T) {
 	kit.Long(t)
-	p, _ := postgresPair(t, `CREATE TABLE a (id int PRIMARY KEY, v numeric(5,2)); CREATE TABLE b (id int PRIMARY KEY, v int[]); CREATE TABLE c (id int PRIMARY KEY, v int[]);
-		CREATE TABLE d (id int PRIMARY KEY, v interval); CREATE TABLE fine (id int PRIMARY KEY); INSERT INTO a VALUES (1, 1.5); INSERT INTO d VALUES (1, '3000000 hours')`)
+	p, _ := postgresPair(t, `CREATE TABLE a (id int PRIMARY KEY, v numeric(5,2));
+		CREATE TABLE b (id int PRIMARY KEY, v int[]); CREATE TABLE c (id int PRIMARY KEY, v int[]);
+		CREATE TABLE d (id int PRIMARY KEY, v interval); CREATE TABLE fine (id int PRIMARY KEY);
+		INSERT INTO a VALUES (1, 1.5); INSERT INTO d VALUES (1, '3000000 hours')`)
 	p.follow()
 	p.exec("INSERT INTO a VALUES (2, 'NaN'); INSERT INTO b VALUES (1, '{{1},{2}}'); " +
 		"INSERT INTO c VALUES (1, '[0:0]={1}'); INSERT INTO fine VALUES (1)")
@@ -258,8 +274,9 @@ func TestPostgresQuietSourceAndLostSlot(t *testing.T) {
 	)
 
 	for damage, want := range map[string]string{
-		"SELECT pg_replication_slot_advance(slot_name, pg_current_wal_lsn()) FROM pg_replication_slots": "ahead of the lake",
-		"SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots":                          "no longer exists",
+		"SELECT pg_replication_slot_advance(slot_name, pg_current_wal_lsn()) " +
+			"FROM pg_replication_slots": "ahead of the lake",
+		"SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots": "no longer exists",
 	} {
 		p.program.Kill()
 		db.await("NOT bool_or(active) FROM pg_replication_slots")
@@ -276,8 +293,10 @@ func TestPostgresQuietSourceAndLostSlot(t *testing.T) {
 }
 
 func TestPostgresCheck(t *testing.T) {
-	p, db := postgresPair(t, `CREATE ROLE reader LOGIN; CREATE TABLE t (id int PRIMARY KEY, card text); CREATE UNLOGGED TABLE cache (id int PRIMARY KEY);
-		ALTER TABLE t ENABLE ROW LEVEL SECURITY; INSERT INTO t VALUES (1, 'x')`, "-c", "wal_level=replica", "-c", "max_replication_slots=1")
+	p, db := postgresPair(t, `CREATE ROLE reader LOGIN; CREATE TABLE t (id int PRIMARY KEY, card text);
+		CREATE UNLOGGED TABLE cache (id int PRIMARY KEY);
+		ALTER TABLE t ENABLE ROW LEVEL SECURITY; INSERT INTO t VALUES (1, 'x')`,
+		"-c", "wal_level=replica", "-c", "max_replication_slots=1")
 	db.user = "reader"
 	p.refuse(p.args("check", "--tables", "t,cache,tt", "--exclude-columns", "t.cart"), "ALTER SYSTEM SET wal_level",
 		"ALTER ROLE reader REPLICATION", "GRANT CREATE ON DATABASE",
@@ -295,8 +314,10 @@ func TestPostgresCheck(t *testing.T) {
 }
 
 func TestPostgresLifecycle(t *testing.T) {
-	p, db := postgresPair(t, `CREATE ROLE owner LOGIN REPLICATION; GRANT CREATE ON DATABASE postgres TO owner; GRANT CREATE ON SCHEMA public TO owner; SET ROLE owner;
-		CREATE TABLE t (id int PRIMARY KEY, card text); CREATE TABLE u (id int PRIMARY KEY); CREATE SCHEMA sales; CREATE TABLE sales."Odd name" ("select" int PRIMARY KEY);
+	p, db := postgresPair(t, `CREATE ROLE owner LOGIN REPLICATION;
+		GRANT CREATE ON DATABASE postgres TO owner; GRANT CREATE ON SCHEMA public TO owner; SET ROLE owner;
+		CREATE TABLE t (id int PRIMARY KEY, card text); CREATE TABLE u (id int PRIMARY KEY);
+		CREATE SCHEMA sales; CREATE TABLE sales."Odd name" ("select" int PRIMARY KEY);
 		INSERT INTO t VALUES (1, 'secret')`)
 	db.user = "owner:hunter2"
 	config := filepath.Join(t.TempDir(), "shop.toml")

@@ -121,8 +121,9 @@ func relations(ctx context.Context, q querier, names []string) (all []*relation,
 	if err != nil {
 		return nil, err
 	}
-	columns, err := catalogRows(ctx, q, names, `COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, COALESCE(CHARACTER_MAXIMUM_LENGTH, NUMERIC_PRECISION, -1),
-		COALESCE(NUMERIC_SCALE, DATETIME_PRECISION, -1), COALESCE(CHARACTER_SET_NAME, 'binary'), COLLATION_NAME, IS_NULLABLE, EXTRA, GENERATION_EXPRESSION`,
+	columns, err := catalogRows(ctx, q, names, `COLUMN_NAME, DATA_TYPE, COLUMN_TYPE,
+		COALESCE(CHARACTER_MAXIMUM_LENGTH, NUMERIC_PRECISION, -1), COALESCE(NUMERIC_SCALE, DATETIME_PRECISION, -1),
+		COALESCE(CHARACTER_SET_NAME, 'binary'), COLLATION_NAME, IS_NULLABLE, EXTRA, GENERATION_EXPRESSION`,
 		"information_schema.COLUMNS", "ORDER BY ORDINAL_POSITION")
 	if err != nil {
 		return nil, err

@@ -15,8 +15,9 @@ import (
 
 // settings make the text of a value the same in the copy and in the log, whatever the server sets. No statement waits
 // long for a lock, because other sessions would queue behind it.
-const settings = `SET NAMES utf8mb4, time_zone = '+00:00', sql_mode = 'ALLOW_INVALID_DATES', autocommit = 1, transaction_isolation = 'REPEATABLE-READ',
-	sql_select_limit = 18446744073709551615, sql_big_selects = 1, max_execution_time = 0, information_schema_stats_expiry = 0,
+const settings = `SET NAMES utf8mb4, time_zone = '+00:00', sql_mode = 'ALLOW_INVALID_DATES',
+	autocommit = 1, transaction_isolation = 'REPEATABLE-READ', sql_select_limit = 18446744073709551615,
+	sql_big_selects = 1, max_execution_time = 0, information_schema_stats_expiry = 0,
 	wait_timeout = 604800, net_write_timeout = 3600, lock_wait_timeout = 1`
 
 const connectTimeout = 10 * time.Second

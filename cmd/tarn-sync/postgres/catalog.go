@@ -158,8 +158,10 @@ func (s *source) Describe(ctx context.Context, names []string) ([]cdc.Table, err
 }
 
 func (s *source) Names(ctx context.Context) ([]string, error) {
-	return s.texts(ctx, `SELECT n.nspname || '.' || c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-		WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname !~ '^pg_' AND n.nspname <> 'information_schema' ORDER BY 1`)
+	return s.texts(ctx, `SELECT n.nspname || '.' || c.relname
+		FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+		WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition
+		AND n.nspname !~ '^pg_' AND n.nspname <> 'information_schema' ORDER BY 1`)
 }
 
 // texts returns the only column of a query.

@@ -14,31 +14,47 @@ var serverChecks = []struct {
 	isError, forOnce bool
 	query            string // returns the message and the hint
 }{
-	{true, true, `SELECT 'PostgreSQL ' || current_setting('server_version') || ' is too old; version 14 or later is needed', 'upgrade the server'
+	{true, true,
+		`SELECT 'PostgreSQL ' || current_setting('server_version') || ' is too old; version 14 or later is needed',
+		'upgrade the server'
 		WHERE current_setting('server_version_num')::int < 140000`},
 	{true, false, `SELECT 'the server is a standby', 'use the primary, or --once' WHERE pg_is_in_recovery()`},
-	{true, false, `SELECT 'wal_level is ' || current_setting('wal_level') || ', but must be logical', 'ALTER SYSTEM SET wal_level = logical; then restart PostgreSQL'
+	{true, false, `SELECT 'wal_level is ' || current_setting('wal_level') || ', but must be logical',
+		'ALTER SYSTEM SET wal_level = logical; then restart PostgreSQL'
 		WHERE current_setting('wal_level') <> 'logical'`},
-	{true, false, `SELECT format('role %I lacks the attribute REPLICATION', rolname), format('ALTER ROLE %I REPLICATION', rolname) FROM pg_roles r
+	{true, false, `SELECT format('role %I lacks the attribute REPLICATION', rolname),
+		format('ALTER ROLE %I REPLICATION', rolname) FROM pg_roles r
 		WHERE rolname = current_user AND NOT rolsuper AND NOT rolreplication
 		AND NOT EXISTS (SELECT FROM pg_roles WHERE rolname = 'rds_replication' AND pg_has_role(r.oid, oid, 'USAGE'))`},
-	{true, false, `SELECT format('role %I cannot create a publication', current_user), format('GRANT CREATE ON DATABASE %I TO %I', current_database(), current_user)
+	{true, false, `SELECT format('role %I cannot create a publication', current_user),
+		format('GRANT CREATE ON DATABASE %I TO %I', current_database(), current_user)
 		WHERE NOT has_database_privilege(current_database(), 'CREATE')`},
-	{true, false, `SELECT format('%s of %s replication slots are in use; a copy needs two free slots', count(*), current_setting('max_replication_slots')),
+	{true, false, `SELECT format('%s of %s replication slots are in use; a copy needs two free slots',
+		count(*), current_setting('max_replication_slots')),
 		format('ALTER SYSTEM SET max_replication_slots = %s; then restart PostgreSQL', count(*) + 4)
-		FROM pg_replication_slots WHERE slot_name <> @name HAVING count(*) + 2 > current_setting('max_replication_slots')::int`},
-	{true, false, `SELECT format('%s of %s WAL senders are in use; a copy needs two free senders', count(*), current_setting('max_wal_senders')),
+		FROM pg_replication_slots WHERE slot_name <> @name
+		HAVING count(*) + 2 > current_setting('max_replication_slots')::int`},
+	{true, false, `SELECT format('%s of %s WAL senders are in use; a copy needs two free senders',
+		count(*), current_setting('max_wal_senders')),
 		format('ALTER SYSTEM SET max_wal_senders = %s; then restart PostgreSQL', count(*) + 4)
 		FROM pg_stat_replication HAVING count(*) + 2 > current_setting('max_wal_senders')::int`},
-	{true, true, `SELECT format('role %I may open %s connections, but the copy needs %s', rolname, rolconnlimit, @connections::int), 'lower --jobs'
-		FROM pg_roles WHERE rolname = current_user AND NOT rolsuper AND rolconnlimit BETWEEN 0 AND @connections::int - 1`},
+	{true, true, `SELECT format('role %I may open %s connections, but the copy needs %s',
+		rolname, rolconnlimit, @connections::int), 'lower --jobs'
+		FROM pg_roles
+		WHERE rolname = current_user AND NOT rolsuper AND rolconnlimit BETWEEN 0 AND @connections::int - 1`},
 	{true, false, `SELECT 'synchronous_standby_names matches any standby, so commits could wait for this replication',
-		'name the standbys: ALTER SYSTEM SET synchronous_standby_names = …' WHERE current_setting('synchronous_standby_names') ~ '\*'`},
-	{false, false, `SELECT 'max_slot_wal_keep_size is unlimited, so a stopped replication keeps WAL until the disk of the source is full',
-		'ALTER SYSTEM SET max_slot_wal_keep_size = ''50GB''; then reload PostgreSQL' WHERE current_setting('max_slot_wal_keep_size') = '-1'`},
-	{false, false, `SELECT format('the inactive replication slot %s keeps %s of WAL', slot_name, pg_size_pretty(coalesce(pg_current_wal_lsn() - restart_lsn, 0))),
-		format('start or drop its replication; if its lake is gone: SELECT pg_drop_replication_slot(%L); DROP PUBLICATION %I', slot_name, slot_name)
-		FROM pg_replication_slots WHERE slot_name ~ '^tarn_' AND NOT active AND slot_name <> @name AND NOT pg_is_in_recovery()`},
+		'name the standbys: ALTER SYSTEM SET synchronous_standby_names = …'
+		WHERE current_setting('synchronous_standby_names') ~ '\*'`},
+	{false, false, `SELECT 'max_slot_wal_keep_size is unlimited, ` +
+		`so a stopped replication keeps WAL until the disk of the source is full',
+		'ALTER SYSTEM SET max_slot_wal_keep_size = ''50GB''; then reload PostgreSQL'
+		WHERE current_setting('max_slot_wal_keep_size') = '-1'`},
+	{false, false, `SELECT format('the inactive replication slot %s keeps %s of WAL',
+			slot_name, pg_size_pretty(coalesce(pg_current_wal_lsn() - restart_lsn, 0))),
+		format('start or drop its replication; if its lake is gone: ` +
+		`SELECT pg_drop_replication_slot(%L); DROP PUBLICATION %I', slot_name, slot_name)
+		FROM pg_replication_slots WHERE slot_name ~ '^tarn_' AND NOT active AND slot_name <> @name
+		AND NOT pg_is_in_recovery()`},
 }
 
 func (s *source) Check(ctx context.Context, jobs int) (findings []cdc.Finding, _ error) {

@@ -48,7 +48,8 @@ func (s *source) Follow(ctx context.Context, from string, tables []cdc.Followed)
 // checkSlot rejects a slot that cannot give all transactions after a position. PostgreSQL would silently begin later.
 func (s *source) checkSlot(ctx context.Context, from pglogrepl.LSN) error {
 	var status, confirmed, end string
-	err := s.pool.QueryRow(ctx, `SELECT coalesce(wal_status, 'lost'), coalesce(confirmed_flush_lsn, '0/0')::text, pg_current_wal_insert_lsn()::text
+	err := s.pool.QueryRow(ctx, `SELECT coalesce(wal_status, 'lost'),
+		coalesce(confirmed_flush_lsn, '0/0')::text, pg_current_wal_insert_lsn()::text
 		FROM pg_replication_slots WHERE slot_name = $1`, s.Name).Scan(&status, &confirmed, &end)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):

@@ -64,7 +64,8 @@ func (s *source) Publish(ctx context.Context, names []string) error {
 		return cdc.LogLost("the publication %s was dropped or altered", s.Name)
 	}
 
-	const members = `FROM pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid JOIN pg_class c ON c.oid = r.prrelid
+	const members = `FROM pg_publication_rel r
+		JOIN pg_publication p ON p.oid = r.prpubid JOIN pg_class c ON c.oid = r.prrelid
 		JOIN pg_namespace n ON n.oid = c.relnamespace WHERE p.pubname = $1`
 	const isSurplus = `n.nspname || '.' || c.relname <> ALL ($2) OR coalesce(to_json(r) ->> 'prqual', ` +
 		`to_json(r) ->> 'prattrs') IS NOT NULL`

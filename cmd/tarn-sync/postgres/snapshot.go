@@ -95,7 +95,8 @@ func (r *reader) unlock(ctx context.Context) error {
 // pages of every partition.
 func (r *reader) Chunks(ctx context.Context, t cdc.Table, size int64) (chunks []string, _ error) {
 	var totalBytes, pages int64
-	err := r.conn.QueryRow(ctx, `SELECT coalesce(sum(pg_relation_size(oid)), 0)::int8, coalesce(max(pg_relation_size(oid)), 0) / current_setting('block_size')::int
+	err := r.conn.QueryRow(ctx, `SELECT coalesce(sum(pg_relation_size(oid)), 0)::int8,
+		coalesce(max(pg_relation_size(oid)), 0) / current_setting('block_size')::int
 		FROM unnest($1::oid[]) AS oid`, relationOf(t).tree()).Scan(&totalBytes, &pages)
 	if err != nil {
 		return nil, classify(err)

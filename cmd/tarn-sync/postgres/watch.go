@@ -39,7 +39,8 @@ const fingerprintQuery = `SELECT concat_ws(' ',
 	(SELECT sum(xmin::text::int8) FROM pg_index WHERE indrelid = ANY ($1)),
 	(SELECT sum(xmin::text::int8) FROM pg_inherits WHERE inhparent = ANY ($1)),
 	(SELECT sum(xmin::text::int8) FROM pg_enum),
-	(SELECT sum(r.oid::int8 + p.xmin::text::int8) FROM pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid WHERE p.pubname = $2)),
+	(SELECT sum(r.oid::int8 + p.xmin::text::int8) FROM pg_publication_rel r
+		JOIN pg_publication p ON p.oid = r.prpubid WHERE p.pubname = $2)),
 	coalesce((SELECT pg_current_wal_lsn() - restart_lsn FROM pg_replication_slots WHERE slot_name = $2), 0)::int8`
 
 func (l *log) Check(ctx context.Context) (heldBytes int64, _ error) {
@@ -101,7 +102,8 @@ func (l *log) refresh(ctx context.Context, tables ...*followed) error {
 // attachedQuery returns whether the partition $1 was attached in a later transaction than it was created, and whether
 // it was created by PARTITION OF: unlike that, ATTACH rewrites the catalog rows of all columns.
 const attachedQuery = `SELECT t.xmin::text::int8 <> $2,
-	EXISTS (SELECT FROM pg_attribute a WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped AND a.xmin = t.xmin AND a.cmin = t.cmin)
+	EXISTS (SELECT FROM pg_attribute a
+		WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped AND a.xmin = t.xmin AND a.cmin = t.cmin)
 	FROM pg_type t WHERE typrelid = $1`
 
 // checkNewPartitions rejects a new partition that may have gained or lost rows outside the log.

@@ -129,7 +129,8 @@ warning: any 2 disks or 2 nodes may be lost
 if one more disk fails, nothing is lost
 writing goes on if any 1 node fails
 votes 3/3 n1
-disk_no_place warning: disk D3 of node n3 was evicted: its shards wait for a new disk, because the other disks cannot take them
+disk_no_place warning: disk D3 of node n3 was evicted: its shards wait for a new disk, ` +
+		`because the other disks cannot take them
   add a disk or a node: tarn disk add PATH; or use it again: tarn disk use D3
 next add a disk or a node: tarn disk add PATH; or use it again: tarn disk use D3
 `},
@@ -174,9 +175,11 @@ danger: ROWS CANNOT BE READ for now: 1 stripe has too many shards on unreachable
 if one more disk fails, up to 20 rows (2.0 KiB in 2 stripes) are lost
 writing stops if one more voter fails
 votes 2/3 n1
-rows_out_of_reach danger: 7 rows (100 B in 1 stripe) cannot be read: too many of their disks are unreachable or lost; evict and remove none
+rows_out_of_reach danger: 7 rows (100 B in 1 stripe) cannot be read: ` +
+		`too many of their disks are unreachable or lost; evict and remove none
   bring back disks and nodes, in any order: tarn disk list
-rows_at_risk danger: 20 rows (2.0 KiB in 2 stripes) are lost if one more of their disks fails; change no other disk or node until they are rebuilt
+rows_at_risk danger: 20 rows (2.0 KiB in 2 stripes) are lost if one more of their disks fails; ` +
+		`change no other disk or node until they are rebuilt
   wait until they are rebuilt: tarn status
 votes_short warning: 2 of 3 voters are up: if one more fails, nothing can be written
   start node n3 again, as it was; delete and initialize nothing
@@ -192,8 +195,10 @@ votes 2/3 n1
 votes_short warning: 2 of 3 voters are up: if one more fails, nothing can be written
   start node n3 again, as it was; delete and initialize nothing
 node_down warning: node n3 is down (it does not answer): its rows are read and written elsewhere
-  run on the machine of node n3: tarn recover --rejoin --dir DIR, and start it again; if it will not come back: tarn node evict n3
-next run on the machine of node n3: tarn recover --rejoin --dir DIR, and start it again; if it will not come back: tarn node evict n3
+  run on the machine of node n3: tarn recover --rejoin --dir DIR, and start it again; ` +
+		`if it will not come back: tarn node evict n3
+next run on the machine of node n3: tarn recover --rejoin --dir DIR, and start it again; ` +
+		`if it will not come back: tarn node evict n3
 `},
 	{"a node went down after a recovery", func(f *Facts) { spoil(f); f.Recovered = f.Nodes[2].Since.Add(-1) }, `
 warning: any 1 disk or 1 node may be lost
@@ -230,9 +235,11 @@ writing stops if one more voter fails
 votes 2/3 n1
 votes_short warning: 2 of 3 voters are up: if one more fails, nothing can be written
   wait until the vote of the evicted node has gone to another one: tarn status
-node_lost warning: node n3 was evicted (requested by an operator): its shards wait for a new node, because the others cannot take them
+node_lost warning: node n3 was evicted (requested by an operator): its shards wait for a new node, ` +
+		`because the others cannot take them
   let a new node join: tarn cluster token; then: tarn node replace N3 NEW
-disk_no_place warning: disk D3 of node n3 was evicted: its shards wait for a new disk, because the other disks cannot take them
+disk_no_place warning: disk D3 of node n3 was evicted: its shards wait for a new disk, ` +
+		`because the other disks cannot take them
   add a disk or a node: tarn disk add PATH; the disk itself may go into another node
 next let a new node join: tarn cluster token; then: tarn node replace N3 NEW
 `},
@@ -413,7 +420,8 @@ disk_suspect warning: disk D1 of node n1 failed or stalled (fsync failed): it is
 disk_bad warning: disk D2 of node n2 has 1 shard that is damaged or missing, and being rebuilt
   wait; if that happens again: tarn disk replace D2 PATH
 disk_filling warning: disk D2 of node n2 is 90% full: 10.0 GiB of 100.0 GiB are free
-  add a disk or a node: tarn disk add PATH; or drop tables; to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes
+  add a disk or a node: tarn disk add PATH; or drop tables; ` +
+		`to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes
 shards_quarantined warning: 1 shard was quarantined, because rebuilding failed, and would fail again
   fix the reason; then: tarn stripe retry
 next bring back disks and nodes that are down: tarn disk list
@@ -448,7 +456,8 @@ node_held warning: node n2 seems to be down, but is not marked as down: too many
   check the network first; then: tarn node list
 node_lost warning: node n3 was evicted: its shards are rebuilt on other nodes
   start node n3 again; if it is gone for good: tarn node evict N3
-disk_down warning: disk D2 of node n2 is down (it was not there when its node started): it is evicted in 12m4s unless it comes back
+disk_down warning: disk D2 of node n2 is down (it was not there when its node started): ` +
+		`it is evicted in 12m4s unless it comes back
   mount it and restart its node; if it will not come back: tarn disk replace D2 PATH
 merge_backlog warning: 1500 fresh segments wait to be merged: writers are slowed down, and rejected at 2048
   append larger batches, or raise the flush interval: tarn table alter TABLE set flush-interval=200ms
@@ -467,10 +476,13 @@ writing goes on if any 1 node fails
 votes 3/3 n1
 merge: 2048, 0 waiting, 0 B at 0 B/s, 0 s
 disk_filling warning: disk D2 of node n2 is 91% full: 9.0 GiB of 100.0 GiB are free
-  add a disk or a node: tarn disk add PATH; or drop tables; to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes
+  add a disk or a node: tarn disk add PATH; or drop tables; ` +
+		`to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes
 merge_backlog warning: 2048 fresh segments wait to be merged: writers are slowed down, and rejected at 2048
-  free disk space first, because some disks are too full for merges: add a disk or a node; to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes
-next add a disk or a node: tarn disk add PATH; or drop tables; to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes
+  free disk space first, because some disks are too full for merges: add a disk or a node; ` +
+		`to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes
+next add a disk or a node: tarn disk add PATH; or drop tables; ` +
+		`to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes
 `},
 	{"two of three nodes are silent", func(f *Facts) { delete(f.Reports, "N1"); delete(f.Reports, "N2") }, `
 danger: any 2 disks or 2 nodes may be lost
@@ -549,8 +561,12 @@ if one more disk fails, nothing is lost
 writing goes on if any 1 node fails
 votes 3/3 n1
 disk_filling warning: disk D2 of node n2 is 95% full: 5.0 GiB of 100.0 GiB are free; tables use only 10.0 MiB
-  look for other large files on the file system of /mnt/b, on the machine of node n2; deleted tables are in /mnt/b/trash; to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes
-next look for other large files on the file system of /mnt/b, on the machine of node n2; deleted tables are in /mnt/b/trash; to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes
+  look for other large files on the file system of /mnt/b, on the machine of node n2; ` +
+		`deleted tables are in /mnt/b/trash; to permanently delete old versions, dropped tables and the trash: ` +
+		`tarn table expire --all --yes
+next look for other large files on the file system of /mnt/b, on the machine of node n2; ` +
+		`deleted tables are in /mnt/b/trash; to permanently delete old versions, dropped tables and the trash: ` +
+		`tarn table expire --all --yes
 `},
 	{"all disks are full", func(f *Facts) {
 		for _, n := range f.Nodes {
@@ -562,12 +578,20 @@ if one more disk fails, nothing is lost
 writing stopped: no disk has space for new rows
 votes 3/3 n1
 disk_filling warning: disk D1 of node n1 is 99% full: 1.0 GiB of 100.0 GiB are free; tables use only 10.0 MiB
-  look for other large files on the file system of /mnt/a, on the machine of node n1; deleted tables are in /mnt/a/trash; to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes
+  look for other large files on the file system of /mnt/a, on the machine of node n1; ` +
+		`deleted tables are in /mnt/a/trash; to permanently delete old versions, dropped tables and the trash: ` +
+		`tarn table expire --all --yes
 disk_filling warning: disk D2 of node n2 is 99% full: 1.0 GiB of 100.0 GiB are free; tables use only 10.0 MiB
-  look for other large files on the file system of /mnt/a, on the machine of node n2; deleted tables are in /mnt/a/trash; to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes
+  look for other large files on the file system of /mnt/a, on the machine of node n2; ` +
+		`deleted tables are in /mnt/a/trash; to permanently delete old versions, dropped tables and the trash: ` +
+		`tarn table expire --all --yes
 disk_filling warning: disk D3 of node n3 is 99% full: 1.0 GiB of 100.0 GiB are free; tables use only 10.0 MiB
-  look for other large files on the file system of /mnt/a, on the machine of node n3; deleted tables are in /mnt/a/trash; to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes
-next look for other large files on the file system of /mnt/a, on the machine of node n1; deleted tables are in /mnt/a/trash; to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes
+  look for other large files on the file system of /mnt/a, on the machine of node n3; ` +
+		`deleted tables are in /mnt/a/trash; to permanently delete old versions, dropped tables and the trash: ` +
+		`tarn table expire --all --yes
+next look for other large files on the file system of /mnt/a, on the machine of node n1; ` +
+		`deleted tables are in /mnt/a/trash; to permanently delete old versions, dropped tables and the trash: ` +
+		`tarn table expire --all --yes
 `},
 	{"a node was copied", func(f *Facts) {
 		f.Reports["N1"] = Report{Copies: map[string]string{"N3": "10.0.0.9:7460"}}
@@ -576,7 +600,8 @@ danger: any 2 disks or 2 nodes may be lost
 if one more disk fails, nothing is lost
 writing goes on if any 1 node fails
 votes 3/3 n1
-node_copied danger: a copy of node n3 runs at 10.0.0.9:7460, with the same identity: it takes the place of the node when that stops, and rows may be missing then
+node_copied danger: a copy of node n3 runs at 10.0.0.9:7460, with the same identity: ` +
+		`it takes the place of the node when that stops, and rows may be missing then
   stop the node at 10.0.0.9:7460 and delete its directory; a new node needs an empty one: tarn cluster token
 next stop the node at 10.0.0.9:7460 and delete its directory; a new node needs an empty one: tarn cluster token
 `},
@@ -585,7 +610,8 @@ danger: any 2 disks or 2 nodes may be lost
 if one more disk fails, nothing is lost
 writing goes on if any 1 node fails
 votes 3/3 n1
-manifest_lost danger: node n1 has no intact copy of 2 catalog manifests: it writes no checkpoints, and may stop at any time
+manifest_lost danger: node n1 has no intact copy of 2 catalog manifests: it writes no checkpoints, ` +
+		`and may stop at any time
   start the other nodes, which have copies; on a single node, make a backup before any restart
 next start the other nodes, which have copies; on a single node, make a backup before any restart
 `},
@@ -612,7 +638,8 @@ warning: any 2 disks or 2 nodes may be lost
 if one more disk fails, nothing is lost
 writing goes on if any 1 node fails
 votes 3/3 n1
-shards_quarantined warning: 100 shards were quarantined, because rebuilding failed, and would fail again. The first one, of stripe 00000003-00000007: no sources: disk D1: input/output error…
+shards_quarantined warning: 100 shards were quarantined, because rebuilding failed, and would fail again. ` +
+		`The first one, of stripe 00000003-00000007: no sources: disk D1: input/output error…
   fix the reason (tarn stripe show 00000003-00000007); then: tarn stripe retry
 next fix the reason (tarn stripe show 00000003-00000007); then: tarn stripe retry
 `},
@@ -621,7 +648,8 @@ warning: any 2 disks or 2 nodes may be lost
 if one more disk fails, nothing is lost
 writing goes on if any 1 node fails
 votes 3/3 n1
-catalog_clock warning: the time of the catalog is 8760h0m0s ahead of the clocks: until then new versions get the wrong time, and old ones do not expire
+catalog_clock warning: the time of the catalog is 8760h0m0s ahead of the clocks: ` +
+		`until then new versions get the wrong time, and old ones do not expire
   check the clocks (date, on each machine); then: tarn cluster clock --set
 next check the clocks (date, on each machine); then: tarn cluster clock --set
 `},

@@ -142,7 +142,8 @@ func TestRevocationEndsDownloads(t *testing.T) {
 func newSharedLake(t *testing.T, partitionBy string) (l *testLake, ana, bob testUser) {
 	l = newTestLake(t)
 	l.script(`CREATE TABLE t (id BIGINT, country VARCHAR, note VARCHAR, email VARCHAR NOT NULL) ` + partitionBy + `;
-		INSERT INTO t VALUES (1, 'DE', 'german', 'secret1'), (2, 'FR', 'french', 'secret2'), (3, 'DE', 'german', 'secret3'), (4, 'secret', 'secret', 'secret4'),
+		INSERT INTO t VALUES (1, 'DE', 'german', 'secret1'), (2, 'FR', 'french', 'secret2'),
+			(3, 'DE', 'german', 'secret3'), (4, 'secret', 'secret', 'secret4'),
 			(5, 'DE', 'deleted', 'secret1'), (6, 'FR', 'deleted', 'secret2');
 		DELETE FROM t WHERE id > 4;
 		INSERT INTO t VALUES (7, 'secret', 'secret', 'secret');
@@ -219,8 +220,10 @@ func TestHiddenValuesDoNotChangeFiles(t *testing.T) {
 	var files [2][][]byte
 	for i, hidden := range []string{"'x'", "CAST(id AS VARCHAR)"} {
 		l.script(`CREATE TABLE t (id UINTEGER, note VARCHAR, email VARCHAR);
-			INSERT INTO t SELECT id, CASE WHEN id < 10 OR id > 135000 THEN p ELSE ` + hidden + ` END, ` + hidden + ` FROM numbers;
-			GRANT SELECT ON t TO bob; CREATE POLICY ends ON t USING (id < 10 OR id > 135000); ALTER TABLE t ALTER email SET TAG pii`)
+			INSERT INTO t SELECT id, CASE WHEN id < 10 OR id > 135000 THEN p ELSE ` + hidden + ` END, ` + hidden + `
+				FROM numbers;
+			GRANT SELECT ON t TO bob; CREATE POLICY ends ON t USING (id < 10 OR id > 135000);
+			ALTER TABLE t ALTER email SET TAG pii`)
 		l.aSecondLater()
 		objects := l.objects(bob)
 		for _, key := range slices.Sorted(maps.Keys(objects)) {

@@ -426,7 +426,8 @@ func TestCompanionsFollowTheirTable(t *testing.T) {
 func TestFeedObeysRights(t *testing.T) {
 	t.Parallel()
 	c, admin := newKafkaCluster(t, 1, ordersWithFeed+`; CREATE USER ana; CREATE USER bob; CREATE USER eve;
-		GRANT SELECT ON t TO ana; GRANT SELECT (id, country) ON t TO bob; ALTER TABLE t ALTER email SET TAG pii; CREATE MASK hide ON TAG pii USING 'hidden';
+		GRANT SELECT ON t TO ana; GRANT SELECT (id, country) ON t TO bob;
+		ALTER TABLE t ALTER email SET TAG pii; CREATE MASK hide ON TAG pii USING 'hidden';
 		CREATE POLICY de ON t TO ana USING (country = 'DE'); CREATE POLICY everything ON t TO bob USING (true)`)
 	ana := c.DialAs(0, "ana", "ana")
 	var f follower

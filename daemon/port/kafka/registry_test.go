@@ -123,8 +123,10 @@ func TestRegistryAPI(t *testing.T) {
 
 func TestRegistryRights(t *testing.T) {
 	t.Parallel()
-	c, admin := newKafkaCluster(t, 1, `CREATE TABLE t WITH (topic = 'raw'); CREATE TABLE secret WITH (topic = 'raw'); CREATE SCHEMA s;
-		CREATE USER app; CREATE USER ana; GRANT INSERT ON t TO app; GRANT SELECT ON t TO ana; GRANT USAGE, CREATE ON SCHEMA s TO app`)
+	c, admin := newKafkaCluster(t, 1, `CREATE TABLE t WITH (topic = 'raw');
+		CREATE TABLE secret WITH (topic = 'raw'); CREATE SCHEMA s;
+		CREATE USER app; CREATE USER ana; GRANT INSERT ON t TO app;
+		GRANT SELECT ON t TO ana; GRANT USAGE, CREATE ON SCHEMA s TO app`)
 	as := func(user string) registryClient { return registryClient{t, c.Nodes[0], tokenFor(c, admin, user)} }
 	const denied = "error 40301"
 	as("writer").want(

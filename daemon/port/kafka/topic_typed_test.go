@@ -299,8 +299,10 @@ func TestPlaceholderAfterRejectedRecord(t *testing.T) {
 
 func TestTypedTopicRights(t *testing.T) {
 	t.Parallel()
-	c, admin := newKafkaCluster(t, 1, `CREATE TABLE t (id BIGINT, email TEXT) WITH (topic = 'json'); CREATE TABLE k (id BIGINT PRIMARY KEY) WITH (topic = 'json');
-		CREATE USER app; CREATE USER ana; CREATE USER bob; GRANT INSERT ON t, k TO app; GRANT SELECT ON t TO ana; GRANT SELECT (id) ON t TO bob`)
+	c, admin := newKafkaCluster(t, 1, `CREATE TABLE t (id BIGINT, email TEXT) WITH (topic = 'json');
+		CREATE TABLE k (id BIGINT PRIMARY KEY) WITH (topic = 'json');
+		CREATE USER app; CREATE USER ana; CREATE USER bob; GRANT INSERT ON t, k TO app;
+		GRANT SELECT ON t TO ana; GRANT SELECT (id) ON t TO bob`)
 	app := kafkaAs(c, 0, tokenFor(c, admin, "app"))
 	ana := kafkaAs(c, 0, tokenFor(c, admin, "ana"))
 	denied := kafkatest.ErrorText(code.TopicAuthorizationFailed)

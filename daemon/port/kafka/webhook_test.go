@@ -44,8 +44,11 @@ func TestWebhookOutlivesFailures(t *testing.T) {
 
 func TestWebhookConditionAndRights(t *testing.T) {
 	t.Parallel()
-	c, admin := newKafkaCluster(t, 1, `CREATE TABLE t (id BIGINT PRIMARY KEY, n INT, email TEXT) WITH (changes = '1 day'); CREATE USER ana; CREATE USER eve;
-		GRANT SELECT ON t TO ana; CREATE POLICY small ON t USING (id < 10); ALTER TABLE t ALTER email SET TAG pii; CREATE MASK hide ON TAG pii USING 'x'`)
+	c, admin := newKafkaCluster(t, 1,
+		`CREATE TABLE t (id BIGINT PRIMARY KEY, n INT, email TEXT) WITH (changes = '1 day');
+		CREATE USER ana; CREATE USER eve;
+		GRANT SELECT ON t TO ana; CREATE POLICY small ON t USING (id < 10);
+		ALTER TABLE t ALTER email SET TAG pii; CREATE MASK hide ON TAG pii USING 'x'`)
 	name := wire.WebhookName{Table: "t", Name: "large"}
 	r := webhooktest.NewReceiver(t, admin, wire.CreateWebhook{WebhookName: name, Where: "n > 5", User: "ana"})
 	testnode.RunScript(t, admin, "INSERT INTO t VALUES (1, 1, 'a@x'), (11, 9, 'b@x'); UPDATE t SET n = 9 WHERE id = 1")

@@ -19,9 +19,11 @@ func TestPrefixOfStem(t *testing.T) {
 		"howe atlas cosmos bias andes innings proceeds") {
 		checkPrefix(t, token)
 	}
-	suffixes := append(strings.Fields(`s sses ied ies us ss eed eedly ed edly ing ingly at bl iz y e l ll tional enci ency anci ancy abli ably entli izer
-		ization ational ation ator alism aliti ality alli ally fulness ousli ousness iveness iviti ivity biliti bility bli bly ogi ogy fulli lessli li ly
-		alize icate iciti ical ful ness ative al ance ence er ic able ible ant ement ment ent ism ate iti ous ive ize ion`), "")
+	suffixes := append(strings.Fields(`
+		s sses ied ies us ss eed eedly ed edly ing ingly at bl iz y e l ll tional enci ency anci ancy abli ably entli
+		izer ization ational ation ator alism aliti ality alli ally fulness ousli ousness iveness iviti ivity biliti
+		bility bli bly ogi ogy fulli lessli li ly alize icate iciti ical ful ness ative al ance ence er ic able ible ant
+		ement ment ent ism ate iti ous ive ize ion`), "")
 	for _, root := range strings.Fields("a b y d ab by ya hop hopp sta visi proba gener commun général") {
 		for _, first := range suffixes {
 			for _, second := range suffixes {

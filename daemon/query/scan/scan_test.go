@@ -16,13 +16,18 @@ func shop(t testing.TB) *lake {
 		"small TINYINT", "big UBIGINT", "f DOUBLE", "ok BOOLEAN", "raw BLOB", "g FLOAT", "tags VARCHAR[]", "at TIME_MS",
 		"zoned TIMESTAMPTZ_MS('Europe/Berlin')")
 	l.addJSON(t, `[
-	 {"id":1,"country":"DE","qty":5,"price":"1.25","ts":"2020-01-01 10:00:00","day":"2020-01-01","small":1,"big":1,"f":1.5,"ok":true,"raw":"AP8=","g":0.1,"tags":["a","b"],"at":"08:30:00","zoned":"2020-06-30T22:30:00Z"},
-	 {"id":2,"country":"FR","qty":-3,"price":"10.00","ts":"2020-01-02 10:00:00.5","day":"2020-01-02","small":-128,"big":18446744073709551615,"f":-2.5,"ok":false,"raw":"AQ==","g":0.2,"tags":[],"at":"23:59:59.999","zoned":"2020-12-31T23:30:00Z"}]`)
+	 {"id":1,"country":"DE","qty":5,"price":"1.25","ts":"2020-01-01 10:00:00","day":"2020-01-01","small":1,"big":1,
+	  "f":1.5,"ok":true,"raw":"AP8=","g":0.1,"tags":["a","b"],"at":"08:30:00","zoned":"2020-06-30T22:30:00Z"},
+	 {"id":2,"country":"FR","qty":-3,"price":"10.00","ts":"2020-01-02 10:00:00.5",
+	  "day":"2020-01-02","small":-128,"big":18446744073709551615,"f":-2.5,"ok":false,
+	  "raw":"AQ==","g":0.2,"tags":[],"at":"23:59:59.999","zoned":"2020-12-31T23:30:00Z"}]`)
 	l.addJSON(t, `[
-	 {"id":3,"country":"DE","qty":7,"price":"0.99","ts":"2020-02-01 00:00:00","day":"2020-02-01","small":127,"big":7,"f":0,"ok":null},
+	 {"id":3,"country":"DE","qty":7,"price":"0.99","ts":"2020-02-01 00:00:00",
+	  "day":"2020-02-01","small":127,"big":7,"f":0,"ok":null},
 	 {"id":4,"country":null,"qty":null,"price":null,"ts":null,"day":null}]`)
 	l.addJSON(t, `[
-	 {"id":5,"country":"Grüß_50%\\x","qty":0,"price":"-4.50","ts":"1969-12-31 23:59:59","day":"1969-12-31","small":0,"big":0,"f":1e300,"ok":true}]`)
+	 {"id":5,"country":"Grüß_50%\\x","qty":0,"price":"-4.50","ts":"1969-12-31 23:59:59",
+	  "day":"1969-12-31","small":0,"big":0,"f":1e300,"ok":true}]`)
 	return l
 }
 

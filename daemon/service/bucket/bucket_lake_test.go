@@ -223,7 +223,8 @@ func TestBucketsInSystemTables(t *testing.T) {
 	testnode.WantSQL(t, admin.Client, "SELECT count(*) FROM system.tables WHERE name LIKE 'photos.%'", "5")
 	testnode.WantSQL(t, ana, "SELECT count(*) FROM system.buckets", "0")
 
-	testnode.RunScript(t, admin.Client, `GRANT SELECT ON photos.objects TO ana; ALTER TABLE photos.objects ALTER content SET TAG pii;
+	testnode.RunScript(t, admin.Client, `GRANT SELECT ON photos.objects TO ana;
+		ALTER TABLE photos.objects ALTER content SET TAG pii;
 		CREATE MASK hide ON TAG pii USING NULL; COMMENT ON COLUMN photos.objects.key IS 'the path'`)
 	testnode.WantSQL(t, ana, "SELECT name, objects IS NULL, bytes IS NULL FROM system.buckets", "photos|true|true")
 	testnode.WantSQL(t, ana, "SELECT key, content IS NULL FROM photos.objects", "ana/1|true")

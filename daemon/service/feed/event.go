@@ -22,7 +22,8 @@ import (
 // Event is a change in Debezium's envelope, as JSON without a schema:
 //
 //	Key    {"id":7}
-//	Value  {"before":{"id":7,"n":1},"after":{"id":7,"n":2},"source":{"connector":"tarn",…},"op":"u","ts_ms":1798537200000}
+//	Value  {"before":{"id":7,"n":1},"after":{"id":7,"n":2},
+//	        "source":{"connector":"tarn",…},"op":"u","ts_ms":1798537200000}
 //
 // If a row policy hides one row of an update, the event is an insert or a delete.
 type Event struct {

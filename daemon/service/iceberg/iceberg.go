@@ -1,7 +1,8 @@
 // Package iceberg applies the commits of Iceberg engines, which a gateway has translated into wire.IcebergCommit:
 //
 //	PUT s3://lake/.iceberg/7/data/00000.parquet   an object of wire.UploadsBucket (uploads.go)
-//	POST /v1/namespaces/public/tables/t           one transaction: DDL, deleted rows, and the uploads' rows as segments (write.go)
+//	POST /v1/namespaces/public/tables/t           one transaction: DDL, deleted rows,
+//	                                              and the uploads' rows as segments (write.go)
 //
 // No file of an engine becomes part of a table. See docs/decisions/0250-iceberg-writes.md.
 package iceberg

@@ -18,8 +18,10 @@ import (
 )
 
 const salesScript = `CREATE TABLE sales (at TIMESTAMPTZ, shop TEXT, amount INT, email TEXT);
-	INSERT INTO sales VALUES ('2026-03-28 10:10Z', 'a', 1, 'secret1'), ('2026-03-28 23:30Z', 'b', 2, 'secret2'), ('2026-03-29 10:50Z', 'a', 4, 'secret3');
-	CREATE MATERIALIZED VIEW daily AS SELECT CAST(at AS DATE) AS day, shop, sum(amount) AS total FROM sales GROUP BY 1, 2`
+	INSERT INTO sales VALUES ('2026-03-28 10:10Z', 'a', 1, 'secret1'),
+		('2026-03-28 23:30Z', 'b', 2, 'secret2'), ('2026-03-29 10:50Z', 'a', 4, 'secret3');
+	CREATE MATERIALIZED VIEW daily
+		AS SELECT CAST(at AS DATE) AS day, shop, sum(amount) AS total FROM sales GROUP BY 1, 2`
 
 func newSales(t *testing.T) (*testnode.Cluster, *client.Client) {
 	c := testnode.NewCluster(t, 1)
@@ -72,7 +74,8 @@ func TestViewIsRefreshedInTheBackground(t *testing.T) {
 func TestRebuildKeepsCommentsAndWebhooks(t *testing.T) {
 	t.Parallel()
 	_, admin := newSales(t)
-	testnode.RunScript(t, admin, `CREATE MATERIALIZED VIEW v WITH (changes = '1 day') AS SELECT * FROM sales; COMMENT ON COLUMN v.shop IS 'the city';
+	testnode.RunScript(t, admin, `CREATE MATERIALIZED VIEW v WITH (changes = '1 day') AS SELECT * FROM sales;
+		COMMENT ON COLUMN v.shop IS 'the city';
 		ALTER TABLE sales ADD x INT; REFRESH MATERIALIZED VIEW v`)
 	kit.WantEqual(t, "comment", kit.Must(admin.Table(t.Context(), "v", expr.At{})).Schema.Fields[1].Doc, "the city")
 
@@ -156,8 +159,10 @@ func TestClientsCannotDefineViewsByOptions(t *testing.T) {
 func TestViewClearsItsErrorWhileAhead(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		c, admin := newSales(t)
-		testnode.RunScript(t, admin, `ALTER MATERIALIZED VIEW daily REFRESH EVERY 1 HOUR; INSERT INTO sales VALUES (NULL, 'b', 8, NULL);
-		CREATE MATERIALIZED VIEW totals INCREMENTAL AS SELECT shop, count(DISTINCT day) FROM daily GROUP BY 1; ALTER MATERIALIZED VIEW daily RENAME TO other`)
+		testnode.RunScript(t, admin, `ALTER MATERIALIZED VIEW daily REFRESH EVERY 1 HOUR;
+		INSERT INTO sales VALUES (NULL, 'b', 8, NULL);
+		CREATE MATERIALIZED VIEW totals INCREMENTAL AS SELECT shop, count(DISTINCT day) FROM daily GROUP BY 1;
+		ALTER MATERIALIZED VIEW daily RENAME TO other`)
 		view := kit.Must(c.Running().Engine.Catalog.View().Table("totals"))
 		c.Until("the error is recorded", func() bool {
 			return c.Running().Engine.Catalog.View().TableStore.Position(view.ID, "$error").Value != ""

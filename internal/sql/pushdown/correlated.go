@@ -10,7 +10,8 @@ import (
 // TODS 1982):
 //
 //	FROM lines l WHERE qty < (SELECT 0.2 * avg(qty) FROM lines WHERE part = l.part)
-//	FROM lines l LEFT JOIN (SELECT part, avg(qty) AS a FROM lines GROUP BY part) s ON s.part = l.part WHERE qty < 0.2 * s.a
+//	FROM lines l LEFT JOIN (SELECT part, avg(qty) AS a FROM lines GROUP BY part) s ON s.part = l.part
+//	WHERE qty < 0.2 * s.a
 
 // decorrelate returns the value of such a subquery in the scope's rows, or nil. It adds the join to s.joins.
 func (s *scope) decorrelate(b *block) *expr.Expr {

@@ -15,7 +15,8 @@ import (
 // count:
 //
 //	SELECT sum(total) FILTER (WHERE md5(os) < '8'), sum(bit_count(n)) FROM clicks
-//	SELECT sum(s) FILTER (WHERE md5(os) < '8'), sum(bit_count(n) * c) FROM (SELECT os, n, sum(total) AS s, count(*) AS c FROM clicks GROUP BY ALL)
+//	SELECT sum(s) FILTER (WHERE md5(os) < '8'), sum(bit_count(n) * c)
+//	FROM (SELECT os, n, sum(total) AS s, count(*) AS c FROM clicks GROUP BY ALL)
 
 // mergedBy has the function that combines the partial results of an aggregate.
 var mergedBy = map[expr.Op]string{expr.Count: "sum", expr.Sum: "sum", expr.Avg: "sum", expr.Min: "min", expr.Max: "max"}

@@ -5,9 +5,9 @@
 //
 //	SELECT sqrt(sum(l.qty)) FROM lines l JOIN parts p ON p.id = l.part WHERE l.day > $1 GROUP BY p.brand
 //
-//	SELECT sqrt(f."1") FROM f WHERE true                                                                  -- DuckDB
-//	SELECT p.brand[part], sum(qty) FROM lines WHERE day > $1 AND part IN p GROUP BY p.brand[part]         -- the fragment f
-//	SELECT id, brand FROM parts                                                                           -- the small side p
+//	SELECT sqrt(f."1") FROM f WHERE true                                                           -- DuckDB
+//	SELECT p.brand[part], sum(qty) FROM lines WHERE day > $1 AND part IN p GROUP BY p.brand[part]  -- the fragment f
+//	SELECT id, brand FROM parts                                                                    -- the small side p
 //
 // A fragment runs before the statement is changed, so any error leaves the
 // SELECT to DuckDB. The steps are:

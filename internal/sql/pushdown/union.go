@@ -12,7 +12,8 @@ import (
 // The engine runs a UNION ALL of small results with equal types, because planning it in DuckDB would cost more than the
 // scans:
 //
-//	SELECT 'today', sum(total) FROM orders WHERE day = $1 UNION ALL SELECT 'yesterday', sum(total) FROM orders WHERE day = $1 - 1
+//	SELECT 'today', sum(total) FROM orders WHERE day = $1
+//	UNION ALL SELECT 'yesterday', sum(total) FROM orders WHERE day = $1 - 1
 
 // maxBranchRows limits the result of each branch.
 const maxBranchRows = tinySideRows

@@ -1,6 +1,7 @@
 // Iceberg-go reads one table of a REST catalog with the library iceberg-go, and prints its rows as an Arrow stream.
 //
-//	iceberg-go -uri http://127.0.0.1:9000 -token TOKEN -table shop.orders -snapshot 3 -filter '{"type":"eq","term":"id","value":7}'
+//	iceberg-go -uri http://127.0.0.1:9000 -token TOKEN -table shop.orders -snapshot 3 \
+//		-filter '{"type":"eq","term":"id","value":7}'
 package main
 
 import (

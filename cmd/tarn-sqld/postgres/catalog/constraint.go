@@ -65,11 +65,13 @@ func columnList(columns []string) string {
 }
 
 // reserved has the reserved words of PostgreSQL.
-var reserved = strings.Fields(`all analyse analyze and any array as asc asymmetric authorization binary both case cast check collate collation column
-	concurrently constraint create cross default deferrable desc distinct do else end except false fetch for foreign freeze from full grant group having ilike in
-	initially inner intersect into is isnull join lateral leading left like limit localtime localtimestamp natural not notnull null offset on only or order outer
-	overlaps placing primary references returning right select similar some symmetric table tablesample then to trailing true union unique user using variadic
-	verbose when where window with`)
+var reserved = strings.Fields(`
+	all analyse analyze and any array as asc asymmetric authorization binary both case cast check collate collation
+	column concurrently constraint create cross default deferrable desc distinct do else end except false fetch for
+	foreign freeze from full grant group having ilike in initially inner intersect into is isnull join lateral leading
+	left like limit localtime localtimestamp natural not notnull null offset on only or order outer overlaps placing
+	primary references returning right select similar some symmetric table tablesample then to trailing true union
+	unique user using variadic verbose when where window with`)
 
 // identifier quotes a name if PostgreSQL needs that.
 func identifier(name string) string {

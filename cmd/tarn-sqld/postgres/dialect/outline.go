@@ -123,9 +123,10 @@ func (o *outline) after(i int) int {
 }
 
 // keywords never start a term.
-var keywords = strings.Fields(`and as asc asymmetric between both by check default desc distinct else end escape except fetch for from group having
-	ilike in intersect into is isnull join lateral leading like limit not notnull offset on or order placing returning select set similar symmetric
-	then to trailing union using values when where window with`)
+var keywords = strings.Fields(`
+	and as asc asymmetric between both by check default desc distinct else end escape except fetch for from group having
+	ilike in intersect into is isnull join lateral leading like limit not notnull offset on or order placing returning
+	select set similar symmetric then to trailing union using values when where window with`)
 
 // primaryEnd returns the end of the literal, name, CASE or bracket at token i, or i if there is none.
 func (o *outline) primaryEnd(i int) int {

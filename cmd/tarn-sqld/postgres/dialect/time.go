@@ -123,8 +123,9 @@ func foreignZone(text string) string {
 }
 
 // patterns maps the template patterns of to_char to those of strftime. Longer patterns come first.
-var patterns = strings.Fields(`FMMonth %B FMDay %A FMHH24 %-H FMHH12 %-I FMMM %-m FMDD %-d YYYY %Y IYYY %G HH24 %H HH12 %I DDD %j Mon %b
-	YY %y MM %m DD %d HH %I MI %M SS %S MS %g US %f IW %V ID %u Dy %a AM %p PM %p % %%`)
+var patterns = strings.Fields(`
+	FMMonth %B FMDay %A FMHH24 %-H FMHH12 %-I FMMM %-m FMDD %-d YYYY %Y IYYY %G HH24 %H HH12 %I DDD %j Mon %b YY %y
+	MM %m DD %d HH %I MI %M SS %S MS %g US %f IW %V ID %u Dy %a AM %p PM %p % %%`)
 
 // toChar rewrites to_char with a constant template for dates and times as strftime.
 func (e *editor) toChar(i int, argument span) {

@@ -23,7 +23,8 @@ func diskCommand(conn *connection, out *output) *cobra.Command {
 	c := conn.addFlags(&cobra.Command{Use: "disk", Short: "Manage disks: add, replace, drain, evict and scrub"})
 	c.AddCommand(diskList(conn, out), diskAdd(conn, out.terminal), diskSet(conn), diskBench(conn, out.terminal),
 		diskScrub(conn), diskUndelete(out), diskReplace(conn, out.terminal), diskEvict(conn),
-		diskChange(conn, "drain", wire.DiskDrain, "Move all data off a disk", `Move all data from a disk to other disks. The disk accepts no new data, and stays
+		diskChange(conn, "drain", wire.DiskDrain, "Move all data off a disk",
+			`Move all data from a disk to other disks. The disk accepts no new data, and stays
 readable until it is empty.
 
 "tarn disk list" shows the progress. Then remove the disk: tarn disk remove ID`),
@@ -34,7 +35,8 @@ readable until it is empty.
 }
 
 func diskRemove(conn *connection, term *terminal) *cobra.Command {
-	c := diskChange(conn, "remove", wire.DiskRemove, "Remove an empty disk from the cluster", `Remove an empty disk from the cluster, after it was drained, replaced or evicted. If
+	c := diskChange(conn, "remove", wire.DiskRemove, "Remove an empty disk from the cluster",
+		`Remove an empty disk from the cluster, after it was drained, replaced or evicted. If
 data is still being moved, the command fails and shows the remaining size and time.`)
 	c.PostRun = func(_ *cobra.Command, args []string) {
 		fmt.Fprintf(term.stdout, "disk %s was removed from the cluster, and can be unmounted\n", args[0])
@@ -43,7 +45,8 @@ data is still being moved, the command fails and shows the remaining size and ti
 }
 
 func diskEvict(conn *connection) *cobra.Command {
-	c := diskChange(conn, "evict", wire.DiskEvict, "Mark a disk as permanently failed and rebuild its data", `Mark a disk as permanently failed, and rebuild its shards on other disks. The command
+	c := diskChange(conn, "evict", wire.DiskEvict, "Mark a disk as permanently failed and rebuild its data",
+		`Mark a disk as permanently failed, and rebuild its shards on other disks. The command
 fails if rows would be lost. With --force it proceeds, and those rows are unreadable
 unless the disk returns to service.
 

@@ -75,7 +75,8 @@ loaded in one commit, without the rows that its delete files remove.`,
   tarn ingest customers changes.csv --mode upsert
   tarn ingest orders may.csv --mode replace --replace-where "at >= '2024-05-01' AND at < '2024-06-01'"
   zcat log.json.gz | tarn ingest clicks - --format ndjson
-  tarn ingest orders shop.orders --create --iceberg-catalog http://polaris:8181/api/catalog --iceberg-property token=env:TOKEN
+  tarn ingest orders shop.orders --create --iceberg-catalog http://polaris:8181/api/catalog \
+      --iceberg-property token=env:TOKEN
   tarn ingest orders data/ --explain`,
 		Args:              args(cobra.MinimumNArgs(2)),
 		ValidArgsFunction: conn.completeTables(true),

@@ -62,7 +62,8 @@ func newLakeWithProvider(t *testing.T, provider *identityProvider) *loginLake {
 	l.user.write("ca.pem", string(l.ca))
 	l.user.run("login", "--ca", "@ca.pem").fails(3, "no identity provider")
 	l.admin.run("login", "provider", "set", l.provider.URL, "--attribute", "country=address.country").ok("")
-	l.script(`CREATE TABLE t (country VARCHAR); INSERT INTO t VALUES ('DE'), ('FR'); CREATE ROLE analyst; CREATE USER local;
+	l.script(`CREATE TABLE t (country VARCHAR);
+		INSERT INTO t VALUES ('DE'), ('FR'); CREATE ROLE analyst; CREATE USER local;
 		GRANT SELECT ON t TO analyst; CREATE POLICY own ON t USING (country = user_attribute('country'))`)
 	return l
 }

@@ -41,7 +41,8 @@ https://github.com/tarnlake/tarn/blob/main/docs/reference/sql.md
 
 For time travel, write FROM orders AS OF VERSION 42 or AS OF TIMESTAMP '…'. The --at
 flag does the same for queries that the built-in engine runs.`,
-		Example: `  tarn query 'SELECT country, count(*), sum(price) FROM orders GROUP BY country ORDER BY 3 DESC LIMIT 10'
+		Example: `  tarn query 'SELECT country, count(*), sum(price) FROM orders GROUP BY country ` +
+			`ORDER BY 3 DESC LIMIT 10'
   tarn query --output parquet "SELECT * FROM orders WHERE at >= DATE '2024-01-01'" > orders.parquet
   tarn query 'SELECT p.name, sum(l.quantity) FROM order_lines l JOIN products p USING (product_id) GROUP BY ALL'
   tarn query "CREATE TABLE big WITH (sort_by = 'id') AS SELECT * FROM orders WHERE price > 1000"

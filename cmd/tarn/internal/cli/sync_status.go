@@ -15,7 +15,8 @@ import (
 )
 
 // syncStatusQuery has the most important columns first, because a narrow terminal hides columns from the right.
-const syncStatusQuery = `SELECT table_name, state, lag_seconds, stale_since, held_bytes, source_table, heartbeat_at, log_position, source, schema_name, error
+const syncStatusQuery = `SELECT table_name, state, lag_seconds, stale_since,
+	held_bytes, source_table, heartbeat_at, log_position, source, schema_name, error
 	FROM system.replication WHERE $1 = '' OR schema_name = $1 ORDER BY schema_name, table_name`
 
 func syncStatus(conn *connection, out *output) *cobra.Command {

@@ -48,7 +48,8 @@ func tableCreate(conn *connection, term *terminal) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "create NAME --schema COLUMNS",
 		Short: "Create a table",
-		Example: `  tarn table create orders --schema "id BIGINT NOT NULL, country VARCHAR, price DECIMAL(10,2), at TIMESTAMP" \
+		Example: `  tarn table create orders \
+      --schema "id BIGINT NOT NULL, country VARCHAR, price DECIMAL(10,2), at TIMESTAMP" \
       --partition-by "country, day(at)" --sort-by at`,
 		Args: args(cobra.ExactArgs(1)),
 	}

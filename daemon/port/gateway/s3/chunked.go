@@ -18,7 +18,8 @@ const (
 
 // chunkReader decodes the content encoding aws-chunked:
 //
-//	5;chunk-signature=ad80…\r\n         only the signed forms have signatures; each signs its chunk and the previous signature
+//	5;chunk-signature=ad80…\r\n         only the signed forms have signatures;
+//	                                    each signs its chunk and the previous signature
 //	hello\r\n
 //	0;chunk-signature=b6c6…\r\n
 //	x-amz-checksum-crc32:NhCmhg==\r\n   only the forms with -TRAILER have a trailer

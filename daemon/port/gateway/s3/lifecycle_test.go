@@ -27,11 +27,14 @@ func TestLifecycleRules(t *testing.T) {
 			Tags:       none,
 			ExpireDays: 3,
 		},
-		"<Filter><Tag><Key>k</Key><Value>v</Value></Tag></Filter><Expiration><Date>2030-01-01T00:00:00.000Z</Date></Expiration>": {
+		"<Filter><Tag><Key>k</Key><Value>v</Value></Tag></Filter>" +
+			"<Expiration><Date>2030-01-01T00:00:00.000Z</Date></Expiration>": {
 			Tags: map[string]string{"k": "v"}, ExpireDate: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC),
 		},
-		"<Filter><And><Prefix>p</Prefix><ObjectSizeGreaterThan>0</ObjectSizeGreaterThan><ObjectSizeLessThan>9</ObjectSizeLessThan></And></Filter>" +
-			"<NoncurrentVersionExpiration><NoncurrentDays>2</NoncurrentDays><NewerNoncurrentVersions>5</NewerNoncurrentVersions></NoncurrentVersionExpiration>": {
+		"<Filter><And><Prefix>p</Prefix><ObjectSizeGreaterThan>0</ObjectSizeGreaterThan>" +
+			"<ObjectSizeLessThan>9</ObjectSizeLessThan></And></Filter>" +
+			"<NoncurrentVersionExpiration><NoncurrentDays>2</NoncurrentDays>" +
+			"<NewerNoncurrentVersions>5</NewerNoncurrentVersions></NoncurrentVersionExpiration>": {
 			Prefix:          "p",
 			Tags:            none,
 			LargerThan:      new(int64(0)),
@@ -39,8 +42,10 @@ func TestLifecycleRules(t *testing.T) {
 			NoncurrentDays:  2,
 			NewerNoncurrent: 5,
 		},
-		"<Filter/><Transition><Days>30</Days><StorageClass>STANDARD_IA</StorageClass></Transition><Expiration><ExpiredObjectDeleteMarker>true" +
-			"</ExpiredObjectDeleteMarker></Expiration><AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation></AbortIncompleteMultipartUpload>": {
+		"<Filter/><Transition><Days>30</Days><StorageClass>STANDARD_IA</StorageClass></Transition>" +
+			"<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>" +
+			"<AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation>" +
+			"</AbortIncompleteMultipartUpload>": {
 			Tags:                none,
 			Transitions:         []wire.Transition{{Days: 30, StorageClass: "STANDARD_IA"}},
 			ExpireDeleteMarkers: true,
@@ -63,10 +68,11 @@ func TestRefusedLifecycleRules(t *testing.T) {
 		"<Filter><And><Suffix>.log</Suffix></And></Filter>":                        "element Suffix",
 		"<Prefix>a</Prefix><Filter/>":                                              "several conditions",
 		"<Filter><Prefix>a</Prefix><And><Prefix>b</Prefix></And></Filter>":         "several conditions",
-		"<NoncurrentVersionTransition/>":                                           "element NoncurrentVersionTransition",
 		"<Transition><Date>2030-01-01T00:00:00Z</Date></Transition>":               "element Date",
 		"<Expiration><Days>0</Days></Expiration>":                                  "positive",
 		"<Expiration><Days>1</Days><Date>2030-01-01T00:00:00Z</Date></Expiration>": "either Days or a Date",
+
+		"<NoncurrentVersionTransition/>": "element NoncurrentVersionTransition",
 	} {
 		_, err := parseRule("<Rule><Status>Enabled</Status>" + text + "</Rule>")
 		if err == nil || !strings.Contains(err.Error(), want) {

@@ -41,19 +41,23 @@ const (
 var (
 	// The last four mean nothing to Tarn: SDKs name themselves, and offer to pay and to receive an MD5 after the
 	// content.
-	ofAnyRequest = strings.Fields(checksumHeaders() + ` X-Amz-Sdk-Checksum-Algorithm X-Amz-Algorithm X-Amz-Content-Sha256 X-Amz-Credential X-Amz-Date
-		X-Amz-Expires X-Amz-Security-Token X-Amz-Signature X-Amz-Signedheaders X-Amz-Expected-Bucket-Owner X-Amz-Checksum-Mode
+	ofAnyRequest = strings.Fields(checksumHeaders() + `
+		X-Amz-Sdk-Checksum-Algorithm X-Amz-Algorithm X-Amz-Content-Sha256 X-Amz-Credential X-Amz-Date X-Amz-Expires
+		X-Amz-Security-Token X-Amz-Signature X-Amz-Signedheaders X-Amz-Expected-Bucket-Owner X-Amz-Checksum-Mode
 		X-Amz-Api-Version X-Amz-User-Agent X-Amz-Request-Payer X-Amz-Te`)
 
 	ofBody    = "X-Amz-Decoded-Content-Length X-Amz-Trailer X-Amz-Checksum-Algorithm"
 	ofListing = "prefix delimiter encoding-type X-Amz-Optional-Object-Attributes"
 	ofRead    = "versionId If-Match If-None-Match If-Modified-Since If-Unmodified-Since"
-	ofGet     = ofRead + ` If-Range partNumber response-cache-control response-content-disposition response-content-encoding response-content-language
-		response-content-type response-expires`
+	ofGet     = ofRead + `
+		If-Range partNumber response-cache-control response-content-disposition response-content-encoding
+		response-content-language response-content-type response-expires`
 	ofWrite  = "If-Match If-None-Match"
-	ofObject = metadataPrefix + ` X-Amz-Acl X-Amz-Storage-Class X-Amz-Tagging X-Amz-Website-Redirect-Location X-Amz-Object-Lock-Mode
+	ofObject = metadataPrefix + `
+		X-Amz-Acl X-Amz-Storage-Class X-Amz-Tagging X-Amz-Website-Redirect-Location X-Amz-Object-Lock-Mode
 		X-Amz-Object-Lock-Retain-Until-Date X-Amz-Object-Lock-Legal-Hold`
-	ofCopy = `X-Amz-Copy-Source X-Amz-Copy-Source-If-Match X-Amz-Copy-Source-If-None-Match X-Amz-Copy-Source-If-Modified-Since
+	ofCopy = `
+		X-Amz-Copy-Source X-Amz-Copy-Source-If-Match X-Amz-Copy-Source-If-None-Match X-Amz-Copy-Source-If-Modified-Since
 		X-Amz-Copy-Source-If-Unmodified-Since X-Amz-Source-Expected-Bucket-Owner`
 )
 
@@ -127,9 +131,11 @@ var operations = map[string]*operation{
 }
 
 // subresources are the parameters that select an operation, supported or not.
-var subresources = strings.Fields(`abac accelerate acl analytics attributes cors delete encryption intelligent-tiering inventory legal-hold lifecycle list-type
-	location logging metadataConfiguration metadataTable metrics notification object-lock ownershipControls policy policyStatus publicAccessBlock renameObject
-	replication requestPayment restore retention select session tagging torrent uploadId uploads versioning versions website`)
+var subresources = strings.Fields(`
+	abac accelerate acl analytics attributes cors delete encryption intelligent-tiering inventory legal-hold lifecycle
+	list-type location logging metadataConfiguration metadataTable metrics notification object-lock ownershipControls
+	policy policyStatus publicAccessBlock renameObject replication requestPayment restore retention select session
+	tagging torrent uploadId uploads versioning versions website`)
 
 // irregular names the unsupported operations whose name does not follow from method, target and subresource.
 var irregular = map[string]string{

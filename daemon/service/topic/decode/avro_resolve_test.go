@@ -42,10 +42,13 @@ func TestAvroAliases(t *testing.T) {
 
 func TestAvroDefaults(t *testing.T) {
 	v1 := avroRecord(`{"name":"id","type":"int"}`)
-	v2 := avroRecord(`{"name":"id","type":"int"},{"name":"country","type":["string","null"],"default":"DE"},{"name":"unused","type":"int","default":1},
+	v2 := avroRecord(`{"name":"id","type":"int"},{"name":"country","type":["string","null"],"default":"DE"},
+		{"name":"unused","type":"int","default":1},
 		{"name":"day","type":{"type":"int","logicalType":"date"},"default":1},{"name":"own","type":"int","default":2},
-		{"name":"total","type":{"type":"bytes","logicalType":"decimal","precision":9,"scale":2},"default":"\u0004\u00d2"},
-		{"name":"e","type":{"type":"enum","name":"E","symbols":["A","B"]}},{"name":"es","type":{"type":"array","items":"E"},"default":["B"]}`)
+		{"name":"total","type":{"type":"bytes","logicalType":"decimal","precision":9,"scale":2},
+			"default":"\u0004\u00d2"},
+		{"name":"e","type":{"type":"enum","name":"E","symbols":["A","B"]}},
+		{"name":"es","type":{"type":"array","items":"E"},"default":["B"]}`)
 	table := tableOf(t, "id INTEGER; country VARCHAR NOT NULL; day DATE; total DECIMAL(9,2); es VARCHAR[]; "+
 		"e VARCHAR; own TIMESTAMP DEFAULT")
 	out, _ := decodeAll(t, Config{
@@ -60,8 +63,9 @@ func TestAvroDefaults(t *testing.T) {
 func TestAvroResolvesNestedRecords(t *testing.T) {
 	v1 := avroRecord(`{"name":"p","type":{"type":"record","name":"P","fields":[{"name":"a","type":"int"}]}},` +
 		`{"name":"ps","type":{"type":"array","items":"P"}}`)
-	v2 := avroRecord(`{"name":"p","type":{"type":"record","name":"Q","aliases":["P"],"fields":[{"name":"b","type":"int","aliases":["a"]},
-		{"name":"n","type":"int","default":7}]}},{"name":"ps","type":{"type":"array","items":"Q"}}`)
+	v2 := avroRecord(`{"name":"p","type":{"type":"record","name":"Q","aliases":["P"],
+			"fields":[{"name":"b","type":"int","aliases":["a"]},{"name":"n","type":"int","default":7}]}},
+		{"name":"ps","type":{"type":"array","items":"Q"}}`)
 	c := Config{
 		Format:  Avro,
 		Table:   tableOf(t, "p STRUCT(a INTEGER); ps STRUCT(b INTEGER, n INTEGER)[]"),
@@ -72,7 +76,8 @@ func TestAvroResolvesNestedRecords(t *testing.T) {
 }
 
 func TestAvroAliasesInDebeziumEvents(t *testing.T) {
-	s := avroRecord(`{"name":"before","type":["null",{"type":"record","name":"Value","fields":[{"name":"key","type":"int","aliases":["id"]}]}]},
+	s := avroRecord(`{"name":"before",
+			"type":["null",{"type":"record","name":"Value","fields":[{"name":"key","type":"int","aliases":["id"]}]}]},
 		{"name":"after","type":["null","Value"]},{"name":"op","type":"string"}`)
 	c := Config{Format: Debezium, Table: tableOf(t, "id INTEGER"), PrimaryKey: []string{"id"}, Schemas: registry(s)}
 	row := object{"key": 1}

@@ -38,11 +38,14 @@ func encodeAvro(t testing.TB, id uint32, s *Schema, v any) Record {
 }
 
 func avroSample(t testing.TB) (*Schema, Record) {
-	s := avroRecord(`{"name":"id","type":"long"},{"name":"note","type":["null","string"]},{"name":"f","type":"float"},{"name":"ok","type":"boolean"},
-		{"name":"total","type":{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}},{"name":"raw","type":"bytes"},
-		{"name":"at","type":{"type":"long","logicalType":"timestamp-millis"}},{"name":"day","type":{"type":"int","logicalType":"date"}},
-		{"name":"e","type":{"type":"enum","name":"E","symbols":["A","B"]}},{"name":"es","type":{"type":"array","items":"E"}},
-		{"name":"m","type":{"type":"map","values":"double"}},{"name":"p","type":"o.P"},{"name":"u","type":["int","string"]},{"name":"next","type":["null","R"]}`)
+	s := avroRecord(`{"name":"id","type":"long"},{"name":"note","type":["null","string"]},
+		{"name":"f","type":"float"},{"name":"ok","type":"boolean"},
+		{"name":"total","type":{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}},
+		{"name":"raw","type":"bytes"},{"name":"at","type":{"type":"long","logicalType":"timestamp-millis"}},
+		{"name":"day","type":{"type":"int","logicalType":"date"}},
+		{"name":"e","type":{"type":"enum","name":"E","symbols":["A","B"]}},
+		{"name":"es","type":{"type":"array","items":"E"}},{"name":"m","type":{"type":"map","values":"double"}},
+		{"name":"p","type":"o.P"},{"name":"u","type":["int","string"]},{"name":"next","type":["null","R"]}`)
 	s.References = []Reference{{
 		"o.P", &Schema{Type: AvroSchema, Text: `{"type":"record","name":"o.P","fields":[{"name":"x","type":"int"}]}`},
 	}}
@@ -134,12 +137,15 @@ func TestAvroBombs(t *testing.T) {
 }
 
 var protoSample = &Schema{Type: ProtobufSchema, Text: `syntax = "proto3";
-	import "google/protobuf/timestamp.proto"; import "google/protobuf/duration.proto"; import "google/protobuf/wrappers.proto";
+	import "google/protobuf/timestamp.proto";
+	import "google/protobuf/duration.proto"; import "google/protobuf/wrappers.proto";
 	import "google/protobuf/struct.proto"; import "confluent/type/decimal.proto"; import "p.proto";
 	message Other { message Inner { uint64 id = 1; } }
 	message M { enum E { A = 0; B = 1; }
-		uint64 id = 1; optional int32 opt = 2; E e = 3; map<int32, bytes> m = 4; oneof o { string s = 5; double d = 6; } repeated P ps = 7;
-		google.protobuf.Timestamp at = 8; google.protobuf.Duration took = 9; google.protobuf.BoolValue flag = 10; google.protobuf.Struct doc = 11;
+		uint64 id = 1; optional int32 opt = 2; E e = 3; map<int32, bytes> m = 4;
+		oneof o { string s = 5; double d = 6; } repeated P ps = 7;
+		google.protobuf.Timestamp at = 8; google.protobuf.Duration took = 9;
+		google.protobuf.BoolValue flag = 10; google.protobuf.Struct doc = 11;
 		confluent.type.Decimal total = 12; }`,
 	References: []Reference{{
 		"p.proto",
@@ -158,8 +164,10 @@ func protoRecord(t testing.TB, file protoreflect.FileDescriptor, id uint32, text
 	return Record{Value: data}
 }
 
-const protoText = `id: 18446744073709551615 opt: 0 e: B m {key: 2 value: "hi"} d: 1.5 ps {} at {seconds: 1 nanos: 2} took {nanos: -5} flag {}
-	doc {fields {key: "k" value {list_value {values {null_value: NULL_VALUE} values {number_value: 1}}}}} total {value: "\x04\xd2" scale: 2}`
+const protoText = `id: 18446744073709551615 opt: 0 e: B m {key: 2 value: "hi"}
+	d: 1.5 ps {} at {seconds: 1 nanos: 2} took {nanos: -5} flag {}
+	doc {fields {key: "k" value {list_value {values {null_value: NULL_VALUE} values {number_value: 1}}}}}
+	total {value: "\x04\xd2" scale: 2}`
 
 func TestProtobuf(t *testing.T) {
 	file, err := ParseProtobuf(protoSample)
@@ -198,11 +206,15 @@ func TestProtobuf(t *testing.T) {
 }
 
 const connectRow = `{"type":"int32","field":"id"},
-	{"type":"bytes","name":"org.apache.kafka.connect.data.Decimal","parameters":{"scale":"2","connect.decimal.precision":"9"},"field":"total"},
-	{"type":"struct","name":"io.debezium.data.VariableScaleDecimal","field":"n"},{"type":"int32","name":"io.debezium.time.Date","field":"day"},
-	{"type":"int64","name":"io.debezium.time.MicroTimestamp","field":"at"},{"type":"string","name":"io.debezium.time.ZonedTimestamp","field":"tz"},
+	{"type":"bytes","name":"org.apache.kafka.connect.data.Decimal",
+		"parameters":{"scale":"2","connect.decimal.precision":"9"},"field":"total"},
+	{"type":"struct","name":"io.debezium.data.VariableScaleDecimal","field":"n"},
+	{"type":"int32","name":"io.debezium.time.Date","field":"day"},
+	{"type":"int64","name":"io.debezium.time.MicroTimestamp","field":"at"},
+	{"type":"string","name":"io.debezium.time.ZonedTimestamp","field":"tz"},
 	{"type":"string","name":"io.debezium.data.Json","field":"doc"},{"type":"bytes","field":"raw"},
-	{"type":"array","items":{"type":"string","name":"io.debezium.data.Uuid"},"field":"ids"},{"type":"string","name":"io.debezium.time.Interval","field":"span"}`
+	{"type":"array","items":{"type":"string","name":"io.debezium.data.Uuid"},"field":"ids"},
+	{"type":"string","name":"io.debezium.time.Interval","field":"span"}`
 
 func connectEvent(op, before, after string) string {
 	return fmt.Sprintf(`{"schema":{"type":"struct","fields":[{"type":"struct","fields":[%s],"field":"before"},`+
@@ -265,9 +277,11 @@ func TestDebeziumWithoutSchemasNeverGuesses(t *testing.T) {
 }
 
 func TestDebeziumWithAvro(t *testing.T) {
-	s := avroRecord(`{"name":"before","type":["null",{"type":"record","name":"Value","fields":[{"name":"id","type":"int"},{"name":"big","type":"bytes"},
-		{"name":"at","type":{"type":"long","connect.name":"io.debezium.time.MicroTimestamp"}},{"name":"n","type":{"type":"record",
-		"name":"VariableScaleDecimal","namespace":"io.debezium.data","fields":[{"name":"scale","type":"int"},{"name":"value","type":"bytes"}]}}]}]},
+	s := avroRecord(`{"name":"before","type":["null",{"type":"record","name":"Value","fields":[
+			{"name":"id","type":"int"},{"name":"big","type":"bytes"},
+			{"name":"at","type":{"type":"long","connect.name":"io.debezium.time.MicroTimestamp"}},
+			{"name":"n","type":{"type":"record","name":"VariableScaleDecimal","namespace":"io.debezium.data",
+			"fields":[{"name":"scale","type":"int"},{"name":"value","type":"bytes"}]}}]}]},
 		{"name":"after","type":["null","Value"]},{"name":"op","type":"string"}`)
 	row := object{"id": 1, "big": []byte(placeholder), "at": 1, "n": object{"scale": -1, "value": []byte{5}}}
 	c := Config{
