@@ -36,11 +36,10 @@ import (
 	"google.golang.org/grpc"
 )
 
-const (
-	consoleNodes  = 100
-	consoleDisks  = 12 // of each simulated node
-	consoleTables = 10_000
-)
+const consoleDisks = 12 // of each simulated node
+
+func consoleNodes() int  { return kit.Size(4, 100) }
+func consoleTables() int { return kit.Size(1000, 10_000) }
 
 // BenchmarkSystemConsole measures the CPU time of each console page, in a cluster of one real and 99 simulated nodes
 // with 10,000 tables and a day of metrics. Process CPU time includes the simulated nodes and background jobs; no-page
@@ -49,11 +48,11 @@ func BenchmarkSystemConsole(b *testing.B) {
 	n, lake := startConsoleNode(b)
 	fillConsoleTables(b, n, lake)
 	fillConsoleMetrics(b, n, lake)
-	for i := 1; i < consoleNodes; i++ {
+	for i := 1; i < consoleNodes(); i++ {
 		simulateNode(b, n, i)
 	}
 	for index := uint64(0); index != n.Engine.Catalog.View().Index() ||
-		len(n.Engine.Catalog.Servers()) < consoleNodes; time.Sleep(5 * time.Second) {
+		len(n.Engine.Catalog.Servers()) < consoleNodes(); time.Sleep(5 * time.Second) {
 		index = n.Engine.Catalog.View().Index() // the leader is still adding replicas and placement groups
 	}
 
@@ -68,21 +67,22 @@ func BenchmarkSystemConsole(b *testing.B) {
 		}
 		b.ReportMetric((processCPU()-start).Seconds()/b.Elapsed().Seconds(), "cores")
 	})
+	prefix := kit.Size("t99", "t999")
 	for _, page := range []struct {
 		name, path, want string
 		form             url.Values
 	}{
-		{"overview", "/", "10,000", nil},
+		{"overview", "/", kit.Size("1,000", "10,000"), nil},
 		{"plots", "/plots", "polyline", nil},
-		{"cluster", "/cluster", "node99", nil},
-		{"tables", "/tables", "10,000", nil},
-		{"table", "/table?name=t5000", "Customer", nil},
+		{"cluster", "/cluster", kit.Size("node3", "node99"), nil},
+		{"tables", "/tables", kit.Size("1,000", "10,000"), nil},
+		{"table", "/table?name=t500", "Customer", nil},
 		{
-			"sql", "/sql", "t9999",
+			"sql", "/sql", kit.Size("t999", "t9999"),
 			url.Values{"csrf": csrf, "view": {"table"}, "sql": {"SELECT * FROM system.tables ORDER BY 1 DESC"}},
 		},
-		{"completion", "/complete", "t999", url.Values{"csrf": csrf, "before": {"SELECT * FROM t999"}}},
-		{"activity", "/activity", "of 99", nil},
+		{"completion", "/complete", prefix, url.Values{"csrf": csrf, "before": {"SELECT * FROM " + prefix}}},
+		{"activity", "/activity", kit.Size("ana", "of 99"), nil},
 	} {
 		b.Run(page.name, func(b *testing.B) {
 			address := "http://" + n.HTTPAddr() + page.path
@@ -146,14 +146,14 @@ func drain(ctx context.Context, lake *client.Client, text string) error {
 
 // fillConsoleTables creates tables with ten columns and one row.
 func fillConsoleTables(b *testing.B, n *testnode.Node, lake *client.Client) {
-	kit.Must(0, drain(b.Context(), lake, `CREATE TABLE t0 (id BIGINT NOT NULL, part BIGINT, ts TIMESTAMP, name VARCHAR, country VARCHAR,
-		price DECIMAL(12,2), score DOUBLE, qty INTEGER, paid BOOLEAN, born DATE)`))
+	kit.Must(0, drain(b.Context(), lake, `CREATE TABLE t0 (id BIGINT NOT NULL, part BIGINT, ts TIMESTAMP,
+		name VARCHAR, country VARCHAR, price DECIMAL(12,2), score DOUBLE, qty INTEGER, paid BOOLEAN, born DATE)`))
 	kit.Must(0, drain(b.Context(), lake, "INSERT INTO t0 (id, name) VALUES (1, 'Customer')"))
 	fields := kit.Must(lake.Table(b.Context(), "t0", expr.At{})).Schema.Fields
 
 	g, ctx := errgroup.WithContext(b.Context())
 	g.SetLimit(64)
-	for i := 1; i < consoleTables; i++ {
+	for i := 1; i < consoleTables(); i++ {
 		g.Go(func() error {
 			create := &catalog.CreateTable{CreateTable: wire.CreateTable{Name: fmt.Sprint("t", i), Fields: fields}}
 			if err := n.Engine.Must(ctx, catalog.Command{Change: create}); err != nil {
@@ -170,15 +170,15 @@ func fillConsoleMetrics(b *testing.B, n *testnode.Node, lake *client.Client) {
 	kit.Must(0, drain(b.Context(), lake, "SELECT count(*) FROM system.metrics")) // creates the table
 	for hour := range 24 {
 		var samples []systable.Sample
-		for i := range 60 * consoleNodes {
-			at := time.Now().Add(time.Duration((hour-24)*60+i/consoleNodes) * time.Minute)
+		for i := range 60 * consoleNodes() {
+			at := time.Now().Add(time.Duration((hour-24)*60+i/consoleNodes()) * time.Minute)
 			for _, name := range []string{
 				"rows_in_per_second", "queries_per_second", "query_latency_ms", "disk_used_bytes",
 				"disk_capacity_bytes",
 			} {
 				samples = append(samples, systable.Sample{
 					Time:  at,
-					Node:  fmt.Sprint("node", i%consoleNodes),
+					Node:  fmt.Sprint("node", i%consoleNodes()),
 					Name:  name,
 					Value: 1000 * rand.Float64(),
 				})

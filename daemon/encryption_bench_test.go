@@ -33,7 +33,7 @@ type encryptionBench struct {
 // figure is the median of the iterations. A cold scan finds nothing in the node's caches.
 func BenchmarkEncryption(b *testing.B) {
 	e := &encryptionBench{}
-	for batch := range generate.Wholesale(1, 2_000_000).Batches() {
+	for batch := range generate.Wholesale(1, kit.Size[int64](100_000, 2_000_000)).Batches() {
 		batch.Retain()
 		e.batches = append(e.batches, batch)
 	}

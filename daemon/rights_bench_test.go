@@ -15,10 +15,11 @@ func BenchmarkRights(b *testing.B) {
 	c := &testnode.Cluster{T: b}
 	c.Form(1)
 	c.CreateNumbers(0)
-	for i := range int64(4) {
+	for i := range kit.Size[int64](2, 4) {
 		kit.Must(0, c.AppendNumbers(0, i*1_000_000, 1_000_000))
 	}
-	testnode.RunScript(b, c.Dial(0), `CREATE ROLE staff; CREATE ROLE analyst IN ROLE staff; CREATE USER ana IN ROLE analyst ATTRIBUTES (first = '1000000');
+	testnode.RunScript(b, c.Dial(0), `CREATE ROLE staff; CREATE ROLE analyst IN ROLE staff;
+		CREATE USER ana IN ROLE analyst ATTRIBUTES (first = '1000000');
 		CREATE TABLE small (n BIGINT); INSERT INTO small VALUES (1), (2); GRANT SELECT ON small, t TO staff;
 		CREATE POLICY own ON t TO analyst USING (n >= user_attribute('first'))`)
 	callers := []*client.Client{c.DialAs(0, "root", "admin"), c.DialAs(0, "laptop", "ana")}

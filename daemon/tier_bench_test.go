@@ -22,6 +22,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -119,6 +120,7 @@ func newTierRig(b *testing.B, slowTier string, repairRate int64) *tierRig {
 		RepairRate:  repairRate,
 		ReadCache:   4 << 30,
 		MemoryLimit: 192 << 20,
+		VaultRoots:  []string{filepath.Dir(b.TempDir())},
 		TrashFor:    time.Second,
 		Logger:      slog.New(slog.DiscardHandler),
 	}
@@ -236,6 +238,7 @@ func (r *tierRig) ask(ctx context.Context, text string) time.Duration {
 	return time.Since(begin)
 }
 
+// tierRows is the same under -short, because move needs a table that is much larger than its unmerged rows.
 const tierRows = 16 << 20
 
 // BenchmarkTierMoves moves a table to slow disks, without a limit. device-load is the part of the speed of the busiest
@@ -259,7 +262,7 @@ func BenchmarkTierQueries(b *testing.B) {
 	r.fill("t", tierRows)
 	r.fill("small", 1<<20)
 	for b.Loop() {
-		before := r.percentile(func(ctx context.Context) { <-ctx.Done() }, 15*time.Second)
+		before := r.percentile(func(ctx context.Context) { <-ctx.Done() }, kit.Size(time.Second, 15*time.Second))
 		during := r.percentile(func(context.Context) { r.move("t", "warm") }, time.Hour)
 		b.ReportMetric(float64(during)/float64(before), "p99-ratio")
 		b.ReportMetric(before.Seconds()*1000, "p99-ms")

@@ -4,11 +4,9 @@ import (
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -16,7 +14,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 func upsert(t testing.TB, c *client.Client, table string, rows arrow.RecordBatch) {
@@ -33,10 +33,9 @@ func newQuietCluster(t testing.TB, nodes int) *testnode.Cluster {
 
 // measureWrites shares b.N calls among concurrent clients, and reports their rate and the CPU time of the process.
 func measureWrites(b *testing.B, clients int, write func(client, call int)) {
-	var before, after syscall.Rusage
 	var calls atomic.Int64
 	var wg sync.WaitGroup
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &before)
+	before := processCPU()
 	b.ResetTimer()
 	for c := range clients {
 		wg.Go(func() {
@@ -48,11 +47,7 @@ func measureWrites(b *testing.B, clients int, write func(client, call int)) {
 	wg.Wait()
 
 	b.StopTimer()
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &after)
-	b.ReportMetric(
-		float64(after.Utime.Nano()+after.Stime.Nano()-before.Utime.Nano()-before.Stime.Nano())/1e6/float64(b.N),
-		"cpu-ms/op",
-	)
+	b.ReportMetric(milliseconds(processCPU()-before)/float64(b.N), "cpu-ms/op")
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "op/s")
 }
 
@@ -71,7 +66,7 @@ func BenchmarkWriteUpdates(b *testing.B) {
 				for i := range with.clients {
 					clients = append(clients, cluster.Dial(i%with.through))
 				}
-				testnode.CreateAccounts(b, clients[0], "t", 1e6)
+				testnode.CreateAccounts(b, clients[0], "t", kit.Size(10_000, 1_000_000))
 				measureWrites(b, with.clients, func(c, call int) {
 					testnode.Execute(b, clients[c], "UPDATE t SET n = n + 1 WHERE id = %d", call*7919%1e6)
 				})
@@ -82,17 +77,13 @@ func BenchmarkWriteUpdates(b *testing.B) {
 // BenchmarkWriteMerge changes 100,000 rows of a million, alone and beside upserts of other rows. Its CPU time includes
 // the upserts, whose client never pauses, and excludes tarn-sqld.
 func BenchmarkWriteMerge(b *testing.B) {
-	sqld := os.Getenv("TARN_SQLD_BIN")
-	if sqld == "" {
-		b.Skip("TARN_SQLD_BIN is not set: make bench-growth runs this benchmark")
-	}
 	for _, upserts := range []bool{false, true} {
 		b.Run(fmt.Sprint("upserts=", upserts), func(b *testing.B) {
-			cluster := &testnode.Cluster{T: b, Config: daemon.Config{SQLD: sqld}}
+			cluster := &testnode.Cluster{T: b, Config: daemon.Config{SQLD: testproc.SQLD}}
 			cluster.Form(1)
 			c := cluster.Dial(0)
-			testnode.CreateAccounts(b, c, "t", 1e6)
-			testnode.CreateAccounts(b, c, "source", 1e5)
+			testnode.CreateAccounts(b, c, "t", kit.Size(10_000, 1_000_000))
+			testnode.CreateAccounts(b, c, "source", kit.Size(1000, 100_000))
 			testnode.Execute(b, c, "SELECT row_number() OVER ()") // starts tarn-sqld
 			var done atomic.Bool
 			calls := 0
@@ -116,7 +107,8 @@ func BenchmarkWriteMerge(b *testing.B) {
 // BenchmarkWriteUpsertBytes writes 100 new or random keys to a table of 10 million rows, of which a tenth is deleted.
 func BenchmarkWriteUpsertBytes(b *testing.B) {
 	r := testnode.StartWithDisks(b, 1)
-	last := 10_000_000
+	rows := kit.Size(10_000, 10_000_000)
+	last := rows
 	testnode.CreateAccounts(b, r.Client, "t", last)
 	testnode.Execute(b, r.Client, "DELETE FROM t WHERE noise %% 10 = 0")
 	run := func(name string, id func(int) int) {
@@ -127,7 +119,7 @@ func BenchmarkWriteUpsertBytes(b *testing.B) {
 		})
 	}
 	run("append", func(int) int { last++; return last })
-	run("upsert", func(int) int { return rand.N(10_000_000) })
+	run("upsert", func(int) int { return rand.N(rows) })
 }
 
 // bytesBelow returns the size of all files on a disk, including its trash.
@@ -144,7 +136,7 @@ func bytesBelow(dir string) (bytes int64) {
 const clickColumns = `(id BIGINT, "at" TIMESTAMPTZ, "user" VARCHAR, country VARCHAR, page VARCHAR, agent VARCHAR, ` +
 	`amount DOUBLE)`
 
-// clicks returns rows with clickColumns: the events of make bench-streams, which have 167 bytes as JSON.
+// clicks returns rows with clickColumns: the events of the stream benchmarks, which have 167 bytes as JSON.
 func clicks(rows int) arrow.RecordBatch {
 	text := arrow.BinaryTypes.String
 	b := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{

@@ -17,9 +17,11 @@ session.query(`SET max_threads = ${place.threads}, join_use_nulls = 1`);
 tell({ version: session.query('SELECT version()', 'TSV').trim() });
 
 // The file stands where the others have a table.
-const asAsked = (sql) => (place.parquet ? sql.replace(new RegExp(`FROM ${place.table}\\b`), `FROM file('${place.parquet}', Parquet)`) : sql);
+const asAsked = (sql) =>
+  (place.parquet ? sql.replace(new RegExp(`FROM ${place.table}\\b`), `FROM file('${place.parquet}', Parquet)`) : sql);
 
-const unescape = (s) => s.replace(/\\(.)/g, (_, c) => ({ t: '\t', n: '\n', r: '\r', b: '\b', f: '\f', 0: '\0' })[c] ?? c);
+const unescape = (s) =>
+  s.replace(/\\(.)/g, (_, c) => ({ t: '\t', n: '\n', r: '\r', b: '\b', f: '\f', 0: '\0' })[c] ?? c);
 
 function cell(text, type) {
   if (text === '\\N') return 'NULL';

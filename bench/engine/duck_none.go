@@ -7,8 +7,7 @@ import (
 	"errors"
 )
 
-// errNoDuck is returned by every call in a build without cgo. Comparing two commits needs no DuckDB, and such a build
-// is minutes faster.
+// errNoDuck is returned by every call in a build without cgo. The unit tests use such a build.
 var errNoDuck = errors.New("no DuckDB in this build: build with CGO_ENABLED=1 and -tags duckdb_arrow")
 
 func openDuck(Kind, Place) (executor, error) { return nil, errNoDuck }
@@ -21,9 +20,6 @@ func OpenDuckDB(string, int) (*Duck, error) { return nil, errNoDuck }
 
 // Exec always fails, because this build has no DuckDB.
 func (*Duck) Exec(string) error { return errNoDuck }
-
-// LoadExtension always fails, because this build has no DuckDB.
-func (*Duck) LoadExtension(context.Context, string, string) error { return errNoDuck }
 
 // Integers always fails, because this build has no DuckDB.
 func (*Duck) Integers(string) ([]int64, error) { return nil, errNoDuck }

@@ -47,7 +47,6 @@ type Place struct {
 	Memory   int64  `json:"memory,omitempty"`   // memory limit for Tarn and DuckDB; 0: their defaults
 	Uncached bool   `json:"uncached,omitempty"` // disables Tarn's page cache
 	TarnBin  string `json:"tarn_bin"`
-	Modules  string `json:"modules"`        // directory whose node_modules has chdb; empty: none
 	Home     string `json:"home,omitempty"` // directory of ClickHouse's MergeTree tables
 }
 
@@ -119,7 +118,7 @@ func command(ctx context.Context, k Kind, p Place) (*exec.Cmd, error) {
 		return nil, err
 	}
 	if k == ClickHouse || k == MergeTree {
-		script := filepath.Join(p.Modules, "bench.mjs")
+		script := filepath.Join(os.Getenv("TARN_CHDB"), "bench.mjs")
 		if err := os.WriteFile(script, []byte(chdbScript), 0o644); err != nil {
 			return nil, err
 		}

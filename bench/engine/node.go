@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/tarnlake/tarn/client"
@@ -63,11 +64,31 @@ func (n *Node) start(ctx context.Context, lake string, threads int, flags []stri
 	return err
 }
 
-// Run runs a tarn command on the node, and returns its standard output.
-func (n *Node) Run(ctx context.Context, args ...string) (string, error) {
+// Command returns a tarn command that connects to the node.
+func (n *Node) Command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, n.bin, args...)
 	cmd.Env = append(os.Environ(), "TARN_ADDR="+n.Addr, "TARN_CERT="+n.cert)
-	out, err := cmd.Output()
+	return cmd
+}
+
+// Mount mounts the lake at dir, until the returned process is stopped.
+func (n *Node) Mount(ctx context.Context, dir string, flags ...string) (*testproc.Child, error) {
+	cmd := n.Command(ctx, append([]string{"mount", dir}, flags...)...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // which unmounts
+	child, err := testproc.Spawn(cmd)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := child.Match(0, " is mounted at "); err != nil {
+		return nil, fmt.Errorf("%w\n%s", errors.Join(err, child.Stop()), child.Output())
+	}
+	return child, nil
+}
+
+// Run runs a tarn command on the node, and returns its standard output.
+func (n *Node) Run(ctx context.Context, args ...string) (string, error) {
+	out, err := n.Command(ctx, args...).Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		err = fmt.Errorf("%w: %s", err, exit.Stderr)
 	}

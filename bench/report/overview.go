@@ -1,173 +1,122 @@
-package main
+package report
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/tarnlake/tarn/bench/result"
 )
 
-// peerNames are the product names of the overview's peers.
-var peerNames = map[string]string{"duckdb": "DuckDB", "clickhouse": "ClickHouse", "postgresql": "PostgreSQL"}
-
-func inOverview(w *result.Work) bool { return w.Overview }
-
-// overview renders docs/benchmarks.md, the page for users.
-func overview(works []*result.Work) string {
-	p := &text{}
-	p.line("# Benchmarks")
-	p.line("")
-	p.line("Tarn's CPU time as a multiple of another engine's, for the same queries on the same rows. " +
-		"**Below 1, Tarn is ahead; above 1, it is behind.**")
-	p.line("")
-	overviewTable(p, works)
-	p.line("![Tarn's CPU time for each query, as a multiple of the other engine's](benchmarks.svg)")
-	p.line("")
-	method(p, works)
-	for _, w := range works {
-		if len(w.Queries) > 0 {
-			queryTable(p, w)
-		}
-	}
-	p.line("`make bench` measures again and generates this page. " +
-		"`make bench WORK=tpch` repeats one workload and keeps the other results.")
-	return p.String()
+// peerNames has the engines that are not variants of Tarn.
+var peerNames = map[string]string{
+	"arrow-go-parquet":   "Parquet in arrow-go",
+	"clickhouse":         "ClickHouse",
+	"clickhouse-parquet": "ClickHouse on Parquet",
+	"debezium":           "Debezium with Kafka",
+	"duckdb":             "DuckDB",
+	"duckdb-parquet":     "DuckDB on Parquet",
+	"faiss":              "Faiss",
+	"garage":             "Garage",
+	"http.FileServer":    "Go's file server",
+	"kafka":              "Apache Kafka",
+	"lancedb":            "LanceDB",
+	"local-files":        "local files",
+	"minio":              "MinIO",
+	"plain-iceberg":      "a plain Iceberg table",
+	"postgresql":         "PostgreSQL",
+	"seaweedfs":          "SeaweedFS",
+	"snappy-parquet":     "Parquet with Snappy",
+	"tantivy":            "tantivy",
+	"versitygw":          "Versity's S3 server",
 }
 
-func overviewTable(p *text, works []*result.Work) {
-	p.line("| workload | rows | compared with | Tarn's CPU time | queries where Tarn is behind | Tarn's worst query |")
-	p.line("|---|---:|---|---:|---:|---|")
-	for _, w := range works {
-		for _, f := range w.Peers {
-			peer := f.Engine
-			queries := "| |"
-			if len(w.Queries) > 0 {
-				worst := w.Worst(peer)
-				queries = fmt.Sprintf("%d of %d | %s× (%s) |",
-					countBehind(w, peer), len(w.Queries), number(worst.Cost(peer)), worst.Name)
-			}
-			p.line("| %s | %s | %s | %s | %s",
-				w.Title, millions(w.Rows), peerNames[peer], costText(w.Cost(peer)), queries)
-		}
-	}
-	p.line("")
+// topic is a set of cases that the overview summarizes, in one row for each peer.
+type topic struct {
+	title   string
+	metric  string
+	section string // of the details page
+	cases   selector
 }
 
-func countBehind(w *result.Work, peer string) (n int) {
-	for _, q := range w.Queries {
-		if q.Cost(peer) > 1 {
-			n++
-		}
-	}
-	return n
+var topics = []topic{
+	{"Dashboard queries", "CPU time", "dashboard", "/dashboard/"},
+	{"Superset, Metabase, Grafana and dbt", "CPU time", "tools", "/tools/"},
+	{"TPC-H", "CPU time", "tpch", "/tpch/"},
+	{"Star Schema Benchmark", "CPU time", "ssb", "/ssb/"},
+	{"Page views, modelled on ClickBench", "CPU time", "pageviews", "/pageviews/"},
+	{"Single scans, warm", "time", "scans", "^scans/.*/warm/ms"},
+	{"Single scans, cold", "time", "scans", "^scans/.*/cold/ms"},
+	{"Large aggregations", "CPU time", "scans", "^scans/.*/cpu-ms"},
+	{"Scans with little memory", "memory", "growth-rows", "/growth-rows/.*/peak-MB"},
+	{"Prepared lookups by key", "CPU time", "serving", "^serving/.*/lookup"},
+	{"Stored size", "bytes", "sizes", "/bytes-"},
+	{"Stored size on slow tiers", "bytes", "sizes", "/compact-"},
+	{"Opening a wide file", "time", "open-wide", "/open-wide/open"},
+	{"Loading Parquet", "CPU time", "load-parquet", "/load-parquet/"},
+	{"Loading CSV", "time", "loads", "^loads/.*/s$"},
+	{"Upserts", "time", "upsert", "^changes/upsert/"},
+	{"Mount, repeated access", "time", "mount", "^mount/.*(warm|second run|repeated)/ms"},
+	{"Mount, first access", "time", "mount", "^mount/.*(first touch|first|parquet)/ms"},
+	{"Tables through S3", "time", "gateway", "/gateway-"},
+	{"Query after 1,000 Iceberg commits", "CPU time", "iceberg-writes", "/iceberg-writes/"},
+	{"S3 requests to buckets", "CPU time", "objects", "/objects-requests/"},
+	{"Text search", "CPU time", "search-text", "/search-text/"},
+	{"Vector search", "CPU time", "search-vectors", "/search-vectors/Query/cpu"},
+	{"Producing to topics", "CPU time", "streams", "/streams-produce/.*/cpu"},
+	{"Replication from PostgreSQL", "CPU time", "sync", "/sync-catch-up/.*/cpu"},
 }
 
-func costText(cost float64) string {
-	if cost > 1 {
-		return "**" + number(cost) + "×, behind**"
-	}
-	return number(cost) + "×"
+// comparison has Tarn's cost in each case of a topic, as a multiple of one peer's.
+type comparison struct {
+	topic
+	peer  string
+	costs []float64
 }
 
-func method(p *text, works []*result.Work) {
-	p.line("## Method")
-	p.line("")
-	p.line("- A workload's figure is the geometric mean over its queries. " +
-		"A query's figure is the median of its warm runs. Result caches are off.")
-	p.line("- CPU time includes all of an engine's processes: for Tarn, the Flight client, the node and `tarn-sqld`. " +
-		"DuckDB and ClickHouse run as libraries, without a network.")
-	p.line("- Lookups are prepared statements over the PostgreSQL protocol, from one client, " +
-		"whose CPU time counts for both servers. PostgreSQL listens on a Unix socket.")
-	p.line("- Each engine uses its own storage, with the same sort keys. " +
-		"ClickHouse has MergeTree tables with Tarn's partitions and `LowCardinality`")
-	p.line("  columns, after `OPTIMIZE FINAL`.")
-	p.line("- ClickHouse runs the queries in its own dialect. " +
-		"DuckDB gets `now()::TIMESTAMP` for `now()`, which it compares with the tables' times much faster.")
-	p.line("- The engines take turns in one run, after their answers were compared. " +
-		"Approximate counts and the rows of an unordered `LIMIT` may differ.")
-	p.line("- The flights in the dashboard and tool queries are real data. All other rows are generated. " +
-		"The TPC-H figures are not audited TPC results.")
-	p.line("- All data is cached, on one small machine. Measure your own queries before you decide.")
-	p.line("")
-	machines(p, works)
-	p.line("Other pages cover [single scans, cold reads, file sizes and all targets](internals/benchmarks.md), " +
-		"[clusters](internals/benchmarks-cluster.md)")
-	p.line("and [the mount](internals/benchmarks-files.md).")
-	p.line("")
-}
-
-func queryTable(p *text, w *result.Work) {
-	head := "| query | Tarn, ms |"
-	rule := "|---|---:|"
-	for _, f := range w.Peers {
-		head += fmt.Sprintf(" %s, ms | Tarn ÷ %[1]s |", peerNames[f.Engine])
-		rule += "---:|---:|"
-	}
-	p.line("## %s\n\n%s\n%s", w.Title, head, rule)
-
-	for _, q := range w.Queries {
-		row := fmt.Sprintf("| %s | %s |", q.Name, number(q.Ours))
-		for _, f := range w.Peers {
-			row += fmt.Sprintf(" %s | %s |", number(q.Peers[f.Engine]), costText(q.Cost(f.Engine)))
-		}
-		p.line("%s", row)
-	}
-	p.line("")
-}
-
-// overviewPlot has one row for each row of the overview table, with a dot for each query and a bar for the mean.
-func overviewPlot(works []*result.Work) string {
-	const rowHeight, left, right, top = 44, 300, 830, 72
-	rows := 0
-	costs := []float64{0.5, 2}
-	for _, w := range works {
-		for _, f := range w.Peers {
-			rows++
-			costs = append(costs, w.Cost(f.Engine))
-			for _, q := range w.Queries {
-				costs = append(costs, q.Cost(f.Engine))
+func summarize(results []*result.Result) (all []comparison) {
+	for _, t := range topics {
+		cases := t.cases.in(results...)
+		for _, engine := range otherEngines(cases) {
+			if name, isPeer := peerNames[engine]; isPeer {
+				all = append(all, comparison{t, name, costs(cases, engine)})
 			}
 		}
 	}
+	return all
+}
 
-	d := &drawing{width: 860, height: top + rowHeight*float64(rows) + 30}
-	x := axis{slices.Min(costs) / 1.3, slices.Max(costs) * 1.3, left, right}
-	d.text(8, 20, "head", "start", "Tarn's CPU time as a multiple of the other engine's")
-	d.text(8, 38, "dim", "start", "A dot is one query. A bar is the whole workload.")
-	d.text(x.at(1)-8, top-10, "name", "end", "← Tarn is ahead")
-	d.text(x.at(1)+8, top-10, "miss", "start", "Tarn is behind →")
-	d.costGrid(x, top, d.height-26)
-
-	y := float64(top + rowHeight/2)
-	for _, w := range works {
-		for _, f := range w.Peers {
-			d.text(left-12, y-2, "name", "end", "%s", w.Title)
-			d.text(left-12, y+12, "dim", "end", "compared with %s", peerNames[f.Engine])
-			d.costRow(w, f.Engine, x, y)
-			y += rowHeight
+func costs(cases []result.Case, engine string) (all []float64) {
+	for _, c := range cases {
+		if c.Has(engine) {
+			all = append(all, c.Cost(engine))
 		}
 	}
-	return d.svg("Tarn's CPU time for each workload and query, as a multiple of the other engine's")
+	return all
 }
 
-func (d *drawing) costGrid(x axis, top, bottom float64) {
-	for _, v := range []float64{0.001, 0.01, 0.03, 0.1, 0.3, 1, 3, 10, 30, 100} {
-		if x.low <= v && v <= x.high {
-			d.rule(x.at(v), top, x.at(v), bottom, "grid")
-			d.text(x.at(v), bottom+16, "dim", "middle", "%g×", v)
+func geometricMean(values []float64) float64 {
+	logs := 0.0
+	for _, value := range values {
+		logs += math.Log(value)
+	}
+	return math.Exp(logs / float64(len(values)))
+}
+
+func overviewTable(comparisons []comparison) table {
+	t := table{{"workload", "compared with", "metric", "Tarn's cost", "cases behind", "worst case"}}
+	for _, c := range comparisons {
+		mean := geometricMean(c.costs)
+		cost := multiple(mean)
+		if mean > 1 {
+			cost = "**" + cost + ", behind**"
 		}
+		losses := slices.DeleteFunc(slices.Clone(c.costs), func(cost float64) bool { return cost <= 1 })
+		link := fmt.Sprintf("[%s](internals/benchmarks.md#%s)", c.title, c.section)
+		behind := fmt.Sprintf("%d of %d", len(losses), len(c.costs))
+		t = append(t, []string{link, c.peer, c.metric, cost, behind, multiple(slices.Max(c.costs))})
 	}
-	d.rule(x.at(1), top-22, x.at(1), bottom, "one")
+	return t
 }
 
-func (d *drawing) costRow(w *result.Work, peer string, x axis, y float64) {
-	d.add(`<g fill-opacity=".5">`)
-	for _, q := range w.Queries {
-		d.dot(x.at(q.Cost(peer)), y+4, peer, fmt.Sprintf("%s: %s×", q.Name, number(q.Cost(peer))))
-	}
-	d.add(`</g>`)
-
-	mean := w.Cost(peer)
-	d.rule(x.at(mean), y-6, x.at(mean), y+14, "mean")
-	d.text(x.at(mean), y-9, "head", "middle", "%s×", number(mean))
-}
+func multiple(cost float64) string { return fmt.Sprintf("%.2f×", cost) }

@@ -1,4 +1,4 @@
-package main
+package scale
 
 import (
 	"math"
@@ -12,7 +12,7 @@ import (
 )
 
 // TestPage wants the tables in the page to be what the program computes. The
-// larger clusters take minutes: `make scale` computes them all.
+// larger clusters take minutes: `make bench WORK=scale` computes them all.
 func TestPage(t *testing.T) {
 	text, err := os.ReadFile("../../docs/internals/scale.md")
 	if err != nil {
@@ -54,7 +54,7 @@ func comparePage(t *testing.T, page string, made table, section string) {
 	}
 	for i := range want {
 		if got[i] != want[i] && !(section == "metadata" && near(got[i], want[i])) {
-			t.Errorf("table %s, run make scale:\n got %s\nwant %s", made.name, got[i], want[i])
+			t.Errorf("table %s, run make bench WORK=scale:\n got %s\nwant %s", made.name, got[i], want[i])
 		}
 	}
 }

@@ -61,6 +61,9 @@ func BenchmarkLatency(b *testing.B) {
 		b.Run(fmt.Sprint(rate, "-per-second"), func(b *testing.B) {
 			holds = measureLatency(b, nodes, token, rate) < latencyTarget
 		})
+		if testing.Short() {
+			return
+		}
 		if holds {
 			b.Logf("p99 is under %v at %d records a second", latencyTarget, rate)
 		}
@@ -120,7 +123,7 @@ func measureLatency(b *testing.B, nodes []*testproc.Node, token string, rate int
 // BenchmarkManyTopics produces 10 records a second to each of 200 topics, and consumes them, on a node with little
 // memory.
 func BenchmarkManyTopics(b *testing.B) {
-	const topics = 200
+	topics := kit.Size(10, 200)
 	const limitMiB = 512
 	n := testproc.NewNode(b, "--memory-limit", fmt.Sprint(limitMiB, "MiB"))
 	addKafkaPort(n)

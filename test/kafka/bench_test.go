@@ -36,7 +36,7 @@ var durable = map[string]*string{"flush.messages": new("1")}
 
 // runTime returns how long each case runs: a minute, or TARN_BENCH_FOR.
 func runTime() time.Duration {
-	return kit.Must(time.ParseDuration(cmp.Or(os.Getenv("TARN_BENCH_FOR"), "1m")))
+	return kit.Must(time.ParseDuration(cmp.Or(os.Getenv("TARN_BENCH_FOR"), kit.Size("1s", "1m"))))
 }
 
 // profiled makes a node serve the profiles for profile.
@@ -64,6 +64,9 @@ func profile(b *testing.B, p *testproc.Process) (wait func()) {
 
 // finalCPU returns the CPU time of a process once it has finished its merges, and so uses less than 3 % of a core.
 func finalCPU(p *testproc.Process) time.Duration {
+	if testing.Short() {
+		return p.CPU()
+	}
 	for {
 		before := p.CPU()
 		time.Sleep(3 * time.Second)
@@ -76,16 +79,15 @@ func finalCPU(p *testproc.Process) time.Duration {
 const typedEvents = `(id BIGINT, "at" TIMESTAMPTZ, "user" VARCHAR, country VARCHAR, page VARCHAR, agent VARCHAR, ` +
 	`amount DECIMAL(9,2)) WITH (topic = 'json')`
 
-// BenchmarkProduce compares one node with one Kafka broker. Each client waits for its response. x-kafka is a ratio of
-// CPU times, or of rates for the Java producer.
+// BenchmarkProduce compares one node with one Kafka broker. Each client waits for its response.
 func BenchmarkProduce(b *testing.B) {
 	n := startNode(b)
 	n.Kill()
 	n.Start(profiled(n)...)
 	brokers := map[string]*testproc.Process{"kafka": testproc.StartKafka(b), "tarn": n.Process}
-	values := events(1 << 20)
+	values := events(kit.Size(1<<15, 1<<20))
 	for _, shape := range [][2]int{{32, 100}, {4, 10_000}} {
-		kafka := 0.0
+		kafka := kafkaMetrics{}
 		for _, name := range []string{"kafka", "tarn", "json"} {
 			b.Run(fmt.Sprintf("%dx%d/%s", shape[0], shape[1], name), func(b *testing.B) {
 				p := cmp.Or(brokers[name], n.Process)
@@ -96,7 +98,7 @@ func BenchmarkProduce(b *testing.B) {
 					createTopic(b, connect(b, p.Broker()), topic, 1, durable)
 				}
 				if name == "kafka" { // until its code is compiled
-					produceFor(b, 20*time.Second, p.Broker(), topic, shape[0], shape[1], values)
+					produceFor(b, kit.Size(time.Second, 20*time.Second), p.Broker(), topic, shape[0], shape[1], values)
 				} else {
 					defer profile(b, p)()
 				}
@@ -104,9 +106,8 @@ func BenchmarkProduce(b *testing.B) {
 				before := p.CPU()
 				records, bytes := produceFor(b, runTime(), p.Broker(), topic, shape[0], shape[1], values)
 				micros := float64((finalCPU(p) - before).Microseconds()) / records
-				b.ReportMetric(micros, "cpu-µs/record")
-				b.ReportMetric(records/runTime().Seconds(), "records/s")
-				compare(b, name, &kafka, micros)
+				kafka.report(b, name, micros, "cpu-µs/record")
+				kafka.report(b, name, records/runTime().Seconds(), "records/s")
 				if name != "kafka" {
 					want(b, "rows", n.Query("SELECT count(*) FROM "+topic), fmt.Sprint(int(records)))
 					b.ReportMetric(
@@ -120,7 +121,7 @@ func BenchmarkProduce(b *testing.B) {
 		}
 	}
 
-	kafka := 0.0
+	kafka := kafkaMetrics{}
 	for _, name := range []string{"kafka", "tarn"} {
 		b.Run("java/"+name, func(b *testing.B) {
 			createTopic(b, connect(b, brokers[name].Broker()), "java", 1, durable)
@@ -129,21 +130,24 @@ func BenchmarkProduce(b *testing.B) {
 				brokers[name].Broker()
 			out := run(b, testproc.Java(b, "org.apache.kafka.tools.ProducerPerformance", strings.Fields(args)...), "")
 			rate := number(regexp.MustCompile(records + ` records sent, ([\d.]+)`).FindStringSubmatch(out)[1])
-			b.ReportMetric(rate, "records/s")
-			compare(b, name, &kafka, rate)
+			kafka.report(b, name, rate, "records/s")
 		})
 	}
 }
 
 func number(text string) float64 { return kit.Must(strconv.ParseFloat(text, 64)) }
 
-// compare stores Kafka's result, or reports the ratio to it.
-func compare(b *testing.B, name string, kafka *float64, result float64) {
-	if name == "kafka" {
-		*kafka = result
-	} else if *kafka > 0 {
-		b.ReportMetric(result / *kafka, "x-kafka")
+// kafkaMetrics has Kafka's results by unit, for the cases of Tarn that follow.
+type kafkaMetrics map[string]float64
+
+// report stores a result of Kafka, or reports a result of Tarn together with Kafka's.
+func (m kafkaMetrics) report(b *testing.B, broker string, value float64, unit string) {
+	if broker == "kafka" {
+		m[unit] = value
+		return
 	}
+	b.ReportMetric(value, unit)
+	b.ReportMetric(m[unit], "kafka:"+unit)
 }
 
 // produceFor returns the number of records that some clients have produced in a time, and the size of their values.

@@ -1,4 +1,7 @@
-"""Prints the CPU time of vector search beside Faiss and LanceDB, each with its cheapest settings that reach Tarn's recall: make bench-search."""
+"""Vector search beside Faiss and LanceDB: make bench WORK=search-vectors.
+
+Each peer has its cheapest settings that reach Tarn's recall.
+"""
 
 from __future__ import annotations
 
@@ -16,9 +19,12 @@ import pyarrow as pa
 
 import embeddings
 from tarnkit import Lake, until
+from tarnkit.bench import node_cpu, record, size
 from test_vectors import connect, load, segments
 
 VECTORS, QUERIES = embeddings.glosses()
+VECTORS = VECTORS[: size(20_000, len(VECTORS))]
+QUERIES = QUERIES[: size(20, len(QUERIES))]
 TABLE = pa.table({"id": np.arange(len(VECTORS)), "v": embeddings.column(VECTORS)})
 LISTS = int(len(VECTORS) ** 0.5)
 
@@ -29,7 +35,7 @@ def cpu_of(work: Callable[[], object], clock: Callable[[], float] = time.process
     return clock() - before
 
 
-def per_query(search: Callable[[np.ndarray], object], rounds: int, clock: Callable[[], float] = time.process_time) -> float:
+def per_query(search: Callable, rounds: int, clock: Callable[[], float] = time.process_time) -> float:
     return cpu_of(lambda: [search(query) for query in list(QUERIES) * rounds], clock) / rounds / len(QUERIES)
 
 
@@ -38,23 +44,27 @@ def recall_of(search: Callable[[np.ndarray], np.ndarray]) -> float:
 
 
 def measure_tarn(directory: Path) -> tuple[float, float, float, float]:
-    """Returns the recall, the node's CPU seconds for a query and for the load and the merge, and the index size relative to the vectors."""
+    """Returns the recall, the node's CPU seconds for a query and for the build, and the index's relative size."""
     with Lake(directory, merge=True, memory="8GiB", tuned=False) as cluster, connect(cluster) as lake:
-        tasks = Path(f"/proc/{cluster.nodes[0].process.pid}/task")
-        clock = lambda: sum(int(task.read_text().split()[0]) for task in tasks.glob("*/schedstat")) / 1e9
-        build = cpu_of(lambda: (load(cluster, TABLE, files=8), until(lambda: len(segments(cluster)) == 1, "a merge")), clock)
+        clock = lambda: node_cpu(cluster)
+        before = clock()
+        load(cluster, TABLE, files=size(1, 8))
+        until(lambda: len(segments(cluster)) == 1, "a merge")
+        build = clock() - before
         [segment] = segments(cluster)
-        index_bytes = json.loads(cluster.tarn("segment", "stats", segment["path"], "--output", "json"))[-1]["index_bytes"]
+        stats = json.loads(cluster.tarn("segment", "stats", segment["path"], "--output", "json"))
+        index_bytes = stats[-1]["index_bytes"]
 
         lake.sql("SET result_cache = off")
-        search = lambda query: lake.sql("SELECT id FROM glosses ORDER BY approx_cosine_distance(v, ?) LIMIT 10", [query]).arrow()["id"].to_numpy()
+        nearest = "SELECT id FROM glosses ORDER BY approx_cosine_distance(v, ?) LIMIT 10"
+        search = lambda query: lake.sql(nearest, [query]).arrow()["id"].to_numpy()
         return recall_of(search), per_query(search, 10, clock), build, index_bytes / VECTORS.nbytes
 
 
 def cheapest(search_with: Callable[[int, int], Callable], recall: float, rounds: int) -> tuple[float, float]:
-    """Returns a peer's lowest CPU time for a query with at least this recall, and its recall. The settings are the probes and the rerank factor."""
+    """Returns a peer's lowest CPU time for a query with at least this recall, and its recall."""
     results = []
-    for factor in (5, 10, 20):
+    for factor in (5, 10, 20):  # of reranking
         for probes in itertools.takewhile(lambda n: n <= LISTS, (round(32 * 1.25**i) for i in itertools.count())):
             search = search_with(probes, factor)
             if (reached := recall_of(search)) >= recall:
@@ -77,27 +87,31 @@ def measure_faiss(recall: float) -> tuple[float, float, float]:
 
 def measure_lancedb(recall: float, directory: Path) -> tuple[float, float, float]:
     table = lancedb.connect(directory).create_table("glosses", TABLE)
-    build = cpu_of(lambda: table.create_index("v", config=lancedb.index.IvfRq(distance_type="cosine", num_partitions=LISTS)))
+    config = lancedb.index.IvfRq(distance_type="cosine", num_partitions=LISTS)
+    build = cpu_of(lambda: table.create_index("v", config=config))
 
     def search_with(probes: int, factor: int) -> Callable:
-        return lambda query: table.search(query).nprobes(probes).refine_factor(factor).select(["id", "_distance"]).limit(10).to_arrow()["id"].to_numpy()
+        candidates = lambda query: table.search(query).nprobes(probes).refine_factor(factor)
+        return lambda query: candidates(query).select(["id", "_distance"]).limit(10).to_arrow()["id"].to_numpy()
 
     return *cheapest(search_with, recall, 1), build
 
 
-def ratio(value: float, limit: float) -> str:
-    return f"{value:.2f} (at most {limit:.2g})" + (", **missed**" if value > limit else "")
+def report(engine: str, query: float, recall: float, build: float) -> None:
+    record("Query", "cpu-µs", engine, query * 1e6)
+    record("Query", "recall", engine, recall)
+    record("Build", "cpu-s", engine, build)
 
 
 def main(directory: Path) -> None:
-    recall, query, build, size = measure_tarn(directory)
-    print(f"\n| {len(VECTORS)} vectors | recall@10 | CPU of a query, µs | Tarn / peer | CPU of the build, s | Tarn / peer |\n|---|---:|---:|---:|---:|---:|")
-    print(f"| Tarn | {recall:.3f} | {query * 1e6:.0f} | | {build:.1f} | |", flush=True)
-    peer, reached, built = measure_faiss(recall)
-    print(f"| Faiss | {reached:.3f} | {peer * 1e6:.0f} | {ratio(query / peer, 3)} | {built:.1f} | {ratio(build / built, 2)} |", flush=True)
-    peer, reached, built = measure_lancedb(recall, directory / "lance")
-    print(f"| LanceDB | {reached:.3f} | {peer * 1e6:.0f} | {ratio(query / peer, 1 / 3)} | {built:.1f} | {build / built:.2f} |")
-    print(f"\nTarn's index size in percent of the vectors: {ratio(100 * size, 5)}.")
+    recall, query, build, index_share = measure_tarn(directory)
+    assert recall > 0.8, recall
+    report("tarn", query, recall, build)
+    record("Index", "%-of-vectors", "tarn", 100 * index_share)
+
+    required = min(recall, size(80, 100) / 100)  # on few rows, Tarn may be exact
+    report("faiss", *measure_faiss(required))
+    report("lancedb", *measure_lancedb(required, directory / "lance"))
 
 
 if __name__ == "__main__":

@@ -17,24 +17,6 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
-var hasHeader bool
-
-// record appends a row to the table of results in the file TARN_BENCH_PAGE, and logs the row.
-func record(b *testing.B, name, target, format string, args ...any) {
-	row := fmt.Sprintf("| %s | %s | %s |\n", name, fmt.Sprintf(format, args...), target)
-	b.Log(strings.TrimSpace(row))
-	if os.Getenv("TARN_BENCH_PAGE") == "" {
-		return
-	}
-	if !hasHeader {
-		row = "\n| case | result | target |\n|---|---|---|\n" + row
-		hasHeader = true
-	}
-	page := kit.Must(os.OpenFile(os.Getenv("TARN_BENCH_PAGE"), os.O_APPEND|os.O_WRONLY, 0))
-	kit.Must(page.WriteString(row))
-	kit.Must(0, page.Close())
-}
-
 // rows returns the number of rows of a replica, while tarn sync is running.
 func (p *pair) rows(table string) int64 {
 	if !p.program.IsRunning() {
@@ -52,12 +34,13 @@ func (p *pair) awaitRows(table string, want int64) {
 // BenchmarkLag measures the time from the start of each pgbench transaction until a reader of the lake sees it.
 func BenchmarkLag(b *testing.B) {
 	db := startPostgres(b)
-	db.initPgbench(10)
+	db.initPgbench(kit.Size(1, 10))
 	p := newPair(b, db, 1, "SELECT 1")
 	p.follow()
 	syscall.Sync() // this PostgreSQL never flushes, so the node's next flushes would wait for the pages of pgbench -i
+	seconds := kit.Size(2, 60)
 	clients := testproc.New(b)
-	clients.Start(db.pgbench("-n", "-c", "4", "-M", "prepared", "-R", "500", "-T", "60"))
+	clients.Start(db.pgbench("-n", "-c", "4", "-M", "prepared", "-R", "500", "-T", strconv.Itoa(seconds)))
 	var seen []time.Time // for each transaction
 	for total := -1; total < 0 || len(seen) < total; time.Sleep(10 * time.Millisecond) {
 		rows := int(p.rows("pgbench_history"))
@@ -74,23 +57,24 @@ func BenchmarkLag(b *testing.B) {
 		lags = append(lags, seen[i].Sub(time.UnixMicro(kit.Must(strconv.ParseInt(row[0], 10, 64)))))
 	}
 	slices.Sort(lags)
-	record(b, fmt.Sprintf("lag at %d transactions a second", len(lags)/60), "p99 under 1 s at 500 a second",
-		"p99 **%.2f s**; median %.2f s, maximum %.2f s",
-		lags[len(lags)*99/100].Seconds(), lags[len(lags)/2].Seconds(), lags[len(lags)-1].Seconds())
+	b.ReportMetric(float64(len(lags))/float64(seconds), "transactions/s")
+	b.ReportMetric(lags[len(lags)/2].Seconds(), "p50-s")
+	b.ReportMetric(lags[len(lags)*99/100].Seconds(), "p99-s")
+	b.ReportMetric(lags[len(lags)-1].Seconds(), "max-s")
 }
 
 // BenchmarkCatchUp lets tarn sync and Debezium read the same backlog of pgbench, one after the other. Debezium's time
 // starts when its task does, and its CPU time includes Kafka's, as Tarn's includes the node's.
 func BenchmarkCatchUp(b *testing.B) {
-	const transactions = 200_000
+	transactions := kit.Size[int64](1000, 200_000)
 	ip := kit.Loopback()
 	db := startPostgres(b, "-h", ip)
-	db.initPgbench(10)
+	db.initPgbench(kit.Size(1, 10))
 	p := newPair(b, db, 1, "CREATE PUBLICATION debezium FOR ALL TABLES")
 	p.follow()
 	p.program.Kill()
 	p.exec("SELECT pg_create_logical_replication_slot('debezium', 'pgoutput')")
-	kit.Must(db.pgbench("-n", "-c", "4", "-M", "prepared", "-t", strconv.Itoa(transactions/4)).CombinedOutput())
+	kit.Must(db.pgbench("-n", "-c", "4", "-M", "prepared", "-t", fmt.Sprint(transactions/4)).CombinedOutput())
 
 	began := time.Now()
 	before := p.nodes[0].CPU()
@@ -102,11 +86,10 @@ func BenchmarkCatchUp(b *testing.B) {
 	p.nodes[0].Kill()
 
 	peerTook, peerUsed := catchUpWithDebezium(b, ip, transactions)
-	const format = "**%.2f** of Debezium with Kafka: %.1f s and %.1f s"
-	record(b, fmt.Sprintf("time to catch up on %d transactions", transactions), "at most 1", format,
-		took.Seconds()/peerTook.Seconds(), took.Seconds(), peerTook.Seconds())
-	record(b, "CPU time to catch up", "at most 1", format, used.Seconds()/peerUsed.Seconds(), used.Seconds(),
-		peerUsed.Seconds())
+	b.ReportMetric(took.Seconds(), "s")
+	b.ReportMetric(used.Seconds(), "cpu-s")
+	b.ReportMetric(peerTook.Seconds(), "debezium:s")
+	b.ReportMetric(peerUsed.Seconds(), "debezium:cpu-s")
 }
 
 // catchUpWithDebezium uses large batches and JSON without schemas, which are Debezium's fastest settings without a
@@ -121,12 +104,16 @@ func catchUpWithDebezium(b *testing.B, ip string, transactions int64) (took, use
 				Replace(settings),
 		)
 	}
-	worker := properties("worker.properties", `bootstrap.servers=BROKER listeners=http://IP:8083 plugin.discovery=service_load offset.storage.file.filename=DIR/offsets
-		key.converter=org.apache.kafka.connect.json.JsonConverter value.converter=org.apache.kafka.connect.json.JsonConverter key.converter.schemas.enable=false
+	worker := properties("worker.properties", `
+		bootstrap.servers=BROKER listeners=http://IP:8083 plugin.discovery=service_load
+		offset.storage.file.filename=DIR/offsets key.converter=org.apache.kafka.connect.json.JsonConverter
+		value.converter=org.apache.kafka.connect.json.JsonConverter key.converter.schemas.enable=false
 		value.converter.schemas.enable=false producer.batch.size=1000000 producer.linger.ms=50`)
-	connector := properties("connector.properties", `name=shop connector.class=io.debezium.connector.postgresql.PostgresConnector plugin.name=pgoutput topic.prefix=shop
-		database.hostname=IP database.user=ana database.dbname=postgres slot.name=debezium publication.name=debezium snapshot.mode=no_data
-		max.batch.size=8192 max.queue.size=32768 poll.interval.ms=10`)
+	connector := properties("connector.properties", `
+		name=shop connector.class=io.debezium.connector.postgresql.PostgresConnector plugin.name=pgoutput
+		topic.prefix=shop database.hostname=IP database.user=ana database.dbname=postgres slot.name=debezium
+		publication.name=debezium snapshot.mode=no_data max.batch.size=8192 max.queue.size=32768
+		poll.interval.ms=10`)
 	connect.Start(testproc.Java(b, "org.apache.kafka.connect.cli.ConnectStandalone", worker, connector))
 	connect.Await("Starting streaming")
 
@@ -162,7 +149,8 @@ func recordsIn(segment string) (records int64) {
 // and without a key.
 func BenchmarkFirstCopy(b *testing.B) {
 	db := startPostgres(b)
-	db.initPgbench(50)
+	scale := kit.Size(1, 50)
+	db.initPgbench(scale)
 	p := newPair(b, db, 1, "DROP TABLE pgbench_history, pgbench_tellers, pgbench_branches")
 	timeOfCopy := func(table, key string) time.Duration {
 		p.cli.Tarn("query",
@@ -186,20 +174,21 @@ func BenchmarkFirstCopy(b *testing.B) {
 	began := time.Now()
 	p.follow()
 	took := time.Since(began)
-	record(b, fmt.Sprintf("first copy of %d rows", p.rows("pgbench_accounts")), "at most 2",
-		"**%.2f** of `COPY`: %.1f s and %.1f s; without a key, `COPY` takes %.1f s",
-		took.Seconds()/keyed.Seconds(), took.Seconds(), keyed.Seconds(), plain.Seconds())
+	kit.WantEqual(b, "rows", p.rows("pgbench_accounts"), int64(scale)*100_000)
+	b.ReportMetric(took.Seconds(), "s")
+	b.ReportMetric(keyed.Seconds(), "copy:s")
+	b.ReportMetric(plain.Seconds(), "copy-without-key:s")
 }
 
 // BenchmarkLargeTransaction reports the peak resident memory of tarn-sync and of the node.
 func BenchmarkLargeTransaction(b *testing.B) {
-	const rows = 10_000_000
+	rows := kit.Size[int64](10_000, 10_000_000)
 	p := newPair(b, startPostgres(b), 1, "CREATE TABLE t (id bigint PRIMARY KEY, n int, note text)")
 	p.follow()
 	p.exec(fmt.Sprintf("INSERT INTO t SELECT i, i %% 1000, md5(i::text) FROM generate_series(1, %d) i", rows))
 	began := time.Now()
 	p.awaitRows("t", rows)
-	record(b, fmt.Sprintf("memory for a transaction of %d rows", rows), "under 512 MiB",
-		"**%.0f MiB** in `tarn-sync`; %.0f MiB in the node; it takes %.1f s",
-		p.program.PeakMiB(), p.nodes[0].PeakMiB(), time.Since(began).Seconds())
+	b.ReportMetric(time.Since(began).Seconds(), "s")
+	b.ReportMetric(p.program.PeakMiB(), "sync-peak-MiB")
+	b.ReportMetric(p.nodes[0].PeakMiB(), "node-peak-MiB")
 }

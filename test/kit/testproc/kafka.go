@@ -11,7 +11,7 @@ import (
 func Java(t testing.TB, class string, args ...string) *exec.Cmd {
 	jars := os.Getenv("TARN_KAFKA_JARS")
 	if jars == "" {
-		t.Skip("TARN_KAFKA_JARS is not set; run make test-kafka or make bench-sync")
+		t.Skip("TARN_KAFKA_JARS is not set; run make integration SUITE=kafka")
 	}
 	return exec.CommandContext(
 		t.Context(), "java", append([]string{"-Xmx2g", "-XX:+UseSerialGC", "-cp", jars + "/*", class}, args...)...,

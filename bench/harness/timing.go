@@ -1,0 +1,64 @@
+package harness
+
+import (
+	"log"
+	"time"
+
+	"github.com/tarnlake/tarn/bench/engine"
+	"golang.org/x/sys/unix"
+)
+
+// Millis converts a duration to milliseconds.
+func Millis(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
+
+// Timings are elapsed times in milliseconds.
+type Timings []float64
+
+// Add times one call.
+func (t *Timings) Add(call func() error) error {
+	start := time.Now()
+	err := call()
+	*t = append(*t, Millis(time.Since(start)))
+	return err
+}
+
+// Repeat calls a function once for each run.
+func (b *Bench) Repeat(once func() error) error {
+	for range b.Runs {
+		if err := once(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// UsedCPU returns the CPU time of this process (RUSAGE_SELF) or of all its exited children (RUSAGE_CHILDREN).
+func UsedCPU(who int) time.Duration {
+	var used unix.Rusage
+	_ = unix.Getrusage(who, &used) // fails only for another value of who
+	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
+}
+
+// ServerCPU returns the CPU time of a server and its descendants. It panics if the server has ended.
+func ServerCPU(pid int) time.Duration {
+	used, err := engine.TreeCPU(pid)
+	if err != nil {
+		log.Panic("the server has ended: ", err)
+	}
+	return used
+}
+
+// AwaitIdle waits for a window in which a server uses less than a share of one core, and returns the server's CPU time
+// before that window. It gives up after 300 windows, and does not wait under -short.
+func (b *Bench) AwaitIdle(pid int, window time.Duration, share float64) time.Duration {
+	used := ServerCPU(pid)
+	for range Size(b, 0, 300) {
+		time.Sleep(window)
+		now := ServerCPU(pid)
+		if float64(now-used) < share*float64(window) {
+			break
+		}
+		used = now
+	}
+	return used
+}

@@ -1,0 +1,77 @@
+package main
+
+import (
+	"cmp"
+	"flag"
+	"log"
+	"os"
+	"path/filepath"
+	"runtime"
+
+	"github.com/tarnlake/tarn/bench/harness"
+	"github.com/tarnlake/tarn/internal/generate"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testproc"
+	"golang.org/x/sys/unix"
+)
+
+// shortRows is the scale factor 0.02 of TPC-H, and more than one block.
+const shortRows = 120_000
+
+func parseOptions() harness.Options {
+	o := harness.Options{Tarn: testproc.Tarn, SQLD: testproc.SQLD, Cache: cacheDir()}
+	flag.BoolVar(&o.Short, "short", false, "run the smallest case of each workload, once")
+	flag.Int64Var(&o.Rows, "rows", generate.WholesaleRows, "rows of the generated tables")
+	flag.IntVar(&o.Runs, "runs", 5, "warm runs of each engine")
+	flag.IntVar(&o.ColdRuns, "cold", 5, "cold runs of each engine in the group scans")
+	flag.IntVar(&o.Threads, "threads", min(2, runtime.NumCPU()), "threads of each engine")
+	flag.DurationVar(&o.For, "for", 0, "duration of each case of growth, views, streams and steady")
+	flag.BoolVar(&o.Reuse, "reuse", false, "keep lakes between runs; valid only while the storage format is unchanged")
+	flag.StringVar(&o.Profiles, "cpuprofile", "", "write CPU profiles of scans and streams into this `directory`")
+	flag.StringVar(&o.Pprof, "pprof", "", "serve profiles of growth, objects, search-text and views at this `address`")
+	flag.Parse()
+
+	o.Publish = true
+	flag.Visit(func(f *flag.Flag) {
+		o.HasRows = o.HasRows || f.Name == "rows"
+		o.Publish = o.Publish && f.Name == "work"
+	})
+	if o.Short {
+		o.Runs = 1
+		o.ColdRuns = min(o.ColdRuns, 1)
+	}
+	if o.Short && !o.HasRows {
+		o.Rows = shortRows
+	}
+	if o.Profiles != "" {
+		o.Profiles = kit.Must(filepath.Abs(o.Profiles))
+		if err := os.MkdirAll(o.Profiles, 0o755); err != nil {
+			log.Fatal(err)
+		}
+	}
+	return o
+}
+
+func cacheDir() string {
+	parent, err := os.UserCacheDir()
+	if err != nil {
+		parent = os.TempDir()
+	}
+	return kit.Must(filepath.Abs(cmp.Or(os.Getenv("TARN_BENCH_CACHE"), filepath.Join(parent, "tarn-bench"))))
+}
+
+// lockCache excludes other runs, which would share the cached lakes and the cores, until the file is closed.
+func lockCache(dir string) (*os.File, error) {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return nil, err
+	}
+	lock, err := os.Create(filepath.Join(dir, "LOCK"))
+	if err != nil {
+		return nil, err
+	}
+	if unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil {
+		return lock, nil
+	}
+	log.Printf("waiting for another run that uses %s (TARN_BENCH_CACHE names another directory)", dir)
+	return lock, unix.Flock(int(lock.Fd()), unix.LOCK_EX)
+}

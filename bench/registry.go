@@ -1,0 +1,108 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tarnlake/tarn/bench/harness"
+	"github.com/tarnlake/tarn/bench/scale"
+	"github.com/tarnlake/tarn/bench/workload/external"
+	"github.com/tarnlake/tarn/bench/workload/files"
+	"github.com/tarnlake/tarn/bench/workload/growth"
+	"github.com/tarnlake/tarn/bench/workload/objects"
+	"github.com/tarnlake/tarn/bench/workload/search"
+	"github.com/tarnlake/tarn/bench/workload/serving"
+	"github.com/tarnlake/tarn/bench/workload/tables"
+	"github.com/tarnlake/tarn/bench/workload/views"
+)
+
+// groups is the registry of all workloads. A group with stored results has a section in report/details.md.tmpl.
+var groups = []struct {
+	name      string
+	workloads []harness.Workload
+}{
+	{"suites", tables.Suites},
+	{"scans", tables.Scans},
+	{"serving", serving.Workloads},
+	{"sizes", tables.Sizes()},
+	{"loads", tables.Loads},
+	{"changes", tables.Changes},
+	{"writes", external.Writes},
+	{"reads", append(tables.Reads, external.TrainingReader)},
+	{"mount", files.Mount},
+	{"gateway", append(files.Gateway, external.IcebergWrites)},
+	{"objects", objects.Workloads},
+	{"search", []harness.Workload{search.Text, external.VectorSearch}},
+	{"views", []harness.Workload{views.Workload}},
+	{"streams", external.Streams},
+	{"sync", external.Sync},
+	{"cluster", append(external.Cluster, tables.StarJoin)},
+	{"steady", []harness.Workload{external.Steady}},
+	{"growth", append(growth.Workloads, tables.Growth)},
+	{"storage", external.Storage},
+	{"system", external.System},
+	{"kernels", external.Kernels},
+	{"scale", []harness.Workload{scaleModel}},
+}
+
+const defaultGroups = "suites,scans,serving,sizes,loads,changes"
+
+// scaleModel calculates instead of measuring, so it has a page of its own.
+var scaleModel = harness.Workload{
+	Name:      "scale",
+	Title:     "Placement, repair, durability, metadata and gossip of up to 1,000 nodes",
+	PrintOnly: true,
+	Run: func(_ context.Context, b *harness.Bench) error {
+		page := ""
+		if b.Publish {
+			page = "docs/internals/scale.md"
+		}
+		return scale.Compute(harness.Size(b, 10, 1000), page)
+	},
+}
+
+// selectWorkloads resolves comma-separated names of workloads and groups.
+func selectWorkloads(list string) ([]harness.Workload, error) {
+	names := strings.Split(cmp.Or(list, defaultGroups), ",")
+	unknown := slices.Clone(names)
+	var selected []harness.Workload
+	for _, group := range groups {
+		for _, w := range group.workloads {
+			selects := func(name string) bool { return name == w.Name || name == group.name || name == "all" }
+			if slices.ContainsFunc(names, selects) {
+				selected = append(selected, w)
+				unknown = slices.DeleteFunc(unknown, selects)
+			}
+		}
+	}
+	if len(unknown) > 0 {
+		return nil, fmt.Errorf("there is no workload or group %q; make bench WORK=list prints the names", unknown[0])
+	}
+	return selected, nil
+}
+
+func groupOf(workload string) string {
+	for _, group := range groups {
+		if slices.ContainsFunc(group.workloads, func(w harness.Workload) bool { return w.Name == workload }) {
+			return group.name
+		}
+	}
+	return ""
+}
+
+func printList() {
+	for _, group := range groups {
+		fmt.Println(group.name)
+		for _, w := range group.workloads {
+			mark := " "
+			if w.Trial != nil {
+				mark = "*"
+			}
+			fmt.Printf("  %-24s %s %s\n", w.Name, mark, w.Title)
+		}
+	}
+	fmt.Printf("\n* also runs with BASE=commit\nWORK=all runs everything. The default is %s.\n", defaultGroups)
+}
