@@ -1,18 +1,3 @@
-// Package schema defines columns, their types, and partitions. All other
-// packages use it.
-//
-// For example, a table has the fields ts TIMESTAMP, country VARCHAR and
-// amount BIGINT. The transforms day(ts) and country divide its rows into
-// partitions, such as ts_day=2026-03-01, country=DE.
-//
-//	Field      one column; its id never changes, its name and position may
-//	Schema     an ordered list of fields, with a number
-//	Transform  one partition expression, such as day(ts)
-//	SortKey    one column of the sort order
-//	canonical  the one Arrow type in which Tarn stores all its variants (see Canonical)
-//
-// The package also converts Arrow arrays to canonical types and to wider types,
-// and computes partition values. It does no I/O.
 package schema
 
 import (

@@ -1,6 +1,3 @@
-// Package wire defines the messages between clients and nodes, and declares the actions of the API (see Action).
-// Control messages are JSON in the opaque bytes of Arrow Flight. Rows are sent as Arrow record batches, or as stored
-// pages if the client can decode them.
 package wire
 
 import (

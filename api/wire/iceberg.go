@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 )
 
-// Actions with which a gateway writes for Iceberg clients. See docs/decisions/0250-iceberg-writes.md.
+// Actions with which a gateway writes for Iceberg clients. See docs/internals/gateway.md#iceberg-writes.
 var (
 	ActionIcebergCommit = declareByGrants[IcebergCommit, None]("tarn.iceberg.commit", credential.Writer, once,
 		"apply an Iceberg commit to one or more tables")

@@ -11,7 +11,7 @@ import (
 //	shop._tarn_sync_orders   its rows while they are copied
 //	shop._tarn_sync          one row for each source table, and the positions SyncLog and SyncTablePrefix…
 //
-// See docs/decisions/0270-sync.md.
+// See docs/internals/streams.md#replication.
 const (
 	// SyncLock is the position that makes a table a replica: only a commit that moves it may change the rows or the
 	// columns. Its value is the schema's name. Dropping it detaches the table.

@@ -7,7 +7,7 @@ import (
 )
 
 // Actions that return the changes after a cursor. A cursor is valid on all nodes. If it is zero or too old, the
-// response has Reset set, and replaces the caller's state. See docs/decisions/0200-watch.md.
+// response has Reset set, and replaces the caller's state. See docs/internals/catalog.md#following-changes.
 var (
 	ActionWatch = declareByGrants[Cursor, Changes]("tarn.watch", credential.Reader, retry,
 		"list the tables that changed after a cursor")

@@ -1,12 +1,3 @@
-// Package load loads files into a table. It infers the schema of a new table, evolves the schema of an existing
-// table, writes rejected rows to a file, and uses idempotency keys to load each file only once.
-//
-//	l, err := load.Open(ctx, lake, load.Options{Table: "orders", Files: files, Create: true})
-//	…
-//	result, err := l.Run(ctx)
-//
-// The package prints nothing: progress goes to the callbacks in Options. Error hints name options by
-// their flags in "tarn ingest".
 package load
 
 import (

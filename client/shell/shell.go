@@ -1,10 +1,3 @@
-// Package shell is the interactive SQL shell and script runner. It also has meta-commands such as \d:
-//
-//	s := shell.New(shell.Options{Client: c, Printer: printer, …})
-//	err := s.RunScript(ctx, "report.sql", file) // stops at the first error
-//	err := s.Interact(ctx)                      // reads from the terminal until \q
-//
-// Statements are sent to the node unchanged; the shell only finds their boundaries.
 package shell
 
 import (

@@ -1,14 +1,3 @@
-// Package auth decides who may use a cluster: its certificate authority, the certificates of nodes
-// and clients, join tokens and access tokens, and the TLS and gRPC code that checks them.
-//
-// The cluster agrees on a [State], which is plain data. Methods such as State.WithToken return a
-// changed copy, so the catalog can replicate them. For example, a client calls with "tarn_token_…":
-// [Splitter] accepts its connection on the node's only port, and [Guard] finds the token's hash in
-// the State and compares its role with the role that the call needs.
-//
-// State's methods get the time and randomness for secrets as arguments. Only keys and signatures
-// use the randomness of the standard library. The package stores nothing: the catalog replicates
-// the State, and nodes keep their own keys.
 package auth
 
 import "github.com/tarnlake/tarn/api/credential"

@@ -6,7 +6,7 @@
 //	    └ file key derived from the table key, the file's number and a random salt
 //
 // A nil *Keyring stands for a lake without encryption: its methods pass bytes through. See
-// docs/decisions/0280-encryption-at-rest.md.
+// docs/internals/security.md#encryption-at-rest.
 package crypt
 
 import (

@@ -1,5 +1,5 @@
 // Package failpoint injects deliberate bugs, to prove that the simulation detects them
-// (docs/decisions/0110-simulation.md).
+// (docs/internals/testing.md#the-simulation).
 //
 // For example, with AckOneCopy a commit needs only one durable copy instead of two. A simulation that loses a disk must
 // then report lost rows. Each fault is checked at one place:

@@ -4,8 +4,8 @@
 //	runner.Start(ctx, job.Job{Name: "retention", Owner: job.Leader, Every: 10 * time.Minute, Run: deleteOldRows})
 //	runner.Wait() // after ctx has ended
 //
-// Each job has its own goroutine, so its runs never overlap and a slow job delays no other job.
-// See docs/decisions/0163-one-job-runner.md.
+// Each job has its own goroutine, so its runs never overlap and a slow job delays no other job. See
+// docs/internals/cluster.md#background-jobs.
 package job
 
 import (

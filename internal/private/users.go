@@ -5,9 +5,9 @@
 //	server := grpc.NewServer(private.GRPC(logRefusal))
 //	err = server.Serve(users.Guard(listener))
 //
-// A peer is identified by the owner of its socket, which the kernel reports (decision 0181). The connection of an
-// unauthorized peer is still accepted, so that the server can send the reason in its own protocol. So the server must
-// call Refusal, CheckRequest or GRPC before it serves a connection.
+// A peer is identified by the owner of its socket, which the kernel reports (docs/internals/security.md#a-single-node).
+// The connection of an unauthorized peer is still accepted, so that the server can send the reason in its own protocol.
+// So the server must call Refusal, CheckRequest or GRPC before it serves a connection.
 package private
 
 import (

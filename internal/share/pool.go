@@ -14,7 +14,7 @@
 //	watcher.go  revocation
 //	caller.go   the user and the connection of a call
 //
-// Decision 0180 has the reasons.
+// docs/internals/security.md#fair-shares has the reasons.
 package share
 
 import (

@@ -1,9 +1,3 @@
-// Package sql parses the statements that a node runs itself: a SELECT over one table into an expr.Query (and back), and
-// DDL and DML into a Change. It knows no schema; column names and types are checked where the query runs.
-//
-// It is a recursive-descent parser over the tokens of package syntax. The dialect is a subset of DuckDB's; other
-// queries are refused, and run in tarn-sqld. All functions are safe for concurrent use. Every error is a *fault.Error:
-// fault.InvalidArgument for invalid SQL, fault.Unsupported for unsupported SQL.
 package sql
 
 import (

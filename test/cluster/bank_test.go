@@ -25,7 +25,7 @@ import (
 )
 
 // TestBank makes transfers over three tables through Flight and the PostgreSQL protocol, while connections are cut and
-// nodes fail. Package bank checks every state that is read against the history; see docs/decisions/0182-the-bank.md.
+// nodes fail. Package bank checks every state that is read against the history; see docs/internals/testing.md#the-bank.
 func TestBank(t *testing.T) {
 	kit.Long(t)
 	t.Parallel()

@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -19,15 +18,13 @@ type clickhouse struct {
 	out *bufio.Reader
 }
 
-const chdbVersion = "3.4.0"
-
 // startClickHouse starts ClickHouse from an npm package. It returns nil if that
-// is not installed; `make test-mount` installs it.
+// is not installed; `make integration SUITE=mount` installs it.
 func startClickHouse(t *testing.T) *clickhouse {
 	t.Helper()
-	dir := chdbDir(t)
+	dir := os.Getenv("TARN_CHDB")
 	if dir == "" {
-		t.Log("without ClickHouse, which make test-mount installs")
+		t.Log("without ClickHouse, which make integration SUITE=mount installs")
 		return nil
 	}
 
@@ -52,36 +49,6 @@ func startClickHouse(t *testing.T) *clickhouse {
 		}
 	})
 	return &clickhouse{in: in, out: bufio.NewReader(out)}
-}
-
-// chdbDir returns the directory in which npm has installed ClickHouse, or "".
-func chdbDir(t *testing.T) string {
-	t.Helper()
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		return ""
-	}
-	for _, user := range []string{"tarn-test", "tarn-bench"} { // the benchmarks use the same version
-		dir := filepath.Join(cache, user, "chdb-"+chdbVersion)
-		if _, err := os.Stat(filepath.Join(dir, "node_modules", "chdb")); err == nil {
-			return dir
-		}
-	}
-	if os.Getenv("TARN_CLICKHOUSE") == "" {
-		return ""
-	}
-
-	dir := filepath.Join(cache, "tarn-test", "chdb-"+chdbVersion)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	install := exec.Command(
-		"npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", dir, "chdb@"+chdbVersion,
-	)
-	if out, err := install.CombinedOutput(); err != nil {
-		t.Fatalf("installing ClickHouse: %v\n%s", err, out)
-	}
-	return dir
 }
 
 // try runs a query and returns its rows as lines of CSV.

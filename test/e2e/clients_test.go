@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// The programs in testdata use the lake with the libraries that people use. "make test-sql" installs these, and says
-// where they are.
+// The programs in testdata use the lake with the libraries that people use. "make integration SUITE=sql" installs
+// these, and says where they are.
 
 // TestClientADBC runs testdata/adbc.py, which queries and loads tables with ADBC and pandas.
 func TestClientADBC(t *testing.T) {
@@ -48,7 +48,7 @@ func installed(t *testing.T, variable string) string {
 	t.Helper()
 	path := os.Getenv(variable)
 	if path == "" {
-		t.Skipf("%s is not set: make test-sql installs what this needs, and runs it", variable)
+		t.Skipf("%s is not set: make integration SUITE=sql installs what this needs, and runs it", variable)
 	}
 	return path
 }

@@ -41,7 +41,7 @@ func createInbox(t *testing.T, n *testproc.Node) func(key string, content []byte
 func createRemoteInbox(t *testing.T, n *testproc.Node) func(key string, content []byte) error {
 	program := os.Getenv("TARN_MINIO")
 	if program == "" {
-		t.Skip("this test needs MinIO: make test-copy")
+		t.Skip("this test needs MinIO: make integration SUITE=copy")
 	}
 	server := testproc.New(t)
 	addr := server.IP + ":9000"

@@ -69,7 +69,7 @@ func readersDir(t *testing.T) string {
 	t.Helper()
 	dir := os.Getenv("TARN_READERS")
 	if dir == "" {
-		t.Skip("TARN_READERS is not set: make test-files installs this reader, and runs it")
+		t.Skip("TARN_READERS is not set: make integration SUITE=files installs this reader, and runs it")
 	}
 	return dir
 }

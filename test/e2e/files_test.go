@@ -24,7 +24,7 @@ type sampleLake struct {
 }
 
 // TestFilesInEveryReader compares what each reader finds in the mount with the rows of tarn scan, for every type and
-// after every kind of change. The readers of Python and JavaScript need "make test-files".
+// after every kind of change. The readers of Python and JavaScript need "make integration SUITE=files".
 func TestFilesInEveryReader(t *testing.T) {
 	t.Parallel()
 	testproc.RequireFUSE(t)

@@ -18,7 +18,7 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
-// mountQueries is how many queries each engine runs: `make test-mount` wants 200.
+// mountQueries is how many queries each engine runs: `make integration SUITE=mount` wants 200.
 func mountQueries(t *testing.T) int {
 	return envInt(t, "TARN_MOUNT_QUERIES", 6)
 }

@@ -72,8 +72,8 @@ var sqlSuites = []sqlSuite{
 // TestSQLSuites asks Tarn the queries of benchmarks, and compares the answers with those that DuckDB gives on
 // its own tables.
 //
-// TARN_SQL_SCALE=1, as in "make test-sql", sets the scale factor. Then the queries also run on three nodes and
-// in psql.
+// TARN_SQL_SCALE=1, as in "make integration SUITE=sql", sets the scale factor. Then the queries also run on three nodes
+// and in psql.
 func TestSQLSuites(t *testing.T) {
 	t.Parallel()
 	scale, err := strconv.ParseFloat(cmp.Or(os.Getenv("TARN_SQL_SCALE"), kit.Size("0.01", "0.1")), 64)

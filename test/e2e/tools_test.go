@@ -13,9 +13,10 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
-// The tests in this file run BI tools on a lake. "make test-tools" installs the tools, and says where they are.
+// The tests in this file run BI tools on a lake. "make integration SUITE=tools" installs the tools, and says where they
+// are.
 
-// toolProgram returns the path of a program that "make test-tools" has installed with Python.
+// toolProgram returns the path of a program that "make integration SUITE=tools" has installed with Python.
 func toolProgram(t *testing.T, name string) string {
 	t.Helper()
 	return filepath.Join(installed(t, "TARN_TOOLS"), name)

@@ -15,7 +15,7 @@ import (
 func TestConfluentKafka(t *testing.T) {
 	python := os.Getenv("TARN_PYTHON")
 	if python == "" {
-		t.Skip("TARN_PYTHON is not set; run make test-kafka")
+		t.Skip("TARN_PYTHON is not set; run make integration SUITE=kafka")
 	}
 	t.Parallel()
 	n := startNode(t)

@@ -122,7 +122,7 @@ func TestKafkaConnect(t *testing.T) {
 
 func TestLibrdkafka(t *testing.T) {
 	if _, err := exec.LookPath("kcat"); err != nil {
-		t.Skip("kcat is not installed; run make test-kafka")
+		t.Skip("kcat is not installed; run make integration SUITE=kafka")
 	}
 	t.Parallel()
 	nodes, token := startCluster(t, nil, 1)

@@ -1,5 +1,5 @@
-// Package kafka tests the program tarn with unmodified Kafka clients, and beside Apache Kafka. "make test-kafka" sets
-// these variables:
+// Package kafka tests the program tarn with unmodified Kafka clients, and beside Apache Kafka. "make integration
+// SUITE=kafka" sets these variables:
 //
 //	TARN_KAFKA_JARS  a directory with Kafka's jars, beside those of Flink and Spark; without it,
 //	                 the tests that need Java are skipped

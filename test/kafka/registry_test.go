@@ -14,7 +14,7 @@ import (
 // startRegistry starts a node with an HTTP port, which serves the schema registry.
 func startRegistry(t *testing.T) *testproc.Node {
 	if os.Getenv("TARN_PYTHON") == "" {
-		t.Skip("TARN_PYTHON is not set; run make test-kafka")
+		t.Skip("TARN_PYTHON is not set; run make integration SUITE=kafka")
 	}
 	return startNode(t)
 }

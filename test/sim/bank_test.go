@@ -58,7 +58,7 @@ var bankFields = []schema.Field{
 }
 
 // bankWork is the clients of a bank: tellers that make transfers in transactions, and auditors; see
-// docs/decisions/0182-the-bank.md.
+// docs/internals/testing.md#the-bank.
 type bankWork struct {
 	*work
 	history *bank.History

@@ -246,7 +246,7 @@ func (c *cluster) start() bool {
 		c.check.must("confirming the master key", c.confirmKey())
 }
 
-// grow gives all nodes replicas, and votes to as many as docs/decisions/0100 says.
+// grow gives all nodes replicas, and votes to as many as docs/internals/cluster.md#voters says.
 func (c *cluster) grow() error {
 	first := c.leader()
 	for i, n := range c.nodes[1:] {

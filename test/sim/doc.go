@@ -1,7 +1,6 @@
-// Package sim tests whole clusters in one process, with a simulated clock: one to five
-// nodes with the real catalog, ingest, merge, scrub, repair and scan, on disks and a
-// network in memory that fail as badly as they can. See
-// docs/decisions/0110-simulation.md.
+// Package sim tests whole clusters in one process, with a simulated clock: one to five nodes with the real catalog,
+// ingest, merge, scrub, repair and scan, on disks and a network in memory that fail as badly as they can. See
+// docs/internals/testing.md#the-simulation.
 //
 // The simulation is seeded, not deterministic. A seed chooses the cluster, the work and
 // the faults, but not the order of goroutines or Raft's timeouts. So a failed run keeps

@@ -1,5 +1,5 @@
 // Package tzdb embeds the release of the IANA time zone database that DuckDB has, so that both SQL engines use the same
-// rules on every machine. See docs/decisions/0168, and generate.go for updates.
+// rules on every machine. See docs/internals/sql.md#one-dialect, and generate.go for updates.
 package tzdb
 
 import (

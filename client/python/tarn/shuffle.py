@@ -1,4 +1,6 @@
-"""The row order of an epoch: a pure function, which does not depend on the number of ranks. See docs/decisions/0293-training-readers.md.
+"""The row order of an epoch: a pure function, which does not depend on the number of ranks.
+
+See docs/internals/protocol.md#training-readers.
 
 The rows are cut into slices, and the slices are shuffled into a sequence. Each lane owns a part of that sequence, and fills a fixed range
 of columns in every global batch. The steps are grouped into windows, and a lane shuffles its rows within each window. So a window reads

@@ -1,14 +1,3 @@
-// Package chart draws a result's rows as text, for a terminal:
-//
-//	text, err := chart.Draw(result.Schema(), result.Batches(), chart.Options{Width: 80, Color: true})
-//
-// The first time column is the horizontal axis: a single series becomes columns, and several become lines.
-// Without times, the first string column gives categories, which become bars. Every column with numbers is a
-// series. If there are more texts, each of their values is a series of its own:
-//
-//	country  channel  count(*)
-//	DE       web          1200     two bars for DE: one for web, one for store
-//	DE       store         300
 package chart
 
 import (

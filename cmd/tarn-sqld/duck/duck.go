@@ -1,13 +1,3 @@
-// Package duck runs statements in DuckDB, on tables whose rows come from Go. It knows nothing of
-// clusters.
-//
-//	db, err := duck.Open(duck.Options{MemoryBytes: 1 << 30, SpillDir: dir, SpillBytes: 10 << 30})
-//	conn, err := db.Connect(ctx)
-//	number, err := conn.AddTable("orders", duck.Table{…})
-//	statement, err := conn.Prepare("SELECT country, count(*) FROM orders GROUP BY ALL")
-//	rows, err := statement.Run()
-//
-// A statement cannot read or write files, install extensions or change tables.
 package duck
 
 import (

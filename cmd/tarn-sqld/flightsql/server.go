@@ -1,12 +1,3 @@
-// Package flightsql lets programs query and load tables through Arrow Flight SQL, with drivers for ADBC or JDBC:
-//
-//	s := flightsql.New(flightsql.Config{Dial: dial, Version: "v1.2.3"})
-//	err := s.Serve(listener)
-//
-// Nodes answer the statements; see docs/guides/sql-clients.md. The server keeps no statements: the handle of a prepared
-// statement carries its text and bound parameters.
-//
-// The protocol: https://arrow.apache.org/docs/format/FlightSql.html
 package flightsql
 
 import (

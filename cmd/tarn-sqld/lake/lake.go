@@ -1,5 +1,3 @@
-// Package lake runs SQL over the tables of a Tarn cluster: DuckDB executes the statement, and the nodes scan the tables
-// for it, with filters and join keys pushed down.
 package lake
 
 import (

@@ -1,10 +1,3 @@
-// Package postgres serves the PostgreSQL wire protocol, so that psql, BI tools and drivers can query a cluster.
-//
-//	s := postgres.New(postgres.Config{Dial: dial, MaxSessions: 100})
-//	err := s.Serve(listener)
-//
-// All statements are forwarded to the nodes, even queries of the system catalogs, so this process evaluates no SQL.
-// Each session has its own node connection, which uses the session's password as its access token.
 package postgres
 
 import (

@@ -1,4 +1,5 @@
-// Package e2e tests the programs tarn and tarn-sync with real database servers. "make test-sync" sets these variables:
+// Package e2e tests the programs tarn and tarn-sync with real database servers. "make integration SUITE=sync" sets
+// these variables:
 //
 //	TARN_PG_BIN     the directory of PostgreSQL's programs; default: the installed server
 //	TARN_MYSQL      the directory of mysqld; without it, the tests of MySQL are skipped

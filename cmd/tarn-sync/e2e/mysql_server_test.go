@@ -27,7 +27,7 @@ type mysql struct {
 
 func startMySQL(t testing.TB, options ...string) *mysql {
 	if os.Getenv("TARN_MYSQL") == "" {
-		t.Skip("TARN_MYSQL is not set; run make test-sync")
+		t.Skip("TARN_MYSQL is not set; run make integration SUITE=sync")
 	}
 	m := &mysql{testproc.New(t), t, "root"}
 	if out, err := m.command("--initialize-insecure").CombinedOutput(); err != nil {

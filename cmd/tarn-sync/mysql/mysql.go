@@ -1,6 +1,3 @@
-// Package mysql is the cdc.Source for MySQL 8.0 and later. It reads the binary log as a replica does, and creates
-// nothing in the source. Positions are sets of GTIDs. Cells are MySQL's text in UTF-8 and UTC; binary values are
-// hexadecimal.
 package mysql
 
 import (

@@ -1,6 +1,3 @@
-// Package postgres is the cdc.Source for PostgreSQL 14 and later. It reads the log with logical replication (pgoutput,
-// protocol 1), and creates one publication and one replication slot. Cells are PostgreSQL's text, under fixed session
-// settings.
 package postgres
 
 import (

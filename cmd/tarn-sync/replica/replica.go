@@ -1,10 +1,3 @@
-// Package replica keeps the tables of a schema equal to the tables of a cdc.Source:
-//
-//	pending ──▶ copying ──▶ catching up ──▶ following ──▶ stopped, or pending again
-//	            (into a hidden table)       (one commit has all tables and the source's position)
-//
-// All state is in the lake. A session loads it, and ends with the first error or change of plan; the next session loads
-// it again. So recovery from a failure is the same code as a start. See docs/decisions/0270-sync.md.
 package replica
 
 import (

@@ -1,6 +1,6 @@
 // Package openid is a node's client of an OpenID Connect provider. It verifies ID tokens, and runs the console's
 // authorization code flow. Callers have no credentials yet, so their number never determines the load on the provider.
-// See docs/decisions/0224-login-with-openid-connect.md.
+// See docs/internals/security.md#logging-in-with-openid-connect.
 package openid
 
 import (

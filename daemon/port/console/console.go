@@ -1,9 +1,3 @@
-// Package console serves Tarn's web console: server-rendered pages for health, nodes, tables, buckets, SQL and running
-// work.
-//
-// The console is a client of the cluster, and has no rights of its own. A login link yields a connection with the
-// rights of the user who created the link, and every page of that session uses only this connection. GET requests never
-// run a user's statement.
 package console
 
 import (

@@ -1,9 +1,3 @@
-// Package flight serves the Arrow Flight API of a node: queries, writes, SQL statements and administrative actions.
-//
-// A call passes the gate (gate.go), authentication (package auth) and the lookup of its transaction. Then service
-// (flight.go) routes it to a part, such as tables, queries or disks. Each part has only the dependencies that it needs,
-// and its register method connects the actions of package wire to their handlers. Handlers get tables only from package
-// access, which checks the caller.
 package flight
 
 import (

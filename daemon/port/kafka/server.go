@@ -1,13 +1,3 @@
-// Package kafka serves the Kafka protocol (https://kafka.apache.org/protocol) for the topics of package topic. Each
-// node with a Kafka port is a broker.
-//
-//	conn.go      framing, read-ahead and memory of a connection
-//	api.go       the supported requests and versions
-//	login.go     SASL PLAIN with an access token
-//	metadata.go  brokers, topics and producer ids
-//	produce.go, fetch.go, groups.go, offsets.go, admin.go, config.go
-//
-// Handlers get topics only from topic.Resolve, which checks the caller's grants.
 package kafka
 
 import (

@@ -13,8 +13,22 @@
 // blocks without a matching row.
 //
 // To add an SQL function, start in call.go: functionOf names the method that checks the arguments and returns a node.
-// CONTRIBUTING.md lists the other files.
+// docs/internals/extending.md lists the other files.
 //
 // Nodes are immutable and safe for concurrent use. A Batch belongs to one goroutine. The package does no I/O. Tables,
 // segments and aggregates belong to package scan.
+//
+// The design is described in docs/internals/scans.md#expressions.
+//
+// # Invariants
+//
+//   - The binder rejects an expression for which it cannot give DuckDB's result, before any row is read.
+//   - An overflow is an error, never a wrong number.
+//   - The predicate of [PredOf] may admit too many rows, but never excludes a matching row.
+//
+// # Files to read first
+//
+//   - node.go and vec.go: nodes, batches and vectors.
+//   - bind.go and coerce.go: the binder, and implicit casts.
+//   - call.go: the functions.
 package eval

@@ -10,7 +10,7 @@
 //	query.go  memory and worker accounting for one query
 //	evict.go  eviction of queries when memory runs out
 //
-// Decision 0122 has the reasons.
+// docs/internals/security.md#memory-and-workers-of-queries has the reasons.
 package quota
 
 import (

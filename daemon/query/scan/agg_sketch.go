@@ -12,7 +12,8 @@ import (
 )
 
 // sketches is approx_count_distinct: a HyperLogLog sketch for each group. The hash function, the number of registers
-// and the estimator are DuckDB's, so that the estimate is equal in both engines; see decision 0188.
+// and the estimator are DuckDB's, so that the estimate is equal in both engines; see
+// docs/internals/scans.md#aggregation.
 type sketches struct {
 	groups []sketch
 	held   int64 // bytes of all registers and updates

@@ -1,32 +1,3 @@
-// Package scan answers a query over one snapshot of one table. New binds the query and prunes segments, Plan.Run reads
-// the remaining segments block by block in parallel, and Plan.RunExchange does the same with several nodes. For
-//
-//	SELECT country, sum(qty) FROM t WHERE day > DATE '2025-01-01' GROUP BY country
-//
-// the steps, and the files to start with, are:
-//
-//	compile.go            names and types; the columns that each step needs
-//	prune_tree.go         prunes segments by partitions and zone maps in the catalog
-//	blocks.go             prunes blocks by zone maps and indexes; reads columns
-//	filter.go             evaluates WHERE: applyFilter keeps the rows of a block that pass
-//	block_result.go       computes the output rows, or the groups, of a block
-//	group.go, agg.go      groups and aggregates; agg_vector.go is the fast path
-//	run.go                merges the block results in table order
-//	sort.go, topn.go      ORDER BY, without and with a small LIMIT
-//	rank.go               scores of bm25, as computed columns of a top-N
-//	nearest.go            approximate vector search, as a filter of a top-N
-//	take.go               rows by number, for training readers
-//	slices.go, quota      memory and time limits, per block and across queries
-//	exchange_gather.go    divides the segments among nodes, and merges their results
-//
-// A new SQL function goes into package eval, file call.go. A new aggregate function goes into agg.go: see aggregate and
-// aggSpec.
-//
-// Results are in table order: by segment, then by row. Groups are in the order of their first row, and ORDER BY keeps
-// this order among equal keys. The result does not depend on the number of workers, not even in the last digit of a sum
-// of floats.
-//
-// The package neither locates segments (see Opener) nor parses SQL.
 package scan
 
 import (

@@ -1,18 +1,3 @@
-// Package archive moves old rows to vaults, and restores them:
-//
-//	a := archive.New(e, id, roots.Store, logger)
-//	e.Jobs.Start(ctx, a.Job())
-//
-// Storage policies assign rows to vaults ("… cold until 7 years, then vault tape and bucket"). Every node serves the
-// vaults that it can reach, because a vault disk may be connected to any node. Each of the four steps can be
-// interrupted:
-//
-//	copy.go      a node copies segments to a vault, verifies the copies and records them in the catalog
-//	commit.go    when all vaults of the policy have a segment, the leader replaces it by an entry without files
-//	restore.go   a node restores requested segments
-//	commit.go    when the restore period ends, the leader replaces them again by entries without files
-//
-// See docs/decisions/0150-archives.md.
 package archive
 
 import (

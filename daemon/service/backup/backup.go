@@ -1,12 +1,3 @@
-// Package backup backs up the tables of a cluster to a vault, and restores them:
-//
-//	done, err := backup.Create(ctx, engine, v, backup.Options{Cluster: id, Now: now})
-//	b, err := backup.Vault{Vault: v, Keys: engine.Keys}.Find(ctx, "2026-12-23")
-//	restored, err := backup.Restore(ctx, engine, v, b, wire.RestoreBackup{Table: "orders", As: "orders_before"}, nil)
-//
-// A backup is one catalog state, so it is consistent across all tables. Backups are incremental: segments are
-// immutable, and a segment that the vault already has is not copied again. See docs/decisions/0147-backups.md and
-// 0178-a-backup-is-applied-in-one-commit.md.
 package backup
 
 import (

@@ -1,11 +1,3 @@
-// Package copy reads and writes files in buckets for SQL:
-//
-//	COPY orders FROM 's3://inbox/orders/*'        load.go, history.go; with WATCH also job.go
-//	SELECT * FROM 's3://inbox/orders/*.parquet'   scan.go
-//	COPY orders TO 's3://archive@old/orders.csv'  export.go
-//
-// A bucket is one of the cluster's own (own.go), or belongs to a remote (remote.go). See
-// docs/decisions/0241-files-in-buckets.md.
 package copy
 
 import (

@@ -3,7 +3,7 @@
 // A write never waits for a feed. One node follows the table's commits, compares each version with the previous
 // version, and appends the difference to the companion table t$changes. The same commit moves the position that retains
 // the next versions. Readers get the feed by SQL, in pages (Service.Next), or in Debezium's envelope (Service.Events).
-// See docs/decisions/0233-change-feeds.md.
+// See docs/internals/streams.md#change-feeds.
 package feed
 
 import (

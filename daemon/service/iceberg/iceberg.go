@@ -4,7 +4,7 @@
 //	POST /v1/namespaces/public/tables/t           one transaction: DDL, deleted rows,
 //	                                              and the uploads' rows as segments (write.go)
 //
-// No file of an engine becomes part of a table. See docs/decisions/0250-iceberg-writes.md.
+// No file of an engine becomes part of a table. See docs/internals/gateway.md#iceberg-writes.
 package iceberg
 
 import (

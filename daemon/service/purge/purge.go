@@ -1,19 +1,3 @@
-// Package purge erases rows from all versions of a table, and from every file that has a copy:
-//
-//	receipt, err := s.Begin(ctx, wire.Purge{Table: "customers", Column: "email", Values: values})
-//	e.Jobs.Start(ctx, s.Jobs()...)
-//
-// The catalog has the keyed hashes of the values and the progress, so each step can be interrupted:
-//
-//	values.go    the keyed hashes
-//	find.go      the rows of a segment that have them
-//	search.go    the leader searches all versions, and moves the purge through its stages
-//	rewrite.go   a stripe is written again without these rows
-//	node.go      each node deletes the old files, Raft's log and caches
-//	vault.go     a node that reaches a vault rewrites its archived segments and volumes
-//	backups.go   and its backups
-//
-// See docs/decisions/0281-purge.md.
 package purge
 
 import (

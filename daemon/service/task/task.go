@@ -5,7 +5,7 @@
 //	Fence        only after an error: decides whether an attempt has committed, and rejects all later attempts
 //	FinishTask   the catalog records the outcome, and allows the next run
 //
-// See docs/decisions/0261-tasks.md.
+// See docs/internals/streams.md#tasks.
 package task
 
 import (

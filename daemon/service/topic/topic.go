@@ -1,13 +1,3 @@
-// Package topic stores Kafka topics as tables. A record is a row, and the bounds of the partitions and the offsets of
-// consumer groups are positions of the table:
-//
-//	start/3          the first offset of partition 3; absent: 0
-//	end/3            its next offset
-//	group/billing/3  the committed offset of the consumer group billing
-//
-// One node leads all partitions of a topic. It assigns offsets, and commits the rows together with the moves of end. So
-// a second leader only loses a commit, and a new leader needs no data. Package kafka has the protocol. See
-// docs/decisions/0230-topics.md.
 package topic
 
 import (

@@ -1,12 +1,3 @@
-// Package assign converts SQL values to the types of the columns that store them, like PostgreSQL's assignment casts:
-//
-//	19.995                     DECIMAL(10,2)  20.00
-//	300                        TINYINT        an error
-//	'2024-05-06 12:00'         TIMESTAMPTZ    noon in the session's time zone
-//	{'b': [1.5]}               STRUCT(a INT, b INT[])  {'a': NULL, 'b': [2]}
-//
-// A value is rounded to the column's scale, and is an error if it is out of range. Text is read and written in DuckDB's
-// formats. Loads do not use this package, because they never round; see source.Convert.
 package assign
 
 import (

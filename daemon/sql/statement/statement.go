@@ -1,10 +1,3 @@
-// Package statement executes SQL statements that change tables (DML and DDL):
-//
-//	parsed, err := sql.ParseStatement(wire.Statement{SQL: "INSERT INTO t SELECT …"})
-//	receipt, err := node.Run(ctx, parsed.Change, sent)
-//
-// A statement's query runs like a client query, but its rows go into the table without leaving the node. Each statement
-// but COPY is one commit, and is idempotent under its id; see wire.Sent.
 package statement
 
 import (

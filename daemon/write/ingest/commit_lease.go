@@ -12,7 +12,7 @@ import (
 
 // A commit that depends on a table's newest version is rebuilt whenever another commit comes first, so steady writers
 // could starve it. After several such attempts it takes a commit lease, and the table's writers on all nodes wait for
-// it. The lease is advisory: the catalog detects conflicts without it. See docs/decisions/0294-commit-leases.md.
+// it. The lease is advisory: the catalog detects conflicts without it. See docs/internals/writes.md#commit-leases.
 
 const (
 	attemptsPerLease = 4 // before the first lease, and under each lease

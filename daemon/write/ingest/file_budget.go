@@ -7,7 +7,7 @@ import (
 
 // Each file of a group commit costs two disk flushes for each copy. So a node's tables share a budget of files. For
 // example, 100 busy tables with 2 partitions each commit every 100 ms. See
-// docs/decisions/0204-the-cost-of-small-commits.md.
+// docs/internals/writes.md#the-cost-of-small-commits.
 const (
 	filesPerSecond = 2000
 	fileBurst      = 250 * time.Millisecond // the unused budget that a node can save

@@ -19,7 +19,7 @@ import (
 //	UPDATE … WHERE id = 2    has read version 8    committed in version 9
 //	UPDATE … WHERE id = 1    has read version 8    fault.Conflict, after version 9
 //
-// See docs/decisions/0196-conflicts-by-row.md.
+// See docs/internals/writes.md#conflicts.
 
 // statement is what a statement's request has besides its new rows.
 type statement struct {

@@ -11,8 +11,7 @@ import (
 )
 
 // Nodes that change the same table reject each other's commits. So they forward small changes to one node, the table's
-// owner, where all share group commits. Any node may still commit. See
-// docs/decisions/0198-shared-entries-and-table-owners.md.
+// owner, where all share group commits. Any node may still commit. See docs/internals/writes.md#table-owners.
 
 // Forwarder calls Ingester.Receive on another node, at most once.
 type Forwarder func(ctx context.Context, node string, change []byte) (answer []byte, err error)

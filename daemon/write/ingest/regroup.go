@@ -11,7 +11,7 @@ const maxRegroupDelay = 100 * time.Millisecond
 
 // Regrouping delays the commit after a shared commit while its clients keep sending their next requests. Otherwise,
 // clients that wait for each receipt split into two groups that alternate, with twice the files and flushes. It is not
-// safe for concurrent use. See docs/decisions/0204-the-cost-of-small-commits.md.
+// safe for concurrent use. See docs/internals/writes.md#the-cost-of-small-commits.
 type Regrouping struct {
 	// requests of the next commit: those that the last commit answered, and those that were queued behind it
 	Expected int

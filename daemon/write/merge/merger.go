@@ -316,7 +316,7 @@ func (m *Merger) hasRoomToMove(view *catalog.State, tier string) bool {
 }
 
 // placement reports whether a segment's tier and scheme match its table. A mismatch matters only if the table sets them
-// explicitly, or if the stripe is less safe than new stripes; see docs/decisions/0125-stripes-that-survive-less.md.
+// explicitly, or if the stripe is less safe than new stripes; see docs/internals/storage.md#default-schemes.
 func placement(
 	view *catalog.State,
 	id catalog.SegmentID,

@@ -11,11 +11,10 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 )
 
-// The policy is tiered: within a partition, segments of similar size form a tier, and fanIn
-// of them are merged into one that is about fanIn times as large. So a row is written once
-// for each tier, and a tier has fewer than fanIn segments, except for those that wait for a
-// merge. Example with a target of 256 MiB: 8 segments of 4 MiB become one of 32 MiB, and 8 of
-// these become a final one. See docs/decisions/0106-merge.md.
+// The policy is tiered: within a partition, segments of similar size form a tier, and fanIn of them are merged into one
+// that is about fanIn times as large. So a row is written once for each tier, and a tier has fewer than fanIn segments,
+// except for those that wait for a merge. Example with a target of 256 MiB: 8 segments of 4 MiB become one of 32 MiB,
+// and 8 of these become a final one. See docs/internals/writes.md#merges.
 const (
 	// DefaultTarget is the target size of a merged segment, in stored bytes.
 	DefaultTarget = 256 << 20

@@ -5,7 +5,7 @@
 //	err = open.Commit(ctx, "ada", id)
 //
 // A transaction sees the tables as they were when it began, and its own changes. It exists only in the memory of its
-// node, so it ends with the node; package ingest commits it. See docs/decisions/0143-transactions.md.
+// node, so it ends with the node; package ingest commits it. See docs/internals/writes.md#transactions.
 package transaction
 
 import (

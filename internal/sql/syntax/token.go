@@ -1,11 +1,3 @@
-// Package syntax is Tarn's only SQL scanner. It splits text into statements and tokens as DuckDB does, and reads a
-// statement's outline: its verb, tables and parameters. It accepts any text, and all functions are safe for concurrent
-// use.
-//
-//	for _, s := range syntax.Split("BEGIN; DELETE FROM orders WHERE id = ?") {
-//		s.Verb()       // BEGIN, DELETE
-//		s.Parameters() // 0, 1
-//	}
 package syntax
 
 import (

@@ -1,5 +1,5 @@
 // Package bank records the history of a bank's transfers, and checks states of its tables against that history. The
-// cluster tests and the simulation share it; see docs/decisions/0182-the-bank.md.
+// cluster tests and the simulation share it; see docs/internals/testing.md#the-bank.
 //
 //	h := bank.NewHistory(1000)
 //	t := h.Begin(rng)                      // checking 7 pays 30 to savings 12, and the journal gets row 1000

@@ -1,8 +1,3 @@
-// Package catalog emulates PostgreSQL's system catalogs, for commands such as \d in psql. DuckDB runs the queries on
-// views that have PostgreSQL's names and columns and describe the cluster's tables.
-//
-// The PostgreSQL port translates a query with a Catalog, and sends it to a node. The user's tarn-sqld process runs it
-// with Extend.
 package catalog
 
 import (

@@ -1,10 +1,3 @@
-// Package dialect translates a closed list of PostgreSQL's constructs into Tarn's dialect, which is DuckDB's. All other
-// tokens stay as they are, and a translated statement means the same when it is translated again.
-// docs/reference/postgresql.md has the list; the pg_… functions in translations are macros of package duck.
-//
-//	st := syntax.First(`DELETE FROM t WHERE s LIKE 'a\_b' AND x > 1::float`)
-//	st, err := dialect.Translate(st, dialect.Session{Database: "shop"})
-//	st.String() // DELETE FROM t WHERE s LIKE 'a\_b' ESCAPE '\' AND x > 1::double precision
 package dialect
 
 import (

@@ -1,10 +1,3 @@
-// Package value converts between Arrow arrays and PostgreSQL's text and binary formats.
-//
-//	column := value.TypeOf(arrow.PrimitiveTypes.Int64) // int8
-//	cell := style.Cells(values, value.BinaryFormat)
-//	row = cell(row, 0)
-//
-//	ids, err := value.Parameter{OID: value.ArrayOf(value.Int8)}.Decode(value.TextFormat, []byte("{7,9}"), time.UTC)
 package value
 
 import (

@@ -1,6 +1,3 @@
-// Package cli implements the tarn command line. It parses flags, calls the client, loader, daemon, mount or gateway,
-// and prints the results. Each command group has its own file, in which its subcommands are declared and registered. A
-// command is a function of the parts that it needs: terminal, output and connection.
 package cli
 
 import (

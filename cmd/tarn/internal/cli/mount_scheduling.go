@@ -9,7 +9,7 @@ import (
 
 // useBatchScheduling gives the process the policy SCHED_BATCH, unless the operator has chosen a policy. Its CPU share
 // is unchanged, but a FUSE request no longer preempts the reader that is about to send the next request. New threads
-// inherit the policy. Errors only cost speed. See sched(7) and docs/decisions/0205-first-touch.md.
+// inherit the policy. Errors only cost speed. See sched(7) and docs/internals/files.md#first-reads.
 func useBatchScheduling() {
 	threads, _ := os.ReadDir("/proc/self/task")
 	for _, thread := range threads {

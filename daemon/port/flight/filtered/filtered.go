@@ -2,7 +2,7 @@
 // masked values.
 //
 // Counts and sizes come from queries that run as the caller, never from the statistics of segments. A segment without a
-// visible row has no file. See docs/decisions/0222-filtered-files.md.
+// visible row has no file. See docs/internals/security.md#filtered-files.
 package filtered
 
 import (

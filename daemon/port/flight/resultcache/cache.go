@@ -9,7 +9,7 @@
 //	// Run the query, call entry.Append for each message, and entry.Store at the end.
 //
 // Nothing is ever invalidated: an entry is a hit only if the query resolves to the same table versions and views as
-// before. Decision 0189 has the reasons.
+// before. docs/internals/sql.md#caches has the reasons.
 package resultcache
 
 import (

@@ -1,19 +1,3 @@
-// Package iceberg presents a Tarn table as an Apache Iceberg table. It is a pure function from a ledger (the table's
-// retained versions and their segments) to metadata files, which are identical on every node.
-//
-//	t, err := iceberg.New(bucket, ledger)
-//	_, text, err := t.Metadata(version, false)     // names a manifest list for each version
-//	manifests, err := t.Manifests(version)         // the entries of that list
-//	body, summary, err := t.Manifest(m, files)     // one of them, after t.Expand
-//	list, err := t.ManifestList(version, manifests, summaries)
-//
-// A transaction is a snapshot, a segment is a data file, and its deleted rows are a delete file. Nothing is stored:
-// each file can be regenerated from its name (see name.go).
-//
-// In the other direction, Table.Change translates the commit of an engine into a change of the Tarn table (see
-// commit.go).
-//
-// Source: the Iceberg Table Spec, versions 1 to 3. docs/decisions/0154-iceberg-from-the-ledger.md has the reasons.
 package iceberg
 
 import (

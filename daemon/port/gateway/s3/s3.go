@@ -1,18 +1,3 @@
-// Package s3 implements the Amazon S3 protocol with path-style addressing:
-//
-//	q, err := s3.Parse(w, r)                       // selects the operation, or refuses it by name
-//	signature, err := s3.ParseSignature(r, "s3", now)
-//	…                                              // the caller finds the user, and verifies the signature
-//	err = q.Serve(s3.Backend{Lake: lake, Files: files, User: user, Signature: signature, Now: now})
-//
-// It serves the buckets of a cluster, and the read-only bucket wire.TablesBucket, whose objects a [Bucket] supplies.
-// Source: the Amazon S3 API Reference.
-//
-//	operations.go                       the operations, with the parameters and headers that each accepts
-//	signature.go                        Signature Version 4
-//	body.go, chunked.go, checksum.go    request bodies, and their verification
-//	object.go, put.go, copy.go, …       one file for each group of operations
-//	files.go, page.go                   the bucket of table files
 package s3
 
 import (

@@ -1,5 +1,3 @@
-// Package registry serves the schema registry with Confluent's REST API, and gives its schemas to the decoders of
-// topics. The state is in package subjects. See docs/guides/schema-registry.md.
 package registry
 
 import (

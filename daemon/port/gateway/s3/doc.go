@@ -1,0 +1,26 @@
+// Package s3 implements the Amazon S3 protocol with path-style addressing:
+//
+//	q, err := s3.Parse(w, r)                       // selects the operation, or refuses it by name
+//	signature, err := s3.ParseSignature(r, "s3", now)
+//	…                                              // the caller finds the user, and verifies the signature
+//	err = q.Serve(s3.Backend{Lake: lake, Files: files, User: user, Signature: signature, Now: now})
+//
+// It serves the buckets of a cluster, and the read-only bucket wire.TablesBucket, whose objects a [Bucket] supplies.
+// Source: the Amazon S3 API Reference.
+//
+// The design is described in docs/internals/gateway.md#buckets.
+//
+// # Invariants
+//
+//   - An S3 option that an operation does not implement is refused instead of ignored.
+//   - A body is streamed, and is authentic only at its end. It is verified before its commit.
+//   - Only a status 4xx promises that nothing has changed.
+//
+// # Files to read first
+//
+//	operations.go                       the operations, with the parameters and headers that each accepts
+//	signature.go                        Signature Version 4
+//	body.go, chunked.go, checksum.go    request bodies, and their verification
+//	object.go, put.go, copy.go, …       one file for each group of operations
+//	files.go, page.go                   the bucket of table files
+package s3
