@@ -28,7 +28,7 @@ type transitServer struct {
 func startTransit(c *testnode.Cluster, t *testing.T) *transitServer {
 	program := os.Getenv("TARN_VAULT_BIN")
 	if program == "" {
-		t.Skip("this test needs HashiCorp Vault: make test-transit")
+		t.Skip("this test needs HashiCorp Vault: make integration SUITE=transit")
 	}
 	const address = "127.0.82.1:8200"
 	s := &transitServer{t: t, env: map[string]string{"VAULT_ADDR": "http://" + address, "VAULT_TOKEN": rand.Text()}}

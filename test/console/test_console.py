@@ -1,4 +1,4 @@
-"""The console in Chromium; see make test-console."""
+"""The console in Chromium; see make integration SUITE=console."""
 
 from pathlib import Path
 

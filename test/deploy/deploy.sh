@@ -1,8 +1,8 @@
 #!/bin/bash
-# Tests the packages and the Ansible role on four machines that boot systemd. "make test-deploy" builds what it needs, and runs it.
+# Tests the packages and the Ansible role on four machines that boot systemd. "make integration SUITE=deploy" builds what it needs, and runs it.
 . "$(dirname "$0")/machines.sh"
 
-PATH=$PWD/bin/deploy/ansible/bin:$PWD/bin/deploy:$PWD/bin:$PATH
+PATH=$PWD/bin/ansible/bin:$PWD/bin/deploy:$PWD/bin:$PATH
 OLD=1.0.0 NEW=1.0.1
 
 package() { echo "$PWD/bin/deploy/packages/tarn-$1-linux-$(go env GOARCH).$2"; }

@@ -2,7 +2,7 @@
 # Test machines: containers that boot systemd, each with a network namespace and an overlay of the same root filesystem.
 # deploy.sh sources this file. To boot three new machines for manual tests, as root:
 #
-#     make bin/deploy/root && test/deploy/machines.sh 3
+#     test/install.sh machines && test/deploy/machines.sh 3
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 BASE=$PWD/bin/deploy/root
@@ -21,7 +21,7 @@ cgroups() {
 # isolate COMMAND… starts a command in new namespaces, so that its processes, mounts and networks end with it.
 isolate() {
 	[ "$(id -u)" = 0 ] || fail 'the test machines need root'
-	[ -d "$BASE" ] || fail 'the root filesystem is missing; run: make bin/deploy/root'
+	[ -d "$BASE" ] || fail 'the root filesystem is missing; run: test/install.sh machines'
 	WORK=$(mktemp -d -t tarn-deploy.XXXXXX)
 	export WORK
 	trap clean_up EXIT

@@ -65,7 +65,7 @@ func fuzzSettings(t *testing.T) (span time.Duration, seed uint64, long bool) {
 
 // TestFuzzNode sends valid and invalid requests of every kind, with and without a token, to all ports of a node with
 // little memory. No process ends, the node stays within its memory, and another user can log in and gets answers to
-// small queries. The long form, make fuzz-node, also wants each of these answers within a second.
+// small queries. The long form, the suite fuzz-node, also wants each of these answers within a second.
 func TestFuzzNode(t *testing.T) {
 	t.Parallel()
 	span, seed, long := fuzzSettings(t)

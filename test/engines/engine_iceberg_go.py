@@ -37,7 +37,7 @@ class IcebergGo(Engine):
 
     @classmethod
     def missing(cls):
-        return None if PROGRAM.exists() else "its program: make bin/iceberg-go"
+        return None if PROGRAM.exists() else "its program: test/install.sh iceberg"
 
     def connect(self, url, token):
         self.login = ["-uri", url, "-token", token]

@@ -109,7 +109,7 @@ class Trino(Engine):
     @classmethod
     def missing(cls):
         if not JAVA.exists():
-            return "Java 25: make jvm-engines JAVA25=JDK/bin/java"
+            return "Java 25: JAVA25=JDK/bin/java test/install.sh trino"
         return jvm.missing("trino") or jvm.missing("trino-iceberg")
 
     def __init__(self, directory):

@@ -1,4 +1,4 @@
-"""What the engines on Java share. "make jvm-engines" installs them."""
+"""What the engines on Java share. test/install.sh installs them."""
 
 from pathlib import Path
 
@@ -12,4 +12,4 @@ QUICK = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
 
 def missing(module: str) -> str | None:
     """Returns what to do if the jars of a module of jars/pom.xml are not installed."""
-    return None if (JARS / f"{module}.installed").exists() else f"its jars: make bin/jars/{module}.installed"
+    return None if (JARS / f"{module}.installed").exists() else "its jars: test/install.sh spark iceberg trino"

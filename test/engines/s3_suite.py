@@ -1,4 +1,4 @@
-"""The conformance suite of versitygw, for "make test-s3-suite"."""
+"""The conformance suite of versitygw, for "make integration SUITE=s3-conformance"."""
 
 from __future__ import annotations
 

@@ -1,59 +1,129 @@
-// Command lint checks the project's vocabulary and style rules, and prints code metrics. `make lint` and `make figures`
-// run it.
+// Figures prints the size of the repository at some commits, in a column for each:
+//
+//	go run ./test/figures v0.1.0 HEAD
+//
+// Code is measured in Go's tokens, so that neither wrapping nor longer names or comments count as growth.
 package main
 
 import (
-	"flag"
+	"archive/tar"
+	"bytes"
 	"fmt"
+	"go/scanner"
+	"go/token"
+	"io"
+	"log"
+	"maps"
 	"os"
+	"os/exec"
+	"path"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/tarnlake/tarn/test/lint"
 )
 
 func main() {
-	root := flag.String("tree", ".", "`directory` with the source to read")
-	base := flag.String("base", "", "`directory` of an older checkout, for a second column of figures")
-	flag.Usage = func() {
-		fmt.Fprintln(flag.CommandLine.Output(), "usage: lint [-tree DIR] [-base DIR] check|figures")
-		flag.PrintDefaults()
+	log.SetFlags(0)
+	commits := os.Args[1:]
+	var columns []figures
+	rows := figures{}
+	for _, commit := range commits {
+		column, err := measure(commit)
+		if err != nil {
+			log.Fatalf("reading commit %s: %v", commit, err)
+		}
+		columns = append(columns, column)
+		maps.Copy(rows, column)
 	}
-	flag.Parse()
 
-	var err error
-	switch flag.Arg(0) {
-	case "check":
-		err = check(*root)
-	case "figures":
-		err = printFigures(*base, *root)
-	default:
-		flag.Usage()
-		os.Exit(2)
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
+	out := tabwriter.NewWriter(os.Stdout, 0, 0, 3, ' ', 0)
+	defer out.Flush()
+	fmt.Fprintln(out, "\t"+strings.Join(commits, "\t"))
+	for _, name := range slices.Sorted(maps.Keys(rows)) {
+		fmt.Fprint(out, name)
+		for _, column := range columns {
+			fmt.Fprint(out, "\t", column[name])
+		}
+		fmt.Fprintln(out)
 	}
 }
 
-// check prints the rule violations, one per line.
-func check(root string) error {
-	t, err := readTree(root)
+// figures has the counts of one commit, by the name of their row.
+type figures map[string]int
+
+func measure(commit string) (figures, error) {
+	git := exec.Command("git", "archive", commit)
+	git.Stderr = os.Stderr
+	archive, err := git.Output()
 	if err != nil {
-		return err
-	}
-	r, err := parseRules(rulesText)
-	if err != nil {
-		return err
+		return nil, err
 	}
 
-	findings := t.checkNames(r)
-	findings = append(findings, t.checkProse(r)...)
-	findings = append(findings, t.checkInitialisers()...)
-	findings = append(findings, t.checkParallel(r)...)
+	f := figures{}
+	files := tar.NewReader(bytes.NewReader(archive))
+	for {
+		header, err := files.Next()
+		if err == io.EOF {
+			return f, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		content, err := io.ReadAll(files)
+		if err != nil {
+			return nil, err
+		}
+		f.add(header.Name, string(content))
+	}
+}
 
-	for _, f := range findings {
-		fmt.Println(f)
+// add counts a file, or a folder, whose name ends with a slash.
+func (f figures) add(name, content string) {
+	folder, isFolder := strings.CutSuffix(name, "/")
+	switch {
+	case strings.HasPrefix(name, "."):
+	case isFolder && path.Dir(folder) == ".":
+		f["folders in the root"]++
+	case isFolder && path.Dir(folder) == "daemon":
+		f["folders in daemon"]++
+	case name == "Makefile" || path.Ext(name) == ".mk":
+		f["lines of Makefiles"] += strings.Count(content, "\n")
+	case path.Ext(name) == ".sh":
+		f["lines of shell scripts"] += strings.Count(content, "\n")
+	case path.Ext(name) == ".md":
+		f["words of documentation"] += len(strings.Fields(content))
+	case path.Ext(name) == ".go" && !lint.IsGenerated(content):
+		f.addSource(name, content)
 	}
-	if len(findings) > 0 {
-		return fmt.Errorf("%d findings; the rules are in %s", len(findings), rulesFile)
+}
+
+func (f figures) addSource(name, source string) {
+	top, _, _ := strings.Cut(name, "/")
+	tokens := countTokens(source)
+	kind := "tests"
+	if top != "test" && !strings.HasSuffix(name, "_test.go") {
+		kind = "code"
+		f["tokens of code in "+top] += tokens
 	}
-	return nil
+	f["tokens of "+kind] += tokens
+	f["lines of "+kind] += strings.Count(source, "\n")
+	f["long lines of "+kind] += len(lint.LongLines(source))
+}
+
+// countTokens omits comments, and also commas and semicolons, which depend on line breaks.
+func countTokens(source string) int {
+	var s scanner.Scanner
+	s.Init(token.NewFileSet().AddFile("", -1, len(source)), []byte(source), nil, 0)
+	count := 0
+	for {
+		_, kind, _ := s.Scan()
+		if kind == token.EOF {
+			return count
+		}
+		if kind != token.COMMA && kind != token.SEMICOLON {
+			count++
+		}
+	}
 }

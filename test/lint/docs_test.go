@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // TestExportedDocs keeps the rule that every package and every exported name
@@ -37,33 +39,16 @@ func TestExportedDocs(t *testing.T) {
 	}
 }
 
-// TestClientExamples keeps the rule that the client and each package below it have an example that runs.
+// TestClientExamples keeps the rule that each package of the Go client has an example that runs.
 func TestClientExamples(t *testing.T) {
-	err := filepath.WalkDir("client", func(dir string, d fs.DirEntry, err error) error {
-		if err != nil || !d.IsDir() {
-			return err
+	for _, dir := range []string{"client", "api/wire", "api/credential"} {
+		var files []*ast.File
+		for _, name := range kit.Must(filepath.Glob(dir + "/*_test.go")) {
+			files = append(files, kit.Must(parser.ParseFile(token.NewFileSet(), name, nil, parser.ParseComments)))
 		}
-		if slices.Contains([]string{"testdata", "python", "internal", "load", "shell", "login"}, d.Name()) {
-			return filepath.SkipDir
+		if !slices.ContainsFunc(doc.Examples(files...), func(e *doc.Example) bool { return e.Output != "" }) {
+			t.Errorf("%s has no example with an output", dir)
 		}
-		files, err := filepath.Glob(filepath.Join(dir, "*_test.go"))
-		if err != nil {
-			return err
-		}
-		for _, file := range files {
-			f, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.ParseComments)
-			if err != nil {
-				return err
-			}
-			if slices.ContainsFunc(doc.Examples(f), func(e *doc.Example) bool { return e.Output != "" }) {
-				return nil
-			}
-		}
-		t.Errorf("%s has no example with an output", dir)
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
 	}
 }
 

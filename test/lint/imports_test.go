@@ -17,6 +17,8 @@ import (
 
 const module = "github.com/tarnlake/tarn/"
 
+// TestImportOrder enforces the table in docs/internals/architecture.md, as go/build/deps_test.go does for the standard
+// library.
 func TestImportOrder(t *testing.T) {
 	allowed := readImportTable(t)
 	seen := map[string]bool{}

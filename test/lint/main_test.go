@@ -1,4 +1,3 @@
-// Package lint checks the repository itself: the import order, doc comments, and what the documentation refers to.
 package lint
 
 import (

@@ -1,4 +1,4 @@
-"""Logins at a real Keycloak; see make test-login."""
+"""Logins at a real Keycloak; see make integration SUITE=login."""
 
 import os
 from pathlib import Path

@@ -1,10 +1,10 @@
-// Suites runs Makefile targets with tests, and prints one summary for all of them:
+// Suites runs test suites of suites.sh, and prints one summary for all of them:
 //
-//	go run ./test/suites -jobs 2 unit e2e python-short
+//	go run ./test/suites -jobs 2 unit e2e python
 //
-// Each target gets the make variables JSON=-json and REPORTS=DIR. It reports its tests by printing the output of
-// "go test -json", by writing JUnit files to DIR, or by printing "SKIP: reason" if it cannot run at all. A failure does
-// not stop the other targets. DIR/output has everything that a target has printed.
+// A suite reports its tests by printing the output of "go test -json", by writing JUnit files to the directory REPORTS,
+// or by printing "SKIP: reason" if it cannot run at all. A failure does not stop the other suites. REPORTS/output has
+// everything that a suite has printed.
 package main
 
 import (
@@ -21,19 +21,19 @@ import (
 )
 
 func main() {
-	jobs := flag.Int("jobs", 1, "targets that run at the same time")
-	reports := flag.String("reports", "bin/reports", "`DIR` for the output of the targets")
+	jobs := flag.Int("jobs", 1, "suites that run at the same time")
+	reports := flag.String("reports", "bin/reports", "`DIR` for the output of the suites")
 	flag.Parse()
 
 	started := time.Now()
 	var suites []*suite
 	var running errgroup.Group
 	running.SetLimit(*jobs)
-	for _, target := range flag.Args() {
-		s := newSuite(target, os.Stdout)
+	for _, name := range flag.Args() {
+		s := newSuite(name, os.Stdout)
 		suites = append(suites, s)
 		running.Go(func() error {
-			s.err = s.run(filepath.Join(*reports, target))
+			s.err = s.run(filepath.Join(*reports, name))
 			return nil
 		})
 	}
@@ -44,7 +44,7 @@ func main() {
 	}
 }
 
-// run makes the suite's target, and collects its results in dir.
+// run runs the suite, and collects its results in dir.
 func (s *suite) run(dir string) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -62,8 +62,8 @@ func (s *suite) run(dir string) error {
 	}
 	defer log.Close()
 
-	// The caller has built the programs. Concurrent targets must not replace them.
-	cmd := exec.Command("make", "--silent", "-o", "build", "-o", "sql", s.name, "JSON=-json", "REPORTS="+dir)
+	cmd := exec.Command("test/suites/suites.sh", s.name)
+	cmd.Env = append(os.Environ(), "REPORTS="+dir)
 	output, err := cmd.StdoutPipe()
 	if err != nil {
 		return err

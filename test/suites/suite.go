@@ -34,7 +34,7 @@ type testResult struct {
 	reason  string // of a skip
 }
 
-// suite collects the results of one Makefile target.
+// suite collects the results of one function of suites.sh.
 type suite struct {
 	name      string
 	progress  io.Writer
@@ -54,7 +54,7 @@ type testEvent struct {
 	Elapsed                       float64 // seconds
 }
 
-// readOutput records the events in a target's output, and passes all other lines on.
+// readOutput records the events in a suite's output, and passes all other lines on.
 func (s *suite) readOutput(output io.Reader) error {
 	for lines := bufio.NewReader(output); ; {
 		line, err := lines.ReadString('\n')

@@ -28,7 +28,7 @@ DAGS = Path(__file__).parents[1] / "examples"
 ROWS = 400_000
 PARTIAL_BYTES = 4_000_000  # less than the upload of all rows
 
-pytestmark = pytest.mark.skipif(not PROGRAM.exists(), reason="runs in make test-airflow")
+pytestmark = pytest.mark.skipif(not PROGRAM.exists(), reason="runs in make integration SUITE=airflow")
 
 
 def free_port() -> int:
