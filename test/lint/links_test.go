@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 var (
@@ -16,7 +18,10 @@ var (
 	relativeLink = regexp.MustCompile(`\]\(([^):\s]+)\)`)
 	heading      = regexp.MustCompile(`(?m)^#+ (.*)`)
 	punctuation  = regexp.MustCompile(`[^\pL\pN _-]`)
-	docsPath     = regexp.MustCompile(`(?:[^/\w]|\.\./)(docs/[\w/-]+\.\w+)`)
+	sourcePath   = regexp.MustCompile(
+		"`((?:api|bench|client|cmd|daemon|deploy|format|fuse|index|internal|test|tiering)/[\\w/*.-]+)`",
+	)
+	docsPath = regexp.MustCompile(`(?:[^/:\w]|\.\./)(docs/[\w/-]+\.\w+)`) // not COMMIT:PATH
 )
 
 // TestLinks checks that the file and the anchor of each relative link in a Markdown file exist.
@@ -43,15 +48,26 @@ func TestDocsPaths(t *testing.T) {
 	}
 }
 
-// TestDocsIndex checks that docs/README.md lists every page. Decision records have their own index.
+// TestSourcePaths checks that the files and folders exist that the internals pages name.
+func TestSourcePaths(t *testing.T) {
+	for _, page := range append(kit.Must(filepath.Glob("docs/internals/*.md")), "CONTRIBUTING.md") {
+		for _, m := range sourcePath.FindAllStringSubmatch(readText(t, page), -1) {
+			if len(kit.Must(filepath.Glob(m[1]))) == 0 {
+				t.Errorf("%s names %s, which does not exist", page, m[1])
+			}
+		}
+	}
+}
+
+// TestDocsIndex checks that docs/README.md lists every page.
 func TestDocsIndex(t *testing.T) {
 	listed := map[string]bool{"docs/README.md": true}
-	for _, l := range slices.Concat(linksOf(t, "docs/README.md"), linksOf(t, "docs/decisions/README.md")) {
+	for _, l := range linksOf(t, "docs/README.md") {
 		listed[l.file] = true
 	}
 	for _, page := range filesEndingIn(t, ".md") {
 		if strings.HasPrefix(page, "docs/") && !listed[page] {
-			t.Errorf("no index lists %s", page)
+			t.Errorf("docs/README.md does not list %s", page)
 		}
 	}
 }

@@ -17,10 +17,10 @@ var (
 	identifier = regexp.MustCompile(`^[A-Za-z]\w*(\.[A-Za-z]\w*)?$`)
 )
 
-// TestWhereTable checks that the table "Where is …?" of docs/internals/architecture.md names files and functions that
+// TestWhereTable checks that docs/internals/code-map.md names files and functions that
 // are there, so that a renamed function does not mislead newcomers.
 func TestWhereTable(t *testing.T) {
-	text, err := os.ReadFile("docs/internals/architecture.md")
+	text, err := os.ReadFile("docs/internals/code-map.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,9 +63,11 @@ func checkAnswer(t *testing.T, question, answer string) {
 		addDeclared(t, folder, declared)
 	}
 	for _, name := range names {
-		if (identifier.MatchString(name) && !strings.HasSuffix(name, ".go") && !declared[name]) ||
-			(strings.HasSuffix(name, ".go") && !exists(folders, name)) {
-			t.Errorf("docs/internals/architecture.md:%sno %s in the folders of the answer", question, name)
+		isFile := strings.HasSuffix(name, ".go")
+		missingFile := isFile && !exists(folders, name)
+		missingName := !isFile && identifier.MatchString(name) && !declared[name]
+		if missingFile || missingName {
+			t.Errorf("docs/internals/code-map.md:%sno %s in the folders of the answer", question, name)
 		}
 	}
 }
