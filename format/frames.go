@@ -269,8 +269,7 @@ func (c *Column) IsFramed() bool { return c.at.isFramed() }
 const ValueSlack = 2 * frameBytes
 
 // ReadValue returns up to n bytes from an offset in a value of a framed page. It reads only the frames that it needs.
-// The result may lie in buffer, which is nil or should have n+ValueSlack bytes. After an error, a stalled read may
-// still write to buffer.
+// The result may lie in buffer, which is nil or should have n+ValueSlack bytes.
 func (c *Column) ReadValue(buffer []byte, row, offset, n int) ([]byte, error) {
 	x, err := c.r.frameIndex(c.at)
 	if err != nil {
