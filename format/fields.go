@@ -47,7 +47,7 @@ func parseSchema(b []byte) (*encodedSchema, error) {
 		if err != nil {
 			return nil, fmt.Errorf("field %d: %w", i, err)
 		}
-		if !bytes.Equal(typ, last) {
+		if i == 0 || !bytes.Equal(typ, last) {
 			if err := f.parseType(typ); err != nil {
 				return nil, fmt.Errorf("field %d: %w", i, err)
 			}

@@ -56,6 +56,7 @@ func TestInvalidFields(t *testing.T) {
 		"long":               named(string(make([]byte, schema.MaxNameBytes+1))),
 		"no id":              of(schema.Field{Name: "a", Type: arrow.PrimitiveTypes.Int64}),
 		"no such type":       bytes.Replace(named("a"), []byte("int64"), []byte("int65"), 1),
+		"empty type":         bytes.Replace(named("a"), appendText(nil, "int64"), appendText(nil, ""), 1),
 		"too many":           append(named("a"), 0),
 		"nullable":           named("a"),
 		"reserved":           named("a"),
