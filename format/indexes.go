@@ -308,7 +308,7 @@ func (b indexBytes) all() ([]byte, error) {
 	return out, b.check(b.r.file, b.id.String(), out)
 }
 
-// read returns n bytes of an index section and verifies them with check. Verified bytes are cached; without a check
+// read returns n bytes of an index section and verifies them with check. Verified pages are cached; without a check
 // they are not.
 func (b indexBytes) read(off, n uint64, check func([]byte) error) ([]byte, error) {
 	if off > b.len || n > b.len-off {
@@ -336,7 +336,9 @@ func (b indexBytes) read(off, n uint64, check func([]byte) error) ([]byte, error
 			return nil, err
 		}
 	}
-	b.r.cache.put(at, out, len(out))
+	if off > 0 { // the start of the section is the cache key of the parsed index
+		b.r.cache.put(at, out, len(out))
+	}
 	return out, nil
 }
 

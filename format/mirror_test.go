@@ -2,6 +2,7 @@ package format
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"slices"
 	"sync"
@@ -91,4 +92,39 @@ func readMirror(t *testing.T, m *mirror) (uint64, error) {
 		}
 	}
 	return sum, nil
+}
+
+func TestDamagedIndexHeaderIsReadFromAnotherCopy(t *testing.T) {
+	s, batch := orders(5000)
+	file, _ := write(t, s, Options{Lookup: []int32{1}}, batch)
+	metas, err := open(t, file).loadMetas(t.Context(), []int{0})
+	if err != nil {
+		t.Fatal(err)
+	}
+	sections := metas[0].sections
+	start := sections[slices.IndexFunc(sections, func(s sectionEntry) bool { return s.id == sectionLocate })].off
+
+	for at := range uint64(24) { // the first 4 bytes are the size of the header
+		bad := slices.Clone(file)
+		bad[start+at] ^= 0x10
+		if _, err := open(t, bad).locator(t.Context(), 0); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("byte %d, one copy: got %v; want ErrCorrupt", at, err)
+		}
+
+		m := &mirror{copies: [][]byte{bad, file}, damaged: map[int]bool{}}
+		r, err := NewCache(64<<20).Open(1, m, int64(len(file)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		locator, err := r.locator(t.Context(), 0)
+		if locator == nil || err != nil {
+			t.Fatalf("byte %d, two copies: no index: %v", at, err)
+		}
+		if !m.damaged[0] || m.damaged[1] {
+			t.Errorf("byte %d: reported copies %v; want only copy 0", at, m.damaged)
+		}
+		if again, err := r.locator(t.Context(), 0); again != locator {
+			t.Errorf("byte %d: the index is not cached: %v", at, err)
+		}
+	}
 }

@@ -93,29 +93,14 @@ type pagesReader struct {
 // openPages reads and verifies the header of a paged index section of size bytes, and returns a cursor over the header
 // fields. For an unknown version, the reader is nil.
 func openPages(read ReadFunc, size uint64) (*pagesReader, *byteCursor, error) {
-	b, err := read(0, min(size, firstRead), nil)
+	b, err := readHeader(read, size)
 	if err != nil {
 		return nil, nil, err
 	}
 
+	b = b[:headerSize(b)]
 	c := byteCursor{b: b}
 	p := &pagesReader{read: read, head: uint64(c.u32()), n: int(c.u32())}
-	if c.err != nil || p.head > size || p.head < pagesFixed+8 {
-		return nil, nil, fmt.Errorf("an index header of %d bytes does not fit a section of %d bytes", p.head, size)
-	}
-	if p.head > uint64(len(b)) {
-		b, err = read(0, p.head, nil)
-		if err != nil {
-			return nil, nil, err
-		}
-	}
-
-	b = b[:p.head]
-	if xxh3.Hash(b[:p.head-8]) != le.Uint64(b[p.head-8:]) {
-		return nil, nil, fmt.Errorf("index header checksum does not match")
-	}
-
-	c = byteCursor{b: b[8:]}
 	if version := c.u16(); version != pagesVersion {
 		return nil, nil, nil
 	}
@@ -133,6 +118,47 @@ func openPages(read ReadFunc, size uint64) (*pagesReader, *byteCursor, error) {
 	b = bytes.Clone(b) // do not keep the rest of the read alive
 	p.table = b[pagesFixed+fields : p.head-8]
 	return p, &byteCursor{b: b[pagesFixed : pagesFixed+fields]}, p.check(size - p.head)
+}
+
+// readHeader returns a prefix of an index section that contains its verified header.
+func readHeader(read ReadFunc, size uint64) ([]byte, error) {
+	b, err := read(0, min(size, firstRead), nil)
+	if err != nil {
+		return nil, err
+	}
+	if head := headerSize(b); head > uint64(len(b)) && head <= size {
+		b, err = read(0, head, nil)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if checkHeader(b) == nil {
+		return b, nil
+	}
+
+	// A read with a check can fall back to another copy. The damage may be in the header's size, so only the whole
+	// section is certain to contain that copy's header.
+	return read(0, size, checkHeader)
+}
+
+// headerSize returns the unverified size of the header at the start of b, or 0 if b is too short.
+func headerSize(b []byte) uint64 {
+	if len(b) < 4 {
+		return 0
+	}
+	return uint64(le.Uint32(b))
+}
+
+// checkHeader verifies the size and checksum of the header at the start of b.
+func checkHeader(b []byte) error {
+	head := headerSize(b)
+	if head > uint64(len(b)) || head < pagesFixed+8 {
+		return fmt.Errorf("an index header of %d bytes does not fit a section of %d bytes", head, len(b))
+	}
+	if xxh3.Hash(b[:head-8]) != le.Uint64(b[head-8:]) {
+		return fmt.Errorf("index header checksum does not match")
+	}
+	return nil
 }
 
 // check verifies that an index's pages exactly fill the bytes after its header.
