@@ -52,6 +52,9 @@ func expandOne(pattern string) ([]string, error) {
 		if isHiddenName(m) && !isHiddenName(pattern) {
 			continue
 		}
+		if _, err := os.Stat(m); err != nil { // a broken symbolic link, which would match itself again
+			return nil, fault.Errorf(fault.BadInput, "%w", err)
+		}
 		found, err := expandOne(m)
 		if err != nil {
 			return nil, err

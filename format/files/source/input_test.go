@@ -64,6 +64,21 @@ func TestExpand(t *testing.T) {
 	}
 }
 
+func TestExpandRejectsBrokenLink(t *testing.T) {
+	for _, target := range []string{"missing", "link.csv"} {
+		dir := t.TempDir()
+		link := filepath.Join(dir, "link.csv")
+		if err := os.Symlink(target, link); err != nil {
+			t.Fatal(err)
+		}
+		for _, pattern := range []string{link, filepath.Join(dir, "*.csv")} {
+			if _, err := Expand([]string{pattern}); !fault.IsCode(err, fault.BadInput) {
+				t.Errorf("%s, with a link to %s: got %v; want BAD_INPUT", pattern, target, err)
+			}
+		}
+	}
+}
+
 // TestFormatBySight reads the same rows under names that say nothing or
 // little, packed and plain.
 func TestFormatBySight(t *testing.T) {
