@@ -346,7 +346,8 @@ func avroDecimal(b *array.Decimal128Builder) func([]byte) error {
 			lo = lo<<8 | uint64(c)
 		}
 		n := decimal128.New(int64(hi), lo)
-		if len(v) > 16 || !n.FitsInPrecision(precision) {
+		signChanged := (n.Sign() < 0) != (sign != 0)
+		if len(v) > 16 || signChanged || !fitsPrecision(n, precision) {
 			return fmt.Errorf("Avro decimal value has more than %d digits", precision)
 		}
 		b.Append(n)
