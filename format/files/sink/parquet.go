@@ -126,10 +126,16 @@ func parquetType(t arrow.DataType) (arrow.DataType, error) {
 			return nil, err
 		}
 		item, err := parquetType(t.ItemType())
-		return arrow.MapOf(key, item), err
+		if err != nil {
+			return nil, err
+		}
+		return arrow.MapOf(key, item), nil
 	case *arrow.ListType:
 		elem, err := parquetType(t.Elem())
-		return arrow.ListOfField(arrow.Field{Name: "element", Type: elem, Nullable: true}), err
+		if err != nil {
+			return nil, err
+		}
+		return arrow.ListOfField(arrow.Field{Name: "element", Type: elem, Nullable: true}), nil
 	case *arrow.StructType:
 		return parquetStruct(t)
 	}

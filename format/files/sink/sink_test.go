@@ -260,3 +260,13 @@ func TestOtherTypes(t *testing.T) {
 		t.Errorf("parket: got %v; want a suggestion", err)
 	}
 }
+
+func TestParquetRejectsUnsupportedElement(t *testing.T) {
+	element := &arrow.Decimal128Type{Precision: 38, Scale: -2}
+	for _, typ := range []arrow.DataType{arrow.ListOf(element), arrow.MapOf(arrow.BinaryTypes.String, element)} {
+		s := arrow.NewSchema([]arrow.Field{{Name: "c", Type: typ}}, nil)
+		if _, err := sink.ParquetSchema(s); !fault.IsCode(err, fault.Unsupported) {
+			t.Errorf("%s: got %v; want UNSUPPORTED", typ, err)
+		}
+	}
+}
