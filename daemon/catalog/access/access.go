@@ -6,7 +6,6 @@
 package access
 
 import (
-	"cmp"
 	"context"
 	"reflect"
 	"time"
@@ -111,11 +110,13 @@ func Of(ctx context.Context, view *catalog.State, t *catalog.Snapshot) rights.Ac
 // Authorize rejects a caller whose role or session rules out an operation on a name, whatever the grants. The table
 // need not exist. For DDL that is enough, because the catalog checks the rest.
 func Authorize(ctx context.Context, name string, n Need) error {
-	return cmp.Or(
-		auth.CheckRoleOrUser(ctx, n.role, n.verb+" "+name),
-		checkSession(ctx, name),
-		checkSystem(ctx, name, n),
-	)
+	if err := auth.CheckRoleOrUser(ctx, n.role, n.verb+" "+name); err != nil {
+		return err
+	}
+	if err := checkSession(ctx, name); err != nil {
+		return err
+	}
+	return checkSystem(ctx, name, n)
 }
 
 // checkPrivileges rejects an access that does not meet a need.

@@ -19,6 +19,13 @@ import (
 // callOf returns the context of a call that a guard has accepted.
 func callOf(t *testing.T, role auth.Role) context.Context {
 	t.Helper()
+	ctx, _ := guardedCall(t, role)
+	return ctx
+}
+
+// guardedCall is like callOf, but also returns the guard.
+func guardedCall(t *testing.T, role auth.Role) (context.Context, *auth.Guard) {
+	t.Helper()
 	state := auth.State{Tokens: map[string]auth.AccessToken{"id": {}}}
 	guard := auth.Guard{
 		State: func() auth.State { return state },
@@ -30,7 +37,18 @@ func callOf(t *testing.T, role auth.Role) context.Context {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return ctx
+	return ctx, &guard
+}
+
+func TestRefusalIsCountedOnce(t *testing.T) {
+	ctx, guard := guardedCall(t, auth.Admin)
+	clear(guard.State().Tokens) // revokes the caller's token
+	if err := Authorize(ctx, wire.AuditTable, Read); err == nil {
+		t.Fatal("a revoked token is accepted")
+	}
+	if got := guard.Refusals.Total(); got != 1 {
+		t.Errorf("got %d refusals; want 1", got)
+	}
 }
 
 func TestPrivileges(t *testing.T) {

@@ -73,8 +73,10 @@ func (s *tables) describeResult(ctx context.Context, r catalog.Result) (wire.Tab
 }
 
 func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.TableInfo, error) {
-	err := cmp.Or(access.Authorize(ctx, req.Name, access.Alter), checkNewName(ctx, req.Name, req.RenameTo))
-	if err != nil {
+	if err := access.Authorize(ctx, req.Name, access.Alter); err != nil {
+		return wire.TableInfo{}, err
+	}
+	if err := checkNewName(ctx, req.Name, req.RenameTo); err != nil {
 		return wire.TableInfo{}, err
 	}
 	if req.Add != nil {
@@ -215,7 +217,10 @@ func (s *tables) dropTable(ctx context.Context, req wire.DropTable) (wire.None, 
 
 // undropTable restores a dropped table.
 func (s *tables) undropTable(ctx context.Context, req wire.UndropTable) (wire.TableInfo, error) {
-	if err := cmp.Or(access.Authorize(ctx, req.Name, access.Alter), checkNewName(ctx, req.Name, req.As)); err != nil {
+	if err := access.Authorize(ctx, req.Name, access.Alter); err != nil {
+		return wire.TableInfo{}, err
+	}
+	if err := checkNewName(ctx, req.Name, req.As); err != nil {
 		return wire.TableInfo{}, err
 	}
 	return s.commit(ctx, &catalog.UndropTable{Name: req.Name, As: req.As})
