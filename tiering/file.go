@@ -301,6 +301,11 @@ func (f *File) WillNeed(off, n int64) {
 	})
 }
 
+// DropCache evicts the file from the page cache, so that the next read comes from the disk. Dirty pages stay.
+func (f *File) DropCache() {
+	onFile(f.ReaderAt, func(fd int) { _ = unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED) }) // only a hint
+}
+
 // readAhead is the most that the kernel prefetches per hint, with default device settings.
 const readAhead = 128 << 10
 

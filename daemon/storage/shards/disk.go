@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"io"
-	"syscall"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/zeebo/xxh3"
-	"golang.org/x/sys/unix"
 )
 
 // Disk is a disk that stores shards, either in this node or in another one (package
@@ -107,7 +105,7 @@ func hashFile(
 		return tiering.Receipt{}, err
 	}
 	defer f.Close()
-	uncache(f)
+	f.DropCache()
 
 	h := xxh3.New()
 	buf := make([]byte, min(hashChunkBytes, f.Size()+1))
@@ -136,15 +134,3 @@ func hashFile(
 const hashChunkBytes = 1 << 20
 
 func hashText(h *xxh3.Hasher) string { return tiering.HashText(h.Sum128()) }
-
-// uncache drops the cached pages of a file, so that the next read comes from the disk.
-// Dirty pages stay.
-func uncache(f *tiering.File) {
-	file, ok := f.ReaderAt.(syscall.Conn)
-	if !ok {
-		return
-	}
-	if conn, err := file.SyscallConn(); err == nil {
-		_ = conn.Control(func(fd uintptr) { _ = unix.Fadvise(int(fd), 0, 0, unix.FADV_DONTNEED) }) // a hint
-	}
-}
