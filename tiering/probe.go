@@ -28,6 +28,9 @@ func (d *Disk) SyncTime() (time.Duration, error) {
 		if _, err := w.Write(page); err != nil {
 			return 0, errors.Join(err, w.Abort())
 		}
+		if err := w.flush(nil); err != nil { // Write buffers small files
+			return 0, errors.Join(err, w.Abort())
+		}
 		if err := w.sync(); err != nil {
 			return 0, errors.Join(err, w.Abort())
 		}

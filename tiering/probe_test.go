@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	. "github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/crashfs"
 )
 
 // TestSyncTime: a sound disk says what an fsync takes and keeps nothing of
@@ -37,5 +38,25 @@ func TestSyncTime(t *testing.T) {
 	}
 	if left, err := m.Temporary(); len(left) > 0 || err != nil {
 		t.Errorf("it left %v, %v", left, err)
+	}
+}
+
+func TestSyncTimeWritesBeforeEachSync(t *testing.T) {
+	disk, m := newFullable(t, 100_000)
+	dirty := false
+	disk.Before(func(op crashfs.Op, _ string) error {
+		switch op {
+		case crashfs.OpWrite:
+			dirty = true
+		case crashfs.OpSync:
+			if !dirty {
+				t.Error("the probe timed an fsync that had nothing to write")
+			}
+			dirty = false
+		}
+		return nil
+	})
+	if _, err := m.SyncTime(); err != nil {
+		t.Fatal(err)
 	}
 }
