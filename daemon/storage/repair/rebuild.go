@@ -242,9 +242,13 @@ func (r *Rebuilder) rebuild(ctx context.Context, view *catalog.State, shard stri
 func (r *Rebuilder) syncExisting(shard stripeShard) error {
 	disk, here := r.Shards.LocalDisk(shard.disk())
 	if !here {
-		return fmt.Errorf("disk %s: %w: it is no longer attached to this node", shard.disk(), shards.ErrUnreachable)
+		return errDetached(shard.disk())
 	}
 	return disk.Keep(shard.file().String())
+}
+
+func errDetached(disk string) error {
+	return fmt.Errorf("disk %s: %w: it is no longer attached to this node", disk, shards.ErrUnreachable)
 }
 
 // rebuildMethod is one way to rebuild a shard. It returns nil only if it has written the right
@@ -332,7 +336,11 @@ func (r *Rebuilder) encode(ctx context.Context, shard stripeShard, to io.Writer)
 func (r *Rebuilder) rebuildBy(
 	ctx context.Context, way rebuildMethod, shard stripeShard, damaged bool, index uint64,
 ) error {
-	disk, _ := r.Shards.LocalDisk(shard.disk())
+	disk, here := r.Shards.LocalDisk(shard.disk())
+	if !here {
+		return errDetached(shard.disk())
+	}
+
 	name := shard.file().String()
 	if damaged {
 		if err := way(ctx, shard, io.Discard); err != nil {

@@ -526,3 +526,14 @@ func TestWaitingIsLoggedOnce(t *testing.T) {
 	pass("shards were moved to or rebuilt on this node", "level=INFO msg=\"no more shards wait for")
 	pass()
 }
+
+// TestRebuildOnDetachedDisk detaches a disk after its shard was chosen for a rebuild.
+func TestRebuildOnDetachedDisk(t *testing.T) {
+	r := shardstest.New(t, 3, 1)
+	at := r.Stripe(r.Group(copies3, three...), content(1, 1000))
+	r.Store("n1").Remove("n1d1")
+	err := bench(r, "n1").rebuild(t.Context(), r.State(), stripeShard{at, slotOf(at, "n1d1")})
+	if !errors.Is(err, shards.ErrUnreachable) {
+		t.Errorf("got %v; want ErrUnreachable", err)
+	}
+}

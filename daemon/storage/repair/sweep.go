@@ -170,7 +170,10 @@ func (s *Sweeper) Reconcile(ctx context.Context, disks ...*tiering.Disk) (missin
 
 	inManifestOrder := func(a, b catalog.ShardFile) int { return cmp.Compare(a.ID, b.ID) }
 	for disk, files := range there {
-		m, _ := s.Shards.LocalDisk(disk)
+		m, here := s.Shards.LocalDisk(disk)
+		if !here { // detached since it was listed
+			continue
+		}
 		for _, f := range slices.SortedFunc(maps.Keys(files), inManifestOrder) {
 			if view.Verdict(disk, f) != catalog.Keep {
 				s.trashIfGarbage(m, f, false)

@@ -184,3 +184,17 @@ func TestTrashIsOneLogLine(t *testing.T) {
 		}
 	})
 }
+
+// TestReconcileDetachedDisk detaches a disk with an uncommitted file after its files were listed.
+func TestReconcileDetachedDisk(t *testing.T) {
+	r := shardstest.New(t, 1, 1)
+	r.Put("n1d1", catalog.SegmentFile(r.NewID("n1")), content(1, 10))
+	s := reconciler(r, "n1")
+	s.Read = func(context.Context) (*catalog.State, error) {
+		s.Shards.Remove("n1d1")
+		return r.State(), nil
+	}
+	if missing, err := s.Reconcile(t.Context(), s.Shards.LocalDisks()...); missing != 0 || err != nil {
+		t.Errorf("%d shards are missing, %v; want none", missing, err)
+	}
+}
