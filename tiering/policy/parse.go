@@ -55,18 +55,13 @@ func unitOf(length time.Duration) string {
 func Slower(a, b string) bool { return slices.Index(tiering.Tiers, a) > slices.Index(tiering.Tiers, b) }
 
 // Parse parses a policy. Errors have the code InvalidArgument, and give the line and column.
-func Parse(text string) (p *Policy, err error) {
+func Parse(text string) (_ *Policy, err error) {
 	if len(text) > MaxBytes {
 		return nil, fault.Errorf(fault.InvalidArgument, "the policy has %d bytes; the limit is %d", len(text), MaxBytes)
 	}
 
 	r := &policyParser{text: text, policy: &Policy{}}
-	defer func() {
-		if bad, ok := recover().(*fault.Error); ok {
-			p = nil
-			err = bad
-		}
-	}()
+	defer recoverParseError(&err)
 
 	r.next()
 	for {
@@ -83,6 +78,17 @@ func Parse(text string) (p *Policy, err error) {
 		r.fail("the policy names no tier")
 	}
 	return r.policy, nil
+}
+
+// recoverParseError, when deferred, turns the panic of policyParser.fail into an error. Any other panic is a bug.
+func recoverParseError(err *error) {
+	switch p := recover().(type) {
+	case nil:
+	case *fault.Error:
+		*err = p
+	default:
+		panic(p)
+	}
 }
 
 // policyParser is the policy parser. It aborts by panicking with a *fault.Error.

@@ -115,3 +115,14 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestForeignPanicPropagates(t *testing.T) {
+	var err error
+	defer func() {
+		if p := recover(); p != "bug" {
+			t.Errorf("got the panic %v and the error %v; want the original panic", p, err)
+		}
+	}()
+	defer recoverParseError(&err)
+	panic("bug")
+}
