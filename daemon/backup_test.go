@@ -188,6 +188,15 @@ func TestDamagedVault(t *testing.T) {
 		t.Errorf("a vault that is not there: %v", err)
 	}
 	checkRows(r, 100)
+
+	text[strings.Index(string(text), "TARN\x01")+70] ^= 1
+	if err := os.WriteFile(volumes[0], text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	report, err = client.Call(t.Context(), r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault})
+	if err != nil || len(report.Problems) != 0 {
+		t.Errorf("after the file was repaired: %+v, %v; want no problem", report, err)
+	}
 }
 
 // TestPruneBackups: old backups go, with the rows that only they have.

@@ -239,7 +239,7 @@ type Damage struct {
 
 // Verify reads back all files for which want returns true, and returns the damaged files and unreadable volumes. It
 // marks damaged files in the catalogues, so that the next backup copies them again; on a write-protected vault, that
-// error satisfies IsReadOnly. progress is called after each file.
+// error satisfies IsReadOnly. A marked file that is intact again loses its mark. progress is called after each file.
 func (v *Vault) Verify(want func(Ref) bool, progress func(File) error) (damaged []Damage, err error) {
 	damaged = slices.Clone(v.bad)
 	v.mu.Lock()
@@ -251,15 +251,23 @@ func (v *Vault) Verify(want func(Ref) bool, progress func(File) error) (damaged 
 	}
 	v.mu.Unlock()
 
+	var recovered []volumeEntry
 	for _, at := range v.sortedEntries(want) {
 		if err := v.verify(at); err != nil {
 			damaged = append(damaged, Damage{at.volume, at.File, err})
+		} else if at.Damaged {
+			recovered = append(recovered, at)
 		}
 		if err := progress(at.File); err != nil {
 			return damaged, err
 		}
 	}
-	return damaged, v.noteDamage(damaged)
+
+	err = v.noteDamage(damaged, recovered)
+	if len(damaged) == 0 && IsReadOnly(err) {
+		return nil, nil // an outdated mark only costs another copy
+	}
+	return damaged, err
 }
 
 // sortedEntries returns the vault files that want selects, ordered by volume and offset for sequential reading.
@@ -294,9 +302,15 @@ func (v *Vault) verify(at volumeEntry) error {
 }
 
 // noteDamage marks files as damaged in their volumes' JSON file lists, so that the next backup copies them again.
-func (v *Vault) noteDamage(damaged []Damage) error {
+// It clears the marks of the recovered files.
+func (v *Vault) noteDamage(damaged []Damage, recovered []volumeEntry) error {
 	affected := map[string]bool{}
 	v.mu.Lock()
+	for _, at := range recovered {
+		affected[at.volume] = true
+		at.Damaged = false
+		v.files[at.Ref()] = at
+	}
 	for _, d := range damaged {
 		if d.Name != "" {
 			affected[d.Volume] = true

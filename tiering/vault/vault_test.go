@@ -182,6 +182,30 @@ func TestVerify(t *testing.T) {
 	}
 }
 
+// TestVerifyClearsMark flips a bit of a file, and then flips it back.
+func TestVerifyClearsMark(t *testing.T) {
+	dir := t.TempDir()
+	write(t, openDir(t, dir), 1, 2)
+	name := tars(t, dir)[0]
+	text, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	offset := bytes.Index(text, content(2)[:100]) + 500
+	for _, intact := range []bool{false, true} {
+		text[offset] ^= 8
+		if err := os.WriteFile(name, text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := openDir(t, dir).Verify(all, noProgress); err != nil {
+			t.Fatal(err)
+		}
+		if has := openDir(t, dir).Has(fileOf(t, 2).Ref()); has != intact {
+			t.Errorf("Has returns %v; want %v", has, intact)
+		}
+	}
+}
+
 // protected is a directory on a write-protected disk.
 type protected struct{ Dir }
 

@@ -104,10 +104,15 @@ func (v Vault) VerifyBackups(
 			rows[file] = need.rows
 		}
 	}
+
+	listed := map[vault.Ref]bool{} // includes the files that are marked as damaged, which Verify reads again
+	for _, file := range v.Files() {
+		listed[file] = true
+	}
 	for file := range needed {
 		report.Files++
 		meter.Expect(rows[file])
-		if !v.Has(file) {
+		if !listed[file] {
 			report.Problems = append(
 				report.Problems, fmt.Sprintf("%s is missing; %s", file.Base, needers(needed[file])),
 			)
