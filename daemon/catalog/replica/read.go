@@ -55,13 +55,9 @@ func (c *Catalog) readAlone() *catalog.State {
 	if !c.Leads() || !c.soleVoter() {
 		return nil
 	}
-	servers := c.raft.GetConfiguration()
-	if servers.Error() != nil {
-		return nil
-	}
 	now := c.fsm.now.Load()
 	// A removed server or an earlier leader may have acknowledged entries that are not applied here yet.
-	if now.applied.index < servers.Index() || now.applied.term < c.raft.CurrentTerm() {
+	if now.applied.index < c.store.configurationIndex.Load() || now.applied.term < c.raft.CurrentTerm() {
 		return nil
 	}
 	return now.state

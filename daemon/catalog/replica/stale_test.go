@@ -114,3 +114,28 @@ func TestANodeThatStaysBehindSaysSo(t *testing.T) {
 		c.same()
 	})
 }
+
+// TestReadAloneAfterRemoval: the last other server acknowledges a command and is removed. The leader must not read
+// alone before it has applied the removal.
+func TestReadAloneAfterRemoval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2)
+		leader := c.leader()
+		other := c.others(leader)[0]
+		c.ready(leader)
+		before := leader.fsm.now.Load()
+		propose(t, other.Catalog, createTable("t"))
+		c.must(leader.Remove(t.Context(), other.cfg.Node))
+		synctest.Wait()
+		after := leader.fsm.now.Load()
+
+		leader.fsm.publish(before.state, before.applied) // as if the state machine lagged
+		if leader.readAlone() != nil {
+			t.Error("a stale read before the removal was applied")
+		}
+		leader.fsm.publish(after.state, after.applied)
+		if leader.readAlone() != after.state {
+			t.Error("the fast path is not used after the removal was applied")
+		}
+	})
+}

@@ -290,6 +290,10 @@ type failStopLog struct {
 	close    func() error
 	closed   atomic.Bool
 	pages    sync.RWMutex // read-locked by each transaction, so that a purge can overwrite free pages
+
+	// configurationIndex is the index of the last membership change that this process has appended. Raft appends a
+	// change before it takes effect. The index that Raft's GetConfiguration returns is always 0.
+	configurationIndex atomic.Uint64
 }
 
 // Close closes the storage. Later calls fail without stopping the node, because Raft does not wait for its metrics
@@ -350,6 +354,11 @@ func (s *failStopLog) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.L
 func (s *failStopLog) StoreLogs(logs []*raft.Log) error {
 	if err := addChecksums(logs, s.decode); err != nil {
 		return s.check("append", err)
+	}
+	for _, l := range logs {
+		if l.Type == raft.LogConfiguration {
+			s.configurationIndex.Store(l.Index)
+		}
 	}
 	return s.write("append", func() error { return s.logBackend.StoreLogs(logs) })
 }
