@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -20,7 +21,7 @@ func init() { tuning.InTests(&maintainEvery, time.Second) }
 // maintenanceJob expires old versions, moves unreferenced files to the trash, and empties old trash.
 func (e *Engine) maintenanceJob() job.Job {
 	every := e.cfg.MaintainEvery
-	trash := trashClock{first: map[uint64]time.Time{}}
+	trash := newTrashClock()
 	return job.Job{Name: "maintenance", Delay: every, Every: every, Run: func(ctx context.Context) error {
 		e.Expire(ctx)
 		e.ClearMoved(ctx)
@@ -129,11 +130,23 @@ func (e *Engine) ClearMoved(ctx context.Context) {
 
 // trashClock records when this process first saw each trash directory. The catalog has already released these files;
 // the delay only lets an operator undelete them.
-type trashClock struct{ first map[uint64]time.Time }
+type trashClock struct {
+	first map[uint64]time.Time
+	seen  map[uint64]bool // in the latest pass
+}
 
+func newTrashClock() trashClock {
+	return trashClock{first: map[uint64]time.Time{}, seen: map[uint64]bool{}}
+}
+
+// olderThan begins a pass over the trash. It forgets the expired directories that the previous pass did not see.
+// Younger ones stay, so that a disk that fails for one pass does not restart their delay.
 func (c trashClock) olderThan(age time.Duration) func(index uint64) bool {
 	now := time.Now()
+	maps.DeleteFunc(c.first, func(index uint64, first time.Time) bool { return !c.seen[index] && now.Sub(first) > age })
+	clear(c.seen)
 	return func(index uint64) bool {
+		c.seen[index] = true
 		if _, ok := c.first[index]; !ok {
 			c.first[index] = now
 		}

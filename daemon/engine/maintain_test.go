@@ -2,6 +2,8 @@ package engine
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
@@ -24,4 +26,22 @@ func TestGroupsByDisk(t *testing.T) {
 			t.Errorf("%v after %v: left %v; want %v", c.now, before, got, c.want)
 		}
 	}
+}
+
+func TestTrashClockForgetsEmptiedDirectories(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		clock := newTrashClock()
+		if ripe := clock.olderThan(time.Hour); ripe(1) || ripe(2) {
+			t.Error("a new directory has expired")
+		}
+		time.Sleep(2 * time.Hour)
+		for range 2 { // directory 1 is gone, and directory 2 cannot be removed
+			if ripe := clock.olderThan(time.Hour); !ripe(2) {
+				t.Error("an old directory has not expired")
+			}
+		}
+		if len(clock.first) != 1 {
+			t.Errorf("the clock has %v; want only directory 2", clock.first)
+		}
+	})
 }
