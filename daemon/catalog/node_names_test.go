@@ -21,3 +21,14 @@ func TestNodeNames(t *testing.T) {
 	}
 	w.must(Command{Change: &RegisterNode{Node: "b", Name: strings.Repeat("x", 64)}})
 }
+
+// TestReusedNodeNameIsUnique: after a node has taken the name of an evicted node, no other node can have it.
+func TestReusedNodeNameIsUnique(t *testing.T) {
+	w := newWorld(t)
+	w.must(Command{Change: &RegisterNode{Node: "a", Name: "x"}})
+	w.must(Command{Change: &SetNodeState{Node: "a", State: NodeLost}})
+	w.must(Command{Change: &RegisterNode{Node: "b", Name: "x"}})
+	w.refuse(Command{Change: &RegisterNode{Node: "c", Name: "x"}}, fault.Conflict)
+	w.refuse(Command{Change: &RegisterNode{Node: "a", Name: "x"}}, fault.Conflict)
+	w.must(Command{Change: &RegisterNode{Node: "b", Name: "x"}})
+}
