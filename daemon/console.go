@@ -54,14 +54,14 @@ func (l *consoleLinks) issue(user auth.Principal, now time.Time) (wire.ConsoleLi
 	}
 
 	maps.DeleteFunc(l.byCode, func(_ [sha256.Size]byte, link consoleLink) bool { return !now.Before(link.expires) })
-	unused := 0
+	unusedLinks := 0
 	for _, link := range l.byCode {
 		if link.user.Name == user.Name {
-			unused++
+			unusedLinks++
 		}
 	}
-	if unused >= linksPerUser {
-		return wire.ConsoleLink{}, fault.Errorf(fault.Unavailable, "you have %d unused login links", unused).
+	if unusedLinks >= linksPerUser {
+		return wire.ConsoleLink{}, fault.Errorf(fault.Unavailable, "you have %d unused login links", unusedLinks).
 			WithHint("use one of them, or wait ten minutes")
 	}
 

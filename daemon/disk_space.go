@@ -166,7 +166,7 @@ func (dm *diskManager) reportState(ctx context.Context, m *tiering.Disk) {
 	if !ok || d.Node != dm.n.id.Node { // it was moved to another node
 		return
 	}
-	state, why := observedState(m)
+	state, diskErr := observedState(m)
 	if !mustReport(d, state) {
 		return
 	}
@@ -176,10 +176,10 @@ func (dm *diskManager) reportState(ctx context.Context, m *tiering.Disk) {
 	}
 
 	reason := ""
-	if why != nil {
-		reason = why.Error()
+	if diskErr != nil {
+		reason = diskErr.Error()
 		dm.n.cfg.Logger.Error("a disk of this node has failed", "disk", m.ID(), "path", m.Dir(), "state", state,
-			"error", why)
+			"error", diskErr)
 	} else {
 		dm.n.cfg.Logger.Info("a disk of this node works again", "disk", m.ID(), "path", m.Dir())
 	}
@@ -205,17 +205,17 @@ func mustReport(d *catalog.Disk, state catalog.DiskState) bool {
 
 // observedState returns the state that a disk should have in the catalog, and the reason.
 func observedState(m *tiering.Disk) (catalog.DiskState, error) {
-	if why := m.Suspect(); why != nil {
+	if err := m.Suspect(); err != nil {
 		if m.Faults() > 1 {
-			return catalog.DiskDown, why
+			return catalog.DiskDown, err
 		}
-		return catalog.DiskSuspect, why
+		return catalog.DiskSuspect, err
 	}
-	if why := m.Hung(); why != nil {
-		return catalog.DiskDown, why
+	if err := m.Hung(); err != nil {
+		return catalog.DiskDown, err
 	}
-	if why := m.RecentlyStalled(); why != nil {
-		return catalog.DiskSuspect, why
+	if err := m.RecentlyStalled(); err != nil {
+		return catalog.DiskSuspect, err
 	}
 	return catalog.DiskUp, nil
 }

@@ -114,6 +114,7 @@ func (n *Node) hostNames() []string {
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
 		// X.509 allows only ASCII
-		return name == "" || strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r > '~' })
+		isInvalid := func(r rune) bool { return r <= ' ' || r > '~' }
+		return name == "" || strings.ContainsFunc(name, isInvalid)
 	})
 }

@@ -35,9 +35,9 @@ type healthCache struct {
 // healthCacheShare is the lifetime of the cached redundancy summary, as a multiple of its computation time.
 const healthCacheShare = 20
 
-// of returns the cached redundancy summary for a catalog state; the disks of the unresponsive nodes in silent count as
-// unreadable. The result may be slightly stale, but never from a state with more readable disks.
-func (c *healthCache) of(view *catalog.State, silent []string) repair.Health {
+// healthOf returns the cached redundancy summary for a catalog state; the disks of the unresponsive nodes in silent
+// count as unreadable. The result may be slightly stale, but never from a state with more readable disks.
+func (c *healthCache) healthOf(view *catalog.State, silent []string) repair.Health {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	away := repair.UnreadableDisks(view, silent...)
@@ -71,7 +71,7 @@ func (mo *healthMonitor) health(ctx context.Context) wire.Health {
 		Keys:         view.Keys,
 		Replications: syncstate.Monitored(view, mo.n.engine.Catalog.Now()),
 	}
-	f.Shards = mo.healthCache.of(view, f.Silent())
+	f.Shards = mo.healthCache.healthOf(view, f.Silent())
 	return health.Of(f)
 }
 

@@ -111,7 +111,7 @@ func (to metricSink) counter(d *prometheus.Desc, v float64) {
 func (m *healthMetrics) Collect(out chan<- prometheus.Metric) {
 	to := metricSink(out)
 	view := m.n.engine.Catalog.View()
-	m.collectRedundancy(to, m.n.monitor.healthCache.of(view, m.n.monitor.silentNodes(view)))
+	m.collectRedundancy(to, m.n.monitor.healthCache.healthOf(view, m.n.monitor.silentNodes(view)))
 	m.collectTopology(to, view)
 	m.collectRaft(to)
 	m.collectBackups(to, view)
@@ -227,9 +227,9 @@ func (m *healthMetrics) collectDisk(to metricSink, disk *tiering.Disk) {
 		bad = s.Bad
 	}
 
-	ended := int64(0)
+	endedUnix := int64(0)
 	if !s.Last.IsZero() {
-		ended = s.Last.Unix()
+		endedUnix = s.Last.Unix()
 	}
 
 	to.gauge(m.scrubbing, float64(boolToInt(s.Running)), id)
@@ -237,7 +237,7 @@ func (m *healthMetrics) collectDisk(to metricSink, disk *tiering.Disk) {
 	to.gauge(m.scrubLeft, float64(s.Left), id)
 	to.gauge(m.scrubBad, float64(bad), id)
 	to.gauge(m.scrubUnrecoverable, float64(s.Unrecoverable), id)
-	to.gauge(m.scrubEnded, float64(ended), id)
+	to.gauge(m.scrubEnded, float64(endedUnix), id)
 	to.gauge(m.scrubAge, m.sinceScrub(id, s.Last).Seconds(), id)
 }
 

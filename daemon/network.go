@@ -481,7 +481,7 @@ func advertisedAddress(cfg Config, l net.Listener) string {
 
 // machineIP returns an address of this machine, preferably not loopback.
 func machineIP() net.IP {
-	addrs, _ := net.InterfaceAddrs() // after an error: loopback
+	addrs, _ := net.InterfaceAddrs() // after an error, the result is the loopback address
 	for _, a := range addrs {
 		if ip, ok := a.(*net.IPNet); ok && ip.IP.IsGlobalUnicast() && ip.IP.To4() != nil {
 			return ip.IP

@@ -162,7 +162,7 @@ func (n *Node) serveLocal(l net.Listener, identify func(*auth.Guard)) {
 	}
 
 	s := n.api.NewGRPC(options...)
-	_ = s.Serve(l) // until the listener is closed
+	_ = s.Serve(l) // Serve blocks until the listener is closed
 	s.Stop()
 }
 

@@ -9,7 +9,7 @@ import (
 // Sentinel errors of stripe operations. Test for them with errors.Is.
 var (
 	ErrCorrupt = errors.New("corrupt")                 // data differs from what was written
-	ErrTooFew  = errors.New("too few shards are left") // to decode a stripe
+	ErrTooFew  = errors.New("too few shards are left") // the stripe cannot be decoded
 )
 
 // Damage is a damaged or unreadable shard of a stripe.

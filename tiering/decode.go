@@ -26,7 +26,7 @@ type Decoder struct {
 	coder   *erasureCoder
 	sources []Source
 	report  func(Damage)
-	failed  []atomic.Bool // by slot: an earlier read failed, so the source is tried last
+	failed  []atomic.Bool // marks the slots where a read has failed; their sources are tried last
 }
 
 // NewDecoder returns a decoder for the lost shards of a replicated stripe, or of a stripe with block checksums (from
@@ -131,7 +131,7 @@ var errDecoded = errors.New("the decoded data differs from the written data")
 
 // gather reads the block at one offset from enough surviving shards to reconstruct the shards in want.
 func (d *Decoder) gather(ctx context.Context, r *stripeRow, want []int) error {
-	bad := make([]error, len(r.shards)) // by slot: the reason to skip it
+	bad := make([]error, len(r.shards)) // the reason to skip each slot
 	for _, slot := range want {
 		bad[slot] = errToDecode
 	}

@@ -54,7 +54,7 @@ func (s *Stripe) checkSizes(sources []Source) error {
 
 // stripeEncoder is the working state of Stripe.Encode.
 type stripeEncoder struct {
-	stripe  *Stripe // with the checksums computed so far
+	stripe  *Stripe // it has the checksums computed so far
 	coder   *erasureCoder
 	sources []Source
 	hashes  []*xxh3.Hasher   // one for each data shard

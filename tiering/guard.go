@@ -28,12 +28,12 @@ type Guard struct {
 	timeout time.Duration
 	queue   atomic.Pointer[readQueue] // serializes reads on a rotating disk; nil otherwise
 
-	mu     sync.Mutex // guards the fields below
-	stuck  int        // abandoned operations that have not returned
-	what   string     // description of the first abandoned operation
-	since  time.Time  // when the first operation was abandoned
-	back   time.Time  // when the last abandoned operation returned
-	failed error      // the first sync that failed after its timeout
+	mu         sync.Mutex // guards the fields below
+	stuck      int        // abandoned operations that have not returned
+	what       string     // description of the first abandoned operation
+	since      time.Time  // when the first operation was abandoned
+	returnedAt time.Time  // when the last abandoned operation returned
+	failed     error      // the first sync that failed after its timeout
 }
 
 // stallRecovery is how long a disk is avoided after a stall has ended.
@@ -59,11 +59,11 @@ func (g *Guard) RecentlyStalled() error {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.back.IsZero() || time.Since(g.back) >= stallRecovery {
+	if g.returnedAt.IsZero() || time.Since(g.returnedAt) >= stallRecovery {
 		return nil
 	}
 	return fmt.Errorf("%w: it was stalled in %s until %v ago",
-		ErrUnreachable, g.what, time.Since(g.back).Round(time.Second))
+		ErrUnreachable, g.what, time.Since(g.returnedAt).Round(time.Second))
 }
 
 // longStall is the time after which a stalled disk is treated as gone.
@@ -121,7 +121,7 @@ func runWithTimeout[R any](g *Guard, what, path string, do func() (R, error), la
 	g.abandon(what + " of " + path)
 	go func() {
 		o := <-done
-		g.returned()
+		g.recordReturn()
 		late(o.r, o.err)
 	}()
 	var none R
@@ -138,11 +138,11 @@ func (g *Guard) abandon(what string) {
 	}
 }
 
-func (g *Guard) returned() {
+func (g *Guard) recordReturn() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.stuck--
-	g.back = time.Now()
+	g.returnedAt = time.Now()
 }
 
 // withoutResult adapts an operation that returns only an error to runGuarded and runWithTimeout.

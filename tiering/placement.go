@@ -79,8 +79,8 @@ func NewTopology(disks []Candidate, tier string) (*Topology, error) {
 		}
 		t.index[d.ID] = i
 		zoneOf[d.Node] = d.Zone
-		t.nodes = append(t.nodes, nodes.of(d.Node))
-		t.zones = append(t.zones, zones.of(d.Zone))
+		t.nodes = append(t.nodes, nodes.numberOf(d.Node))
+		t.zones = append(t.zones, zones.numberOf(d.Zone))
 	}
 
 	t.nodeCount = len(nodes)
@@ -91,7 +91,7 @@ func NewTopology(disks []Candidate, tier string) (*Topology, error) {
 // domainNumbers assigns dense integers to node or zone names, in order of first use.
 type domainNumbers map[string]int
 
-func (n domainNumbers) of(name string) int {
+func (n domainNumbers) numberOf(name string) int {
 	if _, ok := n[name]; !ok {
 		n[name] = len(n)
 	}
@@ -106,16 +106,16 @@ const slotsPerDisk = 64
 // stripe needs. Small clusters get fewer groups per disk, because a stripe is formed only once a group has enough
 // segments.
 func (t *Topology) Groups(s Scheme) int {
-	open := 0
+	openDisks := 0
 	for _, d := range t.disks {
 		if d.State == DiskOpen {
-			open++
+			openDisks++
 		}
 	}
-	if open < s.Width() {
+	if openDisks < s.Width() {
 		return 0
 	}
-	slots := open * min(4*open, slotsPerDisk)
+	slots := openDisks * min(4*openDisks, slotsPerDisk)
 	return (slots + s.Width() - 1) / s.Width()
 }
 

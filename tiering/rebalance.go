@@ -62,7 +62,7 @@ type groupState struct {
 	Group
 	slots []int  // planned disk of each slot, or noDisk
 	from  []int  // Group.From, as indexes into Topology.disks
-	moved []bool // by slot: the slot may not move again in this plan
+	moved []bool // marks the slots that may not move again in this plan
 }
 
 // slotID identifies one shard position of one placement group.
@@ -176,7 +176,8 @@ func (b *rebalancer) fillSlots(which func(p *groupState, slot int) bool) {
 	for g := range b.groups {
 		p := &b.groups[g]
 		for slot, d := range p.slots {
-			if d != noDisk || p.moved[slot] || b.atMoveLimit() || !which(p, slot) {
+			isFillable := d == noDisk && !p.moved[slot]
+			if !isFillable || b.atMoveLimit() || !which(p, slot) {
 				continue
 			}
 			occupied := slices.Concat(p.slots, p.from)

@@ -12,8 +12,8 @@ import (
 type stripeRow struct {
 	n      int64
 	size   int            // bytes of the longest shard in this row
-	shards [][]byte       // by slot: size bytes, or empty if unknown
-	blocks []*blockBuffer // by slot; nil until needed
+	shards [][]byte       // each slot has size bytes, or is empty if unknown
+	blocks []*blockBuffer // the buffer of each slot; nil until needed
 }
 
 type blockBuffer [blockSize]byte

@@ -69,15 +69,15 @@ type stripeVerifier struct {
 	sources  []Source
 	coder    *erasureCoder
 	hashes   []*xxh3.Hasher // one for each data shard
-	bad      []error        // by slot: the damage found; such a slot is not read further
+	bad      []error        // the damage found in each slot; a damaged slot is not read further
 	expected *stripeRow     // recomputed parity
 
 	// mismatch has the parity mismatches by slot. It is separate from bad, because compare and fill run concurrently.
 	mismatch []error
 }
 
-// each runs a check on all intact shards concurrently.
-func (v *stripeVerifier) each(check func(slot int) error) {
+// checkIntactShards runs a check on all intact shards concurrently.
+func (v *stripeVerifier) checkIntactShards(check func(slot int) error) {
 	var slots []int
 	for slot, src := range v.sources {
 		if src == nil {
@@ -91,12 +91,12 @@ func (v *stripeVerifier) each(check func(slot int) error) {
 }
 
 func (v *stripeVerifier) runCopies(ctx context.Context) error {
-	v.each(func(slot int) error { return v.stripe.VerifyShard(ctx, slot, v.sources[slot]) })
+	v.checkIntactShards(func(slot int) error { return v.stripe.VerifyShard(ctx, slot, v.sources[slot]) })
 	return context.Cause(ctx)
 }
 
 func (v *stripeVerifier) run(ctx context.Context) error {
-	v.each(func(slot int) error { return v.stripe.checkEnvelope(slot, v.sources[slot]) })
+	v.checkIntactShards(func(slot int) error { return v.stripe.checkEnvelope(slot, v.sources[slot]) })
 	v.coder = coderFor(v.stripe.Scheme)
 	v.expected = newStripeRow(len(v.sources))
 	defer v.expected.release()
@@ -121,7 +121,7 @@ func (v *stripeVerifier) run(ctx context.Context) error {
 
 // fill reads one block from each shard that is not damaged.
 func (v *stripeVerifier) fill(r *stripeRow) error {
-	v.each(func(slot int) error {
+	v.checkIntactShards(func(slot int) error {
 		if v.stripe.blockLen(slot, r.n) == 0 {
 			r.shards[slot] = r.buffer(slot)
 			clear(r.shards[slot])

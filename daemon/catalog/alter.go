@@ -234,7 +234,7 @@ func (t *tableState) alterSchema(a wire.AlterTable) (string, error) {
 	if err := checkPartitionNames(next, t.partition); err != nil {
 		return "", err
 	}
-	if _, err := resolveIndexes(next, t.options); err != nil { // for example after a change of a type
+	if _, err := resolveIndexes(next, t.options); err != nil { // a new type may not suit an index
 		return "", err
 	}
 	t.schemas = maps.Clone(t.schemas)

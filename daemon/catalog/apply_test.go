@@ -693,7 +693,7 @@ func TestOldVersionsAreThinned(t *testing.T) {
 		t.Errorf("%d versions are kept, %v; want some %d", len(h), err, want)
 	}
 	for age := time.Duration(0); age < time.Duration(hours-1)*time.Hour; age += time.Minute {
-		at := expr.At{Time: last.Add(-age).Truncate(spacing(age))}
+		at := expr.At{Time: last.Add(-age).Truncate(retentionInterval(age))}
 		got, err := w.s.Snapshot("t", at)
 		want, _ := full.Snapshot("t", at)
 		if err != nil || got.Version != want.Version || len(got.Segments()) != len(want.Segments()) {

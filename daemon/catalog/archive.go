@@ -80,7 +80,7 @@ func (c *NoteCopies) apply(s *State) (Result, error) {
 	for _, id := range c.Segments {
 		names, _ := copies.Get(id)
 		_, onDisks := s.Topology.shards.Get(id)
-		others := without(names, c.Vault)
+		others := withoutName(names, c.Vault)
 		switch {
 		case !onDisks || !s.TableStore.IsReferenced(id):
 		case c.Damaged:
@@ -129,11 +129,11 @@ func (s *Segment) IsCopied() bool {
 	if s.Archived == nil {
 		return false
 	}
-	deleted := int64(0)
+	deletedRows := int64(0)
 	if s.Archived.Deleted != nil {
-		deleted = s.Archived.DeletedRows
+		deletedRows = s.Archived.DeletedRows
 	}
-	return s.Rows-s.LiveRows() == deleted
+	return s.Rows-s.LiveRows() == deletedRows
 }
 
 // IsArchived reports whether the rows of a segment are in vaults only.
@@ -196,12 +196,12 @@ func (c *NoteCopies) noteOrigins(s *State) {
 		}
 		s.TableStore.editArchived(seg, func(a *Archived) {
 			if seg.IsArchived() {
-				a.Vaults = append(without(a.Vaults, c.Vault), c.Vault)
+				a.Vaults = append(withoutName(a.Vaults, c.Vault), c.Vault)
 				return
 			}
-			a.Intact = without(a.Intact, c.Vault)
+			a.Intact = withoutName(a.Intact, c.Vault)
 			if c.Damaged {
-				a.Vaults = without(a.Vaults, c.Vault)
+				a.Vaults = withoutName(a.Vaults, c.Vault)
 			} else {
 				a.Intact = append(a.Intact, c.Vault)
 			}

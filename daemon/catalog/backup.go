@@ -244,7 +244,7 @@ func (s *State) restoreHolds(holds []wire.Hold) {
 // restoreFor stores the table that a commit copies from a backup, with its new definition. The commit then adds the
 // version.
 func (c *CommitSegments) restoreFor(s *State) error {
-	t, err := c.Restore.restored(c.Table)
+	t, err := c.Restore.newEmptyTable(c.Table)
 	if err != nil {
 		return err
 	}
@@ -259,7 +259,7 @@ func (c *CommitSegments) restoreFor(s *State) error {
 	case old == nil || s.follow == nil:
 		return fault.Errorf(fault.Conflict, "dropped table %q was purged concurrently", t.name).WithHint("try again")
 	default:
-		t = old.redefined(t)
+		t = old.withDefinitionOf(t)
 	}
 	if id, _ := s.Namespace.tables.Get(t.name); id != t.id {
 		if err := s.Namespace.checkFree(t.name); err != nil {
@@ -284,8 +284,8 @@ func (c *CommitSegments) restoreFor(s *State) error {
 	return nil
 }
 
-// redefined returns a copy of t with the definition of another table.
-func (t tableState) redefined(as *tableState) *tableState {
+// withDefinitionOf returns a copy of t with the definition of another table.
+func (t tableState) withDefinitionOf(as *tableState) *tableState {
 	if !slices.Equal(t.newest.keyFields(), as.newest.keyFields()) {
 		t.keyedSince = as.newest.Schema.ID
 	}

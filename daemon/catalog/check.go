@@ -120,7 +120,7 @@ func (s *State) checkStripes() error {
 	var stripes, incomplete, shards int
 	for _, g := range top.groups.Values() {
 		load := groupLoad{Missing: make([]int, len(g.Slots))}
-		for id := range top.members.of(g.ID, 0) {
+		for id := range top.members.stripesOf(g.ID, 0) {
 			st, ok := top.stripes.Get(id)
 			isMember := ok && st.ID == id && st.Group == g.ID
 			if !isMember || !s.isValidStripe(&st.Stripe, st.live, retired) || !top.hasValidShards(g, st) {
@@ -139,7 +139,7 @@ func (s *State) checkStripes() error {
 
 	for _, d := range top.garbage.Values() {
 		g, _ := top.groups.Get(d.Group)
-		if !s.isValidStripe(&d.Stripe, 0, retired) || d.slots == 0 || d.slots&^d.used(g.Scheme) != 0 {
+		if !s.isValidStripe(&d.Stripe, 0, retired) || d.slots == 0 || d.slots&^d.usedSlots(g.Scheme) != 0 {
 			return fmt.Errorf("garbage stripe %s is invalid", d.ID)
 		}
 		shards += len(d.Data)
@@ -156,7 +156,8 @@ func (s *State) checkStripes() error {
 // segments.
 func (s *State) isValidStripe(st *Stripe, live int, retired map[SegmentID]bool) bool {
 	g, ok := s.Topology.groups.Get(st.Group)
-	if !ok || len(st.Data) == 0 || st.Data[0].Segment != st.ID || len(st.Data) > g.Scheme.Data {
+	startsWithOwnID := len(st.Data) > 0 && st.Data[0].Segment == st.ID
+	if !ok || !startsWithOwnID || len(st.Data) > g.Scheme.Data {
 		return false
 	}
 	for _, m := range st.Data {
@@ -183,7 +184,7 @@ func (top *Topology) hasValidShards(g *groupState, st *stripeState) bool {
 		}
 	}
 
-	unusedSlots := (st.missing | st.gone) &^ st.used(g.Scheme)
+	unusedSlots := (st.missing | st.gone) &^ st.usedSlots(g.Scheme)
 	isIncomplete := st.missing != 0
 	return st.live > 0 && unusedSlots == 0 && top.incomplete.Contains(st.ID) == isIncomplete
 }

@@ -78,7 +78,7 @@ type CommitSegments struct {
 
 	Key       string `json:"key,omitempty"`       // idempotency key of the table
 	Content   string `json:"content,omitempty"`   // hash of the data loaded under Key
-	Operation string `json:"operation,omitempty"` // for the history; default "append"
+	Operation string `json:"operation,omitempty"` // the name in the history; default "append"
 	Detail    string `json:"detail,omitempty"`
 
 	// Truncates marks a commit that replaces the whole table. See Commit.LastTruncate.
@@ -142,7 +142,7 @@ func (c *CommitSegments) apply(s *State) (Result, error) {
 	if err := c.check(); err != nil {
 		return Result{}, err
 	}
-	if r, ok := c.committed(s); ok {
+	if r, ok := c.earlierResult(s); ok {
 		return r, nil
 	}
 
@@ -255,9 +255,9 @@ func (c *CommitSegments) check() error {
 	return c.checkStripes()
 }
 
-// committed returns the result of an earlier, successful attempt of this commit. It finds it by transaction id or,
+// earlierResult returns the result of an earlier, successful attempt of this commit. It finds it by transaction id or,
 // after the node has restarted, by the commit's segments, even if only a clone of the table still has them.
-func (c *CommitSegments) committed(s *State) (Result, bool) {
+func (c *CommitSegments) earlierResult(s *State) (Result, bool) {
 	if e, ok := s.Epochs.open.Get(c.Epoch); ok {
 		if x, ok := e.txns.Get(c.Txn); ok {
 			return s.TableStore.outcome(x), true
@@ -272,7 +272,10 @@ func (c *CommitSegments) committed(s *State) (Result, bool) {
 	var version Version
 	for _, id := range files {
 		ref, ok := s.TableStore.segments.Get(id)
-		if !ok || !s.TableStore.cameFrom(id, c.Table) || (version != 0 && ref.added != version) {
+		if !ok || !s.TableStore.cameFrom(id, c.Table) {
+			return Result{}, false
+		}
+		if version != 0 && ref.added != version {
 			return Result{}, false
 		}
 		version = ref.added

@@ -210,7 +210,7 @@ func (s companionSync) beginCompanion(parent tableState, c *tableState) *tableSt
 
 // find returns the existing table that becomes a companion, or nil.
 func (s companionSync) find(parent *tableState, suffix string) *tableState {
-	if c := s.take(companionOf{parent.id, suffix}); c != nil {
+	if c := s.takeDetached(companionOf{parent.id, suffix}); c != nil {
 		return c
 	}
 	if c, restored := s.findTable(parent.name + suffix); restored {
@@ -241,12 +241,12 @@ func (s companionSync) inheritedLog(parent *tableState) *tableState {
 		if d, ok := s.TableStore.dropped.Get(id); ok && d.options.IsTopic() {
 			return s.undrop(d)
 		}
-		return s.take(companionOf{id, wire.LogSuffix})
+		return s.takeDetached(companionOf{id, wire.LogSuffix})
 	}
 	return nil
 }
 
-func (s companionSync) take(of companionOf) *tableState {
+func (s companionSync) takeDetached(of companionOf) *tableState {
 	defer delete(s.detached, of)
 	return s.detached[of]
 }
@@ -261,7 +261,7 @@ func (s companionSync) undrop(d *droppedTable) *tableState {
 func (s companionSync) dropDetached(changes []parentChange) error {
 	for _, change := range changes {
 		for _, suffix := range change.old.companionSuffixes() {
-			c := s.take(companionOf{change.old.id, suffix})
+			c := s.takeDetached(companionOf{change.old.id, suffix})
 			if c == nil {
 				continue
 			}

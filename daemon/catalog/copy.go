@@ -178,8 +178,8 @@ func (s *State) forgetExternalRole(role string) error {
 	}
 	s.External.removeJobs(runsAsRole)
 	s.External.editRemotes(func(r *wire.Remote) {
-		r.Readers = without(r.Readers, role)
-		r.Writers = without(r.Writers, role)
+		r.Readers = withoutName(r.Readers, role)
+		r.Writers = withoutName(r.Writers, role)
 	})
 	return nil
 }

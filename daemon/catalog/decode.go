@@ -109,7 +109,7 @@ func (d *stateDecoder) read(r io.Reader) error {
 		if err := strictJSON(lines.Bytes(), &rec); err != nil {
 			return err
 		}
-		if err := d.take(rec); err != nil {
+		if err := d.addRecord(rec); err != nil {
 			return err
 		}
 		d.hash.Write(lines.Bytes())
@@ -127,7 +127,7 @@ func (d *stateDecoder) read(r io.Reader) error {
 	return nil
 }
 
-func (d *stateDecoder) take(r stateRecord) error {
+func (d *stateDecoder) addRecord(r stateRecord) error {
 	if (d.records == 0) != (r.Meta != nil) {
 		return errors.New("the meta record must come first, and only once")
 	}

@@ -138,8 +138,8 @@ func (d TableDefinition) table() (*tableState, error) {
 	return t, errors.Join(checkTableName(parent), checkOptions(d.Options))
 }
 
-// restored builds an empty table from a backup's table definition. Its version is 0 until the first commit.
-func (d TableDefinition) restored(id TableID) (*tableState, error) {
+// newEmptyTable builds an empty table from a backup's table definition. Its version is 0 until the first commit.
+func (d TableDefinition) newEmptyTable(id TableID) (*tableState, error) {
 	if len(d.Schemas) == 0 {
 		return nil, fault.Errorf(fault.InvalidArgument, "table %q has no columns", d.Name)
 	}
@@ -169,7 +169,7 @@ func (d TableDefinition) restored(id TableID) (*tableState, error) {
 // RestoredTable returns an empty version of a table that is about to be copied from a backup, so that its segments can
 // be written.
 func (d TableDefinition) RestoredTable(id TableID) (*Snapshot, error) {
-	t, err := d.restored(id)
+	t, err := d.newEmptyTable(id)
 	if err != nil {
 		return nil, err
 	}

@@ -257,9 +257,9 @@ func (c *CommitSegments) checkDelete() error {
 	return nil
 }
 
-// unreferenced returns the segment and deletion files that only dropped segment entries (gone) refer to, and no kept
-// entry.
-func unreferenced(gone []*Segment, kept iter.Seq[*Segment]) (files []SegmentID) {
+// unreferencedFiles returns the segment and deletion files that only dropped segment entries (gone) refer to, and no
+// kept entry.
+func unreferencedFiles(gone []*Segment, kept iter.Seq[*Segment]) (files []SegmentID) {
 	only := map[SegmentID]bool{}
 	for _, seg := range gone {
 		for _, id := range seg.Files() {

@@ -291,8 +291,8 @@ func (ts *TableStore) WasDroppedAfter(name string, since time.Time) bool {
 	return d != nil && d.at.After(since)
 }
 
-// missing returns the "table was dropped" error, with a hint to undrop it.
-func (d *droppedTable) missing() error {
+// notFoundError returns the "table was dropped" error, with a hint to undrop it.
+func (d *droppedTable) notFoundError() error {
 	by := ""
 	if d.by != "" {
 		by = " by " + d.by

@@ -24,7 +24,7 @@ func (s *State) purgeEntries(t *tableState) {
 	rest := *t
 	rest.setSegments(nil)
 	rest.all = t.all.update(gone, nil)
-	s.discard(t.id, unreferenced(gone, rest.sharingFiles(gone)), false /* replaced */)
+	s.discard(t.id, unreferencedFiles(gone, rest.sharingFiles(gone)), false /* replaced */)
 	if rest.hasRows() {
 		edit(&s.TableStore.purging).Set(t.id, rest.publish())
 	} else {

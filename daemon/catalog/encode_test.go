@@ -249,7 +249,7 @@ func checkDecoded(t testing.TB) func(*State, error) error {
 		for _, table := range s.Tables() {
 			tbl, _ := s.TableStore.tables.Get(table.ID)
 			for _, c := range tbl.commits.View() {
-				if tbl.at(c).Schema == nil {
+				if tbl.snapshotAt(c).Schema == nil {
 					t.Fatalf("table %q version %d has no schema", table.Name, c.Version)
 				}
 			}

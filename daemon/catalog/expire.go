@@ -45,7 +45,7 @@ func (c *ExpireVersions) apply(s *State) (Result, error) {
 	}
 	for _, t := range s.TableStore.tables.Values() {
 		if t.mayExpire() {
-			s.expire(s.retained(t, s.time, c.InUse), c.InUse)
+			s.expire(s.retainedVersions(t, s.time, c.InUse), c.InUse)
 		}
 	}
 	return Result{}, nil
@@ -61,7 +61,7 @@ func (s *State) Expirable(now time.Time, inUse ...TableVersion) bool {
 		return true
 	}
 	return slices.ContainsFunc(s.TableStore.tables.Values(), func(t *tableState) bool {
-		return t.mayExpire() && s.retained(t, now, inUse).changesTable(now, inUse)
+		return t.mayExpire() && s.retainedVersions(t, now, inUse).changesTable(now, inUse)
 	})
 }
 
@@ -76,8 +76,8 @@ func (t *tableState) mayExpire() bool {
 // space.
 func (t *tableState) hasOldEntries() bool { return t.all.Len() > t.live[byPosition].Len() }
 
-// retained selects the versions of a table that retention keeps at a time.
-func (s *State) retained(t *tableState, now time.Time, inUse []TableVersion) *versionSelection {
+// retainedVersions selects the versions of a table that retention keeps at a time.
+func (s *State) retainedVersions(t *tableState, now time.Time, inUse []TableVersion) *versionSelection {
 	kept := newVersionSelection(t, inUse)
 	files := versionedFiles{}
 	if t.hasOldEntries() {
@@ -186,7 +186,7 @@ func (s *State) dropUnreferenced(t *tableState, dropsInherited bool) {
 	}
 	if len(gone) > 0 {
 		t.all = t.all.update(gone, nil)
-		s.discard(t.id, unreferenced(gone, t.sharingFiles(gone)), true /* replaced */)
+		s.discard(t.id, unreferencedFiles(gone, t.sharingFiles(gone)), true /* replaced */)
 	}
 }
 

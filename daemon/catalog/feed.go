@@ -19,7 +19,7 @@ import (
 
 // Positions of a change feed. Package feed moves them.
 const (
-	feedPosition = wire.FeedSuffix // on the source table: the last version whose changes are in the feed
+	feedPosition = wire.FeedSuffix // the source table's last version whose changes are in the feed
 
 	feedStart  = "start/0" // the offsets, under the names that a topic uses
 	feedEnd    = "end/0"

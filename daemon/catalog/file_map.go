@@ -113,8 +113,8 @@ func (m *groupMembers) remove(st *stripeState) {
 	m.root = m.root.Update([]fileEntry{{group: st.Group, id: st.ID}}, nil)
 }
 
-// of yields the ids of a group's stripes in ascending order, starting at first.
-func (m groupMembers) of(group GroupID, first SegmentID) iter.Seq[SegmentID] {
+// stripesOf yields the ids of a group's stripes in ascending order, starting at first.
+func (m groupMembers) stripesOf(group GroupID, first SegmentID) iter.Seq[SegmentID] {
 	return func(yield func(SegmentID) bool) {
 		m.root.From(fileEntry{group: group, id: first}, func(e fileEntry) bool {
 			return e.group == group && yield(e.id)

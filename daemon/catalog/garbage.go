@@ -62,7 +62,7 @@ func (top *Topology) release(id SegmentID, replaced bool) {
 		top.finishMove(g, i)
 	}
 
-	edit(&top.garbage).Set(at, &garbageStripe{old.Stripe, old.used(g.Scheme), replaced})
+	edit(&top.garbage).Set(at, &garbageStripe{old.Stripe, old.usedSlots(g.Scheme), replaced})
 	top.forgetGarbage(at, top.lostSlots(g))
 }
 

@@ -19,7 +19,7 @@ type SetGroup struct {
 	IfIndex uint64         `json:"if_index,omitempty"`
 	Tier    string         `json:"tier"`
 	Scheme  tiering.Scheme `json:"scheme"`
-	Disks   []string       `json:"disks"` // by slot
+	Disks   []string       `json:"disks"` // the disk of each slot
 }
 
 func (*SetGroup) kind() changeKind { return changeKind{"set_group", onFollower} }
@@ -111,7 +111,7 @@ func (c *SetGroup) checkSlots(s *State, old *groupState) error {
 		if seen[id] {
 			return fault.Errorf(fault.InvalidArgument, "placement group %d has disk %s twice", c.ID, id)
 		}
-		if id == "" { // also the From of a slot that is not moving
+		if id == "" { // "" would match the From of a slot that is not moving
 			return fault.Errorf(fault.InvalidArgument, "slot %d of placement group %d has no disk", i, c.ID)
 		}
 		seen[id] = true
@@ -139,7 +139,8 @@ func (c *SetGroup) checkSlots(s *State, old *groupState) error {
 // isSchemeGrowth reports whether a placement group can change its scheme in place: only the number of copies can
 // increase.
 func isSchemeGrowth(from, to tiering.Scheme) bool {
-	return from == to || (from.Data == 1 && to.Data == 1 && to.Parity > from.Parity)
+	addsCopies := from.Data == 1 && to.Data == 1 && to.Parity > from.Parity
+	return from == to || addsCopies
 }
 
 func checkScheme(sc tiering.Scheme) error {
@@ -196,8 +197,8 @@ func (top *Topology) finishMove(g *groupState, i int) {
 
 // eachStripe applies change to every stripe of a placement group that has a shard at the position slot.
 func (top *Topology) eachStripe(g *groupState, slot int, change func(*stripeState)) {
-	for id := range top.members.of(g.ID, 0) {
-		if st, _ := top.stripes.Get(id); st.used(g.Scheme).Has(slot) {
+	for id := range top.members.stripesOf(g.ID, 0) {
+		if st, _ := top.stripes.Get(id); st.usedSlots(g.Scheme).Has(slot) {
 			top.changeStripe(g, st, change)
 		}
 	}

@@ -24,7 +24,7 @@ type Keys struct {
 
 	// Saved has the fingerprints of the master keys that the operator has confirmed.
 	Saved []string            `json:"saved,omitempty"`
-	Nodes map[string]NodeKeys `json:"nodes,omitempty"` // by node id
+	Nodes map[string]NodeKeys `json:"nodes,omitempty"` // maps node ids to their keys
 
 	// Archives has the revision of the ring in each vault with archived rows, by name.
 	Archives map[string]int64 `json:"archives,omitempty"`
@@ -93,7 +93,7 @@ func (c *SetKeyRing) apply(s *State) (Result, error) {
 		s.Keys.Active = ring.Newest
 	}
 	if ring.Master != s.Keys.Ring.Master { // a return to the retired master key needs a new confirmation
-		s.Keys.Saved = without(s.Keys.Saved, s.Keys.Ring.Master)
+		s.Keys.Saved = withoutName(s.Keys.Saved, s.Keys.Ring.Master)
 	}
 	s.Keys.Ring = ring
 	s.Keys.Changed = s.time
@@ -161,6 +161,6 @@ func (c *ConfirmMasterKey) apply(s *State) (Result, error) {
 	if err := CheckText("fingerprint of the master key", c.Fingerprint, MaxIDBytes); err != nil {
 		return Result{}, err
 	}
-	s.Keys.Saved = append(without(s.Keys.Saved, c.Fingerprint), c.Fingerprint)
+	s.Keys.Saved = append(withoutName(s.Keys.Saved, c.Fingerprint), c.Fingerprint)
 	return Result{}, nil
 }

@@ -174,7 +174,7 @@ func (c *ReleaseHold) apply(s *State) (Result, error) {
 // partitionNamed returns the values of a partition from its text, as in "country=DE/day=2026-12-24". Trailing values
 // may be omitted.
 func (t *tableState) partitionNamed(text string) (found []schema.PartitionValue, err error) {
-	texts := map[string]string{} // by key
+	texts := map[string]string{} // maps partition keys to their text
 	for seg := range t.live.All() {
 		for n := range seg.Partition {
 			values := seg.Partition[:n+1]

@@ -15,7 +15,7 @@ import (
 // lost. Commits that only other nodes knew are missing. Nodes with the catalog from before the recovery are locked out:
 // see SameLineage.
 type Recovery struct {
-	Number  uint64       `json:"number"` // from 1
+	Number  uint64       `json:"number"` // recoveries are numbered from 1
 	ID      string       `json:"id"`     // distinguishes recoveries with the same number on different nodes
 	Node    string       `json:"node"`   // whose files were used
 	Time    time.Time    `json:"time"`

@@ -93,7 +93,7 @@ func (l *Location) DisksOf(slot int) []string {
 
 // Unread returns the stripe's slots (shard positions) whose shard is on no readable disk.
 func (l *Location) Unread(readable func(disk string) bool) (slots Slots) {
-	used := l.used(l.Group.Scheme)
+	used := l.usedSlots(l.Group.Scheme)
 	for i := range l.Group.Slots {
 		if used.Has(i) && !slices.ContainsFunc(l.DisksOf(i), readable) {
 			slots |= slotBit(i)
@@ -184,7 +184,7 @@ func (top *Topology) StripeCount() int { return top.stripes.Len() }
 
 // Stripes calls f for every stripe of a placement group, ordered by id and starting at from, until f returns false.
 func (top *Topology) Stripes(id GroupID, from SegmentID, f func(Location) bool) {
-	for id := range top.members.of(id, from) {
+	for id := range top.members.stripesOf(id, from) {
 		if st, _ := top.stripes.Get(id); !f(top.location(st, 0)) {
 			return
 		}
@@ -244,7 +244,7 @@ func (top *Topology) shardVerdict(disk string, st *stripeState, f ShardFile, rec
 		if slot.Disk != disk && slot.From != disk {
 			continue
 		}
-		if st.used(g.Scheme).Has(i) && st.FileOf(g.Scheme, i) == f {
+		if st.usedSlots(g.Scheme).Has(i) && st.FileOf(g.Scheme, i) == f {
 			return Keep
 		}
 	}

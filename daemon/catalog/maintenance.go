@@ -16,7 +16,7 @@ const maxMaintenance = 7 * 24 * time.Hour
 // SetMaintenance suspends the automatic eviction of a node and its disks. The window outlasts restarts of the node.
 type SetMaintenance struct {
 	Node string        `json:"node"`
-	For  time.Duration `json:"for,omitempty"` // from the time of the command; 0: end the maintenance
+	For  time.Duration `json:"for,omitempty"` // the window starts with the command; 0 ends the maintenance
 }
 
 func (*SetMaintenance) kind() changeKind {

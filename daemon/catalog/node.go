@@ -80,7 +80,7 @@ func (c *RegisterNode) check(s *State) error {
 	if err := c.Protocols.Check(c.Name, s.Protocol()); err != nil {
 		return err
 	}
-	if other := s.Topology.nameOwner(c.Name); other != nil && other.ID != c.Node {
+	if other := s.Topology.NameOwner(c.Name); other != nil && other.ID != c.Node {
 		return fault.Errorf(fault.Conflict, "the name %q belongs to node %s, which is %s",
 			c.Name, other.ID, other.State).
 			WithHint("give the new node another --name; if the other node will not return: tarn node evict %s", c.Name)
@@ -215,8 +215,8 @@ func (top *Topology) nodeName(id string) string {
 	return id
 }
 
-// nameOwner returns the node that a name belongs to, or nil. Evicted nodes keep their names, but do not own them.
-func (top *Topology) nameOwner(name string) *Node {
+// NameOwner returns the node that a name belongs to, or nil. Evicted nodes keep their names, but do not own them.
+func (top *Topology) NameOwner(name string) *Node {
 	for _, n := range top.Nodes() {
 		if n.Name == name && n.State != NodeLost {
 			return n

@@ -52,7 +52,7 @@ const HashBytes = 16
 // disk format.
 type Purge struct {
 	Erasure
-	ID        int64     `json:"id"` // from 1
+	ID        int64     `json:"id"` // purges are numbered from 1
 	By        string    `json:"by,omitempty"`
 	Requested time.Time `json:"requested"`
 	Stripes   int       `json:"stripes,omitempty"`
@@ -118,7 +118,8 @@ func (c *BeginPurge) audit(*State, Result) audit.Entry {
 }
 
 func (c *BeginPurge) apply(s *State) (Result, error) {
-	if len(c.Hashes) == 0 || len(c.Hashes)%HashBytes != 0 || len(c.Names) == 0 || len(c.Targets) == 0 {
+	hasWholeHashes := len(c.Hashes) > 0 && len(c.Hashes)%HashBytes == 0
+	if !hasWholeHashes || len(c.Names) == 0 || len(c.Targets) == 0 {
 		return Result{}, fault.Errorf(fault.InvalidArgument, "the purge of table %q has no values, column or tables",
 			c.Table)
 	}
@@ -199,7 +200,7 @@ func (s *State) MaySearch(seg *Segment) bool {
 type AdvancePurge struct {
 	ID      int64               `json:"id"`
 	Index   uint64              `json:"index"`             // the expected Purge.Index
-	Rebuilt map[TableID]Version `json:"rebuilt,omitempty"` // for the end of Rewriting
+	Rebuilt map[TableID]Version `json:"rebuilt,omitempty"` // it is set when Rewriting ends
 }
 
 func (*AdvancePurge) kind() changeKind { return changeKind{"advance_purge", onFollower | onFullDisk} }

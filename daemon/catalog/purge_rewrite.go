@@ -157,7 +157,7 @@ func (c *RewriteSegments) rewriteTable(s *State, p *Purge, t tableState, all []R
 				next = append(next, successor)
 			}
 		}
-		if step := p.step(TableStep, fmt.Sprint(t.id)); step != nil {
+		if step := p.findStep(TableStep, fmt.Sprint(t.id)); step != nil {
 			step.Rows += purged
 			step.Problem = ""
 		}
@@ -189,7 +189,7 @@ func (s *State) replaceEntries(p *Purge, t *tableState, old, next []*Segment) {
 			s.TableStore.refer(seg.Deleted.File, t.id, seg.Deleted.Version)
 		}
 	}
-	files := unreferenced(old, t.sharingFiles(old))
+	files := unreferencedFiles(old, t.sharingFiles(old))
 	p.Retired = append(p.Retired, s.unrefer(t.id, files)...)
 }
 

@@ -37,8 +37,8 @@ type Step struct {
 	ID   string   `json:"id"`
 }
 
-// step returns a step of the purge, or nil.
-func (p *Purge) step(kind StepKind, id string) *Step {
+// findStep returns a step of the purge, or nil.
+func (p *Purge) findStep(kind StepKind, id string) *Step {
 	if i := slices.IndexFunc(p.Steps, func(s Step) bool { return s.Kind == kind && s.ID == id }); i >= 0 {
 		return &p.Steps[i]
 	}
@@ -47,13 +47,13 @@ func (p *Purge) step(kind StepKind, id string) *Step {
 
 // IsOpen reports whether the purge has this step, and has not done it.
 func (p *Purge) IsOpen(kind StepKind, id string) bool {
-	s := p.step(kind, id)
+	s := p.findStep(kind, id)
 	return s != nil && s.Done.IsZero()
 }
 
 // Problem returns the reason why a step is open, or "".
 func (p *Purge) Problem(kind StepKind, id string) string {
-	return cmp.Or(p.step(kind, id), &Step{}).Problem
+	return cmp.Or(p.findStep(kind, id), &Step{}).Problem
 }
 
 // HasOpen reports whether any step of these kinds is open.
@@ -63,7 +63,7 @@ func (p *Purge) HasOpen(kinds ...StepKind) bool {
 
 // addStep reports whether the step is new.
 func (p *Purge) addStep(kind StepKind, id, place string) bool {
-	isNew := p.step(kind, id) == nil
+	isNew := p.findStep(kind, id) == nil
 	if isNew {
 		p.Steps = append(p.Steps, Step{wire.PurgeStep{Place: place}, kind, id})
 	}
@@ -133,13 +133,14 @@ func (s *State) addManualSteps(p *Purge) {
 	}
 	for _, o := range p.Originals {
 		place := "vault " + o.Vault + " of cluster " + o.Cluster
-		if o.Cluster != p.Cluster && p.step(ManualStep, place) == nil {
+		if o.Cluster != p.Cluster && p.findStep(ManualStep, place) == nil {
 			add(place, "the table was restored from it; this cluster repeats the purge after a restore, "+
 				"but cannot rewrite that vault")
 		}
 	}
 	for _, t := range s.TableStore.Topics() {
-		if !p.HasTarget(t.ID) && !wire.IsCompanion(t.Name) && t.Commit.TotalRows > 0 && p.Repeats == "" {
+		isUnsearched := !p.HasTarget(t.ID) && !wire.IsCompanion(t.Name)
+		if isUnsearched && t.Commit.TotalRows > 0 && p.Repeats == "" {
 			add("topic "+t.Name, "the topic has no format, so it was not searched; to purge records by key: "+
 				"tarn table purge %s --column key", t.Name)
 		}
@@ -158,7 +159,7 @@ func (ts *TableStore) PlaceOf(id TableID) string {
 // finishTables ends the steps of all tables, except for the views that were not rebuilt.
 func (p *Purge) finishTables(now time.Time) {
 	for _, target := range p.Targets {
-		step := p.step(TableStep, fmt.Sprint(target.Table))
+		step := p.findStep(TableStep, fmt.Sprint(target.Table))
 		if step == nil || !step.Done.IsZero() {
 			continue
 		}
@@ -210,7 +211,7 @@ func (c *NotePurge) apply(s *State) (Result, error) {
 	})
 
 	hasBegun := p.Stripes != 0 || p.Rebuilt != nil || p.Searched
-	step := p.step(c.Kind, c.Step)
+	step := p.findStep(c.Kind, c.Step)
 	switch {
 	case step == nil:
 	case c.IsHeld && !hasBegun && p.Repeats == "":

@@ -13,8 +13,8 @@ type Match string
 
 // The ways to find rows.
 const (
-	MatchColumn  Match = "column"  // by Target.Fields
-	MatchRecords Match = "records" // by decoding the records of a typed topic
+	MatchColumn  Match = "column"  // compare the columns in Target.Fields
+	MatchRecords Match = "records" // decode the records of a typed topic
 	MatchParts   Match = "parts"   // the parts of a bucket whose upload is gone
 	MatchChunks  Match = "chunks"  // the chunks of a bucket whose object or part is gone
 	MatchView    Match = "view"    // all rows: a materialized view, or its state, is computed again

@@ -11,7 +11,7 @@ func init() { register(&EditRegistry{}) }
 // differ between versions of Tarn.
 type EditRegistry struct {
 	subjects.Edit
-	Action string `json:"action"` // for the audit log, such as "register"
+	Action string `json:"action"` // the name in the audit log, such as "register"
 	Detail string `json:"detail,omitempty"`
 }
 

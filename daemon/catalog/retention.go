@@ -50,8 +50,9 @@ func init() {
 	tuning.InTests(&minHistoryBytes, 0)
 }
 
-// spacing returns the interval between the instants of a given age that all tables keep: a minute, or later an hour.
-func spacing(age time.Duration) time.Duration {
+// retentionInterval returns the interval between the instants of a given age that all tables keep: a minute, or later
+// an hour.
+func retentionInterval(age time.Duration) time.Duration {
 	if age > hourlyAfter {
 		return time.Hour
 	}
@@ -61,12 +62,12 @@ func spacing(age time.Duration) time.Duration {
 // lastInstant returns the last instant before end that all tables keep, if their RetainFor is long enough.
 func lastInstant(end, now time.Time) time.Time {
 	minute := end.Add(-1).Truncate(time.Minute)
-	return minute.Truncate(spacing(now.Sub(minute)))
+	return minute.Truncate(retentionInterval(now.Sub(minute)))
 }
 
 // firstInstant is like lastInstant, for the first full minute or hour from start on.
 func firstInstant(start, now time.Time) time.Time {
-	every := spacing(now.Sub(start))
+	every := retentionInterval(now.Sub(start))
 	return start.Add(every - 1).Truncate(every)
 }
 

@@ -120,7 +120,8 @@ func (s *State) setSchemaOwner(name, owner string) error {
 		return rights.Denied("permission denied: %s needs the role writer to create a schema", who.User).
 			WithHint("an administrator can run: CREATE SCHEMA %s AUTHORIZATION %s", name, who.User)
 	}
-	if wire.IsTemporary(name) || s.Namespace.HasSchema(name) || (who.Owner == "" && owner == "") {
+	hasNoOwner := who.Owner == "" && owner == ""
+	if wire.IsTemporary(name) || s.Namespace.HasSchema(name) || hasNoOwner {
 		return nil
 	}
 

@@ -120,7 +120,8 @@ func (c *DropSchema) apply(s *State) (Result, error) {
 
 func checkSchemaName(name string) error {
 	err := checkTableName(withoutLevels(name))
-	if err != nil || strings.Contains(name, ".") || wire.IsDefaultSchema(name) || wire.IsSystemSchema(name) {
+	isReserved := wire.IsDefaultSchema(name) || wire.IsSystemSchema(name)
+	if err != nil || strings.Contains(name, ".") || isReserved {
 		return fault.Errorf(fault.InvalidArgument, "schema name %.80q: "+
 			"want letters, digits, '_' or '-', with '~' between levels, and not a reserved schema name", name)
 	}

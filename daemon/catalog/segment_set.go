@@ -25,11 +25,11 @@ type segmentTrees [treeKinds]*Tree
 
 // update is Tree.update for all trees.
 func (trees segmentTrees) update(remove, add []*Segment) segmentTrees {
-	return trees.mapped(func(tree *Tree) *Tree { return tree.update(remove, add) })
+	return trees.mapTrees(func(tree *Tree) *Tree { return tree.update(remove, add) })
 }
 
-// mapped returns the result of change for each tree.
-func (trees segmentTrees) mapped(change func(*Tree) *Tree) (next segmentTrees) {
+// mapTrees returns the result of change for each tree.
+func (trees segmentTrees) mapTrees(change func(*Tree) *Tree) (next segmentTrees) {
 	for kind, tree := range trees {
 		if same := slices.Index(trees[:kind], tree); same >= 0 {
 			next[kind] = next[same]

@@ -87,7 +87,8 @@ func (*QuarantineShard) audit(*State, Result) audit.Entry { return audit.Entry{}
 
 func (c *QuarantineShard) apply(s *State) (Result, error) {
 	st, ok := s.Topology.stripes.Get(c.Stripe)
-	if !ok || c.Slot < 0 || c.Slot >= maxWidth || !st.missing.Has(c.Slot) {
+	isValidSlot := 0 <= c.Slot && c.Slot < maxWidth
+	if !ok || !isValidSlot || !st.missing.Has(c.Slot) {
 		return Result{}, fault.Errorf(fault.Conflict, "shard %d of stripe %s is not missing", c.Slot, c.Stripe)
 	}
 	reason := c.Reason
@@ -117,11 +118,12 @@ func (*ReadmitShards) apply(s *State) (Result, error) {
 // shardAt returns a shard's stripe and placement group, or nil if it does not exist.
 func (top *Topology) shardAt(m ShardAt) (*stripeState, *groupState) {
 	st, ok := top.stripes.Get(m.Stripe)
-	if !ok || m.Slot < 0 || m.Slot >= maxWidth || m.Disk == "" {
+	isValidSlot := 0 <= m.Slot && m.Slot < maxWidth
+	if !ok || !isValidSlot || m.Disk == "" {
 		return nil, nil
 	}
 	g, _ := top.groups.Get(st.Group)
-	if !st.used(g.Scheme).Has(m.Slot) {
+	if !st.usedSlots(g.Scheme).Has(m.Slot) {
 		return nil, nil
 	}
 	return st, g
@@ -130,7 +132,7 @@ func (top *Topology) shardAt(m ShardAt) (*stripeState, *groupState) {
 // readmit is endQuarantine for the stripes of a placement group.
 func (top *Topology) readmit(g *groupState) {
 	if slices.Max(g.load.Missing) > 0 {
-		top.endQuarantine(top.members.of(g.ID, 0))
+		top.endQuarantine(top.members.stripesOf(g.ID, 0))
 	}
 }
 

@@ -20,13 +20,13 @@ type Snapshot struct {
 	Created     time.Time // zero: unknown
 	Version     Version
 	Commit      Commit
-	Schema      *schema.Schema         // as of Version
-	Schemas     map[int]*schema.Schema // by id; includes the schema of every segment
+	Schema      *schema.Schema         // the schema as of Version
+	Schemas     map[int]*schema.Schema // maps ids to schemas, including that of every segment
 	PartitionBy []schema.Transform
 	SortBy      []schema.SortKey
 	Options     wire.TableOptions
 	Rules       *wire.Rules // the current rules, whatever the version; nil: none
-	LastPurge   Version     // as in the newest commit, whatever the version
+	LastPurge   Version     // the value of the newest commit, whatever the version
 	Stored      bool        // the snapshot comes from State.Stored and includes deleted rows
 
 	segments *segmentSet        // nil: none

@@ -102,7 +102,7 @@ func (ts *TableStore) spill(w *manifest.Writer) {
 func (t *tableState) spilled(w *manifest.Writer) *tableState {
 	spill := func(tree *Tree) *Tree { return (*Tree)(tree.node().Spill(w)) }
 	all := spill(t.all)
-	live := t.live.mapped(spill)
+	live := t.live.mapTrees(spill)
 	if all == t.all && live == t.live {
 		return t
 	}
@@ -122,8 +122,8 @@ func (t *tableState) trees(yield func(*Tree) bool) {
 	yield(t.all)
 }
 
-// unspilled returns the number of tree nodes that are only in memory, without the roots. t may be nil.
-func (t *tableState) unspilled() (nodes int) {
+// unspilledNodes returns the number of tree nodes that are only in memory, without the roots. t may be nil.
+func (t *tableState) unspilledNodes() (nodes int) {
 	if t != nil {
 		for tree := range t.trees {
 			nodes += tree.node().Unspilled()

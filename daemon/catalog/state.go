@@ -128,7 +128,7 @@ func (s *State) tableNamed(name string) (*tableState, error) {
 		return nil, notATable(name)
 	}
 	if d := s.TableStore.lastDropped(name); d != nil {
-		return nil, d.missing()
+		return nil, d.notFoundError()
 	}
 	if parent, _ := wire.SplitCompanion(name); wire.IsFeed(name) && s.Namespace.tables.Contains(parent) {
 		return nil, errNoFeed(parent)
@@ -217,7 +217,7 @@ func (s *State) Snapshot(name string, at expr.At) (*Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	return t.at(c), nil
+	return t.snapshotAt(c), nil
 }
 
 // edit replaces *m with a copy-on-write clone and returns it. The clone may be changed until readers can see the new

@@ -164,7 +164,7 @@ func (r *clusterModel) Commit(t *rapid.T) {
 	placed := make([]string, len(g.Slots))
 	for i, slot := range g.Slots {
 		to := rapid.SampledFrom([]string{slot.Disk, slot.Disk, slot.Disk, slot.From, ""}).Draw(t, "to")
-		if files := r.files[to]; files != nil && st.used(g.Scheme).Has(i) {
+		if files := r.files[to]; files != nil && st.usedSlots(g.Scheme).Has(i) {
 			files[st.FileOf(g.Scheme, i)] = true
 			placed[i] = to
 		}
@@ -179,7 +179,7 @@ func (r *clusterModel) Commit(t *rapid.T) {
 		holding += btoi(r.s.Topology.diskHolds(slot.Disk))
 	}
 	l, _ := r.s.Topology.Locate(st.ID)
-	there := st.used(g.Scheme).Len() - l.Lost().Len()
+	there := st.usedSlots(g.Scheme).Len() - l.Lost().Len()
 	if there < min(2, holding) || (!g.Scheme.Copies() && l.Lost() != 0) {
 		t.Fatalf("a stripe was acknowledged on %v, of group %+v", placed, g)
 	}

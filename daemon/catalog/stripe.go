@@ -79,7 +79,7 @@ func (top *Topology) admitStripes(stripes []NewStripe) error {
 // dropped.
 func (top *Topology) checkDurable(g *groupState, st NewStripe) error {
 	durable, nodes := top.durableSlots(g, st)
-	want := st.used(g.Scheme).Len()
+	want := st.usedSlots(g.Scheme).Len()
 	wantNodes := 1
 	if g.Scheme.Copies() {
 		want = top.CopiesNeeded(g.ID)
@@ -120,7 +120,7 @@ func (top *Topology) CopiesNeeded(id GroupID) int {
 // nodes these disks span.
 func (top *Topology) durableSlots(g *groupState, st NewStripe) (slots Slots, nodes int) {
 	on := map[string]bool{}
-	used := st.used(g.Scheme)
+	used := st.usedSlots(g.Scheme)
 	for i, disk := range st.Placed {
 		if disk == "" || !used.Has(i) {
 			continue
@@ -157,7 +157,7 @@ func (top *Topology) addStripes(stripes []NewStripe) {
 		top.members.add(st)
 		top.changeStripe(g, st, func(st *stripeState) {
 			for i, slot := range g.Slots {
-				if !st.used(g.Scheme).Has(i) {
+				if !st.usedSlots(g.Scheme).Has(i) {
 					continue
 				}
 				isDurable := ns.placedOn(i, slot.Disk) && top.diskHolds(slot.Disk)

@@ -18,16 +18,16 @@ type tableState struct {
 	id            TableID
 	name          string
 	created       time.Time         // zero: unknown
-	options       wire.TableOptions // as set by the user; zero means the default
+	options       wire.TableOptions // the options as set by the user; zero means the default
 	lastField     int32
-	schemas       map[int]*schema.Schema // by id; all that the table ever had
+	schemas       map[int]*schema.Schema // every schema that the table ever had, by id
 	partition     []schema.Transform
 	sort          []schema.SortKey
 	rules         *wire.Rules // nil: none
 	leases        []segmentLease
 	legalHolds    []legalHold
 	namedVersions []wire.NamedVersion
-	positions     collections.Map[string, storedPosition] // by name
+	positions     collections.Map[string, storedPosition] // maps names to positions
 	webhooks      []wire.Webhook                          // only in a change feed; sorted by name
 	sources       []TableID                               // clone ancestry: the source table, its source, and so on
 	inputs        []TableID                               // see Provenance
@@ -95,8 +95,8 @@ func (t *tableState) snapshot(c Commit, segments *segmentSet) *Snapshot {
 	}
 }
 
-// at returns the snapshot of a retained table version, with the current options.
-func (t *tableState) at(c Commit) *Snapshot {
+// snapshotAt returns the snapshot of a retained table version, with the current options.
+func (t *tableState) snapshotAt(c Commit) *Snapshot {
 	if c.Version == t.newest.Version {
 		return t.newest
 	}

@@ -12,12 +12,12 @@ import (
 
 // TableStore has the tables by id, with their versions and segments. To find a table by name, use State.Table.
 type TableStore struct {
-	lastID   TableID // also counts views
+	lastID   TableID // views take their ids from this counter too
 	tables   collections.Map[TableID, *tableState]
 	dropped  collections.Map[TableID, *droppedTable]
 	purging  collections.Map[TableID, *tableState] // see purgeStep
 	segments fileMap[segmentRef]                   // all referenced segments, including old versions and dropped tables
-	shared   fileMap[[]TableID]                    // for segments in several tables: these tables, ordered by id
+	shared   fileMap[[]TableID]                    // maps a shared segment to its tables, ordered by id
 
 	topics     tableSet // see Topics
 	syncStates tableSet // see SyncStates
@@ -47,7 +47,7 @@ func (ts *TableStore) set(t *tableState) {
 	old, ok := edit(&ts.tables).Set(t.id, t)
 	changesAccess := ok && (old.name != t.name || old.rules != t.rules)
 	ts.changes.add(t.id, changesAccess)
-	ts.unspilled += max(0, t.unspilled()-old.unspilled())
+	ts.unspilled += max(0, t.unspilledNodes()-old.unspilledNodes())
 	if ok && (old.newest.Schema != t.newest.Schema || old.rules != t.rules) {
 		ts.altered = new(bool)
 	}

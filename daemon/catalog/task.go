@@ -18,7 +18,7 @@ func init() { register(&CreateTask{}, &AlterTask{}, &StartTask{}, &FinishTask{})
 type Task struct {
 	wire.Task
 	ID          uint64    `json:"id"`              // the Raft index of its definition
-	Owner       string    `json:"owner,omitempty"` // as in wire.Rules
+	Owner       string    `json:"owner,omitempty"` // a name as in wire.Rules.Owner
 	IsSuspended bool      `json:"is_suspended,omitempty"`
 	IsRequested bool      `json:"is_requested,omitempty"` // EXECUTE TASK waits for the next run
 	Since       time.Time `json:"since"`                  // scheduled times up to here need no run
@@ -285,7 +285,7 @@ func (c *FinishTask) apply(s *State) (Result, error) {
 	if err != nil || !t.IsRunning() || t.LastRun().Statement != c.Run.Statement {
 		return Result{Duplicate: true}, nil
 	}
-	s.Tasks.set(t.finished(c.Run))
+	s.Tasks.set(t.withFinishedRun(c.Run))
 	for _, next := range s.Tasks {
 		if c.Run.Error == "" && slices.Contains(next.After, t.Name) && !slices.Contains(next.Ready, t.Name) {
 			ready := *next
@@ -296,7 +296,7 @@ func (c *FinishTask) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-func (t Task) finished(r TaskRun) Task {
+func (t Task) withFinishedRun(r TaskRun) Task {
 	t.Runs = slices.Concat(t.Runs[:len(t.Runs)-1], []TaskRun{r})
 	return t
 }
@@ -316,7 +316,7 @@ func (s *State) restoreTasks(all Tasks, isSecondSite bool) {
 		if r := t.LastRun(); t.IsRunning() {
 			r.Finished = r.Started
 			r.Error = "the outcome is unknown, because the backup was made during the run"
-			t = t.finished(r)
+			t = t.withFinishedRun(r)
 		}
 		t.IsSuspended = t.IsSuspended || !isSecondSite
 		t.IsRequested = t.IsRequested && isSecondSite

@@ -31,7 +31,10 @@ func (ts *TableStore) RemovedTombstones(at *Snapshot) (found []*Segment) {
 	isUndone := t.undoneAt(at)
 	for seg := range t.removedTombstones() {
 		isGone := seg.Removed <= at.Version && at.Segment(seg.ID) == nil
-		if isGone && !isUndone(seg) && !seg.IsArchived() && t.checkOlderSegment(seg, at.Schema.ID) == nil {
+		if !isGone || isUndone(seg) || seg.IsArchived() {
+			continue
+		}
+		if t.checkOlderSegment(seg, at.Schema.ID) == nil {
 			found = append(found, new(*seg))
 		}
 	}

@@ -45,8 +45,9 @@ func ParseTopic(o wire.TopicOptions) (t Topic, err error) {
 		return d
 	}
 	number := func(name, text string, limit int64) int64 {
-		n, invalid := strconv.ParseInt(text, 10, 64)
-		if text != "" && (invalid != nil || n < 1 || n > limit) {
+		n, parseErr := strconv.ParseInt(text, 10, 64)
+		isValid := parseErr == nil && 1 <= n && n <= limit
+		if text != "" && !isValid {
 			err = fault.Errorf(fault.InvalidArgument, "%s is %.40q; want a number from 1 to %d", name, text, limit)
 		}
 		return n
@@ -195,7 +196,8 @@ func (t *Snapshot) CheckNotTopic(operation string) error {
 
 // checkTopicCommit rejects new rows of a topic that have not been assigned offsets.
 func (t *tableState) checkTopicCommit(c *CommitSegments) error {
-	if len(c.Segments) == 0 || len(c.Positions) > 0 || c.Operation == OperationMerge || c.Restore != nil {
+	addsNewRows := len(c.Segments) > 0 && c.Operation != OperationMerge && c.Restore == nil
+	if !addsNewRows || len(c.Positions) > 0 {
 		return nil
 	}
 	return t.newest.CheckNotTopic("adding or updating rows")

@@ -14,7 +14,7 @@ type Topology struct {
 	nodes      collections.Map[string, *Node]
 	disks      collections.Map[string, *Disk]
 	groups     collections.Map[GroupID, *groupState]
-	stripes    fileMap[*stripeState] // with at least one referenced segment
+	stripes    fileMap[*stripeState] // the stripes with at least one referenced segment
 	members    groupMembers
 	incomplete collections.Map[SegmentID, struct{}]       // stripes with missing shards
 	garbage    collections.Map[SegmentID, *garbageStripe] // stripes without references, whose files may still exist
@@ -178,8 +178,8 @@ func slotBit(slot int) Slots { return 1 << slot }
 // maxWidth is the maximum number of disks in a placement group, and so of shards in a stripe.
 const maxWidth = 64
 
-// used returns the slots (shard positions) that the stripe fills in a placement group with this scheme.
-func (s *Stripe) used(scheme tiering.Scheme) Slots {
+// usedSlots returns the slots (shard positions) that the stripe fills in a placement group with this scheme.
+func (s *Stripe) usedSlots(scheme tiering.Scheme) Slots {
 	if scheme.Copies() {
 		return slotBit(scheme.Width()) - 1
 	}

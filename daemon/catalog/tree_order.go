@@ -11,9 +11,9 @@ import (
 
 // treeOrder is the sort order of a Tree. Ties are in table order (compareSegments), which is also the zero value.
 type treeOrder struct {
-	id        bool  // by segment id
-	partition bool  // by partition values
-	field     int32 // then by the minimum of this column; 0: none
+	id        bool  // sort by segment id
+	partition bool  // sort by partition values
+	field     int32 // then sort by the minimum of this column; 0: none
 }
 
 // Compare implements btree.Layout.

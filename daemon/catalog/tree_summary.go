@@ -214,11 +214,11 @@ func (s *Segment) extend(seg *Segment) {
 	s.Rows += seg.Rows
 	s.Except = cmp.Or(s.Except, seg.Except)
 
-	shared := 0
-	for shared < min(len(s.Partition), len(seg.Partition)) && s.Partition[shared] == seg.Partition[shared] {
-		shared++
+	prefixLen := 0
+	for prefixLen < min(len(s.Partition), len(seg.Partition)) && s.Partition[prefixLen] == seg.Partition[prefixLen] {
+		prefixLen++
 	}
-	s.Partition = s.Partition[:shared]
+	s.Partition = s.Partition[:prefixLen]
 
 	known := s.Zones[:0]
 	others := seg.Zones

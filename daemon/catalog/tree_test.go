@@ -198,8 +198,8 @@ func TestRetentionSkipsOldDeletions(t *testing.T) {
 	kept := &tableState{all: newTree(treeOrder{}, entries[3:]), commits: collections.ListOf([]Commit{{Version: 3}})}
 
 	sharing := slices.Collect(kept.sharingFiles(gone))
-	got := unreferenced(gone, slices.Values(sharing))
-	if len(sharing) != 1 || !slices.Equal(got, unreferenced(gone, kept.all.All())) {
+	got := unreferencedFiles(gone, slices.Values(sharing))
+	if len(sharing) != 1 || !slices.Equal(got, unreferencedFiles(gone, kept.all.All())) {
 		t.Errorf("%d entries share files, and %v are garbage", len(sharing), got)
 	}
 	files := NewState().filesOf(kept, kept.retentionHorizon())

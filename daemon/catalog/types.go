@@ -34,9 +34,10 @@ func (id SegmentID) String() string { return wire.SegmentID(uint64(id)) }
 // ParseSegmentID parses a segment id such as "0000000a-0000002f".
 func ParseSegmentID(s string) (SegmentID, error) {
 	hi, lo, ok := strings.Cut(s, "-")
-	h, err1 := strconv.ParseUint(hi, 16, 32)
-	l, err2 := strconv.ParseUint(lo, 16, 32)
-	if !ok || err1 != nil || err2 != nil || len(hi) != 8 || len(lo) != 8 {
+	h, hiErr := strconv.ParseUint(hi, 16, 32)
+	l, loErr := strconv.ParseUint(lo, 16, 32)
+	hasBothHalves := ok && len(hi) == 8 && len(lo) == 8
+	if !hasBothHalves || hiErr != nil || loErr != nil {
 		return 0, fmt.Errorf("segment id %q is not of the form 0000000a-0000002f", s)
 	}
 	return SegmentID(h<<32 | l), nil

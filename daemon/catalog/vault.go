@@ -134,7 +134,7 @@ func (c *RemoveVault) apply(s *State) (Result, error) {
 	edit(&s.Vaults.byName).Set(v.Name, v)
 	for id, names := range s.Vaults.copies.Scan {
 		if slices.Contains(names, c.Name) {
-			s.Vaults.copies.Set(id, without(names, c.Name))
+			s.Vaults.copies.Set(id, withoutName(names, c.Name))
 		}
 	}
 	return Result{}, nil
@@ -223,7 +223,7 @@ func (vs *Vaults) checkRowsIn(t *tableState, vault string) error {
 		if !seg.IsArchived() || !slices.Contains(seg.Archived.Vaults, vault) {
 			continue
 		}
-		others := without(seg.Archived.Vaults, vault)
+		others := withoutName(seg.Archived.Vaults, vault)
 		switch {
 		case len(others) > 0 && vs.checkSafe(others) == nil:
 		case seg.Removed == 0:
@@ -251,14 +251,14 @@ func (ts *TableStore) forgetVault(vault string) {
 	})
 	for _, seg := range in {
 		ts.editArchived(seg, func(a *Archived) {
-			a.Vaults = without(a.Vaults, vault)
-			a.Intact = without(a.Intact, vault)
+			a.Vaults = withoutName(a.Vaults, vault)
+			a.Intact = withoutName(a.Intact, vault)
 		})
 	}
 }
 
-// without returns a copy of names with name removed.
-func without(names []string, name string) []string {
+// withoutName returns a copy of names with name removed.
+func withoutName(names []string, name string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n == name })
 }
 

@@ -110,7 +110,7 @@ func (t *tableState) proveFit(f schema.Field, to arrow.DataType) error {
 		return nil
 	}
 
-	zones := map[int]index.Zone{} // by schema
+	zones := map[int]index.Zone{} // maps schema ids to zones
 	for _, bounds := range t.live[byPosition].Bounds() {
 		zones[bounds.SchemaID] = zoneOf(bounds, f.ID)
 	}

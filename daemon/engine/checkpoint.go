@@ -24,7 +24,7 @@ func (e *Engine) newCheckpointer() *recovery.Checkpointer {
 
 // SweepManifests deletes the manifests that no reader, Raft snapshot or checkpoint of this node needs.
 func (e *Engine) SweepManifests() error {
-	return e.Catalog.Manifests.Collect(e.checkpointed)
+	return e.Catalog.Manifests.Collect(e.checkpointManifests)
 }
 
 // checkpointJob writes a catalog checkpoint to this node's disks whenever the catalog has changed, and when the node
@@ -59,9 +59,9 @@ func (e *Engine) sweep(ctx context.Context) {
 
 // EraseManifests is SweepManifests for a purge; see replica.Manifests.Erase.
 func (e *Engine) EraseManifests(disk *tiering.Disk) (kept []string, _ error) {
-	return e.Catalog.Manifests.Erase(disk, e.checkpointed)
+	return e.Catalog.Manifests.Erase(disk, e.checkpointManifests)
 }
 
-func (e *Engine) checkpointed(m *tiering.Disk) ([]string, error) {
+func (e *Engine) checkpointManifests(m *tiering.Disk) ([]string, error) {
 	return recovery.ManifestsOn(e.Keys.Keys, m)
 }

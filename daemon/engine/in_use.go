@@ -29,8 +29,8 @@ const (
 // VersionsInUse tracks the table versions that a node's queries read, so that they do not expire. It is safe for
 // concurrent use; the zero value is empty.
 type VersionsInUse struct {
-	mu  sync.Mutex
-	all map[catalog.TableVersion]*versionUse
+	mu   sync.Mutex
+	uses map[catalog.TableVersion]*versionUse
 }
 
 type versionUse struct {
@@ -44,13 +44,13 @@ type versionUse struct {
 func (u *VersionsInUse) Begin(v catalog.TableVersion) (end func(again bool)) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.all == nil {
-		u.all = map[catalog.TableVersion]*versionUse{}
+	if u.uses == nil {
+		u.uses = map[catalog.TableVersion]*versionUse{}
 	}
-	use := u.all[v]
+	use := u.uses[v]
 	if use == nil {
 		use = &versionUse{}
-		u.all[v] = use
+		u.uses[v] = use
 	}
 	if use.queries == 0 {
 		use.since = time.Now()
@@ -74,7 +74,7 @@ func (u *VersionsInUse) end(v catalog.TableVersion, use *versionUse, again bool)
 		use.until = time.Now().Add(readAgain)
 	}
 	if use.queries == 0 && !time.Now().Before(use.until) {
-		delete(u.all, v)
+		delete(u.uses, v)
 	}
 }
 
@@ -116,7 +116,7 @@ func (u *VersionsInUse) Running() (list []catalog.TableVersion) {
 func (u *VersionsInUse) ReadSince(before time.Time, is func(catalog.TableID) bool) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	for v, use := range u.all {
+	for v, use := range u.uses {
 		hasOlderQuery := use.queries > 0 && use.since.Before(before)
 		if hasOlderQuery && (v.Table == 0 || is(v.Table)) {
 			return true
@@ -131,12 +131,12 @@ func (u *VersionsInUse) readers(minAge time.Duration) map[catalog.TableVersion]i
 	defer u.mu.Unlock()
 	now := time.Now()
 	readers := map[catalog.TableVersion]int{}
-	for v, use := range u.all {
+	for v, use := range u.uses {
 		switch {
 		case now.Before(use.until), use.queries > 0 && now.Sub(use.since) >= minAge:
 			readers[v] = use.queries
 		case use.queries == 0:
-			delete(u.all, v)
+			delete(u.uses, v)
 		}
 	}
 	return readers

@@ -38,8 +38,8 @@ func TestVersionsInUse(t *testing.T) {
 		wants("readers who may come back", v(3), v(7))
 		time.Sleep(readAgain)
 		wants("readers who have not come back")
-		if len(u.all) > 0 {
-			t.Errorf("%d versions are remembered; want none", len(u.all))
+		if len(u.uses) > 0 {
+			t.Errorf("%d versions are remembered; want none", len(u.uses))
 		}
 
 		defer u.Begin(v(1000))(false)

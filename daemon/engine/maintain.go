@@ -132,7 +132,7 @@ func (e *Engine) ClearMoved(ctx context.Context) {
 // the delay only lets an operator undelete them.
 type trashClock struct {
 	first map[uint64]time.Time
-	seen  map[uint64]bool // in the latest pass
+	seen  map[uint64]bool // the keys that the latest pass saw
 }
 
 func newTrashClock() trashClock {

@@ -40,12 +40,12 @@ type Readers struct {
 	view   func() *catalog.State
 	report shards.Report
 	cache  *format.Cache                    // shared by all readers
-	blocks func() *blockcache.Cache         // for segments on slow tiers; nil: none
+	blocks func() *blockcache.Cache         // returns the cache for segments on slow tiers; nil: none
 	opened atomic.Pointer[blockcache.Cache] // result of blocks; nil before the first call
 
 	mu     sync.Mutex // guards open, recent and their entries
 	open   map[catalog.SegmentID]*list.Element
-	recent *list.List // of *openReader, newest first
+	recent *list.List // the elements are *openReader, newest first
 }
 
 type openReader struct {

@@ -38,7 +38,7 @@ func (e *Engine) OpenScrub(m *tiering.Disk) *repair.Scrub {
 
 	s := repair.NewScrub(cfg, e.cfg.LoadScrub(m.ID()))
 	e.scrubs.Store(m.ID(), s)
-	for _, d := range s.Damaged() { // which may have become possible to rebuild
+	for _, d := range s.Damaged() { // these shards may have become possible to rebuild
 		e.queueDamaged(d.ShardAt)
 	}
 	return s
@@ -55,7 +55,7 @@ func (e *Engine) markWhole(at catalog.ShardAt) {
 // there, because the path may have another disk now.
 func (e *Engine) Detach(disk string) {
 	if m, here := e.Shards.LocalDisk(disk); here {
-		m.SetSuspect(errDetached) // for readers that still hold it
+		m.SetSuspect(errDetached) // some readers may still hold the disk
 	}
 	e.Shards.Remove(disk)
 	if s, here := e.scrubs.LoadAndDelete(disk); here {

@@ -195,7 +195,8 @@ func (n *crashNode) reboot(rng *rand.Rand, named map[*crashNode]bool) *crashNode
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		child := n.onDisk[name]
 		renamed := child != nil && named[child] // still linked somewhere, so a missing entry here means a rename
-		if rng != nil && child != n.names[name] && !renamed && rng.IntN(2) == 0 {
+		isUnsynced := child != n.names[name] && !renamed
+		if rng != nil && isUnsynced && rng.IntN(2) == 0 {
 			child = n.names[name]
 		}
 		if child != nil {

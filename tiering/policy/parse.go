@@ -96,7 +96,7 @@ type policyParser struct {
 	text   string
 	at     int    // start offset of word
 	end    int    // end offset of word
-	word   string // in lower case, a symbol, or "" at the end
+	word   string // the current word in lower case, a symbol, or "" at the end
 	policy *Policy
 }
 
@@ -184,9 +184,9 @@ func (r *policyParser) clause() {
 		if len(p.Steps) > 0 {
 			r.fail("expected keep, delete or by, found %s", r.found())
 		}
-		r.step()
+		r.parseStep()
 		for r.accept(",") {
-			r.step()
+			r.parseStep()
 		}
 		if last := p.Steps[len(p.Steps)-1]; last.Until > 0 && p.Vaults == nil {
 			r.fail("the policy does not say where rows go after %s: add \", then cold\"", Text(last.Until))
@@ -194,8 +194,8 @@ func (r *policyParser) clause() {
 	}
 }
 
-// step parses one tier and its age limit.
-func (r *policyParser) step() {
+// parseStep parses one tier and its age limit.
+func (r *policyParser) parseStep() {
 	p := r.policy
 	if p.Vaults != nil {
 		r.fail("a vault must be the last step")
@@ -336,13 +336,13 @@ func quotedLength(text string) int {
 func eachQuoted(names []string) []string {
 	out := make([]string, len(names))
 	for i, name := range names {
-		out[i] = quoted(name)
+		out[i] = quoteName(name)
 	}
 	return out
 }
 
-// quoted quotes a column or vault name if the parser requires it.
-func quoted(name string) string {
+// quoteName quotes a column or vault name if the parser requires it.
+func quoteName(name string) string {
 	if name != "" && !strings.ContainsFunc(name, endsWord) {
 		return name
 	}

@@ -132,7 +132,7 @@ func (p *Policy) String() string {
 		clauses = append(clauses, "delete after "+Text(p.Delete))
 	}
 	if p.By != "" {
-		clauses = append(clauses, "by "+quoted(p.By))
+		clauses = append(clauses, "by "+quoteName(p.By))
 	}
 	return strings.Join(clauses, "; ")
 }

@@ -21,7 +21,7 @@ var ErrWrongBytes = errors.New("content mismatch")
 
 const (
 	catalogueName = "catalogue.json" // name of the last file in a volume
-	hashRecord    = "comment"        // in the header of each file; tar warns of records that it does not know
+	hashRecord    = "comment"        // the header record with a file's hash; tar warns of unknown records
 	hashPrefix    = "xxh3-128 "
 )
 
@@ -98,35 +98,35 @@ func (w *Volume) Add(f File, r io.Reader) error {
 
 	f.Offset = w.size
 	hash := xxh3.New()
-	bad, err := w.copyPadded(f.Size, io.TeeReader(r, hash))
+	readErr, err := w.copyPadded(f.Size, io.TeeReader(r, hash))
 	if err != nil {
 		return err
 	}
-	if got := tiering.HashText(hash.Sum128()); bad != nil || got != f.Hash {
-		return fmt.Errorf("%w: file %s has hash %s, expected %s: %v", ErrWrongBytes, f.Name, got, f.Hash, bad)
+	if got := tiering.HashText(hash.Sum128()); readErr != nil || got != f.Hash {
+		return fmt.Errorf("%w: file %s has hash %s, expected %s: %v", ErrWrongBytes, f.Name, got, f.Hash, readErr)
 	}
 	w.files = append(w.files, f)
 	return nil
 }
 
-// copyPadded copies size bytes from r into the tar archive, padding with zeros if r ends early or fails. bad is r's
+// copyPadded copies size bytes from r into the tar archive, padding with zeros if r ends early or fails. readErr is r's
 // error.
-func (w *Volume) copyPadded(size int64, r io.Reader) (bad, err error) {
+func (w *Volume) copyPadded(size int64, r io.Reader) (readErr, err error) {
 	buf := make([]byte, 1<<20)
 	for size > 0 {
 		n := min(size, int64(len(buf)))
-		if bad == nil {
-			_, bad = io.ReadFull(r, buf[:n])
+		if readErr == nil {
+			_, readErr = io.ReadFull(r, buf[:n])
 		}
-		if bad != nil {
+		if readErr != nil {
 			clear(buf)
 		}
 		if _, err := w.out.Write(buf[:n]); err != nil {
-			return bad, err
+			return readErr, err
 		}
 		size -= n
 	}
-	return bad, nil
+	return readErr, nil
 }
 
 // Close finishes the volume and makes it durable. An empty volume is discarded.

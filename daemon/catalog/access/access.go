@@ -21,7 +21,7 @@ import (
 
 // Need is what an operation requires of its caller on a table or view.
 type Need struct {
-	verb       string          // for errors
+	verb       string          // names the operation in errors
 	role       auth.Role       // the role that a caller needs if it is not a user
 	privileges wire.Privileges // 0: any privilege
 	restricted bool            // the operation applies row policies and masks itself, or reads no rows

@@ -66,15 +66,15 @@ func isReadable(ctx context.Context, view *catalog.State, v *wire.View) bool {
 
 // Tables returns the newest versions of the tables on which the caller meets a need, sorted by name.
 func Tables(ctx context.Context, view *catalog.State, n Need) []*catalog.Snapshot {
-	return listed(ctx, view, view.Tables(), n)
+	return filterTables(ctx, view, view.Tables(), n)
 }
 
 // Topics is Tables for the tables that are topics.
 func Topics(ctx context.Context, view *catalog.State, n Need) []*catalog.Snapshot {
-	return listed(ctx, view, view.TableStore.Topics(), n)
+	return filterTables(ctx, view, view.TableStore.Topics(), n)
 }
 
-func listed(ctx context.Context, view *catalog.State, tables []*catalog.Snapshot, n Need) []*catalog.Snapshot {
+func filterTables(ctx context.Context, view *catalog.State, tables []*catalog.Snapshot, n Need) []*catalog.Snapshot {
 	who := Caller(ctx, view)
 	return slices.DeleteFunc(tables, func(t *catalog.Snapshot) bool {
 		return !isListed(ctx, view.Rights.Access(who, t.Name, t.Rules), t.Name, n)

@@ -44,8 +44,8 @@ func (b Baseline) TableReads(ctx context.Context, t *catalog.Snapshot) []wire.Re
 
 // readRecorder collects reads.
 type readRecorder struct {
-	visible   *readChecker // for Baseline.Names
-	committed *readChecker // for Baseline.Rules
+	visible   *readChecker // checks Baseline.Names
+	committed *readChecker // checks Baseline.Rules
 	seen      map[wire.Read]bool
 	reads     []wire.Read
 }
@@ -121,7 +121,7 @@ const (
 type readChecker struct {
 	view   *catalog.State
 	caller rights.Subject
-	views  map[string]*wire.View // by id; nil: not needed yet
+	views  map[string]*wire.View // maps ids to views; nil until it is needed
 }
 
 func newReadChecker(ctx context.Context, view *catalog.State) *readChecker {

@@ -23,7 +23,7 @@ type Caller struct {
 	Name string `json:"name,omitempty"` // certificate or token name; "node ID" for a node
 	Via  string `json:"via,omitempty"`  // "token ID" or "certificate SERIAL"
 
-	Role auth.Role `json:"role,omitempty"` // of the token or certificate
+	Role auth.Role `json:"role,omitempty"` // the role of the token or certificate
 
 	Query string `json:"query,omitempty"` // the SQL statement, without literals
 }

@@ -31,8 +31,8 @@ func clip(text string) string {
 	return strings.ToValidUTF8(text, "")
 }
 
-// normalized returns an entry with only such values as the columns of system.audit can hold.
-func normalized(e Entry) Entry {
+// normalizeEntry returns an entry with only such values as the columns of system.audit can hold.
+func normalizeEntry(e Entry) Entry {
 	e.Number = 0
 	e.Previous = ""
 	e.Hash = ""
@@ -49,8 +49,8 @@ func Key(e Entry) string {
 	return strings.Join([]string{e.User, e.Credential, e.Via, e.Change, e.Object, e.Columns, e.Detail, e.Query}, "\x00")
 }
 
-// merged returns an open entry with more events.
-func merged(e, more Entry) Entry {
+// mergeEntries returns an open entry with more events.
+func mergeEntries(e, more Entry) Entry {
 	if more.Time.Before(e.Time) {
 		e.Time = more.Time
 	}

@@ -25,14 +25,14 @@ const stalledAfter = 15 * time.Minute
 // Ends has both ends of the hash chain. Its JSON is part of the disk format.
 type Ends struct {
 	Expired int64          `json:"expired,omitempty"` // number of the last entry that retention has removed
-	Head    wire.AuditLink `json:"head"`              // of the newest sealed or stored entry
+	Head    wire.AuditLink `json:"head"`              // the link of the newest sealed or stored entry
 }
 
 // Log has the open and the sealed entries. It is immutable: its methods return another log that shares its entries.
 type Log struct {
 	Ends
-	open   collections.Map[string, Entry]     // by Key
-	sealed collections.Map[int64, Entry]      // by number, up to Head
+	open   collections.Map[string, Entry]     // the open entries, by Key
+	sealed collections.Map[int64, Entry]      // the sealed entries, by number, up to Head
 	bytes  collections.Map[quotaAccount, int] // the memory that the open and sealed entries take
 }
 
@@ -70,7 +70,7 @@ func (l Log) clone() Log { return Log{l.Ends, l.open.Clone(), l.sealed.Clone(), 
 // With returns the log with an event. It never removes an entry. If the event's user has reached a limit, the event is
 // only counted.
 func (l Log) With(e Entry) Log {
-	e = normalized(e)
+	e = normalizeEntry(e)
 	if !l.Fits(e) {
 		e = overflow(e)
 	}
@@ -83,7 +83,7 @@ func (l Log) With(e Entry) Log {
 		e.Times = 1
 		l.seal(e)
 	case isOpen && e.Time.Sub(old.Time) < MergeWindow:
-		l.open.Set(key, merged(old, e))
+		l.open.Set(key, mergeEntries(old, e))
 		return l
 	case isOpen:
 		l.seal(old)
@@ -103,7 +103,7 @@ func (l Log) Fits(e Entry) bool {
 	switch {
 	case used < maxRefusalBytes: // below the lowest limit
 		return true
-	case e.Times > 0 && l.open.Contains(Key(normalized(e))): // the event has an open entry
+	case e.Times > 0 && l.open.Contains(Key(normalizeEntry(e))): // the event has an open entry
 		return true
 	case a[0] == refusals:
 		return false

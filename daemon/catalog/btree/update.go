@@ -11,14 +11,14 @@ func (n *Node[E, S]) Update(remove, add []E) *Node[E, S] {
 	if len(remove)+len(add) == 0 {
 		return n
 	}
-	return rootOf(n.Layout, n.updated(remove, add))
+	return rootOf(n.Layout, n.updatedNodes(remove, add))
 }
 
-// updated returns the nodes, of the same height, that replace n.
-func (n *Node[E, S]) updated(remove, add []E) []*Node[E, S] {
+// updatedNodes returns the nodes, of the same height, that replace n.
+func (n *Node[E, S]) updatedNodes(remove, add []E) []*Node[E, S] {
 	children, entries := n.Items()
 	if children == nil {
-		return leaves(n.Layout, n.merged(entries, remove, add))
+		return leaves(n.Layout, n.mergeEntries(entries, remove, add))
 	}
 
 	nodes := make([]*Node[E, S], 0, len(children))
@@ -31,7 +31,7 @@ func (n *Node[E, S]) updated(remove, add []E) []*Node[E, S] {
 			a = n.search(add, children[i+1].First)
 		}
 		nodes = appendSiblings(nodes, children[:i])
-		nodes = appendSiblings(nodes, children[i].updated(remove[:r], add[:a]))
+		nodes = appendSiblings(nodes, children[i].updatedNodes(remove[:r], add[:a]))
 		children = children[i+1:]
 		remove = remove[r:]
 		add = add[a:]
@@ -47,8 +47,8 @@ func (n *Node[E, S]) lowest(a, b []E) E {
 	return b[0]
 }
 
-// merged returns entries minus remove, plus add. The arguments and the result are sorted.
-func (n *Node[E, S]) merged(entries, remove, add []E) []E {
+// mergeEntries returns entries minus remove, plus add. The arguments and the result are sorted.
+func (n *Node[E, S]) mergeEntries(entries, remove, add []E) []E {
 	out := make([]E, 0, len(entries)+len(add))
 	for len(remove)+len(add) > 0 {
 		removes := len(add) == 0 || (len(remove) > 0 && n.Layout.Compare(remove[0], add[0]) < 0)

@@ -39,7 +39,7 @@ func NewMap[K cmp.Ordered, V any]() Map[K, V] { return Map[K, V]{btreeMap[K]{new
 func (m Map[K, V]) Clone() Map[K, V] { return Map[K, V]{m.tree.clone()} }
 
 // Get returns the value of a key.
-func (m Map[K, V]) Get(key K) (V, bool) { return typed[V](m.tree.Get(key)) }
+func (m Map[K, V]) Get(key K) (V, bool) { return typedValue[V](m.tree.Get(key)) }
 
 // Contains reports whether the map has the key.
 func (m Map[K, V]) Contains(key K) bool {
@@ -48,10 +48,10 @@ func (m Map[K, V]) Contains(key K) bool {
 }
 
 // Set stores a value and returns the previous value of the key.
-func (m Map[K, V]) Set(key K, value V) (V, bool) { return typed[V](m.tree.Set(key, value)) }
+func (m Map[K, V]) Set(key K, value V) (V, bool) { return typedValue[V](m.tree.Set(key, value)) }
 
 // Delete removes a key and returns its value.
-func (m Map[K, V]) Delete(key K) (V, bool) { return typed[V](m.tree.Delete(key)) }
+func (m Map[K, V]) Delete(key K) (V, bool) { return typedValue[V](m.tree.Delete(key)) }
 
 // Len returns the number of keys.
 func (m Map[K, V]) Len() int { return m.tree.Len() }
@@ -82,21 +82,21 @@ func (m Map[K, V]) Max() K {
 }
 
 // Scan yields the entries in ascending order. It can be the operand of range.
-func (m Map[K, V]) Scan(yield func(K, V) bool) { m.tree.Scan(erased(yield)) }
+func (m Map[K, V]) Scan(yield func(K, V) bool) { m.tree.Scan(untypedYield(yield)) }
 
 // Reverse yields the entries in descending order. It can be the operand of range.
-func (m Map[K, V]) Reverse(yield func(K, V) bool) { m.tree.Reverse(erased(yield)) }
+func (m Map[K, V]) Reverse(yield func(K, V) bool) { m.tree.Reverse(untypedYield(yield)) }
 
 // From returns the entries whose keys are not less than first, in ascending order.
 func (m Map[K, V]) From(first K) iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) { m.tree.Ascend(first, erased(yield)) }
+	return func(yield func(K, V) bool) { m.tree.Ascend(first, untypedYield(yield)) }
 }
 
-func typed[V any](value any, found bool) (V, bool) {
+func typedValue[V any](value any, found bool) (V, bool) {
 	v, _ := value.(V)
 	return v, found
 }
 
-func erased[K, V any](yield func(K, V) bool) func(K, any) bool {
+func untypedYield[K, V any](yield func(K, V) bool) func(K, any) bool {
 	return func(key K, value any) bool { return yield(key, value.(V)) }
 }

@@ -22,7 +22,7 @@ type Run[ID ~uint64] struct{ First, Last ID }
 // all below cut; if all fit, cut is 0.
 func Pack[ID ~uint64](runs []Run[ID], most int) (set Set, cut ID) {
 	above := ID(0) // the lowest id so far
-	for i, r := range joined(runs) {
+	for i, r := range mergeRuns(runs) {
 		gap := above - r.Last
 		if i == 0 {
 			gap = r.Last
@@ -40,8 +40,8 @@ func Pack[ID ~uint64](runs []Run[ID], most int) (set Set, cut ID) {
 	return set, 0
 }
 
-// joined sorts id ranges in descending order and merges overlapping ranges.
-func joined[ID ~uint64](runs []Run[ID]) (all []Run[ID]) {
+// mergeRuns sorts id ranges in descending order and merges overlapping ranges.
+func mergeRuns[ID ~uint64](runs []Run[ID]) (all []Run[ID]) {
 	runs = slices.SortedFunc(slices.Values(runs), func(a, b Run[ID]) int {
 		return cmp.Or(cmp.Compare(b.Last, a.Last), cmp.Compare(a.First, b.First))
 	})

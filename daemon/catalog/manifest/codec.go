@@ -22,7 +22,7 @@ type Codec struct {
 	err      error
 	memory   int           // bytes that the decoded values take beside buf
 	within   *manifestSpan // the manifests that decoded references may name
-	last     *manifestSpan // of the previous reference, which the next may share
+	last     *manifestSpan // the span of the previous reference, which the next may share
 }
 
 // Encode returns the encoding of the values that code visits.

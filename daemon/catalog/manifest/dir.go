@@ -88,7 +88,7 @@ func (d Dir) Write(keys *crypt.Keyring, name string, content []byte) error {
 	if err := d.checkSpace(len(content)); err != nil {
 		return err
 	}
-	return d.change(func() error { return tiering.ReplaceFile(d.FS, filepath.Join(d.Path, name), content) })
+	return d.trackWrite(func() error { return tiering.ReplaceFile(d.FS, filepath.Join(d.Path, name), content) })
 }
 
 func (d Dir) checkSpace(bytes int) error {
@@ -98,8 +98,8 @@ func (d Dir) checkSpace(bytes int) error {
 	return nil
 }
 
-// change makes a failed write count against the directory's data disk.
-func (d Dir) change(write func() error) error {
+// trackWrite makes a failed write count against the directory's data disk.
+func (d Dir) trackWrite(write func() error) error {
 	if d.disk == nil {
 		return write()
 	}
@@ -107,7 +107,7 @@ func (d Dir) change(write func() error) error {
 }
 
 func (d Dir) sync() error {
-	return d.change(func() error { return tiering.SyncNames(d.FS, d.Path) })
+	return d.trackWrite(func() error { return tiering.SyncNames(d.FS, d.Path) })
 }
 
 func (d Dir) remove(name string) error {

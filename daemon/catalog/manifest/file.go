@@ -32,8 +32,8 @@ var errDamaged = errors.New("checksum mismatch")
 // fileBuilder collects the pages of one manifest. Equal pages are stored once.
 type fileBuilder struct {
 	blocks  [][]byte
-	numbers map[xxh3.Uint128]int // by the hash of the page
-	hashes  []byte               // of the uncompressed pages, because compression may differ between nodes
+	numbers map[xxh3.Uint128]int // maps a page's hash to its number
+	hashes  []byte               // pages are hashed uncompressed, because compression may differ between nodes
 	scratch []byte
 }
 
@@ -97,7 +97,8 @@ func (s fileReader) block(page int) (block []byte, end int64, _ error) {
 	}
 	start := int64(binary.LittleEndian.Uint64(offsets[:]))
 	end = int64(binary.LittleEndian.Uint64(offsets[8:]))
-	if start < 0 || end < start || end-start < 8 || end > s.Size() {
+	isInFile := 0 <= start && start <= end && end <= s.Size()
+	if !isInFile || end-start < 8 {
 		return nil, 0, errDamaged
 	}
 

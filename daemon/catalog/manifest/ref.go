@@ -34,7 +34,7 @@ func (r *Ref) Code(c *Codec) {
 	}
 	sharesSpan := c.last != nil && c.last.first == r.oldest && c.last.end() == r.file+1
 	if !sharesSpan {
-		c.last = s.part(r.oldest, r.file+1)
+		c.last = s.subspan(r.oldest, r.file+1)
 	}
 	r.span = c.last
 }

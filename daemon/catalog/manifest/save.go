@@ -21,7 +21,7 @@ func (s *Store) Save(names []string, more ...Dir) map[Dir]error {
 	incomplete := map[Dir]error{} // these directories still get the other manifests
 	for _, name := range names {
 		if err := s.copyTo(dirs, name, failed); err != nil {
-			for _, d := range s.lacking(dirs, name, failed) {
+			for _, d := range s.dirsLacking(dirs, name, failed) {
 				incomplete[d] = err
 			}
 		}
@@ -35,8 +35,8 @@ func (s *Store) Save(names []string, more ...Dir) map[Dir]error {
 // saveRest writes the new manifests and repairs damaged copies, as far as possible. A manifest that no state uses gets
 // no further copies, because a purge may have erased them.
 func (s *Store) saveRest(dirs []Dir, failed map[Dir]error) {
-	names := s.unsaved()
-	unused := s.unpinned(names)
+	names := s.unsavedManifests()
+	unused := s.unpinnedManifests(names)
 	for _, name := range names {
 		s.mu.Lock()
 		targets := slices.DeleteFunc(slices.Clone(dirs), func(d Dir) bool {
@@ -74,8 +74,8 @@ func (s *Store) list(dirs []Dir) map[Dir]error {
 	return failed
 }
 
-// unsaved returns the manifests that are only in memory, or have a damaged copy.
-func (s *Store) unsaved() []string {
+// unsavedManifests returns the manifests that are only in memory, or have a damaged copy.
+func (s *Store) unsavedManifests() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	names := slices.Collect(maps.Keys(s.held))
@@ -90,9 +90,9 @@ func (s *Store) unsaved() []string {
 	return slices.Compact(names)
 }
 
-// lacking returns the directories that need a copy of a manifest, and have not failed. A held manifest replaces all
+// dirsLacking returns the directories that need a copy of a manifest, and have not failed. A held manifest replaces all
 // copies, because it may have been fetched for damage in directories that were not listed yet.
-func (s *Store) lacking(dirs []Dir, name string, failed map[Dir]error) (to []Dir) {
+func (s *Store) dirsLacking(dirs []Dir, name string, failed map[Dir]error) (to []Dir) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, d := range dirs {
@@ -106,7 +106,7 @@ func (s *Store) lacking(dirs []Dir, name string, failed map[Dir]error) (to []Dir
 // copyTo writes a manifest to the directories that lack it, in parallel, and adds their errors to failed. It returns an
 // error if the manifest cannot be read.
 func (s *Store) copyTo(dirs []Dir, name string, failed map[Dir]error) error {
-	if len(s.lacking(dirs, name, failed)) == 0 {
+	if len(s.dirsLacking(dirs, name, failed)) == 0 {
 		return nil
 	}
 	content, err := s.Content(name)
@@ -118,7 +118,7 @@ func (s *Store) copyTo(dirs []Dir, name string, failed map[Dir]error) error {
 	}
 
 	var writers sync.WaitGroup
-	for _, d := range s.lacking(dirs, name, failed) {
+	for _, d := range s.dirsLacking(dirs, name, failed) {
 		writers.Go(func() {
 			err := d.Write(s.cfg.Keys, name, content)
 			s.mu.Lock()

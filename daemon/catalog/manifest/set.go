@@ -8,9 +8,9 @@ import (
 // Set is the list of manifests of one catalog state, numbered in the order of their creation. It is immutable. The zero
 // value is empty.
 type Set struct {
-	all    *manifestSpan // nil: no manifest was ever written
-	live   int64         // bytes of the pages that were in use when the newest manifest was written
-	credit int64         // bytes of old manifests that the next Writer may clean
+	span           *manifestSpan // nil: no manifest was ever written
+	liveBytes      int64         // bytes of the pages that were in use when the newest manifest was written
+	cleaningCredit int64         // bytes of old manifests that the next Writer may clean
 }
 
 // Listing describes a Set in a Raft snapshot.
@@ -24,7 +24,7 @@ type Listing struct {
 // File describes a manifest.
 type File struct {
 	Name  string `json:"name"`
-	Bytes int64  `json:"bytes"` // of all pages, before deduplication and compression
+	Bytes int64  `json:"bytes"` // the size of all pages, before deduplication and compression
 }
 
 // manifestSpan is a range of consecutive manifests. Store.Sweep keeps their files while the span is reachable, so that
@@ -38,8 +38,8 @@ type manifestSpan struct {
 // manifestHistory is a sequence of sets that follow from each other, so that equal numbers mean equal manifests.
 type manifestHistory struct{ store *Store }
 
-// part returns a pinned span with the manifests from first to end-1.
-func (s *manifestSpan) part(first, end int) *manifestSpan {
+// subspan returns a pinned span with the manifests from first to end-1.
+func (s *manifestSpan) subspan(first, end int) *manifestSpan {
 	files := s.files[first-s.first : end-s.first]
 	return s.store.pin(&manifestSpan{s.manifestHistory, first, files})
 }
@@ -52,15 +52,15 @@ func (s *Store) Open(l Listing) (Set, error) {
 		return Set{}, fmt.Errorf("%.50q is not the name of a manifest", l.Files[i].Name)
 	}
 	all := s.pin(&manifestSpan{&manifestHistory{s}, l.First, l.Files})
-	return Set{all: all, live: l.Live, credit: l.Credit}, nil
+	return Set{span: all, liveBytes: l.Live, cleaningCredit: l.Credit}, nil
 }
 
 // Listing returns the description of the set. Do not change its files, because they are shared.
 func (s Set) Listing() Listing {
-	if s.all == nil {
+	if s.span == nil {
 		return Listing{}
 	}
-	return Listing{s.all.first, s.live, s.credit, s.all.files}
+	return Listing{s.span.first, s.liveBytes, s.cleaningCredit, s.span.files}
 }
 
 // Names returns the file names, oldest first.
@@ -83,7 +83,7 @@ func (s Set) Len() int { return len(s.Listing().Files) }
 // Each reads and verifies each manifest, and calls f with its content. It returns the first error.
 func (s Set) Each(f func(name string, content []byte) error) error {
 	for _, name := range s.Names() {
-		content, err := s.all.store.Content(name)
+		content, err := s.span.store.Content(name)
 		if err != nil {
 			return err
 		}
@@ -99,5 +99,5 @@ func (s Set) Verify() error { return s.Each(func(string, []byte) error { return 
 
 // Decode is the function Decode for values that refer to pages of the set.
 func (s Set) Decode(b []byte, code func(*Codec)) error {
-	return (&Codec{buf: b, within: s.all}).decode(code)
+	return (&Codec{buf: b, within: s.span}).decode(code)
 }

@@ -21,8 +21,8 @@ func (s *Store) pin(p *manifestSpan) *manifestSpan {
 	return p
 }
 
-// pinned returns the manifests that this process may still read. Most spans lie within newest.
-func (s *Store) pinned(newest Set) map[string]bool {
+// pinnedManifests returns the manifests that this process may still read. Most spans lie within newest.
+func (s *Store) pinnedManifests(newest Set) map[string]bool {
 	s.mu.Lock()
 	pins := slices.Clone(s.pins)
 	s.mu.Unlock()
@@ -33,7 +33,7 @@ func (s *Store) pinned(newest Set) map[string]bool {
 	}
 	var spans []*manifestSpan
 	for _, pin := range pins {
-		if p := pin.Value(); p != nil && !p.isWithin(newest.all) {
+		if p := pin.Value(); p != nil && !p.isWithin(newest.span) {
 			spans = append(spans, p)
 		}
 	}
@@ -53,9 +53,9 @@ func addNames(names map[string]bool, spans []*manifestSpan) {
 	}
 }
 
-// unpinned returns the named manifests that this process no longer reads. A new manifest is usually the last of a
-// recently pinned span, so the search starts there, and seldom lists all pinned manifests.
-func (s *Store) unpinned(names []string) map[string]bool {
+// unpinnedManifests returns the named manifests that this process no longer reads. A new manifest is usually the last
+// of a recently pinned span, so the search starts there, and seldom lists all pinned manifests.
+func (s *Store) unpinnedManifests(names []string) map[string]bool {
 	rest := map[string]bool{}
 	for _, name := range names {
 		rest[name] = true
@@ -69,7 +69,7 @@ func (s *Store) unpinned(names []string) map[string]bool {
 	s.mu.Unlock()
 
 	if len(rest) > 0 {
-		pinned := s.pinned(Set{})
+		pinned := s.pinnedManifests(Set{})
 		maps.DeleteFunc(rest, func(name string, _ bool) bool { return pinned[name] })
 	}
 	return rest
@@ -86,11 +86,11 @@ func (s *Store) Sweep(newest Set, stored func(Dir) ([]string, error)) (errs erro
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	s.cache.RemoveFunc(func(key pageKey) bool { // they pin old manifests
-		return newest.all == nil || key.history != newest.all.manifestHistory || key.oldest < newest.all.first
+		return newest.span == nil || key.history != newest.span.manifestHistory || key.oldest < newest.span.first
 	})
 
-	unsaved := s.unsaved()     // before pinned: a new manifest is pinned before it is held
-	pinned := s.pinned(newest) // before stored: a state stays pinned until its snapshot is complete
+	unsaved := s.unsavedManifests()     // before pinned: a new manifest is pinned before it is held
+	pinned := s.pinnedManifests(newest) // before stored: a state stays pinned until its snapshot is complete
 	s.release(unsaved, pinned)
 	for _, d := range s.cfg.Dirs() {
 		unused := slices.DeleteFunc(s.namesIn(d), func(name string) bool { return pinned[name] })
@@ -160,7 +160,7 @@ func (s *Store) removeCopy(d Dir, name string) error {
 func (s *Store) Erase(d Dir, newest Set, stored func() ([]string, error)) ([]string, error) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	pinned := s.pinned(newest)
+	pinned := s.pinnedManifests(newest)
 	entries, listErr := d.FS.ReadDir(d.Path)
 	if tiering.IsNotExist(listErr) {
 		return nil, nil
@@ -170,7 +170,7 @@ func (s *Store) Erase(d Dir, newest Set, stored func() ([]string, error)) ([]str
 		return nil, err
 	}
 
-	var unused []string // also the files of interrupted writes
+	var unused []string // this includes the files of interrupted writes
 	for _, e := range entries {
 		if !pinned[e.Name()] {
 			unused = append(unused, e.Name())

@@ -11,24 +11,24 @@ const fileBytes = 16 << 20
 // Space is reclaimed as in a log-structured file system (Rosenblum and Ousterhout, 1992): while less than half of the
 // bytes are in use, the pages of the oldest manifests are written again, and these manifests leave the set.
 type Writer struct {
-	all     manifestSpan
-	horizon int // pages of older manifests must be written again
-	credit  int64
-	open    fileBuilder
-	bytes   int64           // uncompressed size of the open manifest
-	spans   []*manifestSpan // the spans that end with the open manifest; seal gives them their files
-	codec   Codec
+	span           manifestSpan
+	horizon        int // pages of older manifests must be written again
+	cleaningCredit int64
+	openFile       fileBuilder
+	bytes          int64           // uncompressed size of the open manifest
+	spans          []*manifestSpan // the spans that end with the open manifest; seal gives them their files
+	codec          Codec
 }
 
 // NewWriter begins the set that follows s, in the store of s or else in the given store. live is the sum of Ref.Bytes
 // over all subtrees that are still in use.
 func (s Set) NewWriter(store *Store, live int64) *Writer {
 	h := &manifestHistory{store}
-	if s.all != nil {
-		h = s.all.manifestHistory
+	if s.span != nil {
+		h = s.span.manifestHistory
 	}
 	l := s.Listing()
-	w := &Writer{all: manifestSpan{h, l.First, slices.Clip(l.Files)}, horizon: l.First}
+	w := &Writer{span: manifestSpan{h, l.First, slices.Clip(l.Files)}, horizon: l.First}
 
 	total := int64(0)
 	for _, f := range l.Files {
@@ -39,12 +39,12 @@ func (s Set) NewWriter(store *Store, live int64) *Writer {
 	}
 
 	// Cleaning twice the bytes that became garbage keeps pace with it, at a cost that follows the change.
-	w.credit = s.credit + 2*(s.live-live)
+	w.cleaningCredit = s.cleaningCredit + 2*(s.liveBytes-live)
 	for _, f := range l.Files {
-		if f.Bytes > w.credit {
+		if f.Bytes > w.cleaningCredit {
 			break
 		}
-		w.credit -= f.Bytes
+		w.cleaningCredit -= f.Bytes
 		w.horizon++
 	}
 	return w
@@ -55,8 +55,8 @@ const cleanBytes = 2 * fileBytes
 
 // Clean makes the oldest manifests leave the set, however much of them is in use. Call it before Keeps.
 func (w *Writer) Clean() {
-	for left := int64(cleanBytes); left > 0 && w.horizon < w.all.end(); w.horizon++ {
-		left -= w.all.files[w.horizon-w.all.first].Bytes
+	for left := int64(cleanBytes); left > 0 && w.horizon < w.span.end(); w.horizon++ {
+		left -= w.span.files[w.horizon-w.span.first].Bytes
 	}
 }
 
@@ -67,15 +67,15 @@ func (w *Writer) Keeps(r *Ref) bool { return !r.IsZero() && r.oldest >= w.horizo
 func (w *Writer) Add(code func(*Codec), subtrees ...*Ref) Ref {
 	w.codec.buf = w.codec.buf[:0]
 	code(&w.codec)
-	page := w.open.add(w.codec.buf)
-	r := Ref{file: w.all.end(), page: page, oldest: w.all.end(), bytes: int64(len(w.codec.buf))}
+	page := w.openFile.add(w.codec.buf)
+	r := Ref{file: w.span.end(), page: page, oldest: w.span.end(), bytes: int64(len(w.codec.buf))}
 	w.bytes += r.bytes
 	for _, sub := range subtrees {
 		r.oldest = min(r.oldest, sub.oldest)
 		r.bytes += sub.bytes
 	}
 
-	r.span = &manifestSpan{manifestHistory: w.all.manifestHistory, first: r.oldest}
+	r.span = &manifestSpan{manifestHistory: w.span.manifestHistory, first: r.oldest}
 	w.spans = append(w.spans, r.span)
 	if w.bytes >= fileBytes {
 		w.seal()
@@ -88,15 +88,15 @@ func (w *Writer) seal() {
 	if len(w.spans) == 0 {
 		return
 	}
-	name, content := w.open.finish()
-	w.all.files = append(w.all.files, File{name, w.bytes})
+	name, content := w.openFile.finish()
+	w.span.files = append(w.span.files, File{name, w.bytes})
 	for _, s := range w.spans {
-		s.files = w.all.files[s.first-w.all.first:]
+		s.files = w.span.files[s.first-w.span.first:]
 		s.store.pin(s)
 	}
-	w.all.store.hold(name, content)
+	w.span.store.hold(name, content)
 
-	w.open = fileBuilder{}
+	w.openFile = fileBuilder{}
 	w.bytes = 0
 	w.spans = nil
 }
@@ -104,12 +104,12 @@ func (w *Writer) seal() {
 // Finish returns the set of manifests that the given subtrees need.
 func (w *Writer) Finish(subtrees ...*Ref) (next Set) {
 	w.seal()
-	next.credit = w.credit
-	oldest := w.all.end()
+	next.cleaningCredit = w.cleaningCredit
+	oldest := w.span.end()
 	for _, sub := range subtrees {
 		oldest = min(oldest, sub.oldest)
-		next.live += sub.bytes
+		next.liveBytes += sub.bytes
 	}
-	next.all = w.all.part(oldest, w.all.end())
+	next.span = w.span.subspan(oldest, w.span.end())
 	return next
 }

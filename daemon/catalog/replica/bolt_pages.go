@@ -21,12 +21,12 @@ import (
 type boltPages struct {
 	f        io.ReaderAt
 	pageSize uint64
-	pages    uint64 // in use or free; later pages of the file were never used
+	pages    uint64 // the number of pages in use or free; later pages of the file were never used
 	reached  map[uint64]bool
 }
 
 const (
-	boltElement    = 16 // of a branch or leaf page, before the keys
+	boltElement    = 16 // the size of an element of a branch or leaf page, before the keys
 	boltBucketHead = 16 // root page and sequence number
 	boltDepth      = 32 // deeper than any real tree
 	boltBranch     = 1  // flags of pages

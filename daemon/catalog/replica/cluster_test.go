@@ -383,7 +383,7 @@ func (c *cluster) leader(among ...*member) *member {
 
 func (c *cluster) agreed(leader *member, among []*member) bool {
 	for _, m := range among {
-		if m.ended() == nil && m.Leader() != leader.cfg.Node {
+		if m.closedError() == nil && m.Leader() != leader.cfg.Node {
 			return false
 		}
 	}

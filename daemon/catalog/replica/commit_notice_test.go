@@ -55,7 +55,7 @@ func TestCommitNotice(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			l.fsm.publish(l.fsm.now.Load().state, c.applied)
+			l.fsm.publish(l.fsm.published.Load().state, c.applied)
 			synctest.Wait()
 			if !slices.Equal(to.commits, c.want) {
 				t.Errorf("%s: commit indexes %v, want %v", name, to.commits, c.want)

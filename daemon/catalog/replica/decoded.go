@@ -10,7 +10,7 @@ import (
 
 // decodedCommands caches commands from their validation until they are applied, so that each log entry is decoded once.
 type decodedCommands struct {
-	cache *lru.Cache[xxh3.Uint128, catalog.Command] // by the hash of the entry
+	cache *lru.Cache[xxh3.Uint128, catalog.Command] // maps an entry's hash to its command
 	large chan struct{}                             // semaphore with one slot
 }
 

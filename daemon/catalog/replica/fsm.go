@@ -15,7 +15,7 @@ import (
 
 // catalogFSM is Raft's state machine: one goroutine applies commands, any number of goroutines read.
 type catalogFSM struct {
-	now       atomic.Pointer[publishedState]
+	published atomic.Pointer[publishedState]
 	waiters   proposalWaiters
 	failStop  *failStop
 	protocols catalog.ProtocolRange
@@ -51,26 +51,30 @@ func newFSM(p *failStop, cfg Config, manifests *Manifests) *catalogFSM {
 		spillAfter: cfg.SpillAfter,
 		decoded:    newDecodedCommands(),
 	}
-	f.now.Store(&publishedState{state: catalog.NewState(), changed: make(chan struct{}), moved: make(chan struct{})})
+	f.published.Store(&publishedState{
+		state:   catalog.NewState(),
+		changed: make(chan struct{}),
+		moved:   make(chan struct{}),
+	})
 	return f
 }
 
 // publish makes a state visible to readers, and then wakes those that wait for it.
 func (f *catalogFSM) publish(s *catalog.State, at logPosition) {
-	old := f.now.Load()
+	old := f.published.Load()
 	next := &publishedState{state: s, changed: old.changed, applied: at, moved: make(chan struct{})}
 	if s != old.state {
 		next.changed = make(chan struct{})
 		defer close(old.changed)
 	}
-	f.now.Store(next)
+	f.published.Store(next)
 	close(old.moved)
 }
 
 // await blocks until the applied catalog state satisfies ok, and returns it.
 func (f *catalogFSM) await(ctx context.Context, ok func(*publishedState) bool) (*catalog.State, error) {
 	for {
-		p := f.now.Load()
+		p := f.published.Load()
 		if ok(p) {
 			return p.state, nil
 		}
@@ -91,7 +95,7 @@ func (f *catalogFSM) ApplyBatch(logs []*raft.Log) []any {
 	f.applying.Lock()
 	defer f.applying.Unlock()
 
-	s := f.now.Load().state
+	s := f.published.Load().state
 	var answers []proposalResult
 	for _, l := range logs {
 		if l.Type != raft.LogCommand || isBarrier(l.Data) {
@@ -124,7 +128,7 @@ func (f *catalogFSM) ApplyBatch(logs []*raft.Log) []any {
 func (f *catalogFSM) dryRun(cmd catalog.Command) (now, then *catalog.State, r catalog.Result) {
 	f.applying.Lock()
 	defer f.applying.Unlock()
-	now = f.now.Load().state
+	now = f.published.Load().state
 	then, r = now.Apply(cmd, now.Index()+1)
 	return now, then, r
 }
@@ -137,7 +141,7 @@ func isBarrier(data []byte) bool { return len(data) == 0 }
 // Snapshot captures the current catalog state for a Raft snapshot. It costs nothing, because states are immutable.
 func (f *catalogFSM) Snapshot() (raft.FSMSnapshot, error) {
 	f.replayBytes.Store(0)
-	return &fsmSnapshot{f.now.Load().state, f}, nil
+	return &fsmSnapshot{f.published.Load().state, f}, nil
 }
 
 // Restore replaces the catalog state with a Raft snapshot.
@@ -183,7 +187,7 @@ func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	if own, ok := sink.(*checkedSink); ok {
 		own.skipCheck()
 	}
-	defer runtime.KeepAlive(s.state) // which keeps its manifests until the snapshot does
+	defer runtime.KeepAlive(s.state) // the state pins its manifests until the snapshot does
 	if err := errors.Join(s.fsm.manifests.save(s.state), s.state.EncodeRoot(sink)); err != nil {
 		_ = sink.Cancel() // the first error matters more
 		return err

@@ -33,11 +33,11 @@ type Contents struct {
 	Term     uint64    // term of the newest vote
 	Last     uint64    // index of the newest entry, in log or snapshot
 	LastTerm uint64    // term of that entry
-	Time     time.Time // of the newest command; zero: there is none
+	Time     time.Time // time of the newest command; zero: there is none
 
 	Snapshot uint64   // index of the newest intact snapshot; 0: none
 	Entries  uint64   // number of log entries
-	Servers  []Server // of the newest configuration; none if the node was never added
+	Servers  []Server // members of the newest configuration; none if the node was never added
 
 	// State is the newest snapshot with the log applied: every command that was acknowledged to this replica. It may
 	// include commands that were never acknowledged, because the replica does not know the commit index. Nil if

@@ -14,14 +14,14 @@ import (
 // leaderTracker signals changes of the Raft leader, and tracks how long there has been none.
 type leaderTracker struct {
 	mu              sync.Mutex
-	now             context.Context // canceled by the next change
-	change          context.CancelFunc
+	leaderCtx       context.Context // canceled by the next change
+	cancelLeaderCtx context.CancelFunc
 	leaderlessSince time.Time // zero: a leader is known
 }
 
 func newLeaderTracker() *leaderTracker {
 	l := &leaderTracker{leaderlessSince: time.Now()}
-	l.now, l.change = context.WithCancel(context.Background())
+	l.leaderCtx, l.cancelLeaderCtx = context.WithCancel(context.Background())
 	return l
 }
 
@@ -29,14 +29,14 @@ func newLeaderTracker() *leaderTracker {
 func (l *leaderTracker) current() context.Context {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.now
+	return l.leaderCtx
 }
 
-func (l *leaderTracker) changed() {
+func (l *leaderTracker) signalChange() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.change()
-	l.now, l.change = context.WithCancel(context.Background())
+	l.cancelLeaderCtx()
+	l.leaderCtx, l.cancelLeaderCtx = context.WithCancel(context.Background())
 }
 
 // observer returns a Raft observer that signals leader changes. It works in the filter function, which Raft calls
@@ -46,9 +46,9 @@ func (l *leaderTracker) observer() *raft.Observer {
 		switch seen := o.Data.(type) {
 		case raft.LeaderObservation:
 			l.setLeader(seen.LeaderID != "")
-			l.changed()
+			l.signalChange()
 		case raft.RaftState:
-			l.changed()
+			l.signalChange()
 		}
 		return false
 	})
@@ -83,7 +83,7 @@ func (c *Catalog) Leader() string {
 
 // Leads reports whether this node believes that it is the Raft leader; another leader may already have been elected.
 // Use it only for work that is safe to do twice.
-func (c *Catalog) Leads() bool { return c.raft.State() == raft.Leader && c.ended() == nil }
+func (c *Catalog) Leads() bool { return c.raft.State() == raft.Leader && c.closedError() == nil }
 
 // LeaderChanged returns a channel that is closed when the Raft leader changes. To miss no change, get it before
 // checking the leader.

@@ -98,7 +98,7 @@ type leaderAck struct{ term, probe uint64 }
 type leaderAcks struct {
 	mu        sync.Mutex
 	lastProbe uint64
-	of        map[string]leaderAck
+	byNode    map[string]leaderAck
 	news      chan struct{} // closed by the next ack; nil if no goroutine waits
 }
 
@@ -120,16 +120,16 @@ func (l *leaderAcks) probe() uint64 {
 func (l *leaderAcks) record(voter string, a leaderAck) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.of == nil {
-		l.of = map[string]leaderAck{}
+	if l.byNode == nil {
+		l.byNode = map[string]leaderAck{}
 	}
-	old := l.of[voter]
+	old := l.byNode[voter]
 	isNewer := a.term > old.term || (a.term == old.term && a.probe > old.probe)
 	if !isNewer {
 		return // responses may arrive out of order
 	}
 
-	l.of[voter] = a
+	l.byNode[voter] = a
 	if l.news != nil {
 		close(l.news)
 		l.news = nil
@@ -142,7 +142,7 @@ func (l *leaderAcks) count(self string, voters []string, a leaderAck) (n int, ne
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, v := range voters {
-		given := l.of[v]
+		given := l.byNode[v]
 		if v == self || (given.term == a.term && given.probe >= a.probe) {
 			n++
 		}

@@ -213,7 +213,7 @@ func TestASnapshotTakesThePlaceOfAnAnswer(t *testing.T) {
 	for _, one := range []*proposalWaiter{done, late, early} {
 		w.remove(one)
 	}
-	if len(w.by) != 0 {
-		t.Errorf("%d still wait", len(w.by))
+	if len(w.byProposal) != 0 {
+		t.Errorf("%d still wait", len(w.byProposal))
 	}
 }

@@ -52,7 +52,7 @@ func (m *Manifests) Dirs() []manifest.Dir {
 
 func (m *Manifests) dirsOn(disks []*tiering.Disk) []manifest.Dir {
 	own := m.storage.manifests
-	own.Reserve = lowSpace // for the log, whose writes must not fail
+	own.Reserve = lowSpace // leave space for the log, whose writes must not fail
 	return append([]manifest.Dir{own}, manifest.On(disks...)...)
 }
 
@@ -141,7 +141,7 @@ func (m *Manifests) ScrubDisk(ctx context.Context, disk *tiering.Disk) {
 // checkpoints.
 func (m *Manifests) Collect(checkpointed func(*tiering.Disk) ([]string, error)) error {
 	return m.Sweep(m.catalog.View().Manifests(), func(d manifest.Dir) ([]string, error) {
-		return m.stored(d, checkpointed)
+		return m.neededManifests(d, checkpointed)
 	})
 }
 
@@ -159,12 +159,14 @@ func (m *Manifests) Erase(
 		return nil, err
 	}
 	return m.Store.Erase(dir, m.catalog.View().Manifests(), func() ([]string, error) {
-		return m.stored(dir, checkpointed)
+		return m.neededManifests(dir, checkpointed)
 	})
 }
 
-// stored returns the manifests that a directory must keep for snapshots and checkpoints.
-func (m *Manifests) stored(d manifest.Dir, checkpointed func(*tiering.Disk) ([]string, error)) ([]string, error) {
+// neededManifests returns the manifests that a directory must keep for snapshots and checkpoints.
+func (m *Manifests) neededManifests(
+	d manifest.Dir, checkpointed func(*tiering.Disk) ([]string, error),
+) ([]string, error) {
 	names, err := m.inSnapshots()
 	if err != nil || d.Disk() == nil {
 		return names, err

@@ -121,7 +121,7 @@ func (c *Catalog) TransferLeadership(ctx context.Context, to string) error {
 	go func() {
 		err := c.transfer(to).Error()
 		done <- err
-		c.lead.changed() // Raft has rejected proposals meanwhile: send them again
+		c.lead.signalChange() // Raft has rejected proposals meanwhile: send them again
 		if err != nil {
 			c.untilTransferEnds()
 		}
@@ -145,7 +145,7 @@ func (c *Catalog) untilTransferEnds() {
 		if retry.Sleep(c.open, wait) != nil {
 			return
 		}
-		c.lead.changed()
+		c.lead.signalChange()
 	}
 }
 

@@ -90,7 +90,7 @@ func (c *Catalog) proposeOnce(ctx context.Context, cmd catalog.Command) (catalog
 	if err != nil {
 		return catalog.Result{}, err
 	}
-	if err := c.ended(); err != nil {
+	if err := c.closedError(); err != nil {
 		return catalog.Result{}, notProposed(err)
 	}
 	if err := c.checkSpace(cmd); err != nil {
@@ -238,13 +238,13 @@ func notProposed(err error) error {
 	return fault.Errorf(fault.Unavailable, "the catalog is not available: %w", err)
 }
 
-// ended returns why the catalog has closed or failed, or nil while it is open.
-func (c *Catalog) ended() error { return context.Cause(c.open) }
+// closedError returns why the catalog has closed or failed, or nil while it is open.
+func (c *Catalog) closedError() error { return context.Cause(c.open) }
 
 // whileOpen returns a context that also ends when the catalog closes or fails.
 func (c *Catalog) whileOpen(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	stop := context.AfterFunc(c.open, func() { cancel(c.ended()) })
+	stop := context.AfterFunc(c.open, func() { cancel(c.closedError()) })
 	return ctx, func() {
 		stop()
 		cancel(nil)

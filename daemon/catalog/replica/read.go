@@ -19,7 +19,7 @@ func (c *Catalog) Read(ctx context.Context) (*catalog.State, error) {
 	if t := TransactionOf(ctx); t != nil {
 		return t.State(), nil
 	}
-	if err := c.ended(); err != nil {
+	if err := c.closedError(); err != nil {
 		return nil, noAnswer(err)
 	}
 
@@ -55,7 +55,7 @@ func (c *Catalog) readAlone() *catalog.State {
 	if !c.Leads() || !c.soleVoter() {
 		return nil
 	}
-	now := c.fsm.now.Load()
+	now := c.fsm.published.Load()
 	// A removed server or an earlier leader may have acknowledged entries that are not applied here yet.
 	if now.applied.index < c.store.configurationIndex.Load() || now.applied.term < c.raft.CurrentTerm() {
 		return nil
@@ -167,7 +167,7 @@ func (c *Catalog) confirmLeadership(ctx context.Context, term uint64) (uint64, e
 // every log entry, so its position can be compared with the commit index.
 func (c *Catalog) applyEarlier(ctx context.Context, term uint64) error {
 	caughtUp := func(p *publishedState) bool { return p.applied.term >= term }
-	if !caughtUp(c.fsm.now.Load()) {
+	if !caughtUp(c.fsm.published.Load()) {
 		go c.raft.Apply(barrier, 0)
 	}
 	_, err := c.fsm.await(ctx, caughtUp)

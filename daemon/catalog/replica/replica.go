@@ -42,7 +42,7 @@ type Config struct {
 
 	// Disks returns the node's data disks, which keep copies of the manifests; default: none.
 	Disks      func() []*tiering.Disk
-	CacheBytes int64 // for decoded pages of manifests; see manifest.Config
+	CacheBytes int64 // the cache size for decoded pages of manifests; see manifest.Config
 	SpillAfter int   // see catalog.State.Spill; the same on all nodes
 
 	// Fatal is called once, when the Raft volume fails or hangs, or when the log cannot be applied. The process must
@@ -224,7 +224,7 @@ func open(cfg Config) (*Catalog, error) {
 	c.Manifests.start()
 	c.raft.RegisterObserver(c.lead.observer())
 	c.lead.setLeader(c.Leader() != "")
-	c.lead.changed() // a leader may have been elected before the observer was registered
+	c.lead.signalChange() // a leader may have been elected before the observer was registered
 	if !cfg.solo {
 		go c.logLeaders()
 	}
@@ -308,7 +308,7 @@ func (c *Catalog) Ready(ctx context.Context) error {
 		if err == nil {
 			return c.catchUp.end()
 		}
-		if ctx.Err() != nil || c.ended() != nil {
+		if ctx.Err() != nil || c.closedError() != nil {
 			return err
 		}
 		waitFor(ctx, c.open, maxPause)
@@ -331,7 +331,7 @@ func (c *Catalog) checkVoter() error {
 }
 
 // View returns the newest catalog state that this node has applied. It takes no lock and may be behind the leader.
-func (c *Catalog) View() *catalog.State { return c.fsm.now.Load().state }
+func (c *Catalog) View() *catalog.State { return c.fsm.published.Load().state }
 
 // ViewIn returns the private catalog state of the transaction in ctx or, outside a transaction, this node's newest
 // state.
@@ -353,7 +353,7 @@ func (c *Catalog) DryRun(cmd catalog.Command) (now, then *catalog.State, r catal
 
 // Changed returns a channel that is closed when the catalog state changes. To miss no change, get it before reading the
 // state (View).
-func (c *Catalog) Changed() <-chan struct{} { return c.fsm.now.Load().changed }
+func (c *Catalog) Changed() <-chan struct{} { return c.fsm.published.Load().changed }
 
 // Close stops the replica and closes its files. Waiting proposals get fault.OutcomeUnknown. A second
 // call does nothing.

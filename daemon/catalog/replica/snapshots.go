@@ -32,9 +32,9 @@ func (s receivedSnapshots) Create(
 // checkedSink validates a received Raft snapshot while it is written.
 type checkedSink struct {
 	raft.SnapshotSink
-	check func(io.Reader) error // nil: no check
-	to    *io.PipeWriter        // nil: nothing was written
-	found chan error
+	check       func(io.Reader) error // nil: no check
+	to          *io.PipeWriter        // nil: nothing was written
+	checkResult chan error
 }
 
 // skipCheck turns validation off, for Raft snapshots that this node takes itself.
@@ -55,11 +55,11 @@ func (s *checkedSink) Write(b []byte) (int, error) {
 func (s *checkedSink) begin() {
 	from, to := io.Pipe()
 	s.to = to
-	s.found = make(chan error, 1)
+	s.checkResult = make(chan error, 1)
 	go func() {
 		err := s.check(from)
 		from.CloseWithError(err) // further writes fail
-		s.found <- err
+		s.checkResult <- err
 	}()
 }
 
@@ -85,5 +85,5 @@ func (s *checkedSink) end(why error) error {
 	}
 	s.to.CloseWithError(why)
 	s.to = nil
-	return <-s.found
+	return <-s.checkResult
 }

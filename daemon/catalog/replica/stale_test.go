@@ -123,11 +123,11 @@ func TestReadAloneAfterRemoval(t *testing.T) {
 		leader := c.leader()
 		other := c.others(leader)[0]
 		c.ready(leader)
-		before := leader.fsm.now.Load()
+		before := leader.fsm.published.Load()
 		propose(t, other.Catalog, createTable("t"))
 		c.must(leader.Remove(t.Context(), other.cfg.Node))
 		synctest.Wait()
-		after := leader.fsm.now.Load()
+		after := leader.fsm.published.Load()
 
 		leader.fsm.publish(before.state, before.applied) // as if the state machine lagged
 		if leader.readAlone() != nil {

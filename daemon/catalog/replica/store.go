@@ -307,7 +307,7 @@ func (s *failStopLog) Close() error {
 func (s *failStopLog) write(op string, do func() error) error {
 	s.pages.RLock()
 	defer s.pages.RUnlock()
-	return s.check(op, s.watch.during(op, do))
+	return s.check(op, s.watch.watchWrite(op, do))
 }
 
 // check stops the node for all errors of open Raft storage, except missing entries, missing keys and rejected appends.

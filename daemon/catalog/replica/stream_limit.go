@@ -57,8 +57,8 @@ func (c *boundedConn) Read(p []byte) (int, error) {
 		}
 	}
 	n, err := c.Conn.Read(p)
-	if bad := c.in.scan(p[:n]); bad != nil {
-		return 0, fault.Errorf(fault.Corrupt, "invalid Raft message from %v: %w", c.RemoteAddr(), bad)
+	if scanErr := c.in.scan(p[:n]); scanErr != nil {
+		return 0, fault.Errorf(fault.Corrupt, "invalid Raft message from %v: %w", c.RemoteAddr(), scanErr)
 	}
 	return n, err
 }

@@ -40,7 +40,7 @@ type Transaction struct {
 	mu      sync.Mutex // guards the fields below
 	state   *catalog.State
 	changes []catalog.Command
-	claimed []rowClaim                 // in order, for RollBack
+	claimed []rowClaim                 // the claims in order, for RollBack
 	later   []func(context.Context)    // see AfterCommit
 	held    map[catalog.TableID]func() // release functions registered by Hold
 }
@@ -176,8 +176,8 @@ func (t *Transaction) End() {
 // rowClaims are the rows that open transactions of this node have deleted. They reveal a write conflict immediately,
 // instead of at commit.
 type rowClaims struct {
-	mu sync.Mutex
-	by map[catalog.SegmentID]map[*Transaction]*roaring.Bitmap
+	mu        sync.Mutex
+	bySegment map[catalog.SegmentID]map[*Transaction]*roaring.Bitmap
 }
 
 // rowClaim has the rows that one call of Claim has added.
@@ -195,21 +195,21 @@ func (t *Transaction) Claim(id catalog.SegmentID, rows *roaring.Bitmap) bool {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 
-	for other, theirs := range all.by[id] {
+	for other, theirs := range all.bySegment[id] {
 		if other != t && theirs.Intersects(rows) {
 			return false
 		}
 	}
 
-	if all.by == nil {
-		all.by = map[catalog.SegmentID]map[*Transaction]*roaring.Bitmap{}
+	if all.bySegment == nil {
+		all.bySegment = map[catalog.SegmentID]map[*Transaction]*roaring.Bitmap{}
 	}
-	if all.by[id] == nil {
-		all.by[id] = map[*Transaction]*roaring.Bitmap{}
+	if all.bySegment[id] == nil {
+		all.bySegment[id] = map[*Transaction]*roaring.Bitmap{}
 	}
-	before := cmp.Or(all.by[id][t], roaring.New())
+	before := cmp.Or(all.bySegment[id][t], roaring.New())
 	t.claimed = append(t.claimed, rowClaim{id, roaring.AndNot(rows, before)})
-	all.by[id][t] = roaring.Or(before, rows)
+	all.bySegment[id][t] = roaring.Or(before, rows)
 	return true
 }
 
@@ -218,7 +218,7 @@ func (c *rowClaims) undo(t *Transaction, undone []rowClaim) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, claim := range undone {
-		if rows := c.by[claim.segment][t]; rows != nil {
+		if rows := c.bySegment[claim.segment][t]; rows != nil {
 			rows.AndNot(claim.rows)
 		}
 	}
@@ -228,10 +228,10 @@ func (c *rowClaims) undo(t *Transaction, undone []rowClaim) {
 func (c *rowClaims) release(t *Transaction) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for id, of := range c.by {
+	for id, of := range c.bySegment {
 		delete(of, t)
 		if len(of) == 0 {
-			delete(c.by, id)
+			delete(c.bySegment, id)
 		}
 	}
 }

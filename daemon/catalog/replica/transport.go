@@ -10,7 +10,7 @@ import (
 // Settings of Raft's streams.
 const (
 	streamsKept   = 4                // idle connections to each node
-	streamTimeout = 10 * time.Second // for a message, and for each 256 KiB of a snapshot
+	streamTimeout = 10 * time.Second // the time allowed for a message, and for each 256 KiB of a snapshot
 )
 
 // NewTransport returns a Raft transport over streams between nodes. It logs Raft's warnings and errors to log.

@@ -43,7 +43,7 @@ const (
 //     that.
 func Voters(servers []Server, nodes []Candidate) []Change {
 	p := newMembershipPlan(servers, nodes)
-	changes := slices.Concat(p.additions(), p.replacements(), p.growth(), p.shrinking())
+	changes := slices.Concat(p.additions(), p.replacements(), p.growth(), p.shrinkChanges())
 	return slices.Concat(changes, p.removals())
 }
 
@@ -62,7 +62,7 @@ func votersFor(nodes int) int {
 type membershipPlan struct {
 	nodes  map[string]Candidate
 	order  []string        // all ids, sorted, so that the plan is deterministic
-	voters map[string]bool // by server id
+	voters map[string]bool // maps a server's id to whether it votes
 	target int
 }
 
@@ -129,13 +129,14 @@ func (p *membershipPlan) current() []Candidate {
 // bestCandidate returns the next replica to promote to Raft voter: an up-to-date replica in the zone with the fewest of
 // the voters in besides.
 func (p *membershipPlan) bestCandidate(besides []Candidate) (best Candidate, ok bool) {
-	fit := p.pick(func(c Candidate, server, voter bool) bool {
-		return server && !voter && !c.Gone && c.Up && c.CaughtUp
+	eligible := p.pick(func(c Candidate, server, voter bool) bool {
+		isHealthy := !c.Gone && c.Up && c.CaughtUp
+		return server && !voter && isHealthy
 	})
-	if len(fit) == 0 {
+	if len(eligible) == 0 {
 		return best, false
 	}
-	best = slices.MinFunc(fit, func(a, b Candidate) int {
+	best = slices.MinFunc(eligible, func(a, b Candidate) int {
 		return cmp.Compare(inZone(besides, a), inZone(besides, b))
 	})
 	return best, true
@@ -158,7 +159,7 @@ func (p *membershipPlan) replacements() (changes []Change) {
 		if !old.Gone {
 			continue
 		}
-		if successor, ok := p.bestCandidate(p.staying()); ok && len(p.current()) <= p.target {
+		if successor, ok := p.bestCandidate(p.stayingVoters()); ok && len(p.current()) <= p.target {
 			changes = append(changes, p.change(PromoteServer, successor), p.change(DemoteServer, old))
 		} else if len(p.current()) > p.target {
 			changes = append(changes, p.change(DemoteServer, old))
@@ -167,8 +168,8 @@ func (p *membershipPlan) replacements() (changes []Change) {
 	return changes
 }
 
-// staying returns the Raft voters whose nodes are neither lost nor removed.
-func (p *membershipPlan) staying() []Candidate {
+// stayingVoters returns the Raft voters whose nodes are neither lost nor removed.
+func (p *membershipPlan) stayingVoters() []Candidate {
 	return slices.DeleteFunc(p.current(), func(c Candidate) bool { return c.Gone })
 }
 
@@ -202,10 +203,10 @@ func (p *membershipPlan) undo(promotions []Change) {
 	}
 }
 
-// shrinking plans to demote surplus Raft voters, first those that are down or in the fullest zones. It also demotes one
-// of an even number of voters if no other node could make it odd, because that voter only adds a possible failure. Then
-// it balances zones.
-func (p *membershipPlan) shrinking() (changes []Change) {
+// shrinkChanges plans to demote surplus Raft voters, first those that are down or in the fullest zones. It also demotes
+// one of an even number of voters if no other node could make it odd, because that voter only adds a possible failure.
+// Then it balances zones.
+func (p *membershipPlan) shrinkChanges() (changes []Change) {
 	isTooMany := func(n int) bool {
 		isEven := n > 0 && n%2 == 0
 		return n > p.target || (isEven && !p.mayGrow())

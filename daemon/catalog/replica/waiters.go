@@ -10,8 +10,8 @@ import (
 // proposalWaiters delivers the results of Raft proposals to the goroutines that wait for them. Results come from the
 // local replica when it applies the entry, so a lost response from the leader does not matter.
 type proposalWaiters struct {
-	mu sync.Mutex
-	by map[string][]*proposalWaiter // proposal id
+	mu         sync.Mutex
+	byProposal map[string][]*proposalWaiter // the key is the proposal id
 }
 
 // proposalWaiter waits for the result of one Raft proposal.
@@ -32,10 +32,10 @@ func (w *proposalWaiters) add(p catalog.Proposal) *proposalWaiter {
 	one := &proposalWaiter{proposal: p, done: make(chan struct{})}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.by == nil {
-		w.by = map[string][]*proposalWaiter{}
+	if w.byProposal == nil {
+		w.byProposal = map[string][]*proposalWaiter{}
 	}
-	w.by[p.ID] = append(w.by[p.ID], one)
+	w.byProposal[p.ID] = append(w.byProposal[p.ID], one)
 	return one
 }
 
@@ -43,10 +43,10 @@ func (w *proposalWaiters) remove(one *proposalWaiter) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	id := one.proposal.ID
-	left := slices.DeleteFunc(w.by[id], func(other *proposalWaiter) bool { return other == one })
-	w.by[id] = left
+	left := slices.DeleteFunc(w.byProposal[id], func(other *proposalWaiter) bool { return other == one })
+	w.byProposal[id] = left
 	if len(left) == 0 {
-		delete(w.by, id)
+		delete(w.byProposal, id)
 	}
 }
 
@@ -60,11 +60,11 @@ func (w *proposalWaiters) answer(answers []proposalResult) {
 
 // resolve delivers a Raft proposal's result to all goroutines that wait for it.
 func (w *proposalWaiters) resolve(id string, r catalog.Result) {
-	for _, one := range w.by[id] {
+	for _, one := range w.byProposal[id] {
 		one.result = r
 		close(one.done)
 	}
-	delete(w.by, id)
+	delete(w.byProposal, id)
 }
 
 // skipTo fails the pending proposals whose results will never come, because a Raft snapshot with the state s has
@@ -72,7 +72,7 @@ func (w *proposalWaiters) resolve(id string, r catalog.Result) {
 func (w *proposalWaiters) skipTo(s *catalog.State) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for id, those := range w.by {
+	for id, those := range w.byProposal {
 		if s.Decided(those[0].proposal) {
 			w.resolve(id, catalog.Result{Index: s.Index(), Err: catalog.ErrAgain})
 		}

@@ -35,9 +35,9 @@ func (c *Catalog) LogLatency() time.Duration {
 	return 0
 }
 
-// during runs and times a Raft log write. If the write exceeds the fatal time limit, during never returns, because the
+// watchWrite runs and times a Raft log write. If the write exceeds the fatal time limit, it never returns, because the
 // failure was already reported.
-func (w *diskWatchdog) during(op string, write func() error) error {
+func (w *diskWatchdog) watchWrite(op string, write func() error) error {
 	if w == nil {
 		return write()
 	}

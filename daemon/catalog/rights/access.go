@@ -16,20 +16,20 @@ import (
 // Access is what one subject may do with one table or view.
 type Access struct {
 	Who     Subject
-	IsOwner bool // also for administrators
+	IsOwner bool // administrators count as owners
 
 	table    wire.Privileges
-	columns  map[int32]wire.Privileges // beyond table, by field id
+	columns  map[int32]wire.Privileges // maps field ids to privileges in addition to those on the table
 	noUsage  bool                      // the subject may not use the schema, so its privileges have no effect
 	filtered bool                      // row-level security applies
-	policies []wire.Policy             // that name a role of the subject
-	masks    map[int32]wire.Mask       // by field id
+	policies []wire.Policy             // the policies that name a role of the subject
+	masks    map[int32]wire.Mask       // maps field ids to the masks that apply to the subject
 }
 
 // Access returns the access of a subject to the table or view with a name and rules, which may be nil. The internal
 // tables of a replication exist only for the subjects that manage them.
 func (s *State) Access(who Subject, name string, rules *wire.Rules) Access {
-	a := Access{Who: who, IsOwner: who.Owns(rules), table: granted(who, rules, 0)}
+	a := Access{Who: who, IsOwner: who.Owns(rules), table: grantedPrivileges(who, rules, 0)}
 	a.noUsage = who.Rank == "" && s.OnSchema(who, SchemaOf(name))&wire.Usage == 0
 	switch {
 	case a.IsOwner || who.Rank == credential.Writer:
@@ -56,23 +56,23 @@ func (s *State) Access(who Subject, name string, rules *wire.Rules) Access {
 func (a *Access) addRules(s *State, rules *wire.Rules) {
 	for _, g := range rules.Grants {
 		if g.Field != 0 && a.Who.Is(g.Role) && !a.Who.readOnly {
-			a.columns = set(a.columns, g.Field, a.columns[g.Field]|g.Privileges)
+			a.columns = setByField(a.columns, g.Field, a.columns[g.Field]|g.Privileges)
 		}
 	}
 
 	a.filtered = rules.RowSecurity || len(rules.Policies) > 0
 	isForOthers := func(p wire.Policy) bool { return !slices.ContainsFunc(p.Roles, a.Who.Is) }
-	a.policies = without(rules.Policies, isForOthers)
+	a.policies = withoutMatches(rules.Policies, isForOthers)
 
 	for _, tag := range rules.Tags {
 		if m, ok := s.MaskOf(tag.Name); ok && !slices.ContainsFunc(m.Except, a.Who.Is) {
 			m.Key += rules.Owner // see pseudonym.go
-			a.masks = set(a.masks, tag.Field, m)
+			a.masks = setByField(a.masks, tag.Field, m)
 		}
 	}
 }
 
-func set[V any](m map[int32]V, key int32, value V) map[int32]V {
+func setByField[V any](m map[int32]V, key int32, value V) map[int32]V {
 	if m == nil {
 		m = map[int32]V{}
 	}
@@ -171,12 +171,12 @@ func (a Access) condition(s *schema.Schema, commands, checked wire.Privileges) *
 				permissive = append(permissive, e)
 			}
 		}
-		all = append(all, cmp.Or(expr.AnyOf(permissive), boolean(false)))
+		all = append(all, cmp.Or(expr.AnyOf(permissive), boolLiteral(false)))
 	}
 	return a.Who.Substitute(WithNames(expr.AllOf(all), s))
 }
 
-func boolean(value bool) *expr.Expr { return expr.Lit(expr.Bool, strconv.FormatBool(value)) }
+func boolLiteral(value bool) *expr.Expr { return expr.Lit(expr.Bool, strconv.FormatBool(value)) }
 
 // WithNames replaces the field ids in a stored condition by column names. A column that the schema lacks is null.
 func WithNames(condition *expr.Expr, s *schema.Schema) *expr.Expr {
@@ -206,7 +206,7 @@ func (who Subject) Substitute(condition *expr.Expr) *expr.Expr {
 			return expr.Str(who.User)
 		case len(e.Args) == 0 || e.Args[0].Lit == nil:
 		case e.Name == wire.HasRole:
-			return boolean(who.Is(e.Args[0].Lit.Text))
+			return boolLiteral(who.Is(e.Args[0].Lit.Text))
 		case e.Name == wire.UserAttribute:
 			if value, ok := who.attributes[e.Args[0].Lit.Text]; ok {
 				return expr.Str(value)

@@ -11,7 +11,7 @@ import (
 // CheckReadsAudit rejects a subject that may not read system.audit. The built-in roles reader and writer do not include
 // that privilege.
 func (s *State) CheckReadsAudit(who Subject) error {
-	if who.IsAdmin() || granted(who, s.Audit, 0)&wire.Select != 0 {
+	if who.IsAdmin() || grantedPrivileges(who, s.Audit, 0)&wire.Select != 0 {
 		return nil
 	}
 	return Denied("permission denied for table %q: %s lacks the privilege SELECT", wire.AuditTable, who.User).

@@ -40,7 +40,7 @@ func ForRawRecords(rules *wire.Rules) *wire.Rules {
 	raw := &wire.Rules{
 		Owner:       rules.Owner,
 		RowSecurity: rules.RowSecurity || len(rules.Policies) > 0,
-		Grants:      without(rules.Grants, func(g wire.Grant) bool { return g.Field != 0 }),
+		Grants:      withoutMatches(rules.Grants, func(g wire.Grant) bool { return g.Field != 0 }),
 	}
 	for _, tag := range rules.Tags {
 		onKey := wire.Tag{Field: keyField, Name: tag.Name}

@@ -49,7 +49,7 @@ func (s *State) isFirstOf(a wire.Account, name string) bool {
 // GroupRoles returns the sorted roles that a user gets from groups: the existing roles with these names, except
 // built-in roles and users.
 func (s *State) GroupRoles(user string, groups []string) []string {
-	roles := without(groups, func(name string) bool {
+	roles := withoutMatches(groups, func(name string) bool {
 		r, exists := s.Roles[name]
 		isReserved := !credential.Role(name).IsUser()
 		isUser := r.Login || r.Account != (wire.Account{})

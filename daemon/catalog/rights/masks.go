@@ -36,7 +36,7 @@ func (s *State) CreateMask(c wire.CreateMask) error {
 		}
 	}
 
-	s.Masks = append(without(s.Masks, func(m wire.Mask) bool { return m.Name == c.Name }), c.Mask)
+	s.Masks = append(withoutMatches(s.Masks, func(m wire.Mask) bool { return m.Name == c.Name }), c.Mask)
 	if c.Using == nil || len(s.Masks) > maxMasks {
 		return invalid("a mask needs an expression, and the cluster may have %d masks", maxMasks)
 	}
@@ -47,7 +47,7 @@ func (s *State) CreateMask(c wire.CreateMask) error {
 func (s *State) DropMasks(c wire.DropNames) error {
 	for _, name := range c.Names {
 		before := len(s.Masks)
-		s.Masks = without(s.Masks, func(m wire.Mask) bool { return m.Name == name })
+		s.Masks = withoutMatches(s.Masks, func(m wire.Mask) bool { return m.Name == name })
 		if len(s.Masks) == before && !c.IfExists {
 			return invalid("mask %q does not exist", name).WithState(fault.UndefinedObject).WithHint("SHOW MASKS")
 		}

@@ -27,7 +27,7 @@ func (s *State) Add(from *State) {
 		for slices.ContainsFunc(s.Masks, func(other wire.Mask) bool { return other.Name == m.Name }) {
 			m.Name += "_restored"
 		}
-		m.Except = without(m.Except, func(role string) bool { return s.CheckRoles(role) != nil })
+		m.Except = withoutMatches(m.Except, func(role string) bool { return s.CheckRoles(role) != nil })
 		s.Masks = append(slices.Clip(s.Masks), m)
 	}
 }

@@ -13,15 +13,15 @@ import (
 // it are called on a copy, and replace its maps and slices instead of changing them.
 type State struct {
 	Roles    map[string]wire.Role   `json:"roles,omitempty"`   // a built-in role is listed only if it has limits
-	Schemas  map[string]*wire.Rules `json:"schemas,omitempty"` // by name; see Schema
+	Schemas  map[string]*wire.Rules `json:"schemas,omitempty"` // maps schema names to their rules; see Schema
 	Masks    []wire.Mask            `json:"masks,omitempty"`
 	Defaults []Default              `json:"defaults,omitempty"`
-	Audit    *wire.Rules            `json:"audit,omitempty"` // of system.audit; nil: none
+	Audit    *wire.Rules            `json:"audit,omitempty"` // the rules of system.audit; nil: none
 }
 
 // Default is a grant for tables and views that are created later.
 type Default struct {
-	Creator string `json:"creator,omitempty"` // as in wire.Rules.Owner, or Admin; "": anyone
+	Creator string `json:"creator,omitempty"` // a name as in wire.Rules.Owner, or Admin; "": anyone
 	Schema  string `json:"schema,omitempty"`  // "": all schemas
 	wire.Grant
 }
@@ -149,7 +149,9 @@ func (s *State) Schema(name string) *wire.Rules {
 }
 
 // SetSchema replaces the rules of a schema.
-func (s *State) SetSchema(name string, rules *wire.Rules) { s.Schemas = with(s.Schemas, name, rules) }
+func (s *State) SetSchema(name string, rules *wire.Rules) {
+	s.Schemas = withKey(s.Schemas, name, rules)
+}
 
 // Mentions reports whether a schema has rules or default privileges.
 func (s *State) Mentions(schema string) bool {
@@ -161,7 +163,7 @@ func (s *State) Mentions(schema string) bool {
 func (s *State) DropSchema(name string) {
 	s.Schemas = maps.Clone(s.Schemas)
 	delete(s.Schemas, name)
-	s.Defaults = without(s.Defaults, func(d Default) bool { return d.Schema == name })
+	s.Defaults = withoutMatches(s.Defaults, func(d Default) bool { return d.Schema == name })
 }
 
 // OnSchema returns the privileges of a subject on a schema with a canonical name.
@@ -175,9 +177,9 @@ func (s *State) OnSchema(who Subject, name string) wire.Privileges {
 	case wire.IsTemporary(name) && s.CreatesTables(who):
 		return wire.SchemaPrivileges
 	case wire.IsTemporary(name) || who.Rank == credential.Reader:
-		return wire.Usage | granted(who, rules, 0)
+		return wire.Usage | grantedPrivileges(who, rules, 0)
 	}
-	return granted(who, rules, 0)
+	return grantedPrivileges(who, rules, 0)
 }
 
 // CreatesTables reports whether a subject has the privilege CREATE on some schema. Temporary tables need no more,
@@ -191,9 +193,9 @@ func (s *State) CreatesTables(who Subject) bool {
 	return who.Rank.May(credential.Writer)
 }
 
-// granted returns the privileges that grants give to a subject on a field, or with 0 on the whole object. rules may be
-// nil.
-func granted(who Subject, rules *wire.Rules, field int32) (p wire.Privileges) {
+// grantedPrivileges returns the privileges that grants give to a subject on a field, or with 0 on the whole object.
+// rules may be nil.
+func grantedPrivileges(who Subject, rules *wire.Rules, field int32) (p wire.Privileges) {
 	if rules == nil {
 		return 0
 	}
@@ -205,16 +207,16 @@ func granted(who Subject, rules *wire.Rules, field int32) (p wire.Privileges) {
 	return p
 }
 
-// with returns a copy of m with a key set.
-func with[V any](m map[string]V, key string, value V) map[string]V {
+// withKey returns a copy of m with a key set.
+func withKey[V any](m map[string]V, key string, value V) map[string]V {
 	next := map[string]V{}
 	maps.Copy(next, m)
 	next[key] = value
 	return next
 }
 
-// without returns a copy of list without the elements that match, or nil if none is left.
-func without[T any](list []T, match func(T) bool) (left []T) {
+// withoutMatches returns a copy of list without the elements that match, or nil if none is left.
+func withoutMatches[T any](list []T, match func(T) bool) (left []T) {
 	for _, v := range list {
 		if !match(v) {
 			left = append(left, v)

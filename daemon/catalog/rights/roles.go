@@ -109,7 +109,7 @@ func (s *State) setRole(name string, r wire.Role) error {
 		return fault.Errorf(fault.LimitExceeded, "a user may have %d attributes with %d bytes in total",
 			maxAttributes, maxAttributeBytes)
 	}
-	s.Roles = with(s.Roles, name, r)
+	s.Roles = withKey(s.Roles, name, r)
 	return nil
 }
 
@@ -121,7 +121,7 @@ func (s *State) ChangeMembers(c wire.Membership) error {
 	for _, member := range c.Members {
 		for _, role := range c.Roles {
 			r := s.Roles[member]
-			r.MemberOf = without(r.MemberOf, func(other string) bool { return other == role })
+			r.MemberOf = withoutMatches(r.MemberOf, func(other string) bool { return other == role })
 			switch {
 			case isBuiltIn(member) || role == wire.Public:
 				return invalid("the membership of %q in %q cannot be changed", member, role)
@@ -135,7 +135,7 @@ func (s *State) ChangeMembers(c wire.Membership) error {
 				r.MemberOf = append(r.MemberOf, role)
 				slices.Sort(r.MemberOf)
 			}
-			s.Roles = with(s.Roles, member, r)
+			s.Roles = withKey(s.Roles, member, r)
 		}
 	}
 	return nil
@@ -152,7 +152,7 @@ func (s *State) DropRole(name string) error {
 	s.Roles = maps.Clone(s.Roles)
 	delete(s.Roles, name)
 	for other, r := range s.Roles {
-		r.MemberOf = without(r.MemberOf, is)
+		r.MemberOf = withoutMatches(r.MemberOf, is)
 		s.Roles[other] = r
 	}
 
@@ -163,7 +163,7 @@ func (s *State) DropRole(name string) error {
 		s.SetSchema(schema, WithoutRole(s.Schemas[schema], name))
 	}
 	s.Audit = WithoutRole(s.Audit, name)
-	s.Defaults = without(s.Defaults, func(d Default) bool { return is(d.Role) || is(d.Creator) })
+	s.Defaults = withoutMatches(s.Defaults, func(d Default) bool { return is(d.Role) || is(d.Creator) })
 
 	s.Masks = slices.Clone(s.Masks)
 	for i, m := range s.Masks {
@@ -172,7 +172,7 @@ func (s *State) DropRole(name string) error {
 				WithState(fault.DependentObjects).
 				WithHint("DROP MASK %s", m.Name)
 		}
-		s.Masks[i].Except = without(m.Except, is)
+		s.Masks[i].Except = withoutMatches(m.Except, is)
 	}
 	return nil
 }
@@ -185,7 +185,8 @@ func rolesOf(p wire.Policy) []string {
 // testedRoles returns the arguments of pg_has_role in an expression, which may be nil.
 func testedRoles(condition *expr.Expr) (roles []string) {
 	expr.Rewrite(condition, func(e *expr.Expr) *expr.Expr {
-		if e.Op == expr.Call && e.Name == wire.HasRole && len(e.Args) > 0 && e.Args[0].Lit != nil {
+		isRoleTest := e.Op == expr.Call && e.Name == wire.HasRole
+		if isRoleTest && len(e.Args) > 0 && e.Args[0].Lit != nil {
 			roles = append(roles, e.Args[0].Lit.Text)
 		}
 		return e
@@ -224,10 +225,10 @@ func WithoutRole(rules *wire.Rules, role string) *wire.Rules {
 	if next.Owner == role {
 		next.Owner = ""
 	}
-	next.Grants = without(next.Grants, func(g wire.Grant) bool { return g.Role == role })
+	next.Grants = withoutMatches(next.Grants, func(g wire.Grant) bool { return g.Role == role })
 	next.Policies = slices.Clone(next.Policies)
 	for i, p := range next.Policies {
-		next.Policies[i].Roles = without(p.Roles, func(other string) bool { return other == role })
+		next.Policies[i].Roles = withoutMatches(p.Roles, func(other string) bool { return other == role })
 	}
 	return &next
 }

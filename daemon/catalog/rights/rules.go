@@ -19,7 +19,7 @@ const (
 	maxGrants   = 10_000
 	maxPolicies = 200
 	maxTags     = 10_000
-	maxTerms    = 1000 // of a policy's condition
+	maxTerms    = 1000 // the terms of a policy's condition
 )
 
 // Editor changes a copy of the rules of one table, view or schema.
@@ -89,7 +89,7 @@ func (e *Editor) changeGrant(c wire.Grant, revoke bool) {
 	if !revoke {
 		grants = append(grants, c)
 	}
-	e.Grants = without(grants, func(g wire.Grant) bool { return g.Privileges == 0 })
+	e.Grants = withoutMatches(grants, func(g wire.Grant) bool { return g.Privileges == 0 })
 }
 
 // Alter changes the owner, the row-level security or the tags.
@@ -140,7 +140,7 @@ func (e *Editor) changeTags(c wire.ColumnTags) error {
 			return invalid("column %q of table %q has no tag %q", c.Column, e.name, name).
 				WithHint("SHOW TAGS ON %s", e.name)
 		}
-		e.Tags = without(e.Tags, func(other wire.Tag) bool { return other == tag })
+		e.Tags = withoutMatches(e.Tags, func(other wire.Tag) bool { return other == tag })
 		if !c.Unset {
 			e.Tags = append(e.Tags, tag)
 		}
@@ -170,7 +170,7 @@ func (e *Editor) changePolicy(c wire.AlterRules) error {
 		return err
 	}
 	if c.AlterPolicy != nil && i >= 0 {
-		p = altered(e.Policies[i], p)
+		p = alteredPolicy(e.Policies[i], p)
 	}
 	if err := checkClauses(p); err != nil {
 		return err
@@ -179,14 +179,14 @@ func (e *Editor) changePolicy(c wire.AlterRules) error {
 		return err
 	}
 
-	e.Policies = without(e.Policies, func(old wire.Policy) bool { return old.Name == p.Name })
+	e.Policies = withoutMatches(e.Policies, func(old wire.Policy) bool { return old.Name == p.Name })
 	if c.DropPolicy == "" {
 		e.Policies = append(e.Policies, p)
 	}
 	return nil
 }
 
-func altered(old, change wire.Policy) wire.Policy {
+func alteredPolicy(old, change wire.Policy) wire.Policy {
 	old.Using = cmp.Or(change.Using, old.Using)
 	old.Check = cmp.Or(change.Check, old.Check)
 	if change.Roles != nil {
@@ -237,7 +237,7 @@ func WithoutDropped(rules *wire.Rules, s *schema.Schema) *wire.Rules {
 		return rules
 	}
 	next := *rules
-	next.Grants = without(rules.Grants, isDropped)
+	next.Grants = withoutMatches(rules.Grants, isDropped)
 	return &next
 }
 
@@ -398,7 +398,7 @@ func (s *State) GrantDefault(who Subject, c wire.GrantOn) error {
 
 func (s *State) changeDefault(c Default, revoke bool) {
 	before := wire.Privileges(0)
-	s.Defaults = without(s.Defaults, func(d Default) bool {
+	s.Defaults = withoutMatches(s.Defaults, func(d Default) bool {
 		same := d.Creator == c.Creator && d.Schema == c.Schema && d.Role == c.Role
 		if same {
 			before = d.Privileges

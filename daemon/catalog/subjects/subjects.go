@@ -18,10 +18,10 @@ import (
 
 // Limits of the registry, which every node keeps in memory.
 const (
-	MaxSchemaBytes = 512 << 10 // of one schema's text
-	MaxBytes       = 16 << 20  // of all schemas
+	MaxSchemaBytes = 512 << 10 // size of one schema's text
+	MaxBytes       = 16 << 20  // size of all schemas
 	MaxSubjects    = 10_000
-	MaxVersions    = 50_000 // of all subjects, including soft-deleted versions
+	MaxVersions    = 50_000 // versions of all subjects, including soft-deleted versions
 	MaxHistory     = 1000   // versions of one subject
 )
 
@@ -56,7 +56,7 @@ type Reference struct {
 	Name    string `json:"name"`
 	Subject string `json:"subject"`
 	Version int32  `json:"version"`
-	ID      int32  `json:"id"` // of that version; lower than the id of the importing schema
+	ID      int32  `json:"id"` // the schema id of that version; lower than the id of the importing schema
 }
 
 // Subject is a named history of schemas.
@@ -119,7 +119,7 @@ func (s Subject) Has(id int32) bool {
 
 // Edit is a change of the registry.
 type Edit struct {
-	Revision uint64   `json:"revision"`          // of the state in which it was validated
+	Revision uint64   `json:"revision"`          // the revision against which the edit was validated
 	Config   *Config  `json:"config,omitempty"`  // replaces the registry's settings
 	Schema   *Schema  `json:"schema,omitempty"`  // a new schema, with the id LastID+1
 	Subject  *Subject `json:"subject,omitempty"` // replaces a subject

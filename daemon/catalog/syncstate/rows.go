@@ -13,7 +13,7 @@ import (
 type Row struct {
 	*Replication
 	Table wire.SyncTable // zero if the replication has no tables yet
-	Error string         // of the table, or else of the replication
+	Error string         // the error of the table, or else of the replication
 }
 
 // hiddenError replaces an error that may quote values which the reader may not see.

@@ -154,8 +154,8 @@ func (l *leaderTerm) ping(ctx context.Context, view *catalog.State) map[string]b
 
 // reportedVersions lists the table versions that a node's running queries read, and when the node reported them.
 type reportedVersions struct {
-	versions []catalog.TableVersion
-	at       time.Time
+	versions   []catalog.TableVersion
+	reportedAt time.Time
 }
 
 // silentFor is how long the table versions that an unreachable node's queries were reading stay protected from expiry.
@@ -163,7 +163,7 @@ const silentFor = time.Minute
 
 // keepInUse publishes the table versions that other nodes' queries are reading, so that they do not expire.
 func (l *leaderTerm) keepInUse(reading map[string]reportedVersions) {
-	maps.DeleteFunc(reading, func(_ string, u reportedVersions) bool { return time.Since(u.at) > silentFor })
+	maps.DeleteFunc(reading, func(_ string, u reportedVersions) bool { return time.Since(u.reportedAt) > silentFor })
 	all := []catalog.TableVersion{}
 	for _, u := range reading {
 		all = append(all, u.versions...)
@@ -231,7 +231,7 @@ func (l *leaderTerm) updateVoters(ctx context.Context, view *catalog.State) {
 }
 
 const (
-	maxChanges = 8  // in one round
+	maxChanges = 8  // membership changes in one round
 	minStreak  = 2  // rounds that a node must have answered before it gets a vote
 	maxLag     = 64 // log entries that a node may lag behind the leader and still count as caught up
 )

@@ -17,7 +17,7 @@ import (
 
 // Task is a step of background work for a table. Two tasks with the same name never overlap on a node.
 type Task struct {
-	Name string // for errors, such as "table orders"
+	Name string // names the task in errors, such as "table orders"
 	Run  func(context.Context) error
 }
 
@@ -57,8 +57,8 @@ type taskOutcome struct {
 var taskRetries = retry.Policy{Delay: 100 * time.Millisecond, MaxDelay: 10 * time.Second, Jitter: true}
 
 var (
-	recheckInterval = time.Second           // for retries, and for tables whose owner has failed
-	reportInterval  = 10 * time.Second      // between two reports of errors to the job runner
+	recheckInterval = time.Second           // the polling period for retries, and for tables whose owner has failed
+	reportInterval  = 10 * time.Second      // the time between two reports of errors to the job runner
 	commitInterval  = 10 * time.Millisecond // between two looks at the catalog
 )
 

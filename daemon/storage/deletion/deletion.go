@@ -99,19 +99,19 @@ type parsedDelta struct {
 // version's entry for the segment, the rows that are live in that version count as deleted, too. The error is
 // fault.Corrupt if a deletion file does not match the catalog.
 func (f *Files) Rows(ctx context.Context, seg *catalog.Segment) (index.RowNumbers, error) {
-	deleted, err := f.deleted(ctx, seg)
+	deleted, err := f.deletedRows(ctx, seg)
 	if err != nil || seg.Except == nil {
 		return deleted, err
 	}
-	elsewhere, err := f.deleted(ctx, seg.Except)
+	elsewhere, err := f.deletedRows(ctx, seg.Except)
 	if err != nil {
 		return nil, err
 	}
 	return elsewhere.Without(deleted, seg.Rows)
 }
 
-// deleted returns the union of a segment's chain. It is cached with the newest file.
-func (f *Files) deleted(ctx context.Context, seg *catalog.Segment) (index.RowNumbers, error) {
+// deletedRows returns the union of a segment's chain. It is cached with the newest file.
+func (f *Files) deletedRows(ctx context.Context, seg *catalog.Segment) (index.RowNumbers, error) {
 	chain, err := f.Chain(ctx, seg)
 	if err != nil || len(chain) == 0 {
 		return nil, err

@@ -38,7 +38,7 @@ type Store struct {
 	home    Dir
 	foreign *crypt.Keyring // keys of other lakes, from vaults
 	node    atomic.Pointer[Node]
-	ring    atomic.Pointer[crypt.Ring] // as stored in home
+	ring    atomic.Pointer[crypt.Ring] // the ring as stored in home
 
 	// storing is the lock for changes of the stored rings, and guards the fields below. It is a channel, because the
 	// simulation's clock would stand still while goroutines wait for a mutex.
@@ -71,7 +71,7 @@ func Open(ctx context.Context, cfg Config, home Dir, ring crypt.Ring, older ...c
 	s := &Store{cfg: cfg, home: home, foreign: crypt.NewKeyring(nil), storing: make(chan struct{}, 1)}
 	s.Keys = crypt.NewKeyring(s.fetch)
 	s.Keys.Add(secrets)
-	s.Keys.Activate(ring.Newest) // for the node's own files; Sync selects the key for segments
+	s.Keys.Activate(ring.Newest) // this key is for the node's own files; Sync selects the key for segments
 	s.ring.Store(&ring)
 	for _, other := range older {
 		_ = addKeys(ctx, s.Keys, other, cfg.Master)
@@ -185,8 +185,8 @@ func (s *Store) replicate(ctx context.Context) (err error) {
 		if !current[m].Equal(ring) {
 			current[m] = copyTo(m, ring)
 		}
-		if failed := addKeys(ctx, s.Keys, current[m], s.cfg.Master); failed != nil {
-			cause := fault.FromError(failed)
+		if addErr := addKeys(ctx, s.Keys, current[m], s.cfg.Master); addErr != nil {
+			cause := fault.FromError(addErr)
 			err = fault.Errorf(cause.Code, "disk %s has additional lake keys: %s", m.Dir(), cause.Message)
 		}
 	}

@@ -42,12 +42,12 @@ type readKey struct {
 
 // readCount is a decaying read count, with the time of its last update.
 type readCount struct {
-	count float64
-	at    time.Time
+	count     float64
+	updatedAt time.Time
 }
 
 func (c readCount) valueAt(now time.Time) float64 {
-	return c.count * math.Exp(-float64(now.Sub(c.at))/float64(policy.Week))
+	return c.count * math.Exp(-float64(now.Sub(c.updatedAt))/float64(policy.Week))
 }
 
 // PartitionReads is a partition's read count, as it is saved and sent to other nodes.

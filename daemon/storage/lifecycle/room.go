@@ -21,10 +21,10 @@ const (
 // tierMember is a partition (see Group) that competes for space on a storage tier.
 type tierMember struct {
 	*Group
-	at     readKey
-	policy *policy.Policy
-	on     string // its tier now
-	bytes  int64  // on disks, with redundancy
+	partitionKey readKey
+	policy       *policy.Policy
+	currentTier  string
+	bytes        int64 // its size on disks, with redundancy
 }
 
 // makeRoom returns the partitions that must move to a slower tier for lack of space, with their new tiers.
@@ -45,12 +45,12 @@ func (p *Placer) makeRoom(view *catalog.State) (moved map[readKey]string, cutoff
 func cutoffsOf(members []*tierMember, moved map[readKey]string) map[catalog.TableID][]*Group {
 	all := map[catalog.TableID][]*Group{}
 	for _, m := range members {
-		if moved[m.at] == "" {
+		if moved[m.partitionKey] == "" {
 			continue
 		}
-		known := all[m.at.table]
+		known := all[m.partitionKey.table]
 		if known == nil || policy.Slower(m.Tier, known[len(known)-1].Tier) {
-			all[m.at.table] = append(known, m.Group)
+			all[m.partitionKey.table] = append(known, m.Group)
 		}
 	}
 	return all
@@ -80,7 +80,7 @@ func demoteToFit(members []*tierMember, used, size map[string]float64) map[readK
 			}
 			bytes := float64(m.bytes)
 			most := fullAt * size[tier]
-			if policy.Slower(m.on, tier) { // it would return
+			if policy.Slower(m.currentTier, tier) { // it would return
 				bytes *= 2 // slow tiers compress more
 				most = roomAt * size[tier]
 			}
@@ -88,7 +88,7 @@ func demoteToFit(members []*tierMember, used, size map[string]float64) map[readK
 			overflows := size[tier] > 0 && used[tier]+bytes > most
 			if overflows && next != "" {
 				m.Tier = next
-				moved[m.at] = next
+				moved[m.partitionKey] = next
 				continue
 			}
 			used[tier] += bytes
@@ -139,10 +139,10 @@ const (
 
 // spaceSample is the disk space of a table. It is exact for a small table.
 type spaceSample struct {
-	members []tierMember       // the partitions of a table with a storage policy
-	used    map[string]float64 // the bytes by tier of a table without one
-	policy  string
-	at      time.Time
+	members   []tierMember       // the partitions of a table with a storage policy
+	used      map[string]float64 // the bytes by tier of a table without one
+	policy    string
+	sampledAt time.Time
 }
 
 func (p *Placer) sampleOf(view *catalog.State, t *catalog.Snapshot) spaceSample {
@@ -152,7 +152,7 @@ func (p *Placer) sampleOf(view *catalog.State, t *catalog.Snapshot) spaceSample 
 	p.mu.Lock()
 	last := p.samples[t.ID]
 	p.mu.Unlock()
-	if last.policy == t.Options.StoragePolicy && p.Now().Sub(last.at).Abs() < sampleEvery {
+	if last.policy == t.Options.StoragePolicy && p.Now().Sub(last.sampledAt).Abs() < sampleEvery {
 		return last
 	}
 
@@ -166,7 +166,7 @@ func (p *Placer) sampleOf(view *catalog.State, t *catalog.Snapshot) spaceSample 
 
 // measure returns the space of t's segments, each of which counts weight times.
 func (p *Placer) measure(view *catalog.State, t *catalog.Snapshot, weight int64) spaceSample {
-	s := spaceSample{used: map[string]float64{}, policy: t.Options.StoragePolicy, at: p.Now()}
+	s := spaceSample{used: map[string]float64{}, policy: t.Options.StoragePolicy, sampledAt: p.Now()}
 	by := catalog.PolicyOf(t.Options)
 	if by == nil {
 		for seg := range t.All() {
@@ -177,10 +177,10 @@ func (p *Placer) measure(view *catalog.State, t *catalog.Snapshot, weight int64)
 	}
 
 	for _, g := range p.groupsByPolicy(context.Background(), t, by) {
-		m := tierMember{Group: g, at: readKey{t.ID, groupKey(g.Segments[0])}, policy: by}
+		m := tierMember{Group: g, partitionKey: readKey{t.ID, groupKey(g.Segments[0])}, policy: by}
 		for _, seg := range g.Segments {
 			on, bytes := storedOn(view, seg)
-			m.on = on
+			m.currentTier = on
 			m.bytes += weight * bytes
 		}
 		g.Segments = nil // frees the entries

@@ -26,30 +26,30 @@ func TestRoom(t *testing.T) {
 		}
 		moved := demoteToFit(all, used, size)
 		for _, m := range all {
-			if m.on != m.Tier {
+			if m.currentTier != m.Tier {
 				moves++
 			}
-			if to := moved[m.at]; to != "" != (m.Tier != "hot") {
+			if to := moved[m.partitionKey]; to != "" != (m.Tier != "hot") {
 				t.Errorf("a group of %s is on %s, but moved to %q", m.Newest, m.Tier, to)
 			}
-			m.on = m.Tier
+			m.currentTier = m.Tier
 		}
 	}
 	places := func() string {
 		text := ""
 		for _, m := range all {
-			text += m.on[:1]
+			text += m.currentTier[:1]
 		}
 		return text
 	}
 
 	for day := range 40 {
 		all = slices.Insert(all, 0, &tierMember{
-			Group:  &Group{Newest: begin.AddDate(0, 0, day)},
-			at:     readKey{partition: begin.AddDate(0, 0, day).String()},
-			policy: by,
-			on:     "hot",
-			bytes:  10,
+			Group:        &Group{Newest: begin.AddDate(0, 0, day)},
+			partitionKey: readKey{partition: begin.AddDate(0, 0, day).String()},
+			policy:       by,
+			currentTier:  "hot",
+			bytes:        10,
 		})
 		step(map[string]float64{})
 	}

@@ -33,15 +33,15 @@ type Placer struct {
 	cutoffs  map[catalog.TableID][]*Group // replaces moved for large tables; see cutoffsOf
 	samples  map[catalog.TableID]spaceSample
 	movedAt  time.Time
-	policies []string // as of movedAt
+	policies []string // the storage policies as of movedAt
 }
 
 // tierDivision is the target tier of each segment of a table version. It holds no snapshot, which would pin obsolete
 // manifests.
 type tierDivision struct {
-	version catalog.Version
-	at      time.Time
-	on      map[string]map[catalog.SegmentID]bool // by tier
+	version        catalog.Version
+	computedAt     time.Time
+	segmentsByTier map[string]map[catalog.SegmentID]bool
 }
 
 // divideEvery is how long a table version's target tiers are cached before they are recomputed from the rows' ages.
@@ -256,7 +256,7 @@ func newestValue(r *format.Reader, of *schema.Schema, field int32) (newest time.
 func timeOf(t arrow.DataType, value int64) time.Time {
 	switch t := t.(type) {
 	case *arrow.Date32Type:
-		return arrow.Date32(value).ToTime().Add(policy.Day - 1) // until the end of the day
+		return arrow.Date32(value).ToTime().Add(policy.Day - 1) // a date lasts until the end of the day
 	case *arrow.TimestampType:
 		return arrow.Timestamp(value).ToTime(t.Unit)
 	}
@@ -357,7 +357,7 @@ func (p *Placer) divisionOf(t *catalog.Snapshot, by *policy.Policy) tierDivision
 	p.mu.Lock()
 	last := p.divided[t.ID]
 	p.mu.Unlock()
-	passed := now.Sub(last.at)
+	passed := now.Sub(last.computedAt)
 	isRecent := 0 <= passed && passed < divideEvery
 	if last.version == t.Version && isRecent {
 		return last
@@ -386,10 +386,12 @@ func (p *Placer) divide(t *catalog.Snapshot, by *policy.Policy) tierDivision {
 // split returns a snapshot of t for each target tier, with the segments that belong on that tier.
 func (d tierDivision) split(t *catalog.Snapshot) (tables []*catalog.Snapshot) {
 	for _, tier := range tiering.Tiers {
-		if d.on[tier] == nil {
+		if d.segmentsByTier[tier] == nil {
 			continue
 		}
-		segments := slices.DeleteFunc(t.Segments(), func(seg *catalog.Segment) bool { return !d.on[tier][seg.ID] })
+		segments := slices.DeleteFunc(t.Segments(), func(seg *catalog.Segment) bool {
+			return !d.segmentsByTier[tier][seg.ID]
+		})
 		tables = append(tables, t.On(tier, profileOn(tier)).WithSegments(segments))
 	}
 	return tables

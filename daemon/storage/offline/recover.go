@@ -67,7 +67,7 @@ func Recover(
 		return done, err
 	}
 
-	r := &catalogRecoverer{offlineNode: n, own: own, disks: disks}
+	r := &catalogRecoverer{offlineNode: n, ownReplica: own, disks: disks}
 	r.chooseNewest()
 	return r.run(ctx, confirm)
 }

@@ -90,8 +90,8 @@ func (r *catalogRecoverer) identify(ctx context.Context, master crypt.Master, mo
 		return err
 	}
 
-	isIntactSoleVoter := r.own != nil && len(r.own.Problems) == 0 && r.own.SoleVoter(r.id.Node)
-	if isIntactSoleVoter && recovery.AheadOf(r.own.State, r.disks) == nil {
+	isIntactSoleVoter := r.ownReplica != nil && len(r.ownReplica.Problems) == 0 && r.ownReplica.SoleVoter(r.id.Node)
+	if isIntactSoleVoter && recovery.AheadOf(r.ownReplica.State, r.disks) == nil {
 		return fault.Errorf(fault.Conflict,
 			"the node in %s needs no recovery: its catalog is intact and it is the only voter", r.dir).
 			WithHint("tarn server --dir %s", r.dir)
@@ -106,7 +106,7 @@ func (r *catalogRecoverer) readOwnReplica() error {
 	if err != nil || x.State == nil || x.Last == 0 {
 		return nil // missing or damaged: the checkpoints remain
 	}
-	r.own = x
+	r.ownReplica = x
 	return checkReplica(x, r.id)
 }
 

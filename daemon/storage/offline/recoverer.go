@@ -22,7 +22,7 @@ import (
 type catalogRecoverer struct {
 	offlineNode
 	hasIdentity bool              // dir had an identity before RecoverFromDisks
-	own         *replica.Contents // nil: none, or damaged
+	ownReplica  *replica.Contents // nil: none, or damaged
 	disks       []*tiering.Disk
 	base        *catalog.State
 	keyless     bool // the cluster's keys for the checkpoint were not found
@@ -35,8 +35,8 @@ func (r *catalogRecoverer) problem(p recovery.Problem) { r.problems = append(r.p
 // catalog.
 func (r *catalogRecoverer) chooseNewest() {
 	r.base = catalog.NewState()
-	if r.own != nil {
-		r.base = r.own.State
+	if r.ownReplica != nil {
+		r.base = r.ownReplica.State
 	}
 
 	s, damage := r.newestOn(r.disks)
@@ -57,8 +57,8 @@ func (r *catalogRecoverer) chooseNewest() {
 // trust returns the keys of the cluster, which checkpoints on disks do not have: from the node's own
 // catalog, or from the file with the known peers.
 func (r *catalogRecoverer) trust() auth.State {
-	if r.own != nil && r.own.State.Trust().HasKeys() {
-		return r.own.State.Trust()
+	if r.ownReplica != nil && r.ownReplica.State.Trust().HasKeys() {
+		return r.ownReplica.State.Trust()
 	}
 	return r.savedTrust()
 }
@@ -143,7 +143,7 @@ func (r *catalogRecoverer) plan(next *catalog.State, g *recovery.Gatherer) Recov
 		Node:       r.id.Node,
 		Cluster:    r.id.Cluster,
 		Others:     otherNodes(next, r.id.Node),
-		Checkpoint: r.own == nil || r.own.State != r.base,
+		Checkpoint: r.ownReplica == nil || r.ownReplica.State != r.base,
 		Disks:      len(r.disks),
 		Later:      next.LaterRows(),
 		Missing:    g.Missing(next),
@@ -153,8 +153,8 @@ func (r *catalogRecoverer) plan(next *catalog.State, g *recovery.Gatherer) Recov
 	if p.Checkpoint {
 		p.Catalog = reportCatalog(&replica.Contents{State: r.base, Last: r.base.Index(), Time: r.base.Time()})
 	} else {
-		p.Catalog = reportCatalog(r.own)
-		p.SoleVoter = p.Catalog.Intact && r.own.SoleVoter(r.id.Node)
+		p.Catalog = reportCatalog(r.ownReplica)
+		p.SoleVoter = p.Catalog.Intact && r.ownReplica.SoleVoter(r.id.Node)
 	}
 	return p
 }
@@ -176,8 +176,8 @@ func (r *catalogRecoverer) install(s *catalog.State, noTrust bool) (before strin
 	}
 
 	term := uint64(1)
-	if r.own != nil {
-		term += max(r.own.Term, r.own.LastTerm)
+	if r.ownReplica != nil {
+		term += max(r.ownReplica.Term, r.ownReplica.LastTerm)
 	}
 	cfg := replica.Config{Dir: nodedir.RaftDir(r.dir), Node: r.id.Node, Cluster: r.id.Cluster, Keys: r.keys}
 	return replica.Rebuild(cfg, s, term)

@@ -64,7 +64,7 @@ func AheadOf(s *catalog.State, disks []*tiering.Disk) error {
 // NewestOf reads the newest intact catalog checkpoint on several disks, and returns the errors of newer, damaged ones.
 // Without an intact checkpoint the state is nil. more has further copies of the manifests.
 func NewestOf(keys *crypt.Keyring, disks []*tiering.Disk, more ...manifest.Dir) (s *catalog.State, damage error) {
-	on := map[string]*tiering.Disk{} // by path
+	on := map[string]*tiering.Disk{} // maps a checkpoint's path to its disk
 	for _, m := range disks {
 		paths, err := m.Checkpoints()
 		damage = errors.Join(damage, err)

@@ -60,8 +60,8 @@ func (f Segment) inputs() []catalog.SegmentID {
 type Deletion struct {
 	File  catalog.SegmentID
 	Bytes int64                                // file size
-	Table catalog.TableID                      // whose rows are deleted; clones still have them
-	Rows  map[catalog.SegmentID]deletion.Total // by segment
+	Table catalog.TableID                      // the table whose rows are deleted; clones still have them
+	Rows  map[catalog.SegmentID]deletion.Total // the deleted rows of each segment
 }
 
 // diskFile is a shard file that a catalog recovery has found on a disk.
@@ -173,7 +173,7 @@ func (g *Gatherer) lineage(id catalog.SegmentID) *catalog.Merged {
 
 // gatherCopies verifies a replicated segment's files, and records the intact replicas.
 func (g *Gatherer) gatherCopies(ctx context.Context, id catalog.SegmentID) error {
-	whole := map[string][]diskFile{} // by hash
+	whole := map[string][]diskFile{} // the intact files, by hash
 	for _, p := range g.files[catalog.SegmentFile(id)] {
 		hash, err := p.verifyAndHash(ctx, g.Keys)
 		if ctx.Err() != nil {
@@ -361,8 +361,8 @@ func (o *openStripe) recordSegment(ctx context.Context, slot int, st *catalog.La
 type openStripe struct {
 	g         *Gatherer
 	described *tiering.Stripe
-	sources   []tiering.Source // by slot; nil: missing
-	disks     []string         // by slot
+	sources   []tiering.Source // the shard of each slot; nil if it is missing
+	disks     []string         // the disk of each slot
 	closers   []io.Closer
 }
 

@@ -195,13 +195,13 @@ func applyBatch(s *catalog.State, block []byte) (_ *catalog.State, err error) {
 func ManifestsOn(keys *crypt.Keyring, m *tiering.Disk) (all []string, err error) {
 	paths, err := m.Checkpoints()
 	for _, path := range paths {
-		failed := readCheckpoint(keys, m, path, func(from io.Reader) error {
+		readErr := readCheckpoint(keys, m, path, func(from io.Reader) error {
 			names, err := manifestsOf(bufio.NewReader(from))
 			all = append(all, names...)
 			return err
 		})
-		if failed != nil {
-			err = errors.Join(err, fmt.Errorf("%s: %w", path, failed))
+		if readErr != nil {
+			err = errors.Join(err, fmt.Errorf("%s: %w", path, readErr))
 		}
 	}
 	return all, err

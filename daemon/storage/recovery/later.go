@@ -85,7 +85,7 @@ func laterTables(
 // tableFiles are the files of one table that a catalog state does not know.
 type tableFiles struct {
 	base     *catalog.State
-	table    *catalog.Snapshot // in base; nil: it is not there
+	table    *catalog.Snapshot // the table in base; nil: it is not there
 	segments []Segment
 	deleted  map[catalog.SegmentID]catalog.Deleted // the newest deletion file of each segment, which has the most rows
 }
@@ -116,7 +116,9 @@ func (all deletionFiles) chain(file, segment catalog.SegmentID) (d *catalog.Dele
 	return d, whole
 }
 
-func (t *tableFiles) recovered() *catalog.Snapshot { return cmp.Or(t.table, new(catalog.Snapshot)) }
+func (t *tableFiles) recoveredTable() *catalog.Snapshot {
+	return cmp.Or(t.table, new(catalog.Snapshot))
+}
 
 // dropMergedBefore drops the files whose rows were merged into segments of the recovered table, and the outputs of
 // failed merges of such files. A disk that was away when they were collected still has them.
@@ -132,7 +134,7 @@ func (t *tableFiles) dropMergedBefore(lineage func(catalog.SegmentID) *catalog.M
 	slices.Sort(ids)
 
 	merged := map[catalog.SegmentID]bool{}
-	for seg := range t.recovered().All() {
+	for seg := range t.recoveredTable().All() {
 		if m := lineage(seg.ID); m != nil {
 			for _, id := range slices.Concat(m.Replaces, idset.Among(m.Older, ids)) {
 				merged[id] = true
@@ -176,7 +178,7 @@ func (t *tableFiles) summarize(id catalog.TableID) (later catalog.LaterTable, ch
 	}
 
 	slices.SortFunc(t.segments, byAge)
-	if t.recovered().SegmentCount() == 0 && (t.base.Index() == 0 || t.lacksInputs()) {
+	if t.recoveredTable().SegmentCount() == 0 && (t.base.Index() == 0 || t.lacksInputs()) {
 		t.addNewestRows(&later)
 	} else {
 		t.addWrittenRows(&later)
@@ -194,7 +196,7 @@ func byAge(a, b Segment) int {
 // not hide a row.
 func (t *tableFiles) addWrittenRows(later *catalog.LaterTable) {
 	later.Incomplete = t.lacksInputs()
-	for seg := range t.recovered().All() {
+	for seg := range t.recoveredTable().All() {
 		deletedInBase := seg.Rows - seg.LiveRows()
 		later.Deleted += max(0, t.deleted[seg.ID].Rows-deletedInBase)
 	}

@@ -41,13 +41,13 @@ func (g *Gatherer) canRead(s *catalog.State, id catalog.SegmentID) bool {
 		return true
 	}
 
-	found := 0
+	foundShards := 0
 	for slot := range at.Group.Slots {
 		if _, used := at.Shard(at.Group.Scheme, slot); used && has(at.FileOf(at.Group.Scheme, slot)) {
-			found++
+			foundShards++
 		}
 	}
-	return found >= len(at.Data)
+	return foundShards >= len(at.Data)
 }
 
 // trashedFile is a shard file in the trash of a disk.

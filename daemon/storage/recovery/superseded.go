@@ -40,21 +40,21 @@ func (p *mergedPart) committed() bool { return p.whole() && (p.proven || p.gap) 
 
 // mergeResolver decides for each merge whether a recovery takes its output or its input segments.
 type mergeResolver struct {
-	rows map[catalog.SegmentID]int64       // row counts of the restorable segments
-	ids  []catalog.SegmentID               // the keys of rows, sorted
-	part map[catalog.SegmentID]*mergedPart // by Merged.Part
-	of   map[catalog.SegmentID]*mergedPart // by output
-	gone map[catalog.SegmentID]bool        // superseded segments
+	rows         map[catalog.SegmentID]int64       // row counts of the restorable segments
+	ids          []catalog.SegmentID               // the keys of rows, sorted
+	partByID     map[catalog.SegmentID]*mergedPart // the key is Merged.Part
+	partByOutput map[catalog.SegmentID]*mergedPart // the key is an output segment of the merge
+	gone         map[catalog.SegmentID]bool        // superseded segments
 }
 
 // superseded returns the segments to skip, because merges have put their rows into other segments too. deleted has the
 // segments with deleted rows, which proves that they were committed.
 func superseded(found []Segment, deleted map[catalog.SegmentID]catalog.Deleted) map[catalog.SegmentID]bool {
 	m := &mergeResolver{
-		rows: map[catalog.SegmentID]int64{},
-		part: map[catalog.SegmentID]*mergedPart{},
-		of:   map[catalog.SegmentID]*mergedPart{},
-		gone: map[catalog.SegmentID]bool{},
+		rows:         map[catalog.SegmentID]int64{},
+		partByID:     map[catalog.SegmentID]*mergedPart{},
+		partByOutput: map[catalog.SegmentID]*mergedPart{},
+		gone:         map[catalog.SegmentID]bool{},
 	}
 	for _, f := range found {
 		m.rows[f.ID] = f.Rows
@@ -62,7 +62,7 @@ func superseded(found []Segment, deleted map[catalog.SegmentID]catalog.Deleted) 
 	m.ids = slices.Sorted(maps.Keys(m.rows))
 	m.collect(found)
 	for id := range deleted {
-		if p := m.of[id]; p != nil {
+		if p := m.partByOutput[id]; p != nil {
 			p.proven = true
 		}
 	}
@@ -131,7 +131,7 @@ func (m *mergeResolver) inputRows(p *mergedPart) (rows int64) {
 	covered := map[catalog.SegmentID]bool{}
 	below := slices.Concat(p.Replaces, p.older)
 	for _, id := range below {
-		q := m.of[id]
+		q := m.partByOutput[id]
 		if _, there := m.rows[id]; !there || q == nil || q == p {
 			continue
 		}
@@ -166,10 +166,10 @@ func (m *mergeResolver) keepOutputs(p *mergedPart) {
 // committed merges come first: their outputs were merged again, or their inputs were deleted. Then later merges come
 // before earlier merges, because of several merges with the same input only the last can have been committed.
 func (m *mergeResolver) parts() []*mergedPart {
-	names := slices.Sorted(maps.Keys(m.part))
+	names := slices.Sorted(maps.Keys(m.partByID))
 	all := make([]*mergedPart, 0, len(names))
 	for _, name := range names {
-		p := m.part[name]
+		p := m.partByID[name]
 		m.findAncestors(p, names)
 		p.gap = slices.ContainsFunc(p.Replaces, func(id catalog.SegmentID) bool {
 			_, there := m.rows[id]
@@ -197,15 +197,15 @@ func (m *mergeResolver) collect(found []Segment) {
 		if from == nil {
 			continue
 		}
-		p := m.part[from.Part]
+		p := m.partByID[from.Part]
 		if p == nil {
 			p = &mergedPart{Merged: *from}
-			m.part[from.Part] = p
+			m.partByID[from.Part] = p
 		}
 		p.outputs = append(p.outputs, f.ID)
 		p.rows += f.Rows
 		p.version = max(p.version, f.Origin.Version)
-		m.of[f.ID] = p
+		m.partByOutput[f.ID] = p
 	}
 }
 
@@ -214,13 +214,13 @@ func (m *mergeResolver) collect(found []Segment) {
 func (m *mergeResolver) findAncestors(p *mergedPart, names []catalog.SegmentID) {
 	p.older = idset.Among(p.Older, m.ids)
 	for _, name := range slices.Concat(idset.Among(p.Older, names), idset.Among(p.Parts, names)) {
-		m.addAncestor(p, m.part[name])
+		m.addAncestor(p, m.partByID[name])
 	}
 	for _, id := range p.Replaces {
-		m.addAncestor(p, m.part[id])
+		m.addAncestor(p, m.partByID[id])
 	}
 	for _, id := range slices.Concat(p.Replaces, p.older) {
-		m.addAncestor(p, m.of[id])
+		m.addAncestor(p, m.partByOutput[id])
 	}
 }
 

@@ -89,12 +89,12 @@ func deref[T any](all func(func(*T) bool)) func(func(T) bool) {
 type healthAssessment struct {
 	Health
 	view       *catalog.State
-	topologies map[string]*tiering.Topology // by tier
+	topologies map[string]*tiering.Topology // the topology of each tier
 	unreadable map[string]bool              // disks that cannot be read from now
 
 	staying map[string]int // number of disks that keep their data, by tier
 
-	classes    map[int]*Class // by Class.Spare
+	classes    map[int]*Class // the key is Class.Spare
 	rows       int64          // the rows that classes counts so far
 	pending    map[pendingKey]*PendingShards
 	counted    map[groupLoss]bool         // the cases that updateSpare has seen
@@ -311,7 +311,7 @@ func (h *healthAssessment) addPending(shard stripeShard, spare int) {
 		l = &PendingShards{Disk: key.disk, Kind: key.kind, Spare: spare}
 		h.pending[key] = l
 	}
-	bytes := shard.expected().Bytes
+	bytes := shard.expectedShard().Bytes
 	l.Shards++
 	l.Bytes += bytes
 	if from := shard.at.Group.Slots[shard.slot].From; from != "" && !shard.at.Gone.Has(shard.slot) {

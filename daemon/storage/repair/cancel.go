@@ -8,7 +8,8 @@ import "github.com/tarnlake/tarn/daemon/catalog"
 func (p *placementPlanner) cancelMoves() {
 	for _, g := range p.groups {
 		for slot, s := range g.Slots {
-			if s.From != "" && p.isAway(s.Disk) && !p.isReplacement(s) && p.canReturn(g, slot) {
+			isStalled := s.From != "" && p.isAway(s.Disk)
+			if isStalled && !p.isReplacement(s) && p.canReturn(g, slot) {
 				p.assign(g, slot, s.From)
 			}
 		}

@@ -18,17 +18,17 @@ const maxDamage = 1000
 
 // Whole clears a shard's damage record, because it was rebuilt or read without an error.
 func (s *Scrub) Whole(at catalog.ShardAt) {
-	s.update(func(st *ScrubState) { st.repaired(at) })
+	s.update(func(st *ScrubState) { st.clearDamage(at) })
 }
 
 // Damaged returns the shards that were damaged or missing when they were last read, and are
 // still needed on the disk.
 func (s *Scrub) Damaged() []Damage {
-	return s.needed(s.State().Damage)
+	return s.relevantDamage(s.State().Damage)
 }
 
-// needed filters damage records to the shards that the catalog still expects on the scrubbed disk.
-func (s *Scrub) needed(all []Damage) []Damage {
+// relevantDamage filters damage records to the shards that the catalog still expects on the scrubbed disk.
+func (s *Scrub) relevantDamage(all []Damage) []Damage {
 	view := s.cfg.View()
 	return slices.DeleteFunc(slices.Clone(all), func(d Damage) bool {
 		at, ok := view.Topology.Locate(d.Stripe)
@@ -56,14 +56,14 @@ func (s *Scrub) CountDamage() (damaged, unrecoverable int) {
 
 // The damage list is replaced, never changed in place, because Scrub.State returns it.
 
-func (st *ScrubState) damaged(at catalog.ShardAt) {
-	st.repaired(at)
+func (st *ScrubState) recordDamage(at catalog.ShardAt) {
+	st.clearDamage(at)
 	if len(st.Damage) < maxDamage {
 		st.Damage = append(slices.Clip(st.Damage), Damage{ShardAt: at})
 	}
 }
 
-func (st *ScrubState) repaired(at catalog.ShardAt) {
+func (st *ScrubState) clearDamage(at catalog.ShardAt) {
 	if st.damageOf(at) >= 0 {
 		st.Damage = slices.DeleteFunc(slices.Clone(st.Damage), func(d Damage) bool { return d.ShardAt == at })
 	}

@@ -11,7 +11,7 @@ import (
 // unverified.
 func (r *Rebuilder) copyBlindly(ctx context.Context, shard stripeShard, to io.Writer) error {
 	for _, m := range shard.at.DataCopies() {
-		src, err := r.Shards.OpenOn(ctx, m.Disk, shard.file(), shard.expected().Bytes)
+		src, err := r.Shards.OpenOn(ctx, m.Disk, shard.file(), shard.expectedShard().Bytes)
 		if err != nil || m.Disk == shard.disk() {
 			continue
 		}

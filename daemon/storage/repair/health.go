@@ -14,7 +14,7 @@ type Health struct {
 	Spare             tiering.Loss       // how many disks, nodes or zones may be lost now without losing a row
 	Classes           []Class            // stripes by the number of shards that they can lose, the lowest first
 	Missing           int                // shards that are not on their disk
-	Lost              int                // of these, shards that are on no disk
+	Lost              int                // missing shards that are on no disk
 	Quarantined       int                // of these, shards that could not be rebuilt
 	QuarantinedShards []QuarantinedShard // the first maxQuarantined of them
 	Unrecoverable     int                // stripes that have lost too many shards to be rebuilt

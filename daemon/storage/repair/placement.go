@@ -515,5 +515,9 @@ func (p *placementPlanner) drainToFullerDisks(most int) {
 // mustEmpty reports whether the shards on a disk have to move to other disks.
 func (p *placementPlanner) mustEmpty(disk string) bool {
 	d, ok := p.view.Topology.Disk(disk)
-	return !ok || d.State == catalog.DiskLost || d.State == catalog.DiskDraining || d.Drains || d.Tier != p.tier
+	if !ok || d.State == catalog.DiskLost {
+		return true
+	}
+	isDraining := d.State == catalog.DiskDraining || d.Drains
+	return isDraining || d.Tier != p.tier
 }

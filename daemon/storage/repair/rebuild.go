@@ -48,7 +48,7 @@ type Rebuilder struct {
 
 	running sync.Map // the index of the catalog state of each running rebuild, by catalog.ShardAt
 
-	waiting       map[catalog.ShardAt]waitingShard // in the current pass
+	waiting       map[catalog.ShardAt]waitingShard // shards that wait in the current pass
 	unlogged      int                              // placed shards; see logPlaced
 	loggedAt      time.Time
 	loggedWaiting int // see logWaiting
@@ -175,7 +175,7 @@ func (s stripeShard) quarantined() bool {
 
 func (s stripeShard) file() catalog.ShardFile { return s.at.FileOf(s.at.Group.Scheme, s.slot) }
 
-func (s stripeShard) expected() catalog.Shard {
+func (s stripeShard) expectedShard() catalog.Shard {
 	m, _ := s.at.Shard(s.at.Group.Scheme, s.slot)
 	return m
 }
@@ -292,7 +292,7 @@ func (r *Rebuilder) copyFromSource(ctx context.Context, shard stripeShard, to io
 
 func (r *Rebuilder) copyFrom(ctx context.Context, disk string, shard stripeShard, to io.Writer) error {
 	name := shard.file().String()
-	want := shard.expected()
+	want := shard.expectedShard()
 
 	// Encoding a stripe of two copies copies the file and verifies its hash.
 	data := []tiering.Shard{{Name: name, Size: want.Bytes, Hash: want.Hash}}
@@ -315,7 +315,7 @@ func (r *Rebuilder) decode(ctx context.Context, shard stripeShard, to io.Writer)
 	if err != nil {
 		return errors.Join(err, stripe.Unreachable())
 	}
-	lost := []tiering.Output{{Slot: stripe.StripeSlot(shard.slot), To: to, Hash: shard.expected().Hash}}
+	lost := []tiering.Output{{Slot: stripe.StripeSlot(shard.slot), To: to, Hash: shard.expectedShard().Hash}}
 	if _, err := decoder.Rebuild(ctx, lost); err != nil {
 		return errors.Join(err, stripe.Unreachable())
 	}
@@ -351,7 +351,7 @@ func (r *Rebuilder) rebuildBy(
 		}
 	}
 
-	if err := disk.CheckSpace(tiering.FillNoRepair, shard.expected().Bytes); err != nil {
+	if err := disk.CheckSpace(tiering.FillNoRepair, shard.expectedShard().Bytes); err != nil {
 		return err
 	}
 
@@ -394,7 +394,7 @@ func verifyOn(ctx context.Context, disk shards.Disk, shard stripeShard) error {
 
 // verify compares a shard's size and hash with the catalog.
 func (s stripeShard) verify(got tiering.Receipt) error {
-	if want := s.expected(); got.Size != want.Bytes || got.Hash != want.Hash {
+	if want := s.expectedShard(); got.Size != want.Bytes || got.Hash != want.Hash {
 		return fmt.Errorf("%w: %s has %d bytes with hash %s; the catalog expects %d bytes with hash %s",
 			tiering.ErrCorrupt, s.file(), got.Size, got.Hash, want.Bytes, want.Hash)
 	}

@@ -28,7 +28,7 @@ type trashedFile struct {
 // empty.
 type replacedFiles struct {
 	mu    sync.Mutex
-	files map[string][]trashedFile // by disk
+	files map[string][]trashedFile // maps disk ids to their files
 }
 
 func (r *replacedFiles) add(disk string, f trashedFile) {

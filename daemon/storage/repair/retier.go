@@ -26,7 +26,8 @@ func formerDisks(view *catalog.State, tier string) (all []tiering.Candidate) {
 		for _, s := range g.Slots {
 			for _, id := range []string{s.Disk, s.From} {
 				d, ok := view.Topology.Disk(id)
-				if !ok || seen[id] || d.Tier == tier || d.State == catalog.DiskLost {
+				hasLeftTier := ok && d.Tier != tier && d.State != catalog.DiskLost
+				if !hasLeftTier || seen[id] {
 					continue
 				}
 				seen[id] = true

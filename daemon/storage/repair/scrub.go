@@ -72,7 +72,7 @@ type ScrubPass struct {
 	Shards        int64 `json:"shards"`        // shards read
 	Bytes         int64 `json:"bytes"`         // bytes read
 	Bad           int64 `json:"bad"`           // shards that were wrong, unreadable or not there
-	Unrecoverable int64 `json:"unrecoverable"` // of these, shards that could not be rebuilt
+	Unrecoverable int64 `json:"unrecoverable"` // bad shards that could not be rebuilt
 }
 
 // Scrub periodically reads all shards of a disk, and reports damaged shards. It resumes after a restart. Run is for one
@@ -184,7 +184,7 @@ func (s *Scrub) pass(ctx context.Context) error {
 			st.Pass.Started = time.Now()
 		}
 		st.Pass.Bad += int64(missing)
-		st.Damage = s.needed(st.Damage)
+		st.Damage = s.relevantDamage(st.Damage)
 	})
 	s.free = time.Now()
 	for {
@@ -292,9 +292,9 @@ func (s *Scrub) checkShard(ctx context.Context, at catalog.Location, slot int) e
 
 	s.update(func(st *ScrubState) {
 		st.Pass.Shards++
-		st.Pass.Bytes += shard.expected().Bytes
+		st.Pass.Bytes += shard.expectedShard().Bytes
 		if whole {
-			st.repaired(catalog.ShardAt{Stripe: at.ID, Slot: slot, Disk: s.cfg.Disk})
+			st.clearDamage(catalog.ShardAt{Stripe: at.ID, Slot: slot, Disk: s.cfg.Disk})
 		}
 	})
 	return nil
@@ -320,7 +320,7 @@ func (s *Scrub) reportDamage(ctx context.Context, shard stripeShard, err error) 
 	}
 
 	at := catalog.ShardAt{Stripe: shard.at.ID, Slot: shard.slot, Disk: s.cfg.Disk}
-	s.update(func(st *ScrubState) { st.damaged(at) }) // first, because it may be rebuilt at once
+	s.update(func(st *ScrubState) { st.recordDamage(at) }) // first, because it may be rebuilt at once
 	rebuilt := s.cfg.ReportDamaged(ctx, at, err)
 	s.update(func(st *ScrubState) {
 		st.Pass.Bad++

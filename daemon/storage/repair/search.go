@@ -33,10 +33,11 @@ func (r *Rebuilder) search(ctx context.Context, view *catalog.State, shard strip
 	return func(yield func(rebuildMethod) bool) {
 		for _, d := range view.Topology.Disks() {
 			n, ok := view.Topology.Node(d.Node)
-			if !ok || n.State != catalog.NodeUp || d.State == catalog.DiskDown || d.ID == shard.disk() {
+			isOnline := ok && n.State == catalog.NodeUp && d.State != catalog.DiskDown
+			if !isOnline || d.ID == shard.disk() {
 				continue
 			}
-			f, err := r.Shards.OpenOn(ctx, d.ID, shard.file(), shard.expected().Bytes)
+			f, err := r.Shards.OpenOn(ctx, d.ID, shard.file(), shard.expectedShard().Bytes)
 			if err != nil && !errors.Is(err, shards.ErrUnreachable) {
 				continue
 			}

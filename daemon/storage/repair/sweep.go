@@ -160,7 +160,7 @@ func (s *Sweeper) Reconcile(ctx context.Context, disks ...*tiering.Disk) (missin
 		there[m.ID()] = files
 	}
 
-	view, err := s.Read(ctx) // after the lists: see State.Verdict
+	view, err := s.Read(ctx) // the catalog is read after the lists: see State.Verdict
 	if err != nil {
 		return 0, errors.Join(append(errs, err)...)
 	}

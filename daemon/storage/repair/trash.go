@@ -17,7 +17,7 @@ func (s *Sweeper) trashIfGarbage(m *tiering.Disk, f catalog.ShardFile, force boo
 	view := s.View()
 	verdict := view.Verdict(m.ID(), f)
 	known := inStripe(view, f)
-	lingered := s.waiting.note(onDisk{m.ID(), f}, verdict == catalog.Wait && known)
+	lingered := s.waiting.setWaiting(onDisk{m.ID(), f}, verdict == catalog.Wait && known)
 	forgotten := lingered && !known // its stripe was dropped and forgotten since
 	garbage := verdict == catalog.Trash || forgotten
 	if !garbage && verdict == catalog.Wait {
@@ -29,7 +29,7 @@ func (s *Sweeper) trashIfGarbage(m *tiering.Disk, f catalog.ShardFile, force boo
 
 	knowsGarbage := func(checkpoint *catalog.State) bool { return checkpoint.Verdict(m.ID(), f) == catalog.Trash }
 	if !s.mayCollect(force, knowsGarbage) {
-		s.waiting.note(onDisk{m.ID(), f}, true)
+		s.waiting.setWaiting(onDisk{m.ID(), f}, true)
 		return
 	}
 
@@ -89,8 +89,8 @@ type waitingFiles struct {
 	files map[onDisk]bool
 }
 
-// note records whether a file waits, and returns the previous setting.
-func (w *waitingFiles) note(f onDisk, waits bool) (before bool) {
+// setWaiting records whether a file waits, and returns the previous setting.
+func (w *waitingFiles) setWaiting(f onDisk, waits bool) (before bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	before = w.files[f]

@@ -51,7 +51,7 @@ type workQueue struct {
 	mu      sync.Mutex
 	view    *catalog.State
 	items   []stripeShard
-	started map[catalog.ShardAt]rebuildAttempt // in this pass
+	started map[catalog.ShardAt]rebuildAttempt // the rebuilds started in this pass
 	again   time.Time                          // time of the next refresh
 	closed  bool                               // the pass has ended
 }

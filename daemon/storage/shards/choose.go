@@ -51,7 +51,8 @@ func nodesOf(view *catalog.State, tier string) int {
 	nodes := map[string]bool{}
 	for _, d := range view.Topology.Disks() {
 		n, ok := view.Topology.Node(d.Node)
-		if ok && n.State == catalog.NodeUp && d.State == catalog.DiskUp && d.Tier == tier {
+		isUp := ok && n.State == catalog.NodeUp && d.State == catalog.DiskUp
+		if isUp && d.Tier == tier {
 			nodes[d.Node] = true
 		}
 	}
@@ -60,17 +61,17 @@ func nodesOf(view *catalog.State, tier string) int {
 
 // groupScore compares placement groups for a new segment.
 type groupScore struct {
-	enough bool   // its writable disks suffice for a commit
-	open   int    // writable disks
-	here   bool   // a writable disk is local and needs no network
-	weight uint64 // rendezvous weight, to break ties
+	hasEnoughDisks bool // its writable disks suffice for a commit
+	writableDisks  int
+	hasLocalDisk   bool   // a writable disk is local and needs no network
+	weight         uint64 // rendezvous weight, to break ties
 }
 
 func (p groupScore) compare(q groupScore) int {
 	return cmp.Or(
-		compareBools(p.enough, q.enough),
-		cmp.Compare(p.open, q.open),
-		compareBools(p.here, q.here),
+		compareBools(p.hasEnoughDisks, q.hasEnoughDisks),
+		cmp.Compare(p.writableDisks, q.writableDisks),
+		compareBools(p.hasLocalDisk, q.hasLocalDisk),
 		cmp.Compare(p.weight, q.weight),
 	)
 }
@@ -93,7 +94,7 @@ func (s *Store) groupFor(
 	}
 
 	best := groups[0]
-	most := groupScore{open: -1}
+	most := groupScore{writableDisks: -1}
 	tierNodes := nodesOf(view, tier)
 	for _, g := range groups {
 		p := s.scoreGroup(view, g, tierNodes, kind, nil)
@@ -135,12 +136,12 @@ func (s *Store) scoreGroup(
 		}
 		d, _ := view.Topology.Disk(slot.Disk)
 		nodes[d.Node] = true
-		p.open++
+		p.writableDisks++
 		if _, here := s.LocalDisk(slot.Disk); here {
-			p.here = true
+			p.hasLocalDisk = true
 		}
 	}
-	p.enough = writeQuorum{p.open, len(nodes)}.reaches(quorumOf(view, g, tierNodes))
+	p.hasEnoughDisks = writeQuorum{p.writableDisks, len(nodes)}.reaches(quorumOf(view, g, tierNodes))
 	return p
 }
 
@@ -175,7 +176,7 @@ func (s *Store) hasAlternative(view *catalog.State, without map[string]bool) boo
 	for _, tier := range IngestTiers(view) {
 		tierNodes := nodesOf(view, tier)
 		for _, g := range s.groupsOf(view, tier, freshFillLimit) {
-			if s.scoreGroup(view, g, tierNodes, freshFillLimit, without).enough {
+			if s.scoreGroup(view, g, tierNodes, freshFillLimit, without).hasEnoughDisks {
 				return true
 			}
 		}
@@ -196,14 +197,14 @@ func (s *Store) AcceptsMerged(view *catalog.State, tier string) bool {
 // avoid keeps new segments away from a disk for a while after a failed write. A timeout suggests a node failure, so all
 // disks of that node are then avoided.
 func (s *Store) avoid(view *catalog.State, disk string, err error, timedOut bool) {
-	s.failures.note(disk, err)
+	s.failures.recordFailure(disk, err)
 	d, ok := view.Topology.Disk(disk)
 	if !ok || !timedOut {
 		return
 	}
 	for _, other := range view.Topology.Disks() {
 		if _, here := s.LocalDisk(other.ID); !here && other.Node == d.Node && other.ID != disk {
-			s.failures.note(other.ID, err)
+			s.failures.recordFailure(other.ID, err)
 		}
 	}
 }

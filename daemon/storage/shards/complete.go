@@ -38,21 +38,21 @@ func (s *Store) Complete(ctx context.Context, view *catalog.State, st catalog.Ne
 	w.content = encrypt(nil, w.writeStored, 0, st.ID) // the source is encrypted already
 
 	placed := make([]string, len(g.Slots))
-	kept := 0
+	keptCopies := 0
 	for slot, to := range g.Slots {
 		switch {
 		case slices.Contains(st.Placed, to.Disk):
 			placed[slot] = to.Disk
 		case to.From != "" && slices.Contains(st.Placed, to.From):
-			placed[slot] = to.From // and moves on with the others of the slot
+			placed[slot] = to.From // the copy moves on with the slot's other shards
 		default:
 			w.tryBegin(slot, false)
 			continue
 		}
-		kept++
+		keptCopies++
 	}
 
-	w.need.copies = max(view.Topology.CopiesNeeded(g.ID)-kept, 0)
+	w.need.copies = max(view.Topology.CopiesNeeded(g.ID)-keptCopies, 0)
 	more, err := w.copyOf(from, st.Data[0])
 	if err != nil {
 		return st, err

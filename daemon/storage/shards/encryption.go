@@ -38,7 +38,7 @@ func Decrypt(keys *crypt.Keyring, id catalog.SegmentID, stored io.ReaderAt, size
 	if keys == nil {
 		return stored, size, nil
 	}
-	d := &decryptedSegment{stored: mirrored(stored)}
+	d := &decryptedSegment{stored: asMirrored(stored)}
 	err := d.withFallback(stored, func(from io.ReaderAt) (err error) {
 		d.file, err = keys.Open(from, size, uint64(id))
 		return err
@@ -134,7 +134,7 @@ func copyOf(file format.Mirrored, n int) io.ReaderAt {
 	return readerFunc(func(p []byte, off int64) (int, error) { return file.ReadCopy(n, p, off) })
 }
 
-func mirrored(file io.ReaderAt) format.Mirrored {
+func asMirrored(file io.ReaderAt) format.Mirrored {
 	if m, ok := file.(format.Mirrored); ok {
 		return m
 	}

@@ -31,7 +31,7 @@ type Segment struct {
 
 // segmentCopy is one copy of a segment. Its file is opened at the first read.
 type segmentCopy struct {
-	name    string // for errors
+	name    string // names the copy in errors
 	at      catalog.ShardAt
 	decoded bool // computed from other shards; it is on no disk
 	rank    int  // order of preference among copies of the same state
@@ -116,9 +116,9 @@ func (s *Store) OpenAt(view *catalog.State, at catalog.Location, report Report) 
 const (
 	rankLocal = iota
 	rankRemote
-	rankSuspect // on a disk that is slow, stalled or has failed a write
+	rankSuspect // the copy is on a disk that is slow, stalled or has failed a write
 	rankDecoded
-	rankDown // on a node that is not up
+	rankDown // the copy is on a node that is not up
 )
 
 func (s *Store) copyOn(view *catalog.State, m catalog.ShardAt, seg *Segment) *segmentCopy {

@@ -33,8 +33,8 @@ func (r *recentFailures) time() time.Time {
 	return r.now()
 }
 
-// note records a failed write to a disk. It ignores errors that are not the disk's fault.
-func (r *recentFailures) note(disk string, err error) {
+// recordFailure records a failed write to a disk. It ignores errors that are not the disk's fault.
+func (r *recentFailures) recordFailure(disk string, err error) {
 	if NoFilesLeft(err) {
 		return
 	}

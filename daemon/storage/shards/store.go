@@ -129,7 +129,10 @@ func (s *Store) Disk(disk string) (Disk, error) {
 func (s *Store) IsWritable(view *catalog.State, disk string) bool {
 	d, ok := view.Topology.Disk(disk)
 	m, here := s.LocalDisk(disk)
-	return ok && here && d.State == catalog.DiskUp && m.Suspect() == nil && m.Fill() < tiering.FillNoWrites
+	if !ok || !here {
+		return false
+	}
+	return d.State == catalog.DiskUp && m.Suspect() == nil && m.Fill() < tiering.FillNoWrites
 }
 
 // reaches reports whether a disk is attached to another node that is up.

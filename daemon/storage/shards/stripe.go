@@ -15,7 +15,7 @@ import (
 type Stripe struct {
 	at     catalog.Location
 	scheme tiering.Scheme // may have fewer data shards than the scheme of the group
-	slots  []shardSource  // by slot of scheme
+	slots  []shardSource  // the source of each slot of scheme
 }
 
 // shardSource is the file from which a shard is read.

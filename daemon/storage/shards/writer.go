@@ -51,7 +51,7 @@ type Writer struct {
 	kind       tiering.Fill     // the fill level from which a disk refuses the segment
 	fixedGroup bool             // the segment may not move to another group
 	view       *catalog.State   // catalog state in which the group was chosen
-	copies     []*replicaWriter // by slot; nil: left out
+	copies     []*replicaWriter // the writer of each slot; nil if its copy is left out
 	errs       []error          // why copies were left out
 
 	ended chan int     // slots whose asyncWriter has ended; nil without any
@@ -487,10 +487,10 @@ func (w *Writer) awaitAsync() {
 		return
 	}
 
-	late := time.NewTimer(w.stallTimeout(w.pending()))
+	late := time.NewTimer(w.stallTimeout(w.pendingSlots()))
 	defer late.Stop()
 	hurry := false
-	for pending := w.pending(); len(pending) > 0; pending = w.pending() {
+	for pending := w.pendingSlots(); len(pending) > 0; pending = w.pendingSlots() {
 		i := slices.IndexFunc(pending, func(slot int) bool { return w.copies[slot].standby })
 		if i >= 0 && w.checkQuorum(isDurable) == nil {
 			w.dropStandby(pending[i])
@@ -511,8 +511,8 @@ func (w *Writer) awaitAsync() {
 	}
 }
 
-// pending returns the placement group positions of the segment replicas that are not durable yet.
-func (w *Writer) pending() []int {
+// pendingSlots returns the placement group positions of the segment replicas that are not durable yet.
+func (w *Writer) pendingSlots() []int {
 	var slots []int
 	for slot, c := range w.copies {
 		if c != nil && !c.durable {

@@ -17,7 +17,7 @@ import (
 
 // Store is a vault.Store under a prefix of an S3 bucket. It is safe for concurrent use.
 type Store struct {
-	ctx    context.Context // from Open, because vault.Store methods take no context
+	ctx    context.Context // the context from Open, because vault.Store methods take no context
 	client minio.Core
 	bucketAddress
 	clock storeClock

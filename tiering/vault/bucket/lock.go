@@ -119,7 +119,7 @@ func (l *bucketLock) isUncontended(shared bool) (bool, error) {
 		return false, err
 	}
 
-	var now time.Time // on the server's clock
+	var now time.Time // the time on the server's clock
 	for _, o := range all {
 		if path.Base(o.Key) == path.Base(l.name) {
 			now = o.LastModified

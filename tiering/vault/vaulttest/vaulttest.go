@@ -204,7 +204,8 @@ func testConcurrentReaders(t *testing.T, open func() vault.Store) {
 				}
 				p := buf[:min(len(buf), len(content)-at)]
 				n, err := src.ReadAt(p, int64(at))
-				if n != len(p) || (err != nil && err != io.EOF) || !bytes.Equal(p, content[at:at+n]) {
+				hasFailed := err != nil && err != io.EOF
+				if n != len(p) || hasFailed || !bytes.Equal(p, content[at:at+n]) {
 					t.Errorf("reader %d: %d of %d bytes at %d, %v", i, n, len(p), at, err)
 				}
 			}

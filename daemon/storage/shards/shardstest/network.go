@@ -112,7 +112,7 @@ func (l remoteDisk) Create(ctx context.Context, file catalog.ShardFile) (shards.
 		return nil, err
 	}
 	m := &remoteShard{remoteDisk: l, ctx: ctx, to: to}
-	context.AfterFunc(ctx, func() { _ = m.Abort() }) // as a stream that breaks off
+	context.AfterFunc(ctx, func() { _ = m.Abort() }) // this simulates a stream that breaks off
 	return m, nil
 }
 
