@@ -125,8 +125,14 @@ func putDecimal(a arrow.Array, b *array.Decimal128Builder, to *arrow.Decimal128T
 	return func(i int) bool {
 		v := value(i)
 		b.Append(v.Mul(factor))
-		return v.FitsInPrecision(to.Precision - more)
+		return FitsPrecision(v, to.Precision-more)
 	}
+}
+
+// FitsPrecision reports whether v has at most precision digits. Arrow's own check accepts -2^127, whose absolute
+// value overflows.
+func FitsPrecision(v decimal128.Num, precision int32) bool {
+	return v.Abs().Sign() >= 0 && v.FitsInPrecision(precision)
 }
 
 // numbersOf returns an accessor that reads an integer or decimal array's values as unscaled 128-bit integers.

@@ -133,7 +133,7 @@ func checkDecimals(data arrow.ArrayData) error {
 	if t, ok := data.DataType().(*arrow.Decimal128Type); ok {
 		values := array.NewDecimal128Data(data)
 		for i, v := range values.Values() {
-			if values.IsValid(i) && (v.Abs().Sign() < 0 || !v.FitsInPrecision(t.Precision)) {
+			if values.IsValid(i) && !schema.FitsPrecision(v, t.Precision) {
 				// -2^127 has no absolute value
 				return fmt.Errorf("a value has too many digits for its type %s", schema.TypeText(t))
 			}

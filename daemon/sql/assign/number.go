@@ -184,7 +184,7 @@ func putUnscaled(out *eval.Vec, i int, v decimal128.Num) error {
 	switch t := out.Typ.(type) {
 	case *arrow.Decimal128Type:
 		out.Decs[i] = v
-		return inRange(v.FitsInPrecision(t.Precision))
+		return inRange(schema.FitsPrecision(v, t.Precision))
 	case *arrow.Uint64Type:
 		out.Uints[i] = v.LowBits()
 		return inRange(v.HighBits() == 0)
