@@ -69,7 +69,7 @@ func (c columnReader) values(t arrow.DataType, n int, validity *memory.Buffer, n
 	case *arrow.StringType, *arrow.BinaryType:
 		bufs, err = c.strings(bufs, n)
 	case *arrow.FixedSizeBinaryType:
-		bufs, err = c.fixed(bufs, t.ByteWidth, n)
+		bufs, err = c.readFixedBinary(bufs, t.ByteWidth, n)
 	case *arrow.Decimal128Type, *arrow.MonthDayNanoIntervalType:
 		bufs, err = c.wide(bufs, n)
 	case *arrow.StructType:
@@ -196,8 +196,8 @@ func (c columnReader) strings(bufs []*memory.Buffer, n int) ([]*memory.Buffer, e
 	return append(bufs, offsets, data), err
 }
 
-// fixed decodes n fixed-size binary or UUID values, which are stored as strings, and verifies their width.
-func (c columnReader) fixed(bufs []*memory.Buffer, width, n int) ([]*memory.Buffer, error) {
+// readFixedBinary decodes n fixed-size binary or UUID values, which are stored as strings, and verifies their width.
+func (c columnReader) readFixedBinary(bufs []*memory.Buffer, width, n int) ([]*memory.Buffer, error) {
 	bufs, err := c.strings(bufs, n)
 	if err != nil {
 		return nil, err

@@ -32,7 +32,7 @@ func Dump(w io.Writer, r io.ReaderAt, size int64) error {
 	}
 
 	for _, p := range s.parts(metas) {
-		d.part(s, metas, p)
+		d.dumpPart(s, metas, p)
 	}
 
 	d.trailer(size)
@@ -41,11 +41,11 @@ func Dump(w io.Writer, r io.ReaderAt, size int64) error {
 
 // hexDumper writes the lines of a hex dump and keeps the first error.
 type hexDumper struct {
-	w    io.Writer
-	file io.ReaderAt
-	at   int64  // offset of the next field
-	b    []byte // remaining bytes of the part
-	err  error
+	w      io.Writer
+	file   io.ReaderAt
+	offset int64  // offset of the next field
+	b      []byte // remaining bytes of the part
+	err    error
 }
 
 // firstError returns the dumper's first error, or err if there was none.
@@ -58,7 +58,7 @@ func (d *hexDumper) firstError(err error) error {
 
 // open starts the hex dump of a file structure: it writes a heading and loads the n bytes at offset at.
 func (d *hexDumper) open(at int64, n int, heading string, args ...any) {
-	d.at = at
+	d.offset = at
 	d.b = make([]byte, n)
 	if err := readFull(d.file, d.b, at); err != nil && d.err == nil {
 		d.err = err
@@ -85,8 +85,8 @@ func (d *hexDumper) field(n int, name, text string) {
 	if n > maxHex {
 		hex += " …"
 	}
-	d.printf("%08x  %-50s %s: %s\n", d.at, hex, name, text)
-	d.at += int64(n)
+	d.printf("%08x  %-50s %s: %s\n", d.offset, hex, name, text)
+	d.offset += int64(n)
 	d.b = d.b[n:]
 }
 
@@ -131,7 +131,7 @@ func encodingNames(set uint64) string {
 	return strings.Join(names, ", ")
 }
 
-func (d *hexDumper) part(s *Reader, metas []*columnMeta, p filePart) {
+func (d *hexDumper) dumpPart(s *Reader, metas []*columnMeta, p filePart) {
 	switch {
 	case p.page != nil:
 		d.page(s, p)
@@ -159,7 +159,7 @@ func (d *hexDumper) page(s *Reader, p filePart) {
 
 // pageBody dumps a page's header, encoding nodes and data buffers.
 func (d *hexDumper) pageBody() {
-	start := d.at
+	start := d.offset
 	layout, err := codec.LayoutOf(d.b)
 	if err != nil {
 		d.printf("          %v\n", err)
@@ -178,7 +178,7 @@ func (d *hexDumper) pageBody() {
 	}
 
 	for i, b := range layout.Buffers {
-		if gap := start + int64(b.Offset) - d.at; gap > 0 && b.Bytes > 0 {
+		if gap := start + int64(b.Offset) - d.offset; gap > 0 && b.Bytes > 0 {
 			d.field(int(gap), "padding", "zero")
 		}
 		d.field(b.Bytes, fmt.Sprintf("buffer %d", i), fmt.Sprintf("%d bytes", b.Bytes))

@@ -203,15 +203,15 @@ func stringsOf(a arrow.Array, offsets []int32, data []byte) codec.Strings {
 	if a.Len() == 0 {
 		return codec.Strings{Offsets: []int32{0}}
 	}
-	s := codec.Strings{Offsets: rebased(offsets), Data: data}
+	s := codec.Strings{Offsets: rebaseOffsets(offsets), Data: data}
 	if a.NullN() > 0 {
 		s.Null = a.IsNull
 	}
 	return s
 }
 
-// rebased shifts a sliced Arrow array's offsets so that they start at 0.
-func rebased(offsets []int32) []int32 {
+// rebaseOffsets shifts a sliced Arrow array's offsets so that they start at 0.
+func rebaseOffsets(offsets []int32) []int32 {
 	if offsets[0] == 0 {
 		return offsets
 	}

@@ -17,7 +17,7 @@ import (
 
 // A page of a binary column is framed if its values have at least these sizes, in bytes.
 const (
-	minFramedValue = 512 // on average
+	minFramedValue = 512 // minimum average size of a value
 	minFramedPage  = 256 << 10
 )
 

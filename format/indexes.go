@@ -73,7 +73,7 @@ func (w *Writer) newIndexes(i int) *columnIndexes {
 		return c
 	}
 
-	if w.opts.Choices.listed(i) {
+	if w.opts.Choices.wantsValueIndex(i) {
 		c.values = index.NewValuesBuilder(f.Type)
 	}
 	if slices.Contains(w.opts.Lookup, f.ID) {

@@ -54,11 +54,11 @@ type writeSequencer struct {
 	n    int          // number of columns
 	next atomic.Int64 // next column to encode
 
-	mu       sync.Mutex // guards the fields below
-	moved    sync.Cond  // signaled when at changes or a column fails
-	at       int        // next column to write
-	err      error
-	panicked any
+	mu         sync.Mutex // guards the fields below
+	moved      sync.Cond  // signaled when nextColumn changes or a column fails
+	nextColumn int        // next column to write
+	err        error
+	panicked   any
 }
 
 // work encodes and writes columns until none is left. Encoder state is not reused after an error.
@@ -100,7 +100,7 @@ func (s *writeSequencer) work(p Profile, encode encodeFunc) {
 func (s *writeSequencer) awaitTurn(i int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for s.at != i && !s.failed() {
+	for s.nextColumn != i && !s.failed() {
 		s.moved.Wait()
 	}
 	return !s.failed()
@@ -113,7 +113,7 @@ func (s *writeSequencer) failed() bool { return s.err != nil || s.panicked != ni
 func (s *writeSequencer) endTurn(next int, err error, panicked any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.at = next
+	s.nextColumn = next
 	if !s.failed() {
 		s.err = err
 		s.panicked = panicked

@@ -162,7 +162,7 @@ func (d *Dictionaries) Bytes() int64 {
 	return d.bytes
 }
 
-func (d *Dictionaries) of(column int) *codec.SharedTexts {
+func (d *Dictionaries) forColumn(column int) *codec.SharedTexts {
 	if d == nil || column >= len(d.columns) {
 		return nil
 	}
@@ -199,7 +199,7 @@ func decodePages(
 		}
 	}()
 	for i, f := range s.Fields() {
-		a, d, err := read.page(mem, pages[i], shared.of(i), f.Type, rows, budget)
+		a, d, err := read.page(mem, pages[i], shared.forColumn(i), f.Type, rows, budget)
 		switch {
 		case errors.Is(err, ErrTooLarge):
 			return nil, fmt.Errorf("page of column %s: %w", f.Name, err)

@@ -27,7 +27,7 @@ type Reader struct {
 	fields  *encodedSchema
 	info    Info
 	columns columnDirectory
-	metas   []atomic.Pointer[columnMeta] // by directory position; nil until first use
+	metas   []atomic.Pointer[columnMeta] // the metadata of each directory entry; nil until first use
 	budget  int64                        // bytes of values that one page may decode to
 	cache   cachedSegment
 

@@ -24,7 +24,7 @@ import (
 func DecodeUnexpanded(
 	mem memory.Allocator, s *arrow.Schema, rows int, pages [][]byte, shared *Dictionaries, budget int64,
 ) (arrow.RecordBatch, error) {
-	return decodePages(columnReader.unexpanded, mem, s, rows, pages, shared, budget)
+	return decodePages(columnReader.readUnexpanded, mem, s, rows, pages, shared, budget)
 }
 
 // Expanded returns the logical type of a column, given the type of its array from [DecodeUnexpanded] or [DecodePages].
@@ -38,8 +38,8 @@ func Expanded(t arrow.DataType) arrow.DataType {
 	return t
 }
 
-// unexpanded reads a column for DecodeUnexpanded, keeping dictionary codes and 64-bit decimals.
-func (c columnReader) unexpanded(t arrow.DataType, n int) (*array.Data, error) {
+// readUnexpanded reads a column for DecodeUnexpanded, keeping dictionary codes and 64-bit decimals.
+func (c columnReader) readUnexpanded(t arrow.DataType, n int) (*array.Data, error) {
 	validity, nulls, err := c.validity(n)
 	if err != nil {
 		return nil, err
@@ -49,7 +49,7 @@ func (c columnReader) unexpanded(t arrow.DataType, n int) (*array.Data, error) {
 	fitsDecimal64 := isDecimal && 0 <= d.Scale && d.Scale <= d.Precision && d.Precision <= 18
 	switch {
 	case isText(t) && c.NextHasCodes():
-		return c.coded(t, n, validity, nulls)
+		return c.readDictionary(t, n, validity, nulls)
 	case fitsDecimal64 && c.NextIsNarrow():
 		return c.narrow(d, n, validity, nulls)
 	}
@@ -68,7 +68,7 @@ func (c columnReader) narrow(t *arrow.Decimal128Type, n int, validity *memory.Bu
 	return newOwningData(narrowType, n, []*memory.Buffer{validity, b}, nil, nulls), nil
 }
 
-func (c columnReader) coded(t arrow.DataType, n int, validity *memory.Buffer, nulls int) (*array.Data, error) {
+func (c columnReader) readDictionary(t arrow.DataType, n int, validity *memory.Buffer, nulls int) (*array.Data, error) {
 	text, err := c.ViewStrings(n)
 	if err != nil {
 		return nil, err

@@ -66,9 +66,11 @@ func (w *Writer) Choices() Choices { return Choices{w.memory, w.unlisted} }
 // Encodings returns only the column encodings. It omits the index choices, which depend on the segment size.
 func (c Choices) Encodings() Choices { return Choices{columns: c.columns} }
 
-// listed reports whether a column's distinct-value index is worth building: false if the earlier Writer found it too
-// large.
-func (c Choices) listed(column int) bool { return column >= len(c.unlisted) || !c.unlisted[column] }
+// wantsValueIndex reports whether a column's distinct-value index is worth building: false if the earlier Writer found
+// it too large.
+func (c Choices) wantsValueIndex(column int) bool {
+	return column >= len(c.unlisted) || !c.unlisted[column]
+}
 
 // clone returns a copy of each column's encoding choices, which a new Writer may change.
 func (c Choices) clone(columns int) []codec.Memory {
@@ -91,7 +93,7 @@ type ColumnSummary struct {
 	FieldID int32
 	Zone    index.Zone       // zone map of all rows
 	Bytes   int64            // size of all its pages
-	Sizes   schema.FileSizes // in the export formats; zero if a copied segment lacks them
+	Sizes   schema.FileSizes // its sizes in the export formats; zero if a copied segment lacks them
 }
 
 // Writer writes one segment sequentially to an io.Writer. The same rows produce
@@ -103,21 +105,21 @@ type Writer struct {
 	info   Info
 	opts   Options
 
-	pending      [][]arrow.Array  // by column: rows of the incomplete block
+	pending      [][]arrow.Array  // each column's rows of the incomplete block
 	pendingRows  int              // rows in pending
 	pendingBytes int64            // size of the pending rows
 	rows         int64            // rows in blocks written
-	metas        []columnMeta     // by column
-	indexes      []*columnIndexes // by column
+	metas        []columnMeta     // the metadata of each column
+	indexes      []*columnIndexes // the indexes of each column
 	valuesHeld   int64            // bytes held by value directories
-	unlisted     []bool           // by column, after Close: it has no value directory
-	memory       []codec.Memory   // by column: encoding choices of the earlier blocks
+	unlisted     []bool           // marks the columns without a value directory, after Close
+	memory       []codec.Memory   // each column's encoding choices in the earlier blocks
 	used         codec.Set        // encodings written so far, which the trailer declares
 	stream       *frameWriter     // the current page of Options.Streamed; nil between blocks
 	err          error
 
-	dictionaries []*codec.SharedBuilder // by column; nil unless it is text
-	sizes        [][]Sizes              // by column and block
+	dictionaries []*codec.SharedBuilder // the dictionary of each column; nil unless it is text
+	sizes        [][]Sizes              // indexed by column, then by block
 }
 
 // segmentOutput wraps a segment's io.Writer. It tracks the file offset and keeps the first write error.

@@ -29,7 +29,7 @@ type catalogCache struct {
 	listing *tableListing
 	expired time.Time                 // a listing up to this time is stale, whatever its age
 	tables  map[string]*tableSnapshot // newest loaded snapshots, by directory
-	leases  map[string]leaseHold      // by path within a tree, from its "/"
+	leases  map[string]leaseHold      // the key is a path within a tree, from its "/"
 	swept   time.Time                 // when expired leases were last dropped
 }
 
@@ -78,7 +78,7 @@ func (c *catalogCache) list(ctx context.Context) (*tableListing, error) {
 func (c *catalogCache) fresh() *tableListing {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if l := c.listing; l.at.After(c.expired) && c.now().Sub(l.at) < c.maxAge {
+	if l := c.listing; l.currentAt.After(c.expired) && c.now().Sub(l.currentAt) < c.maxAge {
 		return l
 	}
 	return nil
@@ -88,7 +88,7 @@ func (c *catalogCache) fresh() *tableListing {
 func (c *catalogCache) expire() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.expired = c.listing.at
+	c.expired = c.listing.currentAt
 }
 
 // latest returns the cached table listing without a request. It is empty until the first refresh.
@@ -146,20 +146,20 @@ func (c *catalogCache) table(ctx context.Context, dir string) (*tableSnapshot, e
 		isSameTable := t.cursor.Lineage == l.cursor.Lineage && t.info.ID == info.ID
 		return isSameTable && part.Generation(&t.info) == part.Generation(info) && t.info.Version >= info.Version
 	}
-	if t := c.cached(dir); isCurrent(t) {
+	if t := c.cachedSnapshot(dir); isCurrent(t) {
 		return t, nil
 	}
 
 	return runShared(ctx, &c.asking, "/"+dir, func() (*tableSnapshot, error) {
-		if t := c.cached(dir); isCurrent(t) {
+		if t := c.cachedSnapshot(dir); isCurrent(t) {
 			return t, nil
 		}
 		return c.load(dir, info)
 	})
 }
 
-// cached returns the last loaded snapshot of a table directory, or a snapshot without a tree.
-func (c *catalogCache) cached(dir string) *tableSnapshot {
+// cachedSnapshot returns the last loaded snapshot of a table directory, or a snapshot without a tree.
+func (c *catalogCache) cachedSnapshot(dir string) *tableSnapshot {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if t := c.tables[dir]; t != nil {
@@ -170,7 +170,7 @@ func (c *catalogCache) cached(dir string) *tableSnapshot {
 
 // load advances the cached snapshot to the table version in info.
 func (c *catalogCache) load(dir string, info *wire.TableInfo) (*tableSnapshot, error) {
-	old := c.cached(dir)
+	old := c.cachedSnapshot(dir)
 	changes, err := c.lake.WatchTable(c.life, wire.WatchTable{
 		Name:  info.Name,
 		At:    expr.At{Table: info.ID, Version: info.Version},
@@ -258,7 +258,7 @@ func (c *catalogCache) tableOrOutage(ctx context.Context, dir string) (*tableSna
 	if info == nil {
 		return nil, err
 	}
-	old := c.cached(dir)
+	old := c.cachedSnapshot(dir)
 	t = newOutage(*info, old, err)
 
 	c.mu.Lock()

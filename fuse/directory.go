@@ -153,7 +153,7 @@ var (
 	_ fs.NodeOpendirHandler = (*dirNode)(nil)
 )
 
-func (h *dirHandle) all() []fuse.DirEntry {
+func (h *dirHandle) allEntries() []fuse.DirEntry {
 	if h.entries == nil && h.folder != nil {
 		h.entries = h.d.entries(h.folder)
 	}
@@ -186,7 +186,7 @@ func (h *dirHandle) Readdirent(context.Context) (*fuse.DirEntry, syscall.Errno) 
 		h.leave = h.hold()
 		h.hold = nil
 	}
-	if h.next == len(h.all()) {
+	if h.next == len(h.allEntries()) {
 		if h.ended || h.next == 0 || h.end != 0 {
 			h.finish()
 		}
@@ -201,7 +201,7 @@ func (h *dirHandle) Readdirent(context.Context) (*fuse.DirEntry, syscall.Errno) 
 
 // Seekdir resumes the listing after the entry with offset off, or rewinds it if off is 0.
 func (h *dirHandle) Seekdir(_ context.Context, off uint64) syscall.Errno {
-	if off > uint64(len(h.all())) {
+	if off > uint64(len(h.allEntries())) {
 		return syscall.EINVAL
 	}
 	h.next = int(off)

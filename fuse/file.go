@@ -58,7 +58,7 @@ func (f partFile) open(ctx context.Context) (*part.File, error) {
 		return nil, err
 	}
 
-	source := part.Part{Key: p.key, Table: p.table, Segment: p.segment, At: f.at, Restriction: p.restriction}
+	source := part.Part{Key: p.key, Table: p.table, Segment: p.segment, At: f.newestVersion, Restriction: p.restriction}
 	file, err := waitThroughSignals(ctx, func(ctx context.Context) (*part.File, error) {
 		return files.Open(ctx, f.view.lake, source, f.view.cache)
 	})
@@ -71,10 +71,11 @@ func (f partFile) open(ctx context.Context) (*part.File, error) {
 	return file, nil
 }
 
-// at returns the newest known table version that contains the part, because retention drops the oldest versions first.
-func (f partFile) at(ctx context.Context) expr.At {
+// newestVersion returns the newest known table version that contains the part, because retention drops the oldest
+// versions first.
+func (f partFile) newestVersion(ctx context.Context) expr.At {
 	_, _ = f.view.catalog.table(ctx, f.part.dir) // after a failure, the cached snapshot is the newest known
-	if t := f.view.catalog.cached(f.part.dir); t.same(f.part) != nil {
+	if t := f.view.catalog.cachedSnapshot(f.part.dir); t.same(f.part) != nil {
 		f.part.version.Store(t.info.Version)
 	}
 	return expr.At{Version: f.part.version.Load(), Table: f.part.tableID}

@@ -12,7 +12,7 @@ import (
 // immutable once built, and table snapshots share it until a commit changes it.
 type treeFolder struct {
 	mtime   time.Time
-	entries btree.Map[string, treeEntry] // by name, without extension
+	entries btree.Map[string, treeEntry] // the key is the name without its extension
 	cause   error                        // why the listing is not complete, see newOutage
 }
 
@@ -73,8 +73,10 @@ func (f *treeFolder) find(path []string) treeEntry {
 	return e
 }
 
-// at returns the directory at a path such as "/year=2025/month=3", or nil. The path "" is f.
-func (f *treeFolder) at(dir string) *treeFolder { return f.find(strings.Split(dir, "/")[1:]).folder }
+// folderAt returns the directory at a path such as "/year=2025/month=3", or nil. The path "" is f.
+func (f *treeFolder) folderAt(dir string) *treeFolder {
+	return f.find(strings.Split(dir, "/")[1:]).folder
+}
 
 // subdirectories returns the number of subdirectories of f, which may be nil.
 func (f *treeFolder) subdirectories() int {
@@ -86,7 +88,10 @@ func (f *treeFolder) subdirectories() int {
 
 // hasSameNames reports whether two directories have the same listing, or are both nil.
 func (f *treeFolder) hasSameNames(other *treeFolder) bool {
-	return f == other || (f != nil && other != nil && slices.Equal(f.entries.Keys(), other.entries.Keys()))
+	if f == other {
+		return true
+	}
+	return f != nil && other != nil && slices.Equal(f.entries.Keys(), other.entries.Keys())
 }
 
 // every reports whether test is true for f and all directories below it.

@@ -9,7 +9,7 @@ import (
 // States of a mount.
 const (
 	Running = "running"
-	Stopped = "stopped" // by a signal or a debugger: every access waits
+	Stopped = "stopped" // a signal or a debugger has stopped its process: every access waits
 	Dead    = "dead"    // its process has ended: every access fails
 )
 

@@ -13,11 +13,11 @@ import (
 
 // tableListing is the cluster's tables at a cursor. It is immutable, and shares unchanged entries with its predecessor.
 type tableListing struct {
-	at        time.Time // when it was known to be current
+	currentAt time.Time // when it was known to be current
 	cursor    wire.Cursor
 	committed time.Time                          // time of the newest known commit
-	infos     btree.Map[string, *wire.TableInfo] // by directory; see dirOf
-	dirs      btree.Map[string, string]          // by table id
+	infos     btree.Map[string, *wire.TableInfo] // maps a directory to its table; see dirOf
+	dirs      btree.Map[string, string]          // maps a table id to its directory
 
 	revocations int   // how often a table has left the listing, or its part.Generation has changed
 	refusal     error // why no part may be read: a long outage, or rejected credentials, which also empty the listing
@@ -26,7 +26,7 @@ type tableListing struct {
 // apply returns the listing after some changes, and the former directories of the changed tables. Calls must not be
 // concurrent.
 func (l *tableListing) apply(changes wire.Changes, at time.Time) (next *tableListing, changed []string) {
-	next = &tableListing{at: at, cursor: changes.Cursor, revocations: l.revocations}
+	next = &tableListing{currentAt: at, cursor: changes.Cursor, revocations: l.revocations}
 	if changes.Reset {
 		changed = l.infos.Keys()
 	} else {

@@ -40,7 +40,8 @@ func startOf(pid int) string {
 		return ""
 	}
 	// Fields follow the name in parentheses, which may hold anything.
-	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+	nameEnd := bytes.LastIndexByte(stat, ')') + 1
+	fields := strings.Fields(string(stat[nameEnd:]))
 	const start = 22 - 3 // field 22 of proc_pid_stat(5), which counts from 1; two are cut off
 	if len(fields) <= start || fields[0] == "Z" {
 		return ""
@@ -75,7 +76,8 @@ func parseMountInfo(text string) []mountEntry {
 		left, right, ok := strings.Cut(line, " - ")
 		before := strings.Fields(left)
 		after := strings.Fields(right)
-		if ok && len(before) >= 5 && len(after) >= 2 && after[0] == "fuse."+fsType {
+		isComplete := ok && len(before) >= 5 && len(after) >= 2
+		if isComplete && after[0] == "fuse."+fsType {
 			mounts = append(mounts, mountEntry{point: unescapeOctal(before[4]), source: unescapeOctal(after[1])})
 		}
 	}

@@ -27,7 +27,7 @@ type lakeFS struct {
 	objects  atomic.Int64 // number of open objects
 	cache    *part.Cache
 	box      *dropbox.Box    // nil: the mount has no drop box
-	unsized  chan []partFile // to be measured in the background
+	unsized  chan []partFile // files to be measured in the background
 	threads  threadCache
 	counters mountCounters
 	opts     Options

@@ -13,7 +13,7 @@ import (
 // otherwise helps another thread.
 type processWalks struct {
 	walks  []*pinnedWalk        // the walks that helpers may join, newest first
-	traces map[int]*threadTrace // by thread
+	traces map[int]*threadTrace // maps a thread to its trace
 
 	helpedAt time.Time // the last listing by a helper
 	directAt time.Time // the last query that began below the table's directory
@@ -49,7 +49,7 @@ func (r *processWalks) list(req listRequest) (f *treeFolder, k *pinnedWalk, ok b
 	if k == nil {
 		r.beginQuery(req)
 	}
-	if k == nil && req.newest.at(req.dir).subdirectories() > 0 {
+	if k == nil && req.newest.folderAt(req.dir).subdirectories() > 0 {
 		k = r.startWalk(own, req)
 		if isOwn {
 			own.subtree = k
@@ -60,7 +60,7 @@ func (r *processWalks) list(req listRequest) (f *treeFolder, k *pinnedWalk, ok b
 		snapshot = r.serve(k, req)
 	}
 
-	f = snapshot.at(req.dir)
+	f = snapshot.folderAt(req.dir)
 	switch {
 	case isOwn:
 		own.add(req, snapshot, k)
@@ -126,7 +126,8 @@ func (r *processWalks) assign(own *threadTrace, req listRequest) (_ *pinnedWalk,
 
 // laterWalk returns a traversal that has moved to this thread, although the listing also fits the thread's own trace.
 func (r *processWalks) laterWalk(own *threadTrace, req listRequest) *pinnedWalk {
-	if own.isDoubled && own.walk.owner == req.thread && (own.isRepeat(req) || len(own.listed) > 2) {
+	ownsDoubledWalk := own.isDoubled && own.walk.owner == req.thread
+	if ownsDoubledWalk && (own.isRepeat(req) || len(own.listed) > 2) {
 		return nil
 	}
 	return r.find(func(k *pinnedWalk) bool {
@@ -156,14 +157,15 @@ func (r *processWalks) helpedWalk(req listRequest) *pinnedWalk {
 		return k
 	}
 	return r.find(func(k *pinnedWalk) bool {
-		return k.hasHelpers && k.served[req.dir].toHelpers < 2 && !k.isIdle(req) && k.contains(req)
+		acceptsHelper := k.hasHelpers && k.served[req.dir].toHelpers < 2
+		return acceptsHelper && !k.isIdle(req) && k.contains(req)
 	})
 }
 
 // mustWait reports whether a listing starts a traversal while helpers may still serve an older snapshot. A helper's
 // listing could belong to either traversal, so the older traversal must end first.
 func (r *processWalks) mustWait(own *threadTrace, req listRequest) bool {
-	if req.newest.at(req.dir).subdirectories() == 0 {
+	if req.newest.folderAt(req.dir).subdirectories() == 0 {
 		return false
 	}
 	isRepeat := (own != nil && own.keepsSnapshot(req)) || r.mayBePair(req)
@@ -201,7 +203,7 @@ func (r *processWalks) mayBePair(req listRequest) bool {
 		return false
 	}
 	hasJustBegun := req.now.Sub(k.begun) < req.pause/20
-	return hasJustBegun && !k.snapshot.at(req.dir).hasSameNames(req.newest.at(req.dir))
+	return hasJustBegun && !k.snapshot.folderAt(req.dir).hasSameNames(req.newest.folderAt(req.dir))
 }
 
 // sharedWalk returns a running walk whose snapshot still counts as the newest, or nil.
@@ -219,7 +221,8 @@ func (r *processWalks) startWalk(own *threadTrace, req listRequest) *pinnedWalk 
 	}
 
 	k := newPinnedWalk(req, req.newest, req.now)
-	if shared != nil && shared.snapshot.at(req.dir).subdirectories() > 0 && !shared.snapshot.isRevokedBy(req.newest) {
+	if shared != nil && shared.snapshot.folderAt(req.dir).subdirectories() > 0 &&
+		!shared.snapshot.isRevokedBy(req.newest) {
 		k = newPinnedWalk(req, shared.snapshot, shared.takenAt)
 	}
 	r.admit(k)

@@ -37,10 +37,10 @@ func (l *tableListing) checkTable(name, id, generation string) error {
 // suspendIfStale rejects all parts until the next refresh, if an outage has lasted for maxOutage. The listing keeps its
 // tables, because engines would take an empty directory for an empty table.
 func (c *catalogCache) suspendIfStale(old *tableListing, cause error) {
-	if old.refusal != nil || c.now().Sub(old.at) < maxOutage {
+	if old.refusal != nil || c.now().Sub(old.currentAt) < maxOutage {
 		return
 	}
-	l, _ := old.apply(wire.Changes{Cursor: old.cursor}, old.at)
+	l, _ := old.apply(wire.Changes{Cursor: old.cursor}, old.currentAt)
 	l.refusal = cause
 	l.revocations++
 

@@ -32,7 +32,8 @@ type tablePart struct {
 	files    func(part.Format) (*part.Files, error)
 	measured sync.Map // file sizes that cannot be computed from the catalog, by format
 
-	// version is a table version that contains the part. It advances when the part is read or removed; see partFile.at.
+	// version is a table version that contains the part. It advances when the part is read or removed; see
+	// partFile.newestVersion.
 	version atomic.Int64
 }
 

@@ -91,7 +91,7 @@ func (m *lakeFS) status(ctx context.Context) mountStatus {
 
 	l := m.newest.catalog.latest()
 	s.Tables = l.infos.Len() - len(l.buckets())
-	s.Listed = l.at.UTC()
+	s.Listed = l.currentAt.UTC()
 	return s
 }
 

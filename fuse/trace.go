@@ -15,7 +15,7 @@ type threadTrace struct {
 	walk    *pinnedWalk
 	subtree *pinnedWalk // pins the current subdirectory after the trace has lost walk; it may be a new query
 	start   string
-	listed  map[string]*treeFolder // by directory; nil: the directory no longer existed
+	listed  map[string]*treeFolder // maps a directory to its listing, or to nil if it no longer existed
 	skipped map[string]bool        // listed without their parents, as for t/*/month=3/*.parquet
 	pending int                    // subdirectories of listed directories that have not been listed
 	sources []*treeFolder          // the snapshots of the listings
@@ -87,7 +87,7 @@ func (t *threadTrace) isFinishedByHelpers(req listRequest) bool {
 		return true
 	}
 	wasHelpedSince := !k.helpedAt.Before(t.listedAt)
-	return wasHelpedSince && t.listed[t.start].hasSameNames(req.newest.at(t.start))
+	return wasHelpedSince && t.listed[t.start].hasSameNames(req.newest.folderAt(t.start))
 }
 
 // mayResume reports whether the thread alone can still complete the traversal.
@@ -98,7 +98,8 @@ func (t *threadTrace) isRepeat(req listRequest) bool {
 	if !t.mayRepeat || req.dir != t.last {
 		return false
 	}
-	return t.isDoubled || t.pending > 0 || t.oldStart != nil || req.now.Sub(t.listedAt) < req.pause
+	isRecent := req.now.Sub(t.listedAt) < req.pause
+	return t.isDoubled || t.pending > 0 || t.oldStart != nil || isRecent
 }
 
 // walkFor returns the walk for a listing of the traversal, or nil. A late repetition is probably a new query.
@@ -122,9 +123,10 @@ func (t *threadTrace) expects(dir string) bool {
 	}
 	parent, name := splitDir(dir)
 	if _, isListed := t.listed[parent]; isListed {
-		return t.contains(dir) || (parent == t.start && t.oldStart != nil && t.oldStart.get(name).ok())
+		hasOldListing := parent == t.start && t.oldStart != nil
+		return t.contains(dir) || (hasOldListing && t.oldStart.get(name).ok())
 	}
-	return !t.skipped[dir] && t.walk.snapshot.at(dir) != nil
+	return !t.skipped[dir] && t.walk.snapshot.folderAt(dir) != nil
 }
 
 // contains reports whether a directory is an entry in the listing of its parent.
@@ -184,7 +186,7 @@ func (t *threadTrace) resolveStart(dir string) {
 
 // store keeps the subdirectories of a directory's first listing, and the files of its last listing.
 func (t *threadTrace) store(dir string, snapshot *treeFolder) {
-	f := snapshot.at(dir)
+	f := snapshot.folderAt(dir)
 	switch old, isListed := t.listed[dir]; {
 	case !isListed:
 		t.pending += f.subdirectories() - 1
@@ -204,13 +206,13 @@ func (t *threadTrace) matches(snapshot *treeFolder) bool {
 		if f == nil || !f.hasParts() {
 			continue
 		}
-		if !f.hasSameNames(snapshot.at(dir)) {
+		if !f.hasSameNames(snapshot.folderAt(dir)) {
 			return false
 		}
 		partitions++
 	}
 
-	start := snapshot.at(t.start)
+	start := snapshot.folderAt(t.start)
 	return start == nil || start.every(func(f *treeFolder) bool {
 		if f.hasParts() {
 			partitions--

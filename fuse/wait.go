@@ -59,7 +59,7 @@ func interruptError(ctx context.Context) error {
 	if !ok {
 		return ctx.Err() // not a system call
 	}
-	if caller.Pid == 0 { // in another pid namespace
+	if caller.Pid == 0 { // the caller is in another pid namespace
 		return syscall.EINTR
 	}
 	status, err := os.ReadFile("/proc/" + strconv.Itoa(int(caller.Pid)) + "/status")

@@ -13,16 +13,16 @@ type pinnedWalk struct {
 	owner    int
 	start    string
 
-	served  map[string]servedListing // by directory
+	served  map[string]servedListing // maps a directory to its listing
 	pending int                      // subdirectories of served directories that have not been served
-	early   map[string]int           // by directory: subdirectories that were served before their parent
+	early   map[string]int           // counts each directory's subdirectories that were served before it
 	opened  map[*tablePart]bool      // files of served directories
 
 	begun    time.Time
 	active   time.Time // when a directory was last opened or closed
 	read     time.Time // when opened last grew
 	helpedAt time.Time // the last listing by a helper that may belong to the walk
-	open     int       // directories that are being read
+	openDirs int       // directories that are being read
 
 	hasHelpers bool
 	isLasting  bool // the owner has listed a directory with files within descentTime
@@ -62,7 +62,7 @@ func newPinnedWalk(req listRequest, snapshot *treeFolder, takenAt time.Time) *pi
 // serve records a listing.
 func (k *pinnedWalk) serve(req listRequest) {
 	l, isServed := k.served[req.dir]
-	l.folder = k.snapshot.at(req.dir)
+	l.folder = k.snapshot.folderAt(req.dir)
 	if !isServed && l.folder != nil {
 		k.countPending(req.dir, l.folder)
 	}
@@ -100,7 +100,7 @@ func (k *pinnedWalk) advance(req listRequest) {
 		return
 	}
 	for dir, l := range k.served {
-		if !l.folder.hasSameNames(req.newest.at(dir)) {
+		if !l.folder.hasSameNames(req.newest.folderAt(dir)) {
 			return
 		}
 	}
@@ -110,7 +110,7 @@ func (k *pinnedWalk) advance(req listRequest) {
 
 // contains reports whether the walk is still pinned, and has a directory below its start.
 func (k *pinnedWalk) contains(req listRequest) bool {
-	return strings.HasPrefix(req.dir, k.start+"/") && k.snapshot.at(req.dir) != nil && !k.hasExpired(req.now)
+	return strings.HasPrefix(req.dir, k.start+"/") && k.snapshot.folderAt(req.dir) != nil && !k.hasExpired(req.now)
 }
 
 // lacks reports whether the walk contains a directory that it has not served.
@@ -135,7 +135,8 @@ func (k *pinnedWalk) isNext(dir string) bool {
 // isRunning reports whether the walk can expect more listings. A walk with helpers has no known end, because some of
 // their listings may have been independent queries.
 func (k *pinnedWalk) isRunning(req listRequest) bool {
-	return !k.isIdle(req) && k.snapshot.cause == nil && (k.pending > 0 || k.hasHelpers)
+	isUnfinished := k.pending > 0 || k.hasHelpers
+	return !k.isIdle(req) && k.snapshot.cause == nil && isUnfinished
 }
 
 // openFile keeps the walk alive for a program that reads each partition before it lists the next, such as cp -r. Only
@@ -157,7 +158,7 @@ func (k *pinnedWalk) hasExpired(now time.Time) bool {
 	case k.snapshot.cause != nil: // the outage may be over
 		return idle >= descentTime
 	case k.isLasting:
-		return idle >= walkLife && k.open == 0
+		return idle >= walkLife && k.openDirs == 0
 	}
 	return idle >= shortWalkLife
 }

@@ -83,7 +83,7 @@ func (w *walkTracker) tryList(at walkKey, req listRequest) (f *treeFolder, hold 
 func (w *walkTracker) addOpen(k *pinnedWalk, n int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	k.open += n
+	k.openDirs += n
 	k.active = w.now()
 }
 

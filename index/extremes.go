@@ -73,11 +73,11 @@ func intExtremes[T integerValue](arr arrow.Array, v []T) (lo, hi int) {
 	greatest := v[lo]
 	hi = lo
 	for i, x := range v {
-		if x < least && valid.at(i) {
+		if x < least && valid.isSet(i) {
 			lo = i
 			least = x
 		}
-		if x > greatest && valid.at(i) {
+		if x > greatest && valid.isSet(i) {
 			hi = i
 			greatest = x
 		}
@@ -94,11 +94,11 @@ func floatExtremes[T float32 | float64](arr arrow.Array, v []T) (lo, hi int) {
 	hi = lo
 	for i, x := range v {
 		o := floatOrder(float64(x))
-		if o < least && valid.at(i) {
+		if o < least && valid.isSet(i) {
 			lo = i
 			least = o
 		}
-		if o > greatest && valid.at(i) {
+		if o > greatest && valid.isSet(i) {
 			hi = i
 			greatest = o
 		}
@@ -139,11 +139,11 @@ func stringExtremes(arr arrow.Array, offsets []int32, data []byte) (lo, hi int) 
 		if p > low && p < high {
 			continue
 		}
-		if p <= low && bytes.Compare(x, least) < 0 && valid.at(i) {
+		if p <= low && bytes.Compare(x, least) < 0 && valid.isSet(i) {
 			lo = i
 			least = x
 			low = p
-		} else if p >= high && bytes.Compare(x, greatest) > 0 && valid.at(i) {
+		} else if p >= high && bytes.Compare(x, greatest) > 0 && valid.isSet(i) {
 			hi = i
 			greatest = x
 			high = p
@@ -171,10 +171,10 @@ func decimalExtremes(a *array.Decimal128) (lo, hi int) {
 	lo = valid.first()
 	hi = lo
 	for i := range v {
-		if v[i].Less(v[lo]) && valid.at(i) {
+		if v[i].Less(v[lo]) && valid.isSet(i) {
 			lo = i
 		}
-		if v[hi].Less(v[i]) && valid.at(i) {
+		if v[hi].Less(v[i]) && valid.isSet(i) {
 			hi = i
 		}
 	}
@@ -217,12 +217,12 @@ func validity(arr arrow.Array) rowBits {
 	return rowBits{arr.NullBitmapBytes(), arr.Data().Offset()}
 }
 
-func (r rowBits) at(i int) bool { return r.bits == nil || bitutil.BitIsSet(r.bits, r.offset+i) }
+func (r rowBits) isSet(i int) bool { return r.bits == nil || bitutil.BitIsSet(r.bits, r.offset+i) }
 
 // first returns the first non-null row, which must exist.
 func (r rowBits) first() int {
 	i := 0
-	for !r.at(i) {
+	for !r.isSet(i) {
 		i++
 	}
 	return i

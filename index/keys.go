@@ -143,11 +143,11 @@ type Scratch struct {
 	// let a ValuesBuilder look up each distinct value only once.
 	PageCodes []uint32
 
-	known []uint32 // by page code: the builder's code + 1, or 0
+	known []uint32 // maps a page's code to the builder's code + 1, or to 0
 	codes []uint32
 	words []uint64
 	key   []byte
-	here  []blockCounts // by code; zero between blocks
+	here  []blockCounts // the counts of each code; zero between blocks
 	rows  []uint32
 
 	// guesses has the code that was last seen for the low bits of a number. A guess may be from another column, so it
@@ -161,9 +161,9 @@ const guessSlots = 1 << 14
 // first appearance.
 type keyDictionary struct {
 	slots []uint32 // code + 1, found by hash; the length is a power of two
-	words []uint64 // by code: the key as a number, the low half of a decimal, or the hash of a key
-	highs []int64  // by code: the high half of a decimal, if keys are decimals
-	keys  [][]byte // by code, if keys are bytes
+	words []uint64 // maps a code to the key as a number, the low half of a decimal, or the hash of a key
+	highs []int64  // maps a code to the high half of a decimal, if keys are decimals
+	keys  [][]byte // maps a code to its key, if keys are bytes
 	null  int      // code of null, or -1
 	arena []byte
 	held  int64 // total bytes of all arenas
@@ -279,8 +279,8 @@ func (c *keyDictionary) grow() {
 	}
 }
 
-// sorted returns the dictionary codes and keys of all non-null values, in key order.
-func (c *keyDictionary) sorted(t arrow.DataType) (codes []uint32, keys [][]byte) {
+// sortedKeys returns the dictionary codes and keys of all non-null values, in key order.
+func (c *keyDictionary) sortedKeys(t arrow.DataType) (codes []uint32, keys [][]byte) {
 	compare, appendKey := c.order(t)
 	codes = make([]uint32, c.len())
 	if isWord(t) {

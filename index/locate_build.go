@@ -75,7 +75,7 @@ func (l *LookupBuilder) addWords(words []uint64, valid rowBits) {
 			last = word
 			hash = hashWord(word)
 		}
-		if valid.at(i) {
+		if valid.isSet(i) {
 			l.add(hash, i)
 		}
 	}
@@ -84,7 +84,7 @@ func (l *LookupBuilder) addWords(words []uint64, valid rowBits) {
 func (l *LookupBuilder) addKeys(s *Scratch, arr arrow.Array, valid rowBits) {
 	s.key = slices.Grow(s.key[:0], 16) // the longest key that needs scratch memory
 	for i := range arr.Len() {
-		if valid.at(i) {
+		if valid.isSet(i) {
 			l.add(HashKey(keyAt(s.key, arr, i)), i)
 		}
 	}
@@ -147,7 +147,7 @@ func (l *LookupBuilder) Finish() (bloom, locator []byte) {
 
 // locatorWriter serializes a lookup index.
 type locatorWriter struct {
-	from     *LookupBuilder
+	builder  *LookupBuilder
 	pageBits uint
 	width    uint // bit width of a row id
 	pages    *pagesWriter
@@ -171,7 +171,7 @@ func pageBitsFor(n int) (bits uint) {
 }
 
 func newLocatorWriter(l *LookupBuilder) *locatorWriter {
-	w := &locatorWriter{from: l, pageBits: pageBitsFor(l.entries), width: widthOf(l.rows - 1)}
+	w := &locatorWriter{builder: l, pageBits: pageBitsFor(l.entries), width: widthOf(l.rows - 1)}
 	fields := le.AppendUint64(nil, uint64(l.entries))
 	fields = le.AppendUint64(fields, l.rows)
 	fields = append(fields, byte(w.pageBits), byte(w.width), 0, 0, 0, 0, 0, 0)
@@ -188,7 +188,7 @@ func (w *locatorWriter) writePages() {
 	order, starts := w.byPage()
 	for i, start := range starts[:len(starts)-1] {
 		entries := order[start:starts[i+1]]
-		w.writePage(w.sorter.sort(w.from, entries, w.pageBits))
+		w.writePage(w.sorter.sort(w.builder, entries, w.pageBits))
 		w.pages.endPage()
 	}
 }
@@ -196,7 +196,7 @@ func (w *locatorWriter) writePages() {
 // byPage returns the lookup index entries grouped by page, and the page boundaries.
 func (w *locatorWriter) byPage() (order []uint32, starts []int) {
 	starts = make([]int, 1<<w.pageBits+1)
-	for _, chunk := range w.from.hashes {
+	for _, chunk := range w.builder.hashes {
 		for _, h := range chunk {
 			starts[topBits(h, w.pageBits)+1]++
 		}
@@ -206,10 +206,10 @@ func (w *locatorWriter) byPage() (order []uint32, starts []int) {
 		starts[i+1] += starts[i]
 	}
 
-	order = make([]uint32, w.from.entries)
+	order = make([]uint32, w.builder.entries)
 	at := slices.Clone(starts)
 	entry := uint32(0)
-	for _, chunk := range w.from.hashes {
+	for _, chunk := range w.builder.hashes {
 		for _, h := range chunk {
 			page := &at[topBits(h, w.pageBits)]
 			order[*page] = entry
@@ -234,7 +234,7 @@ func (w *locatorWriter) writePage(found []locatorEntry) {
 		part, kept := partOf(f.hash, w.pageBits)
 		ends[part] = uint32(i + 1)
 		b = le.AppendUint16(b, kept)
-		w.rows = append(w.rows, uint64(w.from.row(f.entry)))
+		w.rows = append(w.rows, uint64(w.builder.row(f.entry)))
 		if i == 0 || f.hash != found[i-1].hash {
 			w.distinct++
 		}

@@ -14,7 +14,7 @@ import (
 type Order []sortColumn
 
 type sortColumn struct {
-	position int // in the schema
+	position int // the column's position in the schema
 	desc     bool
 }
 

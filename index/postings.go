@@ -13,7 +13,7 @@ import (
 type Postings struct {
 	Rows Mask
 
-	ranks   [len(Mask{})]uint16 // by word of Rows: the number of rows in earlier words
+	ranks   [len(Mask{})]uint16 // the number of rows before each word of Rows
 	first   int                 // position of the block's first row in repeats
 	repeats packedUints         // frequencies minus 1
 

@@ -231,5 +231,8 @@ func mayHaveAtMost(z Zone, k []byte) bool { return mayHaveBelow(z, k) || mayCont
 // mayContain reports whether zone map z may contain the value k. Inexact bounds count as possible values, because a
 // merged zone map can mark the bound of a real value as inexact.
 func mayContain(z Zone, k []byte) bool {
-	return (z.Min == nil || bytes.Compare(z.Min, k) <= 0) && (z.Max == nil || bytes.Compare(k, z.Max) <= 0)
+	if z.Min != nil && bytes.Compare(z.Min, k) > 0 {
+		return false
+	}
+	return z.Max == nil || bytes.Compare(k, z.Max) <= 0
 }

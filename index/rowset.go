@@ -16,17 +16,17 @@ const (
 
 // maskArena is an arena of row bitmaps for evaluating a filter on one block. They are all released together.
 type maskArena struct {
-	rows int // row count of the block
-	all  []*Mask
-	used int
+	rows  int // row count of the block
+	masks []*Mask
+	used  int
 }
 
 func (s *maskArena) get() *Mask {
-	if s.used == len(s.all) {
-		s.all = append(s.all, new(Mask))
+	if s.used == len(s.masks) {
+		s.masks = append(s.masks, new(Mask))
 	}
 	s.used++
-	return s.all[s.used-1]
+	return s.masks[s.used-1]
 }
 
 // intersect returns the rows that are in both a and b.

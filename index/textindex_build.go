@@ -14,7 +14,7 @@ import (
 // is deterministic. It is not safe for concurrent use.
 type TextIndexBuilder struct {
 	dict    *keyDictionary
-	terms   []pendingPostings // by code
+	terms   []pendingPostings // the postings of each code
 	lengths [][]byte          // a page for each block
 	rows    int64
 	bytes   int // approximate memory use

@@ -246,7 +246,7 @@ func (v *Values) bitmapOf(i int) []byte {
 
 // Probe returns the rows that match a comparison on the column, or nil if the distinct-value index cannot evaluate it.
 func (v *Values) Probe(leaf *Pred) (Probe, error) {
-	in, err := v.matching(leaf)
+	in, err := v.matchingRanges(leaf)
 	if err != nil || in == nil {
 		return nil, err
 	}
@@ -275,9 +275,9 @@ func countValues(runs []valueRange) (n int) {
 	return n
 }
 
-// matching returns the distinct values that match a comparison, as ascending disjoint position ranges, or nil if the
-// index cannot evaluate it.
-func (v *Values) matching(leaf *Pred) ([]valueRange, error) {
+// matchingRanges returns the distinct values that match a comparison, as ascending disjoint position ranges, or nil if
+// the index cannot evaluate it.
+func (v *Values) matchingRanges(leaf *Pred) ([]valueRange, error) {
 	n := v.Len()
 	switch leaf.Op {
 	case Eq, In:

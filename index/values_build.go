@@ -19,7 +19,7 @@ type ValuesBuilder struct {
 	dict        *keyDictionary
 	rows        int64
 	blocks      int
-	occurrences []valueStats // by code
+	occurrences []valueStats // the statistics of each code
 	spent       int64        // approximate bytes of all listed rows
 	abandoned   bool         // the column gets no directory
 	late        int          // values first seen in the last tryRows rows of a block
@@ -31,11 +31,11 @@ type ValuesBuilder struct {
 
 // valueStats tracks the rows and blocks in which a value has occurred so far.
 type valueStats struct {
-	count  int64
-	rows   *roaring.Bitmap // nil before the first listed row, and for common values
-	common bool            // too many rows: they are not listed
-	first  uint64          // bitmap of the first 64 blocks that contain the value
-	more   []uint64        // bitmap of the later blocks
+	count       int64
+	rows        *roaring.Bitmap // nil before the first listed row, and for common values
+	common      bool            // too many rows: they are not listed
+	firstBlocks uint64          // bitmap of the first 64 blocks that contain the value
+	laterBlocks []uint64        // bitmap of the later blocks
 }
 
 // blockCounts counts one distinct value's rows and runs in the block that is being indexed.
@@ -47,25 +47,25 @@ type blockCounts struct {
 // addBlock records that the distinct value occurs in a block.
 func (t *valueStats) addBlock(block int) {
 	if block < 64 {
-		t.first |= 1 << block
+		t.firstBlocks |= 1 << block
 		return
 	}
-	for len(t.more) < block/64 {
-		t.more = append(t.more, 0)
+	for len(t.laterBlocks) < block/64 {
+		t.laterBlocks = append(t.laterBlocks, 0)
 	}
-	t.more[block/64-1] |= 1 << (block % 64)
+	t.laterBlocks[block/64-1] |= 1 << (block % 64)
 }
 
 // present returns a bitmap of the blocks that contain the value.
 func (t *valueStats) present(blocks int) []uint64 {
-	out := make([]uint64, 1, 1+len(t.more))
-	out[0] = t.first
-	out = append(out, t.more...)
+	out := make([]uint64, 1, 1+len(t.laterBlocks))
+	out[0] = t.firstBlocks
+	out = append(out, t.laterBlocks...)
 	return append(out, make([]uint64, max(0, (blocks+63)/64-len(out)))...)
 }
 
 func (t *valueStats) everywhere(blocks int) bool {
-	return bits.OnesCount64(t.first)+countBits(t.more) == blocks
+	return bits.OnesCount64(t.firstBlocks)+countBits(t.laterBlocks) == blocks
 }
 
 const (
@@ -236,7 +236,7 @@ func (v *ValuesBuilder) codeWords(arr arrow.Array, valid rowBits, from, to int) 
 	codes := v.codes[from:to]
 	guesses := &v.guesses
 	for i, word := range v.words {
-		if !valid.at(from + i) {
+		if !valid.isSet(from + i) {
 			codes[i] = c.nullCode()
 			continue
 		}
@@ -252,7 +252,7 @@ func (v *ValuesBuilder) codeWords(arr arrow.Array, valid rowBits, from, to int) 
 func (v *ValuesBuilder) codeDecimals(values []decimal128.Num, valid rowBits, from, to int) bool {
 	c := v.dict
 	for i := from; i < to; i++ {
-		if !valid.at(i) {
+		if !valid.isSet(i) {
 			v.codes[i] = c.nullCode()
 			continue
 		}
@@ -269,7 +269,7 @@ func (v *ValuesBuilder) codeDecimals(values []decimal128.Num, valid rowBits, fro
 
 func (v *ValuesBuilder) codeKeys(value func(row int) []byte, valid rowBits, from, to int) bool {
 	for i := from; i < to; i++ {
-		if !valid.at(i) {
+		if !valid.isSet(i) {
 			v.codes[i] = v.dict.nullCode()
 			continue
 		}
@@ -289,7 +289,7 @@ func (v *ValuesBuilder) recode(value func(row int) []byte, valid rowBits, from, 
 	for i, page := range v.PageCodes[from:to] {
 		row := from + i
 		switch {
-		case !valid.at(row):
+		case !valid.isSet(row):
 			codes[row] = v.dict.nullCode()
 		case known[page] != 0:
 			codes[row] = known[page] - 1
@@ -459,7 +459,7 @@ func (v *ValuesBuilder) Finish(most int64) ([]byte, error) {
 	}
 
 	w := &valuesWriter{b: v}
-	w.order, w.keys = v.dict.sorted(v.t)
+	w.order, w.keys = v.dict.sortedKeys(v.t)
 	if err := w.entries(); err != nil {
 		return nil, err
 	}

@@ -24,7 +24,7 @@ type alpPower struct{ e, f uint8 }
 
 // alpColumn is a float column converted to ALP integers.
 type alpColumn[T kern.Uint] struct {
-	powers []alpPower // by vector
+	powers []alpPower // the powers of ten of each vector
 	ints   []T
 	floatExceptions[T]
 }
@@ -44,7 +44,7 @@ func planReals[F floatType, T kern.Uint](e *Encoder, plan *intPlan[T], v []T, r 
 	// All sizes are in bits, for the sample. A candidate must save a sixteenth.
 	s := sample(v)
 	limit := plan.cost * 8 * len(s) / len(v) * 15 / 16
-	thin := thinned(s)
+	thin := thinSample(s)
 	combos, alp := searchPowers[F, T](thin)
 	alp = alp * len(s) / len(thin)
 	digits, dec := sampleDecimal[F, T](s)
@@ -56,9 +56,9 @@ func planReals[F floatType, T kern.Uint](e *Encoder, plan *intPlan[T], v []T, r 
 	}
 }
 
-// thinned returns every fourth value of a sample, to shorten the ALP parameter search. Small samples are returned
+// thinSample returns every fourth value of a sample, to shorten the ALP parameter search. Small samples are returned
 // whole.
-func thinned[T kern.Uint](s []T) []T {
+func thinSample[T kern.Uint](s []T) []T {
 	if len(s) < 256 {
 		return s
 	}

@@ -15,7 +15,7 @@ type Decoder struct {
 	page   []byte
 	nodes  []byte // unread nodes
 	lens   []byte // lengths of unread buffers
-	at     int    // end of the last buffer read
+	offset int    // end of the last buffer read
 	budget int64
 	used   Set
 
@@ -46,16 +46,16 @@ func NewDecoder(page []byte, budget int64) (*Decoder, error) {
 		page:   page,
 		nodes:  page[headerSize:endNodes],
 		lens:   page[endNodes:endLens],
-		at:     endLens,
+		offset: endLens,
 		budget: budget,
 	}, nil
 }
 
 // Done returns an error unless the whole page has been read.
 func (d *Decoder) Done() error {
-	if len(d.nodes) != 0 || len(d.lens) != 0 || d.at != len(d.page) {
+	if len(d.nodes) != 0 || len(d.lens) != 0 || d.offset != len(d.page) {
 		return fmt.Errorf("page has data after the end of its column: %d nodes, %d buffers, %d bytes left",
-			len(d.nodes)/nodeSize, len(d.lens)/4, len(d.page)-d.at)
+			len(d.nodes)/nodeSize, len(d.lens)/4, len(d.page)-d.offset)
 	}
 	return nil
 }
@@ -164,19 +164,19 @@ func (d *Decoder) anyBuffer() ([]byte, error) {
 		return nil, nil
 	}
 
-	start := alignUp(d.at, n)
+	start := alignUp(d.offset, n)
 	if start > len(d.page) || n > len(d.page)-start {
 		return nil, fmt.Errorf("buffer of %d bytes at %d reaches past the end of the page at %d", n, start, len(d.page))
 	}
 
-	for _, b := range d.page[d.at:start] {
+	for _, b := range d.page[d.offset:start] {
 		if b != 0 {
 			return nil, fmt.Errorf("padding before byte %d is not zero", start)
 		}
 	}
 
-	d.at = start + n
-	return d.page[start:d.at:d.at], nil
+	d.offset = start + n
+	return d.page[start:d.offset:d.offset], nil
 }
 
 // words reads the page's next data buffer as n integers of type T.

@@ -21,11 +21,11 @@ type Encoder struct {
 	trainer *fsstTrainer // created on first use
 	scratch []uint64     // see temporary; the length is the part in use
 
-	memory *Memory        // the column's earlier choices, or nil
-	puts   int            // number of puts into this page
-	shared *SharedBuilder // shared dictionary for the next strings, or nil
-	more   bool           // more blocks follow
-	texts  Distinct       // dictionary of the strings put last
+	memory        *Memory        // the column's earlier choices, or nil
+	puts          int            // number of puts into this page
+	shared        *SharedBuilder // shared dictionary for the next strings, or nil
+	hasMoreBlocks bool           // more blocks follow
+	texts         Distinct       // dictionary of the strings put last
 }
 
 // Distinct describes the size of a dictionary.

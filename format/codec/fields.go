@@ -242,7 +242,7 @@ type fieldsText struct {
 // partColumn holds one decoded component of a text pattern, such as the number in "order-0815", for all rows.
 type partColumn struct {
 	kind    partKind
-	numbers []uint64 // with capacity for whole vectors
+	numbers []uint64 // the capacity is a whole number of vectors
 	text    Strings
 	top     uint64 // the largest number
 }

@@ -75,7 +75,7 @@ func roundTrips[F floatType](v, back F, m int64) bool {
 
 // floatExceptions collects the floats that ALP or Decimal cannot convert to integers, and that are stored unencoded.
 type floatExceptions[T kern.Uint] struct {
-	counts []uint16 // by vector
+	counts []uint16 // the number of exceptions in each vector
 	places []uint16
 	values []T
 }

@@ -10,10 +10,10 @@ import (
 // symbolFinder finds the longest FSST symbol at the start of a text. Symbols of three bytes and more are in a hash
 // table by their first three bytes. If two symbols have the same hash slot, the one that saves more is used.
 type symbolFinder struct {
-	symbols []fsstSymbol // by code
+	symbols []fsstSymbol // the symbol of each code
 	long    [longSlots]longSymbol
-	short   [1 << 16]uint16 // by the first two bytes: code, and 1<<8 if its symbol has two, 1<<9 if there is none
-	single  [256]uint16     // by the first byte: code, or 1<<9
+	short   [1 << 16]uint16 // maps two bytes to a code; 1<<8 marks a two-byte symbol, 1<<9 no symbol
+	single  [256]uint16     // maps the first byte to a code, or to 1<<9
 }
 
 type longSymbol struct {
@@ -31,8 +31,8 @@ func longSlot(word uint64) uint64 {
 	return (word & 0xffffff * 0x9e3779b97f4a7c15) >> (64 - 11)
 }
 
-// set fills the symbol lookup tables with the first 255 FSST symbols that do not collide in the hash table.
-func (f *symbolFinder) set(symbols []fsstSymbol) {
+// setSymbols fills the symbol lookup tables with the first 255 FSST symbols that do not collide in the hash table.
+func (f *symbolFinder) setSymbols(symbols []fsstSymbol) {
 	f.symbols = f.symbols[:0]
 	clear(f.long[:])
 	for b := range f.single {
@@ -145,11 +145,11 @@ func (t *fsstTrainer) takeSample(s Strings) {
 
 // train builds the FSST symbol table from the sample.
 func (t *fsstTrainer) train() {
-	t.finder.set(nil)
+	t.finder.setSymbols(nil)
 	for range generations {
 		t.count()
 		t.propose()
-		t.finder.set(append(t.wanted.best(2*escape), t.singleByteSymbols()...))
+		t.finder.setSymbols(append(t.wanted.best(2*escape), t.singleByteSymbols()...))
 	}
 }
 
@@ -324,9 +324,9 @@ func (c *symbolCandidates) add(s fsstSymbol, gain int) {
 	}
 }
 
-// promising prefilters candidate FSST symbols before sorting: it keeps each candidate whose gain (bytes saved) has at
-// least the bit length of the n-th best gain, and thus the best n.
-func (c *symbolCandidates) promising(n int) []symbolCandidate {
+// bestCandidates prefilters candidate FSST symbols before sorting: it keeps each candidate whose gain (bytes saved) has
+// at least the bit length of the n-th best gain, and thus the best n.
+func (c *symbolCandidates) bestCandidates(n int) []symbolCandidate {
 	var sizes [65]int
 	for _, s := range c.list {
 		sizes[bits.Len(uint(s.gain))]++
@@ -340,7 +340,7 @@ func (c *symbolCandidates) promising(n int) []symbolCandidate {
 
 // best returns the n candidate FSST symbols that save the most bytes, best first.
 func (c *symbolCandidates) best(n int) []fsstSymbol {
-	c.list = c.promising(n)
+	c.list = c.bestCandidates(n)
 	slices.SortFunc(c.list, func(a, b symbolCandidate) int {
 		return cmp.Or(cmp.Compare(b.gain, a.gain), cmp.Compare(a.bytes, b.bytes), cmp.Compare(a.len, b.len))
 	})

@@ -213,7 +213,7 @@ func (t *symbolText) sampleCounts() (counts, literals [256]int, total int) {
 // read returns the text of the given rows, or of all rows for nil.
 func (t *symbolText) read(rows []int32) Strings {
 	if rows == nil {
-		out := Strings{Offsets: t.rows.all(make([]int32, t.rows.n+1)), Data: make([]byte, t.size)}
+		out := Strings{Offsets: t.rows.allOffsets(make([]int32, t.rows.n+1)), Data: make([]byte, t.size)}
 		t.decode(out.Data, out.Offsets)
 		return out
 	}

@@ -42,8 +42,8 @@ func sizeOfBytes(codes []uint8, values Strings) int64 {
 	return int64(t.Size(codes))
 }
 
-// padded returns the bytes of all strings, followed by gatherPadding bytes for fixed-width copies.
-func (s Strings) padded() []byte {
+// paddedBytes returns the bytes of all strings, followed by gatherPadding bytes for fixed-width copies.
+func (s Strings) paddedBytes() []byte {
 	if n := len(s.Data) + gatherPadding; n <= cap(s.Data) {
 		return s.Data[:n]
 	}
@@ -67,7 +67,7 @@ func gather[C kern.Uint](dst []byte, offsets []int32, codes []C, values Strings)
 		return
 	}
 	longest := values.longest()
-	values.Data = values.padded()
+	values.Data = values.paddedBytes()
 	switch {
 	case longest <= 8:
 		gatherBy[[8]byte](dst, offsets, codes, values)

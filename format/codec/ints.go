@@ -195,7 +195,7 @@ func planInts[T kern.Uint](e *Encoder, v []T, k wordKind, r planLimits) (plan in
 type intStats[T kern.Uint] struct {
 	kind     wordKind
 	flip     T // see flipOf
-	lo, hi   T // in the order of the values
+	lo, hi   T // the minimum and maximum, in the order of the values
 	constant bool
 	packed   int                // bytes when packed
 	patched  int                // bytes when packed with patches

@@ -42,7 +42,7 @@ func LayoutOf(page []byte) (Layout, error) {
 		if err != nil {
 			return l, err
 		}
-		l.Buffers = append(l.Buffers, BufferLayout{d.at - len(b), len(b)})
+		l.Buffers = append(l.Buffers, BufferLayout{d.offset - len(b), len(b)})
 	}
 
 	return l, d.Done()

@@ -33,7 +33,7 @@ type pastChoice struct {
 	age     int      // blocks since the last search
 	symbols []fsstSymbol
 	ratio   float64       // compression ratio of the symbols
-	parts   []*pastChoice // for fields the parts; otherwise values, codes and lengths
+	parts   []*pastChoice // the choices for the parts of fields, or else for values, codes and lengths
 }
 
 const (

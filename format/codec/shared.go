@@ -20,7 +20,7 @@ import (
 //	8     a page: the number of each value, in the order of the values (words,
 //	      as codes are), then the values in ascending order
 type SharedTexts struct {
-	texts Strings  // by number
+	texts Strings  // the values, indexed by number
 	list  []string // the same values as Go strings
 	order []uint32 // value numbers, sorted by value
 }

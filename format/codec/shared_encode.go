@@ -14,14 +14,14 @@ import (
 // is deterministic. It is not safe for concurrent use.
 type SharedBuilder struct {
 	hashSlots
-	keys  []stringKey // by number; copied once a page uses them
-	seen  []uint32    // by number: the last block that has the value
-	arena []byte
-	bytes int    // total length of all keys
-	room  int    // limit for the memory of texts and keys, in bytes
-	block uint32 // number of the current block, from 1
-	whole uint32 // blocks whose values are all shared
-	pages int    // number of pages with shared values
+	keys         []stringKey // the key of each number, copied once a page uses it
+	seen         []uint32    // maps a value's number to the last block that has it
+	arena        []byte
+	bytes        int    // total length of all keys
+	room         int    // limit for the memory of texts and keys, in bytes
+	block        uint32 // number of the current block, from 1
+	sharedBlocks uint32 // blocks whose values are all shared
+	pages        int    // number of pages with shared values
 }
 
 // Size limits of a column's shared dictionary.
@@ -46,20 +46,20 @@ func (b *SharedBuilder) Held() int64 { return int64(b.bytes + len(b.keys)*keyByt
 
 // Complete reports whether a page uses the column's shared dictionary, and that dictionary contains every value of the
 // column.
-func (b *SharedBuilder) Complete() bool { return b.pages > 0 && b.whole == b.block }
+func (b *SharedBuilder) Complete() bool { return b.pages > 0 && b.sharedBlocks == b.block }
 
 // Share lets the strings of the current page use the column's shared dictionary, which b builds. more means that this
 // block is full, so further blocks will follow.
 func (e *Encoder) Share(b *SharedBuilder, more bool) {
 	e.shared = b
-	e.more = more
+	e.hasMoreBlocks = more
 	b.block++
 }
 
 // blockValues holds one block's string statistics, for choosing between a shared and a page-local dictionary.
 type blockValues struct {
 	rows     int
-	from     int // numbers from here on are new
+	firstNew int // numbers from here on are new
 	distinct int
 	text     int  // bytes of the distinct values
 	fresh    int  // bytes of the new values
@@ -84,7 +84,7 @@ func (e *Encoder) putShared(b *SharedBuilder, c *pastChoice, s Strings) bool {
 	t.codes = resized(t.codes, s.rows())
 	v, ok := b.assignCodes(s, t.codes)
 	all := len(b.keys)
-	if ok && v.sharePays(all, e.more) {
+	if ok && v.sharePays(all, e.hasMoreBlocks) {
 		codeBytes := v.sharedCodesSize(all) + v.freshCodesSize(all)
 		if e.dictionaryPays(c, s, codeBytes, v.fresh) {
 			b.commit(v)
@@ -116,13 +116,13 @@ func (e *Encoder) putShared(b *SharedBuilder, c *pastChoice, s Strings) bool {
 // assignCodes sets rows to each string's shared dictionary code, assigning codes to new values. It returns false if
 // there are too many new values for a dictionary, or if all rows are null. Null rows must be empty.
 func (b *SharedBuilder) assignCodes(s Strings, rows []uint32) (v blockValues, ok bool) {
-	v = blockValues{rows: s.rows(), from: len(b.keys)}
+	v = blockValues{rows: s.rows(), firstNew: len(b.keys)}
 	first := 0
 	for first < v.rows && s.null(first) {
 		first++
 	}
 	if first == v.rows {
-		b.whole++
+		b.sharedBlocks++
 		return v, false
 	}
 	code, ok := b.codeOf(&v, 0, s.value(first)) // leading nulls get this code
@@ -145,7 +145,7 @@ func (b *SharedBuilder) assignCodes(s Strings, rows []uint32) (v blockValues, ok
 			}
 			code = e.code
 		}
-		if i == trialRows && len(b.keys)-v.from > maxTrialValues {
+		if i == trialRows && len(b.keys)-v.firstNew > maxTrialValues {
 			v.tooMany = true
 			return v, false
 		}
@@ -162,8 +162,8 @@ func (b *SharedBuilder) codeOf(v *blockValues, row int, x []byte) (code uint32, 
 	code, ok = b.add(x)
 	if ok && b.seen[code] != b.block {
 		b.seen[code] = b.block
-		v.add(row, len(x), int(code) >= v.from)
-		v.tooMany = len(b.keys)-v.from > maxDistinct(v.rows)
+		v.add(row, len(x), int(code) >= v.firstNew)
+		v.tooMany = len(b.keys)-v.firstNew > maxDistinct(v.rows)
 	}
 	return code, ok && !v.tooMany
 }
@@ -227,15 +227,15 @@ func (v *blockValues) sharedCodesSize(all int) int {
 }
 
 // freshCodesSize returns the bytes that the codes of the block's new values add to the shared dictionary.
-func (v *blockValues) freshCodesSize(all int) int { return packedCodes(all-v.from, all) }
+func (v *blockValues) freshCodesSize(all int) int { return packedCodes(all-v.firstNew, all) }
 
 // sharePays reports whether the block is smaller with the shared dictionary than with a local dictionary. It discounts
 // the cost of sharing, because later blocks can reuse the values.
 func (v *blockValues) sharePays(all int, more bool) bool {
-	if v.distinct == 1 && v.from < all {
+	if v.distinct == 1 && v.firstNew < all {
 		return false // a single new value is stored as a constant
 	}
-	if v.from == 0 && !more {
+	if v.firstNew == 0 && !more {
 		return false // no other block would use the dictionary
 	}
 
@@ -299,8 +299,8 @@ func (b *SharedBuilder) rehash(limit int) {
 
 // commit commits a block's new strings to the shared dictionary, by copying them into the builder's own memory.
 func (b *SharedBuilder) commit(v blockValues) {
-	for i := range b.keys[v.from:] {
-		key := &b.keys[v.from+i]
+	for i := range b.keys[v.firstNew:] {
+		key := &b.keys[v.firstNew+i]
 		if len(key.value) > cap(b.arena)-len(b.arena) {
 			b.arena = make([]byte, 0, max(1<<12, len(key.value), min(2*cap(b.arena), 1<<20)))
 		}
@@ -309,21 +309,21 @@ func (b *SharedBuilder) commit(v blockValues) {
 		key.value = b.arena[at:len(b.arena):len(b.arena)]
 	}
 	b.pages++
-	b.whole++
+	b.sharedBlocks++
 }
 
 // rollBack rolls back a block's additions to the shared dictionary, in reverse order so that the hash table stays
 // consistent.
 func (b *SharedBuilder) rollBack(v blockValues) {
-	for i := len(b.keys) - 1; i >= v.from; i-- {
+	for i := len(b.keys) - 1; i >= v.firstNew; i-- {
 		at, _ := b.find(b.keys[i].hash, b.keys[i].value)
 		b.table[at] = 0
 		b.bytes -= len(b.keys[i].value)
 	}
-	clear(b.keys[v.from:])
-	b.keys = b.keys[:v.from]
-	b.seen = b.seen[:v.from]
-	if v.from == 0 { // a column without shared values needs no memory
+	clear(b.keys[v.firstNew:])
+	b.keys = b.keys[:v.firstNew]
+	b.seen = b.seen[:v.firstNew]
+	if v.firstNew == 0 { // a column without shared values needs no memory
 		b.keys = nil
 		b.seen = nil
 		b.hashSlots = hashSlots{}

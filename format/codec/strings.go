@@ -192,7 +192,7 @@ func (e *Encoder) textRatio(c *pastChoice, s Strings) float64 {
 	t := e.trainer
 	t.takeSample(s)
 	if c.symbols != nil && c.ratio < 0.9 {
-		t.finder.set(c.symbols)
+		t.finder.setSymbols(c.symbols)
 		ratio := t.ratio()
 		isStable := math.Abs(ratio-c.ratio) <= drift*c.ratio
 		if isStable && c.age < maxAge {

@@ -32,8 +32,8 @@ func (s *hashSlots) reset(limit int) {
 // wordTable is a hash table that assigns dictionary codes to distinct integers.
 type wordTable struct {
 	hashSlots
-	keys  []uint64 // by number
-	codes []uint32 // by row: a number
+	keys  []uint64 // the key of each number
+	codes []uint32 // the number of each row's key
 	limit int
 }
 
@@ -76,8 +76,8 @@ func (t *wordTable) add(x uint64) (uint32, bool) {
 // stringTable is a hash table that assigns dictionary codes to distinct byte strings.
 type stringTable struct {
 	hashSlots
-	keys   []stringKey // by number
-	codes  []uint32    // by row
+	keys   []stringKey // the key of each number
+	codes  []uint32    // the number of each row's key
 	limit  int
 	stored int // bytes of all keys
 }

@@ -119,8 +119,8 @@ func (x *Ints) words(dst *[kern.Vector]uint32, k int) {
 	}
 }
 
-// all writes the byte offsets of all strings, plus an end offset, to dst.
-func (r *textRows) all(dst []int32) []int32 {
+// allOffsets writes the byte offsets of all strings, plus an end offset, to dst.
+func (r *textRows) allOffsets(dst []int32) []int32 {
 	if r.offsets != nil {
 		copy(dst, r.offsets)
 		return dst
@@ -141,7 +141,7 @@ func (r *textRows) all(dst []int32) []int32 {
 // allIn returns the byte offsets of all strings, using scratch for memory.
 func (r *textRows) allIn(scratch *textScratch) []int32 {
 	scratch.all = slices.Grow(scratch.all[:0], r.n+1)
-	return r.all(scratch.all[:r.n+1])
+	return r.allOffsets(scratch.all[:r.n+1])
 }
 
 // rowSpan is one string's byte range in a column's concatenated bytes.

@@ -74,7 +74,7 @@ func TestTextRows(t *testing.T) {
 func sameRows(t *testing.T, got *textRows, offsets []int32) {
 	t.Helper()
 	for _, rows := range []*textRows{got, rowsAt(offsets)} {
-		if all := rows.all(make([]int32, len(offsets))); !slices.Equal(all, offsets) {
+		if all := rows.allOffsets(make([]int32, len(offsets))); !slices.Equal(all, offsets) {
 			t.Fatal("offsets differ")
 		}
 		if want := int(offsets[len(offsets)-1]); rows.total() != want {

@@ -199,8 +199,8 @@ func (v *sparseFloats) vector(dst *[kern.Vector]float64, k int) {
 	})
 }
 
-// all decodes a whole sparse float column. It decodes each vector of exceptions once, while vector-by-vector access
-// would decode most twice.
+// all decodes a whole sparse float column. It decodes each vector of exceptions once, while vector-by-vector
+// access would decode most twice.
 func (v *sparseFloats) all(dst []float64) {
 	room := floatPool.Get().(*[]float64)
 	defer floatPool.Put(room)
@@ -339,8 +339,8 @@ func firstDigits(value func(int64) float64, r int64) (first int64, some bool) {
 
 // alpScale converts ALP integers to floats: it multiplies by two powers of ten, which are the same for a whole vector.
 type alpScale struct {
-	of    []alpPower // by vector
-	kinds []alpPower // the distinct powers
+	powers []alpPower // the power of each vector
+	kinds  []alpPower // the distinct powers
 }
 
 func viewALP(d *Decoder, n, depth int) (floatView, error) {
@@ -367,11 +367,11 @@ func viewALP(d *Decoder, n, depth int) (floatView, error) {
 		return nil, err
 	}
 
-	s := &alpScale{of: make([]alpPower, len(exponents))}
+	s := &alpScale{powers: make([]alpPower, len(exponents))}
 	for k, e := range exponents {
-		s.of[k] = alpPower{e, factors[k]}
-		if !slices.Contains(s.kinds, s.of[k]) {
-			s.kinds = append(s.kinds, s.of[k])
+		s.powers[k] = alpPower{e, factors[k]}
+		if !slices.Contains(s.kinds, s.powers[k]) {
+			s.kinds = append(s.kinds, s.powers[k])
 		}
 	}
 
@@ -379,7 +379,7 @@ func viewALP(d *Decoder, n, depth int) (floatView, error) {
 }
 
 func (s *alpScale) vector(v *[kern.Vector]float64, k int) {
-	kern.ScaleALP((*[kern.Vector]uint64)(unsafe.Pointer(v)), int(s.of[k].e), int(s.of[k].f))
+	kern.ScaleALP((*[kern.Vector]uint64)(unsafe.Pointer(v)), int(s.powers[k].e), int(s.powers[k].f))
 }
 
 func (s *alpScale) alike(masks []kern.Mask, f func([]kern.Mask, func(int64) float64)) {
@@ -394,13 +394,13 @@ func (s *alpScale) alike(masks []kern.Mask, f func([]kern.Mask, func(int64) floa
 		part := *own
 		for k := range part {
 			part[k] = masks[k]
-			if s.of[k] != p {
+			if s.powers[k] != p {
 				part[k] = kern.Mask{}
 			}
 		}
 		f(part, p.value)
 		for k := range part {
-			if s.of[k] == p {
+			if s.powers[k] == p {
 				masks[k] = part[k]
 			}
 		}

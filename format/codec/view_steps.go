@@ -123,7 +123,7 @@ type deltaView[T kern.Uint] struct {
 	bases      []T
 	unit       T
 	signed     bool
-	ranges     []valueRange // by vector
+	ranges     []valueRange // the range of each vector
 	far        bool         // a step exceeds maxBoundedStep
 	wraps      bool         // a sum may leave the range of T
 	least, top int64

@@ -265,7 +265,7 @@ func (t plainText) search(m []kern.Mask, s []byte, keep func(text kern.Strings, 
 
 func (t plainText) read(rows []int32) Strings {
 	if rows == nil {
-		return Strings{Offsets: t.rows.all(make([]int32, t.rows.n+1)), Data: t.data}
+		return Strings{Offsets: t.rows.allOffsets(make([]int32, t.rows.n+1)), Data: t.data}
 	}
 
 	scratch := takeScratch()

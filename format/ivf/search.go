@@ -92,7 +92,7 @@ type blockSearch struct {
 	upper      []float64  // the smallest upper bounds
 	limit      float64    // K rows have an upper bound of at most this rank
 
-	chords []float32 // by list: squared distance of the query's direction from the centroid
+	chords []float32 // squared distance of the query's direction from each list's centroid
 	planes []kern.BitPlanes
 	dots   [][8]uint64
 }

@@ -101,9 +101,9 @@ type Box struct {
 type Stats struct {
 	Waiting     int       `json:"waiting"`                // closed files that wait for a first or another attempt
 	Loading     int       `json:"loading"`                // files that are being loaded
-	Done        int64     `json:"done"`                   // since the start of the mount, with duplicates
-	Rejected    int64     `json:"rejected"`               // since the start of the mount
-	LastError   string    `json:"last_error,omitempty"`   // of the last failed attempt or rejected file
+	Done        int64     `json:"done"`                   // files done since the mount started, with duplicates
+	Rejected    int64     `json:"rejected"`               // files rejected since the mount started
+	LastError   string    `json:"last_error,omitempty"`   // the error of the last failed attempt or rejected file
 	LastErrorAt time.Time `json:"last_error_at,omitzero"` // when it happened
 	Spool       string    `json:"spool"`                  // the directory with the files
 }

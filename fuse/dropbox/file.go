@@ -28,7 +28,7 @@ type spooledFile struct {
 	damage  string               // why the contents may be truncated; "": no known reason
 
 	timer    *time.Timer   // runs during the delay
-	queued   *list.Element // in the queue of the box
+	queued   *list.Element // the file's element in the queue of the box
 	loading  bool          // a loader owns the file; nothing else changes it
 	failures int           // failed attempts in a row
 	first    *loadAttempt  // nil: no rows were sent yet

@@ -74,7 +74,8 @@ func (t threadInfo) failure() string {
 
 // exitStatus returns the field exit_code of proc_pid_stat(5), or 0.
 func exitStatus(stat []byte) syscall.WaitStatus {
-	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+	nameEnd := bytes.LastIndexByte(stat, ')') + 1
+	fields := strings.Fields(string(stat[nameEnd:]))
 	const exitCode = 52 - 3 // the manual counts from 1; two fields are cut off
 	if len(fields) <= exitCode {
 		return 0

@@ -28,7 +28,7 @@ type startupReport struct {
 // in the background.
 type Supervisor struct {
 	socket string   // systemd's notification socket
-	pipe   *os.File // to Start; nil after the report
+	pipe   *os.File // carries the report to Start; nil after the report
 }
 
 // FindSupervisor returns the supervisor of this process. Call it once.

@@ -31,7 +31,7 @@ type restCatalog struct {
 	path       string // the table's path below uri
 
 	vended time.Time     // when the table was last loaded
-	server *minio.Client // with the credentials of that load; nil: not connected yet
+	server *minio.Client // a client with the credentials of that load; nil until connected
 }
 
 // loadedTable is the response to loadTable.

@@ -15,12 +15,12 @@ import (
 // Limits of a manifest or manifest list, in bytes. Engines aim at manifests of 8 MiB, with blocks of 64 KiB.
 const (
 	MaxManifestBytes = 32 << 20
-	MaxEntryBytes    = 64 << 20 // for all entries that are kept; see EntryBytes
+	MaxEntryBytes    = 64 << 20 // limits all entries that are kept; see EntryBytes
 
 	maxHeaderBytes  = 2 << 20 // it has the schema of the table
 	maxBlockBytes   = 4 << 20
-	maxRecordBytes  = 32 << 20 // for one decoded record
-	maxDecodedBytes = 1 << 30  // for all decoded records
+	maxRecordBytes  = 32 << 20 // limits one decoded record
+	maxDecodedBytes = 1 << 30  // limits all decoded records
 )
 
 // EntryBytes estimates the memory of a manifest entry.

@@ -39,7 +39,7 @@ const maxPosition = math.MaxUint32
 
 // Positions collects deleted rows. The zero value is empty.
 type Positions struct {
-	ByFile map[string]*roaring.Bitmap // by the URL of the data file
+	ByFile map[string]*roaring.Bitmap // maps the URL of a data file to its deleted rows
 	bytes  int64
 }
 

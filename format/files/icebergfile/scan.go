@@ -31,13 +31,13 @@ type snapshotScan struct {
 	columns   Columns
 	data      []wire.IcebergFile
 	positions Positions
-	equality  map[string][]*equalityDeletes // by partition; the key "" has the global deletes
+	equality  map[string][]*equalityDeletes // maps a partition to its deletes; "" has the global deletes
 }
 
 // equalityDeletes has the deleted values of some columns, each with the highest sequence number of its delete files.
 type equalityDeletes struct {
 	ids       string
-	positions []int // in the table's schema
+	positions []int // the positions of the columns in the table's schema
 	sequences map[schema.RowHash]int64
 }
 

@@ -89,7 +89,7 @@ func (w *arrowBody) column(t arrow.DataType, runs []arrayRun) {
 		w.buffer(func() { w.offsets(runs) })
 		w.column(t.Elem(), elementRuns(runs))
 	default:
-		w.buffer(func() { w.fixed(runs, schema.BitWidth(t)/8) })
+		w.buffer(func() { w.writeFixedWidth(runs, schema.BitWidth(t)/8) })
 	}
 }
 
@@ -123,7 +123,7 @@ func copyBools(bits []byte, at int, r arrayRun) {
 	}
 }
 
-func (w *arrowBody) fixed(runs []arrayRun, width int) {
+func (w *arrowBody) writeFixedWidth(runs []arrayRun, width int) {
 	for _, r := range runs {
 		n := (r.to - r.from) * width
 		if r.a == nil {

@@ -77,7 +77,7 @@ func (a *arrowFiles) footer(batches []filePiece) []byte {
 	b = append32(b, messageAt+headerOf(a.schema)-24, 8, 12) // 24
 	b = append32(b, 0, 0, len(batches))                     // 36: no dictionaries; 44: the record batches
 	for _, p := range batches {
-		b = le.AppendUint64(b, uint64(p.at))
+		b = le.AppendUint64(b, uint64(p.offset))
 		b = le.AppendUint64(b, uint64(a.header))
 		b = le.AppendUint64(b, uint64(p.size-a.header))
 	}

@@ -13,7 +13,7 @@ import (
 // concurrent rendering. It serves any number of files and is safe for concurrent use.
 type Cache struct {
 	plans, pieces *cachePool
-	memory        memory.Allocator // for pieces
+	memory        memory.Allocator // allocates the pieces
 	layouts       string           // directory
 
 	work    context.Context // context of all background rendering
@@ -61,7 +61,7 @@ var errClosed = fault.Errorf(fault.Unavailable, "the file cache is closed")
 func (c *Cache) get(
 	ctx context.Context, from *cachePool, key pieceKey, bytes int64, fill func(context.Context, *cacheEntry),
 ) (*cacheEntry, error) {
-	e, isNew, err := from.take(ctx, key, bytes)
+	e, isNew, err := from.acquireEntry(ctx, key, bytes)
 	if err != nil {
 		return nil, err
 	}

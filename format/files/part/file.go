@@ -26,7 +26,7 @@ type filePlan struct {
 // filePiece is a byte range of a file that is rendered and cached as a unit. It encodes one column of a block, or all
 // the block's columns.
 type filePiece struct {
-	at, size      int64
+	offset, size  int64
 	block, column int
 }
 
@@ -35,7 +35,7 @@ const allColumns = -1
 func newFilePlan(head []byte) *filePlan { return &filePlan{head: head, end: int64(len(head))} }
 
 func (p *filePlan) add(block, column int, size int64) {
-	p.pieces = append(p.pieces, filePiece{at: p.end, size: size, block: block, column: column})
+	p.pieces = append(p.pieces, filePiece{offset: p.end, size: size, block: block, column: column})
 	p.end += size
 }
 
@@ -55,7 +55,7 @@ type sharedFile struct {
 	size  int64
 
 	mu      sync.Mutex             // guards streams
-	streams map[int]readAheadState // by column
+	streams map[int]readAheadState // maps a column to its read-ahead state
 }
 
 // Size returns the size of the file in bytes.
@@ -67,7 +67,7 @@ func (f *sharedFile) footerAt() int64 { return f.size - int64(len(f.footer)) }
 // extent returns the end of the file region that contains an offset: the header, rendered byte range i, the footer, or
 // unused padding.
 func (f *sharedFile) extent(off int64) (end int64, i int, unused bool) {
-	i = sort.Search(len(f.pieces), func(i int) bool { return f.pieces[i].at+f.pieces[i].size > off })
+	i = sort.Search(len(f.pieces), func(i int) bool { return f.pieces[i].offset+f.pieces[i].size > off })
 	switch {
 	case off < int64(len(f.head)):
 		return int64(len(f.head)), -1, false
@@ -75,10 +75,10 @@ func (f *sharedFile) extent(off int64) (end int64, i int, unused bool) {
 		return f.size, -1, false
 	case i == len(f.pieces):
 		return f.footerAt(), -1, true
-	case off < f.pieces[i].at:
-		return f.pieces[i].at, -1, true
+	case off < f.pieces[i].offset:
+		return f.pieces[i].offset, -1, true
 	}
-	return f.pieces[i].at + f.pieces[i].size, i, false
+	return f.pieces[i].offset + f.pieces[i].size, i, false
 }
 
 // SeekData returns the offset of the next data at or after an offset, or that of the next hole, like lseek(2). Unused
@@ -142,7 +142,7 @@ func (f *File) Borrow(ctx context.Context, off int64, most int) (Loan, error) {
 	case unused:
 		return Loan{Bytes: zeros[:min(n, int64(len(zeros)))]}, nil
 	case piece >= 0:
-		return f.borrowPiece(ctx, piece, off-f.pieces[piece].at, n)
+		return f.borrowPiece(ctx, piece, off-f.pieces[piece].offset, n)
 	case off < int64(len(f.head)):
 		return Loan{Bytes: f.head[off:][:n]}, nil
 	}

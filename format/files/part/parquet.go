@@ -55,7 +55,7 @@ func (p *parquetFiles) largestGroup() int64 {
 				leaf:     &leaves[i],
 				LeafSize: wire.LeafSize{Entries: most, Bytes: most, Distinct: most, DistinctBytes: most},
 			}
-			g.chunks = append(g.chunks, placedChunk{columnChunk: c, at: math.MaxInt64 >> 2, min: bound, max: bound})
+			g.chunks = append(g.chunks, placedChunk{columnChunk: c, offset: math.MaxInt64 >> 2, min: bound, max: bound})
 		}
 	}
 	return int64(len(p.schema.appendFooter(nil, []rowGroup{g})))
@@ -75,8 +75,8 @@ func gapOf(rows int64) int64 {
 
 func (p *parquetFiles) size(s wire.Segment) (int64, bool) {
 	const (
-		chunkRoom  = 48 // for the header of a page
-		footerRoom = 16 // for the counts of rows and row groups
+		chunkRoom  = 48 // bytes reserved for the header of a page
+		footerRoom = 16 // bytes reserved for the counts of rows and row groups
 	)
 	if s.Bounds == nil {
 		return 0, false
@@ -144,7 +144,12 @@ func (p *parquetFiles) plan(layout wire.Layout) (*filePlan, error) {
 // whole file.
 func (p *parquetFiles) join(out *filePlan, chunks [][]columnChunk) {
 	first := out.pieces[0]
-	out.pieces = []filePiece{{at: first.at, size: out.end - first.at, block: first.block, column: allColumns}}
+	out.pieces = []filePiece{{
+		offset: first.offset,
+		size:   out.end - first.offset,
+		block:  first.block,
+		column: allColumns,
+	}}
 	out.encode = func(dst []byte, _ int, rows []arrow.RecordBatch, _ int) (_ []byte, err error) {
 		for i := range chunks {
 			dst, err = p.encode(dst, p.file.Field(i), chunks[i], columnOf(rows, i))
@@ -174,7 +179,7 @@ func (p *parquetFiles) chunksOf(column int, layout wire.Layout, block int) (chun
 
 // place returns a column chunk's footer entry.
 func (p *parquetFiles) place(c columnChunk, at int64, column int, layout wire.Layout, block int) placedChunk {
-	out := placedChunk{columnChunk: c, at: at}
+	out := placedChunk{columnChunk: c, offset: at}
 	t := p.stored.Field(column).Type
 	if bounds := &layout.Columns[column]; bounds.Min != nil && c.Values > 0 && schema.HasOrder(t) {
 		out.min = c.leaf.plainBound(t, bounds.Min[block], false)

@@ -12,7 +12,7 @@ import (
 // stringDictionary assigns codes to strings in order of first occurrence. It is a hash table with linear probing,
 // because a Go map is five times slower and every row passes through it.
 type stringDictionary struct {
-	texts [][]byte         // by code; they share the memory of the arrays
+	texts [][]byte         // the text of each code, sharing the memory of the arrays
 	bytes int              // total length of texts
 	slots []dictionarySlot // at most a quarter is in use
 	shift uint             // turns a hash into a slot index

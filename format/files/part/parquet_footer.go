@@ -12,7 +12,7 @@ import (
 // unknown).
 type placedChunk struct {
 	columnChunk
-	at       int64
+	offset   int64
 	min, max []byte
 }
 
@@ -82,13 +82,13 @@ func (p *placedChunk) write(c *thriftWriter) {
 		c.i32s(2, plain, rle)
 	}
 	c.texts(3, p.leaf.path)
-	c.i32(4, 0)                      // uncompressed
-	c.i64(5, int64(p.Entries))       // num_values
-	c.i64(6, int64(dictionary+data)) // total_uncompressed_size
-	c.i64(7, int64(dictionary+data)) // total_compressed_size
-	c.i64(9, p.at+int64(dictionary)) // data_page_offset
+	c.i32(4, 0)                          // uncompressed
+	c.i64(5, int64(p.Entries))           // num_values
+	c.i64(6, int64(dictionary+data))     // total_uncompressed_size
+	c.i64(7, int64(dictionary+data))     // total_compressed_size
+	c.i64(9, p.offset+int64(dictionary)) // data_page_offset
 	if p.Distinct > 0 {
-		c.i64(11, p.at) // dictionary_page_offset
+		c.i64(11, p.offset) // dictionary_page_offset
 	}
 	if p.leaf.maxRep > 0 {
 		return

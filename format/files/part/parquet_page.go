@@ -79,7 +79,8 @@ func (l *leafColumn) plainWidth() int {
 // isFlat reports whether all entries of a Parquet column chunk have the same definition level, because the column is
 // not nested and all or none of its values are null.
 func (c *columnChunk) isFlat() bool {
-	return c.leaf.maxDef == 1 && c.leaf.maxRep == 0 && (c.Values == 0 || c.Values == c.Entries)
+	isTopLevel := c.leaf.maxDef == 1 && c.leaf.maxRep == 0
+	return isTopLevel && (c.Values == 0 || c.Values == c.Entries)
 }
 
 // pageHeader returns the PageHeader of a dictionary page or a version 1 data page.

@@ -42,7 +42,7 @@ type Lake interface {
 
 // Part is a segment as of one table version, including that version's deletions and columns.
 type Part struct {
-	Key     string // from Namer.Name
+	Key     string // the result of Namer.Name
 	Table   string
 	Segment wire.Segment
 

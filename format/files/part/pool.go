@@ -22,18 +22,18 @@ type cachePool struct {
 	used      int64
 	readBytes int64     // total size of the entries in read
 	blocked   time.Time // since when waiting readers have got no memory; zero: none is waiting
-	all       map[pieceKey]*cacheEntry
+	entries   map[pieceKey]*cacheEntry
 	read      list.List // entries without users that were read to their end, oldest first
 	unread    list.List // the other entries without users, oldest first
 }
 
 func newCachePool(limit, keep int64) *cachePool {
 	return &cachePool{
-		limit: limit,
-		keep:  keep,
-		freed: make(chan struct{}, 1),
-		turn:  make(chan struct{}, 1),
-		all:   map[pieceKey]*cacheEntry{},
+		limit:   limit,
+		keep:    keep,
+		freed:   make(chan struct{}, 1),
+		turn:    make(chan struct{}, 1),
+		entries: map[pieceKey]*cacheEntry{},
 	}
 }
 
@@ -73,9 +73,11 @@ func (p *cachePool) bytes() int64 {
 	return p.used
 }
 
-// take returns the cache entry for a key, or adds an empty entry, waiting for memory if necessary. A new entry has two
-// references: the caller's and that of the goroutine that fills it.
-func (p *cachePool) take(ctx context.Context, key pieceKey, bytes int64) (e *cacheEntry, isNew bool, err error) {
+// acquireEntry returns the cache entry for a key, or adds an empty entry, waiting for memory if necessary. A new entry
+// has two references: the caller's and that of the goroutine that fills it.
+func (p *cachePool) acquireEntry(
+	ctx context.Context, key pieceKey, bytes int64,
+) (e *cacheEntry, isNew bool, err error) {
 	if e := p.find(key); e != nil {
 		return e, false, nil
 	}
@@ -102,13 +104,13 @@ func (p *cachePool) take(ctx context.Context, key pieceKey, bytes int64) (e *cac
 func (p *cachePool) find(key pieceKey) *cacheEntry {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.use(p.all[key])
+	return p.use(p.entries[key])
 }
 
 func (p *cachePool) findOrAdd(key pieceKey, bytes int64) (e *cacheEntry, isNew bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if e := p.all[key]; e != nil {
+	if e := p.entries[key]; e != nil {
 		return p.use(e), false
 	}
 
@@ -135,7 +137,7 @@ func (p *cachePool) use(e *cacheEntry) *cacheEntry {
 func (p *cachePool) takeNew(key pieceKey, bytes int64) *cacheEntry {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.all[key] != nil || !p.blocked.IsZero() {
+	if p.entries[key] != nil || !p.blocked.IsZero() {
 		return nil
 	}
 	return p.add(key, bytes)
@@ -150,14 +152,14 @@ func (p *cachePool) add(key pieceKey, bytes int64) *cacheEntry {
 			return nil
 		}
 		p.unlist(oldest)
-		delete(p.all, oldest.key)
+		delete(p.entries, oldest.key)
 		p.used -= oldest.bytes
 		if p.free != nil {
 			p.free(oldest.value)
 		}
 	}
 	e := &cacheEntry{key: key, bytes: bytes, ready: make(chan struct{}), users: 1}
-	p.all[key] = e
+	p.entries[key] = e
 	p.used += bytes
 	return e
 }
@@ -202,7 +204,7 @@ func (p *cachePool) fill(e *cacheEntry, value any, err error) {
 	e.value = value
 	e.err = err
 	if err != nil {
-		delete(p.all, e.key)
+		delete(p.entries, e.key)
 	}
 	p.mu.Unlock()
 

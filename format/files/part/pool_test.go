@@ -8,7 +8,7 @@ import (
 
 // read reads some bytes of a piece, and reports whether it had to be made.
 func read(t *testing.T, p *cachePool, piece int, size, bytes int64) (made bool) {
-	e, made, err := p.take(t.Context(), pieceKey{piece: piece}, size)
+	e, made, err := p.acquireEntry(t.Context(), pieceKey{piece: piece}, size)
 	if err != nil {
 		return false
 	}

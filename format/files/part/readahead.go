@@ -9,7 +9,7 @@ import (
 // Limits on how much of a file one scan renders.
 const (
 	fewBytes   = 2 << 20 // minimum read-ahead, because a request costs as much as rendering half of it
-	mostPieces = 32      // for each column
+	mostPieces = 32      // maximum read-ahead of each column
 )
 
 // readAheadState is the read-ahead state of one column.
@@ -21,14 +21,14 @@ type readAheadState struct {
 // pieceWindow is a range of consecutive pieces in one column.
 type pieceWindow struct {
 	first   int
-	entries []*cacheEntry // to be filled; nil for a piece that is cached already
+	entries []*cacheEntry // the entries to fill; nil for a piece that is cached already
 }
 
 // projectionPredictor predicts the columns that a query reads in its next file or block from the columns that it read
 // recently. It is safe for concurrent use.
 type projectionPredictor struct {
 	scans   atomic.Int64
-	expires []atomic.Int64 // by column, as a value of scans
+	expires []atomic.Int64 // the value of scans at which each column expires
 }
 
 // projectionScans is the number of scans after which an unread column leaves the projection.
@@ -85,7 +85,7 @@ func (f *File) takeWindow(first, n int) (w pieceWindow, ok bool) {
 // bytesOf returns the size of n consecutive pieces of one column.
 func (f *sharedFile) bytesOf(first, n int) int64 {
 	last := f.pieces[first+n-1]
-	return last.at + last.size - f.pieces[first].at
+	return last.offset + last.size - f.pieces[first].offset
 }
 
 // takeAhead reserves cache entries in one column, beginning with e. The read-ahead grows while a column is read

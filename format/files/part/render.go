@@ -75,7 +75,7 @@ func (f *File) render(ctx context.Context, windows []pieceWindow) error {
 
 		for from := int64(0); from < batch.NumRows(); {
 			if missing == 0 {
-				return f.damaged("the scan returned more rows than the segment layout predicts")
+				return f.damageError("the scan returned more rows than the segment layout predicts")
 			}
 			n := min(batch.NumRows()-from, missing)
 			rows = append(rows, batch.NewSlice(from, from+n))
@@ -94,7 +94,7 @@ func (f *File) render(ctx context.Context, windows []pieceWindow) error {
 	}
 
 	if missing > 0 {
-		return f.damaged("the scan returned fewer rows than the segment layout predicts")
+		return f.damageError("the scan returned fewer rows than the segment layout predicts")
 	}
 	return f.finish(windows, next, rows)
 }
@@ -164,10 +164,10 @@ func (f *File) encodePiece(i int, rows []arrow.RecordBatch, column int) ([]byte,
 		return nil, err
 	}
 	if err != nil {
-		return nil, f.damaged("block %d: %v", f.pieces[i].block, err)
+		return nil, f.damageError("block %d: %v", f.pieces[i].block, err)
 	}
 	if int64(len(data)) != size {
-		return nil, f.damaged("block %d has %d bytes as %s, but its layout predicts %d",
+		return nil, f.damageError("block %d has %d bytes as %s, but its layout predicts %d",
 			f.pieces[i].block, len(data), f.files.format, size)
 	}
 	return data, nil
@@ -181,7 +181,7 @@ func release(rows []arrow.RecordBatch) (empty []arrow.RecordBatch) {
 	return rows[:0]
 }
 
-func (f *File) damaged(text string, args ...any) error {
+func (f *File) damageError(text string, args ...any) error {
 	all := append([]any{f.part.Segment.ID, f.part.Table}, args...)
 	return fault.Errorf(fault.Corrupt, "segment %s of table %q: "+text, all...).WithHint("tarn segment verify")
 }

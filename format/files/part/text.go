@@ -16,7 +16,7 @@ type textFiles struct {
 	head       []byte
 	separators int64 // bytes of a line besides its values
 	values     func(schema.TextSize) int64
-	lines      sync.Pool // of *sink.Lines
+	lines      sync.Pool // holds *sink.Lines
 }
 
 func newTextFiles(format Format, columns *arrow.Schema) *textFiles {

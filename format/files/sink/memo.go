@@ -11,7 +11,7 @@ const (
 	memoBits    = 12
 	memoBytes   = 64 << 10 // cached text at which a memo is reset
 	memoRows    = 512      // smaller batches are written without memos
-	memoColumns = 64       // and so are wider rows, because a memo takes up to 150 KiB
+	memoColumns = 64       // wider rows are written without memos, because a memo takes up to 150 KiB
 )
 
 // textMemo caches the formatted text of a column's recent values, because looking up a date or a price is several times

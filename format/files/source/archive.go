@@ -110,10 +110,10 @@ func (in *inputStream) openZip() (string, error) {
 	limit := in.memory.limit(math.MaxInt, perHeaderByte)
 	directory := &limitedReaderAt{at, limit}
 	z, err := zip.NewReader(directory, size)
-	if directory.left < 0 {
+	if directory.bytesLeft < 0 {
 		return "", errExceeds("the zip directory", limit)
 	}
-	directory.left = math.MaxInt
+	directory.bytesLeft = math.MaxInt
 	if err != nil {
 		return "", fault.Errorf(fault.BadInput, "%s: the zip archive is damaged or incomplete: %w", in.name, err).
 			WithHint("download or copy the file again; unzip -t %s shows the damage", in.name)

@@ -142,7 +142,7 @@ func (s *Source) avroColumns(root *avro.SchemaNode, types avroTypes) (*schema.Sc
 				WithHint("omit the column, or write it as another type")
 		}
 		columns.Fields = append(columns.Fields, schema.Field{
-			Name:     types.names.of(f.Name, avroFieldID(&f)),
+			Name:     types.names.nameOf(f.Name, avroFieldID(&f)),
 			Type:     t,
 			Nullable: true,
 		})
@@ -347,7 +347,7 @@ func avroDecimal(b *array.Decimal128Builder) func([]byte) error {
 		}
 		n := decimal128.New(int64(hi), lo)
 		signChanged := (n.Sign() < 0) != (sign != 0)
-		if len(v) > 16 || signChanged || !fitsPrecision(n, precision) {
+		if len(v) > 16 || signChanged || !schema.FitsPrecision(n, precision) {
 			return fmt.Errorf("Avro decimal value has more than %d digits", precision)
 		}
 		b.Append(n)

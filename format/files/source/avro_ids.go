@@ -48,7 +48,8 @@ func icebergType(n *avro.SchemaNode, plain arrow.DataType) arrow.DataType {
 		}
 	case *arrow.ListType:
 		pair := n.Items.Fields
-		if n.LogicalType == "map" && len(pair) == 2 && pair[0].Type.Type != "union" && pair[0].Type.Type != "null" {
+		isMap := n.LogicalType == "map" && len(pair) == 2
+		if isMap && pair[0].Type.Type != "union" && pair[0].Type.Type != "null" {
 			entry := plain.Elem().(*arrow.StructType)
 			return arrow.MapOf(entry.Field(0).Type, entry.Field(1).Type)
 		}

@@ -180,7 +180,7 @@ func (t *avroTypes) structType(n *avro.SchemaNode) (arrow.DataType, error) {
 		if err != nil {
 			return nil, fmt.Errorf("field %q: %w", f.Name, err)
 		}
-		fields[i] = arrow.Field{Name: t.names.of(f.Name, avroFieldID(f)), Type: ft, Nullable: true}
+		fields[i] = arrow.Field{Name: t.names.nameOf(f.Name, avroFieldID(f)), Type: ft, Nullable: true}
 	}
 	return arrow.StructOf(fields...), nil
 }

@@ -16,9 +16,9 @@ type batchBuilder struct {
 	mem      memory.Allocator
 	schema   *arrow.Schema
 	fields   []schema.Field
-	now      time.Time // for defaults
+	now      time.Time // the time that defaults use
 	builders []array.Builder
-	omitted  [][]int32 // by column: the rows that get its default
+	omitted  [][]int32 // the rows of each column that get its default
 	rows     int
 	bad      []int // rows to remove, in ascending order
 }
@@ -78,7 +78,7 @@ func (b *batchBuilder) finish() (arrow.RecordBatch, error) {
 	if len(b.bad) > 0 {
 		for i := range cols {
 			var err error
-			cols[i], err = without(cols[i], b.bad)
+			cols[i], err = arrayWithoutRows(cols[i], b.bad)
 			if err != nil {
 				return nil, err
 			}
@@ -132,8 +132,8 @@ func (b *batchBuilder) reserve(builder array.Builder, last arrow.Array) {
 	}
 }
 
-// without returns a copy of an array that omits the row indexes in bad.
-func without(a arrow.Array, bad []int) (arrow.Array, error) {
+// arrayWithoutRows returns a copy of an array that omits the row indexes in bad.
+func arrayWithoutRows(a arrow.Array, bad []int) (arrow.Array, error) {
 	var runs []arrow.Array
 	start := 0
 	for _, end := range append(bad[:len(bad):len(bad)], a.Len()) {

@@ -69,7 +69,7 @@ func newArrayCaster(from, to arrow.DataType) arrayCaster {
 		return func(a arrow.Array) (arrow.Array, error) { return relabel(a, to), nil }
 	case from.ID() == arrow.INT64 && arrow.TypeEqual(to, arrow.FixedWidthTypes.Time64ns): // Iceberg's type for it
 		return nanosOfDay
-	case nested(from) && from.ID() == to.ID():
+	case isNestedType(from) && from.ID() == to.ID():
 		return nestedCaster(from, to)
 	}
 	if c := scalarCaster(from, to); c != nil {
@@ -263,7 +263,7 @@ func appendCount(b array.Builder, v int64) bool {
 	return true
 }
 
-func nested(t arrow.DataType) bool {
+func isNestedType(t arrow.DataType) bool {
 	return t.ID() == arrow.LIST || t.ID() == arrow.STRUCT || t.ID() == arrow.MAP
 }
 
@@ -284,11 +284,11 @@ func nestedCaster(from, to arrow.DataType) arrayCaster {
 		d := a.Data()
 		out := make([]arrow.ArrayData, len(children))
 		for i, c := range children {
-			if c.from < 0 {
+			if c.fileColumn < 0 {
 				out[i] = array.MakeArrayOfNull(mem, c.field.Type, d.Offset()+d.Len()).Data()
 				continue
 			}
-			child, err := c.cast(array.MakeFromData(d.Children()[c.from]))
+			child, err := c.cast(array.MakeFromData(d.Children()[c.fileColumn]))
 			if err != nil {
 				return nil, err
 			}
@@ -313,9 +313,9 @@ func structCasters(from, to *arrow.StructType) []columnMapping {
 	}
 	children := make([]columnMapping, to.NumFields())
 	for i, f := range to.Fields() {
-		children[i] = columnMapping{field: schema.Field{Type: f.Type}, from: -1}
+		children[i] = columnMapping{field: schema.Field{Type: f.Type}, fileColumn: -1}
 		if at, ok := from.FieldIdx(f.Name); ok {
-			children[i].from = at
+			children[i].fileColumn = at
 			children[i].cast = newArrayCaster(from.Field(at).Type, f.Type)
 			if children[i].cast == nil {
 				return nil

@@ -69,7 +69,7 @@ func (r *rejectTracker) origin(batch arrow.RecordBatch, row int) Reject {
 func withoutRows(batch arrow.RecordBatch, bad []int) (_ arrow.RecordBatch, err error) {
 	cols := make([]arrow.Array, batch.NumCols())
 	for i, col := range batch.Columns() {
-		cols[i], err = without(col, bad)
+		cols[i], err = arrayWithoutRows(col, bad)
 		if err != nil {
 			return nil, err
 		}

@@ -16,15 +16,15 @@ type batchConformer struct {
 	name    string
 	mem     *wire.Budget
 	schema  *arrow.Schema
-	now     time.Time       // for defaults
-	columns []columnMapping // by field of the schema
+	now     time.Time       // the time that defaults use
+	columns []columnMapping // one mapping for each field of the schema
 }
 
 // columnMapping says where the values of an output column or struct field come from.
 type columnMapping struct {
-	field schema.Field
-	from  int // column of the file, or -1: the default
-	cast  arrayCaster
+	field      schema.Field
+	fileColumn int // column of the file, or -1: the default
+	cast       arrayCaster
 }
 
 // conformTo sets the source's output schema, and plans the conversion of the file's columns.
@@ -52,11 +52,11 @@ func (s *Source) conformTo(file *arrow.Schema, opts Options) (*batchConformer, e
 
 	c := &batchConformer{name: s.name, mem: opts.Memory.budget(), schema: target.Arrow(), now: time.Now().UTC()}
 	for _, f := range target.Fields {
-		c.columns = append(c.columns, columnMapping{field: f, from: -1})
+		c.columns = append(c.columns, columnMapping{field: f, fileColumn: -1})
 	}
 	for i, p := range positions {
 		col := &c.columns[p]
-		col.from = i
+		col.fileColumn = i
 		col.cast = newArrayCaster(from.Field(i).Type, col.field.Type)
 		if file.Field(i).Type.ID() == arrow.NULL { // fits any column
 			col.cast = nullsOf(col.field.Type)
@@ -207,10 +207,10 @@ func (c *batchConformer) conform(batch arrow.RecordBatch, firstRow int64) (arrow
 }
 
 func (c *batchConformer) column(col columnMapping, batch arrow.RecordBatch) (arrow.Array, error) {
-	if col.from < 0 {
+	if col.fileColumn < 0 {
 		return col.field.Defaults(c.mem, int(batch.NumRows()), c.now)
 	}
-	a, err := schema.Canonicalize(c.mem, batch.Column(col.from))
+	a, err := schema.Canonicalize(c.mem, batch.Column(col.fileColumn))
 	if err != nil {
 		return nil, err
 	}

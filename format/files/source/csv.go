@@ -17,7 +17,7 @@ import (
 // csvReader reads CSV rows into batches.
 type csvReader struct {
 	split    *csvSplitter
-	columns  []csvColumn // by position in the file
+	columns  []csvColumn // the columns in the order of the file
 	batch    *batchBuilder
 	maxRows  int
 	maxBytes int

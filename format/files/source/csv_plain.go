@@ -70,7 +70,7 @@ type plainCutter struct {
 	*plainRows
 	delim, quote byte
 	rows, limit  int
-	from         int // start of the current field
+	fieldStart   int // start of the current field
 	row          int // number of spans before the current row
 	skip         int // bytes before this offset are already processed
 }
@@ -115,18 +115,18 @@ func (c *plainCutter) see(at int) bool {
 	}
 	switch c.data[at] {
 	case c.delim:
-		c.spans = append(c.spans, fieldSpan{uint32(c.from), uint32(at)})
-		c.from = at + 1
+		c.spans = append(c.spans, fieldSpan{uint32(c.fieldStart), uint32(at)})
+		c.fieldStart = at + 1
 		return len(c.spans)-c.row < c.fields
 	case '\n':
 		end := at
-		if end > c.from && c.data[end-1] == '\r' {
+		if end > c.fieldStart && c.data[end-1] == '\r' {
 			end--
 		}
-		c.spans = append(c.spans, fieldSpan{uint32(c.from), uint32(end)})
+		c.spans = append(c.spans, fieldSpan{uint32(c.fieldStart), uint32(end)})
 		return c.endRow(at + 1)
 	case c.quote:
-		return c.quoted(at)
+		return c.cutQuotedField(at)
 	}
 	return true
 }
@@ -136,20 +136,20 @@ func (c *plainCutter) endRow(next int) bool {
 	if len(c.spans)-c.row != c.fields {
 		return false
 	}
-	c.from = next
+	c.fieldStart = next
 	c.row = len(c.spans)
 	c.ends = append(c.ends, next)
 	return len(c.ends) < c.rows && next < c.limit
 }
 
-// quoted reads a quoted CSV field and the delimiter or line end after it. It returns false if the field contains quotes
-// or line ends, which the fast path does not handle.
-func (c *plainCutter) quoted(at int) bool {
+// cutQuotedField reads a quoted CSV field and the delimiter or line end after it. It returns false if the field
+// contains quotes or line ends, which the fast path does not handle.
+func (c *plainCutter) cutQuotedField(at int) bool {
 	if c.quote == 0 {
 		return false // a zero byte in a file without quotes
 	}
 	n := bytes.IndexByte(c.data[at+1:], c.quote)
-	if at != c.from || n < 0 || bytes.IndexByte(c.data[at+1:][:n], '\n') >= 0 {
+	if at != c.fieldStart || n < 0 || bytes.IndexByte(c.data[at+1:][:n], '\n') >= 0 {
 		return false
 	}
 	end := at + 1 + n
@@ -164,7 +164,7 @@ func (c *plainCutter) quoted(at int) bool {
 	c.skip = next + 1
 	switch c.data[next] {
 	case c.delim:
-		c.from = next + 1
+		c.fieldStart = next + 1
 		return len(c.spans)-c.row < c.fields
 	case '\n':
 		return c.endRow(next + 1)

@@ -32,19 +32,19 @@ func (s *csvSplitter) row() ([]csvField, error) {
 	for {
 		n, err := s.Split(s.w.rest(), s.w.eof)
 		if err == dialect.ErrMore {
-			failed := s.w.more()
-			if failed == nil {
+			refillErr := s.w.refill()
+			if refillErr == nil {
 				continue
 			}
-			if errors.As(failed, new(errTooLong)) && s.w.max >= maxRowBytes {
+			if errors.As(refillErr, new(errTooLong)) && s.w.max >= maxRowBytes {
 				// With a smaller buffer, the quote may well be closed.
 				n, err = s.Incomplete(s.w.rest())
 			}
 			if err == dialect.ErrMore {
-				return nil, fmt.Errorf("line %d: row: %w", s.line, failed)
+				return nil, fmt.Errorf("line %d: row: %w", s.line, refillErr)
 			}
 		}
-		s.take(n)
+		s.consumeRow(n)
 		if err != dialect.ErrComment {
 			return s.Fields, err
 		}
@@ -54,8 +54,9 @@ func (s *csvSplitter) row() ([]csvField, error) {
 	}
 }
 
-// take advances the input past a CSV row of n bytes, and records the row's line number and text for error messages.
-func (s *csvSplitter) take(n int) {
+// consumeRow advances the input past a CSV row of n bytes, and records the row's line number and text for error
+// messages.
+func (s *csvSplitter) consumeRow(n int) {
 	used := s.w.rest()[:n]
 	s.start = s.line
 	s.raw = trimEOL(used)

@@ -25,9 +25,9 @@ func (names fieldNames) checkColumn(name string, id int32) error {
 // droppedPrefix begins the name of a struct field that is skipped, because the table has dropped it.
 const droppedPrefix = "(dropped field id "
 
-// of returns the name of a field. A field with an unknown id gets a name that matches no field of the table, because
-// its own name may have been reused.
-func (names fieldNames) of(name string, id int32) string {
+// nameOf returns the name of a field. A field with an unknown id gets a name that matches no field of the table,
+// because its own name may have been reused.
+func (names fieldNames) nameOf(name string, id int32) string {
 	if names == nil || id < 0 {
 		return name
 	}

@@ -347,7 +347,7 @@ func newConstantColumn(p Part, f schema.Field, s *integerSpelling) (*constantCol
 	return c, err
 }
 
-func (c *constantColumn) of(n int) (arrow.Array, error) {
+func (c *constantColumn) arrayOf(n int) (arrow.Array, error) {
 	if c.array.Len() < n {
 		for range n {
 			if err := c.add(); err != nil {
@@ -363,7 +363,7 @@ func (c *constantColumn) of(n int) (arrow.Array, error) {
 type partReader struct {
 	inner    formatReader
 	schema   *arrow.Schema
-	constant []*constantColumn // by column; nil: take the next column of inner
+	constant []*constantColumn // the constant of each column; nil takes the next column of inner
 }
 
 func (r *partReader) next() (arrow.RecordBatch, error) {
@@ -378,7 +378,7 @@ func (r *partReader) next() (arrow.RecordBatch, error) {
 			cols[i] = own[0]
 			own = own[1:]
 		} else {
-			cols[i], err = c.of(int(batch.NumRows()))
+			cols[i], err = c.arrayOf(int(batch.NumRows()))
 			if err != nil {
 				return nil, err
 			}

@@ -39,14 +39,14 @@ var nullTokens = []string{"NULL", "null", "NA", "N/A", "#N/A", `\N`, "None", "-"
 
 // typeGuess collects statistics about one column's sampled values, for type inference.
 type typeGuess struct {
-	seen     [kinds]int64
-	first    [kinds]sampledValue
-	whole    int    // most digits before the point
-	frac     int    // most digits after it
-	fine     string // the first timestamp with more than six digits of fraction
-	far      string // the first date outside the range of int64 nanoseconds
-	bigInt   bool   // some integer is beyond int64
-	notFloat string // the first number that a float cannot represent
+	seen        [kinds]int64
+	first       [kinds]sampledValue
+	wholeDigits int    // most digits before the point
+	fracDigits  int    // most digits after it
+	fine        string // the first timestamp with more than six digits of fraction
+	far         string // the first date outside the range of int64 nanoseconds
+	bigInt      bool   // some integer is beyond int64
+	notFloat    string // the first number that a float cannot represent
 }
 
 // sampledValue is an example from the sample, for the reason of a Finding.
@@ -71,7 +71,7 @@ func (g *typeGuess) classify(text []byte) lexicalKind {
 	if k, ok := g.classifyNumber(text); ok {
 		return k
 	}
-	if c := text[0]; len(text) >= 10 && (c == '-' || ('0' <= c && c <= '9')) {
+	if c := text[0]; len(text) >= 10 && (c == '-' || isDigit(c)) {
 		if k, ok := g.classifyStamp(text); ok {
 			return k
 		}
@@ -121,8 +121,8 @@ func (g *typeGuess) classifyNumber(text []byte) (lexicalKind, bool) {
 		return kindFloat, isFloat
 	}
 
-	g.whole = max(g.whole, len(n.whole))
-	g.frac = max(g.frac, len(n.frac))
+	g.wholeDigits = max(g.wholeDigits, len(n.whole))
+	g.fracDigits = max(g.fracDigits, len(n.frac))
 	g.seeFloat(text, n)
 	if len(n.frac) == 1 && n.frac[0] == '0' {
 		if _, ok := parseInt64(text); ok {
@@ -181,8 +181,8 @@ func (g *typeGuess) only(allowed ...lexicalKind) bool {
 	return in > 0 && in == all
 }
 
-// typed counts a column's sampled non-null values.
-func (g *typeGuess) typed() (n int64) {
+// nonNullCount counts a column's sampled non-null values.
+func (g *typeGuess) nonNullCount() (n int64) {
 	for k := kindBool; k < kinds; k++ {
 		n += g.seen[k]
 	}
@@ -207,8 +207,8 @@ func IsEmpty(f Finding) bool {
 
 // decide returns the narrowest type that holds all values of the sample exactly, and the reason.
 func (g *typeGuess) decide() (arrow.DataType, string) {
-	all := fmt.Sprintf("all %s sampled values", formatCount(g.typed()))
-	if g.typed() == 1 {
+	all := fmt.Sprintf("all %s sampled values", formatCount(g.nonNullCount()))
+	if g.nonNullCount() == 1 {
 		all = "the one sampled value"
 	}
 	if n := g.seen[kindToken]; n > 0 {
@@ -216,7 +216,7 @@ func (g *typeGuess) decide() (arrow.DataType, string) {
 	}
 
 	switch {
-	case g.typed() == 0 && g.seen[kindToken] == 0:
+	case g.nonNullCount() == 0 && g.seen[kindToken] == 0:
 		return arrow.BinaryTypes.String, NoValue
 	case g.only(kindBool):
 		return arrow.FixedWidthTypes.Boolean, all
@@ -256,18 +256,18 @@ func (g *typeGuess) unit() arrow.TimeUnit {
 // decideDecimal infers a decimal type for a sampled column, with spare digits for later rows: a scale of at least 3, as
 // in DECIMAL(18,3), at least two more integer digits than sampled, and a precision of 18 or 38.
 func (g *typeGuess) decideDecimal(all string) (arrow.DataType, string) {
-	scale := max(3, g.frac)
-	if g.frac == 0 && g.bigInt {
+	scale := max(3, g.fracDigits)
+	if g.fracDigits == 0 && g.bigInt {
 		scale = 0
 	}
-	why := fmt.Sprintf("%s; at most %d digits before and %d after the point", all, g.whole, g.frac)
+	why := fmt.Sprintf("%s; at most %d digits before and %d after the point", all, g.wholeDigits, g.fracDigits)
 	for _, precision := range []int{18, 38} {
-		if g.whole+2+scale <= precision {
+		if g.wholeDigits+2+scale <= precision {
 			return &arrow.Decimal128Type{Precision: int32(precision), Scale: int32(scale)}, why
 		}
 	}
-	if g.whole+g.frac <= 38 {
-		return &arrow.Decimal128Type{Precision: 38, Scale: int32(g.frac)}, why
+	if g.wholeDigits+g.fracDigits <= 38 {
+		return &arrow.Decimal128Type{Precision: 38, Scale: int32(g.fracDigits)}, why
 	}
 	return arrow.BinaryTypes.String, why + ": more than a decimal holds"
 }
@@ -275,7 +275,7 @@ func (g *typeGuess) decideDecimal(all string) (arrow.DataType, string) {
 // whyText explains why the column is a string, citing the first value that ruled out a narrower type.
 func (g *typeGuess) whyText() string {
 	if t := g.first[kindText]; g.seen[kindText] > 0 {
-		if g.seen[kindText] == g.typed() {
+		if g.seen[kindText] == g.nonNullCount() {
 			return fmt.Sprintf("text, such as %q", t.text)
 		}
 		return fmt.Sprintf("line %d has %q", t.line, t.text)

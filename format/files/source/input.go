@@ -333,7 +333,8 @@ func (in *inputStream) decode(head []byte, format, encoding string) ([]byte, err
 		}
 		why = "as asked"
 	}
-	if name == "" || name == charset.UTF8 || isBinary(format) || magicFormat(head) != "" {
+	isUTF8 := name == "" || name == charset.UTF8
+	if isUTF8 || isBinary(format) || magicFormat(head) != "" {
 		return head, nil
 	}
 

@@ -66,7 +66,7 @@ func (s *jsonScanner) nextLine() error {
 	for {
 		i := bytes.IndexByte(s.w.rest(), '\n')
 		if i < 0 && !s.w.eof {
-			if err := s.w.more(); err != nil {
+			if err := s.w.refill(); err != nil {
 				return fmt.Errorf("line %d: %w", s.line, err)
 			}
 			continue
@@ -170,7 +170,7 @@ func (s *jsonScanner) skipSpace() (byte, error) {
 			}
 			return 0, io.EOF
 		}
-		if err := s.w.more(); err != nil {
+		if err := s.w.refill(); err != nil {
 			return 0, fmt.Errorf("line %d: %w", s.line, err)
 		}
 	}
@@ -189,7 +189,7 @@ func (s *jsonScanner) document() error {
 	for {
 		n, err := s.v.parse(s.w.rest(), s.w.eof)
 		if errors.Is(err, errShort) && !s.w.eof {
-			err = s.w.more()
+			err = s.w.refill()
 			if err == nil {
 				continue
 			}
@@ -260,15 +260,15 @@ func hasArrays(sample []byte) bool {
 
 // jsonReader reads JSON values into batches.
 type jsonReader struct {
-	scan     *jsonScanner
-	batch    *batchBuilder
-	columns  []jsonAppender
-	byKey    map[string]int // nil: each value is the single column of a row
-	fields   []schema.Field
-	at       []int32 // by column: the node with its value in the current row; see locateFields
-	maxRows  int
-	maxBytes int
-	rejects  *rejectTracker
+	scan       *jsonScanner
+	batch      *batchBuilder
+	columns    []jsonAppender
+	byKey      map[string]int // nil: each value is the single column of a row
+	fields     []schema.Field
+	valueNodes []int32 // the node of each column's value in the current row; see locateFields
+	maxRows    int
+	maxBytes   int
+	rejects    *rejectTracker
 }
 
 func (s *Source) startJSON(format string, opts Options) error {
@@ -316,7 +316,7 @@ func (s *Source) startJSON(format string, opts Options) error {
 	for i, b := range r.batch.builders {
 		r.columns = append(r.columns, newJSONAppender(b, s.spellingOf(target.Fields[i].Name), nil))
 	}
-	r.at = make([]int32, len(r.columns))
+	r.valueNodes = make([]int32, len(r.columns))
 	w := s.in.windowAfter(sample, whole)
 	r.scan = &jsonScanner{w: w, v: jsonValue{memory: opts.Memory}, lines: lines, arrays: hasArrays(sample), line: 1}
 	s.schema = target
@@ -431,7 +431,7 @@ func (s *Source) wantedKeys(sample []byte, whole, lines bool, want *schema.Schem
 	if areBare && len(want.Fields) == 1 {
 		return nil, nil
 	}
-	if areBare && root.typed() > 0 {
+	if areBare && root.nonNullCount() > 0 {
 		return nil, fault.Errorf(fault.SchemaMismatch, "%s: some rows are not objects, but the table has %d columns",
 			s.name, len(want.Fields))
 	}
@@ -461,11 +461,11 @@ func (s *Source) wantedKeys(sample []byte, whole, lines bool, want *schema.Schem
 }
 
 // isEmpty reports whether the sample has no value at this JSON path, not even a null.
-func (s *jsonShape) isEmpty() bool { return s.typed()+s.seen[nodeNull] == 0 }
+func (s *jsonShape) isEmpty() bool { return s.nonNullCount()+s.seen[nodeNull] == 0 }
 
 // areRows reports whether most sampled JSON values are objects. If so, each object is a row, and all other values are
 // rejected.
-func (s *jsonShape) areRows() bool { return 2*s.seen[nodeObject] > s.typed() }
+func (s *jsonShape) areRows() bool { return 2*s.seen[nodeObject] > s.nonNullCount() }
 
 // haveKeys reports whether the JSON objects' keys can become columns, which requires that most objects have no
 // duplicate key.
@@ -531,13 +531,13 @@ func (r *jsonReader) fill(v *jsonValue) (column string, err error) {
 	isRow := r.byKey == nil || v.nodes[0].kind == nodeObject
 	switch {
 	case r.byKey == nil:
-		clear(r.at)
+		clear(r.valueNodes)
 	case !isRow:
-		clear(r.at)
+		clear(r.valueNodes)
 		err = fmt.Errorf("%s %s is not an object", nodeNames[v.nodes[0].kind], quoted(v.nodes[0].raw))
 	default:
 		var bad errKey
-		if errors.As(locateFields(v, 0, r.byKey, r.at), &bad) {
+		if errors.As(locateFields(v, 0, r.byKey, r.valueNodes), &bad) {
 			column = bad.key
 			problem := "is not a column"
 			if bad.twice {
@@ -558,14 +558,14 @@ func (r *jsonReader) fill(v *jsonValue) (column string, err error) {
 const keyTwice = "appears twice"
 
 func (r *jsonReader) cell(v *jsonValue, i int, add jsonAppender) error {
-	missing := r.byKey != nil && r.at[i] == 0
+	missing := r.byKey != nil && r.valueNodes[i] == 0
 	switch {
 	case missing:
 		r.batch.omit(i)
-	case v.nodes[r.at[i]].kind == nodeNull:
+	case v.nodes[r.valueNodes[i]].kind == nodeNull:
 		r.batch.builders[i].AppendNull()
 	default:
-		return add(v, r.at[i])
+		return add(v, r.valueNodes[i])
 	}
 	if !r.fields[i].Nullable && !(missing && r.fields[i].HasDefault()) {
 		return errNull

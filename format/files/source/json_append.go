@@ -67,7 +67,8 @@ func scalarAppender(b array.Builder, add cellAppender) jsonAppender {
 	return func(v *jsonValue, i int32) error {
 		n := v.nodes[i]
 		isNested := n.kind == nodeArray || n.kind == nodeObject
-		if isNested || (n.kind == nodeBool && !isBool) || (n.kind == nodeNumber && isBool) {
+		isWrongScalar := (n.kind == nodeBool && !isBool) || (n.kind == nodeNumber && isBool)
+		if isNested || isWrongScalar {
 			b.AppendNull()
 			return misfitNode(n, b.Type())
 		}

@@ -23,10 +23,10 @@ func castsByText(from, to arrow.DataType) bool {
 	_, toClass, _ := unitOf(to)
 	switch {
 	case from == QuotedJSON, from.ID() == arrow.STRING:
-		return to.ID() != arrow.BINARY && !schema.IsJSON(to) && !nested(to)
+		return to.ID() != arrow.BINARY && !schema.IsJSON(to) && !isNestedType(to)
 	case schema.IsJSON(from), schema.IsJSON(to), from.ID() == arrow.NULL:
 		return true
-	case nested(from):
+	case isNestedType(from):
 		return from.ID() == to.ID() || to.ID() == arrow.STRING
 	case arrow.IsInteger(from.ID()):
 		return arrow.IsInteger(to.ID()) || to.ID() == arrow.DECIMAL128

@@ -12,16 +12,16 @@ import (
 type jsonShape struct {
 	seen    [nodeObject + 1]int64
 	first   [nodeObject + 1]sampledValue
-	strings typeGuess // for dates and times
+	strings typeGuess // detects dates and times
 	numbers typeGuess
 	elem    *jsonShape // the elements of arrays
 	keys    []string
 	fields  map[string]*jsonShape // the members of objects, by key
 
-	object   int64 // for a field: the number of the last object that had it
+	object   int64 // the number of the last object that had this field
 	repeated int64 // objects that have a key twice
 
-	prefersFloat bool // for numbers with a fraction, also in elem and fields
+	prefersFloat bool // numbers with a fraction become floats, also in elem and fields
 }
 
 const (
@@ -109,9 +109,9 @@ func (s *jsonShape) seeObject(v *jsonValue, i int32, line int64, depth int) {
 }
 
 // only reports whether all sampled non-null values at this JSON path are of kind k, such as number or string.
-func (s *jsonShape) only(k nodeKind) bool { return s.seen[k] > 0 && s.seen[k] == s.typed() }
+func (s *jsonShape) only(k nodeKind) bool { return s.seen[k] > 0 && s.seen[k] == s.nonNullCount() }
 
-func (s *jsonShape) typed() (n int64) {
+func (s *jsonShape) nonNullCount() (n int64) {
 	for _, seen := range s.seen[nodeBool:] {
 		n += seen
 	}
@@ -121,15 +121,15 @@ func (s *jsonShape) typed() (n int64) {
 // decide returns the inferred type for the values at one JSON path, and the reason. Nested fields without any value
 // have type arrow.Null.
 func (s *jsonShape) decide(depth int) (arrow.DataType, string) {
-	all := fmt.Sprintf("all %s sampled values", formatCount(s.typed()))
+	all := fmt.Sprintf("all %s sampled values", formatCount(s.nonNullCount()))
 	switch {
-	case s.typed() == 0:
+	case s.nonNullCount() == 0:
 		return arrow.Null, NoValue
 	case depth >= maxShapedDepth:
 		return arrow.BinaryTypes.String, "nests deep: JSON text"
 	case s.only(nodeBool):
 		return arrow.FixedWidthTypes.Boolean, all
-	case s.only(nodeNumber) && s.prefersFloat && s.numbers.frac > 0 && s.numbers.notFloat == "":
+	case s.only(nodeNumber) && s.prefersFloat && s.numbers.fracDigits > 0 && s.numbers.notFloat == "":
 		return arrow.PrimitiveTypes.Float64, all
 	case s.only(nodeNumber):
 		return s.numbers.decide()

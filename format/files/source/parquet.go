@@ -25,9 +25,9 @@ type parquetReader struct {
 	at          io.ReaderAt
 	file        *file.Reader
 	columns     []*pqarrow.ColumnReader
-	flat        []*flatColumn    // by column; nil: its ColumnReader reads it
-	flatTypes   []arrow.DataType // by column; set if the column is or was in flat
-	corrections []typeCorrection // by column
+	flat        []*flatColumn    // the flat reader of each column; nil if its ColumnReader reads it
+	flatTypes   []arrow.DataType // the type of each column that is or was in flat
+	corrections []typeCorrection // the correction of each column
 	wanted      []int            // the columns that are not skipped
 	schema      *arrow.Schema    // the wanted columns, with their corrected types
 	total       int64            // rows, as the row groups say
@@ -199,9 +199,11 @@ func touchChunks(pf *file.Reader, size int64) error {
 				return fmt.Errorf("row group %d, column %q: %w", g, pf.MetaData().Schema.Column(c).Path(), err)
 			}
 			start, length := thrift.ChunkRange(chunk)
-			if start < 0 || length < 0 || start+length > size || start+length < start {
+			end := start + length
+			isValidRange := start >= 0 && length >= 0 && end >= start
+			if !isValidRange || end > size {
 				return fmt.Errorf("row group %d, column %q: bytes %d to %d are outside the file",
-					g, chunk.PathInSchema(), start, start+length)
+					g, chunk.PathInSchema(), start, end)
 			}
 			if _, err := pf.RowGroup(g).GetColumnPageReader(c); err != nil {
 				return fmt.Errorf("row group %d, column %q (%s): %w", g, chunk.PathInSchema(), chunk.Type(), err)

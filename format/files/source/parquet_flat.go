@@ -29,11 +29,11 @@ type flatColumn struct {
 	pages  file.PageReader // nil between row groups
 	groups int             // opened so far
 
-	left    int // rows of the current page
-	levels  rleDecoder
-	codes   rleDecoder
-	isPlain bool
-	plain   []byte // the remaining values of a plain page
+	rowsLeft int // rows of the current page
+	levels   rleDecoder
+	codes    rleDecoder
+	isPlain  bool
+	plain    []byte // the remaining values of a plain page
 
 	levelBuffer, codeBuffer [flatRows]uint32
 }
@@ -80,12 +80,12 @@ func (c *flatColumn) read(rows int) (arrow.Array, error) {
 	nulls := 0
 	c.values.begin(rows)
 	for at := 0; at < rows; {
-		for c.left == 0 {
+		for c.rowsLeft == 0 {
 			if err := c.nextPage(); err != nil {
 				return nil, err
 			}
 		}
-		levels := c.levelBuffer[:min(c.left, rows-at, flatRows)]
+		levels := c.levelBuffer[:min(c.rowsLeft, rows-at, flatRows)]
 		present, ok := c.readLevels(levels)
 		if !ok || !c.readValues(present) {
 			return nil, errBadPage
@@ -97,7 +97,7 @@ func (c *flatColumn) read(rows int) (arrow.Array, error) {
 			}
 		}
 		nulls += len(levels) - present
-		c.left -= len(levels)
+		c.rowsLeft -= len(levels)
 		at += len(levels)
 	}
 
@@ -165,7 +165,7 @@ func (c *flatColumn) openPage(page file.Page) error {
 	if err != nil {
 		return err
 	}
-	c.left = int(page.NumValues())
+	c.rowsLeft = int(page.NumValues())
 	c.levels = rleDecoder{data: levels, width: 1}
 	c.isPlain = encoding == parquet.Encodings.Plain
 	c.plain = values

@@ -33,7 +33,7 @@ func nameByIDs(pf *file.Reader, names fieldNames) (wanted []int, _ error) {
 }
 
 func renamedNode(n pqschema.Node, names fieldNames) (pqschema.Node, error) {
-	name := names.of(n.Name(), n.FieldID())
+	name := names.nameOf(n.Name(), n.FieldID())
 	leaf, isLeaf := n.(*pqschema.PrimitiveNode)
 	switch {
 	case !isLeaf && strings.HasPrefix(name, droppedPrefix): // the key and the value of a map must keep their names

@@ -8,22 +8,22 @@ import "encoding/binary"
 //	0a 07        5 times the value 7
 //	03 88 c6 fa  one group of eight packed values: 0 to 7
 type rleDecoder struct {
-	data  []byte // from the next run on
+	data  []byte // the input from the next run on
 	width uint   // bits per value
 
-	left   int    // values of the current run
-	value  uint32 // the value of a repeated run
-	packed []byte // from the start of a bit-packed run on; nil in a repeated run
-	bit    uint   // position in packed
+	valuesLeft int    // values of the current run
+	value      uint32 // the value of a repeated run
+	packed     []byte // the input from the start of a bit-packed run on; nil in a repeated run
+	bit        uint   // position in packed
 }
 
 // read fills out, or returns false if the data is damaged.
 func (d *rleDecoder) read(out []uint32) bool {
 	for len(out) > 0 {
-		if d.left == 0 && !d.nextRun() {
+		if d.valuesLeft == 0 && !d.nextRun() {
 			return false
 		}
-		run := out[:min(len(out), d.left)]
+		run := out[:min(len(out), d.valuesLeft)]
 		if d.packed != nil {
 			d.unpack(run)
 		} else {
@@ -31,7 +31,7 @@ func (d *rleDecoder) read(out []uint32) bool {
 				run[i] = d.value
 			}
 		}
-		d.left -= len(run)
+		d.valuesLeft -= len(run)
 		out = out[len(run):]
 	}
 	return true
@@ -39,10 +39,10 @@ func (d *rleDecoder) read(out []uint32) bool {
 
 // skipRun skips the next n values if the current run repeats value that often, and reports whether it did.
 func (d *rleDecoder) skipRun(value uint32, n int) bool {
-	if d.packed != nil || d.value != value || d.left < n {
+	if d.packed != nil || d.value != value || d.valuesLeft < n {
 		return false
 	}
-	d.left -= n
+	d.valuesLeft -= n
 	return true
 }
 
@@ -57,16 +57,16 @@ func (d *rleDecoder) nextRun() bool {
 
 	if header&1 == 0 {
 		size := (width + 7) / 8
-		d.left = count
+		d.valuesLeft = count
 		d.value = uint32(wordAt(data, 0) & (1<<d.width - 1))
 		d.packed = nil
 		d.data = data[min(size, len(data)):]
 		return size <= len(data)
 	}
 
-	d.left = 8 * count
+	d.valuesLeft = 8 * count
 	if count*width > len(data) { // some writers do not pad the last group
-		d.left = 8 * len(data) / width
+		d.valuesLeft = 8 * len(data) / width
 	}
 	d.packed = data
 	d.bit = 0

@@ -28,12 +28,12 @@ type flatValues interface {
 // nil for other types.
 func newFlatValues(physical parquet.Type, t arrow.DataType, mem memory.Allocator) (flatValues, arrow.DataType) {
 	id := t.ID()
+	acceptsInt32 := id == arrow.INT32 || id == arrow.DATE32 || id == arrow.DECIMAL128
+	acceptsInt64 := id == arrow.INT64 || id == arrow.TIMESTAMP || id == arrow.DECIMAL128
 	switch {
-	case physical == parquet.Types.Int32 && (id == arrow.INT32 || id == arrow.DATE32 || id == arrow.DECIMAL128),
-		physical == parquet.Types.Float:
+	case physical == parquet.Types.Int32 && acceptsInt32, physical == parquet.Types.Float:
 		return &flatWords[int32]{isDecimal: id == arrow.DECIMAL128}, t
-	case physical == parquet.Types.Int64 && (id == arrow.INT64 || id == arrow.TIMESTAMP || id == arrow.DECIMAL128),
-		physical == parquet.Types.Double:
+	case physical == parquet.Types.Int64 && acceptsInt64, physical == parquet.Types.Double:
 		return &flatWords[int64]{isDecimal: id == arrow.DECIMAL128}, t
 	case physical == parquet.Types.ByteArray:
 		if t, err := schema.Canonical(t); err == nil && (t.ID() == arrow.STRING || t.ID() == arrow.BINARY) {

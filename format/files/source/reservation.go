@@ -64,12 +64,12 @@ func errExceeds(what string, bytes int) error {
 // limitedReaderAt fails after it has read a number of bytes.
 type limitedReaderAt struct {
 	io.ReaderAt
-	left int
+	bytesLeft int
 }
 
 func (l *limitedReaderAt) ReadAt(p []byte, offset int64) (int, error) {
-	l.left -= len(p)
-	if l.left < 0 {
+	l.bytesLeft -= len(p)
+	if l.bytesLeft < 0 {
 		return 0, wire.ErrBudget
 	}
 	return l.ReaderAt.ReadAt(p, offset)

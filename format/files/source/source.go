@@ -21,7 +21,7 @@ import (
 const (
 	sampleBytes  = 8 << 20  // text that types are inferred from
 	batchBytes   = 8 << 20  // a batch is cut at about this size
-	batchRows    = 65536    // and at this many rows
+	batchRows    = 65536    // a batch is also cut at this many rows
 	maxRowBytes  = 32 << 20 // one row or value of a text file
 	maxTextBytes = 64 << 10 // length of Reject.Text
 	maxColumns   = 10000
@@ -416,7 +416,7 @@ type rejectTracker struct {
 	n    atomic.Int64
 
 	check    Check
-	accepted []Reject // for check: the lines and texts of the current batch's rows
+	accepted []Reject // the lines and texts of the current batch's rows, kept for check
 	checked  int64    // rows in earlier batches
 }
 

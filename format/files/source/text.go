@@ -103,19 +103,19 @@ func integerAppender(b array.Builder) cellAppender {
 	t := b.Type()
 	switch b := b.(type) {
 	case *array.Int8Builder:
-		return scalar(b, t, signed[int8])
+		return scalar(b, t, parseSigned[int8])
 	case *array.Int16Builder:
-		return scalar(b, t, signed[int16])
+		return scalar(b, t, parseSigned[int16])
 	case *array.Int32Builder:
-		return scalar(b, t, signed[int32])
+		return scalar(b, t, parseSigned[int32])
 	case *array.Int64Builder:
 		return scalar(b, t, parseInt64)
 	case *array.Uint8Builder:
-		return scalar(b, t, unsigned[uint8])
+		return scalar(b, t, parseUnsigned[uint8])
 	case *array.Uint16Builder:
-		return scalar(b, t, unsigned[uint16])
+		return scalar(b, t, parseUnsigned[uint16])
 	case *array.Uint32Builder:
-		return scalar(b, t, unsigned[uint32])
+		return scalar(b, t, parseUnsigned[uint32])
 	case *array.Uint64Builder:
 		return scalar(b, t, parseUint64)
 	}
@@ -174,12 +174,12 @@ func parseBool(text []byte) (v, ok bool) {
 	return v, v || bytes.EqualFold(text, []byte("false"))
 }
 
-func signed[T int8 | int16 | int32](text []byte) (T, bool) {
+func parseSigned[T int8 | int16 | int32](text []byte) (T, bool) {
 	v, ok := parseInt64(text)
 	return T(v), ok && int64(T(v)) == v
 }
 
-func unsigned[T uint8 | uint16 | uint32](text []byte) (T, bool) {
+func parseUnsigned[T uint8 | uint16 | uint32](text []byte) (T, bool) {
 	v, ok := parseUint64(text)
 	return T(v), ok && uint64(T(v)) == v
 }

@@ -37,8 +37,8 @@ func (in *inputStream) windowAfter(sample []byte, whole bool) *readWindow {
 // rest returns the buffered bytes that are not consumed yet. They are valid until the next refill.
 func (w *readWindow) rest() []byte { return w.buf[w.pos:w.end] }
 
-// more refills the buffer, keeping the unconsumed bytes. At the end of the stream it sets eof.
-func (w *readWindow) more() error {
+// refill refills the buffer, keeping the unconsumed bytes. At the end of the stream it sets eof.
+func (w *readWindow) refill() error {
 	if w.r == nil { // a sample has no further data and must not be moved
 		return io.ErrUnexpectedEOF
 	}

@@ -75,7 +75,8 @@ func codePage(plain string) *charmap.Charmap {
 			continue
 		}
 		name := normalizeName(page.String())
-		if name == plain || (isPage && (name == "windows"+number || name == "ibmcodepage"+number)) {
+		matchesNumber := isPage && (name == "windows"+number || name == "ibmcodepage"+number)
+		if name == plain || matchesNumber {
 			return page
 		}
 	}

@@ -31,7 +31,7 @@ func (n *dialectSniffer) explain(c *dialectCandidate, v headerVerdict) (all []Fi
 	if o.Skip != nil {
 		add(start, true, "")
 	}
-	if c.from > 0 {
+	if c.firstRow > 0 {
 		add(start, false, fmt.Sprintf("the lines above are not rows, such as %s", quoted(c.rows[0].Raw)))
 	}
 	if c.Pad {

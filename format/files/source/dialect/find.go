@@ -70,8 +70,8 @@ func Find(sample []byte, whole bool, o Options) (*Table, error) {
 	t.Dialect = best.Dialect
 	t.Findings = append(t.Findings, n.explain(best, v)...)
 	t.Start = len(sample)
-	if best.from < len(best.rows) {
-		t.First = &best.rows[best.from]
+	if best.firstRow < len(best.rows) {
+		t.First = &best.rows[best.firstRow]
 		t.Start = skipped + t.First.At
 	}
 	return t, nil
@@ -90,10 +90,10 @@ func excelDelimiter(sample []byte) rune {
 
 // newDialectSniffer returns a dialect detector for the start of the sample, extended if the first line is long.
 func newDialectSniffer(o Options, asked Dialect, sample []byte, whole bool) *dialectSniffer {
-	n := &dialectSniffer{opts: o, asked: asked, text: sample, whole: whole}
+	n := &dialectSniffer{opts: o, asked: asked, text: sample, isWholeFile: whole}
 	if len(sample) > sniffBytes && bytes.IndexByte(sample[:sniffBytes], '\n') >= 0 {
 		n.text = sample[:sniffBytes]
-		n.whole = false
+		n.isWholeFile = false
 	}
 	return n
 }
@@ -102,15 +102,19 @@ func newDialectSniffer(o Options, asked Dialect, sample []byte, whole bool) *dia
 // parse with it. If other files of the same export use it (Options.Parts), it is enough that as many rows parse;
 // otherwise C:\\dir would keep both backslashes in some files.
 func (n *dialectSniffer) takeEscape(c *dialectCandidate, sample []byte, whole bool) {
-	shown := bytes.Contains(sample, []byte{'\\', c.Quote})
-	part := n.opts.Parts && bytes.IndexByte(sample, '\\') >= 0
-	if c.Escape != 0 || c.Quote == 0 || n.opts.Escape != 0 || (!shown && !part) {
+	hasEscapedQuote := bytes.Contains(sample, []byte{'\\', c.Quote})
+	isPartWithBackslash := n.opts.Parts && bytes.IndexByte(sample, '\\') >= 0
+	if c.Escape != 0 || c.Quote == 0 || n.opts.Escape != 0 {
+		return
+	}
+	if !hasEscapedQuote && !isPartWithBackslash {
 		return
 	}
 	escaped := c.Dialect
 	escaped.Escape = '\\'
-	more := oddRows(sample, whole, escaped) - oddRows(sample, whole, c.Dialect)
-	if (shown && more < 0) || (part && more <= 0 && n.tryDialect(escaped).fit >= c.fit) {
+	addedOddRows := oddRows(sample, whole, escaped) - oddRows(sample, whole, c.Dialect)
+	repairsRows := hasEscapedQuote && addedOddRows < 0
+	if repairsRows || (isPartWithBackslash && addedOddRows <= 0 && n.tryDialect(escaped).fittingRows >= c.fittingRows) {
 		c.Escape = '\\'
 	}
 }
@@ -156,10 +160,10 @@ func (n *dialectSniffer) withCR(best *dialectCandidate) (other *dialectSniffer, 
 		if err != nil {
 			panic("BUG: reading from memory failed: " + err.Error())
 		}
-		s := &dialectSniffer{opts: n.opts, asked: n.asked, text: text, whole: n.whole}
+		s := &dialectSniffer{opts: n.opts, asked: n.asked, text: text, isWholeFile: n.isWholeFile}
 		c := s.best()
 		hasSameQuoting := c.Quote == d.Quote && c.Escape == d.Escape
-		fitsBetter := c.width > 1 && c.fit > best.fit
+		fitsBetter := c.width > 1 && c.fittingRows > best.fittingRows
 		if hasSameQuoting && (anyway || fitsBetter) {
 			other = s
 			table = c

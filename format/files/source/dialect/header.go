@@ -15,7 +15,7 @@ const lookRows = 200 // rows that are compared with the first row
 func (n *dialectSniffer) columnLooks(rows []Row, width int) []Look {
 	seen := make([][looks]int, width)
 	for _, r := range rows[:min(len(rows), lookRows)] {
-		if !r.has(width) {
+		if !r.fitsWidth(width) {
 			continue
 		}
 		for i, f := range r.Fields[:width] {
@@ -42,9 +42,9 @@ func (n *dialectSniffer) columnLooks(rows []Row, width int) []Look {
 
 // headerVerdict is the decision whether a CSV file's first row is a header, with the reason.
 type headerVerdict struct {
-	header bool
-	sure   bool // a column's values look different from its first cell, or the name is a column of the table
-	why    string
+	header    bool
+	isCertain bool // a column's values look different from its first cell, or the name is a column of the table
+	why       string
 }
 
 // detectHeader decides whether the first row is a header by comparing it with the rows below. A word or a date above
@@ -55,7 +55,7 @@ func (n *dialectSniffer) detectHeader(rows []Row, width int) headerVerdict {
 	}
 	first := rows[0].Fields
 	if known := n.knownName(first); known != "" {
-		return headerVerdict{header: true, sure: true, why: fmt.Sprintf("column %q is in the table", known)}
+		return headerVerdict{header: true, isCertain: true, why: fmt.Sprintf("column %q is in the table", known)}
 	}
 
 	below := n.columnLooks(rows[1:], width)
@@ -78,10 +78,10 @@ func (n *dialectSniffer) detectHeader(rows []Row, width int) headerVerdict {
 
 	switch {
 	case names > 0 && names >= values:
-		return headerVerdict{header: true, sure: true, why: name}
+		return headerVerdict{header: true, isCertain: true, why: name}
 	case values > 1 && n.areYears(rows, width):
 		why := "the numbers of the first row are years, and those below are not"
-		return headerVerdict{header: true, sure: true, why: why}
+		return headerVerdict{header: true, isCertain: true, why: why}
 	case values > 0:
 		return headerVerdict{why: value}
 	}

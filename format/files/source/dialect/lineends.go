@@ -35,7 +35,8 @@ func (l *lineEnds) Read(p []byte) (int, error) {
 		case c == l.quote && c != 0 && l.quoted:
 			l.quoted = false
 		case c == l.quote && c != 0:
-			l.quoted = l.last == l.quote || l.last == '\n' || l.last == '\r' || bytes.IndexByte(delimiters, l.last) >= 0
+			startsLine := l.last == '\n' || l.last == '\r'
+			l.quoted = l.last == l.quote || startsLine || bytes.IndexByte(delimiters, l.last) >= 0
 		case c == '\r' && !l.quoted && l.next(p[i+1:n]) != '\n':
 			p[i] = '\n'
 		}

@@ -35,7 +35,8 @@ func LookOfText(text string) Look {
 
 // alike reports whether a CSV field of rough class a, such as number or time, could be a value in a column of class b.
 func alike(a, b Look) bool {
-	return a == b || (a > Word && b > Word && (a == Figure || b == Figure))
+	areValues := a > Word && b > Word
+	return a == b || (areValues && (a == Figure || b == Figure))
 }
 
 // quoted returns text in quotes for a message, cut to a readable length.

@@ -16,10 +16,10 @@ import (
 //
 // the comma makes a table of two rows below two lines that do not fit, the semicolon one of three rows below a title.
 type dialectSniffer struct {
-	opts  Options
-	asked Dialect // 0 where the options leave a character open
-	text  []byte
-	whole bool // text is the whole file
+	opts        Options
+	asked       Dialect // 0 where the options leave a character open
+	text        []byte
+	isWholeFile bool // text is the whole file
 }
 
 // goodScore is the minimum score for trusting a candidate CSV delimiter. It is reached when half of the sampled rows
@@ -29,18 +29,18 @@ const goodScore = 0.25
 // A dialectCandidate is the sample as split into rows by one candidate dialect.
 type dialectCandidate struct {
 	Dialect
-	rows   []Row   // without blank lines
-	width  int     // columns of the table
-	from   int     // its first row
-	fit    int     // rows that have its width
-	score  float64 // 1: all rows have its width, and no field looks like several
-	quoted int     // rows with a field in quotes
-	broken int     // rows with invalid quoting
-	stray  int     // fields with quotes that are neither doubled nor escaped
+	rows        []Row   // without blank lines
+	width       int     // columns of the table
+	firstRow    int     // its first row
+	fittingRows int     // rows that have its width
+	score       float64 // 1: all rows have its width, and no field looks like several
+	quoted      int     // rows with a field in quotes
+	broken      int     // rows with invalid quoting
+	stray       int     // fields with quotes that are neither doubled nor escaped
 }
 
-// has reports whether the row fits a table with width columns.
-func (r *Row) has(width int) bool {
+// fitsWidth reports whether the row fits a table with width columns.
+func (r *Row) fitsWidth(width int) bool {
 	n := len(r.Fields)
 	return r.Broken == "" && (n == width || (n == width+1 && endsOpen(r.Fields)))
 }
@@ -48,52 +48,54 @@ func (r *Row) has(width int) bool {
 // best tries all candidate dialects, and returns the split of the sample with the highest score.
 func (n *dialectSniffer) best() *dialectCandidate {
 	if n.asked.Delimiter != 0 {
-		return n.quoting(n.asked.Delimiter)
+		return n.tryQuotes(n.asked.Delimiter)
 	}
 	var best *dialectCandidate
 	for _, delim := range delimiters {
 		if bytes.IndexByte(n.text, delim) < 0 {
 			continue
 		}
-		c := n.quoting(delim)
+		c := n.tryQuotes(delim)
 		isBetter := best == nil || c.score > best.score || (c.score == best.score && c.width > best.width)
 		if c.width > 1 && isBetter {
 			best = c
 		}
 	}
-	if best != nil && best.score >= goodScore && (best.width > 2 || best.fit == len(best.rows)) {
+	hasGoodScore := best != nil && best.score >= goodScore
+	if hasGoodScore && (best.width > 2 || best.fittingRows == len(best.rows)) {
 		return best
 	}
 
-	one := n.quoting(0)
-	if best == nil || (best.score < goodScore && one.score > best.score) || (one.score == 1 && one.stray == 0) {
-		return one
+	oneColumn := n.tryQuotes(0)
+	isPerfect := oneColumn.score == 1 && oneColumn.stray == 0
+	if best == nil || isPerfect || (best.score < goodScore && oneColumn.score > best.score) {
+		return oneColumn
 	}
 	return best
 }
 
-// quoting splits the sample at delim, with the quote and escape characters that fit best. The default quote is ",
+// tryQuotes splits the sample at delim, with the quote and escape characters that fit best. The default quote is ",
 // unless another choice parses more rows.
-func (n *dialectSniffer) quoting(delim byte) *dialectCandidate {
+func (n *dialectSniffer) tryQuotes(delim byte) *dialectCandidate {
 	d := n.asked
 	d.Delimiter = delim
 	if n.opts.Quote != 0 {
-		return n.escaping(d)
+		return n.tryEscape(d)
 	}
 
 	d.Quote = '"'
-	best := n.escaping(d)
+	best := n.tryEscape(d)
 	if n.opens('\'', delim) {
 		d.Quote = '\''
-		c := n.escaping(d)
+		c := n.tryEscape(d)
 		quotesMoreRows := c.broken <= best.broken && c.quoted > 2*best.quoted
-		if quotesMoreRows && (c.fit > best.fit || n.quotesAllWords(c)) {
+		if quotesMoreRows && (c.fittingRows > best.fittingRows || n.quotesAllWords(c)) {
 			return c
 		}
 	}
 	if best.broken >= 3 && 2*best.quoted < len(best.rows) {
 		d.Quote = 0
-		if c := n.tryDialect(d); 20*c.fit > 21*best.fit {
+		if c := n.tryDialect(d); 20*c.fittingRows > 21*best.fittingRows {
 			return c
 		}
 	}
@@ -103,10 +105,10 @@ func (n *dialectSniffer) quoting(delim byte) *dialectCandidate {
 // quotesAllWords reports whether all text fields below the first row are quoted, as some programs write them. Otherwise
 // the apostrophes in 'q' may be literal.
 func (n *dialectSniffer) quotesAllWords(c *dialectCandidate) bool {
-	for i := range c.rows[min(len(c.rows), c.from+1):] {
-		r := &c.rows[c.from+1+i]
+	for i := range c.rows[min(len(c.rows), c.firstRow+1):] {
+		r := &c.rows[c.firstRow+1+i]
 		isWord := func(f Field) bool { return !f.Quoted && n.opts.Look(f.Text) == Word }
-		if r.has(c.width) && slices.ContainsFunc(r.Fields, isWord) {
+		if r.fitsWidth(c.width) && slices.ContainsFunc(r.Fields, isWord) {
 			return false
 		}
 	}
@@ -121,18 +123,20 @@ func (n *dialectSniffer) opens(quote, delim byte) bool {
 	return delim != 0 && bytes.Contains(n.text, []byte{delim, quote})
 }
 
-// escaping tries backslash as the escape, if none is configured and a backslash precedes a quote, delimiter or line
+// tryEscape tries backslash as the escape, if none is configured and a backslash precedes a quote, delimiter or line
 // end. It is chosen only if it repairs otherwise invalid rows: "[""\""""]" is the JSON ["\""].
-func (n *dialectSniffer) escaping(d Dialect) *dialectCandidate {
+func (n *dialectSniffer) tryEscape(d Dialect) *dialectCandidate {
 	best := n.tryDialect(d)
-	before := func(c byte) bool { return c != 0 && bytes.Contains(n.text, []byte{'\\', c}) }
-	if n.opts.Escape != 0 || (!before(d.Quote) && !before(d.Delimiter) && !before('\n')) {
+	isEscaped := func(c byte) bool { return c != 0 && bytes.Contains(n.text, []byte{'\\', c}) }
+	if n.opts.Escape != 0 || (!isEscaped(d.Quote) && !isEscaped(d.Delimiter) && !isEscaped('\n')) {
 		return best
 	}
 	d.Escape = '\\'
 	c := n.tryDialect(d)
 	repaired := (best.broken + best.stray) - (c.broken + c.stray)
-	if (repaired > 0 && c.score >= best.score) || (repaired >= 0 && c.fit > best.fit) {
+	repairsRows := repaired > 0 && c.score >= best.score
+	fitsMoreRows := repaired >= 0 && c.fittingRows > best.fittingRows
+	if repairsRows || fitsMoreRows {
 		return c
 	}
 	return best
@@ -141,7 +145,7 @@ func (n *dialectSniffer) escaping(d Dialect) *dialectCandidate {
 // tryDialect splits the CSV sample with a candidate dialect, and scores how well the rows form a table.
 func (n *dialectSniffer) tryDialect(d Dialect) *dialectCandidate {
 	c := &dialectCandidate{Dialect: d}
-	sample := NewSample(n.text, n.whole, d)
+	sample := NewSample(n.text, n.isWholeFile, d)
 	for len(c.rows) < sniffRows {
 		row, ok := sample.Next()
 		if !ok {
@@ -207,7 +211,7 @@ func (n *dialectSniffer) measure(c *dialectCandidate, width, from int) {
 	for i := range c.rows[from:] {
 		r := &c.rows[from+i]
 		switch {
-		case r.has(width):
+		case r.fitsWidth(width):
 			fit++
 		case n.isComment(c, r):
 			continue
@@ -218,7 +222,7 @@ func (n *dialectSniffer) measure(c *dialectCandidate, width, from int) {
 	}
 
 	good := float64(fit)
-	if fit+short == rows && c.rows[from].has(width) {
+	if fit+short == rows && c.rows[from].fitsWidth(width) {
 		good += float64(short) / 2
 	}
 	above := 0
@@ -230,8 +234,8 @@ func (n *dialectSniffer) measure(c *dialectCandidate, width, from int) {
 	score := good / max(1, float64(rows)+float64(above)/10)
 	if score > c.score || (score == c.score && width > c.width) {
 		c.width = width
-		c.from = from
-		c.fit = fit + from
+		c.firstRow = from
+		c.fittingRows = fit + from
 		c.score = score
 	}
 }
@@ -241,7 +245,7 @@ func (n *dialectSniffer) measure(c *dialectCandidate, width, from int) {
 func (c *dialectCandidate) tidy() float64 {
 	all := 0
 	tidy := 0
-	for _, r := range c.rows[c.from:min(len(c.rows), c.from+200)] {
+	for _, r := range c.rows[c.firstRow:min(len(c.rows), c.firstRow+200)] {
 		for _, f := range r.Fields {
 			all++
 			if f.Quoted || !c.looksUnsplit(f.Text) {
@@ -271,9 +275,9 @@ func (c *dialectCandidate) whyDelimiter() string {
 		return "no delimiter splits the sample into columns"
 	}
 	fit := 0
-	rows := c.rows[c.from:]
+	rows := c.rows[c.firstRow:]
 	for i := range rows {
-		if rows[i].has(c.width) {
+		if rows[i].fitsWidth(c.width) {
 			fit++
 		}
 	}

@@ -100,7 +100,8 @@ func (s *Splitter) Split(data []byte, atEnd bool) (int, error) {
 // character was only guessed and the line could also be a data row.
 func (s *Splitter) comment(line []byte) error {
 	spaced := s.SpacedComments && len(line) > 1 && line[1] == ' '
-	if !s.Strict || !s.GuessedComment || s.Dialect.Fields < 2 || spaced {
+	mayBeRow := s.GuessedComment && s.Dialect.Fields >= 2 && !spaced
+	if !s.Strict || !mayBeRow {
 		return ErrComment
 	}
 	s.splitPlain(line)
@@ -210,7 +211,10 @@ func (s *Splitter) splitIndented(data []byte) (n int, ok bool, err error) {
 	for spaces < len(data) && data[spaces] == ' ' && s.Delimiter != ' ' {
 		spaces++
 	}
-	if spaces == 0 || spaces == len(data) || s.Quote == 0 || data[spaces] != s.Quote {
+	if spaces == 0 || spaces == len(data) {
+		return 0, false, nil
+	}
+	if s.Quote == 0 || data[spaces] != s.Quote {
 		return 0, false, nil
 	}
 	fields := len(s.Fields)

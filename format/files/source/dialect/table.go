@@ -41,13 +41,14 @@ func (n *dialectSniffer) isPreamble(c *dialectCandidate, from, width int) bool {
 		return true
 	case titles > maxTitles || n.hasHeader(c.rows[:from]):
 		return false
-	case n.detectHeader(c.rows[from:], width).sure || n.isShortHeader(c, from, width):
+	case n.detectHeader(c.rows[from:], width).isCertain || n.isShortHeader(c, from, width):
 		return true
 	}
 
 	// If the table has rows with one field, the lines above may be rows, too.
-	short := func(r Row) bool { return len(r.Fields) == 1 && !n.isComment(c, &r) }
-	return prose && width > 2 && rows >= 3 && rows >= titles && !slices.ContainsFunc(c.rows[from:], short)
+	hasOneField := func(r Row) bool { return len(r.Fields) == 1 && !n.isComment(c, &r) }
+	isLargeEnough := width > 2 && rows >= 3 && rows >= titles
+	return prose && isLargeEnough && !slices.ContainsFunc(c.rows[from:], hasOneField)
 }
 
 // hasHeader reports whether the lines above the main CSV data form a separate table with its own header. Key-value
@@ -58,7 +59,7 @@ func (n *dialectSniffer) hasHeader(rows []Row) bool {
 		return false
 	}
 	width := len(rows[i].Fields)
-	return n.detectHeader(rows[i:], width).sure && (width > 2 || n.columnLooks(rows[i+1:], width)[0] > Word)
+	return n.detectHeader(rows[i:], width).isCertain && (width > 2 || n.columnLooks(rows[i+1:], width)[0] > Word)
 }
 
 // hasValue reports whether a CSV row has a field that looks like data rather than a name: a number, a time or a
@@ -72,7 +73,7 @@ func (n *dialectSniffer) hasValue(r *Row) bool {
 func (n *dialectSniffer) finish(c *dialectCandidate) headerVerdict {
 	n.takeComments(c)
 	n.skipTitles(c)
-	rows := c.rows[c.from:]
+	rows := c.rows[c.firstRow:]
 	c.Fields = c.width
 	c.Line = 1
 	if len(rows) == 0 {
@@ -85,9 +86,9 @@ func (n *dialectSniffer) finish(c *dialectCandidate) headerVerdict {
 	switch {
 	case n.opts.Header != nil:
 		v = headerVerdict{header: *n.opts.Header, why: "as asked"}
-	case c.from > 0 && !v.header && n.isShortHeader(c, c.from, c.width):
+	case c.firstRow > 0 && !v.header && n.isShortHeader(c, c.firstRow, c.width):
 		v = n.takeShortHeader(c)
-	case !c.Pad && !rows[0].has(c.width):
+	case !c.Pad && !rows[0].fitsWidth(c.width):
 		why := fmt.Sprintf("the first row has %d fields, most rows have %d", len(rows[0].Fields), c.width)
 		v = headerVerdict{why: why}
 	}
@@ -100,7 +101,10 @@ func (n *dialectSniffer) finish(c *dialectCandidate) headerVerdict {
 // isShortHeader reports whether the row above a table has a name for all
 // columns but one.
 func (n *dialectSniffer) isShortHeader(c *dialectCandidate, from, width int) bool {
-	if n.opts.Skip != nil || width < 3 || from == len(c.rows) || !n.hasValue(&c.rows[from]) {
+	if n.opts.Skip != nil || width < 3 {
+		return false
+	}
+	if from == len(c.rows) || !n.hasValue(&c.rows[from]) {
 		return false
 	}
 	header := c.rows[from-1].Fields
@@ -116,77 +120,77 @@ func (n *dialectSniffer) isShortHeader(c *dialectCandidate, from, width int) boo
 // worse than none.
 func (n *dialectSniffer) takeShortHeader(c *dialectCandidate) headerVerdict {
 	rows := 0
-	empty := 0
-	quoted := 0
-	for _, r := range c.rows[c.from:] {
-		if !r.has(c.width) {
+	emptyLastFields := 0
+	quotedFirstFields := 0
+	for _, r := range c.rows[c.firstRow:] {
+		if !r.fitsWidth(c.width) {
 			continue
 		}
 		rows++
 		if len(r.Fields[c.width-1].Text) == 0 {
-			empty++
+			emptyLastFields++
 		}
 		if r.Fields[0].Quoted {
-			quoted++
+			quotedFirstFields++
 		}
 	}
 
 	isUnquoted := func(f Field) bool { return !f.Quoted }
 	why := "the last column has no name"
 	switch {
-	case 2*empty >= rows:
-	case quoted == rows && !slices.ContainsFunc(c.rows[c.from-1].Fields, isUnquoted):
+	case 2*emptyLastFields >= rows: // the last column is the unnamed one
+	case quotedFirstFields == rows && !slices.ContainsFunc(c.rows[c.firstRow-1].Fields, isUnquoted):
 		c.RowNames = true
 		why = "the first column has no name, like the row names that R writes"
 	default:
 		c.NoNames = true
 		return headerVerdict{why: "the line above the first row is one name short"}
 	}
-	c.from--
-	c.Line = c.rows[c.from].Line
+	c.firstRow--
+	c.Line = c.rows[c.firstRow].Line
 	return headerVerdict{header: true, why: why}
 }
 
 // takeComments skips comments above the table. It makes # the comment character if lines in the table begin with # and
 // hardly any of them parse as rows.
 func (n *dialectSniffer) takeComments(c *dialectCandidate) {
-	for c.from < len(c.rows) && n.isComment(c, &c.rows[c.from]) {
-		if c.rows[c.from].has(c.width) && !n.isAboveHeader(c) {
+	for c.firstRow < len(c.rows) && n.isComment(c, &c.rows[c.firstRow]) {
+		if c.rows[c.firstRow].fitsWidth(c.width) && !n.isAboveHeader(c) {
 			break
 		}
-		c.from++
+		c.firstRow++
 	}
-	if c.from == len(c.rows) || n.isComment(c, &c.rows[c.from]) {
+	if c.firstRow == len(c.rows) || n.isComment(c, &c.rows[c.firstRow]) {
 		return // the header begins with #
 	}
 
-	fit := 0
-	others := 0
-	for i := range c.rows[c.from:] {
-		r := &c.rows[c.from+i]
-		if n.isComment(c, r) && r.has(c.width) {
-			fit++
+	rowLikeLines := 0
+	commentLines := 0
+	for i := range c.rows[c.firstRow:] {
+		r := &c.rows[c.firstRow+i]
+		if n.isComment(c, r) && r.fitsWidth(c.width) {
+			rowLikeLines++
 		} else if n.isComment(c, r) {
-			others++
+			commentLines++
 		}
 	}
-	if others > 10*fit {
+	if commentLines > 10*rowLikeLines {
 		c.Comment = '#'
 		c.GuessedComment = true
 		c.SpacedComments = !slices.ContainsFunc(c.rows, func(r Row) bool {
-			return n.isComment(c, &r) && !bytes.HasPrefix(r.Raw, []byte("# ")) && !r.has(c.width)
+			return n.isComment(c, &r) && !bytes.HasPrefix(r.Raw, []byte("# ")) && !r.fitsWidth(c.width)
 		})
-		table := slices.DeleteFunc(c.rows[c.from:], func(r Row) bool { return n.isComment(c, &r) })
-		c.rows = c.rows[:c.from+len(table)]
+		table := slices.DeleteFunc(c.rows[c.firstRow:], func(r Row) bool { return n.isComment(c, &r) })
+		c.rows = c.rows[:c.firstRow+len(table)]
 	}
 }
 
 // isAboveHeader reports whether the header stands below the first row, which begins with #. So "# made by x, 2024" is a
 // comment above id,name, and "# id,name" is a header above 1,x.
 func (n *dialectSniffer) isAboveHeader(c *dialectCandidate) bool {
-	first := n.detectHeader(c.rows[c.from:], c.width)
-	second := n.detectHeader(c.rows[c.from+1:], c.width)
-	return second.header && (second.sure || !first.header)
+	first := n.detectHeader(c.rows[c.firstRow:], c.width)
+	second := n.detectHeader(c.rows[c.firstRow+1:], c.width)
+	return second.header && (second.isCertain || !first.header)
 }
 
 // skipTitles passes over rows above the header that have one field at most,
@@ -199,7 +203,7 @@ func (n *dialectSniffer) skipTitles(c *dialectCandidate) {
 	if n.opts.Skip != nil || c.width < 3 {
 		return
 	}
-	rows := c.rows[c.from:]
+	rows := c.rows[c.firstRow:]
 	isTitle := func(r *Row) bool {
 		filled := 0
 		for _, f := range r.Fields {
@@ -216,18 +220,21 @@ func (n *dialectSniffer) skipTitles(c *dialectCandidate) {
 	if titles == 0 || titles == len(rows) {
 		return
 	}
-	if n.detectHeader(rows[titles:], c.width).sure && !n.detectHeader(rows, c.width).sure {
-		c.from += titles
+	if n.detectHeader(rows[titles:], c.width).isCertain && !n.detectHeader(rows, c.width).isCertain {
+		c.firstRow += titles
 	}
 }
 
 // dropUnnamed omits a last column that has no name and no values, unless the target table has a column for it.
 func (n *dialectSniffer) dropUnnamed(c *dialectCandidate) {
-	if n.opts.Known == nil || !c.Header || c.width < 2 || n.opts.Known(fmt.Sprintf("column%d", c.width)) {
+	if n.opts.Known == nil || !c.Header || c.width < 2 {
 		return
 	}
-	for i := range c.rows[c.from:] {
-		if r := &c.rows[c.from+i]; r.has(c.width) && !endsOpen(r.Fields) {
+	if n.opts.Known(fmt.Sprintf("column%d", c.width)) {
+		return
+	}
+	for i := range c.rows[c.firstRow:] {
+		if r := &c.rows[c.firstRow+i]; r.fitsWidth(c.width) && !endsOpen(r.Fields) {
 			return
 		}
 	}
@@ -236,17 +243,17 @@ func (n *dialectSniffer) dropUnnamed(c *dialectCandidate) {
 
 // takeTrailing detects whether the rows end with a delimiter that the header lacks.
 func (c *dialectCandidate) takeTrailing() {
-	open := 0
-	exact := 0
-	for i := range c.rows[c.from:] {
-		r := &c.rows[c.from+i]
-		if r.has(c.width) && len(r.Fields) > c.width {
-			open++
-		} else if r.has(c.width) && (i > 0 || !c.Header) {
-			exact++
+	trailingRows := 0
+	exactRows := 0
+	for i := range c.rows[c.firstRow:] {
+		r := &c.rows[c.firstRow+i]
+		if r.fitsWidth(c.width) && len(r.Fields) > c.width {
+			trailingRows++
+		} else if r.fitsWidth(c.width) && (i > 0 || !c.Header) {
+			exactRows++
 		}
 	}
-	if open > exact {
+	if trailingRows > exactRows {
 		c.Fields = c.width + 1
 		c.Trailing = true
 	}
@@ -256,7 +263,7 @@ func (c *dialectCandidate) takeTrailing() {
 // and no longer row. The values must also fit their columns, because an unquoted line break produces two short rows as
 // well.
 func (n *dialectSniffer) takeShortRows(c *dialectCandidate) {
-	rows := c.rows[c.from:]
+	rows := c.rows[c.firstRow:]
 	width := len(rows[0].Fields)
 	if n.opts.Pad != nil {
 		c.Pad = *n.opts.Pad
@@ -265,21 +272,22 @@ func (n *dialectSniffer) takeShortRows(c *dialectCandidate) {
 		}
 		return
 	}
-	if width < c.width || (width == c.width+1 && endsOpen(rows[0].Fields)) || c.stray > 0 {
+	hasTrailingDelimiter := width == c.width+1 && endsOpen(rows[0].Fields)
+	if width < c.width || hasTrailingDelimiter || c.stray > 0 {
 		return
 	}
 
-	short := 0
+	shortRows := 0
 	for i := range rows {
 		r := &rows[i]
 		switch {
-		case r.Broken != "" || (len(r.Fields) > width && !r.has(width)):
+		case r.Broken != "" || (len(r.Fields) > width && !r.fitsWidth(width)):
 			return
-		case !r.has(width):
-			short++
+		case !r.fitsWidth(width):
+			shortRows++
 		}
 	}
-	if short >= 2 && 10*short >= len(rows) && !n.isTorn(rows[1:], width) {
+	if shortRows >= 2 && 10*shortRows >= len(rows) && !n.isTorn(rows[1:], width) {
 		c.Pad = true
 		c.setWidth(width)
 	}
@@ -290,7 +298,7 @@ func (n *dialectSniffer) takeShortRows(c *dialectCandidate) {
 func (n *dialectSniffer) isTorn(rows []Row, width int) bool {
 	looks := n.columnLooks(rows, width)
 	for i := range rows {
-		if rows[i].has(width) {
+		if rows[i].fitsWidth(width) {
 			continue
 		}
 		for column, f := range rows[i].Fields {
