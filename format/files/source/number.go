@@ -194,9 +194,3 @@ func unscaled(negative bool, whole, frac []byte, pad int, precision int32) (deci
 	}
 	return v, v.FitsInPrecision(precision)
 }
-
-// fitsPrecision reports whether v has at most precision digits. FitsInPrecision alone accepts -2^127, whose absolute
-// value overflows.
-func fitsPrecision(v decimal128.Num, precision int32) bool {
-	return v.Abs().Sign() >= 0 && v.FitsInPrecision(precision)
-}

@@ -290,7 +290,7 @@ func bytesDecimal(t *arrow.Decimal128Type) arrayCaster {
 			for _, c := range bytes {
 				v = decimal128.New(v.HighBits()<<8|int64(v.LowBits()>>56), v.LowBits()<<8|uint64(c))
 			}
-			if len(bytes) > 16 || !fitsPrecision(v, t.Precision) {
+			if len(bytes) > 16 || !schema.FitsPrecision(v, t.Precision) {
 				return fmt.Errorf("the %d bytes %x are not of type %s",
 					len(bytes), bytes[:min(len(bytes), 20)], schema.TypeText(t))
 			}
