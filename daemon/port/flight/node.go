@@ -205,7 +205,10 @@ func readNode(ctx context.Context, c *replica.Catalog, name string) (*catalog.St
 
 // findNode finds a node by its name, its id, or a prefix of its id.
 func findNode(view *catalog.State, name string) (*catalog.Node, error) {
-	for _, n := range view.Topology.Nodes() {
+	if n := view.Topology.NameOwner(name); n != nil {
+		return n, nil
+	}
+	for _, n := range view.Topology.Nodes() { // an evicted node, whose name nobody has taken
 		if n.Name == name {
 			return n, nil
 		}
