@@ -53,8 +53,11 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 			c.Name)
 	}
 
-	before = s.TableStore.WithRestored(before)
 	if err := old.checkRollbackTo(before); err != nil {
+		return Result{}, err
+	}
+	before = s.TableStore.WithRestored(before)
+	if err := old.checkRollbackRows(before); err != nil {
 		return Result{}, err
 	}
 	if err := s.Vaults.checkKnown(before); err != nil {
@@ -108,7 +111,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 	return s.commitTo(&t, entry), nil
 }
 
-// checkRollbackTo rejects a rollback that the table's kind, positions or constraints do not allow.
+// checkRollbackTo rejects a rollback that the table's kind or positions do not allow.
 func (t *tableState) checkRollbackTo(to *Snapshot) error {
 	if err := t.newest.CheckNotTopic("a rollback"); err != nil {
 		return err
@@ -119,9 +122,11 @@ func (t *tableState) checkRollbackTo(to *Snapshot) error {
 	if err := t.newest.CheckNotMaterialized("a rollback"); err != nil {
 		return err
 	}
-	if err := t.checkRollbackPositions(to); err != nil {
-		return err
-	}
+	return t.checkRollbackPositions(to)
+}
+
+// checkRollbackRows rejects a version whose rows are incomplete, or may violate the present key or constraints.
+func (t *tableState) checkRollbackRows(to *Snapshot) error {
 	if err := t.checkRollbackKey(to); err != nil {
 		return err
 	}
