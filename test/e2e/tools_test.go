@@ -13,8 +13,7 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
-// The tests in this file run BI tools on a lake. "make integration SUITE=tools" installs the tools, and says where they
-// are.
+// The tests in this file run BI tools on a lake. The integration suites dbt and tools install them.
 
 // toolProgram returns the path of a program that "make integration SUITE=tools" has installed with Python.
 func toolProgram(t *testing.T, name string) string {

@@ -3,8 +3,8 @@
 //	go run ./test/suites -jobs 2 unit e2e python
 //
 // A suite reports its tests by printing the output of "go test -json", by writing JUnit files to the directory REPORTS,
-// or by printing "SKIP: reason" if it cannot run at all. A failure does not stop the other suites. REPORTS/output has
-// everything that a suite has printed.
+// or by printing "PASS: name" or "SKIP: reason". A run in which no test passes is a failure. A failure does not stop
+// the other suites. REPORTS/output has everything that a suite has printed.
 package main
 
 import (

@@ -73,6 +73,10 @@ func (s *suite) readLine(line string) {
 		s.results = append(s.results, testResult{testID: testID{pkg: s.name}, outcome: skipped, reason: reason})
 		return
 	}
+	if name, ok := strings.CutPrefix(strings.TrimSpace(line), "PASS: "); ok {
+		s.results = append(s.results, testResult{testID: testID{s.name, name}, outcome: passed})
+		return
+	}
 	var e testEvent
 	if err := json.Unmarshal([]byte(line), &e); err != nil || e.Action == "" {
 		fmt.Fprint(s.progress, line)

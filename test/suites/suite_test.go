@@ -27,6 +27,8 @@ func TestSummary(t *testing.T) {
 				"1 passed, 0 failed, 2 skipped",
 			},
 		},
+		"only skips": {output: "SKIP: needs root", want: []string{"FAIL no test has run"}},
+		"a script":   {output: "PASS: deploy.sh", passes: true, want: []string{"1 passed"}},
 		"a panic ends no test": {
 			output: `{"Action":"output","Package":"p","Test":"TestA","Output":"panic: boom\n"}
 				{"Action":"fail","Package":"p"}`,

@@ -72,15 +72,22 @@ suite_plain() {
   go_test . -short ./format{,/codec,/ivf,/kern/...}
 }
 
-# Without a limit, Go would spend up to a minute on minimizing each input that reaches new code.
 suite_fuzz() {
+  fuzz_module .
+  fuzz_module cmd/tarn-sync
+  CGO_ENABLED=1 fuzz_module cmd/tarn-sqld
+}
+
+# Without a limit, Go would spend up to a minute on minimizing each input that reaches new code.
+fuzz_module() (
+  cd "$1"
   for package in $("$GO" list ./...); do
     for target in $("$GO" test -list '^Fuzz' "$package" | grep '^Fuzz'); do
       echo "== $package $target"
       "$GO" test -run '^$' -fuzz "^$target\$" -fuzztime "${FOR:-30s}" -fuzzminimizetime 20x "$package"
     done
   done
-}
+)
 
 ## The suites of make integration
 
@@ -108,6 +115,7 @@ suite_deploy() { ## the packages and the Ansible role, on four machines that boo
     make packages VERSION=$version PACKAGES=bin/deploy/packages
   done
   test/deploy/deploy.sh
+  echo 'PASS: deploy.sh'
 }
 
 suite_mount() { ## DuckDB and ClickHouse on a mount, beside commits and killed nodes; the drop box
@@ -153,7 +161,8 @@ suite_dbt() { ## dbt's models and snapshots, built twice
 }
 
 suite_tools() { ## ODBC and Apache Superset (1.2 GiB); PICTURE=docs/guides/superset.png renews the screenshot
-  need dbt odbc superset
+  need dbt odbc
+  [ -n "${SHORT:-}" ] || need superset
   TARN_PICTURE=${PICTURE:+$(realpath -m "$PICTURE")} e2e "$(size TestODBC 'TestODBC|TestSuperset')"
 }
 
@@ -199,7 +208,7 @@ suite_airflow() { ## the example DAG in Airflow, with a task that is killed twic
 suite_search() { ## text and vector search on every port, and their quality on real data; downloads a model
   need search
   e2e '^TestSearch'
-  pytest python -s test/search
+  pytest python -s test/search ${SHORT:+-k hybrid}
 }
 
 suite_torch() { ## training readers with PyTorch's DataLoader, also on three nodes
@@ -294,8 +303,7 @@ bin=$PWD/bin
 jobs=$(($(nproc) + 1)) # one more than the cores, because some tests wait
 status=0
 pytest_runs=0
-flags=()
-eval "flags+=(${FLAGS:-})"
+mapfile -t flags < <(xargs -r printf '%s\n' <<<"${FLAGS:-}") # splits at blanks outside quotes
 if [ -n "${IN_MEMORY:-}" ] && shm_is_usable; then export TMPDIR=/dev/shm; fi
 
 "suite_$1"

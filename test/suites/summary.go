@@ -32,6 +32,10 @@ func summarize(w io.Writer, suites []*suite, wall time.Duration) bool {
 	for _, r := range byOutcome[failed] {
 		fmt.Fprintln(w, "FAIL", r.testID)
 	}
+	if len(byOutcome[passed])+len(byOutcome[failed]) == 0 {
+		fmt.Fprintln(w, "FAIL no test has run")
+		return false
+	}
 	failures := len(byOutcome[failed])
 	fmt.Fprintf(w, "%d passed, %d failed, %d skipped\n", len(byOutcome[passed]), failures, len(byOutcome[skipped]))
 	return failures == 0
