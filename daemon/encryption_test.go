@@ -249,6 +249,7 @@ func TestTamperedSegmentIsRepaired(t *testing.T) {
 		} {
 			tampered := bytes.Clone(intact)
 			tamper(tampered)
+			kit.NoError(t, os.Chmod(path, 0o600)) // shards are read-only
 			if err := os.WriteFile(path, tampered, 0o600); err != nil {
 				t.Fatal(err)
 			}

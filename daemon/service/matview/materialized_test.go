@@ -114,7 +114,9 @@ func TestQuerySkipsAnUnreadableView(t *testing.T) {
 		"CREATE MATERIALIZED VIEW v AS " + query)
 	state := kit.Must(r.Engine.Catalog.View().Table("v" + wire.StateSuffix))
 	for seg := range state.All() {
-		kit.NoError(t, os.Truncate(r.Engine.Shards.LocalDisks()[0].Path(catalog.SegmentFile(seg.ID).String()), 0))
+		path := r.Engine.Shards.LocalDisks()[0].Path(catalog.SegmentFile(seg.ID).String())
+		kit.NoError(t, os.Chmod(path, 0o600)) // shards are read-only
+		kit.NoError(t, os.Truncate(path, 0))
 	}
 	r.Stop() // its caches have the segments
 	r.Start()
