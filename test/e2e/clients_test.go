@@ -48,7 +48,7 @@ func installed(t *testing.T, variable string) string {
 	t.Helper()
 	path := os.Getenv(variable)
 	if path == "" {
-		t.Skipf("%s is not set: make integration SUITE=sql installs what this needs, and runs it", variable)
+		t.Skipf("%s is not set: \"make integration\" lists the suites that install such peers", variable)
 	}
 	return path
 }
