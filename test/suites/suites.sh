@@ -299,6 +299,7 @@ if ! declare -F "suite_$1" >/dev/null; then
   exit 2
 fi
 
+umask 022 # Tarn refuses to keep files below a directory that other users can write to
 bin=$PWD/bin
 jobs=$(($(nproc) + 1)) # one more than the cores, because some tests wait
 status=0
