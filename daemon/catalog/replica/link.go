@@ -29,6 +29,7 @@ type guardedTransport struct {
 	open    context.Context // ends with the catalog
 
 	heartbeats heartbeatGate
+	notices    sync.WaitGroup // the commit notices that are being sent
 }
 
 // Consumer returns the channel of incoming Raft requests.
@@ -62,7 +63,7 @@ func (l *guardedTransport) AppendEntries(
 
 	l.acks.record(string(id), leaderAck{req.Term, probe})
 	if notice := commitNotice(req); notice != nil {
-		go l.sendWhenCommitted(id, at, notice)
+		l.notices.Go(func() { l.sendWhenCommitted(id, at, notice) })
 	}
 	return nil
 }

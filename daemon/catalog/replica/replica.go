@@ -367,6 +367,7 @@ func (c *Catalog) Close() error {
 		c.Manifests.stop()
 		err = c.raft.Shutdown().Error() // closes the transport, too
 		c.link.heartbeats.close()
+		c.link.notices.Wait()
 		err = errors.Join(err, c.store.Close())
 	})
 	return err
