@@ -65,8 +65,10 @@ func (c *Client) Changes(ctx context.Context, table string, o ChangesOptions) it
 					}
 				}
 			}
-			if !yield(ChangeBatch{Position: page.Position, Version: page.Version, Offset: page.Offset}, nil) ||
-				(!o.Follow && page.Version != 0) {
+			if !yield(ChangeBatch{Position: page.Position, Version: page.Version, Offset: page.Offset}, nil) {
+				return
+			}
+			if !o.Follow && page.Version != 0 {
 				return
 			}
 			req.Since = page.Position

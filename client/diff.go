@@ -173,9 +173,8 @@ func (s side) each(
 		for range columns[0].Len() {
 			marks.Append(s.mark)
 		}
-		if !yield(
-			array.NewRecordBatch(as, append([]arrow.Array{marks.NewArray()}, columns...), int64(columns[0].Len())), nil,
-		) {
+		marked := append([]arrow.Array{marks.NewArray()}, columns...)
+		if !yield(array.NewRecordBatch(as, marked, int64(columns[0].Len())), nil) {
 			return false
 		}
 	}

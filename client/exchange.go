@@ -41,8 +41,8 @@ type resultStream interface {
 // get sends a ticket, in a reused call if that is possible. The caller must cancel ctx.
 func (c *Client) get(ctx context.Context, ticket []byte) (resultStream, error) {
 	headers, _ := metadata.FromOutgoingContext(ctx)
-	if !c.reuse || ctx.Err() != nil ||
-		slices.ContainsFunc(wire.DoGetHeaders, func(name string) bool { return headers[name] != nil }) {
+	needsOwnCall := slices.ContainsFunc(wire.DoGetHeaders, func(name string) bool { return headers[name] != nil })
+	if !c.reuse || ctx.Err() != nil || needsOwnCall {
 		return c.flight.DoGet(ctx, &flight.Ticket{Ticket: ticket})
 	}
 
@@ -67,8 +67,8 @@ func (c *Client) get(ctx context.Context, ticket []byte) (resultStream, error) {
 func (c *Client) takeExchange(headers metadata.MD) *exchange {
 	at := c.dialer.at.Load()
 	if idle := c.idle.Swap(nil); idle != nil && idle.expiry.Stop() {
-		if idle.at == at && c.conn.GetState() == connectivity.Ready &&
-			maps.EqualFunc(idle.headers, headers, slices.Equal) {
+		isConnected := idle.at == at && c.conn.GetState() == connectivity.Ready
+		if isConnected && maps.EqualFunc(idle.headers, headers, slices.Equal) {
 			return idle
 		}
 		idle.cancel()

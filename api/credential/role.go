@@ -45,7 +45,10 @@ func (r Role) IsUser() bool { return ranks[r] == 0 && !r.IsGateway() && r != "pu
 
 // ParseClientRole reads the role of a client: reader, writer, admin, gateway, write-gateway, or the name of a user.
 func ParseClientRole(text string) (Role, error) {
-	if r := Role(text); r == Reader || r == Writer || r == Admin || r.IsGateway() || (r.IsUser() && IsName(text)) {
+	r := Role(text)
+	isBuiltIn := r == Reader || r == Writer || r == Admin || r.IsGateway()
+	isUserName := r.IsUser() && IsName(text)
+	if isBuiltIn || isUserName {
 		return r, nil
 	}
 	return "", fault.Errorf(fault.InvalidArgument, "%s is not a client role", Quote(text)).

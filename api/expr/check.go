@@ -119,7 +119,9 @@ func (c *checker) check(e *Expr, depth int) {
 
 func (c *checker) checkNode(e *Expr) {
 	least, most := arity(e)
-	if n := len(e.Args); n < least || n > most || (e.Op == Case && n%2 == 0) {
+	n := len(e.Args)
+	lacksElse := e.Op == Case && n%2 == 0
+	if n < least || n > most || lacksElse {
 		c.fail("operator %q cannot have %d operands", e.Op, n)
 	}
 	switch e.Op {

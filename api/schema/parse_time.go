@@ -135,8 +135,12 @@ func takeDate(b []byte, syntax TimeSyntax) (days int64, rest []byte, err error) 
 	}
 	n := leadingDigits(b)
 	year := numberOf(b[:n])
-	if n < 4 || n > 12 || (n > 4 && b[0] == '0') || (negative && year == 0) ||
-		syntax.rejects(fileForms, negative || n > 4) {
+	isPadded := n > 4 && b[0] == '0'
+	isNegativeZero := negative && year == 0
+	if n < 4 || n > 12 || isPadded || isNegativeZero {
+		return 0, nil, ErrTimeSyntax
+	}
+	if syntax.rejects(fileForms, negative || n > 4) {
 		return 0, nil, ErrTimeSyntax
 	}
 	if negative {
@@ -224,8 +228,11 @@ func takeClock(b []byte, syntax TimeSyntax) (c Clock, rest []byte, err error) {
 // parseOffset parses Z, ±HH, ±HHMM or ±HH:MM as seconds east of UTC.
 func parseOffset(b []byte, syntax TimeSyntax, afterSeconds bool) (int64, error) {
 	b, spaces := takeSpaces(b)
-	if len(b) == 0 || syntax.rejects(shortForms, spaces > 0) || syntax.rejects(looseForms, spaces > 1) ||
-		syntax.rejects(fileForms, b[0] == 'z' || (spaces > 0 && !afterSeconds)) {
+	if len(b) == 0 || syntax.rejects(shortForms, spaces > 0) || syntax.rejects(looseForms, spaces > 1) {
+		return 0, ErrTimeSyntax
+	}
+	spaceAfterMinutes := spaces > 0 && !afterSeconds
+	if syntax.rejects(fileForms, b[0] == 'z' || spaceAfterMinutes) {
 		return 0, ErrTimeSyntax
 	}
 	if len(b) == 1 && (b[0] == 'Z' || b[0] == 'z') {
@@ -234,8 +241,9 @@ func parseOffset(b []byte, syntax TimeSyntax, afterSeconds bool) (int64, error) 
 
 	hours, rest, ok := takePair(b, b[0])
 	digits, colon := bytes.CutPrefix(rest, []byte{':'})
-	if !ok || (b[0] != '+' && b[0] != '-') || (len(digits) != 0 && len(digits) != 2) ||
-		leadingDigits(digits) != len(digits) {
+	hasSign := b[0] == '+' || b[0] == '-'
+	hasValidMinutes := len(digits) == 0 || (len(digits) == 2 && leadingDigits(digits) == 2)
+	if !ok || !hasSign || !hasValidMinutes {
 		return 0, ErrTimeSyntax
 	}
 	full := colon && len(digits) == 2

@@ -283,8 +283,8 @@ func stampsSize(a *array.Timestamp) TextSize {
 	perSecond, places := unit(t.Unit)
 	clock := len(" 15:04:05") + oneIf(t.TimeZone != "")
 	values := a.TimestampValues()
-	if a.Len() > 0 && a.NullN() == 0 && hasPlainYear(slices.Min(values), perSecond) &&
-		hasPlainYear(slices.Max(values), perSecond) {
+	allValid := a.Len() > 0 && a.NullN() == 0
+	if allValid && hasPlainYear(slices.Min(values), perSecond) && hasPlainYear(slices.Max(values), perSecond) {
 		n := a.Len()*(len("2006-01-02")+clock) + countFractions(values, perSecond)*(1+places)
 		return TextSize{int64(n), int64(n + 2*a.Len())}
 	}

@@ -251,7 +251,8 @@ func (l *Loader) open(ctx context.Context, path string) (*source.Source, error) 
 func (l *Loader) withSequenceCheck(next source.Check) source.Check {
 	name := cmp.Or(l.opts.SequenceBy, l.table.Options.SequenceBy)
 	at := l.want.Index(name)
-	if at < 0 || l.opts.MaxRejects == 0 || (l.opts.Mode != wire.ModeUpsert && l.opts.Mode != wire.ModeDelete) {
+	writesByKey := l.opts.Mode == wire.ModeUpsert || l.opts.Mode == wire.ModeDelete
+	if at < 0 || l.opts.MaxRejects == 0 || !writesByKey {
 		return next
 	}
 	reason := fmt.Sprintf("has no value in the sequence column %q", name)
