@@ -400,6 +400,7 @@ func (c *cluster) close() {
 	for _, m := range c.nodes {
 		_ = m.Close() // some are closed
 	}
+	time.Sleep(time.Minute) // the network's timeouts expire, so that only leaked goroutines remain
 }
 
 // same wants all nodes to have the same state, byte for byte.
