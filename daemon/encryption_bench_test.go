@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"runtime"
-	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -77,7 +76,7 @@ func BenchmarkEncryption(b *testing.B) {
 				decryptions = append(decryptions, decryptionTime(read))
 			}, scan)
 			b.ReportMetric(1+added/plain, "ratio")
-			b.ReportMetric(added/medianOf(decryptions), "added/decryption")
+			b.ReportMetric(added/kit.Median(decryptions), "added/decryption")
 		})
 	}
 }
@@ -115,13 +114,11 @@ func (e *encryptionBench) compare(b *testing.B, prepare, work func(*testnode.Nod
 		differences = append(differences, times[1]-times[0])
 	}
 	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(medianOf(plains), "plain-cpu-ms")
-	return medianOf(plains), medianOf(differences)
+	b.ReportMetric(kit.Median(plains), "plain-cpu-ms")
+	return kit.Median(plains), kit.Median(differences)
 }
 
 func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
-
-func medianOf(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
 
 func dropCaches(r *testnode.Node) {
 	for seg := range r.Table().All() {

@@ -76,6 +76,8 @@ type Bench struct {
 	Options
 	result.Result
 	Dir string // is removed after the workload
+
+	serverErr error // see ServerCPU
 }
 
 // Measure installs the peers of a workload, and runs it.
@@ -95,7 +97,8 @@ func (w Workload) Measure(ctx context.Context, options Options) (*result.Result,
 		return nil, err
 	}
 	b := &Bench{Options: options, Dir: dir, Result: result.Result{Workload: w.Name, Title: w.Title, Origin: origin}}
-	return &b.Result, w.Run(ctx, b)
+	err = w.Run(ctx, b)
+	return &b.Result, errors.Join(b.serverErr, err)
 }
 
 // Size returns short under -short, and full otherwise.

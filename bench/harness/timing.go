@@ -1,7 +1,7 @@
 package harness
 
 import (
-	"log"
+	"fmt"
 	"time"
 
 	"github.com/tarnlake/tarn/bench/engine"
@@ -39,11 +39,11 @@ func UsedCPU(who int) time.Duration {
 	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }
 
-// ServerCPU returns the CPU time of a server and its descendants. It panics if the server has ended.
-func ServerCPU(pid int) time.Duration {
+// ServerCPU returns the CPU time of a server and its descendants. If the server has ended, the workload fails.
+func (b *Bench) ServerCPU(pid int) time.Duration {
 	used, err := engine.TreeCPU(pid)
 	if err != nil {
-		log.Panic("the server has ended: ", err)
+		b.serverErr = fmt.Errorf("the server has ended: %w", err)
 	}
 	return used
 }
@@ -51,10 +51,10 @@ func ServerCPU(pid int) time.Duration {
 // AwaitIdle waits for a window in which a server uses less than a share of one core, and returns the server's CPU time
 // before that window. It gives up after 300 windows, and does not wait under -short.
 func (b *Bench) AwaitIdle(pid int, window time.Duration, share float64) time.Duration {
-	used := ServerCPU(pid)
+	used := b.ServerCPU(pid)
 	for range Size(b, 0, 300) {
 		time.Sleep(window)
-		now := ServerCPU(pid)
+		now := b.ServerCPU(pid)
 		if float64(now-used) < share*float64(window) {
 			break
 		}

@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // Engine names with a fixed meaning. Any other name is a peer, or a variant of Tarn that serves as a baseline.
@@ -62,7 +64,7 @@ func (r *Result) Note(format string, args ...any) {
 func (c Case) Has(engine string) bool { return len(c.Samples[engine]) > 0 }
 
 // Value returns the median of an engine's samples.
-func (c Case) Value(engine string) float64 { return Median(c.Samples[engine]) }
+func (c Case) Value(engine string) float64 { return kit.Median(c.Samples[engine]) }
 
 // HigherIsBetter reports whether the unit is a rate or a recall.
 func (c Case) HigherIsBetter() bool {
@@ -75,18 +77,6 @@ func (c Case) Cost(engine string) float64 {
 		return c.Value(engine) / c.Value(Tarn)
 	}
 	return c.Value(Tarn) / c.Value(engine)
-}
-
-// Median returns the middle value, or the upper of the two middle values.
-func Median(values []float64) float64 { return Percentile(values, 0.5) }
-
-// Percentile returns the value below which a share of the values lies, or 0 without values.
-func Percentile(values []float64, share float64) float64 {
-	if len(values) == 0 {
-		return 0
-	}
-	sorted := slices.Sorted(slices.Values(values))
-	return sorted[min(int(share*float64(len(sorted))), len(sorted)-1)]
 }
 
 var numberList = regexp.MustCompile(`\[\n[-+\d.e,\s]+\]`)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -52,11 +51,6 @@ func BenchmarkCluster(b *testing.B) {
 	}
 }
 
-func percentile(times []float64, percent int) float64 {
-	slices.Sort(times)
-	return times[len(times)*percent/100]
-}
-
 // measureDisk times the disk that the nodes are on.
 func measureDisk(t testing.TB) (fsyncMillis, writeMBPerSecond float64) {
 	f, err := os.CreateTemp("", prefixOf(os.Getpid())+"-fsync")
@@ -86,7 +80,7 @@ func measureDisk(t testing.TB) (fsyncMillis, writeMBPerSecond float64) {
 	if err := f.Sync(); err != nil {
 		t.Fatal(err)
 	}
-	return percentile(times, 50), float64(mb) / time.Since(begin).Seconds()
+	return kit.Median(times), float64(mb) / time.Since(begin).Seconds()
 }
 
 func millis(since time.Time) float64 { return float64(time.Since(since).Microseconds()) / 1000 }
@@ -112,10 +106,10 @@ func measureAppends(b *testing.B, c *cluster, nodes int) {
 			acks, visible = append(acks, took), append(visible, millis(acked))
 		}
 	}
-	b.ReportMetric(percentile(acks, 50), "append-p50-ms")
-	b.ReportMetric(percentile(acks, 99), "append-p99-ms")
-	b.ReportMetric(percentile(visible, 50), "visible-p50-ms")
-	b.ReportMetric(percentile(visible, 99), "visible-p99-ms")
+	b.ReportMetric(kit.Median(acks), "append-p50-ms")
+	b.ReportMetric(kit.Percentile(acks, 0.99), "append-p99-ms")
+	b.ReportMetric(kit.Median(visible), "visible-p50-ms")
+	b.ReportMetric(kit.Percentile(visible, 0.99), "visible-p99-ms")
 }
 
 func manyRows(from int64, rows int) arrow.RecordBatch {
@@ -229,7 +223,7 @@ func (c *cluster) scan(table string) float64 {
 			times = append(times, millis(begin))
 		}
 	}
-	return float64(scanRows()) / percentile(times, 50) * 1000
+	return float64(scanRows()) / kit.Median(times) * 1000
 }
 
 func count(t testing.TB, cl *client.Client, sql string, atLeast int64) {

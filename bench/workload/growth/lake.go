@@ -17,13 +17,14 @@ import (
 type lake struct {
 	*engine.Node
 	clients
+	bench *harness.Bench
 	size  int           // segments or tables
 	start time.Duration // CPU time from the node's start until it was idle
 }
 
 // openLake starts a node on a lake of the given size. If that lake does not exist, an earlier node fills it.
 func openLake(ctx context.Context, b *harness.Bench, d dimension, size int) (l *lake, err error) {
-	l = &lake{size: size}
+	l = &lake{bench: b, size: size}
 	dir := b.ReusableDir(fmt.Sprint("growth-", size, "-", d.unit))
 	flags := append(l.listenFlags(), "--merge", "on", "--memory-limit", "4GiB")
 	if size == d.size {
@@ -60,7 +61,7 @@ func offline(fill func(dir string, size int) error) filler {
 
 // cpu returns the CPU time of the node's processes and of the mount.
 func (l *lake) cpu() time.Duration {
-	used := harness.ServerCPU(l.PID())
+	used := l.bench.ServerCPU(l.PID())
 	if l.mount != nil {
 		mount, _ := engine.ProcessCPU(l.mount.PID()) // if it has ended, the operation fails
 		used += mount

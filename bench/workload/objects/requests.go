@@ -77,7 +77,7 @@ func concurrently(n, clients int, request func(i int) error) error {
 
 // measure records the server's CPU time per request, until it is idle again.
 func (s *server) measure(name, label string, count int, request func(i int) error) error {
-	before := harness.ServerCPU(s.pid)
+	before := s.bench.ServerCPU(s.pid)
 	if err := concurrently(count, clients, request); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/bench/engine"
 	"github.com/tarnlake/tarn/bench/harness"
 	"github.com/tarnlake/tarn/bench/result"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // appendLatency times one writer's acknowledged appends of 100 rows, alternating with a plain fsync on the same disk as
@@ -41,8 +42,8 @@ func appendLatency(ctx context.Context, b *harness.Bench) error {
 	}
 	b.Note("The flush interval is %s", flushInterval)
 	for name, times := range map[string]harness.Timings{result.Tarn: appends, "one fsync": fsyncs} {
-		b.Record("median", "ms", name, result.Median(times))
-		b.Record("p99", "ms", name, result.Percentile(times, 0.99))
+		b.Record("median", "ms", name, kit.Median(times))
+		b.Record("p99", "ms", name, kit.Percentile(times, 0.99))
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/bench/harness"
 	"github.com/tarnlake/tarn/bench/result"
 	"github.com/tarnlake/tarn/internal/generate"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // growthQueries are the five scans that measure how time and memory grow with table size.
@@ -103,7 +104,7 @@ func growthPoints(
 		if err != nil {
 			return nil, nil, err
 		}
-		times, peaks = append(times, result.Median(runs)), append(peaks, float64(peak)/1e6)
+		times, peaks = append(times, kit.Median(runs)), append(peaks, float64(peak)/1e6)
 	}
 	return times, peaks, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/bench/engine"
 	"github.com/tarnlake/tarn/bench/harness"
 	"github.com/tarnlake/tarn/bench/result"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // scanQuery is a workload that all engines run as SQL.
@@ -269,7 +270,7 @@ func (m *scanTimings) record() {
 		b.Note("Some pages stayed in the page cache during the cold runs")
 	}
 
-	inProcess := result.Median(m.times[engine.Tarn])
+	inProcess := kit.Median(m.times[engine.Tarn])
 	b.Record("through Flight", "ms", result.Tarn, m.times[engine.TarnFlight]...)
 	b.Record("through Flight", "ms", result.Limit, 1.3*inProcess+1)
 	if m.question.threads == 1 {

@@ -112,7 +112,7 @@ func (l *lake) fill(ctx context.Context, rows int64) error {
 	return nil
 }
 
-func (l *lake) cpu() time.Duration { return harness.ServerCPU(l.PID()) }
+func (l *lake) cpu() time.Duration { return l.bench.ServerCPU(l.PID()) }
 
 func (l *lake) cpuPerSecond(during time.Duration) time.Duration {
 	before := l.cpu()

@@ -17,6 +17,7 @@ import (
 
 	"github.com/tarnlake/tarn/bench/harness"
 	"github.com/tarnlake/tarn/bench/result"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // Workload measures six queries, each with a view of its own.
@@ -155,7 +156,7 @@ func (l *lake) measureQueries(ctx context.Context, label string, queries []strin
 		}
 		used := l.cpu() - before - time.Duration(time.Since(began).Seconds()*float64(background))
 		l.bench.Record(views[i].query, "cpu-ms", label, harness.Millis(used)/float64(len(took)))
-		l.bench.Record(views[i].query, "p99-ms", label, result.Percentile(took, 0.99))
+		l.bench.Record(views[i].query, "p99-ms", label, kit.Percentile(took, 0.99))
 	}
 	return nil
 }
