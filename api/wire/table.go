@@ -199,6 +199,12 @@ type TableInfo struct {
 	Partitions  int                `json:"partitions"`
 	View        *View              `json:"view,omitempty"` // nil: it is a table
 
+	Kind   TableKind `json:"kind,omitempty"`   // "": the rows are not stored, as for a view
+	Parent string    `json:"parent,omitempty"` // the id of a companion's parent table
+
+	// WithoutFiles marks a table whose kind cannot be read as Parquet or other files, such as a bucket.
+	WithoutFiles bool `json:"without_files,omitempty"`
+
 	// Since repeats expr.At.Since of the request.
 	Since int64 `json:"since,omitempty"`
 

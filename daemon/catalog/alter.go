@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
 func init() { register(&AlterTable{}) }
@@ -77,6 +78,7 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	t.kind = tablekind.Requested(t.name, t.options)
 	if err := old.checkAlter(a, &t); err != nil {
 		return Result{}, err
 	}

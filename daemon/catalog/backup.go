@@ -111,6 +111,9 @@ func (c *ApplyBackup) apply(s *State) (Result, error) {
 		}
 	}
 
+	for _, commit := range c.Tables {
+		linkRestored(s, commit.Restore.Name)
+	}
 	for _, name := range slices.Sorted(maps.Keys(c.Replaced)) {
 		if err := s.setPredecessors(name, c.Replaced[name]); err != nil {
 			return Result{}, err
@@ -290,6 +293,10 @@ func (t tableState) withDefinitionOf(as *tableState) *tableState {
 		t.keyedSince = as.newest.Schema.ID
 	}
 	t.name = as.name
+	t.kind = as.kind
+	if !t.traits().IsCompanion() {
+		t.parent = 0
+	}
 	t.options = as.options
 	t.lastField = as.lastField
 	t.schemas = maps.Clone(t.schemas) // its older versions need them

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
 func init() { register(&CloneTable{}) }
@@ -80,6 +81,8 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	t := from.branch(before)
 	t.id = s.TableStore.lastID
 	t.name = c.As
+	t.parent = 0
+	t.kind = tablekind.Requested(t.name, t.options)
 	t.rules = s.Rights.ForNew(who, t.name, rights.ForCopy(from.name, from.rules))
 	if by := PolicyOf(t.options); by != nil && c.KeepOld {
 		by.Delete = 0

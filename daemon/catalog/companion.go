@@ -137,6 +137,7 @@ func (s companionSync) attach(id TableID, suffix string) error {
 		return err
 	}
 
+	want.parent = id
 	old := s.find(parent, suffix)
 	if old == nil {
 		s.TableStore.lastID++
@@ -171,6 +172,7 @@ func (s companionSync) replaySchemas(parent, feed *tableState) (*tableState, err
 		if err != nil {
 			return nil, err
 		}
+		want.parent = parent.id
 		if err := s.mirrorCompanion(feed, want); err != nil {
 			return nil, err
 		}
@@ -345,6 +347,8 @@ func (t *tableState) companion(suffix string) (*tableState, error) {
 func (s *State) mirrorCompanion(old, want *tableState) error {
 	t := *old
 	t.name = want.name
+	t.kind = want.kind
+	t.parent = want.parent
 	t.options = want.options
 	t.rules = want.rules
 	t.lastField = max(t.lastField, want.lastField)
@@ -405,6 +409,19 @@ func (s *State) checkParentHolds(t *tableState) error {
 		return parent.checkLegalHolds(s.time, t.removalRefusal(), anyHold)
 	}
 	return nil
+}
+
+// linkRestored gives the companions that were copied from a backup the id that their parent has in this cluster.
+func linkRestored(s *State, name string) {
+	name, _ = wire.SplitCompanion(name)
+	parent, _ := s.findTable(name)
+	for _, suffix := range parent.companionSuffixes() {
+		if c, ok := s.findTable(name + suffix); ok && c.parent != parent.id {
+			c = new(*c)
+			c.parent = parent.id
+			s.TableStore.set(c.publish())
+		}
+	}
 }
 
 func anyHold(legalHold) bool { return true }

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/index"
 )
 
@@ -223,6 +224,7 @@ func newTable(c wire.CreateTable) (*tableState, error) {
 
 	t := &tableState{
 		name:      c.Name,
+		kind:      tablekind.Requested(c.Name, c.Options),
 		options:   c.Options,
 		lastField: int32(len(first.Fields)),
 		schemas:   map[int]*schema.Schema{1: first},

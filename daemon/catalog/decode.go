@@ -274,6 +274,7 @@ func (d *stateDecoder) takeTable(r tableRecord) error {
 	t.id = r.ID
 	t.created = r.Created
 	t.producersEvictedAt = r.Forgot
+	t.parent = r.Parent
 	t.sources = r.Sources
 	t.inputs = r.Inputs
 	t.predecessors = r.Replaces

@@ -11,11 +11,13 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
 // TableDefinition is a table's metadata, without rows and history. Its JSON is part of the disk format.
 type TableDefinition struct {
 	Name      string            `json:"name"`
+	Kind      wire.TableKind    `json:"kind"`
 	Options   wire.TableOptions `json:"options,omitzero"`
 	LastField int32             `json:"last_field"`
 
@@ -31,6 +33,7 @@ type TableDefinition struct {
 func (t *tableState) definition() TableDefinition {
 	d := TableDefinition{
 		Name:        t.name,
+		Kind:        t.kind,
 		Options:     t.options,
 		LastField:   t.lastField,
 		PartitionBy: t.partition,
@@ -107,6 +110,7 @@ func (ts *TableStore) Continues(id TableID, d TableDefinition) bool {
 func (d TableDefinition) table() (*tableState, error) {
 	t := &tableState{
 		name:      d.Name,
+		kind:      d.Kind,
 		options:   d.Options,
 		lastField: d.LastField,
 		schemas:   map[int]*schema.Schema{},
@@ -161,6 +165,7 @@ func (d TableDefinition) newEmptyTable(id TableID) (*tableState, error) {
 	}
 
 	t.id = id
+	t.kind = tablekind.Requested(t.name, t.options)
 	t.setSegments(nil)
 	t.newest = t.snapshot(Commit{SchemaID: newest.ID}, nil)
 	return t, nil

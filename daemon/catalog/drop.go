@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
 func init() { register(&DropTable{}, &UndropTable{}, &PurgeDropped{}) }
@@ -171,6 +172,8 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 			WithHint("tarn table undrop %s --as %s", c.Name, s.Namespace.unusedName(t.name))
 	}
 
+	t.parent = 0
+	t.kind = tablekind.Requested(t.name, t.options)
 	t.endPeriod(d.at)
 	edit(&s.TableStore.dropped).Delete(t.id)
 	edit(&s.Namespace.tables).Set(t.name, t.id)

@@ -397,7 +397,7 @@ func (e *stateEncoder) table(t *tableState, dropped *dropRecord) {
 		Created:         t.created,
 		Forgot:          t.producersEvictedAt,
 		Dropped:         dropped,
-		Provenance:      Provenance{t.sources, t.predecessors, t.inputs},
+		Provenance:      Provenance{t.parent, t.sources, t.predecessors, t.inputs},
 		KeyedSince:      t.keyedSince,
 		Holds:           t.leases,
 		Legal:           t.legalHolds,

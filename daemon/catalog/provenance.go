@@ -1,9 +1,8 @@
 package catalog
 
 import (
+	"cmp"
 	"slices"
-
-	"github.com/tarnlake/tarn/api/wire"
 )
 
 // A purge must find the copies of a table's rows, and must not touch an unrelated table that has taken a name. So the
@@ -20,6 +19,7 @@ type Original struct {
 // Provenance lists the tables of the same cluster from which a table has rows. Its JSON is part of the disk format and
 // of the vault format.
 type Provenance struct {
+	Parent   TableID   `json:"parent,omitempty"`   // see Snapshot.Parent
 	Sources  []TableID `json:"sources,omitempty"`  // clone ancestry
 	Replaces []TableID `json:"replaces,omitempty"` // see TableStore.Predecessors
 
@@ -31,30 +31,12 @@ type Provenance struct {
 // shared.
 func (ts *TableStore) Provenance(id TableID) Provenance {
 	t := ts.tableEvenDropped(id)
-	return Provenance{t.sources, t.predecessors, t.inputs}
+	return Provenance{t.parent, t.sources, t.predecessors, t.inputs}
 }
 
-// ParentOf returns the parent of a companion, which may be dropped, or 0 if it is unknown. For any other table it
-// returns id.
+// ParentOf returns the parent of a companion, which may be dropped. For any other table it returns id.
 func (s *State) ParentOf(id TableID) TableID {
-	t := s.TableStore.tableEvenDropped(id)
-	name, suffix := wire.SplitCompanion(t.name)
-	d, isDropped := s.TableStore.dropped.Get(id)
-	switch {
-	case suffix == "":
-		return id
-	case !isDropped:
-		parent, _ := s.Namespace.tables.Get(name)
-		return parent
-	case len(t.inputs) > 0:
-		return t.inputs[0]
-	}
-	for _, parent := range s.TableStore.dropped.Scan { // a second site drops each table separately
-		if parent.name == name && parent.at.Equal(d.at) {
-			return parent.id
-		}
-	}
-	return 0
+	return cmp.Or(s.TableStore.tableEvenDropped(id).parent, id)
 }
 
 // maxViewDepth limits the nesting of views that noteInputs follows.

@@ -52,7 +52,7 @@ func (s *State) PurgeTargets(p *Purge) []Target {
 		}
 		tables = append(tables, Relative{
 			TableDefinition: t.definition(),
-			Provenance:      Provenance{t.sources, t.predecessors, t.inputs},
+			Provenance:      Provenance{t.parent, t.sources, t.predecessors, t.inputs},
 			ID:              t.id,
 			Parent:          s.ParentOf(t.id),
 		})

@@ -17,7 +17,9 @@ import (
 type Snapshot struct {
 	ID          TableID
 	Name        string
-	Created     time.Time // zero: unknown
+	Kind        wire.TableKind // the current kind, whatever the version
+	Parent      TableID        // the parent of a companion, even if either is dropped; 0: it is not a companion
+	Created     time.Time      // zero: unknown
 	Version     Version
 	Commit      Commit
 	Schema      *schema.Schema         // the schema as of Version

@@ -17,6 +17,8 @@ import (
 type tableState struct {
 	id            TableID
 	name          string
+	kind          wire.TableKind
+	parent        TableID           // see Snapshot.Parent
 	created       time.Time         // zero: unknown
 	options       wire.TableOptions // the options as set by the user; zero means the default
 	lastField     int32
@@ -82,6 +84,8 @@ func (t *tableState) snapshot(c Commit, segments *segmentSet) *Snapshot {
 		LastPurge:   lastPurge,
 		ID:          t.id,
 		Name:        t.name,
+		Kind:        t.kind,
+		Parent:      t.parent,
 		Created:     t.created,
 		Version:     c.Version,
 		Commit:      c,

@@ -22,6 +22,8 @@ type TableStore struct {
 	topics     tableSet // see Topics
 	syncStates tableSet // see SyncStates
 
+	companions collections.Map[TableID, []TableID] // see companionsOf; derived from tableState.parent
+
 	formerFeeds []formerFeed // oldest first
 
 	unspilled int // tree nodes that were changed, and files that were discarded, since the last Spill
@@ -35,6 +37,7 @@ func newTableStore() TableStore {
 		tables:     collections.NewMap[TableID, *tableState](),
 		topics:     collections.NewMap[TableID, bool](),
 		syncStates: collections.NewMap[TableID, bool](),
+		companions: collections.NewMap[TableID, []TableID](),
 		dropped:    collections.NewMap[TableID, *droppedTable](),
 		purging:    collections.NewMap[TableID, *tableState](),
 		segments:   newFileMap((*segmentRef).code),
@@ -51,6 +54,9 @@ func (ts *TableStore) set(t *tableState) {
 	if ok && (old.newest.Schema != t.newest.Schema || old.rules != t.rules) {
 		ts.altered = new(bool)
 	}
+	if ok && old.parent != t.parent {
+		ts.indexCompanion(old, false /* exists */)
+	}
 	ts.updateTableSets(t, true /* exists */)
 }
 
@@ -59,6 +65,7 @@ type tableSet = collections.Map[TableID, bool]
 
 // updateTableSets updates the sets of tables after a table was stored or dropped.
 func (ts *TableStore) updateTableSets(t *tableState, exists bool) {
+	ts.indexCompanion(t, exists)
 	setMember(&ts.topics, t.id, exists && (t.options.IsTopic() || wire.IsFeed(t.name)))
 	setMember(&ts.syncStates, t.id, exists && wire.IsSyncState(t.name))
 }

@@ -133,7 +133,7 @@ func restrictedInfo(t *catalog.Snapshot) wire.TableInfo {
 // tableInfo describes a table for a caller who may read all of it.
 func tableInfo(t *catalog.Snapshot) wire.TableInfo {
 	return wire.TableInfo{
-		Name: t.Name, ID: fmt.Sprint(t.ID),
+		Name: t.Name, ID: fmt.Sprint(t.ID), Kind: t.Kind,
 		Schema:      wire.SchemaInfo{ID: t.Schema.ID, Fields: t.Schema.Fields},
 		PartitionBy: t.PartitionBy, SortBy: t.SortBy, Options: t.Options,
 		Version: int64(t.Version), LastPurge: int64(t.LastPurge), Created: t.Created, Committed: t.Commit.Time,
