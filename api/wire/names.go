@@ -1,8 +1,12 @@
 package wire
 
 import (
+	"cmp"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // View is a named query. It always reads the newest versions of its tables.
@@ -95,4 +99,40 @@ func JoinName(schema, table string) string {
 		return table
 	}
 	return schema + "." + table
+}
+
+// ResolveName returns the stored name that a name in a SQL statement refers to, or "" if there is none:
+//
+//	ResolveName("Sales", {"sales", "staff"})    sales
+//	ResolveName("Sales", {"sales", "Sales"})    Sales
+//	ResolveName("SALES", {"sales", "Sales"})    fault.InvalidArgument
+//
+// An exact match wins. Otherwise case is ignored, and only one name may match.
+func ResolveName(name string, stored []string) (string, error) {
+	if slices.Contains(stored, name) {
+		return name, nil
+	}
+	found := ""
+	for _, other := range stored {
+		if !strings.EqualFold(other, name) {
+			continue
+		}
+		if found != "" && found != other {
+			return "", fault.Errorf(fault.InvalidArgument, "name %q is ambiguous: it matches %q and %q",
+				name, found, other).
+				WithHint("write it in the same case as one of them")
+		}
+		found = other
+	}
+	return found, nil
+}
+
+// Resolve returns the stored name of the listed table or view that name refers to, or else name. See ResolveName.
+func (l TableList) Resolve(name string) (string, error) {
+	var names []string
+	for _, info := range slices.Concat(l.Tables, l.Views) {
+		names = append(names, info.Name)
+	}
+	stored, err := ResolveName(name, names)
+	return cmp.Or(stored, name), err
 }

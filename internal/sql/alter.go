@@ -4,6 +4,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"strings"
 )
 
 // Alter is ALTER TABLE, ALTER VIEW or COMMENT ON. Its actions take effect together or not at all.
@@ -56,9 +57,13 @@ func (p ddlParser) alterView() *Alter {
 func (p ddlParser) rename(a *Alter, in, name string) bool {
 	switch {
 	case p.accept("RENAME", "TO"):
+		old := name
 		name = p.name()
+		if changesOnlyCase := strings.EqualFold(name, old); !changesOnlyCase && !p.wasQuoted() {
+			in, name = p.resolve(RelationName, in, name)
+		}
 	case p.accept("SET", "SCHEMA"):
-		in = p.name()
+		in = p.schemaName()
 	default:
 		return false
 	}
@@ -253,13 +258,13 @@ func (p ddlParser) comment() *Alter {
 
 // tableColumn parses [schema.]table.column.
 func (p ddlParser) tableColumn() (table, column string) {
-	first, second := p.qualifiedName()
+	first, second := p.writtenName()
 	switch {
 	case first == "":
 		p.fail(fault.Errorf(fault.InvalidArgument, "column %q has no table", second).
 			WithHint("COMMENT ON COLUMN table.column IS 'text'"))
 	case p.accept("."):
-		return wire.JoinName(first, second), p.next().text
+		return wire.JoinName(p.resolve(RelationName, first, second)), p.next().text
 	}
-	return first, second
+	return wire.JoinName(p.resolve(RelationName, "", first)), second
 }

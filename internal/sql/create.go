@@ -96,7 +96,7 @@ func (p ddlParser) create() *Change {
 func (p ddlParser) createTable() *Change {
 	c := &Create{}
 	c.Table.Replace, c.Table.IfNotExists = p.onExisting("TABLE")
-	in, name := p.qualifiedName()
+	in, name := p.createdName(c.Table.Replace || c.Table.IfNotExists)
 	c.Table.Name = wire.JoinName(in, name)
 	if p.accept("CLONE") || p.accept("SHALLOW", "CLONE") {
 		return &Change{Clone: p.clone(c.Table), Schema: in}

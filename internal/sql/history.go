@@ -45,9 +45,9 @@ func (p ddlParser) undrop() *wire.UndropTable {
 	if !p.accept("TABLE") {
 		p.fail(unsupported("UNDROP " + upper(p.at(0).text)).WithHint("only tables can be restored: UNDROP TABLE t"))
 	}
-	u := &wire.UndropTable{Name: p.tableName()}
+	u := &wire.UndropTable{Name: p.objectName(DroppedName)}
 	if p.accept("AS") {
-		u.As = p.tableName()
+		u.As = wire.JoinName(p.createdName(false))
 	}
 	p.finish()
 	return u

@@ -1,7 +1,5 @@
 package sql
 
-import "github.com/tarnlake/tarn/api/wire"
-
 // Index is CREATE INDEX, which requests fast point lookups on the listed columns.
 type Index struct {
 	Table   string
@@ -14,12 +12,12 @@ func (p ddlParser) createIndex() *Change {
 	p.accept("CONCURRENTLY")
 	p.accept("IF", "NOT", "EXISTS")
 	if !p.sees("ON") {
-		p.qualifiedName()
+		p.writtenName()
 	}
 	p.expect("ON")
 	p.accept("ONLY")
 	i := &Index{}
-	i.Table = wire.JoinName(p.qualifiedName())
+	i.Table = p.tableName()
 	if p.accept("USING") && !p.accept("BTREE") && !p.accept("HASH") && !p.accept("ART") {
 		p.fail(unsupported("the index method " + p.at(0).text).
 			WithHint("omit USING for point lookups; for words: ALTER TABLE t SET (text = 'note')"))
@@ -65,7 +63,7 @@ func (p ddlParser) dropIndex() *Change {
 			"indexes are set by a table option: tarn table alter t set lookup=id,email",
 		))
 	}
-	p.qualifiedName()
+	p.writtenName()
 	p.finish()
 	return &Change{Index: &Index{}}
 }

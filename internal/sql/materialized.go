@@ -20,7 +20,7 @@ func (p ddlParser) createMaterialized() *Change {
 	t := &wire.CreateTable{}
 	v := &wire.Materialized{}
 	t.Replace, t.IfNotExists = p.onExisting("MATERIALIZED", "VIEW")
-	in, name := p.qualifiedName()
+	in, name := p.createdName(t.Replace || t.IfNotExists)
 	t.Name = wire.JoinName(in, name)
 	if p.sees("(") {
 		v.Columns = p.names()

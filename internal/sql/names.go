@@ -9,6 +9,12 @@ import (
 
 // qualifiedName reads the name of a table or view, and the schema in front of it, if there is one.
 func (p *parser) qualifiedName() (in, name string) {
+	in, name = p.writtenName()
+	return p.resolve(RelationName, in, name)
+}
+
+// writtenName is qualifiedName for a name that is not looked up.
+func (p *parser) writtenName() (in, name string) {
 	name = p.name()
 	if !p.sees(".") || !p.at(1).isName() {
 		return "", name
@@ -28,7 +34,7 @@ func (p *parser) tableName() string { return wire.JoinName(p.qualifiedName()) }
 func (p *parser) createView() *Change {
 	v := &wire.CreateView{}
 	v.Replace, v.IfNotExists = p.onExisting("VIEW")
-	in, name := p.qualifiedName()
+	in, name := p.createdName(v.Replace || v.IfNotExists)
 	v.Name = wire.JoinName(in, name)
 	if p.sees("(") {
 		v.Columns = p.names()
@@ -89,6 +95,9 @@ func (p *parser) viewQuery(v *wire.CreateView) {
 func (p *parser) createSchema() *Change {
 	s := &wire.CreateSchema{IfNotExists: p.accept("IF", "NOT", "EXISTS")}
 	s.Name = p.name()
+	if s.IfNotExists || !p.wasQuoted() {
+		_, s.Name = p.resolve(SchemaName, "", s.Name)
+	}
 	if p.accept("AUTHORIZATION") {
 		s.Owner = rightsParser{ddlParser{p}}.foldedName()
 	}
@@ -99,7 +108,7 @@ func (p *parser) createSchema() *Change {
 // dropSchema parses the rest of DROP SCHEMA [IF EXISTS] name [CASCADE | RESTRICT].
 func (p *parser) dropSchema() *Change {
 	s := &wire.DropSchema{IfExists: p.accept("IF", "EXISTS")}
-	s.Name = p.name()
+	s.Name = p.schemaName()
 	s.Cascade = p.accept("CASCADE")
 	if !s.Cascade {
 		p.accept("RESTRICT")

@@ -29,6 +29,9 @@ type parser struct {
 	generic       bool // parameters are placeholders; see parseGeneric
 	readParameter bool // a parameter has been consumed
 
+	written  []Name          // the names of catalog objects so far
+	resolved map[Name]string // see Statement.Resolve
+
 	aliased    []string                // the target and source tables of a DML statement
 	qualifiers []qualifier             // table qualifiers seen on columns
 	paths      map[*expr.Expr][]string // the qualified names of columns that have a qualifier

@@ -107,7 +107,10 @@ func (p *parser) parseGeneric(zone string) *Statement {
 	}
 	p.generic = true
 	s, err := p.anyStatement(wire.Statement{TimeZone: zone})
-	if err != nil || (s.Query == nil && (s.Refusal == nil || p.readParameter)) {
+	if err != nil || len(p.written) > 0 {
+		return nil
+	}
+	if s.Query == nil && (s.Refusal == nil || p.readParameter) {
 		return nil
 	}
 	return s

@@ -174,7 +174,7 @@ func (p rightsParser) grantTarget(g *wire.GrantOn) {
 		g.Names = p.commaList(p.tableName)
 		return
 	}
-	g.Names = p.commaList(p.name)
+	g.Names = p.commaList(p.schemaName)
 }
 
 // checkPrivileges expands ALL, and rejects privileges that the objects do not have.
@@ -206,7 +206,7 @@ func (p rightsParser) defaultPrivileges() *wire.GrantOn {
 		case g.Creators == nil && (p.accept("FOR", "ROLE") || p.accept("FOR", "USER")):
 			g.Creators = p.foldedNames()
 		case g.Names == nil && p.accept("IN", "SCHEMA"):
-			g.Names = p.commaList(p.name)
+			g.Names = p.commaList(p.schemaName)
 		default:
 			p.syntaxError()
 		}
@@ -238,7 +238,7 @@ func (p rightsParser) rulesChange() *wire.AlterRules {
 	switch {
 	case p.accept("ALTER", "SCHEMA"):
 		r.IsSchema = true
-		r.Name = p.name()
+		r.Name = p.schemaName()
 	case p.accept("ALTER", "TABLE") || p.accept("ALTER", "VIEW") || p.accept("ALTER", "MATERIALIZED", "VIEW"):
 		r.IfExists = p.accept("IF", "EXISTS")
 		p.accept("ONLY")

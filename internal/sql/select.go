@@ -140,7 +140,7 @@ func (p *parser) from(q *expr.Query) (alias string) {
 		p.fail(Lacks("a query of files").WithHint("load them with COPY TABLE FROM 's3://…'"))
 		return ""
 	}
-	in, name := p.qualifiedName()
+	in, name := p.writtenName()
 	q.Table = wire.JoinName(in, name)
 	p.refuseTableOptions()
 	alias = p.alias()

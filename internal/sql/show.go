@@ -38,7 +38,7 @@ func (p ddlParser) show() *Show {
 		s.Kind = ShowTasks
 	case p.accept("SHOW", "CREATE", "TASK"):
 		s.Kind = ShowTasks
-		s.Name = p.tableName()
+		s.Name = p.objectName(TaskName)
 	case p.accept("SHOW", "CREATE"):
 		if !p.accept("TABLE") && !p.accept("VIEW") && !p.accept("MATERIALIZED", "VIEW") {
 			p.fail(unsupported("SHOW CREATE " + upper(p.at(0).text)).
@@ -80,6 +80,7 @@ func (p ddlParser) describe() *Show {
 	if attempt.err != nil {
 		return nil
 	}
+	p.written = attempt.written
 	return s
 }
 

@@ -31,7 +31,7 @@ func (p rightsParser) rightsQuery() string {
 		where = append(where, expr.Col("login"))
 	case table == "roles" || table == "masks":
 	case table == "grants" && p.at(2).isName() && !p.at(2).is("FOR") && p.accept("ON", "SCHEMA"):
-		require("object_name", p.name())
+		require("object_name", p.schemaName())
 		where = append(
 			where, expr.New(expr.Not, expr.New(expr.In, expr.Col("object_type"), expr.Str("table"), expr.Str("view"))),
 		)

@@ -21,6 +21,8 @@ type Statement struct {
 
 	Ping    *Ping           // not nil: the node can answer despite Refusal
 	Explain *syntax.Explain // not nil: Query or Refusal is that of the explained query
+
+	written writtenNames
 }
 
 // ParseStatement parses a client's statement. It returns an error only if neither engine can run the statement.
@@ -54,7 +56,11 @@ func (p *parser) parse(source wire.Statement) (_ *Statement, err error) {
 	if err := checkParameters(p.outline, source.Parameters); err != nil {
 		return nil, err
 	}
-	return p.anyStatement(source)
+	s, err := p.anyStatement(source)
+	if err == nil && len(p.written) > 0 {
+		s.written = writtenNames{source, p.written}
+	}
+	return s, err
 }
 
 // checkParameters checks the number and the size of a statement's parameter values.

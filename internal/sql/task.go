@@ -17,10 +17,10 @@ import (
 func (p ddlParser) createTask() *Change {
 	t := &wire.CreateTask{}
 	t.Replace, t.IfNotExists = p.onExisting("TASK")
-	t.Name = p.tableName()
+	t.Name = p.objectName(TaskName)
 	if p.accept("AFTER") {
 		for more := true; more; more = p.accept(",") {
-			t.After = append(t.After, p.tableName())
+			t.After = append(t.After, p.objectName(TaskName))
 		}
 		slices.Sort(t.After)
 		t.After = slices.Compact(t.After)
@@ -74,7 +74,7 @@ func (p ddlParser) checkTaskStatement(text string) {
 // alterTask parses [IF EXISTS] name, and then SUSPEND or RESUME if do is "".
 func (p ddlParser) alterTask(do string) *Change {
 	a := &wire.AlterTask{Do: do, IfExists: p.accept("IF", "EXISTS")}
-	a.Name = p.tableName()
+	a.Name = p.objectName(TaskName)
 	switch {
 	case do != "":
 	case p.accept("SUSPEND"):

@@ -31,6 +31,14 @@ func (s *service) DoPutCommandStatementIngest(
 	node := nodeOf(ctx)
 
 	name := wire.JoinName(req.GetSchema(), req.GetTable())
+	matches, err := node.Find(ctx, name)
+	if err != nil {
+		return 0, err
+	}
+	name, err = matches.Resolve(name)
+	if err != nil {
+		return 0, err
+	}
 	made, err := target(ctx, node, name, req.GetTableDefinitionOptions(), rows)
 	if err != nil {
 		return 0, err

@@ -57,9 +57,11 @@ func (r *relations) resolveNames(ctx context.Context, w *rewrite) error {
 func (r *relations) references(ctx context.Context, s syntax.Statement) (refs []reference, err error) {
 	for _, t := range s.Tables() {
 		name := wire.JoinName(t.Schema, t.Name)
-		info, found := r.find(name)
+		info, found, err := r.find(name)
 		switch {
 		case t.Database != "":
+		case err != nil:
+			return nil, err
 		case wire.IsURL(name):
 			refs = append(refs, reference{t, wire.TableInfo{Name: name}, cmp.Or(t.Alias, t.Name)})
 		case found:

@@ -39,13 +39,11 @@ type relations struct {
 	hasUser  bool // see defineUser
 }
 
-// find returns the table or view with a name. If no name matches exactly, case is ignored.
-func (r *relations) find(name string) (wire.TableInfo, bool) {
+// find returns the table or view with a name. See wire.ResolveName.
+func (r *relations) find(name string) (_ wire.TableInfo, found bool, _ error) {
+	name, err := wire.TableList{Tables: r.all}.Resolve(name)
 	i := slices.IndexFunc(r.all, func(t wire.TableInfo) bool { return t.Name == name })
-	if i < 0 {
-		i = slices.IndexFunc(r.all, func(t wire.TableInfo) bool { return strings.EqualFold(t.Name, name) })
-	}
-	return at(r.all, i), i >= 0
+	return at(r.all, i), i >= 0, err
 }
 
 // relationOf returns the name of the relation that a reference reads, and registers the relation if it is new.

@@ -119,8 +119,16 @@ func (c *copyIn) run(ctx context.Context) (tag string, err error) {
 // errLoaded stops the transfer of COPY data after the node's load has ended, most likely with an error.
 var errLoaded = errors.New("the load has ended")
 
-// fields returns the target columns of the COPY.
+// fields resolves the name of the table, and returns the target columns of the COPY.
 func (c *copyIn) fields(ctx context.Context) ([]schema.Field, error) {
+	matches, err := c.session.node.Find(ctx, c.table)
+	if err != nil {
+		return nil, err
+	}
+	c.table, err = matches.Resolve(c.table)
+	if err != nil {
+		return nil, err
+	}
 	info, err := c.session.node.Table(ctx, c.table, expr.At{})
 	if err != nil {
 		return nil, err

@@ -204,6 +204,11 @@ func (s *queries) prepare(
 	if err != nil {
 		return p, err
 	}
+	resolved, err := s.resolveNames(ctx, p.Statement)
+	if err != nil {
+		return p, err
+	}
+	p.Statement = resolved
 	if p.Show != nil {
 		p.result, err = s.show(ctx, p.Show)
 		if err != nil && p.Show.Kind == sql.ShowColumns { // perhaps a view or a system table

@@ -64,6 +64,10 @@ func (s *statements) executeTask(ctx context.Context, t *catalog.Task, sent wire
 	}
 
 	noteText(ctx, wire.Descriptor{Statement: parsed.Source})
+	parsed, err = s.queries.resolveNames(ctx, parsed)
+	if err != nil {
+		return 0, err
+	}
 	run := func(_ wire.Forwarded, out flight.FlightService_DoGetServer) error { return s.change(parsed, nil, out) }
 	_, err = statement.Collect(ctx, run, wire.Forwarded{}, func(count arrow.RecordBatch) error {
 		for _, n := range count.Column(0).(*array.Int64).Int64Values() {

@@ -70,9 +70,6 @@ func (r *resolver) addView(v *wire.View) bool {
 
 // addMatching adds the table or view with this name, or else the only one whose name differs from it only in case.
 func (r *resolver) addMatching(name string) bool {
-	names := access.Matching(r.ctx, r.state, name)
-	if len(names) == 1 {
-		return r.add(names[0])
-	}
-	return slices.Contains(names, name) && r.add(name)
+	stored, err := access.RelationName(r.ctx, r.state, name)
+	return err == nil && stored != "" && r.add(stored)
 }
