@@ -78,7 +78,7 @@ func TestAuditOfReads(t *testing.T) {
 		testnode.RunScript(t, admin, "CREATE OR REPLACE MASK hide ON TAG pii USING keyed_hash(value)")
 		// CREATE VIEW needs tarn-sqld
 		view := wire.CreateView{Name: "shop.mails", Query: "SELECT email FROM shop.orders", AsOwner: true}
-		kit.Must(c.Nodes[0].Engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.CreateView{
+		kit.Must(c.Nodes[0].Engine.Catalog.Change(auth.AsNode(t.Context()), catalog.Command{Change: &catalog.CreateView{
 			CreateView: view,
 		}}))
 		testnode.RunScript(t, admin, "GRANT SELECT ON shop.mails TO ana")
@@ -351,7 +351,7 @@ func TestAuditOnFullDisks(t *testing.T) {
 			Query:  strings.Repeat("x", 2000),
 		})
 	}
-	kit.Must(c.Nodes[0].Engine.Catalog.Change(t.Context(), catalog.Command{Change: flood}))
+	kit.Must(c.Nodes[0].Engine.Catalog.Change(auth.AsNode(t.Context()), catalog.Command{Change: flood}))
 	const other = "SELECT id, email FROM shop.orders"
 	_, err := testnode.TrySQL(t.Context(), ana, other)
 	if !fault.IsCode(err, fault.DiskFull) || !strings.Contains(err.Error(), "audit entry") {

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/service/backup"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
@@ -357,7 +358,7 @@ func TestFollowReplacedTable(t *testing.T) {
 	r.Query("ALTER TABLE a ADD COLUMN y BIGINT")
 	names := func(cmd catalog.Command) {
 		t.Helper()
-		if err := r.Engine.Must(t.Context(), cmd); err != nil {
+		if err := r.Engine.Must(auth.AsNode(t.Context()), cmd); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -88,9 +88,9 @@ func (l *consoleLinks) redeem(code string, now time.Time) (auth.Principal, error
 // consoleLink handles wire.ActionConsoleLink.
 func (n *Node) consoleLink(ctx context.Context, _ wire.None) (wire.ConsoleLink, error) {
 	user, guarded := auth.PrincipalOf(ctx)
-	if !guarded {
+	if auth.IsLocalClient(ctx) {
 		user.Role = auth.Admin // like every user of a node without logins
-	} else if user.Role == auth.Node || user.Via == auth.ViaGateway {
+	} else if !guarded || user.Role == auth.Node || user.Via == auth.ViaGateway {
 		return wire.ConsoleLink{}, fault.Errorf(fault.PermissionDenied,
 			"only a client with its own certificate or token can log in to the console").
 			WithHint("use admin.pem, or: tarn cluster cert issue NAME --role admin --out FILE")

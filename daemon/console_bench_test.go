@@ -156,7 +156,7 @@ func fillConsoleTables(b *testing.B, n *testnode.Node, lake *client.Client) {
 	for i := 1; i < consoleTables(); i++ {
 		g.Go(func() error {
 			create := &catalog.CreateTable{CreateTable: wire.CreateTable{Name: fmt.Sprint("t", i), Fields: fields}}
-			if err := n.Engine.Must(ctx, catalog.Command{Change: create}); err != nil {
+			if err := n.Engine.Must(auth.AsNode(ctx), catalog.Command{Change: create}); err != nil {
 				return err
 			}
 			return drain(ctx, lake, fmt.Sprintf("INSERT INTO t%d (id, name) VALUES (1, 'Customer')", i))
@@ -280,5 +280,5 @@ func simulateNode(b *testing.B, n *testnode.Node, i int) {
 		server.Stop()
 		port.Close()
 	})
-	kit.Must(0, n.Engine.Must(b.Context(), catalog.Command{Change: &node}))
+	kit.Must(0, n.Engine.Must(auth.AsNode(b.Context()), catalog.Command{Change: &node}))
 }

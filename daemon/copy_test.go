@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
@@ -304,7 +305,7 @@ func TestCopyJob(t *testing.T) {
 		job := r.Engine.Catalog.View().External.Jobs[0]
 		r.RunAll("DROP COPY JOB 's3://photos/in/*' ON u; DROP COPY JOB IF EXISTS 's3://photos/in/*' ON u")
 		testnode.WantSQL(t, r.Client, "SELECT count(*) FROM system.copy_jobs", "0")
-		_, err := r.Engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.NoteFiles{
+		_, err := r.Engine.Catalog.Change(auth.AsNode(t.Context()), catalog.Command{Change: &catalog.NoteFiles{
 			Table: job.Table,
 			Job:   job.ID,
 		}})

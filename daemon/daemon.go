@@ -292,10 +292,10 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.scanMemory, n.parts = ReadMemory(cfg.MemoryLimit, cpu.Count())
 	n.parts.Lend(cfg.ResultCache)
 
-	background, cancel := context.WithCancel(context.Background())
+	background, cancel := context.WithCancel(auth.AsNode(context.Background()))
 	n.background = background
 	n.stop = cancel
-	ctx, n.cancelStart = context.WithCancelCause(ctx)
+	ctx, n.cancelStart = context.WithCancelCause(auth.AsNode(ctx))
 	defer func() {
 		cause := context.Cause(ctx)
 		refusedByCluster := fault.IsCode(cause, fault.Conflict) || fault.IsCode(cause, fault.Unsupported)

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/job"
 )
@@ -18,10 +17,10 @@ const (
 	retentionInterval = 10 * time.Minute
 )
 
-// startJobs starts the background jobs of a node that is ready. The engine starts its own jobs.
+// startJobs starts the background jobs of a node that is ready. The engine starts its own jobs. ctx is the node's
+// own, so a job must replace its principal before it runs a user's SQL.
 func (n *Node) startJobs(ctx context.Context) {
-	own := auth.AsNode(ctx)
-	n.engine.Jobs.Start(own,
+	n.engine.Jobs.Start(ctx,
 		n.removedDisksJob(),
 		n.disks.checkJob(),
 		n.clockJob(),
@@ -33,7 +32,7 @@ func (n *Node) startJobs(ctx context.Context) {
 		n.lifecycleJob(),
 		n.backups.ScheduleJob(),
 	)
-	n.engine.Jobs.Start(own, n.api.Jobs()...)
+	n.engine.Jobs.Start(ctx, n.api.Jobs()...)
 	n.engine.Jobs.Start(ctx, n.api.UserJobs()...)
 }
 

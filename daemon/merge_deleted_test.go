@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
@@ -191,7 +192,7 @@ func TestHoldMerges(t *testing.T) {
 		r := testnode.StartMerging(t, 1, 16<<10)
 		makeTable(t, r.Client)
 		appendRows(r, 0, 50)
-		load, _, err := r.Engine.Ingester().NewStatement(t.Context(), "t", wire.Sent{}, access.Write)
+		load, _, err := r.Engine.Ingester().NewStatement(auth.AsNode(t.Context()), "t", wire.Sent{}, access.Write)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/service/salvage"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
@@ -206,7 +207,7 @@ func TestRepeatedLoadIsNotLoadedAgain(t *testing.T) {
 	r := testnode.StartWithDisks(t, 1)
 	load := func(from int) {
 		t.Helper()
-		l, _, err := r.Engine.Ingester().NewLoad(t.Context(), "t", fmt.Sprint("file", from))
+		l, _, err := r.Engine.Ingester().NewLoad(auth.AsNode(t.Context()), "t", fmt.Sprint("file", from))
 		if err == nil {
 			err = l.Write(t.Context(), tenFrom(from), 0)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
@@ -147,7 +148,7 @@ func TestRecoveredNodeLeavesOldCluster(t *testing.T) {
 // createdElsewhere creates a table through node 1.
 func createdElsewhere(c *testnode.Cluster) {
 	c.T.Helper()
-	_, err := c.Nodes[1].Engine.Catalog.Change(c.T.Context(), catalog.Command{Change: &catalog.CreateTable{
+	_, err := c.Nodes[1].Engine.Catalog.Change(auth.AsNode(c.T.Context()), catalog.Command{Change: &catalog.CreateTable{
 		CreateTable: wire.CreateTable{Name: "elsewhere", Fields: c.View(1).Tables()[0].Schema.Fields},
 	}})
 	if err != nil {

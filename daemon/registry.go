@@ -51,7 +51,7 @@ func (n *Node) registryHandler() http.Handler {
 // local users.
 func (n *Node) authenticateRegistry(r *http.Request) (context.Context, error) {
 	if n.network == nil {
-		return r.Context(), private.CheckRequest(r)
+		return auth.AsLocalClient(r.Context()), private.CheckRequest(r)
 	}
 	from, _ := netip.ParseAddrPort(r.RemoteAddr)
 	if r.TLS == nil && !from.Addr().IsLoopback() {

@@ -35,7 +35,7 @@ func TestRenamedMeanwhile(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := node.Run(t.Context(), parsed.Change, wire.Sent{})
+		r, err := node.Run(auth.AsNode(t.Context()), parsed.Change, wire.Sent{})
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}

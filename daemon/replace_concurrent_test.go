@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/index"
@@ -19,7 +20,10 @@ func TestEmptyReplaceOfNewTableKeepsConcurrentRows(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartWithDisks(t, 1)
 	r.Query("CREATE TABLE t (id BIGINT)")
-	load, _, err := r.Engine.Ingester().NewChange(t.Context(), wire.Put{Table: "t", Mode: wire.ModeReplace})
+	load, _, err := r.Engine.Ingester().NewChange(auth.AsNode(t.Context()), wire.Put{
+		Table: "t",
+		Mode:  wire.ModeReplace,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

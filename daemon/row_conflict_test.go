@@ -10,6 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
@@ -61,7 +62,9 @@ func TestConflictsAreByRow(t *testing.T) {
 			base := r.Table()
 			var loads []*ingest.Load
 			for row := range 4 {
-				load, _, err := r.Engine.Ingester().NewStatement(t.Context(), "t", wire.Sent{}, access.Write)
+				load, _, err := r.Engine.Ingester().NewStatement(
+					auth.AsNode(t.Context()), "t", wire.Sent{}, access.Write,
+				)
 				if err == nil {
 					rows := testnode.Accounts(added, func(i int) int { return 100 + row*added + i })
 					err = errors.Join(

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/internal/inherit"
 	"github.com/tarnlake/tarn/internal/private"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/tap"
 )
 
 // newAPI returns the API server for the open engine.
@@ -80,7 +81,10 @@ func (n *Node) newGRPC() *grpc.Server {
 			refusals.Note(method, from.String(), reason, "")
 			return reason
 		}
-		return n.api.NewGRPC(private.GRPC(refuse))
+		admit := private.Tap(refuse)
+		return n.api.NewGRPC(grpc.InTapHandle(func(ctx context.Context, call *tap.Info) (context.Context, error) {
+			return admit(auth.AsLocalClient(ctx), call)
+		}))
 	}
 
 	guard := *n.network.guard
@@ -150,7 +154,11 @@ func (n *Node) Connect() (net.Conn, error) {
 // configures how the caller is authenticated.
 func (n *Node) serveLocal(l net.Listener, identify func(*auth.Guard)) {
 	options := []grpc.ServerOption{grpc.WaitForHandlers(true)}
-	if n.network != nil {
+	if n.network == nil {
+		options = append(options, grpc.InTapHandle(func(ctx context.Context, _ *tap.Info) (context.Context, error) {
+			return auth.AsLocalClient(ctx), nil
+		}))
+	} else {
 		guard := *n.network.guard
 		identify(&guard)
 		options = append(

@@ -35,7 +35,7 @@ func configAs(c *testnode.Cluster, i int, protocols catalog.ProtocolRange) daemo
 
 // useNewerProtocol proposes a command that needs protocol 2.
 func useNewerProtocol(c *testnode.Cluster, i int) error {
-	_, err := c.Nodes[i].Engine.Catalog.Change(c.T.Context(), catalog.Command{
+	_, err := c.Nodes[i].Engine.Catalog.Change(auth.AsNode(c.T.Context()), catalog.Command{
 		Change: &catalog.ExpireVersions{},
 		Needs:  2,
 	})

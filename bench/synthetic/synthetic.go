@@ -66,7 +66,7 @@ func (l *Lake) Apply(change catalog.Change) (r catalog.Result) {
 		return r
 	}
 	at := cmp.Or(l.State.Time(), time.Unix(1_800_000_000, 0)).Add(time.Duration(l.rng.Int64N(1e6)))
-	l.State, r = l.State.Apply(catalog.Command{Time: at, Change: change}, l.State.Index()+1)
+	l.State, r = l.State.Apply(catalog.Command{Time: at, Change: change}.ByNode(), l.State.Index()+1)
 	if r.Err != nil {
 		l.Err = r.Err
 	}

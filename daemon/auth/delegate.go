@@ -51,10 +51,10 @@ func (d *Delegates) caller(ctx context.Context) (Principal, error) {
 // AsOwner returns a context for the query of a view that runs as its owner, whose credential has a name and a role. It
 // may only read. No client has the principal's ID, so the query gets a separate tarn-sqld process.
 func AsOwner(ctx context.Context, name string, role Role) context.Context {
-	reader, guarded := PrincipalOf(ctx)
-	if !guarded {
+	if IsLocalClient(ctx) || IsAnonymous(ctx) {
 		return ctx
 	}
+	reader, _ := PrincipalOf(ctx)
 	owner := Principal{
 		Name: name,
 		Role: Reader,
@@ -113,11 +113,21 @@ func AsNode(ctx context.Context) context.Context {
 // IsNode reports whether a context has the mark of AsNode.
 func IsNode(ctx context.Context) bool { return ctx.Value(principalKey{}) == nodeItself{} }
 
-// AsLocalClient returns a context like that of a call to a node without logins: it has no principal, and is not the
-// node's own.
+// localClient takes the place of the principal in a context, like nodeItself.
+type localClient struct{}
+
+// AsLocalClient marks a context as a call that a node without logins has admitted. It has the rights of an
+// administrator.
 func AsLocalClient(ctx context.Context) context.Context {
-	return context.WithValue(ctx, principalKey{}, nil)
+	return context.WithValue(ctx, principalKey{}, localClient{})
 }
+
+// IsLocalClient reports whether a context has the mark of AsLocalClient.
+func IsLocalClient(ctx context.Context) bool { return ctx.Value(principalKey{}) == localClient{} }
+
+// IsAnonymous reports whether a context has neither a principal nor the mark of AsNode or AsLocalClient. Such a context
+// has no rights, so that code which loses its caller fails.
+func IsAnonymous(ctx context.Context) bool { return ctx.Value(principalKey{}) == nil }
 
 // CheckOwner rejects the owner of a job if it is a credential with the role writer, and no valid token or certificate
 // has its name.

@@ -61,7 +61,7 @@ func IsPeerCall(ctx context.Context) bool {
 }
 
 // CheckRole rejects a caller who lacks the minimum role (least) for an operation, or whose credentials were revoked
-// during the call. Calls without a principal pass, because they come from the node's own machine.
+// during the call. The node's own work and its local clients pass; see IsAnonymous.
 func CheckRole(ctx context.Context, least Role, operation string) error {
 	return checkRole(ctx, least, false, operation)
 }
@@ -72,6 +72,9 @@ func CheckRoleOrUser(ctx context.Context, least Role, operation string) error {
 }
 
 func checkRole(ctx context.Context, least Role, byGrants bool, operation string) error {
+	if IsAnonymous(ctx) {
+		return fault.Errorf(fault.PermissionDenied, "%s needs an authenticated caller", operation)
+	}
 	p, hasPrincipal := PrincipalOf(ctx)
 	if !hasPrincipal {
 		return nil
@@ -91,8 +94,10 @@ func checkRole(ctx context.Context, least Role, byGrants bool, operation string)
 
 // HasRole is CheckRole for filtering a listing: it logs no refusal.
 func HasRole(ctx context.Context, least Role) bool {
-	p, hasPrincipal := PrincipalOf(ctx)
-	return !hasPrincipal || p.Role.May(least)
+	if p, hasPrincipal := PrincipalOf(ctx); hasPrincipal {
+		return p.Role.May(least)
+	}
+	return !IsAnonymous(ctx)
 }
 
 // allow rejects a principal who lacks an operation's minimum role. An empty role means an unknown operation, which is

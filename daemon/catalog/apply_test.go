@@ -888,10 +888,10 @@ func TestWidenKeepsPartitionsAndOrder(t *testing.T) {
 func BenchmarkCommit(b *testing.B) {
 	s := withDisk()
 	s, _ = s.Apply(openEpoch("n1"), 3)
-	s, r := s.Apply(createTable("t"), 4)
+	s, r := s.Apply(createTable("t").ByNode(), 4)
 	for i := range b.N {
 		cmd := commitOf(1, r.Table, uint32(i+1))
 		cmd.Change.(*CommitSegments).Producers = []wire.BatchID{{Producer: fmt.Sprint(i % 100), Seq: int64(i)}}
-		s, _ = s.Apply(cmd, uint64(i+5))
+		s, _ = s.Apply(cmd.ByNode(), uint64(i+5))
 	}
 }

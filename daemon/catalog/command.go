@@ -22,7 +22,8 @@ type Command struct {
 	// rejected while the cluster uses an older protocol.
 	Needs Protocol `json:"needs,omitempty"`
 
-	// By lists the clients that requested the change; several if their appends share a commit.
+	// By lists the clients that requested the change; several if their appends share a commit. The command has
+	// the privileges of the first, and none if the list is empty.
 	By []audit.Caller `json:"by,omitempty"`
 
 	// Statement is the id of the DDL statement or transaction behind the command, so that a client's retry has no
@@ -30,6 +31,15 @@ type Command struct {
 	Statement string `json:"statement,omitempty"`
 
 	Change Change `json:"change"`
+}
+
+// ByNode returns the command as the node's own work, unless it has a caller. It is for commands that are applied
+// without Catalog.Propose.
+func (c Command) ByNode() Command {
+	if len(c.By) == 0 {
+		c.By = []audit.Caller{audit.Superuser}
+	}
+	return c
 }
 
 // Change is a transition of the catalog state, such as *DropTable. Each type must be passed to register, so that it can

@@ -42,7 +42,7 @@ func TestEmptyChangesDecodeAndApply(t *testing.T) {
 		if err != nil || reflect.TypeOf(cmd.Change).Elem() != typ {
 			t.Fatalf("%s: got %T, %v", name, cmd.Change, err)
 		}
-		s.Apply(cmd, s.Index()+1) // must not panic
+		s.Apply(cmd.ByNode(), s.Index()+1) // must not panic
 	}
 }
 

@@ -17,7 +17,7 @@ func BenchmarkCommitToLargeTable(b *testing.B) {
 				apply := func(cmd Command) Result {
 					index++
 					var r Result
-					s, r = s.Apply(cmd, index)
+					s, r = s.Apply(cmd.ByNode(), index)
 					if r.Err != nil {
 						b.Fatal(r.Err)
 					}

@@ -28,7 +28,7 @@ func withTable(t *testing.T) (*world, Epoch, *Snapshot) {
 func undrop(name, as string) Command { return Command{Change: &UndropTable{Name: name, As: as}} }
 
 func by(name string, cmd Command) Command {
-	cmd.By = []audit.Caller{{Name: name, Via: "token 1"}}
+	cmd.By = []audit.Caller{{Name: name, Via: "token 1", Role: "admin"}}
 	return cmd
 }
 
@@ -146,7 +146,10 @@ func TestWhoDidWhat(t *testing.T) {
 	w.must(by("etl", commitOf(e, table, 1)))
 	w.must(by("etl", commitOf(e, table, 2)))
 	shared := commitOf(e, table, 3)
-	shared.By = []audit.Caller{{Name: "etl", Via: "token 1"}, {Name: "node storage", Via: "certificate 2"}}
+	shared.By = []audit.Caller{
+		{Name: "etl", Via: "token 1", Role: "admin"},
+		{Name: "node storage", Via: "certificate 2", Role: "node"},
+	}
 	w.must(shared)
 	w.must(by("ana", dropTable("t")))
 	w.refuse(by("eve", dropTable("t")), fault.TableNotFound)

@@ -75,7 +75,7 @@ func story(t testing.TB) *State {
 	s := withDisk()
 	for i, cmd := range storyCommands() {
 		cmd.Time = testStart.Add(time.Duration(i) * time.Second).In(time.FixedZone("elsewhere", 3600))
-		s, _ = s.Apply(cmd, uint64(i+10))
+		s, _ = s.Apply(cmd.ByNode(), uint64(i+10))
 	}
 	return s
 }
@@ -109,7 +109,7 @@ func TestSameCommandsSameBytes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		replica, _ = replica.Apply(cmd, uint64(i+10))
+		replica, _ = replica.Apply(cmd.ByNode(), uint64(i+10))
 	}
 	got := encoded(t, replica)
 	want := encoded(t, story(t))
@@ -160,8 +160,8 @@ func TestRestoredStateIsTheSame(t *testing.T) {
 	// And it goes on in the same way.
 	for i, cmd := range storyCommands() {
 		var a, b Result
-		s, a = s.Apply(cmd, uint64(100+i))
-		restored, b = restored.Apply(cmd, uint64(100+i))
+		s, a = s.Apply(cmd.ByNode(), uint64(100+i))
+		restored, b = restored.Apply(cmd.ByNode(), uint64(100+i))
 		if fmt.Sprintf("%+v", a.Err) != fmt.Sprintf("%+v", b.Err) || a.Version != b.Version ||
 			a.Duplicate != b.Duplicate || a.Index != b.Index {
 			t.Errorf("command %d: got %+v after restore; want %+v", i, b, a)
@@ -336,7 +336,7 @@ func FuzzDecodeCommand(f *testing.F) {
 		if err != nil {
 			return
 		}
-		next, r := s.Apply(cmd, s.Index()+1) // whatever it says, it must not panic
+		next, r := s.Apply(cmd.ByNode(), s.Index()+1) // whatever it says, it must not panic
 		if r.Err == nil {
 			if _, err := DecodeState(bytes.NewReader(encoded(t, next))); err != nil {
 				t.Fatalf("a command was taken and the state does not read back: %v", err)

@@ -12,7 +12,7 @@ func TestNoSlotWithoutADisk(t *testing.T) {
 	s := NewState()
 	try := func(cmd Command) error {
 		var r Result
-		s, r = s.Apply(cmd, s.Index()+1)
+		s, r = s.Apply(cmd.ByNode(), s.Index()+1)
 		if r.Err != nil {
 			return r.Err
 		}

@@ -77,7 +77,7 @@ func oneDisk() []Command {
 func withDisk() *State {
 	s := NewState()
 	for i, cmd := range oneDisk() {
-		s, _ = s.Apply(cmd, uint64(i+1))
+		s, _ = s.Apply(cmd.ByNode(), uint64(i+1))
 	}
 	return s
 }
@@ -128,7 +128,7 @@ func (w *world) apply(cmd Command) Result {
 		cmd.Time = testStart.Add(time.Duration(index-uint64(len(oneDisk()))) * time.Second)
 	}
 	var r Result
-	w.s, r = w.s.Apply(cmd, index)
+	w.s, r = w.s.Apply(cmd.ByNode(), index)
 	w.s = spilled(w.s)
 	return r
 }

@@ -58,7 +58,7 @@ func TestNothingGoesFromTheWrongPlaceAfterARecovery(t *testing.T) {
 	apply := func(cmd Command) {
 		t.Helper()
 		var r Result
-		s, r = s.Apply(cmd, s.Index()+1)
+		s, r = s.Apply(cmd.ByNode(), s.Index()+1)
 		if r.Err != nil {
 			t.Fatal(r.Err)
 		}

@@ -108,7 +108,7 @@ func (m *machine) apply(cmd Command) Result {
 	cmd.Time = m.now
 	m.s = spilled(m.s)
 	m.before = m.s
-	m.s, r = m.s.Apply(cmd, m.s.Index()+1)
+	m.s, r = m.s.Apply(cmd.ByNode(), m.s.Index()+1)
 	return r
 }
 

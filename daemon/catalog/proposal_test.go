@@ -38,12 +38,12 @@ func TestAProposalCountsOnce(t *testing.T) {
 func TestARejectionCountsToo(t *testing.T) {
 	s := NewState()
 	drop := proposed(dropTable("t"), "a", 0)
-	s, r := s.Apply(drop, 1)
+	s, r := s.Apply(drop.ByNode(), 1)
 	if r.Err == nil {
 		t.Fatal("a table that is not there was dropped")
 	}
-	s, _ = s.Apply(createTable("t"), 2)
-	s, r = s.Apply(drop, 3)
+	s, _ = s.Apply(createTable("t").ByNode(), 2)
+	s, r = s.Apply(drop.ByNode(), 3)
 	if r.Err != ErrAgain || len(s.Tables()) != 1 {
 		t.Errorf("again: got %v and %d tables; want %v and 1", r.Err, len(s.Tables()), ErrAgain)
 	}
@@ -127,7 +127,7 @@ func TestParts(t *testing.T) {
 			t.Fatal(err)
 		}
 		index++
-		next, r := s.Apply(c, index)
+		next, r := s.Apply(c.ByNode(), index)
 		if r.Err != nil || r.Index != index {
 			t.Fatalf("%+v", r)
 		}

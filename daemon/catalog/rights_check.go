@@ -16,6 +16,9 @@ import (
 // caller returns the subject that has requested the current command.
 func (s *State) caller() rights.Subject {
 	if len(s.by) == 0 || s.by[0].Role == "" {
+		return rights.Nobody
+	}
+	if s.by[0].IsSuperuser() {
 		return rights.Superuser
 	}
 	return s.Rights.Subject(s.by[0].Name, s.by[0].Role)

@@ -46,7 +46,7 @@ func newClusterModel() *clusterModel {
 func (r *clusterModel) apply(cmd Command) Result {
 	var res Result
 	cmd.Time = testStart
-	r.s, res = r.s.Apply(cmd, r.s.Index()+1)
+	r.s, res = r.s.Apply(cmd.ByNode(), r.s.Index()+1)
 	r.s = spilled(r.s)
 	return res
 }

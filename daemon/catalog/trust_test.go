@@ -258,7 +258,7 @@ func TestWhoChangedTheCluster(t *testing.T) {
 func TestTemporaryTablesEndWithTheirToken(t *testing.T) {
 	token := testTrust().token
 	schema := wire.SessionKey("a:b").Schema()
-	by := []audit.Caller{{Name: token.Name, Via: auth.ViaToken + " " + token.ID}}
+	by := []audit.Caller{{Name: token.Name, Via: auth.ViaToken + " " + token.ID, Role: auth.Admin}}
 	for _, end := range []Command{
 		{Change: &RevokeToken{Token: token.ID}},
 		{Change: &AdvanceClock{}, Time: token.Expires.Add(time.Second)},

@@ -12,7 +12,7 @@ func TestDurableIsNotInheritedByName(t *testing.T) {
 			&RemoveVault{Name: "tape"},
 			&AddVault{Name: "tape", ID: id, Place: "/b"},
 		} {
-			next, r := s.Apply(Command{Change: c}, s.Index()+1)
+			next, r := s.Apply(Command{Change: c}.ByNode(), s.Index()+1)
 			if r.Err != nil {
 				t.Fatal(r.Err)
 			}

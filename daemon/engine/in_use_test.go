@@ -58,7 +58,7 @@ func TestTransactionAmongManyTables(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		view := catalog.NewState()
 		apply := func(change catalog.Change) (r catalog.Result) {
-			view, r = view.Apply(catalog.Command{Change: change, Time: time.Now()}, view.Index()+1)
+			view, r = view.Apply(catalog.Command{Change: change, Time: time.Now()}.ByNode(), view.Index()+1)
 			if r.Err != nil {
 				t.Fatal(r.Err)
 			}

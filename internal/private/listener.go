@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/tap"
 )
@@ -88,16 +87,16 @@ func (g *guard) Accept() (net.Conn, error) {
 	return conn, nil
 }
 
-// GRPC returns the option that makes a gRPC server reject the calls of unauthorized peers before it reads their
+// Tap returns the handle that makes a gRPC server reject the calls of unauthorized peers before it reads their
 // messages. onRefusal receives each rejection, and returns the error to send.
-func GRPC(onRefusal func(method string, from net.Addr, reason error) error) grpc.ServerOption {
-	return grpc.InTapHandle(func(ctx context.Context, call *tap.Info) (context.Context, error) {
+func Tap(onRefusal func(method string, from net.Addr, reason error) error) tap.ServerInHandle {
+	return func(ctx context.Context, call *tap.Info) (context.Context, error) {
 		from, _ := peer.FromContext(ctx) // a server always sets it
 		if reason := Refusal(from.LocalAddr); reason != nil {
 			return ctx, onRefusal(call.FullMethodName, from.Addr, reason)
 		}
 		return ctx, nil
-	})
+	}
 }
 
 // CheckRequest returns fault.PermissionDenied for an HTTP request of an unauthorized peer. It also rejects requests

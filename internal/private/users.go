@@ -2,7 +2,7 @@
 // files.
 //
 //	users, err := private.ParseUsers("ana,1002")
-//	server := grpc.NewServer(private.GRPC(logRefusal))
+//	server := grpc.NewServer(grpc.InTapHandle(private.Tap(logRefusal)))
 //	err = server.Serve(users.Guard(listener))
 //
 // A peer is identified by the owner of its socket, which the kernel reports (docs/internals/security.md#a-single-node).

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
@@ -164,7 +165,7 @@ func simulate(t *testing.T, seed uint64, logger *slog.Logger, run workload) outc
 
 // run starts the cluster, executes the plan of faults, and checks the result.
 func (c *cluster) run(plan []disturbance) {
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(auth.AsNode(context.Background()))
 	defer cancel()
 	c.ctx = ctx
 	if !c.start() || !c.check.must("tables", c.createTables()) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/cluster/liveness"
@@ -123,7 +124,7 @@ func (n *node) startNow() {
 	now := time.Now()
 	n.c.started.Store(&now)
 	l := &process{c: n.c, node: n, power: newPower()}
-	l.ctx, l.cancel = context.WithCancel(context.Background())
+	l.ctx, l.cancel = context.WithCancel(auth.AsNode(context.Background()))
 	_, inner := raft.NewInmemTransport(raft.ServerAddress(n.id))
 	l.transport = &transport{inner, l}
 	n.set(l)

@@ -16,10 +16,10 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/service/purge"
 	"github.com/tarnlake/tarn/test/kit/bank"
@@ -61,7 +61,7 @@ type purgeWork struct {
 }
 
 func (c *cluster) runPurge(plan []disturbance) {
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(auth.AsNode(context.Background()))
 	defer cancel()
 	c.ctx = ctx
 	c.cfg.vaults = false

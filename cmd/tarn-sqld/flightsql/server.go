@@ -62,7 +62,7 @@ func New(cfg Config) (*Server, error) {
 		grpc.StatsHandler(sessions{s.port}), grpc.ConnectionTimeout(prefaceTime),
 		grpc.MaxHeaderListSize(maxHeaderBytes), grpc.MaxConcurrentStreams(maxStreams),
 		grpc.InitialWindowSize(receive.CallBytes), grpc.InitialConnWindowSize(wire.PutAhead),
-		private.GRPC(func(_ string, _ net.Addr, reason error) error { return plain(reason) }),
+		grpc.InTapHandle(private.Tap(func(_ string, _ net.Addr, reason error) error { return plain(reason) })),
 		grpc.ForceServerCodecV2(wire.Codec()), grpc.UnaryInterceptor(s.reserveUnary),
 		grpc.ChainStreamInterceptor(
 			s.guardStream, messages.Interceptor(gen.FlightService_ServiceDesc.ServiceName), s.reserveStream,

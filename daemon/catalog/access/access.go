@@ -95,6 +95,9 @@ func IsTrusted(ctx context.Context) bool { return ctx.Value(trustedKey{}) != nil
 
 // Caller returns the caller with its roles in a catalog state.
 func Caller(ctx context.Context, view *catalog.State) rights.Subject {
+	if auth.IsAnonymous(ctx) {
+		return rights.Nobody
+	}
 	p, guarded := auth.PrincipalOf(ctx)
 	if !guarded || IsTrusted(ctx) {
 		return rights.Superuser

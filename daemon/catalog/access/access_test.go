@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"google.golang.org/grpc/tap"
 )
 
@@ -53,7 +54,7 @@ func TestRefusalIsCountedOnce(t *testing.T) {
 
 func TestPrivileges(t *testing.T) {
 	create := wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "n", Type: arrow.PrimitiveTypes.Int64}}}
-	view, r := catalog.NewState().Apply(catalog.Command{Change: &catalog.CreateTable{CreateTable: create}}, 1)
+	view, r := catalog.NewState().Apply(catalog.Command{Change: &catalog.CreateTable{CreateTable: create}}.ByNode(), 1)
 	if r.Err != nil {
 		t.Fatal(r.Err)
 	}
@@ -96,6 +97,54 @@ func TestOnlyTheNodeIsUnchecked(t *testing.T) {
 			if err := Authorize(ctx, table, Write); !fault.IsCode(err, fault.PermissionDenied) {
 				t.Errorf("%s writes %s: got %v; want a refusal", caller, table, err)
 			}
+		}
+	}
+}
+
+func TestAnonymousHasNoRights(t *testing.T) {
+	columns := []schema.Field{{Name: "n", Type: arrow.PrimitiveTypes.Int64}}
+	everything := wire.GrantOn{
+		On:         wire.OnTables,
+		Names:      []string{"t"},
+		Roles:      []string{wire.Public},
+		Privileges: wire.TablePrivileges,
+	}
+	view := catalog.NewState()
+	for _, change := range []catalog.Change{
+		&catalog.CreateTable{CreateTable: wire.CreateTable{Name: "t", Fields: columns}},
+		&catalog.ChangeRights{Grant: &everything},
+		&catalog.ChangeRights{CreateRole: &wire.CreateRole{Name: "ana"}},
+		&catalog.CreateSchema{Name: "s"},
+		&catalog.CloneTable{Name: "t", As: "s.u"},
+		&catalog.AlterTable{Name: "s.u", RenameTo: "s.v"},
+		&catalog.DropTable{Name: "s.v"},
+		&catalog.UndropTable{Name: "s.v"},
+		&catalog.DropSchema{Name: "s", Cascade: true},
+	} {
+		cmd := catalog.Command{Change: change, By: audit.CallersOf(audit.WithQuery(t.Context(), "a statement"))}
+		if _, r := view.Apply(cmd, view.Index()+1); r.Err == nil {
+			t.Errorf("%T is applied without a caller", change)
+		}
+		cmd.By = audit.CallersOf(auth.AsNode(t.Context()))
+		next, r := view.Apply(cmd, view.Index()+1)
+		if r.Err != nil {
+			t.Fatalf("%T by the node: %v", change, r.Err)
+		}
+		view = next
+	}
+
+	for name, ctx := range map[string]context.Context{
+		"unmarked":     t.Context(),
+		"trusted":      Trusted(t.Context()),
+		"owner's view": auth.AsOwner(t.Context(), "admin", auth.Admin),
+	} {
+		for _, need := range []Need{Describe, Select, Read, Write, Alter, Pin, Files, Restore} {
+			if _, err := Resolve(ctx, view, "t", expr.At{}, need); err == nil {
+				t.Errorf("%s context: %v is allowed", name, need)
+			}
+		}
+		if len(Tables(ctx, view, Describe)) > 0 || auth.HasRole(ctx, auth.Reader) {
+			t.Errorf("%s context: it sees a table, or has a role", name)
 		}
 	}
 }

@@ -17,8 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 )
 
-// Caller is the identity of whoever asked for a change. It is zero for a node without certificates,
-// and for automatic changes.
+// Caller is the identity of whoever asked for a change. The zero value has no rights.
 type Caller struct {
 	Name string `json:"name,omitempty"` // certificate or token name; "node ID" for a node
 	Via  string `json:"via,omitempty"`  // "token ID" or "certificate SERIAL"
@@ -27,6 +26,12 @@ type Caller struct {
 
 	Query string `json:"query,omitempty"` // the SQL statement, without literals
 }
+
+// Superuser is the caller of the node's own work, and each client of a node without logins. It has no name.
+var Superuser = Caller{Role: auth.Admin}
+
+// IsSuperuser reports whether the caller is Superuser, with any statement.
+func (c Caller) IsSuperuser() bool { return c.Name == "" && c.Role == auth.Admin }
 
 // Attribute returns an event with the caller's identity and statement.
 func (c Caller) Attribute(e Entry) Entry {
@@ -62,6 +67,9 @@ func WithCallers(ctx context.Context, all []Caller) context.Context {
 	return context.WithValue(ctx, callersKey{}, all)
 }
 
+// AsNode returns a context whose catalog changes are the node's own, whoever has caused them.
+func AsNode(ctx context.Context) context.Context { return WithCallers(ctx, []Caller{Superuser}) }
+
 // CallersOf returns the clients to record in the audit log for a call: those set by WithCallers, or else the
 // authenticated caller. It is empty for an anonymous call without a SQL statement.
 func CallersOf(ctx context.Context) []Caller {
@@ -71,6 +79,8 @@ func CallersOf(ctx context.Context) []Caller {
 	var c Caller
 	if p, ok := auth.PrincipalOf(ctx); ok {
 		c = CallerOf(p)
+	} else if !auth.IsAnonymous(ctx) {
+		c = Superuser
 	}
 	c.Query, _ = ctx.Value(queryKey{}).(string)
 	if c == (Caller{}) {
@@ -118,7 +128,9 @@ func Named(all []Caller, nodeName func(id string) string) []Caller {
 func Names(all []Caller) string {
 	names := make([]string, 0, len(all))
 	for _, c := range all {
-		names = append(names, c.Name)
+		if c.Name != "" {
+			names = append(names, c.Name)
+		}
 	}
 
 	slices.Sort(names)

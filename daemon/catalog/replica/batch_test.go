@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 )
@@ -24,7 +25,7 @@ func TestCommitsShareAnEntry(t *testing.T) {
 	defer c.Close()
 	var opened catalog.Result
 	for _, cmd := range append(oneDisk(), createTable("a"), createTable("b"), createTable("c"), openEpoch("storage")) {
-		opened, err = c.Change(t.Context(), cmd)
+		opened, err = c.Change(auth.AsNode(t.Context()), cmd)
 		if err != nil {
 			t.Fatal(err)
 		}

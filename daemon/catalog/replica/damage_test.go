@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
@@ -86,7 +87,7 @@ func TestFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	free = lowSpace / 2
-	if _, err := c.Propose(t.Context(), createTable("u")); !fault.IsCode(err, fault.DiskFull) {
+	if _, err := c.Propose(auth.AsNode(t.Context()), createTable("u")); !fault.IsCode(err, fault.DiskFull) {
 		t.Errorf("create on a full disk: %v; want DISK_FULL", err)
 	}
 	propose(t, c, dropTable("t"))

@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 	"time"
+
+	"github.com/tarnlake/tarn/daemon/auth"
 )
 
 // TestReadDuringApply reads on a single node while a command is applied, which takes long if it is large.
@@ -19,7 +21,7 @@ func TestReadDuringApply(t *testing.T) {
 	c.fsm.applying.Lock()
 	proposed := make(chan error, 1)
 	go func() {
-		_, err := c.Propose(t.Context(), createTable("during"))
+		_, err := c.Propose(auth.AsNode(t.Context()), createTable("during"))
 		proposed <- err
 	}()
 	for c.raft.CommitIndex() == committed {

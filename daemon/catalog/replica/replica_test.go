@@ -19,6 +19,7 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
@@ -46,7 +47,7 @@ func addDisk(t testing.TB, c *Catalog) {
 		if len(c.View().Topology.Groups()) > 0 {
 			return
 		}
-		if r, err := c.Propose(t.Context(), cmd); err != nil || r.Err != nil {
+		if r, err := c.Propose(auth.AsNode(t.Context()), cmd); err != nil || r.Err != nil {
 			t.Fatal(err, r.Err)
 		}
 	}
@@ -62,7 +63,7 @@ func closeCatalog(t *testing.T, c *Catalog) {
 // propose puts a command through and wants it taken.
 func propose(t *testing.T, c *Catalog, cmd catalog.Command) catalog.Result {
 	t.Helper()
-	r, err := c.Propose(t.Context(), cmd)
+	r, err := c.Propose(auth.AsNode(t.Context()), cmd)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -152,7 +153,7 @@ func TestProposeFillsInTheTime(t *testing.T) {
 func TestRejectionIsAnAnswer(t *testing.T) {
 	c := openCatalog(t, testConfig(t.TempDir()))
 	defer closeCatalog(t, c)
-	r, err := c.Propose(t.Context(), dropTable("nix"))
+	r, err := c.Propose(auth.AsNode(t.Context()), dropTable("nix"))
 	if err != nil || r.Err == nil || r.Err.Code != fault.TableNotFound || r.Index == 0 {
 		t.Errorf("got %+v, %v; want TABLE_NOT_FOUND in the result", r, err)
 	}
@@ -349,21 +350,21 @@ func commitForEver(dir string) {
 	}
 	check(err)
 	for _, cmd := range oneDisk() { // refused from the second start on
-		_, err := c.Propose(context.Background(), cmd)
+		_, err := c.Propose(auth.AsNode(context.Background()), cmd)
 		check(err)
 	}
 	opened, err := c.Propose(context.Background(), openEpoch("n1"))
 	check(err)
 	create := createTable("t")
 	create.Change.(*catalog.CreateTable).IfNotExists = true
-	made, err := c.Propose(context.Background(), create)
+	made, err := c.Propose(auth.AsNode(context.Background()), create)
 	check(err)
 	var n atomic.Uint32
 	for range 4 {
 		go func() {
 			for {
 				cmd := commitOf(opened.Epoch, made.Table, n.Add(1))
-				_, err := c.Propose(context.Background(), cmd)
+				_, err := c.Propose(auth.AsNode(context.Background()), cmd)
 				check(err)
 				fmt.Println(cmd.Change.(*catalog.CommitSegments).Segments[0].ID)
 			}
@@ -464,14 +465,14 @@ func TestFailedFsyncIsTheEnd(t *testing.T) {
 	propose(t, c, openEpoch("n1"))
 	before := c.View()
 	broken.fail.Store(true)
-	_, err := c.Propose(t.Context(), createTable("t"))
+	_, err := c.Propose(auth.AsNode(t.Context()), createTable("t"))
 	if !fault.IsCode(err, fault.OutcomeUnknown) {
 		t.Errorf("the command: got %v; want UNAVAILABLE", err)
 	}
 	if err := <-fatal; !strings.Contains(err.Error(), "input/output error") {
 		t.Errorf("fatal: got %v; want the cause", err)
 	}
-	if _, err := c.Propose(t.Context(), createTable("u")); !fault.IsCode(err, fault.Unavailable) {
+	if _, err := c.Propose(auth.AsNode(t.Context()), createTable("u")); !fault.IsCode(err, fault.Unavailable) {
 		t.Errorf("the next command: got %v; want UNAVAILABLE", err)
 	}
 	if _, err := c.Read(t.Context()); !fault.IsCode(err, fault.Unavailable) {
@@ -511,7 +512,7 @@ func BenchmarkPropose(b *testing.B) {
 	if _, err := c.Propose(b.Context(), openEpoch("n1")); err != nil {
 		b.Fatal(err)
 	}
-	r, err := c.Propose(b.Context(), createTable("t"))
+	r, err := c.Propose(auth.AsNode(b.Context()), createTable("t"))
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -46,7 +46,10 @@ type Subject struct {
 	readOnly   bool // grants to wire.Public do not make a reader's credential a writer
 }
 
-// Superuser is the subject of calls without authentication, and of the cluster's own work.
+// Nobody is the subject of a context or a catalog command without a caller. It is not even a member of wire.Public.
+var Nobody = Subject{User: "an anonymous caller"}
+
+// Superuser is the subject of the cluster's own work, and of the clients of a node without logins.
 var Superuser = Subject{User: Admin, Roles: []string{Admin, Writer, Reader, wire.Public}, Rank: credential.Admin}
 
 // Subject returns the caller whose token or certificate has a name and a role, which is a built-in role or a user. It

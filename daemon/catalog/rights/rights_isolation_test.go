@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -170,7 +171,7 @@ func TestOwnerViewIsIndependentOfItsReader(t *testing.T) {
 		('2026-01-03 00:00:00+00', 'secret')`)
 	// CREATE VIEW needs tarn-sqld
 	view := wire.CreateView{Name: "released", Query: "SELECT name FROM events WHERE ts < '2026-01-02'", AsOwner: true}
-	kit.Must(c.Nodes[0].Engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.CreateView{
+	kit.Must(c.Nodes[0].Engine.Catalog.Change(auth.AsNode(t.Context()), catalog.Command{Change: &catalog.CreateView{
 		CreateView: view,
 	}}))
 	testnode.RunScript(t, admin, "GRANT SELECT ON released TO eve")

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/port/flight/activity"
 	"github.com/tarnlake/tarn/daemon/sql/relay"
 	"github.com/tarnlake/tarn/internal/progress"
@@ -89,7 +90,7 @@ func (s *fallback) beyondEngine(
 	e := fault.FromError(refusal)
 	known := e.Code == fault.InvalidArgument || e.Code == fault.Unsupported || e.Code == fault.TableNotFound ||
 		e.Code == fault.ColumnNotFound
-	if request.SQL == "" || !known {
+	if request.SQL == "" || !known || auth.IsAnonymous(ctx) { // tarn-sqld would call back as a local client
 		return wire.Forwarded{}, "", refusal
 	}
 	if s.relay == nil {

@@ -195,7 +195,9 @@ func scheduleGauges(c *replica.Catalog) []prometheus.Collector {
 	gauge := func(name, help string, value func() float64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value)
 	}
-	views := func() []wire.MaterializedViewInfo { return matview.List(context.Background(), c.View(), c.Now()) }
+	views := func() []wire.MaterializedViewInfo {
+		return matview.List(auth.AsNode(context.Background()), c.View(), c.Now())
+	}
 	return []prometheus.Collector{
 		gauge("tarn_view_max_lag_seconds",
 			"The largest lag of an automatically refreshed materialized view, beyond its REFRESH EVERY.",

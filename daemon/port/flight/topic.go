@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/port/flight/systable"
@@ -100,7 +101,7 @@ func (s *streams) changeFeeds(ctx context.Context) (all []*catalog.Feed, _ error
 
 // gauges returns metrics without labels, because metrics are readable without a login and names of tables are not.
 func (s *streams) gauges() []prometheus.Collector {
-	ctx := context.Background()
+	ctx := auth.AsNode(context.Background())
 	gauge := func(name, help string, value func(*catalog.State) int64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 {
 			return float64(value(s.topics.Engine.Catalog.View()))

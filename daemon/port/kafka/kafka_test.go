@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/service/topic"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
@@ -300,7 +301,7 @@ func TestOnlyProducersAddRecords(t *testing.T) {
 	}
 	for _, err := range []error{
 		r.Client.MovePosition(t.Context(), wire.MovePosition{Table: "t", Name: "end/0", From: "1", To: "0"}),
-		r.Engine.Must(t.Context(), catalog.Command{Change: &catalog.RollbackTable{Name: "t", To: 1}}),
+		r.Engine.Must(auth.AsNode(t.Context()), catalog.Command{Change: &catalog.RollbackTable{Name: "t", To: 1}}),
 	} {
 		if err == nil || !strings.Contains(err.Error(), "it is a topic") {
 			t.Errorf("got %v, want a refusal", err)
@@ -477,7 +478,7 @@ func TestTopicLeaderFailsOver(t *testing.T) {
 				for i, n := range c.Nodes {
 					found = i
 					if n != nil {
-						if topic.All(t.Context(), c.View(i), topic.Produce)[0].Leader().ID == n.ID.Node {
+						if topic.All(auth.AsNode(t.Context()), c.View(i), topic.Produce)[0].Leader().ID == n.ID.Node {
 							return true
 						}
 					}

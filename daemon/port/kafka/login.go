@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -29,7 +30,10 @@ func (c *conn) isAnonymous() bool { return c.Guard != nil && c.login.token == ""
 
 // authenticate returns the context for a request, with the user's current roles.
 func (c *conn) authenticate(ctx context.Context) (context.Context, error) {
-	if c.Guard == nil || c.isAnonymous() {
+	if c.Guard == nil {
+		return auth.AsLocalClient(ctx), nil
+	}
+	if c.isAnonymous() {
 		return ctx, nil
 	}
 	return c.Guard.WithToken(ctx, portName, c.socket, c.login.token)

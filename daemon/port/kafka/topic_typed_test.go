@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/service/topic"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
@@ -35,7 +36,7 @@ func wantReplayed(r *testnode.Node, want wire.Replayed) {
 
 func untilBackfilled(r *testnode.Node) {
 	r.Until("the backfill has ended", func(view *catalog.State) bool {
-		t := kit.Must(topic.Resolve(r.T.Context(), view, "t", topic.Produce))
+		t := kit.Must(topic.Resolve(auth.AsNode(r.T.Context()), view, "t", topic.Produce))
 		return t.Unapplied(0)+t.Unapplied(t.Partitions-1) == 0
 	})
 }

@@ -48,7 +48,7 @@ func catalogOf(t testing.TB, l *lake) *catalog.State {
 		{Change: commit},
 	} {
 		cmd.Time = time.Unix(1, 0)
-		next, result := s.Apply(cmd, uint64(i+1))
+		next, result := s.Apply(cmd.ByNode(), uint64(i+1))
 		if result.Err != nil {
 			t.Fatalf("command %d: %v", i, result.Err)
 		}

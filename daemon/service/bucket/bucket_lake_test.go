@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
@@ -292,7 +293,7 @@ func TestNothingRemovesLockedVersions(t *testing.T) {
 				Replace: true,
 				Options: wire.TableOptions{Bucket: &wire.BucketOptions{}},
 			})),
-			"a view": r.Engine.Must(ctx, catalog.Command{Change: &catalog.CreateView{
+			"a view": r.Engine.Must(auth.AsNode(ctx), catalog.Command{Change: &catalog.CreateView{
 				CreateView: wire.CreateView{Name: name, Query: "SELECT 1", Replace: true},
 			}}),
 			"a swap": failure(r.Client.AlterTable(ctx, wire.AlterTable{Name: "other", RenameTo: name})),

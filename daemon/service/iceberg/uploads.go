@@ -102,7 +102,7 @@ func (s *Service) createBucket(ctx context.Context) error {
 		Bucket:    &wire.BucketOptions{Lifecycle: []wire.LifecycleRule{{ExpireDays: uploadDays}}},
 	}
 	create := &catalog.CreateTable{CreateTable: wire.CreateTable{Name: name, IfNotExists: true, Options: options}}
-	_, err := s.Engine.Catalog.Change(audit.WithCallers(inUploads(ctx), nil), catalog.Command{Change: create})
+	_, err := s.Engine.Catalog.Change(audit.AsNode(inUploads(ctx)), catalog.Command{Change: create})
 	return err
 }
 

@@ -23,7 +23,7 @@ type viewGraph struct {
 
 func (g *viewGraph) apply(cmd catalog.Command) {
 	g.t.Helper()
-	state, result := g.state.Apply(cmd, g.state.Index()+1)
+	state, result := g.state.Apply(cmd.ByNode(), g.state.Index()+1)
 	if result.Err != nil {
 		g.t.Fatal(result.Err)
 	}

@@ -9,11 +9,11 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
-
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
@@ -91,7 +91,7 @@ func (s *Service) refreshAfterCommit(ctx context.Context, id catalog.TableID) {
 
 // refreshLikeJob refreshes a view, and records and returns the error. Of ctx it uses only the cancellation.
 func (s *Service) refreshLikeJob(ctx context.Context, view *catalog.Snapshot, r refresh) error {
-	job, cancel := context.WithCancel(context.Background())
+	job, cancel := context.WithCancel(auth.AsNode(context.Background()))
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
 	failure := s.refreshAsOwner(job, view, r)

@@ -72,7 +72,7 @@ func parseOffset(p wire.Position) (Offset, bool) {
 // the caller's.
 func MayStartGroup(ctx context.Context, view *catalog.State, group string) bool {
 	isFree := true
-	for _, t := range All(context.Background(), view, access.Describe) {
+	for _, t := range All(auth.AsNode(context.Background()), view, access.Describe) {
 		for _, o := range t.Offsets(group) {
 			if MayActFor(ctx, o.User) {
 				return true

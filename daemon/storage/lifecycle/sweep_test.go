@@ -27,7 +27,7 @@ func largeLake(t *testing.T) *catalog.State { return lakeOf(t, testSegments) }
 func lakeOf(t *testing.T, segments int) *catalog.State {
 	s := catalog.NewState()
 	apply := func(change catalog.Change) {
-		next, r := s.Apply(catalog.Command{Change: change}, s.Index()+1)
+		next, r := s.Apply(catalog.Command{Change: change}.ByNode(), s.Index()+1)
 		s = next
 		if r.Err != nil {
 			t.Fatal(r.Err)

@@ -25,7 +25,7 @@ type cluster struct {
 
 func (c *cluster) apply(cmd catalog.Command) {
 	c.t.Helper()
-	next, r := c.view.Apply(cmd, c.view.Index()+1)
+	next, r := c.view.Apply(cmd.ByNode(), c.view.Index()+1)
 	if r.Err != nil {
 		c.t.Fatal(r.Err)
 	}

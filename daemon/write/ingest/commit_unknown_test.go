@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
@@ -54,7 +55,7 @@ func newLoneIngester(t *testing.T) *Ingester {
 		}}},
 		{Change: &catalog.OpenEpoch{Node: "n"}},
 	} {
-		r, err := c.Propose(t.Context(), cmd)
+		r, err := c.Propose(auth.AsNode(t.Context()), cmd)
 		if err != nil || r.Err != nil {
 			t.Fatal(err, r.Err)
 		}
@@ -89,7 +90,7 @@ func TestUnknownOutcomeKeepsFiles(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := newLoneIngester(t)
-			table, err := g.find(t.Context(), "t")
+			table, err := g.find(auth.AsNode(t.Context()), "t")
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
@@ -17,7 +18,7 @@ import (
 // forgotten, because it might be a duplicate.
 func TestForgottenProducer(t *testing.T) {
 	g := newLoneIngester(t)
-	table, err := g.find(t.Context(), "t")
+	table, err := g.find(auth.AsNode(t.Context()), "t")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,15 +36,19 @@ func TestForgottenProducer(t *testing.T) {
 		"remembered":        {"p10000", time.Hour, "", true},
 		"sent a first time": {"new", 0, "", false},
 	} {
-		r, err := g.AppendRetry(t.Context(), "t", batch, wire.BatchID{Producer: try.producer, Seq: 1}, try.waited)
+		r, err := g.AppendRetry(
+			auth.AsNode(t.Context()), "t", batch, wire.BatchID{Producer: try.producer, Seq: 1}, try.waited,
+		)
 		if r.Duplicate != try.duplicate || ((err != nil || try.code != "") && !fault.IsCode(err, try.code)) {
 			t.Errorf("%s: got %+v, %v; want duplicate %v, error %q", name, r, err, try.duplicate, try.code)
 		}
 	}
-	if _, err := g.AppendRetry(t.Context(), "t", batch, wire.BatchID{Producer: "new", Seq: 1}, time.Hour); err != nil {
+	if _, err := g.AppendRetry(
+		auth.AsNode(t.Context()), "t", batch, wire.BatchID{Producer: "new", Seq: 1}, time.Hour,
+	); err != nil {
 		t.Errorf("again: %v; want its receipt", err)
 	}
-	if now, err := g.find(t.Context(), "t"); err != nil || len(now.Segments()) != 1 {
+	if now, err := g.find(auth.AsNode(t.Context()), "t"); err != nil || len(now.Segments()) != 1 {
 		t.Errorf("the table has segments %+v, %v; want one", now, err)
 	}
 }

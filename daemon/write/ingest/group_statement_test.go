@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/format"
@@ -37,9 +38,11 @@ func newKeyedTable(t *testing.T) (*group, *catalog.Snapshot) {
 		},
 		Options: wire.TableOptions{PrimaryKey: []string{"id"}, SequenceBy: "seq"},
 	}
-	created, err := g.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.CreateTable{CreateTable: create}})
+	created, err := g.Catalog.Change(auth.AsNode(t.Context()), catalog.Command{Change: &catalog.CreateTable{
+		CreateTable: create,
+	}})
 	if err == nil {
-		_, err = g.Append(t.Context(), "keyed", keyedRows(created.Table, 5, 0, 1, 2, 3, 4), wire.BatchID{})
+		_, err = g.Append(auth.AsNode(t.Context()), "keyed", keyedRows(created.Table, 5, 0, 1, 2, 3, 4), wire.BatchID{})
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -104,7 +107,7 @@ func TestStatementsShareACommit(t *testing.T) {
 			t.Errorf("%+v: got %v", c, err)
 		}
 	}
-	_, r, err := gr.g.NewStatement(t.Context(), "keyed", wire.Sent{BatchID: all[0].id}, access.Write)
+	_, r, err := gr.g.NewStatement(auth.AsNode(t.Context()), "keyed", wire.Sent{BatchID: all[0].id}, access.Write)
 	if err != nil || r == nil || r.Rows != 1 {
 		t.Errorf("a retry gets %+v, %v; want its own row count", r, err)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/share"
 	"golang.org/x/sync/errgroup"
@@ -93,7 +94,7 @@ func TestLoadsShareLittleMemory(t *testing.T) {
 	g := newLoneIngester(t)
 	g.Memory = minLoadMemory
 	g.slices = newWorkMemory(minLoadMemory / 4)
-	table, err := g.find(t.Context(), "t")
+	table, err := g.find(auth.AsNode(t.Context()), "t")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,7 +103,7 @@ func TestLoadsShareLittleMemory(t *testing.T) {
 	var all errgroup.Group
 	for range loads {
 		all.Go(func() error {
-			l, _, err := g.NewLoad(t.Context(), "t", "")
+			l, _, err := g.NewLoad(auth.AsNode(t.Context()), "t", "")
 			if err != nil {
 				return err
 			}
@@ -120,7 +121,7 @@ func TestLoadsShareLittleMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	now, err := g.find(t.Context(), "t")
+	now, err := g.find(auth.AsNode(t.Context()), "t")
 	if err != nil {
 		t.Fatal(err)
 	}

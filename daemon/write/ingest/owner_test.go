@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 )
 
 // TestForward loses a forwarded append or its answer. The row is added once, and an error is definite only if the owner
@@ -40,11 +41,11 @@ func TestForward(t *testing.T) {
 			}
 
 			id := wire.BatchID{Producer: "p", Seq: 1}
-			_, err := g.Append(t.Context(), table.Name, keyedRows(table, 5, c.id), id)
+			_, err := g.Append(auth.AsNode(t.Context()), table.Name, keyedRows(table, 5, c.id), id)
 			if calls != 1 || ((err != nil || c.want != "") && !fault.IsCode(err, c.want)) {
 				t.Errorf("%d calls, %v; want one, and %q", calls, err, c.want)
 			}
-			if now, _ := g.find(t.Context(), table.Name); now.Commit.TotalRows != 5+min(c.id, 1) {
+			if now, _ := g.find(auth.AsNode(t.Context()), table.Name); now.Commit.TotalRows != 5+min(c.id, 1) {
 				t.Errorf("the table has %d rows", now.Commit.TotalRows)
 			}
 			if avoided := g.ownerFor(table, &request{id: id}) == ""; avoided == c.answers {
@@ -66,7 +67,7 @@ func TestLateForwardedUpsert(t *testing.T) {
 		return nil, io.EOF
 	}
 	_, err := g.Change(
-		t.Context(),
+		auth.AsNode(t.Context()),
 		wire.Put{Table: table.Name, Mode: wire.ModeUpsert},
 		keyedRows(table, 5, 9),
 		wire.Sent{BatchID: wire.BatchID{Producer: "late", Seq: 1}},

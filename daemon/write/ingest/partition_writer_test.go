@@ -14,6 +14,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
@@ -74,7 +75,7 @@ func openCatalog(t *testing.T, disk string) *replica.Catalog {
 		}},
 		{Change: &catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{disk}}},
 	} {
-		if r, err := c.Propose(t.Context(), cmd); err != nil || r.Err != nil {
+		if r, err := c.Propose(auth.AsNode(t.Context()), cmd); err != nil || r.Err != nil {
 			t.Fatal(err, r.Err)
 		}
 	}

@@ -11,13 +11,14 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
 // queueOnly returns the group of a table that only writes when the test calls flush.
 func queueOnly(t *testing.T, g *Ingester, table string) (*group, *catalog.Snapshot) {
 	t.Helper()
-	s, err := g.find(t.Context(), table)
+	s, err := g.find(auth.AsNode(t.Context()), table)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +38,7 @@ func TestAppendEndsWithItsClient(t *testing.T) {
 			id := wire.BatchID{Producer: "p", Seq: 1}
 			answers := make(chan error, 2)
 			send := func(ctx context.Context) {
-				_, err := g.Append(ctx, "t", batch, id)
+				_, err := g.Append(auth.AsNode(ctx), "t", batch, id)
 				answers <- err
 			}
 
@@ -66,7 +67,7 @@ func TestAppendEndsWithItsClient(t *testing.T) {
 					t.Errorf("the retry: %v", err)
 				}
 			}
-			if now, err := g.find(t.Context(), "t"); err != nil || len(now.Segments()) != want {
+			if now, err := g.find(auth.AsNode(t.Context()), "t"); err != nil || len(now.Segments()) != want {
 				t.Errorf("the table has segments %+v, %v; want %d", now, err, want)
 			}
 		})
@@ -97,7 +98,9 @@ func TestManyPartitionsHaveTheirOwnCommit(t *testing.T) {
 		PartitionBy: []string{"x"},
 		Fields:      []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}},
 	}
-	r, err := g.Catalog.Propose(t.Context(), catalog.Command{Change: &catalog.CreateTable{CreateTable: *create}})
+	r, err := g.Catalog.Propose(auth.AsNode(t.Context()), catalog.Command{Change: &catalog.CreateTable{
+		CreateTable: *create,
+	}})
 	if err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
@@ -78,7 +79,7 @@ func New(cfg Config) *Merger {
 		backlog: map[catalog.TableID]int{},
 		waiting: map[catalog.SegmentID]time.Time{},
 	}
-	m.ctx, m.cancel = context.WithCancel(context.Background())
+	m.ctx, m.cancel = context.WithCancel(auth.AsNode(context.Background()))
 	return m
 }
 

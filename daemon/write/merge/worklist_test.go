@@ -38,7 +38,9 @@ func newTestCatalog(t *testing.T) *testCatalog {
 func (c *testCatalog) apply(changes ...catalog.Change) {
 	for _, change := range changes {
 		var r catalog.Result
-		c.State, r = c.Apply(catalog.Command{Time: time.Unix(int64(c.Index()), 0), Change: change}, c.Index()+1)
+		c.State, r = c.Apply(
+			catalog.Command{Time: time.Unix(int64(c.Index()), 0), Change: change}.ByNode(), c.Index()+1,
+		)
 		if r.Err != nil {
 			c.t.Fatal(r.Err)
 		}

@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 )
 
 func TestLifecycle(t *testing.T) {
-	ctx := t.Context()
+	ctx := auth.AsLocalClient(t.Context())
 	c, err := replica.Open(replica.Config{
 		Dir:       t.TempDir(),
 		Node:      "n",
@@ -85,7 +86,7 @@ func TestLifecycle(t *testing.T) {
 // TestRetryOvertakesCommit retries a commit on another node while the first call is under way. Only the owner can do
 // that, and "not committed" stays true.
 func TestRetryOvertakesCommit(t *testing.T) {
-	ctx := t.Context()
+	ctx := auth.AsLocalClient(t.Context())
 	c, err := replica.Open(replica.Config{
 		Dir:       t.TempDir(),
 		Node:      "n",

@@ -49,7 +49,7 @@ func StartRecording(t testing.TB, retention time.Duration) *Node {
 // Commit applies a catalog command.
 func (n *Node) Commit(change catalog.Change) {
 	n.T.Helper()
-	if err := n.Engine.Must(n.T.Context(), catalog.Command{Change: change}); err != nil {
+	if err := n.Engine.Must(auth.AsNode(n.T.Context()), catalog.Command{Change: change}); err != nil {
 		n.T.Fatal(err)
 	}
 }

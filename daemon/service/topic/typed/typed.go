@@ -91,7 +91,7 @@ func (w *Writer) addColumns(ctx context.Context, t *catalog.Snapshot, columns []
 	for _, f := range columns {
 		all.Changes = append(all.Changes, catalog.Command{Change: &catalog.AlterTable{Name: t.Name, Add: &f}})
 	}
-	_, err := w.Lake.Engine.Catalog.Change(audit.WithCallers(ctx, nil), catalog.Command{Change: all})
+	_, err := w.Lake.Engine.Catalog.Change(audit.AsNode(ctx), catalog.Command{Change: all})
 	if now, _ := w.Lake.Engine.Catalog.View().TableByID(t.ID); now != nil && now.Schema != t.Schema {
 		return nil // perhaps by another writer
 	}

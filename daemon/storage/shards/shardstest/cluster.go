@@ -136,7 +136,7 @@ func (r *TestCluster) State() *catalog.State {
 func (r *TestCluster) Try(cmd catalog.Command) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	next, result := r.view.Apply(cmd, r.view.Index()+1)
+	next, result := r.view.Apply(cmd.ByNode(), r.view.Index()+1)
 	r.view = next
 	if result.Err != nil {
 		return result.Err

@@ -37,7 +37,7 @@ func StateWith(t testing.TB, disk string, segments ...catalog.Segment) *catalog.
 	s := catalog.NewState()
 	for i, cmd := range commands {
 		var r catalog.Result
-		s, r = s.Apply(cmd, uint64(i+1))
+		s, r = s.Apply(cmd.ByNode(), uint64(i+1))
 		if r.Err != nil {
 			t.Fatal(r.Err)
 		}
