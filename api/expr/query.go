@@ -123,6 +123,10 @@ type At struct {
 	// them has expired.
 	Since int64 `json:"since,omitempty"`
 
+	// Schema, if set, restricts a change feed to the changes that were recorded with this schema of the feed, and reads
+	// them with its columns.
+	Schema int `json:"schema,omitempty"`
+
 	// Source, if set, reads an additive materialized view as of this version of the table that it is computed from,
 	// whatever Version is.
 	Source int64 `json:"source,omitempty"`

@@ -12,11 +12,12 @@ type fieldJSON struct {
 	Nullable bool    `json:"nullable"`
 	Doc      string  `json:"doc,omitempty"`
 	Default  Default `json:"default,omitzero"`
+	Origin   int32   `json:"origin,omitempty"`
 }
 
 // MarshalJSON writes the type in its text form (see TypeText).
 func (f Field) MarshalJSON() ([]byte, error) {
-	return json.Marshal(fieldJSON{f.ID, f.Name, TypeText(f.Type), f.Nullable, f.Doc, f.Default})
+	return json.Marshal(fieldJSON{f.ID, f.Name, TypeText(f.Type), f.Nullable, f.Doc, f.Default, f.Origin})
 }
 
 // UnmarshalJSON reads the output of MarshalJSON. It fails if the text of the
@@ -30,6 +31,6 @@ func (f *Field) UnmarshalJSON(b []byte) error {
 	if err != nil {
 		return err
 	}
-	*f = Field{j.ID, j.Name, t, j.Nullable, j.Doc, j.Default}
+	*f = Field{j.ID, j.Name, t, j.Nullable, j.Doc, j.Default, j.Origin}
 	return nil
 }

@@ -18,6 +18,18 @@ type Field struct {
 	Nullable bool
 	Doc      string // the comment
 	Default  Default
+
+	// Origin is the column's first ID, if it has since got a type to which its stored values do not convert. An ID
+	// names stored values, so the column then has a new one. The catalog sets it.
+	Origin int32
+}
+
+// Identity identifies a column within its table, through all renames and changes of type.
+func (f Field) Identity() int32 {
+	if f.Origin != 0 {
+		return f.Origin
+	}
+	return f.ID
 }
 
 // Schema is an ordered list of fields. ID numbers the schemas of one table from
@@ -34,6 +46,11 @@ func (s *Schema) Index(name string) int {
 		return i
 	}
 	return slices.IndexFunc(s.Fields, func(f Field) bool { return strings.EqualFold(f.Name, name) })
+}
+
+// ByIdentity returns the position of the field with that Field.Identity, or -1.
+func (s *Schema) ByIdentity(identity int32) int {
+	return slices.IndexFunc(s.Fields, func(f Field) bool { return f.Identity() == identity })
 }
 
 // ByID returns the position of the field with that id, or -1.

@@ -75,6 +75,9 @@ type Policy struct {
 	Roles       []string   `json:"roles"`
 	Using       *expr.Expr `json:"using,omitempty"`
 	Check       *expr.Expr `json:"check,omitempty"` // nil: Using
+
+	// Stopped is why the policy could not follow a change of a column, or "". Its conditions are then false.
+	Stopped string `json:"stopped,omitempty"`
 }
 
 // Tag labels a column, so that a Mask applies to it.

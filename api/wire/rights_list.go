@@ -76,6 +76,7 @@ type PolicyInfo struct {
 	Roles       []string `json:"roles"`
 	Using       string   `json:"using,omitempty"`
 	Check       string   `json:"check,omitempty"`
+	Stopped     string   `json:"stopped,omitempty"` // see Policy.Stopped
 }
 
 // TagInfo is a tag of a column.

@@ -347,6 +347,9 @@ type AlterTable struct {
 
 	RefreshEvery *time.Duration `json:"refresh_every,omitempty"` // see Materialized.Every
 
+	// Cascade stops the views, policies and webhooks that cannot follow the change. Otherwise they prevent it.
+	Cascade bool `json:"cascade,omitempty"`
+
 	// ValidatedAt is the table version whose rows the node has validated against a new constraint. Clients leave it
 	// out.
 	ValidatedAt int64 `json:"validated_at,omitempty"`
@@ -372,4 +375,8 @@ type Widen struct {
 
 	// Exact rejects a change to a text type if the original text would be lost; see TableOptions.Noncanonical.
 	Exact bool `json:"exact,omitempty"`
+
+	// Refill allows any type, for a replica whose rows the same transaction replaces. If the stored values do not
+	// convert, the column reads as null in the existing rows.
+	Refill bool `json:"refill,omitempty"`
 }

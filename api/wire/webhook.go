@@ -46,6 +46,9 @@ type Webhook struct {
 	Where  *expr.Expr `json:"where,omitempty"` // with field ids as the names of columns, like a Policy
 	User   string     `json:"user,omitempty"`
 	Secret string     `json:"secret"`
+
+	// Stopped is why its condition could not follow a change of a column, or "". It then sends nothing.
+	Stopped string `json:"stopped,omitempty"`
 }
 
 // OriginOf returns the scheme and host of a URL, because its other parts may be a secret.
@@ -79,5 +82,5 @@ type WebhookInfo struct {
 const (
 	WebhookActive   = "active"
 	WebhookRetrying = "retrying"
-	WebhookStopped  = "stopped" // its next changes have expired; see ActionSkipWebhook
+	WebhookStopped  = "stopped" // its next changes have expired (see ActionSkipWebhook), or see Webhook.Stopped
 )

@@ -83,6 +83,16 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 
+	change := &definitionChange{old: old, next: &t, cascade: a.Cascade}
+	if err := change.updateDependents(s); err != nil {
+		return Result{}, err
+	}
+	if _, err := resolveIndexes(change.columns(), t.options); err != nil { // a new type may not suit a key
+		return Result{}, err
+	}
+	t.rules = rights.ForSchema(t.rules, t.schemas, change.columns())
+	detail = strings.Join(append([]string{detail}, change.notes...), "; ")
+
 	if t.name != old.name || t.options.Changes == "" {
 		s.TableStore.retireFeed(old)
 	}
@@ -150,18 +160,12 @@ func (s *State) alterDefinition(t *tableState, a wire.AlterTable) (string, error
 		if err := t.checkHeldColumn(s.time, a.Drop, "dropped"); err != nil {
 			return "", err
 		}
-		if err := t.checkUnprotected(a.Drop, "dropped"); err != nil {
-			return "", err
-		}
-	case a.Widen != nil:
-		if err := t.checkUnprotected(a.Widen.Column, "changed to another type"); err != nil {
+	case a.Widen != nil && a.Widen.Refill:
+		if err := t.checkHeldColumn(s.time, a.Widen.Column, "refilled"); err != nil {
 			return "", err
 		}
 	case a.Field != nil:
 		if err := t.checkHeldColumn(s.time, a.Field.Column, "altered"); err != nil {
-			return "", err
-		}
-		if err := t.checkUnprotected(a.Field.Column, "changed to another type"); err != nil {
 			return "", err
 		}
 	case a.Rename != nil:
@@ -234,9 +238,6 @@ func (t *tableState) alterSchema(a wire.AlterTable) (string, error) {
 		return "", invalid(fmt.Errorf("table %q: %w", t.name, err))
 	}
 	if err := checkPartitionNames(next, t.partition); err != nil {
-		return "", err
-	}
-	if _, err := resolveIndexes(next, t.options); err != nil { // a new type may not suit an index
 		return "", err
 	}
 	t.schemas = maps.Clone(t.schemas)
@@ -360,6 +361,7 @@ func (t *tableState) addColumn(next *schema.Schema, f schema.Field, filled bool)
 	}
 	t.lastField++
 	f.ID = t.lastField
+	f.Origin = 0
 	next.Fields = append(next.Fields, f)
 	return fmt.Sprintf("add %s %s", f.Name, schema.TypeText(f.Type)), nil
 }

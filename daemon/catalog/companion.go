@@ -286,7 +286,9 @@ func (s *State) endCompanion(change parentChange, c *tableState) error {
 	_, isNameTaken := s.findTable(change.old.name)
 	parentContinues := change.now != nil || isNameTaken
 	if len(c.webhooks) > 0 && parentContinues {
-		return c.neededByWebhook(c.webhooks[0], "its change feed")
+		// A transaction has dropped the table and reused its name, which is a replacement too.
+		webhook := webhookDependent(s.caller(), change.old.name, c.webhooks[0])
+		return (&definitionChange{old: change.old}).refusal([]dependent{webhook})
 	}
 	if change.now == nil {
 		return nil

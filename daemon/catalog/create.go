@@ -118,7 +118,12 @@ func (s *State) createAs(c wire.CreateTable, id TableID, replaced *tableState) (
 	if name, isCopy := wire.SyncCopyOf(t.name); isCopy {
 		t.rules = s.rulesOfCopy(name, t.rules)
 	}
+	t.id = id
 	if replaced != nil {
+		change := &definitionChange{old: replaced, next: t}
+		if err := change.updateDependents(s); err != nil {
+			return Result{}, err
+		}
 		t.predecessors = replaced.lineageAfter()
 		t.rules, err = s.Rights.Carry(t.name, replaced.rules, replaced.newest.Schema, t.schemas[1])
 		if err != nil {
@@ -135,7 +140,6 @@ func (s *State) createAs(c wire.CreateTable, id TableID, replaced *tableState) (
 		t.rules = rights.Redefined(s.caller(), t.rules)
 	}
 
-	t.id = id
 	edit(&s.Namespace.tables).Set(t.name, t.id)
 	return s.commitTo(t, Commit{
 		Version:   s.TableStore.lastFormerVersion(t.name, 0) + 1,
@@ -286,6 +290,7 @@ func firstSchema(fields []schema.Field) (*schema.Schema, error) {
 			return nil, err
 		}
 		f.ID = int32(i + 1)
+		f.Origin = 0
 		first.Fields[i] = f
 	}
 	if err := first.Validate(); err != nil {

@@ -56,6 +56,13 @@ func (c *DropTable) apply(s *State) (Result, error) {
 		}
 	}
 
+	if !c.replaced && !c.copied {
+		change := &definitionChange{old: t, cascade: true} // views outlive their tables
+		if err := change.updateDependents(s); err != nil {
+			return Result{}, err
+		}
+	}
+
 	edit(&s.Namespace.tables).Delete(t.name)
 	isFailedLoad := c.IfVersion != 0 && !t.hasRows()
 	purge := isFailedLoad || wire.IsTemporary(t.name)

@@ -238,13 +238,7 @@ func (t *tableState) checkFeedColumns(fields []schema.Field) error {
 		i := next.ByID(f.ID)
 		switch {
 		case i < 0 || schema.IsReshaped(f.Type, fields[i].Type):
-			if err := t.checkNoWebhookReads(f); err != nil {
-				return err
-			}
 		case !arrow.TypeEqual(f.Type, fields[i].Type):
-			if err := t.checkNoWebhookReads(f); err != nil {
-				return err
-			}
 			if err := t.checkWiden(t.newest.Schema, f, fields[i].Type); err != nil {
 				return err
 			}

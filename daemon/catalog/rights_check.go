@@ -141,18 +141,3 @@ func (s *State) setSchemaOwner(name, owner string) error {
 	s.editRights().SetSchema(name, rules)
 	return nil
 }
-
-// checkUnprotected rejects a change of a column that a policy reads.
-func (t *tableState) checkUnprotected(column, change string) error {
-	i := t.newest.Schema.Index(column)
-	if i < 0 {
-		return nil
-	}
-	if policy := rights.PolicyUsing(t.rules, t.newest.Schema.Fields[i].ID); policy != "" {
-		return fault.Errorf(fault.InvalidArgument, "table %q: column %q cannot be %s: policy %q reads it",
-			t.name, column, change, policy).
-			WithState(fault.DependentObjects).
-			WithHint("in one transaction: DROP POLICY %s ON %s, change the column, and CREATE POLICY", policy, t.name)
-	}
-	return nil
-}

@@ -6,7 +6,6 @@ import (
 	"strconv"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
@@ -47,10 +46,10 @@ func (c *CreateWebhook) apply(s *State) (Result, error) {
 	case checkTableName(w.Name) != nil || len(WebhookPrefix+w.Name) > MaxIDBytes:
 		return Result{}, fault.Errorf(fault.InvalidArgument,
 			"webhook name %.80q: want up to 240 letters, digits, '_', '-' or '.'", w.Name)
-	case old.webhookIndex(w.Name) >= 0:
+	case old.webhookIndex(w.Name) >= 0 && !old.hasStoppedWebhook(w.Name):
 		return Result{}, fault.Errorf(fault.TableExists, "table %q already has a webhook %q", c.Table, w.Name).
 			WithHint("tarn webhook list")
-	case len(old.webhooks) == maxWebhooks:
+	case len(old.webhooks) == maxWebhooks && !old.hasStoppedWebhook(w.Name):
 		return Result{}, fault.Errorf(fault.LimitExceeded, "table %q has reached the limit of %d webhooks",
 			c.Table, maxWebhooks)
 	}
@@ -59,6 +58,12 @@ func (c *CreateWebhook) apply(s *State) (Result, error) {
 	}
 
 	t := *old
+	if i := t.webhookIndex(w.Name); i >= 0 { // it continues where it has stopped
+		t.webhooks = slices.Clone(t.webhooks)
+		t.webhooks[i] = w
+		s.TableStore.set(&t)
+		return Result{}, nil
+	}
 	t.webhooks = append(slices.Clip(t.webhooks), w)
 	slices.SortFunc(t.webhooks, func(a, b wire.Webhook) int { return cmp.Compare(a.Name, b.Name) })
 	return Result{}, s.moveWebhook(&t, w.Name, t.positionNumber(feedEnd))
@@ -133,21 +138,15 @@ func (t *tableState) webhookIndex(name string) int {
 	return slices.IndexFunc(t.webhooks, func(w wire.Webhook) bool { return w.Name == name })
 }
 
+func (t *tableState) hasStoppedWebhook(name string) bool {
+	i := t.webhookIndex(name)
+	return i >= 0 && t.webhooks[i].Stopped != ""
+}
+
 // Webhooks returns the webhooks of a change feed, sorted by name. Do not change the slice, because it is shared.
 func (ts *TableStore) Webhooks(feed TableID) []wire.Webhook {
 	if t, ok := ts.tables.Get(feed); ok {
 		return t.webhooks
-	}
-	return nil
-}
-
-// checkNoWebhookReads rejects the removal of a feed's column, or a change of its type, if a webhook's condition reads
-// it.
-func (t *tableState) checkNoWebhookReads(f schema.Field) error {
-	for _, w := range t.webhooks {
-		if rights.Reads(w.Where, f.ID) {
-			return t.neededByWebhook(w, "column "+strconv.Quote(f.Name))
-		}
 	}
 	return nil
 }

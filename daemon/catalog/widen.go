@@ -36,6 +36,9 @@ func (t *tableState) widenColumn(next *schema.Schema, w wire.Widen) (string, err
 			"because a loaded file had integers such as 17850.0, which would become 17850", t.name, f.Name).
 			WithHint("to convert it anyway: tarn table alter %s widen %s %q", t.name, f.Name, schema.TypeText(to))
 	}
+	if w.Refill && schema.Converts(f.Type, to) != schema.AllValues {
+		return t.retypeColumn(f, to)
+	}
 	if err := t.checkWiden(next, *f, to); err != nil {
 		return "", err
 	}
@@ -44,6 +47,30 @@ func (t *tableState) widenColumn(next *schema.Schema, w wire.Widen) (string, err
 	}
 	f.Type = to
 	return fmt.Sprintf("widen %s to %s", f.Name, schema.TypeText(to)), nil
+}
+
+// retypeColumn gives a replica's column a type to which its stored values do not convert. The column keeps its identity
+// but gets a new field id, so that no reader takes the old values for values of the new type.
+func (t *tableState) retypeColumn(f *schema.Field, to arrow.DataType) (string, error) {
+	reason := t.useOf(t.newest.Schema, f.ID)
+	switch {
+	case !t.positions.Contains(wire.SyncLock):
+		reason = "the table is not a replica"
+	case !f.Nullable:
+		reason = "it is NOT NULL"
+	case t.lastField+1 == ArrivalField:
+		reason = "no field ids are left"
+	}
+	if reason != "" {
+		return "", fault.Errorf(fault.InvalidArgument, "table %q: column %q cannot be refilled as %s: %s",
+			t.name, f.Name, schema.TypeText(to), reason)
+	}
+
+	t.lastField++
+	f.Origin = f.Identity()
+	f.ID = t.lastField
+	f.Type = to
+	return fmt.Sprintf("change %s to %s", f.Name, schema.TypeText(to)), nil
 }
 
 // checkWiden rejects a type that does not hold all values of a column, or that would change the

@@ -67,7 +67,7 @@ func (p ddlParser) rename(a *Alter, in, name string) bool {
 	default:
 		return false
 	}
-	a.Actions = []Action{actionOf(wire.AlterTable{RenameTo: wire.JoinName(in, name)})}
+	a.Actions = []Action{actionOf(wire.AlterTable{RenameTo: wire.JoinName(in, name), Cascade: p.dropBehavior()})}
 	return true
 }
 
@@ -85,7 +85,9 @@ func (p ddlParser) action() Action {
 			WithHint("drop it and add it again: ALTER TABLE t DROP CONSTRAINT a, ADD CONSTRAINT b …"))
 	case p.accept("RENAME"):
 		p.accept("COLUMN")
-		return actionOf(p.renameColumn())
+		change := p.renameColumn()
+		change.Cascade = p.dropBehavior()
+		return actionOf(change)
 	case p.accept("REFRESH"):
 		return actionOf(wire.AlterTable{RefreshEvery: new(p.refreshInterval())})
 	case p.sees("SET", "(") || p.sees("RESET", "("):
@@ -181,18 +183,19 @@ func (p ddlParser) drop() Action {
 	if change.Drop != "" && p.sees(".") {
 		change = wire.AlterTable{Field: &wire.AlterField{Column: change.Drop, Path: p.fieldPath()}}
 	}
-	if !p.accept("CASCADE") { // as in PostgreSQL, a column's checks are dropped with it either way
-		p.accept("RESTRICT")
-	}
+	change.Cascade = p.dropBehavior() // as in PostgreSQL, a column's checks are dropped with it either way
 	return Action{Changes: []wire.AlterTable{change}, Optional: optional}
 }
+
+// dropBehavior parses [CASCADE | RESTRICT], and reports whether it found CASCADE.
+func (p ddlParser) dropBehavior() bool { return !p.accept("RESTRICT") && p.accept("CASCADE") }
 
 // alterColumn parses what follows ALTER COLUMN name.
 func (p ddlParser) alterColumn(name string) wire.AlterTable {
 	c := &wire.AlterColumn{Name: name}
 	switch {
 	case p.accept("SET", "DATA", "TYPE") || p.accept("SET", "TYPE") || p.accept("TYPE"):
-		return wire.AlterTable{Widen: p.newType(name)}
+		return wire.AlterTable{Widen: p.newType(name), Cascade: p.dropBehavior()}
 	case p.accept("SET", "DEFAULT"):
 		c.Default = new(p.columnDefault())
 	case p.accept("DROP", "DEFAULT"):

@@ -184,14 +184,15 @@ func WithNames(condition *expr.Expr, s *schema.Schema) *expr.Expr {
 		if e.Op != expr.Column {
 			return e
 		}
-		if i := s.ByID(fieldOf(e)); i >= 0 {
+		if i := s.ByID(FieldOf(e)); i >= 0 {
 			return expr.Col(s.Fields[i].Name)
 		}
 		return expr.Lit(expr.Null, "")
 	})
 }
 
-func fieldOf(column *expr.Expr) int32 {
+// FieldOf returns the field id of a column in a stored condition.
+func FieldOf(column *expr.Expr) int32 {
 	id, _ := strconv.ParseInt(column.Name, 10, 32) // no field has the id 0
 	return int32(id)
 }

@@ -118,6 +118,7 @@ func (o Object) describePolicy(p wire.Policy) wire.PolicyInfo {
 		Roles:       p.Roles,
 		Using:       policySQL(WithNames(p.Using, o.Columns)),
 		Check:       policySQL(WithNames(p.Check, o.Columns)),
+		Stopped:     p.Stopped,
 	}
 }
 

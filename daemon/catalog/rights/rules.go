@@ -187,6 +187,11 @@ func (e *Editor) changePolicy(c wire.AlterRules) error {
 }
 
 func alteredPolicy(old, change wire.Policy) wire.Policy {
+	keepsUsing := old.Using != nil && change.Using == nil
+	keepsCheck := old.Check != nil && change.Check == nil
+	if !keepsUsing && !keepsCheck {
+		old.Stopped = ""
+	}
 	old.Using = cmp.Or(change.Using, old.Using)
 	old.Check = cmp.Or(change.Check, old.Check)
 	if change.Roles != nil {
@@ -241,22 +246,6 @@ func WithoutDropped(rules *wire.Rules, s *schema.Schema) *wire.Rules {
 	return &next
 }
 
-// PolicyUsing returns the name of a policy that reads a column, or "". rules may be nil.
-func PolicyUsing(rules *wire.Rules, field int32) string {
-	for _, p := range cmp.Or(rules, &wire.Rules{}).Policies {
-		if Reads(p.Using, field) || Reads(p.Check, field) {
-			return p.Name
-		}
-	}
-	return ""
-}
-
-// Reads reports whether a stored condition, which may be nil, reads a column.
-func Reads(condition *expr.Expr, field int32) bool {
-	return condition != nil &&
-		expr.Contains(condition, func(e *expr.Expr) bool { return e.Op == expr.Column && fieldOf(e) == field })
-}
-
 // Carry returns the rules of a table for the table that replaces it, in which columns with the same names have other
 // ids. It fails if a policy reads a column that the new table lacks.
 func (s *State) Carry(name string, rules *wire.Rules, from, to *schema.Schema) (_ *wire.Rules, err error) {
@@ -269,10 +258,6 @@ func (s *State) Carry(name string, rules *wire.Rules, from, to *schema.Schema) (
 	for _, f := range from.Fields {
 		if i := to.Index(f.Name); i >= 0 {
 			ids[f.ID] = to.Fields[i].ID
-		} else if policy := PolicyUsing(rules, f.ID); policy != "" {
-			return nil, invalid("table %q cannot be replaced: its policy %q reads column %q, which the new table lacks",
-				name, policy, f.Name).
-				WithHint("DROP POLICY %s ON %s", policy, name)
 		}
 	}
 
@@ -287,8 +272,14 @@ func (s *State) Carry(name string, rules *wire.Rules, from, to *schema.Schema) (
 		}
 	}
 	for _, p := range rules.Policies {
-		p.Using, _ = e.withFields(WithNames(p.Using, from)) // all columns exist
-		p.Check, _ = e.withFields(WithNames(p.Check, from))
+		p.Using, err = e.withFields(WithNames(p.Using, from))
+		if err != nil {
+			return nil, err
+		}
+		p.Check, err = e.withFields(WithNames(p.Check, from))
+		if err != nil {
+			return nil, err
+		}
 		e.Policies = append(e.Policies, p)
 	}
 	return e.Result()

@@ -43,6 +43,7 @@ var Policies = tableOf(
 	text("roles", func(r wire.PolicyInfo) string { return strings.Join(r.Roles, ", ") }),
 	text("using_condition", func(r wire.PolicyInfo) string { return r.Using }),
 	text("check_condition", func(r wire.PolicyInfo) string { return r.Check }),
+	text("stopped", func(r wire.PolicyInfo) string { return r.Stopped }),
 )
 
 // Tags is the table system.tags.

@@ -123,6 +123,10 @@ func (s *Service) Skip(ctx context.Context, req wire.WebhookName) (wire.None, er
 	for _, h := range hooksOf(s.feeds.Engine.Catalog.View(), f.Table) {
 		switch {
 		case h.Name != req.Name:
+		case h.Stopped != "":
+			return wire.None{}, fault.Errorf(fault.InvalidArgument, "webhook %q needs another condition: %s",
+				h.Name, h.Stopped).
+				WithHint("%s", h.recreation())
 		case h.isStopped():
 			skip.To = h.feed.Start
 		case h.Failures > 0:
@@ -157,6 +161,11 @@ func Describe(view *catalog.State) []wire.WebhookInfo {
 	return all
 }
 
+// recreation returns the command that resumes a webhook whose condition has stopped it.
+func (h *hook) recreation() string {
+	return "tarn webhook create " + h.feed.Source.Name + " " + h.Name + " --url … --where …"
+}
+
 func (h *hook) describe() wire.WebhookInfo {
 	info := wire.WebhookInfo{
 		WebhookName: wire.WebhookName{Table: h.feed.Source.Name, Name: h.Name},
@@ -172,6 +181,9 @@ func (h *hook) describe() wire.WebhookInfo {
 		info.Where = rights.WithNames(h.Where, h.feed.Table.Schema).String()
 	}
 	switch {
+	case h.Stopped != "":
+		info.State = wire.WebhookStopped
+		info.Error = h.Stopped + "; to continue with another condition: " + h.recreation()
 	case h.isStopped():
 		info.State = wire.WebhookStopped
 		info.Error = "undelivered changes have expired, or the feed has restarted; " +

@@ -75,7 +75,7 @@ var backoff = retry.Policy{Delay: time.Second, MaxDelay: 5 * time.Minute}
 func (h *hook) isDue(now time.Time) bool {
 	isWaiting := h.Failures > 0 &&
 		now.Sub(h.position.Moved).Abs() < max(backoff.Backoff(h.Failures), min(h.RetryAfter, time.Hour))
-	return !h.isStopped() && h.Next < h.feed.End && !isWaiting
+	return h.Stopped == "" && !h.isStopped() && h.Next < h.feed.End && !isWaiting
 }
 
 // Job returns the job that delivers the changes.

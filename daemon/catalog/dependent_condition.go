@@ -1,0 +1,122 @@
+package catalog
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+)
+
+// A condition follows a new type only if it keeps its meaning. It is not enough that it is still valid:
+//
+//	level < 5      INTEGER → DECIMAL(12,2)   follows
+//	level < '5'    INTEGER → VARCHAR         breaks, because '10' < '5'
+//	zip = '10115'  VARCHAR → INTEGER         follows
+
+// conditionProblem returns why a stored condition, which may be nil, cannot follow the change, or "".
+func (c *definitionChange) conditionProblem(condition *expr.Expr) string {
+	if condition == nil {
+		return ""
+	}
+	return c.operandProblem(expr.New(expr.Not, condition), condition)
+}
+
+// operandProblem is conditionProblem for an argument of the expression parent.
+func (c *definitionChange) operandProblem(parent, operand *expr.Expr) string {
+	column, path := splitFieldPath(operand)
+	if column.Op != expr.Column {
+		for _, arg := range operand.Args {
+			if problem := c.operandProblem(operand, arg); problem != "" {
+				return problem
+			}
+		}
+		return ""
+	}
+
+	before, after := c.column(rights.FieldOf(column))
+	if before == nil { // a column of the feed itself
+		return ""
+	}
+	if after != nil && keepsMeaning(parent, operand, typeAtPath(before.Type, path), typeAtPath(after.Type, path)) {
+		return ""
+	}
+	return columnProblem(before, after)
+}
+
+// splitFieldPath splits a.b.c into a and the names b and c.
+func splitFieldPath(e *expr.Expr) (root *expr.Expr, path []string) {
+	for e.Op == expr.Call && e.Name == "struct_extract" && len(e.Args) == 2 && e.Args[1].Lit != nil {
+		path = append(path, e.Args[1].Lit.Text)
+		e = e.Args[0]
+	}
+	slices.Reverse(path)
+	return e, path
+}
+
+// typeAtPath returns the type of a nested struct field, or nil if it is missing. It stops at any other type.
+func typeAtPath(t arrow.DataType, path []string) arrow.DataType {
+	for _, name := range path {
+		parent, isStruct := t.(*arrow.StructType)
+		if !isStruct {
+			break
+		}
+		i := slices.IndexFunc(parent.Fields(), func(f arrow.Field) bool { return strings.EqualFold(f.Name, name) })
+		if i < 0 {
+			return nil
+		}
+		t = parent.Field(i).Type
+	}
+	return t
+}
+
+// keepsMeaning reports whether an expression has the same result if one operand has the same value in another type.
+func keepsMeaning(e, operand *expr.Expr, from, to arrow.DataType) bool {
+	if from == nil || to == nil {
+		return false
+	}
+	if arrow.TypeEqual(from, to) || schema.Widens(from, to) {
+		return true
+	}
+
+	switch e.Op {
+	case expr.IsNull:
+		return true
+	case expr.Lt, expr.Le, expr.Gt, expr.Ge, expr.Between:
+		return comparesAlike(from, to)
+	case expr.Eq, expr.Ne, expr.NotDistinct, expr.In:
+		isMisfit := func(other *expr.Expr) bool { return other != operand && !isTextOf(other, to) }
+		return comparesAlike(from, to) || (from.ID() == arrow.STRING && !slices.ContainsFunc(e.Args, isMisfit))
+	}
+	return false
+}
+
+// comparesAlike reports whether two types are both numbers, or both points in time.
+func comparesAlike(a, b arrow.DataType) bool {
+	isNumber := func(t arrow.Type) bool { return arrow.IsInteger(t) || arrow.IsFloating(t) || arrow.IsDecimal(t) }
+	isInstant := func(t arrow.Type) bool { return t == arrow.DATE32 || t == arrow.TIMESTAMP }
+	return (isNumber(a.ID()) && isNumber(b.ID())) || (isInstant(a.ID()) && isInstant(b.ID()))
+}
+
+// isTextOf reports whether an expression is a string that a comparison reads as a UUID or an integer of type t. A user
+// whose attribute does not fit gets an error.
+func isTextOf(e *expr.Expr, t arrow.DataType) bool {
+	switch {
+	case !schema.IsUUID(t) && !arrow.IsSignedInteger(t.ID()):
+		return false
+	case e.Op == expr.Call:
+		return e.Name == wire.UserAttribute
+	case e.Lit == nil || e.Lit.Kind != expr.String:
+		return false
+	case schema.IsUUID(t):
+		_, ok := schema.ParseUUID([]byte(e.Lit.Text))
+		return ok
+	}
+	_, err := strconv.ParseInt(e.Lit.Text, 10, t.(arrow.FixedWidthDataType).BitWidth())
+	return err == nil
+}
