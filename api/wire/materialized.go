@@ -17,14 +17,16 @@ const (
 type Materialized struct {
 	Query         string   `json:"query"`
 	Columns       []string `json:"columns,omitempty"`      // names for the first columns of the query
-	Dependencies  []string `json:"dependencies,omitempty"` // the tables and views that the query names
+	Dependencies  []string `json:"dependencies,omitempty"` // see View
 	TimeZone      string   `json:"time_zone,omitempty"`    // of the query; "": UTC
 	ExactDecimals bool     `json:"exact_decimals,omitempty"`
 	Incremental   bool     `json:"incremental,omitempty"` // the mode must not be Full
 	// minimum interval between automatic refreshes; 0 with Full: no automatic refresh
 	Every time.Duration `json:"every,omitempty"`
 
-	// QueryColumns are the column names of the query when the view was created. They are nil without Columns.
+	Sources ViewSources `json:"sources,omitempty"`
+
+	// QueryColumns are the column names of the query when the view was created.
 	QueryColumns []string `json:"query_columns,omitempty"`
 
 	Mode   string `json:"mode"`

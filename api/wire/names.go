@@ -9,7 +9,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
-// View is a named query. It always reads the newest versions of its tables.
+// View is a named query. It always reads the newest versions of its tables. The catalog stores Query as it
+// was written; clients get it in terms of the current names of its sources.
 type View struct {
 	ID      string    `json:"id"`
 	Name    string    `json:"name"`
@@ -19,8 +20,14 @@ type View struct {
 	Created time.Time `json:"created"`
 	By      string    `json:"by,omitempty"` // clients that created it
 
-	// Dependencies are the tables and views that Query names, sorted, in the case in which it names them.
+	// Dependencies are the tables and views that Query names, sorted, under their current names.
 	Dependencies []string `json:"dependencies,omitempty"`
+
+	Sources ViewSources `json:"sources,omitempty"`
+	Output  []string    `json:"output,omitempty"` // the names of all columns of the view
+
+	// Stopped is the error of a read while a source lacks a column, or does not exist. It is set only for clients.
+	Stopped *fault.Error `json:"stopped,omitempty"`
 
 	// AsOwner is set for a view whose query runs with its owner's rights. Clients read it like a table, instead of
 	// running its query.
@@ -31,13 +38,15 @@ type View struct {
 
 // CreateView requests a new view. Views and tables share one namespace.
 type CreateView struct {
-	Name         string   `json:"name"`
-	Columns      []string `json:"columns,omitempty"`
-	Query        string   `json:"query"`
-	Dependencies []string `json:"dependencies,omitempty"` // see View
-	AsOwner      bool     `json:"as_owner,omitempty"`     // see View
-	Replace      bool     `json:"replace,omitempty"`
-	IfNotExists  bool     `json:"if_not_exists,omitempty"`
+	Name         string      `json:"name"`
+	Columns      []string    `json:"columns,omitempty"`
+	Query        string      `json:"query"`
+	Dependencies []string    `json:"dependencies,omitempty"` // see View
+	AsOwner      bool        `json:"as_owner,omitempty"`     // see View
+	Sources      ViewSources `json:"sources,omitempty"`      // without ids
+	Output       []string    `json:"output,omitempty"`       // see View
+	Replace      bool        `json:"replace,omitempty"`
+	IfNotExists  bool        `json:"if_not_exists,omitempty"`
 }
 
 // DropView removes a view.

@@ -1,0 +1,67 @@
+package wire
+
+import (
+	"fmt"
+	"slices"
+)
+
+// ViewSources bind the names in the query of a view or materialized view to tables, views and columns. The catalog
+// updates them in the command that changes a source, and never changes the query. They are shared, and must not be
+// changed. Their JSON is part of the disk format. Clients do not get them.
+type ViewSources []ViewSource
+
+// ViewSource is a table or view that a view's query names. System tables and external files have no ViewSource.
+type ViewSource struct {
+	Name       string `json:"name"`             // as the query spells it
+	Current    string `json:"current"`          // its name now, or when it was dropped
+	Former     string `json:"former,omitempty"` // its name before its last rename
+	References int    `json:"references"`       // how often the query names it
+	IsMissing  bool   `json:"is_missing,omitempty"`
+
+	// Table or View is the source's id. A copy from a backup has neither, because ids belong to one cluster.
+	Table int64  `json:"table,omitempty"`
+	View  string `json:"view,omitempty"`
+
+	// Columns are the columns that the source had when the view was created.
+	Columns []ViewColumn `json:"columns,omitempty"`
+
+	// ReadsAll is set if the result depends on the list of columns, as with * or NATURAL JOIN.
+	ReadsAll bool `json:"reads_all,omitempty"`
+
+	// Altered has the names of the source's columns now. It is nil while Columns describes them.
+	Altered []string `json:"altered,omitempty"`
+}
+
+// ViewColumn is a column of a ViewSource.
+type ViewColumn struct {
+	Name      string `json:"name"`              // when the view was created
+	Current   string `json:"current,omitempty"` // its name now; "": it was dropped
+	Field     int32  `json:"field,omitempty"`   // its id; 0: the source is a view, or lacks the column
+	IsRead    bool   `json:"is_read,omitempty"` // the query depends on it
+	IsMissing bool   `json:"is_missing,omitempty"`
+}
+
+// WithoutIDs returns a copy that identifies the sources only by their current names.
+func (all ViewSources) WithoutIDs() ViewSources {
+	all = slices.Clone(all)
+	for i := range all {
+		all[i].Table = 0
+		all[i].View = ""
+	}
+	return all
+}
+
+// Stopped returns the reason why the view cannot be computed, or "" if its sources have all columns that it reads.
+func (all ViewSources) Stopped() string {
+	for _, source := range all {
+		if source.IsMissing {
+			return fmt.Sprintf("table %q does not exist", source.Current)
+		}
+		for _, c := range source.Columns {
+			if c.IsRead && c.IsMissing {
+				return fmt.Sprintf("column %q of %q was dropped", c.Name, source.Current)
+			}
+		}
+	}
+	return ""
+}
