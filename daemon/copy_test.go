@@ -316,7 +316,7 @@ func TestCopyJob(t *testing.T) {
 		r.RunAll("CREATE USER ana")
 		job.Role = "ana"
 		r.Commit((*catalog.SetCopyJob)(&job))
-		testnode.WantRefusal(t, r.Client, "DROP USER ana", "a copy job")
+		testnode.WantRefusal(t, r.Client, "DROP USER ana", "because copy job")
 	})
 }
 

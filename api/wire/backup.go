@@ -126,6 +126,23 @@ type RestoredBackup struct {
 	Archived ArchivedElsewhere `json:"archived,omitzero"`
 
 	Audit []string `json:"audit,omitempty"` // the restored audit logs; see RestoredAuditTable
+
+	NotRestored []NotRestored `json:"not_restored,omitempty"`
+}
+
+// ObjectSummary identifies a catalog object across clusters. Its JSON is part of the vault format.
+type ObjectSummary struct {
+	Kind   string `json:"kind"` // such as "copy job"
+	Name   string `json:"name"`
+	Table  string `json:"table,omitempty"`  // the table that it belongs to
+	Detail string `json:"detail,omitempty"` // a summary of its definition
+}
+
+// NotRestored is an object of the backed-up cluster that is missing after a restore or a promotion. The summary comes
+// from the vault, so quote it before printing it.
+type NotRestored struct {
+	ObjectSummary
+	Reason string `json:"reason"` // the same for all objects of a kind
 }
 
 // VerifyBackup requests that the files of a backup are read and verified; Backup "" means all backups.
@@ -169,4 +186,6 @@ type Promoted struct {
 	Time    time.Time     `json:"time"`              // later commits of the other cluster are missing
 	Missing time.Duration `json:"missing"`           // time since Time
 	Problem string        `json:"problem,omitempty"` // why no newer backup was copied
+
+	NotRestored []NotRestored `json:"not_restored,omitempty"`
 }

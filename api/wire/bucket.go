@@ -40,15 +40,28 @@ const TablesBucket = "lake"
 // objectsTable is the suffix of the table that has a bucket's current objects.
 const objectsTable = ".objects"
 
-// BucketTable returns the name of a bucket's table, such as photos.objects.
-func BucketTable(bucket string) string { return bucket + objectsTable }
+// bucketEscape follows a reserved schema name in the name of a bucket's table. No bucket name has an underscore.
+const bucketEscape = "_bucket"
+
+// BucketTable returns the name of a bucket's table, such as photos.objects. SQL reserves some schema names that S3
+// allows, so the table of the bucket temp is temp_bucket.objects.
+func BucketTable(bucket string) string {
+	table := bucket + objectsTable
+	end := strings.IndexAny(table, "._") // with '_', the invalid name temp_bucket is no alias of temp
+	isReserved := IsDefaultSchema(table[:end]) || IsSystemSchema(table[:end])
+	if !isReserved || bucket == UploadsBucket {
+		return table
+	}
+	return table[:end] + bucketEscape + table[end:]
+}
 
 // BucketOf is the inverse of BucketTable. It returns "" for a name of another form.
 func BucketOf(table string) string {
-	if bucket, is := strings.CutSuffix(table, objectsTable); is {
-		return bucket
+	bucket := strings.Replace(strings.TrimSuffix(table, objectsTable), bucketEscape, "", 1)
+	if BucketTable(bucket) != table {
+		return ""
 	}
-	return ""
+	return bucket
 }
 
 // BucketOptions make a table a bucket. In AlterTable and AlterBucket, an empty string or nil means no change, and an

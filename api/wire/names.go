@@ -62,7 +62,7 @@ type CreateSchema struct {
 	IfNotExists bool   `json:"if_not_exists,omitempty"`
 }
 
-// DropSchema removes a schema. With Cascade, it drops the tables and views in it, too.
+// DropSchema removes a schema. With Cascade, it drops the objects in it, too.
 type DropSchema struct {
 	Name     string `json:"name"`
 	Cascade  bool   `json:"cascade,omitempty"`

@@ -280,6 +280,9 @@ type TableList struct {
 	Views   []TableInfo    `json:"views,omitempty"`   // without their columns, which depend on the tables
 	Schemas []string       `json:"schemas,omitempty"` // except the default schema
 	Dropped []DroppedTable `json:"dropped,omitempty"` // restorable tables, most recently dropped first
+
+	// BucketSchemas has those of Schemas that were never created, and contain only buckets.
+	BucketSchemas []string `json:"bucket_schemas,omitempty"`
 }
 
 // DroppedTable is a dropped table that can still be restored.

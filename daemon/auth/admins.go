@@ -18,25 +18,6 @@ func (s State) CheckAdminLeft(next State, now time.Time) error {
 			"to revoke it anyway: --force")
 }
 
-// CheckUnused returns fault.InvalidArgument if a valid token or certificate has a role.
-func (s State) CheckUnused(now time.Time, role Role) error {
-	for _, t := range s.AccessTokens() {
-		if t.Role == role && !expired(t.Expires, now) {
-			return fault.Errorf(fault.InvalidArgument, "user %q cannot be dropped, because it has the token %s",
-				role, t.Name).
-				WithHint("tarn token revoke %s", t.Name)
-		}
-	}
-	for _, c := range s.ClientCertificates() {
-		if c.Role == role && !c.Revoked && now.Before(c.Expires) {
-			return fault.Errorf(fault.InvalidArgument, "user %q cannot be dropped, because it has the certificate %s",
-				role, c.Name).
-				WithHint("tarn cluster cert revoke %s", c.Serial)
-		}
-	}
-	return nil
-}
-
 // RolesNamed returns the roles of the valid tokens and certificates with a name, in any order.
 func (s State) RolesNamed(now time.Time, name string) (roles []Role) {
 	for _, t := range s.Tokens {

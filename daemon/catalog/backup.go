@@ -42,12 +42,9 @@ type ApplyBackup struct {
 	Registry *subjects.State `json:"registry,omitempty"`
 	IsOwn    bool            `json:"is_own,omitempty"` // the backup is of this cluster
 
-	// A second site drops the views and schemas that are not listed.
+	// A second site drops the views, and the objects with BackupValue, that are not listed.
 	Views   []*wire.View `json:"views,omitempty"`
-	Schemas []string     `json:"schemas,omitempty"`
-	Tasks   Tasks        `json:"tasks,omitempty"`
-
-	SchemaProperties map[string]wire.Properties `json:"schema_properties,omitempty"`
+	Objects Inventory    `json:"objects,omitempty"`
 }
 
 // TableCopy is the part of a commit that creates or updates a table from a backup.
@@ -122,8 +119,14 @@ func (c *ApplyBackup) apply(s *State) (Result, error) {
 	if err := c.setViews(s); err != nil {
 		return Result{}, err
 	}
-	s.restoreTasks(c.Tasks, c.Follow != nil)
+	if err := c.Objects.restoreTo(s); err != nil {
+		return Result{}, err
+	}
 	s.restoreHolds(c.Holds)
+	if c.Follow != nil {
+		s.follow = new(*c.Follow)
+		s.follow.Missing = c.Objects.MissingIn(s)
+	}
 	return Result{}, s.beginPurges(c.Purges)
 }
 
@@ -131,7 +134,7 @@ func (c *ApplyBackup) apply(s *State) (Result, error) {
 func (c *ApplyBackup) admit(s *State) error {
 	isUndefined := func(t *CommitSegments) bool { return t == nil || t.Restore == nil }
 	switch {
-	case slices.ContainsFunc(c.Tables, isUndefined), slices.Contains(c.Views, nil), slices.Contains(c.Tasks, nil):
+	case slices.ContainsFunc(c.Tables, isUndefined), slices.Contains(c.Views, nil):
 		return fault.Errorf(fault.InvalidArgument, "a table or view of backup %s has no definition", c.Backup)
 	case c.Follow == nil && s.follow != nil:
 		return s.follow.readOnly()
@@ -161,8 +164,6 @@ func (c *ApplyBackup) freeNames(s *State) {
 			edit(&s.Namespace.views).Delete(name)
 		}
 	}
-
-	s.Namespace.schemas = newNamespace().schemas
 }
 
 // changes returns the nested changes, in the order in which they depend on each other.
@@ -191,18 +192,8 @@ func (s *State) applyNested(c Change) error {
 	return nil
 }
 
-// setViews stores the backup's schemas and views.
+// setViews stores the backup's views.
 func (c *ApplyBackup) setViews(s *State) error {
-	for _, name := range c.Schemas {
-		if err := checkSchemaName(name); err != nil {
-			return err
-		}
-		if err := checkProperties(c.SchemaProperties[name]); err != nil {
-			return err
-		}
-		edit(&s.Namespace.schemas).Set(name, schemaEntry{properties: c.SchemaProperties[name]})
-	}
-
 	var changed []*wire.View
 	for _, from := range c.Views {
 		v := *from

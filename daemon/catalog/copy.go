@@ -1,17 +1,31 @@
 package catalog
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/internal/span"
 )
 
-func init() { register(&NoteFiles{}, &SetCopyJob{}, &DropCopyJob{}, &NoteCopyJob{}) }
+func init() {
+	register(&NoteFiles{}, &SetCopyJob{}, &DropCopyJob{}, &NoteCopyJob{})
+	declare(ObjectKind{
+		Name:        "copy job",
+		Backup:      BackupName,
+		NotRestored: "it runs with the rights of its creator's credential; run its COPY statement again",
+		Purge:       PurgeSearch,
+		Dump:        DumpWarns,
+		fields:      []string{"External.Jobs"},
+		list:        listCopyJobs,
+		snapshot:    storeSlice(func(s *State) *[]CopyJob { return &s.External.Jobs }),
+		isVisible:   managesTable,
+		revoke:      removeCopyJobsOf,
+	})
+}
 
 // FilesPosition is the position of a table that has a load history, its companion with wire.FilesSuffix. Each commit of
 // COPY moves it, which rules out a rollback past that commit. See docs/internals/gateway.md.
@@ -166,20 +180,24 @@ func (e *External) removeJobs(match func(CopyJob) bool) {
 	e.Jobs = omit(e.Jobs, match)
 }
 
-// forgetExternalRole removes a role from all remotes. It rejects the removal of a copy job's user, because a later user
-// with that name could have other privileges.
-func (s *State) forgetExternalRole(role string) error {
-	runsAsRole := func(j CopyJob) bool { return string(j.Role) == role }
-	for _, j := range s.External.Jobs {
-		if t, isLive := s.TableStore.tables.Get(j.Table); isLive && runsAsRole(j) {
-			return fault.Errorf(fault.InvalidArgument, "a copy job of table %q runs as role %q", t.name, role).
-				WithState(fault.DependentObjects).WithHint("DROP COPY JOB '%s' ON %s", j.URL, t.name)
+func listCopyJobs(s *State) []Object {
+	return describeEach(s.External.Jobs, func(j CopyJob) Object {
+		t, isLive := s.TableStore.tables.Get(j.Table)
+		if !isLive {
+			return Object{Name: j.URL, Value: j, IsInternal: true}
 		}
-	}
-	s.External.removeJobs(runsAsRole)
-	s.External.editRemotes(func(r *wire.Remote) {
-		r.Readers = withoutName(r.Readers, role)
-		r.Writers = withoutName(r.Writers, role)
+		return Object{
+			Name:         j.URL,
+			Table:        t.newest,
+			Detail:       "every " + span.Text(j.Every),
+			Value:        j,
+			Dependencies: dependenciesOn(roleObject, string(j.Role)),
+			Hint:         fmt.Sprintf("DROP COPY JOB '%s' ON %s", j.URL, t.name),
+		}
 	})
-	return nil
+}
+
+// removeCopyJobsOf removes the jobs that a role has left on dropped tables.
+func removeCopyJobsOf(s *State, role string) {
+	s.External.removeJobs(func(j CopyJob) bool { return string(j.Role) == role })
 }

@@ -81,15 +81,15 @@ const maxWindowBytes = 64 << 20
 
 // stateDecoder builds a catalog state from the records of a Raft snapshot.
 type stateDecoder struct {
-	s         *State
-	store     *manifest.Store
-	hash      *xxh3.Hasher
-	records   int64
-	ended     bool
-	hasFiles  bool
-	hasRights bool
+	s        *State
+	store    *manifest.Store
+	hash     *xxh3.Hasher
+	records  int64
+	ended    bool
+	hasFiles bool
 
-	proposed uint64 // index of the last proposal
+	proposed   uint64 // index of the last proposal
+	lastObject objectRecord
 
 	epoch   *epochState // epoch to which the next txn records belong
 	table   *tableState // table to which the next records belong; added to s when complete
@@ -145,17 +145,8 @@ func (d *stateDecoder) addRecord(r stateRecord) error {
 		return d.takeTxn(*r.Txn)
 	case r.Trust != nil, r.Join != nil, r.Token != nil, r.Certificate != nil:
 		return d.takeTrust(r)
-	case r.Rights != nil && d.hasRights:
-		return errors.New("the rights appear twice")
-	case r.Rights != nil:
-		d.s.Rights = r.Rights
-		d.hasRights = true
-		return nil
-	case r.Registry != nil && (d.s.Registry.Revision > 0 || r.Registry.Revision == 0):
-		return errors.New("the schema registry appears twice, or has no revision")
-	case r.Registry != nil:
-		d.s.Registry = r.Registry
-		return r.Registry.Check()
+	case r.Object != nil:
+		return d.takeObject(*r.Object)
 	case r.AuditEnds != nil && d.s.audit.Ends != audit.Ends{}:
 		return errors.New("the ends of the audit log appear twice")
 	case r.AuditEnds != nil:
@@ -163,16 +154,14 @@ func (d *stateDecoder) addRecord(r stateRecord) error {
 		return nil
 	case r.Audit != nil:
 		return d.s.audit.Restore(*r.Audit)
-	case r.Purge != nil:
-		return d.takePurge(r.Purge)
 	case r.Table != nil:
 		return d.takeTable(*r.Table)
 	case r.End != nil:
 		return d.takeEnd(*r.End)
-	case r.Vault != nil, r.Wanted != nil, r.Part != nil:
-		return d.takeVault(r)
-	case r.Schema != nil, r.View != nil, r.Statement != nil, r.Outcomes != nil:
-		return d.takeNames(r)
+	case r.Wanted != nil, r.Part != nil:
+		return d.takePending(r)
+	case r.Statement != nil, r.Outcomes != nil:
+		return d.takeOutcomes(r)
 	case r.Node != nil, r.Disk != nil, r.Group != nil, r.Files != nil, r.Incomplete != 0, r.Garbage != nil:
 		return d.takeStorage(r)
 	case d.table == nil:
@@ -193,9 +182,6 @@ func (d *stateDecoder) takeMeta(m *metaRecord) (err error) {
 	d.s.TableStore.lastID = m.LastTable
 	d.s.TableStore.unspilled = m.Unspilled
 	d.s.Vaults.backups = m.Backups
-	d.s.Vaults.schedules = m.Schedules
-	d.s.External = m.External
-	d.s.Tasks = m.Tasks
 	d.s.Keys = m.Keys
 	d.s.TableStore.formerFeeds = m.FormerFeeds
 	d.s.manifests, err = d.store.Open(m.Manifests)
@@ -373,21 +359,7 @@ func (d *stateDecoder) takeEnd(r endRecord) error {
 	return d.s.Check()
 }
 
-func (d *stateDecoder) takePurge(p *Purge) error {
-	d.s.purges = append(d.s.purges, p)
-	if p.ID != int64(len(d.s.purges)) || len(p.Names) == 0 || len(p.Targets) == 0 {
-		return fmt.Errorf("purge %d is invalid or out of order", p.ID)
-	}
-	return nil
-}
-
-func (d *stateDecoder) takeVault(r stateRecord) error {
-	if v := r.Vault; v != nil {
-		if _, twice := d.s.Vaults.byName.Set(v.Name, *v); twice || v.Name == "" {
-			return fmt.Errorf("vault %q is invalid or a duplicate", v.Name)
-		}
-		return nil
-	}
+func (d *stateDecoder) takePending(r stateRecord) error {
 	if r.Part != nil {
 		p, _ := d.s.parts.Get(r.Part.Of)
 		d.s.parts.Set(r.Part.Of, partialCommand{r.Part.Since, append(p.bytes, r.Part.Bytes)})
@@ -397,33 +369,17 @@ func (d *stateDecoder) takeVault(r stateRecord) error {
 	return nil
 }
 
-// takeNames decodes a Raft snapshot record for a view, a schema, or the outcomes of writes.
-func (d *stateDecoder) takeNames(r stateRecord) error {
-	if err := d.finishTable(); err != nil {
-		return err
-	}
-	switch {
-	case r.Statement != nil:
+// takeOutcomes decodes a Raft snapshot record for the outcomes of writes.
+func (d *stateDecoder) takeOutcomes(r stateRecord) error {
+	if r.Statement != nil {
 		return takeEntry(d.s.statements, r.Statement.ID, r.Statement.statementOutcome)
-	case r.Outcomes != nil:
-		d.s.statementsEvictedAt = r.Outcomes.Forgot
-		d.s.fenceHorizon = r.Outcomes.Horizon
-		for _, id := range r.Outcomes.Fences {
-			d.s.fences.Set(id, struct{}{})
-		}
-		return nil
-	case r.Schema != nil:
-		_, twice := d.s.Namespace.schemas.Set(r.Schema.Name, schemaEntry{r.Schema.Token, r.Schema.Properties})
-		if twice {
-			return fmt.Errorf("schema %q is a duplicate", r.Schema.Name)
-		}
-		return checkSchemaName(r.Schema.Name)
 	}
-	if err := d.s.Namespace.checkFree(r.View.Name); err != nil {
-		return err
+	d.s.statementsEvictedAt = r.Outcomes.Forgot
+	d.s.fenceHorizon = r.Outcomes.Horizon
+	for _, id := range r.Outcomes.Fences {
+		d.s.fences.Set(id, struct{}{})
 	}
-	d.s.Namespace.views.Set(r.View.Name, r.View)
-	return checkView(r.View)
+	return nil
 }
 
 func (d *stateDecoder) takeRecovery(r *Recovery) error {

@@ -13,8 +13,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
-	"github.com/tarnlake/tarn/daemon/catalog/rights"
-	"github.com/tarnlake/tarn/daemon/catalog/subjects"
 	"github.com/zeebo/xxh3"
 )
 
@@ -28,9 +26,10 @@ import (
 //	audit_ends {audit}
 //	{node} {disk} {group}
 //	{table {commit} trees {producer} {key}}, and the same again for dropped tables
-//	{schema} rights registry {view} {statement} outcomes
+//	{object}, for each ObjectKind
+//	{statement} outcomes
 //	files {incomplete} {garbage}
-//	{purge} {vault} {wanted} {part}
+//	{wanted} {part}
 //	{manifest}, in an export
 //	end
 //
@@ -40,7 +39,7 @@ import (
 // damage are detected.
 
 // stateMagic begins the catalog's Raft snapshots. Its last byte is the format version.
-const stateMagic = "TARNCAT\x03"
+const stateMagic = "TARNCAT\x04"
 
 // maxRecordBytes is the size limit for a Raft snapshot record. Most records are smaller than a command
 // (MaxCommandBytes), but a table record has all schemas that the table ever had.
@@ -70,16 +69,10 @@ type stateRecord struct {
 	Incomplete SegmentID       `json:"incomplete,omitempty"`
 	Manifest   *manifestRecord `json:"manifest,omitempty"`
 
-	Schema    *schemaRecord    `json:"schema,omitempty"`
-	View      *wire.View       `json:"view,omitempty"`
+	Object    *objectRecord    `json:"object,omitempty"`
 	Statement *statementRecord `json:"statement,omitempty"`
 	Outcomes  *outcomesRecord  `json:"outcomes,omitempty"`
 
-	Rights   *rights.State   `json:"rights,omitempty"`
-	Registry *subjects.State `json:"registry,omitempty"`
-
-	Purge  *Purge        `json:"purge,omitempty"`
-	Vault  *Vault        `json:"vault,omitempty"`
 	Wanted *wantedRecord `json:"wanted,omitempty"`
 	Part   *partRecord   `json:"part,omitempty"`
 
@@ -98,11 +91,8 @@ type metaRecord struct {
 	Protocol  Protocol  `json:"protocol,omitempty"`
 	Follow    *Follow   `json:"follow,omitempty"`
 
-	Backups   []NoteBackup         `json:"backups,omitempty"`
-	Schedules []wire.ScheduleState `json:"schedules,omitempty"`
-	External  External             `json:"external,omitzero"`
-	Tasks     Tasks                `json:"tasks,omitempty"`
-	Keys      Keys                 `json:"keys,omitzero"`
+	Backups []NoteBackup `json:"backups,omitempty"`
+	Keys    Keys         `json:"keys,omitzero"`
 
 	FormerFeeds []formerFeed `json:"former_feeds,omitempty"`
 
@@ -167,12 +157,6 @@ type producerRecord struct {
 type keyRecord struct {
 	Key string `json:"key"`
 	Keyed
-}
-
-type schemaRecord struct {
-	Name       string          `json:"name"`
-	Token      string          `json:"token,omitempty"`
-	Properties wire.Properties `json:"properties,omitempty"`
 }
 
 type statementRecord struct {
@@ -295,9 +279,6 @@ func (e *stateEncoder) state(s *State) {
 		Protocol:    s.protocol,
 		Follow:      s.follow,
 		Backups:     s.Vaults.backups,
-		Schedules:   s.Vaults.schedules,
-		External:    s.External,
-		Tasks:       s.Tasks,
 		Keys:        s.Keys,
 		FormerFeeds: s.TableStore.formerFeeds,
 		Manifests:   s.manifests.Listing(),
@@ -342,7 +323,8 @@ func (e *stateEncoder) state(s *State) {
 		e.table(t, &dropRecord{Purging: true})
 	}
 
-	e.names(s)
+	e.objects(s)
+	e.outcomes(s)
 	e.put(stateRecord{Files: manifest.Encode(s.codeFileMaps)})
 	for id := range s.Topology.incomplete.Scan {
 		e.put(stateRecord{Incomplete: id})
@@ -352,24 +334,10 @@ func (e *stateEncoder) state(s *State) {
 		e.put(stateRecord{Garbage: &garbageRecord{d.Stripe, d.slots, d.replaced}})
 		return e.err == nil
 	})
-	for _, p := range s.purges {
-		e.put(stateRecord{Purge: p})
-	}
-	e.vaults(s)
+	e.pending(s)
 }
 
-func (e *stateEncoder) names(s *State) {
-	for _, name := range s.Namespace.schemas.Keys() {
-		entry, _ := s.Namespace.schemas.Get(name)
-		e.put(stateRecord{Schema: &schemaRecord{name, entry.token, entry.properties}})
-	}
-	e.put(stateRecord{Rights: s.Rights})
-	if s.Registry.Revision > 0 {
-		e.put(stateRecord{Registry: s.Registry})
-	}
-	for _, v := range s.Namespace.Views() {
-		e.put(stateRecord{View: v})
-	}
+func (e *stateEncoder) outcomes(s *State) {
 	s.statements.Each(func(id string, done statementOutcome) {
 		e.put(stateRecord{Statement: &statementRecord{id, done}})
 	})
@@ -390,8 +358,8 @@ func (e *stateEncoder) storage(s *State) {
 	}
 }
 
-func (e *stateEncoder) table(t *tableState, dropped *dropRecord) {
-	r := tableRecord{
+func (t *tableState) record(dropped *dropRecord) tableRecord {
+	return tableRecord{
 		ID:              t.id,
 		TableDefinition: t.definition(),
 		Created:         t.created,
@@ -404,7 +372,10 @@ func (e *stateEncoder) table(t *tableState, dropped *dropRecord) {
 		Named:           t.namedVersions,
 		Positions:       t.positions.Values(),
 	}
-	e.put(stateRecord{Table: &r})
+}
+
+func (e *stateEncoder) table(t *tableState, dropped *dropRecord) {
+	e.put(stateRecord{Table: new(t.record(dropped))})
 	for _, c := range t.commits.View() {
 		e.put(stateRecord{Commit: &c})
 	}
@@ -422,10 +393,8 @@ func hashText(h *xxh3.Hasher) string {
 	return fmt.Sprintf("%x", b)
 }
 
-func (e *stateEncoder) vaults(s *State) {
-	for _, v := range s.Vaults.byName.Values() {
-		e.put(stateRecord{Vault: &v})
-	}
+// pending writes the restore requests and the parts of incomplete commands.
+func (e *stateEncoder) pending(s *State) {
 	s.Vaults.wanted.Scan(func(id SegmentID, until time.Time) bool {
 		e.put(stateRecord{Wanted: &wantedRecord{id, until}})
 		return e.err == nil

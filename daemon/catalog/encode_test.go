@@ -84,7 +84,7 @@ func TestTheStoryHoldsEverything(t *testing.T) {
 	text := plainRecords(t, encoded(t, story(t)))
 	for _, kind := range []string{
 		"meta", "proposal", "epoch", "txn", "table", "commit", "trees", "producer", "key", "node", "disk", "group",
-		"files", "garbage", "trust", "join", "token", "certificate", "schema", "view", "statement", "end",
+		"files", "garbage", "trust", "join", "token", "certificate", "object", "statement", "end",
 	} {
 		if !strings.Contains(text, `{"`+kind+`":`) {
 			t.Errorf("no %s record in the story: the tests with it do not cover that", kind)
@@ -201,7 +201,7 @@ func TestDamagedSnapshots(t *testing.T) {
 	if _, err := DecodeState(bytes.NewReader(append(bytes.Clone(want), want[len(stateMagic):]...))); err == nil {
 		t.Error("a second stream behind the end: no error")
 	}
-	newer := append([]byte("TARNCAT\x04"), want[len(stateMagic):]...)
+	newer := append([]byte("TARNCAT\x05"), want[len(stateMagic):]...)
 	if _, err := DecodeState(bytes.NewReader(newer)); err == nil || !strings.Contains(err.Error(), "this build reads") {
 		t.Errorf("a newer version: got %v", err)
 	}

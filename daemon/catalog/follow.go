@@ -9,7 +9,18 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 )
 
-func init() { register(&Promote{}) }
+func init() {
+	register(&Promote{})
+	declare(ObjectKind{
+		Name:        "primary cluster",
+		Backup:      BackupName,
+		NotRestored: "only an empty cluster can become a second site; see tarn backup follow",
+		Purge:       PurgeSearch,
+		Dump:        DumpIgnores,
+		fields:      []string{"State.follow"},
+		list:        listPrimary,
+	})
+}
 
 // Follow is the replication state of a second site, whose tables are copied from the backups of a primary cluster by
 // ApplyBackup. The tables are read-only until the site is promoted. Its JSON is part of the disk format.
@@ -25,6 +36,9 @@ type Follow struct {
 
 	// Holds are the legal holds of the primary, which take effect here at promotion.
 	Holds []wire.Hold `json:"holds,omitempty"`
+
+	// Missing has the objects of the primary that this site lacks, so that a promotion needs no vault to name them.
+	Missing Inventory `json:"missing,omitempty"`
 }
 
 // Source identifies the primary cluster's segment from which a second site's segment was copied.
@@ -123,4 +137,11 @@ func (f *Follow) readOnly() error {
 	return fault.Errorf(fault.ReadOnly, "the cluster is a read-only second site: it follows the backups in vault %s",
 		f.Vault).
 		WithHint("write to the primary cluster, or promote this cluster: tarn backup promote")
+}
+
+func listPrimary(s *State) []Object {
+	if s.follow == nil {
+		return nil
+	}
+	return []Object{{Name: s.follow.Cluster, Value: s.follow}}
 }

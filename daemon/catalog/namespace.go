@@ -57,9 +57,6 @@ func (ns *Namespace) Schemas() []string {
 	return slices.Compact(all)
 }
 
-// CreatedSchemas returns the sorted names of the schemas that exist even without tables or views.
-func (ns *Namespace) CreatedSchemas() []string { return ns.schemas.Keys() }
-
 // HasSchema reports whether a schema exists.
 func (ns *Namespace) HasSchema(name string) bool {
 	_, created := ns.schemas.Get(name)

@@ -52,20 +52,6 @@ func (c *AlterSchema) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// SchemaProperties returns the properties of all schemas that have any, by name.
-func (ns *Namespace) SchemaProperties() (all map[string]wire.Properties) {
-	for name, e := range ns.schemas.Scan {
-		if e.properties == nil {
-			continue
-		}
-		if all == nil {
-			all = map[string]wire.Properties{}
-		}
-		all[name] = e.properties
-	}
-	return all
-}
-
 // PropertiesOf returns the properties of a schema, unless it is missing or hidden from a subject.
 func (s *State) PropertiesOf(who rights.Subject, schema string) (wire.Properties, error) {
 	e, _ := s.Namespace.schemas.Get(schema)

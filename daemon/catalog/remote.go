@@ -11,13 +11,26 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 )
 
-func init() { register(&SetRemote{}, &RemoveRemote{}) }
+func init() {
+	register(&SetRemote{}, &RemoveRemote{})
+	declare(ObjectKind{
+		Name:          "remote",
+		Backup:        BackupName,
+		NotRestored:   "a backup has no secret keys; run tarn remote set",
+		Purge:         PurgeSearch,
+		Dump:          DumpWarns,
+		fields:        []string{"External.Remotes"},
+		list:          func(s *State) []Object { return describeEach(s.External.Remotes, describeRemote) },
+		snapshot:      storeSlice(func(s *State) *[]wire.Remote { return &s.External.Remotes }),
+		removeSecrets: func(s *State) { s.External = s.External.WithoutSecrets() },
+		revoke:        revokeOnRemotes,
+	})
+}
 
-// External has the settings for files in buckets. Backups contain none of them. Its JSON is part of the disk format,
-// and its slices are shared, so they are replaced instead of changed.
+// External has the settings for files in buckets. Its slices are shared, so they are replaced instead of changed.
 type External struct {
-	Remotes []wire.Remote `json:"remotes,omitempty"` // sorted by name
-	Jobs    []CopyJob     `json:"jobs,omitempty"`    // oldest first
+	Remotes []wire.Remote // sorted by name
+	Jobs    []CopyJob     // oldest first
 }
 
 const maxRemotes = 100
@@ -28,11 +41,7 @@ type SetRemote wire.Remote
 func (*SetRemote) kind() changeKind { return changeKind{"set_remote", onFollower | onFullDisk} }
 
 func (c *SetRemote) audit(*State, Result) audit.Entry {
-	return audit.Entry{
-		Change: "remote set",
-		Object: c.Name,
-		Detail: fmt.Sprintf("%s, readers %v, writers %v", c.Endpoint, c.Readers, c.Writers),
-	}
+	return audit.Entry{Change: "remote set", Object: c.Name, Detail: remoteDetail(wire.Remote(*c))}
 }
 
 func (c *SetRemote) apply(s *State) (Result, error) {
@@ -111,4 +120,27 @@ func (e *External) editRemotes(change func(*wire.Remote)) {
 	for i := range e.Remotes {
 		change(&e.Remotes[i])
 	}
+}
+
+func describeRemote(r wire.Remote) Object {
+	r.Secret = ""
+	o := Object{Name: r.Name, Detail: remoteDetail(r), Value: r}
+	if r.KeyID != "" {
+		o.Secrets = []wire.ExposedSecret{{
+			Secret:  "the secret key of remote " + r.Name,
+			Replace: "revoke it at the provider, and store a new one: tarn remote set " + r.Name,
+		}}
+	}
+	return o
+}
+
+func remoteDetail(r wire.Remote) string {
+	return fmt.Sprintf("%s, readers %v, writers %v", r.Endpoint, r.Readers, r.Writers)
+}
+
+func revokeOnRemotes(s *State, role string) {
+	s.External.editRemotes(func(r *wire.Remote) {
+		r.Readers = withoutName(r.Readers, role)
+		r.Writers = withoutName(r.Writers, role)
+	})
 }

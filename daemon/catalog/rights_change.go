@@ -260,46 +260,17 @@ func (s *State) dropRoles(c wire.DropNames) error {
 
 // dropRole removes a role that nothing depends on. s.Rights must be an unpublished copy.
 func (s *State) dropRole(name string) error {
-	if err := s.Rights.DropRole(name); err != nil {
+	if !credential.Role(name).IsUser() {
+		return fault.Errorf(fault.InvalidArgument, "the built-in role %q cannot be dropped", name)
+	}
+	if err := checkNoDependents(s, Dependency{roleObject, name}); err != nil {
 		return err
 	}
-	if err := s.trust.CheckUnused(s.time, credential.Role(name)); err != nil {
-		return err
-	}
-	if err := s.forgetRole(name); err != nil {
-		return err
-	}
-	if err := s.forgetExternalRole(name); err != nil {
-		return err
-	}
-	return s.checkOwnsNoTask(name)
-}
 
-// forgetRole removes a role from the rules of all tables and views, so that a later role with its name gets no
-// privileges.
-func (s *State) forgetRole(role string) error {
-	for _, v := range s.Namespace.Views() {
-		if err := rights.CheckUnused(v.Rules, role, "view", v.Name); err != nil {
-			return err
-		}
-		if rules := rights.WithoutRole(v.Rules, role); rules != v.Rules {
-			s.setViewRules(v, rules)
-		}
-	}
-	for _, t := range s.TableStore.tables.Values() {
-		if err := rights.CheckUnused(t.rules, role, "table", t.name); err != nil {
-			return err
-		}
-		if err := t.checkNoWebhookRunsAs(role); err != nil {
-			return err
-		}
-		if rules := rights.WithoutRole(t.rules, role); rules != t.rules {
-			s.TableStore.set(t.withRules(rules))
-		}
-	}
-	for _, d := range s.TableStore.dropped.Values() {
-		if rules := rights.WithoutRole(d.rules, role); rules != d.rules {
-			edit(&s.TableStore.dropped).Set(d.id, &droppedTable{d.withRules(rules), d.at, d.by, d.replaced})
+	s.Rights.DropRole(name)
+	for _, k := range objectKinds {
+		if k.revoke != nil {
+			k.revoke(s, name)
 		}
 	}
 	return nil

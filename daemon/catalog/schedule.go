@@ -10,7 +10,19 @@ import (
 	"github.com/tarnlake/tarn/internal/span"
 )
 
-func init() { register(&SetSchedule{}, &RemoveSchedule{}, &NoteScheduledRun{}) }
+func init() {
+	register(&SetSchedule{}, &RemoveSchedule{}, &NoteScheduledRun{})
+	declare(ObjectKind{
+		Name:        "backup schedule",
+		Backup:      BackupName,
+		NotRestored: "a vault takes the backups of only one cluster; see tarn backup schedule",
+		Purge:       PurgeSearch,
+		Dump:        DumpIgnores,
+		fields:      []string{"Vaults.schedules"},
+		list:        func(s *State) []Object { return describeEach(s.Vaults.schedules, describeSchedule) },
+		snapshot:    storeSlice(func(s *State) *[]wire.ScheduleState { return &s.Vaults.schedules }),
+	})
+}
 
 // Limits of backup schedules.
 const (
@@ -26,6 +38,10 @@ type SetSchedule wire.Schedule
 func (*SetSchedule) kind() changeKind { return changeKind{"set_schedule", onFollower} }
 
 func (c *SetSchedule) audit(*State, Result) audit.Entry {
+	return audit.Entry{Change: "backup schedule", Object: c.Vault, Detail: scheduleDetail(wire.Schedule(*c))}
+}
+
+func scheduleDetail(c wire.Schedule) string {
 	detail := "back up every " + span.Text(c.Every)
 	if c.Follow {
 		detail = "follow every " + span.Text(c.Every)
@@ -36,7 +52,7 @@ func (c *SetSchedule) audit(*State, Result) audit.Entry {
 	if c.AcceptSettings {
 		detail += ", accept any settings"
 	}
-	return audit.Entry{Change: "backup schedule", Object: c.Vault, Detail: detail}
+	return detail
 }
 
 func (c *SetSchedule) apply(s *State) (Result, error) {
@@ -145,4 +161,13 @@ func (vs *Vaults) scheduleOf(vault string) int {
 
 func (vs *Vaults) removeSchedules(match func(wire.ScheduleState) bool) {
 	vs.schedules = slices.DeleteFunc(slices.Clone(vs.schedules), match)
+}
+
+func describeSchedule(s wire.ScheduleState) Object {
+	return Object{
+		Name:         s.Vault,
+		Detail:       scheduleDetail(s.Schedule),
+		Value:        s,
+		Dependencies: dependenciesOn(vaultObject, s.Vault),
+	}
 }

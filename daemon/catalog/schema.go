@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -9,9 +10,24 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
-func init() { register(&CreateSchema{}, &DropSchema{}) }
+func init() {
+	register(&CreateSchema{}, &DropSchema{})
+	declare(ObjectKind{
+		Name:        "schema",
+		Backup:      BackupValue,
+		NotRestored: "it was dropped during the restore; run CREATE SCHEMA",
+		Purge:       PurgeSearch,
+		Dump:        DumpIncludes,
+		fields:      []string{"Namespace.schemas", "Rights.Schemas"},
+		list:        listSchemas,
+		snapshot:    storeEach(schemaRecords, takeSchema),
+		restore:     restoreWith(restoreSchemas),
+		isVisible:   func(s *State, who rights.Subject, o Object) bool { return s.SeesSchema(who, o.Name) },
+	})
+}
 
 // CreateSchema creates a schema, which then exists even without tables or views.
 type CreateSchema wire.CreateSchema
@@ -61,7 +77,7 @@ func (s *State) abandonedSchemas(now time.Time) (names []string) {
 	return names
 }
 
-// DropSchema removes an empty schema or, with Cascade, a schema with its tables and views.
+// DropSchema removes an empty schema or, with Cascade, a schema with its objects.
 type DropSchema wire.DropSchema
 
 func (*DropSchema) kind() changeKind {
@@ -80,42 +96,52 @@ func (c *DropSchema) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 
-	inside := s.Namespace.namesInSchema(c.Name)
-	if err := s.checkNoneHidden(c.Name, inside); err != nil {
-		return Result{}, err
-	}
-	_, created := s.Namespace.schemas.Get(c.Name)
-	switch {
-	case wire.IsDefaultSchema(c.Name) || wire.IsSystemSchema(c.Name):
+	if wire.IsDefaultSchema(c.Name) || wire.IsSystemSchema(c.Name) {
 		return Result{}, fault.Errorf(fault.InvalidArgument, "schema %q cannot be dropped", c.Name)
-	case !created && len(inside) == 0 && c.IfExists:
-		return Result{Duplicate: true}, nil
-	case !created && len(inside) == 0:
-		near := suggest(c.Name, s.Namespace.Schemas())
-		return Result{}, fault.Errorf(fault.TableNotFound, "schema %q does not exist%s", c.Name, near).
-			WithHint("tarn table list")
-	case len(inside) > 0 && !c.Cascade:
-		return Result{}, fault.Errorf(fault.Conflict, "schema %q is not empty: it contains %q", c.Name, inside[0]).
-			WithHint("DROP SCHEMA %s CASCADE drops its tables and views, too", expr.Col(c.Name))
 	}
 
-	if err := s.checkHasNoTask(c.Name); err != nil {
-		return Result{}, err
-	}
-	for _, name := range slices.DeleteFunc(inside, wire.IsCompanion) {
-		var drop Change = &DropTable{Name: name}
-		if s.Namespace.kindOf(name) == "view" {
-			drop = &DropView{Name: name}
+	exists := s.Namespace.schemas.Contains(c.Name)
+	for _, k := range objectKinds {
+		if k.inSchema == nil {
+			continue
 		}
-		if _, err := drop.apply(s); err != nil {
+		inside := k.inSchema(s, c.Name)
+		exists = exists || len(inside) > 0
+		if err := c.dropObjects(s, k, inside); err != nil {
 			return Result{}, err
 		}
 	}
+	if !exists && c.IfExists {
+		return Result{Duplicate: true}, nil
+	}
+	if !exists {
+		near := suggest(c.Name, s.Namespace.Schemas())
+		return Result{}, fault.Errorf(fault.TableNotFound, "schema %q does not exist%s", c.Name, near).
+			WithHint("tarn table list")
+	}
+
 	edit(&s.Namespace.schemas).Delete(c.Name)
 	if s.Rights.Mentions(c.Name) {
 		s.editRights().DropSchema(c.Name)
 	}
 	return Result{}, nil
+}
+
+// dropObjects drops the schema's objects of one kind. Its errors name only objects that the caller sees.
+func (c *DropSchema) dropObjects(s *State, k *ObjectKind, inside []Object) error {
+	for _, o := range inside {
+		o.Kind = k
+		if !o.IsVisible(s, s.caller()) {
+			return rights.Denied("permission denied: schema %q contains objects of other owners", c.Name).
+				WithHint("ask an administrator")
+		}
+	}
+	if len(inside) > 0 && !c.Cascade {
+		return fault.Errorf(fault.Conflict, "schema %q is not empty: it contains %s %q",
+			c.Name, k.Name, inside[0].Name).
+			WithHint("DROP SCHEMA %s CASCADE drops its objects, too", expr.Col(c.Name))
+	}
+	return k.drop(s, inside)
 }
 
 func checkSchemaName(name string) error {
@@ -136,4 +162,56 @@ func withoutLevels(name string) string {
 		return name
 	}
 	return strings.Join(levels, "-")
+}
+
+// schemaRecord is a created schema in a Raft snapshot or a backup.
+type schemaRecord struct {
+	Name       string          `json:"name"`
+	Token      string          `json:"token,omitempty"`
+	Properties wire.Properties `json:"properties,omitempty"`
+}
+
+func schemaRecords(s *State) (all []schemaRecord) {
+	for name, e := range s.Namespace.schemas.Scan {
+		all = append(all, schemaRecord{name, e.token, e.properties})
+	}
+	return all
+}
+
+// listSchemas returns the created schemas, and the default schema, which can have an owner too.
+func listSchemas(s *State) []Object {
+	all := append(schemaRecords(s), schemaRecord{Name: wire.DefaultSchema})
+	return describeEach(all, func(r schemaRecord) Object {
+		return Object{
+			Name:       r.Name,
+			Owner:      ownerIn(s.Rights.Schema(r.Name)),
+			Value:      r,
+			Hint:       "ALTER SCHEMA " + r.Name + " OWNER TO admin",
+			IsInternal: r.Name == wire.DefaultSchema || wire.IsTemporary(r.Name),
+		}
+	})
+}
+
+func takeSchema(s *State, r schemaRecord) error {
+	if _, twice := s.Namespace.schemas.Set(r.Name, schemaEntry{r.Token, r.Properties}); twice {
+		return fmt.Errorf("schema %q is a duplicate", r.Name)
+	}
+	return checkSchemaName(r.Name)
+}
+
+// restoreSchemas also gives existing schemas the properties that they have in the backup.
+func restoreSchemas(s *State, all []schemaRecord) error {
+	if s.follow != nil {
+		s.Namespace.schemas = newNamespace().schemas
+	}
+	for _, r := range all {
+		if err := checkSchemaName(r.Name); err != nil {
+			return err
+		}
+		if err := checkProperties(r.Properties); err != nil {
+			return err
+		}
+		edit(&s.Namespace.schemas).Set(r.Name, schemaEntry{properties: r.Properties})
+	}
+	return nil
 }

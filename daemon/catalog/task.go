@@ -1,6 +1,8 @@
 package catalog
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -11,7 +13,22 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
-func init() { register(&CreateTask{}, &AlterTask{}, &StartTask{}, &FinishTask{}) }
+func init() {
+	register(&CreateTask{}, &AlterTask{}, &StartTask{}, &FinishTask{})
+	declare(ObjectKind{
+		Name:        taskObject,
+		Backup:      BackupValue,
+		NotRestored: "another task has its name, or its owner was dropped; see CREATE TASK",
+		Purge:       PurgeSearch,
+		Dump:        DumpWarns,
+		fields:      []string{"State.Tasks"},
+		list:        func(s *State) []Object { return describeEach(s.Tasks, describeTask) },
+		snapshot:    storeSlice(func(s *State) *Tasks { return &s.Tasks }),
+		restore:     restoreWith(restoreTasks),
+		inSchema:    tasksInSchema,
+		drop:        dropTasks,
+	})
+}
 
 // Task is a scheduled statement with its newest runs. It is immutable, and its JSON is part of the disk and vault
 // formats.
@@ -94,10 +111,10 @@ func (all Tasks) InDependencyOrder() (ordered []*Task) {
 	return ordered
 }
 
-// ownTask returns a task that the caller owns. Other tasks count as missing.
-func (s *State) ownTask(name string) (Task, error) {
-	if i, exists := s.Tasks.find(name); exists && s.caller().Owns(s.Tasks[i].Rules()) {
-		return *s.Tasks[i], nil
+// ownedBy returns a task that a subject owns. Other tasks count as missing.
+func (all Tasks) ownedBy(who rights.Subject, name string) (Task, error) {
+	if i, exists := all.find(name); exists && who.Owns(all[i].Rules()) {
+		return *all[i], nil
 	}
 	return Task{}, NoTaskError(name)
 }
@@ -136,7 +153,7 @@ func (c *CreateTask) apply(s *State) (Result, error) {
 	}
 
 	_, exists := s.Tasks.find(c.Name)
-	t, foreign := s.ownTask(c.Name)
+	t, foreign := s.Tasks.ownedBy(s.caller(), c.Name)
 	switch {
 	case exists && c.IfNotExists:
 		return Result{Duplicate: true}, nil
@@ -182,7 +199,7 @@ func (c *CreateTask) checkAfter(s *State) error {
 		if names[i] == c.Name {
 			return fault.Errorf(fault.InvalidArgument, "task %q would create a dependency cycle", c.Name)
 		}
-		t, err := s.ownTask(names[i])
+		t, err := s.Tasks.ownedBy(s.caller(), names[i])
 		if err != nil && i < len(c.After) {
 			return err
 		}
@@ -208,14 +225,14 @@ func (c *AlterTask) audit(*State, Result) audit.Entry {
 }
 
 func (c *AlterTask) apply(s *State) (Result, error) {
-	t, err := s.ownTask(c.Name)
+	t, err := s.Tasks.ownedBy(s.caller(), c.Name)
 	switch {
 	case err != nil && c.IfExists:
 		return Result{Duplicate: true}, nil
 	case err != nil:
 		return Result{}, err
 	case c.Do == wire.DropTask:
-		return Result{}, s.dropTask(t)
+		return Result{}, s.Tasks.remove(s.caller(), &t)
 	case c.Do == wire.ExecuteTask:
 		t.IsRequested = true
 	case c.Do == wire.ResumeTask && t.IsSuspended:
@@ -229,17 +246,26 @@ func (c *AlterTask) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-func (s *State) dropTask(t Task) error {
+// remove drops a task that is not running, and that no other task runs after.
+func (all *Tasks) remove(who rights.Subject, t *Task) error {
 	if t.IsRunning() {
 		return errRunning(t.Name)
 	}
-	isDependent := func(other *Task) bool { return slices.Contains(other.After, t.Name) }
-	if i := slices.IndexFunc(s.Tasks, isDependent); i >= 0 {
-		return fault.Errorf(fault.InvalidArgument, "task %q cannot be dropped, because task %q depends on it",
-			t.Name, s.Tasks[i].Name).
-			WithState(fault.DependentObjects).WithHint("DROP TASK %s", s.Tasks[i].Name)
+	for _, other := range *all {
+		if !slices.Contains(other.After, t.Name) {
+			continue
+		}
+		dependent := "a task of another user"
+		hint := "ask an administrator"
+		if who.Owns(other.Rules()) {
+			dependent = fmt.Sprintf("task %q", other.Name)
+			hint = "DROP TASK " + other.Name
+		}
+		return fault.Errorf(fault.InvalidArgument, "task %q cannot be dropped, because %s depends on it",
+			t.Name, dependent).
+			WithState(fault.DependentObjects).WithHint("%s", hint)
 	}
-	s.Tasks = omit(s.Tasks, func(other *Task) bool { return other.Name == t.Name })
+	*all = omit(*all, func(other *Task) bool { return other.Name == t.Name })
 	return nil
 }
 
@@ -255,7 +281,7 @@ func (*StartTask) kind() changeKind { return changeKind{"start_task", routine | 
 func (*StartTask) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *StartTask) apply(s *State) (Result, error) {
-	t, err := s.ownTask(c.Name)
+	t, err := s.Tasks.ownedBy(s.caller(), c.Name)
 	isSameTask := err == nil && t.ID == c.ID
 	isNextRun := !t.IsRunning() && t.LastRun().Number+1 == c.Run.Number
 	mayRun := !t.IsSuspended || t.IsRequested
@@ -281,7 +307,7 @@ func (*FinishTask) kind() changeKind { return changeKind{"finish_task", routine 
 func (*FinishTask) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *FinishTask) apply(s *State) (Result, error) {
-	t, err := s.ownTask(c.Name)
+	t, err := s.Tasks.ownedBy(s.caller(), c.Name)
 	if err != nil || !t.IsRunning() || t.LastRun().Statement != c.Run.Statement {
 		return Result{Duplicate: true}, nil
 	}
@@ -304,12 +330,16 @@ func (t Task) withFinishedRun(r TaskRun) Task {
 // restoreTasks replaces the tasks of a second site with a backup's tasks. A restore adds the missing tasks as
 // suspended, so that they do not run automatically in the restored cluster. An unfinished run is marked as failed,
 // because its commit status is unknown.
-func (s *State) restoreTasks(all Tasks, isSecondSite bool) {
+func restoreTasks(s *State, all []*Task) error {
+	isSecondSite := s.follow != nil
 	if isSecondSite {
 		s.Tasks = nil
 	}
 	for _, from := range all {
-		if _, exists := s.Tasks.find(from.Name); exists {
+		_, exists := s.Tasks.find(from.Name)
+		// A later role with the name of a dropped owner must not get the task.
+		lacksOwner := s.Rights.WithKnownRoles(from.Rules()).Owner != from.Owner
+		if exists || lacksOwner {
 			continue
 		}
 		t := *from
@@ -322,24 +352,32 @@ func (s *State) restoreTasks(all Tasks, isSecondSite bool) {
 		t.IsRequested = t.IsRequested && isSecondSite
 		s.Tasks.set(t)
 	}
-}
-
-// checkHasNoTask rejects the removal of a schema that contains a task.
-func (s *State) checkHasNoTask(schema string) error {
-	if slices.ContainsFunc(s.Tasks, func(t *Task) bool { return rights.SchemaOf(t.Name) == schema }) {
-		return fault.Errorf(fault.InvalidArgument, "schema %q contains a task", schema).
-			WithState(fault.DependentObjects).
-			WithHint("DROP TASK; system.tasks lists the tasks")
-	}
 	return nil
 }
 
-// checkOwnsNoTask rejects the removal of a role that owns a task.
-func (s *State) checkOwnsNoTask(role string) error {
-	if i := slices.IndexFunc(s.Tasks, func(t *Task) bool { return t.Owner == role }); i >= 0 {
-		return fault.Errorf(fault.InvalidArgument, "role %q owns task %q", role, s.Tasks[i].Name).
-			WithState(fault.DependentObjects).
-			WithHint("DROP TASK %s", s.Tasks[i].Name)
+func describeTask(t *Task) Object {
+	return Object{
+		Name:         t.Name,
+		Owner:        t.Owner,
+		Detail:       cmp.Or(t.Schedule, "after "+strings.Join(t.After, ", ")) + ": " + t.Statement,
+		Value:        t,
+		Dependencies: dependenciesOn(taskObject, t.After...),
+		Hint:         "DROP TASK " + t.Name,
+	}
+}
+
+func tasksInSchema(s *State, schema string) []Object {
+	inside := Tasks(omit(s.Tasks, func(t *Task) bool { return rights.SchemaOf(t.Name) != schema }))
+	return describeEach(inside.InDependencyOrder(), describeTask)
+}
+
+// dropTasks drops each task before its predecessors.
+func dropTasks(s *State, tasks []Object) error {
+	for _, o := range slices.Backward(tasks) {
+		drop := AlterTask{Name: o.Name, Do: wire.DropTask}
+		if _, err := drop.apply(s); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -114,12 +114,9 @@ func (s *State) Trust() auth.State { return s.trust }
 func (s *State) ForDisks() *State {
 	next := *s
 	next.parts = collections.NewMap[string, partialCommand]() // a recovery cannot complete them
-	next.External = s.External.WithoutSecrets()
-	if s.Vaults.byName.Len() > 0 {
-		next.Vaults.byName = collections.NewMap[string, Vault]()
-		for _, v := range s.Vaults.byName.Values() {
-			v.Key = ""
-			next.Vaults.byName.Set(v.Name, v)
+	for _, k := range objectKinds {
+		if k.removeSecrets != nil {
+			k.removeSecrets(&next)
 		}
 	}
 	if s.trust.Cluster != "" {

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -12,7 +13,20 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 )
 
-func init() { register(&AddVault{}, &RemoveVault{}) }
+func init() {
+	register(&AddVault{}, &RemoveVault{})
+	declare(ObjectKind{
+		Name:          vaultObject,
+		Backup:        BackupPlanned,
+		NotRestored:   "no restored table needs it, or it lacks its encryption key; run tarn vault add",
+		Purge:         PurgeSearch,
+		Dump:          DumpIgnores,
+		fields:        []string{"Vaults.byName"},
+		list:          func(s *State) []Object { return describeEach(s.Vaults.byName.Values(), describeVault) },
+		snapshot:      storeEach(func(s *State) []Vault { return s.Vaults.byName.Values() }, takeVault),
+		removeSecrets: removeVaultKeys,
+	})
+}
 
 // Vaults has the backup and archive targets, and the progress of copies to them and restores from them.
 type Vaults struct {
@@ -288,4 +302,49 @@ func (vs *Vaults) checkSafe(names []string) error {
 func (vs *Vaults) forget(id SegmentID) {
 	vs.copies.Delete(id)
 	edit(&vs.wanted).Delete(id)
+}
+
+func describeVault(v Vault) Object {
+	o := Object{Name: v.Name, Detail: "id " + v.ID, IsInternal: v.Removed}
+	if v.Key != "" {
+		o.Detail += ", with its key"
+	}
+	v.Key = ""
+	o.Value = v
+	if v.Removed {
+		return o
+	}
+
+	if v.Encrypted {
+		o.Secrets = append(o.Secrets, wire.ExposedSecret{
+			Secret: "the encryption key of vault " + v.Name,
+			Replace: "tarn vault add NEW PLACE --encrypt; tarn backup create NEW; when it has no archived rows: " +
+				"tarn vault remove " + v.Name,
+		})
+	}
+	if strings.HasPrefix(v.Place, "s3://") {
+		o.Secrets = append(o.Secrets, wire.ExposedSecret{
+			Secret: "the bucket credentials of vault " + v.Name,
+			Replace: "revoke them at the provider, and restart each node with a new AWS_ACCESS_KEY_ID and " +
+				"AWS_SECRET_ACCESS_KEY",
+		})
+	}
+	return o
+}
+
+func takeVault(s *State, v Vault) error {
+	if _, twice := s.Vaults.byName.Set(v.Name, v); twice || v.Name == "" {
+		return fmt.Errorf("vault %q is invalid or a duplicate", v.Name)
+	}
+	return nil
+}
+
+// removeVaultKeys builds a new map, because it runs concurrently with Apply, which may clone the old map.
+func removeVaultKeys(s *State) {
+	all := s.Vaults.byName.Values()
+	s.Vaults.byName = collections.NewMap[string, Vault]()
+	for _, v := range all {
+		v.Key = ""
+		s.Vaults.byName.Set(v.Name, v)
+	}
 }

@@ -151,15 +151,6 @@ func (ts *TableStore) Webhooks(feed TableID) []wire.Webhook {
 	return nil
 }
 
-// checkNoWebhookRunsAs rejects the removal of a webhook's user, because a later user with that name could have other
-// privileges.
-func (t *tableState) checkNoWebhookRunsAs(role string) error {
-	if i := slices.IndexFunc(t.webhooks, func(w wire.Webhook) bool { return w.User == role }); i >= 0 {
-		return t.neededByWebhook(t.webhooks[i], "role "+strconv.Quote(role))
-	}
-	return nil
-}
-
 func (t *tableState) neededByWebhook(w wire.Webhook, what string) error {
 	source, _ := wire.SplitCompanion(t.name)
 	return fault.Errorf(fault.InvalidArgument, "webhook %q of table %q depends on %s", w.Name, source, what).

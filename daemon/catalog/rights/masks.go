@@ -20,7 +20,7 @@ func (s *State) MaskOf(tag string) (wire.Mask, bool) {
 
 // CreateMask adds a mask. A replaced mask keeps its key, so that hashes that were exported earlier still match.
 func (s *State) CreateMask(c wire.CreateMask) error {
-	if err := s.CheckRoles(slices.Concat(c.Except, testedRoles(c.Using))...); err != nil {
+	if err := s.CheckRoles(slices.Concat(c.Except, TestedRoles(c.Using))...); err != nil {
 		return err
 	}
 	for _, old := range s.Masks {

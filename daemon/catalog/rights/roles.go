@@ -3,7 +3,6 @@ package rights
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/expr"
@@ -142,12 +141,8 @@ func (s *State) ChangeMembers(c wire.Membership) error {
 }
 
 // DropRole removes a role with its memberships, its privileges on schemas, its default privileges and its exceptions
-// from masks.
-func (s *State) DropRole(name string) error {
-	if isBuiltIn(name) {
-		return invalid("the built-in role %q cannot be dropped", name)
-	}
-
+// from masks. The caller has checked that nothing depends on it.
+func (s *State) DropRole(name string) {
 	is := func(role string) bool { return role == name }
 	s.Roles = maps.Clone(s.Roles)
 	delete(s.Roles, name)
@@ -157,9 +152,6 @@ func (s *State) DropRole(name string) error {
 	}
 
 	for _, schema := range slices.Sorted(maps.Keys(s.Schemas)) {
-		if err := CheckUnused(s.Schemas[schema], name, "schema", schema); err != nil {
-			return err
-		}
 		s.SetSchema(schema, WithoutRole(s.Schemas[schema], name))
 	}
 	s.Audit = WithoutRole(s.Audit, name)
@@ -167,23 +159,17 @@ func (s *State) DropRole(name string) error {
 
 	s.Masks = slices.Clone(s.Masks)
 	for i, m := range s.Masks {
-		if slices.Contains(testedRoles(m.Using), name) {
-			return invalid("role %q cannot be dropped, because mask %q names it", name, m.Name).
-				WithState(fault.DependentObjects).
-				WithHint("DROP MASK %s", m.Name)
-		}
 		s.Masks[i].Except = withoutMatches(m.Except, is)
 	}
-	return nil
 }
 
-// rolesOf returns the roles that a policy names, also in pg_has_role.
-func rolesOf(p wire.Policy) []string {
-	return slices.Concat(p.Roles, testedRoles(p.Using), testedRoles(p.Check))
+// RolesOf returns the roles that a policy names, also in pg_has_role.
+func RolesOf(p wire.Policy) []string {
+	return slices.Concat(p.Roles, TestedRoles(p.Using), TestedRoles(p.Check))
 }
 
-// testedRoles returns the arguments of pg_has_role in an expression, which may be nil.
-func testedRoles(condition *expr.Expr) (roles []string) {
+// TestedRoles returns the arguments of pg_has_role in an expression, which may be nil.
+func TestedRoles(condition *expr.Expr) (roles []string) {
 	expr.Rewrite(condition, func(e *expr.Expr) *expr.Expr {
 		isRoleTest := e.Op == expr.Call && e.Name == wire.HasRole
 		if isRoleTest && len(e.Args) > 0 && e.Args[0].Lit != nil {
@@ -192,27 +178,6 @@ func testedRoles(condition *expr.Expr) (roles []string) {
 		return e
 	})
 	return roles
-}
-
-// CheckUnused rejects dropping a role that owns an object, or that one of its policies names. kind and name describe
-// the object.
-func CheckUnused(rules *wire.Rules, role, kind, name string) error {
-	if rules == nil {
-		return nil
-	}
-	if rules.Owner == role {
-		return invalid("role %q cannot be dropped, because it owns %s %q", role, kind, name).
-			WithState(fault.DependentObjects).
-			WithHint("ALTER %s %s OWNER TO admin", strings.ToUpper(kind), name)
-	}
-	for _, p := range rules.Policies {
-		if slices.Contains(rolesOf(p), role) {
-			return invalid("role %q cannot be dropped, because policy %q of table %q names it", role, p.Name, name).
-				WithState(fault.DependentObjects).
-				WithHint("DROP POLICY %s ON %s", p.Name, name)
-		}
-	}
-	return nil
 }
 
 // WithoutRole returns rules that do not name a role. It returns its argument, which may be nil, if that does not name

@@ -175,7 +175,7 @@ func (e *Editor) changePolicy(c wire.AlterRules) error {
 	if err := checkClauses(p); err != nil {
 		return err
 	}
-	if err := e.state.CheckRoles(rolesOf(p)...); err != nil {
+	if err := e.state.CheckRoles(RolesOf(p)...); err != nil {
 		return err
 	}
 

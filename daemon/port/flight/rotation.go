@@ -150,29 +150,8 @@ func (s *rotation) finishRotation(ctx context.Context, t auth.State, force bool)
 
 // exposedSecrets lists the secrets on a node's machine that a rotation cannot replace.
 func exposedSecrets(view *catalog.State) (all []wire.ExposedSecret) {
-	for _, v := range view.Vaults.All() {
-		if v.Encrypted {
-			all = append(all, wire.ExposedSecret{
-				Secret: "the encryption key of vault " + v.Name,
-				Replace: "tarn vault add NEW PLACE --encrypt; tarn backup create NEW; when it has no archived rows: " +
-					"tarn vault remove " + v.Name,
-			})
-		}
-		if strings.HasPrefix(v.Place, "s3://") {
-			all = append(all, wire.ExposedSecret{
-				Secret: "the bucket credentials of vault " + v.Name,
-				Replace: "revoke them at the provider, and restart each node with a new AWS_ACCESS_KEY_ID and " +
-					"AWS_SECRET_ACCESS_KEY",
-			})
-		}
-	}
-	for _, r := range view.External.Remotes {
-		if r.KeyID != "" {
-			all = append(all, wire.ExposedSecret{
-				Secret:  "the secret key of remote " + r.Name,
-				Replace: "revoke it at the provider, and store a new one: tarn remote set " + r.Name,
-			})
-		}
+	for o := range view.Objects() {
+		all = append(all, o.Secrets...)
 	}
 	return all
 }

@@ -20,17 +20,15 @@ import (
 
 // Backup is the manifest of a backup. Its JSON is part of the vault format: fields may be added but never renamed.
 type Backup struct {
-	Name    string        `json:"name"` // the formatted Time
-	Cluster string        `json:"cluster"`
-	Vault   string        `json:"vault"` // id of the vault to which it was written
-	Time    time.Time     `json:"time"`
-	Index   uint64        `json:"index"` // catalog log index
-	Tables  []Table       `json:"tables"`
-	Views   []*wire.View  `json:"views,omitempty"`
-	Schemas []string      `json:"schemas,omitempty"`
-	Tasks   catalog.Tasks `json:"tasks,omitempty"`
+	Name    string       `json:"name"` // the formatted Time
+	Cluster string       `json:"cluster"`
+	Vault   string       `json:"vault"` // id of the vault to which it was written
+	Time    time.Time    `json:"time"`
+	Index   uint64       `json:"index"` // catalog log index
+	Tables  []Table      `json:"tables"`
+	Views   []*wire.View `json:"views,omitempty"`
 
-	SchemaProperties map[string]wire.Properties `json:"schema_properties,omitempty"`
+	Objects catalog.Inventory `json:"objects,omitempty"`
 
 	Rights *rights.State `json:"rights,omitempty"`
 	// the audit logs of the cluster and its predecessors, named by wire.RestoredAuditTable
@@ -80,12 +78,9 @@ func describe(whole *catalog.State, cluster string, now time.Time) *Backup {
 		Time:    now.UTC(),
 		Index:   view.Index(),
 		Views:   view.Namespace.Views(),
-		Schemas: view.Namespace.CreatedSchemas(),
 		Holds:   view.LegalHolds(),
 	}
-	b.SchemaProperties = view.Namespace.SchemaProperties()
 	b.Purged = view.Purged()
-	b.Tasks = view.Tasks
 	b.Rights = view.Rights
 	if view.Registry.Revision > 0 {
 		b.Registry = view.Registry

@@ -52,6 +52,10 @@ func Create(ctx context.Context, e *engine.Engine, v *vault.Vault, o Options) (d
 		}
 		done.Backup = describe(view, o.Cluster, o.Now)
 		done.Backup.Vault = id
+		done.Backup.Objects, err = catalog.InventoryOf(view)
+		if err != nil {
+			return done, err
+		}
 		if failpoint.On(failpoint.BackupByTable) {
 			view = done.Backup.describeLater(e, view)
 		}

@@ -93,15 +93,13 @@ func planStep(view *catalog.State, b *Backup, vault string, now time.Time) (*pla
 	}
 	p := &plan{view: view, backup: b, holds: holdsBeyond(last.Holds, next.Holds)}
 	p.command = catalog.ApplyBackup{
-		Backup:           b.Name,
-		Follow:           next,
-		After:            last.Backup,
-		Views:            b.Views,
-		Schemas:          b.Schemas,
-		SchemaProperties: b.SchemaProperties,
-		Rights:           b.Rights,
+		Backup:  b.Name,
+		Follow:  next,
+		After:   last.Backup,
+		Views:   b.Views,
+		Objects: b.Objects,
+		Rights:  b.Rights,
 	}
-	p.command.Tasks = b.Tasks
 	if !reflect.DeepEqual(b.Registry, view.Registry) {
 		p.command.Registry = b.Registry
 	}
@@ -172,16 +170,25 @@ func Promote(ctx context.Context, e *engine.Engine, newest *Backup, now time.Tim
 		purges := newest.repeatPurges(e.Ingester().Cluster, at.Purged, at.Tables)
 		err = e.Must(ctx, catalog.Command{Change: &catalog.Promote{Backup: at.Backup, Purges: purges}})
 		if err == nil {
-			return wire.Promoted{
-				Backup:  at.Backup,
-				Time:    at.Time,
-				Missing: now.Sub(at.Time),
-			}, checkHoldsSet(ctx, e, at.Holds)
+			return describePromotion(ctx, e, at, now)
 		}
 		if !fault.IsCode(err, fault.Conflict) { // otherwise a step came first
 			return wire.Promoted{}, err
 		}
 	}
+}
+
+// describePromotion returns the outcome of a committed promotion, even with an error.
+func describePromotion(
+	ctx context.Context, e *engine.Engine, at *catalog.Follow, now time.Time,
+) (wire.Promoted, error) {
+	done := wire.Promoted{Backup: at.Backup, Time: at.Time, Missing: now.Sub(at.Time)}
+	view, err := e.Catalog.Read(ctx)
+	if err != nil {
+		return done, err
+	}
+	done.NotRestored = at.Missing.NotRestoredIn(view)
+	return done, checkHoldsSet(view, at.Holds)
 }
 
 // following returns the replication state, or an error if the cluster is not a second site.

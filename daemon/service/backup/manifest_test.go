@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/tiering"
@@ -19,7 +20,13 @@ import (
 
 func backupOf(year int) *Backup {
 	at := time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC)
-	return &Backup{Name: at.Format(nameLayout), Time: at, Cluster: "ours", Vault: "this", Schemas: []string{"genuine"}}
+	return &Backup{
+		Name:    at.Format(nameLayout),
+		Time:    at,
+		Cluster: "ours",
+		Vault:   "this",
+		Views:   []*wire.View{{Name: "genuine"}},
+	}
 }
 
 // TestAuthenticatedManifest: someone who can encrypt to a vault's public key, or copy manifests between vaults with the

@@ -51,7 +51,17 @@ func Restore(
 	}
 	done.Backup = b.Name
 	done.Archived = archivedIn(tables)
-	return done, checkHoldsSet(ctx, e, p.holds)
+
+	view, err = e.Catalog.Read(ctx)
+	if err != nil {
+		return done, err
+	}
+	expected := b.Objects
+	if req.Table != "" {
+		expected = expected.Of(req.Table, cmp.Or(req.As, req.Table))
+	}
+	done.NotRestored = expected.NotRestoredIn(view)
+	return done, checkHoldsSet(view, p.holds)
 }
 
 func planRestore(e *engine.Engine, view *catalog.State, b *Backup, req wire.RestoreBackup) (*plan, error) {
@@ -93,9 +103,7 @@ func planRestore(e *engine.Engine, view *catalog.State, b *Backup, req wire.Rest
 		p.addAudit(req.Exclude)
 	}
 	if req.Table == "" {
-		p.command.Tasks = b.Tasks
-		p.command.Schemas = b.Schemas
-		p.command.SchemaProperties = b.SchemaProperties
+		p.command.Objects = b.Objects
 		err = p.addViews(req.Exclude)
 	}
 	return p, cmp.Or(err, p.addVaults())

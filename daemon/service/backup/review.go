@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,7 +9,6 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/engine"
 )
 
 // A manifest can make a cluster write rows to a foreign vault, delete rows by a storage policy, or keep rows for ever.
@@ -126,15 +124,7 @@ func holdsBeyond(known, holds []wire.Hold) []wire.Hold {
 }
 
 // checkHoldsSet returns an error for the first hold that a restore or promotion had to skip.
-func checkHoldsSet(ctx context.Context, e *engine.Engine, holds []wire.Hold) error {
-	if len(holds) == 0 {
-		return nil
-	}
-	view, err := e.Catalog.Read(ctx)
-	if err != nil {
-		return err
-	}
-
+func checkHoldsSet(view *catalog.State, holds []wire.Hold) error {
 	set := view.LegalHolds()
 	for _, h := range activeHolds(holds, view.Time()) {
 		if !slices.ContainsFunc(set, func(other wire.Hold) bool {
