@@ -33,6 +33,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/share"
@@ -555,7 +556,7 @@ func (n *Node) serveHTTP() error {
 
 	n.http = &http.Server{
 		ErrorLog:          slog.NewLogLogger(n.cfg.Logger.Handler(), slog.LevelDebug),
-		Handler:           n.monitor.httpHandler(),
+		Handler:           contain.Handler("an HTTP request", n.monitor.httpHandler()),
 		MaxHeaderBytes:    16 << 10,
 		ReadHeaderTimeout: 10 * time.Second,
 		IdleTimeout:       10 * time.Second,

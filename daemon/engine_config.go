@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/blockcache"
 )
@@ -33,6 +34,11 @@ func (n *Node) engineConfig(disks []*tiering.Disk) engine.Config {
 			Now:           n.clock.Now,
 			Fatal:         n.cfg.Fatal,
 			Protocols:     n.cfg.Protocols,
+		},
+		Crashes: &job.CrashBackoff{
+			Dir:     filepath.Join(n.cfg.Dir, "attempts"),
+			Started: n.started,
+			Logger:  n.cfg.Logger,
 		},
 		NoMerge:     n.cfg.NoMerge,
 		MergeTarget: n.cfg.MergeTarget,

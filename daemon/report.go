@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -112,7 +113,7 @@ func (mo *healthMonitor) reports(ctx context.Context, view *catalog.State) map[s
 	defer cancel()
 
 	var mu sync.Mutex
-	var asked sync.WaitGroup
+	var asked contain.WaitGroup
 	all := map[string]health.Report{mo.n.id.Node: mo.report()}
 	for _, other := range view.Topology.Nodes() {
 		if mo.n.network == nil || other.ID == mo.n.id.Node || other.State != catalog.NodeUp {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
+	"github.com/tarnlake/tarn/internal/contain"
 )
 
 // stripeRow holds block n of every known shard of a stripe. It is the unit of encoding and decoding. Shorter shards are
@@ -92,7 +92,7 @@ func eachRow(ctx context.Context, s *Stripe, rows int64, fill, use func(*stripeR
 		free <- r
 	}
 
-	group, ctx := errgroup.WithContext(ctx)
+	group, ctx := contain.WithContext(ctx)
 	group.Go(func() error {
 		defer close(full)
 		for n := range rows {
@@ -127,7 +127,7 @@ func inParallel(slots []int, f func(slot int)) {
 		f(slots[0])
 		return
 	}
-	var all sync.WaitGroup
+	var all contain.WaitGroup
 	for _, slot := range slots {
 		all.Go(func() { f(slot) })
 	}

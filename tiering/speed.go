@@ -7,10 +7,10 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/tarnlake/tarn/internal/contain"
 	"golang.org/x/sys/unix"
 )
 
@@ -140,7 +140,7 @@ func randomSpeed(ctx context.Context, f *os.File) (int64, error) {
 
 	var reads atomic.Int64
 	var failed atomic.Pointer[error]
-	var all sync.WaitGroup
+	var all contain.WaitGroup
 	began := time.Now()
 	for i := range speedReaders {
 		all.Go(func() {

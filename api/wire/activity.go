@@ -16,7 +16,10 @@ var (
 	ActionKillQuery = declareByGrants[KillQuery, None](
 		"tarn.query.kill", credential.Reader, once, "end a running query",
 	)
-	ActionJobs = declare[None, JobList]("tarn.job.list", credential.Reader, retry, "list background jobs")
+	ActionJobs       = declare[None, JobList]("tarn.job.list", credential.Reader, retry, "list background jobs")
+	ActionResumeJobs = declareByGrants[ResumeJobs, None](
+		"tarn.job.resume", credential.Reader, once, "resume the suspended jobs of a table",
+	)
 
 	ActionSessions = declareByGrants[None, SessionList]("tarn.session.list", credential.Reader, retry,
 		"list PostgreSQL sessions")
@@ -64,6 +67,11 @@ type QueryList struct {
 // KillQuery ends a running query on any node. It fails with fault.InvalidArgument if the caller sees no such query.
 type KillQuery struct {
 	ID string `json:"id"`
+}
+
+// ResumeJobs names a table whose background jobs were suspended, because their attempts ended with their nodes.
+type ResumeJobs struct {
+	Table string `json:"table"`
 }
 
 // Job is the state of a background job on one node.

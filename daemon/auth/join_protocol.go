@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/share"
 	"google.golang.org/grpc/codes"
 )
@@ -144,7 +145,7 @@ func ServeJoins(
 		work.Go(func() {
 			defer cancel()
 			defer lease.Close()
-			answerJoin(ctx, conn, refusals, admit)
+			contain.Do("a join request", func() { answerJoin(ctx, conn, refusals, admit) })
 		})
 	}
 }

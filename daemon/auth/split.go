@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/internal/share"
 )
@@ -123,7 +124,11 @@ func (s *Splitter) receive(raw *share.Conn) {
 		raw.Close()
 		return
 	}
-	s.work.Go(func() { s.take(raw) })
+	s.work.Go(func() {
+		if !contain.Do("a TLS handshake", func() { s.take(raw) }) {
+			raw.Close()
+		}
+	})
 }
 
 // take completes a connection's TLS handshake and passes it to its protocol's listener, or closes it.

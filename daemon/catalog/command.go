@@ -82,6 +82,14 @@ const (
 
 func (c Command) has(t changeTraits) bool { return c.Change != nil && c.Change.kind().traits&t != 0 }
 
+// Name returns the name of the command's change in the Raft log, such as "create_table", or "".
+func (c Command) Name() string {
+	if c.Change == nil {
+		return ""
+	}
+	return c.Change.kind().name
+}
+
 // IsTransactional reports whether the command may be part of a transaction.
 func (c Command) IsTransactional() bool { return c.has(transactional) }
 

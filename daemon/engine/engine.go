@@ -22,6 +22,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/longlock"
 	"github.com/tarnlake/tarn/internal/retry"
@@ -48,6 +49,9 @@ type Config struct {
 
 	// Blocks, if not nil, returns the cache for segments on slow tiers, or nil if there is none.
 	Blocks func() *blockcache.Cache
+
+	// Crashes delays repair, merges, purges and backups in a crash loop. It may be nil.
+	Crashes *job.CrashBackoff
 
 	NoMerge     bool        // disables merges
 	MergeTarget int64       // stored bytes of a merged segment; default merge.DefaultTarget
@@ -204,7 +208,7 @@ func Open(cfg Config) (*Engine, error) {
 	}
 
 	e.Keys.Attach(keystore.Node{ID: cfg.Replica.Node, Catalog: e.Catalog, Disks: e.Shards.LocalDisks})
-	e.Jobs = &job.Runner{Leads: e.Catalog.Leads, Logger: cfg.Logger}
+	e.Jobs = &job.Runner{Leads: e.Catalog.Leads, Logger: cfg.Logger, Crashes: cfg.Crashes}
 	e.Readers = NewReaders(e.Shards, e.Catalog.View, e.ReportDamage, cfg.Parts)
 	e.Readers.blocks = cfg.Blocks
 	e.Places = &lifecycle.Placer{
@@ -389,9 +393,9 @@ func (e *Engine) Run(ctx context.Context) {
 		})
 	}
 
-	e.wg.Go(func() { e.checkDamaged(ctx) })
+	e.wg.Go(func() { contain.Loop(ctx, "job repair", func() { e.checkDamaged(ctx) }) })
 	if !e.reconciled {
-		e.wg.Go(func() { e.reconcile(ctx) })
+		e.wg.Go(func() { contain.Loop(ctx, "job repair", func() { e.reconcile(ctx) }) })
 	}
 	e.scrubs.Range(func(_, s any) bool {
 		e.wg.Go(func() { s.(*repair.Scrub).Run(ctx) })

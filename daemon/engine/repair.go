@@ -79,7 +79,7 @@ func (e *Engine) checkDamaged(ctx context.Context) {
 
 // rebuildJob rebuilds the shards that are missing on the disks of this node.
 func (e *Engine) rebuildJob() job.Job {
-	return job.Job{Name: "repair", Wake: e.rebuildNow, Run: func(ctx context.Context) error {
+	return job.Job{Name: "repair", IsHeavy: true, Wake: e.rebuildNow, Run: func(ctx context.Context) error {
 		placed, err := e.rebuild(ctx)
 		if placed > 0 && err == nil {
 			e.rebuildNow.Send() // more shards may be missing

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
@@ -38,6 +39,9 @@ type Job struct {
 	Pause func() time.Duration // replaces Every: time from the end of a run to the next start
 	Retry retry.Policy         // if its Delay is set, its backoff replaces the interval after a failed run
 	Wake  Signal               // starts a run early
+
+	// IsHeavy subjects the job to Runner.Crashes.
+	IsHeavy bool
 
 	// Release is called when the node stops owning the job: it is no longer the leader, or ctx has ended.
 	Release func()
@@ -71,8 +75,9 @@ type Status struct {
 
 // Runner runs jobs. It is safe for concurrent use.
 type Runner struct {
-	Leads  func() bool // reports whether this node is the leader
-	Logger *slog.Logger
+	Leads   func() bool // reports whether this node is the leader
+	Logger  *slog.Logger
+	Crashes *CrashBackoff // may be nil
 
 	wg     sync.WaitGroup
 	mu     sync.Mutex
@@ -105,7 +110,7 @@ func (r *Runner) loop(ctx context.Context, j Job, slot int, s Status) {
 	owned := j.Owner == EveryNode
 	release := func() {
 		if owned && j.Release != nil {
-			j.Release()
+			contain.Do("the end of job "+j.Name, j.Release)
 		}
 		owned = false
 	}
@@ -122,16 +127,34 @@ func (r *Runner) loop(ctx context.Context, j Job, slot int, s Status) {
 			r.mu.Lock()
 			r.status[slot].Running = true
 			r.mu.Unlock()
-			if err := j.Run(ctx); ctx.Err() == nil { // a canceled run is no failure
+			if err := r.run(ctx, &j); ctx.Err() == nil { // a canceled run is no failure
 				s.record(r.Logger, start, err)
 			}
 		}
 		s.NextRun = j.next(start, s.Failures)
+		hasPanicked := s.Failures > 0 && contain.IsPanic(s.LastError)
+		if hasPanicked {
+			s.NextRun = time.Now().Add(contain.Retries.Backoff(s.Failures))
+		}
 
 		r.mu.Lock()
 		r.status[slot] = s
 		r.mu.Unlock()
+		if hasPanicked { // a signal must not shorten this pause
+			_ = retry.Sleep(ctx, time.Until(s.NextRun))
+		}
 	}
+}
+
+// run runs a job once. A panic is the error of the run.
+func (r *Runner) run(ctx context.Context, j *Job) error {
+	contained := func() error {
+		return contain.Job(j.Name, func() error { return j.Run(ctx) })
+	}
+	if j.IsHeavy {
+		return r.Crashes.Run(ctx, j.Name, contained)
+	}
+	return contained()
 }
 
 // wait blocks until the job is due or woken. It returns false if ctx has ended.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
+	"github.com/tarnlake/tarn/internal/contain"
 	"golang.org/x/sys/unix"
 )
 
@@ -111,7 +111,7 @@ func Open(s Store) (*Vault, error) {
 		return nil, err
 	}
 
-	var calls errgroup.Group
+	calls := contain.NewGroup()
 	calls.SetLimit(parallelismOf(s))
 	for _, name := range names {
 		if volume, isTar := strings.CutSuffix(name, tarSuffix); isTar {

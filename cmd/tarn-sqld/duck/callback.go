@@ -22,6 +22,8 @@ import (
 	"unsafe"
 
 	duckdb "github.com/duckdb/duckdb-go-bindings"
+
+	"github.com/tarnlake/tarn/internal/contain"
 )
 
 // scanName is the DuckDB table function that scans a table supplied by Go. Its argument is the number from
@@ -130,7 +132,8 @@ func tarnFill(p, out unsafe.Pointer) {
 	info := duckdb.FunctionInfo{Ptr: p}
 	r := kept[*reader](duckdb.FunctionGetLocalInitData(info))
 	r.scan = kept[*scan](duckdb.FunctionGetInitData(info))
-	if err := r.fill(duckdb.DataChunk{Ptr: out}); err != nil {
+	run := func() error { return r.fill(duckdb.DataChunk{Ptr: out}) }
+	if err := contain.Call("a callback of DuckDB", run); err != nil {
 		duckdb.FunctionSetError(info, err.Error())
 	}
 }

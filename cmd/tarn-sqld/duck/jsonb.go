@@ -12,6 +12,7 @@ import (
 
 	duckdb "github.com/duckdb/duckdb-go-bindings"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/jsonb"
+	"github.com/tarnlake/tarn/internal/contain"
 )
 
 // textFunction is a scalar function from strings to a string. Its result is null if an argument is null, or if ok is
@@ -68,7 +69,8 @@ func (d *DB) registerText(name string, implementation textFunction) duckdb.State
 func tarnCallText(p, in, out unsafe.Pointer) {
 	info := duckdb.FunctionInfo{Ptr: p}
 	f := kept[textFunction](duckdb.ScalarFunctionGetExtraInfo(info))
-	if err := f.apply(duckdb.DataChunk{Ptr: in}, duckdb.Vector{Ptr: out}); err != nil {
+	run := func() error { return f.apply(duckdb.DataChunk{Ptr: in}, duckdb.Vector{Ptr: out}) }
+	if err := contain.Call("a callback of DuckDB", run); err != nil {
 		duckdb.ScalarFunctionSetError(info, err.Error())
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	duckdb "github.com/duckdb/duckdb-go-bindings"
+	"github.com/tarnlake/tarn/internal/contain"
 )
 
 // scan reads a table for one reference in a statement. Several DuckDB threads take batches from it.
@@ -33,6 +34,16 @@ func (s *scan) begin() {
 
 func (s *scan) produce() {
 	defer close(s.batches)
+	err := contain.Call("a scan", func() error {
+		s.sendBatches()
+		return nil
+	})
+	if err != nil {
+		s.batches <- batchOrError{err: err} // Close drains the channel
+	}
+}
+
+func (s *scan) sendBatches() {
 	var wanted []int
 	for _, c := range s.columns {
 		if c != rowID {

@@ -12,6 +12,7 @@ import (
 
 	duckdb "github.com/duckdb/duckdb-go-bindings"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/contain"
 )
 
 // registerHasToken registers has_token(text, word), with the tokenizer of the text index.
@@ -71,7 +72,8 @@ func tarnBindToken(p unsafe.Pointer) {
 
 //export tarnHasToken
 func tarnHasToken(info, in, out unsafe.Pointer) {
-	if err := hasToken(duckdb.DataChunk{Ptr: in}, duckdb.Vector{Ptr: out}); err != nil {
+	run := func() error { return hasToken(duckdb.DataChunk{Ptr: in}, duckdb.Vector{Ptr: out}) }
+	if err := contain.Call("a callback of DuckDB", run); err != nil {
 		duckdb.ScalarFunctionSetError(duckdb.FunctionInfo{Ptr: info}, err.Error())
 	}
 }

@@ -38,8 +38,11 @@ func (s *Server) guardStream(
 }
 
 // guard runs an authenticated call, and converts its error or panic for drivers.
-func (s *Server) guard(ctx context.Context, call func(context.Context) error) (err error) {
-	defer survive(&err)
+func (s *Server) guard(ctx context.Context, call func(context.Context) error) error {
+	return survive(func() error { return s.runAuthenticated(ctx, call) })
+}
+
+func (s *Server) runAuthenticated(ctx context.Context, call func(context.Context) error) error {
 	ctx, done, err := s.authenticate(ctx)
 	if err != nil {
 		return plain(err)

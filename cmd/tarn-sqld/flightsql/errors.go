@@ -2,11 +2,9 @@ package flightsql
 
 import (
 	"errors"
-	"log/slog"
-	"runtime/debug"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"google.golang.org/grpc/codes"
+	"github.com/tarnlake/tarn/internal/contain"
 	"google.golang.org/grpc/status"
 )
 
@@ -25,9 +23,10 @@ func plain(err error) error {
 }
 
 // survive turns a panic into the error of a single call.
-func survive(err *error) {
-	if p := recover(); p != nil {
-		slog.Error("panic in a Flight SQL call", "panic", p, "stack", string(debug.Stack()))
-		*err = status.Errorf(codes.Internal, "internal error: %v", p)
+func survive(call func() error) error {
+	err := contain.Call("a Flight SQL call", call)
+	if contain.IsPanic(err) {
+		return plain(err)
 	}
+	return err
 }

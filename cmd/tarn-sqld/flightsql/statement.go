@@ -140,7 +140,7 @@ func (s *service) run(ctx context.Context, statement wire.Statement) (*arrow.Sch
 	chunks := make(chan flight.StreamChunk)
 	go func() {
 		defer close(chunks)
-		if err := sendBatches(ctx, result, chunks); err != nil {
+		if err := survive(func() error { return sendBatches(ctx, result, chunks) }); err != nil {
 			chunks <- flight.StreamChunk{Err: err} // Arrow's server reads until the channel is closed
 		}
 	}()
@@ -161,7 +161,6 @@ func execute(ctx context.Context, statement wire.Statement) (*client.Result, err
 
 // sendBatches streams a result to a channel, until it ends or the call is canceled.
 func sendBatches(ctx context.Context, result *client.Result, to chan<- flight.StreamChunk) (err error) {
-	defer survive(&err)
 	memory := heldOf(ctx)
 	idle := memory.Busy()
 	defer func() { idle() }()

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/contain"
 )
 
 const (
@@ -38,8 +39,8 @@ func (s *session) announce() {
 func (s *session) watchActivity() (stop func()) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	var calls sync.WaitGroup
-	calls.Go(func() { s.awaitSignals(ctx) })
-	calls.Go(func() { s.reportChanges(ctx) })
+	calls.Go(func() { contain.Loop(ctx, inSession, func() { s.awaitSignals(ctx) }) })
+	calls.Go(func() { contain.Loop(ctx, inSession, func() { s.reportChanges(ctx) }) })
 	return func() {
 		cancel()
 		calls.Wait()

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/dialect"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -95,12 +96,12 @@ func (c *copyIn) run(ctx context.Context) (tag string, err error) {
 	var receipt wire.Receipt
 	loaded := make(chan error, 1)
 	go func() {
-		var err error = errorf(codes[fault.Internal], "internal error in COPY") // after a panic
+		var err error
 		defer func() {
 			data.CloseWithError(errors.Join(errLoaded, err)) // the client may still send
 			loaded <- err
 		}()
-		defer s.server.survive()
+		defer contain.Recover("COPY FROM", &err)
 		receipt, err = s.node.Load(ctx, c.table, "", rows.batches())
 	}()
 

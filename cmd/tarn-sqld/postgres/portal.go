@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -112,7 +113,7 @@ func (p *portal) start() error {
 	r := &reader{source: rows}
 	r.memory = p.session.server.cfg.Memory.Rows(p.session.user, func(reason error) {
 		p.evict(reason)
-		go r.end(reason)
+		go contain.Do(inSession, func() { r.end(reason) })
 	})
 	if err := r.memory.Hold(0); err != nil {
 		r.Close()

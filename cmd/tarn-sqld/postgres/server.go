@@ -9,12 +9,12 @@ import (
 	"errors"
 	"log/slog"
 	"net"
-	"runtime/debug"
 	"sync"
 	"time"
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/budget"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/share"
 )
 
@@ -65,7 +65,7 @@ func (s *Server) Serve(l net.Listener) error {
 			continue
 		}
 
-		s.running.Go(func() { s.serve(accepted.(*share.Conn)) })
+		s.running.Go(func() { contain.Do(inSession, func() { s.serve(accepted.(*share.Conn)) }) })
 	}
 }
 
@@ -75,9 +75,11 @@ func (s *Server) Close() {
 	s.running.Wait()
 }
 
+// inSession names sessions in the reports of panics. A panic ends its session, whose protocol state is then unknown.
+const inSession = "a PostgreSQL session"
+
 // serve serves one client.
 func (s *Server) serve(accepted *share.Conn) {
-	defer s.survive()
 	disconnect := context.AfterFunc(s.ctx, func() { accepted.Close() })
 	defer disconnect()
 	defer accepted.Close()
@@ -90,13 +92,6 @@ func (s *Server) serve(accepted *share.Conn) {
 	defer opened.close()
 	_ = opened.conn.SetDeadline(time.Time{})
 	opened.serve()
-}
-
-// survive recovers from a panic, so that a bug ends only one session.
-func (s *Server) survive() {
-	if p := recover(); p != nil {
-		s.cfg.Logger.Error("panic in a session", "panic", p, "stack", string(debug.Stack()))
-	}
 }
 
 // register assigns a session the id and secret for cancel requests.

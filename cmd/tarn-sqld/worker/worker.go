@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/lake"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/inherit"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"google.golang.org/grpc"
@@ -71,7 +72,12 @@ func run(o duck.Options) error {
 		return err
 	}
 
-	s := grpc.NewServer(grpc.ForceServerCodecV2(wire.Codec()), grpc.MaxRecvMsgSize(maxStatement))
+	s := grpc.NewServer(
+		grpc.ForceServerCodecV2(wire.Codec()),
+		grpc.MaxRecvMsgSize(maxStatement),
+		grpc.UnaryInterceptor(contain.Unary),
+		grpc.StreamInterceptor(contain.Stream),
+	)
 	flight.RegisterFlightServiceServer(s, &service{db: db, engine: lake.New(db, node)})
 	_ = s.Serve(inherit.Listener(fromNode)) // always ends with an error
 	s.Stop()

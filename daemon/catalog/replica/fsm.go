@@ -6,15 +6,18 @@ import (
 	"fmt"
 	"io"
 	"runtime"
-	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/contain"
+	"github.com/tarnlake/tarn/internal/longlock"
 )
 
 // catalogFSM is Raft's state machine: one goroutine applies commands, any number of goroutines read.
 type catalogFSM struct {
+	node      string
 	published atomic.Pointer[publishedState]
 	waiters   proposalWaiters
 	failStop  *failStop
@@ -25,7 +28,8 @@ type catalogFSM struct {
 	received    atomic.Pointer[catalog.State] // keeps the manifests of a snapshot that is being installed
 	replayBytes atomic.Int64                  // size of the log entries applied since the last snapshot
 
-	applying sync.Mutex // held around State.Apply, because the states share memory
+	applying longlock.Mutex  // held around State.Apply, because the states share memory
+	pending  []*pendingEntry // in the order of the log; guarded by applying
 	decoded  decodedCommands
 }
 
@@ -45,6 +49,7 @@ type logPosition struct{ index, term uint64 }
 
 func newFSM(p *failStop, cfg Config, manifests *Manifests) *catalogFSM {
 	f := &catalogFSM{
+		node:       cfg.Node,
 		failStop:   p,
 		protocols:  cfg.Protocols,
 		manifests:  manifests,
@@ -98,20 +103,19 @@ func (f *catalogFSM) ApplyBatch(logs []*raft.Log) []any {
 	s := f.published.Load().state
 	var answers []proposalResult
 	for _, l := range logs {
+		dryRun := f.takePending(l)
 		if l.Type != raft.LogCommand || isBarrier(l.Data) {
 			continue
 		}
-		cmd, err := f.decoded.take(l.Data)
+		next, answer, err := f.applyEntry(s, l, dryRun)
 		if err != nil {
 			// Skipping the entry would make this replica differ from the others.
-			f.failStop.kill(fmt.Errorf("raft log entry %d: %w", l.Index, err))
+			failure := &ApplyError{Index: l.Index, Cause: err}
+			f.failStop.kill(fmt.Errorf("%w; %s", failure, failure.Advice()))
 		}
-
-		var r catalog.Result
-		s, r = s.Apply(cmd, l.Index)
-		s = s.Spill(f.manifests.Store, f.spillAfter)
+		s = next
 		f.replayBytes.Add(int64(len(l.Data)))
-		answers = append(answers, proposalResult{cmd.Proposal.ID, r})
+		answers = append(answers, answer)
 	}
 
 	if err := f.protocols.Understands(s); err != nil {
@@ -124,13 +128,62 @@ func (f *catalogFSM) ApplyBatch(logs []*raft.Log) []any {
 	return make([]any, len(logs)) // not used: see proposalWaiters
 }
 
+// applyEntry returns the state after a committed entry. dryRun may be nil.
+func (f *catalogFSM) applyEntry(
+	s *catalog.State, l *raft.Log, dryRun *pendingEntry,
+) (next *catalog.State, answer proposalResult, err error) {
+	defer contain.Recover("a catalog command", &err)
+	cmd, err := f.decoded.take(l.Data)
+	if err != nil {
+		return nil, answer, err
+	}
+
+	answer.id = cmd.Proposal.ID
+	if dryRun != nil && dryRun.hasRunOn(s, l.Index) {
+		next = dryRun.after
+		answer.result = dryRun.result
+	} else {
+		next, answer.result, err = applyContained(f.node, s, cmd, l.Index)
+		if err != nil {
+			return nil, answer, fmt.Errorf("command %s: %w", cmd.Name(), err)
+		}
+	}
+	return next.Spill(f.manifests.Store, f.spillAfter), answer, nil
+}
+
+// ApplyError means that a log entry is intact, but that this build cannot apply it.
+type ApplyError struct {
+	Index uint64
+	Cause error
+}
+
+// Error names the entry and the cause.
+func (e *ApplyError) Error() string {
+	return fmt.Sprintf("raft log entry %d cannot be applied: %v", e.Index, e.Cause)
+}
+
+// Advice returns the operator's next steps.
+func (e *ApplyError) Advice() string {
+	return fmt.Sprintf("start a version of Tarn that can apply it; if the other nodes run: tarn recover --rejoin "+
+		"--dir DIR; to discard this entry and all later ones: tarn recover --before-entry %d --dir DIR", e.Index)
+}
+
 // dryRun returns the newest catalog state, and the state and result that cmd would give, without changing anything.
 func (f *catalogFSM) dryRun(cmd catalog.Command) (now, then *catalog.State, r catalog.Result) {
 	f.applying.Lock()
 	defer f.applying.Unlock()
 	now = f.published.Load().state
-	then, r = now.Apply(cmd, now.Index()+1)
+	then, r = f.applyUncommitted(now, cmd)
 	return now, then, r
+}
+
+// applyUncommitted applies a command that is not in the log, so a panic only rejects it. The caller holds f.applying.
+func (f *catalogFSM) applyUncommitted(s *catalog.State, cmd catalog.Command) (*catalog.State, catalog.Result) {
+	next, r, err := applyContained(f.node, s, cmd, s.Index()+1)
+	if err != nil {
+		return s, catalog.Result{Index: s.Index(), Err: fault.FromError(err)}
+	}
+	return next, r
 }
 
 // barrier is the content of an empty Raft log entry. When it is applied, all earlier entries have been applied.

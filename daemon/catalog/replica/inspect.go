@@ -3,11 +3,13 @@ package replica
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/crc64"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"runtime/debug"
@@ -20,6 +22,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 	"go.etcd.io/bbolt"
@@ -37,6 +40,7 @@ type Contents struct {
 
 	Snapshot uint64   // index of the newest intact snapshot; 0: none
 	Entries  uint64   // number of log entries
+	Omitted  uint64   // number of later entries that InspectBefore has ignored
 	Servers  []Server // members of the newest configuration; none if the node was never added
 
 	// State is the newest snapshot with the log applied: every command that was acknowledged to this replica. It may
@@ -44,7 +48,7 @@ type Contents struct {
 	// Problems leave a gap.
 	State *catalog.State
 
-	// Problems describe what is damaged.
+	// Problems describe what is damaged. An *ApplyError is not damage, but also leaves a gap.
 	Problems []error
 }
 
@@ -52,12 +56,18 @@ type Contents struct {
 // Contents.Problems. The error is for a directory that cannot be read at all, or that a process
 // uses (fault.Conflict). The data disks have further copies of the manifests. keys is as in Config.
 func Inspect(keys *crypt.Keyring, dir string, disks ...*tiering.Disk) (*Contents, error) {
+	return InspectBefore(0, keys, dir, disks...)
+}
+
+// InspectBefore is Inspect as if the log ended before the entry with the index end. 0 means the whole log.
+func InspectBefore(end uint64, keys *crypt.Keyring, dir string, disks ...*tiering.Disk) (*Contents, error) {
 	at := filepath.Join(storeDir(dir), logFile)
 	if _, err := os.Stat(at); err != nil {
 		return nil, fault.Errorf(fault.Corrupt, "the catalog is missing: %w", err).WithHint(missingHint)
 	}
 
 	x := &storeInspector{
+		end:       cmp.Or(end, math.MaxUint64),
 		dir:       dir,
 		keys:      keys,
 		r:         &Contents{},
@@ -133,6 +143,7 @@ func catchDamage(at string, f func() error) (err error) {
 
 // storeInspector is the working state while Inspect reads a stopped node's Raft snapshots and log.
 type storeInspector struct {
+	end       uint64 // the first index that is ignored
 	dir       string
 	keys      *crypt.Keyring
 	r         *Contents
@@ -177,6 +188,8 @@ func (x *storeInspector) readSnapshots() error {
 		switch {
 		case err != nil:
 			x.problem(fault.Errorf(fault.Corrupt, "the catalog's snapshot %s is damaged: %w", dir, err))
+		case meta.Index >= x.end:
+			x.r.Omitted = max(x.r.Omitted, meta.Index-x.end+1)
 		case x.state == nil || meta.Index > x.r.Snapshot:
 			x.state = s
 			x.r.Snapshot = meta.Index
@@ -299,7 +312,11 @@ func (x *storeInspector) replayEntries(log checksummedLog) error {
 	if err := errors.Join(firstErr, lastErr); err != nil || last == 0 {
 		return err
 	}
-	if first > x.r.Snapshot+1 {
+	if last >= x.end {
+		x.r.Omitted = max(x.r.Omitted, last-x.end+1)
+		last = x.end - 1
+	}
+	if min(first, x.end) > x.r.Snapshot+1 {
 		x.problem(fault.Errorf(fault.Corrupt, "the catalog's log begins at entry %d, and no snapshot reaches that far",
 			first))
 		x.broken = true
@@ -344,8 +361,31 @@ func (x *storeInspector) replayEntry(l *raft.Log) {
 		if x.state == nil {
 			x.state = catalog.NewState()
 		}
-		x.state, _ = x.state.Apply(cmd, l.Index)
+		if err := x.apply(cmd, l.Index); err != nil {
+			x.problem(err)
+			x.broken = true
+		}
 	}
+}
+
+// apply advances the state. A panic is an *ApplyError, unless a manifest is unreadable.
+func (x *storeInspector) apply(cmd catalog.Command, index uint64) error {
+	err := contain.Call("a catalog command", func() (err error) {
+		defer manifest.Recover(&err)
+		contain.Point("apply", cmd.Name(), "on", x.r.Node)
+		x.state, _ = x.state.Apply(cmd, index)
+		return nil
+	})
+	if contain.IsPanic(err) {
+		return &ApplyError{Index: index, Cause: fmt.Errorf("command %s: %w", cmd.Name(), err)}
+	}
+	return err
+}
+
+// Unapplied returns the problem of the entry at which the replica stops, or nil.
+func (r *Contents) Unapplied() *ApplyError {
+	failure, _ := errors.AsType[*ApplyError](errors.Join(r.Problems...))
+	return failure
 }
 
 // SoleVoter reports whether node is the cluster's only voter. Then every entry of its log is

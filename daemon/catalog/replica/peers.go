@@ -62,7 +62,7 @@ func unreachable(node string) error {
 func isFinalRejection(err error) bool {
 	switch fault.FromError(err).Code {
 	case fault.OutcomeUnknown, fault.Unavailable, fault.Canceled, fault.DeadlineExceeded, fault.Internal:
-		return false
+		return IsRefused(err)
 	}
 	return true
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/internal/contain"
 )
 
 // callTimeout is how long a Raft proposal or a linearizable read is retried. A cluster with a majority of its voters
@@ -22,6 +23,7 @@ const callTimeout = 30 * time.Second
 //
 //   - fault.InvalidArgument or fault.LimitExceeded: the command cannot be encoded. It was not
 //     applied and never will be.
+//   - fault.Internal: the command panics; see IsRefused. It was not applied and never will be.
 //   - fault.DiskFull: there is no space for its log entry. It was not applied and never will be.
 //   - fault.Unavailable: no leader has received it. It was not applied and never will be.
 //   - fault.OutcomeUnknown: the command may have been applied, or may still be, but at most once.
@@ -33,7 +35,9 @@ func (c *Catalog) Propose(ctx context.Context, cmd catalog.Command) (catalog.Res
 		return t.propose(ctx, cmd)
 	}
 	if commit := smallCommit(cmd); commit != nil {
-		if r, err := c.proposeBatched(ctx, commit); !fault.IsCode(err, fault.LimitExceeded) {
+		r, err := c.proposeBatched(ctx, commit)
+		maySucceedAlone := fault.IsCode(err, fault.LimitExceeded) || IsRefused(err)
+		if !maySucceedAlone {
 			return r, err
 		}
 	}
@@ -47,9 +51,13 @@ func (c *Catalog) Propose(ctx context.Context, cmd catalog.Command) (catalog.Res
 
 // proposeParts proposes a catalog command in chunks, because it is too large for one Raft log entry.
 func (c *Catalog) proposeParts(ctx context.Context, cmd catalog.Command) (r catalog.Result, err error) {
-	parts, err := cmd.Parts(c.newProposal().ID)
+	id := c.newProposal().ID
+	parts, err := cmd.Parts(id)
 	for _, p := range parts {
 		r, err = c.proposeWhole(ctx, p)
+		if IsRefused(err) { // an empty last part discards the earlier parts
+			_, _ = c.proposeWhole(ctx, catalog.Command{Change: &catalog.CommandPart{Of: id, Last: true}})
+		}
 		if err != nil || r.Err != nil {
 			return r, err
 		}
@@ -86,7 +94,14 @@ func (c *Catalog) proposeWhole(ctx context.Context, cmd catalog.Command) (catalo
 // applied it.
 func (c *Catalog) proposeOnce(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
 	cmd.Proposal = c.newProposal()
-	entry, err := cmd.Encode()
+	var entry []byte
+	err := contain.Call("a catalog command", func() (err error) {
+		entry, err = cmd.Encode()
+		return err
+	})
+	if contain.IsPanic(err) {
+		return catalog.Result{}, refusal(err)
+	}
 	if err != nil {
 		return catalog.Result{}, err
 	}
@@ -147,15 +162,11 @@ func (c *Catalog) submit(ctx context.Context, entry []byte, w *proposalWaiter) e
 // sendTo sends a log entry to the presumed Raft leader, and returns when it is applied locally and w has the result.
 func (c *Catalog) sendTo(ctx context.Context, leader string, entry []byte, w *proposalWaiter) error {
 	failed := make(chan error, 1)
-	if leader == c.cfg.Node {
-		go c.raft.Apply(entry, 0) // blocks while the queue is full; after an error the leader changes
-	} else {
-		go func() {
-			if _, err := c.cfg.Peers.Propose(ctx, leader, entry); err != nil {
-				failed <- err
-			}
-		}()
-	}
+	go func() {
+		if err := c.appendOn(ctx, leader, entry); err != nil {
+			failed <- err
+		}
+	}()
 
 	select {
 	case <-w.done:
@@ -165,6 +176,14 @@ func (c *Catalog) sendTo(ctx context.Context, leader string, entry []byte, w *pr
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+}
+
+func (c *Catalog) appendOn(ctx context.Context, leader string, entry []byte) error {
+	if leader == c.cfg.Node {
+		return c.appendChecked(ctx, entry)
+	}
+	_, err := c.cfg.Peers.Propose(ctx, leader, entry)
+	return err
 }
 
 // ApplyEntry commits a Raft log entry that another node has forwarded, and returns its index once it is applied here.
@@ -198,6 +217,9 @@ func (c *Catalog) ApplyEntry(ctx context.Context, entry []byte) (index uint64, e
 	}
 
 	err = untilLeaderChanges(ctx, now, func(ctx context.Context) error { return c.sendTo(ctx, c.cfg.Node, entry, w) })
+	if IsRefused(err) {
+		return 0, err
+	}
 	if err != nil {
 		return 0, unknownOutcome(err)
 	}

@@ -10,7 +10,9 @@ import (
 
 // TestReadDuringApply reads on a single node while a command is applied, which takes long if it is large.
 func TestReadDuringApply(t *testing.T) {
-	c := openCatalog(t, testConfig(t.TempDir()))
+	cfg := testConfig(t.TempDir())
+	cfg.skipsDryRun = true // so that the entry is committed while the state machine is locked
+	c := openCatalog(t, cfg)
 	defer closeCatalog(t, c)
 	propose(t, c, createTable("before"))
 	if _, err := c.Read(t.Context()); err != nil { // by now all that is older is applied

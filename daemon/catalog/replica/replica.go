@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/crypt"
+	"github.com/tarnlake/tarn/internal/longlock"
 	"github.com/tarnlake/tarn/internal/tuning"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -54,7 +55,8 @@ type Config struct {
 	free func(dir string) (int64, error) // free bytes; tests simulate a full disk
 	solo bool                            // there is no Transport
 
-	deadDisk time.Duration // shorter in tests
+	deadDisk    time.Duration // shorter in tests
+	skipsDryRun bool          // tests get a bad entry into the log, and measure the cost of dry runs
 }
 
 func (c Config) withDefaults() Config {
@@ -113,6 +115,8 @@ type Catalog struct {
 
 	claims  rowClaims // rows deleted by open transactions
 	commits commitQueue
+
+	appending longlock.Mutex // gives entries to Raft in the order of their dry runs
 
 	runID     string // names this process in its proposals
 	proposals atomic.Uint64

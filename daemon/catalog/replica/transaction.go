@@ -296,7 +296,7 @@ func (t *Transaction) apply(s *catalog.State, cmd catalog.Command) (*catalog.Sta
 	if commit, isCommit := cmd.Change.(*catalog.CommitSegments); isCommit {
 		s = s.WithPlacement(newest, commit.Stripes)
 	}
-	return s.Private().Apply(cmd, s.Index()+1)
+	return t.catalog.fsm.applyUncommitted(s.Private(), cmd)
 }
 
 // reserve gets an unused table id from the cluster, outside the transaction.

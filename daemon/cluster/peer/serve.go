@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"runtime/debug"
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/internal/contain"
 	"google.golang.org/grpc"
 )
 
@@ -18,19 +18,15 @@ import (
 func (s *Server) createShard(stream grpc.ServerStream) error {
 	words := make(chan struct{}, 1)
 	done := make(chan error, 1)
-	go func() {
-		defer func() {
-			if p := recover(); p != nil {
-				done <- fault.Errorf(fault.Internal, "internal error: %v\n%s", p, debug.Stack())
-			}
-		}()
-		done <- s.receive(stream, func() {
+	receive := func() error {
+		return s.receive(stream, func() {
 			select {
 			case words <- struct{}{}:
 			default:
 			}
 		})
-	}()
+	}
+	go func() { done <- contain.Call("receiving a shard", receive) }()
 	idle := time.NewTimer(s.cfg.Idle)
 	defer idle.Stop()
 	for {

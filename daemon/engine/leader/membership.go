@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
 	"github.com/tarnlake/tarn/daemon/cluster/gossip"
 	"github.com/tarnlake/tarn/daemon/cluster/liveness"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
@@ -105,7 +106,7 @@ func (l *leaderTerm) ping(ctx context.Context, view *catalog.State) map[string]b
 	defer cancel()
 
 	var mu sync.Mutex
-	var asked sync.WaitGroup
+	var asked contain.WaitGroup
 	answered := map[string]bool{}
 	indexes := map[string]uint64{l.Node: view.Index()}
 	clocks := map[string]clock.Offset{}

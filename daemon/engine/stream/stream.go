@@ -168,15 +168,14 @@ func (l *Lake) deleteOnce(
 	if err != nil {
 		return err
 	}
+	defer load.Abort()
 	if load.Table().ID != t.ID {
-		load.Abort()
 		return fault.Errorf(fault.TableNotFound, "table %q was renamed or dropped concurrently", t.Name)
 	}
 
 	withRowID := slices.Concat(columns, []*expr.Expr{expr.Col(wire.RowID)})
 	deleted, err := l.markDeleted(ctx, load, Query(load.Table(), where, withRowID...), matches)
 	if err != nil || deleted == 0 {
-		load.Abort()
 		return err
 	}
 	_, err = load.Commit()

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/span"
 )
 
@@ -42,6 +43,7 @@ const sectionTime = 4 * time.Second
 func fetch[T any](v *visit, get func(context.Context) (T, error)) *section[T] {
 	s := new(section[T])
 	v.calls.Go(func() {
+		defer contain.Recover("the console", &s.Err)
 		ctx, cancel := context.WithTimeout(v.r.Context(), sectionTime)
 		defer cancel()
 		s.Data, s.Err = get(ctx)

@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/port/flight/activity"
 	"github.com/tarnlake/tarn/daemon/service/backup"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/job"
 )
 
@@ -107,7 +108,7 @@ func (s *activities) broadcast(call context.Context, req activityRequest) (all a
 	defer cancel()
 
 	var mu sync.Mutex
-	var calls sync.WaitGroup
+	var calls contain.WaitGroup
 	for _, node := range s.engine.Catalog.View().Topology.Nodes() {
 		if req.Kill != "" && !strings.HasPrefix(req.Kill, activity.Prefix(node.ID)) {
 			continue

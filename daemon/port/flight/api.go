@@ -28,6 +28,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/topic"
 	"github.com/tarnlake/tarn/daemon/sql/relay"
 	"github.com/tarnlake/tarn/daemon/sql/statement"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/receive"
@@ -270,8 +271,13 @@ func (s *Server) NewGRPC(options ...grpc.ServerOption) *grpc.Server {
 			s.gate.guardStream, messages.Interceptor(gen.FlightService_ServiceDesc.ServiceName),
 		),
 	}, options, []grpc.ServerOption{
-		grpc.ChainUnaryInterceptor(s.service.queries.auditor.interceptUnary, s.transactions.interceptUnary),
-		grpc.ChainStreamInterceptor(s.service.queries.auditor.interceptStream, s.transactions.interceptStream),
+		// A handler's panic is audited, and aborts its transaction, like any other error.
+		grpc.ChainUnaryInterceptor(
+			s.service.queries.auditor.interceptUnary, s.transactions.interceptUnary, contain.Unary,
+		),
+		grpc.ChainStreamInterceptor(
+			s.service.queries.auditor.interceptStream, s.transactions.interceptStream, contain.Stream,
+		),
 	})...)
 	server.RegisterService(messages.Service(gen.FlightService_ServiceDesc), s.service)
 	return server

@@ -205,8 +205,8 @@ func (a *auditor) write(ctx context.Context, entries []audit.Entry) error {
 	if err != nil || duplicate != nil {
 		return err
 	}
+	defer load.Abort()
 	if err := load.Write(ctx, systable.Audit.Batch(entries), 0); err != nil {
-		load.Abort()
 		return err
 	}
 	_, err = load.Commit()

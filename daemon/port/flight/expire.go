@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sort"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/tarnlake/tarn/api/expr"
@@ -15,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/internal/contain"
 )
 
 // reclaimTimeout limits the wait for a node that deletes its files.
@@ -150,7 +150,7 @@ func askAll[T any](view *catalog.State, ask func(node string) (T, error)) (answe
 	nodes := view.Topology.Nodes()
 	answers = make([]T, len(nodes))
 	errs := make([]error, len(nodes))
-	var calls sync.WaitGroup
+	var calls contain.WaitGroup
 	for i, n := range nodes {
 		if n.State == catalog.NodeUp {
 			calls.Go(func() { answers[i], errs[i] = ask(n.ID) })

@@ -3,7 +3,6 @@ package flight
 import (
 	"context"
 	"log/slog"
-	"runtime/debug"
 	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
@@ -11,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/cpu"
 	"google.golang.org/grpc"
 )
@@ -35,7 +35,8 @@ const (
 func (s *gate) guardUnary(
 	ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler,
 ) (res any, err error) {
-	defer func() { err = s.guard(ctx, info.FullMethod, recover(), err) }()
+	defer func() { err = s.report(ctx, info.FullMethod, err) }()
+	defer contain.Recover(contain.InCall, &err)
 	if err := s.checkStarted(info.FullMethod); err != nil {
 		return nil, err
 	}
@@ -53,7 +54,8 @@ func (s *gate) guardStream(
 	srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler,
 ) (err error) {
 	cpu.GrowStack()
-	defer func() { err = s.guard(stream.Context(), info.FullMethod, recover(), err) }()
+	defer func() { err = s.report(stream.Context(), info.FullMethod, err) }()
+	defer contain.Recover(contain.InCall, &err)
 	if err := s.checkStarted(info.FullMethod); err != nil {
 		return err
 	}
@@ -92,11 +94,7 @@ func (s *gate) waitForTurn(ctx context.Context) (leave func(), err error) {
 	return s.scanMemory.Alone(ctx)
 }
 
-func (s *gate) guard(ctx context.Context, method string, panicked any, err error) error {
-	if panicked != nil {
-		s.logger.Error("panic in a call", "method", method, "panic", panicked, "stack", string(debug.Stack()))
-		err = fault.Errorf(fault.Internal, "internal error in the node: %v", panicked)
-	}
+func (s *gate) report(ctx context.Context, method string, err error) error {
 	if err == nil {
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/service/bucket"
+	"github.com/tarnlake/tarn/internal/contain"
 	"google.golang.org/grpc/mem"
 )
 
@@ -80,7 +81,11 @@ func (s *buckets) upload(
 	}
 	held := s.writes.memory.Keep(ctx)
 	defer held.Close()
-	last, err := receiveChunks(ctx, stream, u, first, held.Add(wire.ChunkBytes))
+	var last wire.ObjectChange
+	err = contain.Call("an upload", func() (err error) {
+		last, err = receiveChunks(ctx, stream, u, first, held.Add(wire.ChunkBytes))
+		return err
+	})
 	if err != nil {
 		u.Abort()
 		return nil, err

@@ -205,12 +205,7 @@ func (s *writes) load(ctx context.Context, stream *receive.Put, rows *receive.Ro
 		return sendReceipt(stream, s.withoutForeignHash(ctx, put, *known))
 	}
 
-	committed := false
-	defer func() {
-		if !committed {
-			l.Abort()
-		}
-	}()
+	defer l.Abort()
 
 	if put.Where != "" {
 		err := s.statements.runner(ctx).ReplaceWhere(withArchived(ctx, wire.ArchivedFail), l, put.Where)
@@ -255,7 +250,6 @@ func (s *writes) load(ctx context.Context, stream *receive.Put, rows *receive.Ro
 		l.Noncanonical = end.Noncanonical
 	}
 
-	committed = true
 	r, err := l.Commit()
 	if err != nil {
 		return s.statements.fenceKilled(ctx, wire.BatchID{Producer: put.ID, Seq: 1}, err)

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/sql"
 	"google.golang.org/grpc/metadata"
 )
@@ -90,8 +91,9 @@ func TestSendTimeoutKeepsError(t *testing.T) {
 	if err := runSender(t.Context(), func(context.Context, *sender) error { return broken }); !errors.Is(err, broken) {
 		t.Errorf("got %v; want %v", err, broken)
 	}
+	defer contain.Inject(func(point string) bool { return point == "sending a result" })()
 	if err := runSender(t.Context(), func(_ context.Context, s *sender) error {
-		return s.send(maxSend, func() error { panic("BUG: planted") })
+		return s.send(maxSend, func() error { return nil })
 	}); !fault.IsCode(err, fault.Internal) {
 		t.Errorf("after a panic: %v; want INTERNAL", err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/service/copy"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -171,7 +172,8 @@ func (r *revocations) check() {
 	r.mu.Unlock()
 
 	for _, a := range running {
-		if err := access.CheckReads(a.ctx, r.catalog.View(), a.reads()); err != nil {
+		check := func() error { return access.CheckReads(a.ctx, r.catalog.View(), a.reads()) }
+		if err := contain.Call("a privilege check", check); err != nil {
 			a.cancel(err)
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
-	"github.com/tarnlake/tarn/daemon/query/ordered"
 	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/internal/contain"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -92,7 +92,7 @@ func (s *sender) send(bytes int, write func() error) error {
 	})
 	defer timer.Stop()
 	done := make(chan error, 1)
-	go func() { done <- ordered.Guarded(write) }()
+	go func() { done <- contain.Call("sending a result", write) }()
 
 	select {
 	case err := <-done:

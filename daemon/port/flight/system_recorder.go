@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/port/flight/activity"
 	"github.com/tarnlake/tarn/daemon/port/flight/systable"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/job"
 )
 
@@ -173,7 +174,8 @@ func (r *recorder) flushForReader(ctx context.Context, table string) {
 	}
 
 	done := make(chan error, 1)
-	go func() { done <- r.flush(context.Background(), table) }()
+	flush := func() error { return r.flush(context.Background(), table) }
+	go func() { done <- contain.Call("writing a system table", flush) }()
 	select {
 	case <-done: // a failure is counted
 	case <-ctx.Done():

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"sync"
 	"time"
 
 	"github.com/tarnlake/tarn/api/credential"
@@ -14,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
+	"github.com/tarnlake/tarn/internal/contain"
 )
 
 // tokens issues and revokes join tokens, access tokens and client certificates, and authenticates the users of
@@ -75,7 +75,7 @@ func (s *tokens) publish(ctx context.Context, change catalog.Change) error {
 
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
-	var waits sync.WaitGroup
+	var waits contain.WaitGroup
 	for _, node := range s.catalog.View().Topology.Nodes() {
 		if node.ID != s.self && node.State == catalog.NodeUp {
 			waits.Go(func() { awaitPong(ctx, s.peers, node.ID, func(p peer.Pong) bool { return p.Index >= r.Index }) })

@@ -13,7 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/port/gateway/iceberg"
 	"github.com/tarnlake/tarn/daemon/port/gateway/s3"
 	"github.com/tarnlake/tarn/format/files/part"
-	"golang.org/x/sync/errgroup"
+	"github.com/tarnlake/tarn/internal/contain"
 )
 
 // bucket presents the cluster's tables to one user as S3 objects:
@@ -146,11 +146,10 @@ func (f *lazyFile) object(ctx context.Context, contentType string) (s3.Object, e
 // inParallel calls work for 0 to n-1 with bounded concurrency, and stops at the first error.
 func inParallel(ctx context.Context, n int, work func(ctx context.Context, i int) error) error {
 	const atOnce = 8
-	g, ctx := errgroup.WithContext(ctx)
+	g, ctx := contain.WithContext(ctx)
 	g.SetLimit(atOnce)
 	for i := range n {
-		g.Go(func() (err error) {
-			defer recoverInto(&err)
+		g.Go(func() error {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}

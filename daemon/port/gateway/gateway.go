@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/port/gateway/iceberg"
 	"github.com/tarnlake/tarn/daemon/port/gateway/s3"
 	"github.com/tarnlake/tarn/format/files/part"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/share"
 )
@@ -87,7 +88,7 @@ func Start(ctx context.Context, lake *client.Client, cfg Config) (*Gateway, erro
 
 	var life context.Context
 	life, g.stop = context.WithCancel(context.Background())
-	g.work.Go(func() { g.renewLeases(life) })
+	g.work.Go(func() { contain.Loop(life, "the renewal of leases", func() { g.renewLeases(life) }) })
 	g.work.Go(func() {
 		if err := g.server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 			g.ended <- fault.Errorf(fault.Unavailable, "serving %s: %w", g.url, err)
@@ -124,7 +125,8 @@ func newGateway(lake *client.Client, cluster wire.Hello, cfg Config) *Gateway {
 		pieces:    part.NewServerCache(48 * unit),
 	}
 	g.server = &http.Server{
-		Handler: g, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 32 << 10,
+		Handler:           contain.Handler("a gateway request", g),
+		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 32 << 10,
 		ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
 	}
 	if cfg.AccessLog != nil {

@@ -3,11 +3,11 @@ package gateway
 import (
 	"context"
 	"math"
-	"runtime/debug"
 	"sync"
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/lru"
 	"golang.org/x/sync/singleflight"
 )
@@ -76,7 +76,7 @@ func (m *memo[V]) get(
 	isFirst := false
 	loaded := m.loading.DoChan(key, func() (_ any, err error) {
 		isFirst = true
-		defer recoverInto(&err)
+		defer contain.Recover("a gateway request", &err)
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), loadTime)
 		defer cancel()
 		start := m.now()
@@ -102,11 +102,4 @@ func (m *memo[V]) get(
 func isRefusal(err error) bool {
 	return fault.IsCode(err, fault.PermissionDenied) || fault.IsCode(err, fault.TableNotFound) ||
 		fault.IsCode(err, fault.VersionNotFound)
-}
-
-// recoverInto turns a panic into an error, because a gateway may share its process with a node. It must be deferred.
-func recoverInto(err *error) {
-	if cause := recover(); cause != nil {
-		*err = fault.Errorf(fault.Internal, "internal error in the gateway: %v\n%s", cause, debug.Stack())
-	}
 }

@@ -10,10 +10,10 @@ import (
 	"io"
 	"net"
 	"reflect"
-	"runtime/debug"
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -82,7 +82,7 @@ func (s *Server) serve(socket *share.Conn) {
 }
 
 func (c *conn) readRequests() (err error) {
-	defer c.recover(&err)
+	defer contain.Recover("a Kafka request", &err)
 	err = c.admit()
 	for err == nil {
 		err = c.next()
@@ -99,14 +99,6 @@ func (c *conn) admit() error {
 		return err
 	}
 	return c.socket.Login(share.User{})
-}
-
-// recover turns a panic into an error, so that it ends only this connection.
-func (c *conn) recover(err *error) {
-	if p := recover(); p != nil {
-		c.Logger.Error("panic in a Kafka request", "panic", p, "stack", string(debug.Stack()))
-		*err = fmt.Errorf("internal error: %v", p)
-	}
 }
 
 // next reads and handles one request.
@@ -138,6 +130,7 @@ func (c *conn) next() error {
 	if err := r.receive(size); err != nil {
 		return err
 	}
+	contain.Point("a Kafka request")
 	r.respond = a.begin(r)
 
 	isQueued = true
@@ -241,7 +234,7 @@ func (c *conn) writeResponses() {
 }
 
 func (r *call) send() (err error) {
-	defer r.recover(&err)
+	defer contain.Recover("a Kafka request", &err)
 	response, err := r.respond()
 	if err != nil || response == nil {
 		return err

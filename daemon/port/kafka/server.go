@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/topic"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
 	"github.com/tarnlake/tarn/daemon/service/topic/record"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/share"
 )
 
@@ -85,7 +86,7 @@ func Serve(cfg Config, l net.Listener) *Server {
 	l = s.port.Listen(l)
 	context.AfterFunc(s.ctx, func() { l.Close() })
 	s.wg.Go(func() { s.accept(l) })
-	s.wg.Go(s.coordinator.run)
+	s.wg.Go(func() { contain.Loop(s.ctx, "the group coordinator", s.coordinator.run) })
 	return s
 }
 

@@ -5,13 +5,12 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/query/quota"
+	"github.com/tarnlake/tarn/internal/contain"
 )
 
 // Sized is a result that reports its memory use in bytes.
@@ -232,7 +231,7 @@ func (p *Workers[T, R]) begin(ctx context.Context, consumer bool) {
 		p.Budget.Borrow(p.TaskBytes)
 		defer p.Budget.Borrow(-p.TaskBytes)
 	}
-	err := Guarded(func() (err error) {
+	err := contain.Call("a scan", func() (err error) {
 		j.result, err = p.Work(ctx, j.task)
 		return err
 	})
@@ -290,7 +289,7 @@ func (p *Workers[T, R]) take() (t pulled[T]) {
 		p.peeked = nil
 		return t
 	}
-	if err := Guarded(func() error {
+	if err := contain.Call("a scan", func() error {
 		t.task, t.err, t.more = p.next()
 		return nil
 	}); err != nil {
@@ -326,14 +325,4 @@ func (p *Workers[T, R]) finish(j *job[T, R], err error) {
 	if len(p.queue) > 0 && p.queue[0] == j {
 		p.changed.Broadcast()
 	}
-}
-
-// Guarded calls run and converts a panic to an error, so that a bug fails one query instead of the node.
-func Guarded(run func() error) (err error) {
-	defer func() {
-		if v := recover(); v != nil {
-			err = fault.Errorf(fault.Internal, "internal error (panic) in the scan: %v\n%s", v, debug.Stack())
-		}
-	}()
-	return run()
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/query/quota"
+	"github.com/tarnlake/tarn/internal/contain"
 )
 
 // openPool returns a query without a limit of its own.
@@ -116,7 +117,7 @@ func TestWorkersFewTasks(t *testing.T) {
 		},
 		"work panics": {
 			tasks: counting(1),
-			work:  func(context.Context, int) (weight, error) { panic("odd") },
+			work:  func(context.Context, int) (weight, error) { panic(contain.Injected("odd")) },
 			end:   time.Hour,
 			says:  "in the scan: odd",
 		},
@@ -127,7 +128,7 @@ func TestWorkersFewTasks(t *testing.T) {
 			says:  "broken",
 		},
 		"tasks panic": {
-			tasks: func(func(int, error) bool) { panic("odd") },
+			tasks: func(func(int, error) bool) { panic(contain.Injected("odd")) },
 			work:  slowFirst,
 			end:   time.Hour,
 			says:  "in the scan: odd",
@@ -395,12 +396,14 @@ func drain[R any](results iter.Seq2[R, error]) (n int, err error) {
 
 // TestPanicFailsOneQuery checks that a panic becomes an error of its query.
 func TestPanicFailsOneQuery(t *testing.T) {
-	bad := func(func(int, error) bool) { panic("BUG: planted") }
+	bad := func(func(int, error) bool) { panic(contain.Injected("BUG: planted")) }
 	for name, test := range map[string]struct {
 		tasks iter.Seq2[int, error]
 		work  func(context.Context, int) (weight, error)
 	}{
-		"in a task":     {counting(3), func(context.Context, int) (weight, error) { panic("BUG: planted") }},
+		"in a task": {counting(3), func(context.Context, int) (weight, error) {
+			panic(contain.Injected("BUG: planted"))
+		}},
 		"before a task": {bad, func(context.Context, int) (weight, error) { return 1, nil }},
 	} {
 		t.Run(name, func(t *testing.T) {

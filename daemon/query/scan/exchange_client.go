@@ -8,9 +8,9 @@ import (
 	"sync"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/query/ordered"
 	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/longlock"
 )
 
@@ -72,15 +72,21 @@ type delivered struct {
 // the last queued item is the error.
 func (c *remoteFragment) run(ctx context.Context) {
 	defer close(c.waiting)
+	err := contain.Call("a scan", func() error { return c.fetchWithFailover(ctx) })
+	if err != nil {
+		c.deliver(ctx, chunk{nth: max(c.done.nth, placeOf(err)), err: err})
+	}
+}
+
+func (c *remoteFragment) fetchWithFailover(ctx context.Context) error {
 	var failed []string
 	for {
 		err := c.attempt(ctx)
 		if err == nil || ctx.Err() != nil {
-			return
+			return nil
 		}
 		if c.node == "" || !canRetryElsewhere(err) {
-			c.deliver(ctx, chunk{nth: max(c.done.nth, placeOf(err)), err: err})
-			return
+			return err
 		}
 		if errors.Is(err, ErrNodeLost) {
 			c.node = ""
@@ -219,7 +225,7 @@ func (c *remoteFragment) chunks(ctx context.Context, part *Plan) iter.Seq2[chunk
 
 func (c *remoteFragment) localChunks(ctx context.Context, part *Plan) iter.Seq2[chunk, error] {
 	return func(yield func(chunk, error) bool) {
-		err := ordered.Guarded(func() error {
+		err := contain.Call("a scan", func() error {
 			if c.suspect {
 				if err := c.suspects.wait(ctx); err != nil {
 					return err

@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/query/ordered"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/contain"
 )
 
 // Fragment is a request to another node to scan some segments of a snapshot. It is plain data.
@@ -200,7 +200,7 @@ func (s *Fragment) Serve(
 
 func (s *Fragment) serve(ctx context.Context, o Opener, send func([]byte) error, plan func() (*Plan, error)) error {
 	out := &frameWriter{send: send}
-	err := ordered.Guarded(func() error {
+	err := contain.Call("a scan", func() error {
 		p, err := plan()
 		if err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
 	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/longlock"
 	"github.com/tarnlake/tarn/tiering/policy"
@@ -86,7 +87,7 @@ func (a *Archiver) serveAll(
 			continue
 		}
 		group.Go(func() {
-			err := a.serve(ctx, view, v, missing[v.Name])
+			err := contain.Job("archive", func() error { return a.serve(ctx, view, v, missing[v.Name]) })
 			a.end(v, err)
 			if err != nil && ctx.Err() == nil {
 				a.Logger.Warn("vault operation failed and will be retried", "vault", v.Name, "error", err)

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
@@ -77,11 +78,12 @@ func (s *Service) RemoveSchedule(ctx context.Context, req wire.VaultName) (wire.
 // ScheduleJob returns the leader's job that runs the due schedules. Its only state is in the catalog.
 func (s *Service) ScheduleJob() job.Job {
 	return job.Job{
-		Name:  "backup-schedules",
-		Owner: job.Leader,
-		Delay: scheduleInterval,
-		Every: scheduleInterval,
-		Run:   s.runDue,
+		Name:    "backup-schedules",
+		Owner:   job.Leader,
+		Delay:   scheduleInterval,
+		Every:   scheduleInterval,
+		Run:     s.runDue,
+		IsHeavy: true,
 	}
 }
 
@@ -116,7 +118,8 @@ func (s *Service) runDue(ctx context.Context) (failed error) {
 }
 
 // runIfDue runs the schedule of a vault, and commits the outcome.
-func (s *Service) runIfDue(ctx context.Context, vault string) error {
+func (s *Service) runIfDue(ctx context.Context, vault string) (err error) {
+	defer contain.Recover("job backup", &err)
 	view, err := s.Engine.Catalog.Read(ctx) // a new leader may not have applied the last run yet
 	if err != nil {
 		return err
@@ -129,7 +132,7 @@ func (s *Service) runIfDue(ctx context.Context, vault string) error {
 
 	due := all[i]
 	note := &catalog.NoteScheduledRun{Vault: due.Vault, Started: s.Now()}
-	err = s.run(ctx, due.Schedule)
+	err = contain.Job("backup", func() error { return s.run(ctx, due.Schedule) })
 	if ctx.Err() != nil { // the run stays due for the next leader
 		return ctx.Err()
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
-	"golang.org/x/sync/errgroup"
+	"github.com/tarnlake/tarn/internal/contain"
 )
 
 // draft is a bucket with the uncommitted changes of one group commit. After an error in a read, its methods return no
@@ -139,7 +139,7 @@ func (d *draft) write() ([]*catalog.CommitSegments, error) {
 	g := d.s.Engine.Ingester()
 	tables := []*catalog.Snapshot{d.objects, d.versions, d.uploads, d.parts, d.chunks}
 	commits := make([]*catalog.CommitSegments, len(tables))
-	var writers errgroup.Group
+	writers := contain.NewGroup()
 	for i, t := range tables {
 		if rows := d.newRows(t); rows != nil || len(d.removed[t.ID]) > 0 {
 			writers.Go(func() (err error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
@@ -172,11 +173,11 @@ func (w *writer) commit(all []*pending) (rest []*pending) {
 		return err != nil
 	})
 
-	taken, rest, err := w.attempt(all)
+	taken, rest, err := w.attemptOrFail(all)
 	for conflicts := 1; fault.IsCode(err, fault.Conflict) && conflicts < maxConflicts; conflicts++ {
 		// after Close, the attempt fails
 		_ = retry.Sleep(w.ctx, rand.N(time.Duration(conflicts*conflicts)*time.Millisecond))
-		taken, rest, err = w.attempt(all)
+		taken, rest, err = w.attemptOrFail(all)
 	}
 	if err != nil && len(taken) > 1 && mayBeOneFault(err) {
 		half := len(all) / 2
@@ -204,6 +205,16 @@ func mayBeOneFault(err error) bool {
 		[]fault.Code{fault.OutcomeUnknown, fault.Unavailable, fault.TableNotFound, fault.Canceled},
 		fault.FromError(err).Code,
 	)
+}
+
+// attemptOrFail calls attempt. A panic fails all changes, so that commit searches for the change that causes it.
+func (w *writer) attemptOrFail(all []*pending) (taken, rest []*pending, err error) {
+	taken = all
+	err = contain.Call("a write to a bucket", func() (err error) {
+		taken, rest, err = w.attempt(all)
+		return err
+	})
+	return taken, rest, err
 }
 
 // attempt plans one commit, and proposes it. It sets the results of the changes that it has taken.
@@ -254,12 +265,23 @@ func (w *writer) propose(d *draft, by []audit.Caller) (err error) {
 	g := w.Engine.Ingester()
 	commits, err := d.write()
 	if err == nil {
-		w.due, err = g.CommitDrafts(slices.Concat(commits, d.staged), d.move(), by)
+		err = w.commitDrafts(slices.Concat(commits, d.staged), d, by)
 	}
 	if err != nil && !fault.IsCode(err, fault.OutcomeUnknown) {
 		for _, c := range commits {
 			g.Discard(c.Stripes)
 		}
+	}
+	return err
+}
+
+func (w *writer) commitDrafts(commits []*catalog.CommitSegments, d *draft, by []audit.Caller) (err error) {
+	panicked := contain.Call("a commit to a bucket", func() error {
+		w.due, err = w.Engine.Ingester().CommitDrafts(commits, d.move(), by)
+		return nil
+	})
+	if panicked != nil {
+		return ingest.InDoubt(panicked)
 	}
 	return err
 }

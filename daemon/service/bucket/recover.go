@@ -14,7 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/format"
-	"golang.org/x/sync/errgroup"
+	"github.com/tarnlake/tarn/internal/contain"
 )
 
 // Later has the segments of a bucket that a catalog recovery has found on the disks, and that are newer than the
@@ -80,7 +80,7 @@ func (r *recovery) loadSegment(ctx context.Context, seg *catalog.Segment) error 
 		if err := r.enableOptions(ctx, rows); err != nil {
 			return err
 		}
-		workers, ctx := errgroup.WithContext(ctx)
+		workers, ctx := contain.WithContext(ctx)
 		workers.SetLimit(recoveryWorkers)
 		for _, o := range rows {
 			workers.Go(func() error { return r.load(ctx, &o.Object) })

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/format/files/source"
-	"golang.org/x/sync/errgroup"
+	"github.com/tarnlake/tarn/internal/contain"
 )
 
 // Limits of a batch. Small objects are fetched whole and concurrently, because their cost is the latency of a request.
@@ -29,7 +29,7 @@ type batch struct {
 // nextBatch returns a batch with at least one of the first objects, and the remaining objects.
 func (n *session) nextBatch(objects []object) (_ *batch, rest []object, _ error) {
 	b := &batch{session: n, objects: map[string]object{}, fetched: map[string][]byte{}}
-	requests, failed := errgroup.WithContext(n.ctx)
+	requests, failed := contain.WithContext(n.ctx)
 	requests.SetLimit(fetchers)
 	var small, total int64
 	for _, o := range objects {

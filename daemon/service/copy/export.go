@@ -14,6 +14,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/format/files/sink"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -100,12 +101,12 @@ func (s *Service) Export(
 	body, w := io.Pipe()
 	stored := make(chan error)
 	go func() {
-		err := n.put(n.pattern, e.contentType(), body)
+		err := contain.Call("COPY TO", func() error { return n.put(n.pattern, e.contentType(), body) })
 		body.CloseWithError(errAborted)
 		stored <- err
 	}()
 	defer context.AfterFunc(n.ctx, func() { w.CloseWithError(errAborted) })()
-	err = e.write(w, columns, each)
+	err = contain.Call("COPY TO", func() error { return e.write(w, columns, each) })
 	if err != nil {
 		w.CloseWithError(errAborted)
 	}

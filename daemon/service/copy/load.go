@@ -223,6 +223,7 @@ func (l *loader) write(
 	if err != nil {
 		return nil, err
 	}
+	defer rows.Abort()
 
 	l.rejectBytes = 0
 	for _, url := range b.urls {
@@ -231,7 +232,6 @@ func (l *loader) write(
 		}
 		f := loadedFile{url: url, number: numbers[url], object: b.objects[url]}
 		if err := l.writeFile(ctx, rows, files, &f); err != nil {
-			rows.Abort()
 			return nil, transaction.Final(err)
 		}
 		loaded = append(loaded, f)

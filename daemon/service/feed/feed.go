@@ -106,11 +106,11 @@ func (s *Service) appendChanges(ctx context.Context, view *catalog.State, f *cat
 		return err
 	}
 	w := &writer{Service: s, ctx: ctx, feed: f, view: view, next: f.End}
+	defer w.abort()
 	reached := f.Reached
 	for commit := range catalog.CommitsAfter(history, f.Reached) {
 		if slices.ContainsFunc(commit, catalog.Commit.ChangesRows) {
 			if err := w.appendCommit(commit); err != nil {
-				w.abort()
 				return err
 			}
 		}

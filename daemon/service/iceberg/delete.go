@@ -39,13 +39,13 @@ func (w *write) deleteRows(added []wire.IcebergFile) error {
 	if err != nil {
 		return err
 	}
+	defer load.Abort()
 	rows, err := w.bySegment(byURL)
 	some := false
 	if err == nil {
 		some, err = load.DeleteOlder(rows)
 	}
 	if !some {
-		load.Abort()
 		return err
 	}
 	_, err = load.Commit()
@@ -139,10 +139,10 @@ func (w *write) deleteKeys(files []wire.IcebergFile) error {
 	if err != nil {
 		return err
 	}
+	defer load.Abort()
 	deleted := roaring64.New()
 	for _, f := range files {
 		if err := w.markKeys(load, f, deleted); err != nil {
-			load.Abort()
 			return err
 		}
 	}

@@ -155,12 +155,12 @@ func (w *write) load(rows iter.Seq2[arrow.RecordBatch, error]) error {
 	if err != nil {
 		return err
 	}
+	defer load.Abort()
 	for batch, err := range rows {
 		if err == nil {
 			err = load.Write(w.ctx, batch, 0)
 		}
 		if err != nil {
-			load.Abort()
 			return err
 		}
 	}

@@ -331,13 +331,13 @@ func (w *work) write(table string, c change, overwrite bool) error {
 }
 
 func (w *work) commit(load *ingest.Load, c change) error {
+	defer load.Abort()
 	load.MarkUpdate()
 	err := load.Delete(c.deleted)
 	if c.added != nil && err == nil {
 		err = w.writeRows(load, c.added)
 	}
 	if err != nil {
-		load.Abort()
 		return err
 	}
 	_, err = load.Commit()

@@ -105,17 +105,19 @@ func (s *Service) Receipts(ctx context.Context, _ wire.None) (list wire.PurgeRec
 func (s *Service) Jobs() []job.Job {
 	return []job.Job{
 		{
-			Name:  "purge",
-			Pause: s.pause,
-			Wake:  s.wake,
-			Retry: retry.Policy{Delay: 200 * time.Millisecond, MaxDelay: 5 * time.Second},
-			Run:   s.each(s.step),
+			Name:    "purge",
+			IsHeavy: true,
+			Pause:   s.pause,
+			Wake:    s.wake,
+			Retry:   retry.Policy{Delay: 200 * time.Millisecond, MaxDelay: 5 * time.Second},
+			Run:     s.each(s.step),
 		},
 		{
-			Name:  "purge-vaults",
-			Pause: s.pause,
-			Retry: retry.Policy{Delay: time.Second, MaxDelay: 30 * time.Second},
-			Run:   s.each(s.stepVaults),
+			Name:    "purge-vaults",
+			IsHeavy: true,
+			Pause:   s.pause,
+			Retry:   retry.Policy{Delay: time.Second, MaxDelay: 30 * time.Second},
+			Run:     s.each(s.stepVaults),
 		},
 	}
 }

@@ -66,6 +66,7 @@ func (s *salvager) copyTo(ctx context.Context, name string) (wire.LoadedRows, er
 	if err != nil {
 		return wire.LoadedRows{}, err
 	}
+	defer load.Abort()
 	return s.commit(ctx, load, s.later.Segments, names)
 }
 
@@ -167,6 +168,7 @@ func (s *salvager) loadInto(ctx context.Context, t *catalog.Snapshot, force bool
 	if err != nil || before != nil {
 		return wire.LoadedRows{Table: t.Name, Duplicate: true}, err
 	}
+	defer load.Abort()
 	load.AllowsNullSequence = true // of rows that SQL statements or appends wrote
 	if !force {
 		load.OutOfOrderError = errOutOfOrder(t.Name)
@@ -260,7 +262,6 @@ func (s *salvager) commit(
 	r := newReader(s.engine.Shards, s.view, s.later.Stripes, names)
 	for _, seg := range segments {
 		if err := r.copy(ctx, seg, load); err != nil {
-			load.Abort()
 			return wire.LoadedRows{}, err
 		}
 	}

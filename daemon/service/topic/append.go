@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
 	"github.com/tarnlake/tarn/daemon/service/topic/record"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/internal/share"
 )
@@ -145,7 +146,7 @@ func (w *appender) run() {
 	defer idle.Stop()
 	for {
 		if all := w.take(); len(all) > 0 {
-			w.commitAll(all)
+			w.commitOrFail(all)
 			idle.Reset(appenderIdle)
 			continue
 		}
@@ -184,6 +185,24 @@ func (w *appender) endIfIdle() bool {
 		delete(w.appenders, w.table)
 	}
 	return len(w.queue) == 0
+}
+
+// commitOrFail calls commitAll. After a panic, it fails the batches that have no answer yet.
+func (w *appender) commitOrFail(all []*Append) {
+	err := contain.Call("a commit to a topic", func() error {
+		w.commitAll(all)
+		return nil
+	})
+	if err == nil {
+		return
+	}
+
+	w.ends = nil // the next commit reads the sequence numbers again
+	for _, a := range all {
+		if a.batch != nil {
+			a.finish(ingest.InDoubt(err))
+		}
+	}
 }
 
 // commitAll answers the batches, and waits until the next commit is due.

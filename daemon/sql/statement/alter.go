@@ -143,10 +143,10 @@ func (n *Node) fill(ctx context.Context, table string) error {
 	if err != nil {
 		return err
 	}
+	defer load.Abort()
 	load.KeepsKeys = true
 	load.MarkUpdate()
 	if err := n.refill(ctx, load); err != nil {
-		load.Abort()
 		return err
 	}
 	_, err = load.Commit()

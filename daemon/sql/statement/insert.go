@@ -55,6 +55,7 @@ func (n *Node) insertAlone(ctx context.Context, i *sql.Insert, sent wire.Sent) (
 	if err != nil || before != nil {
 		return before, err
 	}
+	defer load.Abort()
 	return n.commit(ctx, load, n.insertInto(ctx, load, i))
 }
 

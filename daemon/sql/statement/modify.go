@@ -83,6 +83,7 @@ func (n *Node) tryOnce(
 	if err != nil || before != nil {
 		return before, err
 	}
+	defer load.Abort()
 	load.MarkUpdate()
 	n.target = &wire.Target{Table: load.Table().Name, Version: int64(load.Table().Version)}
 	err = checkColumns(load.Table())
@@ -97,7 +98,6 @@ func (n *Node) tryOnce(
 		err = n.CheckCaller(ctx)
 	}
 	if err != nil || n.DryRun {
-		load.Abort()
 		return &wire.Receipt{Rows: rows}, err
 	}
 	load.Affected = rows

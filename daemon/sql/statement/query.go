@@ -5,15 +5,14 @@ import (
 	"context"
 	"errors"
 	"io"
-	"runtime/debug"
 	"sync/atomic"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/ipc"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/sql"
 	"google.golang.org/grpc/metadata"
@@ -146,12 +145,7 @@ type stream struct {
 func (s *stream) fill(run func() error) {
 	cpu.GrowStack()
 	defer close(s.messages)
-	defer func() {
-		if v := recover(); v != nil {
-			s.err = fault.Errorf(fault.Internal, "internal error in the query of the statement: %v\n%s",
-				v, debug.Stack())
-		}
-	}()
+	defer contain.Recover("the query of a statement", &s.err)
 	s.err = run()
 }
 

@@ -202,6 +202,7 @@ func (n *Node) createAs(ctx context.Context, c *sql.Create, sent wire.Sent) (*wi
 	if err != nil || before != nil {
 		return before, err
 	}
+	defer load.Abort()
 	return n.commit(ctx, load, rows.each(func(batch arrow.RecordBatch) error {
 		stored, err := asStored(batch)
 		if err != nil {
@@ -229,7 +230,6 @@ func (n *Node) commit(ctx context.Context, load *ingest.Load, err error) (*wire.
 		err = n.CheckCaller(ctx)
 	}
 	if err != nil {
-		load.Abort()
 		return nil, err
 	}
 	r, err := load.Commit()

@@ -55,6 +55,8 @@ type offlineNode struct {
 	id   nodedir.Identity
 	keys *crypt.Keyring // nil: no encryption
 	ring crypt.Ring
+
+	logEnd uint64 // see replica.InspectBefore
 }
 
 // unlock decrypts the node's keys. master is nil for a lake without encryption.
@@ -95,7 +97,7 @@ func openStopped(ctx context.Context, master crypt.Master, dir string, how int) 
 
 // inspect reads the node's catalog replica.
 func (n offlineNode) inspect(disks []*tiering.Disk) (*replica.Contents, error) {
-	return replica.Inspect(n.keys, nodedir.RaftDir(n.dir), disks...)
+	return replica.InspectBefore(n.logEnd, n.keys, nodedir.RaftDir(n.dir), disks...)
 }
 
 // newestOn returns the newest intact checkpoint on some disks; see recovery.NewestOf.
@@ -120,6 +122,9 @@ type CatalogReport struct {
 	Tables   int       `json:"tables"`
 	Segments int       `json:"segments"` // live segments
 	Rows     int64     `json:"rows"`     // live rows
+
+	Unapplied uint64 `json:"unapplied,omitempty"` // index of the entry that cannot be applied
+	Omitted   uint64 `json:"omitted,omitempty"`   // number of entries that RecoverBefore discards
 }
 
 func reportCatalog(r *replica.Contents) CatalogReport {
@@ -131,6 +136,11 @@ func reportCatalog(r *replica.Contents) CatalogReport {
 		Time:     r.Time,
 		Snapshot: r.Snapshot,
 		Entries:  r.Entries,
+		Omitted:  r.Omitted,
+	}
+	if failure := r.Unapplied(); failure != nil {
+		c.Unapplied = failure.Index
+		c.Intact = len(r.Problems) == 1
 	}
 	for _, s := range r.Servers {
 		if s.Voter {
@@ -219,12 +229,17 @@ func (c *FsckReport) checkCatalog(n offlineNode) (*catalog.State, error) {
 	}
 
 	for _, p := range r.Problems {
-		c.problem(recovery.Problem{
+		found := recovery.Problem{
 			Kind:  recovery.Damaged,
 			Where: nodedir.RaftDir(dir),
 			What:  p.Error(),
 			Next:  catalogAdvice,
-		})
+		}
+		if failure, is := errors.AsType[*replica.ApplyError](p); is {
+			found.Kind = recovery.Unapplied
+			found.Next = failure.Advice()
+		}
+		c.problem(found)
 	}
 
 	if r.Node != "" && (r.Node != id.Node || r.Cluster != id.Cluster) {

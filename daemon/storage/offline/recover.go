@@ -50,6 +50,13 @@ type RecoveryResult struct {
 // and must return the id of the cluster; otherwise nothing is changed.
 func Recover(
 	ctx context.Context, master crypt.Master, dir string, confirm func(RecoveryPlan) (string, error),
+) (RecoveryResult, error) {
+	return RecoverBefore(ctx, master, dir, 0, confirm)
+}
+
+// RecoverBefore is Recover without the log entry at an index and all later entries. The index 0 omits nothing.
+func RecoverBefore(
+	ctx context.Context, master crypt.Master, dir string, index uint64, confirm func(RecoveryPlan) (string, error),
 ) (done RecoveryResult, err error) {
 	lock, n, err := openStopped(ctx, master, dir, unix.LOCK_EX)
 	if err != nil {
@@ -57,23 +64,48 @@ func Recover(
 	}
 	defer lock.Close()
 
+	n.logEnd = index
 	disks := availableDisks(dir, n.id)
 	own, err := n.inspect(disks)
 	if err != nil {
 		return done, err
 	}
 
+	if index != 0 && own.Unapplied() == nil {
+		if err := checkEndsBefore(own, index); err != nil {
+			return done, err
+		}
+	}
 	if err := checkReplica(own, n.id); err != nil {
 		return done, err
 	}
 
-	r := &catalogRecoverer{offlineNode: n, ownReplica: own, disks: disks}
-	r.chooseNewest()
+	r := &catalogRecoverer{offlineNode: n, ownReplica: own, disks: disks, base: own.State}
+	if index == 0 {
+		r.chooseNewest()
+	}
 	return r.run(ctx, confirm)
+}
+
+// checkEndsBefore rejects a replica that does not have both a log entry and the state before it.
+func checkEndsBefore(r *replica.Contents, index uint64) error {
+	if r.State != nil && r.Omitted == 0 {
+		return fault.Errorf(fault.InvalidArgument, "the log of this node has no entry %d: it ends at entry %d",
+			index, r.Last)
+	}
+	if r.State == nil || r.Last != index-1 {
+		return fault.Errorf(fault.InvalidArgument,
+			"this node does not have the state before entry %d: its log is compacted or damaged", index).
+			WithHint("tarn fsck --dir DIR; or choose another node")
+	}
+	return nil
 }
 
 // checkReplica rejects a replica that is damaged, empty or belongs to another node.
 func checkReplica(r *replica.Contents, id nodedir.Identity) error {
+	if failure := r.Unapplied(); failure != nil {
+		return fault.Errorf(fault.Conflict, "%w", failure).WithHint("%s", failure.Advice())
+	}
 	if r.State == nil {
 		return fault.Errorf(fault.Corrupt, "the catalog of this node is damaged: %w", r.Problems[0]).
 			WithHint("choose another survivor; if there is none: " +

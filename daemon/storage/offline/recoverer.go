@@ -154,7 +154,7 @@ func (r *catalogRecoverer) plan(next *catalog.State, g *recovery.Gatherer) Recov
 		p.Catalog = reportCatalog(&replica.Contents{State: r.base, Last: r.base.Index(), Time: r.base.Time()})
 	} else {
 		p.Catalog = reportCatalog(r.ownReplica)
-		p.SoleVoter = p.Catalog.Intact && r.ownReplica.SoleVoter(r.id.Node)
+		p.SoleVoter = p.Catalog.Intact && r.logEnd == 0 && r.ownReplica.SoleVoter(r.id.Node)
 	}
 	return p
 }

@@ -24,6 +24,7 @@ const (
 	Damaged    Kind = "damaged"    // a checksum or a hash does not match
 	Missing    Kind = "missing"    // a file that the catalog lists does not exist
 	Unknown    Kind = "unknown"    // a file that the catalog does not know, perhaps of a lost commit
+	Unapplied  Kind = "unapplied"  // an intact entry of the Raft log whose command panics
 )
 
 // Problem is one finding of a disk check or recovery, with the suggested next step.

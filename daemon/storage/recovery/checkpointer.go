@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -97,7 +98,7 @@ func (c *Checkpointer) write(view *catalog.State, encoded []byte, manifests []st
 
 	failed := c.cfg.Manifests.Save(manifests, manifest.On(staying...)...)
 	errs := make([]error, len(staying))
-	var writers sync.WaitGroup
+	var writers contain.WaitGroup
 	for i, dir := range manifest.On(staying...) {
 		writers.Go(func() {
 			errs[i] = failed[dir]

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/zeebo/xxh3"
@@ -175,6 +176,7 @@ func (in *incrementalCheckpoint) replay(store *manifest.Store) (*catalog.State, 
 }
 
 func applyBatch(s *catalog.State, block []byte) (_ *catalog.State, err error) {
+	defer contain.Recover("a catalog command", &err)
 	defer manifest.Recover(&err)
 	var entries commandBatch
 	encoded, err := s2.Decode(nil, block)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/internal/retry"
 )
@@ -139,7 +140,8 @@ func (s *Scrub) Run(ctx context.Context) {
 
 	begun := time.Now()
 	for s.waitForPass(ctx, begun.Add(s.cfg.Wait)) == nil {
-		if err := s.pass(ctx); err != nil && ctx.Err() == nil {
+		err := contain.Job("scrub", func() error { return s.pass(ctx) })
+		if err != nil && ctx.Err() == nil {
 			s.cfg.Logger.Warn("a scrub was interrupted", "disk", s.cfg.Disk, "error", err)
 			begun = time.Now() // delays the next attempt by cfg.Wait
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -109,7 +110,7 @@ func (s *Sweeper) trash(dead []catalog.GarbageStripe, index uint64, force bool) 
 
 	var mu sync.Mutex // guards done
 	done := make([]catalog.Slots, len(dead))
-	var disks sync.WaitGroup
+	var disks contain.WaitGroup
 	for m, some := range files {
 		disks.Go(func() {
 			names := make([]string, len(some))

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/contain"
 )
 
 // maxRebuilds is how many shards a node rebuilds at a time, so that reading, writing and
@@ -22,17 +23,19 @@ type rebuildResult struct {
 // channel to its end, which comes soon after the end of ctx.
 func (r *Rebuilder) rebuildAll(ctx context.Context, q *workQueue) <-chan rebuildResult {
 	outcomes := make(chan rebuildResult, maxConfirmed)
+	work := func() {
+		for ctx.Err() == nil {
+			i, view, ok := q.next()
+			if !ok {
+				return
+			}
+			err := contain.Job("repair", func() error { return r.rebuild(ctx, view, i) })
+			outcomes <- rebuildResult{i, err}
+		}
+	}
 	var workers sync.WaitGroup
 	for range maxRebuilds {
-		workers.Go(func() {
-			for ctx.Err() == nil {
-				i, view, ok := q.next()
-				if !ok {
-					return
-				}
-				outcomes <- rebuildResult{i, r.rebuild(ctx, view, i)}
-			}
-		})
+		workers.Go(func() { contain.Do("job repair", work) })
 	}
 
 	go func() {

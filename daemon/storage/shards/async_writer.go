@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -38,9 +39,10 @@ func startAsync(disk Disk, file catalog.ShardFile, queue int, ended func()) *asy
 	ctx, cancel := context.WithCancelCause(context.Background())
 	w := &asyncWriter{chunks: make(chan []byte, queue), cancel: cancel}
 	go func() {
+		defer ended()
+		defer cancel(nil)
+		defer contain.Recover("writing a shard", &w.err)
 		w.receipt, w.err = w.run(ctx, disk, file)
-		cancel(nil)
-		ended()
 	}()
 	return w
 }

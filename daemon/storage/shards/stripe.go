@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -30,7 +30,7 @@ type shardSource struct {
 func (s *Store) OpenStripe(ctx context.Context, at catalog.Location) *Stripe {
 	st := &Stripe{at: at, scheme: tiering.Scheme{Data: len(at.Data), Parity: at.Group.Scheme.Parity}}
 	st.slots = make([]shardSource, st.scheme.Width())
-	var opens sync.WaitGroup
+	var opens contain.WaitGroup
 	for slot := range at.Group.Slots {
 		if _, used := at.Shard(at.Group.Scheme, slot); used {
 			opens.Go(func() { st.slots[st.StripeSlot(slot)] = s.openShard(ctx, at, slot) })

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"io"
 	"slices"
-	"sync"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/zeebo/xxh3"
@@ -293,7 +293,7 @@ func (s *StripeWriter) readBack(ctx context.Context) error {
 func (s *StripeWriter) hashOnDisks(ctx context.Context) error {
 	at := s.location()
 	errs := make([]error, len(s.group.Slots))
-	var asked sync.WaitGroup
+	var asked contain.WaitGroup
 	for slot := range s.group.Slots {
 		if want, used := at.Shard(s.group.Scheme, slot); used {
 			asked.Go(func() { errs[slot] = s.hashOnDisk(ctx, slot, want) })

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/zeebo/xxh3"
@@ -476,8 +476,9 @@ func (w *Writer) commitAsync(slot int) {
 	ended := w.ended
 	c.async = &asyncWriter{cancel: func(error) {}} // a commit that is late is left behind
 	go func() {
+		defer func() { ended <- slot }()
+		defer contain.Recover("writing a shard", &c.async.err)
 		c.async.receipt, c.async.err = c.local.Commit()
-		ended <- slot
 	}()
 }
 
@@ -549,7 +550,7 @@ func (s *Store) Discard(st catalog.NewStripe, index uint64) error {
 
 	scheme := schemeOf(st)
 	errs := make([]error, len(st.Placed))
-	var calls sync.WaitGroup
+	var calls contain.WaitGroup
 	for i, id := range st.Placed {
 		disk, err := s.Disk(id)
 		if id == "" || err != nil {

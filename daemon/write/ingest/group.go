@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"time"
@@ -20,8 +19,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/keys"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/failpoint"
-	"golang.org/x/sync/errgroup"
 )
 
 // group is the group commit of one table. One goroutine collects, writes and commits; requests that arrive meanwhile
@@ -312,8 +311,14 @@ func (gr *group) drain() {
 func (gr *group) flush(all []*request) {
 	all = slices.DeleteFunc(all, func(r *request) bool { return !r.begin() })
 	slices.SortStableFunc(all, compareKinds)
-	for len(all) > 0 {
-		all = gr.flushFirst(all)
+	err := contain.Call("a group commit", func() error {
+		for rest := slices.Clone(all); len(rest) > 0; {
+			rest = gr.flushFirst(rest)
+		}
+		return nil
+	})
+	if err != nil {
+		gr.answerAll(slices.DeleteFunc(all, (*request).isFinished), wire.Receipt{}, InDoubt(err))
 	}
 }
 
@@ -453,7 +458,9 @@ func (p *plannedCommit) prepare(ctx context.Context) (catalog.CommitSegments, ca
 }
 
 // plan returns the group commit of the requests that have neither duplicate primary keys nor write conflicts.
-func (gr *group) plan(t *catalog.Snapshot, all []fitting) (*plannedCommit, error) {
+func (gr *group) plan(t *catalog.Snapshot, all []fitting) (_ *plannedCommit, err error) {
+	defer contain.Recover("an append", &err)
+	contain.Point("an append")
 	k := newResolver(gr.g, t, all)
 	o, err := k.resolve(gr.g.ctx, t)
 	if err != nil {
@@ -509,13 +516,7 @@ func producersOf(all []*request) []wire.BatchID {
 // cut converts the rows of a request to the schema of the table, and splits them by partition. After a
 // panic only this request fails.
 func (gr *group) cut(t *catalog.Snapshot, r *request) (out fitting, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			gr.g.Logger.Error("panic while processing a batch", "table", t.Name, "panic", p, "stack",
-				string(debug.Stack()))
-			err = fault.Errorf(fault.Internal, "internal error while reading this batch: %v", p)
-		}
-	}()
+	defer contain.Recover("an append", &err)
 
 	out.request = r
 	if r.statement != nil {
@@ -570,7 +571,7 @@ func (gr *group) cut(t *catalog.Snapshot, r *request) (out fitting, err error) {
 
 // writeFiles writes a group commit's segments and its deletion file concurrently, so that their disk flushes overlap.
 func (gr *group) writeFiles(t *catalog.Snapshot, next *plannedCommit) (segments []newSegment, err error) {
-	var writing sync.WaitGroup
+	var writing contain.WaitGroup
 	write := func() { segments, err = gr.write(t, next.requests, next.parts) }
 	if len(next.outcome.deleted) > 0 {
 		writing.Go(write)
@@ -591,7 +592,7 @@ func (gr *group) writeFiles(t *catalog.Snapshot, next *plannedCommit) (segments 
 
 // write writes a segment for each partition, unless all clients have disconnected.
 func (gr *group) write(t *catalog.Snapshot, fresh []*request, parts map[string]*buffered) ([]newSegment, error) {
-	var writers errgroup.Group
+	writers := contain.NewGroup()
 	writers.SetLimit(8)
 	var mu sync.Mutex
 	var segments []newSegment

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
@@ -38,7 +39,7 @@ func (g *Ingester) HoldMerges(ctx context.Context, table catalog.TableID, versio
 	h.ID = h.request.ID
 	renewing, cancel := context.WithCancel(g.ctx)
 	h.cancel = cancel
-	go h.renew(renewing)
+	go contain.Do("the renewal of a merge hold", func() { h.renew(renewing) })
 	return h, nil
 }
 

@@ -23,7 +23,7 @@ import (
 )
 
 // Load is a stream of batches that becomes visible with one atomic commit. It is not safe
-// for concurrent use. End it with Commit or Abort.
+// for concurrent use. Defer Abort, so that it also ends after a panic.
 type Load struct {
 	g        *Ingester
 	slot     *share.Lease    // among the running loads
@@ -78,7 +78,8 @@ type Load struct {
 	batch     wire.BatchID      // identifies the load or SQL statement, if it has a producer
 	create    *wire.CreateTable // the commit creates the table; nil: it exists
 
-	writer partitionWriter
+	writer   partitionWriter
+	hasEnded bool
 
 	mu        sync.Mutex
 	written   []newSegment
@@ -385,14 +386,18 @@ func (l *Load) noncanonical() (ids []int32) {
 	return ids
 }
 
-// Abort discards the load. None of its rows become visible.
+// Abort discards the load. None of its rows become visible. After Commit or Abort, it does nothing.
 func (l *Load) Abort() {
+	if l.hasEnded {
+		return
+	}
 	defer l.end()
 	l.writer.abort()
 	l.g.discard(l.written, l.g.Catalog.View().Index())
 }
 
 func (l *Load) end() {
+	l.hasEnded = true
 	l.hold.Release(l.committed)
 	l.g.loads.Add(-1)
 	l.slot.Close()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/contain"
 )
 
 // movedTimeout is short, because the caller holds a table's commit lock. A missing answer only causes a write conflict.
@@ -35,7 +36,11 @@ func (g *Ingester) movedOn(
 	answers := make(chan movedRows, len(nodes))
 	for _, node := range nodes {
 		go func() {
-			to, err := g.Moved(ctx, node, table, id, rows)
+			var to movedRows
+			err := contain.Call("a search for moved rows", func() (err error) {
+				to, err = g.Moved(ctx, node, table, id, rows)
+				return err
+			})
 			if err != nil && ctx.Err() == context.DeadlineExceeded {
 				g.silent.Store(node, time.Now())
 			}

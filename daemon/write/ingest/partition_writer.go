@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
-	"golang.org/x/sync/errgroup"
+	"github.com/tarnlake/tarn/internal/contain"
 )
 
 const (
@@ -67,7 +67,7 @@ type partitionWriter struct {
 	choiceRows int64          // rows of that segment
 	recent     recentChoices  // from before the load, so that its segments do not depend on the order in which they end
 
-	group *errgroup.Group
+	group *contain.Group
 	ctx   context.Context // of tasks: ends when one fails
 }
 
@@ -113,7 +113,7 @@ func newPartitionWriter(
 		passed:  map[string]bool{},
 	}
 	f.recent = g.recentChoices(t)
-	f.group, f.ctx = errgroup.WithContext(ctx)
+	f.group, f.ctx = contain.WithContext(ctx)
 	return f
 }
 

@@ -72,6 +72,15 @@ func (r *request) mayBeForgotten(view *catalog.State, table catalog.TableID) boo
 // begin claims a queued append, either to write it or to fail it. It returns false if the append was already claimed.
 func (r *request) begin() bool { return r.begun.CompareAndSwap(false, true) }
 
+func (r *request) isFinished() bool {
+	select {
+	case <-r.done:
+		return true
+	default:
+		return false
+	}
+}
+
 func (r *request) finish(receipt wire.Receipt, err error) {
 	receipt.Seq = r.id.Seq
 	r.receipt = receipt

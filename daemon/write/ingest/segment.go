@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"runtime/debug"
 	"slices"
 	"strconv"
 	"time"
@@ -20,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -203,7 +203,7 @@ func (s *openSegment) abort() {
 
 // write sorts the batches' rows by the table's sort key, and appends them to the segment.
 func (s *openSegment) write(ctx context.Context, batches []arrow.RecordBatch) (err error) {
-	defer s.recover(&err)
+	defer contain.Recover("writing a segment", &err)
 	batches, err = sortRows(s.table, batches)
 	if err != nil {
 		return err
@@ -236,7 +236,7 @@ func (s *openSegment) progress() progress {
 
 // finish encodes the last block and the footer.
 func (s *openSegment) finish() (err error) {
-	defer s.recover(&err)
+	defer contain.Recover("writing a segment", &err)
 	summary, err := s.rows.Close()
 	if err != nil {
 		return storeError(err)
@@ -248,7 +248,7 @@ func (s *openSegment) finish() (err error) {
 
 // commit makes the segment durable, after finish.
 func (s *openSegment) commit() (_ *newSegment, err error) {
-	defer s.recover(&err)
+	defer contain.Recover("writing a segment", &err)
 	stripe, err := s.file.Commit()
 	if err != nil {
 		return nil, storeError(err)
@@ -263,15 +263,6 @@ func NewSegment(
 	return catalog.Segment{
 		ID: m.Segment, SchemaID: t.Schema.ID, Partition: values,
 		Rows: s.Rows, Bytes: m.Bytes, Hash: m.Hash, Zones: zonesOf(t, s), Sizes: sizesOf(s),
-	}
-}
-
-// recover turns a panic into an error.
-func (s *openSegment) recover(err *error) {
-	if p := recover(); p != nil {
-		s.g.Logger.Error("panic while writing a segment", "table", s.table.Name, "panic", p, "stack",
-			string(debug.Stack()))
-		*err = fault.Errorf(fault.Internal, "internal error while writing these rows: %v", p)
 	}
 }
 

@@ -80,9 +80,9 @@ func (g *Ingester) changeAlone(
 	if err != nil {
 		return wire.Receipt{}, err
 	}
+	defer l.Abort()
 	l.batch = sent.BatchID
 	if err := l.Write(ctx, batch, 0); err != nil {
-		l.Abort()
 		return wire.Receipt{}, err
 	}
 	r, err := l.Commit()

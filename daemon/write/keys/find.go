@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/cpu"
-	"golang.org/x/sync/errgroup"
 )
 
 // Opener opens segments. It is safe for concurrent use.
@@ -128,7 +128,7 @@ func (s *Search) searchNew(
 func (s *Search) searchEach(
 	ctx context.Context, t *catalog.Snapshot, segments []*catalog.Segment, pred *index.Pred,
 ) error {
-	g, ctx := errgroup.WithContext(ctx)
+	g, ctx := contain.WithContext(ctx)
 	g.SetLimit(cpu.Count())
 	step := blocksAtOnce
 	if s.sorted != nil {

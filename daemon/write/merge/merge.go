@@ -5,7 +5,6 @@ import (
 	"iter"
 	"log/slog"
 	"math"
-	"runtime/debug"
 	"slices"
 	"time"
 
@@ -19,6 +18,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/contain"
+	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -34,6 +35,7 @@ type Config struct {
 	StorageClassOf func(*catalog.State, *catalog.Snapshot) shards.StorageClass
 	Tiers          *lifecycle.Placer
 	Logger         *slog.Logger
+	Crashes        *job.CrashBackoff // may be nil
 
 	// LessSafe, if not nil, reports whether the old scheme tolerates fewer failures on a tier than the merged scheme.
 	LessSafe func(view *catalog.State, tier string, old, merged tiering.Scheme) bool
@@ -102,15 +104,12 @@ func (m *Merger) Run(ctx context.Context, job *Job) (done Result, err error) {
 		return Result{}, err
 	}
 	defer func() {
-		if p := recover(); p != nil {
-			m.Logger.Error("panic while merging", "table", job.Table.Name, "panic", p, "stack", string(debug.Stack()))
-			err = fault.Errorf(fault.Internal, "internal error in a merge: %v", p)
-		}
 		if abort := out.abort(); abort != nil {
 			m.Logger.Warn("files of an aborted merge stay until the next start", "table", job.Table.Name, "error",
 				abort)
 		}
 	}()
+	defer contain.Recover(inMerge, &err)
 	if err := m.write(ctx, job, out); err != nil {
 		return Result{}, err
 	}

@@ -3,6 +3,7 @@ package merge
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/internal/tuning"
 	"github.com/tarnlake/tarn/tiering"
@@ -83,11 +85,17 @@ func New(cfg Config) *Merger {
 	return m
 }
 
+// inMerge names merges in the reports of panics.
+const inMerge = "job merge"
+
 // Start begins to merge, until Close.
 func (m *Merger) Start() {
-	m.wg.Go(m.watch)
-	m.wg.Go(func() { m.work(pollInterval, 0, large) })
-	m.wg.Go(func() { m.work(pollIntervalLarge, large, FinalLevel+1) })
+	start := func(loop func()) {
+		m.wg.Go(func() { contain.Loop(m.ctx, inMerge, loop) })
+	}
+	start(m.watch)
+	start(func() { m.work(pollInterval, 0, large) })
+	start(func() { m.work(pollIntervalLarge, large, FinalLevel+1) })
 }
 
 // Close aborts the current merges and returns when they have ended.
@@ -135,6 +143,7 @@ func (m *Merger) work(every time.Duration, from, to int) {
 		sweeps: newTableSweeps(m.View()),
 		known:  destinations{},
 	}
+	defer m.steps.Delete(w) // after a panic
 	if to <= FinalLevel {
 		// with the limit of an ordinary table, which is the highest
 		w.windows.Segments = w.list.policy.hasMergeable(&catalog.Snapshot{})
@@ -235,11 +244,12 @@ func (m *Merger) pending(view *catalog.State, list *worklist) (all []*catalog.Sn
 // was one that only a sweep finds.
 func (w *worker) mergeEach(tables []*catalog.Snapshot, from, to int) (busy, moved bool) {
 	for _, t := range tables {
-		job := w.policy(w.View(), w.known, t, true).Next(t, from, to)
+		var job *Job
+		contain.Do(inMerge, func() { job = w.policy(w.View(), w.known, t, true).Next(t, from, to) })
 		if job == nil {
 			continue
 		}
-		if w.runJob(job) {
+		if w.runJob(fmt.Sprint("merge-", w.from), job) {
 			busy = true
 			moved = moved || len(job.Parts[0].Inputs) < fanIn
 		}
@@ -404,14 +414,18 @@ func (m *Merger) tiersOf(job *Job) (from, to string) {
 
 // runJob does a merge and reports whether there may be more to do at once. The inputs of
 // a failed merge are skipped for a while, so that other merges can go on.
-func (m *Merger) runJob(job *Job) bool {
+func (m *Merger) runJob(worker string, job *Job) bool {
 	if err := m.pauseForMemory(m.ctx); err != nil {
 		return false
 	}
 
 	from, to := m.tiersOf(job)
 	began := time.Now()
-	done, err := m.Run(m.ctx, job)
+	var done Result
+	err := m.Crashes.Run(m.ctx, worker, func() (err error) {
+		done, err = m.Run(m.ctx, job)
+		return err
+	})
 	if m.ctx.Err() != nil {
 		return false
 	}

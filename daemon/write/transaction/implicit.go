@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
@@ -37,7 +38,7 @@ func (o *Open) Run(ctx context.Context, id string, run func(context.Context) err
 
 func (o *Open) underSavepoint(ctx context.Context, t *replica.Transaction, run func(context.Context) error) error {
 	start := t.Save()
-	err := run(t.In(ctx))
+	err := contain.Call("a transaction", func() error { return run(t.In(ctx)) })
 	if err != nil {
 		o.Discard(t.RollBack(start))
 	}

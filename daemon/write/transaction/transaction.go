@@ -21,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/share"
 )
 
@@ -105,7 +106,9 @@ func (o *Open) Begin(ctx context.Context, user string) (id string, err error) {
 		e.release = o.Keep(t.Base())
 	}
 	key := e.id // the runtime may keep a stopped timer, which must not pin the state
-	abandon := func() { _ = o.RollBack(context.Background(), user, key) }
+	abandon := func() {
+		_ = contain.Call("a rollback", func() error { return o.RollBack(context.Background(), user, key) })
+	}
 	e.timer = time.AfterFunc(o.Idle, abandon)
 	e.unwatch = o.credentials.Watch(auth.UserOf(ctx), func(error) { go abandon() })
 	if o.byID == nil {

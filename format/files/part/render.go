@@ -2,7 +2,6 @@ package part
 
 import (
 	"context"
-	"runtime/debug"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -10,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/contain"
 )
 
 // renderFrom scans the segment to fill cache entry e with the file's byte range f.pieces[first]. The same scan renders
@@ -39,14 +39,12 @@ func (f *File) fill(ctx context.Context, windows []pieceWindow) {
 
 // recoverAsError turns a panic during rendering into an error, so that one segment with wrong size statistics does not
 // crash the process.
-func recoverAsError(p Part, work func() error) (err error) {
-	defer func() {
-		if cause := recover(); cause != nil {
-			err = fault.Errorf(fault.Internal, "segment %s of table %q: %v\n%s",
-				p.Segment.ID, p.Table, cause, debug.Stack())
-		}
-	}()
-	return work()
+func recoverAsError(p Part, work func() error) error {
+	err := contain.Call("rendering a file", work)
+	if contain.IsPanic(err) {
+		return fault.Errorf(fault.Internal, "segment %s of table %q: %w", p.Segment.ID, p.Table, err)
+	}
+	return err
 }
 
 // render fills windows over the same blocks with one scan. The last block is held back until the scan ends, to detect

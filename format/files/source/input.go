@@ -21,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/format/files/source/charset"
 	"github.com/tarnlake/tarn/format/files/source/pipe"
+	"github.com/tarnlake/tarn/internal/contain"
 )
 
 // inputStream reads the bytes of a file or a stream, and detects compression, encoding and format.
@@ -54,7 +55,10 @@ func openStdin(ctx context.Context, opts Options) (*Source, error) {
 func interruptible(ctx context.Context, r io.Reader) *io.PipeReader {
 	out, in := io.Pipe()
 	go func() {
-		_, err := io.Copy(in, r)
+		err := contain.Call("reading a file", func() error {
+			_, err := io.Copy(in, r)
+			return err
+		})
 		in.CloseWithError(err)
 	}()
 	context.AfterFunc(ctx, func() { in.CloseWithError(ctx.Err()) })

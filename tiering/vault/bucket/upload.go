@@ -12,8 +12,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/tiering/vault"
-	"golang.org/x/sync/errgroup"
 )
 
 const (
@@ -35,7 +35,7 @@ type objectUpload struct {
 	part  []byte      // the part that is being filled
 	free  chan []byte // unused buffers; nil stands for one that is not allocated yet
 	sent  []*minio.CompletePart
-	group *errgroup.Group // uploads the parts in flight
+	group *contain.Group  // uploads the parts in flight
 	ctx   context.Context // canceled when a part fails
 	stop  context.CancelFunc
 }
@@ -55,7 +55,7 @@ func (s *Store) Create(name string) (vault.Object, error) {
 	}
 	ctx, stop := context.WithCancel(s.ctx)
 	u.stop = stop
-	u.group, u.ctx = errgroup.WithContext(ctx)
+	u.group, u.ctx = contain.WithContext(ctx)
 	return u, nil
 }
 

@@ -71,10 +71,18 @@ func printCatalog(w io.Writer, c offline.CatalogReport) {
 	if !c.Intact {
 		whole = "DAMAGED"
 	}
+	if c.Unapplied != 0 {
+		fmt.Fprintf(w, "catalog: %s; entry %d CANNOT BE APPLIED; last entry %d of term %d\n",
+			whole, c.Unapplied, c.Last, c.LastTerm)
+		return
+	}
 	fmt.Fprintf(w, "catalog: %s; last entry %d of term %d, written %s; %s with %s and %s\n",
 		whole, c.Last, c.LastTerm, timeOrNever(c), fault.Count(c.Tables, "table"), fault.Count(c.Segments, "segment"),
 		fault.Count(c.Rows, "row"))
 	fmt.Fprintf(w, "  voters, according to this node: %v\n", c.Voters)
+	if c.Omitted > 0 {
+		fmt.Fprintf(w, "  the log entries %d to %d are discarded\n", c.Last+1, c.Last+c.Omitted)
+	}
 }
 
 func timeOrNever(c offline.CatalogReport) string {

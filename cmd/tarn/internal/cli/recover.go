@@ -19,6 +19,7 @@ func recoverCommand(conn *connection, out *output) *cobra.Command {
 	term := out.terminal
 	var dir, checkpoint string
 	var disks []string
+	var beforeEntry uint64
 	var rejoin, force, fromDisks, sure bool
 	c := &cobra.Command{
 		Use:   "recover --dir DIR",
@@ -36,6 +37,9 @@ If the voters can still be started, start them instead: then no data is lost.
 
 Rows that were stored only on the lost nodes are lost.
 
+--before-entry returns to the state before a log entry that stops every node. The
+node's last message and "tarn fsck" name that entry.
+
 --from-disks returns to the newest catalog checkpoint on any disk, and --from-checkpoint
 to an exported checkpoint. Before you confirm, each form lists the later changes that it
 found on the disks, by table. "tarn recover rows" loads their rows afterwards.`,
@@ -50,6 +54,7 @@ found on the disks, by table. "tarn recover rows" loads their rows afterwards.`,
 	c.Flags().BoolVar(&fromDisks, "from-disks", false, "restore the catalog from the newest checkpoint on the disks")
 	c.Flags().StringArrayVar(&disks, "disk", nil,
 		"`PATH[,tier=TIER]` additional disk for --from-disks; may be repeated")
+	c.Flags().Uint64Var(&beforeEntry, "before-entry", 0, "`INDEX` discard this log entry and all later entries")
 	c.Flags().BoolVar(&sure, "yes", false, "do not ask for confirmation")
 	_ = c.MarkFlagDirname("dir")
 	c.AddCommand(recoverRows(conn, out))
@@ -57,6 +62,10 @@ found on the disks, by table. "tarn recover rows" loads their rows afterwards.`,
 		if (rejoin && (fromDisks || checkpoint != "")) || (fromDisks && checkpoint != "") {
 			return fault.Errorf(fault.InvalidArgument,
 				"--rejoin, --from-checkpoint and --from-disks cannot be combined")
+		}
+		if beforeEntry != 0 && (rejoin || fromDisks || checkpoint != "") {
+			return fault.Errorf(fault.InvalidArgument,
+				"--before-entry cannot be combined with --rejoin, --from-checkpoint or --from-disks")
 		}
 		if force && !rejoin {
 			return fault.Errorf(fault.InvalidArgument, "--force requires --rejoin")
@@ -76,7 +85,7 @@ found on the disks, by table. "tarn recover rows" loads their rows afterwards.`,
 				"this node joins the recovered cluster at its next start; its old catalog is in %s\nnext: %s",
 				before, serverLine(dir, master))
 		}
-		done, err := recovered(c.Context(), master, dir, checkpoint, fromDisks, disks, confirm)
+		done, err := recovered(c.Context(), master, dir, checkpoint, beforeEntry, fromDisks, disks, confirm)
 		if err != nil {
 			return err
 		}
@@ -110,6 +119,7 @@ func recovered(
 	ctx context.Context,
 	master crypt.Master,
 	dir, checkpoint string,
+	beforeEntry uint64,
 	fromDisks bool,
 	disks []string,
 	confirm func(offline.RecoveryPlan) (string, error),
@@ -131,7 +141,7 @@ func recovered(
 		}
 		return offline.RecoverFromCheckpoint(ctx, master, dir, checkpoint, confirm)
 	}
-	return offline.Recover(ctx, master, dir, confirm)
+	return offline.RecoverBefore(ctx, master, dir, beforeEntry, confirm)
 }
 
 // printRecovered describes the state to which a recovery returns.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/client"
@@ -116,6 +117,7 @@ func privateFiles() { unix.Umask(0o077) }
 // serve runs a node until ctx ends or the node fails.
 func serve(ctx context.Context, term *terminal, cfg nodeConfig) error {
 	privateFiles()
+	slog.SetDefault(cfg.Logger) // for contained panics
 	daemon.LimitMemory(cfg.MemoryLimit)
 	defer addConsole(&cfg.Config)()
 	node, err := daemon.Start(ctx, cfg.Config)

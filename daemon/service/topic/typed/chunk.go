@@ -238,6 +238,7 @@ func (c *chunk) truncate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	defer load.Abort()
 	load.Overwrite(false)
 	_, err = load.Commit()
 	return err
