@@ -107,6 +107,8 @@ type Object struct {
 
 	// IsInternal is set for temporary objects and for Tarn's own. Neither system.objects nor a backup lists them.
 	IsInternal bool
+
+	notDumped string // with DumpIncludes: the parts that a dump omits nevertheless
 }
 
 // Dependency names an object that another object needs.
@@ -148,7 +150,18 @@ func (o Object) String() string {
 	return fmt.Sprintf("%s %q of table %q", o.Kind.Name, o.Name, o.Table.Name)
 }
 
-// IsVisible reports whether a subject may know the name, owner and dependencies of an object of s.
+// DumpWarning says what the output of pg_dump lacks of the object, or returns "".
+func (o Object) DumpWarning() string {
+	switch {
+	case o.Kind.Dump == DumpWarns:
+		return "a dump omits " + o.String()
+	case o.notDumped != "":
+		return "a dump omits " + o.notDumped
+	}
+	return ""
+}
+
+// IsVisible reports whether a subject may know the name and the owner of an object of s.
 func (o Object) IsVisible(s *State, who rights.Subject) bool {
 	if o.Kind.isVisible != nil {
 		return o.Kind.isVisible(s, who, o)

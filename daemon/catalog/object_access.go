@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
@@ -72,7 +73,7 @@ func init() {
 	declare(ObjectKind{
 		Name:        "identity provider",
 		Backup:      BackupName,
-		NotRestored: "a backup must not decide who can log in; set the provider again",
+		NotRestored: "a backup must not decide who can log in; run tarn login provider set",
 		Purge:       PurgeSearch,
 		Dump:        DumpIgnores,
 		fields:      []string{"trust.Provider"},
@@ -100,7 +101,8 @@ func describeMask(m wire.Mask) Object {
 		Dependencies: dependenciesOn(roleObject, rights.TestedRoles(m.Using)...),
 		Hint:         "DROP MASK " + m.Name,
 	}
-	if m.Key != "" {
+	usesKey := func(e *expr.Expr) bool { return e.Op == expr.Call && e.Name == wire.KeyedHash }
+	if m.Using != nil && expr.Contains(m.Using, usesKey) {
 		o.Secrets = []wire.ExposedSecret{{
 			Secret:  "the hash key of mask " + m.Name,
 			Replace: "in one transaction: DROP MASK " + m.Name + ", and CREATE MASK",

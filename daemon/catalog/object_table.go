@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
@@ -20,7 +21,7 @@ func init() {
 		Purge:       PurgeSearch,
 		Dump:        DumpIncludes,
 		fields:      []string{"TableStore.tables", "Namespace.tables"},
-		list:        func(s *State) []Object { return describeEach(s.TableStore.tables.Values(), describeTable) },
+		list:        listTables,
 		isVisible:   seesRelation,
 		inSchema:    tablesInSchema,
 		drop:        dropTables,
@@ -102,7 +103,7 @@ func init() {
 
 // isInternalTable reports whether a table is temporary, or Tarn has created it for its own use.
 func isInternalTable(t *Snapshot) bool {
-	return wire.IsTemporary(t.Name) || wire.IsSystemTable(t.Name) || wire.IsCompanion(t.Name)
+	return wire.IsTemporary(t.Name) || wire.IsSystemTable(t.Name) || wire.IsSyncInternal(t.Name) || t.Parent != 0
 }
 
 func seesRelation(s *State, who rights.Subject, o Object) bool {
@@ -142,6 +143,40 @@ func (v tableValue) MarshalJSON() ([]byte, error) {
 	return json.Marshal(value)
 }
 
+func listTables(s *State) []Object {
+	return describeEach(s.TableStore.tables.Values(), func(t *tableState) Object {
+		o := describeTable(t)
+		o.notDumped = notDumped(s, t)
+		return o
+	})
+}
+
+// notDumped describes what pg_dump omits of a table, or returns "". A dump has only plain tables and plain materialized
+// views, so every other kind gets a warning.
+func notDumped(s *State, t *tableState) string {
+	var parts []string
+	switch t.kind {
+	case wire.KindTable:
+	case wire.KindBucket:
+		return fmt.Sprintf("bucket %q", wire.BucketOf(t.name))
+	case wire.KindMaterializedView:
+		if v := t.options.View; v.Every != 0 || v.Incremental || v.TimeZone != "" {
+			parts = append(parts, "its time zone, INCREMENTAL and REFRESH EVERY")
+		}
+	default:
+		parts = append(parts, fmt.Sprintf("its settings and positions as a %s", t.kind))
+	}
+	for _, companion := range s.TableStore.companionsOf(t.id) {
+		if companion.kind != wire.KindViewState { // a refresh rebuilds it
+			parts = append(parts, companion.name)
+		}
+	}
+	if parts == nil {
+		return ""
+	}
+	return fmt.Sprintf("parts of table %q: %s", t.name, strings.Join(parts, "; "))
+}
+
 func describeTable(t *tableState) Object {
 	o := Object{
 		Name:       t.name,
@@ -159,7 +194,7 @@ func describeTable(t *tableState) Object {
 // tablesInSchema omits companions, which are dropped with their parents.
 func tablesInSchema(s *State, schema string) (all []Object) {
 	for _, name := range s.Namespace.namesInSchema(schema) {
-		if t, isTable := s.findTable(name); isTable && !wire.IsCompanion(name) {
+		if t, isTable := s.findTable(name); isTable && t.parent == 0 {
 			all = append(all, describeTable(t))
 		}
 	}
@@ -269,7 +304,7 @@ func listPolicies(_ *State, t *tableState) []Object {
 // listWebhooks returns the webhooks of a change feed as objects of its source, which is how users name them.
 func listWebhooks(s *State, feed *tableState) []Object {
 	return describeEach(feed.webhooks, func(w wire.Webhook) Object {
-		source := cmp.Or(s.TableStore.EvenDropped(s.ParentOf(feed.id)), feed.newest)
+		source := cmp.Or(s.TableStore.EvenDropped(feed.parent), feed.newest)
 		drop := fmt.Sprintf("tarn webhook drop %s %s", source.Name, w.Name)
 		w.Secret = ""
 		return Object{

@@ -54,6 +54,12 @@ func (c *AlterSchema) apply(s *State) (Result, error) {
 
 // PropertiesOf returns the properties of a schema, unless it is missing or hidden from a subject.
 func (s *State) PropertiesOf(who rights.Subject, schema string) (wire.Properties, error) {
+	if err := s.checkSchemaVisible(who, schema); err != nil {
+		return nil, err
+	}
+	if IsBucketSchema(s, schema) {
+		return nil, fault.Errorf(fault.TableNotFound, "schema %q was never created", schema)
+	}
 	e, _ := s.Namespace.schemas.Get(schema)
-	return e.properties, s.checkSchemaVisible(who, schema)
+	return e.properties, nil
 }

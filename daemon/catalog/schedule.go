@@ -15,7 +15,7 @@ func init() {
 	declare(ObjectKind{
 		Name:        "backup schedule",
 		Backup:      BackupName,
-		NotRestored: "a vault takes the backups of only one cluster; see tarn backup schedule",
+		NotRestored: "a vault takes the backups of only one cluster; run tarn backup create VAULT --every INTERVAL",
 		Purge:       PurgeSearch,
 		Dump:        DumpIgnores,
 		fields:      []string{"Vaults.schedules"},

@@ -40,8 +40,10 @@ func (c *CreateSchema) audit(*State, Result) audit.Entry {
 
 func (c *CreateSchema) apply(s *State) (Result, error) {
 	_, created := s.Namespace.schemas.Get(c.Name)
+	// A bucket leaves its name free, but not for another owner, who would control the access to the bucket.
+	isFree := !s.Namespace.HasSchema(c.Name) || (IsBucketSchema(s, c.Name) && c.Owner == "")
 	switch {
-	case !c.IfNotExists && s.Namespace.HasSchema(c.Name) && s.SeesSchema(s.caller(), c.Name):
+	case !c.IfNotExists && !isFree && s.SeesSchema(s.caller(), c.Name):
 		return Result{}, fault.Errorf(fault.TableExists, "schema %q already exists", c.Name).
 			WithHint("CREATE SCHEMA IF NOT EXISTS %s", expr.Col(c.Name))
 	case (created && s.SeesSchema(s.caller(), c.Name)) || wire.IsDefaultSchema(c.Name):
@@ -63,6 +65,24 @@ func (c *CreateSchema) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
+// IsBucketSchema reports whether a schema exists only as the prefix of buckets' tables, like photos in photos.objects.
+// Such a schema is no Iceberg namespace, and can still be created.
+func IsBucketSchema(s *State, name string) bool {
+	return !s.Namespace.schemas.Contains(name) && hasOnlyBuckets(s, name)
+}
+
+// hasOnlyBuckets reports whether a schema has a bucket, and no other table or view.
+func hasOnlyBuckets(s *State, schema string) bool {
+	names := s.Namespace.namesInSchema(schema)
+	for _, name := range names {
+		t, isTable := s.findTable(name)
+		if !isTable || (t.kind != wire.KindBucket && t.parent == 0) {
+			return false
+		}
+	}
+	return len(names) > 0
+}
+
 // abandonedSchemas returns the temporary schemas whose access token was revoked or has expired, so that their session
 // cannot drop them.
 func (s *State) abandonedSchemas(now time.Time) (names []string) {
@@ -77,7 +97,8 @@ func (s *State) abandonedSchemas(now time.Time) (names []string) {
 	return names
 }
 
-// DropSchema removes an empty schema or, with Cascade, a schema with its objects.
+// DropSchema removes an empty schema or, with Cascade, a schema with its objects. A bucket does not keep a schema
+// from being empty, and stays; Cascade drops it only if it has no objects.
 type DropSchema wire.DropSchema
 
 func (*DropSchema) kind() changeKind {
@@ -101,8 +122,14 @@ func (c *DropSchema) apply(s *State) (Result, error) {
 	}
 
 	exists := s.Namespace.schemas.Contains(c.Name)
+	keepsBuckets := exists && !c.Cascade && hasOnlyBuckets(s, c.Name)
+	if rules := s.Rights.Schema(c.Name); keepsBuckets && rules != nil && len(rules.Grants) > 0 {
+		return Result{}, fault.Errorf(fault.InvalidArgument,
+			"schema %q cannot be dropped, because the users of a bucket need their privileges on it", c.Name).
+			WithState(fault.DependentObjects).WithHint("REVOKE them, or drop the bucket; SHOW GRANTS lists them")
+	}
 	for _, k := range objectKinds {
-		if k.inSchema == nil {
+		if k.inSchema == nil || (keepsBuckets && k.Name == tableObject) {
 			continue
 		}
 		inside := k.inSchema(s, c.Name)

@@ -336,6 +336,9 @@ func restoreTasks(s *State, all []*Task) error {
 		s.Tasks = nil
 	}
 	for _, from := range all {
+		if err := checkTableName(from.Name); err != nil {
+			return err
+		}
 		_, exists := s.Tasks.find(from.Name)
 		// A later role with the name of a dropped owner must not get the task.
 		lacksOwner := s.Rights.WithKnownRoles(from.Rules()).Owner != from.Owner

@@ -33,8 +33,8 @@ func TestDumpWarnsAboutTopicsAndFeeds(t *testing.T) {
 		t.Fatalf("pg_dump: %v\n%s\n%s", err, &warnings, dump)
 	}
 	for _, want := range []string{`"raw"`, "typed$log", "typed$rejects", "typed$changes"} {
-		if !strings.Contains(warnings.String(), want) || strings.Count(warnings.String(), "WARNING") != 3 {
-			t.Errorf("want three warnings, one of them about %s; got\n%s", want, &warnings)
+		if !strings.Contains(warnings.String(), want) || strings.Count(warnings.String(), "WARNING") != 2 {
+			t.Errorf("want a warning for each table, one of them about %s; got\n%s", want, &warnings)
 		}
 	}
 }

@@ -122,6 +122,7 @@ func newSystem(c Config, h handlers, q *queries, a *activities, memory *receive.
 			systable.Subjects,
 			func(ctx context.Context) ([]systable.SchemaVersion, error) { return listSubjects(ctx, c) },
 		),
+		"system.objects":    computed(systable.Objects, q.catalogObjects),
 		"system.partitions": computed(systable.Partitions, q.partitions),
 		"system.positions":  computed(systable.Positions, q.positions),
 		"system.purges":     computed(systable.Purges, listed(h, wire.ActionReceipts, systable.PurgeSteps)),
@@ -309,6 +310,25 @@ func (s *system) describe(ctx context.Context, name string) (wire.TableInfo, err
 func (s *queries) listBuckets(ctx context.Context) ([]wire.Bucket, error) {
 	list, err := s.buckets.List(ctx, wire.None{})
 	return list.Buckets, err
+}
+
+// catalogObjects returns the rows of system.objects.
+func (s *queries) catalogObjects(ctx context.Context) (rows []catalog.Object, _ error) {
+	view, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	who := access.Caller(ctx, view)
+	for o := range view.Objects() {
+		if o.IsInternal || !o.IsVisible(view, who) {
+			continue
+		}
+		if !who.IsAdmin() { // they may name objects that the caller does not see
+			o.Dependencies = nil
+		}
+		rows = append(rows, o)
+	}
+	return rows, nil
 }
 
 // replications returns the rows of system.replication.

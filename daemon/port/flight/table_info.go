@@ -7,7 +7,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -80,6 +79,11 @@ func (s *tables) listTables(ctx context.Context, _ wire.None) (wire.TableList, e
 		list.Views = append(list.Views, viewInfo(v))
 	}
 	list.Schemas = access.Schemas(ctx, view)
+	for _, name := range list.Schemas {
+		if catalog.IsBucketSchema(view, name) {
+			list.BucketSchemas = append(list.BucketSchemas, name)
+		}
+	}
 	for _, d := range access.Dropped(ctx, view) {
 		list.Dropped = append(list.Dropped, wire.DroppedTable{
 			Name:  d.Table.Name,

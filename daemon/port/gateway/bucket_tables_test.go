@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 func TestTablesOfBucketsHaveNoFiles(t *testing.T) {
@@ -37,5 +38,65 @@ func TestTablesOfBucketsHaveNoFiles(t *testing.T) {
 		if !fault.IsCode(err, fault.TableNotFound) || !strings.Contains(err.Error(), "belongs to a bucket") {
 			t.Errorf("%s as an Iceberg table: %v", table, err)
 		}
+	}
+}
+
+func TestBucketIsNoNamespace(t *testing.T) {
+	l := newTestLake(t)
+	change := func(req wire.ChangeSchema) error {
+		req.Name = "staging"
+		return client.Do(t.Context(), l.admin, wire.ActionIcebergNamespace, req)
+	}
+	wantNamespace := func(want bool) {
+		t.Helper()
+		l.aSecondLater()
+		_, list := rest(l.Gateway, l.token, "GET namespaces", "")
+		status, _ := rest(l.Gateway, l.token, "GET namespaces/staging", "")
+		if strings.Contains(list, "staging") != want || (status == 200) != want {
+			t.Errorf("the list is %s, and the status %d; want the namespace to exist: %t", list, status, want)
+		}
+	}
+	l.fillBucket("staging")
+	wantNamespace(false)
+
+	kit.Must(0, change(wire.ChangeSchema{Create: true}))
+	wantNamespace(true)
+	l.create("staging.a")
+	testnode.WantRefusal(t, l.admin, "DROP SCHEMA staging CASCADE", `bucket "staging" is not empty`)
+	l.sql("DROP TABLE staging.a")
+	kit.Must(0, change(wire.ChangeSchema{Drop: true}))
+	wantNamespace(false)
+
+	testnode.WantRefusal(t, l.admin, "DROP SCHEMA staging CASCADE", `bucket "staging" is not empty`)
+	l.script("CREATE ROLE app; GRANT USAGE ON SCHEMA staging TO app")
+	testnode.WantRefusal(t, l.admin, "DROP SCHEMA staging", "privileges")
+	testnode.WantSQL(t, l.admin, "SELECT key FROM staging.objects", "k")
+}
+
+// fillBucket creates a bucket with the object k.
+func (l *testLake) fillBucket(name string) {
+	testnode.Call(l.T, l.admin, wire.ActionCreateBucket, wire.AlterBucket{Name: name})
+	put := wire.ObjectChange{Op: wire.PutObject, Object: wire.Object{Key: "k"}}
+	kit.Must(l.admin.PutObject(l.Context(), name, put, strings.NewReader("x"), nil))
+}
+
+func TestBucketsWithNamesThatSQLReserves(t *testing.T) {
+	l := newTestLake(t)
+	for _, name := range []string{"main", "memory", "public", "system", "temp"} {
+		l.fillBucket(name)
+		testnode.WantSQL(t, l.admin, "SELECT key FROM "+name+"_bucket.objects", "k")
+	}
+	l.fillBucket("temp.eu")
+	testnode.WantSQL(t, l.admin, "SELECT name FROM system.buckets ORDER BY 1", "main;memory;public;system;temp;temp.eu")
+
+	for _, name := range []string{"temp_bucket", wire.TablesBucket, wire.UploadsBucket} {
+		if client.Do(t.Context(), l.admin, wire.ActionCreateBucket, wire.AlterBucket{Name: name}) == nil {
+			t.Errorf("bucket %s was created", name)
+		}
+	}
+	if _, err := client.Call(
+		t.Context(), l.admin, wire.ActionGetBucket, wire.BucketName{Name: "temp_bucket"},
+	); err == nil {
+		t.Error("temp_bucket is an alias of temp")
 	}
 }

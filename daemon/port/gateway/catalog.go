@@ -143,6 +143,9 @@ func (c call) namespaces() (map[string][]string, error) {
 	for _, name := range list.Schemas {
 		all[name] = nil
 	}
+	for _, name := range list.BucketSchemas {
+		delete(all, name)
+	}
 	for _, info := range list.Tables {
 		in, name := wire.SplitName(info.Name)
 		if in == "" {

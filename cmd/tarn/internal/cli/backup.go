@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -152,6 +153,7 @@ func backupPromote(conn *connection, term *terminal) *cobra.Command {
 		if p.Problem != "" {
 			fmt.Fprintf(term.stderr, "no newer backup was applied: %s\n", p.Problem)
 		}
+		printNotRestored(term, p.NotRestored)
 		return nil
 	})
 	return c
@@ -276,7 +278,25 @@ Vaults, storage policies and legal holds in the backup require confirmation.`,
 			fmt.Fprintf(term.stdout, "backup %s has no further tables to restore\n", done.Backup)
 		}
 		printArchived(term, done.Archived, req.Vault)
+		printNotRestored(term, done.NotRestored)
 		return err
 	})
 	return c
+}
+
+// printNotRestored lists objects below their reasons. It escapes their texts, because a vault is not trusted.
+func printNotRestored(term *terminal, objects []wire.NotRestored) {
+	for i, o := range objects {
+		if i == 0 || o.Reason != objects[i-1].Reason {
+			fmt.Fprintf(term.stderr, "not restored, because %s:\n", o.Reason)
+		}
+		line := fmt.Sprintf("  %s %q", strings.Trim(strconv.Quote(o.Kind), `"`), o.Name)
+		if o.Table != "" {
+			line += fmt.Sprintf(" of table %q", o.Table)
+		}
+		if o.Detail != "" {
+			line += fmt.Sprintf(": %.200q", o.Detail)
+		}
+		fmt.Fprintln(term.stderr, line)
+	}
 }

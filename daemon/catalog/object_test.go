@@ -1,0 +1,260 @@
+package catalog
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/subjects"
+	"github.com/tarnlake/tarn/test/kit"
+)
+
+// stateParts has the structs whose fields must be declared, by their names in ObjectKind.fields.
+var stateParts = map[string]any{
+	"State":      State{},
+	"TableStore": TableStore{},
+	"tableState": tableState{},
+	"Namespace":  Namespace{},
+	"Vaults":     Vaults{},
+	"External":   External{},
+	"Rights":     rights.State{},
+	"trust":      auth.State{},
+}
+
+// notObjects has the fields of stateParts that belong to no ObjectKind. A restore does not report them as missing.
+var notObjects = []struct{ part, fields string }{
+	// The machines of one cluster, and their keys.
+	{"State", "Topology Epochs Keys recovery protocol"},
+	{"trust", "Cluster CAs Rotation GossipKeys S3Root Joins"},
+
+	// The progress of commands and jobs.
+	{"State", "index time clock by barrier isPrivate Proposals statements statementsEvictedAt fences fenceHorizon"},
+	{"State", "parts manifests cleansManifests"},
+	{"Vaults", "copies wanted backups"},
+
+	// Entries on their way to the table system.audit.
+	{"State", "audit"},
+
+	// Counters, and indexes of the tables.
+	{"TableStore", "lastID segments shared topics syncStates companions formerFeeds unspilled changes altered"},
+
+	// The definition and the history of a table itself.
+	{"tableState", "id name kind parent created options lastField schemas partition sort keyedSince"},
+	{"tableState", "sources inputs originals predecessors"},
+	{"tableState", "commits all live leases producers keys producersEvictedAt newest"},
+}
+
+func TestAllPartsOfTheStateAreDeclared(t *testing.T) {
+	declared := map[string]bool{}
+	for _, k := range objectKinds {
+		for _, field := range k.fields {
+			declared[field] = true
+		}
+	}
+	for _, other := range notObjects {
+		for field := range strings.FieldsSeq(other.fields) {
+			declared[other.part+"."+field] = true
+		}
+	}
+
+	for part, value := range stateParts {
+		for _, field := range reflect.VisibleFields(reflect.TypeOf(value)) {
+			name := part + "." + field.Name
+			if !declared[name] && stateParts[field.Name] == nil {
+				t.Errorf("%s is neither in the fields of an ObjectKind nor in notObjects", name)
+			}
+			delete(declared, name)
+		}
+	}
+	for name := range declared {
+		t.Errorf("%s is declared, but does not exist", name)
+	}
+}
+
+func TestObjectKindsAreComplete(t *testing.T) {
+	for _, k := range objectKinds {
+		for rule, holds := range map[string]bool{
+			"Backup, Purge and Dump":                k.Backup != 0 && k.Purge != 0 && k.Dump != 0,
+			"NotRestored and fields":                k.NotRestored != "" && len(k.fields) > 0,
+			"either list or ofTable":                (k.list == nil) != (k.ofTable == nil),
+			"restore exactly if it has BackupValue": (k.restore != nil) == (k.Backup == BackupValue),
+			"both inSchema and drop, or neither":    (k.inSchema == nil) == (k.drop == nil),
+		} {
+			if !holds {
+				t.Errorf("the kind %q needs %s", k.Name, rule)
+			}
+		}
+	}
+}
+
+// The secrets in withAllObjects. A recovery cannot replace keptSecret, so checkpoints have it.
+const (
+	removedSecret = "secret-of-a-bucket"
+	keptSecret    = "secret-of-a-definition"
+)
+
+func (w *world) change(changes ...Change) {
+	w.t.Helper()
+	for _, c := range changes {
+		w.must(Command{Change: c})
+	}
+}
+
+func createUser(name string) Change {
+	return &ChangeRights{CreateRole: &wire.CreateRole{Name: name, Role: wire.Role{Login: true}}}
+}
+
+func dropUser(name string) Command {
+	return Command{Change: &ChangeRights{DropRoles: &wire.DropNames{Names: []string{name}}}}
+}
+
+// withAllObjects returns a state with an object of each kind, except for a primary cluster. An object that can depend
+// on a user has a user of its own.
+func withAllObjects(t *testing.T) *world {
+	w := newWorld(t)
+	for user := range strings.FieldsSeq("table view schema task copy webhook policy mask token certificate grantee") {
+		w.change(createUser(user))
+	}
+	token := CreateToken(testTrust().token)
+	token.Role = "token"
+	certificate := IssueCertificate(testTrust().certificate)
+	certificate.Role = "certificate"
+	w.change((*InitTrust)(&testTrust().state), &token, &certificate)
+
+	create := createTable("t")
+	create.Change.(*CreateTable).Options.Changes = "1 day"
+	id := w.must(create).Table.ID
+	w.must(createTable("gone"))
+	w.change(
+		&DropTable{Name: "gone"},
+		&CreateSchema{Name: "shop", Owner: "schema"},
+		&CreateView{wire.CreateView{Name: "v", Query: "SELECT 1"}},
+		&ChangeRights{Rules: &wire.AlterRules{Name: "v", Owner: "view"}},
+		&CreateTask{Task: wire.Task{Name: "nightly", Schedule: "@daily", Statement: "DELETE FROM t"}, Owner: "task"},
+		&SetCopyJob{Table: id, URL: "s3://photos/*", Every: time.Hour, Role: "copy"},
+		&SetRemote{Name: "old", KeyID: "id", Secret: removedSecret, Readers: []string{"grantee"}},
+		&AddVault{Name: "shelf", Place: "/mnt/shelf", Key: removedSecret},
+		&SetSchedule{Vault: "shelf", Every: time.Hour},
+		&NameVersion{wire.NameVersion{Table: "t", Name: "audited"}},
+		&SetHold{Name: "case", Table: "t"},
+		&MovePosition{Table: id, Name: "loader", To: "7"},
+		&CreateWebhook{
+			Table:   "t",
+			Feed:    w.s.TableStore.Companion(id, wire.KindFeed).ID,
+			Webhook: wire.Webhook{Name: "hook", URL: "https://example.com", User: "webhook", Secret: keptSecret},
+		},
+		&EditRegistry{Edit: subjects.Edit{
+			Schema:  &subjects.Schema{ID: 1, Text: `"long"`},
+			Subject: &subjects.Subject{Name: "t-value", Versions: []subjects.Version{{Number: 1, ID: 1}}},
+		}},
+	)
+
+	grants := []wire.Grant{{Role: "grantee", Privileges: wire.Select}}
+	policies := []wire.Policy{{Name: "own", Commands: wire.Select, Roles: []string{"policy"}}}
+	rules := &wire.Rules{Owner: "table", Grants: grants, Policies: policies}
+	w.s.TableStore.set(w.s.TableStore.tableEvenDropped(id).withRules(rules))
+	hasRole := &expr.Expr{Op: expr.Call, Name: wire.HasRole, Args: []*expr.Expr{expr.Str("mask")}}
+	w.s.Rights.Masks = []wire.Mask{{Name: "hide", Tag: "pii", Using: hasRole, Key: keptSecret}}
+	w.s.Rights.Defaults = []rights.Default{{Grant: grants[0]}}
+	w.s.Rights.Audit = &wire.Rules{Grants: grants}
+	w.s.trust.Provider = &wire.Provider{Issuer: "https://example.com"}
+	w.s.purges = []*Purge{{ID: 1, Erasure: Erasure{Names: []string{"id"}, Targets: []Target{{Table: id}}}}}
+	return w
+}
+
+// objectText returns a line with the name and the value of each object.
+func objectText(s *State) (text string) {
+	for o := range s.Objects() {
+		text += fmt.Sprintf("%s %s %s\n", o, o.Detail, kit.Must(json.Marshal(o.Value)))
+	}
+	return text
+}
+
+func TestSnapshotsHaveAllObjects(t *testing.T) {
+	s := withAllObjects(t).s
+	s.follow = &Follow{Cluster: "primary"}
+	for _, k := range objectKinds {
+		if len(k.objects(s)) == 0 {
+			t.Errorf("withAllObjects has no %s", k.Name)
+		}
+	}
+	want := objectText(s)
+	if got := objectText(reencoded(t, s)); got != want {
+		t.Errorf("the snapshot has\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestObjectsHideSecrets(t *testing.T) {
+	s := withAllObjects(t).s
+	if text := objectText(s); strings.Contains(text, removedSecret) || strings.Contains(text, keptSecret) {
+		t.Errorf("an object shows its secret:\n%s", text)
+	}
+	if strings.Contains(plainRecords(t, encoded(t, s.ForDisks())), removedSecret) {
+		t.Error("a checkpoint has a secret key")
+	}
+	if n := strings.Count(plainRecords(t, encoded(t, s)), removedSecret); n != 2 {
+		t.Errorf("the snapshot has %d secret keys; want 2", n)
+	}
+}
+
+func TestDropRoleVisitsAllObjects(t *testing.T) {
+	w := withAllObjects(t)
+	w.must(dropUser("grantee"))
+	if text := objectText(w.s); strings.Contains(text, "grantee") {
+		t.Errorf("an object names the dropped role:\n%s", text)
+	}
+
+	for user := range w.s.Rights.Roles {
+		err := w.refuse(dropUser(user), fault.InvalidArgument).Err
+		_, reason, _ := strings.Cut(err.Message, "because ")
+		if !strings.HasPrefix(strings.TrimPrefix(reason, "it owns "), user) || err.Hint == "" {
+			t.Errorf("DROP USER %s: %v; want the name of its object, and a hint", user, err)
+		}
+	}
+}
+
+func TestInventoryReportsAllThatItDoesNotRestore(t *testing.T) {
+	inventory := kit.Must(InventoryOf(withAllObjects(t).s))
+	inventory = append(inventory, SavedObject{ObjectSummary: wire.ObjectSummary{Kind: "future"}})
+	isMissing := func(s *State, kind string) bool {
+		return slices.ContainsFunc(inventory.NotRestoredIn(s), func(o wire.NotRestored) bool { return o.Kind == kind })
+	}
+
+	w := newWorld(t)
+	w.change(&ApplyBackup{Objects: inventory})
+	if len(w.s.Tasks) > 0 || !isMissing(w.s, taskObject) {
+		t.Error("a task without its owner must be reported instead of restored")
+	}
+	w.change(createUser("task"), &ApplyBackup{Objects: inventory})
+	for _, o := range inventory {
+		if got := isMissing(w.s, o.Kind); got != (o.Value == nil) {
+			t.Errorf("%s %q with the value %s: missing is %t", o.Kind, o.Name, o.Value, got)
+		}
+	}
+
+	w.change(&CreateTask{Task: wire.Task{Name: "nightly", Statement: "DELETE FROM other"}, Replace: true})
+	if !isMissing(w.s, taskObject) {
+		t.Error("another task with the same name counts as restored")
+	}
+}
+
+func TestForgedInventory(t *testing.T) {
+	for _, k := range objectKinds {
+		if k.Backup != BackupValue {
+			continue
+		}
+		for _, value := range []string{"null", "7", "{}", `{"future":1}`} {
+			forged := SavedObject{wire.ObjectSummary{Kind: k.Name}, json.RawMessage(value)}
+			newWorld(t).refuse(Command{Change: &ApplyBackup{Objects: Inventory{forged}}}, fault.InvalidArgument)
+		}
+	}
+}
