@@ -152,6 +152,7 @@ func (q *Request) beginObject(o *wire.Object, bytes span) {
 	setAttributes(h, o)
 	h.Set("Accept-Ranges", "bytes")
 	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Content-Security-Policy", "sandbox") // the console may have the same host name, and so share its cookies
 	h.Set("Content-Length", strconv.FormatInt(bytes.end-bytes.from, 10))
 	for name, values := range q.query {
 		if header, overrides := strings.CutPrefix(name, "response-"); overrides {
