@@ -49,6 +49,15 @@ const URLScheme = "s3://"
 // without SQL can select some of these columns, without any other clause.
 func IsURL(name string) bool { return strings.HasPrefix(name, URLScheme) }
 
+// TableOfURL returns the table whose rules apply to a URL, or "" for a remote and for any other text.
+func TableOfURL(url string) string {
+	bucket, _, _ := strings.Cut(strings.TrimPrefix(url, URLScheme), "/")
+	if !IsURL(url) || strings.Contains(bucket, "@") {
+		return ""
+	}
+	return BucketTable(bucket)
+}
+
 // FileFields returns the columns of a table's load history, which has a row for each object that COPY has loaded.
 // load_number counts the loads of a URL from 1.
 func FileFields() []schema.Field {

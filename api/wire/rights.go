@@ -58,6 +58,13 @@ type Rules struct {
 	RowSecurity bool     `json:"row_security,omitempty"` // rows need a policy even if the table has none
 	Policies    []Policy `json:"policies,omitempty"`
 	Tags        []Tag    `json:"tags,omitempty"` // also of dropped columns, which old versions have
+
+	// NeedsGrant is set on a view that shows rows of a table with a policy or tag, and on the view's feed and clones.
+	// Neither the roles reader and writer nor default privileges give access to it.
+	NeedsGrant bool `json:"needs_grant,omitempty"`
+
+	// HasTooManyTags is set if a view cannot inherit all tags of its sources. Only its owner can read it.
+	HasTooManyTags bool `json:"has_too_many_tags,omitempty"`
 }
 
 // Grant gives privileges to a role.
@@ -65,6 +72,8 @@ type Grant struct {
 	Role       string     `json:"role"`
 	Field      int32      `json:"field,omitempty"` // 0: the whole object
 	Privileges Privileges `json:"privileges"`
+	// it comes from default privileges, and no GRANT has added SELECT
+	IsDefault bool `json:"is_default,omitempty"`
 }
 
 // Policy is a row-level security policy. In Rules, the name of a column in its conditions is the column's field id.
@@ -82,8 +91,9 @@ type Policy struct {
 
 // Tag labels a column, so that a Mask applies to it.
 type Tag struct {
-	Field int32  `json:"field"`
-	Name  string `json:"name"`
+	Field       int32  `json:"field"` // in a view: the column's position, from 1
+	Name        string `json:"name"`
+	IsInherited bool   `json:"is_inherited,omitempty"` // from a source of a view
 }
 
 // Mask replaces the values of all columns with a tag. A tag has at most one mask.

@@ -28,6 +28,11 @@ type ViewSource struct {
 	// ReadsAll is set if the result depends on the list of columns, as with * or NATURAL JOIN.
 	ReadsAll bool `json:"reads_all,omitempty"`
 
+	// Lineage has, by ViewColumn.Name, the positions of the view's columns whose values are computed from a column. If
+	// IsTraced is false, each column of the view may have the values of each column that the query reads.
+	Lineage  map[string][]int `json:"lineage,omitempty"`
+	IsTraced bool             `json:"is_traced,omitempty"`
+
 	// Altered has the names of the source's columns now. It is nil while Columns describes them.
 	Altered []string `json:"altered,omitempty"`
 }

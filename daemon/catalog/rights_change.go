@@ -98,8 +98,11 @@ func (s *State) grant(who rights.Subject, c wire.GrantOn) error {
 	if err := s.Rights.CheckRoles(c.Roles...); err != nil {
 		return err
 	}
+	isOpen := func(name string) bool { return !mayNeedGrant(s, who, name) }
+	isOnViews := c.On == wire.OnTables && !slices.ContainsFunc(c.Names, isOpen)
 	for _, role := range c.Roles {
-		if !credential.Role(role).IsUser() && role != wire.Public {
+		isFixed := !credential.Role(role).IsUser() && role != wire.Public
+		if isFixed && (role == rights.Admin || !isOnViews) {
 			return fault.Errorf(fault.InvalidArgument, "the privileges of the built-in role %q cannot be changed",
 				role).
 				WithHint("CREATE ROLE, and grant privileges to that role")
@@ -131,6 +134,18 @@ func (s *State) grant(who rights.Subject, c wire.GrantOn) error {
 		return s.editRights().GrantDefault(who, c)
 	}
 	return nil
+}
+
+// mayNeedGrant reports whether a subject sees an object that has wire.Rules.NeedsGrant, or may inherit it later.
+func mayNeedGrant(s *State, who rights.Subject, name string) bool {
+	if !s.AccessTo(who, name).IsVisible() {
+		return false
+	}
+	if v, isView := s.Namespace.views.Get(name); isView {
+		return v.AsOwner
+	}
+	t, exists := s.findTable(name)
+	return exists && (t.options.View != nil || (t.rules != nil && t.rules.NeedsGrant))
 }
 
 // editAll changes the rules of all tables and views of a schema, which the subject must own.

@@ -6,6 +6,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"reflect"
 	"time"
@@ -160,7 +161,10 @@ func resolve(
 	if err != nil {
 		// A user must not learn whether the table exists. A view that the user can see keeps its error.
 		if who.Rank == "" && (at.Table != "" || !view.AccessTo(who, name).IsVisible()) {
-			err = who.Hidden(name)
+			return nil, a, who.Hidden(name)
+		}
+		if v, isView := view.Namespace.View(name); isView && at.Table == "" {
+			return nil, a, cmp.Or(viewRefusal(ctx, view, v), err)
 		}
 		return nil, a, err
 	}
@@ -174,8 +178,14 @@ func resolve(
 		return nil, a, err
 	}
 
-	t, err = view.Snapshot(name, at) // its errors describe the table's history
-	return t, a, err
+	old, err := view.Snapshot(name, at) // its errors describe the table's history
+	if err != nil || n == Pin {
+		return old, a, err
+	}
+	if err := a.CheckVersion(t.Name, int64(old.Version), old.Schema, t.Schema); err != nil {
+		return nil, a, err
+	}
+	return old, a, nil
 }
 
 // checkTable rejects an operation that the caller's role, the kind of the table or the caller's access rules out.
@@ -223,11 +233,15 @@ func checkUnchanged(ctx context.Context, t *catalog.Snapshot, n Need) error {
 	named, err := newest.Table(before.Name)
 	isReplaced := err == nil && named.ID != t.ID // GRANT and REVOKE no longer reach a dropped table
 	if changed || (isReplaced && isRevoked(ctx, before.Name, n)) {
-		return fault.Errorf(fault.Conflict, "the privileges of %s on table %q have changed during the transaction",
-			who.User, t.Name).
-			WithHint("ROLLBACK, and run the transaction again")
+		return changedInTransaction(who, t.Name)
 	}
 	return nil
+}
+
+func changedInTransaction(who rights.Subject, name string) error {
+	return fault.Errorf(fault.Conflict, "the privileges of %s on table %q have changed during the transaction",
+		who.User, name).
+		WithHint("ROLLBACK, and run the transaction again")
 }
 
 // isRevoked reports whether the caller met a need on a name when its transaction began, but does not meet it in the
@@ -282,6 +296,10 @@ func Query(ctx context.Context, view *catalog.State, q *expr.Query) (*catalog.Sn
 		now = time.Time{}
 	}
 
+	if err := checkQueriedVersions(view, a, t, q); err != nil {
+		return nil, err
+	}
+	newest := t
 	t, err = view.Queried(q.Table, q)
 	if err != nil {
 		return t, err
@@ -293,8 +311,12 @@ func Query(ctx context.Context, view *catalog.State, q *expr.Query) (*catalog.Sn
 		return t, nil
 	}
 
+	if t.Rules != newest.Rules { // they name the field ids of the old schema
+		a = Of(ctx, view, t)
+	}
 	q.Restriction = a.Restriction(t.Schema, now)
 	if q.Restriction != nil {
+		hideDropped(q.Restriction, t.Schema, newest.Schema)
 		q.Restriction.IDKey = RowIDKey(view, t)
 	}
 	return t, nil

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
@@ -42,28 +41,6 @@ func Segment(
 	return seg, t, true
 }
 
-// View returns a view, if it exists and the caller may read it.
-func View(ctx context.Context, view *catalog.State, name string) (*wire.View, bool) {
-	v, ok := view.Namespace.View(name)
-	if !ok || !isReadable(ctx, view, v) {
-		return nil, false
-	}
-	return v, true
-}
-
-// isReadable reports whether the caller may read a view. The query of a view that runs as its owner does not expand the
-// views of other owners, because they could replace them by any query.
-func isReadable(ctx context.Context, view *catalog.State, v *wire.View) bool {
-	if p, _ := auth.PrincipalOf(ctx); p.Via == auth.ViaView && !v.AsOwner {
-		name, role := rights.OwnerOf(v.Rules)
-		sameOwner := name == p.Name && role == p.As
-		if role != auth.Admin && !sameOwner {
-			return false
-		}
-	}
-	return isNameUsable(ctx, view, v.Name, Select) && !isRevoked(ctx, v.Name, Select)
-}
-
 // Tables returns the newest versions of the tables on which the caller meets a need, sorted by name.
 func Tables(ctx context.Context, view *catalog.State, n Need) []*catalog.Snapshot {
 	return filterTables(ctx, view, view.Tables(), n)
@@ -97,7 +74,7 @@ func Dropped(ctx context.Context, view *catalog.State) []catalog.Dropped {
 func Matching(ctx context.Context, view *catalog.State, name string) []string {
 	return slices.DeleteFunc(view.Namespace.Matching(name), func(name string) bool {
 		if v, isView := view.Namespace.View(name); isView {
-			return !isReadable(ctx, view, v)
+			return !isGranted(ctx, view, v)
 		}
 		return !isNameUsable(ctx, view, name, Describe)
 	})

@@ -6,8 +6,11 @@ import (
 	"crypto/sha256"
 	"fmt"
 
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
 // RestrictionID identifies the caller's restriction on a table; see wire.TableInfo.Restriction. It differs between
@@ -41,4 +44,35 @@ func clusterSecret(view *catalog.State) []byte {
 		return keys[0]
 	}
 	return nil
+}
+
+// checkQueriedVersions applies rights.Access.CheckVersion to the versions that a query names. The earlier events of a
+// change feed are not refused, because its readers cannot skip them; see hideDropped.
+func checkQueriedVersions(view *catalog.State, a rights.Access, newest *catalog.Snapshot, q *expr.Query) error {
+	if a.ReadsAll() || q.At.Schema != 0 {
+		return nil
+	}
+	for _, at := range []expr.At{q.At, q.Except} {
+		at.Table = q.At.Table
+		old, err := view.Snapshot(q.Table, at)
+		if err != nil {
+			return err
+		}
+		if err := a.CheckVersion(newest.Name, int64(old.Version), old.Schema, newest.Schema); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// hideDropped makes the columns of an old schema null that no longer exist, because no current rule can name them.
+func hideDropped(r *expr.Restriction, then, now *schema.Schema) {
+	if then == now {
+		return
+	}
+	for _, f := range then.Fields {
+		if now.ByIdentity(f.Identity()) < 0 {
+			r.Masks[f.Name] = expr.Lit(expr.Null, "")
+		}
+	}
 }

@@ -24,18 +24,22 @@ type Access struct {
 	filtered bool                      // row-level security applies
 	policies []wire.Policy             // the policies that name a role of the subject
 	masks    map[int32]wire.Mask       // maps field ids to the masks that apply to the subject
+
+	needsGrant, hasTooManyTags bool // as in wire.Rules, but false for an owner
 }
 
 // Access returns the access of a subject to the table or view with a name and rules, which may be nil. The internal
 // tables of a replication exist only for the subjects that manage them.
 func (s *State) Access(who Subject, name string, rules *wire.Rules) Access {
-	a := Access{Who: who, IsOwner: who.Owns(rules), table: grantedPrivileges(who, rules, 0)}
+	a := Access{Who: who, IsOwner: who.Owns(rules), table: who.usable(grantedPrivileges(who, rules, 0))}
 	a.noUsage = who.Rank == "" && s.OnSchema(who, SchemaOf(name))&wire.Usage == 0
+	a.needsGrant = rules != nil && rules.NeedsGrant && !a.IsOwner
 	switch {
+	case a.needsGrant && rules.HasTooManyTags:
+		return Access{Who: who, needsGrant: true, hasTooManyTags: true}
+	case a.needsGrant: // a built-in role adds nothing
 	case a.IsOwner || who.Rank == credential.Writer:
 		a.table = wire.TablePrivileges
-	case who.readOnly:
-		a.table = wire.Select
 	case who.Rank == credential.Reader:
 		a.table |= wire.Select
 	}
@@ -55,8 +59,8 @@ func (s *State) Access(who Subject, name string, rules *wire.Rules) Access {
 
 func (a *Access) addRules(s *State, rules *wire.Rules) {
 	for _, g := range rules.Grants {
-		if g.Field != 0 && a.Who.Is(g.Role) && !a.Who.readOnly {
-			a.columns = setByField(a.columns, g.Field, a.columns[g.Field]|g.Privileges)
+		if g.Field != 0 && a.Who.Is(g.Role) {
+			a.columns = setByField(a.columns, g.Field, a.columns[g.Field]|a.Who.usable(g.Privileges))
 		}
 	}
 
@@ -66,10 +70,21 @@ func (a *Access) addRules(s *State, rules *wire.Rules) {
 
 	for _, tag := range rules.Tags {
 		if m, ok := s.MaskOf(tag.Name); ok && !slices.ContainsFunc(m.Except, a.Who.Is) {
-			m.Key += rules.Owner // see pseudonym.go
+			m.Key += rules.Owner                                                         // see pseudonym.go
+			if other, isMasked := a.masks[tag.Field]; isMasked && other.Name != m.Name { // see CheckMasks
+				m.Using = expr.Lit(expr.Null, "")
+			}
 			a.masks = setByField(a.masks, tag.Field, m)
 		}
 	}
+}
+
+// usable returns those of the granted privileges that the subject's credential can use.
+func (who Subject) usable(granted wire.Privileges) wire.Privileges {
+	if who.readOnly {
+		return granted & wire.Select
+	}
+	return granted
 }
 
 func setByField[V any](m map[int32]V, key int32, value V) map[int32]V {
@@ -103,6 +118,9 @@ func (a Access) HasSome(p wire.Privileges) bool { return !a.noUsage && a.onAnyCo
 // IsVisible reports whether listings have the table.
 func (a Access) IsVisible() bool { return !a.noUsage && a.onAnyColumn() != 0 }
 
+// LacksGrant reports whether the subject's built-in role would give it access, but for wire.Rules.NeedsGrant.
+func (a Access) LacksGrant() bool { return a.needsGrant && a.Who.Rank != "" && !a.IsVisible() }
+
 // IsMasked reports whether a mask hides a column's values.
 func (a Access) IsMasked(field int32) bool { return a.masks[field].Using != nil }
 
@@ -114,7 +132,7 @@ func (a Access) ReadsAll() bool { return a.Has(wire.Select) && !a.IsRestricted()
 
 // Manages reports whether the subject may alter, roll back and drop the table.
 func (a Access) Manages() bool {
-	isUnrestrictedWriter := a.Who.Rank == credential.Writer && !a.IsRestricted()
+	isUnrestrictedWriter := a.Who.Rank == credential.Writer && !a.IsRestricted() && !a.needsGrant
 	return !a.noUsage && (a.IsOwner || isUnrestrictedWriter)
 }
 
@@ -163,6 +181,9 @@ func (a Access) condition(s *schema.Schema, commands, checked wire.Privileges) *
 			if checked&command != 0 && p.Check != nil {
 				e = p.Check
 			}
+			if lacksColumn(e, s) { // as in a clone of an old version; null could satisfy the condition
+				e = boolLiteral(false)
+			}
 			switch {
 			case p.Commands&command == 0 || e == nil:
 			case p.Restrictive:
@@ -174,6 +195,12 @@ func (a Access) condition(s *schema.Schema, commands, checked wire.Privileges) *
 		all = append(all, cmp.Or(expr.AnyOf(permissive), boolLiteral(false)))
 	}
 	return a.Who.Substitute(WithNames(expr.AllOf(all), s))
+}
+
+// lacksColumn reports whether a stored condition, which may be nil, reads a column that a schema lacks.
+func lacksColumn(condition *expr.Expr, s *schema.Schema) bool {
+	isMissing := func(e *expr.Expr) bool { return e.Op == expr.Column && s.ByID(FieldOf(e)) < 0 }
+	return condition != nil && expr.Contains(condition, isMissing)
 }
 
 func boolLiteral(value bool) *expr.Expr { return expr.Lit(expr.Bool, strconv.FormatBool(value)) }
@@ -241,6 +268,10 @@ func (who Subject) Hidden(name string) error {
 // Lacks returns the error for missing privileges on a table or view, or on one of its columns if column is not "".
 func (a Access) Lacks(name string, p wire.Privileges, column string) error {
 	switch {
+	case a.LacksGrant():
+		return Denied("permission denied for %q: it has rows of a table with a policy or tag, "+
+			"so %s needs an explicit grant", name, a.Who.User).
+			WithHint("the owner can run: GRANT SELECT ON %s TO %s", name, expr.Col(a.Who.Roles[0]))
 	case a.onAnyColumn() == 0:
 		return a.Who.Hidden(name)
 	case a.noUsage:

@@ -40,6 +40,7 @@ func ForRawRecords(rules *wire.Rules) *wire.Rules {
 	raw := &wire.Rules{
 		Owner:       rules.Owner,
 		RowSecurity: rules.RowSecurity || len(rules.Policies) > 0,
+		NeedsGrant:  rules.NeedsGrant,
 		Grants:      withoutMatches(rules.Grants, func(g wire.Grant) bool { return g.Field != 0 }),
 	}
 	for _, tag := range rules.Tags {

@@ -16,6 +16,7 @@ type Object struct {
 	Type, Name string
 	Rules      *wire.Rules    // nil: none
 	Columns    *schema.Schema // nil: not a table
+	Output     []string       // the column names of a view
 	AsCaller   bool           // a view that runs as its caller
 }
 
@@ -75,7 +76,7 @@ func (s *State) listRules(list *wire.RightsList, who Subject, o Object) {
 	for _, g := range rules.Grants {
 		column := o.column(g.Field)
 		isDropped := g.Field != 0 && column == ""
-		if sees(g.Role) && !isDropped {
+		if sees(g.Role) && !isDropped && isInEffect(g, rules) {
 			list.Grants = appendGrants(list.Grants, wire.GrantInfo{Type: o.Type, Object: o.Name, Column: column}, g)
 		}
 	}
@@ -99,6 +100,9 @@ func (s *State) listRules(list *wire.RightsList, who Subject, o Object) {
 
 // column returns the name of a column, or "" if it was dropped.
 func (o Object) column(field int32) string {
+	if field > 0 && int(field) <= len(o.Output) {
+		return o.Output[field-1]
+	}
 	if o.Columns == nil || o.Columns.ByID(field) < 0 {
 		return ""
 	}
@@ -186,11 +190,15 @@ func (a Access) reason(o Object, p wire.Privileges) string {
 	switch {
 	case a.noUsage:
 		return "no USAGE on schema " + SchemaOf(o.Name)
+	case a.hasTooManyTags:
+		return "the view would inherit too many tags"
+	case !a.HasSome(p) && a.needsGrant:
+		return "not granted explicitly, and a source has a policy or tag"
 	case !a.HasSome(p):
 		return "not granted"
 	case a.IsOwner && !a.Who.IsAdmin():
 		return "owner"
-	case a.Who.Rank != "" && (p == wire.Select || a.Who.Rank != "reader"):
+	case a.Who.Rank != "" && !a.needsGrant && (p == wire.Select || a.Who.Rank != "reader"):
 		return "role " + string(a.Who.Rank)
 	}
 

@@ -55,7 +55,8 @@ func (s *State) DropMasks(c wire.DropNames) error {
 	return nil
 }
 
-// CheckMasks rejects two masks on one column of a table. rules may be nil.
+// CheckMasks rejects two masks on one column of a table. Inherited tags do not count, because a view must not keep the
+// owners of its sources from tagging them; its column is null instead. rules may be nil.
 func (s *State) CheckMasks(table string, rules *wire.Rules) error {
 	if rules == nil {
 		return nil
@@ -63,7 +64,7 @@ func (s *State) CheckMasks(table string, rules *wire.Rules) error {
 	first := map[int32]string{}
 	for _, tag := range rules.Tags {
 		m, masked := s.MaskOf(tag.Name)
-		if !masked {
+		if !masked || tag.IsInherited {
 			continue
 		}
 		if first[tag.Field] != "" {

@@ -203,12 +203,14 @@ func grantedPrivileges(who Subject, rules *wire.Rules, field int32) (p wire.Priv
 		return 0
 	}
 	for _, g := range rules.Grants {
-		if g.Field == field && who.Is(g.Role) {
+		if g.Field == field && who.Is(g.Role) && isInEffect(g, rules) {
 			p |= g.Privileges
 		}
 	}
 	return p
 }
+
+func isInEffect(g wire.Grant, rules *wire.Rules) bool { return !g.IsDefault || !rules.NeedsGrant }
 
 // withKey returns a copy of m with a key set.
 func withKey[V any](m map[string]V, key string, value V) map[string]V {

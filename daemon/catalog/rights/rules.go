@@ -81,6 +81,7 @@ func (e *Editor) changeGrant(c wire.Grant, revoke bool) {
 		case revoke && (c.Field == 0 || c.Field == g.Field):
 			g.Privileges &^= c.Privileges
 		case !revoke && c.Field == g.Field:
+			g.IsDefault = isDefaultAfter(g, c)
 			g.Privileges |= c.Privileges
 			c.Privileges = 0
 		}
@@ -90,6 +91,12 @@ func (e *Editor) changeGrant(c wire.Grant, revoke bool) {
 		grants = append(grants, c)
 	}
 	e.Grants = withoutMatches(grants, func(g wire.Grant) bool { return g.Privileges == 0 })
+}
+
+// isDefaultAfter returns IsDefault for the union of two grants.
+func isDefaultAfter(a, b wire.Grant) bool {
+	selectsExplicitly := func(g wire.Grant) bool { return !g.IsDefault && g.Privileges&wire.Select != 0 }
+	return (a.IsDefault || b.IsDefault) && !selectsExplicitly(a) && !selectsExplicitly(b)
 }
 
 // Alter changes the owner, the row-level security or the tags.
@@ -136,11 +143,12 @@ func (e *Editor) changeTags(c wire.ColumnTags) error {
 
 	for _, name := range c.Names {
 		tag := wire.Tag{Field: field, Name: name}
-		if c.Unset && !slices.Contains(e.Tags, tag) {
+		isSame := func(other wire.Tag) bool { return other.Field == field && other.Name == name }
+		if c.Unset && !slices.ContainsFunc(e.Tags, isSame) {
 			return invalid("column %q of table %q has no tag %q", c.Column, e.name, name).
 				WithHint("SHOW TAGS ON %s", e.name)
 		}
-		e.Tags = withoutMatches(e.Tags, func(other wire.Tag) bool { return other == tag })
+		e.Tags = withoutMatches(e.Tags, isSame)
 		if !c.Unset {
 			e.Tags = append(e.Tags, tag)
 		}
@@ -252,7 +260,10 @@ func (s *State) Carry(name string, rules *wire.Rules, from, to *schema.Schema) (
 	if rules == nil {
 		return nil, nil
 	}
-	e := s.Edit(name, &wire.Rules{Owner: rules.Owner, RowSecurity: rules.RowSecurity}, to)
+	e := s.Edit(name, rules, to)
+	e.Grants = nil
+	e.Tags = nil
+	e.Policies = nil
 
 	ids := map[int32]int32{0: 0}
 	for _, f := range from.Fields {
@@ -263,12 +274,14 @@ func (s *State) Carry(name string, rules *wire.Rules, from, to *schema.Schema) (
 
 	for _, g := range rules.Grants {
 		if id, ok := ids[g.Field]; ok {
-			e.Grants = append(e.Grants, wire.Grant{Role: g.Role, Field: id, Privileges: g.Privileges})
+			g.Field = id
+			e.Grants = append(e.Grants, g)
 		}
 	}
 	for _, tag := range rules.Tags {
 		if id, ok := ids[tag.Field]; ok {
-			e.Tags = append(e.Tags, wire.Tag{Field: id, Name: tag.Name})
+			tag.Field = id
+			e.Tags = append(e.Tags, tag)
 		}
 	}
 	for _, p := range rules.Policies {
@@ -287,14 +300,15 @@ func (s *State) Carry(name string, rules *wire.Rules, from, to *schema.Schema) (
 
 // CarryBack returns the rules of a table for a table that it has replaced, and that had the rules own. Columns that the
 // successor lacks keep their tags. If a policy or tag has no column of the same name, only the owner has access,
-// because the column may have been renamed.
+// because the column may have been renamed. The same holds for a view whose successor may have other sources.
 func (s *State) CarryBack(rules, own *wire.Rules, from, to *schema.Schema) *wire.Rules {
 	if rules == nil && own == nil {
 		return nil
 	}
 	rules = cmp.Or(rules, &wire.Rules{})
 	carried, err := s.Carry("", rules, from, to)
-	if err != nil || len(carried.Tags) < len(rules.Tags) {
+	hadProtectedSource := own != nil && own.NeedsGrant
+	if err != nil || hadProtectedSource || len(carried.Tags) < len(rules.Tags) {
 		return OwnerOnly(rules, own)
 	}
 
@@ -312,6 +326,7 @@ func OwnerOnly(owned, tagged *wire.Rules) *wire.Rules {
 	return &wire.Rules{
 		Owner:       cmp.Or(owned, &wire.Rules{}).Owner,
 		RowSecurity: true,
+		NeedsGrant:  owned != nil && owned.NeedsGrant,
 		Tags:        cmp.Or(tagged, &wire.Rules{}).Tags,
 	}
 }
@@ -327,6 +342,7 @@ func (s *State) ForNew(who Subject, name string, inherited *wire.Rules) *wire.Ru
 		byCreator := d.Creator == "" || d.Creator == cmp.Or(who.Owner, Admin)
 		inSchema := d.Schema == "" || d.Schema == SchemaOf(name)
 		if byCreator && inSchema && !wire.IsTemporary(name) && !wire.IsSystemTable(name) {
+			d.IsDefault = true
 			e.changeGrant(d.Grant, false)
 		}
 	}

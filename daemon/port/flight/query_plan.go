@@ -41,7 +41,7 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 	}
 	if v, ok := access.View(ctx, view, q.Table); ok && v.AsOwner {
 		s.revocations.watchName(ctx, view, v.Name, evict)
-		p, err := s.planOwnerView(ctx, v, &fixed, evict)
+		p, err := s.planOwnerView(ctx, view, v, &fixed, evict)
 		return p, &fixed, err
 	}
 	isCurrent := readsCurrent(&fixed)

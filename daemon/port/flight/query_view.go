@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/sql/statement"
@@ -23,7 +24,7 @@ import (
 
 // planOwnerView is plan for such a view.
 func (s *queries) planOwnerView(
-	ctx context.Context, v *wire.View, q *expr.Query, evict func(error),
+	ctx context.Context, state *catalog.State, v *wire.View, q *expr.Query, evict func(error),
 ) (*scan.Plan, error) {
 	if q.At.IsPinned() || q.Except != (expr.At{}) || q.Stored != 0 || len(q.Segments) > 0 {
 		return nil, fault.Errorf(fault.Unsupported, "view %q has no old versions and no segments", v.Name).
@@ -35,7 +36,10 @@ func (s *queries) planOwnerView(
 	}
 
 	q.At = expr.At{}
-	q.Restriction = nil
+	q.Restriction, err = access.ViewRestriction(ctx, state, v, columns)
+	if err != nil {
+		return nil, err
+	}
 	t := &catalog.Snapshot{Name: v.Name, Schema: columns, Schemas: map[int]*schema.Schema{columns.ID: columns}}
 	for i, batch := range batches {
 		batches[i] = array.NewRecordBatch(columns.Arrow(), batch.Columns(), batch.NumRows())

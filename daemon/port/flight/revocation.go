@@ -14,7 +14,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
-	"github.com/tarnlake/tarn/daemon/service/copy"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"google.golang.org/grpc"
@@ -119,7 +118,7 @@ func sourceNames(p prepared, c cached) (names []string) {
 		return []string{p.Query.Table}
 	case p.Refusal != nil || (p.Change != nil && p.Change.Returning != nil):
 		for _, t := range syntax.First(p.Source.SQL).Tables() {
-			names = append(names, cmp.Or(copy.TableOf(t.Name), wire.JoinName(t.Schema, t.Name)))
+			names = append(names, cmp.Or(wire.TableOfURL(t.Name), wire.JoinName(t.Schema, t.Name)))
 		}
 	}
 	return names

@@ -46,7 +46,7 @@ func (s grants) list(ctx context.Context, _ wire.None) (wire.RightsList, error) 
 		objects = append(objects, rights.Object{Type: "table", Name: t.Name, Rules: t.Rules, Columns: t.Schema})
 	}
 	for _, v := range access.Views(ctx, view) {
-		objects = append(objects, rights.Object{Type: "view", Name: v.Name, Rules: v.Rules})
+		objects = append(objects, rights.Object{Type: "view", Name: v.Name, Rules: v.Rules, Output: v.Output})
 	}
 	if view.Rights.Audit != nil && access.CheckReadsAudit(ctx, view) == nil {
 		objects = append(objects, rights.Object{Type: "table", Name: wire.AuditTable, Rules: view.Rights.Audit})

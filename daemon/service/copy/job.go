@@ -67,7 +67,7 @@ type inputs struct {
 }
 
 func inputsOf(view *catalog.State, j catalog.CopyJob, history *catalog.Snapshot) inputs {
-	name := TableOf(j.URL)
+	name := wire.TableOfURL(j.URL)
 	if !view.HasName(name) {
 		return inputs{}
 	}

@@ -45,17 +45,6 @@ func parseURL(url string) (l location, _ error) {
 		WithHint("s3://BUCKET/PREFIX/*.csv, or s3://BUCKET@REMOTE/PREFIX/*.csv")
 }
 
-// TableOf returns the table whose rules apply to a URL, or "" for a remote and for any other text.
-func TableOf(url string) string {
-	if !wire.IsURL(url) {
-		return ""
-	}
-	if l, err := parseURL(url); err == nil && l.remote == "" {
-		return wire.BucketTable(l.bucket)
-	}
-	return ""
-}
-
 func (l location) urlOf(key string) string {
 	return wire.URLScheme + strings.TrimSuffix(l.bucket+"@"+l.remote, "@") + "/" + key
 }

@@ -184,12 +184,8 @@ func (in *inputs) addNamed(name string, within []string) error {
 			in.volatile = fmt.Sprintf("view %q runs as its owner", name)
 			return nil
 		}
-		owner, role := rights.OwnerOf(v.Rules)
-		if role != auth.Admin && v.Rules.Owner != access.Caller(in.reader, in.catalog).Owner {
-			return rights.Denied(
-				"a materialized view cannot read view %q, because its owner %s could replace it with any query",
-				name, owner).
-				WithHint("give both views the same owner, or create view %s WITH (security_invoker = false)", name)
+		if err := access.CheckViewOwner(in.reader, v); err != nil {
+			return err
 		}
 		return in.add(v.Query, within)
 	}

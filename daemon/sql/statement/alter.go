@@ -9,7 +9,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
@@ -26,7 +25,7 @@ func (n *Node) alter(ctx context.Context, a *sql.Alter) error {
 	if err != nil {
 		return err
 	}
-	_, isView := access.View(ctx, view, a.Name)
+	_, isView := access.View(access.ForDDL(ctx), view, a.Name)
 	t, missing := access.Resolve(ctx, view, a.Name, expr.At{}, access.Describe)
 	first := a.Actions[0].Changes[0]
 	switch {

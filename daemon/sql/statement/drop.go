@@ -15,6 +15,7 @@ import (
 
 // drop runs DROP TABLE or DROP VIEW. Several objects are dropped in one transaction.
 func (n *Node) drop(ctx context.Context, d *sql.Drop) error {
+	ctx = access.ForDDL(ctx)
 	dependents, err := n.dependents(ctx, d)
 	switch {
 	case err != nil:

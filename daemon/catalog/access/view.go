@@ -1,0 +1,85 @@
+package access
+
+import (
+	"context"
+	"reflect"
+	"time"
+
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+)
+
+// View returns a view, if it exists and the caller may read it.
+func View(ctx context.Context, view *catalog.State, name string) (*wire.View, bool) {
+	v, ok := view.Namespace.View(name)
+	if !ok || !isReadable(ctx, view, v) {
+		return nil, false
+	}
+	return v, true
+}
+
+func isReadable(ctx context.Context, view *catalog.State, v *wire.View) bool {
+	return isGranted(ctx, view, v) && checkExpands(ctx, v) == nil
+}
+
+func isGranted(ctx context.Context, view *catalog.State, v *wire.View) bool {
+	return isNameUsable(ctx, view, v.Name, Select) && !isRevoked(ctx, v.Name, Select)
+}
+
+// viewRefusal explains why a caller who may know of a view cannot read it. It returns nil if it has no explanation.
+func viewRefusal(ctx context.Context, view *catalog.State, v *wire.View) error {
+	if a := view.AccessTo(Caller(ctx, view), v.Name); a.LacksGrant() {
+		return a.Lacks(v.Name, wire.Select, "")
+	}
+	return checkExpands(ctx, v)
+}
+
+type forDDLKey struct{}
+
+// ForDDL returns a context for finding the views that a statement alters or drops. CheckViewOwner does not apply in it,
+// so it must run no query.
+func ForDDL(ctx context.Context) context.Context { return context.WithValue(ctx, forDDLKey{}, true) }
+
+// checkExpands applies CheckViewOwner to the stored SQL of a task, a materialized view or a view that runs as its
+// owner.
+func checkExpands(ctx context.Context, v *wire.View) error {
+	p, _ := auth.PrincipalOf(ctx)
+	runsStoredSQL := p.IsJob || p.Via == auth.ViaView
+	if !runsStoredSQL || ctx.Value(forDDLKey{}) != nil {
+		return nil
+	}
+	return CheckViewOwner(ctx, v)
+}
+
+// CheckViewOwner rejects a view that the caller's stored SQL must not read: the view would run with the caller's
+// rights, but another user can replace its query.
+func CheckViewOwner(ctx context.Context, v *wire.View) error {
+	p, _ := auth.PrincipalOf(ctx)
+	owner, role := rights.OwnerOf(v.Rules)
+	isCaller := role == p.Issued() && (role.IsUser() || owner == p.Name)
+	if v.AsOwner || role == auth.Admin || isCaller {
+		return nil
+	}
+	return rights.Denied("a task, a materialized view or a view that runs as its owner cannot read view %q, "+
+		"because its owner %s could replace it with any query", v.Name, owner).
+		WithHint("give both the same owner, or create view %s WITH (security_invoker = false)", v.Name)
+}
+
+// ViewRestriction returns the caller's masks for the result of a view that runs as its owner, or nil. The field ids of
+// the columns are their positions, from 1.
+func ViewRestriction(
+	ctx context.Context, view *catalog.State, v *wire.View, columns *schema.Schema,
+) (*expr.Restriction, error) {
+	accessIn := func(s *catalog.State) rights.Access { return s.AccessTo(Caller(ctx, s), v.Name) }
+	if tx := replica.TransactionOf(ctx); tx != nil {
+		if now := accessIn(tx.Newest()); !now.IsOwner && !reflect.DeepEqual(accessIn(tx.Base()), now) {
+			return nil, changedInTransaction(now.Who, v.Name)
+		}
+	}
+	return accessIn(view).Restriction(columns, time.Now()), nil
+}
