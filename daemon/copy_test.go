@@ -161,7 +161,7 @@ func TestLoadHistoryFollowsItsTable(t *testing.T) {
 	b.Put("a.csv", "id\n1\n")
 	r.RunAll("CREATE TABLE t (id BIGINT); COPY t" + from + "; ALTER TABLE t RENAME TO u; DROP TABLE u; UNDROP TABLE u")
 	testnode.WantSQL(t, r.Client, "COPY u"+from, "0")
-	testnode.WantRefusal(t, r.Client, "INSERT INTO u$files (url) VALUES ('x')", "does not accept this write")
+	testnode.WantRefusal(t, r.Client, "INSERT INTO u$files (url) VALUES ('x')", "it is the load history")
 	testnode.WantRefusal(t, r.Client, "DROP TABLE u$files", "load history")
 
 	vault := t.TempDir()

@@ -31,7 +31,7 @@ func (n *Node) expiredRows(ctx context.Context, t *catalog.Snapshot) *expr.Expr 
 	if t.Name == wire.AuditTable || wire.IsRestoredAudit(t.Name) {
 		return n.expiredAudit(ctx, t.Name)
 	}
-	if wire.IsSystemTable(t.Name) && !wire.IsUploads(t.Name) && n.cfg.SystemRetention > 0 {
+	if t.Kind == wire.KindSystem && n.cfg.SystemRetention > 0 {
 		cutoff := n.clock.Now().Add(-n.cfg.SystemRetention).Truncate(24 * time.Hour)
 		return isBefore(t, t.Schema.Fields[0].Name, cutoff)
 	}

@@ -47,7 +47,7 @@ func (l *tableListing) apply(changes wire.Changes, at time.Time) (next *tableLis
 	}
 
 	for _, info := range changes.Tables {
-		if wire.BucketParent(info.Name) != info.Name {
+		if info.WithoutFiles && info.Parent != "" {
 			continue
 		}
 		next.dirs.Set(info.ID, dirOf(&info))
@@ -64,7 +64,7 @@ func (l *tableListing) apply(changes wire.Changes, at time.Time) (next *tableLis
 
 // dirOf returns the directory of a table. That of a bucket has a slash, so it is never found by the name of a table.
 func dirOf(info *wire.TableInfo) string {
-	if info.Options.Bucket != nil {
+	if info.Kind == wire.KindBucket {
 		return bucketsDir + wire.BucketOf(info.Name)
 	}
 	return part.TableDir(info.Name)

@@ -128,7 +128,7 @@ func (l pastLake) Watch(ctx context.Context, _ wire.Cursor) (wire.Changes, error
 
 	var then []wire.TableInfo
 	for _, info := range now.Tables {
-		if info.Version < l.at.Version || wire.IsOfBucket(info.Name, info.Options) {
+		if info.Version < l.at.Version || info.WithoutFiles {
 			continue
 		}
 		existedAtTime := l.at.Version == 0 && !l.at.Time.Before(info.Created)

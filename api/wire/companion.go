@@ -37,13 +37,6 @@ func IsCompanion(name string) bool {
 	return suffix != ""
 }
 
-// IsFeed reports whether name is a change feed name.
-func IsFeed(name string) bool { return strings.HasSuffix(name, FeedSuffix) }
-
-// HasRawRecords reports whether name is a load history, or a companion of a typed topic or a bucket. Policies and masks
-// cannot filter its rows.
-func HasRawRecords(name string) bool { return IsCompanion(name) && !IsFeed(name) }
-
 // IsChunks reports whether name is the name of a bucket's chunks.
 func IsChunks(name string) bool { return strings.HasSuffix(name, ChunksSuffix) }
 

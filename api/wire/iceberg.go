@@ -27,8 +27,8 @@ const IcebergRoot = ".iceberg/"
 // UploadsBucket is the hidden bucket with the files that engines have written below IcebergRoot, until their commit.
 const UploadsBucket = "system.uploads"
 
-// IsUploads reports whether a table belongs to UploadsBucket.
-func IsUploads(table string) bool { return BucketParent(table) == BucketTable(UploadsBucket) }
+// IsUploads reports whether a name is reserved for the tables of UploadsBucket.
+func IsUploads(table string) bool { return strings.HasPrefix(table, UploadsBucket+".") }
 
 // SplitIcebergKey returns the table id in a key below IcebergRoot, and the rest of the key.
 func SplitIcebergKey(key string) (table, rest string, ok bool) {

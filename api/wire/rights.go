@@ -52,6 +52,9 @@ const CredentialOwner = "token "
 // Rules are the access rules of a table, view or schema. They name columns by field id, so that they apply to all
 // versions of a table. They are immutable, and their JSON is part of the disk format.
 type Rules struct {
+	// RawRecords marks the rules of a companion whose values a mask cannot protect, so that a mask hides all rows.
+	RawRecords bool `json:"raw_records,omitempty"`
+
 	// a role, or "token NAME" for a credential with the role writer; "": admin
 	Owner       string   `json:"owner,omitempty"`
 	Grants      []Grant  `json:"grants,omitempty"`

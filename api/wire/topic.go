@@ -45,12 +45,6 @@ const (
 // TypedFormats lists the formats of typed topics, whose records become rows.
 var TypedFormats = []string{"json", "avro", "protobuf", "debezium"}
 
-// IsTopic reports whether the table's rows are records: it is a raw topic, or the log of a typed topic.
-func (o TableOptions) IsTopic() bool { return o.Topic.Format == TopicRaw }
-
-// IsTypedTopic reports whether the table's rows are decoded from the records in its log; see LogSuffix.
-func (o TableOptions) IsTypedTopic() bool { return o.Topic.Format != "" && !o.IsTopic() }
-
 // ActionReplay applies a typed topic's rejected records again.
 var ActionReplay = declareByGrants[Replay, Replayed]("tarn.topic.replay", credential.Writer, once,
 	"decode the rejected records of a topic again")

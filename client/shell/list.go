@@ -59,7 +59,7 @@ func (s *Shell) listWhere(ctx context.Context, wanted func(wire.TableInfo) bool)
 		switch {
 		case t.View != nil:
 			l.add(in, name, "view", nil, nil)
-		case t.Options.View != nil:
+		case t.Kind == wire.KindMaterializedView:
 			l.add(in, name, "materialized view", t.Rows, t.Bytes)
 		default:
 			l.add(in, name, "table", t.Rows, t.Bytes)

@@ -42,9 +42,6 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 	if err := s.checkManages(a.Name); err != nil {
 		return Result{}, err
 	}
-	if err := s.checkNotCompanion(a.Name, "altered"); err != nil {
-		return Result{}, err
-	}
 	if a.RenameTo != "" {
 		if err := s.CheckCreates(s.caller(), a.RenameTo); err != nil {
 			return Result{}, err
@@ -68,6 +65,9 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	if err := old.newest.Check(tablekind.OfAlter(a)); err != nil {
+		return Result{}, err
+	}
 	t := *old
 	detail := ""
 	if a.RenameTo != "" {
@@ -78,7 +78,6 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	t.kind = tablekind.Requested(t.name, t.options)
 	if err := old.checkAlter(a, &t); err != nil {
 		return Result{}, err
 	}
@@ -99,18 +98,8 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 	return s.commitTo(&t, Commit{Operation: "alter", Detail: detail, SchemaID: t.lastSchema()}), nil
 }
 
-// checkAlter rejects a change that the table's kind or its rows do not allow. altered is the changed copy of t.
+// checkAlter rejects a change that the table's rows do not allow. altered is the changed copy of t.
 func (t *tableState) checkAlter(a wire.AlterTable, altered *tableState) error {
-	if err := t.checkTopicAlter(a, altered); err != nil {
-		return err
-	}
-	if err := t.checkBucketAlter(a, altered); err != nil {
-		return err
-	}
-	if err := t.checkViewAlter(a, altered); err != nil {
-		return err
-	}
-
 	next := altered.preview()
 	if err := t.newest.checkOrders(next); err != nil {
 		return err
@@ -123,6 +112,9 @@ func (t *tableState) checkAlter(a wire.AlterTable, altered *tableState) error {
 func (s *State) Preview(table string, a wire.AlterTable) (*Snapshot, error) {
 	old, err := s.tableNamed(table)
 	if err != nil {
+		return nil, err
+	}
+	if err := old.newest.Check(tablekind.OfAlter(a)); err != nil {
 		return nil, err
 	}
 	t := *old
@@ -191,6 +183,9 @@ func (c *AlterTable) newFields() []schema.Field {
 }
 
 func (t *tableState) alterOptions(a wire.AlterTable) (err error) {
+	if err := t.traits().CheckAlterOptions(t.name, t.options, *a.Options); err != nil {
+		return err
+	}
 	before := t.options.PrimaryKey
 	if name := a.Options.PrimaryKeyName; name != "" && name != t.options.PrimaryKeyName {
 		if err := t.checkConstraintName(name); err != nil {
@@ -206,7 +201,7 @@ func (t *tableState) alterOptions(a wire.AlterTable) (err error) {
 			return err
 		}
 	}
-	return checkOptions(t.options)
+	return t.alterKind()
 }
 
 // countAlterations counts the alterations in an ALTER TABLE request.

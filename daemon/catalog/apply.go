@@ -162,7 +162,7 @@ func (s *State) commitTo(t *tableState, c Commit) Result {
 	} else {
 		t.created = s.time
 	}
-	if t.options.View != nil {
+	if t.traits().IsRefreshed {
 		s.noteInputs(t)
 	}
 	t.commits = t.commits.Append(c)

@@ -109,7 +109,9 @@ func (c *ApplyBackup) apply(s *State) (Result, error) {
 	}
 
 	for _, commit := range c.Tables {
-		linkRestored(s, commit.Restore.Name)
+		if err := linkRestored(s, commit.Restore.TableDefinition); err != nil {
+			return Result{}, err
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Replaced)) {
 		if err := s.setPredecessors(name, c.Replaced[name]); err != nil {
@@ -269,7 +271,7 @@ func (c *CommitSegments) restoreFor(s *State) error {
 
 	if s.follow == nil {
 		t.skipSequences()
-		t.newest = t.snapshot(Commit{Version: s.lastVersionBefore(t), SchemaID: t.newest.Schema.ID}, nil)
+		t.newest = t.snapshot(Commit{Version: lastVersionBefore(s, t), SchemaID: t.newest.Schema.ID}, nil)
 	}
 	t.replaceLoads(c.Restore.Forget, c.Restore.Remember, t.newest.Version+1)
 	edit(&s.TableStore.dropped).Delete(t.id)

@@ -6,10 +6,13 @@ import (
 	"slices"
 )
 
-// Check returns an error if segment entries, references, stripes and placement groups contradict each other. It reads
-// all manifests.
+// Check returns an error if companions, segment entries, references, stripes and placement groups contradict each
+// other. It reads all manifests.
 func (s *State) Check() error {
 	if err := s.checkStripes(); err != nil {
+		return err
+	}
+	if err := s.TableStore.checkCompanions(); err != nil {
 		return err
 	}
 

@@ -73,7 +73,7 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	if err := before.checkCopyable("a clone"); err != nil {
 		return Result{}, err
 	}
-	if err := before.CheckNotBucket("a clone"); err != nil {
+	if err := before.Check(tablekind.Clone); err != nil {
 		return Result{}, err
 	}
 
@@ -81,9 +81,10 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	t := from.branch(before)
 	t.id = s.TableStore.lastID
 	t.name = c.As
-	t.parent = 0
-	t.kind = tablekind.Requested(t.name, t.options)
-	t.rules = s.Rights.ForNew(who, t.name, rights.ForCopy(from.name, from.rules))
+	if err := t.assignKind(); err != nil {
+		return Result{}, err
+	}
+	t.rules = s.Rights.ForNew(who, t.name, rights.ForCopy(from.rules))
 	if by := PolicyOf(t.options); by != nil && c.KeepOld {
 		by.Delete = 0
 		t.options.StoragePolicy = by.String()
@@ -122,9 +123,7 @@ func (t *tableState) branch(at *Snapshot) *tableState {
 	next := *t
 	next.schemas = maps.Clone(t.schemas)
 	maps.DeleteFunc(next.schemas, func(id int, _ *schema.Schema) bool { return id > at.Schema.ID })
-	next.options = t.optionsFor(at.Schema)
-	next.options.Topic = wire.TopicOptions{}
-	next.options.View = nil
+	next.options = tablekind.ForClone(t.optionsFor(at.Schema))
 	next.webhooks = nil
 	next.leases = nil
 	next.legalHolds = nil

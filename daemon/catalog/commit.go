@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/api/expr"
@@ -111,9 +110,7 @@ func (c *CommitSegments) audit(_ *State, r Result) audit.Entry {
 	if r.Table == nil || c.Operation == OperationMerge {
 		return audit.Entry{}
 	}
-	name := r.Table.Name
-	followsParent := wire.IsFeed(name) || wire.IsChunks(name) || strings.HasSuffix(name, wire.StateSuffix)
-	if followsParent && c.Restore == nil {
+	if r.Table.Traits().SkipsWriteAudit && c.Restore == nil {
 		return audit.Entry{}
 	}
 
@@ -345,10 +342,7 @@ func (t *tableState) checkCommit(c *CommitSegments) error {
 	if err := t.checkNoncanonical(c); err != nil {
 		return err
 	}
-	if err := t.checkTopicCommit(c); err != nil {
-		return err
-	}
-	if err := t.checkBucketCommit(c); err != nil {
+	if err := t.checkKindAllows(c); err != nil {
 		return err
 	}
 	if err := t.checkWriter(c); err != nil {

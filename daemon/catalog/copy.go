@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/internal/span"
 )
 
@@ -89,6 +90,9 @@ func (c *SetCopyJob) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 	if err := s.checkManages(t.Name); err != nil {
+		return Result{}, err
+	}
+	if err := t.Check(tablekind.Copy); err != nil {
 		return Result{}, err
 	}
 

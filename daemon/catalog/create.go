@@ -88,10 +88,10 @@ func (s *State) Reserve(id TableID) *State {
 // createAs creates a table with an unused id. It drops the table replaced, unless that is nil, and keeps its access
 // rules.
 func (s *State) createAs(c wire.CreateTable, id TableID, replaced *tableState) (Result, error) {
-	if err := replaced.checkReplaces(c); err != nil {
-		return Result{}, err
-	}
 	if replaced != nil {
+		if err := replaced.traits().CheckReplacedBy(c); err != nil {
+			return Result{}, err
+		}
 		drop := &DropTable{Name: c.Name, replaced: true}
 		if r, err := drop.apply(s); err != nil {
 			return r, err
@@ -136,7 +136,7 @@ func (s *State) createAs(c wire.CreateTable, id TableID, replaced *tableState) (
 		}
 	}
 
-	if replaced != nil && c.Options.View != nil { // its query runs as its owner
+	if replaced != nil && t.traits().IsRefreshed { // its query runs as its owner
 		t.rules = rights.Redefined(s.caller(), t.rules)
 	}
 
@@ -210,16 +210,13 @@ func FutureTable(c wire.CreateTable, id TableID) (*Snapshot, error) {
 }
 
 func newTable(c wire.CreateTable) (*tableState, error) {
-	c, err := withTopicLayout(c)
+	return newTableOfKind(tablekind.Of(tablekind.Requested(c.Name, c.Options)), c)
+}
+
+func newTableOfKind(kind *tablekind.Traits, c wire.CreateTable) (*tableState, error) {
+	c, err := kind.Complete(c)
 	if err != nil {
 		return nil, err
-	}
-	c, err = withBucketLayout(c)
-	if err != nil {
-		return nil, err
-	}
-	if c.Options.IsTypedTopic() && len(c.Fields) == 0 {
-		return nil, errNoTopicColumns(c)
 	}
 	first, err := firstSchema(c.Fields)
 	if err != nil {
@@ -228,7 +225,7 @@ func newTable(c wire.CreateTable) (*tableState, error) {
 
 	t := &tableState{
 		name:      c.Name,
-		kind:      tablekind.Requested(c.Name, c.Options),
+		kind:      kind.Kind,
 		options:   c.Options,
 		lastField: int32(len(first.Fields)),
 		schemas:   map[int]*schema.Schema{1: first},
@@ -238,7 +235,7 @@ func newTable(c wire.CreateTable) (*tableState, error) {
 	}
 	t.setSegments(nil)
 
-	if err := checkOptions(c.Options); err != nil {
+	if err := t.checkDefinition(); err != nil {
 		return nil, err
 	}
 

@@ -11,7 +11,6 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
-	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
 // TableDefinition is a table's metadata, without rows and history. Its JSON is part of the disk format.
@@ -138,8 +137,7 @@ func (d TableDefinition) table() (*tableState, error) {
 		}
 		t.schemas[s.ID] = s
 	}
-	parent, _ := wire.SplitCompanion(d.Name)
-	return t, errors.Join(checkTableName(parent), checkOptions(d.Options))
+	return t, errors.Join(checkTableName(t.traits().ParentName(t.name)), t.checkDefinition())
 }
 
 // newEmptyTable builds an empty table from a backup's table definition. Its version is 0 until the first commit.
@@ -165,7 +163,6 @@ func (d TableDefinition) newEmptyTable(id TableID) (*tableState, error) {
 	}
 
 	t.id = id
-	t.kind = tablekind.Requested(t.name, t.options)
 	t.setSegments(nil)
 	t.newest = t.snapshot(Commit{SchemaID: newest.ID}, nil)
 	return t, nil

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
@@ -48,10 +49,10 @@ func (c *DropTable) apply(s *State) (Result, error) {
 		return Result{}, fault.Errorf(fault.Conflict, "table %q has changed since version %d", t.name, c.IfVersion)
 	}
 	if !c.copied {
-		if err := s.checkNotCompanion(t.name, "dropped"); err != nil {
+		if err := t.newest.Check(tablekind.Drop); err != nil {
 			return Result{}, err
 		}
-		if err := s.checkBucketDrop(t, c.IsEmptyBucket); err != nil {
+		if err := checkBucketDrop(s, t, c.IsEmptyBucket); err != nil {
 			return Result{}, err
 		}
 	}
@@ -65,7 +66,7 @@ func (c *DropTable) apply(s *State) (Result, error) {
 
 	edit(&s.Namespace.tables).Delete(t.name)
 	isFailedLoad := c.IfVersion != 0 && !t.hasRows()
-	purge := isFailedLoad || wire.IsTemporary(t.name)
+	purge := isFailedLoad || t.traits().IsPurgedAtDrop
 	return Result{Version: t.newest.Version}, s.drop(t, c.replaced, purge)
 }
 
@@ -151,18 +152,16 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 
-	if parent := wire.BucketParent(d.name); parent != d.name {
-		return Result{}, fault.Errorf(fault.Unsupported,
-			"table %q belongs to a bucket, which is only restored as a whole", d.name).
-			WithHint("tarn table undrop %s", parent)
+	if err := d.newest.Check(tablekind.Undrop); err != nil {
+		return Result{}, err
 	}
 
 	t := *d.tableState
-	t.rules = s.EvenDropped(d.id).Rules
+	t.rules = rights.ForCopy(s.EvenDropped(d.id).Rules)
 	t.name = cmp.Or(c.As, t.name)
 	t.webhooks = nil
 	edit(&t.positions).Delete(wire.SyncLock) // it has missed changes of its source
-	if parent, suffix := wire.SplitCompanion(t.name); suffix != "" {
+	if parent := t.traits().ParentName(t.name); parent != t.name {
 		return Result{}, fault.Errorf(fault.InvalidArgument,
 			"table %q is restored together with table %q, or under another name", t.name, parent).
 			WithHint("tarn table undrop '%s' --as NAME", c.Name)
@@ -179,8 +178,10 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 			WithHint("tarn table undrop %s --as %s", c.Name, s.Namespace.unusedName(t.name))
 	}
 
-	t.parent = 0
-	t.kind = tablekind.Requested(t.name, t.options)
+	if err := t.assignKind(); err != nil {
+		return Result{}, err
+	}
+
 	t.endPeriod(d.at)
 	edit(&s.TableStore.dropped).Delete(t.id)
 	edit(&s.Namespace.tables).Set(t.name, t.id)

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 )
 
@@ -113,21 +112,37 @@ func (c *ExpireEarly) audit(*State, Result) audit.Entry {
 	return e
 }
 
-func (c *ExpireEarly) apply(s *State) (Result, error) {
-	if c.Table != "" && s.TableStore.lastDropped(c.Table) == nil {
-		if _, err := s.tableNamed(c.Table); err != nil {
-			return Result{}, err
+// Selection returns a function that reports whether the command applies to a table. It selects all tables of a bucket
+// together, because its rows are useless without their chunks. The named table may be dropped.
+func (c *ExpireEarly) Selection(s *State) (func(*Snapshot) bool, error) {
+	if c.Table == "" {
+		return func(*Snapshot) bool { return true }, nil
+	}
+	named, err := s.Table(c.Table)
+	if err != nil {
+		d := s.TableStore.lastDropped(c.Table)
+		if d == nil {
+			return nil, err
 		}
+		named = d.newest
+	}
+	return func(t *Snapshot) bool { return t.ReportedName() == named.ReportedName() }, nil
+}
+
+func (c *ExpireEarly) apply(s *State) (Result, error) {
+	covers, err := c.Selection(s)
+	if err != nil {
+		return Result{}, err
 	}
 
 	s.continuePurge()
 	for _, d := range s.TableStore.dropped.Values() {
-		if c.covers(d.tableState) && !d.at.After(c.Before) {
+		if covers(d.newest) && !d.at.After(c.Before) {
 			s.purge(d)
 		}
 	}
 	for _, t := range s.TableStore.tables.Values() {
-		if !c.covers(t) {
+		if !covers(t.newest) {
 			continue
 		}
 		kept := newVersionSelection(t, c.InUse)
@@ -141,11 +156,6 @@ func (c *ExpireEarly) apply(s *State) (Result, error) {
 		s.expire(kept, c.InUse)
 	}
 	return Result{}, nil
-}
-
-// covers includes all tables of a bucket, because its rows are useless without their chunks.
-func (c *ExpireEarly) covers(t *tableState) bool {
-	return c.Table == "" || wire.BucketParent(c.Table) == wire.BucketParent(t.name)
 }
 
 // changesTable reports whether State.expire would change the table at a time.

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -13,7 +12,6 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/internal/span"
 )
 
@@ -41,15 +39,20 @@ type Feed struct {
 	state *State
 }
 
-// Feed returns the change feed of a table, given the name of the table or of its feed.
-func (s *State) Feed(name string) (*Feed, error) {
-	name = strings.TrimSuffix(name, wire.FeedSuffix)
+// FeedOf returns the change feed of a table, given the name of the table or of its feed.
+func FeedOf(s *State, name string) (*Feed, error) {
 	source, err := s.tableNamed(name)
 	if err != nil {
 		return nil, err
 	}
-	t, err := s.tableNamed(name + wire.FeedSuffix)
-	if err != nil {
+	if source.kind == wire.KindFeed {
+		source, err = s.tableOf(source.traits().ParentName(name), fmt.Sprint(source.parent))
+		if err != nil {
+			return nil, err
+		}
+	}
+	t := s.TableStore.companion(source.id, wire.KindFeed)
+	if t == nil {
 		return nil, errNoFeed(name)
 	}
 
@@ -73,8 +76,16 @@ func errNoFeed(table string) error {
 }
 
 // HasFeed reports whether a table exists and has a change feed.
-func (s *State) HasFeed(table string) bool {
-	return s.Namespace.tables.Contains(table + wire.FeedSuffix)
+func HasFeed(s *State, table string) bool {
+	_, exists := findFeed(s, table)
+	return exists
+}
+
+// findFeed returns the change feed of the table with a name.
+func findFeed(s *State, table string) (*tableState, bool) {
+	id, _ := s.Namespace.tables.Get(table)
+	feed := s.TableStore.companion(id, wire.KindFeed)
+	return feed, feed != nil
 }
 
 // positionNumber returns the value of a position that holds a number, or 0.
@@ -160,12 +171,12 @@ func (f *Feed) CheckSince(v Version) error {
 	return nil
 }
 
-func (s *State) checkSince(t *tableState, v Version) error {
-	if !wire.IsFeed(t.name) {
+func checkSince(s *State, t *tableState, v Version) error {
+	if t.kind != wire.KindFeed {
 		return fault.Errorf(fault.InvalidArgument, "SINCE VERSION applies to a change feed, not to table %q", t.name).
 			WithHint("FROM %s%s SINCE VERSION %d", t.name, wire.FeedSuffix, v)
 	}
-	f, err := s.Feed(t.name)
+	f, err := FeedOf(s, t.name)
 	if err != nil {
 		return err
 	}
@@ -180,7 +191,7 @@ func (f *Feed) Gap(which string) *fault.Error {
 }
 
 // beginFeed sets the positions of an empty feed and of its source, which are unpublished copies.
-func (s *State) beginFeed(source, feed *tableState) {
+func (s companionSync) beginFeed(source, feed *tableState) {
 	version := int64(source.newest.Version)
 	set := func(t *tableState, name string, value, retain int64) {
 		p := wire.Position{Name: name, Value: strconv.FormatInt(value, 10), Moved: s.time, Retain: retain}
@@ -197,16 +208,8 @@ func (s *State) beginFeed(source, feed *tableState) {
 }
 
 // feed completes the definition of t's change feed. It has t's field ids, so that renames and t's rules apply to it.
-func (t *tableState) feed(c wire.CreateTable) (*tableState, error) {
+func (t *tableState) feed(feed *tableState) (*tableState, error) {
 	own := wire.FeedFields()
-	c.Fields = own
-	c.SortBy = []string{wire.ChangeOffsetColumn, wire.ChangeTypeColumn + " desc"}
-	c.Options.RetainFor = topicRetainFor
-	feed, err := newTable(c)
-	if err != nil {
-		return nil, err
-	}
-
 	columns := &schema.Schema{ID: 1, Fields: slices.Clone(own)}
 	for _, f := range t.newest.StoredFields() {
 		isTaken := columns.Index(f.Name) >= 0 || columns.ByID(f.ID) >= 0
@@ -224,7 +227,6 @@ func (t *tableState) feed(c wire.CreateTable) (*tableState, error) {
 	}
 	feed.schemas[1] = columns
 	feed.lastField = max(t.lastField, own[len(own)-1].ID)
-	feed.rules = rights.ForFeed(t.rules)
 	if err := columns.Validate(); err != nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "the change feed of table %q: %w", t.name, err)
 	}
@@ -243,21 +245,6 @@ func (t *tableState) checkFeedColumns(fields []schema.Field) error {
 				return err
 			}
 		}
-	}
-	return nil
-}
-
-func checkFeedOption(o wire.TableOptions) error {
-	if _, err := span.Parse(cmp.Or(o.Changes, "1h")); err != nil {
-		return fault.Errorf(fault.InvalidArgument, "changes: %w", err).
-			WithHint("changes = '7 days' is how long the change feed keeps a change")
-	}
-	p := PolicyOf(o)
-	deletesArchived := p != nil && p.Delete != 0 && len(p.Vaults) > 0
-	if o.Changes != "" && deletesArchived {
-		return fault.Errorf(fault.InvalidArgument,
-			"a table with a change feed cannot delete archived rows, because the feed would have to read them").
-			WithHint("remove the archive or the delete rule from its storage policy")
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ func (t *tableState) lastReservedVersion() Version {
 }
 
 // lastVersionBefore returns the version after which a table from a backup begins.
-func (s *State) lastVersionBefore(restored *tableState) Version {
+func lastVersionBefore(s *State, restored *tableState) Version {
 	last := s.TableStore.lastFormerVersion(restored.name, 0)
 	if restored.options.Changes != "" {
 		return max(last, restored.lastReservedVersion())
@@ -64,10 +64,9 @@ func (s *State) lastVersionBefore(restored *tableState) Version {
 }
 
 // skipReservedVersions moves each table with a change feed beyond the versions of a lost catalog.
-func (s *State) skipReservedVersions() {
+func skipReservedVersions(s *State) {
 	for _, feed := range s.TableStore.Topics() {
-		name, suffix := wire.SplitCompanion(feed.Name)
-		if t, ok := s.findTable(name); ok && suffix == wire.FeedSuffix {
+		if t, ok := s.TableStore.tables.Get(feed.Parent); ok && feed.Kind == wire.KindFeed {
 			s.commitTo(new(*t), Commit{
 				Version:   t.lastReservedVersion() + 1,
 				Operation: "alter",

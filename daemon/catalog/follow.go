@@ -69,8 +69,8 @@ func (c *Promote) apply(s *State) (Result, error) {
 	holds := s.follow.Holds
 	s.follow = nil
 	s.Registry = s.Registry.SkipIDs()
-	s.skipReservedVersions()
-	s.skipBucketSequences()
+	skipReservedVersions(s)
+	skipBucketSequences(s)
 	s.Vaults.removeSchedules(func(schedule wire.ScheduleState) bool { return schedule.Follow })
 	s.restoreHolds(holds)
 	return Result{}, s.beginPurges(c.Purges)

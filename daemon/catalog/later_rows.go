@@ -16,8 +16,9 @@ func init() { register(&MarkLaterRowsLoaded{}, &DiscardLaterRows{}) }
 type LaterTable struct {
 	wire.LaterRows // its ID is also the idempotency key of the load
 
-	TableID TableID `json:"table_id"`
-	Version Version `json:"version,omitempty"` // the table's version in the recovered state; 0: it was not there
+	TableID TableID        `json:"table_id"`
+	Kind    wire.TableKind `json:"kind"`
+	Version Version        `json:"version,omitempty"` // the table's version in the recovered state; 0: it was not there
 
 	// LastField is the highest field id in the recovered state. Higher ids belong to columns that this state lacks.
 	LastField  int32            `json:"last_field,omitempty"`

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/legal"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
 func init() { register(&SetHold{}, &ReleaseHold{}) }
@@ -54,6 +55,9 @@ func (c *SetHold) apply(s *State) (Result, error) {
 	}
 	old, err := s.tableNamed(c.Table)
 	if err != nil {
+		return Result{}, err
+	}
+	if err := old.newest.Check(tablekind.Hold); err != nil {
 		return Result{}, err
 	}
 	next, err := c.newHold(s, old)

@@ -69,7 +69,7 @@ func (s *State) Recovered(node, id string, at time.Time, seen Epoch) *State {
 	next.Registry = s.Registry.SkipIDs()
 	next.TableStore.changes.index = next.index
 	next.by = nil
-	next.skipReservedVersions()
+	skipReservedVersions(&next)
 	next.Epochs.open = collections.NewMap[Epoch, *epochState]()
 	next.recovery = Recovery{
 		Number:  s.recovery.Number + 1,

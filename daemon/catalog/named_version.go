@@ -6,10 +6,10 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
 func init() { register(&NameVersion{}) }
@@ -42,6 +42,9 @@ func (c *NameVersion) audit(*State, Result) audit.Entry {
 func (c *NameVersion) apply(s *State) (Result, error) {
 	old, err := s.tableOf(c.Table, c.At.Table)
 	if err != nil {
+		return Result{}, err
+	}
+	if err := old.newest.Check(tablekind.NameVersion); err != nil {
 		return Result{}, err
 	}
 	t := *old
@@ -86,10 +89,6 @@ func (c *NameVersion) check(s *State, t *tableState, at *Snapshot) error {
 			WithHint("use up to 128 letters, digits, '_', '.' and '-', beginning with a letter")
 	case c.For < 0:
 		return fault.Errorf(fault.InvalidArgument, "the lifetime of version %q is negative", c.Name)
-	case wire.IsTemporary(t.name) || wire.IsOfBucket(t.name, t.options) || t.options.View != nil:
-		return fault.Errorf(fault.Unsupported,
-			"temporary tables, buckets and materialized views have no named versions").
-			WithHint("copy the rows: CREATE TABLE NEW AS FROM %s", expr.Col(t.name))
 	case !isRetained: // only a running statement holds it
 		return fault.Errorf(fault.VersionNotFound, "version %d of table %q has expired", at.Version, t.name).
 			WithHint("tarn table history %s", t.name)
@@ -103,9 +102,6 @@ func (c *NameVersion) check(s *State, t *tableState, at *Snapshot) error {
 			WithHint("tarn table version list %s", t.name)
 	}
 
-	if err := s.checkNotCompanion(t.name, "given named versions"); err != nil {
-		return err
-	}
 	return t.checkComplete(at)
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
 // Namespace has the names of tables, views and schemas. Tables and views share one set of names. The part before the
@@ -35,7 +36,7 @@ func newNamespace() Namespace {
 }
 
 const (
-	maxViewBytes   = 256 << 10 // limit for a view's query text
+	maxViewBytes   = tablekind.MaxQueryBytes
 	maxViewColumns = 10_000
 )
 
@@ -175,7 +176,7 @@ func (ns *Namespace) renameTable(t *tableState, to string) (string, error) {
 	names.Set(to, t.id)
 	detail := fmt.Sprintf("rename table %s to %s", t.name, to)
 	t.name = to
-	return detail, nil
+	return detail, t.alterKind()
 }
 
 // unusedName derives a free table name from a taken name, such as "orders_2" from "orders".

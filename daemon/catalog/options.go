@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -49,18 +50,6 @@ func checkOptions(o wire.TableOptions) error {
 		return invalid(err)
 	}
 
-	if err := checkTopicOptions(o); err != nil {
-		return err
-	}
-	if err := checkFeedOption(o); err != nil {
-		return err
-	}
-	if err := checkBucketOptions(o); err != nil {
-		return err
-	}
-	if err := checkViewOptions(o); err != nil {
-		return err
-	}
 	return checkProperties(o.Properties)
 }
 
@@ -101,13 +90,13 @@ func MergeOptions(old, changed wire.TableOptions) wire.TableOptions {
 		old.Profile = changed.Profile
 	}
 
-	old.Scheme = override(old.Scheme, changed.Scheme)
-	old.Tier = override(old.Tier, changed.Tier)
-	old.SequenceBy = override(old.SequenceBy, changed.SequenceBy)
-	old.StoragePolicy = override(old.StoragePolicy, changed.StoragePolicy)
-	old.Topic = mergeTopicOptions(old.Topic, changed.Topic)
-	old.Bucket = mergeBucketOptions(old.Bucket, changed.Bucket)
-	old.Changes = override(old.Changes, changed.Changes)
+	old.Scheme = tablekind.Override(old.Scheme, changed.Scheme)
+	old.Tier = tablekind.Override(old.Tier, changed.Tier)
+	old.SequenceBy = tablekind.Override(old.SequenceBy, changed.SequenceBy)
+	old.StoragePolicy = tablekind.Override(old.StoragePolicy, changed.StoragePolicy)
+	old.Topic = tablekind.MergeTopicOptions(old.Topic, changed.Topic)
+	old.Bucket = tablekind.MergeBucketOptions(old.Bucket, changed.Bucket)
+	old.Changes = tablekind.Override(old.Changes, changed.Changes)
 	if changed.Lookup != nil {
 		old.Lookup = changed.Lookup
 	}
@@ -124,15 +113,4 @@ func MergeOptions(old, changed wire.TableOptions) wire.TableOptions {
 	}
 
 	return old
-}
-
-// override returns a table option's new value: changed, or old if changed is empty. wire.Auto resets the option to "".
-func override(old, changed string) string {
-	switch changed {
-	case "":
-		return old
-	case wire.Auto:
-		return ""
-	}
-	return changed
 }

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,14 +10,16 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/idset"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
 // Origin is the table metadata in a segment file, with which a recovery finds the rows that its checkpoint lacks. It is
 // written before the commit, so it does not tell whether the segment was committed. Its JSON is part of the disk
 // format.
 type Origin struct {
-	Table       string                   `json:"table"`   // name
-	Version     Version                  `json:"version"` // table version when the write began
+	Table       string                   `json:"table"`          // name
+	Kind        wire.TableKind           `json:"kind,omitempty"` // see TableKind
+	Version     Version                  `json:"version"`        // table version when the write began
 	PartitionBy []schema.Transform       `json:"partition_by,omitempty"`
 	SortBy      []schema.SortKey         `json:"sort_by,omitempty"`
 	Options     wire.TableOptions        `json:"options,omitzero"`
@@ -59,6 +62,9 @@ func (t *Snapshot) Origin(values []schema.PartitionValue, merged *Merged) Origin
 		Partition:   values,
 		Merged:      merged,
 	}
+	if t.Traits().IsCompanion() {
+		o.Kind = t.Kind
+	}
 	if !slices.ContainsFunc(t.Schema.Fields, schema.Field.HasDefault) {
 		return o
 	}
@@ -70,6 +76,12 @@ func (t *Snapshot) Origin(values []schema.PartitionValue, merged *Merged) Origin
 		}
 	}
 	return o
+}
+
+// TableKind returns the kind of the table that a recovery creates for the segment. Only that of a companion is stored.
+// A materialized view counts as an ordinary table, because the origin lacks its query.
+func (o Origin) TableKind() wire.TableKind {
+	return cmp.Or(o.Kind, tablekind.Requested(o.Table, o.Options))
 }
 
 // WithDefaults returns a segment file's schema with the defaults of its columns.
@@ -102,7 +114,7 @@ func ParseOrigin(text string) (o Origin, err error) {
 }
 
 func (o Origin) check() error {
-	parent, _ := wire.SplitCompanion(o.Table)
+	parent := tablekind.Of(o.TableKind()).ParentName(o.Table)
 	if err := checkTableName(parent); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
 func init() { register(&MovePosition{}) }
@@ -41,7 +42,7 @@ const (
 const MaxTopicPositions = 25_000
 
 func (t *tableState) maxPositions() int {
-	if t.options.Topic.Format != "" || wire.IsFeed(t.name) || wire.IsSyncState(t.name) {
+	if t.traits().HasManyPositions {
 		return MaxTopicPositions
 	}
 	return maxPositions
@@ -78,7 +79,7 @@ func (c *MovePosition) kind() changeKind {
 }
 
 func (c *MovePosition) audit(_ *State, r Result) audit.Entry {
-	isOffset := r.Table.Options.IsTopic() || wire.IsFeed(r.Table.Name)
+	isOffset := r.Table.Traits().HasOffsets
 	isAutomatic := IsOwnPosition(c.Name) && c.Name != FilesPosition
 	switch {
 	case isOffset || isAutomatic || wire.IsSyncInternal(r.Table.Name):
@@ -109,6 +110,11 @@ func (c *MovePosition) apply(s *State) (Result, error) {
 func (c *MovePosition) applyTo(s *State, t *tableState) error {
 	if err := c.check(); err != nil {
 		return err
+	}
+	if c.Name == FilesPosition {
+		if err := t.newest.Check(tablekind.Copy); err != nil {
+			return err
+		}
 	}
 	current, _ := t.positions.Get(c.Name)
 	if err := c.admit(t, current); err != nil {

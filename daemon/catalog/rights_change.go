@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
 func init() { register(&ChangeRights{}) }
@@ -84,7 +85,7 @@ func (s *State) editRights() *rights.State {
 // checkMasks rejects two masks on one column of any table, including the tables that can be undropped.
 func (s *State) checkMasks() error {
 	for _, t := range s.TableStore.evenDropped() {
-		if wire.IsCompanion(t.name) {
+		if t.parent != 0 {
 			continue
 		}
 		if err := s.Rights.CheckMasks(t.name, t.rules); err != nil {
@@ -152,7 +153,8 @@ func mayNeedGrant(s *State, who rights.Subject, name string) bool {
 func (s *State) editAll(who rights.Subject, schema string, change func(*rights.Editor) error) error {
 	names := slices.Concat(s.Namespace.tables.Keys(), s.Namespace.views.Keys())
 	names = slices.DeleteFunc(names, func(name string) bool {
-		return rights.SchemaOf(name) != schema || wire.IsCompanion(name)
+		t, isTable := s.findTable(name)
+		return rights.SchemaOf(name) != schema || (isTable && t.parent != 0)
 	})
 	if err := s.checkNoneHidden(schema, names); err != nil {
 		return err
@@ -198,9 +200,6 @@ func (s *State) editRules(who rights.Subject, name string, change func(*rights.E
 	if err := s.require(who, name, isOwner); err != nil {
 		return err
 	}
-	if err := s.checkNotCompanion(name, "given its own privileges, policies or tags"); err != nil {
-		return err
-	}
 
 	if v, ok := s.Namespace.views.Get(name); ok {
 		rules, err := editedRules(s.Rights.Edit(name, v.Rules, nil), change)
@@ -212,6 +211,9 @@ func (s *State) editRules(who rights.Subject, name string, change func(*rights.E
 	}
 	t, err := s.tableNamed(name)
 	if err != nil {
+		return err
+	}
+	if err := t.newest.Check(tablekind.Grant); err != nil {
 		return err
 	}
 	rules, err := editedRules(s.Rights.Edit(name, t.rules, t.newest.Schema), change)

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
 func init() { register(&RollbackTable{}) }
@@ -37,14 +38,14 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 	if err := s.checkManages(c.Name); err != nil {
 		return Result{}, err
 	}
-	if err := s.checkNotCompanion(c.Name, "rolled back"); err != nil {
-		return Result{}, err
-	}
-	before, err := s.Snapshot(c.Name, expr.At{Version: int64(c.To)})
+	old, err := s.tableNamed(c.Name)
 	if err != nil {
 		return Result{}, err
 	}
-	old, err := s.tableNamed(c.Name)
+	if err := old.newest.Check(tablekind.Rollback); err != nil {
+		return Result{}, err
+	}
+	before, err := s.Snapshot(c.Name, expr.At{Version: int64(c.To)})
 	if err != nil {
 		return Result{}, err
 	}
@@ -53,7 +54,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 			c.Name)
 	}
 
-	if err := old.checkRollbackTo(before); err != nil {
+	if err := old.checkRollbackPositions(before); err != nil {
 		return Result{}, err
 	}
 	before = s.TableStore.WithRestored(before)
@@ -109,20 +110,6 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 	t.rollBackKeys(before.Version, version)
 	entry.DirectWrite = t.directWriteAt(s.time)
 	return s.commitTo(&t, entry), nil
-}
-
-// checkRollbackTo rejects a rollback that the table's kind or positions do not allow.
-func (t *tableState) checkRollbackTo(to *Snapshot) error {
-	if err := t.newest.CheckNotTopic("a rollback"); err != nil {
-		return err
-	}
-	if err := t.newest.CheckNotBucket("a rollback"); err != nil {
-		return err
-	}
-	if err := t.newest.CheckNotMaterialized("a rollback"); err != nil {
-		return err
-	}
-	return t.checkRollbackPositions(to)
 }
 
 // checkRollbackRows rejects a version whose rows are incomplete, or may violate the present key or constraints.

@@ -116,3 +116,11 @@ func (s *State) Queried(name string, q *expr.Query) (*Snapshot, error) {
 	}
 	return t.Except(other), nil
 }
+
+// ParentText returns the value of wire.TableInfo.Parent.
+func (t *Snapshot) ParentText() string {
+	if t.Parent == 0 {
+		return ""
+	}
+	return fmt.Sprint(t.Parent)
+}

@@ -3,6 +3,7 @@ package catalog
 import (
 	"cmp"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/api/expr"
@@ -130,7 +131,7 @@ func (s *State) tableNamed(name string) (*tableState, error) {
 	if d := s.TableStore.lastDropped(name); d != nil {
 		return nil, d.notFoundError()
 	}
-	if parent, _ := wire.SplitCompanion(name); wire.IsFeed(name) && s.Namespace.tables.Contains(parent) {
+	if parent, ok := strings.CutSuffix(name, wire.FeedSuffix); ok && s.Namespace.tables.Contains(parent) {
 		return nil, errNoFeed(parent)
 	}
 	near := suggest(name, s.Namespace.tables.Keys())
@@ -193,7 +194,7 @@ func (s *State) Snapshot(name string, at expr.At) (*Snapshot, error) {
 	}
 
 	if at.Since != 0 {
-		if err := s.checkSince(t, Version(at.Since)); err != nil {
+		if err := checkSince(s, t, Version(at.Since)); err != nil {
 			return nil, err
 		}
 	}

@@ -7,34 +7,17 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 
 // PolicyOf returns the storage policy in a table's options, or nil. Its time column (By) is always set. An invalid
-// stored policy counts as no policy, so that it cannot crash a node. The policy of a bucket applies only to its chunks;
-// see ChunkPolicy.
+// stored policy counts as no policy, so that it cannot crash a node. The policy of a bucket applies only to its chunks.
 func PolicyOf(o wire.TableOptions) *policy.Policy {
 	if o.Bucket != nil {
 		return nil
 	}
-	return parsePolicy(o.StoragePolicy)
-}
-
-// removesRows reports whether the storage policy in a table's options deletes or archives rows.
-func removesRows(o wire.TableOptions) bool {
-	p := PolicyOf(o)
-	return p != nil && (p.Delete != 0 || len(p.Vaults) > 0)
-}
-
-func parsePolicy(text string) *policy.Policy {
-	if text == "" || text == wire.Auto {
-		return nil
-	}
-	p, err := policy.Parse(text)
-	if err != nil {
-		return nil
-	}
-	return p
+	return tablekind.ParsePolicy(o.StoragePolicy)
 }
 
 // resolvePolicy returns a storage policy in canonical form, including the time column that determines a row's age. The
@@ -105,11 +88,11 @@ func (t *tableState) policyIn(older *schema.Schema) string {
 
 // checkPolicy rejects a storage policy that archives to too few vaults, or that archives a table with a primary key.
 func (vs *Vaults) checkPolicy(t *tableState) error {
-	by := parsePolicy(t.options.StoragePolicy)
+	by := tablekind.ParsePolicy(t.options.StoragePolicy)
 	if by == nil || by.Vaults == nil {
 		return nil
 	}
-	if len(t.options.PrimaryKey) > 0 && t.options.Bucket == nil {
+	if len(t.options.PrimaryKey) > 0 && t.traits().ContentIn == "" {
 		return fault.Errorf(fault.Unsupported,
 			"table %q has a primary key, so its rows cannot be archived: uniqueness checks need all rows on disk",
 			t.name).

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
 // A replica is a table with the position wire.SyncLock. See docs/internals/streams.md.
@@ -53,7 +54,7 @@ func (t *tableState) isDefinedLike(old *tableState) bool {
 	sameColumns := slices.EqualFunc(t.newest.Schema.Fields, old.newest.Schema.Fields, isSameExceptComment)
 	sameConstraints := slices.Equal(a.PrimaryKey, b.PrimaryKey) && reflect.DeepEqual(a.Checks, b.Checks)
 	sameOptions := a.SequenceBy == b.SequenceBy && a.Topic == b.Topic
-	keepsRows := a.StoragePolicy == b.StoragePolicy || !removesRows(b)
+	keepsRows := a.StoragePolicy == b.StoragePolicy || !tablekind.RemovesRows(b)
 	return t.name == old.name && sameColumns && sameConstraints && sameOptions && keepsRows
 }
 

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/tarnlake/tarn/api/wire"
@@ -11,6 +12,71 @@ import (
 func (t *Snapshot) Traits() *tablekind.Traits { return tablekind.Of(t.Kind) }
 
 func (t *tableState) traits() *tablekind.Traits { return tablekind.Of(t.kind) }
+
+// Check returns fault.Unsupported unless the table's kind allows a client to run an operation.
+func (t *Snapshot) Check(op tablekind.Operation) error { return t.Traits().Check(t.Name, op) }
+
+// ReportedName returns the name under which the table's storage is reported; see tablekind.Traits.ReportedName.
+func (t *Snapshot) ReportedName() string { return t.Traits().ReportedName(t.Name) }
+
+// checkDefinition rejects options that are invalid, and a name or options that the table's kind does not allow.
+func (t *tableState) checkDefinition() error {
+	if err := checkOptions(t.options); err != nil {
+		return err
+	}
+	return t.traits().CheckDefinition(t.name, t.options)
+}
+
+// assignKind gives t, an unpublished copy, the kind that its new name and options ask for. It is then no companion.
+func (t *tableState) assignKind() error {
+	t.kind = tablekind.Requested(t.name, t.options)
+	t.parent = 0
+	return t.checkDefinition()
+}
+
+// alterKind is assignKind for ALTER TABLE, which allows only the declared changes of the kind.
+func (t *tableState) alterKind() error {
+	if err := t.traits().CheckBecomes(t.newest.Name, tablekind.Requested(t.name, t.options)); err != nil {
+		return err
+	}
+	return t.assignKind()
+}
+
+// checkKindAllows rejects a commit that no writer of the table's kind may make. Package access tells clients from the
+// service that maintains the table.
+func (t *tableState) checkKindAllows(c *CommitSegments) error {
+	kind := t.traits()
+	switch {
+	case c.Operation == OperationMerge || c.Restore != nil:
+		return nil
+	case c.Operation == OperationObjects:
+		return kind.CheckInternal(t.name, tablekind.WriteObjects)
+	case len(c.Segments) == 0:
+		return kind.CheckInternal(t.name, tablekind.Delete)
+	case len(c.Positions) > 0 && kind.AllowsInternal(tablekind.Produce): // the positions hold the new offsets
+		return nil
+	}
+	return kind.CheckInternal(t.name, tablekind.Insert)
+}
+
+// checkCompanions verifies that each table has exactly the companions that it needs, and each companion a parent.
+func (ts *TableStore) checkCompanions() error {
+	for _, t := range ts.tables.Scan {
+		if t.traits().IsCompanion() != ts.tables.Contains(t.parent) {
+			return fmt.Errorf("table %q of kind %q has the invalid parent %d", t.name, t.kind, t.parent)
+		}
+		needed := t.companionKinds()
+		if found := len(ts.companionsOf(t.id)); found != len(needed) {
+			return fmt.Errorf("table %q has %d companions; want %d", t.name, found, len(needed))
+		}
+		for _, kind := range needed {
+			if c := ts.companion(t.id, kind.Kind); c == nil || c.name != t.name+kind.Suffix {
+				return fmt.Errorf("table %q lacks its companion %s", t.name, kind.Suffix)
+			}
+		}
+	}
+	return nil
+}
 
 // Companion returns the newest snapshot of a table's companion of one kind, or nil. A companion that a transaction asks
 // for exists only after the commit.

@@ -66,8 +66,8 @@ type tableSet = collections.Map[TableID, bool]
 // updateTableSets updates the sets of tables after a table was stored or dropped.
 func (ts *TableStore) updateTableSets(t *tableState, exists bool) {
 	ts.indexCompanion(t, exists)
-	setMember(&ts.topics, t.id, exists && (t.options.IsTopic() || wire.IsFeed(t.name)))
-	setMember(&ts.syncStates, t.id, exists && wire.IsSyncState(t.name))
+	setMember(&ts.topics, t.id, exists && t.traits().HasOffsets)
+	setMember(&ts.syncStates, t.id, exists && t.kind == wire.KindSyncState)
 }
 
 func setMember(set *tableSet, id TableID, isMember bool) {

@@ -3,45 +3,29 @@ package catalog
 import (
 	"cmp"
 	"slices"
-	"strings"
+	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
-
-// AppliedPrefix, with a partition number, is the position of a typed topic that holds the offset of the first record
-// that has become neither a row nor a rejected record. A table without that position is filled from the start of its
-// log.
-const AppliedPrefix = "$applied/"
-
-func checkTypedTopic(o wire.TableOptions) error {
-	t := o.Topic
-	switch {
-	case !slices.Contains(wire.TypedFormats, t.Format):
-		return fault.Errorf(fault.Unsupported, "topic format %.40q is not supported", t.Format).
-			WithHint("the formats are %s, %s", wire.TopicRaw, strings.Join(wire.TypedFormats, ", "))
-	case !slices.Contains([]string{"", wire.NewFieldsAdd, wire.NewFieldsIgnore, wire.NewFieldsReject}, t.NewFields):
-		return fault.Errorf(fault.InvalidArgument, "topic_new_fields is %.40q; want add, ignore or reject", t.NewFields)
-	}
-	_, err := ParseTopic(t)
-	return err
-}
 
 // passesLogTo reports whether a table that replaces t, which may be nil, takes over its records.
 func (t *tableState) passesLogTo(c wire.CreateTable) bool {
-	return t != nil && t.options.Topic.Format != "" && c.Options.IsTypedTopic()
+	next := tablekind.Of(tablekind.Requested(c.Name, c.Options))
+	return t != nil && t.traits().Allows(tablekind.Produce) && next.DecodesRecords
 }
 
 // inheritTopic gives t, a new typed topic, the options and the feed's retention of the topic that it replaces, unless t
 // sets them.
 func (t *tableState) inheritTopic(old *tableState) error {
-	t.options.Topic = mergeTopicOptions(old.options.Topic, t.options.Topic)
-	t.options.Changes = cmp.Or(t.options.Changes, old.options.Changes)
-	if t.options.Topic.Partitions < old.options.Topic.Partitions {
-		return errFewerPartitions(old)
+	if err := tablekind.CheckKeepsPartitions(t.name, old.options, t.options); err != nil {
+		return err
 	}
+	t.options.Topic = tablekind.MergeTopicOptions(old.options.Topic, t.options.Topic)
+	t.options.Changes = cmp.Or(t.options.Changes, old.options.Changes)
 	isProtected := old.rules != nil && len(old.rules.Tags)+len(old.rules.Policies) > 0
-	if old.options.IsTopic() && isProtected {
+	if !old.traits().DecodesRecords && isProtected {
 		return fault.Errorf(fault.InvalidArgument,
 			"topic %q cannot be given a format, because its tags and policies would not protect the new columns",
 			t.name).
@@ -61,11 +45,6 @@ func (t *tableState) checkKeepsTags(old *tableState) error {
 		WithHint("list all tagged columns (SHOW TAGS), or remove their tags")
 }
 
-func errFewerPartitions(t *tableState) error {
-	return fault.Errorf(fault.InvalidArgument, "topic %q has %d partitions, and partitions cannot be removed",
-		t.name, t.options.Topic.Partitions)
-}
-
 func errReplaceTopicAs(t *tableState) error {
 	return fault.Errorf(fault.Unsupported,
 		"CREATE OR REPLACE TABLE … AS cannot replace topic %q, because the new table is filled from the topic's log",
@@ -73,8 +52,24 @@ func errReplaceTopicAs(t *tableState) error {
 		WithHint("list the columns instead of a query")
 }
 
-func errNoTopicColumns(c wire.CreateTable) error {
-	return fault.Errorf(fault.InvalidArgument,
-		"typed topic %q needs at least one column; new fields add the other columns", c.Name).
-		WithHint("CREATE TABLE %s (id BIGINT) WITH (topic = '%s')", c.Name, c.Options.Topic.Format)
+// directWriteAt returns the Commit.DirectWrite of a direct write. Only typed topics record it.
+func (t *tableState) directWriteAt(now time.Time) time.Time {
+	if !t.traits().DecodesRecords {
+		return time.Time{}
+	}
+	return now
+}
+
+// inheritedLog returns the records of the topic that a new typed topic has just replaced, or nil.
+func (s companionSync) inheritedLog(parent *tableState) *tableState {
+	for _, id := range slices.Backward(parent.predecessors) { // a transaction may replace a table several times
+		if _, existed := s.before.TableStore.tables.Get(id); !existed {
+			continue
+		}
+		if d, ok := s.TableStore.dropped.Get(id); ok && d.traits().HasOffsets {
+			return s.undrop(d)
+		}
+		return s.TableStore.companion(id, wire.KindTopicLog)
+	}
+	return nil
 }

@@ -195,9 +195,9 @@ func (c *RemoveVault) check(s *State) error {
 	for _, t := range s.TableStore.tables.Scan {
 		if by := PolicyOf(t.newest.Options); by != nil && slices.Contains(by.Vaults, c.Name) {
 			return fault.Errorf(fault.Conflict, "the storage policy of table %q names vault %q",
-				wire.BucketParent(t.name), c.Name).
+				t.newest.ReportedName(), c.Name).
 				WithHint("give it another policy first: tarn tier set %s POLICY; or tarn tier set %[1]s auto",
-					wire.BucketParent(t.name))
+					t.newest.ReportedName())
 		}
 		if err := s.checkVaultIsNotHeld(t, c.Name); err != nil {
 			return err

@@ -39,7 +39,7 @@ func (c *CreateWebhook) audit(*State, Result) audit.Entry {
 
 func (c *CreateWebhook) apply(s *State) (Result, error) {
 	w := c.Webhook
-	old, ok := s.findTable(c.Table + wire.FeedSuffix)
+	old, ok := findFeed(s, c.Table)
 	switch {
 	case !ok || old.id != c.Feed:
 		return Result{}, fault.Errorf(fault.Conflict, "the change feed of table %q was dropped concurrently", c.Table)
@@ -126,7 +126,7 @@ func (c *DropWebhook) apply(s *State) (Result, error) {
 
 // feedWith returns a copy of the feed that has a webhook.
 func (s *State) feedWith(w wire.WebhookName) (*tableState, error) {
-	t, ok := s.findTable(w.Table + wire.FeedSuffix)
+	t, ok := findFeed(s, w.Table)
 	if !ok || t.webhookIndex(w.Name) < 0 {
 		return nil, fault.Errorf(fault.InvalidArgument, "table %q has no webhook %q", w.Table, w.Name).
 			WithHint("tarn webhook list")
@@ -152,7 +152,7 @@ func (ts *TableStore) Webhooks(feed TableID) []wire.Webhook {
 }
 
 func (t *tableState) neededByWebhook(w wire.Webhook, what string) error {
-	source, _ := wire.SplitCompanion(t.name)
+	source := t.traits().ParentName(t.name)
 	return fault.Errorf(fault.InvalidArgument, "webhook %q of table %q depends on %s", w.Name, source, what).
 		WithState(fault.DependentObjects).WithHint("tarn webhook drop %s %s", source, w.Name)
 }

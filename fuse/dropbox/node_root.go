@@ -89,7 +89,7 @@ func (b *Box) findTable(ctx context.Context, name string) *wire.TableInfo {
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
 	info, err := b.lake.Table(ctx, name, expr.At{})
-	if err != nil || !info.Restricted || wire.IsOfBucket(info.Name, info.Options) {
+	if err != nil || !info.Restricted || info.WithoutFiles {
 		return nil
 	}
 	return &info

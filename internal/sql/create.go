@@ -108,7 +108,8 @@ func (p ddlParser) createTable() *Change {
 	p.tableClauses(&c.Table)
 
 	switch {
-	case c.Table.Options.IsTopic(), c.Table.Options.IsTypedTopic() && !p.sees("AS"): // it may omit its columns
+	case c.Table.Options.Topic.Format == wire.TopicRaw, c.Table.Options.Topic.Format != "" && !p.sees("AS"):
+		// A topic may omit its columns.
 		p.finish()
 	case len(c.Table.Fields) == 0:
 		p.expect("AS")

@@ -132,7 +132,7 @@ func (t *topicWork) rowsOfLog(
 }
 
 func (t *topicWork) auditFeed(ctx context.Context, l *process, view *catalog.State) error {
-	f, err := view.Feed(topicName)
+	f, err := catalog.FeedOf(view, topicName)
 	if err != nil {
 		return err
 	}

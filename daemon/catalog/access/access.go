@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
 // Need is what an operation requires of its caller on a table or view.
@@ -28,8 +29,9 @@ type Need struct {
 	restricted bool            // the operation applies row policies and masks itself, or reads no rows
 	columns    bool            // the operation checks column privileges itself
 	manages    bool            // the caller must manage the table; see rights.Access.Manages
-	files      bool            // the operation presents segments as data files
-	keepsRows  bool            // the operation needs the privileges of a write, but changes no row
+
+	// operation is what the table's kind must allow. It is 0 for queries and for DDL.
+	operation tablekind.Operation
 }
 
 // The needs of operations. Read and Write are safe for any operation, because they refuse a caller with a row policy or
@@ -60,15 +62,30 @@ var (
 		privileges: wire.Select,
 		restricted: true,
 		columns:    true,
-		files:      true,
+		operation:  tablekind.ReadFiles,
 	}
 
 	// Restore is Write for copying archived rows back to the disks.
-	Restore = Need{verb: "writing", role: auth.Writer, privileges: wire.PolicyCommands, keepsRows: true}
+	Restore = Need{verb: "writing", role: auth.Writer, privileges: wire.PolicyCommands}
 )
 
 // Changing returns the need of a write with privileges.
-func Changing(p wire.Privileges) Need { return Need{verb: "writing", role: auth.Writer, privileges: p} }
+func Changing(p wire.Privileges) Need {
+	n := Need{verb: "writing", role: auth.Writer, privileges: p}
+	if p&(wire.Insert|wire.Update) != 0 {
+		n.operation = tablekind.Insert
+	}
+	if p&(wire.Delete|wire.Truncate) != 0 || n.operation == 0 {
+		n.operation |= tablekind.Delete
+	}
+	return n
+}
+
+// For returns the need of an operation that requires the same privileges, but that kinds allow separately.
+func (n Need) For(op tablekind.Operation) Need {
+	n.operation = op
+	return n
+}
 
 // WithPolicies returns the need of an operation that applies the caller's row policies itself.
 func (n Need) WithPolicies() Need {
@@ -81,6 +98,9 @@ func (n Need) WithColumns() Need {
 	n.columns = true
 	return n
 }
+
+// Operation returns what the table's kind must allow.
+func (n Need) Operation() tablekind.Operation { return n.operation }
 
 // Privileges returns the privileges that the operation needs.
 func (n Need) Privileges() wire.Privileges { return n.privileges }
@@ -193,13 +213,10 @@ func checkTable(ctx context.Context, a rights.Access, t *catalog.Snapshot, n Nee
 	if err := Authorize(ctx, t.Name, n); err != nil {
 		return err
 	}
-	if err := checkBucket(t, n); err != nil {
+	if err := checkKind(ctx, t, n); err != nil {
 		return err
 	}
-	if err := checkMaterialized(ctx, t, n); err != nil {
-		return err
-	}
-	if err := checkCompanion(ctx, a, t.Name, n); err != nil {
+	if err := checkCompanion(a, t.Name, n); err != nil {
 		return err
 	}
 	if err := checkPrivileges(a, t.Name, n); err != nil {

@@ -7,55 +7,34 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
-// checkCompanion rejects a client's write to a companion table, and a restricted user's access to raw records. A client
-// may delete raw records, but no changes, because a feed must not have gaps.
-func checkCompanion(ctx context.Context, a rights.Access, name string, n Need) error {
-	parent, suffix := wire.SplitCompanion(name)
-	addsRows := n.privileges&(wire.Insert|wire.Update) != 0
-	removesRows := n.privileges&(wire.Delete|wire.Truncate) != 0
+// checkKind rejects an operation that the table's kind does not allow. A trusted context may also run the operations of
+// the service that maintains the table. The catalog checks DDL itself.
+func checkKind(ctx context.Context, t *catalog.Snapshot, n Need) error {
 	switch {
-	case suffix == "" || IsTrusted(ctx):
-	case suffix == wire.StateSuffix && (addsRows || removesRows):
-		return fault.Errorf(fault.Unsupported, "table %q is maintained by materialized view %q", name, parent).
-			WithHint("REFRESH MATERIALIZED VIEW %s", parent)
-	case addsRows || (removesRows && suffix == wire.FeedSuffix):
-		return fault.Errorf(fault.Unsupported, "table %q is maintained by table %q, and does not accept this write",
-			name, parent).
-			WithHint("write to %s", parent)
-	case suffix != wire.FeedSuffix && n.privileges != 0 && a.IsRestricted():
-		return rights.Denied("permission denied for table %q: raw records cannot be filtered, "+
-			"but a row policy or mask of table %q applies to %s", name, parent, a.Who.User).
-			WithHint("read %s or its change feed", parent)
+	case n.operation == 0 || t.Traits().Allows(n.operation):
+		return nil
+	case n.operation == tablekind.ReadFiles: // the mount and the gateway do not list the table either
+		refusal := fault.FromError(t.Check(n.operation))
+		return fault.Errorf(fault.TableNotFound, "%s", refusal.Message).WithHint("query it with SQL")
+	case IsTrusted(ctx):
+		return t.Traits().CheckInternal(t.Name, n.operation)
 	}
-	return nil
+	return t.Check(n.operation)
 }
 
-func (n Need) changesRows() bool { return n.role == auth.Writer && !n.manages && !n.keepsRows }
-
-// checkMaterialized rejects a client's write of rows to a materialized view.
-func checkMaterialized(ctx context.Context, t *catalog.Snapshot, n Need) error {
-	if !n.changesRows() || IsTrusted(ctx) {
+// checkCompanion rejects a restricted user's access to a companion whose rows policies and masks cannot filter.
+func checkCompanion(a rights.Access, name string, n Need) error {
+	if !a.HasRawRecords || n.privileges == 0 || !a.IsRestricted() {
 		return nil
 	}
-	return t.CheckNotMaterialized("changing rows")
-}
-
-// checkBucket rejects a write of rows to the tables of a bucket. They also have no data files, because segments lack
-// the column content.
-func checkBucket(t *catalog.Snapshot, n Need) error {
-	switch {
-	case n.files && wire.IsOfBucket(t.Name, t.Options):
-		return fault.Errorf(fault.TableNotFound,
-			"table %q belongs to a bucket, and has no data files; read its objects, or query it with SQL", t.Name)
-	case !n.changesRows():
-		return nil
-	}
-	return t.CheckNotBucket("changing rows")
+	return rights.Denied("permission denied for table %q: raw records cannot be filtered, "+
+		"but a row policy or mask of its parent table applies to %s", name, a.Who.User).
+		WithHint("read the parent table or its change feed")
 }
 
 // ResolveTiered is like Resolve, but returns the table to which the storage policy applies: for a bucket, its chunks. n
@@ -64,13 +43,13 @@ func ResolveTiered(
 	ctx context.Context, view *catalog.State, name string, at expr.At, n Need,
 ) (*catalog.Snapshot, error) {
 	t, err := Resolve(ctx, view, name, at, n)
-	if err != nil || t.Options.Bucket == nil {
+	if err != nil || t.Traits().ContentIn == "" {
 		return t, err
 	}
 	if at != (expr.At{}) {
 		at = expr.At{Time: t.Commit.Time}
 	}
-	return view.Snapshot(t.Name+wire.ChunksSuffix, at)
+	return catalog.ContentTable(view, t, at)
 }
 
 // applySince restricts a query on a change feed to the changes after expr.At.Since.
@@ -78,7 +57,7 @@ func applySince(view *catalog.State, t *catalog.Snapshot, q *expr.Query) error {
 	if q.At.Since == 0 {
 		return nil
 	}
-	f, err := view.Feed(t.Name)
+	f, err := catalog.FeedOf(view, t.Name)
 	if err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ func isUsable(ctx context.Context, a rights.Access, name string, n Need) bool {
 	if wire.IsSystemTable(name) || checkSession(ctx, name) != nil {
 		return false
 	}
-	return checkPrivileges(a, name, n) == nil && checkCompanion(ctx, a, name, n) == nil
+	return checkPrivileges(a, name, n) == nil && checkCompanion(a, name, n) == nil
 }
 
 // Segment returns a segment and its table, if the caller may read all of that table.

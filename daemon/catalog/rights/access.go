@@ -18,6 +18,8 @@ type Access struct {
 	Who     Subject
 	IsOwner bool // administrators count as owners
 
+	HasRawRecords bool // see wire.Rules.RawRecords
+
 	table    wire.Privileges
 	columns  map[int32]wire.Privileges // maps field ids to privileges in addition to those on the table
 	noUsage  bool                      // the subject may not use the schema, so its privileges have no effect
@@ -47,7 +49,8 @@ func (s *State) Access(who Subject, name string, rules *wire.Rules) Access {
 	if rules != nil && !a.IsOwner {
 		a.addRules(s, rules)
 	}
-	if len(a.masks) > 0 && wire.HasRawRecords(name) {
+	a.HasRawRecords = rules != nil && rules.RawRecords
+	if len(a.masks) > 0 && a.HasRawRecords {
 		a.masks = nil
 		a.filtered = true
 	}

@@ -39,6 +39,7 @@ func ForRawRecords(rules *wire.Rules) *wire.Rules {
 	}
 	raw := &wire.Rules{
 		Owner:       rules.Owner,
+		RawRecords:  true,
 		RowSecurity: rules.RowSecurity || len(rules.Policies) > 0,
 		NeedsGrant:  rules.NeedsGrant,
 		Grants:      withoutMatches(rules.Grants, func(g wire.Grant) bool { return g.Field != 0 }),
@@ -55,11 +56,12 @@ func ForRawRecords(rules *wire.Rules) *wire.Rules {
 
 // ForCopy returns the rules that a copy of a table gets under another name. Masks cannot protect raw records, so a copy
 // of tagged records shows no rows until its owner creates a policy. rules may be nil.
-func ForCopy(name string, rules *wire.Rules) *wire.Rules {
-	if rules == nil || len(rules.Tags) == 0 || !wire.HasRawRecords(name) {
+func ForCopy(rules *wire.Rules) *wire.Rules {
+	if rules == nil || !rules.RawRecords {
 		return rules
 	}
-	hidden := *rules
-	hidden.RowSecurity = true
-	return &hidden
+	copied := *rules
+	copied.RawRecords = false
+	copied.RowSecurity = rules.RowSecurity || len(rules.Tags) > 0
+	return &copied
 }

@@ -82,9 +82,9 @@ func table(v *visit) {
 // previewColumns returns the select list of a preview, which omits the content of objects.
 func previewColumns(t wire.TableInfo) string {
 	switch {
-	case wire.IsChunks(t.Name):
+	case t.Kind == wire.KindBucketChunks:
 		return "content_id, number, last_modified"
-	case wire.IsOfBucket(t.Name, t.Options):
+	case t.WithoutFiles:
 		return "key, size, last_modified, content_type, etag"
 	}
 	return "*"

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/service/archive"
 	"github.com/tarnlake/tarn/daemon/service/bucket"
 	"github.com/tarnlake/tarn/daemon/service/iceberg"
@@ -67,7 +68,7 @@ func checkNoTransaction(ctx context.Context) error {
 
 func (s *buckets) create(ctx context.Context, req wire.AlterBucket) (wire.None, error) {
 	options, err := s.TableOptions(ctx, req)
-	if err := cmp.Or(catalog.CheckBucketName(req.Name), err); err != nil {
+	if err := cmp.Or(tablekind.CheckBucketName(req.Name), err); err != nil {
 		return wire.None{}, err
 	}
 	if options.StoragePolicy == wire.Auto {

@@ -90,10 +90,14 @@ func (s *retention) expire(ctx context.Context, req wire.Expire) (done wire.Expi
 
 // countExpired compares the catalog states around an expiry of the named table, or of all tables.
 func countExpired(ctx context.Context, before, after *catalog.State, name string) (done wire.Expired) {
+	covers, err := (&catalog.ExpireEarly{Table: name}).Selection(before)
+	if err != nil {
+		return done // the table was created concurrently
+	}
 	for _, t := range access.Tables(ctx, before, access.Read) {
 		had, _ := before.History(t.Name)
 		has, err := after.History(t.Name)
-		if err != nil || (name != "" && wire.BucketParent(name) != wire.BucketParent(t.Name)) {
+		if err != nil || !covers(t) {
 			continue
 		}
 		kept := sort.Search(len(has), func(i int) bool { return has[i].Version >= t.Version })

@@ -22,10 +22,6 @@ func (s *holds) register(h handlers) {
 
 // setHold sets or extends a legal hold.
 func (s *holds) setHold(ctx context.Context, req wire.SetHold) (wire.Hold, error) {
-	if wire.IsTemporary(req.Table) {
-		return wire.Hold{}, fault.Errorf(fault.Unsupported,
-			"a temporary table cannot be held, because it ends with its session")
-	}
 	if _, err := propose(ctx, s.catalog, catalog.Command{Change: (*catalog.SetHold)(&req)}); err != nil {
 		return wire.Hold{}, err
 	}

@@ -101,7 +101,7 @@ func (s *queries) withNewestState(ctx context.Context) context.Context {
 
 // replaceOutdated is matview.Service.ReplaceOutdated for a name that the caller may query.
 func (s *queries) replaceOutdated(ctx context.Context, state *catalog.State, name string) (bool, error) {
-	if !state.IsAdditiveView(name) { // cheaper than Resolve, for every table of every query
+	if !catalog.IsAdditiveView(state, name) { // cheaper than Resolve, for every table of every query
 		return false, nil
 	}
 	t, err := access.Resolve(ctx, state, name, expr.At{}, access.Select)

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/port/flight/systable"
 )
 
@@ -34,15 +35,12 @@ func (s *positions) movePosition(ctx context.Context, req wire.MovePosition) (wi
 }
 
 func (s *positions) move(ctx context.Context, req wire.MovePosition) error {
-	need := access.Write
+	need := access.Write.For(tablekind.MovePosition)
 	dropsHistory := req.Name == catalog.FilesPosition && req.To == ""
 	if dropsHistory {
 		need = access.Alter
 	}
 	t, err := resolve(ctx, s.catalog, req.Table, expr.At{}, need)
-	if err == nil {
-		err = t.CheckNotTopic("moving a position")
-	}
 	if err == nil && catalog.IsOwnPosition(req.Name) && !dropsHistory {
 		err = fault.Errorf(fault.InvalidArgument,
 			"position %q: names that begin with $ are reserved for change feeds, topics and COPY", req.Name)

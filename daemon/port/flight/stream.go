@@ -2,8 +2,10 @@ package flight
 
 import (
 	"context"
+	"slices"
 	"strings"
 
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -52,10 +54,12 @@ func (s *streams) awaitFeeds(ctx context.Context, sql string) {
 	if !strings.Contains(sql, "$") || !strings.Contains(strings.ToLower(sql), wire.FeedSuffix) {
 		return
 	}
+	view := s.feeds.Engine.Catalog.View()
 	seen := map[string]bool{}
 	for _, ref := range syntax.First(sql).Tables() {
-		for _, name := range access.Matching(ctx, s.feeds.Engine.Catalog.View(), wire.JoinName(ref.Schema, ref.Name)) {
-			if wire.IsFeed(name) && !seen[name] {
+		for _, name := range access.Matching(ctx, view, wire.JoinName(ref.Schema, ref.Name)) {
+			t, err := access.Resolve(ctx, view, name, expr.At{}, access.Describe)
+			if err == nil && t.Kind == wire.KindFeed && !seen[name] {
 				seen[name] = true
 				_, _ = s.feeds.CatchUp(ctx, name)
 			}
@@ -66,7 +70,7 @@ func (s *streams) awaitFeeds(ctx context.Context, sql string) {
 // withFormat returns the table that replaces a raw topic when ALTER TABLE gives it a format, or nil for any other
 // change.
 func (s *streams) withFormat(ctx context.Context, req wire.AlterTable) (*wire.CreateTable, error) {
-	if req.Options == nil || !req.Options.IsTypedTopic() || req.Options.Topic.Format == wire.Auto {
+	if req.Options == nil || slices.Contains([]string{"", wire.Auto, wire.TopicRaw}, req.Options.Topic.Format) {
 		return nil, nil
 	}
 	view, err := s.topics.Engine.Catalog.Read(ctx)

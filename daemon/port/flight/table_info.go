@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/sql/statement"
 )
 
@@ -137,9 +138,12 @@ func restrictedInfo(t *catalog.Snapshot) wire.TableInfo {
 // tableInfo describes a table for a caller who may read all of it.
 func tableInfo(t *catalog.Snapshot) wire.TableInfo {
 	return wire.TableInfo{
-		Name: t.Name, ID: fmt.Sprint(t.ID), Kind: t.Kind,
-		Schema:      wire.SchemaInfo{ID: t.Schema.ID, Fields: t.Schema.Fields},
-		PartitionBy: t.PartitionBy, SortBy: t.SortBy, Options: t.Options,
+		Name: t.Name, ID: fmt.Sprint(t.ID),
+		Kind:         t.Kind,
+		Parent:       t.ParentText(),
+		WithoutFiles: t.Kind != "" && !t.Traits().Allows(tablekind.ReadFiles),
+		Schema:       wire.SchemaInfo{ID: t.Schema.ID, Fields: t.Schema.Fields},
+		PartitionBy:  t.PartitionBy, SortBy: t.SortBy, Options: t.Options,
 		Version: int64(t.Version), LastPurge: int64(t.LastPurge), Created: t.Created, Committed: t.Commit.Time,
 		Rows: t.Commit.TotalRows, Bytes: t.Bytes(), Segments: t.SegmentCount(), Partitions: t.Partitions(),
 	}

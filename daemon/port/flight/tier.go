@@ -46,7 +46,7 @@ func (s *tiers) tiers(ctx context.Context, req wire.GetTable) (list wire.TierLis
 	}
 	by := catalog.PolicyOf(t.Options)
 	if by == nil {
-		name := wire.BucketParent(t.Name)
+		name := t.ReportedName()
 		return list, fault.Errorf(fault.InvalidArgument, "table %q has no storage policy", name).
 			WithHint("tarn tier set %s '%s'", name, policy.Example)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
@@ -24,7 +25,7 @@ func (s *queries) nameVersion(ctx context.Context, req wire.NameVersion) (named 
 	if err != nil {
 		return named, err
 	}
-	t, err := access.Resolve(ctx, view, req.Table, expr.At{}, access.Write)
+	t, err := access.Resolve(ctx, view, req.Table, expr.At{}, access.Write.For(tablekind.NameVersion))
 	if err != nil {
 		return named, err
 	}

@@ -85,7 +85,7 @@ func (r reader) list(ctx context.Context) (wire.TableList, error) {
 		struct{}{},
 	)
 	list.Tables = slices.DeleteFunc(list.Tables, func(t wire.TableInfo) bool {
-		return wire.IsOfBucket(t.Name, t.Options)
+		return t.WithoutFiles
 	})
 	return list, err
 }

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/service/topic"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
 	"github.com/tarnlake/tarn/internal/span"
@@ -49,7 +49,7 @@ var fixedConfigs = map[string]string{
 }
 
 // otherConfigs has the defaults of the configurations in the option topic_config.
-var otherConfigs = catalog.DefaultTopicConfig()
+var otherConfigs = tablekind.DefaultTopicConfig()
 
 // changeableConfigs has the names of configs and otherConfigs.
 var changeableConfigs = slices.Concat(slices.Sorted(maps.Keys(configs)), slices.Sorted(maps.Keys(otherConfigs)))
@@ -72,7 +72,7 @@ func setConfig(o *wire.TopicOptions, name string, value *string) error {
 	text, err := c.optionFor(*cmp.Or(value, &c.standard))
 	var alone wire.TopicOptions
 	*c.option(&alone) = text
-	_, invalid := catalog.ParseTopic(alone)
+	_, invalid := tablekind.ParseTopic(alone)
 	if err != nil || invalid != nil || (text == "" && value != nil && *value == "") {
 		return code.Errorf(code.InvalidConfig, "invalid value %.40q for %s: %v",
 			*value, name, cmp.Or(invalid, err, errEmpty))
@@ -85,7 +85,7 @@ func setOtherConfig(o *wire.TopicOptions, name string, value *string) error {
 	pair := name + "="
 	if value != nil {
 		pair += strings.ReplaceAll(*value, ",", ";") // a comma would begin another configuration
-		if err := catalog.CheckTopicConfig(pair); err != nil {
+		if err := tablekind.CheckTopicConfig(pair); err != nil {
 			return code.Errorf(code.InvalidConfig, "%v", err)
 		}
 	}
@@ -133,7 +133,7 @@ func describeOptions(o wire.TopicOptions, names []string) (all []kmsg.DescribeCo
 		}
 		all = append(all, d)
 	}
-	set := catalog.SplitTopicConfig(o.Config)
+	set := tablekind.SplitTopicConfig(o.Config)
 	for name, standard := range otherConfigs {
 		d := kmsg.DescribeConfigsResponseResourceConfig{
 			Name:   name,

@@ -284,8 +284,8 @@ func TestOnlyProducersAddRecords(t *testing.T) {
 	for statement, want := range map[string]string{
 		`INSERT INTO t (value) VALUES (NULL)`:                            "it is a topic",
 		`UPDATE t SET "offset" = 7`:                                      "it is a topic",
-		`ALTER TABLE t ADD COLUMN x BIGINT`:                              "cannot be altered",
-		`ALTER TABLE t RENAME COLUMN "key" TO k`:                         "cannot be altered",
+		`ALTER TABLE t ADD COLUMN x BIGINT`:                              "it is a topic",
+		`ALTER TABLE t RENAME COLUMN "key" TO k`:                         "it is a topic",
 		`ALTER TABLE t ADD PRIMARY KEY ("offset")`:                       "constraints",
 		`ALTER TABLE t RESET (topic)`:                                    "topic",
 		`ALTER TABLE t SET (topic_partitions = 1)`:                       "cannot be removed",

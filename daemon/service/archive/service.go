@@ -119,7 +119,7 @@ func (a *Archiver) Restore(
 	if err != nil {
 		return done, err
 	}
-	t, err := access.ResolveTiered(ctx, view, wire.BucketParent(req.Table), expr.At{}, access.Restore)
+	t, err := access.ResolveTiered(ctx, view, req.Table, expr.At{}, access.Restore)
 	if err != nil {
 		return done, err
 	}

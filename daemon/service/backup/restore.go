@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -113,7 +114,7 @@ func planRestore(e *engine.Engine, view *catalog.State, b *Backup, req wire.Rest
 // also fills an empty registry of another cluster.
 func (p *plan) addRegistry(chosen []Table, isWhole, isOwn bool) error {
 	hasTopics := slices.ContainsFunc(chosen, func(t Table) bool {
-		return t.Options.IsTopic() || t.Options.IsTypedTopic()
+		return tablekind.Of(t.Kind).AllowsInternal(tablekind.Produce)
 	})
 	fills := isWhole && !isOwn && len(p.view.Registry.Subjects) == 0
 	if p.backup.Registry == nil || (!hasTopics && !fills) {
@@ -146,11 +147,6 @@ func choose(b *Backup, req wire.RestoreBackup) ([]Table, error) {
 		return nil, fault.Errorf(fault.InvalidArgument, "--as requires exactly one table").
 			WithHint("--table orders --as %s", req.As)
 	}
-	if parent, suffix := wire.SplitCompanion(cmp.Or(req.As, req.Table)); suffix != "" {
-		return nil, fault.Errorf(fault.InvalidArgument,
-			"table %q is restored together with table %q, or under another name", parent+suffix, parent).
-			WithHint("--table %s, or --as NAME", parent)
-	}
 	for _, name := range req.Exclude {
 		if !b.contains(name) && !b.hasAudit(name) {
 			return nil, fault.Errorf(fault.TableNotFound, "backup %s has no table or view %q", b.Name, name).
@@ -159,16 +155,13 @@ func choose(b *Backup, req wire.RestoreBackup) ([]Table, error) {
 	}
 
 	tables := slices.DeleteFunc(slices.Clone(b.Tables), func(t Table) bool {
-		parent, _ := wire.SplitCompanion(t.Name)
+		parent := tablekind.Of(t.Kind).ParentName(t.Name)
 		isSelected := req.Table == "" || t.Name == req.Table || (parent == req.Table && req.As == "")
 		return !isSelected || slices.Contains(req.Exclude, t.Name) || slices.Contains(req.Exclude, parent)
 	})
 	for _, t := range b.Tables {
-		if wire.IsOfBucket(t.Name, t.Options) &&
-			((t.Name == req.Table && req.As != "") ||
-				(wire.IsCompanion(t.Name) && slices.Contains(req.Exclude, t.Name))) {
-			return nil, fault.Errorf(fault.Unsupported,
-				"table %q belongs to a bucket, which is only restored as a whole and under its own name", t.Name)
+		if err := checkSelection(t, req); err != nil {
+			return nil, err
 		}
 	}
 	if req.Table != "" && len(tables) == 0 {
@@ -176,6 +169,27 @@ func choose(b *Backup, req wire.RestoreBackup) ([]Table, error) {
 			WithHint("tarn backup list VAULT --output json")
 	}
 	return tables, nil
+}
+
+// checkSelection rejects a request that selects, renames or excludes a table in a way that its kind does not allow.
+func checkSelection(t Table, req wire.RestoreBackup) error {
+	kind := tablekind.Of(t.Kind)
+	parent := kind.ParentName(t.Name)
+	switch {
+	case kind.IsInseparable && slices.Contains(req.Exclude, t.Name):
+		return fault.Errorf(fault.Unsupported,
+			"table %q cannot be excluded, because table %q is only restored as a whole", t.Name, parent).
+			WithHint("--exclude %s", parent)
+	case t.Name != req.Table:
+		return nil
+	case kind.IsCompanion() && cmp.Or(req.As, t.Name) == t.Name:
+		return fault.Errorf(fault.InvalidArgument,
+			"table %q is restored together with table %q, or under another name", t.Name, parent).
+			WithHint("--table %s, or --as NAME", parent)
+	case req.As != "":
+		return kind.Check(t.Name, tablekind.RestoreAs)
+	}
+	return nil
 }
 
 // isRestored reports whether a table was restored from this backup, and has only been merged since.
@@ -214,14 +228,15 @@ func (p *plan) addTable(t Table, name string, holds []wire.Hold) error {
 			p.holds, slices.DeleteFunc(slices.Clone(holds), func(h wire.Hold) bool { return h.Table != name })...,
 		)
 	} else {
-		t.Rules = rights.ForCopy(t.Name, t.Rules)
+		t.Rules = rights.ForCopy(t.Rules)
 		t.Name = name
 		t.Options.StoragePolicy = ""
 		t.Webhooks = nil
-		if t.Options.Topic.Format != "" {
+		if tablekind.Of(t.Kind).AllowsInternal(tablekind.Produce) {
 			t.Options.Topic = wire.TopicOptions{}
 			t.Positions = nil
 		}
+		t.Kind = tablekind.Requested(t.Name, t.Options)
 	}
 	p.tables = append(p.tables, p.compare(t, nil))
 	return nil

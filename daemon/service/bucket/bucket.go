@@ -63,26 +63,23 @@ type bucket struct {
 	objects, versions, uploads, parts, chunks *catalog.Snapshot
 }
 
-func bucketOf(view *catalog.State, t *catalog.Snapshot) (_ *bucket, err error) {
-	if t.Options.Bucket == nil {
+func bucketOf(view *catalog.State, t *catalog.Snapshot) (*bucket, error) {
+	if t.Kind != wire.KindBucket {
 		return nil, noSuchBucket(wire.BucketOf(t.Name))
-	}
-	companion := func(suffix string) (c *catalog.Snapshot) {
-		if err == nil {
-			c, err = view.Table(t.Name + suffix)
-		}
-		return c
 	}
 	b := &bucket{
 		BucketOptions: *t.Options.Bucket,
 		view:          view,
 		objects:       t,
-		versions:      companion(wire.VersionsSuffix),
-		uploads:       companion(wire.UploadsSuffix),
-		parts:         companion(wire.PartsSuffix),
-		chunks:        companion(wire.ChunksSuffix),
+		versions:      view.TableStore.Companion(t.ID, wire.KindBucketVersions),
+		uploads:       view.TableStore.Companion(t.ID, wire.KindBucketUploads),
+		parts:         view.TableStore.Companion(t.ID, wire.KindBucketParts),
+		chunks:        view.TableStore.Companion(t.ID, wire.KindBucketChunks),
 	}
-	return b, err
+	if b.chunks == nil { // the transaction that creates the bucket has not committed
+		return nil, noSuchBucket(wire.BucketOf(t.Name))
+	}
+	return b, nil
 }
 
 func noSuchBucket(name string) error {
@@ -137,7 +134,7 @@ func (s *Service) List(ctx context.Context, _ wire.None) (list wire.BucketList, 
 		return list, err
 	}
 	for _, t := range access.Tables(ctx, view, access.Describe) {
-		if t.Options.Bucket == nil {
+		if t.Kind != wire.KindBucket {
 			continue
 		}
 		if b, err := bucketOf(view, t); err == nil {

@@ -161,7 +161,7 @@ func TestBucketTiersAndCost(t *testing.T) {
 		data := map[string]int64{}
 		for _, share := range kit.Must(client.Call(t.Context(), r.Client, wire.ActionTierReport, wire.None{})).Shares {
 			data[share.Table+" "+share.Tier] += share.Data
-			if wire.IsCompanion(share.Table) {
+			if strings.Contains(share.Table, "$") {
 				t.Errorf("the report has a line for %s", share.Table)
 			}
 		}

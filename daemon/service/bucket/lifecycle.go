@@ -31,7 +31,7 @@ func (s *Service) Expire(ctx context.Context, now time.Time) (failures error) {
 		return err
 	}
 	for _, t := range view.Tables() {
-		if t.Options.Bucket == nil {
+		if t.Kind != wire.KindBucket {
 			continue
 		}
 		err := s.expire(auth.AsNode(ctx), wire.BucketOf(t.Name), now)

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/policy"
 )
@@ -28,7 +29,7 @@ var tierOfClass = map[string]string{"STANDARD_IA": "warm", "GLACIER_IR": "cold",
 type classByAge func(modified time.Time) string
 
 func (s *Service) storageClasses(b *bucket) classByAge {
-	by := catalog.ChunkPolicy(b.objects.Options)
+	by := catalog.PolicyOf(b.chunks.Options)
 	if by == nil {
 		return func(time.Time) string { return classOfTier[b.objects.Options.Tier] }
 	}
@@ -52,9 +53,9 @@ func (s *Service) TableOptions(ctx context.Context, req wire.AlterBucket) (o wir
 	if err != nil {
 		return o, err
 	}
-	if catalog.HasTransitions(req.Options.Lifecycle) {
+	if tablekind.HasTransitions(req.Options.Lifecycle) {
 		o.StoragePolicy, err = storagePolicy(view, req.Options.Lifecycle)
-	} else if b, _, missing := resolve(ctx, view, req.Name); missing == nil && catalog.HasTransitions(b.Lifecycle) {
+	} else if b, _, missing := resolve(ctx, view, req.Name); missing == nil && tablekind.HasTransitions(b.Lifecycle) {
 		o.StoragePolicy = wire.Auto
 	}
 	return o, err

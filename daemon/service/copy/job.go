@@ -3,7 +3,6 @@ package copy
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
@@ -44,7 +43,7 @@ func (l *loader) createJob(c *sql.Copy) error {
 func (s *Service) Job() job.Job {
 	follower := &stream.Follower{
 		Lake:    s.Lake,
-		Follows: func(t *catalog.Snapshot) bool { return strings.HasSuffix(t.Name, wire.FilesSuffix) },
+		Follows: func(t *catalog.Snapshot) bool { return t.Kind == wire.KindLoadHistory },
 		Due:     s.due,
 	}
 	return follower.Job("copy-jobs")
@@ -87,8 +86,7 @@ func inputsOf(view *catalog.State, j catalog.CopyJob, history *catalog.Snapshot)
 var backoff = retry.Policy{Delay: time.Second, MaxDelay: 5 * time.Minute}
 
 func (s *Service) due(view *catalog.State, history *catalog.Snapshot) (tasks []stream.Task) {
-	parent, _ := wire.SplitCompanion(history.Name)
-	t, err := view.Table(parent)
+	t, err := view.TableByID(history.Parent)
 	if err != nil {
 		return nil
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/write/constraint"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/daemon/write/transaction"
@@ -131,7 +132,7 @@ func (l *loader) findTable(ctx context.Context) (*catalog.State, error) {
 			WithHint("INSERT INTO t SELECT * FROM 's3://…'")
 	}
 
-	t, err := access.Resolve(ctx, view, l.opts.Table, expr.At{}, access.Changing(wire.Insert))
+	t, err := access.Resolve(ctx, view, l.opts.Table, expr.At{}, access.Changing(wire.Insert).For(tablekind.Copy))
 	switch {
 	case fault.IsCode(err, fault.TableNotFound) && l.table == 0 && l.opts.Create:
 		return view, nil
@@ -148,7 +149,7 @@ func (l *loader) findTable(ctx context.Context) (*catalog.State, error) {
 		return nil, access.Of(ctx, view, t).NeedsOwner(t.Name)
 	}
 	l.table = t.ID
-	return view, t.CheckNotTopic("COPY")
+	return view, nil
 }
 
 func (l *loader) loadPage(page []object) error {

@@ -60,7 +60,7 @@ func (s *Service) Job() job.Job {
 }
 
 func (s *Service) due(view *catalog.State, t *catalog.Snapshot) []stream.Task {
-	f, err := view.Feed(t.Name)
+	f, err := catalog.FeedOf(view, t.Name)
 	if err != nil || !f.IsBehind() || !s.Owns(view, f.Table.ID) {
 		return nil
 	}
@@ -84,7 +84,7 @@ func (s *Service) Advance(ctx context.Context, table string) error {
 		return err
 	}
 	return s.Atomically(access.Trusted(ctx), func(ctx context.Context, view *catalog.State) error {
-		f, err := view.Feed(table)
+		f, err := catalog.FeedOf(view, table)
 		if err != nil || !f.IsBehind() {
 			return err
 		}

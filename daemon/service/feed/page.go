@@ -31,7 +31,7 @@ func Resolve(ctx context.Context, view *catalog.State, table string) (*catalog.F
 	if _, err := access.Resolve(ctx, view, table, expr.At{}, access.Select); err != nil {
 		return nil, err
 	}
-	return view.Feed(table)
+	return catalog.FeedOf(view, table)
 }
 
 // CatchUp waits until the feed of a table has all changes that were committed before the call, for at most

@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format/files/icebergfile"
 	"github.com/tarnlake/tarn/format/files/source"
@@ -49,7 +50,7 @@ func (s *Service) write(ctx context.Context, c wire.IcebergChange) error {
 	if c.Write.IsOrdered {
 		snapshot.After = catalog.Version(c.Write.Parent)
 	}
-	if err := cmp.Or(snapshot.Check(t), t.CheckNotTopic("an Iceberg commit"), s.CheckSpace()); err != nil {
+	if err := cmp.Or(snapshot.Check(t), t.Check(tablekind.CommitIceberg), s.CheckSpace()); err != nil {
 		return err
 	}
 

@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 )
 
@@ -145,7 +146,7 @@ func (s *Service) refreshOnce(request refresh, name string) (isReplaced bool, _ 
 		var err error
 		r.view, err = access.Resolve(ctx, r.catalog, name, expr.At{}, access.Alter)
 		if err == nil && r.view.Options.View == nil {
-			err = catalog.NotMaterializedError(name)
+			err = tablekind.NotMaterializedError(name)
 		}
 		if err == nil && !(r.isScheduled && s.isWithinInterval(r.view.Options.View, progressOf(r.catalog, r.view))) {
 			err = r.run()

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/service/bucket"
 )
 
@@ -19,12 +20,11 @@ type laterBucket struct {
 
 func (s *salvager) bucketOf(later catalog.LaterTable) (_ laterBucket, isBucket bool) {
 	name := cmp.Or(later.Definition.Name, later.Table)
-	options := later.Definition.Options
 	if t := s.view.EvenDropped(later.TableID); t != nil {
 		name = t.Name
-		options = t.Options
 	}
-	return laterBucket{wire.BucketParent(name), later.Version == 0}, wire.IsOfBucket(name, options)
+	kind := tablekind.Of(later.Kind)
+	return laterBucket{kind.ParentName(name), later.Version == 0}, kind.LaterRows == tablekind.LoadLaterObjects
 }
 
 // tablesOf returns the later tables of a bucket. If the bucket was recreated, it returns only the newest incarnation.
@@ -33,7 +33,7 @@ func (s *salvager) tablesOf(b laterBucket) (all []catalog.LaterTable) {
 		if other, isBucket := s.bucketOf(t); !isBucket || other != b {
 			continue
 		}
-		if b.isNew && t.Definition.Options.Bucket != nil { // companion tables have higher ids
+		if b.isNew && !tablekind.Of(t.Kind).IsCompanion() { // companion tables have higher ids
 			all = nil
 		}
 		all = append(all, t)
@@ -85,14 +85,14 @@ func (s *salvager) segmentsOf(tables []catalog.LaterTable) (later bucket.Later) 
 	var stripes []catalog.LaterStripe
 	for _, t := range tables {
 		stripes = append(stripes, t.Stripes...)
-		_, suffix := wire.SplitCompanion(t.Definition.Name)
+		kind := tablekind.Of(t.Kind)
 		for _, found := range t.Segments {
 			seg := &catalog.Segment{ID: found.ID, Rows: found.Rows, Deleted: found.Deleted}
 			switch {
 			case t.Loaded:
-			case suffix == wire.ChunksSuffix:
+			case t.Kind == wire.KindBucketChunks:
 				later.Chunks = append(later.Chunks, seg)
-			case suffix == "" || suffix == wire.VersionsSuffix:
+			case kind.ContentIn != "":
 				later.Versions = append(later.Versions, seg)
 			}
 		}

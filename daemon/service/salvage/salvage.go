@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/service/bucket"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
@@ -84,12 +85,10 @@ func (s *salvager) load(ctx context.Context, force bool) (wire.LoadedRows, error
 		return s.loadBucket(ctx, b)
 	}
 	_, committed := s.view.TableStore.CommittedKey(s.later.TableID, s.later.ID)
-	switch {
-	case wire.IsFeed(s.later.Table): // it has restarted, and gets the changes of its table's later rows again
+	switch treatment := tablekind.Of(s.later.Kind).LaterRows; {
+	case treatment == tablekind.RecomputeLaterRows:
 		done = wire.LoadedRows{Table: s.later.Table}
-	case s.isMaterialized(): // it is refreshed from its sources
-		done = wire.LoadedRows{Table: s.later.Table}
-	case wire.IsCompanion(s.later.Table):
+	case treatment != tablekind.LoadLaterRows:
 		return wire.LoadedRows{}, fault.Errorf(fault.Unsupported,
 			"the later records of table %q cannot be loaded, because their offsets may have been assigned again",
 			s.later.Table)
@@ -103,13 +102,6 @@ func (s *salvager) load(ctx context.Context, force bool) (wire.LoadedRows, error
 		}
 	}
 	return done, s.engine.Must(ctx, catalog.Command{Change: &catalog.MarkLaterRowsLoaded{ID: s.later.ID}})
-}
-
-// isMaterialized reports whether the later rows belong to a materialized view that the recovered state has, or to the
-// state of any view.
-func (s *salvager) isMaterialized() bool {
-	t, err := s.view.TableByID(s.later.TableID)
-	return (err == nil && t.Options.View != nil) || strings.HasSuffix(s.later.Table, wire.StateSuffix)
 }
 
 // table returns the table of the later rows. It creates a table that the recovered state lacks, with its old id.

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
 	"github.com/tarnlake/tarn/daemon/service/topic/record"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
@@ -19,7 +20,7 @@ import (
 )
 
 // Produce is the access that a producer requires. Service.admit checks row policies and masks.
-var Produce = access.Changing(wire.Insert).WithPolicies()
+var Produce = access.Changing(wire.Insert).WithPolicies().For(tablekind.Produce)
 
 // Append is a request to append a record batch to a partition.
 type Append struct {

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/zeebo/xxh3"
 )
 
@@ -56,7 +57,7 @@ func (t *Topic) isCompactionDue() bool {
 	}
 	rows := t.Table.Commit.TotalRows
 	ratio, err := strconv.ParseFloat(
-		catalog.SplitTopicConfig(t.Table.Options.Topic.Config)[catalog.DirtyRatioConfig], 64,
+		tablekind.SplitTopicConfig(t.Table.Options.Topic.Config)[tablekind.DirtyRatioConfig], 64,
 	)
 	if err != nil { // it is not set
 		return rows <= smallTopic || 2*dirty >= rows

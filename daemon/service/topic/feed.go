@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/service/feed"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
 	"github.com/tarnlake/tarn/daemon/service/topic/record"
@@ -18,7 +19,7 @@ const FeedSuffix = ".changes"
 
 // ofFeed presents a change feed as a read-only topic with one partition.
 func ofFeed(view *catalog.State, f *catalog.Feed) *Topic {
-	options := catalog.Topic{Partitions: 1, Deletes: true, Retention: f.Retention}
+	options := tablekind.Topic{Partitions: 1, Deletes: true, Retention: f.Retention}
 	return &Topic{
 		Name:   f.Source.Name + FeedSuffix,
 		Table:  f.Table,

@@ -28,7 +28,7 @@ func (s *Service) Replay(ctx context.Context, req wire.Replay) (total wire.Repla
 	switch {
 	case err != nil:
 		return total, err
-	case !table.Options.IsTypedTopic():
+	case table.Kind != wire.KindTypedTopic:
 		return total, fault.Errorf(fault.InvalidArgument,
 			"table %q is not a typed topic, so it has no rejected records", req.Topic)
 	case replica.TransactionOf(ctx) != nil:
@@ -60,11 +60,11 @@ func (s *Service) Replay(ctx context.Context, req wire.Replay) (total wire.Repla
 }
 
 // Rejects returns the table with a typed topic's rejected records, or nil for another topic.
-func (t *Topic) Rejects() (rejects *catalog.Snapshot) {
-	if t.IsTyped() {
-		rejects, _ = t.view.Table(t.Source.Name + wire.RejectsSuffix)
+func (t *Topic) Rejects() *catalog.Snapshot {
+	if !t.IsTyped() {
+		return nil
 	}
-	return rejects
+	return t.view.TableStore.Companion(t.Source.ID, wire.KindTopicRejects)
 }
 
 // Rejected counts a topic's rejected records by partition.

@@ -10,10 +10,12 @@ import (
 	"sync/atomic"
 
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/service/feed"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
@@ -79,21 +81,24 @@ type Topic struct {
 	// whose grants and options apply: Table itself, a typed table, or the table of a change feed
 	Source *catalog.Snapshot
 	Feed   *catalog.Feed // nil: it is not a change feed
-	catalog.Topic
+	tablekind.Topic
 	view *catalog.State
 }
 
 // Resolve returns a topic, if the caller meets a need on its table. The error has code.UnknownTopicOrPartition for a
 // missing or hidden table, and code.InvalidTopic for an ordinary table.
 func Resolve(ctx context.Context, view *catalog.State, name string, need access.Need) (*Topic, error) {
-	if source, isFeed := strings.CutSuffix(name, FeedSuffix); isFeed && view.HasFeed(source) {
+	if source, isFeed := strings.CutSuffix(name, FeedSuffix); isFeed && catalog.HasFeed(view, source) {
 		return resolveFeed(ctx, view, source, need)
 	}
-	if _, isView := access.View(ctx, view, name); isView || wire.IsCompanion(name) {
-		return nil, code.Errorf(code.InvalidTopic, "%q is a view or a companion table, not a topic", name)
+	if _, isView := access.View(ctx, view, name); isView || strings.Contains(name, "$") {
+		return nil, code.Errorf(code.InvalidTopic, "%q is a view, or is not a valid topic name", name)
 	}
 	t, err := access.Resolve(ctx, view, name, expr.At{}, need)
-	if err == nil && need == Produce && t.Options.IsTypedTopic() {
+	if fault.IsCode(err, fault.Unsupported) {
+		return nil, code.Errorf(code.InvalidTopic, "table %q is not a topic", name)
+	}
+	if err == nil && need == Produce && t.Kind == wire.KindTypedTopic {
 		_, err = access.Resolve(ctx, view, name, expr.At{}, needOfRecords(t))
 	}
 	if err != nil {
@@ -112,25 +117,28 @@ func needOfRecords(t *catalog.Snapshot) access.Need {
 
 // of returns the topic of a raw topic's table, a typed table, a log or a change feed.
 func of(view *catalog.State, t *catalog.Snapshot) (_ *Topic, err error) {
-	if wire.IsFeed(t.Name) {
-		f, err := view.Feed(t.Name)
+	if t.Kind == wire.KindFeed {
+		f, err := catalog.FeedOf(view, t.Name)
 		if err != nil {
 			return nil, err
 		}
 		return ofFeed(view, f), nil
 	}
 
-	name, _ := wire.SplitCompanion(t.Name)
-	topic := &Topic{Name: name, Table: t, Source: t, view: view}
-	if name != t.Name {
-		topic.Source, err = view.Table(name)
-	} else if t.Options.IsTypedTopic() {
-		topic.Table, err = view.Table(name + wire.LogSuffix)
+	topic := &Topic{Name: t.Traits().ParentName(t.Name), Source: t, view: view}
+	switch t.Kind {
+	case wire.KindTopic:
+		topic.Table = t
+	case wire.KindTypedTopic:
+		topic.Table = view.TableStore.Companion(t.ID, wire.KindTopicLog)
+	case wire.KindTopicLog:
+		topic.Table = t
+		topic.Source, err = view.TableByID(t.Parent)
 	}
-	if err != nil || !topic.Table.Options.IsTopic() {
+	if err != nil || topic.Table == nil {
 		return nil, code.Errorf(code.InvalidTopic, "table %q is not a topic", t.Name)
 	}
-	topic.Topic, err = catalog.ParseTopic(topic.Table.Options.Topic)
+	topic.Topic, err = tablekind.ParseTopic(topic.Table.Options.Topic)
 	return topic, err
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/service/topic/typed"
 	"github.com/tarnlake/tarn/daemon/write/transaction"
@@ -54,7 +55,7 @@ func (t *Topic) applied(p int32) int64 {
 }
 
 func (t *Topic) moveApplied(p int32, to int64) catalog.MovePosition {
-	name := catalog.AppliedPrefix + strconv.Itoa(int(p))
+	name := tablekind.AppliedPrefix + strconv.Itoa(int(p))
 	return catalog.MovePosition{
 		Table: t.Source.ID,
 		Name:  name,
@@ -149,7 +150,7 @@ func (g *groupCommit) writeTyped(
 func (s *Service) BackfillJob() job.Job {
 	follower := &stream.Follower{
 		Lake:    s.Lake,
-		Follows: func(t *catalog.Snapshot) bool { return t.Options.IsTypedTopic() },
+		Follows: func(t *catalog.Snapshot) bool { return t.Kind == wire.KindTypedTopic },
 		Due:     s.backfillDue,
 	}
 	return follower.Job("topic-backfill")

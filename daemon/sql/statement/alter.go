@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/internal/sql"
 )
@@ -32,7 +33,7 @@ func (n *Node) alter(ctx context.Context, a *sql.Alter) error {
 	case a.IfExists && !isView && missing != nil:
 		return nil
 	case a.Materialized && (isView || (missing == nil && t.Options.View == nil)):
-		return catalog.NotMaterializedError(a.Name)
+		return tablekind.NotMaterializedError(a.Name)
 	case a.View && missing == nil && t.Options.View == nil:
 		return fault.Errorf(fault.InvalidArgument, "%q is a table, not a view", a.Name).
 			WithHint("write TABLE instead of VIEW")

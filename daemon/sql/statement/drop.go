@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -102,7 +103,7 @@ func (n *Node) dropAll(ctx context.Context, d *sql.Drop) error {
 		switch {
 		case err != nil:
 		case d.Materialized && n.isOtherKind(ctx, name):
-			err = catalog.NotMaterializedError(name)
+			err = tablekind.NotMaterializedError(name)
 		case d.View:
 			_, err = n.Propose(ctx, catalog.Command{Change: &catalog.DropView{Name: name, IfExists: d.IfExists}})
 		default:

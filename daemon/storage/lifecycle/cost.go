@@ -18,7 +18,7 @@ func Report(view *catalog.State) (r wire.TierReport) {
 	for _, t := range view.Tables() {
 		for seg := range t.All() {
 			for _, file := range seg.Files() {
-				owners[file] = wire.BucketParent(t.Name)
+				owners[file] = t.ReportedName()
 			}
 		}
 	}

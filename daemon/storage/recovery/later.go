@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/idset"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
 // Later finds the rows on the disks that are newer than a catalog state, by table. It returns an error only if ctx
@@ -64,7 +65,7 @@ func laterTables(
 	for _, id := range slices.Backward(ids) { // the newest table gets a contested name
 		files[id].dropMergedBefore(lineage)
 		t, changed := files[id].summarize(id)
-		if !changed || wire.IsTemporary(t.Table) || wire.IsSystemTable(t.Table) {
+		if !changed || tablekind.Of(t.Kind).LaterRows == tablekind.DiscardLaterRows || wire.IsUploads(t.Table) {
 			// The session of a temporary table has ended, and the rows of system tables are expendable.
 			continue
 		}
@@ -170,9 +171,11 @@ func (t *tableFiles) summarize(id catalog.TableID) (later catalog.LaterTable, ch
 		})
 		later.Definition = definitionOf(newest)
 		later.Table = later.Definition.Name
+		later.Kind = newest.Origin.TableKind()
 	}
 	if t.table != nil {
 		later.Table = t.table.Name
+		later.Kind = t.table.Kind
 		later.Version = t.table.Version
 		later.LastField = t.base.TableStore.Definition(id).LastField
 	}

@@ -7,10 +7,10 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/write/constraint"
 )
 
@@ -61,7 +61,7 @@ func conform(
 
 // admit converts a batch like conform, and verifies the table's check constraints.
 func admit(t *catalog.Snapshot, batch arrow.RecordBatch, now time.Time) ([]arrow.Array, error) {
-	if err := t.CheckNotTopic("adding or updating rows"); err != nil && batch.NumRows() > 0 {
+	if err := t.Traits().CheckInternal(t.Name, tablekind.Insert); err != nil && batch.NumRows() > 0 {
 		return nil, err
 	}
 	cols, err := conform(memAllocator, t.Name, t.Schema, batch, now)

@@ -29,7 +29,8 @@ func needOf(put wire.Put) access.Need {
 // group commit.
 func (g *Ingester) isUnchecked(ctx context.Context, t *catalog.Snapshot, put wire.Put) bool {
 	a := access.Of(ctx, g.Catalog.View(), t)
-	return a.Has(needOf(put).Privileges()) && !a.IsRestricted()
+	need := needOf(put)
+	return t.Traits().Allows(need.Operation()) && a.Has(need.Privileges()) && !a.IsRestricted()
 }
 
 // guard subjects a load to its caller's row policies, and to a revocation before its commit.

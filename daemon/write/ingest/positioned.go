@@ -6,7 +6,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/schema"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/format"
@@ -46,8 +45,7 @@ const FullTopicSegment = 12 << 20
 // IsEventLog reports whether a table is a topic, or the chunks of a bucket, whose commits each append one segment. A
 // primary key excludes that, because each upsert searches the unmerged segments.
 func IsEventLog(t *catalog.Snapshot) bool {
-	return t.Options.IsTopic() || wire.IsChunks(t.Name) ||
-		(t.Options.IsTypedTopic() && len(t.Options.PrimaryKey)+len(t.PartitionBy) == 0)
+	return t.Traits().IsEventLog && len(t.Options.PrimaryKey)+len(t.PartitionBy) == 0
 }
 
 // asFresh returns a table with the options for the level 0 segment of a batch. That of an event log is not compressed,

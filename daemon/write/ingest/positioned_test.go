@@ -7,6 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
 func TestOnlyEventLogsPostponeCompression(t *testing.T) {
@@ -20,6 +21,7 @@ func TestOnlyEventLogsPostponeCompression(t *testing.T) {
 			Topic:      wire.TopicOptions{Format: c.format},
 			PrimaryKey: c.key,
 		}}
+		table.Kind = tablekind.Requested("t", table.Options)
 		if got := asFresh(table, batch).Options.Profile; got != c.want {
 			t.Errorf("format %q with the key %q has the profile %q, want %q", c.format, c.key, got, c.want)
 		}

@@ -45,6 +45,7 @@ func writtenFor(r *format.Reader, successor catalog.SegmentID, rows int64) (*cat
 	t := &catalog.Snapshot{
 		ID:          catalog.TableID(table),
 		Name:        o.Table,
+		Kind:        o.TableKind(),
 		Schema:      r.Schema(),
 		PartitionBy: o.PartitionBy,
 		SortBy:      o.SortBy,

@@ -135,11 +135,10 @@ func NewSegmentWriter(
 	info := infoOf(t, from, id)
 	opts.Lookup = fieldIDs(t.Schema, lookedUp(t))
 	opts.Text = fieldIDs(t.Schema, t.Options.Text)
-	if t.Options.IsTopic() && len(opts.Lookup)+len(opts.Text) == 0 { // zone maps find offsets and producers
+	if t.Traits().SkipsIndexes && len(opts.Lookup)+len(opts.Text) == 0 {
 		opts.IndexRows = math.MaxInt
 	}
-	if wire.IsChunks(t.Name) {
-		opts.IndexRows = math.MaxInt
+	if t.Traits().HasLargeValues {
 		opts.Streamed = t.Schema.Fields[len(t.Schema.Fields)-1].ID
 	}
 	return format.NewWriter(to, t.Schema, info, opts)

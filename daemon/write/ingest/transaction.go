@@ -52,7 +52,7 @@ func (l *Load) deleteWithin(t *catalog.Snapshot, deleted *deletedRows) error {
 	if err := l.holdWithin(tx, base.ID); err != nil {
 		return err
 	}
-	if l.overwrite != nil && t.Options.View != nil { // the view's position decides at the commit
+	if l.overwrite != nil && t.Traits().IsRefreshed { // the view's position decides at the commit
 		return nil
 	}
 	return l.claim(tx, base, t, deleted)
@@ -460,7 +460,7 @@ func (c *transactionCommit) newCommit(t *catalog.Snapshot, schema int) *catalog.
 		ValidatedIn: t.Schema.ID,
 		Operation:   "append",
 		Detail:      catalog.DetailTransaction,
-		FromRecords: c.t.AppliesRecords && t.Options.IsTypedTopic(),
+		FromRecords: c.t.AppliesRecords && t.Traits().DecodesRecords,
 	}
 }
 

@@ -27,7 +27,7 @@ type segmentEntry struct {
 // transaction has reloaded. Two reloads of an empty table delete no common row, so both would otherwise commit. It sets
 // KeysAt in the commits, so that the catalog rejects them if rows are added after this check.
 func (d *transactionDeletions) guardReplacement(base *catalog.Snapshot, commits []*catalog.CommitSegments) error {
-	if base == nil || base.Options.View != nil { // a view's position orders its refreshes
+	if base == nil || base.Traits().IsRefreshed { // a view's position orders its refreshes
 		return nil
 	}
 	hasNewRows := d.c.now.TableStore.MayHaveNewKeys(base.ID, base.Version)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
@@ -95,7 +94,7 @@ func (m *Merger) Run(ctx context.Context, job *Job) (done Result, err error) {
 		maxHeld: m.Memory / (2 * workers),
 		began:   time.Now(),
 	}
-	if wire.IsChunks(job.Table.Name) {
+	if job.Table.Traits().HasLargeValues {
 		out.maxHeld = min(out.maxHeld, maxChunkBlock)
 		out.target = min(out.target, chunkTarget(job, out.class.Scheme))
 	}

@@ -3,10 +3,8 @@ package merge
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/tarnlake/tarn/api/schema"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 )
@@ -113,8 +111,7 @@ const (
 // target size. A topic has smaller segments, which saves one encoding of each record, unless compaction will shrink
 // them.
 func (p Policy) full(t *catalog.Snapshot) int64 {
-	if wire.IsChunks(t.Name) ||
-		(t.Options.IsTopic() && !strings.Contains(t.Options.Topic.Cleanup, wire.CleanupCompact)) {
+	if t.Traits().HasSmallSegments(t.Options) {
 		return min(p.Target*3/4, ingest.FullTopicSegment)
 	}
 	return p.Target * 3 / 4

@@ -88,7 +88,7 @@ func (x extension) Extend(ctx context.Context, conn *duck.Conn, text string) err
 		if x.session.Settings["application_name"] == "pg_dump" {
 			// it would fail at a large or archived object; the login warns it
 			all.Tables = slices.DeleteFunc(slices.Clone(all.Tables), func(t wire.TableInfo) bool {
-				return t.Options.Bucket != nil
+				return t.Kind == wire.KindBucket
 			})
 		}
 		d.objects = newObjects(all)

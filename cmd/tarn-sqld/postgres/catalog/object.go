@@ -24,7 +24,7 @@ func newObjects(all wire.TableList) []object {
 	var found []object
 	schemas := slices.Clone(all.Schemas)
 	for _, info := range slices.Concat(all.Tables, all.Views) {
-		if wire.IsCompanion(info.Name) { // a dump with it could not be restored into Tarn; the login warns pg_dump
+		if info.Parent != "" { // a dump with it could not be restored into Tarn; the login warns pg_dump
 			continue
 		}
 		o := object{kind: "r", info: info}
@@ -35,7 +35,7 @@ func newObjects(all wire.TableList) []object {
 		if info.View != nil {
 			o.kind = "v"
 		}
-		if info.Options.View != nil {
+		if info.Kind == wire.KindMaterializedView {
 			o.kind = "m"
 		}
 		found = append(found, o)

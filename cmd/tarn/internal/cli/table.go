@@ -176,10 +176,10 @@ func kindOf(info wire.TableInfo) string {
 	if info.View != nil {
 		return "view"
 	}
-	if info.Options.View != nil {
+	if info.Kind == wire.KindMaterializedView {
 		return "materialized view"
 	}
-	if wire.IsOfBucket(info.Name, info.Options) {
+	if info.WithoutFiles {
 		return "bucket"
 	}
 	return "table"

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
@@ -22,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/internal/lru"
 )
@@ -65,16 +65,18 @@ type Table struct {
 // Describe returns the columns and partition expressions of a restricted caller's files. It has no counts.
 func Describe(ctx context.Context, view *catalog.State, t *catalog.Snapshot) wire.TableInfo {
 	info := wire.TableInfo{
-		Name:        t.Name,
-		ID:          fmt.Sprint(t.ID),
-		Schema:      wire.SchemaInfo{ID: t.Schema.ID},
-		Version:     int64(t.Version),
-		Created:     t.Created,
-		Committed:   t.Commit.Time,
-		LastPurge:   int64(t.LastPurge),
-		Restricted:  true,
-		Restriction: access.RestrictionID(ctx, view, t),
-		Options:     wire.TableOptions{Bucket: t.Options.Bucket},
+		Name:         t.Name,
+		ID:           fmt.Sprint(t.ID),
+		Schema:       wire.SchemaInfo{ID: t.Schema.ID},
+		Version:      int64(t.Version),
+		Created:      t.Created,
+		Committed:    t.Commit.Time,
+		LastPurge:    int64(t.LastPurge),
+		Restricted:   true,
+		Restriction:  access.RestrictionID(ctx, view, t),
+		Kind:         t.Kind,
+		Parent:       t.ParentText(),
+		WithoutFiles: !t.Traits().Allows(tablekind.ReadFiles),
 	}
 	a := access.Of(ctx, view, t)
 	for _, f := range t.Schema.Fields {

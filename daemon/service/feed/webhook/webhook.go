@@ -54,7 +54,7 @@ type hook struct {
 
 func hooksOf(view *catalog.State, t *catalog.Snapshot) (all []*hook) {
 	for _, w := range view.TableStore.Webhooks(t.ID) {
-		f, err := view.Feed(t.Name)
+		f, err := catalog.FeedOf(view, t.Name)
 		if err != nil {
 			return nil
 		}
@@ -82,7 +82,7 @@ func (h *hook) isDue(now time.Time) bool {
 func (s *Service) Job() job.Job {
 	follower := &stream.Follower{
 		Lake:    s.feeds.Lake,
-		Follows: func(t *catalog.Snapshot) bool { return wire.IsFeed(t.Name) },
+		Follows: func(t *catalog.Snapshot) bool { return t.Kind == wire.KindFeed },
 		Due:     s.due,
 	}
 	return follower.Job("webhooks")

@@ -67,7 +67,7 @@ func (w *Writer) Atomically(
 		err := w.Lake.Atomically(ctx, func(ctx context.Context, view *catalog.State) (err error) {
 			replica.TransactionOf(ctx).AppliesRecords = true
 			t, err = view.TableByID(w.Table)
-			if err == nil && !t.Options.IsTypedTopic() {
+			if err == nil && t.Kind != wire.KindTypedTopic {
 				err = fault.Errorf(fault.TableNotFound, "table %q is no longer a topic", t.Name)
 			}
 			if err != nil {
