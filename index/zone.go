@@ -196,6 +196,9 @@ func IntKey(dst []byte, v int64) []byte {
 	return binary.BigEndian.AppendUint64(dst, uint64(v)^1<<63)
 }
 
+// IntOfKey is the inverse of IntKey.
+func IntOfKey(key []byte) int64 { return int64(binary.BigEndian.Uint64(key) ^ 1<<63) }
+
 // FloatKey appends the byte-comparable index key of a float of any width.
 func FloatKey(dst []byte, v float64) []byte {
 	return binary.BigEndian.AppendUint64(dst, floatOrder(v))

@@ -297,6 +297,7 @@ func (t tableState) withDefinitionOf(as *tableState) *tableState {
 	t.sort = as.sort
 	t.rules = as.rules
 	t.webhooks = as.webhooks
+	t.layouts = as.layouts
 	t.originals = as.originals
 
 	pending := t.lastCommit()

@@ -84,7 +84,7 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	if err := t.assignKind(); err != nil {
 		return Result{}, err
 	}
-	t.rules = s.Rights.ForNew(who, t.name, rights.ForCopy(from.rules))
+	t.rules = s.Rights.ForNew(who, t.name, rights.ForCopy(before.Rules))
 	if by := PolicyOf(t.options); by != nil && c.KeepOld {
 		by.Delete = 0
 		t.options.StoragePolicy = by.String()
@@ -125,6 +125,7 @@ func (t *tableState) branch(at *Snapshot) *tableState {
 	maps.DeleteFunc(next.schemas, func(id int, _ *schema.Schema) bool { return id > at.Schema.ID })
 	next.options = tablekind.ForClone(t.optionsFor(at.Schema))
 	next.webhooks = nil
+	next.layouts = nil
 	next.leases = nil
 	next.legalHolds = nil
 	next.namedVersions = nil

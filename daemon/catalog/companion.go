@@ -132,29 +132,6 @@ func (s companionSync) attach(id TableID, kind *tablekind.Traits) error {
 	return s.mirrorCompanion(old, want)
 }
 
-// replaySchemas gives a feed the intermediate schemas of a transaction on its parent, because old values are converted
-// step by step.
-func (s companionSync) replaySchemas(parent, feed *tableState) (*tableState, error) {
-	oldParent, _ := s.before.TableStore.tables.Get(parent.id)
-	oldFeed, _ := s.before.TableStore.tables.Get(feed.id)
-	if oldParent == nil || oldFeed == nil || oldFeed.newest.Schema != feed.newest.Schema { // undropped or restored
-		return feed, nil
-	}
-	for id := oldParent.newest.Schema.ID + 1; id < parent.newest.Schema.ID; id++ {
-		step := *parent
-		step.newest = parent.snapshot(Commit{SchemaID: id}, nil)
-		want, err := step.companion(feed.traits())
-		if err != nil {
-			return nil, err
-		}
-		if err := s.mirrorCompanion(feed, want); err != nil {
-			return nil, err
-		}
-		feed, _ = s.TableStore.tables.Get(feed.id)
-	}
-	return feed, nil
-}
-
 // beginCompanion sets the positions of a new companion, and returns its parent with the matching positions.
 func (s companionSync) beginCompanion(parent tableState, c *tableState) *tableState {
 	parent.dropPositionsOf(c)
@@ -268,9 +245,6 @@ func (s companionSync) mirrorCompanion(old, want *tableState) error {
 
 	switch {
 	case !slices.EqualFunc(old.newest.Schema.Fields, fields, isSame):
-		if err := old.checkFeedColumns(fields); err != nil {
-			return err
-		}
 		next := &schema.Schema{ID: old.lastSchema() + 1, Fields: fields}
 		t.schemas = maps.Clone(t.schemas)
 		t.schemas[next.ID] = next

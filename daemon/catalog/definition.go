@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
 // TableDefinition is a table's metadata, without rows and history. Its JSON is part of the disk format.
@@ -26,6 +27,7 @@ type TableDefinition struct {
 	SortBy      []schema.SortKey   `json:"sort_by,omitempty"`
 	Rules       *wire.Rules        `json:"rules,omitempty"`
 	Webhooks    []wire.Webhook     `json:"webhooks,omitempty"`
+	Layouts     []FeedLayout       `json:"layouts,omitempty"`
 	Originals   []Original         `json:"originals,omitempty"` // the sources of a restored table, oldest first
 }
 
@@ -39,6 +41,7 @@ func (t *tableState) definition() TableDefinition {
 		SortBy:      t.sort,
 		Rules:       t.rules,
 		Webhooks:    t.webhooks,
+		Layouts:     t.layouts,
 		Originals:   t.originals,
 	}
 	for _, id := range slices.Sorted(maps.Keys(t.schemas)) {
@@ -83,7 +86,7 @@ func (s *State) WithCurrentRules(id TableID, d TableDefinition) TableDefinition 
 	}
 
 	if own := t.schemas[last.ID]; own != nil && reflect.DeepEqual(own.Fields, last.Fields) {
-		d.Rules = s.EvenDropped(id).Rules
+		d.Rules = rights.ForSchema(s.EvenDropped(id).Rules, t.schemas, own)
 		d.LastField = max(d.LastField, t.lastField) // so that no new column gets the rules of a later column
 	}
 	return d
@@ -117,6 +120,7 @@ func (d TableDefinition) table() (*tableState, error) {
 		sort:      d.SortBy,
 		rules:     d.Rules,
 		webhooks:  d.Webhooks,
+		layouts:   d.Layouts,
 		originals: d.Originals,
 		producers: collections.NewWindow[producerState](),
 		keys:      collections.NewWindow[Keyed](),

@@ -88,8 +88,8 @@ func dependentPolicies(s *State, c *definitionChange) (found []dependent) {
 }
 
 func dependentWebhooks(s *State, c *definitionChange) (found []dependent) {
-	feed, hasFeed := s.findTable(c.old.name + wire.FeedSuffix)
-	if c.next == nil || !hasFeed {
+	feed := s.TableStore.companion(c.old.id, wire.KindFeed)
+	if c.next == nil || feed == nil {
 		return nil
 	}
 	for i, w := range feed.webhooks {

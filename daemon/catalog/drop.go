@@ -160,6 +160,7 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 	t.rules = rights.ForCopy(s.EvenDropped(d.id).Rules)
 	t.name = cmp.Or(c.As, t.name)
 	t.webhooks = nil
+	t.layouts = nil
 	edit(&t.positions).Delete(wire.SyncLock) // it has missed changes of its source
 	if parent := t.traits().ParentName(t.name); parent != t.name {
 		return Result{}, fault.Errorf(fault.InvalidArgument,

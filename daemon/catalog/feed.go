@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
@@ -36,7 +35,8 @@ type Feed struct {
 	// next offsets. The feed must restart.
 	IsBroken bool
 
-	state *State
+	state   *State
+	layouts []FeedLayout
 }
 
 // FeedOf returns the change feed of a table, given the name of the table or of its feed.
@@ -61,6 +61,7 @@ func FeedOf(s *State, name string) (*Feed, error) {
 		Source:    source.newest,
 		Table:     t.newest,
 		state:     s,
+		layouts:   t.layouts,
 		Retention: feedRetention(source.options),
 		Start:     t.positionNumber(feedStart),
 		End:       t.positionNumber(feedEnd),
@@ -192,6 +193,7 @@ func (f *Feed) Gap(which string) *fault.Error {
 
 // beginFeed sets the positions of an empty feed and of its source, which are unpublished copies.
 func (s companionSync) beginFeed(source, feed *tableState) {
+	feed.layouts = []FeedLayout{s.layoutOf(source, 1)}
 	version := int64(source.newest.Version)
 	set := func(t *tableState, name string, value, retain int64) {
 		p := wire.Position{Name: name, Value: strconv.FormatInt(value, 10), Moved: s.time, Retain: retain}
@@ -220,7 +222,13 @@ func (t *tableState) feed(feed *tableState) (*tableState, error) {
 				t.name, f.Name).
 				WithHint("give the column another name")
 		}
-		columns.Fields = append(columns.Fields, schema.Field{ID: f.ID, Name: f.Name, Type: f.Type, Nullable: true})
+		columns.Fields = append(columns.Fields, schema.Field{
+			ID:       f.ID,
+			Name:     f.Name,
+			Type:     f.Type,
+			Nullable: true,
+			Origin:   f.Origin,
+		})
 	}
 	for i, key := range feed.sort {
 		feed.sort[i].FieldID = own[key.FieldID-1].ID
@@ -231,20 +239,4 @@ func (t *tableState) feed(feed *tableState) (*tableState, error) {
 		return nil, fault.Errorf(fault.InvalidArgument, "the change feed of table %q: %w", t.name, err)
 	}
 	return feed, nil
-}
-
-// checkFeedColumns rejects new columns of a feed if its rows or its webhooks cannot have them.
-func (t *tableState) checkFeedColumns(fields []schema.Field) error {
-	next := &schema.Schema{Fields: fields}
-	for _, f := range t.newest.Schema.Fields {
-		i := next.ByID(f.ID)
-		switch {
-		case i < 0 || schema.IsReshaped(f.Type, fields[i].Type):
-		case !arrow.TypeEqual(f.Type, fields[i].Type):
-			if err := t.checkWiden(t.newest.Schema, f, fields[i].Type); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }

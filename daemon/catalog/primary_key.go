@@ -87,10 +87,11 @@ func (c *Commit) addsKeys() bool { return c.Segments > 0 && c.Operation != Opera
 // alterKey applies a changed primary key to t, a copy of the table, and makes the key columns NOT NULL. at is the table
 // version in which a node has verified that the keys are unique and not null.
 func (t *tableState) alterKey(at Version) error {
-	if len(t.options.PrimaryKey) == 0 {
+	hasKey := len(t.options.PrimaryKey) > 0
+	if !hasKey && t.options.Changes == "" { // a change feed needs a new schema for its changes without a key
 		return nil
 	}
-	if t.newest.Commit.TotalRows > 0 && t.mayHaveNewKeys(at) {
+	if hasKey && t.newest.Commit.TotalRows > 0 && t.mayHaveNewKeys(at) {
 		return fault.Errorf(fault.Conflict,
 			"write conflict in table %q: concurrently added rows may have the same primary keys", t.name).
 			WithHint("try again")

@@ -114,6 +114,14 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 
 // checkRollbackRows rejects a version whose rows are incomplete, or may violate the present key or constraints.
 func (t *tableState) checkRollbackRows(to *Snapshot) error {
+	for _, f := range t.newest.Schema.Fields {
+		if isRefilled(to.Schema, f) {
+			return fault.Errorf(fault.InvalidArgument,
+				"table %q cannot be rolled back to version %d, in which column %q had another type",
+				t.name, to.Version, f.Name).
+				WithHint("tarn table clone %s NEW --at %d", t.name, to.Version)
+		}
+	}
 	if err := t.checkRollbackKey(to); err != nil {
 		return err
 	}

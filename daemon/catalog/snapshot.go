@@ -88,7 +88,7 @@ func (t *Snapshot) Except(other *Snapshot) *Snapshot {
 
 	next := t.WithSegments(left)
 	if other.Schema.ID > t.Schema.ID {
-		next.Schema = other.Schema
+		return next.WithSchema(other.Schema.ID)
 	}
 	return next
 }

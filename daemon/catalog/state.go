@@ -218,6 +218,9 @@ func (s *State) Snapshot(name string, at expr.At) (*Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
+	if at.Schema != 0 {
+		return t.snapshotAt(c).recordedWith(at.Schema)
+	}
 	return t.snapshotAt(c), nil
 }
 

@@ -31,6 +31,7 @@ type tableState struct {
 	namedVersions []wire.NamedVersion
 	positions     collections.Map[string, storedPosition] // maps names to positions
 	webhooks      []wire.Webhook                          // only in a change feed; sorted by name
+	layouts       []FeedLayout                            // only in a change feed, which has at least one; oldest first
 	sources       []TableID                               // clone ancestry: the source table, its source, and so on
 	inputs        []TableID                               // see Provenance
 	originals     []Original                              // the sources of a restored table, oldest first
@@ -104,7 +105,11 @@ func (t *tableState) snapshotAt(c Commit) *Snapshot {
 	if c.Version == t.newest.Version {
 		return t.newest
 	}
-	return t.snapshot(c, t.segmentsAt(c.Version))
+	old := t.snapshot(c, t.segmentsAt(c.Version))
+	if old.Schema != t.newest.Schema {
+		old.Rules = rights.ForSchema(t.rules, t.schemas, old.Schema)
+	}
+	return old
 }
 
 // findVersion returns the position of a version in commits, or where it would be inserted.

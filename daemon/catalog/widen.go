@@ -54,7 +54,7 @@ func (t *tableState) widenColumn(next *schema.Schema, w wire.Widen) (string, err
 func (t *tableState) retypeColumn(f *schema.Field, to arrow.DataType) (string, error) {
 	reason := t.useOf(t.newest.Schema, f.ID)
 	switch {
-	case !t.positions.Contains(wire.SyncLock):
+	case !t.positions.Contains(wire.SyncLock) && t.options.View == nil:
 		reason = "the table is not a replica"
 	case !f.Nullable:
 		reason = "it is NOT NULL"
@@ -207,7 +207,7 @@ func typesBetween(schemas map[int]*schema.Schema, first, last int, field int32) 
 // the current schema id.
 func (t *tableState) checkOlderSegment(seg *Segment, newest int) error {
 	written := t.schemas[seg.SchemaID]
-	if seg.SchemaID == newest || written == nil {
+	if seg.SchemaID == newest || written == nil || t.newest.KeepsSchemas() {
 		return nil
 	}
 	for _, f := range written.Fields {

@@ -147,7 +147,7 @@ const (
 	Idle     Kind = iota
 	Change        // insert (New), delete (Old), or update (New, and Old unless the key is the same)
 	Truncate      // all rows are deleted
-	Alter         // later rows have Definition; existing values stay the same
+	Alter         // later rows have Definition, which may have a new name; existing values stay the same
 	// the events so far are whole transactions. Also sent for parts of the log without events, and without progress.
 	Commit
 )

@@ -2,6 +2,7 @@ package cdc
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -79,6 +80,10 @@ func (e *TableError) Unwrap() error { return e.Err }
 func Recopy(table, format string, args ...any) error {
 	return &TableError{Table: table, Err: fmt.Errorf(format, args...), IsRecopy: true}
 }
+
+// ErrTableMissing ends a Log if a table's name is gone, and the log does not say why. The caller finds out from the
+// Catalog whether the table was dropped or renamed.
+var ErrTableMissing = errors.New("a table was dropped or renamed")
 
 // LogLost returns the error for a position that the source's log no longer has.
 func LogLost(format string, args ...any) error {

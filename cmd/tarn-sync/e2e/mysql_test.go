@@ -128,6 +128,11 @@ func TestMySQLDefinitions(t *testing.T) {
 	p.awaitState("t", wire.SyncStopped, "dropped")
 }
 
+func TestMySQLRenamedTable(t *testing.T) {
+	p, _ := mysqlPair(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
+	testRenamedTable(t, p)
+}
+
 func TestMySQLExcludedColumns(t *testing.T) {
 	p, _ := mysqlPair(t, `CREATE TABLE t (id int PRIMARY KEY, card text, n int); INSERT INTO t VALUES (1, '4111', 2);
 		CREATE TABLE games (id int PRIMARY KEY, card text); INSERT INTO games VALUES (1, 'ace')`)

@@ -194,6 +194,10 @@ func TestPostgresProtectedColumns(t *testing.T) {
 	p.await("SELECT * FROM shop.t", "1,2,a@b,NULL")
 	p.await("SELECT column_name FROM system.tags", "address")
 	p.exec("ALTER TABLE t ALTER address TYPE bytea USING address::bytea")
+	p.program.Await(`the type of column "address"`)
+	p.awaitState("t", wire.SyncFollowing, "")
+	p.await("SELECT column_name FROM system.tags", "address")
+	p.exec("ALTER TABLE t ADD copied bytea; UPDATE t SET copied = address; ALTER TABLE t DROP address")
 	p.awaitState("t", wire.SyncStopped, `tagged column "address"`)
 }
 

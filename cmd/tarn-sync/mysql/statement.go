@@ -179,11 +179,33 @@ func (l *log) define(s statement) error {
 			return l.recopyNamed(s, errKey.Error(), n.Table)
 		}
 	case *ast.RenameTableStmt:
-		for _, pair := range n.TableToTables {
-			err = cmp.Or(err, l.recopyNamed(s, "it was renamed or replaced", pair.OldTable, pair.NewTable))
+		if len(n.TableToTables) == 1 {
+			return l.rename(s, n.TableToTables[0].OldTable, n.TableToTables[0].NewTable)
+		}
+		for _, pair := range n.TableToTables { // a swap, as in an online schema change
+			if err := l.recopyNamed(s, "it was renamed or replaced", pair.OldTable, pair.NewTable); err != nil {
+				return err
+			}
 		}
 	}
-	return err
+	return nil
+}
+
+// rename follows a table to its new name.
+func (l *log) rename(s statement, from, to *ast.TableName) error {
+	key := l.key(cmp.Or(to.Schema.O, s.schema), to.Name.O)
+	t := l.named(s, from)
+	if t == nil || l.byName[key] != nil {
+		return l.recopyNamed(s, "it was renamed or replaced", from, to)
+	}
+
+	delete(l.byName, l.key(t.Schema, t.Name))
+	l.byName[key] = t
+	t.relation = new(*t.relation)
+	t.Schema = key[0]
+	t.Name = key[1]
+	l.emit(cdc.Event{Kind: cdc.Alter, Table: t.index, Definition: new(t.table())})
+	return nil
 }
 
 func (l *log) named(s statement, name *ast.TableName) *followed {
@@ -200,6 +222,9 @@ func (l *log) recopyNamed(s statement, reason string, names ...*ast.TableName) e
 }
 
 func (l *log) alter(s statement, n *ast.AlterTableStmt) error {
+	if len(n.Specs) == 1 && n.Specs[0].Tp == ast.AlterTableRenameTable {
+		return l.rename(s, n.Table, n.Specs[0].NewTable)
+	}
 	for _, spec := range n.Specs {
 		if spec.NewTable != nil {
 			err := l.recopyNamed(s, "it was renamed, replaced or exchanged with a partition", n.Table, spec.NewTable)

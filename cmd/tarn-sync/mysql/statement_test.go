@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
 )
 
-// effect returns the new columns after a statement as in "1:id 4:c=7", or "truncate", "recopy" or "".
+// effect returns the new columns after a statement as in "1:id 4:c=7", or a new name, "truncate", "recopy" or "".
 func effect(text string) string {
 	r := newRelation([]string{"shop", "t", innoDB, "utf8mb4_bin"}, [][]string{
 		{"", "", "id", "int", "int", "10", "0", "binary", "", "NO", "", ""},
@@ -30,6 +30,8 @@ func effect(text string) string {
 		return ""
 	case l.queue[0].Kind == cdc.Truncate:
 		return "truncate"
+	case l.queue[0].Definition.Name != "shop.t":
+		return l.queue[0].Definition.Name
 	}
 	var columns []string
 	for _, c := range l.queue[0].Definition.Columns {
@@ -52,6 +54,9 @@ var effects = map[string]string{
 	"GRANT SELECT ON t TO ana":                   "",
 	"ALTER TABLE u ADD p point":                  "",
 	"ALTER TABLE t ADD INDEX (a), ENGINE InnoDB": "",
+
+	"ALTER TABLE t RENAME TO u": "shop.u",
+	"RENAME TABLE t TO other.u": "other.u",
 
 	"ALTER TABLE t DROP a, ADD a int FIRST":                                       "4:a 1:id 3:e",
 	"ALTER TABLE t RENAME COLUMN a TO e, RENAME COLUMN e TO a, ADD c int AFTER e": "1:id 2:e 4:c 3:a",
@@ -76,6 +81,7 @@ var effects = map[string]string{
 	"ALTER TABLE t MODIFY e enum('b', 'c')":                            "recopy",
 	"ALTER TABLE t CONVERT TO CHARSET ascii":                           "recopy",
 	"ALTER TABLE t ENGINE MyISAM":                                      "recopy",
+	"RENAME TABLE t TO old, ghost TO t":                                "recopy",
 	"ALTER TABLE u RENAME TO t":                                        "recopy",
 	"ALTER TABLE u EXCHANGE PARTITION p WITH TABLE t":                  "recopy",
 	"ALTER TABLE t DROP PARTITION p":                                   "recopy",

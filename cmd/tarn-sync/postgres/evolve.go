@@ -15,12 +15,9 @@ import (
 // compared with the definition that the lake has. The catalog is ahead of the log: a difference is followed once the
 // log reaches it, if the rows in between can be assigned to columns without doubt.
 
-// checkFollowable returns why the changes from one definition to a later definition need a new copy, or nil. now is nil
-// for a missing table.
+// checkFollowable returns why the changes from one definition to a later definition need a new copy, or nil.
 func checkFollowable(old, now *relation) error {
 	switch {
-	case now == nil:
-		return errors.New("it was dropped or renamed")
 	case now.OID != old.OID:
 		return errors.New("it was replaced by another table")
 	case now.table(false).Problem() != nil:

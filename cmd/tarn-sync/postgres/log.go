@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
@@ -32,6 +33,9 @@ func (s *source) Follow(ctx context.Context, from string, tables []cdc.Followed)
 	l := &log{source: s, byOID: map[uint32]*followed{}, position: parseLSN(from)}
 	for i, t := range tables {
 		f := &followed{index: i, after: parseLSN(t.After), have: relationOf(t.Table)}
+		if f.have.fullName() != t.Table.Name { // it was renamed
+			f.have.Schema, f.have.Name, _ = strings.Cut(t.Table.Name, ".")
+		}
 		l.tables = append(l.tables, f)
 		l.byOID[f.have.OID] = f
 	}

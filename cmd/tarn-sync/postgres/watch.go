@@ -83,6 +83,9 @@ func (l *log) refresh(ctx context.Context, tables ...*followed) error {
 
 	for _, t := range tables {
 		now := byName[t.have.fullName()]
+		if now == nil {
+			return cdc.ErrTableMissing
+		}
 		if err := checkFollowable(t.have, now); err != nil {
 			return cdc.Recopy(t.have.fullName(), "%w", err)
 		}

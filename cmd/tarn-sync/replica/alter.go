@@ -58,7 +58,8 @@ func (s *session) fill(c *commit, t *table, column layout) error {
 }
 
 // columnChanges returns the steps from one list of columns to another. from has for each wanted column its index in
-// have, or -1 if it is new. New columns are nullable.
+// have, or -1 if it is new. New columns are nullable. Unless canBecome allows all new types, the caller must replace
+// the rows.
 func columnChanges(have, want []schema.Field, from []int) (changes []wire.AlterTable) {
 	var adds, drops, renames []wire.AlterTable
 	names := (&schema.Schema{Fields: have}).Names()
@@ -83,6 +84,7 @@ func columnChanges(have, want []schema.Field, from []int) (changes []wire.AlterT
 			renames = append(renames, wire.AlterTable{Widen: &wire.Widen{
 				Column: want[at].Name,
 				Type:   schema.TypeText(want[at].Type),
+				Refill: !canBecome(f.Type, want[at].Type),
 			}})
 		}
 	}

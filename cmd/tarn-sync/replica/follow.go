@@ -119,6 +119,13 @@ func (f *follower) alter(index int, definition cdc.Table) error {
 	if err := f.alterTable(f.open, t, definition); err != nil {
 		return blame(t, err)
 	}
+	if definition.Name != t.Source {
+		renamed, err := f.followRename(f.open, t, definition.Name)
+		if err != nil {
+			return blame(t, err)
+		}
+		t = renamed
+	}
 	f.writers[index] = f.newWriter(t)
 	return nil
 }

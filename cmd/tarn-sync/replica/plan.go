@@ -27,6 +27,9 @@ func (s *session) prepare(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if t, source := s.findRename(found); t != nil {
+		return s.commitRename(ctx, t, source)
+	}
 	return s.update(ctx, func(c *commit) error {
 		c.status.Position = position
 		c.status.CopyPosition = cmp.Or(c.status.CopyPosition, position)
@@ -96,8 +99,9 @@ type step func(*commit)
 
 // plan returns the changes of state that a survey calls for. The caller holds s.mu.
 func (s *session) plan(found survey) (steps []step) {
+	awaitsRename := s.awaitsRename(found)
 	for _, name := range found.names {
-		if definition, exists := found.definitions[name]; exists && s.table(name) == nil {
+		if definition, exists := found.definitions[name]; exists && s.table(name) == nil && !awaitsRename {
 			inherited := s.inheritedBy(definition, found.existing)
 			steps = append(steps, func(c *commit) { s.admit(c, definition, inherited) })
 		}
@@ -130,6 +134,8 @@ func (s *session) planTable(t *table, found survey) step {
 	case !s.Config.Selects(t.Source):
 		problem = fault.Errorf(fault.InvalidArgument, "the table is no longer selected").
 			WithHint("add it to --tables, or: tarn sync detach %s", t.Name)
+	case !isSelected && t.State == wire.SyncFollowing && s.awaitsRename(found):
+		return nil
 	case !isSelected:
 		problem = fault.Errorf(fault.InvalidArgument, "the table was dropped or renamed in the source").
 			WithHint("tarn sync detach %s", t.Name)

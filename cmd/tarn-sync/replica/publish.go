@@ -83,17 +83,12 @@ func (c *commit) refill(t *table) error {
 	return c.dropCopy(t)
 }
 
-// keptColumns returns for each new column its index in the published table, or -1 if it is new or has an incompatible
-// type.
+// keptColumns returns for each new column its index in the published table, or -1 if it is new.
 func keptColumns(have *schema.Schema, t *table) (from []int) {
-	l := layoutOf(t.Definition)
-	for i, column := range l.columns {
+	for _, column := range layoutOf(t.Definition).columns {
 		at := have.Index(column.Name)
 		if hasSameIDs(t.Definition, t.Published) {
 			at = layoutOf(t.Published).index(column.ID)
-		}
-		if at >= 0 && !canBecome(have.Fields[at].Type, l.fields[i].Type) {
-			at = -1
 		}
 		from = append(from, at)
 	}
@@ -131,7 +126,7 @@ func (c *commit) checkTags(old wire.TableInfo, t *table, from []int) error {
 func (c *commit) redefine(old wire.TableInfo, l layout, from []int) error {
 	have := old.Schema.Fields
 	keepsKey := slices.EqualFunc(old.Options.PrimaryKey, l.key, func(name string, i int) bool {
-		return from[i] >= 0 && have[from[i]].Name == name
+		return from[i] >= 0 && have[from[i]].Name == name && canBecome(have[from[i]].Type, l.fields[i].Type)
 	})
 
 	var changes []wire.AlterTable

@@ -33,6 +33,8 @@ type Replication struct {
 	isResuming bool // the lake has the state of a replication that follows a log
 	progress   progress
 	recopies   recopies
+
+	missingSince time.Time // see awaitsRename
 }
 
 // errReplan ends a session whose state is out of date.
@@ -56,7 +58,7 @@ func (r *Replication) Run(ctx context.Context) error {
 			return err
 		case ctx.Err() != nil:
 			return nil
-		case errors.Is(err, errReplan):
+		case errors.Is(err, errReplan), errors.Is(err, cdc.ErrTableMissing):
 			failures = 0
 		default:
 			if err := r.report(ctx, err); err != nil {

@@ -69,7 +69,7 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 	if err != nil {
 		return nil, nil, err
 	}
-	fixed.At = expr.At{Version: int64(snap.Version)}
+	fixed.At = expr.At{Version: int64(snap.Version), Schema: q.At.Schema}
 	opts := s.scanOptions(ctx, evict)
 	opts.SkipArchived = archivedOf(ctx) == wire.ArchivedSkip || evict == nil // it is not run
 	opts.Content = s.buckets.ContentFor(ctx, view, snap)

@@ -439,7 +439,7 @@ func TestFeedObeysRights(t *testing.T) {
 	(&follower{position: "1"}).wantEqual(t, c.DialAs(0, "bob", "bob"), "t", []string{"2|PL", "3|DE", "4|PL"})
 
 	events := events(kafkaAs(c, 0, tokenFor(c, admin, "ana")), "t.changes", 1)
-	if !strings.HasPrefix(events, "2:{id:2}={before:null,after:{id:2,land:DE,email:hidden},op:c") ||
+	if !strings.HasPrefix(events, "2:{id:2}={before:null,after:{id:2,country:DE,email:hidden},op:c") ||
 		slices.ContainsFunc([]string{"@", "FR", "PL"}, func(s string) bool { return strings.Contains(events, s) }) {
 		t.Errorf("ana consumed %s", events)
 	}

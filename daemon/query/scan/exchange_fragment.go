@@ -64,7 +64,7 @@ func yieldOf(p *Plan) Yield {
 // newFragment returns the request that asks another node to scan p's segments.
 func newFragment(p *Plan, index uint64, accept format.Features) *Fragment {
 	q := *p.q
-	q.At = expr.At{Version: int64(p.snap.Version)}
+	q.At = expr.At{Version: int64(p.snap.Version), Schema: q.At.Schema}
 	q.Segments = make([]string, len(p.segments))
 	for i, seg := range p.segments {
 		q.Segments[i] = seg.ID.String()

@@ -254,6 +254,9 @@ func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Option
 	if err := p.pruneSegments(ctx); err != nil {
 		return p, err
 	}
+	if err := p.checkConvertible(); err != nil {
+		return nil, err
+	}
 	return p, p.checkArchived()
 }
 

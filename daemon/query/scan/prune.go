@@ -29,6 +29,24 @@ func (e *ArchivedError) Error() string { return e.err.Error() }
 // Unwrap returns the error with its code.
 func (e *ArchivedError) Unwrap() error { return e.err }
 
+// checkConvertible rejects a query that needs a feed's earlier values in a type to which they do not convert. They
+// would read as null.
+func (p *Plan) checkConvertible() error {
+	if !p.snap.KeepsSchemas() {
+		return nil
+	}
+	for _, in := range p.inputs {
+		isUnconvertible := func(seg *catalog.Segment) bool { return p.snap.IsUnconvertible(seg.SchemaID, in.field.ID) }
+		if in.field.Origin != 0 && slices.ContainsFunc(p.segments, isUnconvertible) {
+			return fault.Errorf(fault.SchemaMismatch, "table %q has changes from before column %q got the type %s",
+				p.snap.Name, in.field.Name, schema.TypeText(in.field.Type)).
+				WithHint("omit the column, or select later changes with SINCE VERSION; " +
+					"tarn changes prints each change with its own types")
+		}
+	}
+	return nil
+}
+
 // checkArchived rejects a query that needs archived rows, or skips these rows if SkipArchived is set.
 func (p *Plan) checkArchived() error {
 	var needed []*catalog.Segment
@@ -107,7 +125,7 @@ func (p *Plan) catalogZones(seg *catalog.Segment) zones {
 			return index.Zone{}, false
 		}
 		if s := p.snap.Schemas[seg.SchemaID]; s != nil && s.ByID(field) < 0 {
-			return index.Zone{Rows: seg.Rows, Nulls: seg.Rows}, true
+			return index.Zone{Rows: seg.Rows, Nulls: seg.Rows}, !p.snap.IsUnconvertible(seg.SchemaID, field)
 		}
 		z, ok := seg.Zones.Of(field)
 		return p.older[seg.SchemaID].zone(field, z), ok

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/format/files/sink"
 )
@@ -35,14 +36,17 @@ type Event struct {
 
 // Events returns the events from an offset on that the caller may read, and the offset after them. They end before end,
 // and have about limit bytes, or else there is only one event. With a condition, an event is returned if either of its
-// rows matches.
+// rows matches. The condition names columns by field id.
 func (s *Service) Events(
 	ctx context.Context, f *catalog.Feed, from, end int64, limit int, where *expr.Expr,
 ) ([]Event, int64, error) {
-	end = min(end, windowEnd(f, from, int64(limit)))
+	layout, layoutEnd := f.LayoutAt(from)
+	t := f.Table.WithSchema(layout.Schema)
+	where = rights.WithNames(rights.ConditionForSchema(where, t.Schemas, t.Schema), t.Schema)
+	end = min(end, layoutEnd, windowEnd(f, from, int64(limit)))
 	for {
-		r := newEventReader(f, s.readable(ctx, f.Table), end, limit)
-		q := changesQuery(f, r.columns, from, end)
+		r := newEventReader(f, s.readable(ctx, t), layout.Key, end, limit)
+		q := changesQuery(t, r.columns, from, end)
 		q.Select = append(q.Select, expr.Item{
 			Expr: asBoolean(cmp.Or(where, expr.Lit(expr.Bool, "true"))),
 			As:   matchColumn,
@@ -82,9 +86,9 @@ type eventReader struct {
 	}
 }
 
-func newEventReader(f *catalog.Feed, columns []string, end int64, limit int) *eventReader {
+func newEventReader(f *catalog.Feed, columns, key []string, end int64, limit int) *eventReader {
 	r := &eventReader{columns: columns, end: end, limit: limit}
-	for _, name := range f.Source.Options.PrimaryKey {
+	for _, name := range key {
 		r.key = append(r.key, slices.Index(columns, name))
 	}
 	if slices.Contains(r.key, -1) {

@@ -105,10 +105,12 @@ func (s *Service) Next(ctx context.Context, req wire.NextChanges) (page wire.Cha
 		return page, err
 	}
 
-	end := windowEnd(f, from, pageBytes)
+	layout, end := f.LayoutAt(from)
+	end = min(end, windowEnd(f, from, pageBytes))
 	page = wire.ChangePage{Position: positionOf(f, end), Offset: end}
 	if end > from {
-		page.Query = changesQuery(f, s.readable(ctx, f.Table), from, end)
+		t := f.Table.WithSchema(layout.Schema)
+		page.Query = changesQuery(t, s.readable(ctx, t), from, end)
 	}
 	if end == f.End {
 		page.Version = int64(f.Reached)
@@ -242,9 +244,10 @@ func between(from, end int64) *expr.Expr {
 }
 
 // changesQuery returns the query for some columns of the changes from an offset to end-1, with each preimage before its
-// postimage.
-func changesQuery(f *catalog.Feed, columns []string, from, end int64) *expr.Query {
-	q := stream.Query(f.Table, between(from, end), columnsOf(columns)...)
+// postimage. t is the feed with the schema of these changes.
+func changesQuery(t *catalog.Snapshot, columns []string, from, end int64) *expr.Query {
+	q := stream.Query(t, between(from, end), columnsOf(columns)...)
+	q.At.Schema = t.Schema.ID
 	q.OrderBy = []expr.Order{{Expr: offsetColumn}, {Expr: typeColumn, Desc: true}}
 	return q
 }

@@ -18,19 +18,43 @@ import (
 // writer appends the changes of some commits to a feed, within a transaction.
 type writer struct {
 	*Service
-	ctx  context.Context
-	view *catalog.State
-	feed *catalog.Feed
-	next int64        // offset
-	load *ingest.Load // nil: there was no change yet
+	ctx    context.Context
+	view   *catalog.State
+	feed   *catalog.Feed
+	next   int64        // offset
+	load   *ingest.Load // nil: there was no change with this layout yet
+	layout catalog.FeedLayout
 }
 
 // appendCommit appends the net changes of a commit, which consists of several versions if it is a transaction.
 func (w *writer) appendCommit(versions []catalog.Commit) error {
 	last := versions[len(versions)-1]
-	added, removed, err := w.view.Difference(w.feed.Source, versions)
+	before, after := w.feed.LayoutsOf(last)
+	added, removed, err := w.view.Difference(w.feed.Source.WithSchema(after.Source), versions)
 	if err != nil {
 		return err
+	}
+	if before.Schema == after.Schema {
+		return w.appendRows(last, after, added, removed)
+	}
+
+	// Both rows of an update have one layout, so the old rows become deletes.
+	none := added.WithSegments(nil)
+	if err := w.appendRows(last, before, none, removed.WithSchema(before.Source)); err != nil {
+		return err
+	}
+	return w.appendRows(last, after, added, none)
+}
+
+// appendRows appends the net changes of rows that have the columns of a layout.
+func (w *writer) appendRows(
+	last catalog.Commit, layout catalog.FeedLayout, added, removed *catalog.Snapshot,
+) (err error) {
+	if layout.Schema != w.layout.Schema {
+		if err := w.commit(); err != nil {
+			return err
+		}
+		w.layout = layout
 	}
 	rows := int64(0)
 	for _, seg := range added.Segments() {
@@ -60,8 +84,8 @@ func (w *writer) pair(d *diff, addedRows int64) error {
 	}
 	defer lease.Close()
 
-	for _, name := range w.feed.Source.Options.PrimaryKey {
-		d.key = append(d.key, w.feed.Source.Schema.Index(name))
+	for _, name := range w.layout.Key {
+		d.key = append(d.key, w.feed.Source.Schemas[w.layout.Source].Index(name))
 	}
 	d.added = cached(d.added)
 	return d.withPairs(uint64((addedRows*bytesPerAddedRow + hashes - 1) / hashes))
@@ -126,13 +150,13 @@ func (w *writer) write(commit catalog.Commit, batch arrow.RecordBatch, changes [
 		return nil
 	}
 	if w.load == nil {
-		w.load, _, err = w.Engine.Ingester().NewLoad(w.ctx, w.feed.Table.Name, "")
+		w.load, err = w.Engine.Ingester().NewLoadInSchema(w.ctx, w.feed.Table.Name, w.layout.Schema)
 		if err != nil {
 			return err
 		}
 	}
 
-	columns := w.feed.Table.Schema.Arrow()
+	columns := w.load.Table().Schema.Arrow()
 	own := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema(columns.Fields()[:ownColumns], nil))
 	own.Reserve(len(changes))
 	rows := make([]int32, len(changes))
@@ -158,6 +182,7 @@ const ownColumns = 4
 func (w *writer) commit() (err error) {
 	if w.load != nil {
 		_, err = w.load.Commit()
+		w.load = nil
 	}
 	return err
 }

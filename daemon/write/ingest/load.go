@@ -93,6 +93,16 @@ func (g *Ingester) NewLoad(ctx context.Context, table, key string) (*Load, *wire
 	return g.NewChange(ctx, wire.Put{Table: table, Key: key})
 }
 
+// NewLoadInSchema begins a load whose rows have one of the table's schemas, which need not be the newest.
+func (g *Ingester) NewLoadInSchema(ctx context.Context, table string, schemaID int) (*Load, error) {
+	put := wire.Put{Table: table}
+	view, t, err := g.tableNamed(ctx, table, needOf(put))
+	if err != nil {
+		return nil, err
+	}
+	return g.beginChange(ctx, view, t.WithSchema(schemaID), put)
+}
+
 // NewChange begins a load like NewLoad, in the write mode that put names, such as upsert, delete or replace.
 func (g *Ingester) NewChange(ctx context.Context, put wire.Put) (*Load, *wire.Receipt, error) {
 	view, t, err := g.tableNamed(ctx, put.Table, needOf(put))

@@ -51,6 +51,19 @@ type Part struct {
 	Inputs []*catalog.Segment // rows with equal sort keys keep this order
 }
 
+// inOneSchema returns a job for the inputs that have the schema of the first input, and whose outputs keep it.
+func (j *Job) inOneSchema() *Job {
+	id := j.Parts[0].Inputs[0].SchemaID
+	next := &Job{Table: j.Table.WithSchema(id), Tier: j.Tier}
+	for _, p := range j.Parts {
+		p.Inputs = slices.DeleteFunc(slices.Clone(p.Inputs), func(s *catalog.Segment) bool { return s.SchemaID != id })
+		if len(p.Inputs) > 0 {
+			next.Parts = append(next.Parts, p)
+		}
+	}
+	return next
+}
+
 // Bytes returns the stored size of all inputs.
 func (j *Job) Bytes() int64 {
 	var total int64
@@ -152,6 +165,7 @@ func (p Policy) levelOf(t *catalog.Snapshot, tier, segments int, bytes int64) in
 type tierBucket struct {
 	partition string
 	tier      int
+	schema    int // 0 unless the table keeps the schemas of its segments
 }
 
 // tierBuckets groups the segments in size tiers [from, to) by partition and tier, in commit order.
@@ -162,7 +176,10 @@ func (p Policy) tierBuckets(t *catalog.Snapshot, from, to int) map[tierBucket][]
 		if tier < from || tier >= to {
 			continue
 		}
-		at := tierBucket{schema.PartitionKey(s.Partition), tier}
+		at := tierBucket{partition: schema.PartitionKey(s.Partition), tier: tier}
+		if t.KeepsSchemas() {
+			at.schema = s.SchemaID
+		}
 		if p.Skip == nil || !p.Skip(t.ID, at.partition, s) {
 			all[at] = append(all[at], s)
 		}
@@ -231,7 +248,20 @@ func (p Policy) Next(t *catalog.Snapshot, from, to int) *Job {
 		return job
 	}
 
-	return p.stripeJob(t, all)
+	// A stripe has segments of several partitions, but of one schema.
+	bySchema := map[int]map[tierBucket][]*catalog.Segment{}
+	for at, segments := range all {
+		if bySchema[at.schema] == nil {
+			bySchema[at.schema] = map[tierBucket][]*catalog.Segment{}
+		}
+		bySchema[at.schema][at] = segments
+	}
+	for _, buckets := range bySchema {
+		if job := p.stripeJob(t, buckets); job != nil {
+			return job
+		}
+	}
+	return nil
 }
 
 // moveMisplaced returns a merge for small segments that are too few for a regular merge, but have the wrong storage
@@ -262,7 +292,8 @@ func hasManyDeleted(s *catalog.Segment) bool {
 }
 
 func (s tierBucket) before(o tierBucket) bool {
-	return cmp.Or(cmp.Compare(s.tier, o.tier), cmp.Compare(s.partition, o.partition)) < 0
+	return cmp.Or(cmp.Compare(s.tier, o.tier), cmp.Compare(s.partition, o.partition),
+		cmp.Compare(s.schema, o.schema)) < 0
 }
 
 // cut returns the oldest segments, up to the limits of one merge.

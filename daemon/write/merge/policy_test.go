@@ -126,7 +126,7 @@ func (l *ledger) check(t *rapid.T, partitions int, steps float64) {
 	for _, s := range l.t.Segments() {
 		rows += s.Rows
 		if tier := l.policy.tier(l.t, s); tier < FinalLevel {
-			tierBuckets[tierBucket{schema.PartitionKey(s.Partition), tier}]++
+			tierBuckets[tierBucket{partition: schema.PartitionKey(s.Partition), tier: tier}]++
 		} else if !l.striped[s.ID] {
 			loose++
 		}

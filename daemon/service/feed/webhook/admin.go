@@ -100,6 +100,7 @@ func (s *Service) bind(f *catalog.Feed, req wire.CreateWebhook) (where *expr.Exp
 		return nil, err
 	}
 	q := stream.Query(f.Table, where, expr.Col(wire.ChangeOffsetColumn))
+	q.At.Schema = f.Table.Schema.ID
 	q.Limit = new(int64(0))
 	if _, err := s.feeds.Numbers(ctx, q); err != nil {
 		return nil, fault.Errorf(fault.FromError(err).Code, "the condition of the webhook: %w", err)

@@ -133,9 +133,8 @@ func (s *Service) deliver(ctx context.Context, h *hook) error {
 // them.
 func (s *Service) read(ctx context.Context, h *hook) (events []feed.Event, end int64, _ error) {
 	ctx = auth.AsWebhook(ctx, h.Name, auth.Role(cmp.Or(h.User, rights.Admin)))
-	where := rights.WithNames(h.Where, h.feed.Table.Schema)
 	for end = h.Next; end == h.Next || end < h.End; {
-		more, next, err := s.feeds.Events(ctx, h.feed, end, cmp.Or(h.End, h.feed.End), batchBytes, where)
+		more, next, err := s.feeds.Events(ctx, h.feed, end, cmp.Or(h.End, h.feed.End), batchBytes, h.Where)
 		if err != nil {
 			return nil, 0, err
 		}

@@ -1,0 +1,91 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/webhooktest"
+)
+
+// define runs statements in the lake.
+func (l *lake) define(statements ...string) {
+	l.t.Helper()
+	for _, statement := range statements {
+		if _, err := l.query(statement); err != nil {
+			l.t.Fatalf("%s: %v", statement, err)
+		}
+	}
+}
+
+func TestPostgresMigrationKeepsDependents(t *testing.T) {
+	const id = "00000000-0000-0000-0000-00000000000"
+	p, _ := postgresPair(t, `CREATE TABLE t (id text PRIMARY KEY, zip varchar, qty int, tenant int);
+		INSERT INTO t VALUES ('`+id+`1', '01067', 0, 1), ('`+id+`2', '10115', 0, 1)`)
+	p.follow()
+	p.define("ALTER TABLE shop.t SET (changes = '1 day', lookup = 'zip')", "CREATE USER bob",
+		"GRANT SELECT (id, zip) ON shop.t TO bob", "ALTER TABLE shop.t ALTER zip SET TAG pii",
+		"CREATE POLICY own ON shop.t USING (tenant = 1)")
+	name := wire.WebhookName{Table: "shop.t", Name: "w"}
+	receiver := webhooktest.NewReceiver(t, p.Client, wire.CreateWebhook{WebhookName: name, Where: "qty > 0"})
+	since := fmt.Sprint(kit.Must(p.Table(t.Context(), "shop.t", noVersion)).Version)
+	p.awaitFollowed("DELETE FROM t WHERE zip = '01067'", "t")
+
+	p.awaitRecopied("ALTER TABLE t ALTER id TYPE uuid USING id::uuid, ALTER zip TYPE int USING zip::int, "+
+		"ALTER qty TYPE bigint, ALTER tenant TYPE bigint", "t", "the type of column")
+	changes, _ := p.try("changes", "shop.t", "--since", since)
+	for _, want := range []string{
+		`"_change_offset":0,"id":"` + id + `1","zip":"01067"`,
+		`"_change_offset":1,"id":"` + id + `2","zip":"10115"`,
+		`"_change_offset":2,"id":"` + id + `2","zip":10115`,
+	} {
+		if !strings.Contains(changes, want) {
+			t.Errorf("the feed lacks %s:\n%s", want, changes)
+		}
+	}
+	p.await("SELECT column_name FROM system.grants WHERE grantee = 'bob' ORDER BY 1", "id zip")
+	p.await("SELECT column_name FROM system.tags WHERE table_name = 'shop.t'", "zip")
+	p.await("SELECT using_condition FROM system.policies WHERE table_name = 'shop.t'", "tenant = 1")
+	kit.WantEqual(t, "indexes", len(kit.Must(p.Table(t.Context(), "shop.t", noVersion)).Options.Lookup), 1)
+	p.awaitFollowed("UPDATE t SET qty = 5000000000", "t")
+	kit.Until(t, func() error {
+		if !receiver.Has(1, 1)() {
+			return errors.New("the webhook has not delivered the update")
+		}
+		return nil
+	})
+
+	p.awaitFollowed("ALTER TABLE t DROP qty, DROP tenant; UPDATE t SET zip = 1", "t")
+	p.await("SELECT state FROM system.webhooks", "stopped")
+	p.await("SELECT name FROM system.policies WHERE table_name = 'shop.t' AND stopped LIKE '%tenant = 1%'", "own")
+}
+
+func TestPostgresRenamedTable(t *testing.T) {
+	p, _ := postgresPair(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
+	testRenamedTable(t, p)
+}
+
+func testRenamedTable(t *testing.T, p *pair) {
+	p.follow()
+	p.define("CREATE MATERIALIZED VIEW total AS SELECT sum(id) FROM shop.t")
+	id := kit.Must(p.Table(t.Context(), "shop.t", noVersion)).ID
+	p.awaitFollowed("INSERT INTO t VALUES (2); ALTER TABLE t RENAME TO u; INSERT INTO u VALUES (4)", "u")
+	p.await("FROM total", "7")
+
+	p.program.Kill()
+	p.exec("ALTER TABLE u RENAME TO v; ALTER TABLE v RENAME COLUMN id TO n; INSERT INTO v VALUES (8)")
+	p.start()
+	p.awaitEqual("v")
+	p.await("FROM total", "15")
+	kit.WantEqual(t, "table id", kit.Must(p.Table(t.Context(), "shop.v", noVersion)).ID, id)
+	kit.WantEqual(t, "state under the first name", p.state("t").State, "")
+
+	p.define("CREATE TABLE shop.taken (n INT)")
+	p.exec("ALTER TABLE v RENAME TO taken; CREATE TABLE other (id int PRIMARY KEY)")
+	p.awaitState("v", wire.SyncStopped, "")
+	p.awaitState("taken", wire.SyncStopped, "already has")
+	p.awaitEqual("other")
+}

@@ -1,0 +1,146 @@
+package catalog
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/index"
+)
+
+// A change is stored and read with the columns and the key that its table had at its commit:
+//
+//	offsets 0 to 6   schema 1   id VARCHAR, qty INTEGER
+//	offsets 7 to 9   schema 2   id VARCHAR, quantity INTEGER
+//	offsets 10 on    schema 5   id UUID, quantity INTEGER
+//
+// Merges keep the schema of a feed's segments, and a later offset never has an earlier schema.
+
+// FeedLayout describes the changes that were committed while a table had one schema. Its JSON is part of the disk
+// format.
+type FeedLayout struct {
+	Schema int      `json:"schema"`        // of the feed
+	Source int      `json:"source"`        // the table's schema
+	Key    []string `json:"key,omitempty"` // the table's primary key
+	Index  uint64   `json:"index"`         // of the command that gave the table this schema
+}
+
+// layoutOf returns the layout of a table's next changes, given the schema of its feed.
+func (s companionSync) layoutOf(source *tableState, feedSchema int) FeedLayout {
+	l := FeedLayout{Schema: feedSchema, Source: source.newest.Schema.ID, Index: s.index}
+	l.Key = append(l.Key, source.options.PrimaryKey...)
+	return l
+}
+
+// replaySchemas returns a feed with a schema for each new schema of its table. It includes the intermediate schemas of
+// a transaction, because SQL converts old values step by step.
+func (s companionSync) replaySchemas(parent, old *tableState) (*tableState, error) {
+	newest := parent.newest.Schema.ID
+	first := newest
+	if n := len(old.layouts); n > 0 {
+		first = old.layouts[n-1].Source + 1
+	}
+	if first > newest {
+		return old, nil
+	}
+
+	feed := *old
+	feed.schemas = maps.Clone(feed.schemas)
+	last := feed.lastSchema()
+	for id := first; id <= newest; id++ {
+		step := *parent
+		step.newest = parent.snapshot(Commit{SchemaID: id}, nil)
+		want, err := step.companion(feed.traits())
+		if err != nil {
+			return nil, err
+		}
+		last++
+		feed.schemas[last] = &schema.Schema{ID: last, Fields: want.schemas[1].Fields}
+	}
+	feed.layouts = append(slices.Clip(feed.layouts), s.layoutOf(parent, last))
+	s.commitTo(&feed, Commit{Operation: "alter", Detail: "follows its parent table", SchemaID: last})
+	return &feed, nil
+}
+
+// LayoutsOf returns the layouts for the rows that a commit of the feed's table removes and adds. They differ if its
+// transaction has given a column a type, or the table a key, for which the removed rows have no values.
+func (f *Feed) LayoutsOf(c Commit) (removed, added FeedLayout) {
+	i := len(f.layouts) - 1
+	for i > 0 && f.layouts[i].Source > c.SchemaID {
+		i--
+	}
+	added = f.layouts[i]
+	if i == 0 || added.Index != c.Index {
+		return added, added
+	}
+
+	before := f.Table.Schemas[f.layouts[i-1].Schema]
+	for _, field := range f.Table.Schemas[added.Schema].Fields {
+		isNewKey := before.ByID(field.ID) < 0 && slices.Contains(added.Key, field.Name)
+		if isNewKey || isRefilled(before, field) {
+			return f.layouts[i-1], added
+		}
+	}
+	return added, added
+}
+
+// LayoutAt returns the layout of the change at an offset, and the offset at which another layout begins, or f.End.
+func (f *Feed) LayoutAt(offset int64) (_ FeedLayout, end int64) {
+	offsetField := f.Table.Schema.Fields[f.Table.Schema.Index(wire.ChangeOffsetColumn)].ID
+	found := 0
+	end = f.End
+	for _, bounds := range f.Table.set().tree(byPosition).Bounds() {
+		if bounds.Rows == 0 { // after a purge
+			continue
+		}
+		if first := index.IntOfKey(zoneOf(bounds, offsetField).Min); first > offset {
+			end = min(end, first)
+		} else {
+			found = max(found, bounds.SchemaID)
+		}
+	}
+	for _, l := range f.layouts {
+		if l.Schema == found {
+			return l, end
+		}
+	}
+	return f.layouts[len(f.layouts)-1], end // a purge has removed the changes before end
+}
+
+// KeepsSchemas reports whether the table's rows must stay in the schema with which they were written.
+func (t *Snapshot) KeepsSchemas() bool { return t.Kind == wire.KindFeed }
+
+// WithSchema returns a copy of the snapshot that has the columns of another of its schemas, which must exist.
+func (t *Snapshot) WithSchema(id int) *Snapshot {
+	next := *t
+	next.Schema = t.Schemas[id]
+	next.Rules = rights.ForSchema(t.Rules, t.Schemas, next.Schema)
+	return &next
+}
+
+// recordedWith implements expr.At.Schema.
+func (t *Snapshot) recordedWith(id int) (*Snapshot, error) {
+	if !t.KeepsSchemas() || t.Schemas[id] == nil {
+		return nil, fault.Errorf(fault.InvalidArgument, "table %q is not a change feed with the schema %d", t.Name, id)
+	}
+	hasOtherSchema := func(seg *Segment) bool { return seg.SchemaID != id }
+	if slices.ContainsFunc(t.set().tree(byPosition).Bounds(), hasOtherSchema) {
+		t = t.WithSegments(slices.DeleteFunc(t.Segments(), hasOtherSchema))
+	}
+	return t.WithSchema(id), nil
+}
+
+// IsUnconvertible reports whether the rows of an earlier schema have values in a column that cannot be read in its
+// present type.
+func (t *Snapshot) IsUnconvertible(schemaID int, field int32) bool {
+	i := t.Schema.ByID(field)
+	return i >= 0 && isRefilled(t.Schemas[schemaID], t.Schema.Fields[i])
+}
+
+// isRefilled reports whether a column had another field id in an earlier schema; see retypeColumn.
+func isRefilled(earlier *schema.Schema, f schema.Field) bool {
+	return f.Origin != 0 && earlier.ByID(f.ID) < 0 && earlier.ByIdentity(f.Origin) >= 0
+}

@@ -1,0 +1,108 @@
+package kafka_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/write/merge"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/kafkatest"
+	"github.com/tarnlake/tarn/test/kit/testnode"
+	"github.com/tarnlake/tarn/test/kit/webhooktest"
+)
+
+// eventsUpTo returns the first events of t.changes, which take one fetch for each schema.
+func eventsUpTo(k *kafkatest.Client, end int) string {
+	var all []string
+	for offset := range end {
+		first, _, _ := strings.Cut(events(k, "t.changes", int64(offset)), " ")
+		all = append(all, first)
+	}
+	return strings.Join(all, "\n")
+}
+
+// The statements are faster than the feed, so most changes are also written after a later ALTER TABLE.
+func TestEventsKeepTheirColumns(t *testing.T) {
+	t.Parallel()
+	r, k := kafkatest.StartNode(t, `CREATE TABLE t (id INT PRIMARY KEY, a INT) WITH (changes = '1 day');
+		INSERT INTO t VALUES (1, 5);
+		ALTER TABLE t RENAME id TO k; INSERT INTO t VALUES (2, 6);
+		ALTER TABLE t ALTER a TYPE VARCHAR; DELETE FROM t WHERE k = 1;
+		ALTER TABLE t DROP a, ADD a BIGINT; INSERT INTO t VALUES (3, 9007199254740993);
+		ALTER TABLE t DROP CONSTRAINT t_pkey; DELETE FROM t WHERE k = 3;
+		ALTER TABLE t ALTER a TYPE DOUBLE`)
+	const want = `0:{id:1}={before:null,after:{id:1,a:5},op:c
+1:{k:2}={before:null,after:{k:2,a:6},op:c
+2:{k:1}={before:{k:1,a:5},after:null,op:d
+3:{k:3}={before:null,after:{k:3,a:9007199254740993},op:c
+4:null={before:{k:3,a:9007199254740993},after:null,op:d`
+	r.Want("SELECT k FROM t$changes ORDER BY _change_offset", "1 2 1 3 3")
+	kit.WantEqual(t, "events", eventsUpTo(k, 5), want)
+	testnode.WantRefusal(t, r.Client, "SELECT a FROM t$changes", "9007199254740993")
+
+	feed := kit.Must(r.Engine.Catalog.View().Table("t$changes"))
+	job := &merge.Job{Table: feed, Parts: []merge.Part{{Inputs: feed.Segments()}}}
+	kit.WantEqual(t, "merged segments", kit.Must(r.Merger().Run(t.Context(), job)).Inputs, 1)
+	kit.WantEqual(t, "events after a merge", eventsUpTo(k, 5), want)
+}
+
+func TestEventsOfRefilledColumn(t *testing.T) {
+	t.Parallel()
+	c, admin := newKafkaCluster(t, 1, `CREATE TABLE t (zip VARCHAR, pin VARCHAR) WITH (changes = '1 day');
+		INSERT INTO t VALUES ('10115', '1234'), ('01067', '5678')`)
+	if err := admin.MovePosition(t.Context(), wire.MovePosition{Table: "t", Name: wire.SyncLock, To: "s"}); err != nil {
+		t.Fatal(err)
+	}
+	tx := kit.Must(admin.Begin(t.Context()))
+	ctx := tx.In(t.Context())
+	testnode.RunIn(ctx, t, admin, "TRUNCATE t")
+	for _, column := range []string{"zip", "pin"} {
+		kit.Must(admin.AlterTable(ctx, wire.AlterTable{
+			Name:  "t",
+			Widen: &wire.Widen{Column: column, Type: "INT", Refill: true},
+		}))
+	}
+	testnode.RunIn(ctx, t, admin, "INSERT INTO t VALUES (10115, 1234)")
+	if err := admin.MovePosition(ctx, wire.MovePosition{Table: "t", Name: wire.SyncLock, From: "s"}); err != nil {
+		t.Fatal(err)
+	}
+	if err := tx.Commit(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+
+	since := c.Nodes[0].VersionOf("t")
+	testnode.RunScript(t, admin, "INSERT INTO t VALUES (7, 7)")
+	testnode.WantRefusal(t, admin, "SELECT count(*) FROM t$changes WHERE zip = 1067", `before column "zip" got`)
+	testnode.WantSQL(t, admin, fmt.Sprint("SELECT zip FROM t$changes SINCE VERSION ", since), "7")
+	testnode.WantRefusal(t, admin, "RESTORE TABLE t TO VERSION AS OF 2", "had another type")
+
+	// Later rules also protect the values of the earlier type.
+	testnode.RunScript(t, admin, `CREATE USER ana; GRANT SELECT (zip, pin) ON t TO ana;
+		ALTER TABLE t ALTER pin SET TAG pii; CREATE MASK hide ON TAG pii USING NULL;
+		CREATE POLICY berlin ON t USING (zip = '10115')`)
+	ana := c.DialAs(0, "reads", "ana")
+	(&follower{position: "1"}).wantEqual(t, ana, "t", []string{"10115"})
+	kit.WantEqual(t, "first event", eventsUpTo(kafkaAs(c, 0, tokenFor(c, admin, "ana")), 1),
+		"0:null={before:null,after:{zip:10115,pin:null},op:c")
+	testnode.WantSQL(t, ana, "SELECT zip FROM t AS OF VERSION 2 WHERE pin IS NULL", "10115")
+}
+
+func TestStoppedWebhookResumes(t *testing.T) {
+	t.Parallel()
+	c, admin := newKafkaCluster(t, 1, "CREATE TABLE t (id INT, n INT) WITH (changes = '1 day')")
+	name := wire.WebhookName{Table: "t", Name: "large"}
+	stopped := webhooktest.NewReceiver(t, admin, wire.CreateWebhook{WebhookName: name, Where: "n > 5"})
+	other := webhooktest.NewReceiver(t, admin, wire.CreateWebhook{WebhookName: wire.WebhookName{
+		Table: "t",
+		Name:  "all",
+	}})
+	testnode.RunScript(t, admin, "ALTER TABLE t DROP n CASCADE; INSERT INTO t VALUES (1), (9)")
+	c.Until("the other webhook has delivered", other.Has(2, 0))
+
+	resumed := webhooktest.NewReceiver(t, admin, wire.CreateWebhook{WebhookName: name, Where: "id > 5"})
+	c.Until("the webhook has caught up", resumed.Has(1, 0))
+	resumed.Want("cmap[] map[id:9]")
+	stopped.Want()
+}
