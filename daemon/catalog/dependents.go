@@ -157,7 +157,7 @@ func (c *definitionChange) refusal(broken []dependent) error {
 
 	hint := cmp.Or(removal, "ask an administrator, who sees all dependent objects")
 	if canStop {
-		hint += "; or add CASCADE, which stops the dependent objects"
+		hint += "; or ALTER TABLE … CASCADE, which stops the dependent objects"
 	}
 	return fault.Errorf(fault.InvalidArgument, "the change of table %q would break %s",
 		c.old.name, strings.Join(named, ", ")).

@@ -110,9 +110,6 @@ func (f *Feed) LayoutAt(offset int64) (_ FeedLayout, end int64) {
 	return f.layouts[len(f.layouts)-1], end // a purge has removed the changes before end
 }
 
-// KeepsSchemas reports whether the table's rows must stay in the schema with which they were written.
-func (t *Snapshot) KeepsSchemas() bool { return t.Kind == wire.KindFeed }
-
 // WithSchema returns a copy of the snapshot that has the columns of another of its schemas, which must exist.
 func (t *Snapshot) WithSchema(id int) *Snapshot {
 	next := *t
@@ -123,7 +120,7 @@ func (t *Snapshot) WithSchema(id int) *Snapshot {
 
 // recordedWith implements expr.At.Schema.
 func (t *Snapshot) recordedWith(id int) (*Snapshot, error) {
-	if !t.KeepsSchemas() || t.Schemas[id] == nil {
+	if !t.Traits().KeepsSchemas || t.Schemas[id] == nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "table %q is not a change feed with the schema %d", t.Name, id)
 	}
 	hasOtherSchema := func(seg *Segment) bool { return seg.SchemaID != id }

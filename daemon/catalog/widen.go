@@ -207,7 +207,7 @@ func typesBetween(schemas map[int]*schema.Schema, first, last int, field int32) 
 // the current schema id.
 func (t *tableState) checkOlderSegment(seg *Segment, newest int) error {
 	written := t.schemas[seg.SchemaID]
-	if seg.SchemaID == newest || written == nil || t.newest.KeepsSchemas() {
+	if seg.SchemaID == newest || written == nil || t.newest.Traits().KeepsSchemas {
 		return nil
 	}
 	for _, f := range written.Fields {

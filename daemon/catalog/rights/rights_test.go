@@ -56,7 +56,7 @@ func TestRightsOfReads(t *testing.T) {
 			"2|32")
 		testnode.WantSQL(t, ana, "SELECT count(*) FROM shop.copy WHERE mail NOT LIKE 'secret%'", "2")
 		testnode.WantSQL(t, admin, "SHOW POLICIES ON shop.sales",
-			"shop.sales|own|false|ALL|analyst|land = user_attribute('country')|(null)")
+			"shop.sales|own|false|ALL|analyst|land = user_attribute('country')|(null)|(null)")
 		testnode.WantRefusal(t, admin, "ALTER TABLE shop.sales DROP COLUMN land", `would break policy "own"`)
 		testnode.RunScript(t, admin, "CREATE OR REPLACE TABLE shop.copy AS SELECT mail, land FROM shop.sales")
 		testnode.WantSQL(t, ana, "SELECT count(*) FROM shop.copy WHERE mail NOT LIKE 'secret%'", "2")

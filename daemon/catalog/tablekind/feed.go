@@ -20,7 +20,7 @@ var changeFeed = Traits{
 		ParentPositions: wire.FeedSuffix,
 		define:          defineFeed,
 	},
-	Storage:          Storage{retainFor: shortRetention, LaterRows: RecomputeLaterRows},
+	Storage:          Storage{retainFor: shortRetention, LaterRows: RecomputeLaterRows, KeepsSchemas: true},
 	HasOffsets:       true,
 	HasManyPositions: true,
 	SkipsWriteAudit:  true,

@@ -71,6 +71,7 @@ type Companion struct {
 type Storage struct {
 	IsEventLog     bool // each commit appends one segment, whose compression is left to a merge
 	SkipsIndexes   bool // zone maps find its rows, so segments have only the indexes that the options ask for
+	KeepsSchemas   bool // rows stay in the schema with which they were written, also in a merge
 	HasLargeValues bool // its last column is streamed instead of being held in memory
 
 	// ContentIn is the kind of the companion that stores the values of wire.ContentColumn, and to which the storage

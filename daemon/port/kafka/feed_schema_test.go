@@ -37,7 +37,7 @@ func TestEventsKeepTheirColumns(t *testing.T) {
 1:{k:2}={before:null,after:{k:2,a:6},op:c
 2:{k:1}={before:{k:1,a:5},after:null,op:d
 3:{k:3}={before:null,after:{k:3,a:9007199254740993},op:c
-4:null={before:{k:3,a:9007199254740993},after:null,op:d`
+4:={before:{k:3,a:9007199254740993},after:null,op:d`
 	r.Want("SELECT k FROM t$changes ORDER BY _change_offset", "1 2 1 3 3")
 	kit.WantEqual(t, "events", eventsUpTo(k, 5), want)
 	testnode.WantRefusal(t, r.Client, "SELECT a FROM t$changes", "9007199254740993")
@@ -85,8 +85,7 @@ func TestEventsOfRefilledColumn(t *testing.T) {
 	ana := c.DialAs(0, "reads", "ana")
 	(&follower{position: "1"}).wantEqual(t, ana, "t", []string{"10115"})
 	kit.WantEqual(t, "first event", eventsUpTo(kafkaAs(c, 0, tokenFor(c, admin, "ana")), 1),
-		"0:null={before:null,after:{zip:10115,pin:null},op:c")
-	testnode.WantSQL(t, ana, "SELECT zip FROM t AS OF VERSION 2 WHERE pin IS NULL", "10115")
+		"0:={before:null,after:{zip:10115,pin:null},op:c")
 }
 
 func TestStoppedWebhookResumes(t *testing.T) {

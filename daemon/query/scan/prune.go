@@ -32,7 +32,7 @@ func (e *ArchivedError) Unwrap() error { return e.err }
 // checkConvertible rejects a query that needs a feed's earlier values in a type to which they do not convert. They
 // would read as null.
 func (p *Plan) checkConvertible() error {
-	if !p.snap.KeepsSchemas() {
+	if !p.snap.Traits().KeepsSchemas {
 		return nil
 	}
 	for _, in := range p.inputs {

@@ -199,11 +199,13 @@ func (s *Service) snapshot(ctx context.Context, f *catalog.Feed) (page wire.Chan
 
 func timeText(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05.000000Z07:00") }
 
-// readable returns the names of the columns on which the caller has SELECT.
+// readable returns the names of the columns on which the caller has SELECT. A restricted caller gets no dropped
+// column, because no rule can name it any more.
 func (s *Service) readable(ctx context.Context, t *catalog.Snapshot) (names []string) {
 	a := access.Of(ctx, s.Engine.Catalog.View(), t)
 	for _, f := range t.StoredFields() {
-		if a.HasOn(f.ID, wire.Select) {
+		isDropped := t.Schemas[t.Commit.SchemaID].ByIdentity(f.Identity()) < 0
+		if a.HasOn(f.ID, wire.Select) && (!isDropped || a.ReadsAll()) {
 			names = append(names, f.Name)
 		}
 	}

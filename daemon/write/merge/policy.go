@@ -177,7 +177,7 @@ func (p Policy) tierBuckets(t *catalog.Snapshot, from, to int) map[tierBucket][]
 			continue
 		}
 		at := tierBucket{partition: schema.PartitionKey(s.Partition), tier: tier}
-		if t.KeepsSchemas() {
+		if t.Traits().KeepsSchemas {
 			at.schema = s.SchemaID
 		}
 		if p.Skip == nil || !p.Skip(t.ID, at.partition, s) {
