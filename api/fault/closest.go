@@ -5,6 +5,11 @@ import "strings"
 // Closest returns the candidate most similar to name, or "" if none is similar. At most a third of the letters may
 // differ; case is ignored. The first of several equally similar candidates wins. For example, "ordes" gives "orders".
 func Closest(name string, candidates []string) string {
+	const maxBytes = 64 // the time grows with the square of the length
+	if len(name) > maxBytes {
+		return ""
+	}
+
 	best := ""
 	limit := max(1, len(name)/3) + 1
 	for _, c := range candidates {

@@ -51,13 +51,17 @@ func convertStep(mem memory.Allocator, a arrow.Array, to arrow.DataType) (arrow.
 
 // convertStruct converts a struct array to another struct type. New fields are null.
 func convertStruct(mem memory.Allocator, a *array.Struct, to *arrow.StructType) (arrow.Array, error) {
+	if err := CheckConversion(a, to); err != nil {
+		return nil, err
+	}
+
 	from := a.DataType().(*arrow.StructType).Fields()
 	fields := to.Fields()
 	children := make([]arrow.ArrayData, to.NumFields())
 	for i, f := range fields {
 		at := SourceField(from, fields, i)
 		if at < 0 {
-			children[i] = array.MakeArrayOfNull(mem, f.Type, a.Len()).Data()
+			children[i] = UncheckedNulls(mem, f.Type, a.Len()).Data()
 			continue
 		}
 		child, err := convertStep(mem, a.Field(at), f.Type) // already sliced to the rows of a

@@ -53,7 +53,7 @@ func (f Field) Defaults(mem memory.Allocator, n int, now time.Time) (arrow.Array
 	var err error
 	switch f.Default.SQL {
 	case "":
-		return array.MakeArrayOfNull(mem, f.Type, n), nil
+		return Nulls(mem, f.Type, n)
 	case DefaultUUID:
 		value, err = randomUUIDs(mem, f.Type, n)
 	case DefaultNow:
@@ -70,7 +70,7 @@ func (f Field) Defaults(mem memory.Allocator, n int, now time.Time) (arrow.Array
 	if value.Len() == n {
 		return value, nil
 	}
-	return Take(mem, value, make([]int32, n))
+	return Repeat(mem, value, n)
 }
 
 // constant decodes the value, and converts it to type to, because the column may have been widened.

@@ -98,7 +98,7 @@ func (v *validation) scan(ctx context.Context, t, next *catalog.Snapshot, added 
 
 	for batch, err := range v.queries.rows(withArchived(ctx, wire.ArchivedFail), q) {
 		if err == nil {
-			err = verify(t.Name, read, checks, batch)
+			err = verify(t.Name, read, checks.WithContext(ctx), batch)
 		}
 		if err != nil {
 			return err

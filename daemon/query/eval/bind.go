@@ -2,6 +2,7 @@ package eval
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"time"
 
@@ -13,6 +14,9 @@ import (
 // Binder compiles expressions into typed nodes that refer to the columns of a batch. The nodes compute DuckDB's values,
 // types and errors. An expression for which they would not is rejected here, before any row is read.
 type Binder struct {
+	// Ctx interrupts binding and constant folding. It may be nil.
+	Ctx context.Context
+
 	// Column looks up a column by its exact name, as returned by Resolver.
 	Column func(name string) (*ColNode, error)
 
@@ -45,6 +49,9 @@ func (b *Binder) zone() *time.Location { return cmp.Or(b.Zone, time.UTC) }
 
 // Bind compiles e, folding constant expressions. A plain column keeps its stored type.
 func (b *Binder) Bind(e *expr.Expr) (Node, error) {
+	if err := interrupted(b.Ctx); err != nil {
+		return nil, err
+	}
 	if len(b.Known) > 0 {
 		if col, ok := b.Known[e.String()]; ok {
 			return col, nil
@@ -138,7 +145,7 @@ func (b *Binder) fold(n Node) (Node, error) {
 		}
 	}
 
-	v, err := n.Eval(&Batch{N: 1}, nil)
+	v, err := n.Eval(&Batch{Ctx: b.Ctx, N: 1}, nil)
 	switch {
 	case err != nil && b.Lazy:
 		return n, nil
@@ -151,6 +158,14 @@ func (b *Binder) fold(n Node) (Node, error) {
 	c.One = true
 	c.Decimals()
 	return &ConstNode{V: &c}, nil
+}
+
+// foldInfallible is like fold for a comparison or a choice. It leaves n unfolded if the statement is canceled.
+func (b *Binder) foldInfallible(n Node) Node {
+	if folded, err := b.fold(n); err == nil {
+		return folded
+	}
+	return n
 }
 
 func isConst(n Node) bool {

@@ -99,7 +99,9 @@ type funcNode struct {
 	t arrow.DataType
 
 	// apply sets the values of out, which already has the length and the nulls of x. Errors count only for live rows.
-	apply   func(x, out *Vec, live Bits) error
+	apply func(x, out *Vec, live Bits) error
+	// applyIn replaces apply in a function that must check the memory or the context of the batch.
+	applyIn func(b *Batch, x, out *Vec) error
 	mayFail bool
 	drift   *drift                            // nil: the function cannot prune by distance
 	inPred  func(results []int64) *index.Pred // returns the index predicate of f(x) IN (results); may be nil
@@ -118,7 +120,14 @@ func (f *funcNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := interrupted(b.Ctx); err != nil {
+		return nil, err
+	}
+
 	out := &Vec{Typ: f.t, N: x.N, One: x.One, Valid: x.Valid}
+	if f.applyIn != nil {
+		return out, f.applyIn(b, x, out)
+	}
 	return out, f.apply(x, out, live)
 }
 
@@ -139,10 +148,20 @@ func (c *callNode) Eval(b *Batch, live Bits) (_ *Vec, err error) {
 		}
 	}
 
+	defer b.releaseTo(b.heldBytes)
 	args := make([]*Vec, len(c.args))
 	for i, n := range c.args {
-		args[i], err = n.Eval(b, live)
+		args[i], err = b.evalHeld(n, live)
 		if err != nil {
+			return nil, err
+		}
+	}
+	if c.bytes > 0 { // the result has all arguments
+		total := int64(0)
+		for _, v := range args {
+			total += v.expandedBytes()
+		}
+		if err := b.checkRoom(total); err != nil {
 			return nil, err
 		}
 	}
@@ -179,6 +198,11 @@ func (b *Binder) intArgument(e *expr.Expr, i int, t arrow.DataType, lo, hi int64
 	if err != nil {
 		return 0, err
 	}
+	return intConstant(n, e, i, t, lo, hi)
+}
+
+// intConstant is like intArgument, for an argument that is already bound to n.
+func intConstant(n Node, e *expr.Expr, i int, t arrow.DataType, lo, hi int64) (int, error) {
 	c, ok := n.(*ConstNode)
 	if ok && !IsNull(n) && arrow.IsSignedInteger(n.Typ().ID()) && holds(t, n.Typ()) && within(c.V.Ints, lo, hi) {
 		return int(c.V.Ints[0]), nil

@@ -28,6 +28,9 @@ func (c *CastNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := interrupted(b.Ctx); err != nil {
+		return nil, err
+	}
 	return castVec(x, c.T, c.zone, live)
 }
 

@@ -23,7 +23,7 @@ func (b *Binder) bindCoalesce(e *expr.Expr) (Node, error) {
 	n := values[len(values)-1]
 	for _, x := range slices.Backward(values[:len(values)-1]) {
 		if !IsNull(x) {
-			n, _ = b.fold(&coalesceNode{x, n}) // choosing between constants cannot fail
+			n = b.foldInfallible(&coalesceNode{x, n})
 		}
 	}
 	return n, nil
@@ -63,7 +63,7 @@ func (b *Binder) bindCase(e *expr.Expr) (Node, error) {
 
 	n := values[0]
 	for i, condition := range slices.Backward(conditions) {
-		n, _ = b.fold(&ifNode{condition, values[i+1], n}) // choosing between constants cannot fail
+		n = b.foldInfallible(&ifNode{condition, values[i+1], n})
 	}
 	return n, nil
 }
@@ -86,7 +86,8 @@ type coalesceNode struct{ x, y Node }
 func (c *coalesceNode) Typ() arrow.DataType { return c.x.Typ() }
 
 func (c *coalesceNode) Eval(b *Batch, live Bits) (*Vec, error) {
-	x, err := c.x.Eval(b, live)
+	defer b.releaseTo(b.heldBytes)
+	x, err := b.evalHeld(c.x, live)
 	if err != nil || x.Valid == nil {
 		return x, err
 	}
@@ -110,7 +111,8 @@ func (n *ifNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	}
 
 	truth := cond.Truth()
-	x, err := n.x.Eval(b, Intersect(live, truth))
+	defer b.releaseTo(b.heldBytes)
+	x, err := b.evalHeld(n.x, Intersect(live, truth))
 	if err != nil {
 		return nil, err
 	}

@@ -30,6 +30,14 @@ func textBytes(n Node) int64 {
 	return longest
 }
 
+// ResultTextBytes estimates the bytes per row by which a copy of n's strings exceeds that of a usual column.
+func ResultTextBytes(n Node) int64 {
+	if PhysicalOf(n.Typ()) != PhysicalStr {
+		return 0
+	}
+	return max(NewTextBytes(n), textBytes(n)-assumedTextBytes)
+}
+
 // NewTextBytes estimates the bytes per row that n allocates for strings that are longer than its operands.
 func NewTextBytes(n Node) int64 {
 	switch n := n.(type) {
@@ -112,8 +120,19 @@ func (b *Binder) replace(e *expr.Expr, x Node) (Node, error) {
 	}
 
 	bytes := textBytes(x) * int64(max(len(from), len(to))) / int64(len(from))
-	apply := neverFailing(func(x, out *Vec) {
-		out.Strs = Convert(x.Strs, func(s string) string { return strings.ReplaceAll(s, from, to) })
-	})
-	return b.lengthening(e, &funcNode{x: x, t: varchar, apply: apply, bytes: bytes})
+	apply := func(rows *Batch, x, out *Vec) error {
+		out.Strs = make([]string, len(x.Strs))
+		growth := 0
+		for i, s := range x.Strs {
+			if len(to) > len(from) {
+				growth += strings.Count(s, from) * (len(to) - len(from))
+			}
+			if err := rows.checkRoom(int64(growth)); err != nil {
+				return err
+			}
+			out.Strs[i] = strings.ReplaceAll(s, from, to)
+		}
+		return nil
+	}
+	return b.lengthening(e, &funcNode{x: x, t: varchar, applyIn: apply, bytes: bytes})
 }

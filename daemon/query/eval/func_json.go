@@ -54,10 +54,14 @@ func (b *Binder) postgresJSONField(e *expr.Expr) (Node, error) {
 
 // jsonStepArgument binds the second argument of a call, a constant string or array index.
 func (b *Binder) jsonStepArgument(e *expr.Expr) (jsonStep, error) {
-	if key, err := b.textArgument(e, 1); err == nil {
-		return jsonStep{key, byKey}, nil
+	n, err := b.operand(e.Args[1])
+	if err != nil {
+		return jsonStep{}, err
 	}
-	index, err := b.intArgument(e, 1, bigint, 0, math.MaxInt32)
+	if key, ok := n.(*ConstNode); ok && !IsNull(n) && n.Typ().ID() == arrow.STRING {
+		return jsonStep{key.V.Strs[0], byKey}, nil
+	}
+	index, err := intConstant(n, e, 1, bigint, 0, math.MaxInt32)
 	return jsonStep{index: index}, err
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 // maxRegexp limits the bytes of a regular expression, and its terms after repetitions are expanded. Compiling and
-// matching take time in proportion, and cannot be interrupted.
+// matching take time in proportion.
 const maxRegexp = 200
 
 // unlikeRE2 matches the constructs in which Go differs from DuckDB's version of RE2: \B within a character, Unicode
@@ -54,10 +54,11 @@ func (b *Binder) regexpMatches(e *expr.Expr, x Node) (Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b.infallible(x, boolean, func(x, out *Vec) {
-		m := re.matcher()
+	return b.fold(&funcNode{x: x, t: boolean, applyIn: func(rows *Batch, x, out *Vec) error {
+		m := re.matcher(rows.Ctx)
 		out.Bools = Fill(len(x.Strs), func(i int) bool { return !x.Null(i) && m.find(x.Strs[i]) })
-	})
+		return interrupted(rows.Ctx)
+	}})
 }
 
 // lastGroup is the highest capture group that DuckDB can refer to.
@@ -73,15 +74,16 @@ func (b *Binder) regexpExtract(e *expr.Expr, x Node) (Node, error) {
 		return nil, err
 	}
 
-	return b.infallible(x, varchar, func(x, out *Vec) {
-		m := re.matcher()
+	return b.fold(&funcNode{x: x, t: varchar, applyIn: func(rows *Batch, x, out *Vec) error {
+		m := re.matcher(rows.Ctx)
 		out.Strs = make([]string, len(x.Strs))
 		for i, s := range x.Strs {
 			if m.find(s) {
 				out.Strs[i] = m.group(group)
 			}
 		}
-	})
+		return interrupted(rows.Ctx)
+	}})
 }
 
 // regexpReplace binds regexp_replace(x, 'pattern', 'replacement'), which replaces the first match.
@@ -100,9 +102,14 @@ func (b *Binder) regexpReplace(e *expr.Expr, x Node) (Node, error) {
 	}
 
 	bytes := textBytes(x)*int64(max(1, len(parts)-1)) + int64(len(text))
-	return b.lengthening(e, &funcNode{x: x, t: varchar, bytes: bytes, apply: neverFailing(func(x, out *Vec) {
-		out.Strs = replaceMatches(re.matcher(), x.Strs, parts)
-	})})
+	apply := func(rows *Batch, x, out *Vec) error {
+		if err := rows.checkRoom(x.expandedBytes() * int64(len(parts)-1)); err != nil {
+			return err
+		}
+		out.Strs = replaceMatches(re.matcher(rows.Ctx), x.Strs, parts)
+		return interrupted(rows.Ctx)
+	}
+	return b.lengthening(e, &funcNode{x: x, t: varchar, bytes: bytes, applyIn: apply})
 }
 
 // replacementPart is literal text, followed by a capture group unless it is the last part.

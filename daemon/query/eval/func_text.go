@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 	mathbits "math/bits"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -134,7 +135,11 @@ func trimming(trim func(string, func(rune) bool) string) stringMap {
 		if len(e.Args) == 2 {
 			var characters string
 			characters, err = b.textArgument(e, 1)
-			removes = func(r rune) bool { return strings.ContainsRune(characters, r) }
+			sorted := slices.Compact(slices.Sorted(slices.Values([]rune(characters))))
+			removes = func(r rune) bool {
+				_, found := slices.BinarySearch(sorted, r)
+				return found
+			}
 		}
 		return func(s string) string { return trim(s, removes) }, err
 	}

@@ -1,6 +1,7 @@
 package eval
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"unicode/utf8"
@@ -60,8 +61,8 @@ func (p Pattern) prefix() string {
 }
 
 // matcher returns a function that tests strings against the LIKE pattern. Equality, prefix, suffix and substring have
-// fast paths.
-func (p Pattern) matcher() func(string) bool {
+// fast paths. After the end of ctx, which may be nil, the results are arbitrary.
+func (p Pattern) matcher(ctx context.Context) func(string) bool {
 	any := func(i int) bool { return p[i].Wild == '%' }
 	lit := func(i int) bool { return p[i].Wild == 0 }
 	switch {
@@ -79,12 +80,12 @@ func (p Pattern) matcher() func(string) bool {
 		return func(s string) bool { return strings.Contains(s, p[1].Text) }
 	}
 
-	return p.match
+	return func(s string) bool { return p.match(ctx, s) }
 }
 
 // match tests s against any LIKE pattern. It backtracks only to the last %, because an earlier % could not match more,
 // so it takes at most |s|·|p| steps.
-func (p Pattern) match(s string) bool {
+func (p Pattern) match(ctx context.Context, s string) bool {
 	i := 0
 	retry := -1
 	retryText := ""
@@ -105,7 +106,7 @@ func (p Pattern) match(s string) bool {
 				continue
 			}
 		}
-		if retry < 0 || retryText == "" {
+		if retry < 0 || retryText == "" || interrupted(ctx) != nil {
 			return false
 		}
 		_, size := utf8.DecodeRuneInString(retryText)
@@ -138,7 +139,6 @@ type LikeNode struct {
 	X       Node
 	Pattern Pattern
 	Fold    bool // ILIKE: the pattern is in lower case
-	matches func(string) bool
 }
 
 func newLikeNode(x Node, text string, fold bool) (*LikeNode, error) {
@@ -149,12 +149,7 @@ func newLikeNode(x Node, text string, fold bool) (*LikeNode, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &LikeNode{X: x, Pattern: p, Fold: fold, matches: p.matcher()}
-	if fold {
-		inner := n.matches
-		n.matches = func(s string) bool { return inner(strings.ToLower(s)) }
-	}
-	return n, nil
+	return &LikeNode{X: x, Pattern: p, Fold: fold}, nil
 }
 
 // Typ implements Node.
@@ -167,7 +162,14 @@ func (l *LikeNode) Eval(b *Batch, live Bits) (*Vec, error) {
 		return nil, err
 	}
 	x = x.Expand()
-	return boolVec(x.N, Fill(x.N, func(i int) bool { return l.matches(x.Strs[i]) }), x.Valid), nil
+	matches := l.Pattern.matcher(b.Ctx)
+	truth := Fill(x.N, func(i int) bool {
+		if l.Fold {
+			return matches(strings.ToLower(x.Strs[i]))
+		}
+		return matches(x.Strs[i])
+	})
+	return boolVec(x.N, truth, x.Valid), interrupted(b.Ctx)
 }
 
 // pred returns an index predicate for the strings that start with the pattern's literal prefix.

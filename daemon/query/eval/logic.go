@@ -19,6 +19,9 @@ func (a *AllNode) pred() *index.Pred { return &index.Pred{Op: index.And, Args: p
 func (a *AllNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	out := boolVec(b.N, allBits(b.N), nil)
 	for _, arg := range a.Args {
+		if err := interrupted(b.Ctx); err != nil {
+			return nil, err
+		}
 		v, err := arg.Eval(b, live)
 		if err != nil {
 			return nil, err
@@ -42,6 +45,9 @@ func (a *anyNode) pred() *index.Pred   { return &index.Pred{Op: index.Or, Args: 
 func (a *anyNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	out := boolVec(b.N, NewBits(b.N), nil)
 	for _, arg := range a.args {
+		if err := interrupted(b.Ctx); err != nil {
+			return nil, err
+		}
 		v, err := arg.Eval(b, live)
 		if err != nil {
 			return nil, err

@@ -44,7 +44,7 @@ func Tabulate(n Node, b *Batch, most int) *LookupTable {
 		inputs = WithNull(inputs)
 	}
 
-	entries := &Batch{N: inputs.N, Cols: make([]Column, len(b.Cols))}
+	entries := &Batch{Ctx: b.Ctx, N: inputs.N, Cols: make([]Column, len(b.Cols))}
 	entries.Cols[slots[0]].Vec = inputs
 	values, err := n.Eval(entries, nil)
 	if err != nil {

@@ -1,6 +1,8 @@
 package eval
 
 import (
+	"context"
+	"slices"
 	"strings"
 
 	"github.com/tarnlake/tarn/api/expr"
@@ -11,6 +13,7 @@ import (
 
 // Resolver replaces column names with their exact spelling in the schema, so that equal expressions have equal text.
 type Resolver struct {
+	Ctx    context.Context // interrupts Resolve; may be nil
 	Table  string
 	Schema *schema.Schema
 	Alias  map[string]*expr.Expr // output expressions by lower-case alias
@@ -23,16 +26,26 @@ type Resolver struct {
 // Repeat returns the expression of an output column that another clause references by name or position. A short alias
 // can expand to thousands of terms, so Repeat counts the expanded terms and fails above a limit.
 func (n *Resolver) Repeat(e *expr.Expr) (*expr.Expr, error) {
+	if isDeeperThan(e, expr.MaxDepth) {
+		return nil, fault.Errorf(fault.LimitExceeded,
+			"references to output columns are nested more than %d levels deep", expr.MaxDepth).
+			WithHint("split the query")
+	}
 	expr.Walk(e, func(e *expr.Expr) bool {
 		n.repeated += e.Terms()
 		return n.repeated <= expr.MaxNodes
 	})
 	if n.repeated > expr.MaxNodes {
-		return nil, fault.Errorf(fault.LimitExceeded, "references to output columns expand to more than %d terms",
+		return nil, fault.Errorf(fault.LimitExceeded,
+			"references to output columns or masks expand to more than %d terms",
 			expr.MaxNodes).
 			WithHint("split the query")
 	}
 	return e, nil
+}
+
+func isDeeperThan(e *expr.Expr, depth int) bool {
+	return depth < 0 || slices.ContainsFunc(e.Args, func(a *expr.Expr) bool { return isDeeperThan(a, depth-1) })
 }
 
 // Resolve returns a copy of e with column names spelled as in the schema. A select list alias is replaced by its
@@ -42,6 +55,9 @@ func (n *Resolver) Resolve(e *expr.Expr) (*expr.Expr, error) {
 		return nil, nil
 	}
 
+	if err := interrupted(n.Ctx); err != nil {
+		return nil, err
+	}
 	if e.Op == expr.Column {
 		return n.column(e)
 	}

@@ -1,9 +1,11 @@
 package eval
 
 import (
+	"context"
 	"iter"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/index"
@@ -26,6 +28,11 @@ type Batch struct {
 	N    int
 	Cols []Column
 	Rows []int32 // numbers in the block, for stored columns; nil: all rows of the block
+
+	Ctx context.Context // interrupts the evaluation; may be nil
+
+	heldBytes  int64 // see budget.go
+	inputBytes int64 // of Cols, when they were last measured
 }
 
 // Column is one column of a batch, in one or more representations: encoded, Arrow array, or Vec.
@@ -67,7 +74,7 @@ func (b *Batch) Array(slot int) arrow.Array {
 
 // Take returns a batch with the given rows of b. Encoded columns stay encoded.
 func (b *Batch) Take(rows []int32) *Batch {
-	out := &Batch{N: len(rows), Cols: make([]Column, len(b.Cols)), Rows: rows}
+	out := &Batch{Ctx: b.Ctx, N: len(rows), Cols: make([]Column, len(b.Cols)), Rows: rows}
 	if b.Rows != nil {
 		out.Rows = Gather(b.Rows, rows)
 	}
@@ -110,9 +117,10 @@ func (b *Batch) Chunks(size int) iter.Seq[*Batch] {
 // ArrayOf evaluates n on b and returns an Arrow array. A plain column's array is not copied.
 func ArrayOf(n Node, b *Batch) (arrow.Array, error) {
 	if c, ok := n.(*ColNode); ok {
-		return b.Array(c.Slot), nil
+		a := b.Array(c.Slot)
+		return a, b.Reserve(schema.Bytes(a))
 	}
-	v, err := n.Eval(b, nil)
+	v, err := b.Materialize(n)
 	if err != nil {
 		return nil, err
 	}
@@ -183,6 +191,45 @@ func PredOf(n Node) *index.Pred {
 	return unknown
 }
 
+// maxPredNodes limits the estimated size of a query's index predicate.
+const maxPredNodes = 1 << 19
+
+// BoundedPredOf is like PredOf, but gives up pruning if the predicate would be too large.
+func BoundedPredOf(n Node) *index.Pred {
+	if predNodes(n) > maxPredNodes {
+		return unknown
+	}
+	return PredOf(n)
+}
+
+// predNodes estimates the size of the predicates on n, up to about maxPredNodes. One comparison of a function becomes
+// several comparisons of its argument, so the size is exponential in the nesting.
+func predNodes(n Node) int {
+	copies := 1
+	switch n := n.(type) {
+	case *funcNode:
+		if n.drift != nil {
+			copies = 8
+		} else if n.inPred != nil {
+			copies = 4 * h3MaxResolution
+		}
+	case *CastNode:
+		if isExact(n.X.Typ()) || isTemporal(n.X.Typ()) {
+			copies = 5
+		}
+	case *inNode:
+		if f, ok := n.x.(*funcNode); ok && f.inPred != nil {
+			copies = min(len(n.keys), maxPrunedResults)
+		}
+	}
+
+	nodes := 1
+	for _, o := range Operands(n) {
+		nodes += predNodes(o)
+	}
+	return min(copies*nodes, maxPredNodes+1)
+}
+
 func predsOf(nodes []Node) []*index.Pred {
 	out := make([]*index.Pred, len(nodes))
 	for i, n := range nodes {
@@ -193,7 +240,8 @@ func predsOf(nodes []Node) []*index.Pred {
 
 // evalPair evaluates the operands of a binary node.
 func evalPair(x, y Node, b *Batch, live Bits) (*Vec, *Vec, error) {
-	xv, err := x.Eval(b, live)
+	defer b.releaseTo(b.heldBytes)
+	xv, err := b.evalHeld(x, live)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -36,6 +36,8 @@ func Operands(n Node) []Node {
 		return []Node{n.x}
 	case *inNode:
 		return []Node{n.x}
+	case *multiCompareNode:
+		return append([]Node{n.x}, n.others...)
 	case *AmongNode:
 		return []Node{n.X}
 	case *LookupNode:
@@ -72,16 +74,18 @@ func MayFail(n Node) bool {
 
 // SlotsOf returns the columns that an expression reads, as distinct indexes into Batch.Cols.
 func SlotsOf(n Node) []int {
-	if col, ok := n.(*ColNode); ok {
-		return []int{col.Slot}
-	}
-	var out []int
-	for _, o := range Operands(n) {
-		for _, slot := range SlotsOf(o) {
-			if !slices.Contains(out, slot) {
-				out = append(out, slot)
-			}
+	var slots []int
+	seen := map[int]bool{}
+	var visit func(Node)
+	visit = func(n Node) {
+		if col, ok := n.(*ColNode); ok && !seen[col.Slot] {
+			seen[col.Slot] = true
+			slots = append(slots, col.Slot)
+		}
+		for _, o := range Operands(n) {
+			visit(o)
 		}
 	}
-	return out
+	visit(n)
+	return slots
 }

@@ -64,6 +64,10 @@ func (b *Binder) comparison(e *expr.Expr) (Node, error) {
 		return nil, err
 	}
 
+	if (e.Op == expr.Between || e.Op == expr.In) && !isRepeatable(args[0]) {
+		return newMultiCompareNode(e.Op, args[0], args[1:]), nil
+	}
+
 	switch e.Op {
 	case expr.Between:
 		return b.fold(&AllNode{[]Node{b.compare(expr.Ge, args[0], args[1]), b.compare(expr.Le, args[0], args[2])}})
@@ -80,9 +84,9 @@ func (b *Binder) compare(op expr.Op, x, y Node) Node {
 	case IsNull(x) || IsNull(y):
 		return nullOf(boolean)
 	case isConst(x) && constant:
-		folded, _ := b.fold(&CmpNode{op, x, y}) // a comparison cannot fail
-		return folded
+		return b.foldInfallible(&CmpNode{op, x, y})
 	case keepsError(x) || keepsError(y):
+	case !isRepeatable(x) || !isRepeatable(y): // compareConstant may turn an equality into a range
 	case isConst(x):
 		return compareConstant(op.Mirrored(), y, x.(*ConstNode).V)
 	case constant:

@@ -1,6 +1,7 @@
 package eval
 
 import (
+	"context"
 	"regexp"
 	"regexp/syntax"
 	"strings"
@@ -90,6 +91,7 @@ func (in *instruction) span(text string, at int) int {
 // matcher finds the leftmost match of a program in valid UTF-8. It is not safe for concurrent use.
 type matcher struct {
 	*program
+	ctx    context.Context // may be nil; after its end, the results are arbitrary
 	text   string
 	groups []int // the start and end of each capture group, or -1; group 0 is the match
 	steps  int   // remaining; negative if the search was abandoned
@@ -97,11 +99,13 @@ type matcher struct {
 
 const (
 	stepsPerByte = 8
-	maxDepth     = 1000 // of recursion, which bounds the stack
+	maxSteps     = 1 << 25  // because backtracking is not interrupted
+	longText     = 16 << 10 // bytes from which package regexp must be interruptible
+	maxDepth     = 1000     // of recursion, which bounds the stack
 )
 
-func (p *program) matcher() *matcher {
-	return &matcher{program: p, groups: make([]int, 2*(p.NumSubexp()+1))}
+func (p *program) matcher(ctx context.Context) *matcher {
+	return &matcher{program: p, ctx: ctx, groups: make([]int, 2*(p.NumSubexp()+1))}
 }
 
 // group returns a capture group of the last match, or "" if it took no part.
@@ -114,13 +118,19 @@ func (m *matcher) group(i int) string {
 
 // find reports whether the text has a match, and sets its groups.
 func (m *matcher) find(text string) bool {
+	if interrupted(m.ctx) != nil {
+		return false
+	}
 	m.text = text
-	m.steps = stepsPerByte*len(text) + 2*len(m.insts)
+	m.steps = min(stepsPerByte*len(text), maxSteps) + 2*len(m.insts)
 	for i := range m.groups {
 		m.groups[i] = -1
 	}
 
 	found := m.search()
+	if m.steps < 0 && len(text) >= longText {
+		return copy(m.groups, m.FindReaderSubmatchIndex(interruptibleText{m.ctx, strings.NewReader(text)})) > 0
+	}
 	if m.steps < 0 {
 		return copy(m.groups, m.FindStringSubmatchIndex(text)) > 0
 	}
@@ -223,4 +233,18 @@ func byteAsRune(text string, at int) rune {
 		return -1
 	}
 	return rune(text[at])
+}
+
+// interruptibleText is a text that ends with a context, which may be nil.
+type interruptibleText struct {
+	ctx  context.Context
+	text *strings.Reader
+}
+
+// ReadRune implements io.RuneReader.
+func (t interruptibleText) ReadRune() (r rune, size int, _ error) {
+	if err := interrupted(t.ctx); err != nil {
+		return 0, 0, err
+	}
+	return t.text.ReadRune()
 }

@@ -41,7 +41,7 @@ func TestMatcher(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		m := p.matcher()
+		m := p.matcher(t.Context())
 		for range 12 {
 			text := ""
 			for range r.IntN(8) {

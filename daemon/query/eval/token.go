@@ -37,6 +37,8 @@ func tokenHint(x *expr.Expr, tokens []string) string {
 	if len(tokens) == 0 {
 		return "a word consists of letters, combining marks and digits; use LIKE to search for arbitrary text"
 	}
+	const maxShown = 8 // the hint repeats x for each
+	tokens = tokens[:min(len(tokens), maxShown)]
 	all := make([]string, len(tokens))
 	for i, t := range tokens {
 		all[i] = (&expr.Expr{Op: expr.Call, Name: "has_token", Args: []*expr.Expr{x, expr.Str(t)}}).String()

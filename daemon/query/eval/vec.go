@@ -405,7 +405,7 @@ func (v *Vec) Pick(rows []int32) *Vec {
 		out.Bools = Fill(len(rows), func(i int) bool { return v.Bools.Has(int(rows[i])) })
 	case PhysicalNested:
 		if v.One {
-			out.arr = array.MakeArrayOfNull(Mem, v.Typ, len(rows)) // the only nested constant
+			out.arr = schema.UncheckedNulls(Mem, v.Typ, len(rows)) // the only nested constant
 			break
 		}
 		out.arr = TakeArray(v.arr, rows)

@@ -68,6 +68,9 @@ func (q *Query) Close() {
 // Workers returns how many tasks of large queries may run at the same time.
 func (q *Query) Workers() int { return q.pool.workers.workers }
 
+// Context returns the context with which the query is canceled.
+func (q *Query) Context() context.Context { return q.ctx }
+
 // Err returns an error if the query was canceled.
 func (q *Query) Err() error { return q.ctx.Err() }
 

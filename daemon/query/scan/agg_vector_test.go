@@ -129,7 +129,7 @@ func isVectorized(t *testing.T, l *lake, query string) bool {
 			t.Fatal(err)
 		}
 		task.all = true
-		s := newSelection(p, task)
+		s := newSelection(t.Context(), p, task)
 		defer s.release()
 		if _, err := applyFilter(t.Context(), p, task, s, int64(task.rows)); err != nil {
 			t.Fatal(err)

@@ -148,7 +148,7 @@ func groupsFromValues(ctx context.Context, p *Plan, r *format.Reader) (*partial,
 
 	if p.filter != nil {
 		var sure bool
-		groups, counts, sure = passingValues(p, col, groups, counts)
+		groups, counts, sure = passingValues(ctx, p, col, groups, counts)
 		if !sure {
 			return nil, nil
 		}
@@ -159,8 +159,10 @@ func groupsFromValues(ctx context.Context, p *Plan, r *format.Reader) (*partial,
 
 // passingValues returns the values that pass a single-column filter. It returns false if evaluation fails for a value.
 // The caller must then evaluate the rows, because other conditions may exclude that value first.
-func passingValues(p *Plan, col *eval.ColNode, groups *eval.Vec, counts []int64) (_ *eval.Vec, _ []int64, sure bool) {
-	b := &eval.Batch{N: groups.N, Cols: make([]eval.Column, len(p.inputs))}
+func passingValues(
+	ctx context.Context, p *Plan, col *eval.ColNode, groups *eval.Vec, counts []int64,
+) (_ *eval.Vec, _ []int64, sure bool) {
+	b := &eval.Batch{Ctx: ctx, N: groups.N, Cols: make([]eval.Column, len(p.inputs))}
 	b.Cols[col.Slot].Vec = groups
 	v, err := p.filter.Eval(b, nil)
 	if err != nil {

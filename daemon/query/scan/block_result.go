@@ -142,7 +142,7 @@ func (p *Plan) work(
 		most = int64(t.rows)
 	}
 
-	s := newSelection(p, t)
+	s := newSelection(ctx, p, t)
 	defer s.release()
 	if some, err := applyFilter(ctx, p, t, s, most); !some || err != nil {
 		return nil, err
@@ -206,7 +206,7 @@ func (p *Plan) workGrouped(ctx context.Context, t task, kept *keptPartials, limi
 		return part.asResult(), nil
 	}
 
-	s := newSelection(p, t)
+	s := newSelection(ctx, p, t)
 	defer s.release()
 	if some, err := applyFilter(ctx, p, t, s, int64(t.rows)); !some || err != nil {
 		return nil, err
@@ -232,22 +232,34 @@ func (p *Plan) workGrouped(ctx context.Context, t task, kept *keptPartials, limi
 	}
 
 	for i, spec := range p.aggs {
-		part.aggs[i].grow(part.groups.n)
-		if groups, values := spec.codedValues(s, ids, part.groups.n); values != nil {
-			part.aggs[i].add(groups, values.N, values)
-			continue
+		state := part.aggs[i]
+		state.grow(part.groups.n)
+		before := state.Bytes()
+		if err := spec.addRows(state, s, ids, part.groups.n); err != nil {
+			return nil, err
 		}
-		var v *eval.Vec
-		if spec.arg != nil {
-			v, err = spec.arg.Eval(s.Batch, nil)
-			if err != nil {
-				return nil, err
-			}
+		if err := s.Reserve(state.Bytes() - before); err != nil {
+			return nil, err
 		}
-		part.aggs[i].add(ids, s.N, v)
 	}
-
 	return kept.put(taken, s.N), nil
+}
+
+// addRows adds the selected rows to the state of an aggregate. ids has the group of each row.
+func (spec *aggSpec) addRows(state aggregate, s *selection, ids []int32, groups int) (err error) {
+	if coded, values := spec.codedValues(s, ids, groups); values != nil {
+		state.add(coded, values.N, values)
+		return nil
+	}
+	var v *eval.Vec
+	if spec.arg != nil {
+		v, err = spec.arg.Eval(s.Batch, nil)
+		if err != nil {
+			return err
+		}
+	}
+	state.add(ids, s.N, v)
+	return nil
 }
 
 // aggregateMasks aggregates a block's selected rows on the vectorized fast path. It returns nil if that is not

@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
@@ -384,11 +383,13 @@ func (p *Plan) readSlots(ctx context.Context, t task, s *selection, wanted func(
 	columns := m.columns[:0]
 	for slot, in := range p.inputs {
 		switch {
-		case !wanted(slot) || s.Cols[slot].Arr != nil || s.Cols[slot].Enc != nil:
+		case !wanted(slot) || s.Cols[slot].Arr != nil || s.Cols[slot].Enc != nil || s.Cols[slot].Vec != nil:
 		case in.field.ID == 0:
 			s.Cols[slot].Arr = rowIDs(p, t, s)
 		case !t.r.Has(in.field.ID): // the column was added after the segment was written
-			s.Cols[slot].Arr = array.MakeArrayOfNull(eval.Mem, in.field.Type, s.N)
+			if err := setNulls(&s.Cols[slot], in.field.Type, s.N); err != nil {
+				return err
+			}
 		default:
 			slots = append(slots, slot)
 			ids = append(ids, in.field.ID)
@@ -414,6 +415,16 @@ func (p *Plan) readSlots(ctx context.Context, t task, s *selection, wanted func(
 	}
 
 	return nil
+}
+
+// setNulls fills a column with n nulls. Those of BINARY(n) get their width only if they are returned.
+func setNulls(c *eval.Column, t arrow.DataType, n int) (err error) {
+	if t.ID() == arrow.FIXED_SIZE_BINARY {
+		c.Vec = eval.Nulls(t, n).Expand()
+		return nil
+	}
+	c.Arr, err = schema.Nulls(eval.Mem, t, n)
+	return err
 }
 
 // setColumn stores a column in the selection's batch: still encoded if eval supports the encoding, otherwise as an
@@ -516,6 +527,9 @@ func (p *Plan) convertColumn(t task, a arrow.Array, rows []int32, f schema.Field
 		types = []arrow.DataType{f.Type}
 	}
 	out, err := schema.ConvertThrough(eval.Mem, a, types)
+	if fault.IsCode(err, fault.LimitExceeded) {
+		return nil, err
+	}
 	if err != nil {
 		return nil, fault.Errorf(fault.Corrupt, "segment %s: column %s: %w", t.seg.ID, f.Name, err)
 	}

@@ -75,6 +75,7 @@ func hasAggregate(e *expr.Expr) bool {
 // stage s.
 func (c *compiler) input(s step) *eval.Binder {
 	b := &eval.Binder{
+		Ctx:           c.names.Ctx,
 		Zone:          c.zone,
 		Now:           c.p.q.Now,
 		Lazy:          c.p.q.SQL,
@@ -125,7 +126,7 @@ func (c *compiler) where(e *expr.Expr) error {
 		return err
 	}
 	c.p.conjuncts = conjuncts(c.p.filter, eval.SlotsOf)
-	c.p.pred = eval.PredOf(c.p.filter)
+	c.p.pred = eval.BoundedPredOf(c.p.filter)
 	return nil
 }
 
@@ -310,6 +311,7 @@ func (c *compiler) groupedQuery(all, order []*expr.Expr, having *expr.Expr) erro
 func (c *compiler) outer(all []*expr.Expr) (*eval.Binder, error) {
 	inner := c.input(forOutput)
 	outer := &eval.Binder{
+		Ctx:           c.names.Ctx,
 		Zone:          c.zone,
 		Now:           c.p.q.Now,
 		Lazy:          c.p.q.SQL,

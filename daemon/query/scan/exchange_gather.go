@@ -365,7 +365,7 @@ func (m *merge) flush() error {
 	}
 	arrays, err := m.rows.gather(m.refs)
 	if err == nil && m.g.p.isTop() {
-		arrays, err = projectShown(m.g.p, arrays, n)
+		arrays, err = projectShown(m.w.ctx, m.g.p, arrays, n)
 	}
 	if err != nil {
 		return err

@@ -194,8 +194,8 @@ func sendTop(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(ch
 
 // projectShown evaluates the select list on the input columns that nodes have sent for a distributed ORDER BY with
 // LIMIT.
-func projectShown(p *Plan, columns []arrow.Array, n int) ([]arrow.Array, error) {
-	b := &eval.Batch{N: n, Cols: make([]eval.Column, len(p.inputs))}
+func projectShown(ctx context.Context, p *Plan, columns []arrow.Array, n int) ([]arrow.Array, error) {
+	b := &eval.Batch{Ctx: ctx, N: n, Cols: make([]eval.Column, len(p.inputs))}
 	for i, slot := range shownSlots(p) {
 		b.Cols[slot].Arr = columns[i]
 	}

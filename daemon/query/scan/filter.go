@@ -25,6 +25,10 @@ import (
 func applyFilter(ctx context.Context, p *Plan, t task, s *selection, limit int64) (some bool, err error) {
 	switch {
 	case t.all && t.whole():
+	case !t.whole() && t.seg.SchemaID != p.snap.Schema.ID:
+		if err := filterSlice(ctx, p, t, s); err != nil {
+			return false, err
+		}
 	case t.all || t.found == index.Exact: // the exact rows are known without reading columns
 		s.masks, s.left = t.candidates(s)
 	default:
@@ -37,6 +41,24 @@ func applyFilter(ctx context.Context, p *Plan, t task, s *selection, limit int64
 		}
 	}
 	return s.atMost(limit), nil
+}
+
+// filterSlice reduces s to the rows of a slice before it reads any column, and then applies the filter. Otherwise the
+// columns and fields that the segment lacks would get nulls for the whole block.
+func filterSlice(ctx context.Context, p *Plan, t task, s *selection) error {
+	s.masks, s.left = t.candidates(s)
+	if s.left == 0 {
+		return nil
+	}
+	s.materialize()
+	if t.all || t.found == index.Exact {
+		return nil
+	}
+
+	if err := p.read(ctx, t, s, forFilter); err != nil {
+		return err
+	}
+	return filterDecoded(p, s, s.scratch.doneOf(len(p.conjuncts)))
 }
 
 // candidates returns the masks and the number of the task's rows that may pass the filter: the index hits, or all rows.
@@ -69,6 +91,9 @@ func filterRows(p *Plan, s *selection, masks []kern.Mask, left int) error {
 	done := s.scratch.doneOf(len(p.conjuncts))
 	s.scratch.order = conjunctOrder(p, s.scratch.order[:0])
 	for _, o := range s.scratch.order {
+		if err := s.Ctx.Err(); err != nil {
+			return err
+		}
 		c := p.conjuncts[o.nth]
 		began := time.Now()
 		if left > 0 && c.tryStored(s.Batch, masks) {
@@ -89,6 +114,11 @@ func filterRows(p *Plan, s *selection, masks []kern.Mask, left int) error {
 	}
 
 	s.materialize()
+	return filterDecoded(p, s, done)
+}
+
+// filterDecoded applies the conditions that are not done yet to a materialized selection, in query order.
+func filterDecoded(p *Plan, s *selection, done []bool) error {
 	for i, c := range p.conjuncts {
 		if done[i] || s.N == 0 {
 			continue

@@ -185,6 +185,13 @@ func findOf(n eval.Node) textFind {
 
 // findPattern returns the search for common LIKE patterns, or nil.
 func findPattern(p eval.Pattern) textFind {
+	// The kernels cannot be interrupted, and may compare the whole text at each position.
+	const maxParts, maxTextBytes = 3, 256
+	if len(p) > maxParts ||
+		slices.ContainsFunc(p, func(s eval.PatternPart) bool { return len(s.Text) > maxTextBytes }) {
+		return nil
+	}
+
 	shape := ""
 	var text []byte
 	for _, s := range p {
@@ -257,7 +264,7 @@ func codesEqualTo(dictionary *eval.Vec, text string) eval.Bits {
 // tryAll evaluates a single-column condition on dictionary values, and returns those that pass. It returns false if
 // evaluation fails. The caller must then evaluate the rows, because an earlier condition may exclude the failing value.
 func (c *conjunct) tryAll(b *eval.Batch, values *eval.Vec) (eval.Bits, bool) {
-	one := &eval.Batch{N: values.N, Cols: make([]eval.Column, len(b.Cols))}
+	one := &eval.Batch{Ctx: b.Ctx, N: values.N, Cols: make([]eval.Column, len(b.Cols))}
 	one.Cols[c.slots[0]].Vec = values
 	v, err := c.node.Eval(one, nil)
 	if err != nil {

@@ -80,7 +80,7 @@ func computedKey(n eval.Node, s *selection) (k rowKey, err error) {
 		return k, nil
 	}
 
-	values, err = n.Eval(s.Batch, nil)
+	values, err = s.Materialize(n)
 	if err != nil {
 		return k, err
 	}

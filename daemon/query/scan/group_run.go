@@ -137,7 +137,8 @@ func (p *Plan) groupRows(total *partial, b *quota.Query) (*eval.Batch, error) {
 
 	if rows := p.limitedGroups(total.groups, values); rows != nil { // unpacks few keys
 		return &eval.Batch{
-			N: len(rows),
+			Ctx: b.Context(),
+			N:   len(rows),
 			Cols: append(
 				columnsOf(total.groups.keysAt(rows)), (&eval.Batch{N: total.groups.n, Cols: values}).Take(rows).Cols...,
 			),
@@ -147,7 +148,7 @@ func (p *Plan) groupRows(total *partial, b *quota.Query) (*eval.Batch, error) {
 	if err := b.Take(keyBytes(p, total.groups.n), forGroups); err != nil {
 		return nil, err
 	}
-	out := &eval.Batch{N: total.groups.n, Cols: append(columnsOf(total.groups.keyVecs()), values...)}
+	out := &eval.Batch{Ctx: b.Context(), N: total.groups.n, Cols: append(columnsOf(total.groups.keyVecs()), values...)}
 	for _, n := range p.derived {
 		v, err := p.derivedKey(n, out.Cols[:len(p.keys)], b)
 		if err != nil {
@@ -189,7 +190,7 @@ func (p *Plan) limitedGroups(g *groups, values []eval.Column) []int32 {
 // derivedKey computes a derived GROUP BY key from the keys of all groups, so that it fails if it would fail for any
 // row.
 func (p *Plan) derivedKey(n eval.Node, keys []eval.Column, b *quota.Query) (*eval.Vec, error) {
-	all := &eval.Batch{N: keys[0].Vec.N, Cols: keys}
+	all := &eval.Batch{Ctx: b.Context(), N: keys[0].Vec.N, Cols: keys}
 	if _, isConst := n.(*eval.ConstNode); isConst {
 		return n.Eval(all, nil)
 	}

@@ -44,7 +44,7 @@ func TestIndexMasks(t *testing.T) {
 
 func checkMask(t *testing.T, p *Plan, task task) {
 	t.Helper()
-	s := newSelection(p, task)
+	s := newSelection(t.Context(), p, task)
 	if err := p.read(t.Context(), task, s, forFilter); err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +61,7 @@ func checkMask(t *testing.T, p *Plan, task task) {
 				p.q.Where, i, task.block, task.seg.ID, is, task.found, in)
 		}
 	}
-	left := newSelection(p, task)
+	left := newSelection(t.Context(), p, task)
 	some, err := applyFilter(t.Context(), p, task, left, int64(task.rows))
 	if err != nil {
 		t.Fatal(err)

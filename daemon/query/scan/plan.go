@@ -216,11 +216,16 @@ func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Option
 		p:     p,
 		zone:  zone,
 		joins: joins,
-		names: eval.Resolver{Table: snap.Name, Schema: snap.Schema},
+		names: eval.Resolver{Ctx: ctx, Table: snap.Name, Schema: snap.Schema},
 		slots: map[string]int{},
 	}
 	p.compiled = c
-	if err := c.compile(q); err != nil {
+	err = c.compile(q)
+	c.names.Ctx = nil // the plan outlives ctx
+	if ctx.Err() != nil {
+		return nil, wrapError(ctx.Err())
+	}
+	if err != nil {
 		return nil, err
 	}
 	if q.Blocks != nil && (len(q.Segments) != 1 || p.grouped) {
@@ -245,6 +250,9 @@ func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Option
 		if err := p.planNearest(); err != nil {
 			return nil, err
 		}
+	}
+	if err := checkRowBytes(p); err != nil {
+		return nil, err
 	}
 	p.opts.SliceRows = cmp.Or(p.opts.SliceRows, sliceRows(p))
 	if p.readsContent {
@@ -276,24 +284,23 @@ func Check(q *expr.Query) error {
 // Schema returns the schema of the result.
 func (p *Plan) Schema() *arrow.Schema { return p.output }
 
-// shown reports whether the select list uses the input column with the given index.
+// shown reports whether the select list of an ungrouped query uses the input column with the given index.
 func (p *Plan) shown(slot int) bool {
-	return slices.ContainsFunc(p.items, func(n eval.Node) bool { return slices.Contains(eval.SlotsOf(n), slot) })
+	return p.inputs[slot].kept
 }
 
 // markShown records how the select list uses each input column.
 func (p *Plan) markShown() {
 	worked := map[int]bool{}
 	for _, n := range p.items {
-		if _, bare := n.(*eval.ColNode); !bare {
-			for _, slot := range eval.SlotsOf(n) {
-				worked[slot] = true
-			}
+		_, bare := n.(*eval.ColNode)
+		for _, slot := range eval.SlotsOf(n) {
+			p.inputs[slot].kept = true
+			worked[slot] = worked[slot] || !bare
 		}
 	}
 	for i, in := range p.inputs {
 		p.inputs[i].bare = in.step == forOutput && !worked[i]
-		p.inputs[i].kept = p.shown(i)
 	}
 }
 

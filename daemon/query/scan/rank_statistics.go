@@ -95,7 +95,7 @@ func (p *Plan) sumCounts(ctx context.Context, o Opener, s Exchange) ([]int64, er
 
 // countBlock returns a counting plan's result for one block, or nil if the caller can see none of its rows.
 func (p *Plan) countBlock(ctx context.Context, t task) (*blockResult, error) {
-	s := newSelection(p, t)
+	s := newSelection(ctx, p, t)
 	defer s.release()
 	if some, err := applyFilter(ctx, p, t, s, int64(t.rows)); !some || err != nil {
 		return nil, err

@@ -20,6 +20,7 @@ import (
 // restrictionBinder returns the binder for policies and masks, which depends on no setting of the caller.
 func (c *compiler) restrictionBinder(s step) *eval.Binder {
 	return &eval.Binder{
+		Ctx:    c.names.Ctx,
 		Now:    c.p.q.Restriction.Now,
 		Column: c.columns(s),
 		Mask:   func(name string) (eval.Node, error) { return c.content(s, name) },
@@ -58,6 +59,12 @@ func (c *compiler) mask(s step, name string) (eval.Node, error) {
 	}
 	if r.Masks[name] == nil {
 		return nil, nil
+	}
+
+	if _, isRepeated := c.slots[name]; isRepeated {
+		if _, err := c.names.Repeat(r.Masks[name]); err != nil {
+			return nil, err
+		}
 	}
 
 	b := c.restrictionBinder(s)

@@ -1,6 +1,7 @@
 package scan
 
 import (
+	"context"
 	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -125,11 +126,11 @@ const blockVectors = format.BlockRows / kern.Vector
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
 
 // newSelection returns a selection of all rows in a block, with no columns read yet. The caller must release it.
-func newSelection(p *Plan, t task) *selection {
+func newSelection(ctx context.Context, p *Plan, t task) *selection {
 	m := scratches.Get().(*scratch)
 	m.cols = resized(m.cols, len(p.inputs))
 	m.stored = resized(m.stored, len(p.inputs))
-	m.whole = eval.Batch{N: t.rows, Cols: m.cols}
+	m.whole = eval.Batch{Ctx: ctx, N: t.rows, Cols: m.cols}
 	m.all = selection{Batch: &m.whole, scratch: m}
 	return &m.all
 }

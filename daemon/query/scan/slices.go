@@ -30,12 +30,17 @@ func sliceRows(p *Plan) int {
 	case rows >= kern.Vector:
 		return int(rows) / kern.Vector * kern.Vector
 	}
-	return max(int(rows), minSliceRows)
+	return max(int(rows), 1)
+}
+
+// checkRowBytes rejects a plan for which even a slice of one row is too large.
+func checkRowBytes(p *Plan) error {
+	bytes, _ := workOf(p)
+	return schema.CheckExpansion("the values of one row", bytes)
 }
 
 const (
-	maxSteps     = 1 << 28 // operations between cancellation checks: a fraction of a second
-	minSliceRows = 64
+	maxSteps = 1 << 28 // operations between cancellation checks: a fraction of a second
 
 	// keySteps is the per-row cost of an ORDER BY or GROUP BY key, in operations. Keys are encoded, hashed and copied
 	// one by one, whereas operations are vectorized.
@@ -49,7 +54,7 @@ const codeBytes = 48
 func workOf(p *Plan) (bytes, steps int64) {
 	operands := int64(0)
 	add := func(n eval.Node, copies int64) {
-		bytes += copies * (valueBytes(n.Typ()) + eval.NewTextBytes(n))
+		bytes += copies * (valueBytes(n.Typ()) + eval.ResultTextBytes(n))
 		bytes += (1 + copies) * eval.JoinedBytes(n)
 		operands = max(operands, operandBytes(n))
 		steps += stepsOf(n)
@@ -85,11 +90,15 @@ func workOf(p *Plan) (bytes, steps int64) {
 	for _, n := range p.items {
 		if _, bare := n.(*eval.ColNode); !bare {
 			add(n, 1)
+		} else if valueBytes(n.Typ()) > usualValueBytes { // a wide column may be listed many times
+			bytes += valueBytes(n.Typ())
 		}
 	}
-
 	return bytes + operands, steps + int64(len(p.items)) + keySteps*int64(len(p.order)+len(p.keys))
 }
+
+// usualValueBytes is the assumed size of a string or a list.
+const usualValueBytes = 32
 
 // valueBytes estimates the size of a value of type t.
 func valueBytes(t arrow.DataType) int64 {
@@ -97,7 +106,7 @@ func valueBytes(t arrow.DataType) int64 {
 	case eval.PhysicalDec:
 		return 16
 	case eval.PhysicalStr, eval.PhysicalNested:
-		return 32
+		return max(usualValueBytes, schema.NullBytes(t, 1))
 	case eval.PhysicalBool:
 		return 1
 	}
@@ -107,9 +116,12 @@ func valueBytes(t arrow.DataType) int64 {
 // stateBytes estimates the size of an aggregate's state for one group.
 func stateBytes(a *aggSpec) int64 {
 	if a.distinct {
-		return 2 * setBytes
+		return 2*setBytes + eval.ResultTextBytes(a.arg)
 	}
-	return 8 + 2*valueBytes(a.out)
+	if a.arg == nil {
+		return 8 + 2*valueBytes(a.out)
+	}
+	return 8 + 2*valueBytes(a.out) + eval.ResultTextBytes(a.arg)
 }
 
 // operandBytes estimates the peak per-row memory of the intermediate values of an expression.

@@ -110,7 +110,7 @@ func TestVectorAggMemory(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s := newSelection(p, task)
+			s := newSelection(t.Context(), p, task)
 			if err := p.read(t.Context(), task, s, forOutput); err != nil {
 				t.Fatal(err)
 			}

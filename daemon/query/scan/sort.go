@@ -17,7 +17,7 @@ func sortKeys(p *Plan, b *eval.Batch) ([][]byte, error) {
 	vecs := make([]*eval.Vec, len(p.order))
 	for i, o := range p.order {
 		var err error
-		vecs[i], err = o.n.Eval(b, nil)
+		vecs[i], err = b.Materialize(o.n)
 		if err != nil {
 			return nil, err
 		}

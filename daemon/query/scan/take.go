@@ -61,7 +61,7 @@ func (p *Plan) rowsAt(ctx context.Context, block task, ranks expr.Ranks) (rows *
 	}
 
 	inSlices(ctx, p, block, 0, func(t task, _ error) bool {
-		s := newSelection(p, t)
+		s := newSelection(ctx, p, t)
 		defer s.release()
 		var some bool
 		some, err = applyFilter(ctx, p, t, s, int64(t.rows))

@@ -191,7 +191,7 @@ func findTopInBlock(ctx context.Context, p *Plan, t rankedTask, bound *topBound)
 		return nil, nil
 	}
 
-	s := newSelection(p, t.task)
+	s := newSelection(ctx, p, t.task)
 	defer s.release()
 	if some, err := applyFilter(ctx, p, t.task, s, int64(t.rows)); !some || err != nil {
 		return nil, err
@@ -383,7 +383,7 @@ func readPlaces(
 	ctx context.Context, p *Plan, places []rowPlace, output func(*eval.Batch) ([]arrow.Array, error),
 ) (*blockResult, error) {
 	t := places[0].t
-	s := newSelection(p, t)
+	s := newSelection(ctx, p, t)
 	defer s.release()
 	s.keep(eval.Convert(places, func(l rowPlace) int32 { return l.row }))
 	restoreCached(s, places)

@@ -83,7 +83,10 @@ func (s *Service) newLoader(ctx context.Context, table, url string, options map[
 	opts.Table = table
 	opts.Constraints = func(t wire.TableInfo) (source.Check, error) {
 		checks, err := constraint.Bind(t.Name, t.Schema.Schema(), t.Options.Checks)
-		return checks.Violations, err
+		if err != nil {
+			return nil, err
+		}
+		return checks.WithContext(ctx).Violations, nil
 	}
 	if opts.isHive {
 		opts.Roots = n.roots()

@@ -17,12 +17,16 @@ var mem = memory.DefaultAllocator
 // To converts values of a result type (see schema.ResultType) to a column type. zone is the session's time zone. The
 // result may share memory with a.
 func To(a arrow.Array, to arrow.DataType, zone *time.Location) (arrow.Array, error) {
+	if err := schema.CheckConversion(a, to); err != nil {
+		return nil, err
+	}
+
 	from := a.DataType()
 	switch {
 	case arrow.TypeEqual(from, to) && !schema.IsInterval(to):
 		return a, nil
 	case a.NullN() == a.Len() || from.ID() == arrow.NULL:
-		return array.MakeArrayOfNull(mem, to, a.Len()), nil
+		return schema.UncheckedNulls(mem, to, a.Len()), nil
 	case to.ID() == arrow.STRING:
 		return toText(a, formatterOf(a, zone)), nil
 	case schema.IsJSON(to):

@@ -78,7 +78,7 @@ func toStruct(a *array.Struct, to *arrow.StructType, zone *time.Location) (arrow
 
 	for i, f := range to.Fields() {
 		if children[i] == nil {
-			children[i] = array.MakeArrayOfNull(mem, f.Type, a.Len()).Data()
+			children[i] = schema.UncheckedNulls(mem, f.Type, a.Len()).Data()
 		}
 	}
 	return withChildren(a, to, children...), nil

@@ -19,21 +19,20 @@ func batchOf(fields []schema.Field, columns []arrow.Array, rows int) arrow.Recor
 	return array.NewRecordBatch(arrow.NewSchema(named, nil), columns, int64(rows))
 }
 
-// repeat returns an array that has a single value n times.
-func repeat(value arrow.Array, n int) (arrow.Array, error) {
-	return schema.Take(mem, value, make([]int32, n))
-}
-
 // scattered collects rows that arrive in groups and out of order.
 type scattered struct {
 	groups    [][]arrow.Array // the columns of each group
 	positions []int32         // of the rows of all groups
+	bytes     int64
 }
 
 // add adds a group of rows with their positions.
 func (s *scattered) add(columns []arrow.Array, positions []int32) {
 	s.groups = append(s.groups, columns)
 	s.positions = append(s.positions, positions...)
+	for _, column := range columns {
+		s.bytes += schema.Bytes(column)
+	}
 }
 
 // gather returns the columns of all rows, ordered by position. Positions are distinct and less than limit; unused

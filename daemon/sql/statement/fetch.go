@@ -102,6 +102,9 @@ func addWanted(found *scattered, batch arrow.RecordBatch, positions map[int64]in
 		}
 	}
 	columns, err := schema.TakeColumns(batch.Columns()[1:], rows)
+	if err != nil {
+		return err
+	}
 	found.add(columns, at)
-	return err
+	return schema.CheckExpansion("the existing rows", found.bytes)
 }

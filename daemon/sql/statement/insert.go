@@ -70,7 +70,8 @@ func (n *Node) insertValues(ctx context.Context, i *sql.Insert, sent wire.Sent) 
 		return nil, err
 	}
 	n.access = access.Of(ctx, view, t)
-	if !n.access.Has(wire.Insert) || n.access.IsRestricted() {
+	isLarge := int64(len(i.Rows))*schema.OmittedBytes(t.Schema.Fields) > 2*maxAddedBytes
+	if !n.access.Has(wire.Insert) || n.access.IsRestricted() || isLarge {
 		return n.insertAlone(ctx, i, sent)
 	}
 	if err := n.beginAnswer(ctx, t.Schema.Fields); err != nil {
@@ -136,6 +137,9 @@ func (n *Node) insertInto(ctx context.Context, load *ingest.Load, i *sql.Insert)
 func (n *Node) eachProposed(
 	ctx context.Context, t *catalog.Snapshot, i *sql.Insert, f func(arrow.RecordBatch) error,
 ) error {
+	if err := n.expectGrowth(schema.OmittedBytes(t.Schema.Fields)); err != nil {
+		return err
+	}
 	if i.Rows != nil {
 		rows, err := n.values(ctx, t, i)
 		if err == nil {
@@ -144,7 +148,7 @@ func (n *Node) eachProposed(
 		if err != nil {
 			return err
 		}
-		return f(rows)
+		return n.inSlices(ctx, f)(rows)
 	}
 
 	result, err := n.run(ctx, n.generated(i.SourceQuery()))
@@ -164,13 +168,13 @@ func (n *Node) eachProposed(
 	if err != nil {
 		return err
 	}
-	return n.withoutGenerated(result.each(func(batch arrow.RecordBatch) error {
+	return n.withoutGenerated(result.each(n.inSlices(ctx, func(batch arrow.RecordBatch) error {
 		rows, err := n.assignRows(t, fields, batch)
 		if err != nil {
 			return err
 		}
 		return f(rows)
-	}))
+	})))
 }
 
 // inserted completes new rows, and evaluates RETURNING for them. Omitted columns without a default are added only for

@@ -58,7 +58,7 @@ func (n *Node) each(ctx context.Context, r wire.Forwarded, f func(arrow.RecordBa
 		return nil, n.withoutGenerated(err)
 	}
 	defer rows.close()
-	return rows.Schema(), n.withoutGenerated(rows.each(f))
+	return rows.Schema(), n.withoutGenerated(rows.each(n.inSlices(ctx, f)))
 }
 
 // each calls f for each remaining batch. f must retain a batch to keep it.

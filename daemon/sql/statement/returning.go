@@ -209,7 +209,7 @@ func (a *answer) addMerged(ctx context.Context, rows arrow.RecordBatch, action s
 	if a == nil {
 		return nil
 	}
-	actions, err := repeat(textValue(string(action)), int(rows.NumRows()))
+	actions, err := schema.Repeat(mem, textValue(string(action)), int(rows.NumRows()))
 	if err != nil {
 		return err
 	}

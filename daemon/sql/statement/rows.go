@@ -1,6 +1,8 @@
 package statement
 
 import (
+	"context"
+
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
@@ -25,6 +27,32 @@ func misfit(t *catalog.Snapshot, f schema.Field, err error) error {
 		WithHint("correct the value, or change the column's type; tarn table describe %s shows it", t.Name)
 }
 
+// expectGrowth records that the statement may add so many bytes to each row of its queries; see inSlices.
+func (n *Node) expectGrowth(rowBytes int64) error {
+	n.addedRowBytes = max(n.addedRowBytes, rowBytes)
+	return schema.CheckExpansion("the values of one row", rowBytes)
+}
+
+// maxAddedBytes limits the nulls, defaults and constants that a statement adds to one batch.
+const maxAddedBytes = 16 << 20
+
+// inSlices returns a function that calls f with slices of a batch that stay small when their rows grow.
+func (n *Node) inSlices(ctx context.Context, f func(arrow.RecordBatch) error) func(arrow.RecordBatch) error {
+	return func(batch arrow.RecordBatch) error {
+		rows := max(1, maxAddedBytes/max(1, n.addedRowBytes))
+		for batch.NumRows() > rows {
+			if err := f(batch.NewSlice(0, rows)); err != nil {
+				return err
+			}
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			batch = batch.NewSlice(rows, batch.NumRows())
+		}
+		return f(batch)
+	}
+}
+
 // assignRows assigns the columns of a query's result to table columns, by position.
 func (n *Node) assignRows(
 	t *catalog.Snapshot, fields []schema.Field, batch arrow.RecordBatch,
@@ -47,6 +75,8 @@ type rowPlan struct {
 	fields   []schema.Field
 	columns  []columnSource   // for each field
 	computed []sql.Expression // the values that the query must return
+
+	constantBytes int64 // of the constants in one row
 }
 
 // columnSource returns a column's new values for n rows, given the query's values for them.
@@ -73,7 +103,7 @@ func (n *Node) planRows(
 			p.columns = append(p.columns, otherwise(p, f))
 		}
 	}
-	return p, nil
+	return p, n.expectGrowth(schema.OmittedBytes(fields) + p.constantBytes)
 }
 
 func columnsOf(set []sql.Assignment) []string {
@@ -99,17 +129,28 @@ func (p *rowPlan) value(f schema.Field, e sql.Expression) columnSource {
 }
 
 func (p *rowPlan) constant(f schema.Field, c *constant) columnSource {
-	return func(_ []arrow.Array, n int) (arrow.Array, error) {
-		value, err := p.node.evaluate(c, f.Type)
-		if err != nil {
-			return nil, misfit(p.table, f, err)
-		}
-		value, err = p.node.assign(p.table, f, value)
-		if err != nil {
-			return nil, err
-		}
-		return repeat(value, n)
+	value, err := p.assignConstant(f, c)
+	if err != nil {
+		return func([]arrow.Array, int) (arrow.Array, error) { return nil, err }
 	}
+	return func(_ []arrow.Array, n int) (arrow.Array, error) { return schema.Repeat(mem, value, n) }
+}
+
+func (p *rowPlan) assignConstant(f schema.Field, c *constant) (arrow.Array, error) {
+	if err := schema.CheckExpansion("the constants of the statement", p.node.constantBytes); err != nil {
+		return nil, err
+	}
+	value, err := p.node.evaluate(c, f.Type)
+	if err != nil {
+		return nil, misfit(p.table, f, err)
+	}
+	value, err = p.node.assign(p.table, f, value)
+	if err != nil {
+		return nil, err
+	}
+	p.constantBytes += schema.Bytes(value)
+	p.node.constantBytes += schema.Bytes(value)
+	return value, nil
 }
 
 // defaults plans a column that gets its default.
@@ -137,7 +178,7 @@ func (p *rowPlan) compute(e sql.Expression) int {
 	return len(p.computed) - 1
 }
 
-// rows returns n new rows, given the query's values for them. A constant is evaluated only if there is a row.
+// rows returns n new rows, given the query's values for them. An invalid constant fails only if there is a row.
 func (p *rowPlan) rows(computed []arrow.Array, n int) (_ arrow.RecordBatch, err error) {
 	if n == 0 {
 		return noRows(p.fields), nil

@@ -85,6 +85,10 @@ type Node struct {
 	// Scan runs a query in the node's engine, and yields the stored types.
 	Scan func(context.Context, *expr.Query) iter.Seq2[arrow.RecordBatch, error]
 
+	// addedRowBytes is the most that a row of a query grows by the nulls, defaults and constants of the statement.
+	addedRowBytes int64
+	constantBytes int64 // of the constants in all row plans of the current attempt
+
 	now        time.Time      // of the statement, in the session's time zone
 	target     *wire.Target   // the table version that the current attempt changes
 	access     rights.Access  // of the caller to the changed table

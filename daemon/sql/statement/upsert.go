@@ -79,6 +79,9 @@ func (u *upserter) add(ctx context.Context, rows arrow.RecordBatch) (err error) 
 
 	u.pending = append(u.pending, rows.Columns())
 	u.pendingBytes += schema.BatchBytes(rows)
+	if u.update != nil {
+		u.pendingBytes += rows.NumRows() * u.update.plan.constantBytes
+	}
 	if u.pendingBytes < lookupBytes {
 		return nil
 	}
@@ -120,8 +123,11 @@ func (u *upserter) flush(ctx context.Context) error {
 
 	var written scattered
 	inserted, err := schema.TakeColumns(proposed, fresh)
+	if err != nil {
+		return err
+	}
 	written.add(inserted, fresh)
-	if err == nil && conflicting != nil {
+	if conflicting != nil {
 		err = u.updateRows(ctx, proposed, ids, conflicting, &written)
 	}
 	if err != nil || len(written.positions) == 0 {

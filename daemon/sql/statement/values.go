@@ -38,6 +38,9 @@ func (n *Node) values(ctx context.Context, t *catalog.Snapshot, i *sql.Insert) (
 	if err != nil {
 		return nil, err
 	}
+	if err := schema.CheckExpansion("the rows of VALUES", int64(len(i.Rows))*schema.OmittedBytes(fields)); err != nil {
+		return nil, err
+	}
 	columns := make([]*valuesColumn, len(fields))
 	for k, f := range fields {
 		columns[k] = &valuesColumn{field: f, texts: array.NewStringBuilder(mem)}
@@ -69,9 +72,14 @@ func (n *Node) values(ctx context.Context, t *catalog.Snapshot, i *sql.Insert) (
 	}
 
 	stored := make([]arrow.Array, len(fields))
+	total := int64(0)
 	for k, c := range columns {
 		stored[k], err = n.assignValues(t, c, len(i.Rows))
 		if err != nil {
+			return nil, err
+		}
+		total += schema.Bytes(stored[k])
+		if err := schema.CheckExpansion("the rows of VALUES", total); err != nil {
 			return nil, err
 		}
 	}

@@ -8,13 +8,13 @@
 package constraint
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
@@ -27,6 +27,13 @@ type Checks struct {
 	table  string
 	schema *schema.Schema
 	all    []check
+	ctx    context.Context // may be nil
+}
+
+// WithContext returns the same checks, whose evaluation fails when ctx ends.
+func (c Checks) WithContext(ctx context.Context) *Checks {
+	c.ctx = ctx
+	return &c
 }
 
 type check struct {
@@ -91,6 +98,7 @@ func (c *Checks) checkViolations(cols []arrow.Array, found func(row int, reason 
 		return nil
 	}
 	batch := batchOf(cols)
+	batch.Ctx = c.ctx
 	for _, check := range c.all {
 		result, err := check.violated.Eval(batch, nil)
 		if err != nil {

@@ -2,10 +2,10 @@ package ingest
 
 import (
 	"cmp"
+	"context"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
@@ -60,7 +60,7 @@ func conform(
 }
 
 // admit converts a batch like conform, and verifies the table's check constraints.
-func admit(t *catalog.Snapshot, batch arrow.RecordBatch, now time.Time) ([]arrow.Array, error) {
+func admit(ctx context.Context, t *catalog.Snapshot, batch arrow.RecordBatch, now time.Time) ([]arrow.Array, error) {
 	if err := t.Traits().CheckInternal(t.Name, tablekind.Insert); err != nil && batch.NumRows() > 0 {
 		return nil, err
 	}
@@ -72,7 +72,7 @@ func admit(t *catalog.Snapshot, batch arrow.RecordBatch, now time.Time) ([]arrow
 	if err != nil {
 		return nil, err
 	}
-	return cols, checks.Verify(cols)
+	return cols, checks.WithContext(ctx).Verify(cols)
 }
 
 // sourceColumns maps each field in s to its column index in the batch, or -1.
@@ -104,7 +104,7 @@ func conformColumn(mem memory.Allocator, table string, f schema.Field, col arrow
 		return nil, fault.Errorf(fault.SchemaMismatch, "column %q: %w", f.Name, err)
 	}
 	if plain.NullN() == plain.Len() {
-		return array.MakeArrayOfNull(mem, f.Type, plain.Len()), nil
+		return schema.UncheckedNulls(mem, f.Type, plain.Len()), nil
 	}
 	convert := schema.Convert
 	if schema.RoundsToVector(plain.DataType(), f.Type) {

@@ -535,7 +535,7 @@ func (gr *group) cut(t *catalog.Snapshot, r *request) (out fitting, err error) {
 		return out, err
 	}
 
-	cols, err := admit(t, r.batch, gr.g.Catalog.Now().UTC())
+	cols, err := r.admit(t, gr.g.Catalog.Now().UTC())
 	if err == nil && r.mode == wire.ModeUpsert && t.Options.SequenceBy != "" {
 		err = requireSequence(t, t.Options.SequenceBy, cols)
 	}

@@ -232,14 +232,17 @@ func (l *Load) take(ctx context.Context, batch arrow.RecordBatch, message int64)
 		return err
 	}
 	defer release()
-	var cols []arrow.Array
+
+	// Constraints may take long, so they must not occupy a processor that the loads of other users wait for.
+	cols, err := l.conform(ctx, batch)
+	if err != nil {
+		return err
+	}
+
 	var only *part // the partition of all rows
 	partitioned := len(l.table.PartitionBy) > 0
 	err = l.g.cpus.use(func() (err error) {
-		cols, err = l.conform(batch)
-		if err == nil {
-			err = detach(cols, message)
-		}
+		err = detach(cols, message)
 		if err == nil && partitioned {
 			only, err = l.mixed.add(cols)
 		}
@@ -266,11 +269,11 @@ func (l *Load) take(ctx context.Context, batch arrow.RecordBatch, message int64)
 
 // conform converts a batch to the table's schema. If the last row with a primary key wins, it adds a hidden column with
 // each row's input position.
-func (l *Load) conform(batch arrow.RecordBatch) (cols []arrow.Array, err error) {
+func (l *Load) conform(ctx context.Context, batch arrow.RecordBatch) (cols []arrow.Array, err error) {
 	if l.mode == wire.ModeDelete {
 		cols, err = l.onlyKeys(batch)
 	} else {
-		cols, err = admit(l.table, batch, l.began)
+		cols, err = admit(ctx, l.table, batch, l.began)
 	}
 	if err == nil && l.sequence != nil && !l.AllowsNullSequence {
 		err = requireSequence(l.table, l.sequence.Name, cols)
@@ -279,7 +282,7 @@ func (l *Load) conform(batch arrow.RecordBatch) (cols []arrow.Array, err error) 
 		err = l.VerifyPolicy(l.need.Privileges()&(wire.Insert|wire.Update), cols)
 	}
 	if err == nil && l.replaced != nil && batch.NumRows() > 0 {
-		err = l.replaced.verify(cols)
+		err = l.replaced.verify(ctx, cols)
 	}
 	if err != nil || !l.lastWins() {
 		return cols, err

@@ -62,7 +62,7 @@ func (l *Load) onlyKeys(batch arrow.RecordBatch) ([]arrow.Array, error) {
 		if at := slices.Index(names, f.Name); at >= 0 {
 			cols[i] = of[at]
 		} else {
-			cols[i] = array.MakeArrayOfNull(memAllocator, f.Type, int(batch.NumRows()))
+			cols[i] = schema.UncheckedNulls(memAllocator, f.Type, int(batch.NumRows()))
 		}
 	}
 	return cols, nil

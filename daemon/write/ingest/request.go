@@ -2,14 +2,17 @@ package ingest
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/internal/retry"
 )
 
 // request is an Append or a small statement that waits for its commit.
@@ -96,4 +99,21 @@ var errGone = fault.Errorf(fault.Unavailable, "the client disconnected before th
 // isWanted reports whether a client still waits for any of the queued appends.
 func isWanted(all []*request) bool {
 	return slices.ContainsFunc(all, func(r *request) bool { return r.callers.Load() > 0 })
+}
+
+// admit converts and verifies the request's batch. It interrupts check constraints for which no caller waits.
+func (r *request) admit(t *catalog.Snapshot, now time.Time) ([]arrow.Array, error) {
+	if len(t.Options.Checks) == 0 {
+		return admit(context.Background(), t, r.batch, now)
+	}
+
+	const patience = time.Second // a retry may take the place of a caller
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go func() {
+		for retry.Sleep(ctx, patience) == nil && r.callers.Load() > 0 {
+		}
+		cancel()
+	}()
+	return admit(ctx, t, r.batch, now)
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
@@ -41,8 +40,8 @@ func bindRange(t *catalog.Snapshot, where *expr.Expr) (r *rowRange, err error) {
 }
 
 // verify rejects new rows outside the range. cols has all columns of the table.
-func (r *rowRange) verify(cols []arrow.Array) error {
-	batch := &eval.Batch{N: cols[0].Len(), Cols: make([]eval.Column, len(cols))}
+func (r *rowRange) verify(ctx context.Context, cols []arrow.Array) error {
+	batch := &eval.Batch{Ctx: ctx, N: cols[0].Len(), Cols: make([]eval.Column, len(cols))}
 	for i := range r.reads {
 		batch.Cols[i].Arr = cols[i]
 	}
@@ -105,10 +104,15 @@ func (r *rowRange) filter(p *places, seg *catalog.Segment, rows *roaring.Bitmap)
 func (r *rowRange) read(
 	ctx context.Context, seg *catalog.Segment, file *format.Reader, block int, rows []int32,
 ) (*eval.Batch, error) {
-	batch := &eval.Batch{N: len(rows), Cols: make([]eval.Column, len(r.table.Schema.Fields))}
+	batch := &eval.Batch{Ctx: ctx, N: len(rows), Cols: make([]eval.Column, len(r.table.Schema.Fields))}
+	nullBytes := int64(0)
 	for i, f := range r.reads {
 		if !file.Has(f.ID) {
-			batch.Cols[i].Arr = array.MakeArrayOfNull(memAllocator, f.Type, batch.N)
+			nullBytes += schema.NullBytes(f.Type, int64(batch.N))
+			if err := schema.CheckExpansion("the null values", nullBytes); err != nil {
+				return nil, conditionError{err}
+			}
+			batch.Cols[i].Arr = schema.UncheckedNulls(memAllocator, f.Type, batch.N)
 			continue
 		}
 		cols, err := file.ReadBlock(ctx, memAllocator, block, []int32{f.ID})

@@ -24,6 +24,11 @@ type input struct {
 	next    int // next block to read
 	deleted index.RowNumbers
 
+	// The live rows of the current block that block has not returned yet, in their stored types.
+	stored     []arrow.Array // by column of the table; nil: the segment lacks it
+	storedRows int
+	sliceRows  int // the most rows that block returns at once
+
 	// types that a column has had since the segment was written, by field id; nil if it has
 	// the same type
 	older map[int32][]arrow.DataType
@@ -41,37 +46,6 @@ func (e *InputError) Error() string { return fmt.Sprintf("segment %s: %v", e.Seg
 // Unwrap returns the reason.
 func (e *InputError) Unwrap() error { return e.Err }
 
-// block returns the live rows of the next block that has any, as columns, or io.EOF.
-func (in *input) block(ctx context.Context) ([]arrow.Array, error) {
-	for in.next < in.reader.Blocks() {
-		cols, err := in.read(ctx, in.next)
-		if err == nil {
-			cols, err = in.live(cols)
-		}
-		if err != nil {
-			return nil, failed(ctx, &InputError{in.segment.ID, err})
-		}
-		in.next++
-		if cols[0].Len() > 0 {
-			return cols, nil
-		}
-	}
-	return nil, io.EOF
-}
-
-// live removes the deleted rows from the columns of the block that was just read.
-func (in *input) live(cols []arrow.Array) ([]arrow.Array, error) {
-	if in.deleted == nil {
-		return cols, nil
-	}
-	var left index.Mask
-	left.First(in.reader.BlockRows(in.next))
-	if some, err := in.deleted.Remove(in.next, &left); !some || err != nil {
-		return cols, err
-	}
-	return schema.TakeColumns(cols, left.Rows())
-}
-
 // typesOf returns a column's type history, through which its values are converted.
 func (in *input) typesOf(f schema.Field) []arrow.DataType {
 	if types := in.older[f.ID]; types != nil {
@@ -80,7 +54,42 @@ func (in *input) typesOf(f schema.Field) []arrow.DataType {
 	return []arrow.DataType{f.Type}
 }
 
-func (in *input) read(ctx context.Context, block int) ([]arrow.Array, error) {
+// maxAddedBytes limits the nulls that an input adds at once, for columns and fields that are newer than its segment.
+const maxAddedBytes = 8 << 20
+
+// addedRowBytes returns how much a row of an older schema grows, at least, when it gets the current columns.
+func addedRowBytes(older, current *schema.Schema) (total int64) {
+	before := map[int32]int64{}
+	for _, f := range older.Fields {
+		before[f.ID] = schema.NullBytes(f.Type, 1)
+	}
+	for _, f := range current.Fields {
+		total += max(0, schema.NullBytes(f.Type, 1)-before[f.ID])
+	}
+	return total
+}
+
+// block returns the next live rows as columns, or io.EOF. They are all of a block, unless wide columns were added.
+func (in *input) block(ctx context.Context) ([]arrow.Array, error) {
+	for in.storedRows == 0 {
+		if in.next == in.reader.Blocks() {
+			return nil, io.EOF
+		}
+		if err := in.read(ctx, in.next); err != nil {
+			return nil, failed(ctx, &InputError{in.segment.ID, err})
+		}
+		in.next++
+	}
+
+	cols, err := in.convert(min(in.storedRows, in.sliceRows))
+	if err != nil {
+		return nil, &InputError{in.segment.ID, err}
+	}
+	return cols, ctx.Err()
+}
+
+// read sets stored to the live rows of a block.
+func (in *input) read(ctx context.Context, block int) error {
 	var have []int
 	var ids []int32
 	for i, f := range in.table.Fields {
@@ -89,25 +98,61 @@ func (in *input) read(ctx context.Context, block int) ([]arrow.Array, error) {
 			ids = append(ids, f.ID)
 		}
 	}
-
-	read, err := in.reader.ReadBlock(ctx, format.Unzeroed, block, ids)
+	cols, err := in.reader.ReadBlock(ctx, format.Unzeroed, block, ids)
 	if err != nil {
+		return err
+	}
+	cols, in.storedRows, err = in.live(block, cols)
+	if err != nil {
+		return err
+	}
+
+	in.stored = make([]arrow.Array, len(in.table.Fields))
+	for k, i := range have {
+		in.stored[i] = cols[k]
+	}
+	return nil
+}
+
+// live removes the deleted rows from the columns of a block.
+func (in *input) live(block int, cols []arrow.Array) (_ []arrow.Array, rows int, _ error) {
+	rows = in.reader.BlockRows(block)
+	if in.deleted == nil {
+		return cols, rows, nil
+	}
+	var left index.Mask
+	left.First(rows)
+	if some, err := in.deleted.Remove(block, &left); !some || err != nil {
+		return cols, rows, err
+	}
+	kept := left.Rows()
+	cols, err := schema.TakeColumns(cols, kept)
+	return cols, len(kept), err
+}
+
+// convert removes the first rows from stored, and returns them with the current columns of the table.
+func (in *input) convert(rows int) (cols []arrow.Array, err error) {
+	if err := schema.CheckExpansion("the values of one row", schema.OmittedBytes(in.table.Fields)); err != nil {
 		return nil, err
 	}
 
-	cols := make([]arrow.Array, len(in.table.Fields))
-	for k, i := range have {
-		cols[i], err = schema.ConvertThrough(memory.DefaultAllocator, read[k], in.typesOf(in.table.Fields[i]))
+	cols = make([]arrow.Array, len(in.table.Fields))
+	for i, f := range in.table.Fields {
+		stored := in.stored[i]
+		if stored == nil {
+			cols[i] = schema.UncheckedNulls(memory.DefaultAllocator, f.Type, rows)
+			continue
+		}
+		in.stored[i] = nil
+		if rows < in.storedRows {
+			in.stored[i] = array.NewSlice(stored, int64(rows), int64(in.storedRows))
+			stored = array.NewSlice(stored, 0, int64(rows))
+		}
+		cols[i], err = schema.ConvertThrough(memory.DefaultAllocator, stored, in.typesOf(f))
 		if err != nil {
 			return nil, err
 		}
 	}
-
-	for i, f := range in.table.Fields {
-		if cols[i] == nil {
-			cols[i] = array.MakeArrayOfNull(memory.DefaultAllocator, f.Type, in.reader.BlockRows(block))
-		}
-	}
-
+	in.storedRows -= rows
 	return cols, nil
 }

@@ -70,6 +70,11 @@ func (c *cursor) bytes() int64 {
 	for _, col := range c.cols {
 		total += schema.Bytes(col)
 	}
+	for _, col := range c.in.stored {
+		if col != nil {
+			total += schema.Bytes(col)
+		}
+	}
 	return total
 }
 

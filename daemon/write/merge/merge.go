@@ -261,7 +261,9 @@ func (m *Merger) open(ctx context.Context, t *catalog.Snapshot, s *catalog.Segme
 	if err != nil {
 		return nil, catalog.Origin{}, fault.Errorf(fault.Corrupt, "%w", err)
 	}
-	return &input{segment: s, reader: r, table: t.Schema, older: olderTypes(t, s)}, o, nil
+	in := &input{segment: s, reader: r, table: t.Schema, older: olderTypes(t, s)}
+	in.sliceRows = int(ceil(maxAddedBytes, max(1, addedRowBytes(r.Schema(), t.Schema))))
+	return in, o, nil
 }
 
 func olderTypes(t *catalog.Snapshot, s *catalog.Segment) map[int32][]arrow.DataType {

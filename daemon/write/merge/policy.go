@@ -171,9 +171,10 @@ type tierBucket struct {
 // tierBuckets groups the segments in size tiers [from, to) by partition and tier, in commit order.
 func (p Policy) tierBuckets(t *catalog.Snapshot, from, to int) map[tierBucket][]*catalog.Segment {
 	all := map[tierBucket][]*catalog.Segment{}
+	wouldInflate := inflationTest(t)
 	for s := range t.All() {
 		tier := p.tier(t, s)
-		if tier < from || tier >= to {
+		if tier < from || tier >= to || wouldInflate(s) {
 			continue
 		}
 		at := tierBucket{partition: schema.PartitionKey(s.Partition), tier: tier}
@@ -185,6 +186,25 @@ func (p Policy) tierBuckets(t *catalog.Snapshot, from, to int) map[tierBucket][]
 		}
 	}
 	return all
+}
+
+// inflationTest returns a predicate for the segments whose merge would occupy a worker with writing nulls, as after ADD
+// COLUMN x BINARY(1000000). They stay as they are.
+func inflationTest(t *catalog.Snapshot) func(*catalog.Segment) bool {
+	const maxRowBytes, maxSegmentBytes = 16 << 10, 64 << 20
+	rowBytes := map[int]int64{} // by schema
+	return func(s *catalog.Segment) bool {
+		older := t.Schemas[s.SchemaID]
+		if older == nil || older == t.Schema {
+			return false
+		}
+		added, isKnown := rowBytes[s.SchemaID]
+		if !isKnown {
+			added = addedRowBytes(older, t.Schema)
+			rowBytes[s.SchemaID] = added
+		}
+		return added > maxRowBytes && s.LiveRows() > maxSegmentBytes/added
+	}
 }
 
 // isUncompressed reports whether a commit has left the compression of a segment to a merge.

@@ -20,7 +20,7 @@ type arrayCaster func(arrow.Array) (arrow.Array, error)
 // incompatible types.
 func Convert(a arrow.Array, to arrow.DataType) (arrow.Array, error) {
 	if a.NullN() == a.Len() {
-		return array.MakeArrayOfNull(mem, to, a.Len()), nil
+		return schema.Nulls(mem, to, a.Len())
 	}
 	a, err := schema.Canonicalize(mem, a)
 	if err != nil {
@@ -281,11 +281,15 @@ func nestedCaster(from, to arrow.DataType) arrayCaster {
 	}
 
 	return func(a arrow.Array) (arrow.Array, error) {
+		if err := schema.CheckConversion(a, to); err != nil {
+			return nil, err
+		}
+
 		d := a.Data()
 		out := make([]arrow.ArrayData, len(children))
 		for i, c := range children {
 			if c.fileColumn < 0 {
-				out[i] = array.MakeArrayOfNull(mem, c.field.Type, d.Offset()+d.Len()).Data()
+				out[i] = schema.UncheckedNulls(mem, c.field.Type, d.Offset()+d.Len()).Data()
 				continue
 			}
 			child, err := c.cast(array.MakeFromData(d.Children()[c.fileColumn]))

@@ -135,7 +135,7 @@ func (s *Source) storableSchema(from *arrow.Schema, table *schema.Schema) (*arro
 
 // nullsOf returns a cast that produces an all-null array of type t.
 func nullsOf(t arrow.DataType) arrayCaster {
-	return func(a arrow.Array) (arrow.Array, error) { return array.MakeArrayOfNull(mem, t, a.Len()), nil }
+	return func(a arrow.Array) (arrow.Array, error) { return schema.Nulls(mem, t, a.Len()) }
 }
 
 // fileSchema returns the schema for a table created from the file. from holds the file's columns with canonical types.
