@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sort"
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
@@ -59,6 +60,7 @@ func (t *Snapshot) ConstraintsAfter(schemaID int) (added Constraints) {
 		}
 	}
 
+	history := slices.Sorted(maps.Keys(t.Schemas))
 	nullable := map[int32]bool{}
 	for _, f := range t.Schemas[schemaID].Fields {
 		nullable[f.ID] = f.Nullable
@@ -66,7 +68,7 @@ func (t *Snapshot) ConstraintsAfter(schemaID int) (added Constraints) {
 	for _, f := range t.Schema.Fields {
 		wasNullable, existed := nullable[f.ID]
 		switch {
-		case !existed && t.asAdded(f.ID).HasDefault():
+		case !existed && t.asAdded(history, f.ID).HasDefault():
 			added.Filled = append(added.Filled, f)
 		case !f.Nullable && (wasNullable || !existed):
 			added.NotNull = append(added.NotNull, f)
@@ -75,14 +77,13 @@ func (t *Snapshot) ConstraintsAfter(schemaID int) (added Constraints) {
 	return added
 }
 
-// asAdded returns a column's first definition.
-func (t *Snapshot) asAdded(field int32) schema.Field {
-	for _, id := range slices.Sorted(maps.Keys(t.Schemas)) {
-		if i := t.Schemas[id].ByID(field); i >= 0 {
-			return t.Schemas[id].Fields[i]
-		}
-	}
-	panic("BUG: catalog: a column is in no schema")
+// asAdded returns the first definition of a current column. history has the ids of the schemas, in order.
+func (t *Snapshot) asAdded(history []int, field int32) schema.Field {
+	at := sort.Search(len(history), func(i int) bool {
+		return history[i] >= t.Schema.ID || t.Schemas[history[i]].ByID(field) >= 0
+	})
+	first := t.Schemas[history[at]]
+	return first.Fields[first.ByID(field)]
 }
 
 // checkValidated rejects an ALTER TABLE whose new constraints were not validated against all rows. next is the altered
@@ -183,8 +184,12 @@ func (t *tableState) defaultCheckName(c wire.Check) string {
 	if len(columns) == 1 && len(stem)+len(columns[0]) < schema.MaxNameBytes-len("__check9999") {
 		stem += "_" + columns[0]
 	}
+	taken := map[string]bool{}
+	for _, name := range ConstraintNames(t.name, t.options) {
+		taken[name] = true
+	}
 	name := stem + "_check"
-	for n := 1; t.hasConstraint(name); n++ {
+	for n := 1; taken[name]; n++ {
 		name = fmt.Sprintf("%s_check%d", stem, n)
 	}
 	return name
@@ -253,8 +258,10 @@ func resolveCheck(s *schema.Schema, c wire.Check) (wire.Check, error) {
 
 // CheckedColumns returns the distinct columns that a check constraint reads.
 func CheckedColumns(c wire.Check) (names []string) {
+	seen := map[string]bool{}
 	expr.Walk(c.Condition, func(e *expr.Expr) bool {
-		if e.Op == expr.Column && !slices.Contains(names, e.Name) {
+		if e.Op == expr.Column && !seen[e.Name] {
+			seen[e.Name] = true
 			names = append(names, e.Name)
 		}
 		return true

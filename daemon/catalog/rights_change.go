@@ -110,11 +110,21 @@ func (s *State) grant(who rights.Subject, c wire.GrantOn) error {
 		}
 	}
 
-	change := func(e *rights.Editor) error { return e.Grant(c) }
+	c.Names = slices.Compact(slices.Sorted(slices.Values(c.Names)))
+	if err := rights.CheckGrantSize(c, len(c.Names)); err != nil {
+		return err
+	}
+	objects := 0 // of ALL TABLES
+	change := func(e *rights.Editor) error {
+		objects++
+		if err := rights.CheckGrantSize(c, objects); err != nil {
+			return err
+		}
+		return e.Grant(c)
+	}
 	if c.On == wire.OnTables {
 		return s.editEach(who, c.Names, change)
 	}
-	c.Names = slices.Clone(c.Names)
 	for i, name := range c.Names {
 		c.Names[i] = rights.SchemaName(name)
 		if err := s.checkSchemaVisible(who, c.Names[i]); err != nil {

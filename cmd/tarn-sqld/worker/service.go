@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
@@ -25,6 +26,7 @@ type service struct {
 	flight.BaseFlightServer
 	db     *duck.DB
 	engine *lake.Engine
+	wanted atomic.Int32 // running statements that are not canceled
 
 	mu          sync.Mutex
 	running     int   // statements
@@ -54,13 +56,6 @@ func (s *service) begin(ctx context.Context, statement wire.Forwarded) (end func
 		defer s.mu.Unlock()
 		s.running--
 	}
-}
-
-// isAlone reports whether only one statement is running.
-func (s *service) isAlone() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.running == 1
 }
 
 // minHeap is the smallest memory limit, in bytes, at which Go's garbage collector does not run all the time.

@@ -11,6 +11,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"syscall"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
@@ -84,32 +85,50 @@ func run(o duck.Options) error {
 	return nil
 }
 
-// Grace periods for a canceled statement. The longer period applies while an exit would also fail other statements.
+// Grace periods for a canceled statement.
 const (
-	graceAlone  = 3 * time.Second
+	// graceCPU applies if all statements are canceled. It is CPU time, so that a busy machine ends no process.
+	graceCPU = time.Second
+	// graceShared applies while an exit would also fail other statements, or the process does not compute.
 	graceShared = 30 * time.Second
 )
 
-// guardEnd exits the process if a statement keeps running after it was canceled, because DuckDB does not interrupt
-// a function that computes a single value. The caller must call ended.
+// guardEnd exits the process if a statement keeps running after it was canceled, because DuckDB interrupts neither
+// its planner nor a function that computes a single value. The caller must call ended.
 func (s *service) guardEnd(ctx context.Context, statement string) (ended func()) {
+	s.wanted.Add(1)
 	over := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
-		for waited := graceAlone; ; waited += graceAlone {
+		s.wanted.Add(-1)
+		canceled := time.Now()
+		usedBefore := cpuTime()
+		for {
 			select {
 			case <-over:
 				return
-			case <-time.After(graceAlone):
+			case <-time.After(graceCPU / 10):
 			}
-			if waited >= graceShared || s.isAlone() {
-				exit("a statement was still running %v after it was canceled: %.100q", waited, syntax.Redact(statement))
+			waited := time.Since(canceled)
+			isRunaway := min(waited, cpuTime()-usedBefore) >= graceCPU
+			if waited >= graceShared || (isRunaway && s.wanted.Load() == 0) {
+				exit("a statement was still running %v after it was canceled: %.100q",
+					waited.Round(time.Second), syntax.Redact(statement))
 			}
 		}
 	})
 	return func() {
-		stop()
+		if stop() {
+			s.wanted.Add(-1)
+		}
 		close(over)
 	}
+}
+
+// cpuTime returns the CPU time of the process.
+func cpuTime() time.Duration {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // the arguments are valid
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
 // exit ends the process. The node passes the reason on to the running statements, and starts a new process for the next

@@ -5,9 +5,9 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/RoaringBitmap/roaring/v2"
-
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
@@ -43,6 +43,8 @@ type Transaction struct {
 	claimed []rowClaim                 // the claims in order, for RollBack
 	later   []func(context.Context)    // see AfterCommit
 	held    map[catalog.TableID]func() // release functions registered by Hold
+
+	commitCPU time.Duration // see maxCommitCPU
 }
 
 // Savepoint is a point in a transaction to which it can roll back.
@@ -279,7 +281,7 @@ func (t *Transaction) propose(ctx context.Context, cmd catalog.Command) (catalog
 	defer t.mu.Unlock()
 	local := cmd
 	local.By = audit.CallersOf(ctx)
-	next, r := t.apply(t.state, local)
+	next, r := t.applyMetered(ctx, local)
 	if r.Err == nil && next != t.state {
 		t.state = next
 		t.changes = append(t.changes, cmd)

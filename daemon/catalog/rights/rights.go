@@ -79,9 +79,11 @@ func (s *State) Subject(name string, role credential.Role) Subject {
 // roleClosure returns a role, followed by all roles of which it is a member.
 func (s *State) roleClosure(role string) []string {
 	all := append(make([]string, 0, 8), role)
+	seen := map[string]bool{role: true}
 	for i := 0; i < len(all); i++ {
 		for _, parent := range slices.Concat(includes[all[i]], s.Roles[all[i]].MemberOf) {
-			if !slices.Contains(all, parent) {
+			if !seen[parent] {
+				seen[parent] = true
 				all = append(all, parent)
 			}
 		}

@@ -117,6 +117,12 @@ func (s *State) ChangeMembers(c wire.Membership) error {
 	if err := s.CheckRoles(slices.Concat(c.Roles, c.Members)...); err != nil {
 		return err
 	}
+	if len(c.Roles)*len(c.Members) > maxGrants {
+		return fault.Errorf(fault.LimitExceeded, "a statement may change %d memberships", maxGrants).
+			WithHint("split it into several statements")
+	}
+
+	s.Roles = maps.Clone(s.Roles)
 	for _, member := range c.Members {
 		for _, role := range c.Roles {
 			r := s.Roles[member]
@@ -134,7 +140,7 @@ func (s *State) ChangeMembers(c wire.Membership) error {
 				r.MemberOf = append(r.MemberOf, role)
 				slices.Sort(r.MemberOf)
 			}
-			s.Roles = withKey(s.Roles, member, r)
+			s.Roles[member] = r
 		}
 	}
 	return nil

@@ -19,6 +19,7 @@ const (
 	maxGrants   = 10_000
 	maxPolicies = 200
 	maxTags     = 10_000
+	maxListed   = 100  // the tags of one statement, and the roles of a policy
 	maxTerms    = 1000 // the terms of a policy's condition
 )
 
@@ -60,37 +61,79 @@ func (e *Editor) fieldID(column string) (int32, error) {
 
 // Grant grants or revokes privileges. Revoking a privilege on a table also revokes it on its columns.
 func (e *Editor) Grant(c wire.GrantOn) error {
+	wanted := map[int32]wire.Privileges{0: c.Privileges} // by field
+	fields := []int32{0}
+	for _, column := range slices.Sorted(maps.Keys(c.Columns)) {
+		field, err := e.fieldID(column)
+		if err != nil {
+			return err
+		}
+		wanted[field] |= c.Columns[column]
+		fields = append(fields, field)
+	}
+
+	var grants []wire.Grant
 	for _, role := range c.Roles {
-		e.changeGrant(wire.Grant{Role: role, Privileges: c.Privileges}, c.Revoke)
-		for _, column := range slices.Sorted(maps.Keys(c.Columns)) {
-			field, err := e.fieldID(column)
-			if err != nil {
-				return err
-			}
-			e.changeGrant(wire.Grant{Role: role, Field: field, Privileges: c.Columns[column]}, c.Revoke)
+		for _, field := range fields {
+			grants = append(grants, wire.Grant{Role: role, Field: field, Privileges: wanted[field]})
 		}
 	}
+	e.changeGrants(grants, c.Revoke)
 	return nil
 }
 
-func (e *Editor) changeGrant(c wire.Grant, revoke bool) {
-	var grants []wire.Grant
-	for _, g := range e.Grants {
-		switch {
-		case g.Role != c.Role:
-		case revoke && (c.Field == 0 || c.Field == g.Field):
-			g.Privileges &^= c.Privileges
-		case !revoke && c.Field == g.Field:
-			g.IsDefault = isDefaultAfter(g, c)
-			g.Privileges |= c.Privileges
-			c.Privileges = 0
-		}
-		grants = append(grants, g)
+// changeGrants adds or removes privileges, in linear time.
+func (e *Editor) changeGrants(changes []wire.Grant, revoke bool) {
+	type grantKey struct {
+		role  string
+		field int32
 	}
+	pending := map[grantKey]wire.Privileges{}
+	for _, c := range changes {
+		pending[grantKey{c.Role, c.Field}] |= c.Privileges
+	}
+
+	grants := slices.Clone(e.Grants)
 	if !revoke {
-		grants = append(grants, c)
+		for _, c := range changes { // the first entry for a key gets the privileges, and empty entries are removed
+			grants = append(grants, wire.Grant{Role: c.Role, Field: c.Field})
+		}
+	}
+	for i, g := range grants {
+		key := grantKey{g.Role, g.Field}
+		if revoke {
+			grants[i].Privileges &^= pending[key] | pending[grantKey{g.Role, 0}]
+			continue
+		}
+		grants[i].Privileges |= pending[key]
+		delete(pending, key)
 	}
 	e.Grants = withoutMatches(grants, func(g wire.Grant) bool { return g.Privileges == 0 })
+}
+
+// CheckGrantSize rejects a GRANT or REVOKE on some objects with too many combinations, because their number is the
+// product of its lists, and no other command commits meanwhile.
+func CheckGrantSize(c wire.GrantOn, objects int) error {
+	limit := 10 * maxGrants
+	switch {
+	case c.On == wire.OnFuture || c.On == wire.OnDefault:
+		limit = maxGrants / 10 // each searches the defaults
+	case len(c.Columns) > 0:
+		limit = maxGrants // each searches the columns
+	case c.On == wire.OnAllTables && len(c.Roles) == 1:
+		return nil // it cannot be split
+	}
+
+	combinations := 1
+	for _, length := range []int{objects, len(c.Roles), len(c.Columns), len(c.Creators)} {
+		combinations *= max(1, length)
+		if combinations > limit {
+			return fault.Errorf(fault.LimitExceeded,
+				"the statement changes more than %d combinations of objects, columns and roles", limit).
+				WithHint("split it into several statements")
+		}
+	}
+	return nil
 }
 
 // isDefaultAfter returns IsDefault for the union of two grants.
@@ -136,6 +179,9 @@ func (e *Editor) setOwner(who Subject, role string) error {
 }
 
 func (e *Editor) changeTags(c wire.ColumnTags) error {
+	if len(c.Names) > maxListed {
+		return fault.Errorf(fault.LimitExceeded, "a statement may change %d tags", maxListed)
+	}
 	field, err := e.fieldID(c.Column)
 	if err != nil {
 		return err
@@ -211,6 +257,9 @@ func alteredPolicy(old, change wire.Policy) wire.Policy {
 // checkClauses rejects a condition that a policy's command would ignore.
 func checkClauses(p wire.Policy) error {
 	switch {
+	case len(p.Roles) > maxListed:
+		return fault.Errorf(fault.LimitExceeded, "a policy may name %d roles", maxListed).
+			WithHint("make them members of one role")
 	case p.Commands == wire.Insert && p.Using != nil:
 		return invalid("a policy for INSERT has only WITH CHECK, not USING")
 	case (p.Commands == wire.Select || p.Commands == wire.Delete) && p.Check != nil:
@@ -338,14 +387,16 @@ func (s *State) ForNew(who Subject, name string, inherited *wire.Rules) *wire.Ru
 	if !who.IsAdmin() || inherited == nil {
 		e.Owner = who.Owner
 	}
+	var defaults []wire.Grant
 	for _, d := range s.Defaults {
 		byCreator := d.Creator == "" || d.Creator == cmp.Or(who.Owner, Admin)
 		inSchema := d.Schema == "" || d.Schema == SchemaOf(name)
 		if byCreator && inSchema && !wire.IsTemporary(name) && !wire.IsSystemTable(name) {
 			d.IsDefault = true
-			e.changeGrant(d.Grant, false)
+			defaults = append(defaults, d.Grant)
 		}
 	}
+	e.changeGrants(defaults, false)
 	if inherited == nil && e.Owner == "" && e.Grants == nil {
 		return nil
 	}
@@ -386,6 +437,7 @@ func (s *State) GrantDefault(who Subject, c wire.GrantOn) error {
 		schemas = []string{""}
 	}
 
+	s.Defaults = slices.Clone(s.Defaults)
 	for _, creator := range creators {
 		if !who.IsAdmin() && !who.actsAs(creator) {
 			return Denied("permission denied: %s may only set the default privileges of its own tables", who.User).
@@ -397,15 +449,19 @@ func (s *State) GrantDefault(who Subject, c wire.GrantOn) error {
 			}
 		}
 	}
+	if len(s.Defaults) == 0 {
+		s.Defaults = nil // as in a decoded snapshot
+	}
 	if len(s.Defaults) > maxGrants {
 		return fault.Errorf(fault.LimitExceeded, "the cluster may have %d default privileges", maxGrants)
 	}
 	return s.CheckRoles(c.Creators...)
 }
 
+// changeDefault edits s.Defaults in place.
 func (s *State) changeDefault(c Default, revoke bool) {
 	before := wire.Privileges(0)
-	s.Defaults = withoutMatches(s.Defaults, func(d Default) bool {
+	s.Defaults = slices.DeleteFunc(s.Defaults, func(d Default) bool {
 		same := d.Creator == c.Creator && d.Schema == c.Schema && d.Role == c.Role
 		if same {
 			before = d.Privileges

@@ -22,6 +22,9 @@ const (
 	maxDoc     = 4_000 // bytes of a comment or of a check's condition
 	maxChecks  = 1_000
 
+	maxCheckTerms = 10_000 // in all check constraints
+	maxLeaves     = 30_000 // scalar columns and scalar fields of nested columns
+
 	// maxHistory limits the total number of columns in all schema versions of a table, because the catalog keeps them
 	// all.
 	maxHistory = 2_000_000
@@ -40,6 +43,8 @@ func checkTable(req wire.CreateTable) error {
 		{"text columns", len(req.Options.Text), maxIndexed},
 		{"primary key columns", len(req.Options.PrimaryKey), maxKeys},
 		{"check constraints", len(req.Options.Checks), maxChecks},
+		{"terms in its check constraints", countCheckTerms(req.Options.Checks), maxCheckTerms},
+		{"columns and nested fields", countLeaves(req.Fields), maxLeaves},
 		{"bytes in its comment", len(req.Options.Comment), maxDoc},
 	} {
 		if c.n > c.most {
@@ -58,6 +63,25 @@ func checkTable(req wire.CreateTable) error {
 		return bucket.CheckOptions(*req.Options.Bucket)
 	}
 	return nil
+}
+
+func countCheckTerms(checks []wire.Check) (terms int) {
+	for _, c := range checks {
+		expr.Walk(c.Condition, func(*expr.Expr) bool {
+			terms++
+			return true
+		})
+	}
+	return terms
+}
+
+func countLeaves(fields []schema.Field) (leaves int) {
+	for _, f := range fields {
+		if f.Type != nil { // the catalog rejects it otherwise
+			leaves += schema.CountLeaves(f.Type)
+		}
+	}
+	return leaves
 }
 
 // checkChange rejects a schema change if the table has too many columns or schema versions.

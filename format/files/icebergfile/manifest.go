@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/format/files/avrocheck"
 	"github.com/twmb/avro"
 	"github.com/twmb/avro/ocf"
 )
@@ -90,7 +91,7 @@ func eachRecord(file []byte, visit func(decodedRecord, *avro.SchemaNode) (int, e
 	}
 
 	header := &io.LimitedReader{R: bytes.NewReader(file), N: maxHeaderBytes}
-	r, err := ocf.NewReader(
+	r, err := avrocheck.NewReader(
 		header,
 		ocf.WithMaxBlockBytes(maxBlockBytes),
 		ocf.WithMaxDecompressedBlockBytes(maxBlockBytes),

@@ -15,6 +15,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/format/files/avrocheck"
 	"github.com/twmb/avro"
 	"github.com/twmb/avro/ocf"
 )
@@ -101,7 +102,7 @@ func (r *avroReader) open(in io.Reader) (err error) {
 	limit := r.memory.limit(math.MaxInt, perHeaderByte)
 	header := &io.LimitedReader{R: in, N: int64(limit)}
 	block := int64(r.blockBytes())
-	r.file, err = ocf.NewReader(
+	r.file, err = avrocheck.NewReader(
 		header, ocf.WithMaxBlockBytes(block), ocf.WithMaxDecompressedBlockBytes(block), ocf.WithSchemaOpts(types...),
 	)
 	if header.N == 0 {

@@ -129,6 +129,9 @@ var joinKinds = map[string]joinKind{
 
 // joinAt returns the kind of the join whose keywords start at token i, and their number; 0 if there is no such join.
 func (t *Text) joinAt(i int) (kind joinKind, keywords int) {
+	if s := t.Original; !s.Is(i, "join") && !s.Is(i+1, "join") && !s.Is(i+2, "join") {
+		return innerJoin, 0
+	}
 	for words, kind := range joinKinds {
 		if all := strings.Fields(words); t.Original.Is(i, all...) {
 			return kind, len(all)

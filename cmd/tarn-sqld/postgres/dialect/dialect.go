@@ -27,7 +27,8 @@ type Session struct {
 
 // Translate returns the statement in Tarn's dialect, or an error if it would silently have another meaning there.
 func Translate(st syntax.Statement, s Session) (syntax.Statement, error) {
-	if end := st.Closing(1); st.Is(0, "copy") && st.IsSymbol(1, "(") && end > 2 && end < len(st.Tokens) {
+	copiesQuery := st.Is(0, "copy") && st.IsSymbol(1, "(") && !st.Is(2, "copy")
+	if end := st.Closing(1); copiesQuery && end > 2 && end < len(st.Tokens) {
 		// its options are not expressions
 		query, err := Translate(syntax.First(st.Until(end).From(2).String()), s)
 		return syntax.First("COPY (" + query.String() + st.From(end).String()), err

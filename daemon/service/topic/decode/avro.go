@@ -11,12 +11,21 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/format/files/avrocheck"
 	"github.com/tarnlake/tarn/format/files/source"
 	"github.com/twmb/avro"
 )
 
 // ParseAvro parses an Avro schema with its references.
 func ParseAvro(s *Schema) (*avro.Schema, error) {
+	texts := []string{s.Text}
+	for _, r := range s.Imports() {
+		texts = append(texts, r.Schema.Text)
+	}
+	if err := avrocheck.Schemas(texts...); err != nil {
+		return nil, err
+	}
+
 	var cache avro.SchemaCache
 	for _, r := range s.Imports() {
 		if _, err := cache.Parse(r.Schema.Text); err != nil {

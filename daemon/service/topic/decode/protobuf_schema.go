@@ -27,10 +27,10 @@ func ParseProtobuf(s *Schema) (protoreflect.FileDescriptor, error) {
 	texts[rootFile] = s.Text
 	resolve := func(path string) (protocompile.SearchResult, error) {
 		if text, ok := texts[path]; ok {
-			return protobufSource(path, text), nil
+			return protobufSource(path, text)
 		}
 		if text, ok := builtinImports[path]; ok {
-			return protobufSource(path, `syntax = "proto3"; `+text), nil
+			return protobufSource(path, `syntax = "proto3"; `+text)
 		}
 		return protocompile.SearchResult{}, fmt.Errorf("import %q is not among the schema's references", path)
 	}
@@ -53,15 +53,16 @@ func ParseProtobuf(s *Schema) (protoreflect.FileDescriptor, error) {
 	return validated.FindFileByPath(rootFile)
 }
 
-func protobufSource(path, text string) protocompile.SearchResult {
+func protobufSource(path, text string) (protocompile.SearchResult, error) {
 	file := &descriptorpb.FileDescriptorProto{}
 	serialized, err := base64.StdEncoding.DecodeString(text)
-	if err != nil || proto.Unmarshal(serialized, file) != nil {
-		return protocompile.SearchResult{Source: strings.NewReader(text)}
+	options := proto.UnmarshalOptions{RecursionLimit: maxProtobufDepth}
+	if err != nil || options.Unmarshal(serialized, file) != nil {
+		return parseProtobufText(path, text)
 	}
 	file.Name = &path
 	addJSONNames(file.MessageType)
-	return protocompile.SearchResult{Proto: file}
+	return protocompile.SearchResult{Proto: file}, checkProtobufNames(file)
 }
 
 var wordStart = regexp.MustCompile(`_+[a-z]?`)

@@ -220,6 +220,9 @@ func (c *call) checkCompatible(subject subjects.Subject, s candidate, versions [
 	}
 
 	for _, v := range slices.Backward(versions) {
+		if err := c.ctx.Err(); err != nil {
+			return err
+		}
 		stored := c.state.Schema(v.ID)
 		if stored.Type != s.Type {
 			return fmt.Errorf("version %d has type %s", v.Number, stored.Type)

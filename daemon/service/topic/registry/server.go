@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/subjects"
 	"github.com/tarnlake/tarn/daemon/service/topic/decode"
+	"github.com/tarnlake/tarn/internal/share"
 )
 
 // Config has the dependencies of the registry's server. All fields are required.
@@ -75,8 +76,8 @@ func constant(value any) handler { return func(*call) (any, error) { return valu
 
 type server struct {
 	Config
-	uploads chan struct{} // requests whose body is in memory
-	parsing chan struct{} // the request that parses schemas or changes the registry
+	uploads *share.Pool // requests whose body is in memory
+	parsing *share.Pool // requests that parse schemas or change the registry: one, and one of another user
 }
 
 // Limits of requests with a body.
@@ -88,7 +89,7 @@ const (
 
 // NewHandler returns the REST API, whose paths begin at /. It is safe for concurrent use.
 func NewHandler(cfg Config) http.Handler {
-	s := &server{cfg, make(chan struct{}, maxUploads), make(chan struct{}, 1)}
+	s := &server{cfg, share.NewPool(share.WithReserve(maxUploads)), share.NewPool(share.WithReserve(1))}
 	mux := http.NewServeMux()
 	for pattern, h := range routes {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
@@ -123,17 +124,24 @@ func (s *server) serve(w http.ResponseWriter, r *http.Request, h handler) (any, 
 		return nil, err
 	}
 	c := &call{Request: r, ctx: ctx, catalog: s.Catalog}
+	user := access.Caller(ctx, s.Catalog.View()).User
 	if r.Method == http.MethodPost || r.Method == http.MethodPut {
-		s.uploads <- struct{}{}
-		defer func() { <-s.uploads }()
+		slot, err := s.uploads.Wait(ctx, user, 1)
+		if err != nil {
+			return nil, err
+		}
+		defer slot.Close()
 		c.body, err = readBody(w, r)
 		if err != nil {
 			return nil, err
 		}
 	}
 	if r.Method != http.MethodGet || r.URL.Query().Has("format") {
-		s.parsing <- struct{}{}
-		defer func() { <-s.parsing }()
+		slot, err := s.parsing.Wait(ctx, user, 1)
+		if err != nil {
+			return nil, err
+		}
+		defer slot.Close()
 	}
 
 	result, err := c.run(h)

@@ -20,7 +20,8 @@ const (
 )
 
 // WithKnownTypes returns a Parquet file without the logical types that arrow-go does not know, because it panics on
-// them. Their columns then have their physical type, as the format demands of older readers.
+// them. Their columns then have their physical type, as the format demands of older readers. It rejects a footer
+// that is damaged, or whose schema exceeds the limits in limits.go.
 func WithKnownTypes(at io.ReaderAt, size int64) (io.ReaderAt, error) {
 	const tail = 8 // length of the footer and "PAR1"
 	end := make([]byte, tail)
@@ -38,6 +39,9 @@ func WithKnownTypes(at io.ReaderAt, size int64) (io.ReaderAt, error) {
 	footer := make([]byte, length)
 	start := size - tail - length
 	if _, err := at.ReadAt(footer, start); err != nil && err != io.EOF {
+		return nil, err
+	}
+	if err := checkFooter(footer); err != nil {
 		return nil, err
 	}
 	unknown := unknownTypes(footer)
