@@ -33,6 +33,9 @@ type ViewSource struct {
 	Lineage  map[string][]int `json:"lineage,omitempty"`
 	IsTraced bool             `json:"is_traced,omitempty"`
 
+	// IsPinned is set if the query reads only old versions, whose columns no ALTER TABLE changes.
+	IsPinned bool `json:"is_pinned,omitempty"`
+
 	// Altered has the names of the source's columns now. It is nil while Columns describes them.
 	Altered []string `json:"altered,omitempty"`
 }
@@ -41,7 +44,7 @@ type ViewSource struct {
 type ViewColumn struct {
 	Name      string `json:"name"`              // when the view was created
 	Current   string `json:"current,omitempty"` // its name now; "": it was dropped
-	Field     int32  `json:"field,omitempty"`   // its id; 0: the source is a view, or lacks the column
+	Field     int32  `json:"field,omitempty"`   // see schema.Field.Identity; 0 in a view
 	IsRead    bool   `json:"is_read,omitempty"` // the query depends on it
 	IsMissing bool   `json:"is_missing,omitempty"`
 }
@@ -63,7 +66,7 @@ func (all ViewSources) Stopped() string {
 			return fmt.Sprintf("table %q does not exist", source.Current)
 		}
 		for _, c := range source.Columns {
-			if c.IsRead && c.IsMissing {
+			if c.IsRead && c.IsMissing && !source.IsPinned {
 				return fmt.Sprintf("column %q of %q was dropped", c.Name, source.Current)
 			}
 		}

@@ -85,6 +85,7 @@ func (s *State) execute(cmd Command) (*State, Result) {
 		r.Err = fault.FromError(err)
 		return s, r
 	}
+	next.followSources(s)
 	if !s.isPrivate {
 		if err := next.finishCommand(s); err != nil {
 			r.Err = fault.FromError(err)
@@ -104,7 +105,12 @@ func (s *State) finishCommand(before *State) error {
 	if err := s.checkReplicas(before, changed); err != nil {
 		return err
 	}
-	return s.syncCompanions(before, changed)
+	unsynced := *s
+	if err := s.syncCompanions(before, changed); err != nil {
+		return err
+	}
+	s.followSources(&unsynced) // a view may read a companion
+	return nil
 }
 
 // tick returns a copy of s advanced to a command's Raft index and time.

@@ -199,6 +199,7 @@ func (c *ApplyBackup) setViews(s *State) error {
 	var changed []*wire.View
 	for _, from := range c.Views {
 		v := *from
+		v.Sources = v.Sources.WithoutIDs()
 		v.Rules = s.Rights.WithKnownRoles(v.Rules)
 		old, exists := s.Namespace.views.Get(v.Name)
 		if exists && c.Follow != nil {
@@ -220,11 +221,8 @@ func (c *ApplyBackup) setViews(s *State) error {
 		if err := checkView(v); err != nil {
 			return err
 		}
-		if err := s.Namespace.checkCycle(v, ""); err != nil {
-			return err
-		}
 	}
-	return nil
+	return s.Namespace.checkCycles(changed...)
 }
 
 // restoreHolds sets the legal holds of a backup. It skips a hold that cannot be set, because that must not prevent a

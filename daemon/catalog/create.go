@@ -100,6 +100,11 @@ func (s *State) createAs(c wire.CreateTable, id TableID, replaced *tableState) (
 	if err := s.Namespace.checkFree(c.Name); err != nil {
 		return Result{}, err
 	}
+	if v := c.Options.View; v != nil {
+		if err := checkNewSources(s, c.Name, v.Sources); err != nil {
+			return Result{}, err
+		}
+	}
 	t, err := newTable(c)
 	if err != nil {
 		return Result{}, err

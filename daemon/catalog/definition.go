@@ -194,18 +194,33 @@ const (
 func (s *State) DefinitionBytes() (total int64) {
 	for t := range s.TableStore.eachTable {
 		total += tableBytes + int64(t.options.Properties.Bytes())
+		if v := t.options.View; v != nil {
+			total += ViewBytes(v.Query, v.Sources, v.QueryColumns)
+		}
 		for _, schema := range t.schemas {
 			total += SchemaBytes(schema.Fields)
 		}
 	}
 	for _, v := range s.Namespace.views.Scan {
-		total += ViewBytes(v.Query)
+		total += ViewBytes(v.Query, v.Sources, v.Output)
 	}
 	return total + int64(s.Namespace.schemas.Len())*columnBytes
 }
 
-// ViewBytes estimates the memory of a view with this query.
-func ViewBytes(query string) int64 { return tableBytes + int64(len(query)) }
+// ViewBytes estimates the memory of a view.
+func ViewBytes(query string, sources wire.ViewSources, output []string) int64 {
+	total := tableBytes + len(query)
+	for _, source := range sources {
+		total += columnBytes * len(source.Altered)
+		for _, c := range source.Columns {
+			total += columnBytes + len(c.Name) + len(c.Current)
+		}
+	}
+	for _, name := range output {
+		total += columnBytes + len(name)
+	}
+	return int64(total)
+}
 
 // SchemaBytes estimates the memory used by a schema's columns.
 func SchemaBytes(fields []schema.Field) (total int64) {

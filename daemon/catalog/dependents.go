@@ -92,6 +92,8 @@ func dependentKinds() []dependentKind {
 		{"tag", dependentTags},
 		{"policy", dependentPolicies},
 		{"webhook", dependentWebhooks},
+		{"view", dependentViews},
+		{"materialized view", dependentMaterializedViews},
 	}
 }
 

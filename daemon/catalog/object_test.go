@@ -45,7 +45,8 @@ var notObjects = []struct{ part, fields string }{
 	{"State", "audit"},
 
 	// Counters, and indexes of the tables.
-	{"TableStore", "lastID segments shared topics syncStates companions formerFeeds unspilled changes altered"},
+	{"TableStore", "lastID segments shared topics syncStates materialized companions"},
+	{"TableStore", "formerFeeds unspilled changes altered"},
 
 	// The definition and the history of a table itself.
 	{"tableState", "id name kind parent created options lastField schemas partition sort keyedSince"},

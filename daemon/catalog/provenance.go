@@ -47,18 +47,20 @@ const maxViewDepth = 32
 func (s *State) noteInputs(t *tableState) {
 	inputs := slices.Clone(t.inputs)
 	visited := map[string]bool{}
-	layer := t.options.View.Dependencies
+	layer := slices.Clip(t.options.View.Dependencies)
+	for _, source := range t.options.View.Sources { // a new view has its dependencies as the query spells them
+		layer = append(layer, source.Current)
+	}
 	for range maxViewDepth + 1 {
 		var next []string
 		for _, dependency := range layer {
-			for _, name := range s.Namespace.spellings(dependency) {
-				if id, isTable := s.Namespace.tables.Get(name); isTable {
-					inputs = append(inputs, id)
-				}
-				if v, isView := s.Namespace.views.Get(name); isView && !visited[name] {
-					visited[name] = true
-					next = append(next, v.Dependencies...)
-				}
+			name := s.Namespace.resolve(dependency)
+			if id, isTable := s.Namespace.tables.Get(name); isTable {
+				inputs = append(inputs, id)
+			}
+			if v, isView := s.Namespace.views.Get(name); isView && !visited[name] {
+				visited[name] = true
+				next = append(next, v.Dependencies...)
 			}
 		}
 		layer = next
@@ -66,12 +68,4 @@ func (s *State) noteInputs(t *tableState) {
 
 	slices.Sort(inputs)
 	t.inputs = slices.Clone(slices.Compact(inputs)) // without the capacity of the duplicates
-}
-
-// spellings returns a name if it exists, and otherwise the names that differ from it only in case.
-func (ns *Namespace) spellings(name string) []string {
-	if ns.kindOf(name) != "" {
-		return []string{name}
-	}
-	return ns.Matching(name)
 }

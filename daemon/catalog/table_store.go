@@ -19,8 +19,9 @@ type TableStore struct {
 	segments fileMap[segmentRef]                   // all referenced segments, including old versions and dropped tables
 	shared   fileMap[[]TableID]                    // maps a shared segment to its tables, ordered by id
 
-	topics     tableSet // see Topics
-	syncStates tableSet // see SyncStates
+	topics       tableSet // see Topics
+	syncStates   tableSet // see SyncStates
+	materialized tableSet // the materialized views
 
 	companions collections.Map[TableID, []TableID] // see companionsOf; derived from tableState.parent
 
@@ -34,14 +35,15 @@ type TableStore struct {
 
 func newTableStore() TableStore {
 	return TableStore{
-		tables:     collections.NewMap[TableID, *tableState](),
-		topics:     collections.NewMap[TableID, bool](),
-		syncStates: collections.NewMap[TableID, bool](),
-		companions: collections.NewMap[TableID, []TableID](),
-		dropped:    collections.NewMap[TableID, *droppedTable](),
-		purging:    collections.NewMap[TableID, *tableState](),
-		segments:   newFileMap((*segmentRef).code),
-		shared:     newFileMap(codeTableIDs),
+		tables:       collections.NewMap[TableID, *tableState](),
+		topics:       collections.NewMap[TableID, bool](),
+		materialized: collections.NewMap[TableID, bool](),
+		syncStates:   collections.NewMap[TableID, bool](),
+		companions:   collections.NewMap[TableID, []TableID](),
+		dropped:      collections.NewMap[TableID, *droppedTable](),
+		purging:      collections.NewMap[TableID, *tableState](),
+		segments:     newFileMap((*segmentRef).code),
+		shared:       newFileMap(codeTableIDs),
 	}
 }
 
@@ -68,6 +70,7 @@ func (ts *TableStore) updateTableSets(t *tableState, exists bool) {
 	ts.indexCompanion(t, exists)
 	setMember(&ts.topics, t.id, exists && t.traits().HasOffsets)
 	setMember(&ts.syncStates, t.id, exists && t.kind == wire.KindSyncState)
+	setMember(&ts.materialized, t.id, exists && t.options.View != nil)
 }
 
 func setMember(set *tableSet, id TableID, isMember bool) {

@@ -52,6 +52,7 @@ func (c *Transaction) apply(s *State) (Result, error) {
 		if _, rows := cmd.Change.(*CommitSegments); rows && r.Duplicate {
 			return r, fault.Errorf(fault.Conflict, "a change of the transaction was committed before")
 		}
+		s.followSources(&before)
 		r.Index = s.index
 		s.recordAudit(cmd.Change, &before, r)
 	}

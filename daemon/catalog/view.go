@@ -42,11 +42,13 @@ func (c *CreateView) apply(s *State) (Result, error) {
 		Columns:      c.Columns,
 		Query:        c.Query,
 		Dependencies: c.Dependencies,
+		Sources:      c.Sources.WithoutIDs(),
+		Output:       c.Output,
 		AsOwner:      c.AsOwner,
 		Created:      s.time,
 		By:           audit.Names(s.by),
 	}
-	if err := s.Namespace.checkCycle(v, ""); err != nil {
+	if err := checkNewSources(s, v.Name, v.Sources); err != nil {
 		return Result{}, err
 	}
 	if err := checkPermanent(v); err != nil {
@@ -54,6 +56,9 @@ func (c *CreateView) apply(s *State) (Result, error) {
 	}
 
 	if exists {
+		if err := checkKeepsColumns(s, old, v); err != nil {
+			return Result{}, err
+		}
 		v.ID = old.ID
 		v.Comment = old.Comment
 		v.Rules = rights.Redefined(s.caller(), old.Rules)
@@ -66,7 +71,7 @@ func (c *CreateView) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 	edit(&s.Namespace.views).Set(v.Name, v)
-	return Result{}, nil
+	return Result{}, s.Namespace.checkCycles(v)
 }
 
 // checkPermanent rejects a permanent view of a temporary table, which only one session could read.
@@ -149,11 +154,8 @@ func (ns *Namespace) renameView(old *wire.View, to string) (Result, error) {
 	}
 	v := *old
 	v.Name = to
-	if err := ns.checkCycle(&v, old.Name); err != nil {
-		return Result{}, err
-	}
 	views := edit(&ns.views)
 	views.Delete(old.Name)
 	views.Set(to, &v)
-	return Result{}, nil
+	return Result{}, ns.checkCycles(&v)
 }

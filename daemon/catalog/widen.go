@@ -49,7 +49,7 @@ func (t *tableState) widenColumn(next *schema.Schema, w wire.Widen) (string, err
 	return fmt.Sprintf("widen %s to %s", f.Name, schema.TypeText(to)), nil
 }
 
-// retypeColumn gives a replica's column a type to which its stored values do not convert. The column keeps its identity
+// retypeColumn gives a derived column a type to which its stored values do not convert. The column keeps its identity
 // but gets a new field id, so that no reader takes the old values for values of the new type.
 func (t *tableState) retypeColumn(f *schema.Field, to arrow.DataType) (string, error) {
 	reason := t.useOf(t.newest.Schema, f.ID)

@@ -231,7 +231,7 @@ func (m *viewModel) change() {
 	}
 }
 
-// alter changes columns that the views do not read, swaps two columns that they read, or changes the types of their
+// alter changes columns that the views do not read, renames a column that they read, or changes the types of their
 // results.
 func (m *viewModel) alter() {
 	switch m.rng.IntN(3) {
@@ -239,9 +239,16 @@ func (m *viewModel) alter() {
 		m.run(map[bool]string{false: "ALTER TABLE t ADD extra INT FIRST", true: "ALTER TABLE t DROP extra"}[m.extra])
 		m.extra = !m.extra
 	case 1:
-		m.run("ALTER TABLE t RENAME f TO former, ADD f DOUBLE, DROP former")
+		m.run("ALTER TABLE t RENAME f TO former, ADD f DOUBLE, DROP f, RENAME former TO f")
 	default:
-		m.run([]string{"ALTER TABLE t ALTER x TYPE INT", "ALTER TABLE t DROP x, ADD x SMALLINT"}[m.rng.IntN(2)])
+		if m.rng.IntN(2) == 0 {
+			m.run("ALTER TABLE t ALTER x TYPE INT")
+			return
+		}
+		m.run("ALTER TABLE t DROP x CASCADE, ADD x SMALLINT")
+		for _, v := range modelViews {
+			m.run("CREATE OR REPLACE MATERIALIZED VIEW " + v.name + " AS " + withSources(v.query, ""))
+		}
 	}
 }
 
@@ -249,7 +256,7 @@ func (m *viewModel) alter() {
 // view too.
 func (m *viewModel) refreshInTransaction() {
 	refresh := "REFRESH MATERIALIZED VIEW " + modelViews[m.rng.IntN(len(modelViews))].name
-	m.run(refresh) // a concurrent replacement of the view would be a conflict
+	m.run(refresh) // a concurrent change of the view's types would be a conflict
 	own := m.insert(3)
 	m.retry("a transaction with "+refresh, func() error {
 		tx, err := m.lake.Begin(m.t.Context())

@@ -39,8 +39,10 @@ func TestTasksAndViewsRunAsTheirOwners(t *testing.T) {
 
 	untilAnswerContains(t, etl, "CREATE VIEW plain AS SELECT x FROM pay; SELECT 'done'", "done")
 	untilAnswerContains(t, admin, "CREATE MATERIALIZED VIEW leak AS SELECT * FROM plain", "could replace it")
-	untilAnswerContains(t, admin, "ALTER TABLE pay ADD y INTEGER; SELECT 'done'", "done")
-	untilAnswerContains(t, etl, "REFRESH MATERIALIZED VIEW manual_a", "only the owner")
+	untilAnswerContains(t, admin, "ALTER TABLE pay ALTER x TYPE BIGINT; SELECT 'done'", "done")
+	untilAnswerContains(t, etl, "REFRESH MATERIALIZED VIEW manual_a; SELECT 'done'", "done")
+	untilAnswerContains(t, admin, "SELECT 'owners: ' || count(DISTINCT owner) FROM system.materialized_views "+
+		"WHERE name IN ('manual_a', 'view_a')", "owners: 1")
 	lake.Tarn("token", "revoke", "token-writer")
 	untilAnswerContains(t, admin, "EXECUTE TASK task_c; SELECT 'done'", "done")
 	untilAnswerContains(t, admin, "SELECT error FROM system.task_history WHERE task = 'task_c'", "revoked")

@@ -213,6 +213,11 @@ func (e *Engine) addRelations(ctx context.Context, a *Answer, s wire.Forwarded) 
 	if err := a.relations.resolveNames(ctx, a.rewrite); err != nil {
 		return err
 	}
+	if a.rewrite.references > maxStatementReferences {
+		return fault.Errorf(fault.LimitExceeded, "the statement expands to more than %d tables and views",
+			maxStatementReferences).
+			WithHint("replace a view that it reads repeatedly by a materialized view")
+	}
 	if s.Target != nil {
 		a.rewrite.restoreAs(wire.TargetTable, s.Target.Table)
 		if err := a.relations.addTarget(ctx, s.Target); err != nil {

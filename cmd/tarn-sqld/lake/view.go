@@ -34,6 +34,9 @@ func (r *relations) addView(ctx context.Context, info wire.TableInfo) (string, e
 		return r.names[info.Name], r.broken[info.Name]
 	}
 
+	if info.View.Stopped != nil {
+		return "", viewError{info.View.Stopped}
+	}
 	if info.View.AsOwner {
 		return r.addOwnerView(ctx, info.Name)
 	}
@@ -43,7 +46,11 @@ func (r *relations) addView(ctx context.Context, info wire.TableInfo) (string, e
 	err := r.defineView(ctx, name, info.View)
 	if _, passedOn := errors.AsType[viewError](err); err != nil && !passedOn {
 		e := fault.FromError(faultOf(err))
-		err = viewError{fault.Errorf(e.Code, "view %q: %s", info.Name, e.Message).WithHint("%s", e.Hint)}
+		state := ""
+		if info.View.ID != "" && isKind(err, "Binder") { // its query was valid when it was stored
+			state = " is stopped"
+		}
+		err = viewError{fault.Errorf(e.Code, "view %q%s: %s", info.Name, state, e.Message).WithHint("%s", e.Hint)}
 	}
 
 	r.broken[info.Name] = err
@@ -67,6 +74,9 @@ func (r *relations) addOwnerView(ctx context.Context, name string) (string, erro
 // maxViewReferences limits the expansion of a view. Layers of views multiply it, and DuckDB cannot be interrupted while
 // it binds them, which it does for every listing of columns.
 const maxViewReferences = 4096
+
+// maxStatementReferences is the same limit for all views of a statement together.
+const maxStatementReferences = 4 * maxViewReferences
 
 func (r *relations) defineView(ctx context.Context, name string, v *wire.View) error {
 	w, err := newRewrite(v.Query)

@@ -93,14 +93,14 @@ func (s *queries) columnsOf(ctx context.Context, query wire.Statement) ([]schema
 	return statement.FieldsOf(columns)
 }
 
-// withNewestState returns a context for planning a query again, after the query has replaced a view; see
-// matview.Service.ReplaceOutdated.
+// withNewestState returns a context for planning a query again, after the query has retyped a view; see
+// matview.Service.RetypeOutdated.
 func (s *queries) withNewestState(ctx context.Context) context.Context {
 	return withState(ctx, s.engine.Catalog.View())
 }
 
-// replaceOutdated is matview.Service.ReplaceOutdated for a name that the caller may query.
-func (s *queries) replaceOutdated(ctx context.Context, state *catalog.State, name string) (bool, error) {
+// retypeOutdated is matview.Service.RetypeOutdated for a name that the caller may query.
+func (s *queries) retypeOutdated(ctx context.Context, state *catalog.State, name string) (bool, error) {
 	if !catalog.IsAdditiveView(state, name) { // cheaper than Resolve, for every table of every query
 		return false, nil
 	}
@@ -108,7 +108,7 @@ func (s *queries) replaceOutdated(ctx context.Context, state *catalog.State, nam
 	if err != nil {
 		return false, nil // the query reports any error
 	}
-	return s.views.ReplaceOutdated(ctx, t)
+	return s.views.RetypeOutdated(ctx, state, t)
 }
 
 // currentInfo is infoFor for a query of a table's current rows.

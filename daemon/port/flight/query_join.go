@@ -54,16 +54,20 @@ func (s *queries) planJoins(ctx context.Context, p *prepared, evict func(error),
 	}
 	planner.ExactDecimals = p.Source.ExactDecimals
 	lookUp := lookUpSource(ctx, state)
-	hasReplaced := false
+	hasRetyped := false
 	text := pushdown.Resolve(p.Source.SQL, func(name string) (wire.TableInfo, bool) {
-		isReplaced, err := s.replaceOutdated(ctx, state, name)
+		isRetyped, err := s.retypeOutdated(ctx, state, name)
 		if err != nil { // tarn-sqld reports it
 			return wire.TableInfo{}, false
 		}
-		hasReplaced = hasReplaced || isReplaced
-		return lookUp(name)
+		hasRetyped = hasRetyped || isRetyped
+		info, found := lookUp(name)
+		if info.View != nil && info.View.Stopped != nil {
+			p.Refusal = info.View.Stopped
+		}
+		return info, found
 	})
-	if hasReplaced {
+	if hasRetyped {
 		sides.budget.Close()
 		return s.planJoins(s.withNewestState(ctx), p, evict, schemaOnly)
 	}

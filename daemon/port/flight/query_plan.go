@@ -46,10 +46,10 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 	}
 	isCurrent := readsCurrent(&fixed)
 	if isCurrent && fixed.At == (expr.At{}) {
-		switch isReplaced, err := s.replaceOutdated(ctx, view, q.Table); {
+		switch isRetyped, err := s.retypeOutdated(ctx, view, q.Table); {
 		case err != nil:
 			return nil, nil, err
-		case isReplaced:
+		case isRetyped:
 			return s.plan(s.withNewestState(ctx), q, evict)
 		}
 	}

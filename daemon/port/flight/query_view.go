@@ -3,6 +3,7 @@ package flight
 import (
 	"cmp"
 	"context"
+	"github.com/tarnlake/tarn/internal/sql"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -52,9 +53,16 @@ func (s *queries) planOwnerView(
 func (s *queries) runAsOwner(
 	ctx context.Context, v *wire.View, withRows bool,
 ) (_ *schema.Schema, batches []arrow.RecordBatch, _ error) {
-	request := wire.Forward(v.Query)
+	current := sql.CurrentView(v)
+	if current.Stopped != nil {
+		return nil, nil, current.Stopped
+	}
+	if err := s.engine.Catalog.ViewIn(ctx).Namespace.CheckExpansion(v); err != nil {
+		return nil, nil, err
+	}
+	request := wire.Forward(current.Query)
 	if !withRows {
-		request = wire.Forward("SELECT * FROM (" + v.Query + "\n) LIMIT 0")
+		request = wire.Forward("SELECT * FROM (" + current.Query + "\n) LIMIT 0")
 	}
 
 	name, role := rights.OwnerOf(v.Rules)
@@ -64,16 +72,48 @@ func (s *queries) runAsOwner(
 			batches = append(batches, batch)
 			return s.system.keep(ctx, batch)
 		})
+	if isInvalidQuery(err) && isInvalidQuery(s.views.CheckBinds(ctx, v.Name)) { // so no value has caused it
+		return nil, nil, fault.Errorf(fault.SchemaMismatch,
+			"view %q is stopped: its query does not accept the current columns of its sources", v.Name).
+			WithHint("the owner can run the query to see the error: SHOW CREATE VIEW %s", v.Name)
+	}
 	if err != nil {
 		return nil, nil, cmp.Or(endReason(ctx), viewFailed(v, name, err))
 	}
+	if err := s.checkViewResult(ctx, v, fields); err != nil {
+		return nil, nil, err
+	}
 	for i := range fields {
 		fields[i].ID = int32(i + 1)
-		if i < len(v.Columns) {
-			fields[i].Name = v.Columns[i]
+		if i < len(current.Columns) {
+			fields[i].Name = current.Columns[i]
 		}
 	}
 	return &schema.Schema{ID: 1, Fields: fields}, batches, nil
+}
+
+func isInvalidQuery(err error) bool {
+	return fault.IsCode(err, fault.InvalidArgument) || fault.IsCode(err, fault.ColumnNotFound)
+}
+
+// checkViewResult rejects a result that may have other columns than the view. Its query may have read a newer catalog
+// state than v comes from, and the catalog does not know the columns of external files.
+func (s *queries) checkViewResult(ctx context.Context, v *wire.View, fields []schema.Field) error {
+	state, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return err
+	}
+	now, exists := state.Namespace.View(v.Name)
+	isRebound := exists && now != v && now.Query == v.Query
+	if isRebound && sql.CurrentQuery(now.Query, now.Sources) != sql.CurrentQuery(v.Query, v.Sources) {
+		return sourceChanged(v.Name)
+	}
+	if v.Output != nil && len(fields) != len(v.Output) {
+		return fault.Errorf(fault.SchemaMismatch, "the query of view %q no longer has %d columns",
+			v.Name, len(v.Output)).
+			WithHint("define the view again with CREATE OR REPLACE")
+	}
+	return nil
 }
 
 // viewFailed hides the message of an error that may quote values which only a view's owner may see. Its code keeps

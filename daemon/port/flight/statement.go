@@ -159,7 +159,7 @@ func (s *statements) runner(ctx context.Context) *statement.Node {
 		Clone:       s.tables.cloneTable,
 		Rollback:    s.tables.rollbackTable,
 		Undrop:      s.tables.undropTable,
-		CheckView:   s.tables.checkView,
+		BindView:    s.tables.bindView,
 		Atomically:  s.atomically,
 		Services: statement.Services{
 			CopyFrom:           s.queries.external.Load,

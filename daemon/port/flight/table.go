@@ -126,6 +126,9 @@ func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.Tabl
 		return s.createTable(ctx, *typed)
 	}
 
+	if err := s.checkViewsAcceptType(ctx, req); err != nil {
+		return wire.TableInfo{}, err
+	}
 	r, err := s.proposeAlter(ctx, req)
 	if err != nil {
 		return wire.TableInfo{}, err

@@ -176,15 +176,3 @@ func (s *tables) checkCreate(ctx context.Context, req wire.CreateTable) error {
 	}
 	return s.checkStorageClass(ctx, req.Name, req.Options)
 }
-
-// checkView rejects a view whose query fails, or that would read itself.
-func (s *tables) checkView(ctx context.Context, v wire.CreateView) error {
-	if err := access.Authorize(ctx, v.Name, access.Alter); err != nil {
-		return err
-	}
-	if err := s.checkRoom(catalog.ViewBytes(v.Query)); err != nil {
-		return err
-	}
-	_, err := s.fallback.viewSchema(ctx, &wire.View{Name: v.Name, Columns: v.Columns, Query: v.Query})
-	return err
-}

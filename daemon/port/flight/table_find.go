@@ -21,11 +21,11 @@ func (s *tables) findTables(ctx context.Context, req wire.FindTables) (list wire
 
 	names := s.withDependencies(ctx, view, req.Names)
 	for _, name := range names {
-		isReplaced, err := s.queries.replaceOutdated(ctx, view, name)
+		isRetyped, err := s.queries.retypeOutdated(ctx, view, name)
 		if err != nil {
 			return list, err
 		}
-		if isReplaced {
+		if isRetyped {
 			view = s.engine.Catalog.View()
 		}
 	}

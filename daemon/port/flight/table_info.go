@@ -3,6 +3,7 @@ package flight
 import (
 	"context"
 	"fmt"
+	"github.com/tarnlake/tarn/internal/sql"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
@@ -49,7 +50,7 @@ func (s *tables) describeView(ctx context.Context, v *wire.View) (wire.TableInfo
 		}
 		return info, err
 	}
-	found, err := s.fallback.viewSchema(ctx, v)
+	found, err := s.fallback.viewSchema(ctx, info.View)
 	if err != nil {
 		return info, err
 	}
@@ -62,9 +63,7 @@ func (s *tables) describeView(ctx context.Context, v *wire.View) (wire.TableInfo
 }
 
 func viewInfo(v *wire.View) wire.TableInfo {
-	shown := *v
-	shown.Rules = nil
-	return wire.TableInfo{Name: v.Name, ID: v.ID, Committed: v.Created, View: &shown}
+	return wire.TableInfo{Name: v.Name, ID: v.ID, Committed: v.Created, View: sql.CurrentView(v)}
 }
 
 func (s *tables) listTables(ctx context.Context, _ wire.None) (wire.TableList, error) {
@@ -137,13 +136,15 @@ func restrictedInfo(t *catalog.Snapshot) wire.TableInfo {
 
 // tableInfo describes a table for a caller who may read all of it.
 func tableInfo(t *catalog.Snapshot) wire.TableInfo {
+	options := t.Options
+	options.View = sql.CurrentMaterialized(options.View)
 	return wire.TableInfo{
 		Name: t.Name, ID: fmt.Sprint(t.ID),
 		Kind:         t.Kind,
 		Parent:       t.ParentText(),
 		WithoutFiles: t.Kind != "" && !t.Traits().Allows(tablekind.ReadFiles),
 		Schema:       wire.SchemaInfo{ID: t.Schema.ID, Fields: t.Schema.Fields},
-		PartitionBy:  t.PartitionBy, SortBy: t.SortBy, Options: t.Options,
+		PartitionBy:  t.PartitionBy, SortBy: t.SortBy, Options: options,
 		Version: int64(t.Version), LastPurge: int64(t.LastPurge), Created: t.Created, Committed: t.Commit.Time,
 		Rows: t.Commit.TotalRows, Bytes: t.Bytes(), Segments: t.SegmentCount(), Partitions: t.Partitions(),
 	}

@@ -134,6 +134,10 @@ func (b *Backup) ParentOf(t Table) catalog.TableID {
 // copied returns a table of the backup as the original of its copy.
 func (b *Backup) copied(t Table, vault string) Table {
 	t.Originals = append(slices.Clip(t.Originals), catalog.Original{Cluster: b.Cluster, Table: t.ID, Vault: vault})
+	if v := t.Options.View; v != nil {
+		t.Options.View = new(*v)
+		t.Options.View.Sources = v.Sources.WithoutIDs()
+	}
 	return t
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"github.com/tarnlake/tarn/internal/sql"
 	"slices"
 
 	"github.com/tarnlake/tarn/api/expr"
@@ -27,7 +28,7 @@ func (s *Service) Create(outer context.Context, c wire.CreateTable, withNoData b
 	}
 	v := c.Options.View
 	v.TimeZone = zoneName(v.TimeZone)
-	s.replaceOutdatedInputs(outer, outer, v.Query)
+	s.retypeOutdatedInputs(outer, outer, v.Query)
 	err := s.Transaction(outer, func(ctx context.Context) error {
 		ctx, evict := context.WithCancelCause(ctx)
 		defer evict(nil)
@@ -36,17 +37,22 @@ func (s *Service) Create(outer context.Context, c wire.CreateTable, withNoData b
 			notice = fmt.Sprintf("%q already exists", c.Name)
 			return nil
 		}
-		if err := w.chooseMode(c.Name, v); err != nil {
+		bind := func(state *catalog.State) (_ *wire.Materialized, err error) {
+			v.QueryColumns = nil
+			v.Sources, err = sql.BindView(v.Query, access.SourceFinder(ctx, state))
+			return v, err
+		}
+		if _, err := bind(w.catalog); err != nil {
 			return err
 		}
-		if err := s.noteQueryColumns(outer, v); err != nil {
+		if err := w.chooseMode(c.Name, v); err != nil {
 			return err
 		}
 		notice = describeMode(c.Name, v)
 		if withNoData {
 			return w.createUnpopulated(outer, c)
 		}
-		return w.withResult(outer, c.Name, v, func(columns *schema.Schema, rows batches, p progress) error {
+		return w.withResult(outer, c.Name, bind, func(columns *schema.Schema, rows batches, p progress) error {
 			return w.create(c, columns, rows, p)
 		})
 	})
@@ -56,14 +62,11 @@ func (s *Service) Create(outer context.Context, c wire.CreateTable, withNoData b
 	return notice, err
 }
 
-// noteQueryColumns sets the QueryColumns of a new view.
-func (s *Service) noteQueryColumns(ctx context.Context, v *wire.Materialized) error {
-	if v.Columns == nil {
-		return nil
+// noteQueryColumns fixes the columns of a new view. It does not change the shared definition of an existing view.
+func noteQueryColumns(v *wire.Materialized, fields []schema.Field) {
+	if v.QueryColumns == nil {
+		v.QueryColumns = (&schema.Schema{Fields: fields}).Names()
 	}
-	fields, err := s.Columns(ctx, statementOf(v))
-	v.QueryColumns = (&schema.Schema{Fields: fields}).Names()
-	return err
 }
 
 // chooseMode completes the definition of a new view.
@@ -127,14 +130,20 @@ func describeMode(name string, v *wire.Materialized) string {
 	return text
 }
 
-// withResult runs a view's query in one catalog state, with the principal and the transaction of ctx.
+// withResult runs a view's query in one catalog state, with the principal and the transaction of ctx. define
+// returns the definition for that state.
 func (w *work) withResult(
-	ctx context.Context, name string, v *wire.Materialized, consume func(*schema.Schema, batches, progress) error,
+	ctx context.Context, name string, define func(*catalog.State) (*wire.Materialized, error),
+	consume func(*schema.Schema, batches, progress) error,
 ) error {
 	return w.InSnapshot(ctx, func(ctx context.Context) error {
 		in := newInputs(ctx, w.Engine.Catalog.ViewIn(ctx))
+		v, err := define(in.catalog)
+		if err != nil {
+			return err
+		}
 		in.isExact = v.Mode == wire.Full
-		if err := in.add(v.Query, []string{name}); err != nil {
+		if err := in.addBound(v.Query, v.Sources, []string{name}); err != nil {
 			return err
 		}
 		p := in.progress(in.soleSource(v), w.Engine.Catalog.Now())
@@ -148,6 +157,7 @@ func (w *work) withResult(
 
 		return w.Query.Stream(ctx, wire.Forwarded{Statement: statementOf(v)},
 			func(fields []schema.Field, rows batches) error {
+				noteQueryColumns(v, fields)
 				columns, err := named(fields, v)
 				if err != nil {
 					return err
@@ -173,6 +183,7 @@ func (w *work) createUnpopulated(ctx context.Context, c wire.CreateTable) error 
 	if err != nil {
 		return err
 	}
+	noteQueryColumns(c.Options.View, fields)
 	columns, err := named(fields, c.Options.View)
 	if err != nil {
 		return err

@@ -1,10 +1,12 @@
 package matview
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -38,7 +40,11 @@ type notIncremental string
 func (n notIncremental) Error() string { return string(n) }
 
 func statementOf(v *wire.Materialized) wire.Statement {
-	return wire.Statement{SQL: v.Query, TimeZone: v.TimeZone, ExactDecimals: v.ExactDecimals}
+	return wire.Statement{
+		SQL:           sql.CurrentQuery(v.Query, v.Sources),
+		TimeZone:      v.TimeZone,
+		ExactDecimals: v.ExactDecimals,
+	}
 }
 
 // analyze returns the definition of a view with these inputs. It reads the small sides of joins.
@@ -47,7 +53,10 @@ func (w *work) analyze(v *wire.Materialized, in *inputs) (*definition, error) {
 		return nil, notIncremental(in.volatile)
 	}
 	d := &definition{inputs: in}
-	parsed, err := sql.ParseStatement(statementOf(v))
+	plain := statementOf(v)
+	var projection []sql.ProjectedColumn
+	plain.SQL, projection = sql.CutProjection(plain.SQL)
+	parsed, err := sql.ParseStatement(plain)
 	if err != nil {
 		return nil, err
 	}
@@ -55,10 +64,11 @@ func (w *work) analyze(v *wire.Materialized, in *inputs) (*definition, error) {
 	q := parsed.Query
 	isSingle := q != nil && len(in.tables) == 1 && in.match(q.Table) == in.tables[0].Name
 	if !isSingle {
+		projection = nil
 		q, err = w.planJoins(v, in, parsed.Refusal)
 	}
 	if err == nil {
-		err = d.bind(w, q, v)
+		err = d.bind(w, q, projection, v)
 	}
 	if err != nil {
 		return nil, err
@@ -93,7 +103,8 @@ func (w *work) planJoins(v *wire.Materialized, in *inputs, refusal error) (*expr
 	}
 
 	queries, err := planner.Whole(
-		w.ctx, pushdown.Resolve(v.Query, func(name string) (wire.TableInfo, bool) { return w.lookUp(in, name) }), 0,
+		w.ctx,
+		pushdown.Resolve(statementOf(v).SQL, func(name string) (wire.TableInfo, bool) { return w.lookUp(in, name) }), 0,
 	)
 	switch {
 	case err != nil && (w.ctx.Err() != nil || fault.IsCode(err, fault.Unavailable)):
@@ -113,7 +124,7 @@ func (w *work) planJoins(v *wire.Materialized, in *inputs, refusal error) (*expr
 func (w *work) lookUp(in *inputs, name string) (wire.TableInfo, bool) {
 	name = in.match(name)
 	if v, isView := access.View(in.reader, in.catalog, name); isView {
-		return wire.TableInfo{Name: name, View: v}, true
+		return wire.TableInfo{Name: name, View: sql.CurrentView(v)}, true
 	}
 	t, err := access.Resolve(in.reader, in.catalog, name, expr.At{}, access.Select)
 	if err != nil {
@@ -124,8 +135,9 @@ func (w *work) lookUp(in *inputs, name string) (wire.TableInfo, bool) {
 	return info, true
 }
 
-// bind resolves the query, and derives the view's columns.
-func (d *definition) bind(w *work, q *expr.Query, v *wire.Materialized) error {
+// bind resolves the query, and derives the view's columns. The query reads its table through projection, unless that
+// is nil.
+func (d *definition) bind(w *work, q *expr.Query, projection []sql.ProjectedColumn, v *wire.Materialized) error {
 	i := slices.IndexFunc(d.inputs.tables, func(t *catalog.Snapshot) bool { return t.Name == d.inputs.match(q.Table) })
 	switch {
 	case i < 0 || q.At.IsPinned() || q.At.Since != 0:
@@ -137,8 +149,7 @@ func (d *definition) bind(w *work, q *expr.Query, v *wire.Materialized) error {
 	}
 	d.source = d.inputs.relation(d.inputs.tables[i])
 
-	var err error
-	d.plan, err = w.plan(relation{Snapshot: d.source.WithSegments(nil), restriction: d.source.restriction}, *q)
+	result, err := d.planOver(w, q, projection)
 	if err != nil {
 		return notIncremental("the node's engine cannot run the query: " + fault.FromError(err).Message)
 	}
@@ -147,11 +158,76 @@ func (d *definition) bind(w *work, q *expr.Query, v *wire.Materialized) error {
 	for i := range d.query.Select {
 		d.query.Select[i].Name = "" // it could hide a column
 	}
-	fields, err := statement.FieldsOf(d.plan.Schema())
+	fields, err := statement.FieldsOf(result)
 	if err == nil {
 		d.columns, err = named(fields, v)
 	}
 	return err
+}
+
+// planOver sets the plan, whose expressions have the source's current column names. It returns the query's columns.
+func (d *definition) planOver(
+	w *work, q *expr.Query, projection []sql.ProjectedColumn,
+) (result *arrow.Schema, err error) {
+	if projection != nil {
+		q, result, err = w.inlineProjection(d.source.Snapshot, q, projection)
+		if err != nil {
+			return nil, err
+		}
+	}
+	d.plan, err = w.plan(relation{Snapshot: d.source.WithSegments(nil), restriction: d.source.restriction}, *q)
+	if err != nil {
+		return nil, err
+	}
+	return cmp.Or(result, d.plan.Schema()), nil
+}
+
+// inlineProjection turns a query of a table's projection into a query of the table, so that a view keeps its mode when
+// a column is renamed. It also returns the result schema, because the new query has other column names.
+func (w *work) inlineProjection(
+	t *catalog.Snapshot, q *expr.Query, projection []sql.ProjectedColumn,
+) (*expr.Query, *arrow.Schema, error) {
+	projected := &schema.Schema{ID: 1}
+	current := map[string]string{}
+	for i, c := range projection {
+		at := t.Schema.Index(c.Column)
+		if at < 0 {
+			return nil, nil, fault.Errorf(fault.ColumnNotFound, "table %q has no column %q", t.Name, c.Column)
+		}
+		f := t.Schema.Fields[at]
+		current[c.As] = f.Name
+		projected.Fields = append(projected.Fields, schema.Field{
+			ID:       int32(i + 1),
+			Name:     c.As,
+			Type:     f.Type,
+			Nullable: true,
+		})
+	}
+	if err := projected.Validate(); err != nil {
+		return nil, nil, err
+	}
+	p, err := w.plan(inMemory(projected, nil), *q)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	rename := func(e *expr.Expr) *expr.Expr {
+		if e.Op == expr.Column {
+			return expr.Col(cmp.Or(current[e.Name], e.Name))
+		}
+		return e
+	}
+	q = p.Resolved()
+	for i, item := range q.Select {
+		q.Select[i] = expr.Item{Expr: expr.Rewrite(item.Expr, rename)}
+	}
+	for i, key := range q.GroupBy {
+		q.GroupBy[i] = expr.Rewrite(key, rename)
+	}
+	q.Where = expr.Rewrite(q.Where, rename)
+	q.Having = expr.Rewrite(q.Having, rename)
+	q.OrderBy = nil
+	return q, p.Schema(), nil
 }
 
 // named returns the columns of a view, given the columns of its query.
@@ -161,31 +237,31 @@ func named(fields []schema.Field, v *wire.Materialized) (*schema.Schema, error) 
 		return nil, fault.Errorf(fault.InvalidArgument, "the view names %d columns, but its query has %d",
 			len(names), len(fields))
 	}
-	if err := checkPositions(fields, v); err != nil {
+	if err := checkQueryColumns(fields, v); err != nil {
 		return nil, err
 	}
 	for i := range fields {
 		fields[i].ID = int32(i + 1)
 		if i < len(names) {
 			fields[i].Name = names[i]
+		} else if v.QueryColumns != nil {
+			fields[i].Name = v.QueryColumns[i]
 		}
 	}
 	return &schema.Schema{ID: 1, Fields: fields}, nil
 }
 
-// checkPositions rejects a query whose * has moved a column under another name of the view's column list, and so under
-// other privileges and masks.
-func checkPositions(fields []schema.Field, v *wire.Materialized) error {
-	for i, f := range fields {
-		old := slices.Index(v.QueryColumns, f.Name)
-		hasMoved := old >= 0 && (i >= len(v.QueryColumns) || v.QueryColumns[i] != f.Name)
-		if hasMoved && min(i, old) < len(v.Columns) {
-			return fault.Errorf(fault.SchemaMismatch, "the column list of the view no longer matches its query, "+
-				"whose column %q has moved from position %d to %d", f.Name, old+1, i+1).
-				WithHint("run CREATE OR REPLACE MATERIALIZED VIEW, and name the columns in its query instead of *")
-		}
+// checkQueryColumns rejects a result with other columns than the view was created with, which would come under the
+// wrong privileges and masks. That needs a source whose columns the catalog does not know, such as a file.
+func checkQueryColumns(fields []schema.Field, v *wire.Materialized) error {
+	isSame := func(f schema.Field, name string) bool {
+		return strings.EqualFold(f.Name, name) || (sql.IsGeneratedName(f.Name) && sql.IsGeneratedName(name))
 	}
-	return nil
+	if v.QueryColumns == nil || slices.EqualFunc(fields, v.QueryColumns, isSame) {
+		return nil
+	}
+	return fault.Errorf(fault.SchemaMismatch, "the query no longer has the columns that the view was created with").
+		WithHint("run CREATE OR REPLACE MATERIALIZED VIEW, and name the columns in its query instead of *")
 }
 
 func (d *definition) chooseMode(isSingle bool) error {
@@ -229,7 +305,7 @@ func (d *definition) keyColumns() (positions []int) {
 // isComparable reports whether equal values of a type have equal bytes.
 func isComparable(t arrow.DataType) bool { return schema.HasOrder(t) && !arrow.IsFloating(t.ID()) }
 
-// fits reports whether a view was created with this definition's mode and columns.
+// fits reports whether a view has this definition's mode and columns.
 func (d *definition) fits(view *catalog.Snapshot) bool {
 	v := view.Options.View
 	return v.Mode == d.mode && sameColumns(view.Schema.Fields, d.columns.Fields) &&

@@ -20,7 +20,7 @@
 //	definition.go   chooses the mode; state.go derives the partial aggregates
 //	inputs.go       a view's sources, and staleness detection; history.go has the changed rows
 //	additive.go     the change of an additive view; groups.go has the changed groups
-//	refresh.go      commits changes; create.go replaces the whole view; job.go decides when
-//	read.go         adds the newest commits to a read; outdated.go first replaces a view whose columns have changed
+//	refresh.go      commits changes; retype.go changes column types; job.go decides when
+//	read.go         adds the newest commits to a read; outdated.go first refreshes a view whose types have changed
 //	rewrite.go      answers other queries from a state; bucket.go handles time
 package matview

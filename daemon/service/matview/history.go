@@ -41,12 +41,12 @@ func (w *work) deltaSince(d *definition, p progress, target *catalog.Snapshot) (
 	return changes, err
 }
 
-// readsSameColumns reports whether the columns that the query reads have had their names and types since a version.
+// readsSameColumns reports whether the columns that the query reads have had their types since a version.
 func (d *definition) readsSameColumns(old *catalog.Snapshot) bool {
 	return !slices.ContainsFunc(d.source.Schema.Fields, func(f schema.Field) bool {
 		i := old.Schema.ByID(f.ID)
 		return d.plan.Reads(f.ID) &&
-			(i < 0 || old.Schema.Fields[i].Name != f.Name || len(d.source.TypesSince(old.Schema.ID, f.ID)) > 1)
+			(i < 0 || len(d.source.TypesSince(old.Schema.ID, f.ID)) > 1)
 	})
 }
 

@@ -110,7 +110,7 @@ const viaRefresh = "materialized view"
 func inputsOf(state *catalog.State, view *catalog.Snapshot) (*inputs, error) {
 	in := newInputs(ownerOf(view), state)
 	in.isExact = view.Options.View.Mode == wire.Full
-	err := in.add(view.Options.View.Query, []string{view.Name})
+	err := in.addBound(view.Options.View.Query, view.Options.View.Sources, []string{view.Name})
 	for _, t := range in.tables {
 		err = cmp.Or(err, CheckPopulated(state, t))
 	}
@@ -119,6 +119,14 @@ func inputsOf(state *catalog.State, view *catalog.Snapshot) (*inputs, error) {
 
 // maxNesting limits the depth of views on views.
 const maxNesting = 32
+
+// addBound is add for the stored query of the last view in within.
+func (in *inputs) addBound(query string, sources wire.ViewSources, within []string) error {
+	if err := sql.CheckNotStopped(within[len(within)-1], sources); err != nil {
+		return err
+	}
+	return in.add(sql.CurrentQuery(query, sources), within)
+}
 
 // add adds the inputs of a query. within has the views that contain it, outermost first.
 func (in *inputs) add(query string, within []string) error {
@@ -164,12 +172,10 @@ func unversioned(ref syntax.Table, within []string) string {
 	return fmt.Sprintf("the query reads %s, whose changes are not recorded", name)
 }
 
-// match returns the name of the only table or view that differs from name at most in case, or else name.
+// match returns the stored name of a table or view, or else name.
 func (in *inputs) match(name string) string {
-	if names := access.Matching(in.reader, in.catalog, name); len(names) == 1 {
-		return names[0]
-	}
-	return name
+	stored, _ := access.RelationName(in.reader, in.catalog, name) // an ambiguous name is not found later
+	return cmp.Or(stored, name)
 }
 
 func (in *inputs) addNamed(name string, within []string) error {
@@ -179,7 +185,7 @@ func (in *inputs) addNamed(name string, within []string) error {
 	in.visited[name] = true
 
 	if v, isView := access.View(in.reader, in.catalog, name); isView {
-		in.definitions = append(in.definitions, fmt.Sprint(v.Query, v.Columns))
+		in.definitions = append(in.definitions, fmt.Sprint(sql.CurrentQuery(v.Query, v.Sources), v.Columns))
 		if v.AsOwner {
 			in.volatile = fmt.Sprintf("view %q runs as its owner", name)
 			return nil
@@ -187,7 +193,7 @@ func (in *inputs) addNamed(name string, within []string) error {
 		if err := access.CheckViewOwner(in.reader, v); err != nil {
 			return err
 		}
-		return in.add(v.Query, within)
+		return in.addBound(v.Query, v.Sources, within)
 	}
 
 	t, err := access.Resolve(in.reader, in.catalog, name, expr.At{}, access.Select)
@@ -213,7 +219,7 @@ func (in *inputs) addSourcesOf(view *catalog.Snapshot, within []string) error {
 		sources = newInputs(ownerOf(view), in.catalog)
 		sources.isExact = true
 		sources.nested = in.nested
-		err := sources.add(view.Options.View.Query, within)
+		err := sources.addBound(view.Options.View.Query, view.Options.View.Sources, within)
 		if err != nil && fault.FromError(err).State == fault.InvalidDefinition { // other errors belong to that view
 			return err
 		}

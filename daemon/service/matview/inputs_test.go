@@ -2,6 +2,7 @@ package matview
 
 import (
 	"fmt"
+	"github.com/tarnlake/tarn/internal/sql"
 	"slices"
 	"strings"
 	"testing"
@@ -105,5 +106,28 @@ func TestCycleBelowLayeredViews(t *testing.T) {
 
 	if _, err := inputsOf(g.state, top); err == nil || fault.FromError(err).State != fault.InvalidDefinition {
 		t.Errorf("got %v; want an invalid definition", err)
+	}
+}
+
+// A user can build layers from the top, by replacing tables, so that no new view is large when it is validated.
+func TestSourcesBelowLayeredViews(t *testing.T) {
+	g := &viewGraph{t, catalog.NewState()}
+	base := g.addTable("base", nil)
+	g.addLayers(func(name string, reads []string) {
+		find := func(name string) (string, []string) { return name, []string{"a"} }
+		create := wire.CreateView{Name: name, Query: unionOf(reads), Dependencies: reads, Output: []string{"a"}}
+		create.Sources = kit.Must(sql.BindView(create.Query, find))
+		g.apply(catalog.Command{Change: &catalog.CreateView{CreateView: create}})
+	})
+	highest, _ := g.state.Namespace.View(fmt.Sprintf("v%d_0", layers-1))
+	if err := g.state.Namespace.CheckExpansion(highest); !fault.IsCode(err, fault.LimitExceeded) {
+		t.Errorf("got %v; want that the expansion is refused", err)
+	}
+
+	g.apply(catalog.Command{Change: &catalog.AlterTable{Name: "base", RenameTo: "moved"}})
+	g.apply(catalog.Command{Change: &catalog.AlterTable{Name: "top", RenameTo: "base"}}) // must not form a cycle
+	kit.WantEqual(t, "dependent views", len(catalog.ViewsOfColumn(g.state, "moved", "a")), layers*viewsPerLayer)
+	if in := kit.Must(inputsOf(g.state, kit.Must(g.state.Table("base")))); in.table(base.ID) == nil {
+		t.Error("the views have not followed the renamed table")
 	}
 }

@@ -3,6 +3,7 @@ package matview
 import (
 	"context"
 	"fmt"
+	"github.com/tarnlake/tarn/internal/sql"
 	"slices"
 	"time"
 
@@ -132,7 +133,7 @@ func List(ctx context.Context, state *catalog.State, now time.Time) (all []wire.
 		owner, _ := rights.OwnerOf(view.Rules)
 		info := wire.MaterializedViewInfo{
 			Name:        view.Name,
-			Definition:  view.Options.View,
+			Definition:  sql.CurrentMaterialized(view.Options.View),
 			Owner:       owner,
 			IsPopulated: !p.IsUnpopulated,
 		}

@@ -52,7 +52,9 @@ func TestViewIsRefreshedInTheBackground(t *testing.T) {
 		c.UntilSQL(admin, "SELECT * FROM top", "b")
 
 		testnode.RunScript(t, admin,
-			"ALTER TABLE sales RENAME amount TO price; INSERT INTO sales VALUES ('2026-03-28 11:00Z', 'b', 16, NULL)")
+			`INSERT INTO sales VALUES ('2026-03-28 11:00Z', 'b', 16, NULL);
+			CREATE TABLE next AS SELECT at, shop, amount AS price FROM sales;
+			DROP TABLE sales; ALTER TABLE next RENAME TO sales`)
 		c.UntilSQL(admin, "SELECT failures, lag_ms > 0, error LIKE '%amount%' FROM system.jobs WHERE name = "+
 			"'materialized view daily'", "1|true|true")
 		testnode.WantRefusal(t, admin, "SELECT * FROM daily", "amount")
@@ -71,18 +73,25 @@ func TestViewIsRefreshedInTheBackground(t *testing.T) {
 	})
 }
 
-func TestRebuildKeepsCommentsAndWebhooks(t *testing.T) {
+func TestViewWidensInPlace(t *testing.T) {
 	t.Parallel()
-	_, admin := newSales(t)
-	testnode.RunScript(t, admin, `CREATE MATERIALIZED VIEW v WITH (changes = '1 day') AS SELECT * FROM sales;
-		COMMENT ON COLUMN v.shop IS 'the city';
-		ALTER TABLE sales ADD x INT; REFRESH MATERIALIZED VIEW v`)
-	kit.WantEqual(t, "comment", kit.Must(admin.Table(t.Context(), "v", expr.At{})).Schema.Fields[1].Doc, "the city")
-
+	c, admin := newSales(t)
+	testnode.RunScript(t, admin, `CREATE MATERIALIZED VIEW v WITH (changes = '1 day')
+			AS SELECT amount, count(*) AS n FROM sales GROUP BY 1;
+		COMMENT ON COLUMN v.amount IS 'in euros';
+		INSERT INTO sales (amount) VALUES (8); REFRESH MATERIALIZED VIEW v`)
 	webhooktest.NewReceiver(t, admin, wire.CreateWebhook{WebhookName: wire.WebhookName{Table: "v", Name: "hook"}})
-	testnode.RunScript(t, admin, "ALTER TABLE sales ADD y INT")
-	testnode.WantRefusal(t, admin, "REFRESH MATERIALIZED VIEW v", "would drop its webhooks")
-	testnode.WantSQL(t, admin, "SELECT sum(amount) FROM v", "7")
+	describe := func(name string) wire.TableInfo { return kit.Must(admin.Table(t.Context(), name, expr.At{})) }
+	feed := describe("v$changes")
+
+	testnode.RunScript(t, admin,
+		"ALTER TABLE sales ALTER amount TYPE BIGINT; INSERT INTO sales (amount) VALUES (5000000000)")
+	testnode.WantSQL(t, admin, "SELECT sum(amount) FROM v", "5000000015")
+	c.UntilSQL(admin, "SELECT _change_type, amount FROM v$changes WHERE amount > 4 ORDER BY 2",
+		"insert|8;insert|5000000000")
+	kit.WantEqual(t, "feed", describe("v$changes").ID, feed.ID)
+	kit.WantEqual(t, "comment", describe("v").Schema.Fields[0].Doc, "in euros")
+	wantPlan(t, admin, "", "SELECT amount, count(*) FROM sales GROUP BY 1", "v")
 }
 
 func TestViewLimitCountsViewsWithNoData(t *testing.T) {
@@ -164,12 +173,12 @@ func TestViewClearsItsErrorWhileAhead(t *testing.T) {
 		testnode.RunScript(t, admin, `ALTER MATERIALIZED VIEW daily REFRESH EVERY 1 HOUR;
 		INSERT INTO sales VALUES (NULL, 'b', 8, NULL);
 		CREATE MATERIALIZED VIEW totals INCREMENTAL AS SELECT shop, count(DISTINCT day) FROM daily GROUP BY 1;
-		ALTER MATERIALIZED VIEW daily RENAME TO other`)
+		DROP MATERIALIZED VIEW daily`)
 		view := kit.Must(c.Running().Engine.Catalog.View().Table("totals"))
 		c.Until("the error is recorded", func() bool {
 			return c.Running().Engine.Catalog.View().TableStore.Position(view.ID, "$error").Value != ""
 		})
-		testnode.RunScript(t, admin, "ALTER MATERIALIZED VIEW other RENAME TO daily")
+		testnode.RunScript(t, admin, "UNDROP TABLE daily")
 		c.UntilSQL(admin, "SELECT failures FROM system.jobs WHERE name = 'materialized view totals'", "0")
 	})
 }
@@ -182,7 +191,7 @@ func TestViewAfterARestore(t *testing.T) {
 	for _, statement := range []string{
 		"CREATE TABLE a (x INT)", "INSERT INTO a VALUES (1)",
 		"CREATE MATERIALIZED VIEW v REFRESH EVERY 1 HOUR AS SELECT sum(x) FROM a",
-		"CREATE OR REPLACE TABLE a (x INT)", "INSERT INTO a VALUES (500)",
+		"CREATE OR REPLACE TABLE a (x INT)", "INSERT INTO a VALUES (500)", "ALTER TABLE a RENAME x TO y",
 		"CREATE TASK t SCHEDULE '@daily' AS DELETE FROM a",
 	} {
 		source.Query(statement)
@@ -195,6 +204,8 @@ func TestViewAfterARestore(t *testing.T) {
 	kit.Must(client.Call(t.Context(), admin, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault}))
 	testnode.WantSQL(t, admin, "SELECT * FROM v", "500")
 	testnode.RunScript(t, admin, "REFRESH MATERIALIZED VIEW v")
-	testnode.WantSQL(t, admin, "SELECT sum(x) FROM a", "500")
+	testnode.WantSQL(t, admin, "SELECT sum(y) FROM a", "500")
+	testnode.RunScript(t, admin, "ALTER TABLE a RENAME y TO z; ALTER TABLE a RENAME TO b; INSERT INTO b VALUES (1)")
+	testnode.WantSQL(t, admin, "SELECT * FROM v", "501")
 	testnode.WantSQL(t, admin, "SELECT state FROM system.tasks", "suspended")
 }

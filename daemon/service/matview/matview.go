@@ -52,7 +52,7 @@ type Service struct {
 	AsJob func(ctx context.Context, kind, name string, role auth.Role) context.Context
 
 	nextRefresh sync.Map // the earliest time.Time for an automatic refresh on this node, by table id
-	replacing   sync.Map // a channel with one slot for each view that a read is replacing, by table id
+	retyping    sync.Map // a channel with one slot for each view that a read is retyping, by table id
 }
 
 type transactor = func(context.Context, func(context.Context) error) error

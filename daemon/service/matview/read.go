@@ -85,9 +85,9 @@ func (w *work) pending(view *catalog.Snapshot, version catalog.Version) (o scan.
 
 	d, err := w.analyze(view.Options.View, in)
 	if err != nil {
-		return o, err
+		return o, explainStop(view, err)
 	}
-	if err := d.keepColumns(view); err != nil {
+	if err := d.checkTypes(view); err != nil {
 		return o, err
 	}
 	if changes, err := w.deltaSince(d, p, source.Snapshot); err == nil && isStored && d.fits(view) {

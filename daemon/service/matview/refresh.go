@@ -34,14 +34,14 @@ func (s *Service) refresh(r refresh, name string) error {
 	}
 	view, err := access.Resolve(r.outer, s.Engine.Catalog.View(), name, expr.At{}, access.Alter)
 	if err == nil && view.Options.View != nil && !r.keepsInputs {
-		s.replaceOutdatedInputs(r.outer, ownerOf(view), view.Options.View.Query)
+		s.retypeOutdatedInputs(r.outer, ownerOf(view), statementOf(view.Options.View).SQL)
 	}
-	isReplaced, err := s.refreshOnce(r, name)
+	isRetyped, err := s.refreshOnce(r, name)
 	if err != nil && r.outer.Err() == nil && errors.Is(err, errIncremental) {
 		r.isComplete = true
-		isReplaced, err = s.refreshOnce(r, name)
+		isRetyped, err = s.refreshOnce(r, name)
 	}
-	if err == nil && isReplaced {
+	if err == nil && isRetyped {
 		s.fillState(r.outer, name)
 	}
 	return err
@@ -66,7 +66,7 @@ func (s *Service) StorePending(ctx context.Context, view *catalog.Snapshot) (err
 	return err
 }
 
-// fillState computes the state of a new view, which exists only after the view's commit.
+// fillState computes the state of a new or retyped view, which exists only after the view's commit.
 func (s *Service) fillState(ctx context.Context, name string) {
 	view, err := s.Engine.Catalog.ViewIn(ctx).Table(name)
 	if err == nil && view.Options.View != nil && view.Options.View.State != nil {
@@ -129,15 +129,15 @@ type refresh struct {
 	isRequested bool // by a statement
 	isScheduled bool // by the job; another refresh may have run since it became due
 	isComplete  bool // it must not use the changed rows
-	keepsInputs bool // outdated views among the inputs are not replaced first
+	keepsInputs bool // outdated views among the inputs are not retyped first
 	isForced    bool // it must not be skipped
 
 	*work
-	view       *catalog.Snapshot
-	isReplaced bool
+	view      *catalog.Snapshot
+	isRetyped bool
 }
 
-func (s *Service) refreshOnce(request refresh, name string) (isReplaced bool, _ error) {
+func (s *Service) refreshOnce(request refresh, name string) (isRetyped bool, _ error) {
 	err := request.atomically(request.outer, func(ctx context.Context) error {
 		ctx, evict := context.WithCancelCause(ctx)
 		defer evict(nil)
@@ -151,10 +151,10 @@ func (s *Service) refreshOnce(request refresh, name string) (isReplaced bool, _ 
 		if err == nil && !(r.isScheduled && s.isWithinInterval(r.view.Options.View, progressOf(r.catalog, r.view))) {
 			err = r.run()
 		}
-		isReplaced = r.isReplaced
+		isRetyped = r.isRetyped
 		return err
 	})
-	return isReplaced, err
+	return isRetyped, err
 }
 
 func (r *refresh) run() error {
@@ -181,9 +181,9 @@ func (r *refresh) run() error {
 	case isFull && v.Mode == wire.ByGroup && !v.Incremental: // for example, a joined table has grown too large
 		return r.runQuery()
 	case err != nil:
-		return r.explain(err)
+		return explainStop(r.view, err)
 	case !d.fits(r.view):
-		return r.replaceView(d)
+		return r.retypeFor(d)
 	}
 
 	changes, err := r.deltaSince(d, p, d.source.Snapshot)
@@ -200,11 +200,12 @@ func (r *refresh) run() error {
 	return r.record(r.view, in.progress(d.source.Snapshot, r.Engine.Catalog.Now()))
 }
 
-// explain completes an error of analyze.
-func (r *refresh) explain(err error) error {
+// explainStop completes an error of analyze.
+func explainStop(view *catalog.Snapshot, err error) error {
 	if reason, isFull := errors.AsType[notIncremental](err); isFull {
 		return fault.Errorf(fault.InvalidArgument,
-			"materialized view %q can no longer be maintained incrementally, because %s", r.view.Name, reason).
+			"materialized view %q is stopped: it can no longer be maintained incrementally, because %s",
+			view.Name, reason).
 			WithHint("restore its source, or run CREATE OR REPLACE MATERIALIZED VIEW")
 	}
 	return err
@@ -226,9 +227,9 @@ func (r *refresh) runInTransaction(in *inputs, p progress) error {
 	d, err := r.analyze(v, in)
 	switch {
 	case err != nil:
-		return r.explain(err)
+		return explainStop(r.view, err)
 	case !d.fits(r.view):
-		return r.replaceView(d)
+		return r.retypeFor(d)
 	}
 	r.refreshAfterCommit(r.outer, r.view.ID)
 	if p.IsUnpopulated {
@@ -408,74 +409,27 @@ func (w *work) record(view *catalog.Snapshot, p progress) error {
 	return w.Move(w.ctx, append(moves, reader)...)
 }
 
-// runQuery replaces a view's rows with the result of its query, which may run in tarn-sqld. Other columns replace the
-// view.
+// definitionIn returns the view's definition in the state that its query reads, where a source may have a newer name.
+func (r *refresh) definitionIn(state *catalog.State) (*wire.Materialized, error) {
+	view, err := state.TableByID(r.view.ID)
+	if err != nil {
+		return nil, fault.Errorf(fault.Conflict, "materialized view %q was dropped or replaced concurrently",
+			r.view.Name)
+	}
+	return view.Options.View, nil
+}
+
+// runQuery replaces a view's rows with the result of its query, which may run in tarn-sqld.
 func (r *refresh) runQuery() error {
 	v := r.view.Options.View
-	return r.withResult(r.AsOwner(r.outer, r.view.Rules), r.view.Name, v,
+	return r.withResult(r.AsOwner(r.outer, r.view.Rules), r.view.Name, r.definitionIn,
 		func(columns *schema.Schema, rows batches, p progress) error {
 			if !sameColumns(columns.Fields, r.view.Schema.Fields) {
-				return r.replaceWith(*v, columns, rows, p)
+				return r.retype(v, columns, rows, p)
 			}
 			if err := r.write(r.view.Name, change{added: rows}, true); err != nil {
 				return err
 			}
 			return r.record(r.view, p)
 		})
-}
-
-// replaceView gives a view the columns and the mode that its query has now.
-func (r *refresh) replaceView(d *definition) error {
-	v := *r.view.Options.View
-	d.describe(&v)
-	p := d.inputs.progress(nil, r.Engine.Catalog.Now())
-	if hasUncommitted(r.outer, d.inputs) {
-		p = progress{Time: p.Time}
-	}
-	return r.replaceWith(v, d.columns, r.scan(d.source, d.query, d.columns), p)
-}
-
-// replaceWith replaces the view, and keeps its owner, column tags, comments, partition key, sort key and options.
-func (r *refresh) replaceWith(v wire.Materialized, columns *schema.Schema, rows batches, p progress) error {
-	if err := r.checkReplaceable(columns); err != nil {
-		return err
-	}
-	t := r.view
-	for _, f := range t.Schema.Fields {
-		if i := columns.Index(f.Name); i >= 0 {
-			columns.Fields[i].Doc = f.Doc
-		}
-	}
-
-	r.isReplaced = true
-	c := wire.CreateTable{Name: t.Name, Replace: true, SortBy: wire.SortKeys(t.Schema, t.SortBy), Options: t.Options}
-	for _, key := range t.PartitionBy {
-		c.PartitionBy = append(c.PartitionBy, key.Text(t.Schema))
-	}
-	c.Options.View = &v
-	return r.create(c, columns, rows, p)
-}
-
-// checkReplaceable rejects a replacement that the caller may not make, or that would drop a tag or a webhook.
-func (r *refresh) checkReplaceable(columns *schema.Schema) error {
-	t := r.view
-	if !access.Caller(r.ctx, r.catalog).Owns(t.Rules) {
-		return rights.Denied("only the owner can rebuild materialized view %q, whose columns have changed", t.Name)
-	}
-	for _, tag := range cmp.Or(t.Rules, &wire.Rules{}).Tags {
-		if i := t.Schema.ByID(tag.Field); i >= 0 && columns.Index(t.Schema.Fields[i].Name) < 0 {
-			return fault.Errorf(fault.SchemaMismatch,
-				"the query of materialized view %q no longer has the tagged column %q",
-				t.Name, t.Schema.Fields[i].Name).
-				WithHint("run CREATE OR REPLACE MATERIALIZED VIEW, and tag its columns again")
-		}
-	}
-	feed, err := r.catalog.Table(t.Name + wire.FeedSuffix)
-	if err == nil && len(r.catalog.TableStore.Webhooks(feed.ID)) > 0 {
-		return fault.Errorf(fault.SchemaMismatch,
-			"the columns of materialized view %q have changed, and a rebuild would drop its webhooks", t.Name).
-			WithState(fault.DependentObjects).
-			WithHint("run CREATE OR REPLACE MATERIALIZED VIEW, and create its webhooks again")
-	}
-	return nil
 }

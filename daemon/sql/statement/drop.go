@@ -84,13 +84,22 @@ func readersOf(ctx context.Context, state *catalog.State, gone []string) []strin
 			all = append(all, &wire.View{Name: t.Name, Dependencies: v.Dependencies})
 		}
 	}
+	readers := map[string][]string{}
+	for _, v := range all {
+		for _, name := range v.Dependencies {
+			readers[name] = append(readers[name], v.Name)
+		}
+	}
+
+	isGone := map[string]bool{}
+	for _, name := range gone {
+		isGone[name] = true
+	}
 	for i := 0; i < len(gone); i++ {
-		for _, v := range all {
-			reads := slices.ContainsFunc(v.Dependencies, func(name string) bool {
-				return strings.EqualFold(name, gone[i])
-			})
-			if reads && !slices.Contains(gone, v.Name) {
-				gone = append(gone, v.Name)
+		for _, reader := range readers[gone[i]] {
+			if !isGone[reader] {
+				isGone[reader] = true
+				gone = append(gone, reader)
 			}
 		}
 	}

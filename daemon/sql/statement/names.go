@@ -60,7 +60,7 @@ func (n *Node) changeNames(ctx context.Context, c *sql.Change) error {
 
 // createView validates and stores a view.
 func (n *Node) createView(ctx context.Context, v *wire.CreateView) error {
-	if err := n.CheckView(ctx, *v); err != nil {
+	if err := n.BindView(ctx, v); err != nil {
 		return err
 	}
 	if err := n.CheckCaller(ctx); err != nil { // rights may have changed during the check

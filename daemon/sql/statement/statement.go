@@ -63,9 +63,9 @@ type Node struct {
 	// CheckSpace rejects new rows while the catalog has no disk space.
 	CheckSpace func() error
 
-	// Propose commits a catalog command, once for each statement. CheckView rejects a view whose query is invalid.
-	Propose   func(context.Context, catalog.Command) (catalog.Result, error)
-	CheckView func(context.Context, wire.CreateView) error
+	// Propose commits a catalog command, once for each statement. BindView validates and completes a new view.
+	Propose  func(context.Context, catalog.Command) (catalog.Result, error)
+	BindView func(context.Context, *wire.CreateView) error
 
 	Services
 

@@ -33,9 +33,13 @@ func resolve(query string, find func(string) (wire.TableInfo, bool), left *int) 
 
 	t.Original = syntax.First(query)
 	for _, ref := range t.Original.Tables() {
+		if *left < 0 {
+			break
+		}
 		info, found := find(wire.JoinName(ref.Schema, ref.Name))
 		switch {
 		case !found || ref.Database != "" || ref.TimeTravel != nil || ref.Role != syntax.Source:
+		case info.View != nil && info.View.Stopped != nil:
 		case info.View != nil:
 			view := resolve(info.View.Query, find, left)
 			view.Columns = info.View.Columns

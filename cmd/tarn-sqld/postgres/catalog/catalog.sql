@@ -112,7 +112,7 @@ CREATE VIEW pg_description AS SELECT oid AS objoid, 1259::BIGINT AS classoid, 0 
 	UNION ALL SELECT 2200, 2615, 0, 'standard public schema';
 
 -- pg_dump orders the refreshes of materialized views by the dependencies of their rules. Other clients see no rules, because dbt would
--- conclude that a view follows a renamed table, and is dropped with that table.
+-- conclude that a view stays with a table that it has swapped out, and is dropped with that table.
 CREATE VIEW pg_rewrite AS SELECT oid, '_RETURN' AS rulename, oid AS ev_class, '1' AS ev_type, 'O' AS ev_enabled, true AS is_instead FROM tarn_tables
 	WHERE kind IN ('v', 'm') AND tarn_setting('application_name') = 'pg_dump';
 

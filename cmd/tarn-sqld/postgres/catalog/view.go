@@ -48,9 +48,7 @@ func (d *definer) dependencyTable() duck.Table {
 			continue
 		}
 		for _, name := range o.view().Dependencies {
-			i := slices.IndexFunc(d.objects, func(o object) bool {
-				return strings.EqualFold(o.info.Name, wire.JoinName(wire.SplitName(name)))
-			})
+			i := slices.IndexFunc(d.objects, func(o object) bool { return o.info.Name == name })
 			if i >= 0 {
 				rows = append(rows, []any{o.oid, d.objects[i].oid})
 			}

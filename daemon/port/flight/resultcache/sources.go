@@ -63,9 +63,10 @@ func (r *resolver) add(name string) bool {
 }
 
 func (r *resolver) addView(v *wire.View) bool {
-	r.viewBytes += len(v.Query) // which also ends a cycle
+	query := sql.CurrentQuery(v.Query, v.Sources)
+	r.viewBytes += len(query) // which also ends a cycle
 	r.sources = append(r.sources, source{view: weak.Make(v)})
-	return !v.AsOwner && r.viewBytes <= maxViewBytes && r.addQuery(sql.CacheableOf(syntax.First(v.Query)))
+	return !v.AsOwner && r.viewBytes <= maxViewBytes && r.addQuery(sql.CacheableOf(syntax.First(query)))
 }
 
 // addMatching adds the table or view with this name, or else the only one whose name differs from it only in case.

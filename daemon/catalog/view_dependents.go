@@ -1,0 +1,166 @@
+package catalog
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+)
+
+// BoundView is the common part of a view and a materialized view. Its fields are shared, and must not be changed.
+type BoundView struct {
+	Name           string
+	Sources        wire.ViewSources
+	Rules          *wire.Rules
+	IsMaterialized bool
+}
+
+func plainViews(s *State) (all []BoundView) {
+	for _, v := range s.Namespace.views.Scan {
+		all = append(all, BoundView{Name: v.Name, Sources: v.Sources, Rules: v.Rules})
+	}
+	return all
+}
+
+func materializedViews(s *State) (all []BoundView) {
+	for _, t := range s.TableStore.snapshotsOf(s.TableStore.materialized) {
+		v := t.Options.View
+		all = append(all, BoundView{Name: t.Name, Sources: v.Sources, Rules: t.Rules, IsMaterialized: true})
+	}
+	return all
+}
+
+// dependent returns the view as a dependent that cannot follow a change.
+func (v BoundView) dependent(s *State, who rights.Subject, problem string) dependent {
+	d := dependent{
+		name:      fmt.Sprintf("view %q", v.Name),
+		isVisible: s.Rights.Access(who, v.Name, v.Rules).IsVisible() && !wire.IsTemporary(v.Name),
+		removal:   "DROP VIEW " + v.Name,
+		problem:   problem,
+		stop:      func() {}, // followSources notices the missing column
+	}
+	if v.IsMaterialized {
+		d.name = "materialized " + d.name
+		d.removal = "DROP MATERIALIZED VIEW " + v.Name
+	}
+	return d
+}
+
+// readColumn returns the current name of a matching column that the view reads from a table or view, or "". A stopped
+// view reads nothing.
+func (v BoundView) readColumn(relation string, matches func(column string) bool) string {
+	for _, source := range v.Sources {
+		if source.Current != relation || source.IsPinned {
+			continue
+		}
+		i := slices.IndexFunc(source.Columns, func(c wire.ViewColumn) bool { return c.IsRead && matches(c.Current) })
+		if i >= 0 && v.Sources.Stopped() == "" {
+			return source.Columns[i].Current
+		}
+	}
+	return ""
+}
+
+func dependentViews(s *State, c *definitionChange) []dependent { return c.brokenViews(s, plainViews) }
+
+func dependentMaterializedViews(s *State, c *definitionChange) []dependent {
+	return c.brokenViews(s, materializedViews)
+}
+
+// brokenViews finds the views that read a column which the change removes from the table, and so from its feed. The
+// catalog cannot tell whether a query accepts a new type, so the proposer checks that; see ViewsOfColumn.
+func (c *definitionChange) brokenViews(s *State, list func(*State) []BoundView) (found []dependent) {
+	if c.next == nil || c.columns() == c.old.newest.Schema {
+		return nil
+	}
+	isLost := lostColumns(c.old.newest.Schema.Fields, c.columns().Fields, !c.isReplacement())
+	for _, v := range list(s) {
+		column := v.readColumn(c.old.name, isLost)
+		if column == "" {
+			column = v.readColumn(c.old.name+wire.FeedSuffix, isLost)
+		}
+		if column != "" {
+			found = append(found, v.dependent(s, s.caller(), columnProblem(&schema.Field{Name: column}, nil)))
+		}
+	}
+	return found
+}
+
+// lostColumns returns a test for the names of the old columns that bindColumns would not find among the next columns.
+func lostColumns(old, next []schema.Field, isSameRelation bool) func(name string) bool {
+	var source wire.ViewSource
+	for _, f := range old {
+		source.Columns = append(source.Columns, wire.ViewColumn{Name: f.Name, Current: f.Name, Field: f.Identity()})
+	}
+	bindColumns(&source, next, isSameRelation)
+
+	lost := map[string]bool{}
+	for _, c := range source.Columns {
+		lost[c.Name] = c.IsMissing
+	}
+	return func(name string) bool { return lost[name] }
+}
+
+// checkKeepsColumns rejects the replacement of a view if it lacks a column that another view reads.
+func checkKeepsColumns(s *State, old, next *wire.View) error {
+	isLost := lostColumns(sourceRelation{view: old}.columns(), sourceRelation{view: next}.columns(), false)
+	for _, v := range slices.Concat(plainViews(s), materializedViews(s)) {
+		column := v.readColumn(old.Name, isLost)
+		if column == "" {
+			continue
+		}
+		broken := "other objects that depend on it"
+		if d := v.dependent(s, s.caller(), ""); d.isVisible {
+			broken = fmt.Sprintf("%s (column %q is dropped)", d.name, column)
+		}
+		return fault.Errorf(fault.InvalidArgument, "the change of view %q would break %s", old.Name, broken).
+			WithState(fault.DependentObjects).
+			WithHint("keep its columns; or run DROP VIEW %s first, which stops the dependent views", old.Name)
+	}
+	return nil
+}
+
+// ViewsOfColumn returns the views and materialized views that read a column of a table, followed by those that read
+// these ordinary views at any depth. It takes linear time.
+func ViewsOfColumn(s *State, table, column string) (found []BoundView) {
+	readers := map[string][]BoundView{}
+	isFound := map[string]bool{}
+	add := func(v BoundView) {
+		if !isFound[v.Name] {
+			isFound[v.Name] = true
+			found = append(found, v)
+		}
+	}
+	for _, v := range slices.Concat(plainViews(s), materializedViews(s)) {
+		for _, source := range v.Sources {
+			readers[source.Current] = append(readers[source.Current], v)
+		}
+		if v.readColumn(table, func(name string) bool { return name == column }) != "" {
+			add(v)
+		}
+	}
+
+	for i := 0; i < len(found); i++ {
+		if found[i].IsMaterialized { // its types change only with its next refresh
+			continue
+		}
+		for _, v := range readers[found[i].Name] {
+			add(v)
+		}
+	}
+	return found
+}
+
+// BrokenError returns the refusal of a table's change that would break the view. It names the view and the problem only
+// if the caller sees the view.
+func (v BoundView) BrokenError(s *State, caller rights.Subject, table, problem string) error {
+	t, err := s.tableNamed(table)
+	if err != nil {
+		return err
+	}
+	change := &definitionChange{old: t, next: t}
+	return change.refusal([]dependent{v.dependent(s, caller, problem)})
+}

@@ -1,0 +1,260 @@
+package catalog
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+)
+
+// A view follows its sources by id. It moves to another source only if that takes the place of the old one:
+//
+//	ALTER TABLE t RENAME TO backup     the view reads backup
+//	ALTER TABLE fresh RENAME TO t      the view reads the new t, as dbt expects
+//	DROP TABLE t                       the view stops
+//	CREATE TABLE t …                   the view reads that table
+//
+// The columns of a new source are matched by name. See docs/internals/sql.md#views-and-schemas.
+
+// followSources updates the sources of all views and materialized views after a change. It takes constant time if only
+// rows have changed, and otherwise visits each source once. A second site copies the sources instead.
+func (s *State) followSources(before *State) {
+	isPromoted := before.follow != nil
+	if s.follow != nil || (s.Definitions() == before.Definitions() && !isPromoted) {
+		return
+	}
+
+	b := newSourceBinder(before, s)
+	for _, old := range s.Namespace.Views() {
+		if sources := b.follow(old.Name, old.Sources, false); sources != nil {
+			v := *old
+			v.Dependencies = renameDependencies(v.Dependencies, v.Sources, sources)
+			v.Sources = sources
+			edit(&s.Namespace.views).Set(v.Name, &v)
+		}
+	}
+	for _, id := range s.TableStore.materialized.Keys() {
+		old, _ := s.TableStore.tables.Get(id)
+		isUndropped := !before.TableStore.tables.Contains(id)
+		if sources := b.follow(old.name, old.options.View.Sources, isUndropped); sources != nil {
+			v := *old.options.View
+			v.Dependencies = renameDependencies(v.Dependencies, v.Sources, sources)
+			v.Sources = sources
+			t := *old
+			t.options.View = &v
+			s.TableStore.set(t.publish())
+		}
+	}
+}
+
+// checkNewSources rejects a new view whose sources have lost a name since the proposer validated its query.
+func checkNewSources(s *State, view string, sources wire.ViewSources) error {
+	reason := newSourceBinder(s, s).follow(view, sources, true).Stopped()
+	if reason == "" {
+		return nil
+	}
+	return fault.Errorf(fault.Conflict, "a source of view %q was changed concurrently: %s", view, reason).
+		WithHint("run the statement again")
+}
+
+// renameDependencies returns a view's dependencies after its sources have changed.
+func renameDependencies(dependencies []string, old, now wire.ViewSources) (renamed []string) {
+	isBound := map[string]bool{}
+	for i, source := range old {
+		isBound[source.Name] = true
+		isBound[source.Current] = true
+		renamed = append(renamed, now[i].Current)
+	}
+	for _, name := range dependencies {
+		if !isBound[name] {
+			renamed = append(renamed, name)
+		}
+	}
+	slices.Sort(renamed)
+	return slices.Compact(renamed)
+}
+
+// sourceRelation is a table or a view. The zero value means that there is none.
+type sourceRelation struct {
+	name string
+	id   sourceID
+
+	schema *schema.Schema // of a table
+	view   *wire.View
+}
+
+// sourceID is the id of a table or of a view.
+type sourceID struct {
+	table TableID
+	view  string
+}
+
+func (r sourceRelation) exists() bool { return r.name != "" }
+
+// columns returns the relation's columns. Those of a view have only names.
+func (r sourceRelation) columns() (fields []schema.Field) {
+	if r.view == nil {
+		return r.schema.Fields
+	}
+	for _, name := range r.view.Output {
+		fields = append(fields, schema.Field{Name: name})
+	}
+	return fields
+}
+
+// relationFinder finds the tables and views of one state.
+type relationFinder struct {
+	*State
+	viewNames map[string]string // by id; nil until it is needed
+}
+
+func (f *relationFinder) byName(name string) sourceRelation {
+	if t, ok := f.findTable(name); ok {
+		return sourceRelation{name: name, id: sourceID{table: t.id}, schema: t.newest.Schema}
+	}
+	if v, ok := f.Namespace.View(name); ok {
+		return sourceRelation{name: name, id: sourceID{view: v.ID}, view: v}
+	}
+	return sourceRelation{}
+}
+
+func (f *relationFinder) byID(id sourceID) sourceRelation {
+	if t, ok := f.TableStore.tables.Get(id.table); ok {
+		return f.byName(t.name)
+	}
+	if id.view != "" && f.viewNames == nil {
+		f.viewNames = map[string]string{}
+		for name, v := range f.Namespace.views.Scan {
+			f.viewNames[v.ID] = name
+		}
+	}
+	return f.byName(f.viewNames[id.view])
+}
+
+// sourceBinder binds sources in the state after a change.
+type sourceBinder struct {
+	before, now relationFinder
+	inputs      map[string]map[string]bool // caches transitiveInputs
+}
+
+func newSourceBinder(before, now *State) *sourceBinder {
+	return &sourceBinder{
+		before: relationFinder{State: before},
+		now:    relationFinder{State: now},
+		inputs: map[string]map[string]bool{},
+	}
+}
+
+// follow returns the sources of a view after the change, or nil if they stay the same. isStale is set if they have
+// missed earlier changes.
+func (b *sourceBinder) follow(view string, sources wire.ViewSources, isStale bool) (changed wire.ViewSources) {
+	for i, old := range sources {
+		source := old
+		id := sourceID{TableID(old.Table), old.View}
+		r := b.locate(view, id, &source)
+		if r.exists() && r.id == id && r == b.before.byName(old.Current) && !isStale {
+			continue
+		}
+
+		source.IsMissing = !r.exists()
+		if r.exists() {
+			source.Current = r.name
+			source.Table = int64(r.id.table)
+			source.View = r.id.view
+			bindColumns(&source, r.columns(), r.id == id)
+		}
+		if reflect.DeepEqual(source, old) {
+			continue
+		}
+		if changed == nil {
+			changed = slices.Clone(sources)
+		}
+		changed[i] = source
+	}
+	return changed
+}
+
+// locate returns the relation that a source of a view means after the change, and updates its former name.
+func (b *sourceBinder) locate(view string, id sourceID, source *wire.ViewSource) sourceRelation {
+	r := b.now.byID(id)
+	switch r.name {
+	case "":
+		r = b.successor(source.Current)
+	case source.Current:
+	case source.Former: // the rename was undone
+		source.Former = ""
+	default:
+		source.Former = source.Current
+	}
+
+	if other := b.now.byName(source.Former); other.exists() && b.takesOver(view, r, other) {
+		source.Former = ""
+		return other
+	}
+	return r
+}
+
+// successor returns the relation that has the name of a dropped source. Only a new name may differ from it in case.
+func (b *sourceBinder) successor(name string) sourceRelation {
+	candidates := slices.DeleteFunc(b.now.Namespace.Matching(name), func(other string) bool {
+		return other != name && b.before.byName(other).exists()
+	})
+	exact, _ := wire.ResolveName(name, candidates) // an ambiguous name finds nothing
+	return b.now.byName(exact)
+}
+
+// takesOver reports whether a view moves from its source, which may not exist, to the relation that has the source's
+// former name.
+func (b *sourceBinder) takesOver(view string, source, other sourceRelation) bool {
+	if !source.exists() && dependenciesOf(b.now.State, other.name) == nil {
+		return true
+	}
+	if earlier := b.before.byID(other.id); !earlier.exists() || earlier.name == other.name {
+		return false
+	}
+	if source.exists() && b.now.checkManages(source.name) != nil { // anyone could take a free name
+		return false
+	}
+
+	if b.inputs[other.name] == nil {
+		b.inputs[other.name] = transitiveInputs(b.now.State, other.name)
+	}
+	return !b.inputs[other.name][view] // a view may take the name of the table that it reads
+}
+
+// bindColumns finds the columns of a source: by identity if it is still the same table, and otherwise by name. A
+// dropped column is never found by name, because a namesake may have values that the view's readers must not see.
+func bindColumns(source *wire.ViewSource, fields []schema.Field, isSameRelation bool) {
+	byIdentity := map[int32]schema.Field{}
+	byName := map[string]schema.Field{}
+	var names []string
+	for _, f := range fields {
+		byIdentity[f.Identity()] = f
+		byName[foldASCII(f.Name)] = f
+		names = append(names, f.Name)
+	}
+
+	source.Columns = slices.Clone(source.Columns)
+	for i := range source.Columns {
+		c := &source.Columns[i]
+		f, found := byName[foldASCII(c.Current)]
+		if isSameRelation && c.Field != 0 {
+			f, found = byIdentity[c.Field]
+			c.Current = ""
+		} else {
+			c.Field = f.Identity()
+		}
+		if found {
+			c.Current = f.Name
+		}
+		c.IsMissing = !found
+	}
+
+	source.Altered = names
+	isUnchanged := func(c wire.ViewColumn, name string) bool { return c.Name == name && c.Current == name }
+	if slices.EqualFunc(source.Columns, names, isUnchanged) {
+		source.Altered = nil
+	}
+}

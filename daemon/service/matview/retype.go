@@ -1,0 +1,80 @@
+package matview
+
+import (
+	"context"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+// CheckBinds returns the error that the owner of a view or materialized view gets for its query in the transaction of
+// ctx, without running it. It checks no privilege of the caller, who may not be allowed to see the error.
+func (s *Service) CheckBinds(ctx context.Context, name string) error {
+	state := s.Engine.Catalog.ViewIn(ctx)
+	if v, isView := state.Namespace.View(name); isView {
+		_, err := s.Columns(s.AsOwner(ctx, v.Rules), wire.Statement{SQL: sql.CurrentQuery(v.Query, v.Sources)})
+		return err
+	}
+	view, err := state.Table(name)
+	if err != nil {
+		return err
+	}
+	v := view.Options.View
+	if v == nil {
+		return tablekind.NotMaterializedError(name)
+	}
+	if !v.Incremental && !v.IsAdditive() {
+		_, err := s.Columns(s.AsOwner(ctx, view.Rules), statementOf(v))
+		return err
+	}
+
+	in, err := inputsOf(state, view)
+	if err != nil {
+		return err
+	}
+	ctx, evict := context.WithCancelCause(ctx)
+	defer evict(nil)
+	_, err = s.begin(ctx, state, evict).analyze(v, in)
+	return err
+}
+
+// retypeFor gives a view the column types and the mode that its query has now.
+func (r *refresh) retypeFor(d *definition) error {
+	v := *r.view.Options.View
+	d.describe(&v)
+	p := d.inputs.progress(nil, r.Engine.Catalog.Now())
+	if hasUncommitted(r.outer, d.inputs) {
+		p = progress{Time: p.Time}
+	}
+	return r.retype(&v, d.columns, r.scan(d.source, d.query, d.columns), p)
+}
+
+// retype changes the view's column types and mode in place, and replaces its rows. The state gets its new columns only
+// with the commit, so it is emptied here and filled afterwards.
+func (r *refresh) retype(v *wire.Materialized, columns *schema.Schema, rows batches, p progress) error {
+	if state := r.catalog.TableStore.Companion(r.view.ID, wire.KindViewState); state != nil && v.State != nil {
+		if err := r.write(state.Name, change{}, true); err != nil {
+			return err
+		}
+	}
+	_, err := r.Engine.Catalog.Change(r.ctx, catalog.Command{Change: &catalog.RetypeView{
+		Name:        r.view.Name,
+		Fields:      columns.Fields,
+		Mode:        v.Mode,
+		Reason:      v.Reason,
+		State:       v.State,
+		StateSortBy: v.StateSortBy,
+	}})
+	if err != nil {
+		return err
+	}
+
+	r.isRetyped = true
+	if err := r.write(r.view.Name, change{added: rows}, true); err != nil {
+		return err
+	}
+	return r.record(r.view, p)
+}

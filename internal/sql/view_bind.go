@@ -1,0 +1,76 @@
+package sql
+
+import (
+	"slices"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+)
+
+// maxBoundColumns limits the columns of a view's sources, counted for each reference. It bounds the size of the
+// catalog's binding and of CurrentQuery.
+const maxBoundColumns = 100_000
+
+// SourceFinder returns the exact name and the columns of the table or view that a name in a query means. The name is
+// "" for a relation outside the catalog, such as a file.
+type SourceFinder func(name string) (exact string, columns []string)
+
+// BindView returns the sources of a new view's query, without ids.
+func BindView(query string, find SourceFinder) (wire.ViewSources, error) {
+	usage := newColumnUsage(syntax.First(query))
+	var sources wire.ViewSources
+	indexes := map[string]int{}
+	total := 0
+	for _, t := range usage.tables {
+		name := wire.JoinName(t.Schema, t.Name)
+		exact, columns := find(name)
+		if exact == "" || t.Database != "" {
+			continue
+		}
+		total += len(columns)
+		if total > maxBoundColumns {
+			return nil, fault.Errorf(fault.LimitExceeded, "the tables in the view's query have more than %d columns",
+				maxBoundColumns).
+				WithHint("read each table once, in a WITH query")
+		}
+
+		if _, isKnown := indexes[name]; !isKnown {
+			indexes[name] = len(sources)
+			sources = append(sources, newViewSource(name, exact, columns))
+		}
+		source := &sources[indexes[name]]
+		source.References++
+		source.IsPinned = source.IsPinned && readsOldVersion(t)
+		source.ReadsAll = source.ReadsAll || usage.readsAll(t, columns)
+		for i, c := range source.Columns {
+			source.Columns[i].IsRead = c.IsRead || source.ReadsAll || usage.names(t, c.Name)
+		}
+	}
+	return slices.Clip(sources), nil
+}
+
+func newViewSource(name, exact string, columns []string) wire.ViewSource {
+	source := wire.ViewSource{Name: name, Current: exact, IsPinned: true}
+	for _, column := range columns {
+		source.Columns = append(source.Columns, wire.ViewColumn{Name: column, Current: column})
+	}
+	return source
+}
+
+// readsOldVersion reports whether a table reference has the columns of an old version, which no ALTER TABLE changes.
+func readsOldVersion(t syntax.Table) bool { return t.TimeTravel != nil && t.TimeTravel.Unit != "SINCE" }
+
+// CheckNotStopped rejects a read of a view or materialized view that lacks a source or a column.
+func CheckNotStopped(name string, sources wire.ViewSources) error {
+	reason := sources.Stopped()
+	if reason == "" {
+		return nil
+	}
+	if slices.ContainsFunc(sources, func(s wire.ViewSource) bool { return s.IsMissing }) {
+		return fault.Errorf(fault.TableNotFound, "view %q is stopped: %s", name, reason).
+			WithHint("undrop or create its source, or define the view again with CREATE OR REPLACE")
+	}
+	return fault.Errorf(fault.ColumnNotFound, "view %q is stopped: %s", name, reason).
+		WithHint("define the view again with CREATE OR REPLACE; SHOW CREATE VIEW %s shows its query", name)
+}
