@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"github.com/tarnlake/tarn/internal/sql"
 	"maps"
 	"reflect"
 	"slices"
@@ -134,7 +135,6 @@ var dependentProbes = map[string]dependentProbe{
 		works: "stopped: false, reads it: true", stopped: "stopped: true",
 	},
 	"view": {
-		create:  "CREATE VIEW {v} WITH (security_invoker = false) AS SELECT id FROM {t} WHERE {condition}",
 		observe: func(c *dependentCase) string { return c.query(c.admin, "FROM {v}") },
 		works:   "[2]", stopped: "stopped",
 	},
@@ -192,6 +192,7 @@ func TestDependentMatrix(t *testing.T) {
 				table := name + "_" + kinds[i] + "_" + mode
 				t.Run(table, func(t *testing.T) {
 					c := &dependentCase{T: t, admin: admin, ana: ana, table: table, view: table + "_v", column: "c"}
+					c.node = cluster.Nodes[0]
 					c.run(change, kinds[i], mode, effect)
 				})
 			}
@@ -215,6 +216,7 @@ func (c columnChange) modes(effect string) []string {
 // dependentCase is a table with one dependent.
 type dependentCase struct {
 	*testing.T
+	node                           *testnode.Node
 	admin, ana                     *client.Client
 	table, view, column, condition string
 }
@@ -265,6 +267,12 @@ func (c *dependentCase) create(kind string, isStruct bool) {
 	}
 	testnode.RunScript(c, c.admin, c.expand(script))
 
+	if kind == "view" { // CREATE VIEW would need tarn-sqld
+		v := wire.CreateView{Name: c.view, Query: c.expand("SELECT id FROM {t} WHERE {condition}"), AsOwner: true}
+		find := func(name string) (string, []string) { return name, []string{"id", "c", "other"} }
+		v.Sources = kit.Must(sql.BindView(v.Query, find))
+		c.node.Commit(&catalog.CreateView{CreateView: v})
+	}
 	if kind == "webhook" {
 		name := wire.WebhookName{Table: c.table, Name: "w"}
 		req := wire.CreateWebhook{WebhookName: name, URL: "http://127.0.0.1:1", Where: c.condition}

@@ -114,6 +114,14 @@ func (s companionSync) attach(id TableID, kind *tablekind.Traits) error {
 	}
 
 	old := s.find(parent, kind.Kind)
+	isViewState := old != nil && old.kind == wire.KindViewState
+	if isViewState && !slices.EqualFunc(old.newest.Schema.Fields, want.schemas[1].Fields, isSameColumn) {
+		// Its values may not convert to the new types, and the next refresh computes them again.
+		if err := s.dropCompanion(old); err != nil {
+			return err
+		}
+		old = nil
+	}
 	if old == nil {
 		s.TableStore.lastID++
 		want.id = s.TableStore.lastID
@@ -182,17 +190,21 @@ func (s companionSync) dropUnneeded(change parentChange) error {
 		if slices.Contains(change.now.companionKinds(), c.traits()) {
 			continue
 		}
-		c = c.withRules(rights.OwnerOnly(c.rules, c.rules)) // later rules of the parent will not reach it
-		c = new(*c)
-		c.inputs = []TableID{change.id}
 		if err := s.endCompanion(change, c); err != nil {
 			return err
 		}
-		if err := s.drop(c, false /* replaced */, false /* purge */); err != nil {
+		if err := s.dropCompanion(c); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (s companionSync) dropCompanion(c *tableState) error {
+	c = c.withRules(rights.OwnerOnly(c.rules, c.rules)) // later rules of the parent will not reach it
+	c = new(*c)
+	c.inputs = []TableID{c.parent}
+	return s.drop(c, false /* replaced */, false /* purge */)
 }
 
 // endCompanion removes the positions that a parent had for a companion.
@@ -229,6 +241,10 @@ func (t *tableState) companion(kind *tablekind.Traits) (*tableState, error) {
 	return c, nil
 }
 
+func isSameColumn(a, b schema.Field) bool {
+	return a.ID == b.ID && a.Name == b.Name && arrow.TypeEqual(a.Type, b.Type)
+}
+
 // mirrorCompanion gives a companion the definition of want.
 func (s companionSync) mirrorCompanion(old, want *tableState) error {
 	t := *old
@@ -239,12 +255,9 @@ func (s companionSync) mirrorCompanion(old, want *tableState) error {
 	t.rules = want.rules
 	t.lastField = max(t.lastField, want.lastField)
 	fields := want.schemas[1].Fields
-	isSame := func(a, b schema.Field) bool {
-		return a.ID == b.ID && a.Name == b.Name && arrow.TypeEqual(a.Type, b.Type)
-	}
 
 	switch {
-	case !slices.EqualFunc(old.newest.Schema.Fields, fields, isSame):
+	case !slices.EqualFunc(old.newest.Schema.Fields, fields, isSameColumn):
 		next := &schema.Schema{ID: old.lastSchema() + 1, Fields: fields}
 		t.schemas = maps.Clone(t.schemas)
 		t.schemas[next.ID] = next

@@ -16,7 +16,7 @@ import (
 func init() { register(&RetypeView{}) }
 
 // RetypeView gives a materialized view the column types and the mode that its query has after a change of a source. The
-// view keeps its id, its rules and its feed. The same transaction must replace the rows of the view and of its state.
+// view keeps its id, its rules and its feed. The same transaction must replace its rows.
 type RetypeView struct {
 	Name   string         `json:"name"`
 	Fields []schema.Field `json:"fields"` // one for each column; only the types are used

@@ -74,7 +74,7 @@ func (s *queries) runAsOwner(
 		})
 	if isInvalidQuery(err) && isInvalidQuery(s.views.CheckBinds(ctx, v.Name)) { // so no value has caused it
 		return nil, nil, fault.Errorf(fault.SchemaMismatch,
-			"view %q is stopped: its query does not accept the current columns of its sources", v.Name).
+			"view %q is stopped: its query can no longer be planned", v.Name).
 			WithHint("the owner can run the query to see the error: SHOW CREATE VIEW %s", v.Name)
 	}
 	if err != nil {
@@ -93,7 +93,8 @@ func (s *queries) runAsOwner(
 }
 
 func isInvalidQuery(err error) bool {
-	return fault.IsCode(err, fault.InvalidArgument) || fault.IsCode(err, fault.ColumnNotFound)
+	return fault.IsCode(err, fault.InvalidArgument) || fault.IsCode(err, fault.ColumnNotFound) ||
+		fault.IsCode(err, fault.Unsupported)
 }
 
 // checkViewResult rejects a result that may have other columns than the view. Its query may have read a newer catalog

@@ -53,13 +53,8 @@ func (r *refresh) retypeFor(d *definition) error {
 }
 
 // retype changes the view's column types and mode in place, and replaces its rows. The state gets its new columns only
-// with the commit, so it is emptied here and filled afterwards.
+// with the commit, so it is filled afterwards.
 func (r *refresh) retype(v *wire.Materialized, columns *schema.Schema, rows batches, p progress) error {
-	if state := r.catalog.TableStore.Companion(r.view.ID, wire.KindViewState); state != nil && v.State != nil {
-		if err := r.write(state.Name, change{}, true); err != nil {
-			return err
-		}
-	}
 	_, err := r.Engine.Catalog.Change(r.ctx, catalog.Command{Change: &catalog.RetypeView{
 		Name:        r.view.Name,
 		Fields:      columns.Fields,
