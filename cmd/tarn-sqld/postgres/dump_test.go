@@ -77,7 +77,8 @@ func TestDumpOfViewsAndTasks(t *testing.T) {
 	c := l.dial(t, "").PgConn()
 	_, err = c.Exec(t.Context(), `CREATE TABLE t (id bigint); CREATE MATERIALIZED VIEW filled AS SELECT * FROM t;
 		CREATE VIEW plain AS SELECT * FROM filled; CREATE MATERIALIZED VIEW dependent AS SELECT * FROM plain;
-		CREATE MATERIALIZED VIEW unfilled AS SELECT * FROM t WITH NO DATA`).ReadAll()
+		CREATE MATERIALIZED VIEW unfilled AS SELECT * FROM t WITH NO DATA;
+		ALTER TABLE t RENAME id TO key; ALTER VIEW plain RENAME TO renamed`).ReadAll()
 	if err == nil {
 		_, err = c.Exec(t.Context(), "CREATE TASK nightly SCHEDULE '@daily' AS DELETE FROM t").ReadAll()
 	}
@@ -90,6 +91,10 @@ func TestDumpOfViewsAndTasks(t *testing.T) {
 	if err != nil || !strings.Contains(dump, `omits task "nightly"`) ||
 		refreshes != "REFRESH MATERIALIZED VIEW public.filled;REFRESH MATERIALIZED VIEW public.dependent;" {
 		t.Errorf("pg_dump: %v\n%s", err, dump)
+	}
+	if !strings.Contains(dump, `(SELECT "key" AS "id" FROM public."t")`) ||
+		!strings.Contains(dump, `public."renamed"`) {
+		t.Errorf("the views do not read the current names:\n%s", dump)
 	}
 	rules := 0
 	err = l.dial(t, "").QueryRow(t.Context(), "SELECT count(*) FROM pg_rewrite").Scan(&rules)
