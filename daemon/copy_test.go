@@ -75,8 +75,10 @@ func TestCopyFrom(t *testing.T) {
 	testnode.WantSQL(t, r.Client, "SELECT url, row_count, reject_count FROM t$files WHERE reject_count > 0",
 		"s3://photos/in/day=4/bad.csv|3|2")
 	rejects := r.Query("SELECT rejects FROM t$files WHERE reject_count > 0")[0]
-	if !strings.Contains(rejects, "six|f") || !strings.Contains(rejects, "100|h") {
-		t.Errorf("the rejects are %s", rejects)
+	for _, want := range []string{`"line":3`, `"column_name":"id"`, `"line":5`, "violates check constraint"} {
+		if !strings.Contains(rejects, want) || strings.Contains(rejects, "six") || strings.Contains(rejects, "100") {
+			t.Errorf("the rejects are %s; want %s, and no values", rejects, want)
+		}
 	}
 
 	b.Put("in/day=1/a.csv", "id,name\n1,a\n2,b\n")

@@ -99,11 +99,20 @@ func copyOfDir(t *testing.T, dir string) string {
 
 func openSteps(receipt wire.PurgeReceipt) (text string) {
 	for _, step := range receipt.Steps {
-		if step.Done.IsZero() {
+		if step.IsOpen() {
 			text += fmt.Sprintf("%s: %s\n", step.Place, step.Problem)
 		}
 	}
 	return text
+}
+
+func wantOpen(t testing.TB, receipt wire.PurgeReceipt, texts ...string) {
+	t.Helper()
+	for _, text := range texts {
+		if open := openSteps(receipt); receipt.State != wire.PurgeOpen || !strings.Contains(open, text) {
+			t.Errorf("the purge is %s, with the open steps:\n%swant %q", receipt.State, open, text)
+		}
+	}
 }
 
 func TestPurge(t *testing.T) {
@@ -317,7 +326,9 @@ func TestPurgeFollowsIDs(t *testing.T) {
 			"ALTER TABLE c RENAME TO customers; ALTER TABLE events RESET (topic); ALTER TABLE events RENAME TO former",
 		)
 		runPurge(r, wire.PurgeDone, "customers", "id", "7")
-		runPurge(r, wire.PurgeDone, "former", "billing", person, "x")
+		wantOpen(t, runPurge(r, wire.PurgeOpen, "former", "billing", person, "x"),
+			"former: its column mail has a value")
+		runPurge(r, wire.PurgeDone, "former", "billing", person)
 		runPurge(r, wire.PurgeDone, "moved", "mail", person)
 		wantErased(r, vault)
 		r.Want("SELECT id FROM scratch", "7")
@@ -359,7 +370,7 @@ func TestPurgeOfTopic(t *testing.T) {
 
 		receipt := runPurge(r, wire.PurgeOpen, "t", "mail", person)
 		open := openSteps(receipt)
-		if !strings.HasPrefix(open, "topic raw: the topic has no format") || strings.Count(open, "\n") != 1 {
+		if !strings.HasPrefix(open, "table raw: the topic has no format") || strings.Count(open, "\n") != 1 {
 			t.Errorf("open steps: %s", open)
 		}
 		kit.WantEqual(t, "the log", k.Log("t", 0), `0:a={"mail":"a","n":1} 5:b={"mail":"b","n":3} end 6`)
@@ -474,8 +485,15 @@ func TestPurgeWaitsForNode(t *testing.T) {
 		if strings.Count(open, "the node is down") != 2 {
 			t.Errorf("open steps: %s", open)
 		}
+		second := runPurge(r, wire.PurgeOpen, "t", "mail", person)
+		kit.WantEqual(t, "state", acknowledgeAll(r, second).State, wire.PurgeAcknowledged)
+
 		c.Start(2)
 		untilPurge(r, 1, wire.PurgeDone)
+		r.Until("the acknowledged steps", func(view *catalog.State) bool {
+			return !view.Purges()[1].HasOpen(catalog.NodeStep, catalog.DiskStep)
+		})
+		untilPurge(r, 2, wire.PurgeAcknowledged)
 		wantErased(r, c.Dirs[1:]...)
 		c.Nodes[2].Want("SELECT mail FROM t", "a")
 	})

@@ -69,10 +69,10 @@ func TestMixedWorkload(t *testing.T) {
 	running.Wait()
 	kit.Await(t, "the webhook", receiver.Has(2*rounds, 1))
 
-	w.Nodes[0].Query("INSERT INTO people VALUES ('ana'), ('bob')")
+	w.Nodes[0].Query("INSERT INTO people VALUES ('eve'), ('bob')")
 	running.Go(func() { w.ingest(rounds) })
 	defer running.Wait()
-	runPurge(w.Nodes[1], wire.PurgeDone, "people", "name", "ana")
+	runPurge(w.Nodes[1], wire.PurgeDone, "people", "name", "eve")
 	w.Nodes[0].Want("SELECT name FROM people", "bob")
 }
 

@@ -66,7 +66,7 @@ func FileFields() []schema.Field {
 	reject := arrow.StructOf(
 		arrow.Field{Name: "line", Type: long, Nullable: true},
 		arrow.Field{Name: "column_name", Type: text, Nullable: true},
-		arrow.Field{Name: "reason", Type: text, Nullable: true}, arrow.Field{Name: "text", Type: text, Nullable: true},
+		arrow.Field{Name: "reason", Type: text, Nullable: true},
 	)
 	return []schema.Field{
 		{Name: "url", Type: text},

@@ -165,6 +165,7 @@ func (s *State) commitTo(t *tableState, c Commit) Result {
 		}
 		c.DirectWrite = cmp.Or(c.DirectWrite, last.DirectWrite)
 		c.continueSnapshot(last)
+		t.noteRename()
 	} else {
 		t.created = s.time
 	}

@@ -131,6 +131,7 @@ func (t *tableState) branch(at *Snapshot) *tableState {
 	next.namedVersions = nil
 	next.positions = newPositions()
 	next.predecessors = nil
+	next.formerNames = nil
 	next.sources = append([]TableID{t.id}, t.sources...)
 	next.commits = collections.List[Commit]{}
 	next.producers = collections.NewWindow[producerState]()

@@ -263,6 +263,7 @@ func (d *stateDecoder) takeTable(r tableRecord) error {
 	t.parent = r.Parent
 	t.sources = r.Sources
 	t.inputs = r.Inputs
+	t.formerNames = r.FormerNames
 	t.predecessors = r.Replaces
 	t.keyedSince = r.KeyedSince
 	t.leases = r.Holds

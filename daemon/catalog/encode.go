@@ -365,7 +365,7 @@ func (t *tableState) record(dropped *dropRecord) tableRecord {
 		Created:         t.created,
 		Forgot:          t.producersEvictedAt,
 		Dropped:         dropped,
-		Provenance:      Provenance{t.parent, t.sources, t.predecessors, t.inputs},
+		Provenance:      t.provenance(),
 		KeyedSince:      t.keyedSince,
 		Holds:           t.leases,
 		Legal:           t.legalHolds,

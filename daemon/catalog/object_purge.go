@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 func init() {
@@ -11,7 +12,7 @@ func init() {
 		Name:        "purge receipt",
 		Backup:      BackupName,
 		NotRestored: "a receipt covers the disks of one cluster; the purged rows stay erased",
-		Purge:       PurgeNoValues,
+		Purge:       PurgeSearch,
 		Dump:        DumpIgnores,
 		fields:      []string{"State.purges"},
 		list:        func(s *State) []Object { return describeEach(s.purges, describePurge) },
@@ -20,7 +21,11 @@ func init() {
 }
 
 func describePurge(p *Purge) Object {
-	return Object{Name: fmt.Sprint(p.ID), Detail: "requested at " + credential.Stamp(p.Requested), Value: p.Steps}
+	var written []wire.Acknowledgment // Tarn has generated the rest
+	for _, step := range p.Acknowledged {
+		written = append(written, step.Acknowledged)
+	}
+	return Object{Name: fmt.Sprint(p.ID), Detail: "requested at " + credential.Stamp(p.Requested), Value: written}
 }
 
 func takePurge(s *State, p *Purge) error {

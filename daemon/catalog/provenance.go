@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"slices"
 )
 
@@ -25,18 +24,28 @@ type Provenance struct {
 
 	// Inputs has the tables that a materialized view has ever read, sorted, or the parent of a dropped companion.
 	Inputs []TableID `json:"inputs,omitempty"`
+
+	FormerNames []string `json:"former_names,omitempty"` // distinct, oldest first
 }
 
 // Provenance returns the provenance of a table, which may be dropped. Do not change the slices, because they are
 // shared.
 func (ts *TableStore) Provenance(id TableID) Provenance {
-	t := ts.tableEvenDropped(id)
-	return Provenance{t.parent, t.sources, t.predecessors, t.inputs}
+	return ts.tableEvenDropped(id).provenance()
 }
 
-// ParentOf returns the parent of a companion, which may be dropped. For any other table it returns id.
-func (s *State) ParentOf(id TableID) TableID {
-	return cmp.Or(s.TableStore.tableEvenDropped(id).parent, id)
+func (t *tableState) provenance() Provenance {
+	return Provenance{t.parent, t.sources, t.predecessors, t.inputs, t.formerNames}
+}
+
+// maxFormerNames limits the names that a table remembers.
+const maxFormerNames = 100
+
+// noteRename records the published name of t, a copy of a table, if the copy has another name.
+func (t *tableState) noteRename() {
+	if name := t.newest.Name; name != t.name && !slices.Contains(t.formerNames, name) {
+		t.formerNames = append(slices.Clip(lastN(t.formerNames, maxFormerNames-1)), name)
+	}
 }
 
 // maxViewDepth limits the nesting of views that noteInputs follows.

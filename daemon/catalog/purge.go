@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 )
 
@@ -19,7 +20,7 @@ type Stage int
 const (
 	Rewriting  Stage = iota // the leader rewrites segments, and rebuilds materialized views
 	Draining                // each node waits for the queries, transactions and merges that read the replaced segments
-	Verifying               // the leader searches the segments that these have written
+	Verifying               // the leader searches the segments that these have written, and inspects the rest
 	Compacting              // the manifests are rewritten, because their unused pages have old zone maps
 	Cleaning                // nodes delete old files, and rewrite vaults
 	Refused                 // final: a legal hold or an object lock has prevented the first rewrite
@@ -32,11 +33,19 @@ type Erasure struct {
 	Cluster string   `json:"cluster"` // the cluster to which the table ids belong
 	Table   string   `json:"table"`
 	Column  string   `json:"column"`
-	Field   int32    `json:"field"`
+	Field   int32    `json:"field"` // the identity of the column
 	Names   []string `json:"names"` // the names that the column has had, oldest first
 	Type    string   `json:"type"`  // the type of the column, as schema.ArrowText
 	Key     []byte   `json:"key"`
 	Hashes  []byte   `json:"hashes"` // for each value, HashBytes of the HMAC-SHA256 of its text
+
+	Lengths     []int    `json:"lengths"`                // the distinct lengths of these texts, sorted
+	IsNumber    bool     `json:"is_number,omitempty"`    // the column has a numeric type
+	FormerNames []string `json:"former_names,omitempty"` // of the table
+
+	// Time is the time of the request. DiscardUploads is as in wire.Purge.
+	Time           time.Time `json:"time"`
+	DiscardUploads bool      `json:"discard_uploads,omitempty"`
 
 	Targets   []Target   `json:"targets"`             // see Erasure.TargetsIn
 	Originals []Original `json:"originals,omitempty"` // the tables from which the targets were restored
@@ -57,6 +66,8 @@ type Purge struct {
 	Requested time.Time `json:"requested"`
 	Stripes   int       `json:"stripes,omitempty"`
 	Steps     []Step    `json:"steps"`
+
+	Acknowledged []wire.PurgeStep `json:"acknowledged,omitempty"` // the steps, as they were at their acknowledgment
 
 	Stage Stage  `json:"stage"`
 	Index uint64 `json:"index"` // the Raft index of the last rewrite or change of the stage
@@ -168,7 +179,7 @@ func (s *State) addTargets(p *Purge) {
 	if p.Searched {
 		return
 	}
-	p.Targets = s.PurgeTargets(p)
+	p.Targets = p.TargetsIn(Relatives(s))
 	for _, target := range p.Targets {
 		t := s.TableStore.tableEvenDropped(target.Table)
 		if t == nil {

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
@@ -264,7 +263,7 @@ func (s *State) CheckPurgeHolds(id SegmentID) error {
 }
 
 func (s *State) checkPurgeHolds(t *tableState, seg *Segment) error {
-	if wire.IsCompanion(t.name) && s.TableStore.tables.Contains(t.id) {
+	if t.parent != 0 && s.TableStore.tables.Contains(t.id) {
 		if err := s.checkParentHolds(t); err != nil {
 			return err
 		}

@@ -99,50 +99,25 @@ func (s *State) PurgedVaults() (all []Vault) {
 	return all
 }
 
-// addManualSteps lists the copies that Tarn knows of, but cannot search.
-func (s *State) addManualSteps(p *Purge) {
-	add := func(place, problem string, args ...any) {
-		p.Steps = append(p.Steps, Step{
-			PurgeStep: wire.PurgeStep{Place: place, Problem: fmt.Sprintf(problem, args...)},
-			Kind:      ManualStep,
-			ID:        place,
-		})
+// addManualStep keeps the first problem of each place.
+func (p *Purge) addManualStep(place, problem string) {
+	if p.addStep(ManualStep, place, place) {
+		p.Steps[len(p.Steps)-1].Problem = problem
 	}
-	for _, target := range p.Targets {
-		t := s.TableStore.EvenDropped(target.Table)
-		if t == nil {
-			continue
-		}
-		other := ""
-		if target.Match == MatchColumn && !wire.IsCompanion(t.Name) {
-			other = t.formerlyNamed(p.Column, target.Fields)
-		}
+}
 
-		switch {
-		case target.IsDerived:
-			add("derived values in table "+t.Name,
-				"the table has rows of a materialized view or a companion table, and only its column %s was searched",
-				p.Column)
-		case other != "":
-			add("column "+other+" of table "+t.Name,
-				"it was named %s before, and was not searched; purge it too if it has such values", p.Column)
-		case s.IsReplica(t.Name):
-			add("source of replica "+t.Name,
+// addManualSteps lists the known copies outside the cluster.
+func (s *State) addManualSteps(p *Purge) {
+	for _, target := range p.Targets {
+		if t := s.TableStore.EvenDropped(target.Table); t != nil && s.IsReplica(t.Name) {
+			p.addManualStep("source of replica "+t.Name,
 				"delete the rows in the source database, or the next copy of the table brings them back")
 		}
 	}
 	for _, o := range p.Originals {
-		place := "vault " + o.Vault + " of cluster " + o.Cluster
-		if o.Cluster != p.Cluster && p.findStep(ManualStep, place) == nil {
-			add(place, "the table was restored from it; this cluster repeats the purge after a restore, "+
-				"but cannot rewrite that vault")
-		}
-	}
-	for _, t := range s.TableStore.Topics() {
-		isUnsearched := !p.HasTarget(t.ID) && !wire.IsCompanion(t.Name)
-		if isUnsearched && t.Commit.TotalRows > 0 && p.Repeats == "" {
-			add("topic "+t.Name, "the topic has no format, so it was not searched; to purge records by key: "+
-				"tarn table purge %s --column key", t.Name)
+		if o.Cluster != p.Cluster {
+			p.addManualStep("vault "+o.Vault+" of cluster "+o.Cluster, "the table was restored from it; "+
+				"this cluster repeats the purge after a restore, but cannot rewrite that vault")
 		}
 	}
 }
@@ -182,6 +157,8 @@ type NotePurge struct {
 	IsHeld   bool        `json:"is_held,omitempty"`  // the problem is a legal hold or an object lock
 	Archived []SegmentID `json:"archived,omitempty"` // sorted: archived segments that lack the rows
 	Abandon  []SegmentID `json:"abandon,omitempty"`  // see Purge.Abandoned; committed files are skipped
+
+	Manual []wire.PurgeStep `json:"manual,omitempty"` // places that have the values, or that cannot be searched
 }
 
 func (*NotePurge) kind() changeKind { return changeKind{"note_purge", onFollower | onFullDisk} }
@@ -199,6 +176,9 @@ func (c *NotePurge) apply(s *State) (Result, error) {
 
 	s.addTargets(p)
 	s.addSteps(p)
+	for _, step := range c.Manual {
+		p.addManualStep(step.Place, step.Problem)
+	}
 	p.noteSearched(c.Archived)
 	isGone := func(id SegmentID) bool { return !s.TableStore.IsReferenced(id) }
 	if slices.ContainsFunc(c.Archived, isGone) { // manifests still have the zone maps of such a segment
@@ -225,7 +205,11 @@ func (c *NotePurge) apply(s *State) (Result, error) {
 			Stage:     Refused,
 		}
 		p.Hashes = make([]byte, len(p.Hashes))
+		p.Lengths = nil
 	case c.Problem != "":
+		if step.Kind == TableStep { // a second pass through the stages has failed
+			step.Done = time.Time{}
+		}
 		step.Problem = c.Problem
 	default:
 		step.Done = s.time
@@ -253,6 +237,7 @@ func (s *State) Receipt(p *Purge) wire.PurgeReceipt {
 		State:     wire.PurgeDone,
 		Repeats:   p.Repeats,
 		Stripes:   p.Stripes,
+		Exempt:    p.Exemptions(),
 	}
 	for _, step := range p.Steps {
 		if step.Kind == NodeStep && p.Stage != Cleaning {
@@ -266,16 +251,18 @@ func (s *State) Receipt(p *Purge) wire.PurgeReceipt {
 	if len(p.Archived) > 0 {
 		r.Steps = append(r.Steps, s.archiveStep(p))
 	}
+	r.Steps = p.withAcknowledgments(r.Steps)
 
-	isBlocked := func(step wire.PurgeStep) bool { return step.Problem != "" }
-	isRunning := func(step wire.PurgeStep) bool { return step.Done.IsZero() && step.Problem == "" }
+	isRunning := func(step wire.PurgeStep) bool { return step.IsOpen() && step.Problem == "" }
 	switch {
 	case p.Stage == Refused:
 		r.State = wire.PurgeRefused
 	case p.Stage == Cleaning && slices.ContainsFunc(r.Steps, isRunning), p.Stage != Cleaning && !p.IsStuck():
 		r.State = wire.PurgeRunning
-	case slices.ContainsFunc(r.Steps, isBlocked):
+	case slices.ContainsFunc(r.Steps, wire.PurgeStep.IsOpen):
 		r.State = wire.PurgeOpen
+	case len(p.Acknowledged) > 0:
+		r.State = wire.PurgeAcknowledged
 	}
 	return r
 }

@@ -2,22 +2,15 @@ package catalog
 
 import (
 	"cmp"
+	"fmt"
+	"maps"
 	"slices"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-)
-
-// Match says how a purge finds the rows of a table.
-type Match string
-
-// The ways to find rows.
-const (
-	MatchColumn  Match = "column"  // compare the columns in Target.Fields
-	MatchRecords Match = "records" // decode the records of a typed topic
-	MatchParts   Match = "parts"   // the parts of a bucket whose upload is gone
-	MatchChunks  Match = "chunks"  // the chunks of a bucket whose object or part is gone
-	MatchView    Match = "view"    // all rows: a materialized view, or its state, is computed again
 )
 
 // Target is a table that may have the rows of a purge.
@@ -26,11 +19,15 @@ type Target struct {
 	Match  Match   `json:"match,omitempty"` // "": the table is gone, but vaults may have its files
 	Fields []int32 `json:"fields,omitempty"`
 
-	IsDerived bool `json:"is_derived,omitempty"` // it has rows of a materialized view or a companion, but is neither
+	// Problem says why Match may miss rows. The purge then stays open, unless the table is empty.
+	Problem string `json:"problem,omitempty"`
+
+	IsSuspect bool `json:"-"` // see Erasure.SuspectsIn
 
 	// For records:
-	Format string   `json:"format,omitempty"`
+	Format string   `json:"format,omitempty"` // "": the table is no longer a topic
 	Names  []string `json:"names,omitempty"`  // the column's names, except those that other columns have taken
+	Others []string `json:"others,omitempty"` // the names of the other columns, in lower case
 	IsKey  bool     `json:"is_key,omitempty"` // the column is the whole key
 }
 
@@ -38,27 +35,28 @@ type Target struct {
 type Relative struct {
 	TableDefinition
 	Provenance
-	ID     TableID
-	Parent TableID // see State.ParentOf
+	ID        TableID
+	IsDropped bool
 }
 
-// PurgeTargets returns a purge's targets in the catalog, which include dropped tables.
-func (s *State) PurgeTargets(p *Purge) []Target {
-	var tables []Relative
+// Relatives returns all tables of a catalog state, including dropped and replaced tables.
+func Relatives(s *State) (all []Relative) {
 	for t := range s.TableStore.eachTable {
-		if t.options.View != nil && s.TableStore.tables.Contains(t.id) { // a restored view has not noted its inputs
+		isDropped := s.TableStore.dropped.Contains(t.id)
+		if MatchOf(t.kind) == MatchView && t.parent == 0 && !isDropped {
 			t = new(*t)
-			s.noteInputs(t)
+			s.noteInputs(t) // a restored view has not noted them
 		}
-		tables = append(tables, Relative{
-			TableDefinition: t.definition(),
-			Provenance:      Provenance{t.parent, t.sources, t.predecessors, t.inputs},
-			ID:              t.id,
-			Parent:          s.ParentOf(t.id),
-		})
+		all = append(all, Relative{t.definition(), t.provenance(), t.id, isDropped})
 	}
-	return p.TargetsIn(tables)
+	return all
 }
+
+func (t Relative) hasHadName(name string) bool {
+	return t.Name == name || slices.Contains(t.FormerNames, name)
+}
+
+func (t Relative) isUploadsBucket() bool { return t.Name == wire.BucketTable(wire.UploadsBucket) }
 
 // Of returns the purge as it applies to the backups of a cluster. ok is false if no target was copied from that
 // cluster.
@@ -76,28 +74,11 @@ func (e Erasure) Of(cluster string) (_ Erasure, ok bool) {
 	return e, e.Targets != nil
 }
 
-// TargetsIn returns e.Targets, and the tables that may have copies of their rows: earlier tables with the same name,
-// clones, restored copies, the sources of both, companions, and materialized views. A view comes after the views that
-// it reads.
+// TargetsIn returns e.Targets, and the tables that may have copies of their rows: dropped tables that have had the same
+// name, clones, restored copies, the sources of both, companions, materialized views, and the uploads of Iceberg
+// writers. A view comes after the views that it reads.
 func (e *Erasure) TargetsIn(tables []Relative) []Target {
-	f := purgeTargetFinder{Erasure: e, tables: map[TableID]Relative{}, all: slices.Clone(e.Targets)}
-	for _, t := range tables {
-		f.tables[t.ID] = t
-	}
-	for _, id := range f.tables[e.Targets[0].Table].Replaces {
-		f.add(id)
-	}
-
-	// A new target may have relatives of its own, so repeat until nothing changes.
-	hasSameMatch := func(a, b Target) bool { return a.Match == b.Match }
-	var before []Target
-	for !slices.EqualFunc(before, f.all, hasSameMatch) {
-		before = slices.Clone(f.all)
-		for _, t := range tables {
-			f.consider(t)
-		}
-	}
-
+	f := newPurgeTargetFinder(e, tables)
 	depths := map[TableID]int{}
 	for _, t := range f.all {
 		f.depth(t.Table, depths)
@@ -106,11 +87,70 @@ func (e *Erasure) TargetsIn(tables []Relative) []Target {
 	return f.all
 }
 
+// SuspectsIn returns the other tables that may have the values. A purge inspects them, but erases nothing in them,
+// because they may be unrelated: tables that share only a former name with the purged table, the tables that other
+// targets have replaced, the relatives of both, and the tables of shared kinds, such as the audit log.
+func (e *Erasure) SuspectsIn(tables []Relative) []Target {
+	f := newPurgeTargetFinder(e, tables)
+	targets := len(f.all)
+	for _, target := range f.all {
+		f.add(f.tables[target.Table].Replaces...)
+	}
+	for _, t := range tables {
+		sharesName := t.hasHadName(e.Table) || slices.ContainsFunc(e.FormerNames, t.hasHadName)
+		if sharesName && (e.Repeats == "" || t.IsDropped) {
+			f.add(t.ID)
+		}
+	}
+	f.addRelatives(tables)
+
+	for _, t := range tables {
+		if rule := purgeRuleOf(t.Kind); rule.isShared && !f.has(t.ID) && e.Repeats == "" {
+			f.all = append(f.all, Target{Table: t.ID, Match: MatchNone, Problem: rule.unsearchable})
+		}
+	}
+	suspects := f.all[targets:]
+	for i := range suspects {
+		suspects[i].IsSuspect = true
+	}
+	return suspects
+}
+
 // purgeTargetFinder collects the targets of a purge.
 type purgeTargetFinder struct {
 	*Erasure
 	tables map[TableID]Relative
 	all    []Target
+}
+
+// newPurgeTargetFinder returns a finder that has collected the targets.
+func newPurgeTargetFinder(e *Erasure, tables []Relative) *purgeTargetFinder {
+	f := &purgeTargetFinder{Erasure: e, tables: map[TableID]Relative{}, all: slices.Clone(e.Targets)}
+	for _, t := range tables {
+		f.tables[t.ID] = t
+	}
+	f.add(f.tables[e.Targets[0].Table].Replaces...)
+	for _, t := range tables {
+		hasName := t.Name == e.Table || (t.IsDropped && t.hasHadName(e.Table))
+		isNamesake := hasName && MatchOf(t.Kind) == MatchColumn
+		if (isNamesake || t.isUploadsBucket()) && e.Repeats == "" {
+			f.add(t.ID)
+		}
+	}
+	f.addRelatives(tables)
+	return f
+}
+
+// addRelatives repeats until nothing changes, because a new target may have relatives of its own.
+func (f *purgeTargetFinder) addRelatives(tables []Relative) {
+	hasSameMatch := func(a, b Target) bool { return a.Match == b.Match }
+	var before []Target
+	for !slices.EqualFunc(before, f.all, hasSameMatch) {
+		before = slices.Clone(f.all)
+		for _, t := range tables {
+			f.consider(t)
+		}
+	}
 }
 
 func (f *purgeTargetFinder) find(id TableID) *Target {
@@ -122,9 +162,11 @@ func (f *purgeTargetFinder) find(id TableID) *Target {
 
 func (f *purgeTargetFinder) has(id TableID) bool { return f.find(id) != nil }
 
-func (f *purgeTargetFinder) add(id TableID) {
-	if !f.has(id) {
-		f.all = append(f.all, Target{Table: id})
+func (f *purgeTargetFinder) add(ids ...TableID) {
+	for _, id := range ids {
+		if !f.has(id) {
+			f.all = append(f.all, Target{Table: id})
+		}
 	}
 }
 
@@ -143,9 +185,7 @@ func (f *purgeTargetFinder) sourcesOf(t Relative) []TableID {
 func (f *purgeTargetFinder) consider(t Relative) {
 	isCopy := slices.ContainsFunc(f.sourcesOf(t), f.has)
 	isDerived := slices.ContainsFunc(t.Inputs, f.has)
-	isNamesake := t.Name == f.Table && t.Options.View == nil && f.Repeats == ""
-	isCompanion := f.has(t.Parent) && !isLoadHistory(t.Name)
-	if isCopy || isDerived || isNamesake || isCompanion {
+	if isCopy || isDerived || f.has(t.Parent) {
 		f.add(t.ID)
 	}
 	target := f.find(t.ID)
@@ -153,43 +193,75 @@ func (f *purgeTargetFinder) consider(t Relative) {
 		return
 	}
 
-	*target = Target{Table: t.ID, Match: MatchColumn, Fields: f.fieldsOf(t)}
-	switch parent := f.tables[t.Parent]; {
-	case t.Options.View != nil:
-		target.Match = MatchView
-	case wire.IsCompanion(t.Name):
-		f.describeCompanion(target, t.Name, parent)
-	case isDerived:
-		target.IsDerived = true
-	default:
-		for _, id := range f.sourcesOf(t) {
-			f.add(id)
+	*target = f.describe(t, isDerived)
+	if target.Match == MatchColumn && t.Parent == 0 && !isDerived {
+		f.add(f.sourcesOf(t)...)
+	}
+}
+
+// describe says how to search a table. isDerived means that a target is among its inputs.
+func (f *purgeTargetFinder) describe(t Relative, isDerived bool) Target {
+	rule := purgeRuleOf(t.Kind)
+	parent := f.tables[t.Parent]
+	target := Target{Table: t.ID, Match: rule.match}
+	switch rule.match {
+	case MatchNone:
+		target.Problem = rule.unsearchable
+	case MatchView:
+		target.Fields = f.fieldsOf(t)
+	case MatchRecords:
+		f.describeRecords(&target, parent)
+	case MatchColumn:
+		if t.isUploadsBucket() || parent.isUploadsBucket() {
+			return Target{Table: t.ID, Match: MatchUploads}
+		}
+		target.Fields = f.fieldsOf(t)
+		target.Problem = f.columnProblem(t, target.Fields)
+		if (isDerived && t.Parent == 0) || MatchOf(parent.Kind) == MatchView {
+			target.Problem = "it has rows of a materialized view or a companion table, which may have derived values"
 		}
 	}
+	return target
 }
 
-func isLoadHistory(name string) bool {
-	_, suffix := wire.SplitCompanion(name)
-	return suffix == wire.FilesSuffix
-}
-
-func (f *purgeTargetFinder) describeCompanion(target *Target, name string, parent Relative) {
-	switch _, suffix := wire.SplitCompanion(name); suffix {
-	case wire.FeedSuffix:
-		target.IsDerived = parent.Options.View != nil
-	case wire.PartsSuffix:
-		target.Match = MatchParts
-	case wire.ChunksSuffix:
-		target.Match = MatchChunks
-	case wire.StateSuffix:
-		target.Match = MatchView
-	case wire.LogSuffix, wire.RejectsSuffix:
-		target.Match = MatchRecords
-		target.Format = parent.Options.Topic.Format
-		target.Names = f.recordNames(parent)
-		key := parent.Options.PrimaryKey
-		target.IsKey = len(key) == 1 && slices.Contains(target.Names, key[0])
+// columnProblem returns Target.Problem for a table in which some fields are compared with the values.
+func (e *Erasure) columnProblem(t Relative, fields []int32) string {
+	if len(fields) == 0 {
+		return fmt.Sprintf("it has no column %s, so it was not searched; purge it by the column that has the values",
+			e.Column)
 	}
+	current := t.current()
+	for _, s := range t.Schemas {
+		for _, f := range s.Fields {
+			isCompared := slices.Contains(fields, f.ID)
+			if isCompared && (arrow.IsNested(f.Type.ID()) || arrow.IsFloating(f.Type.ID()) || schema.IsJSON(f.Type)) {
+				return fmt.Sprintf("its column %s has the type %s, whose values cannot be compared exactly",
+					f.Name, schema.TypeText(f.Type))
+			}
+			if !isCompared && f.Name == e.Column { // fieldsOf includes it if it is dropped
+				return fmt.Sprintf("its column %s is or was named %s, but is another column; purge it too",
+					current.Fields[current.ByIdentity(f.Identity())].Name, e.Column)
+			}
+		}
+	}
+	return ""
+}
+
+func (e *Erasure) describeRecords(target *Target, topic Relative) {
+	target.Format = topic.Options.Topic.Format
+	target.Names = e.recordNames(topic)
+	key := topic.Options.PrimaryKey
+	target.IsKey = len(key) == 1 && slices.Contains(target.Names, key[0])
+
+	others := map[string]bool{}
+	for _, s := range topic.Schemas {
+		for _, f := range s.Fields {
+			if !slices.Contains(target.Names, f.Name) {
+				others[strings.ToLower(f.Name)] = true
+			}
+		}
+	}
+	target.Others = slices.Sorted(maps.Keys(others))
 }
 
 // recordNames returns Target.Names for the records of a topic.
@@ -236,36 +308,33 @@ func (e *Erasure) fieldsOf(t Relative) (ids []int32) {
 	var dropped []int32
 	for _, s := range t.Schemas {
 		for _, f := range s.Fields {
-			if f.ID == e.Field {
+			if f.Identity() == e.Field {
 				firstName = cmp.Or(firstName, f.Name)
 			}
-			if f.Name == e.Column && current.ByID(f.ID) < 0 {
-				dropped = append(dropped, f.ID)
+			if f.Name == e.Column && current.ByIdentity(f.Identity()) < 0 {
+				dropped = append(dropped, f.Identity())
 			}
 		}
 	}
 
+	var identities []int32
 	if firstName == e.Names[0] {
-		ids = append(ids, e.Field)
+		identities = append(identities, e.Field)
 	}
 	for _, name := range slices.Backward(e.Names) {
-		if i := current.Index(name); i >= 0 && ids == nil {
-			ids = append(ids, current.Fields[i].ID)
+		if i := current.Index(name); i >= 0 && identities == nil {
+			identities = append(identities, current.Fields[i].Identity())
 		}
 	}
-	ids = append(ids, dropped...)
-	slices.Sort(ids)
-	return slices.Compact(ids)
-}
+	identities = append(identities, dropped...)
 
-// formerlyNamed returns a column that is not among fields and has had a name, or "".
-func (t *Snapshot) formerlyNamed(name string, fields []int32) string {
-	for _, f := range t.Schema.Fields {
-		for _, s := range t.Schemas {
-			if i := s.ByID(f.ID); i >= 0 && s.Fields[i].Name == name && !slices.Contains(fields, f.ID) {
-				return f.Name
+	for _, s := range t.Schemas {
+		for _, f := range s.Fields {
+			if slices.Contains(identities, f.Identity()) {
+				ids = append(ids, f.ID)
 			}
 		}
 	}
-	return ""
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }

@@ -34,6 +34,7 @@ type tableState struct {
 	layouts       []FeedLayout                            // only in a change feed, which has at least one; oldest first
 	sources       []TableID                               // clone ancestry: the source table, its source, and so on
 	inputs        []TableID                               // see Provenance
+	formerNames   []string                                // likewise
 	originals     []Original                              // the sources of a restored table, oldest first
 
 	// predecessors are the tables that this table has replaced, directly or not, oldest first. It is nil once the table

@@ -140,6 +140,9 @@ func (w *purgeWork) fill(l *process) error {
 	if w.rng.IntN(2) == 0 {
 		create.PartitionBy = []string{"bucket(2, id)"}
 	}
+	if err := w.writeSwappedTable(l, create); err != nil {
+		return err
+	}
 	err := l.must(ctx, catalog.Command{Change: &catalog.CreateTable{CreateTable: create}})
 	names := []string{people}
 	for step := int64(0); step < 16 && err == nil; step++ {
@@ -176,6 +179,22 @@ func (w *purgeWork) fill(l *process) error {
 		return err
 	}
 	return l.must(ctx, catalog.Command{Change: &catalog.DropTable{Name: "clone9"}})
+}
+
+// writeSwappedTable leaves the person in a table that was renamed and then dropped, as dbt does.
+func (w *purgeWork) writeSwappedTable(l *process, create wire.CreateTable) error {
+	const renamed = people + "__backup"
+	ctx := w.c.ctx
+	if err := l.must(ctx, catalog.Command{Change: &catalog.CreateTable{CreateTable: create}}); err != nil {
+		return err
+	}
+	if err := w.upsert(ctx, l, people, 0, 16, 17); err != nil {
+		return err
+	}
+	if err := l.must(ctx, catalog.Command{Change: &catalog.AlterTable{Name: people, RenameTo: renamed}}); err != nil {
+		return err
+	}
+	return l.must(ctx, catalog.Command{Change: &catalog.DropTable{Name: renamed}})
 }
 
 func rowsIn(ctx context.Context, l *process, t *catalog.Snapshot) ([]bank.Row, error) {

@@ -185,6 +185,7 @@ func New(c Config) *Server {
 	handle(h, wire.ActionPurge, purges.Begin)
 	handle(h, wire.ActionCountPurge, purges.Count)
 	handle(h, wire.ActionReceipts, purges.Receipts)
+	handle(h, wire.ActionAcknowledgePurge, purges.Acknowledge)
 	q.system = newSystem(c, h, q, live, memory)
 	handle(h, wire.ActionAudit, q.system.auditPage)
 	handle(h, wire.ActionAuditDownload, q.auditor.recordDownload)

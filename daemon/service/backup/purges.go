@@ -14,7 +14,6 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/crypt"
 )
@@ -106,29 +105,40 @@ func (s *Service) knownErasures(ctx context.Context, v Vault, cluster string) (m
 }
 
 // Targets returns the tables of the backup that may have the rows of a purge.
-func (b *Backup) Targets(e *catalog.Erasure) []catalog.Target {
-	var tables []catalog.Relative
-	for _, t := range b.Tables {
-		tables = append(tables, catalog.Relative{
-			TableDefinition: t.TableDefinition,
-			Provenance:      t.Provenance,
-			ID:              t.ID,
-			Parent:          b.ParentOf(t),
-		})
+func (b *Backup) Targets(e *catalog.Erasure) []catalog.Target { return e.TargetsIn(b.Relatives()) }
+
+// Relatives is catalog.Relatives for a backup.
+func (b *Backup) Relatives() (all []catalog.Relative) {
+	for _, t := range b.allTables() {
+		all = append(all, catalog.Relative{TableDefinition: t.TableDefinition, Provenance: t.Provenance, ID: t.ID})
 	}
-	return e.TargetsIn(tables)
+	return all
 }
 
-// ParentOf is catalog.State.ParentOf for a table of the backup.
-func (b *Backup) ParentOf(t Table) catalog.TableID {
-	name, suffix := wire.SplitCompanion(t.Name)
-	if suffix == "" {
-		return t.ID
+// Sections returns the JSON of each field of the manifest, by name, without the segments of tables. It lists no field
+// itself, so a purge also searches the fields that are added later.
+func (b *Backup) Sections() (sections map[string]json.RawMessage, _ error) {
+	stripped := *b
+	stripped.Tables = slices.Clone(b.Tables)
+	for i := range stripped.Tables {
+		stripped.Tables[i].Segments = nil
 	}
-	if i := slices.IndexFunc(b.Tables, func(other Table) bool { return other.Name == name }); i >= 0 {
-		return b.Tables[i].ID
+	text, err := json.Marshal(&stripped)
+	if err != nil {
+		return nil, err
 	}
-	return 0
+	err = json.Unmarshal(text, &sections)
+	return sections, err
+}
+
+// TableByID returns a table or an audit log of the backup, or nil. A change of the result changes the backup.
+func (b *Backup) TableByID(id catalog.TableID) *Table {
+	for _, tables := range [][]Table{b.Tables, b.Audit} {
+		if i := slices.IndexFunc(tables, func(t Table) bool { return t.ID == id }); i >= 0 {
+			return &tables[i]
+		}
+	}
+	return nil
 }
 
 // copied returns a table of the backup as the original of its copy.

@@ -2,6 +2,7 @@ package copy
 
 import (
 	"context"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -139,13 +140,30 @@ func (l *loader) record(ctx context.Context, files []loadedFile) error {
 	return l.noteFiles(ctx)
 }
 
+// safeReason matches the part of a reject's reason that is known to have no values.
+var safeReason = regexp.MustCompile(`^violates check constraint "[^"]*"|^has \d+ fields?( where most rows have \d+)?`)
+
+// redactReject removes the values from a rejected row. The history never expires, and a purge cannot remove its entry,
+// because the object would be loaded again.
+func redactReject(r source.Reject) source.Reject {
+	reason := strings.Clone(safeReason.FindString(r.Reason))
+	switch {
+	case reason != "":
+	case r.Column != "":
+		reason = "the value is not valid for the column"
+	default:
+		reason = "the row is malformed"
+	}
+	return source.Reject{Line: r.Line, Column: r.Column, Reason: reason}
+}
+
 func appendRejects(list *array.ListBuilder, rejects []source.Reject) {
 	list.Append(rejects != nil)
 	b := list.ValueBuilder().(*array.StructBuilder)
 	for _, r := range rejects {
 		b.Append(true)
 		b.FieldBuilder(0).(*array.Int64Builder).Append(r.Line)
-		for i, text := range []string{r.Column, r.Reason, r.Text} {
+		for i, text := range []string{r.Column, r.Reason} {
 			b.FieldBuilder(i + 1).(*array.StringBuilder).Append(strings.ToValidUTF8(text, "\uFFFD"))
 		}
 	}

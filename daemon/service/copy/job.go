@@ -3,8 +3,11 @@ package copy
 import (
 	"context"
 	"fmt"
+	"regexp"
+	"strings"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -120,7 +123,7 @@ func (s *Service) isDue(j catalog.CopyJob, now inputs) bool {
 func (s *Service) runJob(ctx context.Context, j catalog.CopyJob, table string, now inputs) error {
 	note := &catalog.NoteCopyJob{ID: j.ID}
 	if err := s.loadAs(auth.AsJob(ctx, "copy job", j.Name, j.Role), j, table); err != nil {
-		note.Error = fmt.Sprintf("%.500s", err)
+		note.Error = redactedError(err)
 		now = inputs{}
 	}
 	s.runs.Store(j.ID, lastRun{time.Now(), now})
@@ -130,6 +133,19 @@ func (s *Service) runJob(ctx context.Context, j catalog.CopyJob, table string, n
 	}
 	_, err := s.Engine.Catalog.Change(ctx, catalog.Command{Change: note})
 	return err
+}
+
+// errorLocation matches the object and the line in the error of a load.
+var errorLocation = regexp.MustCompile(`s3://[^\s:]{1,300}(: line \d+| was overwritten)?`)
+
+// redactedError is fault.Redact with the location of the error, which the owner needs to correct the object.
+func redactedError(err error) string {
+	text := fault.Redact(err)
+	location := errorLocation.FindString(fault.FromError(err).Message)
+	if strings.Contains(text, location) {
+		return text
+	}
+	return location + ": " + text
 }
 
 func (s *Service) forgetDropped() {

@@ -281,7 +281,8 @@ const maxRejectBytes = 16 << 20
 
 func (l *loader) reject(r source.Reject) {
 	const overhead = 64
-	l.rejectBytes += overhead + len(r.Column) + len(r.Reason) + len(r.Text)
+	r = redactReject(r)
+	l.rejectBytes += overhead + len(r.Column) + len(r.Reason)
 	if l.rejectBytes <= maxRejectBytes {
 		l.rejects = append(l.rejects, r)
 	}

@@ -110,7 +110,7 @@ func (s *Service) recordFailure(ctx context.Context, view *catalog.Snapshot, fai
 		return 0, nil
 	}
 	old := state.TableStore.Position(view.ID, failurePosition)
-	if text := fmt.Sprintf("%.1000s", fault.FromError(failure).Message); text != old.Value {
+	if text := fault.Redact(failure); text != old.Value {
 		return 0, s.Move(ctx, catalog.MovePosition{Table: view.ID, Name: failurePosition, From: old.Value, To: text})
 	}
 	return s.Engine.Catalog.Now().Sub(old.Moved), nil

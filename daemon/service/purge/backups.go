@@ -72,7 +72,7 @@ func (w *vaultWork) rewriteBackups(ctx context.Context) error {
 	tables := make([][]backedUp, len(backups))
 	for i, b := range backups {
 		if err == nil {
-			tables[i], err = r.tablesOf(b)
+			tables[i], err = r.addTargets(b)
 		}
 	}
 	for i, b := range backups {
@@ -86,27 +86,36 @@ func (w *vaultWork) rewriteBackups(ctx context.Context) error {
 	return err
 }
 
-// tablesOf returns the targets in a backup that is older than the purge, and adds them to the finder.
-func (r *backupRewrite) tablesOf(b *backup.Backup) (all []backedUp, _ error) {
+// addTargets returns the targets in a backup that is older than the purge, and adds them to the finder.
+func (r *backupRewrite) addTargets(b *backup.Backup) ([]backedUp, error) {
 	if b.Purged[r.purge.UID] {
 		return nil, nil
 	}
-	for _, target := range b.Targets(&r.purge.Erasure) {
-		i := slices.IndexFunc(b.Tables, func(t backup.Table) bool { return t.ID == target.Table })
-		if i < 0 {
+	all, err := r.tablesInBackup(b, b.Targets(&r.purge.Erasure))
+	for _, t := range all {
+		r.finder.tables = append(r.finder.tables, t.table)
+	}
+	return all, err
+}
+
+// tablesInBackup returns the targets that a backup has.
+func (w *vaultWork) tablesInBackup(b *backup.Backup, targets []catalog.Target) (all []backedUp, _ error) {
+	for _, target := range targets {
+		stored := b.TableByID(target.Table)
+		if stored == nil {
 			continue
 		}
-		old := b.Tables[i]
+		old := *stored
 		t, err := old.RestoredTable(old.ID)
 		if err != nil {
 			return nil, err
 		}
 		open := func(ctx context.Context, seg *catalog.Segment) (*format.Reader, io.Closer, error) {
-			src, file, err := r.source(ctx, old.ID, old.SourceOf(seg))
+			src, file, err := w.source(ctx, old.ID, old.SourceOf(seg))
 			return src.reader, file, err
 		}
-		all = append(all, backedUp{table{target, t, slices.Values(old.Segments), open, b.ParentOf(old)}, &b.Tables[i]})
-		r.finder.tables = append(r.finder.tables, all[len(all)-1].table)
+		root := cmp.Or(old.Parent, old.ID)
+		all = append(all, backedUp{table{target, t, slices.Values(old.Segments), open, root}, stored})
 	}
 	return all, nil
 }

@@ -14,6 +14,7 @@
 //     reconstruct it.
 //   - A purge ends only after a search that finds nothing, because merges, feeds and transactions may copy rows
 //     meanwhile.
+//   - A place that has a value, or that cannot be searched, stays open until an administrator acknowledges it.
 //
 // # Files to read first
 //
@@ -21,6 +22,7 @@
 //	find.go      the rows of a segment that have them
 //	search.go    the leader searches all versions, and moves the purge through its stages
 //	rewrite.go   a stripe is written again without these rows
+//	inspect.go   the remaining rows and all catalog objects are searched, and become manual steps
 //	node.go      each node deletes the old files, Raft's log and caches
 //	vault.go     a node that reaches a vault rewrites its archived segments and volumes
 //	backups.go   and its backups

@@ -1,16 +1,13 @@
 package purge
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"io"
 	"iter"
-	"slices"
 	"strconv"
 	"strings"
-	"unicode"
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
@@ -18,14 +15,12 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
-	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/service/topic/decode"
 	"github.com/tarnlake/tarn/daemon/service/topic/registry"
 	"github.com/tarnlake/tarn/daemon/service/topic/typed"
-	"github.com/tarnlake/tarn/daemon/sql/assign"
 	"github.com/tarnlake/tarn/format"
 )
 
@@ -35,7 +30,7 @@ type table struct {
 	*catalog.Snapshot
 	segments iter.Seq[*catalog.Segment]
 	open     opener
-	parent   catalog.TableID // see catalog.State.ParentOf
+	root     catalog.TableID // the parent of a companion, or else the table itself
 }
 
 // opener opens a segment. The caller must close the file.
@@ -71,6 +66,10 @@ func (f *finder) rowsIn(ctx context.Context, t table, r *format.Reader) (rows *r
 	switch t.Match {
 	case catalog.MatchRecords:
 		err = f.findRecords(ctx, t, r, rows)
+	case catalog.MatchUploads:
+		if f.DiscardUploads {
+			err = f.findUploads(ctx, r, rows)
+		}
 	case catalog.MatchParts, catalog.MatchChunks:
 		err = f.findOrphans(ctx, t, r, rows)
 	default:
@@ -128,31 +127,37 @@ func (f *finder) findValues(ctx context.Context, t table, r *format.Reader, fiel
 	})
 }
 
-// findRecords decodes the column from a topic's records. In a record that cannot be decoded, each word is compared.
+// eachRecordBlock is eachBlock for the log or the rejected records of a topic.
+func eachRecordBlock(ctx context.Context, r *format.Reader, do func(first int, records []decode.Record) error) error {
+	fields := fieldsNamed(r, "partition", "offset", "timestamp", "key", "value", "headers")
+	columns := arrow.NewSchema(r.Schema().Arrow().Fields()[:len(fields)], nil)
+	return eachBlock(ctx, r, fields, func(first int, arrays []arrow.Array) error {
+		return do(first, typed.RecordsOf(array.NewRecordBatch(columns, arrays, int64(arrays[0].Len()))))
+	})
+}
+
+// findRecords decodes the column from a topic's records. A record without that field matches if it has a value in a
+// part that belongs to no other column.
 func (f *finder) findRecords(ctx context.Context, t table, r *format.Reader, rows *roaring.Bitmap) error {
 	decoder, err := decode.New(f.decoderConfig(t))
 	if err != nil {
 		return err
 	}
-	fields := fieldsNamed(r, "partition", "offset", "timestamp", "key", "value", "headers")
-	columns := arrow.NewSchema(r.Schema().Arrow().Fields()[:len(fields)], nil)
-	return eachBlock(ctx, r, fields, func(first int, arrays []arrow.Array) error {
-		records := typed.RecordsOf(array.NewRecordBatch(columns, arrays, int64(arrays[0].Len())))
-		values, of, undecoded, err := decoder.Mentions(records)
+	return eachRecordBlock(ctx, r, func(first int, records []decode.Record) error {
+		values, of, err := decoder.Mentions(records, t.Others, func(record int, data []byte) {
+			if f.values.occursIn(data, separators, t.Names) {
+				rows.AddInt(first + record)
+			}
+		})
 		if values != nil {
 			f.values.each(values, func(i int) { rows.AddInt(first + int(of[i])) })
-		}
-		for _, i := range undecoded {
-			if f.hasWord(records[i].Key, t.Names) || f.hasWord(records[i].Value, t.Names) {
-				rows.AddInt(first + int(i))
-			}
 		}
 		return err
 	})
 }
 
 func (f *finder) decoderConfig(t table) decode.Config {
-	topic, _ := wire.SplitCompanion(t.Name)
+	topic := strings.TrimSuffix(t.Name, t.Traits().Suffix)
 	c := decode.Config{
 		Format:       cmp.Or(t.Format, decode.JSON),
 		Table:        &schema.Schema{Fields: []schema.Field{{ID: 1, Name: f.Column, Type: f.typ, Nullable: true}}},
@@ -169,31 +174,30 @@ func (f *finder) decoderConfig(t table) decode.Config {
 	return c
 }
 
-// hasWord reports whether a value of the purge stands between quotes, separators or spaces. A number must follow a name
-// of the column.
-func (f *finder) hasWord(text []byte, names []string) bool {
-	isQuote := func(r rune) bool { return r == '"' || r == '\'' }
-	isSeparator := func(r rune) bool {
-		return isQuote(r) || unicode.IsSpace(r) || unicode.IsControl(r) || strings.ContainsRune(`,;:=|{}[]()<>\`, r)
+// findUploads finds the files that Iceberg writers have uploaded before the purge, for a target or for a table that the
+// catalog does not have. Their keys have the form TABLE/USER/PATH.
+func (f *finder) findUploads(ctx context.Context, r *format.Reader, rows *roaring.Bitmap) error {
+	if r.Schema().Index("last_modified") < 0 { // the file has only the keys of rows to delete
+		return nil
 	}
-	words := bytes.FieldsFunc(text, isSeparator)
-	if !assign.IsNumber(f.typ) {
-		return slices.ContainsFunc(append(bytes.FieldsFunc(text, isQuote), words...), f.values.has)
-	}
-	for i := 1; i < len(words); i++ {
-		if slices.Contains(names, string(words[i-1])) && f.values.has(words[i]) {
-			return true
+	return eachBlock(ctx, r, fieldsNamed(r, "key", "last_modified"), func(first int, columns []arrow.Array) error {
+		for i := range columns[0].Len() {
+			folder, rest, _ := strings.Cut(columns[0].ValueStr(i), "/")
+			number, _ := strconv.ParseInt(folder, 10, 64) // no table has id 0
+			id := catalog.TableID(number)
+			isRelated := f.HasTarget(id) || f.view.TableStore.EvenDropped(id) == nil
+			isEarlier := int64(columns[1].(*array.Timestamp).Value(i)) <= f.Time.UnixMicro()
+			if isRelated && isEarlier && strings.Contains(rest, "/") {
+				rows.AddInt(first + i)
+			}
 		}
-	}
-	return false
+		return nil
+	})
 }
 
 // findOrphans finds the parts or chunks of a bucket to which no remaining row refers. They do not have the key of their
 // object, and the row of a deleted object may be gone long before its chunks.
 func (f *finder) findOrphans(ctx context.Context, t table, r *format.Reader, rows *roaring.Bitmap) error {
-	if t.parent == 0 {
-		return fault.Errorf(fault.Internal, "the bucket of table %q is unknown", t.Name)
-	}
 	used, err := f.usedBy(ctx, t)
 	if err != nil {
 		return err
@@ -222,15 +226,17 @@ type usedKey struct {
 // usedBy returns the ids of the uploads, for a table of parts, or else the content ids, that the remaining rows of the
 // bucket have.
 func (f *finder) usedBy(ctx context.Context, of table) (*roaring64.Bitmap, error) {
-	key := usedKey{of.parent, of.Match}
+	key := usedKey{of.root, of.Match}
 	if used := f.used[key]; used != nil {
 		return used, nil
 	}
 	used := roaring64.New()
 	for _, t := range f.tables {
-		isOwner := strings.HasSuffix(t.Name, wire.UploadsSuffix) ||
-			(of.Match == catalog.MatchChunks && t.Match != catalog.MatchChunks)
-		if t.parent != of.parent || !isOwner || !wire.IsOfBucket(t.Name, t.Options) {
+		isOwner := t.Kind == wire.KindBucketUploads
+		if of.Match == catalog.MatchChunks {
+			isOwner = t.Kind != wire.KindFeed && t.Match != catalog.MatchChunks && t.Match != catalog.MatchNone
+		}
+		if t.root != of.root || !isOwner {
 			continue
 		}
 		for seg := range t.segments {

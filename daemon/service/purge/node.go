@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
@@ -193,8 +193,11 @@ func (s *Service) limitOf(
 	if err != nil || file.Parity >= 0 {
 		return maxUncertain
 	}
-	switch has, err := f.mayHaveRows(ctx, r); {
-	case err != nil || (has && wire.IsChunks(r.Info().Properties["table_name"])):
+	isChunks := slices.ContainsFunc(f.Targets, func(t catalog.Target) bool {
+		return t.Match == catalog.MatchChunks && fmt.Sprint(t.Table) == r.Info().Table
+	})
+	switch has, err := f.mayHaveRows(ctx, r, true /* mayCommit */); {
+	case err != nil || (has && isChunks):
 		return maxUncertain
 	case has:
 		return maxUncommitted
@@ -202,19 +205,31 @@ func (s *Service) limitOf(
 	return 0
 }
 
-// mayHaveRows reports whether a file that no version refers to may have the rows of the purge.
-func (f *finder) mayHaveRows(ctx context.Context, r *format.Reader) (bool, error) {
+// mayHaveRows reports whether a file that no version refers to may have the values of the purge. mayCommit says that
+// a running write may still need the file.
+func (f *finder) mayHaveRows(ctx context.Context, r *format.Reader, mayCommit bool) (bool, error) {
 	info := r.Info()
 	if info.Properties[deletion.Property] != "" {
 		return false, nil
 	}
 	for _, t := range f.tables {
-		if fmt.Sprint(t.ID) == info.Table && t.Match != catalog.MatchView {
-			rows, err := f.rowsIn(ctx, t, r)
-			return !rows.IsEmpty(), err
+		if fmt.Sprint(t.ID) != info.Table || t.Match == catalog.MatchView {
+			continue
 		}
+		rows, err := f.rowsIn(ctx, t, r)
+		if err != nil || !rows.IsEmpty() {
+			return true, err
+		}
+		if t.Match == catalog.MatchUploads || (t.Problem != "" && mayCommit) {
+			return false, nil // the manual step of the table covers it
+		}
+		problem, err := f.inspectSegment(ctx, t, r)
+		return problem != "", err
 	}
-	name, _ := wire.SplitCompanion(info.Properties["table_name"])
-	return (name == f.Table && f.Repeats == "") ||
-		slices.ContainsFunc(f.Targets, func(t catalog.Target) bool { return fmt.Sprint(t.Table) == info.Table }), nil
+
+	// The table is gone, so only the file's name for it tells whether it was a companion.
+	name := info.Properties["table_name"]
+	isNamesake := name == f.Table || strings.HasPrefix(name, f.Table+"$")
+	isTarget := slices.ContainsFunc(f.Targets, func(t catalog.Target) bool { return fmt.Sprint(t.Table) == info.Table })
+	return isTarget || (isNamesake && f.Repeats == ""), nil
 }

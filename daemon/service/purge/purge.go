@@ -48,7 +48,8 @@ func New(cfg Config) *Service {
 // run is this process's progress with a purge.
 type run struct {
 	found     found
-	index     uint64                     // the Purge.Index to which the other fields apply
+	problems  map[foundKey]string        // see inspection.problems
+	index     uint64                     // the Purge.Index to which the following fields apply
 	since     time.Time                  // when this node first saw that index
 	leftovers map[string]map[string]bool // by disk or node; see run.awaitRemoval
 }
@@ -82,7 +83,8 @@ func (s *Service) Count(ctx context.Context, req wire.Purge) (wire.PurgeReceipt,
 		Column:    e.Column,
 		Values:    len(e.Hashes) / catalog.HashBytes,
 		State:     wire.PurgeDryRun,
-		Requested: s.Engine.Catalog.Now(),
+		Requested: e.Time,
+		Exempt:    e.Exemptions(),
 	}
 	r.Stripes = len(dirty.stripes)
 	r.Steps = dirty.steps
@@ -156,9 +158,11 @@ func (s *Service) each(step func(context.Context, *catalog.Purge) error) func(co
 
 // step does the next part of a purge that concerns the cluster's disks.
 func (s *Service) step(ctx context.Context, p *catalog.Purge) error {
-	r := cmp.Or(s.runs[p.ID], &run{found: found{}})
+	r := cmp.Or(s.runs[p.ID], &run{found: found{}, problems: map[foundKey]string{}})
 	if r.index != p.Index {
-		*r = run{found: r.found, index: p.Index, since: time.Now(), leftovers: map[string]map[string]bool{}}
+		r.index = p.Index
+		r.since = time.Now()
+		r.leftovers = map[string]map[string]bool{}
 	}
 	s.runs[p.ID] = r
 
@@ -168,6 +172,7 @@ func (s *Service) step(ctx context.Context, p *catalog.Purge) error {
 		err = s.drain(ctx, p, r)
 	case catalog.Cleaning:
 		clear(r.found)
+		clear(r.problems)
 		return s.clean(ctx, p, r)
 	}
 	if err != nil || !s.Engine.Catalog.Leads() {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -33,6 +34,11 @@ func (s *Service) lead(ctx context.Context, p *catalog.Purge, r *run) error {
 
 	if !p.Searched && (p.Stage == catalog.Rewriting || p.Stage == catalog.Verifying) {
 		if isClean, err := s.rewriteTables(ctx, view, p, r.found); !isClean {
+			return err
+		}
+	}
+	if p.Stage == catalog.Verifying {
+		if err := s.inspectCatalog(ctx, view, p, r); err != nil {
 			return err
 		}
 	}
@@ -85,14 +91,18 @@ type dirty struct {
 }
 
 // tablesIn returns the targets of a purge that a catalog state has.
-func (s *Service) tablesIn(view *catalog.State, p *catalog.Purge) (all []table) {
+func (s *Service) tablesIn(view *catalog.State, p *catalog.Purge) []table {
+	return s.tablesOf(view, p.TargetsIn(catalog.Relatives(view)))
+}
+
+func (s *Service) tablesOf(view *catalog.State, targets []catalog.Target) (all []table) {
 	open := func(ctx context.Context, seg *catalog.Segment) (*format.Reader, io.Closer, error) {
 		r, err := s.Engine.Readers.OpenSegment(ctx, seg)
 		return r, io.NopCloser(nil), err
 	}
-	for _, target := range view.PurgeTargets(p) {
+	for _, target := range targets {
 		if t := view.TableStore.EvenDropped(target.Table); t != nil {
-			all = append(all, table{target, t, view.AllSegments(t.ID), open, view.ParentOf(t.ID)})
+			all = append(all, table{target, t, view.AllSegments(t.ID), open, cmp.Or(t.Parent, t.ID)})
 		}
 	}
 	return all
@@ -150,6 +160,8 @@ func (s *Service) searchTable(ctx context.Context, f *finder, t table, known fou
 	case t.Match == catalog.MatchView:
 		step.Problem = "it will be rebuilt, which needs the archived rows of its sources, " +
 			"and will lose its old versions"
+	case t.Problem != "":
+		step.Problem = t.Problem
 	case archived > 0:
 		step.Problem = "the count omits " + fault.Count(archived, "archived segment")
 	}
@@ -221,7 +233,7 @@ func (s *Service) checkLocks(
 				if live.ContainsInt(first+i) && (isRetained || columns[1].ValueStr(i) == "ON") {
 					return fault.Errorf(fault.Held,
 						"an object of bucket %q cannot be purged because of its object lock",
-						wire.BucketOf(wire.BucketParent(t.Name))).
+						wire.BucketOf(strings.TrimSuffix(t.Name, t.Traits().Suffix))).
 						WithHint("release its legal hold, or wait until its retention has ended")
 				}
 			}
@@ -235,18 +247,18 @@ func (s *Service) rebuildViews(
 	ctx context.Context, view *catalog.State, p *catalog.Purge,
 ) (map[catalog.TableID]catalog.Version, error) {
 	rebuilt := map[catalog.TableID]catalog.Version{}
-	failures := map[string]error{} // by view
+	failures := map[catalog.TableID]error{} // by view
 	views := slices.DeleteFunc(s.tablesIn(view, p), func(t table) bool { return t.Match != catalog.MatchView })
 	for _, t := range views {
-		if _, dropped := view.TableByID(t.ID); dropped == nil && t.Options.View != nil && view.Following() == nil {
-			failures[t.Name] = s.Rebuild(ctx, t.Snapshot)
+		if _, dropped := view.TableByID(t.ID); dropped == nil && t.Parent == 0 && view.Following() == nil {
+			failures[t.ID] = s.Rebuild(ctx, t.Snapshot)
 		}
 	}
 
 	for _, t := range views {
 		now, dropped := s.Engine.Catalog.View().TableByID(t.ID)
-		name, _ := wire.SplitCompanion(t.Name)
-		switch err := failures[name]; {
+		name := strings.TrimSuffix(t.Name, t.Traits().Suffix)
+		switch err := failures[t.root]; {
 		case dropped != nil:
 			rebuilt[t.ID] = t.Version
 		case err == nil:

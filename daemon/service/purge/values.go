@@ -6,6 +6,7 @@ import (
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
+	"fmt"
 	"hash"
 	"maps"
 	"math/big"
@@ -33,10 +34,15 @@ type valueSet struct {
 	hashes  map[valueHash]bool
 	sum     []byte
 	matched map[valueHash]bool
+
+	lengths  []int // see catalog.Erasure
+	isNumber bool
 }
 
 func newValueSet(e *catalog.Erasure) *valueSet {
 	set := &valueSet{mac: hmac.New(sha256.New, e.Key), hashes: map[valueHash]bool{}, matched: map[valueHash]bool{}}
+	set.lengths = e.Lengths
+	set.isNumber = e.IsNumber
 	for h := range slices.Chunk(e.Hashes[:len(e.Hashes)/catalog.HashBytes*catalog.HashBytes], catalog.HashBytes) {
 		set.hashes[valueHash(h)] = true
 	}
@@ -58,13 +64,21 @@ func (v *valueSet) has(text []byte) bool {
 	return v.hashes[h]
 }
 
+// hashedForm returns the formatter for the bytes of a value that are hashed: its text, or a binary value itself.
+func hashedForm(a arrow.Array) schema.AppendText {
+	if binary, isBinary := a.(*array.Binary); isBinary {
+		return func(dst []byte, i int) []byte { return append(dst, binary.Value(i)...) }
+	}
+	return schema.CellOf(a)
+}
+
 // each calls match with the index of each value of a that is in the set.
 func (v *valueSet) each(a arrow.Array, match func(i int)) {
-	textOf := schema.TextOf(a)
+	textOf := hashedForm(a)
 	var text, previous []byte
 	isMatch := false
 	isKnown := false
-	for i := 0; i < a.Len() && textOf != nil; i++ {
+	for i := range a.Len() {
 		if a.IsNull(i) {
 			continue
 		}
@@ -80,17 +94,21 @@ func (v *valueSet) each(a arrow.Array, match func(i int)) {
 	}
 }
 
+func (s *Service) readOutsideTransaction(ctx context.Context) (*catalog.State, error) {
+	if replica.TransactionOf(ctx) != nil {
+		return nil, fault.Errorf(fault.Unsupported, "a purge cannot be started or acknowledged in a transaction").
+			WithHint("COMMIT or ROLLBACK first")
+	}
+	return s.Engine.Catalog.Read(ctx)
+}
+
 // erasure validates a request, and replaces its values by keyed hashes.
 func (s *Service) erasure(ctx context.Context, req wire.Purge) (view *catalog.State, e catalog.Erasure, err error) {
-	switch {
-	case replica.TransactionOf(ctx) != nil:
-		return nil, e, fault.Errorf(fault.Unsupported, "rows cannot be purged in a transaction").
-			WithHint("COMMIT or ROLLBACK first")
-	case len(req.Values) == 0 || len(req.Values) > wire.MaxPurgeValues:
+	if len(req.Values) == 0 || len(req.Values) > wire.MaxPurgeValues {
 		return nil, e, fault.Errorf(fault.InvalidArgument, "a purge needs 1 to %d values, not %d",
 			wire.MaxPurgeValues, len(req.Values))
 	}
-	view, err = s.Engine.Catalog.Read(ctx)
+	view, err = s.readOutsideTransaction(ctx)
 	if err != nil {
 		return nil, e, err
 	}
@@ -108,38 +126,46 @@ func (s *Service) erasure(ctx context.Context, req wire.Purge) (view *catalog.St
 		Cluster: s.Cluster,
 		Table:   t.Name,
 		Column:  column.Name,
-		Field:   column.ID,
+		Field:   column.Identity(),
 		Type:    schema.ArrowText(column.Type),
 		Key:     []byte(rand.Text()),
 		Targets: []catalog.Target{{Table: t.ID}},
+
+		IsNumber:       assign.IsNumber(column.Type),
+		FormerNames:    view.TableStore.Provenance(t.ID).FormerNames,
+		Time:           s.Engine.Catalog.Now().UTC(),
+		DiscardUploads: req.DiscardUploads,
 	}
 	for _, id := range slices.Sorted(maps.Keys(t.Schemas)) {
-		if i := t.Schemas[id].ByID(column.ID); i >= 0 {
+		if i := t.Schemas[id].ByIdentity(column.Identity()); i >= 0 {
 			e.Names = slices.Compact(append(e.Names, t.Schemas[id].Fields[i].Name))
 		}
 	}
-	e.Hashes, err = hashValues(&e, req.Values, column.Type)
+	err = hashValues(&e, req.Values, column.Type)
 	return view, e, err
 }
 
-// tableOf returns the table with a name, or else the table that was dropped last with that name.
+// tableOf returns the table with a name, or else the table that was dropped last with that name or id.
 func tableOf(view *catalog.State, name string) (*catalog.Snapshot, error) {
 	t, err := view.Table(name)
 	if dropped := view.TableStore.Dropped(); err != nil {
-		i := slices.IndexFunc(dropped, func(d catalog.Dropped) bool { return d.Table.Name == name })
+		i := slices.IndexFunc(dropped, func(d catalog.Dropped) bool {
+			return d.Table.Name == name || fmt.Sprint(d.Table.ID) == name
+		})
 		if i < 0 {
 			return nil, err
 		}
 		t = dropped[i].Table
 	}
 
-	switch parent, suffix := wire.SplitCompanion(name); {
-	case wire.IsSystemTable(name):
-		return nil, fault.Errorf(fault.Unsupported, "system table %q cannot be purged", name)
-	case suffix != "":
+	switch match := catalog.MatchOf(t.Kind); {
+	case t.Parent != 0:
+		parent := strings.TrimSuffix(t.Name, t.Traits().Suffix)
 		return nil, fault.Errorf(fault.InvalidArgument, "table %q is purged together with table %q", name, parent).
 			WithHint("tarn table purge %s", parent)
-	case t.Options.View != nil:
+	case match == catalog.MatchNone || t.Name == wire.BucketTable(wire.UploadsBucket):
+		return nil, fault.Errorf(fault.Unsupported, "system table %q cannot be purged", name)
+	case match == catalog.MatchView:
 		return nil, fault.Errorf(fault.InvalidArgument, "%q is a materialized view", name).
 			WithHint("purge its source, which also rebuilds the view")
 	}
@@ -151,7 +177,7 @@ func columnOf(t *catalog.Snapshot, name string) (f schema.Field, _ error) {
 	var names []string
 	for _, id := range slices.Backward(slices.Sorted(maps.Keys(t.Schemas))) {
 		for _, column := range t.Schemas[id].Fields {
-			isCandidate := id == t.Schema.ID || t.Schema.ByID(column.ID) < 0
+			isCandidate := id == t.Schema.ID || t.Schema.ByIdentity(column.Identity()) < 0
 			if isCandidate && column.Name == name && f.ID == 0 {
 				f = column
 			}
@@ -166,7 +192,7 @@ func columnOf(t *catalog.Snapshot, name string) (f schema.Field, _ error) {
 		return f, fault.Errorf(fault.InvalidArgument, "table %q has no column %q%s",
 			t.Name, name, fault.DidYouMean(name, names)).
 			WithHint("tarn table describe %s", t.Name)
-	case t.Options.Bucket != nil && name != "key":
+	case t.Kind == wire.KindBucket && name != "key":
 		return f, fault.Errorf(fault.InvalidArgument, "objects are purged by key, not by column %q", name).
 			WithHint("--column key")
 	case arrow.IsNested(f.Type.ID()) || arrow.IsFloating(f.Type.ID()):
@@ -177,25 +203,31 @@ func columnOf(t *catalog.Snapshot, name string) (f schema.Field, _ error) {
 	return f, nil
 }
 
-// hashValues returns the sorted, distinct hashes of values. An error does not quote a value, because logs may keep the
-// error.
-func hashValues(e *catalog.Erasure, values []string, to arrow.DataType) ([]byte, error) {
+// hashValues sets e.Hashes and e.Lengths. An error does not quote a value, because logs may keep the error.
+func hashValues(e *catalog.Erasure, values []string, to arrow.DataType) error {
 	set := newValueSet(e)
 	var hashes [][]byte
+	lengths := map[int]bool{}
 	for i, value := range values {
 		b := array.NewStringBuilder(memory.DefaultAllocator)
 		b.Append(value)
 		typed, err := assign.To(b.NewArray(), to, time.UTC)
 		if err != nil || typed.IsNull(0) || isRounded(value, typed) {
-			return nil, fault.Errorf(fault.InvalidArgument,
+			return fault.Errorf(fault.InvalidArgument,
 				"value %d is not a valid %s, the type of column %q; nothing was purged",
 				i+1, schema.TypeText(to), e.Column)
 		}
-		h := set.hash(schema.TextOf(typed)(nil, 0))
+		text := hashedForm(typed)(nil, 0)
+		if len(text) > 0 {
+			lengths[len(text)] = true
+		}
+		h := set.hash(text)
 		hashes = append(hashes, h[:])
 	}
 	slices.SortFunc(hashes, bytes.Compare)
-	return slices.Concat(slices.CompactFunc(hashes, bytes.Equal)...), nil
+	e.Hashes = slices.Concat(slices.CompactFunc(hashes, bytes.Equal)...)
+	e.Lengths = slices.Sorted(maps.Keys(lengths))
+	return nil
 }
 
 // isRounded reports whether the conversion of a text to a number has changed it, so that it would select other rows.

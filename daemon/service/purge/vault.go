@@ -57,6 +57,8 @@ func (s *Service) noteSearched(ctx context.Context, p *catalog.Purge, archived [
 	return s.Engine.Must(ctx, catalog.Command{Change: &catalog.NotePurge{ID: p.ID, Archived: archived}})
 }
 
+func nameOf(v catalog.Vault) string { return cmp.Or(v.Name, v.Place) }
+
 // vaultWork is a step of a purge in a vault.
 type vaultWork struct {
 	*Service
@@ -166,6 +168,7 @@ func (w *vaultWork) rewriteArchived(ctx context.Context, f *finder, seg *catalog
 	}
 	defer file.Close()
 	src.purged = roaring.New()
+	var owners []table
 	for owner := range w.view.TableStore.AllEntries(seg.ID) {
 		src.table = owner.ID
 		for _, t := range f.tables {
@@ -177,10 +180,12 @@ func (w *vaultWork) rewriteArchived(ctx context.Context, f *finder, seg *catalog
 				return false, err
 			}
 			src.purged.Or(rows)
+			owners = append(owners, t)
 		}
 	}
 	if src.purged.IsEmpty() {
-		return true, nil
+		err := w.inspectArchived(ctx, f, owners, src.reader)
+		return err == nil, err
 	}
 
 	to := &rewrite{Service: w.Service, cmd: catalog.RewriteSegments{Purge: w.purge.ID}}
@@ -191,7 +196,8 @@ func (w *vaultWork) rewriteArchived(ctx context.Context, f *finder, seg *catalog
 	return false, to.commit(ctx, err)
 }
 
-// eraseFiles removes the files with purged rows, which nothing needs after all backups were rewritten.
+// eraseFiles removes the files with purged rows, which nothing needs after all backups were rewritten. Then it
+// inspects the backups.
 func (w *vaultWork) eraseFiles(ctx context.Context) error {
 	needed := map[vault.Ref]bool{}
 	w.view.EachInVaults(func(f catalog.FileHash) { needed[vaultcopy.RefOf(f.File, f.Hash)] = true })
@@ -217,12 +223,16 @@ func (w *vaultWork) eraseFiles(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return w.Erase(erased)
+	if err := w.Erase(erased); err != nil {
+		return err
+	}
+	w.readers[""] = vaultcopy.NewReader(w.Engine.Keys, w.Vault.Vault) // the files have moved
+	return w.inspectBackups(ctx, backups)
 }
 
 // withRows returns the files that may have the rows of a purge. That includes damaged files.
 func (w *vaultWork) withRows(ctx context.Context, e *catalog.Erasure, files []vault.Ref) (map[vault.Ref]bool, error) {
-	f, err := newFinder(w.view, e, w.tablesIn(w.view, w.purge))
+	f, err := newFinder(w.view, e, w.inspectedTables(w.view, w.purge))
 	if err != nil {
 		return nil, err
 	}
@@ -235,7 +245,7 @@ func (w *vaultWork) withRows(ctx context.Context, e *catalog.Erasure, files []va
 		has := false
 		r, file, err := w.readers[""].Open(ctx, catalog.FileHash{File: name.ID, Hash: ref.Hash})
 		if err == nil {
-			has, err = f.mayHaveRows(ctx, r)
+			has, err = f.mayHaveRows(ctx, r, false /* mayCommit */)
 			file.Close()
 		}
 		if err != nil && !errors.Is(err, format.ErrCorrupt) {
@@ -251,7 +261,7 @@ func (w *vaultWork) withRows(ctx context.Context, e *catalog.Erasure, files []va
 // spareOtherBackups removes the archived files that the backups in other vaults need from a set.
 func (w *vaultWork) spareOtherBackups(ctx context.Context, erased map[vault.Ref]bool) error {
 	for _, at := range w.view.PurgedVaults() {
-		name := cmp.Or(at.Name, at.Place)
+		name := nameOf(at)
 		if w.purge.IsOpen(catalog.BackupsStep, at.ID) {
 			return fault.Errorf(fault.Conflict, "archived files stay until the backups in vault %s are rewritten", name)
 		}

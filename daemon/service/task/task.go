@@ -162,9 +162,9 @@ func (s *Scheduler) outcomeOf(ctx context.Context, t *catalog.Task, r catalog.Ta
 	case ctx.Err() != nil || (err != nil && !s.Catalog.Leads()):
 		return "", failure
 	case err != nil:
-		return fmt.Sprintf("the outcome is unknown: %.500s", fault.FromError(failure).Message), nil
+		return "the outcome is unknown: " + fault.Redact(failure), nil
 	case outcome.Committed:
 		return "", nil
 	}
-	return fmt.Sprintf("%.500s", fault.FromError(failure).Message), nil
+	return fault.Redact(failure), nil
 }

@@ -37,6 +37,7 @@ func tableCommand(conn *connection, out *output) *cobra.Command {
 		tableExpire(conn, out),
 		tablePurge(conn, out),
 		tableReceipts(conn, out),
+		tableAcknowledge(conn, out),
 	)
 	return group(c)
 }

@@ -43,6 +43,8 @@ hashes of the values.`,
 	}
 	c.Flags().StringVar(&req.Column, "column", "", "`NAME` column to compare with the values")
 	c.Flags().StringVar(&file, "values", "", "`FILE` file with one value per line; - reads standard input")
+	c.Flags().BoolVar(&req.DiscardUploads, "discard-uploads", false,
+		"also erase the uploads of Iceberg writers, whose pending commits then fail")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "count the stored rows, and erase nothing")
 	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	c.Flags().BoolVar(&noWait, "no-wait", false, "return when the purge has started")
@@ -109,6 +111,15 @@ func awaitPurge(ctx context.Context, n *client.Client, r wire.PurgeReceipt) (wir
 	return r, nil
 }
 
+func receiptNamed(ctx context.Context, n *client.Client, number string) (wire.PurgeReceipt, error) {
+	id, err := strconv.ParseInt(number, 10, 64)
+	if err != nil {
+		return wire.PurgeReceipt{}, fault.Errorf(fault.InvalidArgument, "%q is not the number of a purge", number).
+			WithHint("tarn table receipts")
+	}
+	return receiptOf(ctx, n, id)
+}
+
 func receiptOf(ctx context.Context, n *client.Client, id int64) (wire.PurgeReceipt, error) {
 	list, err := client.Call(ctx, n, wire.ActionReceipts, wire.None{})
 	if i := slices.IndexFunc(list.Receipts, func(r wire.PurgeReceipt) bool { return r.ID == id }); i >= 0 {
@@ -138,11 +149,71 @@ func printReceipt(out *output, r wire.PurgeReceipt) error {
 		subject := fmt.Sprintf("%s.%s, %s, %s in %s",
 			r.Table, r.Column, fault.Count(r.Values, "value"), fault.Count(int(erased), "stored row"),
 			fault.Count(r.Stripes, "stripe"))
-		if r.State == wire.PurgeDryRun {
-			return cmp.Or(out.printList(slices.Delete(columns, 2, 3)...), out.printDone("dry run: %s", subject))
+		if slices.ContainsFunc(r.Steps, func(s row) bool { return acknowledgmentText(s) != "" }) {
+			columns = append(columns, texts("acknowledged", r.Steps, acknowledgmentText))
 		}
-		return cmp.Or(out.printList(columns...), out.printDone("purge %d is %s: %s", r.ID, r.State, subject))
+		summary := fmt.Sprintf("purge %d is %s: %s", r.ID, r.State, subject)
+		switch r.State {
+		case wire.PurgeDryRun:
+			columns = slices.Delete(columns, 2, 3)
+			summary = "dry run: " + subject
+		case wire.PurgeOpen:
+			summary += fmt.Sprintf("\nafter you have checked the open places: tarn table acknowledge %d --reason TEXT",
+				r.ID)
+		}
+
+		if err := out.printList(columns...); err != nil {
+			return err
+		}
+		return out.printDone("a purge does not cover:\n  %s\n%s", strings.Join(r.Exempt, "\n  "), summary)
 	})
+}
+
+func acknowledgmentText(s wire.PurgeStep) string {
+	if s.Acknowledged.By == "" {
+		return s.Acknowledged.Reason
+	}
+	return s.Acknowledged.By + ": " + s.Acknowledged.Reason
+}
+
+func tableAcknowledge(conn *connection, out *output) *cobra.Command {
+	var req wire.AcknowledgePurge
+	var all bool
+	c := &cobra.Command{
+		Use:   "acknowledge ID --reason TEXT",
+		Short: "Close the steps that a purge could not do",
+		Long: `Record that you have checked places that a purge could not search or erase. This erases
+nothing. When no step is open, the receipt says "acknowledged", never "done", and lists
+these places. It needs the admin role, and is recorded in the audit log.`,
+		Example: "  tarn table acknowledge 3 --place 'table logs' --reason 'it has only sensor readings'",
+		Args:    args(cobra.ExactArgs(1)),
+	}
+	c.Flags().StringArrayVar(&req.Places, "place", nil, "`PLACE` open place, as the receipt names it; may be repeated")
+	c.Flags().BoolVar(&all, "all", false, "acknowledge all open places")
+	c.Flags().StringVar(&req.Reason, "reason", "", "`TEXT` why the places need no further action")
+	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+		r, err := receiptNamed(ctx, n, args[0])
+		if err != nil {
+			return err
+		}
+		if req.Reason == "" || all == (req.Places != nil) {
+			return fault.Errorf(fault.InvalidArgument, "an acknowledgment needs --reason, and either --place or --all").
+				WithHint("tarn table receipts %d", r.ID)
+		}
+
+		req.ID = r.ID
+		for _, step := range r.Steps {
+			if all && step.IsOpen() && step.Problem != "" {
+				req.Places = append(req.Places, step.Place)
+			}
+		}
+		r, err = client.Call(ctx, n, wire.ActionAcknowledgePurge, req)
+		if err != nil {
+			return err
+		}
+		return printReceipt(out, r)
+	})
+	return out.formatFlag(c)
 }
 
 func tableReceipts(conn *connection, out *output) *cobra.Command {
@@ -159,12 +230,7 @@ system.purges has the steps of all purges.`,
 		if len(args) == 0 {
 			return listReceipts(ctx, out, n)
 		}
-		id, err := strconv.ParseInt(args[0], 10, 64)
-		if err != nil {
-			return fault.Errorf(fault.InvalidArgument, "%q is not the number of a purge", args[0]).
-				WithHint("tarn table receipts")
-		}
-		r, err := receiptOf(ctx, n, id)
+		r, err := receiptNamed(ctx, n, args[0])
 		if err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package systable
 
 import (
+	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
@@ -35,4 +36,8 @@ var Purges = tableOf(
 	integer("erased_rows", func(s PurgeStep) int64 { return s.Rows }),
 	instant("done_at", func(s PurgeStep) time.Time { return s.Done }),
 	text("problem", func(s PurgeStep) string { return s.Problem }),
+	text("acknowledged_by", func(s PurgeStep) string { return s.Acknowledged.By }),
+	instant("acknowledged_at", func(s PurgeStep) time.Time { return s.Acknowledged.Time }),
+	text("reason", func(s PurgeStep) string { return s.Acknowledged.Reason }),
+	text("exempt", func(s PurgeStep) string { return strings.Join(s.Exempt, "; ") }),
 )

@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -122,7 +123,7 @@ func (s *Service) deliver(ctx context.Context, h *hook) error {
 			Next:       h.Next,
 			End:        h.End,
 			Failures:   h.Failures + 1,
-			Error:      fmt.Sprintf("%.500s", err),
+			Error:      fault.Redact(err),
 			RetryAfter: status.retryAfter,
 		})
 	}

@@ -117,8 +117,8 @@ func (c *chunk) isolate(ctx context.Context, first, end int32) error {
 	}
 
 	reason := err.Error()
-	if end-first > 1 {
-		reason = "this record or another record of the same commit was refused: " + reason
+	if end-first > 1 { // the error may quote another record, whose purge would not erase this one
+		reason = "this record or another record of the same commit was refused: " + fault.Redact(err)
 	}
 	for record := first; record < end; record++ {
 		if !c.isRejected(record) {

@@ -1,0 +1,186 @@
+package purge
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/service/topic/decode"
+	"github.com/tarnlake/tarn/format"
+)
+
+// After its rewrites, a purge inspects the places in which it may not erase anything. A place that has a value, or that
+// cannot be searched, becomes a manual step. The functions of this file return the problem of such a step, or "".
+
+// inspectSegment returns the problem of a segment whose matching rows were erased, or of a suspect's segment.
+func (f *finder) inspectSegment(ctx context.Context, t table, r *format.Reader) (string, error) {
+	switch {
+	case t.Problem != "":
+		return t.Problem, nil
+	case t.Match == catalog.MatchParts || t.Match == catalog.MatchChunks:
+		return "", nil
+	case t.Match == catalog.MatchUploads:
+		return f.inspectUploads(ctx, r)
+	case f.isInJSON([]byte(r.Info().Properties[catalog.OriginProperty])):
+		return "its files have a value in their copy of the table's definition", nil
+	}
+
+	if t.IsSuspect {
+		rows, err := f.rowsIn(ctx, t, r)
+		if err != nil {
+			return "", err
+		}
+		if !rows.IsEmpty() {
+			return "it has matching rows, but may be unrelated; to erase them, purge this table too", nil
+		}
+	}
+	if t.Match == catalog.MatchRecords {
+		problem, err := f.inspectRecords(ctx, t, r)
+		if problem != "" || err != nil {
+			return problem, err
+		}
+	}
+	return f.inspectColumns(ctx, t, r)
+}
+
+func (f *finder) inspectUploads(ctx context.Context, r *format.Reader) (string, error) {
+	rows := roaring.New()
+	if err := f.findUploads(ctx, r, rows); err != nil || rows.IsEmpty() {
+		return "", err
+	}
+	return "the files that Iceberg writers have uploaded were not searched; " +
+		"stop the writers, and purge again with --discard-uploads", nil
+}
+
+// inspectRecords searches the decoded keys and values of a topic.
+func (f *finder) inspectRecords(ctx context.Context, t table, r *format.Reader) (problem string, _ error) {
+	decoder, err := decode.New(f.decoderConfig(t))
+	if err != nil {
+		return "", err
+	}
+	err = eachRecordBlock(ctx, r, func(_ int, records []decode.Record) error {
+		for _, record := range records {
+			isInKey, _ := f.searchRecordPart(decoder, t, record.Key) // many producers have binary keys
+			isInValue, isSearchable := f.searchRecordPart(decoder, t, record.Value)
+			if isInKey || isInValue {
+				problem = "a record has a value outside the field " + f.Column
+			} else if !isSearchable && problem == "" {
+				problem = "a binary record cannot be decoded, so it was not searched"
+			}
+		}
+		return nil
+	})
+	return problem, err
+}
+
+// searchRecordPart searches a key or a value. Avro and Protobuf store strings verbatim, so these can be found without
+// the schema.
+func (f *finder) searchRecordPart(decoder *decode.Decoder, t table, data []byte) (hasValue, isSearchable bool) {
+	if len(data) == 0 {
+		return false, true
+	}
+	if decoded, err := decoder.JSONOf(data); err == nil {
+		data = decoded
+	}
+	if isText(data) {
+		return f.values.occursIn(data, punctuation, t.Names), true
+	}
+	return f.values.occursIn(data, anywhere, t.Names), decode.HasSchemaID(data) && f.typ.ID() == arrow.STRING
+}
+
+// inspectColumns searches the columns that the purge has not compared, including dropped columns.
+func (f *finder) inspectColumns(ctx context.Context, t table, r *format.Reader) (string, error) {
+	if f.IsNumber && t.Match != catalog.MatchNone {
+		return "", nil
+	}
+	for _, column := range r.Schema().Fields {
+		// a binary column may have the value in an encoded form, like the key of a record
+		isCompared := slices.Contains(t.Fields, column.ID) && column.Type.ID() != arrow.BINARY
+		if isCompared || column.ID == t.ContentField() || !f.mayHoldValues(column.Type) {
+			continue
+		}
+		hasValue := false
+		err := eachBlock(ctx, r, []int32{column.ID}, func(_ int, columns []arrow.Array) error {
+			hasValue = hasValue || f.isInArray(columns[0])
+			return nil
+		})
+		if err != nil {
+			return "", err
+		}
+		if hasValue {
+			return fmt.Sprintf("its column %s has a value, in rows that were not erased", currentName(t, column)), nil
+		}
+	}
+	return "", nil
+}
+
+func currentName(t table, column schema.Field) string {
+	if i := t.Schema.ByID(column.ID); i >= 0 {
+		return t.Schema.Fields[i].Name
+	}
+	return column.Name
+}
+
+// mayHoldValues reports whether a type contains text, bytes, or the type of the purged column unless that is a number.
+func (f *finder) mayHoldValues(typ arrow.DataType) bool {
+	if nested, isNested := typ.(arrow.NestedType); isNested && arrow.IsNested(typ.ID()) {
+		return slices.ContainsFunc(nested.Fields(), func(child arrow.Field) bool { return f.mayHoldValues(child.Type) })
+	}
+	return arrow.IsBaseBinary(typ.ID()) || typ.ID() == arrow.EXTENSION || (!f.IsNumber && typ.ID() == f.typ.ID())
+}
+
+func (f *finder) isInArray(a arrow.Array) bool {
+	if !f.mayHoldValues(a.DataType()) {
+		return false
+	}
+	switch a := a.(type) {
+	case array.ListLike:
+		return f.isInArray(a.ListValues())
+	case *array.Struct:
+		for i := range a.NumField() {
+			if f.isInArray(a.Field(i)) {
+				return true
+			}
+		}
+		return false
+	}
+
+	textOf := hashedForm(a)
+	var text, previous []byte
+	for i := range a.Len() {
+		if a.IsNull(i) {
+			continue
+		}
+		text = textOf(text[:0], i)
+		if !bytes.Equal(text, previous) && f.values.occursIn(text, punctuation, f.Names) {
+			return true
+		}
+		text, previous = previous, text
+	}
+	return false
+}
+
+// isInJSON searches the strings of a JSON text. Invalid JSON counts as a match.
+func (f *finder) isInJSON(text []byte) bool {
+	tokens := json.NewDecoder(bytes.NewReader(text))
+	tokens.UseNumber()
+	for {
+		token, err := tokens.Token()
+		if err != nil {
+			return !errors.Is(err, io.EOF)
+		}
+		if s, isString := token.(string); isString && f.values.occursIn([]byte(s), punctuation, f.Names) {
+			return true
+		}
+	}
+}
