@@ -73,7 +73,7 @@ func (f *finder) inspectRecords(ctx context.Context, t table, r *format.Reader) 
 			isInKey, _ := f.searchRecordPart(decoder, t, record.Key) // many producers have binary keys
 			isInValue, isSearchable := f.searchRecordPart(decoder, t, record.Value)
 			if isInKey || isInValue {
-				problem = "a record has a value outside the field " + f.Column
+				problem = "a record does not match in the field " + f.Column + ", but contains a value elsewhere"
 			} else if !isSearchable && problem == "" {
 				problem = "a binary record cannot be decoded, so it was not searched"
 			}

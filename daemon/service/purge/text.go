@@ -16,7 +16,7 @@ import (
 //
 //	                        separators   punctuation   anywhere
 //	2,ana@example.org,x     yes          yes           yes
-//	mary.ana@example.org                 yes           yes
+//	Ask ana@example.org.                 yes           yes
 //	diana@example.org                                  yes
 //
 // Only the first is certain enough to erase a record. The others keep a step open.

@@ -158,7 +158,7 @@ func printReceipt(out *output, r wire.PurgeReceipt) error {
 			columns = slices.Delete(columns, 2, 3)
 			summary = "dry run: " + subject
 		case wire.PurgeOpen:
-			summary += fmt.Sprintf("\nafter you have checked the open places: tarn table acknowledge %d --reason TEXT",
+			summary += fmt.Sprintf("\ncheck the open places, then run: tarn table acknowledge %d --all --reason TEXT",
 				r.ID)
 		}
 
