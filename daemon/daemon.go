@@ -53,6 +53,7 @@ type Config struct {
 	HTTPCert  *tls.Certificate     // makes the HTTP port use TLS; nil: plain HTTP
 	Kafka     KafkaConfig
 	Profiles  bool // serves pprof profiles over HTTP, to Users only
+	SafeMode  bool // runs no tasks, view refreshes, copy jobs, backfills, change feeds or webhooks
 
 	// Users are the local users who may use a node without TLS, and read profiles. The default is this user and root.
 	Users private.Users
@@ -328,6 +329,9 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 
 	n.cfg.Logger.Info("the node is starting", "id", n.id.Node, "version", n.cfg.Version, "dir", n.cfg.Dir,
 		"encrypted", n.id.Encrypted, "address", n.listener.Addr())
+	if cfg.SafeMode {
+		n.cfg.Logger.Warn("the node is in safe mode, and runs no jobs of users")
+	}
 	if tuning.IsTest() {
 		n.cfg.Logger.Warn("TARN_TUNING=test is only for Tarn's own tests: it shortens the history of tables")
 	}
@@ -612,6 +616,7 @@ const stopGrace = 5 * time.Second
 // shutdown stops a running node. It hands the leadership over first, while the node can still reach the others.
 func (n *Node) shutdown(reason error) {
 	n.stopOnce(func() {
+		n.engine.Attempts.Close(n.background)
 		n.leader.HandOver()
 		n.engine.StopMerging()
 		n.serving.Store(false)

@@ -40,6 +40,7 @@ func (n *Node) engineConfig(disks []*tiering.Disk) engine.Config {
 			Started: n.started,
 			Logger:  n.cfg.Logger,
 		},
+		SafeMode:    n.cfg.SafeMode,
 		NoMerge:     n.cfg.NoMerge,
 		MergeTarget: n.cfg.MergeTarget,
 		MergeRoom:   hasMemory,

@@ -71,6 +71,7 @@ func (mo *healthMonitor) health(ctx context.Context) wire.Health {
 		Keys:         view.Keys,
 		Replications: syncstate.Monitored(view, mo.n.engine.Catalog.Now()),
 	}
+	f.SuspendedJobs = health.SuspendedJobs(view)
 	f.Shards = mo.healthCache.healthOf(view, f.Silent())
 	return health.Of(f)
 }

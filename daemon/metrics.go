@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -25,7 +26,7 @@ type healthMetrics struct {
 	size, free, suspect, synced                        *prometheus.Desc
 	scrubbing, scrubRead, scrubLeft                    *prometheus.Desc
 	scrubBad, scrubUnrecoverable, scrubEnded, scrubAge *prometheus.Desc
-	refused                                            *prometheus.Desc
+	refused, panics                                    *prometheus.Desc
 }
 
 func newHealthMetrics(n *Node) *healthMetrics {
@@ -77,6 +78,7 @@ func newHealthMetrics(n *Node) *healthMetrics {
 			"disk"),
 		scrubAge: d("tarn_scrub_age_seconds",
 			"Time since the last scrub of a disk ended; for a new disk, since it was added.", "disk"),
+		panics: d("tarn_panics_total", "Panics that have failed a request or a job on this node. Each is a bug."),
 		refused: d("tarn_refused_total", "Connections and calls refused because of a missing or wrong "+
 			"certificate or token, or an insufficient role."),
 	}
@@ -88,7 +90,8 @@ func (m *healthMetrics) Describe(out chan<- *prometheus.Desc) {
 		m.survives, m.stripes, m.stripeRows, m.stripeBytes, m.missing, m.missingBytes, m.quarantined, m.repaired,
 		m.nodes, m.disks, m.voters, m.leads, m.term, m.committed, m.applied, m.lag, m.catalog,
 		m.size, m.free, m.suspect, m.synced, m.scrubbing, m.scrubRead, m.scrubLeft, m.scrubBad, m.scrubUnrecoverable,
-		m.scrubEnded, m.scrubAge, m.refused, backupAge, standbyAge, scheduleAge, scheduleInterval, scheduleFailing,
+		m.scrubEnded, m.scrubAge, m.refused, m.panics,
+		backupAge, standbyAge, scheduleAge, scheduleInterval, scheduleFailing,
 		syncLag, syncHeld, syncStale, syncFailing,
 	}
 	for _, d := range all {
@@ -119,6 +122,7 @@ func (m *healthMetrics) Collect(out chan<- prometheus.Metric) {
 	for _, disk := range m.n.engine.Shards.LocalDisks() {
 		m.collectDisk(to, disk)
 	}
+	to.counter(m.panics, float64(contain.Count()))
 	to.counter(m.repaired, float64(m.n.engine.Rebuilt.Total()))
 
 	refused := uint64(0)

@@ -28,6 +28,9 @@ func (mo *healthMonitor) report() health.Report {
 		Log:     mo.n.engine.Catalog.LogLatency(),
 		Clock:   mo.n.clockReport(),
 		Unready: strings.Join(mo.localProblems(), "; "),
+
+		Panics:     contain.Recent(),
+		IsSafeMode: mo.n.cfg.SafeMode,
 	}
 	if mo.n.network != nil {
 		r.Copies = mo.n.network.gossip.Copies()

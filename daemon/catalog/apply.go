@@ -93,6 +93,7 @@ func (s *State) execute(cmd Command) (*State, Result) {
 		}
 	}
 
+	next.JobAttempts.forgetDropped(&next)
 	next.rememberStatement(cmd.Statement, r)
 	next.recordAudit(cmd.Change, s, r)
 	return &next, r

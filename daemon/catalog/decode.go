@@ -141,6 +141,9 @@ func (d *stateDecoder) addRecord(r stateRecord) error {
 		return d.takeProposal(*r.Proposal)
 	case r.Epoch != nil:
 		return d.takeEpoch(*r.Epoch)
+	case r.Attempts != nil:
+		d.s.JobAttempts.set(*r.Attempts)
+		return nil
 	case r.Txn != nil:
 		return d.takeTxn(*r.Txn)
 	case r.Trust != nil, r.Join != nil, r.Token != nil, r.Certificate != nil:

@@ -21,7 +21,7 @@ import (
 //
 //	meta
 //	{proposal}
-//	{epoch {txn}}
+//	{epoch {txn}} {attempts}
 //	trust {join} {token} {certificate}
 //	audit_ends {audit}
 //	{node} {disk} {group}
@@ -72,6 +72,8 @@ type stateRecord struct {
 	Object    *objectRecord    `json:"object,omitempty"`
 	Statement *statementRecord `json:"statement,omitempty"`
 	Outcomes  *outcomesRecord  `json:"outcomes,omitempty"`
+
+	Attempts *UnfinishedAttempts `json:"attempts,omitempty"`
 
 	Wanted *wantedRecord `json:"wanted,omitempty"`
 	Part   *partRecord   `json:"part,omitempty"`
@@ -299,6 +301,9 @@ func (e *stateEncoder) state(s *State) {
 		})
 		return e.err == nil
 	})
+	for _, a := range s.JobAttempts {
+		e.put(stateRecord{Attempts: &a})
+	}
 
 	e.trust(s.trust)
 	if s.audit.Head.Number > 0 {

@@ -38,7 +38,7 @@ var notObjects = []struct{ part, fields string }{
 
 	// The progress of commands and jobs.
 	{"State", "index time clock by barrier isPrivate Proposals statements statementsEvictedAt fences fenceHorizon"},
-	{"State", "parts manifests cleansManifests"},
+	{"State", "parts manifests cleansManifests JobAttempts"},
 	{"Vaults", "copies wanted backups"},
 
 	// Entries on their way to the table system.audit.

@@ -34,6 +34,8 @@ type State struct {
 	Rights     *rights.State   // never nil
 	Registry   *subjects.State // the schema registry; never nil
 
+	JobAttempts JobAttempts
+
 	purges   []*Purge
 	trust    auth.State // zero before InitTrust
 	audit    audit.Log

@@ -54,6 +54,9 @@ type TaskRun struct {
 	Finished  time.Time `json:"finished,omitzero"`
 	Rows      int64     `json:"rows,omitempty"`
 	Error     string    `json:"error,omitempty"`
+
+	// HasCrashed means that the attempts of the run ended with their nodes. It suspends the task.
+	HasCrashed bool `json:"has_crashed,omitempty"`
 }
 
 // Limits for tasks.
@@ -73,6 +76,9 @@ func (t *Task) LastRun() (r TaskRun) {
 
 // IsRunning reports whether the newest run is unfinished.
 func (t *Task) IsRunning() bool { return len(t.Runs) > 0 && t.LastRun().Finished.IsZero() }
+
+// HasCrashed reports whether the task is suspended because its last run kept ending nodes.
+func (t *Task) HasCrashed() bool { return t.IsSuspended && t.LastRun().HasCrashed }
 
 // Rules returns rules with the task's owner.
 func (t *Task) Rules() *wire.Rules { return &wire.Rules{Owner: t.Owner} }
@@ -310,6 +316,10 @@ func (c *FinishTask) apply(s *State) (Result, error) {
 	t, err := s.Tasks.ownedBy(s.caller(), c.Name)
 	if err != nil || !t.IsRunning() || t.LastRun().Statement != c.Run.Statement {
 		return Result{Duplicate: true}, nil
+	}
+	if c.Run.HasCrashed {
+		t.IsSuspended = true
+		t.IsRequested = false
 	}
 	s.Tasks.set(t.withFinishedRun(c.Run))
 	for _, next := range s.Tasks {

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/engine/attempt"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
@@ -53,6 +54,7 @@ type Config struct {
 	// Crashes delays repair, merges, purges and backups in a crash loop. It may be nil.
 	Crashes *job.CrashBackoff
 
+	SafeMode    bool        // disables users' jobs
 	NoMerge     bool        // disables merges
 	MergeTarget int64       // stored bytes of a merged segment; default merge.DefaultTarget
 	MergeRoom   func() bool // reports whether there is memory to spare for a merge; nil: always
@@ -126,16 +128,17 @@ func (c Config) withDefaults() Config {
 
 // Engine is an open storage engine. It is safe for concurrent use.
 type Engine struct {
-	Shards  *shards.Store
-	Catalog *replica.Catalog
-	Keys    *keystore.Store
-	Jobs    *job.Runner // runs all background jobs of the node
-	Readers *Readers
-	Sweeper *repair.Sweeper
-	Rebuild *repair.Rebuilder
-	Rebuilt *repair.Meter     // counts rebuilt shard bytes
-	InUse   VersionsInUse     // versions that this node's queries read
-	Places  *lifecycle.Placer // computes target tiers from storage policies
+	Shards   *shards.Store
+	Catalog  *replica.Catalog
+	Keys     *keystore.Store
+	Jobs     *job.Runner      // runs all background jobs of the node
+	Attempts *attempt.Tracker // runs the steps of users' jobs
+	Readers  *Readers
+	Sweeper  *repair.Sweeper
+	Rebuild  *repair.Rebuilder
+	Rebuilt  *repair.Meter     // counts rebuilt shard bytes
+	InUse    VersionsInUse     // versions that this node's queries read
+	Places   *lifecycle.Placer // computes target tiers from storage policies
 
 	Checkpoints *recovery.Checkpointer
 
@@ -209,6 +212,7 @@ func Open(cfg Config) (*Engine, error) {
 
 	e.Keys.Attach(keystore.Node{ID: cfg.Replica.Node, Catalog: e.Catalog, Disks: e.Shards.LocalDisks})
 	e.Jobs = &job.Runner{Leads: e.Catalog.Leads, Logger: cfg.Logger, Crashes: cfg.Crashes}
+	e.Attempts = &attempt.Tracker{Catalog: e.Catalog, Epoch: e.Epoch, IsSafeMode: cfg.SafeMode}
 	e.Readers = NewReaders(e.Shards, e.Catalog.View, e.ReportDamage, cfg.Parts)
 	e.Readers.blocks = cfg.Blocks
 	e.Places = &lifecycle.Placer{

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/contain"
 )
 
 // User is an authenticated user. The zero value is the only user of a node without logins.
@@ -87,7 +88,7 @@ func (w *Watcher) run(credential string) {
 		}
 
 		ctx, cancel := context.WithTimeout(context.Background(), verifyTimeout)
-		err := current.verify(ctx)
+		err := contain.Call("a credential check", func() error { return current.verify(ctx) })
 		cancel()
 		if fault.IsCode(err, fault.Unauthenticated) {
 			for _, revoked := range w.remove(credential) {

@@ -203,7 +203,14 @@ func (l *process) scheduler() *task.Scheduler {
 		return wire.Outcome{Committed: r.Duplicate}, err
 	}
 	now := func() (time.Time, error) { return time.Now(), nil }
-	return &task.Scheduler{Catalog: l.catalog(), Now: now, Execute: execute, Fence: fence, Wake: job.NewSignal()}
+	return &task.Scheduler{
+		Catalog:  l.catalog(),
+		Attempts: l.eng.Load().Attempts,
+		Now:      now,
+		Execute:  execute,
+		Fence:    fence,
+		Wake:     job.NewSignal(),
+	}
 }
 
 // taskWork requests runs of a task, and tells the model the outcome of each. So each successful run has its rows

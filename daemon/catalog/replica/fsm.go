@@ -241,7 +241,10 @@ func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 		own.skipCheck()
 	}
 	defer runtime.KeepAlive(s.state) // the state pins its manifests until the snapshot does
-	if err := errors.Join(s.fsm.manifests.save(s.state), s.state.EncodeRoot(sink)); err != nil {
+	err := contain.Call("a catalog snapshot", func() error {
+		return errors.Join(s.fsm.manifests.save(s.state), s.state.EncodeRoot(sink))
+	})
+	if err != nil {
 		_ = sink.Cancel() // the first error matters more
 		return err
 	}

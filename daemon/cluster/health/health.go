@@ -35,6 +35,8 @@ type Facts struct {
 
 	Schedules    []wire.ScheduleState // of backups and following
 	Replications []*syncstate.Replication
+
+	SuspendedJobs []catalog.JobKind // one for each job
 }
 
 // Report is a node's own health data, such as disk usage, rebuild rate and clock errors. Nodes exchange it as JSON.
@@ -52,6 +54,9 @@ type Report struct {
 	Evictions []PendingEviction `json:"evictions,omitempty"` // disks that are down, on any node; only from the leader
 
 	LostManifests int `json:"lost_manifests,omitempty"` // without an intact copy on the node
+
+	Panics     []string `json:"panics,omitempty"` // see contain.Recent
+	IsSafeMode bool     `json:"is_safe_mode,omitempty"`
 
 	// Reads has the partitions that queries of the node read most; see lifecycle.Reads.
 	Reads []lifecycle.PartitionReads `json:"reads,omitempty"`

@@ -352,6 +352,25 @@ sync_behind warning: schema c is 1h0m0s behind its source
   tarn sync status c
 next tarn sync status a
 `},
+	{"jobs do not run", func(f *Facts) {
+		f.SuspendedJobs = []catalog.JobKind{catalog.JobTask}
+		r := f.Reports["N2"]
+		r.Panics = []string{"job change feed"}
+		r.IsSafeMode = true
+		f.Reports["N2"] = r
+	}, `
+warning: any 2 disks or 2 nodes may be lost
+if one more disk fails, nothing is lost
+writing goes on if any 1 node fails
+votes 3/3 n1
+job_suspended warning: a task is suspended, because its attempts ended with their nodes
+  tarn query "SELECT name, node, error FROM system.jobs WHERE failures > 0"
+node_panicked warning: work on node n2 has failed with a panic in the last hour: job change feed
+  tarn query "SELECT name, node, error FROM system.jobs WHERE failures > 0"
+safe_mode warning: node n2 is in safe mode, so its share of the users' jobs does not run
+  restart the node without --safe-mode
+next tarn query "SELECT name, node, error FROM system.jobs WHERE failures > 0"
+`},
 	{"a node is not ready", func(f *Facts) {
 		r := f.Reports["N2"]
 		r.Unready = "it catches up"

@@ -49,6 +49,9 @@ const (
 	SyncBehind        = "sync_behind"
 	SyncStale         = "sync_stale"
 	SyncHeldLog       = "sync_held_log"
+	JobSuspended      = "job_suspended"
+	NodePanicked      = "node_panicked"
+	SafeMode          = "safe_mode"
 )
 
 // Codes lists the codes of all problems.
@@ -57,6 +60,7 @@ var Codes = []string{
 	DiskSuspect, DiskDown, DiskLost, DiskDrained, DiskNoPlace, DiskFilling, DiskBad, DiskTier, ShardsQuarantined,
 	MergeBacklog, ManifestLost, CatalogClock, OldAuthority, KeyNotSaved, KeyRingError,
 	BackupFailed, BackupOverdue, SyncFailed, SyncDown, SyncBehind, SyncStale, SyncHeldLog,
+	JobSuspended, NodePanicked, SafeMode,
 }
 
 const (
@@ -70,7 +74,7 @@ const (
 // problems returns all health problems of the cluster, the worst first.
 func (f Facts) problems() []wire.Problem {
 	all := slices.Concat(f.rows(), f.agreement(), f.nodes(), f.copied(), f.disks(), f.quarantined(), f.merges(),
-		f.manifests(), f.clock(), f.authority(), f.keys(), f.schedules(), f.replications())
+		f.manifests(), f.clock(), f.authority(), f.keys(), f.schedules(), f.replications(), f.jobs())
 	slices.SortStableFunc(all, func(a, b wire.Problem) int { return cmp.Compare(rank(a.Level), rank(b.Level)) })
 	return all
 }

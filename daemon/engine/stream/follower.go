@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/internal/tuning"
@@ -19,7 +20,25 @@ import (
 type Task struct {
 	Name string // names the task in errors, such as "table orders"
 	Run  func(context.Context) error
+
+	// Job is the user's job to which the step belongs, or zero for the node's own work. For Progress, see
+	// catalog.BeginAttempt.
+	Job      catalog.JobID
+	Progress int64
 }
+
+// Recorded marks the error of a task that stores its failures and delays its own retries. The step has then not
+// succeeded, but the Follower does not report it. Recorded(nil) is nil.
+func Recorded(err error) error {
+	if err == nil {
+		return nil
+	}
+	return recordedError{err}
+}
+
+type recordedError struct{ error }
+
+func (e recordedError) Unwrap() error { return e.error }
 
 // Follower runs tasks when tables have changed. Each task has its own goroutine, so that a slow task delays no other
 // table.
@@ -34,6 +53,7 @@ type Follower struct {
 	Due func(*catalog.State, *catalog.Snapshot) []Task
 
 	// These fields need no lock: tasks only send to finished, and the job's goroutine does the rest.
+	name     string // of the job
 	seen     *catalog.State
 	followed map[catalog.TableID]bool
 	running  map[string]bool
@@ -66,6 +86,7 @@ func init() { tuning.InTests(&recheckInterval, 250*time.Millisecond) }
 
 // Job returns the job that runs the follower. It fails while a task fails repeatedly. Call it once.
 func (f *Follower) Job(name string) job.Job {
+	f.name = name
 	f.followed = map[catalog.TableID]bool{}
 	f.running = map[string]bool{}
 	f.failures = map[string]taskFailure{}
@@ -128,10 +149,7 @@ func (f *Follower) startChanged(ctx context.Context) <-chan struct{} {
 	f.seen = view
 
 	for _, t := range tables {
-		if f.Follows(t) {
-			f.followed[t.ID] = true
-			f.start(ctx, t.ID)
-		}
+		f.start(ctx, t.ID)
 	}
 	return next
 }
@@ -140,17 +158,20 @@ func (f *Follower) start(ctx context.Context, tables ...catalog.TableID) {
 	view := f.Lake.Engine.Catalog.View()
 	for _, id := range tables {
 		t, err := view.TableByID(id)
-		if err != nil || !f.Follows(t) {
+		if err != nil {
 			delete(f.followed, id)
 			continue
 		}
-		for _, task := range f.Due(view, t) {
+		for _, task := range f.dueTasks(view, t) {
 			if f.running[task.Name] || time.Now().Before(f.failures[task.Name].next) {
+				continue
+			}
+			if task.Job.Kind != "" && !f.Lake.Engine.Attempts.MayRun(task.Job) {
 				continue
 			}
 			f.running[task.Name] = true
 			f.wg.Go(func() {
-				err := task.Run(ctx)
+				err := f.runTask(ctx, task)
 				select {
 				case f.finished <- taskOutcome{table: id, task: task.Name, err: err}:
 				case <-ctx.Done():
@@ -160,14 +181,48 @@ func (f *Follower) start(ctx context.Context, tables ...catalog.TableID) {
 	}
 }
 
+// dueTasks returns the tasks of a table, and notes whether it is followed. A panic fails only this table.
+func (f *Follower) dueTasks(view *catalog.State, t *catalog.Snapshot) (tasks []Task) {
+	err := contain.Job(f.name, func() error {
+		if !f.Follows(t) {
+			delete(f.followed, t.ID)
+			return nil
+		}
+		f.followed[t.ID] = true
+		tasks = f.Due(view, t)
+		return nil
+	})
+	if err != nil {
+		f.noteFailure(fmt.Sprintf("the schedule of table %q", t.Name), err)
+	}
+	return tasks
+}
+
+func (f *Follower) runTask(ctx context.Context, task Task) error {
+	step := func() error { return task.Run(ctx) }
+	if task.Job.Kind == "" {
+		return contain.Job(f.name, step)
+	}
+
+	err := f.Lake.Engine.Attempts.Run(ctx, task.Job, task.Progress, step)
+	if _, isRecorded := errors.AsType[recordedError](err); isRecorded {
+		return nil
+	}
+	return err
+}
+
 func (f *Follower) finish(o taskOutcome) {
 	delete(f.running, o.task)
 	if o.err == nil {
 		delete(f.failures, o.task)
 		return
 	}
-	count := f.failures[o.task].count + 1
-	f.failures[o.task] = taskFailure{o.err, count, time.Now().Add(taskRetries.Backoff(count))}
+	f.noteFailure(o.task, o.err)
+}
+
+func (f *Follower) noteFailure(task string, err error) {
+	count := f.failures[task].count + 1
+	f.failures[task] = taskFailure{err, count, time.Now().Add(taskRetries.Backoff(count))}
 }
 
 // persistentErrors returns the errors of the tasks that have failed repeatedly. It forgets the failures of tasks that
@@ -177,7 +232,7 @@ func (f *Follower) persistentErrors() (all error) {
 		switch last := f.failures[name]; {
 		case !f.running[name] && time.Since(last.next) > 2*recheckInterval:
 			delete(f.failures, name)
-		case last.count > 2:
+		case last.count > 2 || contain.IsPanic(last.err):
 			all = errors.Join(all, fmt.Errorf("%s: %w", name, last.err))
 		}
 	}

@@ -39,6 +39,7 @@ func (s *activities) register(h handlers) {
 	handle(h, wire.ActionQueries, s.queries)
 	handle(h, wire.ActionKillQuery, s.kill)
 	handle(h, wire.ActionJobs, s.jobs)
+	handle(h, wire.ActionResumeJobs, s.resumeJobs)
 	handle(h, wire.ActionSetSchedule, s.setSchedule)
 	handle(h, wire.ActionSessions, s.sessions)
 	handle(h, wire.ActionSignalSession, s.signal)
@@ -230,7 +231,9 @@ func (s *activities) jobs(ctx context.Context, _ wire.None) (wire.JobList, error
 		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Name, b.Name))
 	})
 	state := s.engine.Catalog.View()
-	r.Jobs = slices.Concat(r.Jobs, viewJobs(ctx, state, s.engine.Catalog.Now()), taskJobs(ctx, state))
+	r.Jobs = slices.Concat(
+		r.Jobs, viewJobs(ctx, state, s.engine.Catalog.Now()), taskJobs(ctx, state), suspendedJobs(ctx, state),
+	)
 	return wire.JobList{Jobs: r.Jobs, Unreachable: r.unreachable}, nil
 }
 

@@ -27,11 +27,12 @@ func newScheduler(s *statements, c *clock.Guard) *task.Scheduler {
 		return s.resolveWrite(s.asOwnerOf(ctx, t), sent)
 	}
 	return &task.Scheduler{
-		Catalog: s.engine.Catalog,
-		Now:     now,
-		Execute: s.executeTask,
-		Fence:   fence,
-		Wake:    job.NewSignal(),
+		Catalog:  s.engine.Catalog,
+		Attempts: s.engine.Attempts,
+		Now:      now,
+		Execute:  s.executeTask,
+		Fence:    fence,
+		Wake:     job.NewSignal(),
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -100,8 +101,10 @@ func (s *Service) due(view *catalog.State, history *catalog.Snapshot) (tasks []s
 		if now := inputsOf(view, j, history); s.isDue(j, now) {
 			name := fmt.Sprintf("copy job %d of table %q", j.ID, t.Name)
 			tasks = append(tasks, stream.Task{
-				Name: name,
-				Run:  func(ctx context.Context) error { return s.runJob(ctx, j, t.Name, now) },
+				Name:     name,
+				Run:      func(ctx context.Context) error { return s.runJob(ctx, j, t.Name, now) },
+				Job:      catalog.JobID{Kind: catalog.JobCopy, Table: t.ID, Number: j.ID},
+				Progress: history.Commit.TotalRows,
 			})
 		}
 	}
@@ -122,8 +125,9 @@ func (s *Service) isDue(j catalog.CopyJob, now inputs) bool {
 // runJob loads the new objects, and records a failure or the first success after it.
 func (s *Service) runJob(ctx context.Context, j catalog.CopyJob, table string, now inputs) error {
 	note := &catalog.NoteCopyJob{ID: j.ID}
-	if err := s.loadAs(auth.AsJob(ctx, "copy job", j.Name, j.Role), j, table); err != nil {
-		note.Error = redactedError(err)
+	failure := s.loadAs(auth.AsJob(ctx, "copy job", j.Name, j.Role), j, table)
+	if failure != nil {
+		note.Error = redactedError(failure)
 		now = inputs{}
 	}
 	s.runs.Store(j.ID, lastRun{time.Now(), now})
@@ -131,8 +135,10 @@ func (s *Service) runJob(ctx context.Context, j catalog.CopyJob, table string, n
 	if (note.Error == "" && j.Failures == 0) || ctx.Err() != nil {
 		return nil
 	}
-	_, err := s.Engine.Catalog.Change(ctx, catalog.Command{Change: note})
-	return err
+	if _, err := s.Engine.Catalog.Change(ctx, catalog.Command{Change: note}); err != nil {
+		return err
+	}
+	return stream.Recorded(failure)
 }
 
 // errorLocation matches the object and the line in the error of a load.
@@ -156,7 +162,8 @@ func (s *Service) forgetDropped() {
 	}
 }
 
-func (s *Service) loadAs(ctx context.Context, j catalog.CopyJob, table string) error {
+func (s *Service) loadAs(ctx context.Context, j catalog.CopyJob, table string) (err error) {
+	defer contain.Recover("COPY FROM", &err)
 	l, err := s.newLoader(ctx, table, j.URL, j.Options)
 	if err != nil {
 		return err

@@ -64,7 +64,7 @@ func (s *Service) due(view *catalog.State, t *catalog.Snapshot) []stream.Task {
 	if err != nil || !f.IsBehind() || !s.Owns(view, f.Table.ID) {
 		return nil
 	}
-	return []stream.Task{{Name: fmt.Sprintf("table %q", t.Name), Run: func(ctx context.Context) error {
+	step := func(ctx context.Context) error {
 		began := time.Now()
 		if err := s.Advance(ctx, t.Name); err != nil {
 			return err
@@ -74,7 +74,13 @@ func (s *Service) due(view *catalog.State, t *catalog.Snapshot) []stream.Task {
 		}
 		_ = retry.Sleep(ctx, writeInterval-time.Since(began)) // after an error the job ends
 		return nil
-	}}}
+	}
+	return []stream.Task{{
+		Name:     fmt.Sprintf("table %q", t.Name),
+		Run:      step,
+		Job:      catalog.JobID{Kind: catalog.JobFeed, Table: t.ID},
+		Progress: int64(f.Reached),
+	}}
 }
 
 // Advance appends the changes of a table's next versions to its feed. If these changes are unknown, it restarts the

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
@@ -38,8 +39,10 @@ func (s *Service) due(state *catalog.State, t *catalog.Snapshot) (tasks []stream
 	for _, view := range append(views, t) {
 		if view.Options.View != nil && s.isDue(state, view) {
 			tasks = append(tasks, stream.Task{
-				Name: fmt.Sprint("materialized view ", view.ID),
-				Run:  func(ctx context.Context) error { return s.runDue(ctx, view) },
+				Name:     fmt.Sprint("materialized view ", view.ID),
+				Run:      func(ctx context.Context) error { return s.runDue(ctx, view) },
+				Job:      catalog.JobID{Kind: catalog.JobRefresh, Table: view.ID},
+				Progress: progressOf(state, view).Time.UnixMicro(),
 			})
 		}
 	}
@@ -89,16 +92,21 @@ func pauseAfter(took time.Duration) time.Duration {
 // runDue refreshes a view, and sets the time of its next refresh.
 func (s *Service) runDue(ctx context.Context, view *catalog.Snapshot) error {
 	began := time.Now()
-	err := s.refreshAsOwner(ctx, view, refresh{isScheduled: true})
+	failure := contain.Call("a refresh", func() error {
+		return s.refreshAsOwner(ctx, view, refresh{isScheduled: true})
+	})
 	pause := pauseAfter(time.Since(began))
 	defer func() {
 		s.nextRefresh.Store(view.ID, time.Now().Add(pause))
 		time.AfterFunc(pause, func() { s.forget(view.ID) })
 	}()
 
-	failingFor, err := s.recordFailure(ctx, view, err)
+	failingFor, err := s.recordFailure(ctx, view, failure)
 	pause = max(pause, min(failingFor, time.Minute))
-	return err
+	if err != nil {
+		return err
+	}
+	return stream.Recorded(failure)
 }
 
 // recordFailure records the error of a refresh, if any, so that all nodes show it. It returns how long the view has had

@@ -18,13 +18,16 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/engine/attempt"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
 // Scheduler starts and finishes the runs of all tasks. All exported fields are required.
 type Scheduler struct {
-	Catalog *replica.Catalog
+	Catalog  *replica.Catalog
+	Attempts *attempt.Tracker
 
 	// Now returns the time, or an error while the clock is wrong.
 	Now func() (time.Time, error)
@@ -76,6 +79,10 @@ func (s *Scheduler) startDue(ctx context.Context) error {
 	}
 
 	for _, t := range state.Tasks {
+		isAbandoned := t.IsRunning() && t.IsSuspended
+		if s.Attempts.IsSafeMode && !isAbandoned {
+			continue
+		}
 		run := catalog.TaskRun{Number: t.LastRun().Number + 1, Started: now}
 		if next := NextRun(t); !next.IsZero() && !next.After(now) {
 			run.Scheduled = next
@@ -97,7 +104,7 @@ func (s *Scheduler) start(ctx context.Context, t *catalog.Task, next catalog.Tas
 	}
 	s.wg.Go(func() {
 		defer cancel()
-		err := s.run(ctx, t, next)
+		err := contain.Job("tasks", func() error { return s.run(ctx, t, next) })
 		s.running.Delete(t.Name)
 		if err == nil { // otherwise the next round tries again
 			s.Wake.Send()
@@ -118,17 +125,42 @@ func (s *Scheduler) run(ctx context.Context, t *catalog.Task, next catalog.TaskR
 		}
 	}
 
-	var err error
-	r.Rows, err = s.execute(ctx, t, r, isResumed)
-	if err != nil {
-		r.Error, err = s.outcomeOf(ctx, t, r, err)
-	}
+	failure, err := s.attemptRun(ctx, t, &r, isResumed)
 	if err != nil {
 		return err
 	}
+	if failure != nil {
+		r.Error, err = s.outcomeOf(ctx, t, r, failure)
+		if err != nil {
+			return err
+		}
+	}
+	r.HasCrashed = r.Error != "" && failure == attempt.ErrSuspended
 	r.Finished = s.Catalog.Now()
 	_, err = s.Catalog.Change(ctx, catalog.Command{Change: &catalog.FinishTask{Name: t.Name, Run: r}})
 	return err
+}
+
+// errAbandoned ends the run of a suspended task in safe mode, so that the task can be dropped.
+var errAbandoned = fault.Errorf(fault.Canceled, "the run was abandoned, because the task was suspended in safe mode")
+
+// attemptRun executes a run, and sets its rows. failure ends the run, whereas after err it needs another attempt.
+func (s *Scheduler) attemptRun(
+	ctx context.Context, t *catalog.Task, r *catalog.TaskRun, isResumed bool,
+) (failure, err error) {
+	if s.Attempts.IsSafeMode {
+		return errAbandoned, nil
+	}
+
+	id := catalog.JobID{Kind: catalog.JobTask, Name: t.Name}
+	err = s.Attempts.Run(ctx, id, r.Started.UnixNano(), func() error {
+		r.Rows, failure = s.execute(ctx, t, *r, isResumed)
+		return failure
+	})
+	if failure != nil || err == attempt.ErrSuspended || contain.IsPanic(err) {
+		return err, nil
+	}
+	return nil, err
 }
 
 // attempts outlasts the election of a leader and the detection of a failed node.

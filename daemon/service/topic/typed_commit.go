@@ -24,7 +24,7 @@ import (
 
 // The records of a typed topic and their rows are one commit. Only a topic that has just been given its format, or
 // whose table was replaced, has records that were not applied yet. Then a backfill applies them, and producers write
-// only the log until it has nearly caught up.
+// only the log until it has nearly caught up. They also write only the log while the backfill may not run.
 
 // converter serializes this node's commits to a typed table.
 type converter struct {
@@ -82,6 +82,17 @@ func (t *Topic) allUnapplied() (n int64) {
 	return n
 }
 
+func (t *Topic) allApplied() (n int64) {
+	for p := range t.Partitions {
+		n += t.applied(p)
+	}
+	return n
+}
+
+func (t *Topic) backfillJob() catalog.JobID {
+	return catalog.JobID{Kind: catalog.JobBackfill, Table: t.Source.ID}
+}
+
 // maxCatchUp is the number of unapplied records up to which a producer's commit waits for them.
 const maxCatchUp = 50_000
 
@@ -94,7 +105,8 @@ func (g *groupCommit) write(
 		r, due, err = g.w.Engine.Ingester().AppendAt(ctx, g.topic.Table, records, ends, g.callers())
 		return err
 	}
-	if !g.topic.IsTyped() || g.topic.allUnapplied() > maxCatchUp {
+	converts := g.topic.IsTyped() && g.w.Engine.Attempts.MayRun(g.topic.backfillJob())
+	if !converts || g.topic.allUnapplied() > maxCatchUp {
 		err = appendLog(g.w.ctx)
 		return r, due, err
 	}
@@ -161,12 +173,18 @@ func (s *Service) backfillDue(view *catalog.State, table *catalog.Snapshot) []st
 	if err != nil || t.allUnapplied() == 0 || !s.Owns(view, t.Table.ID) {
 		return nil
 	}
-	return []stream.Task{{Name: fmt.Sprintf("topic %q", t.Name), Run: func(ctx context.Context) error {
+	step := func(ctx context.Context) error {
 		c := s.lockConverter(table.ID)
 		defer c.Unlock()
 		_, err := s.backfill(access.Trusted(ctx), c)
 		return err
-	}}}
+	}
+	return []stream.Task{{
+		Name:     fmt.Sprintf("topic %q", t.Name),
+		Run:      step,
+		Job:      t.backfillJob(),
+		Progress: t.allApplied(),
+	}}
 }
 
 // backfill applies the next unapplied records of one partition, and reports whether there were any.

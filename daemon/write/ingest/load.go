@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/write/keys"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/share"
 )
 
@@ -205,6 +206,7 @@ func (l *Load) MarkUpdate() { l.writer.change = catalog.ChangeUpdate }
 // Write adds the rows of a batch. The caller may release the batch afterwards. message is the size in bytes of the
 // enclosing message, or 0; the whole message stays in memory while any part of it is in use.
 func (l *Load) Write(ctx context.Context, batch arrow.RecordBatch, message int64) error {
+	contain.Point("a load")
 	if err := l.writer.failed(); err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
@@ -155,6 +156,7 @@ func (s *objectReader) request(r *sequentialRun, size int64) {
 	r.chunks = append(r.chunks, c)
 	go func() {
 		defer close(c.done)
+		defer contain.Recover("reading an object", &c.err)
 		c.err = s.fetch(c)
 	}()
 }

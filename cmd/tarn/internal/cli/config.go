@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -35,6 +36,7 @@ type serverFile struct {
 	HTTPCert       string   `toml:"http_cert"`
 	HTTPKey        string   `toml:"http_key"`
 	Profiles       string   `toml:"profiles"`
+	SafeMode       bool     `toml:"safe_mode"`
 	MemoryLimit    any      `toml:"memory_limit"` // text, or a number of bytes
 	TrashFor       string   `toml:"trash_for"`
 	SendTimeout    string   `toml:"send_timeout"`
@@ -81,6 +83,7 @@ type serverFile struct {
 // serverKeys lists the valid keys in a node's configuration file.
 var serverKeys = []string{
 	"dir", "name", "disk", "listen", "allow_users", "http", "http_hosts", "http_cert", "http_key", "profiles",
+	"safe_mode",
 	"memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks",
 	"stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "result_cache", "system_retention",
 	"audit_retention", "vault_roots", "master_key", "backup_key", "encrypted_temp_dir", "gossip", "advertise", "zone",
@@ -98,6 +101,7 @@ func (f *serverFile) value(key string) string {
 		"http":               f.HTTP,
 		"http_hosts":         f.HTTPHosts,
 		"profiles":           f.Profiles,
+		"safe_mode":          strconv.FormatBool(f.SafeMode),
 		"memory_limit":       sizeText(f.MemoryLimit),
 		"trash_for":          f.TrashFor,
 		"send_timeout":       f.SendTimeout,
@@ -320,6 +324,10 @@ func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) 
 	cfg.HTTPCert, err = portCertificate("--http", cfg.HTTP, get("http_cert"), get("http_key"))
 	if err != nil {
 		return cfg, err
+	}
+	cfg.SafeMode, err = strconv.ParseBool(get("safe_mode"))
+	if err != nil {
+		return cfg, fault.Errorf(fault.InvalidArgument, "safe_mode %q is neither true nor false", get("safe_mode"))
 	}
 	cfg.Profiles, err = isOn("profiles", get("profiles"))
 	if err != nil {

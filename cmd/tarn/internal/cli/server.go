@@ -94,6 +94,7 @@ the file.`,
 		"`SOURCE,…` master keys of other encrypted lakes, to restore or follow their backups")
 	flags.String("encrypted-temp-dir", "",
 		"`DIR` directory on encrypted storage for the spill files of tarn-sqld and the uploads of the console")
+	flags.Bool("safe-mode", false, "run no tasks, view refreshes, copy jobs, backfills, change feeds or webhooks")
 	flags.String("log-level", "info", "`LEVEL` log level: debug, info, warn or error")
 	flags.String("config", term.getenv("TARN_CONFIG"), "`FILE` TOML configuration file (TARN_CONFIG)")
 	addKafkaFlags(c)

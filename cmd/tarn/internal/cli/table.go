@@ -29,6 +29,7 @@ func tableCommand(conn *connection, out *output) *cobra.Command {
 		tableVersion(conn, out),
 		tableAlter(conn, out.terminal),
 		tableRename(conn, out.terminal),
+		tableResume(conn, out.terminal),
 		tableDrop(conn, out.terminal),
 		tableUndrop(conn, out.terminal),
 		tableRollback(conn, out.terminal),
@@ -334,6 +335,25 @@ func printCommits(out *output, h []wire.Commit) error {
 
 // roundUp rounds a commit time up to the precision of lists, so that --at with the printed time finds the commit.
 func roundUp(t time.Time) time.Time { return t.Add(time.Millisecond - 1).Truncate(time.Millisecond) }
+
+func tableResume(conn *connection, term *terminal) *cobra.Command {
+	return &cobra.Command{
+		Use:   "resume TABLE",
+		Short: "Resume the suspended jobs of a table",
+		Long: `Resume the suspended jobs of a table or materialized view: its refresh, copy jobs,
+backfill, change feed and webhooks. A job is suspended after three attempts in a row
+that ended with their node. The table system.jobs lists these jobs.`,
+		Example:           "  tarn table resume orders",
+		Args:              args(cobra.ExactArgs(1)),
+		ValidArgsFunction: conn.completeTables(false),
+		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+			if err := client.Do(ctx, n, wire.ActionResumeJobs, wire.ResumeJobs{Table: args[0]}); err != nil {
+				return err
+			}
+			return term.printDone("resumed the jobs of table %s", args[0])
+		}),
+	}
+}
 
 func tableRename(conn *connection, term *terminal) *cobra.Command {
 	return &cobra.Command{

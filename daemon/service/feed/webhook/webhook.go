@@ -94,8 +94,10 @@ func (s *Service) due(view *catalog.State, t *catalog.Snapshot) (tasks []stream.
 		if h.isDue(s.feeds.Engine.Catalog.Now()) && s.feeds.Owns(view, t.ID) {
 			name := fmt.Sprintf("webhook %q of table %q", h.Name, h.feed.Source.Name)
 			tasks = append(tasks, stream.Task{
-				Name: name,
-				Run:  func(ctx context.Context) error { return s.deliver(ctx, h) },
+				Name:     name,
+				Run:      func(ctx context.Context) error { return s.deliver(ctx, h) },
+				Job:      catalog.JobID{Kind: catalog.JobWebhook, Table: h.feed.Source.ID, Name: h.Name},
+				Progress: h.Next,
 			})
 		}
 	}
@@ -119,13 +121,17 @@ func (s *Service) deliver(ctx context.Context, h *hook) error {
 
 	if err != nil {
 		status, _ := errors.AsType[statusError](err)
-		return s.move(ctx, h, progress{
+		failed := progress{
 			Next:       h.Next,
 			End:        h.End,
 			Failures:   h.Failures + 1,
 			Error:      fault.Redact(err),
 			RetryAfter: status.retryAfter,
-		})
+		}
+		if err := s.move(ctx, h, failed); err != nil {
+			return err
+		}
+		return stream.Recorded(err)
 	}
 	return s.move(ctx, h, progress{Next: end})
 }

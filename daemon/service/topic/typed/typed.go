@@ -26,6 +26,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/service/topic/decode"
 	"github.com/tarnlake/tarn/daemon/service/topic/registry"
+	"github.com/tarnlake/tarn/internal/contain"
 )
 
 // Writer applies records to one table, and caches its decoder. It is not safe for concurrent use.
@@ -75,6 +76,10 @@ func (w *Writer) Atomically(
 			}
 			return run(ctx, view, t)
 		})
+		if contain.IsPanic(err) {
+			w.decoder = nil // it may hold a part of a row
+			w.decoderFor = decoderKey{}
+		}
 		columns, areMissing := errors.AsType[missingColumns](err)
 		if !areMissing {
 			return err
