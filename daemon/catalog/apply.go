@@ -85,7 +85,10 @@ func (s *State) execute(cmd Command) (*State, Result) {
 		r.Err = fault.FromError(err)
 		return s, r
 	}
-	next.followSources(s)
+	if err := updateViews(&next, s, cmd.Change); err != nil {
+		r.Err = fault.FromError(err)
+		return s, r
+	}
 	if !s.isPrivate {
 		if err := next.finishCommand(s); err != nil {
 			r.Err = fault.FromError(err)
@@ -110,8 +113,13 @@ func (s *State) finishCommand(before *State) error {
 	if err := s.syncCompanions(before, changed); err != nil {
 		return err
 	}
-	s.followSources(&unsynced) // a view may read a companion
-	return nil
+	return updateViews(s, &unsynced, nil) // a view may read a companion
+}
+
+// updateViews derives the sources and the inherited rules of all views after a change, which may be nil.
+func updateViews(s, before *State, change Change) error {
+	s.followSources(before)
+	return inheritRules(s, before, change)
 }
 
 // tick returns a copy of s advanced to a command's Raft index and time.

@@ -143,6 +143,7 @@ func (s *State) createAs(c wire.CreateTable, id TableID, replaced *tableState) (
 
 	if replaced != nil && t.traits().IsRefreshed { // its query runs as its owner
 		t.rules = rights.Redefined(s.caller(), t.rules)
+		t.rules = rights.Inheritance{}.ApplyTo(t.rules) // it has no rows of its former sources
 	}
 
 	edit(&s.Namespace.tables).Set(t.name, t.id)

@@ -213,7 +213,7 @@ func ViewBytes(query string, sources wire.ViewSources, output []string) int64 {
 	for _, source := range sources {
 		total += columnBytes * len(source.Altered)
 		for _, c := range source.Columns {
-			total += columnBytes + len(c.Name) + len(c.Current)
+			total += columnBytes + len(c.Name) + len(c.Current) + 8*len(source.Lineage[c.Name])
 		}
 	}
 	for _, name := range output {

@@ -52,7 +52,8 @@ func dependentTags(_ *State, c *definitionChange) (found []dependent) {
 	}
 	for _, tag := range c.old.rules.Tags {
 		before, after := c.column(tag.Field)
-		if before == nil || after != nil {
+		isInheritedAgain := tag.IsInherited && c.next.options.View != nil
+		if before == nil || after != nil || isInheritedAgain {
 			continue
 		}
 		found = append(found, dependent{

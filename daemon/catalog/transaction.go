@@ -52,7 +52,9 @@ func (c *Transaction) apply(s *State) (Result, error) {
 		if _, rows := cmd.Change.(*CommitSegments); rows && r.Duplicate {
 			return r, fault.Errorf(fault.Conflict, "a change of the transaction was committed before")
 		}
-		s.followSources(&before)
+		if err := updateViews(s, &before, cmd.Change); err != nil {
+			return r, err
+		}
 		r.Index = s.index
 		s.recordAudit(cmd.Change, &before, r)
 	}

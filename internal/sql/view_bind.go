@@ -47,6 +47,7 @@ func BindView(query string, find SourceFinder) (wire.ViewSources, error) {
 			source.Columns[i].IsRead = c.IsRead || source.ReadsAll || usage.names(t, c.Name)
 		}
 	}
+	traceLineage(usage, sources)
 	return slices.Clip(sources), nil
 }
 

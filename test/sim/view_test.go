@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -52,7 +53,10 @@ func (l *process) views() *matview.Service {
 		Transaction: l.inTransaction,
 		CheckCreate: func(context.Context, wire.CreateTable) error { return nil },
 		AsOwner:     func(ctx context.Context, _ *wire.Rules) context.Context { return ctx },
-		AsJob:       func(ctx context.Context, _, _ string, _ auth.Role) context.Context { return ctx },
+		RecordRead: func(context.Context, *catalog.State, *catalog.Snapshot, *expr.Query, *scan.Plan) error {
+			return nil
+		},
+		AsJob: func(ctx context.Context, _, _ string, _ auth.Role) context.Context { return ctx },
 	}
 }
 

@@ -244,13 +244,23 @@ func (r *relations) missing(ctx context.Context, err error, w *rewrite) error {
 	isWritten := func(t syntax.Table) bool { return strings.EqualFold(wire.JoinName(t.Schema, t.Name), name) }
 	switch {
 	case !exists:
-		return noSuchTable(name, names)
+		return r.explainUnlisted(ctx, name, names)
 	case slices.ContainsFunc(w.original.Tables(), isWritten):
 		return fault.Errorf(fault.TableNotFound, "table %q has an unknown database qualifier", name).
 			WithHint("remove the qualifier: FROM %s", name)
 	}
 	return fault.Errorf(fault.Unsupported, "table %q cannot be named by an expression or a parameter", name).
 		WithHint("write its name: FROM %s", name)
+}
+
+// explainUnlisted returns the error for a name that is not listed. The node may have a reason for omitting it.
+func (r *relations) explainUnlisted(ctx context.Context, name string, listed []string) error {
+	if !wire.IsSystemTable(name) && !wire.IsTemporary(name) {
+		if _, err := r.engine.node.Table(ctx, name, expr.At{}); fault.IsCode(err, fault.PermissionDenied) {
+			return err
+		}
+	}
+	return noSuchTable(name, listed)
 }
 
 // allNames lists the names of all tables and views, for an error message.

@@ -67,7 +67,7 @@ func (r *relations) references(ctx context.Context, s syntax.Statement) (refs []
 		case found:
 			refs = append(refs, reference{t, info, cmp.Or(t.Alias, t.Name)})
 		case t.TimeTravel != nil:
-			return nil, noSuchTable(name, r.allNames(ctx))
+			return nil, r.explainUnlisted(ctx, name, r.allNames(ctx))
 		case r.engine.extra == nil && isInformationView(name):
 			refs = append(refs, reference{t, wire.TableInfo{Name: strings.ToLower(name)}, cmp.Or(t.Alias, t.Name)})
 		}

@@ -74,7 +74,7 @@ func Dropped(ctx context.Context, view *catalog.State) []catalog.Dropped {
 func Matching(ctx context.Context, view *catalog.State, name string) []string {
 	return slices.DeleteFunc(view.Namespace.Matching(name), func(name string) bool {
 		if v, isView := view.Namespace.View(name); isView {
-			return !isGranted(ctx, view, v)
+			return !isReadable(ctx, view, v)
 		}
 		return !isNameUsable(ctx, view, name, Describe)
 	})

@@ -10,7 +10,7 @@ import (
 // RelationName returns the stored name of the table or view that a SQL statement calls name, or "" if the caller sees
 // none. See wire.ResolveName for the rule and the error.
 func RelationName(ctx context.Context, view *catalog.State, name string) (string, error) {
-	return wire.ResolveName(name, Matching(ctx, view, name))
+	return wire.ResolveName(name, Matching(ForDDL(ctx), view, name))
 }
 
 // SchemaName is RelationName for a schema.

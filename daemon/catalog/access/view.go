@@ -24,11 +24,7 @@ func View(ctx context.Context, view *catalog.State, name string) (*wire.View, bo
 }
 
 func isReadable(ctx context.Context, view *catalog.State, v *wire.View) bool {
-	return isGranted(ctx, view, v) && checkExpands(ctx, v) == nil
-}
-
-func isGranted(ctx context.Context, view *catalog.State, v *wire.View) bool {
-	return isNameUsable(ctx, view, v.Name, Select) && !isRevoked(ctx, v.Name, Select)
+	return isNameUsable(ctx, view, v.Name, Select) && !isRevoked(ctx, v.Name, Select) && checkExpands(ctx, v) == nil
 }
 
 // viewRefusal explains why a caller who may know of a view cannot read it. It returns nil if it has no explanation.
@@ -41,8 +37,8 @@ func viewRefusal(ctx context.Context, view *catalog.State, v *wire.View) error {
 
 type forDDLKey struct{}
 
-// ForDDL returns a context for finding the views that a statement alters or drops. CheckViewOwner does not apply in it,
-// so it must run no query.
+// ForDDL returns a context for resolving names, and for finding the views that a statement alters or drops.
+// CheckViewOwner does not apply in it, so it must run no query.
 func ForDDL(ctx context.Context) context.Context { return context.WithValue(ctx, forDDLKey{}, true) }
 
 // checkExpands applies CheckViewOwner to the stored SQL of a task, a materialized view or a view that runs as its

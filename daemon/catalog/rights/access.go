@@ -184,9 +184,7 @@ func (a Access) condition(s *schema.Schema, commands, checked wire.Privileges) *
 			if checked&command != 0 && p.Check != nil {
 				e = p.Check
 			}
-			if lacksColumn(e, s) { // as in a clone of an old version; null could satisfy the condition
-				e = boolLiteral(false)
-			}
+			e = falseIfUnbound(e, s)
 			switch {
 			case p.Commands&command == 0 || e == nil:
 			case p.Restrictive:
@@ -200,10 +198,14 @@ func (a Access) condition(s *schema.Schema, commands, checked wire.Privileges) *
 	return a.Who.Substitute(WithNames(expr.AllOf(all), s))
 }
 
-// lacksColumn reports whether a stored condition, which may be nil, reads a column that a schema lacks.
-func lacksColumn(condition *expr.Expr, s *schema.Schema) bool {
+// falseIfUnbound replaces a policy's condition, which may be nil, by false if it reads a column that a schema lacks, as
+// in a clone of an old version. Null in the place of the column could satisfy the condition.
+func falseIfUnbound(condition *expr.Expr, s *schema.Schema) *expr.Expr {
 	isMissing := func(e *expr.Expr) bool { return e.Op == expr.Column && s.ByID(FieldOf(e)) < 0 }
-	return condition != nil && expr.Contains(condition, isMissing)
+	if condition != nil && expr.Contains(condition, isMissing) {
+		return boolLiteral(false)
+	}
+	return condition
 }
 
 func boolLiteral(value bool) *expr.Expr { return expr.Lit(expr.Bool, strconv.FormatBool(value)) }
@@ -271,6 +273,9 @@ func (who Subject) Hidden(name string) error {
 // Lacks returns the error for missing privileges on a table or view, or on one of its columns if column is not "".
 func (a Access) Lacks(name string, p wire.Privileges, column string) error {
 	switch {
+	case a.LacksGrant() && a.hasTooManyTags:
+		return Denied("permission denied for %q: it would inherit more than %d tags, so only its owner can read it",
+			name, maxInheritedTags)
 	case a.LacksGrant():
 		return Denied("permission denied for %q: it has rows of a table with a policy or tag, "+
 			"so %s needs an explicit grant", name, a.Who.User).

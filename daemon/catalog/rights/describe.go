@@ -120,8 +120,8 @@ func (o Object) describePolicy(p wire.Policy) wire.PolicyInfo {
 		Restrictive: p.Restrictive,
 		Command:     command,
 		Roles:       p.Roles,
-		Using:       policySQL(WithNames(p.Using, o.Columns)),
-		Check:       policySQL(WithNames(p.Check, o.Columns)),
+		Using:       policySQL(WithNames(falseIfUnbound(p.Using, o.Columns), o.Columns)),
+		Check:       policySQL(WithNames(falseIfUnbound(p.Check, o.Columns), o.Columns)),
 		Stopped:     p.Stopped,
 	}
 }

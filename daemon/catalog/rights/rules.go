@@ -334,11 +334,11 @@ func (s *State) Carry(name string, rules *wire.Rules, from, to *schema.Schema) (
 		}
 	}
 	for _, p := range rules.Policies {
-		p.Using, err = e.withFields(WithNames(p.Using, from))
+		p.Using, err = e.withFields(WithNames(falseIfUnbound(p.Using, from), from))
 		if err != nil {
 			return nil, err
 		}
-		p.Check, err = e.withFields(WithNames(p.Check, from))
+		p.Check, err = e.withFields(WithNames(falseIfUnbound(p.Check, from), from))
 		if err != nil {
 			return nil, err
 		}

@@ -40,6 +40,7 @@ func newViews(s *statements, logger *slog.Logger) *matview.Service {
 		Transaction: s.atomically,
 		CheckCreate: s.tables.checkCreate,
 		AsOwner:     asOwner,
+		RecordRead:  q.auditor.recordQuery,
 		AsJob:       q.asJob,
 	}
 }

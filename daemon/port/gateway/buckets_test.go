@@ -159,6 +159,18 @@ func TestPresignedUploadCannotCopy(t *testing.T) {
 	}
 }
 
+func TestStoredHTMLIsSandboxed(t *testing.T) {
+	_, olga := newBucketLake(t)
+	kit.Must(0, olga.put("page", "<script>alert(document.cookie)</script>"))
+	asHTML := map[string][]string{"response-content-type": {"text/html"}}
+	url := kit.Must(olga.PresignedGetObject(t.Context(), photos, "page", time.Hour, asHTML))
+	answer := kit.Must(http.Get(url.String()))
+	defer answer.Body.Close()
+	if h := answer.Header; h.Get("Content-Type") != "text/html" || h.Get("Content-Security-Policy") != "sandbox" {
+		t.Errorf("got the headers %v", h)
+	}
+}
+
 // TestChunkSignaturesOfAnotherLibrary uploads with signed chunks, with and without a trailer.
 func TestChunkSignaturesOfAnotherLibrary(t *testing.T) {
 	l, olga := newBucketLake(t)

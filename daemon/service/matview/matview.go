@@ -48,6 +48,9 @@ type Service struct {
 	// AsOwner returns the context for queries with the rights of the owner in rules.
 	AsOwner func(ctx context.Context, rules *wire.Rules) context.Context
 
+	// RecordRead adds an entry to the audit log if a planned query reads tagged columns.
+	RecordRead func(context.Context, *catalog.State, *catalog.Snapshot, *expr.Query, *scan.Plan) error
+
 	// AsJob is like auth.AsJob.
 	AsJob func(ctx context.Context, kind, name string, role auth.Role) context.Context
 
@@ -67,7 +70,8 @@ type work struct {
 	options scan.Options
 	memory  *quota.Query
 
-	supersedes bool // see catalog.MovePosition.Supersedes
+	onPlan     func(*scan.Plan, *expr.Query) // is called for each plan; nil: nothing is
+	supersedes bool                          // see catalog.MovePosition.Supersedes
 }
 
 // begin returns work on a catalog state. evict cancels ctx.
@@ -93,7 +97,11 @@ func inMemory(columns *schema.Schema, rows []arrow.RecordBatch) relation {
 func (w *work) plan(r relation, q expr.Query) (*scan.Plan, error) {
 	q.Table = r.Name
 	q.Restriction = r.restriction
-	return scan.NewWithOverlay(w.ctx, r.Snapshot, r.overlay, &q, w.options)
+	p, err := scan.NewWithOverlay(w.ctx, r.Snapshot, r.overlay, &q, w.options)
+	if err == nil && w.onPlan != nil {
+		w.onPlan(p, &q)
+	}
+	return p, err
 }
 
 // scan returns the result of a query as columns, which have the result's canonical types.

@@ -175,7 +175,7 @@ func (r *refresh) run() error {
 		return r.runQuery()
 	}
 
-	d, err := r.analyze(v, in)
+	d, err := r.analyzeAndAudit(v, in)
 	_, isFull := errors.AsType[notIncremental](err)
 	switch {
 	case isFull && v.Mode == wire.ByGroup && !v.Incremental: // for example, a joined table has grown too large
@@ -224,7 +224,7 @@ func (r *refresh) runInTransaction(in *inputs, p progress) error {
 		return r.runQuery()
 	}
 
-	d, err := r.analyze(v, in)
+	d, err := r.analyzeAndAudit(v, in)
 	switch {
 	case err != nil:
 		return explainStop(r.view, err)

@@ -119,3 +119,26 @@ func TestReadsOfJobsAreAudited(t *testing.T) {
 	})
 	testnode.WantSQL(t, admin, reads, "city;email;phone")
 }
+
+func TestIncrementalRefreshesAreAudited(t *testing.T) {
+	t.Parallel()
+	n := testnode.StartSecured(t, daemon.Config{})
+	admin := n.Dial()
+	testnode.RunScript(t, admin, `CREATE USER ana IN ROLE writer;
+		CREATE TABLE p (k INT, email TEXT, unread TEXT); INSERT INTO p VALUES (1, 'a', 'b'), (1, 'c', 'd');
+		CREATE TABLE side (k INT, city TEXT, unread TEXT); INSERT INTO side VALUES (1, 'e', 'f')`)
+	testnode.RunScript(t, n.DialAs("ana", "ana"), `CREATE MATERIALIZED VIEW added INCREMENTAL AS SELECT email FROM p;
+		CREATE MATERIALIZED VIEW joined INCREMENTAL
+			AS SELECT city, count(*) AS n FROM p JOIN side ON p.k = side.k GROUP BY city`)
+
+	// The tags are set after the first queries, so only automatic refreshes can read the tagged columns.
+	testnode.RunScript(t, admin, `ALTER TABLE p ALTER email SET TAG pii; ALTER TABLE p ALTER unread SET TAG pii;
+		ALTER TABLE side ALTER city SET TAG pii; ALTER TABLE side ALTER unread SET TAG pii;
+		INSERT INTO p VALUES (1, 'g', 'h')`)
+	const reads = `SELECT DISTINCT object_name, column_names FROM system.audit
+		WHERE action = 'read' AND user_name = 'ana' ORDER BY 1`
+	kit.Await(t, "the entries of both refreshes", func() bool {
+		return strings.Contains(kit.Must(testnode.TrySQL(t.Context(), admin, reads)), ";")
+	})
+	testnode.WantSQL(t, admin, reads, "p|email;side|city")
+}

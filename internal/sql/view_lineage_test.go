@@ -1,0 +1,96 @@
+package sql
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// emailLineage returns the positions of the columns of a query that are computed from p.email, or "all".
+func emailLineage(t *testing.T, query string) string {
+	t.Helper()
+	tables := map[string][]string{"p": {"id", "email", "pay"}, "o": {"id", "email"}}
+	sources, err := BindView(query, func(name string) (string, []string) {
+		if tables[name] == nil {
+			return "", nil
+		}
+		return name, tables[name]
+	})
+	if err != nil {
+		t.Fatalf("%s: %v", query, err)
+	}
+	for _, source := range sources {
+		if source.Name == "p" && source.IsTraced {
+			return fmt.Sprint(source.Lineage["email"])
+		}
+		if source.Name == "p" && source.Columns[1].IsRead {
+			return "all"
+		}
+	}
+	return "[]"
+}
+
+var lineageCases = [][2]string{
+	{"SELECT email, sum(pay) FROM p GROUP BY 1", "[0]"},
+	{"SELECT id, upper(EMAIL) AS pay, pay AS email FROM p", "[1]"},
+	{"SELECT id FROM p WHERE email > 'a' ORDER BY email", "[]"},
+	{"SELECT count(DISTINCT email), count(*), max(email) FROM p", "[2]"},
+	{"SELECT DISTINCT ON (email) id, email IS DISTINCT FROM 'a', pay * 2, FROM p", "[1]"},
+	{"SELECT mode() WITHIN GROUP (ORDER BY email), 1 FROM p", "[0]"},
+	{"SELECT id::TEXT, CAST(email AS TEXT), p.* FROM p", "[1 3]"},
+	{"FROM p", "[1]"},
+	{"FROM p SELECT email.upper(), id", "[0]"},
+	{"SELECT * EXCLUDE (id) FROM p", "[0]"},
+	{"SELECT * FROM o JOIN p ON o.id = p.id", "[3]"},
+	{"SELECT o.*, x.email FROM o LEFT JOIN p x USING (id)", "[2]"},
+	{"SELECT id, p, p.to_json(), public.p.email FROM p", "[1 2 3]"},
+	{"SELECT email AS e, e || 'x', id FROM p", "[0 1]"},
+	{"SELECT a, b FROM p AS x (a, b)", "[1]"},
+	{"SELECT id, m FROM (SELECT id, lower(email) m FROM p)", "[1]"},
+	{`SELECT id, "lower(email)" FROM (SELECT id, lower(email) FROM p) s`, "[1]"},
+	{"SELECT email_1 FROM (SELECT o.email, p.email FROM o, p)", "[0]"},
+	{"SELECT email, (SELECT max(email) FROM p) FROM o", "[1]"},
+	{"SELECT id, (SELECT email), (SELECT max(email) FROM o) FROM p", "[1]"},
+	{"SELECT id, e FROM p, LATERAL (SELECT p.email AS e) l", "[1]"},
+	{"WITH a (x, y) AS (FROM p), b AS MATERIALIZED (SELECT y, x FROM a) SELECT * FROM b", "[0]"},
+	{"WITH p AS (SELECT email AS id, id AS email FROM p) SELECT id, email FROM p", "[0]"},
+	{"SELECT 'a', 'b' UNION ALL (SELECT 'c', email FROM p) ORDER BY 1", "[1]"},
+
+	{"SELECT 1 AS a, 2 AS b UNION BY NAME SELECT email AS b, 1 AS a FROM p", "all"},
+	{"SELECT 1, ((SELECT 'a') INTERSECT SELECT email FROM p)", "all"},
+	{"WITH RECURSIVE r AS (SELECT id, email FROM p UNION SELECT email, id FROM r) FROM r", "all"},
+	{"SELECT * REPLACE (email AS id) FROM p", "all"},
+	{"SELECT * FROM o JOIN p USING (id)", "all"},
+	{"SELECT COLUMNS('e.*'), id FROM p", "all"},
+	{"SELECT #2 FROM p", "all"},
+	{"SELECT e FROM (SELECT e: email FROM p)", "all"},
+	{"SELECT s.*, email FROM (SELECT {a: 1, b: 2} AS s, email FROM p)", "all"},
+	{"SELECT u FROM p, unnest([email]) AS x (u)", "all"},
+	{"SELECT v FROM p, (VALUES (email)) AS x (v)", "all"},
+	{"SELECT email FROM (o JOIN p USING (email))", "all"},
+	{"UNPIVOT p ON email", "all"},
+	{"SUMMARIZE p", "all"},
+}
+
+func TestLineage(t *testing.T) {
+	for _, c := range lineageCases {
+		query := c[0]
+		want := c[1]
+		if got := emailLineage(t, query); got != want {
+			t.Errorf("%s: got %s; want %s", query, got, want)
+		}
+		for i := range query { // invalid text must not cause a panic
+			emailLineage(t, query[:i])
+			emailLineage(t, query[i:])
+		}
+	}
+}
+
+func TestLineageIsBounded(t *testing.T) {
+	for layer, count := range map[string]int{"SELECT *, * FROM (": 60, "(": 5000} {
+		query := strings.Repeat(layer, count) + "FROM p" + strings.Repeat(")", count)
+		if got := emailLineage(t, query); got != "all" {
+			t.Errorf("layers of %s: got %.80s; want all", layer, got)
+		}
+	}
+}
