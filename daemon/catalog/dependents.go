@@ -86,15 +86,11 @@ type dependentKind struct {
 }
 
 // dependentKinds returns all kinds of dependents. Grants and change feeds follow every change, and are not listed.
-func dependentKinds() []dependentKind {
-	return []dependentKind{
-		{"index", dependentIndexes},
-		{"tag", dependentTags},
-		{"policy", dependentPolicies},
-		{"webhook", dependentWebhooks},
-		{"view", dependentViews},
-		{"materialized view", dependentMaterializedViews},
+func dependentKinds() (all []dependentKind) {
+	for _, k := range objectKinds {
+		all = append(all, k.dependents...)
 	}
+	return all
 }
 
 // DependentKinds returns the names of the kinds of objects that a change of a column can break.

@@ -52,6 +52,9 @@ type ObjectKind struct {
 	inSchema func(s *State, schema string) []Object
 	drop     func(*State, []Object) error
 
+	// dependents find the objects, or their parts, that a change of a table's columns affects.
+	dependents []dependentKind
+
 	// revoke removes the privileges of a dropped role, so that a later role with its name has none. It may be nil.
 	revoke func(s *State, role string)
 }

@@ -26,6 +26,11 @@ func init() {
 		inSchema:    tablesInSchema,
 		drop:        dropTables,
 		revoke:      revokeOnTables,
+		dependents: []dependentKind{
+			{"index", dependentIndexes},
+			{"tag", dependentTags},
+			{"materialized view", dependentMaterializedViews},
+		},
 	})
 	declare(ObjectKind{
 		Name:        "dropped table",
@@ -50,6 +55,7 @@ func init() {
 		inSchema:    viewsInSchema,
 		drop:        dropViews,
 		revoke:      revokeOnViews,
+		dependents:  []dependentKind{{"view", dependentViews}},
 	})
 	declare(ObjectKind{
 		Name:        "policy",
@@ -59,6 +65,7 @@ func init() {
 		Dump:        DumpIncludes,
 		fields:      []string{"tableState.rules"},
 		ofTable:     listPolicies,
+		dependents:  []dependentKind{{"policy", dependentPolicies}},
 		isVisible:   managesTable,
 	})
 	declare(ObjectKind{
@@ -69,6 +76,7 @@ func init() {
 		Dump:        DumpWarns,
 		fields:      []string{"tableState.webhooks"},
 		ofTable:     listWebhooks,
+		dependents:  []dependentKind{{"webhook", dependentWebhooks}},
 	})
 	declare(ObjectKind{
 		Name:        "named version",
