@@ -25,7 +25,7 @@ func finishPurge(r *testnode.Node, req wire.Purge) (receipt wire.PurgeReceipt) {
 	defer func() { r.T.Logf("purge of %s: %s\n%s", req.Table, receipt.State, openSteps(receipt)) }()
 	r.Until("the end of the purge", func(view *catalog.State) bool {
 		p := view.Purges()[receipt.ID-1]
-		receipt = view.Receipt(p)
+		receipt = catalog.ReceiptOf(view, p)
 		isCleaning := p.HasOpen(catalog.NodeStep, catalog.DiskStep, catalog.BackupsStep, catalog.VolumesStep)
 		return receipt.State != wire.PurgeRunning && !isCleaning
 	})

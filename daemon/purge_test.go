@@ -48,7 +48,7 @@ func untilPurge(r *testnode.Node, id int64, state string) (receipt wire.PurgeRec
 		}
 	}()
 	r.Until("the purge to be "+state, func(view *catalog.State) bool {
-		receipt = view.Receipt(view.Purges()[id-1])
+		receipt = catalog.ReceiptOf(view, view.Purges()[id-1])
 		return receipt.State == state
 	})
 	if err := r.Engine.Catalog.View().Check(); err != nil {
@@ -448,7 +448,7 @@ func TestPurgeOfArchivedRows(t *testing.T) {
 		kit.NoError(t, os.Rename(tape, tape+".shelf"))
 		runPurge(r, wire.PurgeRunning, "t", "mail", person)
 		r.Until("the receipt to name the tape", func(view *catalog.State) bool {
-			return strings.Contains(openSteps(view.Receipt(view.Purges()[0])),
+			return strings.Contains(openSteps(catalog.ReceiptOf(view, view.Purges()[0])),
 				"1 archived segment: waits for vault tape")
 		})
 		kit.NoError(t, os.Rename(tape+".shelf", tape))

@@ -68,7 +68,7 @@ func (s *State) execute(cmd Command) (*State, Result) {
 	if err := s.CheckNeeds(cmd); err != nil {
 		return s, Result{Index: s.index, Err: fault.FromError(err)}
 	}
-	if err := s.checkFollowing(cmd); err != nil {
+	if err := checkFollowing(s, cmd); err != nil {
 		return s, Result{Index: s.index, Err: fault.FromError(err)}
 	}
 	if r, ok := s.repeatedStatement(cmd.Statement); ok {
@@ -106,7 +106,7 @@ func (s *State) execute(cmd Command) (*State, Result) {
 // command.
 func (s *State) finishCommand(before *State) error {
 	changed := s.TableStore.changes.since(before.TableStore.changes)
-	if err := s.checkReplicas(before, changed); err != nil {
+	if err := checkReplicas(s, before, changed); err != nil {
 		return err
 	}
 	unsynced := *s

@@ -251,7 +251,7 @@ func (c *CommitSegments) checkArchived(s *State) error {
 			return err
 		}
 		if c.Restore == nil {
-			if err := s.CheckMayArchive(c.Table, &seg, seg.Archived.Vaults); err != nil {
+			if err := CheckMayArchive(s, c.Table, &seg, seg.Archived.Vaults); err != nil {
 				return err
 			}
 		}

@@ -17,7 +17,7 @@ func init() { register(&RecordAudit{}, &SealAudit{}, &ExpireAudit{}) }
 func (s *State) AuditLog() audit.Log { return s.audit }
 
 // RestoredAuditLogs returns the names of the tables with the audit logs of other clusters.
-func (s *State) RestoredAuditLogs() (names []string) {
+func RestoredAuditLogs(s *State) (names []string) {
 	for name := range s.Namespace.tables.From(wire.RestoredAuditTable("")) {
 		if !wire.IsRestoredAudit(name) {
 			break

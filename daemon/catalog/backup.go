@@ -124,12 +124,12 @@ func (c *ApplyBackup) apply(s *State) (Result, error) {
 	if err := c.Objects.restoreTo(s); err != nil {
 		return Result{}, err
 	}
-	s.restoreHolds(c.Holds)
+	restoreHolds(s, c.Holds)
 	if c.Follow != nil {
 		s.follow = new(*c.Follow)
 		s.follow.Missing = c.Objects.MissingIn(s)
 	}
-	return Result{}, s.beginPurges(c.Purges)
+	return Result{}, beginPurges(s, c.Purges)
 }
 
 // admit rejects a command that was planned before a concurrent step or promotion.
@@ -143,9 +143,9 @@ func (c *ApplyBackup) admit(s *State) error {
 	case c.Follow == nil:
 		return nil
 	case c.After == "":
-		return s.CheckMayFollow()
+		return CheckMayFollow(s)
 	}
-	return s.CheckFollows(c.After)
+	return CheckFollows(s, c.After)
 }
 
 // freeNames removes the names that a step of a second site may assign to other objects, as when two tables have swapped
@@ -227,7 +227,7 @@ func (c *ApplyBackup) setViews(s *State) error {
 
 // restoreHolds sets the legal holds of a backup. It skips a hold that cannot be set, because that must not prevent a
 // failover; the proposer reports it.
-func (s *State) restoreHolds(holds []wire.Hold) {
+func restoreHolds(s *State, holds []wire.Hold) {
 	for _, h := range holds {
 		again := SetHold(h.Again())
 		again.Vaults = s.Vaults.onlyRegistered(again.Vaults)

@@ -119,7 +119,7 @@ func (t *tableState) checkTrees() error {
 // checkStripes checks all stripes, and the maps and counts that are derived from them.
 func (s *State) checkStripes() error {
 	top := &s.Topology
-	retired := s.retiredFiles()
+	retired := retiredFiles(s)
 	var stripes, incomplete, shards int
 	for _, g := range top.groups.Values() {
 		load := groupLoad{Missing: make([]int, len(g.Slots))}

@@ -121,7 +121,7 @@ func (s *State) createAs(c wire.CreateTable, id TableID, replaced *tableState) (
 
 	t.rules = s.Rights.ForNew(s.caller(), t.name, nil)
 	if name, isCopy := wire.SyncCopyOf(t.name); isCopy {
-		t.rules = s.rulesOfCopy(name, t.rules)
+		t.rules = rulesOfCopy(s, name, t.rules)
 	}
 	t.id = id
 	if replaced != nil {

@@ -30,7 +30,7 @@ func (*ExpireVersions) kind() changeKind {
 func (*ExpireVersions) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *ExpireVersions) apply(s *State) (Result, error) {
-	for _, name := range s.abandonedSchemas(s.time) {
+	for _, name := range abandonedSchemas(s, s.time) {
 		drop := &DropSchema{Name: name, Cascade: true}
 		if _, err := drop.apply(s); err != nil {
 			return Result{}, err
@@ -56,7 +56,7 @@ func (s *State) Expirable(now time.Time, inUse ...TableVersion) bool {
 	if now.Before(s.time) {
 		now = s.time
 	}
-	if s.purgeIsDue() || len(s.TableStore.expiredDrops(now)) > 0 || len(s.abandonedSchemas(now)) > 0 {
+	if s.purgeIsDue() || len(s.TableStore.expiredDrops(now)) > 0 || len(abandonedSchemas(s, now)) > 0 {
 		return true
 	}
 	return slices.ContainsFunc(s.TableStore.tables.Values(), func(t *tableState) bool {

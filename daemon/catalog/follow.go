@@ -32,7 +32,7 @@ type Follow struct {
 	Time      time.Time `json:"time"`                // when Backup was taken
 
 	Tables map[TableID]TableID `json:"tables,omitempty"` // local ids by the primary's ids, also of dropped tables
-	Purged map[string]bool     `json:"purged,omitempty"` // State.Purged as of the backup
+	Purged map[string]bool     `json:"purged,omitempty"` // PurgedIn as of the backup
 
 	// Holds are the legal holds of the primary, which take effect here at promotion.
 	Holds []wire.Hold `json:"holds,omitempty"`
@@ -63,7 +63,7 @@ func (c *Promote) audit(*State, Result) audit.Entry {
 }
 
 func (c *Promote) apply(s *State) (Result, error) {
-	if err := s.CheckFollows(c.Backup); err != nil {
+	if err := CheckFollows(s, c.Backup); err != nil {
 		return Result{}, err
 	}
 	holds := s.follow.Holds
@@ -72,12 +72,12 @@ func (c *Promote) apply(s *State) (Result, error) {
 	skipReservedVersions(s)
 	skipBucketSequences(s)
 	s.Vaults.removeSchedules(func(schedule wire.ScheduleState) bool { return schedule.Follow })
-	s.restoreHolds(holds)
-	return Result{}, s.beginPurges(c.Purges)
+	restoreHolds(s, holds)
+	return Result{}, beginPurges(s, c.Purges)
 }
 
 // CheckFollows returns fault.Conflict unless the cluster is a second site at the named backup.
-func (s *State) CheckFollows(backup string) error {
+func CheckFollows(s *State, backup string) error {
 	switch {
 	case s.follow == nil:
 		return fault.Errorf(fault.Conflict, "this cluster is not following another cluster, or was promoted")
@@ -89,7 +89,7 @@ func (s *State) CheckFollows(backup string) error {
 }
 
 // CheckMayFollow returns fault.Conflict unless the cluster can become a second site.
-func (s *State) CheckMayFollow() error {
+func CheckMayFollow(s *State) error {
 	if s.follow != nil || s.UserTables()+s.Namespace.views.Len()+len(s.Registry.Schemas) > 0 {
 		return fault.Errorf(fault.Conflict, "the cluster is not empty, so it cannot follow another cluster").
 			WithHint("use an empty cluster; or restore single tables: tarn backup restore VAULT --table NAME")
@@ -99,12 +99,12 @@ func (s *State) CheckMayFollow() error {
 
 // checkFollowing rejects writes on a second site. It also rejects merges, because the next backup would copy their
 // inputs again. Archived segments may move to and from their vaults, because they keep their Source.
-func (s *State) checkFollowing(cmd Command) error {
+func checkFollowing(s *State, cmd Command) error {
 	if s.follow == nil {
 		return nil
 	}
 	isAllowed := cmd.has(onFollower) && !mergesSources(cmd.Change)
-	if isAllowed || s.changesSystemTable(cmd.Change) {
+	if isAllowed || changesSystemTable(s, cmd.Change) {
 		return nil
 	}
 	return s.follow.readOnly()
@@ -112,7 +112,7 @@ func (s *State) checkFollowing(cmd Command) error {
 
 // changesSystemTable reports whether a change creates a system table or changes its rows. Each site has its own system
 // tables.
-func (s *State) changesSystemTable(change Change) bool {
+func changesSystemTable(s *State, change Change) bool {
 	switch c := change.(type) {
 	case *CreateTable:
 		return wire.IsSystemTable(c.Name)

@@ -40,7 +40,7 @@ type SnapshotRequirement struct {
 }
 
 // CheckRequirements returns fault.Conflict unless all requirements hold.
-func (s *State) CheckRequirements(requirements ...SnapshotRequirement) error {
+func CheckRequirements(s *State, requirements ...SnapshotRequirement) error {
 	for _, r := range requirements {
 		t, err := s.TableByID(r.Table)
 		if err != nil {

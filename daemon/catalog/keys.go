@@ -53,7 +53,7 @@ func (k Keys) CheckSaved(r crypt.Ring) error {
 
 // NodesWithoutKeyRing returns the nodes for which a rotation waits: they have not stored the current key ring, and are
 // up or have refused it.
-func (s *State) NodesWithoutKeyRing() []*Node {
+func NodesWithoutKeyRing(s *State) []*Node {
 	return slices.DeleteFunc(s.Topology.Nodes(), func(n *Node) bool {
 		note := s.Keys.Nodes[n.ID]
 		hasRefused := note.Refused == s.Keys.Ring.Revision && n.State != NodeLost
@@ -62,8 +62,8 @@ func (s *State) NodesWithoutKeyRing() []*Node {
 }
 
 // KeyActivationIsDue reports whether the next NoteKeyRing would complete a rotation.
-func (s *State) KeyActivationIsDue() bool {
-	return s.Keys.Active != s.Keys.Ring.Newest && len(s.NodesWithoutKeyRing()) == 0
+func KeyActivationIsDue(s *State) bool {
+	return s.Keys.Active != s.Keys.Ring.Newest && len(NodesWithoutKeyRing(s)) == 0
 }
 
 // SetKeyRing replaces the key ring by a later revision that has all its keys.
@@ -118,7 +118,7 @@ func (c *NoteKeyRing) apply(s *State) (Result, error) {
 	nodes[c.Node] = c.NodeKeys
 	maps.DeleteFunc(nodes, func(id string, _ NodeKeys) bool { return !s.Topology.nodes.Contains(id) })
 	s.Keys.Nodes = nodes
-	if s.KeyActivationIsDue() {
+	if KeyActivationIsDue(s) {
 		s.Keys.Active = s.Keys.Ring.Newest
 	}
 	return Result{}, nil

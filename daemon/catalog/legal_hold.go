@@ -231,7 +231,7 @@ func (ts *TableStore) legalHoldNamed(now time.Time, name string) (in *tableState
 }
 
 // LegalHolds returns the legal holds that have not ended, ordered by name.
-func (s *State) LegalHolds() []wire.Hold {
+func LegalHolds(s *State) []wire.Hold {
 	all := []wire.Hold{}
 	s.TableStore.tables.Scan(func(_ TableID, t *tableState) bool {
 		for _, h := range t.legalHolds {
@@ -268,7 +268,7 @@ func (t *tableState) checkLegalHolds(now time.Time, change string, forbids func(
 }
 
 // CheckHeld returns an error if a legal hold covers any of the given segments of a table.
-func (s *State) CheckHeld(table TableID, segments []*Segment) error {
+func CheckHeld(s *State, table TableID, segments []*Segment) error {
 	t, ok := s.TableStore.tables.Get(table)
 	if !ok {
 		return nil
@@ -279,7 +279,7 @@ func (s *State) CheckHeld(table TableID, segments []*Segment) error {
 }
 
 // IsHeld reports whether a legal hold covers a segment's live rows.
-func (s *State) IsHeld(table TableID, seg *Segment) bool {
+func IsHeld(s *State, table TableID, seg *Segment) bool {
 	t, ok := s.TableStore.tables.Get(table)
 	return ok && t.isHeld(seg, s.time)
 }

@@ -317,7 +317,7 @@ func TestSetHold(t *testing.T) {
 	}
 
 	h.must(setHold("tax", wire.SetHold{Partition: "price=2", Until: end.AddDate(1, 0, 0)}))
-	holds := h.s.LegalHolds()
+	holds := LegalHolds(h.s)
 	if len(holds) != 2 || holds[0].Name != "day" || holds[1].Partition != "price=2" ||
 		!holds[1].Until.Equal(end.AddDate(1, 0, 0)) || !holds[1].Locked || holds[1].By != "ana" {
 		t.Errorf("the holds are %+v", holds)

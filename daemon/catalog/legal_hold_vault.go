@@ -10,7 +10,7 @@ import (
 // their hold names, at the locations that these vaults had when they were named.
 
 // CheckMayArchive returns fault.Held if a legal hold keeps a table's segment from being archived to the named vaults.
-func (s *State) CheckMayArchive(table TableID, seg *Segment, vaults []string) error {
+func CheckMayArchive(s *State, table TableID, seg *Segment, vaults []string) error {
 	t, ok := s.TableStore.tables.Get(table)
 	if !ok || len(t.legalHolds) == 0 {
 		return nil
@@ -41,7 +41,7 @@ func (t *tableState) vaultsOf(h legalHold) (names []string) {
 }
 
 // checkVaultIsNotHeld rejects the removal of a vault that a legal hold names, while the vault has held rows.
-func (s *State) checkVaultIsNotHeld(t *tableState, vault string) error {
+func checkVaultIsNotHeld(s *State, t *tableState, vault string) error {
 	change := fmt.Sprintf("vault %q has rows of table %q and cannot be removed", vault, t.name)
 	return t.checkLegalHolds(s.time, change, func(h legalHold) bool {
 		return h.Vaults[vault] != "" && slices.Contains(t.vaultsOf(h), vault)

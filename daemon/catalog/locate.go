@@ -214,7 +214,7 @@ func (s *State) Verdict(disk string, f ShardFile) Verdict {
 	if _, gone := s.Topology.garbage.Get(at); gone {
 		return Trash
 	}
-	if s.HasEnded(f.ID.Epoch()) || s.isAbandoned(f.ID) {
+	if s.HasEnded(f.ID.Epoch()) || isAbandoned(s, f.ID) {
 		return Trash
 	}
 	return Wait

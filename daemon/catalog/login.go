@@ -63,7 +63,7 @@ func (c *Login) apply(s *State) (Result, error) {
 	}
 
 	before := s.Rights
-	if err := s.updateUser(user, c.Claims); err != nil {
+	if err := updateUser(s, user, c.Claims); err != nil {
 		return Result{}, err
 	}
 	_, err = s.changeTrust(func(t auth.State) (auth.State, error) { return t.WithLogin(s.time, c.Token) })
@@ -72,7 +72,7 @@ func (c *Login) apply(s *State) (Result, error) {
 
 // updateUser applies the claims of a login to a user. It changes s.Rights only if they differ, because that resets all
 // watchers.
-func (s *State) updateUser(user string, claims wire.Claims) error {
+func updateUser(s *State, user string, claims wire.Claims) error {
 	next, err := s.Rights.AfterLogin(user, claims)
 	switch {
 	case err != nil || next == s.Rights:
@@ -83,7 +83,7 @@ func (s *State) updateUser(user string, claims wire.Claims) error {
 			WithHint("log in at the primary cluster, and wait for its next backup")
 	}
 	*s.editRights() = *next
-	return s.checkUserName(user)
+	return checkUserName(s, user)
 }
 
 // Logout revokes a login token.

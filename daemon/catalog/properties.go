@@ -53,7 +53,7 @@ func (c *AlterSchema) apply(s *State) (Result, error) {
 }
 
 // PropertiesOf returns the properties of a schema, unless it is missing or hidden from a subject.
-func (s *State) PropertiesOf(who rights.Subject, schema string) (wire.Properties, error) {
+func PropertiesOf(s *State, who rights.Subject, schema string) (wire.Properties, error) {
 	if err := s.checkSchemaVisible(who, schema); err != nil {
 		return nil, err
 	}

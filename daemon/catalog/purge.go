@@ -100,7 +100,7 @@ func (e *Erasure) HasTarget(id TableID) bool {
 }
 
 // editPurge replaces a purge with a copy that may be changed until readers can see the new catalog state.
-func (s *State) editPurge(id int64) (*Purge, error) {
+func editPurge(s *State, id int64) (*Purge, error) {
 	if id < 1 || id > int64(len(s.purges)) || s.purges[id-1].Stage == Refused {
 		return nil, fault.Errorf(fault.Conflict, "purge %d does not exist, or was refused", id)
 	}
@@ -145,15 +145,15 @@ func (c *BeginPurge) apply(s *State) (Result, error) {
 		Requested: s.time,
 		Index:     s.index,
 	}
-	s.addTargets(p)
+	addPurgeTargets(s, p)
 	p.Searched = c.Searched
-	s.addManualSteps(p)
-	s.addSteps(p)
+	addManualSteps(s, p)
+	addPurgeSteps(s, p)
 	s.purges = append(slices.Clip(s.purges), p)
 	return Result{}, nil
 }
 
-func (s *State) beginPurges(all []BeginPurge) error {
+func beginPurges(s *State, all []BeginPurge) error {
 	for _, begin := range all {
 		if err := s.applyNested(&begin); err != nil {
 			return err
@@ -162,8 +162,8 @@ func (s *State) beginPurges(all []BeginPurge) error {
 	return nil
 }
 
-// Purged returns Purge.IsComplete for each purge that has searched the segments on the disks, by UID.
-func (s *State) Purged() map[string]bool {
+// PurgedIn returns Purge.IsComplete for each purge that has searched the segments on the disks, by UID.
+func PurgedIn(s *State) map[string]bool {
 	all := map[string]bool{}
 	for _, p := range s.purges {
 		if p.Searched {
@@ -173,9 +173,9 @@ func (s *State) Purged() map[string]bool {
 	return all
 }
 
-// addTargets adds the tables that were cloned or created since the last command of a purge, and their archived
+// addPurgeTargets adds the tables that were cloned or created since the last command of a purge, and their archived
 // segments.
-func (s *State) addTargets(p *Purge) {
+func addPurgeTargets(s *State, p *Purge) {
 	if p.Searched {
 		return
 	}
@@ -193,7 +193,7 @@ func (s *State) addTargets(p *Purge) {
 			p.Originals = slices.Concat(p.Originals, t.originals)
 		}
 		for seg := range t.all.inVaults() {
-			if seg.IsArchived() && s.MaySearch(seg) {
+			if seg.IsArchived() && MaySearch(s, seg) {
 				p.Archived = append(slices.Clip(p.Archived), seg.ID)
 			}
 		}
@@ -202,7 +202,7 @@ func (s *State) addTargets(p *Purge) {
 }
 
 // MaySearch is false for the live segments of a second site, which come from a backup that was purged already.
-func (s *State) MaySearch(seg *Segment) bool {
+func MaySearch(s *State, seg *Segment) bool {
 	return s.follow == nil || !s.TableStore.isLiveIn(seg.ID, 0)
 }
 
@@ -219,7 +219,7 @@ func (*AdvancePurge) kind() changeKind { return changeKind{"advance_purge", onFo
 func (*AdvancePurge) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *AdvancePurge) apply(s *State) (Result, error) {
-	p, err := s.editPurge(c.ID)
+	p, err := editPurge(s, c.ID)
 	if err != nil {
 		return Result{}, err
 	}
@@ -227,14 +227,14 @@ func (c *AdvancePurge) apply(s *State) (Result, error) {
 		return Result{}, fault.Errorf(fault.Conflict, "purge %d was changed concurrently", c.ID)
 	}
 
-	s.addTargets(p)
-	s.addSteps(p)
+	addPurgeTargets(s, p)
+	addPurgeSteps(s, p)
 	next := p.Stage + 1
 	switch p.Stage {
 	case Rewriting:
 		p.Rebuilt = c.Rebuilt
 	case Draining:
-		s.releaseRetired(p)
+		releaseRetired(s, p)
 	case Verifying:
 		p.Searched = true
 		p.Manifests = s.manifests.End()
@@ -262,7 +262,7 @@ func (p *Purge) enter(stage Stage, index uint64) {
 }
 
 // releaseRetired turns the replaced files and the old versions of views into garbage.
-func (s *State) releaseRetired(p *Purge) {
+func releaseRetired(s *State, p *Purge) {
 	for _, id := range p.Retired {
 		s.Topology.release(id, true /* replaced */)
 	}
@@ -282,7 +282,7 @@ func (s *State) releaseRetired(p *Purge) {
 
 // checkPurges rejects a commit that would move rows to or from a vault before a purge has searched them.
 func (c *CommitSegments) checkPurges(s *State) error {
-	if err := s.checkNotAbandoned(c.Stripes); err != nil {
+	if err := checkNotAbandoned(s, c.Stripes); err != nil {
 		return err
 	}
 	archives := c.Restore == nil && slices.ContainsFunc(c.Segments, func(seg Segment) bool { return seg.IsArchived() })
@@ -304,13 +304,13 @@ func (c *CommitSegments) checkPurges(s *State) error {
 	return nil
 }
 
-func (s *State) isAbandoned(id SegmentID) bool {
+func isAbandoned(s *State, id SegmentID) bool {
 	return slices.ContainsFunc(s.purges, func(p *Purge) bool { return slices.Contains(p.Abandoned, id) })
 }
 
-func (s *State) checkNotAbandoned(stripes []NewStripe) error {
+func checkNotAbandoned(s *State, stripes []NewStripe) error {
 	for _, st := range stripes {
-		if slices.ContainsFunc(st.Data, func(m Shard) bool { return s.isAbandoned(m.Segment) }) {
+		if slices.ContainsFunc(st.Data, func(m Shard) bool { return isAbandoned(s, m.Segment) }) {
 			return fault.Errorf(fault.InvalidArgument, "a concurrent purge has deleted the uncommitted segment %s",
 				st.ID).
 				WithHint("write the rows again, without the purged rows")
@@ -320,7 +320,7 @@ func (s *State) checkNotAbandoned(stripes []NewStripe) error {
 }
 
 // retiredFiles returns the files that no table references, but whose stripes are not garbage yet.
-func (s *State) retiredFiles() map[SegmentID]bool {
+func retiredFiles(s *State) map[SegmentID]bool {
 	all := map[SegmentID]bool{}
 	for _, p := range s.purges {
 		for _, id := range p.Retired {

@@ -32,7 +32,7 @@ func (c *AcknowledgePurge) audit(*State, Result) audit.Entry {
 }
 
 func (c *AcknowledgePurge) apply(s *State) (Result, error) {
-	p, err := s.editPurge(c.ID)
+	p, err := editPurge(s, c.ID)
 	if err != nil {
 		return Result{}, c.refusal("it does not exist, or was refused")
 	}
@@ -47,7 +47,7 @@ func (c *AcknowledgePurge) apply(s *State) (Result, error) {
 	}
 
 	steps := map[string]wire.PurgeStep{}
-	for _, step := range s.Receipt(p).Steps {
+	for _, step := range ReceiptOf(s, p).Steps {
 		if step.Problem != "" {
 			steps[step.Place] = step
 		}

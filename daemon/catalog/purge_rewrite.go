@@ -77,14 +77,14 @@ func (*RewriteSegments) kind() changeKind { return changeKind{"rewrite_segments"
 func (*RewriteSegments) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *RewriteSegments) apply(s *State) (Result, error) {
-	p, err := s.editPurge(c.Purge)
+	p, err := editPurge(s, c.Purge)
 	if err != nil {
 		return Result{}, err
 	}
 	if err := c.admit(s); err != nil {
 		return Result{}, err
 	}
-	s.addTargets(p)
+	addPurgeTargets(s, p)
 	s.Topology.addStripes(c.Stripes)
 
 	byTable := map[TableID][]Rewritten{}
@@ -125,7 +125,7 @@ func (c *RewriteSegments) admit(s *State) error {
 			return fault.Errorf(fault.InvalidArgument, "stripe %s is not a new stripe of epoch %d", st.ID, c.Epoch)
 		}
 	}
-	if err := s.checkNotAbandoned(c.Stripes); err != nil {
+	if err := checkNotAbandoned(s, c.Stripes); err != nil {
 		return err
 	}
 	return s.Topology.admitStripes(c.Stripes)
@@ -146,7 +146,7 @@ func (c *RewriteSegments) rewriteTable(s *State, p *Purge, t tableState, all []R
 			left := cmp.Or(successor, &Segment{})
 			purged = seg.Rows - left.Rows
 			if purged > 0 {
-				if err := s.checkPurgeHolds(&t, seg); err != nil {
+				if err := checkPurgeHolds(s, &t, seg); err != nil {
 					return err
 				}
 			}
@@ -162,9 +162,9 @@ func (c *RewriteSegments) rewriteTable(s *State, p *Purge, t tableState, all []R
 		}
 	}
 
-	s.replaceEntries(p, &t, old, next)
+	replaceEntries(s, p, &t, old, next)
 	t.leases = t.leasesExcept(c.Hold, s.time)
-	s.storePurged(p, &t, commits)
+	storePurged(s, p, &t, commits)
 	return nil
 }
 
@@ -178,7 +178,7 @@ func subtractRows(commits []Commit, seg *Segment, rows int64) {
 
 // replaceEntries replaces segment entries of t, a copy of a table. The purge keeps the files that lose their last
 // reference.
-func (s *State) replaceEntries(p *Purge, t *tableState, old, next []*Segment) {
+func replaceEntries(s *State, p *Purge, t *tableState, old, next []*Segment) {
 	isOld := func(seg *Segment) bool { return seg.Removed != 0 }
 	t.all = t.all.update(old, next)
 	t.live = t.live.update(omit(old, isOld), omit(next, isOld))
@@ -194,7 +194,7 @@ func (s *State) replaceEntries(p *Purge, t *tableState, old, next []*Segment) {
 
 // storePurged stores a table with corrected commits. Commit.TotalDeleted grows in all versions, because caches and
 // views compare it.
-func (s *State) storePurged(p *Purge, t *tableState, commits []Commit) {
+func storePurged(s *State, p *Purge, t *tableState, commits []Commit) {
 	t.commits = collections.List[Commit]{}
 	commits[len(commits)-1].LastPurge = t.newest.Version + 1
 	for _, c := range commits {
@@ -253,16 +253,16 @@ func (s *State) AllSegments(id TableID) iter.Seq[*Segment] {
 func (ts *TableStore) IsDeletingTables() bool { return ts.purging.Len() > 0 }
 
 // CheckPurgeHolds returns fault.Held if a legal hold covers any entry of a segment.
-func (s *State) CheckPurgeHolds(id SegmentID) error {
+func CheckPurgeHolds(s *State, id SegmentID) error {
 	for t, seg := range s.TableStore.AllEntries(id) {
-		if err := s.checkPurgeHolds(s.TableStore.referrer(t.ID), seg); err != nil {
+		if err := checkPurgeHolds(s, s.TableStore.referrer(t.ID), seg); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *State) checkPurgeHolds(t *tableState, seg *Segment) error {
+func checkPurgeHolds(s *State, t *tableState, seg *Segment) error {
 	if t.parent != 0 && s.TableStore.tables.Contains(t.id) {
 		if err := s.checkParentHolds(t); err != nil {
 			return err

@@ -70,15 +70,15 @@ func (p *Purge) addStep(kind StepKind, id, place string) bool {
 	return isNew
 }
 
-// addSteps adds the nodes, disks and vaults that the cluster has gained since the last command of a purge.
-func (s *State) addSteps(p *Purge) {
+// addPurgeSteps adds the nodes, disks and vaults that the cluster has gained since the last command of a purge.
+func addPurgeSteps(s *State, p *Purge) {
 	for _, n := range s.Topology.Nodes() {
 		p.addStep(NodeStep, n.ID, "Raft log and caches of node "+n.Name)
 	}
 	for _, d := range s.Topology.Disks() {
 		p.addStep(DiskStep, d.ID, fmt.Sprintf("disk %s of node %s", d.ID, s.Topology.nodeName(d.Node)))
 	}
-	for _, v := range s.PurgedVaults() {
+	for _, v := range PurgedVaults(s) {
 		p.addStep(BackupsStep, v.ID, "backups in vault "+cmp.Or(v.Name, v.Place))
 		p.addStep(VolumesStep, v.ID, "volumes in vault "+cmp.Or(v.Name, v.Place))
 	}
@@ -86,7 +86,7 @@ func (s *State) addSteps(p *Purge) {
 
 // PurgedVaults returns the registered vaults, and the other locations to which the cluster has written backups. A
 // second site has none, because its vaults belong to the primary cluster.
-func (s *State) PurgedVaults() (all []Vault) {
+func PurgedVaults(s *State) (all []Vault) {
 	if s.follow != nil {
 		return nil
 	}
@@ -107,9 +107,9 @@ func (p *Purge) addManualStep(place, problem string) {
 }
 
 // addManualSteps lists the known copies outside the cluster.
-func (s *State) addManualSteps(p *Purge) {
+func addManualSteps(s *State, p *Purge) {
 	for _, target := range p.Targets {
-		if t := s.TableStore.EvenDropped(target.Table); t != nil && s.IsReplica(t.Name) {
+		if t := s.TableStore.EvenDropped(target.Table); t != nil && IsReplica(s, t.Name) {
 			p.addManualStep("source of replica "+t.Name,
 				"delete the rows in the source database, or the next copy of the table brings them back")
 		}
@@ -166,7 +166,7 @@ func (*NotePurge) kind() changeKind { return changeKind{"note_purge", onFollower
 func (*NotePurge) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *NotePurge) apply(s *State) (Result, error) {
-	p, err := s.editPurge(c.ID)
+	p, err := editPurge(s, c.ID)
 	if err != nil {
 		return Result{}, err
 	}
@@ -174,8 +174,8 @@ func (c *NotePurge) apply(s *State) (Result, error) {
 		return Result{}, fault.Errorf(fault.Conflict, "purge %d was changed concurrently", c.ID)
 	}
 
-	s.addTargets(p)
-	s.addSteps(p)
+	addPurgeTargets(s, p)
+	addPurgeSteps(s, p)
 	for _, step := range c.Manual {
 		p.addManualStep(step.Place, step.Problem)
 	}
@@ -225,8 +225,8 @@ func (p *Purge) noteSearched(archived []SegmentID) {
 	})
 }
 
-// Receipt describes a purge.
-func (s *State) Receipt(p *Purge) wire.PurgeReceipt {
+// ReceiptOf describes a purge.
+func ReceiptOf(s *State, p *Purge) wire.PurgeReceipt {
 	r := wire.PurgeReceipt{
 		ID:        p.ID,
 		Table:     p.Table,
@@ -244,12 +244,12 @@ func (s *State) Receipt(p *Purge) wire.PurgeReceipt {
 			step.Done = time.Time{}
 		}
 		if step.Done.IsZero() {
-			step.Problem = cmp.Or(s.obstacle(p, step), step.Problem)
+			step.Problem = cmp.Or(purgeObstacle(s, p, step), step.Problem)
 		}
 		r.Steps = append(r.Steps, step.PurgeStep)
 	}
 	if len(p.Archived) > 0 {
-		r.Steps = append(r.Steps, s.archiveStep(p))
+		r.Steps = append(r.Steps, archiveStep(s, p))
 	}
 	r.Steps = p.withAcknowledgments(r.Steps)
 
@@ -274,8 +274,8 @@ func (p *Purge) IsStuck() bool {
 	})
 }
 
-// obstacle returns why an open step cannot run, if the catalog shows the reason.
-func (s *State) obstacle(p *Purge, step Step) string {
+// purgeObstacle returns why an open step cannot run, if the catalog shows the reason.
+func purgeObstacle(s *State, p *Purge, step Step) string {
 	node := step.ID
 	switch step.Kind {
 	case DiskStep:
@@ -285,7 +285,7 @@ func (s *State) obstacle(p *Purge, step Step) string {
 		}
 		node = d.Node
 	case BackupsStep, VolumesStep:
-		if !slices.ContainsFunc(s.PurgedVaults(), func(v Vault) bool { return v.ID == step.ID }) {
+		if !slices.ContainsFunc(PurgedVaults(s), func(v Vault) bool { return v.ID == step.ID }) {
 			return "the vault was removed: wipe or destroy it"
 		}
 		return p.Problem(BackupsStep, step.ID)
@@ -303,7 +303,7 @@ func (s *State) obstacle(p *Purge, step Step) string {
 }
 
 // archiveStep describes the archived segments that have yet to be searched.
-func (s *State) archiveStep(p *Purge) wire.PurgeStep {
+func archiveStep(s *State, p *Purge) wire.PurgeStep {
 	var vaults []string
 	for _, id := range p.Archived {
 		if seg, _, ok := s.TableStore.SegmentOf(id); ok {
@@ -315,7 +315,7 @@ func (s *State) archiveStep(p *Purge) wire.PurgeStep {
 	isUsable := func(v Vault) bool {
 		return slices.Contains(vaults, v.Name) && p.Problem(BackupsStep, v.ID) == ""
 	}
-	if !slices.ContainsFunc(s.PurgedVaults(), isUsable) {
+	if !slices.ContainsFunc(PurgedVaults(s), isUsable) {
 		step.Problem = "waits for vault " + strings.Join(slices.Compact(vaults), " or ")
 	}
 	return step

@@ -53,12 +53,12 @@ func (c *ChangeRights) apply(s *State) (Result, error) {
 		if err := all.CreateRole(*c.CreateRole); err != nil {
 			return Result{}, err
 		}
-		return Result{}, s.checkUserName(c.CreateRole.Name)
+		return Result{}, checkUserName(s, c.CreateRole.Name)
 	case c.AlterRole != nil:
 		if err := all.AlterRole(*c.AlterRole); err != nil {
 			return Result{}, err
 		}
-		return Result{}, s.checkUserName(c.AlterRole.Name)
+		return Result{}, checkUserName(s, c.AlterRole.Name)
 	case c.DropRoles != nil:
 		return Result{}, s.dropRoles(*c.DropRoles)
 	case c.Membership != nil:

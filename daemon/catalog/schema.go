@@ -85,7 +85,7 @@ func hasOnlyBuckets(s *State, schema string) bool {
 
 // abandonedSchemas returns the temporary schemas whose access token was revoked or has expired, so that their session
 // cannot drop them.
-func (s *State) abandonedSchemas(now time.Time) (names []string) {
+func abandonedSchemas(s *State, now time.Time) (names []string) {
 	for name, e := range s.Namespace.schemas.From(wire.TemporaryPrefix) {
 		if !strings.HasPrefix(name, wire.TemporaryPrefix) {
 			break

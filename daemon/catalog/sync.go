@@ -16,7 +16,7 @@ import (
 
 // checkReplicas rejects a command that has changed a replica without moving or dropping its lock. A second site copies
 // replicas instead.
-func (s *State) checkReplicas(before *State, changed []TableID) error {
+func checkReplicas(s *State, before *State, changed []TableID) error {
 	if s.follow != nil || before.follow != nil {
 		return nil
 	}
@@ -67,7 +67,7 @@ func isSameExceptComment(a, b schema.Field) bool {
 }
 
 // IsReplica reports whether a name belongs to a replica.
-func (s *State) IsReplica(name string) bool {
+func IsReplica(s *State, name string) bool {
 	t, ok := s.findTable(name)
 	return ok && t.positions.Contains(wire.SyncLock)
 }
@@ -78,7 +78,7 @@ func (ts *TableStore) SyncStates() []*Snapshot { return ts.snapshotsOf(ts.syncSt
 // rulesOfCopy returns the rules for the new copy of a replica, to which the replica's masks and policies do not apply.
 // Only its creator and administrators may read the copy. A creator with the role writer owns nothing, but then no
 // writer is restricted on the replica.
-func (s *State) rulesOfCopy(replica string, own *wire.Rules) *wire.Rules {
+func rulesOfCopy(s *State, replica string, own *wire.Rules) *wire.Rules {
 	if _, exists := s.findTable(replica); !exists {
 		return own
 	}

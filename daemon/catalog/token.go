@@ -21,7 +21,7 @@ func (c *CreateToken) audit(*State, Result) audit.Entry {
 }
 
 func (c *CreateToken) apply(s *State) (Result, error) {
-	if err := s.checkCredential(c.Name, c.Role); err != nil {
+	if err := checkCredential(s, c.Name, c.Role); err != nil {
 		return Result{}, err
 	}
 	return s.changeTrust(func(t auth.State) (auth.State, error) { return t.WithToken(s.time, auth.AccessToken(*c)) })
@@ -55,7 +55,7 @@ func (c *IssueCertificate) audit(*State, Result) audit.Entry {
 }
 
 func (c *IssueCertificate) apply(s *State) (Result, error) {
-	if err := s.checkCredential(c.Name, c.Role); err != nil {
+	if err := checkCredential(s, c.Name, c.Role); err != nil {
 		return Result{}, err
 	}
 	return s.changeTrust(func(t auth.State) (auth.State, error) {
@@ -85,7 +85,7 @@ func (c *RevokeCertificate) apply(s *State) (Result, error) {
 
 // checkCredential rejects a new token or certificate whose role cannot log in, or whose name stands for another
 // identity. The name of a credential with a built-in role is its current_user, and decides whose queries it sees.
-func (s *State) checkCredential(name string, role auth.Role) error {
+func checkCredential(s *State, name string, role auth.Role) error {
 	switch {
 	case role.IsUser():
 		return s.Rights.CheckLogin(role)
@@ -100,7 +100,7 @@ func (s *State) checkCredential(name string, role auth.Role) error {
 }
 
 // checkUserName rejects a user with the name of a credential that has a built-in role; see checkCredential.
-func (s *State) checkUserName(name string) error {
+func checkUserName(s *State, name string) error {
 	isBuiltIn := func(role auth.Role) bool { return !role.IsUser() }
 	if s.Rights.Roles[name].Login && slices.ContainsFunc(s.trust.RolesNamed(s.time, name), isBuiltIn) {
 		return fault.Errorf(fault.InvalidArgument, "%q is the name of a token or certificate with a built-in role",

@@ -35,7 +35,7 @@ func (c *Transaction) apply(s *State) (Result, error) {
 				"table %q was created, renamed or dropped by another session during the transaction", name)
 		}
 	}
-	if err := s.CheckRequirements(c.Requirements...); err != nil {
+	if err := CheckRequirements(s, c.Requirements...); err != nil {
 		return Result{}, err
 	}
 

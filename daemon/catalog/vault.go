@@ -199,7 +199,7 @@ func (c *RemoveVault) check(s *State) error {
 				WithHint("give it another policy first: tarn tier set %s POLICY; or tarn tier set %[1]s auto",
 					t.newest.ReportedName())
 		}
-		if err := s.checkVaultIsNotHeld(t, c.Name); err != nil {
+		if err := checkVaultIsNotHeld(s, t, c.Name); err != nil {
 			return err
 		}
 		if err := s.Vaults.checkRowsIn(t, c.Name); err != nil {

@@ -66,11 +66,11 @@ func (c *CreateWebhook) apply(s *State) (Result, error) {
 	}
 	t.webhooks = append(slices.Clip(t.webhooks), w)
 	slices.SortFunc(t.webhooks, func(a, b wire.Webhook) int { return cmp.Compare(a.Name, b.Name) })
-	return Result{}, s.moveWebhook(&t, w.Name, t.positionNumber(feedEnd))
+	return Result{}, moveWebhook(s, &t, w.Name, t.positionNumber(feedEnd))
 }
 
 // moveWebhook moves a webhook to an offset of its feed, an unpublished copy, and stores the feed.
-func (s *State) moveWebhook(t *tableState, webhook string, offset int64) error {
+func moveWebhook(s *State, t *tableState, webhook string, offset int64) error {
 	old, _ := t.positions.Get(WebhookPrefix + webhook)
 	move := MovePosition{Name: WebhookPrefix + webhook, From: old.Value, To: strconv.FormatInt(offset, 10)}
 	if err := move.applyTo(s, t); err != nil {
@@ -97,11 +97,11 @@ func (c *SkipWebhook) audit(*State, Result) audit.Entry {
 }
 
 func (c *SkipWebhook) apply(s *State) (Result, error) {
-	t, err := s.feedWith(c.WebhookName)
+	t, err := feedWithWebhook(s, c.WebhookName)
 	if err != nil {
 		return Result{}, err
 	}
-	return Result{}, s.moveWebhook(t, c.Name, c.To)
+	return Result{}, moveWebhook(s, t, c.Name, c.To)
 }
 
 // DropWebhook removes a webhook with its position.
@@ -114,7 +114,7 @@ func (c *DropWebhook) audit(*State, Result) audit.Entry {
 }
 
 func (c *DropWebhook) apply(s *State) (Result, error) {
-	t, err := s.feedWith(wire.WebhookName(*c))
+	t, err := feedWithWebhook(s, wire.WebhookName(*c))
 	if err != nil {
 		return Result{}, err
 	}
@@ -124,8 +124,8 @@ func (c *DropWebhook) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// feedWith returns a copy of the feed that has a webhook.
-func (s *State) feedWith(w wire.WebhookName) (*tableState, error) {
+// feedWithWebhook returns a copy of the feed that has a webhook.
+func feedWithWebhook(s *State, w wire.WebhookName) (*tableState, error) {
 	t, ok := findFeed(s, w.Table)
 	if !ok || t.webhookIndex(w.Name) < 0 {
 		return nil, fault.Errorf(fault.InvalidArgument, "table %q has no webhook %q", w.Table, w.Name).

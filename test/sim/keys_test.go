@@ -95,7 +95,8 @@ func (k *checker) encryption() {
 	if k.c.keys.Master == nil {
 		return
 	}
-	if view := k.c.newestView(); view.Keys.Active != view.Keys.Ring.Newest || len(view.NodesWithoutKeyRing()) > 0 {
+	if view := k.c.newestView(); view.Keys.Active != view.Keys.Ring.Newest ||
+		len(catalog.NodesWithoutKeyRing(view)) > 0 {
 		k.fail("I37", "a key rotation is still pending: %+v", view.Keys)
 	}
 	for _, l := range k.c.serving() {

@@ -264,7 +264,7 @@ func (c *cluster) awaitPurges() bool {
 		}
 		open = nil
 		for _, p := range l.catalog().View().Purges() {
-			for _, step := range l.catalog().View().Receipt(p).Steps {
+			for _, step := range catalog.ReceiptOf(l.catalog().View(), p).Steps {
 				if step.Done.IsZero() && !c.isReplaced(step) {
 					open = append(open, fmt.Sprintf("stage %d, %s: %s", p.Stage, step.Place, step.Problem))
 				}
@@ -326,7 +326,7 @@ func (c *cluster) filesWithPerson(vaults ...map[string][]byte) []string {
 // merges may leave other parity.
 func (c *cluster) replacedParity(ctx context.Context) []string {
 	for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
-		if l := c.leader(); l != nil && len(l.catalog().View().Purged()) > 0 {
+		if l := c.leader(); l != nil && len(catalog.PurgedIn(l.catalog().View())) > 0 {
 			return purgetest.OldParity(c.filesAfterCrash(), l.catalog().View())
 		}
 	}

@@ -91,7 +91,8 @@ func (r *Replication) readTable(view *catalog.State, p wire.Position) (t wire.Sy
 		}
 	}
 	wasReplica := t.State == wire.SyncFollowing || !t.StaleSince.IsZero()
-	if t.State == wire.SyncDetached || (wasReplica && !view.IsReplica(t.Name)) { // tarn-sync may not have noticed yet
+	if t.State == wire.SyncDetached || (wasReplica && !catalog.IsReplica(view, t.Name)) {
+		// tarn-sync may not have noticed yet
 		return wire.SyncTable{Name: t.Name, Source: t.Source, State: wire.SyncDetached}
 	}
 	return t

@@ -44,7 +44,7 @@ func (s *system) auditState(call context.Context, table string) (auditState, err
 // restoredAudit returns the audit log of another cluster. The catalog does not have the ends of its chain, so they come
 // from its rows.
 func (s *system) restoredAudit(ctx context.Context, view *catalog.State, table string) (log auditState, err error) {
-	if !slices.Contains(view.RestoredAuditLogs(), table) {
+	if !slices.Contains(catalog.RestoredAuditLogs(view), table) {
 		return log, fault.Errorf(fault.TableNotFound, "%q is not a restored audit log", table).
 			WithHint("tarn audit verify lists them")
 	}
@@ -143,7 +143,7 @@ func (s *system) auditPage(call context.Context, req wire.ReadAudit) (page wire.
 
 	page = wire.AuditPage{Expired: log.Expired, Head: log.Head}
 	if req.Table == "" {
-		page.Restored = s.queries.engine.Catalog.View().RestoredAuditLogs()
+		page.Restored = catalog.RestoredAuditLogs(s.queries.engine.Catalog.View())
 	}
 	if req.Newest {
 		req.From = max(1, log.Head.Number-auditPageSize+1)

@@ -30,7 +30,7 @@ func (s *holds) setHold(ctx context.Context, req wire.SetHold) (wire.Hold, error
 		return wire.Hold{}, err
 	}
 
-	all := view.LegalHolds()
+	all := catalog.LegalHolds(view)
 	i := slices.IndexFunc(all, func(h wire.Hold) bool { return h.Name == req.Name })
 	if i < 0 {
 		return wire.Hold{}, fault.Errorf(fault.Conflict, "hold %q was released immediately after it was set", req.Name)
@@ -45,7 +45,7 @@ func (s *holds) holds(ctx context.Context, _ wire.None) (wire.HoldList, error) {
 		return wire.HoldList{}, err
 	}
 	hidden := func(h wire.Hold) bool { return !access.Allowed(ctx, view, h.Table, access.Read) }
-	return wire.HoldList{Holds: slices.DeleteFunc(view.LegalHolds(), hidden)}, nil
+	return wire.HoldList{Holds: slices.DeleteFunc(catalog.LegalHolds(view), hidden)}, nil
 }
 
 // releaseHold ends a legal hold.

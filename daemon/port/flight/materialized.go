@@ -117,7 +117,7 @@ func currentInfo(ctx context.Context, view *catalog.State, t *catalog.Snapshot) 
 	info := infoFor(ctx, view, t)
 	info.Source = matview.SourceVersion(view, t)
 	info.Unpopulated = !matview.IsPopulated(view, t)
-	info.Replica = view.IsReplica(t.Name)
+	info.Replica = catalog.IsReplica(view, t.Name)
 	return info
 }
 

@@ -189,7 +189,7 @@ func (s *statements) orHeld(ctx context.Context, table string, err error) error 
 	if unknown != nil || t.ID != needed.Table {
 		return err
 	}
-	return cmp.Or(view.CheckHeld(t.ID, needed.Segments), error(fault.FromError(err).WithHint(
+	return cmp.Or(catalog.CheckHeld(view, t.ID, needed.Segments), error(fault.FromError(err).WithHint(
 		"restore the archived rows: tarn tier restore %s --for 7d; or: --archived=restore", table,
 	)))
 }
@@ -256,7 +256,7 @@ func (s *statements) queryUnheld(request wire.Forwarded, out flight.FlightServic
 		return err
 	}
 	for _, seg := range candidates.Segments() {
-		if !view.IsHeld(t.ID, seg) {
+		if !catalog.IsHeld(view, t.ID, seg) {
 			q.Segments = append(q.Segments, seg.ID.String())
 		}
 	}

@@ -137,7 +137,7 @@ func (s *system) has(name string) bool { return s.schemaOf(strings.ToLower(name)
 
 // schemaOf returns the columns of a system table, or nil.
 func (s *system) schemaOf(name string) *schema.Schema {
-	if wire.IsRestoredAudit(name) && slices.Contains(s.queries.engine.Catalog.View().RestoredAuditLogs(), name) {
+	if wire.IsRestoredAudit(name) && slices.Contains(catalog.RestoredAuditLogs(s.queries.engine.Catalog.View()), name) {
 		name = wire.AuditTable
 	}
 	return s.tables[name].schema

@@ -117,7 +117,7 @@ func placesOf(
 	for _, seg := range g.Segments {
 		tier, target := placeOf(view, g, seg)
 		reason := g.Why(by)
-		switch held := view.CheckMayArchive(t.ID, seg, g.Vaults); {
+		switch held := catalog.CheckMayArchive(view, t.ID, seg, g.Vaults); {
 		case held != nil && !seg.IsArchived():
 			reason += "; " + fault.FromError(held).Message
 			target = tier

@@ -8,7 +8,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
@@ -86,7 +85,7 @@ func (s *tables) checkViewsAcceptType(ctx context.Context, req wire.AlterTable) 
 	}
 	column := retypedColumn(ctx, state, req)
 	views := catalog.ViewsOfColumn(state, req.Name, column)
-	if len(views) == 0 || state.IsReplica(req.Name) {
+	if len(views) == 0 || catalog.IsReplica(state, req.Name) {
 		return nil
 	}
 

@@ -206,7 +206,7 @@ func (a *Archiver) archivable(
 		}
 		a.eachOld(ctx, t, by, func(seg *catalog.Segment) {
 			isWanted := seg.Archived != nil && now.Before(seg.Archived.Until)
-			if seg.IsArchived() || (!isWanted && view.CheckMayArchive(t.ID, seg, by.Vaults) == nil) {
+			if seg.IsArchived() || (!isWanted && catalog.CheckMayArchive(view, t.ID, seg, by.Vaults) == nil) {
 				f(t, seg, by.Vaults)
 			}
 		})

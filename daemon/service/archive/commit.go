@@ -97,7 +97,7 @@ func (a *Archiver) expire(ctx context.Context, view *catalog.State, t *catalog.S
 			continue
 		}
 		for _, seg := range g.Segments {
-			if seg.IsArchived() && !view.IsHeld(t.ID, seg) && len(cmd.Remove) < maxAtOnce {
+			if seg.IsArchived() && !catalog.IsHeld(view, t.ID, seg) && len(cmd.Remove) < maxAtOnce {
 				cmd.Remove = append(cmd.Remove, seg.ID)
 			}
 		}

@@ -39,7 +39,7 @@ type Backup struct {
 
 	Registry *subjects.State `json:"registry,omitempty"` // nil: it was never used
 
-	Purged map[string]bool `json:"purged,omitempty"` // the purges whose rows the backup lacks; see catalog.State.Purged
+	Purged map[string]bool `json:"purged,omitempty"` // the purges whose rows the backup lacks; see catalog.PurgedIn
 
 	erasures map[string]catalog.Erasure // the known purges of its cluster, by UID; see Service.knownErasures
 	file     string                     // of the manifest
@@ -78,9 +78,9 @@ func describe(whole *catalog.State, cluster string, now time.Time) *Backup {
 		Time:    now.UTC(),
 		Index:   view.Index(),
 		Views:   view.Namespace.Views(),
-		Holds:   view.LegalHolds(),
+		Holds:   catalog.LegalHolds(view),
 	}
-	b.Purged = view.Purged()
+	b.Purged = catalog.PurgedIn(view)
 	b.Rights = view.Rights
 	if view.Registry.Revision > 0 {
 		b.Registry = view.Registry

@@ -35,7 +35,7 @@ func Follow(
 		return done, err
 	}
 	if req.Continue && view.Following() == nil {
-		return done, view.CheckFollows("")
+		return done, catalog.CheckFollows(view, "")
 	}
 	p, err := planStep(view, b, req.Vault, e.Catalog.Now())
 	if err != nil {
@@ -64,7 +64,7 @@ func (b *Backup) isFollowed(view *catalog.State) bool {
 func planStep(view *catalog.State, b *Backup, vault string, now time.Time) (*plan, error) {
 	last := view.Following()
 	if last == nil {
-		if err := view.CheckMayFollow(); err != nil {
+		if err := catalog.CheckMayFollow(view); err != nil {
 			return nil, err
 		}
 		last = &catalog.Follow{Cluster: b.Cluster}

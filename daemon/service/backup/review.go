@@ -125,7 +125,7 @@ func holdsBeyond(known, holds []wire.Hold) []wire.Hold {
 
 // checkHoldsSet returns an error for the first hold that a restore or promotion had to skip.
 func checkHoldsSet(view *catalog.State, holds []wire.Hold) error {
-	set := view.LegalHolds()
+	set := catalog.LegalHolds(view)
 	for _, h := range activeHolds(holds, view.Time()) {
 		if !slices.ContainsFunc(set, func(other wire.Hold) bool {
 			return other.Name == h.Name && other.Table == h.Table

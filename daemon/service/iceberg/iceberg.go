@@ -106,7 +106,7 @@ func (s *Service) require(ctx context.Context, c wire.IcebergChange) error {
 	}
 	requirement := catalog.SnapshotRequirement{Table: t.ID, After: catalog.Version(c.Asserted)}
 	tx.Requirements = append(tx.Requirements, requirement)
-	return tx.State().CheckRequirements(requirement)
+	return catalog.CheckRequirements(tx.State(), requirement)
 }
 
 func (s *Service) rollBack(ctx context.Context, c wire.IcebergChange) error {
@@ -238,5 +238,5 @@ func (s *Service) SchemaProperties(ctx context.Context, req wire.SchemaName) (wi
 	if err != nil {
 		return nil, err
 	}
-	return view.PropertiesOf(access.Caller(ctx, view), req.Name)
+	return catalog.PropertiesOf(view, access.Caller(ctx, view), req.Name)
 }

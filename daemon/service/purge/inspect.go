@@ -221,5 +221,5 @@ func (s *Service) Acknowledge(ctx context.Context, req wire.AcknowledgePurge) (w
 		return wire.PurgeReceipt{}, err
 	}
 	view = s.Engine.Catalog.View()
-	return view.Receipt(view.Purges()[req.ID-1]), nil
+	return catalog.ReceiptOf(view, view.Purges()[req.ID-1]), nil
 }

@@ -65,7 +65,7 @@ func (s *Service) Begin(ctx context.Context, req wire.Purge) (wire.PurgeReceipt,
 	}
 	s.wake.Send()
 	view := s.Engine.Catalog.View()
-	return view.Receipt(
+	return catalog.ReceiptOf(view,
 		view.Purges()[slices.IndexFunc(view.Purges(), func(p *catalog.Purge) bool { return p.UID == e.UID })],
 	), nil
 }
@@ -98,7 +98,7 @@ func (s *Service) Receipts(ctx context.Context, _ wire.None) (list wire.PurgeRec
 		return list, err
 	}
 	for _, p := range view.Purges() {
-		list.Receipts = append(list.Receipts, view.Receipt(p))
+		list.Receipts = append(list.Receipts, catalog.ReceiptOf(view, p))
 	}
 	return list, nil
 }
@@ -127,7 +127,7 @@ func (s *Service) Jobs() []job.Job {
 func (s *Service) pause() time.Duration {
 	view := s.Engine.Catalog.View()
 	if slices.ContainsFunc(view.Purges(), func(p *catalog.Purge) bool {
-		return isUnfinished(p) && view.Receipt(p).State == wire.PurgeRunning
+		return isUnfinished(p) && catalog.ReceiptOf(view, p).State == wire.PurgeRunning
 	}) {
 		return 100 * time.Millisecond
 	}

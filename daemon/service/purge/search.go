@@ -12,7 +12,6 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -136,15 +135,15 @@ func (s *Service) searchTable(ctx context.Context, f *finder, t table, known fou
 	archived := 0
 	for seg := range t.segments {
 		switch {
-		case !f.view.MaySearch(seg):
+		case !catalog.MaySearch(f.view, seg):
 		case t.Match == catalog.MatchView:
-			held = cmp.Or(held, f.view.CheckPurgeHolds(seg.ID))
+			held = cmp.Or(held, catalog.CheckPurgeHolds(f.view, seg.ID))
 		case seg.IsArchived():
 			archived++
 		default:
 			rows, err := d.searchStripe(ctx, f, t, seg, known)
 			if err == nil && !rows.IsEmpty() {
-				err = cmp.Or(f.view.CheckPurgeHolds(seg.ID), s.checkLocks(ctx, f.view, t, seg, rows))
+				err = cmp.Or(catalog.CheckPurgeHolds(f.view, seg.ID), s.checkLocks(ctx, f.view, t, seg, rows))
 			}
 			if err != nil && !fault.IsCode(err, fault.Held) {
 				return err

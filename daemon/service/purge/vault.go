@@ -31,7 +31,7 @@ func (s *Service) stepVaults(ctx context.Context, p *catalog.Purge) (errs error)
 		return s.noteSearched(ctx, p, expired)
 	}
 
-	for _, v := range view.PurgedVaults() {
+	for _, v := range catalog.PurgedVaults(view) {
 		kind := catalog.BackupsStep
 		if !p.IsOpen(kind, v.ID) {
 			kind = catalog.VolumesStep
@@ -189,7 +189,7 @@ func (w *vaultWork) rewriteArchived(ctx context.Context, f *finder, seg *catalog
 	}
 
 	to := &rewrite{Service: w.Service, cmd: catalog.RewriteSegments{Purge: w.purge.ID}}
-	err = w.view.CheckPurgeHolds(seg.ID)
+	err = catalog.CheckPurgeHolds(w.view, seg.ID)
 	if err == nil {
 		err = to.add(ctx, shards.StorageClass{}, src)
 	}
@@ -260,7 +260,7 @@ func (w *vaultWork) withRows(ctx context.Context, e *catalog.Erasure, files []va
 
 // spareOtherBackups removes the archived files that the backups in other vaults need from a set.
 func (w *vaultWork) spareOtherBackups(ctx context.Context, erased map[vault.Ref]bool) error {
-	for _, at := range w.view.PurgedVaults() {
+	for _, at := range catalog.PurgedVaults(w.view) {
 		name := nameOf(at)
 		if w.purge.IsOpen(catalog.BackupsStep, at.ID) {
 			return fault.Errorf(fault.Conflict, "archived files stay until the backups in vault %s are rewritten", name)

@@ -234,7 +234,7 @@ func (s *Store) Sync(ctx context.Context) error {
 		note.Problem = fmt.Sprintf("%.500s", fault.FromError(err).Message)
 	}
 	note.Revision = s.Ring().Revision
-	if view := n.Catalog.View(); view.Keys.Nodes[n.ID] == note && !view.KeyActivationIsDue() {
+	if view := n.Catalog.View(); view.Keys.Nodes[n.ID] == note && !catalog.KeyActivationIsDue(view) {
 		return err
 	}
 	_, noteErr := n.Catalog.Change(ctx, catalog.Command{Change: &catalog.NoteKeyRing{Node: n.ID, NodeKeys: note}})
@@ -345,7 +345,7 @@ func (s *Store) awaitActivation(ctx context.Context, revision int64, timeout <-c
 			_, err := s.adopt(ctx)
 			return err
 		}
-		waiting := view.NodesWithoutKeyRing()
+		waiting := catalog.NodesWithoutKeyRing(view)
 		for _, n := range waiting {
 			if note := view.Keys.Nodes[n.ID]; note.Refused >= revision {
 				return pendingError("node " + n.Name + " cannot store the new key ring: " + note.Problem)

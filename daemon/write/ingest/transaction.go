@@ -275,7 +275,7 @@ func (c *transactionCommit) command(ctx context.Context, changes []catalog.Comma
 	if err != nil {
 		return catalog.Command{}, err
 	}
-	if err := now.CheckRequirements(c.t.Requirements...); err != nil { // no further attempt could succeed
+	if err := catalog.CheckRequirements(now, c.t.Requirements...); err != nil { // no further attempt could succeed
 		return catalog.Command{}, err
 	}
 	c.now, err = c.t.WithRollbacks(now)
