@@ -103,6 +103,10 @@ suite_fuzz-node() { ## random requests to all ports of a node with little memory
   TARN_FUZZ_FOR=${FOR:-$(size 2s 10m)} TARN_FUZZ_SEED=${SEED:-} e2e TestFuzzNode
 }
 
+suite_fuzz-user() { ## an ordinary user's random and hostile statements on three nodes; FOR=20m, SEED=n
+  TARN_FUZZ_FOR=${FOR:-$(size 2s 20m)} TARN_FUZZ_SEED=${SEED:-} e2e TestFuzzUser
+}
+
 suite_views() { ## materialized views under 10,000 changes and killed nodes, and tasks; SEED=n; needs root
   TARN_VIEW_CHANGES=$(size 60 10000) TARN_VIEW_SEED=${SEED:-1} \
     go_test test/cluster -count=1 -parallel "$jobs" -run TestViewsEqualTheirQueries .

@@ -216,3 +216,43 @@ func TestRegistrySurvives(t *testing.T) {
 	r.RecoverFromDisks()
 	on(r).want("GET /schemas/ids/1", "", "id 1", "POST /subjects/t-value/versions", longSchema, "id 100002")
 }
+
+func TestRegistryBoundsParsing(t *testing.T) {
+	t.Parallel()
+	doubling := func(levels int) string {
+		const record = `{"type":"record","name":"r%d","fields":[` +
+			`{"name":"a","type":%s,"default":{}},{"name":"b","type":"r%d","default":{}}]}`
+		text := `{"type":"record","name":"r0","fields":[]}`
+		for i := range levels {
+			text = fmt.Sprintf(record, i+1, text, i)
+		}
+		return avroBody(text)
+	}
+	unions := `{"type":"record","name":"r","fields":[{"name":"a","type":["null","r"],"default":` +
+		strings.Repeat(`{"a":`, 30) + "null" + strings.Repeat("}", 30) + "}]}"
+	protobuf := func(text string) string {
+		return fmt.Sprintf(`{"schemaType":"PROTOBUF","schema":%q}`, `syntax = "proto3"; `+text)
+	}
+	const option = `import "google/protobuf/descriptor.proto"; message M { M a = 1; } ` +
+		`extend google.protobuf.FileOptions { M o = 5000; } option (o)`
+
+	r, _ := newBroker(t, "")
+	c := registryClient{t: t, node: r}
+	for name, body := range map[string]string{
+		"doubling defaults": doubling(40),
+		"nested unions":     avroBody(unions),
+		"nested option": protobuf(
+			option + " = {" + strings.Repeat("a{", 170_000) + strings.Repeat("}", 170_001) + ";",
+		),
+		"long option name": protobuf(option + strings.Repeat(".a", 200) + " = {};"),
+		"long package": protobuf(
+			"package " + strings.Repeat("p", 400) + "; message " + strings.Repeat("M", 700) + " {}",
+		),
+	} {
+		kit.WantEqual(t, name, c.call("POST /subjects/a/versions", body), "error 42201")
+	}
+	c.want(
+		"POST /subjects/a/versions", doubling(5), "id 1",
+		"POST /subjects/b/versions", protobuf(option+".a = {a{}}; // "+strings.Repeat("{.", 200)), "id 2",
+	)
+}

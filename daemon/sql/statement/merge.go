@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
@@ -47,6 +48,10 @@ func (n *Node) merge(ctx context.Context, m *sql.Merge, sent wire.Sent) (*wire.R
 func (n *Node) mergeInto(ctx context.Context, load *ingest.Load, m *sql.Merge) (count int64, err error) {
 	t := load.Table()
 	load.VerifiesPolicies = true
+	if len(m.Clauses)*len(t.Schema.Fields) > expr.MaxNodes {
+		return 0, fault.Errorf(fault.LimitExceeded, "MERGE has %d WHEN clauses for %d columns; the limit is %d values",
+			len(m.Clauses), len(t.Schema.Fields), expr.MaxNodes).WithHint("combine clauses with CASE")
+	}
 	plans := make([]*rowPlan, len(m.Clauses))
 	values := make([][]sql.Expression, len(m.Clauses))
 	for i, c := range m.Clauses {

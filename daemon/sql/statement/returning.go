@@ -50,10 +50,14 @@ func (n *Node) returnedColumns(all []schema.Field) (some []schema.Field) {
 	return some
 }
 
-// placesOf returns the column positions of a RETURNING list, or nil if the list has expressions.
+// placesOf returns the column positions of a RETURNING list, or nil if the list has expressions. It stops beyond
+// expr.MaxColumns.
 func placesOf(r *sql.Returning, columns []schema.Field) (places []int) {
 	known := schema.Schema{Fields: columns}
 	for _, item := range r.List {
+		if len(places) > expr.MaxColumns {
+			break
+		}
 		if item.Star {
 			for i, f := range columns {
 				if f.ID > 0 {
@@ -82,6 +86,9 @@ func (n *Node) beginAnswer(ctx context.Context, columns []schema.Field) error {
 	}
 
 	a := &answer{node: n, places: placesOf(n.returning, columns)}
+	if max(len(a.places), len(n.returning.List)) > expr.MaxColumns {
+		return fault.Errorf(fault.LimitExceeded, "RETURNING has more than %d columns", expr.MaxColumns)
+	}
 	if err := n.checkReturned(columns, a.places); err != nil {
 		return err
 	}

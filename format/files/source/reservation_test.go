@@ -137,3 +137,28 @@ func TestSparseStructsFitTheReservation(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestBoundedFileSchemas(t *testing.T) {
+	parquetFile := func(groups int) string {
+		const group = "\x35\x00\x18\x01g\x15\x02\x00" // required, named g, with one child
+		const leaf = "\x15\x02\x25\x00\x18\x01i\x00"
+		footer := "\x15\x02\x19\xfc" + string(binary.AppendUvarint(nil, uint64(groups+1))) +
+			strings.Repeat(group, groups) + leaf + "\x16\x00\x19\x0c\x00"
+		return "PAR1" + footer + string(binary.LittleEndian.AppendUint32(nil, uint32(len(footer)))) + "PAR1"
+	}
+	endless := `{"type":"record","name":"r","fields":[{"name":"a","type":"r","default":{}}]}`
+	avroFile := "Obj\x01\x02\x16avro.schema" + string(binary.AppendVarint(nil, int64(len(endless)))) + endless + "\x00"
+
+	for _, c := range []struct{ name, content, want string }{
+		{"large.parquet", parquetFile(200_000), "more than 100000 fields"},
+		{"deep.parquet", parquetFile(50_000), "nested more than 100 levels"},
+		{"defaults.avro", avroFile, "defaults of the Avro schema"},
+	} {
+		if _, err := largestBatch(t, c.name, c.content, 0); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: %.200v; want %q", c.name, err, c.want)
+		}
+	}
+	if _, err := largestBatch(t, "shallow.parquet", parquetFile(5), 0); err != nil {
+		t.Error(err)
+	}
+}

@@ -86,6 +86,7 @@ type Planner struct {
 	nested []nested // its subqueries
 
 	evaluate func(*block) *scalar
+	ctx      context.Context // of Run or Whole
 	ids      map[string]bool
 	weights  map[*expr.Expr]int // see weight
 	terms    int                // see scope.repeat
@@ -110,6 +111,7 @@ func (p *Planner) Run(ctx context.Context, statement *Text, views []*Text) {
 }
 
 func (p *Planner) begin(ctx context.Context) {
+	p.ctx = ctx
 	p.ids = map[string]bool{}
 	p.weights = map[*expr.Expr]int{}
 	p.evaluate = func(b *block) *scalar { return p.runScalar(ctx, b) }

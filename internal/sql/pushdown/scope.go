@@ -80,6 +80,9 @@ func (s *scope) resolve(e *expr.Expr, items []item) *expr.Expr {
 }
 
 func (s *scope) resolveName(path []string, items []item) *expr.Expr {
+	if s.p.ctx.Err() != nil { // each name is compared with all columns
+		return nil
+	}
 	if c, exists := s.find(path); c != nil && (s.p.whole == nil || isVariable(c.value)) {
 		// a constant column is not a valid constant argument
 		s.read = append(s.read, c)

@@ -40,7 +40,7 @@ func (p *Planner) outputs(s *scope, b *block) (columns []column) {
 	for i, it := range b.items {
 		if it.star {
 			all := s.star(it)
-			if all == nil {
+			if all == nil || len(columns)+len(all) > expr.MaxColumns {
 				return nil
 			}
 			columns = append(columns, all...)

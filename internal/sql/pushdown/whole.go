@@ -68,6 +68,9 @@ func (p *Planner) Whole(ctx context.Context, t *Text, first int) (queries []*exp
 	for _, b := range outermost {
 		p.whole = b
 		r, columns := p.subquery(b)
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		if r == nil || (len(outermost) > 1 && !r.summarizes()) {
 			return nil, ErrNeedsDuckDB
 		}

@@ -23,6 +23,15 @@ func (p *Process) CPU() time.Duration {
 	return total
 }
 
+// CPUWithChildren returns the CPU time of the process and of its running children.
+func (p *Process) CPUWithChildren() (total time.Duration) {
+	for _, pid := range append(p.Children(), p.PID()) {
+		_, used := cpuTime(fmt.Sprintf("/proc/%d/stat", pid))
+		total += used
+	}
+	return total
+}
+
 func cpuTime(stat string) (name string, _ time.Duration) {
 	text, err := os.ReadFile(stat)
 	if err != nil { // the thread has ended
