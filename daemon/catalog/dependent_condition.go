@@ -19,27 +19,30 @@ import (
 //	level < '5'    INTEGER → VARCHAR         breaks, because '10' < '5'
 //	zip = '10115'  VARCHAR → INTEGER         follows
 
-// conditionProblem returns why a stored condition, which may be nil, cannot follow the change, or "".
-func (c *definitionChange) conditionProblem(condition *expr.Expr) string {
+// columnHistory returns a column before and after a change; see definitionChange.column.
+type columnHistory func(field int32) (before, after *schema.Field)
+
+// conditionProblem returns why a stored condition, which may be nil, cannot follow a change, or "".
+func conditionProblem(history columnHistory, condition *expr.Expr) string {
 	if condition == nil {
 		return ""
 	}
-	return c.operandProblem(expr.New(expr.Not, condition), condition)
+	return operandProblem(history, expr.New(expr.Not, condition), condition)
 }
 
 // operandProblem is conditionProblem for an argument of the expression parent.
-func (c *definitionChange) operandProblem(parent, operand *expr.Expr) string {
+func operandProblem(history columnHistory, parent, operand *expr.Expr) string {
 	column, path := splitFieldPath(operand)
 	if column.Op != expr.Column {
 		for _, arg := range operand.Args {
-			if problem := c.operandProblem(operand, arg); problem != "" {
+			if problem := operandProblem(history, operand, arg); problem != "" {
 				return problem
 			}
 		}
 		return ""
 	}
 
-	before, after := c.column(rights.FieldOf(column))
+	before, after := history(rights.FieldOf(column))
 	if before == nil { // a column of the feed itself
 		return ""
 	}

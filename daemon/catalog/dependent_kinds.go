@@ -73,7 +73,7 @@ func dependentPolicies(s *State, c *definitionChange) (found []dependent) {
 		return nil
 	}
 	for i, p := range rules.Policies {
-		problem := cmp.Or(c.conditionProblem(p.Using), c.conditionProblem(p.Check))
+		problem := cmp.Or(conditionProblem(c.column, p.Using), conditionProblem(c.column, p.Check))
 		if problem == "" {
 			continue
 		}
@@ -110,7 +110,7 @@ func dependentWebhooks(s *State, c *definitionChange) (found []dependent) {
 			next.webhooks[i] = changed
 			s.TableStore.set(&next)
 		}
-		d.problem = c.conditionProblem(w.Where)
+		d.problem = conditionProblem(c.column, w.Where)
 		d.follow = func() {
 			w.Where = rights.ConditionForSchema(w.Where, c.next.schemas, c.columns())
 			store(w)

@@ -118,8 +118,8 @@ func (t *Snapshot) WithSchema(id int) *Snapshot {
 	return &next
 }
 
-// recordedWith implements expr.At.Schema.
-func (t *Snapshot) recordedWith(id int) (*Snapshot, error) {
+// recordedWith implements expr.At.Schema. newest is the schema for which the rules were written.
+func (t *Snapshot) recordedWith(id int, newest *schema.Schema) (*Snapshot, error) {
 	if !t.Traits().KeepsSchemas || t.Schemas[id] == nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "table %q is not a change feed with the schema %d", t.Name, id)
 	}
@@ -127,7 +127,33 @@ func (t *Snapshot) recordedWith(id int) (*Snapshot, error) {
 	if slices.ContainsFunc(t.set().tree(byPosition).Bounds(), hasOtherSchema) {
 		t = t.WithSegments(slices.DeleteFunc(t.Segments(), hasOtherSchema))
 	}
-	return t.WithSchema(id), nil
+	recorded := t.WithSchema(id)
+	recorded.Rules = withoutMisfitPolicies(recorded.Rules, recorded.Schema, newest)
+	return recorded, nil
+}
+
+// withoutMisfitPolicies returns the rules, which may be nil, for the changes of an earlier schema. A policy denies them
+// if its condition meant something else in their types.
+func withoutMisfitPolicies(rules *wire.Rules, then, now *schema.Schema) *wire.Rules {
+	if rules == nil {
+		return nil
+	}
+	history := func(field int32) (before, after *schema.Field) {
+		i := then.ByID(field)
+		if i < 0 {
+			return nil, nil // rights.Access makes the policy false
+		}
+		if j := now.ByIdentity(then.Fields[i].Identity()); j >= 0 {
+			after = &now.Fields[j]
+		}
+		return &then.Fields[i], after
+	}
+	for i, p := range rules.Policies {
+		if problem := conditionProblem(history, p.Using); problem != "" {
+			rules = rights.StopPolicy(rules, i, then, problem)
+		}
+	}
+	return rules
 }
 
 // IsUnconvertible reports whether the rows of an earlier schema have values in a column that cannot be read in its

@@ -221,7 +221,7 @@ func (s *State) Snapshot(name string, at expr.At) (*Snapshot, error) {
 		return nil, err
 	}
 	if at.Schema != 0 {
-		return t.snapshotAt(c).recordedWith(at.Schema)
+		return t.snapshotAt(c).recordedWith(at.Schema, t.newest.Schema)
 	}
 	return t.snapshotAt(c), nil
 }

@@ -82,10 +82,16 @@ func TestEventsOfRefilledColumn(t *testing.T) {
 	testnode.RunScript(t, admin, `CREATE USER ana; GRANT SELECT (zip, pin) ON t TO ana;
 		ALTER TABLE t ALTER pin SET TAG pii; CREATE MASK hide ON TAG pii USING NULL;
 		CREATE POLICY berlin ON t USING (zip = '10115')`)
+	token := tokenFor(c, admin, "ana")
 	ana := c.DialAs(0, "reads", "ana")
 	(&follower{position: "1"}).wantEqual(t, ana, "t", []string{"10115"})
-	kit.WantEqual(t, "first event", eventsUpTo(kafkaAs(c, 0, tokenFor(c, admin, "ana")), 1),
+	kit.WantEqual(t, "first event", eventsUpTo(kafkaAs(c, 0, token), 1),
 		"0:={before:null,after:{zip:10115,pin:null},op:c")
+
+	// As text, both earlier values are less than '8'.
+	testnode.RunScript(t, admin, "ALTER POLICY berlin ON t USING (zip < '8')")
+	kit.WantEqual(t, "first visible event", eventsUpTo(kafkaAs(c, 0, token), 1),
+		"5:={before:null,after:{zip:7,pin:null},op:c")
 }
 
 func TestStoppedWebhookResumes(t *testing.T) {
