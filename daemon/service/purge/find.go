@@ -157,7 +157,7 @@ func (f *finder) findRecords(ctx context.Context, t table, r *format.Reader, row
 }
 
 func (f *finder) decoderConfig(t table) decode.Config {
-	topic := strings.TrimSuffix(t.Name, t.Traits().Suffix)
+	topic := t.Traits().ParentName(t.Name)
 	c := decode.Config{
 		Format:       cmp.Or(t.Format, decode.JSON),
 		Table:        &schema.Schema{Fields: []schema.Field{{ID: 1, Name: f.Column, Type: f.typ, Nullable: true}}},

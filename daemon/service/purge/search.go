@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -232,7 +231,7 @@ func (s *Service) checkLocks(
 				if live.ContainsInt(first+i) && (isRetained || columns[1].ValueStr(i) == "ON") {
 					return fault.Errorf(fault.Held,
 						"an object of bucket %q cannot be purged because of its object lock",
-						wire.BucketOf(strings.TrimSuffix(t.Name, t.Traits().Suffix))).
+						wire.BucketOf(t.Traits().ParentName(t.Name))).
 						WithHint("release its legal hold, or wait until its retention has ended")
 				}
 			}
@@ -256,7 +255,7 @@ func (s *Service) rebuildViews(
 
 	for _, t := range views {
 		now, dropped := s.Engine.Catalog.View().TableByID(t.ID)
-		name := strings.TrimSuffix(t.Name, t.Traits().Suffix)
+		name := t.Traits().ParentName(t.Name)
 		switch err := failures[t.root]; {
 		case dropped != nil:
 			rebuilt[t.ID] = t.Version

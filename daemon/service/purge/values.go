@@ -160,7 +160,7 @@ func tableOf(view *catalog.State, name string) (*catalog.Snapshot, error) {
 
 	switch match := catalog.MatchOf(t.Kind); {
 	case t.Parent != 0:
-		parent := strings.TrimSuffix(t.Name, t.Traits().Suffix)
+		parent := t.Traits().ParentName(t.Name)
 		return nil, fault.Errorf(fault.InvalidArgument, "table %q is purged together with table %q", name, parent).
 			WithHint("tarn table purge %s", parent)
 	case match == catalog.MatchNone || t.Name == wire.BucketTable(wire.UploadsBucket):
