@@ -449,10 +449,10 @@ func TestViewFollowsItsSourceAfterAPromotion(t *testing.T) {
 	t.Parallel()
 	s := newSites(t)
 	s.step("CREATE TABLE z (x INT, a INT)", "CREATE TABLE other (x INT, a INT)", "INSERT INTO z VALUES (0, 1)",
-		"CREATE MATERIALIZED VIEW v REFRESH EVERY 1 HOUR AS SELECT sum(a) AS x FROM z")
+		"CREATE MATERIALIZED VIEW v REFRESH EVERY 1 HOUR AS SELECT a AS x FROM z")
 	s.step("ALTER TABLE z RENAME a TO b", "ALTER TABLE z RENAME TO y", "INSERT INTO y VALUES (0, 2)")
 
 	testnode.Call(t, s.second.Client, wire.ActionPromote, wire.Promote{})
 	s.second.Queries("ALTER TABLE y RENAME b TO c", "ALTER TABLE y RENAME TO w", "INSERT INTO w VALUES (0, 4)")
-	testnode.WantSQL(t, s.second.Client, "SELECT x FROM v", "7")
+	testnode.WantSQL(t, s.second.Client, "SELECT sum(x) FROM v", "7")
 }
