@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"github.com/tarnlake/tarn/internal/sql"
 	"maps"
 	"reflect"
 	"slices"
@@ -12,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
@@ -20,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/format/files/sink"
+	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -52,7 +54,7 @@ replace_without  ends     blocks   ends     blocks   ends     blocks   blocks   
 // columnChange is a row of dependentMatrix. The table has the columns id, c and other, and c is 1 and 9.
 type columnChange struct {
 	alter   wire.AlterTable
-	refill  string // the rows after a new type that only a replica can get
+	refill  string // the format of c in JSON, after a new type that only a replica can get
 	replace string // the query of CREATE OR REPLACE TABLE, instead of alter
 }
 
@@ -69,8 +71,8 @@ var columnChanges = map[string]columnChange{
 	"widen":           {alter: newType("BIGINT", false)},
 	"to_decimal":      {alter: newType("DECIMAL(14,2)", false)},
 	"to_text":         {alter: newType("VARCHAR", false)},
-	"refill_number":   {alter: newType("SMALLINT", true), refill: "(1, 1, 0), (2, 9, 0)"},
-	"refill_list":     {alter: newType("INTEGER[]", true), refill: "(1, [1], 0), (2, [9], 0)"},
+	"refill_number":   {alter: newType("SMALLINT", true), refill: "%d"},
+	"refill_list":     {alter: newType("INTEGER[]", true), refill: "[%d]"},
 	"drop":            {alter: wire.AlterTable{Drop: "c"}},
 	"drop_field":      {alter: wire.AlterTable{Field: &wire.AlterField{Column: "c", Path: []string{"a"}}}},
 	"drop_sibling":    {alter: wire.AlterTable{Field: &wire.AlterField{Column: "c", Path: []string{"b"}}}},
@@ -135,12 +137,12 @@ var dependentProbes = map[string]dependentProbe{
 		works: "stopped: false, reads it: true", stopped: "stopped: true",
 	},
 	"view": {
-		observe: func(c *dependentCase) string { return c.query(c.admin, "FROM {v}") },
+		observe: func(c *dependentCase) string { return c.query(c.admin, "SELECT * FROM {v}") },
 		works:   "[2]", stopped: "stopped",
 	},
 	"materialized_view": {
 		create:  "CREATE MATERIALIZED VIEW {v} AS SELECT sum(id) FROM {t} WHERE {condition}",
-		observe: func(c *dependentCase) string { return c.query(c.admin, "FROM {v}") },
+		observe: func(c *dependentCase) string { return c.query(c.admin, "SELECT * FROM {v}") },
 		works:   "[2]", stopped: "stopped",
 	},
 }
@@ -250,22 +252,22 @@ func (c *dependentCase) run(change columnChange, kind, mode, effect string) {
 
 func (c *dependentCase) create(kind string, isStruct bool) {
 	columnType := "INT"
-	rows := "(1, 1, 0), (2, 9, 0)"
+	format := "%d"
 	c.condition = "c > 5"
 	if isStruct {
 		columnType = "STRUCT(a INT, b INT)"
-		rows = "(1, {a: 1, b: 0}, 0), (2, {a: 9, b: 0}, 0)"
+		format = `{"a": %d, "b": 0}`
 		c.condition = "struct_extract(c, 'a') > 5"
 	}
 	script := "CREATE TABLE {t} (id INT, c " + columnType + ", other INT)"
 	if kind == "feed" || kind == "webhook" {
 		script += " WITH (changes = '1 day')"
 	}
-	script += "; INSERT INTO {t} VALUES " + rows
-	if create := dependentProbes[kind].create; create != "" {
-		script += "; " + create
-	}
 	testnode.RunScript(c, c.admin, c.expand(script))
+	c.load(c.Context(), format)
+	if create := dependentProbes[kind].create; create != "" {
+		testnode.RunScript(c, c.admin, c.expand(create))
+	}
 
 	if kind == "view" { // CREATE VIEW would need tarn-sqld
 		v := wire.CreateView{Name: c.view, Query: c.expand("SELECT id FROM {t} WHERE {condition}"), AsOwner: true}
@@ -277,6 +279,17 @@ func (c *dependentCase) create(kind string, isStruct bool) {
 		name := wire.WebhookName{Table: c.table, Name: "w"}
 		req := wire.CreateWebhook{WebhookName: name, URL: "http://127.0.0.1:1", Where: c.condition}
 		testnode.Call(c, c.admin, wire.ActionCreateWebhook, req)
+	}
+}
+
+// load adds the two rows. format turns a number into the JSON of column c.
+func (c *dependentCase) load(ctx context.Context, format string) {
+	columns := kit.Must(c.admin.Table(ctx, c.table, expr.At{})).Schema.Schema().Arrow()
+	text := fmt.Sprintf(`[{"id": 1, "c": %s}, {"id": 2, "c": %s}]`, fmt.Sprintf(format, 1), fmt.Sprintf(format, 9))
+	rows, _, err := array.RecordFromJSON(memory.DefaultAllocator, columns, strings.NewReader(text))
+	batches := func(yield func(arrow.RecordBatch, error) bool) { yield(rows, err) }
+	if _, err := c.admin.LoadChanges(ctx, c.table, client.Changes{Mode: wire.ModeLoad}, batches); err != nil {
+		c.Fatal(err)
 	}
 }
 
@@ -326,7 +339,7 @@ func (c *dependentCase) replicate(alter wire.AlterTable, refill string) error {
 		return err
 	}
 	if refill != "" {
-		testnode.RunIn(ctx, c, c.admin, "INSERT INTO "+c.table+" VALUES "+refill)
+		c.load(ctx, refill)
 	}
 	moveLock(ctx, cmp.Or(alter.RenameTo, c.table), "source", "")
 	return tx.Commit(c.Context())

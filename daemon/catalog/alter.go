@@ -89,7 +89,7 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 	if _, err := resolveIndexes(change.columns(), t.options); err != nil { // a new type may not suit a key
 		return Result{}, err
 	}
-	t.rules = rights.ForSchema(t.rules, t.schemas, change.columns())
+	t.rules = rights.ForSchema(t.rules, change.schemas(), change.columns())
 	detail = strings.Join(append([]string{detail}, change.notes...), "; ")
 
 	if t.name != old.name || t.options.Changes == "" {

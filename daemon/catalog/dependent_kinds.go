@@ -112,7 +112,7 @@ func dependentWebhooks(s *State, c *definitionChange) (found []dependent) {
 		}
 		d.problem = conditionProblem(c.column, w.Where)
 		d.follow = func() {
-			w.Where = rights.ConditionForSchema(w.Where, c.next.schemas, c.columns())
+			w.Where = rights.ConditionForSchema(w.Where, c.schemas(), c.columns())
 			store(w)
 		}
 		d.stop = func() {

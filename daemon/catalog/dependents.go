@@ -3,6 +3,7 @@ package catalog
 import (
 	"cmp"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
@@ -30,31 +31,53 @@ type definitionChange struct {
 
 	cascade bool
 	notes   []string // for the table's history, which all its readers see
+
+	pairs map[int32]columnPair // see column; nil: not computed yet
 }
+
+type columnPair struct{ before, after *schema.Field }
 
 func (c *definitionChange) isReplacement() bool { return c.next != nil && c.next.id != c.old.id }
 
 // column returns a column before and after the change, given its field id before. after is nil if the change removes
 // the column, and both are nil if it was dropped earlier. A replacement matches columns by name.
 func (c *definitionChange) column(field int32) (before, after *schema.Field) {
-	i := c.old.newest.Schema.ByID(field)
-	if i < 0 {
-		return nil, nil
+	if c.pairs == nil {
+		c.pairs = c.pairColumns()
 	}
-	before = &c.old.newest.Schema.Fields[i]
-	if c.next == nil {
-		return before, nil
+	return c.pairs[field].before, c.pairs[field].after
+}
+
+func (c *definitionChange) pairColumns() map[int32]columnPair {
+	keyOf := func(f schema.Field) string {
+		if c.isReplacement() {
+			return f.Name
+		}
+		return strconv.Itoa(int(f.Identity()))
+	}
+	after := map[string]*schema.Field{}
+	if c.next != nil {
+		for _, f := range c.columns().Fields {
+			after[keyOf(f)] = &f
+		}
 	}
 
-	columns := c.columns()
-	i = columns.ByIdentity(before.Identity())
-	if c.isReplacement() {
-		i = columns.Index(before.Name)
+	pairs := map[int32]columnPair{}
+	for _, f := range c.old.newest.Schema.Fields {
+		pair := columnPair{before: &f, after: after[keyOf(f)]}
+		if pair.after == nil && c.isReplacement() {
+			if i := c.columns().Index(f.Name); i >= 0 { // in another case
+				pair.after = &c.columns().Fields[i]
+			}
+		}
+		pairs[f.ID] = pair
 	}
-	if i < 0 {
-		return before, nil
-	}
-	return before, &columns.Fields[i]
+	return pairs
+}
+
+// schemas returns the schemas before and after the change, by id. The table must not be dropped or replaced.
+func (c *definitionChange) schemas() map[int]*schema.Schema {
+	return map[int]*schema.Schema{c.old.newest.Schema.ID: c.old.newest.Schema, c.columns().ID: c.columns()}
 }
 
 // columns returns the schema after the change. The table must not be dropped.

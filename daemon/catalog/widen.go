@@ -144,7 +144,7 @@ func (t *tableState) proveFit(f schema.Field, to arrow.DataType) error {
 
 	for _, id := range slices.Sorted(maps.Keys(zones)) {
 		types := t.typesSince(id, t.newest.Schema.ID, f.ID)
-		if len(types) == 0 { // the column was added later
+		if t.schemas[id].ByID(f.ID) < 0 { // the column was added later
 			continue
 		}
 		if _, err := index.ConvertZone(zones[id], append(types, to)...); err != nil {

@@ -46,7 +46,8 @@ func TestPostgresMigrationKeepsDependents(t *testing.T) {
 			t.Errorf("the feed lacks %s:\n%s", want, changes)
 		}
 	}
-	p.await("SELECT column_name FROM system.grants WHERE grantee = 'bob' ORDER BY 1", "id zip")
+	p.await("SELECT column_name FROM system.grants WHERE grantee = 'bob' AND object_name = 'shop.t' ORDER BY 1",
+		"id zip")
 	p.await("SELECT column_name FROM system.tags WHERE table_name = 'shop.t'", "zip")
 	p.await("SELECT using_condition FROM system.policies WHERE table_name = 'shop.t'", "tenant = 1")
 	kit.WantEqual(t, "indexes", len(kit.Must(p.Table(t.Context(), "shop.t", noVersion)).Options.Lookup), 1)
@@ -73,13 +74,13 @@ func testRenamedTable(t *testing.T, p *pair) {
 	p.define("CREATE MATERIALIZED VIEW total AS SELECT sum(id) FROM shop.t")
 	id := kit.Must(p.Table(t.Context(), "shop.t", noVersion)).ID
 	p.awaitFollowed("INSERT INTO t VALUES (2); ALTER TABLE t RENAME TO u; INSERT INTO u VALUES (4)", "u")
-	p.await("FROM total", "7")
+	p.await("SELECT * FROM total", "7")
 
 	p.program.Kill()
 	p.exec("ALTER TABLE u RENAME TO v; ALTER TABLE v RENAME COLUMN id TO n; INSERT INTO v VALUES (8)")
 	p.start()
 	p.awaitEqual("v")
-	p.await("FROM total", "15")
+	p.await("SELECT * FROM total", "15")
 	kit.WantEqual(t, "table id", kit.Must(p.Table(t.Context(), "shop.v", noVersion)).ID, id)
 	kit.WantEqual(t, "state under the first name", p.state("t").State, "")
 
