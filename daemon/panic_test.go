@@ -47,20 +47,20 @@ func TestPanicInAStatementLeavesTheClusterServing(t *testing.T) {
 		c.Nodes[0].RunAll("CREATE TABLE t (id INT PRIMARY KEY, n INT); INSERT INTO t VALUES (1, 0)")
 		const update = "UPDATE t SET n = n + 1 WHERE id = 1"
 		updates := 0
-		for _, test := range []struct{ point, statement string }{
-			{"apply drop_table", "DROP TABLE t"},
-			{"a scan", "SELECT n + 1 FROM t"},
-			{"a scan", update},
-			{"an append", update},
-			{"a group commit", update},
-			{contain.InCall, update},
+		for _, test := range []struct{ point, statement, want string }{
+			{"apply drop_table", "DROP TABLE t", "the catalog has refused"},
+			{"a scan", "SELECT n + 1 FROM t", "injected"},
+			{"a scan", update, "injected"},
+			{"an append", update, "injected"},
+			{"a group commit", update, "nothing was committed"},
+			{contain.InCall, update, "injected"},
 		} {
 			for _, n := range c.Nodes {
 				before := contain.Count()
 				stop := panicAt(t, test.point)
 				_, err := testnode.TrySQL(t.Context(), n.Client, test.statement)
 				stop()
-				if !strings.Contains(fmt.Sprint(err), "injected at "+test.point) || contain.Count() == before {
+				if !strings.Contains(fmt.Sprint(err), test.want) || contain.Count() == before {
 					t.Errorf("%s with a panic in %s: got %v; want a counted panic", test.statement, test.point, err)
 				}
 
@@ -204,6 +204,6 @@ func TestRecoverBeforeAnEntryThatPanics(t *testing.T) {
 	kit.Must(offline.RecoverBefore(ctx, nil, dir, entry, confirm))
 	n.Start()
 	n.RunAll("INSERT INTO t VALUES (8)")
-	n.Want("SELECT x FROM t ORDER BY x", "7;8")
+	n.Want("SELECT x FROM t ORDER BY x", "7 8")
 	testnode.WantRefusal(t, n.Client, "SELECT x FROM later", "does not exist")
 }

@@ -84,6 +84,7 @@ func (s *Server) serve(accepted *share.Conn) {
 	defer disconnect()
 	defer accepted.Close()
 
+	contain.Point("a PostgreSQL login")
 	opened := s.greet(accepted)
 	if opened == nil {
 		return

@@ -85,7 +85,7 @@ func (c *Catalog) appendChecked(ctx context.Context, entry []byte) error {
 }
 
 func refusal(err error) error {
-	return fault.Errorf(fault.Internal, "the catalog has refused the change: %w", err).
+	return fault.Errorf(fault.Internal, "the catalog has refused the change: %s", fault.FromError(err).Message).
 		WithState(commandRefused).
 		WithHint("this is a bug in Tarn; report it with the log of the leader")
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"runtime"
+	"strings"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
@@ -159,7 +160,8 @@ type ApplyError struct {
 
 // Error names the entry and the cause.
 func (e *ApplyError) Error() string {
-	return fmt.Sprintf("raft log entry %d cannot be applied: %v", e.Index, e.Cause)
+	cause, _, _ := strings.Cut(e.Cause.Error(), "\n") // without its hint
+	return fmt.Sprintf("raft log entry %d cannot be applied: %s", e.Index, cause)
 }
 
 // Advice returns the operator's next steps.
