@@ -309,6 +309,9 @@ func (f *kindFixture) execute(ctx context.Context, statement string) error {
 }
 
 func (f *kindFixture) appendRow(ctx context.Context) error {
+	if f.kind == wire.KindTemporary { // a client shares its append streams, so they belong to no session
+		return f.execute(ctx, "INSERT INTO {table} VALUES (0, 0)")
+	}
 	row := array.NewRecordBuilder(memory.DefaultAllocator, f.table.Schema.Arrow())
 	for _, column := range row.Fields() {
 		column.AppendEmptyValue()
@@ -395,4 +398,26 @@ func (f *kindFixture) hold(ctx context.Context) error {
 	hold := wire.SetHold{Name: f.newName(), Table: f.table.Name, For: time.Hour}
 	_, err := client.Call(ctx, f.Client, wire.ActionSetHold, hold)
 	return err
+}
+
+func TestSwappedViewsKeepTheirStates(t *testing.T) {
+	t.Parallel()
+	r := testnode.StartWithDisks(t, 1)
+	r.RunAll(`CREATE TABLE t (id INT, x INT, y INT); INSERT INTO t VALUES (1, 1, 100);
+		CREATE MATERIALIZED VIEW a AS SELECT id, sum(x) AS total FROM t GROUP BY id;
+		CREATE MATERIALIZED VIEW b AS SELECT id, sum(y) AS total FROM t GROUP BY id;
+		REFRESH MATERIALIZED VIEW a; REFRESH MATERIALIZED VIEW b`)
+
+	tx := kit.Must(r.Client.Begin(t.Context()))
+	defer tx.Rollback(t.Context())
+	ctx := tx.In(t.Context())
+	testnode.RunIn(ctx, t, r.Client,
+		"ALTER MATERIALIZED VIEW a RENAME TO c",
+		"ALTER MATERIALIZED VIEW b RENAME TO a",
+		"INSERT INTO t VALUES (1, 2, 200)")
+	for query, want := range map[string]string{"SELECT total FROM a": "300", "SELECT total FROM c": "3"} {
+		if got, err := testnode.TrySQL(ctx, r.Client, query); got != want {
+			t.Errorf("%s = %q, %v; want %s", query, got, err, want)
+		}
+	}
 }

@@ -52,7 +52,7 @@ func dependentTags(_ *State, c *definitionChange) (found []dependent) {
 	}
 	for _, tag := range c.old.rules.Tags {
 		before, after := c.column(tag.Field)
-		isInheritedAgain := tag.IsInherited && c.next.options.View != nil
+		isInheritedAgain := tag.IsInherited && c.next.traits().IsRefreshed
 		if before == nil || after != nil || isInheritedAgain {
 			continue
 		}

@@ -156,7 +156,7 @@ func mayNeedGrant(s *State, who rights.Subject, name string) bool {
 		return v.AsOwner
 	}
 	t, exists := s.findTable(name)
-	return exists && (t.options.View != nil || (t.rules != nil && t.rules.NeedsGrant))
+	return exists && (t.traits().IsRefreshed || (t.rules != nil && t.rules.NeedsGrant))
 }
 
 // editAll changes the rules of all tables and views of a schema, which the subject must own.

@@ -70,7 +70,7 @@ func (ts *TableStore) updateTableSets(t *tableState, exists bool) {
 	ts.indexCompanion(t, exists)
 	setMember(&ts.topics, t.id, exists && t.traits().HasOffsets)
 	setMember(&ts.syncStates, t.id, exists && t.kind == wire.KindSyncState)
-	setMember(&ts.materialized, t.id, exists && t.options.View != nil)
+	setMember(&ts.materialized, t.id, exists && t.traits().IsRefreshed)
 }
 
 func setMember(set *tableSet, id TableID, isMember bool) {

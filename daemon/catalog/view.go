@@ -103,7 +103,7 @@ func (c *DropView) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 	switch t, err := s.Table(c.Name); {
-	case err == nil && t.Options.View != nil:
+	case err == nil && t.Kind == wire.KindMaterializedView:
 		return Result{}, fault.Errorf(fault.InvalidArgument, "%q is a materialized view", c.Name).
 			WithHint("DROP MATERIALIZED VIEW %s", c.Name)
 	case s.Namespace.kindOf(c.Name) == "table":

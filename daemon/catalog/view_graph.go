@@ -15,7 +15,7 @@ func dependenciesOf(s *State, name string) []string {
 	if v, ok := s.Namespace.View(name); ok {
 		return v.Dependencies
 	}
-	if t, ok := s.findTable(name); ok && t.options.View != nil {
+	if t, ok := s.findTable(name); ok && t.traits().IsRefreshed {
 		return t.options.View.Dependencies
 	}
 	return nil

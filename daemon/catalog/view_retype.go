@@ -44,7 +44,7 @@ func (c *RetypeView) apply(s *State) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if old.options.View == nil {
+	if !old.traits().IsRefreshed {
 		return Result{}, tablekind.NotMaterializedError(c.Name)
 	}
 

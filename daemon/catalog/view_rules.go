@@ -37,7 +37,7 @@ func inheritRules(s, before *State, change Change) error {
 
 		if v, isView := s.Namespace.View(name); isView {
 			storeViewInheritance(s, v, inherited)
-		} else if t, isTable := s.findTable(name); isTable && t.options.View != nil {
+		} else if t, isTable := s.findTable(name); isTable && t.traits().IsRefreshed {
 			storeTableRules(s, t, materializedRules(s, t, inherited, released))
 		}
 	}

@@ -54,7 +54,7 @@ func (t *tableState) widenColumn(next *schema.Schema, w wire.Widen) (string, err
 func (t *tableState) retypeColumn(f *schema.Field, to arrow.DataType) (string, error) {
 	reason := t.useOf(t.newest.Schema, f.ID)
 	switch {
-	case !t.positions.Contains(wire.SyncLock) && t.options.View == nil:
+	case !t.positions.Contains(wire.SyncLock) && !t.traits().IsRefreshed:
 		reason = "the table is not a replica"
 	case !f.Nullable:
 		reason = "it is NOT NULL"

@@ -4,12 +4,18 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
+// stateTable returns the state of a view. It may have another view's name, if a transaction has renamed them.
 func (w *work) stateTable(view *catalog.Snapshot) (*catalog.Snapshot, error) {
-	return w.catalog.Table(view.Name + wire.StateSuffix)
+	t := w.catalog.TableStore.Companion(view.ID, wire.KindViewState)
+	if t == nil {
+		return nil, fault.Errorf(fault.TableNotFound, "materialized view %q has no stored state yet", view.Name)
+	}
+	return t, nil
 }
 
 // additive returns the changes of an additive view and of its state that lead to the rows of source.

@@ -32,9 +32,9 @@ func (n *Node) alter(ctx context.Context, a *sql.Alter) error {
 	switch {
 	case a.IfExists && !isView && missing != nil:
 		return nil
-	case a.Materialized && (isView || (missing == nil && t.Options.View == nil)):
+	case a.Materialized && (isView || (missing == nil && t.Kind != wire.KindMaterializedView)):
 		return tablekind.NotMaterializedError(a.Name)
-	case a.View && missing == nil && t.Options.View == nil:
+	case a.View && missing == nil && t.Kind != wire.KindMaterializedView:
 		return fault.Errorf(fault.InvalidArgument, "%q is a table, not a view", a.Name).
 			WithHint("write TABLE instead of VIEW")
 	case isView && first.Column != nil:

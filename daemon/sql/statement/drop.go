@@ -132,5 +132,5 @@ func (n *Node) isOtherKind(ctx context.Context, name string) bool {
 		return false // the drop reports it
 	}
 	t, err := access.Resolve(ctx, view, name, expr.At{}, access.Describe)
-	return err == nil && t.Options.View == nil
+	return err == nil && t.Kind != wire.KindMaterializedView
 }
