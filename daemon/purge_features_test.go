@@ -41,7 +41,7 @@ var erasableFeatures = []markerFeature{
 	{name: "dropped clone", use: script("CREATE TABLE c# CLONE t; ALTER TABLE c# RENAME email TO e; DROP TABLE c#")},
 	{name: "feed", use: script(beginFeed)},
 	{name: "dropped feed", use: script(beginFeed + "; ALTER TABLE t RESET (changes)")},
-	{name: "view", use: script("CREATE VIEW v# AS SELECT email FROM t; SELECT * FROM v#")},
+	{name: "view", use: defineView("v#", "SELECT email FROM t")},
 	{name: "materialized view", use: script(createTotals)},
 	{name: "dropped materialized view", use: script(createTotals + "; DROP MATERIALIZED VIEW m#")},
 	{name: "tag", use: script("ALTER TABLE t ALTER email SET TAG pii; SELECT email FROM t WHERE email = '@'")},
@@ -55,7 +55,7 @@ var erasableFeatures = []markerFeature{
 		ALTER TABLE t RENAME TO backup#; ALTER TABLE tmp# RENAME TO t; DROP TABLE backup#`)},
 	{name: "record", use: produce("json", `{"id": #, "email": "@"}`)},
 	{name: "nested record", use: produce("json", `{"data": {"id": #, "email": "@"}}`)},
-	{name: "broken record", use: produce("json", `{"id": #, "email": "\u007a`+person[1:]+`", `)},
+	{name: "broken record", use: produce("json", `{"id": #, "email": "z`+marker+`\u0040example.com", `)},
 	{name: "change event", use: produce("debezium", `{"op": "c", "after": {"id": #, "email": "@"}}`)},
 	{name: "unknown schema", use: produce("avro", avroRecord(99))},
 	{name: "former topic", use: (*markerLake).resetAvroTopic},
@@ -76,7 +76,7 @@ var erasableFeatures = []markerFeature{
 
 // lastingFeatures leave the person where a purge of t.email cannot erase it. All of them succeed in this order.
 var lastingFeatures = []markerFeature{
-	{"view text", script("CREATE VIEW v# AS SELECT n FROM t WHERE n = length('@')"), "metadata of view \"v"},
+	{"view text", defineView("v#", "SELECT '@'"), `metadata of view "v`},
 	{"dropped view text", (*markerLake).dropViewAfterBackup, "metadata of views in the backups"},
 	{"task text", script("CREATE TASK x# " + never + " AS DELETE FROM t WHERE email = '@'"), "metadata of task"},
 	{"comment", script("CREATE TABLE x# (a INT); COMMENT ON TABLE x# IS 'Ask @.'"), `metadata of table "x`},
@@ -173,6 +173,14 @@ func (l *markerLake) run(script string) error {
 
 func script(text string) func(*markerLake) error {
 	return func(l *markerLake) error { return l.run(text) }
+}
+
+// defineView does not use CREATE VIEW, which needs tarn-sqld.
+func defineView(name, query string) func(*markerLake) error {
+	return func(l *markerLake) error {
+		l.Commit(&catalog.CreateView{CreateView: wire.CreateView{Name: l.expand(name), Query: l.expand(query)}})
+		return nil
+	}
 }
 
 const avroSchema = `{"type": "record", "name": "R",
@@ -299,7 +307,7 @@ func (l *markerLake) restoreCopy() error {
 }
 
 func (l *markerLake) dropViewAfterBackup() error {
-	kit.NoError(l.T, l.run("CREATE VIEW w# AS SELECT n FROM t WHERE email = '@'"))
+	kit.NoError(l.T, defineView("w#", "SELECT '@'")(l))
 	l.BackUpTo(l.vault)
 	return l.run("DROP VIEW w#")
 }
@@ -323,6 +331,6 @@ func (l *markerLake) archiveClone() error {
 }
 
 func (l *markerLake) idle() error {
-	time.Sleep(70 * time.Second)
+	time.Sleep(15 * time.Second)
 	return nil
 }

@@ -1,11 +1,15 @@
 package daemon_test
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
@@ -22,10 +26,14 @@ import (
 func finishPurge(r *testnode.Node, req wire.Purge) (receipt wire.PurgeReceipt) {
 	r.T.Helper()
 	receipt = testnode.Call(r.T, r.Client, wire.ActionPurge, req)
-	defer func() { r.T.Logf("purge of %s: %s\n%s", req.Table, receipt.State, openSteps(receipt)) }()
+	ended := map[catalog.Stage]time.Duration{}
+	defer func() {
+		r.T.Logf("purge of %s: %s, stages %v\n%s", req.Table, receipt.State, ended, openSteps(receipt))
+	}()
 	r.Until("the end of the purge", func(view *catalog.State) bool {
 		p := view.Purges()[receipt.ID-1]
 		receipt = catalog.ReceiptOf(view, p)
+		ended[p.Stage] = time.Since(p.Requested)
 		isCleaning := p.HasOpen(catalog.NodeStep, catalog.DiskStep, catalog.BackupsStep, catalog.VolumesStep)
 		return receipt.State != wire.PurgeRunning && !isCleaning
 	})
@@ -72,9 +80,10 @@ func runVirtual(t *testing.T, name string, test func(*testing.T)) {
 }
 
 // TestPurgeOfMarker passes the person through random sequences of features. Every third sequence also has a feature
-// that may keep the purge open, and all others must be done.
+// that may keep the purge open, and all others must be done. TARN_PURGE_SEEDS sets the number of sequences.
 func TestPurgeOfMarker(t *testing.T) {
-	for seed := range kit.Size(3, 60) {
+	seeds, _ := strconv.Atoi(os.Getenv("TARN_PURGE_SEEDS"))
+	for seed := range cmp.Or(seeds, kit.Size(3, 60)) {
 		runVirtual(t, fmt.Sprint("seed ", seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(uint64(seed), 1))
 			var sequence []markerFeature
