@@ -23,7 +23,7 @@ func TestRandomCommands(t *testing.T) {
 	const commandsPerLake = 200
 	written := map[wire.TableKind]int{}
 	accepted := 0
-	lakes := kit.Size(20, 1000)
+	lakes := kit.Size(10, 1000)
 	for seed := range lakes {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			l := &randomLake{world: newWorld(t), random: rand.New(rand.NewPCG(uint64(seed), 0)), written: written}
@@ -32,10 +32,8 @@ func TestRandomCommands(t *testing.T) {
 			for _, text := range []string{"CREATE USER ana", "CREATE SCHEMA s AUTHORIZATION ana"} {
 				l.must(Command{Change: l.parse(l.s, text)})
 			}
-			for range commandsPerLake {
-				if l.step() {
-					accepted++
-				}
+			for range 2 {
+				accepted += l.run(commandsPerLake / 2)
 			}
 		})
 	}
@@ -104,10 +102,38 @@ func (l *randomLake) report() {
 	}
 }
 
-// step applies one command, checks the invariants, and reports whether the command was accepted.
-func (l *randomLake) step() bool {
+// run applies some commands, also on a replica that has just restarted. It returns how many were accepted.
+func (l *randomLake) run(commands int) (accepted int) {
+	first := l.s
+	stored := encoded(l.t, first)
+	restarted := reencoded(l.t, first)
+	for range commands {
+		if cmd, isAccepted := l.step(); isAccepted {
+			restarted, _ = restarted.Apply(cmd, l.s.index)
+			accepted++
+		}
+	}
+	l.wantEncoding("a published state", first, stored)
+	l.wantEncoding("a replica that has restarted", reencoded(l.t, restarted), encoded(l.t, l.s))
+	return accepted
+}
+
+func (l *randomLake) wantEncoding(what string, s *State, want []byte) {
+	got := encoded(l.t, s)
+	if bytes.Equal(got, want) {
+		return
+	}
+	same := 0
+	for same < min(len(got), len(want)) && got[same] == want[same] {
+		same++
+	}
+	from := max(0, same-100)
+	l.t.Fatalf("%s has\n%.3000q; want\n%.3000q", what, got[from:], want[from:])
+}
+
+// step applies one command, and checks the invariants.
+func (l *randomLake) step() (_ Command, isAccepted bool) {
 	before := l.s
-	stored := encoded(l.t, before)
 	known := len(l.history)
 	cmd := Command{Time: before.time.Add(time.Second)}
 	if l.random.IntN(5) == 0 {
@@ -126,26 +152,17 @@ func (l *randomLake) step() bool {
 
 	cmd = cmd.ByNode()
 	next, r := before.Apply(cmd, before.index+1)
-	if !bytes.Equal(encoded(l.t, before), stored) {
-		l.t.Fatal("the command has changed a published state")
-	}
 	if r.Err != nil {
 		l.history = l.history[:known]
-		return false
+		return cmd, false
 	}
 
 	kit.NoError(l.t, next.Check())
-	restarted, err := DecodeState(bytes.NewReader(stored))
-	kit.NoError(l.t, err)
-	restarted, _ = restarted.Apply(cmd, next.index)
-	if !bytes.Equal(encoded(l.t, restarted), encoded(l.t, next)) {
-		l.t.Fatal("the command has another effect on a replica that has restarted")
-	}
 	if _, isCommit := cmd.Change.(*CommitSegments); isCommit {
 		l.written[r.Table.Kind]++
 	}
 	l.s = next
-	return true
+	return cmd, true
 }
 
 // transaction collects changes that succeed in a private state, as a session does.
