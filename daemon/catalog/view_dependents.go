@@ -95,7 +95,7 @@ func lostColumns(old, next []schema.Field, isSameRelation bool) func(name string
 	for _, f := range old {
 		source.Columns = append(source.Columns, wire.ViewColumn{Name: f.Name, Current: f.Name, Field: f.Identity()})
 	}
-	bindColumns(&source, next, isSameRelation)
+	bindColumns(&source, newSourceColumns(next), isSameRelation)
 
 	lost := map[string]bool{}
 	for _, c := range source.Columns {

@@ -137,13 +137,15 @@ func (f *relationFinder) byID(id sourceID) sourceRelation {
 type sourceBinder struct {
 	before, now relationFinder
 	inputs      map[string]map[string]bool // caches transitiveInputs
+	columns     map[sourceID]*sourceColumns
 }
 
 func newSourceBinder(before, now *State) *sourceBinder {
 	return &sourceBinder{
-		before: relationFinder{State: before},
-		now:    relationFinder{State: now},
-		inputs: map[string]map[string]bool{},
+		before:  relationFinder{State: before},
+		now:     relationFinder{State: now},
+		inputs:  map[string]map[string]bool{},
+		columns: map[sourceID]*sourceColumns{},
 	}
 }
 
@@ -163,7 +165,10 @@ func (b *sourceBinder) follow(view string, sources wire.ViewSources, isStale boo
 			source.Current = r.name
 			source.Table = int64(r.id.table)
 			source.View = r.id.view
-			bindColumns(&source, r.columns(), r.id == id)
+			if b.columns[r.id] == nil {
+				b.columns[r.id] = newSourceColumns(r.columns())
+			}
+			bindColumns(&source, b.columns[r.id], r.id == id)
 		}
 		if reflect.DeepEqual(source, old) {
 			continue
@@ -224,24 +229,35 @@ func (b *sourceBinder) takesOver(view string, source, other sourceRelation) bool
 	return !b.inputs[other.name][view] // a view may take the name of the table that it reads
 }
 
+// sourceColumns indexes the columns of a relation once for all its views.
+type sourceColumns struct {
+	names      []string
+	byName     map[string]schema.Field // in lower case
+	byIdentity map[int32]schema.Field
+}
+
+func newSourceColumns(fields []schema.Field) *sourceColumns {
+	columns := &sourceColumns{byName: map[string]schema.Field{}, byIdentity: map[int32]schema.Field{}}
+	for _, f := range fields {
+		columns.names = append(columns.names, f.Name)
+		columns.byName[foldASCII(f.Name)] = f
+		columns.byIdentity[f.Identity()] = f
+	}
+	return columns
+}
+
+// maxGainedColumns limits the growth of a binding, because one wide replacement of a table reaches all its views.
+const maxGainedColumns = 16
+
 // bindColumns finds the columns of a source: by identity if it is still the same table, and otherwise by name. A
 // dropped column is never found by name, because a namesake may have values that the view's readers must not see.
-func bindColumns(source *wire.ViewSource, fields []schema.Field, isSameRelation bool) {
-	byIdentity := map[int32]schema.Field{}
-	byName := map[string]schema.Field{}
-	var names []string
-	for _, f := range fields {
-		byIdentity[f.Identity()] = f
-		byName[foldASCII(f.Name)] = f
-		names = append(names, f.Name)
-	}
-
+func bindColumns(source *wire.ViewSource, columns *sourceColumns, isSameRelation bool) {
 	source.Columns = slices.Clone(source.Columns)
 	for i := range source.Columns {
 		c := &source.Columns[i]
-		f, found := byName[foldASCII(c.Current)]
+		f, found := columns.byName[foldASCII(c.Current)]
 		if isSameRelation && c.Field != 0 {
-			f, found = byIdentity[c.Field]
+			f, found = columns.byIdentity[c.Field]
 			c.Current = ""
 		} else {
 			c.Field = f.Identity()
@@ -252,9 +268,13 @@ func bindColumns(source *wire.ViewSource, fields []schema.Field, isSameRelation 
 		c.IsMissing = !found
 	}
 
-	source.Altered = names
+	source.Altered = columns.names
+	if limit := len(source.Columns) + maxGainedColumns; len(columns.names) > limit {
+		source.Altered = slices.Clone(columns.names[:limit])
+		source.ReadsAll = true // readers then always hide the other columns, and need not know their names
+	}
 	isUnchanged := func(c wire.ViewColumn, name string) bool { return c.Name == name && c.Current == name }
-	if slices.EqualFunc(source.Columns, names, isUnchanged) {
+	if slices.EqualFunc(source.Columns, columns.names, isUnchanged) {
 		source.Altered = nil
 	}
 }
