@@ -35,7 +35,7 @@ func (t *tableState) inheritTopic(old *tableState) error {
 }
 
 // checkKeepsTags rejects t as the successor of a topic if it lacks a tagged column, because the log has the values of
-// that column.
+// that column. Unlike dependentTags, it includes the columns that were dropped earlier.
 func (t *tableState) checkKeepsTags(old *tableState) error {
 	if old.rules == nil || len(t.rules.Tags) == len(old.rules.Tags) {
 		return nil

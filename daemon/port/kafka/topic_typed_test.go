@@ -398,8 +398,10 @@ func TestFieldsWithReservedAndFormerNames(t *testing.T) {
 	testnode.WantRefusal(t, r.Client, `ALTER TABLE t ADD COLUMN "tarn.rowid" TEXT`, "reserves that name")
 
 	r.Query("ALTER TABLE t ALTER mail SET TAG pii")
-	testnode.WantRefusal(t, r.Client, "CREATE OR REPLACE TABLE t (key BIGINT) WITH (topic = 'json')",
-		"lacks a tagged column")
+	const replace = "CREATE OR REPLACE TABLE t (key BIGINT) WITH (topic = 'json')"
+	testnode.WantRefusal(t, r.Client, replace, `would break tag "pii"`)
+	r.Query("ALTER TABLE t DROP mail") // the log still has its values
+	testnode.WantRefusal(t, r.Client, replace, "lacks a tagged column")
 }
 
 func TestFeedFillsADebeziumTopic(t *testing.T) {
