@@ -8,7 +8,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
-	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -63,15 +64,32 @@ func TestBoundedWritesKeepAllRows(t *testing.T) {
 	n.Queries("UPDATE b SET s = '" + strings.Repeat("a", 200_000) + "'")
 	testnode.WantSQL(t, n.Dial(), "SELECT sum(n), sum(length(s)) FROM b", "4950|20000000")
 	wantLimitExceeded(t, n.Dial(), "SELECT length(concat(s"+strings.Repeat(", s", 30)+")) FROM b")
+}
 
-	// The eighth segment starts a merge, which adds the new column to the first in slices.
-	n.Queries("CREATE TABLE m (n INTEGER) WITH (sort_by = 'n')", "INSERT INTO m VALUES "+numberedList("(%d)", 100))
-	n.RunAll("DELETE FROM m WHERE n = 50; ALTER TABLE m ADD x BINARY(100000)")
+func TestBoundedMerge(t *testing.T) {
+	t.Parallel()
+	n := testnode.StartWithDisks(t, 1)
+	n.Queries("CREATE TABLE t (n INTEGER) WITH (sort_by = 'n')", "INSERT INTO t VALUES "+numberedList("(%d)", 100))
 	for range 7 {
-		n.Queries("INSERT INTO m (n) VALUES (10)")
+		n.Queries("INSERT INTO t VALUES (10)")
 	}
-	n.Until("the merge", func(s *catalog.State) bool { return kit.Must(s.Table("m")).SegmentCount() < 8 })
-	testnode.WantSQL(t, n.Dial(), "SELECT count(*), sum(n), count(x) FROM m", "106|4970|0")
+	policy := merge.Policy{Target: merge.DefaultTarget}
+
+	n.RunAll("DELETE FROM t WHERE n = 50; ALTER TABLE t ADD x BINARY(1000000)")
+	if policy.Next(n.Table(), 0, merge.FinalLevel) != nil {
+		t.Error("a segment is merged although it would get 99 MB of nulls")
+	}
+
+	n.RunAll("ALTER TABLE t DROP x; ALTER TABLE t ADD x BINARY(100000)") // the first segment has two slices
+	job := policy.Next(n.Table(), 0, merge.FinalLevel)
+	if job == nil {
+		t.Fatal("no merge is due")
+	}
+	done := kit.Must(n.Merger().Run(auth.AsNode(t.Context()), job))
+	if done.Version == 0 {
+		t.Error("the merge was not committed")
+	}
+	testnode.WantSQL(t, n.Dial(), "SELECT count(*), sum(n), count(x) FROM t", "106|4970|0")
 }
 
 // TestBoundedNesting has expressions that would take 2^40 steps or more if a rewrite repeated their operands.
