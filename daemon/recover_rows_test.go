@@ -240,11 +240,11 @@ func TestLaterRowsOfATableWithAPosition(t *testing.T) {
 	r.RecoverFromDisks()
 
 	request := wire.LoadLaterRows{ID: r.Engine.Catalog.View().Recovery().Later[0].ID}
-	if _, err := salvage.Load(t.Context(), r.Engine, nil, request); !fault.IsCode(err, fault.Conflict) {
+	if _, err := salvage.Load(auth.AsNode(t.Context()), r.Engine, nil, request); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("got %v; want CONFLICT", err)
 	}
 	request.Force = true
-	_, err := salvage.Load(t.Context(), r.Engine, nil, request)
+	_, err := salvage.Load(auth.AsNode(t.Context()), r.Engine, nil, request)
 	kit.NoError(t, err)
 	checkRows(r, 10)
 }
