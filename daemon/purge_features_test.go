@@ -82,16 +82,16 @@ var lastingFeatures = []markerFeature{
 	{"comment", script("CREATE TABLE x# (a INT); COMMENT ON TABLE x# IS 'Ask @.'"), `metadata of table "x`},
 	{"policy", script("CREATE TABLE p# (a TEXT); CREATE POLICY p ON p# USING (a <> '@')"), "metadata of policy"},
 	{"dropped user", script(`CREATE USER "@"; DROP USER "@"; SELECT count(*) FROM system.audit`), "system.audit: "},
+	{"opaque record", produce("json", fmt.Sprintf("\x01%x", person)), "cannot be decoded"},
+	{"upload", (*markerLake).upload, "--discard-uploads"},
+	{"renamed table", script(insertPerson + "; ALTER TABLE t RENAME TO old#; CREATE TABLE t " + markerColumns),
+		"it has matching rows"},
 	{"other column", script(`CREATE TABLE c# CLONE t; ALTER TABLE c# ADD note TEXT;
 		INSERT INTO c# (id, note) VALUES (#, 'invited by @'); ALTER TABLE c# DROP note`), "its column note has"},
 	{"view feed", script(createTotals + `; ALTER TABLE m# SET (changes = '7 days');` + insertPerson + `;
 		REFRESH MATERIALIZED VIEW m#; SELECT count(*) FROM m#$changes; DROP MATERIALIZED VIEW m#`), "derived values"},
-	{"upload", (*markerLake).upload, "--discard-uploads"},
 	{"raw topic", (*markerLake).dropRawTopic, "the topic has no format"},
 	{"other field", produce("json", `{"id": #, "email": "other", "cc": ["@"]}`), "contains a value elsewhere"},
-	{"renamed table", script(insertPerson + "; ALTER TABLE t RENAME TO old#; CREATE TABLE t " + markerColumns),
-		"it has matching rows"},
-	{"opaque record", produce("json", fmt.Sprintf("\x01%x", person)), "cannot be decoded"},
 	{"replaced column", script(`DROP TABLE t; CREATE TABLE t (id BIGINT, mail TEXT, n INT);
 		INSERT INTO t VALUES (#, '@', 1); CREATE OR REPLACE TABLE t AS SELECT id, mail AS email, n FROM t`),
 		"it has no column email"},

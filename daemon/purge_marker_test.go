@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
@@ -26,14 +25,14 @@ import (
 func finishPurge(r *testnode.Node, req wire.Purge) (receipt wire.PurgeReceipt) {
 	r.T.Helper()
 	receipt = testnode.Call(r.T, r.Client, wire.ActionPurge, req)
-	ended := map[catalog.Stage]time.Duration{}
-	defer func() {
-		r.T.Logf("purge of %s: %s, stages %v\n%s", req.Table, receipt.State, ended, openSteps(receipt))
-	}()
+	var logged string
 	r.Until("the end of the purge", func(view *catalog.State) bool {
 		p := view.Purges()[receipt.ID-1]
 		receipt = catalog.ReceiptOf(view, p)
-		ended[p.Stage] = time.Since(p.Requested)
+		if text := receipt.State + "\n" + openSteps(receipt); receipt.State != wire.PurgeRunning && text != logged {
+			r.T.Logf("the purge of %s is %s", req.Table, text)
+			logged = text
+		}
 		isCleaning := p.HasOpen(catalog.NodeStep, catalog.DiskStep, catalog.BackupsStep, catalog.VolumesStep)
 		return receipt.State != wire.PurgeRunning && !isCleaning
 	})

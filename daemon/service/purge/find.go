@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"io"
 	"iter"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -174,8 +175,8 @@ func (f *finder) decoderConfig(t table) decode.Config {
 	return c
 }
 
-// findUploads finds the files that Iceberg writers have uploaded before the purge, for a target or for a table that the
-// catalog does not have. Their keys have the form TABLE/USER/PATH.
+// findUploads finds the files that Iceberg writers have uploaded before the purge, for one of f.tables or for a table
+// that the catalog does not have. Their keys have the form TABLE/USER/PATH.
 func (f *finder) findUploads(ctx context.Context, r *format.Reader, rows *roaring.Bitmap) error {
 	if r.Schema().Index("last_modified") < 0 { // the file has only the keys of rows to delete
 		return nil
@@ -185,7 +186,8 @@ func (f *finder) findUploads(ctx context.Context, r *format.Reader, rows *roarin
 			folder, rest, _ := strings.Cut(columns[0].ValueStr(i), "/")
 			number, _ := strconv.ParseInt(folder, 10, 64) // no table has id 0
 			id := catalog.TableID(number)
-			isRelated := f.HasTarget(id) || f.view.TableStore.EvenDropped(id) == nil
+			isRelated := slices.ContainsFunc(f.tables, func(t table) bool { return t.ID == id }) ||
+				f.view.TableStore.EvenDropped(id) == nil
 			isEarlier := int64(columns[1].(*array.Timestamp).Value(i)) <= f.Time.UnixMicro()
 			if isRelated && isEarlier && strings.Contains(rest, "/") {
 				rows.AddInt(first + i)

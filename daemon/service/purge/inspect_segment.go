@@ -59,7 +59,7 @@ func (f *finder) inspectUploads(ctx context.Context, r *format.Reader) (string, 
 		return "", err
 	}
 	return "the files that Iceberg writers have uploaded were not searched; " +
-		"stop the writers, and purge again with --discard-uploads", nil
+		"stop the writers, and purge their table with --discard-uploads", nil
 }
 
 // inspectRecords searches the decoded keys and values of a topic.
