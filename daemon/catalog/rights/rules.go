@@ -88,9 +88,10 @@ func (e *Editor) changeGrants(changes []wire.Grant, revoke bool) {
 		role  string
 		field int32
 	}
-	pending := map[grantKey]wire.Privileges{}
+	pending := map[grantKey]wire.Grant{}
 	for _, c := range changes {
-		pending[grantKey{c.Role, c.Field}] |= c.Privileges
+		key := grantKey{c.Role, c.Field}
+		pending[key] = mergeGrants(c, pending[key])
 	}
 
 	grants := slices.Clone(e.Grants)
@@ -102,10 +103,10 @@ func (e *Editor) changeGrants(changes []wire.Grant, revoke bool) {
 	for i, g := range grants {
 		key := grantKey{g.Role, g.Field}
 		if revoke {
-			grants[i].Privileges &^= pending[key] | pending[grantKey{g.Role, 0}]
+			grants[i].Privileges &^= pending[key].Privileges | pending[grantKey{g.Role, 0}].Privileges
 			continue
 		}
-		grants[i].Privileges |= pending[key]
+		grants[i] = mergeGrants(g, pending[key])
 		delete(pending, key)
 	}
 	e.Grants = withoutMatches(grants, func(g wire.Grant) bool { return g.Privileges == 0 })
@@ -136,10 +137,12 @@ func CheckGrantSize(c wire.GrantOn, objects int) error {
 	return nil
 }
 
-// isDefaultAfter returns IsDefault for the union of two grants.
-func isDefaultAfter(a, b wire.Grant) bool {
+// mergeGrants returns a with the privileges of both grants.
+func mergeGrants(a, b wire.Grant) wire.Grant {
 	selectsExplicitly := func(g wire.Grant) bool { return !g.IsDefault && g.Privileges&wire.Select != 0 }
-	return (a.IsDefault || b.IsDefault) && !selectsExplicitly(a) && !selectsExplicitly(b)
+	a.IsDefault = (a.IsDefault || b.IsDefault) && !selectsExplicitly(a) && !selectsExplicitly(b)
+	a.Privileges |= b.Privileges
+	return a
 }
 
 // Alter changes the owner, the row-level security or the tags.
