@@ -28,8 +28,13 @@ const lineWidth = 72
 func pointAt(text string, start, end int) string {
 	lineStart := strings.LastIndexByte(text[:start], '\n') + 1
 	line, _, _ := strings.Cut(text[lineStart:], "\n")
-	before := []rune(text[lineStart:start])
-	shown := []rune(strings.Map(flatten, line))
+	// A line may be very long, so only the bytes near the error are decoded.
+	const nearBytes = lineWidth * utf8.UTFMax
+	offset := start - lineStart
+	first := max(0, offset-nearBytes)
+	before := []rune(line[first:offset])
+	shown := []rune(strings.Map(flatten, line[first:min(len(line), offset+nearBytes)]))
+
 	from := max(0, len(before)-lineWidth/2)
 	shown = shown[from:min(len(shown), from+lineWidth)]
 	col := len(before) - from
@@ -59,6 +64,10 @@ func (p *parser) syntaxError() {
 	at := p.pos
 	if name := p.lacking(at); name != "" && (name != "COPY" || p.misplaced(at) == "") {
 		p.fail(Lacks(name))
+		return
+	}
+	if p.inParts { // nobody reads the message, and a statement may have thousands of such parts
+		p.fail(fault.Errorf(fault.InvalidArgument, "syntax error"))
 		return
 	}
 	if at == len(p.in) {

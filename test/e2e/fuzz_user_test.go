@@ -62,9 +62,12 @@ func startUserCluster(t *testing.T) (cluster *testproc.Cluster, ana, bob visitor
 	cluster = testproc.StartCluster(t, 3,
 		"--memory-limit", fuzzLimit, "--sqld", testproc.SQLD, "--postgres", "127.0.0.1:0", "--trash-for", "1s")
 	cluster.Tarn("bucket", "create", "files")
-	cluster.Tarn("query", `CREATE USER ana; CREATE SCHEMA sa AUTHORIZATION ana; GRANT CREATE ON SCHEMA public TO ana;
+	const script = `CREATE USER ana; CREATE SCHEMA sa AUTHORIZATION ana; GRANT CREATE ON SCHEMA public TO ana;
 		GRANT USAGE ON SCHEMA files TO ana; ALTER TABLE files.objects OWNER TO ana;
-		CREATE USER bob; CREATE TABLE other (n INTEGER); GRANT ALL ON other TO bob`)
+		CREATE USER bob; CREATE TABLE other (n INTEGER); GRANT ALL ON other TO bob`
+	for statement := range strings.SplitSeq(script, ";") {
+		cluster.Tarn("query", statement)
+	}
 
 	first := cluster.Nodes[0]
 	nobody := visitor{CA: []byte(cluster.Tarn("cluster", "ca"))}

@@ -64,6 +64,7 @@ func hostileStatements() map[string]string {
 		"assigned constant":     "UPDATE sa.b SET s = " + long,
 		"copies of a value":     "SELECT " + repeated("upper(s) AS c%d", 500) + " FROM sa.big",
 		"extremes of a value":   "SELECT " + repeated("max(substr(s, %d))", 500) + " FROM sa.big",
+		"sets of a value":       "SELECT " + repeated("count(DISTINCT substr(s, %d))", 500) + " FROM sa.big",
 		"operands of a call":    "SELECT greatest(" + repeated("upper(substr(s, %d))", 500) + ") AS c FROM sa.big",
 		"between":               "SELECT " + between + " AS c FROM sa.b",
 		"between in DuckDB":     "SELECT " + between + " AS c, md5(s) FROM sa.b",

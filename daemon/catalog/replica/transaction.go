@@ -260,6 +260,9 @@ func (t *Transaction) RollBack(to Savepoint) (undone []catalog.Command) {
 
 // propose applies a command to the transaction's private state.
 func (t *Transaction) propose(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
+	if _, isRows := cmd.Change.(*catalog.CommitSegments); !isRows && ctx.Err() != nil {
+		return catalog.Result{}, ctx.Err() // nothing else interrupts a statement with many changes
+	}
 	if _, ok := cmd.Change.(*catalog.ReserveTable); ok {
 		return t.reserve(ctx, cmd)
 	}

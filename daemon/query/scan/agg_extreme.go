@@ -164,6 +164,7 @@ func (e *extreme[T]) addInts(groups []int32, values []int64) {
 
 func (e *extreme[T]) put(g int32, v T) {
 	if e.improves(g, v) {
+		e.held += textBytes(v) - textBytes(e.best[g]) // a merge will copy it
 		e.best[g] = v
 		e.has[g] = true
 	}

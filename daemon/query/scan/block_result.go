@@ -252,11 +252,15 @@ func (spec *aggSpec) addRows(state aggregate, s *selection, ids []int32, groups 
 		return nil
 	}
 	var v *eval.Vec
-	if spec.arg != nil {
+	switch {
+	case spec.arg == nil:
+	case spec.distinct && eval.PhysicalOf(spec.arg.Typ()) == eval.PhysicalStr: // the state refers to the strings
+		v, err = s.Materialize(spec.arg)
+	default:
 		v, err = spec.arg.Eval(s.Batch, nil)
-		if err != nil {
-			return err
-		}
+	}
+	if err != nil {
+		return err
 	}
 	state.add(ids, s.N, v)
 	return nil
