@@ -234,13 +234,17 @@ func (t *lineageTracer) renamed(columns []*tracedColumn, names []string) (copies
 		return nil
 	}
 	isTaken := map[string]bool{}
+	hasSuffixes := false
 	for i, c := range columns {
 		next := &tracedColumn{name: c.name, isUnnamed: c.isUnnamed, inputs: []*tracedColumn{c}}
 		if i < len(names) {
 			next.name = names[i]
 			next.isUnnamed = false
 		}
-		next.isUnnamed = next.isUnnamed || isTaken[strings.ToLower(next.name)]
+		isRepeated := isTaken[strings.ToLower(next.name)]
+		hasSuffixes = hasSuffixes || isRepeated
+		mayBeTaken := hasSuffixes && strings.HasSuffix(strings.TrimRight(next.name, "0123456789"), "_") // a, a, a_1
+		next.isUnnamed = next.isUnnamed || isRepeated || mayBeTaken
 		isTaken[strings.ToLower(next.name)] = true
 		copies = append(copies, next)
 	}
@@ -286,8 +290,9 @@ func (t *lineageTracer) traceSelect(r tokenRange, outer *lineageScope) []*traced
 // traceFrom adds the items of a FROM clause to a scope.
 func (t *lineageTracer) traceFrom(r tokenRange, scope *lineageScope) {
 	q := t.query
-	omitsColumns := func(i int) bool { return q.Is(i, "using") || q.Is(i, "semi") || q.Is(i, "anti") }
-	scope.omitsColumns = len(t.split(r, omitsColumns)) > 1
+	hidesRelation := func(i int) bool { return q.Is(i, "semi") || q.Is(i, "anti") }
+	t.require(len(t.split(r, hidesRelation)) == 1)
+	scope.omitsColumns = len(t.split(r, func(i int) bool { return q.Is(i, "using") })) > 1
 	for _, item := range t.split(r, func(i int) bool { return t.isComma(i) || q.Is(i, "join") }) {
 		i := item.start
 		if q.Is(i, "lateral") {
@@ -302,7 +307,6 @@ func (t *lineageTracer) traceFrom(r tokenRange, scope *lineageScope) {
 			relation = tracedRelation{q.Tokens[i].Value(), t.with[declaration]}
 			i++
 		} else {
-			relation.name = "unnamed_subquery" // as DuckDB calls it
 			relation.columns, i = t.traceBracketed(i, scope)
 		}
 		if !t.require(relation.columns != nil && !q.IsSymbol(i, ":")) {
@@ -392,10 +396,17 @@ func (t *lineageTracer) traceOperand(i int, scope *lineageScope) ([]*tracedColum
 		t.require(false)
 	case q.Tokens[i].Name() != "" && !isCall:
 		path, end := t.pathAt(i)
-		t.require(!q.IsSymbol(end-1, "*"))
+		t.require(!q.IsSymbol(end-1, "*") && !hasImplicitQualifier(path))
 		return t.resolve(path, scope), end
 	}
 	return nil, i + 1
+}
+
+// hasImplicitQualifier reports whether a path may begin with a name that DuckDB declares itself: alias.x is the item x
+// of the select list, and unnamed_subquery2 is the second subquery without an alias.
+func hasImplicitQualifier(path []string) bool {
+	first := strings.ToLower(path[0])
+	return (first == "alias" && len(path) > 1) || strings.HasPrefix(first, "unnamed_subquery")
 }
 
 // resolve returns all columns that a name may mean. A keyword or a type finds only unnamed columns.

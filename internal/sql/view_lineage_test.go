@@ -49,6 +49,7 @@ var lineageCases = [][2]string{
 	{"SELECT id, m FROM (SELECT id, lower(email) m FROM p)", "[1]"},
 	{`SELECT id, "lower(email)" FROM (SELECT id, lower(email) FROM p) s`, "[1]"},
 	{"SELECT email_1 FROM (SELECT o.email, p.email FROM o, p)", "[0]"},
+	{"SELECT a_1, pay FROM (SELECT id AS a, email AS a, id AS a_1, pay FROM p)", "[0]"},
 	{"SELECT email, (SELECT max(email) FROM p) FROM o", "[1]"},
 	{"SELECT id, (SELECT email), (SELECT max(email) FROM o) FROM p", "[1]"},
 	{"SELECT id, e FROM p, LATERAL (SELECT p.email AS e) l", "[1]"},
@@ -68,6 +69,9 @@ var lineageCases = [][2]string{
 	{"SELECT u FROM p, unnest([email]) AS x (u)", "all"},
 	{"SELECT v FROM p, (VALUES (email)) AS x (v)", "all"},
 	{"SELECT email FROM (o JOIN p USING (email))", "all"},
+	{"SELECT email AS x, alias.x AS y FROM p", "all"},
+	{"SELECT unnamed_subquery2.email FROM (SELECT 1), (SELECT email FROM p)", "all"},
+	{"SELECT (SELECT email FROM (SELECT 1) z SEMI JOIN o ON true) FROM p", "all"},
 	{"UNPIVOT p ON email", "all"},
 	{"SUMMARIZE p", "all"},
 }
