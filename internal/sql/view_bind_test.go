@@ -42,3 +42,27 @@ func TestBindViewFindsReadColumns(t *testing.T) {
 		}
 	}
 }
+
+func TestBindViewTellsKeywordsFromColumns(t *testing.T) {
+	for _, c := range []struct {
+		query, column string
+		isRead        bool
+	}{
+		{"SELECT a::date FROM t", "date", false},
+		{"SELECT date::date FROM t", "date", true},
+		{"SELECT extract(year FROM a) FROM t", "year", false},
+		{"SELECT substring(year FROM 2) FROM t", "year", true},
+		{"SELECT a FROM t ORDER BY a DESC", "desc", false},
+		{`SELECT "desc" FROM t`, "desc", true},
+		{"SELECT t.desc FROM t", "desc", true},
+		{"SELECT end FROM t", "end", true},
+	} {
+		sources, err := BindView(c.query, func(name string) (string, []string) { return name, []string{c.column} })
+		if err != nil {
+			t.Fatalf("%s: %v", c.query, err)
+		}
+		if got := sources[0].Columns[0].IsRead; got != c.isRead {
+			t.Errorf("%s reads %s: got %t; want %t", c.query, c.column, got, c.isRead)
+		}
+	}
+}

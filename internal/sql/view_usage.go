@@ -139,7 +139,7 @@ func (u *columnUsage) noteToken(in *usageBracket, i int) {
 		in.isQuery = true
 	case wholeRowKeywords[word], word == "COLUMNS" && isCall, u.isStar(i), u.isPosition(i):
 		in.block.readsAll = true
-	case t.Name() != "" && !isCall:
+	case t.Name() != "" && !isCall && !u.isKeywordOrType(i):
 		u.noteName("", i)
 	}
 }
@@ -150,6 +150,19 @@ func (u *columnUsage) noteName(qualifier string, i int) {
 	if !u.query.IsSymbol(i+1, ".") {
 		u.rows[m.name] = append(u.rows[m.name], i)
 	}
+}
+
+// neverColumns has keywords that both engines accept as a column only in quotes or after a dot. That is not true of all
+// reserved keywords: the node's engine accepts a column END, and DuckDB a column CURRENT_DATE.
+var neverColumns = syntax.WordSet(
+	"ALL AND AS ASC CASE DESC DISTINCT ELSE FROM GROUP HAVING IN LIMIT NOT ON OR ORDER THEN WHEN WHERE",
+)
+
+// isKeywordOrType reports whether the unqualified name at token i is certainly not a column, as in x::date.
+func (u *columnUsage) isKeywordOrType(i int) bool {
+	q := u.query
+	isDatePart := q.Is(i-2, "extract") && q.IsSymbol(i-1, "(") && q.Is(i+1, "from")
+	return neverColumns[q.Word(i)] || q.IsSymbol(i-1, "::") || isDatePart
 }
 
 // isStar reports whether token i is a * for all columns, rather than a multiplication or the argument of count.
