@@ -91,6 +91,8 @@ type sourceID struct {
 	view  string
 }
 
+func idOfSource(source wire.ViewSource) sourceID { return sourceID{TableID(source.Table), source.View} }
+
 func (r sourceRelation) exists() bool { return r.name != "" }
 
 // columns returns the relation's columns. Those of a view have only names.
@@ -154,8 +156,8 @@ func newSourceBinder(before, now *State) *sourceBinder {
 func (b *sourceBinder) follow(view string, sources wire.ViewSources, isStale bool) (changed wire.ViewSources) {
 	for i, old := range sources {
 		source := old
-		id := sourceID{TableID(old.Table), old.View}
-		r := b.locate(view, id, &source)
+		id := idOfSource(old)
+		r := b.locate(view, sources, &source)
 		if r.exists() && r.id == id && r == b.before.byName(old.Current) && !isStale {
 			continue
 		}
@@ -181,9 +183,10 @@ func (b *sourceBinder) follow(view string, sources wire.ViewSources, isStale boo
 	return changed
 }
 
-// locate returns the relation that a source of a view means after the change, and updates its former name.
-func (b *sourceBinder) locate(view string, id sourceID, source *wire.ViewSource) sourceRelation {
-	r := b.now.byID(id)
+// locate returns the relation that a source of a view means after the change, and updates its former name. all has
+// the view's sources before the change.
+func (b *sourceBinder) locate(view string, all wire.ViewSources, source *wire.ViewSource) sourceRelation {
+	r := b.now.byID(idOfSource(*source))
 	switch r.name {
 	case "":
 		r = b.successor(source.Current)
@@ -194,11 +197,15 @@ func (b *sourceBinder) locate(view string, id sourceID, source *wire.ViewSource)
 		source.Former = source.Current
 	}
 
-	if other := b.now.byName(source.Former); other.exists() && b.takesOver(view, r, other) {
-		source.Former = ""
-		return other
+	other := b.now.byName(source.Former)
+	if !other.exists() || !b.takesOver(view, r, other) {
+		return r
 	}
-	return r
+	source.Former = ""
+	if slices.ContainsFunc(all, func(s wire.ViewSource) bool { return idOfSource(s) == other.id }) {
+		return r // otherwise the view would read one relation in the place of two
+	}
+	return other
 }
 
 // successor returns the relation that has the name of a dropped source. Only a new name may differ from it in case.
