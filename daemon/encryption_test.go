@@ -163,7 +163,8 @@ func TestEncryptedFilesHaveNoSecrets(t *testing.T) {
 				t.Errorf("secrets are in %v", found)
 			}
 			for path, content := range files { // compression would hide a marker
-				if !crypt.IsEncrypted(bytes.NewReader(content)) && !notEncrypted.MatchString(path) {
+				hasData := len(bytes.Trim(content, "\x00")) > 0 // the files of job.CrashBackoff have only a size
+				if hasData && !crypt.IsEncrypted(bytes.NewReader(content)) && !notEncrypted.MatchString(path) {
 					t.Errorf("%s is not encrypted", path)
 				}
 			}
