@@ -252,6 +252,7 @@ boot_machines 4
 for step in $(grep -oP '^test_\w+' test/deploy/deploy.sh); do
 	echo "== $step (at $SECONDS s)"
 	$step
+	if [ -n "${SHORT:-}" ] && [ "$step" = test_install ]; then break; fi
 done
 trap - EXIT
 echo "PASS ($SECONDS s)"
