@@ -3,7 +3,6 @@ package flight
 import (
 	"cmp"
 	"context"
-	"github.com/tarnlake/tarn/internal/sql"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -17,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/sql/statement"
+	"github.com/tarnlake/tarn/internal/sql"
 )
 
 // A view that runs as its owner is a security barrier. Its query runs to the end, with the owner's rights and apart
@@ -104,7 +104,7 @@ func (s *queries) checkViewResult(ctx context.Context, v *wire.View, fields []sc
 	if err != nil {
 		return err
 	}
-	now, exists := state.Namespace.View(v.Name)
+	now, exists := access.View(access.Trusted(ctx), state, v.Name)
 	isRebound := exists && now != v && now.Query == v.Query
 	if isRebound && sql.CurrentQuery(now.Query, now.Sources) != sql.CurrentQuery(v.Query, v.Sources) {
 		return sourceChanged(v.Name)

@@ -15,7 +15,7 @@ import (
 // suspendedJobs returns a row of system.jobs for each suspended job of a table that the caller may alter.
 func suspendedJobs(ctx context.Context, state *catalog.State) (all []wire.Job) {
 	for _, job := range state.JobAttempts.Suspended() {
-		t, err := state.TableByID(job.Table)
+		t, err := access.Resolve(ctx, state, "", expr.At{Table: fmt.Sprint(job.Table)}, access.Describe)
 		if err != nil || !access.Of(ctx, state, t).Manages() {
 			continue
 		}

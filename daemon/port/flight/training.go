@@ -1,7 +1,6 @@
 package flight
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -66,7 +65,10 @@ func (s *queries) countBlocks(ctx context.Context, req wire.Statement) (counts w
 		return counts, err
 	}
 	p, err := s.prepare(ctx, len(req.SQL), func() (*sql.Statement, error) { return sql.ParseStatement(req) }, end)
-	if err := cmp.Or(err, checkNumbered(ctx, view, p)); err != nil {
+	if err != nil {
+		return counts, err
+	}
+	if err := checkNumbered(ctx, view, p); err != nil {
 		return counts, err
 	}
 	defer s.engine.InUse.Begin(p.plan.Version())(true)
