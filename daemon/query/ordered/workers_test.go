@@ -119,7 +119,7 @@ func TestWorkersFewTasks(t *testing.T) {
 			tasks: counting(1),
 			work:  func(context.Context, int) (weight, error) { panic(contain.Injected("odd")) },
 			end:   time.Hour,
-			says:  "in the scan: odd",
+			says:  "in a scan: odd",
 		},
 		"tasks fail": {
 			tasks: func(yield func(int, error) bool) { yield(0, broken) },
@@ -131,7 +131,7 @@ func TestWorkersFewTasks(t *testing.T) {
 			tasks: func(func(int, error) bool) { panic(contain.Injected("odd")) },
 			work:  slowFirst,
 			end:   time.Hour,
-			says:  "in the scan: odd",
+			says:  "in a scan: odd",
 		},
 		"second fails": {
 			tasks: func(yield func(int, error) bool) { _ = yield(0, nil) && yield(0, broken) },
