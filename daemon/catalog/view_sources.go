@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"reflect"
 	"slices"
 
@@ -135,6 +136,16 @@ func (f *relationFinder) byID(id sourceID) sourceRelation {
 	return f.byName(f.viewNames[id.view])
 }
 
+func (f *relationFinder) rulesByName(name string) *wire.Rules {
+	if t, ok := f.findTable(name); ok {
+		return t.rules
+	}
+	if v, ok := f.Namespace.View(name); ok {
+		return v.Rules
+	}
+	return nil
+}
+
 // sourceBinder binds sources in the state after a change.
 type sourceBinder struct {
 	before, now relationFinder
@@ -158,6 +169,15 @@ func (b *sourceBinder) follow(view string, sources wire.ViewSources, isStale boo
 		source := old
 		id := idOfSource(old)
 		r := b.locate(view, sources, &source)
+		isVacancy := func(s wire.ViewSource) bool { return s.IsMissing && foldASCII(s.Current) == foldASCII(r.name) }
+		isRenamed := r.exists() && r.id == id && r.name != old.Current && !old.IsMissing
+		if isRenamed && slices.ContainsFunc(sources, isVacancy) {
+			// It takes the place of a dropped source, as in a rotation of tables. The view must not read it twice.
+			source.Table = 0
+			source.View = ""
+			source.Former = ""
+			r = b.successor(old.Current)
+		}
 		if r.exists() && r.id == id && r == b.before.byName(old.Current) && !isStale {
 			continue
 		}
@@ -198,7 +218,7 @@ func (b *sourceBinder) locate(view string, all wire.ViewSources, source *wire.Vi
 	}
 
 	other := b.now.byName(source.Former)
-	if !other.exists() || !b.takesOver(view, r, other) {
+	if !other.exists() || !b.takesOver(view, idOfSource(*source), r, other) {
 		return r
 	}
 	source.Former = ""
@@ -219,7 +239,10 @@ func (b *sourceBinder) successor(name string) sourceRelation {
 
 // takesOver reports whether a view moves from its source, which may not exist, to the relation that has the source's
 // former name.
-func (b *sourceBinder) takesOver(view string, source, other sourceRelation) bool {
+func (b *sourceBinder) takesOver(view string, id sourceID, source, other sourceRelation) bool {
+	if !source.exists() && !b.hasTrustedOwner(view, id, other) {
+		return false
+	}
 	if !source.exists() && dependenciesOf(b.now.State, other.name) == nil {
 		return true
 	}
@@ -234,6 +257,19 @@ func (b *sourceBinder) takesOver(view string, source, other sourceRelation) bool
 		b.inputs[other.name] = transitiveInputs(b.now.State, other.name)
 	}
 	return !b.inputs[other.name][view] // a view may take the name of the table that it reads
+}
+
+// hasTrustedOwner reports whether a relation belongs to the owner of a view, or to the owner of its dropped source.
+func (b *sourceBinder) hasTrustedOwner(view string, dropped sourceID, r sourceRelation) bool {
+	owner, role := rights.OwnerOf(b.now.rulesByName(r.name))
+	isSameOwner := func(rules *wire.Rules) bool {
+		otherOwner, otherRole := rights.OwnerOf(rules)
+		return otherOwner == owner && otherRole == role
+	}
+	if t := b.now.TableStore.tableEvenDropped(dropped.table); t != nil && isSameOwner(t.rules) {
+		return true
+	}
+	return isSameOwner(b.now.rulesByName(view))
 }
 
 // sourceColumns indexes the columns of a relation once for all its views.

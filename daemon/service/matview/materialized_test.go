@@ -209,3 +209,28 @@ func TestViewAfterARestore(t *testing.T) {
 	testnode.WantSQL(t, admin, "SELECT * FROM v", "501")
 	testnode.WantSQL(t, admin, "SELECT state FROM system.tasks", "suspended")
 }
+
+func TestViewOfRotatedTables(t *testing.T) {
+	t.Parallel()
+	admin := testnode.NewCluster(t, 1).Dial(0)
+	testnode.RunScript(t, admin, `CREATE TABLE prev (n INT); CREATE TABLE cur (n INT); INSERT INTO cur VALUES (2);
+		CREATE MATERIALIZED VIEW v AS SELECT max(n) AS n FROM cur UNION ALL SELECT max(n) FROM prev;
+		DROP TABLE prev; ALTER TABLE cur RENAME TO prev`)
+	testnode.WantRefusal(t, admin, "REFRESH MATERIALIZED VIEW v", `is stopped: table "cur"`)
+	testnode.RunScript(t, admin, "CREATE TABLE cur (n INT); INSERT INTO cur VALUES (3); REFRESH MATERIALIZED VIEW v")
+	testnode.WantSQL(t, admin, "SELECT n FROM v ORDER BY n", "2;3")
+}
+
+func TestViewIgnoresAnotherOwnersTableWithAFormerName(t *testing.T) {
+	t.Parallel()
+	c := testnode.NewCluster(t, 1)
+	admin := c.Dial(0)
+	testnode.RunScript(t, admin, `CREATE USER ana; GRANT CREATE ON SCHEMA public TO ana; CREATE TABLE t (n INT);
+		CREATE MATERIALIZED VIEW v AS SELECT n FROM t; ALTER TABLE t RENAME TO moved`)
+	testnode.RunScript(t, c.DialAs(0, "ana", "ana"), "CREATE TABLE t (n INT)")
+	testnode.RunScript(t, admin, "DROP TABLE moved")
+	testnode.WantRefusal(t, admin, "SELECT n FROM v", "is stopped")
+
+	testnode.RunScript(t, admin, "DROP TABLE t; CREATE TABLE t (n INT); INSERT INTO t VALUES (1)")
+	testnode.WantSQL(t, admin, "SELECT n FROM v", "1")
+}
