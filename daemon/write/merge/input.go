@@ -27,7 +27,7 @@ type input struct {
 	// The live rows of the current block that block has not returned yet, in their stored types.
 	stored     []arrow.Array // by column of the table; nil: the segment lacks it
 	storedRows int
-	sliceRows  int // the most rows that block returns at once
+	sliceRows  int // the most rows that block returns at once; 0: no limit
 
 	// types that a column has had since the segment was written, by field id; nil if it has
 	// the same type
@@ -81,7 +81,11 @@ func (in *input) block(ctx context.Context) ([]arrow.Array, error) {
 		in.next++
 	}
 
-	cols, err := in.convert(min(in.storedRows, in.sliceRows))
+	rows := in.storedRows
+	if in.sliceRows > 0 {
+		rows = min(rows, in.sliceRows)
+	}
+	cols, err := in.convert(rows)
 	if err != nil {
 		return nil, &InputError{in.segment.ID, err}
 	}
