@@ -37,7 +37,7 @@ func TestReplacedTableHasTheRulesOfItsSuccessor(t *testing.T) {
 	testnode.Call(t, admin, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
 	first := kit.Must(admin.Table(t.Context(), "t", expr.At{})).ID
 	in := kit.Must(ana.Begin(t.Context())).In(t.Context())
-	testnode.RunScript(t, admin, `CREATE OR REPLACE TABLE t AS SELECT mail FROM t;
+	testnode.RunScript(t, admin, `ALTER TABLE t DROP COLUMN phone; CREATE OR REPLACE TABLE t AS SELECT mail FROM t;
 		CREATE OR REPLACE TABLE t AS SELECT 1 AS n, mail FROM t; ALTER TABLE t RENAME TO u;
 		ALTER TABLE u ALTER mail SET TAG pii; CREATE OR REPLACE TABLE plain (n BIGINT);
 		REVOKE SELECT ON plain FROM ana`)

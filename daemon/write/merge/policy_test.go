@@ -256,15 +256,15 @@ func TestManyDeletedRows(t *testing.T) {
 }
 
 func TestTopicsAreMergedLessOften(t *testing.T) {
-	for _, format := range []string{wire.TopicRaw, "json"} {
-		t.Run(format, func(t *testing.T) { checkMergedLessOften(t, format) })
+	for _, kind := range []wire.TableKind{wire.KindTopic, wire.KindTypedTopic} {
+		t.Run(string(kind), func(t *testing.T) { checkMergedLessOften(t, kind) })
 	}
 }
 
-func checkMergedLessOften(t *testing.T, format string) {
+func checkMergedLessOften(t *testing.T, kind wire.TableKind) {
 	for bytes, want := range map[int64]int{100 << 10: topicFanIn, 256 << 10: 240, 4 << 20: 15, 10 << 20: fanIn} {
 		l := newLedger(DefaultTarget, 1)
-		l.t.Options.Topic.Format = format
+		l.t.Kind = kind
 		for l.policy.Next(l.t, 0, FinalLevel) == nil {
 			l.ingest("", bytes)
 		}
@@ -280,7 +280,7 @@ func checkMergedLessOften(t *testing.T, format string) {
 
 func TestUncompressedSegmentsDoNotStay(t *testing.T) {
 	l := newLedger(DefaultTarget, 1)
-	l.t.Options.Topic.Format = wire.TopicRaw
+	l.t.Kind = wire.KindTopic
 	l.policy.WaitedLongEnough = func(catalog.SegmentID) bool { return true }
 	l.ingest("", minUncompressed-1)
 	l.add("", 1, minUncompressed)
