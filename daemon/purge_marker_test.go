@@ -79,7 +79,7 @@ func runVirtual(t *testing.T, name string, test func(*testing.T)) {
 }
 
 // TestPurgeOfMarker passes the person through random sequences of features. Every third sequence also has a feature
-// that may keep the purge open, and all others must be done. TARN_PURGE_SEEDS sets the number of sequences.
+// that may keep the purge open, and most others must be done. TARN_PURGE_SEEDS sets the number of sequences.
 func TestPurgeOfMarker(t *testing.T) {
 	seeds, _ := strconv.Atoi(os.Getenv("TARN_PURGE_SEEDS"))
 	for seed := range cmp.Or(seeds, kit.Size(3, 60)) {
@@ -94,6 +94,8 @@ func TestPurgeOfMarker(t *testing.T) {
 				sequence[rng.IntN(len(sequence))] = lastingFeatures[seed/3%len(lastingFeatures)]
 			}
 
+			mayStayOpen = mayStayOpen || swapsCopiedTable(sequence)
+
 			l := startMarkerLake(t, []int{1, 3, 1, 1}[seed%4], seed%5 == 0 /* isEncrypted */)
 			for _, f := range sequence {
 				t.Logf("%s: %v", f.name, l.use(f))
@@ -103,6 +105,26 @@ func TestPurgeOfMarker(t *testing.T) {
 			}
 		})
 	}
+}
+
+// swapsCopiedTable reports whether a sequence may lead to the case of TestPurgeKeepsCloneOfFormerNamesake.
+func swapsCopiedTable(sequence []markerFeature) bool {
+	has := func(word string) bool {
+		return slices.ContainsFunc(sequence, func(f markerFeature) bool { return strings.Contains(f.name, word) })
+	}
+	return has("swap") && (has("clone") || has("archive") || has("restore"))
+}
+
+func TestPurgeKeepsCloneOfFormerNamesake(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		r, _ := kafkatest.StartNode(t, "CREATE TABLE stage (id BIGINT)")
+		r.RunAll(`INSERT INTO stage VALUES (7); ALTER TABLE stage RENAME TO invoices;
+			CREATE TABLE kept CLONE invoices; DROP TABLE invoices;
+			CREATE TABLE stage (id BIGINT); INSERT INTO stage VALUES (7)`)
+		runPurge(r, wire.PurgeOpen, "stage", "id", "7")
+		r.Want("SELECT count(*) FROM stage", "0")
+		r.Want("SELECT id FROM kept", "7")
+	})
 }
 
 // TestPurgeErasesAllFeatures gives each feature a new table, so that none is ruled out.

@@ -130,8 +130,11 @@ func newPurgeTargetFinder(e *Erasure, tables []Relative) *purgeTargetFinder {
 		f.tables[t.ID] = t
 	}
 	f.add(f.tables[e.Targets[0].Table].Replaces...)
+	sharesSegments := f.copiesAndSources(tables)
 	for _, t := range tables {
-		hasName := t.Name == e.Table || (t.IsDropped && t.hasHadName(e.Table))
+		// A former name is too little evidence to erase rows in the copies of a table, which may be in use.
+		wasSwapped := t.IsDropped && t.hasHadName(e.Table) && !sharesSegments[t.ID]
+		hasName := t.Name == e.Table || wasSwapped
 		isNamesake := hasName && MatchOf(t.Kind) == MatchColumn
 		if (isNamesake || t.isUploadsBucket()) && e.Repeats == "" {
 			f.add(t.ID)
@@ -139,6 +142,18 @@ func newPurgeTargetFinder(e *Erasure, tables []Relative) *purgeTargetFinder {
 	}
 	f.addRelatives(tables)
 	return f
+}
+
+// copiesAndSources returns the set of all clones and restored tables, and of the tables that they come from.
+func (f *purgeTargetFinder) copiesAndSources(tables []Relative) map[TableID]bool {
+	found := map[TableID]bool{}
+	for _, t := range tables {
+		for _, source := range f.sourcesOf(t) {
+			found[source] = true
+			found[t.ID] = true
+		}
+	}
+	return found
 }
 
 // addRelatives repeats until nothing changes, because a new target may have relatives of its own.
