@@ -97,6 +97,9 @@ func hostileStatements() map[string]string {
 // TestCanceledStatementsEnd cancels each hostile statement. The node and its tarn-sqld then stop computing, and the
 // node stays within its memory. It compares CPU time, which does not depend on the machine's load.
 func TestCanceledStatementsEnd(t *testing.T) {
+	if os.Getenv("TARN_FUZZ_FOR") == "" {
+		t.Skip("its limit depends on the CPU: make integration SUITE=fuzz-user")
+	}
 	t.Parallel()
 	const maxCPU = 3 * time.Second // a second for each of two cores, and garbage collection
 	n := testproc.Start(t, "--memory-limit", "512MiB", "--sqld", testproc.SQLD)
@@ -107,7 +110,7 @@ func TestCanceledStatementsEnd(t *testing.T) {
 
 	statements := hostileStatements()
 	names := slices.Sorted(maps.Keys(statements))
-	if testing.Short() && os.Getenv("TARN_FUZZ_FOR") == "" {
+	if testing.Short() {
 		names = []string{"assigned constant", "checks of an append", "like", "regular expression"}
 	}
 	for _, name := range names {

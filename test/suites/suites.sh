@@ -104,7 +104,7 @@ suite_fuzz-node() { ## random requests to all ports of a node with little memory
 }
 
 suite_fuzz-user() { ## an ordinary user's random and hostile statements on three nodes; FOR=20m, SEED=n
-  TARN_FUZZ_FOR=${FOR:-$(size 2s 20m)} TARN_FUZZ_SEED=${SEED:-} e2e TestFuzzUser
+  TARN_FUZZ_FOR=${FOR:-$(size 2s 20m)} TARN_FUZZ_SEED=${SEED:-} e2e 'TestFuzzUser|TestCanceledStatementsEnd' -parallel 1
 }
 
 suite_views() { ## materialized views under 10,000 changes and killed nodes, and tasks; SEED=n; needs root
