@@ -1,13 +1,13 @@
 package catalog
 
 import (
-	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"reflect"
 	"slices"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
 // A view follows its sources by id. It moves to another source only if that takes the place of the old one:

@@ -150,9 +150,3 @@ func (ts *TableStore) Webhooks(feed TableID) []wire.Webhook {
 	}
 	return nil
 }
-
-func (t *tableState) neededByWebhook(w wire.Webhook, what string) error {
-	source := t.traits().ParentName(t.name)
-	return fault.Errorf(fault.InvalidArgument, "webhook %q of table %q depends on %s", w.Name, source, what).
-		WithState(fault.DependentObjects).WithHint("tarn webhook drop %s %s", source, w.Name)
-}
