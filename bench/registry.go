@@ -26,7 +26,8 @@ var groups = []struct {
 }{
 	{"suites", tables.Suites},
 	{"scans", tables.Scans},
-	{"serving", serving.Workloads},
+	{"fallback", tables.Fallback},
+	{"serving", append(serving.Workloads, tables.Postgres...)},
 	{"sizes", tables.Sizes()},
 	{"loads", tables.Loads},
 	{"changes", tables.Changes},

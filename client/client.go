@@ -140,6 +140,19 @@ func (c *Client) DropTableIf(ctx context.Context, req wire.DropTable) error {
 	return Do(ctx, c, wire.ActionDropTable, req)
 }
 
+// NextValues takes any number of values from a sequence. A rollback does not return them.
+func (c *Client) NextValues(ctx context.Context, req wire.NextValues) (all []int64, _ error) {
+	for count := req.Count; len(all) < count; {
+		req.Count = min(count-len(all), wire.MaxNextValues)
+		taken, err := Call(ctx, c, wire.ActionNextValues, req)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, taken.Values...)
+	}
+	return all, nil
+}
+
 // History returns the retained versions of a table, oldest first.
 func (c *Client) History(ctx context.Context, name string) ([]wire.Commit, error) {
 	h, err := Call(ctx, c, wire.ActionHistory, wire.GetTable{Name: name})

@@ -147,7 +147,9 @@ func checkEnds(t *testing.T, name string, call func(context.Context) error, call
 func calls(c *client.Client) map[string]func(context.Context) error {
 	one := func(yield func(arrow.RecordBatch, error) bool) { yield(ids(0, 1), nil) }
 	arguments := map[reflect.Type]reflect.Value{}
-	for _, v := range []any{&expr.Query{Table: "t"}, iter.Seq2[arrow.RecordBatch, error](one)} {
+	for _, v := range []any{
+		&expr.Query{Table: "t"}, wire.NextValues{Count: 1}, iter.Seq2[arrow.RecordBatch, error](one),
+	} {
 		arguments[reflect.TypeOf(v)] = reflect.ValueOf(v)
 	}
 	arguments[reflect.TypeFor[arrow.RecordBatch]()] = reflect.ValueOf(ids(0, 1))

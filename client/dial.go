@@ -15,6 +15,12 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/certfile"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/connectivity"
@@ -22,12 +28,6 @@ import (
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/resolver"
 	"google.golang.org/grpc/resolver/manual"
-
-	"github.com/tarnlake/tarn/api/credential"
-	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/format"
-	"github.com/tarnlake/tarn/internal/certfile"
 )
 
 // DefaultAddr is the default address of a node.
@@ -90,6 +90,7 @@ const SmallBufferBytes = 1 << 20
 // Dial fails with fault.Unavailable if no node can be reached, and with
 // fault.Unauthenticated if the server has no certificate of the cluster.
 func Dial(ctx context.Context, addrs string, opts ...Option) (*Client, error) {
+	schema.RegisterTypes() // the first reply may be a schema with a UUID
 	set := settings{mem: memory.DefaultAllocator, blockMem: format.Unzeroed, wait: 5 * time.Second}
 	set.open = new(net.Dialer).DialContext
 	for _, o := range opts {
@@ -225,7 +226,9 @@ func (d *dialer) options() []grpc.DialOption {
 		options = append(options, grpc.WithInitialWindowSize(SmallBufferBytes))
 	}
 	if d.given != nil {
-		options = append(options, grpc.WithIdleTimeout(0)) // there is no second connection
+		// There is no second connection, so neither idleness nor a slow handshake may close this one.
+		patience := grpc.ConnectParams{Backoff: soon, MinConnectTimeout: max(connectTime, d.wait)}
+		options = append(options, grpc.WithIdleTimeout(0), grpc.WithConnectParams(patience))
 	}
 	if d.secrets.token != nil {
 		options = append(options, grpc.WithPerRPCCredentials(d.secrets.token))

@@ -36,12 +36,6 @@ func (c *Client) NewSession(ctx context.Context, req wire.NewSession) (wire.Sess
 	return Call(ctx, c, wire.ActionSession, req)
 }
 
-// KeepVersions keeps table versions from expiring for a minute, while external engines read them. It needs the gateway
-// role.
-func (c *Client) KeepVersions(ctx context.Context, versions []wire.TableVersion) error {
-	return Do(ctx, c, wire.ActionKeep, wire.KeepVersions{Versions: versions})
-}
-
 // Ledger lists the segments of each retained version of a table, from which a gateway builds Iceberg metadata.
 func (c *Client) Ledger(ctx context.Context, req wire.GetLedger) (wire.Ledger, error) {
 	return Call(ctx, c, wire.ActionLedger, req)

@@ -32,6 +32,13 @@ func (c *Client) OpenObject(ctx context.Context, bucket string, version wire.Obj
 	return c.openObject(ctx, wire.ObjectCall{Bucket: bucket, Open: &version, WithContent: true})
 }
 
+// OpenObjectAt is like OpenObject for the version that was current in the Snapshot of an earlier ObjectReader. It fails
+// with fault.VersionNotFound if that snapshot has expired.
+func (c *Client) OpenObjectAt(ctx context.Context, bucket, key string, at wire.BucketSnapshot) (*ObjectReader, error) {
+	version := wire.ObjectVersion{Key: key}
+	return c.openObject(ctx, wire.ObjectCall{Bucket: bucket, Open: &version, WithContent: true, At: at})
+}
+
 func (c *Client) openObject(ctx context.Context, call wire.ObjectCall) (r *ObjectReader, _ error) {
 	err := c.again(ctx, new(suspicion), func(ctx context.Context) (bool, error) {
 		o, err := c.callObjects(ctx)
@@ -55,12 +62,19 @@ func (o *objectCall) open(call wire.ObjectCall) (*ObjectReader, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &ObjectReader{ObjectResult: answer.Results[0], call: o, content: content, isComplete: answer.IsComplete}, nil
+	return &ObjectReader{
+		ObjectResult: answer.Results[0],
+		Snapshot:     answer.Snapshot,
+		call:         o,
+		content:      content,
+		isComplete:   answer.IsComplete,
+	}, nil
 }
 
 // ObjectReader reads one version of an object. It is safe for concurrent use, and serves one range at a time.
 type ObjectReader struct {
 	wire.ObjectResult
+	Snapshot wire.BucketSnapshot // see OpenObjectAt
 
 	call       *objectCall
 	content    []byte

@@ -22,7 +22,8 @@ import (
 type secrets struct {
 	certificates // as of Dial
 	token        bearer
-	files        []string // see WithReload
+	files        []string      // see WithReload
+	authorities  func() []byte // see WithAuthoritySource; may be nil
 	reloader     *certfile.Reloader[certificates]
 	err          error // invalid options
 }
@@ -37,6 +38,23 @@ type certificates struct {
 // again for each new connection, so it outlives a renewal of its certificate and a rotation of the authority. It
 // ignores them while they are invalid, or belong to another cluster.
 func WithReload(paths ...string) Option { return func(s *settings) { s.secrets.files = paths } }
+
+// WithAuthoritySource is like WithReload, for a client with a token whose authorities are not in a PEM file. caPEM must
+// be safe for concurrent use.
+func WithAuthoritySource(caPEM func() []byte) Option {
+	return func(s *settings) { s.secrets.authorities = caPEM }
+}
+
+// current returns the certificates for a new connection.
+func (s *secrets) current() certificates {
+	if s.authorities != nil {
+		if next, err := s.parseFiles([][]byte{s.authorities()}); err == nil {
+			return next
+		}
+	}
+	current, _ := s.reloader.Current() // the node reports it if the previous certificate is no longer valid
+	return current
+}
 
 // parseFiles returns the certificates in the files of WithReload.
 func (c certificates) parseFiles(contents [][]byte) (next certificates, err error) {
@@ -119,8 +137,7 @@ func (s *secrets) handshake(ctx context.Context, raw net.Conn) (net.Conn, error)
 	if !s.secure() {
 		return raw, nil
 	}
-	current, _ := s.reloader.Current() // the node reports it if the previous certificate is no longer valid
-	conn := tls.Client(raw, current.config())
+	conn := tls.Client(raw, s.current().config())
 	if err := conn.HandshakeContext(ctx); err != nil {
 		raw.Close()
 		return nil, err

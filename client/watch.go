@@ -16,3 +16,8 @@ func (c *Client) Watch(ctx context.Context, after wire.Cursor) (wire.Changes, er
 func (c *Client) WatchTable(ctx context.Context, req wire.WatchTable) (wire.TableChanges, error) {
 	return Call(ctx, c, wire.ActionWatchTable, req)
 }
+
+// UpdateLease creates, changes or renews a lease on table versions. Package client/lease calls it.
+func (c *Client) UpdateLease(ctx context.Context, req wire.UpdateLease) (wire.LeaseState, error) {
+	return Call(ctx, c, wire.ActionUpdateLease, req)
+}

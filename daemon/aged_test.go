@@ -2,7 +2,6 @@ package daemon_test
 
 import (
 	"fmt"
-	"github.com/tarnlake/tarn/daemon/catalog"
 	"math"
 	"os"
 	"path/filepath"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/agedlake"
 	"github.com/tarnlake/tarn/test/kit/testnode"

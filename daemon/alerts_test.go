@@ -92,6 +92,28 @@ func TestAlerts(t *testing.T) {
 	})
 }
 
+func TestFillingVaultIsAWarning(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		n := startOnEmptyDisk(t, tiering.DefaultWatermarks)
+		place := t.TempDir()
+		testnode.Call(t, n.Client, wire.ActionAddVault, wire.AddVault{Name: "shelf", Place: place})
+		want := func(problem, alert string) {
+			t.Helper()
+			time.Sleep(15 * time.Second)
+			text, _, _ := strings.Cut(strings.Join(problemTexts(n, health.DirFilling), ";"), ":")
+			kit.WantEqual(t, "the problem", text, problem)
+			kit.WantEqual(t, "the alert", firingAlerts(t, n), alert)
+		}
+
+		testdisk.Fill(t, place, 90)
+		want("vault shelf is 90% full", "TarnDirFilling:warning")
+		testdisk.Free(t, place)
+		want("", "")
+		testdisk.FillInodes(t, place)
+		want("vault shelf is 100% full", "TarnDirFilling:warning")
+	})
+}
+
 // TestUpdatesUseUpTheInodes expects a warning before writes fail, and enough inodes for the cure.
 func TestUpdatesUseUpTheInodes(t *testing.T) {
 	for _, watermarks := range []tiering.Watermarks{tiering.DefaultWatermarks, {}} {

@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering/vault/s3test"
 )
@@ -703,5 +704,23 @@ func TestArchivedClones(t *testing.T) {
 		if !fault.IsCode(err, fault.Archived) {
 			t.Errorf("rollback to rows in a vault that was removed: %v; want ARCHIVED", err)
 		}
+	})
+}
+
+func TestLostArchiveIsReported(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		r := newArchivingNode(t, &testnode.FakeClock{}, "hot for 1 year, then vault tape")
+		isReported := func() bool {
+			testnode.Call(t, r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: "tape"})
+			problems := kit.Must(r.Client.Status(t.Context())).Health.Problems
+			return strings.Contains(fmt.Sprint(problems), "archive_damaged")
+		}
+		kit.WantEqual(t, "while it is intact", isReported(), false)
+		damageVolume(r, kit.Must(r.Engine.Catalog.View().Vaults.Named("tape")).Place)
+		kit.WantEqual(t, "after the damage", isReported(), true)
+		list := kit.Must(r.Archiver.List(t.Context(), struct{}{}))
+		kit.WantEqual(t, "the vault's problem", list.Vaults[0].Problem, "it has lost 1 archived file")
+		r.Query("DROP TABLE t")
+		kit.WantEqual(t, "without its table", isReported(), false)
 	})
 }

@@ -77,7 +77,11 @@ func TestAuditOfReads(t *testing.T) {
 		c, admin, ana := testnode.NewShop(t, 3)
 		testnode.RunScript(t, admin, "CREATE OR REPLACE MASK hide ON TAG pii USING keyed_hash(value)")
 		// CREATE VIEW needs tarn-sqld
-		view := wire.CreateView{Name: "shop.mails", Query: "SELECT email FROM shop.orders", AsOwner: true}
+		view := wire.CreateView{
+			Name:     "shop.mails",
+			Query:    "SELECT email FROM shop.orders",
+			Security: wire.SecurityDefiner,
+		}
 		kit.Must(c.Nodes[0].Engine.Catalog.Change(auth.AsNode(t.Context()), catalog.Command{Change: &catalog.CreateView{
 			CreateView: view,
 		}}))

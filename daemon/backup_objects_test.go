@@ -2,13 +2,17 @@ package daemon_test
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
@@ -113,8 +117,56 @@ func TestRestoredJobsWaitForAnAdministrator(t *testing.T) {
 		n.Want("SELECT name FROM system.tasks WHERE state = 'suspended'", "retired")
 		successor := kit.Must(n.Engine.Catalog.View().Vaults.Named(done.Resumed[0].Name))
 		kit.WantEqual(t, "the key of the new vault", successor.Key, shelf.Key)
+		_, err := n.Restore(wire.RestoreBackup{Vault: shelf.Name, Table: "t", As: "outdated"})
+		n.WantCode(err, fault.Conflict)
 		n.Stop()
+		kit.NoError(t, os.RemoveAll(filepath.Join(shelf.Place, "successors"))) // it was a trial
 	}
+}
+
+func TestOldVaultNamesItsSuccessor(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		s := newSites(t)
+		s.primary.BackUpTo(s.vault)
+		testnode.Call(t, s.primary.Client, wire.ActionSetSchedule, wire.Schedule{Vault: s.vault, Every: time.Hour})
+		time.Sleep(time.Second)
+		old, _ := s.step("CREATE TABLE t (x BIGINT)", "INSERT INTO t VALUES (7)")
+
+		place := s.vault
+		for range 2 {
+			time.Sleep(time.Second)
+			n := testnode.StartWithDisks(t, 1)
+			kit.Must(n.Restore(wire.RestoreBackup{Vault: place}))
+			n.Query("INSERT INTO t VALUES (1)")
+			place = testnode.Call(t, n.Client, wire.ActionResumeRestored, wire.ResumeRestored{}).Resumed[0].Name
+			n.Until("a backup", func(view *catalog.State) bool { return view.Vaults.LastBackup() != nil })
+			testnode.Call(t, n.Client, wire.ActionPurge, wire.Purge{Table: "t", Column: "x", Values: []string{"7"}})
+			n.Until("the record of the purge", func(*catalog.State) bool {
+				return len(kit.Must(filepath.Glob(filepath.Join(place, "purges", "*.json")))) > 0
+			})
+			n.Stop()
+		}
+
+		n := testnode.StartWithDisks(t, 1)
+		wantRefusal := func(_ any, err error) {
+			t.Helper()
+			if !fault.IsCode(err, fault.Conflict) || !strings.Contains(err.Error(), place) {
+				t.Errorf("got %v; want an error that names %s", err, place)
+			}
+		}
+		wantRefusal(n.Restore(wire.RestoreBackup{Vault: s.vault}))
+		wantRefusal(n.Restore(wire.RestoreBackup{Vault: s.vault, Backup: "20"}))
+		wantRefusal(n.Follow(s.vault))
+		wantRefusal(s.second.Follow(s.vault))
+		list := testnode.Call(t, n.Client, wire.ActionBackups, wire.VaultName{Vault: s.vault})
+		kit.WantEqual(t, "the list names the successor", strings.Contains(list.Backups[0].Problem, place), true)
+
+		kit.Must(n.Restore(wire.RestoreBackup{Vault: s.vault, Backup: old.Backup.Name, Table: "t", As: "older"}))
+		n.Want("SELECT count(*) FROM older", "0") // the successors have purged its row
+		kit.Must(n.Restore(wire.RestoreBackup{Vault: place}))
+		n.Want("SELECT count(*) FROM t", "2")
+		kit.Must(s.primary.Restore(wire.RestoreBackup{Vault: s.vault, Table: "t", As: "own"}))
+	})
 }
 
 func TestPlainVaultHasNoSecrets(t *testing.T) {
@@ -216,5 +268,63 @@ func TestPromotedSiteEqualsTheAgedLake(t *testing.T) {
 				t.Errorf("missing: %+v", o)
 			}
 		}
+	})
+}
+
+func TestSecondSiteFollowsVaults(t *testing.T) {
+	t.Parallel()
+	s := newSites(t)
+	step := func(want string, changes ...catalog.Change) {
+		t.Helper()
+		for _, change := range changes {
+			s.primary.Commit(change)
+		}
+		s.step()
+		var got []string
+		for _, v := range s.second.Engine.Catalog.View().Vaults.All() {
+			got = append(got, v.Name+" "+v.Place)
+		}
+		kit.WantEqual(t, "vaults", strings.Join(got, ", "), want)
+	}
+	tape := func(place, id string) catalog.Change { return &catalog.AddVault{Name: "tape", Place: place, ID: id} }
+	remove := &catalog.RemoveVault{Name: "tape"}
+
+	s.second.Commit(&catalog.AddVault{Name: "own", Place: "/own", ID: "0"})
+	step("own /own, tape /first", tape("/first", "1"))
+	step("own /own, tape /moved", tape("/moved", "1"))
+	step("own /own, tape /second", remove, tape("/second", "2"))
+	step("own /own", remove)
+	step("own /own, tape /third", tape("/third", "3"))
+	s.second.Commit(tape("/here", "3"))
+	step("own /own, tape /here")
+}
+
+func TestSecondSiteFollowsTheIdentityProvider(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		primary := testnode.StartSecured(t, daemon.Config{})
+		second := testnode.StartSecured(t, daemon.Config{})
+		place := t.TempDir()
+		provider := func(clientID string) *wire.Provider {
+			return &wire.Provider{Issuer: "https://example.com", ClientID: clientID, Lifetime: time.Hour}
+		}
+		step := func(p *wire.Provider, needsConfirmation bool, want string) {
+			t.Helper()
+			time.Sleep(time.Second)
+			primary.Commit(&catalog.SetProvider{Provider: p})
+			primary.BackUpTo(place)
+			_, err := client.Call(t.Context(), second.Client, wire.ActionFollow, wire.FollowBackups{Vault: place})
+			kit.WantEqual(t, "a confirmation is needed", err != nil, needsConfirmation)
+			kit.Must(second.Follow(place))
+			got := cmp.Or(second.Engine.Catalog.View().Trust().Provider, provider("none"))
+			kit.WantEqual(t, "client id", got.ClientID, want)
+		}
+
+		step(provider("first"), true, "first")
+		step(provider("first"), false, "first")
+		step(provider("second"), true, "second")
+		step(nil, false, "none")
+		second.Commit(&catalog.SetProvider{Provider: provider("own")})
+		step(provider("third"), false, "own")
+		step(nil, false, "own")
 	})
 }

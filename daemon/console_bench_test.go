@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
-	"github.com/tarnlake/tarn/tiering"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -33,6 +32,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
+	"github.com/tarnlake/tarn/tiering"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 )

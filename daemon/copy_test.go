@@ -244,6 +244,30 @@ func TestConcurrentCopies(t *testing.T) {
 	testnode.WantSQL(t, r.Client, "SELECT count(*), count(DISTINCT id) FROM t", "40|40")
 }
 
+func TestConcurrentCopiesOfRenamedObject(t *testing.T) {
+	t.Parallel()
+	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{})
+	const rows = 200_000
+	b.Put("0.csv", "id\n"+strings.Repeat("1\n", rows))
+	r.RunAll("CREATE TABLE t (id BIGINT)")
+
+	const load = "COPY t FROM 's3://photos/*'"
+	var wg sync.WaitGroup
+	for i := range 8 {
+		wg.Go(func() {
+			_, err := testnode.TrySQL(t.Context(), r.Client, load)
+			if err != nil && !fault.IsCode(err, fault.Conflict) { // the listed key may be gone
+				t.Error(err)
+			}
+		})
+		r.RunAll("CREATE OR REPLACE TABLE other AS SELECT * FROM t LIMIT 0") // lets the statement list and fetch
+		b.Want("", buckettest.Rename(fmt.Sprint(i, ".csv"), fmt.Sprint(i+1, ".csv")), "")
+	}
+	wg.Wait()
+	r.RunAll(load)
+	r.Want("SELECT count(*) FROM t", fmt.Sprint(rows))
+}
+
 func TestCopyTo(t *testing.T) {
 	t.Parallel()
 	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{})

@@ -92,7 +92,7 @@ type Config struct {
 	LogReserve int64
 
 	SQLD            string          // path of tarn-sqld, which need not exist; empty: only the engine's SQL subset
-	SQLDMemory      int64           // memory limit of all tarn-sqld processes, in bytes; default DefaultSQLDMemory
+	SQLDMemory      int64           // memory limit of all tarn-sqld processes, in bytes; default MemoryLimit
 	SQLDSpill       int64           // limit for their temporary files in Dir, in bytes; default DefaultSQLDSpill
 	ReadCache       int64           // size of the cache in Dir for slow tiers, in bytes; 0: none
 	SystemRetention time.Duration   // age limit of system.query_log and system.metrics; 0: neither is written
@@ -173,7 +173,7 @@ func (c Config) withDefaults() Config {
 	}
 
 	if c.SQLDMemory <= 0 {
-		c.SQLDMemory = DefaultSQLDMemory
+		c.SQLDMemory = c.MemoryLimit
 	}
 
 	if c.SQLDSpill <= 0 {
@@ -213,11 +213,8 @@ func (c Config) TempPath(kind string) (path string, allowsRows bool) {
 	return filepath.Join(c.Dir, kind), c.Keys.Master == nil
 }
 
-// Default memory limit and spill file limit of the tarn-sqld process, in bytes.
-const (
-	DefaultSQLDMemory = 1 << 30
-	DefaultSQLDSpill  = 10 << 30
-)
+// DefaultSQLDSpill is the default limit for the spill files of all tarn-sqld processes, in bytes.
+const DefaultSQLDSpill = 10 << 30
 
 // DefaultGossip is the default gossip port.
 const DefaultGossip = "7462"
@@ -517,6 +514,10 @@ func (n *Node) begin(ctx context.Context) error {
 	err := n.engine.Register(ctx)
 	if errors.Is(err, engine.ErrOldCopy) {
 		err = n.oldCatalogError(err)
+	}
+	if fault.IsCode(err, fault.DiskFull) { // the usual hints need a running node
+		err = fault.Errorf(fault.DiskFull, "the node cannot start: %s", fault.FromError(err).Message).
+			WithHint("free a few MiB on the file system of that node's --dir, and start this node again")
 	}
 
 	if err != nil {

@@ -34,23 +34,23 @@ import (
 //	ends      it goes with its column or table
 //	-         the dependent cannot exist
 const dependentMatrix = `
-change           grant    tag      index    policy   feed     webhook  view     materialized_view
-rename           follows  follows  follows  follows  follows  follows  follows  follows
-rename_table     follows  follows  follows  follows  follows  follows  follows  follows
-move             follows  follows  follows  follows  follows  follows  follows  follows
-add_other        follows  follows  follows  follows  follows  follows  follows  follows
-drop_other       follows  follows  follows  follows  follows  follows  follows  follows
-widen            follows  follows  follows  follows  follows  follows  follows  follows
-to_decimal       follows  follows  follows  follows  follows  follows  follows  follows
-to_text          follows  follows  follows  breaks   follows  breaks   breaks   breaks
-refill_number    follows  follows  follows  follows  follows  follows  follows  follows
-refill_list      follows  follows  breaks   breaks   follows  breaks   breaks   breaks
-drop             ends     ends     ends     breaks   follows  breaks   breaks   breaks
-drop_field       follows  follows  -        breaks   follows  breaks   breaks   breaks
-drop_sibling     follows  follows  -        follows  follows  follows  follows  follows
-replace          follows  follows  ends     follows  ends     blocks   follows  follows
-replace_by_text  follows  follows  ends     blocks   ends     blocks   blocks   blocks
-replace_without  ends     blocks   ends     blocks   ends     blocks   blocks   blocks`
+change           foreign_key  grant    tag      index    policy   feed     webhook  view     materialized_view
+rename           follows      follows  follows  follows  follows  follows  follows  follows  follows
+rename_table     follows      follows  follows  follows  follows  follows  follows  follows  follows
+move             follows      follows  follows  follows  follows  follows  follows  follows  follows
+add_other        follows      follows  follows  follows  follows  follows  follows  follows  follows
+drop_other       follows      follows  follows  follows  follows  follows  follows  follows  follows
+widen            follows      follows  follows  follows  follows  follows  follows  follows  follows
+to_decimal       follows      follows  follows  follows  follows  follows  follows  follows  follows
+to_text          follows      follows  follows  follows  breaks   follows  breaks   breaks   breaks
+refill_number    follows      follows  follows  follows  follows  follows  follows  follows  follows
+refill_list      follows      follows  follows  breaks   breaks   follows  breaks   breaks   breaks
+drop             breaks       ends     ends     ends     breaks   follows  breaks   breaks   breaks
+drop_field       -            follows  follows  -        breaks   follows  breaks   breaks   breaks
+drop_sibling     -            follows  follows  -        follows  follows  follows  follows  follows
+replace          blocks       follows  follows  ends     follows  ends     blocks   follows  follows
+replace_by_text  blocks       follows  follows  ends     blocks   ends     blocks   blocks   blocks
+replace_without  blocks       ends     blocks   ends     blocks   ends     blocks   blocks   blocks`
 
 // columnChange is a row of dependentMatrix. The table has the columns id, c and other, and c is 1 and 9.
 type columnChange struct {
@@ -89,6 +89,7 @@ func newType(name string, refill bool) wire.AlterTable {
 // notColumnChanges are the fields of wire.AlterTable that change no column's name, type or position.
 var notColumnChanges = []string{
 	"Name", "Options", "AddCheck", "DropConstraint", "Comment", "Properties", "RefreshEvery", "Cascade", "ValidatedAt",
+	"AddIndex", "DropIndex", "AddForeignKey",
 }
 
 // dependentProbe is a column of dependentMatrix. observe returns a text that stays the same while the dependent works.
@@ -99,6 +100,16 @@ type dependentProbe struct {
 }
 
 var dependentProbes = map[string]dependentProbe{
+	"foreign_key": {
+		create: "ALTER TABLE {t} ADD UNIQUE (c); CREATE TABLE {v} (r INT REFERENCES {t} (c))",
+		observe: func(c *dependentCase) string {
+			for _, k := range kit.Must(c.admin.Table(c.Context(), c.view, expr.At{})).Options.ForeignKeys {
+				return fmt.Sprint(k.Table == c.table && k.Referenced[0] == c.column)
+			}
+			return "dropped"
+		},
+		works: "true", stopped: "dropped",
+	},
 	"grant": {
 		create:  "GRANT SELECT (c) ON {t} TO ana",
 		observe: func(c *dependentCase) string { return c.query(c.ana, "SELECT count({c}) FROM {t}") },
@@ -272,7 +283,11 @@ func (c *dependentCase) create(kind string, isStruct bool) {
 	}
 
 	if kind == "view" { // CREATE VIEW would need tarn-sqld
-		v := wire.CreateView{Name: c.view, Query: c.expand("SELECT id FROM {t} WHERE {condition}"), AsOwner: true}
+		v := wire.CreateView{
+			Name:     c.view,
+			Query:    c.expand("SELECT id FROM {t} WHERE {condition}"),
+			Security: wire.SecurityDefiner,
+		}
 		find := func(name string) (string, []string) { return name, []string{"id", "c", "other"} }
 		v.Sources = kit.Must(sql.BindView(v.Query, find))
 		c.node.Commit(&catalog.CreateView{CreateView: v})

@@ -67,7 +67,7 @@ func (dm *diskManager) attachDisk(p peer.AttachDisk) (facts catalog.DiskFacts, e
 // checkAttach rejects a directory, before anything is changed, if it does not exist (a typo, or an unmounted disk), is
 // too small, or is a disk of another node.
 func (dm *diskManager) checkAttach(p peer.AttachDisk) error {
-	space, err := tiering.OSFS{}.Space(p.Path)
+	space, err := tiering.Host.Space(p.Path)
 	if err != nil {
 		return fault.Errorf(fault.InvalidArgument, "%s cannot be a disk of the node: %w", p.Path, err).
 			WithHint("mount the disk and make an empty directory on it")
@@ -84,7 +84,7 @@ func (dm *diskManager) checkAttach(p peer.AttachDisk) error {
 	if err := flight.CheckReplacementSize(p.Instead, p.Needs, space.Total); err != nil {
 		return err
 	}
-	m, err := tiering.Mount(tiering.OSFS{}, p.Path, dm.n.id.Cluster)
+	m, err := tiering.Mount(tiering.Host, p.Path, dm.n.id.Cluster)
 	if err != nil {
 		return nil // AddDisk returns the error
 	}
@@ -107,7 +107,7 @@ func (dm *diskManager) forgetReplaced(p peer.AttachDisk) error {
 		return nil
 	}
 
-	m, err := tiering.Mount(tiering.OSFS{}, p.Path, dm.n.id.Cluster)
+	m, err := tiering.Mount(tiering.Host, p.Path, dm.n.id.Cluster)
 	switch {
 	case err == nil && m.ID() == p.Instead: // the disk itself is there
 		return nil

@@ -19,11 +19,12 @@ import (
 	"github.com/tarnlake/tarn/test/kit/agedlake"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/capacity"
 )
 
 // coldWrites is a filesystem that logs each change and sync below a directory whose name ends with "-cold".
 type coldWrites struct {
-	tiering.OSFS
+	capacity.FS
 	log kit.Buffer
 }
 
@@ -39,19 +40,19 @@ func (w *coldWrites) note(operation, path string, err error) error {
 }
 
 func (w *coldWrites) Create(path string, mode fs.FileMode) (tiering.Handle, error) {
-	f, err := w.OSFS.Create(path, mode)
+	f, err := w.FS.Create(path, mode)
 	return f, w.note("create", path, err)
 }
 
 func (w *coldWrites) Mkdir(path string, mode fs.FileMode) error {
-	return w.note("mkdir", path, w.OSFS.Mkdir(path, mode))
+	return w.note("mkdir", path, w.FS.Mkdir(path, mode))
 }
 
 func (w *coldWrites) Rename(from, to string) error {
-	return w.note("rename", to, w.OSFS.Rename(from, to))
+	return w.note("rename", to, w.FS.Rename(from, to))
 }
-func (w *coldWrites) Remove(path string) error  { return w.note("remove", path, w.OSFS.Remove(path)) }
-func (w *coldWrites) SyncDir(path string) error { return w.note("sync", path, w.OSFS.SyncDir(path)) }
+func (w *coldWrites) Remove(path string) error  { return w.note("remove", path, w.FS.Remove(path)) }
+func (w *coldWrites) SyncDir(path string) error { return w.note("sync", path, w.FS.SyncDir(path)) }
 
 // awaitIdle waits until a number of a node's disks are idle, and returns them.
 func awaitIdle(n *testnode.Node, count int) (idle []*tiering.Disk) {

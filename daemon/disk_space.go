@@ -55,7 +55,7 @@ func (dm *diskManager) checkLogSpace() error {
 	if dm.n.network == nil || dm.n.cfg.LogReserve <= 0 || !dm.isVoter() {
 		return nil
 	}
-	space, err := tiering.OSFS{}.Space(dm.n.cfg.Dir)
+	space, err := tiering.Host.Space(dm.n.cfg.Dir)
 	if err != nil || space.Free >= dm.n.cfg.LogReserve {
 		return nil // if the space is unknown, a failed write of the log will show it
 	}
@@ -121,6 +121,7 @@ func (dm *diskManager) checkDisks(ctx context.Context) {
 		dm.reportState(ctx, m)
 	}
 	dm.pollOthers(ctx)
+	dm.n.monitor.vaults.measure(dm.n.engine.Catalog.View())
 }
 
 // idleReadInterval is how often an idle disk is read, to find a failure that the kernel has not noticed. That is 1,460
@@ -198,7 +199,7 @@ func (dm *diskManager) isShort(disk string) bool {
 // match only frees deleted data a little earlier.
 func (dm *diskManager) logHeadroom(m *tiering.Disk) int64 {
 	disk, diskErr := m.Space()
-	log, logErr := tiering.OSFS{}.Space(dm.n.cfg.Dir)
+	log, logErr := tiering.Host.Space(dm.n.cfg.Dir)
 	if diskErr != nil || logErr != nil || disk.Total != log.Total {
 		return 0
 	}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -150,6 +151,8 @@ var rowCases = []emptyingCase{
 		l.RunAll("DELETE FROM t WHERE id % 16 > 0")
 		time.Sleep(10 * time.Second)
 		l.wantFull() // the DELETE can still be undone
+		old := testnode.Call(l.T, l.Client, wire.ActionOldVersions, wire.GetTable{Name: "t"}).Tables[0]
+		kit.WantEqual(l.T, "the deleted rows are counted", old.DeletedBytes > bulkBytes/2, true)
 		l.expire()
 		l.wantRecovery("the rewrite")
 		l.Want("SELECT count(*), max(id % 16) FROM t", fmt.Sprint(bulkRows/16, "|0"))
@@ -195,15 +198,10 @@ var rowCases = []emptyingCase{
 	{"an Iceberg delete", func(l *fullLake) {
 		l.fillWithRows()
 		t := l.Table()
-		uploads := map[string]fault.Code{
-			"metadata/m0.avro":       "",
-			"data/0-deletes.parquet": "",
-			"data/0.parquet":         fault.DiskFull,
-		}
-		for name, want := range uploads {
+		for _, name := range []string{"metadata/m0.avro", "data/0-deletes.parquet", "data/0.parquet"} {
 			put := buckettest.Change(wire.PutObject, fmt.Sprintf("%s%d/%s", wire.IcebergRoot, t.ID, name))
 			_, err := l.Client.PutObject(l.T.Context(), wire.TablesBucket, put, strings.NewReader("x"), nil)
-			l.WantCode(err, want)
+			l.WantCode(err, "")
 		}
 		write := &wire.IcebergWrite{
 			Snapshot:        wire.IcebergSnapshot{ID: 1 << 40},
@@ -449,5 +447,92 @@ func TestDroppedTableStaysWhileItsTierHasRoom(t *testing.T) {
 		l.Until("the purge of the table that has files", func(s *catalog.State) bool {
 			return len(s.TableStore.Dropped()) == 1
 		})
+	})
+}
+
+// TestWritesFindTheDisksWithRoom changes which two disks have room, faster than the nodes poll each other.
+func TestWritesFindTheDisksWithRoom(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		c := &testnode.Cluster{T: t, Disks: 1}
+		c.Form(5)
+		time.Sleep(5 * time.Second) // for the placement groups
+		l := newFullLake(c.Nodes...)
+		groups := slices.DeleteFunc(l.Engine.Catalog.View().Topology.Groups(), func(g catalog.Group) bool {
+			return !g.Scheme.Copies()
+		})
+		for i, g := range groups[:min(6, len(groups))] {
+			for _, m := range l.disks {
+				testdisk.Fill(t, m.Dir(), 96)
+				if m.ID() == g.Slots[0].Disk || m.ID() == g.Slots[1].Disk {
+					testdisk.Free(t, m.Dir())
+				}
+			}
+			time.Sleep(time.Second)
+			testnode.CreateAccounts(t, l.Client, fmt.Sprint("loaded", i), 1000)
+			l.WantCode(l.tryWrite(), "")
+		}
+	})
+}
+
+func TestFullLakeExplainsAFailedStart(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		n := testnode.Start(t, daemon.Config{})
+		n.Stop()
+		testdisk.Limit(t, n.Config.Dir, 4096)
+		err := n.TryStart()
+		if !fault.IsCode(err, fault.DiskFull) || !strings.Contains(fault.FromError(err).Hint, "start this node again") {
+			t.Errorf("got %v; want DISK_FULL with advice for a stopped node", err)
+		}
+	})
+}
+
+func TestFullLakeShrinksBesideANamedVersion(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		l := startFullLake(t, 1, 64<<20)
+		l.RunAll("CREATE TABLE t (id BIGINT, n BIGINT, noise BIGINT); INSERT INTO t VALUES (1, 0, 0)")
+		named := testnode.Call(t, l.Client, wire.ActionNameVersion, wire.NameVersion{Table: "t", Name: "first"})
+		kit.Must(l.Client.Append(t.Context(), "t", testnode.Accounts(bulkRows, func(row int) int { return row })))
+		l.expire()
+		l.fill()
+		l.RunAll("DELETE FROM t WHERE id % 16 > 0")
+		l.expire()
+		l.wantRecovery("the rewrite")
+		l.Want(fmt.Sprint("SELECT id FROM t AS OF VERSION ", named.Version), "1")
+	})
+}
+
+// TestFullLakeDeletesObjectsOneByOne writes more deletion files than the reserve has inodes.
+func TestFullLakeDeletesObjectsOneByOne(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		const objects = 40
+		l := startFullLake(t, 1, 0)
+		b := buckettest.Create(t, l.Client, wire.BucketOptions{})
+		for i := range objects {
+			b.Put(fmt.Sprint(i), "x")
+		}
+		l.fill() // after merges
+		dir := l.disks[0].Dir()
+		testdisk.LimitInodes(t, dir, 670)
+		testdisk.FillInodes(t, dir)
+		testdisk.LimitInodes(t, dir, 700)
+		for i := range objects {
+			b.Want("", buckettest.Change(wire.DeleteObject, fmt.Sprint(i)), "")
+		}
+	})
+}
+
+// TestFullLakeFreesAFailedUpload needs the space of the first attempt's parts for the second attempt.
+func TestFullLakeFreesAFailedUpload(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		l := startFullLake(t, 1, 0)
+		b := buckettest.Create(t, l.Client, wire.BucketOptions{})
+		abort := buckettest.Change(wire.AbortUpload, "k")
+		abort.Upload = b.Want("", buckettest.Change(wire.CreateUpload, "k"), "").Sequence
+		b.PutPart("k", abort.Upload, 1, buckettest.RandomContent(1, 4*bulkBytes))
+		l.fill()
+		testdisk.Fill(t, l.disks[0].Dir(), 85) // older garbage is freed first
+		b.Want("", abort, "")
+		time.Sleep(20 * time.Second)
+		b.Put("k", buckettest.RandomContent(1, 5*bulkBytes))
 	})
 }

@@ -1,14 +1,17 @@
 package daemon_test
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/login"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/internal/crypt"
@@ -75,7 +78,7 @@ func TestDisksSwapMountPoints(t *testing.T) {
 	})
 }
 
-// TestClientsReloadCertificates keeps a client with a certificate and one with a token through a rotation of the
+// TestClientsReloadCertificates keeps clients with a certificate, a token and a saved login through a rotation of the
 // authority.
 func TestClientsReloadCertificates(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
@@ -90,8 +93,27 @@ func TestClientsReloadCertificates(t *testing.T) {
 			testnode.Dial(t, n.Addr(), withToken, client.WithReload(caFile)),
 		}
 
+		logIn := func(file string) []byte {
+			ca := kit.Must(n.Client.Authorities(t.Context()))
+			never := time.Now().AddDate(1, 0, 0).Unix()
+			saved := login.Login{Token: token.Text, CA: string(ca), Expires: never, RenewAt: never}
+			kit.NoError(t, os.WriteFile(file, kit.Must(json.Marshal(saved)), 0o600))
+			return ca
+		}
+		repeatedLogin := filepath.Join(t.TempDir(), "login.json")
+		oldLogin := filepath.Join(t.TempDir(), "login.json")
+		logIn(repeatedLogin)
+		for _, credentials := range []login.Credentials{
+			{Saved: &login.Cluster{File: repeatedLogin}},
+			{Saved: &login.Cluster{File: oldLogin, CA: logIn(oldLogin)}, Files: []string{caFile}},
+		} {
+			options := kit.Must(credentials.Options(t.Context(), func(error) {}))
+			reloading = append(reloading, testnode.Dial(t, n.Addr(), options...))
+		}
+
 		testnode.Call(t, n.Client, wire.ActionRotate, wire.RotateAuthority{})
 		newAdmin(c, "root")
+		logIn(repeatedLogin)
 		kit.NoError(t, os.WriteFile(certFile, c.Admin, 0o600))
 		kit.NoError(t, os.WriteFile(caFile, kit.Must(n.Client.Authorities(t.Context())), 0o600))
 		testnode.Call(t, c.Dial(0), wire.ActionRotate, wire.RotateAuthority{Finish: true, Force: true})

@@ -2,10 +2,6 @@ package daemon
 
 import (
 	"context"
-	"github.com/tarnlake/tarn/daemon/catalog/access"
-	"github.com/tarnlake/tarn/daemon/service/feed/webhook"
-	"github.com/tarnlake/tarn/daemon/service/matview"
-	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"maps"
 	"sync"
 	"time"
@@ -14,9 +10,13 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/syncstate"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
+	"github.com/tarnlake/tarn/daemon/service/feed/webhook"
+	"github.com/tarnlake/tarn/daemon/service/matview"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
 )
 
 // healthMonitor reports the state of the node and its cluster to `tarn status`, to probes, to
@@ -26,6 +26,7 @@ type healthMonitor struct {
 	healthCache healthCache // redundancy of all rows
 	elections   electionHistory
 	scraped     reportCache
+	vaults      vaultMeter
 }
 
 // healthCache caches the result of repair.HealthOf, which is slow when many shards are missing, and is requested often.
@@ -70,11 +71,12 @@ func (mo *healthMonitor) health(ctx context.Context) wire.Health {
 	return health.Of(f)
 }
 
-// largestHistory returns the name of the table whose old versions take the most space, or "".
+// largestHistory returns the name of the table whose old versions and deleted rows take the most space, or "".
 func largestHistory(ctx context.Context, view *catalog.State) (table string) {
 	var most int64
 	for _, t := range access.Tables(ctx, view, access.Read) {
-		if bytes := view.OldVersions(t.ID).Bytes; bytes > most {
+		old := view.OldVersions(t.ID)
+		if bytes := old.Bytes + old.DeletedBytes; bytes > most {
 			most = bytes
 			table = t.Name
 		}
@@ -86,20 +88,23 @@ func largestHistory(ctx context.Context, view *catalog.State) (table string) {
 func (mo *healthMonitor) facts(view *catalog.State, reports map[string]health.Report) health.Facts {
 	now := mo.n.clock.Now()
 	f := health.Facts{
-		Now:          now,
-		Ahead:        view.Time().Sub(mo.n.clock.Wall()),
-		Nodes:        view.Topology.Nodes(),
-		Disks:        view.Topology.Disks(),
-		Votes:        mo.votes(),
-		Held:         mo.heldNodes(),
-		Reports:      reports,
-		Recovered:    view.Recovery().Time,
-		Rotating:     view.Trust().Rotation != auth.RotateNot,
-		Schedules:    view.Vaults.Schedules(),
-		Restores:     view.TableStore.Restores(),
-		Keys:         view.Keys,
-		Replications: syncstate.Monitored(view, now),
-		Certificates: health.CertificatesOf(view.Trust(), now),
+		Now:           now,
+		Ahead:         view.Time().Sub(mo.n.clock.Wall()),
+		Nodes:         view.Topology.Nodes(),
+		Disks:         view.Topology.Disks(),
+		Votes:         mo.votes(),
+		Held:          mo.heldNodes(),
+		Reports:       reports,
+		Recovered:     view.Recovery().Time,
+		Rotating:      view.Trust().Rotation != auth.RotateNot,
+		Schedules:     view.Vaults.Schedules(),
+		DamagedVaults: view.Vaults.Damaged(),
+		Vaults:        view.Vaults.All(),
+		Restores:      view.TableStore.Restores(),
+		Keys:          view.Keys,
+		Leases:        catalog.DescribeLeases(view),
+		Replications:  syncstate.Monitored(view, now),
+		Certificates:  health.CertificatesOf(view.Trust(), now),
 	}
 	if at := view.Following(); at != nil { // a second site runs no jobs of users
 		f.StandbyAge = now.Sub(at.Time)

@@ -56,13 +56,9 @@ func TestGatewaysKeepOnlyRealVersions(t *testing.T) {
 		t.Fatal(err)
 	}
 	id := fmt.Sprint(table.ID)
-	err = r.Client.KeepVersions(t.Context(), []wire.TableVersion{
-		{Table: id, Version: -1}, {Table: id, Version: 1}, {Table: "99", Version: 1},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := r.Engine.PinnedVersions(); !slices.Equal(got, []catalog.TableVersion{{Table: table.ID, Version: 1}}) {
-		t.Errorf("in use: %v", got)
+	versions := []wire.TableVersion{{Table: id, Version: 1}, {Table: id, Version: -1}, {Table: "99", Version: 1}}
+	req := wire.UpdateLease{ID: "0123456789abcdef", Client: "gateway", Add: versions}
+	if got := testnode.Call(t, r.Client, wire.ActionGatewayLease, req).Missing; !slices.Equal(got, versions[1:]) {
+		t.Errorf("missing: %v", got)
 	}
 }

@@ -18,13 +18,13 @@ var (
 	diskFreeInodes = prometheus.NewDesc("tarn_disk_free_inodes",
 		"Free inodes of a disk of this node.", []string{"disk"}, nil)
 	dirSize = prometheus.NewDesc("tarn_dir_size_bytes",
-		"Size of the file system of --dir or --encrypted-temp-dir.", []string{"flag"}, nil)
+		"Size of the file system of --dir, --encrypted-temp-dir or a vault.", []string{"dir"}, nil)
 	dirFree = prometheus.NewDesc("tarn_dir_free_bytes",
-		"Free bytes of the file system of --dir or --encrypted-temp-dir.", []string{"flag"}, nil)
+		"Free bytes of the file system of --dir, --encrypted-temp-dir or a vault.", []string{"dir"}, nil)
 	dirInodes = prometheus.NewDesc("tarn_dir_inodes",
-		"Inodes of the file system of --dir or --encrypted-temp-dir; 0: no limit.", []string{"flag"}, nil)
+		"Inodes of the file system of --dir, --encrypted-temp-dir or a vault; 0: no limit.", []string{"dir"}, nil)
 	dirFreeInodes = prometheus.NewDesc("tarn_dir_free_inodes",
-		"Free inodes of the file system of --dir or --encrypted-temp-dir.", []string{"flag"}, nil)
+		"Free inodes of the file system of --dir, --encrypted-temp-dir or a vault.", []string{"dir"}, nil)
 	certificateLeft = prometheus.NewDesc("tarn_certificate_expiry_seconds",
 		"Time until the first certificate of a kind expires: node, client, authority, or a flag such as --s3-cert.",
 		[]string{"kind"}, nil)
@@ -48,10 +48,10 @@ func collectProblems(to metricSink, problems []wire.Problem, hasStarted bool) {
 
 func collectDirs(to metricSink, dirs []health.DirReport) {
 	for _, dir := range dirs {
-		to.gauge(dirSize, float64(dir.Total), dir.Flag)
-		to.gauge(dirFree, float64(dir.Free), dir.Flag)
-		to.gauge(dirInodes, float64(dir.Inodes), dir.Flag)
-		to.gauge(dirFreeInodes, float64(dir.FreeInodes), dir.Flag)
+		to.gauge(dirSize, float64(dir.Total), dir.Name)
+		to.gauge(dirFree, float64(dir.Free), dir.Name)
+		to.gauge(dirInodes, float64(dir.Inodes), dir.Name)
+		to.gauge(dirFreeInodes, float64(dir.FreeInodes), dir.Name)
 	}
 }
 

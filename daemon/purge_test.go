@@ -427,6 +427,39 @@ func TestPurgeOfObjects(t *testing.T) {
 	})
 }
 
+func TestPurgeOfRenamedObjects(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		r, b := buckettest.StartNode(t, 1, wire.BucketOptions{})
+		rename := func(from, to string) { b.Want("", buckettest.Rename(from, to), "") }
+		vault := t.TempDir()
+		b.Put("tmp", "moved on")
+		rename("tmp", person)
+		rename(person, "kept")
+
+		b.Put("tmp", "small "+marker)
+		complete := buckettest.Change(wire.CompleteUpload, "parts")
+		complete.Upload = b.Want("", buckettest.Change(wire.CreateUpload, "parts"), "").Sequence
+		complete.Object.Parts = []wire.ObjectPart{b.PutPart("parts", complete.Upload, 1, "part "+marker)}
+		b.Want("", complete, "")
+		r.BackUpTo(vault) // it has only the earlier keys
+		rename("tmp", "between")
+		rename("between", person)
+		rename("parts", person)
+		b.Put("tmp", "another object")
+
+		runPurge(r, wire.PurgeDone, wire.BucketTable(buckettest.Name), "key", person)
+		wantErased(r, vault)
+		b.WantContent("kept", "moved on")
+		b.WantContent("tmp", "another object")
+
+		other := testnode.StartWithDisks(t, 1)
+		kit.Must(other.Restore(wire.RestoreBackup{Vault: vault}))
+		b.Client = other.Client
+		b.WantKeys("", "kept")
+		b.WantContent("kept", "moved on")
+	})
+}
+
 // TestPurgeOfArchivedRows has a tape that is offline at first, and a backup that refers to it.
 func TestPurgeOfArchivedRows(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
@@ -468,6 +501,7 @@ func TestSecondSiteRepeatsPurge(t *testing.T) {
 		s.step("DELETE FROM t WHERE x = 'a'", "INSERT INTO t VALUES ('b')")
 		runPurge(s.primary, wire.PurgeDone, "t", "x", person)
 		kit.Must(s.second.Follow(s.vault))
+		kit.WantEqual(t, "the older versions were searched", s.second.Engine.Catalog.View().Purges()[0].Searched, true)
 		s.second.Want("SELECT x FROM t", "b")
 		untilPurge(s.second, 1, wire.PurgeDone)
 		wantErased(s.second)

@@ -21,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testdisk"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/capacity"
 )
 
 // ownedBy returns what a node owns according to another node: "tables" (and so buckets), "topics", both or "".
@@ -48,7 +49,7 @@ func newBrokerCluster(t *testing.T, logReserve int64) *testnode.Cluster {
 
 // listingHookFS calls a function before it lists a directory of shards.
 type listingHookFS struct {
-	tiering.OSFS
+	capacity.FS
 	hook func()
 }
 
@@ -56,7 +57,7 @@ func (f listingHookFS) ReadDir(path string) ([]fs.DirEntry, error) {
 	if strings.Contains(path, "/data/") {
 		f.hook()
 	}
-	return f.OSFS.ReadDir(path)
+	return f.FS.ReadDir(path)
 }
 
 // startSlowly starts node i, and calls meanwhile when the node has opened its epoch, but has not listed its disks.

@@ -3,6 +3,7 @@ package daemon_test
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -10,6 +11,8 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
+	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -221,4 +224,56 @@ func TestRecoveryFromThePreviousCheckpoint(t *testing.T) {
 		t.Errorf("the plan is %+v; want a damaged checkpoint, and two missing rows of u", plan)
 	}
 	wantTables(r, "recovered", map[string]string{"t": "1"})
+}
+
+// TestStagedFilesAreNoLaterRows returns to a checkpoint from before a restore, whose file has a deleted row.
+func TestStagedFilesAreNoLaterRows(t *testing.T) {
+	t.Parallel()
+	primary := testnode.StartWithDisks(t, 1)
+	primary.RunAll("CREATE TABLE t (id INT); INSERT INTO t VALUES (1), (2); DELETE FROM t WHERE id = 1")
+	restore := wire.RestoreBackup{Vault: t.TempDir(), Table: "t"}
+	primary.BackUpTo(restore.Vault)
+
+	r := testnode.StartWithDisks(t, 1)
+	r.Checkpoint()
+	disk := r.Config.Disks[0].Path
+	crashed := filepath.Join(t.TempDir(), "disk")
+	r.Stop()
+	kit.NoError(t, os.CopyFS(crashed, os.DirFS(disk)))
+	r.Start()
+	kit.Must(r.Restore(restore))
+	r.RunAll("CREATE TABLE other (id INT); INSERT INTO other VALUES (1)")
+	r.Stop()
+	kit.NoError(t, os.RemoveAll(filepath.Join(crashed, "data")))
+	kit.NoError(t, os.Rename(filepath.Join(disk, "data"), filepath.Join(crashed, "data")))
+	r.Config.Disks[0].Path = crashed
+	r.Config.Dir = t.TempDir()
+
+	plan := r.RecoverFromDisks()
+	kit.WantEqual(t, "the later rows", laterText(plan), "other+1~0-0")
+	if problems := fmt.Sprint(plan.Problems); !strings.Contains(problems, "repeat tarn backup restore") {
+		t.Errorf("the problems are %s; want the advice to repeat the restore", problems)
+	}
+	testnode.LoadLaterRows(t, r.Client)
+	kit.Must(r.Restore(restore))
+	wantTables(r, "restored", map[string]string{"t": "2", "other": "1"})
+}
+
+func TestPurgeRemovesReplacedCatalogs(t *testing.T) {
+	t.Parallel()
+	r := newNodeWithKeys(t, 1, keystore.Config{})
+	r.RunAll("CREATE TABLE t (email TEXT); INSERT INTO t VALUES ('a'), ('" + person + "')")
+	r.Stop()
+	raft := nodedir.RaftDir(r.Config.Dir)
+	kit.NoError(t, os.CopyFS(raft+".before-rejoin", os.DirFS(filepath.Join(raft, "store"))))
+	kit.NoError(t, os.WriteFile(filepath.Join(raft, "store", "log.db"), make([]byte, 32<<10), 0o600))
+	r.RecoverFromDisks()
+	replaced := func() int {
+		return len(kit.Must(filepath.Glob(raft+".*"))) + len(kit.Must(filepath.Glob(raft+"/store.*")))
+	}
+	kit.WantEqual(t, "replaced catalogs before the purge", replaced(), 2)
+
+	runPurge(r, wire.PurgeDone, "t", "email", person)
+	kit.WantEqual(t, "replaced catalogs after the purge", replaced(), 0)
+	wantErased(r)
 }

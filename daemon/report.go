@@ -3,7 +3,10 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
+	"errors"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -46,6 +49,10 @@ func (mo *healthMonitor) report() health.Report {
 	}
 	if err := cmp.Or(mo.n.engine.Shards.WriteFailure(), mo.n.engine.Catalog.ProposalFailure()); err != nil {
 		r.WriteError, _, _ = strings.Cut(err.Error(), "\n") // further lines are about further disks
+		r.WriteCode = fault.FromError(err).Code
+		if errors.Is(err, tiering.ErrDiskFull) {
+			r.WriteCode = fault.DiskFull
+		}
 	}
 	if err := mo.n.api.CallFailure(); err != nil {
 		r.CallError = fault.FromError(err).Code
@@ -107,14 +114,14 @@ func (mo *healthMonitor) sinceScrub(disk string, ended time.Time) time.Duration 
 // dirReports describes the filesystems that the node writes to, besides those of its disks.
 func (mo *healthMonitor) dirReports() []health.DirReport {
 	isFull := mo.n.logFill() != peer.LogHasRoom
-	dirs := []health.DirReport{{Flag: "--dir", Path: mo.n.cfg.Dir, RefusesWrites: isFull}}
+	dirs := []health.DirReport{{Name: "--dir", Path: mo.n.cfg.Dir, RefusesWrites: isFull}}
 	if mo.n.cfg.TempDir != "" {
-		dirs = append(dirs, health.DirReport{Flag: "--encrypted-temp-dir", Path: mo.n.cfg.TempDir})
+		dirs = append(dirs, health.DirReport{Name: "--encrypted-temp-dir", Path: mo.n.cfg.TempDir})
 	}
 	for i := range dirs {
-		dirs[i].Space, _ = tiering.OSFS{}.Space(dirs[i].Path) // zero means unknown
+		dirs[i].Space, _ = tiering.Host.Space(dirs[i].Path) // zero means unknown
 	}
-	return dirs
+	return append(dirs, mo.vaults.reports()...)
 }
 
 // certificates returns the certificates that this node presents.
@@ -129,11 +136,12 @@ func (mo *healthMonitor) certificates() (all []health.Certificate) {
 	}
 	for _, pair := range mo.n.cfg.Certificates {
 		served, err := pair.Current()
+		first := firstToExpire(served)
 		c := health.Certificate{
 			Kind:    pair.Flag,
 			Path:    pair.Path,
-			Issued:  served.Leaf.NotBefore,
-			Expires: served.Leaf.NotAfter,
+			Issued:  first.NotBefore,
+			Expires: first.NotAfter,
 		}
 		if err != nil {
 			c.Error = err.Error()
@@ -141,6 +149,17 @@ func (mo *healthMonitor) certificates() (all []health.Certificate) {
 		all = append(all, c)
 	}
 	return all
+}
+
+// firstToExpire returns the certificate of a chain that expires first, because clients verify all of them.
+func firstToExpire(chain *tls.Certificate) *x509.Certificate {
+	first := chain.Leaf
+	for _, der := range chain.Certificate[1:] {
+		if c, err := x509.ParseCertificate(der); err == nil && c.NotAfter.Before(first.NotAfter) {
+			first = c
+		}
+	}
+	return first
 }
 
 // A background job is reported when its runs have failed for this long, because an election fails some runs too.

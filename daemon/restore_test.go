@@ -71,26 +71,106 @@ func TestRestoreWritesToTheTierOfATable(t *testing.T) {
 	kit.WantEqual(t, "storage", storageOfTable(r.Engine.Catalog.View()), "map[hot 1+0:1]")
 }
 
+func TestRestoreChecksInodesAndEachDisk(t *testing.T) {
+	t.Parallel()
+	req := wire.RestoreBackup{Vault: backUpPartitions(testnode.StartWithDisks(t, 1), 20), Table: "t"}
+	r := testnode.StartWithDisks(t, 2)
+	first := r.Config.Disks[0].Path
+	second := r.Config.Disks[1].Path
+	wantRefusal := func(want string) {
+		t.Helper()
+		_, err := r.Restore(req)
+		if !fault.IsCode(err, fault.DiskFull) || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v; want %q", err, want)
+		}
+	}
+
+	testdisk.Fill(t, first, 100)
+	wantRefusal("must be on different disks")
+	testdisk.Free(t, first)
+	testdisk.FillInodes(t, first)
+	wantRefusal("needs at least 40 inodes, but can use only 20")
+	testdisk.FillInodes(t, second)
+	wantRefusal("needs 40 inodes with redundancy")
+
+	testdisk.Free(t, first)
+	testdisk.Free(t, second)
+	kit.Must(r.Restore(req))
+}
+
+// oneStripe is the storageOfTable of backUpStripe.
+const oneStripe = "map[hot 3+2:3]"
+
+// backUpStripe backs up a table t whose three segments form a stripe.
+func backUpStripe(t *testing.T) (primary *testnode.Node, place string) {
+	primary = testnode.StartMerging(t, 6, 16<<10)
+	primary.Query("CREATE TABLE t (x BIGINT) WITH (scheme = '3+2')")
+	for range 3 {
+		values := make([]int64, 1800)
+		for i := range values {
+			values[i] = rand.Int64()
+		}
+		kit.Must(primary.Client.Load(t.Context(), "t", "", numbers(values...)))
+	}
+	primary.Until("a stripe", func(view *catalog.State) bool { return storageOfTable(view) == oneStripe })
+	place = t.TempDir()
+	primary.BackUpTo(place)
+	return primary, place
+}
+
 func TestRestoreWritesTheSchemeOfATable(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
-		const want = "map[hot 3+2:3]"
-		primary := testnode.StartMerging(t, 6, 16<<10)
-		primary.Query("CREATE TABLE t (x BIGINT) WITH (scheme = '3+2')")
-		for range 3 {
-			values := make([]int64, 1800)
-			for i := range values {
-				values[i] = rand.Int64()
-			}
-			kit.Must(primary.Client.Load(t.Context(), "t", "", numbers(values...)))
-		}
-		primary.Until("a stripe", func(view *catalog.State) bool { return storageOfTable(view) == want })
-		place := t.TempDir()
-		primary.BackUpTo(place)
-
+		primary, place := backUpStripe(t)
 		r := testnode.StartWithDisks(t, 6) // it does not merge
 		kit.Must(r.Restore(wire.RestoreBackup{Vault: place}))
-		kit.WantEqual(t, "storage", storageOfTable(r.Engine.Catalog.View()), want)
+		kit.WantEqual(t, "storage", storageOfTable(r.Engine.Catalog.View()), oneStripe)
 		kit.WantEqual(t, "contents", contentsOf(r), contentsOf(primary))
+	})
+}
+
+// Each stripe needs all three nodes. One of them stops between two data shards, and returns after the restore.
+func TestRestoreLosesANodeWithinAStripe(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		primary, place := backUpStripe(t)
+		c := &testnode.Cluster{T: t, Disks: 2, Config: daemon.Config{NoMerge: true, VaultRoots: []string{place}}}
+		c.Form(3)
+		r := c.Nodes[0]
+		req := wire.RestoreBackup{Vault: place, Table: "t"}
+		b := kit.Must(
+			backup.Vault{Vault: kit.Must(vault.Open(vault.Dir(place))), Keys: r.Engine.Keys}.Find(t.Context(), ""),
+		)
+		files := &interruptedStore{Store: vault.Dir(place)}
+		v := kit.Must(vault.Open(files))
+		v.Has(vault.Ref{}) // loads the index, so that only the reads of segments open a volume
+
+		for victim := 1; victim <= 2; victim++ {
+			c.Until("a restore that writes parity", func() bool {
+				kit.Must(r.Restore(req))
+				defer r.Query("DROP TABLE t")
+				return storageOfTable(r.Engine.Catalog.View()) == oneStripe
+			})
+			cfg := c.SameAddresses(victim)
+			shards := 0
+			files.before = func() {
+				if shards == victim {
+					c.Stop(victim)
+				}
+				shards++
+			}
+			kit.Must(backup.Restore(auth.AsNode(t.Context()), r.Engine, v, b, req, nil))
+			kit.WantEqual(t, "the stripe was written again", shards > 3, true)
+			kit.WantEqual(t, "contents", contentsOf(r), contentsOf(primary))
+			kit.NoError(t, r.Engine.Catalog.View().Check())
+
+			c.StartWith(victim, cfg)
+			r.Until("full redundancy", func(view *catalog.State) bool {
+				for range view.Topology.Incomplete {
+					return false
+				}
+				return true
+			})
+			r.Query("DROP TABLE t")
+		}
 	})
 }
 
@@ -207,6 +287,20 @@ func TestRestoreContinuesOrIsAbandoned(t *testing.T) {
 	r.Want("SELECT count(*), sum(x) FROM t WHERE mail LIKE '%e%' OR x = 1", "20|210")
 	kit.WantEqual(t, "first segment", r.Table().SegmentAt(0).ID, copied)
 	kit.WantEqual(t, "unfinished restores", len(unfinishedRestores(r)), 0)
+}
+
+func TestRestoreWithDerivedTablesCanBeRepeated(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		s := newSites(t)
+		s.primary.RunAll(`CREATE TABLE t (x BIGINT) WITH (changes = '1 day'); INSERT INTO t VALUES (1);
+			CREATE MATERIALIZED VIEW total AS SELECT x, count(*) AS n FROM t GROUP BY x`)
+		s.primary.BackUpTo(s.vault)
+		req := wire.RestoreBackup{Vault: s.vault}
+		kit.Must(s.second.Restore(req))
+		s.second.Query("REFRESH MATERIALIZED VIEW total")
+		s.second.Query("SELECT count(*) FROM t$changes")
+		kit.WantEqual(t, "tables of the second restore", len(kit.Must(s.second.Restore(req)).Tables), 0)
+	})
 }
 
 func TestFollowContinuesAnOlderStep(t *testing.T) {

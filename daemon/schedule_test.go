@@ -179,6 +179,41 @@ func TestScheduleRepairsItsVault(t *testing.T) {
 	})
 }
 
+func TestKnownDamageIsReportedUntilItIsRepaired(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		r := testnode.StartWithDisks(t, 1)
+		omitAudit(r)
+		r.RunAll("CREATE TABLE t (x BIGINT); INSERT INTO t VALUES (7), (8)")
+		place := t.TempDir()
+		r.BackUpTo(place)
+		runPurge(r, wire.PurgeDone, "t", "x", "8")
+		r.Commit(&catalog.SetSchedule{Vault: place, Every: time.Hour})
+		verify := func(when string, isIntact bool) {
+			report := testnode.Call(t, r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: place + "/"})
+			vaults := &r.Engine.Catalog.View().Vaults
+			kit.WantEqual(t, when+": no problems", len(report.Problems) == 0, isIntact)
+			kit.WantEqual(t, when+": no warning", vaults.Damaged() == nil, isIntact)
+			kit.WantEqual(t, when+": verified", vaults.LastVerifiedBackup() != nil, isIntact)
+			kit.WantEqual(t, when+": the schedule is verified", !vaults.Schedules()[0].LastVerified.IsZero(), isIntact)
+		}
+
+		verify("at first", true)
+		record := kit.Must(filepath.Glob(filepath.Join(place, "purges", "*")))[0]
+		for name, damage := range map[string]func() error{
+			"a purge record": func() error { return os.WriteFile(record, []byte("damaged"), 0o600) },
+			"volumes":        func() error { return os.RemoveAll(filepath.Join(place, "volumes")) },
+		} {
+			kit.NoError(t, damage())
+			verify("without "+name, false)
+			time.Sleep(time.Second)
+			r.BackUpTo(place)
+			kit.WantEqual(t, "warnings after a backup", len(r.Engine.Catalog.View().Vaults.Damaged()), 0)
+			testnode.Call(t, r.Client, wire.ActionPruneBackups, wire.PruneBackups{Vault: place, Keep: time.Millisecond})
+			verify("after the repair of "+name, true)
+		}
+	})
+}
+
 // smallVault is full while it has three backups.
 type smallVault struct{ vault.Dir }
 

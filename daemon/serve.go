@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/purge"
 	"github.com/tarnlake/tarn/daemon/sql/relay"
 	"github.com/tarnlake/tarn/daemon/sql/sidecar"
+	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/internal/inherit"
 	"github.com/tarnlake/tarn/internal/private"
 	"google.golang.org/grpc"
@@ -54,6 +55,8 @@ func (n *Node) newAPI() *flight.Server {
 		Places:    n.backups.Places,
 		TempDir:   n.cfg.Dir,
 		SaveReads: n.saveReads,
+
+		RemoveOldCatalogs: func() error { return nodedir.RemoveOldCatalogs(n.cfg.Dir) },
 	}
 	cfg.ConsoleLink = n.consoleLink
 	if n.network != nil {
@@ -153,7 +156,7 @@ func (n *Node) Connect() (net.Conn, error) {
 // serveLocal serves gRPC without TLS for tarn-sqld or an in-process client, until the listener closes. identify
 // configures how the caller is authenticated.
 func (n *Node) serveLocal(l net.Listener, identify func(*auth.Guard)) {
-	options := []grpc.ServerOption{grpc.WaitForHandlers(true)}
+	options := []grpc.ServerOption{grpc.WaitForHandlers(true), grpc.ConnectionTimeout(inherit.HandshakeTimeout)}
 	if n.network == nil {
 		options = append(options, grpc.InTapHandle(func(ctx context.Context, _ *tap.Info) (context.Context, error) {
 			return auth.AsLocalClient(ctx), nil

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
@@ -77,7 +78,8 @@ type kindOperation struct {
 	name            string
 	isTransactional bool
 
-	// statements have the placeholders {table}, {column} for the table's last column, and {new} for an unused name.
+	// statements have the placeholders {table}, {column} for the table's last column that is no string, and {new} for
+	// an unused name.
 	statements []string
 	call       kindCommand // nil: none
 }
@@ -301,8 +303,11 @@ func (f *kindFixture) createBucket(name string) string {
 }
 
 func (f *kindFixture) execute(ctx context.Context, statement string) error {
-	columns := f.table.Schema.Names()
-	last := strconv.Quote(columns[len(columns)-1])
+	columns := f.table.Schema.Fields
+	for len(columns) > 1 && columns[len(columns)-1].Type.ID() == arrow.STRING { // TYPE VARCHAR would change nothing
+		columns = columns[:len(columns)-1]
+	}
+	last := strconv.Quote(columns[len(columns)-1].Name)
 	placeholders := strings.NewReplacer("{table}", f.table.Name, "{column}", last, "{new}", f.newName())
 	_, err := testnode.TrySQL(ctx, f.Client, placeholders.Replace(statement))
 	return err

@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/write/merge"
@@ -158,7 +159,7 @@ func (w *widening) append(n int) {
 			if full {
 				types = w.typesUpTo(i, 100)
 			}
-			cols[i], err = schema.ConvertThrough(memory.DefaultAllocator, rec.Column(0), types)
+			cols[i], err = convert.Through(memory.DefaultAllocator, rec.Column(0), types)
 			if err != nil {
 				w.T.Fatal(err)
 			}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"math/bits"
-	"strings"
 	"sync"
 	"unicode/utf8"
 
@@ -174,23 +173,14 @@ func newNameSet(n int) nameSet { return nameSet{make([]uint64, 2<<bits.Len(uint(
 // add inserts a column name's hash. It returns false if the name may be a duplicate.
 func (s nameSet) add(name []byte) bool {
 	var lower [schema.MaxNameBytes]byte
-	ascii := true
 	for i, c := range name {
 		if 'A' <= c && c <= 'Z' {
 			c += 'a' - 'A'
 		}
 		lower[i] = c
-		ascii = ascii && c < utf8.RuneSelf
 	}
 
-	h := uint64(0)
-	if ascii {
-		h = seeded.Bytes(lower[:len(name)])
-	} else {
-		h = seeded.String(strings.ToLower(string(name)))
-	}
-
-	h |= 1
+	h := seeded.Bytes(lower[:len(name)]) | 1
 	for at := h >> 32; ; at++ {
 		switch slot := &s.slots[at%uint64(len(s.slots))]; *slot {
 		case 0:

@@ -41,7 +41,7 @@ func TestInvalidFields(t *testing.T) {
 		}
 		return of(fields...)
 	}
-	good := named("a", "B", "ä", "Ö")
+	good := named("a", "B", "ä", "Ä")
 	if _, err := parseSchema(good); err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +49,6 @@ func TestInvalidFields(t *testing.T) {
 		"none":               of(),
 		"twice":              named("a", "b", "a"),
 		"twice but for case": named("Name", "nAME"),
-		"twice past ASCII":   named("Ä", "ä"),
 		"no name":            named(""),
 		"zero byte":          named("a\x00"),
 		"no UTF-8":           named("\xff"),

@@ -112,11 +112,11 @@ func TestIndexesOfASegment(t *testing.T) {
 		},
 		{
 			"token", &index.Pred{Op: index.HasToken, Field: 4, Keys: [][]byte{[]byte("777")}},
-			func(i int) bool { return index.TokenIn(text(batch, 3, i), "777") }, index.Exact,
+			func(i int) bool { return index.HasWord(text(batch, 3, i), "777") }, index.Exact,
 		},
 		{
 			"common token", &index.Pred{Op: index.HasToken, Field: 4, Keys: [][]byte{[]byte("care")}},
-			func(i int) bool { return index.TokenIn(text(batch, 3, i), "care") }, index.Exact,
+			func(i int) bool { return index.HasWord(text(batch, 3, i), "care") }, index.Exact,
 		},
 	} {
 		rows, err := r.FindRows(t.Context(), c.p)

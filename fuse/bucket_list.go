@@ -3,12 +3,12 @@ package fuse
 import (
 	"context"
 	"slices"
+	"strings"
 	"syscall"
 	"unicode/utf8"
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
-	"golang.org/x/sync/singleflight"
 )
 
 // keyFolder is the directory of the keys with a prefix. The node applies the user's grants and row policies to each
@@ -25,6 +25,7 @@ type keyEntry struct {
 	name   string
 	prefix string       // the key prefix, if it is a directory
 	object *wire.Object // nil: it is a directory
+	marker *wire.Object // of a directory that find returns; may be nil
 }
 
 // keyPage is a part of a keyFolder's entries. It may be empty, even if it is not the last.
@@ -34,21 +35,15 @@ type keyPage struct {
 	isLast  bool
 }
 
-// callCluster runs calls to the cluster for a FUSE request. They continue if the calling process is killed.
-func callCluster[T any](ctx context.Context, m *lakeFS, calls func(context.Context) (T, error)) (T, error) {
-	return runShared(ctx, new(singleflight.Group), "", func() (T, error) {
-		return callWithFailover(m.life, m.lake, calls)
-	})
-}
-
 // page returns the entries after a key whose components begin with stem.
 func (f keyFolder) page(ctx context.Context, c *client.Client, stem, after string) (keyPage, error) {
 	list, err := client.Call(ctx, c, wire.ActionListObjects, wire.ListObjects{
-		Bucket:    f.bucket,
-		Prefix:    f.prefix + stem,
-		Delimiter: "/",
-		After:     after,
-		Limit:     wire.MaxListed,
+		Bucket:       f.bucket,
+		Prefix:       f.prefix + stem,
+		Delimiter:    "/",
+		After:        after,
+		Limit:        wire.MaxListed,
+		WithMetadata: true,
 	})
 	if err != nil {
 		return keyPage{}, err
@@ -62,28 +57,34 @@ func (f keyFolder) page(ctx context.Context, c *client.Client, stem, after strin
 		})
 	}
 	for _, o := range list.Objects {
-		if o.Key == f.prefix && o.Size == 0 { // the marker of this directory
+		if isMarker(&o, f.prefix) {
 			continue
 		}
 		_, isBeside := slices.BinarySearch(list.Prefixes, o.Key+"/")
 		if list.IsTruncated && o.Key+"/" > list.After { // the directory would be on a later page
-			isBeside, err = f.hasKeys(ctx, c, o.Key+"/")
+			below, err := f.firstTwo(ctx, c, o.Key+"/")
 			if err != nil {
 				return keyPage{}, err
 			}
+			isBeside = len(below) > 0
 		}
 		p.entries = append(p.entries, keyEntry{name: nameOf(o.Key[len(f.prefix):], isBeside), object: &o})
 	}
 	return p, nil
 }
 
-func (f keyFolder) hasKeys(ctx context.Context, c *client.Client, prefix string) (bool, error) {
+// isMarker reports whether an object only represents the directory with a prefix.
+func isMarker(o *wire.Object, prefix string) bool { return o.Key == prefix && o.Size == 0 }
+
+// firstTwo returns the first two objects with a prefix.
+func (f keyFolder) firstTwo(ctx context.Context, c *client.Client, prefix string) ([]wire.Object, error) {
 	list, err := client.Call(ctx, c, wire.ActionListObjects, wire.ListObjects{
-		Bucket: f.bucket,
-		Prefix: prefix,
-		Limit:  1,
+		Bucket:       f.bucket,
+		Prefix:       prefix,
+		Limit:        2,
+		WithMetadata: true,
 	})
-	return len(list.Objects) > 0, err
+	return list.Objects, err
 }
 
 // find returns the entry with a name, or ENOENT.
@@ -98,21 +99,38 @@ func (f keyFolder) find(ctx context.Context, c *client.Client, name string) (key
 	if !ok {
 		return keyEntry{}, syscall.ENOENT
 	}
+	return f.findKey(ctx, c, name, f.prefix+component, isBeside)
+}
 
-	key := f.prefix + component
-	if !isBeside {
-		if found, err := f.hasKeys(ctx, c, key+"/"); found || err != nil {
-			return keyEntry{name: name, prefix: key + "/"}, err
-		}
-	}
-	r, err := c.HeadObject(ctx, f.bucket, wire.ObjectVersion{Key: key})
+// findKey returns the directory below a key or, if there is none or onlyFile is set, the object with the key. One
+// request usually decides both, because only keys such as "a.csv" sort between "a" and "a/".
+func (f keyFolder) findKey(ctx context.Context, c *client.Client, name, key string, onlyFile bool) (keyEntry, error) {
+	prefix := key + "/"
+	objects, err := f.firstTwo(ctx, c, key)
 	if err != nil {
 		return keyEntry{}, err
 	}
-	if r.Refusal != "" {
+	if len(objects) == 2 && objects[1].Key < prefix {
+		below, err := f.firstTwo(ctx, c, prefix)
+		if err != nil {
+			return keyEntry{}, err
+		}
+		objects = append(objects, below...)
+	}
+
+	for _, o := range objects {
+		if !onlyFile && strings.HasPrefix(o.Key, prefix) {
+			e := keyEntry{name: name, prefix: prefix}
+			if o.Key == prefix {
+				e.marker = &o
+			}
+			return e, nil
+		}
+	}
+	if len(objects) == 0 || objects[0].Key != key || isMarker(&objects[0], f.prefix) {
 		return keyEntry{}, syscall.ENOENT
 	}
-	return keyEntry{name: name, object: &r.Object}, nil
+	return keyEntry{name: name, object: &objects[0]}, nil
 }
 
 // search is find for a name that was cut.
@@ -123,6 +141,9 @@ func (f keyFolder) search(ctx context.Context, c *client.Client, stem, name stri
 			return keyEntry{}, err
 		}
 		if i := slices.IndexFunc(p.entries, func(e keyEntry) bool { return e.name == name }); i >= 0 {
+			if e := p.entries[i]; e.object == nil {
+				return f.findKey(ctx, c, name, strings.TrimSuffix(e.prefix, "/"), false) // with its marker
+			}
 			return p.entries[i], nil
 		}
 	}

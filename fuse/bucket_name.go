@@ -14,7 +14,7 @@ import (
 // a name gets a suffix, so that the percent signs in Hive's partition names keep their meaning:
 //
 //	a//b            a/%/b           an empty component, "." and ".." get a %
-//	100%            100%%           and so does a component that ends like an escaped name
+//	a%file          a%file%         and so does a component that looks like an escaped name
 //	a, beside a/b   a%file
 //	xxx…x           xxx%3fa9…       a name beyond 255 bytes is cut, and ends with its hash
 
@@ -25,7 +25,7 @@ const (
 )
 
 var (
-	needsEscape = regexp.MustCompile(`^\.{0,2}$|%(file|[0-9a-f]{32})?$`)
+	needsEscape = regexp.MustCompile(`(^\.{0,2}|%file|%[0-9a-f]{32})%*$`)
 	hashSuffix  = regexp.MustCompile(`%[0-9a-f]{32}$`)
 )
 
@@ -55,8 +55,10 @@ func nameOf(component string, isBeside bool) string {
 // componentOf is the inverse of nameOf, for a name that was not cut. ok is false if nameOf never returns the name.
 func componentOf(name string) (component string, isBeside, ok bool) {
 	component, isBeside = strings.CutSuffix(name, fileSuffix)
-	component = strings.TrimSuffix(component, escapeSuffix)
-	return component, isBeside, nameOf(component, isBeside) == name
+	if needsEscape.MatchString(component) {
+		component = strings.TrimSuffix(component, escapeSuffix)
+	}
+	return component, isBeside, utf8.ValidString(name) && nameOf(component, isBeside) == name
 }
 
 // stemOf returns the start of the component for a name that was cut.

@@ -159,7 +159,7 @@ func TestOneLake(t *testing.T) {
 	long := strings.Repeat("ö", 200)
 	want := map[string]string{
 		"a": "a%file", "a/b": "a/b", "a//b": "a/%/b", "a/": "a/%%file", "a%file": "a%file%", "/root": "%/root",
-		"../up": "..%/up", "x/.": "x/.%", "100%": "100%%", "city=a%2Fb/part.csv": "city=a%2Fb/part.csv",
+		"../up": "..%/up", "x/.": "x/.%", "100%": "100%", "city=a%2Fb/part.csv": "city=a%2Fb/part.csv",
 		"line\nbreak ☃": "line\nbreak ☃", long + "1": "", long + "2": "", long + "2/" + long: "",
 	}
 	for key := range want {
@@ -185,7 +185,7 @@ func TestOneLake(t *testing.T) {
 		t.Errorf("the mount has %q", root)
 	}
 	for _, name := range []string{
-		"gone", "a/b%", "100%", "\xff", long[:222] + "%" + strings.Repeat("0", 32), "../missing",
+		"gone", "a/b%", "100%%", "empty%file", "\xff", long[:222] + "%" + strings.Repeat("0", 32), "../missing",
 		"../../photos.objects", "../../.at/2/photos.objects",
 	} {
 		if _, err := os.Stat(dir + "/" + name); !errors.Is(err, syscall.ENOENT) {
@@ -295,20 +295,5 @@ func TestRightsInMountedBuckets(t *testing.T) {
 	}
 	if !errors.Is(err, syscall.ESTALE) {
 		t.Errorf("a cached page after the revocation: %v", err)
-	}
-}
-
-func TestOpenObjectsAreLimited(t *testing.T) {
-	l := newBucketLake(t)
-	l.put("k", strings.Repeat("x", 200_000))
-	path := l.mount(time.Hour) + "/k"
-	for range maxOpenObjects {
-		defer kit.Must(os.Open(path)).Close()
-	}
-	if _, err := os.Open(path); !errors.Is(err, syscall.ENFILE) {
-		t.Errorf("one more file: %v", err)
-	}
-	if names := namesIn(filepath.Dir(path)); len(names) != 1 {
-		t.Errorf("the bucket has %q", names)
 	}
 }

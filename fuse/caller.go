@@ -38,7 +38,7 @@ func (t *threadCache) callerOf(ctx context.Context) callerID {
 		return known.callerID
 	}
 
-	status, err := os.ReadFile("/proc/" + strconv.Itoa(thread) + "/status")
+	status, err := os.ReadFile(procPath(thread, "status"))
 	if err != nil {
 		return callerID{0, unknownThread}
 	}

@@ -3,6 +3,7 @@ package fuse
 import (
 	"context"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -13,11 +14,12 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/client/lease"
 	"github.com/tarnlake/tarn/format/files/part"
 )
 
 // catalogCache caches the cluster's table list and each table's directory tree for at most maxAge. It also keeps data
-// files that have left a listing readable for a grace period (see lease). It is safe for concurrent use.
+// files that have left a listing readable for a grace period (see lease.go). It is safe for concurrent use.
 type catalogCache struct {
 	lake   Lake
 	life   context.Context // lasts as long as the mount, so that a shared request outlives its first caller
@@ -29,13 +31,14 @@ type catalogCache struct {
 	listing *tableListing
 	expired time.Time                 // a listing up to this time is stale, whatever its age
 	tables  map[string]*tableSnapshot // newest loaded snapshots, by directory
-	leases  map[string]leaseHold      // the key is a path within a tree, from its "/"
-	swept   time.Time                 // when expired leases were last dropped
+	removed map[string]removedEntry   // the key is a path within a tree, from its "/"
+	leased  map[string][]*treeFolder  // the roots of the listed snapshots, by directory; see keepNames
+	swept   time.Time                 // when expired entries were last dropped
 }
 
-// leaseHold is a file or directory that a commit has removed from the listing, but that stays readable for a grace
+// removedEntry is a file or directory that a commit has removed from the listing, but that stays readable for a grace
 // period.
-type leaseHold struct {
+type removedEntry struct {
 	entry treeEntry
 	until time.Time
 }
@@ -48,7 +51,8 @@ func newCatalogCache(life context.Context, lake Lake, maxAge time.Duration, now 
 		now:     now,
 		listing: &tableListing{},
 		tables:  map[string]*tableSnapshot{},
-		leases:  map[string]leaseHold{},
+		removed: map[string]removedEntry{},
+		leased:  map[string][]*treeFolder{},
 	}
 }
 
@@ -58,7 +62,8 @@ func (c *catalogCache) clear() {
 	defer c.mu.Unlock()
 	c.listing = &tableListing{}
 	c.tables = map[string]*tableSnapshot{}
-	c.leases = map[string]leaseHold{}
+	c.removed = map[string]removedEntry{}
+	c.leased = map[string][]*treeFolder{}
 }
 
 // list returns the cluster's tables; the list is at most maxAge old.
@@ -72,6 +77,18 @@ func (c *catalogCache) list(ctx context.Context) (*tableListing, error) {
 		}
 		return c.refresh()
 	})
+}
+
+// listCurrent is like list, but includes every commit before the call.
+func (c *catalogCache) listCurrent(ctx context.Context) (*tableListing, error) {
+	called := c.now()
+	for {
+		c.expire()
+		l, err := c.list(ctx) // it may share a request that began earlier
+		if err != nil || !l.currentAt.Before(called) {
+			return l, err
+		}
+	}
 }
 
 // fresh returns the cached table list, or nil if it is older than maxAge.
@@ -108,7 +125,6 @@ func (c *catalogCache) refresh() (*tableListing, error) {
 		changes = wire.Changes{Reset: true}
 		begun = time.Time{}
 	} else if err != nil {
-		c.suspendIfStale(old, err)
 		return nil, err
 	}
 	l, changed := old.apply(changes, begun)
@@ -122,7 +138,9 @@ func (c *catalogCache) refresh() (*tableListing, error) {
 		if t == nil {
 			continue
 		}
-		if info := l.Table(dir); info == nil || part.Generation(info) != part.Generation(&t.info) {
+		// Below .at, the version decreases when it expires, or when its name is given to an older version.
+		info := l.Table(dir)
+		if info == nil || info.Version < t.info.Version || part.Generation(info) != part.Generation(&t.info) {
 			c.retire(dir, t, t.missingIn(&tableSnapshot{}))
 			delete(c.tables, dir)
 		}
@@ -200,25 +218,25 @@ func (c *catalogCache) load(dir string, info *wire.TableInfo) (*tableSnapshot, e
 	return t, nil
 }
 
-// retire starts the grace period (lease) of entries whose last snapshot was old. At most once a minute, it drops the
-// expired leases. The caller holds c.mu.
+// retire starts the grace period of entries whose last snapshot was old. At most once a minute, it drops the
+// expired entries. The caller holds c.mu.
 func (c *catalogCache) retire(dir string, old *tableSnapshot, removed removedEntries) {
 	now := c.now()
 	if now.Sub(c.swept) >= time.Minute {
-		maps.DeleteFunc(c.leases, func(_ string, l leaseHold) bool { return !now.Before(l.until) })
+		maps.DeleteFunc(c.removed, func(_ string, l removedEntry) bool { return !now.Before(l.until) })
 		c.swept = now
 	}
 
 	for path, e := range removed {
-		c.leases["/"+dir+path] = leaseHold{entry: e, until: now.Add(lease)}
+		c.removed["/"+dir+path] = removedEntry{entry: e, until: now.Add(lease.GracePeriod)}
 		if e.part != nil {
 			e.part.version.Store(old.info.Version)
 		}
 	}
 }
 
-// find resolves a path such as /TABLE/PARTITION/FILE in the newest snapshot, or else among recently removed entries. If
-// the cluster does not respond, it uses the last known snapshot.
+// find resolves a path such as /TABLE/PARTITION/FILE in the newest snapshot, or else among removed or leased entries.
+// If the cluster does not respond, it uses the last known snapshot.
 func (c *catalogCache) find(ctx context.Context, path string) (treeEntry, error) {
 	names := strings.Split(strings.TrimPrefix(path, "/"), "/")
 	e, err := c.findNewest(ctx, names)
@@ -243,13 +261,12 @@ func (c *catalogCache) findNewest(ctx context.Context, names []string) (treeEntr
 	return e, nil
 }
 
-// tableOrOutage returns a table's newest snapshot or, if the cluster is unavailable, placeholder directories whose
-// files fail to open (see newOutage).
-func (c *catalogCache) tableOrOutage(ctx context.Context, dir string) (*tableSnapshot, error) {
-	t, err := c.table(ctx, dir)
+// addOutage returns placeholder directories for a table that cannot be listed because of err. Their files fail to open;
+// see newOutage. It returns err if the table does not exist.
+func (c *catalogCache) addOutage(dir string, err error) (*treeFolder, error) {
 	switch errnoOf(err) {
-	case 0, syscall.ENOENT:
-		return t, err
+	case syscall.ENOENT:
+		return nil, err
 	case syscall.EINTR: // otherwise programs would retry the open of a part forever
 		err = fault.Errorf(fault.Unavailable, "the program was interrupted while it listed the table")
 	}
@@ -259,25 +276,43 @@ func (c *catalogCache) tableOrOutage(ctx context.Context, dir string) (*tableSna
 		return nil, err
 	}
 	old := c.cachedSnapshot(dir)
-	t = newOutage(*info, old, err)
+	t := newOutage(*info, old, err)
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.retire(dir, t, t.missingIn(old)) // its entries can be looked up, though no listing will have them
-	return t, nil
+	return t.root, nil
 }
 
 // outageAt returns the placeholder directory at path, if it was listed during a recent cluster outage.
 func (c *catalogCache) outageAt(path string) *treeFolder {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if f := c.leases[path].entry.folder; f != nil && f.cause != nil {
+	if f := c.removed[path].entry.folder; f != nil && f.cause != nil {
 		return f
 	}
 	return nil
 }
 
-// findCached resolves a path, whose components are names, from the cached snapshots and leases alone.
+// addOutageAt returns a placeholder for a directory that a table's placeholders in root lack. A program has listed its
+// name before the table failed, and would skip it after ENOENT.
+func (c *catalogCache) addOutageAt(table, dir string, root *treeFolder) *treeFolder {
+	f := root
+	for range strings.Count(dir, "/") {
+		if _, first, _ := f.entries.Min(); first.folder != nil {
+			f = first.folder
+		}
+	}
+	entries := removedEntries{}
+	entries.addMissing(dir, treeEntry{folder: f}, treeEntry{})
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.retire(table, &tableSnapshot{}, entries)
+	return f
+}
+
+// findCached resolves a path, whose components are names, from the cached snapshots and removed entries alone.
 func (c *catalogCache) findCached(path string, names []string) treeEntry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -286,8 +321,13 @@ func (c *catalogCache) findCached(path string, names []string) treeEntry {
 			return e
 		}
 	}
-	if l, ok := c.leases[path]; ok && c.now().Before(l.until) {
+	if l, ok := c.removed[path]; ok && c.now().Before(l.until) {
 		return l.entry
+	}
+	for _, root := range slices.Backward(c.leased[names[0]]) {
+		if e := root.find(names[1:]); e.ok() {
+			return e
+		}
 	}
 	if info := c.listing.Table(names[0]); info != nil && len(names) == 1 {
 		return treeEntry{folder: &treeFolder{mtime: info.Committed}}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/client/lease"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -62,15 +63,13 @@ func TestLongOutageRevokesParts(t *testing.T) {
 	_, e, _ := kit.Must(c.table(t.Context(), "log")).root.entries.Min()
 	l.setDown(fault.Errorf(fault.Unavailable, "down"))
 	for _, step := range []struct {
-		wait        time.Duration
-		revocations int
-		errno       syscall.Errno
-	}{{maxOutage - 1, 0, 0}, {1, 1, syscall.EIO}, {maxOutage, 1, syscall.EIO}} {
+		wait  time.Duration
+		errno syscall.Errno
+	}{{maxOutage - 1, 0}, {1, syscall.EIO}, {maxOutage, syscall.EIO}} {
 		at.advance(step.wait)
-		_, _ = c.list(t.Context())
-		got := c.latest()
-		if got.revocations != step.revocations || errnoOf(got.check(e.part)) != step.errno || got.Table("log") == nil {
-			t.Errorf("%+v: %d revocations, %v, tables %v", step, got.revocations, got.check(e.part), got.Dirs())
+		err := c.checkOpen(t.Context(), e.part)
+		if errnoOf(err) != step.errno || errnoOf(c.cutOff()) != step.errno || c.latest().Table("log") == nil {
+			t.Errorf("%+v: open: %v, read: %v, tables %v", step, err, c.cutOff(), c.latest().Dirs())
 		}
 	}
 	l.setDown(nil)
@@ -84,7 +83,7 @@ func TestLease(t *testing.T) {
 	at := &clock{now: epoch}
 	c := newCatalogCache(t.Context(), l, time.Second, at.Now)
 	part := "/" + sePart
-	folder := "/orders/country=SE"
+	folder := "/orders/country_part=_SE"
 	find := func(path string) error {
 		_, err := c.find(t.Context(), path)
 		return err
@@ -97,7 +96,7 @@ func TestLease(t *testing.T) {
 	if tb, err := c.table(t.Context(), "orders"); err != nil || tb.root.entries.Len() != 1 {
 		t.Fatalf("the removed partition is still listed: %v", err)
 	}
-	at.advance(lease - time.Second)
+	at.advance(lease.GracePeriod - time.Second)
 	if err1, err2 := find(part), find(folder); err1 != nil || err2 != nil {
 		t.Errorf("just within the lease: %v, %v", err1, err2)
 	}
@@ -110,7 +109,7 @@ func TestLease(t *testing.T) {
 	if err := find("/" + logPart); err != nil {
 		t.Fatal(err)
 	}
-	if n := len(c.leases); n != 0 {
+	if n := len(c.removed); n != 0 {
 		t.Errorf("%d leases have run out and are kept; want 0", n)
 	}
 }

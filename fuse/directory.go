@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -14,6 +15,9 @@ import (
 
 // OpendirHandle opens a directory. Its listing is fixed at that moment, so that later commits do not change it.
 func (d *dirNode) OpendirHandle(ctx context.Context, _ uint32) (fs.FileHandle, uint32, syscall.Errno) {
+	if d.IsRoot() { // df opens the mount point, and must not wait through an outage
+		return &dirHandle{d: d}, 0, 0
+	}
 	if d.path == "" {
 		entries, err := d.tables(ctx)
 		return &dirHandle{d: d, entries: entries, end: d.m.fail("list", "/", err)}, 0, 0
@@ -48,22 +52,37 @@ func (d *dirNode) visit(ctx context.Context) (*treeFolder, holdWalk, error) {
 
 	var outage error
 	loadNewest := func() (*treeFolder, error) {
-		t, err := d.view.catalog.tableOrOutage(ctx, table)
+		root, err := d.view.leasedRoot(ctx, table)
 		if err != nil {
 			return nil, err
 		}
-		outage = t.root.cause
-		return t.root, nil
+		outage = root.cause
+		return root, nil
 	}
 	key := walkKey{process: by.process, format: d.format, table: table}
-	f, hold, err := d.view.walks.list(ctx, key, by.thread, dir, loadNewest)
+	f, source, err := d.view.walks.list(ctx, key, by.thread, dir, loadNewest)
 	d.m.fail("list", d.path, outage)
-	if f != nil || err != nil {
-		return f, hold, err
+	if err != nil {
+		return nil, nil, err
+	}
+	root := source.snapshot
+	if f != nil {
+		cause := d.view.keepListed(ctx, table, root, f)
+		if cause == nil {
+			return f, source.hold, nil
+		}
+		d.m.fail("list", d.path, cause)
+		root, err = d.view.catalog.addOutage(table, cause)
+		if err != nil {
+			return nil, nil, err
+		}
 	}
 
-	if f := d.view.catalog.outageAt(d.path); f != nil {
+	if f := cmp.Or(root.folderAt(dir), d.view.catalog.outageAt(d.path)); f != nil {
 		return f, nil, nil
+	}
+	if root.cause != nil {
+		return d.view.catalog.addOutageAt(table, dir, root), nil, nil
 	}
 	return nil, nil, syscall.ENOENT
 }
@@ -97,9 +116,12 @@ func (d *dirNode) tables(ctx context.Context) ([]fuse.DirEntry, error) {
 	}
 
 	var entries []fuse.DirEntry
+	if d.IsRoot() && !d.m.opts.Snapshot {
+		entries = append(entries,
+			fuse.DirEntry{Name: pastName, Mode: syscall.S_IFDIR, Ino: stableAttr(syscall.S_IFDIR, pastName).Ino})
+	}
 	if d.IsRoot() {
 		entries = append(entries,
-			fuse.DirEntry{Name: pastName, Mode: syscall.S_IFDIR, Ino: stableAttr(syscall.S_IFDIR, pastName).Ino},
 			fuse.DirEntry{Name: statusName, Mode: syscall.S_IFREG, Ino: stableAttr(syscall.S_IFREG, statusName).Ino})
 	}
 	if d.isTop() {
@@ -110,9 +132,6 @@ func (d *dirNode) tables(ctx context.Context) ([]fuse.DirEntry, error) {
 				Ino:  d.view.stableDir(hiddenTrees[name], "").Ino,
 			})
 		}
-	}
-	if d.IsRoot() && d.m.box != nil {
-		entries = append(entries, d.m.box.Entry())
 	}
 	if d.IsRoot() && d.m.opts.Buckets != nil && l.buckets() != nil {
 		entries = append(entries, fuse.DirEntry{
@@ -153,6 +172,20 @@ var (
 	_ fs.NodeOpendirHandler = (*dirNode)(nil)
 )
 
+// listRoot fixes the listing of the mount point at its first read. It fails only with EINTR.
+func (h *dirHandle) listRoot(ctx context.Context) syscall.Errno {
+	if !h.d.IsRoot() || h.entries != nil {
+		return 0
+	}
+	entries, err := h.d.tables(ctx)
+	if err == syscall.EINTR {
+		return syscall.EINTR
+	}
+	h.entries = entries
+	h.end = h.d.m.fail("list", "/", err)
+	return 0
+}
+
 func (h *dirHandle) allEntries() []fuse.DirEntry {
 	if h.entries == nil && h.folder != nil {
 		h.entries = h.d.entries(h.folder)
@@ -181,7 +214,10 @@ func (h *dirHandle) Lookup(ctx context.Context, name string, out *fuse.EntryOut)
 
 // Readdirent returns the next directory entry, or nil after the last. At the end it unpins the snapshot, because
 // Releasedir may arrive only after the program's next listing.
-func (h *dirHandle) Readdirent(context.Context) (*fuse.DirEntry, syscall.Errno) {
+func (h *dirHandle) Readdirent(ctx context.Context) (*fuse.DirEntry, syscall.Errno) {
+	if no := h.listRoot(ctx); no != 0 {
+		return nil, no
+	}
 	if h.hold != nil {
 		h.leave = h.hold()
 		h.hold = nil
@@ -200,7 +236,10 @@ func (h *dirHandle) Readdirent(context.Context) (*fuse.DirEntry, syscall.Errno) 
 }
 
 // Seekdir resumes the listing after the entry with offset off, or rewinds it if off is 0.
-func (h *dirHandle) Seekdir(_ context.Context, off uint64) syscall.Errno {
+func (h *dirHandle) Seekdir(ctx context.Context, off uint64) syscall.Errno {
+	if no := h.listRoot(ctx); no != 0 {
+		return no
+	}
 	if off > uint64(len(h.allEntries())) {
 		return syscall.EINVAL
 	}

@@ -1,8 +1,9 @@
-// Package fuse mounts a cluster's tables as a read-only filesystem, so that any program that opens files can read them.
+// Package fuse mounts a cluster's tables and buckets, so that any program can read them, and write to buckets.
 //
 //	DIR/TABLE/KEY=VALUE/…/part-SEGMENT-HASH.parquet
 //	DIR/.csv/TABLE/…/part-….csv    the same rows as CSV; likewise .ndjson and .arrow
 //	DIR/.at/42/…                   all of these at an older version, or at a time
+//	DIR/.snapshot                  a link to one state of all tables
 //	DIR/.buckets/BUCKET/KEY        the objects of buckets
 //	DIR/.status                    the state of the mount, as JSON
 //
@@ -10,19 +11,21 @@
 // different rows or a different schema give it a new name. Package part computes its size and renders its bytes on
 // read; nothing is written to disk.
 //
-// The package reads tables through a Lake, such as a *client.Client. Only the drop box, package dropbox, writes to
-// them.
+// The package reads tables through a Lake, such as a *client.Client.
 //
 // # Invariants
 //
-//   - The bytes of a part's or an object's inode never change, so the kernel may keep its pages. The mount drops them
+//   - The bytes of an inode change only through this mount, so the kernel may keep its pages. The mount drops them
 //     when its user loses the right to read them.
+//   - A file of a bucket is published whole, and only over the version that its writer opened.
+//   - No file answers FLUSH with ENOSYS, because the kernel would then stop sending it for all files.
 //   - Snapshots are immutable, and share the directories that a commit has not changed.
 //   - A traversal of a table is pinned to one snapshot. If a thread has listed all partitions and they match no
 //     version, its next open of a data file fails.
+//   - An operation waits through an outage, until it is interrupted or the filesystem is unmounted.
 //   - A failure never looks like missing rows. Query engines skip what they cannot list or stat, so a table that cannot
 //     be listed shows placeholder files, and the error is reported when a file is opened.
-//   - A part that has left the listing can still be opened by name for a grace period.
+//   - A listed part stays readable for a grace period, and an open part until it is closed; see lease.go.
 //
 // # Files to read first
 //
@@ -30,6 +33,7 @@
 //   - node.go, directory.go and file.go answer the kernel's requests.
 //   - catalog.go and snapshot.go turn the cluster's changes into directory trees.
 //   - walks.go pins a snapshot for each traversal.
+//   - bucket_file.go has the states of a file in a bucket, and bucket_publish.go decides when it is complete.
 //
 // See docs/internals/files.md for the design.
 package fuse

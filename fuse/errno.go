@@ -17,6 +17,8 @@ var errnos = map[fault.Code]syscall.Errno{
 	fault.TableNotFound:    syscall.ENOENT,
 	fault.VersionNotFound:  syscall.ESTALE, // retention dropped the snapshot under an open directory
 	fault.DiskFull:         syscall.ENOSPC,
+	fault.Held:             syscall.EPERM,
+	fault.ReadOnly:         syscall.EROFS,
 	fault.Archived:         syscall.ENOMEDIUM,
 	fault.Unauthenticated:  syscall.EACCES,
 	fault.PermissionDenied: syscall.EACCES,
@@ -31,8 +33,6 @@ func errnoOf(err error) syscall.Errno {
 		return 0
 	case err == syscall.ENOENT, err == syscall.EINTR: // set by this package
 		return err.(syscall.Errno)
-	case err == errTooManyObjects:
-		return syscall.ENFILE
 	case errors.Is(err, context.DeadlineExceeded):
 		return syscall.ETIMEDOUT
 	}

@@ -64,9 +64,14 @@ func TestPending(t *testing.T) {
 		{"SigPnd:\t0000000000000100\nShdPnd:\t0000000000000000\n", true},  // SIGKILL
 		{"SigPnd:\t0000000000000000\nShdPnd:\t0000000000000002\n", true},  // SIGINT
 		{"SigPnd:\t0000000000000000\nShdPnd:\t0000000000004000\n", true},  // SIGTERM
+		{"ShdPnd:\t0000000000004000\nSigBlk:\t0000000000004000\n", false},
+		{"ShdPnd:\t4001\nSigCgt:\t4001\n", false}, // SIGTERM and SIGHUP with handlers
+		{"ShdPnd:\t6000\nSigCgt:\t4000\n", true},  // SIGALRM after a handled SIGTERM
+		{"ShdPnd:\t0002\nSigCgt:\t0002\n", true},  // SIGINT with a handler
+		{"ShdPnd:\t0020\n", true},                 // SIGABRT
 		{"SigPnd:\t?\n", true},
 	} {
-		if got := hasPendingSignal(c.status, fatalSignals); got != c.want {
+		if got := hasEndingSignal(c.status); got != c.want {
 			t.Errorf("pending in %q = %t; want %t", c.status, got, c.want)
 		}
 	}

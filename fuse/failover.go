@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -28,41 +29,84 @@ const (
 	shortFailure = 100 * time.Millisecond
 )
 
-// failoverLake is a Lake that detects a hung node and fails over to another. If there is none, all calls fail
-// immediately until a background probe succeeds; otherwise a program that visits many files would wait at each of them.
-// It is safe for concurrent use.
+// outageBackoff spaces the attempts of an operation during an outage.
+var outageBackoff = retry.Policy{Delay: 50 * time.Millisecond, MaxDelay: time.Second / 2}
+
+// failoverLake is a Lake that waits through outages. It detects a hung node, and fails over to another. If there is
+// none, no request is sent until a background probe succeeds. It is safe for concurrent use.
 type failoverLake struct {
 	lake    Lake
 	life    context.Context
+	timeout time.Duration // see Options.OutageTimeout
 	probing singleflight.Group
 	cursor  atomic.Pointer[wire.Cursor] // a recent one, which keeps probes cheap
+
+	hasWaited atomic.Bool // an operation has waited since the flag was last cleared
+	failsFast atomic.Bool // operations do not wait, because the filesystem is not mounted yet, or no longer
 
 	mu     sync.Mutex      // guards the fields below
 	outage error           // nil: calls are sent
 	calls  context.Context // canceled when the node is abandoned
 	giveUp context.CancelCauseFunc
-	down   time.Time // start of the current outage; zero: the last call reached a node
+	down   time.Time // start of the current outage; zero: the last call succeeded
+	cause  error     // the latest error of that outage
 }
 
 // errNextNode cancels the calls to a hung node, so that they are retried on another node.
 var errNextNode = fault.Errorf(fault.Unavailable, "the node does not answer")
 
-func withFailover(life context.Context, lake Lake) *failoverLake {
-	w := &failoverLake{lake: lake, life: life}
+// errUnmounted is not a cancellation, because programs would repeat a call forever after EINTR.
+var errUnmounted = fault.Errorf(fault.Unavailable, "the filesystem was unmounted")
+
+func withFailover(life context.Context, lake Lake, timeout time.Duration) *failoverLake {
+	w := &failoverLake{lake: lake, life: life, timeout: timeout}
 	w.cursor.Store(&wire.Cursor{})
 	w.calls, w.giveUp = context.WithCancelCause(life)
 	return w
 }
 
-// run sends a request to the cluster, and repeats it after a failover to another node.
-func (w *failoverLake) run(ctx context.Context, call func(context.Context) error) error {
-	for {
-		if err := w.runOnce(ctx, call); err != errNextNode {
+// await repeats attempt while it fails with fault.Unavailable. It gives up with that code after the timeout or an
+// unmount, and with the result of interruptError if the caller is interrupted.
+func (w *failoverLake) await(ctx context.Context, attempt func() error) error {
+	begun := time.Now()
+	for failures := 1; ; failures++ {
+		err := attempt()
+		if !fault.IsCode(err, fault.Unavailable) {
+			return err
+		}
+		isFinal := w.failsFast.Load() || w.hasTimedOut(begun)
+		if isFinal && err != errNextNode {
+			return err
+		}
+
+		w.hasWaited.Store(true)
+		if retry.Sleep(w.life, outageBackoff.Backoff(failures)) != nil {
+			return errUnmounted
+		}
+		if err := interruptError(ctx, begun); err != nil {
 			return err
 		}
 	}
 }
 
+// hasTimedOut reports whether an operation must stop waiting. The time counts from the start of the outage, because a
+// program that visits many files would otherwise wait at each of them.
+func (w *failoverLake) hasTimedOut(begun time.Time) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.down.IsZero() && w.down.Before(begun) {
+		begun = w.down
+	}
+	return w.timeout > 0 && time.Since(begun) >= w.timeout
+}
+
+// run sends a request to the cluster, and repeats it through an outage; see await.
+func (w *failoverLake) run(ctx context.Context, call func(context.Context) error) error {
+	return w.await(ctx, func() error { return w.runOnce(ctx, call) })
+}
+
+// runOnce sends a request once. Each failure that a restart or a failover explains has the code fault.Unavailable,
+// except for a write whose outcome is unknown.
 func (w *failoverLake) runOnce(ctx context.Context, call func(context.Context) error) error {
 	w.mu.Lock()
 	outage := w.outage
@@ -78,42 +122,38 @@ func (w *failoverLake) runOnce(ctx context.Context, call func(context.Context) e
 	defer time.AfterFunc(patience, func() { w.watchCall(ctx) }).Stop()
 
 	err := call(ctx)
-	if err != nil {
-		if calls.Err() != nil {
-			return context.Cause(calls)
-		}
-		return err
+	switch {
+	case err == nil, fault.IsCode(err, fault.OutcomeUnknown):
+	case w.life.Err() != nil:
+		err = errUnmounted
+	case calls.Err() != nil:
+		err = context.Cause(calls)
+	case fault.IsCode(err, fault.Canceled) && ctx.Err() == nil: // a node that stops cancels its calls
+		err = fault.Errorf(fault.Unavailable, "the call was canceled: %v", err)
 	}
-
-	w.mu.Lock()
-	w.down = time.Time{}
-	w.mu.Unlock()
-	return nil
+	w.record(err)
+	return err
 }
 
-// persist sends a request like run, but also retries while a node restarts or the cluster elects a leader. It retries
-// only during the first probeTimeout of an outage.
-func (w *failoverLake) persist(ctx context.Context, call func(context.Context) error) error {
-	begun := time.Now()
-	for {
-		err := w.run(ctx, call)
-		if !fault.IsCode(err, fault.Unavailable) || max(w.downFor(), time.Since(begun)) >= probeTimeout {
-			return err
-		}
-		if retry.Sleep(ctx, patience/4) != nil {
-			return err
-		}
-	}
-}
-
-// downFor records that no node is available, and returns the duration of the outage.
-func (w *failoverLake) downFor() time.Duration {
+// record updates the current outage with the result of a call.
+func (w *failoverLake) record(err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.down.IsZero() {
-		w.down = time.Now()
+	switch {
+	case err == nil:
+		w.down = time.Time{}
+		w.cause = nil
+	case fault.IsCode(err, fault.Unavailable):
+		w.down = cmp.Or(w.down, time.Now())
+		w.cause = err
 	}
-	return time.Since(w.down)
+}
+
+// lastError returns the latest error of the current outage, or nil.
+func (w *failoverLake) lastError() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.cause
 }
 
 // watchCall probes the node until a slow call has ended.
@@ -141,7 +181,7 @@ func (w *failoverLake) check() {
 
 	w.restart(err, err)
 	w.lake.NextNode()
-	for w.probe() != nil {
+	for w.probe() != nil && retry.Sleep(w.life, shortFailure) == nil {
 		w.lake.NextNode()
 	}
 	w.restart(errNextNode, nil)
@@ -165,8 +205,8 @@ func (w *failoverLake) probe() error {
 	begun := time.Now()
 	_, err := w.lake.Watch(ctx, *w.cursor.Load())
 	switch {
-	case errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil:
-		return fault.Errorf(fault.DeadlineExceeded, "the node has not answered for %s", probeTimeout).
+	case errors.Is(err, context.DeadlineExceeded), fault.IsCode(err, fault.DeadlineExceeded):
+		return fault.Errorf(fault.Unavailable, "the node has not answered for %s", probeTimeout).
 			WithHint("tarn status")
 	case fault.IsCode(err, fault.Unavailable) && time.Since(begun) >= shortFailure:
 		return err
@@ -210,31 +250,27 @@ func (w *failoverLake) WatchTable(ctx context.Context, req wire.WatchTable) (wir
 	})
 }
 
-// Layout implements Lake.
-func (w *failoverLake) Layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error) {
-	return callWithFailover(ctx, w, func(ctx context.Context) (wire.Layout, error) { return w.lake.Layout(ctx, req) })
+// Layout implements Lake. Like Scan, it makes one attempt.
+func (w *failoverLake) Layout(ctx context.Context, req wire.GetLayout) (layout wire.Layout, err error) {
+	err = w.runOnce(ctx, func(ctx context.Context) error {
+		layout, err = w.lake.Layout(ctx, req)
+		return err
+	})
+	return layout, err
 }
 
 // NextNode implements Lake.
 func (w *failoverLake) NextNode() bool { return w.lake.NextNode() }
 
-// Scan implements Lake. It waits for a node longer than other calls, because a failed read kills a program that has
-// mapped the file. After a failover it resumes after the rows already yielded.
+// Scan implements Lake. It makes one attempt, and the FUSE request repeats it. A scan that waited for an unreachable
+// segment would occupy a worker of the file cache, and so block the readers of other tables.
 func (w *failoverLake) Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
-		yielded := int64(0)
-		err := w.persist(ctx, func(ctx context.Context) error {
-			skip := yielded
+		err := w.runOnce(ctx, func(ctx context.Context) error {
 			for batch, err := range w.lake.Scan(ctx, q) {
 				if err != nil {
 					return err
 				}
-				old := min(skip, batch.NumRows())
-				skip -= old
-				if old > 0 {
-					batch = batch.NewSlice(old, batch.NumRows())
-				}
-				yielded += batch.NumRows()
 				if !yield(batch, nil) {
 					break
 				}

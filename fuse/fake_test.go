@@ -147,6 +147,11 @@ func (s fakeSegment) in(info wire.TableInfo) wire.Segment {
 	return s.Segment
 }
 
+// UpdateLease accepts all versions, because none expires.
+func (*fakeLake) UpdateLease(context.Context, wire.UpdateLease) (wire.LeaseState, error) {
+	return wire.LeaseState{}, nil
+}
+
 func (*fakeLake) NextNode() bool { return false }
 
 // remove takes segments out of the newest version, as a merge would.
@@ -231,6 +236,9 @@ func (l *fakeLake) at(name string, at expr.At) (*fakeTable, wire.TableInfo, erro
 	f := l.tables[name]
 	if f == nil {
 		return nil, wire.TableInfo{}, fault.Errorf(fault.TableNotFound, "no table %q", name)
+	}
+	if at.Name != "" {
+		return nil, wire.TableInfo{}, fault.Errorf(fault.VersionNotFound, "table %q has no named versions", name)
 	}
 	if !at.Time.IsZero() {
 		for _, info := range slices.Backward(f.versions) {

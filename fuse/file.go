@@ -10,6 +10,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format/files/part"
 	"golang.org/x/sys/unix"
 )
@@ -44,12 +45,26 @@ func (f partFile) size() (size int64, known bool) {
 	return 0, false
 }
 
-// open opens the part's contents and caches the file size.
-func (f partFile) open(ctx context.Context) (*part.File, error) {
-	p := f.part
-	if p.cause != nil {
-		return nil, p.cause
+// open is openOnce, but waits through an outage.
+func (f partFile) open(ctx context.Context, held wire.TableVersion) (file *part.File, err error) {
+	if f.part.cause != nil { // a placeholder never becomes readable
+		return nil, f.part.cause
 	}
+	err = f.view.lake.await(ctx, func() error {
+		file, err = f.openOnce(ctx, held)
+		return err
+	})
+	if errnoOf(err) == syscall.EINVAL { // a purge may have replaced the segment since the last poll
+		if l, _ := f.view.newest.catalog.listCurrent(ctx); l != nil && l.check(f.part) != nil {
+			return nil, l.check(f.part)
+		}
+	}
+	return file, err
+}
+
+// openOnce opens the part's contents and caches the file size. They are read at the version held, if that is leased.
+func (f partFile) openOnce(ctx context.Context, held wire.TableVersion) (*part.File, error) {
+	p := f.part
 	if err := f.view.newest.catalog.checkOpen(ctx, p); err != nil {
 		return nil, err
 	}
@@ -58,7 +73,14 @@ func (f partFile) open(ctx context.Context) (*part.File, error) {
 		return nil, err
 	}
 
-	source := part.Part{Key: p.key, Table: p.table, Segment: p.segment, At: f.newestVersion, Restriction: p.restriction}
+	at := func(ctx context.Context) expr.At {
+		v := held
+		if !f.view.lease.Has(v) {
+			v = f.refreshedVersion(ctx)
+		}
+		return expr.At{Table: v.Table, Version: v.Version}
+	}
+	source := part.Part{Key: p.key, Table: p.table, Segment: p.segment, At: at, Restriction: p.restriction}
 	file, err := waitThroughSignals(ctx, func(ctx context.Context) (*part.File, error) {
 		return files.Open(ctx, f.view.lake, source, f.view.cache)
 	})
@@ -69,16 +91,6 @@ func (f partFile) open(ctx context.Context) (*part.File, error) {
 		p.measured.Store(f.format, file.Size())
 	}
 	return file, nil
-}
-
-// newestVersion returns the newest known table version that contains the part, because retention drops the oldest
-// versions first.
-func (f partFile) newestVersion(ctx context.Context) expr.At {
-	_, _ = f.view.catalog.table(ctx, f.part.dir) // after a failure, the cached snapshot is the newest known
-	if t := f.view.catalog.cachedSnapshot(f.part.dir); t.same(f.part) != nil {
-		f.part.version.Store(t.info.Version)
-	}
-	return expr.At{Version: f.part.version.Load(), Table: f.part.tableID}
 }
 
 // measureLater queues a directory's files of unknown size, so that their sizes are computed in the background: a
@@ -111,7 +123,7 @@ func (m *lakeFS) measure() {
 		case files := <-m.unsized:
 			for _, f := range files {
 				if _, known := f.size(); !known && m.life.Err() == nil {
-					_, _ = f.open(m.life) // stat tries again, and reports the error
+					_, _ = f.openOnce(m.life, wire.TableVersion{}) // stat tries again, and reports the error
 				}
 			}
 		case <-m.life.Done():
@@ -142,7 +154,7 @@ const placeholderSize = 1 << 40
 // silently skip a file that they cannot stat. They do report the error of the Open that follows.
 func (n *partNode) fill(ctx context.Context, out *fuse.Attr) (exact bool) {
 	if _, known := n.size(); !known && n.part.cause == nil {
-		_, err := n.open(ctx)
+		_, err := n.open(ctx, wire.TableVersion{})
 		n.m.fail("stat", n.path(), err)
 	}
 	size, exact := n.size()
@@ -150,7 +162,7 @@ func (n *partNode) fill(ctx context.Context, out *fuse.Attr) (exact bool) {
 		size = placeholderSize
 	}
 
-	n.m.attr(out, 0o444, size, n.part.segment.Committed)
+	n.m.attr(out, fileMode, size, n.part.segment.Committed)
 	out.Blksize = 4096
 	storedBytes := n.part.segment.Bytes + n.part.segment.DeletionBytes
 	out.Blocks = uint64(max(1, storedBytes)+511) / 512
@@ -186,11 +198,16 @@ func (n *partNode) Open(ctx context.Context, flags uint32) (fs.FileHandle, uint3
 	}
 
 	n.m.opened.nodes.Store(n, nil)
-	file, err := n.open(ctx)
+	held, release, err := n.hold(ctx)
 	if err != nil {
 		return nil, 0, n.m.failFile("open", n.path(), err)
 	}
-	return &partHandle{n, file}, fuse.FOPEN_KEEP_CACHE | fuse.FOPEN_NOFLUSH, 0
+	file, err := n.open(ctx, held)
+	if err != nil {
+		release()
+		return nil, 0, n.m.failFile("open", n.path(), err)
+	}
+	return &partHandle{n, file, release}, fuse.FOPEN_KEEP_CACHE | fuse.FOPEN_NOFLUSH, 0
 }
 
 func opensForWriting(flags uint32) bool {
@@ -199,25 +216,43 @@ func opensForWriting(flags uint32) bool {
 
 // partHandle is an open data file.
 type partHandle struct {
-	n    *partNode
-	file *part.File
+	n       *partNode
+	file    *part.File
+	release func() // see partFile.hold
 }
 
 var (
-	_ fs.FileReader  = (*partHandle)(nil)
-	_ fs.FileLseeker = (*partHandle)(nil)
+	_ fs.FileReader   = (*partHandle)(nil)
+	_ fs.FileLseeker  = (*partHandle)(nil)
+	_ fs.FileReleaser = (*partHandle)(nil)
 )
+
+// Release is called when the file is neither open nor mapped any more.
+func (h *partHandle) Release(context.Context) syscall.Errno {
+	h.release()
+	return 0
+}
 
 // Read fills dest. It returns fewer bytes only at the end of the file.
 func (h *partHandle) Read(ctx context.Context, dest []byte, off int64) (fuse.ReadResult, syscall.Errno) {
 	if len(dest) == 0 { // go-fuse does not call Done for an empty answer
 		return fuse.ReadResultData(nil), 0
 	}
-	if err := h.n.m.newest.catalog.latest().check(h.n.part); err != nil {
+
+	var l part.Loan
+	err := h.n.m.awaitRead(ctx, &pageRead{h.n, off, len(dest)}, func() (err error) {
+		l, err = h.readOnce(ctx, dest, off)
+		return err
+	})
+	if err != nil && err != io.EOF {
 		return nil, h.n.m.failFile("read", h.n.path(), err)
 	}
+	h.n.m.counters.bytes.Add(int64(len(l.Bytes)))
+	return lentResult{l}, 0
+}
 
-	l, err := waitThroughSignals(ctx, func(ctx context.Context) (part.Loan, error) {
+func (h *partHandle) readOnce(ctx context.Context, dest []byte, off int64) (part.Loan, error) {
+	return waitThroughSignals(ctx, func(ctx context.Context) (part.Loan, error) {
 		first, err := h.file.Borrow(ctx, off, len(dest))
 		if err != nil || len(first.Bytes) == len(dest) { // within one piece, so nothing is copied
 			return first, err
@@ -227,11 +262,6 @@ func (h *partHandle) Read(ctx context.Context, dest []byte, off int64) (fuse.Rea
 		more, err := h.file.ReadAt(ctx, dest[n:], off+int64(n))
 		return part.Loan{Bytes: dest[:n+more]}, err
 	})
-	if err != nil && err != io.EOF {
-		return nil, h.n.m.failFile("read", h.n.path(), err)
-	}
-	h.n.m.counters.bytes.Add(int64(len(l.Bytes)))
-	return lentResult{l}, 0
 }
 
 // lentResult is a read result that borrows its bytes from the cache.

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/tidwall/btree"
+
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // treeFolder is a table or partition directory. Except in an outage, it has either subdirectories or parts. It is
@@ -14,6 +16,7 @@ type treeFolder struct {
 	mtime   time.Time
 	entries btree.Map[string, treeEntry] // the key is the name without its extension
 	cause   error                        // why the listing is not complete, see newOutage
+	version wire.TableVersion            // only in the directory of a table
 }
 
 // treeEntry is the result of a path lookup: either a directory or a data file.
@@ -73,7 +76,7 @@ func (f *treeFolder) find(path []string) treeEntry {
 	return e
 }
 
-// folderAt returns the directory at a path such as "/year=2025/month=3", or nil. The path "" is f.
+// folderAt returns the directory at a path such as "/year_part=_2025/month_part=_3", or nil. The path "" is f.
 func (f *treeFolder) folderAt(dir string) *treeFolder {
 	return f.find(strings.Split(dir, "/")[1:]).folder
 }
@@ -107,8 +110,8 @@ func (f *treeFolder) every(test func(*treeFolder) bool) bool {
 	return test(f)
 }
 
-// removedEntries has the entries that have left a table's tree, by path: "" is the table's directory, and "/country=SE"
-// a partition.
+// removedEntries has the entries that have left a table's tree, by path: "" is the table's directory, and
+// "/country_part=_SE" a partition.
 type removedEntries map[string]treeEntry
 
 // addMissing adds the entries at and below old that next lacks.

@@ -2,6 +2,7 @@ package fuse
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -12,7 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/format/files/part"
-	"github.com/tarnlake/tarn/fuse/dropbox"
+	"github.com/tarnlake/tarn/fuse/staging"
 	"github.com/tarnlake/tarn/internal/private"
 )
 
@@ -30,6 +31,9 @@ type Lake interface {
 
 	// WatchTable returns the segments that a table gained and lost after a version.
 	WatchTable(ctx context.Context, req wire.WatchTable) (wire.TableChanges, error)
+
+	// UpdateLease keeps table versions from expiring.
+	UpdateLease(ctx context.Context, req wire.UpdateLease) (wire.LeaseState, error)
 
 	// NextNode switches further calls to another node, and reports whether there is one.
 	NextNode() bool
@@ -54,39 +58,47 @@ type Options struct {
 	// mounts has access, not even root.
 	AllowOther bool
 
-	// Ingest loads the files written to the drop box DIR/.ingest, which are spooled below CacheDir until then. nil: the
-	// mount has no drop box.
-	Ingest dropbox.Lake
-
 	// Buckets reads the objects below DIR/.buckets. It is the client of the Lake. nil: the mount shows no buckets.
 	Buckets *client.Client
+
+	// Snapshot shows the state of all tables at the time of the mount, and no buckets.
+	Snapshot bool
+
+	// Writable lets the user who mounts change the files of buckets. They are staged below CacheDir.
+	Writable bool
+
+	// StagingBytes limits the total size of the files that are being written; the default is DefaultStagingBytes.
+	StagingBytes int64
 
 	// Addr is the address of the cluster, as Mounts reports it.
 	Addr string
 
+	// OutageTimeout is how long operations wait for an unavailable cluster before they fail with EIO. By default, they
+	// wait until they are interrupted or the filesystem is unmounted.
+	OutageTimeout time.Duration
+
 	// Refresh is the maximum age of a listing; the default is 1 second.
 	Refresh time.Duration
-
-	// For tests: mount without the kernel's read-only flag.
-	writable bool
 }
 
 // DefaultMemoryBytes is the default of Options.MemoryBytes.
 const DefaultMemoryBytes = 256 << 20
 
+// DefaultStagingBytes is the default of Options.StagingBytes.
+const DefaultStagingBytes = 10 << 30
+
 const (
 	defaultRefresh = time.Second
-
-	// lease is how long a part can still be opened by its exact name after it
-	// has left the listing, because query engines list files first and open them
-	// later.
-	lease = 15 * time.Minute
 
 	// maxOutage is how long cached bytes stay readable while the mount cannot learn of revocations.
 	maxOutage = 5 * time.Minute
 )
 
 func (o Options) withDefaults() (Options, error) {
+	if o.Snapshot && o.Writable {
+		return o, fault.Errorf(fault.InvalidArgument, "a snapshot cannot be writable, because it has no buckets").
+			WithHint("mount with --writable alone, and read the tables after: cd -P DIR/.snapshot")
+	}
 	if o.CacheDir == "" {
 		dir, err := defaultCacheDir()
 		if err != nil {
@@ -96,6 +108,12 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	if o.MemoryBytes <= 0 {
 		o.MemoryBytes = DefaultMemoryBytes
+	}
+	if o.Snapshot {
+		o.Buckets = nil
+	}
+	if o.StagingBytes <= 0 {
+		o.StagingBytes = DefaultStagingBytes
 	}
 	if o.Logger == nil {
 		o.Logger = slog.Default()
@@ -121,9 +139,36 @@ func defaultCacheDir() (string, error) {
 func openCache(o Options) (*part.Cache, error) {
 	layouts, err := private.Dir(o.CacheDir, "layouts")
 	if err != nil {
-		return nil, dropbox.CacheDirError(o.CacheDir, err)
+		return nil, cacheDirError(o.CacheDir, err)
 	}
 	cache := part.NewCache(o.MemoryBytes, layouts)
 	cache.DropLayouts(time.Now().AddDate(0, -1, 0))
 	return cache, nil
+}
+
+// openStaging returns the area for the files that are being written, or nil if the mount is read-only.
+func openStaging(o Options) (*staging.Area, error) {
+	if !o.Writable {
+		return nil, nil
+	}
+	dir, err := private.Dir(o.CacheDir, "staging")
+	if err != nil {
+		return nil, cacheDirError(o.CacheDir, err)
+	}
+	area, err := staging.NewArea(dir, o.StagingBytes)
+	if err != nil {
+		return nil, cacheDirError(dir, err)
+	}
+	return area, nil
+}
+
+// cacheDirError explains why a mount cannot keep its files in dir, which is its cache directory or below it.
+func cacheDirError(dir string, err error) error {
+	hint := "--cache-dir DIR, with a writable directory on a local disk"
+	if reason, ok := errors.AsType[*fault.Error](err); ok {
+		err = reason.WithHint("")
+		hint = reason.Hint
+	}
+	return fault.Errorf(fault.InvalidArgument, "the mount cannot keep its files in %s (--cache-dir): %w", dir, err).
+		WithHint("%s", hint)
 }

@@ -2,7 +2,6 @@ package fuse
 
 import (
 	"os"
-	"strconv"
 	"strings"
 )
 
@@ -60,6 +59,6 @@ func (m mountEntry) info() Info {
 }
 
 func isStopped(pid int) bool {
-	status, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/status") // empty after an error
+	status, _ := os.ReadFile(procPath(pid, "status")) // empty after an error
 	return strings.Contains(strings.ToUpper(string(status)), "\nSTATE:\tT")
 }

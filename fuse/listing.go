@@ -15,12 +15,11 @@ import (
 type tableListing struct {
 	currentAt time.Time // when it was known to be current
 	cursor    wire.Cursor
-	committed time.Time                          // time of the newest known commit
 	infos     btree.Map[string, *wire.TableInfo] // maps a directory to its table; see dirOf
 	dirs      btree.Map[string, string]          // maps a table id to its directory
 
 	revocations int   // how often a table has left the listing, or its part.Generation has changed
-	refusal     error // why no part may be read: a long outage, or rejected credentials, which also empty the listing
+	refusal     error // why no part may be read: rejected credentials, which also empty the listing
 }
 
 // apply returns the listing after some changes, and the former directories of the changed tables. Calls must not be
@@ -30,7 +29,6 @@ func (l *tableListing) apply(changes wire.Changes, at time.Time) (next *tableLis
 	if changes.Reset {
 		changed = l.infos.Keys()
 	} else {
-		next.committed = l.committed
 		next.infos = *l.infos.Copy()
 		next.dirs = *l.dirs.Copy()
 	}
@@ -52,7 +50,6 @@ func (l *tableListing) apply(changes wire.Changes, at time.Time) (next *tableLis
 		}
 		next.dirs.Set(info.ID, dirOf(&info))
 		next.infos.Set(dirOf(&info), &info)
-		next.committed = later(next.committed, info.Committed)
 	}
 	for _, dir := range changed {
 		if old := l.Table(dir); !next.has(old.ID, part.Generation(old)) {

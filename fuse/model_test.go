@@ -42,8 +42,8 @@ func TestCatalogFollowsChanges(t *testing.T) {
 		}
 		before = got
 	}
-	if len(follower.leases) < 100 {
-		t.Errorf("only %d entries were ever removed", len(follower.leases))
+	if len(follower.removed) < 100 {
+		t.Errorf("only %d entries were ever removed", len(follower.removed))
 	}
 }
 
@@ -98,10 +98,10 @@ func allPaths(t *testing.T, c *catalogCache) []string {
 func TestCommitSharesOtherPartitions(t *testing.T) {
 	l := shopLake()
 	c := newCatalogCache(t.Context(), l, 0, time.Now)
-	before, _ := c.find(t.Context(), "/orders/country=SE")
+	before, _ := c.find(t.Context(), "/orders/country_part=_SE")
 	segments := l.tables["orders"].segments
 	l.add("orders", 1, segments[len(segments)-1].Partition...)
-	if after, err := c.find(t.Context(), "/orders/country=SE"); err != nil || after != before {
+	if after, err := c.find(t.Context(), "/orders/country_part=_SE"); err != nil || after != before {
 		t.Errorf("a commit to another partition rebuilt the directory: %v", err)
 	}
 }

@@ -44,8 +44,8 @@ func shopLake() *fakeLake {
 }
 
 var (
-	sePart  = "orders/country=SE/" + shopLake().partName("orders", 0)
-	dePart  = "orders/country=DE/" + shopLake().partName("orders", 1)
+	sePart  = "orders/country_part=_SE/" + shopLake().partName("orders", 0)
+	dePart  = "orders/country_part=_DE/" + shopLake().partName("orders", 1)
 	logPart = "log/" + shopLake().partName("log", 0)
 )
 
@@ -78,12 +78,12 @@ func TestLayout(t *testing.T) {
 	l := shopLake()
 	dir := mountLake(t, l, Options{})
 	for path, want := range map[string][]string{
-		"":                         {".arrow", ".at", ".csv", ".ndjson", ".status", "empty", "log", "orders"},
-		".csv":                     {"empty", "log", "orders"},
-		".at":                      nil,
-		"log":                      {filepath.Base(logPart) + ".parquet"},
-		"orders":                   {"country=DE", "country=SE"},
-		".arrow/orders/country=SE": {filepath.Base(sePart) + ".arrow"},
+		"":                               {".arrow", ".at", ".csv", ".ndjson", ".status", "empty", "log", "orders"},
+		".csv":                           {"empty", "log", "orders"},
+		".at":                            nil,
+		"log":                            {filepath.Base(logPart) + ".parquet"},
+		"orders":                         {"country_part=_DE", "country_part=_SE"},
+		".arrow/orders/country_part=_SE": {filepath.Base(sePart) + ".arrow"},
 	} {
 		if got := names(t, filepath.Join(dir, path)); !slices.Equal(got, want) {
 			t.Errorf("%q lists %q; want %q", path, got, want)
@@ -94,7 +94,7 @@ func TestLayout(t *testing.T) {
 		t.Errorf("listing with sizes made %d requests for parts; want none", n)
 	}
 	for _, missing := range []string{
-		"none", "orders/country=FI", logPart, logPart + ".csv", ".csv/.at", ".csv/.status", "orders/.csv",
+		"none", "orders/country_part=_FI", logPart, logPart + ".csv", ".csv/.at", ".csv/.status", "orders/.csv",
 		".csv/.arrow", "..csv",
 	} {
 		if _, err := os.Stat(filepath.Join(dir, missing)); !errors.Is(err, fs.ErrNotExist) {
@@ -114,14 +114,14 @@ func TestAttributes(t *testing.T) {
 	if want := epoch.Add(2e9); st.Mtim.Nano() != want.UnixNano() || st.Ctim.Nano() != want.UnixNano() {
 		t.Errorf("mtime %d; want that of the commit, %d", st.Mtim.Nano(), want.UnixNano())
 	}
-	if st.Mode != syscall.S_IFREG|0o444 || st.Nlink != 1 || st.Blocks != 50 {
-		t.Errorf("mode %o, %d links, %d blocks; want 100444, 1 and 50", st.Mode, st.Nlink, st.Blocks)
+	if st.Mode != syscall.S_IFREG|0o644 || st.Nlink != 1 || st.Blocks != 50 {
+		t.Errorf("mode %o, %d links, %d blocks; want 100644, 1 and 50", st.Mode, st.Nlink, st.Blocks)
 	}
 	ino := st.Ino
 	if err := unix.Stat(filepath.Join(dir, "orders"), &st); err != nil {
 		t.Fatal(err)
 	}
-	if st.Mode != syscall.S_IFDIR|0o555 || st.Mtim.Nano() != epoch.Add(3e9).UnixNano() {
+	if st.Mode != syscall.S_IFDIR|0o755 || st.Mtim.Nano() != epoch.Add(3e9).UnixNano() {
 		t.Errorf("directory has mode %o and time %d", st.Mode, st.Mtim.Nano())
 	}
 	again := mountLake(t, l, Options{})
@@ -433,7 +433,7 @@ func TestGoneFromTheListingStaysReadable(t *testing.T) {
 
 func TestLakeDown(t *testing.T) {
 	l := shopLake()
-	dir := mountLake(t, l, Options{})
+	dir := mountLake(t, l, Options{OutageTimeout: time.Nanosecond})
 	known := filepath.Join(dir, logPart+".parquet")
 	before, err := os.ReadFile(known)
 	if err != nil {
@@ -540,13 +540,13 @@ func TestMeasuredOnce(t *testing.T) {
 	}
 	l.measured = make(chan string, 100)
 	opts := Options{CacheDir: t.TempDir()}
-	dir := filepath.Join(mountLake(t, l, opts), ".csv")
-	for range names(t, filepath.Join(dir, "t")) {
+	dir := filepath.Join(mountLake(t, l, opts), ".csv", "t")
+	for range names(t, dir) {
 		<-l.measured
 	}
 
 	first := treeOf(t, dir)
-	if again := treeOf(t, filepath.Join(mountLake(t, l, opts), ".csv")); !slices.Equal(first, again) {
+	if again := treeOf(t, filepath.Join(mountLake(t, l, opts), ".csv", "t")); !slices.Equal(first, again) {
 		t.Errorf("the next mount has %q; want %q", again, first)
 	}
 	if n := l.layouts.Load(); n != 8 {
@@ -567,9 +567,9 @@ func TestOlderVersions(t *testing.T) {
 
 	for path, want := range map[string][]string{
 		"3":                             {".arrow", ".csv", ".ndjson", "orders"},
-		"3/orders":                      {"country=DE", "country=SE"},
-		"4/orders":                      {"country=DE"},
-		"2025-03-01T12:00:02.5Z/orders": {"country=SE"},
+		"3/orders":                      {"country_part=_DE", "country_part=_SE"},
+		"4/orders":                      {"country_part=_DE"},
+		"2025-03-01T12:00:02.5Z/orders": {"country_part=_SE"},
 		"2025-02-01/.csv":               nil,
 	} {
 		if got := names(t, filepath.Join(dir, ".at", path)); !slices.Equal(got, want) {
@@ -656,7 +656,7 @@ func TestPartComesBack(t *testing.T) {
 // TestStatus: the file has its size, and tells what went wrong.
 func TestStatus(t *testing.T) {
 	l := shopLake()
-	dir := mountLake(t, l, Options{})
+	dir := mountLake(t, l, Options{OutageTimeout: time.Nanosecond})
 	read := func() (s mountStatus) {
 		t.Helper()
 		text, err := os.ReadFile(filepath.Join(dir, statusName))

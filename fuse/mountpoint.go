@@ -22,6 +22,18 @@ const fsType = "tarn"
 type mountEntry struct {
 	point  string // absolute, without symbolic links
 	source string // see sourceOf
+	id     string // the kernel reuses it after an unmount
+}
+
+// locate returns the current mount point, which changes if a parent directory is renamed, or "" after an unmount.
+func (m mountEntry) locate() (string, error) {
+	mounts, err := ourMounts()
+	for _, other := range mounts {
+		if other.id == m.id && other.source == m.source {
+			return other.point, nil
+		}
+	}
+	return "", err
 }
 
 // sourceName is the device name of mounts of this process: tarn:PID:START. It
@@ -35,7 +47,7 @@ func sourceName() string {
 // startOf returns the start time of a process in clock ticks, or "" if it does
 // not exist.
 func startOf(pid int) string {
-	stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
+	stat, err := os.ReadFile(procPath(pid, "stat"))
 	if err != nil {
 		return ""
 	}
@@ -78,7 +90,11 @@ func parseMountInfo(text string) []mountEntry {
 		after := strings.Fields(right)
 		isComplete := ok && len(before) >= 5 && len(after) >= 2
 		if isComplete && after[0] == "fuse."+fsType {
-			mounts = append(mounts, mountEntry{point: unescapeOctal(before[4]), source: unescapeOctal(after[1])})
+			mounts = append(mounts, mountEntry{
+				point:  unescapeOctal(before[4]),
+				source: unescapeOctal(after[1]),
+				id:     before[0],
+			})
 		}
 	}
 	return mounts
@@ -197,24 +213,23 @@ func Unmount(dir string) error {
 	if !found {
 		return fault.Errorf(fault.InvalidArgument, "%s is not a Tarn mount", dir).WithHint("findmnt -t fuse.%s", fsType)
 	}
-	_, err = unmountPoint(point)
-	return err
+	return unmountPoint(point)
 }
 
 // unmountPoint unmounts point. If it stays busy for a while, it is detached
 // from the directory tree, and unmounted when the last file is closed.
-func unmountPoint(point string) (busy bool, err error) {
+func unmountPoint(point string) error {
 	for wait := 5 * time.Millisecond; wait < 500*time.Millisecond; wait *= 2 {
 		err := unmountOnce(point, false)
 		if err == nil || errors.Is(err, unix.EINVAL) { // another process has unmounted it
-			return false, nil
+			return nil
 		}
 		time.Sleep(wait) // the kernel does not report when the last file is closed
 	}
 	if err := unmountOnce(point, true); err != nil && !errors.Is(err, unix.EINVAL) {
-		return true, fault.Errorf(fault.Internal, "unmount %s: %w", point, err).WithHint("umount -l %s", point)
+		return fault.Errorf(fault.Internal, "unmount %s: %w", point, err).WithHint("umount -l %s", point)
 	}
-	return true, nil
+	return nil
 }
 
 func unmountOnce(point string, detach bool) error {

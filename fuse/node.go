@@ -1,18 +1,18 @@
 package fuse
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
+	"github.com/tarnlake/tarn/client/lease"
 	"github.com/tarnlake/tarn/format/files/part"
-	"github.com/tarnlake/tarn/fuse/dropbox"
+	"github.com/tarnlake/tarn/fuse/staging"
+	"github.com/tarnlake/tarn/internal/share"
 	"github.com/zeebo/xxh3"
 	"golang.org/x/sys/unix"
 )
@@ -24,9 +24,10 @@ type lakeFS struct {
 	past     pastViews
 	newest   *lakeView
 	opened   openedFiles
-	objects  atomic.Int64 // number of open objects
+	pins     *share.Pool // see newPinPool
+	inodes   *objectInodes
+	staging  *staging.Area // nil: the mount is read-only
 	cache    *part.Cache
-	box      *dropbox.Box    // nil: the mount has no drop box
 	unsized  chan []partFile // files to be measured in the background
 	threads  threadCache
 	counters mountCounters
@@ -34,6 +35,9 @@ type lakeFS struct {
 	log      *slog.Logger
 	started  time.Time
 	owner    fuse.Owner
+
+	lease     *lease.Lease
+	snapshots lakeSnapshots
 
 	dirTimeout time.Duration // how long the kernel may cache a directory's name and attributes
 }
@@ -45,6 +49,8 @@ type lakeView struct {
 	dir     string // "" or "/.at/POINT"
 	catalog *catalogCache
 	walks   *walkTracker
+
+	snapshot *lakeSnapshot // nil: the view is not that of a snapshot
 }
 
 // newView returns the directory trees for lake's tables, with listings cached for at most maxAge.
@@ -100,6 +106,19 @@ func (m *lakeFS) attr(out *fuse.Attr, mode uint32, size int64, mtime time.Time) 
 	out.Nlink = 1
 	out.Owner = m.owner
 	out.SetTimes(&mtime, &mtime, &mtime)
+}
+
+// The modes of read-only entries let the owner write, because a copy gets the same modes and must be removable.
+const (
+	dirMode  = 0o755
+	fileMode = 0o644
+)
+
+// dirAttr sets the attributes of a read-only directory. Its ctime is constant, because tar would otherwise fail after a
+// merge or a commit, although its traversal has a snapshot.
+func (m *lakeFS) dirAttr(out *fuse.Attr, mtime time.Time) {
+	m.attr(out, dirMode, 0, mtime)
+	out.SetTimes(nil, nil, &m.started)
 }
 
 // baseNode implements the operations common to all files and directories.
@@ -182,18 +201,20 @@ func (d *dirNode) lookupHidden(ctx context.Context, name string, out *fuse.Entry
 	format, isTree := hiddenTrees[name]
 	switch {
 	case isTree && d.isTop():
-		return d.child(ctx, format, "", d.view.treeTime(), out)
-	case name == dropbox.Name && d.IsRoot() && d.m.box != nil:
-		return d.m.box.Root(ctx, &d.Inode, out)
-	case name == pastName && d.IsRoot():
-		d.m.attr(&out.Attr, 0o555, 0, d.m.started)
+		return d.child(ctx, format, "", d.m.started, out)
+	case name == snapshotName && d.IsRoot():
+		link := &snapshotLink{baseNode{m: d.m}}
+		link.fill(&out.Attr)
+		return d.NewInode(ctx, link, stableAttr(syscall.S_IFLNK, name))
+	case name == pastName && d.IsRoot() && !d.m.opts.Snapshot: // it would show later commits
+		d.m.dirAttr(&out.Attr, d.m.started)
 		return d.NewInode(ctx, &pastNode{baseNode{m: d.m}}, stableAttr(syscall.S_IFDIR, name))
 	case name == bucketsName && d.IsRoot() && d.m.opts.Buckets != nil:
-		d.m.attr(&out.Attr, 0o555, 0, d.view.treeTime())
+		d.m.dirAttr(&out.Attr, d.m.started)
 		out.SetEntryTimeout(partTimeout)
 		return d.NewInode(ctx, &bucketsNode{baseNode{m: d.m}}, stableAttr(syscall.S_IFDIR, name))
 	case name == statusName && d.IsRoot():
-		d.m.attr(&out.Attr, 0o444, statusBytes, d.m.started)
+		d.m.attr(&out.Attr, fileMode, statusBytes, d.m.started)
 		return d.NewInode(ctx, &statusNode{baseNode{m: d.m}}, stableAttr(syscall.S_IFREG, name))
 	}
 	return nil
@@ -203,37 +224,25 @@ func (d *dirNode) lookupHidden(ctx context.Context, name string, out *fuse.Entry
 // extension.
 func (d *dirNode) find(ctx context.Context, name string) (treeEntry, error) {
 	if base, ok := strings.CutSuffix(name, extension(d.format)); ok {
-		e, err := d.view.find(ctx, d.path+"/"+base)
+		e, err := d.view.catalog.find(ctx, d.path+"/"+base)
 		if e.part != nil || (err != nil && err != syscall.ENOENT) {
 			return e, err
 		}
 	}
-	e, err := d.view.find(ctx, d.path+"/"+name)
+	e, err := d.view.catalog.find(ctx, d.path+"/"+name)
 	if err == nil && e.folder == nil {
 		return treeEntry{}, syscall.ENOENT // a part without its extension
 	}
 	return e, err
 }
 
-// find returns the entry at a path in the newest snapshot, or in an older snapshot that a program may still use.
-func (v *lakeView) find(ctx context.Context, path string) (treeEntry, error) {
-	e, err := v.catalog.find(ctx, path)
-	if err == nil {
-		return e, nil
-	}
-	if e := v.walks.find(path); e.ok() {
-		return e, nil
-	}
-	return treeEntry{}, err
-}
-
 func (d *dirNode) child(
 	ctx context.Context, f part.Format, path string, mtime time.Time, out *fuse.EntryOut,
 ) *fs.Inode {
-	d.m.attr(&out.Attr, 0o555, 0, mtime)
+	d.m.dirAttr(&out.Attr, mtime)
 	out.SetAttrTimeout(d.m.attrTimeout(path))
 	out.SetEntryTimeout(d.m.dirTimeout)
-	if d.path != "" { // the name of a partition has a lease, like that of a part
+	if d.path != "" { // the name of a partition has a grace period, like that of a part
 		out.SetEntryTimeout(partTimeout)
 	}
 	return d.NewInode(ctx, d.view.newDir(f, path), d.view.stableDir(f, path))
@@ -263,16 +272,16 @@ func (d *dirNode) Getattr(ctx context.Context, _ fs.FileHandle, out *fuse.AttrOu
 	if err != nil {
 		return d.m.fail("stat", d.path, err)
 	}
-	d.m.attr(&out.Attr, 0o555, 0, mtime)
+	d.m.dirAttr(&out.Attr, mtime)
 	out.SetTimeout(d.m.attrTimeout(d.path))
 	return 0
 }
 
 func (d *dirNode) mtime(ctx context.Context) (time.Time, error) {
 	if d.path == "" {
-		return d.view.treeTime(), nil
+		return d.m.started, nil // without a request, so that the mount point is always accessible
 	}
-	e, err := d.view.find(ctx, d.path)
+	e, err := d.view.catalog.find(ctx, d.path)
 	if err != nil {
 		return time.Time{}, err
 	}
@@ -281,7 +290,3 @@ func (d *dirNode) mtime(ctx context.Context) (time.Time, error) {
 	}
 	return e.folder.mtime, nil
 }
-
-// treeTime returns the modification time for top-level directories: the newest known commit of any table. It does not
-// contact the cluster, so the mount root is always accessible.
-func (v *lakeView) treeTime() time.Time { return cmp.Or(v.catalog.latest().committed, v.started) }

@@ -1,20 +1,47 @@
 package fuse
 
 import (
+	"time"
+
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format/files/part"
+	"github.com/tarnlake/tarn/internal/retry"
 )
+
+// watchOutages looks after the operations that wait for the cluster, until the mount ends.
+func (s *Server) watchOutages() {
+	m := s.fs
+	wasDown := false
+	for retry.Sleep(m.life, patience) == nil {
+		// After a lazy unmount, the kernel keeps the filesystem for the waiting operations, and reports nothing.
+		if m.lake.hasWaited.Swap(false) && s.isDetached() {
+			m.lake.failsFast.Store(true)
+		}
+
+		l := m.newest.catalog.latest()
+		if l.refusal == nil && time.Since(l.currentAt) > m.opts.Refresh+patience {
+			m.newest.walks.keepAlive()
+			m.lease.Clock.OmitSince(l.currentAt)
+		}
+
+		cause := m.lake.lastError()
+		if cause != nil && !wasDown {
+			m.log.Warn("mount: waiting for the cluster", "cause", cause)
+		}
+		wasDown = cause != nil
+	}
+}
 
 // unavailable names the placeholder partition and file (part-unavailable) that a table shows while the cluster cannot
 // list it.
 const unavailable = "unavailable"
 
-// newOutage returns placeholder directories for a table whose snapshot cannot be loaded, for example because the node
-// is down:
+// newOutage returns placeholder directories for a table whose snapshot cannot be loaded, for example because an outage
+// has exceeded Options.OutageTimeout:
 //
-//	country=SE/part-unavailable             for each partition in old
-//	country=unavailable/part-unavailable    for new partitions
+//	country_part=_SE/part-unavailable             for each partition in old
+//	country_part=_unavailable/part-unavailable    for new partitions
 //
 // The part cannot be opened. DuckDB and ClickHouse silently skip a directory that cannot be listed, but they report a
 // file that cannot be opened.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
 )
@@ -48,7 +49,7 @@ func TestUnreadablePartIsListed(t *testing.T) {
 		l := shopLake()
 		l.unsized = unsized
 		l.add("orders", 10, val("DE"))
-		dir := mountLake(t, l, Options{})
+		dir := mountLake(t, l, Options{OutageTimeout: time.Nanosecond})
 		for cause, want := range map[error]syscall.Errno{
 			fault.Errorf(fault.Corrupt, "checksum mismatch"): syscall.EIO,
 			fault.Errorf(fault.Unavailable, "no node"):       syscall.EIO,
@@ -91,13 +92,14 @@ func TestDroppedTableIsNotMissing(t *testing.T) {
 // cannot be opened, whether it was listed before or not.
 func TestOutageIsNotSkipped(t *testing.T) {
 	l := shopLake()
-	dir := mountLake(t, l, Options{})
+	dir := mountLake(t, l, Options{OutageTimeout: time.Nanosecond})
 	names(t, filepath.Join(dir, "orders"))
 	l.setDown(fault.Errorf(fault.Unavailable, "no node"))
 	for path, want := range map[string]string{
-		"orders": "country=DE/part-unavailable country=SE/part-unavailable country=unavailable/part-unavailable",
-		"log":    "part-unavailable",
-		"empty":  "part-unavailable",
+		"orders": "country_part=_DE/part-unavailable country_part=_SE/part-unavailable " +
+			"country_part=_unavailable/part-unavailable",
+		"log":   "part-unavailable",
+		"empty": "part-unavailable",
 	} {
 		files := globbed(filepath.Join(dir, path))
 		var found []string
@@ -122,7 +124,7 @@ func TestOutageIsNotSkipped(t *testing.T) {
 
 	l.setDown(nil)
 	got := names(t, filepath.Join(dir, "orders"))
-	want := []string{"country=DE", "country=SE"}
+	want := []string{"country_part=_DE", "country_part=_SE"}
 	if !slices.Equal(got, want) {
 		t.Errorf("after the outage orders lists %q; want %q", got, want)
 	}

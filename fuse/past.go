@@ -7,6 +7,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -22,6 +24,7 @@ import (
 //
 //	.at/42/orders/…                    version 42 of each table that has one
 //	.at/2026-03-01T12:00:00Z/orders/…  each table as it was then
+//	.at/audited/orders/…               each table that has a version with this name
 //	.at/2026-03-01/.csv/orders/…
 //
 // It lists nothing, because find and rsync would otherwise read every version.
@@ -39,23 +42,50 @@ var (
 // Lookup returns the directory .at/NAME, which shows all tables as of that version or time. Its state lives as long as
 // the kernel keeps the inode.
 func (n *pastNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+	child := n.GetChild(name)
+	if child == nil {
+		v, err := n.m.viewAt(ctx, name)
+		if err != nil {
+			return nil, n.m.fail("lookup", "/"+pastName+"/"+name, err)
+		}
+		child = n.NewInode(ctx, v.newDir(part.Parquet, ""), v.stableDir(part.Parquet, ""))
+	}
+	n.m.dirAttr(&out.Attr, n.m.started)
+	out.SetEntryTimeout(partTimeout)
+	return child, 0
+}
+
+// viewAt returns a new view for the directory .at/NAME, or ENOENT.
+func (m *lakeFS) viewAt(ctx context.Context, name string) (v *lakeView, _ error) {
+	// The past is refreshed less often than the present, because commits do not change it.
+	maxAge := 10 * m.dirTimeout
+	dir := "/" + pastName + "/" + name
+	if s := m.snapshots.find(name); s != nil {
+		return m.newSnapshotView(dir, s, m.past.use), nil
+	}
+	if _, err := time.Parse(snapshotLayout, name); err == nil {
+		return m.newView(dir, endedSnapshotLake{m.lake}, maxAge), nil
+	}
+
 	at, ok := parsePoint(name, time.Now())
 	if !ok {
 		return nil, syscall.ENOENT
 	}
-
-	child := n.GetChild(name)
-	if child == nil {
-		// The past is refreshed this many times less often than the present, because only retention changes it.
-		const slower = 10
-		var v *lakeView
-		lake := pastLake{Lake: n.m.lake, at: at, used: func() { n.m.past.use(v) }}
-		v = n.m.newView("/"+pastName+"/"+name, lake, slower*n.m.dirTimeout)
-		child = n.NewInode(ctx, v.newDir(part.Parquet, ""), v.stableDir(part.Parquet, ""))
+	lake := &pastLake{Lake: m.lake, at: at}
+	v = m.newView(dir, lake, maxAge)
+	lake.view = v
+	if at.Name == "" {
+		return v, nil
 	}
-	n.m.attr(&out.Attr, 0o555, 0, child.Operations().(*dirNode).view.treeTime())
-	out.SetEntryTimeout(partTimeout)
-	return child, 0
+
+	named, err := v.catalog.list(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if named.infos.Len() == 0 {
+		return nil, syscall.ENOENT
+	}
+	return v, nil
 }
 
 // Readdir lists nothing, so that find and rsync do not read every table version.
@@ -65,14 +95,17 @@ func (*pastNode) Readdir(context.Context) (fs.DirStream, syscall.Errno) {
 
 // Getattr returns the attributes of the .at directory.
 func (n *pastNode) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
-	n.m.attr(&out.Attr, 0o555, 0, n.m.started)
+	n.m.dirAttr(&out.Attr, n.m.started)
 	return 0
 }
 
-// parsePoint parses a version number or a time in the past.
+// parsePoint parses a version number, a version name or a time in the past.
 func parsePoint(name string, now time.Time) (at expr.At, ok bool) {
 	if version, err := strconv.ParseInt(name, 10, 64); err == nil {
 		return expr.At{Version: version}, version > 0
+	}
+	if first, _ := utf8.DecodeRuneInString(name); unicode.IsLetter(first) {
+		return expr.At{Name: name}, true
 	}
 	t, err := sql.ParseTime(name)
 	return expr.At{Time: t}, err == nil && !t.IsZero() && !t.After(now)
@@ -114,13 +147,13 @@ func (p *pastViews) expire() {
 type pastLake struct {
 	Lake
 	at   expr.At
-	used func() // is called for each listing
+	view *lakeView // shows these tables
 }
 
 // Watch returns all tables that existed at the version or time. A table whose state at that time has expired is listed
 // without a version, so that reading it fails and a copy of the directory is not silently incomplete.
 func (l pastLake) Watch(ctx context.Context, _ wire.Cursor) (wire.Changes, error) {
-	l.used()
+	l.view.past.use(l.view)
 	now, err := l.Lake.Watch(ctx, wire.Cursor{})
 	if err != nil {
 		return wire.Changes{}, err
@@ -131,7 +164,7 @@ func (l pastLake) Watch(ctx context.Context, _ wire.Cursor) (wire.Changes, error
 		if info.Version < l.at.Version || info.WithoutFiles {
 			continue
 		}
-		existedAtTime := l.at.Version == 0 && !l.at.Time.Before(info.Created)
+		existed := l.at.Version != 0 || (l.at.Name == "" && !l.at.Time.Before(info.Created))
 		old, err := l.Table(ctx, info.Name, l.at)
 		switch {
 		case err == nil:
@@ -139,25 +172,46 @@ func (l pastLake) Watch(ctx context.Context, _ wire.Cursor) (wire.Changes, error
 			old.Restriction = info.Restriction
 			old.LastPurge = info.LastPurge
 			then = append(then, old)
-		case fault.IsCode(err, fault.VersionNotFound) && existedAtTime:
-			then = append(then, wire.TableInfo{
-				Name:        info.Name,
-				ID:          info.ID,
-				Restriction: info.Restriction,
-				LastPurge:   info.LastPurge,
-			})
+		case fault.IsCode(err, fault.VersionNotFound) && existed:
+			info.Version = 0
+			then = append(then, info)
 		case !fault.IsCode(err, fault.VersionNotFound) && !fault.IsCode(err, fault.TableNotFound):
 			return wire.Changes{}, err
 		}
 	}
-	return wire.Changes{Cursor: now.Cursor, Reset: true, Tables: then}, nil
+	return wire.Changes{Cursor: now.Cursor, Reset: true, Tables: l.withLostTables(then)}, nil
+}
+
+// withLostTables adds the tables that were listed before, but have since lost the version's name, or were dropped or
+// revoked. They have no version either.
+func (l pastLake) withLostTables(tables []wire.TableInfo) []wire.TableInfo {
+	hasID := map[string]bool{}
+	hasName := map[string]bool{}
+	for _, info := range tables {
+		hasID[info.ID] = true
+		hasName[info.Name] = true
+	}
+	for _, listed := range l.view.catalog.latest().infos.Scan {
+		if !hasID[listed.ID] && !hasName[listed.Name] {
+			lost := *listed
+			lost.Version = 0
+			tables = append(tables, lost)
+		}
+	}
+	return tables
 }
 
 // WatchTable lists the segments of a table version. Without a version it returns the error that names the nearest kept
-// times.
+// versions or times.
 func (l pastLake) WatchTable(ctx context.Context, req wire.WatchTable) (wire.TableChanges, error) {
 	if req.At.Version == 0 {
+		req.At.Version = l.at.Version
 		req.At.Time = l.at.Time
+		req.At.Name = l.at.Name
 	}
-	return l.Lake.WatchTable(ctx, req)
+	changes, err := l.Lake.WatchTable(ctx, req)
+	if fault.IsCode(err, fault.TableNotFound) {
+		return changes, fault.Errorf(fault.VersionNotFound, "table %q was dropped, or may no longer be read", req.Name)
+	}
+	return changes, err
 }

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -44,6 +45,26 @@ func TestKernelReadAheadEndsInThePadding(t *testing.T) {
 	}
 	if l.scans.Load() == 0 {
 		t.Error("no column was read")
+	}
+}
+
+// TestSmallFilesDoNotWidenLargeScans reads a file without padding, in which the kernel reads ahead into other columns,
+// and then one column of a large file.
+func TestSmallFilesDoNotWidenLargeScans(t *testing.T) {
+	l := newFakeLake()
+	l.create("t", nil, "wanted float64", "other float64")
+	l.add("t", 20_000)
+	l.add("t", 64_000)
+	var columns atomic.Int64
+	dir := mountLake(t, scanSpy{l, func(q *expr.Query) { columns.Add(int64(len(q.Select))) }}, Options{})
+
+	for i, want := range []int64{2, 1} {
+		if err := readFirstColumn(filepath.Join(dir, "t", l.partName("t", i)+".parquet")); err != nil {
+			t.Fatal(err)
+		}
+		if got := columns.Swap(0); got != want {
+			t.Errorf("the scans of file %d read %d columns; want %d", i, got, want)
+		}
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/tarnlake/tarn/client/lease"
 )
 
 // processWalks assigns a process's listings of one table to its traversals. FUSE identifies the calling thread but not
@@ -275,7 +277,7 @@ func (r *processWalks) expire(now time.Time, hasExited func(thread int) bool) bo
 	maps.DeleteFunc(r.traces, func(thread int, t *threadTrace) bool {
 		isUnreported := t.isMixed && len(t.failed) == 0
 		hasEnded := hasExited(thread)
-		isOld := t.walk.hasExpired(now) && now.Sub(t.listedAt) >= lease
+		isOld := t.walk.hasExpired(now) && now.Sub(t.listedAt) >= lease.GracePeriod
 		if hasEnded {
 			return isOld || !isUnreported
 		}

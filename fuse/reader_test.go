@@ -332,11 +332,11 @@ func TestMixedListingsFailAnOpen(t *testing.T) {
 	}
 
 	list("", 3)
-	file := list("p=a", 1)
+	file := list("p_part=_a", 1)
 	commit()
-	list("p=b", 1)
-	list("p=b", 2)
-	list("p=c", 2)
+	list("p_part=_b", 1)
+	list("p_part=_b", 2)
+	list("p_part=_c", 2)
 	if _, err := os.ReadFile(file); !errors.Is(err, syscall.EIO) {
 		t.Errorf("after the traversal: %v; want EIO", err)
 	}

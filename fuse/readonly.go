@@ -9,7 +9,7 @@ import (
 )
 
 // readOnly rejects every modifying operation with EROFS. The kernel mounts the
-// filesystem read-only, too, unless it has a drop box. Some defaults of go-fuse
+// filesystem read-only, too, unless it is writable. Some defaults of go-fuse
 // report success (unlink and rmdir).
 type readOnly struct{}
 

@@ -70,7 +70,7 @@ func TestEveryWriteIsRefused(t *testing.T) {
 			if writable && os.Geteuid() != 0 {
 				t.Skip("only root gets past the permissions to the filesystem's own answers")
 			}
-			dir := mountLake(t, shopLake(), Options{writable: writable})
+			dir := mountLake(t, shopLake(), Options{Writable: writable})
 			before := treeOf(t, dir)
 			for _, tree := range part.Formats() {
 				root := dir
@@ -98,7 +98,7 @@ func TestEveryWriteIsRefused(t *testing.T) {
 
 // TestHandlesAreReadOnly tests operations that need an open file.
 func TestHandlesAreReadOnly(t *testing.T) {
-	dir := mountLake(t, shopLake(), Options{writable: true})
+	dir := mountLake(t, shopLake(), Options{Writable: true})
 	for _, name := range files(dir) {
 		fd, err := unix.Open(name, unix.O_RDONLY, 0)
 		if err != nil {
@@ -133,7 +133,7 @@ func TestHandlesAreReadOnly(t *testing.T) {
 // TestToolsChangeNothing runs common tools that modify files.
 func TestToolsChangeNothing(t *testing.T) {
 	for _, writable := range []bool{false, true} {
-		dir := mountLake(t, shopLake(), Options{writable: writable})
+		dir := mountLake(t, shopLake(), Options{Writable: writable})
 		before := treeOf(t, dir)
 		for _, line := range []string{
 			"rm -rf $M/orders $M/.csv $M/log/*", "rm -rf $M/*", "mv $M/orders $M/orders2",

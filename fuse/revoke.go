@@ -2,12 +2,9 @@ package fuse
 
 import (
 	"context"
-	"sync"
-	"syscall"
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
@@ -34,25 +31,21 @@ func (l *tableListing) checkTable(name, id, generation string) error {
 	return nil
 }
 
-// suspendIfStale rejects all parts until the next refresh, if an outage has lasted for maxOutage. The listing keeps its
-// tables, because engines would take an empty directory for an empty table.
-func (c *catalogCache) suspendIfStale(old *tableListing, cause error) {
-	if old.refusal != nil || c.now().Sub(old.currentAt) < maxOutage {
-		return
-	}
-	l, _ := old.apply(wire.Changes{Cursor: old.cursor}, old.currentAt)
-	l.refusal = cause
-	l.revocations++
+var errCutOff = fault.Errorf(fault.Unavailable, "no node has confirmed the user's privileges for %s", maxOutage).
+	WithHint("tarn status")
 
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.listing = l
+// cutOff returns errCutOff if the listing is too old to authorize a read.
+func (c *catalogCache) cutOff() error {
+	if l := c.latest(); l.refusal == nil && c.now().Sub(l.currentAt) >= maxOutage {
+		return errCutOff
+	}
+	return nil
 }
 
 // checkOpen is like check, but refreshes the listing before it rejects a part, because the part may be newer than the
 // listing.
 func (c *catalogCache) checkOpen(ctx context.Context, p *tablePart) error {
-	if c.latest().check(p) == nil {
+	if c.cutOff() == nil && c.latest().check(p) == nil {
 		return nil
 	}
 	c.expire()
@@ -62,35 +55,23 @@ func (c *catalogCache) checkOpen(ctx context.Context, p *tablePart) error {
 	return c.latest().check(p)
 }
 
-// openedFiles is the set of data files of which the kernel may have pages. It is safe for concurrent use.
-type openedFiles struct{ nodes sync.Map }
-
-// revocableNode is a member of openedFiles.
-type revocableNode interface {
-	checkIn(*tableListing) error
-	NotifyContent(off, size int64) syscall.Errno
-}
-
 func (n *partNode) checkIn(l *tableListing) error { return l.check(n.part) }
 
 // OnForget is called when the kernel has dropped the inode and its pages.
 func (n *partNode) OnForget() { n.m.opened.nodes.Delete(n) }
 
-// invalidate drops the kernel's pages of the files that a listing rejects, also from memory mappings.
-func (o *openedFiles) invalidate(l *tableListing) {
-	for key := range o.nodes.Range {
-		if n := key.(revocableNode); n.checkIn(l) != nil {
-			n.NotifyContent(0, 0) // it fails only if the kernel no longer has the inode
-		}
-	}
-}
-
-// watchRevocations invalidates cached pages within Options.Refresh of a revocation, until the mount ends.
+// watchRevocations invalidates cached pages within Options.Refresh of a revocation, and all of them after an outage
+// of maxOutage, until the mount ends.
 func (m *lakeFS) watchRevocations() {
 	const shortestPause = 50 * time.Millisecond
+	cutOff := time.AfterFunc(maxOutage, m.opened.invalidateAll)
+	defer cutOff.Stop()
+
 	handled := 0
 	for retry.Sleep(m.life, max(m.opts.Refresh/4, shortestPause)) == nil {
-		_, _ = m.newest.catalog.list(m.life) // operations report an unavailable cluster
+		if l, err := m.newest.catalog.list(m.life); err == nil { // operations report an error
+			cutOff.Reset(time.Until(l.currentAt.Add(maxOutage)))
+		}
 		if l := m.newest.catalog.latest(); l.revocations != handled {
 			handled = l.revocations
 			m.past.expire()

@@ -93,7 +93,7 @@ func TestRevocationDropsCachedPages(t *testing.T) {
 func TestPurgeRevokesFiles(t *testing.T) {
 	dir, admin, run := mountAsUser(t)
 	run("DELETE FROM t WHERE id = 3")
-	trees := []string{dir + "/.csv/t/country=DE/*", dir + "/.at/2/.csv/t/country=DE/*"}
+	trees := []string{dir + "/.csv/t/country_part=_DE/*", dir + "/.at/2/.csv/t/country_part=_DE/*"}
 	var open []*os.File
 	for _, tree := range trees {
 		f := kit.Must(os.Open(kit.Must(filepath.Glob(tree))[0]))
@@ -147,9 +147,9 @@ func TestFilteredFiles(t *testing.T) {
 	for _, step := range []struct{ script, tree, want string }{
 		{
 			"CREATE POLICY own ON t USING (country = 'DE'); CREATE MASK m ON TAG pii USING '***'", "/.csv",
-			"[/country=DE id,country,email\n1,DE,***\n3,DE,***\n]",
+			"[/country_part=_DE id,country,email\n1,DE,***\n3,DE,***\n]",
 		},
-		{"DELETE FROM t WHERE id = 1", "/.csv", "[/country=DE id,country,email\n3,DE,***\n]"},
+		{"DELETE FROM t WHERE id = 1", "/.csv", "[/country_part=_DE id,country,email\n3,DE,***\n]"},
 		{"REVOKE SELECT ON t FROM bob; GRANT SELECT (id, email) ON t TO bob", "/.csv", "[ id,email\n3,***\n]"},
 		{"CREATE OR REPLACE MASK m ON TAG pii USING 'x'", "/.at/2/.csv", "[ id,email\n1,x\n3,x\n]"},
 		{"ALTER POLICY own ON t USING (id = 3 AND user_attribute('level') IS NULL)", "/.csv", "[ id,email\n3,x\n]"},
@@ -167,7 +167,7 @@ func TestFilteredFiles(t *testing.T) {
 	}
 
 	run("DROP POLICY own ON t; DROP MASK m; GRANT SELECT ON t TO bob")
-	if got := names(t, dir+"/t"); !slices.Equal(got, []string{"country=DE", "country=secret"}) {
+	if got := names(t, dir+"/t"); !slices.Equal(got, []string{"country_part=_DE", "country_part=_secret"}) {
 		t.Errorf("without a restriction: %q", got)
 	}
 

@@ -6,25 +6,23 @@ import (
 	"log"
 	"log/slog"
 	"os"
-	"os/exec"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
-	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/client/lease"
 	"github.com/tarnlake/tarn/format/files/part"
-	"github.com/tarnlake/tarn/fuse/dropbox"
 )
 
 // Server serves one FUSE mount. It is safe for concurrent use.
 type Server struct {
 	dir    string
-	source string
+	entry  mountEntry
+	fs     *lakeFS
 	kernel *fuse.Server
 	cache  *part.Cache
-	box    *dropbox.Box // nil: the mount has no drop box
 	log    *slog.Logger
 	stop   context.CancelFunc // cancels running operations
 	ending sync.Once
@@ -70,8 +68,10 @@ func Mount(ctx context.Context, dir string, lake Lake, opts Options) (*Server, e
 
 func mount(ctx, life context.Context, dir string, lake Lake, opts Options) (*Server, error) {
 	m := &lakeFS{
-		lake:       withFailover(life, lake),
+		lake:       withFailover(life, lake, opts.OutageTimeout),
 		life:       life,
+		pins:       newPinPool(),
+		inodes:     newObjectInodes(opts.Writable),
 		unsized:    make(chan []partFile, 1024),
 		opts:       opts,
 		log:        opts.Logger,
@@ -79,6 +79,7 @@ func mount(ctx, life context.Context, dir string, lake Lake, opts Options) (*Ser
 		owner:      fuse.Owner{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())},
 		dirTimeout: opts.Refresh / 2,
 	}
+	m.lake.failsFast.Store(true)
 	m.newest = m.newView("", m.lake, opts.Refresh-m.dirTimeout) // the kernel caches for the rest
 	if _, err := m.newest.catalog.list(ctx); err != nil {
 		return nil, err
@@ -88,65 +89,72 @@ func mount(ctx, life context.Context, dir string, lake Lake, opts Options) (*Ser
 	if err != nil {
 		return nil, err
 	}
+	m.staging, err = openStaging(opts)
+	if err != nil {
+		return nil, err
+	}
 	m.cache, err = openCache(opts)
 	if err != nil {
 		return nil, err
 	}
 
-	m.box, err = openDropBox(ctx, m.newest.catalog, point, opts)
+	m.lease = lease.New("mount "+point, m.lake.UpdateLease, m.log)
+	root, err := m.rootView(ctx)
 	if err != nil {
+		m.lease.Close()
 		return nil, err
 	}
 
-	source := sourceOf(opts)
-	kernel, err := m.serve(point, source)
+	m.lake.failsFast.Store(false)
+	kernel, entry, err := m.serve(root, point)
 	if err != nil {
-		m.box.Close()
-		return nil, fault.Errorf(fault.Unsupported, "mount %s: %w", point, err)
+		m.lease.Close()
+		return nil, explainMountFailure(point, opts, err)
 	}
 
+	go m.lease.Run(life)
+	go m.releaseUnused()
 	go m.measure()
 	go m.watchRevocations()
-	return &Server{
+	s := &Server{
 		dir:    point,
-		source: source,
+		entry:  entry,
+		fs:     m,
 		kernel: kernel,
 		cache:  m.cache,
-		box:    m.box,
 		log:    m.log,
 		gone:   make(chan struct{}),
-	}, nil
+	}
+	go s.watchOutages()
+	return s, nil
+}
+
+// rootView returns the tables that the mount's root shows. A snapshot there is released with the lease.
+func (m *lakeFS) rootView(ctx context.Context) (*lakeView, error) {
+	if !m.opts.Snapshot {
+		return m.newest, nil
+	}
+	s, err := m.takeSnapshot(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return m.newSnapshotView("", s, func(*lakeView) {}), nil
 }
 
 // serve mounts the filesystem and starts to serve it.
-func (m *lakeFS) serve(point, source string) (*fuse.Server, error) {
-	o := mountOptions(m.opts, source)
-	root := fs.NewNodeFS(m.newest.newDir(part.Parquet, ""), o)
+func (m *lakeFS) serve(view *lakeView, point string) (*fuse.Server, mountEntry, error) {
+	o := mountOptions(m.opts, sourceOf(m.opts))
+	root := fs.NewNodeFS(view.newDir(part.Parquet, ""), o)
 	kernel, err := fuse.NewServer(root, point, &o.MountOptions)
 	if err != nil {
-		return nil, err
+		return nil, mountEntry{}, err
 	}
 	go kernel.Serve()
-	if err := kernel.WaitMount(); err != nil {
-		return nil, errors.Join(err, unmountOnce(point, true))
+	_, entry, _, err := mountAt(point)
+	if err := errors.Join(err, kernel.WaitMount()); err != nil {
+		return nil, mountEntry{}, errors.Join(err, unmountOnce(point, true))
 	}
-	return kernel, nil
-}
-
-// canMount checks the prerequisites of a FUSE mount, and returns an error with a hint if one is missing.
-func canMount() error {
-	if _, err := os.Stat("/dev/fuse"); err != nil {
-		return fault.Errorf(fault.Unsupported, "this machine has no /dev/fuse: %w", err).
-			WithHint("modprobe fuse   (in a container: run it with --device /dev/fuse --cap-add SYS_ADMIN)")
-	}
-	if os.Geteuid() == 0 {
-		return nil
-	}
-	if _, err := exec.LookPath(fusermount); err != nil {
-		return fault.Errorf(fault.Unsupported, "mounting as a user other than root needs %s: %w", fusermount, err).
-			WithHint("sudo apt-get install fuse3")
-	}
-	return nil
+	return kernel, entry, nil
 }
 
 func mountOptions(opts Options, source string) *fs.Options {
@@ -158,18 +166,19 @@ func mountOptions(opts Options, source string) *fs.Options {
 	o.MaxWrite = part.ColumnGap / 2
 	o.MaxBackground = 64
 	o.MaxInflightRequestBytes = 64 << 20
-	o.ExplicitDataCacheControl = true // contents never change, so a read needs no fresh attributes
+	o.ExplicitDataCacheControl = true // no content changes remotely, so a read needs no fresh attributes
 	o.DisableSplice = true            // slower than a plain copy for random reads
 	o.MountOptions.Logger = o.Logger
+	// Otherwise the truncation is a request of its own, which would publish an empty object.
+	o.ExtraCapabilities |= fuse.CAP_ATOMIC_O_TRUNC
 
-	writable := opts.writable || opts.Ingest != nil
 	if os.Geteuid() == 0 {
 		o.DirectMountStrict = true
 		o.DirectMountFlags = syscall.MS_NOSUID | syscall.MS_NODEV
-		if !writable {
+		if !opts.Writable {
 			o.DirectMountFlags |= syscall.MS_RDONLY
 		}
-	} else if !writable {
+	} else if !opts.Writable {
 		o.Options = append(o.Options, "ro")
 	}
 
@@ -191,8 +200,8 @@ func (s *Server) serveToEnd() {
 func (s *Server) finish() {
 	s.ending.Do(func() {
 		s.stop()
-		s.box.Close()
 		s.cache.Close()
+		s.fs.lease.Close()
 		if err := s.removeMount(); err != nil {
 			s.log.Error("mount: cleanup failed", "dir", s.dir, "cause", err)
 		}
@@ -200,18 +209,19 @@ func (s *Server) finish() {
 	})
 }
 
-// removeMount removes the mount if its connection was aborted.
+// removeMount removes the mount from the directory tree, if it is still there.
 func (s *Server) removeMount() error {
-	mounts, err := ourMounts()
-	if err != nil {
+	point, err := s.entry.locate()
+	if err != nil || point != s.dir { // another mount of this process may have got the id
 		return err
 	}
-	for _, m := range mounts {
-		if m.point == s.dir && m.source == s.source {
-			return unmountOnce(s.dir, true)
-		}
-	}
-	return nil
+	return unmountPoint(point)
+}
+
+// isDetached reports whether the mount has left the directory tree.
+func (s *Server) isDetached() bool {
+	point, err := s.entry.locate()
+	return err == nil && point == ""
 }
 
 // Wait blocks until the filesystem is unmounted.
@@ -224,7 +234,8 @@ func (s *Server) Wait() error {
 }
 
 // Unmount unmounts the filesystem. If files are still open, the mount disappears from the directory tree immediately.
-// Cached file contents stay readable while this process runs. Later calls return the same result.
+// Operations that wait for the cluster fail with EIO. Cached file contents stay readable while this process runs. Later
+// calls return the same result.
 func (s *Server) Unmount() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -239,15 +250,9 @@ func (s *Server) Unmount() error {
 	default:
 	}
 
-	busy, err := unmountPoint(s.dir)
-	s.err = err
-	if err != nil {
-		return err
-	}
-	if busy {
-		s.finish()
-	}
-
-	<-s.gone
-	return nil
+	s.fs.lake.failsFast.Store(true)
+	s.err = s.removeMount()
+	// The kernel does not end the connection while an open file, a bind mount or another mount namespace refers to it.
+	s.finish()
+	return s.err
 }

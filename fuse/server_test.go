@@ -247,7 +247,7 @@ func TestParseMountInfo(t *testing.T) {
 100 22 0:46 / /mnt/short -
 `
 	got := parseMountInfo(text)
-	if len(got) != 1 || got[0] != (mountEntry{point: `/mnt/a b\`, source: "tarn:12:345"}) {
+	if len(got) != 1 || got[0] != (mountEntry{point: `/mnt/a b\`, source: "tarn:12:345", id: "98"}) {
 		t.Errorf("got %+v", got)
 	}
 }

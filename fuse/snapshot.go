@@ -33,8 +33,9 @@ type tablePart struct {
 	measured sync.Map // file sizes that cannot be computed from the catalog, by format
 
 	// version is a table version that contains the part. It advances when the part is read or removed; see
-	// partFile.newestVersion.
+	// partFile.knownVersion.
 	version atomic.Int64
+	listed  atomic.Int64 // the version of its last listing; 0: none
 }
 
 // path returns the part's path in its table's directory.
@@ -67,6 +68,7 @@ func (t *tableSnapshot) apply(changes wire.TableChanges) (*tableSnapshot, remove
 		edit.add(cmp.Or(t.same(p), p))
 	}
 	next.root = edit.finish(next.info.Committed)
+	next.root.version = wire.TableVersion{Table: next.info.ID, Version: next.info.Version}
 
 	if changes.Reset {
 		return next, t.missingIn(next), nil
@@ -134,8 +136,11 @@ func (t *tableSnapshot) newPart(seg wire.Segment) *tablePart {
 	p.version.Store(info.Version)
 	if len(seg.Archived) > 0 {
 		vaults := strings.Join(seg.Archived, " and ")
-		p.cause = fault.Errorf(fault.Archived, "the rows are archived in vault %s", vaults).
-			WithHint("tarn tier restore %s --for 7d", info.Name)
+		hint := "tarn tier restore " + fault.ShellWord(info.Name) + " --for 7d"
+		if len(p.dirs) > 0 {
+			hint += "; or name the directories of other partitions, because a filter on a column opens every file"
+		}
+		p.cause = fault.Errorf(fault.Archived, "the rows are archived in vault %s", vaults).WithHint("%s", hint)
 	}
 	return p
 }

@@ -2,6 +2,7 @@ package fuse
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -12,7 +13,6 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
-	"github.com/tarnlake/tarn/fuse/dropbox"
 )
 
 const (
@@ -29,6 +29,7 @@ type mountStatus struct {
 	Cluster     string           `json:"cluster"` // "ok", or why the tables cannot be listed
 	Tables      int              `json:"tables"`
 	Listed      time.Time        `json:"listed"` // when a node last sent the list of tables
+	Lease       string           `json:"lease"`  // its id in tarn lease list
 	Process     int              `json:"pid"`
 	Started     time.Time        `json:"started"`
 	MemoryBytes int64            `json:"memory_bytes"`
@@ -36,8 +37,6 @@ type mountStatus struct {
 	ReadBytes   int64            `json:"read_bytes"`
 	Failures    int64            `json:"failures"`
 	LastFailure *failedOperation `json:"last_failure,omitempty"`
-
-	Ingest *dropbox.Stats `json:"ingest,omitempty"`
 }
 
 // failedOperation describes a failed filesystem operation, for the .status file.
@@ -69,9 +68,10 @@ func (c *mountCounters) fail(op, path string, err error) {
 // character.
 func truncateForStatus(text string) string { return fmt.Sprintf("%.300s", text) }
 
-func (m *lakeFS) status(ctx context.Context) mountStatus {
+func (m *lakeFS) status() mountStatus {
 	s := mountStatus{
 		Cluster:     "ok",
+		Lease:       m.lease.ID(),
 		Process:     os.Getpid(),
 		Started:     m.started.UTC(),
 		MemoryBytes: m.cache.Bytes(),
@@ -80,19 +80,25 @@ func (m *lakeFS) status(ctx context.Context) mountStatus {
 		Failures:    m.counters.failures.Load(),
 		LastFailure: m.counters.last.Load(),
 	}
-	if _, err := m.newest.catalog.list(ctx); err != nil {
+	if err := m.clusterError(); err != nil {
 		s.Cluster = truncateForStatus(err.Error())
-	}
-	if m.box != nil {
-		s.Ingest = new(m.box.Stats())
-		s.Ingest.LastError = truncateForStatus(s.Ingest.LastError)
-		s.Ingest.Spool = truncateForStatus(s.Ingest.Spool)
 	}
 
 	l := m.newest.catalog.latest()
 	s.Tables = l.infos.Len() - len(l.buckets())
 	s.Listed = l.currentAt.UTC()
 	return s
+}
+
+// clusterError returns why the tables cannot be listed, or nil. It does not wait through an outage.
+func (m *lakeFS) clusterError() error {
+	ctx, cancel := context.WithTimeout(m.life, patience)
+	defer cancel()
+	_, err := m.newest.catalog.list(ctx)
+	if err != nil && ctx.Err() != nil {
+		return cmp.Or[error](m.lake.lastError(), errNextNode)
+	}
+	return err
 }
 
 // statusNode is the inode of the .status file.
@@ -106,16 +112,16 @@ var (
 
 // Getattr returns the attributes of the .status file.
 func (n *statusNode) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
-	n.m.attr(&out.Attr, 0o444, statusBytes, n.m.started)
+	n.m.attr(&out.Attr, fileMode, statusBytes, n.m.started)
 	return 0
 }
 
 // Open renders the mount's current status as JSON, which stays fixed while the file is open.
-func (n *statusNode) Open(ctx context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
+func (n *statusNode) Open(_ context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
 	if opensForWriting(flags) {
 		return nil, 0, syscall.EROFS
 	}
-	text, err := json.MarshalIndent(n.m.status(ctx), "", "  ")
+	text, err := json.MarshalIndent(n.m.status(), "", "  ")
 	if err != nil {
 		return nil, 0, n.m.fail("open", statusName, err)
 	}

@@ -16,7 +16,7 @@ type threadTrace struct {
 	subtree *pinnedWalk // pins the current subdirectory after the trace has lost walk; it may be a new query
 	start   string
 	listed  map[string]*treeFolder // maps a directory to its listing, or to nil if it no longer existed
-	skipped map[string]bool        // listed without their parents, as for t/*/month=3/*.parquet
+	skipped map[string]bool        // listed without their parents, as for t/*/month_part=_3/*.parquet
 	pending int                    // subdirectories of listed directories that have not been listed
 	sources []*treeFolder          // the snapshots of the listings
 

@@ -20,7 +20,7 @@ type pinnedWalk struct {
 
 	begun    time.Time
 	active   time.Time // when a directory was last opened or closed
-	read     time.Time // when opened last grew
+	read     time.Time // when opened last grew, or the cluster was last unavailable
 	helpedAt time.Time // the last listing by a helper that may belong to the walk
 	openDirs int       // directories that are being read
 

@@ -3,7 +3,6 @@ package fuse
 import (
 	"context"
 	"maps"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -37,47 +36,53 @@ type walkKey struct {
 // openat or flock, must not hide later commits.
 type holdWalk func() (leave func())
 
-// list returns a directory, such as "" or "/year=2025", as a thread sees it. The folder is nil if the directory does
-// not exist. The function newest loads the table's directory in the newest snapshot. A new traversal may wait for the
-// traversals of an older snapshot; see processWalks.mustWait. It returns any error from newest, or EINTR if the caller
-// is killed while it waits.
+// listingSource is the origin of a listing.
+type listingSource struct {
+	snapshot *treeFolder // the table's directory
+	hold     holdWalk    // nil outside a walk
+}
+
+// list returns a directory, such as "" or "/year_part=_2025", as a thread sees it. The folder is nil if the directory
+// does not exist. The function newest loads the table's directory in the newest snapshot. A new traversal may wait for
+// the traversals of an older snapshot; see processWalks.mustWait. It returns any error from newest, or EINTR if the
+// caller is killed while it waits.
 func (w *walkTracker) list(
 	ctx context.Context, at walkKey, thread int, dir string, newest func() (*treeFolder, error),
-) (_ *treeFolder, _ holdWalk, err error) {
+) (_ *treeFolder, _ listingSource, err error) {
 	req := listRequest{thread: thread, dir: dir, arrived: w.now()}
 	for {
-		if f, hold, ok := w.tryList(at, req); ok {
-			return f, hold, nil
+		if f, source, ok := w.tryList(at, req); ok {
+			return f, source, nil
 		}
 		if req.newest != nil {
-			if ctx.Err() != nil && thread != unknownThread && interruptError(ctx) != nil {
-				return nil, nil, syscall.EINTR
+			if ctx.Err() != nil && thread != unknownThread && interruptError(ctx, req.arrived) != nil {
+				return nil, listingSource{}, syscall.EINTR
 			}
 			w.sleep(w.pause / 25)
 		}
 		req.newest, err = newest()
 		if err != nil {
-			return nil, nil, err
+			return nil, listingSource{}, err
 		}
 	}
 }
 
 // tryList fails if the listing needs the newest snapshot, and the request lacks it, or if it must wait.
-func (w *walkTracker) tryList(at walkKey, req listRequest) (f *treeFolder, hold holdWalk, ok bool) {
+func (w *walkTracker) tryList(at walkKey, req listRequest) (f *treeFolder, _ listingSource, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	req.now = w.now()
 	req.pause = w.pause
 	f, k, ok := w.processAt(at, req.now).list(req)
 	if k == nil {
-		return f, nil, ok
+		return f, listingSource{snapshot: req.newest}, ok
 	}
 
-	hold = func() (leave func()) {
+	hold := func() (leave func()) {
 		w.addOpen(k, 1)
 		return sync.OnceFunc(func() { w.addOpen(k, -1) })
 	}
-	return f, hold, true
+	return f, listingSource{k.snapshot, hold}, true
 }
 
 func (w *walkTracker) addOpen(k *pinnedWalk, n int) {
@@ -111,28 +116,23 @@ func (w *walkTracker) openFile(at walkKey, thread int, p *tablePart) error {
 	if r := w.byProcess[at]; r != nil && !r.openFile(thread, p, w.now()) {
 		return fault.Errorf(fault.Conflict, "the process has listed partitions of table %q from different versions",
 			p.table).
-			WithHint("run the query again, or read a fixed version below .at")
+			WithHint("run the query again, or read a snapshot: cd -P DIR/.snapshot")
 	}
 	return nil
 }
 
-// find resolves a path in any snapshot pinned by a walk, or returns the zero entry. A query may list a data file long
-// before it looks it up.
-func (w *walkTracker) find(path string) treeEntry {
-	names := strings.Split(strings.TrimPrefix(path, "/"), "/")
+// keepAlive restarts the idle timeout of all traversals, because they may be waiting for the cluster.
+func (w *walkTracker) keepAlive() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for at, r := range w.byProcess {
-		if at.table != names[0] {
-			continue
-		}
+	now := w.now()
+	for _, r := range w.byProcess {
 		for k := range r.allWalks {
-			if e := k.snapshot.find(names[1:]); e.ok() && !k.hasExpired(w.now()) {
-				return e
+			if k.snapshot.cause == nil && !k.hasExpired(now) {
+				k.read = now
 			}
 		}
 	}
-	return treeEntry{}
 }
 
 // clear forgets all table traversals, which unpins their snapshots.

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/tarnlake/tarn/client/lease"
 )
 
 // hike lists directories of a table as one process, and says which version each
@@ -34,17 +36,17 @@ func (h *hike) list(name string) (version string) {
 }
 
 func (h *hike) open(name string) (*treeFolder, func()) {
-	f, hold, _ := h.walks.list(
+	f, source, _ := h.walks.list(
 		h.t.Context(),
 		h.at,
 		h.thread,
 		strings.TrimSuffix("/"+name, "/"),
 		func() (*treeFolder, error) { return h.newest, nil },
 	)
-	if hold == nil {
+	if source.hold == nil {
 		return f, func() {}
 	}
-	return f, hold()
+	return f, source.hold()
 }
 
 // pinned returns the snapshot of the newest walk.
@@ -135,7 +137,7 @@ func TestOpenDirectoriesKeepAWalk(t *testing.T) {
 	}
 
 	h.want("a b", "2 2")
-	at.advance(lease)
+	at.advance(lease.GracePeriod)
 	h.at.process = 9
 	h.want("/", "2")
 	if n := len(h.walks.byProcess); n != 1 {
@@ -160,7 +162,7 @@ func TestUnreadDirectoryKeepsNoWalk(t *testing.T) {
 	h.want("/ a b", "2 2 2")
 }
 
-// TestWalkBelowAPartition: a glob such as t/year=2025/**/*.parquet never lists the table's directory.
+// TestWalkBelowAPartition: a glob such as t/year_part=_2025/**/*.parquet never lists the table's directory.
 func TestWalkBelowAPartition(t *testing.T) {
 	h, _ := newHike(t)
 	h.newest = editFiles(nil, "", "y/a/1 y/b/1 z/a/1")

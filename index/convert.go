@@ -7,12 +7,13 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/schema"
 )
 
 var errNoBounds = errors.New("the column has no usable min/max statistics")
 
-// ConvertZone returns the zone map of the same rows after schema.Convert has converted them through each of types in
+// ConvertZone returns the zone map of the same rows after convert.Widen has converted them through each of types in
 // turn. types[0] is the type of z. For example, 3…7 of int32 is 3.00…7.00 of decimal(12,2).
 //
 // If a bound does not convert, or the order changes, the result has no bounds, and the error says why. The numbers of
@@ -32,7 +33,7 @@ func ConvertZone(z Zone, types ...arrow.DataType) (Zone, error) {
 		return out, errNoBounds
 	}
 
-	bounds, err := schema.ConvertThrough(memory.DefaultAllocator, bounds, types)
+	bounds, err := convert.Through(memory.DefaultAllocator, bounds, types)
 	if err != nil {
 		return out, err
 	}

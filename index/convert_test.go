@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/schema"
 )
 
@@ -44,7 +45,7 @@ func TestConvertZone(t *testing.T) {
 		got, err := ConvertZone(ZoneOf(a), types...)
 		want := Zone{Rows: int64(a.Len()), Nulls: int64(a.NullN())}
 		if c.sure {
-			converted, err := schema.ConvertThrough(memory.DefaultAllocator, a, types)
+			converted, err := convert.Through(memory.DefaultAllocator, a, types)
 			if err != nil {
 				t.Fatal(err)
 			}

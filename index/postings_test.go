@@ -26,7 +26,7 @@ func TestPostings(t *testing.T) {
 		texts := s.block(1, block).(*array.String)
 		tokens := make([][]string, texts.Len())
 		for i := range tokens {
-			tokens[i] = Tokens(texts.Value(i))
+			tokens[i] = Words(texts.Value(i))
 		}
 		for _, word := range []string{"wa", "wb", "wzz", "wax", "a", "x"} {
 			checkPostings(t, x, block, tokens, word, nil)

@@ -9,7 +9,7 @@ import (
 // TextIndex is an inverted index: it maps a token to the rows of a string column that contain it, with its frequency in
 // each row. It also has the number of tokens of each row. It is safe for concurrent use.
 //
-// Header fields: tokenizer u16 (1 is EachToken), version u16, zero u32, rows u64, terms u64, width of row ids u8,
+// Header fields: tokenizer u16 (2 is EachToken), version u16, zero u32, rows u64, terms u64, width of row ids u8,
 // length of the Unicode version u8, that version; then the first term of each term page, as terms.
 //
 // A term page: terms; a byte for the width of counts and one for the width of ends; a bit for each term, set if its
@@ -27,7 +27,7 @@ type TextIndex struct {
 }
 
 const (
-	tokenizerID   = 1
+	tokenizerID   = 2
 	textVersion   = 2
 	textPageBytes = 16 << 10 // target page size
 	widthBits     = 5        // bits that store the width of a term's frequencies

@@ -31,12 +31,33 @@ func TestTokens(t *testing.T) {
 		"x\u00a0y\u2014z":        "x y z",
 		"İ":                      "i", // by itself, as lower() does: not i and a dot above
 	} {
-		if got := strings.Join(Tokens(text), " "); got != want {
+		if got := strings.Join(Words(text), " "); got != want {
 			t.Errorf("%q: got %q; want %q", text, got, want)
 		}
 	}
-	if !TokenIn("The quick fox", "quick") || TokenIn("The quick fox", "quic") || TokenIn("", "") {
-		t.Error("TokenIn finds what is no token, or not what is one")
+	if !HasWord("The quick fox", "quick") || HasWord("The quick fox", "quic") || HasWord("", "") {
+		t.Error("HasWord finds what is no token, or not what is one")
+	}
+}
+
+func TestScriptsWithoutSpaces(t *testing.T) {
+	for _, test := range []struct{ text, indexed, searched string }{
+		{"SQL数据库x", "sql 数 数据 据 据库 库 x", "sql 数据 据库 x"},
+		{"猫，狗", "猫 狗", "猫 狗"},
+		{"データ", "デ デー ー ータ タ", "デー ータ"},
+		{"서울에 é", "서 서울 울 울에 에 é", "서울 울에 é"},
+	} {
+		var tokens []string
+		add := func(token []byte) bool {
+			tokens = append(tokens, string(token))
+			return true
+		}
+		EachToken(test.text, nil, add)
+		tokens = append(tokens, "/")
+		EachSearchToken(test.text, add)
+		if got, want := strings.Join(tokens, " "), test.indexed+" / "+test.searched; got != want {
+			t.Errorf("%s: got %q; want %q", test.text, got, want)
+		}
 	}
 }
 
@@ -99,7 +120,7 @@ func TestTextIndex(t *testing.T) {
 		col := s.cols[1].(*array.String)
 		for i := range rows {
 			if col.IsValid(i) {
-				for _, token := range Tokens(col.Value(i)) {
+				for _, token := range Words(col.Value(i)) {
 					if at := want[token]; len(at) == 0 || at[len(at)-1] != i {
 						want[token] = append(at, i)
 					}

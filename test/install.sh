@@ -230,6 +230,11 @@ install_dbt() {
   provide "TARN_TOOLS=$bin/tools/bin"
 }
 
+install_warehouse() {
+  pypi warehouse -r test/warehouse/requirements.txt
+  provide_sources
+}
+
 install_odbc() { debian '/usr/lib/*/odbc/psqlodbcw.so' odbc-postgresql unixodbc; }
 
 install_superset() {

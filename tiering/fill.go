@@ -16,11 +16,11 @@ const (
 )
 
 // Watermarks are the disk usage percentages at which a disk stops accepting new placement groups, merged segments,
-// rebuilt shards, and all writes, in this order. They apply to bytes and to inodes. Zero disables a watermark.
+// rebuilt shards, and new rows, in this order. They apply to bytes and to inodes. Zero disables a watermark.
 type Watermarks [FillNoWrites]float64
 
 // DefaultWatermarks leave space for repair after placement and merges have stopped, and
-// for deletes after all writes have stopped.
+// for deletes after new rows have stopped.
 var DefaultWatermarks = Watermarks{85, 90, 93, 95}
 
 // fillHysteresis is how many percentage points disk usage must fall below a watermark before its write restriction is
@@ -60,7 +60,7 @@ func (d *Disk) updateFill(s Space) {
 func (d *Disk) CheckFill(level Fill) error { return d.CheckSpace(level, 0) }
 
 // CheckSpace returns ErrDiskFull if the disk's usage has reached the given level's watermark, or if a new file of the
-// given size would take it to the watermark that stops all writes. The file may cross the given level; otherwise a disk
+// given size would take it to the watermark that stops new rows. The file may cross the given level; otherwise a disk
 // just below that level could refuse a large file indefinitely.
 func (d *Disk) CheckSpace(level Fill, bytes int64) error {
 	s, err := d.Space()
@@ -83,27 +83,45 @@ func (d *Disk) CheckSpace(level Fill, bytes int64) error {
 	return nil
 }
 
-// Room returns how many bytes fit before the disk stops all writes. If that is less than wanted, it adds the size of
-// the trash, which is emptied when space is short.
-func (d *Disk) Room(wanted int64) (int64, error) {
+// Room is an amount of disk space.
+type Room struct {
+	Bytes  int64 `json:"bytes"`
+	Inodes int64 `json:"inodes"`
+}
+
+// UnlimitedInodes is Room.Inodes of a filesystem without a limit. The sum over many disks does not overflow.
+const UnlimitedInodes = 1 << 40
+
+// Room returns how much fits before the disk stops new rows. If that is less than wanted, it adds the trash, which is
+// emptied when space is short.
+func (d *Disk) Room(wanted Room) (Room, error) {
 	s, err := d.Space()
 	if err != nil {
-		return 0, err
+		return Room{}, err
 	}
-	unusable := s.Reserve
-	if marks := d.marks.Load(); marks != nil && marks[FillNoWrites-1] > 0 {
-		unusable = max(unusable, int64(float64(s.Total)*(100-marks[FillNoWrites-1])/100))
+	room := Room{Bytes: s.Free - d.unusable(s.Total, s.Reserve), Inodes: UnlimitedInodes}
+	if s.Inodes > 0 {
+		room.Inodes = min(s.FreeInodes-d.unusable(s.Inodes, s.reservedInodes()), UnlimitedInodes)
 	}
-	room := s.Free - unusable
-	if room >= wanted {
+	if room.Bytes >= wanted.Bytes && room.Inodes >= wanted.Inodes {
 		return room, nil
 	}
 
 	trash, err := d.Deleted()
 	for _, f := range trash {
-		room += f.Size
+		room.Bytes += f.Size
+		room.Inodes++
 	}
-	return max(0, room), err
+	return Room{max(0, room.Bytes), max(0, room.Inodes)}, err
+}
+
+// unusable returns the bytes or inodes that are reserved, or above the last watermark.
+func (d *Disk) unusable(total, reserved int64) int64 {
+	marks := d.marks.Load()
+	if marks == nil || marks[FillNoWrites-1] <= 0 {
+		return reserved
+	}
+	return max(reserved, int64(float64(total)*(100-marks[FillNoWrites-1])/100))
 }
 
 func (d *Disk) tooFull(s Space, level Fill) error {

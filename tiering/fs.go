@@ -6,7 +6,6 @@ import (
 	"math"
 	"os"
 
-	"github.com/tarnlake/tarn/internal/capacity"
 	"golang.org/x/sys/unix"
 )
 
@@ -43,19 +42,14 @@ type Handle interface {
 	Stat() (fs.FileInfo, error)
 }
 
-// OSFS is the filesystem of the operating system. It reports its changes to package capacity, so that tests can fill
-// it.
+// OSFS is the filesystem of the operating system.
 type OSFS struct{}
+
+// Host is the filesystem of a node's directory and disks. Only capacity.Install changes it, so that tests can fill it.
+var Host FS = OSFS{}
 
 // osFile syncs with fdatasync: data and size, but not timestamps.
 type osFile struct{ *os.File }
-
-func (f osFile) Write(p []byte) (int, error) {
-	if err := capacity.Append(f.File, len(p)); err != nil {
-		return 0, err
-	}
-	return f.File.Write(p)
-}
 
 func (f osFile) Sync() error {
 	for {
@@ -85,9 +79,6 @@ func openFile(path string, flags int, mode fs.FileMode) (*os.File, error) {
 
 // Create creates a file for writing.
 func (OSFS) Create(path string, mode fs.FileMode) (Handle, error) {
-	if err := capacity.Create(path); err != nil {
-		return nil, err
-	}
 	f, err := openFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if err != nil {
 		return nil, err
@@ -105,16 +96,10 @@ func (OSFS) Open(path string) (Handle, error) {
 }
 
 // Rename renames a file.
-func (OSFS) Rename(from, to string) error {
-	capacity.Release(to)
-	return os.Rename(from, to)
-}
+func (OSFS) Rename(from, to string) error { return os.Rename(from, to) }
 
 // Remove removes a file or an empty directory.
-func (OSFS) Remove(path string) error {
-	capacity.Release(path)
-	return os.Remove(path)
-}
+func (OSFS) Remove(path string) error { return os.Remove(path) }
 
 // Mkdir creates a directory.
 func (OSFS) Mkdir(path string, mode fs.FileMode) error { return os.Mkdir(path, mode) }
@@ -135,7 +120,7 @@ func (OSFS) SyncDir(path string) error {
 // Space returns the space on the filesystem that holds path.
 func (OSFS) Space(path string) (Space, error) {
 	var s unix.Statfs_t
-	if err := capacity.Statfs(path, &s); err != nil {
+	if err := unix.Statfs(path, &s); err != nil {
 		return Space{}, &fs.PathError{Op: "statfs", Path: path, Err: err}
 	}
 	unit := int64(s.Bsize)

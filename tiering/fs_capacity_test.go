@@ -14,7 +14,7 @@ import (
 )
 
 func TestLimitedDirectory(t *testing.T) {
-	var disk tiering.OSFS
+	disk := tiering.Host
 	dir := t.TempDir()
 	for i := range 256 { // as on a disk, so that the usage is followed instead of counted
 		kit.NoError(t, os.Mkdir(filepath.Join(dir, fmt.Sprint(i)), 0o700))
@@ -37,6 +37,7 @@ func TestLimitedDirectory(t *testing.T) {
 	kit.NoError(t, write("a", 1))
 	kit.NoError(t, write("b", 8<<10))
 	wantFree(52)
+	kit.WantEqual(t, "OSFS has no limit", kit.Must(tiering.OSFS{}.Space(dir)).Total > 64<<10, true)
 	kit.NoError(t, disk.Rename(filepath.Join(dir, "a"), filepath.Join(dir, "b")))
 	wantFree(60)
 

@@ -41,8 +41,8 @@ type Guard struct {
 // stallRecovery is how long a disk is avoided after a stall has ended.
 const stallRecovery = time.Minute
 
-// spinUpTime is added to the timeout of a disk that may have spun down.
-const spinUpTime = 30 * time.Second
+// SpinUpTime is added to the timeout of a disk that may have spun down.
+const SpinUpTime = 30 * time.Second
 
 // NewGuard wraps a disk's filesystem so that each operation times out after bound.
 func NewGuard(fs FS, bound time.Duration) *Guard { return &Guard{fs: fs, timeout: bound} }
@@ -117,7 +117,7 @@ func runWithTimeout[R any](g *Guard, what, path string, do func() (R, error), la
 
 	timeout := g.timeout
 	if g.mayBeSpunDown.Load() {
-		timeout += spinUpTime
+		timeout += SpinUpTime
 	}
 	t := time.NewTimer(timeout)
 	defer t.Stop()

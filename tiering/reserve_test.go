@@ -16,7 +16,8 @@ func TestPurposesShareTheReserve(t *testing.T) {
 	_, m := newFullable(t, 1_000_000)
 	m.SetReserve(-1)
 	commit(t, m, "large", strings.Repeat("x", 940_000))
-	for purpose, wantFree := range []int64{ForData: 50_000, ForCleanup: 25_000, ForDeletion: 12_500} {
+	left := []int64{ForData: 50_000, ForUpload: 37_500, ForCleanup: 25_000, ForDeletion: 12_500}
+	for purpose, wantFree := range left {
 		for n := 0; ; n++ {
 			w, err := m.CreateFor(Purpose(purpose), fmt.Sprintf("%d-%d", purpose, n))
 			if errors.Is(err, ErrDiskFull) {

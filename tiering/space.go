@@ -32,9 +32,11 @@ func (s Space) IsBelowReserve() bool { return s.isBelow(1) }
 
 // isBelow is IsBelowReserve for a multiple of the reserve.
 func (s Space) isBelow(reserves float64) bool {
-	reservedInodes := min(s.Inodes/20, maxReservedInodes)
+	reservedInodes := s.reservedInodes()
 	return float64(s.Free) < reserves*float64(s.Reserve) || float64(s.FreeInodes) < reserves*float64(reservedInodes)
 }
+
+func (s Space) reservedInodes() int64 { return min(s.Inodes/20, maxReservedInodes) }
 
 // usage describes Percent for an error, as in "96.0 % of 900 inodes".
 func (s Space) usage() string {

@@ -36,6 +36,7 @@ type Disk struct {
 	slow     atomic.Pointer[error] // see SetSlow
 	faults   atomic.Int32
 	activity atomic.Int32   // see IsIdle
+	noRoom   recent.Failure // see NeedsCleanup
 	noSpace  recent.Failure // see RecentlyFull
 	trashMu  sync.Mutex     // held while trash directories change
 

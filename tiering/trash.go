@@ -208,7 +208,7 @@ func (d *Disk) bins() ([]uint64, error) {
 // catalog indexes whose trash was deleted. Like EmptyTrash it does not sync.
 func (d *Disk) EmptyTrashEarly() (emptied int, err error) {
 	err = d.EmptyTrash(func(uint64) bool { // called in ascending order of index
-		if !d.IsShortOfSpace() {
+		if !d.NeedsCleanup() {
 			return false
 		}
 		emptied++

@@ -3,6 +3,7 @@
 package expr
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -93,11 +94,30 @@ const (
 	ApproxCountDistinct Op = "approx_count_distinct"
 )
 
+// The aggregates into which the PostgreSQL port translates. They have PostgreSQL's types, and are exact for integers
+// and decimals.
+const (
+	PgSum        Op = "pg_sum"
+	PgAvg        Op = "pg_avg"
+	PgVarPop     Op = "pg_var_pop"
+	PgVarSamp    Op = "pg_var_samp"
+	PgStddevPop  Op = "pg_stddev_pop"
+	PgStddevSamp Op = "pg_stddev_samp"
+)
+
+// PostgresAggregates maps each aggregate of the PostgreSQL port to its counterpart in Tarn's dialect.
+var PostgresAggregates = map[Op]Op{
+	PgSum: Sum, PgAvg: Avg, PgVarPop: VarPop, PgVarSamp: VarSamp, PgStddevPop: StddevPop, PgStddevSamp: StddevSamp,
+}
+
+// Native returns the counterpart of one of PostgresAggregates, and any other operator unchanged.
+func (op Op) Native() Op { return cmp.Or(PostgresAggregates[op], op) }
+
 // Aggregates maps the aggregates to their argument counts. Each Op is also the function's name in SQL.
 var Aggregates = map[Op]int{
 	Count: 1, Sum: 1, Min: 1, Max: 1, Avg: 1, CountIf: 1, BoolAnd: 1, BoolOr: 1, ArgMin: 2, ArgMax: 2,
 	VarPop: 1, VarSamp: 1, StddevPop: 1, StddevSamp: 1, Median: 1, QuantileCont: 2, QuantileDisc: 2,
-	ApproxCountDistinct: 1,
+	ApproxCountDistinct: 1, PgSum: 1, PgAvg: 1, PgVarPop: 1, PgVarSamp: 1, PgStddevPop: 1, PgStddevSamp: 1,
 }
 
 // Expr is one node of an expression tree. Op determines which other fields are used. A tree is never changed
@@ -205,18 +225,31 @@ var Functions = map[string]Arity{
 	"json_extract_string": {2, 2},
 	"struct_extract":      {2, 2},
 
+	// PostgreSQL's arithmetic; see package pgmath.
+	"pg_multiply":   {2, 2},
+	"pg_divide":     {2, 2},
+	"pg_modulo":     {2, 2},
+	"pg_div":        {2, 2},
+	"pg_numeric":    {1, 1},
+	"pg_cast":       {2, 2},
+	"pg_fractional": {1, 1},
+	"pg_epoch":      {1, 1},
+	"pg_float":      {1, 1},
+	"pg_narrow":     {1, 1},
+
 	// The PostgreSQL port translates to these macros of tarn-sqld where PostgreSQL's results differ from DuckDB's.
 	"pg_round":         {1, 1},
 	"pg_date_trunc":    {2, 2},
+	"pg_input":         {3, 3},
 	"pg_json_get":      {2, 2},
 	"pg_json_get_text": {2, 2},
 }
 
-// BM25 is the function bm25(column, 'words' [, 'language']): the relevance of a text for the words.
+// BM25 is the function bm25(column, 'words' [, 'options']): the relevance of a text for the words.
 const BM25 = "bm25"
 
-// Rankings are the ranking functions. They depend on all rows of a table or on its indexes, so only the node's engine
-// can compute them, in a top-N over that table.
+// Rankings are the ranking functions. They depend on all rows of a table or on its indexes, so a top-N that calls one
+// belongs in the node's engine.
 var Rankings = []string{BM25, "approx_distance", "approx_cosine_distance", "approx_negative_inner_product"}
 
 // IsRanking reports whether e calls one of Rankings.

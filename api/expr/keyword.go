@@ -1,6 +1,10 @@
 package expr
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/tarnlake/tarn/api/ident"
+)
 
 // keywords are the reserved words of SQL, which must be double-quoted to name a column. The parser (see internal/sql)
 // treats the additional keywords of other dialects as identifiers.
@@ -20,4 +24,4 @@ func init() {
 }
 
 // IsKeyword reports whether word is a reserved word of SQL, ignoring case.
-func IsKeyword(word string) bool { return keywords[strings.ToLower(word)] }
+func IsKeyword(word string) bool { return keywords[ident.Fold(word)] }

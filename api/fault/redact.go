@@ -44,6 +44,12 @@ func Storable(err error) error {
 	return e.WithRedacted(e.Message)
 }
 
+// IsStorable reports whether the whole message of an error is known to have no values of rows.
+func IsStorable(err error) bool {
+	e := FromError(err)
+	return e.withoutValues() == e.Message
+}
+
 // WithRedacted returns a copy of e for which Redact returns text in this process.
 func (e *Error) WithRedacted(text string) *Error {
 	c := *e

@@ -5,7 +5,9 @@ type State string
 
 // The SQLSTATEs that no Code implies.
 const (
+	StringTooLong          State = "22001"
 	OutOfRange             State = "22003" // a number or a time does not fit its type
+	SequenceLimitExceeded  State = "2200H"
 	DivisionByZero         State = "22012"
 	InvalidValue           State = "22023" // a function or operator is not defined for a value
 	InvalidText            State = "22P02" // a string is not a value of the type that it is cast to
@@ -13,6 +15,8 @@ const (
 	UndefinedObject        State = "42704"
 	DuplicateObject        State = "42710"
 	WrongObjectType        State = "42809"
+	InvalidForeignKey      State = "42830"
+	GeneratedAlways        State = "428C9"
 	UndefinedFunction      State = "42883"
 	InvalidDefinition      State = "42P16"
 	OutOfMemory            State = "53200" // the memory that all running statements share is exhausted

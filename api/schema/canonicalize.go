@@ -49,7 +49,7 @@ func canonicalize(mem memory.Allocator, a arrow.Array, want arrow.DataType) (arr
 			return nil, err
 		}
 		defer storage.Release()
-		return withType(storage, want), nil
+		return WithType(storage, want), nil
 	case *array.Null:
 		return array.MakeArrayOfNull(mem, want, a.Len()), nil
 	case *array.Dictionary:
@@ -67,7 +67,7 @@ func canonicalize(mem memory.Allocator, a arrow.Array, want arrow.DataType) (arr
 	case *array.MonthInterval, *array.DayTimeInterval:
 		return intervals(mem, a), nil
 	case *array.Decimal256:
-		return convertScalars(mem, a, want)
+		return wideDecimalTexts(mem, a), nil
 	case *array.Date64:
 		return daysOf(mem, a)
 	case *array.Decimal32:
@@ -245,12 +245,12 @@ func canonicalizeStruct(mem memory.Allocator, a *array.Struct, want arrow.DataTy
 		}
 		children[i] = c.Data()
 	}
-	bufs := []*memory.Buffer{validityOf(mem, a)}
+	bufs := []*memory.Buffer{ValidityOf(mem, a)}
 	return array.MakeFromData(array.NewData(want, a.Len(), bufs, children, a.NullN(), 0)), nil
 }
 
-// validityOf returns a copy of an array's validity bitmap with offset 0, or nil if the array has no nulls.
-func validityOf(mem memory.Allocator, a arrow.Array) *memory.Buffer {
+// ValidityOf returns a copy of an array's validity bitmap with offset 0, or nil if the array has no nulls.
+func ValidityOf(mem memory.Allocator, a arrow.Array) *memory.Buffer {
 	if a.NullN() == 0 {
 		return nil
 	}
@@ -262,14 +262,14 @@ func validityOf(mem memory.Allocator, a arrow.Array) *memory.Buffer {
 }
 
 func canonicalizeList(mem memory.Allocator, a array.ListLike, want arrow.DataType) (arrow.Array, error) {
-	return rebuildList(mem, a, want, func(elems arrow.Array) (arrow.Array, error) {
+	return RebuildList(mem, a, want, func(elems arrow.Array) (arrow.Array, error) {
 		return canonicalElems(mem, elems, want)
 	})
 }
 
-// rebuildList converts any list layout to 32-bit offsets that start at 0. It copies the elements only if they are not
+// RebuildList converts any list layout to 32-bit offsets that start at 0. It copies the elements only if they are not
 // adjacent. change converts the elements to want's element type.
-func rebuildList(
+func RebuildList(
 	mem memory.Allocator, a array.ListLike, want arrow.DataType, change func(arrow.Array) (arrow.Array, error),
 ) (arrow.Array, error) {
 	offsets, err := listOffsets(a)
@@ -291,7 +291,7 @@ func rebuildList(
 		return nil, err
 	}
 
-	bufs := []*memory.Buffer{validityOf(mem, a), memory.NewBufferBytes(arrow.Int32Traits.CastToBytes(offsets))}
+	bufs := []*memory.Buffer{ValidityOf(mem, a), memory.NewBufferBytes(arrow.Int32Traits.CastToBytes(offsets))}
 	return array.MakeFromData(array.NewData(want, a.Len(), bufs, []arrow.ArrayData{child.Data()}, a.NullN(), 0)), nil
 }
 
@@ -359,4 +359,20 @@ func canonicalElems(mem memory.Allocator, elems arrow.Array, want arrow.DataType
 		return canonicalizeStruct(mem, elems.(*array.Struct), m.Elem())
 	}
 	return canonicalize(mem, elems, want.(*arrow.ListType).Elem())
+}
+
+// wideDecimalTexts returns decimals that no column can hold as strings.
+func wideDecimalTexts(mem memory.Allocator, a *array.Decimal256) arrow.Array {
+	b := array.NewStringBuilder(mem)
+	defer b.Release()
+	b.Reserve(a.Len())
+	text := TextOf(a)
+	for i := range a.Len() {
+		if a.IsNull(i) {
+			b.AppendNull()
+		} else {
+			b.BinaryBuilder.Append(text(nil, i))
+		}
+	}
+	return b.NewArray()
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/decimal128"
 )
 
 // CheckValues returns an error for the first value that Arrow allows and its column type does not, at any depth:
@@ -32,4 +33,10 @@ func checkValue(l Leaf, row int) error {
 			TextOf(a)(nil, row))
 	}
 	return nil
+}
+
+// FitsPrecision reports whether v has at most precision digits. Arrow's own check accepts -2^127, whose absolute
+// value overflows.
+func FitsPrecision(v decimal128.Num, precision int32) bool {
+	return v.Abs().Sign() >= 0 && v.FitsInPrecision(precision)
 }

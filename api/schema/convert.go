@@ -3,9 +3,9 @@ package schema
 import (
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/ident"
 )
 
 // A column can be converted to any type that represents its values exactly:
@@ -60,7 +60,7 @@ func BecomesText(from, to arrow.DataType, counts func(arrow.DataType) bool) bool
 		at := i
 		if from.ID() == arrow.STRUCT {
 			at = slices.IndexFunc(outer.Fields(), func(other arrow.Field) bool {
-				return strings.EqualFold(other.Name, f.Name)
+				return ident.Equal(other.Name, f.Name)
 			})
 		}
 		if at >= 0 && at < len(outer.Fields()) && BecomesText(f.Type, outer.Fields()[at].Type, counts) {
@@ -208,7 +208,7 @@ func convertsNested(from, to arrow.DataType) Exactness {
 // be keys or indexed. Equal intervals differ in their bytes (1 month and 30 days), and so do equal JSON documents.
 func HasOrder(t arrow.DataType) bool { return !arrow.IsNested(t.ID()) && !IsJSON(t) && !IsInterval(t) }
 
-// KeepsOrder reports whether Convert preserves the sort order of values between the two types.
+// KeepsOrder reports whether a conversion preserves the sort order of values between the two types.
 func KeepsOrder(from, to arrow.DataType) bool {
 	return Converts(from, to) != NoValues && HasOrder(to) && (to.ID() != arrow.STRING || from.ID() == arrow.STRING)
 }

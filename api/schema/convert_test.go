@@ -6,7 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/schema"
 )
 
@@ -62,7 +62,7 @@ func TestConvert(t *testing.T) {
 		what := fmt.Sprintf("%s of %s to %s", c.values, c.from, c.to)
 		a := fromJSON(t, typeOf(t, c.from), c.values)
 		to := typeOf(t, c.to)
-		got, err := schema.Convert(mem, a, to)
+		got, err := convert.Widen(mem, a, to)
 		if c.want == "" {
 			if err == nil || schema.Converts(a.DataType(), to) != schema.SomeValues {
 				t.Errorf("%s: got %v, %v; want an error, because the type holds some values only", what, got, err)
@@ -77,7 +77,7 @@ func TestConvert(t *testing.T) {
 			t.Errorf("%s: got %v; want %v", what, got, want)
 		}
 		// A slice of the rows gives a slice of the result.
-		part, err := schema.Convert(mem, array.NewSlice(a, int64(a.Len()-1), int64(a.Len())), to)
+		part, err := convert.Widen(mem, array.NewSlice(a, int64(a.Len()-1), int64(a.Len())), to)
 		if err != nil || !array.Equal(part, array.NewSlice(got, int64(a.Len()-1), int64(a.Len()))) {
 			t.Errorf("%s, last row: got %v, %v", what, part, err)
 		}

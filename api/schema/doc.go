@@ -9,8 +9,8 @@
 //	SortKey    one column of the sort order
 //	canonical  the one Arrow type in which Tarn stores all its variants (see Canonical)
 //
-// The package also converts Arrow arrays to canonical types and to wider types, and computes partition values. It does
-// no I/O.
+// The package also converts Arrow arrays to canonical types, and computes partition values. Package convert has the
+// other conversions. Neither does I/O.
 //
 // The design is described in docs/internals/sql.md#types.
 //

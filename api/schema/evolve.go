@@ -49,7 +49,7 @@ func WidenArray(mem memory.Allocator, a arrow.Array, to arrow.DataType) (arrow.A
 		return nil, fmt.Errorf("type %s cannot be widened to %s", a.DataType(), to)
 	}
 	if to.ID() == arrow.DECIMAL128 || IsUUID(to) {
-		return withType(a, to), nil
+		return WithType(a, to), nil
 	}
 	if a.DataType().ID() == arrow.FLOAT16 {
 		return widenFloat16(mem, a.(*array.Float16), to), nil
@@ -64,7 +64,7 @@ func widenNumbers(mem memory.Allocator, a arrow.Array, to arrow.DataType) arrow.
 	values.Resize(a.Len() * to.(arrow.FixedWidthDataType).BitWidth() / 8)
 	widenInto(values.Bytes(), a, to)
 
-	valid := validityOf(mem, a)
+	valid := ValidityOf(mem, a)
 	if valid != nil {
 		defer valid.Release()
 	}
@@ -123,8 +123,8 @@ func convert[W wide, N int8 | int16 | int32 | uint8 | uint16 | uint32 | float32]
 	}
 }
 
-// withType returns a with another type of the same physical layout.
-func withType(a arrow.Array, t arrow.DataType) arrow.Array {
+// WithType returns a with another type of the same physical layout.
+func WithType(a arrow.Array, t arrow.DataType) arrow.Array {
 	d := a.Data()
 	return array.MakeFromData(array.NewData(t, d.Len(), d.Buffers(), d.Children(), d.NullN(), d.Offset()))
 }

@@ -6,18 +6,19 @@ import "encoding/json"
 // in messages. Names may be added, but never changed, because files contain
 // them.
 type fieldJSON struct {
-	ID       int32   `json:"id"`
-	Name     string  `json:"name"`
-	Type     string  `json:"type"`
-	Nullable bool    `json:"nullable"`
-	Doc      string  `json:"doc,omitempty"`
-	Default  Default `json:"default,omitzero"`
-	Origin   int32   `json:"origin,omitempty"`
+	ID       int32        `json:"id"`
+	Name     string       `json:"name"`
+	Type     string       `json:"type"`
+	Nullable bool         `json:"nullable"`
+	Doc      string       `json:"doc,omitempty"`
+	Default  Default      `json:"default,omitzero"`
+	Declared DeclaredType `json:"declared,omitzero"`
+	Origin   int32        `json:"origin,omitempty"`
 }
 
 // MarshalJSON writes the type in its text form (see TypeText).
 func (f Field) MarshalJSON() ([]byte, error) {
-	return json.Marshal(fieldJSON{f.ID, f.Name, TypeText(f.Type), f.Nullable, f.Doc, f.Default, f.Origin})
+	return json.Marshal(fieldJSON{f.ID, f.Name, TypeText(f.Type), f.Nullable, f.Doc, f.Default, f.Declared, f.Origin})
 }
 
 // UnmarshalJSON reads the output of MarshalJSON. It fails if the text of the
@@ -31,6 +32,6 @@ func (f *Field) UnmarshalJSON(b []byte) error {
 	if err != nil {
 		return err
 	}
-	*f = Field{j.ID, j.Name, t, j.Nullable, j.Doc, j.Default, j.Origin}
+	*f = Field{j.ID, j.Name, t, j.Nullable, j.Doc, j.Default, j.Declared, j.Origin}
 	return nil
 }

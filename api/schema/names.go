@@ -2,7 +2,8 @@ package schema
 
 import (
 	"fmt"
-	"strings"
+
+	"github.com/tarnlake/tarn/api/ident"
 )
 
 // UniqueNames returns a copy of names in which duplicates, ignoring case, have a numeric suffix: a, a_2. Many readers
@@ -10,7 +11,7 @@ import (
 func UniqueNames(names []string) []string {
 	taken := make(map[string]bool, len(names))
 	for _, name := range names {
-		taken[strings.ToLower(name)] = true
+		taken[ident.Fold(name)] = true
 	}
 
 	if len(taken) == len(names) {
@@ -20,11 +21,11 @@ func UniqueNames(names []string) []string {
 	out := make([]string, len(names))
 	seen := map[string]int{}
 	for i, name := range names {
-		key := strings.ToLower(name)
+		key := ident.Fold(name)
 		out[i] = name
 		for seen[key]++; seen[key] > 1; seen[key]++ {
 			out[i] = fmt.Sprintf("%s_%d", name, seen[key])
-			if low := strings.ToLower(out[i]); !taken[low] {
+			if low := ident.Fold(out[i]); !taken[low] {
 				taken[low] = true
 				break
 			}

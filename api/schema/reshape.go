@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/ident"
 )
 
 // Struct fields have no ids. One change of a column's type either drops a field, renames a field, or converts the
@@ -40,7 +40,7 @@ func AlterField(t arrow.DataType, path []string, name string) (_ arrow.DataType,
 	if len(path) == 0 {
 		return nil, errors.New("it is not a struct field")
 	}
-	step := strings.ToLower(path[0])
+	step := ident.Fold(path[0])
 	switch t := t.(type) {
 	case *arrow.StructType:
 		return alterStruct(t.Fields(), path, name)
@@ -76,7 +76,7 @@ func AlterField(t arrow.DataType, path []string, name string) (_ arrow.DataType,
 
 func alterStruct(fields []arrow.Field, path []string, name string) (_ arrow.DataType, err error) {
 	named := func(name string) int {
-		return slices.IndexFunc(fields, func(f arrow.Field) bool { return strings.EqualFold(f.Name, name) })
+		return slices.IndexFunc(fields, func(f arrow.Field) bool { return ident.Equal(f.Name, name) })
 	}
 	switch i := named(path[0]); {
 	case i < 0:

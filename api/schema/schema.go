@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/ident"
 )
 
 // Field is one column of a table. An ID is never reused: a renamed column keeps its data, and a new column with the
@@ -18,6 +19,7 @@ type Field struct {
 	Nullable bool
 	Doc      string // the comment
 	Default  Default
+	Declared DeclaredType
 
 	// Origin is the column's first ID, if it has since got a type to which its stored values do not convert. An ID
 	// names stored values, so the column then has a new one. The catalog sets it.
@@ -45,7 +47,7 @@ func (s *Schema) Index(name string) int {
 	if i := slices.IndexFunc(s.Fields, func(f Field) bool { return f.Name == name }); i >= 0 {
 		return i
 	}
-	return slices.IndexFunc(s.Fields, func(f Field) bool { return strings.EqualFold(f.Name, name) })
+	return slices.IndexFunc(s.Fields, func(f Field) bool { return ident.Equal(f.Name, name) })
 }
 
 // ByIdentity returns the position of the field with that Field.Identity, or -1.
@@ -110,11 +112,14 @@ func (s *Schema) Validate() error {
 		if err := checkName(f.Name); err != nil {
 			return err
 		}
-		if names[strings.ToLower(f.Name)] {
+		if names[ident.Fold(f.Name)] {
 			return fmt.Errorf("duplicate column %q (names are case-insensitive)", f.Name)
 		}
 		if f.ID <= 0 || ids[f.ID] {
 			return fmt.Errorf("column %q: field id %d is not positive or used twice", f.Name, f.ID)
+		}
+		if !f.Declared.suits(f.Type) {
+			return fmt.Errorf("column %q cannot be declared as %.80s", f.Name, f.Declared)
 		}
 		if t, err := Canonical(f.Type); err != nil {
 			return fmt.Errorf("column %q: %w", f.Name, err)
@@ -123,7 +128,7 @@ func (s *Schema) Validate() error {
 		} else if n := max(len(TypeText(t)), len(ArrowText(t))); n > MaxTypeText {
 			return fmt.Errorf("column %q: type definition has %d bytes; the limit is %d", f.Name, n, MaxTypeText)
 		}
-		names[strings.ToLower(f.Name)] = true
+		names[ident.Fold(f.Name)] = true
 		ids[f.ID] = true
 	}
 

@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/ident"
 )
 
 // Path leads from a column to a field of nested structs, by exact names. The empty path is the column. It is a string,
@@ -103,7 +104,7 @@ func (t *Transform) setSteps(s *Schema, steps []string) bool {
 		}
 		i, isExact := parent.FieldIdx(step)
 		if !isExact {
-			i = slices.IndexFunc(parent.Fields(), func(f arrow.Field) bool { return strings.EqualFold(f.Name, step) })
+			i = slices.IndexFunc(parent.Fields(), func(f arrow.Field) bool { return ident.Equal(f.Name, step) })
 		}
 		if i < 0 {
 			return false

@@ -285,8 +285,8 @@ func (p *typeParser) unknown(name string) arrow.DataType {
 
 // substitutes maps the names of unsupported types to advice.
 var substitutes = map[string]string{
-	"SERIAL SERIAL2 SERIAL4 SERIAL8 SMALLSERIAL BIGSERIAL": "Tarn has no sequences; " +
-		"use UUID DEFAULT uuid(), or BIGINT with ids that the writer supplies",
+	"SERIAL SERIAL2 SERIAL4 SERIAL8 SMALLSERIAL BIGSERIAL": "it declares a new column in CREATE TABLE or " +
+		"ALTER TABLE; elsewhere use INTEGER or BIGINT",
 	"HUGEINT INT128 UHUGEINT UINT128 BIGNUM VARINT": "use DECIMAL(38,0), or VARCHAR for more than 38 digits",
 	"TIMETZ":               "use TIME or TIMESTAMPTZ",
 	"BIT BITSTRING":        "use BOOLEAN[] or BLOB",

@@ -153,7 +153,7 @@ func TestTypeNamesBeyondDuckDB(t *testing.T) {
 
 func TestTypesThatAreNotStored(t *testing.T) {
 	for name, advice := range map[string]string{
-		"serial":              "no sequences",
+		"serial":              "declares a new column",
 		"hugeint[]":           "DECIMAL(38,0)",
 		"time with time zone": "TIMESTAMPTZ",
 		"enum('a')":           "VARCHAR",

@@ -107,25 +107,3 @@ func AppendUUID(dst, id []byte) []byte {
 	}
 	return dst
 }
-
-// ParseUUID returns the 16 bytes of a UUID. As in SQL, it accepts upper case digits, enclosing braces, and an optional
-// hyphen after any group of four digits.
-func ParseUUID(text []byte) (id [16]byte, ok bool) {
-	if n := len(text); n >= 2 && text[0] == '{' && text[n-1] == '}' {
-		text = text[1 : n-1]
-	}
-	var digits [2 * uuidBytes]byte
-	n := 0
-	for _, c := range text {
-		switch {
-		case c == '-' && n%4 == 0 && 0 < n && n < len(digits):
-			continue
-		case n == len(digits):
-			return id, false
-		}
-		digits[n] = c
-		n++
-	}
-	_, err := hex.Decode(id[:], digits[:])
-	return id, err == nil && n == len(digits)
-}

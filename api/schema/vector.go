@@ -111,14 +111,14 @@ func RoundsToVector(from, to arrow.DataType) bool {
 
 // RoundToVector converts an array for which RoundsToVector is true. The result still needs CheckVectors.
 func RoundToVector(mem memory.Allocator, a arrow.Array, to arrow.DataType) (arrow.Array, error) {
-	return rebuildList(mem, a.(*array.List), to, func(doubles arrow.Array) (arrow.Array, error) {
+	return RebuildList(mem, a.(*array.List), to, func(doubles arrow.Array) (arrow.Array, error) {
 		values := memory.NewResizableBuffer(mem)
 		values.Resize(4 * doubles.Len())
 		floats := as[float32](values.Bytes())
 		for i, x := range doubles.(*array.Float64).Float64Values() {
 			floats[i] = float32(x)
 		}
-		buffers := []*memory.Buffer{validityOf(mem, doubles), values}
+		buffers := []*memory.Buffer{ValidityOf(mem, doubles), values}
 		return array.MakeFromData(array.NewData(
 			arrow.PrimitiveTypes.Float32, doubles.Len(), buffers, nil, doubles.NullN(), 0,
 		)), nil

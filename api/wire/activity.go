@@ -1,10 +1,10 @@
 package wire
 
 import (
-	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/ident"
 )
 
 // Actions on the running work of the whole cluster. Administrators see and end the queries and sessions of all users,
@@ -43,7 +43,7 @@ const (
 // IsSystemTable reports whether a table name is in the schema system, ignoring case. The table need not exist.
 func IsSystemTable(name string) bool {
 	const prefix = "system."
-	return len(name) > len(prefix) && strings.EqualFold(name[:len(prefix)], prefix)
+	return len(name) > len(prefix) && ident.Equal(name[:len(prefix)], prefix)
 }
 
 // RunningQuery is a query or other SQL statement that a node is running.

@@ -209,6 +209,7 @@ func ObjectFields() []schema.Field {
 		{Name: "legal_hold", Type: text, Nullable: true},
 		{Name: "parts", Type: text, Nullable: true},
 		{Name: "content_id", Type: long, Nullable: true},
+		{Name: "originally_modified", Type: timestampType, Nullable: true},
 		{Name: ContentColumn, Type: arrow.BinaryTypes.Binary, Nullable: true},
 	}
 }

@@ -27,7 +27,7 @@ type Target struct {
 
 // TargetTable is the relation name of a Target. It is not a valid table name. In tarn-sqld only this relation has the
 // hidden columns for row ids (RowID) and old values (KeptMark).
-const TargetTable = "target table"
+const TargetTable = "@target table"
 
 // Resolve makes q read the target, if it selects from TargetTable. t and q may be nil.
 func (t *Target) Resolve(q *expr.Query) {

@@ -17,8 +17,6 @@ var (
 		"authenticate a gateway user")
 	ActionSession = declare[NewSession, Session]("tarn.gateway.session", credential.Gateway, retry,
 		"create temporary credentials for a gateway user")
-	ActionKeep = declare[KeepVersions, None]("tarn.gateway.keep", credential.Gateway, retry,
-		"keep table versions from expiring for a minute")
 )
 
 // IsGatewayWrite reports whether a gateway with the role credential.WriteGateway may call the action with its user's
@@ -94,18 +92,4 @@ type Session struct {
 	Token   string    `json:"token"`
 	Key     AccessKey `json:"key,omitzero"`
 	Expires time.Time `json:"expires"`
-}
-
-// KeepVersions keeps table versions from expiring for another minute, while external engines read them.
-type KeepVersions struct {
-	Versions []TableVersion `json:"versions"`
-}
-
-// MaxKeepVersions limits the table versions that one KeepVersions request may keep from expiring.
-const MaxKeepVersions = 64
-
-// TableVersion identifies a version by table id and version number.
-type TableVersion struct {
-	Table   string `json:"table"`
-	Version int64  `json:"version"`
 }

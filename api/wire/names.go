@@ -5,7 +5,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 )
 
 // View is a named query. It always reads the newest versions of its tables. The catalog stores Query as it
@@ -25,27 +27,54 @@ type View struct {
 	Sources ViewSources `json:"sources,omitempty"`
 	Output  []string    `json:"output,omitempty"` // the names of all columns of the view
 
+	ColumnComments map[string]string `json:"column_comments,omitempty"` // by the names in Output
+
 	// Stopped is the error of a read while a source lacks a column, or does not exist. It is set only for clients.
 	Stopped *fault.Error `json:"stopped,omitempty"`
 
-	// AsOwner is set for a view whose query runs with its owner's rights. Clients read it like a table, instead of
-	// running its query.
-	AsOwner bool `json:"as_owner,omitempty"`
+	Security ViewSecurity `json:"security,omitempty"`
+
+	// IsBarrier is set only for clients, if the view runs as its owner for them. They then read it like a table,
+	// instead of running its query.
+	IsBarrier bool `json:"is_barrier,omitempty"`
 
 	Rules *Rules `json:"rules,omitempty"` // nil: none; clients do not get them
 }
 
+// ViewSecurity says with whose privileges a view reads its sources. Its text is the option of CREATE VIEW. A view
+// without an option runs as the caller, or as the owner of the view that reads it.
+type ViewSecurity string
+
+// The options of a view.
+const (
+	// SecurityInvoker always needs the caller's privileges, even within a view that runs as its owner.
+	SecurityInvoker ViewSecurity = "security_invoker = true"
+
+	// SecurityBarrier runs as a caller who may read the sources, and otherwise as the owner. It is the default on the
+	// PostgreSQL port.
+	SecurityBarrier ViewSecurity = "security_barrier = true"
+
+	// SecurityDefiner always runs as the owner.
+	SecurityDefiner ViewSecurity = "security_invoker = false"
+)
+
+// IsDefiner reports whether a view runs as its owner for all callers.
+func (s ViewSecurity) IsDefiner() bool { return s == SecurityDefiner }
+
+// MayRunAsOwner reports whether a grant on a view is enough to read it.
+func (s ViewSecurity) MayRunAsOwner() bool { return s == SecurityDefiner || s == SecurityBarrier }
+
 // CreateView requests a new view. Views and tables share one namespace.
 type CreateView struct {
-	Name         string      `json:"name"`
-	Columns      []string    `json:"columns,omitempty"`
-	Query        string      `json:"query"`
-	Dependencies []string    `json:"dependencies,omitempty"` // see View
-	AsOwner      bool        `json:"as_owner,omitempty"`     // see View
-	Sources      ViewSources `json:"sources,omitempty"`      // without ids
-	Output       []string    `json:"output,omitempty"`       // see View
-	Replace      bool        `json:"replace,omitempty"`
-	IfNotExists  bool        `json:"if_not_exists,omitempty"`
+	Name         string       `json:"name"`
+	Columns      []string     `json:"columns,omitempty"`
+	Query        string       `json:"query"`
+	Dependencies []string     `json:"dependencies,omitempty"` // see View
+	Security     ViewSecurity `json:"security,omitempty"`
+	Sources      ViewSources  `json:"sources,omitempty"` // without ids
+	Output       []string     `json:"output,omitempty"`  // see View
+	Replace      bool         `json:"replace,omitempty"`
+	IfNotExists  bool         `json:"if_not_exists,omitempty"`
 }
 
 // DropView removes a view.
@@ -59,6 +88,9 @@ type CreateSchema struct {
 	Owner       string `json:"owner,omitempty"` // "": the caller
 	Name        string `json:"name"`
 	IfNotExists bool   `json:"if_not_exists,omitempty"`
+
+	// RenamedFrom is the schema whose owner, privileges and properties the new schema gets, in ALTER SCHEMA … RENAME.
+	RenamedFrom string `json:"renamed_from,omitempty"`
 }
 
 // DropSchema removes a schema. With Cascade, it drops the objects in it, too.
@@ -77,12 +109,12 @@ const LevelSeparator = "~"
 
 // IsDefaultSchema reports whether name is DefaultSchema, or main, which is DuckDB's name for it.
 func IsDefaultSchema(name string) bool {
-	return strings.EqualFold(name, "main") || strings.EqualFold(name, DefaultSchema)
+	return ident.Equal(name, "main") || ident.Equal(name, DefaultSchema)
 }
 
 // IsSystemSchema reports whether SQL engines reserve a schema or database name, so that it cannot contain Tarn tables.
 func IsSystemSchema(name string) bool {
-	name = strings.ToLower(name)
+	name = ident.Fold(name)
 	switch name {
 	case "information_schema", "memory", "system", "temp":
 		return true
@@ -109,6 +141,15 @@ func JoinName(schema, table string) string {
 	return schema + "." + table
 }
 
+// SQLName returns a qualified name for the SQL in a hint, with the quotes that it needs: shop."order details".
+func SQLName(name string) string {
+	in, table, isQualified := strings.Cut(name, ".")
+	if !isQualified {
+		return expr.Col(name).String()
+	}
+	return expr.Col(in).String() + "." + expr.Col(table).String()
+}
+
 // ResolveName returns the stored name that a name in a SQL statement refers to, or "" if there is none:
 //
 //	ResolveName("Sales", {"sales", "staff"})    sales
@@ -122,7 +163,7 @@ func ResolveName(name string, stored []string) (string, error) {
 	}
 	found := ""
 	for _, other := range stored {
-		if !strings.EqualFold(other, name) {
+		if !ident.Equal(other, name) {
 			continue
 		}
 		if found != "" && found != other {
@@ -141,7 +182,7 @@ func (l TableList) Resolve(name string) (_ TableInfo, found bool, _ error) {
 	var names []string
 	for _, infos := range [][]TableInfo{l.Tables, l.Views} {
 		for i := range infos {
-			if strings.EqualFold(infos[i].Name, name) {
+			if ident.Equal(infos[i].Name, name) {
 				matches = append(matches, infos[i])
 				names = append(names, infos[i].Name)
 			}

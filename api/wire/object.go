@@ -1,9 +1,11 @@
 package wire
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"time"
@@ -35,7 +37,7 @@ type Object struct {
 	IsLatest       bool   `json:"is_latest,omitempty"`     // in a listing of versions
 	StorageClass   string `json:"storage_class,omitempty"` // "": STANDARD
 
-	// Listings omit the remaining fields.
+	// Listings omit the remaining fields; but see ListObjects.WithMetadata.
 	ContentType string            `json:"content_type,omitempty"`
 	Metadata    map[string]string `json:"metadata,omitempty"`
 	Tags        map[string]string `json:"tags,omitempty"`
@@ -45,10 +47,25 @@ type Object struct {
 	Parts       []ObjectPart      `json:"parts,omitempty"`      // of a completed multipart upload
 	// content id of its chunks; with Parts, the minimum of the upload id and the parts' ids
 	Content int64 `json:"content,omitempty"`
+	// Modified before the first rename; zero: it was never renamed
+	OriginallyModified time.Time `json:"originally_modified,omitzero"`
 
 	IsArchived    bool      `json:"is_archived,omitempty"`   // its content is in a vault, and cannot be read now
 	IsRestoring   bool      `json:"is_restoring,omitempty"`  // from its vault
 	RestoredUntil time.Time `json:"restored_until,omitzero"` // of an archived object that can be read
+}
+
+// Uploaded returns the time at which the content was written. Unlike Modified, a rename does not change it.
+func (o *Object) Uploaded() time.Time {
+	if o.OriginallyModified.IsZero() {
+		return o.Modified
+	}
+	return o.OriginallyModified
+}
+
+// MetadataHash returns a hash of Metadata and Tags, which can change without a new version.
+func (o *Object) MetadataHash() string {
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q%q", o.Metadata, o.Tags)))
 }
 
 // Checksum is an additional checksum, as S3 spells it. The node stores it without verifying it.
@@ -84,6 +101,8 @@ const (
 	SetTags      ObjectOp = "tags"       // Version, Object.Tags
 	SetRetention ObjectOp = "retention"  // Version, Object.Retention, BypassGovernance
 	SetLegalHold ObjectOp = "legal-hold" // Version, Object.LegalHold
+	SetMetadata  ObjectOp = "metadata"   // Version, If, Object.Metadata, which replaces all user metadata
+	RenameObject ObjectOp = "rename"     // From, IfFrom, If; Object.Metadata replaces the metadata unless it is empty
 	CreateUpload ObjectOp = "upload"     // Object; the result's Sequence is the upload id
 	PutPart      ObjectOp = "part"       // Upload, Part, Object.ETag and Checksum; with content
 	// Upload, If, Object.ETag and Checksum, and Number and Content of Object.Parts
@@ -91,7 +110,7 @@ const (
 	AbortUpload    ObjectOp = "abort" // Upload, If.Modified
 )
 
-// ObjectChange is an atomic, linearizable write to one key of a bucket.
+// ObjectChange is an atomic, linearizable write to one key of a bucket, or to both keys of a rename.
 type ObjectChange struct {
 	Op      ObjectOp   `json:"op"`
 	Object  Object     `json:"object"`
@@ -100,7 +119,16 @@ type ObjectChange struct {
 	Part    int        `json:"part,omitempty"`
 	If      Conditions `json:"if,omitzero"`
 
+	// From is the key whose current version RenameObject moves to Object.Key. The version gets a new Sequence and
+	// Modified, and keeps its Content and Uploaded.
+	From   string     `json:"from,omitempty"`
+	IfFrom Conditions `json:"if_from,omitzero"`
+
 	BypassGovernance bool `json:"bypass_governance,omitempty"`
+
+	// TableID, if set, is the id of the bucket's table. The call fails with fault.VersionNotFound if another bucket has
+	// taken the name.
+	TableID string `json:"table_id,omitempty"`
 }
 
 // Conditions are the preconditions of a change. Zero fields are not checked.
@@ -110,6 +138,8 @@ type Conditions struct {
 	Size     *int64    `json:"size,omitempty"`
 	Modified time.Time `json:"modified,omitzero"` // compared in whole seconds
 	Sequence int64     `json:"sequence,omitempty"`
+
+	MetadataHash string `json:"metadata_hash,omitempty"` // see Object.MetadataHash
 
 	Noncurrent bool `json:"noncurrent,omitempty"` // for the delete of a version
 }
@@ -170,6 +200,8 @@ type ListObjects struct {
 	Delimiter string `json:"delimiter,omitempty"`
 	Limit     int    `json:"limit"` // of objects and prefixes together; at most MaxListed
 
+	WithMetadata bool `json:"with_metadata,omitempty"` // the objects have Metadata, Content and OriginallyModified
+
 	After   string `json:"after,omitempty"`    // a key or common prefix
 	AfterID *int64 `json:"after_id,omitempty"` // the page begins within the key After, behind this version or upload
 }
@@ -217,6 +249,7 @@ type ObjectCall struct {
 
 	Open        *ObjectVersion `json:"open,omitempty"`
 	WithContent bool           `json:"with_content,omitempty"`
+	At          BucketSnapshot `json:"at,omitzero"` // where Open looks for the current version; zero: the newest state
 
 	Changes []ObjectChange `json:"changes,omitempty"` // a change with content must be alone
 	HasMore bool           `json:"has_more,omitempty"`
@@ -227,6 +260,14 @@ type ObjectResults struct {
 	Results []ObjectResult `json:"results"`
 	// the call ends, and the message has all content that was asked for
 	IsComplete bool `json:"is_complete,omitempty"`
+
+	Snapshot BucketSnapshot `json:"snapshot,omitzero"` // the state that a call with WithContent reads
+}
+
+// BucketSnapshot identifies a state of a bucket's current objects. A lease on both versions keeps it readable.
+type BucketSnapshot struct {
+	Objects TableVersion `json:"objects"`
+	Chunks  TableVersion `json:"chunks"`
 }
 
 // ByteRange requests a part of an open object.

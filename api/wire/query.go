@@ -34,6 +34,10 @@ type SchemaVersion struct {
 // and its transaction continues.
 const StalePlan fault.State = "55T01"
 
+// ImplicitRounding is the state of the error for a statement that Statement.ExactDecimals refuses. The statement has
+// had no effect.
+const ImplicitRounding fault.State = "0AT01"
+
 // Explanation is the plan of a query, with the amount of data that it would read.
 type Explanation struct {
 	Restricted bool `json:"restricted,omitempty"` // the caller may not read all of the table, so the counts are zero

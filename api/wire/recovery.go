@@ -36,7 +36,7 @@ type LaterRowsList struct {
 // LoadLaterRows creates a missing table with its later rows, in one commit and at most once. It never writes to an
 // existing table. With a primary key, the newest row of each key wins. Without a key, updated rows are skipped, because
 // their old versions would stay. Deletes are not repeated. Any table of a bucket stands for the whole bucket, whose
-// missing versions are loaded in several commits.
+// missing versions are loaded in several commits, into a separate bucket if it exists.
 type LoadLaterRows struct {
 	ID string `json:"id"`
 	// copies the later rows to a new table without constraints instead; this can be repeated
@@ -52,6 +52,9 @@ type LoadedRows struct {
 	Skipped   int64 `json:"skipped,omitempty"`
 	IsBucket  bool  `json:"is_bucket,omitempty"` // the rows are versions of objects
 	Duplicate bool  `json:"duplicate,omitempty"` // the rows were loaded before
+
+	// Origin is the existing bucket whose missing objects were loaded into the separate bucket Table, or "".
+	Origin string `json:"origin,omitempty"`
 
 	// Superseded counts the rows that a table's sequence column has ordered before another row with the same key.
 	Superseded int64 `json:"superseded,omitempty"`

@@ -62,7 +62,7 @@ func TableOfURL(url string) string {
 }
 
 // FileFields returns the columns of a table's load history, which has a row for each object that COPY has loaded.
-// load_number counts the loads of a URL from 1.
+// load_number counts the loads of a URL from 1. object_id identifies an object of this cluster through renames.
 func FileFields() []schema.Field {
 	text := arrow.BinaryTypes.String
 	long := arrow.PrimitiveTypes.Int64
@@ -81,5 +81,6 @@ func FileFields() []schema.Field {
 		{Name: "reject_count", Type: long},
 		{Name: "row_count", Type: long},
 		{Name: "loaded_at", Type: timestampType},
+		{Name: "object_id", Type: text, Nullable: true},
 	}
 }

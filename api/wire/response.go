@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -12,10 +13,12 @@ import (
 )
 
 // EncodeResponse returns the response to an action in JSON. The objects of an ObjectList follow that line of JSON as an
-// Arrow IPC stream, because JSON would double the cost of a listing.
+// Arrow IPC stream, because JSON would double the cost of a listing. That stream has no columns for
+// ListObjects.WithMetadata, so such a listing stays in JSON.
 func EncodeResponse(response any) ([]byte, error) {
 	list, isList := response.(ObjectList)
-	if !isList || len(list.Objects) == 0 {
+	hasMetadata := slices.ContainsFunc(list.Objects, func(o Object) bool { return o.Content != 0 })
+	if !isList || len(list.Objects) == 0 || hasMetadata {
 		return json.Marshal(response)
 	}
 	stream, err := EncodeBatch(listedBatch(list.Objects))

@@ -25,7 +25,8 @@ var listed = ObjectList{
 }
 
 func TestListingRoundTrip(t *testing.T) {
-	for _, want := range []ObjectList{listed, {Prefixes: listed.Prefixes}, {}} {
+	withMetadata := ObjectList{Objects: []Object{{Key: "a\nb", Content: 1, Metadata: map[string]string{"mode": "600"}}}}
+	for _, want := range []ObjectList{listed, withMetadata, {Prefixes: listed.Prefixes}, {}} {
 		var got ObjectList
 		body, err := EncodeResponse(want)
 		if err == nil {

@@ -1,10 +1,10 @@
 package wire
 
 import (
-	"github.com/tarnlake/tarn/api/fault"
 	"time"
 
 	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // Actions on unfinished restores.

@@ -37,6 +37,9 @@ type OldVersions struct {
 	// of the files that only the old versions and replaced tables need, without copies and parity
 	Bytes int64     `json:"bytes"`
 	Since time.Time `json:"since"` // the oldest time that can be read
+
+	// DeletedBytes estimates the deleted rows in current segments. Their space is freed by a merge and an expiry.
+	DeletedBytes int64 `json:"deleted_bytes,omitempty"`
 }
 
 // OldVersionsList describes the old versions of one table or, if the request has no name, of all tables.
@@ -50,7 +53,7 @@ type Expire struct {
 	Table     string        `json:"table,omitempty"`
 	All       bool          `json:"all,omitempty"`        // all tables, and the whole trash
 	OlderThan time.Duration `json:"older_than,omitempty"` // versions that were replaced more recently stay
-	Force     bool          `json:"force,omitempty"`      // also the versions that readers' positions retain
+	Force     bool          `json:"force,omitempty"`      // also the versions that positions and leases retain
 }
 
 // Expired is the result of Expire.
@@ -64,4 +67,6 @@ type Expired struct {
 	// Readers' positions, as TABLE/NAME.
 	Positions     []string `json:"positions,omitempty"`      // still retain old versions
 	LostPositions []string `json:"lost_positions,omitempty"` // have lost their versions
+
+	Leases []string `json:"leases,omitempty"` // the ids of the leases that still retain old versions
 }

@@ -59,7 +59,7 @@ type GrantOn struct {
 	Privileges Privileges            `json:"privileges,omitempty"` // on whole objects
 	Columns    map[string]Privileges `json:"columns,omitempty"`
 	On         GrantTarget           `json:"on"`
-	Names      []string              `json:"names,omitempty"`    // of tables and views, or else of schemas
+	Names      []string              `json:"names,omitempty"`    // of tables, views or sequences, or else of schemas
 	Creators   []string              `json:"creators,omitempty"` // FOR ROLE, with OnDefault; nil: the caller
 	Roles      []string              `json:"roles"`
 }
@@ -74,6 +74,9 @@ const (
 	OnAllTables GrantTarget = "all_tables" // the tables and views that the schemas have now
 	OnFuture    GrantTarget = "future"     // the tables and views that anyone creates in the schemas later
 	OnDefault   GrantTarget = "default"    // ALTER DEFAULT PRIVILEGES; without names, in all schemas
+
+	OnSequences    GrantTarget = "sequences"
+	OnAllSequences GrantTarget = "all_sequences" // those that the schemas have now
 )
 
 // AlterRules changes the rules of one table, view or schema. Exactly one field after IfExists is set.

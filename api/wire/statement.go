@@ -21,6 +21,9 @@ type Statement struct {
 	// TimeZone is the session's IANA time zone. It defaults to TimeZoneHeader, and then to UTC.
 	TimeZone string `json:"time_zone,omitempty"`
 
+	// DateOrder is the convert.DateOrder of the strings that a write of the PostgreSQL port assigns.
+	DateOrder string `json:"date_order,omitempty"`
+
 	// NoResultCache makes the query bypass the result cache, as after SET result_cache = off.
 	NoResultCache bool `json:"no_result_cache,omitempty"`
 
@@ -46,6 +49,10 @@ type Statement struct {
 	// repeated, and is then one commit.
 	Repeat int `json:"repeat,omitempty"`
 
+	// IsLaterPart says that an INSERT has further rows of its transaction's previous write. It has the same now(), and
+	// cannot update the rows of the earlier parts. The PostgreSQL port sets it.
+	IsLaterPart bool `json:"is_later_part,omitempty"`
+
 	// ID makes a write take effect only once, however often it is sent. It defaults to StatementHeader.
 	ID string `json:"id,omitempty"`
 
@@ -62,6 +69,8 @@ type PostgresSession struct {
 	Database string            `json:"database,omitempty"`
 	Settings map[string]string `json:"settings,omitempty"`
 	Probe    Probe             `json:"probe,omitempty"`
+
+	TemporarySchema string `json:"temporary_schema,omitempty"` // "": the session has none
 }
 
 // Probe makes GetSchema describe something other than a statement's result.
@@ -73,11 +82,14 @@ const (
 	ProbeSyntax     Probe = "syntax"     // no field if the syntax is valid, and otherwise one
 )
 
+// IsPostgreSQL reports whether the statement comes from a session of the PostgreSQL port.
+func (s Statement) IsPostgreSQL() bool { return s.ExactDecimals }
+
 // Ticket returns the statement as a Flight ticket, for a call that has the ID in StatementHeader: plain SQL if that
 // says it all.
 func (s Statement) Ticket() ([]byte, error) {
 	hasSettings := s.TimeZone != "" || s.NoResultCache || s.NoPushdown || s.ExactDecimals || s.ShortRows ||
-		s.SchemaVersion != "" || s.Session || s.Postgres != nil
+		s.SchemaVersion != "" || s.Session || s.IsLaterPart || s.Postgres != nil
 	if len(s.Parameters) == 0 && !hasSettings && s.Repeat == 0 && !strings.HasPrefix(strings.TrimSpace(s.SQL), "{") {
 		return []byte(s.SQL), nil
 	}
@@ -96,6 +108,9 @@ const (
 	ResultCacheKey = "tarn.result_cache" // on or off, after SET or RESET
 )
 
+// WarningPrefix starts a message under NoticeKey that is a warning.
+const WarningPrefix = "warning: "
+
 // Forwarded is a node's request to tarn-sqld, sent as a Flight ticket or command. Clients cannot send it.
 type Forwarded struct {
 	Statement
@@ -106,6 +121,9 @@ type Forwarded struct {
 	Target *Target `json:"target,omitempty"` // the table that the statement can read as TargetTable
 	// an Arrow stream with the rows of the table sql.ReturnedRows; nil: none
 	Rows []byte `json:"rows,omitempty"`
+
+	// Tables is the result of ActionFindTables for the statement's tables, which saves that call. It may be nil.
+	Tables *TableList `json:"tables,omitempty"`
 
 	// Now is the value of now() in views, with the session's offset, so that all queries of a write see the same time.
 	// Zero: DuckDB's clock.

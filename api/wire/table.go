@@ -94,10 +94,12 @@ type TableOptions struct {
 	// PrimaryKeyName is the primary key's constraint name, if it was given one; see TableInfo.PrimaryKeyName.
 	PrimaryKeyName string `json:"primary_key_name,omitempty"`
 
-	// Checks, Comment and Properties are ignored in AlterTable.Options, because AlterTable has fields for them.
-	Checks     []Check    `json:"checks,omitempty"`
-	Comment    string     `json:"comment,omitempty"`
-	Properties Properties `json:"properties,omitempty"`
+	// These options are ignored in AlterTable.Options, because AlterTable has fields for them.
+	Indexes     []Index      `json:"indexes,omitempty"`
+	ForeignKeys []ForeignKey `json:"foreign_keys,omitempty"`
+	Checks      []Check      `json:"checks,omitempty"`
+	Comment     string       `json:"comment,omitempty"`
+	Properties  Properties   `json:"properties,omitempty"`
 
 	// SequenceBy names an integer or time column. Among rows with the same primary key, the row with the highest value
 	// wins, regardless of arrival order. The value Auto removes the option.
@@ -136,7 +138,7 @@ type GetTable struct {
 }
 
 // FindTables requests the tables and views with these names in any case, and the transitive dependencies of the views.
-// Unknown names are ignored. The response has only Tables and Views.
+// Unknown names are ignored. The response has only Tables, Views and Sequences.
 type FindTables struct {
 	Names []string `json:"names"`
 }
@@ -147,6 +149,9 @@ type DropTable struct {
 	Name      string `json:"name"`
 	ID        string `json:"id,omitempty"`
 	IfVersion int64  `json:"if_version,omitempty"`
+
+	// Cascade drops the foreign keys that refer to the table. Otherwise they prevent the drop.
+	Cascade bool `json:"cascade,omitempty"`
 }
 
 // UndropTable restores a dropped table, by its name or id.
@@ -281,6 +286,8 @@ type TableList struct {
 	Schemas []string       `json:"schemas,omitempty"` // except the default schema
 	Dropped []DroppedTable `json:"dropped,omitempty"` // restorable tables, most recently dropped first
 
+	Sequences []SequenceInfo `json:"sequences,omitempty"`
+
 	// BucketSchemas has those of Schemas that were never created, and contain only buckets.
 	BucketSchemas []string `json:"bucket_schemas,omitempty"`
 }
@@ -344,9 +351,13 @@ type AlterTable struct {
 	Field          *AlterField     `json:"field,omitempty"`
 	Column         *AlterColumn    `json:"column,omitempty"`
 	AddCheck       *Check          `json:"add_check,omitempty"`       // existing rows must satisfy it
-	DropConstraint string          `json:"drop_constraint,omitempty"` // name of a check or of the primary key
+	DropConstraint string          `json:"drop_constraint,omitempty"` // its name
 	Comment        *string         `json:"comment,omitempty"`         // on the table or view
 	Properties     PropertyChanges `json:"properties,omitempty"`
+
+	AddIndex      *Index      `json:"add_index,omitempty"`
+	DropIndex     string      `json:"drop_index,omitempty"` // its name
+	AddForeignKey *ForeignKey `json:"add_foreign_key,omitempty"`
 
 	RefreshEvery *time.Duration `json:"refresh_every,omitempty"` // see Materialized.Every
 
@@ -375,6 +386,9 @@ type AlterField struct {
 type Widen struct {
 	Column string `json:"column"`
 	Type   string `json:"type"`
+
+	// Declared replaces the column's declared type. The existing values must fit it.
+	Declared schema.DeclaredType `json:"declared,omitzero"`
 
 	// Exact rejects a change to a text type if the original text would be lost; see TableOptions.Noncanonical.
 	Exact bool `json:"exact,omitempty"`

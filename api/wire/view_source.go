@@ -29,6 +29,11 @@ type ViewSource struct {
 	// Fingerprint identifies the tables and columns that a new view's query was bound to. It is 0 in a stored view.
 	Fingerprint uint64 `json:"fingerprint,omitempty"`
 
+	// Types is a digest of the source's column types when the view was created. RejectedTypes is their digest now, if
+	// the query is known to be invalid with them, and otherwise 0.
+	Types         uint64 `json:"types,omitempty"`
+	RejectedTypes uint64 `json:"rejected_types,omitempty"`
+
 	// Columns are the columns that the source had when the view was created.
 	Columns []ViewColumn `json:"columns,omitempty"`
 
@@ -83,4 +88,17 @@ func (all ViewSources) Stopped() string {
 		}
 	}
 	return ""
+}
+
+// Rejection returns the reason why the view's query is invalid with the present column types, or "" if none is known.
+func (all ViewSources) Rejection() (reason string) {
+	for _, source := range all {
+		if source.RejectedTypes == 0 {
+			return ""
+		}
+		if source.RejectedTypes != source.Types {
+			reason = fmt.Sprintf("its query does not accept the new column types of %q", source.Current)
+		}
+	}
+	return reason
 }

@@ -80,7 +80,7 @@ func newSide(options harness.Options, programDir, dir string) (*harness.Bench, e
 
 // run measures all workloads, then measures again those that seem slower.
 func (c *comparison) run(ctx context.Context, revision string, chosen []harness.Workload) error {
-	fmt.Printf("%-22s %10s %10s     %6s  %s\n", "work", "before", "now", "ratio", "99% sure")
+	fmt.Printf("%-22s %10s %10s        %6s  %s\n", "work", "before", "now", "ratio", "99% sure")
 	slower := c.all(ctx, chosen, firstPass)
 	if len(slower) > 0 && !c.now.Short {
 		log.Printf("measuring %s again, with more rounds", names(slower))
@@ -131,8 +131,11 @@ func (c *comparison) all(ctx context.Context, ws []harness.Workload, p pass) (pi
 			mark = p.mark
 			picked = append(picked, w)
 		}
-		fmt.Printf("%-22s %10.3f %10.3f %-3s %6.2f  %.2f to %.2f  %s\n",
+		fmt.Printf("%-22s %10.3f %10.3f %-6s %6.2f  %.2f to %.2f  %s\n",
 			w.Name, s.Before, s.Now, unit, s.Ratio, s.Low, s.High, mark)
+		if worst := worstParts(all); worst != "" {
+			fmt.Println("  highest ratios:", worst)
+		}
 	}
 	return picked
 }
@@ -229,5 +232,6 @@ func round(before, now *harness.Trial, i int, pairs *Pairs) error {
 		}
 	}
 	pairs.Add(found[before].Value, found[now].Value)
+	pairs.AddParts(found[before].Parts, found[now].Parts)
 	return nil
 }

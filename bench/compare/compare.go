@@ -5,8 +5,12 @@
 package compare
 
 import (
+	"cmp"
+	"fmt"
+	"maps"
 	"math"
 	"slices"
+	"strings"
 )
 
 // Limit is the largest ratio of new time to old time that does not count as a regression.
@@ -16,12 +20,46 @@ const Limit = 1.10
 // where lower is better.
 type Pairs struct {
 	before, now []float64
+	parts       map[string][]float64 // the ratios of each query of a suite
 }
 
 // Add records one measurement of the old binary and the matching measurement of the new binary.
 func (p *Pairs) Add(before, now float64) {
 	p.before = append(p.before, before)
 	p.now = append(p.now, now)
+}
+
+// AddParts records the measurements of a suite's single queries.
+func (p *Pairs) AddParts(before, now map[string]float64) {
+	if p.parts == nil {
+		p.parts = map[string][]float64{}
+	}
+	for name, value := range now {
+		p.parts[name] = append(p.parts[name], value/before[name])
+	}
+}
+
+// worstParts describes the queries with the highest median ratios. It returns "" unless there are several queries.
+func worstParts(sessions []*Pairs) string {
+	const shown = 5
+	medians := map[string]float64{}
+	for name := range sessions[0].parts {
+		var ratios []float64
+		for _, p := range sessions {
+			ratios = append(ratios, p.parts[name]...)
+		}
+		medians[name] = quantile(ratios, 0.5)
+	}
+	if len(medians) < 2 {
+		return ""
+	}
+
+	names := slices.SortedFunc(maps.Keys(medians), func(a, b string) int { return cmp.Compare(medians[b], medians[a]) })
+	var worst []string
+	for _, name := range names[:min(shown, len(names))] {
+		worst = append(worst, fmt.Sprintf("%s %.2f", name, medians[name]))
+	}
+	return strings.Join(worst, ", ")
 }
 
 // ratio returns the median ratio of the new binary's measurements to the old binary's.

@@ -70,3 +70,13 @@ func childrenOf(pid int) (pids []int, err error) {
 	}
 	return pids, nil
 }
+
+// ProcessWritten returns the bytes that a process has written to its sockets and files.
+func ProcessWritten(pid int) (written int64, err error) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
+	if err != nil {
+		return 0, err
+	}
+	_, err = fmt.Sscanf(string(text), "rchar: %d\nwchar: %d", new(int64), &written)
+	return written, err
+}

@@ -101,6 +101,16 @@ func (n *Node) Drain(ctx context.Context, sql string) error {
 	return err
 }
 
+// Answer returns the rows of a query. It is safe for concurrent use.
+func (n *Node) Answer(ctx context.Context, sql string) (Answer, error) {
+	rows, err := (&flight{n}).ask(ctx, sql)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.release()
+	return rows.answer()
+}
+
 // PID returns the node's process id.
 func (n *Node) PID() int { return n.child.PID() }
 

@@ -42,7 +42,8 @@ type Trial struct {
 
 // Sample is the outcome of one round.
 type Sample struct {
-	Value   float64 // less is better
+	Value   float64            // less is better
+	Parts   map[string]float64 // the value of each query of a suite
 	SQL     []string
 	Answers []engine.Answer
 }

@@ -30,6 +30,8 @@ var targets = []target{
 	{"/lookup.*/warm", "duckdb-parquet", 0.1},
 	{"/(group-keys|.*-numbers|substring|top-float|top-two-keys|distinct|float).*/warm", "duckdb", 1},
 	{"/count-range.*/one core", "", 3},
+	{"/fallback-newest/", "duckdb", 5},
+	{"/fallback-lookup-busy/sent", "one client", 1.1},
 	{"^serving/", "a lookup", 1},
 
 	{"^sizes/", "duckdb-parquet", 1},
@@ -43,8 +45,8 @@ var targets = []target{
 	{"/open-wide/open", "", 2},
 	{"/open-wide/read", "", 1},
 
-	{"/mount-warm/|second run|partitions, first touch", "local-files", 1.5},
-	{"/mount-list/|(group-by|filter|join|month), first touch", "local-files", 2.5},
+	{"/mount-warm/|(group-by|filter|join|month|country), second run", "local-files", 1.5},
+	{"/mount-list/repeated|(group-by|filter|join|month|country), first touch", "local-files", 2.5},
 	{"/mount-row/", "", 100},
 	{"/csv, per core of the mount", "", 250},
 	{"/arrow, per core of the mount", "", 1000},
@@ -62,6 +64,7 @@ var targets = []target{
 	{"/objects-many/on the disks", "", 1.8},
 	{"/objects-many/growth", "", 1},
 	{"/objects-huge/", "", 512},
+	{"/objects-mount/", "rclone", 1},
 
 	{"/search-vectors/Query/cpu", "faiss", 3},
 	{"/search-vectors/Query/cpu", "lancedb", 1.0 / 3},

@@ -33,7 +33,8 @@ func (l *Loader) evolve(ctx context.Context, path string) error {
 	if readOnce(path) {
 		return fault.Errorf(fault.Unsupported, "%s can be read only once, but --evolve must read its first rows twice",
 			path).
-			WithHint("save the input to a file first, or alter the table: tarn table alter %s --help", l.opts.Table)
+			WithHint("save the input to a file first, or alter the table: tarn table alter %s --help",
+				fault.ShellWord(l.opts.Table))
 	}
 	opts := l.opts.Source
 	var fit *schemaUnion

@@ -29,7 +29,7 @@ func (l *Loader) withHint(err error) error {
 	}
 	if l.created == nil && e.Code == fault.SchemaMismatch && e.Hint == "" {
 		return e.WithHint("tarn table describe %s shows the column types; "+
-			"convert the column to that type, or load the file into another table", l.opts.Table)
+			"convert the column to that type, or load the file into another table", fault.ShellWord(l.opts.Table))
 	}
 	return e
 }
@@ -47,5 +47,5 @@ func (l *Loader) workaround(hint string) string {
 	}
 	return fmt.Sprintf(
 		"convert the column to VARCHAR, formatted as in query results: tarn table alter %s widen %s VARCHAR",
-		l.opts.Table, column)
+		fault.ShellWord(l.opts.Table), column)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"github.com/tarnlake/tarn/api/convert"
 	"math"
 	"slices"
 	"strings"
@@ -194,6 +195,7 @@ func readMisfits(
 	opts.Parts = source.PathParts(roots, path)
 	opts.Types = nil
 	opts.Want = want
+	opts.Sequences = convert.Placeholders
 	opts.MaxRejects = math.MaxInt64
 	opts.OnReject = func(r source.Reject) { found[r.Column] = true }
 	src, err := source.Open(ctx, path, opts)

@@ -206,7 +206,7 @@ func (l *Loader) load(ctx context.Context, path string) error {
 	defer src.Close()
 	l.reading(path, src)
 	receipt, err := l.lake.LoadChanges(
-		ctx, l.opts.Table, l.opts.changes(Once(l.opts.keyOf(path), src)), l.warnPartitions(src, l.acceptable(src)),
+		ctx, l.opts.Table, l.opts.changes(onceOf(l.opts.keyOf(path), src)), l.warnPartitions(src, l.acceptable(src)),
 	)
 	if refused := l.refused(path, receipt, err); refused != nil {
 		return refused
@@ -226,13 +226,18 @@ func (l *Loader) open(ctx context.Context, path string) (*source.Source, error) 
 	opts := l.opts.Source
 	opts.Hash = l.opts.Key != ""
 	opts.Want = l.want
+	opts.Sequences = func(id string, count int) ([]int64, error) {
+		return l.tables.NextValues(ctx, wire.NextValues{Table: l.table.Name, Sequence: id, Count: count})
+	}
 	if l.opts.Mode == wire.ModeDelete {
 		opts.Want = onlyKeyRequired(l.want, l.table.Options.PrimaryKey)
 	}
 	opts.Parts = source.PathParts(l.opts.Roots, path)
 	l.limitRejects(&opts, path)
 	hasChecks := len(l.table.Options.Checks) > 0 ||
-		slices.ContainsFunc(l.want.Fields, func(f schema.Field) bool { return schema.Dimensions(f.Type) > 0 })
+		slices.ContainsFunc(l.want.Fields, func(f schema.Field) bool {
+			return schema.Dimensions(f.Type) > 0 || f.Declared.Restricts()
+		})
 	if l.opts.Constraints != nil && l.opts.MaxRejects > 0 && l.opts.Mode != wire.ModeDelete && hasChecks {
 		table := l.table
 		table.Schema.Fields = l.want.Fields
@@ -275,6 +280,9 @@ func onlyKeyRequired(table *schema.Schema, key []string) *schema.Schema {
 	relaxed.Fields = slices.Clone(table.Fields)
 	for i, f := range relaxed.Fields {
 		relaxed.Fields[i].Nullable = !slices.Contains(key, f.Name)
+		if f.HasSequence() {
+			relaxed.Fields[i].Default = schema.Default{}
+		}
 	}
 	return &relaxed
 }

@@ -12,20 +12,9 @@ import (
 	"github.com/tarnlake/tarn/format/files/source"
 )
 
-// History finds earlier loads by their idempotency key. *client.Client implements it.
-type History interface {
-	Loaded(ctx context.Context, table string, once client.Once) (before wire.Receipt, known bool, err error)
-}
-
-// Previous returns the receipt of an earlier load with the same key, without parsing the file, which may no
-// longer fit the table. It fails with client.ErrOtherContent if the file has changed since that load.
-func Previous(ctx context.Context, lake History, table, key, path string) (before wire.Receipt, known bool, err error) {
-	return lake.Loaded(ctx, table, client.Once{Key: key, Hash: func() (string, error) { return source.HashFile(path) }})
-}
-
-// Once returns what a node needs to detect a repeated load of a file: the idempotency key, which may be empty, and the
-// content hash. With a key, src must have been opened with source.Options.Hash.
-func Once(key string, src *source.Source) client.Once {
+// onceOf returns what a node needs to detect a repeated load of a file: the idempotency key, which may be empty, and
+// the content hash. With a key, src must have been opened with source.Options.Hash.
+func onceOf(key string, src *source.Source) client.Once {
 	if key == "" {
 		return client.Once{Noncanonical: src.Noncanonical}
 	}
@@ -65,7 +54,9 @@ func (l *Loader) loadedBefore(ctx context.Context, path string) (bool, error) {
 	if l.opts.Key == "" || l.created != nil || readOnce(path) {
 		return false, nil
 	}
-	receipt, known, err := Previous(ctx, l.lake, l.opts.Table, l.opts.keyOf(path), path)
+	// The file is not parsed, because it may no longer fit the table.
+	once := client.Once{Key: l.opts.keyOf(path), Hash: func() (string, error) { return source.HashFile(path) }}
+	receipt, known, err := l.lake.Loaded(ctx, l.opts.Table, once)
 	if refused := l.refused(path, receipt, err); refused != nil || err != nil || !known {
 		return false, refused // for other errors, the load itself will report a better one
 	}

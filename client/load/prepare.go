@@ -17,6 +17,7 @@ type Tables interface {
 	CreateTable(context.Context, wire.CreateTable) (wire.TableInfo, error)
 	AlterTable(context.Context, wire.AlterTable) (wire.TableInfo, error)
 	DropTableIf(context.Context, wire.DropTable) error
+	NextValues(context.Context, wire.NextValues) ([]int64, error)
 }
 
 // Prepared reads files for a caller that commits their rows itself. The files are independent: each has its own CSV

@@ -125,7 +125,7 @@ func differs(table, asked, has string) error {
 	}
 	return fault.Errorf(fault.SchemaMismatch, "%s is only for a new table; table %s exists and has %s",
 		asked, table, has).
-		WithHint("omit the flag, or drop the table: tarn table drop %s", table)
+		WithHint("omit the flag, or drop the table: tarn table drop %s", fault.ShellWord(table))
 }
 
 // plainList normalizes a list of expressions for comparison.

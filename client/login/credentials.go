@@ -12,7 +12,7 @@ type Credentials struct {
 	Certificate []byte // PEM, as for client.WithCertificate
 	Token       string
 	CA          []byte   // PEM, for Token
-	Files       []string // the sources of Certificate or CA, for client.WithReload
+	Files       []string // the sources of Certificate, CA or Saved.CA, for client.WithReload
 	Saved       *Cluster
 }
 
@@ -27,11 +27,14 @@ func (c Credentials) Options(ctx context.Context, warn func(error)) ([]client.Op
 	case c.Saved == nil:
 		return nil, nil
 	}
-	l, err := c.Saved.Valid(ctx, warn)
+
+	saved := *c.Saved
+	saved.caFiles = c.Files
+	l, err := saved.Valid(ctx, warn)
 	if err != nil {
 		return nil, err
 	}
-	return []client.Option{client.WithTokenSource(c.Saved.Keep(ctx, l, warn), c.Saved.Authorities(l))}, nil
+	return saved.options(l, saved.Keep(ctx, l, warn)), nil
 }
 
 // Valid is like Current, but a failed renewal is only a warning until the token expires.

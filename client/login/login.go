@@ -43,6 +43,8 @@ type Cluster struct {
 	Addr string // as for client.Dial
 	CA   []byte // PEM; nil: the saved login's CA
 	File string // of the saved login
+
+	caFiles []string // the sources of CA
 }
 
 // Limits of a renewal.
@@ -121,8 +123,21 @@ func (c Cluster) Authorities(l Login) []byte {
 	return []byte(l.CA)
 }
 
+// options returns the options for a client that follows the authorities in the files of CA, or else in the saved login.
+func (c Cluster) options(l Login, token func() string) []client.Option {
+	withToken := client.WithTokenSource(token, c.Authorities(l))
+	if c.CA != nil {
+		return []client.Option{withToken, client.WithReload(c.caFiles...)}
+	}
+	saved := func() []byte {
+		pem, _ := c.SavedAuthorities() // the client ignores an empty result
+		return pem
+	}
+	return []client.Option{withToken, client.WithAuthoritySource(saved)}
+}
+
 func (c Cluster) call(ctx context.Context, l Login, req wire.Login) (wire.LoginResult, error) {
-	n, err := client.Dial(ctx, c.Addr, client.WithTokenSource(nil, c.Authorities(l)))
+	n, err := client.Dial(ctx, c.Addr, c.options(l, nil)...)
 	if err != nil {
 		return wire.LoginResult{}, err
 	}

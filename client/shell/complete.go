@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -108,12 +109,12 @@ func (n names) candidates(tokens []syntax.Token, tables []named, start string) [
 // within returns the completions after "name.": the columns of a table or alias, or a schema's tables.
 func (n names) within(name string, tables []named) (all []candidate) {
 	for _, t := range tables {
-		if strings.EqualFold(t.alias, name) {
+		if ident.Equal(t.alias, name) {
 			all = append(all, t.candidates()...)
 		}
 	}
 	for _, t := range n.tables {
-		if in, rest := schemaOf(t.name); strings.EqualFold(in, name) {
+		if in, rest := schemaOf(t.name); ident.Equal(in, name) {
 			all = append(all, candidate{text: expr.Col(rest).String(), kind: "tables"})
 		}
 	}
@@ -192,7 +193,7 @@ func (n names) tablesOf(tokens []syntax.Token) (all []named) {
 			name = wire.JoinName(name, tokens[next+1].Name())
 			next += 2
 		}
-		at := slices.IndexFunc(n.tables, func(t table) bool { return strings.EqualFold(t.name, name) })
+		at := slices.IndexFunc(n.tables, func(t table) bool { return ident.Equal(t.name, name) })
 		if at < 0 {
 			continue
 		}

@@ -19,7 +19,7 @@ func (s *Shell) describe(ctx context.Context, name string) error {
 		return s.listWhere(ctx, func(wire.TableInfo) bool { return true })
 	}
 
-	info, err := s.Client.Table(ctx, plainName(name), expr.At{})
+	info, err := s.Client.Table(ctx, plainName(strings.Trim(name, "'")), expr.At{})
 	if err != nil {
 		return err
 	}

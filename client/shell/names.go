@@ -11,6 +11,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
@@ -86,13 +87,13 @@ func (l *lookup) names(statement string) names {
 
 	mentioned := map[string]bool{}
 	for _, t := range l.known.tablesOf(slices.Collect(syntax.Scan(statement))) {
-		mentioned[strings.ToLower(t.name)] = true
+		mentioned[ident.Fold(t.name)] = true
 	}
 
 	missing := map[string]*table{}
 	for i, t := range l.known.tables {
 		guessed := len(mentioned) == 0 && !t.view && i < maxGuessedTables
-		if t.columns == nil && (guessed || mentioned[strings.ToLower(t.name)]) {
+		if t.columns == nil && (guessed || mentioned[ident.Fold(t.name)]) {
 			missing[t.name] = &l.known.tables[i]
 		}
 	}

@@ -119,14 +119,14 @@ func Outcome(result *client.Result, count, participle string) string {
 // ReturnsText reports whether a statement's result is a text of several lines, which a table would truncate.
 func ReturnsText(statement string) bool {
 	s := syntax.First(statement)
-	return s.Is(0, "explain") || s.Is(0, "show", "create")
+	return s.StartsWith("explain") || s.StartsWith("show", "create")
 }
 
 // isCommitted reports whether a successful statement, after which no transaction is open, has committed a write.
 func isCommitted(text string, result *client.Result) bool {
 	if result == nil {
 		s := syntax.First(text)
-		return s.Is(0, "commit") || s.Is(0, "end")
+		return s.StartsWith("commit") || s.StartsWith("end")
 	}
 	verb, _ := result.Command()
 	return verb != ""

@@ -10,15 +10,14 @@ import (
 	"os"
 	"os/signal"
 	"runtime/debug"
-	"strconv"
 	"strings"
 	"syscall"
 	"text/tabwriter"
 
 	"github.com/spf13/pflag"
-
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/cmd/internal/memorylimit"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/budget"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/flightsql"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres"
@@ -79,8 +78,9 @@ func (f *serveFlags) set() *pflag.FlagSet {
 		"`FILE` private key of the TLS certificate (TARN_SQLD_TLS_KEY)")
 	flags.StringVar(&f.userList, private.Flag, os.Getenv("TARN_ALLOW_USERS"), private.Usage+" (TARN_ALLOW_USERS)")
 	flags.IntVar(&f.sessions, "max-sessions", 100, "`N` maximum number of PostgreSQL sessions, which the users share")
-	flags.StringVar(&f.memory, "memory", "2GiB",
-		"`SIZE` memory limit of the worker process, which restarts if its sessions exceed it")
+	flags.StringVar(&f.memory, "memory-limit", "auto",
+		"`SIZE` memory limit of the worker process, which restarts if its sessions exceed it; "+
+			"auto is a quarter of the machine's memory, and the process gets at least 512MiB")
 	flags.Usage = func() { fmt.Fprint(os.Stderr, serveHelp, usage(flags)) }
 	return flags
 }
@@ -169,7 +169,8 @@ func (f *serveFlags) work(cfg postgres.Config) error {
 	}
 	context.AfterFunc(ctx, func() { l.Close() })
 
-	cfg.Logger.Info("ready for PostgreSQL clients", "addr", l.Addr().String(), "nodes", f.addr)
+	cfg.Logger.Info("ready for PostgreSQL clients", "addr", l.Addr().String(), "nodes", f.addr, "memory_limit",
+		f.memoryBytes)
 	return s.Serve(l)
 }
 
@@ -211,7 +212,7 @@ func (f *serveFlags) startFlight(cfg postgres.Config) (stop func(), err error) {
 	return s.Close, nil
 }
 
-// minMemory is the smallest value of --memory, in bytes.
+// minMemory is the least memory that the sessions get, in bytes, however small their node is.
 const minMemory = 512 << 20
 
 // config validates the flags, and returns the server configuration.
@@ -249,18 +250,15 @@ func (f *serveFlags) config() (postgres.Config, error) {
 // version is set by the build: -ldflags "-X main.version=v1.2.3".
 var version = "dev"
 
-// checkMemory parses and validates the --memory flag.
+// checkMemory parses and validates the --memory-limit flag.
 func (f *serveFlags) checkMemory() error {
-	for suffix, unit := range map[string]int64{"MiB": 1 << 20, "GiB": 1 << 30} {
-		digits, ok := strings.CutSuffix(f.memory, suffix)
-		n, err := strconv.ParseInt(digits, 10, 32)
-		if ok && err == nil && n*unit >= minMemory {
-			f.memoryBytes = n * unit
-			return nil
-		}
+	size, err := memorylimit.Parse(f.memory)
+	if err != nil {
+		return fault.Errorf(fault.InvalidArgument, "--memory-limit: %w", err).
+			WithHint("tarn-sqld serve --memory-limit 2GiB")
 	}
-	return fault.Errorf(fault.InvalidArgument, "--memory %s is not a size of %d MiB or more", f.memory, minMemory>>20).
-		WithHint("tarn-sqld serve --memory 2GiB")
+	f.memoryBytes = max(size, minMemory)
+	return nil
 }
 
 // checkAccess rejects configurations that allow remote access without a token, or that send tokens without TLS.

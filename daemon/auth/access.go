@@ -138,6 +138,8 @@ type Principal struct {
 	As   Role   // the role of the token or certificate, if that is a user or a gateway has lowered it; otherwise ""
 	For  string // with ViaView: the user who reads the view
 
+	CurrentUser string // see WithCurrentUser
+
 	IsJob         bool // see AsJob
 	GatewayWrites bool // with ViaGateway: see ForGatewayWrite
 }

@@ -69,6 +69,16 @@ func AsOwner(ctx context.Context, name string, role Role) context.Context {
 	return context.WithValue(ctx, principalKey{}, owner)
 }
 
+// WithCurrentUser sets the value of current_user in the queries of a context from AsOwner. It grants nothing.
+func WithCurrentUser(owner context.Context, user string) context.Context {
+	p, guarded := PrincipalOf(owner)
+	if !guarded {
+		return owner
+	}
+	p.CurrentUser = user
+	return context.WithValue(owner, principalKey{}, p)
+}
+
 // AsWebhook returns a context for the queries of a webhook, which reads with the rights of a role.
 func AsWebhook(ctx context.Context, webhook string, role Role) context.Context {
 	return context.WithValue(ctx, principalKey{}, Principal{

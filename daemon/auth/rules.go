@@ -39,6 +39,7 @@ var calls = map[string]Role{
 	peerService + "Manifest":    Node,
 	peerService + "StatShard":   Node,
 	peerService + "HashShard":   Node,
+	peerService + "CheckRoom":   Node,
 	peerService + "TrashShard":  Node,
 	peerService + "CreateShard": Node,
 	peerService + "ReadShard":   Node,

@@ -5,9 +5,10 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"github.com/tarnlake/tarn/api/credential"
 	"net"
 	"time"
+
+	"github.com/tarnlake/tarn/api/credential"
 )
 
 // IssueServer returns a TLS server certificate for host names and IP addresses, with its new private key, in PEM. It is

@@ -29,7 +29,7 @@ func (c *AlterTable) kind() changeKind {
 
 func (c *AlterTable) audit(_ *State, r Result) audit.Entry {
 	switch {
-	case r.Table == nil && c.Comment != nil:
+	case r.Table == nil && c.RenameTo == "":
 		return audit.Entry{Change: "view alter", Object: c.Name, Detail: "comment"}
 	case r.Table == nil:
 		return audit.Entry{Change: "view alter", Object: c.Name, Detail: "rename to " + c.RenameTo}
@@ -59,6 +59,8 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 		return s.Namespace.renameView(&renamed, a.RenameTo)
 	case isView && a.Comment != nil:
 		return s.Namespace.commentView(v, *a.Comment)
+	case isView && a.Column.IsComment() && a.Column.Comment != nil:
+		return s.Namespace.commentViewColumn(v, a.Column.Name, *a.Column.Comment)
 	}
 
 	old, err := s.tableNamed(a.Name)
@@ -72,6 +74,7 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 	detail := ""
 	if a.RenameTo != "" {
 		detail, err = s.Namespace.renameTable(&t, a.RenameTo)
+		s.renameTakenIndexes(&t)
 	} else {
 		detail, err = s.alterDefinition(&t, a)
 	}
@@ -87,6 +90,9 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 	if _, err := resolveIndexes(change.columns(), t.options); err != nil { // a new type may not suit a key
+		return Result{}, err
+	}
+	if err := s.syncSequences(&t, change.columns()); err != nil {
 		return Result{}, err
 	}
 	t.rules = rights.ForSchema(t.rules, change.schemas(), change.columns())
@@ -146,6 +152,12 @@ func (s *State) alterDefinition(t *tableState, a wire.AlterTable) (string, error
 	case a.Properties != nil:
 		t.options.Properties = t.options.Properties.With(a.Properties)
 		return "properties", checkProperties(t.options.Properties)
+	case a.AddIndex != nil:
+		return s.addIndex(t, *a.AddIndex)
+	case a.DropIndex != "":
+		return "drop index " + a.DropIndex, t.dropIndex(a.DropIndex)
+	case a.AddForeignKey != nil:
+		return s.addForeignKey(t, *a.AddForeignKey)
 	case a.DropConstraint != "":
 		return "drop constraint " + a.DropConstraint, t.dropConstraint(a.DropConstraint)
 	case a.Drop != "":
@@ -209,7 +221,7 @@ func countAlterations(a wire.AlterTable) int {
 	isSet := []bool{
 		a.Add != nil, a.Drop != "", a.Rename != nil, a.Widen != nil, a.Options != nil, a.RenameTo != "",
 		a.Column != nil, a.AddCheck != nil, a.DropConstraint != "", a.Comment != nil, a.Properties != nil,
-		a.Field != nil, a.RefreshEvery != nil,
+		a.Field != nil, a.RefreshEvery != nil, a.AddIndex != nil, a.DropIndex != "", a.AddForeignKey != nil,
 	}
 	n := 0
 	for _, set := range isSet {
@@ -269,8 +281,8 @@ func (t *tableState) alterColumn(next *schema.Schema, c wire.AlterColumn) (strin
 	}
 
 	f := &next.Fields[i]
-	if c.Default != nil {
-		f.Default = *c.Default
+	if err := alterDefault(f, c); err != nil {
+		return "", err
 	}
 	if c.Comment != nil {
 		f.Doc = *c.Comment
@@ -373,7 +385,7 @@ func (t *tableState) dropColumn(next *schema.Schema, column string) (string, err
 	if len(next.Fields) == 1 {
 		return "", fault.Errorf(fault.InvalidArgument, "table %q: column %q cannot be dropped: it is the only column",
 			t.name, f.Name).
-			WithHint("tarn table drop %s", t.name)
+			WithHint("tarn table drop %s", fault.ShellWord(t.name))
 	}
 	next.Fields = slices.Delete(next.Fields, i, i+1)
 	t.options = renameIndexed(t.options, f.Name, "")

@@ -94,7 +94,7 @@ func TestCreateTableRefuses(t *testing.T) {
 		"level without a schema": func(c *wire.CreateTable) { c.Name = "b~c" },
 		"empty level":            func(c *wire.CreateTable) { c.Name = "~b.c" },
 		"reserved level":         func(c *wire.CreateTable) { c.Name = "system~b.c" },
-		"umlaut":                 func(c *wire.CreateTable) { c.Name = "für" },
+		"control character":      func(c *wire.CreateTable) { c.Name = "a\nb" },
 		"long name":              func(c *wire.CreateTable) { c.Name = strings.Repeat("a", 256) },
 		"no fields":              func(c *wire.CreateTable) { c.Fields = nil },
 		"no type":                func(c *wire.CreateTable) { c.Fields[0].Type = nil },

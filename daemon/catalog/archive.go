@@ -267,7 +267,7 @@ func (c *CommitSegments) checkKeepsArchived(s *State, t *tableState, changes map
 			return fault.Errorf(fault.Archived,
 				"rows of table %q cannot be changed, because they are archived in vault %s",
 				t.name, strings.Join(seg.Archived.Vaults, " and ")).
-				WithHint("restore them first: tarn tier restore %s --for 7d", t.name)
+				WithHint("restore them first: tarn tier restore %s --for 7d", fault.ShellWord(t.name))
 		}
 	}
 	return nil

@@ -58,13 +58,18 @@ func (c *ApplyBackup) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 	if c.Follow != nil {
-		s.follow = c.Follow
+		s.follow = s.follow.continuedBy(*c.Follow)
 		c.freeNames(s)
+	}
+	isWholeRestore := c.Follow == nil && c.Attempt.Table == ""
+	if isWholeRestore && !c.Objects.IsOwn {
+		s.isSuccessor = true
 	}
 	if err := c.Objects.restoreBeforeTables(s); err != nil {
 		return Result{}, err
 	}
 
+	restored := s.TableStore.StagedIDs(c.Attempt.Table)
 	if err := c.publishTables(s); err != nil {
 		return Result{}, err
 	}
@@ -76,12 +81,11 @@ func (c *ApplyBackup) apply(s *State) (Result, error) {
 	if err := c.setViews(s); err != nil {
 		return Result{}, err
 	}
-	if err := c.Objects.restoreAfterTables(s); err != nil {
+	if err := c.Objects.restoreAfterTables(s, restored, isWholeRestore); err != nil {
 		return Result{}, err
 	}
 	restoreHolds(s, c.Holds)
 	if c.Follow != nil {
-		s.follow = new(*c.Follow)
 		s.follow.Missing = c.Objects.Inventory.MissingIn(s)
 	}
 	return Result{}, beginPurges(s, c.Purges)
@@ -106,6 +110,10 @@ func (c *ApplyBackup) admit(s *State) error {
 	if ts.RestoreOf(c.Attempt.Table).Revision != c.Revision || len(s.purges) != c.KnownPurges {
 		return ErrRestoreChanged
 	}
+	isUsed := func(name string) bool { return !IsUnusedTopic(s, name) }
+	if c.Follow == nil && slices.ContainsFunc(c.Drop, isUsed) {
+		return ErrRestoreChanged
+	}
 	damaged := s.damagedStagedTables()
 	if slices.ContainsFunc(c.Tables, func(id TableID) bool { return damaged[id] || !ts.staged.Contains(id) }) {
 		return ErrRestoreChanged
@@ -120,6 +128,10 @@ func (c *ApplyBackup) freeNames(s *State) {
 		if t, ok := s.TableStore.tables.Get(id); ok && t.name != s.TableStore.Staged(id).Name {
 			edit(&s.Namespace.tables).Delete(t.name)
 		}
+	}
+
+	for _, q := range s.Sequences() {
+		s.freeSequenceName(q)
 	}
 
 	kept := map[string]bool{}
@@ -230,6 +242,8 @@ type NoteBackup struct {
 
 	Backup  wire.LastBackup `json:"backup,omitzero"`
 	KeyRing int64           `json:"key_ring,omitempty"` // the revision that the vault has
+
+	DamagedIn string `json:"damaged_in,omitempty"` // NoteVerified.Vault if the backup was found damaged
 }
 
 // maxBackupNotes limits the vaults whose last backup is recorded.

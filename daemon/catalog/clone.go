@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -85,6 +86,7 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	t := from.branch(before)
 	t.id = s.TableStore.lastID
 	t.name = c.As
+	s.renameTakenIndexes(t)
 	if err := t.assignKind(); err != nil {
 		return Result{}, err
 	}
@@ -109,6 +111,9 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	t.all = t.all.update(nil, tombstones)
 
 	edit(&s.Namespace.tables).Set(t.name, t.id)
+	if err := s.cloneSequences(t, before.Schema.ID); err != nil {
+		return Result{}, err
+	}
 	last := max(before.Version, s.TableStore.lastFormerVersion(t.name, 0))
 	return s.commitTo(t, Commit{
 		Version:   last + 1,
@@ -170,8 +175,9 @@ func (t *tableState) optionsFor(older *schema.Schema) wire.TableOptions {
 	o.Text = named("text", o.Text)
 	o.Noncanonical = named("", o.Noncanonical)
 	o.StoragePolicy = t.policyIn(older)
-	o.Checks = checksWithout(o.Checks, func(c wire.Check) bool { return c.Since > older.ID })
+	o.Checks = omit(o.Checks, func(c wire.Check) bool { return c.Since > older.ID })
 	o.Checks = renameChecked(o.Checks, func(name string) string { return named("", []string{name})[0] })
+	o.Indexes = renameIndexKeys(o.Indexes, func(name string) string { return cmp.Or(named("", []string{name})...) })
 	o.SequenceBy = ""
 	if older.ID < t.keyedSince { // its rows may have duplicate keys
 		o.PrimaryKey = nil

@@ -57,7 +57,7 @@ func TestCloneRefuses(t *testing.T) {
 	w := newWorld(t)
 	w.must(createTable("t"))
 	w.refuse(clone("t", "t", 1), fault.TableExists)
-	w.refuse(clone("t", "no name", 1), fault.InvalidArgument)
+	w.refuse(clone("t", "no/name", 1), fault.InvalidArgument)
 	w.refuse(clone("t", "c", 2), fault.VersionNotFound)
 	w.refuse(clone("nosuch", "c", 1), fault.TableNotFound)
 }

@@ -130,6 +130,7 @@ type Result struct {
 	Err        *fault.Error // why the command was rejected; nil: success
 	Epoch      Epoch        // result of OpenEpoch
 	Table      *Snapshot    // newest snapshot of the command's table; nil if the table does not exist
+	Sequence   *Sequence    // AdvanceSequence: as it was before
 	Reserved   TableID      // result of ReserveTable
 	Version    Version      // CommitSegments, CreateTable, AlterTable: the version of the change
 	Duplicate  bool         // the idempotency key, or the table to create, existed before

@@ -5,11 +5,11 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
-	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"reflect"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/zeebo/xxh3"
 )
 

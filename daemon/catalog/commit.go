@@ -331,6 +331,11 @@ func (c *CommitSegments) admit(s *State) (*tableState, error) {
 	if err := c.checkArchived(s); err != nil {
 		return nil, err
 	}
+	if c.Expired { // the writers of other commits know more about their effect, and check it themselves
+		if err := s.CheckActions(s.caller(), t.newest, RowEffect{Deletes: true}); err != nil {
+			return nil, err
+		}
+	}
 	if err := c.checkPurges(s); err != nil {
 		return nil, err
 	}

@@ -145,6 +145,8 @@ func (s companionSync) beginCompanion(parent tableState, c *tableState) *tableSt
 	parent.dropPositionsOf(c)
 	if c.kind == wire.KindFeed {
 		s.beginFeed(&parent, c)
+	} else if s.mayHaveLostTopics() {
+		c.skipOffsets(s.State)
 	}
 	return &parent
 }
@@ -298,3 +300,9 @@ func linkRestored(s *State, d TableDefinition) error {
 }
 
 func anyHold(legalHold) bool { return true }
+
+// HasParent reports whether a name is that of a companion table.
+func (s *State) HasParent(name string) bool {
+	t, err := s.Table(name)
+	return err == nil && t.Parent != 0
+}

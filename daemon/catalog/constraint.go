@@ -28,10 +28,13 @@ type Constraints struct {
 	NotNull []schema.Field
 	Checks  []wire.Check
 	Filled  []schema.Field // columns that were added with a default, which all earlier rows received
+	Limited []schema.Field // columns whose declared type has become narrower
 }
 
 // IsEmpty reports whether there are no constraints.
-func (c Constraints) IsEmpty() bool { return len(c.NotNull)+len(c.Checks)+len(c.Filled) == 0 }
+func (c Constraints) IsEmpty() bool {
+	return len(c.NotNull)+len(c.Checks)+len(c.Filled)+len(c.Limited) == 0
+}
 
 // first describes the first constraint, and returns the ALTER TABLE action that removes it.
 func (c Constraints) first() (name, removal string) {
@@ -42,6 +45,10 @@ func (c Constraints) first() (name, removal string) {
 	case len(c.Filled) > 0:
 		name = fmt.Sprintf("column %q, whose default filled the existing rows", c.Filled[0].Name)
 		removal = "DROP COLUMN " + expr.Col(c.Filled[0].Name).String()
+	case len(c.Limited) > 0:
+		f := c.Limited[0]
+		name = fmt.Sprintf("the type %s of column %q", f.Declared, f.Name)
+		removal = fmt.Sprintf("ALTER COLUMN %s TYPE %s", expr.Col(f.Name), schema.TypeText(f.Type))
 	default:
 		name = fmt.Sprintf("NOT NULL on column %q", c.NotNull[0].Name)
 		removal = fmt.Sprintf("ALTER COLUMN %s DROP NOT NULL", expr.Col(c.NotNull[0].Name))
@@ -61,16 +68,19 @@ func (t *Snapshot) ConstraintsAfter(schemaID int) (added Constraints) {
 	}
 
 	history := slices.Sorted(maps.Keys(t.Schemas))
-	nullable := map[int32]bool{}
+	earlier := map[int32]schema.Field{}
 	for _, f := range t.Schemas[schemaID].Fields {
-		nullable[f.ID] = f.Nullable
+		earlier[f.ID] = f
 	}
 	for _, f := range t.Schema.Fields {
-		wasNullable, existed := nullable[f.ID]
+		old, existed := earlier[f.ID]
+		if existed && !f.Declared.Holds(old.Declared) {
+			added.Limited = append(added.Limited, f)
+		}
 		switch {
 		case !existed && t.asAdded(history, f.ID).HasDefault():
 			added.Filled = append(added.Filled, f)
-		case !f.Nullable && (wasNullable || !existed):
+		case !f.Nullable && (old.Nullable || !existed):
 			added.NotNull = append(added.NotNull, f)
 		}
 	}
@@ -131,7 +141,7 @@ func (t *tableState) checkRollbackConstraints(to *Snapshot) error {
 	return fault.Errorf(fault.InvalidArgument, "table %q cannot be rolled back to version %d, which is older than %s",
 		t.name, to.Version, name).
 		WithHint("first run ALTER TABLE %s %s, or clone the version: tarn table clone %s NEW --at %d",
-			expr.Col(t.name), removal, t.name, to.Version)
+			expr.Col(t.name), removal, fault.ShellWord(t.name), to.Version)
 }
 
 // CheckComplete returns fault.InvalidArgument for a version in the middle of a transaction.
@@ -209,10 +219,18 @@ func (t *tableState) hasConstraint(name string) bool {
 	return slices.Contains(ConstraintNames(t.name, t.options), name)
 }
 
-// ConstraintNames returns the names of a table's check constraints, followed by the name of its primary key.
+// ConstraintNames returns the names of a table's constraints. That of its primary key comes last.
 func ConstraintNames(table string, o wire.TableOptions) (names []string) {
 	for _, c := range o.Checks {
 		names = append(names, c.Name)
+	}
+	for _, i := range o.Indexes {
+		if i.IsConstraint {
+			names = append(names, i.Name)
+		}
+	}
+	for _, k := range o.ForeignKeys {
+		names = append(names, k.Name)
 	}
 	if len(o.PrimaryKey) > 0 {
 		names = append(names, wire.TableInfo{Name: table, Options: o}.PrimaryKeyName())
@@ -220,28 +238,25 @@ func ConstraintNames(table string, o wire.TableOptions) (names []string) {
 	return names
 }
 
-// dropConstraint removes a check constraint or the primary key. The key's columns stay NOT NULL.
+// dropConstraint removes a constraint. The columns of a primary key stay NOT NULL.
 func (t *tableState) dropConstraint(name string) error {
-	names := ConstraintNames(t.name, t.options)
-	switch i := slices.Index(names, name); {
-	case i < 0:
+	o := &t.options
+	names := ConstraintNames(t.name, *o)
+	i := slices.Index(names, name)
+	if i < 0 {
 		return fault.Errorf(fault.InvalidArgument, "table %q has no constraint %q%s",
 			t.name, name, fault.DidYouMean(name, names)).
+			WithState(fault.UndefinedObject).
 			WithHint("SHOW CREATE TABLE %s", expr.Col(t.name))
-	case i < len(t.options.Checks):
-		t.options.Checks = checksWithout(t.options.Checks, func(c wire.Check) bool { return c.Name == name })
-		return nil
 	}
-	return t.alterOptions(wire.AlterTable{Options: &wire.TableOptions{PrimaryKey: []string{}}})
-}
+	if isPrimaryKey := len(o.PrimaryKey) > 0 && i == len(names)-1; isPrimaryKey {
+		return t.alterOptions(wire.AlterTable{Options: &wire.TableOptions{PrimaryKey: []string{}}})
+	}
 
-func checksWithout(all []wire.Check, unwanted func(wire.Check) bool) (kept []wire.Check) {
-	for _, c := range all {
-		if !unwanted(c) {
-			kept = append(kept, c)
-		}
-	}
-	return kept
+	o.Checks = omit(o.Checks, func(c wire.Check) bool { return c.Name == name })
+	o.Indexes = omit(o.Indexes, func(i wire.Index) bool { return i.Name == name && i.IsConstraint })
+	o.ForeignKeys = omit(o.ForeignKeys, func(k wire.ForeignKey) bool { return k.Name == name })
+	return nil
 }
 
 // resolveCheck returns a check constraint with its columns spelled as in s.

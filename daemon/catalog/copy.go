@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/internal/span"
@@ -39,6 +40,23 @@ const FilesPosition = "$files"
 type NoteFiles struct {
 	Table TableID `json:"table"`
 	Job   uint64  `json:"job,omitempty"` // the CopyJob that loads the files, which must still exist; 0: none
+
+	// The primary key of the load history cannot reject an object that two statements load under different keys. So
+	// once a table has loaded a renamed object, a load conflicts with any load after the Raft index CheckedAt, up to
+	// which it has searched the history for its objects. CheckedAt is 0 for objects that cannot be renamed.
+	CheckedAt  uint64 `json:"checked_at,omitempty"`
+	HasRenamed bool   `json:"has_renamed,omitempty"`
+}
+
+// The values of FilesPosition.
+const (
+	filesLoaded  = "loaded"
+	filesRenamed = "renamed"
+)
+
+// HasLoadedRenamed reports whether COPY has loaded a renamed object into a table.
+func (ts *TableStore) HasLoadedRenamed(table TableID) bool {
+	return ts.Position(table, FilesPosition).Value == filesRenamed
 }
 
 func (*NoteFiles) kind() changeKind { return changeKind{"note_files", transactional} }
@@ -53,9 +71,27 @@ func (c *NoteFiles) apply(s *State) (Result, error) {
 		Table: c.Table,
 		Name:  FilesPosition,
 		From:  s.TableStore.Position(c.Table, FilesPosition).Value,
-		To:    "loaded",
+		To:    filesLoaded,
+	}
+	if c.HasRenamed || move.From == filesRenamed {
+		if c.isOvertaken(s) {
+			return Result{}, fault.Errorf(fault.Conflict,
+				"another COPY has loaded objects into the table concurrently").
+				WithHint("run the statement again")
+		}
+		move.To = filesRenamed
 	}
 	return move.apply(s)
+}
+
+// isOvertaken reports whether another load has committed after c.CheckedAt.
+func (c *NoteFiles) isOvertaken(s *State) bool {
+	t, exists := s.TableStore.tables.Get(c.Table)
+	if !exists || c.CheckedAt == 0 {
+		return false
+	}
+	position, _ := t.positions.Get(FilesPosition)
+	return position.Index > c.CheckedAt
 }
 
 // CopyJob repeats a COPY … FROM. A table has at most one for each URL. The job of a dropped table is idle.
@@ -73,6 +109,10 @@ type CopyJob struct {
 	Failures int       `json:"failures,omitempty"` // the number of consecutive failed runs
 	Error    string    `json:"error,omitempty"`
 	Updated  time.Time `json:"updated,omitzero"` // when the definition or the state last changed
+
+	// BadObjects names the objects that the last run has left out, in a sentence. Error then has the reasons. Such a
+	// run has not failed, so that new objects wait for no backoff.
+	BadObjects string `json:"bad_objects,omitempty"`
 
 	IsSuspended bool `json:"is_suspended,omitempty"` // it was restored; see ResumeRestored
 }
@@ -154,6 +194,8 @@ func (c *DropCopyJob) apply(s *State) (Result, error) {
 type NoteCopyJob struct {
 	ID    uint64 `json:"id"`
 	Error string `json:"error,omitempty"` // "": success
+
+	BadObjects string `json:"bad_objects,omitempty"` // see CopyJob
 }
 
 func (*NoteCopyJob) kind() changeKind { return changeKind{"note_copy_job", routine | onFullDisk} }
@@ -169,10 +211,11 @@ func (c *NoteCopyJob) apply(s *State) (Result, error) {
 	s.External.Jobs = slices.Clone(s.External.Jobs)
 	job := &s.External.Jobs[i]
 	job.Failures++
-	if c.Error == "" {
+	if c.Error == "" || c.BadObjects != "" {
 		job.Failures = 0
 	}
 	job.Error = c.Error
+	job.BadObjects = c.BadObjects
 	job.Updated = s.time
 	return Result{}, nil
 }
@@ -201,7 +244,7 @@ func listCopyJobs(s *State) []Object {
 			Detail:       "every " + span.Text(j.Every),
 			Value:        j,
 			Dependencies: dependenciesOn(roleObject, string(j.Role)),
-			Hint:         fmt.Sprintf("DROP COPY JOB '%s' ON %s", j.URL, t.name),
+			Hint:         fmt.Sprintf("DROP COPY JOB '%s' ON %s", j.URL, wire.SQLName(t.name)),
 			saved:        j,
 			isSuspended:  j.IsSuspended,
 		}

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
@@ -127,6 +128,12 @@ func (s *State) createAs(c wire.CreateTable, id TableID, replaced *tableState) (
 		t.rules = rulesOfCopy(s, name, t.rules)
 	}
 	t.id = id
+	if err := s.addKeys(t); err != nil {
+		return Result{}, err
+	}
+	if s.mayHaveLostTopics() {
+		t.skipOffsets(s)
+	}
 	if replaced != nil {
 		change := &definitionChange{old: replaced, next: t}
 		if err := change.updateDependents(s); err != nil {
@@ -150,6 +157,9 @@ func (s *State) createAs(c wire.CreateTable, id TableID, replaced *tableState) (
 	}
 
 	edit(&s.Namespace.tables).Set(t.name, t.id)
+	if err := s.syncSequences(t, t.schemas[1]); err != nil {
+		return Result{}, err
+	}
 	return s.commitTo(t, Commit{
 		Version:   s.TableStore.lastFormerVersion(t.name, 0) + 1,
 		Operation: "create",
@@ -200,7 +210,8 @@ func (ts *TableStore) checkReserved(id TableID) error {
 
 // ExistsError returns the error for a new table whose name is taken.
 func ExistsError(name string) error {
-	return fault.Errorf(fault.TableExists, "table %q already exists", name).WithHint("tarn table describe %s", name)
+	return fault.Errorf(fault.TableExists, "table %q already exists", name).
+		WithHint("tarn table describe %s", fault.ShellWord(name))
 }
 
 // FutureTable returns the first version of a table that does not exist yet, so that segments can be written for it. id
@@ -270,25 +281,6 @@ func newTableOfKind(kind *tablekind.Traits, c wire.CreateTable) (*tableState, er
 	return t, err
 }
 
-// checkTableName accepts names that work as a directory of the mount, as an SQL identifier and on
-// the command line.
-func checkTableName(name string) error {
-	in, table := wire.SplitName(name)
-	hasInvalidRune := strings.ContainsFunc(withoutLevels(in)+table, func(r rune) bool { return !isNameRune(r) })
-	if name == "" || len(name) > schema.MaxNameBytes || hasInvalidRune || name[0] == '.' {
-		return fault.Errorf(fault.InvalidArgument,
-			"table name %.80q: want 1 to %d letters, digits, '_', '-' or '.', without a leading '.'",
-			name, schema.MaxNameBytes)
-	}
-	return nil
-}
-
-func isNameRune(r rune) bool {
-	isLetter := ('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z')
-	isDigit := '0' <= r && r <= '9'
-	return isLetter || isDigit || r == '_' || r == '-' || r == '.'
-}
-
 func firstSchema(fields []schema.Field) (*schema.Schema, error) {
 	first := &schema.Schema{ID: 1, Fields: make([]schema.Field, len(fields))}
 	for i, f := range fields {
@@ -333,7 +325,7 @@ func parsePartition(s *schema.Schema, texts []string) ([]schema.Transform, error
 func checkPartitionNames(s *schema.Schema, transforms []schema.Transform) error {
 	seen := map[string]string{}
 	for _, t := range transforms {
-		name := strings.ToLower(t.Name(s))
+		name := ident.Fold(t.Name(s))
 		if other, ok := seen[name]; ok {
 			return fault.Errorf(fault.InvalidArgument, "partition expressions %q and %q would both be called %q",
 				other, t.Text(s), name).

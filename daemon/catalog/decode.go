@@ -141,6 +141,9 @@ func (d *stateDecoder) addRecord(r stateRecord) error {
 		return d.takeProposal(*r.Proposal)
 	case r.Epoch != nil:
 		return d.takeEpoch(*r.Epoch)
+	case r.Lease != nil:
+		d.s.Leases = d.s.Leases.with(r.Lease)
+		return nil
 	case r.Attempts != nil:
 		d.s.JobAttempts.set(*r.Attempts)
 		return nil
@@ -180,6 +183,7 @@ func (d *stateDecoder) takeMeta(m *metaRecord) (err error) {
 	d.s.time = m.Time
 	d.s.protocol = m.Protocol
 	d.s.follow = m.Follow
+	d.s.isSuccessor = m.IsSuccessor
 	d.s.Epochs.last = m.LastEpoch
 	d.s.TableStore.changes.horizon = m.Index
 	d.s.TableStore.lastID = m.LastTable

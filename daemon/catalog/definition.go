@@ -186,13 +186,18 @@ func (d TableDefinition) RestoredTable(id TableID) (*Snapshot, error) {
 const (
 	tableBytes  = 2 << 10
 	columnBytes = 64
+	keyBytes    = 512 // an index or a foreign key
 )
+
+// SequenceBytes estimates the memory of a sequence.
+const SequenceBytes = 1 << 10
 
 // DefinitionBytes estimates the memory used by the definitions of all tables and views, including dropped tables.
 // Earlier schemas count in full, because a restart decodes each separately.
 func (s *State) DefinitionBytes() (total int64) {
 	for t := range s.TableStore.eachTable {
 		total += tableBytes + int64(t.options.Properties.Bytes())
+		total += int64(len(t.options.Indexes)+len(t.options.ForeignKeys)) * keyBytes
 		if v := t.options.View; v != nil {
 			total += ViewBytes(v.Query, v.Sources, v.QueryColumns)
 		}
@@ -202,7 +207,11 @@ func (s *State) DefinitionBytes() (total int64) {
 	}
 	for _, v := range s.Namespace.views.Scan {
 		total += ViewBytes(v.Query, v.Sources, v.Output)
+		for _, comment := range v.ColumnComments {
+			total += int64(len(comment))
+		}
 	}
+	total += int64(s.sequences.Len()) * SequenceBytes
 	return total + int64(s.Namespace.schemas.Len())*columnBytes
 }
 

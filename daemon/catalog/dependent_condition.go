@@ -2,12 +2,11 @@ package catalog
 
 import (
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
-
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
@@ -69,7 +68,7 @@ func typeAtPath(t arrow.DataType, path []string) arrow.DataType {
 		if !isStruct {
 			break
 		}
-		i := slices.IndexFunc(parent.Fields(), func(f arrow.Field) bool { return strings.EqualFold(f.Name, name) })
+		i := slices.IndexFunc(parent.Fields(), func(f arrow.Field) bool { return ident.Equal(f.Name, name) })
 		if i < 0 {
 			return nil
 		}
@@ -116,10 +115,7 @@ func isTextOf(e *expr.Expr, t arrow.DataType) bool {
 		return e.Name == wire.UserAttribute
 	case e.Lit == nil || e.Lit.Kind != expr.String:
 		return false
-	case schema.IsUUID(t):
-		_, ok := schema.ParseUUID([]byte(e.Lit.Text))
-		return ok
 	}
-	_, err := strconv.ParseInt(e.Lit.Text, 10, t.(arrow.FixedWidthDataType).BitWidth())
+	_, err := convert.Rules{Mode: convert.Exact, Dialect: convert.DuckDB}.Parser(t)(e.Lit.Text)
 	return err == nil
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
@@ -33,8 +34,9 @@ func (c *definitionChange) brokenIndexes(option string, indexed *[]string) (foun
 		found = append(found, dependent{
 			name:      "a " + option + " index",
 			isVisible: true,
-			removal:   fmt.Sprintf("ALTER TABLE %s SET (%s = '…'), without that column", c.old.name, option),
-			problem:   err.Error(),
+			removal: fmt.Sprintf("ALTER TABLE %s SET (%s = '…'), without that column",
+				wire.SQLName(c.old.name), option),
+			problem: err.Error(),
 			stop: func() {
 				*indexed = slices.DeleteFunc(slices.Clone(*indexed), func(name string) bool { return name == f.Name })
 				c.notes = append(c.notes, fmt.Sprintf("drop the %s index of %s", option, f.Name))
@@ -60,7 +62,7 @@ func dependentTags(_ *State, c *definitionChange) (found []dependent) {
 			name:      fmt.Sprintf("tag %q", tag.Name),
 			isVisible: true,
 			removal: fmt.Sprintf("ALTER TABLE %s ALTER COLUMN %s UNSET TAG %s",
-				c.old.name, expr.Col(before.Name), tag.Name),
+				wire.SQLName(c.old.name), expr.Col(before.Name), tag.Name),
 			problem: columnProblem(before, nil),
 		})
 	}
@@ -80,7 +82,7 @@ func dependentPolicies(s *State, c *definitionChange) (found []dependent) {
 		found = append(found, dependent{
 			name:      fmt.Sprintf("policy %q", p.Name),
 			isVisible: s.caller().Owns(rules),
-			removal:   fmt.Sprintf("DROP POLICY %s ON %s", p.Name, c.old.name),
+			removal:   fmt.Sprintf("DROP POLICY %s ON %s", p.Name, wire.SQLName(c.old.name)),
 			problem:   problem,
 			stop:      func() { c.next.rules = rights.StopPolicy(c.next.rules, i, c.old.newest.Schema, problem) },
 		})
@@ -131,7 +133,7 @@ func webhookDependent(who rights.Subject, table string, w wire.Webhook) dependen
 	return dependent{
 		name:      fmt.Sprintf("webhook %q", w.Name),
 		isVisible: who.IsAdmin(),
-		removal:   fmt.Sprintf("tarn webhook drop %s %s", table, w.Name),
+		removal:   fmt.Sprintf("tarn webhook drop %s %s", fault.ShellWord(table), w.Name),
 		problem:   "its change feed is dropped",
 	}
 }

@@ -164,9 +164,9 @@ func tableRefusal(t *tableState, isReplaced bool, broken []dependent) error {
 	override := "ALTER TABLE … CASCADE"
 	switch {
 	case isReplaced && t.traits().IsRefreshed:
-		override = "first DROP MATERIALIZED VIEW " + t.name
+		override = "first DROP MATERIALIZED VIEW " + wire.SQLName(t.name)
 	case isReplaced:
-		override = fmt.Sprintf("first ALTER TABLE %s DROP COLUMN … CASCADE", t.name)
+		override = fmt.Sprintf("first ALTER TABLE %s DROP COLUMN … CASCADE", wire.SQLName(t.name))
 	}
 	return dependentsRefusal(fmt.Sprintf("table %q", t.name), override, broken)
 }

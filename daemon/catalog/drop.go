@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/api/credential"
@@ -26,6 +27,7 @@ type DropTable struct {
 	IfVersion Version `json:"if_version,omitempty"`
 
 	IsEmptyBucket bool `json:"is_empty_bucket,omitempty"` // a bucket with objects is not dropped
+	Cascade       bool `json:"cascade,omitempty"`         // see wire.DropTable
 
 	replaced bool // the drop is part of CREATE OR REPLACE
 	copied   bool // a second site repeats the primary's drop
@@ -59,6 +61,9 @@ func (c *DropTable) apply(s *State) (Result, error) {
 
 	if !c.replaced && !c.copied {
 		change := &definitionChange{old: t, cascade: true} // views outlive their tables
+		if keys := dependentForeignKeys(s, change); len(keys) > 0 && !c.Cascade {
+			return Result{}, dependentsRefusal(fmt.Sprintf("table %q", t.name), "DROP TABLE … CASCADE", keys)
+		}
 		if err := change.updateDependents(s); err != nil {
 			return Result{}, err
 		}
@@ -84,12 +89,14 @@ func (s *State) drop(t *tableState, replaced, purge bool) error {
 		return err
 	}
 
+	s.releaseSequences(t)
 	s.TableStore.passNamesToClones(t)
 	s.TableStore.retireFeed(t)
 	edit(&s.TableStore.tables).Delete(t.id)
 	s.TableStore.updateTableSets(t, false /* exists */)
 	s.TableStore.changes.add(t.id, true /* changesAccess */)
 	if purge {
+		s.purgeSequences(t.id)
 		s.purgeEntries(t)
 		return nil
 	}
@@ -182,7 +189,8 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 	if kind := s.Namespace.kindOf(t.name); kind != "" {
 		return Result{}, fault.Errorf(fault.TableExists, "%s %q exists, so the dropped table needs another name",
 			kind, t.name).
-			WithHint("tarn table undrop %s --as %s", c.Name, s.Namespace.unusedName(t.name))
+			WithHint("tarn table undrop %s --as %s",
+				fault.ShellWord(c.Name), fault.ShellWord(s.Namespace.unusedName(t.name)))
 	}
 
 	if t.traits().KeepsSchemas {
@@ -194,10 +202,22 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 
+	s.renameTakenIndexes(&t)
+	entry := Commit{Operation: "undrop", SchemaID: t.lastCommit().SchemaID}
+	if lost := s.revalidateForeignKeys(&t); lost != nil {
+		entry.Detail = "drop constraint " + strings.Join(lost, ", ")
+	}
+
 	t.endPeriod(d.at)
 	edit(&s.TableStore.dropped).Delete(t.id)
+	if err := s.Namespace.checkFree(t.name); err != nil {
+		return Result{}, err
+	}
 	edit(&s.Namespace.tables).Set(t.name, t.id)
-	return s.commitTo(&t, Commit{Operation: "undrop", SchemaID: t.lastCommit().SchemaID}), nil
+	if err := s.undropSequences(&t); err != nil {
+		return Result{}, err
+	}
+	return s.commitTo(&t, entry), nil
 }
 
 // KeepDropped is how long a dropped table can be undropped, unless its RetainFor is longer, or a full disk needs its
@@ -283,7 +303,7 @@ func (d *droppedTable) notFoundError() error {
 		by = " by " + d.by
 	}
 	return fault.Errorf(fault.TableNotFound, "table %q was dropped at %s%s", d.name, credential.Stamp(d.at), by).
-		WithHint("tarn table undrop %s", d.name)
+		WithHint("tarn table undrop %s", fault.ShellWord(d.name))
 }
 
 // droppedNamed finds a dropped table by its name or id.

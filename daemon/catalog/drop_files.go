@@ -8,6 +8,7 @@ var purgeStep = 4 * WindowSize
 // purge deletes a dropped table: its segments become garbage.
 func (s *State) purge(d *droppedTable) {
 	edit(&s.TableStore.dropped).Delete(d.id)
+	s.purgeSequences(d.id)
 	s.purgeEntries(d.tableState)
 }
 

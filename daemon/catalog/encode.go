@@ -74,6 +74,7 @@ type stateRecord struct {
 	Outcomes  *outcomesRecord  `json:"outcomes,omitempty"`
 
 	Attempts *UnfinishedAttempts `json:"attempts,omitempty"`
+	Lease    *VersionLease       `json:"lease,omitempty"`
 
 	Wanted *wantedRecord `json:"wanted,omitempty"`
 	Part   *partRecord   `json:"part,omitempty"`
@@ -92,6 +93,8 @@ type metaRecord struct {
 	Recovery  *Recovery `json:"recovery,omitempty"` // nil: none
 	Protocol  Protocol  `json:"protocol,omitempty"`
 	Follow    *Follow   `json:"follow,omitempty"`
+
+	IsSuccessor bool `json:"is_successor,omitempty"`
 
 	Backups  []NoteBackup     `json:"backups,omitempty"`
 	Verified *wire.LastBackup `json:"verified,omitempty"`
@@ -284,6 +287,7 @@ func (e *stateEncoder) state(s *State) {
 		LastTable:   s.TableStore.lastID,
 		Protocol:    s.protocol,
 		Follow:      s.follow,
+		IsSuccessor: s.isSuccessor,
 		Backups:     s.Vaults.backups,
 		Verified:    s.Vaults.verified,
 		Keys:        s.Keys,
@@ -307,6 +311,9 @@ func (e *stateEncoder) state(s *State) {
 		})
 		return e.err == nil
 	})
+	for _, l := range s.Leases {
+		e.put(stateRecord{Lease: l})
+	}
 	for _, a := range s.JobAttempts {
 		e.put(stateRecord{Attempts: &a})
 	}

@@ -83,6 +83,7 @@ func (s *State) retainedVersions(t *tableState, now time.Time, inUse []TableVers
 		return kept
 	}
 	s.follow.keepHeld(kept)
+	kept.keepLeased(s)
 	files := versionedFiles{}
 	if t.hasOldEntries() {
 		files = s.filesOf(t, t.retentionHorizon())
@@ -93,14 +94,14 @@ func (s *State) retainedVersions(t *tableState, now time.Time, inUse []TableVers
 }
 
 // ExpireEarly drops old table versions and purges dropped tables before their retention ends, to free disk space. Named
-// versions, and versions that a position or a legal hold retains, stay.
+// versions, and versions that a position, a lease or a legal hold retains, stay.
 type ExpireEarly struct {
 	Table string `json:"table,omitempty"` // name; "": all tables
 
 	// Before is the cutoff. Versions that were replaced later stay, and so do tables that were dropped later.
 	Before time.Time      `json:"before"`
 	InUse  []TableVersion `json:"in_use,omitempty"` // versions that queries read, which are kept
-	Force  bool           `json:"force,omitempty"`  // readers' positions retain nothing
+	Force  bool           `json:"force,omitempty"`  // positions and leases retain nothing
 }
 
 func (*ExpireEarly) kind() changeKind { return changeKind{"expire_early", onFollower | onFullDisk} }
@@ -157,6 +158,7 @@ func (c *ExpireEarly) apply(s *State) (Result, error) {
 		s.follow.keepHeld(kept)
 		if !c.Force {
 			kept.keepPositions(s.time)
+			kept.keepLeased(s)
 		}
 		kept.keepRollbacks()
 		kept.expireInherited(c.Before)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/span"
@@ -73,7 +74,7 @@ func FeedOf(s *State, name string) (*Feed, error) {
 
 func errNoFeed(table string) error {
 	return fault.Errorf(fault.TableNotFound, "table %q has no change feed", table).
-		WithHint("ALTER TABLE %s SET (changes = '7 days')", table)
+		WithHint("ALTER TABLE %s SET (changes = '7 days')", wire.SQLName(table))
 }
 
 // HasFeed reports whether a table exists and has a change feed.
@@ -173,7 +174,8 @@ func (f *Feed) CheckSince(v Version) error {
 	case v <= f.state.TableStore.lastFormerVersion(f.Source.Name, f.Source.ID):
 		return fault.Errorf(fault.VersionNotFound, "version %d of table %q is ambiguous, "+
 			"because another table with a change feed has had this name and version", v, f.Source.Name).
-			WithHint("begin with a snapshot, and continue from its position: tarn changes %s", f.Source.Name)
+			WithHint("begin with a snapshot, and continue from its position: tarn changes %s",
+				fault.ShellWord(f.Source.Name))
 	}
 	return nil
 }
@@ -194,7 +196,8 @@ func checkSince(s *State, t *tableState, v Version) error {
 func (f *Feed) Gap(which string) *fault.Error {
 	return fault.Errorf(fault.VersionNotFound, "the change feed of table %q lacks the changes %s: "+
 		"they have expired, or the feed was created or restarted later", f.Source.Name, which).
-		WithHint("discard the saved position, and begin with a snapshot: tarn changes %s", f.Source.Name)
+		WithHint("discard the saved position, and begin with a snapshot: tarn changes %s",
+			fault.ShellWord(f.Source.Name))
 }
 
 // beginFeed sets the positions of an empty feed and of its source, which are unpublished copies.
@@ -207,7 +210,7 @@ func (s companionSync) beginFeed(source, feed *tableState) {
 	}
 	set(source, feedPosition, version, version)
 	set(feed, feedSince, version, 0)
-	if s.TableStore.lastFormerVersion(source.name, 0) > 0 {
+	if s.TableStore.lastFormerVersion(source.name, 0) > 0 || s.mayHaveLostTopics() {
 		// a Kafka consumer may still have an offset of the earlier feed
 		set(feed, feedStart, s.time.UnixMicro(), 0)
 		set(feed, feedEnd, s.time.UnixMicro(), 0)
@@ -221,7 +224,7 @@ func (t *tableState) feed(feed *tableState) (*tableState, error) {
 	columns := &schema.Schema{ID: 1, Fields: slices.Clone(own)}
 	for _, f := range t.newest.StoredFields() {
 		isTaken := columns.Index(f.Name) >= 0 || columns.ByID(f.ID) >= 0
-		isReserved := strings.HasPrefix(strings.ToLower(f.Name), "tarn.")
+		isReserved := strings.HasPrefix(ident.Fold(f.Name), "tarn.")
 		if isTaken || isReserved {
 			return nil, fault.Errorf(fault.InvalidArgument,
 				"table %q cannot have both a change feed and the column %q, because the feed reserves that name",

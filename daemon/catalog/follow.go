@@ -1,13 +1,14 @@
 package catalog
 
 import (
-	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 )
 
 func init() {
@@ -41,6 +42,24 @@ type Follow struct {
 
 	// Missing has the objects of the primary that this site lacks, so that a promotion needs no vault to name them.
 	Missing Inventory `json:"missing,omitempty"`
+
+	Copied CopiedSettings `json:"copied,omitzero"` // ApplyBackup maintains it
+}
+
+// CopiedSettings has the settings of the primary cluster that a second site may also choose itself. A setting follows
+// the primary as long as the site has this value. Its JSON is part of the disk format.
+type CopiedSettings struct {
+	Provider *wire.Provider    `json:"provider,omitempty"`
+	Vaults   map[string]string `json:"vaults,omitempty"` // the locations of those that steps have registered, by name
+}
+
+// continuedBy returns a copy of next with the copied settings of f, which may be nil. The result may be changed.
+func (f *Follow) continuedBy(next Follow) *Follow {
+	next.Copied = CopiedSettings{}
+	if f != nil {
+		next.Copied = CopiedSettings{f.Copied.Provider, maps.Clone(f.Copied.Vaults)}
+	}
+	return &next
 }
 
 // Source identifies the segment of a backup from which a segment was copied.
@@ -94,6 +113,7 @@ func (c *Promote) apply(s *State) (Result, error) {
 	last := s.follow
 	s.endRestore("")
 	s.follow = nil
+	s.isSuccessor = true
 	s.Registry = s.Registry.SkipIDs()
 	skipReservedVersions(s)
 	s.Vaults.removeSchedules(func(schedule wire.ScheduleState) bool { return schedule.Follow })

@@ -28,7 +28,7 @@ func (ts *TableStore) EntriesOf(table *Snapshot, segment string) (found []*Segme
 		return nil, fault.Errorf(fault.VersionNotFound, "no retained version of table %q has segment %.40q",
 			table.Name, segment).
 			WithHint("read a newer version; to keep versions longer: tarn table alter %s set retain-for=TIME",
-				table.Name)
+				fault.ShellWord(table.Name))
 	}
 	return found, nil
 }

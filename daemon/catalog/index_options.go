@@ -120,12 +120,15 @@ func renameIndexed(o wire.TableOptions, from, to string) wire.TableOptions {
 	o.Lookup = rename(o.Lookup)
 	o.Text = rename(o.Text)
 	o.Noncanonical = rename(o.Noncanonical)
-	o.Checks = renameChecked(o.Checks, func(name string) string {
+	newName := func(name string) string {
 		if name == from {
 			return to
 		}
 		return name
-	})
+	}
+	o.Checks = renameChecked(o.Checks, newName)
+	o.Indexes = renameIndexKeys(o.Indexes, newName)
+	o.ForeignKeys = renameReferencing(o.ForeignKeys, newName)
 	if o.PrimaryKey != nil {
 		o.PrimaryKey = append([]string{}, rename(o.PrimaryKey)...)
 	}

@@ -203,7 +203,7 @@ func (t *tableState) partitionNamed(text string) (found []schema.PartitionValue,
 	}
 	near := fault.DidYouMean(text, slices.Sorted(maps.Values(texts)))
 	return nil, fault.Errorf(fault.InvalidArgument, "table %q has no partition %q%s", t.name, text, near).
-		WithHint("tarn segment list %s lists the partitions", t.name)
+		WithHint("tarn segment list %s lists the partitions", fault.ShellWord(t.name))
 }
 
 // putLegalHold stores a legal hold in t, a copy of its table, replacing the active hold with the same name.

@@ -69,7 +69,9 @@ func (s *State) Recovered(node, id string, at time.Time, seen Epoch) *State {
 	next.Registry = s.Registry.SkipIDs()
 	next.TableStore.changes.index = next.index
 	next.by = nil
+	next.Leases = nil // they may lack updates, so their clients must send all versions again
 	skipReservedVersions(&next)
+	next.skipLostSequenceValues()
 	next.editTables(func(t *tableState) { t.skipOffsets(&next) })
 	next.Epochs.open = collections.NewMap[Epoch, *epochState]()
 	next.recovery = Recovery{

@@ -91,15 +91,15 @@ func (c *NameVersion) check(s *State, t *tableState, at *Snapshot) error {
 		return fault.Errorf(fault.InvalidArgument, "the lifetime of version %q is negative", c.Name)
 	case !isRetained: // only a running statement holds it
 		return fault.Errorf(fault.VersionNotFound, "version %d of table %q has expired", at.Version, t.name).
-			WithHint("tarn table history %s", t.name)
+			WithHint("tarn table history %s", fault.ShellWord(t.name))
 	case missing == nil && old.Version != int64(at.Version):
 		return fault.Errorf(fault.Conflict, "version %d of table %q already has the name %q",
 			old.Version, t.name, c.Name).
-			WithHint("tarn table version drop %s %s", t.name, c.Name)
+			WithHint("tarn table version drop %s %s", fault.ShellWord(t.name), c.Name)
 	case missing != nil && len(t.lastingNames(s.time)) >= maxNamedVersions:
 		return fault.Errorf(fault.LimitExceeded, "table %q has reached the limit of %d named versions",
 			t.name, maxNamedVersions).
-			WithHint("tarn table version list %s", t.name)
+			WithHint("tarn table version list %s", fault.ShellWord(t.name))
 	}
 
 	return t.checkComplete(at)
@@ -113,7 +113,7 @@ func (t *tableState) versionNamed(name string, now time.Time) (wire.NamedVersion
 	}
 	return wire.NamedVersion{}, fault.Errorf(fault.VersionNotFound, "table %q has no version named %.200q",
 		t.name, name).
-		WithHint("tarn table version list %s", t.name)
+		WithHint("tarn table version list %s", fault.ShellWord(t.name))
 }
 
 // lastingNames returns the named versions that have not expired at a time.
@@ -144,7 +144,7 @@ func (t *tableState) checkNoNames(now time.Time) error {
 	n := lasting[0]
 	return fault.Errorf(fault.InvalidArgument,
 		"table %q cannot be dropped or replaced, because it has the named version %q", t.name, n.Name).
-		WithState(fault.DependentObjects).WithHint("tarn table version drop %s %s", t.name, n.Name)
+		WithState(fault.DependentObjects).WithHint("tarn table version drop %s %s", fault.ShellWord(t.name), n.Name)
 }
 
 // NamedVersions returns the named versions of a table that have not expired at a time, in the order of naming.

@@ -98,7 +98,7 @@ func TestSchemas(t *testing.T) {
 		w.refuse(create(name), fault.TableExists)
 	}
 	w.must(Command{Change: &CreateSchema{Name: "public", IfNotExists: true}})
-	for _, name := range []string{"", "a.b", "a b", "a$log"} {
+	for _, name := range []string{"", "a.b", "a@b", "a$log"} {
 		w.refuse(create(name), fault.InvalidArgument)
 	}
 
@@ -125,7 +125,7 @@ func TestRename(t *testing.T) {
 	w.must(createTable("taken"))
 	w.refuse(rename(table.Name, "taken"), fault.TableExists)
 	w.refuse(rename(table.Name, table.Name), fault.TableExists)
-	w.refuse(rename(table.Name, "a b"), fault.InvalidArgument)
+	w.refuse(rename(table.Name, "a@b"), fault.InvalidArgument)
 	r := w.must(rename(table.Name, "shop.new"))
 	if r.Table.Name != "shop.new" || r.Table.ID != table.ID || r.Version != 3 || r.Table.Commit.TotalRows != 10 {
 		t.Errorf("got %+v; want version 3 with all rows", r.Table)

@@ -20,6 +20,8 @@ type Namespace struct {
 	tables  collections.Map[string, TableID]
 	views   collections.Map[string, *wire.View]
 	schemas collections.Map[string, schemaEntry] // created explicitly
+
+	sequences collections.Map[string, string] // their ids; no table or view has one of these names
 }
 
 type schemaEntry struct {
@@ -29,9 +31,10 @@ type schemaEntry struct {
 
 func newNamespace() Namespace {
 	return Namespace{
-		tables:  collections.NewMap[string, TableID](),
-		views:   collections.NewMap[string, *wire.View](),
-		schemas: collections.NewMap[string, schemaEntry](),
+		tables:    collections.NewMap[string, TableID](),
+		views:     collections.NewMap[string, *wire.View](),
+		schemas:   collections.NewMap[string, schemaEntry](),
+		sequences: collections.NewMap[string, string](),
 	}
 }
 
@@ -46,10 +49,16 @@ func (ns *Namespace) Views() []*wire.View { return ns.views.Values() }
 // View returns a view.
 func (ns *Namespace) View(name string) (*wire.View, bool) { return ns.views.Get(name) }
 
+// HasViewOfFeed reports whether any view reads a change feed. It takes linear time.
+func (ns *Namespace) HasViewOfFeed() bool {
+	isFeed := func(source wire.ViewSource) bool { return strings.HasSuffix(source.Current, wire.FeedSuffix) }
+	return slices.ContainsFunc(ns.Views(), func(v *wire.View) bool { return slices.ContainsFunc(v.Sources, isFeed) })
+}
+
 // Schemas returns the sorted names of all schemas except the default schema.
 func (ns *Namespace) Schemas() []string {
 	all := ns.schemas.Keys()
-	for _, name := range slices.Concat(ns.tables.Keys(), ns.views.Keys()) {
+	for _, name := range slices.Concat(ns.tables.Keys(), ns.views.Keys(), ns.sequences.Keys()) {
 		if in, _ := wire.SplitName(name); in != "" {
 			all = append(all, in)
 		}
@@ -60,6 +69,12 @@ func (ns *Namespace) Schemas() []string {
 
 // HasSchema reports whether a schema exists.
 func (ns *Namespace) HasSchema(name string) bool {
+	for sequence := range ns.sequences.From(name + ".") {
+		if strings.HasPrefix(sequence, name+".") {
+			return true
+		}
+		break
+	}
 	_, created := ns.schemas.Get(name)
 	return created || wire.IsDefaultSchema(name) || wire.IsSystemSchema(name) || len(ns.NamesInSchema(name)) > 0
 }
@@ -119,9 +134,10 @@ func (s *State) Definitions() Definitions {
 func (s *State) WithoutTemporary() *State {
 	next := *s
 	next.Namespace = Namespace{
-		tables:  permanent(s.Namespace.tables),
-		views:   permanent(s.Namespace.views),
-		schemas: permanent(s.Namespace.schemas),
+		tables:    permanent(s.Namespace.tables),
+		views:     permanent(s.Namespace.views),
+		schemas:   permanent(s.Namespace.schemas),
+		sequences: permanent(s.Namespace.sequences),
 	}
 	return &next
 }
@@ -146,13 +162,17 @@ func suggest(name string, names []string) string {
 	return fault.DidYouMean(name, visible)
 }
 
-// checkFree rejects a name that a table or view already uses.
+// checkFree rejects a name that a table, view or sequence already uses.
 func (ns *Namespace) checkFree(name string) error {
+	if ns.sequences.Contains(name) {
+		return fault.Errorf(fault.TableExists, "sequence %q already exists", name)
+	}
 	switch ns.kindOf(name) {
 	case "table":
 		return ExistsError(name)
 	case "view":
-		return fault.Errorf(fault.TableExists, "view %q already exists", name).WithHint("tarn table describe %s", name)
+		return fault.Errorf(fault.TableExists, "view %q already exists", name).
+			WithHint("tarn table describe %s", fault.ShellWord(name))
 	}
 	return nil
 }
@@ -160,7 +180,7 @@ func (ns *Namespace) checkFree(name string) error {
 // notATable returns the error for a view where a table is required.
 func notATable(name string) error {
 	return fault.Errorf(fault.Unsupported, "%q is a view, not a table", name).
-		WithHint("tarn table describe %s shows its query", name)
+		WithHint("tarn table describe %s shows its query", fault.ShellWord(name))
 }
 
 // renameTable gives t, a copy of a table, another name. It returns a description for the table's history.

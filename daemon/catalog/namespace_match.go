@@ -1,9 +1,9 @@
 package catalog
 
 import (
-	"slices"
 	"strings"
 
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
@@ -13,7 +13,7 @@ func (ns *Namespace) Matching(name string) []string {
 }
 
 // matchingKeys returns the keys that are prefix followed by rest in any case. It descends the map like a trie: for "ab"
-// it seeks "A" and "a", and tries "aB" and "ab" only if a key starts with "a". Keys are ASCII.
+// it seeks "A" and "a", and tries "aB" and "ab" only if a key starts with "a".
 func matchingKeys[V any](m collections.Map[string, V], prefix, rest string) (keys []string) {
 	next := ""
 	for next = range m.From(prefix) {
@@ -22,7 +22,10 @@ func matchingKeys[V any](m collections.Map[string, V], prefix, rest string) (key
 	switch {
 	case next == "" || !strings.HasPrefix(next, prefix):
 	case rest != "":
-		letters := slices.Compact([]string{strings.ToUpper(rest[:1]), strings.ToLower(rest[:1])})
+		letters := []string{ident.Fold(rest[:1])}
+		if upper := strings.ToUpper(letters[0]); upper != letters[0] && ident.Equal(upper, letters[0]) {
+			letters = []string{upper, letters[0]}
+		}
 		for _, letter := range letters {
 			keys = append(keys, matchingKeys(m, prefix+letter, rest[1:])...)
 		}

@@ -115,8 +115,9 @@ type Object struct {
 	// Hint is the command that ends the object's dependence on its owner and its dependencies.
 	Hint string
 
-	// Stopped is the reason why a view or materialized view cannot be read, or "".
+	// Stopped is the reason why a view or materialized view cannot be read, or "". Listings leave it to StopReasons.
 	Stopped string
+	sources wire.ViewSources
 
 	// IsInternal is set for temporary objects and for Tarn's own. Neither system.objects nor a restore lists them.
 	IsInternal bool

@@ -130,22 +130,38 @@ func adviseCertificate(m *missingObject, c savedCredential) {
 	m.Next = fault.Command("tarn cluster cert issue", append(c.arguments(m.Name), "--out", file)...)
 }
 
-// restoreProvider never replaces a provider, because that would end the logins of the administrators.
+// restoreProvider never replaces a provider that this cluster has chosen, because that would end the logins of its
+// administrators. A second site that has the provider of its primary follows each change, and the removal.
 func restoreProvider(r *restoration, all []decodedObject[*wire.Provider]) error {
+	var saved *wire.Provider
 	for _, o := range all {
-		p := o.value
-		if err := CheckText("issuer", p.Issuer, maxKeyBytes); err != nil {
+		saved = o.value
+		if err := CheckText("issuer", saved.Issuer, maxKeyBytes); err != nil {
 			return err
 		}
-		if r.trust.Cluster == "" || r.trust.Provider != nil {
-			continue
-		}
-		if err := r.applyNested(&SetProvider{Provider: p}); err != nil {
-			return err
-		}
-		r.settings = append(r.settings, fmt.Sprintf("identity provider %+q", strings.Join(providerArguments(p), " ")))
 	}
-	return nil
+	current := r.trust.Provider
+	isOwnChoice := current != nil
+	if r.isSecondSite() {
+		isOwnChoice = isOwnChoice && !isSameProvider(current, r.follow.Copied.Provider)
+		r.follow.Copied.Provider = saved
+	}
+	if r.trust.Cluster == "" || isOwnChoice || isSameProvider(current, saved) {
+		return nil
+	}
+
+	if saved != nil {
+		arguments := strings.Join(providerArguments(saved), " ")
+		r.settings = append(r.settings, fmt.Sprintf("identity provider %+q", arguments))
+	}
+	return r.applyNested(&SetProvider{Provider: saved})
+}
+
+func isSameProvider(a, b *wire.Provider) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return slices.Equal(providerArguments(a), providerArguments(b))
 }
 
 func providerArguments(p *wire.Provider) []string {

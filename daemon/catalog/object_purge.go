@@ -109,7 +109,8 @@ func takePurge(s *State, r purgeRecord) error {
 		return nil
 	}
 	s.purges = append(s.purges, r.Purge)
-	if r.Purge == nil || r.ID != int64(len(s.purges)) || len(r.Names) == 0 || len(r.Targets) == 0 {
+	isComplete := r.Purge != nil && len(r.Names) > 0 && len(r.Targets) > 0
+	if !isComplete || r.ID != int64(len(s.purges)) {
 		return fmt.Errorf("purge %d is invalid or out of order", len(s.purges))
 	}
 	return nil

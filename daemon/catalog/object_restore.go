@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
 	"reflect"
@@ -59,7 +60,7 @@ type ObjectSelection struct {
 func (sel ObjectSelection) includes(s *State, o SavedObject) bool {
 	k := ObjectKindNamed(o.Kind)
 	switch {
-	case sel.Follows:
+	case sel.Follows, o.Kind == sequenceObject: // restoreSequences selects them by the restored columns
 		return true
 	case k == nil || k.restore == nil:
 		return false
@@ -89,6 +90,10 @@ type restoration struct {
 	*RestoredObjects
 	formerRights *rights.State
 
+	// These are set after the tables.
+	tables  map[TableID]TableID // the ids of the restored tables, by their ids in the backup
+	isWhole bool
+
 	// settings has a line for each restored object that an administrator must confirm. Only the phases before the
 	// tables add lines. They quote all texts of the backup.
 	settings []string
@@ -111,7 +116,7 @@ func PlanObjects(s *State, all Inventory, sel ObjectSelection) (_ RestoredObject
 
 	trial := &restoration{State: s.settingsOnly(), RestoredObjects: &planned}
 	if sel.Follows {
-		trial.follow = &Follow{}
+		trial.follow = s.follow.continuedBy(*cmp.Or(s.follow, &Follow{}))
 	}
 	err := trial.restoreSettings()
 	return planned, trial.settings, err
@@ -131,15 +136,16 @@ func (s *State) settingsOnly() *State {
 	return trial
 }
 
-// restoreBeforeTables restores the objects that tables need. On a second site, s.follow must be set.
+// restoreBeforeTables restores the objects that tables need. On a second site, s.follow must be unpublished.
 func (c *RestoredObjects) restoreBeforeTables(s *State) error {
 	r := restoration{State: s, RestoredObjects: c}
 	return r.restoreSettings()
 }
 
 // restoreAfterTables restores the other objects.
-func (c *RestoredObjects) restoreAfterTables(s *State) error {
-	r := restoration{State: s, RestoredObjects: c}
+func (c *RestoredObjects) restoreAfterTables(s *State, tables map[TableID]TableID, isWhole bool) error {
+	r := restoration{State: s, RestoredObjects: c, tables: tables, isWhole: isWhole}
+	r.removeFormerVaults() // the previous tables may have needed them
 	return r.run(afterTables)
 }
 
@@ -194,6 +200,7 @@ func (t *tableState) continueAfterRestore(s *State) {
 
 // continueAfterPromotion is continueAfterRestore for a former second site. It also restores the primary's schedules.
 func continueAfterPromotion(s *State, last *Follow) error {
+	s.skipLostSequenceValues()
 	s.editTables(func(t *tableState) { t.continueAfterRestore(s) })
 	r := &restoration{State: s, RestoredObjects: &RestoredObjects{}}
 	return ObjectKindNamed(ScheduleObject).restore.apply(r, last.Missing.ofKind(ScheduleObject))

@@ -29,6 +29,7 @@ func init() {
 		revoke:      revokeOnTables,
 		dependents: []dependentKind{
 			{"index", dependentIndexes},
+			{"foreign key", dependentForeignKeys},
 			{"tag", dependentTags},
 			{"materialized view", dependentMaterializedViews},
 		},
@@ -195,14 +196,14 @@ func describeTable(t *tableState) Object {
 		Name:       t.name,
 		Owner:      ownerIn(t.rules),
 		Value:      tableValue{t},
-		Hint:       "ALTER TABLE " + t.name + " OWNER TO admin",
+		Hint:       "ALTER TABLE " + wire.SQLName(t.name) + " OWNER TO admin",
 		IsInternal: isInternalTable(t.newest),
 	}
 	if by := PolicyOf(t.options); by != nil {
 		o.Dependencies = dependenciesOn(vaultObject, by.Vaults...)
 	}
 	if t.traits().IsRefreshed {
-		o.Stopped = t.options.View.Sources.Stopped()
+		o.sources = t.options.View.Sources
 	}
 	return o
 }
@@ -220,7 +221,7 @@ func tablesInSchema(s *State, schema string) (all []Object) {
 // dropTables refuses a bucket with objects, because its users need not know that a schema has the same name.
 func dropTables(s *State, tables []Object) error {
 	for _, o := range tables {
-		drop := DropTable{Name: o.Name, IsEmptyBucket: true}
+		drop := DropTable{Name: o.Name, IsEmptyBucket: true, Cascade: true}
 		if _, err := drop.apply(s); err != nil {
 			return err
 		}
@@ -263,8 +264,8 @@ func describeView(v *wire.View) Object {
 		Owner:        ownerIn(v.Rules),
 		Value:        v,
 		Dependencies: dependenciesOn(tableObject, v.Dependencies...),
-		Hint:         "ALTER VIEW " + v.Name + " OWNER TO admin",
-		Stopped:      v.Sources.Stopped(),
+		Hint:         "ALTER VIEW " + wire.SQLName(v.Name) + " OWNER TO admin",
+		sources:      v.Sources,
 		IsInternal:   wire.IsTemporary(v.Name),
 	}
 	if !o.IsInternal {
@@ -317,7 +318,7 @@ func listPolicies(_ *State, t *tableState) []Object {
 			Name:         p.Name,
 			Value:        p,
 			Dependencies: dependenciesOn(roleObject, rights.RolesOf(p)...),
-			Hint:         fmt.Sprintf("DROP POLICY %s ON %s", p.Name, t.name),
+			Hint:         fmt.Sprintf("DROP POLICY %s ON %s", p.Name, wire.SQLName(t.name)),
 		}
 	})
 }
@@ -326,7 +327,7 @@ func listPolicies(_ *State, t *tableState) []Object {
 func listWebhooks(s *State, feed *tableState) []Object {
 	return describeEach(feed.webhooks, func(w wire.Webhook) Object {
 		source := cmp.Or(s.TableStore.EvenDropped(feed.parent), feed.newest)
-		drop := fmt.Sprintf("tarn webhook drop %s %s", source.Name, w.Name)
+		drop := fmt.Sprintf("tarn webhook drop %s %s", fault.ShellWord(source.Name), w.Name)
 		recreation := ""
 		if w.Secret == "" {
 			recreation = webhookCommand(source.Name, feed, w)

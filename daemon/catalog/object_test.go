@@ -32,7 +32,7 @@ var stateParts = map[string]any{
 // notObjects has the fields of stateParts that belong to no ObjectKind. A restore does not report them as missing.
 var notObjects = []struct{ part, fields string }{
 	// The machines of one cluster, and their keys.
-	{"State", "Topology Epochs Keys recovery protocol"},
+	{"State", "Topology Epochs Keys recovery isSuccessor protocol"},
 	{"trust", "Cluster CAs Rotation GossipKeys S3Root Joins"},
 
 	// The progress of commands and jobs.
@@ -41,11 +41,14 @@ var notObjects = []struct{ part, fields string }{
 	{"TableStore", "restores staged"},
 	{"Vaults", "copies wanted backups verified"},
 
+	// The readers that are connected to this cluster.
+	{"State", "Leases"},
+
 	// Entries on their way to the table system.audit.
 	{"State", "audit"},
 
 	// Counters, and indexes of the tables.
-	{"TableStore", "lastID segments shared topics syncStates materialized companions"},
+	{"TableStore", "lastID segments shared topics syncStates materialized referencing companions"},
 	{"TableStore", "formerFeeds unspilled changes altered"},
 
 	// The definition and the history of a table itself.
@@ -137,6 +140,7 @@ func withAllObjects(t *testing.T) *world {
 	w.must(createTable("gone"))
 	w.change(
 		&DropTable{Name: "gone"},
+		&CreateSequence{ID: "A", Name: "numbers"},
 		&CreateSchema{Name: "shop", Owner: "schema"},
 		&CreateView{wire.CreateView{Name: "v", Query: "SELECT 1"}},
 		&ChangeRights{Rules: &wire.AlterRules{Name: "v", Owner: "view"}},
@@ -234,7 +238,7 @@ func withObjects(s *State, all Inventory, sel ObjectSelection) (*State, error) {
 	if err := planned.restoreBeforeTables(next); err != nil {
 		return nil, err
 	}
-	return next, planned.restoreAfterTables(next)
+	return next, planned.restoreAfterTables(next, nil, true /* isWhole */)
 }
 
 func TestInventoryReportsAllThatItDoesNotRestore(t *testing.T) {

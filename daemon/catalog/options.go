@@ -69,6 +69,8 @@ func checkOwnScheme(text string) error {
 func withDefaults(o wire.TableOptions) wire.TableOptions {
 	all := MergeOptions(wire.DefaultTableOptions(), o)
 	all.Checks = o.Checks
+	all.Indexes = o.Indexes
+	all.ForeignKeys = o.ForeignKeys
 	all.Comment = o.Comment
 	all.Properties = o.Properties
 	all.View = o.View

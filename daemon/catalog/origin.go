@@ -28,6 +28,10 @@ type Origin struct {
 	Merged      *Merged                  `json:"merged,omitempty"` // nil: not the output of a merge
 	Change      RowChange                `json:"change,omitempty"` // "": inserted, upserted or merged rows
 	Key         string                   `json:"key,omitempty"`    // idempotency key of the load
+
+	Declared map[int32]schema.DeclaredType `json:"declared,omitempty"` // like Defaults
+
+	IsRestored bool `json:"restored,omitempty"` // it was copied from a backup into a staged table
 }
 
 // RowChange says that the rows of a segment are not new rows; see Origin.Change.
@@ -49,6 +53,7 @@ func (t *Snapshot) Origin(values []schema.PartitionValue, merged *Merged) Origin
 	if t.declared != nil {
 		options = *t.declared
 	}
+	options.ForeignKeys = nil  // a recovery may lack the referenced tables
 	options.View = nil         // its query can be long
 	if options.Bucket != nil { // its rules can be long
 		options.Bucket = &wire.BucketOptions{}
@@ -64,6 +69,15 @@ func (t *Snapshot) Origin(values []schema.PartitionValue, merged *Merged) Origin
 	}
 	if t.Traits().IsCompanion() {
 		o.Kind = t.Kind
+	}
+	for _, f := range t.Schema.Fields {
+		if f.Declared.Name == "" {
+			continue
+		}
+		if o.Declared == nil {
+			o.Declared = map[int32]schema.DeclaredType{}
+		}
+		o.Declared[f.ID] = f.Declared
 	}
 	if !slices.ContainsFunc(t.Schema.Fields, schema.Field.HasDefault) {
 		return o
@@ -84,11 +98,12 @@ func (o Origin) TableKind() wire.TableKind {
 	return cmp.Or(o.Kind, tablekind.Requested(o.Table, o.Options))
 }
 
-// WithDefaults returns a segment file's schema with the defaults of its columns.
+// WithDefaults returns a segment file's schema with the defaults and declared types of its columns.
 func (o Origin) WithDefaults(s *schema.Schema) *schema.Schema {
 	fields := slices.Clone(s.Fields)
 	for i, f := range fields {
 		fields[i].Default = o.Defaults[f.ID]
+		fields[i].Declared = o.Declared[f.ID]
 	}
 	return &schema.Schema{ID: s.ID, Fields: fields}
 }

@@ -180,7 +180,7 @@ func (c *MovePosition) admit(t *tableState, current storedPosition) error {
 		return fault.Errorf(fault.VersionNotFound,
 			"position %q of table %q is lost: its versions have expired, or the table was restored from a backup",
 			c.Name, t.name).
-			WithHint("tarn position drop %s %s; then read a new snapshot", t.name, c.Name)
+			WithHint("tarn position drop %s %s; then read a new snapshot", fault.ShellWord(t.name), c.Name)
 	case current.Retain != 0 && c.To != "" && c.Retain == 0:
 		return fault.Errorf(fault.InvalidArgument,
 			"position %q of table %q belongs to a reader, so each move must retain a version", c.Name, t.name).
@@ -193,11 +193,11 @@ func (c *MovePosition) admit(t *tableState, current storedPosition) error {
 		return fault.Errorf(fault.VersionNotFound, "position %q cannot retain version %d of table %q: "+
 			"it does not exist, or later versions have expired; the newest version is %d", c.Name, c.Retain, t.name,
 			t.newest.Version).
-			WithHint("tarn table history %s", t.name)
+			WithHint("tarn table history %s", fault.ShellWord(t.name))
 	default:
 		return nil
 	}
-	return err.WithHint("tarn position list %s", t.name)
+	return err.WithHint("tarn position list %s", fault.ShellWord(t.name))
 }
 
 // keepsAllFrom reports whether the table has a version and all later versions.
@@ -251,19 +251,19 @@ func (t *tableState) checkRollbackPositions(to *Snapshot) error {
 				t.name, to.Version).
 				WithHint(
 					"first drop its load history, after which COPY loads all objects again: tarn position drop %s '%s'",
-					t.name, p.Name)
+					fault.ShellWord(t.name), p.Name)
 		case IsOwnPosition(p.Name):
 			return fault.Errorf(fault.InvalidArgument,
 				"table %q cannot be rolled back to version %d, because its topic has received records since",
 				t.name, to.Version).
-				WithHint("clone the version: tarn table clone %s NEW --at %d", t.name, to.Version)
+				WithHint("clone the version: tarn table clone %s NEW --at %d", fault.ShellWord(t.name), to.Version)
 		case t.wasNewestAt(to.Version, p.Index):
 		default:
 			return fault.Errorf(fault.InvalidArgument,
 				"table %q cannot be rolled back to version %d, because position %q has moved since",
 				t.name, to.Version, p.Name).
 				WithHint("stop the writer, run tarn position drop %s %s, roll back, "+
-					"and create the position again with the value for that version", t.name, p.Name)
+					"and create the position again with the value for that version", fault.ShellWord(t.name), p.Name)
 		}
 	}
 	return nil

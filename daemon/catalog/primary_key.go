@@ -117,7 +117,7 @@ func (t *tableState) checkRollbackKey(to *Snapshot) error {
 	return fault.Errorf(fault.InvalidArgument,
 		"table %q had a different or no primary key in version %d, so that version may have duplicate keys",
 		t.name, to.Version).
-		WithHint("first remove the key: tarn table alter %s set primary-key=", t.name)
+		WithHint("first remove the key: tarn table alter %s set primary-key=", fault.ShellWord(t.name))
 }
 
 // CheckSequence rejects a column that cannot be a table's sequence column (SequenceBy), which orders rows with the same

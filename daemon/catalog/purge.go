@@ -43,6 +43,8 @@ type Erasure struct {
 	IsNumber    bool     `json:"is_number,omitempty"`    // the column has a numeric type
 	FormerNames []string `json:"former_names,omitempty"` // of the table
 
+	Renamed []Renamed `json:"renamed,omitempty"` // only for a bucket
+
 	// Time is the time of the request. DiscardUploads is as in wire.Purge.
 	Time           time.Time `json:"time"`
 	DiscardUploads bool      `json:"discard_uploads,omitempty"`
@@ -52,6 +54,14 @@ type Erasure struct {
 
 	// Repeats is as in wire.PurgeReceipt. A repeated purge concerns only the restored tables.
 	Repeats string `json:"repeats,omitempty"`
+}
+
+// Renamed identifies an object that was renamed to a purged key, or one of its parts. It is stored because the row with
+// that key may be erased first, and because an older backup has only the earlier key.
+type Renamed struct {
+	Content  int64 `json:"content"`
+	Uploaded int64 `json:"uploaded"` // in Unix microseconds; a restored bucket reuses content ids
+	Sequence int64 `json:"sequence"` // of the rename; the rows of later renames stay
 }
 
 // HashBytes is the size of a value's hash in Erasure.Hashes.

@@ -108,6 +108,7 @@ func (e *Erasure) Exemptions() []string {
 		"independent copies that users made, as with CREATE TABLE AS, INSERT … SELECT or COPY TO",
 		"the content of other objects in buckets, including the files that COPY has loaded",
 		"copies outside the cluster, and disks and vaults that left it before the purge",
+		"earlier versions that lack the values: a row before an update, and a deleted object before its rename",
 		"other spellings and encodings of the values",
 	}
 	if e.IsNumber {

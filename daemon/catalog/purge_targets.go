@@ -5,10 +5,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
-
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 )
@@ -310,7 +309,7 @@ func (e *Erasure) describeRecords(target *Target, topic Relative) {
 	for _, s := range topic.Schemas {
 		for _, f := range s.Fields {
 			if !slices.Contains(target.Names, f.Name) {
-				others[strings.ToLower(f.Name)] = true
+				others[ident.Fold(f.Name)] = true
 			}
 		}
 	}

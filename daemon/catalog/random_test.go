@@ -201,6 +201,7 @@ func (l *randomLake) change(s *State) Change {
 			Options: wire.TableOptions{Bucket: &wire.BucketOptions{}},
 		}},
 		&NoteFiles{Table: t.ID},
+		&NoteViewTypes{RetypedView{Name: t.Name, Types: newSourceBinder(s, s).typesOfAll(s.viewSources(t.Name))}},
 		&SetHold{Name: "case", Table: t.Name, For: 10 * time.Second},
 		&RetypeView{Name: t.Name, Fields: fields()[:1], Mode: wire.Additive, State: fields()[:2]},
 		&CreateWebhook{

@@ -14,9 +14,10 @@ func init() { register(&ReclaimVersions{}, &PurgeDropped{}) }
 // ReclaimVersions expires the old versions that could undo nothing:
 //
 //   - those of buckets, topics and the like; see tablekind.Traits.HasDisposableHistory;
-//   - those of a table whose versions all have the same rows, as after ExpireEarly and a merge.
+//   - those with the current rows, if a table has no others since its last named or held version, as after ExpireEarly
+//     and a merge.
 //
-// Versions stay if they are read, named or held, or if a position or the option RetainVersions retains them.
+// Versions stay if they are read, leased, named or held, or if a position or the option RetainVersions retains them.
 type ReclaimVersions struct {
 	InUse []TableVersion `json:"in_use,omitempty"` // versions that queries read
 }
@@ -43,16 +44,24 @@ func (c *ReclaimVersions) selections(s *State, now time.Time) (all []*versionSel
 		if !t.hasOldEntries() {
 			continue
 		}
-		if !t.traits().HasDisposableHistory(t.newest.Options) && !t.periodOf(0).isCurrent() {
+		earlier := 0 // the number of versions with other rows that must stay
+		if !t.traits().HasDisposableHistory(t.newest.Options) {
+			earlier = t.periodOf(t.commits.Len() - 1).first
+		}
+		if earlier > 0 && t.commits.View()[earlier-1].Version > t.lastPinned() {
 			continue
 		}
 
 		kept := newVersionSelection(t, c.InUse)
+		for i := range earlier {
+			kept.keep(i)
+		}
 		kept.keepFrom(kept.currentAt(now.Add(-readersKeep)))
 		kept.keepFrom(kept.newest(t.options.RetainVersions))
 		kept.keepTombstones(now)
 		kept.keepNamed(now)
 		kept.keepPositions(now)
+		kept.keepLeased(s)
 		kept.keepRollbacks()
 		if slices.Contains(kept.kept, false) {
 			all = append(all, kept)
@@ -61,11 +70,31 @@ func (c *ReclaimVersions) selections(s *State, now time.Time) (all []*versionSel
 	return all
 }
 
-// KeepsOldFiles reports whether the history of a table keeps files besides those of its newest version, or would keep
-// the inputs of a merge indefinitely.
-func (ts *TableStore) KeepsOldFiles(id TableID) bool {
+// lastPinned returns the newest version that has a name or a legal hold, or 0.
+func (t *tableState) lastPinned() (last Version) {
+	for _, n := range t.namedVersions {
+		last = max(last, Version(n.Version))
+	}
+	for _, h := range t.legalHolds {
+		last = max(last, Version(h.Version))
+	}
+	return last
+}
+
+// ShrinkableAfter returns the version after which a segment must have been added, so that no name or legal hold keeps
+// it after a merge. ok is false while the later history keeps files besides those of the newest version.
+func (ts *TableStore) ShrinkableAfter(id TableID) (pinned Version, ok bool) {
 	t, ok := ts.tables.Get(id)
-	return !ok || t.hasOldEntries() || len(t.legalHolds)+len(t.namedVersions) > 0
+	if !ok {
+		return 0, false
+	}
+	pinned = t.lastPinned()
+	for seg := range t.all.where(func(sum Totals) bool { return sum.removed > 0 }) {
+		if seg.Removed != 0 && seg.Since() > pinned {
+			return 0, false
+		}
+	}
+	return pinned, true
 }
 
 // PurgeDropped permanently deletes dropped tables before their undrop period (KeepDropped) ends, because no disk of

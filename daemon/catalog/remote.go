@@ -61,7 +61,7 @@ func (c *SetRemote) store(s *State) (Result, error) {
 	roles := slices.Concat(c.Readers, c.Writers)
 	size := len(c.Endpoint + c.Region + c.KeyID + c.Secret + strings.Join(roles, ","))
 	switch {
-	case checkTableName(c.Name) != nil:
+	case !isPlainName(c.Name):
 		return Result{}, fault.Errorf(fault.InvalidArgument, "remote name %.80q: want letters, digits, '_', '-' or '.'",
 			c.Name)
 	case size > 4*maxKeyBytes:

@@ -104,7 +104,9 @@ func (c *BeginRestore) apply(s *State) (Result, error) {
 	}
 	old := s.TableStore.RestoreOf(next.Table)
 	isSameRun := old != nil && old.Run == next.Run
-	if (c.IsRetry && !isSameRun) || (isSameRun && old.Round > next.Round) {
+	isTakenOver := c.IsRetry && !isSameRun
+	isEarlierRound := isSameRun && next.Round < old.Round
+	if isTakenOver || isEarlierRound {
 		return Result{}, ErrRestoreChanged
 	}
 

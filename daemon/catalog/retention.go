@@ -17,14 +17,14 @@ import (
 //     all tables;
 //   - the last RetainVersions versions with tombstones that a merge has since removed, for RetainFor;
 //   - versions that queries read, or may have begun to read;
-//   - versions that a reader's position retains, and named versions;
+//   - versions that a reader's position or a lease retains, and named versions;
 //   - the newest RetainVersions versions, if the option was set.
 //
 // Other recent versions stay as far as a space budget allows. They are expensive because they keep the inputs of
 // merges: a row that is appended alone takes 4 KiB in its first segment, and after merges a few bytes. See
 // docs/internals/catalog.md.
 const (
-	thinAfter   = 16 * time.Minute // versions are recent for this long; the lease of a mount is 15 minutes
+	thinAfter   = 16 * time.Minute // versions are recent for this long
 	hourlyAfter = 6 * time.Hour
 
 	// maxOwnVersionBytes is the most space that the version of a statement may take beside the version after its merge.

@@ -104,8 +104,8 @@ func (files versionedFiles) costs(kept []bool) (each, from []int64) {
 	return each[:len(kept)], from[:len(kept)]
 }
 
-// OldVersions describes the old versions of a table, which must exist. It takes linear time in their changes and in the
-// dropped tables.
+// OldVersions describes the old versions of a table, which must exist. It takes linear time in their changes, in the
+// dropped tables, and in the segments if the table has deleted rows.
 func (s *State) OldVersions(id TableID) wire.OldVersions {
 	t, _ := s.TableStore.tables.Get(id)
 	old := wire.OldVersions{Table: t.name, Versions: t.commits.Len() - 1, Since: t.periodOf(0).since.Time}
@@ -114,6 +114,7 @@ func (s *State) OldVersions(id TableID) wire.OldVersions {
 			old.Bytes += f.bytes
 		}
 	}
+	old.DeletedBytes = t.newest.deletedBytes()
 
 	for _, d := range s.TableStore.dropped.Values() {
 		if d.replaced && d.name == t.name {
@@ -122,4 +123,17 @@ func (s *State) OldVersions(id TableID) wire.OldVersions {
 		}
 	}
 	return old
+}
+
+// deletedBytes estimates the share of deleted rows in the segments on disks.
+func (t *Snapshot) deletedBytes() (bytes int64) {
+	if t.Commit.TotalDeleted == 0 {
+		return 0
+	}
+	for seg := range t.All() {
+		if deleted := seg.Rows - seg.LiveRows(); deleted > 0 && !seg.IsArchived() {
+			bytes += int64(float64(seg.Bytes) * float64(deleted) / float64(seg.Rows))
+		}
+	}
+	return bytes
 }

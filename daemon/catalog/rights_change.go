@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
@@ -122,7 +123,10 @@ func (s *State) grant(who rights.Subject, c wire.GrantOn) error {
 		}
 		return e.Grant(c)
 	}
-	if c.On == wire.OnTables {
+	switch c.On {
+	case wire.OnSequences, wire.OnAllSequences:
+		return s.grantOnSequences(who, c, change)
+	case wire.OnTables:
 		return s.editEach(who, c.Names, change)
 	}
 	for i, name := range c.Names {
@@ -153,7 +157,7 @@ func mayNeedGrant(s *State, who rights.Subject, name string) bool {
 		return false
 	}
 	if v, isView := s.Namespace.views.Get(name); isView {
-		return v.AsOwner
+		return v.Security.MayRunAsOwner()
 	}
 	t, exists := s.findTable(name)
 	return exists && (t.traits().IsRefreshed || (t.rules != nil && t.rules.NeedsGrant))
@@ -181,6 +185,9 @@ func (s *State) alterRules(who rights.Subject, c wire.AlterRules) error {
 		}
 		return s.editSchemaRules(who, name, change)
 	}
+	if q := s.sequenceNamed(c.Name); q != nil && c.Owner != "" && !wire.IsTemporary(c.Name) {
+		return s.editSequenceRules(who, q, change)
+	}
 	err := s.editRules(who, c.Name, change)
 	if c.IfExists && fault.IsCode(err, fault.TableNotFound) {
 		return nil
@@ -199,7 +206,7 @@ func (s *State) editEach(who rights.Subject, names []string, change func(*rights
 
 // editRules changes the rules of a table or view that a subject owns.
 func (s *State) editRules(who rights.Subject, name string, change func(*rights.Editor) error) error {
-	if strings.EqualFold(name, wire.AuditTable) {
+	if ident.Equal(name, wire.AuditTable) {
 		return s.editRights().EditAudit(who, change)
 	}
 	if wire.IsSystemTable(name) || wire.IsTemporary(name) {

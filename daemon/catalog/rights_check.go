@@ -6,6 +6,7 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -15,13 +16,21 @@ import (
 
 // caller returns the subject that has requested the current command.
 func (s *State) caller() rights.Subject {
-	if len(s.by) == 0 || s.by[0].Role == "" {
+	if len(s.by) == 0 {
 		return rights.Nobody
 	}
-	if s.by[0].IsSuperuser() {
+	return s.subjectOf(s.by[0])
+}
+
+// subjectOf returns a client with its current roles.
+func (s *State) subjectOf(c audit.Caller) rights.Subject {
+	if c.Role == "" {
+		return rights.Nobody
+	}
+	if c.IsSuperuser() {
 		return rights.Superuser
 	}
-	return s.Rights.Subject(s.by[0].Name, s.by[0].Role)
+	return s.Rights.Subject(c.Name, c.Role)
 }
 
 // AccessTo returns the access of a subject to a table or view. For a free name, it is the access to a table without
@@ -121,7 +130,7 @@ func (s *State) setSchemaOwner(name, owner string) error {
 	}
 	if !wire.IsTemporary(name) && !who.Rank.May(credential.Writer) {
 		return rights.Denied("permission denied: %s needs the role writer to create a schema", who.User).
-			WithHint("an administrator can run: CREATE SCHEMA %s AUTHORIZATION %s", name, who.User)
+			WithHint("an administrator can run: CREATE SCHEMA %s AUTHORIZATION %s", wire.SQLName(name), who.User)
 	}
 	hasNoOwner := who.Owner == "" && owner == ""
 	if wire.IsTemporary(name) || s.Namespace.HasSchema(name) || hasNoOwner {

@@ -105,8 +105,16 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 
+	if len(ended) > 0 {
+		effect := RowEffect{Deletes: true, Updates: old.newest.Schema.Names()}
+		if err := s.CheckActions(s.caller(), old.newest, effect); err != nil {
+			return Result{}, err
+		}
+	}
+
 	slices.SortFunc(again, compareSegments)
 	t.replace(ended, again, version)
+	s.passPeaks(t.newest.Schema)
 	t.rollBackKeys(before.Version, version)
 	entry.DirectWrite = t.directWriteAt(s.time)
 	return s.commitTo(&t, entry), nil
@@ -119,7 +127,7 @@ func (t *tableState) checkRollbackRows(to *Snapshot) error {
 			return fault.Errorf(fault.InvalidArgument,
 				"table %q cannot be rolled back to version %d, in which column %q had another type",
 				t.name, to.Version, f.Name).
-				WithHint("tarn table clone %s NEW --at %d", t.name, to.Version)
+				WithHint("tarn table clone %s NEW --at %d", fault.ShellWord(t.name), to.Version)
 		}
 	}
 	if err := t.checkRollbackKey(to); err != nil {

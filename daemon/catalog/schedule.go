@@ -24,7 +24,7 @@ func init() {
 		snapshot:     storeSlice(func(s *State) *[]wire.ScheduleState { return &s.Vaults.schedules }),
 		restore:      restoreIn(afterTables, restoreSchedules),
 		staysDropped: true,
-		advise:       func(m *missingObject) { m.Next = "tarn backup schedule list" },
+		advise:       adviseWith(adviseSchedule),
 		resume:       resumeSchedule,
 	})
 }
@@ -162,10 +162,14 @@ func (c *NoteScheduledRun) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// NoteVerified records that all files of a backup of this cluster were read back, and were intact.
+// NoteVerified records that all files of a backup of this cluster were read back, and were intact; or that its last
+// backup in a vault is damaged.
 type NoteVerified struct {
-	Vault  string          `json:"vault"` // a name or location, as in a schedule
-	Backup wire.LastBackup `json:"backup"`
+	Vault  string          `json:"vault"`           // a name or location, as in a schedule
+	Backup wire.LastBackup `json:"backup,omitzero"` // zero if IsDamaged is set
+
+	VaultID   string `json:"vault_id,omitempty"`
+	IsDamaged bool   `json:"is_damaged,omitempty"`
 }
 
 func (*NoteVerified) kind() changeKind {
@@ -175,7 +179,20 @@ func (*NoteVerified) kind() changeKind {
 func (*NoteVerified) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *NoteVerified) apply(s *State) (Result, error) {
-	s.Vaults.verified = new(c.Backup)
+	known := s.Vaults.verified
+	isOlder := known != nil && c.Backup.Time.Before(known.Time) && !known.Time.After(s.time)
+	damagedIn := ""
+	if c.IsDamaged {
+		s.Vaults.verified = nil // it may share the damaged files
+		damagedIn = c.Vault
+	} else if !isOlder {
+		s.Vaults.verified = new(c.Backup)
+	}
+
+	if i := slices.IndexFunc(s.Vaults.backups, func(n NoteBackup) bool { return n.Vault == c.VaultID }); i >= 0 {
+		s.Vaults.backups = slices.Clone(s.Vaults.backups)
+		s.Vaults.backups[i].DamagedIn = damagedIn
+	}
 	if i := s.Vaults.scheduleOf(c.Vault); i >= 0 {
 		s.Vaults.schedules = slices.Clone(s.Vaults.schedules)
 		s.Vaults.schedules[i].LastVerified = c.Backup.Time
@@ -183,7 +200,19 @@ func (c *NoteVerified) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// LastVerifiedBackup returns the backup that was verified last, in any vault, or nil. Do not change it.
+// Damaged returns the names or locations of the vaults in which this cluster's last backup is known to be damaged.
+func (vs *Vaults) Damaged() (names []string) {
+	for _, last := range vs.backups {
+		v, isNamed := vs.byName.Get(last.DamagedIn)
+		isGone := isNamed && (v.Removed || v.ID != last.Vault)
+		if last.DamagedIn != "" && !isGone {
+			names = append(names, last.DamagedIn)
+		}
+	}
+	return names
+}
+
+// LastVerifiedBackup returns the newest verified backup, in any vault, or nil. Do not change it.
 func (vs *Vaults) LastVerifiedBackup() *wire.LastBackup { return vs.verified }
 
 // Schedules returns the schedules for backups and following, oldest first. Do not change the slice, because it is
@@ -241,6 +270,14 @@ func restoreSchedules(r *restoration, all []decodedObject[savedSchedule]) error 
 		}
 	}
 	return nil
+}
+
+func adviseSchedule(m *missingObject, saved savedSchedule) {
+	m.Next = "tarn backup schedule list"
+	name := m.state.Vaults.nameOfID(saved.VaultID)
+	if name != saved.Vault && m.state.Vaults.scheduleOf(name) >= 0 {
+		m.Reason = "its vault has the name " + name + " here, and a schedule under that name"
+	}
 }
 
 // resumeSchedule makes the first run due at once, because the cluster has no backup of its own yet.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
@@ -40,6 +41,9 @@ func (c *CreateSchema) audit(*State, Result) audit.Entry {
 }
 
 func (c *CreateSchema) apply(s *State) (Result, error) {
+	if c.RenamedFrom != "" {
+		return Result{}, c.beginRename(s)
+	}
 	_, created := s.Namespace.schemas.Get(c.Name)
 	// A bucket leaves its name free, but not for another owner, who would control the access to the bucket.
 	isFree := !s.Namespace.HasSchema(c.Name) || (IsBucketSchema(s, c.Name) && c.Owner == "")
@@ -64,6 +68,43 @@ func (c *CreateSchema) apply(s *State) (Result, error) {
 	}
 	edit(&s.Namespace.schemas).Set(c.Name, schemaEntry{token: token})
 	return Result{}, nil
+}
+
+// beginRename creates the schema with the rules and properties of another. The same transaction then moves the tables
+// and views, and drops the other schema.
+func (c *CreateSchema) beginRename(s *State) error {
+	old := c.RenamedFrom
+	if err := s.checkSchemaVisible(s.caller(), old); err != nil {
+		return err
+	}
+	if err := checkSchemaName(c.Name); err != nil {
+		return err
+	}
+	if wire.IsDefaultSchema(old) || wire.IsTemporary(c.Name) {
+		return fault.Errorf(fault.Unsupported, "schema %q cannot be renamed to %q", old, c.Name).
+			WithHint("move each table: ALTER TABLE t SET SCHEMA …")
+	}
+	if who := s.caller(); !who.Rank.May(credential.Writer) {
+		return rights.Denied("permission denied: %s needs the role writer to rename a schema", who.User)
+	}
+	if s.Namespace.HasSchema(c.Name) {
+		return fault.Errorf(fault.TableExists, "schema %q already exists", c.Name)
+	}
+	if err := s.checkNoneHidden(old, s.Namespace.NamesInSchema(old)); err != nil {
+		return err
+	}
+	if len(tasksInSchema(s, old)) > 0 {
+		return fault.Errorf(fault.Unsupported, "schema %q cannot be renamed, because its tasks would not follow", old).
+			WithHint("save the output of SHOW CREATE ALL TASKS, and drop them first")
+	}
+
+	entry, _ := s.Namespace.schemas.Get(old)
+	edit(&s.Namespace.schemas).Set(c.Name, entry)
+	edit(&s.Namespace.schemas).Set(old, entry) // it must exist until it is dropped with its rules
+	if s.Rights.Mentions(old) || s.Rights.Mentions(c.Name) {
+		s.editRights().CopySchema(old, c.Name)
+	}
+	return nil
 }
 
 // IsBucketSchema reports whether a schema exists only as the prefix of buckets' tables, like photos in photos.objects.
@@ -177,7 +218,7 @@ func checkSchemaName(name string) error {
 	isReserved := wire.IsDefaultSchema(name) || wire.IsSystemSchema(name)
 	if err != nil || strings.Contains(name, ".") || isReserved {
 		return fault.Errorf(fault.InvalidArgument, "schema name %.80q: "+
-			"want letters, digits, '_' or '-', with '~' between levels, and not a reserved schema name", name)
+			"want a table name without '.', with '~' only between levels, and not a reserved schema name", name)
 	}
 	return nil
 }
@@ -232,7 +273,7 @@ func listSchemas(s *State) []Object {
 		o := Object{
 			Name:       r.Name,
 			Value:      []any{r, value.Rules},
-			Hint:       "ALTER SCHEMA " + r.Name + " OWNER TO admin",
+			Hint:       "ALTER SCHEMA " + wire.SQLName(r.Name) + " OWNER TO admin",
 			IsInternal: !s.Namespace.schemas.Contains(r.Name) || wire.IsTemporary(r.Name),
 		}
 		if s.Namespace.schemas.Contains(r.Name) || r.Name == wire.DefaultSchema {

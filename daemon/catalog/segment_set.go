@@ -178,7 +178,7 @@ func (t *Snapshot) Named(ids []string) ([]*Segment, error) {
 		if found[i] == nil {
 			return nil, fault.Errorf(fault.InvalidArgument, "segment %s is not part of table %s at version %d",
 				text, t.Name, t.Version).
-				WithHint("tarn segment list %s", t.Name)
+				WithHint("tarn segment list %s", fault.ShellWord(t.Name))
 		}
 	}
 	t.Sort(found)

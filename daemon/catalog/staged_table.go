@@ -346,6 +346,11 @@ func (ts *TableStore) Staged(id TableID) *Snapshot {
 	return nil
 }
 
+// IsBeingRestored reports whether an unfinished restore will publish a table with a name.
+func (ts *TableStore) IsBeingRestored(name string) bool {
+	return slices.ContainsFunc(ts.staged.Values(), func(t *stagedTable) bool { return t.name == name })
+}
+
 // AllStaged yields the future snapshots of all staged tables.
 func (ts *TableStore) AllStaged(yield func(*Snapshot) bool) {
 	ts.staged.Scan(func(_ TableID, t *stagedTable) bool { return yield(t.newest) })

@@ -35,8 +35,11 @@ type State struct {
 	Registry   *subjects.State // the schema registry; never nil
 
 	JobAttempts JobAttempts
+	Leases      VersionLeases
 
 	RestoredReceipts []wire.PurgeReceipt // of the purges of other clusters, oldest first
+
+	sequences collections.Map[string, *Sequence] // by id; outside of Namespace, which no nextval may change
 
 	purges   []*Purge
 	trust    auth.State // zero before InitTrust
@@ -44,6 +47,8 @@ type State struct {
 	follow   *Follow  // nil: the cluster is not a second site
 	recovery Recovery // the latest recovery
 	protocol Protocol // 0: the first
+
+	isSuccessor bool // the cluster has restored another cluster as a whole, or was promoted
 
 	manifests       manifest.Set
 	cleansManifests bool   // the next Spill rewrites the oldest manifests; not stored
@@ -71,6 +76,7 @@ func NewState() *State {
 		TableStore: newTableStore(),
 		Namespace:  newNamespace(),
 		Vaults:     newVaults(),
+		sequences:  collections.NewMap[string, *Sequence](),
 		Epochs:     Epochs{open: collections.NewMap[Epoch, *epochState]()},
 		Rights:     &rights.State{},
 		Registry:   &subjects.State{},
@@ -131,6 +137,10 @@ func (s *State) tableNamed(name string) (*tableState, error) {
 	}
 	if s.Namespace.kindOf(name) == "view" {
 		return nil, notATable(name)
+	}
+	if s.Namespace.sequences.Contains(name) {
+		return nil, fault.Errorf(fault.TableNotFound, "%q is a sequence, not a table", name).
+			WithHint("use ALTER SEQUENCE or DROP SEQUENCE; on the PostgreSQL port: SELECT last_value, is_called FROM …")
 	}
 	if d := s.TableStore.lastDropped(name); d != nil {
 		return nil, d.notFoundError()

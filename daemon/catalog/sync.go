@@ -34,7 +34,7 @@ func checkReplicas(s *State, before *State, changed []TableID) error {
 		isDropped := !s.TableStore.tables.Contains(id)
 		if isDropped || now.changedRowsAfter(old.newest.Version) || !now.isDefinedLike(old) {
 			return fault.Errorf(fault.Unsupported, "table %q is a replica, and only tarn sync changes it", old.name).
-				WithHint("tarn sync detach %s", old.name)
+				WithHint("tarn sync detach %s", fault.ShellWord(old.name))
 		}
 	}
 	return nil
@@ -63,6 +63,7 @@ func isSameExceptComment(a, b schema.Field) bool {
 		a.Name == b.Name &&
 		a.Nullable == b.Nullable &&
 		a.Default == b.Default &&
+		a.Declared == b.Declared &&
 		arrow.TypeEqual(a.Type, b.Type)
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
@@ -23,6 +24,10 @@ func (t *Snapshot) ReportedName() string { return t.Traits().ReportedName(t.Name
 func (t *tableState) checkDefinition() error {
 	if err := checkOptions(t.options); err != nil {
 		return err
+	}
+	if t.options.Topic.Format != "" && !isPlainName(t.traits().ParentName(t.name)) {
+		return fault.Errorf(fault.InvalidArgument, "topic name %.80q: Kafka allows letters, digits, '_', '-' and '.'",
+			t.name)
 	}
 	return t.traits().CheckDefinition(t.name, t.options)
 }

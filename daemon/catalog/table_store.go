@@ -22,6 +22,7 @@ type TableStore struct {
 	topics       tableSet // see Topics
 	syncStates   tableSet // see SyncStates
 	materialized tableSet // the materialized views
+	referencing  tableSet // the tables with foreign keys
 
 	companions collections.Map[TableID, []TableID] // see companionsOf; derived from tableState.parent
 
@@ -41,6 +42,7 @@ func newTableStore() TableStore {
 		tables:       collections.NewMap[TableID, *tableState](),
 		topics:       collections.NewMap[TableID, bool](),
 		materialized: collections.NewMap[TableID, bool](),
+		referencing:  collections.NewMap[TableID, bool](),
 		syncStates:   collections.NewMap[TableID, bool](),
 		companions:   collections.NewMap[TableID, []TableID](),
 		dropped:      collections.NewMap[TableID, *droppedTable](),
@@ -73,6 +75,7 @@ type tableSet = collections.Map[TableID, bool]
 func (ts *TableStore) updateTableSets(t *tableState, exists bool) {
 	ts.indexCompanion(t, exists)
 	setMember(&ts.topics, t.id, exists && t.traits().HasOffsets)
+	setMember(&ts.referencing, t.id, exists && len(t.options.ForeignKeys) > 0)
 	setMember(&ts.syncStates, t.id, exists && t.kind == wire.KindSyncState)
 	setMember(&ts.materialized, t.id, exists && t.traits().IsRefreshed)
 }

@@ -135,7 +135,7 @@ func (s *State) commitAt(t *tableState, at time.Time) (Commit, error) {
 				"table %q cannot be read as of %s, because a recovery may have lost commits; "+
 					"the nearest kept times are %s and %s",
 				t.name, timeText(at), timeText(gap.After), timeText(gap.Before)).
-				WithHint("tarn table history %s", t.name)
+				WithHint("tarn table history %s", fault.ShellWord(t.name))
 		}
 	}
 
@@ -155,7 +155,7 @@ func (s *State) commitAt(t *tableState, at time.Time) (Commit, error) {
 	return Commit{}, fault.Errorf(fault.VersionNotFound, "table %q has no retained version as of %s; %s",
 		t.name, timeText(at), t.nearestTimes(at, s.time)).
 		WithHint("tarn table history %s lists the kept times; "+
-			"full hours, and full minutes of the last 6 hours, are kept in all tables", t.name)
+			"full hours, and full minutes of the last 6 hours, are kept in all tables", fault.ShellWord(t.name))
 }
 
 // notCreated returns the error for a time before a table's creation.
@@ -168,7 +168,7 @@ func (s *State) notCreated(t *tableState, at time.Time) error {
 				d.id, s.Namespace.unusedName(t.name))
 		}
 	}
-	return err.WithHint("tarn table history %s", t.name)
+	return err.WithHint("tarn table history %s", fault.ShellWord(t.name))
 }
 
 // nearestTimes names a time in the retained periods before and after at. It prefers the instants that all tables keep.
@@ -210,7 +210,7 @@ func (t *tableState) commitOf(v Version) (Commit, error) {
 	if held, ok := t.heldVersion(v); ok {
 		return held, nil
 	}
-	return Commit{}, t.notRetained(v, next).WithHint("tarn table history %s", t.name)
+	return Commit{}, t.notRetained(v, next).WithHint("tarn table history %s", fault.ShellWord(t.name))
 }
 
 // notRetained returns the error for a missing version, which would be at index next of the history.

@@ -15,6 +15,10 @@ const (
 	TopicFloor = "floor"
 )
 
+// mayHaveLostTopics reports whether consumers may know the offsets of topics and change feeds that were created after
+// the backup or checkpoint from which the catalog stems. Their names are unknown, so all new topics skip offsets.
+func (s *State) mayHaveLostTopics() bool { return s.isSuccessor || s.recovery.Number > 0 }
+
 // skipOffsets raises the floor of t, an unpublished copy of an earlier state of a topic, above the offsets that the
 // topic has assigned since. The floor is the time in microseconds, because a fixed distance would give the same offsets
 // to two restores of one backup. A change feed restarts by itself.
@@ -34,4 +38,10 @@ func (t *tableState) skipOffsets(s *State) {
 		floor = highest + reservedSequences
 	}
 	t.setPositionNumber(s, TopicFloor, floor)
+}
+
+// IsUnusedTopic reports whether a name belongs to a raw topic that has had no commit since its creation.
+func IsUnusedTopic(s *State, name string) bool {
+	t, exists := s.findTable(name)
+	return exists && t.kind == wire.KindTopic && t.lastCommit().Operation == "create" && !t.hasRows()
 }

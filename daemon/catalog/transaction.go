@@ -21,6 +21,10 @@ type Transaction struct {
 	// Requirements must hold before the first change. They may refer to tables that the transaction does not change.
 	Requirements []SnapshotRequirement `json:"requirements,omitempty"`
 
+	// Restarts has Sequence.Restarts, by id, from when the transaction first took a value. After another restart, the
+	// sequence would repeat the values in the new rows.
+	Restarts map[string]int `json:"restarts,omitempty"`
+
 	Changes []Command `json:"changes"` // without Proposal, Time and By
 }
 
@@ -38,6 +42,9 @@ func (c *Transaction) apply(s *State) (Result, error) {
 			return Result{}, fault.Errorf(fault.Conflict,
 				"table %q was created, renamed or dropped by another session during the transaction", name)
 		}
+	}
+	if err := s.checkRestarts(c.Restarts); err != nil {
+		return Result{}, err
 	}
 	if err := CheckRequirements(s, c.Requirements...); err != nil {
 		return Result{}, err

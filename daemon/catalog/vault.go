@@ -14,7 +14,7 @@ import (
 )
 
 func init() {
-	register(&AddVault{}, &RemoveVault{})
+	register(&AddVault{}, &RemoveVault{}, &NoteLostFiles{})
 	declare(ObjectKind{
 		Name:          vaultObject,
 		Backup:        BackupValue,
@@ -63,6 +63,30 @@ type Vault struct {
 	// ID is also stored in the vault itself, to detect a different vault at the same location. It is "" if unknown.
 	ID      string `json:"id,omitempty"`
 	Removed bool   `json:"removed,omitempty"` // only old versions and dropped tables may name it
+
+	LostFiles int `json:"lost_files,omitempty"` // see NoteLostFiles
+}
+
+// NoteLostFiles records how many files with archived rows the last verification of a vault could not repair.
+type NoteLostFiles struct {
+	Vault string `json:"vault"`
+	Count int    `json:"count"`
+}
+
+func (*NoteLostFiles) kind() changeKind {
+	return changeKind{"note_lost_files", routine | onFollower | onFullDisk}
+}
+
+func (*NoteLostFiles) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *NoteLostFiles) apply(s *State) (Result, error) {
+	v, err := s.Vaults.Named(c.Vault)
+	if err != nil {
+		return Result{}, err
+	}
+	v.LostFiles = c.Count
+	edit(&s.Vaults.byName).Set(v.Name, v)
+	return Result{}, nil
 }
 
 // AddVault adds a vault, or records the new location or key of a known vault.
@@ -76,8 +100,9 @@ func (c *AddVault) audit(*State, Result) audit.Entry {
 
 func (c *AddVault) apply(s *State) (Result, error) {
 	v := Vault(*c)
-	if err := checkTableName(v.Name); err != nil {
-		return Result{}, fault.Errorf(fault.InvalidArgument, "%q cannot be the name of a vault: %w", v.Name, err)
+	if !isPlainName(v.Name) {
+		return Result{}, fault.Errorf(fault.InvalidArgument,
+			"%q cannot be the name of a vault: want letters, digits, '_', '-' or '.'", v.Name)
 	}
 	if err := CheckText("vault location", v.Place, maxKeyBytes); err != nil {
 		return Result{}, err
@@ -201,7 +226,7 @@ func (c *RemoveVault) check(s *State) error {
 			return fault.Errorf(fault.Conflict, "the storage policy of table %q names vault %q",
 				t.newest.ReportedName(), c.Name).
 				WithHint("give it another policy first: tarn tier set %s POLICY; or tarn tier set %[1]s auto",
-					t.newest.ReportedName())
+					fault.ShellWord(t.newest.ReportedName()))
 		}
 		if err := checkVaultIsNotHeld(s, t, c.Name); err != nil {
 			return err
@@ -246,7 +271,8 @@ func (vs *Vaults) checkRowsIn(t *tableState, vault string) error {
 		case len(others) > 0 && vs.checkSafe(others) == nil:
 		case seg.Removed == 0:
 			return fault.Errorf(fault.Conflict, "table %q has rows in vault %q", t.name, vault).
-				WithHint("restore them first: tarn tier restore %s --for 30d; or drop the table", t.name)
+				WithHint("restore them first: tarn tier restore %s --for 30d; or drop the table",
+					fault.ShellWord(t.name))
 		case t.isHeldEntry(seg):
 			return fault.Errorf(fault.Held, "a legal hold keeps a version of table %q with rows in vault %q",
 				t.name, vault).

@@ -10,6 +10,7 @@ import (
 // restoreVaults registers vaults, which still belong to the backed-up cluster. A conflict with a known vault is only an
 // error if a table needs the vault.
 func restoreVaults(r *restoration, all []decodedObject[Vault]) error {
+	r.removeFormerVaults() // other vaults may have their names or ids now
 	for _, o := range all {
 		v := o.value
 		v.Key = o.Secret
@@ -34,14 +35,55 @@ func restoreVault(r *restoration, v Vault) error {
 	known, unknown := r.Vaults.Named(v.Name)
 	switch {
 	case unknown != nil:
-		r.settings = append(r.settings, vaultSetting(v))
-		return r.applyNested((*AddVault)(&v))
+		return r.registerVault(v)
 	case known.ID != v.ID:
 		return fault.Errorf(fault.Conflict,
 			"the backup refers to vault %q at %q, and the cluster has another vault with this name", v.Name, v.Place).
 			WithHint("restore the backup in an empty cluster")
+	case v.ID != "" && known.Place != v.Place && r.followsPrimary(known):
+		return r.registerVault(v)
 	}
 	return nil
+}
+
+// registerVault adds or moves a vault.
+func (r *restoration) registerVault(v Vault) error {
+	if err := r.applyNested((*AddVault)(&v)); err != nil {
+		return err
+	}
+	r.settings = append(r.settings, vaultSetting(v))
+	if !r.isSecondSite() {
+		return nil
+	}
+	if r.follow.Copied.Vaults == nil {
+		r.follow.Copied.Vaults = map[string]string{}
+	}
+	r.follow.Copied.Vaults[v.Name] = v.Place
+	return nil
+}
+
+// followsPrimary reports whether a second site moves and removes a vault when its primary does. It keeps the vault from
+// which it reads the backups.
+func (r *restoration) followsPrimary(v Vault) bool {
+	return r.isSecondSite() && r.follow.Copied.Vaults[v.Name] == v.Place && v.Name != r.follow.Vault
+}
+
+// removeFormerVaults removes the vaults of a second site that its primary has removed. If a version, a storage policy
+// or a schedule of the site still needs one, a later step tries again.
+func (r *restoration) removeFormerVaults() {
+	saved := r.Inventory.ofKind(vaultObject)
+	for _, v := range r.Vaults.All() {
+		isInBackup := slices.ContainsFunc(saved, func(o SavedObject) bool {
+			other, err := decodeSaved[Vault](o)
+			return err == nil && other.value.Name == v.Name && other.value.ID == v.ID
+		})
+		if isInBackup || !r.followsPrimary(v) || r.TableStore.refersTo(v.Name) != "" {
+			continue
+		}
+		if err := r.applyNested(&RemoveVault{Name: v.Name}); err == nil {
+			delete(r.follow.Copied.Vaults, v.Name)
+		}
+	}
 }
 
 // nameOfID returns the name of the vault with an id, or "".

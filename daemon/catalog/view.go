@@ -2,6 +2,8 @@ package catalog
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
@@ -44,7 +46,7 @@ func (c *CreateView) apply(s *State) (Result, error) {
 		Dependencies: c.Dependencies,
 		Sources:      c.Sources.WithoutIDs(),
 		Output:       c.Output,
-		AsOwner:      c.AsOwner,
+		Security:     c.Security,
 		Created:      s.time,
 		By:           audit.Names(s.by),
 	}
@@ -61,6 +63,8 @@ func (c *CreateView) apply(s *State) (Result, error) {
 		}
 		v.ID = old.ID
 		v.Comment = old.Comment
+		v.ColumnComments = maps.Clone(old.ColumnComments)
+		maps.DeleteFunc(v.ColumnComments, func(column, _ string) bool { return !slices.Contains(v.Output, column) })
 		v.Rules = rights.Redefined(s.caller(), old.Rules)
 	} else {
 		v.Rules = s.Rights.ForNew(s.caller(), v.Name, nil)
@@ -105,10 +109,10 @@ func (c *DropView) apply(s *State) (Result, error) {
 	switch t, err := s.Table(c.Name); {
 	case err == nil && t.Kind == wire.KindMaterializedView:
 		return Result{}, fault.Errorf(fault.InvalidArgument, "%q is a materialized view", c.Name).
-			WithHint("DROP MATERIALIZED VIEW %s", c.Name)
+			WithHint("DROP MATERIALIZED VIEW %s", wire.SQLName(c.Name))
 	case s.Namespace.kindOf(c.Name) == "table":
 		return Result{}, fault.Errorf(fault.InvalidArgument, "%q is a table, not a view", c.Name).
-			WithHint("DROP TABLE %s", c.Name)
+			WithHint("DROP TABLE %s", wire.SQLName(c.Name))
 	case s.Namespace.kindOf(c.Name) == "view":
 		edit(&s.Namespace.views).Delete(c.Name)
 		return Result{}, nil
@@ -140,6 +144,25 @@ func checkView(v *wire.View) error {
 func (ns *Namespace) commentView(old *wire.View, comment string) (Result, error) {
 	v := *old
 	v.Comment = comment
+	edit(&ns.views).Set(v.Name, &v)
+	return Result{}, nil
+}
+
+// commentViewColumn sets the comment on a view's column. The result has no table.
+func (ns *Namespace) commentViewColumn(old *wire.View, name, comment string) (Result, error) {
+	column, err := wire.ResolveName(name, old.Output)
+	if err != nil {
+		return Result{}, err
+	}
+	if column == "" {
+		return Result{}, fault.Errorf(fault.ColumnNotFound, "view %q has no column %q%s",
+			old.Name, name, fault.DidYouMean(name, old.Output))
+	}
+
+	v := *old
+	v.ColumnComments = map[string]string{}
+	maps.Copy(v.ColumnComments, old.ColumnComments)
+	v.ColumnComments[column] = comment
 	edit(&ns.views).Set(v.Name, &v)
 	return Result{}, nil
 }

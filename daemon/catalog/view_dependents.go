@@ -37,13 +37,13 @@ func (v BoundView) dependent(s *State, who rights.Subject, problem string) depen
 	d := dependent{
 		name:      fmt.Sprintf("view %q", v.Name),
 		isVisible: s.Rights.Access(who, v.Name, v.Rules).IsVisible() && !wire.IsTemporary(v.Name),
-		removal:   "DROP VIEW " + v.Name,
+		removal:   "DROP VIEW " + wire.SQLName(v.Name),
 		problem:   problem,
 		stop:      func() {}, // followSources notices the missing column
 	}
 	if v.IsMaterialized {
 		d.name = "materialized " + d.name
-		d.removal = "DROP MATERIALIZED VIEW " + v.Name
+		d.removal = "DROP MATERIALIZED VIEW " + wire.SQLName(v.Name)
 	}
 	return d
 }
@@ -161,5 +161,5 @@ func (v BoundView) BrokenError(s *State, caller rights.Subject, relation, proble
 	if t, isTable := s.findTable(relation); isTable {
 		return tableRefusal(t, isReplaced, broken)
 	}
-	return dependentsRefusal(fmt.Sprintf("view %q", relation), "first DROP VIEW "+relation, broken)
+	return dependentsRefusal(fmt.Sprintf("view %q", relation), "first DROP VIEW "+wire.SQLName(relation), broken)
 }

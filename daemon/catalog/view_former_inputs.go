@@ -35,7 +35,10 @@ func rulesWithFormerInputs(s, before *State, view *tableState) *wire.Rules {
 	for _, id := range view.inputs {
 		input := s.TableStore.tableEvenDropped(id)
 		earlier := before.TableStore.tableEvenDropped(id)
-		if input == nil || earlier == nil || (input.rules == earlier.rules && !hasReturned) {
+		if input == nil || earlier == nil {
+			continue
+		}
+		if input.rules == earlier.rules && !hasReturned {
 			continue
 		}
 		if current == nil {

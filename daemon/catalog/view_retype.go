@@ -1,16 +1,15 @@
 package catalog
 
 import (
-	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"maps"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
-
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
 func init() { register(&RetypeView{}) }

@@ -47,6 +47,23 @@ func inheritRules(s, before *State, change Change) error {
 	return nil
 }
 
+// BarrierRules returns the rules for the callers for whom a view runs as its owner. A view with wire.SecurityBarrier
+// stores no inheritance, because the rules of its sources apply to its other callers.
+func BarrierRules(s *State, v *wire.View) *wire.Rules {
+	if v.Security.IsDefiner() {
+		return v.Rules
+	}
+	passesOn := func(name string) bool {
+		input, isView := s.Namespace.View(name)
+		return isView && !input.Security.IsDefiner()
+	}
+	deriver := newRuleDeriver(s)
+	for _, name := range inputsFirst(s, v.Dependencies, passesOn) {
+		deriver.derive(name)
+	}
+	return deriver.derive(v.Name).ApplyTo(v.Rules)
+}
+
 // materializedRules returns the next rules of a materialized view. Its stored rows outlast a source, so it loses only
 // what a change of rules has released, and only while it still reads all tables that it has ever read. Otherwise a user
 // could put a table in the place of a source, and release the rows by creating and dropping a policy on it.
@@ -71,7 +88,7 @@ func readsAllInputs(s *State, view *tableState) bool {
 }
 
 func storeViewInheritance(s *State, v *wire.View, inherited rights.Inheritance) {
-	if !v.AsOwner {
+	if !v.Security.IsDefiner() {
 		inherited = rights.Inheritance{}
 	}
 	if rules := inherited.ApplyTo(v.Rules); rules != v.Rules {
@@ -115,7 +132,7 @@ func checkTagsUnset(s *State, c *wire.AlterRules) error {
 func viewsToUpdate(s, before *State) []string {
 	var inheriting []string
 	for name, v := range s.Namespace.views.Scan {
-		if v.AsOwner || (v.Rules != nil && v.Rules.NeedsGrant) { // a replacement may have removed AsOwner
+		if v.Security.IsDefiner() || (v.Rules != nil && v.Rules.NeedsGrant) { // a replacement may drop the option
 			inheriting = append(inheriting, name)
 		}
 	}
@@ -131,7 +148,7 @@ func viewsToUpdate(s, before *State) []string {
 	}
 	return inputsFirst(s, inheriting, func(name string) bool {
 		v, isView := s.Namespace.View(name)
-		return affected[name] || (isView && !v.AsOwner)
+		return affected[name] || (isView && !v.Security.IsDefiner())
 	})
 }
 
@@ -236,7 +253,7 @@ func (d *ruleDeriver) derive(name string) (inherited rights.Inheritance) {
 	if view.view != nil || view.materialized != nil {
 		d.addTags(&inherited, name, view)
 	}
-	if view.view != nil && !view.view.AsOwner {
+	if view.view != nil && !view.view.Security.IsDefiner() {
 		d.passedOn[name] = inherited.ApplyTo(nil)
 	}
 	return inherited

@@ -33,24 +33,39 @@ func (s *State) followSources(before *State) {
 	for _, old := range s.Namespace.Views() {
 		isNew := !before.Namespace.views.Contains(old.Name)
 		if sources := b.follow(old.Name, old.Sources, isNew); sources != nil {
-			v := *old
-			v.Dependencies = renameDependencies(v.Dependencies, v.Sources, sources)
-			v.Sources = sources
-			edit(&s.Namespace.views).Set(v.Name, &v)
+			s.setViewSources(old.Name, sources)
 		}
 	}
 	for _, id := range s.TableStore.materialized.Keys() {
 		old, _ := s.TableStore.tables.Get(id)
 		isUndropped := !before.TableStore.tables.Contains(id)
 		if sources := b.follow(old.name, old.options.View.Sources, isUndropped); sources != nil {
-			v := *old.options.View
-			v.Dependencies = renameDependencies(v.Dependencies, v.Sources, sources)
-			v.Sources = sources
-			t := *old
-			t.options.View = &v
-			s.TableStore.set(t.publish())
+			s.setMaterializedSources(old, sources)
 		}
 	}
+}
+
+// setViewSources replaces the sources of a view or materialized view, which must exist.
+func (s *State) setViewSources(name string, sources wire.ViewSources) {
+	old, isView := s.Namespace.View(name)
+	if !isView {
+		t, _ := s.findTable(name)
+		s.setMaterializedSources(t, sources)
+		return
+	}
+	v := *old
+	v.Dependencies = renameDependencies(v.Dependencies, v.Sources, sources)
+	v.Sources = sources
+	edit(&s.Namespace.views).Set(v.Name, &v)
+}
+
+func (s *State) setMaterializedSources(old *tableState, sources wire.ViewSources) {
+	v := *old.options.View
+	v.Dependencies = renameDependencies(v.Dependencies, v.Sources, sources)
+	v.Sources = sources
+	t := *old
+	t.options.View = &v
+	s.TableStore.set(t.publish())
 }
 
 // checkNewSources rejects a new view whose sources have changed since the proposer validated its query.
@@ -150,6 +165,8 @@ type sourceBinder struct {
 	before, now relationFinder
 	inputs      map[string]map[string]bool // caches transitiveInputs
 	columns     map[sourceID]*sourceColumns
+	types       map[string]uint64 // caches outputTypes, by view id
+	stops       map[string]bool   // caches isStopped
 }
 
 func newSourceBinder(before, now *State) *sourceBinder {
@@ -158,7 +175,17 @@ func newSourceBinder(before, now *State) *sourceBinder {
 		now:     relationFinder{State: now},
 		inputs:  map[string]map[string]bool{},
 		columns: map[sourceID]*sourceColumns{},
+		types:   map[string]uint64{},
+		stops:   map[string]bool{},
 	}
+}
+
+func (b *sourceBinder) columnsOf(r sourceRelation) *sourceColumns {
+	if b.columns[r.id] == nil {
+		b.columns[r.id] = newSourceColumns(r.columns())
+		b.columns[r.id].swap = lastColumnSwap(b.now.State, r.name)
+	}
+	return b.columns[r.id]
 }
 
 // follow returns the sources of a view after the change, or nil if they stay the same. isStale is set if they have
@@ -179,7 +206,8 @@ func (b *sourceBinder) follow(view string, sources wire.ViewSources, isStale boo
 			r = b.successor(view, old)
 		}
 		isUnchanged := r.exists() && r.id == id && r == b.before.byName(old.Current)
-		if isUnchanged && !isStale {
+		hasKnownTypes := old.Types != 0 && old.RejectedTypes == 0
+		if isUnchanged && hasKnownTypes && !isStale {
 			continue
 		}
 
@@ -189,11 +217,12 @@ func (b *sourceBinder) follow(view string, sources wire.ViewSources, isStale boo
 			source.Owner = r.owner
 			source.Table = int64(r.id.table)
 			source.View = r.id.view
-			if b.columns[r.id] == nil {
-				b.columns[r.id] = newSourceColumns(r.columns())
-				b.columns[r.id].swap = lastColumnSwap(b.now.State, r.name)
+			bindColumns(&source, b.columnsOf(r), r.id == id)
+			types := b.typesOf(source)
+			source.Types = cmp.Or(source.Types, types)
+			if source.RejectedTypes != types {
+				source.RejectedTypes = 0
 			}
-			bindColumns(&source, b.columns[r.id], r.id == id)
 		}
 		if reflect.DeepEqual(source, old) {
 			continue
@@ -244,7 +273,8 @@ func (b *sourceBinder) successor(view string, source wire.ViewSource) sourceRela
 	id := idOfSource(source)
 	isFirstBinding := id == sourceID{} && !source.IsMissing
 	isReplacement := b.before.byID(id).name == name // so the name was never free
-	if !r.exists() || isFirstBinding || isReplacement || b.hasTrustedOwner(view, source, r) {
+	needsTrust := r.exists() && !isFirstBinding && !isReplacement
+	if !needsTrust || b.hasTrustedOwner(view, source, r) {
 		return r
 	}
 	return sourceRelation{}

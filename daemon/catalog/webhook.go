@@ -43,7 +43,7 @@ func (c *CreateWebhook) apply(s *State) (Result, error) {
 	switch {
 	case !ok || old.id != c.Feed:
 		return Result{}, fault.Errorf(fault.Conflict, "the change feed of table %q was dropped concurrently", c.Table)
-	case checkTableName(w.Name) != nil || len(WebhookPrefix+w.Name) > MaxIDBytes:
+	case !isPlainName(w.Name) || len(WebhookPrefix+w.Name) > MaxIDBytes:
 		return Result{}, fault.Errorf(fault.InvalidArgument,
 			"webhook name %.80q: want up to 240 letters, digits, '_', '-' or '.'", w.Name)
 	case old.webhookIndex(w.Name) >= 0 && !old.hasStoppedWebhook(w.Name):

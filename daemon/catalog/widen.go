@@ -1,12 +1,12 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
-
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
@@ -29,12 +29,19 @@ func (t *tableState) widenColumn(next *schema.Schema, w wire.Widen) (string, err
 		return "", invalid(err)
 	}
 	f := &next.Fields[i]
+	changesOnlyDeclared := f.Declared != w.Declared && arrow.TypeEqual(f.Type, to)
+	f.Declared = w.Declared
+	if changesOnlyDeclared {
+		return fmt.Sprintf("declare %s as %s", f.Name, cmp.Or(f.Declared.String(), w.Type)), nil
+	}
+
 	anyType := func(arrow.DataType) bool { return true }
 	isNoncanonical := slices.Contains(t.options.Noncanonical, f.Name)
 	if w.Exact && isNoncanonical && schema.BecomesText(f.Type, to, anyType) {
 		return "", fault.Errorf(fault.SchemaMismatch, "table %q: column %q is not converted to text automatically, "+
 			"because a loaded file had integers such as 17850.0, which would become 17850", t.name, f.Name).
-			WithHint("to convert it anyway: tarn table alter %s widen %s %q", t.name, f.Name, schema.TypeText(to))
+			WithHint("to convert it anyway: tarn table alter %s widen %s %q",
+				fault.ShellWord(t.name), f.Name, schema.TypeText(to))
 	}
 	if w.Refill && schema.Converts(f.Type, to) != schema.AllValues {
 		return t.retypeColumn(f, to)
@@ -110,7 +117,8 @@ func (t *tableState) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataT
 	}
 	if err != nil {
 		return reject(fault.InvalidArgument, err.Error()).
-			WithHint("tarn table alter %s widen %s %q", t.name, f.Name, schema.TypeText(suggestedType(f.Type, to)))
+			WithHint("tarn table alter %s widen %s %q",
+				fault.ShellWord(t.name), f.Name, schema.TypeText(suggestedType(f.Type, to)))
 	}
 	return nil
 }

@@ -18,8 +18,8 @@ func init() { tuning.InTests(&shortQuery, 250*time.Millisecond) }
 
 // Limits for pinning the table versions that queries read.
 const (
-	// readAgain is how long a version stays pinned for a reader that may return, such as a mount that reads several
-	// files.
+	// readAgain is how long a version stays pinned for a reader that may return, such as a client that reads a
+	// version in several queries.
 	readAgain = time.Minute
 
 	// maxInUse limits the list of pinned versions, which is sent with each ping.

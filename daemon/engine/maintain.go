@@ -20,7 +20,9 @@ func init() { tuning.InTests(&maintainEvery, time.Second) }
 func (e *Engine) maintenanceJob() job.Job {
 	every := e.cfg.MaintainEvery
 	trash := newTrashClock()
+	var leases leaseTimer
 	return job.Job{Name: "maintenance", Delay: every, Every: every, Run: func(ctx context.Context) error {
+		e.warnOnce("expiring leases", "all", e.expireLeases(ctx, &leases))
 		e.Expire(ctx)
 		e.ClearMoved(ctx)
 		e.KeepBallast()
@@ -52,7 +54,6 @@ func (e *Engine) Reclaim(ctx context.Context, since uint64) (freed int64, _ erro
 		return 0, err
 	}
 	e.Sweeper.Reclaim(ctx, view)
-	e.Readers.closeForgotten()
 
 	var errs []error
 	for _, m := range e.Shards.LocalDisks() {

@@ -5,11 +5,10 @@ import (
 	"context"
 	"errors"
 	"io"
-	"runtime"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -35,7 +34,8 @@ var maxReaders = func() int {
 // Readers is an LRU cache of open segment readers, so that repeated scans do not read footers again. It is safe for
 // concurrent use.
 //
-// An evicted reader is not closed, because scans may still use it. Its file closes when it is garbage collected.
+// Only cached readers keep files open. A scan can still use an evicted reader, which opens its file for each read; see
+// shards.SharedSegment.
 type Readers struct {
 	shards *shards.Store
 	view   func() *catalog.State
@@ -43,8 +43,6 @@ type Readers struct {
 	cache  *format.Cache                    // shared by all readers
 	blocks func() *blockcache.Cache         // returns the cache for segments on slow tiers; nil: none
 	opened atomic.Pointer[blockcache.Cache] // result of blocks; nil before the first call
-
-	hasForgotten atomic.Bool // Forget has dropped a reader since the last closeForgotten
 
 	mu     sync.Mutex // guards open, recent and their entries
 	open   map[catalog.SegmentID]*list.Element
@@ -56,6 +54,7 @@ type openReader struct {
 	copies  []catalog.ShardAt // shard locations when the reader was opened; they may be outdated
 	checked uint64            // catalog index at which copies was last validated
 	reader  *format.Reader
+	file    *shards.SharedSegment // released by whoever removes the entry, outside the lock
 }
 
 // NewReaders returns a cache of open segment readers for a shard store. report receives damaged shards; cache holds
@@ -78,26 +77,70 @@ func (rs *Readers) OpenSegment(ctx context.Context, s *catalog.Segment) (*format
 		return r, nil
 	}
 
-	r, err := rs.openFile(view, s)
-	for try := 0; shards.NoFilesLeft(err) && try < 5; try++ {
-		rs.releaseFiles()
-		r, err = rs.openFile(view, s)
+	file, err := rs.share(view, s.ID)
+	if err != nil {
+		return nil, err
 	}
-	if shards.NoFilesLeft(err) {
-		return nil, fault.Errorf(fault.Unavailable, "segment %s: %w", s.ID, err).
-			WithHint("raise the limit of open files (ulimit -n) of the node")
+	r, err := rs.readFooter(view, s.ID, file)
+	if err != nil {
+		file.Release()
+		return nil, rs.explain(s.ID, segmentError(s, err))
 	}
-	if tiering.IsNotExist(err) && !rs.view().TableStore.IsReferenced(s.ID) {
-		return nil, fault.Errorf(fault.VersionNotFound,
-			"segment %s is gone: its table was dropped, or its version expired, during the scan", s.ID).
-			WithHint("retry; for a long scan, read a version that is retained longer: --at 30m")
-	}
+
+	o := &openReader{id: s.ID, copies: copiesOf(view, s.ID), checked: view.Index(), reader: r, file: file}
+	r, evicted := rs.keep(o)
+	evicted.release()
+	return r, nil
+}
+
+// share opens a segment's file. The result does not refer to view, which would keep its manifests.
+func (rs *Readers) share(view *catalog.State, id catalog.SegmentID) (*shards.SharedSegment, error) {
+	first, err := rs.openFile(id, func() (*shards.Segment, error) { return rs.shards.Open(view, id, rs.report) })
 	if err != nil {
 		return nil, err
 	}
 
-	rs.keep(&openReader{id: s.ID, copies: copiesOf(view, s.ID), checked: view.Index(), reader: r})
-	return r, nil
+	at, _ := view.Topology.Locate(id)
+	openCurrent := func() (*shards.Segment, error) {
+		current := rs.view()
+		if _, found := current.Topology.Locate(id); !found { // it belongs to a transaction, or was deleted
+			return rs.shards.OpenAt(current, at, nil)
+		}
+		return rs.shards.Open(current, id, rs.report)
+	}
+	return shards.Share(first, func() (*shards.Segment, error) { return rs.openFile(id, openCurrent) }), nil
+}
+
+// openFile calls open. If the process has no file descriptor left, it empties the cache and tries again.
+func (rs *Readers) openFile(id catalog.SegmentID, open func() (*shards.Segment, error)) (*shards.Segment, error) {
+	f, err := open()
+	if shards.NoFilesLeft(err) {
+		rs.evictAll()
+		f, err = open()
+	}
+	switch {
+	case err == nil:
+		return f, nil
+	case errors.Is(err, shards.ErrUnreachable):
+		err = fault.Errorf(fault.Unavailable, "segment %s: %w", id, err).WithHint("tarn status")
+	default:
+		err = fault.Errorf(fault.Corrupt, "segment %s: %w", id, err).WithHint("tarn segment verify TABLE")
+	}
+	return nil, rs.explain(id, err)
+}
+
+// explain replaces the error of a segment if its cause is no fault of a disk.
+func (rs *Readers) explain(id catalog.SegmentID, err error) error {
+	if shards.NoFilesLeft(err) {
+		return fault.Errorf(fault.Unavailable, "%w", err).
+			WithHint("raise the limit of open files (ulimit -n) of the node")
+	}
+	if tiering.IsNotExist(err) && !rs.view().TableStore.IsReferenced(id) {
+		return fault.Errorf(fault.VersionNotFound,
+			"segment %s is gone: its table was dropped, or its version expired, during the scan", id).
+			WithHint("retry; for a long scan, read a version that is retained longer: --at 30m")
+	}
+	return err
 }
 
 // viewOf returns the catalog state in which a call finds a file, including its transaction's changes. A transaction
@@ -112,38 +155,18 @@ func (rs *Readers) viewOf(ctx context.Context, file catalog.SegmentID) *catalog.
 	return rs.view()
 }
 
-// releaseFiles empties the segment reader cache and runs the garbage collector, to free the file descriptors that no
-// scan uses.
-func (rs *Readers) releaseFiles() {
-	rs.mu.Lock()
-	clear(rs.open)
-	rs.recent.Init()
-	rs.mu.Unlock()
-	runtime.GC() // files close with their last user, soon after
-}
-
-func (rs *Readers) openFile(view *catalog.State, s *catalog.Segment) (*format.Reader, error) {
-	f, err := rs.shards.Open(view, s.ID, rs.report)
-	if errors.Is(err, shards.ErrUnreachable) {
-		return nil, fault.Errorf(fault.Unavailable, "segment %s: %w", s.ID, err).WithHint("tarn status")
-	}
+func (rs *Readers) readFooter(
+	view *catalog.State, id catalog.SegmentID, f *shards.SharedSegment,
+) (*format.Reader, error) {
+	content, size, err := shards.Decrypt(rs.shards.Keys, id, rs.blocksOf(view, id, f), f.Size())
 	if err != nil {
-		return nil, fault.Errorf(fault.Corrupt, "segment %s: %w", s.ID, err).WithHint("tarn segment verify TABLE")
+		return nil, err
 	}
-
-	content, size, err := shards.Decrypt(rs.shards.Keys, s.ID, rs.blocksOf(view, s.ID, f), f.Size())
-	if err != nil {
-		return nil, segmentError(s, err)
-	}
-	r, err := rs.cache.Open(uint64(s.ID), content, size)
-	if err != nil {
-		return nil, segmentError(s, err)
-	}
-	return r, nil
+	return rs.cache.Open(uint64(id), content, size)
 }
 
 // blocksOf returns a segment's file, wrapped in a block cache if it is on a slow tier.
-func (rs *Readers) blocksOf(view *catalog.State, id catalog.SegmentID, f *shards.Segment) io.ReaderAt {
+func (rs *Readers) blocksOf(view *catalog.State, id catalog.SegmentID, f *shards.SharedSegment) io.ReaderAt {
 	at, ok := view.Topology.Locate(id)
 	if !ok || at.Group.Tier == tiering.Tiers[0] || rs.blocks == nil {
 		return f
@@ -165,7 +188,7 @@ func (rs *Readers) blocksOf(view *catalog.State, id catalog.SegmentID, f *shards
 // format.Mirrored).
 type cachedSegment struct {
 	*blockcache.File
-	on     *shards.Segment
+	on     *shards.SharedSegment
 	forget func() // drops the cached blocks
 }
 
@@ -210,14 +233,17 @@ func (rs *Readers) lookup(view *catalog.State, id catalog.SegmentID) *format.Rea
 	}
 
 	copies := copiesOf(view, id) // may read a manifest, so not under the lock
-	return rs.lookupIf(id, func(o *openReader) bool {
+	var outdated *openReader
+	r := rs.lookupIf(id, func(o *openReader) bool {
 		if !slices.Equal(o.copies, copies) {
-			rs.remove(rs.open[id])
+			outdated = rs.remove(rs.open[id])
 			return false
 		}
 		o.checked = view.Index()
 		return true
 	})
+	outdated.release()
+	return r
 }
 
 func (rs *Readers) lookupIf(id catalog.SegmentID, isCurrent func(*openReader) bool) *format.Reader {
@@ -231,48 +257,63 @@ func (rs *Readers) lookupIf(id catalog.SegmentID, isCurrent func(*openReader) bo
 	return e.Value.(*openReader).reader
 }
 
-func (rs *Readers) keep(o *openReader) {
+// keep caches a reader, unless a concurrent call was faster. It returns the cached reader, and the entry for which
+// there is no room, or nil.
+func (rs *Readers) keep(o *openReader) (_ *format.Reader, evicted *openReader) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	if _, ok := rs.open[o.id]; ok {
-		return
+	if e, ok := rs.open[o.id]; ok {
+		if other := e.Value.(*openReader); slices.Equal(other.copies, o.copies) {
+			return other.reader, o
+		}
+		return o.reader, o
 	}
 	rs.open[o.id] = rs.recent.PushFront(o)
 	if rs.recent.Len() > maxReaders {
-		rs.remove(rs.recent.Back())
+		evicted = rs.remove(rs.recent.Back())
 	}
+	return o.reader, evicted
 }
 
-// Forget drops the reader and cached data of a deleted segment.
+// Forget drops the reader and cached data of a deleted segment, and closes its file, which frees its space.
 func (rs *Readers) Forget(id catalog.SegmentID) {
 	rs.cache.Drop(uint64(id))
 	if blocks := rs.opened.Load(); blocks != nil {
 		blocks.Drop(uint64(id))
 	}
+	rs.evict(id)
+}
+
+func (rs *Readers) evict(id catalog.SegmentID) {
+	var evicted *openReader
 	rs.mu.Lock()
-	defer rs.mu.Unlock()
 	if e, ok := rs.open[id]; ok {
-		rs.remove(e)
-		rs.hasForgotten.Store(true)
+		evicted = rs.remove(e)
+	}
+	rs.mu.Unlock()
+	evicted.release()
+}
+
+func (rs *Readers) evictAll() {
+	rs.mu.Lock()
+	ids := slices.Collect(maps.Keys(rs.open))
+	rs.mu.Unlock()
+	for _, id := range ids {
+		rs.evict(id)
 	}
 }
 
-// finalizerDelay lets the runtime close the files that a garbage collection has found.
-const finalizerDelay = 20 * time.Millisecond
-
-// closeForgotten closes the files of deleted segments, unless a scan still uses them. A removed file keeps its space
-// while it is open, and an idle process collects garbage only every two minutes.
-func (rs *Readers) closeForgotten() {
-	if rs.hasForgotten.Swap(false) {
-		runtime.GC()
-		runtime.GC() // a sync.Pool keeps its objects for one more cycle
-		time.Sleep(finalizerDelay)
-	}
+func (rs *Readers) remove(e *list.Element) *openReader {
+	o := rs.recent.Remove(e).(*openReader)
+	delete(rs.open, o.id)
+	return o
 }
 
-func (rs *Readers) remove(e *list.Element) {
-	delete(rs.open, e.Value.(*openReader).id)
-	rs.recent.Remove(e)
+// release closes the file of an entry that has left the cache. It does nothing for nil.
+func (o *openReader) release() {
+	if o != nil {
+		o.file.Release()
+	}
 }
 
 // Cache returns the read cache for segments.

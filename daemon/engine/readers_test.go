@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"os"
 	"testing"
 
 	"github.com/tarnlake/tarn/api/fault"
@@ -8,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -40,11 +42,46 @@ func TestReadersKnowAllCopies(t *testing.T) {
 	rs := NewReaders(shards.NewStore(), catalog.NewState, nil, nil)
 	seg := catalog.Segment{ID: catalog.NewSegmentID(1, 7), SchemaID: 1, Rows: 1, Bytes: 1, Hash: "00"}
 	view := shardstest.StateWith(t, "m", seg)
-	rs.keep(&openReader{id: seg.ID, copies: copiesOf(view, seg.ID), reader: new(format.Reader)})
+	file := shards.Share(new(shards.Segment), nil)
+	rs.keep(&openReader{id: seg.ID, copies: copiesOf(view, seg.ID), reader: new(format.Reader), file: file})
 	if rs.lookup(view, seg.ID) == nil {
 		t.Error("a reader that knows all copies is opened again")
 	}
 	if rs.lookup(catalog.NewState(), seg.ID) != nil || rs.lookup(view, seg.ID) != nil {
 		t.Error("a reader with outdated copies is kept")
+	}
+}
+
+func TestEvictedReaderFollowsItsFile(t *testing.T) {
+	seg := catalog.Segment{ID: catalog.NewSegmentID(1, 7), SchemaID: 1, Rows: 1, Bytes: 1, Hash: "00"}
+	name := catalog.SegmentFile(seg.ID).String()
+	mount := func(id string) *tiering.Disk {
+		dir := t.TempDir()
+		kit.NoError(t, tiering.Format(tiering.OSFS{}, dir, "c", id))
+		return kit.Must(tiering.Mount(tiering.OSFS{}, dir, "c"))
+	}
+	from := mount("from")
+	to := mount("to")
+	kit.NoError(t, os.WriteFile(from.Path(name), []byte("x"), 0o600))
+	view := shardstest.StateWith(t, "from", seg)
+	rs := NewReaders(shards.NewStore(from, to), func() *catalog.State { return view }, nil, nil)
+	file := kit.Must(rs.share(view, seg.ID))
+	file.Release()
+	read := func() error {
+		_, err := file.ReadAt(make([]byte, 1), 0)
+		return err
+	}
+
+	view = shardstest.StateWith(t, "from") // only a transaction knows the file
+	kit.NoError(t, read())
+
+	kit.NoError(t, os.Rename(from.Path(name), to.Path(name)))
+	view = shardstest.StateWith(t, "to", seg)
+	kit.NoError(t, read())
+
+	kit.NoError(t, os.Remove(to.Path(name)))
+	view = shardstest.StateWith(t, "to")
+	if err := read(); !fault.IsCode(err, fault.VersionNotFound) {
+		t.Errorf("after the delete: %v; want %s", err, fault.VersionNotFound)
 	}
 }

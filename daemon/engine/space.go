@@ -3,9 +3,11 @@ package engine
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/recent"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -13,12 +15,17 @@ import (
 // because writers are waiting. See docs/internals/storage.md.
 func (e *Engine) spaceJob() job.Job {
 	every := e.cfg.MaintainEvery / 5
+	var lastShort time.Time
 	return job.Job{Name: "space", Delay: every, Every: every, Run: func(ctx context.Context) error {
-		if !e.isSpaceShort(e.Catalog.View()) {
+		needsCleanup := slices.ContainsFunc(e.Shards.LocalDisks(), (*tiering.Disk).NeedsCleanup)
+		if needsCleanup || e.isSpaceShort(e.Catalog.View()) {
+			lastShort = time.Now()
+		}
+		if time.Since(lastShort) > recent.Window { // until then, the parts of a failed upload become garbage
 			return nil
 		}
 		e.warnOnce("reclaiming old versions", "all", e.reclaimVersions(ctx))
-		if slices.ContainsFunc(e.Shards.LocalDisks(), (*tiering.Disk).IsShortOfSpace) {
+		if needsCleanup {
 			e.sweep(ctx)
 			e.Relieve()
 		}
@@ -61,9 +68,6 @@ func (e *Engine) purgeDropped(ctx context.Context) {
 // than undeleting files.
 func (e *Engine) Relieve() {
 	for _, m := range e.Shards.LocalDisks() {
-		if m.IsShortOfSpace() {
-			e.Readers.closeForgotten()
-		}
 		emptied, err := m.EmptyTrashEarly()
 		e.warnOnce("emptying the trash early", m.ID(), err)
 		if emptied > 0 {

@@ -10,7 +10,7 @@ import (
 
 func TestConvertHelp(t *testing.T) {
 	roff, subcommands := convertHelp("tarn-mount", `Mount tables.
-.ingest is the drop box.
+.status is a JSON file.
 
 Usage:
   tarn mount DIR
@@ -31,7 +31,7 @@ Flags:
 .fi
 .SH DESCRIPTION
 Mount tables.
-\&.ingest is the drop box.
+\&.status is a JSON file.
 .SH COMMANDS
 .TP
 .BR tarn\-mount\-list (1)

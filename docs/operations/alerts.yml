@@ -93,7 +93,7 @@ groups:
       - alert: TarnDirFilling
         expr: max by (job, severity) (tarn_problems{code="dir_filling"}) > 0
         for: 300s
-        annotations: {summary: "The directory of a node is running out of bytes or inodes: tarn status"}
+        annotations: {summary: "A node directory or a vault is running out of bytes or inodes: tarn status"}
       - alert: TarnDirFull
         expr: max by (job, severity) (tarn_problems{code="dir_full"}) > 0
         for: 30s
@@ -146,6 +146,10 @@ groups:
         expr: max by (job, severity) (tarn_problems{code="merge_backlog"}) > 0
         for: 600s
         annotations: {summary: "Merges fall behind the writes: tarn status"}
+      - alert: TarnLeaseLarge
+        expr: max by (job, severity) (tarn_problems{code="lease_large"}) > 0
+        for: 1800s
+        annotations: {summary: "A mount or a gateway keeps large old table versions: tarn status"}
       - alert: TarnCertificateExpiring
         expr: max by (job, severity) (tarn_problems{code="certificate_expiring"}) > 0
         for: 60s
@@ -166,6 +170,14 @@ groups:
         expr: max by (job, severity) (tarn_problems{code="key_ring_error"}) > 0
         for: 120s
         annotations: {summary: "A node cannot use the key ring: tarn status"}
+      - alert: TarnArchiveDamaged
+        expr: max by (job, severity) (tarn_problems{code="archive_damaged"}) > 0
+        for: 60s
+        annotations: {summary: "A vault has lost archived rows: tarn status"}
+      - alert: TarnBackupDamaged
+        expr: max by (job, severity) (tarn_problems{code="backup_damaged"}) > 0
+        for: 600s
+        annotations: {summary: "The last backup in a vault is damaged: tarn status"}
       - alert: TarnBackupFailed
         expr: max by (job, severity) (tarn_problems{code="backup_failed"}) > 0
         for: 600s

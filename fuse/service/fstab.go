@@ -52,9 +52,9 @@ func SetOptions(flags *pflag.FlagSet, options []string, sloppy bool) error {
 		}
 	}
 
-	if ingest, _ := flags.GetBool("ingest"); ingest && slices.Contains(all, "ro") {
+	if writable, _ := flags.GetBool("writable"); writable && slices.Contains(all, "ro") {
 		return fault.Errorf(fault.InvalidArgument,
-			"the mount options ro and ingest are mutually exclusive, because programs write to the drop box").
+			"the mount options ro and writable are mutually exclusive").
 			WithHint("omit ro: the tables are always read-only")
 	}
 	return nil

@@ -97,18 +97,18 @@ func TestSetOptions(t *testing.T) {
 	for options, want := range map[string]string{
 		"defaults,ro,_netdev,nofail,dev,suid,x-systemd.requires=a.service,user=ana,": "",
 
-		"rw,ingest,cache_dir=/a=b":    "--cache-dir=/a=b --ingest=true",
+		"rw,writable,cache_dir=/a=b":  "--cache-dir=/a=b --writable=true",
 		"cache-dir=/c,token=@/secret": "--cache-dir=/c --token=@/secret",
 		"cache_dri=/c":                `unknown mount option "cache_dri"`,
-		"addr=n1:1":                   "the options are cache_dir, ingest, token",
+		"addr=n1:1":                   "the options are cache_dir, token, writable",
 		"cache_dir":                   "needs a value",
-		"ingest=maybe":                "not a valid value",
+		"writable=maybe":              "not a valid value",
 		"token=hunter2":               "token=@FILE",
-		"ro,ingest":                   "mutually exclusive",
+		"ro,writable":                 "mutually exclusive",
 		"remount":                     "mount it again",
 	} {
 		flags := pflag.NewFlagSet("", pflag.ContinueOnError)
-		flags.Bool("ingest", false, "")
+		flags.Bool("writable", false, "")
 		for _, name := range []string{"addr", "cache-dir", "token"} {
 			flags.String(name, "", "")
 		}

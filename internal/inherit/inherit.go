@@ -6,9 +6,14 @@ import (
 	"net"
 	"os"
 	"sync"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
+
+// HandshakeTimeout limits the handshake on an inherited connection, at both ends. It includes the start of the child,
+// which exceeds gRPC's defaults on an overloaded machine. A process that has died closes the connection.
+const HandshakeTimeout = 5 * time.Minute
 
 // Pair returns the two ends of a new socket pair: one for this process, and one to pass to a child in
 // exec.Cmd.ExtraFiles. Close the child's end once the child has started.

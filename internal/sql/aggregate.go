@@ -1,88 +1,96 @@
 package sql
 
 import (
-	"cmp"
 	"strings"
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// aggregate reads the arguments of an aggregate, after the opening parenthesis.
-func (p *parser) aggregate(name string) node {
-	if name == "count" && p.accept("*", ")") {
-		star := p.spell(node{e: expr.New(expr.Star)}, "", "")
-		return p.spell(p.build(expr.Count, star), "count_star(", ")")
+// aggregate lowers a call of an aggregate without its FILTER.
+func (l *lowerer) aggregate(op expr.Op, x *syntax.Call) *expr.Expr {
+	if takesStar(x) && !x.Distinct {
+		return expr.New(expr.Count, expr.New(expr.Star))
 	}
-	distinct := p.accept("DISTINCT")
-	if !distinct {
-		p.accept("ALL")
-	}
-	args := p.list()
-	p.expect(")")
 
-	op := expr.Op(cmp.Or(sameFunction[name], name))
+	args := l.list(x.Args)
 	if len(args) != expr.Aggregates[op] {
-		p.fail(Lacks(name + "() of " + fault.Count(len(args), "argument")))
+		return l.fail(Lacks(functionName(x) + "() of " + fault.Count(len(args), "argument")))
 	}
-
-	n := p.wrap(&expr.Expr{Op: op, Distinct: distinct}, args...)
-	if distinct {
-		return p.spell(n, name+"(DISTINCT ", ")")
-	}
-	return p.spell(n, name+"(", ")")
+	return &expr.Expr{Op: op, Distinct: x.Distinct, Args: args}
 }
 
-// percentile reads percentile_cont(0.5) WITHIN GROUP (ORDER BY x) as quantile_cont(x, 0.5), and likewise
+// percentile lowers percentile_cont(0.5) WITHIN GROUP (ORDER BY x) to quantile_cont(x, 0.5), and likewise
 // percentile_disc.
-func (p *parser) percentile(name string) node {
-	fraction := p.expr()
-	if !p.accept(")", "WITHIN", "GROUP", "(", "ORDER", "BY") {
-		p.syntaxError()
+func (l *lowerer) percentile(x *syntax.Call) *expr.Expr {
+	if x.Distinct || len(x.Args) != 1 || len(x.WithinGroup) != 1 {
+		return l.fail(refuseForm(functionName(x)))
 	}
-	value := p.expr()
-	end := ")"
-	if p.accept("ASC") {
-		end = " ASC)"
+	key := x.WithinGroup[0]
+	if key.Direction == "DESC" || key.Nulls != "" {
+		return l.fail(Lacks(functionName(x) + "() in another order than ascending"))
 	}
-	if !p.accept(")") {
-		p.fail(Lacks(name + "() in another order than ascending"))
-	}
-
-	name = strings.Replace(name, "percentile", "quantile", 1)
-	n := p.build(expr.Op(name), value, fraction)
-	p.spellings[n.e] = func(operands []string) string {
-		return name + "(" + operands[1] + " ORDER BY " + operands[0] + end
-	}
-	return n
+	return expr.New(expr.Op(quantileName(x)), l.expr(key.X), l.expr(x.Args[0]))
 }
 
-// filtered reads the optional FILTER clause of an aggregate. Aggregates ignore nulls, so
+func quantileName(percentile *syntax.Call) string {
+	return strings.Replace(functionName(percentile), "percentile", "quantile", 1)
+}
+
+// filtered applies a FILTER clause, which may be nil, to an aggregate. Aggregates ignore nulls, so
 //
 //	sum(x) FILTER (WHERE c)    is    sum(CASE WHEN c THEN x END)
-func (p *parser) filtered(aggregate node) node {
-	if p.err != nil || !p.accept("FILTER", "(") {
+func (l *lowerer) filtered(aggregate *expr.Expr, filter syntax.Expr) *expr.Expr {
+	if l.err != nil || filter == nil {
 		return aggregate
 	}
-	p.accept("WHERE")
-	condition := p.expr()
-	p.expect(")")
 
-	value := node{aggregate.e.Args[0], aggregate.height}
-	if value.e.Op == expr.Star {
-		value = p.spell(node{e: expr.Num("1")}, "", "")
+	value := aggregate.Args[0]
+	if value.Op == expr.Star {
+		value = expr.Num("1")
 	}
-	n := p.wrap(
-		&expr.Expr{Op: aggregate.e.Op, Distinct: aggregate.e.Distinct},
-		p.build(expr.Case, condition, value, p.nothing()),
-	)
-	n.e.Args = append(n.e.Args, aggregate.e.Args[1:]...)
+	aggregate.Args[0] = expr.New(expr.Case, l.expr(filter), value, null())
+	return aggregate
+}
 
-	var clause string // set first, because operands are named before their operator
-	p.spellings[n.e.Args[0]] = func(operands []string) string {
-		clause = " FILTER (WHERE " + operands[0] + ")"
-		return operands[1]
+// refuseAggregate rejects aggregates in expressions that are evaluated per row.
+func (l *lowerer) refuseAggregate(e *expr.Expr, where string) {
+	if err := aggregateError(e, where); err != nil {
+		l.fail(err)
 	}
-	p.spellings[n.e] = func(operands []string) string { return p.spellings[aggregate.e](operands) + clause }
-	return n
+}
+
+func aggregateError(e *expr.Expr, where string) error {
+	a := findAggregate(e)
+	if a == nil {
+		return nil
+	}
+	return fault.Errorf(fault.InvalidArgument, "the aggregate %s is not allowed %s", a, where).
+		WithHint("conditions on aggregates belong in HAVING")
+}
+
+// refuseNested refuses an aggregate of an aggregate.
+func (l *lowerer) refuseNested(e *expr.Expr) {
+	outer := findAggregate(e)
+	if outer == nil {
+		return
+	}
+	for _, a := range outer.Args {
+		if inner := findAggregate(a); inner != nil {
+			l.fail(fault.Errorf(fault.InvalidArgument, "the aggregate %s cannot be nested in the aggregate %s",
+				inner, outer))
+		}
+	}
+}
+
+// findAggregate returns the first aggregate in e, or nil.
+func findAggregate(e *expr.Expr) (found *expr.Expr) {
+	expr.Walk(e, func(e *expr.Expr) bool {
+		if found == nil && e.Op.IsAggregate() {
+			found = e
+		}
+		return found == nil
+	})
+	return found
 }

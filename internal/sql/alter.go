@@ -2,9 +2,9 @@ package sql
 
 import (
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"strings"
 )
 
 // Alter is ALTER TABLE, ALTER VIEW or COMMENT ON. Its actions take effect together or not at all.
@@ -21,6 +21,9 @@ type Action struct {
 	Changes  []wire.AlterTable // without Name; a new column's constraints follow it
 	Optional bool              // IF EXISTS or IF NOT EXISTS, for the object of the first change
 	AddsKey  bool              // it must not replace a primary key
+
+	// Identity has new options for the sequence of the identity column that the only change names.
+	Identity *schema.SequenceOptions
 }
 
 func actionOf(change wire.AlterTable) Action { return Action{Changes: []wire.AlterTable{change}} }
@@ -47,7 +50,7 @@ func (p ddlParser) alterView() *Alter {
 	a.Name = wire.JoinName(in, name)
 	if !p.rename(a, in, name) {
 		p.refuseWord("ALTER VIEW only supports RENAME TO, SET SCHEMA and OWNER TO; to change the query: " +
-			"CREATE OR REPLACE VIEW " + a.Name + " AS …")
+			"CREATE OR REPLACE VIEW " + wire.SQLName(a.Name) + " AS …")
 	}
 	p.finish()
 	return a
@@ -59,7 +62,7 @@ func (p ddlParser) rename(a *Alter, in, name string) bool {
 	case p.accept("RENAME", "TO"):
 		old := name
 		name = p.name()
-		if changesOnlyCase := strings.EqualFold(name, old); !changesOnlyCase && !p.wasQuoted() {
+		if changesOnlyCase := ident.Equal(name, old); !changesOnlyCase && !p.wasQuoted() {
 			in, name = p.resolve(RelationName, in, name)
 		}
 	case p.accept("SET", "SCHEMA"):
@@ -79,7 +82,11 @@ func (p ddlParser) action() Action {
 		return p.drop()
 	case p.accept("ALTER"):
 		p.accept("COLUMN")
-		return actionOf(p.alterColumn(p.name()))
+		column := p.name()
+		if p.seesIdentityOption() {
+			return p.alterIdentity(column)
+		}
+		return actionOf(p.alterColumn(column))
 	case p.sees("RENAME", "CONSTRAINT"):
 		p.fail(unsupported("RENAME CONSTRAINT").
 			WithHint("drop it and add it again: ALTER TABLE t DROP CONSTRAINT a, ADD CONSTRAINT b …"))
@@ -92,6 +99,8 @@ func (p ddlParser) action() Action {
 		return actionOf(wire.AlterTable{RefreshEvery: new(p.refreshInterval())})
 	case p.sees("SET", "(") || p.sees("RESET", "("):
 		return actionOf(wire.AlterTable{Options: p.alterOptions()})
+	case p.accept("SET", "LOGGED") || p.accept("SET", "UNLOGGED"): // all tables are durable
+		return actionOf(wire.AlterTable{Options: &wire.TableOptions{}})
 	case p.sees("SET") || p.sees("RESET"):
 		p.next()
 		fallthrough
@@ -166,6 +175,12 @@ func (p ddlParser) add() (a Action) {
 			PrimaryKeyName: o.PrimaryKeyName,
 		}})
 	}
+	for _, i := range o.Indexes {
+		a.Changes = append(a.Changes, wire.AlterTable{AddIndex: &i})
+	}
+	for _, k := range o.ForeignKeys {
+		a.Changes = append(a.Changes, wire.AlterTable{AddForeignKey: &k})
+	}
 	return a
 }
 
@@ -198,6 +213,10 @@ func (p ddlParser) alterColumn(name string) wire.AlterTable {
 		return wire.AlterTable{Widen: p.newType(name), Cascade: p.dropBehavior()}
 	case p.accept("SET", "DEFAULT"):
 		c.Default = new(p.columnDefault())
+	case p.accept("ADD", "GENERATED"):
+		c.Default = new(p.identity())
+	case p.accept("DROP", "IDENTITY"):
+		c.Identity = &wire.AlterIdentity{IfExists: p.accept("IF", "EXISTS")}
 	case p.accept("DROP", "DEFAULT"):
 		c.Default = &schema.Default{}
 	case p.accept("SET", "NOT", "NULL"):
@@ -209,22 +228,28 @@ func (p ddlParser) alterColumn(name string) wire.AlterTable {
 	default:
 		_ = p.accept("SET") || p.accept("DROP") || p.accept("ADD")
 		p.refuseAction(
-			"ALTER COLUMN supports TYPE, SET DEFAULT, DROP DEFAULT, SET NOT NULL, DROP NOT NULL, FIRST and AFTER",
+			"ALTER COLUMN supports TYPE, SET DEFAULT, DROP DEFAULT, SET NOT NULL, DROP NOT NULL, FIRST, AFTER " +
+				"and the clauses of identity columns",
 		)
 	}
 	return wire.AlterTable{Column: c}
 }
 
-// newType parses a column's new type. The only USING clause is the one that ORMs write: the column, cast to that type.
+// newType parses a column's new type. USING takes only what ORMs write: the column, perhaps cast to that type.
 func (p ddlParser) newType(column string) *wire.Widen {
-	to := p.columnType()
+	to, declared := p.declaredType()
 	if p.err != nil {
 		return nil
 	}
-	w := &wire.Widen{Column: column, Type: schema.TypeText(to)}
-	if p.sees("USING") && p.at(1).text == column && p.at(2).is("::") {
+	w := &wire.Widen{Column: column, Type: schema.TypeText(to), Declared: declared}
+	usesColumn := p.sees("USING") && p.at(1).isName() && p.at(1).text == column
+	switch next := p.at(2); {
+	case usesColumn && (next.is("") || next.is(",") || next.is(";")):
+		p.pos += 2
+	case usesColumn && next.is("::"):
 		p.pos += 3
-		if cast := p.columnType(); p.err == nil && schema.TypeText(cast) != w.Type {
+		cast, declaredCast := p.declaredType()
+		if p.err == nil && (schema.TypeText(cast) != w.Type || !declaredCast.Holds(declared)) {
 			p.fail(unsupported("USING with a cast to another type").WithHint("%s", otherConstraints["USING"]))
 		}
 	}
@@ -247,7 +272,7 @@ func (p ddlParser) comment() *Alter {
 		a.Name, change.Column.Name = p.tableColumn()
 	default:
 		p.fail(unsupported("COMMENT ON " + upper(p.at(0).text)).
-			WithHint("tables, views and table columns can have comments"))
+			WithHint("tables, views and their columns can have comments"))
 	}
 
 	p.expect("IS")

@@ -8,52 +8,71 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// call reads a function or an aggregate with its arguments.
-func (p *parser) call() node {
-	name := strings.ToLower(p.next().text)
-	p.next()
-	var n node
-	switch {
-	case name == "cast":
-		n = p.castCall()
-	case name == "try_cast" || name == "convert":
-		p.fail(Lacks(upper(name)).WithHint("CAST(x AS type)"))
-		n = p.nothing()
-	case name == "extract":
-		n = p.extract()
-	case name == "date_part" || name == "datepart":
-		n = p.datePart(name)
-	case name == "percentile_cont" || name == "percentile_disc":
-		n = p.filtered(p.percentile(name))
-	case expr.Op(cmp.Or(sameFunction[name], name)).IsAggregate():
-		n = p.filtered(p.aggregate(name))
-	case expr.IsDistance(name) && expr.Functions[name] != (expr.Arity{}):
-		n = p.function(name, p.distanceArguments(name))
-	default:
-		n = p.function(name, p.arguments(name))
-	}
-	if p.err == nil && p.sees("OVER") {
-		p.fail(Lacks("the window function " + name + "() OVER (…)"))
-	}
-	return n
+func callOf(name string, args ...*expr.Expr) *expr.Expr {
+	return &expr.Expr{Op: expr.Call, Name: name, Args: args}
 }
 
-// arguments reads a function's arguments up to the closing bracket, also in the form substring(x FROM 2 FOR 3).
-func (p *parser) arguments(name string) []node {
-	if p.accept(")") {
-		return nil
+// functionName returns the name of a called function in lower case, without its qualifiers.
+func functionName(x *syntax.Call) string { return ident.Fold(x.Name.Last().Name) }
+
+// call lowers a call of a function or an aggregate.
+func (l *lowerer) call(x *syntax.Call) *expr.Expr {
+	name := functionName(x)
+	op := expr.Op(cmp.Or(sameFunction[name], name))
+	switch {
+	case x.Receiver != nil || len(x.Name) > 1:
+		return l.fail(Lacks("the function " + strings.Join(syntax.Names(x.Name), ".")))
+	case x.Over != nil:
+		return l.fail(Lacks("the window function " + name + "() OVER (…)"))
+	case name != "count" && takesStar(x):
+		return l.fail(l.errorAt(x.Args[0], `syntax error at "*"`).WithHint("only count takes *"))
+	case isValueFunction(x.Name[0]) && !l.isRuleFunction(name):
+		return l.fail(Lacks(name + "()"))
+	case name == "convert":
+		return l.fail(Lacks("CONVERT").WithHint("CAST(x AS type)"))
+	case x.OrderBy != nil || x.Nulls != "" || x.ExportState || !hasKnownKeywords(x):
+		return l.fail(refuseForm(name))
+	case name == "percentile_cont" || name == "percentile_disc":
+		return l.filtered(l.percentile(x), x.Filter)
+	case op.IsAggregate() && x.WithinGroup == nil:
+		return l.filtered(l.aggregate(op, x), x.Filter)
+	case x.Distinct || x.WithinGroup != nil || x.Filter != nil:
+		return l.fail(refuseForm(name))
+	case name == "extract" || name == "date_part" || name == "datepart":
+		return l.datePart(x)
+	case l.isRuleFunction(name):
+		return l.ruleFunction(x)
+	case expr.IsDistance(name):
+		return l.function(name, l.distanceArguments(x.Args))
 	}
-	list := p.list()
-	if name == "substring" && len(list) == 1 && p.accept("FROM") {
-		list = append(list, p.expr())
-		if p.accept("FOR") {
-			list = append(list, p.expr())
-		}
+	return l.function(name, l.list(x.Args))
+}
+
+func refuseForm(function string) error { return Lacks("this form of " + function + "()") }
+
+// takesStar reports whether a call has the form f(*).
+func takesStar(x *syntax.Call) bool {
+	if len(x.Args) != 1 {
+		return false
 	}
-	p.expect(")")
-	return list
+	star, isStar := x.Args[0].(*syntax.Star)
+	return isStar && len(star.Table) == 0 && isPlainStar(star)
+}
+
+// hasKnownKeywords reports whether commas separate the arguments of a call, or it has one of the forms extract(a FROM
+// b) and substring(a FROM b [FOR c]).
+func hasKnownKeywords(x *syntax.Call) bool {
+	switch {
+	case slices.Equal(x.Keywords, []string{"", "FROM"}):
+		return x.Name.Is("extract", "substring")
+	case slices.Equal(x.Keywords, []string{"", "FROM", "FOR"}):
+		return x.Name.Is("substring")
+	}
+	return strings.Join(x.Keywords, "") == "" && !x.Name.Is("extract")
 }
 
 // sameFunction maps alternative function names to those in expr.Functions and expr.Aggregates.
@@ -79,32 +98,22 @@ var sameFunction = map[string]string{
 	"argmax":                 "arg_max",
 }
 
-func (p *parser) function(name string, args []node) node {
-	if p.err != nil {
-		return p.nothing()
-	}
-
-	written := name
-	name = cmp.Or(sameFunction[name], name)
-	arity, ok := expr.Functions[name]
+func (l *lowerer) function(written string, args []*expr.Expr) *expr.Expr {
+	name := cmp.Or(sameFunction[written], written)
+	arity, isKnown := expr.Functions[name]
 	switch {
-	case !ok && p.sees("OVER"):
-		return p.nothing() // call reports the error
-	case !ok:
-		p.fail(unknownFunction(name))
-		return p.nothing()
+	case l.err != nil:
+		return null()
+	case !isKnown:
+		return l.fail(unknownFunction(name))
 	case written == "ifnull" && len(args) != 2, !arity.Allows(len(args)):
-		p.fail(fault.Errorf(fault.InvalidArgument, "%s() cannot take %s", written, fault.Count(len(args), "argument")))
+		return l.fail(wrongArity(written, len(args)))
 	}
+	return callOf(name, args...)
+}
 
-	n := p.wrap(&expr.Expr{Op: expr.Call, Name: name}, args...)
-	switch name {
-	case "coalesce":
-		return p.spell(n, "COALESCE(", ")")
-	case "date":
-		return p.spell(n, "CAST(", " AS DATE)")
-	}
-	return p.spell(n, identifier(written)+"(", ")")
+func wrongArity(function string, given int) error {
+	return fault.Errorf(fault.InvalidArgument, "%s() cannot take %s", function, fault.Count(given, "argument"))
 }
 
 func unknownFunction(name string) error {
@@ -116,40 +125,22 @@ func unknownFunction(name string) error {
 	return e.WithHint("the built-in engine has %s", strings.Join(known, ", "))
 }
 
-// extract reads EXTRACT(YEAR FROM x) as year(x).
-func (p *parser) extract() node {
-	part := p.next()
-	if !p.accept("FROM") {
-		p.syntaxError()
-		return p.nothing()
+// datePart lowers EXTRACT(YEAR FROM x) and date_part('year', x) to year(x).
+func (l *lowerer) datePart(x *syntax.Call) *expr.Expr {
+	if len(x.Args) != 2 {
+		return l.fail(wrongArity(functionName(x), len(x.Args)))
+	}
+	part, isLiteral := x.Args[0].(*syntax.Literal)
+	if !isLiteral {
+		return l.fail(Lacks(functionName(x) + "() of a part that is not a string literal"))
 	}
 
-	spelled := part.text
-	if part.kind == word && duckDBKeywords[upper(spelled)] {
-		spelled = upper(spelled)
-	}
-	return p.spell(p.partOf(part), "date_part('"+spelled+"', ", ")")
-}
-
-// datePart reads date_part('year', x) as year(x).
-func (p *parser) datePart(name string) node {
-	part := p.next()
-	if part.kind != str || !p.accept(",") {
-		p.fail(Lacks(name + "() of a part that is not a string literal"))
-	}
-	return p.spell(p.partOf(part), name+"('"+part.text+"', ", ")")
-}
-
-// partOf reads the last argument of EXTRACT or date_part, and returns the call that computes the part.
-func (p *parser) partOf(part token) node {
-	function := extracts[strings.ToLower(part.text)]
-	if (part.kind != word && part.kind != str) || function == "" {
-		p.fail(Lacks("EXTRACT of "+upper(part.text)).
+	function := extracts[strings.ToLower(part.Value)]
+	if function == "" {
+		return l.fail(Lacks("EXTRACT of "+upper(part.Value)).
 			WithHint("the built-in engine has %s", strings.Join(slices.Sorted(maps.Keys(extracts)), ", ")))
 	}
-	arg := p.expr()
-	p.expect(")")
-	return p.wrap(&expr.Expr{Op: expr.Call, Name: function}, arg)
+	return callOf(function, l.expr(x.Args[1]))
 }
 
 // extracts maps the date parts that EXTRACT supports to functions.
@@ -166,13 +157,4 @@ var extracts = map[string]string{
 	"minute":  "minute",
 	"second":  "second",
 	"epoch":   "epoch",
-}
-
-// castCall parses the arguments of CAST(x AS type), after the opening parenthesis.
-func (p *parser) castCall() node {
-	n := p.expr()
-	p.expect("AS")
-	n = p.castTo(n)
-	p.expect(")")
-	return n
 }

@@ -1,11 +1,11 @@
 package sql
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // Change is a parsed DDL, DML or transaction control statement. Exactly one of its statement fields is set.
@@ -15,12 +15,16 @@ type Change struct {
 	Modify      *Modify
 	Merge       *Merge
 	Alter       *Alter
-	Index       *Index
+	DropIndex   *DropIndex
 	Drop        *Drop
+	Sequence    *Sequence
 	Copy        *Copy
 	DropCopyJob *DropCopyJob
 	Rights      *wire.ChangeRights
 	Transaction string // BEGIN, COMMIT or ROLLBACK
+
+	// Skipped says why a statement of a PostgreSQL dump does nothing but warn. No result of a query depends on it.
+	Skipped string
 
 	CreateView   *wire.CreateView
 	CreateSchema *wire.CreateSchema
@@ -40,6 +44,8 @@ type Change struct {
 
 	// Schema is the schema of a new table or view, or "" if the statement names none. It must exist.
 	Schema string
+
+	tree syntax.Stmt
 }
 
 // Modified returns the table in which an UPDATE, DELETE or MERGE changes rows, or "".
@@ -53,85 +59,21 @@ func (c *Change) Modified() string {
 	return ""
 }
 
-// change parses a whole DDL, DML or transaction control statement. A query inside the statement is not checked, because
-// it may use syntax that only DuckDB supports.
+// change parses a whole DDL, DML or transaction control statement.
 func (p *parser) change() *Change {
-	with := p.with()
 	switch {
-	case p.sees("INSERT") || p.sees("DELETE") || p.sees("UPDATE") || p.sees("MERGE"):
-		return p.changeRows(with)
-	case !with.IsEmpty():
-		p.syntaxError()
-		return nil
+	case p.sees("WITH") || p.sees("INSERT") || p.sees("DELETE") || p.sees("UPDATE") || p.sees("MERGE"):
+		return p.changeRows()
 	case p.accept("COPY"):
 		return ddlParser{p}.copyFiles()
 	case p.accept("TRUNCATE"):
 		return &Change{Modify: p.truncate()}
 	}
+
 	if c := (ddlParser{p}).definition(); c != nil {
 		return c
 	}
 	return &Change{Transaction: p.transaction()}
-}
-
-// changeRows parses a DML statement with an optional RETURNING clause. with is its leading WITH clause.
-func (p *parser) changeRows(with Range) *Change {
-	if slices.ContainsFunc(with.tokens, func(t token) bool { return strings.EqualFold(t.text, wire.TargetTable) }) {
-		// A query with this name would replace the target, and could forge row ids.
-		p.fail(fault.Errorf(fault.InvalidArgument, "%q is reserved in WITH", wire.TargetTable).
-			WithHint("use another name, or a parameter for the value"))
-	}
-
-	c := &Change{}
-	table := ""
-	alias := ""
-	switch {
-	case p.accept("INSERT"):
-		c.Insert = p.insert(with)
-		table = c.Insert.Table
-		alias = c.Insert.Alias
-	case p.accept("MERGE"):
-		p.expect("INTO")
-		c.Merge = p.merge()
-		c.Merge.With = with
-		table = c.Merge.Table
-		alias = c.Merge.Alias
-	case p.accept("UPDATE"):
-		c.Modify = p.update()
-	default:
-		p.expect("DELETE")
-		p.expect("FROM")
-		c.Modify = p.deleteRows()
-	}
-	if c.Modify != nil {
-		c.Modify.With = with
-		table = c.Modify.Table
-		alias = c.Modify.Alias
-	}
-
-	c.Returning = p.returning(with, table, alias)
-	p.finish()
-	return c
-}
-
-// with reads an optional WITH name AS (…), ….
-func (p *parser) with() Range {
-	start := p.pos
-	for more := p.sees("WITH"); more && !p.ended(); more = p.sees("AS") || p.sees("USING") || p.sees(",") {
-		for !p.ended() && !p.sees("(") && !p.sees(";") {
-			p.next()
-		}
-		if !p.sees("(") {
-			p.syntaxError()
-		}
-		verb := p.at(1)
-		if (verb.is("INSERT") || verb.is("UPDATE") || verb.is("DELETE") || verb.is("MERGE")) && p.at(2).isName() {
-			p.fail(unsupported(upper(verb.text) + " in WITH").
-				WithHint("run it as a statement of its own, in the same transaction"))
-		}
-		p.skip()
-	}
-	return p.since(start)
 }
 
 // transactions maps each transaction control keyword to its standard form: BEGIN, COMMIT or ROLLBACK.
@@ -181,6 +123,8 @@ func (p *parser) rest() string {
 }
 
 // refuseWord rejects the current token as a keyword that Tarn does not support here.
-func (p *parser) refuseWord(hint string) {
-	p.fail(fault.Errorf(fault.Unsupported, "%s is not supported here", upper(p.at(0).text)).WithHint("%s", hint))
+func (p *parser) refuseWord(hint string) { p.fail(wordError(p.at(0).text, hint)) }
+
+func wordError(keyword, hint string) error {
+	return fault.Errorf(fault.Unsupported, "%s is not supported here", upper(keyword)).WithHint("%s", hint)
 }

@@ -6,7 +6,9 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // OnConflict specifies how INSERT handles a row whose primary key already exists:
@@ -19,7 +21,7 @@ type OnConflict struct {
 	Constraint string       // the name after ON CONSTRAINT, or ""
 	Replace    bool         // overwrite the inserted columns of the existing row
 	Set        []Assignment // DO UPDATE SET; nil without Replace: keep the existing row
-	Where      Expression   // a condition for Set
+	Where      syntax.Expr  // a condition for Set
 }
 
 // Excluded is the prefix of the columns that hold the values proposed for insertion. The expressions of OnConflict
@@ -29,40 +31,43 @@ const Excluded = "excluded."
 // Ignores reports whether rows with an existing key are skipped (DO NOTHING).
 func (c *OnConflict) Ignores() bool { return c.Set == nil && !c.Replace }
 
-// ExcludedValue returns the expression for the value that is proposed for a column.
-func ExcludedValue(name string) Expression {
-	return Expression{rangeOf(quotedName(Excluded + name).sql())}
+// NeverOccursIn reports whether the clause is a bare ON CONFLICT DO NOTHING, for a table without any key.
+func (c *OnConflict) NeverOccursIn(table wire.TableOptions) bool {
+	isUnique := func(i wire.Index) bool { return i.IsUnique }
+	hasKey := len(table.PrimaryKey) > 0 || slices.ContainsFunc(table.Indexes, isUnique)
+	return !hasKey && c.Ignores() && c.Key == nil && c.Constraint == ""
 }
 
-// Column returns the name of the column that e consists of, or "". It may be qualified with alias.
-func (e Expression) Column(alias string) string {
-	r := e.unwrapped()
-	if len(r.tokens) == 3 && r.at(0).isName() && r.at(1).is(".") && strings.EqualFold(r.at(0).text, alias) {
-		r = r.slice(2, 3)
-	}
-	if len(r.tokens) != 1 || !r.at(0).isName() || isReserved(r.at(0)) {
-		return ""
-	}
-	return r.at(0).text
-}
+// ExcludedValue returns the expression for the value that is proposed for a column.
+func ExcludedValue(name string) syntax.Expr { return quotedColumn(Excluded + name) }
 
 // ConflictQuery returns the query that evaluates DO UPDATE over ReturnedRows, which has the columns of the existing
 // row, the Excluded columns, and RowNumber. Its columns are RowNumber and values, for the rows that satisfy the
 // condition.
-func (i *Insert) ConflictQuery(values []Expression) string {
-	return string(build("%sSELECT %s FROM %s AS %s%s",
-		optional("%s ", i.With), selectList(column(i.Alias, RowNumber), values),
-		quotedName(ReturnedRows), quotedName(i.Alias), optional(" WHERE %s", i.Conflict.Where)))
+func (i *Insert) ConflictQuery(values []syntax.Expr) *syntax.Query {
+	s := selectFrom(tableAs(ReturnedRows, i.Alias), selectList(quotedColumn(i.Alias, RowNumber), values)...)
+	s.Where = i.Conflict.Where
+	return &syntax.Query{With: i.With, Body: s}
 }
 
 // CheckKey returns an error unless the table has a primary key and ON CONFLICT names its columns or its constraint.
 func (i *Insert) CheckKey(table wire.TableInfo) error {
 	key := table.Options.PrimaryKey
+	for _, index := range table.Options.Indexes {
+		if i.Conflict.dependsOn(index, key) {
+			return fault.Errorf(fault.Unsupported,
+				"ON CONFLICT could depend on the unique constraint or index %q of table %q, which is not enforced",
+				index.Name, i.Table).
+				WithHint("name the columns of the primary key after ON CONFLICT, or use MERGE INTO %s … ON …",
+					FormatTableName(i.Table))
+		}
+	}
 	if len(key) == 0 {
 		return fault.Errorf(fault.InvalidArgument, "table %q has no primary key, which ON CONFLICT requires", i.Table).
-			WithHint("MERGE INTO %s … ON …, or tarn table alter %s set primary-key=…", expr.Col(i.Table), i.Table)
+			WithHint("MERGE INTO %s … ON …, or tarn table alter %s set primary-key=…",
+				expr.Col(i.Table), fault.ShellWord(i.Table))
 	}
-	if name := i.Conflict.Constraint; name != "" && !strings.EqualFold(name, table.PrimaryKeyName()) {
+	if name := i.Conflict.Constraint; name != "" && !ident.Equal(name, table.PrimaryKeyName()) {
 		return fault.Errorf(fault.InvalidArgument, "constraint %q is not the primary key of table %q", name, i.Table).
 			WithHint("ON CONFLICT (%s)", strings.Join(key, ", "))
 	}
@@ -79,6 +84,24 @@ func (i *Insert) CheckKey(table wire.TableInfo) error {
 	return nil
 }
 
+// dependsOn reports whether an index would find conflicts for the clause that the primary key does not find.
+func (c *OnConflict) dependsOn(index wire.Index, primaryKey []string) bool {
+	columns := index.Columns()
+	switch {
+	case !index.IsUnique:
+		return false
+	case c.Constraint != "":
+		return c.Constraint == index.Name
+	case len(primaryKey) > 0 && containsNames(columns, primaryKey):
+		return false
+	}
+	return c.Key == nil || (containsNames(c.Key, columns) && containsNames(columns, c.Key))
+}
+
+func containsNames(all, some []string) bool {
+	return !slices.ContainsFunc(some, func(name string) bool { return !containsName(all, name) })
+}
+
 func (i *Insert) wrongKey(key []string) error {
 	return fault.Errorf(fault.InvalidArgument, "ON CONFLICT (%s) is not the primary key of table %q",
 		strings.Join(i.Conflict.Key, ", "), i.Table).
@@ -86,71 +109,37 @@ func (i *Insert) wrongKey(key []string) error {
 }
 
 func containsName(names []string, name string) bool {
-	return slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, name) })
+	return slices.ContainsFunc(names, func(n string) bool { return ident.Equal(n, name) })
 }
 
-// orConflict reads OR REPLACE or OR IGNORE, after INSERT.
-func (p *parser) orConflict() *OnConflict {
+// onConflict lowers the keyword after INSERT OR, or the ON CONFLICT clause. It returns nil if there is neither.
+func (d *dmlLowerer) onConflict(or string, x *syntax.OnConflict) *OnConflict {
 	switch {
-	case p.accept("OR", "REPLACE"):
-		return &OnConflict{Replace: true}
-	case p.accept("OR", "IGNORE"):
-		return &OnConflict{}
-	}
-	return nil
-}
-
-// seesConflict reports whether an ON CONFLICT clause starts here, as opposed to a join ON a column named conflict.
-func (p *parser) seesConflict() bool {
-	next := p.at(2)
-	return p.sees("ON", "CONFLICT") && (next.is("DO") || next.is("(") || next.is("ON") || next.is("WHERE"))
-}
-
-// onConflict parses an optional ON CONFLICT [(columns)] DO NOTHING or DO UPDATE SET … [WHERE …]. given is the action
-// from a preceding INSERT OR REPLACE or OR IGNORE, or nil; a statement cannot have both.
-func (p *parser) onConflict(given *OnConflict) *OnConflict {
-	if !p.seesConflict() {
-		return given
-	}
-	if given != nil {
-		p.refuseWord("write either INSERT OR … or ON CONFLICT")
+	case x == nil && or == "":
+		return nil
+	case x == nil:
+		return &OnConflict{Replace: or == "REPLACE"}
+	case or != "":
+		d.fail(wordError("ON", "write either INSERT OR … or ON CONFLICT"))
+	case x.IndexWhere != nil:
+		d.fail(wordError("WHERE",
+			"the primary key covers all rows; put the condition last: ON CONFLICT (id) DO UPDATE SET … WHERE …"))
 	}
 
-	c := &OnConflict{}
-	p.accept("ON", "CONFLICT")
-	switch {
-	case p.accept("ON", "CONSTRAINT"):
-		c.Constraint = p.name()
-	case p.sees("("):
-		c.Key = p.names()
-	}
-	if p.sees("WHERE") {
-		p.refuseWord(
-			"the primary key covers all rows; put the condition last: ON CONFLICT (id) DO UPDATE SET … WHERE …",
-		)
-	}
-
-	p.expect("DO")
-	if p.accept("NOTHING") {
-		return c
-	}
-	p.expect("UPDATE")
-	p.expect("SET")
-	c.Set = p.assignments("WHERE", "RETURNING")
+	c := &OnConflict{Key: syntax.Names(x.Columns), Constraint: x.Constraint.Name, Set: d.assignments(x.Set)}
 	for i, a := range c.Set {
-		c.Set[i].Value = withExcluded(a.Value)
+		c.Set[i].Value = withPaths(a.Value, joinExcluded)
 	}
-	c.Where = withExcluded(p.condition())
+	if x.Where != nil {
+		c.Where = withPaths(d.value(x.Where), joinExcluded)
+	}
 	return c
 }
 
-// withExcluded turns each excluded.x into one identifier; see Excluded.
-func withExcluded(e Expression) Expression {
-	return Expression{e.rewritten(func(i int) (int, snippet) {
-		if !e.at(i).isName() || !e.at(i+1).is(".") || !e.at(i+2).isName() || e.at(i-1).is(".") ||
-			!strings.EqualFold(e.at(i).text+".", Excluded) {
-			return 0, ""
-		}
-		return 3, quotedName(Excluded + e.at(i+2).text).sql()
-	})}
+// joinExcluded turns excluded.x into one identifier; see Excluded.
+func joinExcluded(path syntax.Path) syntax.Path {
+	if !path[0].Is("excluded") || len(path) == 1 || path[1].Name == "" {
+		return path
+	}
+	return append(syntax.Path{syntax.QuotedIdent(Excluded + path[1].Name)}, path[2:]...)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // Copy is COPY between a table or query and files in a bucket. Exactly one of Table and Query is set.
@@ -29,8 +30,10 @@ type DropCopyJob struct {
 func (p ddlParser) copyFiles() *Change {
 	c := &Copy{}
 	in := ""
-	if p.accept("(") {
-		c.Query = p.rangeUntil(func() bool { return false }).String()
+	if p.sees("(") && !p.at(1).is(")") {
+		end := p.input.Closing(p.pos)
+		c.Query = p.input.Until(end).From(p.pos + 1).String() // it is parsed when it runs
+		p.pos = end
 		p.expect(")")
 		p.expect("TO")
 	} else {
@@ -52,22 +55,34 @@ func (p ddlParser) copyFiles() *Change {
 func (p ddlParser) copiedTable(c *Copy) string {
 	in, name := p.qualifiedName()
 	table := wire.JoinName(in, name)
-	columns := "*"
+	var columns []string
 	if p.sees("(") {
-		columns = joinNames(p.names())
+		columns = p.names()
 	}
 	if p.accept("TO") {
-		c.Query = "SELECT " + columns + " FROM " + FormatTableName(table)
+		c.Query = syntax.Format(selectColumns(table, columns))
 		return ""
 	}
 
 	p.expect("FROM")
-	if columns != "*" {
+	if columns != nil {
 		p.fail(unsupported("a column list in COPY from a bucket").
 			WithHint("remove it: columns are matched by name, or else by position"))
 	}
 	c.Table = table
 	return in
+}
+
+// selectColumns returns the query for some columns of a table, or for all if names is nil.
+func selectColumns(table string, names []string) *syntax.Query {
+	s := syntax.SelectAll(syntax.NewTable(wire.SplitName(table)))
+	if names != nil {
+		s.Items = nil
+	}
+	for _, name := range names {
+		s.Items = append(s.Items, &syntax.SelectItem{X: quotedColumn(name)})
+	}
+	return syntax.NewQuery(s)
 }
 
 func (p ddlParser) copyOptions() map[string]string {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -15,10 +16,11 @@ import (
 // ddlParser has the grammar of statements that define tables.
 type ddlParser struct{ *parser }
 
-// Create is CREATE TABLE.
+// Create is CREATE TABLE. With a query, Table.Fields has only the declared types of some result columns.
 type Create struct {
 	Table wire.CreateTable
 	Query string // the query of CREATE TABLE AS; "": none
+	Like  []Like
 }
 
 // definition parses a DDL statement. It returns nil for other statements.
@@ -30,11 +32,17 @@ func (p ddlParser) definition() *Change {
 		c = p.create()
 	case p.accept("ALTER", "TABLE"):
 		c = &Change{Alter: p.alterTable()}
+	case p.accept("ALTER", "SCHEMA"):
+		c = p.renameSchema()
 	case p.accept("ALTER", "VIEW"):
 		c = &Change{Alter: p.alterView()}
 	case p.accept("ALTER", "MATERIALIZED", "VIEW"):
 		c = &Change{Alter: p.alterTable()}
 		c.Alter.Materialized = true
+	case p.accept("ALTER", "SEQUENCE"):
+		c = p.alterSequence()
+	case p.accept("DROP", "SEQUENCE"):
+		c = p.dropSequence()
 	case p.accept("REFRESH"):
 		c = p.refresh()
 	case p.accept("ALTER", "TASK"):
@@ -42,6 +50,9 @@ func (p ddlParser) definition() *Change {
 	case p.sees("DROP", "TASK") || p.sees("EXECUTE", "TASK"):
 		p.pos += 2
 		c = p.alterTask(strings.ToLower(p.in[p.pos-2].text))
+	case p.isPostgreSQL && p.sees("COMMENT", "ON") && withoutComments[upper(p.at(2).text)]:
+		p.rest()
+		c = &Change{Skipped: "the comment was not stored: only tables, views and their columns have comments"}
 	case p.accept("COMMENT"):
 		c = &Change{Alter: p.comment()}
 	case p.accept("RESTORE"):
@@ -61,28 +72,34 @@ func (p ddlParser) definition() *Change {
 		return nil
 	}
 
-	if p.outline.Parameters() > 0 && c.CreateView == nil && c.CreateMaterialized == nil &&
+	if p.input.Parameters() > 0 && c.CreateView == nil && c.CreateMaterialized == nil &&
 		(c.Create == nil || c.Create.Query == "") {
-		p.err = fault.Errorf(fault.Unsupported, "%s cannot have parameters", p.outline.Verb()).
+		p.err = fault.Errorf(fault.Unsupported, "%s cannot have parameters", p.input.Verb()).
 			WithHint("write the values as literals; only queries, DML and CREATE TABLE … AS take parameters")
 	}
 	return c
 }
+
+// withoutComments has the kinds of objects that exist in Tarn, but have comments only in PostgreSQL.
+var withoutComments = syntax.WordSet("CONSTRAINT DATABASE INDEX POLICY ROLE SCHEMA SEQUENCE")
 
 // create parses what follows CREATE.
 func (p ddlParser) create() *Change {
 	switch {
 	case p.sees("VIEW") || p.sees("OR", "REPLACE", "VIEW"):
 		return p.createView()
-	case p.sees("TABLE") || p.sees("OR", "REPLACE", "TABLE"):
+	case p.sees("TABLE") || p.sees("OR", "REPLACE", "TABLE") || p.sees("UNLOGGED", "TABLE"):
+		p.accept("UNLOGGED") // all tables are durable
 		return p.createTable()
 	case p.sees("MATERIALIZED") || p.sees("OR", "REPLACE", "MATERIALIZED"):
 		return p.createMaterialized()
 	case p.sees("TASK") || p.sees("OR", "REPLACE", "TASK"):
 		return p.createTask()
+	case p.accept("SEQUENCE") || p.accept("UNLOGGED", "SEQUENCE"):
+		return p.createSequence()
 	case p.accept("SCHEMA"):
 		return p.createSchema()
-	case p.accept("INDEX"):
+	case p.sees("INDEX") || p.sees("UNIQUE", "INDEX"):
 		return p.createIndex()
 	}
 	p.accept("OR", "REPLACE")
@@ -103,7 +120,7 @@ func (p ddlParser) createTable() *Change {
 	}
 
 	if p.accept("(") {
-		p.tableElements(&c.Table)
+		p.tableElements(c)
 	}
 	p.tableClauses(&c.Table)
 
@@ -111,8 +128,11 @@ func (p ddlParser) createTable() *Change {
 	case c.Table.Options.Topic.Format == wire.TopicRaw, c.Table.Options.Topic.Format != "" && !p.sees("AS"):
 		// A topic may omit its columns.
 		p.finish()
-	case len(c.Table.Fields) == 0:
+	case len(c.Table.Fields)+len(c.Like) == 0:
 		p.expect("AS")
+		c.Query = p.rest()
+	case p.sees("AS") && c.Like == nil && !slices.ContainsFunc(c.Table.Fields, hasMoreThanDeclaredType):
+		p.next()
 		c.Query = p.rest()
 	case p.sees("AS"):
 		p.fail(unsupported("a list of columns before AS").
@@ -121,6 +141,11 @@ func (p ddlParser) createTable() *Change {
 		p.finish()
 	}
 	return &Change{Create: c, Schema: in}
+}
+
+// hasMoreThanDeclaredType is false for the columns that the PostgreSQL port lists before AS; see Create.
+func hasMoreThanDeclaredType(f schema.Field) bool {
+	return f.Declared.Name == "" || !f.Nullable || f.HasDefault() || f.Doc != ""
 }
 
 // onExisting parses [OR REPLACE] kind [IF NOT EXISTS].
@@ -137,16 +162,23 @@ func (p *parser) onExisting(kind ...string) (replace, ifNotExists bool) {
 }
 
 // tableElements parses columns and table constraints up to the closing bracket. A comma may end the list, as in DuckDB.
-func (p ddlParser) tableElements(t *wire.CreateTable) {
+func (p ddlParser) tableElements(c *Create) {
+	t := &c.Table
 	for more := true; more; more = p.accept(",") && !p.sees(")") {
-		if p.seesTableConstraint() {
+		switch {
+		case p.accept("LIKE"):
+			c.Like = append(c.Like, p.like(len(t.Fields)))
+			if len(c.Like) > maxLikes {
+				p.fail(fault.Errorf(fault.LimitExceeded, "a table can have at most %d LIKE clauses", maxLikes))
+			}
+		case p.seesTableConstraint():
 			p.tableConstraint(&t.Options)
-		} else {
+		default:
 			t.Fields = append(t.Fields, p.columnDefinition(&t.Options))
 		}
 	}
 	p.expect(")")
-	if len(t.Fields) == 0 {
+	if len(t.Fields)+len(c.Like) == 0 {
 		p.fail(fault.Errorf(fault.InvalidArgument, "a table needs at least one column"))
 	}
 }
@@ -184,15 +216,19 @@ func (p ddlParser) setOnce(name string, list *[]string, to []string) {
 func (p ddlParser) textList() (items []string) {
 	if p.err == nil && p.at(0).isName() {
 		clause := upper(p.in[p.pos-2].text) + " BY"
-		p.fail(errorAt(p.text, p.at(0).start, p.at(0).end, "%s needs parentheses", clause).
-			WithHint("write %s (%s)", clause, p.rangeUntil(p.seesTableClause)))
+		first := p.next()
+		for !p.ended() && !p.sees(";") && !p.seesTableClause() {
+			p.next()
+		}
+		p.fail(errorAt(p.text, first.start, first.end, "%s needs parentheses", clause).
+			WithHint("write %s (%s)", clause, p.text[first.start:p.at(-1).end]))
 		return nil
 	}
 
 	p.expect("(")
 	for more := true; more; more = p.accept(",") {
 		item := ""
-		for _, t := range p.tokensUntil(nil) {
+		for _, t := range p.listItem() {
 			item += p.text[t.start:t.end] + " "
 		}
 		items = append(items, item[:max(0, len(item)-1)])
@@ -205,14 +241,14 @@ func (p ddlParser) seesTableClause() bool {
 	return p.at(1).is("BY") || p.sees("WITH") || p.sees("COMMENT") || p.sees("AS")
 }
 
-// tokensUntil consumes at least one token, up to the end of a list item or a keyword in stop.
-func (p ddlParser) tokensUntil(stop map[string]bool) []token {
+// listItem consumes at least one token, up to the end of a list item.
+func (p ddlParser) listItem() []token {
 	start := p.pos
 	for depth := 0; !p.ended(); p.next() {
-		if depth == 0 && (p.sees(",") || p.sees(")") || p.sees(";") || (p.pos > start && p.seesWord(stop))) {
+		if depth == 0 && (p.sees(",") || p.sees(")") || p.sees(";")) {
 			break
 		}
-		depth += p.outline.Tokens[p.pos].Nesting()
+		depth += p.input.Tokens[p.pos].Nesting()
 	}
 	if p.pos == start {
 		p.syntaxError()
@@ -228,16 +264,18 @@ func (p ddlParser) stringLiteral() string {
 	return p.next().text
 }
 
-// columnDefinition parses a column with its constraints. It adds a primary key and checks to o.
+// columnDefinition parses a column with its constraints. It adds keys and checks to o.
 func (p ddlParser) columnDefinition(o *wire.TableOptions) schema.Field {
 	f := schema.Field{Name: p.name(), Nullable: true}
-	f.Type = p.columnType()
+	if !p.serial(&f) {
+		f.Type, f.Declared = p.declaredType()
+	}
 
 	seen := map[string]bool{}
 	for p.seesWord(constraints) {
 		name := p.constraintName()
 		clause := upper(p.at(0).text)
-		if (seen[clause] && clause != "CHECK") || (clause == "NULL" && seen["NOT"]) ||
+		if (seen[clause] && clause != "CHECK" && clause != "REFERENCES") || (clause == "NULL" && seen["NOT"]) ||
 			(clause == "NOT" && seen["NULL"]) {
 			p.fail(errorAt(p.text, p.at(0).start, p.at(0).end, "column %q has conflicting or repeated %s clauses",
 				f.Name, clause))
@@ -259,11 +297,17 @@ func (p ddlParser) columnConstraint(f *schema.Field, name string, o *wire.TableO
 		f.Nullable = false
 	case p.accept("NULL") || p.accept("NOT", "DEFERRABLE"):
 	case p.accept("DEFAULT"):
-		f.Default = p.columnDefault()
+		p.setDefault(f, p.columnDefault())
+	case p.accept("GENERATED"):
+		p.setDefault(f, p.identity())
 	case p.accept("COMMENT"):
 		f.Doc = p.stringLiteral()
 	case p.accept("PRIMARY", "KEY"):
 		p.setKey(o, name, []string{f.Name})
+	case p.accept("UNIQUE"):
+		o.Indexes = append(o.Indexes, p.unique(name, []string{f.Name}))
+	case p.sees("REFERENCES"):
+		o.ForeignKeys = append(o.ForeignKeys, p.foreignKey(name, []string{f.Name}))
 	case p.accept("CHECK"):
 		o.Checks = append(o.Checks, p.check(name))
 	default:
@@ -274,15 +318,18 @@ func (p ddlParser) columnConstraint(f *schema.Field, name string, o *wire.TableO
 
 func (p ddlParser) seesTableConstraint() bool {
 	return p.sees("CONSTRAINT") || p.sees("PRIMARY", "KEY") || p.sees("FOREIGN", "KEY") || p.sees("CHECK", "(") ||
-		p.sees("UNIQUE") ||
-		p.sees("EXCLUDE", "USING") || p.sees("LIKE")
+		p.sees("UNIQUE") || p.sees("EXCLUDE", "USING")
 }
 
-// tableConstraint parses [CONSTRAINT name] {PRIMARY KEY (columns) | CHECK (condition)} into o.
+// tableConstraint parses [CONSTRAINT name] {PRIMARY KEY | UNIQUE | FOREIGN KEY | CHECK} … into o.
 func (p ddlParser) tableConstraint(o *wire.TableOptions) {
 	switch name := p.constraintName(); {
 	case p.accept("PRIMARY", "KEY"):
 		p.setKey(o, name, p.names())
+	case p.accept("UNIQUE"):
+		o.Indexes = append(o.Indexes, p.unique(name, nil))
+	case p.accept("FOREIGN", "KEY"):
+		o.ForeignKeys = append(o.ForeignKeys, p.foreignKey(name, p.names()))
 	case p.accept("CHECK"):
 		o.Checks = append(o.Checks, p.check(name))
 	default:
@@ -319,19 +366,11 @@ func (p ddlParser) check(name string) wire.Check {
 		return wire.Check{}
 	}
 	p.expect("(")
-	condition := p.expr().e
+	x := parseAt(p.parser, p.input.ExprAt)
 	p.expect(")")
-	p.refuseAggregate(condition, "in CHECK")
-	expr.Walk(condition, func(e *expr.Expr) bool {
-		if (e.Op == expr.Call && e.Name == "now") || (e.Op == expr.Column && expr.Clock(e.Name) != nil) {
-			p.fail(Lacks(strings.ToLower(e.Name) + "()"))
-		}
-		if path := p.paths[e]; len(path) > 1 && !p.namesTable(path[len(path)-2]) {
-			p.fail(unsupported(strings.Join(path, ".")+" in a check").
-				WithHint("for a struct field: struct_extract(%s, '%s')", path[len(path)-2], e.Name))
-		}
-		return true
-	})
+
+	var condition *expr.Expr
+	p.lower(func(l *lowerer) { condition = l.checkCondition(x, p.namesTable) })
 
 	if feature, ok := errors.AsType[Feature](p.err); ok {
 		p.err = fault.Errorf(fault.Unsupported, "%s is not allowed in a check", string(feature)).
@@ -343,9 +382,29 @@ func (p ddlParser) check(name string) wire.Check {
 	return wire.Check{Name: name, Condition: condition}
 }
 
-// namesTable reports whether the statement refers to a table with this name.
+// checkCondition lowers the condition of a check constraint, which must not depend on the time.
+func (l *lowerer) checkCondition(x syntax.Expr, isTable func(string) bool) *expr.Expr {
+	condition := l.expr(x)
+	l.refuseAggregate(condition, "in CHECK")
+	expr.Walk(condition, func(e *expr.Expr) bool {
+		if (e.Op == expr.Call && e.Name == "now") || (e.Op == expr.Column && expr.Clock(e.Name) != nil) {
+			l.fail(Lacks(strings.ToLower(e.Name) + "()"))
+		}
+		if path := l.paths[e]; len(path) > 1 && !isTable(path[len(path)-2]) {
+			l.fail(unsupported(strings.Join(path, ".")+" in a check").
+				WithHint("for a struct field: struct_extract(%s, '%s')", path[len(path)-2], e.Name))
+		}
+		return true
+	})
+	return condition
+}
+
+// namesTable reports whether the statement creates or alters a table with this name.
 func (p ddlParser) namesTable(name string) bool {
-	return slices.ContainsFunc(p.outline.Tables(), func(t syntax.Table) bool { return strings.EqualFold(t.Name, name) })
+	return slices.ContainsFunc(p.written, func(written Name) bool {
+		_, table := wire.SplitName(written.Text)
+		return ident.Equal(table, name)
+	})
 }
 
 // refuse fails if the next token is a keyword in hints, which has the alternative for each.
@@ -356,22 +415,17 @@ func (p ddlParser) refuse(hints map[string]string) {
 }
 
 const (
-	noForeignKeys = "remove it: foreign keys are not enforced"
-	noIdentity    = "generate ids with DEFAULT uuid(), or compute the values in INSERT"
-	byTransform   = "list columns or transforms, and partitions are created as rows arrive: " +
+	noIdentity        = "write GENERATED BY DEFAULT AS IDENTITY"
+	noComputedColumns = "compute the values in INSERT, or in a view"
+	byTransform       = "list columns or transforms, and partitions are created as rows arrive: " +
 		"PARTITION BY (country, month(at), bucket(16, id))"
-	likeTable = "copy the definition from SHOW CREATE TABLE t, or the table with CREATE TABLE u CLONE t"
 )
 
 // Unsupported clauses by their first keyword, with hints.
 var (
 	otherConstraints = map[string]string{
-		"UNIQUE":         "only a primary key enforces uniqueness: PRIMARY KEY (id)",
-		"EXCLUDE":        "the constraints are NOT NULL, CHECK and PRIMARY KEY",
-		"REFERENCES":     noForeignKeys,
-		"FOREIGN":        noForeignKeys,
-		"GENERATED":      noIdentity,
-		"AS":             noIdentity,
+		"EXCLUDE":        "the constraints are NOT NULL, CHECK, PRIMARY KEY, UNIQUE and FOREIGN KEY",
+		"AS":             noComputedColumns,
 		"IDENTITY":       noIdentity,
 		"AUTO_INCREMENT": noIdentity,
 		"AUTOINCREMENT":  noIdentity,
@@ -379,12 +433,11 @@ var (
 		"DEFERRABLE":     "remove it: each statement checks its constraints",
 		"USING":          "remove it: values are converted without loss, and compressed by the table's profile",
 		"INCLUDE":        "remove it: an index finds rows with all their columns",
-		"LIKE":           likeTable,
 	}
 	partitionMethods  = map[string]string{"RANGE": byTransform, "LIST": byTransform, "HASH": byTransform}
 	otherTableClauses = map[string]string{
 		"PARTITION": byTransform,
-		"LIKE":      likeTable,
+		"LIKE":      "put it in parentheses: CREATE TABLE u (LIKE t)",
 		"DEEP": "a clone shares its source's segments: CREATE TABLE u CLONE t; to copy the rows: " +
 			"CREATE TABLE u AS SELECT * FROM t",
 		"INHERITS":   "combine tables in a view with UNION ALL",

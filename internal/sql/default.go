@@ -1,8 +1,6 @@
 package sql
 
 import (
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
@@ -10,24 +8,86 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// Default is a column's parsed default: a function, or else a constant expression.
+// Default is a column's parsed default: a function, a sequence, or else a constant expression.
 type Default struct {
-	Function string // schema.DefaultNow, DefaultToday or DefaultUUID
-	Constant Expression
+	Function string // such as schema.DefaultNow
+	Sequence string // the argument of nextval
+	Constant syntax.Expr
 }
 
 // ParseDefault parses the expression after DEFAULT. It rejects expressions that are neither constants nor known
 // functions.
 func ParseDefault(text string) (Default, error) {
-	base, err := newParser(text)
+	p, err := newParser(text)
 	if err != nil {
 		return Default{}, err
 	}
-	p := ddlParser{base}
-	if function := defaultFunctions[strings.Join(p.words(), "")]; function != "" {
+
+	x := parseAt(p, p.input.ExprAt)
+	if !p.ended() {
+		p.syntaxError()
+	}
+	if p.err != nil {
+		return Default{}, p.err
+	}
+	return defaultOf(x)
+}
+
+func defaultOf(x syntax.Expr) (Default, error) {
+	if name := NextvalOf(x); name != "" {
+		return Default{Sequence: name}, nil
+	}
+	if function := defaultFunction(x); function != "" {
 		return Default{Function: function}, nil
 	}
-	return Default{Constant: Expression{rangeOf(snippet(text))}}, p.checkConstant()
+
+	for n := range syntax.All[syntax.Node](x) {
+		if name := variableName(n); name != "" {
+			return Default{}, fault.Errorf(fault.Unsupported, "%s is not allowed in a default", name).
+				WithHint("a default is a constant, now(), current_date, uuid() or nextval('name')")
+		}
+	}
+	return Default{Constant: x}, nil
+}
+
+// defaultFunction returns the stored form of a default that is evaluated for each statement, or "".
+func defaultFunction(x syntax.Expr) string {
+	inUTC := func(zone, instant syntax.Expr) string {
+		name, _ := syntax.StringValue(NameArgument(zone))
+		if upper(name) == "UTC" && defaultFunction(instant) == schema.DefaultNow &&
+			niladicName(instant) != "localtimestamp" {
+			return schema.DefaultUTC
+		}
+		return ""
+	}
+
+	switch x := syntax.Unparen(x).(type) {
+	case *syntax.Binary:
+		if x.Op == "AT TIME ZONE" {
+			return inUTC(x.Right, x.Left)
+		}
+	case *syntax.Call:
+		if x.Name.Is("timezone") && len(x.Args) == 2 {
+			return inUTC(x.Args[0], x.Args[1])
+		}
+	case *syntax.Cast:
+		return castDefaultFunction(x)
+	}
+	return defaultFunctions[upper(niladicName(syntax.Unparen(x)))]
+}
+
+// castDefaultFunction is defaultFunction for a cast, such as now()::date.
+func castDefaultFunction(c *syntax.Cast) string {
+	function := defaultFunction(c.X)
+	switch to := c.Type.Name; {
+	case len(c.Type.Args)+len(c.Type.Bounds) > 0:
+	case function == schema.DefaultNow && to == "date":
+		return schema.DefaultToday
+	case function == schema.DefaultNow && (to == "timestamp" || to == "timestamptz"),
+		function == schema.DefaultUUID && (to == "text" || to == "varchar" || to == "character varying"):
+		return function
+	}
+	return ""
 }
 
 // defaultFunctions maps the spellings of non-constant defaults, without brackets, to their stored form.
@@ -38,6 +98,7 @@ var defaultFunctions = map[string]string{
 	"GET_CURRENT_TIMESTAMP": schema.DefaultNow,
 	"TRANSACTION_TIMESTAMP": schema.DefaultNow,
 	"STATEMENT_TIMESTAMP":   schema.DefaultNow,
+	"CLOCK_TIMESTAMP":       schema.DefaultNow,
 	"CURRENT_DATE":          schema.DefaultToday,
 	"TODAY":                 schema.DefaultToday,
 	"UUID":                  schema.DefaultUUID,
@@ -46,56 +107,35 @@ var defaultFunctions = map[string]string{
 	"UUID_GENERATE_V4":      schema.DefaultUUID,
 }
 
-// words returns all tokens except parentheses, as written but in upper case.
-func (p ddlParser) words() (all []string) {
-	for _, t := range p.in {
-		if !t.is("(") && !t.is(")") {
-			all = append(all, upper(p.text[t.start:t.end]))
-		}
-	}
-	return all
-}
-
 // columnDefault consumes the expression after DEFAULT. The node evaluates it; see ParseDefault.
 func (p ddlParser) columnDefault() schema.Default {
-	tokens := p.tokensUntil(afterDefault)
-	if len(tokens) == 0 {
+	x := parseAt(p.parser, p.input.DefaultAt)
+	if p.err != nil {
 		return schema.Default{}
 	}
-	text := p.text[tokens[0].start:tokens[len(tokens)-1].end]
-	if _, err := ParseDefault(text); err != nil {
+
+	if _, err := defaultOf(x); err != nil {
 		p.fail(err)
 	}
-	return schema.Default{SQL: text}
+	return schema.Default{SQL: x.Pos().Written()}
 }
 
-// checkConstant rejects function calls, subqueries and session values anywhere in the input.
-func (p ddlParser) checkConstant() error {
-	for i, t := range p.in {
-		name := upper(t.text)
-		isCall := t.isName() && i+1 < len(p.in) && p.in[i+1].is("(") && !constantSyntax[name]
-		if isCall || (t.kind == word && variables[name]) || t.kind == parameter || t.is(";") {
-			found := t.text
-			if isCall {
-				found += "()"
-			}
-			return fault.Errorf(fault.Unsupported, "%s is not allowed in a default", found).
-				WithHint("a default is a constant, now(), current_date or uuid()")
+// variableName names a volatile function, subquery, parameter or session value. It returns "" for other nodes.
+func variableName(n syntax.Node) string {
+	switch n := n.(type) {
+	case *syntax.Call:
+		name := n.Name.Last().Folded()
+		if isVolatile(n) || sessionValues[upper(name)] || strings.HasPrefix(name, "current_") {
+			return n.Name.Last().Name + "()"
 		}
+	case *syntax.ColumnRef:
+		if name := n.Path[0].Name; clocks[upper(name)] || sessionValues[upper(name)] {
+			return name
+		}
+	case *syntax.Query, *syntax.Param:
+		return firstToken(n.Pos().Written()).Text
 	}
-	return nil
+	return ""
 }
 
-var (
-	// afterDefault has the keywords that end a default.
-	afterDefault = syntax.WordSet("FIRST AFTER " + strings.Join(slices.Collect(maps.Keys(constraints)), " "))
-
-	// constantSyntax has the keywords and type names that may precede a bracket in a constant.
-	constantSyntax = syntax.WordSet(
-		"CAST ROW STRUCT MAP DECIMAL NUMERIC FLOAT VARCHAR CHAR CHARACTER VARYING TIME TIMESTAMP TIMESTAMPTZ",
-	)
-
-	variables = syntax.WordSet(`
-		SELECT FROM TABLE VALUES USER SESSION_USER CURRENT_USER CURRENT_ROLE CURRENT_SCHEMA CURRENT_CATALOG CURRENT_DATE
-		CURRENT_TIME CURRENT_TIMESTAMP LOCALTIME LOCALTIMESTAMP`)
-)
+var sessionValues = syntax.WordSet("USER SESSION_USER CURRENT_SCHEMA CURRENT_CATALOG NEXTVAL CURRVAL LASTVAL SETVAL")

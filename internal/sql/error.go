@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -14,6 +15,17 @@ import (
 // errorAt returns an SQL error that quotes the offending line, with carets below the bytes [start, end) of text.
 func errorAt(text string, start, end int, format string, args ...any) *fault.Error {
 	return fault.Errorf(fault.InvalidArgument, "%s\n%s", fmt.Sprintf(format, args...), pointAt(text, start, end))
+}
+
+// errorAtNode is errorAt for the first token of a node.
+func errorAtNode(n syntax.Node, format string, args ...any) *fault.Error {
+	at := n.Pos()
+	return errorAt(at.Input(), at.Start(), at.Start()+firstToken(at.Written()).End(), format, args...)
+}
+
+// unexpected returns a syntax error at the first token of a node.
+func unexpected(n syntax.Node) error {
+	return errorAtNode(n, "syntax error at %q", firstToken(n.Pos().Written()).Text)
 }
 
 // lineWidth is the maximum number of characters that an error quotes from a line of SQL.
@@ -56,6 +68,27 @@ func flatten(r rune) rune {
 	return r
 }
 
+// failToParse records an error of package syntax, with an excerpt and a hint. refuse may return a better error for an
+// unexpected token, which is then the next one.
+func (p *parser) failToParse(err error, refuse func() error) {
+	e, isSyntax := errors.AsType[*syntax.Error](err)
+	switch {
+	case p.err != nil || !isSyntax:
+		p.fail(err)
+	case e.Kind == syntax.TooDeep:
+		p.fail(tooDeep())
+	case e.Kind == syntax.Chained:
+		p.fail(errorAt(p.text, e.Start(), e.End(), "%s", e.Message).
+			WithHint("combine them with AND, or use parentheses"))
+	default:
+		p.pos = e.Token
+		if refusal := refuse(); refusal != nil {
+			p.fail(refusal)
+		}
+		p.syntaxError()
+	}
+}
+
 // syntaxError records a syntax error at the next token.
 func (p *parser) syntaxError() {
 	if p.err != nil {
@@ -66,17 +99,18 @@ func (p *parser) syntaxError() {
 		p.fail(Lacks(name))
 		return
 	}
-	if p.inParts { // nobody reads the message, and a statement may have thousands of such parts
-		p.fail(fault.Errorf(fault.InvalidArgument, "syntax error"))
-		return
-	}
-	if at == len(p.in) {
+	p.fail(p.unexpectedToken())
+}
+
+// unexpectedToken returns the syntax error for the next token.
+func (p *parser) unexpectedToken() error {
+	if p.ended() {
 		end := len(strings.TrimRight(p.text, " \t\r\n;"))
-		p.fail(p.hinted(at, errorAt(p.text, end, end, "syntax error: unexpected end of input")))
-		return
+		return p.hinted(p.pos, errorAt(p.text, end, end, "syntax error: unexpected end of input"))
 	}
-	t := p.in[at]
-	p.fail(p.hinted(at, errorAt(p.text, t.start, t.end, "syntax error at %q", p.text[t.start:t.end])))
+
+	t := p.at(0)
+	return p.hinted(p.pos, errorAt(p.text, t.start, t.end, "syntax error at %q", p.text[t.start:t.end]))
 }
 
 var hyphenated = regexp.MustCompile(`^[\pL\pN_$-]+`)
@@ -86,20 +120,15 @@ func (p *parser) misplaced(at int) string {
 	if at == len(p.in) {
 		return ""
 	}
-	was := func(n int, text string) bool { return at >= n && p.in[at-n].is(text) }
 	switch t := p.in[at]; {
 	case at == 0 && !p.fragment && !t.is("SELECT"):
 		return "a query begins with SELECT"
-	case t.is("*") && was(1, "(") && at > 1 && p.in[at-2].kind == word:
-		return "only count takes *"
-	case t.is("-") && (was(1, "LIMIT") || was(1, "OFFSET")):
-		return "LIMIT and OFFSET require a non-negative number of rows"
 	case t.is("-") && at > 0 && p.in[at-1].kind == word && p.in[at-1].end == t.start:
 		return "a name with - needs double quotes: " +
 			syntax.QuoteName(hyphenated.FindString(p.text[p.in[at-1].start:]))
-	case p.outline.Is(at, "with", "no", "data") || p.outline.Is(at, "with", "data"):
+	case p.input.Is(at, "with", "no", "data") || p.input.Is(at, "with", "data"):
 		return "WITH [NO] DATA is not supported: remove it, and end the query with LIMIT 0 for an empty table"
-	case p.outline.Is(at, "with", "ties"):
+	case p.input.Is(at, "with", "ties"):
 		return "WITH TIES is not supported: write QUALIFY rank() OVER (ORDER BY …) <= n"
 	}
 	return ""

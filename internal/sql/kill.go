@@ -10,7 +10,7 @@ import (
 // parseKill parses KILL QUERY 'id'. The id may be a parameter.
 func parseKill(source wire.Statement) (*Statement, error) {
 	s := syntax.First(source.SQL)
-	if len(s.Tokens) == 3 && s.Is(1, "query") {
+	if len(s.Tokens) == 3 && s.Tokens[1].Is("query") {
 		switch id := s.Tokens[2]; {
 		case id.Kind == syntax.Text:
 			return &Statement{Source: source, Verb: "KILL", Kill: &wire.KillQuery{ID: id.Value()}}, nil

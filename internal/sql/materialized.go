@@ -47,7 +47,7 @@ func (p ddlParser) createMaterialized() *Change {
 
 // dropParentheses removes the parentheses around the rest of the statement.
 func (p ddlParser) dropParentheses() {
-	for p.sees("(") && p.outline.Closing(p.pos) == len(p.in)-1 {
+	for p.sees("(") && p.input.Closing(p.pos) == len(p.in)-1 {
 		p.pos++
 		p.in = p.in[:len(p.in)-1]
 	}
@@ -60,9 +60,9 @@ func (p ddlParser) dropWithData() (hasNo bool) {
 		end--
 	}
 	switch {
-	case p.outline.Is(end-2, "with", "data"):
+	case p.input.Is(end-2, "with", "data"):
 		end -= 2
-	case p.outline.Is(end-3, "with", "no", "data"):
+	case p.input.Is(end-3, "with", "no", "data"):
 		end -= 3
 		hasNo = true
 	}

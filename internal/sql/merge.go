@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // Merge is MERGE INTO, which applies a source's rows to a table:
@@ -13,13 +14,13 @@ import (
 //	WHEN MATCHED THEN UPDATE SET city = n.city
 //	WHEN NOT MATCHED THEN INSERT (id, city) VALUES (n.id, n.city)
 type Merge struct {
-	With    Range
+	With    *syntax.With
 	Table   string
-	Alias   string     // defaults to the unqualified table name
-	Source  Range      // a table, function or subquery, with its alias
-	As      string     // the alias of the source
-	On      Expression // empty with Using
-	Using   Range      // the parenthesized join columns
+	Alias   string          // defaults to the unqualified table name
+	Source  syntax.FromItem // a table, function or subquery, with its alias
+	As      string          // the alias of the source
+	On      syntax.Expr     // nil with Using
+	Using   []syntax.Ident  // the join columns
 	Clauses []WhenClause
 }
 
@@ -27,25 +28,17 @@ type Merge struct {
 //
 // An UPDATE or INSERT has Set or Values, or else copies the source's columns.
 type WhenClause struct {
-	Rows   MergeRows
-	If     Expression // a further condition
+	Rows   syntax.MergeMatch
+	If     syntax.Expr // a further condition
 	Action MergeAction
 
 	Set     []Assignment
-	Values  []Expression // of an INSERT without a column list
-	ByName  bool         // copy the source's columns by name instead of position
-	Message Expression   // of MergeError
+	Values  []syntax.Expr // of an INSERT without a column list
+	ByName  bool          // copy the source's columns by name instead of position
+	Message syntax.Expr   // of MergeError
+
+	Overriding syntax.Overriding
 }
-
-// MergeRows selects the rows to which a MERGE's WHEN clause applies: MATCHED, NOT MATCHED, or NOT MATCHED BY SOURCE.
-type MergeRows uint8
-
-// The kinds of WHEN clause in a MERGE statement.
-const (
-	Matched     MergeRows = iota // table rows that match a source row
-	NotInTable                   // source rows without a matching table row
-	NotInSource                  // table rows without a matching source row
-)
 
 // MergeAction is the keyword of a WHEN clause's action, as RETURNING shows it in the merge_action column.
 type MergeAction string
@@ -61,198 +54,165 @@ const (
 
 // Names in the query of a MERGE.
 const (
-	sourceRows  quotedName = HiddenPrefix + "source"
-	matchedRows quotedName = HiddenPrefix + "matched"
-	outcome     quotedName = HiddenPrefix + "outcome"
+	sourceRows  = HiddenPrefix + "source"
+	matchedRows = HiddenPrefix + "matched"
+	outcome     = HiddenPrefix + "outcome"
 )
 
 // RowNumber is the hidden column that numbers the rows of a MERGE's source, or the conflicting rows of an upsert.
 const RowNumber = HiddenPrefix + "row"
 
 // SourceQuery returns a query that has the columns of the source, and no rows.
-func (m *Merge) SourceQuery() string {
-	return string(build("%sSELECT * FROM %s LIMIT 0", optional("%s ", m.With), m.Source))
+func (m *Merge) SourceQuery() *syntax.Query {
+	return &syntax.Query{With: m.With, Body: syntax.SelectAll(m.Source), Limit: &syntax.Limit{Count: syntax.NewInt(0)}}
 }
 
 // SourceColumn returns the expression for a column of the source.
-func (m *Merge) SourceColumn(name string) Expression { return Expression{rangeOf(column(m.As, name))} }
+func (m *Merge) SourceColumn(name string) syntax.Expr { return quotedColumn(m.As, name) }
 
 // Query returns a query over wire.TargetTable for the affected rows. values has the expressions that each clause needs.
 // The result's columns are the index of the clause that applies, the table row's id or null, and then the values of all
 // clauses.
+func (m *Merge) Query(values [][]syntax.Expr) *syntax.Query {
+	outcomes, outputs := m.outcomes(values)
+	clause := quotedColumn(outcome, "clause")
+	items := append([]*syntax.SelectItem{{X: clause}, {X: quotedColumn(wire.RowID)}}, outputs...)
+
+	s := selectFrom(&syntax.DerivedTable{Query: m.candidates(outcomes)}, items...)
+	s.Where = syntax.NewBinary(clause, ">=", syntax.NewInt(0))
+	return &syntax.Query{With: m.With, Body: s}
+}
+
+// candidates returns the query for the outcome of each row to which a clause may apply:
+//
+//	WITH source AS MATERIALIZED (SELECT *, row_number() OVER () AS row FROM news n),
+//	     matched AS MATERIALIZED (SELECT n.row, c.rowid, CASE … END AS outcome FROM source n JOIN target c ON …)
+//	SELECT * FROM matched
+//	UNION ALL BY NAME SELECT n.row, CASE … END AS outcome FROM source n ANTI JOIN matched USING (row)
+//	UNION ALL BY NAME SELECT c.rowid, CASE … END AS outcome FROM target c ANTI JOIN matched USING (rowid)
 //
 // The source and the join are evaluated once. Unmatched rows are those that the join has not returned, so their clauses
 // can see only their own side's columns.
-func (m *Merge) Query(values [][]Expression) string {
-	number := column(m.As, RowNumber)
-	id := column(m.Alias, wire.RowID)
-	source := build("%s AS %s", sourceRows, quotedName(m.As))
-	outcomes, outputs := m.outcomes(values)
+func (m *Merge) candidates(outcomes map[syntax.MergeMatch]syntax.Expr) *syntax.Query {
+	number := syntax.NewCall("row_number")
+	number.Over = &syntax.Window{}
+	numbered := syntax.SelectAll(m.Source)
+	numbered.Items = append(numbered.Items, syntax.NewItem(number, RowNumber))
 
-	rows := []snippet{build("SELECT * FROM %s", matchedRows)}
-	const unmatched = "SELECT %s, %s AS %s FROM %s ANTI JOIN %s USING (%s)"
-	if c, ok := outcomes[NotInTable]; ok {
-		rows = append(rows, build(unmatched, number, c, outcome, source, matchedRows, quotedName(RowNumber)))
-	}
-	if c, ok := outcomes[NotInSource]; ok {
-		rows = append(rows, build(unmatched, id, c, outcome, targetAs(m.Alias), matchedRows, quotedName(wire.RowID)))
+	source := tableAs(sourceRows, m.As)
+	target := tableAs(wire.TargetTable, m.Alias)
+	matched := selectFrom(
+		&syntax.JoinedTable{Left: source, Right: target, On: m.On, Using: m.Using},
+		&syntax.SelectItem{X: quotedColumn(m.As, RowNumber)},
+		&syntax.SelectItem{X: quotedColumn(m.Alias, wire.RowID)},
+		syntax.NewItem(outcomes[syntax.Matched], outcome),
+	)
+
+	var rows syntax.QueryBody = syntax.SelectAll(syntax.NewTable(matchedRows))
+	rows = withUnmatched(rows, source, RowNumber, outcomes[syntax.NotMatched])
+	rows = withUnmatched(rows, target, wire.RowID, outcomes[syntax.NotMatchedBySource])
+
+	ctes := []*syntax.CTE{materializedCTE(sourceRows, numbered), materializedCTE(matchedRows, matched)}
+	return &syntax.Query{With: &syntax.With{CTEs: ctes}, Body: rows}
+}
+
+func materializedCTE(name string, body *syntax.Select) *syntax.CTE {
+	return &syntax.CTE{Name: syntax.QuotedIdent(name), Materialized: "MATERIALIZED", Body: syntax.NewQuery(body)}
+}
+
+// withUnmatched adds the rows of one side of the join that have no match, with their key and their outcome. It adds
+// nothing if result is nil.
+func withUnmatched(rows syntax.QueryBody, side *syntax.TableRef, key string, result syntax.Expr) syntax.QueryBody {
+	if result == nil {
+		return rows
 	}
 
-	numbered := build("SELECT *, row_number() OVER () AS %s FROM %s", quotedName(RowNumber), m.Source)
-	matched := build("SELECT %s, %s, %s AS %s FROM %s JOIN %s %s%s",
-		number, id, cmp.Or(outcomes[Matched], "NULL"), outcome, source, targetAs(m.Alias), optional("ON %s", m.On),
-		optional("USING %s", m.Using))
-	all := build("WITH %s AS MATERIALIZED (%s), %s AS MATERIALIZED (%s) %s",
-		sourceRows, numbered, matchedRows, matched, separated(rows, " UNION ALL BY NAME "))
-	list := append([]snippet{build("%s.clause", outcome), quotedName(wire.RowID).sql()}, outputs...)
-	return string(build("%sSELECT %s FROM (%s) WHERE %s.clause >= 0",
-		optional("%s ", m.With), separated(list, ", "), all, outcome))
+	antiJoin := &syntax.JoinedTable{
+		Kind:  syntax.AntiJoin,
+		Left:  side,
+		Right: syntax.NewTable(matchedRows),
+		Using: []syntax.Ident{syntax.QuotedIdent(key)},
+	}
+	keyItem := &syntax.SelectItem{X: quotedColumn(side.Alias.Name, key)}
+	unmatched := selectFrom(antiJoin, keyItem, syntax.NewItem(result, outcome))
+	return &syntax.SetOp{Op: "UNION", All: true, ByName: true, Left: rows, Right: unmatched}
 }
 
 // outcomes returns one CASE expression for each kind of clause, and the references to all their values:
 //
-//	CASE WHEN (n.gone) THEN struct_pack(clause := 0) WHEN true THEN struct_pack(clause := 1, "tarn.0" := (n.city)) END
+//	CASE WHEN n.gone THEN struct_pack(clause := 0) WHEN true THEN struct_pack(clause := 1, "tarn.0" := n.city) END
 //
 // So each condition is evaluated at most once for a row, and a value only if its clause applies. DuckDB combines the
 // structs by field name, and no two values share a field, so each keeps its own type.
-func (m *Merge) outcomes(values [][]Expression) (cases map[MergeRows]snippet, outputs []snippet) {
-	cases = map[MergeRows]snippet{}
+func (m *Merge) outcomes(values [][]syntax.Expr) (map[syntax.MergeMatch]syntax.Expr, []*syntax.SelectItem) {
+	var outputs []*syntax.SelectItem
+	branches := map[syntax.MergeMatch][]*syntax.When{}
 	for i, c := range m.Clauses {
-		fields := []snippet{build("clause := %s", integer(i))}
+		index := i
 		if c.Action == MergeNothing {
-			fields[0] = "clause := -1"
+			index = -1
 		}
+
+		fields := []syntax.Expr{&syntax.NamedArg{Name: syntax.NewIdent("clause"), X: syntax.NewInt(index)}}
 		for _, value := range values[i] {
 			name := outputName(len(outputs))
-			fields = append(fields, build("%s := %s", name, value))
-			outputs = append(outputs, build("%s.%s", outcome, name))
+			fields = append(fields, &syntax.NamedArg{Name: syntax.QuotedIdent(name), X: value})
+			outputs = append(outputs, &syntax.SelectItem{X: quotedColumn(outcome, name)})
 		}
-		cases[c.Rows] += build(" WHEN %s THEN struct_pack(%s)",
-			cmp.Or(optional("%s", c.If), "true"), separated(fields, ", "))
+
+		when := &syntax.When{Condition: c.If, Result: syntax.NewCall("struct_pack", fields...)}
+		if c.If == nil {
+			when.Condition = syntax.NewBool(true)
+		}
+		branches[c.Rows] = append(branches[c.Rows], when)
 	}
 
-	for rows, whens := range cases {
-		cases[rows] = build("CASE%s END", whens)
+	cases := map[syntax.MergeMatch]syntax.Expr{syntax.Matched: syntax.NewNull()}
+	for rows, whens := range branches {
+		cases[rows] = &syntax.Case{Whens: whens}
 	}
 	return cases, outputs
 }
 
-// merge reads what follows MERGE INTO.
-func (p *parser) merge() *Merge {
-	target := p.modified()
-	m := &Merge{Table: target.Table, Alias: target.Alias}
-	p.expect("USING")
-	m.Source, m.As = p.source()
-
-	switch {
-	case p.accept("USING"):
-		start := p.pos
-		p.names()
-		m.Using = p.since(start)
-	case p.accept("ON"):
-		m.On = p.expressionUntil("WHEN")
+func (d *dmlLowerer) merge(x *syntax.Merge) *Merge {
+	m := &Merge{With: d.with, Table: d.table, Alias: d.alias, Source: x.Source, Using: x.Using}
+	switch source := x.Source.(type) {
+	case *syntax.TableRef:
+		m.As = cmp.Or(source.Alias.Name, source.Name())
+		d.aliased = append(d.aliased, wire.JoinName(source.Schema(), source.Name()))
+	case *syntax.TableFunction:
+		m.As = cmp.Or(source.Alias.Name, source.Call.Name.Last().Name)
+	case *syntax.DerivedTable:
+		m.As = cmp.Or(source.Alias.Name, sourceRows)
+	case *syntax.ParenTable:
+		m.As = cmp.Or(source.Alias.Name, sourceRows)
 	default:
-		p.syntaxError()
+		d.fail(unsupported("JOIN or PIVOT as the source of MERGE").WithHint("use a subquery: USING (SELECT …) AS s"))
 	}
 
-	for p.accept("WHEN") {
-		m.Clauses = append(m.Clauses, p.whenClause())
-	}
-	if len(m.Clauses) == 0 {
-		p.syntaxError()
+	m.On = d.value(x.On)
+	for _, when := range x.Whens {
+		m.Clauses = append(m.Clauses, d.whenClause(when))
 	}
 	return m
 }
 
-// source parses a MERGE source: a table, function or subquery, with its alias and optional column names. A table
-// version may precede or follow the alias.
-func (p *parser) source() (_ Range, alias string) {
-	start := p.pos
-	alias = string(sourceRows)
-	if !p.sees("(") {
-		in, name := p.qualifiedName()
-		p.aliased = append(p.aliased, wire.JoinName(in, name))
-		alias = name
+func (d *dmlLowerer) whenClause(x *syntax.MergeWhen) WhenClause {
+	c := WhenClause{Rows: x.Match, If: d.value(x.Condition), ByName: x.ByName, Message: d.value(x.Message)}
+	c.Overriding = x.Overriding
+	if x.Action != "DO NOTHING" {
+		c.Action = MergeAction(x.Action)
 	}
-	p.skipParentheses()
-	p.skipVersion()
-	alias = cmp.Or(p.alias(), alias)
-	p.skipParentheses()
-	p.skipVersion()
-	return p.since(start), alias
-}
 
-func (p *parser) skipParentheses() {
-	if p.sees("(") {
-		p.skip()
-	}
-}
-
-// skipVersion consumes an optional AS OF VERSION 2, AS OF TIMESTAMP '2024-05-06' or AT (VERSION => 2).
-func (p *parser) skipVersion() {
-	if p.accept("SINCE", "VERSION") || p.accept("AS", "OF", "VERSION") || p.accept("AS", "OF", "TIMESTAMP") ||
-		((p.sees("AT", "(", "VERSION") || p.sees("AT", "(", "TIMESTAMP")) && p.accept("AT")) {
-		p.skip()
-	}
-}
-
-// whenClause parses one WHEN clause of a MERGE statement, after the keyword WHEN.
-func (p *parser) whenClause() (c WhenClause) {
 	switch {
-	case p.accept("NOT", "MATCHED", "BY", "SOURCE"):
-		c.Rows = NotInSource
-	case p.accept("NOT", "MATCHED", "BY", "TARGET") || p.accept("NOT", "MATCHED"):
-		c.Rows = NotInTable
+	case x.DefaultValues:
+		c.Set = []Assignment{}
+	case x.Values == nil:
+		c.Set = d.assignments(x.Set)
+	case x.Columns == nil:
+		c.Values = d.row(x.Values.Values)
 	default:
-		p.expect("MATCHED")
-	}
-	if p.accept("AND") {
-		c.If = p.expressionUntil("THEN")
-	}
-	p.expect("THEN")
-
-	switch inserts := c.Rows == NotInTable; {
-	case p.accept("DO", "NOTHING"):
-	case p.accept("ERROR"):
-		c.Action = MergeError
-		if !p.ended() && !p.sees(";") && !p.sees("WHEN") && !p.sees("RETURNING") {
-			c.Message = p.expressionUntil("WHEN", "RETURNING")
-		}
-	case !inserts && p.accept("DELETE"):
-		c.Action = MergeDelete
-	case !inserts && p.accept("UPDATE"):
-		c.Action = MergeUpdate
-		if !p.copies(&c) && p.accept("SET") && !p.accept("*") {
-			c.Set = p.assignments("WHEN", "RETURNING")
-		}
-	case inserts && p.accept("INSERT"):
-		c.Action = MergeInsert
-		p.inserted(&c)
-	default:
-		p.syntaxError()
+		c.Set = d.assignedRow(x.Columns, x.Values)
 	}
 	return c
-}
-
-// inserted parses the rest of a MERGE's INSERT action: [BY NAME | BY POSITION] [*], [(columns)] VALUES (…) or DEFAULT
-// VALUES.
-func (p *parser) inserted(c *WhenClause) {
-	switch {
-	case p.copies(c) || p.sees("*"):
-		p.accept("*")
-	case p.accept("DEFAULT", "VALUES"):
-		c.Set = []Assignment{}
-	case p.accept("VALUES"):
-		c.Values = p.row()
-	case p.sees("("):
-		columns := p.names()
-		p.expect("VALUES")
-		c.Set = p.rowFor(columns)
-	}
-}
-
-// copies parses an optional BY NAME or BY POSITION after a MERGE's UPDATE or INSERT, and reports whether it was there.
-func (p *parser) copies(c *WhenClause) bool {
-	c.ByName = p.accept("BY", "NAME")
-	return c.ByName || p.accept("BY", "POSITION")
 }

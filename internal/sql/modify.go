@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // Modify is a statement that deletes or changes rows of one table:
@@ -15,20 +15,24 @@ import (
 //	UPDATE orders SET price = price * 2, note = NULL WHERE id = 7
 //	TRUNCATE orders
 type Modify struct {
-	With  Range
+	With  *syntax.With
 	Table string
-	Alias string       // defaults to the unqualified table name
-	Set   []Assignment // UPDATE; nil: rows are deleted
-	From  Range        // other tables, after FROM or USING
-	Where Expression   // empty: all rows
+	Alias string            // defaults to the unqualified table name
+	Set   []Assignment      // UPDATE; nil: rows are deleted
+	From  []syntax.FromItem // other tables, after FROM or USING
+	Where syntax.Expr       // nil: all rows
 
-	Truncate bool
+	Truncate         bool
+	RestartsIdentity bool
+	Cascade          bool // of TRUNCATE
 }
 
 // Assignment is column = value in a SET clause.
 type Assignment struct {
 	Column string
-	Value  Expression
+	Value  syntax.Expr
+
+	Overriding syntax.Overriding // of the INSERT of a MERGE
 }
 
 // DeleteWhere returns the statement that deletes the rows of a table that match a condition.
@@ -37,36 +41,54 @@ func DeleteWhere(table, condition string) (*Modify, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, alias := wire.SplitName(table)
-	m := &Modify{Table: table, Alias: alias, Where: p.expressionUntil()}
+	where := parseAt(p, p.input.ExprAt)
 	p.finish()
+	if p.err != nil {
+		return nil, p.err
+	}
+
+	_, alias := wire.SplitName(table)
+	d := &dmlLowerer{parser: p, table: table, alias: alias, aliased: []string{table}}
+	m := d.modify(nil, nil, where)
 	return m, p.err
 }
 
 // Query returns a query over wire.TargetTable for the affected rows. Its columns are the row id and values.
-func (m *Modify) Query(values []Expression) string {
-	id := column(m.Alias, wire.RowID)
-	distinct := snippet("")
-	if !m.From.IsEmpty() {
-		distinct = build("DISTINCT ON (%s) ", id) // a row may have several join matches
+func (m *Modify) Query(values []syntax.Expr) *syntax.Query {
+	id := quotedColumn(m.Alias, wire.RowID)
+	s := selectFrom(tableAs(wire.TargetTable, m.Alias), selectList(id, values)...)
+	s.Where = m.Where
+	if m.From != nil {
+		s.From = append(s.From, m.From...)
+		s.Distinct = true
+		s.DistinctOn = []syntax.Expr{id} // a row may have several join matches
 	}
-	return string(build("%sSELECT %s%s FROM %s%s%s",
-		optional("%s ", m.With), distinct, selectList(id, values), targetAs(m.Alias), optional(", %s", m.From),
-		optional(" WHERE %s", m.Where)))
+	return &syntax.Query{With: m.With, Body: s}
 }
 
-// targetAs returns the FROM item for the table that a statement changes.
-func targetAs(alias string) snippet {
-	return build("%s AS %s", quotedName(wire.TargetTable), quotedName(alias))
+// MayRead reports whether the choice of the rows may read a column or table. It is false only without a condition, and
+// for conditions such as true and 1 = 1.
+func (m *Modify) MayRead() bool { return m.With != nil || m.From != nil || !isTrivial(m.Where) }
+
+func isTrivial(condition syntax.Expr) bool {
+	switch x := condition.(type) {
+	case nil:
+		return true
+	case *syntax.Literal:
+		return x.Kind == syntax.NumberLiteral || x.Kind == syntax.BoolLiteral
+	case *syntax.Binary:
+		return x.Op == "=" && isTrivial(x.Left) && isTrivial(x.Right)
+	}
+	return false
 }
 
 // OldValue returns the expression that carries over a column that an UPDATE or MERGE does not change. A type that
 // DuckDB cannot represent exactly is read from a lossless companion column (see wire.KeptMark).
-func OldValue(alias string, f schema.Field) Expression {
+func OldValue(alias string, f schema.Field) syntax.Expr {
 	if isExact(f.Type) {
-		return Expression{rangeOf(column(alias, f.Name))}
+		return quotedColumn(alias, f.Name)
 	}
-	return Expression{rangeOf(column(alias, wire.KeptMark+f.Name))}
+	return quotedColumn(alias, wire.KeptMark+f.Name)
 }
 
 // isExact reports whether all values of a type survive a round trip through DuckDB with the same type.
@@ -90,126 +112,29 @@ func Inexact(columns []schema.Field) (some []schema.Field) {
 	return some
 }
 
-// deleteRows reads what follows DELETE FROM.
-func (p *parser) deleteRows() *Modify {
-	m := p.modified()
-	if p.accept("USING") {
-		m.From = p.clauseUntil("WHERE", "RETURNING")
+// modify lowers the clauses of an UPDATE, or of a DELETE if set is nil.
+func (d *dmlLowerer) modify(set []*syntax.Assignment, from []syntax.FromItem, where syntax.Expr) *Modify {
+	m := &Modify{With: d.with, Table: d.table, Alias: d.alias, Set: d.assignments(set), Where: d.value(where)}
+	for _, item := range from {
+		m.From = append(m.From, withPaths(item, d.withoutSchema))
 	}
-	m.Where = p.condition()
-	return m
-}
-
-// update reads what follows UPDATE.
-func (p *parser) update() *Modify {
-	m := p.modified()
-	p.expect("SET")
-	m.Set = p.assignments("FROM", "WHERE", "RETURNING")
-	if p.accept("FROM") {
-		m.From = p.clauseUntil("WHERE", "RETURNING")
-	}
-	m.Where = p.condition()
 	return m
 }
 
 // truncate reads what follows TRUNCATE.
 func (p *parser) truncate() *Modify {
 	p.accept("TABLE")
-	m := p.targetTable()
-	m.Truncate = true
+	if p.at(1).isName() {
+		p.accept("ONLY") // tables do not inherit
+	}
+	in, name := p.qualifiedName()
+	m := &Modify{Table: wire.JoinName(in, name), Alias: name, Truncate: true}
 	if p.sees(",") {
 		p.fail(unsupported("TRUNCATE of several tables").WithHint("truncate each table, in one transaction"))
 	}
 
-	// Tables have no identity columns or foreign keys, so each of these options holds.
-	_ = p.accept("RESTART", "IDENTITY") || p.accept("CONTINUE", "IDENTITY")
-	_ = p.accept("CASCADE") || p.accept("RESTRICT")
+	m.RestartsIdentity = !p.accept("CONTINUE", "IDENTITY") && p.accept("RESTART", "IDENTITY")
+	m.Cascade = ddlParser{p}.dropBehavior()
 	p.finish()
 	return m
-}
-
-// targetTable parses the name of a DML statement's table. ONLY always holds, because tables do not inherit.
-func (p *parser) targetTable() *Modify {
-	next := p.at(1)
-	if p.sees("ONLY") && next.isName() && !isReserved(next) && !next.is("SET") && !next.is("USING") &&
-		!next.is("RETURNING") {
-		p.next()
-	}
-	in, name := p.qualifiedName()
-	m := &Modify{Table: wire.JoinName(in, name), Alias: name}
-	p.aliased = append(p.aliased, m.Table)
-	return m
-}
-
-// modified parses a DML statement's target table and its alias.
-func (p *parser) modified() *Modify {
-	m := p.targetTable()
-	if p.sees("SET") || p.sees("USING") || p.sees("RETURNING") {
-		return m
-	}
-	if alias := p.alias(); alias != "" {
-		m.Alias = alias
-	}
-	return m
-}
-
-// condition parses an optional WHERE clause of a DML statement.
-func (p *parser) condition() Expression {
-	if !p.accept("WHERE") {
-		return Expression{}
-	}
-	if p.sees("CURRENT", "OF") {
-		p.fail(unsupported("WHERE CURRENT OF").WithHint("identify the row by its primary key"))
-	}
-	return p.expressionUntil("RETURNING")
-}
-
-// assignments parses a SET list (column = value, …), up to one of the keywords in until.
-func (p *parser) assignments(until ...string) (all []Assignment) {
-	for more := true; more && p.err == nil; more = p.accept(",") {
-		if p.sees("(") {
-			all = append(all, p.assignedRow()...)
-			continue
-		}
-		column := p.name()
-		if p.sees(".") || p.sees("[") {
-			p.fail(unsupported("a qualified column, field or element in SET").
-				WithHint("assign a whole column by its name: SET st = struct_update(st, a := 5)"))
-		}
-		p.expect("=")
-		all = append(all, Assignment{column, p.expressionUntil(until...)})
-	}
-	return all
-}
-
-// assignedRow parses a multi-column assignment in a SET list: (columns) = (values).
-func (p *parser) assignedRow() []Assignment {
-	columns := p.names()
-	p.expect("=")
-	p.accept("ROW")
-	if !p.sees("(") || !p.all().startsQuery(p.pos+1) {
-		return p.rowFor(columns)
-	}
-
-	if len(columns) > 1 {
-		p.fail(unsupported("a subquery for several columns").
-			WithHint("write one subquery per column, or UPDATE … SET … FROM (SELECT …) AS s WHERE …"))
-	}
-	start := p.pos
-	p.skip()
-	return []Assignment{{columns[0], Expression{p.since(start)}}}
-}
-
-// rowFor parses a parenthesized value list, and assigns the values to columns.
-func (p *parser) rowFor(columns []string) (all []Assignment) {
-	values := p.row()
-	if len(values) != len(columns) {
-		p.fail(fault.Errorf(fault.InvalidArgument, "the statement gives %s for %s",
-			fault.Count(len(values), "value"), fault.Count(len(columns), "column")))
-		return nil
-	}
-	for i, column := range columns {
-		all = append(all, Assignment{column, values[i]})
-	}
-	return all
 }

@@ -1,11 +1,43 @@
 package sql
 
 import (
+	"cmp"
 	"slices"
-	"strings"
 
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
+
+// name reads an identifier, which may be a non-reserved keyword.
+func (p *parser) name() string {
+	if t := p.at(0); !t.isName() || isReserved(t) {
+		p.syntaxError()
+		return ""
+	}
+	return p.label()
+}
+
+// label reads the next token as an identifier, even if it is a reserved keyword.
+func (p *parser) label() string {
+	t := p.next()
+	if p.isPostgreSQL && t.kind == word {
+		return ident.Fold(t.text)
+	}
+	return t.text
+}
+
+// isReserved reports whether t is a reserved keyword.
+func isReserved(t token) bool {
+	return t.kind == word && always[upper(t.text)] && expr.IsKeyword(t.text)
+}
+
+// always are the reserved keywords, which are identifiers only when quoted.
+var always = syntax.WordSet(`
+	SELECT DISTINCT ALL FROM WHERE GROUP HAVING ORDER LIMIT BY AND OR NOT IN IS LIKE ILIKE BETWEEN AS ON NULL TRUE FALSE
+	ASC DESC CASE WHEN THEN ELSE UNION EXCEPT INTERSECT EXISTS JOIN CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP
+	CURRENT_USER CURRENT_ROLE LOCALTIME LOCALTIMESTAMP`)
 
 // qualifiedName reads the name of a table or view, and the schema in front of it, if there is one.
 func (p *parser) qualifiedName() (in, name string) {
@@ -21,10 +53,18 @@ func (p *parser) writtenName() (in, name string) {
 	}
 
 	p.next()
-	if wire.IsSystemSchema(name) && !strings.EqualFold(name, "system") {
-		p.fail(unsupported("the schema " + name).WithHint("tarn table list"))
+	if err := checkSchema(name); err != nil {
+		p.fail(err)
 	}
-	return name, p.next().text
+	return name, p.label()
+}
+
+// checkSchema rejects the system schemas that only DuckDB has.
+func checkSchema(name string) error {
+	if wire.IsSystemSchema(name) && !ident.Equal(name, "system") {
+		return unsupported("the schema " + name).WithHint("tarn table list")
+	}
+	return nil
 }
 
 // tableName reads the name of a table or view: orders, or shop.orders.
@@ -40,42 +80,56 @@ func (p *parser) createView() *Change {
 		v.Columns = p.names()
 	}
 	if p.accept("WITH") {
-		v.AsOwner = p.viewOption()
+		v.Security = p.viewOptions()
 	}
 	p.expect("AS")
 	p.viewQuery(v)
 	return &Change{CreateView: v, Schema: in}
 }
 
-// viewOption parses (security_invoker [= {true | false}]), and reports whether the view runs as its owner.
-func (p *parser) viewOption() (asOwner bool) {
+// viewOptions parses ({security_invoker | security_barrier} [= {true | false}], …).
+func (p *parser) viewOptions() wire.ViewSecurity {
+	var invoker, barrier wire.ViewSecurity
 	p.expect("(")
-	if !p.accept("SECURITY_INVOKER") {
-		p.fail(unsupported("this view option").
-			WithHint("a view has one option: WITH (security_invoker = false) makes it run as its owner"))
-	}
-	if p.accept("=") {
-		value := upper(p.at(0).text)
-		asOwner = value == "FALSE" || value == "OFF"
-		if !asOwner && value != "TRUE" && value != "ON" {
-			p.syntaxError()
+	for more := true; more; more = p.accept(",") {
+		switch {
+		case p.accept("SECURITY_INVOKER"):
+			invoker = wire.SecurityDefiner
+			if p.viewOptionValue() {
+				invoker = wire.SecurityInvoker
+			}
+		case p.accept("SECURITY_BARRIER"):
+			if p.viewOptionValue() {
+				barrier = wire.SecurityBarrier
+			}
+		default:
+			p.fail(unsupported("this view option").
+				WithHint("the options of a view are security_invoker and security_barrier"))
 		}
-		p.next()
 	}
 	p.expect(")")
-	return asOwner
+	return cmp.Or(invoker, barrier)
+}
+
+func (p *parser) viewOptionValue() bool {
+	if !p.accept("=") {
+		return true
+	}
+	value := upper(p.at(0).text)
+	isOn := value == "TRUE" || value == "ON"
+	if !isOn && value != "FALSE" && value != "OFF" {
+		p.syntaxError()
+	}
+	p.next()
+	return isOn
 }
 
 // viewQuery reads the rest of the statement as a view's query. Semicolons and comments after its last token are not
 // stored, so that the text can be embedded in other statements.
 func (p *parser) viewQuery(v *wire.CreateView) {
-	end := len(p.in)
-	for end > p.pos && p.in[end-1].is(";") {
-		end--
-	}
-	query := p.outline.Until(end).From(p.pos)
+	query := p.withoutSemicolons().From(p.pos)
 	switch {
-	case len(query.Tokens) == 0:
+	case query.IsEmpty():
 		p.syntaxError()
 	case query.Parameters() > 0:
 		p.fail(unsupported("a parameter in a view").
@@ -84,8 +138,8 @@ func (p *parser) viewQuery(v *wire.CreateView) {
 	p.pos = len(p.in)
 
 	v.Query = query.String()
-	for _, t := range query.Tables() {
-		v.Dependencies = append(v.Dependencies, wire.JoinName(t.Schema, t.Name))
+	for _, t := range syntax.Tables(query.Tree()) {
+		v.Dependencies = append(v.Dependencies, wire.JoinName(t.Schema(), t.Name()))
 	}
 	slices.Sort(v.Dependencies)
 	v.Dependencies = slices.Compact(v.Dependencies)
@@ -100,6 +154,19 @@ func (p *parser) createSchema() *Change {
 	}
 	if p.accept("AUTHORIZATION") {
 		s.Owner = rightsParser{ddlParser{p}}.foldedName()
+	}
+	p.finish()
+	return &Change{CreateSchema: s}
+}
+
+// renameSchema parses the rest of ALTER SCHEMA name RENAME TO name.
+func (p *parser) renameSchema() *Change {
+	s := &wire.CreateSchema{RenamedFrom: p.schemaName()}
+	p.expect("RENAME")
+	p.expect("TO")
+	s.Name = p.name()
+	if !p.wasQuoted() {
+		_, s.Name = p.resolve(SchemaName, "", s.Name)
 	}
 	p.finish()
 	return &Change{CreateSchema: s}

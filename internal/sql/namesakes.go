@@ -2,9 +2,8 @@ package sql
 
 import (
 	"cmp"
-	"slices"
-	"strings"
 
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -15,26 +14,25 @@ import (
 //	SELECT * FROM s.t, t                                       s.t and t
 //	SELECT 1 FROM s.t WHERE EXISTS (FROM t WHERE s.t.a = t.a)  s.t
 //	SELECT s.t.a FROM s.t UNION SELECT t.a FROM t              none
-func FullNameAliases(query syntax.Statement) map[string]bool {
+func FullNameAliases(query syntax.Node) map[string]bool {
 	return newColumnUsage(query).fullNameAliases()
 }
 
 func (u *columnUsage) fullNameAliases() map[string]bool {
-	nameOf := func(t syntax.Table) string { return strings.ToLower(wire.JoinName(t.Schema, t.Name)) }
+	nameOf := func(t *syntax.TableRef) string { return ident.Fold(sourceName(t)) }
 	byQualifier := map[string][]int{}
 	byTable := map[string][]int{}  // without an alias
 	hasSchema := map[string]bool{} // a column is named like s.t.a
 	for _, t := range u.tables {
 		qualifier := qualifierOf(t)
-		byQualifier[qualifier] = append(byQualifier[qualifier], t.Start)
-		if t.Alias == "" {
-			byTable[nameOf(t)] = append(byTable[nameOf(t)], t.Start)
+		byQualifier[qualifier] = append(byQualifier[qualifier], u.numbers[t])
+		if t.Alias.Name == "" {
+			byTable[nameOf(t)] = append(byTable[nameOf(t)], u.numbers[t])
 		}
 	}
-	for m, tokens := range u.mentions {
-		isQualifier := func(i int) bool { return u.query.IsSymbol(i+1, ".") }
+	for m := range u.prefixes {
 		if m.qualifier != "" && byTable[wire.JoinName(m.qualifier, m.name)] != nil {
-			hasSchema[m.name] = hasSchema[m.name] || slices.ContainsFunc(tokens, isQualifier)
+			hasSchema[m.name] = true
 		}
 	}
 
@@ -43,17 +41,14 @@ func (u *columnUsage) fullNameAliases() map[string]bool {
 		qualifier := qualifierOf(t)
 		hasNamesake := u.countInScope(t, byQualifier[qualifier]) > u.countInScope(t, byTable[nameOf(t)])
 		needsShortName := u.mentions[columnMention{"", qualifier}] != nil && !hasSchema[qualifier]
-		if t.Alias == "" && hasNamesake && !needsShortName {
+		if t.Alias.Name == "" && hasNamesake && !needsShortName {
 			names[nameOf(t)] = true
 		}
 	}
 	return names
 }
 
-// countInScope returns at how many of some ascending token indexes the columns of a table reference are visible.
-func (u *columnUsage) countInScope(t syntax.Table, tokens []int) int {
-	b := cmp.Or(u.blocks[t.Start], &usageBlock{end: len(u.query.Tokens)})
-	start, _ := slices.BinarySearch(tokens, b.start)
-	end, _ := slices.BinarySearch(tokens, b.end)
-	return end - start
+// fullNameAlias returns the alias that a table gets if it is one of the FullNameAliases.
+func fullNameAlias(t *syntax.TableRef) string {
+	return cmp.Or(t.Schema(), wire.DefaultSchema) + "." + t.Name()
 }

@@ -100,11 +100,20 @@ func (p ddlParser) options(withValues bool, set func(name, value string) error) 
 		if p.err != nil {
 			return
 		}
+		if p.isPostgreSQL && isStorageParameter(name) {
+			continue
+		}
 		if err := set(name, value); err != nil {
 			p.fail(err)
 		}
 	}
 	p.expect(")")
+}
+
+// isStorageParameter reports whether an option only tunes PostgreSQL's pages or workers, which Tarn does not have.
+func isStorageParameter(name string) bool {
+	return name == "fillfactor" || name == "parallel_workers" || name == "toast_tuple_target" ||
+		strings.HasPrefix(name, "autovacuum_") || strings.HasPrefix(name, "vacuum_")
 }
 
 func (p ddlParser) optionValue() string {

@@ -1,110 +1,216 @@
 package sql
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
-
-	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// An output column without an alias is named as in DuckDB, after its expression:
-//
-//	count(*)                    count_star()
-//	t.Qty * 7                   (t.Qty * 7)
-//	extract(year FROM day)      date_part('YEAR', "day")
-//
-// The name depends on details of the syntax that an expr.Expr does not keep. The parser records them as spellings.
-
-// spelling returns the name of an expression, given the names of its operands.
-type spelling func(operands []string) string
-
-// spell records the spelling of n: the names of its operands with commas, between a prefix and a suffix.
-func (p *parser) spell(n node, prefix, suffix string) node {
-	p.spellings[n.e] = func(operands []string) string { return prefix + strings.Join(operands, ", ") + suffix }
-	return n
-}
-
-// operatorName returns the spelling of an operator.
-func operatorName(operator string) spelling {
-	return func(operands []string) string { return "(" + strings.Join(operands, " "+operator+" ") + ")" }
-}
-
-// nameOutputs sets the default names of q's output columns. Plain columns are named by the node, as in the table's
-// schema.
-func (p *parser) nameOutputs(q *expr.Query) {
+// nameOutputs sets the default names of the output columns of q, which was lowered from items. Plain columns are named
+// by the node, as in the table's schema.
+func (l *lowerer) nameOutputs(q *expr.Query, items []*syntax.SelectItem) {
 	if expr.Check(q) != nil { // too large to be run
 		return
 	}
+
 	for i, item := range q.Select {
 		switch {
 		case item.As != "" || item.Expr.Op == expr.Column:
-		case p.paths[item.Expr] != nil: // a struct field
+		case l.paths[item.Expr] != nil: // a struct field
 			q.Select[i].Name = item.Expr.Args[1].Lit.Text
 		default:
-			q.Select[i].Name = p.nameOf(item.Expr)
+			q.Select[i].Name = nameOf(items[i].X)
 		}
 	}
 }
 
-func (p *parser) nameOf(e *expr.Expr) string {
-	args := p.operandNames(e)
-	if spelled := p.spellings[e]; spelled != nil {
-		return spelled(args)
+// nameOf returns DuckDB's name for an output column without an alias. The expression must have been lowered without an
+// error.
+//
+//	count(*)                    count_star()
+//	t.Qty * 7                   (t.Qty * 7)
+//	extract(year FROM day)      date_part('YEAR', "day")
+func nameOf(x syntax.Expr) string {
+	switch x := syntax.Unparen(x).(type) {
+	case *syntax.Literal:
+		return literalName(x)
+	case *syntax.ColumnRef:
+		return qualifiedIdentifier(syntax.Names(x.Path))
+	case *syntax.Default:
+		return identifier(x.Written())
+	case *syntax.Unary:
+		return unaryName(x)
+	case *syntax.Binary:
+		return binaryName(x)
+	case *syntax.Logical:
+		return "(" + strings.Join(operandNames(x), " "+x.Op+" ") + ")"
+	case *syntax.Is:
+		return isTestName(x)
+	case *syntax.Like:
+		return likeName(x)
+	case *syntax.Between:
+		return negatedName(x.Not, "("+nameOf(x.X)+" BETWEEN "+nameOf(x.Low)+" AND "+nameOf(x.High)+")")
+	case *syntax.In:
+		return negatedName(x.Not, "("+nameOf(x.X)+" IN ("+join(x.List, nameOf)+"))")
+	case *syntax.Cast:
+		return castName(nameOf(x.X), typeSpelling(x.Type))
+	case *syntax.Interval:
+		return intervalName(x)
+	case *syntax.Case:
+		return caseName(x)
+	case *syntax.Call:
+		if x.Filter != nil {
+			return callName(x) + " FILTER (WHERE " + nameOf(x.Filter) + ")"
+		}
+		return callName(x)
+	case *syntax.Array:
+		if x.Keyword {
+			return "(ARRAY[" + join(x.Elements, nameOf) + "])"
+		}
+		return "list_value(" + join(x.Elements, nameOf) + ")"
+	default:
+		return syntax.Canonical(x)
 	}
-
-	switch e.Op {
-	case expr.Column:
-		return identifier(e.Name)
-	case expr.Literal:
-		return literalName(e)
-	case expr.Neg:
-		return "(-(" + args[0] + "))"
-	case expr.Pos:
-		return "(+(" + args[0] + "))"
-	case expr.Not:
-		return "(NOT " + args[0] + ")"
-	case expr.IsNull:
-		return "(" + args[0] + " IS NULL)"
-	case expr.In:
-		return "(" + args[0] + " IN (" + strings.Join(args[1:], ", ") + "))"
-	case expr.Between:
-		return "(" + args[0] + " BETWEEN " + args[1] + " AND " + args[2] + ")"
-	case expr.Case:
-		return caseName(args)
-	}
-	return operatorName(upper(string(e.Op)))(args)
 }
 
-// operandNames returns the names of e's operands. An AND inside an AND, or an OR inside an OR, is flattened.
-func (p *parser) operandNames(e *expr.Expr) (names []string) {
-	for _, a := range e.Args {
-		if a.Op == e.Op && (e.Op == expr.And || e.Op == expr.Or) {
-			names = append(names, p.operandNames(a)...)
+func infixName(left syntax.Expr, operator string, right syntax.Expr) string {
+	return "(" + nameOf(left) + " " + operator + " " + nameOf(right) + ")"
+}
+
+func negatedName(not bool, name string) string {
+	if not {
+		return "(NOT " + name + ")"
+	}
+	return name
+}
+
+func castName(operand, to string) string { return "CAST(" + operand + " AS " + to + ")" }
+
+func literalName(x *syntax.Literal) string {
+	if x.Kind == syntax.HexLiteral {
+		return "X'" + x.Value + "'"
+	}
+	value, _ := literalValue(x)
+	return value.String()
+}
+
+func unaryName(x *syntax.Unary) string {
+	if x.Op == "NOT" {
+		return "(NOT " + nameOf(x.X) + ")"
+	}
+	if text, isNumber := numberText(x); isNumber {
+		return text
+	}
+	return "(" + x.Op + "(" + nameOf(x.X) + "))"
+}
+
+func binaryName(x *syntax.Binary) string {
+	if x.Op == "~" || x.Op == "!~" {
+		return negatedName(x.Op == "!~", "regexp_matches("+nameOf(x.Left)+", "+nameOf(x.Right)+")")
+	}
+	operator := cmp.Or(string(operators[x.Op]), x.Op)
+	return infixName(x.Left, upper(operator), x.Right)
+}
+
+// operandNames returns the names of x's operands. An AND inside an AND, or an OR inside an OR, is flattened.
+func operandNames(x *syntax.Logical) (names []string) {
+	for _, operand := range x.Args {
+		if inner, ok := syntax.Unparen(operand).(*syntax.Logical); ok && inner.Op == x.Op {
+			names = append(names, operandNames(inner)...)
 		} else {
-			names = append(names, p.nameOf(a))
+			names = append(names, nameOf(operand))
 		}
 	}
 	return names
 }
 
-func literalName(e *expr.Expr) string {
-	if e.Name != "" { // a parameter
-		return e.Name
+func isTestName(x *syntax.Is) string {
+	operand := nameOf(x.X)
+	switch {
+	case testsNull(x) && x.Not:
+		return "(" + operand + " IS NOT NULL)"
+	case testsNull(x):
+		return "(" + operand + " IS NULL)"
+	case x.Not:
+		return "(" + castName(operand, "BOOLEAN") + " IS DISTINCT FROM " + strings.ToLower(x.Value) + ")"
 	}
-	return e.Lit.String()
+	return "(" + castName(operand, "BOOLEAN") + " IS NOT DISTINCT FROM " + strings.ToLower(x.Value) + ")"
 }
 
-func caseName(args []string) string {
+func likeName(x *syntax.Like) string {
+	if x.Escape != nil {
+		args := join([]syntax.Expr{x.X, x.Pattern, x.Escape}, nameOf)
+		return negatedName(x.Not, strings.ToLower(x.Op)+"_escape("+args+")")
+	}
+
+	operator := "~~"
+	if x.Op == "ILIKE" {
+		operator += "*"
+	}
+	if x.Not {
+		operator = "!" + operator
+	}
+	return infixName(x.X, operator, x.Pattern)
+}
+
+func intervalName(x *syntax.Interval) string {
+	unit := unitOf(x)
+	count := castName(nameOf(x.X), "DOUBLE")
+	if countType := intervalCounts[unit]; countType != "DOUBLE" {
+		count = castName("trunc("+count+")", countType)
+	}
+	return "to_" + unit + "s(" + count + ")"
+}
+
+func caseName(x *syntax.Case) string {
 	var name strings.Builder
 	name.WriteString("CASE ")
-	for ; len(args) > 1; args = args[2:] {
-		name.WriteString(" WHEN (" + args[0] + ") THEN (" + args[1] + ")")
+	for _, when := range x.Whens {
+		condition := when.Condition
+		if x.X != nil {
+			condition = syntax.NewBinary(x.X, "=", condition)
+		}
+		name.WriteString(" WHEN (" + nameOf(condition) + ") THEN (" + nameOf(when.Result) + ")")
 	}
-	return name.String() + " ELSE " + args[0] + " END"
+
+	if x.Else == nil {
+		return name.String() + " ELSE NULL END"
+	}
+	return name.String() + " ELSE " + nameOf(x.Else) + " END"
+}
+
+// callName returns the name of a call without its FILTER.
+func callName(x *syntax.Call) string {
+	name := functionName(x)
+	switch {
+	case takesStar(x):
+		return "count_star()"
+	case x.Distinct:
+		return name + "(DISTINCT " + join(x.Args, nameOf) + ")"
+	case x.WithinGroup != nil:
+		key := x.WithinGroup[0]
+		order := strings.TrimSpace(nameOf(key.X) + " " + key.Direction)
+		return quantileName(x) + "(" + nameOf(x.Args[0]) + " ORDER BY " + order + ")"
+	case name == "extract":
+		return "date_part('" + datePartName(x.Args[0].(*syntax.Literal)) + "', " + nameOf(x.Args[1]) + ")"
+	case name == "coalesce" || name == "ifnull":
+		return "COALESCE(" + join(x.Args, nameOf) + ")"
+	case name == "date":
+		return castName(nameOf(x.Args[0]), "DATE")
+	}
+	return identifier(name) + "(" + join(x.Args, nameOf) + ")"
+}
+
+func datePartName(part *syntax.Literal) string {
+	if part.Kind == syntax.WordLiteral && IsKeyword(part.Value) {
+		return upper(part.Value)
+	}
+	return part.Value
 }
 
 // identifier quotes a name if DuckDB would.
@@ -137,31 +243,25 @@ var standardTypes = map[string]string{
 	"NATIONAL": "VARCHAR",
 }
 
-// typeSpelling returns the spelling of the type t, which was written as the given tokens.
-func typeSpelling(tokens []token, t arrow.DataType) string {
-	name := tokens[0].text
-	if tokens[0].is("TIME") || tokens[0].is("TIMESTAMP") || (tokens[0].is("DOUBLE") && len(tokens) > 1) {
-		return schema.TypeText(t)
-	}
-	if tokens[0].is("JSON") { // a keyword
+// typeSpelling returns the spelling of a type in an output name.
+func typeSpelling(t *syntax.TypeName) string {
+	name := firstToken(cmp.Or(t.Written(), t.Name)).Value() // in the case that was written
+	parsed, err := schema.ParseType(syntax.Canonical(t))
+	switch {
+	case err != nil: // HUGEINT
+		return name
+	case t.Name == "time" || t.Name == "timestamp" || (upper(name) == "DOUBLE" && !isType(t, "double")):
+		return schema.TypeText(parsed)
+	case t.Name == "json": // a keyword
 		return identifier(name)
 	}
-	if standard, ok := standardTypes[upper(name)]; ok {
-		name = standard
-	}
 
-	if n := schema.Dimensions(t); n > 0 {
+	name = cmp.Or(standardTypes[upper(name)], name)
+	if n := schema.Dimensions(parsed); n > 0 {
 		return fmt.Sprintf("%s[%d]", name, n)
 	}
-
-	var parameters []string
-	for _, t := range tokens {
-		if t.kind == number {
-			parameters = append(parameters, t.text)
-		}
+	if modifiers := slices.Collect(syntax.All[*syntax.Literal](t)); modifiers != nil {
+		return name + "(" + join(modifiers, literalName) + ")"
 	}
-	if parameters == nil {
-		return name
-	}
-	return name + "(" + strings.Join(parameters, ", ") + ")"
+	return name
 }

@@ -5,26 +5,25 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// parameter parses $n into a literal with the parameter's value and type.
-func (p *parser) parameter() node {
-	name, a := p.parameterValue()
+// parameter lowers $n to a literal with the parameter's value and type.
+func (l *lowerer) parameter(x *syntax.Param) *expr.Expr {
+	a := l.parameterValue(x)
 	value := parameterLiteral(a)
-	if value == nil && p.inDistance {
+	if value == nil && l.inDistance {
 		value = vectorValue(a)
 	}
 	switch {
-	case p.generic:
+	case l.generic:
 		value = placeholder
 	case value == nil:
-		p.fail(Lacks("a parameter of type " + schema.TypeText(a.DataType())))
-		return p.nothing()
+		return l.fail(Lacks("a parameter of type " + schema.TypeText(a.DataType())))
 	}
-	return node{e: &expr.Expr{Op: expr.Literal, Name: name, Lit: value}}
+	return &expr.Expr{Op: expr.Literal, Name: parameterName(x), Lit: value}
 }
 
 // parameterLiteral is like valueOf, but a string has no type, like a string literal.
@@ -36,41 +35,40 @@ func parameterLiteral(a arrow.Array) *expr.Value {
 	return value
 }
 
-// inParameter parses the $n of x IN $n, whose value is a list. DuckDB calls contains for it, which is the same as IN
+// inParameter lowers x IN $n, whose value is a list. DuckDB calls contains for it, which is the same as IN
 // (…) unless the list is empty or has nulls. Outside WHERE, the column name would differ.
-func (p *parser) inParameter(left node) node {
-	_, a := p.parameterValue()
-	operands := []node{left}
-	if list, ok := a.(*array.List); ok && list.IsValid(0) && p.inWhere {
+func (l *lowerer) inParameter(left *expr.Expr, x *syntax.Param) *expr.Expr {
+	a := l.parameterValue(x)
+	operands := []*expr.Expr{left}
+	if list, ok := a.(*array.List); ok && list.IsValid(0) && l.inWhere {
 		for from, to := list.ValueOffsets(0); from < to; from++ {
 			value := valueOf(list.ListValues(), int(from))
 			if value == nil || value.Kind == expr.Null || len(operands) > expr.MaxNodes/2 {
 				operands = operands[:1]
 				break
 			}
-			operands = append(operands, node{e: &expr.Expr{Op: expr.Literal, Lit: value}})
+			operands = append(operands, &expr.Expr{Op: expr.Literal, Lit: value})
 		}
 	}
 
 	if len(operands) == 1 {
-		p.fail(Lacks("IN with this parameter"))
+		l.fail(Lacks("IN with this parameter"))
 	}
-	return p.build(expr.In, operands...)
+	return expr.New(expr.In, operands...)
 }
 
-// parameterValue consumes $n, and returns its canonical name and its value.
-func (p *parser) parameterValue() (string, arrow.Array) {
-	t := p.next()
-	n, _ := strconv.Atoi(t.text[1:])
-	name := "$" + strconv.Itoa(n)
-	p.readParameter = true
-	if n <= len(p.values) {
-		return name, p.values[n-1]
+func parameterName(x *syntax.Param) string { return "$" + strconv.Itoa(x.Index) }
+
+func (l *lowerer) parameterValue(x *syntax.Param) arrow.Array {
+	l.readParameter = true
+	if 1 <= x.Index && x.Index <= len(l.values) {
+		return l.values[x.Index-1]
 	}
-	if !p.generic {
-		p.fail(errorAt(p.text, t.start, t.end, "parameter %s has no value", t.text))
+
+	if !l.generic && l.err == nil {
+		l.fail(l.errorAt(x, "parameter %s has no value", parameterName(x)))
 	}
-	return name, array.NewNull(1)
+	return array.NewNull(1)
 }
 
 // valueOf returns an array element as a typed constant of the engine, or nil for a nested type.

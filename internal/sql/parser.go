@@ -1,47 +1,36 @@
 package sql
 
 import (
-	"github.com/tarnlake/tarn/api/expr"
+	"sync"
+
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// parser is a recursive-descent SQL parser, with one method per grammar rule. The first error moves it to the end of
+// parser reads one statement. Package syntax parses queries, expressions and DML. The keywords of all other statements
+// are read here, by recursive descent with one method per grammar rule. The first error moves the parser to the end of
 // the input, so that all rules return and only the entry points check err.
 type parser struct {
-	text       string
-	values     wire.Parameters
-	zone       string // the session's time zone
-	in         []token
-	outline    syntax.Statement // the same tokens, as written
-	pos        int
-	err        error
-	fragment   bool   // a list without SELECT before it
-	inWhere    bool   // a WHERE clause is being parsed
-	inDistance bool   // lists of numbers are accepted; see vector.go
-	inParts    bool   // the parser belongs to Parts
-	subqueries bool   // scalar subqueries are accepted; see Subquery
-	rule       string // "policy" or "mask" while its expression is parsed
-	depth      int    // current recursion depth
-	repeated   int    // terms duplicated so far; see repeat
+	text     string
+	values   wire.Parameters
+	zone     string // the session's time zone
+	in       []token
+	input    syntax.Statement // the same tokens, as written
+	pos      int
+	err      error
+	fragment bool // a list without SELECT before it
+
+	// tree returns the syntax tree of the statement. All executions of a prepared statement share it.
+	tree func() (syntax.Stmt, error)
 
 	generic       bool // parameters are placeholders; see parseGeneric
-	readParameter bool // a parameter has been consumed
+	readParameter bool // the result may depend on the value of a parameter
 
 	written  []Name          // the names of catalog objects so far
 	resolved map[Name]string // see Statement.Resolve
 
-	aliased    []string                // the target and source tables of a DML statement
-	qualifiers []qualifier             // table qualifiers seen on columns
-	paths      map[*expr.Expr][]string // the qualified names of columns that have a qualifier
-	spellings  map[*expr.Expr]spelling
-}
-
-// qualifier is the table name in a qualified column reference, such as orders.id.
-type qualifier struct {
-	schema, table string
-	column        *expr.Expr // nil in orders.*
+	isPostgreSQL bool // the statement comes from the PostgreSQL port
 }
 
 func newParser(text string) (*parser, error) {
@@ -57,28 +46,60 @@ func newParser(text string) (*parser, error) {
 }
 
 func parserOf(text string, tokens []syntax.Token) *parser {
-	scanned := parser{text: text, in: make([]token, len(tokens)), outline: syntax.Join(text, tokens)}
+	scanned := parser{text: text, in: make([]token, len(tokens)), input: syntax.Join(text, tokens)}
 	for i, t := range tokens {
 		scanned.in[i] = decode(t)
 	}
-	return scanned.restarted()
+	scanned.tree = sync.OnceValues(scanned.withoutSemicolons().Parse)
+	return &scanned
 }
 
-// restarted returns a new parser at the first token. It shares the tokens, which no rule changes.
+// restarted returns a new parser at the first token. It shares the tokens and the tree, which nothing changes.
 func (p *parser) restarted() *parser {
-	return &parser{
-		text:      p.text,
-		in:        p.in,
-		outline:   p.outline,
-		paths:     map[*expr.Expr][]string{},
-		spellings: map[*expr.Expr]spelling{},
+	return &parser{text: p.text, in: p.in, input: p.input, tree: p.tree}
+}
+
+// withoutSemicolons returns the statement without the semicolons at its end.
+func (p *parser) withoutSemicolons() syntax.Statement {
+	end := len(p.in)
+	for end > p.pos && p.in[end-1].is(";") {
+		end--
+	}
+	return p.input.Until(end)
+}
+
+// parseAt consumes a part of the statement with a rule of package syntax, such as Statement.ExprAt. The result is only
+// valid if the parser has no error.
+func parseAt[T any](p *parser, rule func(int) (T, int, error)) T {
+	part, next, err := rule(p.pos)
+	if err != nil {
+		p.failToParse(err, p.refuseDialect)
+		return part
+	}
+	p.pos = next
+	return part
+}
+
+// lower calls f with a new lowerer and records its error, unless there is an error already.
+func (p *parser) lower(f func(*lowerer)) {
+	if p.err != nil {
+		return
+	}
+
+	l := newLowerer(p.values)
+	l.zone = p.zone
+	l.generic = p.generic
+	f(l)
+	p.readParameter = p.readParameter || l.readParameter
+	if l.err != nil {
+		p.fail(l.err)
 	}
 }
 
-// at returns the n-th token from the current one. After the end it returns an empty token.
+// at returns the n-th token from the current one. Outside the input it returns an empty token.
 func (p *parser) at(n int) token {
-	if p.pos+n < len(p.in) {
-		return p.in[p.pos+n]
+	if i := p.pos + n; 0 <= i && i < len(p.in) {
+		return p.in[i]
 	}
 	return token{kind: punct, start: len(p.text), end: len(p.text)}
 }

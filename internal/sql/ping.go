@@ -1,6 +1,8 @@
 package sql
 
 import (
+	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -16,23 +18,27 @@ type Ping struct {
 
 // ParsePing parses SELECT literal [AS name]. It returns nil for other statements.
 func ParsePing(s syntax.Statement) *Ping {
-	hasAlias := len(s.Tokens) == 4 && s.Is(2, "as") && s.Tokens[3].Name() != "" && s.Tokens[3].Text[0] != '`'
-	if !s.Is(0, "select") || (len(s.Tokens) != 2 && !hasAlias) {
+	if (s.Len() != 2 && s.Len() != 4) || !s.StartsWith("select") { // spares other statements the parser
+		return nil
+	}
+	tree := s.Tree()
+	items := slices.Collect(syntax.All[*syntax.SelectItem](tree))
+	if len(items) != 1 || items[0].End() != tree.Pos().End() {
+		return nil
+	}
+	literal, isLiteral := items[0].X.(*syntax.Literal)
+	if !isLiteral {
 		return nil
 	}
 
-	literal := s.Tokens[1]
-	p := &Ping{Column: literal.Text}
-	if hasAlias {
-		p.Column = s.Tokens[3].Value()
-	}
-	n, err := strconv.ParseInt(literal.Text, 10, 32)
+	text := literal.Written()
+	p := &Ping{Column: cmp.Or(items[0].Alias.Name, text)}
+	n, err := strconv.ParseInt(text, 10, 32)
 	switch {
-	case err == nil && strconv.FormatInt(n, 10) == literal.Text:
+	case err == nil && strconv.FormatInt(n, 10) == text:
 		p.Value = int32(n)
-	case literal.Kind == syntax.Text && literal.Text == "'"+literal.Value()+"'" &&
-		!strings.ContainsFunc(literal.Text, mayBeEscaped):
-		p.Value = literal.Value()
+	case text == "'"+literal.Value+"'" && !strings.ContainsFunc(text, mayBeEscaped):
+		p.Value = literal.Value
 	default:
 		return nil
 	}

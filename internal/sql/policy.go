@@ -2,11 +2,12 @@ package sql
 
 import (
 	"errors"
-	"strings"
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // policy parses
@@ -84,7 +85,7 @@ func (p rightsParser) createMask() *wire.CreateMask {
 	}
 
 	expr.Walk(c.Using, func(e *expr.Expr) bool {
-		if e.Op == expr.Column && !strings.EqualFold(e.Name, wire.MaskedValue) {
+		if e.Op == expr.Column && !ident.Equal(e.Name, wire.MaskedValue) {
 			p.fail(fault.Errorf(fault.ColumnNotFound, "a mask cannot read %s: it has only the column %s",
 				e, wire.MaskedValue))
 		}
@@ -96,17 +97,20 @@ func (p rightsParser) createMask() *wire.CreateMask {
 // ruleExpr parses the expression of a policy or mask, which the node's engine must be able to evaluate.
 func (p rightsParser) ruleExpr(kind string) *expr.Expr {
 	if p.err != nil {
-		return expr.Lit(expr.Null, "")
+		return null()
 	}
-	p.rule = kind
-	start := p.pos
-	e := p.expr().e
-	p.refuseAggregate(e, "in a "+kind)
-	for _, t := range p.in[start:p.pos] {
-		if t.is("SELECT") && p.err != nil {
-			p.err = Lacks("a subquery")
+
+	e := null()
+	x := parseAt(p.parser, p.input.ExprAt)
+	p.lower(func(l *lowerer) {
+		if syntax.Has[*syntax.Query](x) {
+			l.fail(Lacks("a subquery"))
 		}
-	}
+		l.rule = kind
+		e = l.expr(x)
+		l.refuseAggregate(e, "in a "+kind)
+	})
+
 	if feature, ok := errors.AsType[Feature](p.err); ok {
 		p.err = fault.Errorf(fault.Unsupported, "%s is not allowed in a %s", string(feature), kind).
 			WithHint("use comparisons, CASE, the functions of the node's engine, current_user, " +
@@ -115,36 +119,50 @@ func (p rightsParser) ruleExpr(kind string) *expr.Expr {
 	return e
 }
 
-// seesRuleFunction reports whether the next token starts a function that only policies and masks have.
-func (p *parser) seesRuleFunction() bool {
-	isCall := p.at(1).is("(") &&
-		(p.sees(wire.UserAttribute) || p.sees(wire.HasRole) || (p.rule == "mask" && p.sees(wire.KeyedHash)))
-	return p.rule != "" && (isCall || p.sees("CURRENT_USER") || p.sees("SESSION_USER") || p.sees("CURRENT_ROLE"))
+func isCurrentUser(x syntax.Expr) bool {
+	name := bareWord(x)
+	return name == "current_user" || name == "session_user" || name == "current_role"
 }
 
-// ruleFunction parses current_user, user_attribute('name'), pg_has_role([current_user,] 'role', 'member') or
+// isRuleFunction reports whether a function exists only in the policy or mask that is being lowered.
+func (l *lowerer) isRuleFunction(name string) bool {
+	if name == wire.KeyedHash {
+		return l.rule == "mask"
+	}
+	return l.rule != "" && (name == wire.CurrentUser || name == wire.UserAttribute || name == wire.HasRole)
+}
+
+// ruleFunction lowers current_user(), user_attribute('name'), pg_has_role([current_user,] 'role', 'member') or
 // keyed_hash(text).
-func (p *parser) ruleFunction() node {
-	call := &expr.Expr{Op: expr.Call, Name: strings.ToLower(p.next().text)}
-	if !p.accept("(") {
-		call.Name = wire.CurrentUser
-		return node{e: call}
+func (l *lowerer) ruleFunction(x *syntax.Call) *expr.Expr {
+	name := functionName(x)
+	args := x.Args
+	if name == wire.HasRole && len(args) > 0 && isCurrentUser(args[0]) {
+		args = args[1:]
 	}
 
-	texts := ddlParser{p}
-	switch call.Name {
-	case wire.KeyedHash:
-		call.Args = []*expr.Expr{p.expr().e}
-	case wire.UserAttribute:
-		call.Args = []*expr.Expr{expr.Str(texts.stringLiteral())}
-	case wire.HasRole:
-		p.accept("CURRENT_USER", ",")
-		call.Args = []*expr.Expr{expr.Str(texts.stringLiteral())}
-		p.expect(",")
-		if how := upper(texts.stringLiteral()); how != "MEMBER" && how != "USAGE" {
-			p.fail(unsupported("this privilege of pg_has_role").WithHint("pg_has_role('role', 'member')"))
+	switch {
+	case name == wire.CurrentUser && len(args) == 0:
+		return callOf(name)
+	case name == wire.KeyedHash && len(args) == 1:
+		return callOf(name, l.expr(args[0]))
+	case name == wire.UserAttribute && len(args) == 1:
+		return callOf(name, l.stringLiteral(args[0]))
+	case name == wire.HasRole && len(args) == 2:
+		role := l.stringLiteral(args[0])
+		if how := upper(l.stringLiteral(args[1]).Lit.Text); how != "MEMBER" && how != "USAGE" {
+			l.fail(unsupported("this privilege of pg_has_role").WithHint("pg_has_role('role', 'member')"))
 		}
+		return callOf(name, role)
 	}
-	p.expect(")")
-	return node{e: call}
+	return l.fail(wrongArity(name, len(x.Args)))
+}
+
+// stringLiteral lowers an argument that must be a string literal.
+func (l *lowerer) stringLiteral(x syntax.Expr) *expr.Expr {
+	literal, isLiteral := x.(*syntax.Literal)
+	if !isLiteral || literal.Kind != syntax.StringLiteral {
+		return l.fail(unexpected(x))
+	}
+	return l.literal(literal)
 }

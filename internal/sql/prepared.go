@@ -33,7 +33,7 @@ const (
 	cacheBytes       = 4 << 20
 	maxPreparedBytes = cacheBytes / 8
 	preparedOverhead = 1 << 10
-	tokenBytes       = 256 // the token, as written and decoded, and its expression node
+	tokenBytes       = 384 // the token, as written and decoded, its syntax node and its expression node
 )
 
 // NewCache returns an empty cache.
@@ -55,10 +55,11 @@ func (c *Cache) Prepare(source wire.Statement) (*Prepared, error) {
 		scanned: scanned,
 		generic: sync.OnceValue(func() *Statement { return scanned.restarted().parseGeneric(key.zone) }),
 		Cacheable: sync.OnceValue(func() *Cacheable {
-			if query := syntax.First(scanned.text); ParsePing(query) == nil {
-				return CacheableOf(query)
+			if query := syntax.First(scanned.text); !query.IsQuery() || ParsePing(query) != nil {
+				return nil
 			}
-			return nil
+			tree, _ := scanned.tree() // an invalid statement is not cacheable
+			return CacheableOf(tree)
 		}),
 	}
 	const textCopies = 5 // as sent, numbered, decoded, in output names and in Cacheable
@@ -80,7 +81,7 @@ func (p *Prepared) Bind(source wire.Statement) (*Statement, error) {
 	if generic == nil || source.Repeat > 1 || slices.Contains(values, nil) {
 		return p.scanned.restarted().parse(source)
 	}
-	if err := checkParameters(p.scanned.outline, source.Parameters); err != nil {
+	if err := checkParameters(p.scanned.input, source.Parameters); err != nil {
 		return nil, err
 	}
 
@@ -95,14 +96,14 @@ func (p *Prepared) Bind(source wire.Statement) (*Statement, error) {
 	return &s, nil
 }
 
-// placeholder is the value of each parameter in a generic parse. Grammar rules that need the value itself, such as
+// placeholder is the value of each parameter in a generic parse. Clauses that need the value itself, such as
 // LIMIT and LIKE, reject its kind.
 var placeholder = &expr.Value{Kind: "placeholder"}
 
 // parseGeneric parses a query with placeholders for its parameters. It returns nil for other statements, and if the
-// result may depend on the parameter values. Such statements are parsed from their tokens for each execution.
+// result may depend on the parameter values. Such statements are lowered from their tree for each execution.
 func (p *parser) parseGeneric(zone string) *Statement {
-	if !p.outline.IsQuery() {
+	if !p.input.IsQuery() {
 		return nil
 	}
 	p.generic = true

@@ -3,7 +3,6 @@ package sql
 import (
 	"strings"
 
-	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 )
 
@@ -80,15 +79,16 @@ func otherwise(object string) string {
 	switch object {
 	case "TEMP", "TEMPORARY":
 		return "use WITH t AS (SELECT …) within one statement, or CREATE TABLE t AS … to keep the rows"
-	case "UNIQUE":
-		return "only a primary key enforces uniqueness: ALTER TABLE t ADD PRIMARY KEY (id)"
-	case "SEQUENCE":
-		return "compute the ids: INSERT INTO t SELECT (SELECT coalesce(max(id), 0) FROM t) + row_number() OVER (), " +
-			"…; or use uuid()"
+	case "INDEX":
+		return "drop the index and create it again"
 	case "FUNCTION", "MACRO", "PROCEDURE":
 		return "use a view: CREATE VIEW v AS SELECT …"
 	case "TYPE", "DOMAIN":
 		return "use a built-in type: VARCHAR for an ENUM, STRUCT(a INTEGER, …) for a composite type"
+	case "EXTENSION":
+		return "remove the statement: Tarn has no extensions, and gen_random_uuid() and vectors are built in"
+	case "TRIGGER", "RULE":
+		return "react to changes with a task, a materialized view or a change feed"
 	case "DATABASE":
 		return "a cluster is one database; use schemas to group tables: CREATE SCHEMA shop"
 	}
@@ -102,23 +102,38 @@ func RefuseLocks() *fault.Error {
 			"On a write conflict, the statement or its COMMIT fails with CONFLICT; retry the transaction")
 }
 
-// refuseTail rejects clauses that other engines accept after a query.
-func (p *parser) refuseTail() {
+// refuseDialect explains a query's syntax error at the next token, or returns nil. It mostly recognizes the syntax of
+// other databases, whose keyword may have been taken for an alias.
+func (p *parser) refuseDialect() error {
+	previous := p.at(-1)
+	isNear := func(keyword string) bool { return p.sees(keyword) || previous.is(keyword) }
 	switch {
-	case p.sees("FOR") || p.sees("LOCK", "IN"):
-		p.fail(RefuseLocks())
+	case previous.is("::"):
+		return errorAt(p.text, previous.start, previous.end,
+			`"::" must follow a column, literal, call or parenthesized expression and be followed by a type`)
+	case isNear("DIV"):
+		return Lacks("DIV").WithHint("write a // b")
+	case isNear("XOR"):
+		return Lacks("the operator XOR")
+	case isNear("REGEXP") || isNear("RLIKE") || p.sees("NOT", "REGEXP") || p.sees("NOT", "RLIKE"):
+		return Lacks("REGEXP")
+	case p.sees("WITH", "ROLLUP"):
+		return Lacks("GROUP BY … WITH ROLLUP")
+	case p.sees("LOCK", "IN") || (previous.is("LOCK") && p.sees("IN")):
+		return RefuseLocks()
 	case p.sees("INTO"):
-		p.fail(unsupported("SELECT … INTO").
-			WithHint("write the result to a file: tarn query --output parquet 'SELECT …' > FILE"))
-	case p.sees("WINDOW"):
-		p.fail(Lacks("WINDOW (a window function)"))
+		return unsupported("SELECT … INTO").
+			WithHint("CREATE TABLE t AS SELECT …; for a file: tarn query --output parquet 'SELECT …' > FILE")
+	case isNear("USE") || isNear("FORCE") || isNear("IGNORE"):
+		return unsupported("an index hint").WithHint("remove it")
 	}
+	return nil
 }
 
 // lacking returns the name of an unsupported SQL feature, such as JOIN or an operator, that is at or near a syntax
 // error at token index at, or "".
 func (p *parser) lacking(at int) string {
-	switch t := p.all().at(at); {
+	switch t := p.at(at - p.pos); {
 	case t.kind != punct || at == 0:
 	case t.is("{"):
 		return "a struct literal"
@@ -146,45 +161,4 @@ var foreign = map[string]string{
 	"UNION": "UNION, EXCEPT or INTERSECT", "EXCEPT": "EXCEPT", "INTERSECT": "INTERSECT", "MERGE": "MERGE",
 	"COPY": "COPY", "ARRAY": "ARRAY", "OVER": "a window function", "SIMILAR": "SIMILAR TO", "EXCLUDE": "EXCLUDE",
 	"INTERVAL": "INTERVAL", "GLOB": "GLOB", "COLLATE": "COLLATE", "ZONE": "AT TIME ZONE",
-}
-
-// refuseAggregate rejects aggregates in expressions that are evaluated per row.
-func (p *parser) refuseAggregate(e *expr.Expr, where string) {
-	if err := aggregateError(e, where); err != nil {
-		p.fail(err)
-	}
-}
-
-func aggregateError(e *expr.Expr, where string) error {
-	a := findAggregate(e)
-	if a == nil {
-		return nil
-	}
-	return fault.Errorf(fault.InvalidArgument, "the aggregate %s is not allowed %s", a, where).
-		WithHint("conditions on aggregates belong in HAVING")
-}
-
-// refuseNested refuses an aggregate of an aggregate.
-func (p *parser) refuseNested(e *expr.Expr) {
-	outer := findAggregate(e)
-	if outer == nil {
-		return
-	}
-	for _, a := range outer.Args {
-		if inner := findAggregate(a); inner != nil {
-			p.fail(fault.Errorf(fault.InvalidArgument, "the aggregate %s cannot be nested in the aggregate %s",
-				inner, outer))
-		}
-	}
-}
-
-// findAggregate returns the first aggregate in e, or nil.
-func findAggregate(e *expr.Expr) (found *expr.Expr) {
-	expr.Walk(e, func(e *expr.Expr) bool {
-		if found == nil && e.Op.IsAggregate() {
-			found = e
-		}
-		return found == nil
-	})
-	return found
 }

@@ -1,47 +1,57 @@
 package sql
 
 import (
-	"slices"
-	"strconv"
-	"strings"
-
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
+// maxRepeatedBytes limits the text of the repeated rows, whose trees are built before their tokens are counted.
+const maxRepeatedBytes = 1 << 20
+
 // repeatRow turns INSERT INTO t VALUES ($1, $2), to be run n times, into the text of one INSERT with n rows, whose
 // parameters continue: ($1, $2), ($3, $4) and so on. It refuses statements for which that would change the meaning.
-func repeatRow(s syntax.Statement, n int) (string, error) {
-	for len(s.Tokens) > 0 && s.IsSymbol(len(s.Tokens)-1, ";") {
-		s = s.Until(len(s.Tokens) - 1)
-	}
-	start := slices.IndexFunc(s.Tokens, func(t syntax.Token) bool { return t.Is("values") }) + 1
-	row := s.From(start)
-	hasQuery := slices.ContainsFunc(row.Tokens, func(t syntax.Token) bool { return t.Is("select") || t.Is("from") })
-	if !s.Is(0, "insert", "into") || !row.IsSymbol(0, "(") || s.Closing(start) != len(s.Tokens)-1 || hasQuery ||
-		s.Until(start).Parameters() > 0 {
+func repeatRow(statement syntax.Stmt, n int) (string, error) {
+	statement = syntax.Clone(statement)
+	values := PlainValues(statement)
+	if values == nil || len(values.Rows) != 1 || syntax.Has[*syntax.Query](values) {
 		return "", fault.Errorf(fault.Unsupported, "only a plain INSERT INTO … VALUES with one row can be repeated").
 			WithHint("run the statement once for each row of parameters")
 	}
-	if n > MaxBytes/len(row.String()) {
+	first := values.Rows[0]
+	if n > maxRepeatedBytes/len(syntax.Format(first)) {
 		return "", fault.Errorf(fault.Unsupported, "the statement is too long to be repeated %d times", n).
 			WithHint("send fewer rows of parameters at once")
 	}
 
-	rows := make([]string, n)
-	for i := range rows {
-		rows[i] = shifted(row, i*row.Parameters()).String()
+	perRow := 0
+	for param := range syntax.All[*syntax.Param](first) {
+		perRow = max(perRow, param.Index)
 	}
-	return s.Until(start).String() + " " + strings.Join(rows, ","), nil
+	for i := 1; i < n; i++ {
+		row := syntax.Clone(first)
+		for param := range syntax.All[*syntax.Param](row) {
+			param.Index += i * perRow
+		}
+		values.Rows = append(values.Rows, row)
+	}
+	return syntax.Format(statement), nil
 }
 
-// shifted returns a copy of s whose parameter numbers are higher by offset.
-func shifted(s syntax.Statement, offset int) syntax.Statement {
-	s.Tokens = slices.Clone(s.Tokens)
-	for i, t := range s.Tokens {
-		if t.Kind == parameter {
-			s.Tokens[i].Text = "$" + strconv.Itoa(t.Index()+offset)
-		}
+// PlainValues returns the rows of an INSERT INTO … VALUES without other clauses, or nil for any other statement.
+func PlainValues(statement syntax.Stmt) *syntax.Values {
+	insert, ok := statement.(*syntax.Insert)
+	if !ok || insert.Source == nil || !isBodyOnly(insert.Source) {
+		return nil
 	}
-	return s
+	replacesRows := insert.Or != "" || insert.Overwrite || insert.OnConflict != nil
+	if replacesRows || insert.With != nil || len(insert.Returning) > 0 {
+		return nil
+	}
+	values, _ := insert.Source.Body.(*syntax.Values)
+	return values
+}
+
+// isBodyOnly reports whether a query has no clauses around its body.
+func isBodyOnly(q *syntax.Query) bool {
+	return q.With == nil && len(q.OrderBy) == 0 && q.Limit == nil && q.Locking == nil
 }

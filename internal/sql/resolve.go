@@ -1,6 +1,9 @@
 package sql
 
-import "github.com/tarnlake/tarn/api/wire"
+import (
+	"github.com/tarnlake/tarn/api/ident"
+	"github.com/tarnlake/tarn/api/wire"
+)
 
 // Name is the name of a catalog object, as a statement spells it.
 type Name struct {
@@ -74,6 +77,14 @@ func (s *Statement) resolveQuery(lookup func(Name) (string, error)) (*Statement,
 
 // resolve records a name for Statement.Resolve, and returns its stored spelling if that is known by now.
 func (p *parser) resolve(class NameClass, in, name string) (string, string) {
+	isExact := p.isPostgreSQL && ident.Fold(name) != name // it was quoted, so DROP TABLE "Sales" must not drop sales
+	if isExact && class == SchemaName {
+		return in, name
+	}
+	if isExact {
+		class = NewName
+	}
+
 	written := Name{wire.JoinName(in, name), class}
 	p.written = append(p.written, written)
 	stored, isResolved := p.resolved[written]

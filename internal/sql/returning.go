@@ -1,7 +1,10 @@
 package sql
 
 import (
-	"strings"
+	"cmp"
+
+	"github.com/tarnlake/tarn/api/ident"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // Returning is the RETURNING clause of a statement:
@@ -11,7 +14,7 @@ import (
 //
 // Inserted and updated rows have their new values, and deleted rows their old values.
 type Returning struct {
-	With  Range
+	With  *syntax.With
 	Table string
 	Alias string // the name of the table in the list
 	List  []Returned
@@ -19,7 +22,7 @@ type Returning struct {
 
 // Returned is an element of the list after RETURNING.
 type Returned struct {
-	Range
+	tree   *syntax.SelectItem
 	Star   bool   // all columns
 	Column string // set if the element is a plain column
 	As     string // output name of a plain column; "": the column's name
@@ -30,82 +33,74 @@ const MergeActionColumn = "merge_action"
 
 // ReturnedRows is the relation name of the rows that a node sends with a query, for RETURNING or ON CONFLICT. It is not
 // a valid table name.
-const ReturnedRows = "returned rows"
+const ReturnedRows = "@returned rows"
 
 // Query returns the query that evaluates the RETURNING list over ReturnedRows. * expands to columns.
-func (r *Returning) Query(columns []string) string {
-	var list []snippet
+func (r *Returning) Query(columns []string) *syntax.Query {
+	var list []*syntax.SelectItem
 	for _, item := range r.List {
 		if !item.Star {
-			list = append(list, item.sql())
+			list = append(list, item.tree)
 			continue
 		}
 		for _, name := range columns {
-			list = append(list, column(r.Alias, name))
+			list = append(list, &syntax.SelectItem{X: quotedColumn(r.Alias, name)})
 		}
 	}
-	return string(build("%sSELECT %s FROM %s AS %s",
-		optional("%s ", r.With), separated(list, ", "), quotedName(ReturnedRows), quotedName(r.Alias)))
+	return &syntax.Query{With: r.With, Body: selectFrom(tableAs(ReturnedRows, r.Alias), list...)}
 }
 
 // ForeignColumn returns the first RETURNING column that is qualified with a table other than the target, such as
 // news.city, or "". columns lists the target table's columns, because a.b may also be a field of column a.
-func (r *Returning) ForeignColumn(columns []string) string {
+func (r *Returning) ForeignColumn(columns []string) (name string) {
 	for _, item := range r.List {
-		for i := range item.outsideSubqueries {
-			first := item.at(i)
-			begins := first.isName() && item.at(i+1).is(".") && !item.at(i-1).is(".") && !item.at(i+3).is("(")
-			if begins && !strings.EqualFold(first.text, r.Alias) && !containsName(columns, first.text) {
-				return first.text + "." + item.at(i+2).text
+		inspectOutsideSubqueries(item.tree.X, func(n syntax.Node) bool {
+			var path []string
+			switch n := n.(type) {
+			case *syntax.ColumnRef:
+				path = syntax.Names(n.Path)
+			case *syntax.Star:
+				path = append(syntax.Names(n.Table), "*")
 			}
-		}
+
+			if len(path) > 1 && !ident.Equal(path[0], r.Alias) && !containsName(columns, path[0]) {
+				name = cmp.Or(name, path[0]+"."+path[1])
+			}
+			return true
+		})
 	}
-	return ""
+	return name
 }
 
-// returning reads RETURNING and its list, if the statement has them.
-func (p *parser) returning(with Range, table, alias string) *Returning {
-	if !p.accept("RETURNING") {
+// returning lowers the list after RETURNING. It returns nil if there is none.
+func (d *dmlLowerer) returning(items []*syntax.SelectItem) *Returning {
+	if items == nil {
 		return nil
 	}
-	r := &Returning{With: with, Table: table, Alias: alias}
-	for more := true; more && p.err == nil; more = p.accept(",") {
-		if p.sees("DISTINCT") || p.sees("ALL") {
-			p.syntaxError()
-		}
-		start := p.pos
-		r.List = append(r.List, returnedOf(p.clauseUntil(","), alias))
-		p.checkReturned(p.since(start))
+
+	r := &Returning{With: d.with, Table: d.table, Alias: d.alias}
+	for _, item := range items {
+		d.checkReturned(item.X)
+		r.List = append(r.List, returnedOf(withPaths(item, d.withoutSchema), d.alias))
 	}
 	return r
 }
 
-func (p *parser) checkReturned(r Range) {
-	p.checkScalar(r)
-	for i := range r.outsideSubqueries {
-		if r.at(i).is(MergeActionColumn) && r.at(i+1).is("(") {
-			p.fail(unsupported("merge_action() with brackets").WithHint("it is a column: RETURNING merge_action, *"))
+func (d *dmlLowerer) checkReturned(x syntax.Expr) {
+	d.checkScalar(x)
+	inspectOutsideSubqueries(x, func(n syntax.Node) bool {
+		if call, isCall := n.(*syntax.Call); isCall && call.Name.Is(MergeActionColumn) {
+			d.fail(unsupported("merge_action() with brackets").WithHint("it is a column: RETURNING merge_action, *"))
 		}
-	}
+		return true
+	})
 }
 
 // returnedOf recognizes *, and a column with an optional output name.
-func returnedOf(r Range, alias string) Returned {
-	item := Returned{Range: r}
-	if r.at(1).is(".") && r.at(0).isName() && strings.EqualFold(r.at(0).text, alias) {
-		r = r.slice(2, len(r.tokens))
+func returnedOf(item *syntax.SelectItem, alias string) Returned {
+	if star, isStar := item.X.(*syntax.Star); isStar {
+		isOfTarget := len(star.Table) == 0 || star.Table.Is(alias)
+		return Returned{tree: item, Star: isOfTarget && isPlainStar(star) && item.Alias.Name == ""}
 	}
-
-	switch first, n := r.at(0), len(r.tokens); {
-	case n == 1 && first.is("*"):
-		item.Star = true
-	case !first.isName() || isReserved(first):
-	case n == 1:
-		item.Column = first.text
-	case n == 3 && r.at(1).is("AS") && r.at(2).isName(),
-		n == 2 && r.at(1).isName() && !isReserved(r.at(1)) && !r.at(1).is("ISNULL") && !r.at(1).is("NOTNULL"):
-		item.Column = first.text
-		item.As = r.at(n - 1).text
-	}
-	return item
+	return Returned{tree: item, Column: ColumnOf(item.X, alias), As: item.Alias.Name}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -64,7 +65,7 @@ func (p rightsParser) foldedName() string {
 	}
 	t := p.next()
 	if t.kind == word {
-		return strings.ToLower(t.text)
+		return ident.Fold(t.text)
 	}
 	return t.text
 }
@@ -164,11 +165,17 @@ func (p rightsParser) grantTarget(g *wire.GrantOn) {
 		g.On = wire.OnSchemas
 	case p.accept("ALL", "TABLES", "IN", "SCHEMA"):
 		g.On = wire.OnAllTables
+	case p.accept("ALL", "SEQUENCES", "IN", "SCHEMA"):
+		g.On = wire.OnAllSequences
+	case !p.at(1).is("TO") && !p.at(1).is("FROM") && p.at(1).isName() && p.accept("SEQUENCE"):
+		g.On = wire.OnSequences
+		g.Names = p.commaList(p.sequenceName)
+		return
 	case p.accept("FUTURE", "TABLES", "IN", "SCHEMA"):
 		g.On = wire.OnFuture
 	case p.sees("ALL") ||
 		(p.at(1).isName() && !p.at(1).is("TO") && !p.at(1).is("FROM") && !p.accept("TABLE") && !p.accept("VIEW")):
-		p.refuseWord("privileges are on tables, views and schemas, and on {ALL | FUTURE} TABLES IN SCHEMA")
+		p.refuseWord("privileges are on tables, views, sequences and schemas, and on {ALL | FUTURE} TABLES IN SCHEMA")
 	default:
 		g.On = wire.OnTables
 		g.Names = p.commaList(p.tableName)
@@ -181,7 +188,11 @@ func (p rightsParser) grantTarget(g *wire.GrantOn) {
 func (p rightsParser) checkPrivileges(g *wire.GrantOn, all bool) {
 	kind := "tables"
 	possible := wire.TablePrivileges
-	if g.On == wire.OnSchemas {
+	switch g.On {
+	case wire.OnSequences, wire.OnAllSequences:
+		kind = "sequences"
+		possible = wire.SequencePrivileges
+	case wire.OnSchemas:
 		kind = "schemas"
 		possible = wire.SchemaPrivileges
 	}
@@ -239,7 +250,8 @@ func (p rightsParser) rulesChange() *wire.AlterRules {
 	case p.accept("ALTER", "SCHEMA"):
 		r.IsSchema = true
 		r.Name = p.schemaName()
-	case p.accept("ALTER", "TABLE") || p.accept("ALTER", "VIEW") || p.accept("ALTER", "MATERIALIZED", "VIEW"):
+	case p.accept("ALTER", "TABLE") || p.accept("ALTER", "VIEW") || p.accept("ALTER", "MATERIALIZED", "VIEW"),
+		p.accept("ALTER", "SEQUENCE"):
 		r.IfExists = p.accept("IF", "EXISTS")
 		p.accept("ONLY")
 		r.Name = p.tableName()

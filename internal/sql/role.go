@@ -1,13 +1,11 @@
 package sql
 
 import (
-	"math"
 	"strconv"
-	"strings"
-	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/internal/span"
 )
 
@@ -113,7 +111,7 @@ func (p rightsParser) alterRole() *wire.AlterRole {
 }
 
 // minMemoryLimit is the lowest max_memory in bytes. A lower value is most likely a mistake in the unit.
-const minMemoryLimit = 1 << 20
+const minMemoryLimit = 1_000_000
 
 // setLimit parses the value of a limit. 0 removes the limit.
 func (p rightsParser) setLimit(c *wire.AlterRole, name, value string) {
@@ -122,14 +120,13 @@ func (p rightsParser) setLimit(c *wire.AlterRole, name, value string) {
 	switch name {
 	case "max_concurrent_queries":
 		c.Queries = new(int(number))
-	case "statement_timeout": // a number is milliseconds, as in PostgreSQL
-		c.Timeout = new(time.Duration(number) * time.Millisecond)
-		if !isValid {
-			*c.Timeout, err = span.Parse(strings.Replace(strings.ReplaceAll(value, " ", ""), "min", "m", 1))
-			isValid = err == nil && *c.Timeout >= 0
-		}
+	case "statement_timeout":
+		timeout, err := span.ParseTimeout(value)
+		c.Timeout = &timeout
+		isValid = err == nil
 	case "max_memory":
-		c.Memory = new(parseBytes(value))
+		size, _ := bytesize.Parse(value) // 0 after an error
+		c.Memory = &size
 		isValid = value == "0" || *c.Memory >= minMemoryLimit
 	default:
 		p.fail(unsupported("the setting " + name + " of a role").
@@ -137,20 +134,6 @@ func (p rightsParser) setLimit(c *wire.AlterRole, name, value string) {
 	}
 	if !isValid {
 		p.fail(fault.Errorf(fault.InvalidArgument, "%q is not a valid value of %s", value, name).
-			WithHint("examples: max_memory = '2GB', max_concurrent_queries = 4, statement_timeout = '30s'"))
+			WithHint("examples: max_memory = '2GiB', max_concurrent_queries = 4, statement_timeout = '30s'"))
 	}
-}
-
-// parseBytes parses a size such as 2GB or 512 MiB, or returns 0. As in PostgreSQL, the units are powers of 1,024.
-func parseBytes(text string) int64 {
-	text = strings.Replace(upper(strings.ReplaceAll(text, " ", "")), "IB", "B", 1)
-	for i, unit := range []string{"KB", "MB", "GB", "TB"} {
-		if digits, ok := strings.CutSuffix(text, unit); ok {
-			number, _ := strconv.ParseFloat(digits, 64)
-			if bytes := math.Ldexp(number, 10*(i+1)); bytes > 0 && bytes < math.MaxInt64 {
-				return int64(bytes)
-			}
-		}
-	}
-	return 0
 }

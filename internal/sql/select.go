@@ -5,240 +5,206 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// query reads a whole SELECT.
-func (p *parser) query() *expr.Query {
-	p.statement()
-	q := &expr.Query{}
-	distinct := p.accept("DISTINCT")
-	if !distinct {
-		p.accept("ALL")
+// query lowers a SELECT of one table. The result is only valid if there is no error.
+func (l *lowerer) query(x *syntax.Query) *expr.Query {
+	s, isSelect := x.Body.(*syntax.Select)
+	if !isSelect {
+		l.fail(Lacks(featureOf(x.Body)))
+		return nil
 	}
-	q.Select = p.items()
-	alias := p.from(q)
-	q.Where = p.where()
-	p.groupBy(q, distinct)
-	q.Having = p.having()
-	q.OrderBy = p.orderBy()
-	for _, o := range q.OrderBy {
-		if distinct {
-			p.refuseAggregate(o.Expr, "in the ORDER BY of SELECT DISTINCT")
+	if s.DistinctOn != nil {
+		l.fail(Lacks("DISTINCT ON"))
+	}
+
+	q := &expr.Query{Select: l.items(s.Items)}
+	alias := l.from(q, s.From)
+	q.Where = l.where(s.Where)
+	l.groupBy(q, s)
+	if s.Having != nil {
+		q.Having = l.expr(s.Having)
+		l.refuseNested(q.Having)
+	}
+
+	q.OrderBy = l.orderBy(x.OrderBy)
+	if s.Distinct {
+		for _, key := range q.OrderBy {
+			l.refuseAggregate(key.Expr, "in the ORDER BY of SELECT DISTINCT")
 		}
 	}
-	p.limit(q)
-	p.refuseTail()
-	p.checkQualifiers(q.Table, alias)
+	l.limit(q, x.Limit)
+	l.refuseClauses(x, s)
+
+	l.resolveQualifiers(s.Items, q.Table, alias)
 	hideAlias(q, cmp.Or(alias, q.Table))
-	p.keepQualifiers(q)
-	p.finish()
+	l.keepQualifiers(q)
 	return q
 }
 
-// statement consumes the leading SELECT, and rejects other statements.
-func (p *parser) statement() {
-	if p.accept("SELECT") {
-		return
+// refuseClauses rejects the clauses that query does not lower.
+func (l *lowerer) refuseClauses(x *syntax.Query, s *syntax.Select) {
+	switch {
+	case x.With != nil:
+		l.fail(Lacks("WITH (a common table expression)"))
+	case s.Windows != nil:
+		l.fail(Lacks("WINDOW (a window function)"))
+	case s.Qualify != nil:
+		l.fail(Lacks("QUALIFY"))
+	case s.Sample != nil:
+		l.fail(Lacks(featureOf(s.Sample)))
+	case x.Locking != nil:
+		l.fail(RefuseLocks())
 	}
-	if err := refuseStatement(p.at(0), p.at(1)); err != nil {
-		p.fail(err)
-		return
-	}
-	p.syntaxError()
 }
 
-// items parses a select list. For a lone * it returns an empty list, which means all columns.
-func (p *parser) items() []expr.Item {
-	var items []expr.Item
-	all, count := false, 0
-	for {
-		if p.star() {
-			all = true
-		} else {
-			items = append(items, p.item())
-		}
-		count++
-		if !p.accept(",") {
-			break
+// items lowers a select list. For a lone * it returns an empty list, which means all columns.
+func (l *lowerer) items(list []*syntax.SelectItem) (items []expr.Item) {
+	for _, item := range list {
+		star, isStar := item.X.(*syntax.Star)
+		switch {
+		case !isStar:
+			items = append(items, l.item(item))
+		case !isPlainStar(star):
+			l.fail(Lacks("* with EXCLUDE, REPLACE or RENAME"))
+		case len(star.Table) > 1 || item.Alias.Name != "":
+			l.fail(Lacks("* with a schema or an alias"))
 		}
 	}
-	if all && count > 1 {
-		p.fail(Lacks("* with other output columns").WithHint("name the columns; tarn table describe NAME lists them"))
+
+	switch {
+	case len(list) == 0:
+		l.fail(Lacks("an empty select list"))
+	case len(list) > 1 && len(items) < len(list):
+		l.fail(Lacks("* with other output columns").WithHint("name the columns; tarn table describe NAME lists them"))
 	}
 	return items
 }
 
-// star reads * and table.*, if that comes next.
-func (p *parser) star() bool {
-	if p.at(0).isName() && p.at(1).is(".") && p.at(2).is("*") {
-		p.qualifiers = append(p.qualifiers, qualifier{table: p.next().text})
-		p.next()
-	}
-	return p.accept("*")
+// isPlainStar reports whether a star has the form * or table.*.
+func isPlainStar(x *syntax.Star) bool { return x.Exclude == nil && x.Replace == nil && x.Rename == nil }
+
+func (l *lowerer) item(x *syntax.SelectItem) expr.Item {
+	e := l.expr(x.X)
+	l.refuseNested(e)
+	return expr.Item{Expr: e, As: x.Alias.Name}
 }
 
-func (p *parser) item() expr.Item {
-	n := p.expr()
-	p.refuseNested(n.e)
-	return expr.Item{Expr: n.e, As: p.alias()}
-}
-
-// alias reads the optional alias of an output column or table.
-func (p *parser) alias() string {
-	if p.sees("AS") && !p.seesAsOf() {
-		p.next()
-		return p.name()
-	}
-	t := p.at(0)
-	if t.kind == quoted || (t.kind == word && !expr.IsKeyword(t.text) && !t.is("OFFSET") && !p.seesAsOf()) {
-		return p.next().text
-	}
-	return ""
-}
-
-// name reads an identifier, which may be a non-reserved keyword.
-func (p *parser) name() string {
-	if t := p.at(0); !t.isName() || isReserved(t) {
-		p.syntaxError()
+// from sets the table of q and its version. It returns the table's alias, or "".
+func (l *lowerer) from(q *expr.Query, from []syntax.FromItem) (alias string) {
+	if len(from) == 0 {
+		l.fail(Lacks("a query without FROM").WithHint("SELECT … FROM TABLE; tarn table list shows the tables"))
 		return ""
 	}
-	return p.next().text
-}
-
-// isReserved reports whether t is a reserved keyword.
-func isReserved(t token) bool {
-	return t.kind == word && always[upper(t.text)] && expr.IsKeyword(t.text)
-}
-
-// always are the reserved keywords, which are identifiers only when quoted.
-var always = syntax.WordSet(`
-	SELECT DISTINCT ALL FROM WHERE GROUP HAVING ORDER LIMIT BY AND OR NOT IN IS LIKE ILIKE BETWEEN AS ON NULL TRUE FALSE
-	ASC DESC CASE WHEN THEN ELSE UNION EXCEPT INTERSECT EXISTS JOIN CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP
-	CURRENT_USER CURRENT_ROLE LOCALTIME LOCALTIMESTAMP`)
-
-// from parses the FROM clause: the table and an optional AS OF version. It returns the table's alias, or "".
-func (p *parser) from(q *expr.Query) (alias string) {
-	if !p.accept("FROM") {
-		if p.ended() || p.sees(";") || p.seesWord(clauseWords) {
-			p.fail(Lacks("a query without FROM").WithHint("SELECT … FROM TABLE; tarn table list shows the tables"))
-			return ""
-		}
-		p.syntaxError()
+	t, isTable := from[0].(*syntax.TableRef)
+	if !isTable {
+		l.fail(Lacks(featureOf(from[0])))
 		return ""
 	}
-	if p.sees("(") {
-		p.fail(Lacks("a subquery in FROM"))
-		return ""
+	if err := checkTable(t); err != nil {
+		l.fail(err)
 	}
-	if t := p.at(0); t.kind == str && wire.IsURL(t.text) {
-		p.fail(Lacks("a query of files").WithHint("load them with COPY TABLE FROM 's3://…'"))
-		return ""
+
+	q.Table = wire.JoinName(t.Schema(), t.Name())
+	if t.AsOf != nil {
+		l.asOf(q, t.AsOf)
 	}
-	in, name := p.writtenName()
-	q.Table = wire.JoinName(in, name)
-	p.refuseTableOptions()
-	alias = p.alias()
-	if p.seesAsOf() {
-		p.asOf(q)
-		if alias == "" {
-			alias = p.alias()
-		}
+	if len(from) > 1 {
+		l.fail(Lacks(joinFeature))
 	}
-	p.refuseTableOptions()
-	if alias == "" && in != "" {
-		alias = name // FROM shop.orders WHERE orders.id = 5
+
+	if t.Alias.Name == "" && t.Schema() != "" {
+		return t.Name() // FROM shop.orders WHERE orders.id = 5
 	}
-	if p.sees(",") || p.seesWord(joins) {
-		p.fail(Lacks("JOIN (more than one table in FROM)"))
-	}
-	return alias
+	return t.Alias.Name
 }
 
-// clauseWords are the keywords that may start a clause after FROM.
-var clauseWords = syntax.WordSet("WHERE GROUP HAVING ORDER LIMIT OFFSET FETCH")
-
-var joins = syntax.WordSet("JOIN INNER CROSS LEFT RIGHT NATURAL STRAIGHT_JOIN")
-
-func (p *parser) refuseTableOptions() {
+// checkTable rejects a table reference that has more than a name, a schema, an alias and a version. ONLY always holds,
+// because tables do not inherit.
+func checkTable(t *syntax.TableRef) error {
 	switch {
-	case p.sees("."):
-		p.fail(unsupported("a database qualifier on a table name").
-			WithHint("remove it: FROM orders, or FROM shop.orders"))
-	case p.sees("TABLESAMPLE"):
-		p.fail(Lacks("TABLESAMPLE"))
-	case p.sees("PARTITION", "("):
-		p.fail(unsupported("PARTITION (…)").
-			WithHint("filter on the partition's column in WHERE: only the partitions that match are read"))
-	case p.sees("USE") || p.sees("FORCE") || p.sees("IGNORE"):
-		p.fail(unsupported("an index hint").WithHint("remove it"))
+	case t.IsString && wire.IsURL(t.Name()):
+		return Lacks("a query of files").WithHint("load them with COPY TABLE FROM 's3://…'")
+	case t.IsString:
+		return unexpected(t)
+	case t.Database() != "":
+		return unsupported("a database qualifier on a table name").
+			WithHint("remove it: FROM orders, or FROM shop.orders")
+	case t.Sample != nil:
+		return Lacks(featureOf(t.Sample))
+	case t.Alias.Columns != nil && t.Alias.Is("partition"): // MySQL's clause looks like an alias
+		return unsupported("PARTITION (…)").
+			WithHint("filter on the partition's column in WHERE: only the partitions that match are read")
+	case t.Alias.Columns != nil:
+		return Lacks("a table alias with column names")
 	}
+	return checkSchema(t.Schema())
 }
 
-// checkQualifiers resolves names with dots. A qualifier that is not the query's table is a struct column, as in
+// resolveQualifiers resolves names with dots. A qualifier that is not the query's table is a struct column, as in
 // device.os.
-func (p *parser) checkQualifiers(table, alias string) {
-	isTable := func(name string) bool { return strings.EqualFold(name, table) || strings.EqualFold(name, alias) }
-	field := func(of *expr.Expr, name string) *expr.Expr {
-		return &expr.Expr{Op: expr.Call, Name: "struct_extract", Args: []*expr.Expr{of, expr.Str(name)}}
-	}
-
-	for _, q := range p.qualifiers {
-		switch {
-		case strings.EqualFold(wire.JoinName(q.schema, q.table), table) || (q.schema == "" && isTable(q.table)):
-		case q.column == nil:
-			p.fail(fault.Errorf(fault.InvalidArgument, "column qualifier %q is not the table in FROM", q.table).
-				WithHint("remove the qualifier"))
-		case q.schema == "" || isTable(q.schema):
-			*q.column = *field(expr.Col(q.table), q.column.Name)
-		default:
-			*q.column = *field(field(expr.Col(q.schema), q.table), q.column.Name)
+func (l *lowerer) resolveQualifiers(items []*syntax.SelectItem, table, alias string) {
+	isTable := func(name string) bool { return ident.Equal(name, table) || ident.Equal(name, alias) }
+	for _, item := range items {
+		if star, isStar := item.X.(*syntax.Star); isStar && len(star.Table) > 0 && !isTable(star.Table[0].Name) {
+			l.fail(fault.Errorf(fault.InvalidArgument, "column qualifier %q is not the table in FROM",
+				star.Table[0].Name).WithHint("remove the qualifier"))
 		}
 	}
-}
 
-func (p *parser) seesAsOf() bool {
-	return (p.sees("AS", "OF") && (p.at(2).is("TIMESTAMP") || p.at(2).is("VERSION"))) || p.sees("SINCE", "VERSION")
-}
+	for column, path := range l.paths {
+		switch {
+		case len(path) == 3 && ident.Equal(wire.JoinName(path[0], path[1]), table):
+			path = path[2:]
+		case isTable(path[0]):
+			path = path[1:]
+		}
 
-// asOf reads AS OF TIMESTAMP 'time' and AS OF VERSION n, or SINCE VERSION n.
-func (p *parser) asOf(q *expr.Query) {
-	isSince := p.accept("SINCE", "VERSION")
-	isVersion := p.sees("AS", "OF", "VERSION")
-	if !isSince {
-		p.pos += 3 // AS OF VERSION
+		resolved := expr.Col(path[0])
+		for _, field := range path[1:] {
+			resolved = callOf("struct_extract", resolved, expr.Str(field))
+		}
+		*column = *resolved
 	}
-	e := p.unary().e
-	if p.err != nil {
+}
+
+// asOf lowers AS OF TIMESTAMP 'time' and AS OF VERSION n, or SINCE VERSION n.
+func (l *lowerer) asOf(q *expr.Query, x *syntax.AsOf) {
+	if x.At {
+		l.fail(Lacks("AT (…)").WithHint("write AS OF VERSION 42, or AS OF TIMESTAMP '…'"))
+	}
+	e := l.expr(x.Value)
+	if l.err != nil {
 		return
 	}
 	var err error
 	isNumber := e.Op == expr.Literal &&
 		(e.Lit.Kind == expr.Number || (e.Lit.Kind == expr.Typed && isDigits(e.Lit.Text)))
 	switch {
-	case isSince && isNumber:
+	case x.Unit == "SINCE" && isNumber:
 		q.At.Since, err = positive(e.Lit.Text, "SINCE VERSION")
-	case isSince:
+	case x.Unit == "SINCE":
 		err = fault.Errorf(fault.InvalidArgument, "SINCE VERSION requires a number; got %s", e)
 	case isNumber:
 		q.At.Version, err = positive(e.Lit.Text, "AS OF VERSION")
-	case isVersion && e.Op == expr.Literal && expr.IsVersionName(e.Lit.Text):
+	case x.Unit == "VERSION" && e.Op == expr.Literal && expr.IsVersionName(e.Lit.Text):
 		q.At.Name = e.Lit.Text
 	case e.Op == expr.Literal &&
 		(e.Lit.Kind == expr.String || e.Lit.Kind == expr.Timestamp || e.Lit.Kind == expr.Date ||
 			e.Lit.Kind == expr.Typed):
-		q.At.Time, err = ParseTimeIn(e.Lit.Text, p.zone)
+		q.At.Time, err = ParseTimeIn(e.Lit.Text, l.zone)
 	default:
 		err = fault.Errorf(fault.InvalidArgument,
 			"AS OF requires TIMESTAMP '2006-01-02 15:04:05' or VERSION 42; got %s", e)
 	}
 	if err != nil {
-		p.fail(err)
+		l.fail(err)
 	}
 }
 
@@ -250,145 +216,125 @@ func positive(text, what string) (int64, error) {
 	return n, nil
 }
 
-func (p *parser) where() *expr.Expr {
-	if !p.accept("WHERE") {
+func (l *lowerer) where(x syntax.Expr) *expr.Expr {
+	if x == nil {
 		return nil
 	}
-	p.inWhere = true
-	e := p.expr().e
-	p.inWhere = false
-	p.refuseAggregate(e, "in WHERE")
+
+	l.inWhere = true
+	e := l.expr(x)
+	l.inWhere = false
+	l.refuseAggregate(e, "in WHERE")
 	return e
 }
 
-// groupBy reads GROUP BY, and rewrites SELECT DISTINCT as a GROUP BY.
-func (p *parser) groupBy(q *expr.Query, distinct bool) {
-	if distinct {
-		p.distinct(q)
-		return
-	}
-	if !p.accept("GROUP") {
-		return
-	}
-	p.expect("BY")
-	if p.accept("ALL") {
-		p.groupByAll(q)
-		return
-	}
-	for {
-		e := p.groupKey(q)
-		p.refuseAggregate(e, "in GROUP BY")
-		q.GroupBy = append(q.GroupBy, e)
-		if !p.accept(",") {
-			break
+// groupBy lowers GROUP BY, and rewrites SELECT DISTINCT as a GROUP BY.
+func (l *lowerer) groupBy(q *expr.Query, s *syntax.Select) {
+	switch {
+	case s.Distinct:
+		l.distinct(q, s)
+	case s.GroupByAll:
+		l.groupByAll(q)
+	default:
+		for _, x := range s.GroupBy {
+			key := l.groupKey(q, x)
+			l.refuseAggregate(key, "in GROUP BY")
+			q.GroupBy = append(q.GroupBy, key)
 		}
-	}
-	if p.sees("WITH", "ROLLUP") {
-		p.fail(Lacks("GROUP BY … WITH ROLLUP"))
 	}
 }
 
 // groupByAll groups by the output columns that read a table column and have no aggregate.
-func (p *parser) groupByAll(q *expr.Query) {
+func (l *lowerer) groupByAll(q *expr.Query) {
 	aliases := map[string]bool{}
 	for i, item := range q.Select {
 		isKey := false
 		aggregates := findAggregate(item.Expr) != nil
 		expr.Walk(item.Expr, func(e *expr.Expr) bool {
 			isColumn := e.Op == expr.Column && expr.Clock(e.Name) == nil
-			if isColumn && (aliases[strings.ToLower(e.Name)] || aggregates) {
-				p.fail(Lacks("GROUP BY ALL with an alias or a mix of keys and aggregates in an output column"))
+			if isColumn && (aliases[ident.Fold(e.Name)] || aggregates) {
+				l.fail(Lacks("GROUP BY ALL with an alias or a mix of keys and aggregates in an output column"))
 			}
 			isKey = isKey || isColumn
-			return p.err == nil && !e.Op.IsAggregate()
+			return l.err == nil && !e.Op.IsAggregate()
 		})
 		if isKey {
-			q.GroupBy = append(q.GroupBy, p.itemKey(q, i))
+			q.GroupBy = append(q.GroupBy, l.itemKey(q, i))
 		}
-		aliases[strings.ToLower(item.As)] = true
+		aliases[ident.Fold(item.As)] = true
 	}
 	if q.GroupBy == nil {
-		p.fail(Lacks("GROUP BY ALL without keys"))
+		l.fail(Lacks("GROUP BY ALL without keys"))
 	}
 }
 
-func (p *parser) distinct(q *expr.Query) {
-	if p.sees("GROUP") || p.sees("HAVING") {
-		p.fail(Lacks("SELECT DISTINCT together with GROUP BY").
+func (l *lowerer) distinct(q *expr.Query, s *syntax.Select) {
+	if s.GroupBy != nil || s.GroupByAll || s.Having != nil {
+		l.fail(Lacks("SELECT DISTINCT together with GROUP BY").
 			WithHint("remove DISTINCT: GROUP BY already returns one row per group"))
 		return
 	}
 	if len(q.Select) == 0 {
-		p.fail(Lacks("SELECT DISTINCT *").WithHint("name the columns: SELECT DISTINCT a, b FROM …"))
+		l.fail(Lacks("SELECT DISTINCT *").WithHint("name the columns: SELECT DISTINCT a, b FROM …"))
 		return
 	}
 	for i, item := range q.Select {
-		p.refuseAggregate(item.Expr, "in SELECT DISTINCT")
-		q.GroupBy = append(q.GroupBy, p.itemKey(q, i))
+		l.refuseAggregate(item.Expr, "in SELECT DISTINCT")
+		q.GroupBy = append(q.GroupBy, l.itemKey(q, i))
 	}
 }
 
-// groupKey parses a GROUP BY key: an output column's position, or an expression. A name stays unresolved, because only
+// groupKey lowers a GROUP BY key: an output column's position, or an expression. A name stays unresolved, because only
 // the node knows whether it is a table column or, failing that, an output alias.
-func (p *parser) groupKey(q *expr.Query) *expr.Expr {
-	e := p.key("GROUP BY")
-	if p.err != nil || !e.IsInteger() {
+func (l *lowerer) groupKey(q *expr.Query, x syntax.Expr) *expr.Expr {
+	e := l.key("GROUP BY", x)
+	if l.err != nil || !e.IsInteger() {
 		return e
 	}
 	i, err := strconv.Atoi(e.Lit.Text)
 	if err != nil || i < 1 || i > len(q.Select) {
-		p.fail(fault.Errorf(fault.InvalidArgument, "GROUP BY %s: the select list has %d columns, counted from 1",
+		l.fail(fault.Errorf(fault.InvalidArgument, "GROUP BY %s: the select list has %d columns, counted from 1",
 			e, len(q.Select)))
 		return e
 	}
-	return p.itemKey(q, i-1)
+	return l.itemKey(q, i-1)
 }
 
 // itemKey returns the GROUP BY key for select list item i: its expression, or its position if it is an integer literal,
 // which would be misread as a position.
-func (p *parser) itemKey(q *expr.Query, i int) *expr.Expr {
+func (l *lowerer) itemKey(q *expr.Query, i int) *expr.Expr {
 	if e := q.Select[i].Expr; !e.IsInteger() {
-		return p.repeat(e)
+		return l.repeat(e)
 	}
 	return expr.Num(strconv.Itoa(i + 1))
 }
 
 // repeat returns an expression for reuse in GROUP BY or CASE, and counts its terms against a limit, because a
 // short alias can expand to thousands of terms.
-func (p *parser) repeat(e *expr.Expr) *expr.Expr {
+func (l *lowerer) repeat(e *expr.Expr) *expr.Expr {
 	expr.Walk(e, func(e *expr.Expr) bool {
-		p.repeated += e.Terms()
+		l.repeated += e.Terms()
 		if e.Lit == placeholder { // the value may have any length
-			p.repeated += expr.MaxNodes
+			l.repeated += expr.MaxNodes
 		}
-		return p.repeated <= expr.MaxNodes
+		return l.repeated <= expr.MaxNodes
 	})
-	if p.repeated > expr.MaxNodes {
-		p.fail(fault.Errorf(fault.LimitExceeded, "references to output columns expand to more than %d terms",
+	if l.repeated > expr.MaxNodes {
+		return l.fail(fault.Errorf(fault.LimitExceeded, "references to output columns expand to more than %d terms",
 			expr.MaxNodes).
 			WithHint("split the query"))
-		return p.nothing().e
 	}
-	return e
-}
-
-func (p *parser) having() *expr.Expr {
-	if !p.accept("HAVING") {
-		return nil
-	}
-	e := p.expr().e
-	p.refuseNested(e)
 	return e
 }
 
 // hideAlias keeps the select list and WHERE from reading an alias that is also the table's name, because DuckDB reads
 // the whole row.
 func hideAlias(q *expr.Query, table string) {
-	if !slices.ContainsFunc(q.Select, func(item expr.Item) bool { return strings.EqualFold(item.As, table) }) {
+	if !slices.ContainsFunc(q.Select, func(item expr.Item) bool { return ident.Equal(item.As, table) }) {
 		return
 	}
 	qualify := func(e *expr.Expr) bool {
-		if e.Op == expr.Column && strings.EqualFold(e.Name, table) {
+		if e.Op == expr.Column && ident.Equal(e.Name, table) {
 			e.Table = q.Table
 		}
 		return true
@@ -400,105 +346,81 @@ func hideAlias(q *expr.Query, table string) {
 }
 
 // keepQualifiers marks the qualified columns that would otherwise be taken for an alias of the select list.
-func (p *parser) keepQualifiers(q *expr.Query) {
+func (l *lowerer) keepQualifiers(q *expr.Query) {
 	aliases := map[string]bool{}
 	for _, item := range q.Select {
-		aliases[strings.ToLower(item.As)] = true
+		aliases[ident.Fold(item.As)] = true
 	}
-	for column := range p.paths {
-		if aliases[strings.ToLower(column.Name)] {
+	for column := range l.paths {
+		if aliases[ident.Fold(column.Name)] {
 			column.Table = q.Table
 		}
 	}
 }
 
-// key reads a key of GROUP BY or ORDER BY.
-func (p *parser) key(clause string) *expr.Expr {
-	e := p.expr().e
+// key lowers a key of GROUP BY or ORDER BY.
+func (l *lowerer) key(clause string, x syntax.Expr) *expr.Expr {
+	e := l.expr(x)
 	if e.Op == expr.Literal && e.Name != "" {
-		p.fail(fault.Errorf(fault.InvalidArgument, "%s %s: a parameter cannot be a key", clause, e.Name).
+		l.fail(fault.Errorf(fault.InvalidArgument, "%s %s: a parameter cannot be a key", clause, e.Name).
 			WithHint("write the column's name or position"))
 	}
 	return e
 }
 
-func (p *parser) orderBy() []expr.Order {
-	if !p.accept("ORDER") {
-		return nil
+func (l *lowerer) orderBy(items []*syntax.OrderItem) (keys []expr.Order) {
+	for _, item := range items {
+		if all, isLiteral := item.X.(*syntax.Literal); isLiteral && all.Kind == syntax.WordLiteral {
+			l.fail(Lacks("ORDER BY ALL"))
+		}
+
+		key := l.key("ORDER BY", item.X)
+		l.refuseNested(key)
+		keys = append(keys, expr.Order{Expr: key, Desc: item.Direction == "DESC", NullsFirst: item.Nulls == "FIRST"})
 	}
-	p.expect("BY")
-	return p.orders()
+	return keys
 }
 
-func (p *parser) orders() []expr.Order {
-	var keys []expr.Order
-	for {
-		e := p.key("ORDER BY")
-		p.refuseNested(e)
-		key := expr.Order{Expr: e}
-		key.Desc = p.accept("DESC")
-		if !key.Desc {
-			p.accept("ASC")
-		}
-		key.NullsFirst = p.accept("NULLS", "FIRST")
-		if !key.NullsFirst {
-			p.accept("NULLS", "LAST")
-		}
-		keys = append(keys, key)
-		if !p.accept(",") {
-			return keys
-		}
-	}
-}
-
-// limit reads LIMIT n, LIMIT ALL, OFFSET m and FETCH FIRST n ROWS ONLY.
-func (p *parser) limit(q *expr.Query) {
-	switch {
-	case p.accept("FETCH"):
-		q.Limit = p.fetch()
+// limit sets the limit and the offset of q. x may be nil.
+func (l *lowerer) limit(q *expr.Query, x *syntax.Limit) {
+	if x == nil {
 		return
-	case p.accept("LIMIT", "ALL"):
-	case p.accept("LIMIT"):
-		q.Limit = p.count("LIMIT")
 	}
-	if p.accept("OFFSET") {
-		q.Offset = *p.count("OFFSET")
+
+	if x.Percent {
+		l.fail(Lacks("LIMIT with a percentage"))
+	}
+	if x.Count != nil {
+		q.Limit = new(l.count("LIMIT", x.Count))
+	}
+	if x.Offset != nil {
+		q.Offset = l.count("OFFSET", x.Offset)
 	}
 }
 
-// fetch parses the rest of FETCH FIRST n ROWS ONLY; n defaults to 1.
-func (p *parser) fetch() *int64 {
-	if !p.accept("FIRST") {
-		p.expect("NEXT")
-	}
-	n := int64(1)
-	if !p.sees("ROW") && !p.sees("ROWS") {
-		n = *p.count("FETCH")
-	}
-	if !p.accept("ROW") {
-		p.expect("ROWS")
-	}
-	p.expect("ONLY")
-	return &n
-}
-
-// count reads the number of a LIMIT or OFFSET: a literal or a parameter.
-func (p *parser) count(clause string) *int64 {
-	var lit *expr.Value
-	if p.at(0).kind == parameter {
-		lit = p.parameter().e.Lit
-	} else {
-		lit = p.literal()
-	}
-	if lit == nil {
-		p.syntaxError()
-		return new(int64)
+// count returns the number of a LIMIT or OFFSET: a literal or a parameter.
+func (l *lowerer) count(clause string, x syntax.Expr) int64 {
+	switch x := x.(type) {
+	case *syntax.Literal, *syntax.Param:
+		value := l.expr(x).Lit
+		n, err := strconv.ParseInt(value.Text, 10, 64)
+		if err != nil || n < 0 || value.Kind == expr.Bytes || value.Type == "BLOB" {
+			l.fail(fault.Errorf(fault.InvalidArgument, "%s requires an integer that is not negative; got %s",
+				clause, value))
+		}
+		return n
+	case *syntax.Cast: // as SQLAlchemy sends it
+		n := l.count(clause, x.X)
+		if isType(x.Type, "bigint") || (isType(x.Type, "integer") && n <= math.MaxInt32) {
+			return n
+		}
+	case *syntax.Unary:
+		if x.Op == "-" {
+			l.fail(l.errorAt(x, `syntax error at "-"`).
+				WithHint("LIMIT and OFFSET require a non-negative number of rows"))
+		}
 	}
 
-	n, err := strconv.ParseInt(lit.Text, 10, 64)
-	_ = p.accept("::", "BIGINT") || (n <= math.MaxInt32 && p.accept("::", "INTEGER")) // as SQLAlchemy sends it
-	if err != nil || n < 0 || lit.Kind == expr.Bytes || lit.Type == "BLOB" {
-		p.fail(fault.Errorf(fault.InvalidArgument, "%s requires an integer that is not negative; got %s", clause, lit))
-	}
-	return &n
+	l.fail(Lacks("an expression in " + clause))
+	return 0
 }

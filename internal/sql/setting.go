@@ -6,6 +6,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // Setting is SET, RESET or SHOW of a session setting. A node keeps no sessions: it validates the value, and the client
@@ -61,7 +62,7 @@ func (p *parser) resetSetting() *Setting {
 	case p.acceptName("RESULT_CACHE"):
 		return &Setting{Name: ResultCache, Value: "on", Changes: true}
 	case !p.accept("TIME", "ZONE") && !p.acceptName("TIMEZONE"):
-		p.fail(unsupported(fmt.Sprintf("%s %s", p.outline.Verb(), p.at(0).text)).
+		p.fail(unsupported(fmt.Sprintf("%s %s", p.input.Verb(), p.at(0).text)).
 			WithHint("there are two settings: SET TimeZone = 'Europe/Berlin', and SET result_cache = off"))
 	}
 	return &Setting{Name: TimeZone, Value: "UTC", Changes: true}
@@ -90,7 +91,9 @@ func (p *parser) timeZoneValue() string {
 	case p.accept("DEFAULT") || p.accept("LOCAL"):
 		return "UTC"
 	case t.kind == parameter:
-		name = p.parameter().e.Lit.Text
+		parameter := &syntax.Param{Index: p.input.Tokens[p.pos].Index()}
+		p.next()
+		p.lower(func(l *lowerer) { name = l.parameter(parameter).Lit.Text })
 	case t.kind == str || t.isName():
 		p.next()
 	default:

@@ -5,6 +5,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
@@ -92,10 +93,20 @@ func FormatCreate(info wire.TableInfo) string {
 	}
 
 	if v := info.Options.View; v != nil {
-		return formatMaterialized(name, formatClauses(info), v)
+		return formatMaterialized(name, formatClauses(info), v) + formatIndexes(info)
 	}
-	return fmt.Sprintf("CREATE TABLE %s (\n  %s\n)%s;",
-		name, strings.Join(formatElements(info), ",\n  "), formatClauses(info))
+	return fmt.Sprintf("CREATE TABLE %s (\n  %s\n)%s;%s",
+		name, strings.Join(formatElements(info), ",\n  "), formatClauses(info), formatIndexes(info))
+}
+
+// formatIndexes returns a statement for each index that is not a constraint, each on a new line.
+func formatIndexes(info wire.TableInfo) (text string) {
+	for _, i := range info.Options.Indexes {
+		if !i.IsConstraint {
+			text += "\n" + FormatIndex(i, FormatTableName(info.Name), formatName) + ";"
+		}
+	}
+	return text
 }
 
 // formatClauses returns the clauses that follow a table's columns, each on a new line.
@@ -122,12 +133,17 @@ func formatView(name string, v *wire.View) string {
 	if v.Columns != nil {
 		text += " (" + joinNames(v.Columns) + ")"
 	}
-	if v.AsOwner {
-		text += " WITH (security_invoker = false)"
+	if v.Security != "" {
+		text += " WITH (" + string(v.Security) + ")"
 	}
 	text += " AS " + v.Query
 	if v.Comment != "" {
 		text += fmt.Sprintf(";\nCOMMENT ON VIEW %s IS %s", name, expr.Str(v.Comment))
+	}
+	for _, column := range v.Output {
+		if comment := v.ColumnComments[column]; comment != "" {
+			text += fmt.Sprintf(";\nCOMMENT ON COLUMN %s.%s IS %s", name, formatName(column), expr.Str(comment))
+		}
 	}
 	return text + ";"
 }
@@ -148,6 +164,15 @@ func formatElements(info wire.TableInfo) (elements []string) {
 	for _, c := range info.Options.Checks {
 		elements = append(elements, formatCheck(c))
 	}
+	for _, i := range info.Options.Indexes {
+		if i.IsConstraint {
+			elements = append(elements, "CONSTRAINT "+formatName(i.Name)+" "+FormatUnique(i, formatName))
+		}
+	}
+	for _, k := range info.Options.ForeignKeys {
+		definition := FormatForeignKey(k, FormatTableName(k.Table), formatName)
+		elements = append(elements, "CONSTRAINT "+formatName(k.Name)+" "+definition)
+	}
 	return elements
 }
 
@@ -157,10 +182,15 @@ func formatCheck(c wire.Check) string {
 
 func formatColumn(f schema.Field) string {
 	text := formatName(f.Name) + " " + schema.TypeText(f.Type)
+	if f.Declared.Restricts() && f.Type.ID() == arrow.STRING {
+		text = formatName(f.Name) + " " + upper(f.Declared.String())
+	}
 	if !f.Nullable {
 		text += " NOT NULL"
 	}
-	if f.HasDefault() {
+	if f.Default.Identity != "" {
+		text += " " + formatIdentity(f.Default)
+	} else if f.HasDefault() {
 		text += " DEFAULT " + f.Default.SQL
 	}
 	if f.Doc != "" {

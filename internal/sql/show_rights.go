@@ -3,8 +3,7 @@ package sql
 import (
 	"strings"
 
-	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // rightsQuery parses
@@ -15,26 +14,28 @@ import (
 //
 // and returns the equivalent query of a system table. For other statements it returns "" and consumes nothing.
 func (p rightsParser) rightsQuery() string {
-	if !p.outline.ShowsRights() {
+	if !p.input.ShowsRights() {
 		return ""
 	}
 	p.next()
 	table := strings.ToLower(p.next().text)
-	var where []*expr.Expr
+	isRelation := &syntax.In{
+		X:    syntax.NewColumn("object_type"),
+		List: []syntax.Expr{syntax.NewString("table"), syntax.NewString("view")},
+	}
+	var where []syntax.Expr
 	require := func(column, value string) {
-		where = append(where, expr.New(expr.Eq, expr.Col(column), expr.Str(value)))
+		where = append(where, syntax.NewBinary(syntax.NewColumn(column), "=", syntax.NewString(value)))
 	}
 
 	switch {
 	case table == "users":
 		table = "roles"
-		where = append(where, expr.Col("login"))
+		where = append(where, syntax.NewColumn("login"))
 	case table == "roles" || table == "masks":
 	case table == "grants" && p.at(2).isName() && !p.at(2).is("FOR") && p.accept("ON", "SCHEMA"):
 		require("object_name", p.schemaName())
-		where = append(
-			where, expr.New(expr.Not, expr.New(expr.In, expr.Col("object_type"), expr.Str("table"), expr.Str("view"))),
-		)
+		where = append(where, syntax.Not(isRelation))
 	case p.accept("ON"):
 		_ = p.at(1).isName() && !p.at(1).is("FOR") && (p.accept("TABLE") || p.accept("VIEW"))
 		if table != "grants" {
@@ -42,16 +43,14 @@ func (p rightsParser) rightsQuery() string {
 			break
 		}
 		require("object_name", p.tableName())
-		where = append(where, expr.New(expr.In, expr.Col("object_type"), expr.Str("table"), expr.Str("view")))
+		where = append(where, isRelation)
 	}
 	if table == "grants" && (p.accept("FOR") || p.accept("TO")) {
 		require("grantee", p.foldedName())
 	}
 	p.finish()
 
-	query := "SELECT * FROM " + wire.JoinName("system", table)
-	if where != nil {
-		query += " WHERE " + expr.AllOf(where).String()
-	}
-	return query
+	s := syntax.SelectAll(syntax.NewTable("system", table))
+	s.Where = syntax.And(where...)
+	return syntax.Format(syntax.NewQuery(s))
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // Parse reads one SELECT over one table; a semicolon may end it.
@@ -17,7 +18,10 @@ func Parse(query string) (*expr.Query, error) {
 	if err != nil {
 		return nil, err
 	}
-	q := p.query()
+
+	var q *expr.Query
+	tree := p.query()
+	p.lower(func(l *lowerer) { q = l.query(tree) })
 	if p.err != nil {
 		return nil, p.err
 	}
@@ -70,10 +74,16 @@ func ParseItems(table, text string) ([]expr.Item, error) {
 	if p.sees("DISTINCT") {
 		return nil, notAList(text)
 	}
-	items := p.items()
-	_, alias := wire.SplitName(table)
-	p.checkQualifiers(table, alias)
-	return items, p.endList()
+	list := parseAt(p, p.input.ItemsAt)
+	p.endList()
+
+	var items []expr.Item
+	p.lower(func(l *lowerer) {
+		items = l.items(list)
+		_, alias := wire.SplitName(table)
+		l.resolveQualifiers(list, table, alias)
+	})
+	return items, p.err
 }
 
 // ParseOrder reads an ORDER BY list: expressions with optional ASC or DESC
@@ -84,19 +94,33 @@ func ParseOrder(text string) ([]expr.Order, error) {
 		return nil, err
 	}
 	p.fragment = true
-	keys := p.orders()
-	return keys, p.endList()
+	list := parseAt(p, p.input.OrderAt)
+	p.endList()
+
+	var keys []expr.Order
+	p.lower(func(l *lowerer) { keys = l.orderBy(list) })
+	return keys, p.err
 }
 
 // endList rejects any text after a standalone expression list, so that a flag's value cannot inject a clause such as
 // FROM or WHERE.
-func (p *parser) endList() error {
+func (p *parser) endList() {
 	if p.sees("FROM") || p.seesWord(clauseWords) {
-		return notAList(p.text)
+		p.fail(notAList(p.text))
+	}
+	if p.at(-1).is(",") {
+		p.syntaxError()
+	}
+	if !p.ended() {
+		if err := p.refuseDialect(); err != nil {
+			p.fail(err)
+		}
 	}
 	p.finish()
-	return p.err
 }
+
+// clauseWords are the keywords that may start a clause after FROM.
+var clauseWords = syntax.WordSet("WHERE GROUP HAVING ORDER LIMIT OFFSET FETCH")
 
 func notAList(text string) error {
 	return fault.Errorf(fault.InvalidArgument, "%q has extra text after the expression list", text).
@@ -104,7 +128,7 @@ func notAList(text string) error {
 }
 
 // MaxBytes is the maximum length of a query's text.
-const MaxBytes = 1 << 20
+const MaxBytes = 16 << 20
 
 // upper converts a keyword to upper case.
 func upper(s string) string { return strings.ToUpper(s) }

@@ -51,6 +51,8 @@ func TestParse(t *testing.T) {
 		{"SELECT date, timestamp, date(ts)", "SELECT date, timestamp, date(ts)"},
 
 		// Operators.
+		{"SELECT a IS NOT DISTINCT FROM 1 = 2 FROM t", "SELECT a IS NOT DISTINCT FROM (1 = 2) FROM t"},
+		{"SELECT a ISNULL, b NOTNULL", "SELECT a IS NULL, b IS NOT NULL"},
 		{"SELECT a + b * c - d / e % f", "SELECT (a + (b * c)) - ((d / e) % f)"},
 		{
 			"SELECT a FROM t WHERE a <> 1 AND b != 2 AND c = 3 OR d < 4",
@@ -262,7 +264,6 @@ func TestRefused(t *testing.T) {
 		{"SELECT a FROM t WHERE a XOR b", fault.Unsupported, "XOR"},
 		{"SELECT a, a + sum(b) FROM t GROUP BY ALL", fault.Unsupported, "GROUP BY ALL"},
 		{"SELECT percentile_cont(0.1) WITHIN GROUP (ORDER BY a DESC) FROM t", fault.Unsupported, "ascending"},
-		{"SELECT a FROM t WHERE a IS NOT DISTINCT FROM 1 = 2", fault.Unsupported, "IS DISTINCT FROM"},
 		{"SELECT a FROM t WHERE a REGEXP 'x'", fault.Unsupported, "REGEXP"},
 		{"SELECT a FROM t WHERE a LIKE 'x' ESCAPE '||'", fault.InvalidArgument, "ESCAPE"},
 		{"SELECT a FROM t WHERE a LIKE 'x|' ESCAPE '|'", fault.InvalidArgument, "ends with the escape character"},

@@ -17,10 +17,13 @@ type Statement struct {
 	Setting *Setting
 	Show    *Show
 	Kill    *wire.KillQuery
-	Refusal error // why the statement is not in the engine's grammar; tarn-sqld may still run it
+	Refusal error // why the statement is not in the engine's subset; tarn-sqld may still run it
 
 	Ping    *Ping           // not nil: the node can answer despite Refusal
 	Explain *syntax.Explain // not nil: Query or Refusal is that of the explained query
+
+	// Tree is the syntax tree of a statement with Query or Refusal. It is shared, and must not be changed.
+	Tree syntax.Stmt
 
 	written writtenNames
 }
@@ -46,14 +49,14 @@ func newStatementParser(text string) (*parser, error) {
 // parse is ParseStatement after the text has been scanned.
 func (p *parser) parse(source wire.Statement) (_ *Statement, err error) {
 	if source.Repeat > 1 {
-		source.SQL, err = repeatRow(p.outline, source.Repeat)
+		source.SQL, err = repeatRow(p.input.Tree(), source.Repeat)
 		if err != nil {
 			return nil, err
 		}
 		source.Repeat = 0
 		return ParseStatement(source)
 	}
-	if err := checkParameters(p.outline, source.Parameters); err != nil {
+	if err := checkParameters(p.input, source.Parameters); err != nil {
 		return nil, err
 	}
 	s, err := p.anyStatement(source)
@@ -77,6 +80,7 @@ func checkParameters(s syntax.Statement, values wire.Parameters) error {
 
 // anyStatement parses a statement of any kind, including EXPLAIN and SHOW.
 func (p *parser) anyStatement(source wire.Statement) (*Statement, error) {
+	p.isPostgreSQL = source.IsPostgreSQL()
 	if p.sees("EXPLAIN") {
 		return p.explain(source)
 	}
@@ -91,11 +95,11 @@ func (p *parser) anyStatement(source wire.Statement) (*Statement, error) {
 		return ParseStatement(source)
 	}
 	if show := (ddlParser{p}).show(); show != nil {
-		return &Statement{Source: source, Verb: p.outline.Verb(), Show: show}, p.err
+		return &Statement{Source: source, Verb: p.input.Verb(), Show: show}, p.err
 	}
 	s, err := p.statementOf(source)
 	if err == nil {
-		s.Ping = ParsePing(p.outline)
+		s.Ping = ParsePing(p.input)
 	}
 	return s, err
 }
@@ -119,9 +123,10 @@ func (p *parser) statementOf(source wire.Statement) (*Statement, error) {
 	p.values = source.Parameters
 	p.zone = zone
 
-	s := &Statement{Source: source, Verb: p.outline.Verb()}
-	if p.outline.IsWrite() {
+	s := &Statement{Source: source, Verb: p.input.Verb()}
+	if p.input.IsWrite() {
 		s.Change = p.change()
+		s.Change.tree, _ = p.tree() // change has checked the syntax
 		return s, p.err
 	}
 
@@ -134,16 +139,45 @@ func (p *parser) statementOf(source wire.Statement) (*Statement, error) {
 		return s, p.err
 	}
 
-	q := p.query()
-	q.TimeZone = source.TimeZone
-	q.ExactDecimals = source.ExactDecimals
-	q.SQL = true
-	s.Refusal = p.err
-	if p.err == nil {
-		p.nameOutputs(q)
+	s.Tree, _ = p.tree() // query reports the error
+	query := p.query()
+	p.lower(func(l *lowerer) {
+		q := l.query(query)
+		if l.err != nil {
+			return
+		}
+
+		q.TimeZone = source.TimeZone
+		q.ExactDecimals = source.ExactDecimals
+		q.SQL = true
+		l.nameOutputs(q, query.Body.(*syntax.Select).Items)
 		s.Query = q
-	}
+	})
+	s.Refusal = p.err
 	return s, nil
+}
+
+// query returns the query that starts at the next token, which is the first one or follows EXPLAIN. For any other
+// statement it fails, and returns nil.
+func (p *parser) query() *syntax.Query {
+	if err := refuseStatement(p.at(0), p.at(1)); err != nil {
+		p.fail(err)
+		return nil
+	}
+	tree, err := p.tree()
+	if err != nil {
+		p.failToParse(err, p.refuseDialect)
+		return nil
+	}
+
+	if explain, isExplain := tree.(*syntax.ExplainStmt); isExplain {
+		tree = explain.Body
+	}
+	query, isQuery := tree.(*syntax.Query)
+	if !isQuery {
+		p.syntaxError()
+	}
+	return query
 }
 
 // checkSingle rejects a text with several statements.

@@ -53,7 +53,7 @@ func (p ddlParser) createTask() *Change {
 }
 
 func (p ddlParser) checkTaskStatement(text string) {
-	if p.outline.From(p.outline.TaskBody()).TaskBody() > 0 {
+	if p.input.From(p.input.TaskBody()).TaskBody() > 0 {
 		p.fail(unsupported("CREATE TASK in a task"))
 		return
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -28,7 +29,7 @@ const (
 
 // is reports whether t is that keyword or operator.
 func (t token) is(text string) bool {
-	return (t.kind == punct && t.text == text) || (t.kind == word && strings.EqualFold(t.text, text))
+	return (t.kind == punct && t.text == text) || (t.kind == word && ident.Equal(t.text, text))
 }
 
 // isName reports whether t can be an identifier.
@@ -38,9 +39,7 @@ func (t token) isName() bool { return t.kind == word || t.kind == quoted }
 // accepts.
 func decode(t syntax.Token) token {
 	d := token{kind: t.Kind, text: t.Value(), start: t.Start(), end: t.End()}
-	badEscape := t.Kind == str &&
-		(!utf8.ValidString(d.text) || strings.Count(d.text, "\x00") != strings.Count(t.Text, "\x00"))
-	if badEscape || (t.Kind == number && !isPlainNumber(t.Text)) {
+	if (t.Kind == str && hasBadEscape(d.text, t.Text)) || (t.Kind == number && !isPlainNumber(t.Text)) {
 		d.kind = punct
 		d.text = t.Text
 	}
@@ -56,12 +55,17 @@ func isPlainNumber(text string) bool {
 
 func isDigits(text string) bool { return text != "" && strings.Trim(text, "0123456789") == "" }
 
-// tokensOf returns the tokens of a fragment that was already checked.
-func tokensOf(text string) (tokens []token) {
+// hasBadEscape reports whether the escapes of a string literal give it a NUL byte or make it invalid UTF-8.
+func hasBadEscape(value, written string) bool {
+	return !utf8.ValidString(value) || strings.Count(value, "\x00") != strings.Count(written, "\x00")
+}
+
+// firstToken returns the first token of text, or the zero token.
+func firstToken(text string) syntax.Token {
 	for t := range syntax.Scan(text) {
-		tokens = append(tokens, decode(t))
+		return t
 	}
-	return tokens
+	return syntax.Token{}
 }
 
 // maxDepth bounds how deep brackets nest.
@@ -80,10 +84,6 @@ func scan(text string) (_ string, tokens []syntax.Token, err error) {
 
 	numbered := true
 	for t := range syntax.Scan(text) {
-		if len(tokens) == maxTokens {
-			return "", nil, fault.Errorf(fault.LimitExceeded, "the query has more than %d tokens", maxTokens).
-				WithHint("split the query")
-		}
 		if err := checkToken(text, t); err != nil {
 			return "", nil, err
 		}
@@ -99,11 +99,27 @@ func scan(text string) (_ string, tokens []syntax.Token, err error) {
 	return scan(syntax.Join(text, tokens).String())
 }
 
+// CheckSize rejects a statement with too many bytes or tokens. It allocates nothing.
+func CheckSize(text string) error {
+	if len(text) > MaxBytes {
+		return fault.Errorf(fault.LimitExceeded, "the query is %d bytes long; the limit is %d", len(text), MaxBytes).
+			WithHint("split the query, or load its values into a table")
+	}
+	if len(text) <= maxTokens {
+		return nil
+	}
+	if tokens, _ := syntax.Measure(text); tokens > maxTokens {
+		return fault.Errorf(fault.LimitExceeded, "the query has more than %d tokens", maxTokens).
+			WithHint("split the query, or load its values into a table")
+	}
+	return nil
+}
+
 func checkText(text string) error {
-	switch {
-	case len(text) > MaxBytes:
-		return fault.Errorf(fault.LimitExceeded, "the query is %d bytes long; the limit is %d", len(text), MaxBytes)
-	case !utf8.ValidString(text):
+	if err := CheckSize(text); err != nil {
+		return err
+	}
+	if !utf8.ValidString(text) {
 		return fault.Errorf(fault.InvalidArgument, "the query is not valid UTF-8")
 	}
 	if _, err := syntax.WithoutComments(text); err != nil {

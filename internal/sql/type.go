@@ -2,6 +2,7 @@ package sql
 
 import (
 	"errors"
+	"strconv"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -19,25 +20,71 @@ func (p *parser) columnType() arrow.DataType {
 	return p.typeName().Type
 }
 
+// declaredType is like columnType. For PostgreSQL's clients it also returns what the stored type does not say. In
+// DuckDB's dialect, VARCHAR(50) is only a synonym of VARCHAR.
+func (p *parser) declaredType() (arrow.DataType, schema.DeclaredType) {
+	if !p.isPostgreSQL || p.err != nil {
+		return p.columnType(), schema.DeclaredType{}
+	}
+	if p.acceptTypeName(schema.DeclaredJSONB) {
+		return p.listsOf(schema.JSON), schema.DeclaredType{Name: schema.DeclaredJSONB}
+	}
+
+	declared := p.characterType()
+	if declared.Name == "" {
+		return p.columnType(), declared
+	}
+	if p.accept("(") {
+		declared.Length, _ = strconv.Atoi(p.next().text)
+		if declared.Length < 1 || declared.Length > schema.MaxDeclaredLength {
+			p.fail(fault.Errorf(fault.InvalidArgument, "the length for type %s must be 1 to %d",
+				declared.Name, schema.MaxDeclaredLength))
+		}
+		p.expect(")")
+	}
+	return p.listsOf(arrow.BinaryTypes.String), declared
+}
+
+// characterType parses any spelling of varchar or char, with its default length. Otherwise it returns the zero value.
+func (p *parser) characterType() schema.DeclaredType {
+	p.accept("NATIONAL")
+	isChar := p.accept("CHAR") || p.accept("CHARACTER") || p.accept("NCHAR")
+	switch {
+	case isChar && !p.accept("VARYING"):
+		return schema.DeclaredType{Name: schema.DeclaredChar, Length: 1}
+	case isChar || p.acceptTypeName(schema.DeclaredVarchar):
+		return schema.DeclaredType{Name: schema.DeclaredVarchar}
+	case p.acceptTypeName(schema.DeclaredChar):
+		return schema.DeclaredType{Name: schema.DeclaredChar}
+	}
+	return schema.DeclaredType{}
+}
+
+// acceptTypeName is like accept, for a name in pg_type, which may be quoted.
+func (p *parser) acceptTypeName(name string) bool {
+	if p.at(0).kind == quoted && p.at(0).text == name {
+		p.next()
+		return true
+	}
+	return p.accept(name)
+}
+
+// listsOf parses the array dimensions that may follow the name of t.
+func (p *parser) listsOf(t arrow.DataType) arrow.DataType {
+	for depth := 0; depth < schema.MaxDepth && (p.accept("[", "]") || p.accept("ARRAY")); depth++ {
+		t = arrow.ListOf(t)
+	}
+	return t
+}
+
 var intervalFields = syntax.WordSet("YEAR MONTH DAY HOUR MINUTE SECOND")
 
-// castType reads the target of a cast, and returns its name and its spelling. DuckDB decides about spellings that it
-// does not share with Tarn.
-func (p *parser) castType() (name, spelled string) {
-	if p.sees("HUGEINT") && !p.at(1).is("[") && !p.at(1).is("ARRAY") { // tables do not have this type
-		return "HUGEINT", p.next().text
+// typeErrorCode returns the code for an error of schema.CutType.
+func typeErrorCode(err error) fault.Code {
+	if errors.Is(err, schema.ErrTypeNotStored) {
+		return fault.Unsupported
 	}
-
-	start := p.pos
-	t := p.typeName()
-	if p.err != nil {
-		return "", ""
-	}
-	if !t.InDuckDB {
-		p.fail(Lacks("this spelling of " + schema.TypeText(t.Type) + " in a cast").
-			WithHint("casts take DuckDB's types, such as BIGINT, FLOAT and TIMESTAMPTZ"))
-	}
-	return schema.TypeText(t.Type), typeSpelling(p.in[start:p.pos], t.Type)
+	return fault.InvalidArgument
 }
 
 // typeName reads a type with the grammar of schema.ParseType.
@@ -52,9 +99,7 @@ func (p *parser) typeName() schema.ParsedType {
 	t, err := schema.CutType(text)
 	if err != nil {
 		refusal := errorAt(p.text, first.start, first.end, "%v", err)
-		if errors.Is(err, schema.ErrTypeNotStored) {
-			refusal.Code = fault.Unsupported
-		}
+		refusal.Code = typeErrorCode(err)
 		p.fail(refusal)
 	}
 

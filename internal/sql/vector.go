@@ -6,48 +6,38 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // The engine has no list values, except for the constant in a call of a distance function. That constant is one
 // literal, whose text has all elements: [0.1,-2,3e-4].
 
-// distanceArguments reads the arguments of a distance function; see expr.IsDistance.
-func (p *parser) distanceArguments(name string) []node {
-	defer func(was bool) { p.inDistance = was }(p.inDistance)
-	p.inDistance = true
-	return p.arguments(name)
+// distanceArguments lowers the arguments of a distance function; see expr.IsDistance.
+func (l *lowerer) distanceArguments(args []syntax.Expr) []*expr.Expr {
+	defer func(was bool) { l.inDistance = was }(l.inDistance)
+	l.inDistance = true
+	return l.list(args)
 }
 
-// vectorLiteral reads a list of numbers: [1, 2] or ARRAY[1, 2].
-func (p *parser) vectorLiteral() node {
-	prefix := "list_value("
-	suffix := ")"
-	if p.accept("ARRAY") {
-		prefix = "(ARRAY["
-		suffix = "])"
+// vector lowers a list of numbers: [1, 2] or ARRAY[1, 2].
+func (l *lowerer) vector(x *syntax.Array) *expr.Expr {
+	if !l.inDistance || len(x.Elements) == 0 {
+		return l.fail(Lacks(featureOf(x)))
 	}
-	p.expect("[")
 
-	var elements []string
-	for len(elements) == 0 || p.accept(",") {
-		sign := ""
-		if p.accept("-") {
-			sign = "-"
+	elements := make([]string, len(x.Elements))
+	for i, element := range x.Elements {
+		text, isNumber := numberText(element)
+		if !isNumber {
+			return l.fail(Lacks("a list whose elements are not numbers"))
 		}
-		if p.at(0).kind != number {
-			p.fail(Lacks("a list whose elements are not numbers"))
-			return p.nothing()
-		}
-		elements = append(elements, sign+p.next().text)
+		elements[i] = text
 	}
-	p.expect("]")
 
-	text := strings.Join(elements, ", ")
-	value := &expr.Value{Kind: expr.Typed, Type: "DOUBLE[]", Text: "[" + text + "]"}
-	return p.spell(node{e: &expr.Expr{Op: expr.Literal, Lit: value}}, prefix+text, suffix)
+	value := &expr.Value{Kind: expr.Typed, Type: "DOUBLE[]", Text: "[" + strings.Join(elements, ", ") + "]"}
+	return &expr.Expr{Op: expr.Literal, Lit: value}
 }
 
 // vectorValue returns the first row of a list of numbers as a literal. It returns nil for other types, and for a null

@@ -1,10 +1,12 @@
 package sql
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -17,21 +19,26 @@ const maxBoundColumns = 100_000
 // "" for a relation outside the catalog, such as a file.
 type SourceFinder func(name string) (exact string, columns []string)
 
-// BindView returns the sources of a new view's query, without ids.
+// BindView returns the sources of a new view's query, without ids. It rejects a query that may read a table without a
+// binding, because the view would not inherit the tags of that table.
 func BindView(query string, find SourceFinder) (wire.ViewSources, error) {
-	usage := newColumnUsage(syntax.First(query))
-	if hasHiddenTableArgument(usage.query) {
-		return nil, fault.Errorf(fault.Unsupported, "a view cannot pass a table as a named argument or an expression").
-			WithHint("write the table's name as the first argument, as in query_table('orders')")
+	tree, err := syntax.First(query).Parse()
+	if e, ok := errors.AsType[*syntax.Error](err); ok {
+		return nil, errorAt(query, e.Start(), e.End(), "%s", e.Message)
 	}
+	if err := checkTablesAreVisible(tree); err != nil {
+		return nil, err
+	}
+
+	usage := newColumnUsage(tree)
 	var sources wire.ViewSources
 	indexes := map[string]int{}
 	total := 0
 	for _, t := range usage.tables {
-		name := wire.JoinName(t.Schema, t.Name)
+		name := sourceName(t)
 		exact, columns := find(name)
-		if t.Database != "" || (exact == "" && mayBeInternalName(t)) {
-			written := strings.TrimLeft(t.Database+"."+t.Schema+"."+t.Name, ".")
+		if t.Database() != "" || (exact == "" && mayBeInternalName(t)) {
+			written := strings.Join(syntax.Names(t.Path), ".")
 			return nil, fault.Errorf(fault.TableNotFound, "table %q does not exist", written).
 				WithHint("a view must name a table as table or schema.table; SHOW TABLES lists them")
 		}
@@ -58,7 +65,7 @@ func BindView(query string, find SourceFinder) (wire.ViewSources, error) {
 			source.Columns[i].IsRead = c.IsRead || source.ReadsAll || usage.names(t, c.Name)
 		}
 	}
-	traceLineage(usage, sources)
+	traceLineage(tree, sources)
 	return slices.Clip(sources), nil
 }
 
@@ -67,35 +74,44 @@ var duckDBQualifiers = syntax.WordSet("main memory temp")
 
 // mayBeInternalName reports whether DuckDB may resolve a name that the catalog does not know, such as temp.p or
 // "p @42", to a table that another reference has registered. The view would read it without inheriting its tags.
-func mayBeInternalName(t syntax.Table) bool {
-	name := wire.JoinName(t.Schema, t.Name)
-	if duckDBQualifiers[strings.ToLower(t.Schema)] {
+func mayBeInternalName(t *syntax.TableRef) bool {
+	name := sourceName(t)
+	if duckDBQualifiers[ident.Fold(t.Schema())] {
 		return true
 	}
 	if wire.IsURL(name) || wire.IsSystemTable(name) {
 		return false
 	}
-	return t.Role == syntax.Argument || strings.Contains(t.Name, " ")
+	if t.Role == syntax.Argument { // DuckDB parses the string, and accepts more than a path
+		return slices.ContainsFunc(t.Path, func(part syntax.Ident) bool { return !isPlainWord(part.Name) })
+	}
+	return strings.Contains(t.Name(), " ")
 }
 
-var tableReaders = syntax.WordSet("histogram histogram_values query_table")
+// isPlainWord reports whether a name consists of ASCII letters, digits and underscores.
+func isPlainWord(name string) bool {
+	return name != "" && strings.Trim(strings.ToLower(name), "abcdefghijklmnopqrstuvwxyz0123456789_") == ""
+}
 
-// hasHiddenTableArgument reports whether a query passes a table in a form that syntax.Statement.Tables does not find,
-// such as histogram(source := p, …) or query_table(list_value('p')).
-func hasHiddenTableArgument(q syntax.Statement) bool {
-	for i, token := range q.Tokens {
-		if !tableReaders[strings.ToLower(token.Name())] || !q.IsSymbol(i+1, "(") {
-			continue
+// checkTablesAreVisible rejects a query that may read a table for which its tree has no reference.
+func checkTablesAreVisible(query syntax.Stmt) error {
+	for function := range syntax.All[*syntax.TableFunction](query) {
+		if function.HasComputedTable() {
+			return fault.Errorf(fault.Unsupported, "a view cannot name a table by an expression").
+				WithHint("write the table's name, as in query_table('orders')")
 		}
-		for j, end := i+2, q.Closing(i+1); j < end; j++ {
-			name := strings.ToLower(q.Tokens[j].Name())
-			isNamed := name == "source" && (q.IsSymbol(j+1, ":=") || q.IsSymbol(j+1, "=>"))
-			if isNamed || name == "list_value" || q.Is(j, "array") {
-				return true
+	}
+	precedesTable := func(word string) bool { return word == "from" || word == "table" }
+	for opaque := range syntax.All[*syntax.Opaque](query) {
+		for _, part := range opaque.Parts {
+			if text, ok := part.(*syntax.Verbatim); ok && slices.ContainsFunc(text.Names(), precedesTable) {
+				return fault.Errorf(fault.Unsupported, "a view cannot have the word FROM or TABLE within %s",
+					opaque.Kind).
+					WithHint("move the subquery to a WITH clause, or choose another name")
 			}
 		}
 	}
-	return false
+	return nil
 }
 
 func newViewSource(name, exact string, columns []string) wire.ViewSource {
@@ -107,7 +123,7 @@ func newViewSource(name, exact string, columns []string) wire.ViewSource {
 }
 
 // readsOldVersion reports whether a table reference has the columns of an old version, which no ALTER TABLE changes.
-func readsOldVersion(t syntax.Table) bool { return t.TimeTravel != nil && t.TimeTravel.Unit != "SINCE" }
+func readsOldVersion(t *syntax.TableRef) bool { return t.AsOf != nil && t.AsOf.Unit != "SINCE" }
 
 // CheckNotStopped rejects a read of a view or materialized view that lacks a source or a column.
 func CheckNotStopped(name string, sources wire.ViewSources) error {
@@ -121,5 +137,6 @@ func CheckNotStopped(name string, sources wire.ViewSources) error {
 				"or define the view again with CREATE OR REPLACE")
 	}
 	return fault.Errorf(fault.ColumnNotFound, "view %q is stopped: %s", name, reason).
-		WithHint("define the view again with CREATE OR REPLACE; SHOW CREATE VIEW %s shows its query", name)
+		WithHint("define the view again with CREATE OR REPLACE; SHOW CREATE VIEW %s shows its query",
+			wire.SQLName(name))
 }

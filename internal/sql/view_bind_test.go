@@ -3,6 +3,8 @@ package sql
 import (
 	"strings"
 	"testing"
+
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 func TestBindViewFindsReadColumns(t *testing.T) {
@@ -18,6 +20,13 @@ func TestBindViewFindsReadColumns(t *testing.T) {
 		{"SELECT * FROM (SELECT a FROM t)", "t.a"},
 		{"SELECT (SELECT t.b FROM u) FROM t ORDER BY a", "t.a t.b"},
 		{"SELECT extract(year FROM a) FROM t", "t.a"},
+		{"(SELECT a FROM t) ORDER BY b", "t.a t.b"},
+		{`SELECT "s.t".b FROM s.t, t`, "s.t.b"},
+		{"WITH RECURSIVE t AS (SELECT b FROM t) FROM t", "t.b"},
+		{"SELECT {k: a}, [x FOR x IN b[1:2]] FROM t", "t.a t.b"},
+		{"SELECT {k: [t]} FROM t", all},
+		{"SELECT (SELECT $name) FROM t", all},
+		{"SELECT 1 FROM t JOIN (SELECT 1) NEAREST BY DISTANCE 1", all},
 		{"SELECT t.* FROM t, u", all},
 		{"SELECT 1,* FROM t", all},
 		{"SELECT to_json(x) FROM t x", all},
@@ -74,7 +83,7 @@ func TestBindViewTellsKeywordsFromColumns(t *testing.T) {
 		{"SELECT (SELECT 1 AS x, 2) FROM t ORDER BY x", "x", true},
 		{"SELECT DISTINCT ON (a) x FROM t", "x", true},
 		{"SELECT a OPERATOR(+) x FROM t", "x", true},
-		{"SELECT a REGEXP x FROM t", "x", true},
+		{"SELECT sum(a) OVER (ROWS 1 PRECEDING) FROM t", "preceding", true}, // a frame is opaque
 	} {
 		sources, err := BindView(c.query, func(name string) (string, []string) { return name, []string{c.column} })
 		if err != nil {
@@ -86,23 +95,52 @@ func TestBindViewTellsKeywordsFromColumns(t *testing.T) {
 	}
 }
 
-func TestBindViewRejectsUnboundReferences(t *testing.T) {
-	find := func(name string) (string, []string) {
-		if name != "p" {
-			return "", nil
-		}
-		return name, []string{"email"}
+func findOnlyP(name string) (string, []string) {
+	if name != "p" {
+		return "", nil
 	}
+	return name, []string{"email"}
+}
+
+func TestBindViewRejectsUnboundReferences(t *testing.T) {
 	for _, from := range []string{
 		"temp.main.p", "lake.public.p", "TEMP.p", `"p @2"`, "query_table('temp.p')", "query_table('p.')",
-		"query_table(list_value('p'))", "query_table(ARRAY['p'])", "histogram(col_name := email, source := p)",
+		"query_table(' p')", "query_table('p' || '')", "query_table(['p', lower('P')])", "query_table(p.list_value())",
+		"histogram(col_name := email, source := 'p' || '')", "histogram(col_name := email, p)",
+		"(SELECT 1 FOR UPDATE LIMIT (FROM p))", "(SELECT a REGEXP email FROM p)",
 	} {
-		if _, err := BindView("SELECT b.* FROM p a, "+from+" b", find); err == nil {
+		if _, err := BindView("SELECT b.* FROM p a, "+from+" b", findOnlyP); err == nil {
 			t.Errorf("%s was accepted", from)
 		}
 	}
-	sources, err := BindView("SELECT email FROM query_table('p')", find)
-	if err != nil || len(sources) != 1 || sources[0].IsTraced || !sources[0].Columns[0].IsRead {
-		t.Errorf("query_table has the sources %+v: %v", sources, err)
+}
+
+func TestBindViewAcceptsTablesAsArguments(t *testing.T) {
+	for _, from := range []string{
+		"query_table('p')", "query_table(list_value('p'))", "query_table(ARRAY['p'])",
+		"histogram(col_name := email, source := p)", "histogram(p, list_value(email))",
+		"query_table(['p', 'information_schema.tables'])",
+	} {
+		sources, err := BindView("SELECT histogram(ARRAY[1]) FROM "+from, findOnlyP)
+		if err != nil || len(sources) != 1 || sources[0].IsTraced || !sources[0].Columns[0].IsRead {
+			t.Errorf("%s has the sources %+v: %v", from, sources, err)
+		}
+	}
+}
+
+func TestUnknownOpaqueSyntaxReadsAllColumns(t *testing.T) {
+	sources, err := BindView("SELECT (SELECT 1) FROM p", findOnlyP)
+	if err != nil || sources[0].ReadsAll || !sources[0].IsTraced {
+		t.Fatalf("without opaque syntax, the sources are %+v: %v", sources, err)
+	}
+
+	query := syntax.NewStatement("SELECT (SELECT $1) FROM p", &syntax.Opaque{Kind: "new syntax"})
+	usage := newColumnUsage(query)
+	if !usage.readsAll(usage.tables[0], nil) {
+		t.Error("the query does not count as reading all columns")
+	}
+	traceLineage(query, sources)
+	if sources[0].IsTraced {
+		t.Error("the query counts as traced")
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -30,20 +31,11 @@ func CurrentQuery(query string, sources wire.ViewSources) string {
 		return query
 	}
 
-	e := newSourceEditor(query)
-	for name, source := range changed {
-		e.projections[name] = e.projectionOf(source)
+	tree, ok := syntax.First(query).Tree().(*syntax.Query)
+	if !ok {
+		return "" // no view is created without a query, and the old text could read the wrong columns
 	}
-	for _, t := range e.tables {
-		if source, ok := changed[wire.JoinName(t.Schema, t.Name)]; ok && t.Database == "" {
-			e.replaceReference(t, source)
-		}
-	}
-	e.replaceQualifiers()
-	if e.with != nil {
-		return fmt.Sprintf("WITH %s SELECT * FROM (%s)", strings.Join(e.with, ", "), e.edited)
-	}
-	return e.edited.String()
+	return syntax.Format(newSourceEditor(tree, changed).edit(tree))
 }
 
 // CurrentView returns a view as queries and clients get it: with its CurrentQuery, and without its sources and rules.
@@ -77,180 +69,249 @@ func IsGeneratedName(name string) bool { return strings.ContainsAny(name, "(. ")
 
 // sourceEditor is one call of CurrentQuery.
 type sourceEditor struct {
-	*columnUsage
-	edited      syntax.Statement
-	projections map[string]string // select lists, by wire.ViewSource.Name
-	aliases     map[string]string // that the editor has added, by table name in lower case
-	with        []string          // the projections for table functions, which accept only a name
+	changed   map[*syntax.TableRef]changedSource // the references to replace
+	fullNames map[string]bool                    // see FullNameAliases
+	withNames map[string]bool                    // of the WITH queries, in lower case
 
-	fullNames map[string]bool // see FullNameAliases
-	words     map[string]bool // the names in the query, except those of tables and aliases
-	withNames map[string]bool // the names that may belong to WITH queries
+	aliases map[string]string // that the editor has added, by table name in lower case
+	with    []*syntax.CTE     // the projections for table functions, which accept only a name
 }
 
-func newSourceEditor(query string) *sourceEditor {
-	e := &sourceEditor{
-		columnUsage: newColumnUsage(syntax.First(query)),
-		projections: map[string]string{},
-		aliases:     map[string]string{},
-		words:       map[string]bool{},
-		withNames:   map[string]bool{},
-	}
-	for m := range e.mentions {
-		e.words[m.name] = true
-	}
-	for i, t := range e.query.Tokens {
-		if e.query.Is(i-1, "with") || e.query.Is(i-1, "recursive") || e.query.IsSymbol(i-1, ",") {
-			e.withNames[strings.ToLower(t.Value())] = true
-		}
-	}
-	e.edited = e.query
-	e.edited.Tokens = slices.Clone(e.query.Tokens)
-	e.fullNames = e.fullNameAliases()
-	return e
-}
-
-// projectionOf returns the select list that gives a source its original columns, or "" if it needs none.
-func (e *sourceEditor) projectionOf(source wire.ViewSource) string {
-	if len(source.Altered) == 0 {
-		return ""
-	}
-	var items []string
-	isNeeded := source.ReadsAll
-	kept := map[string]bool{}
-	for _, c := range source.Columns {
-		current := cmp.Or(c.Current, c.Name)
-		kept[c.Name] = c.Current == c.Name
-		switch {
-		case !c.IsRead:
-		case current == c.Name:
-			items = append(items, syntax.QuoteName(c.Name))
-		default:
-			items = append(items, syntax.QuoteName(current)+" AS "+syntax.QuoteName(c.Name))
-			isNeeded = true
-		}
-	}
-
-	// A new name could hide an alias or a column of another table.
-	captures := func(name string) bool { return !kept[name] && e.words[strings.ToLower(name)] }
-	if !isNeeded && !slices.ContainsFunc(source.Altered, captures) {
-		return ""
-	}
-	return cmp.Or(strings.Join(items, ", "), syntax.QuoteName(source.Altered[0])+` AS "unread column"`)
-}
-
-func (e *sourceEditor) replaceReference(t syntax.Table, source wire.ViewSource) {
-	projection := e.projections[source.Name]
-	if readsOldVersion(t) {
-		projection = ""
-	}
-	if projection == "" && source.Current == source.Name {
-		return
-	}
-
-	text := e.tableName(source.Current)
-	if at := t.TimeTravel; at != nil {
-		text += " " + e.query.Until(at.End).From(at.Start).String()
-		e.edited.Replace(at.Start, at.End-at.Start, "")
-	}
-	if projection != "" {
-		text = e.subqueryFor(t, "(SELECT "+projection+" FROM "+text+")")
-	}
-	switch {
-	case t.Role == syntax.Argument:
-		text = syntax.QuoteText(text)
-	case t.Role == syntax.Source && t.Alias == "":
-		text += " AS " + e.addAlias(t)
-	}
-	if next := e.query.Tokens[t.End:]; len(next) > 0 && next[0].Kind == syntax.Quoted {
-		text += " " // adjacent quotes would join two names
-	}
-	e.edited.Replace(t.Start, t.End-t.Start, text)
-}
-
-// tableName returns a table's name as SQL that no WITH query can hide.
-func (e *sourceEditor) tableName(name string) string {
-	in, table := wire.SplitName(name)
-	if in == "" && !e.withNames[strings.ToLower(table)] {
-		return syntax.QuoteName(table)
-	}
-	return syntax.QuoteName(cmp.Or(in, wire.DefaultSchema)) + "." + syntax.QuoteName(table)
-}
-
-// subqueryFor makes the place of a table reference accept a subquery, and returns the text for that place.
-func (e *sourceEditor) subqueryFor(t syntax.Table, subquery string) string {
-	before := t.Start - 1
-	if e.query.Is(before, "only") {
-		e.edited.Replace(before, 1, "")
-		before--
-	}
-	switch {
-	case t.Role == syntax.Argument:
-		name := fmt.Sprint("tarn_view_source_", len(e.with)+1)
-		e.with = append(e.with, name+" AS "+subquery)
-		return name
-	case e.query.Is(before, "table"):
-		e.edited.Replace(before, 1, "SELECT * FROM")
-		return subquery + " AS " + e.addAlias(t)
-	}
-	return subquery
-}
-
-// addAlias returns the alias under which the query finds the columns of a table reference.
-func (e *sourceEditor) addAlias(t syntax.Table) string {
-	alias := t.Name
-	if e.fullNames[strings.ToLower(wire.JoinName(t.Schema, t.Name))] {
-		alias = cmp.Or(t.Schema, wire.DefaultSchema) + "." + t.Name
-	}
-	alias = syntax.QuoteName(alias)
-	e.aliases[strings.ToLower(wire.JoinName(t.Schema, t.Name))] = alias
-	return alias
-}
-
-// replaceQualifiers replaces shop.orders.id by orders.id, if that table has got an alias.
-func (e *sourceEditor) replaceQualifiers() {
-	q := e.edited
-	for i := range q.Tokens {
-		if !q.IsSymbol(i+1, ".") || !q.IsSymbol(i+3, ".") || q.IsSymbol(i-1, ".") || q.Tokens[i].Name() == "" {
-			continue
-		}
-		table := strings.ToLower(wire.JoinName(q.Tokens[i].Name(), q.Tokens[i+2].Name()))
-		if alias := e.aliases[table]; alias != "" {
-			q.Replace(i, 3, alias)
-		}
-	}
+// changedSource is what a table reference has to read now.
+type changedSource struct {
+	name       string
+	projection []ProjectedColumn // nil: the columns are read as they are
 }
 
 // ProjectedColumn is an item of a select list that only renames a column.
 type ProjectedColumn struct{ Column, As string }
 
+func newSourceEditor(query *syntax.Query, sources map[string]wire.ViewSource) *sourceEditor {
+	usage := newColumnUsage(query)
+	e := &sourceEditor{
+		changed:   map[*syntax.TableRef]changedSource{},
+		fullNames: usage.fullNameAliases(),
+		withNames: map[string]bool{},
+		aliases:   map[string]string{},
+	}
+	for cte := range syntax.All[*syntax.CTE](query) {
+		e.withNames[ident.Fold(cte.Name.Name)] = true
+	}
+
+	mentioned := map[string]bool{}
+	for m := range usage.mentions {
+		mentioned[m.name] = true
+	}
+	projections := map[string][]ProjectedColumn{}
+	for name, source := range sources {
+		projections[name] = projectionOf(source, mentioned)
+	}
+	for _, t := range usage.tables {
+		source := sources[sourceName(t)]
+		projection := projections[source.Name]
+		if readsOldVersion(t) {
+			projection = nil
+		}
+		if projection != nil || source.Current != source.Name {
+			e.changed[t] = changedSource{source.Current, projection}
+		}
+	}
+	return e
+}
+
+// projectionOf returns the select list that gives a source its original columns, or nil if it needs none. mentioned has
+// the names in the query's expressions, in lower case.
+func projectionOf(source wire.ViewSource, mentioned map[string]bool) (projection []ProjectedColumn) {
+	if len(source.Altered) == 0 {
+		return nil
+	}
+	isNeeded := source.ReadsAll
+	kept := map[string]bool{}
+	for _, c := range source.Columns {
+		kept[c.Name] = c.Current == c.Name
+		if c.IsRead {
+			current := cmp.Or(c.Current, c.Name)
+			projection = append(projection, ProjectedColumn{current, c.Name})
+			isNeeded = isNeeded || current != c.Name
+		}
+	}
+
+	// A new name could hide an alias or a column of another table.
+	captures := func(name string) bool { return !kept[name] && mentioned[ident.Fold(name)] }
+	if !isNeeded && !slices.ContainsFunc(source.Altered, captures) {
+		return nil
+	}
+	if projection == nil {
+		return []ProjectedColumn{{source.Altered[0], "unread column"}}
+	}
+	return projection
+}
+
+// edit changes a query in place, and returns its new root.
+func (e *sourceEditor) edit(query *syntax.Query) *syntax.Query {
+	query = syntax.Rewrite(query, e.replaceReference)
+	syntax.Inspect(query, func(n syntax.Node) bool {
+		switch n := n.(type) {
+		case *syntax.ColumnRef:
+			n.Path = e.requalify(n.Path, 3)
+		case *syntax.Call:
+			n.Name = e.requalify(n.Name, 3)
+		case *syntax.Star:
+			n.Table = e.requalify(n.Table, 2)
+		}
+		return true
+	})
+	if e.with == nil {
+		return query
+	}
+	return &syntax.Query{With: &syntax.With{CTEs: e.with}, Body: syntax.SelectAll(&syntax.DerivedTable{Query: query})}
+}
+
+func (e *sourceEditor) replaceReference(n syntax.Node) syntax.Node {
+	isChanged := func(t *syntax.TableRef) bool {
+		_, ok := e.changed[t]
+		return ok
+	}
+	switch n := n.(type) {
+	case *syntax.TableRef:
+		if isChanged(n) && n.Role == syntax.Source {
+			return e.fromItem(n)
+		}
+		if isChanged(n) && n.Role == syntax.Argument {
+			return e.argument(n)
+		}
+	case *syntax.TableQuery:
+		if isChanged(n.Table) {
+			return syntax.SelectAll(e.fromItem(n.Table))
+		}
+	case *syntax.Describe:
+		if isChanged(n.Table) {
+			return &syntax.Describe{Verb: n.Verb, Query: syntax.NewQuery(syntax.SelectAll(e.fromItem(n.Table)))}
+		}
+	}
+	return n
+}
+
+// fromItem returns the replacement for a table reference in FROM.
+func (e *sourceEditor) fromItem(t *syntax.TableRef) syntax.FromItem {
+	alias := t.Alias
+	if alias.Name == "" {
+		alias.Ident = syntax.QuotedIdent(e.addAlias(t))
+	}
+	table := e.currentTable(t)
+	if projection := e.changed[t].projection; projection != nil {
+		return &syntax.DerivedTable{Query: projectionQuery(projection, table), Alias: alias, Sample: t.Sample}
+	}
+	table.Alias = alias
+	table.Sample = t.Sample
+	return table
+}
+
+// argument returns the replacement for the table in a call such as query_table('t').
+func (e *sourceEditor) argument(t *syntax.TableRef) syntax.Expr {
+	table := e.currentTable(t)
+	projection := e.changed[t].projection
+	if projection == nil {
+		return syntax.NewString(syntax.Format(table))
+	}
+	name := fmt.Sprint("tarn_view_source_", len(e.with)+1)
+	e.with = append(e.with, &syntax.CTE{Name: syntax.NewIdent(name), Body: projectionQuery(projection, table)})
+	return syntax.NewString(name)
+}
+
+// currentTable returns a reference to the same version under the table's current name, which no WITH query can hide.
+func (e *sourceEditor) currentTable(t *syntax.TableRef) *syntax.TableRef {
+	in, name := wire.SplitName(e.changed[t].name)
+	if e.withNames[ident.Fold(name)] {
+		in = cmp.Or(in, wire.DefaultSchema)
+	}
+	table := syntax.NewTable(in, name)
+	for i := range table.Path {
+		table.Path[i].Quoted = true
+	}
+	table.AsOf = t.AsOf
+	return table
+}
+
+// addAlias returns the alias under which the query finds the columns of a table reference.
+func (e *sourceEditor) addAlias(t *syntax.TableRef) string {
+	name := ident.Fold(sourceName(t))
+	e.aliases[name] = t.Name()
+	if e.fullNames[name] {
+		e.aliases[name] = fullNameAlias(t)
+	}
+	return e.aliases[name]
+}
+
+// requalify turns shop.orders.id into orders.id, if that table has got an alias. A path with fewer than minLength names
+// has no schema.
+func (e *sourceEditor) requalify(path syntax.Path, minLength int) syntax.Path {
+	if len(path) < minLength {
+		return path
+	}
+	alias := e.aliases[ident.Fold(wire.JoinName(path[0].Name, path[1].Name))]
+	if alias == "" {
+		return path
+	}
+	return append(syntax.Path{syntax.QuotedIdent(alias)}, path[2:]...)
+}
+
+// projectionQuery returns a query such as SELECT "a", "b" AS "c" FROM table.
+func projectionQuery(projection []ProjectedColumn, table *syntax.TableRef) *syntax.Query {
+	body := &syntax.Select{From: []syntax.FromItem{table}}
+	for _, c := range projection {
+		item := &syntax.SelectItem{X: &syntax.ColumnRef{Path: syntax.Path{syntax.QuotedIdent(c.Column)}}}
+		if c.As != c.Column {
+			item.Alias = syntax.QuotedIdent(c.As)
+		}
+		body.Items = append(body.Items, item)
+	}
+	return syntax.NewQuery(body)
+}
+
 // CutProjection takes the subquery that CurrentQuery adds out of a query of one table, and returns its select list. It
 // returns the query and nil if there is no such subquery.
 func CutProjection(query string) (string, []ProjectedColumn) {
-	q := syntax.First(query)
-	tables := q.Tables()
-	if len(tables) != 1 || !q.Is(tables[0].Start-1, "from") || !q.IsSymbol(tables[0].End, ")") {
+	tree := syntax.First(query).Tree()
+	tables := syntax.Tables(tree)
+	if len(tables) != 1 || tables[0].Alias.Name != "" || tables[0].AsOf != nil {
 		return query, nil
 	}
-	t := tables[0]
-	isName := func(i int) bool { return i >= 0 && q.Tokens[i].Kind == syntax.Quoted }
+	table := tables[0]
 
-	var columns []ProjectedColumn
-	for i := t.Start - 2; isName(i); i -= 2 {
-		as := q.Tokens[i].Value()
-		if q.Is(i-1, "as") && isName(i-2) {
-			i -= 2
+	for outer := range syntax.All[*syntax.Select](tree) {
+		if len(outer.From) != 1 {
+			continue
 		}
-		columns = append(columns, ProjectedColumn{q.Tokens[i].Value(), as})
-		if q.Is(i-1, "select") && q.IsSymbol(i-2, "(") && q.Is(i-3, "from") {
-			q.Replace(i-2, t.Start-(i-2), " ")
-			q.Replace(t.End, 1, " ")
-			slices.Reverse(columns)
-			return q.String(), columns
+		subquery, ok := outer.From[0].(*syntax.DerivedTable)
+		if !ok || subquery.Sample != nil {
+			continue
 		}
-		if !q.IsSymbol(i-1, ",") {
-			break
+		if projection := projectionIn(subquery.Query, table); projection != nil {
+			table.Alias = subquery.Alias
+			outer.From[0] = table
+			return syntax.Format(tree), projection
 		}
 	}
 	return query, nil
+}
+
+// projectionIn is the inverse of projectionQuery. It returns nil for any other query.
+func projectionIn(q *syntax.Query, table *syntax.TableRef) (projection []ProjectedColumn) {
+	body, ok := q.Body.(*syntax.Select)
+	if !ok || !slices.Contains(body.From, syntax.FromItem(table)) {
+		return nil
+	}
+	for _, item := range body.Items {
+		column, ok := item.X.(*syntax.ColumnRef)
+		if !ok {
+			return nil
+		}
+		name := column.Path.Last().Name
+		projection = append(projection, ProjectedColumn{name, cmp.Or(item.Alias.Name, name)})
+	}
+	if syntax.Canonical(q) != syntax.Canonical(projectionQuery(projection, table)) {
+		return nil
+	}
+	return projection
 }

@@ -6,9 +6,8 @@ import (
 	"testing"
 )
 
-// emailLineage returns the positions of the columns of a query that are computed from p.email, or "all".
-func emailLineage(t *testing.T, query string) string {
-	t.Helper()
+// emailLineage returns the positions of the columns of a query that are computed from p.email, "all", or an error.
+func emailLineage(query string) string {
 	tables := map[string][]string{"p": {"id", "email", "pay"}, "o": {"id", "email"}}
 	sources, err := BindView(query, func(name string) (string, []string) {
 		if tables[name] == nil {
@@ -17,7 +16,7 @@ func emailLineage(t *testing.T, query string) string {
 		return name, tables[name]
 	})
 	if err != nil {
-		t.Fatalf("%s: %v", query, err)
+		return err.Error()
 	}
 	for _, source := range sources {
 		if source.Name == "p" && source.IsTraced {
@@ -60,19 +59,25 @@ var lineageCases = [][2]string{
 	{"SELECT email, CASE WHEN id IS NOT NULL THEN true END b, DATE '2026-01-01' + INTERVAL 1 DAY FROM p", "[0]"},
 	{"SELECT email, sum(pay) OVER (PARTITION BY id ROWS BETWEEN UNBOUNDED PRECEDING AND CURRENT ROW) FROM p", "[0]"},
 	{"SELECT email, apply([id], x -> x + 1), ({a: id}).a, struct_pack(b := id), extract(year FROM id) FROM p", "[0]"},
+	{"SELECT 1, ((SELECT 'a') INTERSECT SELECT email FROM p)", "[1]"},
+	{"SELECT e FROM (SELECT e: email FROM p)", "[0]"},
+	{"SELECT email FROM (o JOIN p USING (email))", "[0]"},
+	{"SELECT id, {a: email}, email[1:2], MAP {1: email}, [x FOR x IN [email]] FROM p", "[1 2 3 4]"},
+	{`SELECT "lower(email)" FROM (SELECT lower(email), 1 AS "lower(email)" FROM p)`, "[0]"},
+	{"SELECT email FROM (SELECT (email), id AS email FROM p)", "[0]"},
+	{"WITH RECURSIVE p AS (SELECT email FROM p) SELECT 1, email FROM p", "[1]"},
 
+	{`SELECT "public.p".email FROM p, (SELECT 1) p`, "all"},
+	{"SELECT id FROM p JOIN o NEAREST BY DISTANCE 1", "all"},
 	{"SELECT 1 AS a, 2 AS b UNION BY NAME SELECT email AS b, 1 AS a FROM p", "all"},
-	{"SELECT 1, ((SELECT 'a') INTERSECT SELECT email FROM p)", "all"},
 	{"WITH RECURSIVE r AS (SELECT id, email FROM p UNION SELECT email, id FROM r) FROM r", "all"},
 	{"SELECT * REPLACE (email AS id) FROM p", "all"},
 	{"SELECT * FROM o JOIN p USING (id)", "all"},
 	{"SELECT COLUMNS('e.*'), id FROM p", "all"},
 	{"SELECT #2 FROM p", "all"},
-	{"SELECT e FROM (SELECT e: email FROM p)", "all"},
 	{"SELECT s.*, email FROM (SELECT {a: 1, b: 2} AS s, email FROM p)", "all"},
 	{"SELECT u FROM p, unnest([email]) AS x (u)", "all"},
 	{"SELECT v FROM p, (VALUES (email)) AS x (v)", "all"},
-	{"SELECT email FROM (o JOIN p USING (email))", "all"},
 	{"SELECT email AS x, alias.x AS y FROM p", "all"},
 	{"SELECT unnamed_subquery2.email FROM (SELECT 1), (SELECT email FROM p)", "all"},
 	{"SELECT (SELECT email FROM (SELECT 1) z SEMI JOIN o ON true) FROM p", "all"},
@@ -84,21 +89,40 @@ func TestLineage(t *testing.T) {
 	for _, c := range lineageCases {
 		query := c[0]
 		want := c[1]
-		if got := emailLineage(t, query); got != want {
+		if got := emailLineage(query); got != want {
 			t.Errorf("%s: got %s; want %s", query, got, want)
 		}
 		for i := range query { // invalid text must not cause a panic
-			emailLineage(t, query[:i])
-			emailLineage(t, query[i:])
+			emailLineage(query[:i])
+			emailLineage(query[i:])
+		}
+	}
+}
+
+// TestLineageWithUnicodeCase has names that would hide ssn by Unicode's rules.
+func TestLineageWithUnicodeCase(t *testing.T) {
+	for _, query := range []string{
+		"SELECT (SELECT ssn FROM (SELECT 1 AS ſsn)) FROM p",
+		"SELECT (SELECT s.ssn FROM (SELECT 1 AS ssn) ſ) FROM p s",
+	} {
+		sources, err := BindView(query, func(name string) (string, []string) { return name, []string{"ssn"} })
+		if err != nil {
+			t.Fatal(err)
+		}
+		if p := sources[0]; !p.Columns[0].IsRead || (p.IsTraced && len(p.Lineage["ssn"]) == 0) {
+			t.Errorf("%s would not inherit the tags of ssn: %+v", query, p)
 		}
 	}
 }
 
 func TestLineageIsBounded(t *testing.T) {
-	for layer, count := range map[string]int{"SELECT *, * FROM (": 60, "(": 5000} {
-		query := strings.Repeat(layer, count) + "FROM p" + strings.Repeat(")", count)
-		if got := emailLineage(t, query); got != "all" {
-			t.Errorf("layers of %s: got %.80s; want all", layer, got)
-		}
+	nested := func(layer string, count int) string {
+		return strings.Repeat(layer, count) + "FROM p" + strings.Repeat(")", count)
+	}
+	if got := emailLineage(nested("SELECT *, * FROM (", 60)); got != "all" {
+		t.Errorf("doubled columns: got %.80s; want all", got)
+	}
+	if _, err := BindView(nested("(", 5000), findOnlyP); err == nil {
+		t.Error("5,000 brackets were accepted")
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -18,9 +19,6 @@ var volatileFunctions = syntax.WordSet(`AGE AGO PG_CONF_LOAD_TIME PG_POSTMASTER_
 // UserFunctions return the caller's name. They need no parentheses.
 var UserFunctions = []string{"current_user", "current_role", "session_user", "user"}
 
-// MayBeUser reports whether a token names one of the UserFunctions, or else a column with such a name.
-func MayBeUser(t syntax.Token) bool { return slices.Contains(UserFunctions, strings.ToLower(t.Name())) }
-
 // Cacheable is a query whose result is determined by its parameters, the session's settings and the current versions of
 // its inputs. It is immutable.
 type Cacheable struct {
@@ -29,52 +27,57 @@ type Cacheable struct {
 }
 
 // CacheableOf returns a query as a Cacheable, or nil if it is not deterministic, or reads an old version, a system
-// table or another database.
-func CacheableOf(query syntax.Statement) *Cacheable {
+// table or another database. The tree must be as it was parsed.
+func CacheableOf(query syntax.Stmt) *Cacheable {
 	if !IsDeterministic(query) {
 		return nil
 	}
-	c := &Cacheable{Text: query.String()}
-	for _, t := range query.Tables() {
-		if t.Database != "" || t.TimeTravel != nil || wire.IsSystemTable(wire.JoinName(t.Schema, t.Name)) {
+	c := &Cacheable{Text: query.Pos().Written()}
+	for _, t := range syntax.Tables(query) {
+		if t.Database() != "" || t.AsOf != nil || wire.IsSystemTable(sourceName(t)) {
 			return nil
 		}
-		c.Inputs = append(c.Inputs, wire.JoinName(t.Schema, t.Name))
+		c.Inputs = append(c.Inputs, sourceName(t))
 	}
 	return c
 }
 
 // IsDeterministic reports whether a query's result depends only on its text and parameters, the session's settings, and
 // the tables and views that it names. In doubt it returns false.
-func IsDeterministic(query syntax.Statement) bool {
-	if !query.IsQuery() || query.Is(0, "explain") {
-		return false
-	}
-	for i, t := range query.Tokens {
-		if isVolatile(query, i) || MayBeUser(t) {
-			return false
-		}
-	}
-	return true
+func IsDeterministic(query syntax.Stmt) bool {
+	_, ok := query.(*syntax.Query)
+	syntax.Inspect(query, func(n syntax.Node) bool {
+		ok = ok && !isVolatile(n)
+		return ok
+	})
+	return ok
 }
 
-// isVolatile reports whether token i starts a volatile function, a sample or a catalog query.
-func isVolatile(s syntax.Statement, i int) bool {
-	name := strings.ToLower(s.Tokens[i].Name())
-	_, isTime := timeFunctions[name]
-	switch name {
-	case "":
-		return false
-	case "tablesample":
+// isVolatile reports whether a node may be a volatile function, a sample, a catalog query or a change of rows.
+func isVolatile(n syntax.Node) bool {
+	switch n := n.(type) {
+	case *syntax.ColumnRef:
+		return slices.ContainsFunc(syntax.Names(n.Path), mayBeValueFunction)
+	case *syntax.Verbatim:
+		return slices.ContainsFunc(n.Names(), mayBeValueFunction)
+	case *syntax.Call:
+		return isVolatileFunction(n.Name.Last().Name) || slices.ContainsFunc(syntax.Names(n.Name), mayBeValueFunction)
+	case *syntax.Opaque:
+		return n.Kind == syntax.OpaqueSample
+	case *syntax.Describe, *syntax.Insert, *syntax.Update, *syntax.Delete, *syntax.Merge, *syntax.Utility:
 		return true
-	case "sample":
-		return s.Is(i-1, "using")
-	case "show", "describe", "desc", "summarize":
-		return i == 0 || s.IsSymbol(i-1, "(") || (s.IsSymbol(i-1, ")") && name != "desc") || s.Is(i+1, "tables")
 	}
-	if !s.IsSymbol(i+1, "(") {
-		return isTime && clocks[upper(name)]
-	}
-	return isTime || volatileFunctions[upper(name)] || strings.HasPrefix(name, "duckdb_") ||
-		strings.HasPrefix(name, "pragma_")
+	return false
+}
+
+// mayBeValueFunction reports whether a name is that of a function without parentheses, such as current_date or user.
+func mayBeValueFunction(name string) bool {
+	return clocks[upper(name)] || slices.Contains(UserFunctions, strings.ToLower(name))
+}
+
+func isVolatileFunction(name string) bool {
+	name = ident.Fold(name)
+	_, isTime := timeFunctions[name]
+	readsCatalog := strings.HasPrefix(name, "duckdb_") || strings.HasPrefix(name, "pragma_")
+	return isTime || readsCatalog || volatileFunctions[upper(name)]
 }

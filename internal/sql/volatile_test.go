@@ -11,6 +11,7 @@ func TestIsDeterministic(t *testing.T) {
 	for text, want := range map[string]bool{
 		"SELECT age, today, 'now()', id::UUID, sample FROM t ORDER BY (a) DESC": true,
 		"WITH c AS (FROM t) SELECT * FROM c":                                    true,
+		"SELECT a AS user FROM t AS stats (a)":                                  true,
 		"VALUES (1)":                                                            true,
 
 		"SELECT * FROM t WHERE at > now /* */ ()": false,
@@ -22,6 +23,9 @@ func TestIsDeterministic(t *testing.T) {
 		"FROM t USING SAMPLE 5":            false,
 		"FROM t TABLESAMPLE 5%":            false,
 		"FROM t WHERE who = CURRENT_USER":  false,
+		"SELECT {a: random()}":             false,
+		"SELECT current_date.year()":       false,
+		"SELECT 1 FROM":                    false,
 		"SELECT user":                      false,
 		"FROM duckdb_tables()":             false,
 		"SHOW TABLES":                      false,
@@ -32,7 +36,7 @@ func TestIsDeterministic(t *testing.T) {
 		"SET TimeZone = 'UTC'":             false,
 		"":                                 false,
 	} {
-		if got := IsDeterministic(syntax.First(text)); got != want {
+		if got := IsDeterministic(syntax.First(text).Tree()); got != want {
 			t.Errorf("%s: got %v; want %v", text, got, want)
 		}
 	}

@@ -3,13 +3,11 @@ package cluster
 import (
 	"context"
 	"crypto/md5"
-	"encoding/json"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -204,6 +202,15 @@ type s3Client struct {
 
 const workloadBucket = "workload"
 
+func (s clientSettings) dialS3() *minio.Core {
+	return kit.Must(minio.NewCore(s.ips[0]+agedlake.S3Port, &minio.Options{
+		Creds:      credentials.NewStaticV4(s.accessKey, s.secretKey, ""),
+		Region:     "tarn",
+		Transport:  http.DefaultTransport,
+		MaxRetries: 1, // a repeated change would be a second call in the history
+	}))
+}
+
 func etagOf(content []byte) string { return fmt.Sprintf("%x", md5.Sum(content)) }
 
 func (c *s3Client) step(ctx context.Context, s clientSettings) error {
@@ -222,12 +229,7 @@ func (c *s3Client) step(ctx context.Context, s clientSettings) error {
 func (c *s3Client) record(
 	ctx context.Context, s clientSettings, call objecthistory.Call, content string,
 ) (objecthistory.Answer, error) {
-	store := kit.Must(minio.NewCore(s.ips[0]+agedlake.S3Port, &minio.Options{
-		Creds:      credentials.NewStaticV4(s.accessKey, s.secretKey, ""),
-		Region:     "tarn",
-		Transport:  http.DefaultTransport,
-		MaxRetries: 1, // a repeated change would be a second call in the history
-	}))
+	store := s.dialS3()
 	return c.history.Record(call, func() (objecthistory.Answer, error) {
 		switch {
 		case call.Change != nil:
@@ -297,69 +299,3 @@ func (c *s3Client) check(ctx context.Context, s clientSettings) error {
 }
 
 func (c *s3Client) disconnect() {}
-
-// icebergClient commits growing values to a property of the table counter. The table must have the last acknowledged
-// value, or one whose outcome is unknown.
-type icebergClient struct {
-	t                  testing.TB
-	sent, acknowledged int
-	unknown            []int
-}
-
-func (c *icebergClient) step(ctx context.Context, s clientSettings) error {
-	if err := c.check(ctx, s); err != nil {
-		return err
-	}
-	c.sent++
-	commit := fmt.Sprintf(`{"updates": [{"action": "set-properties", "updates": {"step": "%d"}}]}`, c.sent)
-	if _, err := callIceberg(ctx, s, http.MethodPost, commit); err != nil {
-		c.unknown = append(c.unknown, c.sent)
-		return err
-	}
-	c.acknowledged = c.sent
-	return nil
-}
-
-func (c *icebergClient) check(ctx context.Context, s clientSettings) error {
-	body, err := callIceberg(ctx, s, http.MethodGet, "")
-	if err != nil {
-		return err
-	}
-	var table struct {
-		Metadata struct {
-			Properties struct {
-				Step int `json:"step,string"`
-			}
-		}
-	}
-	if err := json.Unmarshal(body, &table); err != nil {
-		return err
-	}
-	if got := table.Metadata.Properties.Step; got != c.acknowledged && !slices.Contains(c.unknown, got) {
-		c.t.Errorf("the Iceberg table has commit %d; want %d", got, c.acknowledged)
-	}
-	return nil
-}
-
-func (c *icebergClient) disconnect() {}
-
-func callIceberg(ctx context.Context, s clientSettings, method, body string) ([]byte, error) {
-	url := "http://" + s.ips[0] + agedlake.S3Port + "/v1/namespaces/public/tables/counter"
-	return callHTTP(ctx, method, url, s.token, body)
-}
-
-// callHTTP returns the body of a response with the status 200.
-func callHTTP(ctx context.Context, method, url, token, body string) ([]byte, error) {
-	request := kit.Must(http.NewRequestWithContext(ctx, method, url, strings.NewReader(body)))
-	request.Header.Set("Authorization", "Bearer "+token)
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return nil, err
-	}
-	defer response.Body.Close()
-	content, err := io.ReadAll(response.Body)
-	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s %s: %s: %s", method, url, response.Status, content)
-	}
-	return content, err
-}

@@ -68,6 +68,11 @@ var procedures = []procedure{
 		"limits: Limits by user",
 		"login: Revocation",
 	}},
+	{"login", logIn, []string{
+		"login: Login with OpenID Connect",
+		"login: Register Tarn at the provider",
+		"login: Clients",
+	}},
 	{"compliance", holdAndPurge, []string{
 		"legal-hold: Legal holds",
 		"legal-hold: Scope of a hold",
@@ -105,6 +110,7 @@ var procedures = []procedure{
 	{"mount", mountInBackground, []string{
 		"mount-service: Mounting at boot",
 		"mount-service: In the background",
+		"mount-service: fstab",
 		"mount-service: Listing mounts",
 	}},
 	{"quorum", recoverQuorum, []string{
@@ -126,7 +132,8 @@ var otherSections = map[string][]string{
 		"backup: What is missing or suspended",
 		"cluster: Creating a cluster",
 	},
-	"TestAgedJoinAndReplacement": {"cluster: Adding, removing and replacing hardware"},
+	"TestAgedJoinAndReplacement":   {"cluster: Adding, removing and replacing hardware"},
+	"TestIdleColdDisksGetNoWrites": {"storage-tiers: Idle disks"},
 	"need root or systemd; the suites deploy and mount run them on a new lake": {
 		"install: Installing Tarn",
 		"install: Disks",
@@ -134,13 +141,7 @@ var otherSections = map[string][]string{
 		"install: A cluster without Ansible",
 		"install: Upgrading and removing",
 		"install: The tarball",
-		"mount-service: fstab",
 		"mount-service: systemd",
-	},
-	"need an identity provider; the suite login runs them on a new lake": {
-		"login: Login with OpenID Connect",
-		"login: Register Tarn at the provider",
-		"login: Clients",
 	},
 	"are references, whose commands belong to other procedures": {
 		"cluster: Troubleshooting",
@@ -156,12 +157,8 @@ var otherSections = map[string][]string{
 		"node: Memory",
 		"node: Troubleshooting",
 		"recovery: Mistakes to avoid",
-		"storage-tiers: Idle disks",
 	},
 }
-
-// commandsWithPeers matches the commands that need an identity provider or a source database.
-var commandsWithPeers = regexp.MustCompile(`^tarn (login provider set|login token|logout|sync)`)
 
 // TestAgedProcedures runs each procedure on its own copy of the lake.
 func TestAgedProcedures(t *testing.T) {
@@ -195,9 +192,9 @@ func TestEachProcedureHasATest(t *testing.T) {
 	}
 }
 
-// TestEachCommandOfAProcedureRuns fails for a command in docs/operations that no script runs on the aged lake. So a new
+// TestEachCommandIsInAScript fails for a command in docs/operations that no script runs on the aged lake. So a new
 // step in an old section needs a test too.
-func TestEachCommandOfAProcedureRuns(t *testing.T) {
+func TestEachCommandIsInAScript(t *testing.T) {
 	var scripts string
 	for _, path := range append(kit.Must(filepath.Glob("aged_procedure_*_test.go")), "aged_drill_test.go") {
 		scripts += string(kit.Must(os.ReadFile(path)))
@@ -211,7 +208,8 @@ func TestEachCommandOfAProcedureRuns(t *testing.T) {
 	sections := operationsSections()
 	for _, heading := range headings {
 		command := heading[1]
-		if strings.Contains(scripts, command) || commandsWithPeers.MatchString(command) {
+		needsSourceDatabase := strings.HasPrefix(command, "tarn sync")
+		if strings.Contains(scripts, command) || needsSourceDatabase {
 			continue
 		}
 		for name, text := range sections {

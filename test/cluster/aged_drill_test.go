@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -40,6 +41,11 @@ func restoreCluster(w *portWorkload) {
 	site.checkMemory(site.Nodes...)
 	for _, difference := range lakediff.Compare(before, site.describe(), restored.NotRestored) {
 		w.t.Error(difference)
+	}
+	for _, o := range restored.NotRestored {
+		if !o.IsSuspended && !slices.Contains([]string{"token", "certificate", "dropped table"}, o.Kind) {
+			w.t.Errorf("the restore has lost %+v", o)
+		}
 	}
 
 	w.moveTo(site)
@@ -84,7 +90,7 @@ func (a *agedCluster) restoreWithKills() wire.RestoredBackup {
 	}
 
 	go restoreAt(a.Nodes[1].Dial())
-	copied := a.awaitThirds(observer, 1, ended)
+	copied := a.awaitThirds(observer, 1, 0, ended)
 	a.checkMemory(a.Nodes[1])
 	a.Nodes[1].Restart()
 	if err := <-ended; err == nil {
@@ -94,19 +100,16 @@ func (a *agedCluster) restoreWithKills() wire.RestoredBackup {
 		returns 0 "SELECT count(*) FROM system.objects WHERE kind = 'table'"`)
 
 	go restoreAt(a.Nodes[2].Dial())
-	if kept := a.awaitThirds(observer, 0, ended); kept < copied {
-		a.t.Errorf("the restore continues at %d bytes; want at least %d", kept, copied)
-	}
-	a.awaitThirds(observer, 2, ended)
+	a.awaitThirds(observer, 2, copied, ended)
 	a.checkMemory(a.Nodes[3])
 	a.Nodes[3].Restart()
 	kit.NoError(a.t, <-ended)
 	return restored
 }
 
-// awaitThirds waits until a restore has copied some thirds of its bytes, and returns the copied bytes. The small lake
-// may be copied in one step, so there it only waits until the restore has begun.
-func (a *agedCluster) awaitThirds(observer *client.Client, thirds int64, ended chan error) (copied int64) {
+// awaitThirds waits until a restore has copied some thirds of its bytes, and returns the copied bytes, which must never
+// fall. The small lake may be copied in one step, so there it only waits until the restore has begun.
+func (a *agedCluster) awaitThirds(observer *client.Client, thirds, copied int64, ended chan error) int64 {
 	a.t.Helper()
 	if a.size == agedlake.Small {
 		thirds = 0
@@ -120,6 +123,9 @@ func (a *agedCluster) awaitThirds(observer *client.Client, thirds int64, ended c
 			return err
 		}
 		for _, progress := range list.Restores {
+			if progress.CopiedBytes < copied {
+				a.t.Errorf("the restore has gone back from %d to %d bytes", copied, progress.CopiedBytes)
+			}
 			copied = progress.CopiedBytes
 			if 3*copied >= thirds*progress.Bytes {
 				return nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/agedlake"
+	"github.com/tarnlake/tarn/test/kit/logintest"
 	"github.com/tarnlake/tarn/test/kit/testdisk"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
@@ -104,7 +105,8 @@ func restartNodes(w *portWorkload) {
 				tarn stripe retry`, w.lake.Disk(3, "hot"))
 		},
 		func() {
-			w.sh(`refuses 'no master key' tarn server --dir "$1" --listen "$2" --master-key ''`,
+			w.sh(`unset TARN_MASTER_KEY
+				refuses 'no master key' tarn server --dir "$1" --listen "$2"`,
 				w.lake.NodeDir(4), w.Nodes[4].Addr)
 		},
 	}
@@ -176,6 +178,24 @@ func rotateKeys(w *portWorkload) {
 	w.sh(`tarn cluster rotate-authority --finish`)
 	w.renewCredentials()
 	w.Nodes[0].Restart() // needs only the new keys
+}
+
+func logIn(w *portWorkload) {
+	provider := logintest.NewProvider(w.t)
+	provider.Set(logintest.Claims{"preferred_username": "lea"}) // the lake has a user ana
+	w.sh(`tarn login provider set "$1" --client-id tarn --attribute country=address.country
+		tarn query 'GRANT SELECT ON ledger TO analyst'
+		tarn cluster ca > ca.pem
+
+		export XDG_STATE_HOME=$PWD/state TARN_CERT=
+		prints 'logged in as lea' tarn login --ca ca.pem
+		returns 40 'SELECT count(*) FROM ledger'
+		refuses people tarn query 'SELECT * FROM people'
+		prints AWS_SECRET_ACCESS_KEY tarn token key
+		tarn login token > lea.token
+		returns 40 'SELECT count(*) FROM ledger' --token @lea.token --ca ca.pem
+		tarn logout
+		eventually refuses token tarn table list --token @lea.token --ca ca.pem`, provider.URL)
 }
 
 func diagnose(w *portWorkload) {

@@ -73,9 +73,9 @@ func failOverToStandby(w *portWorkload) {
 		refuses --confirm tarn backup follow shelf
 		tarn backup follow shelf --yes`)
 	step(`tarn backup follow shelf
-		refuses promote tarn query 'INSERT INTO counter VALUES (1)'`)
+		refuses promote tarn query 'INSERT INTO appended VALUES (1)'`)
 	step(`tarn backup promote
-		tarn query 'INSERT INTO counter VALUES (1)'`)
+		tarn query 'INSERT INTO appended VALUES (1)'`)
 	agedlake.Verify(w.t, standby.Dial(), w.size)
 }
 
@@ -122,9 +122,10 @@ func manageSpace(w *portWorkload) {
 		tarn table rollback bulk.t0 --to 2
 		tarn table describe bulk.t0
 		tarn segment list bulk.t0
-		tarn table list --old-versions
+		tarn table list --old-versions`)
 
-		tarn table create big --schema 'line VARCHAR'
+	// Its deletion must free 2.5 % of a disk, because writes resume only below 93 %.
+	w.sh(`tarn table create big --schema 'line VARCHAR'
 		(echo line; head -c 40M /dev/urandom | base64 -w 4096) | tarn ingest big - --format csv`)
 
 	for i := range w.Nodes {
@@ -133,7 +134,7 @@ func manageSpace(w *portWorkload) {
 		}
 	}
 	w.awaitLevel("danger")
-	w.sh(`eventually refuses 'tarn table expire' tarn query 'INSERT INTO counter VALUES (1)'
+	w.sh(`eventually refuses 'tarn table expire' tarn query "INSERT INTO big VALUES ('more')"
 		tarn query 'DELETE FROM big'
 		tarn table expire big --yes`)
 	w.awaitService()
@@ -152,5 +153,33 @@ func mountInBackground(w *portWorkload) {
 	w.sh(`tarn mount "$PWD/mnt" --background --log-file "$PWD/mount.log" --cache-dir "$PWD/cache"
 		trap 'tarn umount "$PWD/mnt"' EXIT
 		prints "$PWD/mnt" tarn mount list --output csv
+		grep -r bob@example.com mnt/.csv/people`)
+
+	// A snapshot keeps deleted rows until an administrator ends its lease.
+	w.sh(`tarn table create notes --schema 'line VARCHAR'
+		tarn query "INSERT INTO notes VALUES ('leased')"
+		refuses outage-timeout tarn mount "$PWD/mnt" --outage-timeout soon
+		tarn mount "$PWD/mnt" --snapshot --outage-timeout 2m \
+			--background --log-file "$PWD/mount.log" --cache-dir "$PWD/cache"
+		trap 'tarn umount "$PWD/mnt"' EXIT
+		lease=$(sed -n 's/.*"lease": *"\([0-9a-f]*\)".*/\1/p' mnt/.status)
+		prints "$lease" tarn lease list
+		tarn query 'DELETE FROM notes'
+		prints "$lease" tarn table expire notes --yes
+		grep -r leased mnt/.csv/notes
+
+		tarn lease end "$lease"
+		tarn table expire notes --yes
+		refuses 'Stale file handle' grep -r leased mnt/.ndjson/notes
+		refuses 'tarn lease list' tarn lease end 0123456789abcdef`)
+
+	// This is how mount(8) calls the program for a line of fstab.
+	w.sh(`ln -s "$TARN" mount.fuse.tarn
+		mkdir -p mnt
+		tarn cluster ca > ca.pem
+		tarn token create mount --role reader > mount.token
+		options=_netdev,nofail,token=@$PWD/mount.token,ca=$PWD/ca.pem,log_file=$PWD/mount.log,cache_dir=$PWD/cache2
+		TARN_CERT= ./mount.fuse.tarn "$TARN_ADDR" "$PWD/mnt" -o "$options"
+		trap 'tarn umount "$PWD/mnt"' EXIT
 		grep -r bob@example.com mnt/.csv/people`)
 }

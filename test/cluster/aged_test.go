@@ -31,7 +31,8 @@ func startAged(t testing.TB, size agedlake.Size) *agedCluster {
 
 func startLake(t testing.TB, lake *agedlake.Lake, size agedlake.Size) *agedCluster {
 	t.Helper()
-	c := &cluster{t: t, dir: t.TempDir(), Cluster: lake.StartProcesses("--memory-limit", "1GiB")}
+	nodes := lake.StartProcesses("--memory-limit", "960MiB", "--s3-memory", "64MiB") // together 1 GiB
+	c := &cluster{t: t, dir: t.TempDir(), Cluster: nodes}
 	c.admin = kit.Must(os.ReadFile(c.Cert))
 	t.Cleanup(func() {
 		if t.Failed() {

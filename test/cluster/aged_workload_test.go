@@ -8,8 +8,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
@@ -63,19 +65,22 @@ type portService struct {
 // stepPause is the pause between the steps of a client, and so the resolution of the gaps.
 const stepPause = 250 * time.Millisecond
 
+// stepTimeout limits a step or a check, which make several calls.
+const stepTimeout = 3 * callTimeout
+
 // startWorkload returns when each port has served its client.
 func (a *agedCluster) startWorkload() *portWorkload {
 	a.t.Helper()
 	w := &portWorkload{bank: openBank(a.cluster), services: map[string]*portService{}}
 	a.sh(`tarn bucket create workload
 		tarn query "CREATE TABLE stream (id BIGINT) WITH (topic = 'json')"
-		tarn query "CREATE TABLE counter (id BIGINT)"`)
+		tarn query "CREATE TABLE appended (id BIGINT)"`)
 	w.clients = map[string]portClient{
 		"Flight":     &tellerClient{bank: w.bank, dialer: flightDialer},
 		"PostgreSQL": &tellerClient{bank: w.bank, dialer: postgresDialer},
 		"Kafka":      &kafkaClient{t: a.t, acknowledged: map[string]int64{}, lastOffset: -1},
 		"S3":         &s3Client{t: a.t},
-		"Iceberg":    &icebergClient{t: a.t},
+		"Iceberg":    &icebergClient{t: a.t, isCommitted: map[int64]bool{}},
 	}
 	for port := range w.clients {
 		w.services[port] = &portService{served: time.Now()}
@@ -129,7 +134,7 @@ func (w *portWorkload) call(node int, c portClient, method func(context.Context,
 	node %= len(settings.ips)
 	settings.ips = slices.Concat(settings.ips[node:], settings.ips[:node])
 
-	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
 	defer cancel()
 	err := method(ctx, settings)
 	if err != nil {
@@ -163,6 +168,9 @@ func (w *portWorkload) runClient(ctx context.Context, port string, c portClient)
 		w.record(port, called, err)
 		if err != nil {
 			node++
+		}
+		if _, isBenchmark := w.bank.t.(*testing.B); !isBenchmark { // leaves time for the procedure on a busy machine
+			_ = retry.Sleep(ctx, min(4*time.Since(called), callTimeout))
 		}
 	}
 }

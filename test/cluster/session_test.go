@@ -91,6 +91,7 @@ func dialPostgres(addr, token string) dialer {
 			return nil, err
 		}
 		config.Password = token
+		config.RuntimeParams["default_transaction_isolation"] = "repeatable read" // as through Flight
 		conn, err := pgconn.ConnectConfig(ctx, config)
 		return postgresSession{conn}, err
 	}

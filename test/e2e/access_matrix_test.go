@@ -34,6 +34,13 @@ const accessSetup = `CREATE USER ana; CREATE USER lea IN ROLE reader; CREATE USE
 	CREATE VIEW foreign_view AS SELECT s FROM filtered; GRANT SELECT ON foreign_view TO ana;
 	ALTER VIEW foreign_view OWNER TO lea;
 
+	CREATE VIEW staging AS SELECT * FROM ungranted; CREATE VIEW mart AS SELECT * FROM staging WHERE id = 1;
+	CREATE VIEW of_filtered AS SELECT s FROM filtered;
+	CREATE VIEW failing AS SELECT s::INT AS n FROM staging WHERE id = 2;
+	CREATE TABLE raw CLONE ungranted; ALTER TABLE raw ALTER s SET TAG pii; CREATE VIEW of_raw AS SELECT s FROM raw;
+	CREATE VIEW lent AS SELECT s FROM ungranted; ALTER VIEW lent OWNER TO lea;
+	GRANT SELECT ON mart, of_filtered, failing, of_raw, lent TO ana;
+
 	CREATE TABLE aged (s TEXT, dropped TEXT) WITH (retain_versions = 100); INSERT INTO aged VALUES ('secret', 'secret');
 	ALTER TABLE aged DROP COLUMN dropped; ALTER TABLE aged ADD COLUMN hidden BOOLEAN;
 	CREATE POLICY shown ON aged USING (hidden IS NOT TRUE); ALTER TABLE aged ALTER s SET TAG pii;
@@ -65,6 +72,17 @@ var accessRules = map[string]accessRule{
 		value:         "open",
 		storedRefusal: "could replace it",
 	},
+
+	"grant on a view": {user: "ana", statement: "SELECT max(s) AS v FROM mart", value: "open"},
+	"security barrier": {
+		user:      "ana",
+		statement: "SELECT max(s) AS v FROM mart WHERE CAST(replace(s, 'open', '1') AS INT) = 1",
+		value:     "open",
+	},
+	"error below a barrier": {user: "ana", statement: "SELECT max(n)::TEXT AS v FROM failing", refusal: "has failed"},
+	"mask above a barrier":  {user: "ana", statement: "SELECT max(s) AS v FROM of_raw WHERE s < 'n'", value: "masked"},
+	"policy through a view": {user: "lea", statement: "SELECT max(s) AS v FROM of_filtered", value: "open"},
+	"owner cannot grant":    {user: "ana", statement: "SELECT max(s) AS v FROM lent", refusal: "not entitled"},
 
 	"dropped column": {
 		user:      "ana",

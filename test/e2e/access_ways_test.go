@@ -87,7 +87,7 @@ var sqlWays = map[string]sqlWay{
 		run:         inSteps("CREATE VIEW $new WITH (security_invoker = false) AS $sql", "FROM $new"),
 		isStored:    true,
 		hiddenError: "has failed with PERMISSION_DENIED",
-		files:       "daemon/port/flight/query_view.go",
+		files:       "daemon/port/flight/query_view.go daemon/catalog/access/view_barrier.go",
 	},
 	"materialized_view": {
 		run:      inSteps("CREATE MATERIALIZED VIEW $new AS $sql", "FROM $new"),
@@ -127,6 +127,7 @@ var otherSQLFiles = map[string]string{
 	"daemon/port/console/tables.go":          "fixed queries, as the user's client",
 	"cmd/tarn-sqld/lake/columns.go":          "it only describes the user's views",
 	"cmd/tarn-sqld/postgres/dump.go":         "fixed queries, as the user's client",
+	"cmd/tarn-sqld/postgres/insert_keys.go":  "it only reads primary keys, as the user's client",
 	"cmd/tarn-sqld/postgres/temporary.go":    "fixed statements, as the user's client",
 }
 

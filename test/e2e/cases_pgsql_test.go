@@ -23,6 +23,9 @@ func TestPostgresValues(t *testing.T) {
 	for _, query := range []string{
 		`SELECT count(DISTINCT j), count(DISTINCT s) FROM v`, `SELECT j, count(*) FROM v GROUP BY j ORDER BY 2`,
 		`SELECT DISTINCT j FROM v j WHERE id < 3`,
+		`SELECT string_agg(s, NULL ORDER BY id), every(ok) FROM v`,
+		`round(sqrt(6.25)), round(power(2.5, 1)), round(sqrt(6.25::float8)), ('\x' || md5(s))::bytea`,
+		`substring(s FROM '(([a-z]+|"([^"]+|"")+")+)')`,
 		`SELECT a.id, b.id, a.j || b.j, a.s || b.s FROM v a JOIN v b ON a.j = b.j ORDER BY 1, 2`,
 		`j <> '{"a":1,"b":[2,10]}', '{ }' = j, j IN ('{ }', '[]'), ` +
 			`j IS NOT DISTINCT FROM '{"a":1,"b":[2,10.0]}'::jsonb, s = '{"a": 1}'`,
@@ -51,14 +54,24 @@ func TestPostgresValues(t *testing.T) {
 		}
 	}
 	for script, want := range map[string]string{
-		`DELETE FROM v WHERE t = '2024-07-01 12:00 BST'`:    `"BST"`,
-		`INSERT INTO v (t) VALUES ('2024-07-01 12:00 CET')`: `"CET"`,
-		`SELECT '2024-07-01 12:00 UTC+3'::timestamptz`:      `"UTC+3"`,
-		`SELECT timezone('CET', now())`:                     `"CET"`,
-		`SET TIME ZONE '-0500'`:                             "-0500",
-		`SELECT j #>> '{a}', substr(s, 1, -1) FROM v`:       "SQLSTATE 22",
-		`SELECT 1 / nope`:                                   `"nope" (SQLSTATE`,
-		`SELECT 'a' ~ '(a)\1'`:                              `ERROR: \1 is not supported`,
+		`DELETE FROM v WHERE t = '2024-07-01 12:00 BST'`:        `"BST"`,
+		`INSERT INTO v (t) VALUES ('2024-07-01 12:00 CET')`:     `"CET"`,
+		`SELECT '2024-07-01 12:00 UTC+3'::timestamptz`:          `"UTC+3"`,
+		`SELECT timezone('CET', now())`:                         `"CET"`,
+		`SET TIME ZONE '-0500'`:                                 "-0500",
+		`SELECT j #>> '{a}', substr(s, 1, -1) FROM v`:           "SQLSTATE 22",
+		`SELECT regexp_match('abc', '(a|ab)(.*)')`:              "hides a longer one",
+		`SELECT sqrt(-id) FROM v`:                               "square root",
+		`SELECT ln(id - 1) FROM v`:                              "logarithm",
+		`SELECT (-id) ^ 0.5 FROM v`:                             "undefined",
+		`SELECT 5::bit(4)`:                                      "cast to bit",
+		`SELECT extract(epoch FROM current_time)`:               "epoch",
+		`SELECT j->'a' FROM v UNION SELECT j FROM v ORDER BY 1`: "set operation",
+		`SELECT string_agg(b, '') FROM v`:                       "of bytea",
+		`SELECT to_char(now(), repeat('Y', 2000))`:              "longer than",
+		`SELECT regexp_match('ll', '^(l*){1,1}?(.*)$')`:         "non-greedy",
+		`SELECT 1 / nope`:                                       `"nope" (SQLSTATE`,
+		`SELECT 'a' ~ '(a)\1'`:                                  `ERROR: \1 is not supported`,
 	} {
 		if got := textAnswer(t, tarn, script); !strings.Contains(got, want) {
 			t.Errorf("%s\n got %s\nwant %s", script, got, want)

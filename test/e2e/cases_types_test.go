@@ -57,7 +57,6 @@ func testTypeNames(t *testing.T, n *testproc.Node) {
 	n.Query("INSERT INTO in_sql (b) VALUES (300)")
 	n.WantQuery("SELECT b::int8 FROM in_sql", "300")
 	wantFailure(t, n, "float32", "query", "SELECT CAST(b AS float32) FROM in_sql")
-	wantFailure(t, n, "no sequences; use UUID DEFAULT uuid()", "query", "CREATE TABLE counted (id SERIAL)")
 	wantFailure(t, n, "use DECIMAL(38,0)", "query", "CREATE TABLE huge (n HUGEINT)")
 }
 

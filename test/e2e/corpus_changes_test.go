@@ -78,8 +78,7 @@ func plainText(v any) string {
 }
 
 var (
-	dateLike  = regexp.MustCompile(`^\d{1,4}[-/. ]\d{1,2}[-/. ]\d{1,4}\b`)
-	boolWords = regexp.MustCompile(`^(?i:t|f|y|n|yes|no)$`)
+	dateLike = regexp.MustCompile(`^\d{1,4}[-/. ]\d{1,2}[-/. ]\d{1,4}\b`)
 )
 
 func duckChange(file, duck string) string {

@@ -89,9 +89,12 @@ func TestTimestampRounding(t *testing.T) {
 	for _, zone := range []string{"Europe/Berlin", "America/Sao_Paulo"} {
 		d.setZone(t, zone)
 		for _, value := range edges("1969-12-31 23:59:59.5|1970-01-01 00:00:00.0005|1969-12-31 " +
-			"23:30:00.0000005|2024-03-31 01:59:59.9999996|2024-10-27 01:59:59.9999996") {
+			"23:30:00.0000004|2024-03-31 01:59:59.9999994|2024-10-27 01:59:59.9999994") {
 			for _, from := range edges("TIMESTAMPTZ|TIMESTAMPTZ_NS|TIMESTAMP_NS") {
 				for _, to := range edges("TIMESTAMP_S|TIMESTAMP_MS|TIMESTAMP|TIMESTAMPTZ|TIME|DATE") {
+					if from == "TIMESTAMP_NS" && (to == "TIMESTAMP_S" || to == "TIMESTAMP_MS") {
+						continue // Tarn rounds these down, unlike plain DuckDB; see last_nanosecond.slt
+					}
 					query := fmt.Sprintf("SELECT '%s'::TIMESTAMP_NS::%s::%s::VARCHAR FROM edges WHERE id = 0",
 						value, from, to)
 					if _, err := d.lake.plan(query, false); err != nil {
@@ -139,6 +142,8 @@ var edgeNumbers = []edgeColumn{
 	{"d30", "DECIMAL(38,30)", edges("1.4|0|-99999999.5|0.000000000000000000000000000001")},
 }
 
+// Nanoseconds are in the first half of their microsecond, because plain DuckDB rounds the others up, and Tarn does not.
+// last_nanosecond.slt has those for both engines.
 var edgeTimestamps = []edgeColumn{
 	{
 		"dt", "DATE",
@@ -157,7 +162,7 @@ var edgeTimestamps = []edgeColumn{
 	},
 	{
 		"tns", "TIMESTAMP_NS",
-		edges("2023-12-31 23:59:59.9999999|2024-01-01 00:00:00|1960-01-02 10:00:00.1234565|infinity|2011-12-09 " +
+		edges("2023-12-31 23:59:59.9999994|2024-01-01 00:00:00|1960-01-02 10:00:00.1234564|infinity|2011-12-09 " +
 			"10:00:00.000000001|2024-10-27 02:30:00"),
 	},
 	{
@@ -169,7 +174,7 @@ var edgeTimestamps = []edgeColumn{
 
 var edgeOthers = []edgeColumn{
 	{"tm", "TIME", edges("00:00:00|10:00:00.5|23:59:59.999999")},
-	{"tmn", "TIME_NS", edges("10:00:00.123456789|00:00:00|23:59:59.9999999|10:00:00")},
+	{"tmn", "TIME_NS", edges("10:00:00.123456489|00:00:00|23:59:59.9999994|10:00:00")},
 	{"x", "BLOB", edges(`A|\x00\xFF||aaaaaaaaaaaaaaaa|\x5C`)},
 	{
 		"u", "UUID",

@@ -76,6 +76,9 @@ var hasFragment = regexp.MustCompile(`GROUP BY|DISTINCT|LIMIT`)
 
 var usesNanoseconds = regexp.MustCompile(`tns|tmn|_NS|\.\d{7}`)
 
+// hasCoarseCast matches a cast to seconds or milliseconds whose operand is not a string.
+var hasCoarseCast = regexp.MustCompile(`[^']( AS |::)TIMESTAMP_M?S`)
+
 func (s diffStatement) text(condition string) string {
 	return strings.Replace(s.format, forceMark, condition, 1)
 }
@@ -97,28 +100,38 @@ func (s diffStatement) ways() []wire.Statement {
 // withParameters replaces each CAST('…' AS type) by a parameter of that type, and each plain string by a string
 // parameter.
 func withParameters(text string) (bound wire.Statement) {
-	s := syntax.First(text)
-	for i, token := range s.Tokens {
-		if token.Kind != syntax.Text ||
-			slices.Contains([]string{"ESCAPE", "DATE", "TIMESTAMPTZ", "ZONE", "INTERVAL"}, s.Word(i-1)) ||
-			s.IsSymbol(i+1, ":") {
-			continue
-		}
-
-		value := stringParameter(token.Value())
-		from := i
-		to := i
-		if s.Is(i-2, "cast") && s.Is(i+1, "as") {
-			if typed := typedParameter(token.Value(), s.Until(s.Closing(i-1)).From(i+2).String()); typed != nil {
-				value = typed
-				from = i - 2
-				to = s.Closing(i - 1)
+	bind := func(value arrow.Array) syntax.Node {
+		bound.Parameters = append(bound.Parameters, value)
+		return &syntax.Param{Index: len(bound.Parameters)}
+	}
+	kept := map[syntax.Expr]bool{} // these places need a literal
+	bound.SQL = syntax.Format(syntax.CloneWith(syntax.First(text).Tree(), func(n syntax.Node) syntax.Node {
+		switch n := n.(type) {
+		case *syntax.Like:
+			kept[n.Escape] = true
+		case *syntax.Interval:
+			kept[n.X] = true
+		case *syntax.Binary:
+			kept[n.Right] = n.Op == "AT TIME ZONE"
+		case *syntax.Cast:
+			kept[n.X] = n.Style == syntax.CastPrefix
+			if value, ok := syntax.StringValue(n.X); ok && n.Style == syntax.CastCall {
+				if typed := typedParameter(value, n.Type.Written()); typed != nil {
+					return bind(typed)
+				}
+			}
+		case *syntax.Opaque:
+			for i := 1; n.Kind == syntax.OpaqueMap && i < len(n.Parts); i += 4 { // MAP { key : value ,
+				key, _ := n.Parts[i].(syntax.Expr)
+				kept[key] = true
+			}
+		case *syntax.Literal:
+			if n.Kind == syntax.StringLiteral && !kept[n] {
+				return bind(stringParameter(n.Value))
 			}
 		}
-		bound.Parameters = append(bound.Parameters, value)
-		s.Replace(from, to-from+1, "?")
-	}
-	bound.SQL = s.String()
+		return nil
+	}))
 	return bound
 }
 

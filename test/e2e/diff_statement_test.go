@@ -134,6 +134,9 @@ type statementOutcome struct {
 // compare returns how a way to run the statement differs from plain DuckDB, or "".
 func (d *statementDiffer) compare(s diffStatement) string {
 	want := d.inDuckDB(s)
+	if usesNanoseconds.MatchString(s.format) && hasCoarseCast.MatchString(s.format) {
+		want = d.inTarn(s, s.ways()[0]) // plain DuckDB would round, so the ways can only agree with each other
+	}
 	exempt := false
 	for _, way := range s.ways() {
 		got := d.inTarn(s, way)

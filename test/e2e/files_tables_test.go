@@ -196,7 +196,7 @@ func (s sampleTable) create(t *testing.T, n *testproc.Lake, c *client.Client) {
 func (s sampleTable) change(n *testproc.Lake, change string) {
 	n.T.Helper()
 	if strings.Contains(change, "%s") {
-		n.Tarn("query", fmt.Sprintf(change, s.name))
+		n.Tarn("query", fmt.Sprintf(change, `"`+s.name+`"`))
 		return
 	}
 	n.Tarn(append([]string{"table", "alter", s.name}, strings.Split(change, "|")...)...)

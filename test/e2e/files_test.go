@@ -14,7 +14,7 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
-// sampleLake is a mounted lake with all sample tables.
+// sampleLake is a mounted lake with sample tables.
 type sampleLake struct {
 	node    *testproc.Node
 	mount   string
@@ -28,7 +28,11 @@ type sampleLake struct {
 func TestFilesInEveryReader(t *testing.T) {
 	t.Parallel()
 	testproc.RequireFUSE(t)
-	l := startSampleLake(t)
+	tables := slices.Concat(typeTables, changedTables)
+	if !testing.Short() {
+		tables = append(tables, largeTables...)
+	}
+	l := startSampleLake(t, tables)
 	controls := l.writeControls(t)
 	for _, r := range fileReaders {
 		t.Run(r.name, func(t *testing.T) { l.checkReader(t, r, controls) })
@@ -39,15 +43,8 @@ func TestFilesInEveryReader(t *testing.T) {
 	t.Run("ndjson", func(t *testing.T) { l.checkText(t, "ndjson") })
 }
 
-func startSampleLake(t *testing.T) *sampleLake {
-	l := &sampleLake{
-		tables:  slices.Concat(typeTables, changedTables),
-		answers: t.TempDir(),
-		want:    map[string]*cellTable{},
-	}
-	if !testing.Short() {
-		l.tables = append(l.tables, largeTables...)
-	}
+func startSampleLake(t *testing.T, tables []sampleTable) *sampleLake {
+	l := &sampleLake{tables: tables, answers: t.TempDir(), want: map[string]*cellTable{}}
 	l.node = testproc.Start(t, "--merge", "off") // a merge would write old segments with the new columns
 	c := l.node.Dial()
 	for _, table := range l.tables {
@@ -152,12 +149,9 @@ func (l *sampleLake) differences(
 	if err != nil {
 		return map[string]string{wholeTable: fmt.Sprintf("%.500v", err)}
 	}
-	want := *l.want[table.name]
-	if table.partitionBy != "" { // some engines move partition columns to the end
-		slices.Sort(got.Names)
-		want.Names = slices.Sorted(slices.Values(want.Names))
-	}
-	return got.differences(&want, equal)
+	isDirectoryKey := func(name string) bool { return strings.Contains(job.Files[0], "/"+name+"=") }
+	got.Names = slices.DeleteFunc(got.Names, isDirectoryKey)
+	return got.differences(l.want[table.name], equal)
 }
 
 // checkRows reports the differences that no limit of the reader explains.
@@ -195,6 +189,9 @@ func (l *sampleLake) checkTypes(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := types(duckFiles(treeDir(l.mount, "parquet", table.name)))
+		if table.partitionBy != "" {
+			got = got[:len(got)-1] // the directory's column
+		}
 		if want := types(duckText(path)); !slices.Equal(got, want) {
 			t.Errorf("%s has the columns\n%q; want\n%q", table.name, got, want)
 		}

@@ -155,7 +155,7 @@ func probeS3(t *testing.T, u twinUser) func(prober) reply {
 			"list-type":   {p.text("1", "2", "2")},
 			"delimiter":   {p.text("", "", "", "/")},
 			"max-keys":    {p.text("1000", "1000", "1", "3")},
-			"start-after": {p.text("", "", prefix+"country=E")},
+			"start-after": {p.text("", "", prefix+"country_part=_E")},
 		}
 		if query.Get("list-type") == "1" {
 			query.Del("list-type")

@@ -243,6 +243,9 @@ func (p prober) actionRequest(u twinUser, action string) any {
 			Stored:      p.IntN(4) / 3,
 			Restriction: p.restriction(table),
 		}
+	case wire.ActionUpdateLease.Name:
+		versions := []wire.TableVersion{{Table: table.id, Version: p.version()}}
+		return wire.UpdateLease{ID: fmt.Sprintf("%016x", p.IntN(100)), Client: "probe", Add: versions}
 	case wire.ActionAuditDownload.Name:
 		return wire.AuditDownload{Table: table.id}
 	case wire.ActionFindTables.Name:

@@ -153,8 +153,8 @@ func (p prober) restriction(t twinTable) string { return p.text(t.restriction, t
 
 // partition returns the end of a directory's path. FR and null have only hidden rows.
 func (p prober) partition() string {
-	return p.text("", "", "", "", "", "", "", "", "", "/country=DE", "/country=FR",
-		"/country=__HIVE_DEFAULT_PARTITION__")
+	return p.text("", "", "", "", "", "", "", "", "", "/country_part=_DE", "/country_part=_FR",
+		"/country_part=NULL")
 }
 
 func (p prober) format() string { return p.text("", "", ".csv/", ".ndjson/", ".arrow/") }

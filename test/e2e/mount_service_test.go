@@ -80,8 +80,8 @@ func TestMountInBackground(t *testing.T) {
 	if out := n.Tarn(m.args()...); !strings.Contains(out, m.log) {
 		t.Errorf("%q does not name the log", out)
 	}
-	if !exists(m.dir+"/t") || exists(m.dir+"/.ingest") {
-		t.Error("the mount must have the table, and no drop box")
+	if !exists(m.dir + "/t") {
+		t.Error("the mount must have the table")
 	}
 	r := n.Try(m.args()...)
 	if r.Status != 2 || !strings.Contains(r.Stderr, "already mounted") ||
@@ -123,11 +123,12 @@ func TestMountCommand(t *testing.T) {
 		return exec.Command("mount", "--fstab", fstab, "-a").CombinedOutput()
 	}
 
-	if out, err := mount("ingset"); err == nil || !strings.Contains(string(out), `unknown mount option "ingset"`) {
+	if out, err := mount("writeable"); err == nil ||
+		!strings.Contains(string(out), `unknown mount option "writeable"`) {
 		t.Errorf("a wrong option: %v, %s", err, out)
 	}
 	for range 2 {
-		if out, err := mount("ingest"); err != nil || !exists(m.dir+"/.ingest/t") {
+		if out, err := mount("writable"); err != nil || !exists(m.dir+"/t") {
 			t.Fatalf("mount -a: %v, %s", err, out)
 		}
 	}

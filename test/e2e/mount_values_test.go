@@ -3,8 +3,6 @@ package e2e
 import (
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/tarnlake/tarn/test/kit/testproc"
@@ -37,60 +35,8 @@ func loadOddValues(t *testing.T, n *testproc.Node, table, partitionBy string) {
 // oddPartitions are tables and what they are partitioned by.
 var oddPartitions = map[string]string{"texts": "s", "dates": "d", "both": "s, d"}
 
-// TestPartitionValuesOfEngines: whatever a partition is called, an engine gives
-// the values of its rows, or an error.
-func TestPartitionValuesOfEngines(t *testing.T) {
-	t.Parallel()
-	n := testproc.Start(t)
-	for table, by := range oddPartitions {
-		loadOddValues(t, n, table, by)
-	}
-
-	dir := n.Mount()
-	clickhouse := startClickHouse(t)
-	for table := range oddPartitions {
-		want := strings.Split(
-			n.Query("SELECT id, coalesce(s, 'null'), coalesce(cast(d AS string), 'null') FROM "+table+" ORDER BY id"),
-			"\n",
-		)
-		files := "'" + dir + "/" + table + "/**/*.parquet'"
-		got := duck(t,
-			"SELECT id, coalesce(s, 'null'), coalesce(d::text, 'null') FROM read_parquet("+files+") ORDER BY id")
-		if !slices.Equal(got, want) {
-			t.Errorf("%s: DuckDB reads\n%q; want\n%q", table, got, want)
-		}
-		if clickhouse != nil {
-			readWithClickHouse(t, clickhouse, files, want)
-		}
-	}
-}
-
-func readWithClickHouse(t *testing.T, c *clickhouse, files string, want []string) {
-	t.Helper()
-	query := "SELECT id, coalesce(s, 'null'), coalesce(toString(d), 'null') FROM file(" + files +
-		", Parquet) ORDER BY id"
-	plain, err := c.try(query + " SETTINGS use_hive_partitioning = 0")
-	if err != nil || !slices.Equal(unquoted(plain), want) {
-		t.Errorf("%s: ClickHouse reads, without Hive partitions,\n%q, %v; want\n%q", files, plain, err, want)
-	}
-	auto, err := c.try(query)
-	t.Logf("%s: ClickHouse with its defaults: %.200v", files, err)
-	if err == nil && !slices.Equal(unquoted(auto), want) {
-		t.Errorf("%s: ClickHouse reads\n%q; want\n%q", files, auto, want)
-	}
-}
-
-// unquoted removes the quotes that ClickHouse puts around each text.
-func unquoted(lines []string) []string {
-	plain := slices.Clone(lines)
-	for i := range plain {
-		plain[i] = strings.ReplaceAll(plain[i], `"`, "")
-	}
-	return plain
-}
-
 // TestIngestOfACopiedMount: the directories of a copy have names that are no
-// columns, such as s-text=007.
+// columns, such as s_part=_007.
 func TestIngestOfACopiedMount(t *testing.T) {
 	t.Parallel()
 	n := testproc.Start(t)

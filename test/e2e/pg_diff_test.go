@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -47,13 +48,14 @@ func TestDifferentialPostgres(t *testing.T) {
 	}
 	t.Logf("%d statements: %d refused, %d invalid only in PostgreSQL, %d invalid in both",
 		d.statements, d.refused, d.lenient, d.invalid)
-	if d.refused*20 > d.statements {
-		t.Errorf("more than 5 %% of the statements were refused")
+	if d.refused*100 >= max(d.statements, minPgSample) {
+		t.Errorf("1 %% of the statements or more were refused")
 	}
 }
 
 const (
 	pgRoundStatements = 60
+	minPgSample       = 200 // so that a single refusal does not fail a short run
 	maxPgFailures     = 25
 )
 
@@ -119,7 +121,7 @@ func (d *pgDiff) compare(st pgStatement) bool {
 	case got.err != nil && st.changes && slices.Contains([]string{"22", "23"}, got.class()) &&
 		slices.Contains([]string{"22", "23"}, want.class()):
 		d.invalid++ // with several faults, the first one is not defined
-	case got.err == nil && want.class() == "22" && (want.hasValueInTarn() || d.skipsError(st, got)):
+	case got.err == nil && want.class() == "22" && (want.isFloatOverflow() || d.skipsError(st, got)):
 		d.lenient++
 	case got.err != nil || want.err != nil || got.tag != want.tag || !sameNames(got.names, want.names) ||
 		!sameRows(got, want, choosesAmongTies.MatchString(st.text)):
@@ -131,8 +133,8 @@ func (d *pgDiff) compare(st pgStatement) bool {
 }
 
 // skipsError reports whether Tarn has only avoided PostgreSQL's error by not evaluating a subexpression, as a plan may:
-// alone, that subexpression fails on both servers. It may also be a bigint only in Tarn, like length(s) * i. PostgreSQL
-// assigns constants while it plans, even if no row gets them.
+// alone, that subexpression fails on both servers. PostgreSQL assigns constants while it plans,
+// even if no row gets them.
 func (d *pgDiff) skipsError(st pgStatement, got pgResult) bool {
 	if st.changes { // PostgreSQL's transaction is aborted
 		d.both("ROLLBACK")
@@ -145,12 +147,10 @@ func (d *pgDiff) skipsError(st pgStatement, got pgResult) bool {
 	}
 	for _, e := range st.subexpressions {
 		if want, got := d.both("SELECT " + st.withLiterals(e) + " FROM t"); want.err != nil {
-			if got.err == nil && want.hasValueInTarn() { // a documented difference, and not the statement's error
+			if got.err == nil && want.isFloatOverflow() { // a documented difference, and not the statement's error
 				continue
 			}
-			isWider := got.err == nil && got.types[0] == pgtype.Int8OID &&
-				strings.Contains(want.err.Error(), "integer out of range")
-			return (want.class() == "22" && got.err != nil) || isWider
+			return want.class() == "22" && got.err != nil
 		}
 	}
 	return false
@@ -213,12 +213,9 @@ func (r pgResult) class() string {
 	return r.state()[:2]
 }
 
-// hasValueInTarn reports whether the result is one of the errors for which Tarn is documented to return NaN or
-// infinity.
-func (r pgResult) hasValueInTarn() bool {
-	const divisionByZero, invalidLogarithm, invalidPower = "22012", "2201E", "2201F"
-	isFloatOverflow := r.err != nil && strings.Contains(r.err.Error(), "value out of range: ")
-	return isFloatOverflow || slices.Contains([]string{divisionByZero, invalidLogarithm, invalidPower}, r.state())
+// isFloatOverflow reports whether the result is the error for which Tarn is documented to return infinity or 0.
+func (r pgResult) isFloatOverflow() bool {
+	return r.err != nil && strings.Contains(r.err.Error(), "value out of range: ")
 }
 
 // sendPg runs a statement with the simple protocol, or with the extended protocol if it has parameters.
@@ -244,7 +241,10 @@ func askPg(t *testing.T, c *pgx.Conn, st pgStatement) (r pgResult) {
 	}
 	for _, cells := range result.Rows {
 		var row []string
-		for _, cell := range cells {
+		for i, cell := range cells {
+			if r.types[i] == pgtype.BPCharOID { // Tarn does not pad char(n)
+				cell = cell[:len(bytes.TrimRight(cell, " "))]
+			}
 			row = append(row, map[bool]string{true: "null", false: "=" + string(cell)}[cell == nil])
 		}
 		r.rows = append(r.rows, row)
@@ -285,7 +285,7 @@ func equalIntervals(a, b string) bool {
 	return days*24*time.Hour.Microseconds() == y.Microseconds-x.Microseconds
 }
 
-// samePgNumber compares numbers regardless of their types and scales, and floats within rounding.
+// samePgNumber compares numbers regardless of their types: decimals at the smaller scale, and floats within rounding.
 func samePgNumber(got, want string, gotType, wantType uint32) bool {
 	tolerances := map[uint32]float64{
 		pgtype.Float4OID:  1e-6,
@@ -301,8 +301,24 @@ func samePgNumber(got, want string, gotType, wantType uint32) bool {
 	if !isNumber || !okA || !okB {
 		return false
 	}
+	if gotType == pgtype.NumericOID && wantType == pgtype.NumericOID {
+		// Only a quotient or a product with many places may have fewer than in PostgreSQL, whose quotients have at
+		// least as many digits.
+		const quotientScale = 16
+		if len(want) < quotientScale {
+			return a.Cmp(b) == 0
+		}
+		scale := min(max(scaleOf(got), quotientScale), scaleOf(want))
+		limit, _ := new(big.Rat).SetString(fmt.Sprintf("0.5e-%d", scale))
+		return a.Abs(a.Sub(a, b)).Cmp(limit) <= 0
+	}
 	x, _ := a.Float64()
 	y, _ := b.Float64()
 	tolerance := cmp.Or(tolerances[gotType], tolerances[wantType])
 	return a.Cmp(b) == 0 || math.Abs(x-y) < tolerance*math.Abs(y)
+}
+
+func scaleOf(decimal string) int {
+	_, fraction, _ := strings.Cut(decimal, ".")
+	return len(fraction)
 }

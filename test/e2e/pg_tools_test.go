@@ -1,8 +1,6 @@
 package e2e
 
 import (
-	"bytes"
-	"os/exec"
 	"testing"
 )
 
@@ -53,19 +51,8 @@ func TestDriverPgDump(t *testing.T) {
 	tarn := startPostgresPort(t)
 	original := connectTo(t, tarn, dumpedLake...)
 
-	var problems bytes.Buffer
 	connectTo(t, postgres, "CREATE ROLE admin SUPERUSER; CREATE ROLE analyst; CREATE ROLE keeper")
-	cmd := exec.CommandContext(t.Context(), postgresProgram(t, "pg_dump"), tarn)
-	cmd.Stderr = &problems
-	dump, err := cmd.Output()
-	if err != nil || problems.Len() > 0 {
-		t.Fatalf("pg_dump: %v\n%s", err, &problems)
-	}
-	cmd = exec.CommandContext(t.Context(), postgresProgram(t, "psql"), "-X", "-q", "-v", "ON_ERROR_STOP=1", postgres)
-	cmd.Stdin = bytes.NewReader(dump)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("psql: %v\n%s\n%s", err, out, dump)
-	}
+	restoreDump(t, tarn, postgres)
 
 	restored := connectTo(t, postgres)
 	for _, query := range []string{

@@ -47,6 +47,8 @@ func TestPushdown(t *testing.T) {
 			"SELECT id FROM edges e WHERE (SELECT count(*) FROM edges WHERE i16 = e.id AND b) = 0",
 			"SELECT a.id FROM edges a, edges p WHERE a.i8 = p.id AND (a.b AND p.id = 1 OR a.id > 50 AND p.id = 2 OR " +
 				"a.id = 3 AND p.b)",
+			"SELECT id FROM edges WHERE id // 2 IN (SELECT i8 FROM edges) AND (id > 5) IN ((SELECT b FROM edges))",
+			"SELECT id FROM edges WHERE NOT (EXISTS (SELECT 1 FROM edges e WHERE e.id = edges.i16))",
 			"SELECT q.st.a, count(*) FROM (SELECT * FROM edges) q GROUP BY 1",
 			"SELECT coalesce(sum(d10), 0.00000) FROM edges WHERE d10 <> '1.500'",
 			"SELECT 'low' AS k, sum(i32) FROM edges WHERE id < 9 UNION ALL SELECT s, " +
@@ -65,6 +67,10 @@ func TestPushdown(t *testing.T) {
 			"SELECT count(*) FROM edges UNION ALL SELECT count(id) FROM edges LIMIT 1",
 			"SELECT count(*) a, count(b) b FROM edges UNION ALL BY NAME SELECT count(s) b, count(i8) a FROM edges",
 			"SELECT to_json(q) FROM (SELECT e.b, count(*), sum(e.u8) FROM edges e GROUP BY 1) q",
+			"SELECT e.s.md5(), to_json({'n': count(*), 'part': e.s[:2]}) AS j FROM edges e GROUP BY e.s",
+			"SELECT * LIKE 'i%', md5(s) FROM (SELECT id, i8, s FROM edges WHERE id = 3) LIMIT 1",
+			"SELECT 2 / avg(id), sqrt(count(*)) / (SELECT count(*) FROM edges) FROM edges WHERE md5(s) < '8'",
+			"SELECT b, sum(sum(e.id)) OVER w FROM edges e GROUP BY b WINDOW w AS (ORDER BY max(e.id))",
 			"SELECT * FROM totals WHERE k > 0",
 			"SELECT b, sum(bit_count(i8)), avg(xor(e.i8, 1)), count(md5(s)) FILTER (WHERE id > 9), " +
 				"max(id) FROM edges e GROUP BY b",
@@ -95,6 +101,8 @@ func TestPushdown(t *testing.T) {
 			"SELECT i8, (SELECT sum(e.i8)) FROM edges e GROUP BY i8",
 			"(SELECT i8 FROM edges GROUP BY i8) ORDER BY count(*), i8 LIMIT 1",
 			"SELECT to_json(e) FROM (SELECT id, b FROM edges) e ORDER BY id LIMIT 1",
+			"SELECT [e.id FOR e IN [{'id': -1}]][1] AS x FROM edges e ORDER BY id LIMIT 1",
+			"SELECT list_transform([{'id': -1}], lambda e: e.id)[1] AS x FROM edges e ORDER BY id LIMIT 1",
 			"SELECT s AS e, e IS NULL FROM edges e",
 			"SELECT 'all', count(*) FROM (SELECT id FROM edges WHERE xor(id, 1) < 0) GROUP BY 1",
 		},
@@ -142,7 +150,7 @@ func TestPushdown(t *testing.T) {
 		"SELECT a.id,, a.b FROM (FROM edges) a", "SELECT id FROM (SELECT id FROM edges) WHERE id > 1 AND",
 		"SELECT id FROM (SELECT id FROM edges) LIMIT 1 WHERE id > 1",
 		"SELECT id FROM (SELECT id FROM edges) WHERE", "SELECT x FROM (SELECT id FROM edges) q (x, y)",
-		"SELECT id FROM (SELECT id FROM edges) AS table",
+		"SELECT id FROM (SELECT id FROM edges) AS select",
 		"WITH a AS (SELECT id FROM edges), a AS (SELECT id FROM edges) SELECT * FROM a",
 		"SELECT id FROM edges WHERE EXISTS (SELECT nosuch FROM edges e WHERE e.id = edges.id)",
 		"SELECT id FROM edges WHERE id = (SELECT id FROM edges)",

@@ -73,7 +73,7 @@ const resultCacheScript = `
 	a: CREATE TABLE u (id INT); SELECT sum(id) FROM t -> 7
 	a: INSERT INTO t VALUES (8, NULL); SELECT sum(id) FROM t -> 15
 	b: SELECT sum(id) FROM t -> 7 *
-	a: ROLLBACK; BEGIN; SELECT sum(id) FROM t -> 7 *
+	a: ROLLBACK; BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT sum(id) FROM t -> 7 *
 	b: INSERT INTO t VALUES (16, NULL) ->
 	b: SELECT sum(id) FROM t -> 23
 	a: SELECT sum(id) FROM t -> 7

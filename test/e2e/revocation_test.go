@@ -138,7 +138,7 @@ func (l revocationLake) returning(t *testing.T) {
 	}
 }
 
-// ownerView: the view's query runs while the reader's query is planned, and would take hours.
+// ownerView: the view's query would take hours before its first row.
 func (l revocationLake) ownerView(t *testing.T) {
 	l.run(t, `CREATE VIEW slow WITH (security_invoker = false)
 			AS SELECT count(*) AS n FROM range(10000000000000) r(i) WHERE i % 7 = 9;

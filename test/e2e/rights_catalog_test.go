@@ -44,7 +44,7 @@ func TestCatalogsFollowRights(t *testing.T) {
 		{ana, "SELECT id FROM t WHERE who = user", "1"},
 		{ana, "SELECT * FROM mine", "1"},
 		{reader, "SELECT * FROM mine", ""},
-		{ana, "SELECT * FROM definer", "admin"},
+		{ana, "SELECT * FROM definer", "ana"},
 		{
 			writer, "INSERT INTO model VALUES (current_user), (session_user) RETURNING name",
 			"token-writer\ntoken-writer",

@@ -179,6 +179,7 @@ func TestNoCursorOutlastsARevocation(t *testing.T) {
 	ana := lake.connectAs(t, "ana")
 	const held = "DECLARE c CURSOR WITH HOLD FOR SELECT 'row' FROM %s ORDER BY n"
 	const inBlock = "BEGIN; DECLARE c CURSOR FOR SELECT 'row' FROM %s ORDER BY n"
+	const grantedView = "; CREATE VIEW $v AS SELECT * FROM $t; GRANT SELECT ON $v TO ana; REVOKE SELECT ON $t FROM ana"
 	const ownerView = "; CREATE VIEW $v WITH (security_invoker = false) AS SELECT * FROM $t; " +
 		"GRANT SELECT ON $t TO own; ALTER VIEW $v OWNER TO own; GRANT SELECT ON $v TO ana"
 	for i, c := range []struct{ setup, declare, from, change string }{
@@ -195,6 +196,9 @@ func TestNoCursorOutlastsARevocation(t *testing.T) {
 		},
 		{ownerView, held, "$v", "CREATE POLICY none ON $t TO own USING (false)"},
 		{ownerView, held, "$v", "DROP VIEW $v"},
+		{ownerView, held, "$v", "REVOKE SELECT ON $t FROM ana"}, // the owner cannot grant the table
+		{grantedView, held, "$v", "REVOKE SELECT ON $v FROM ana"},
+		{grantedView, inBlock, "$v", "ALTER TABLE $t ALTER n SET TAG late; CREATE MASK late ON TAG late USING NULL"},
 		{"", held, "pg_namespace, $t", "REVOKE SELECT ON $t FROM ana"},
 		{"; REVOKE SELECT ON $t FROM ana; GRANT admin TO ana", held, "$t", "REVOKE admin FROM ana"},
 		{"; GRANT SELECT ON system.audit TO ana", held, "system.audit, $t", "REVOKE SELECT ON system.audit FROM ana"},

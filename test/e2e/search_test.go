@@ -61,6 +61,26 @@ func TestSearch(t *testing.T) {
 		},
 		{"SELECT (SELECT id FROM papers ORDER BY bm25(body, 'layer') DESC LIMIT 1) + 1", "5"},
 		{"WITH bm25(x) AS (SELECT 7) SELECT x FROM bm25", "7"},
+
+		// DuckDB looks up these scores.
+		{"SELECT id FROM papers ORDER BY bm25(body, (SELECT body FROM papers WHERE id = 4)) DESC LIMIT 1", "4"},
+		{
+			"WITH q AS (SELECT id, bm25(body, 'tip') AS s FROM papers) " +
+				"SELECT (SELECT id FROM q ORDER BY s DESC LIMIT 1), reverse(id::TEXT) FROM q WHERE s > 0",
+			"2,2",
+		},
+		{"SELECT round(bm25(body, 'wing flutter'), 2) FROM papers ORDER BY id", "1.9\n0.69\n0\n0\n0"},
+		{"SELECT team FROM papers GROUP BY team ORDER BY max(bm25(body, 'layer')) DESC LIMIT 1", "b"},
+		{"SELECT id FROM papers JOIN teams USING (team) ORDER BY bm25(body, 'tip') DESC LIMIT 1", "2"},
+		{"SELECT id FROM papers NATURAL JOIN teams ORDER BY bm25(body, 'tip') DESC LIMIT 1", "2"},
+		{"SELECT id FROM papers FULL JOIN teams t USING (team) ORDER BY bm25(t.site, 'ames'), id LIMIT 1", "3"},
+		{"SELECT id FROM papers WHERE team IN (SELECT team FROM teams) ORDER BY bm25(body, 'tip') DESC LIMIT 1", "2"},
+		{"SELECT round(bm25(body, 'tip'), 2) AS s FROM papers WHERE md5(team) < '1' ORDER BY s DESC LIMIT 1", "1.2"},
+		{"SELECT id FROM team_a WHERE md5(body) <> '' ORDER BY bm25(body, 'tip') DESC LIMIT 1", "2"},
+		{"WITH q AS (SELECT * FROM papers WHERE md5(team) < '1') SELECT id FROM q WHERE bm25(body, 'tip') > 0", "2"},
+		{"SELECT count(*) FROM (SELECT bm25(body, 'wing') AS s FROM papers) q WHERE s > 0", "2"},
+		{"SELECT count(*) FROM (SELECT cbrt(bm25(body, 'wing')) AS s FROM papers) q WHERE s > 0", "2"},
+		{"SELECT id FROM papers ORDER BY bm25(body, 'wing') * ln(id) DESC LIMIT 1", "2"},
 	} {
 		got := n.Try("query", test.query, "--output", "csv")
 		if !strings.HasSuffix(strings.ReplaceAll(got.Stdout, ".0\n", "\n"), "\n"+test.want+"\n") {
@@ -84,17 +104,11 @@ func TestSearch(t *testing.T) {
 	}
 
 	for query, want := range map[string]string{
-		"SELECT bm25(body, 'wing') FROM papers":                                                       wire.RankingRule,
-		"SELECT bm25('wing', 'wing')":                                                                 wire.RankingRule,
-		"SELECT team FROM papers GROUP BY team ORDER BY max(bm25(body, 'wing')) LIMIT 1":              wire.RankingRule,
-		"SELECT id FROM papers JOIN teams USING (team) ORDER BY bm25(body, 'wing') LIMIT 1":           wire.RankingRule,
-		"SELECT id FROM papers JOIN teams USING (team) ORDER BY bm25(site, 'ames') LIMIT 1":           wire.RankingRule,
-		"SELECT id FROM papers WHERE reverse(team) = 'none' ORDER BY bm25(body, 'wing') DESC LIMIT 1": wire.RankingRule,
-		"SELECT count(*) FROM (SELECT bm25(body, 'wing') AS s FROM papers) q WHERE s > 0":             wire.RankingRule,
-		"DELETE FROM papers WHERE bm25(body, 'wing') > 0":                                             wire.RankingRule,
-		"ALTER TABLE papers ADD CHECK (bm25(body, 'wing') > 0)":                                       wire.RankingRule,
-		"SELECT id, bm25(body, 'wing') * ln(id) AS s FROM papers ORDER BY s LIMIT 1": "the function " +
-			"ln() is not supported in the ranking",
+		"SELECT bm25('wing', 'wing')":                                                 wire.RankingRule,
+		"SELECT bm25(body, team) FROM papers":                                         wire.RankingRule,
+		"SELECT bm25(body, 'gniw') FROM (SELECT reverse(body) AS body FROM papers) q": wire.RankingRule,
+		"DELETE FROM papers WHERE bm25(body, 'wing') > 0":                             wire.RankingRule,
+		"ALTER TABLE papers ADD CHECK (bm25(body, 'wing') > 0)":                       wire.RankingRule,
 		"SELECT id FROM papers ORDER BY bm25(body, 'wing', 'latin') LIMIT 1": "stemming is " +
 			"not supported",
 		"SELECT reverse(team) FROM papers ORDER BY bm25(id, 'wing') LIMIT 1": "must be a VARCHAR column",

@@ -26,7 +26,7 @@ const (
 	spillRowBytes = 8 + 8 + 240
 	spillTable    = "CREATE TABLE t AS SELECT i, k, lpad(k::VARCHAR, 16, '0') || repeat(md5(k::VARCHAR), " +
 		"7) AS s FROM (SELECT i, i * %d %% %d AS k FROM range(%[2]d) r(i))"
-	spillLimit = 256 << 20 // both memory limits, at full size
+	spillLimit = 256 << 20 // the memory limit, at full size
 	spillStep  = 1_000_003 // a prime, so that no k repeats
 )
 
@@ -57,7 +57,7 @@ var spillQueries = []spillQuery{
 }
 
 // TestSpill runs a sort, a group and a join over more rows than fit in memory, on Flight and on the PostgreSQL port.
-// TARN_SPILL_MIB sets the size of the rows; with it, both memory limits are 256 MiB.
+// TARN_SPILL_MIB sets the size of the rows; with it, the memory limit is 256 MiB.
 func TestSpill(t *testing.T) {
 	t.Parallel()
 	s := startSpilling(t)
@@ -103,7 +103,7 @@ func TestSpillOfEncryptedLake(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	const query = "SELECT count(DISTINCT s) FROM (SELECT repeat(md5(i::VARCHAR), 7) AS s FROM range(400000) r(i))"
-	flags := []string{"--sqld", testproc.SQLD, "--sqld-memory", "64MiB", "--master-key", key}
+	flags := []string{"--sqld", testproc.SQLD, "--memory-limit", "64MiB", "--master-key", key}
 	if r := testproc.Start(t, flags...).Try("query", query); !strings.Contains(r.Stderr, "--encrypted-temp-dir") {
 		t.Errorf("without an encrypted directory: %+v", r)
 	}
@@ -116,22 +116,21 @@ func TestSpillOfEncryptedLake(t *testing.T) {
 // spilling is a node with a table that exceeds its memory limits.
 type spilling struct {
 	*testproc.Node
-	isFull               bool
-	rows                 int64
-	nodeBytes, sqldBytes int64 // memory limits
+	isFull     bool
+	rows       int64
+	limitBytes int64 // of the node, and of tarn-sqld
 }
 
 func startSpilling(t *testing.T) *spilling {
-	s := &spilling{isFull: os.Getenv("TARN_SPILL_MIB") != "", nodeBytes: 128 << 20, sqldBytes: 64 << 20}
+	s := &spilling{isFull: os.Getenv("TARN_SPILL_MIB") != "", limitBytes: 64 << 20}
 	s.rows = int64(envInt(t, "TARN_SPILL_MIB", 64)) << 20 / spillRowBytes
 	if s.isFull {
-		s.nodeBytes = spillLimit
-		s.sqldBytes = spillLimit
+		s.limitBytes = spillLimit
 	}
 
 	s.Node = testproc.Start(t,
 		"--sqld", testproc.SQLD, "--postgres", "127.0.0.1:0",
-		"--memory-limit", fmt.Sprintf("%dMiB", s.nodeBytes>>20), "--sqld-memory", fmt.Sprintf("%dMiB", s.sqldBytes>>20),
+		"--memory-limit", fmt.Sprintf("%dMiB", s.limitBytes>>20),
 	)
 	s.Tarn("query", fmt.Sprintf(spillTable, spillStep, s.rows))
 	return s
@@ -262,7 +261,7 @@ func (s *spilling) wantBounded(t *testing.T) {
 	node := s.PeakBytes() - testproc.MemoryBytes(t, s.PID(), "RssFile")
 	worker := testproc.MemoryBytes(t, s.worker(), "VmHWM") - testproc.MemoryBytes(t, s.worker(), "RssFile")
 	t.Logf("peak memory: node %d MiB, tarn-sqld %d MiB", node>>20, worker>>20)
-	if node > spillLimit || worker > 2*s.sqldBytes+256<<20 {
+	if node > spillLimit || worker > 2*s.limitBytes+256<<20 {
 		t.Error("a process has exceeded its memory bound")
 	}
 }

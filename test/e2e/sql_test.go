@@ -213,7 +213,7 @@ func TestKilledSQLD(t *testing.T) {
 // answers.
 func TestHungryQuery(t *testing.T) {
 	t.Parallel()
-	n, _ := startShop(t, "--sqld-memory", "256MiB", "--sqld-spill", "64MiB")
+	n, _ := startShop(t, "--memory-limit", "256MiB", "--sqld-spill", "64MiB")
 	c := n.Dial()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -239,7 +239,7 @@ func TestHungryQuery(t *testing.T) {
 // next statement gets its answer.
 func TestHungryValue(t *testing.T) {
 	t.Parallel()
-	n := startSQLNode(t, "--sqld-memory", "64MiB")
+	n := startSQLNode(t, "--memory-limit", "64MiB")
 	r := n.Try("query", "SELECT list_sum(range(1000000000))")
 	if r.Status == 0 || !strings.Contains(r.Stderr, "the limit of the process is 64 MiB") {
 		t.Errorf("a list of 8 GB: status %d, %s", r.Status, r.Stderr)
@@ -346,12 +346,12 @@ func TestLargeJoins(t *testing.T) {
 		"CREATE TABLE gifts AS SELECT i AS id, i * 7 % 60000 AS giver, i * 11 % 60000 AS taker FROM range(2000) r(i)")
 	const join = "SELECT count(*) FROM gifts g, people a, people b WHERE g.giver = a.id AND g.taker = b.id AND " +
 		"a.school = b.school"
-	if plan := n.Query("EXPLAIN " + join); !strings.Contains(plan, "joined in the order of the statement") {
+	if plan := n.Query("EXPLAIN " + join); !strings.Contains(plan, "a.school = b.school is checked after the other") {
 		t.Errorf("the plan is %s", plan)
 	}
 	n.WantQuery(join, "400")
 	plan := n.Query("EXPLAIN SELECT count(*) FROM gifts g, people a, people b WHERE g.giver = a.id AND g.taker = b.id")
-	if strings.Contains(plan, "order of the statement") {
+	if strings.Contains(plan, "after the other joins") {
 		t.Errorf("the plan of a join without text is %s", plan)
 	}
 }

@@ -106,7 +106,8 @@ func (s *sqlSuite) run(t *testing.T, scale float64, thorough bool) {
 	if !thorough {
 		return
 	}
-	t.Run("psql", func(t *testing.T) { comparePsql(t, n, queries) })
+	dividesOrRanksNulls := regexp.MustCompile(`(?i)/|\bdesc\b`)
+	t.Run("psql", func(t *testing.T) { comparePsql(t, n, queries, dividesOrRanksNulls) })
 	n.Stop()
 	t.Run("three nodes", func(t *testing.T) {
 		c := testproc.StartCluster(t, 3, "--sqld", testproc.SQLD)

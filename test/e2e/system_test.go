@@ -45,7 +45,8 @@ func TestSystemTablesOnPostgresPort(t *testing.T) {
 	want("SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity", "only as a whole column")
 	want("SELECT DISTINCT pg_cancel_backend(0) canceled", "f")
 	textAnswer(t, operator, "CREATE VIEW trap AS SELECT {'pg_terminate_backend': "+pid+"::BIGINT} AS x")
-	want("SELECT x FROM trap, pg_stat_activity", "only as whole columns")
+	want("SELECT x FROM trap, pg_stat_activity", `{"pg_terminate_backend":`) // only data: the victim lives on
+	want("SELECT x, pg_cancel_backend(0) FROM trap", "only as whole columns")
 
 	state := "SELECT state FROM pg_catalog.pg_stat_activity WHERE application_name = 'report'"
 	for _, stop := range []func(){

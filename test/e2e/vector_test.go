@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-
-	"github.com/tarnlake/tarn/api/wire"
 )
 
 const createItems = `CREATE TABLE items (id INTEGER PRIMARY KEY, kind TEXT, v FLOAT[3]);
@@ -34,6 +32,19 @@ func TestSearchVectors(t *testing.T) {
 		{"SELECT id, rank() OVER (ORDER BY d) FROM " + top + " q ORDER BY 2", "2,1\n1,2"},
 		{"SELECT id FROM copied ORDER BY approx_cosine_distance(v, [0, 1, 0]) LIMIT 1", "5"},
 		{"SELECT count(*) FROM items a, items b WHERE array_distance(a.v, b.v) = 5", "2"},
+		{"SELECT count(*) FROM items a, items b WHERE approx_distance(a.v, b.v) = 5", "2"},
+		{"SELECT id FROM items WHERE approx_distance(v, [3, 4, 0]) = 0", "2"},
+		{"SELECT id FROM items WHERE md5(kind) <> '' ORDER BY approx_cosine_distance(v, '[3,4,0]') LIMIT 1", "2"},
+		{
+			"SELECT id FROM items WHERE id IN (SELECT id FROM copied WHERE id <> 2) " +
+				"ORDER BY approx_distance(v, '[3,4,0]') LIMIT 1",
+			"1",
+		},
+		{
+			"SELECT id FROM items i FULL JOIN copied USING (id) " +
+				"ORDER BY approx_negative_inner_product(i.v, '[1,0,0]') LIMIT 1",
+			"2",
+		},
 		{"SELECT typeof(v), v[2]::INTEGER FROM items WHERE id = 2", "FLOAT[3],4"},
 		{
 			"SELECT count(*) FROM items " +
@@ -74,11 +85,8 @@ func TestSearchVectors(t *testing.T) {
 	}
 
 	for query, want := range map[string]string{
-		"SELECT approx_distance(v, [1, 2, 3]) FROM items":                              wire.RankingRule,
-		"SELECT a.id FROM items a, items b ORDER BY approx_distance(a.v, b.v) LIMIT 1": wire.RankingRule,
-		"DELETE FROM items WHERE approx_distance(v, [1, 2, 3]) < 1":                    wire.RankingRule,
-		"SELECT id FROM items ORDER BY approx_distance(v, [1, 2]) LIMIT 1":             "expected 3 dimensions, not 2",
-		"SELECT id FROM items ORDER BY approx_distance(v, '[1, 2, nan]') LIMIT 1":      "cannot contain NaN",
+		"SELECT id FROM items ORDER BY approx_distance(v, [1, 2]) LIMIT 1":        "expected 3 dimensions, not 2",
+		"SELECT id FROM items ORDER BY approx_distance(v, '[1, 2, nan]') LIMIT 1": "cannot contain NaN",
 		"SELECT id FROM items ORDER BY approx_distance(kind, [1, 2, 3]) LIMIT 1": "needs a column " +
 			"of type FLOAT[n]",
 		"INSERT INTO items VALUES (6, 'c', [1, 2])":       "expected 3 dimensions, not 2",

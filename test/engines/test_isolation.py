@@ -92,7 +92,7 @@ def test_expired_snapshot_is_a_conflict(lake: Lake) -> None:
     stale = [append_of(table, 7), assertion_of(table)]
     table.append(ids(7))
     lake.query(f"INSERT INTO {name} VALUES (8)")
-    lake.tarn("table", "expire", name, "--yes")
+    lake.tarn("table", "expire", name, "--yes", "--force")
     assert len(lake.history(name)) == 1
 
     assert [send(table, request).status_code for request in stale] == [409, 409]

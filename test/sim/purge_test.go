@@ -48,7 +48,10 @@ func isPerson(row bank.Row) bool { return row.ID%17 == 0 }
 func (l *process) newPurges() *purge.Service {
 	return purge.New(purge.Config{
 		Engine: l.eng.Load(), Cluster: l.c.id, Node: l.node.id, Places: l.place, SaveReads: func() error { return nil },
-		Rebuild: func(ctx context.Context, view *catalog.Snapshot) error { return l.views().Rebuild(ctx, view) },
+		RemoveOldCatalogs: func() error { return nil },
+		Rebuild: func(ctx context.Context, view *catalog.Snapshot) error {
+			return l.views().Rebuild(ctx, view)
+		},
 	})
 }
 

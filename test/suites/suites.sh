@@ -13,7 +13,8 @@ cd "$(dirname "$0")/../.."
 node_packages=(./daemon ./test/sim ./daemon/service/{bucket,matview,task} ./daemon/port/kafka ./daemon/catalog/rights)
 
 concurrent_packages=(
-  ./client ./fuse{,/dropbox} ./tiering{,/blockcache,/vault} ./internal/{job,progress,share} ./format/files/source/pipe
+  ./client{,/lease} ./fuse{,/staging}
+  ./tiering{,/blockcache,/vault} ./internal/{job,progress,share} ./format/files/source/pipe
   ./daemon/{auth,catalog/replica,sql/sidecar} ./daemon/port/{flight,gateway} ./daemon/cluster/{gossip,peer}
   ./daemon/query/{ordered,quota} ./daemon/storage/{repair,shards} ./daemon/write/{ingest,merge,transaction}
 )
@@ -102,6 +103,11 @@ suite_aged() { ## the restore drill, a join and a replacement on 100,000 segment
   fi
   TARN_AGED=small go_test test/cluster -count=1 -run '^TestAgedProcedures' .
   TARN_AGED=large TARN_TUNING=production TARN_PATIENCE=30m go_test test/cluster -count=1 -run '^TestAged(Drill|Join)' .
+
+  # These benchmarks fail beyond their limits of time and memory.
+  go_test test/cluster -run '^$' -bench Failover -benchtime 1x .
+  go_test . -run '^$' -bench RoutineOperations -benchtime 20x ./daemon/service/backup
+  go_test . -run '^$' -bench LargeRestore -benchtime 1x ./daemon/service/backup
 }
 
 suite_kill() { ## kill -9 during appends, 200 times
@@ -131,9 +137,10 @@ suite_deploy() { ## the packages and the Ansible role, on four machines that boo
   echo 'PASS: deploy.sh'
 }
 
-suite_mount() { ## DuckDB and ClickHouse on a mount, beside commits and killed nodes; the drop box
+suite_mount() { ## DuckDB and ClickHouse on a mount, beside commits and killed nodes
   need clickhouse
-  TARN_MOUNT_QUERIES=$(size 6 200) e2e 'Mount|PartitionValues'
+  TARN_MOUNT_QUERIES=$(size 6 200) e2e 'Mount'
+  TARN_MOUNT_FOR=${FOR:-$(size 1m 20m)} e2e TestMountSoak
 }
 
 suite_files() { ## the files of a mount in DuckDB, ClickHouse, pandas, Polars, pyarrow, Spark, Go and JavaScript
@@ -171,6 +178,11 @@ suite_drivers() { ## every type as a parameter in eight drivers; Django and pg_d
 suite_dbt() { ## dbt's models and snapshots, built twice
   need dbt
   e2e '^TestDBT$'
+}
+
+suite_warehouse() { ## Alembic, dlt, pandas' to_sql, Ibis, DuckDB's extension postgres, and dbt's tests for adapters
+  need warehouse
+  pytest warehouse test/warehouse ${SHORT:+--short -k 'not dbt or PersistDocs or ModelConstraints'}
 }
 
 suite_tools() { ## ODBC and Apache Superset (1.2 GiB); PICTURE=docs/guides/superset.png renews the screenshot

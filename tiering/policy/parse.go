@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/span"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -21,7 +22,7 @@ import (
 //	step     = [ "then" ] ( tier [ "for" age | "until" age ] | "vault" name { "and" name } )
 //	keep     = "keep" tier "while" "read" "more" "than" number "times" "a" unit
 //	age      = number unit
-//	unit     = "hour" | "day" | "week" | "month" | "year", also with an s
+//	unit     = "hour" | "day" | "week" | "month" | "year", or another spelling of package span
 //
 // "for" counts from the end of the step before, and "until" from the time of the row.
 
@@ -275,14 +276,31 @@ func (r *policyParser) tier() string {
 	return tier
 }
 
+// age parses a duration such as 30d or 6 months. It refuses minutes, because the author of "delete after 120m" may mean
+// months.
 func (r *policyParser) age() time.Duration {
-	n := r.number()
-	unit := r.unit()
-	hours := math.Round(n * float64(unit) / float64(time.Hour))
-	if hours < 1 || hours > float64(maxAge/time.Hour) {
-		r.fail("an age must be between 1 hour and %s", Text(maxAge))
+	number := strings.TrimRightFunc(r.text[r.at:r.end], unicode.IsLetter)
+	if number == "" {
+		r.fail("expected a number, found %s", r.found())
 	}
-	return time.Duration(hours) * time.Hour
+	r.end = r.at + len(number) // the unit is the next word, also without a space
+	r.next()
+	length := lengthOf(number + " " + r.word).Round(time.Hour)
+	r.unit()
+	if length < time.Hour || length > maxAge {
+		r.fail("an age must be between 1 hour and %s, and a fraction of a year must be whole months", Text(maxAge))
+	}
+	return length
+}
+
+// lengthOf returns the length of a duration with fixed months and years, or 0 if it is invalid.
+func lengthOf(text string) time.Duration {
+	age, err := span.ParseAge(text)
+	if err != nil {
+		return 0
+	}
+	months := time.Duration(age.Months)
+	return months/12*Year + months%12*Month + age.Rest
 }
 
 func (r *policyParser) number() float64 {
@@ -295,8 +313,9 @@ func (r *policyParser) number() float64 {
 }
 
 func (r *policyParser) unit() time.Duration {
+	length := lengthOf("1 " + r.word)
 	for _, u := range units {
-		if r.word == u.name || r.word == u.name+"s" {
+		if u.length == length {
 			r.next()
 			return u.length
 		}

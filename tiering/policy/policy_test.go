@@ -47,6 +47,8 @@ func TestForms(t *testing.T) {
 		"hot for 30 days, then cold; keep hot while read more than 20 times a week": "hot for 30 days, then cold; " +
 			"keep hot while read more than 20 times a week",
 		"cold": "cold",
+		"hot for 30d, warm until 12 months, cold; delete after 7y": "hot for 30 days, warm until 1 year, then cold; " +
+			"delete after 7 years",
 		"HOT for 1 Week, then Cold for 1 month, archive":   "hot for 7 days, cold until 37 days, then archive",
 		"hot for 0.5 days,\n\tcold;delete after 730 days;": "hot for 12 hours, then cold; delete after 2 years",
 		`by "ordered at"; warm`:                            `warm; by "ordered at"`,
@@ -73,6 +75,7 @@ func TestErrors(t *testing.T) {
 		"hot for 30, then cold":              "column 11: expected hours, days, weeks, months or years, found \",\"",
 		"cold for 1 day, hot":                "column 20: hot comes after cold, but it is not slower",
 		"hot until 1 year, warm until 1 day": "rows would leave warm before they arrive there",
+		"hot; delete after 120m":             "expected hours, days, weeks, months or years",
 		"hot, cold":                          "rows never leave hot",
 		"delete after 1 day":                 "the policy names no tier",
 		"hot; keep hot while read 3 times":   "expected \"more\", found \"3\"",

@@ -184,7 +184,7 @@ func (v *Vault) RepairPages(wanted Set, progress func(File) error) error {
 			}
 			files = other.filesToKeep(volume, files, wanted.Has)
 			files = slices.DeleteFunc(files, func(f File) bool { return f.Damaged || mirror.Has(f.Ref()) })
-			if err := mirror.copyFrom(other, volume, files); err != nil {
+			if err := mirror.copyFrom(other, volume, files, false /* keepDamaged */); err != nil {
 				return err
 			}
 		}

@@ -1,6 +1,7 @@
 package vault
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -13,8 +14,20 @@ import (
 // compacts the volumes with less than one third wanted bytes, unless a wanted file is damaged or the vault is full.
 // Volumes with archived rows are kept, unless archives is set.
 func (v *Vault) Prune(wanted func(Ref) bool, archives bool) (removed int, _ error) {
+	return v.prune(wanted, archives, 1.0/3)
+}
+
+// Repack is Prune for a full vault, where it is worth copying nine bytes to free one. It keeps archived rows.
+func (v *Vault) Repack(wanted func(Ref) bool) error {
+	_, err := v.prune(wanted, false /* archives */, 0.9)
+	return err
+}
+
+// prune compacts the volumes whose wanted bytes are less than a share of all their bytes.
+func (v *Vault) prune(wanted func(Ref) bool, archives bool, minShare float64) (removed int, _ error) {
 	defer v.resetIndex()
 	var sparse []*volumeState
+	keptBytes := map[*volumeState]int64{}
 	for _, volume := range v.sortedVolumes() {
 		if isArchive(volume.name) && !archives {
 			continue
@@ -29,13 +42,16 @@ func (v *Vault) Prune(wanted func(Ref) bool, archives bool) (removed int, _ erro
 				return removed, err
 			}
 			removed++
-		case 3*totalSize(kept) < totalSize(files):
+		case float64(totalSize(kept)) < minShare*float64(totalSize(files)):
+			keptBytes[volume] = totalSize(kept)
 			sparse = append(sparse, volume)
 		}
 	}
 
+	// The small copies make room for the large ones.
+	slices.SortStableFunc(sparse, func(a, b *volumeState) int { return cmp.Compare(keptBytes[a], keptBytes[b]) })
 	for _, volume := range sparse {
-		err := v.compact(volume, wanted)
+		err := v.compact(volume, wanted, false /* keepDamaged */)
 		if errors.Is(err, ErrWrongBytes) || errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
 			continue
 		}
@@ -64,7 +80,7 @@ func (v *Vault) filesToKeep(volume *volumeState, files []File, wanted func(Ref) 
 }
 
 // Erase removes every copy of some files, by copying the other files of their volumes to new volumes. It fails if a
-// volume cannot be read, or if another file of such a volume has no intact copy.
+// volume cannot be read. A damaged file is copied as it is and marked, so that it does not keep the erased files.
 func (v *Vault) Erase(isErased func(Ref) bool) error {
 	defer v.resetIndex()
 	for _, volume := range v.sortedVolumes() {
@@ -75,7 +91,8 @@ func (v *Vault) Erase(isErased func(Ref) bool) error {
 		if !slices.ContainsFunc(files, func(f File) bool { return isErased(f.Ref()) }) {
 			continue
 		}
-		if err := v.compact(volume, func(f Ref) bool { return !isErased(f) }); err != nil {
+		isKept := func(f Ref) bool { return !isErased(f) }
+		if err := v.compact(volume, isKept, true /* keepDamaged */); err != nil {
 			return fmt.Errorf("volume %s cannot be rewritten: %w", v.tarOf(volume.name), err)
 		}
 	}
@@ -83,19 +100,19 @@ func (v *Vault) Erase(isErased func(Ref) bool) error {
 }
 
 // compact replaces a volume with a new volume that has only the wanted files.
-func (v *Vault) compact(volume *volumeState, wanted func(Ref) bool) error {
+func (v *Vault) compact(volume *volumeState, wanted func(Ref) bool, keepDamaged bool) error {
 	files, err := v.filesOf(volume)
 	if err != nil {
 		return err
 	}
-	if err := v.copyFrom(v, volume, v.filesToKeep(volume, files, wanted)); err != nil {
+	if err := v.copyFrom(v, volume, v.filesToKeep(volume, files, wanted), keepDamaged); err != nil {
 		return err
 	}
 	return v.removeVolume(volume)
 }
 
 // copyFrom copies some files of a volume, which may be in another folder, to a new volume.
-func (v *Vault) copyFrom(folder *Vault, volume *volumeState, files []File) error {
+func (v *Vault) copyFrom(folder *Vault, volume *volumeState, files []File, keepDamaged bool) error {
 	if len(files) == 0 {
 		return nil
 	}
@@ -109,6 +126,7 @@ func (v *Vault) copyFrom(folder *Vault, volume *volumeState, files []File) error
 		return err
 	}
 	defer w.Abort()
+	w.keepsDamaged = keepDamaged
 
 	for _, f := range files {
 		if err := w.Add(f, io.NewSectionReader(src, f.Offset, f.Size)); err != nil {

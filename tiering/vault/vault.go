@@ -115,7 +115,8 @@ func openFolder(s Store, folder string) (*Vault, error) {
 	}
 	v := &Vault{store: s, folder: folder, volumes: map[string]*volumeState{}}
 	for _, name := range names {
-		if volume, isTar := strings.CutSuffix(name, tarSuffix); isTar {
+		isHidden := strings.HasPrefix(name, ".") // macOS adds ._NAME when it copies a vault
+		if volume, isTar := strings.CutSuffix(name, tarSuffix); isTar && !isHidden {
 			v.volumes[volume] = &volumeState{name: volume}
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tarnlake/tarn/test/kit"
 	"golang.org/x/sys/unix"
 )
 
@@ -357,5 +358,29 @@ func TestSameName(t *testing.T) {
 			t.Errorf("file %d has %d bytes, %v", n, len(got), err)
 		}
 		src.Close()
+	}
+}
+
+func TestEraseBesideDamagedFile(t *testing.T) {
+	dir := t.TempDir()
+	v := openDir(t, dir)
+	write(t, v, 1, 2, 3)
+	path := tars(t, dir)[0]
+	volume := kit.Must(os.ReadFile(path))
+	volume[bytes.Index(volume, content(2))] ^= 1
+	kit.NoError(t, os.Remove(path))
+	kit.NoError(t, os.WriteFile(path, volume, 0o600))
+
+	kit.NoError(t, v.Erase(func(f Ref) bool { return f.Base == "1.seg" }))
+	for _, path := range tars(t, dir) {
+		if bytes.Contains(kit.Must(os.ReadFile(path)), content(1)) {
+			t.Errorf("%s still has the erased file", path)
+		}
+	}
+	for _, v := range []*Vault{v, openDir(t, dir)} {
+		check(t, v, 3)
+		if damaged := fileOf(t, 2).Ref(); v.Has(damaged) || !v.Lists(damaged) {
+			t.Error("the damaged file was not kept and marked")
+		}
 	}
 }

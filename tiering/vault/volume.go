@@ -32,6 +32,8 @@ type Volume struct {
 	size   int64
 	files  []File
 	ended  bool
+
+	keepsDamaged bool // Add marks a file with another hash as damaged, instead of failing
 }
 
 // archiveSuffix marks volumes that may hold the only copy of their rows. A backup in another vault may depend on them,
@@ -108,8 +110,17 @@ func (w *Volume) Add(f File, r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	if got := tiering.HashText(hash.Sum128()); readErr != nil || got != f.Hash {
-		return fmt.Errorf("%w: file %s has hash %s, expected %s: %v", ErrWrongBytes, f.Name, got, f.Hash, readErr)
+	if readErr != nil {
+		return fmt.Errorf("%w: file %s cannot be read: %v", ErrWrongBytes, f.Name, readErr)
+	}
+	if got := tiering.HashText(hash.Sum128()); got != f.Hash {
+		if !w.keepsDamaged {
+			return fmt.Errorf("%w: file %s has hash %s, expected %s", ErrWrongBytes, f.Name, got, f.Hash)
+		}
+		f.Damaged = true
+		if err := w.vault.DiscardBaseline(); err != nil {
+			return err
+		}
 	}
 	w.files = append(w.files, f)
 	return nil

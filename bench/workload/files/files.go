@@ -17,12 +17,12 @@ var Mount = []harness.Workload{
 	{
 		Name:  "mount-warm",
 		Title: "Repeated queries by DuckDB",
-		Run:   withTables((*fixture).warm, lines, parts, orderLines),
+		Run:   withTables((*fixture).warm, lines, parts, orderLines, shopLines),
 	},
 	{
 		Name:  "mount-first",
 		Title: "The first and second query on a new mount",
-		Run:   withTables((*fixture).firstTouch, lines, parts, orderLines),
+		Run:   withTables((*fixture).firstTouch, lines, parts, orderLines, shopLines),
 	},
 	{
 		Name:  "mount-list",

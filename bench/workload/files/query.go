@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// query is a DuckDB query. LINES, PARTS and ORDER_LINES are placeholders for those tables' files.
+// query is a DuckDB query. Table names in capitals are placeholders for files; see query.on.
 type query struct {
 	name, text string
 }
@@ -40,10 +40,21 @@ var queries = []query{
 	},
 }
 
-// mountQueries adds the monthly revenue, which is many users' first query.
-var mountQueries = append(slices.Clip(queries), query{
-	"order lines by month",
-	"SELECT year(ordered_at), month(ordered_at), count(*), sum(quantity * unit_price) FROM ORDER_LINES GROUP BY ALL",
+// mountQueries adds a query that names a partition's directory, and the revenue, which is many users' first query.
+var mountQueries = slices.Concat(queries, []query{
+	{
+		"one of 40 directories",
+		"SELECT mode, count(*), sum(quantity), sum(extended_price) FROM ONE_REGION GROUP BY ALL",
+	},
+	{
+		"order lines by month",
+		"SELECT year(ordered_at), month(ordered_at), count(*), sum(quantity * unit_price) FROM ORDER_LINES " +
+			"GROUP BY ALL",
+	},
+	{
+		"order lines by country",
+		"SELECT country, sum(quantity * unit_price) FROM SHOP_LINES GROUP BY ALL",
+	},
 })
 
 // allColumns is a query that reads every value of the order lines table.
@@ -52,8 +63,13 @@ var allColumns = query{name: "all columns", text: "SELECT bit_xor(hash(COLUMNS(*
 // on returns the query's SQL for the tables below a directory.
 func (q query) on(root string) string {
 	files := func(t table) string { return fmt.Sprintf("read_parquet('%s/%s/**/*.parquet')", root, t.name) }
-	return strings.NewReplacer("ORDER_LINES", files(orderLines), "LINES", files(lines), "PARTS", files(parts)).
-		Replace(q.text)
+	return strings.NewReplacer(
+		"ORDER_LINES", files(orderLines),
+		"SHOP_LINES", files(shopLines),
+		"LINES", files(lines),
+		"PARTS", files(parts),
+		"ONE_REGION", fmt.Sprintf("read_parquet('%s/%s/*r07/*.parquet')", root, lines.name),
+	).Replace(q.text)
 }
 
 // trial has the times of a query on the mount and on the local files.

@@ -29,6 +29,10 @@ var (
 	large = table{"large", "", (*fixture).writeLarge}
 
 	orderLines = table{"order_lines", "month(ordered_at)", (*fixture).writeOrderLines}
+
+	// shopLines has the same rows and local files, but is loaded from the output of "tarn generate", as in the
+	// tutorial. Those files end within months, which leaves small segments beside large ones.
+	shopLines = table{"shop_lines", "month(ordered_at)", (*fixture).writeOrderLines}
 )
 
 const regions = 40
@@ -70,6 +74,14 @@ func (b *fixture) load(ctx context.Context, t table, dir string) error {
 		return err
 	}
 	args := []string{"ingest", t.name, dir, "--create", "--atomic"}
+	if t.name == shopLines.name {
+		shop := filepath.Join(b.Dir, "shop")
+		defer os.RemoveAll(shop)
+		if _, err := b.node.Run(ctx, "generate", shop, "--rows", fmt.Sprint(b.Rows), "--seed", "1"); err != nil {
+			return err
+		}
+		args = []string{"ingest", t.name, filepath.Join(shop, "order_lines"), "--create"}
+	}
 	if t.partitionBy != "" {
 		args = append(args, "--partition-by", t.partitionBy)
 	}

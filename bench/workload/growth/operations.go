@@ -43,7 +43,7 @@ var segmentOperations = []operation{
 	},
 	appendRow,
 	{"upsert, then Iceberg metadata", writePause, sequence(upsert, loadIceberg)},
-	{"upsert, then ls of a partition", mountPause, sequence(upsert, list("big/part=1"))},
+	{"upsert, then ls of a partition", mountPause, sequence(upsert, list("big/part_part=_1"))},
 	idleMount,
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/tarnlake/tarn/bench/result"
 )
 
-// Workloads measure buckets through the S3 port.
+// Workloads measure buckets through the S3 port and the mount.
 var Workloads = []harness.Workload{
 	{
 		Name:  "objects-requests",
@@ -31,6 +31,12 @@ var Workloads = []harness.Workload{
 		Name:  "objects-huge",
 		Title: "PUT and GET of an object of 5 GiB",
 		Run:   onTarn(measureHuge, "--memory-limit", "512MiB"),
+	},
+	{
+		Name:  "objects-mount",
+		Title: "Files in a writable mount, beside rclone mount on the S3 port",
+		Needs: []string{"s3-clients"},
+		Run:   compareMounts,
 	},
 }
 

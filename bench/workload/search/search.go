@@ -108,7 +108,7 @@ func load(ctx context.Context, n *engine.Node, path string, glosses []string) er
 func phrases(glosses []string, words int) (queries []string) {
 	r := rand.New(rand.NewPCG(25, uint64(words)))
 	for len(queries) < queriesPerWorkload {
-		if tokens := index.Tokens(glosses[r.IntN(len(glosses))]); len(tokens) >= words {
+		if tokens := index.Words(glosses[r.IntN(len(glosses))]); len(tokens) >= words {
 			queries = append(queries, strings.Join(tokens[r.IntN(len(tokens)-words+1):][:words], " "))
 		}
 	}

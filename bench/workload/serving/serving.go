@@ -19,15 +19,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Workloads are lookups by key, and statements that should cost no more.
+// Workloads are lookups by key, statements that should cost no more, and small statements that tools repeat.
 var Workloads = []harness.Workload{
 	workload("serving-wide", "Lookup by key, ten columns", wideLookup),
 	workload("serving-narrow", "Lookup by key, pgbench's table", narrowLookup, selectOne, cachedResult),
+	workload("executemany-simple", "executemany as psycopg2 sends it", executeMany(sendLiterals)...),
+	workload("executemany-pipeline", "executemany as psycopg 3 sends it", executeMany(sendPipeline)...),
+	workload("executemany-batch", "executeBatch as JDBC sends it", executeMany(sendBatches)...),
+	workload("serving-columns", "A query of information_schema.columns", listColumns),
 }
 
 const servedPerRound = 1000 // executions
 
-func servedRows(b *harness.Bench) int64 { return harness.Size[int64](b, 10_000, 1_000_000) }
+// rows returns the size of servedTables.
+func (q served) rows(b *harness.Bench) int64 {
+	if q.custom != nil {
+		return 1
+	}
+	return harness.Size[int64](b, 10_000, 1_000_000)
+}
 
 // servedTables have the same definition in Tarn and PostgreSQL. accounts is pgbench's table.
 const servedTables = `
@@ -45,6 +55,9 @@ type served struct {
 	name   string
 	sql    string
 	cached bool // Tarn's result cache is on
+
+	// custom replaces the executions of sql, and needs no rows in servedTables. It may be nil.
+	custom func(ctx context.Context, s *pgSession) (harness.Sample, error)
 }
 
 var (
@@ -91,12 +104,12 @@ func (s *pgSession) close() error {
 	return s.conn.Close(context.Background())
 }
 
-func servePostgreSQL(ctx context.Context, b *harness.Bench) (*pgSession, error) {
+func servePostgreSQL(ctx context.Context, rows int64) (*pgSession, error) {
 	server, err := pgserver.Start()
 	if err != nil {
 		return nil, err
 	}
-	s := &pgSession{rows: servedRows(b), pid: server.PID(), stop: server.Stop}
+	s := &pgSession{rows: rows, pid: server.PID(), stop: server.Stop}
 	if err := s.connect(ctx, server.ConnString()); err != nil {
 		return nil, err
 	}
@@ -109,7 +122,7 @@ func servePostgreSQL(ctx context.Context, b *harness.Bench) (*pgSession, error) 
 }
 
 // serveTarn starts a node with a PostgreSQL port, on a temporary lake.
-func serveTarn(ctx context.Context, b *harness.Bench, flags ...string) (*pgSession, error) {
+func serveTarn(ctx context.Context, b *harness.Bench, rows int64, flags ...string) (*pgSession, error) {
 	addr := harness.FreeAddress()
 	lake, err := os.MkdirTemp(b.Dir, "serving")
 	if err != nil {
@@ -122,7 +135,7 @@ func serveTarn(ctx context.Context, b *harness.Bench, flags ...string) (*pgSessi
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(lake))
 	}
-	s := &pgSession{rows: servedRows(b), pid: n.PID(), stop: func() {
+	s := &pgSession{rows: rows, pid: n.PID(), stop: func() {
 		n.Close()
 		os.RemoveAll(lake)
 	}}
@@ -140,6 +153,9 @@ func (s *pgSession) measure(ctx context.Context, q served, round int) (harness.S
 		if err := s.exec(ctx, fmt.Sprint("SET result_cache = ", q.cached)); err != nil {
 			return harness.Sample{}, err
 		}
+	}
+	if q.custom != nil {
+		return q.custom(ctx, s)
 	}
 	prepared, err := s.conn.Prepare(ctx, q.name, q.sql, nil)
 	if err != nil {
@@ -187,39 +203,47 @@ func (q served) trial(ctx context.Context, b *harness.Bench) (*harness.Trial, er
 	if !engine.HasFlag(b.Tarn, "--postgres") {
 		return nil, harness.Unavailable(errors.New("tarn server has no --postgres"))
 	}
-	session, err := serveTarn(ctx, b, "--sqld", b.SQLD)
+	session, err := serveTarn(ctx, b, q.rows(b), "--sqld", b.SQLD)
 	if err != nil {
 		return nil, err
 	}
 	once := func(round int) (harness.Sample, error) { return session.measure(ctx, q, round) }
-	return &harness.Trial{Unit: "µs", Once: once, Same: sameRows, Close: session.close}, nil
+	trial := &harness.Trial{Unit: "µs", Once: once, Same: sameRows, Close: session.close}
+	if q.custom != nil {
+		trial.Rounds = 1 // it is long, and warms itself up
+	}
+	return trial, nil
 }
 
-// workload compares statements with PostgreSQL. The first is a lookup, which is also the baseline of the others.
+// workload compares statements with PostgreSQL. If the first is a lookup, it is also the baseline of the others.
 func workload(name, title string, statements ...served) harness.Workload {
 	run := func(ctx context.Context, b *harness.Bench) error { return compareServing(ctx, b, statements) }
 	return harness.Workload{Name: name, Title: title, Needs: []string{"postgres"}, Run: run, Trial: statements[0].trial}
 }
 
 func compareServing(ctx context.Context, b *harness.Bench, statements []served) error {
-	peer, err := servePostgreSQL(ctx, b)
+	rows := statements[0].rows(b)
+	peer, err := servePostgreSQL(ctx, rows)
 	if err != nil {
 		return err
 	}
 	defer peer.close()
 	b.Origin.Versions["postgresql"], _, _ = strings.Cut(peer.conn.ParameterStatus("server_version"), " ")
-	ours, err := serveTarn(ctx, b)
+	ours, err := serveTarn(ctx, b, rows)
 	if err != nil {
 		return err
 	}
 	defer ours.close()
 
-	b.Note("%d rows", servedRows(b))
+	isLookup := statements[0].custom == nil
+	if isLookup {
+		b.Note("%d rows", rows)
+	}
 	for i, q := range statements {
 		if err := q.record(ctx, b, ours, peer); err != nil {
 			return fmt.Errorf("%s: %w", q.name, err)
 		}
-		if i > 0 {
+		if i > 0 && isLookup {
 			b.Record(q.name, "cpu-µs", "a lookup", b.Cases[0].Value(result.Tarn))
 		}
 	}

@@ -29,6 +29,7 @@ type table struct {
 	name       string
 	monthOf    string // partition column; "": no partitions. DuckDB has none
 	sortBy     string // comma-separated columns
+	primaryKey string // only in Tarn
 	clickhouse string // column definitions
 }
 
@@ -53,11 +54,8 @@ func (db *loadedDatabase) file(t table) string { return filepath.Join(db.dir, t.
 // loadedDatabases lets the workloads of a run share their tables.
 var loadedDatabases = map[*database]*loadedDatabase{}
 
-// prepareDatabase loads a database into each engine, once per run.
-func prepareDatabase(ctx context.Context, b *harness.Bench, d *database) (*loadedDatabase, error) {
-	if db := loadedDatabases[d]; db != nil {
-		return db, nil
-	}
+// locate returns the places of a database in the cache.
+func (d *database) locate(b *harness.Bench) *loadedDatabase {
 	dir := filepath.Join(b.Cache, fmt.Sprintf("%s-%d", d.name, b.Rows))
 	db := &loadedDatabase{
 		database: d,
@@ -74,7 +72,25 @@ func prepareDatabase(ctx context.Context, b *harness.Bench, d *database) (*loade
 	if d.clickhouse {
 		db.kinds = append(db.kinds, engine.MergeTree)
 	}
+	return db
+}
 
+// ownLake loads a database into a lake in b's directory, unless it is there already. Each of two builds has its own.
+func ownLake(ctx context.Context, b *harness.Bench, d *database) (engine.Place, error) {
+	db := d.locate(b)
+	db.place.Lake = filepath.Join(b.Dir, d.name)
+	if harness.Exists(db.place.Lake) {
+		return db.place, nil
+	}
+	return db.place, db.fill(ctx, b)
+}
+
+// prepareDatabase loads a database into each engine, once per run.
+func prepareDatabase(ctx context.Context, b *harness.Bench, d *database) (*loadedDatabase, error) {
+	if db := loadedDatabases[d]; db != nil {
+		return db, nil
+	}
+	db := d.locate(b)
 	if !b.Reuse || !harness.Exists(db.place.Lake) {
 		if err := db.fill(ctx, b); err != nil {
 			return nil, fmt.Errorf("%s: %w", d.name, err)
@@ -160,6 +176,9 @@ func (db *loadedDatabase) ingest(ctx context.Context, n *engine.Node, t table, f
 	}
 	if t.sortBy != "" {
 		args = append(args, "--sort-by", t.sortBy)
+	}
+	if t.primaryKey != "" {
+		args = append(args, "--primary-key", t.primaryKey)
 	}
 	_, err := n.Run(ctx, append(args, flags...)...)
 	return err

@@ -231,7 +231,7 @@ func (m *scanTimings) coldRun(ctx context.Context, k engine.Kind, round int) err
 	sql = sql[:min(len(sql), coldQueries)]
 	total := time.Duration(0)
 	for _, s := range sql {
-		left, err := dropFromCache(k.Files(m.place))
+		left, err := harness.DropFromCache(k.Files(m.place))
 		if err != nil {
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -120,4 +121,51 @@ func queryCPU(e *engine.Engine, sql string) (time.Duration, error) {
 	time.Sleep(cleanupTime)
 	after, err := e.CPU()
 	return after - before, err
+}
+
+// trial measures one build by the geometric mean of the queries' CPU times.
+func (s suite) trial(ctx context.Context, b *harness.Bench) (*harness.Trial, error) {
+	queries, err := s.queries()
+	if err != nil {
+		return nil, err
+	}
+	place, err := ownLake(ctx, b, s.database)
+	if err != nil {
+		return nil, err
+	}
+	e, err := engine.Start(ctx, engine.TarnFlight, place)
+	if err != nil {
+		return nil, err
+	}
+
+	var answers []engine.Answer
+	for _, q := range queries { // this also warms the node up
+		_, answer, err := e.Ask(q.sql)
+		if err != nil {
+			return nil, errors.Join(err, e.Stop())
+		}
+		answers = append(answers, answer...)
+	}
+
+	once := func(int) (harness.Sample, error) {
+		sample := harness.Sample{Value: 1, Parts: map[string]float64{}, Answers: answers}
+		for _, q := range queries {
+			cpu, err := queryCPU(e, q.sql)
+			if err != nil {
+				return sample, err
+			}
+			sample.Parts[q.name] = harness.Millis(cpu)
+			sample.Value *= math.Pow(harness.Millis(cpu), 1/float64(len(queries)))
+		}
+		return sample, nil
+	}
+	same := func(before, now harness.Sample) error {
+		for i, q := range queries {
+			if err := q.same(before.Answers[i], now.Answers[i]); err != nil {
+				return fmt.Errorf("answer %s differently: %w", q.name, err)
+			}
+		}
+		return nil
+	}
+	return &harness.Trial{Unit: "cpu-ms", Rounds: 2, Once: once, Same: same, Close: e.Stop}, nil
 }

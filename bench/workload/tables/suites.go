@@ -20,6 +20,7 @@ var (
 	dashboardSuite = suite{database: shop, queries: dashboardQueries}
 	toolsSuite     = suite{database: shop, queries: toolsQueries}
 	tpchSuite      = suite{database: tpch, queries: tpchQueries}
+	tpcdsSuite     = suite{database: tpcds, queries: tpcdsQueries}
 	ssbSuite       = suite{database: ssb, queries: testQueries("ssb.sql")}
 	pageViewsSuite = suite{database: pageViews, queries: testQueries("hits.sql")}
 )
@@ -38,14 +39,17 @@ var toolsScript string
 
 func toolsQueries() ([]query, error) { return parseQueries(toolsScript, time.Now().UTC()), nil }
 
-// tpchQueries returns the queries of DuckDB's tpch extension.
-func tpchQueries() ([]query, error) {
+func tpchQueries() ([]query, error)  { return extensionQueries("tpch") }
+func tpcdsQueries() ([]query, error) { return extensionQueries("tpcds") }
+
+// extensionQueries returns the queries of one of DuckDB's benchmark extensions.
+func extensionQueries(name string) ([]query, error) {
 	duck, err := engine.OpenDuckDB("", 1)
 	if err != nil {
 		return nil, err
 	}
 	defer duck.Close()
-	rows, err := duck.Answer(context.Background(), "SELECT query FROM tpch_queries() ORDER BY query_nr")
+	rows, err := duck.Answer(context.Background(), "SELECT query FROM "+name+"_queries() ORDER BY query_nr")
 	return numbered(slices.Concat(rows...)), err
 }
 
@@ -140,6 +144,23 @@ var tpch = &database{name: "tpch", script: tpchScript, tables: []table{
 
 func tpchScript(b *harness.Bench, _ string) ([]string, error) {
 	return []string{fmt.Sprintf("CALL dbgen(sf = %g)", scaleFactor(b))}, nil
+}
+
+var tpcds = &database{name: "tpcds", script: tpcdsScript, tables: tablesNamed(`call_center catalog_page
+	catalog_returns catalog_sales customer customer_address customer_demographics date_dim household_demographics
+	income_band inventory item promotion reason ship_mode store store_returns store_sales time_dim warehouse web_page
+	web_returns web_sales web_site`)}
+
+// tpcdsScript has the scale factor 0.3 at the default row count.
+func tpcdsScript(b *harness.Bench, _ string) ([]string, error) {
+	return []string{fmt.Sprintf("CALL dsdgen(sf = %g)", max(0.01, 0.3*scaleFactor(b)))}, nil
+}
+
+func tablesNamed(names string) (tables []table) {
+	for name := range strings.FieldsSeq(names) {
+		tables = append(tables, table{name: name})
+	}
+	return tables
 }
 
 // scaleFactor is 1 at the default row count.

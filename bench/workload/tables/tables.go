@@ -15,9 +15,15 @@ var clickHouse = []string{"clickhouse"}
 var Suites = []harness.Workload{
 	{Name: "dashboard", Title: "Dashboard queries", Needs: clickHouse, Run: dashboardSuite.run},
 	{Name: "tools", Title: "Superset, Metabase, Grafana and dbt", Needs: clickHouse, Run: toolsSuite.run},
-	{Name: "tpch", Title: "TPC-H", Run: tpchSuite.run},
-	{Name: "ssb", Title: "Star Schema Benchmark", Run: ssbSuite.run},
-	{Name: "pageviews", Title: "Page views, modelled on ClickBench", Run: pageViewsSuite.run},
+	{Name: "tpch", Title: "TPC-H", Run: tpchSuite.run, Trial: tpchSuite.trial},
+	{Name: "tpcds", Title: "TPC-DS", Run: tpcdsSuite.run, Trial: tpcdsSuite.trial},
+	{Name: "ssb", Title: "Star Schema Benchmark", Run: ssbSuite.run, Trial: ssbSuite.trial},
+	{
+		Name:  "pageviews",
+		Title: "Page views, modelled on ClickBench",
+		Run:   pageViewsSuite.run,
+		Trial: pageViewsSuite.trial,
+	},
 }
 
 // Loads turn files into durable tables.

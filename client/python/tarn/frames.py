@@ -10,7 +10,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from .error import error
-from .types import cast
+from .types import cast, fold
 from .values import ConversionFailure, LossyValue, array_for, imported
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ def to_arrow(rows: Any, index: bool | None, schema: pa.Schema | None) -> pa.Tabl
     index says what happens to the index of a pandas.DataFrame: True sends it as columns, False omits it. None
     omits a default row-number index, and is an error for any other index. schema is the target table's, if it exists.
     """
-    types = {field.name.lower(): field.type for field in schema or ()}
+    types = {fold(field.name): field.type for field in schema or ()}
     pandas = imported("pandas")
     polars = imported("polars")
     try:
@@ -61,7 +61,7 @@ def sparse_keys(rows: Any) -> set[str]:
     if not isinstance(rows, Sequence):
         return set()
     counts = Counter(name for row in rows for name in row)
-    return {name.lower() for name, count in counts.items() if count < len(rows)}
+    return {fold(name) for name, count in counts.items() if count < len(rows)}
 
 
 def _columns_of(frame: pandas.DataFrame, index: bool | None) -> dict[str, Any]:
@@ -89,7 +89,7 @@ def _from_columns(columns: Mapping[str, Any], types: Mapping[str, pa.DataType]) 
             hint = 'pass the DataFrame itself, or to_dict("list"); write a single row as [{…}]'
             raise error("INVALID_ARGUMENT", f'column "{name}" is a {type(values).__name__}, not a list of values', hint)
         try:
-            arrays[name] = _column(values, types.get(str(name).lower(), pa.null()))
+            arrays[name] = _column(values, types.get(fold(str(name)), pa.null()))
         except ConversionFailure as cause:
             raise ValueError(f'column "{name}": {_message(cause)}') from cause
     return pa.table(arrays)

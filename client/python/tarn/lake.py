@@ -19,7 +19,7 @@ from .program import find_program, flags, run_program
 from .result import Result
 from .statement import Statement, request
 from .table import Table
-from .types import column_type_text, conform
+from .types import column_type_text, conform, fold
 from .write_tables import MovePosition, Position, TableWrite, write_tables
 
 if TYPE_CHECKING:
@@ -151,7 +151,7 @@ class Lake:
         if not sparse:
             return
         for field in self._act("tarn.table.get", {"name": table})["schema"]["fields"]:
-            if "default" in field and field["name"].lower() in sparse:
+            if "default" in field and fold(field["name"]) in sparse:
                 message = f'column "{field["name"]}" has the default {field["default"]["sql"]}, and only some of the rows have this key'
                 raise error("BAD_INPUT", message, "give every row the key, or append the rows without it separately")
 

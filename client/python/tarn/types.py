@@ -66,11 +66,16 @@ def _quoted(name: str) -> str:
     return '"' + name.replace('"', '""') + '"'
 
 
+def fold(name: str) -> str:
+    """Returns a name as Tarn compares it: with only its ASCII letters in lower case."""
+    return name.encode().lower().decode()
+
+
 def conform(rows: pa.Table, schema: pa.Schema) -> pa.Table:
     """Casts rows to the types of a table where that is lossless. The node rejects other types."""
-    wanted = {field.name.lower(): field.type for field in schema}
+    wanted = {fold(field.name): field.type for field in schema}
     for i, field in enumerate(rows.schema):
-        to = wanted.get(field.name.lower(), field.type)
+        to = wanted.get(fold(field.name), field.type)
         column = rows.column(i)
         if field.type == to:
             continue

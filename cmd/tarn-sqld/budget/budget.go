@@ -2,6 +2,7 @@
 //
 //	rows        a third: open results and uploads. The least recently read result of the user with the most gives way.
 //	statements  an eighth: long statements while they are translated and run. They wait for their turn.
+//	messages    an eighth: long messages from their first byte until they are answered. They wait too.
 package budget
 
 import (
@@ -13,16 +14,33 @@ import (
 )
 
 // Flag is the setting that raises the budget, for hints.
-const Flag = "--memory of tarn-sqld serve"
+const Flag = "--memory-limit of tarn server or tarn-sqld serve"
 
 // Budget is the memory of one process. It is safe for concurrent use.
-type Budget struct{ rows, statements *share.Pool }
+type Budget struct {
+	limit                      int64
+	rows, statements, messages *share.Pool
+}
 
 // New returns the budget of a process whose memory limit is the given number of bytes.
 func New(bytes int64) *Budget {
 	rows := share.WithReserve(bytes / 3)
 	rows.EvictOwn = true
-	return &Budget{rows: share.NewPool(rows), statements: share.NewPool(share.WithReserve(bytes / 8))}
+	return &Budget{
+		limit:      bytes,
+		rows:       share.NewPool(rows),
+		statements: share.NewPool(share.WithReserve(bytes / 8)),
+		messages:   share.NewPool(share.WithReserve(bytes / 8)),
+	}
+}
+
+// Limit returns the memory limit of the process, in bytes.
+func (b *Budget) Limit() int64 { return b.limit }
+
+// Message waits until a user has the memory to receive a message. The caller must close the lease. It must not hold
+// the memory of a statement, for which the owners of other messages may be waiting.
+func (b *Budget) Message(ctx context.Context, user string, bytes int64) (*share.Lease, error) {
+	return b.messages.Wait(ctx, user, bytes)
 }
 
 // shortStatement is the memory that a statement may use without waiting, in bytes.

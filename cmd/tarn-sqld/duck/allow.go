@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/internal/pgmath"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -45,10 +46,13 @@ var allowedText string
 // functions.
 var allowed = sync.OnceValue(func() map[object]bool {
 	all := map[object]bool{{function, "has_token"}: true}
-	for _, name := range expr.Rankings {
+	for op := range expr.PostgresAggregates {
+		all[objectNamed(function, string(op))] = true
+	}
+	for _, name := range slices.Concat(expr.Rankings, pgmath.Functions) {
 		all[objectNamed(function, name)] = true
 	}
-	for name := range jsonbFunctions {
+	for name := range scalarFunctions() {
 		all[objectNamed(function, name)] = true
 	}
 	for _, macro := range syntax.Split(postgresMacros + h3Macros) {
@@ -66,18 +70,11 @@ var allowed = sync.OnceValue(func() map[object]bool {
 
 // definedBy returns the view or macro that a CREATE statement defines.
 func definedBy(definition string) object {
-	var k kind
-	for t := range syntax.Scan(definition) {
-		switch {
-		case k != "":
-			return objectNamed(k, t.Value())
-		case t.Is("view"):
-			k = view
-		case t.Is("macro"):
-			k = function
-		}
+	name, isMacro := syntax.DefinedName(definition)
+	if isMacro {
+		return objectNamed(function, name)
 	}
-	return object{}
+	return objectNamed(view, name)
 }
 
 // lazyBuiltins returns functions that list DuckDB's objects of each kind on first use, which takes up to 50 ms.
@@ -107,7 +104,11 @@ func (c *Conn) checkName(k kind, path []string) error {
 		return ErrOnlyReads
 	}
 	o := objectNamed(k, path[len(path)-1])
-	if allowed()[o] || (len(path) == 1 && c.defined[o]) {
+	if len(path) == 1 && c.defined[o] {
+		return nil
+	}
+	if allowed()[o] {
+		c.readsCatalog = c.readsCatalog || describesTables(o)
 		return nil
 	}
 
@@ -137,6 +138,7 @@ var queryNodes = []string{"SELECT_NODE", "SET_OPERATION_NODE", "CTE_NODE", "RECU
 func (c *Conn) checkNode(node map[string]any) error {
 	nodeType, _ := node["type"].(string)
 	path := pathOf(node)
+	c.readsCatalog = c.readsCatalog || nodeType == "SHOW_REF" || namesSchema(stringsOf(node["column_names"]))
 	switch {
 	case strings.HasSuffix(nodeType, "_NODE") && !slices.Contains(queryNodes, nodeType):
 		return ErrOnlyReads

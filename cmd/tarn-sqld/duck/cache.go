@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/tarnlake/tarn/internal/lru"
 )
@@ -14,7 +16,7 @@ import (
 
 // caches are shared by the connections of a database.
 type caches struct {
-	accepted       *lru.Cache[cacheKey, bool] // the statements that have passed Conn.check
+	accepted       *lru.Cache[cacheKey, bool] // the statements that have passed Conn.check, with Conn.readsCatalog
 	columns        *lru.Cache[cacheKey, []Column]
 	roundsDecimals *lru.Cache[cacheKey, bool]
 }
@@ -40,16 +42,30 @@ func (c *Conn) checkKey(text string) cacheKey {
 		defined = append(defined, string(o.kind)+" "+o.name)
 	}
 	slices.Sort(defined)
-	return sha256.Sum256(fmt.Appendf(nil, "%q%s", defined, text))
+	return sha256.Sum256(fmt.Appendf(nil, "%q%s", defined, withoutIntegers(text)))
+}
+
+// separateInteger matches digits that cannot be a part of a built-in name, even within quotes.
+var separateInteger = regexp.MustCompile(`([ (,=<>])[0-9]+\b`)
+
+// withoutIntegers replaces integers by 0, so that lookups of different keys are checked once. It does not use Tarn's
+// scanner, on which the check must not depend.
+func withoutIntegers(text string) string {
+	// of a text that is worth the search
+	const maxBytes = 4096
+	if len(text) > maxBytes || strings.Contains(strings.ToLower(text), "uescape") { // it can make =0064 a letter
+		return text
+	}
+	return separateInteger.ReplaceAllString(text, "${1}0")
 }
 
 // bindKey hashes the inputs of DuckDB's binder. A type can depend on a parameter's value, as in round(price, $1).
 func (c *Conn) bindKey(text string) cacheKey {
 	inputs := fmt.Appendf(nil, "%q%q%q", text, c.zone, c.definitions)
-	for _, v := range c.views {
-		inputs = fmt.Appendf(inputs, "table %q", v.name)
-		for i, column := range v.source.columns {
-			inputs = fmt.Appendf(inputs, "%q%q", v.source.Schema.Field(i).Name, column.typeName)
+	for _, s := range c.sources {
+		inputs = fmt.Appendf(inputs, "table %q", s.name)
+		for i, column := range s.columns {
+			inputs = fmt.Appendf(inputs, "%q%q", s.Schema.Field(i).Name, column.typeName)
 		}
 	}
 	for _, value := range c.parameters {

@@ -12,7 +12,7 @@ import (
 func TestAcceptedOnlyWithItsDefinitions(t *testing.T) {
 	const text = "SELECT count(*) FROM duckdb_logs"
 	c := open(t, Options{MemoryBytes: 64 << 20})
-	if _, err := c.AddTable("duckdb_logs", numbers(3)); err != nil {
+	if err := c.AddTable("duckdb_logs", numbers(3)); err != nil {
 		t.Fatal(err)
 	}
 	_, err := query(c, text)
@@ -49,7 +49,7 @@ func TestDescribe(t *testing.T) {
 		c.SetParameters([]arrow.Array{values(t, arrow.PrimitiveTypes.Int32, test.digits)})
 		table := numbers(0)
 		table.Schema = arrow.NewSchema([]arrow.Field{{Name: "n", Type: test.column}}, nil)
-		if _, err := c.AddTable("t", table); err != nil {
+		if err := c.AddTable("t", table); err != nil {
 			t.Fatal(err)
 		}
 		if err := c.AddView("v", nil, test.view); err != nil {
@@ -61,5 +61,17 @@ func TestDescribe(t *testing.T) {
 			t.Fatalf("%v: got %s, %v", test, got, err)
 		}
 		columns[0].Name = "changed by the caller"
+	}
+}
+
+func TestWithoutIntegers(t *testing.T) {
+	for text, want := range map[string]string{
+		"SELECT md5(a1) FROM t WHERE id=77 OR id IN (1,22)": "SELECT md5(a1) FROM t WHERE id=0 OR id IN (0,0)",
+		`SELECT 1x, E'\144', U&"\0064"`:                     `SELECT 1x, E'\144', U&"\0064"`,
+		`FROM U&"a=0064" UEscape '='`:                       `FROM U&"a=0064" UEscape '='`,
+	} {
+		if got := withoutIntegers(text); got != want {
+			t.Errorf("got %s; want %s", got, want)
+		}
 	}
 }

@@ -24,7 +24,7 @@ func TestPanicInCallbackFailsTheStatement(t *testing.T) {
 	} {
 		for healthy := int64(0); ; healthy++ {
 			c := kit.Must(db.Connect(t.Context()))
-			kit.Must(c.AddTable("t", numbers(3)))
+			kit.NoError(t, c.AddTable("t", numbers(3)))
 			var calls atomic.Int64
 			stop := contain.Inject(func(point string) bool { return point == inCallback && calls.Add(1) > healthy })
 			got, err := query(c, test.text)

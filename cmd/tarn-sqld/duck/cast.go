@@ -4,25 +4,27 @@ import (
 	"math"
 	"time"
 
-	"github.com/tarnlake/tarn/api/schema/tzdb"
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/convert"
+	"github.com/tarnlake/tarn/api/schema"
 )
 
 // timeType is a date, time or timestamp type of DuckDB.
 type timeType struct {
 	name  string
-	unit  time.Duration
-	zoned bool
+	arrow arrow.DataType
 }
 
 var (
-	typeDate          = timeType{"DATE", 24 * time.Hour, false}
-	typeTime          = timeType{"TIME", time.Microsecond, false}
-	typeTimeNS        = timeType{"TIME_NS", time.Nanosecond, false}
-	typeTimestampS    = timeType{"TIMESTAMP_S", time.Second, false}
-	typeTimestampMS   = timeType{"TIMESTAMP_MS", time.Millisecond, false}
-	typeTimestamp     = timeType{"TIMESTAMP", time.Microsecond, false}
-	typeTimestampTZ   = timeType{"TIMESTAMPTZ", time.Microsecond, true}
-	typeTimestampTZNS = timeType{"TIMESTAMPTZ_NS", time.Nanosecond, true}
+	typeDate          = timeType{"DATE", arrow.FixedWidthTypes.Date32}
+	typeTime          = timeType{"TIME", arrow.FixedWidthTypes.Time64us}
+	typeTimeNS        = timeType{"TIME_NS", arrow.FixedWidthTypes.Time64ns}
+	typeTimestampS    = timeType{"TIMESTAMP_S", &arrow.TimestampType{Unit: arrow.Second}}
+	typeTimestampMS   = timeType{"TIMESTAMP_MS", &arrow.TimestampType{Unit: arrow.Millisecond}}
+	typeTimestamp     = timeType{"TIMESTAMP", &arrow.TimestampType{Unit: arrow.Microsecond}}
+	typeTimestampNS   = timeType{"TIMESTAMP_NS", &arrow.TimestampType{Unit: arrow.Nanosecond}}
+	typeTimestampTZ   = timeType{"TIMESTAMPTZ", arrow.FixedWidthTypes.Timestamp_us}
+	typeTimestampTZNS = timeType{"TIMESTAMPTZ_NS", arrow.FixedWidthTypes.Timestamp_ns}
 )
 
 // timeCast is a cast from or to a type with nanoseconds.
@@ -49,44 +51,23 @@ var timeCasts = []timeCast{
 	{typeTimestampTZNS, typeTimestampS, explicitOnly},
 	{typeTimestampTZNS, typeTimestampMS, explicitOnly},
 	{typeTimestampTZNS, typeTimestamp, explicitOnly},
+
+	// DuckDB would round the last nanosecond of a year into the next year. The costs are DuckDB's.
+	{typeTimestampNS, typeTimestamp, 120},
+	{typeTimestampNS, typeTimestampS, explicitOnly},
+	{typeTimestampNS, typeTimestampMS, explicitOnly},
+	{typeTimestampNS, typeTimestampTZ, explicitOnly},
+	{typeTimestampNS, typeDate, explicitOnly},
+	{typeTimestampNS, typeTime, explicitOnly},
+	{typeTimeNS, typeTime, explicitOnly},
 }
 
-// convert casts a value in the session's zone, and reports whether the result is in range.
-func (c timeCast) convert(v int64, zone *time.Location) (int64, bool) {
-	switch {
-	case c.from == typeDate && (v == math.MaxInt32 || v == -math.MaxInt32):
-		return v / math.MaxInt32 * math.MaxInt64, true
-	case isInfinite(v):
-		return v, true
-	case c.from.unit < c.to.unit:
-		return c.narrow(v, zone), true
-	}
-	return c.widen(v, zone)
-}
+// needsZone reports whether the result of the cast depends on the session's time zone.
+func (c timeCast) needsZone() bool { return schema.IsZoned(c.from.arrow) != schema.IsZoned(c.to.arrow) }
 
-// narrow rounds nanoseconds half away from 1970, like DuckDB.
-func (c timeCast) narrow(nanos int64, zone *time.Location) int64 {
-	unit := int64(c.to.unit)
-	v := nanos/unit + nanos%unit/(unit/2)
-	if !c.to.zoned {
-		v += tzdb.OffsetAt(time.Unix(0, nanos).Round(c.to.unit).Unix(), zone) * (1e9 / unit)
-	}
-	return v
-}
-
-func (c timeCast) widen(v int64, zone *time.Location) (nanos int64, fits bool) {
-	unit := int64(c.from.unit)
-	nanos = v * unit
-	if nanos/unit != v {
-		return 0, false
-	}
-	if c.from.zoned == c.to.zoned {
-		return nanos, true
-	}
-
-	local := time.Unix(0, nanos)
-	at := time.Unix(tzdb.FromLocal(local.Unix(), zone), int64(local.Nanosecond()))
-	return at.UnixNano(), at.Equal(time.Unix(0, at.UnixNano()))
+// in returns the conversion in a time zone. It is the one that the engine uses.
+func (c timeCast) in(zone *time.Location) convert.Func {
+	return convert.Rules{Mode: convert.Cast, Dialect: convert.DuckDB, Zone: zone}.Func(c.from.arrow, c.to.arrow)
 }
 
 func isInfinite(timestamp int64) bool {

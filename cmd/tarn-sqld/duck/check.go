@@ -25,7 +25,8 @@ func unsupported(format string, args ...any) error {
 // check rejects a statement that may do more than read tables. text has no comments.
 func (c *Conn) check(text string) error {
 	key := c.checkKey(text)
-	if _, accepted := c.db.accepted.Get(key); accepted || c.db.unchecked {
+	if readsCatalog, accepted := c.db.accepted.Get(key); accepted || c.db.unchecked {
+		c.readsCatalog = c.readsCatalog || readsCatalog || c.db.unchecked
 		return nil
 	}
 
@@ -39,7 +40,7 @@ func (c *Conn) check(text string) error {
 		}
 	})
 	if err == nil {
-		c.db.accepted.Put(key, true, entryBytes)
+		c.db.accepted.Put(key, c.readsCatalog, entryBytes)
 	}
 	return err
 }
@@ -47,14 +48,9 @@ func (c *Conn) check(text string) error {
 // queryTree returns the syntax tree of the only query in text. DuckDB cannot serialize EXPLAIN, so that prefix is left
 // out.
 func (c *Conn) queryTree(text string) (any, error) {
-	s := syntax.First(text)
-	prefix, err := s.Explain()
+	query, err := syntax.WithoutExplain(text)
 	if err != nil {
 		return nil, unsupported("%v", err)
-	}
-	query := text
-	if prefix.End > 0 {
-		query = text[s.Tokens[prefix.End-1].End():]
 	}
 
 	trees, err := c.parse(query)
@@ -80,9 +76,8 @@ func (c *Conn) queryTree(text string) (any, error) {
 // parse returns DuckDB's syntax trees of the queries in text, as decoded JSON. If text has other statements, the error
 // is ErrOnlyReads.
 func (c *Conn) parse(text string) ([]any, error) {
-	done := c.db.planning.prepare()
-	serialized := c.text("SELECT json_serialize_sql(" + quoteText(text) + ", skip_null := true, skip_empty := true)")
-	done()
+	const serialize = "SELECT json_serialize_sql($1, skip_null := true, skip_empty := true)"
+	serialized := c.text(syntax.Format(syntax.NewStatement(serialize, syntax.NewString(text))))
 
 	var result struct {
 		Failed     bool   `json:"error"`

@@ -14,37 +14,43 @@ type Coercion struct {
 	Possible []string // the types inside the list, struct or table function arguments that it becomes a part of
 }
 
-// Coercions returns the conversions of a query's string literals and parameters, by token index. It is nil if the query
-// has no plan.
-func (c *Conn) Coercions(query syntax.Statement) map[int]Coercion {
-	plan, text := c.decodedPlan(query.String())
+// Coercions returns the conversions of a query's string literals and parameters, by their position. It is nil if the
+// query has no plan.
+func (c *Conn) Coercions(query syntax.Stmt) map[syntax.Span]Coercion {
+	printed, positions := syntax.FormatMapped(query)
+	plan, text := c.decodedPlan(printed)
 	if member(plan, "plans") == nil {
 		return nil
 	}
 
-	tokenOf := c.locator(query, text)
+	constants := syntax.Constants(printed)
+	indexOf := c.locator(constants, text)
 	found := map[int]Coercion{}
 	inPlan := map[int]bool{}
 	var arguments []string
 	eachObject(plan, func(e map[string]any) {
-		if i, ok := tokenOf(e); ok {
+		if i, ok := indexOf(e); ok {
 			inPlan[i] = true
 		}
 		path, _ := member(e, "qname", "path").([]any)
-		if e["type"] == "LOGICAL_GET" && !slices.Contains(path, StandIn) {
+		if e["type"] == "LOGICAL_GET" && !slices.Contains(path, scanName) {
 			arguments = append(arguments, typesIn(e["parameters"])...)
 		}
 		if operands, _ := e["children"].([]any); e["type"] == "OPERATOR_CAST" && len(operands) == 1 {
-			noteCast(found, tokenOf, operands[0], typesIn(e["return_type"]))
+			noteCast(found, indexOf, operands[0], typesIn(e["return_type"]))
 		}
 	})
 
-	for i := range query.Tokens {
+	coercions := map[syntax.Span]Coercion{}
+	for i, constant := range constants {
 		if !inPlan[i] { // the plan has only the converted values of a table function's arguments
 			found[i] = Coercion{Possible: arguments}
 		}
+		if position, ok := positions.Find(constant.Pos().Start()); ok {
+			coercions[position] = found[i]
+		}
 	}
-	return found
+	return coercions
 }
 
 // decodedPlan returns the unoptimized plan of a query as decoded JSON, and the text that its locations refer to. The
@@ -59,8 +65,8 @@ func (c *Conn) decodedPlan(query string) (plan any, text string) {
 
 // noteCast records a cast for its operand, and for the elements of an operand that is a list, map or struct. types is
 // the target type, followed by the types inside it.
-func noteCast(found map[int]Coercion, tokenOf func(any) (int, bool), operand any, types []string) {
-	if i, ok := tokenOf(operand); ok && len(types) == 1 {
+func noteCast(found map[int]Coercion, indexOf func(any) (int, bool), operand any, types []string) {
+	if i, ok := indexOf(operand); ok && len(types) == 1 {
 		found[i] = Coercion{Type: types[0]}
 	} else if ok {
 		found[i] = Coercion{Possible: types}
@@ -69,7 +75,7 @@ func noteCast(found map[int]Coercion, tokenOf func(any) (int, bool), operand any
 	elements, _ := member(operand, "children").([]any)
 	if len(types) > 1 && len(typesIn(member(operand, "return_type"))) > 1 {
 		for _, element := range elements {
-			noteCast(found, tokenOf, element, types)
+			noteCast(found, indexOf, element, types)
 		}
 	}
 }
@@ -84,48 +90,33 @@ func typesIn(node any) (types []string) {
 	return types
 }
 
-// locator returns a function that finds the token of a constant in the plan of text, which is query with variables for
-// its parameters.
-func (c *Conn) locator(query syntax.Statement, text string) func(constant any) (int, bool) {
+// locator returns a function that finds a constant of a plan among a query's strings and parameters. The plan is that
+// of text, which is the query with variables for its parameters.
+func (c *Conn) locator(written []syntax.Expr, text string) func(constant any) (int, bool) {
 	// Each string and each parameter is one string in text, because the name of a variable is a string.
-	var owners []int
-	for i, t := range query.Tokens {
-		for range constantsIn(t.Text) {
-			owners = append(owners, i)
-		}
-	}
-	constants := constantsIn(text)
+	sent := syntax.Constants(text)
 
 	return func(constant any) (int, bool) {
 		offset, _ := member(constant, "query_location").(float64)
-		n := sort.Search(len(constants), func(n int) bool { return float64(constants[n].Start()) >= offset })
-		if member(constant, "type") != "VALUE_CONSTANT" || n >= min(len(constants), len(owners)) {
+		n := sort.Search(len(sent), func(n int) bool { return float64(sent[n].Pos().Start()) >= offset })
+		if member(constant, "type") != "VALUE_CONSTANT" || n >= min(len(sent), len(written)) {
 			return 0, false
 		}
 
 		// The values must match too, because the offset may refer to the query of a view.
-		t := query.Tokens[owners[n]]
-		isList := t.Kind == syntax.Parameter && member(constant, "value", "type", "id") == "LIST"
-		return owners[n], isList || member(constant, "value", "value") == c.stringValue(t)
+		_, isParameter := written[n].(*syntax.Param)
+		isList := isParameter && member(constant, "value", "type", "id") == "LIST"
+		return n, isList || member(constant, "value", "value") == c.stringValue(written[n])
 	}
-}
-
-// constantsIn returns the string literals and parameters in text.
-func constantsIn(text string) (constants []syntax.Token) {
-	for t := range syntax.Scan(text) {
-		if t.Kind == syntax.Text || t.Kind == syntax.Parameter {
-			constants = append(constants, t)
-		}
-	}
-	return constants
 }
 
 // stringValue returns the content of a string literal or string parameter.
-func (c *Conn) stringValue(t syntax.Token) string {
-	if n := t.Index(); n > 0 && n <= len(c.parameters) {
-		return c.parameters[n-1].ValueStr(0)
+func (c *Conn) stringValue(x syntax.Expr) string {
+	if p, ok := x.(*syntax.Param); ok && p.Index > 0 && p.Index <= len(c.parameters) {
+		return c.parameters[p.Index-1].ValueStr(0)
 	}
-	return t.Value()
+	text, _ := syntax.StringValue(x)
+	return text
 }
 
 // member returns the value at a path of keys in decoded JSON, or nil.

@@ -8,6 +8,7 @@ import (
 	duckdb "github.com/duckdb/duckdb-go-bindings"
 
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // Column is a column of a statement's result.
@@ -171,7 +172,7 @@ func structForm(options duckdb.ArrowOptions, t duckdb.LogicalType) (form, error)
 		}
 		name := duckdb.StructTypeChildName(t, i)
 		fields = append(fields, arrow.Field{Name: name, Type: f.result, Nullable: true})
-		names = append(names, quoteName(name)+" "+f.name)
+		names = append(names, syntax.QuoteName(name)+" "+f.name)
 		cast = cast || f.cast
 		known = known && f.name != ""
 	}
@@ -219,7 +220,7 @@ func typeName(t duckdb.LogicalType) string {
 		var fields []string
 		for i := range duckdb.StructTypeChildCount(t) {
 			fields = append(
-				fields, quoteName(duckdb.StructTypeChildName(t, i))+" "+child(duckdb.StructTypeChildType(t, i)),
+				fields, syntax.QuoteName(duckdb.StructTypeChildName(t, i))+" "+child(duckdb.StructTypeChildType(t, i)),
 			)
 		}
 		return "STRUCT(" + strings.Join(fields, ", ") + ")"

@@ -6,31 +6,43 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	duckdb "github.com/duckdb/duckdb-go-bindings"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // Conn is a DuckDB connection with tables that no other connection sees. It runs one statement at a time.
 type Conn struct {
 	db      *DB
 	conn    duckdb.Connection
+	id      int64 // see session
 	ctx     context.Context
 	unwatch func() // see interruptOnCancel
-	views   []*tableView
-	inOrder bool              // see JoinInOrder
-	begun   bool              // see Begin
+	begun   bool   // see begin
+	running bool   // a statement has started, and has not returned its last row
+	altered bool   // it has state that Close cannot undo, such as a view
+
+	sources      []*source
+	byName       map[object]*source
+	bindings     bindings
+	readsCatalog bool // a statement lists or describes tables, so each needs a view
+
 	defined map[object]bool   // by Define
 	macros  map[string]string // their definitions, by name
 
 	definitions []string // the statements that Define has run
-	zone        string   // see SetTimeZone
+	zone        string   // see SetTimeZone; "": UTC
 
 	parameters []arrow.Array
 	variables  map[int]string // by parameter number; see SetParameters
+
+	waitingReaders atomic.Int32  // threads of DuckDB that wait for a batch
+	batchArrived   chan struct{} // see awaitTasks
 
 	earlierCastPanics int64 // castPanics at Connect
 
@@ -39,53 +51,29 @@ type Conn struct {
 	rounds           atomic.Bool // a statement rounds nanosecond timestamps; see guardNanoseconds
 }
 
-// Connect returns a connection without tables. Once ctx is canceled, its statements fail, whether they are being
-// planned or running.
-func (d *DB) Connect(ctx context.Context) (*Conn, error) {
-	c := &Conn{db: d, ctx: ctx, defined: map[object]bool{}, macros: map[string]string{}}
-	if duckdb.Connect(d.db, &c.conn) == duckdb.StateError {
-		return nil, fmt.Errorf("cannot connect to DuckDB")
+// AddTable registers a table under a name.
+func (c *Conn) AddTable(name string, t Table) error {
+	o := objectNamed(view, name)
+	if c.defined[o] {
+		return fmt.Errorf("relation %q already exists", name)
 	}
-	c.earlierCastPanics = castPanics.Load()
-	c.unwatch = c.interruptOnCancel()
-	if err := c.limitOperators(); err != nil {
-		c.Close()
-		return nil, err
-	}
-	return c, nil
-}
-
-// Close drops the tables of the connection. Its statements must be closed.
-func (c *Conn) Close() {
-	c.unwatch()
-	duckdb.Disconnect(&c.conn)
-	for _, v := range c.views {
-		c.db.tables.remove(v.number)
-	}
-}
-
-// AddTable registers a table under a name, and returns the number that identifies it in plans.
-func (c *Conn) AddTable(name string, t Table) (number int64, err error) {
-	if c.defined[objectNamed(view, name)] {
-		return 0, fmt.Errorf("relation %q already exists", name)
-	}
-	s, err := c.newSource(t)
+	s, err := c.newSource(name, t)
 	if err != nil {
-		return 0, err
+		return err
 	}
 
-	v := &tableView{name: name, number: c.db.tables.add(s), source: s}
-	c.views = append(c.views, v)
-	c.defined[objectNamed(view, name)] = true
-	return v.number, nil
+	c.sources = append(c.sources, s)
+	c.byName[o] = s
+	c.defined[o] = true
+	return nil
 }
 
 // Define runs a trusted definition: CREATE TEMP VIEW or CREATE TEMP MACRO. User statements must go through Prepare.
 func (c *Conn) Define(text string) error {
-	if err := c.useScans(); err != nil {
+	if err := c.defineViews(); err != nil {
 		return err
 	}
-	defer c.db.planning.prepare()()
+	c.altered = true
 	err := run(c.conn, text)
 	if err != nil {
 		return err
@@ -102,12 +90,13 @@ func (c *Conn) Define(text string) error {
 // SetTimeZone sets the IANA time zone that decides days and hours, and that zoned timestamps have in results. The
 // default is UTC.
 func (c *Conn) SetTimeZone(zone string) error {
-	c.zone = zone
 	if zone == "" || zone == "UTC" {
 		return nil
 	}
+	c.zone = zone
 	known, err := schema.LoadZone(zone)
-	if err != nil || run(c.conn, "SET SESSION TimeZone = "+quoteText(known.String())) != nil {
+	set := syntax.NewStatement("SET SESSION TimeZone = $1", syntax.NewString(known.String()))
+	if err != nil || run(c.conn, syntax.Format(set)) != nil {
 		return &Error{
 			Kind: "Invalid Input",
 			Message: fmt.Sprintf("unknown time zone %q; use a name such as 'Europe/Berlin' from pg_timezone_names()",
@@ -117,8 +106,11 @@ func (c *Conn) SetTimeZone(zone string) error {
 	return nil
 }
 
-// Begin starts a transaction that lasts until the connection closes. Within it, now() is constant.
-func (c *Conn) Begin() error {
+// begin starts a transaction, unless there is one. It lasts until the connection closes, and now() is constant in it.
+func (c *Conn) begin() error {
+	if c.begun {
+		return nil
+	}
 	c.begun = true
 	return run(c.conn, "BEGIN TRANSACTION READ ONLY")
 }
@@ -138,7 +130,7 @@ func (c *Conn) Prepare(text string) (*Statement, error) {
 		return nil, err
 	}
 
-	if err := cmp.Or(c.guardNanoseconds(text), c.useScans()); err != nil {
+	if err := cmp.Or(c.guardNanoseconds(text), c.defineViews()); err != nil {
 		return nil, err
 	}
 
@@ -183,6 +175,7 @@ func (c *Conn) bind(text string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	c.altered = c.altered || strings.Contains(strings.ToLower(text), "setseed")
 	return text, c.check(text)
 }
 
@@ -192,11 +185,6 @@ const pivotKind = duckdb.StatementTypeMulti
 var queryKinds = []duckdb.StatementType{duckdb.StatementTypeSelect, duckdb.StatementTypeExplain, pivotKind}
 
 func (c *Conn) prepare(parsed duckdb.ExtractedStatements) (*Statement, error) {
-	if c.inOrder {
-		defer c.db.planning.without(joinOrder)()
-	} else {
-		defer c.db.planning.prepare()()
-	}
 	s := &Statement{conn: c}
 	if duckdb.PrepareExtractedStatement(c.conn, parsed, 0, &s.prepared) == duckdb.StateError {
 		defer s.Close()
@@ -218,6 +206,7 @@ func (s *Statement) Close() { duckdb.DestroyPrepare(&s.prepared) }
 
 // Run starts the statement. Close the rows before the statement.
 func (s *Statement) Run() (*Rows, error) {
+	s.conn.running = true
 	var pending duckdb.PendingResult
 	defer duckdb.DestroyPending(&pending)
 	if duckdb.PendingPreparedStreaming(s.prepared, &pending) == duckdb.StateError {
@@ -246,6 +235,7 @@ func (s *Statement) Run() (*Rows, error) {
 const (
 	firstPause = 20 * time.Microsecond
 	lastPause  = 500 * time.Microsecond
+	scanPause  = 5 * time.Millisecond // while a scan waits for a batch, whose arrival ends the pause
 )
 
 // work runs a statement's tasks until it has a result. ExecutePending would busy-wait for the next task while other
@@ -257,14 +247,26 @@ func (s *Statement) work(pending duckdb.PendingResult) error {
 		case duckdb.PendingStateResultNotReady:
 			pause = firstPause
 		case duckdb.PendingStateNoTasksAvailable:
-			time.Sleep(pause)
-			pause = min(2*pause, lastPause)
+			pause = s.conn.awaitTasks(pause)
 		case duckdb.PendingStateError:
 			return s.conn.failure(duckdb.PendingError(pending))
 		default:
 			return nil
 		}
 	}
+}
+
+// awaitTasks pauses while other threads run all tasks, and returns the next pause.
+func (c *Conn) awaitTasks(pause time.Duration) time.Duration {
+	if c.waitingReaders.Load() == 0 {
+		time.Sleep(pause)
+		return min(2*pause, lastPause)
+	}
+	select {
+	case <-c.batchArrived:
+	case <-time.After(scanPause):
+	}
+	return pause
 }
 
 // Parameters returns the parameter types by number, omitting those that DuckDB cannot infer.

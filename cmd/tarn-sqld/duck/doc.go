@@ -2,7 +2,7 @@
 //
 //	db, err := duck.Open(duck.Options{MemoryBytes: 1 << 30, SpillDir: dir, SpillBytes: 10 << 30})
 //	conn, err := db.Connect(ctx)
-//	number, err := conn.AddTable("orders", duck.Table{…})
+//	err = conn.AddTable("orders", duck.Table{…})
 //	statement, err := conn.Prepare("SELECT country, count(*) FROM orders GROUP BY ALL")
 //	rows, err := statement.Run()
 //
@@ -19,7 +19,7 @@
 //
 // # Files to read first
 //
-//   - duck.go and conn.go: the instance, its connections and their statements.
+//   - duck.go, session.go and conn.go: the instance, its connections and their statements.
 //   - check.go and allow.go: what a statement may use.
-//   - table.go and scan.go: how DuckDB gets rows from Go.
+//   - table.go, binding.go and scan.go: how DuckDB asks for rows, and gets them from Go.
 package duck

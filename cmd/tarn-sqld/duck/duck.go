@@ -14,8 +14,8 @@ import (
 
 	duckdb "github.com/duckdb/duckdb-go-bindings"
 
-	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // Options are the resource limits of a DuckDB instance.
@@ -32,12 +32,13 @@ type Options struct {
 
 // DB is an in-memory DuckDB instance without stored tables. It is safe for concurrent use.
 type DB struct {
-	db      duckdb.Database
-	convert duckdb.Connection // converts rows, and runs no statement
-	catalog duckdb.Connection // lists the built-in objects
-	tables  tables
+	db       duckdb.Database
+	convert  duckdb.Connection // converts rows, and runs no statement
+	catalog  duckdb.Connection // lists the built-in objects
+	settings duckdb.Connection // changes the global settings
+	idle     chan session      // see Conn.Close
 
-	planning planning
+	types columnTypes
 	caches
 	limits    limits
 	unchecked bool
@@ -55,10 +56,10 @@ func Open(o Options) (*DB, error) {
 		o.SpillDir = filepath.Join(o.SpillDir, rand.Text())
 	}
 
-	registerExtension()
-	d := &DB{unchecked: o.Unchecked, caches: newCaches()}
+	d := &DB{unchecked: o.Unchecked, caches: newCaches(), idle: make(chan session, maxIdleSessions)}
 	d.limits.spillDir = o.SpillDir
 	d.limits.maxThreads = cmp.Or(o.Threads, runtime.NumCPU())
+	d.types.byName = map[string]column{}
 	d.builtins = d.lazyBuiltins()
 	d.functions = d.lazyFunctions()
 	if duckdb.Open("", &d.db) == duckdb.StateError {
@@ -77,20 +78,17 @@ func Open(o Options) (*DB, error) {
 const schemaMacros = `CREATE MACRO current_schema() AS 'public';
 	CREATE MACRO current_schemas(implicit) AS if(implicit, ['pg_catalog', 'public'], ['public'])`
 
-// rankingMacros lets DuckDB bind the calls of ranking functions. The nodes compute them; see package pushdown.
-func rankingMacros() string {
-	const refusal = `error('` + wire.RankingRule + `')`
-	text := `CREATE MACRO bm25(body, words, language := '') AS
-		CASE WHEN concat(body::VARCHAR, words::VARCHAR, language::VARCHAR) IS NULL
-		THEN 0::DOUBLE ELSE ` + refusal + ` END`
-	for _, name := range expr.Rankings {
-		if expr.IsDistance(name) {
-			text += `; CREATE MACRO ` + name +
-				`(a, b) AS CASE WHEN concat(a::VARCHAR, b::VARCHAR) IS NULL THEN 0::FLOAT ELSE ` + refusal + ` END`
-		}
-	}
-	return text
-}
+// vectorOperands copies both lists, because the cast of a null array leaves null elements behind.
+const vectorOperands = "list_transform(a::FLOAT[], lambda x: x), list_transform(b::FLOAT[], lambda x: x)"
+
+// rankingMacros lets DuckDB bind bm25, which the nodes compute; see package pushdown. An approximate distance that is
+// left to DuckDB is exact.
+const rankingMacros = `CREATE MACRO bm25(body, words, options := '') AS
+		CASE WHEN concat(body::VARCHAR, words::VARCHAR, options::VARCHAR) IS NULL
+		THEN 0::DOUBLE ELSE error('` + wire.RankingRule + `') END;
+	CREATE MACRO approx_distance(a, b) AS list_distance(` + vectorOperands + `);
+	CREATE MACRO approx_cosine_distance(a, b) AS list_cosine_distance(` + vectorOperands + `);
+	CREATE MACRO approx_negative_inner_product(a, b) AS list_negative_inner_product(` + vectorOperands + `)`
 
 //go:embed postgres.sql
 var postgresMacros string
@@ -110,14 +108,14 @@ func (d *DB) begin(o Options) error {
 		return err
 	}
 
-	return errors.Join(d.registerJSONB(), run(d.convert, schemaMacros), run(d.convert, postgresMacros),
-		run(d.convert, rankingMacros()),
-		run(d.convert, h3Macros), d.registerScan(), d.registerHasToken())
+	return errors.Join(d.registerScalars(), run(d.convert, schemaMacros), run(d.convert, postgresMacros),
+		run(d.convert, rankingMacros), run(d.convert, epochMacro),
+		run(d.convert, h3Macros), d.registerHasToken())
 }
 
 func (d *DB) set(settings ...string) error {
 	for _, s := range settings {
-		if err := run(d.planning.settings, "SET GLOBAL "+s); err != nil {
+		if err := run(d.settings, "SET GLOBAL "+s); err != nil {
 			return fmt.Errorf("DuckDB rejected %s: %w", s, err)
 		}
 	}
@@ -128,9 +126,11 @@ func (o Options) settings() []string {
 	settings := []string{
 		"TimeZone = 'UTC'",
 		fmt.Sprint("temp_file_encryption = ", o.EncryptSpill),
-		"temp_directory = " + quoteText(o.SpillDir),
+		"temp_directory = " + syntax.QuoteText(o.SpillDir),
 		"autoinstall_known_extensions = false",
 		"autoload_known_extensions = false",
+		// It compares scans by their arguments, and so could merge two that have different filters.
+		"disabled_optimizers = 'common_subplan'",
 	}
 
 	if o.Unchecked {
@@ -139,8 +139,8 @@ func (o Options) settings() []string {
 
 	return append(settings,
 		"enable_external_access = false", // or a SELECT could read the files of the node; it also locks temp_directory
-		// These change in planning, SetTimeZone and SetLimits.
-		"allowed_configs = ['disabled_optimizers', 'TimeZone', 'memory_limit', 'max_temp_directory_size', 'threads', "+
+		// These change in newSession, SetTimeZone and SetLimits.
+		"allowed_configs = ['tarn_session', 'TimeZone', 'memory_limit', 'max_temp_directory_size', 'threads', "+
 			"'operator_memory_limit']",
 		"lock_configuration = true",
 	)
@@ -148,6 +148,11 @@ func (o Options) settings() []string {
 
 // Close shuts DuckDB down. All connections must be closed first.
 func (d *DB) Close() {
+	for len(d.idle) > 0 {
+		s := <-d.idle
+		duckdb.Disconnect(&s.conn)
+	}
+	d.types.close()
 	for _, c := range d.connections() {
 		if c.Ptr != nil {
 			duckdb.Disconnect(c)
@@ -157,7 +162,7 @@ func (d *DB) Close() {
 }
 
 func (d *DB) connections() []*duckdb.Connection {
-	return []*duckdb.Connection{&d.convert, &d.catalog, &d.planning.settings}
+	return []*duckdb.Connection{&d.convert, &d.catalog, &d.settings}
 }
 
 // Version returns the version of DuckDB, such as v2.0.0.
@@ -186,6 +191,9 @@ func parseError(text string) *Error {
 	if !ok || strings.ContainsAny(kind, "\n\"") {
 		return &Error{Message: text}
 	}
+	if strings.HasPrefix(message, refusalPrefix) || strings.HasPrefix(message, conversionPrefix) {
+		return parseError(message)
+	}
 	return &Error{Kind: kind, Message: strings.TrimSpace(message)}
 }
 
@@ -198,9 +206,3 @@ func run(conn duckdb.Connection, text string) error {
 	}
 	return nil
 }
-
-// quoteText returns text as an SQL string literal.
-func quoteText(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
-
-// quoteName returns name as a quoted SQL identifier.
-func quoteName(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }

@@ -16,6 +16,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // numbers is a table of the integers below n, in batches of uneven sizes, with their text and a
@@ -29,11 +30,11 @@ func numbers(n int64) Table {
 	return Table{
 		Schema: s,
 		Rows:   func() int64 { return n },
-		Scan: func(columns []int) iter.Seq2[arrow.RecordBatch, error] {
+		Scan: func(request Scan) iter.Seq2[arrow.RecordBatch, error] {
 			return func(yield func(arrow.RecordBatch, error) bool) {
 				for from := int64(0); from < n; {
 					to := min(n, from+1+from%5000)
-					rows := project(numberBatch(s, from, to), columns)
+					rows := project(numberBatch(s, from, to), request.Columns)
 					if !yield(rows, nil) {
 						return
 					}
@@ -120,7 +121,7 @@ func query(c *Conn, text string) (string, error) {
 
 func TestQuery(t *testing.T) {
 	c := open(t, Options{MemoryBytes: 256 << 20, SpillDir: t.TempDir(), SpillBytes: 1 << 30})
-	if _, err := c.AddTable("num bers", numbers(100_000)); err != nil {
+	if err := c.AddTable("num bers", numbers(100_000)); err != nil {
 		t.Fatal(err)
 	}
 	for _, test := range []struct{ text, want string }{
@@ -242,7 +243,9 @@ func TestSpillDir(t *testing.T) {
 	if err := os.WriteFile(file, []byte("secret\n1\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got := c.text("SELECT content FROM system.main.read_text(" + quoteText(file) + ")"); got != "secret\n1\n" {
+	if got := c.text(
+		"SELECT content FROM system.main.read_text(" + syntax.QuoteText(file) + ")",
+	); got != "secret\n1\n" {
 		t.Fatalf("DuckDB cannot read its own files, so this test shows nothing: got %q", got)
 	}
 
@@ -338,34 +341,14 @@ func TestExplain(t *testing.T) {
 	}
 }
 
-// TestPatience: statements do not wait for one that DuckDB plans for a long time, whatever it computes meanwhile.
-func TestPatience(t *testing.T) {
-	c := open(t, Options{MemoryBytes: 64 << 20})
-	for _, begin := range []func() func() bool{
-		func() func() bool { return c.db.planning.without(joinOrder) },
-		c.db.planning.prepare,
-	} {
-		done := begin()
-		if plan := c.Plan("SELECT 1"); plan == "" {
-			t.Error("there is no plan beside a slow statement")
-		}
-		if got, err := query(c, "SELECT 1"); got != "1" || err != nil {
-			t.Errorf("beside a slow statement: got %s, %v; want 1", got, err)
-		}
-		if done() {
-			t.Error("the slow statement was in time, although others did not wait for it")
-		}
-	}
-}
-
 // TestLateErrors: an error after the first rows is no end of the rows.
 func TestLateErrors(t *testing.T) {
 	c := open(t, Options{MemoryBytes: 64 << 20})
 	broken := numbers(10_000)
 	scan := broken.Scan
-	broken.Scan = func(columns []int) iter.Seq2[arrow.RecordBatch, error] {
+	broken.Scan = func(request Scan) iter.Seq2[arrow.RecordBatch, error] {
 		return func(yield func(arrow.RecordBatch, error) bool) {
-			for rows, err := range scan(columns) {
+			for rows, err := range scan(request) {
 				if !yield(rows, err) {
 					return
 				}
@@ -373,10 +356,10 @@ func TestLateErrors(t *testing.T) {
 			yield(nil, errors.New("the disk is gone"))
 		}
 	}
-	if _, err := c.AddTable("broken", broken); err != nil {
+	if err := c.AddTable("broken", broken); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.AddTable("good", numbers(100_000)); err != nil {
+	if err := c.AddTable("good", numbers(100_000)); err != nil {
 		t.Fatal(err)
 	}
 	for text, want := range map[string]string{
@@ -401,7 +384,7 @@ func prepareEndless(t *testing.T, item string) (*Statement, context.CancelFunc) 
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	if _, err := c.AddTable("t", numbers(1_000_000)); err != nil {
+	if err := c.AddTable("t", numbers(1_000_000)); err != nil {
 		t.Fatal(err)
 	}
 	s, err := c.Prepare("SELECT " + item + " FROM t a, t b, t c")

@@ -3,6 +3,7 @@ package duck
 import (
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -16,19 +17,22 @@ func isExplicit(cast map[string]any, text string) bool {
 	if start+length > float64(len(text)) || member(first(cast["children"]), "query_location") == start {
 		return false
 	}
-	target, isCast := castTarget(syntax.First(text[int(start):int(start+length)]))
+	target, isCast := castTarget(text[int(start):int(start+length)])
 	return isCast && slices.Equal(writtenDigits(target), plannedDigits(cast["return_type"]))
 }
 
 // castTarget returns the type in "::type" or "CAST(x AS type)".
-func castTarget(cast syntax.Statement) (target syntax.Statement, isCast bool) {
-	start := 0
-	for i := range cast.Tokens {
-		if cast.Is(i, "as") {
-			start = i
-		}
+func castTarget(text string) (target *syntax.TypeName, isCast bool) {
+	if operand, isOperator := strings.CutPrefix(text, "::"); isOperator {
+		target, err := syntax.ParseType(operand)
+		return target, err == nil
 	}
-	return cast.From(start), cast.IsSymbol(0, "::") || cast.Is(0, "cast") || cast.Is(0, "try_cast")
+	x, err := syntax.ParseExpr(text)
+	cast, isCast := x.(*syntax.Cast)
+	if err != nil || !isCast {
+		return nil, false
+	}
+	return cast.Type, cast.Style == syntax.CastCall || cast.Style == syntax.CastTry
 }
 
 const (
@@ -37,9 +41,9 @@ const (
 )
 
 // writtenDigits returns the digits after the point of each decimal and each nanosecond timestamp in a type.
-func writtenDigits(t syntax.Statement) (digits []int) {
-	for i := range t.Tokens {
-		switch modifiers := modifiersAt(t, i+1); t.Word(i) {
+func writtenDigits(target *syntax.TypeName) (digits []int) {
+	for t := range syntax.All[*syntax.TypeName](target) {
+		switch modifiers := modifiersOf(t); strings.ToUpper(t.Name) {
 		case "DECIMAL", "DEC", "NUMERIC":
 			digits = append(digits, scaleOf(modifiers))
 		case "TIMESTAMP_NS", "TIMESTAMPTZ_NS", "TIME_NS":
@@ -53,12 +57,13 @@ func writtenDigits(t syntax.Statement) (digits []int) {
 	return digits
 }
 
-// modifiersAt returns the numbers in the parentheses that open at token i, as in DECIMAL(9,2).
-func modifiersAt(t syntax.Statement, i int) (modifiers []int) {
-	for separator := "("; t.IsSymbol(i, separator) && i+1 < len(t.Tokens); separator = "," {
-		n, _ := strconv.Atoi(t.Tokens[i+1].Text)
-		modifiers = append(modifiers, n)
-		i += 2
+// modifiersOf returns the numbers in a type such as DECIMAL(9,2).
+func modifiersOf(t *syntax.TypeName) (modifiers []int) {
+	for _, argument := range t.Args {
+		if literal, ok := argument.(*syntax.Literal); ok {
+			n, _ := strconv.Atoi(literal.Value)
+			modifiers = append(modifiers, n)
+		}
 	}
 	return modifiers
 }

@@ -1,53 +1,11 @@
 package duck
 
-// A cast can read the session's time zone only through version 2 of DuckDB's C API, which the Go bindings lack. A
-// database that they have opened offers this API to its extensions, so timeCasts are a statically linked extension.
+// Only version 2 of DuckDB's C API gives a scan its filters, and a cast the session's time zone. A database that the Go
+// bindings have opened offers this API to its extensions, so scans and timeCasts are a statically linked extension.
 
 /*
-#include <stdint.h>
+#include "api_v2.h"
 
-// From duckdb_static_extension.h and duckdb_v2.h. The API is not stable yet: compare these after each DuckDB upgrade.
-typedef void *handle;
-typedef struct {
-	uint32_t version;
-	void *set_error, *internal;
-	const char *name, *extension_version, *api_version;
-	void *entry_cpp, *entry_v1, *entry_v2;
-} descriptor;
-typedef struct { void *get_api; handle extension, context, *err; } extension_input;
-typedef struct { const char *ptr; uint64_t len; } str;
-typedef struct { uintptr_t value; void *destroy, *equals; } opaque;
-typedef struct { void *data, *validity, *selection; uint64_t count; } vector_view;
-enum { conversion_error = 4001 };
-
-int32_t duckdb_register_static_extension(void *describe);
-int duckdb_v2_context_get_factory(handle, handle *factory, handle *err);
-int duckdb_v2_context_get_config(handle, handle *config, handle *err);
-int duckdb_v2_config_get_option_value(handle, const str *name, handle *value, int *scope, handle *err);
-int duckdb_v2_value_get_varchar(handle, str *text, handle *err);
-int duckdb_v2_value_destroy(handle *);
-int duckdb_v2_factory_create_type_from_text(handle, const str *text, handle *type, handle *err);
-int duckdb_v2_logical_type_destroy(handle *);
-int duckdb_v2_cast_function_create(handle factory, handle *function, handle *err);
-int duckdb_v2_cast_function_destroy(handle *);
-int duckdb_v2_cast_function_set_source_type(handle, handle type, handle *err);
-int duckdb_v2_cast_function_set_target_type(handle, handle type, handle *err);
-int duckdb_v2_cast_function_set_implicit_cast_cost(handle, int64_t cost, handle *err);
-int duckdb_v2_cast_function_set_user_data(handle, opaque *data, handle *err);
-int duckdb_v2_cast_function_set_exec_callback(handle, void *callback, handle *err);
-int duckdb_v2_extension_register_cast_function(handle, handle function, handle *err);
-int duckdb_v2_cast_function_exec_get_user_data(handle, uintptr_t *value, handle *err);
-int duckdb_v2_cast_function_exec_get_row_count(handle, uint64_t *count, handle *err);
-int duckdb_v2_cast_function_exec_get_input(handle, handle *vector, handle *err);
-int duckdb_v2_cast_function_exec_get_output(handle, handle *vector, handle *err);
-int duckdb_v2_vector_flatten(handle, handle *err);
-int duckdb_v2_vector_get_view(handle, vector_view *view, handle *err);
-int duckdb_v2_vector_get_data_mutable(handle, void **data, handle *err);
-int duckdb_v2_vector_flat_get_validity_mutable(handle, void **validity, handle *err);
-int duckdb_v2_error_info_set_code(handle, int code);
-int duckdb_v2_error_info_set_text(handle, const str *text);
-
-int32_t tarnDescribe(descriptor *);
 void tarnLoad(extension_input *);
 void tarnCast(handle, handle, handle *);
 */
@@ -59,39 +17,33 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/tarnlake/tarn/api/convert"
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/internal/contain"
+	"github.com/tarnlake/tarn/internal/pgmath"
 )
 
-var (
-	extensionName  = staticText("tarn")
-	apiVersion     = staticText("v2.0.0")
-	timeZoneOption = staticText("TimeZone")
-)
+var timeZoneOption = staticText("TimeZone")
 
-// staticText copies text to C memory that is never freed.
+// staticText copies text to C memory, which only freeText frees.
 func staticText(text string) C.str { return C.str{C.CString(text), C.uint64_t(len(text))} }
 
-// registerExtension adds timeCasts to all databases that the process opens later. It is idempotent. A failure makes
-// opening fail.
-func registerExtension() { C.duckdb_register_static_extension(C.tarnDescribe) }
-
-//export tarnDescribe
-func tarnDescribe(d *C.descriptor) C.int32_t {
-	d.version = 1
-	d.name = extensionName.ptr
-	d.api_version = apiVersion.ptr
-	d.entry_v2 = C.tarnLoad
-	return 0
-}
-
-// tarnLoad registers the casts. Here and in tarnCast, a failed call returns nonzero and leaves its error in err, for
+// tarnLoad registers the parts of the extension. Here and in all callbacks, a failed call leaves its error in err, for
 // DuckDB.
 //
 //export tarnLoad
 func tarnLoad(in *C.extension_input) {
 	var factory C.handle
 	ok := C.duckdb_v2_context_get_factory(in.context, &factory, in.err) == 0
+	ok = ok && registerScan(in.extension, factory, in.err)
+	ok = ok && registerTableNames(in.extension, factory, in.err)
+	for _, name := range pgmath.Functions {
+		ok = ok && registerArithmetic(in.extension, factory, name, in.err)
+	}
+	for op := range expr.PostgresAggregates {
+		ok = ok && registerAggregate(in.extension, factory, op, in.err)
+	}
 	for i := range timeCasts {
 		ok = ok && registerCast(in.extension, factory, i, in.err)
 	}
@@ -140,7 +92,7 @@ func castVector(info, context C.handle, err *C.handle) {
 	}
 
 	var zone *time.Location
-	if v.cast.from.zoned != v.cast.to.zoned {
+	if v.cast.needsZone() {
 		zone = sessionZone(context)
 		if zone == nil {
 			setCastError(err, unknownZone)
@@ -148,18 +100,25 @@ func castVector(info, context C.handle, err *C.handle) {
 		}
 	}
 
+	cast := v.cast.in(zone)
 	allFit := true
-	for i := range v.results {
-		fits := true
-		if v.hasValue.isValid(i) {
-			v.results[i], fits = v.cast.convert(v.value(i), zone)
+	for row := range v.rows {
+		if !v.hasValue.isValid(row) {
+			v.hasResult.setNull(row)
+			continue
 		}
-		if !v.hasValue.isValid(i) || !fits {
-			v.hasResult.setNull(i)
+		result, reason := cast(convert.Int(v.value(row)))
+		v.setResult(row, result.Int())
+		if reason != nil {
+			v.hasResult.setNull(row)
+			allFit = false
 		}
-		allFit = allFit && fits
 	}
-	if !allFit {
+	switch {
+	case allFit:
+	case v.cast.to == typeTime:
+		setCastError(err, infiniteTime)
+	default:
 		setCastError(err, outOfRange)
 	}
 }
@@ -167,9 +126,10 @@ func castVector(info, context C.handle, err *C.handle) {
 // castVectors are the input and output of one call of a cast.
 type castVectors struct {
 	cast      timeCast
+	rows      int
 	values    unsafe.Pointer
 	hasValue  validity
-	results   []int64
+	results   unsafe.Pointer
 	hasResult validity
 }
 
@@ -193,7 +153,7 @@ func castVectorsOf(info C.handle, err *C.handle) (castVectors, bool) {
 		return castVectors{}, false
 	}
 
-	v := castVectors{cast: timeCasts[index], values: view.data, results: unsafe.Slice((*int64)(results), rows)}
+	v := castVectors{cast: timeCasts[index], rows: int(rows), values: view.data, results: results}
 	v.hasResult = unsafe.Slice((*byte)(mask), (rows+7)/8)
 	if view.validity != nil {
 		v.hasValue = unsafe.Slice((*byte)(view.validity), (rows+7)/8)
@@ -206,6 +166,14 @@ func (v *castVectors) value(row int) int64 {
 		return int64(*(*int32)(unsafe.Add(v.values, 4*row)))
 	}
 	return *(*int64)(unsafe.Add(v.values, 8*row))
+}
+
+func (v *castVectors) setResult(row int, result int64) {
+	if v.cast.to == typeDate {
+		*(*int32)(unsafe.Add(v.results, 4*row)) = int32(result)
+		return
+	}
+	*(*int64)(unsafe.Add(v.results, 8*row)) = result
 }
 
 // sessionZone returns the time zone of the connection that runs a cast, or nil if it is unavailable.
@@ -227,9 +195,10 @@ func sessionZone(context C.handle) *time.Location {
 
 var (
 	outOfRange   = staticText("the timestamp is outside the range of TIMESTAMPTZ_NS, the years 1678 to 2261")
+	infiniteTime = staticText("an infinite timestamp has no time of day")
 	castPanicked = staticText(errCastPanicked.Error())
 	unknownZone  = staticText(
-		"the session's time zone is unavailable in this cast of TIMESTAMPTZ_NS; cast to TIMESTAMPTZ first",
+		"the session's time zone is unavailable in this cast of nanoseconds; cast to microseconds first",
 	)
 )
 

@@ -3,10 +3,10 @@ package duck
 import (
 	"encoding/json"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -36,7 +36,7 @@ func (d *DB) lazyFunctions() func() map[string]builtinFunction {
 func (c *Conn) Function(name string) (aggregate, volatile bool) {
 	all := c.db.functions()
 	seen := map[string]bool{}
-	for todo := []string{strings.ToLower(name)}; len(todo) > 0; todo = todo[1:] {
+	for todo := []string{ident.Fold(name)}; len(todo) > 0; todo = todo[1:] {
 		name := todo[0]
 		if seen[name] {
 			continue
@@ -45,18 +45,16 @@ func (c *Conn) Function(name string) (aggregate, volatile bool) {
 		aggregate = aggregate || all[name].Aggregate
 		volatile = volatile || all[name].Volatile || name == "unnest" || name == "unlist" || all == nil
 
-		body := syntax.First(all[name].Macro + " " + c.macros[name])
-		for i, t := range body.Tokens {
-			if body.IsSymbol(i+1, "(") {
-				todo = append(todo, strings.ToLower(t.Name()))
-			}
-		}
+		todo = append(todo, syntax.CalledNames(all[name].Macro+" "+c.macros[name])...)
 	}
 	return aggregate, volatile
 }
 
-// Now returns the value of now() after Begin, or the zero time after an error.
+// Now returns the value of now() for all later statements, or the zero time after an error.
 func (c *Conn) Now() time.Time {
+	if c.begin() != nil {
+		return time.Time{}
+	}
 	micros, err := strconv.ParseInt(c.text("SELECT CAST(epoch_us(now()) AS VARCHAR)"), 10, 64)
 	if err != nil {
 		return time.Time{}

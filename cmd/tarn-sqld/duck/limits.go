@@ -40,6 +40,7 @@ func (c *Conn) limitOperators() error {
 	if limit == 0 {
 		return nil
 	}
+	c.altered = true
 	return run(c.conn, fmt.Sprintf("SET operator_memory_limit = '%dKiB'", limit>>10))
 }
 

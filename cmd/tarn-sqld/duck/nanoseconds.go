@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // DuckDB stores, compares and sorts timestamps in nanoseconds, but computes with microseconds, and its intervals have
@@ -16,6 +17,15 @@ import (
 //	SELECT ended - started, started + INTERVAL 1 DAY FROM spans
 //
 // Such a statement fails at the first value that has digits below a microsecond. Most nanosecond columns have none.
+
+// epochMacro hides DuckDB's epoch_ms, which would round the last nanosecond of a year into the next year. All branches
+// must have the function's result type, which is a timestamp for an integer.
+const epochMacro = `CREATE MACRO epoch_ms(x) AS CASE typeof(x)
+	WHEN 'TIMESTAMP_NS' THEN
+		cast_to_type(system.main.epoch_ms(date_trunc('millisecond', x::TIMESTAMP)), system.main.epoch_ms(x))
+	WHEN 'TIMESTAMPTZ_NS' THEN
+		cast_to_type(system.main.epoch_ms(date_trunc('millisecond', x::TIMESTAMPTZ)), system.main.epoch_ms(x))
+	ELSE system.main.epoch_ms(x) END`
 
 // hasNanoseconds reports whether values of type t can have digits below a microsecond.
 func hasNanoseconds(t arrow.DataType) bool {
@@ -41,10 +51,10 @@ func checkNanoseconds(name string, values arrow.Array, rounds bool) error {
 		case (isTimestamp && !rounds) || !losesDigits(leaf):
 		case isTimestamp:
 			return fmt.Errorf("%s has nanoseconds, but the statement computes with microseconds; "+
-				"use epoch_ns(…) to keep them, or date_trunc('microsecond', …) to drop them", quoteName(name))
+				"use epoch_ns(…) to keep them, or date_trunc('microsecond', …) to drop them", syntax.QuoteName(name))
 		default:
 			return fmt.Errorf("%s has nanoseconds, but the statement needs an INTERVAL, which has microseconds",
-				quoteName(name))
+				syntax.QuoteName(name))
 		}
 	}
 	return nil

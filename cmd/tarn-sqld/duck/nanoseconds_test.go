@@ -29,15 +29,15 @@ func TestNanoseconds(t *testing.T) {
 	table := Table{
 		Schema: rows.Schema(),
 		Rows:   rows.NumRows,
-		Scan: func(columns []int) iter.Seq2[arrow.RecordBatch, error] {
-			return func(yield func(arrow.RecordBatch, error) bool) { yield(project(rows, columns), nil) }
+		Scan: func(request Scan) iter.Seq2[arrow.RecordBatch, error] {
+			return func(yield func(arrow.RecordBatch, error) bool) { yield(project(rows, request.Columns), nil) }
 		},
 	}
 
 	first := open(t, Options{MemoryBytes: 64 << 20})
 	connect := func() *Conn {
 		c := another(t, first)
-		if _, err := c.AddTable("t", table); err != nil {
+		if err := c.AddTable("t", table); err != nil {
 			t.Fatal(err)
 		}
 		c.SetParameters([]arrow.Array{values(t, zoned, "1")})
@@ -66,7 +66,8 @@ func TestNanoseconds(t *testing.T) {
 		"SELECT $1 + INTERVAL 1 DAY":                     refused,
 		"SELECT d FROM t":                                refused,
 
-		"SELECT epoch_us('1970-01-01 00:00:00.0000005Z'::TIMESTAMPTZ_NS::TIMESTAMPTZ)": "1",
+		"SELECT year('2023-12-31 23:59:59.999999999'::TIMESTAMP_NS::TIMESTAMPTZ)":      "2023",
+		"SELECT epoch_us('1970-01-01 00:00:00.0000005Z'::TIMESTAMPTZ_NS::TIMESTAMPTZ)": "0",
 		"SELECT epoch_us('1969-12-31 23:59:59.9999995Z'::TIMESTAMPTZ_NS::TIMESTAMPTZ)": "-1",
 		"SELECT 'infinity'::TIMESTAMPTZ::TIMESTAMPTZ_NS::TIMESTAMPTZ::VARCHAR":         "infinity",
 		"SELECT TRY_CAST(TIMESTAMPTZ '9999-01-01' AS TIMESTAMPTZ_NS)":                  "(null)",
@@ -78,7 +79,7 @@ func TestNanoseconds(t *testing.T) {
 func TestNanosecondCasts(t *testing.T) {
 	// The months in which clocks change, and some nulls and infinities.
 	const rows = `(FROM range(TIMESTAMP '2024-03-30 00:00:00.25', TIMESTAMP '2024-11-01', INTERVAL 1 HOUR) UNION ALL
-		VALUES (NULL), (TIMESTAMP 'infinity'), (TIMESTAMP '-infinity'), (TIMESTAMP '1850-01-01 00:00:00.75')) t(u)`
+		VALUES (NULL), (TIMESTAMP 'infinity'), (TIMESTAMP '-infinity'), (TIMESTAMP '1850-01-01 00:00:00.25')) t(u)`
 	first := open(t, Options{MemoryBytes: 64 << 20})
 	for _, zone := range []string{"Europe/Berlin", "America/Santiago", "GMT+05:30"} {
 		c := another(t, first)

@@ -3,6 +3,7 @@ package duck
 import (
 	"fmt"
 	"iter"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -22,6 +23,7 @@ import (
 // SetParameters sets the values of $1, $2 and so on for later statements, which need not use them all. Each array has
 // one element. A string is coerced like a string literal, and other values keep their types.
 func (c *Conn) SetParameters(values []arrow.Array) {
+	c.altered = c.altered || len(c.variables) > 0
 	c.parameters = values
 	c.variables = map[int]string{}
 }
@@ -34,17 +36,17 @@ func (c *Conn) withVariables(text string) (string, error) {
 
 	var b strings.Builder
 	done := 0
-	for t := range syntax.Scan(text) {
-		number := t.Index()
-		if number < 1 || number > len(c.parameters) {
+	for _, constant := range syntax.Constants(text) {
+		p, ok := constant.(*syntax.Param)
+		if !ok || p.Index < 1 || p.Index > len(c.parameters) {
 			continue
 		}
-		variable, err := c.variable(number)
+		variable, err := c.variable(p.Index)
 		if err != nil {
 			return "", err
 		}
-		b.WriteString(text[done:t.Start()] + " " + variable)
-		done = t.End()
+		b.WriteString(text[done:p.Start()] + " " + variable)
+		done = p.End()
 	}
 	return b.String() + text[done:], nil
 }
@@ -55,42 +57,53 @@ func (c *Conn) variable(number int) (string, error) {
 		return c.variables[number], nil
 	}
 
-	name := "$" + strconv.Itoa(number)
+	name := variableName(number)
 	value := c.parameters[number-1]
 	if err := c.setVariable(name, value); err != nil {
+		c.altered = true // an interrupted SET may have taken effect
 		return "", &Error{Kind: "Invalid Input", Message: fmt.Sprintf("parameter %s: %v", name, err)}
 	}
 
-	variable := "getvariable('" + name + "')"
+	variable := syntax.NewCall("getvariable", syntax.NewString(name))
 	if arrow.IsInteger(value.DataType().ID()) {
 		// a bare integer constant would adopt the type of the other operand
-		variable = "COALESCE(" + variable + ", NULL)"
+		variable = syntax.NewCall("COALESCE", variable, syntax.NewNull())
 	}
-	c.variables[number] = variable
-	return variable, nil
+	c.variables[number] = syntax.Format(variable)
+	return c.variables[number], nil
 }
 
 // setVariable reads a value into a variable from a table with one row, so that it is converted exactly like a column.
 func (c *Conn) setVariable(name string, value arrow.Array) error {
 	if length, ok := untypedList(value); ok {
-		return run(c.conn, fmt.Sprintf("SET VARIABLE %s = [%s]", quoteName(name), strings.Repeat("NULL,", length)))
+		return c.assignVariable(name, &syntax.Array{Elements: slices.Repeat([]syntax.Expr{syntax.NewNull()}, length)})
 	}
 
 	columns := arrow.NewSchema([]arrow.Field{{Name: name, Type: value.DataType(), Nullable: true}}, nil)
-	scan := func([]int) iter.Seq2[arrow.RecordBatch, error] {
+	scan := func(Scan) iter.Seq2[arrow.RecordBatch, error] {
 		return func(yield func(arrow.RecordBatch, error) bool) {
 			yield(array.NewRecordBatch(columns, []arrow.Array{value}, 1), nil)
 		}
 	}
-	s, err := c.newSource(Table{Schema: columns, Rows: func() int64 { return 1 }, Scan: scan})
+	s, err := c.newSource(name, Table{Schema: columns, Rows: func() int64 { return 1 }, Scan: scan})
 	if err != nil {
 		return err
 	}
 
-	number := c.db.tables.add(s)
-	defer c.db.tables.remove(number)
-	return run(c.conn, fmt.Sprintf("SET VARIABLE %s = (FROM %s(%d))", quoteName(name), scanName, number))
+	defer s.close()
+	if arrow.IsInteger(value.DataType().ID()) && value.IsValid(0) { // digits are exact, and much cheaper than a scan
+		digits := syntax.NewString(value.ValueStr(0))
+		return c.assignVariable(name, syntax.NewCast(digits, syntax.NewType(s.columns[0].typeName)))
+	}
+	return c.assignVariable(name, &syntax.Subquery{Query: s.query()})
 }
+
+func (c *Conn) assignVariable(name string, value syntax.Expr) error {
+	return run(c.conn, syntax.Format(syntax.NewStatement("SET VARIABLE $1 = $2", syntax.NewColumn(name), value)))
+}
+
+// variableName returns the name of the variable for a parameter.
+func variableName(number int) string { return "$" + strconv.Itoa(number) }
 
 // untypedList reports whether a value is a string list without any string. A list whose element type the client could
 // not infer arrives that way, and must match elements of any type, like the literal [].
@@ -120,6 +133,7 @@ func (c *Conn) withParameters(text string) string {
 
 // failure converts the text of a statement's error. It omits the position if variables have shifted it.
 func (c *Conn) failure(text string) error {
+	c.altered = true // the state after an error or an interrupt is unknown
 	if err := c.canceled(); err != nil {
 		return err
 	}

@@ -2,7 +2,6 @@ package duck
 
 import (
 	"crypto/rand"
-	"slices"
 	"strings"
 
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -41,25 +40,20 @@ func (c *Conn) parsePivots(text string) ([]any, error) {
 	return trees, nil
 }
 
-// withPivotEntries adds an entry to each pivot column that has no list of entries. It only inserts text.
+// withPivotEntries adds an entry to each pivot column that has no list of entries. It only inserts text, and does
+// not print the tree, so that a mistake of the parser cannot hide anything from the check.
 func withPivotEntries(text, entry string) string {
-	s := syntax.First(text)
 	insertions := map[int]string{} // by byte offset
-	for i, t := range s.Tokens {
-		if !t.Is("pivot") && !t.Is("pivot_wider") {
-			continue
-		}
-		for _, column := range pivotColumns(s, i) {
-			last := column[len(column)-1]
-			open := column[max(len(column)-2, 0)]
-			switch hasList := len(column) > 3 && s.Is(column[len(column)-3], "in") && s.IsSymbol(open, "("); {
-			case hasList && s.From(open+1).IsQuery():
-				insertions[s.Tokens[open].End()] += entry + ", ("
-				insertions[s.Tokens[last].Start()] += ")"
-			case !hasList:
-				insertions[s.Tokens[column[0]].Start()] += " ("
-				insertions[s.Tokens[last].End()] = ") IN (" + entry + ") " + insertions[s.Tokens[last].End()]
-			}
+	enclose := func(n syntax.Node, before, after string) {
+		insertions[n.Pos().Start()] += before
+		insertions[n.Pos().End()] = after + insertions[n.Pos().End()]
+	}
+	for column := range syntax.All[*syntax.PivotColumn](syntax.First(text).Tree()) {
+		switch {
+		case column.Query != nil:
+			enclose(column.Query, entry+", (", ")")
+		case len(column.Values) == 0:
+			enclose(column.X, " (", ") IN ("+entry+") ")
 		}
 	}
 
@@ -69,40 +63,4 @@ func withPivotEntries(text, entry string) string {
 		b.WriteByte(text[i])
 	}
 	return b.String() + insertions[len(text)]
-}
-
-// pivotColumns returns the items of the ON clause of the PIVOT at a token. Each has the indexes of its tokens outside
-// brackets, including the brackets.
-func pivotColumns(s syntax.Statement, pivot int) (columns [][]int) {
-	depth := 0
-	joins := 0 // that still need their ON or USING
-	for i := pivot + 1; i < len(s.Tokens); i++ {
-		nesting := s.Tokens[i].Nesting()
-		depth += nesting
-		word := s.Word(i)
-		if s.IsSymbol(i-1, ".") {
-			word = ""
-		}
-
-		switch {
-		case depth > max(nesting, 0):
-		case joins > 0 && (word == "ON" || word == "USING"):
-			joins--
-		case depth < 0 || slices.Contains(afterPivotColumns, word):
-			return slices.DeleteFunc(columns, func(c []int) bool { return len(c) == 0 })
-		case columns == nil && (word == "NATURAL" || word == "CROSS" || word == "POSITIONAL"):
-			joins--
-		case columns == nil && word == "JOIN":
-			joins++
-		case (columns == nil && word == "ON") || (columns != nil && s.IsSymbol(i, ",")):
-			columns = append(columns, nil)
-		case columns != nil:
-			columns[len(columns)-1] = append(columns[len(columns)-1], i)
-		}
-	}
-	return slices.DeleteFunc(columns, func(c []int) bool { return len(c) == 0 })
-}
-
-var afterPivotColumns = []string{
-	"USING", "GROUP", "ORDER", "LIMIT", "OFFSET", "FETCH", "UNION", "EXCEPT", "INTERSECT", "WHERE", "SELECT",
 }

@@ -2,56 +2,94 @@ package duck
 
 import (
 	"encoding/json"
-	"fmt"
 	"regexp"
-	"strings"
+
+	duckdb "github.com/duckdb/duckdb-go-bindings"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// DuckDB cannot serialize the scan of a table function that is registered through its C API. So while a plan is made,
-// each table's view reads a built-in function with the same column types and row count. Its last argument is the
-// table's number:
-//
-//	CREATE TEMP VIEW orders AS FROM tarn_scan(42)
-//	CREATE TEMP VIEW orders AS SELECT * EXCLUDE (n) FROM repeat_row(NULL::BIGINT, 42, num_rows := 1000) AS t(id, n)
+// PlannedScans are the scans in the plan of a query, by table name. Each scan is represented by its Scan.Filters.
+type PlannedScans map[string][][]*Expression
 
-// StandIn is the table function that represents a table's scan in a plan.
-const StandIn = "repeat_row"
+// PlanScans plans a query without running it. No other statement may be open. The result is nil for a PIVOT that takes
+// its columns from the data, and after an error, which Prepare reports. Later statements have the same now().
+func (c *Conn) PlanScans(query string) PlannedScans {
+	if c.begin() != nil {
+		return nil
+	}
+	s, err := c.Prepare(query)
+	if err != nil {
+		c.restartTransaction()
+		return nil
+	}
+	defer s.Close()
 
-// numberColumn names the column of a stand-in that has the table's number.
-const numberColumn = `"tarn.table"`
+	if s.kind == pivotKind {
+		return nil
+	}
+	if planned := c.bindings.list(); len(planned) > 0 {
+		return scansOf(planned)
+	}
+	return c.explainScans(s.text)
+}
 
-const joinOrder = "join_order" // an optimizer
-
-// JoinInOrder sets whether later statements join tables in the order written. DuckDB's own order is usually better.
-func (c *Conn) JoinInOrder(inOrder bool) { c.inOrder = inOrder }
-
-// Plan returns the optimized plan of a SELECT as JSON, or "" if it is unavailable. The format may change with any
-// DuckDB version.
-func (c *Conn) Plan(text string) string {
-	text, err := c.bind(text)
-	if err != nil || c.useStandIns() != nil {
-		return ""
+// explainScans is PlanScans for a query that DuckDB optimizes only when it starts, because it has a variable or now().
+// text has passed Conn.bind.
+func (c *Conn) explainScans(text string) PlannedScans {
+	var prepared duckdb.PreparedStatement
+	defer duckdb.DestroyPrepare(&prepared)
+	if duckdb.Prepare(c.conn, "EXPLAIN (FORMAT json) "+text, &prepared) == duckdb.StateError {
+		c.restartTransaction()
+		return nil
 	}
 
-	optimizers := "column_lifetime,in_clause" // the latter turns long IN lists into joins
-	if c.inOrder {
-		optimizers += "," + joinOrder
+	var pending duckdb.PendingResult
+	defer duckdb.DestroyPending(&pending)
+	if duckdb.PendingPrepared(prepared, &pending) == duckdb.StateError {
+		c.restartTransaction()
+		return nil
 	}
-	done := c.db.planning.without(optimizers)
-	plan := c.serialized(text, "true")
-	if !done() {
-		return ""
+	planned := c.bindings.list()
+
+	var result duckdb.Result
+	defer duckdb.DestroyResult(&result)
+	duckdb.ExecutePending(pending, &result) // frees the plan
+	return scansOf(planned)
+}
+
+func scansOf(all []*binding) PlannedScans {
+	scans := PlannedScans{}
+	for _, b := range all {
+		scans[b.source.name] = append(scans[b.source.name], b.filters)
 	}
-	return plan
+	return scans
+}
+
+// restartTransaction replaces a transaction that an error has aborted, so that the next statement reports its own
+// error.
+func (c *Conn) restartTransaction() {
+	if !c.begun {
+		return
+	}
+	_ = run(c.conn, "ROLLBACK") // the next statement reports these failures too
+	c.begun = false
+	_ = c.begin()
+	for _, s := range c.sources {
+		s.hasView = false
+	}
 }
 
 // boundPlan returns the unoptimized plan of a validated SELECT as decoded JSON, or nil if it is unavailable, as for
-// EXPLAIN and some PIVOTs. Unlike Plan, it does not depend on concurrent statements. NaN and infinity become null.
+// EXPLAIN and some PIVOTs. NaN and infinity become null.
 func (c *Conn) boundPlan(text string) (plan any) {
-	if c.useStandIns() != nil {
+	if c.defineViews() != nil {
 		return nil
 	}
-	serialized := c.serialized(text, "false")
+	serialize := syntax.NewStatement("SELECT json_serialize_plan($1, optimize := false)", syntax.NewString(text))
+	serialized := c.text(syntax.Format(serialize))
+	if serialized == "" {
+		c.restartTransaction()
+	}
 	if json.Unmarshal([]byte(serialized), &plan) != nil {
 		_ = json.Unmarshal([]byte(stringOrNonFinite.ReplaceAllStringFunc(serialized, nullUnlessString)), &plan)
 	}
@@ -67,57 +105,3 @@ func nullUnlessString(token string) string {
 
 // stringOrNonFinite matches a JSON string, or a float constant that DuckDB writes although JSON does not allow it.
 var stringOrNonFinite = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|-?(?:NAN|Infinity)`)
-
-func (c *Conn) serialized(text, optimize string) string {
-	plan := c.text("SELECT json_serialize_plan(" + quoteText(text) + ", optimize := " + optimize + ")")
-	if plan == "" && c.begun {
-		_ = run(c.conn, "ROLLBACK") // an error has ended the transaction
-		_ = c.Begin()
-		for _, v := range c.views {
-			v.query = ""
-		}
-	}
-	return plan
-}
-
-// tableView is the temporary view through which a connection reads a table. It is created on first use, because each
-// definition takes DuckDB half a millisecond.
-type tableView struct {
-	name   string
-	number int64
-	source *source
-	query  string // the current definition; "": none
-}
-
-func (v *tableView) scanQuery() string { return fmt.Sprintf("FROM %s(%d)", scanName, v.number) }
-
-func (v *tableView) standInQuery() string {
-	var names, nulls []string
-	for i, f := range v.source.Schema.Fields() {
-		names = append(names, quoteName(f.Name))
-		nulls = append(nulls, "NULL::"+v.source.columns[i].typeName)
-	}
-	// names parse faster than select items
-	const format = "SELECT * EXCLUDE (%[1]s) FROM %s(%s, %d, num_rows := %d) AS t(%s, %[1]s)"
-	return fmt.Sprintf(
-		format, numberColumn, StandIn, strings.Join(nulls, ", "), v.number, v.source.Rows(), strings.Join(names, ", "),
-	)
-}
-
-// useStandIns points the views at stand-ins with the tables' current row counts.
-func (c *Conn) useStandIns() error { return c.defineViews((*tableView).standInQuery) }
-
-// useScans points the views at their tables.
-func (c *Conn) useScans() error { return c.defineViews((*tableView).scanQuery) }
-
-func (c *Conn) defineViews(queryOf func(*tableView) string) error {
-	for _, v := range c.views {
-		if query := queryOf(v); query != v.query {
-			if err := run(c.conn, "CREATE OR REPLACE TEMP VIEW "+quoteName(v.name)+" AS "+query); err != nil {
-				return err
-			}
-			v.query = query
-		}
-	}
-	return nil
-}

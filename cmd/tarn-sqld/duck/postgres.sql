@@ -1,99 +1,23 @@
 -- Functions with PostgreSQL's semantics. The PostgreSQL port translates statements into calls of these macros (package
--- cmd/tarn-sqld/postgres/dialect). Views store the calls, so every connection has the macros.
+-- cmd/tarn-sqld/postgres/dialect). Views store the calls, so every connection has the macros. The functions that
+-- are written in Go are in package pgfunc.
 --
 -- A macro that needs an argument twice binds it with list_transform, because the argument may be volatile.
 
 -- Patterns
 
-CREATE MACRO _pg_join(_parts) AS list_aggregate([''] || _parts, 'string_agg', '');
+CREATE MACRO pg_regex(_pattern) AS _pg_regex(_pattern::VARCHAR);
+CREATE MACRO pg_regexes(_patterns) AS [_pg_regex(_p) FOR _p IN coalesce(_patterns::VARCHAR[], [NULL])];
+CREATE MACRO pg_similar(_pattern) AS _pg_similar(_pattern::VARCHAR);
 
--- An atom is a bracket expression, an escape, the start of a special group, or one character.
-CREATE MACRO _pg_atoms(_pattern) AS regexp_extract_all(_pattern,
-	'(?s)\[\^?\]?(?:\[[:.=].*?[:.=]\]|\\.|[^\]])*\]|\\(?:x[[:xdigit:]]+|u[[:xdigit:]]{4}|U[[:xdigit:]]{8}|.)|\(\?(?:[is]\)|.)|.');
-
--- RE2 rejects this class, and quotes its name. error() would prevent constant folding, so that each row compiles the pattern.
-CREATE MACRO _pg_unsupported(_atom) AS '[[:' || _atom || ' is not supported:]]';
-
--- _pg_member translates an atom as a member of an RE2 character class. RE2's own \w, \s and [:alpha:] match only ASCII.
-CREATE MACRO _pg_member(_atom) AS CASE
-	WHEN _atom IN ('\w', '[:word:]') THEN '\pL\p{Nd}_'
-	WHEN _atom IN ('\s', '[:space:]') THEN '\t-\r \x{1680}\x{2000}-\x{2006}\x{2008}-\x{200a}\x{2028}\x{2029}\x{205f}\x{3000}'
-	WHEN _atom = '[:alpha:]' THEN '\pL'
-	WHEN _atom = '[:alnum:]' THEN '\pL\p{Nd}'
-	WHEN _atom = '[:upper:]' THEN '\p{Lu}'
-	WHEN _atom = '[:lower:]' THEN '\p{Ll}'
-	WHEN _atom = '[:punct:]' THEN '\pP\pS'
-	WHEN _atom = '\b' THEN '\x08'
-	WHEN _atom = '\e' THEN '\x1b'
-	WHEN _atom = '\B' THEN '\\'
-	WHEN regexp_matches(_atom, '^\\[xuU].') THEN '\x{' || _atom[3:] || '}'
-	WHEN regexp_matches(_atom, '^\\[^[:ascii:]]') THEN _atom[2:]
-	WHEN regexp_matches(_atom, '^(?s:.|\\[adDfnrtv[:^alnum:]]|\[:(x?digit|ascii):\])$') THEN _atom
-	ELSE _pg_unsupported(_atom) END;
-
-CREATE MACRO _pg_atom(_atom) AS CASE
-	WHEN _atom IN ('\A', '(?:', '(?i)', '(?s)') THEN _atom
-	WHEN _atom = '\Z' THEN '\z'
-	WHEN _atom IN ('\w', '\s', '\W', '\S') THEN if(_atom = lower(_atom), '[', '[^') || _pg_member(lower(_atom)) || ']'
-	WHEN _atom[1] <> '[' THEN _pg_member(_atom)
-	ELSE '[' || _pg_join([_pg_member(_m) FOR _m IN regexp_extract_all(_atom[2:], '(?s)\[[:.=].*?[:.=]\]|\\(?:x[[:xdigit:]]+|u[[:xdigit:]]{4}|U[[:xdigit:]]{8}|.)|.')]) END;
-
--- pg_regex translates a regular expression for RE2.
-CREATE MACRO pg_regex(_pattern) AS '(?s)' || _pg_join([_pg_atom(_a) FOR _a IN _pg_atoms(_pattern::VARCHAR)]);
-
-CREATE MACRO pg_regexes(_patterns) AS [pg_regex(_p) FOR _p IN coalesce(_patterns::VARCHAR[], [NULL])];
-
--- pg_similar translates a pattern of SIMILAR TO, whose escape character is a backslash, into a regular expression.
-CREATE MACRO pg_similar(_pattern) AS '(?s)^(?:' || _pg_join([CASE
-	WHEN _a = '%' THEN '.*'
-	WHEN _a = '_' THEN '.'
-	WHEN _a IN ('\', '\"') THEN ''
-	WHEN _a IN ('.', '^', '$') THEN '\' || _a
-	WHEN _a LIKE '(?%' THEN _pg_unsupported(_a)
-	ELSE _pg_atom(_a) END FOR _a IN _pg_atoms(_pattern::VARCHAR)]) || ')$';
+CREATE MACRO pg_re2_replace(_text, _pattern, _to, _flags := '') AS regexp_replace(_text, _pg_regex(_pattern), _to, _flags);
 
 -- pg_likes translates LIKE patterns into regular expressions, because DuckDB has ~ ANY but no LIKE ANY.
-CREATE MACRO pg_likes(_patterns) AS ['(?s)^' || _pg_join([CASE _a
-	WHEN '%' THEN '.*'
-	WHEN '_' THEN '.'
-	WHEN '\' THEN _pg_unsupported('a final backslash')
-	ELSE regexp_escape(_a[-1]) END FOR _a IN regexp_extract_all(_p, '(?s)\\.|.')]) || '$' FOR _p IN coalesce(_patterns::VARCHAR[], [NULL])];
+CREATE MACRO pg_likes(_patterns) AS [_pg_like(_p) FOR _p IN coalesce(_patterns::VARCHAR[], [NULL])];
 
-CREATE MACRO _pg_replacement(_text) AS _pg_join([CASE
-	WHEN _a = '\&' THEN '\0'
-	WHEN regexp_matches(_a, '^\\([^1-9\\]|$)') THEN '\' || _a
-	ELSE _a END FOR _a IN regexp_extract_all(_text::VARCHAR, '(?s)\\.|.')]);
-
-CREATE MACRO pg_regexp_replace(_text, _pattern, _to) AS regexp_replace(_text, pg_regex(_pattern), _pg_replacement(_to)),
-	(_text, _pattern, _to, _flags) AS regexp_replace(_text, pg_regex(_pattern), _pg_replacement(_to), _flags);
-
-CREATE MACRO pg_regexp_split_to_array(_text, _pattern) AS regexp_split_to_array(_text, pg_regex(_pattern));
-
--- pg_regexp_substring is substring(text FROM 'pattern'): the first group if there is one, and otherwise the whole match.
-CREATE MACRO pg_regexp_substring(_text, _pattern) AS regexp_extract_all(_text, pg_regex(_pattern), list_contains(_pg_atoms(_pattern), '(')::INTEGER)[1];
-
--- Numbers
-
-CREATE MACRO _pg_decimal(_text) AS list_transform([_text], lambda _t: CASE
-	WHEN _t::DECIMAL(38,20)::VARCHAR::DOUBLE <> _t::DOUBLE OR regexp_matches(_t, '(?i)\.\d{20}\d*[1-9]|[\d.]{17}e')
-	THEN error('cannot cast ' || _t || ' to numeric without rounding; give a precision and scale, as in numeric(38,30)')
-	ELSE _t::DECIMAL(38,20) END)[1];
-
--- DuckDB cannot choose an overload while it creates a caller, so _pg_numeric gets its overloads afterwards.
-CREATE MACRO _pg_numeric(_type, _x) AS _x;
-
--- pg_numeric is a cast to numeric without a precision. DuckDB finds no overload for an aggregate, but for a lambda's parameter.
-CREATE MACRO pg_numeric(_x) AS list_transform([_x], lambda _v: _pg_numeric(_v, _v))[1];
+-- Numbers. The arithmetic is in numeric.go and aggregate.go.
 
 CREATE MACRO pg_numerics(_list) AS [pg_numeric(_n) FOR _n IN _list];
-
--- The first argument only selects the overload, because a typed parameter would be cast.
-CREATE OR REPLACE MACRO _pg_numeric(_type DECIMAL(38,0), _x) AS _x,
-	(_type HUGEINT, _x) AS _x::DECIMAL(38,0),
-	(_type BIGINT, _x) AS _x::DECIMAL(19,0),
-	(_type FLOAT, _x) AS _pg_decimal(printf('%.6g', _x)),
-	(_type DOUBLE, _x) AS _pg_decimal(printf('%.15g', _x)),
-	(_type VARCHAR, _x) AS _pg_decimal(_x::VARCHAR);
 
 CREATE MACRO pg_round(_x) AS CASE WHEN typeof(_x) IN ('FLOAT', 'DOUBLE') THEN cast_to_type(round_even(_x::DOUBLE, 0), round(_x)) ELSE round(_x) END;
 
@@ -101,8 +25,11 @@ CREATE MACRO pg_to_hex(_x) AS lower(if(typeof(_x) = 'INTEGER', to_hex(_x::BIGINT
 
 -- Strings
 
-CREATE MACRO pg_substring(_text, _from) AS list_transform([(_text::VARCHAR, _from::BIGINT)], lambda _v: substring(_v[1], if(_v[2] < 1, 1, _v[2])))[1],
-	(_text, _from, _count) AS list_transform([(_text::VARCHAR, _from::BIGINT, _count::BIGINT)], lambda _v: CASE
+CREATE MACRO pg_input(_text, _type, _order) AS _pg_input(_text::VARCHAR, _type, _order);
+
+-- The first call of substring rejects bytea, which a cast would turn into its text.
+CREATE MACRO pg_substring(_text, _from) AS list_transform([(substring(_text, 1), _from::BIGINT)], lambda _v: substring(_v[1], if(_v[2] < 1, 1, _v[2])))[1],
+	(_text, _from, _count) AS list_transform([(substring(_text, 1), _from::BIGINT, _count::BIGINT)], lambda _v: CASE
 		WHEN _v[3] < 0 AND _v[1] || _v[2] IS NOT NULL THEN error('negative substring length not allowed')
 		WHEN _v[2] < 1 THEN substring(_v[1], 1, if(_v[2] + _v[3] < 1, 0, _v[2] + _v[3] - 1))
 		ELSE substring(_v[1], _v[2], _v[3]) END)[1];
@@ -110,7 +37,7 @@ CREATE MACRO pg_substring(_text, _from) AS list_transform([(_text::VARCHAR, _fro
 -- _pg_any_length stands for length while types are inferred, because its argument may be bytea.
 CREATE MACRO _pg_any_length(_x) AS length(_x::VARCHAR);
 
-CREATE MACRO pg_reverse(_text) AS _pg_join(list_reverse(string_split(_text::VARCHAR, '')));
+CREATE MACRO pg_reverse(_text) AS list_aggregate([''] || list_reverse(string_split(_text::VARCHAR, '')), 'string_agg', '');
 
 CREATE MACRO pg_string_to_array(_text, _delimiter) AS list_transform([(_text::VARCHAR, _delimiter::VARCHAR)], lambda _v: CASE
 	WHEN _v[1] = '' THEN []
@@ -123,43 +50,25 @@ CREATE MACRO pg_split_part(_text, _delimiter, _n) AS list_transform([(_text::VAR
 	WHEN _v[2] = '' THEN if(abs(_v[3]) = 1, _v[1], '')
 	ELSE split_part(_v[1], _v[2], _v[3]) END)[1];
 
-CREATE MACRO pg_quote_ident(_name) AS CASE
-	WHEN regexp_full_match(_name::VARCHAR, '[a-z_][a-z0-9_]*') THEN _name::VARCHAR
-	ELSE '"' || replace(_name::VARCHAR, '"', '""') || '"' END;
-
-CREATE MACRO pg_quote_nullable(_x) AS coalesce(if(contains(_x::VARCHAR, '\'), 'E', '') || '''' || regexp_replace(_x::VARCHAR, '[''\\]', '\0\0', 'g') || '''', 'NULL');
-
 CREATE MACRO pg_bytea(_x) AS CASE
 	WHEN typeof(_x) = 'BLOB' THEN _x::BLOB
 	WHEN regexp_full_match(_x::VARCHAR, '\\x([[:xdigit:]]{2})*') THEN from_hex(substring(_x::VARCHAR, 3))
 	WHEN contains(_x::VARCHAR, '\') THEN error('a cast of text with backslashes to bytea needs the hex format, as in \x00ff')
 	ELSE encode(_x::VARCHAR) END;
 
-CREATE MACRO _pg_encoding(_format) AS error('the encoding "' || _format || '" is not supported; use hex or base64');
+-- JSON
 
-CREATE MACRO pg_decode(_text, _format) AS CASE lower(_format)
-	WHEN 'hex' THEN from_hex(regexp_replace(_text, '\s', '', 'g'))
-	WHEN 'base64' THEN from_base64(regexp_replace(_text, '\s', '', 'g'))
-	ELSE _pg_encoding(_format) END;
-
-CREATE MACRO pg_encode(_bytes, _format) AS CASE lower(_format)
-	WHEN 'hex' THEN lower(hex(_bytes::BLOB))
-	WHEN 'base64' THEN regexp_replace(base64(_bytes::BLOB), '(.{75}[^=])', '\1' || chr(10), 'g')
-	ELSE _pg_encoding(_format) END;
-
--- JSON. The functions that these macros call are in jsonb.go.
-
-CREATE MACRO pg_json_get(_x, _key) AS _pg_json_extract(_x::JSON, to_json(_key))::JSON;
-CREATE MACRO pg_json_get_text(_x, _key) AS _pg_json_text(_pg_json_extract(_x::JSON, to_json(_key)));
+CREATE MACRO pg_json_get(_x, _key) AS _pg_json_get(_x::JSON, to_json(_key));
+CREATE MACRO pg_json_get_text(_x, _key) AS _pg_json_get_text(_x::JSON, to_json(_key));
 CREATE MACRO pg_json_path(_x, _path) AS pg_json_get(_x, _path::VARCHAR[]);
 CREATE MACRO pg_json_path_text(_x, _path) AS pg_json_get_text(_x, _path::VARCHAR[]);
 
 CREATE MACRO pg_jsonb(_x) AS _pg_jsonb(_x::JSON)::JSON;
 CREATE MACRO pg_jsonb_key(_x) AS _pg_jsonb_key(_x::JSON);
-CREATE MACRO pg_jsonb_compare(_a, _b) AS _pg_jsonb_compare(_a::JSON, _b::JSON)::INTEGER;
-CREATE MACRO pg_jsonb_contains(_a, _b) AS _pg_jsonb_contains(_a::JSON, _b::JSON)::BOOLEAN;
+CREATE MACRO pg_jsonb_order(_x) AS _pg_jsonb_order(_x::JSON);
+CREATE MACRO pg_jsonb_contains(_a, _b) AS _pg_jsonb_contains(_a::JSON, _b::JSON);
 CREATE MACRO pg_jsonb_contained(_a, _b) AS pg_jsonb_contains(_b, _a);
-CREATE MACRO pg_jsonb_exists(_x, _key) AS _pg_jsonb_exists(_x::JSON, _key::VARCHAR)::BOOLEAN;
+CREATE MACRO pg_jsonb_exists(_x, _key) AS _pg_jsonb_exists(_x::JSON, _key::VARCHAR);
 
 CREATE MACRO _pg_existing(_x, _keys) AS CASE WHEN _x IS NOT NULL THEN [pg_jsonb_exists(_x, _k) FOR _k IN _keys::VARCHAR[]] END;
 CREATE MACRO pg_jsonb_exists_any(_x, _keys) AS list_contains(_pg_existing(_x, _keys), true);
@@ -171,16 +80,16 @@ CREATE MACRO pg_jsonb_concat(_a, _b) AS CASE
 
 -- Arrays and times
 
-CREATE MACRO pg_array_length(_list, _dimension) AS CASE WHEN _dimension = 1 THEN nullif(len(_list), 0) END;
+CREATE MACRO pg_array_length(_list, _dimension) AS CASE
+	WHEN _dimension = 1 THEN nullif(len(_list), 0)
+	WHEN typeof(_list) LIKE '%][]' THEN error('only the first dimension of an array is supported') END;
 CREATE MACRO pg_one_dimension(_list) AS
-  CASE WHEN typeof(_list) LIKE '%][]' THEN error('cardinality of a multidimensional array is not supported; use cardinality(flatten(a))') ELSE _list END;
+  CASE WHEN typeof(_list) LIKE '%][]' THEN error('cardinality and unnest do not support a multidimensional array; pass flatten(a)') ELSE _list END;
 CREATE MACRO pg_json_array_length(_json) AS CAST(json_array_length(_json) AS BIGINT);
-
-CREATE MACRO pg_array_to_string(_list, _separator) AS coalesce(array_to_string(_list, _separator), CASE WHEN _list IS NOT NULL AND _separator IS NOT NULL THEN '' END);
 
 CREATE MACRO pg_date_part(_field, _x) AS CASE
 	WHEN lower(_field) IN ('s', 'sec', 'secs', 'second', 'seconds') THEN date_part('microseconds', _x) / 1e6
-	WHEN lower(_field) IN ('ms', 'msec', 'msecs', 'millisecond', 'milliseconds') THEN date_part('microseconds', _x) / 1e3
+	WHEN lower(_field) IN ('ms', 'msec', 'msecs', 'msecond', 'mseconds', 'millisecond', 'milliseconds') THEN date_part('microseconds', _x) / 1e3
 	ELSE date_part(_field, _x) END;
 
 -- pg_elapsed subtracts timestamps with time zone. Its days have 24 hours.
@@ -209,3 +118,53 @@ CREATE MACRO pg_date_trunc(_unit, _x) AS CASE
 	WHEN _pg_is_hour(_unit) THEN date_trunc('minute', _x) - to_minutes(coalesce(minute(_x), 0))
 	ELSE date_trunc(_unit, _x) END,
 	(_unit, _x, _zone) AS _pg_trunc_local(_unit, _x::TIMESTAMPTZ, timezone(pg_time_zone(_zone), _x::TIMESTAMPTZ), pg_time_zone(_zone));
+
+-- Set-returning functions
+
+CREATE MACRO pg_rows(_structs) AS TABLE SELECT unnest(_structs, recursive := true);
+
+-- A series has the type of its bounds, and dates count as timestamps with time zone.
+CREATE MACRO _pg_bound(_x, _other) AS replace_type([_x, _other], NULL::DATE, NULL::TIMESTAMPTZ)[1];
+
+CREATE MACRO pg_series(_from, _to, _step := 1) AS
+	cast_to_type(generate_series(_pg_bound(_from, _to), _pg_bound(_to, _from), _step), [_pg_bound(_from, _to)]);
+
+CREATE MACRO pg_generate_series(_from, _to, _step := 1) AS TABLE
+	SELECT cast_to_type(_n, _pg_bound(_from, _to)) AS generate_series
+	FROM generate_series(_pg_bound(_from, _to), _pg_bound(_to, _from), _step) _series(_n);
+
+-- Operators and operands
+
+CREATE MACRO pg_array_cat(_a, _b) AS CASE WHEN _a IS NOT NULL OR _b IS NOT NULL THEN list_concat(_a, _b) END;
+CREATE MACRO pg_array_contains(_a, _b) AS if(_a @> _b, list_count(_b) = len(_b), _a @> _b);
+CREATE MACRO pg_texts(_list) AS [pg_text(_e) FOR _e IN _list];
+CREATE MACRO pg_subscript(_i) AS if(_i::BIGINT < 0, 0, _i::BIGINT);
+CREATE MACRO pg_year(_year) AS _year::BIGINT + (_year::BIGINT < 0)::BIGINT;
+
+CREATE MACRO pg_shift_left(_x, _n) AS cast_to_type(_x << _n, _x << 0);
+CREATE MACRO pg_shift_right(_x, _n) AS _x >> CASE typeof(_x >> _n)
+	WHEN 'BIGINT' THEN _n & 63
+	WHEN 'INTEGER' THEN _n & 31
+	WHEN 'SMALLINT' THEN if((_n & 31) > 15, 15, _n & 31)
+	ELSE _n END;
+
+-- These fail where DuckDB would return NaN or infinity for finite arguments.
+CREATE MACRO _pg_defined(_function, _result, _a, _b) AS
+	if(NOT isfinite(_result) AND isfinite(_a::DOUBLE) AND isfinite(_b::DOUBLE),
+		error('the result of ' || _function || ' is undefined or out of range'), _result);
+CREATE MACRO pg_sqrt(_x) AS sqrt(if(_x::DOUBLE < 0, error('cannot take square root of a negative number'), _x::DOUBLE));
+CREATE MACRO _pg_positive(_x) AS if(_x::DOUBLE <= 0, error('cannot take logarithm of zero or a negative number'), _x::DOUBLE);
+CREATE MACRO pg_ln(_x) AS ln(_pg_positive(_x));
+CREATE MACRO pg_log(_x) AS log(_pg_positive(_x)), (_base, _x) AS log(_pg_positive(_base), _pg_positive(_x));
+CREATE MACRO pg_exp(_x) AS _pg_defined('exp', exp(_x), _x, 0);
+CREATE MACRO pg_power(_x, _y) AS _pg_defined('power', power(_x, _y), _x, _y);
+
+CREATE MACRO pg_finite(_x) AS
+	if(NOT isfinite(_x::DOUBLE), error('NaN and infinity are not supported in statistics of two variables'), _x::DOUBLE);
+CREATE MACRO pg_nan_as_null(_x) AS nullif(_x, 'NaN'::DOUBLE);
+
+CREATE MACRO pg_make_interval(years := 0, months := 0, weeks := 0, days := 0, hours := 0, mins := 0, secs := 0) AS
+	to_years(years::INTEGER) + to_months(months::INTEGER) + to_weeks(weeks::INTEGER) + to_days(days::INTEGER) +
+	to_hours(hours::INTEGER) + to_minutes(mins::INTEGER) + to_microseconds((secs::DOUBLE * 1e6)::BIGINT);
+
+CREATE MACRO pg_pg_typeof(_x) AS _pg_type_name(typeof(_x));

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/convert"
 )
 
 // RoundsDecimals reports whether a query has an implicit cast to a decimal that may drop digits after the point.
@@ -80,9 +80,9 @@ func constantExceeds(e any, scale int) (exceeds, isConstant bool) {
 	own, _ := member(e, "value", "type", "type_info", "scale").(float64)
 	switch value := member(e, "value", "value").(type) {
 	case string:
-		return schema.ExceedsScale(value, scale), true
+		return convert.ExceedsScale(value, scale), true
 	case float64: // for a decimal, the unscaled value
-		return schema.ExceedsScale(fmt.Sprint(value), scale-int(own)), -1<<53 < value && value < 1<<53
+		return convert.ExceedsScale(fmt.Sprint(value), scale-int(own)), -1<<53 < value && value < 1<<53
 	}
 	return false, member(e, "value", "is_null") == true
 }

@@ -66,6 +66,7 @@ func (r *Rows) end() error {
 	if text := duckdb.ResultError(&r.result); text != "" {
 		return r.conn.failure(text)
 	}
+	r.conn.running = false
 	return io.EOF
 }
 

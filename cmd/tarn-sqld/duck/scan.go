@@ -1,7 +1,9 @@
 package duck
 
 import (
+	"iter"
 	"sync"
+	"sync/atomic"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -11,15 +13,32 @@ import (
 
 // scan reads a table for one reference in a statement. Several DuckDB threads take batches from it.
 type scan struct {
-	source  *source
-	columns []int // by column of DuckDB's output; rowID: any value will do
+	*binding
+	columns []int // by column of DuckDB's output
 	once    sync.Once
 	batches chan batchOrError
 	done    chan struct{}
+
+	readers   atomic.Int32
+	unordered chan struct{} // see Scan.Unordered
 }
 
-// rowID is the column that DuckDB asks for if it only counts rows.
-const rowID = -1
+func newScan(b *binding, columns []int) *scan {
+	return &scan{
+		binding:   b,
+		columns:   columns,
+		batches:   make(chan batchOrError, 1),
+		done:      make(chan struct{}),
+		unordered: make(chan struct{}),
+	}
+}
+
+func (s *scan) newReader() *reader {
+	if s.readers.Add(1) == 2 {
+		close(s.unordered)
+	}
+	return &reader{scan: s}
+}
 
 type batchOrError struct {
 	rows arrow.RecordBatch
@@ -29,13 +48,24 @@ type batchOrError struct {
 // begin starts fetching the table's batches in the background. It is deferred until DuckDB asks for rows, because
 // DuckDB reads a join's whole build side before the probe side.
 func (s *scan) begin() {
-	s.once.Do(func() { go s.produce() })
+	s.once.Do(func() {
+		request := Scan{Columns: s.columns, Filters: s.filters, Unordered: s.unordered}
+		var rows iter.Seq2[arrow.RecordBatch, error]
+		err := contain.Call("a scan", func() error {
+			rows = s.source.Scan(request)
+			return nil
+		})
+		if err != nil {
+			rows = func(yield func(arrow.RecordBatch, error) bool) { yield(nil, err) }
+		}
+		go s.produce(rows)
+	})
 }
 
-func (s *scan) produce() {
+func (s *scan) produce(all iter.Seq2[arrow.RecordBatch, error]) {
 	defer close(s.batches)
 	err := contain.Call("a scan", func() error {
-		s.sendBatches()
+		s.sendBatches(all)
 		return nil
 	})
 	if err != nil {
@@ -43,15 +73,8 @@ func (s *scan) produce() {
 	}
 }
 
-func (s *scan) sendBatches() {
-	var wanted []int
-	for _, c := range s.columns {
-		if c != rowID {
-			wanted = append(wanted, c)
-		}
-	}
-
-	for rows, err := range s.source.Scan(wanted) {
+func (s *scan) sendBatches(all iter.Seq2[arrow.RecordBatch, error]) {
+	for rows, err := range all {
 		if err == nil {
 			rows.Retain()
 		}
@@ -64,6 +87,20 @@ func (s *scan) sendBatches() {
 			return
 		}
 	}
+}
+
+// receive waits for the next batch. more is false after the last one.
+func (s *scan) receive() (b batchOrError, more bool) {
+	c := s.source.conn
+	c.waitingReaders.Add(1)
+	b, more = <-s.batches
+	if c.waitingReaders.Add(-1) == 0 {
+		select {
+		case c.batchArrived <- struct{}{}:
+		default:
+		}
+	}
+	return b, more
 }
 
 // Close ends the scan, even if rows remain. It is called once DuckDB no longer uses the scan.
@@ -104,7 +141,7 @@ func (r *reader) take() (from, to int64, more bool, err error) {
 			r.batch = nil
 		}
 
-		b, more := <-r.scan.batches
+		b, more := r.scan.receive()
 		if !more || b.err != nil {
 			return 0, 0, false, b.err
 		}
@@ -127,16 +164,11 @@ func (r *reader) fill(out duckdb.DataChunk) error {
 		return err
 	}
 
-	next := 0 // column of the batch
 	for i, number := range r.scan.columns {
-		if number == rowID {
-			continue
-		}
 		v := duckdb.DataChunkGetVector(out, duckdb.IdxT(i))
-		if err := r.scan.source.fillVector(v, number, r.batch.Column(next), from, to); err != nil {
+		if err := r.scan.source.fillVector(v, number, r.batch.Column(i), from, to); err != nil {
 			return err
 		}
-		next++
 	}
 
 	duckdb.DataChunkSetSize(out, duckdb.IdxT(to-from))

@@ -24,7 +24,7 @@ func structTable() Table {
 	return Table{
 		Schema: s,
 		Rows:   func() int64 { return rows },
-		Scan: func(columns []int) iter.Seq2[arrow.RecordBatch, error] {
+		Scan: func(request Scan) iter.Seq2[arrow.RecordBatch, error] {
 			return func(yield func(arrow.RecordBatch, error) bool) {
 				b := array.NewRecordBuilder(memory.DefaultAllocator, s)
 				d := b.Field(1).(*array.StructBuilder)
@@ -38,7 +38,7 @@ func structTable() Table {
 					d.FieldBuilder(0).(*array.StringBuilder).Append([]string{"iOS", "a system with a long name"}[i%2])
 					d.FieldBuilder(1).(*array.BooleanBuilder).Append(i%2 == 0)
 				}
-				yield(project(b.NewRecordBatch(), columns), nil)
+				yield(project(b.NewRecordBatch(), request.Columns), nil)
 			}
 		},
 	}
@@ -47,7 +47,7 @@ func structTable() Table {
 // TestStruct reads fields of a struct.
 func TestStruct(t *testing.T) {
 	c := open(t, Options{MemoryBytes: 64 << 20})
-	if _, err := c.AddTable("t", structTable()); err != nil {
+	if err := c.AddTable("t", structTable()); err != nil {
 		t.Fatal(err)
 	}
 	for text, want := range map[string]string{

@@ -11,76 +11,50 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	duckdb "github.com/duckdb/duckdb-go-bindings"
-
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // Table is a table that DuckDB scans through Go callbacks, which return Arrow batches.
 type Table struct {
 	Schema *arrow.Schema
-	Rows   func() int64 // must be accurate, because DuckDB orders joins by it
+	Rows   func() int64 // an estimate, by which DuckDB orders joins
 
-	// Scan returns the given columns, which are indexes into Schema. Without columns, the batches carry only a row
-	// count. It is called once per reference to the table in a statement, from any goroutine.
-	Scan func(columns []int) iter.Seq2[arrow.RecordBatch, error]
+	// Scan is called when DuckDB needs the first row of a scan, from any goroutine. Another goroutine ranges
+	// over the batches.
+	Scan func(Scan) iter.Seq2[arrow.RecordBatch, error]
+}
+
+// Scan is DuckDB's request for the rows of a table.
+type Scan struct {
+	Columns []int // indexes into Table.Schema; there is at least one
+
+	// Filters are conditions that all needed rows satisfy. DuckDB checks them again, so a table may ignore any.
+	Filters []*Expression
+
+	// Unordered is closed once several threads read the scan. From then on, the order of its batches does not matter.
+	Unordered <-chan struct{}
 }
 
 // source is a Table with its DuckDB column types.
 type source struct {
 	Table
+	name    string
+	number  int64 // in allSources
 	conn    *Conn
 	columns []column
+	hasView bool // see Conn.defineViews
 }
 
-// column holds a column's Arrow and DuckDB types.
-type column struct {
-	schema    *arrow.Schema // of this column alone, because each column owns its memory in DuckDB
-	converted duckdb.ArrowConvertedSchema
-	logical   duckdb.LogicalType
-	typeName  string // in SQL
-	write     writer // nil: toChunk converts
-}
+// allSources has each open *source of the process, by number. The numbers are random, so that a statement cannot guess
+// the tables of another.
+var allSources sync.Map
 
-// tables is the registry of Go-supplied tables, by number. Each connection reaches its tables through views over
-// tarn_scan(number). DuckDB's replacement scans would be simpler, but do not identify the calling connection.
-type tables struct {
-	mu       sync.Mutex
-	byNumber map[int64]*source
-}
-
-func (t *tables) add(s *source) int64 {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.byNumber == nil {
-		t.byNumber = map[int64]*source{}
-	}
-	number := rand.Int64() // random, so that a statement cannot guess other users' tables
-	t.byNumber[number] = s
-	return number
-}
-
-func (t *tables) get(number int64) (*source, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	s := t.byNumber[number]
-	if s == nil {
-		return nil, fmt.Errorf("no table with the number %d is registered in DuckDB", number)
-	}
-	return s, nil
-}
-
-func (t *tables) remove(number int64) {
-	t.mu.Lock()
-	s := t.byNumber[number]
-	delete(t.byNumber, number)
-	t.mu.Unlock()
-	s.close()
-}
-
-func (c *Conn) newSource(t Table) (*source, error) {
-	s := &source{Table: t, conn: c}
+func (c *Conn) newSource(name string, t Table) (*source, error) {
+	s := &source{Table: t, name: name, number: rand.Int64(), conn: c}
 	for _, f := range t.Schema.Fields() {
-		column, err := c.db.newColumn(f)
+		column, err := c.db.columnFor(f)
 		if err != nil {
 			s.close()
 			return nil, fmt.Errorf("column %q: %w", f.Name, err)
@@ -89,15 +63,69 @@ func (c *Conn) newSource(t Table) (*source, error) {
 		c.hasDecimalColumn = c.hasDecimalColumn || hasDecimal(f.Type)
 		c.hasNanoseconds = c.hasNanoseconds || hasNanoseconds(f.Type)
 	}
+	allSources.Store(s.number, s)
 	return s, nil
 }
 
+// query returns a query for the source's rows.
+func (s *source) query() *syntax.Query {
+	scan := syntax.NewCall(scanName, syntax.NewInt(int(s.number)), syntax.NewInt(anyReference))
+	return syntax.NewQuery(syntax.SelectAll(&syntax.TableFunction{Call: scan}))
+}
+
 func (s *source) close() {
+	allSources.Delete(s.number)
 	for _, c := range s.columns {
-		duckdb.DestroyLogicalType(&c.logical)
-		duckdb.DestroyArrowConvertedSchema(&c.converted)
+		if !c.shared {
+			c.close()
+		}
 	}
 	s.columns = nil
+}
+
+// column holds a column's Arrow and DuckDB types.
+type column struct {
+	schema    *arrow.Schema // of this column alone, because each column owns its memory in DuckDB
+	converted duckdb.ArrowConvertedSchema
+	logical   logicalType
+	typeName  string // in SQL
+	write     writer // nil: toChunk converts
+	shared    bool   // columnTypes owns it
+}
+
+func (c column) close() {
+	c.logical.destroy()
+	duckdb.DestroyArrowConvertedSchema(&c.converted)
+}
+
+// columnTypes keeps the columns of the types that have a writer. These are few, and most columns have one of them.
+type columnTypes struct {
+	mu     sync.Mutex
+	byName map[string]column
+}
+
+func (t *columnTypes) close() {
+	for _, c := range t.byName {
+		c.close()
+	}
+}
+
+// columnFor returns the types of a field. The caller must close a column that is not shared.
+func (d *DB) columnFor(f arrow.Field) (column, error) {
+	extension, _ := f.Metadata.GetValue("ARROW:extension:name")
+	name := f.Type.String() + extension
+	d.types.mu.Lock()
+	defer d.types.mu.Unlock()
+	if c, found := d.types.byName[name]; found {
+		return c, nil
+	}
+
+	c, err := d.newColumn(f)
+	if err == nil && c.write != nil {
+		c.shared = true
+		d.types.byName[name] = c
+	}
+	return c, err
 }
 
 // newColumn determines a column's DuckDB type by converting a null.
@@ -128,9 +156,12 @@ func (d *DB) newColumn(f arrow.Field) (c column, err error) {
 	}
 
 	defer duckdb.DestroyDataChunk(&chunk)
-	c.logical = duckdb.VectorGetColumnType(duckdb.DataChunkGetVector(chunk, 0))
-	c.typeName = typeName(c.logical)
-	c.write = writerFor(stored, c.logical)
+	vector := duckdb.DataChunkGetVector(chunk, 0)
+	logical := duckdb.VectorGetColumnType(vector)
+	defer duckdb.DestroyLogicalType(&logical)
+	c.logical = logicalTypeOf(vector)
+	c.typeName = typeName(logical)
+	c.write = writerFor(stored, logical)
 	return c, nil
 }
 
@@ -138,7 +169,7 @@ func (d *DB) newColumn(f arrow.Field) (c column, err error) {
 // with its last reference.
 func (d *DB) toChunk(c column, values arrow.Array) (duckdb.DataChunk, error) {
 	if isForeign(values.DataType()) {
-		known, err := schema.SQLValues(memory.DefaultAllocator, values, "")
+		known, err := convert.SQLValues(memory.DefaultAllocator, values, "")
 		if err != nil {
 			return duckdb.DataChunk{}, err
 		}

@@ -13,6 +13,7 @@ import (
 	duckdb "github.com/duckdb/duckdb-go-bindings"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/contain"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // registerHasToken registers has_token(text, word), with the tokenizer of the text index.
@@ -38,9 +39,9 @@ func (d *DB) registerHasToken() error {
 
 // tokenOf returns the only token in the second argument of has_token.
 func tokenOf(word string) (string, error) {
-	tokens := index.Tokens(word)
+	tokens := index.Words(word)
 	if len(tokens) != 1 {
-		return "", fmt.Errorf("has_token searches for one word, but %s has %d", quoteText(word), len(tokens))
+		return "", fmt.Errorf("has_token searches for one word, but %s has %d", syntax.QuoteText(word), len(tokens))
 	}
 	return tokens[0], nil
 }
@@ -109,7 +110,7 @@ func hasToken(in duckdb.DataChunk, out duckdb.Vector) (err error) {
 		if err != nil {
 			return err
 		}
-		results[i] = index.TokenIn(textValues[i].text(), token)
+		results[i] = index.HasWord(textValues[i].text(), token)
 	}
 	return nil
 }

@@ -73,7 +73,7 @@ func TestVectors(t *testing.T) {
 
 			c := kit.Must(db.Connect(t.Context()))
 			defer c.Close()
-			if _, err := c.AddTable("t", sliced(test.t, b.NewArray())); err != nil {
+			if err := c.AddTable("t", sliced(test.t, b.NewArray())); err != nil {
 				t.Fatal(err)
 			}
 			got, err := query(c, "SELECT "+test.cast+" FROM t")
@@ -92,7 +92,7 @@ func TestVectors(t *testing.T) {
 // sliced is a table with the column v, whose batches are slices of one array.
 func sliced(t arrow.DataType, values arrow.Array) Table {
 	s := arrow.NewSchema([]arrow.Field{{Name: "v", Type: t, Nullable: true}}, nil)
-	scan := func([]int) iter.Seq2[arrow.RecordBatch, error] {
+	scan := func(Scan) iter.Seq2[arrow.RecordBatch, error] {
 		return func(yield func(arrow.RecordBatch, error) bool) {
 			for from := 0; from < values.Len(); from += 2999 {
 				part := array.NewSlice(values, int64(from), int64(min(from+2999, values.Len())))

@@ -1,30 +1,26 @@
 package duck
 
 import (
-	"strings"
-
 	duckdb "github.com/duckdb/duckdb-go-bindings"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // AddView registers a query as a view. columns renames its columns, unless it is nil. The query must be a single
 // read-only statement whose tables are already registered.
 func (c *Conn) AddView(name string, columns []string, query string) error {
-	head := "CREATE OR REPLACE TEMP VIEW " + quoteName(name)
-	if columns != nil {
-		var quoted []string
-		for _, column := range columns {
-			quoted = append(quoted, quoteName(column))
-		}
-		head += " (" + strings.Join(quoted, ", ") + ")"
-	}
 	query, err := withoutComments(query)
 	if err != nil {
 		return err
 	}
-	if err := c.checkSingle(query); err != nil {
+	statements := syntax.Split(query)
+	if len(statements) != 1 {
+		return unsupported("a view must be a single query")
+	}
+	tree := statements[0].Tree() // DuckDB reports syntax errors
+	if err := c.checkSingle(syntax.Format(tree)); err != nil {
 		return err
 	}
-	return c.Define(head + " AS " + query)
+	return c.Define(syntax.Format(syntax.NewTempView(name, columns, tree)))
 }
 
 // checkSingle rejects a view definition with several statements, because DuckDB would execute them all.

@@ -25,13 +25,11 @@ func TestVolatileFunctions(t *testing.T) {
 	for line := range strings.SplitSeq(functions, "\x02") {
 		fields := strings.Split(line, "\x01")
 		name := fields[0]
-		body := syntax.First("SELECT " + fields[2])
-		readsCatalog := slices.ContainsFunc(body.Tokens, func(t syntax.Token) bool {
-			return strings.HasPrefix(t.Name(), "duckdb_")
-		})
-		isVolatile := fields[1] != "CONSISTENT" || readsCatalog || !sql.IsDeterministic(body)
+		definition := fields[2]
+		isVolatile := fields[1] != "CONSISTENT" || strings.Contains(definition, "duckdb_") ||
+			(definition != "" && !sql.IsDeterministic(syntax.First("SELECT ("+definition+")").Tree()))
 		if isVolatile && allowed()[objectNamed(function, name)] && !slices.Contains(harmless, name) &&
-			sql.IsDeterministic(syntax.First("SELECT "+name+"()")) {
+			sql.IsDeterministic(syntax.NewStatement("SELECT $1", syntax.NewCall(name))) {
 			t.Errorf("%s is missing from volatileFunctions in package sql", name)
 		}
 	}

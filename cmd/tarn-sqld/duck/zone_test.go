@@ -42,10 +42,10 @@ func TestZoneDatabase(t *testing.T) {
 	}
 
 	rows := b.NewRecordBatch()
-	scan := func(columns []int) iter.Seq2[arrow.RecordBatch, error] {
-		return func(yield func(arrow.RecordBatch, error) bool) { yield(project(rows, columns), nil) }
+	scan := func(request Scan) iter.Seq2[arrow.RecordBatch, error] {
+		return func(yield func(arrow.RecordBatch, error) bool) { yield(project(rows, request.Columns), nil) }
 	}
-	if _, err := c.AddTable("samples", Table{Schema: rows.Schema(), Rows: rows.NumRows, Scan: scan}); err != nil {
+	if err := c.AddTable("samples", Table{Schema: rows.Schema(), Rows: rows.NumRows, Scan: scan}); err != nil {
 		t.Fatal(err)
 	}
 	got, err := query(c, "SELECT name, min(instant) FROM samples WHERE timezone(name, instant) != wall GROUP BY name")

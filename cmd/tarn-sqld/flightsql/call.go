@@ -61,7 +61,7 @@ type contextStream struct {
 func (s *contextStream) Context() context.Context { return s.ctx }
 
 const (
-	maxRequest    = 16 << 20 // bytes of a command, ticket or action, as on a node
+	maxRequest    = 16 << 20 // bytes of a command, ticket or action
 	requestGrowth = 64       // bytes of memory for each of these bytes, after parsing
 )
 

@@ -43,7 +43,7 @@ func (s *service) DoGetPrimaryKeys(
 	return s.list(schema_ref.PrimaryKeys, rows)
 }
 
-// Tables have no foreign keys. BI tools request them anyway and fail on an error, so these calls return empty results.
+// Foreign keys are not enforced, and Flight SQL has no way to say so. These calls therefore return empty results.
 
 // GetFlightInfoImportedKeys returns a ticket for an empty list of keys.
 func (s *service) GetFlightInfoImportedKeys(

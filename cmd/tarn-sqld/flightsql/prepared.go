@@ -39,8 +39,8 @@ func (s *service) CreatePreparedStatement(
 ) (r flightsql.ActionCreatePreparedStatementResult, err error) {
 	ctx = within(ctx, req.GetTransactionId())
 	r.Handle = handle{Statement: wire.Statement{SQL: req.GetQuery()}, Transaction: req.GetTransactionId()}.bytes()
-	outline, err := outlineOf(req.GetQuery())
-	if err != nil || outline.Parameters() > 0 {
+	scanned, err := scanStatement(req.GetQuery())
+	if err != nil || scanned.Parameters() > 0 {
 		return r, err
 	}
 	r.DatasetSchema, err = s.schemaOf(ctx, wire.Statement{SQL: req.GetQuery()})

@@ -41,11 +41,11 @@ func (s *service) start(
 	ctx = within(ctx, transaction)
 	t := ticket{Query: statement, Transaction: transaction}
 	found := countSchema
-	outline, err := outlineOf(statement.SQL)
+	scanned, err := scanStatement(statement.SQL)
 	if err != nil {
 		return nil, err
 	}
-	if outline.ReturnsRows() && outline.Verb() != "SET" && outline.Verb() != "RESET" {
+	if scanned.ReturnsRows() && scanned.Verb() != "SET" && scanned.Verb() != "RESET" {
 		found, err = s.schemaOf(ctx, statement)
 		t.Query.ID = wire.NewID(time.Now()) // makes a second use of a write's ticket a no-op
 	} else {
@@ -68,22 +68,12 @@ func (s *service) start(
 	return s.info(found, d, bytes), nil
 }
 
-// outlineOf scans a statement that is not too long for a node.
-func outlineOf(text string) (syntax.Statement, error) {
-	if err := checkLength(text); err != nil {
+// scanStatement scans a statement that is not too long for a node.
+func scanStatement(text string) (syntax.Statement, error) {
+	if err := sql.CheckSize(text); err != nil {
 		return syntax.Statement{}, err
 	}
 	return syntax.First(text), nil
-}
-
-// checkLength rejects a statement before it is scanned, because its tokens may need 40 times its size.
-func checkLength(text string) error {
-	if len(text) > sql.MaxBytes {
-		return fault.Errorf(fault.LimitExceeded, "the query is %d bytes long; the limit is %d",
-			len(text), sql.MaxBytes).
-			WithHint("send values as parameters")
-	}
-	return nil
 }
 
 // GetSchemaStatement returns a statement's columns without running it.
@@ -149,7 +139,7 @@ func (s *service) run(ctx context.Context, statement wire.Statement) (*arrow.Sch
 
 // execute runs a statement in the call's session.
 func execute(ctx context.Context, statement wire.Statement) (*client.Result, error) {
-	if err := checkLength(statement.SQL); err != nil {
+	if err := sql.CheckSize(statement.SQL); err != nil {
 		return nil, err
 	}
 	result, err := nodeOf(ctx).Execute(client.Revocable(ctx), inSession(ctx, statement))

@@ -121,8 +121,9 @@ func (s *service) DoGetTables(
 func (s *service) columnsOf(ctx context.Context, node *client.Client, t wire.TableInfo, kind string) []byte {
 	found := t.Schema.Schema().Arrow()
 	if kind == view {
+		query := syntax.SelectAll(syntax.NewTable(t.Name))
 		var err error
-		found, err = node.Schema(ctx, wire.Statement{SQL: "SELECT * FROM " + syntax.QuoteName(t.Name)})
+		found, err = node.Schema(ctx, wire.Statement{SQL: syntax.Format(query)})
 		if err != nil {
 			found = arrow.NewSchema(nil, nil)
 		}

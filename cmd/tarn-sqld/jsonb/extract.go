@@ -18,7 +18,7 @@ func Extract(document, selector string) string {
 	case !strings.HasPrefix(selector, "["):
 		return element(document, selector)
 	}
-	for step := range members(selector) {
+	for step := range Members(selector) {
 		switch {
 		case step == "null":
 			return ""
@@ -48,13 +48,18 @@ func field(document, key string) (value string) {
 	if !strings.HasPrefix(document, "{") {
 		return ""
 	}
-	for member := range members(document) {
-		end := stringEnd(member, 0)
-		if Text(member[:end]) == key {
-			value = strings.TrimLeft(member[end:], space+":")
+	for member := range Members(document) {
+		if name, found := CutKey(member); name == key {
+			value = found
 		}
 	}
 	return value
+}
+
+// CutKey divides one of the Members of an object into its unquoted key and its value.
+func CutKey(member string) (key, value string) {
+	end := stringEnd(member, 0)
+	return Text(member[:end]), strings.TrimLeft(member[end:], space+":")
 }
 
 // element returns an array element. A negative index counts from the end.
@@ -63,11 +68,9 @@ func element(document, index string) string {
 	if err != nil || !strings.HasPrefix(document, "[") {
 		return ""
 	}
-	elements := slices.Collect(members(document))
-	if i < 0 {
-		i += len(elements)
-	}
-	if i < 0 || i >= len(elements) {
+	elements := slices.Collect(Members(document))
+	i, exists := position(i, elements)
+	if !exists {
 		return ""
 	}
 	return elements[i]
@@ -75,8 +78,8 @@ func element(document, index string) string {
 
 const space = " \t\r\n"
 
-// members yields the texts between the commas of an object or array, without parsing them.
-func members(container string) iter.Seq[string] {
+// Members yields the texts between the commas of an object or array, without parsing them.
+func Members(container string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		depth := 0
 		start := 1

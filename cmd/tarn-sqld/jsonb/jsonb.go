@@ -48,7 +48,7 @@ func appendValue(dst []byte, v any, number func(json.Number) string) []byte {
 	case json.Number:
 		return append(dst, number(v)...)
 	case string:
-		return append(dst, `"`+escapes.Replace(v)+`"`...)
+		return append(dst, Quote(v)...)
 	case []any:
 		dst = append(dst, '[')
 		for i, element := range v {
@@ -75,6 +75,9 @@ func separate(dst []byte, i int) []byte {
 }
 
 func compareKeys(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) }
+
+// Quote returns a text as a JSON string.
+func Quote(text string) string { return `"` + escapes.Replace(text) + `"` }
 
 var escapes = func() *strings.Replacer {
 	// earlier pairs take precedence

@@ -3,11 +3,8 @@ package jsonb
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"maps"
-	"math/big"
 	"slices"
-	"strings"
 )
 
 // Concat is the operator ||. It merges objects, and concatenates other values as arrays.
@@ -56,36 +53,6 @@ func Exists(document, key string) (bool, error) {
 	members, _ := v.(map[string]any)
 	_, isKey := members[key]
 	return isKey || contains(asArray(v), []any{key}), err
-}
-
-// Compare returns -1, 0 or 1. It does not order arrays or objects among themselves.
-func Compare(left, right string) (int, error) {
-	a, b, err := parseBoth(left, right)
-	switch kind := kindOf(a); {
-	case err != nil:
-		return 0, err
-	case kind != kindOf(b) && format(a, plain) != "[]" && format(b, plain) != "[]": // an empty array is less than null
-		return cmp.Compare(kind, kindOf(b)), nil
-	case max(kind, kindOf(b)) >= array:
-		return 0, errors.New("the order of JSON arrays and objects is not supported")
-	case kind == text:
-		return strings.Compare(a.(string), b.(string)), nil
-	case kind == number:
-		return compareNumbers(format(a, plain), format(b, plain))
-	}
-	return strings.Compare(format(a, plain), format(b, plain)), nil
-}
-
-func compareNumbers(a, b string) (int, error) {
-	if strings.ContainsAny(a+b, "eE") {
-		return 0, errors.New("a JSON number is out of range")
-	}
-	x, _ := new(big.Rat).SetString(a)
-	y, _ := new(big.Rat).SetString(b)
-	if x == nil || y == nil {
-		return 0, errors.New("a JSON number has too many digits")
-	}
-	return x.Cmp(y), nil
 }
 
 // The kinds of values, in their order.

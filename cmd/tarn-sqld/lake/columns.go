@@ -9,20 +9,13 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// ViewColumns returns the schemas of all views by name, omitting views that cannot be read.
-func (e *Engine) ViewColumns(ctx context.Context, all wire.TableList) (columns map[string]*arrow.Schema, err error) {
-	columns = map[string]*arrow.Schema{}
-	for left := all.Views; len(left) > 0 && err == nil; {
-		left, err = e.addViewColumns(ctx, all, left, columns)
+// ViewColumns returns the schemas of some views by name, omitting views that cannot be read.
+func (e *Engine) ViewColumns(
+	ctx context.Context, all wire.TableList, views []wire.TableInfo,
+) (map[string]*arrow.Schema, error) {
+	if len(views) == 0 {
+		return nil, nil
 	}
-	return columns, err
-}
-
-// addViewColumns adds the schemas of views to columns. It stops at a view that cannot be read, because the error has
-// aborted DuckDB's transaction, and returns the views after it.
-func (e *Engine) addViewColumns(
-	ctx context.Context, all wire.TableList, views []wire.TableInfo, columns map[string]*arrow.Schema,
-) ([]wire.TableInfo, error) {
 	a := &Answer{cancel: func() {}}
 	defer a.Close()
 	if err := e.connect(ctx, a, wire.Forward("SELECT 1"), false); err != nil {
@@ -31,19 +24,26 @@ func (e *Engine) addViewColumns(
 	a.relations.all = slices.Concat(all.Tables, all.Views)
 	a.relations.schemas = all.Schemas
 
-	for i, v := range views {
+	columns := map[string]*arrow.Schema{}
+	for _, v := range views {
 		relation, err := a.relations.addView(ctx, v)
 		if err != nil {
-			return views[i+1:], nil
+			continue
 		}
-		statement, err := a.conn.Prepare("FROM " + syntax.QuoteName(relation))
+		statement, err := a.conn.Prepare(selectAll(relation))
 		if err != nil {
-			return views[i+1:], nil
+			continue
 		}
 		if found, err := statement.Columns(); err == nil {
 			columns[v.Name] = e.schemaOf(found)
 		}
 		statement.Close()
 	}
-	return nil, nil
+	return columns, context.Cause(ctx)
+}
+
+// selectAll returns a query that reads a whole relation.
+func selectAll(relation string) string {
+	table := &syntax.TableRef{Role: syntax.Source, Path: syntax.Path{syntax.QuotedIdent(relation)}}
+	return syntax.Format(syntax.SelectAll(table))
 }

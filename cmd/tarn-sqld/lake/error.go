@@ -10,6 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -46,7 +47,7 @@ func faultOf(err error) error {
 		// it encrypts only with OpenSSL, which is in the extension httpfs
 		return fault.Errorf(fault.LimitExceeded, "the query exceeds the memory of tarn-sqld and cannot spill, "+
 			"because the lake is encrypted and DuckDB cannot encrypt spill files").
-			WithHint("start the node with --encrypted-temp-dir DIR on encrypted storage, or raise --sqld-memory")
+			WithHint("start the node with --encrypted-temp-dir DIR on encrypted storage, or raise --memory-limit")
 	}
 	if strings.Contains(e.Message, "locking clause") {
 		return sql.RefuseLocks()
@@ -60,7 +61,7 @@ func faultOf(err error) error {
 	if code == fault.LimitExceeded {
 		reason, _, _ := strings.Cut(e.Message, "\n") // the rest is advice about settings that users cannot change
 		return fault.Errorf(code, "the statement needs too much memory: %s", reason).WithState(fault.OutOfMemory).
-			WithHint("select fewer rows or columns, or raise --sqld-memory of the node")
+			WithHint("select fewer rows or columns, or raise --memory-limit of the node, up to half of the machine")
 	}
 
 	return fault.Errorf(code, "%w", e).WithState(stateOf(e))
@@ -78,6 +79,8 @@ func isOverflow(reason string) bool {
 	)
 }
 
+const undefinedTable fault.State = "42P01"
+
 // stateOf returns the SQLSTATE of a DuckDB error, or "". DuckDB's error kinds are too coarse for that.
 func stateOf(e *duck.Error) fault.State {
 	reason, _, _ := strings.Cut(e.Message, "\n") // the rest quotes the statement
@@ -90,6 +93,8 @@ func stateOf(e *duck.Error) fault.State {
 		return fault.DivisionByZero
 	case strings.Contains(reason, "Function with name") || strings.HasPrefix(reason, "No function matches"):
 		return fault.UndefinedFunction
+	case e.Kind == "Invalid Input" && strings.HasPrefix(reason, `relation "`): // from a cast to regclass
+		return undefinedTable
 	case e.Kind == "Invalid Input":
 		return fault.InvalidValue
 	}
@@ -239,18 +244,22 @@ func (r *relations) missing(ctx context.Context, err error, w *rewrite) error {
 		return err
 	}
 
+	if _, isInvalid := w.original.(*syntax.Opaque); isInvalid { // its tables are not all registered
+		return w.refusal
+	}
+
 	names := r.allNames(ctx)
-	exists := slices.ContainsFunc(names, func(other string) bool { return strings.EqualFold(other, name) })
-	isWritten := func(t syntax.Table) bool { return strings.EqualFold(wire.JoinName(t.Schema, t.Name), name) }
+	exists := slices.ContainsFunc(names, func(other string) bool { return ident.Equal(other, name) })
+	isWritten := func(t *syntax.TableRef) bool { return ident.Equal(wire.JoinName(t.Schema(), t.Name()), name) }
 	switch {
 	case !exists:
 		return r.explainUnlisted(ctx, name, names)
-	case slices.ContainsFunc(w.original.Tables(), isWritten):
+	case slices.ContainsFunc(syntax.Tables(w.original), isWritten):
 		return fault.Errorf(fault.TableNotFound, "table %q has an unknown database qualifier", name).
-			WithHint("remove the qualifier: FROM %s", name)
+			WithHint("remove the qualifier: FROM %s", wire.SQLName(name))
 	}
 	return fault.Errorf(fault.Unsupported, "table %q cannot be named by an expression or a parameter", name).
-		WithHint("write its name: FROM %s", name)
+		WithHint("write its name: FROM %s", wire.SQLName(name))
 }
 
 // explainUnlisted returns the error for a name that is not listed. The node may have a reason for omitting it.

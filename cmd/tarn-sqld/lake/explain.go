@@ -8,36 +8,23 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 )
 
 // describe returns the EXPLAIN text that shows the fragments, and each table's scan on the nodes with its pushed-down
-// filter. notes say why DuckDB joins tables, and inOrder that joins keep their written order.
-func describe(tables map[int64]*table, notes []string, inOrder bool) string {
+// filter.
+func (a *Answer) describe(found *analysis) string {
 	var lines []string
-	for _, t := range tables {
+	for _, t := range a.relations.tables {
 		if f := t.fragment; f != nil {
-			lines = append(lines, fmt.Sprintf("  %s: %s", f.Name, strings.Join(f.Plan, "\n    ")))
+			name := strings.TrimPrefix(f.Name, "@")
+			lines = append(lines, fmt.Sprintf("  %s: %s", name, strings.Join(f.Plan, "\n    ")))
 		}
-		if !t.read {
-			continue
+		if t.read {
+			lines = append(lines, t.describeScan(found))
 		}
-		line := fmt.Sprintf("  %s, version %d: ", t.info.Name, t.info.Version)
-		if t.info.Restricted {
-			line += "its statistics are hidden"
-		} else if t.filter == nil {
-			line += fault.Count(t.rows, "row")
-		} else {
-			if !t.exact {
-				line += "at most "
-			}
-			line += fmt.Sprintf("%d of %s, with %s", t.rows, fault.Count(t.info.Rows, "row"), t.filter)
-		}
-		if len(t.partners) > 0 {
-			line += "; fewer if a join needs few values of " + strings.Join(t.partnerColumns(), ", ")
-		}
-		lines = append(lines, line)
 	}
 
 	slices.Sort(lines)
@@ -46,26 +33,53 @@ func describe(tables map[int64]*table, notes []string, inOrder bool) string {
 		head += ". TARN_SCAN is a scan by the nodes:"
 	}
 
-	lines = append(lines, notes...)
-	if inOrder {
-		lines = append(lines, "The tables are joined in the order of the statement.")
-	}
-	return strings.Join(append([]string{head}, lines...), "\n")
-}
-
-// joinNotes returns the EXPLAIN lines about the joins that DuckDB does.
-func (a *Answer) joinNotes(plans []planNode) []string {
 	switch {
 	case a.planner != nil && len(a.planner.Notes) > 0:
-		return a.planner.Notes
-	case hasJoin(plans):
-		return []string{"DuckDB does the joins, on one node."}
+		lines = append(lines, a.planner.Notes...)
+	case found.hasJoin && !a.relations.isPushed():
+		lines = append(lines, "DuckDB does the joins, on one node.")
 	}
-	return nil
+	return strings.Join(slices.Concat([]string{head}, lines, a.notes), "\n")
 }
 
-func hasJoin(plans []planNode) bool {
-	return slices.ContainsFunc(plans, func(n planNode) bool { return n.Join != "" || hasJoin(n.Children) })
+func (t *table) describeScan(found *analysis) string {
+	line := fmt.Sprintf("  %s, version %d: ", t.info.Name, t.info.Version)
+	switch {
+	case t.info.Restricted:
+		line += "its statistics are hidden"
+	case len(t.conditions) == 0:
+		line += fault.Count(t.rows, "row")
+	default:
+		if t.counted < len(t.conditions) {
+			line += "at most "
+		}
+		line += fmt.Sprintf("%d of %s, with %s", t.rows, fault.Count(t.info.Rows, "row"), expr.AllOf(t.conditions))
+	}
+
+	if columns := t.joinColumns(found.constraints); len(columns) > 0 {
+		line += "; fewer if a join needs few values of " + strings.Join(columns, ", ")
+	}
+	if t.cutoff != nil {
+		return line + "; the limit needs only " + t.cutoff.String()
+	}
+	for _, n := range found.topNs {
+		if n.key.table == t {
+			line += "; fewer if the first rows by " + n.key.name() + " reach the limit"
+		}
+	}
+	return line
+}
+
+// joinColumns returns the distinct names of the columns that join keys can filter.
+func (t *table) joinColumns(constraints []keyConstraint) []string {
+	var names []string
+	for _, c := range constraints {
+		if c.rows.table == t && c.isUsable() {
+			names = append(names, c.rows.name())
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // takePlan returns the extra first row of an EXPLAIN result, which describes the scans on the nodes.

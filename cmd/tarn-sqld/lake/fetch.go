@@ -11,32 +11,40 @@ import (
 // fetchTables describes the tables and views that a statement reads, from one catalog state. It lists all tables only
 // if the statement or one of its views does.
 func (e *Engine) fetchTables(ctx context.Context, s wire.Forwarded) (wire.TableList, error) {
-	statements := syntax.Split(s.SQL)
+	statements := []syntax.Stmt{syntax.First(s.SQL).Tree()}
 	if s.View != nil {
-		statements = append(statements, syntax.First(s.View.Query))
+		statements = append(statements, syntax.First(s.View.Query).Tree())
 	}
 	if slices.ContainsFunc(statements, e.needsAllTables) {
 		return e.node.List(ctx)
 	}
 
-	list, err := e.node.Find(ctx, tableNames(statements)...)
+	list, err := e.findTables(ctx, s, tableNames(statements)...)
 	if slices.ContainsFunc(list.Views, func(v wire.TableInfo) bool {
-		return e.needsAllTables(syntax.First(v.View.Query))
+		return e.needsAllTables(syntax.First(v.View.Query).Tree())
 	}) {
 		return e.node.List(ctx)
 	}
 	return list, err
 }
 
-func (e *Engine) needsAllTables(s syntax.Statement) bool {
-	return s.Is(0, "show") || (e.extra == nil && listsTables(s))
+func (e *Engine) needsAllTables(s syntax.Stmt) bool {
+	return showOf(s) != nil || (e.extra == nil && listsTables(s))
 }
 
-func tableNames(statements []syntax.Statement) (names []string) {
+func tableNames(statements []syntax.Stmt) (names []string) {
 	for _, s := range statements {
-		for _, t := range s.Tables() {
-			names = append(names, wire.JoinName(t.Schema, t.Name))
+		for _, t := range syntax.Tables(s) {
+			names = append(names, wire.JoinName(t.Schema(), t.Name()))
 		}
 	}
 	return names
+}
+
+// findTables describes the tables and views with the given names, unless the node has sent them with the statement.
+func (e *Engine) findTables(ctx context.Context, s wire.Forwarded, names ...string) (wire.TableList, error) {
+	if s.Tables != nil {
+		return *s.Tables, nil
+	}
+	return e.node.Find(ctx, names...)
 }

@@ -19,7 +19,7 @@ const assumedRowBytes = 50
 // this process has neither credentials nor a network.
 func (r *relations) addFiles(ctx context.Context, ref reference) (string, error) {
 	url := ref.info.Name
-	if ref.TimeTravel != nil {
+	if ref.AsOf != nil {
 		return "", fault.Errorf(fault.Unsupported, "files have no versions to select").
 			WithHint("remove the time travel clause")
 	}
@@ -32,10 +32,10 @@ func (r *relations) addFiles(ctx context.Context, ref reference) (string, error)
 	}
 
 	r.names[url] = r.newName(url)
-	_, err = r.conn.AddTable(r.names[url], duck.Table{
+	err = r.conn.AddTable(r.names[url], duck.Table{
 		Schema: info.Schema.Schema().Arrow(), Rows: func() int64 { return 1 + info.Bytes/assumedRowBytes },
-		Scan: func(columns []int) iter.Seq2[arrow.RecordBatch, error] {
-			return r.scans.watch(r.engine.scanFiles(ctx, info, columns))
+		Scan: func(request duck.Scan) iter.Seq2[arrow.RecordBatch, error] {
+			return r.scans.watch(r.engine.scanFiles(ctx, info, request.Columns))
 		},
 	})
 	return r.names[url], err
@@ -46,9 +46,6 @@ func (r *relations) addFiles(ctx context.Context, ref reference) (string, error)
 func (e *Engine) scanFiles(
 	ctx context.Context, info wire.TableInfo, columns []int,
 ) iter.Seq2[arrow.RecordBatch, error] {
-	if len(columns) == 0 {
-		return project(e.scanFiles(ctx, info, []int{0}), nil)
-	}
 	all := info.Schema.Schema().Arrow()
 	q := &expr.Query{Table: info.Name}
 	for _, n := range columns {

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -39,11 +40,12 @@ var informationViews = map[string]informationView{
 		FROM information_schema.columns t
 		JOIN "lake columns" n ON t.table_name = n.whole AND n.column_name IN (t.column_name, '')`},
 	"table_constraints": {lakeConstraints, `SELECT ` + constraintColumns + `, kind AS constraint_type,
-			'NO' AS is_deferrable, 'NO' AS initially_deferred, 'YES' AS enforced, 'YES' AS nulls_distinct
+			'NO' AS is_deferrable, 'NO' AS initially_deferred,
+			if(kind IN ('PRIMARY KEY', 'CHECK'), 'YES', 'NO') AS enforced, 'YES' AS nulls_distinct
 		FROM "lake constraints" WHERE position = '1'`},
 	"key_column_usage": {lakeConstraints, `SELECT ` + constraintColumns + `, detail AS column_name,
 			position::BIGINT AS ordinal_position, NULL::BIGINT AS position_in_unique_constraint
-		FROM "lake constraints" WHERE kind = 'PRIMARY KEY'`},
+		FROM "lake constraints" WHERE kind <> 'CHECK'`},
 	"check_constraints": {lakeConstraints, `
 		SELECT 'temp' AS constraint_catalog, in_schema AS constraint_schema, constraint_name, detail AS check_clause
 		FROM "lake constraints" WHERE kind = 'CHECK'`},
@@ -89,10 +91,21 @@ func columnRows(info wire.TableInfo) (rows [][]string) {
 	return rows
 }
 
-// constraintRows returns a row for each primary key column and each check constraint.
+// constraintRows returns a row for each column of a key, and for each check constraint.
 func constraintRows(info wire.TableInfo) (rows [][]string) {
-	for i, column := range info.Options.PrimaryKey {
-		rows = append(rows, []string{info.PrimaryKeyName(), "PRIMARY KEY", column, strconv.Itoa(i + 1)})
+	addKey := func(name, kind string, columns []string) {
+		for i, column := range columns {
+			rows = append(rows, []string{name, kind, column, strconv.Itoa(i + 1)})
+		}
+	}
+	addKey(info.PrimaryKeyName(), "PRIMARY KEY", info.Options.PrimaryKey)
+	for _, i := range info.Options.Indexes {
+		if i.IsConstraint {
+			addKey(i.Name, "UNIQUE", i.Columns())
+		}
+	}
+	for _, k := range info.Options.ForeignKeys {
+		addKey(k.Name, "FOREIGN KEY", k.Columns)
 	}
 	for _, c := range info.Options.Checks {
 		rows = append(rows, []string{c.Name, "CHECK", c.Condition.String(), "1"})
@@ -102,7 +115,7 @@ func constraintRows(info wire.TableInfo) (rows [][]string) {
 
 // informationViewNamed returns the informationViews entry for a qualified name.
 func informationViewNamed(name string) (informationView, bool) {
-	name, qualified := strings.CutPrefix(strings.ToLower(name), informationSchema)
+	name, qualified := strings.CutPrefix(ident.Fold(name), informationSchema)
 	v, ok := informationViews[name]
 	return v, ok && qualified
 }
@@ -133,7 +146,7 @@ func (r *relations) addHelper(h *helperView) error {
 	}
 
 	columns := append([]string{"whole", "in_schema", "name"}, h.columns...)
-	rows := []string{row(make([]string, len(columns))...)} // VALUES needs a row, and this row matches nothing
+	rows := []*syntax.Row{row(make([]string, len(columns))...)} // VALUES needs a row, and this row matches nothing
 	for _, info := range r.all {
 		in, table := wire.SplitName(info.Name)
 		for _, facts := range h.rows(info) {
@@ -145,12 +158,13 @@ func (r *relations) addHelper(h *helperView) error {
 			rows = append(rows, row("", "", name, "SCHEMA", "", ""))
 		}
 	}
-	return r.conn.AddView(h.name, columns, "VALUES "+strings.Join(rows, ", "))
+	return r.conn.AddView(h.name, columns, syntax.Format(&syntax.Values{Rows: rows}))
 }
 
-func row(values ...string) string {
-	for i, v := range values {
-		values[i] = syntax.QuoteText(v)
+func row(values ...string) *syntax.Row {
+	r := &syntax.Row{}
+	for _, v := range values {
+		r.Values = append(r.Values, syntax.NewString(v))
 	}
-	return "(" + strings.Join(values, ", ") + ")"
+	return r
 }

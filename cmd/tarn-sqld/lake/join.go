@@ -4,268 +4,275 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/ident"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// Join key pushdown. DuckDB reads the small side of a join first, so its keys are known before the large side is
-// scanned, and the nodes send only rows with a matching key:
+// Join key pushdown. The keys of the small side of a join are read first (see keys.go), so the nodes send only those
+// rows of the large side that have a matching key:
 //
 //	SELECT sum(l.price) FROM lines l JOIN parts p ON l.part = p.id WHERE p.brand = 'Brand#23'
 //
-// This holds over several joins, and for subqueries that DuckDB has turned into joins.
+// This holds over several joins, and for IN, EXISTS and correlated subqueries.
 
-// place identifies a column of a table that a statement reads.
-type place struct {
-	table  int64 // its number in DuckDB; 0: none
-	column int
-}
-
-// matched is a semi-join constraint: a table's row is needed only if its value in column rows also occurs in column
-// keys of another table, or among constants.
-type matched struct {
-	rows, keys place
+// keyConstraint says that a table's row is needed only if its value in the column rows also occurs in the column keys
+// of another table, or among constants.
+type keyConstraint struct {
+	rows, keys tableColumn
 	nulls      bool // a null matches a null
 	constants  []*expr.Expr
 }
 
-// output is an output column of a plan operator.
-type output struct {
-	values place // the table column from which all its values come
-	nulls  bool  // the operator may have added nulls
-	rows   place // the table column whose rows can be filtered if only some values are needed
-
-	constants []*expr.Expr // all its values except null; nil: unknown
-	implies   []matched    // of a mark join's result: the constraints on rows for which it is true
-}
-
-// matches returns the semi-join constraints in a DuckDB plan: which columns can be filtered by another table's join
-// keys.
-func matches(plans []planNode) []matched { return joinsIn(plans).found }
-
-// joinsIn analyzes the joins in a DuckDB plan, for join key pushdown and join ordering.
-func joinsIn(plans []planNode) *matcher {
-	f := &matcher{reads: map[int64]int{}, ctes: map[int][]output{}}
-	for i := range plans {
-		plans[i].reads(f.reads)
+// join analyzes a join, and returns its columns.
+func (a *analysis) join(j *syntax.JoinedTable, lateral *nameScope) columnList {
+	a.hasJoin = true
+	left := a.fromItem(j.Left, lateral)
+	right := a.fromItem(j.Right, &nameScope{columnList: left, outer: lateral})
+	if (j.Natural && (left.open || right.open)) || !a.spend(&nameScope{columnList: left}) {
+		return unknownColumns
 	}
-	for i := range plans {
-		f.outputs(&plans[i])
-	}
-	return f
-}
-
-type matcher struct {
-	found []matched
-	pairs [][][2]place     // the columns of each inner join of two tables
-	reads map[int64]int    // scans of each table in the plan; with two, each needs different rows
-	ctes  map[int][]output // of materialized common table expressions
-	delim [][]output       // distinct keys supplied by the enclosing delim joins
-}
-
-// outputs traces a plan operator's output columns back to table columns, and records the joins below it. It returns nil
-// for an unknown operator.
-func (f *matcher) outputs(n *planNode) []output {
-	switch n.Type {
-	case "LOGICAL_GET":
-		return f.scan(n)
-	case "LOGICAL_DUMMY_SCAN":
-		return make([]output, 1)
-	case "LOGICAL_COMPARISON_JOIN", "LOGICAL_DELIM_JOIN":
-		if len(n.Children) == 2 {
-			return f.join(n)
-		}
-	case "LOGICAL_CROSS_PRODUCT":
-		if len(n.Children) == 2 {
-			return beside(f.outputs(&n.Children[0]), f.outputs(&n.Children[1]))
-		}
-	case "LOGICAL_DELIM_GET":
-		if len(f.delim) > 0 {
-			return f.delim[len(f.delim)-1]
-		}
-	case "LOGICAL_CTE_REF":
-		return f.ctes[n.CTE]
-	case "LOGICAL_MATERIALIZED_CTE":
-		if len(n.Children) == 2 {
-			f.ctes[n.TableIndex] = onlyValues(f.outputs(&n.Children[0]), false)
-			return f.outputs(&n.Children[1])
-		}
+	if j.AsOf || j.Kind == syntax.PositionalJoin {
+		left = left.unprunable(true)
+		right = right.unprunable(true)
 	}
 
-	var below []output
-	for i := range n.Children {
-		below = f.outputs(&n.Children[i])
+	// The condition does not filter a side whose rows remain without a match.
+	keepsLeft := j.Kind == syntax.LeftJoin || j.Kind == syntax.FullJoin || j.Kind == syntax.AntiJoin
+	keepsRight := j.Kind == syntax.RightJoin || j.Kind == syntax.FullJoin
+	matched := &nameScope{columnList: left.unprunableIf(keepsLeft, false), outer: lateral}
+	matched.columnList = matched.beside(right.unprunableIf(keepsRight, false))
+	using, isKnown := usingColumns(j, left, right)
+	for _, pair := range using {
+		if !j.AsOf { // its last column is compared by >=
+			a.equate(matched.columns[pair.left], matched.columns[pair.right], matched, nil)
+		}
 	}
-	if len(n.Children) != 1 {
-		return nil
-	}
-	return f.unary(n, below)
-}
+	a.filter(j.On, matched)
 
-// unary is outputs for an operator with one input, which has the columns below.
-func (f *matcher) unary(n *planNode, below []output) []output {
-	switch n.Type {
-	case "LOGICAL_EXPRESSION_GET":
-		return valuesOutputs(n.Expressions)
-	case "LOGICAL_WINDOW":
-		return beside(onlyValues(below, false), make([]output, len(n.Expressions)))
-	case "LOGICAL_UNNEST":
-		var lists []output
-		for _, e := range n.Expressions {
-			lists = append(lists, unnested(e.Child.Value))
-		}
-		return beside(onlyValues(below, false), lists)
-	case "LOGICAL_FILTER":
-		for _, condition := range references(n.Expressions, below) {
-			f.found = append(f.found, condition.implies...)
-		}
-		return pick(below, n.Map)
-	case "LOGICAL_PROJECTION":
-		return references(n.Expressions, below)
-	case "LOGICAL_AGGREGATE_AND_GROUP_BY":
-		keys := references(n.Groups, below)
-		if len(n.GroupingSets) > 1 {
-			keys = onlyValues(keys, true)
-		}
-		return append(keys, make([]output, len(n.Expressions)+len(n.Groupings))...)
-	case "LOGICAL_LIMIT", "LOGICAL_TOP_N", "LOGICAL_DISTINCT":
-		return onlyValues(below, false)
-	}
-	return nil
-}
-
-func (f *matcher) scan(n *planNode) []output {
-	if len(n.Children) > 0 || len(n.Columns) == 0 {
-		// it has unlisted output columns: of its lateral input, or a placeholder
-		return nil
-	}
-	columns := make([]output, len(n.Columns))
-	number, ok := n.table()
-	for i, c := range n.Columns {
-		if ok && f.reads[number] == 1 && len(c.Children) == 0 {
-			at := place{number, int(c.Index)}
-			columns[i] = output{values: at, rows: at}
-		}
-		if n.Function.name() == "unnest" && len(n.Parameters) == 1 && c.Index == 0 {
-			columns[i] = unnested(n.Parameters[0])
-		}
-	}
-	return pick(columns, n.Projection)
-}
-
-// references traces each of a plan operator's expressions.
-func references(list []planExpr, below []output) []output {
-	columns := make([]output, len(list))
-	for i, e := range list {
-		columns[i] = trace(e, below)
-	}
-	return columns
-}
-
-// trace returns the input column or constant whose values an expression has. Any other expression gets the zero output.
-func trace(e planExpr, below []output) output {
+	result := matched.columnList
 	switch {
-	case e.Class == "BOUND_REF":
-		return at(below, e.Index)
-	case e.Class == "BOUND_CONSTANT":
-		return constantOutput([]planExpr{e})
-	case e.Type == "OPERATOR_CAST" && e.Returns.isInteger() && len(e.Children) == 1 &&
-		e.Children[0].Returns.isInteger():
-		column := trace(e.Children[0], below)
-		column.nulls = true // by TRY_CAST
-		return column
-	}
-	return output{}
-}
-
-// onlyValues marks columns as unusable for join key pushdown, but keeps their source columns. nulls says whether the
-// operator may add nulls.
-func onlyValues(columns []output, nulls bool) []output {
-	if columns == nil {
-		return nil
-	}
-	out := make([]output, len(columns))
-	for i, c := range columns {
-		out[i] = output{values: c.values, constants: c.constants, nulls: c.nulls || nulls}
-	}
-	return out
-}
-
-func (f *matcher) join(n *planNode) []output {
-	left, right := f.sides(n)
-	if n.Join == "INNER" {
-		f.pair(n.Conditions, left, right)
-	}
-	var found []matched
-	for _, c := range n.Conditions {
-		if isOne(c.Comparison, "COMPARE_EQUAL", "COMPARE_NOT_DISTINCT_FROM") {
-			found = append(
-				found,
-				constraints(n.Join, trace(c.Left, left), trace(c.Right, right), c.Comparison != "COMPARE_EQUAL")...,
-			)
-		}
-	}
-	if n.Join != "MARK" {
-		f.found = append(f.found, found...)
-	}
-
-	left = pick(left, n.Left)
-	right = pick(right, n.Right)
-	switch {
-	case isOne(n.Join, "RIGHT_SEMI", "RIGHT_ANTI"):
-		return right
-	case isOne(n.Join, "SEMI", "ANTI"):
+	case j.Kind == syntax.SemiJoin || j.Kind == syntax.AntiJoin:
 		return left
-	case n.Join == "MARK": // adds a column that says whether the row has a match
-		right = []output{{implies: found}}
-	case isOne(n.Join, "LEFT", "SINGLE"):
-		right = onlyValues(right, true)
-	case n.Join != "INNER":
-		left = onlyValues(left, true)
-		right = onlyValues(right, true)
+	case !isKnown:
+		return unknownColumns
+	case keepsLeft || keepsRight:
+		result = left.unprunableIf(keepsRight, true).beside(right.unprunableIf(keepsLeft, true))
 	}
-	return beside(left, right)
+	return withUsing(result, using, j.Kind)
 }
 
-// beside concatenates the output columns of a join's two inputs, or returns nil if either is unknown.
-func beside(left, right []output) []output {
-	if left == nil || right == nil {
-		return nil
+func (l columnList) unprunableIf(condition, addsNulls bool) columnList {
+	if condition {
+		return l.unprunable(addsNulls)
 	}
-	return slices.Concat(left, right)
+	return l
 }
 
-// sides returns the output columns of a join's two inputs. In a LOGICAL_DELIM_JOIN, one input receives the other's
-// distinct keys.
-func (f *matcher) sides(n *planNode) (left, right []output) {
-	if n.Type != "LOGICAL_DELIM_JOIN" {
-		return f.outputs(&n.Children[0]), f.outputs(&n.Children[1])
-	}
-	first := 0
-	if n.Flipped {
-		first = 1
-	}
-	giving := f.outputs(&n.Children[first])
-	f.delim = append(f.delim, onlyValues(references(n.Distinct, giving), false))
-	taking := f.outputs(&n.Children[1-first])
-	f.delim = f.delim[:len(f.delim)-1]
-	if n.Flipped {
-		return taking, giving
-	}
-	return giving, taking
-}
+// usingPair has the positions of a column of USING among the columns of both sides.
+type usingPair struct{ left, right int }
 
-// constraints returns which sides of a join need only matching rows. nulls is whether null matches null.
-func constraints(join string, left, right output, nulls bool) (found []matched) {
-	add := func(rows place, keys output) {
-		if rows.table != 0 && (keys.values.table != 0 || keys.constants != nil) && rows.table != keys.values.table &&
-			!(nulls && keys.nulls) {
-			found = append(found, matched{rows, keys.values, nulls, keys.constants})
+// usingColumns returns the columns of USING or NATURAL, and whether these are all.
+func usingColumns(j *syntax.JoinedTable, left, right columnList) (pairs []usingPair, isKnown bool) {
+	names := syntax.Names(j.Using)
+	if j.Natural {
+		for _, c := range left.columns {
+			if _, isShared := right.index("", c.name); (isShared && !c.hidden) || c.name == "" {
+				names = append(names, c.name)
+			}
 		}
 	}
-	if isOne(join, "INNER", "SEMI", "RIGHT_SEMI", "MARK", "RIGHT", "RIGHT_ANTI") {
-		add(left.rows, right)
+
+	for _, name := range names {
+		x, _ := left.index("", ident.Fold(name))
+		y, _ := right.index("", ident.Fold(name))
+		if x < 0 || y < 0 || name == "" {
+			return pairs, false
+		}
+		pairs = append(pairs, usingPair{x, len(left.columns) + y})
 	}
-	if isOne(join, "INNER", "SEMI", "RIGHT_SEMI", "MARK", "LEFT", "ANTI") {
-		add(right.rows, left)
+	return pairs, true
+}
+
+// withUsing hides each pair of columns behind one without a table, which has the position of the left column.
+func withUsing(joined columnList, using []usingPair, kind syntax.JoinKind) columnList {
+	merged := map[int]scopeColumn{}
+	for _, pair := range using {
+		c := joined.columns[pair.left]
+		switch kind {
+		case syntax.RightJoin:
+			c = joined.columns[pair.right]
+		case syntax.FullJoin:
+			c = scopeColumn{name: c.name}
+		}
+		merged[pair.left] = scopeColumn{name: c.name, lineage: c.lineage, origin: c.origin}
+		joined.columns[pair.left].hidden = true
+		joined.columns[pair.right].hidden = true
 	}
-	return found
+
+	var columns []scopeColumn
+	for i, c := range joined.columns {
+		if m, isMerged := merged[i]; isMerged {
+			columns = append(columns, m)
+		}
+		columns = append(columns, c)
+	}
+	joined.columns = columns
+	return joined
+}
+
+// filter analyzes a condition that discards the rows of a scope for which it is not true.
+func (a *analysis) filter(condition syntax.Expr, scope *nameScope) {
+	var others []syntax.Expr
+	for _, x := range syntax.Conjuncts(condition) {
+		if !a.equality(x, scope) {
+			others = append(others, x)
+		}
+	}
+	for _, x := range others { // the equalities now apply to them
+		if !a.semiJoin(x, scope) {
+			a.sharedEqualities(x, scope)
+			a.subqueries(x, scope)
+		}
+	}
+}
+
+// equality analyzes x = y or x IS NOT DISTINCT FROM y for two columns, and reports whether a condition has that form.
+func (a *analysis) equality(condition syntax.Expr, scope *nameScope) bool {
+	b, isBinary := condition.(*syntax.Binary)
+	if !isBinary || !isOne(b.Op, "=", "==", "IS NOT DISTINCT FROM") {
+		return false
+	}
+
+	x := a.column(b.Left, scope)
+	y := a.column(b.Right, scope)
+	switch {
+	case x.lineage == nil || y.lineage == nil:
+		return false
+	case b.Op == "IS NOT DISTINCT FROM":
+		a.constrain(x.lineage, y.lineage, true)
+		a.constrain(y.lineage, x.lineage, true)
+	default:
+		a.equate(x, y, scope, b)
+	}
+	return true
+}
+
+// sharedEqualities analyzes the equalities that all alternatives of an OR have.
+func (a *analysis) sharedEqualities(condition syntax.Expr, scope *nameScope) {
+	or, isOr := condition.(*syntax.Logical) // a conjunct is no AND
+	if !isOr {
+		return
+	}
+
+	alternatives := map[string]int{} // how many of the first ones have an equality
+	for i, alternative := range or.Args {
+		for _, x := range syntax.Conjuncts(alternative) {
+			b, isBinary := x.(*syntax.Binary)
+			if !isBinary || b.Op != "=" || syntax.Has[*syntax.Literal](b) {
+				continue
+			}
+			text := syntax.Canonical(b)
+			if alternatives[text] == i {
+				alternatives[text]++
+			}
+			if alternatives[text] == len(or.Args) {
+				a.equate(a.column(b.Left, scope), a.column(b.Right, scope), scope, nil)
+			}
+		}
+	}
+}
+
+// equate records that two columns are equal in all rows of a scope. condition says so, and may be nil.
+func (a *analysis) equate(x, y scopeColumn, scope *nameScope, condition *syntax.Binary) {
+	if x.lineage == nil || y.lineage == nil {
+		return
+	}
+	a.constrain(x.lineage, y.lineage, false)
+	a.constrain(y.lineage, x.lineage, false)
+	if x.lineage.domain != y.lineage.domain {
+		return
+	}
+	if !scope.isSemiJoin {
+		a.addEdge(x, y, condition)
+	}
+
+	both := equated(x.lineage, y.lineage)
+	for i, c := range scope.columns {
+		if c.lineage == x.lineage || c.lineage == y.lineage {
+			scope.columns[i].lineage = both
+		}
+	}
+}
+
+// constrain records that only those values of rows are needed that keys has too. nulls says whether null matches null.
+func (a *analysis) constrain(rows, keys *lineage, nulls bool) {
+	if rows == nil || keys == nil || (nulls && keys.addsNulls) {
+		return
+	}
+	for _, column := range rows.prunable {
+		if keys.constants != nil && keys.domain.convertsTo(rows.domain) {
+			a.constraints = append(a.constraints, keyConstraint{rows: column, nulls: nulls, constants: keys.constants})
+		}
+		for _, source := range keys.sources {
+			if keys.domain == rows.domain && source.table != column.table {
+				a.constraints = append(a.constraints, keyConstraint{rows: column, keys: source, nulls: nulls})
+			}
+		}
+	}
+	a.steps += len(rows.prunable) * len(keys.sources)
+}
+
+// semiJoin analyzes IN, = ANY or EXISTS. It reports whether it has analyzed the condition's subquery.
+func (a *analysis) semiJoin(condition syntax.Expr, scope *nameScope) bool {
+	switch c := condition.(type) {
+	case *syntax.Subquery:
+		return c.Kind == syntax.ExistsSubquery && a.exists(c.Query.Unparen(), scope)
+	case *syntax.Quantified:
+		return c.Op == "=" && !c.All && a.in(&syntax.In{X: c.X, Query: c.Query, Array: c.Array}, scope)
+	case *syntax.In:
+		return !c.Not && a.in(c, scope)
+	}
+	return false
+}
+
+func (a *analysis) in(in *syntax.In, scope *nameScope) bool {
+	if in.Query == nil {
+		keys := a.listElements(in.Array)
+		if len(in.List) > duck.MaxListLength { // DuckDB gives a shorter list to the scan
+			keys = a.constantList(in.List)
+		}
+		a.constrain(a.column(in.X, scope).lineage, keys, false)
+		return false
+	}
+
+	a.hasJoin = true
+	result := a.query(in.Query, scope)
+	operands := []syntax.Expr{in.X}
+	if row, isRow := in.X.(*syntax.Row); isRow {
+		operands = row.Values
+	}
+	for i := range min(len(operands), len(result.columns)) {
+		x := a.column(operands[i], scope).lineage
+		a.constrain(x, result.columns[i].lineage, false)
+		a.constrain(result.columns[i].lineage, x, false)
+	}
+	return true
+}
+
+// exists analyzes a subquery that has a row only if a row passes its WHERE. It reports whether q has that form.
+func (a *analysis) exists(q *syntax.Query, scope *nameScope) bool {
+	s, isSelect := q.Body.(*syntax.Select)
+	if !isSelect || q.With != nil || q.OrderBy != nil {
+		return false
+	}
+	mayAggregate := func(item *syntax.SelectItem) bool { return syntax.Has[*syntax.Call](item) }
+	hasGroups := s.GroupBy != nil || s.GroupByAll || s.Having != nil || s.Qualify != nil || s.DistinctOn != nil
+	if hasGroups || slices.ContainsFunc(s.Items, mayAggregate) {
+		return false
+	}
+
+	a.hasJoin = true
+	a.selectBlock(s, scope, true)
+	return true
 }

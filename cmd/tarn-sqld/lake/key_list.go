@@ -7,7 +7,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/internal/sql"
 )
 
 // keyFilter returns the condition that a column has one of a join's keys.
@@ -24,10 +23,7 @@ func inList(keys []*expr.Expr) keyFilter {
 
 // keyList accumulates one column's join keys during a scan.
 type keyList struct {
-	keys      *keys
-	at        int   // column in the batches
-	limit     int64 // rows
-	isInteger bool
+	limit int64 // rows
 
 	rows     int64
 	nulls    bool
@@ -37,7 +33,7 @@ type keyList struct {
 }
 
 func (l *keyList) overflows() bool {
-	return l.rows > l.limit || (!l.isInteger && (l.rows > maxListedKeys || l.bytes > maxListedBytes))
+	return l.rows > l.limit || l.bytes > maxListedBytes
 }
 
 func (l *keyList) add(column arrow.Array) {
@@ -74,19 +70,15 @@ func (l *keyList) addLiterals(column arrow.Array) {
 		if column.IsNull(i) {
 			continue
 		}
-		value := array.NewSlice(column, int64(i), int64(i+1))
-		literal := sql.Literal(value)
-		value.Release()
+		literal := literalAt(column, i)
 		l.literals = append(l.literals, literal)
 		l.bytes += len(literal.Lit.Text)
 	}
 }
 
-// filter returns the collected join keys as a list, a bitmap or a range, or nil if they are too many.
-func (l *keyList) filter() keyFilter {
-	if l.overflows() {
-		return nil
-	}
+// filter returns the collected join keys as a list, a bitmap or a range. They must not overflow. isLookup says that
+// each is expected to match one row.
+func (l *keyList) filter(isLookup bool) keyFilter {
 	if len(l.values) == 0 {
 		return inList(l.literals)
 	}
@@ -95,11 +87,12 @@ func (l *keyList) filter() keyFilter {
 	last := slices.Max(l.values)
 	isWide := uint64(last-first)/8 >= maxKeyBytes
 	switch {
-	case len(l.values) <= maxListedKeys && (isWide || l.keys.lookups > 0):
+	case len(l.values) <= maxListedKeys && (isWide || isLookup):
+		var literals []*expr.Expr
 		for _, v := range l.values {
-			l.literals = append(l.literals, integer(v))
+			literals = append(literals, integer(v))
 		}
-		return inList(l.literals)
+		return inList(literals)
 	case isWide:
 		return func(column *expr.Expr) *expr.Expr {
 			return expr.New(expr.Between, column, integer(first), integer(last))

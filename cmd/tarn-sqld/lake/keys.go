@@ -1,18 +1,28 @@
 package lake
 
 import (
-	"iter"
+	"cmp"
+	"context"
+	"maps"
+	"math"
 	"slices"
-	"sync/atomic"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/schema"
 )
 
+// Semi-join reduction. Before DuckDB starts, join keys are read and become filters of other tables:
+//
+//	FROM nations n JOIN customers c ON … JOIN orders o ON … JOIN parts p ON … WHERE n.name = 'Peru'
+//
+// A forward pass goes from the smallest table to the largest: nations filters customers, which then filters orders. A
+// backward pass lets the remaining orders filter parts. Both depend only on the statement and the data, so the order in
+// which DuckDB runs its scans does not affect the rows that they read.
+
 // Limits for the join keys collected from one column.
 const (
-	maxKeys     = 4 << 20 // values collected during a scan
+	maxKeys     = 4 << 20 // values
 	maxKeyBytes = 4 << 20 // of the set that is sent to the nodes
 	mostMatched = 50      // keys that match more than this percentage of a table's rows are not sent
 
@@ -20,64 +30,203 @@ const (
 	maxListedBytes = 256 << 10
 )
 
-// keys holds the join keys seen while scanning a column, to filter another table's scan. They are available once the
-// scan ends.
-type keys struct {
-	column  int   // of the table
-	lookups int64 // up to this many keys are worth sending even if they are all keys of the table; see table.lookups
-	filter  atomic.Pointer[keyFilter]
-	nulls   bool // there is a null; for readers of filter
+// The backward pass reads a larger table to filter a smaller one, which pays off only within these limits.
+const (
+	minBackwardRows  = 1 << 15 // of the smaller table
+	maxBackwardRatio = 16      // of the sizes of the tables
+	backwardShare    = 8       // the smaller table has this many rows for each key
+)
+
+// reduceScans turns constraints into the key filters of their tables.
+func (e *Engine) reduceScans(ctx context.Context, constraints []keyConstraint) error {
+	bySource := map[*table][]keyConstraint{}
+	for _, c := range constraints {
+		switch {
+		case !c.isUsable():
+		case c.constants != nil:
+			c.rows.addFilter(inList(c.constants))
+		case !slices.ContainsFunc(bySource[c.keys.table], c.isSameJoin):
+			bySource[c.keys.table] = append(bySource[c.keys.table], c)
+		}
+	}
+
+	sources := slices.SortedFunc(maps.Keys(bySource), compareSizes)
+	for _, t := range sources {
+		if err := e.transferKeys(ctx, t, bySource[t], keyConstraint.forwardLimit); err != nil {
+			return err
+		}
+	}
+	for _, t := range slices.Backward(sources) {
+		if err := e.transferKeys(ctx, t, bySource[t], keyConstraint.backwardLimit); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// partner is a table's join column, with the other table's join keys that can filter it.
-type partner struct {
-	column string
-	keys   *keys
-	nulls  bool // a null is a key
+// isUsable reports whether the keys of a constraint can be read in advance, and sent to the nodes.
+func (c keyConstraint) isUsable() bool {
+	if c.constants != nil {
+		return true
+	}
+	isListed := c.lookups() > 0 && isListable(c.rows.dataType()) &&
+		arrow.TypeEqual(c.rows.dataType(), c.keys.dataType())
+	return c.rows.table.read && c.keys.table.hasStableKeys() && (c.joinsIntegers() || isListed)
 }
 
-// match sets up join key pushdown: it links each filterable join column to the keys that the other table's scan will
-// collect.
-func match(found []matched, tables map[int64]*table) {
-	for _, m := range found {
-		rows := tables[m.rows.table]
-		if rows == nil || at(rows.filterable(), m.rows.column) == "" {
+func (c keyConstraint) isSameJoin(other keyConstraint) bool {
+	return c.rows == other.rows && c.keys == other.keys && c.nulls == other.nulls
+}
+
+// hasStableKeys reports whether DuckDB's scan will find no other keys than an earlier read. A policy or a mask may
+// depend on the time, or change in between.
+func (t *table) hasStableKeys() bool {
+	if t.fragment != nil {
+		return t.fragment.IsInMemory()
+	}
+	return t.read && t.info.Kind != "" && !t.info.Restricted
+}
+
+// compareSizes is the order of the forward pass.
+func compareSizes(x, y *table) int {
+	return cmp.Or(cmp.Compare(x.size(), y.size()), cmp.Compare(x.name, y.name))
+}
+
+// size returns an upper bound for the rows that pass the table's own conditions.
+func (t *table) size() int64 {
+	if t.info.Restricted && t.counted == 0 {
+		return math.MaxInt64
+	}
+	return t.rows
+}
+
+// isReduced reports whether the table has filters that size does not reflect.
+func (t *table) isReduced() bool {
+	return len(t.keyFilters) > 0 || t.cutoff != nil || t.counted < len(t.conditions)
+}
+
+// forwardLimit returns the number of rows up to which the forward pass sends the keys, or 0 if it does not read them.
+func (c keyConstraint) forwardLimit() int64 {
+	source := c.keys.table
+	if compareSizes(source, c.rows.table) > 0 {
+		return 0
+	}
+
+	// All keys of a dimension table would exclude no rows of its fact table.
+	limit := min(c.capacity(), max(c.lookups(), source.info.Rows*mostMatched/100))
+	if source.rows > limit && !source.isReduced() {
+		return 0
+	}
+	return limit
+}
+
+// backwardLimit is like forwardLimit, for the backward pass.
+func (c keyConstraint) backwardLimit() int64 {
+	source := c.keys.table
+	if compareSizes(source, c.rows.table) < 0 || !source.isReduced() {
+		return 0
+	}
+
+	rows := c.rows.table.remaining()
+	if rows < minBackwardRows || rows < source.remaining()/maxBackwardRatio {
+		return 0
+	}
+	return min(c.capacity(), rows/backwardShare)
+}
+
+// remaining returns an upper bound for the rows that pass all filters of the table.
+func (t *table) remaining() int64 { return t.size() - t.excluded }
+
+// capacity returns how many keys a filter can have.
+func (c keyConstraint) capacity() int64 {
+	if c.joinsIntegers() {
+		return maxKeys
+	}
+	return maxListedKeys
+}
+
+// transferKeys reads the key columns of a table in one scan, and adds the filters of the constraints whose source it
+// is.
+func (e *Engine) transferKeys(
+	ctx context.Context, source *table, constraints []keyConstraint, limitOf func(keyConstraint) int64,
+) error {
+	lists := map[int]*keyList{}
+	for _, c := range constraints {
+		if limit := limitOf(c); limit > 0 {
+			l := cmp.Or(lists[c.keys.index], &keyList{})
+			l.limit = max(l.limit, limit)
+			lists[c.keys.index] = l
+		}
+	}
+	if len(lists) == 0 {
+		return nil
+	}
+
+	if err := e.readKeys(ctx, source, lists); err != nil {
+		if isRefusal(err) { // see scanOn
+			return nil
+		}
+		return err
+	}
+
+	for _, c := range constraints {
+		l := lists[c.keys.index]
+		if l == nil || l.overflows() || (c.nulls && l.nulls) {
 			continue
 		}
-		if k := rows.keysFor(m, tables[m.keys.table]); k != nil {
-			rows.partners = append(rows.partners, partner{rows.info.Schema.Fields[m.rows.column].Name, k, m.nulls})
+		if limit := limitOf(c); limit > 0 && l.rows <= limit {
+			c.rows.addFilter(l.filter(c.lookups() > 0))
 		}
 	}
+	return nil
 }
 
-// keysFor returns the keys of a constraint on t, or nil if they cannot be sent. of is their table, if any.
-func (t *table) keysFor(m matched, of *table) *keys {
-	if m.constants != nil {
-		k := new(keys)
-		k.filter.Store(new(inList(m.constants)))
-		return k
-	}
-	if of == nil || at(of.filterable(), m.keys.column) == "" {
-		return nil
+// readKeys fills the list of each column from the rows that pass the table's current filters.
+func (e *Engine) readKeys(ctx context.Context, t *table, lists map[int]*keyList) error {
+	columns := slices.Sorted(maps.Keys(lists))
+	var limit, rows int64
+	for _, l := range lists {
+		limit = max(limit, l.limit)
 	}
 
-	column := t.info.Schema.Fields[m.rows.column]
-	lookups := t.lookups(column.Name)
-	isInteger := t.isKey(m.rows.column) && of.isKey(m.keys.column)
-	isListed := lookups > 0 && isListable(column.Type) &&
-		arrow.TypeEqual(column.Type, of.info.Schema.Fields[m.keys.column].Type)
-	if !isInteger && !isListed {
-		return nil
+	for batch, err := range e.scanKeys(ctx, t, columns, limit+1) {
+		if err != nil {
+			return err
+		}
+		rows += batch.NumRows()
+		for i, column := range columns {
+			lists[column].add(batch.Column(i))
+		}
 	}
-	k := of.keysOf(m.keys.column)
-	k.lookups = max(k.lookups, lookups)
-	return k
+	if rows <= limit {
+		t.excluded = t.size() - rows
+	}
+	return nil
+}
+
+// scanKeys yields columns of a table or fragment. It may end after limit rows.
+func (e *Engine) scanKeys(ctx context.Context, t *table, columns []int, limit int64) batchSeq {
+	if t.fragment != nil {
+		return project(t.fragment.Scan, columns)
+	}
+
+	q := t.query(t.scanFilter(t.conditions))
+	q.Limit = &limit
+	for _, column := range columns {
+		q.Select = append(q.Select, expr.Item{Expr: expr.Col(t.columns.Field(column).Name)})
+	}
+	return e.node.Scan(ctx, q)
+}
+
+func (c tableColumn) addFilter(filter keyFilter) {
+	c.table.keyFilters = append(c.table.keyFilters, filter(expr.Col(c.name())))
 }
 
 // lookups returns how many join keys select a small part of the table, if each key is expected to match one row: in the
 // primary key, or in the target of a DML statement. It is 0 for other columns, such as foreign keys.
-func (t *table) lookups(column string) int64 {
-	if !t.changed && !slices.Equal(t.info.Options.PrimaryKey, []string{column}) {
+func (c keyConstraint) lookups() int64 {
+	t := c.rows.table
+	if !t.changed && !slices.Equal(t.info.Options.PrimaryKey, []string{c.rows.name()}) {
 		return 0
 	}
 	return max(maxListedKeys, t.info.Rows*mostMatched/100)
@@ -95,75 +244,7 @@ func (t *table) isKey(column int) bool {
 	return column >= 0 && column < len(fields) && arrow.IsSignedInteger(fields[column].Type.ID())
 }
 
-func (t *table) keysOf(column int) *keys {
-	for _, k := range t.keys {
-		if k.column == column {
-			return k
-		}
-	}
-	k := &keys{column: column}
-	t.keys = append(t.keys, k)
-	return k
-}
-
-// partnerColumns returns the distinct names of the columns that join keys can filter.
-func (t *table) partnerColumns() []string {
-	var names []string
-	for _, p := range t.partners {
-		names = append(names, p.column)
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
-}
-
-// matching returns scan filters for the join keys that other tables' finished scans have collected.
-func (t *table) matching() []*expr.Expr {
-	var conditions []*expr.Expr
-	for _, p := range t.partners {
-		if filter := p.keys.filter.Load(); filter != nil && !(p.nulls && p.keys.nulls) {
-			conditions = append(conditions, (*filter)(expr.Col(p.column)))
-		}
-	}
-	return conditions
-}
-
-// collect passes through the batches of a scan and collects their join keys. columns lists the table columns in the
-// batches.
-func (t *table) collect(
-	columns []int, isFiltered bool, batches iter.Seq2[arrow.RecordBatch, error],
-) iter.Seq2[arrow.RecordBatch, error] {
-	var lists []*keyList
-	for _, k := range t.keys {
-		limit := k.lookups
-		if isFiltered { // all keys of a dimension table would exclude no rows of its fact table
-			limit = max(limit, t.info.Rows*mostMatched/100)
-		}
-		if at := slices.Index(columns, k.column); at >= 0 {
-			lists = append(lists, &keyList{keys: k, at: at, limit: min(limit, maxKeys), isInteger: t.isKey(k.column)})
-		}
-	}
-	if len(lists) == 0 {
-		return batches
-	}
-
-	return func(yield func(arrow.RecordBatch, error) bool) {
-		for batch, err := range batches {
-			if err != nil {
-				yield(nil, err)
-				return
-			}
-			for _, l := range lists {
-				l.add(batch.Column(l.at))
-			}
-			if !yield(batch, nil) {
-				return
-			}
-		}
-		for _, l := range lists {
-			if filter := l.filter(); filter != nil {
-				l.keys.nulls = l.nulls
-				l.keys.filter.Store(&filter)
-			}
-		}
-	}
+// joinsIntegers reports whether the keys are in a table, and can be sent as a bitmap.
+func (c keyConstraint) joinsIntegers() bool {
+	return c.constants == nil && c.rows.table.isKey(c.rows.index) && c.keys.table.isKey(c.keys.index)
 }

@@ -5,11 +5,11 @@ import (
 	"io"
 	"testing"
 
-	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
@@ -70,7 +70,7 @@ func TestTargetIsReadByJoinKeys(t *testing.T) {
 			matched: {1, all},
 		"DELETE FROM t WHERE name COLLATE nocase IN (SELECT name FROM far)": {1, all},
 		"DELETE FROM t USING s, LATERAL (SELECT unnest([1, 2]) x, unnest([20, 30]) y FROM range(s.id)) " +
-			"WHERE t.id = x AND t.id < y": {2, all},
+			"WHERE t.id = x AND t.id < y": {2, 2},
 
 		"DELETE FROM t WHERE id NOT IN (SELECT id FROM far)":                      {all - 2, all},
 		"DELETE FROM t USING unnest([7, 8]) WITH ORDINALITY v(k, n) WHERE id = n": {2, all},
@@ -91,9 +91,9 @@ func affectedAndScanned(t *testing.T, e *Engine, text string) (rows [2]int64) {
 	check(err)
 	request := wire.Forwarded{Target: &wire.Target{Table: "t", Version: 2}}
 	if m := s.Change.Merge; m != nil {
-		request.SQL = m.Query(make([][]sql.Expression, len(m.Clauses)))
+		request.SQL = syntax.Format(m.Query(make([][]syntax.Expr, len(m.Clauses))))
 	} else {
-		request.SQL = s.Change.Modify.Query(nil)
+		request.SQL = syntax.Format(s.Change.Modify.Query(nil))
 	}
 
 	answer, err := e.Query(t.Context(), request)
@@ -104,12 +104,14 @@ func affectedAndScanned(t *testing.T, e *Engine, text string) (rows [2]int64) {
 		rows[0] += batch.NumRows()
 		batch.Release()
 	}
+	answer.rows.Close()
+	answer.statement.Close()
+	answer.rows = nil
+	answer.statement = nil
 	for _, target := range answer.relations.tables {
 		if target.changed {
-			rows[1], err = e.count(t.Context(), &table{
-				info:   target.info,
-				filter: expr.AllOf(append(target.matching(), target.conditions()...)),
-			})
+			filters := answer.conn.PlanScans(answer.text)
+			rows[1], err = e.count(t.Context(), target, target.scanFilter(target.plannedConditions(filters)))
 			check(err)
 		}
 	}

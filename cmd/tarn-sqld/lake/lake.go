@@ -1,7 +1,6 @@
 package lake
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -25,6 +24,9 @@ type Engine struct {
 	db    *duck.DB
 	node  *client.Client
 	extra Extension // nil: none
+
+	streams    []*client.Client // node, and further connections to it; see scanTable
+	streamRows int64            // a scan gets a stream for each so many rows
 }
 
 // Extension adds its own tables and functions, such as PostgreSQL's system catalogs, to a statement's DuckDB
@@ -33,14 +35,26 @@ type Extension interface {
 	Extend(ctx context.Context, conn *duck.Conn, text string) error
 }
 
-// New returns an engine that runs SQL in db and reads the cluster's tables through node.
-func New(db *duck.DB, node *client.Client) *Engine { return &Engine{db: db, node: node} }
+// New returns an engine that runs SQL in db and reads the cluster's tables through node. Large scans also use more,
+// which are further connections to the same node.
+func New(db *duck.DB, node *client.Client, more ...*client.Client) *Engine {
+	return &Engine{db: db, node: node, streams: append([]*client.Client{node}, more...), streamRows: defaultStreamRows}
+}
 
 // With returns an engine with an extension. The extension then supplies catalog metadata such as information_schema.
-func (e *Engine) With(x Extension) *Engine { return &Engine{e.db, e.node, x} }
+func (e *Engine) With(x Extension) *Engine {
+	extended := *e
+	extended.extra = x
+	return &extended
+}
 
 // List describes all tables, views and schemas.
 func (e *Engine) List(ctx context.Context) (wire.TableList, error) { return e.node.List(ctx) }
+
+// Find describes the tables and views with some names, and those that these views read.
+func (e *Engine) Find(ctx context.Context, names ...string) (wire.TableList, error) {
+	return e.node.Find(ctx, names...)
+}
 
 // Sessions returns the PostgreSQL sessions that the caller may see.
 func (e *Engine) Sessions(ctx context.Context) (wire.SessionList, error) {
@@ -59,13 +73,15 @@ type Answer struct {
 	rows      *duck.Rows
 	schema    *arrow.Schema
 	rewrite   *rewrite
-	generated bool // the user has not written this text, so errors do not quote it
-	prefix    syntax.Explain
-	plan      string // for EXPLAIN: the description of the nodes' scans
+	generated bool     // the user has not written this text, so errors do not quote it
+	plan      string   // for EXPLAIN: the description of the nodes' scans
+	notes     []string // for EXPLAIN: the deferred join conditions
+	text      string   // that DuckDB runs
 	fetched   []wire.TableInfo
 	relations *relations
 	planner   *pushdown.Planner // nil without pushdown
 	columns   []duck.Column     // of the statement as written, if it has fragments
+	runs      bool              // false: only its schema is wanted
 	scans     scanErrors
 	cancel    context.CancelFunc
 }
@@ -84,6 +100,7 @@ func (e *Engine) Query(ctx context.Context, s wire.Forwarded) (*Answer, error) {
 		}
 		err = a.explain(s, err) // before Close, which makes the remaining scans fail
 		a.Close()
+		s.Tables = nil
 		isGone := fault.IsCode(err, fault.TableNotFound) || fault.IsCode(err, fault.VersionNotFound)
 		if !isGone || starts == maxStarts || !e.hasNewerTables(ctx, a, s) {
 			return nil, err
@@ -93,6 +110,7 @@ func (e *Engine) Query(ctx context.Context, s wire.Forwarded) (*Answer, error) {
 
 func (e *Engine) runOnce(ctx context.Context, a *Answer, s wire.Forwarded) (err error) {
 	ctx, a.cancel = context.WithCancel(ctx)
+	a.runs = true
 	if err := e.prepare(ctx, a, s, !s.NoPushdown); err != nil {
 		return err
 	}
@@ -126,7 +144,7 @@ func (e *Engine) Parameters(ctx context.Context, s wire.Forwarded) map[int]arrow
 	}
 
 	var err error
-	a.statement, err = a.conn.Prepare(a.rewrite.edited.String())
+	a.statement, err = a.conn.Prepare(a.rewrite.sql())
 	if err != nil {
 		a.statement = nil
 		return nil
@@ -166,23 +184,20 @@ func (e *Engine) connect(ctx context.Context, a *Answer, s wire.Forwarded, separ
 	a.relations = &relations{
 		engine: e, conn: a.conn, scans: &a.scans, parameters: s.Parameters, zone: s.TimeZone, now: s.Now,
 		all: withView(slices.Concat(list.Tables, list.Views), s.View), schemas: list.Schemas, sizes: map[string]int{},
-		tables: map[int64]*table{}, names: map[string]string{}, uses: map[string]int{}, broken: map[string]error{},
-		sources:  map[string]pushdown.Source{},
+		tables: map[string]*table{}, names: map[string]string{}, uses: map[string]int{}, broken: map[string]error{},
+		sources: map[string]pushdown.Source{}, installed: map[string]installedView{},
 		separate: separate && !listsTables(a.rewrite.original), // the catalog would list each relation
 	}
 	if err := e.addRelations(ctx, a, s); err != nil {
 		return err
 	}
-	if err := a.conn.Begin(); err != nil {
-		return err
-	}
 	if s.ExactDecimals {
 		a.refuseRounding()
 	}
-	return keepLiterals(a.conn, a.rewrite, a.prefix.End, s.Parameters)
+	return keepLiterals(a.conn, a.rewrite, s.Parameters)
 }
 
-// parse scans the statement and its EXPLAIN prefix.
+// parse reads the statement, and checks the size of its parameters.
 func (a *Answer) parse(s wire.Forwarded, list wire.TableList) error {
 	text, err := asQuery(s.SQL, list)
 	if err != nil {
@@ -192,18 +207,10 @@ func (a *Answer) parse(s wire.Forwarded, list wire.TableList) error {
 	if err != nil {
 		return err
 	}
-	if err := sql.CheckParameterSize(a.rewrite.original, s.Parameters); err != nil {
+	if err := sql.CheckParameterSize(a.rewrite.statement, s.Parameters); err != nil {
 		return err
 	}
 	a.generated = s.Generated || text != s.SQL
-
-	a.prefix, err = a.rewrite.original.Explain()
-	if err != nil {
-		return fault.Errorf(fault.Unsupported, "%w", err)
-	}
-	if a.prefix.End > 0 {
-		a.rewrite.replace(0, a.prefix.End, a.prefix.String())
-	}
 	return nil
 }
 
@@ -263,7 +270,11 @@ func (e *Engine) prepare(ctx context.Context, a *Answer, s wire.Forwarded, push 
 		}
 	}
 
-	if cast := withCasts(a.rewrite.edited.String(), columns); cast != "" {
+	if slices.ContainsFunc(columns, needsCast) {
+		cast, err := withCasts(syntax.First(a.text).Tree(), columns)
+		if err != nil {
+			return err
+		}
 		a.statement.Close()
 		a.statement, err = a.conn.Prepare(cast)
 		if err != nil {
@@ -276,48 +287,6 @@ func (e *Engine) prepare(ctx context.Context, a *Answer, s wire.Forwarded, push 
 	}
 	a.schema = e.schemaOf(columns)
 	return nil
-}
-
-// plan connects, pushes fragments, filters and join keys down to the nodes, chooses the join order, and prepares the
-// statement.
-func (e *Engine) plan(ctx context.Context, a *Answer, s wire.Forwarded, separate, push bool) (err error) {
-	if err := e.connect(ctx, a, s, separate); err != nil {
-		return err
-	}
-
-	r := a.relations
-	query := func() string { return a.rewrite.edited.From(a.prefix.End).String() }
-	written := query()
-	planWritten := sync.OnceValue(func() []planNode { return parsePlan(a.conn.Plan(written)) })
-	pushed := false
-	if len(r.tables) > 0 && push && !r.listed && a.rewrite.refusal == nil {
-		pushed, err = e.pushDown(ctx, a, planWritten)
-	}
-
-	var plans []planNode
-	switch {
-	case err != nil:
-		return err
-	case len(r.tables) == 0:
-	case !pushed:
-		plans = planWritten()
-	case r.isPushed():
-		r.filterByImplied()
-	default:
-		plans = parsePlan(a.conn.Plan(query()))
-	}
-
-	e.push(ctx, plans, r)
-	inOrder := joinsOnText(plans) && e.orderJoins(ctx, a.conn, query(), r.tables)
-	if a.prefix.End > 0 {
-		a.plan = describe(r.tables, a.joinNotes(plans), inOrder)
-	}
-
-	a.statement, err = a.conn.Prepare(a.rewrite.edited.String())
-	if pushed && (err != nil || !a.keepsTypes()) {
-		return errPushdown
-	}
-	return cmp.Or(r.missing(ctx, err, a.rewrite), a.rewrite.refusal)
 }
 
 // Schema returns the result schema, in Tarn's types.
@@ -372,6 +341,7 @@ func (a *Answer) reset() {
 	a.conn = nil
 	a.planner = nil
 	a.columns = nil
+	a.notes = nil
 }
 
 // scanErrors keeps the first scan error, because DuckDB passes on only its text.

@@ -1,25 +1,36 @@
 package lake
 
 import (
-	"fmt"
-	"iter"
+	"strings"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
-// TestFilters reads conditions out of plans of DuckDB. It fails if a new version writes them in another
-// way.
-func TestFilters(t *testing.T) {
-	db, err := duck.Open(duck.Options{MemoryBytes: 64 << 20})
-	if err != nil {
-		t.Fatal(err)
+func openDB(t *testing.T) *duck.DB {
+	db := kit.Must(duck.Open(duck.Options{MemoryBytes: 256 << 20, Threads: 2}))
+	t.Cleanup(db.Close)
+	return db
+}
+
+// tableWith returns a table that has only a name and columns.
+func tableWith(name string, fields []arrow.Field) *table {
+	t := &table{name: name, columns: arrow.NewSchema(fields, nil)}
+	for _, f := range fields {
+		t.info.Schema.Fields = append(t.info.Schema.Fields, schema.Field{Name: f.Name, Type: f.Type})
 	}
-	defer db.Close()
+	return t
+}
+
+// TestFilters translates the conditions that DuckDB gives to its scans.
+func TestFilters(t *testing.T) {
+	db := openDB(t)
 	fields := []arrow.Field{
 		{Name: "id", Type: arrow.PrimitiveTypes.Int64},
 		{Name: "price", Type: &arrow.Decimal128Type{Precision: 12, Scale: 2}},
@@ -27,11 +38,11 @@ func TestFilters(t *testing.T) {
 		{Name: "ts", Type: &arrow.TimestampType{Unit: arrow.Microsecond}},
 		{Name: "name", Type: arrow.BinaryTypes.String},
 		{Name: "other", Type: arrow.PrimitiveTypes.Int64},
+		{Name: "half", Type: arrow.FixedWidthTypes.Float16},
 		{Name: "nanos", Type: arrow.FixedWidthTypes.Timestamp_ns},
 		{Name: "l", Type: arrow.ListOf(arrow.PrimitiveTypes.Int64)},
 		{Name: "m", Type: arrow.ListOf(arrow.PrimitiveTypes.Int64)},
 	}
-	columns := []string{"id", "price", "day", "ts", "name", "", "nanos", "l", "m"}
 	parameters := []arrow.Array{
 		parameter(t, arrow.PrimitiveTypes.Int32, "7"),
 		parameter(t, arrow.BinaryTypes.String, "2024-02-29"),
@@ -50,7 +61,7 @@ func TestFilters(t *testing.T) {
 			"SELECT id FROM t WHERE name = 'it''s' AND (id = 3 OR price = 1)",
 			"t: ((id = 3) OR (price = 1.00)) AND (name = 'it''s')",
 		},
-		{"SELECT id FROM t WHERE other = 3", "t: all"},
+		{"SELECT id FROM t WHERE half = 3", "t: all"},
 		{"SELECT id FROM t WHERE name LIKE '%gre_n%'", "t: name LIKE '%gre_n%'"},
 		{"SELECT id FROM t WHERE contains(name, '5%')", "t: name LIKE '%5%%'"},
 		{`SELECT id FROM t WHERE name LIKE '_\_b'`, "t: name LIKE '___b'"},
@@ -84,8 +95,21 @@ func TestFilters(t *testing.T) {
 			"SELECT t.id FROM t JOIN u ON t.id = u.id WHERE t.id > 5 AND u.name = 'x'",
 			"t: id > 5; u: (id > 5) AND (name = 'x')",
 		},
-		{"SELECT t.id FROM t JOIN t v ON t.id = v.other WHERE t.id > 5", "t: all"},
+		{"SELECT t.id FROM t JOIN t v ON t.id = v.other WHERE t.id > 5", "t: id > 5; t: other > 5"},
 		{"SELECT t.id FROM t LEFT JOIN u ON t.id = u.id AND t.name = 'a' AND u.name = 'b'", "t: all; u: name = 'b'"},
+		{"SELECT id FROM t WHERE id >= 1 AND id < 9", "t: (id >= 1) AND (id < 9)"},
+		{"SELECT id FROM t WHERE id > 1 AND id <= 9", "t: (id > 1) AND (id <= 9)"},
+		{"SELECT id FROM t WHERE name COLLATE nocase IN ('a', 'b') AND name LIKE 'a%' COLLATE nocase", "t: all"},
+		{"SELECT id FROM t WHERE day < 'infinity' AND ts > '0044-03-15 (BC)'", "t: all"},
+		{"SELECT id FROM w WHERE id = 1", "u: id = 1"},
+		{"SELECT id FROM w WHERE id = $1", "u: id = 7"},
+		{"SELECT id FROM w", "u: all"},
+		{"SELECT id FROM w WHERE false", ""},
+		{"SELECT id FROM t WHERE id = $1 LIMIT 0", ""},
+		{
+			"WITH c AS NOT MATERIALIZED (FROM t) FROM c WHERE id = 1 UNION ALL FROM c WHERE id = 2",
+			"t: id = 1; t: id = 2",
+		},
 		{"SHOW TABLES", ""},
 	} {
 		conn, err := db.Connect(t.Context())
@@ -93,42 +117,25 @@ func TestFilters(t *testing.T) {
 			t.Fatal(err)
 		}
 		conn.SetParameters(parameters)
-		numbers := map[string]int64{}
-		for _, name := range []string{"t", "u"} {
-			table := duck.Table{
-				Schema: arrow.NewSchema(fields, nil),
-				Rows:   func() int64 { return 1000 },
-				Scan: func([]int) iter.Seq2[arrow.RecordBatch, error] {
-					return func(func(arrow.RecordBatch, error) bool) {}
-				},
-			}
-			numbers[name], err = conn.AddTable(name, table)
-			if err != nil {
-				t.Fatal(err)
+		names := []string{"t", "u"}
+		for _, name := range names {
+			empty := duck.Table{Schema: arrow.NewSchema(fields, nil), Rows: func() int64 { return 1000 }}
+			kit.NoError(t, conn.AddTable(name, empty))
+		}
+		kit.NoError(t, conn.AddView("w", nil, "FROM u"))
+
+		plan := conn.PlanScans(test.statement)
+		var scans []string
+		for _, name := range names {
+			for _, filters := range plan[name] {
+				filter := "all"
+				if conditions := tableWith(name, fields).translateAll(filters); conditions != nil {
+					filter = expr.AllOf(conditions).String()
+				}
+				scans = append(scans, name+": "+filter)
 			}
 		}
-		if err := conn.Begin(); err != nil {
-			t.Fatal(err)
-		}
-		found := filters(parsePlan(conn.Plan(test.statement)), map[int64][]string{
-			numbers["t"]: columns,
-			numbers["u"]: columns,
-		})
-		got := ""
-		for _, name := range []string{"t", "u"} {
-			filter, read := found[numbers[name]]
-			switch {
-			case !read:
-				continue
-			case got != "":
-				got += "; "
-			}
-			if len(filter) == 0 {
-				got += name + ": all"
-			} else {
-				got += fmt.Sprintf("%s: %s", name, expr.AllOf(filter))
-			}
-		}
+		got := strings.Join(scans, "; ")
 		if got != test.want {
 			t.Errorf("%s: got %s; want %s", test.statement, got, test.want)
 		}

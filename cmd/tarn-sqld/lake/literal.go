@@ -1,11 +1,11 @@
 package lake
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
@@ -18,7 +18,7 @@ import (
 //	TIMESTAMP '2024-01-01 01:00:00+02'           2023-12-31 23:00:00
 //	ts = '2024-01-01 01:00:00.000000001'         compared as TIMESTAMP_NS
 //
-// This holds for string literals and string parameters. Explicit casts are found by their tokens, because DuckDB's plan
+// This holds for string literals and string parameters. Explicit casts are found in the tree, because DuckDB's plan
 // lacks the arguments of table functions, and implicit casts are found in the plan. If the plan does not show the cast
 // of the string itself, as in a list, Tarn refuses the statement.
 
@@ -26,15 +26,13 @@ import (
 type timeText struct{ hasOffset, hasNanoseconds, isList bool }
 
 // timeTextOf inspects a string literal, or a parameter that is a string or a list of strings.
-func timeTextOf(t syntax.Token, parameters wire.Parameters) (all timeText) {
-	value := at(parameters, t.Index()-1)
+func timeTextOf(x syntax.Expr, parameters wire.Parameters) (all timeText) {
 	var text string
-	switch {
-	case t.Kind == syntax.Text || (value != nil && value.DataType().ID() == arrow.STRING):
-		text = constantText(t, parameters)
-	case value != nil && value.DataType().ID() == arrow.LIST &&
-		value.DataType().(*arrow.ListType).Elem().ID() == arrow.STRING:
-		text = value.ValueStr(0)
+	if literal, ok := x.(*syntax.Literal); ok && literal.Kind == syntax.StringLiteral {
+		text = literal.Value
+	}
+	if p, ok := x.(*syntax.Param); ok && hasStrings(at(parameters, p.Index-1)) {
+		text = parameters[p.Index-1].ValueStr(0)
 	}
 	if !strings.HasPrefix(text, "[") {
 		return parseTimeText(text)
@@ -48,55 +46,85 @@ func timeTextOf(t syntax.Token, parameters wire.Parameters) (all timeText) {
 	return all
 }
 
-// parseTimeText inspects a string. DuckDB validates it later.
-func parseTimeText(text string) timeText {
-	const digits = "0123456789"
-	hour, rest, hasClock := strings.Cut(text, ":")
-	if !hasClock || strings.TrimRight(hour, digits) == hour || strings.Trim(hour, digits+" \t-/\\T(BbCc)") != "" {
-		return timeText{}
+// hasStrings reports whether a value, which may be nil, is a string or a list of strings.
+func hasStrings(value arrow.Array) bool {
+	if value == nil {
+		return false
 	}
-
-	fraction := strings.TrimPrefix(strings.TrimLeft(rest, digits+":"), ".")
-	zone := strings.TrimLeft(fraction, digits)
-	fraction = strings.TrimSuffix(fraction, zone) + "000000000"
-	zone = strings.Trim(zone, " \t\r\n+-0:")
-	return timeText{hasOffset: !isOne(zone, "", "Z", "UTC"), hasNanoseconds: fraction[6:9] != "000"}
+	t := value.DataType()
+	if list, ok := t.(*arrow.ListType); ok {
+		t = list.Elem()
+	}
+	return t.ID() == arrow.STRING
 }
 
-// keepLiterals edits the strings whose conversion would lose a part. The query starts at token first, after any
-// EXPLAIN.
-func keepLiterals(conn *duck.Conn, w *rewrite, first int, parameters wire.Parameters) error {
-	var uncast []int
-	for i, t := range w.edited.Tokens {
-		text := timeTextOf(t, parameters)
-		if text == (timeText{}) {
-			continue
+// parseTimeText inspects a string. DuckDB validates it later.
+func parseTimeText(text string) timeText {
+	micros := arrow.FixedWidthTypes.Time64us // the type also reads the time of a timestamp
+	return timeText{
+		hasOffset:      convert.DropsOffset(text, micros),
+		hasNanoseconds: convert.DuckDB.PreciseType(text, micros) != micros,
+	}
+}
+
+// timeString is a string literal or parameter with a part that DuckDB may drop.
+type timeString struct {
+	timeText
+	node syntax.Expr
+	cast *syntax.Cast // whose operand it is; nil: none, or it is a list
+}
+
+// timeStringsIn returns such strings, except in time travel clauses, which DuckDB does not get.
+func timeStringsIn(tree syntax.Stmt, parameters wire.Parameters) (found []timeString) {
+	syntax.Inspect(tree, func(n syntax.Node) bool {
+		s := timeString{}
+		switch n := n.(type) {
+		case *syntax.AsOf:
+			return false
+		case *syntax.Cast:
+			s = timeString{node: n.X, cast: n}
+		case syntax.Expr:
+			s.node = n
 		}
-		c, isExplicit := castOf(w.edited, i)
-		if !isExplicit || text.isList {
-			uncast = append(uncast, i)
-		} else if err := c.keep(w, i, text); err != nil {
+
+		s.timeText = timeTextOf(s.node, parameters)
+		if s.timeText == (timeText{}) {
+			return true
+		}
+		if s.isList {
+			s.cast = nil
+		}
+		found = append(found, s)
+		return false
+	})
+	return found
+}
+
+// keepLiterals edits the strings whose conversion would lose a part.
+func keepLiterals(conn *duck.Conn, w *rewrite, parameters wire.Parameters) error {
+	var implicit []timeString
+	for _, s := range timeStringsIn(w.original, parameters) {
+		typeName := timeTypeOf(s.cast)
+		if typeName == "" {
+			implicit = append(implicit, s)
+		} else if err := s.keep(w, s.cast, typeName); err != nil {
 			return err
 		}
 	}
-	if len(uncast) == 0 {
+	if len(implicit) == 0 {
 		return nil
 	}
 
-	coercions := conn.Coercions(w.edited.From(first))
-	for _, i := range uncast {
-		text := timeTextOf(w.edited.Tokens[i], parameters)
-		coercion := coercions[i-first]
-		hasType := w.edited.IsSymbol(i+1, "::") && !text.isList
-		if !hasType && (coercions == nil || slices.ContainsFunc(coercion.Possible, text.losesPartIn)) {
+	coercions := conn.Coercions(w.tree())
+	for _, s := range implicit {
+		coercion, isKnown := coercions[s.node.Pos()]
+		if s.cast == nil && (!isKnown || slices.ContainsFunc(coercion.Possible, s.losesPartIn)) {
 			w.refusal = fault.Errorf(fault.Unsupported,
 				"%.80s may lose its offset or nanoseconds in a list, struct, table function or PIVOT",
-				w.original.Tokens[i].Text).
+				syntax.Format(s.node)).
 				WithHint("cast each string to its type: '…'::TIMESTAMP, '…'::TIMESTAMPTZ or '…'::VARCHAR")
 		}
-
-		c := cast{typeName: coercion.Type, start: i, end: i + 1}
-		if err := c.keep(w, i, text); err != nil {
+		if err := s.keep(w, s.node, coercion.Type); err != nil {
 			return err
 		}
 	}
@@ -116,13 +144,6 @@ func (t timeText) losesPartIn(typeName string) bool {
 	return offset || nanoseconds
 }
 
-// cast is the conversion of a string to a type.
-type cast struct {
-	function   string // CAST or TRY_CAST; "" if the conversion is implicit
-	typeName   string // as DuckDB prints it
-	start, end int    // token range of the whole expression
-}
-
 // timeTypes maps the names of DuckDB's time types to the variant that has nanoseconds. It is "" if the name asks for
 // rounding.
 var timeTypes = map[string]string{
@@ -138,87 +159,84 @@ var timeTypes = map[string]string{
 	"TIME_NS":                  "TIME_NS",
 }
 
-// keep edits the cast of the string at token i, if it would lose a part of the text.
-func (c cast) keep(w *rewrite, i int, text timeText) error {
-	base, _, _ := strings.Cut(strings.ToUpper(c.typeName), "(")
+// keep replaces the string or its explicit cast, if the conversion to a type would lose a part of the text.
+func (s timeString) keep(w *rewrite, replaced syntax.Expr, typeName string) error {
+	base, _, _ := strings.Cut(strings.ToUpper(typeName), "(")
 	precise := timeTypes[base]
-	shifts, widens := text.lossesIn(c.typeName)
+	shifts, widens := s.lossesIn(typeName)
 
-	value := w.original.Tokens[i].Text
-	if w.original.Tokens[i].Kind == syntax.Text {
-		value = syntax.QuoteText(w.original.Tokens[i].Value())
+	value := syntax.Clone(s.node)
+	if text, ok := syntax.StringValue(value); ok {
+		value = syntax.NewString(text) // as DuckDB prints it
 	}
+	typed := syntax.Format(value)
 	switch {
 	case !shifts && !widens:
 		return nil
 	case shifts && precise == "TIME_NS":
 		return fault.Errorf(fault.InvalidArgument,
-			"%s has a time zone or another suffix, which the type TIME would lose", value).
+			"%s has a time zone or another suffix, which the type TIME would lose", typed).
 			WithHint("remove the suffix, or use TIMETZ")
 	}
 
-	function := "CAST"
-	typed := value
-	if c.function != "" {
-		function = c.function
-		typed = fmt.Sprintf("%s(%s AS %s)", function, value, c.typeName)
+	to, err := syntax.ParseType(typeName)
+	if err != nil {
+		return err
 	}
-	if shifts && text.hasNanoseconds {
-		value = fmt.Sprintf("make_timestamp_ns(epoch_ns(%s(%s AS TIMESTAMPTZ_NS)))", function, value)
-	} else if shifts {
-		value = fmt.Sprintf("make_timestamp(epoch_us(%s(%s AS TIMESTAMPTZ)))", function, value)
+	if replaced != s.node {
+		typed = syntax.Format(s.newCast(value, to))
+	}
+	if shifts {
+		value = s.inUTC(value)
 	}
 	if widens {
-		c.typeName = precise
+		to = syntax.NewType(precise)
 	}
 
-	edit := fmt.Sprintf("%s(%s AS %s)", function, value, c.typeName)
-	w.replace(c.start, c.end, edit)
-	w.restoreAs(edit, typed)
+	edit := s.newCast(value, to)
+	w.restoreAs(syntax.Format(edit), typed)
+	w.text.Replace(replaced, edit)
 	return nil
 }
 
-// castOf recognizes TIMESTAMP 'text', 'text'::TIMESTAMP and CAST('text' AS TIMESTAMP) around token i, for all time
-// types.
-func castOf(s syntax.Statement, i int) (c cast, found bool) {
-	const longestType = 7 // tokens: TIMESTAMP(3) WITHOUT TIME ZONE
-	for start := max(i-longestType, 0); start < i && s.Tokens[i].Kind == syntax.Text; start++ {
-		if name, end := timeTypeAt(s, start); name != "" && end == i {
-			return cast{"CAST", name, start, i + 1}, true
-		}
+// inUTC returns an expression that applies the offset in value.
+func (s timeString) inUTC(value syntax.Expr) syntax.Expr {
+	if s.hasNanoseconds {
+		instant := s.newCast(value, syntax.NewType("TIMESTAMPTZ_NS"))
+		return syntax.NewCall("make_timestamp_ns", syntax.NewCall("epoch_ns", instant))
 	}
-
-	name, end := timeTypeAt(s, i+2)
-	switch {
-	case name == "" || s.IsSymbol(end, "["):
-	case s.IsSymbol(i+1, "::"):
-		return cast{"CAST", name, i, end}, true
-	case (s.Is(i-2, "cast") || s.Is(i-2, "try_cast")) && s.Is(i+1, "as") && s.IsSymbol(end, ")"):
-		return cast{s.Word(i - 2), name, i - 2, end + 1}, true
-	}
-	return c, false
+	instant := s.newCast(value, syntax.NewType("TIMESTAMPTZ"))
+	return syntax.NewCall("make_timestamp", syntax.NewCall("epoch_us", instant))
 }
 
-// timeTypeAt returns the time type at token i as DuckDB prints it, or "", and the index of the token after it.
-func timeTypeAt(s syntax.Statement, i int) (name string, end int) {
-	if _, known := timeTypes[s.Word(i)]; !known {
-		return "", i
+// newCast returns a CAST, or a TRY_CAST if the string has one.
+func (s timeString) newCast(x syntax.Expr, to *syntax.TypeName) *syntax.Cast {
+	c := &syntax.Cast{X: x, Type: to}
+	if s.cast != nil && s.cast.Style == syntax.CastTry {
+		c.Style = syntax.CastTry
 	}
-	name = s.Tokens[i].Text
-	if s.Is(i, "timestamp") || s.Is(i, "time") {
-		name = s.Word(i)
+	return c
+}
+
+// timeTypeOf returns the target of a cast as DuckDB prints it, or "" if that is no time type or the cast is nil.
+func timeTypeOf(c *syntax.Cast) string {
+	if c == nil {
+		return ""
+	}
+	t := c.Type
+	name := strings.ToUpper(t.Name)
+	if _, known := timeTypes[name]; !known || t.Quoted || len(t.Schema) > 0 || len(t.Bounds) > 0 {
+		return ""
 	}
 
-	end = i + 1
-	if s.IsSymbol(end, "(") && s.IsSymbol(end+2, ")") {
-		name += "(" + s.Tokens[end+1].Text + ")"
-		end += 3
+	if !isOne(name, "TIMESTAMP", "TIME") { // the others are not keywords, and keep their case
+		name = t.Written()[:len(t.Name)]
 	}
-	switch {
-	case s.Is(end, "with", "time", "zone"):
-		return name + " WITH TIME ZONE", end + 3
-	case s.Is(end, "without", "time", "zone"):
-		return name, end + 3
+	if len(t.Args) == 1 {
+		name += "(" + syntax.Format(t.Args[0]) + ")"
 	}
-	return name, end
+	if t.Suffix == "with time zone" {
+		name += " WITH TIME ZONE"
+	}
+	return name
 }

@@ -3,25 +3,27 @@ package lake
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"sync"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // DuckDB has no schemas that are private to a connection, ignores the case of names, and knows no versions of Tarn's
-// tables. So each table reference in a statement's outline gets a relation of its own, and with it its own pushed-down
+// tables. So each table reference in a statement gets a relation of its own, and with it its own pushed-down
 // filter:
 //
 //	SELECT shop.orders.id FROM shop.orders, nation a, nation AS OF VERSION 42 b, nation c
-//	SELECT "orders".id FROM "shop.orders" AS "orders", nation a, "nation @42" b, "nation (2)" c
+//	SELECT "orders".id FROM "shop.orders" AS "orders", nation a, "nation @42" b, "nation @(2)" c
 
 // reference is a table reference that resolves to a table or view of the lake.
 type reference struct {
-	syntax.Table
+	*syntax.TableRef
 	info      wire.TableInfo
 	qualifier string // of its columns in the edited statement
 }
@@ -45,33 +47,32 @@ func (r *relations) resolveNames(ctx context.Context, w *rewrite) error {
 		w.references += 1 + r.sizes[relation]
 		rename(w, ref, relation)
 		if source, ok := r.sources[relation]; ok && ref.Role == syntax.Source {
-			source.Name = ref.Table
-			w.text.Sources[ref.Start] = source
+			w.text.Sources[ref.TableRef] = source
 		}
 	}
 
-	w.quoteAt()
 	r.listed = r.listed || listsTables(w.original)
 	return r.defineUser(ctx, w.original)
 }
 
 // references resolves the table references of a statement.
-func (r *relations) references(ctx context.Context, s syntax.Statement) (refs []reference, err error) {
-	for _, t := range s.Tables() {
-		name := wire.JoinName(t.Schema, t.Name)
+func (r *relations) references(ctx context.Context, s syntax.Stmt) (refs []reference, err error) {
+	for _, t := range syntax.Tables(s) {
+		name := wire.JoinName(t.Schema(), t.Name())
+		qualifier := cmp.Or(t.Alias.Name, t.Name())
 		info, found, err := r.find(name)
 		switch {
-		case t.Database != "":
+		case t.Database() != "":
 		case err != nil:
 			return nil, err
 		case wire.IsURL(name):
-			refs = append(refs, reference{t, wire.TableInfo{Name: name}, cmp.Or(t.Alias, t.Name)})
+			refs = append(refs, reference{t, wire.TableInfo{Name: name}, qualifier})
 		case found:
-			refs = append(refs, reference{t, info, cmp.Or(t.Alias, t.Name)})
-		case t.TimeTravel != nil:
+			refs = append(refs, reference{t, info, qualifier})
+		case t.AsOf != nil:
 			return nil, r.explainUnlisted(ctx, name, r.allNames(ctx))
 		case r.engine.extra == nil && isInformationView(name):
-			refs = append(refs, reference{t, wire.TableInfo{Name: strings.ToLower(name)}, cmp.Or(t.Alias, t.Name)})
+			refs = append(refs, reference{t, wire.TableInfo{Name: ident.Fold(name)}, qualifier})
 		}
 	}
 	return refs, nil
@@ -79,34 +80,36 @@ func (r *relations) references(ctx context.Context, s syntax.Statement) (refs []
 
 // rename replaces a table's name by its relation's, and adds the alias by which columns refer to it.
 func rename(w *rewrite, ref reference, relation string) {
-	if at := ref.TimeTravel; at != nil {
-		w.replace(at.Start, at.End, "")
-	}
-	needsAlias := ref.Role == syntax.Source && ref.Alias == "" && !strings.EqualFold(ref.qualifier, relation)
-	keepsName := strings.EqualFold(ref.Name, relation)
-	if keepsName && ref.Schema == "" && !needsAlias {
+	needsAlias := ref.Role == syntax.Source && ref.Alias.Name == "" && !ident.Equal(ref.qualifier, relation)
+	keepsName := ident.Equal(ref.Name(), relation)
+	if keepsName && ref.Schema() == "" && !needsAlias && ref.AsOf == nil {
 		return
 	}
 
-	name := syntax.QuoteName(relation)
-	printed := name
+	path := syntax.Path{syntax.QuotedIdent(relation)}
+	printed := syntax.QuoteName(relation)
 	if keepsName { // only the schema tells it from a common table expression
-		name = "main." + name
+		path = slices.Insert(path, 0, syntax.NewIdent("main"))
 		printed = "main." + relation
 	}
 
-	typed := strings.TrimPrefix(ref.Schema+"."+ref.Name, ".")
+	typed := strings.Join(syntax.Names(ref.Path), ".")
 	if needsAlias {
-		name += " AS " + syntax.QuoteName(ref.qualifier)
 		w.restoreAs(printed+" AS "+ref.qualifier, typed)
 		w.restoreAs(printed+" AS "+syntax.QuoteName(ref.qualifier), typed)
 	}
 	w.restoreAs(printed, typed)
 
-	if ref.Role == syntax.Argument {
-		name = syntax.QuoteText(name)
-	}
-	w.replace(ref.Start, ref.End, name)
+	w.text.Edit(ref.TableRef, func(n syntax.Node) syntax.Node {
+		table := n.(*syntax.TableRef)
+		table.Path = slices.Clone(path)
+		table.IsString = ref.Role == syntax.Argument
+		table.AsOf = nil
+		if needsAlias {
+			table.Alias.Ident = syntax.QuotedIdent(ref.qualifier)
+		}
+		return table
+	})
 }
 
 // qualifyColumns replaces shop.orders.id by orders.id. If another table in its scope is called orders too, the
@@ -116,60 +119,95 @@ func qualifyColumns(w *rewrite, refs []reference) error {
 	fullNames := sync.OnceValue(func() map[string]bool { return sql.FullNameAliases(w.original) })
 	for i := range refs {
 		ref := &refs[i]
-		if ref.Alias != "" || ref.Role != syntax.Source {
+		if ref.Alias.Name != "" || ref.Role != syntax.Source {
 			continue
 		}
 
 		for _, other := range refs {
 			switch {
-			case other.info.Name == ref.info.Name || !strings.EqualFold(cmp.Or(other.Alias, other.Name), ref.Name):
-			case other.Alias == "" && strings.EqualFold(other.info.Name, ref.info.Name):
+			case other.info.Name == ref.info.Name ||
+				!ident.Equal(cmp.Or(other.Alias.Name, other.Name()), ref.Name()):
+			case other.Alias.Name == "" && ident.Equal(other.info.Name, ref.info.Name):
 				return fault.Errorf(fault.Unsupported,
 					"the names %q and %q differ only in case, so their columns would be ambiguous",
 					ref.info.Name, other.info.Name).
-					WithHint("give both an alias: FROM %s a JOIN %s b ON …", ref.info.Name, other.info.Name)
-			case fullNames()[strings.ToLower(ref.info.Name)]:
-				ref.qualifier = cmp.Or(ref.Schema, "public") + "." + ref.Name
+					WithHint("give both an alias: FROM %s a JOIN %s b ON …",
+						wire.SQLName(ref.info.Name), wire.SQLName(other.info.Name))
+			case fullNames()[ident.Fold(ref.info.Name)]:
+				ref.qualifier = cmp.Or(ref.Schema(), "public") + "." + ref.Name()
 			}
 		}
 
-		for _, start := range columns[strings.ToLower(ref.info.Name)] {
-			column := "." + w.original.Tokens[start+4].Value()
-			typed := w.original.Tokens[start].Value() + "." + w.original.Tokens[start+2].Value() + column
-			w.replace(start, start+3, syntax.QuoteName(ref.qualifier))
-			w.restoreAs(ref.qualifier+column, typed)
-			w.restoreAs(syntax.QuoteName(ref.qualifier)+column, typed)
+		table := ident.Fold(ref.info.Name)
+		for _, column := range columns[table] {
+			requalify(w, column, ref.qualifier)
 		}
+		delete(columns, table) // another reference to the table must not edit them again
 	}
 	return nil
 }
 
-// qualifiedColumns returns the token indexes of the names with three parts, such as shop.orders.id, by table name in
-// lower case.
-func qualifiedColumns(s syntax.Statement) map[string][]int {
-	columns := map[string][]int{}
-	for i := 0; i+4 < len(s.Tokens); i++ {
-		if s.IsSymbol(i+1, ".") && s.IsSymbol(i+3, ".") && !s.IsSymbol(i-1, ".") {
-			table := strings.ToLower(wire.JoinName(s.Tokens[i].Name(), s.Tokens[i+2].Name()))
-			columns[table] = append(columns[table], i)
+// requalify replaces the schema and the table in one of the qualifiedColumns by a qualifier.
+func requalify(w *rewrite, column syntax.Node, qualifier string) {
+	names := append(syntax.Names(*schemaQualifiedPath(column)), "*")
+	typed := strings.Join(names[:3], ".")
+	w.restoreAs(qualifier+"."+names[2], typed)
+	w.restoreAs(syntax.QuoteName(qualifier)+"."+names[2], typed)
+
+	w.text.Edit(column, func(n syntax.Node) syntax.Node {
+		path := schemaQualifiedPath(n)
+		*path = append(syntax.Path{syntax.QuotedIdent(qualifier)}, (*path)[2:]...)
+		return n
+	})
+}
+
+// qualifiedColumns returns the nodes that have a schemaQualifiedPath, by table name in lower case.
+func qualifiedColumns(s syntax.Stmt) map[string][]syntax.Node {
+	columns := map[string][]syntax.Node{}
+	for n := range syntax.All[syntax.Node](s) {
+		if path := schemaQualifiedPath(n); path != nil {
+			table := ident.Fold(wire.JoinName((*path)[0].Folded(), (*path)[1].Folded()))
+			columns[table] = append(columns[table], n)
 		}
 	}
 	return columns
 }
 
+// schemaQualifiedPath returns the path of shop.orders.id, shop.orders.* or shop.orders.id.abs(), and otherwise nil.
+func schemaQualifiedPath(n syntax.Node) *syntax.Path {
+	if column, ok := n.(*syntax.ColumnRef); ok && len(column.Path) >= 3 {
+		return &column.Path
+	}
+	if star, ok := n.(*syntax.Star); ok && len(star.Table) >= 2 {
+		return &star.Table
+	}
+	if call, ok := n.(*syntax.Call); ok && len(call.Name) >= 3 {
+		return &call.Name
+	}
+	return nil
+}
+
 // listsTables reports whether a statement may read DuckDB's catalog, which must then have all tables.
-func listsTables(s syntax.Statement) bool {
-	for i, t := range s.Tokens {
-		name := strings.ToLower(t.Name())
-		prefix, _, isCompound := strings.Cut(name, "_")
-		isListing := isOne(name, "show", "describe", "desc") &&
-			(s.Is(i+1, "tables") || s.Is(i+1, "all") || len(s.Tokens) == 1)
-		// such as pg_regex, from the PostgreSQL port
-		isScalar := prefix == "pg" && s.IsSymbol(i+1, "(") && !strings.HasPrefix(name, "pg_get_")
-		if isListing || name == "information_schema" ||
-			(isCompound && !isScalar && isOne(prefix, "duckdb", "pg", "sqlite")) {
+func listsTables(s syntax.Stmt) (lists bool) {
+	for n := range syntax.All[syntax.Node](s) {
+		switch n := n.(type) {
+		case *syntax.Describe:
+			lists = n.Query == nil && n.Table == nil
+		case *syntax.TableRef:
+			lists = slices.ContainsFunc(n.Path, isCatalogName)
+		case *syntax.Call:
+			name := ident.Fold(n.Name.Last().Name)
+			isScalar := strings.HasPrefix(name, "pg_") && !strings.HasPrefix(name, "pg_get_") // such as pg_regex
+			lists = !isScalar && slices.ContainsFunc(n.Name, isCatalogName)
+		}
+		if lists {
 			return true
 		}
 	}
 	return false
+}
+
+func isCatalogName(name syntax.Ident) bool {
+	prefix, _, isCompound := strings.Cut(ident.Fold(name.Name), "_")
+	return name.Is("information_schema") || (isCompound && isOne(prefix, "duckdb", "pg", "sqlite"))
 }

@@ -1,168 +1,95 @@
 package lake
 
 import (
-	"bytes"
-	"encoding/json"
-	"slices"
+	"cmp"
+	"context"
+	"sync"
 
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 )
 
-// DuckDB's JSON plan shows which rows of its tables a statement needs:
+// plan connects, pushes fragments, join keys and cutoffs down to the nodes, and prepares the statement.
+func (e *Engine) plan(ctx context.Context, a *Answer, s wire.Forwarded, separate, push bool) (err error) {
+	if err := e.connect(ctx, a, s, separate); err != nil {
+		return err
+	}
+
+	r := a.relations
+	scansTables := a.runs && len(r.tables) > 0 && a.rewrite.refusal == nil
+	var preliminary duck.PlannedScans
+	pushed := false
+	if scansTables && push && !r.listed {
+		written := a.rewrite.query()
+		pushed, err = e.pushDown(ctx, a, sync.OnceValue(func() duck.PlannedScans {
+			preliminary = a.conn.PlanScans(written)
+			return preliminary
+		}))
+		if err != nil {
+			return err
+		}
+	}
+
+	a.text = a.rewrite.sql()
+	found := &analysis{}
+	if scansTables && !r.isPushed() {
+		found = r.analyze(a.text)
+		if !push {
+			found.topNs = nil
+		}
+		if err := e.restrictScans(ctx, a, found, preliminary); err != nil {
+			return err
+		}
+	}
+	if a.isExplain() {
+		a.plan = a.describe(found)
+	}
+
+	a.statement, err = a.conn.Prepare(a.text)
+	if pushed && (err != nil || !a.keepsTypes()) {
+		return errPushdown
+	}
+	return cmp.Or(r.missing(ctx, err, a.rewrite), a.rewrite.refusal)
+}
+
+func (a *Answer) isExplain() bool { return a.rewrite.explain != nil }
+
+// restrictScans applies the findings of an analysis, and estimates the rows of the scans.
 //
-//	{"type": "LOGICAL_FILTER", "expressions": […], "children": [{"type": "LOGICAL_GET", "qname": …, …}]}
-//
-// filter.go reads conditions on a single table, and join.go those of joins. The JSON is not a stable interface:
-// anything unexpected is ignored, and then DuckDB gets all rows.
-
-// planNode is an operator in DuckDB's JSON query plan.
-type planNode struct {
-	Type        string      `json:"type"`
-	Function    planName    `json:"qname"` // of a LOGICAL_GET
-	Children    []planNode  `json:"children"`
-	Expressions planExprs   `json:"expressions"`
-	Parameters  []planValue `json:"parameters"`
-	Columns     []struct {
-		Index    uint64            `json:"index"`
-		Children []json.RawMessage `json:"child_indexes"` // not empty: a field of the column
-	} `json:"column_indexes"`
-	Projection []int `json:"projection_ids"`
-
-	// Of joins.
-	Join       string          `json:"join_type"`
-	Conditions []joinCondition `json:"conditions"`
-	Left       []int           `json:"left_projection_map"` // columns of the left side that are passed on; empty: all
-	Right      []int           `json:"right_projection_map"`
-	Distinct   []planExpr      `json:"duplicate_eliminated_columns"` // for each LOGICAL_DELIM_GET on the other side
-	Flipped    bool            `json:"delim_flipped"`                // Distinct are columns of the right side
-
-	Map          []int             `json:"projection_map"` // of a filter
-	Groups       []planExpr        `json:"groups"`
-	GroupingSets []json.RawMessage `json:"grouping_sets"`
-	Groupings    []json.RawMessage `json:"grouping_functions"`
-	TableIndex   int               `json:"table_index"`
-	CTE          int               `json:"cte_index"`
-}
-
-type joinCondition struct {
-	Left       planExpr `json:"left"`
-	Right      planExpr `json:"right"`
-	Comparison string   `json:"comparison"`
-}
-
-// planExpr is an expression in DuckDB's JSON query plan. Its column references index the child operator's output.
-type planExpr struct {
-	Class    string     `json:"expression_class"`
-	Type     string     `json:"type"`
-	Function planName   `json:"qname"` // BOUND_FUNCTION, which includes comparisons and casts
-	Index    int        `json:"index"` // BOUND_REF
-	Returns  planType   `json:"return_type"`
-	Children []planExpr `json:"children"`
-	Value    planValue  `json:"value"` // BOUND_CONSTANT
-	Child    struct {
-		Value planValue `json:"value"`
-	} `json:"child"` // BOUND_UNNEST of a constant
-
-	Data json.RawMessage `json:"function_data"` // its form depends on the function
-}
-
-// planExprs are an operator's expressions. For VALUES, each is a row, with the values as Children.
-type planExprs []planExpr
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (e *planExprs) UnmarshalJSON(text []byte) error {
-	if !bytes.HasPrefix(text, []byte("[[")) {
-		return json.Unmarshal(text, (*[]planExpr)(e))
+// DuckDB asks for a scan's row count before it offers the filters, so an estimate needs a preliminary plan. That of the
+// statement as written will do, if it is not nil. A statement with one table is planned only once.
+func (e *Engine) restrictScans(ctx context.Context, a *Answer, found *analysis, preliminary duck.PlannedScans) error {
+	r := a.relations
+	needsCounts := len(r.tables) > 1 || a.isExplain()
+	lacksPlan := preliminary == nil && (needsCounts || len(found.topNs) > 0)
+	if lacksPlan || a.isExplain() {
+		preliminary = a.conn.PlanScans(a.rewrite.query())
 	}
-	var rows [][]planExpr
-	err := json.Unmarshal(text, &rows)
-	for _, row := range rows {
-		*e = append(*e, planExpr{Children: row})
+	r.notePlan(preliminary)
+	if needsCounts {
+		r.countRows(ctx)
 	}
-	return err
-}
 
-// planName is a qualified function name, such as system.main.contains.
-type planName struct {
-	Path []string `json:"path"`
-}
-
-func (n planName) name() string { return at(n.Path, len(n.Path)-1) }
-
-type planType struct {
-	ID   string `json:"id"`
-	Info *struct {
-		Scale   int      `json:"scale"`
-		Element planType `json:"child_type"` // of a LIST
-	} `json:"type_info"`
-}
-
-func (t planType) isInteger() bool {
-	return isOne(t.ID, "TINYINT", "SMALLINT", "INTEGER", "BIGINT", "UTINYINT", "USMALLINT", "UINTEGER", "UBIGINT")
-}
-
-// isScalar reports whether t is a type whose values the nodes compare as DuckDB does, and without errors.
-func (t planType) isScalar() bool {
-	return t.isInteger() ||
-		isOne(t.ID, "DECIMAL", "FLOAT", "DOUBLE", "VARCHAR", "DATE", "TIMESTAMP", "TIMESTAMP WITH TIME ZONE")
-}
-
-type planValue struct {
-	Type  planType        `json:"type"`
-	Null  bool            `json:"is_null"`
-	Value json.RawMessage `json:"value"`
-}
-
-// parsePlan returns the operators at the top of a plan, or nil if its form is unknown.
-func parsePlan(text string) []planNode {
-	var root struct {
-		Plans []planNode `json:"plans"`
+	runs := !a.isExplain() || a.rewrite.explain.Analyze
+	for _, n := range found.topNs {
+		if !runs || !n.key.table.read {
+			continue
+		}
+		if e.cutOff(ctx, a.conn, n) != nil {
+			return errPushdown
+		}
+		if n.key.table.cutoff == nil { // a statement wastes the probes of at most one top-N
+			break
+		}
 	}
-	if err := json.Unmarshal([]byte(text), &root); err != nil {
+	if runs {
+		if err := e.reduceScans(ctx, found.constraints); err != nil {
+			return err
+		}
+	}
+
+	if preliminary == nil { // the position of an error must refer to the unchanged text
 		return nil
 	}
-	return root.Plans
+	return e.deferLargeJoins(ctx, a, found)
 }
-
-// table returns the number under which the scanned table is registered in DuckDB, if the plan operator is a Tarn table
-// scan.
-func (n *planNode) table() (number int64, ok bool) {
-	if n.Type != "LOGICAL_GET" || n.Function.name() != duck.StandIn || len(n.Parameters) == 0 {
-		return 0, false
-	}
-	err := json.Unmarshal(n.Parameters[len(n.Parameters)-1].Value, &number)
-	return number, err == nil
-}
-
-// reads counts each table's scans in a plan operator and its descendants.
-func (n *planNode) reads(count map[int64]int) {
-	if number, ok := n.table(); ok {
-		count[number]++
-	}
-	for i := range n.Children {
-		n.Children[i].reads(count)
-	}
-}
-
-// pick returns the values at the given indexes, or all values if there are none. An index out of range yields the zero
-// value.
-func pick[T any](values []T, places []int) []T {
-	if len(places) == 0 {
-		return values
-	}
-	out := make([]T, len(places))
-	for i, place := range places {
-		out[i] = at(values, place)
-	}
-	return out
-}
-
-func at[T any](values []T, place int) (v T) {
-	if place >= 0 && place < len(values) {
-		v = values[place]
-	}
-	return v
-}
-
-// isOne reports whether text equals any of the words.
-func isOne(text string, words ...string) bool { return slices.Contains(words, text) }

@@ -9,13 +9,15 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 	"github.com/tarnlake/tarn/internal/sql/pushdown"
 )
 
-// errPushdown means that DuckDB does not accept the statement over its fragments, and must plan it as written.
+// errPushdown means that DuckDB does not accept the statement over its fragments, or the probe of a top-N. It must plan
+// the statement as written.
 var errPushdown = errors.New("the rewritten statement differs from the original")
 
 // A statement with fragments is planned twice, which takes some milliseconds for each table that it reads. So the
@@ -26,25 +28,25 @@ const (
 )
 
 // pushDown runs the parts of a statement that reduce many rows on the nodes, and edits the statement and its views to
-// read their results. plan returns DuckDB's plan of the statement as written, or nil if it is unavailable. It reports
+// read their results. plan returns the scans of the statement as written, or nil if it is unavailable. It reports
 // whether there is such a part.
-func (e *Engine) pushDown(ctx context.Context, a *Answer, plan func() []planNode) (bool, error) {
+func (e *Engine) pushDown(ctx context.Context, a *Answer, plan func() duck.PlannedScans) (bool, error) {
 	r := a.relations
 	var views []*pushdown.Text
 	for _, v := range r.views {
 		views = append(views, v.rewrite.text)
 	}
 
-	written := a.rewrite.edited.String()
+	written := a.rewrite.sql()
 	a.rewrite.text.Parameters = r.parameters
 	a.planner = &pushdown.Planner{
 		Scan:     e.start,
 		Database: a.conn,
 		TimeZone: r.zone,
 		Now:      r.now,
-		DryRun:   a.prefix.End > 0 && !a.prefix.Analyze,
+		DryRun:   a.rewrite.explain != nil && !a.rewrite.explain.Analyze,
 	}
-	a.planner.Describe = sync.OnceFunc(func() { r.describeTables(plan()) })
+	a.planner.Describe = sync.OnceFunc(func() { r.describeTables(plan(), r.analyze(written)) })
 	a.planner.MinRows = int64(len(r.tables)-freeTables) * rowsPerTable
 	a.planner.Run(ctx, a.rewrite.text, views)
 	if len(a.planner.Fragments) == 0 || a.planner.Refusal != nil {
@@ -71,20 +73,16 @@ func (e *Engine) start(ctx context.Context, q *expr.Query) (*arrow.Schema, iter.
 	return result.Schema(), result.Batches(), nil
 }
 
-// describeTables tells the planner what DuckDB's plan knows about each table.
-func (r *relations) describeTables(plans []planNode) {
-	found := filters(plans, r.filterable())
-	for number, t := range r.tables {
-		conditions, isRead := found[number]
-		t.source.Unused = plans != nil && !isRead
-		t.source.Implied = conditions
+// describeTables tells the planner what DuckDB's plan and the analysis know about each table.
+func (r *relations) describeTables(plan duck.PlannedScans, found *analysis) {
+	for _, t := range r.tables {
+		t.source.Unused = plan != nil && plan[t.name] == nil
+		t.source.Implied = t.plannedConditions(plan)
 	}
-	for _, m := range matches(plans) {
-		rows := r.tables[m.rows.table]
-		keys := r.tables[m.keys.table]
-		if rows != nil && keys != nil && len(keys.source.Implied) > 0 && rows.isKey(m.rows.column) &&
-			keys.isKey(m.keys.column) {
-			rows.source.Partners = append(rows.source.Partners, &keys.source)
+	for _, c := range found.constraints {
+		if c.joinsIntegers() && len(c.keys.table.source.Implied) > 0 {
+			rows := &c.rows.table.source
+			rows.Partners = append(rows.Partners, &c.keys.table.source)
 		}
 	}
 }
@@ -92,20 +90,20 @@ func (r *relations) describeTables(plans []planNode) {
 // addFragments registers fragments as tables, and redefines the views that read them.
 func (r *relations) addFragments(fragments []*pushdown.Fragment) error {
 	for _, f := range fragments {
-		t := &table{fragment: f, rows: f.Rows}
+		t := &table{name: f.Name, columns: f.Schema, fragment: f, rows: f.Rows}
 		t.info = wire.TableInfo{Name: f.Name, Rows: maxKeys}
 		for _, field := range f.Schema.Fields() {
 			t.info.Schema.Fields = append(t.info.Schema.Fields, schema.Field{Name: field.Name, Type: field.Type})
 		}
 
-		scan := func(columns []int) iter.Seq2[arrow.RecordBatch, error] {
-			return t.collect(columns, true, r.scans.watch(project(f.Scan, columns)))
+		scan := func(request duck.Scan) batchSeq {
+			return r.scans.watch(project(f.Scan, request.Columns))
 		}
-		number, err := r.conn.AddTable(f.Name, duck.Table{Schema: f.Schema, Rows: t.estimate, Scan: scan})
+		err := r.conn.AddTable(f.Name, duck.Table{Schema: f.Schema, Rows: t.estimate, Scan: scan})
 		if err != nil {
 			return err
 		}
-		r.tables[number] = t
+		r.tables[ident.Fold(f.Name)] = t
 	}
 
 	for _, v := range r.views {
@@ -126,14 +124,6 @@ func (r *relations) isPushed() bool {
 		}
 	}
 	return true
-}
-
-// filterByImplied sets the filters of the tables. A pushed table still has a scan if its WITH query or view has another
-// reference.
-func (r *relations) filterByImplied() {
-	for _, t := range r.tables {
-		t.filter = expr.AllOf(t.source.Implied)
-	}
 }
 
 // keepsTypes reports whether the prepared statement has the column types of the statement as written.

@@ -3,13 +3,14 @@ package lake
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 	"github.com/tarnlake/tarn/internal/sql/pushdown"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // relations are the tables and views that one statement has registered with DuckDB.
@@ -23,7 +24,7 @@ type relations struct {
 	all        []wire.TableInfo // see Engine.fetchTables
 	schemas    []string
 
-	tables map[int64]*table  // by number in plans
+	tables map[string]*table // by the folded name of the relation
 	names  map[string]string // a relation of each table version and view
 	uses   map[string]int    // number of relations, by name in lower case
 	sizes  map[string]int    // rewrite.references of each view
@@ -31,6 +32,8 @@ type relations struct {
 
 	sources map[string]pushdown.Source // by the name of a relation
 	views   []view                     // in the order of their definition
+
+	installed map[string]installedView // by folded name
 
 	separate bool // each reference to a table gets a relation of its own
 	copied   bool // a table has several relations
@@ -48,7 +51,7 @@ func (r *relations) relationOf(ctx context.Context, ref reference) (string, erro
 	switch {
 	case wire.IsURL(ref.info.Name):
 		return r.addFiles(ctx, ref)
-	case ref.TimeTravel != nil:
+	case ref.AsOf != nil:
 		return r.addVersion(ctx, ref)
 	case isInformationView(ref.info.Name):
 		return ref.info.Name, r.addInformation(ref.info.Name)
@@ -69,36 +72,41 @@ func (r *relations) addReference(ctx context.Context, key string, info wire.Tabl
 	return r.names[key], r.addTable(ctx, r.names[key], &table{info: info, rows: info.Rows})
 }
 
-// newName returns a name for a relation that differs from all others, even if case is ignored: orders, then "orders
-// (2)".
+// newName returns a name for a relation that differs from all others, even if case is ignored: orders, then
+// "orders @(2)".
 func (r *relations) newName(name string) string {
-	r.uses[strings.ToLower(name)]++
-	if n := r.uses[strings.ToLower(name)]; n > 1 {
-		return fmt.Sprintf("%s (%d)", name, n) // table names have no spaces
+	r.uses[ident.Fold(name)]++
+	if n := r.uses[ident.Fold(name)]; n > 1 {
+		return fmt.Sprintf("%s @(%d)", name, n) // table names have no @
 	}
 	return name
 }
 
 func (r *relations) addTable(ctx context.Context, name string, t *table) error {
-	number, err := r.conn.AddTable(name, r.engine.duckTable(ctx, t, r.scans))
-	if err != nil {
+	if err := r.conn.AddTable(name, r.duckTable(ctx, t)); err != nil {
 		return fault.Errorf(fault.Unsupported, "table %q: %w", t.info.Name, err)
 	}
-	r.tables[number] = t
+	t.name = name
+	r.tables[ident.Fold(name)] = t
 	t.source.Info = t.info
 	r.sources[name] = pushdown.Source{Table: &t.source}
 	return nil
 }
 
-// filterable returns the filterable columns of the tables, by their number in plans; see table.filterable.
-func (r *relations) filterable() map[int64][]string {
-	names := map[int64][]string{}
-	for number, t := range r.tables {
-		if t.fragment == nil {
-			names[number] = t.filterable()
-		}
+// installedView is a view as DuckDB knows it.
+type installedView struct {
+	name    string
+	columns []string // nil: the names of its query
+	query   string
+}
+
+// install defines or redefines a view in DuckDB.
+func (r *relations) install(name string, columns []string, query string) error {
+	if err := r.conn.AddView(name, columns, query); err != nil {
+		return err
 	}
-	return names
+	r.installed[ident.Fold(name)] = installedView{name, columns, query}
+	return nil
 }
 
 // addAll registers the remaining tables and views, so that DuckDB's catalog lists them. It skips views that cannot be
@@ -106,10 +114,13 @@ func (r *relations) filterable() map[int64][]string {
 func (r *relations) addAll(ctx context.Context) error {
 	r.separate = false
 	for _, info := range r.all {
-		if r.uses[strings.ToLower(info.Name)] > 0 {
+		if r.uses[ident.Fold(info.Name)] > 0 {
 			continue
 		}
-		if _, err := r.relationOf(ctx, reference{info: info}); err != nil && info.View == nil {
+		if _, err := r.relationOf(ctx, reference{
+			TableRef: syntax.NewTable(info.Name),
+			info:     info,
+		}); err != nil && info.View == nil {
 			return err
 		}
 	}

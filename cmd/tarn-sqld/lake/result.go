@@ -2,15 +2,16 @@ package lake
 
 import (
 	"math/big"
-	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/decimal256"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // schemaOf returns a result's schema. Duplicate names are numbered as in the node's engine, except for an extension:
@@ -36,23 +37,31 @@ func (e *Engine) schemaOf(columns []duck.Column) *arrow.Schema {
 //	SELECT c0, CAST(c1 AS VARCHAR) FROM (SELECT …) AS t(c0, c1)
 //
 // It returns "" if no column needs a cast.
-func withCasts(text string, columns []duck.Column) string {
-	var names, items []string
-	changed := false
+func withCasts(st syntax.Stmt, columns []duck.Column) (string, error) {
+	query, ok := st.(*syntax.Query)
+	if !ok {
+		return "", duck.ErrOnlyReads
+	}
+
+	var names []string
+	body := &syntax.Select{}
 	for i, c := range columns {
-		name := columnName(i)
-		names = append(names, name)
-		if c.Cast != "" {
-			changed = true
-			name = "CAST(" + name + " AS " + c.Cast + ")"
+		names = append(names, columnName(i))
+		item := syntax.NewItem(syntax.NewColumn(columnName(i)), "")
+		if needsCast(c) {
+			to, err := syntax.ParseType(c.Cast)
+			if err != nil {
+				return "", err
+			}
+			item.X = syntax.NewCast(item.X, to)
 		}
-		items = append(items, name)
+		body.Items = append(body.Items, item)
 	}
-	if !changed {
-		return ""
-	}
-	return "SELECT " + strings.Join(items, ", ") + " FROM (" + text + ") AS t(" + strings.Join(names, ", ") + ")"
+	body.From = []syntax.FromItem{&syntax.DerivedTable{Query: query, Alias: syntax.NewAlias("t", names...)}}
+	return syntax.Format(body), nil
 }
+
+func needsCast(c duck.Column) bool { return c.Cast != "" }
 
 // resultValues converts a DuckDB result column to its result type; see duck.Column. The caller must release the array.
 func resultValues(a arrow.Array, want arrow.DataType) (arrow.Array, error) {
@@ -71,7 +80,7 @@ func parsed(a arrow.Array, want arrow.DataType) (arrow.Array, error) {
 		return a, nil
 	}
 	if schema.IsJSON(want) {
-		return schema.Convert(memory.DefaultAllocator, a, want)
+		return convert.Widen(memory.DefaultAllocator, a, want)
 	}
 	if texts, ok := a.(*array.String); ok {
 		return parseTexts(texts, want)
@@ -98,12 +107,13 @@ func parseTexts(texts *array.String, want arrow.DataType) (arrow.Array, error) {
 	b := array.NewBuilder(memory.DefaultAllocator, want)
 	defer b.Release()
 	b.Reserve(texts.Len())
+	add := textAppender(b)
 	for i := range texts.Len() {
 		if texts.IsNull(i) {
 			b.AppendNull()
 			continue
 		}
-		if !appendParsed(b, texts.Value(i)) {
+		if add([]byte(texts.Value(i))) != nil {
 			return nil, fault.Errorf(fault.Unsupported, "%s does not fit the type %s",
 				texts.Value(i), schema.TypeText(want)).
 				WithHint("get it as text: CAST(… AS VARCHAR)")
@@ -112,23 +122,18 @@ func parseTexts(texts *array.String, want arrow.DataType) (arrow.Array, error) {
 	return b.NewArray(), nil
 }
 
-// appendParsed parses and appends a value from DuckDB's text form. It reports whether the value fits the type.
-func appendParsed(b array.Builder, text string) bool {
-	switch b := b.(type) {
-	case *array.MonthDayNanoIntervalBuilder:
-		v, ok := schema.ParseInterval(text)
-		b.Append(v)
-		return ok
-	case *array.Decimal256Builder:
-		v, ok := new(big.Int).SetString(text, 10)
-		if ok {
-			b.Append(decimal256.FromBigInt(v))
-		}
-		return ok
-	case *array.ExtensionBuilder:
-		id, ok := schema.ParseUUID([]byte(text))
-		b.StorageBuilder().(*array.FixedSizeBinaryBuilder).Append(id[:])
-		return ok
+// textAppender returns a function that parses DuckDB's text of a value, and appends the value to b.
+func textAppender(b array.Builder) func(text []byte) error {
+	wide, isWide := b.(*array.Decimal256Builder) // only results have this type
+	if !isWide {
+		return convert.Rules{Mode: convert.Exact, Dialect: convert.DuckDB}.Appender(b)
 	}
-	return false
+	return func(text []byte) error {
+		v, ok := new(big.Int).SetString(string(text), 10)
+		if !ok {
+			return convert.ErrSyntax
+		}
+		wide.Append(decimal256.FromBigInt(v))
+		return nil
+	}
 }

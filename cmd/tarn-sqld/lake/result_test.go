@@ -1,12 +1,14 @@
 package lake
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // TestResultValues: the text of each value in a result is that of DuckDB itself.
@@ -62,7 +64,11 @@ func resultText(conn *duck.Conn, text string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if cast := withCasts(text, columns); cast != "" {
+	if slices.ContainsFunc(columns, needsCast) {
+		cast, err := withCasts(syntax.First(text).Tree(), columns)
+		if err != nil {
+			return "", err
+		}
 		s.Close()
 		s, err = conn.Prepare(cast)
 		if err != nil {

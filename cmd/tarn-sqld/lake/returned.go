@@ -42,9 +42,9 @@ func addReturned(conn *duck.Conn, stream []byte) error {
 			}
 		}
 	}
-	_, err = conn.AddTable(sql.ReturnedRows, duck.Table{
+	err = conn.AddTable(sql.ReturnedRows, duck.Table{
 		Schema: in.Schema(), Rows: func() int64 { return rows },
-		Scan: func(columns []int) iter.Seq2[arrow.RecordBatch, error] { return project(stored, columns) },
+		Scan: func(request duck.Scan) iter.Seq2[arrow.RecordBatch, error] { return project(stored, request.Columns) },
 	})
 	return err
 }

@@ -3,8 +3,6 @@ package lake
 import (
 	"errors"
 	"fmt"
-	"slices"
-	"sort"
 	"strings"
 	"unicode/utf8"
 
@@ -14,20 +12,20 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// rewrite is a statement with the token edits that DuckDB needs. It maps DuckDB's column names and errors back to the
-// text that the user wrote.
+// rewrite is a statement with the edits that DuckDB needs. It maps DuckDB's column names and errors back to the text
+// that the user wrote.
 type rewrite struct {
-	source   string
-	original syntax.Statement
-	edited   syntax.Statement // its tokens have the same indexes
-	text     *pushdown.Text   // shares the tokens of both
-	undo     []string         // pairs of an edit and its original, as DuckDB prints them
-	refusal  error            // a necessary edit is impossible; DuckDB's own errors take precedence
+	statement syntax.Statement
+	explain   *syntax.ExplainStmt // nil: the statement has no EXPLAIN
+	original  syntax.Stmt         // without EXPLAIN; it never changes
+	text      *pushdown.Text      // has the edits of original
+	undo      []string            // pairs of an edit and its original, as DuckDB prints them
+	refusal   error               // a necessary edit is impossible; DuckDB's own errors take precedence
 
 	references int // to tables and views, after the expansion of all views
 }
 
-// newRewrite scans a single statement.
+// newRewrite parses a single statement.
 func newRewrite(source string) (*rewrite, error) {
 	if i := strings.IndexByte(source, 0); i >= 0 { // DuckDB would not see what follows
 		return nil, fault.Errorf(fault.InvalidArgument, "the statement has a NUL byte at offset %d", i)
@@ -40,26 +38,49 @@ func newRewrite(source string) (*rewrite, error) {
 		return nil, fault.Errorf(fault.InvalidArgument, "found %d statements; expected one", len(all))
 	}
 
-	w := &rewrite{source: source, original: all[0], edited: all[0]}
-	w.edited.Tokens = slices.Clone(w.original.Tokens)
-	w.text = &pushdown.Text{Original: w.original, Edited: w.edited, Sources: map[int]pushdown.Source{}}
+	tree, err := all[0].Parse()
+	if e, ok := errors.AsType[*syntax.Error](err); ok && e.Kind == syntax.BadOption {
+		return nil, fault.Errorf(fault.Unsupported, "%w", err)
+	}
+	quoteAt(tree)
+
+	w := &rewrite{statement: all[0], original: tree}
+	if err != nil { // DuckDB may accept it, but its tables and literals would lack their edits
+		w.refusal = fault.Errorf(fault.InvalidArgument, "%w", err)
+	}
+	if explain, ok := tree.(*syntax.ExplainStmt); ok {
+		w.explain = explain
+		w.original = explain.Body
+	}
+	w.text = &pushdown.Text{Tree: w.original, Sources: map[*syntax.TableRef]pushdown.Source{}}
 	return w, nil
 }
 
-// replace replaces the tokens from start up to end. The spaces keep the quotes of adjacent tokens apart.
-func (w *rewrite) replace(start, end int, text string) {
-	w.edited.Replace(start, end-start, " "+text+" ")
+// tree returns a copy of the edited statement, without EXPLAIN.
+func (w *rewrite) tree() syntax.Stmt { return w.text.Edited() }
+
+// query returns the text of the edited statement, without EXPLAIN.
+func (w *rewrite) query() string { return syntax.Format(w.tree()) }
+
+// sql returns the text that DuckDB runs.
+func (w *rewrite) sql() string { return syntax.Format(w.withExplain()) }
+
+func (w *rewrite) withExplain() syntax.Stmt {
+	if w.explain == nil {
+		return w.tree()
+	}
+	explain := *w.explain
+	explain.Body = w.tree()
+	return &explain
 }
 
 // restoreAs records how to show an edit to the user. Longer forms of an edit must be recorded first.
 func (w *rewrite) restoreAs(edit, original string) { w.undo = append(w.undo, edit, original) }
 
 // quoteAt quotes the identifier at, which is a common name for a timestamp column but a keyword in DuckDB.
-func (w *rewrite) quoteAt() {
-	for i, t := range w.edited.Tokens {
-		if t.Is("at") && !w.original.Is(i+1, "time", "zone") && !w.original.IsSymbol(i+1, "(") {
-			w.replace(i, i+1, syntax.QuoteName(t.Text))
-		}
+func quoteAt(tree syntax.Stmt) {
+	for name := range syntax.All[*syntax.Ident](tree) {
+		name.Quoted = name.Quoted || name.Is("at")
 	}
 }
 
@@ -87,46 +108,46 @@ func (w *rewrite) restoreError(err error, wantsExcerpt bool) error {
 
 	message, excerpt, _ := strings.Cut(e.Message, excerptMark)
 	message = w.restore(message)
-	if i, found := w.markedToken(excerpt); found && wantsExcerpt {
-		message += excerptOf(w.source, w.original.Tokens[i])
+	if token, found := w.markedToken(excerpt); found && wantsExcerpt {
+		message += excerptOf(token)
 	}
 	return &duck.Error{Kind: e.Kind, Message: message}
 }
 
-// markedToken returns the index of the token to which an excerpt of the edited statement points.
-func (w *rewrite) markedToken(excerpt string) (i int, found bool) {
+// markedToken returns the user's token to which an excerpt of the edited statement points.
+func (w *rewrite) markedToken(excerpt string) (token syntax.Span, found bool) {
 	line, marks, _ := strings.Cut(excerpt, "\n")
 	number, shown, _ := strings.Cut(line, ": ")
 	shown = strings.TrimPrefix(shown, "...")
 	column := strings.IndexByte(marks, '^') - len("LINE ") - (len(line) - len(shown))
 	shown = strings.TrimSuffix(shown, "...")
 	if number == "" || column < 0 || column > utf8.RuneCountInString(shown) {
-		return 0, false
+		return token, false
 	}
 
-	sent, _ := syntax.WithoutComments(w.edited.String()) // newRewrite has checked the comments
+	printed, positions := syntax.FormatMapped(w.withExplain())
+	sent, _ := syntax.WithoutComments(printed) // newRewrite has checked the comments
 	offset := 0
 	for n, text := range strings.SplitAfter(sent, "\n") {
 		if start := strings.Index(text, shown); start >= 0 && fmt.Sprint(n+1) == number {
 			offset += start + len(string([]rune(shown)[:column]))
-			i = sort.Search(len(w.edited.Tokens), func(i int) bool {
-				return len(w.edited.Until(i+1).String()) > offset
-			})
-			return i, i < len(w.edited.Tokens)
+			token, found = positions.Find(offset)
+			return token, found && token.Input() == w.statement.Source()
 		}
 		offset += len(text)
 	}
-	return 0, false
+	return token, false
 }
 
-// excerptOf returns the line of a token in source, with carets below the token, in DuckDB's format.
-func excerptOf(source string, t syntax.Token) string {
+// excerptOf returns the line of a token, with carets below the token, in DuckDB's format.
+func excerptOf(t syntax.Span) string {
 	const context = 60 // characters on each side
+	source := t.Input()
 	lineStart := strings.LastIndexByte(source[:t.Start()], '\n') + 1
 	before := []rune(source[lineStart:t.Start()])
 	rest, _, _ := strings.Cut(source[t.Start():], "\n")
 	after := []rune(strings.TrimSuffix(rest, "\r"))
-	carets := min(utf8.RuneCountInString(source[t.Start():t.End()]), len(after), context)
+	carets := min(utf8.RuneCountInString(t.Written()), len(after), context)
 
 	if len(before) > context {
 		before = append([]rune("..."), before[len(before)-context:]...)

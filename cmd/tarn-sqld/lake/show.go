@@ -1,9 +1,7 @@
 package lake
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
@@ -19,24 +17,26 @@ const allTables = `SELECT * REPLACE (if(contains(name, '.'), split_part(name, '.
 // Tarn's schemas. Other statements are returned unchanged.
 func asQuery(text string, list wire.TableList) (string, error) {
 	all := syntax.Split(text)
-	if len(all) != 1 || !all[0].Is(0, "show") {
+	if len(all) != 1 || all[0].Verb() != "SHOW" {
 		return text, nil
 	}
 
-	s := all[0]
+	show := showOf(all[0].Tree())
 	schemas := append([]string{wire.DefaultSchema}, list.Schemas...)
 	switch {
-	case s.Is(1, "schemas") && len(s.Tokens) == 2:
+	case show == nil:
+		return text, nil
+	case show.Listing == "SCHEMAS":
 		return queryOf(schemas), nil
-	case s.Is(1, "all", "tables") && len(s.Tokens) == 3:
+	case show.Listing == "ALL TABLES":
 		return allTables, nil
-	case s.Is(1, "tables") && len(s.Tokens) == 2:
+	case show.Listing == "TABLES" && len(show.From) == 0:
 		return queryOf(namesOf(slices.Concat(list.Tables, list.Views))), nil
-	case (!s.Is(1, "tables", "from") && !s.Is(1, "tables", "in")) || len(s.Tokens) != 4:
+	case len(show.From) != 1:
 		return text, nil
 	}
 
-	in := s.Tokens[3].Name()
+	in := show.From[0].Folded()
 	if wire.IsDefaultSchema(in) {
 		in = wire.DefaultSchema
 	}
@@ -59,9 +59,22 @@ func queryOf(names []string) string {
 		return "SELECT '' AS name WHERE false"
 	}
 	slices.Sort(names)
-	rows := make([]string, len(names))
-	for i, name := range names {
-		rows[i] = row(name)
+	values := &syntax.Values{}
+	for _, name := range names {
+		values.Rows = append(values.Rows, row(name))
 	}
-	return fmt.Sprintf("SELECT name FROM (VALUES %s) names (name)", strings.Join(rows, ", "))
+	table := &syntax.DerivedTable{Query: syntax.NewQuery(values), Alias: syntax.NewAlias("names", "name")}
+	return syntax.Format(syntax.SelectAll(table))
+}
+
+// showOf returns the SHOW that is all of a statement, or nil.
+func showOf(s syntax.Stmt) *syntax.Describe {
+	query, ok := s.(*syntax.Query)
+	if !ok || query.OrderBy != nil || query.Limit != nil {
+		return nil
+	}
+	if show, ok := query.Body.(*syntax.Describe); ok && show.Verb == "SHOW" {
+		return show
+	}
+	return nil
 }

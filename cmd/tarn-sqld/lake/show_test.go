@@ -13,12 +13,12 @@ func TestAsQuery(t *testing.T) {
 		Views:   []wire.TableInfo{{Name: "shop.best"}},
 	}
 	for text, want := range map[string]string{
-		"SHOW SCHEMAS;":          "SELECT name FROM (VALUES ('a''b'), ('public'), ('shop')) names (name)",
-		"show tables from shop":  "SELECT name FROM (VALUES ('best'), ('orders')) names (name)",
-		"SHOW TABLES IN main":    "SELECT name FROM (VALUES ('plain')) names (name)",
+		"SHOW SCHEMAS;":          "SELECT * FROM (VALUES ('a''b'), ('public'), ('shop')) AS names (name)",
+		"show tables from shop":  "SELECT * FROM (VALUES ('best'), ('orders')) AS names (name)",
+		"SHOW TABLES IN main":    "SELECT * FROM (VALUES ('plain')) AS names (name)",
 		`SHOW TABLES FROM "a'b"`: "SELECT '' AS name WHERE false",
-		"SHOW TABLES": "SELECT name FROM (VALUES ('plain'), ('shop.best'), " +
-			"('shop.orders')) names (name)",
+		"SHOW TABLES": "SELECT * FROM (VALUES ('plain'), ('shop.best'), " +
+			"('shop.orders')) AS names (name)",
 		"SELECT 'SHOW SCHEMAS'":         "SELECT 'SHOW SCHEMAS'",
 		"SHOW TABLES FROM shop WHERE x": "SHOW TABLES FROM shop WHERE x",
 	} {

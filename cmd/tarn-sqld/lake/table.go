@@ -11,7 +11,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
@@ -23,95 +22,91 @@ func columnName(i int) string { return fmt.Sprintf("c%d", i) }
 
 // table is a table that a statement may read, with the filters and join keys pushed down to its scan.
 type table struct {
-	info   wire.TableInfo
-	filter *expr.Expr // of rows that DuckDB needs; nil: all
-	rows   int64      // with filter; an upper bound unless exact is set
-	exact  bool
-	read   bool // the plan reads it
+	info    wire.TableInfo
+	name    string        // of its relation
+	columns *arrow.Schema // of its relation
+	zone    string        // the time zone of its filters
+	changed bool          // it also has the columns wire.RowID and wire.KeptMark
 
 	source   pushdown.Table
 	fragment *pushdown.Fragment // not nil: it supplies the rows, and info has only a name and columns
 
-	changed bool // it also has the columns wire.RowID and wire.KeptMark
+	// From a preliminary plan, for estimates, join keys and EXPLAIN. A scan gets its filters from the plan that runs.
+	read       bool
+	conditions []*expr.Expr
+	rows       int64 // that pass the counted conditions
+	counted    int   // how many conditions these are
 
-	passing *int64 // rows that pass all counted conditions; nil: none was counted
-
-	partners []partner    // join keys that its rows must match
-	more     []*expr.Expr // conditions that pay off only together with a join key filter
-	keys     []*keys      // join keys to collect for other tables
+	// Planning sets these. They do not change while DuckDB runs.
+	keyFilters []*expr.Expr // the join keys that its rows must match
+	excluded   int64        // how many of rows are known to fail its filters
+	cutoff     *expr.Expr   // of a top-N; nil: none
 }
 
 // duckTable wraps t as a DuckDB table whose scans use ctx.
-func (e *Engine) duckTable(ctx context.Context, t *table, errs *scanErrors) duck.Table {
+func (r *relations) duckTable(ctx context.Context, t *table) duck.Table {
 	columns := t.info.Schema.Schema().Arrow().Fields()
-	items := make([]expr.Item, len(columns))
-	for i, f := range columns {
-		items[i] = expr.Item{Expr: expr.Col(f.Name)}
-	}
-
 	stored := len(columns)
 	if t.changed {
 		columns = append(columns, arrow.Field{Name: wire.RowID, Type: arrow.PrimitiveTypes.Int64})
-		items = append(items, expr.Item{Expr: expr.Col(wire.RowID)})
 		for _, f := range sql.Inexact(t.info.Schema.Schema().Fields) {
 			columns = append(columns, arrow.Field{Name: wire.KeptMark + f.Name, Type: arrow.BinaryTypes.String})
-			items = append(items, expr.Item{Expr: expr.Col(f.Name), As: wire.KeptMark + f.Name})
 		}
 	}
+	t.columns = arrow.NewSchema(columns, nil)
+	t.zone = r.zone
 
-	scan := func(numbers []int) iter.Seq2[arrow.RecordBatch, error] {
-		if len(numbers) == 0 &&
-			((t.filter == nil && !t.info.Restricted && t.info.Source == 0 && !t.info.Unpopulated) ||
-				(t.filter != nil && t.exact)) {
-			return onlyCount(t.rows)
+	scan := func(request duck.Scan) batchSeq {
+		q := t.query(t.scanFilter(t.translateAll(request.Filters)))
+		for _, n := range request.Columns {
+			item := expr.Item{Expr: expr.Col(columns[n].Name)}
+			if n > stored {
+				item = expr.Item{
+					Expr: expr.Col(strings.TrimPrefix(columns[n].Name, wire.KeptMark)),
+					As:   columns[n].Name,
+				}
+			}
+			q.Select = append(q.Select, item)
 		}
-		q := t.query()
-		if matching := t.matching(); len(matching) > 0 {
-			q.Where = expr.AllOf(slices.Concat(matching, t.more, t.conditions()))
-		}
-		for _, n := range numbers {
-			q.Select = append(q.Select, items[n])
-		}
-		if len(numbers) == 0 { // its rows were not counted
-			q.Select = items[:1]
-		}
-		if len(numbers) == 0 && t.info.Restricted { // the first column may not be granted
-			q.Select = []expr.Item{{Expr: expr.Lit(expr.Bool, "true")}}
-		}
-		batches := errs.watch(e.scan(ctx, q))
-		if slices.ContainsFunc(numbers, func(n int) bool { return n > stored }) {
+
+		batches := r.scans.watch(r.engine.scanTable(ctx, t, q, request.Unordered))
+		if slices.Max(request.Columns) > stored {
 			batches = keptAsText(batches)
 		}
-		return t.collect(numbers, q.Where != nil, batches)
+		return batches
 	}
-
-	return duck.Table{Schema: arrow.NewSchema(columns, nil), Rows: t.estimate, Scan: scan}
+	return duck.Table{Schema: t.columns, Rows: t.estimate, Scan: scan}
 }
 
-// scan runs a query on the nodes. If they refuse its filter, they send all rows instead, because DuckDB filters them
-// anyway.
-func (e *Engine) scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
-	return func(yield func(arrow.RecordBatch, error) bool) {
-		mayRetry := q.Where != nil
-		for batch, err := range e.node.Scan(ctx, q) {
-			if mayRetry && err != nil && isRefusal(err) {
-				unfiltered := *q
-				unfiltered.Where = nil
-				e.node.Scan(ctx, &unfiltered)(yield)
-				return
-			}
-			mayRetry = false
-			if !yield(batch, err) {
-				return
-			}
-		}
+// scanFilter combines the conditions that DuckDB has given to a scan with the table's join keys and cutoff.
+func (t *table) scanFilter(given []*expr.Expr) []*expr.Expr {
+	conditions := slices.Concat(t.keyFilters, given)
+	if len(t.keyFilters) == 0 {
+		conditions = slices.DeleteFunc(conditions, t.needsJoinKeys)
 	}
+	if t.cutoff != nil {
+		conditions = append(conditions, t.cutoff)
+	}
+	return conditions
 }
 
-func isRefusal(err error) bool {
-	code := fault.FromError(err).Code
-	return code == fault.InvalidArgument || code == fault.Unsupported || code == fault.LimitExceeded
+// mostSearched is the largest table, in rows, on which the selectivity of costly conditions such as LIKE is measured.
+const mostSearched = 1 << 20
+
+// needsJoinKeys reports whether a condition pays off only together with a join key filter, because it cannot prune.
+func (t *table) needsJoinKeys(condition *expr.Expr) bool {
+	return t.info.Rows > mostSearched && expr.Contains(condition, func(e *expr.Expr) bool {
+		return len(e.Args) == 2 && e.Args[0].Op == expr.Column && e.Args[1].Op == expr.Column
+	})
 }
+
+// isCostly reports whether counting the rows that pass a condition would take too long.
+func (t *table) isCostly(condition *expr.Expr) bool {
+	return t.info.Rows > mostSearched && expr.Contains(condition, func(e *expr.Expr) bool { return e.Op == expr.Like })
+}
+
+// isStored reports whether each scan of the table sees the same stored rows, which info counts.
+func (t *table) isStored() bool { return t.info.Kind != "" && !t.info.Restricted && t.info.Source == 0 }
 
 // keptAsText converts to text the extra columns that carry an update's unchanged values (see wire.KeptMark), so that
 // DuckDB cannot alter them.
@@ -158,92 +153,72 @@ const assumedShare = 20
 // estimate returns the row count to report to DuckDB, inflated so that it is correct after DuckDB applies its default
 // filter selectivity.
 func (t *table) estimate() int64 {
-	if t.passing == nil && t.info.Restricted {
+	switch {
+	case t.counted > 0:
+		return t.rows * 100 / assumedShare
+	case t.info.Restricted:
 		return mostSearched
 	}
-	if t.passing == nil {
-		return t.rows
+	return t.rows
+}
+
+// query returns a query for the rows that pass conditions, without output columns.
+func (t *table) query(conditions []*expr.Expr) *expr.Query {
+	return &expr.Query{Table: t.info.Name, At: t.info.At(), Where: expr.AllOf(conditions), TimeZone: t.zone}
+}
+
+// isFilterable reports whether a column is stored, and has the same values in DuckDB, unlike a duration.
+func (t *table) isFilterable(column int) bool {
+	if column < 0 || column >= len(t.info.Schema.Fields) {
+		return false
 	}
-	return *t.passing * 100 / assumedShare
+	stored := t.columns.Field(column).Type
+	return stored.ID() == arrow.TIMESTAMP || arrow.TypeEqual(schema.SQLType(stored, ""), stored)
 }
 
-// conditions returns the table's pushed-down filter as a list with zero or one element.
-func (t *table) conditions() []*expr.Expr {
-	if t.filter == nil {
-		return nil
+// plannedConditions returns the filter of the table's scan in a plan. It is nil if the plan has several scans, which
+// need different rows.
+func (t *table) plannedConditions(plan duck.PlannedScans) []*expr.Expr {
+	if scans := plan[t.name]; len(scans) == 1 && t.fragment == nil {
+		return t.translateAll(scans[0])
 	}
-	return []*expr.Expr{t.filter}
+	return nil
 }
 
-// query returns a query for the rows that DuckDB needs, without output columns.
-func (t *table) query() *expr.Query {
-	return &expr.Query{Table: t.info.Name, At: t.info.At(), Where: t.filter}
+// notePlan records what a preliminary plan says about the tables.
+func (r *relations) notePlan(plan duck.PlannedScans) {
+	for _, t := range r.tables {
+		t.read = plan[t.name] != nil && t.fragment == nil
+		t.conditions = slices.DeleteFunc(t.plannedConditions(plan), t.needsJoinKeys)
+	}
 }
 
-// filterable returns the column names for filter pushdown, with "" for columns whose type DuckDB changes, such as
-// durations.
-func (t *table) filterable() []string {
-	var names []string
-	for _, f := range t.info.Schema.Schema().Arrow().Fields() {
-		name := f.Name
-		if known := schema.SQLType(f.Type, ""); f.Type.ID() != arrow.TIMESTAMP && !arrow.TypeEqual(known, f.Type) {
-			name = ""
+// countRows counts the rows that pass the cheap conditions of each table. After an error, a table keeps its estimate.
+func (r *relations) countRows(ctx context.Context) {
+	counts := map[string]int64{}
+	for _, t := range r.tables {
+		cheap := slices.DeleteFunc(slices.Clone(t.conditions), t.isCostly)
+		isBarrier := t.info.Restricted && t.info.Kind == "" // counting would run the view twice
+		if len(cheap) == 0 || t.source.Pushed || isBarrier {
+			continue
 		}
-		names = append(names, name)
+
+		query := sql.Format(t.query(cheap))
+		if _, isKnown := counts[query]; !isKnown {
+			rows, err := r.engine.count(ctx, t, cheap)
+			if err != nil {
+				continue
+			}
+			counts[query] = rows
+		}
+		t.rows = counts[query]
+		t.counted = len(cheap)
 	}
-	if t.changed {
-		names = append(names, make([]string, 1+len(sql.Inexact(t.info.Schema.Schema().Fields)))...)
-	}
-	return names
 }
 
-// push derives filters and join keys from a statement's plan and pushes them down to the nodes. If that fails, the
-// nodes send all rows.
-func (e *Engine) push(ctx context.Context, plans []planNode, r *relations) {
-	tables := r.tables
-	for number, conditions := range filters(plans, r.filterable()) {
-		t := tables[number]
-		if t == nil || t.fragment != nil {
-			continue // not a table of the lake
-		}
-		t.read = true
-		e.restrict(ctx, t, conditions)
-	}
-	match(matches(plans), tables)
-}
-
-// mostSearched is the largest table, in rows, on which the selectivity of costly conditions such as LIKE is measured.
-const mostSearched = 1 << 20
-
-// restrict pushes a table's conditions down, and counts the rows that pass the cheap conditions.
-func (e *Engine) restrict(ctx context.Context, t *table, conditions []*expr.Expr) {
-	var counted, searched []*expr.Expr
-	for _, c := range conditions {
-		switch isLarge := t.info.Rows > mostSearched; {
-		case isLarge && expr.Contains(c, comparesColumns): // it cannot prune
-			t.more = append(t.more, c)
-		case isLarge && expr.Contains(c, func(e *expr.Expr) bool { return e.Op == expr.Like }):
-			searched = append(searched, c)
-		default:
-			counted = append(counted, c)
-		}
-	}
-
-	if len(counted) > 0 {
-		rows, err := e.count(ctx, &table{info: t.info, filter: expr.AllOf(counted)})
-		if err != nil {
-			return // the conditions would also fail a scan
-		}
-		t.passing = &rows
-		t.rows = rows
-	}
-	t.filter = expr.AllOf(append(counted, searched...))
-	t.exact = len(searched) == 0
-}
-
-// count returns the number of rows of a table that pass its filter.
-func (e *Engine) count(ctx context.Context, t *table) (rows int64, err error) {
-	return e.countOf(ctx, t.query(), expr.New(expr.Count, expr.New(expr.Star)))
+// count returns the number of rows of a table that pass conditions.
+func (e *Engine) count(ctx context.Context, t *table, conditions []*expr.Expr) (rows int64, err error) {
+	return e.countOf(ctx, t.query(conditions), expr.New(expr.Count, expr.New(expr.Star)))
 }
 
 // countOf runs a COUNT aggregate over a query's rows on the nodes, and returns the result.
@@ -258,18 +233,6 @@ func (e *Engine) countOf(ctx context.Context, q *expr.Query, count *expr.Expr) (
 		}
 	}
 	return n, nil
-}
-
-// onlyCount returns batches that have a row count but no columns.
-func onlyCount(rows int64) iter.Seq2[arrow.RecordBatch, error] {
-	const most = 1 << 20
-	return func(yield func(arrow.RecordBatch, error) bool) {
-		for ; rows > 0; rows -= most {
-			if !yield(array.NewRecordBatch(arrow.NewSchema(nil, nil), nil, min(rows, most)), nil) {
-				return
-			}
-		}
-	}
 }
 
 // watch passes a scan's batches through, and records its error.

@@ -10,18 +10,30 @@ import (
 
 // defineUser defines current_user and its synonyms, if a statement may use them. DuckDB's own functions return
 // "duckdb".
-func (r *relations) defineUser(ctx context.Context, s syntax.Statement) error {
-	if r.hasUser || !slices.ContainsFunc(s.Tokens, sql.MayBeUser) {
+func (r *relations) defineUser(ctx context.Context, s syntax.Stmt) error {
+	if r.hasUser || !mayUseUser(s) {
 		return nil
 	}
 	r.hasUser = true
 	user, err := r.engine.node.WhoAmI(ctx)
+	if err != nil {
+		return err
+	}
 	for _, name := range sql.UserFunctions {
-		if err == nil {
-			err = r.conn.Define(
-				"CREATE OR REPLACE TEMP MACRO " + syntax.QuoteName(name) + "() AS " + syntax.QuoteText(user.Name),
-			)
+		call := &syntax.Call{Name: syntax.Path{syntax.QuotedIdent(name)}}
+		macro := syntax.NewStatement("CREATE OR REPLACE TEMP MACRO $1 AS $2", call, syntax.NewString(user.Name))
+		if err := r.conn.Define(syntax.Format(macro)); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
+}
+
+func mayUseUser(s syntax.Stmt) bool {
+	for name := range syntax.All[*syntax.Ident](s) {
+		if slices.ContainsFunc(sql.UserFunctions, name.Is) {
+			return true
+		}
+	}
+	return false
 }

@@ -19,7 +19,7 @@ func (r *relations) addVersion(ctx context.Context, ref reference) (string, erro
 		return "", fault.Errorf(fault.Unsupported, "%q is a view, and has no versions", view.Name).
 			WithHint("read old versions of its tables: %s", view.Query)
 	}
-	at, err := versionOf(ref.TimeTravel, r.parameters, r.zone)
+	at, err := versionOf(ref.AsOf, r.parameters, r.zone)
 	if err != nil {
 		return "", err
 	}
@@ -43,21 +43,19 @@ func versionName(info wire.TableInfo) string {
 }
 
 // versionOf evaluates a time travel clause, whose value is a literal or a parameter, perhaps with a type.
-func versionOf(clause *syntax.TimeTravel, parameters wire.Parameters, zone string) (at expr.At, err error) {
+func versionOf(clause *syntax.AsOf, parameters wire.Parameters, zone string) (at expr.At, err error) {
 	const hint = "AS OF VERSION 42, or AS OF TIMESTAMP '2006-01-02 15:04:05'"
 	value := clause.Value
-	switch {
-	case len(value.Tokens) == 2 && value.Word(0) != "":
-		value = value.From(1)
-	case len(value.Tokens) == 3 && value.IsSymbol(1, "::") && !value.Is(2, "date"):
-		value = value.Until(1)
-	case len(value.Tokens) != 1 && !(len(value.Tokens) == 2 && value.IsSymbol(0, "-")):
+	if c, ok := value.(*syntax.Cast); ok && (c.Style == syntax.CastPrefix || c.Type.Name != "date") {
+		value = c.X
+	}
+	text, isConstant := constantText(value, parameters)
+	if !isConstant {
 		return at, fault.Errorf(fault.InvalidArgument,
 			"a table version must be a number or a timestamp, not an expression").
 			WithHint(hint)
 	}
 
-	text := constantText(value.Tokens[0], parameters)
 	switch {
 	case clause.Unit == "VERSION" && expr.IsVersionName(text):
 		at.Name = text
@@ -69,16 +67,28 @@ func versionOf(clause *syntax.TimeTravel, parameters wire.Parameters, zone strin
 		at.Time, err = sql.ParseTimeIn(text, zone)
 	}
 	if err != nil || at == (expr.At{}) || at.Version < 0 || at.Since < 0 {
-		return at, fault.Errorf(fault.InvalidArgument, "%s is not a valid table version", clause.Value).WithHint(hint)
+		return at, fault.Errorf(fault.InvalidArgument, "%s is not a valid table version", syntax.Format(clause.Value)).
+			WithHint(hint)
 	}
 	return at, nil
 }
 
-// constantText returns the value of a literal or parameter as text.
-func constantText(t syntax.Token, parameters wire.Parameters) string {
-	value := at(parameters, t.Index()-1)
-	if value == nil || value.IsNull(0) || schema.TextOf(value) == nil {
-		return t.Value()
+// constantText returns the value of a literal, a signed literal, a parameter or a version's name as text.
+func constantText(x syntax.Expr, parameters wire.Parameters) (text string, isConstant bool) {
+	switch x := x.(type) {
+	case *syntax.Literal:
+		return x.Value, true
+	case *syntax.ColumnRef:
+		return x.Path.Last().Name, len(x.Path) == 1
+	case *syntax.Unary:
+		text, isConstant = constantText(x.X, parameters)
+		return "-" + text, isConstant && x.Op == "-"
+	case *syntax.Param:
+		value := at(parameters, x.Index-1)
+		if value == nil || value.IsNull(0) || schema.TextOf(value) == nil {
+			return "", true
+		}
+		return string(schema.TextOf(value)(nil, 0)), true
 	}
-	return string(schema.TextOf(value)(nil, 0))
+	return "", false
 }

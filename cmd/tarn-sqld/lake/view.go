@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/pushdown"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -37,7 +38,7 @@ func (r *relations) addView(ctx context.Context, info wire.TableInfo) (string, e
 	if info.View.Stopped != nil {
 		return "", viewError{info.View.Stopped}
 	}
-	if info.View.AsOwner {
+	if info.View.IsBarrier {
 		return r.addOwnerView(ctx, info.Name)
 	}
 	name := r.newName(info.Name)
@@ -83,6 +84,9 @@ func (r *relations) defineView(ctx context.Context, name string, v *wire.View) e
 	if err != nil {
 		return err
 	}
+	if w.explain != nil {
+		return duck.ErrOnlyReads
+	}
 	if err := r.resolveNames(ctx, w); err != nil {
 		return err
 	}
@@ -91,7 +95,7 @@ func (r *relations) defineView(ctx context.Context, name string, v *wire.View) e
 			WithHint("replace a view that it reads repeatedly by a materialized view")
 	}
 	r.sizes[name] = w.references
-	if err := keepLiterals(r.conn, w, 0, nil); err != nil {
+	if err := keepLiterals(r.conn, w, nil); err != nil {
 		return err
 	}
 
@@ -114,8 +118,8 @@ type view struct {
 
 // installView defines or redefines a view in DuckDB.
 func (r *relations) installView(v view) error {
-	query := v.rewrite.edited.String()
-	err := r.conn.AddView(v.name, v.columns, query)
+	query := v.rewrite.tree()
+	err := r.install(v.name, v.columns, syntax.Format(query))
 	if err == nil && !r.now.IsZero() {
 		err = r.freezeTime(v.name, query)
 	}
@@ -123,12 +127,12 @@ func (r *relations) installView(v view) error {
 }
 
 // freezeTime redefines a view with the statement's time for now() and its relatives. The columns keep their names.
-func (r *relations) freezeTime(name, query string) error {
-	frozen := sql.FreezeTime(query, r.now)
-	if frozen == query {
+func (r *relations) freezeTime(name string, query syntax.Stmt) error {
+	frozen := syntax.Format(sql.FreezeTime(query, r.now))
+	if frozen == syntax.Format(query) {
 		return nil
 	}
-	columns, err := r.conn.Describe("FROM " + syntax.QuoteName(name))
+	columns, err := r.conn.Describe(selectAll(name))
 	if err != nil {
 		return err
 	}
@@ -136,5 +140,5 @@ func (r *relations) freezeTime(name, query string) error {
 	for _, c := range columns {
 		names = append(names, c.Name)
 	}
-	return r.conn.AddView(name, names, frozen)
+	return r.install(name, names, frozen)
 }

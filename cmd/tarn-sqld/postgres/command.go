@@ -2,88 +2,117 @@ package postgres
 
 import (
 	"context"
-	"strings"
+	"slices"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/dialect"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
+	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // plan classifies a statement and decides where it runs.
 func (s *session) plan(st syntax.Statement, parameters wire.Parameters) (job, error) {
-	switch word := st.Word(0); word {
-	case "BEGIN", "START":
-		return s.begin(st)
-	case "COMMIT", "END":
-		return s.end("COMMIT", st)
-	case "ROLLBACK", "ABORT":
-		return s.end("ROLLBACK", st)
-	case "SAVEPOINT":
-		return savepointCommand(word, st.From(1), s.save)
-	case "RELEASE":
-		return savepointCommand(word, st.From(1), s.release)
-	case "SET":
-		return s.set(st)
-	case "RESET":
-		return s.reset(st)
-	case "SHOW":
-		if j, ok := s.show(st); ok {
-			return j, nil
-		}
-	case "DISCARD":
-		return s.discard(st)
-	case "PREPARE":
-		return s.prepareCommand(st)
-	case "EXECUTE":
-		if !st.ExecutesTask() {
-			return s.executeCommand(st)
-		}
-	case "CREATE":
-		if st.TaskBody() > 0 {
-			return s.planChange(st, parameters), nil
-		}
-	case "DEALLOCATE":
-		return s.deallocate(st)
-	case "UNLISTEN": // no session listens
-		return command(word, func() error { return nil }), nil
-	case "ANALYZE", "ANALYSE":
-		return s.analyze(st)
-	case "LOCK":
-		return s.lock(st)
-	case "DECLARE":
-		return s.declare(st, parameters)
-	case "FETCH", "MOVE":
-		return s.fetch(st)
-	case "CLOSE":
-		return s.closeCursor(st)
-	}
-	if hint, refused := unsupportedCommands[st.Word(0)]; refused {
-		return job{}, errorf(featureNotSupported, "%s is not supported", st.Word(0)).WithHint("%s", hint)
-	}
-
-	if key := s.planKey(st, parameters); key != "" {
-		return s.planOnce(key, st, parameters)
-	}
-	st, err := s.resolve(st)
+	c, err := syntax.ParseCommand(st)
 	if err != nil {
 		return job{}, err
 	}
-	if st.Is(0, "copy") {
-		return s.planCopy(st, parameters)
+
+	switch c := c.(type) {
+	case *syntax.TransactionCommand:
+		return s.controlTransaction(c), nil
+	case *syntax.SetCommand:
+		return s.set(c)
+	case *syntax.SetTransactionCommand:
+		return s.setModes(c), nil
+	case *syntax.ResetCommand:
+		return s.reset(c.Name), nil
+	case *syntax.ShowCommand:
+		if c.Name == "all" || s.settings.known(c.Name) {
+			return s.show(c.Name), nil
+		}
+	case *syntax.DiscardCommand:
+		return s.discard(c), nil
+	case *syntax.PrepareCommand:
+		return s.prepareCommand(c)
+	case *syntax.ExecuteCommand:
+		return s.executeCommand(c)
+	case *syntax.DeallocateCommand:
+		return s.deallocate(c), nil
+	case *syntax.NoOpCommand:
+		return command(c.Tag, func() error { return nil }), nil
+	case *syntax.TablesCommand:
+		return s.checkTables(c), nil
+	case *syntax.DeclareCommand:
+		return s.declare(c, parameters), nil
+	case *syntax.FetchCommand:
+		return s.fetch(c), nil
+	case *syntax.CloseCommand:
+		return s.closeCursor(c), nil
+	case *syntax.CopyCommand:
+		return s.planCopy(c, parameters)
 	}
-	if created, ok := s.createdTemporary(st); ok {
-		return s.createTemporary(created, parameters)
+
+	j, err := s.planForwarded(st, parameters)
+	if err != nil {
+		return job{}, err
 	}
-	return s.planStatement(st, parameters), nil
+	return s.withJSONB(j, func() (parsedStatement, error) { return s.parseAndResolve(st) }), nil
+}
+
+// planForwarded plans a statement that a node runs.
+func (s *session) planForwarded(st syntax.Statement, parameters wire.Parameters) (job, error) {
+	create, err := st.SelectInto()
+	if err != nil {
+		return job{}, errorf(syntaxError, "%v", err)
+	}
+	if create != nil {
+		st = statementOf(create)
+	}
+
+	verb := st.Verb()
+	if hint, refused := unsupportedCommands[verb]; refused {
+		return job{}, errorf(featureNotSupported, "%s is not supported", verb).WithHint("%s", hint)
+	}
+	if verb == "COPY" && !wire.IsURL(st.CopiedFile()) {
+		return job{}, errorf(featureNotSupported, "COPY supports only STDIN, STDOUT and s3:// URLs").
+			WithHint(`\copy in psql reads and writes files; or load them with "tarn ingest"`)
+	}
+	if key := s.planKey(st, parameters); key != "" {
+		return s.planOnce(key, st, parameters)
+	}
+
+	tree, err := dialect.Parse(st)
+	if err != nil {
+		return job{}, err
+	}
+	parsed := parsedStatement{st, tree}
+	if sql.PlainValues(tree) != nil {
+		return s.planInsert(parsed, parameters), nil
+	}
+
+	err = s.resolveRelations(tree)
+	switch {
+	case err != nil:
+		return job{}, err
+	case verb == "COPY":
+		return s.planChange(parsed, parameters), nil
+	case rewrite.Is[*syntax.Opaque](parsed.tree) && startsWithCreateTemp(st): // the node would object to TEMP
+		_, err := st.ParseAs(syntax.PostgreSQL)
+		return job{}, errorf(syntaxError, "%v", err)
+	case s.createsTemporary(parsed.tree):
+		return s.createTemporary(parsed, parameters)
+	}
+	return s.planStatement(parsed, parameters), nil
 }
 
 // unsupportedCommands maps PostgreSQL's commands that Tarn lacks to hints.
 var unsupportedCommands = map[string]string{
-	"VACUUM":     "nodes merge segments and free space automatically",
 	"CLUSTER":    "sort_by orders the rows of a table",
 	"REINDEX":    "nodes maintain indexes automatically",
 	"LISTEN":     "",
 	"NOTIFY":     "",
-	"DO":         "",
+	"DO":         "there is no procedural language; send the statements of the block themselves",
 	"CHECKPOINT": "",
 }
 
@@ -92,67 +121,48 @@ func command(tag string, do func() error) job {
 	return job{outside: true, do: func(context.Context) (string, error) { return tag, do() }}
 }
 
-// analyze plans ANALYZE [table [(columns)], …]. Statistics are always up to date, so it only checks the names.
-func (s *session) analyze(st syntax.Statement) (job, error) {
-	if st.Is(1, "verbose") || st.IsSymbol(1, "(") {
-		return job{}, unexpected("ANALYZE", st.From(1))
-	}
-	return s.checkTables("ANALYZE", st.From(1)), nil
-}
-
-// lock plans LOCK [TABLE] tables IN ACCESS SHARE MODE [NOWAIT], with which pg_dump keeps tables from being dropped. The
-// transaction's snapshot does that. Stronger locks do not exist.
-func (s *session) lock(st syntax.Statement) (job, error) {
-	tables, mode := cut(st.From(1), "in")
-	if tables.Is(0, "table") {
-		tables = tables.From(1)
-	}
-	if !mode.Is(0, "in", "access", "share", "mode") {
-		return job{}, errorf(featureNotSupported, "LOCK supports only ACCESS SHARE MODE").
-			WithHint("concurrent changes of a row fail with SQLSTATE 40001; retry them")
-	}
-	return s.checkTables("LOCK TABLE", tables), nil
-}
-
-// checkTables plans a command that succeeds if the listed tables and columns exist.
-func (s *session) checkTables(tag string, list syntax.Statement) job {
+// checkTables plans ANALYZE, VACUUM and LOCK, which only check that the tables and columns exist. The nodes keep
+// statistics and free space by themselves. pg_dump locks tables to keep them from being dropped, and the transaction's
+// snapshot does that.
+func (s *session) checkTables(c *syntax.TablesCommand) job {
 	return job{do: func(ctx context.Context) (string, error) {
-		for _, table := range items(list) {
-			query, err := s.resolve(selectFrom(table))
-			if err == nil {
-				_, err = s.planQuery(query, nil).schema(ctx)
+		for _, t := range c.Tables {
+			query := selectFrom(t.Table, t.Columns)
+			if err := s.resolve(query); err != nil {
+				return "", err
 			}
-			if err != nil {
+			if _, err := s.planQuery(parsedStatement{tree: query}, nil).schema(ctx); err != nil {
 				return "", err
 			}
 		}
-		return tag, nil
+		return c.Tag, nil
 	}}
 }
 
-// selectFrom returns the query for a table with an optional column list: orders (id, total).
-func selectFrom(target syntax.Statement) syntax.Statement {
-	table, columns := cut(target, "(")
-	if len(columns.Tokens) == 0 {
-		return syntax.First("SELECT * FROM " + table.String())
+// selectFrom returns a query for some columns of a table, or for all if there are none.
+func selectFrom(table *syntax.TableRef, columns []syntax.Ident) *syntax.Query {
+	source := &syntax.TableRef{Role: syntax.Source, Path: slices.Clone(table.Path), IsString: table.IsString}
+	source.AsOf = table.AsOf
+	body := syntax.SelectAll(source)
+	if len(columns) > 0 {
+		body.Items = nil
 	}
-	return syntax.First("SELECT " + inside(columns, 0).String() + " FROM " + table.String())
+	for _, column := range columns {
+		body.Items = append(body.Items, syntax.NewItem(&syntax.ColumnRef{Path: syntax.Path{column}}, ""))
+	}
+	return syntax.NewQuery(body)
 }
 
-// deallocate plans DEALLOCATE [PREPARE] name | ALL.
-func (s *session) deallocate(st syntax.Statement) (job, error) {
-	last := st.Tokens[len(st.Tokens)-1]
-	switch {
-	case len(st.Tokens) != 2 && (len(st.Tokens) != 3 || !st.Is(1, "prepare")):
-		return job{}, unexpected("DEALLOCATE", st.From(1))
-	case last.Is("all"):
-		return command("DEALLOCATE ALL", func() error { s.forgetAll(); return nil }), nil
+// deallocate plans DEALLOCATE.
+func (s *session) deallocate(c *syntax.DeallocateCommand) job {
+	if c.All {
+		return command("DEALLOCATE ALL", func() error { s.forgetAll(); return nil })
 	}
 	return command("DEALLOCATE", func() error {
-		_, err := s.prepared(last.Name())
-		s.forget(last.Name())
+		_, err := s.prepared(c.Name)
+		s.forget(c.Name)
 		return err
-	}), nil
+	})
 }
 
 func (s *session) forgetAll() {
@@ -162,26 +172,29 @@ func (s *session) forgetAll() {
 }
 
 // discard plans DISCARD.
-func (s *session) discard(st syntax.Statement) (job, error) {
-	tag := "DISCARD " + strings.TrimSuffix(st.Word(1), "ORARY")
-	switch {
-	case len(st.Tokens) != 2:
-	case tag == "DISCARD PLANS" || tag == "DISCARD SEQUENCES":
-		// cached plans are never stale, and there are no sequences
-		return command(tag, func() error { return nil }), nil
-	case tag == "DISCARD TEMP":
-		return job{do: func(ctx context.Context) (string, error) { return tag, s.discardTemporary(ctx) }}, nil
-	case tag == "DISCARD ALL":
-		return job{outside: true, do: func(ctx context.Context) (string, error) { return tag, s.discardAll(ctx) }}, nil
+func (s *session) discard(c *syntax.DiscardCommand) job {
+	if c.Sequences {
+		return command("DISCARD SEQUENCES", func() error { s.taken = wire.TakenValues{}; return nil })
 	}
-	return job{}, unexpected("DISCARD", st.From(1))
+	if !c.All {
+		return job{outside: true, do: func(ctx context.Context) (string, error) {
+			s.tx.written = s.tx.written || s.hasTemporary // even a read-only transaction may do it
+			ctx, err := s.within(ctx)
+			if err != nil {
+				return "", err
+			}
+			return "DISCARD TEMP", s.discardTemporary(ctx)
+		}}
+	}
+	return job{outside: true, do: func(ctx context.Context) (string, error) { return "DISCARD ALL", s.discardAll(ctx) }}
 }
 
 func (s *session) discardAll(ctx context.Context) error {
-	if s.tx.status != idle || s.tx.node != nil {
+	if s.tx.status != idle || s.tx.hasQueried {
 		return errorf(activeTransaction, "DISCARD ALL cannot run inside a transaction block").WithHint("COMMIT")
 	}
 	s.forgetAll()
+	s.taken = wire.TakenValues{}
 	s.closePortals(allPortals)
 	s.settings.resetAll()
 	s.restart()

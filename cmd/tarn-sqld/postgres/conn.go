@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"bufio"
+	"encoding/binary"
 	"net"
 	"time"
 )
@@ -10,6 +11,7 @@ import (
 type conn struct {
 	net.Conn
 	in     *bufio.Reader
+	unread int           // bytes of the message that header has announced
 	peek   *time.Timer   // starts the goroutine of watch; nil: there is none
 	peeked chan struct{} // closed when that goroutine has ended
 
@@ -19,13 +21,37 @@ type conn struct {
 
 func newConn(c net.Conn) *conn { return &conn{Conn: c, in: bufio.NewReader(c)} }
 
-// Read implements io.Reader for the next message.
-func (c *conn) Read(p []byte) (int, error) {
+// headerBytes is the size of a message's type and length.
+const headerBytes = 5
+
+// header waits for the next message, and returns its type and the size of its body. It consumes nothing.
+func (c *conn) header() (kind byte, size int, _ error) {
 	if c.peek != nil && !c.peek.Stop() {
 		<-c.peeked
 	}
 	c.peek = nil
-	return c.in.Read(p)
+
+	header, err := c.in.Peek(headerBytes)
+	if err != nil {
+		return 0, 0, err
+	}
+	c.unread = 1 + int(binary.BigEndian.Uint32(header[1:]))
+	return header[0], c.unread - headerBytes, nil
+}
+
+// Read implements io.Reader. It never reads into the next message, so that header can see its size before memory is
+// allocated for it. The short messages of a login are read byte by byte.
+func (c *conn) Read(p []byte) (int, error) {
+	n, err := c.in.Read(p[:min(len(p), max(c.unread, 1))])
+	c.unread -= n
+	return n, err
+}
+
+// skip discards the message that header has announced.
+func (c *conn) skip() error {
+	_, err := c.in.Discard(c.unread)
+	c.unread = 0
+	return err
 }
 
 // watchDelay is how long a statement runs before its client is watched, so that short statements need no goroutine.

@@ -14,36 +14,35 @@ import (
 // it.
 const binarySignature = "PGCOPY\n\xff\r\n\x00"
 
-// planCopy plans COPY (query) TO STDOUT, COPY table (columns) TO STDOUT and COPY table (columns) FROM STDIN. The node
-// runs COPY with a URL.
-func (s *session) planCopy(st syntax.Statement, parameters wire.Parameters) (job, error) {
-	if wire.IsURL(st.CopiedFile()) {
-		return s.planChange(st, parameters), nil
-	}
-	subject, rest := cut(st.From(1), "to", "from")
-	isInput := rest.Is(0, "from", "stdin")
-	if len(subject.Tokens) == 0 || (!isInput && !rest.Is(0, "to", "stdout")) {
-		return job{}, errorf(featureNotSupported, "COPY supports only STDIN, STDOUT and s3:// URLs").
-			WithHint(`\copy in psql reads and writes files; or load them with "tarn ingest"`)
-	}
-	format, err := parseCopy(rest.From(2), isInput)
+// planCopy plans COPY … TO STDOUT and COPY … FROM STDIN.
+func (s *session) planCopy(c *syntax.CopyCommand, parameters wire.Parameters) (job, error) {
+	format, err := newCopyFormat(c)
 	if err != nil {
 		return job{}, err
 	}
-	if isInput {
-		return s.planCopyIn(subject, format)
+	query, err := s.copiedQuery(c)
+	if err != nil {
+		return job{}, err
+	}
+	if c.IsInput {
+		return s.planCopyIn(syntax.Tables(query.tree)[0], c.Columns, format)
 	}
 
-	query := selectFrom(subject)
-	if subject.IsSymbol(0, "(") {
-		query = inside(subject, 0)
-	}
 	j := s.planStatement(query, parameters)
 	if j.open == nil {
 		return job{}, errorf(featureNotSupported, "COPY query must have a RETURNING clause")
 	}
 	j.copy = format
-	return j, nil
+	return s.withJSONB(j, func() (parsedStatement, error) { return query, nil }), nil
+}
+
+// copiedQuery returns the query of a COPY, or one that reads its table.
+func (s *session) copiedQuery(c *syntax.CopyCommand) (parsedStatement, error) {
+	if c.Table == nil {
+		return s.parseAndResolve(c.Query)
+	}
+	query := selectFrom(c.Table, c.Columns)
+	return parsedStatement{tree: query}, s.resolve(query)
 }
 
 // copyOut sends the rows of COPY … TO STDOUT, one per CopyData message. The first message includes the binary file

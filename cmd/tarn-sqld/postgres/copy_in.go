@@ -21,46 +21,27 @@ import (
 type copyIn struct {
 	session *session
 	table   string
-	columns []string // nil: all
+	info    wire.TableInfo // set by fields
+	columns []string       // nil: all
 	format  *copyFormat
 }
 
-// planCopyIn plans COPY … FROM STDIN. subject is the table with its column list.
-func (s *session) planCopyIn(subject syntax.Statement, format *copyFormat) (job, error) {
-	// resolve puts a schema into the token of its table
-	subject, err := dialect.Normalize(syntax.First(subject.String()), s.settings.database)
-	if err != nil {
-		return job{}, err
+// planCopyIn plans COPY … FROM STDIN, for a table whose name is resolved.
+func (s *session) planCopyIn(table *syntax.TableRef, columns []syntax.Ident, format *copyFormat) (job, error) {
+	if table.AsOf != nil {
+		return job{}, errorf(featureNotSupported, "COPY cannot write to an old version of a table")
 	}
-	table, columns := cut(subject, "(")
-	c := &copyIn{session: s, format: format, columns: names(inside(columns, 0))}
-	switch {
-	case len(table.Tokens) == 1:
-		c.table = written(table.Tokens[0])
-	case len(table.Tokens) == 3 && table.IsSymbol(1, "."):
-		c.table = wire.JoinName(written(table.Tokens[0]), written(table.Tokens[2]))
-	default:
-		return job{}, unexpected("COPY", subject)
+	path := dialect.TrimQualifiers(table.Path, s.settings.database)
+	if len(path) > 2 {
+		return job{}, errorf(featureNotSupported, "COPY into the other database %q is not supported", path[0].Name)
+	}
+	c := &copyIn{
+		session: s,
+		table:   wire.JoinName(path.Qualifier(1).Name, path.Last().Name),
+		columns: syntax.Names(columns),
+		format:  format,
 	}
 	return job{do: c.run, changes: "COPY FROM"}, nil
-}
-
-// names returns the identifiers in a list.
-func names(list syntax.Statement) (all []string) {
-	for _, t := range list.Tokens {
-		if !t.IsSymbol(",") {
-			all = append(all, written(t))
-		}
-	}
-	return all
-}
-
-// written returns an identifier's name as Tarn resolves it: unlike PostgreSQL, it preserves the case of unquoted names.
-func written(t syntax.Token) string {
-	if t.Kind == syntax.Word {
-		return t.Text
-	}
-	return t.Value()
 }
 
 // run receives the client's COPY data and streams it into the table, in one commit.
@@ -70,15 +51,14 @@ func (c *copyIn) run(ctx context.Context) (tag string, err error) {
 		return "", err
 	}
 	s := c.session
-	memory := s.server.cfg.Memory.Rows(s.user, s.socket.End)
+	memory := s.sessionMemory()
 	defer memory.Close()
-	defer memory.Busy()()
 	if err := memory.Hold(copyBytes); err != nil {
 		return "", err
 	}
 
 	data, w := io.Pipe()
-	rows, err := newCopyRows(data, c.format, fields, s.settings.zone())
+	rows, err := newCopyRows(data, c.format, fields, s.settings.inputRules())
 	if err != nil {
 		return "", err
 	}
@@ -101,7 +81,7 @@ func (c *copyIn) run(ctx context.Context) (tag string, err error) {
 			loaded <- err
 		}()
 		defer contain.Recover("COPY FROM", &err)
-		receipt, err = s.node.Load(ctx, c.table, "", rows.batches())
+		receipt, err = s.load(ctx, c.info, rows.batches())
 	}()
 
 	received := s.receiveCopy(w)
@@ -126,6 +106,7 @@ func (c *copyIn) fields(ctx context.Context) ([]schema.Field, error) {
 		return nil, err
 	}
 	c.table = info.Name
+	c.info = info
 	if info.View != nil {
 		return nil, errorf(featureNotSupported, "%q is a view, not a table", c.table)
 	}
@@ -154,9 +135,9 @@ const maxCopyMessage = 16<<20 + 4
 
 // receiveCopy writes the client's COPY data to w.
 func (s *session) receiveCopy(w io.Writer) error {
+	defer s.resetDecoder()
 	for {
-		s.in.SetMaxBodyLen(maxCopyMessage)
-		m, err := s.receive()
+		m, err := s.receive(true /* isCopying */)
 		if err != nil {
 			return err
 		}
@@ -165,6 +146,8 @@ func (s *session) receiveCopy(w io.Writer) error {
 			if _, err := w.Write(m.Data); err != nil {
 				return err
 			}
+		case *oversized:
+			return m.reason()
 		case *pgproto3.CopyDone:
 			return nil
 		case *pgproto3.CopyFail:

@@ -75,11 +75,12 @@ func TestCopyIn(t *testing.T) {
 	}
 
 	for _, test := range []struct{ copy, data, code, want string }{
-		{"COPY t (id, price) FROM STDIN", "1\t2\n2\t1.255\n", "22P02", `row 2, column "price"`},
+		{"COPY t (id, price) FROM STDIN", "1\t2\n2\t1e30\n", "22003", `row 2, column "price"`},
 		{"COPY t (id, price) FROM STDIN CSV HEADER", "a,b\n1,2\n2\n", "22P04", "row 3 has 1 value; expected 2"},
-		{"COPY t (id) FROM STDIN CSV", "1\n\n", "23502", "NOT NULL"},
-		{"COPY t (name) FROM STDIN CSV", "a\n", "23502", "NOT NULL"},
+		{"COPY t (id) FROM STDIN CSV", "1\n\n", "23502", "not-null"},
+		{"COPY t (name) FROM STDIN CSV", "a\n", "23502", "not-null"},
 		{"COPY t (id, nosuch) FROM STDIN", "", "42703", "nosuch"},
+		{"COPY t AS OF VERSION 1 FROM STDIN", "", "0A000", "old version"},
 		{"COPY nosuch FROM STDIN", "", "42P01", "nosuch"},
 		{"COPY t FROM STDIN BINARY", "1,2,3,4,5,6,7,8,9,0", "22P04", "signature"},
 		{

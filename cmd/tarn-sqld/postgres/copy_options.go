@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -39,7 +40,7 @@ type columnList []string
 func (l columnList) of(columns []string) ([]bool, error) {
 	listed := slices.Repeat([]bool{slices.Contains(l, "*")}, len(columns))
 	for _, name := range l {
-		i := slices.IndexFunc(columns, func(column string) bool { return strings.EqualFold(column, name) })
+		i := slices.IndexFunc(columns, func(column string) bool { return ident.Equal(column, name) })
 		switch {
 		case i >= 0:
 			listed[i] = true
@@ -50,86 +51,10 @@ func (l columnList) of(columns []string) ([]bool, error) {
 	return listed, nil
 }
 
-// copyOptions maps option names in lower case to their arguments.
-type copyOptions map[string][]string
-
-// parseCopy parses the options after STDIN or STDOUT: WITH (FORMAT csv, HEADER, DELIMITER ';'), or the older WITH CSV
-// HEADER.
-func parseCopy(st syntax.Statement, isInput bool) (*copyFormat, error) {
-	if st.Is(0, "with") {
-		st = st.From(1)
-	}
-
-	options := copyOptions{}
-	if st.IsSymbol(0, "(") {
-		for _, item := range items(inside(st, 0)) {
-			if err := options.add(item); err != nil {
-				return nil, err
-			}
-		}
-		st = skip(st, st.Closing(0)+1)
-	}
-	for len(st.Tokens) > 0 {
-		n := options.addOld(st)
-		if n == 0 {
-			return nil, unexpected("COPY", st)
-		}
-		st = st.From(n)
-	}
-	return options.format(isInput)
-}
-
-// add adds an option in the syntax name [argument | (arguments)].
-func (o copyOptions) add(item syntax.Statement) error {
-	name := strings.ToLower(item.Word(0))
-	arguments := skip(item, 1)
-	if arguments.IsSymbol(0, "(") {
-		arguments = inside(arguments, 0)
-	}
-	if _, repeated := o[name]; repeated {
-		return errorf(syntaxError, "COPY option %s is repeated", item.Word(0))
-	}
-	o[name] = names(arguments)
-	return nil
-}
-
-// addOld adds the first option in the syntax before PostgreSQL 9.0, and returns its length in tokens, or 0 if there is
-// none.
-func (o copyOptions) addOld(st syntax.Statement) int {
-	name := strings.ToLower(st.Word(0))
-	n := 1
-	switch {
-	case name == "csv" || name == "binary":
-		o["format"] = []string{name}
-		return 1
-	case name == "header" || name == "freeze":
-		o[name] = nil
-		return 1
-	case st.Is(0, "force", "not", "null"):
-		name = "force_not_null"
-		n = 3
-	case st.Is(0, "force", "null") || st.Is(0, "force", "quote"):
-		name = "force_" + st.Tokens[1].Name()
-		n = 2
-	case !slices.Contains([]string{"delimiter", "null", "quote", "escape", "encoding"}, name):
-		return 0
-	case st.Is(1, "as"):
-		n = 2
-	}
-
-	for o[name] = nil; n < len(st.Tokens); n += 2 {
-		o[name] = append(o[name], written(st.Tokens[n]))
-		if !st.IsSymbol(n+1, ",") {
-			return n + 1
-		}
-	}
-	return 0
-}
-
-// format validates the options.
-func (o copyOptions) format(isInput bool) (*copyFormat, error) {
+// newCopyFormat validates the options of a COPY.
+func newCopyFormat(c *syntax.CopyCommand) (*copyFormat, error) {
 	f := &copyFormat{
-		name:      strings.ToLower(cmp.Or(strings.Join(o["format"], ","), "text")),
+		name:      strings.ToLower(cmp.Or(strings.Join(c.Options["format"], ","), "text")),
 		delimiter: '\t',
 		null:      `\N`,
 		quote:     '"',
@@ -144,8 +69,8 @@ func (o copyOptions) format(isInput bool) (*copyFormat, error) {
 			WithHint("use text, csv or binary")
 	}
 
-	for name, arguments := range o {
-		if !f.set(name, arguments, isInput) {
+	for name, arguments := range c.Options {
+		if !f.set(name, arguments, c.IsInput) {
 			return nil, errorf(featureNotSupported, "COPY in format %s does not support the option %s %q",
 				f.name, strings.ToUpper(name), strings.Join(arguments, ","))
 		}

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"io"
 	"iter"
-	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
@@ -23,8 +23,7 @@ const (
 	copyReadBytes  = 64 << 10
 )
 
-// copyRows reads the rows of COPY … FROM STDIN. As in "tarn ingest", a value that its column cannot hold exactly is an
-// error.
+// copyRows reads the rows of COPY … FROM STDIN. Values are assigned to their columns as in INSERT.
 type copyRows struct {
 	in       io.Reader
 	format   *copyFormat
@@ -42,11 +41,11 @@ type copyRows struct {
 }
 
 func newCopyRows(
-	in io.Reader, format *copyFormat, fields []schema.Field, zone *time.Location,
+	in io.Reader, format *copyFormat, fields []schema.Field, rules convert.Rules,
 ) (_ *copyRows, err error) {
 	r := &copyRows{in: in, format: format, fields: fields, unquoted: []byte{}}
 	for _, f := range fields {
-		r.decoders = append(r.decoders, value.NewDecoder(f.Type, format.code(), zone))
+		r.decoders = append(r.decoders, value.NewDecoder(f.Type, format.code(), rules))
 	}
 
 	names := (&schema.Schema{Fields: fields}).Names()

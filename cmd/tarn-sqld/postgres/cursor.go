@@ -4,63 +4,32 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"math"
-	"strconv"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// declare plans DECLARE name [INSENSITIVE] [NO SCROLL] CURSOR [WITH HOLD] FOR query. It starts the query at once, which
-// fixes the cursor's snapshot.
-func (s *session) declare(st syntax.Statement, parameters wire.Parameters) (job, error) {
-	options, query := cut(skip(st, 2), "for")
-	if len(query.Tokens) < 2 {
-		return job{}, errorf(syntaxError, "DECLARE without a query").WithHint("DECLARE c CURSOR FOR SELECT …")
-	}
-	hold, err := parseCursorOptions(options)
-	if err != nil {
-		return job{}, err
-	}
-
-	name := st.Tokens[1].Name()
-	return job{outside: hold, do: func(ctx context.Context) (string, error) {
+// declare plans DECLARE. It starts the query at once, which fixes the cursor's snapshot.
+func (s *session) declare(c *syntax.DeclareCommand, parameters wire.Parameters) job {
+	return job{outside: c.Hold, do: func(ctx context.Context) (string, error) {
 		switch {
-		case s.tx.status == idle && !s.tx.continues && !hold:
+		case s.tx.status == idle && !s.tx.continues && !c.Hold:
 			return "", errorf(noActiveTransaction, "DECLARE CURSOR can only be used in transaction blocks").
 				WithHint("BEGIN, or DECLARE … CURSOR WITH HOLD FOR …")
-		case hold && s.tx.written:
+		case c.Hold && s.tx.written:
 			return "", errorf(featureNotSupported,
 				"a cursor WITH HOLD cannot read the uncommitted changes of its transaction").
 				WithHint("COMMIT first, or omit WITH HOLD")
-		case s.portals[name] != nil:
-			return "", errorf(duplicateCursor, "cursor %q already exists", name).WithHint("CLOSE %s", name)
+		case s.portals[c.Name] != nil:
+			return "", errorf(duplicateCursor, "cursor %q already exists", c.Name).WithHint("CLOSE %s", c.Name)
 		}
-		return "DECLARE CURSOR", s.openCursor(ctx, name, query.From(1), parameters, hold)
-	}}, nil
+		return "DECLARE CURSOR", s.openCursor(ctx, c, parameters)
+	}}
 }
 
-func parseCursorOptions(options syntax.Statement) (hold bool, err error) {
-	for len(options.Tokens) > 0 {
-		switch {
-		case options.Is(0, "cursor") || options.Is(0, "insensitive") || options.Is(0, "asensitive"):
-			options = options.From(1)
-		case options.Is(0, "no", "scroll") || options.Is(0, "without", "hold") || options.Is(0, "with", "hold"):
-			hold = hold || options.Is(0, "with")
-			options = options.From(2)
-		default:
-			return false, unexpected("DECLARE", options.Until(1)).
-				WithHint("cursors scan forward, and FETCH can ask for binary rows")
-		}
-	}
-	return hold, nil
-}
-
-func (s *session) openCursor(
-	ctx context.Context, name string, query syntax.Statement, parameters wire.Parameters, hold bool,
-) error {
-	p, err := s.newPortal(query, parameters, nil)
+func (s *session) openCursor(ctx context.Context, c *syntax.DeclareCommand, parameters wire.Parameters) error {
+	p, err := s.newPortal(c.Query, parameters, nil)
 	if err != nil {
 		return err
 	}
@@ -69,13 +38,13 @@ func (s *session) openCursor(
 		return errorf(syntaxError, "a cursor needs a query")
 	}
 
-	p.hold = hold
+	p.hold = c.Hold
 	defer p.follow(ctx)()
 	if err := p.start(); err != nil {
 		p.close()
 		return err
 	}
-	return s.keep(name, p, parameters)
+	return s.keep(c.Name, p, parameters)
 }
 
 // follow forwards a cancel request or timeout from a statement that uses cursor p (DECLARE, FETCH) to the cursor's
@@ -90,23 +59,17 @@ func (p *portal) follow(ctx context.Context) func() {
 }
 
 // fetch plans FETCH and MOVE.
-func (s *session) fetch(st syntax.Statement) (job, error) {
-	most, err := distance(st)
-	if err != nil {
-		return job{}, err
-	}
-
-	name := st.Tokens[len(st.Tokens)-1].Name()
+func (s *session) fetch(c *syntax.FetchCommand) job {
 	open := func(ctx context.Context) (source, error) {
-		p, err := s.portal(name)
+		p, err := s.portal(c.Name)
 		if err != nil || p.rows == nil {
-			return nil, orNoCursor(err, name)
+			return nil, orNoCursor(err, c.Name)
 		}
-		return &fetched{cursor: p, left: most, leave: p.follow(ctx)}, nil
+		return &fetched{cursor: p, left: c.Count, leave: p.follow(ctx)}, nil
 	}
 
-	if st.Word(0) == "MOVE" {
-		return job{outside: true, do: func(ctx context.Context) (string, error) { return moved(open(ctx)) }}, nil
+	if c.IsMove {
+		return job{outside: true, do: func(ctx context.Context) (string, error) { return moved(open(ctx)) }}
 	}
 	return job{verb: "FETCH", outside: true, open: open, schema: func(ctx context.Context) (*arrow.Schema, error) {
 		rows, err := open(ctx)
@@ -115,7 +78,7 @@ func (s *session) fetch(st syntax.Statement) (job, error) {
 		}
 		defer rows.Close()
 		return rows.Schema(), nil
-	}}, nil
+	}}
 }
 
 func orNoCursor(err error, name string) error {
@@ -123,36 +86,6 @@ func orNoCursor(err error, name string) error {
 		return err
 	}
 	return errorf(invalidCursorName, "%q is not a cursor", name)
-}
-
-// distance returns how many rows a FETCH wants: FETCH [NEXT | n | ALL | FORWARD [n | ALL]] [FROM | IN] name.
-func distance(st syntax.Statement) (int64, error) {
-	if len(st.Tokens) < 2 {
-		return 0, errorf(syntaxError, "%s without a cursor", st.Word(0)).WithHint("FETCH 100 FROM c")
-	}
-
-	most := int64(1)
-	for _, t := range st.Tokens[1 : len(st.Tokens)-1] {
-		switch {
-		case t.Is("all"):
-			most = math.MaxInt64
-		case t.Kind == syntax.Number:
-			n, err := strconv.ParseInt(t.Text, 10, 64)
-			if err != nil {
-				return 0, errorf(syntaxError, "invalid row count %s for FETCH or MOVE", t.Text)
-			}
-			if n == 0 && st.Is(0, "fetch") { // which repeats the current row
-				return 0, errorf(featureNotSupported, "cursors can only scan forward; FETCH 0 is not supported").
-					WithHint("FETCH 100 FROM c")
-			}
-			most = n
-		case t.Is("next") || t.Is("forward") || t.Is("from") || t.Is("in"):
-		default:
-			return 0, errorf(featureNotSupported, "cursors can only scan forward; %s is not supported", t.Text).
-				WithHint("FETCH 100 FROM c")
-		}
-	}
-	return most, nil
 }
 
 // fetched is the row source for one FETCH from a cursor.
@@ -206,19 +139,15 @@ func moved(rows source, err error) (string, error) {
 }
 
 // closeCursor plans CLOSE name and CLOSE ALL.
-func (s *session) closeCursor(st syntax.Statement) (job, error) {
-	if len(st.Tokens) != 2 {
-		return job{}, errorf(syntaxError, "CLOSE needs a cursor").WithHint("CLOSE ALL")
-	}
-	if st.Tokens[1].Is("all") {
-		return command("CLOSE CURSOR ALL", func() error { s.closePortals(allPortals); return nil }), nil
+func (s *session) closeCursor(c *syntax.CloseCommand) job {
+	if c.All {
+		return command("CLOSE CURSOR ALL", func() error { s.closePortals(allPortals); return nil })
 	}
 	return command("CLOSE CURSOR", func() error {
-		name := st.Tokens[1].Name()
-		if _, err := s.portal(name); err != nil {
+		if _, err := s.portal(c.Name); err != nil {
 			return err
 		}
-		s.closePortal(name)
+		s.closePortal(c.Name)
 		return nil
-	}), nil
+	})
 }

@@ -3,7 +3,7 @@
 //	s := postgres.New(postgres.Config{Dial: dial, MaxSessions: 100})
 //	err := s.Serve(listener)
 //
-// All statements are forwarded to the nodes, even queries of the system catalogs, so this process evaluates no SQL.
+// All statements are forwarded to the nodes, even queries of the system catalogs, so this process runs no query.
 // Each session has its own node connection, which uses the session's password as its access token.
 //
 // The design is described in docs/internals/sql.md#the-postgresql-port.
@@ -19,6 +19,8 @@
 //
 //   - server.go and greet.go: connections and logins.
 //   - session.go: the loop over a client's messages.
+//   - command.go and statement.go: the plans of session commands, and of statements for a node.
 //   - prepared.go and portal.go: the extended query protocol.
 //   - transaction.go: explicit and implicit transactions.
+//   - insert_run.go and insert_parts.go: many small INSERT statements, and one long one.
 package postgres

@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -109,7 +111,17 @@ func coded(err error) *codedError {
 	if errors.As(err, &e) {
 		return e
 	}
+	if refusal, ok := errors.AsType[*syntax.CommandError](err); ok {
+		code := syntaxError
+		if refusal.IsUnsupported {
+			code = featureNotSupported
+		}
+		return &codedError{code: code, message: refusal.Message, hint: refusal.Hint}
+	}
 	f := fault.FromError(err)
+	if f.State == wire.ImplicitRounding {
+		return &codedError{code: featureNotSupported, message: f.Message, hint: f.Hint}
+	}
 	return &codedError{code: cmp.Or(string(f.State), codes[f.Code]), message: f.Message, hint: f.Hint}
 }
 
@@ -134,13 +146,16 @@ func inClientTerms(st syntax.Statement, err error) error {
 	if !strings.Contains(strings.ReplaceAll(st.String(), "\t", " "), strings.Trim(excerpt, ".")) {
 		e.message = strings.TrimSpace(message)
 	}
-	if _, class, ok := strings.Cut(message, "class range: [:"); ok && strings.Contains(class, " is not supported:]") {
-		// see _pg_unsupported
-		construct, _, _ := strings.Cut(class, ":]")
-		return errorf(featureNotSupported, "%s in a pattern", construct)
-	}
 	if table, ok := strings.CutPrefix(e.hint, "tarn table describe "); ok {
-		e.hint = `\d ` + table
+		e.hint = `\d ` + shellQuoted.ReplaceAllStringFunc(table, func(word string) string {
+			return wire.SQLName(strings.Trim(word, "'"))
+		})
+	}
+	if e.hint == "tarn table list" {
+		e.hint = `\d lists the tables and views, and \dn the schemas`
 	}
 	return &e
 }
+
+// shellQuoted matches a name that a hint has quoted for a shell.
+var shellQuoted = regexp.MustCompile(`^'[^']*'`)

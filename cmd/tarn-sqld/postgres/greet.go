@@ -199,7 +199,7 @@ func (n *session) welcome(warnings []string) {
 	n.report()
 	n.conn.send(keyData(n.id, n.secret))
 	n.conn.send(&pgproto3.ReadyForQuery{TxStatus: idle})
-	n.in.SetMaxBodyLen(maxMessage)
+	n.resetDecoder()
 }
 
 // secretOf returns the secret key in a CancelRequest.

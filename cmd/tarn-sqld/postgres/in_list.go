@@ -2,8 +2,6 @@ package postgres
 
 import (
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -16,33 +14,46 @@ const maxInElements = 4096
 
 // withInLists rewrites id = ANY($1) as id IN ($2, $3), and <> ALL as NOT IN, with a new parameter for each element of
 // the array. Drivers send lists as arrays, but only IN lists prune blocks and run in the node's engine.
-func withInLists(st syntax.Statement, parameters wire.Parameters) (syntax.Statement, wire.Parameters) {
-	st.Tokens = slices.Clone(st.Tokens)
-	parameters = slices.Clip(parameters)
+func withInLists(text string, parameters wire.Parameters) (string, wire.Parameters) {
+	extended := slices.Clip(parameters)
 	most := min(len(parameters)+maxInElements, wire.MaxParameters)
-	for i, t := range st.Tokens {
-		if t.Index() == 0 || t.Index() > len(parameters) || !isQuantified(st, i) {
-			continue
+	tree := syntax.Rewrite(syntax.First(text).Tree(), func(n syntax.Node) syntax.Node {
+		q, ok := n.(*syntax.Quantified)
+		if !ok || !testsMembership(q) {
+			return n
 		}
-		operator := inOperators[spelling(st, i-3)+" "+st.Word(i-2)]
-		list, isList := parameters[t.Index()-1].(*array.List)
-		if operator == "" || !isList || list.IsNull(0) || arrow.IsNested(list.ListValues().DataType().ID()) {
-			continue
+		list, isList := boundValue(q.Array, parameters).(*array.List)
+		if !isList || list.IsNull(0) || arrow.IsNested(list.ListValues().DataType().ID()) {
+			return n
 		}
 		from, to := list.ValueOffsets(0)
-		if from == to || len(parameters)+int(to-from) > most {
-			continue
+		if from == to || len(extended)+int(to-from) > most {
+			return n
 		}
 
-		var elements []string
+		in := &syntax.In{X: q.X, Not: q.All}
 		for k := from; k < to; k++ {
-			parameters = append(parameters, array.NewSlice(list.ListValues(), k, k+1))
-			elements = append(elements, "$"+strconv.Itoa(len(parameters)))
+			extended = append(extended, array.NewSlice(list.ListValues(), k, k+1))
+			in.List = append(in.List, &syntax.Param{Index: len(extended)})
 		}
-		st.Replace(i-3, 2, operator)
-		st.Replace(i, 1, strings.Join(elements, ", "))
-	}
-	return st, parameters
+		return in
+	})
+	return syntax.Format(tree), extended
 }
 
-var inOperators = map[string]string{"= ANY": " IN", "= SOME": " IN", "<> ALL": " NOT IN", "!= ALL": " NOT IN"}
+// testsMembership reports whether a comparison is = ANY or <> ALL.
+func testsMembership(q *syntax.Quantified) bool {
+	if q.All {
+		return q.Op == "<>" || q.Op == "!="
+	}
+	return q.Op == "="
+}
+
+// boundValue returns the value of an expression that is a parameter, or nil.
+func boundValue(x syntax.Expr, parameters wire.Parameters) arrow.Array {
+	p, ok := x.(*syntax.Param)
+	if !ok || p.Index < 1 || p.Index > len(parameters) {
+		return nil
+	}
+	return parameters[p.Index-1]
+}

@@ -1,12 +1,16 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/ident"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/dialect"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
+	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -20,15 +24,14 @@ func (s *session) infer(ctx context.Context, p *prepared) error {
 	if err != nil {
 		return err
 	}
-	st, err := s.resolve(innermost(p.statement))
+	st, err := s.parseAndResolve(p.statement)
 	if err != nil {
 		return err
 	}
 
 	types := slices.Clone(p.parameters)
-	s.inferTypes(ctx, st, types)
-	if ctx.Err() != nil {
-		return ctx.Err()
+	if err := s.inferTypes(ctx, st.tree, types); err != nil {
+		return err
 	}
 
 	for i := range types {
@@ -38,74 +41,127 @@ func (s *session) infer(ctx context.Context, p *prepared) error {
 	return nil
 }
 
-// inferTypes sets the unknown types that a query or a write determines. Its table names are resolved.
-func (s *session) inferTypes(ctx context.Context, st syntax.Statement, types []value.Parameter) {
-	st = withoutVersionParameters(st, types)
-	if st.IsWrite() {
-		w := outlineWrite(st)
+// inferTypes sets the unknown types that a query or a write determines. Its table names are resolved. It destroys the
+// tree.
+func (s *session) inferTypes(ctx context.Context, st syntax.Stmt, types []value.Parameter) (failure error) {
+	removeVersionParameters(st, types)
+	st = syntax.Rewrite(innermost(st), simplifyForProbe)
+	inferInsertedCasts(st, types)
+	if w := splitWrite(st); w != nil {
 		s.inferAssigned(ctx, w, types)
 		st = w.query()
 	}
-	inferCompared(st, types, func(probe syntax.Statement) map[int]arrow.DataType {
-		return s.catalog(s.settings.current).Parameters(ctx, probe)
-	})
+	if query, ok := st.(*syntax.Query); ok {
+		inferCompared(query, types, func(probe syntax.Stmt) map[int]arrow.DataType {
+			var found map[int]arrow.DataType
+			if failure == nil {
+				found, failure = s.catalog(s.settings.current).Parameters(ctx, probe)
+			}
+			return found
+		})
+	}
+	return cmp.Or(ctx.Err(), failure)
 }
 
-// withoutVersionParameters removes the time travel clauses whose value is a parameter, so that a statement can be
+// removeVersionParameters removes the time travel clauses whose value is a parameter, so that a statement can be
 // analyzed with the newest table versions before Bind. It sets the unknown types of these parameters.
-func withoutVersionParameters(st syntax.Statement, types []value.Parameter) syntax.Statement {
-	edited := st
-	edited.Tokens = slices.Clone(st.Tokens)
-	for _, table := range st.Tables() {
-		at := table.TimeTravel
-		if at == nil || at.Value.Parameters() == 0 {
+func removeVersionParameters(st syntax.Stmt, types []value.Parameter) (removed bool) {
+	for table := range syntax.All[*syntax.TableRef](st) {
+		if table.AsOf == nil || !syntax.Has[*syntax.Param](table.AsOf) {
 			continue
 		}
 		oid := uint32(value.TimestampTZ)
-		if at.Unit != "TIMESTAMP" {
+		if table.AsOf.Unit != "TIMESTAMP" {
 			oid = value.Int8
 		}
-		resolveType(types, at.Value.Parameters(), value.Parameter{OID: oid})
-		edited.Replace(at.Start, at.End-at.Start, "")
+		resolveType(types, dialect.CountParameters(table.AsOf), value.Parameter{OID: oid})
+		table.AsOf = nil
+		removed = true
 	}
-	if slices.Equal(edited.Tokens, st.Tokens) {
-		return st
+	return removed
+}
+
+// withoutVersionParameters returns the statement to describe before Bind; see removeVersionParameters.
+func (p *prepared) withoutVersionParameters() syntax.Statement {
+	if len(p.parameters) == 0 {
+		return p.statement
 	}
-	return syntax.First(edited.String())
+	tree, err := dialect.Parse(p.statement)
+	if err != nil || !removeVersionParameters(tree, p.parameters) {
+		return p.statement
+	}
+	return statementOf(tree)
+}
+
+// isUntyped reports whether parameter $n exists, and has no type yet.
+func isUntyped(types []value.Parameter, n int) bool {
+	return 1 <= n && n <= len(types) && types[n-1].OID == 0
 }
 
 // resolveType sets the type of parameter $n, unless it is already known.
 func resolveType(types []value.Parameter, n int, t value.Parameter) {
-	if types[n-1].OID == 0 {
+	if isUntyped(types, n) {
 		types[n-1] = t
 	}
 }
 
-// innermost returns the query or write inside EXPLAIN, DECLARE, COPY or CREATE TABLE AS, or else the statement itself.
-func innermost(st syntax.Statement) syntax.Statement {
-	switch st.Word(0) {
-	case "COPY":
-		return inside(st, 1)
-	case "EXPLAIN", "DECLARE", "CREATE":
-		_, rest := cut(st, "as", "for", "select", "with", "insert", "update", "delete", "merge")
-		switch {
-		case rest.Is(0, "with", "hold") || st.Is(0, "create"):
-			_, rest = cut(rest, "as", "for")
-			return skip(rest, 1)
-		case rest.Is(0, "for"):
-			return rest.From(1)
+// innermost returns the query or write inside EXPLAIN, DECLARE, COPY or CREATE … AS, or else the statement itself.
+func innermost(st syntax.Stmt) syntax.Stmt {
+	switch outer := st.(type) {
+	case *syntax.ExplainStmt:
+		return innermost(outer.Body)
+	case *syntax.Utility:
+		if body := outer.Body(); body != nil {
+			return innermost(body)
 		}
-		return rest
 	}
 	return st
 }
 
+// inferInsertedCasts types the parameters in INSERT … VALUES ($1::text, …). SQLAlchemy sends thousands, for which a
+// probe would cost more than the INSERT.
+func inferInsertedCasts(st syntax.Stmt, types []value.Parameter) {
+	if sql.PlainValues(st) == nil {
+		return
+	}
+	for cast := range syntax.All[*syntax.Cast](st) {
+		p, isParameter := cast.X.(*syntax.Param)
+		if !isParameter || !isUntyped(types, p.Index) {
+			continue
+		}
+		if t := plainType(cast.Type); t != nil {
+			resolveType(types, p.Index, value.ComparedWith(t))
+		}
+	}
+}
+
+// plainType returns a type to which drivers cast their values, if both dialects agree on it, and otherwise nil.
+func plainType(name *syntax.TypeName) arrow.DataType {
+	switch strings.ToLower(syntax.Canonical(name)) {
+	case "text", "varchar":
+		return arrow.BinaryTypes.String
+	case "boolean":
+		return arrow.FixedWidthTypes.Boolean
+	case "smallint":
+		return arrow.PrimitiveTypes.Int16
+	case "integer":
+		return arrow.PrimitiveTypes.Int32
+	case "bigint":
+		return arrow.PrimitiveTypes.Int64
+	case "date":
+		return arrow.FixedWidthTypes.Date32
+	case "timestamp", "timestamp without time zone":
+		return &arrow.TimestampType{Unit: arrow.Microsecond}
+	}
+	return nil
+}
+
 // inferAssigned gives each parameter that is assigned to a column the type of that column.
-func (s *session) inferAssigned(ctx context.Context, w *write, types []value.Parameter) {
+func (s *session) inferAssigned(ctx context.Context, w *writeParts, types []value.Parameter) {
 	if len(w.assigned) == 0 {
 		return
 	}
-	table, err := s.planNode(syntax.First("SELECT * FROM "+w.target), nil).schema(ctx)
+	table, err := s.planNode(selectFrom(w.target, nil), nil).schema(ctx)
 	if err != nil {
 		return
 	}
@@ -114,7 +170,7 @@ func (s *session) inferAssigned(ctx context.Context, w *write, types []value.Par
 	for _, a := range w.assigned {
 		i := a.position
 		if a.column != "" {
-			i = slices.IndexFunc(fields, func(f arrow.Field) bool { return strings.EqualFold(f.Name, a.column) })
+			i = slices.IndexFunc(fields, func(f arrow.Field) bool { return ident.Equal(f.Name, a.column) })
 		}
 		if i >= 0 && i < len(fields) {
 			resolveType(types, a.parameter, value.ParameterOf(fields[i].Type))

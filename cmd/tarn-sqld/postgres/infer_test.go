@@ -44,6 +44,18 @@ func TestInfer(t *testing.T) {
 			"bigint, numeric, timestamptz, bigint",
 		},
 		{"DELETE FROM orders USING (VALUES ($1::bytea, 1), ($2, $3)) s", "bytea, bytea, integer"},
+		{
+			"DELETE FROM orders WHERE total * 2 + $1 > 0 AND id = -$2 AND (($3) IS NULL OR id = $3)",
+			"numeric, bigint, bigint",
+		},
+		{
+			"DELETE FROM orders WHERE ($1, $2) < (placed, id) AND country NOT LIKE ALL($3)",
+			"timestamptz, bigint, text[]",
+		},
+		{"SELECT ARRAY[$1, $2, id], CASE WHEN id > 0 THEN total END * $3 FROM orders", "bigint, bigint, numeric"},
+		{"UPDATE orders SET (id, total) = (SELECT id, total FROM orders WHERE placed = $1)", "timestamptz"},
+		{"INSERT INTO orders (placed, id) (SELECT DISTINCT $1 p, ($2))", "timestamptz, bigint"},
+		{"SELECT '{}'::jsonb ? $1, '{}'::jsonb ?| $2", "text, text[]"},
 		{"CREATE TABLE t AS SELECT * FROM orders WHERE id = $1", "bigint"},
 		{"DECLARE c CURSOR WITH HOLD FOR SELECT * FROM orders WHERE id = $1", "bigint"},
 		{
@@ -91,14 +103,29 @@ func TestInferMalformed(t *testing.T) {
 			for _, text := range []string{
 				strings.Join(words[:i], " "), strings.Join(words[:i], " ") + " " + strings.Join(words[i+1:], " "),
 			} {
-				st := syntax.First(text)
-				if st.IsWrite() {
-					st = outlineWrite(st).query()
+				st := syntax.First(text).Tree()
+				if w := splitWrite(st); w != nil {
+					st = w.query()
 				}
-				inferCompared(
-					st, make([]value.Parameter, 2), func(syntax.Statement) map[int]arrow.DataType { return nil },
-				)
+				if query, ok := st.(*syntax.Query); ok {
+					inferCompared(
+						query, make([]value.Parameter, 2), func(syntax.Stmt) map[int]arrow.DataType { return nil },
+					)
+				}
 			}
 		}
+	}
+}
+
+// TestProbeSize uses a sum in which each parameter has all earlier ones as its other operand.
+func TestProbeSize(t *testing.T) {
+	query := syntax.First("SELECT 1" + strings.Repeat(" + $1", 3000)).Tree().(*syntax.Query)
+	size := 0
+	inferCompared(query, make([]value.Parameter, 1), func(probe syntax.Stmt) map[int]arrow.DataType {
+		size = max(size, len(syntax.Format(probe)))
+		return nil
+	})
+	if size == 0 || size > 2*maxSiblingBytes {
+		t.Errorf("the largest probe has %d bytes", size)
 	}
 }

@@ -30,6 +30,7 @@ type queryPlan struct {
 	sql           string
 	parameters    int    // the number that sql uses
 	schemaVersion string // "": the plan does not depend on the catalog
+	readsCatalogs bool   // sql is for the emulated system catalogs
 }
 
 const (
@@ -47,14 +48,14 @@ func (c *planCache) add(key string, p queryPlan) {
 // that has written may see its own DDL, which can be rolled back.
 func (s *session) planKey(st syntax.Statement, parameters wire.Parameters) string {
 	signature, ok := dialect.Signature(parameters)
-	if !ok || !st.IsQuery() || st.Is(0, "explain") || st.Is(0, "show") || s.tx.written ||
+	if !ok || !st.IsQuery() || queryTag(st) != "SELECT" || s.tx.written ||
 		len(st.Source()) > maxPlanCacheBytes/8 {
 		return ""
 	}
 	return strings.Join(
 		[]string{
 			s.settings.get("search_path"), s.settings.get("timezone"), strconv.FormatBool(s.hasTemporary), signature,
-			st.String(),
+			s.settings.get("datestyle"), st.String(),
 		},
 		"\x00",
 	)
@@ -100,14 +101,22 @@ func (s *session) planOnce(key string, st syntax.Statement, parameters wire.Para
 func (s *session) planAndAdd(key string, st syntax.Statement, parameters wire.Parameters) (job, error) {
 	version := s.plans.schemaVersion
 	reads := s.plans.catalogReads
-	resolved, err := s.resolve(st)
-	if err != nil || readsSystemCatalogs(resolved) {
-		return s.planCatalog(resolved, parameters), err
+	resolved, err := s.parseAndResolve(st)
+	if err != nil {
+		return job{}, err
 	}
 
-	j := s.planNode(resolved, parameters)
+	j := s.planNode(resolved.tree, parameters)
+	translate := s.translatePlan
+	if readsSystemCatalogs(resolved) {
+		j = s.planCatalog(resolved.tree, parameters)
+		translate = s.translateCatalogPlan
+		for range syntax.All[*syntax.Call](resolved.tree) {
+			return j, nil // a function may read or change the session
+		}
+	}
 	j.open = func(ctx context.Context) (source, error) {
-		p, err := s.translatePlan(ctx, resolved, parameters)
+		p, err := translate(ctx, resolved.tree, parameters)
 		if err != nil {
 			return nil, err
 		}
@@ -130,32 +139,36 @@ func (s *session) planAndAdd(key string, st syntax.Statement, parameters wire.Pa
 }
 
 // translatePlan returns the plan of a statement whose table names are resolved.
-func (s *session) translatePlan(
-	ctx context.Context, st syntax.Statement, parameters wire.Parameters,
-) (queryPlan, error) {
+func (s *session) translatePlan(ctx context.Context, st syntax.Stmt, parameters wire.Parameters) (queryPlan, error) {
 	st, err := s.translate(ctx, st, parameters)
 	if err != nil {
 		return queryPlan{}, err
 	}
-	return queryPlan{sql: st.String(), parameters: st.Parameters()}, nil
+	return queryPlan{sql: syntax.Format(st), parameters: dialect.CountParameters(st)}, nil
 }
 
 // request returns the node's request for a plan, with the session's current settings. A client may declare more
 // parameters than its statement uses.
 func (s *session) request(p queryPlan, parameters wire.Parameters) wire.Statement {
+	if p.readsCatalogs {
+		r := s.catalog(s.settings.current).Request(p.sql, parameters)
+		r.SchemaVersion = p.schemaVersion
+		return r
+	}
+
 	r := wire.Statement{
 		SQL:           p.sql,
 		Parameters:    parameters[:min(len(parameters), p.parameters)],
 		SchemaVersion: p.schemaVersion,
 		TimeZone:      s.settings.zone().String(),
 		NoResultCache: s.settings.get("result_cache") == "off",
+		DateOrder:     string(s.settings.dateOrder()),
 		ExactDecimals: true,
+		IsLaterPart:   s.tx.part > 1,
 		ShortRows:     true,
 	}
 	if slices.ContainsFunc(r.Parameters, func(v arrow.Array) bool { return v.DataType().ID() == arrow.LIST }) {
-		var st syntax.Statement
-		st, r.Parameters = withInLists(syntax.First(p.sql), r.Parameters)
-		r.SQL = st.String()
+		r.SQL, r.Parameters = withInLists(p.sql, r.Parameters)
 	}
 	return r
 }

@@ -25,6 +25,7 @@ type portal struct {
 	formats   []int16      // of columns; see formatOf
 	expected  []value.Type // as described for the prepared statement; nil: not described
 	number    int          // see session.opened
+	started   int          // its place in the same order when it got its rows; 0: it has none
 	hold      bool         // WITH HOLD: it outlives the transaction
 	size      int          // in session.held
 
@@ -46,13 +47,16 @@ type job struct {
 	// command name of a statement that changes tables, such as DELETE; it runs only on Execute, never on Describe
 	changes string
 
-	outside bool // it runs outside the node's transaction
+	outside   bool // it runs outside the node's transaction
+	mayBuffer bool // it is a plain INSERT; see insertRun
+
+	extraBytes int // the memory of a statement that it keeps besides the portal's own, as for EXECUTE
 }
 
 func (s *session) newPortal(statement syntax.Statement, parameters wire.Parameters, formats []int16) (*portal, error) {
 	s.opened++
 	p := &portal{session: s, statement: statement, formats: formats, number: s.opened}
-	if len(statement.Tokens) > 0 {
+	if !statement.IsEmpty() {
 		var err error
 		p.job, err = s.plan(statement, parameters)
 		if err != nil {
@@ -78,8 +82,7 @@ func (p *portal) close() {
 	if p.rows != nil {
 		p.rows.Close()
 	}
-	p.session.held -= p.size
-	p.size = 0
+	p.session.free(&p.size)
 }
 
 // enter checks that the transaction allows the statement, and returns its context.
@@ -93,6 +96,11 @@ func (p *portal) enter() (context.Context, error) {
 			return nil, err
 		}
 		s.tx.written = true
+	}
+	if !p.job.always && !p.job.mayBuffer {
+		if err := s.endInserts(p.ctx); err != nil {
+			return nil, err
+		}
 	}
 	return p.within()
 }
@@ -120,6 +128,8 @@ func (p *portal) start() error {
 		return err
 	}
 	p.rows = r
+	p.session.opened++
+	p.started = p.session.opened
 	return nil
 }
 
@@ -167,7 +177,7 @@ func (p *portal) describeChange(c *conn) error {
 // execute runs the statement and sends up to most rows; 0 means all.
 func (p *portal) execute(c *conn, most int64) error {
 	switch {
-	case len(p.statement.Tokens) == 0:
+	case p.statement.IsEmpty():
 		c.send(&pgproto3.EmptyQueryResponse{})
 		return nil
 	case p.job.do != nil:
@@ -301,6 +311,9 @@ func typesOf(s *arrow.Schema) ([]value.Type, error) {
 			return nil, fault.Errorf(fault.Unsupported, "column %q: %w", f.Name, err)
 		}
 		types[i] = value.TypeOf(t)
+		if isJSONB(f) {
+			types[i].OID = value.JSONB
+		}
 	}
 	return types, nil
 }

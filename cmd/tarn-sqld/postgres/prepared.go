@@ -10,7 +10,6 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/dialect"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -18,13 +17,17 @@ import (
 // prepared is a statement that a client binds to parameters and executes, perhaps often.
 type prepared struct {
 	statement  syntax.Statement
+	parts      *syntax.InsertParts // not nil: statement is only the first of them
 	parameters []value.Parameter
 	columns    []value.Type // as described to the client; nil: not described
 	size       int          // in session.held
+
+	uses []value.Parameter // the type for each occurrence of a parameter; nil: no value has needed inferUses
 }
 
 const (
 	tokenBytes = 48   // of memory for each token
+	nodeBytes  = 96   // of memory for the nodes of each token in a syntax tree; a list of columns needs about as much
 	overhead   = 1024 // bytes of memory for a statement or a portal
 )
 
@@ -34,17 +37,18 @@ func (s *session) parse(m *pgproto3.Parse) error {
 			WithHint("DEALLOCATE %s", m.Name)
 	}
 
-	all := dialect.Split(m.Query)
-	if len(all) > 1 {
-		return errorf(syntaxError, "cannot prepare multiple statements: found %d", len(all))
+	text, rest := syntax.CutStatement(m.Query)
+	if rest != "" {
+		return errorf(syntaxError, "cannot prepare multiple statements")
 	}
-
-	p := &prepared{}
-	if len(all) == 1 {
-		p.statement = all[0]
+	statement, parts, release, err := s.scan(text)
+	if err != nil {
+		return err
 	}
+	defer release()
+	p := &prepared{statement: statement, parts: parts}
 
-	count := max(p.statement.Parameters(), len(m.ParameterOIDs))
+	count := max(countParameters(p.statement), len(m.ParameterOIDs))
 	if count > wire.MaxParameters {
 		return errorf(limitExceeded, "a statement can have at most %d parameters", wire.MaxParameters)
 	}
@@ -56,7 +60,7 @@ func (s *session) parse(m *pgproto3.Parse) error {
 	}
 
 	s.forget(m.Name)
-	size := overhead + len(m.Name) + len(m.Query) + tokenBytes*len(p.statement.Tokens) + 24*count
+	size := overhead + len(m.Name) + len(m.Query) + tokenBytes*p.statement.Len() + 24*count
 	if err := s.hold(&p.size, size); err != nil {
 		return err
 	}
@@ -65,22 +69,10 @@ func (s *session) parse(m *pgproto3.Parse) error {
 	return nil
 }
 
-// hold charges the memory of a statement or portal to the session's limit.
-func (s *session) hold(size *int, bytes int) error {
-	if s.held+bytes > maxHeld {
-		return errorf(limitExceeded, "the prepared statements and cursors of this session need more than %d bytes",
-			maxHeld).
-			WithHint("DEALLOCATE ALL")
-	}
-	s.held += bytes
-	*size = bytes
-	return nil
-}
-
 // forget removes a prepared statement, if there is one.
 func (s *session) forget(name string) {
 	if p := s.statements[name]; p != nil {
-		s.held -= p.size
+		s.free(&p.size)
 		delete(s.statements, name)
 	}
 }
@@ -103,19 +95,33 @@ func (s *session) bind(m *pgproto3.Bind) error {
 	if err != nil {
 		return err
 	}
+	statement, parameters, err := s.roundCompared(p, parameters)
+	if err != nil {
+		return err
+	}
 
 	if m.DestinationPortal != "" && s.portals[m.DestinationPortal] != nil {
 		return errorf(duplicateCursor, "cursor %q already exists", m.DestinationPortal)
 	}
 
 	s.closePortal(m.DestinationPortal)
-	bound, err := s.newPortal(p.statement, parameters, slices.Clone(m.ResultFormatCodes))
+	bound, err := s.newPortal(statement, parameters, slices.Clone(m.ResultFormatCodes))
 	if err != nil {
 		return err
 	}
 	bound.expected = p.columns
+	if p.parts != nil {
+		bound.job = s.inParts(bound.job, p.parts)
+		bound.job.extraBytes = p.size
+	}
 	if err := s.keep(m.DestinationPortal, bound, parameters); err != nil {
 		return err
+	}
+	// As in PostgreSQL, a portal that may outlast other statements gets its snapshot now.
+	if m.DestinationPortal != "" && s.tx.status == active && bound.job.verb == "SELECT" && bound.job.changes == "" {
+		if err := s.run(bound, bound.start); err != nil {
+			return err
+		}
 	}
 	s.conn.send(&pgproto3.BindComplete{})
 	return nil
@@ -133,17 +139,23 @@ func (s *session) decode(p *prepared, m *pgproto3.Bind) (wire.Parameters, error)
 		}
 	}
 
-	zone := s.settings.zone()
+	rules := s.settings.inputRules()
 	values := make(wire.Parameters, len(m.Parameters))
 	for i, sent := range m.Parameters {
 		var err error
-		values[i], err = p.parameters[i].Decode(formatOf(m.ParameterFormatCodes, i), sent, zone)
+		values[i], err = p.parameters[i].Decode(formatOf(m.ParameterFormatCodes, i), sent, rules)
 		if err != nil {
 			e := coded(err)
 			return nil, errorf(e.code, "parameter $%d: %s", i+1, e.message).WithHint("%s", e.hint)
 		}
 	}
-	return values, nil
+	if p.uses != nil || !slices.ContainsFunc(values, value.DependsOnContext) {
+		return values, nil
+	}
+	if err := s.study(p, func(ctx context.Context) error { return s.inferUses(ctx, p) }); err != nil {
+		return nil, err
+	}
+	return s.decode(p, m)
 }
 
 func (p *prepared) hasUnknownTypes() bool {
@@ -152,7 +164,7 @@ func (p *prepared) hasUnknownTypes() bool {
 
 // keep stores a portal or cursor under a name, and charges its memory to the session's limit.
 func (s *session) keep(name string, p *portal, parameters wire.Parameters) error {
-	size := overhead + len(name) + len(p.statement.Source()) + tokenBytes*len(p.statement.Tokens) + 2*len(p.formats)
+	size := overhead + len(name) + plannedBytes(p.statement) + p.job.extraBytes + 2*len(p.formats)
 	for _, v := range parameters {
 		size += int(schema.Bytes(v))
 	}
@@ -163,6 +175,9 @@ func (s *session) keep(name string, p *portal, parameters wire.Parameters) error
 	s.portals[name] = p
 	return nil
 }
+
+// plannedBytes estimates the memory of a statement with its syntax tree, which its job keeps.
+func plannedBytes(st syntax.Statement) int { return len(st.Source()) + (tokenBytes+nodeBytes)*st.Len() }
 
 func (s *session) closePortal(name string) {
 	if p := s.portals[name]; p != nil {
@@ -192,11 +207,10 @@ func (s *session) execute(m pgproto3.Execute) error {
 
 	if s.tx.status == idle || p.job.always {
 		// COMMIT needs its Sync even if the session is terminated during the commit
-		s.next, err = s.receive()
-		if err != nil {
+		if err := s.awaitSync(); err != nil {
 			return err
 		}
-		s.tx.continues = !s.isSyncNext()
+		s.tx.continues = !s.isSyncNext
 		defer func() { s.tx.continues = false }()
 	}
 	return s.run(p, func() error { return p.execute(s.conn, int64(m.MaxRows)) })
@@ -287,7 +301,7 @@ func (s *session) sendTypes(ctx context.Context, p *prepared) error {
 func (s *session) describeWith(
 	ctx context.Context, p *prepared, placeholder func(value.Parameter) arrow.Array,
 ) (message, error) {
-	if len(p.statement.Tokens) == 0 || !p.statement.ReturnsRows() {
+	if p.statement.IsEmpty() || !p.statement.ReturnsRows() {
 		return &pgproto3.NoData{}, nil
 	}
 
@@ -295,7 +309,7 @@ func (s *session) describeWith(
 	for i, t := range p.parameters {
 		placeholders[i] = placeholder(t)
 	}
-	work, err := s.plan(withoutVersionParameters(p.statement, p.parameters), placeholders)
+	work, err := s.plan(p.withoutVersionParameters(), placeholders)
 	if err != nil || work.schema == nil || work.copy != nil {
 		return &pgproto3.NoData{}, err
 	}

@@ -36,7 +36,7 @@ type nodeRows struct {
 }
 
 func queryNode(ctx context.Context, node *client.Client, statement wire.Statement) (source, error) {
-	result, err := node.Execute(client.Revocable(ctx), statement)
+	result, err := sendNarrowing(client.Revocable(ctx), node.Execute, statement)
 	if err != nil {
 		return nil, err
 	}
@@ -192,6 +192,9 @@ func newCells(rows arrow.RecordBatch, formats []int16, style value.Style) (*cell
 		}
 		c.columns = append(c.columns, canonical)
 		c.values = append(c.values, style.Cells(canonical, formatOf(formats, i)))
+		if formatOf(formats, i) != value.TextFormat && isJSONB(rows.Schema().Field(i)) {
+			c.values[i] = withJSONBVersion(c.values[i])
+		}
 	}
 	return c, nil
 }

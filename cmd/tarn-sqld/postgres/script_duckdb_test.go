@@ -137,6 +137,7 @@ func connectionOf(r *sqllogic.Record) (name string) {
 
 var (
 	ofDuckDB   = regexp.MustCompile(`(?i)^(?:set|pragma|checkpoint)\b`) // these statements change no answer
+	unenforced = regexp.MustCompile(`(?is)^(?:create|alter)\b.*\b(?:unique|references)\b`)
 	orderAtEnd = regexp.MustCompile(`(?is)\border\s+by\s[^;]+$`)
 )
 
@@ -152,6 +153,9 @@ func (f *duckDBFile) check(r *sqllogic.Record) error {
 	}
 	if strings.Contains(r.SQL, "duckdb_memory") {
 		return fault.Errorf(fault.Unsupported, "the memory of DuckDB's own tables")
+	}
+	if unenforced.MatchString(r.SQL) {
+		return fault.Errorf(fault.Unsupported, "DuckDB enforces this constraint, and Tarn only records it")
 	}
 
 	text := strings.TrimRight(r.SQL, "; \n")

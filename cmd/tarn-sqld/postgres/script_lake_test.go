@@ -71,6 +71,9 @@ func (l *scriptLake) clear(t *testing.T) {
 			drop("TABLE", table.Name)
 		}
 	}
+	for _, sequence := range list.Sequences {
+		drop("SEQUENCE", sequence.Name)
+	}
 	for _, name := range list.Schemas {
 		drop("SCHEMA", name)
 	}

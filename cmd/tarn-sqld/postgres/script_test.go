@@ -253,7 +253,11 @@ func (run *scriptRun) expand(text string) string {
 
 // statement runs one statement, and returns an error if the outcome is not the one that its record expects.
 func (run *scriptRun) statement(r *sqllogic.Record, text string) error {
-	request, err := run.request(r, text)
+	sent := text
+	if run.way == wayDuckDB && !r.Has("error") {
+		sent = reprinted(text)
+	}
+	request, err := run.request(r, sent)
 	if err != nil {
 		return err
 	}
@@ -275,6 +279,26 @@ func (run *scriptRun) statement(r *sqllogic.Record, text string) error {
 		return errors.Join(run.checkPlan(s, request), run.checkColumns(r, text, got))
 	}
 	return nil
+}
+
+// reprinted returns a statement as the printer writes it without the original layout and parentheses. The other ways
+// send the original, so each script also checks that parsing and printing preserve its answers. DDL keeps its layout,
+// because the catalog stores parts of its text.
+func reprinted(text string) string {
+	statements := syntax.Split(text)
+	if len(statements) != 1 {
+		return text
+	}
+	tree := statements[0].Tree()
+	if _, isUtility := tree.(*syntax.Utility); isUtility {
+		return syntax.Format(tree)
+	}
+	return syntax.Canonical(syntax.Rewrite(tree, func(n syntax.Node) syntax.Node {
+		if paren, ok := n.(*syntax.Paren); ok {
+			return paren.X
+		}
+		return n
+	}))
 }
 
 // checkColumns checks that the engine and DuckDB agree on the names and types of a query's columns.

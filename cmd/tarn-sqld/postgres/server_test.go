@@ -293,6 +293,7 @@ func TestCursor(t *testing.T) {
 func TestCopy(t *testing.T) {
 	c := startLake(t, nil).dial(t, "").PgConn()
 	for _, test := range []struct{ text, want string }{
+		{"COPY orders AS OF VERSION 1 (id) TO STDOUT CSV HEADER", "id\n"},
 		{"COPY (SELECT id, country FROM orders WHERE id < 2 ORDER BY id) TO STDOUT", "0\t\\N\n1\tDE\n"},
 		{
 			"COPY (SELECT id, country FROM orders WHERE id < 2 ORDER BY id) TO STDOUT WITH (FORMAT csv, HEADER, " +
@@ -370,7 +371,10 @@ func TestGone(t *testing.T) {
 }
 
 func TestLimits(t *testing.T) {
-	l := startLake(t, func(c *Config) { c.MaxSessions = 2 })
+	l := startLake(t, func(c *Config) {
+		c.MaxSessions = 2
+		c.Memory = budget.New(48 << 20)
+	})
 	first := l.dial(t, "")
 	second := l.dial(t, "")
 	if _, err := pgx.Connect(t.Context(), l.url("")); codeOf(err) != "53300" {
@@ -379,10 +383,16 @@ func TestLimits(t *testing.T) {
 	if _, err := first.Exec(t.Context(), "SELECT '"+strings.Repeat("x", maxMessage)+"'"); codeOf(err) != "54000" {
 		t.Errorf("a large message: got %v; want code 54000", err)
 	}
+	for _, costly := range []string{strings.Repeat("<", 1<<20), "{" + strings.Repeat("1,", 100_000) + "1}"} {
+		if _, err := first.Exec(t.Context(), "SELECT '"+costly+"'"); codeOf(err) != "54000" {
+			t.Errorf("%.10s: got %v; want code 54000", costly, err)
+		}
+	}
+	wantAnswer(t, first.PgConn(), "SELECT 1", "1")
 	var err error
 	for i := 0; err == nil && i < 100; i++ {
 		_, err = second.PgConn().Prepare(t.Context(), fmt.Sprint("s", i),
-			"SELECT '"+strings.Repeat("x", maxMessage/2)+"'", nil)
+			"SELECT '"+strings.Repeat("x", shortMessage/2)+"'", nil)
 	}
 	if codeOf(err) != "54000" {
 		t.Errorf("many prepared statements: got %v; want code 54000", err)

@@ -3,8 +3,6 @@ package postgres
 import (
 	"context"
 	"errors"
-	"io"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/dialect"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/budget"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -47,10 +45,13 @@ type session struct {
 	opened       int // number of the latest portal
 	openedBefore int // opened, when the transaction began
 
-	next pgproto3.FrontendMessage // received, but not answered yet; nil: none
+	isSyncNext  bool         // Sync has arrived, but is not answered yet
+	longMessage *share.Lease // of the message that is being answered; nil: it is short
+	heldMemory  budget.Rows  // for held, while that exceeds freeHeld
 
-	key          wire.SessionKey // to its temporary tables
-	hasTemporary bool            // its schema for temporary tables exists
+	key          wire.SessionKey  // to its temporary tables
+	hasTemporary bool             // its schema for temporary tables exists
+	taken        wire.TakenValues // for currval and lastval
 
 	state        atomic.Pointer[wire.SessionState] // as the node should list it
 	stateChanged chan struct{}                     // has an element until the change is reported
@@ -59,17 +60,16 @@ type session struct {
 	running *portal
 }
 
-const (
-	maxMessage = 1 << 20 // bytes of a message, and so of a statement
-	maxHeld    = 4 << 20 // bytes of the prepared statements and portals of a session
-)
-
 // close ends the session.
 func (s *session) close() {
 	if s.node != nil {
 		s.closePortals(allPortals)
 		s.rollback()
 	}
+	if s.heldMemory.Lease != nil {
+		s.heldMemory.Close()
+	}
+	s.releaseMessage()
 	s.dropTemporary()
 	s.server.unregister(s)
 	if s.cancel != nil {
@@ -92,8 +92,9 @@ func (s *session) serve() {
 		_ = s.socket.SetReadDeadline(time.Now())
 	})()
 
-	for !s.isEnded() || s.isSyncNext() {
-		m, err := s.receive()
+	for !s.isEnded() || s.isSyncNext {
+		s.releaseMessage()
+		m, err := s.receive(false /* isCopying */)
 		if _, end := m.(*pgproto3.Terminate); end || err != nil {
 			return
 		}
@@ -111,12 +112,6 @@ func (s *session) serve() {
 // place.
 func (s *session) isEnded() bool { return s.socket.Context().Err() != nil }
 
-// isSyncNext reports whether Sync was received, but is not answered yet.
-func (s *session) isSyncNext() bool {
-	_, is := s.next.(*pgproto3.Sync)
-	return is
-}
-
 // sendEnd tells the client why the port has ended the session, if it has.
 func (s *session) sendEnd() {
 	switch reason, ok := errors.AsType[*fault.Error](context.Cause(s.socket.Context())); {
@@ -125,37 +120,6 @@ func (s *session) sendEnd() {
 	case ok:
 		s.fatal(errorf(adminShutdown, "terminating the session: %s", reason.Message).WithHint("%s", reason.Hint))
 	}
-}
-
-// receive returns the next message, which is valid until the next call. An error ends the session.
-func (s *session) receive() (pgproto3.FrontendMessage, error) {
-	if m := s.next; m != nil {
-		s.next = nil
-		return m, nil
-	}
-
-	m, err := s.in.Receive()
-	_ = s.conn.SetReadDeadline(time.Time{})
-	if s.isEnded() {
-		return nil, context.Cause(s.socket.Context())
-	}
-	if _, copying := m.(*pgproto3.CopyData); !copying {
-		s.in.SetMaxBodyLen(maxMessage)
-	}
-
-	if large, ok := errors.AsType[*pgproto3.ExceededMaxBodyLenErr](err); ok {
-		s.fatal(errorf(limitExceeded, "a message has more than %d bytes", large.MaxExpectedBodyLen).
-			WithHint("send a shorter statement"))
-		s.drain()
-	}
-	if errors.Is(err, os.ErrDeadlineExceeded) {
-		setting, code := s.idleTimeout()
-		s.fatal(errorf(code, "the session was idle for longer than %s", setting))
-	}
-	if err != nil {
-		s.conn.err = err
-	}
-	return m, err
 }
 
 // limitIdleTime sets the deadline for the client's next message.
@@ -180,15 +144,6 @@ func (s *session) fatal(err error) {
 	_ = s.conn.flush() // the client may be gone
 }
 
-// drain discards the client's remaining input. The client reads the error only after it has finished sending, and
-// closing earlier could reset the connection first.
-func (s *session) drain() {
-	_ = s.conn.SetReadDeadline(time.Now().Add(drainTime))
-	_, _ = io.Copy(io.Discard, s.conn) // until the client has read the error, and ends the connection
-}
-
-const drainTime = 5 * time.Second
-
 // answer answers one message. It fails only if the client cannot be reached.
 func (s *session) answer(m pgproto3.FrontendMessage) error {
 	switch m := m.(type) {
@@ -203,6 +158,11 @@ func (s *session) answer(m pgproto3.FrontendMessage) error {
 		return s.ready()
 	case *pgproto3.Flush:
 		return s.conn.flush()
+	case *oversized:
+		if m.kind == queryMessage && !s.skipping {
+			s.fail(m.reason())
+			return s.ready()
+		}
 	}
 
 	if s.skipping {
@@ -238,6 +198,8 @@ func (s *session) extended(m pgproto3.FrontendMessage) error {
 		return s.closeNamed(m)
 	case *pgproto3.CopyData, *pgproto3.CopyDone, *pgproto3.CopyFail:
 		return nil // of a COPY that has failed
+	case *oversized:
+		return m.reason()
 	}
 	return errorf(featureNotSupported, "message type %T is not supported", m)
 }
@@ -291,20 +253,13 @@ func (s *session) warn(code, message string) {
 
 // query answers a message of the simple protocol, which may have several statements.
 func (s *session) query(m *pgproto3.Query) {
-	release, err := s.reserve(m)
-	if err != nil {
-		s.fail(err)
-		return
-	}
-	defer release()
-
-	all := dialect.Split(m.String)
-	if len(all) == 0 {
+	text, rest := syntax.CutStatement(m.String)
+	if text == "" {
 		s.conn.send(&pgproto3.EmptyQueryResponse{})
 	}
-	for i, statement := range all {
-		s.tx.continues = i+1 < len(all)
-		if err := s.runOnce(statement); err != nil {
+	for ; text != ""; text, rest = syntax.CutStatement(rest) {
+		s.tx.continues = rest != ""
+		if err := s.runOnce(text); err != nil {
 			s.fail(err)
 			return
 		}
@@ -312,8 +267,14 @@ func (s *session) query(m *pgproto3.Query) {
 }
 
 // runOnce runs a statement of the simple protocol.
-func (s *session) runOnce(statement syntax.Statement) error {
-	if n := statement.Parameters(); n > 0 && !statement.Is(0, "prepare") {
+func (s *session) runOnce(text string) error {
+	statement, parts, release, err := s.scan(text)
+	if err != nil {
+		return err
+	}
+	defer release()
+
+	if n := countParameters(statement); n > 0 && statement.Verb() != "PREPARE" {
 		return errorf(undefinedParameter, "there is no parameter $%d", n)
 	}
 	p, err := s.newPortal(statement, nil, nil)
@@ -321,6 +282,9 @@ func (s *session) runOnce(statement syntax.Statement) error {
 		return err
 	}
 	defer p.close()
+	if parts != nil {
+		p.job = s.inParts(p.job, parts)
+	}
 	return s.run(p, func() error {
 		if err := p.describe(s.conn); err != nil {
 			return err
@@ -372,10 +336,12 @@ func (s *session) interrupt(cause error) {
 
 // exact gives a syntax error its own SQLSTATE, because fault codes do not distinguish it from other invalid statements.
 func (s *session) exact(p *portal, err error) error {
-	if err == nil || coded(err).code != invalidParameter || !fault.IsCode(err, fault.InvalidArgument) {
+	if err == nil || coded(err).code != invalidParameter || !fault.IsCode(err, fault.InvalidArgument) ||
+		fault.FromError(err).State != "" {
 		return err
 	}
-	if s.catalog(nil).Parses(p.ctx, p.statement) {
+	tree, _ := p.statement.ParseAs(syntax.PostgreSQL) // DuckDB decides
+	if s.catalog(nil).Parses(p.ctx, tree) {
 		return err
 	}
 	e := fault.FromError(err)

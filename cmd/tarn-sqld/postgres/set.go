@@ -8,96 +8,33 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/jackc/pgx/v5/pgproto3"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // set plans SET.
-func (s *session) set(st syntax.Statement) (job, error) {
-	local := st.Is(1, "local")
-	rest := st.From(1)
-	if local || (rest.Is(0, "session") && !rest.Is(1, "authorization") && !rest.Is(1, "characteristics")) {
-		rest = rest.From(1)
+func (s *session) set(c *syntax.SetCommand) (job, error) {
+	if c.IsDefault {
+		return command("SET", func() error { return s.resetSetting(c.Name, c.Local) }), nil
 	}
 
-	switch {
-	case rest.Is(0, "transaction"):
-		return s.setModes(rest.From(1), "", true)
-	case rest.Is(0, "session", "characteristics", "as", "transaction"):
-		return s.setModes(rest.From(4), "default_", local)
-	case rest.Is(0, "constraints", "all") && len(rest.Tokens) == 3: // no constraint is deferrable
-		return command("SET CONSTRAINTS", func() error { return nil }), nil
-	}
-
-	name, given := settingName(rest)
-	if given.IsSymbol(0, "=") || given.Is(0, "to") {
-		given = given.From(1)
-	}
-	if len(given.Tokens) == 1 && (given.Is(0, "default") || (name == "timezone" && given.Is(0, "local"))) {
-		return command("SET", func() error { return s.resetSetting(name, local) }), nil
-	}
-
-	v, ok := settingValue(name, given)
-	if name == "" || !ok {
-		return job{}, errorf(syntaxError, "SET needs a name and a constant").
-			WithHint("SET statement_timeout = '30s', or SELECT set_config($1, $2, false)")
+	v := c.Value
+	if c.IsInterval {
+		seconds, ok := convert.ParseOffset(v)
+		if !ok {
+			return job{}, errorf(syntaxError, "%q is not a time zone offset", v).
+				WithHint("SET TIME ZONE INTERVAL '+02:00' HOUR TO MINUTE")
+		}
+		v = strconv.FormatFloat(float64(seconds)/3600, 'f', -1, 64)
 	}
 	return command("SET", func() error {
-		if local {
+		if c.Local {
 			s.warnOutside("SET LOCAL")
 		}
-		return s.changeSetting(name, v, local)
+		return s.changeSetting(c.Name, v, c.Local)
 	}), nil
-}
-
-// specialNames maps the SQL standard's spellings to settings.
-var specialNames = map[string]string{
-	"time zone": "timezone", "names": "client_encoding", "schema": "search_path", "xml option": "xmloption",
-	"session authorization": "session_authorization", "transaction isolation level": "transaction_isolation",
-}
-
-// settingName returns the setting at the start of st in lower case, and the tokens after it.
-func settingName(st syntax.Statement) (name string, rest syntax.Statement) {
-	for words, name := range specialNames {
-		if words := strings.Fields(words); st.Is(0, words...) && !st.IsSymbol(1, ".") {
-			return name, st.From(len(words))
-		}
-	}
-	for i := 0; i < len(st.Tokens); i += 2 {
-		name += strings.ToLower(st.Tokens[i].Name())
-		if !st.IsSymbol(i+1, ".") {
-			return name, st.From(i + 1)
-		}
-		name += "."
-	}
-	return "", st
-}
-
-// settingValue returns a list of constants as SHOW displays it.
-func settingValue(name string, st syntax.Statement) (v string, ok bool) {
-	if name == "timezone" && st.Is(0, "interval") && len(st.Tokens) > 1 { // INTERVAL '+02:00' HOUR TO MINUTE
-		seconds, ok := value.ParseOffset(st.Tokens[1].Value())
-		return strconv.FormatFloat(float64(seconds)/3600, 'f', -1, 64), ok
-	}
-
-	var values []string
-	for _, item := range items(st) {
-		sign := ""
-		if item.IsSymbol(0, "-") || item.IsSymbol(0, "+") {
-			sign = item.Tokens[0].Text
-			item = item.From(1)
-		}
-		if len(item.Tokens) != 1 || item.Tokens[0].Kind == syntax.Parameter || item.Tokens[0].Kind == syntax.Symbol {
-			return "", false
-		}
-		text := item.Tokens[0].Value()
-		if name == "search_path" && item.Tokens[0].Kind == syntax.Quoted {
-			text = item.Tokens[0].Text
-		}
-		values = append(values, sign+text)
-	}
-	return strings.Join(values, ", "), len(values) > 0
 }
 
 func (s *session) changeSetting(name, v string, local bool) error {
@@ -113,7 +50,7 @@ func (s *session) changeSetting(name, v string, local bool) error {
 		return errorf(featureNotSupported, "cannot set transaction read-write mode on a standby cluster").
 			WithHint("write to the primary cluster, or fail over: tarn backup promote")
 	}
-	if v != s.settings.get(name) && s.tx.node != nil && (name != "transaction_read_only" || v == "off") {
+	if v != s.settings.get(name) && s.tx.hasQueried && (name != "transaction_read_only" || v == "off") {
 		return errorf(activeTransaction, "%s must be set before any query", name).
 			WithHint("COMMIT, then BEGIN with that mode")
 	}
@@ -132,29 +69,20 @@ func (s *session) resetSetting(name string, local bool) error {
 }
 
 // reset plans RESET.
-func (s *session) reset(st syntax.Statement) (job, error) {
-	name, rest := settingName(st.From(1))
-	switch {
-	case name == "" || len(rest.Tokens) > 0:
-		return job{}, errorf(syntaxError, "RESET needs the name of a setting").WithHint("RESET ALL")
-	case name == "all":
-		return command("RESET", func() error { s.settings.resetAll(); return nil }), nil
+func (s *session) reset(name string) job {
+	if name == "all" {
+		return command("RESET", func() error { s.settings.resetAll(); return nil })
 	}
-	return command("RESET", func() error { return s.resetSetting(name, false) }), nil
+	return command("RESET", func() error { return s.resetSetting(name, false) })
 }
 
-// show plans SHOW of settings. ok is false for other forms, such as SHOW TABLES.
-func (s *session) show(st syntax.Statement) (j job, ok bool) {
-	name, rest := settingName(st.From(1))
-	switch {
-	case len(rest.Tokens) > 0:
-		return job{}, false
-	case name == "all":
-		j = s.planCatalog(
-			syntax.First("SELECT name, setting, short_desc AS description FROM pg_settings ORDER BY name"), nil,
-		)
+// show plans SHOW ALL, or SHOW of a known setting.
+func (s *session) show(name string) job {
+	if name == "all" {
+		const query = "SELECT name, setting, short_desc AS description FROM pg_settings ORDER BY name"
+		j := s.planCatalog(syntax.NewStatement(query), nil)
 		j.verb = "SHOW"
-		return j, true
+		return j
 	}
 
 	column := name
@@ -166,7 +94,7 @@ func (s *session) show(st syntax.Statement) (j job, ok bool) {
 		outside: true,
 		schema:  func(context.Context) (*arrow.Schema, error) { return textSchema(column), nil },
 		open:    func(context.Context) (source, error) { return newText(column, s.settings.get(name)), nil },
-	}, s.settings.known(name)
+	}
 }
 
 // report sends ParameterStatus for the reported settings that have changed.
@@ -186,20 +114,19 @@ func (s *session) report() {
 // A call takes effect only if it certainly runs once. Other calls that would change a setting fail if a row reaches
 // them.
 func (s *session) setConfig(
-	st syntax.Statement, parameters wire.Parameters,
-) (_ syntax.Statement, seen map[string]string, _ error) {
-	once := !slices.ContainsFunc(st.Tokens, func(t syntax.Token) bool {
-		return t.Is("from") || t.Is("where") || t.Is("case") || t.Is("having") || t.Is("limit")
-	})
-	st.Tokens = slices.Clone(st.Tokens)
-	for i, t := range st.Tokens {
-		if !st.IsSymbol(i+1, "(") || (!t.Is("set_config") && !t.Is("current_setting")) {
+	st syntax.Stmt, parameters wire.Parameters,
+) (_ syntax.Stmt, seen map[string]string, _ error) {
+	once := isUnconditional(st)
+	st = syntax.Clone(st)
+	for call := range syntax.All[*syntax.Call](st) {
+		name := call.Name.Last()
+		if !name.Is("set_config") && !name.Is("current_setting") {
 			continue
 		}
 
-		arguments := constants(inside(st, i+1), parameters)
+		arguments := constants(call.Args, parameters)
 		switch {
-		case t.Is("current_setting"):
+		case name.Is("current_setting"):
 			if len(arguments) == 1 && !s.settings.known(strings.ToLower(arguments[0])) {
 				return st, nil, errUnknownSetting(arguments[0])
 			}
@@ -212,9 +139,9 @@ func (s *session) setConfig(
 				return st, nil, err
 			}
 		case len(arguments) != 3 || s.settings.get(strings.ToLower(arguments[0])) != arguments[1]:
-			const refusal = "error('set_config is supported only with constant arguments, " +
-				"in a SELECT without FROM')::VARCHAR"
-			st.Replace(i+1, st.Closing(i+1)-i-1, "(NULL, "+refusal+", NULL")
+			const reason = "set_config is supported only with constant arguments, in a SELECT without FROM"
+			refusal := syntax.NewCast(syntax.NewCall("error", syntax.NewString(reason)), syntax.NewType("varchar"))
+			call.Args = []syntax.Expr{syntax.NewNull(), refusal, syntax.NewNull()}
 		}
 	}
 	if seen == nil {
@@ -223,18 +150,39 @@ func (s *session) setConfig(
 	return st, seen, nil
 }
 
+// isUnconditional reports whether a query has no clause that repeats or skips an expression.
+func isUnconditional(query syntax.Stmt) bool {
+	for n := range syntax.All[syntax.Node](query) {
+		switch n := n.(type) {
+		case *syntax.Case, *syntax.Limit:
+			return false
+		case *syntax.Call:
+			if n.Filter != nil {
+				return false
+			}
+		case *syntax.Select:
+			if len(n.From) > 0 || n.Where != nil || n.Having != nil {
+				return false
+			}
+		}
+	}
+	return true
+}
+
 // constants returns the texts of a list of literals and parameters, ignoring casts, or nil if the list has other
 // expressions.
-func constants(list syntax.Statement, parameters wire.Parameters) (texts []string) {
-	for _, item := range items(list) {
-		if len(item.Tokens) != 1 && (len(item.Tokens) != 3 || !item.IsSymbol(1, "::")) {
-			return nil
+func constants(list []syntax.Expr, parameters wire.Parameters) (texts []string) {
+	for _, x := range list {
+		if cast, ok := x.(*syntax.Cast); ok {
+			x = cast.X
 		}
-		switch t := item.Tokens[0]; {
-		case t.Kind == syntax.Text || t.Is("true") || t.Is("false"):
-			texts = append(texts, t.Value())
-		case t.Index() > 0 && parameters[t.Index()-1].IsValid(0):
-			texts = append(texts, parameters[t.Index()-1].ValueStr(0))
+		literal, isLiteral := x.(*syntax.Literal)
+		bound := boundValue(x, parameters)
+		switch {
+		case isLiteral && (literal.Kind == syntax.StringLiteral || literal.Kind == syntax.BoolLiteral):
+			texts = append(texts, literal.Value)
+		case bound != nil && bound.IsValid(0):
+			texts = append(texts, bound.ValueStr(0))
 		default:
 			return nil
 		}

@@ -10,8 +10,10 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
+	"github.com/tarnlake/tarn/internal/span"
 )
 
 // definition describes a setting. parse returns the canonical form of a value that Tarn honors; nil: the setting is
@@ -51,10 +53,10 @@ var definitions = withTuning(map[string]definition{
 	"idle_in_transaction_session_timeout": {"0", timeout},
 	"lock_timeout":                        {"0", timeout}, // sessions hold no locks
 
-	"transaction_isolation":          {"repeatable read", isolationLevel},
+	"transaction_isolation":          {"read committed", isolationLevel},
 	"transaction_read_only":          {"off", boolean},
 	"transaction_deferrable":         {"off", boolean}, // a read-only transaction never waits or fails
-	"default_transaction_isolation":  {"repeatable read", isolationLevel},
+	"default_transaction_isolation":  {"read committed", isolationLevel},
 	"default_transaction_read_only":  {"off", boolean},
 	"default_transaction_deferrable": {"off", boolean},
 
@@ -136,8 +138,7 @@ func oneOf(supported ...string) func(string) (string, error) {
 
 func only(v string) definition { return definition{v, oneOf(v)} }
 
-// isolationLevel accepts all levels. Snapshot isolation satisfies them, unless a serializable transaction writes; see
-// session.checkWrite.
+// isolationLevel accepts all levels; see session.needsSnapshot and session.checkWrite.
 var isolationLevel = oneOf("read uncommitted", "read committed", "repeatable read", "serializable")
 
 // encoding accepts the client encodings that need no conversion. PostgreSQL ignores punctuation, so asyncpg sends
@@ -152,7 +153,7 @@ func encoding(v string) (string, error) {
 	return "", errorf(featureNotSupported, "Tarn supports only UTF8")
 }
 
-// dateStyle accepts ISO with any field order, which matters only for input such as 01/02/03. Tarn rejects that.
+// dateStyle accepts ISO with any field order, which matters only for input such as 01/02/03.
 func dateStyle(v string) (string, error) {
 	orders := map[string]string{
 		"MDY":         "MDY",
@@ -205,15 +206,11 @@ func timeout(v string) (string, error) {
 
 // parseDuration parses milliseconds, or a number with a unit: 500, 5s, 2min.
 func parseDuration(text string) (time.Duration, error) {
-	number := strings.TrimRightFunc(text, unicode.IsLetter)
-	unit := slices.IndexFunc(timeUnits, func(u timeUnit) bool { return u.name == cmp.Or(text[len(number):], "ms") })
-	n, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
-	if err == nil && unit >= 0 {
-		if millis := math.Round(n * timeUnits[unit].size.Seconds() * 1000); millis >= 0 && millis <= math.MaxInt32 {
-			return time.Duration(millis) * time.Millisecond, nil
-		}
+	d, err := span.ParseTimeout(text)
+	if err != nil || d > math.MaxInt32*time.Millisecond {
+		return 0, errorf(invalidParameter, "it must be a duration such as 30s, of at most 24d")
 	}
-	return 0, errorf(invalidParameter, "it must be a duration such as 30s, of at most 24d")
+	return d.Round(time.Millisecond), nil
 }
 
 func zoneName(v string) (string, error) {
@@ -230,9 +227,9 @@ func parseZone(v string) (name string, zone *time.Location, err error) {
 	}
 
 	abbreviation := max(strings.IndexByte(v, '>')+1, len(v)-len(strings.TrimLeftFunc(v, unicode.IsLetter)))
-	west, isPOSIX := value.ParseOffset(v[abbreviation:])
+	west, isPOSIX := convert.ParseOffset(v[abbreviation:])
 	if !isPOSIX {
-		west, isPOSIX = value.ParseOffset("+" + v[abbreviation:])
+		west, isPOSIX = convert.ParseOffset("+" + v[abbreviation:])
 	}
 
 	switch {

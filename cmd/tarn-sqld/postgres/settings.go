@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
 )
 
@@ -150,6 +151,9 @@ func (s *settings) parse(name, v string) (string, error) {
 			WithHint("tarn access explain USER TABLE shows the access of another user")
 	}
 
+	if name == "datestyle" && strings.EqualFold(v, "ISO") { // it keeps the order of the fields
+		v = cmp.Or(s.get(name), v)
+	}
 	canonical, err := d.parse(v)
 	if err != nil {
 		e := coded(err)
@@ -194,4 +198,15 @@ func (s *settings) zone() *time.Location {
 func (s *settings) style() value.Style {
 	digits, _ := strconv.Atoi(s.get("extra_float_digits")) // set has checked it
 	return value.Style{Zone: s.zone(), ISOIntervals: s.get("intervalstyle") == "iso_8601", ExtraFloatDigits: digits}
+}
+
+func (s *settings) dateOrder() convert.DateOrder {
+	return value.DateOrder(s.get("datestyle"))
+}
+
+// inputRules returns the rules for parameters and the rows of COPY.
+func (s *settings) inputRules() convert.Rules {
+	rules := value.Rules(s.zone())
+	rules.DateOrder = s.dateOrder()
+	return rules
 }

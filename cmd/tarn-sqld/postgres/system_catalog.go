@@ -10,8 +10,8 @@ import (
 )
 
 // planCatalog plans a query of the system catalogs.
-func (s *session) planCatalog(st syntax.Statement, parameters wire.Parameters) job {
-	signals, misplaced := countSignals(st)
+func (s *session) planCatalog(st syntax.Stmt, parameters wire.Parameters) job {
+	calls, misplaced := countEffects(st)
 	return job{
 		verb: "SELECT",
 		schema: func(ctx context.Context) (*arrow.Schema, error) {
@@ -19,14 +19,14 @@ func (s *session) planCatalog(st syntax.Statement, parameters wire.Parameters) j
 			if err != nil {
 				return nil, err
 			}
-			found, err := s.node.Schema(ctx, s.catalog(s.settings.current).Statement(query, parameters))
+			found, err := sendNarrowing(ctx, s.node.Schema, s.catalog(s.settings.current).Statement(query, parameters))
 			if err != nil {
 				return nil, err
 			}
 			if misplaced != nil {
 				return nil, misplaced
 			}
-			return signaledSchema(found, signals)
+			return schemaAfterEffects(found, calls)
 		},
 		open: func(ctx context.Context) (source, error) {
 			if misplaced != nil {
@@ -44,14 +44,25 @@ func (s *session) planCatalog(st syntax.Statement, parameters wire.Parameters) j
 			if err != nil {
 				return nil, err
 			}
-			columns, err := signaledSchema(rows.Schema(), signals)
+			columns, err := schemaAfterEffects(rows.Schema(), calls)
 			if err != nil {
 				rows.Close()
 				return nil, err
 			}
-			return signalingRows{rows, columns, ctx, s.node}, nil
+			return effectRows{rows, columns, ctx, s}, nil
 		},
 	}
+}
+
+// translateCatalogPlan is translatePlan for a query of the system catalogs that calls no function.
+func (s *session) translateCatalogPlan(
+	ctx context.Context, st syntax.Stmt, parameters wire.Parameters,
+) (queryPlan, error) {
+	st, err := s.translate(ctx, st, parameters)
+	if err != nil {
+		return queryPlan{}, err
+	}
+	return queryPlan{sql: s.catalog(s.settings.current).Statement(st, parameters).SQL, readsCatalogs: true}, nil
 }
 
 func (s *session) catalog(settings map[string]string) *catalog.Catalog {
@@ -60,6 +71,9 @@ func (s *session) catalog(settings map[string]string) *catalog.Catalog {
 		User:     s.settings.user,
 		Database: s.settings.database,
 		Settings: settings,
+	}
+	if s.hasTemporary {
+		described.TemporarySchema = s.key.Schema()
 	}
 	return &catalog.Catalog{Node: s.node, Session: described, TimeZone: s.settings.zone().String()}
 }

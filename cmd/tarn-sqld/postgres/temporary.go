@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/catalog"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"google.golang.org/grpc/metadata"
 )
@@ -37,43 +37,38 @@ func (s *session) newKey(token string) {
 	s.ctx = metadata.AppendToOutgoingContext(s.ctx, wire.SessionHeader, string(s.key))
 }
 
-// createdTemporary strips TEMP or TEMPORARY from a CREATE of a temporary table or view. A name in pg_temp needs no such
-// keyword. It returns false for other statements.
-func (s *session) createdTemporary(st syntax.Statement) (syntax.Statement, bool) {
-	if !st.Is(0, "create") {
-		return st, false
+// createsTemporary reports whether a statement creates a temporary table or view. A name in pg_temp needs no TEMP.
+func (s *session) createsTemporary(st syntax.Stmt) bool {
+	create, ok := st.(*syntax.Utility)
+	if !ok || create.Verb != "CREATE" {
+		return false
 	}
-	first := 1
-	if st.Is(first, "or", "replace") {
-		first += 2
+	if slices.ContainsFunc(create.Parts, isClause(syntax.OpaqueTemporary)) {
+		return create.Object == "TABLE" || create.Object == "VIEW" || create.Object == "SEQUENCE"
 	}
-	i := first
-	if st.Is(i, "local") || st.Is(i, "global") {
-		i++
-	}
-	if (st.Is(i, "temp") || st.Is(i, "temporary")) && (st.Is(i+1, "table") || st.Is(i+1, "view")) {
-		return syntax.First(st.Until(first).String() + " " + st.From(i+1).String()), true
-	}
-
-	st = syntax.First(st.String()) // resolve puts a schema into the token of its table
-	name := catalog.NewName(st)
-	return st, name > 0 && st.Tokens[name].Name() == s.key.Schema()
+	return create.Created() != nil && create.Created().Schema() == s.key.Schema()
 }
 
-// createTemporary plans CREATE TEMP TABLE or VIEW, given the statement without the TEMP keyword.
-func (s *session) createTemporary(st syntax.Statement, parameters wire.Parameters) (job, error) {
-	name := catalog.NewName(st)
-	schema := s.key.Schema()
-	switch {
-	case name == 0:
-		return job{}, errorf(syntaxError, "the name of the temporary table is missing")
-	case name+1 == len(st.Tokens) || !st.Tokens[name+1].IsSymbol("."):
-		st.Tokens[name].Text = schema + "." + st.Tokens[name].Text
-	case st.Tokens[name].Name() != schema: // it was pg_temp
-		return job{}, errorf(invalidTable, "a temporary table cannot be in the schema %q", st.Tokens[name].Name()).
-			WithHint("remove the schema")
+// startsWithCreateTemp recognizes the creation of a temporary table or view in a statement that has no valid tree.
+func startsWithCreateTemp(st syntax.Statement) bool {
+	temp, hasTemp := st.FindKeyword("temp", "temporary")
+	kind, _ := st.FindKeyword("table", "view")
+	return st.Verb() == "CREATE" && hasTemp && temp < kind
+}
+
+// isClause returns a test for the clauses of some kinds.
+func isClause(kinds ...syntax.OpaqueKind) func(syntax.Node) bool {
+	return func(n syntax.Node) bool {
+		clause, ok := n.(*syntax.Opaque)
+		return ok && slices.Contains(kinds, clause.Kind)
 	}
-	if err := keepRows(st); err != nil {
+}
+
+// createTemporary plans a statement for which createsTemporary is true.
+func (s *session) createTemporary(st parsedStatement, parameters wire.Parameters) (job, error) {
+	tree := st.tree.(*syntax.Utility)
+	isDroppedOnCommit := slices.ContainsFunc(tree.Parts, isClause(syntax.OpaqueDropOnCommit))
+	if err := placeInSchema(tree, s.key.Schema()); err != nil {
 		return job{}, err
 	}
 
@@ -83,22 +78,83 @@ func (s *session) createTemporary(st syntax.Statement, parameters wire.Parameter
 		if err := s.openTemporary(ctx); err != nil {
 			return "", err
 		}
+		if isDroppedOnCommit {
+			return s.createUntilCommit(ctx, wire.JoinName(s.key.Schema(), tree.Created().Name()), create)
+		}
 		return create(ctx)
 	}
 	return work, nil
 }
 
-// keepRows removes ON COMMIT PRESERVE ROWS, which is the only supported behavior.
-func keepRows(st syntax.Statement) error {
-	for i := range st.Tokens {
-		switch {
-		case st.Is(i, "on", "commit", "preserve", "rows"):
-			st.Replace(i, 4, "")
-		case st.Is(i, "on", "commit", "drop") || st.Is(i, "on", "commit", "delete"):
-			return errorf(featureNotSupported, "ON COMMIT %s is not supported", st.Word(i+2)).
-				WithHint("DROP TABLE removes the temporary table; so does the end of the session")
+// createUntilCommit creates a table with ON COMMIT DROP. It notes the table's id, because the name may belong to
+// another table by the commit, or already does in CREATE TABLE IF NOT EXISTS.
+func (s *session) createUntilCommit(
+	ctx context.Context, name string, create func(context.Context) (string, error),
+) (string, error) {
+	before, err := s.node.Find(ctx, name)
+	if err != nil {
+		return "", err
+	}
+	tag, err := create(ctx)
+	if err != nil {
+		return "", err
+	}
+	after, err := s.node.Find(ctx, name)
+	if err != nil {
+		return "", err
+	}
+
+	for _, t := range after.Tables {
+		if !slices.ContainsFunc(before.Tables, func(old wire.TableInfo) bool { return old.ID == t.ID }) {
+			s.tx.droppedOnCommit = append(s.tx.droppedOnCommit, t.ID)
 		}
 	}
+	return tag, nil
+}
+
+// dropOnCommit drops the tables with ON COMMIT DROP that still exist, as the last statements of the transaction.
+func (s *session) dropOnCommit(ctx context.Context) error {
+	if len(s.tx.droppedOnCommit) == 0 {
+		return nil
+	}
+	if s.tx.node != nil {
+		ctx = s.tx.node.In(ctx)
+	}
+	list, err := s.node.List(ctx)
+	if err != nil {
+		return err
+	}
+
+	for _, t := range list.Tables {
+		if !wire.IsTemporary(t.Name) || !slices.Contains(s.tx.droppedOnCommit, t.ID) {
+			continue
+		}
+		drop := syntax.NewUtility("DROP TABLE", syntax.NewTable(wire.SplitName(t.Name)), syntax.NewKeywords("CASCADE"))
+		if _, err := s.node.SQL(ctx, syntax.Format(drop)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// placeInSchema turns CREATE TEMP into a plain CREATE in the session's temporary schema.
+func placeInSchema(create *syntax.Utility, schema string) error {
+	switch table := create.Created(); {
+	case table == nil:
+		return errorf(syntaxError, "the name of the temporary table is missing")
+	case table.Schema() == "":
+		table.Path = slices.Insert(table.Path, 0, syntax.NewIdent(schema))
+	case table.Schema() != schema: // resolve has replaced pg_temp
+		return errorf(invalidTable, "a temporary table cannot be in the schema %q", table.Schema()).
+			WithHint("remove the schema")
+	}
+
+	if slices.ContainsFunc(create.Parts, isClause(syntax.OpaqueDeleteRows)) {
+		return errorf(featureNotSupported, "%s is not supported", syntax.OpaqueDeleteRows).
+			WithHint("use ON COMMIT DROP, or TRUNCATE the table")
+	}
+	isForSession := isClause(syntax.OpaqueTemporary, syntax.OpaquePreserveRows, syntax.OpaqueDropOnCommit)
+	create.Parts = slices.DeleteFunc(create.Parts, isForSession)
 	return nil
 }
 
@@ -125,7 +181,8 @@ func (s *session) openTemporary(ctx context.Context) error {
 }
 
 func (s *session) createSchema(ctx context.Context) error {
-	_, err := s.node.SQL(ctx, "CREATE SCHEMA IF NOT EXISTS "+s.key.Schema())
+	create := syntax.NewUtility("CREATE SCHEMA IF NOT EXISTS", syntax.NewTable(s.key.Schema()))
+	_, err := s.node.SQL(ctx, syntax.Format(create))
 	return err
 }
 
@@ -142,7 +199,8 @@ func (s *Server) hasSession(schema string) bool {
 }
 
 func (s *session) dropSchema(ctx context.Context, schema string) error {
-	_, err := s.node.SQL(ctx, "DROP SCHEMA IF EXISTS "+schema+" CASCADE")
+	name := syntax.NewColumn(schema)
+	_, err := s.node.SQL(ctx, syntax.Format(syntax.NewStatement("DROP SCHEMA IF EXISTS $1 CASCADE", name)))
 	return err
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -20,28 +21,35 @@ const (
 // transaction is the session's transaction. Outside of a block it is implicit, and ends with the Query or Sync message.
 //
 // It starts on the node only when a statement needs it: many clients begin blocks that they never use, and an implicit
-// transaction's only statement runs in autocommit mode.
+// transaction's only statement runs in autocommit mode. At READ COMMITTED, so do all queries before the first write.
 type transaction struct {
 	status     byte
 	started    time.Time           // of the block; zero: none
 	continues  bool                // more statements may follow the running one in the implicit transaction
 	node       *client.Transaction // nil: not begun
 	written    bool                // a statement has changed tables in node
+	hasQueried bool                // it is too late to change the characteristics
+	part       int                 // of the long INSERT that is running, from 1; 0: none
+	inserts    insertRun
 	before     settings
 	savepoints []savepoint
+
+	droppedOnCommit []string // the ids of temporary tables
 }
 
 // savepoint has the session's state at SAVEPOINT. The node keeps the state of the tables.
 type savepoint struct {
 	name     string
 	settings settings
-	portals  int // session.opened
-	copies   int // of the settings, in this savepoint and the earlier ones
+	portals  int    // session.opened
+	copies   int    // of the settings, in this savepoint and the earlier ones
+	onNode   string // its unique name there; "": the node's transaction had not begun
 }
 
 const (
 	maxSavepoints     = 1000
 	maxSettingsCopies = 100
+	maxSavepointName  = 128 // bytes
 )
 
 // restart begins the next implicit transaction.
@@ -58,9 +66,11 @@ func (s *session) restart() {
 }
 
 // within returns a context that runs calls to the node in the session's transaction. It begins that transaction on the
-// node if the statement is not its only one.
+// node if the statement is not its only one, and needs the transaction's snapshot.
 func (s *session) within(ctx context.Context) (context.Context, error) {
-	if s.tx.node == nil && (s.tx.status == active || (s.tx.status == idle && s.tx.continues)) {
+	hasOthers := s.tx.status == active || (s.tx.status == idle && s.tx.continues)
+	s.tx.hasQueried = s.tx.hasQueried || hasOthers
+	if s.tx.node == nil && hasOthers && s.needsSnapshot() {
 		begun, err := s.node.Begin(ctx)
 		if err != nil {
 			return nil, err
@@ -73,9 +83,24 @@ func (s *session) within(ctx context.Context) (context.Context, error) {
 	return s.tx.node.In(ctx), nil
 }
 
+// needsSnapshot reports whether all further statements of the transaction must read the same snapshot. A write always
+// reads the snapshot against which its commit is checked, so it cannot overwrite a change that it has not seen.
+func (s *session) needsSnapshot() bool {
+	level := s.settings.get("transaction_isolation")
+	return s.tx.written || level == "repeatable read" || level == "serializable"
+}
+
 // commit ends the transaction, or rolls it back if it cannot be committed.
 func (s *session) commit(ctx context.Context) error {
 	s.closePortals(func(p *portal) bool { return !p.hold })
+	if err := s.endInserts(ctx); err != nil {
+		s.rollback()
+		return err
+	}
+	if err := s.dropOnCommit(ctx); err != nil {
+		s.rollback()
+		return err
+	}
 	if s.tx.node != nil {
 		if err := s.tx.node.Commit(ctx); err != nil {
 			s.rollback()
@@ -89,13 +114,21 @@ func (s *session) commit(ctx context.Context) error {
 // rollback ends the transaction without its changes, even if the client is gone.
 func (s *session) rollback() {
 	s.closePortals(func(p *portal) bool { return !p.hold || p.number > s.openedBefore })
+	s.discardChanges()
+	s.settings = s.tx.before
+	s.restart()
+}
+
+// discardChanges rolls back the node's transaction, if it has begun.
+func (s *session) discardChanges() {
+	s.tx.inserts.discard()
 	if s.tx.node != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(s.ctx), dropTime)
 		defer cancel()
 		_ = s.tx.node.Rollback(ctx) // on failure, the node times the transaction out
 	}
-	s.settings = s.tx.before
-	s.restart()
+	s.tx.node = nil
+	s.tx.written = false
 }
 
 // abort handles an error: it rolls back an implicit transaction, and marks a block as failed.
@@ -149,6 +182,8 @@ func (s *session) save(ctx context.Context, name string) error {
 	switch {
 	case s.tx.status == idle:
 		return errNoBlock
+	case len(name) > maxSavepointName:
+		return errorf(limitExceeded, "a savepoint name has %d bytes; the limit is %d", len(name), maxSavepointName)
 	case len(s.tx.savepoints) == maxSavepoints:
 		return errorf(limitExceeded, "a transaction can have at most %d savepoints", maxSavepoints).
 			WithHint("RELEASE SAVEPOINT %s", s.tx.savepoints[0].name)
@@ -162,10 +197,14 @@ func (s *session) save(ctx context.Context, name string) error {
 	if _, err := s.within(ctx); err != nil {
 		return err
 	}
-	if err := s.tx.node.Save(ctx, name); err != nil {
-		return err
+	saved := savepoint{name: strings.Clone(name), settings: s.settings, portals: s.opened, copies: copies}
+	if s.tx.node != nil {
+		saved.onNode = strconv.Itoa(len(s.tx.savepoints))
+		if err := s.tx.node.Save(ctx, saved.onNode); err != nil {
+			return err
+		}
 	}
-	s.tx.savepoints = append(s.tx.savepoints, savepoint{strings.Clone(name), s.settings, s.opened, copies})
+	s.tx.savepoints = append(s.tx.savepoints, saved)
 	return nil
 }
 
@@ -187,8 +226,14 @@ func (s *session) release(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+	released := s.tx.savepoints[i:]
 	s.tx.savepoints = s.tx.savepoints[:i]
-	return s.tx.node.Release(ctx, name)
+	for _, saved := range released {
+		if saved.onNode != "" {
+			return s.tx.node.Release(ctx, saved.onNode)
+		}
+	}
+	return nil
 }
 
 // rollbackTo rolls back to a savepoint, which also recovers an aborted transaction.
@@ -198,8 +243,11 @@ func (s *session) rollbackTo(ctx context.Context, name string) error {
 		return err
 	}
 	saved := s.tx.savepoints[i]
-	s.closePortals(func(p *portal) bool { return p.number > saved.portals && p.rows != nil })
-	if err := s.tx.node.RollbackTo(ctx, name); err != nil {
+	s.closePortals(func(p *portal) bool { return p.started > saved.portals })
+	s.tx.inserts.discard() // all earlier rows were sent before the savepoint
+	if saved.onNode == "" {
+		s.discardChanges()
+	} else if err := s.tx.node.RollbackTo(ctx, saved.onNode); err != nil {
 		return err
 	}
 

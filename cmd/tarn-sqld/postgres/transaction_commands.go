@@ -2,83 +2,49 @@ package postgres
 
 import (
 	"context"
-	"strings"
 
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// begin plans BEGIN and START TRANSACTION. Earlier statements of the implicit transaction become part of the block.
-func (s *session) begin(st syntax.Statement) (job, error) {
-	tag := "BEGIN"
-	if st.Is(0, "start") {
-		tag = "START TRANSACTION"
+// controlTransaction plans a transaction control statement.
+func (s *session) controlTransaction(c *syntax.TransactionCommand) job {
+	switch c.Action {
+	case syntax.Begin:
+		return s.begin(c)
+	case syntax.Savepoint:
+		return savepointCommand(c, s.save)
+	case syntax.Release:
+		return savepointCommand(c, s.release)
+	case syntax.RollbackTo:
+		return savepointCommand(c, s.rollbackTo)
 	}
-	modes, err := parseModes(tag, afterNoise(st))
-	return command(tag, func() error {
+	return s.end(c.Tag, c.Chain)
+}
+
+// begin plans BEGIN and START TRANSACTION. Earlier statements of the implicit transaction become part of the block.
+func (s *session) begin(c *syntax.TransactionCommand) job {
+	return command(c.Tag, func() error {
 		if s.tx.status != idle {
 			s.warn(activeTransaction, "there is already a transaction in progress")
 		}
 		s.tx.begin()
-		return s.changeModes(modes, "", true)
-	}), err
+		return s.changeModes(c.Modes, true)
+	})
 }
 
-// afterNoise returns the tokens after a statement's first keyword and an optional WORK or TRANSACTION.
-func afterNoise(st syntax.Statement) syntax.Statement {
-	if st.Is(1, "work") || st.Is(1, "transaction") {
-		return st.From(2)
-	}
-	return st.From(1)
-}
-
-// mode is a value of one of the characteristics.
-type mode struct{ name, value string }
-
-var transactionModes = map[string]mode{
-	"isolation level serializable":     {"transaction_isolation", "serializable"},
-	"isolation level repeatable read":  {"transaction_isolation", "repeatable read"},
-	"isolation level read committed":   {"transaction_isolation", "read committed"},
-	"isolation level read uncommitted": {"transaction_isolation", "read uncommitted"},
-	"read only":                        {"transaction_read_only", "on"},
-	"read write":                       {"transaction_read_only", "off"},
-	"deferrable":                       {"transaction_deferrable", "on"},
-	"not deferrable":                   {"transaction_deferrable", "off"},
-}
-
-// parseModes parses a list of transaction modes, in which commas are optional.
-func parseModes(command string, list syntax.Statement) (parsed []mode, err error) {
-	for len(list.Tokens) > 0 {
-		before := len(parsed)
-		for words, m := range transactionModes {
-			if words := strings.Fields(words); list.Is(0, words...) {
-				parsed = append(parsed, m)
-				list = list.From(len(words))
-			}
-		}
-		if len(parsed) == before {
-			return nil, unexpected(command, list)
-		}
-		if list.IsSymbol(0, ",") {
-			list = list.From(1)
-		}
-	}
-	return parsed, nil
-}
-
-// setModes plans SET TRANSACTION and, with the prefix default_, SET SESSION CHARACTERISTICS.
-func (s *session) setModes(list syntax.Statement, prefix string, local bool) (job, error) {
-	modes, err := parseModes("SET TRANSACTION", list)
+// setModes plans SET TRANSACTION and SET SESSION CHARACTERISTICS.
+func (s *session) setModes(c *syntax.SetTransactionCommand) job {
 	return command("SET", func() error {
-		if local {
+		if c.Local {
 			s.warnOutside("SET TRANSACTION")
 		}
-		return s.changeModes(modes, prefix, local)
-	}), err
+		return s.changeModes(c.Modes, c.Local)
+	})
 }
 
-func (s *session) changeModes(modes []mode, prefix string, local bool) error {
+func (s *session) changeModes(modes []syntax.TransactionMode, local bool) error {
 	for _, m := range modes {
-		if err := s.changeSetting(prefix+m.name, m.value, local); err != nil {
+		if err := s.changeSetting(m.Setting, m.Value, local); err != nil {
 			return err
 		}
 	}
@@ -93,18 +59,7 @@ func (s *session) warnOutside(command string) {
 }
 
 // end plans COMMIT and ROLLBACK, which tag names.
-func (s *session) end(tag string, st syntax.Statement) (job, error) {
-	rest := afterNoise(st)
-	chain := len(rest.Tokens) == 2 && rest.Is(0, "and", "chain")
-	switch {
-	case tag == "ROLLBACK" && rest.Is(0, "to"):
-		j, err := savepointCommand(tag, rest.From(1), s.rollbackTo)
-		j.always = true
-		return j, err
-	case len(rest.Tokens) > 0 && !chain && (len(rest.Tokens) != 3 || !rest.Is(0, "and", "no", "chain")):
-		return job{}, unexpected(tag, rest)
-	}
-
+func (s *session) end(tag string, chain bool) job {
 	return job{always: true, do: func(ctx context.Context) (string, error) {
 		switch {
 		case s.tx.status == idle && chain:
@@ -129,19 +84,14 @@ func (s *session) end(tag string, st syntax.Statement) (job, error) {
 			}
 		}
 		return tag, nil
-	}}, nil
+	}}
 }
 
-// savepointCommand plans a command whose remaining tokens are [SAVEPOINT] name.
-func savepointCommand(tag string, rest syntax.Statement, do func(ctx context.Context, name string) error) (job, error) {
-	if len(rest.Tokens) > 1 && rest.Is(0, "savepoint") {
-		rest = rest.From(1)
-	}
-	if len(rest.Tokens) != 1 || rest.Tokens[0].Name() == "" {
-		return job{}, errorf(syntaxError, "%s needs the name of a savepoint", tag)
-	}
+// savepointCommand plans SAVEPOINT, RELEASE or ROLLBACK TO.
+func savepointCommand(c *syntax.TransactionCommand, do func(ctx context.Context, name string) error) job {
 	return job{
 		outside: true,
-		do:      func(ctx context.Context) (string, error) { return tag, do(ctx, rest.Tokens[0].Name()) },
-	}, nil
+		always:  c.Action == syntax.RollbackTo,
+		do:      func(ctx context.Context) (string, error) { return c.Tag, do(ctx, c.Savepoint) },
+	}
 }

@@ -66,7 +66,7 @@ func (s *service) engineFor(statement wire.Forwarded) *lake.Engine {
 	if statement.Postgres == nil {
 		return s.engine
 	}
-	return catalog.Extend(s.engine, *statement.Postgres)
+	return catalog.Extend(s.engine, *statement.Postgres, statement.Tables)
 }
 
 // maxSend limits the size of a Flight message, in bytes, as on a node.

@@ -1,6 +1,6 @@
 // Package worker is the process in which a node runs the statements of one user in DuckDB.
 //
-// It serves Arrow Flight to the node on one inherited connection, and reads tables from the node on another. It has no
+// It serves Arrow Flight to the node on one inherited connection, and reads tables from the node on others. It has no
 // credentials, except for an id that gives it the user's rights while a statement runs. It has no state, so it may be
 // killed at any time.
 package worker
@@ -11,6 +11,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -28,10 +29,10 @@ import (
 // maxStatement limits a message with a statement and its rows, in bytes. The node has already accounted for them.
 const maxStatement = 64 << 20
 
-// The file descriptors of the two connections inherited from the parent node.
+// The file descriptors of the connections inherited from the parent node.
 const (
 	serveFD = 3 // for calls of the node
-	nodeFD  = 4 // for calls to the node
+	nodeFD  = 4 // the first of TARN_NODE_SOCKETS, for calls to the node
 )
 
 // startBytes is DuckDB's memory limit until the first statement brings the user's share.
@@ -56,17 +57,16 @@ func run(o duck.Options) error {
 	}
 	defer db.Close()
 
-	toNode, err := inherit.Conn(nodeFD)
-	if err != nil {
-		return fmt.Errorf("no inherited connection: without \"serve\", this program must be started by a node: %w", err)
+	sockets, _ := strconv.Atoi(os.Getenv("TARN_NODE_SOCKETS"))
+	var nodes []*client.Client
+	for i := range max(1, sockets) {
+		node, err := dialNode(nodeFD + i)
+		if err != nil {
+			return err
+		}
+		defer node.Close()
+		nodes = append(nodes, node)
 	}
-
-	patience := client.WithDialTimeout(time.Minute) // a busy node is slow, and a dead node closes the connection
-	node, err := client.Dial(context.Background(), "127.0.0.1:0", client.WithConnection(toNode), patience)
-	if err != nil {
-		return err
-	}
-	defer node.Close()
 
 	fromNode, err := inherit.Conn(serveFD)
 	if err != nil {
@@ -76,13 +76,27 @@ func run(o duck.Options) error {
 	s := grpc.NewServer(
 		grpc.ForceServerCodecV2(wire.Codec()),
 		grpc.MaxRecvMsgSize(maxStatement),
+		grpc.ConnectionTimeout(inherit.HandshakeTimeout),
+		// fixed, and so without pings
+		grpc.InitialWindowSize(wire.ReadAhead), grpc.InitialConnWindowSize(wire.ReadAhead),
+		grpc.NumStreamWorkers(uint32(o.Threads)), // reused, because their stacks have grown already
 		grpc.UnaryInterceptor(contain.Unary),
 		grpc.StreamInterceptor(contain.Stream),
 	)
-	flight.RegisterFlightServiceServer(s, &service{db: db, engine: lake.New(db, node)})
+	flight.RegisterFlightServiceServer(s, &service{db: db, engine: lake.New(db, nodes[0], nodes[1:]...)})
 	_ = s.Serve(inherit.Listener(fromNode)) // always ends with an error
 	s.Stop()
 	return nil
+}
+
+func dialNode(fd int) (*client.Client, error) {
+	conn, err := inherit.Conn(fd)
+	if err != nil {
+		return nil, fmt.Errorf("no inherited connection: without \"serve\", this program must be started by a node: %w",
+			err)
+	}
+	patience := client.WithDialTimeout(inherit.HandshakeTimeout)
+	return client.Dial(context.Background(), "127.0.0.1:0", client.WithConnection(conn), patience)
 }
 
 // Grace periods for a canceled statement.

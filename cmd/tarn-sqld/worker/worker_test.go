@@ -117,7 +117,7 @@ func TestEscapedStatements(t *testing.T) {
 	n.hold(tx.In(t.Context()), "ana", "SELECT 'secret statement', * FROM notes, range(1000000000)")
 	n.ask("ana", "COPY (SELECT 'secret file') TO '"+n.spillDir("ana")+"/rows.csv'")
 	scan := n.textOf("ana", `regexp_extract(arg_min(message, timestamp), `+
-		`'tarn_scan\(\d+\)') FROM duckdb_logs WHERE message LIKE 'CREATE%tarn_scan%'`)
+		`'tarn_scan\(\d+, 0\)') FROM duckdb_logs WHERE message LIKE 'CREATE%tarn_scan%'`)
 
 	probes := []string{"SELECT message FROM duckdb_logs", "FROM " + scan}
 	if sidecar.LandlockABI() > 0 {

@@ -68,6 +68,10 @@ type TableError struct {
 	Table    string // SCHEMA.TABLE
 	Err      error
 	IsRecopy bool // a new copy corrects the table; otherwise it stops
+
+	// Reassigned has the column names that the change has given to other columns, each with the earlier name of that
+	// column, or "" if it is new. Only a source whose tables have no id sets it.
+	Reassigned map[string]string
 }
 
 // Error implements error.

@@ -83,6 +83,59 @@ func TestMySQLRenameWithNewType(t *testing.T) {
 	p.awaitEqual("granted")
 }
 
+func TestMySQLRenameWithNewTypeUnderConditions(t *testing.T) {
+	p, _ := mysqlPair(t, `CREATE TABLE guarded (id int PRIMARY KEY, a int, b text);
+		CREATE TABLE viewed (id int PRIMARY KEY, a text, b text);
+		INSERT INTO guarded VALUES (1, 2, '1'); INSERT INTO viewed TABLE guarded`)
+	p.follow()
+	p.define("CREATE POLICY own ON shop.guarded USING (a = 1)", "ALTER TABLE shop.viewed SET (changes = '1 day')",
+		"CREATE MATERIALIZED VIEW of_a AS SELECT count(a) FROM shop.viewed",
+		"CREATE MATERIALIZED VIEW of_id AS SELECT sum(id) FROM shop.viewed")
+	name := wire.WebhookName{Table: "shop.viewed", Name: "w"}
+	webhooktest.NewReceiver(t, p.Client, wire.CreateWebhook{WebhookName: name, Where: "a = '1'"})
+
+	p.exec("ALTER TABLE guarded DROP a, CHANGE b a int")
+	p.awaitState("guarded", wire.SyncStopped, `policy "own"`)
+	p.await("SELECT a FROM shop.guarded", "2")
+
+	p.exec("ALTER TABLE viewed DROP a, CHANGE b a int")
+	p.await("SELECT a FROM shop.viewed", "1")
+	p.await("SELECT * FROM of_id", "1")
+	p.await("SELECT state FROM system.webhooks", "stopped")
+	if rows, err := p.query("SELECT * FROM of_a"); err == nil {
+		t.Errorf("the view of the dropped column returns %v", rows)
+	}
+
+	p.program.Kill()
+	p.define("DROP POLICY own ON shop.guarded")
+	p.start()
+	p.awaitEqual("guarded")
+}
+
+// The catalog shows the same names in the same order before and after the change.
+func TestMySQLReassignedNames(t *testing.T) {
+	p, _ := mysqlPair(t, `CREATE TABLE guarded (id int PRIMARY KEY, a int, b text);
+		CREATE TABLE viewed LIKE guarded; CREATE TABLE secret LIKE guarded;
+		INSERT INTO guarded VALUES (1, 2, '7'); INSERT INTO viewed TABLE guarded; INSERT INTO secret TABLE guarded`)
+	p.follow("--exclude-columns", "secret.b")
+	p.define("CREATE POLICY own ON shop.guarded USING (a = 7)", "ALTER TABLE shop.viewed SET (changes = '1 day')",
+		"CREATE MATERIALIZED VIEW of_a AS SELECT sum(a) FROM shop.viewed")
+	const change = " DROP a, CHANGE b a int, ADD b text"
+
+	p.exec("ALTER TABLE guarded" + change)
+	p.awaitState("guarded", wire.SyncStopped, `policy "own"`)
+	p.await("SELECT a FROM shop.guarded", "2")
+
+	p.exec("ALTER TABLE secret" + change)
+	p.await("SELECT * FROM shop.secret", "1")
+
+	p.exec("ALTER TABLE viewed" + change)
+	p.await("SELECT a FROM shop.viewed", "7")
+	if rows, err := p.query("SELECT * FROM of_a"); err == nil {
+		t.Errorf("the view of the dropped column returns %v", rows)
+	}
+}
+
 func TestPostgresRenamedTable(t *testing.T) {
 	p, _ := postgresPair(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
 	testRenamedTable(t, p)

@@ -65,6 +65,30 @@ func (t *followed) altered(specs []*ast.AlterTableSpec, mode dialect.SQLMode) (*
 	return a.relation, nil
 }
 
+// reassigned returns cdc.TableError.Reassigned for an ALTER TABLE. For "DROP a, CHANGE b a INT, ADD b TEXT", after
+// which the catalog shows the same names as before, it is {"a": "b", "b": ""}.
+func (r *relation) reassigned(specs []*ast.AlterTableSpec) map[string]string {
+	origins := map[string]string{}
+	assign := func(name, origin string) {
+		if i := r.index(name); i >= 0 && !strings.EqualFold(name, origin) {
+			origins[r.Columns[i].Name] = origin
+		}
+	}
+	for _, spec := range specs {
+		switch spec.Tp {
+		case ast.AlterTableRenameColumn:
+			assign(spec.NewColumnName.Name.O, spec.OldColumnName.Name.O)
+		case ast.AlterTableChangeColumn:
+			assign(spec.NewColumns[0].Name.Name.O, spec.OldColumnName.Name.O)
+		case ast.AlterTableAddColumns:
+			for _, def := range spec.NewColumns {
+				assign(def.Name.Name.O, "")
+			}
+		}
+	}
+	return origins
+}
+
 func (a *alteration) setOptions(options []*ast.TableOption) error {
 	for _, o := range options {
 		switch {

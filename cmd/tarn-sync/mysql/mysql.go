@@ -8,9 +8,9 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 	protocol "github.com/go-mysql-org/go-mysql/mysql"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
-	files "github.com/tarnlake/tarn/format/files/source"
 )
 
 type source struct {
@@ -64,7 +64,7 @@ func (s *source) query(ctx context.Context, statement string) (rows [][]string, 
 func (s *source) Identity(context.Context) (string, error) { return "mysql " + s.database, nil }
 
 func (*source) Appender(c cdc.Column, b array.Builder) func([]byte) error {
-	appendText := files.TextAppender(b)
+	appendText := convert.Load.Appender(b)
 	return func(cell []byte) error { return explainLoss(c, cell, appendText(cell)) }
 }
 

@@ -239,7 +239,7 @@ func (l *log) alter(s statement, n *ast.AlterTableStmt) error {
 	}
 	next, err := t.altered(n.Specs, s.mode)
 	if err != nil {
-		return cdc.Recopy(t.fullName(), "%w", err)
+		return &cdc.TableError{Table: t.fullName(), Err: err, IsRecopy: true, Reassigned: t.reassigned(n.Specs)}
 	}
 	if definition := next.table(); string(definition.Detail) != string(t.table().Detail) {
 		l.emit(cdc.Event{Kind: cdc.Alter, Table: t.index, Definition: &definition})

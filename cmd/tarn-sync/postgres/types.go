@@ -1,16 +1,14 @@
 package postgres
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"strconv"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/jackc/pgx/v5/pgtype"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
-	files "github.com/tarnlake/tarn/format/files/source"
 )
 
 // lakeTypes has the base types that do not become VARCHAR. docs/reference/sync.md lists the same rules.
@@ -55,46 +53,11 @@ func (a attribute) lakeType() string {
 
 func (*source) Appender(_ cdc.Column, b array.Builder) func([]byte) error { return appender(b) }
 
-// appender handles the spellings of PostgreSQL that the loader does not know.
 func appender(b array.Builder) func([]byte) error {
 	if list, is := b.(*array.ListBuilder); is {
 		return listAppender(list)
 	}
-	parse := files.TextAppender(b)
-	switch b := b.(type) {
-	case *array.BooleanBuilder:
-		return func(cell []byte) error {
-			b.Append(string(cell) == "t")
-			return nil
-		}
-	case *array.Date32Builder, *array.TimestampBuilder:
-		return withEra(parse)
-	case *array.Time64Builder:
-		return func(cell []byte) error {
-			if string(cell) != "24:00:00" {
-				return parse(cell)
-			}
-			b.Append(24 * 60 * 60 * 1e6)
-			return nil
-		}
-	}
-	return parse
-}
-
-// withEra handles years before Christ: 1 BC is the year 0.
-func withEra(parse func([]byte) error) func([]byte) error {
-	return func(cell []byte) error {
-		cell, isBC := bytes.CutSuffix(cell, []byte(" BC"))
-		if !isBC {
-			return parse(cell)
-		}
-		digits, rest, _ := bytes.Cut(cell, []byte("-"))
-		year, err := strconv.Atoi(string(digits))
-		if err != nil {
-			return err
-		}
-		return parse(fmt.Appendf(nil, "%.4d-%s", 1-year, rest))
-	}
+	return convert.Rules{Mode: convert.Exact, Dialect: convert.PostgreSQL}.Appender(b)
 }
 
 func listAppender(b *array.ListBuilder) func([]byte) error {
@@ -119,39 +82,21 @@ func listAppender(b *array.ListBuilder) func([]byte) error {
 
 var errNoList = errors.New("is not a list: it has several dimensions, or a lower bound other than 1")
 
-// splitArray returns the elements of an array that PostgreSQL has printed, with nil for null. pgtype's parser needs the
-// element type, and flattens dimensions.
+// splitArray returns the elements of an array that PostgreSQL has printed, with nil for null.
 func splitArray(cell []byte, delimiter byte) (elements [][]byte, _ error) {
-	if len(cell) < 2 || cell[0] != '{' || cell[1] == '{' {
+	parsed, ok := convert.SplitArray(string(cell), delimiter)
+	if !ok {
 		return nil, errNoList
 	}
-	for rest := cell[1 : len(cell)-1]; len(rest) > 0; {
-		var element []byte
-		if rest[0] == '"' {
-			element, rest = unquote(rest[1:])
-			rest = bytes.TrimPrefix(rest, []byte{delimiter})
-		} else {
-			element, rest, _ = bytes.Cut(rest, []byte{delimiter})
-			if string(element) == "NULL" {
-				element = nil
-			}
+	for _, element := range parsed {
+		switch {
+		case element.IsArray:
+			return nil, errNoList
+		case element.IsNull:
+			elements = append(elements, nil)
+		default:
+			elements = append(elements, []byte(element.Text))
 		}
-		elements = append(elements, element)
 	}
 	return elements, nil
-}
-
-// unquote reads an element up to its closing quote.
-func unquote(quoted []byte) (element, rest []byte) {
-	element = []byte{}
-	for i := 0; i < len(quoted); i++ {
-		if quoted[i] == '"' {
-			return element, quoted[i+1:]
-		}
-		if quoted[i] == '\\' && i+1 < len(quoted) {
-			i++
-		}
-		element = append(element, quoted[i])
-	}
-	return element, nil
 }

@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // alterTable follows a cdc.Alter event.
@@ -52,9 +52,8 @@ func (s *session) fill(c *commit, t *table, column layout) error {
 	if err != nil {
 		return err
 	}
-	return c.exec(
-		fmt.Sprintf("UPDATE %s SET %s = $1", quoteTable(t.target()), expr.Col(column.fields[0].Name)), value.Column(0),
-	)
+	set := &syntax.Assignment{Column: syntax.NewPath(column.fields[0].Name), Value: &syntax.Param{Index: 1}}
+	return c.exec(&syntax.Update{Table: tableRef(t.target()), Set: []*syntax.Assignment{set}}, value.Column(0))
 }
 
 // columnChanges returns the steps from one list of columns to another. from has for each wanted column its index in

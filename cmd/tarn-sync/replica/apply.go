@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // writer collects the changes of a table, and writes them to the lake.
@@ -60,7 +61,7 @@ func (w *writer) flush(c *commit) error {
 		}
 	}
 	if w.changes.isTruncated {
-		if err := c.exec("TRUNCATE " + quoteTable(w.table.target())); err != nil {
+		if err := c.exec(syntax.NewUtility("TRUNCATE", tableRef(w.table.target()))); err != nil {
 			return err
 		}
 	}

@@ -8,10 +8,10 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
-	"github.com/tarnlake/tarn/format/files/source"
 )
 
 // builder converts rows to record batches.
@@ -28,7 +28,8 @@ type columnBuilder struct {
 	append func([]byte) error
 }
 
-// newBuilder returns a builder that parses text. cells has each field's index in a row; nil: its own index.
+// newBuilder returns a builder that parses text. cells has each field's index in a row; nil: its own index. Only a
+// source can parse its arrays, so the caller must set their append functions.
 func newBuilder(fields []schema.Field, cells []int) *builder {
 	columns := make([]arrow.Field, len(fields))
 	for i, f := range fields {
@@ -36,7 +37,10 @@ func newBuilder(fields []schema.Field, cells []int) *builder {
 	}
 	b := &builder{arrow: array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema(columns, nil))}
 	for i, column := range b.arrow.Fields() {
-		b.columns = append(b.columns, columnBuilder{column, i, source.TextAppender(column)})
+		b.columns = append(b.columns, columnBuilder{Builder: column, cell: i})
+		if !arrow.IsNested(column.Type().ID()) {
+			b.columns[i].append = convert.Load.Appender(column)
+		}
 		if cells != nil {
 			b.columns[i].cell = cells[i]
 		}

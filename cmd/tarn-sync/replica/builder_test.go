@@ -15,7 +15,9 @@ func TestStoredErrorsHaveNoValues(t *testing.T) {
 	b.table = "shop.t"
 	misfit := b.append(cdc.Row{[]byte("Zed")})
 	duplicate := fault.Errorf(fault.KeyExists, "key %s", "Zed").WithHint("delete Zed")
-	for want, err := range map[string]error{"try: --text-columns shop.t.n": misfit, "duplicate": duplicate} {
+	shortened := fault.Errorf(fault.BadInput, "invalid name: %s", "Zed").WithRedacted("invalid name")
+	cases := map[string]error{"try: --text-columns shop.t.n": misfit, "duplicate": duplicate, "invalid name": shortened}
+	for want, err := range cases {
 		if printed := errorText(err); !strings.Contains(printed, "Zed") {
 			t.Errorf("printed %q; want the value", printed)
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/cmd/internal/replication"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
 )
@@ -96,7 +97,7 @@ func (r *Replication) checkTables(tables []cdc.Table) (findings []cdc.Finding) {
 		findings = append(findings, t.Findings...)
 		t.Findings = nil
 		_, err := r.choose(t)
-		name := strings.ToLower(r.lakeName(t.Name))
+		name := ident.Fold(r.lakeName(t.Name))
 		if other := taken[name]; other != "" {
 			err = nameTaken(t.Name, other)
 		}

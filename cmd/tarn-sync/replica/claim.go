@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/internal/replication"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 var errReplaced = fault.Errorf(fault.Conflict, "another tarn sync has taken over this replication, or has dropped it").
@@ -125,7 +126,7 @@ func (s *session) takeOver(c *commit, identity string, restarts bool) error {
 
 func (s *session) createState(c *commit) error {
 	if !wire.IsDefaultSchema(s.schema) {
-		if err := c.exec("CREATE SCHEMA IF NOT EXISTS " + quoteTable(s.schema)); err != nil {
+		if err := c.exec(syntax.NewUtility("CREATE SCHEMA IF NOT EXISTS", tableRef(s.schema))); err != nil {
 			return err
 		}
 	}

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/zeebo/xxh3"
 )
 
@@ -162,8 +162,8 @@ func (c *commit) write(name, mode string, rows arrow.RecordBatch) error {
 	return err
 }
 
-func (c *commit) exec(statement string, values ...any) error {
-	result, err := c.lake.SQL(c.ctx, statement, values...)
+func (c *commit) exec(statement syntax.Stmt, values ...any) error {
+	result, err := c.lake.SQL(c.ctx, syntax.Format(statement), values...)
 	if err != nil {
 		return err
 	}
@@ -182,15 +182,16 @@ func (c *commit) dropCopy(t *table) error {
 	}
 	t.Copy = nil
 	c.save(t)
-	return c.exec("DROP TABLE IF EXISTS " + quoteTable(wire.SyncCopyName(t.Name)))
+	return c.exec(syntax.NewUtility("DROP TABLE IF EXISTS", tableRef(wire.SyncCopyName(t.Name))))
 }
 
-func quoteTable(name string) string {
-	schema, table := wire.SplitName(name)
-	if schema == "" {
-		return expr.Col(table).String()
+// tableRef quotes each name, because the printer does not know the keywords of statements such as SHOW TAGS ON.
+func tableRef(name string) *syntax.TableRef {
+	table := syntax.NewTable(wire.SplitName(name))
+	for i := range table.Path {
+		table.Path[i].Quoted = true
 	}
-	return expr.Col(schema).String() + "." + expr.Col(table).String()
+	return table
 }
 
 func jsonText(v any) string {

@@ -23,7 +23,7 @@ func (r *Replication) openExisting(ctx context.Context) (*session, error) {
 		err = fault.Errorf(fault.InvalidArgument,
 			"schema %q is a replica of %s, but the URL points to a different database", s.schema, s.status.Source).
 			WithHint("check the URL; if that database is gone: tarn sync detach TABLE…, and tarn table drop %s",
-				s.name())
+				fault.ShellWord(s.name()))
 	}
 	if err != nil {
 		s.source.Close()

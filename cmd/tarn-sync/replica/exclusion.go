@@ -51,6 +51,21 @@ func mayBeRenamed(earlier, t cdc.Table, i int) bool {
 	return false
 }
 
+// withMovedExclusions returns a definition that also omits the names that have passed to omitted columns. See
+// cdc.TableError for reassigned.
+func withMovedExclusions(t cdc.Table, reassigned map[string]string) cdc.Table {
+	next := t
+	next.Columns = slices.Clone(t.Columns)
+	for i, column := range t.Columns {
+		for _, origin := range t.Columns {
+			if origin.IsOmitted && strings.EqualFold(origin.Name, reassigned[column.Name]) {
+				next.Columns[i].IsOmitted = true
+			}
+		}
+	}
+	return next
+}
+
 // inheritedBy returns the exclusions of the known tables for a new table, which may be a renamed table. names has all
 // tables of the source.
 func (s *state) inheritedBy(t cdc.Table, names []string) (inherited []exclusion) {

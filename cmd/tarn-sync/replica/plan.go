@@ -3,11 +3,12 @@ package replica
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
 	"github.com/tarnlake/tarn/internal/retry"
@@ -133,12 +134,12 @@ func (s *session) planTable(t *table, found survey) step {
 		return func(c *commit) { c.forget(t) }
 	case !s.Config.Selects(t.Source):
 		problem = fault.Errorf(fault.InvalidArgument, "the table is no longer selected").
-			WithHint("add it to --tables, or: tarn sync detach %s", t.Name)
+			WithHint("add it to --tables, or: tarn sync detach %s", fault.ShellWord(t.Name))
 	case !isSelected && t.State == wire.SyncFollowing && s.awaitsRename(found):
 		return nil
 	case !isSelected:
 		problem = fault.Errorf(fault.InvalidArgument, "the table was dropped or renamed in the source").
-			WithHint("tarn sync detach %s", t.Name)
+			WithHint("tarn sync detach %s", fault.ShellWord(t.Name))
 	case !isDescribed:
 		return nil
 	default:
@@ -166,7 +167,7 @@ func (s *session) checkName(t *table) error {
 		return nil
 	}
 	for _, other := range s.tables {
-		if other != t && strings.EqualFold(other.Name, t.Name) &&
+		if other != t && ident.Equal(other.Name, t.Name) &&
 			(other.IsPublished || other.Copy != nil || other.Source < t.Source) {
 			return nameTaken(t.Source, other.Source)
 		}
@@ -224,6 +225,8 @@ func (r *Replication) fail(c *commit, failed *cdc.TableError) {
 	case t == nil:
 	case failed.IsRecopy:
 		c.leave(t, wire.SyncPending, errorText(failed.Err))
+		t.Reassigned = slices.AppendSeq(t.Reassigned, maps.Keys(failed.Reassigned))
+		t.Definition = withMovedExclusions(t.Definition, failed.Reassigned)
 		r.recopies.add(t)
 		r.printf("%s needs a new copy: %s", t.Name, t.Error)
 	default:

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 var noVersion expr.At
@@ -30,6 +30,7 @@ func (s *session) publish(ctx context.Context, tables []*table) error {
 			t.SyncTable = wire.SyncTable{Name: t.Name, Source: t.Source, State: wire.SyncFollowing}
 			t.IsPublished = true
 			t.Published = cdc.Table{}
+			t.Reassigned = nil
 			t.Copy = nil
 			c.save(t)
 		}
@@ -74,25 +75,38 @@ func (c *commit) refill(t *table) error {
 	if err := c.checkGrants(old, t); err != nil {
 		return err
 	}
-	if err := c.exec("TRUNCATE " + quoteTable(t.Name)); err != nil {
+	if err := c.checkPolicies(old, t); err != nil {
+		return err
+	}
+	if err := c.exec(syntax.NewUtility("TRUNCATE", tableRef(t.Name))); err != nil {
 		return err
 	}
 	if err := c.redefine(old, layoutOf(t.Definition), from); err != nil {
 		return err
 	}
-	err = c.exec(fmt.Sprintf("INSERT INTO %s SELECT * FROM %s", quoteTable(t.Name), quoteTable(t.target())))
+	copied := syntax.NewQuery(syntax.SelectAll(tableRef(t.target())))
+	err = c.exec(&syntax.Insert{Table: tableRef(t.Name), Source: copied})
 	if err != nil {
 		return err
 	}
 	return c.dropCopy(t)
 }
 
-// keptColumns returns for each new column its index in the published table, or -1 if it is new.
+// keptColumns returns for each new column its index in the published table, or -1 if it is new. If its name may
+// have passed to another column, a column with an unrelated type counts as new, so that its views and webhooks stop.
 func keptColumns(have *schema.Schema, t *table) (from []int) {
-	for _, column := range layoutOf(t.Definition).columns {
+	next := layoutOf(t.Definition)
+	isAmbiguous := mayHaveRenames(have, t)
+	for i, column := range next.columns {
 		at := have.Index(column.Name)
 		if hasSameIDs(t.Definition, t.Published) {
 			at = layoutOf(t.Published).index(column.ID)
+		}
+		if at >= 0 && slices.Contains(t.Reassigned, have.Fields[at].Name) {
+			at = -1
+		}
+		if isAmbiguous && at >= 0 && !canBecome(have.Fields[at].Type, next.fields[i].Type) {
+			at = -1
 		}
 		from = append(from, at)
 	}
@@ -100,10 +114,13 @@ func keptColumns(have *schema.Schema, t *table) (from []int) {
 }
 
 // mayHaveRenames reports whether keptColumns has matched by name although columns may have other names now. After
-// "DROP note, CHANGE ssn note BIGINT" in MySQL, the values of ssn would get the tags and grants of note.
+// "DROP note, CHANGE ssn note BIGINT" in MySQL, the values of ssn would get the tags, grants and policies of note.
 func mayHaveRenames(have *schema.Schema, t *table) bool {
 	if hasSameIDs(t.Definition, t.Published) {
 		return false
+	}
+	if len(t.Reassigned) > 0 {
+		return true
 	}
 	rest := have.Names()
 	for _, column := range t.Definition.Columns {
@@ -124,7 +141,7 @@ func (c *commit) checkTags(old wire.TableInfo, t *table, from []int) error {
 	if !slices.Contains(from, -1) && !mayHaveRenames(have, t) {
 		return nil
 	}
-	tagged, err := c.listedColumns("SHOW TAGS ON " + quoteTable(t.Name))
+	tagged, err := c.listed("column_name", syntax.NewUtility("SHOW TAGS ON", tableRef(t.Name)))
 	if err != nil {
 		return err
 	}
@@ -145,7 +162,7 @@ func (c *commit) checkGrants(old wire.TableInfo, t *table) error {
 	if !mayHaveRenames(old.Schema.Schema(), t) {
 		return nil
 	}
-	granted, err := c.listedColumns("SHOW GRANTS ON " + quoteTable(t.Name))
+	granted, err := c.listed("column_name", syntax.NewUtility("SHOW GRANTS ON", tableRef(t.Name)))
 	if err != nil || len(granted) == 0 {
 		return err
 	}
@@ -155,9 +172,24 @@ func (c *commit) checkGrants(old wire.TableInfo, t *table) error {
 	return fault.Storable(refusal)
 }
 
-// listedColumns returns the column names in the result of a SHOW statement.
-func (c *commit) listedColumns(statement string) (names []string, _ error) {
-	result, err := c.lake.SQL(c.ctx, statement)
+// checkPolicies rejects a copy in which a row policy may test the values of another column.
+func (c *commit) checkPolicies(old wire.TableInfo, t *table) error {
+	if !mayHaveRenames(old.Schema.Schema(), t) {
+		return nil
+	}
+	policies, err := c.listed("name", syntax.NewUtility("SHOW POLICIES ON", tableRef(t.Name)))
+	if err != nil || len(policies) == 0 {
+		return err
+	}
+	refusal := fault.Errorf(fault.InvalidArgument,
+		"columns of the new copy may have been renamed, so the policy %q could test other values", policies[0]).
+		WithHint("revoke access to %s, drop its policies, restart tarn sync, and create them again", t.Name)
+	return fault.Storable(refusal)
+}
+
+// listed returns the values of a field in the result of a SHOW statement, without nulls.
+func (c *commit) listed(field string, statement syntax.Stmt) (names []string, _ error) {
+	result, err := c.lake.SQL(c.ctx, syntax.Format(statement))
 	if err != nil {
 		return nil, err
 	}
@@ -165,7 +197,7 @@ func (c *commit) listedColumns(statement string) (names []string, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		column := batch.Column(batch.Schema().FieldIndices("column_name")[0])
+		column := batch.Column(batch.Schema().FieldIndices(field)[0])
 		for i := range column.Len() {
 			if column.IsValid(i) {
 				names = append(names, strings.Clone(column.ValueStr(i)))

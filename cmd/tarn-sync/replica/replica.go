@@ -9,7 +9,6 @@ import (
 	"io"
 	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
@@ -114,8 +113,8 @@ func errorText(err error) string {
 // storedText is errorText without the values of rows, which a purge could not erase from the state. A hint is only
 // stored with a whole message.
 func storedText(err error) string {
-	if text := fault.Redact(err); !strings.HasPrefix(fault.FromError(err).Message, text) {
-		return text
+	if !fault.IsStorable(err) {
+		return fault.Redact(err)
 	}
 	return errorText(err)
 }

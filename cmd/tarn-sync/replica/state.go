@@ -52,6 +52,8 @@ type table struct {
 	IsPublished bool      `json:"published,omitempty"`
 	LakeID      string    `json:"lake_id,omitempty"`         // of the published table
 	Published   cdc.Table `json:"stale_definition,omitzero"` // of the published table, while it is stale
+	// the columns of the published table whose names belong to other columns now
+	Reassigned []string `json:"reassigned,omitempty"`
 	// it has stopped until the source's definition is replicable again
 	HasProblem bool       `json:"has_problem,omitempty"`
 	Copy       *tableCopy `json:"copy,omitempty"` // set while the hidden table exists
@@ -145,7 +147,7 @@ func (s *state) loadTables(ctx context.Context) error {
 
 func (s *state) damaged(err error) error {
 	return fault.Errorf(fault.InvalidArgument, "table %q is not the state of a replication: %w", s.name(), err).
-		WithHint("tarn table drop %s", s.name())
+		WithHint("tarn table drop %s", fault.ShellWord(s.name()))
 }
 
 func (s *state) search(source string) (int, bool) {

@@ -55,6 +55,9 @@ var (
 	// Pin keeps a version from expiring, without reading it.
 	Pin = Need{verb: "pinning", role: auth.Gateway, restricted: true}
 
+	// Lease is Pin for a reader. It reads no rows, so a user with a row policy may lease the chunks of a bucket.
+	Lease = Need{verb: "leasing", role: auth.Reader, privileges: wire.Select, restricted: true, columns: true}
+
 	// Files is Select for the data files of the mount and the gateway.
 	Files = Need{
 		verb:       "reading",

@@ -29,7 +29,7 @@ func checkKind(ctx context.Context, t *catalog.Snapshot, n Need) error {
 
 // checkCompanion rejects a restricted user's access to a companion whose rows policies and masks cannot filter.
 func checkCompanion(a rights.Access, name string, n Need) error {
-	if !a.HasRawRecords || n.privileges == 0 || !a.IsRestricted() {
+	if !a.HasRawRecords || n.privileges == 0 || n == Lease || !a.IsRestricted() {
 		return nil
 	}
 	return rights.Denied("permission denied for table %q: raw records cannot be filtered, "+

@@ -6,8 +6,8 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"fmt"
-	"strings"
 
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
@@ -52,7 +52,7 @@ type readRecorder struct {
 
 func (r *readRecorder) addNames(names []string, ownerView string) {
 	for _, pattern := range names {
-		if folded := strings.ToLower(pattern); folded == wire.AuditTable || wire.IsRestoredAudit(folded) {
+		if folded := ident.Fold(pattern); folded == wire.AuditTable || wire.IsRestoredAudit(folded) {
 			r.add(wire.Read{Audit: true})
 		}
 		if wire.IsSystemTable(pattern) {
@@ -81,7 +81,7 @@ func (r *readRecorder) addName(name, ownerView string) {
 	if !isView || r.visible.digest(read) == noAccess {
 		return
 	}
-	if v.AsOwner {
+	if RunsAsOwner(r.visible.readerOf(read), r.visible.view, v) {
 		ownerView = v.ID
 	}
 	r.addNames(v.Dependencies, ownerView)
@@ -119,13 +119,14 @@ const (
 
 // readChecker computes the access of one caller in one catalog state.
 type readChecker struct {
+	ctx    context.Context // of the caller
 	view   *catalog.State
 	caller rights.Subject
 	views  map[string]*wire.View // maps ids to views; nil until it is needed
 }
 
 func newReadChecker(ctx context.Context, view *catalog.State) *readChecker {
-	return &readChecker{view: view, caller: Caller(ctx, view)}
+	return &readChecker{ctx: ctx, view: view, caller: Caller(ctx, view)}
 }
 
 // digest identifies the readable part of a read's table or view.
@@ -136,14 +137,14 @@ func (c *readChecker) digest(read wire.Read) string {
 	case read.Audit:
 		return noAccess
 	case read.OwnerView == "":
-		return c.digestFor(c.caller, read)
+		return c.digestFor(c.ctx, read)
 	}
 
 	v := c.viewByID(read.OwnerView)
-	if v == nil || !v.AsOwner {
+	if v == nil || !v.Security.MayRunAsOwner() {
 		return noAccess
 	}
-	digest := c.digestFor(c.view.Rights.Subject(rights.OwnerOf(v.Rules)), read)
+	digest := c.digestFor(c.readerOf(read), read)
 	if digest == noAccess || digest == missing {
 		return digest
 	}
@@ -153,9 +154,20 @@ func (c *readChecker) digest(read wire.Read) string {
 	return fmt.Sprintf("%.16x", mac.Sum(nil))
 }
 
-func (c *readChecker) digestFor(who rights.Subject, read wire.Read) string {
+// readerOf returns the context of the caller, or of the owner who reads on the caller's behalf.
+func (c *readChecker) readerOf(read wire.Read) context.Context {
+	if v := c.viewByID(read.OwnerView); v != nil {
+		return AsViewOwner(c.ctx, c.view, v)
+	}
+	return c.ctx
+}
+
+func (c *readChecker) digestFor(reader context.Context, read wire.Read) string {
+	who := Caller(reader, c.view)
 	var a rights.Access
-	if v := c.viewByID(read.View); v != nil {
+	if v := c.viewByID(read.View); v != nil && RunsAsOwner(reader, c.view, v) {
+		a, _ = checkBarrier(reader, c.view, v) // no access after an error
+	} else if v != nil {
 		a = c.view.Rights.Access(who, v.Name, v.Rules)
 	} else if t := c.view.EvenDropped(catalog.TableID(read.Table)); t != nil {
 		a = c.view.Rights.Access(who, t.Name, t.Rules)

@@ -2,15 +2,10 @@ package access
 
 import (
 	"context"
-	"reflect"
-	"time"
 
-	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -41,41 +36,30 @@ type forDDLKey struct{}
 // CheckViewOwner does not apply in it, so it must run no query.
 func ForDDL(ctx context.Context) context.Context { return context.WithValue(ctx, forDDLKey{}, true) }
 
-// checkExpands applies CheckViewOwner to the stored SQL of a task, a materialized view or a view that runs as its
-// owner.
+// checkExpands applies CheckViewOwner to stored SQL, which reads a barrier view of another owner as that owner.
 func checkExpands(ctx context.Context, v *wire.View) error {
-	p, _ := auth.PrincipalOf(ctx)
-	runsStoredSQL := p.IsJob || p.Via == auth.ViaView
-	if !runsStoredSQL || ctx.Value(forDDLKey{}) != nil {
+	if !runsStoredSQL(ctx) || ctx.Value(forDDLKey{}) != nil || v.Security.MayRunAsOwner() {
 		return nil
 	}
 	return CheckViewOwner(ctx, v)
 }
 
-// CheckViewOwner rejects a view that the caller's stored SQL must not read: the view would run with the caller's
+// runsStoredSQL reports whether the caller is a task, a materialized view or a view that runs as its owner.
+func runsStoredSQL(ctx context.Context) bool {
+	p, _ := auth.PrincipalOf(ctx)
+	return p.IsJob || p.Via == auth.ViaView
+}
+
+// CheckViewOwner rejects a view that the caller's stored SQL must not expand: the view would run with the caller's
 // rights, but another user can replace its query.
 func CheckViewOwner(ctx context.Context, v *wire.View) error {
 	p, _ := auth.PrincipalOf(ctx)
 	owner, role := rights.OwnerOf(v.Rules)
 	isCaller := role == p.Issued() && (role.IsUser() || owner == p.Name)
-	if v.AsOwner || role == auth.Admin || isCaller {
+	if role == auth.Admin || isCaller {
 		return nil
 	}
 	return rights.Denied("a task, a materialized view or a view that runs as its owner cannot read view %q, "+
 		"because its owner %s could replace it with any query", v.Name, owner).
-		WithHint("give both the same owner, or create view %s WITH (security_invoker = false)", v.Name)
-}
-
-// ViewRestriction returns the caller's masks for the result of a view that runs as its owner, or nil. The field ids of
-// the columns are their positions, from 1.
-func ViewRestriction(
-	ctx context.Context, view *catalog.State, v *wire.View, columns *schema.Schema,
-) (*expr.Restriction, error) {
-	accessIn := func(s *catalog.State) rights.Access { return s.AccessTo(Caller(ctx, s), v.Name) }
-	if tx := replica.TransactionOf(ctx); tx != nil {
-		if now := accessIn(tx.Newest()); !now.IsOwner && !reflect.DeepEqual(accessIn(tx.Base()), now) {
-			return nil, changedInTransaction(now.Who, v.Name)
-		}
-	}
-	return accessIn(view).Restriction(columns, time.Now()), nil
+		WithHint("give both the same owner, or create view %s WITH (security_invoker = false)", wire.SQLName(v.Name))
 }

@@ -45,7 +45,7 @@ func TestInheritanceIsBounded(t *testing.T) {
 		}
 		layer = next
 	}
-	createView(wire.CreateView{Name: "top", Dependencies: layer, Output: names, AsOwner: true})
+	createView(wire.CreateView{Name: "top", Dependencies: layer, Output: names, Security: wire.SecurityDefiner})
 	grant := wire.GrantOn{On: wire.OnTables, Names: []string{"top"}, Roles: []string{"reader"}, Privileges: wire.Select}
 	apply(&catalog.ChangeRights{Grant: &grant})
 

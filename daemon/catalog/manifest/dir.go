@@ -20,7 +20,7 @@ type Dir struct {
 
 // In returns the manifest directory below a directory of the operating system.
 func In(parent string) Dir {
-	return Dir{FS: tiering.OSFS{}, Path: filepath.Join(parent, tiering.ManifestDir)}
+	return Dir{FS: tiering.Host, Path: filepath.Join(parent, tiering.ManifestDir)}
 }
 
 // On returns the manifest directories of data disks.

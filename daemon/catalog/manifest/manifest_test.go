@@ -116,6 +116,37 @@ func TestCopiesAreRepaired(t *testing.T) {
 	}
 }
 
+// slowOpen calls a function once, before the next Open returns.
+type slowOpen struct {
+	tiering.FS
+	meanwhile func()
+}
+
+func (f *slowOpen) Open(path string) (tiering.Handle, error) {
+	if f.meanwhile != nil {
+		defer f.meanwhile()
+		f.meanwhile = nil
+	}
+	return f.FS.Open(path)
+}
+
+func TestCopySavedDuringReadIsNotDamaged(t *testing.T) {
+	slow := &slowOpen{FS: crashfs.New()}
+	dirs := []Dir{{FS: slow, Path: "/manifests"}, newDir()}
+	first := Offline(nil, dirs[1])
+	set, _ := write(Set{}, first, "a")
+	mustSave(t, first, set)
+
+	store := Offline(nil, dirs...)
+	slow.meanwhile = func() { mustSave(t, store, set) }
+	if _, err := store.Page(set.Names()[0], 0); err != nil {
+		t.Fatal(err)
+	}
+	if damaged := store.unsavedManifests(); len(damaged) > 0 {
+		t.Errorf("%v counts as damaged", damaged)
+	}
+}
+
 func TestLosingAllCopiesIsFatal(t *testing.T) {
 	dir := newDir()
 	store := Offline(nil, dir)

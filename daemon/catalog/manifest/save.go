@@ -142,9 +142,7 @@ func (s *Store) Scrub(ctx context.Context, d Dir) {
 		if ctx.Err() != nil {
 			return
 		}
-		if err := d.Verify(s.cfg.Keys, name); err != nil {
-			s.markDamaged(d, name, err)
-		}
+		_, _ = s.readCopy(d, name, fileReader.content) // it records the damage
 	}
 }
 

@@ -163,15 +163,27 @@ func (s *Store) read(name string, part func(fileReader) ([]byte, error)) ([]byte
 
 	var failures []string
 	for _, d := range s.cfg.Sources() {
-		b, err := d.read(s.cfg.Keys, name, part)
+		b, err := s.readCopy(d, name, part)
 		if err == nil {
 			return b, nil
 		}
-		s.markDamaged(d, name, err)
 		failures = append(failures, fmt.Sprintf("; %s: %v", d.Path, cmp.Or(errors.Unwrap(err), err)))
 	}
 	return nil, fault.Errorf(fault.Corrupt, "there is no intact copy of manifest %s%s",
 		name, strings.Join(failures, ""))
+}
+
+// readCopy reads a part of one copy, and records its damage. A copy that is saved only during the read is not damaged.
+func (s *Store) readCopy(d Dir, name string, part func(fileReader) ([]byte, error)) ([]byte, error) {
+	s.mu.Lock()
+	wasSaved := s.intact[d][name]
+	s.mu.Unlock()
+
+	b, err := d.read(s.cfg.Keys, name, part)
+	if err != nil && wasSaved {
+		s.markDamaged(d, name, err)
+	}
+	return b, err
 }
 
 func (s *Store) markDamaged(d Dir, name string, why error) {

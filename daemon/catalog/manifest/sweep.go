@@ -94,7 +94,8 @@ func (s *Store) Sweep(newest Set, stored func(Dir) ([]string, error)) (errs erro
 	s.release(unsaved, pinned)
 	for _, d := range s.cfg.Dirs() {
 		unused := slices.DeleteFunc(s.namesIn(d), func(name string) bool { return pinned[name] })
-		if len(unused) == 0 || d.IsIdle() || (d.disk != nil && d.disk.Suspect() != nil) {
+		isSuspect := d.disk != nil && d.disk.Suspect() != nil
+		if len(unused) == 0 || d.IsIdle() || isSuspect {
 			continue
 		}
 		keep, err := stored(d)

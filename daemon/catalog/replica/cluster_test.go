@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"github.com/tarnlake/tarn/tiering"
 	"io"
 	"log/slog"
 	"path/filepath"
@@ -17,6 +16,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/tiering"
 )
 
 // cluster is some catalogs in one process, on a network that can be cut. It is

@@ -178,6 +178,9 @@ func (m *Manifests) neededManifests(
 	d manifest.Dir, checkpointed func(*tiering.Disk) ([]string, error),
 ) ([]string, error) {
 	names, err := m.inSnapshots()
+	if tiering.IsNotExist(err) { // a new snapshot has displaced a listed one
+		names, err = m.inSnapshots()
+	}
 	if err != nil || d.Disk() == nil {
 		return names, err
 	}

@@ -89,7 +89,7 @@ func (c Config) withDefaults() Config {
 		c.deadDisk = deadDisk
 	}
 	if c.space == nil {
-		c.space = tiering.OSFS{}.Space
+		c.space = tiering.Host.Space
 	}
 
 	c.SnapshotEvery = cmp.Or(c.SnapshotEvery, snapshotEvery)

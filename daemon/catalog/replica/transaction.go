@@ -45,6 +45,24 @@ type Transaction struct {
 	held    map[catalog.TableID]func() // release functions registered by Hold
 
 	commitCPU time.Duration // see maxCommitCPU
+	statement StatementStart
+	restarts  map[string]int // see Restarts
+}
+
+// StatementStart is the time and the private state at which a statement of a transaction began.
+type StatementStart struct {
+	Time  time.Time
+	State *catalog.State
+}
+
+// BeginStatement records the start of a write, and returns it. A later part of a write gets the start of the first.
+func (t *Transaction) BeginStatement(now time.Time, isLaterPart bool) StatementStart {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !isLaterPart || t.statement.State == nil {
+		t.statement = StatementStart{now, t.state}
+	}
+	return t.statement
 }
 
 // Savepoint is a point in a transaction to which it can roll back.
@@ -257,6 +275,7 @@ func (t *Transaction) RollBack(to Savepoint) (undone []catalog.Command) {
 	t.claimed = t.claimed[:to.claimed]
 	t.later = t.later[:to.later]
 	t.commitCPU = to.commitCPU
+	t.redoCounters(undone)
 	return undone
 }
 

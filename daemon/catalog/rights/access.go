@@ -277,9 +277,7 @@ func (a Access) Lacks(name string, p wire.Privileges, column string) error {
 		return Denied("permission denied for %q: it would inherit more than %d tags, so only its owner can read it",
 			name, maxInheritedTags)
 	case a.LacksGrant():
-		return Denied("permission denied for %q: it has rows of a table with a policy or tag, "+
-			"so %s needs an explicit grant", name, a.Who.User).
-			WithHint("the owner can run: GRANT SELECT ON %s TO %s", name, expr.Col(a.Who.Roles[0]))
+		return a.Who.LacksExplicitGrant(name)
 	case a.onAnyColumn() == 0:
 		return a.Who.Hidden(name)
 	case a.noUsage:
@@ -287,11 +285,23 @@ func (a Access) Lacks(name string, p wire.Privileges, column string) error {
 	case column != "":
 		return Denied("permission denied for table %q: %s lacks the privilege %s on column %q",
 			name, a.Who.User, p, column).
-			WithHint("the owner can run: GRANT %s (%s) ON %s TO %s", p, expr.Col(column), name, expr.Col(a.Who.User))
+			WithHint("the owner can run: GRANT %s (%s) ON %s TO %s",
+				p, expr.Col(column), wire.SQLName(name), expr.Col(a.Who.User))
 	}
 	p &^= a.table
 	return Denied("permission denied for table %q: %s lacks the privilege %s", name, a.Who.User, p).
-		WithHint("the owner can run: GRANT %s ON %s TO %s", p, name, expr.Col(a.Who.User))
+		WithHint("the owner can run: GRANT %s ON %s TO %s", p, wire.SQLName(name), expr.Col(a.Who.User))
+}
+
+// LacksExplicitGrant returns the error for a view that only wire.Rules.NeedsGrant keeps the subject from reading.
+func (who Subject) LacksExplicitGrant(name string) error {
+	role := who.User
+	if len(who.Roles) > 0 {
+		role = who.Roles[0]
+	}
+	return Denied("permission denied for %q: it has rows of a table with a policy or tag, "+
+		"so %s needs an explicit grant", name, who.User).
+		WithHint("the owner can run: GRANT SELECT ON %s TO %s", wire.SQLName(name), expr.Col(role))
 }
 
 // LacksOnSchema returns the error for missing privileges on a schema.
@@ -304,7 +314,7 @@ func (who Subject) LacksOnSchema(name string, p wire.Privileges) error {
 func (a Access) NeedsAll(name string) error {
 	return Denied("permission denied for table %q: the operation needs all rows and values, "+
 		"but a row policy or mask applies to %s", name, a.Who.User).
-		WithHint("tarn access explain %s %s", a.Who.User, name)
+		WithHint("tarn access explain %s %s", a.Who.User, fault.ShellWord(name))
 }
 
 // NeedsOwner returns the error for a subject that may not change a table or view.
@@ -312,7 +322,8 @@ func (a Access) NeedsOwner(name string) error {
 	if !a.IsVisible() {
 		return a.Lacks(name, 0, "")
 	}
-	return Denied("permission denied: %s must be the owner of %q", a.Who.User, name).WithHint("SHOW GRANTS ON %s", name)
+	return Denied("permission denied: %s must be the owner of %q", a.Who.User, name).
+		WithHint("SHOW GRANTS ON %s", wire.SQLName(name))
 }
 
 // Denied returns a fault.PermissionDenied.

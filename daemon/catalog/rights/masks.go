@@ -69,7 +69,7 @@ func (s *State) CheckMasks(table string, rules *wire.Rules) error {
 		}
 		if first[tag.Field] != "" {
 			return invalid("a column of table %q would have two masks, %q and %q", table, first[tag.Field], m.Name).
-				WithHint("SHOW TAGS ON %s", table)
+				WithHint("SHOW TAGS ON %s", wire.SQLName(table))
 		}
 		first[tag.Field] = m.Name
 	}

@@ -171,6 +171,20 @@ func (s *State) DropSchema(name string) {
 	s.Defaults = withoutMatches(s.Defaults, func(d Default) bool { return d.Schema == name })
 }
 
+// CopySchema replaces the rules and the default privileges of a schema by those of another.
+func (s *State) CopySchema(from, to string) {
+	s.DropSchema(to)
+	if rules := s.Schemas[from]; rules != nil {
+		s.SetSchema(to, rules)
+	}
+	for _, d := range s.Defaults {
+		if d.Schema == from {
+			d.Schema = to
+			s.Defaults = append(slices.Clip(s.Defaults), d)
+		}
+	}
+}
+
 // OnSchema returns the privileges of a subject on a schema with a canonical name.
 func (s *State) OnSchema(who Subject, name string) wire.Privileges {
 	rules := s.Schema(name)

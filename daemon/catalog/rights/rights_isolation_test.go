@@ -169,8 +169,12 @@ func TestOwnerViewIsIndependentOfItsReader(t *testing.T) {
 	testnode.RunScript(t, admin, `CREATE USER eve; CREATE TABLE events (ts TIMESTAMPTZ, name VARCHAR);
 		INSERT INTO events VALUES ('2026-01-01 12:00:00+00', 'public'), ('2026-01-02 05:00:00+00', 'secret'),
 		('2026-01-03 00:00:00+00', 'secret')`)
-	// CREATE VIEW needs tarn-sqld
-	view := wire.CreateView{Name: "released", Query: "SELECT name FROM events WHERE ts < '2026-01-02'", AsOwner: true}
+	// CREATE VIEW, which adds the offset, needs tarn-sqld
+	view := wire.CreateView{
+		Name:     "released",
+		Query:    "SELECT name FROM events WHERE ts < '2026-01-02 00:00:00+00'",
+		Security: wire.SecurityDefiner,
+	}
 	kit.Must(c.Nodes[0].Engine.Catalog.Change(auth.AsNode(t.Context()), catalog.Command{Change: &catalog.CreateView{
 		CreateView: view,
 	}}))

@@ -159,7 +159,7 @@ func (e *Editor) Alter(who Subject, c wire.AlterRules) error {
 		return e.changePolicy(c)
 	case !*c.RowSecurity && len(e.Policies) > 0:
 		return invalid("table %q has policies, which always apply", e.name).
-			WithHint("DROP POLICY %s ON %s", e.Policies[0].Name, e.name)
+			WithHint("DROP POLICY %s ON %s", e.Policies[0].Name, wire.SQLName(e.name))
 	}
 	e.RowSecurity = *c.RowSecurity
 	return nil
@@ -195,7 +195,7 @@ func (e *Editor) changeTags(c wire.ColumnTags) error {
 		isSame := func(other wire.Tag) bool { return other.Field == field && other.Name == name }
 		if c.Unset && !slices.ContainsFunc(e.Tags, isSame) {
 			return invalid("column %q of table %q has no tag %q", c.Column, e.name, name).
-				WithHint("SHOW TAGS ON %s", e.name)
+				WithHint("SHOW TAGS ON %s", wire.SQLName(e.name))
 		}
 		e.Tags = withoutMatches(e.Tags, isSame)
 		if !c.Unset {
@@ -211,10 +211,10 @@ func (e *Editor) changePolicy(c wire.AlterRules) error {
 	switch {
 	case i >= 0 && c.CreatePolicy != nil:
 		return invalid("policy %q of table %q already exists", p.Name, e.name).WithState(fault.DuplicateObject).
-			WithHint("ALTER POLICY %s ON %s …", p.Name, e.name)
+			WithHint("ALTER POLICY %s ON %s …", p.Name, wire.SQLName(e.name))
 	case i < 0 && c.CreatePolicy == nil && !c.IfExists:
 		return invalid("policy %q of table %q does not exist", p.Name, e.name).WithState(fault.UndefinedObject).
-			WithHint("SHOW POLICIES ON %s", e.name)
+			WithHint("SHOW POLICIES ON %s", wire.SQLName(e.name))
 	}
 
 	var err error

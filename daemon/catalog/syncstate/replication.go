@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
@@ -99,5 +100,6 @@ func (r *Replication) readTable(view *catalog.State, p wire.Position) (t wire.Sy
 }
 
 func (r *Replication) invalid(p wire.Position) string {
-	return fmt.Sprintf("position %q has an invalid value; see: tarn position list %s", p.Name, r.state.Name)
+	return fmt.Sprintf("position %q has an invalid value; see: tarn position list %s",
+		p.Name, fault.ShellWord(r.state.Name))
 }

@@ -132,5 +132,6 @@ func ForClone(o wire.TableOptions) wire.TableOptions {
 	o.Topic = wire.TopicOptions{}
 	o.Bucket = nil
 	o.View = nil
+	o.ForeignKeys = nil // a copy must not block changes of the referenced tables
 	return o
 }

@@ -1,6 +1,7 @@
 package tablekind
 
 import (
+	"strconv"
 	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
@@ -89,13 +90,13 @@ func OfAlter(a wire.AlterTable) Operation {
 		return Rename
 	case a.Comment != nil, a.Column.IsComment():
 		return Comment
-	case a.Options != nil, a.Properties != nil:
+	case a.Options != nil, a.Properties != nil, a.AddIndex != nil && !a.AddIndex.IsConstraint, a.DropIndex != "":
 		return AlterOptions
 	case a.RefreshEvery != nil:
 		return AlterRefresh
 	case a.Add != nil, a.Drop != "", a.Rename != nil, a.Widen != nil, a.Field != nil, a.Column != nil:
 		return AlterColumns
-	case a.AddCheck != nil, a.DropConstraint != "":
+	case a.AddCheck != nil, a.AddIndex != nil, a.AddForeignKey != nil, a.DropConstraint != "":
 		return AlterColumns
 	}
 	return 0
@@ -126,7 +127,12 @@ func (k *Traits) check(name string, op, allowed Operation) error {
 }
 
 func (k *Traits) refusal(name, what string) error {
-	table := strings.NewReplacer("{table}", k.ParentName(name))
+	parent := k.ParentName(name)
+	table := strings.NewReplacer(
+		`"{table}"`, strconv.Quote(parent),
+		"TABLE {table}", "TABLE "+wire.SQLName(parent),
+		"{table}", fault.ShellWord(parent),
+	)
 	return fault.Errorf(fault.Unsupported, "%s is not supported for table %q, because %s",
 		what, name, table.Replace(k.reason)).
 		WithState(fault.WrongObjectType).

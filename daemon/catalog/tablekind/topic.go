@@ -121,7 +121,7 @@ func withTopicLayout(c wire.CreateTable) (wire.CreateTable, error) {
 	if hasOtherFields || hasOtherSortKey || len(c.PartitionBy) > 0 {
 		return c, fault.Errorf(fault.InvalidArgument,
 			"a raw topic has fixed columns and a fixed sort key, and no partition expressions").
-			WithHint("CREATE TABLE %s WITH (topic = 'raw')", c.Name)
+			WithHint("CREATE TABLE %s WITH (topic = 'raw')", wire.SQLName(c.Name))
 	}
 
 	if len(c.Fields) == 0 {
@@ -170,7 +170,7 @@ func requireTopicColumns(c wire.CreateTable) (wire.CreateTable, error) {
 	}
 	return c, fault.Errorf(fault.InvalidArgument,
 		"typed topic %q needs at least one column; new fields add the other columns", c.Name).
-		WithHint("CREATE TABLE %s (id BIGINT) WITH (topic = '%s')", c.Name, c.Options.Topic.Format)
+		WithHint("CREATE TABLE %s (id BIGINT) WITH (topic = '%s')", wire.SQLName(c.Name), c.Options.Topic.Format)
 }
 
 // CheckKeepsPartitions rejects options that would give a topic fewer partitions than it has.

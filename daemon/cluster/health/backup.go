@@ -51,6 +51,34 @@ func (f Facts) standby() []wire.Problem {
 	}}
 }
 
+func (f Facts) damagedBackups() (all []wire.Problem) {
+	for _, vault := range f.DamagedVaults {
+		all = append(all, wire.Problem{
+			Code:  BackupDamaged,
+			Level: wire.LevelWarning,
+			Text:  fmt.Sprintf("the last backup in vault %s is damaged", vault),
+			Next:  "tarn backup create " + fault.ShellWord(vault),
+		})
+	}
+	return all
+}
+
+func (f Facts) damagedArchives() (all []wire.Problem) {
+	for _, v := range f.Vaults {
+		if v.LostFiles == 0 {
+			continue
+		}
+		all = append(all, wire.Problem{
+			Code:  ArchiveDamaged,
+			Level: wire.LevelDanger,
+			Text:  fmt.Sprintf("vault %s has lost %s", v.Name, fault.Count(v.LostFiles, "archived file")),
+			Next: "bring back its volumes, connect another vault with these rows, or drop their table; then: " +
+				fault.Command("tarn backup verify", v.Name),
+		})
+	}
+	return all
+}
+
 // schedules returns a problem for each schedule whose last run has failed, or that is overdue. The text omits the
 // error, because readers see it.
 func (f Facts) schedules() (all []wire.Problem) {

@@ -41,8 +41,9 @@ var (
 	ClockWrong   = declare("clock_wrong", time.Minute, "The clock of a node is wrong")
 	CatalogClock = declare("catalog_clock", time.Minute, "The time of the catalog is far ahead")
 	ManifestLost = declare("manifest_lost", time.Minute, "A node has no intact copy of a manifest")
-	DirFilling   = declare("dir_filling", 5*time.Minute, "The directory of a node is running out of bytes or inodes")
-	DirFull      = declare("dir_full", 30*time.Second, "The directory of a node is full")
+	DirFilling   = declare("dir_filling", 5*time.Minute,
+		"A node directory or a vault is running out of bytes or inodes")
+	DirFull = declare("dir_full", 30*time.Second, "The directory of a node is full")
 
 	DiskFilling = declare("disk_filling", 5*time.Minute, "A disk is running out of bytes or inodes")
 	DiskFull    = declare("disk_full", time.Minute, "A disk is too full for new rows")
@@ -57,6 +58,7 @@ var (
 	ScrubOverdue      = declare("scrub_overdue", 10*time.Minute, "A disk was not scrubbed for 30 days")
 	ShardsQuarantined = declare("shards_quarantined", 5*time.Minute, "Shards could not be rebuilt")
 	MergeBacklog      = declare("merge_backlog", 10*time.Minute, "Merges fall behind the writes")
+	LeaseLarge        = declare("lease_large", 30*time.Minute, "A mount or a gateway keeps large old table versions")
 
 	CertificateExpiring = declare("certificate_expiring", time.Minute, "A certificate expires soon, or has expired")
 	CertificateInvalid  = declare("certificate_invalid", 2*time.Minute, "The files of a certificate cannot be reloaded")
@@ -64,6 +66,8 @@ var (
 	KeyNotSaved         = declare("key_not_saved", 10*time.Minute, "No copy of the master key was confirmed")
 	KeyRingError        = declare("key_ring_error", 2*time.Minute, "A node cannot use the key ring")
 
+	ArchiveDamaged   = declare("archive_damaged", time.Minute, "A vault has lost archived rows")
+	BackupDamaged    = declare("backup_damaged", 10*time.Minute, "The last backup in a vault is damaged")
 	BackupFailed     = declare("backup_failed", 10*time.Minute, "A scheduled backup has failed")
 	BackupOverdue    = declare("backup_overdue", time.Minute, "A scheduled backup is overdue")
 	BackupUnverified = declare("backup_unverified", 10*time.Minute, "A schedule has no recent backup that was verified")

@@ -34,10 +34,13 @@ type Facts struct {
 	Rotating  bool              // a certificate authority rotation is in progress
 	Keys      catalog.Keys
 
-	Schedules    []wire.ScheduleState   // of backups and following
-	Restores     []wire.RestoreProgress // unfinished
-	Replications []*syncstate.Replication
+	Schedules     []wire.ScheduleState // of backups and following
+	DamagedVaults []string             // see catalog.Vaults.Damaged
+	Vaults        []catalog.Vault
+	Restores      []wire.RestoreProgress // unfinished
+	Replications  []*syncstate.Replication
 
+	Leases       []wire.Lease
 	StoppedJobs  []StoppedJob
 	Certificates []Certificate // those that belong to no node
 	StandbyAge   time.Duration // of the backup that a second site has applied last
@@ -71,6 +74,7 @@ type Report struct {
 	Certificates []Certificate `json:"certificates,omitempty"`
 
 	WriteError  string     `json:"write_error,omitempty"`  // of its last segment or commit, if that was recent
+	WriteCode   fault.Code `json:"write_code,omitempty"`   // of WriteError
 	LacksFiles  bool       `json:"lacks_files,omitempty"`  // it has no file descriptors left
 	CallError   fault.Code `json:"call_error,omitempty"`   // of a recent call that met damage or a bug
 	Elections   int        `json:"elections,omitempty"`    // within ElectionWindow

@@ -181,7 +181,7 @@ writing stops if one more voter fails
 votes 2/3 n1
 rows_out_of_reach danger: 7 rows (100 B in 1 stripe) cannot be read: ` +
 		`too many of their disks are unreachable or lost; evict and remove none
-  bring back disks and nodes, in any order: tarn disk list
+  bring back disks and nodes, in any order: tarn disk list` + orRestore + `
 rows_at_risk danger: 20 rows (2.0 KiB in 2 stripes) are lost if one more of their disks fails; ` +
 		`change no other disk or node until they are rebuilt
   wait until they are rebuilt: tarn status
@@ -358,7 +358,7 @@ next tarn sync status a
 `},
 	{"jobs do not run", func(f *Facts) {
 		f.IsForAdmin = true
-		f.StoppedJobs = []StoppedJob{{JobSuspended, "webhook", "t", "is suspended", "tarn table resume t"}}
+		f.StoppedJobs = []StoppedJob{suspendedJob("webhook", "t", "is suspended", "tarn table resume t")}
 		r := f.Reports["N2"]
 		r.Panics = []string{"job change feed"}
 		r.IsSafeMode = true
@@ -438,7 +438,7 @@ votes 3/3 n1
 rebuild: 1, 0 waiting, 10.0 MiB at 0 B/s, 0 s
 scrub: 1, 0 waiting, 5.0 MiB at 1.0 MiB/s, 5 s
 disk_bad danger: disk D3 of node n3 has 2 shards that are damaged or missing, and 1 of them cannot be rebuilt now
-  bring back disks and nodes that are down: tarn disk list
+  bring back disks and nodes that are down: tarn disk list` + orRestore + `
 disk_suspect warning: disk D1 of node n1 failed or stalled (fsync failed): it is read, but accepts no new data
   check dmesg; if the disk is fine, restart its node; otherwise: tarn disk replace D1 PATH
 disk_bad warning: disk D2 of node n2 has 1 shard that is damaged or missing, and being rebuilt
@@ -448,7 +448,7 @@ disk_filling warning: disk D2 of node n2 is 90% full: 10.0 GiB of 100.0 GiB are 
 		wire.ExpireHint + `
 shards_quarantined warning: 1 shard was quarantined, because rebuilding failed, and would fail again
   fix the reason; then: tarn stripe retry
-next bring back disks and nodes that are down: tarn disk list
+next bring back disks and nodes that are down: tarn disk list` + orRestore + `
 `},
 	{"nobody leads, and the rest", func(f *Facts) {
 		f.Votes["N1"] = "voter"

@@ -2,12 +2,12 @@ package health
 
 import (
 	"fmt"
-	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // ListFailedJobs is the command that shows the errors of tasks, materialized views and background jobs.
@@ -23,11 +23,16 @@ type StoppedJob struct {
 	Name   string // only for administrators, like Next
 	Reason string // completes a sentence; it must not quote an error
 	Next   string
+	Detail string // follows Reason, only for administrators; it may be empty
 }
 
 // FailingJob returns a job whose last run has failed. next lists its error.
 func FailingJob(kind catalog.JobKind, name, next string) StoppedJob {
-	return StoppedJob{JobFailing, string(kind), name, "is failing", next}
+	return StoppedJob{Code: JobFailing, Kind: string(kind), Name: name, Reason: "is failing", Next: next}
+}
+
+func suspendedJob(kind, name, reason, next string) StoppedJob {
+	return StoppedJob{Code: JobSuspended, Kind: kind, Name: name, Reason: reason, Next: next}
 }
 
 // StoppedJobs returns the jobs that are suspended, and the tasks and copy jobs that fail. The state of materialized
@@ -37,26 +42,34 @@ func StoppedJobs(s *catalog.State) (all []StoppedJob) {
 	for _, job := range s.JobAttempts.Suspended() {
 		if t, err := s.TableByID(job.Table); err == nil {
 			resume := "tarn table resume " + fault.ShellWord(t.Name)
-			all = append(all, StoppedJob{JobSuspended, string(job.Kind), t.Name, crashed, resume})
+			all = append(all, suspendedJob(string(job.Kind), t.Name, crashed, resume))
 		}
 	}
 	for _, o := range catalog.SuspendedByRestore(s) {
-		all = append(all, StoppedJob{JobSuspended, o.Kind, o.Name, "was suspended by a restore", "tarn backup resume"})
+		next := "when the original cluster has stopped: " + o.Next
+		all = append(all, suspendedJob(o.Kind, o.Name, "was suspended by a restore", next))
 	}
 
 	for _, t := range s.Tasks {
 		if t.HasCrashed() {
 			qualified := strings.ReplaceAll(syntax.QuoteName(t.Name), ".", `"."`)
 			resume := "tarn query " + fault.ShellWord("ALTER TASK "+qualified+" RESUME")
-			all = append(all, StoppedJob{JobSuspended, string(catalog.JobTask), t.Name, crashed, resume})
+			all = append(all, suspendedJob(string(catalog.JobTask), t.Name, crashed, resume))
 		} else if !t.IsSuspended && t.Failures() > 0 {
 			all = append(all, FailingJob(catalog.JobTask, t.Name, ListFailedJobs))
 		}
 	}
 	for _, job := range s.External.Jobs {
-		if t, err := s.TableByID(job.Table); err == nil && job.Failures > 0 {
-			all = append(all, FailingJob(catalog.JobCopy, t.Name, `tarn query "SELECT * FROM system.copy_jobs"`))
+		t, err := s.TableByID(job.Table)
+		if err != nil || job.Error == "" {
+			continue
 		}
+		stopped := FailingJob(catalog.JobCopy, t.Name, `tarn query "SELECT * FROM system.copy_jobs"`)
+		if job.BadObjects != "" {
+			stopped.Reason = "has not loaded all objects"
+			stopped.Detail = job.BadObjects
+		}
+		all = append(all, stopped)
 	}
 	return all
 }
@@ -89,6 +102,9 @@ func (f Facts) jobs() (all []wire.Problem) {
 		if f.IsForAdmin {
 			p.Text = fmt.Sprintf("a %s (%s) %s", job.Kind, job.Name, job.Reason)
 			p.Next = job.Next
+			if job.Detail != "" {
+				p.Text += ": " + job.Detail
+			}
 		}
 		all = append(all, p)
 	}

@@ -28,7 +28,8 @@ func (f Facts) problems() []wire.Problem {
 	all := slices.Concat(
 		f.rows(), f.agreement(), f.directories(), f.writes(), f.nodes(), f.copied(), f.disks(), f.quarantined(),
 		f.merges(), f.manifests(), f.calls(), f.elections(), f.nodeClocks(), f.clock(), f.certificates(), f.authority(),
-		f.keys(), f.schedules(), f.restores(), f.standby(), f.replications(), f.jobs(), f.maintenance(), f.zones(),
+		f.keys(), f.damagedBackups(), f.damagedArchives(), f.schedules(), f.restores(), f.standby(), f.replications(),
+		f.jobs(), f.maintenance(), f.zones(), f.leases(),
 	)
 	slices.SortStableFunc(all, func(a, b wire.Problem) int { return cmp.Compare(rank(a.Level), rank(b.Level)) })
 	return all
@@ -111,6 +112,10 @@ func next(problems []wire.Problem) string {
 // stopsWriting reports whether a problem is a lost Raft quorum. That problem names all nodes to start.
 func stopsWriting(p wire.Problem) bool { return p.Code == VotesShort && p.Level == wire.LevelDanger }
 
+// orRestore ends the advice for rows that may be lost for good.
+const orRestore = "; if none is away, find the tables with tarn segment verify TABLE, and restore each: " +
+	"tarn backup restore VAULT --table TABLE --as NAME"
+
 // rows returns health problems for rows that cannot be read, or that one more disk failure would destroy although the
 // cluster has redundant disks. Unreadable old table versions are only a warning.
 func (f Facts) rows() (all []wire.Problem) {
@@ -125,7 +130,7 @@ func (f Facts) rows() (all []wire.Problem) {
 			all = append(all, wire.Problem{Code: RowsOutOfReach, Level: wire.LevelDanger,
 				Text: amount(c) +
 					" cannot be read: too many of their disks are unreachable or lost; evict and remove none",
-				Next: "bring back disks and nodes, in any order: tarn disk list"})
+				Next: "bring back disks and nodes, in any order: tarn disk list" + orRestore})
 		case c.Spare == 0 && c.Rows > 0 && f.redundant():
 			all = append(all, wire.Problem{Code: RowsAtRisk, Level: wire.LevelDanger,
 				Text: amount(c) +
@@ -465,7 +470,7 @@ func badOf(d *catalog.Disk, r DiskReport) wire.Problem {
 		return wire.Problem{Code: DiskBad, Level: wire.LevelDanger,
 			Text: fmt.Sprintf("has %s damaged or missing, and %d of them cannot be rebuilt now",
 				damaged, r.Scrub.Unrecoverable),
-			Next: "bring back disks and nodes that are down: tarn disk list"}
+			Next: "bring back disks and nodes that are down: tarn disk list" + orRestore}
 	case r.Scrub.Damaged > 0 && d.Leaves():
 		return wire.Problem{}
 	case r.Scrub.Damaged > 0:

@@ -66,6 +66,21 @@ var problemCases = []healthCase{
 			"next delete the files of other programs from the file system of /mnt/a on node n1"},
 	{"a disk lacks inodes", onNodes(1, func(r *Report) { r.Disks[0].Inodes = 900 }),
 		"warning…disk_full…is 100% full: 0 of 900 inodes are free; it accepts no new rows"},
+	{"a large lease", func(f *Facts) {
+		f.IsForAdmin = true
+		f.Leases = []wire.Lease{
+			{ID: "small", Bytes: 2 << 20},
+			{ID: "5f", User: "ana", Client: "mount", Bytes: 90 << 30},
+		}
+	}, `warning…lease_large…lease 5f of ana ("mount") keeps 90.0 GiB…next wait…tarn lease end 5f`},
+	{"a lease on a filling disk", func(f *Facts) {
+		onNodes(1, func(r *Report) { r.Disks[0].Free = 5 << 30 })(f)
+		f.Leases = []wire.Lease{{Bytes: 1}}
+	}, "warning…disk_filling…tarn table expire TABLE --yes; leased versions also need --force…tarn lease list"},
+	{"a damaged backup", func(f *Facts) { f.DamagedVaults = []string{"shelf"} },
+		"warning…backup_damaged…in vault shelf is damaged…next tarn backup create shelf"},
+	{"an archive is damaged", func(f *Facts) { f.Vaults = []catalog.Vault{{Name: "tape", LostFiles: 2}} },
+		"danger…archive_damaged…vault tape has lost 2 archived files"},
 	{"a quota", onNodes(1, func(r *Report) { r.Disks[0].NoSpace = "quota exceeded" }),
 		"warning…disk_full…but writes fail (quota exceeded)…next raise the quota of /mnt/a on node n1"},
 	{"all disks are full", func(f *Facts) {
@@ -76,13 +91,26 @@ var problemCases = []healthCase{
 		f.LacksWritableDisks = true
 	}, "danger…writing stopped…writes_failing danger…disk_full…next delete the files…on node n1"},
 	{"a directory is filling", onNodes(1, func(r *Report) {
-		r.Dirs = []DirReport{{Flag: "--dir", Space: withFreeGiB(10)}}
+		r.Dirs = []DirReport{{Name: "--dir", Space: withFreeGiB(10)}}
 	}), "warning…dir_filling warning: --dir of node n1 is 90% full"},
 	{"a directory is full", onNodes(1, func(r *Report) {
-		r.Dirs = []DirReport{{Flag: "--dir", Path: "/var/tarn", Space: withFreeGiB(1), RefusesWrites: true}}
+		r.Dirs = []DirReport{{Name: "--dir", Path: "/var/tarn", Space: withFreeGiB(1), RefusesWrites: true}}
 	}), "danger…writing fails on node n1…dir_full danger…next delete…/var/tarn on node n1"},
 	{"a write has failed", onNodes(1, func(r *Report) { r.WriteError = "too many open files" }),
 		"danger…writing fails on node n1…writes_failing danger…too many open files"},
+	{"a file did not fit", func(f *Facts) {
+		onNodes(1, func(r *Report) {
+			r.WriteError = "disk /mnt/a: no room"
+			r.WriteCode = fault.DiskFull
+			r.Disks[0].IsShort = true
+		})(f)
+		f.Disks[0].Tier = "hot"
+	}, "danger…writes_failing danger…next add a disk: tarn disk add PATH --node n1"},
+	{"a restore fills a disk", func(f *Facts) {
+		onNodes(1, func(r *Report) { r.Disks[0].Inodes = 900 })(f)
+		f.IsForAdmin = true
+		f.Restores = []wire.RestoreProgress{{Table: "t", Updated: now}}
+	}, "warning…disk_full…tarn backup abandon t"},
 	{"a call has failed", onNodes(1, func(r *Report) { r.CallError = fault.Corrupt }), "warning…calls_failing…CORRUPT"},
 	{"many elections", onNodes(3, func(r *Report) { r.Elections = 4 }), "warning…leader_unstable…4 elections"},
 	{"a rolling restart", onNodes(2, func(r *Report) { r.Elections = 4 }), "ok"},

@@ -2,7 +2,6 @@ package health
 
 import (
 	"fmt"
-	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"path"
 	"slices"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -18,21 +18,50 @@ const fillingPercent = 85
 
 // DirReport is the state of a directory that a node writes to, besides its disks.
 type DirReport struct {
-	Flag string `json:"flag"` // such as --dir
+	Name string `json:"name"` // such as "--dir" or "vault shelf"
 	Path string `json:"path"`
 	tiering.Space
 	RefusesWrites bool `json:"refuses_writes,omitempty"` // the node refuses writes, because the directory is too full
+	IsVault       bool `json:"is_vault,omitempty"`
+}
+
+// vaults returns one problem for each vault that is running out of space, however many nodes have mounted it.
+func (f Facts) vaults() (all []wire.Problem) {
+	isListed := map[string]bool{}
+	for _, n := range f.Nodes {
+		for _, dir := range f.Reports[n.ID].Dirs {
+			if !dir.IsVault || dir.Percent() < fillingPercent || isListed[dir.Name] {
+				continue
+			}
+			isListed[dir.Name] = true
+			p := wire.Problem{
+				Code:  DirFilling,
+				Level: wire.LevelWarning,
+				Node:  n.Name,
+				Text:  dir.Name + " " + usageText(dir.Space),
+				Next:  askAdmin,
+			}
+			if f.IsForAdmin {
+				p.Next = deleteOtherFiles(dir.Path, n.Name) + "; or keep fewer backups: tarn backup prune --help"
+			}
+			all = append(all, p)
+		}
+	}
+	return all
 }
 
 func (f Facts) directories() (all []wire.Problem) {
 	for _, n := range f.Nodes {
 		report := f.Reports[n.ID]
 		for _, dir := range report.Dirs {
+			if dir.IsVault {
+				continue
+			}
 			p := wire.Problem{
 				Code:  DirFilling,
 				Level: wire.LevelWarning,
 				Node:  n.Name,
-				Text:  fmt.Sprintf("%s of node %s %s", dir.Flag, n.Name, usageText(dir.Space)),
+				Text:  fmt.Sprintf("%s of node %s %s", dir.Name, n.Name, usageText(dir.Space)),
 				Next:  deleteOtherFiles(dir.Path, n.Name),
 			}
 			isOnDisk := slices.ContainsFunc(report.Disks, func(d DiskReport) bool {
@@ -52,6 +81,35 @@ func (f Facts) directories() (all []wire.Problem) {
 			}
 			all = append(all, p)
 		}
+	}
+	return append(all, f.vaults()...)
+}
+
+// leases returns a problem for each lease whose old files are large, compared with the free space.
+func (f Facts) leases() (all []wire.Problem) {
+	const minBytes, percentOfFree = 1 << 20, 5
+	var free int64
+	for _, d := range f.Disks {
+		r, _ := f.report(d)
+		free += r.Free
+	}
+
+	for _, l := range f.Leases {
+		if l.Bytes <= max(minBytes, free/100*percentOfFree) {
+			continue
+		}
+		p := wire.Problem{
+			Code:  LeaseLarge,
+			Level: wire.LevelWarning,
+			Text:  "a mount or a gateway keeps large old table versions",
+			Next:  askAdmin,
+		}
+		if f.IsForAdmin {
+			p.Text = fmt.Sprintf("lease %s of %s (%q) keeps %s of old table versions",
+				l.ID, l.User, l.Client, Bytes(l.Bytes))
+			p.Next = "wait for its readers, or fail them: tarn lease end " + l.ID
+		}
+		all = append(all, p)
 	}
 	return all
 }
@@ -74,6 +132,8 @@ func (f Facts) fillOf(d *catalog.Disk, r DiskReport) wire.Problem {
 	case !isFilling:
 		p.Text += ", but writes fail" + because(r.NoSpace)
 		p.Next = fmt.Sprintf("raise the quota of %s on node %s", r.Path, node)
+	case len(f.Restores) > 0 && f.IsForAdmin:
+		p.Next = "add a disk: " + f.addDisk(d) + "; or give up the restore: " + f.Restores[0].AbandonCommand()
 	case r.IsLimitedByInodes():
 		p.Next = deleteOtherFiles(r.Path, node) + "; or add a disk: " + f.addDisk(d)
 	case f.isFilledByTables(d, r) && f.isRebalancing(d):
@@ -120,10 +180,14 @@ func (f Facts) addDisk(d *catalog.Disk) string {
 }
 
 func (f Facts) expireHint() string {
-	if f.LargestHistory == "" {
-		return wire.ExpireHint
+	hint := wire.ExpireHint
+	if f.LargestHistory != "" {
+		hint = strings.Replace(hint, "TABLE", fault.ShellWord(f.LargestHistory), 1)
 	}
-	return strings.Replace(wire.ExpireHint, "TABLE", fault.ShellWord(f.LargestHistory), 1)
+	if slices.ContainsFunc(f.Leases, func(l wire.Lease) bool { return l.Bytes > 0 }) {
+		hint += "; leased versions also need --force, which fails their readers: tarn lease list"
+	}
+	return hint
 }
 
 // HasFillingDisk reports whether any advice needs Facts.LargestHistory, which is costly.

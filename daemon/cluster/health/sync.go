@@ -23,7 +23,7 @@ func (f Facts) replications() (all []wire.Problem) {
 
 // replicationProblems omits the text of errors, because readers see the problems.
 func replicationProblems(r *syncstate.Replication) (all []wire.Problem) {
-	status := "tarn sync status " + r.Schema
+	status := "tarn sync status " + fault.ShellWord(r.Schema)
 	warn := func(code, next, format string, args ...any) {
 		all = append(all, wire.Problem{
 			Code:  code,

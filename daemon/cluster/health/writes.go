@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/tiering"
@@ -32,7 +33,7 @@ func (f Facts) writes() (all []wire.Problem) {
 			Code:  WritesFailing,
 			Level: wire.LevelDanger,
 			Text:  "no rows can be written: too few disks accept them",
-			Next:  cmp.Or(f.makeRoom(), "bring back disks and nodes, in any order: tarn disk list"),
+			Next:  cmp.Or(f.makeRoom(DiskReport.isFull), "bring back disks and nodes, in any order: tarn disk list"),
 		}}
 	}
 
@@ -50,12 +51,16 @@ func (f Facts) writes() (all []wire.Problem) {
 	for _, n := range f.Nodes {
 		if why := f.Reports[n.ID].WriteError; why != "" {
 			retry := "write again; if that fails, follow the hint of the error, or restart node " + n.Name
+			if f.Reports[n.ID].WriteCode == fault.DiskFull {
+				// without the refused file, the disk is not quite full
+				retry = cmp.Or(f.makeRoom(func(r DiskReport) bool { return r.IsShort }), retry)
+			}
 			all = append(all, wire.Problem{
 				Code:  WritesFailing,
 				Level: wire.LevelDanger,
 				Node:  n.Name,
 				Text:  fmt.Sprintf("the last write on node %s has failed: %s", n.Name, why),
-				Next:  cmp.Or(f.makeRoom(), retry),
+				Next:  cmp.Or(f.makeRoom(DiskReport.isFull), retry),
 			})
 		}
 	}
@@ -64,23 +69,23 @@ func (f Facts) writes() (all []wire.Problem) {
 
 // makeRoom returns the advice for one full disk, or "". A write needs two disks of one tier on different nodes, so it
 // prefers the fastest tier, and there a node without a writable disk.
-func (f Facts) makeRoom() string {
+func (f Facts) makeRoom(isFull func(DiskReport) bool) string {
 	for _, tier := range tiering.Tiers {
 		writable := map[string]int{}
 		var full []*catalog.Disk
 		for _, d := range f.Disks {
 			switch r, _ := f.report(d); {
 			case d.Tier != tier:
+			case isFull(r):
+				full = append(full, d)
 			case f.AcceptsRows(d):
 				writable[d.Node]++
-			case r.isFull():
-				full = append(full, d)
 			}
 		}
 		if len(full) > 0 {
 			d := slices.MinFunc(full, func(a, b *catalog.Disk) int { return writable[a.Node] - writable[b.Node] })
 			r, _ := f.report(d)
-			return f.fillOf(d, r).Next
+			return cmp.Or(f.fillOf(d, r).Next, "add a disk: "+f.addDisk(d))
 		}
 	}
 	return ""

@@ -213,8 +213,12 @@ func (c *Client) connect(node string) (*grpc.ClientConn, error) {
 // closeRemoved closes connections to nodes that are no longer in the catalog. The caller
 // holds the lock.
 func (c *Client) closeRemoved() {
+	view := c.cfg.View()
+	if _, isMember := view.Topology.Node(c.cfg.Node); !isMember {
+		return // a joining node fetches manifests from nodes that its catalog does not have yet
+	}
 	for node, conn := range c.conns {
-		if _, there := c.cfg.View().Topology.Node(node); !there {
+		if _, there := view.Topology.Node(node); !there {
 			conn.Close()
 			delete(c.conns, node)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering"
 	"google.golang.org/grpc"
 )
@@ -61,13 +62,39 @@ func (d *disk) checkError(ctx context.Context, err error) error {
 	return err
 }
 
+// spinUpTime returns the extra time that a call gets because the disk may be idle, which only its own node knows.
+func (d *disk) spinUpTime() time.Duration {
+	if entry, known := d.client.cfg.View().Topology.Disk(d.id); known && tiering.IsSlow(entry.Tier) {
+		return tiering.SpinUpTime
+	}
+	return 0
+}
+
+// withTimeout limits a call to the disk. It adds the time to spin up only while the node is alive, so that the failure
+// of a node delays the reads of all tiers equally.
+func (d *disk) withTimeout(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	spinUp := d.spinUpTime()
+	ctx, cancel := context.WithTimeout(ctx, limit+spinUp)
+	if spinUp == 0 {
+		return ctx, cancel
+	}
+	go func() {
+		for delay := limit; retry.Sleep(ctx, delay) == nil; delay = time.Second {
+			if _, err := d.liveNode(); err != nil {
+				cancel()
+			}
+		}
+	}()
+	return ctx, cancel
+}
+
 // callDisk makes a unary RPC to the disk's node, with a time limit.
 func callDisk[A any](ctx context.Context, d *disk, name string, header any, limit time.Duration) (a A, err error) {
 	node, err := d.node()
 	if err != nil {
 		return a, decodeError(err)
 	}
-	bounded, cancel := context.WithTimeout(ctx, limit)
+	bounded, cancel := d.withTimeout(ctx, limit)
 	defer cancel()
 	a, err = call[A](bounded, d.client, node, name, header, nil)
 	return a, d.checkError(ctx, err)
@@ -79,6 +106,16 @@ func (d *disk) Open(ctx context.Context, file catalog.ShardFile) (shards.File, e
 		return nil, err
 	}
 	return &remoteFile{disk: d, file: file, size: a.Size}, nil
+}
+
+// CheckRoom implements shards.RoomChecker. Its deadline is short, so a failure does not back off other calls.
+func (d *disk) CheckRoom(ctx context.Context) error {
+	node, err := d.liveNode()
+	if err != nil {
+		return decodeError(err)
+	}
+	_, err = call[empty](ctx, d.client, node, checkRoom, shardHeader{Disk: d.id}, nil)
+	return decodeError(err)
 }
 
 // hashTime is the timeout for hashing a remote shard. It is enough for the largest shard on a slow disk.
@@ -131,7 +168,7 @@ func (f *remoteFile) read(p []byte, off int64) (int, error) {
 		return 0, decodeError(err)
 	}
 	c := f.disk.client
-	ctx, cancel := context.WithTimeout(context.Background(), c.readTime(int64(len(p))))
+	ctx, cancel := f.disk.withTimeout(context.Background(), c.readTime(int64(len(p))))
 	defer cancel()
 	n, err := c.readRange(ctx, node, rangeHeader{f.disk.header(f.file), off, int64(len(p))}, p)
 	return n, f.disk.checkError(context.Background(), err)
@@ -236,7 +273,7 @@ func (w *remoteWriter) step(limit time.Duration, do func() error) error {
 	if w.streaming.Err() != nil { // a send could be buffered, and seem to succeed
 		return w.disk.checkError(w.asked, fault.Errorf(fault.Canceled, "the write of the shard was canceled"))
 	}
-	late := time.AfterFunc(limit, func() { w.cancel(shards.ErrUnreachable) })
+	late := time.AfterFunc(limit+w.disk.spinUpTime(), func() { w.cancel(shards.ErrUnreachable) })
 	err := do()
 	if !late.Stop() && err != nil {
 		err = w.disk.client.timeoutError(createShard)

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -406,6 +407,36 @@ func TestHungNode(t *testing.T) {
 		}
 		wantAtRest(t, n2, disk)
 		n2.empty()
+	}
+}
+
+func TestColdDiskMaySpinUp(t *testing.T) {
+	c := newCluster(t, 2)
+	c.apply(catalog.Command{Change: &catalog.DescribeDisk{Disk: "n2d1", Tier: "cold"}})
+	n2 := c.nodes["n2"]
+	client := c.nodes["n1"].client
+	kit.Must(client.Ping(t.Context(), "n2", 0, false)) // connects with the usual timeout
+	client.cfg.Stall = spinUpDelay / 10
+	n2.set(spinUp)
+
+	file := catalog.SegmentFile(c.NewID("n1"))
+	w := kit.Must(c.remote().Create(t.Context(), file, tiering.ForData))
+	kit.Must(w.Write([]byte("x")))
+	kit.Must(w.Commit())
+	f := kit.Must(c.remote().Open(t.Context(), file))
+	kit.Must(f.ReadAt(make([]byte, 1), 0))
+
+	cfg := c.nodes["n1"].clientConfig()
+	cfg.Stall = time.Second
+	calls := n2.countCalls()
+	cfg.IsDown = func(string) bool { return n2.countCalls() > calls }
+	watching := NewClient(cfg)
+	defer watching.Close()
+	n2.set(hang)
+	ctx, cancel := context.WithTimeout(t.Context(), tiering.SpinUpTime)
+	defer cancel()
+	if _, err := watching.Disk("n2d1").Open(ctx, file); !errors.Is(err, shards.ErrUnreachable) || ctx.Err() != nil {
+		t.Errorf("on a node that has failed: %v; want %v without the time to spin up", err, shards.ErrUnreachable)
 	}
 }
 

@@ -49,7 +49,10 @@ const (
 	answerAll manner = iota
 	hang
 	refuse
+	spinUp // answers after spinUpDelay
 )
+
+const spinUpDelay = 100 * time.Millisecond
 
 func newCluster(t testing.TB, nodes int) *cluster {
 	t.Helper()
@@ -123,6 +126,8 @@ func (n *testNode) arrive(ctx context.Context) error {
 	case hang:
 		<-ctx.Done()
 		return ctx.Err()
+	case spinUp:
+		time.Sleep(spinUpDelay)
 	case refuse:
 		return fault.Errorf(fault.Unavailable, "not today")
 	}

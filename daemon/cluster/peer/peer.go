@@ -25,6 +25,7 @@ const (
 	readIndex    = "ReadIndex"
 	statShard    = "StatShard"
 	hashShard    = "HashShard"
+	checkRoom    = "CheckRoom"
 	trashShard   = "TrashShard"
 	createShard  = "CreateShard"
 	readShard    = "ReadShard"

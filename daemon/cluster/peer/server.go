@@ -125,6 +125,7 @@ var service = grpc.ServiceDesc{
 		unary(readManifest, 0, (*Server).readManifest),
 		unary(statShard, 0, (*Server).statShard),
 		unary(hashShard, 0, (*Server).hashShard),
+		unary(checkRoom, 0, (*Server).checkRoom),
 		unary(trashShard, 0, (*Server).trashShard),
 		unary(report, 0, (*Server).report),
 		unary(scrubDisk, 0, (*Server).scrubDisk),
@@ -295,7 +296,7 @@ func (s *Server) find(h shardHeader) (shards.Disk, catalog.ShardFile, error) {
 	}
 	disk, here := s.cfg.Shards.Local(h.Disk)
 	if !here {
-		return nil, file, fault.Errorf(fault.Unavailable, "disk %.64q is not attached to node %s", h.Disk, s.cfg.Node)
+		return nil, file, s.notAttachedError(h.Disk)
 	}
 	return disk, file, nil
 }
@@ -319,6 +320,18 @@ func (s *Server) hashShard(ctx context.Context, h shardHeader, _ []byte) (receip
 	}
 	got, err := disk.Hash(ctx, file)
 	return receiptHeader{got.Size, got.Hash}, err
+}
+
+func (s *Server) checkRoom(_ context.Context, h shardHeader, _ []byte) (empty, error) {
+	disk, here := s.cfg.Shards.LocalDisk(h.Disk)
+	if !here {
+		return empty{}, s.notAttachedError(h.Disk)
+	}
+	return empty{}, disk.CheckRoom()
+}
+
+func (s *Server) notAttachedError(disk string) error {
+	return fault.Errorf(fault.Unavailable, "disk %.64q is not attached to node %s", disk, s.cfg.Node)
 }
 
 // trashShard moves a shard to the trash if it is garbage according to this node's catalog. The calling node may also

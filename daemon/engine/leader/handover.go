@@ -2,11 +2,11 @@ package leader
 
 import (
 	"context"
-	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
+	"github.com/tarnlake/tarn/daemon/cluster/peer"
 )
 
 const (

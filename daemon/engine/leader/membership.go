@@ -2,7 +2,6 @@ package leader
 
 import (
 	"context"
-	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"maps"
 	"slices"
 	"sync"
@@ -13,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
 	"github.com/tarnlake/tarn/daemon/cluster/gossip"
 	"github.com/tarnlake/tarn/daemon/cluster/liveness"
+	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/tuning"

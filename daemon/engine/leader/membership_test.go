@@ -1,10 +1,10 @@
 package leader
 
 import (
-	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"testing"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/cluster/peer"
 )
 
 // TestVoteNeedsAnswers expects no vote for a node that has not answered, because it could

@@ -7,7 +7,6 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -100,16 +99,17 @@ func folder(v *visit) {
 	}
 
 	table := wire.BucketTable(at.Bucket)
-	text := "SELECT key, size, last_modified FROM " + sql.FormatTableName(table)
+	objects := selectColumns(table, "key", "size", "last_modified")
 	if at.Key != "" {
-		text += " WHERE starts_with(key, " + syntax.QuoteText(at.Key) + ")"
+		objects.Where = syntax.NewCall("starts_with", syntax.NewColumn("key"), syntax.NewString(at.Key))
 	}
+	query := &syntax.Query{Body: objects, OrderBy: []*syntax.OrderItem{{X: syntax.NewColumn("key")}}}
 	v.render("folder", "Buckets", data{
 		"At":     at,
 		"Bucket": info.Data,
 		"Table":  table,
 		"List":   list,
 		"After":  after,
-		"SQL":    text + " ORDER BY key",
+		"SQL":    syntax.Format(query),
 	})
 }

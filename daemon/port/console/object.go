@@ -61,7 +61,7 @@ func downloadObject(v *visit) {
 	if err == nil && r.Object.IsArchived {
 		err = fault.Errorf(fault.Archived, "object %q is archived in a vault", at.Key).
 			WithHint("restore it with S3's RestoreObject, or the whole bucket: tarn tier restore %s",
-				wire.BucketTable(at.Bucket))
+				fault.ShellWord(wire.BucketTable(at.Bucket)))
 	}
 	if err != nil {
 		v.fail(err)

@@ -2,7 +2,6 @@ package console
 
 import (
 	"context"
-	"fmt"
 	"html/template"
 	"maps"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/shell/chart"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 func overview(v *visit) {
@@ -29,20 +29,36 @@ func plots(v *visit) {
 	}
 	since := time.Now().Add(-6 * time.Hour).UTC().Format(time.DateTime)
 	newPlot := func(
-		title, metric, columns, keys string, draw func(context.Context, *client.Client, string) (template.HTML, error),
+		title string, query *syntax.Select, draw func(context.Context, *client.Client, string) (template.HTML, error),
 	) plot {
-		text := fmt.Sprintf(`SELECT date_trunc('minute', "time") AS minute, `+
-			`%s FROM system.metrics WHERE name = '%s' AND "time" >= '%s' GROUP BY %s`, columns, metric, since, keys)
+		text := syntax.Format(query)
 		return plot{
 			title, text, fetch(v, func(ctx context.Context) (template.HTML, error) { return draw(ctx, v.lake, text) }),
 		}
 	}
+	totals := func(title, metric, label string) plot {
+		return newPlot(title, metricQuery(metric, since, "avg", label, "node"), chartOfTotals)
+	}
 	v.render("plots", "Overview", data{"Plots": []plot{
-		newPlot("Rows in", "rows_in_per_second", `node, avg(value) AS "rows per second"`, "1, 2", chartOfTotals),
-		newPlot("Queries", "queries_per_second", `node, avg(value) AS "queries per second"`, "1, 2", chartOfTotals),
-		newPlot("Latency", "query_latency_ms", `max(value) AS "milliseconds, slowest node"`, "1", chartOf),
-		newPlot("Space", "disk_used_bytes", `node, avg(value) AS "bytes used"`, "1, 2", chartOfTotals),
+		totals("Rows in", "rows_in_per_second", "rows per second"),
+		totals("Queries", "queries_per_second", "queries per second"),
+		newPlot("Latency", metricQuery("query_latency_ms", since, "max", "milliseconds, slowest node"), chartOf),
+		totals("Space", "disk_used_bytes", "bytes used"),
 	}})
+}
+
+// metricQuery returns a query that aggregates the recent samples of a metric by minute, and by further keys.
+func metricQuery(metric, since, aggregate, label string, keys ...string) *syntax.Select {
+	const minutes = `SELECT date_trunc('minute', "time") AS minute FROM system.metrics ` +
+		`WHERE name = $1 AND "time" >= $2 GROUP BY 1`
+	query := syntax.NewStatement(minutes, syntax.NewString(metric), syntax.NewString(since))
+	s := query.(*syntax.Query).Body.(*syntax.Select)
+	for _, key := range keys {
+		s.Items = append(s.Items, &syntax.SelectItem{X: syntax.NewColumn(key)})
+		s.GroupBy = append(s.GroupBy, syntax.NewInt(len(s.Items)))
+	}
+	s.Items = append(s.Items, syntax.NewItem(syntax.NewCall(aggregate, syntax.NewColumn("value")), label))
+	return s
 }
 
 // chartOfTotals runs a query of minutes, nodes and values, and draws the sum of all nodes. The query averages each

@@ -63,8 +63,9 @@ func runSQL(v *visit) {
 		d["Command"] = "tarn query --chart " + fault.ShellWord(text)
 		d["Chart"], err = chartOf(ctx, v.lake, text)
 	case view == "plan":
-		d["Command"] = "tarn sql -c " + fault.ShellWord("EXPLAIN "+text)
-		d["Results"], err = v.runScript(ctx, syntax.Split("EXPLAIN "+text))
+		explain := syntax.Format(&syntax.ExplainStmt{Body: statements[0].Tree()})
+		d["Command"] = "tarn sql -c " + fault.ShellWord(explain)
+		d["Results"], err = v.runScript(ctx, syntax.Split(explain))
 	default:
 		err = v.download(ctx, text, view)
 		if err == nil {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // tableOrders has the orders of the list of tables, by the heading of their column. The default is the name.
@@ -51,7 +51,7 @@ func table(v *visit) {
 		return
 	}
 
-	text := "SELECT " + previewColumns(info.Data) + " FROM " + sql.FormatTableName(info.Data.Name) + " LIMIT 10"
+	text := syntax.Format(&syntax.Query{Body: previewOf(info.Data), Limit: &syntax.Limit{Count: syntax.NewInt(10)}})
 	d := data{"Table": info.Data, "SQL": text, "Preview": fetch(v, func(ctx context.Context) (*grid, error) {
 		rows, err := v.lake.SQL(ctx, text)
 		if err != nil {
@@ -71,21 +71,31 @@ func table(v *visit) {
 				return s.Table != info.Data.Name
 			}), err
 		})
-		partitions := "SELECT partition_name, tier, row_count, bytes FROM system.partitions WHERE table_name = '" +
-			info.Data.Name + "' ORDER BY 1 DESC, 2"
-		d["PartitionsSQL"] = partitions // a table name has no quotes
+		partitions := syntax.Format(syntax.NewStatement(partitionsQuery, syntax.NewString(info.Data.Name)))
+		d["PartitionsSQL"] = partitions
 		d["Partitions"] = fetchRecords(v, "partitions", partitions)
 	}
 	v.render("table", "Tables", d)
 }
 
-// previewColumns returns the select list of a preview, which omits the content of objects.
-func previewColumns(t wire.TableInfo) string {
+const partitionsQuery = "SELECT partition_name, tier, row_count, bytes FROM system.partitions " +
+	"WHERE table_name = $1 ORDER BY 1 DESC, 2"
+
+// previewOf returns the query of a preview, which omits the content of objects.
+func previewOf(t wire.TableInfo) *syntax.Select {
 	switch {
 	case t.Kind == wire.KindBucketChunks:
-		return "content_id, number, last_modified"
+		return selectColumns(t.Name, "content_id", "number", "last_modified")
 	case t.WithoutFiles:
-		return "key, size, last_modified, content_type, etag"
+		return selectColumns(t.Name, "key", "size", "last_modified", "content_type", "etag")
 	}
-	return "*"
+	return syntax.SelectAll(syntax.NewTable(wire.SplitName(t.Name)))
+}
+
+func selectColumns(table string, columns ...string) *syntax.Select {
+	s := &syntax.Select{From: []syntax.FromItem{syntax.NewTable(wire.SplitName(table))}}
+	for _, name := range columns {
+		s.Items = append(s.Items, &syntax.SelectItem{X: syntax.NewColumn(name)})
+	}
+	return s
 }

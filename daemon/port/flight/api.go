@@ -135,6 +135,8 @@ func New(c Config) *Server {
 	c.Metrics.MustRegister(q.streams.gauges()...)
 	tx := newTransactions(e)
 	t := &tables{engine: e, queries: q, fallback: sqld, memoryLimit: c.MemoryLimit}
+	sqld.findTables = t.findTables
+	sqld.readsBarrier = t.readsBarrier
 	q.external = &copy.Service{
 		Lake:    q.streams.topics.Lake,
 		Buckets: q.buckets,
@@ -153,6 +155,7 @@ func New(c Config) *Server {
 		sending:       sending,
 		checkLogSpace: c.CheckLogSpace,
 	}
+	sqld.inSnapshot = st.inNewSnapshot
 	q.views = newViews(st, c.Logger)
 	st.scheduler = newScheduler(st, c.Clock)
 	c.Metrics.MustRegister(viewLagGauge(e.Catalog))
@@ -246,6 +249,7 @@ func adminParts(c Config, a *auditor) []part {
 		},
 		&stripes{engine: e},
 		&retention{engine: e, self: c.Node, peers: c.Peers},
+		versionLeases{e.Catalog},
 		&tiers{engine: e, auditor: a, archiver: c.Archiver, clock: c.Clock, repairRate: c.RepairRate},
 		&vaults{catalog: e.Catalog, backups: c.Backups, archiver: c.Archiver, meters: c.Meters},
 		&holds{catalog: e.Catalog},
@@ -321,7 +325,7 @@ func (s *Server) Jobs() []job.Job {
 // UserJobs returns the background jobs that run users' SQL: webhooks, copy jobs, refreshes of views, and tasks.
 func (s *Server) UserJobs() []job.Job {
 	q := s.service.queries
-	return []job.Job{q.streams.webhooks.Job(), q.external.Job(), q.views.Job(), s.Tasks.Job()}
+	return []job.Job{q.streams.webhooks.Job(), q.external.Job(), q.views.Job(), q.views.TypeCheckJob(), s.Tasks.Job()}
 }
 
 // CallFailure returns the error of a recent call that has met damaged data or a bug, or nil.

@@ -103,6 +103,11 @@ func countExpired(ctx context.Context, before, after *catalog.State, name string
 		kept := sort.Search(len(has), func(i int) bool { return has[i].Version >= t.Version })
 		done.Kept += kept
 		done.Versions += len(had) - 1 - kept
+		for _, l := range after.Leases {
+			if l.KeepsOldVersions(after, t.ID) && !slices.Contains(done.Leases, l.ID) {
+				done.Leases = append(done.Leases, l.ID)
+			}
+		}
 		for _, p := range after.TableStore.Positions(t.ID) {
 			switch {
 			case p.Lost && !before.TableStore.Position(t.ID, p.Name).Lost:

@@ -56,6 +56,11 @@ func (l loadedTables) DropTableIf(ctx context.Context, req wire.DropTable) error
 	return err
 }
 
+// NextValues implements load.Tables.
+func (l loadedTables) NextValues(ctx context.Context, req wire.NextValues) ([]int64, error) {
+	return l.tables.takeValues(ctx, req)
+}
+
 // withoutStatementID returns the context for a statement with several changes. With its id, the second would count as a
 // retry of the first.
 func withoutStatementID(ctx context.Context) context.Context {

@@ -6,10 +6,10 @@ import (
 	"fmt"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
-	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/port/flight/activity"
 	"github.com/tarnlake/tarn/daemon/sql/relay"
 	"github.com/tarnlake/tarn/internal/progress"
@@ -24,6 +24,10 @@ type fallback struct {
 	meters   *Meters
 	limitsOf func(context.Context) wire.Limits
 	sending  sendLimits
+
+	findTables   func(context.Context, wire.FindTables) (wire.TableList, error)
+	readsBarrier func(context.Context, wire.Forwarded) bool
+	inSnapshot   relay.InSnapshot
 }
 
 // query runs a statement in tarn-sqld (DuckDB) after the built-in engine has rejected it, and streams the result.
@@ -39,6 +43,19 @@ func (s *fallback) query(
 		return err
 	}
 
+	if node == "" {
+		statement.Tables = s.tablesOf(ctx, statement)
+	}
+	// A barrier view has no version by which tarn-sqld could pin its scans.
+	run := s.relay.Query
+	switch {
+	case node != "" && s.readsBarrier(ctx, statement):
+		run = s.relay.QueryInSnapshot
+	case node == "" && replica.TransactionOf(ctx) == nil && s.readsBarrier(ctx, statement):
+		return s.inSnapshot(ctx, userOf(ctx), func(snapshot context.Context) error {
+			return s.query(snapshot, end, request, refusal, stream)
+		})
+	}
 	if err := sendVersion(stream, 0); err != nil { // there may be several tables
 		return err
 	}
@@ -50,7 +67,7 @@ func (s *fallback) query(
 	ctx, forget := s.meters.share(ctx, s.meters.Of(ctx))
 	defer forget()
 	err = s.sending.sendRows(ctx, end, func(out *sender) error {
-		return s.relay.Query(ctx, node, statement, func(m *flight.FlightData) error {
+		return run(ctx, node, statement, func(m *flight.FlightData) error {
 			if header, err := wire.VerifyMessage(m.DataHeader); err == nil && !request.Generated {
 				query.AddResult(header.Rows, 0)
 			}
@@ -64,6 +81,51 @@ func (s *fallback) query(
 	return err
 }
 
+// maxShortStatement is the length in bytes up to which a call of tarn-sqld costs more than parsing a statement again.
+const maxShortStatement = 1024
+
+// tablesOf returns wire.Forwarded.Tables for a client's short query, and otherwise nil. tarn-sqld then calls the node
+// itself, and reports any error.
+func (s *fallback) tablesOf(ctx context.Context, statement wire.Forwarded) *wire.TableList {
+	if statement.Generated || statement.View != nil || len(statement.SQL) > maxShortStatement {
+		return nil
+	}
+
+	names := tableNames(statement.SQL)
+	if len(names) == 0 {
+		return nil
+	}
+	if statement.Postgres != nil {
+		names = append(names, describedTable(statement.SQL)...)
+	}
+	list, err := s.findTables(ctx, wire.FindTables{Names: names})
+	if err != nil {
+		return nil
+	}
+	return &list
+}
+
+// describedTable guesses the table, if any, for which a query of the information schema would call the node.
+func describedTable(statement string) []string {
+	compared := map[string]string{}
+	for b := range syntax.All[*syntax.Binary](syntax.First(statement).Tree()) {
+		if column, ok := b.Left.(*syntax.ColumnRef); ok && b.Op == "=" {
+			compared[column.Path.Last().Folded()], _ = syntax.StringValue(b.Right)
+		}
+	}
+	if compared["table_name"] == "" {
+		return nil
+	}
+	return []string{wire.JoinName(compared["table_schema"], compared["table_name"])}
+}
+
+func tableNames(statement string) (names []string) {
+	for _, t := range syntax.Tables(syntax.First(statement).Tree()) {
+		names = append(names, wire.JoinName(t.Schema(), t.Name()))
+	}
+	return names
+}
+
 // schema returns the serialized result schema of a statement that the built-in engine has rejected.
 func (s *fallback) schema(ctx context.Context, request wire.Forwarded, refusal error) ([]byte, error) {
 	request, node, err := s.beyondEngine(ctx, request, refusal)
@@ -74,9 +136,10 @@ func (s *fallback) schema(ctx context.Context, request wire.Forwarded, refusal e
 }
 
 // viewSchema returns the schema of a view, which may not be in the catalog yet.
-func (s *fallback) viewSchema(ctx context.Context, v *wire.View) ([]byte, error) {
-	request := wire.Forward(sql.Format(&expr.Query{Table: v.Name}))
+func (s *fallback) viewSchema(ctx context.Context, v *wire.View, exactDecimals bool) ([]byte, error) {
+	request := wire.Forward(syntax.Format(syntax.SelectAll(syntax.NewTable(v.Name))))
 	request.View = v
+	request.ExactDecimals = exactDecimals
 	request.Generated = true
 	return s.schema(ctx, request, sql.Lacks(fmt.Sprintf("view %q", v.Name)).WithHint("query its tables"))
 }
@@ -140,5 +203,5 @@ func (s *fallback) answerStatement(
 
 	ctx, end := s.meters.share(ctx, meter) // as if the client had called this node
 	defer end()
-	return s.relay.Answer(ctx, request, send)
+	return s.relay.Answer(ctx, request, s.inSnapshot, send)
 }

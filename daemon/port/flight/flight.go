@@ -189,6 +189,12 @@ func (s *service) execute(
 	t *flight.Ticket,
 	stream flight.FlightService_DoGetServer,
 ) error {
+	release, err := s.statements.keepText(ctx, p.Source.SQL)
+	if err != nil {
+		return err
+	}
+	defer release()
+
 	defer s.queries.planJoins(ctx, &p, cancel, false)()
 	s.queries.useView(ctx, &p, cancel)
 	activity.Of(ctx).SetPlan(planOf(p))

@@ -2,7 +2,6 @@ package flight
 
 import (
 	"context"
-	"github.com/tarnlake/tarn/internal/recent"
 	"log/slog"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/cpu"
+	"github.com/tarnlake/tarn/internal/recent"
 	"google.golang.org/grpc"
 )
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/port/flight/history"
@@ -55,6 +56,9 @@ func (s *buckets) redirect(ctx context.Context, call *wire.ObjectCall) (context.
 	}
 	var keys []*string
 	for i := range call.Changes {
+		if call.Changes[i].Op == wire.RenameObject {
+			return nil, fault.Errorf(fault.Unsupported, "the files of bucket %q cannot be renamed", wire.TablesBucket)
+		}
 		keys = append(keys, &call.Changes[i].Object.Key)
 	}
 	return s.uploads.Redirect(ctx, true, keys...)

@@ -62,8 +62,12 @@ func (s *statements) inSnapshot(ctx context.Context, run func(context.Context) e
 	if replica.TransactionOf(ctx) != nil {
 		return run(ctx)
 	}
+	return s.inNewSnapshot(ctx, userOf(ctx), run)
+}
+
+// inNewSnapshot implements relay.InSnapshot.
+func (s *statements) inNewSnapshot(ctx context.Context, user string, run func(context.Context) error) error {
 	open := &s.transactions.open
-	user := userOf(ctx)
 	id, err := open.Begin(ctx, user)
 	if err != nil {
 		return err

@@ -131,7 +131,7 @@ func receiveChunks(
 // read sends an object's metadata, and then the ranges that the client asks for.
 func (s *buckets) read(ctx context.Context, stream objectStream, call *wire.ObjectCall) error {
 	s.writes.work.begin()
-	o, err := s.Open(ctx, call.Bucket, *call.Open)
+	o, err := s.OpenAt(ctx, call.Bucket, *call.Open, call.At)
 	s.writes.work.end()
 	if err != nil {
 		return err
@@ -139,6 +139,9 @@ func (s *buckets) read(ctx context.Context, stream objectStream, call *wire.Obje
 	defer o.Close()
 
 	answer := wire.ObjectResults{Results: []wire.ObjectResult{o.ObjectResult}, IsComplete: true}
+	if call.WithContent && o.Refusal == "" {
+		answer.Snapshot = o.Snapshot()
+	}
 	var content []mem.Buffer
 	switch {
 	case !call.WithContent || o.Refusal != "":

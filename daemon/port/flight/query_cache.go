@@ -43,6 +43,9 @@ func (s *queries) prepareCached(
 			return nil, err
 		}
 		noteText(ctx, d)
+		if err := sql.CheckSize(d.SQL); err != nil {
+			return nil, err
+		}
 		s.streams.awaitFeeds(ctx, d.SQL)
 		if err := s.checkSchemaVersion(ctx, d.SchemaVersion); err != nil {
 			return nil, err

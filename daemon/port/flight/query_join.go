@@ -20,7 +20,7 @@ import (
 // clears the refusal. It reads the small sides, unless only the schema is needed. Their memory is accounted for until
 // release is called.
 func (s *queries) planJoins(ctx context.Context, p *prepared, evict func(error), schemaOnly bool) (release func()) {
-	if p.Refusal == nil || p.Show != nil || p.Source.Postgres != nil || p.Source.NoPushdown {
+	if p.Refusal == nil || p.Tree == nil || p.Show != nil || p.Source.Postgres != nil || p.Source.NoPushdown {
 		return func() {}
 	}
 	state, err := s.state(ctx)
@@ -28,7 +28,7 @@ func (s *queries) planJoins(ctx context.Context, p *prepared, evict func(error),
 		return func() {}
 	}
 	if p.Query != nil {
-		if v, isView := access.View(ctx, state, p.Query.Table); !isView || v.AsOwner {
+		if v, isView := access.View(ctx, state, p.Query.Table); !isView || access.RunsAsOwner(ctx, state, v) {
 			return func() {}
 		}
 	}
@@ -55,7 +55,7 @@ func (s *queries) planJoins(ctx context.Context, p *prepared, evict func(error),
 	planner.ExactDecimals = p.Source.ExactDecimals
 	lookUp := lookUpSource(ctx, state)
 	hasRetyped := false
-	text := pushdown.Resolve(p.Source.SQL, func(name string) (wire.TableInfo, bool) {
+	text := pushdown.Resolve(p.Tree, func(name string) (wire.TableInfo, bool) {
 		isRetyped, err := s.retypeOutdated(ctx, state, name)
 		if err != nil { // tarn-sqld reports it
 			return wire.TableInfo{}, false
@@ -78,7 +78,8 @@ func (s *queries) planJoins(ctx context.Context, p *prepared, evict func(error),
 		p.Refusal = sql.Lacks("this query (" + fault.FromError(err).Message + ")")
 	}
 	if err != nil {
-		p.Source.NoPushdown = sides.bytes > manyWastedBytes && !isUnion // tarn-sqld would fail in the same way
+		// tarn-sqld would fail in the same way
+		p.Source.NoPushdown = sides.bytes > manyWastedBytes && !isUnion && !pushdown.CallsBM25(p.Tree)
 		sides.budget.Close()
 		return func() {}
 	}
@@ -93,11 +94,7 @@ func (s *queries) planJoins(ctx context.Context, p *prepared, evict func(error),
 func (s *queries) planWhole(
 	ctx context.Context, p *prepared, planner *pushdown.Planner, text *pushdown.Text, evict func(error),
 ) (isUnion bool, _ error) {
-	first := 0
-	if p.Explain != nil {
-		first = p.Explain.End
-	}
-	queries, err := planner.Whole(ctx, text, first)
+	queries, err := planner.Whole(ctx, text)
 	p.sides = planner.Sides
 	switch {
 	case err != nil:
@@ -125,7 +122,8 @@ const assumedRows = 1 << 20
 func lookUpSource(ctx context.Context, state *catalog.State) func(name string) (wire.TableInfo, bool) {
 	return func(name string) (wire.TableInfo, bool) {
 		if v, ok := access.View(ctx, state, name); ok {
-			return viewInfo(v), !v.AsOwner // tarn-sqld joins it
+			info := viewInfo(ctx, state, v)
+			return info, !info.View.IsBarrier // tarn-sqld joins it
 		}
 		table, err := access.Resolve(ctx, state, name, expr.At{}, access.Select)
 		if err != nil || wire.IsSystemTable(name) { // tarn-sqld joins system tables

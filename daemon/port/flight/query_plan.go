@@ -39,9 +39,9 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 	if err != nil {
 		return nil, nil, err
 	}
-	if v, ok := access.View(ctx, view, q.Table); ok && v.AsOwner {
+	if v, ok := access.View(ctx, view, q.Table); ok && access.RunsAsOwner(ctx, view, v) {
 		s.revocations.watchName(ctx, view, v.Name, evict)
-		p, err := s.planOwnerView(ctx, view, v, &fixed, evict)
+		p, err := s.planBarrier(ctx, view, v, &fixed, evict)
 		return p, &fixed, err
 	}
 	isCurrent := readsCurrent(&fixed)
@@ -130,7 +130,7 @@ func (s *queries) restored(
 	if needed, is := errors.AsType[*scan.ArchivedError](err); is {
 		if q.Restriction != nil { // the details name partitions and count rows
 			return nil, fault.Errorf(fault.Archived, "the query may need archived rows of table %q", snap.Name).
-				WithHint("the owner can run: tarn tier restore %s", snap.Name)
+				WithHint("the owner can run: tarn tier restore %s", fault.ShellWord(snap.Name))
 		}
 		return nil, cmp.Or[error](s.auditor.recordPartitions(ctx, view, snap), archive.Explain(view, snap, needed))
 	}

@@ -3,93 +3,102 @@ package flight
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/port/flight/barrier"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/sql/statement"
+	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/pushdown"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// A view that runs as its owner is a security barrier. Its query runs to the end, with the owner's rights and apart
-// from the reader's query, which then scans the result in memory. So no condition of the reader meets a row that the
-// view excludes. The view's query runs in UTC, like a policy, because the reader's time zone would move its conditions.
+// barrierView is a view that runs as its owner, as one reader has opened it. The owner's query runs apart from the
+// reader's query, which scans its result as a stream. See docs/internals/security.md#security-barriers.
+type barrierView struct {
+	queries *queries
+	state   *catalog.State
+	view    *wire.View
+	access  rights.Access  // of the reader
+	request wire.Statement // the view's current query, with the reader's settings
+	names   []string       // that this query gives to its columns
+	columns *schema.Schema // their ids are their positions, from 1
+}
 
-// planOwnerView is plan for such a view.
-func (s *queries) planOwnerView(
+// planBarrier is plan for a view that runs as its owner.
+func (s *queries) planBarrier(
 	ctx context.Context, state *catalog.State, v *wire.View, q *expr.Query, evict func(error),
 ) (*scan.Plan, error) {
-	if q.At.IsPinned() || q.Except != (expr.At{}) || q.Stored != 0 || len(q.Segments) > 0 {
+	if q.At.IsPinned() || q.Except != (expr.At{}) || q.Stored != 0 || len(q.Segments) > 0 || q.Take != nil {
 		return nil, fault.Errorf(fault.Unsupported, "view %q has no old versions and no segments", v.Name).
 			WithHint("query its current rows")
 	}
-	columns, batches, err := s.runAsOwner(ctx, v, evict != nil)
+	// The view does not get q.Now, because a client can choose it.
+	b, err := s.openBarrier(ctx, state, v, wire.Statement{TimeZone: q.TimeZone, ExactDecimals: q.ExactDecimals})
 	if err != nil {
 		return nil, err
 	}
 
 	q.At = expr.At{}
-	q.Restriction, err = access.ViewRestriction(ctx, state, v, columns)
+	q.Restriction = b.access.Restriction(b.columns, time.Now())
+	t := &catalog.Snapshot{Name: v.Name, Schema: b.columns, Schemas: map[int]*schema.Schema{b.columns.ID: b.columns}}
+	return scan.NewStreamed(ctx, t, b.stream, q, s.scanOptions(ctx, evict))
+}
+
+// openBarrier authorizes the reader of a view, and finds its columns. It reads no rows.
+func (s *queries) openBarrier(
+	ctx context.Context, state *catalog.State, v *wire.View, settings wire.Statement,
+) (_ *barrierView, err error) {
+	current := sql.CurrentView(v)
+	if current.Stopped != nil {
+		return nil, current.Stopped
+	}
+	b := &barrierView{queries: s, state: state, view: v, request: settings}
+	b.request.SQL = current.Query
+	b.access, err = access.ToBarrier(ctx, state, v)
 	if err != nil {
 		return nil, err
 	}
-	t := &catalog.Snapshot{Name: v.Name, Schema: columns, Schemas: map[int]*schema.Schema{columns.ID: columns}}
-	for i, batch := range batches {
-		batches[i] = array.NewRecordBatch(columns.Arrow(), batch.Columns(), batch.NumRows())
-	}
-	return scan.NewInMemory(ctx, t, batches, q, s.scanOptions(ctx, evict))
-}
 
-// runAsOwner returns the columns of such a view, and its rows if withRows is set. Their memory is reserved until the
-// call ends.
-func (s *queries) runAsOwner(
-	ctx context.Context, v *wire.View, withRows bool,
-) (_ *schema.Schema, batches []arrow.RecordBatch, _ error) {
-	current := sql.CurrentView(v)
-	if current.Stopped != nil {
-		return nil, nil, current.Stopped
-	}
-	if err := s.engine.Catalog.ViewIn(ctx).Namespace.CheckExpansion(v); err != nil {
-		return nil, nil, err
-	}
-	request := wire.Forward(current.Query)
-	if !withRows {
-		request = wire.Forward("SELECT * FROM (" + current.Query + "\n) LIMIT 0")
-	}
-
-	name, role := rights.OwnerOf(v.Rules)
-	fields, err := statement.Collect(auth.AsOwner(withArchived(ctx, wire.ArchivedFail), name, role), s.query, request,
-		func(batch arrow.RecordBatch) error {
-			batch.Retain()
-			batches = append(batches, batch)
-			return s.system.keep(ctx, batch)
-		})
-	if isInvalidQuery(err) && isInvalidQuery(s.views.CheckBinds(ctx, v.Name)) { // so no value has caused it
-		return nil, nil, fault.Errorf(fault.SchemaMismatch,
+	fields, err := s.columnsOf(b.ownerContext(ctx), b.request)
+	if isInvalidQuery(err) {
+		return nil, fault.Errorf(fault.SchemaMismatch,
 			"view %q is stopped: its query can no longer be planned", v.Name).
-			WithHint("the owner can run the query to see the error: SHOW CREATE VIEW %s", v.Name)
+			WithHint("the owner can run the query to see the error: SHOW CREATE VIEW %s", wire.SQLName(v.Name))
 	}
 	if err != nil {
-		return nil, nil, cmp.Or(endReason(ctx), viewFailed(v, name, err))
+		return nil, b.hideError(ctx, err)
 	}
-	if err := s.checkViewResult(ctx, v, fields); err != nil {
-		return nil, nil, err
+	if v.Output != nil && len(fields) != len(v.Output) { // the catalog does not know the columns of external files
+		if err := b.checkBinding(ctx); err != nil {
+			return nil, err
+		}
+		return nil, fault.Errorf(fault.SchemaMismatch, "the query of view %q no longer has %d columns",
+			v.Name, len(v.Output)).
+			WithHint("define the view again with CREATE OR REPLACE")
 	}
+
 	for i := range fields {
+		b.names = append(b.names, fields[i].Name)
 		fields[i].ID = int32(i + 1)
 		if i < len(current.Columns) {
 			fields[i].Name = current.Columns[i]
 		}
 	}
-	return &schema.Schema{ID: 1, Fields: fields}, batches, nil
+	b.columns = &schema.Schema{ID: 1, Fields: fields}
+	return b, nil
 }
 
 func isInvalidQuery(err error) bool {
@@ -97,34 +106,162 @@ func isInvalidQuery(err error) bool {
 		fault.IsCode(err, fault.Unsupported)
 }
 
-// checkViewResult rejects a result that may have other columns than the view. Its query may have read a newer catalog
-// state than v comes from, and the catalog does not know the columns of external files.
-func (s *queries) checkViewResult(ctx context.Context, v *wire.View, fields []schema.Field) error {
-	state, err := s.engine.Catalog.Read(ctx)
+func (b *barrierView) ownerContext(reader context.Context) context.Context {
+	return access.AsViewOwner(withArchived(reader, wire.ArchivedFail), b.state, b.view)
+}
+
+// stream implements scan.Stream.
+func (b *barrierView) stream(
+	ctx context.Context, fields []schema.Field, filter *index.Pred, yield func(arrow.RecordBatch) bool,
+) (err error) {
+	view := barrier.View{Query: b.request.SQL, Names: b.names, Fields: b.columns.Fields, Nested: b.nestedViews()}
+	request := wire.Forwarded{Statement: b.request}
+	request.SQL, request.Parameters, err = view.Select(fields, filter)
 	if err != nil {
 		return err
 	}
-	now, exists := access.View(access.Trusted(ctx), state, v.Name)
-	isRebound := exists && now != v && now.Query == v.Query
-	if isRebound && sql.CurrentQuery(now.Query, now.Sources) != sql.CurrentQuery(v.Query, v.Sources) {
-		return sourceChanged(v.Name)
+
+	consume := func(found []schema.Field, rows iter.Seq2[arrow.RecordBatch, error]) error {
+		if err := b.checkBinding(ctx); err != nil {
+			return err
+		}
+		for i, f := range fields {
+			if !arrow.TypeEqual(f.Type, found[i].Type) {
+				return sourceChanged(b.view.Name)
+			}
+		}
+		for batch, err := range rows {
+			if err != nil || !yield(batch) {
+				return err
+			}
+		}
+		return nil
 	}
-	if v.Output != nil && len(fields) != len(v.Output) {
-		return fault.Errorf(fault.SchemaMismatch, "the query of view %q no longer has %d columns",
-			v.Name, len(v.Output)).
-			WithHint("define the view again with CREATE OR REPLACE")
+	if err := statement.Runner(b.queries.query).Stream(b.ownerContext(ctx), request, consume); err != nil {
+		return b.hideError(ctx, err)
 	}
 	return nil
 }
 
-// viewFailed hides the message of an error that may quote values which only a view's owner may see. Its code keeps
-// tarn-sqld from running the view again.
-func viewFailed(v *wire.View, owner string, err error) error {
-	switch code := fault.FromError(err).Code; code {
-	case fault.Canceled, fault.DeadlineExceeded, fault.Unavailable, fault.LimitExceeded, fault.Conflict:
-		return err
-	default:
-		return rights.Denied("the query of view %q has failed with %s when it ran as %s", v.Name, code, owner).
-			WithHint("the owner can run the query to see the error: SHOW CREATE VIEW %s", v.Name)
+// nestedViews returns the current definitions of the views that the view reads, at any depth.
+func (b *barrierView) nestedViews() (nested []*wire.View) {
+	visited := map[string]bool{}
+	for queue := slices.Clone(b.view.Dependencies); len(queue) > 0; queue = queue[1:] {
+		if v, isView := access.BehindBarrier(b.state, queue[0]); isView && !visited[v.Name] {
+			visited[v.Name] = true
+			nested = append(nested, sql.CurrentView(v))
+			queue = append(queue, v.Dependencies...)
+		}
 	}
+	return nested
+}
+
+// checkBinding rejects a result that may have other columns than the view, because its query may have read a newer
+// catalog state than the view comes from.
+func (b *barrierView) checkBinding(ctx context.Context) error {
+	state, err := b.queries.engine.Catalog.Read(ctx)
+	if err != nil {
+		return err
+	}
+	now, exists := access.BehindBarrier(state, b.view.Name)
+	isRebound := exists && now != b.view && now.Query == b.view.Query
+	if isRebound && sql.CurrentQuery(now.Query, now.Sources) != b.request.SQL {
+		return sourceChanged(b.view.Name)
+	}
+	return nil
+}
+
+// hideError replaces an error of the owner's query, whose message may quote hidden values or their sizes. The code of
+// the result keeps tarn-sqld from running the view again.
+func (b *barrierView) hideError(ctx context.Context, err error) error {
+	if reason := endReason(ctx); reason != nil {
+		return reason
+	}
+	owner, _ := rights.OwnerOf(b.view.Rules)
+	code := fault.FromError(err).Code
+	message := fmt.Sprintf("the query of view %q has failed with %s when it ran as %s", b.view.Name, code, owner)
+	switch code {
+	case fault.Canceled, fault.DeadlineExceeded, fault.Unavailable, fault.Conflict:
+		return err
+	case fault.LimitExceeded:
+	default:
+		code = fault.PermissionDenied
+	}
+	return fault.Errorf(code, "%s", message).
+		WithHint("the owner can run the query to see the error: SHOW CREATE VIEW %s", wire.SQLName(b.view.Name))
+}
+
+// readsBarrier reports whether a statement for tarn-sqld reads a view that runs as its owner.
+func (s *tables) readsBarrier(ctx context.Context, statement wire.Forwarded) bool {
+	if statement.Tables != nil {
+		return slices.ContainsFunc(statement.Tables.Views, func(v wire.TableInfo) bool { return v.View.IsBarrier })
+	}
+	state := s.engine.Catalog.View()
+	return slices.ContainsFunc(s.withDependencies(ctx, state, tableNames(statement.SQL)), func(name string) bool {
+		v, isView := access.View(ctx, state, name)
+		return isView && access.RunsAsOwner(ctx, state, v)
+	})
+}
+
+// storedColumnsOf returns the types of those columns of a view that are columns of tables. The PostgreSQL port needs
+// their declared types, such as char(n), but cannot see the tables behind a barrier. A column that is computed
+// from char(n) is reported as char without a length, although it may have any type.
+func storedColumnsOf(ctx context.Context, state *catalog.State, v *wire.View) (fields []schema.Field) {
+	ctx = access.ForDDL(access.Trusted(ctx))
+	lookUp := lookUpSource(ctx, state)
+	current := sql.CurrentView(v)
+	text := pushdown.Resolve(syntax.First(current.Query).Tree(), func(name string) (wire.TableInfo, bool) {
+		info, found := lookUp(name)
+		return info, found || info.View != nil
+	})
+	text.Columns = current.Columns
+	fromCharacter := characterLineage{state, map[string][]bool{}}.of(ctx, v)
+	for i, name := range v.Output {
+		if f, found := text.StoredField(name); found {
+			fields = append(fields, schema.Field{Name: name, Type: f.Type, Declared: f.Declared, Nullable: true})
+		} else if fromCharacter[i] {
+			declared := schema.DeclaredType{Name: schema.DeclaredChar}
+			fields = append(fields, schema.Field{Name: name, Type: arrow.BinaryTypes.String, Declared: declared})
+		}
+	}
+	return fields
+}
+
+// characterLineage finds the columns of views that are computed from char(n). It visits each view once.
+type characterLineage struct {
+	state *catalog.State
+	views map[string][]bool
+}
+
+// of returns the answer for each column of a view.
+func (l characterLineage) of(ctx context.Context, v *wire.View) []bool {
+	if found, isKnown := l.views[v.Name]; isKnown {
+		return found
+	}
+	found := make([]bool, len(v.Output))
+	l.views[v.Name] = found
+	for _, source := range v.Sources {
+		for _, c := range source.Columns {
+			if !c.IsRead || !l.isCharacter(ctx, source.Current, cmp.Or(c.Current, c.Name)) {
+				continue
+			}
+			for i := range found {
+				found[i] = found[i] || !source.IsTraced || slices.Contains(source.Lineage[c.Name], i)
+			}
+		}
+	}
+	return found
+}
+
+func (l characterLineage) isCharacter(ctx context.Context, relation, column string) bool {
+	if v, isView := access.View(ctx, l.state, relation); isView {
+		i := slices.Index(v.Output, column)
+		return i >= 0 && l.of(ctx, v)[i]
+	}
+	t, err := access.Resolve(ctx, l.state, relation, expr.At{}, access.Describe)
+	if err != nil { // the view is stopped
+		return false
+	}
+	i := t.Schema.Index(column)
+	return i >= 0 && t.Schema.Fields[i].Declared.Name == schema.DeclaredChar
 }

@@ -14,12 +14,30 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// maxRequest is the maximum size of a JSON query or action, in bytes.
-const maxRequest = 16 << 20
+// maxRequest is the maximum size of a JSON query or action, in bytes. It admits the longest statement with its escapes.
+const maxRequest = 2 * sql.MaxBytes
 
 // maxElements limits the elements in a JSON request, counted by commas. An element such as null or "" takes a few bytes
 // as text, but up to 64 after parsing.
 const maxElements = 1 << 20
+
+// countJSON counts the objects and commas of a JSON text, outside its strings.
+func countJSON(text []byte) (objects, commas int) {
+	isQuoted := false
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			isQuoted = !isQuoted
+		case c == '{' && !isQuoted:
+			objects++
+		case c == ',' && !isQuoted:
+			commas++
+		}
+	}
+	return objects, commas
+}
 
 // checkSize rejects a request that would need much more memory than its size after
 // parsing, because it has more objects than a query may have terms.
@@ -27,11 +45,12 @@ func checkSize(request []byte) error {
 	if len(request) > maxRequest {
 		return fault.Errorf(fault.LimitExceeded, "the request has %d bytes; the limit is %d", len(request), maxRequest)
 	}
-	if bytes.Count(request, []byte("{")) > 3*expr.MaxNodes {
+	objects, commas := countJSON(request)
+	if objects > 3*expr.MaxNodes {
 		return fault.Errorf(fault.LimitExceeded, "the query has more than %d terms", expr.MaxNodes).
 			WithHint("split the query")
 	}
-	if bytes.Count(request, []byte(",")) > maxElements {
+	if commas > maxElements {
 		return fault.Errorf(fault.LimitExceeded, "the request has more than %d elements", maxElements).
 			WithHint("split the request")
 	}

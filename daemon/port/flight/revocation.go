@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -117,8 +118,12 @@ func sourceNames(p prepared, c cached) (names []string) {
 	case p.Query != nil && p.Refusal == nil:
 		return []string{p.Query.Table}
 	case p.Refusal != nil || (p.Change != nil && p.Change.Returning != nil):
-		for _, t := range syntax.First(p.Source.SQL).Tables() {
-			names = append(names, cmp.Or(wire.TableOfURL(t.Name), wire.JoinName(t.Schema, t.Name)))
+		tree := p.Tree
+		if tree == nil {
+			tree = syntax.First(p.Source.SQL).Tree()
+		}
+		for _, t := range syntax.Tables(tree) {
+			names = append(names, cmp.Or(wire.TableOfURL(t.Name()), wire.JoinName(t.Schema(), t.Name())))
 		}
 	}
 	return names
@@ -135,7 +140,7 @@ func needsQuorum(name string) bool {
 func isDiagnostic(p prepared, c cached) bool {
 	names := sourceNames(p, c)
 	return len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool {
-		folded := strings.ToLower(name)
+		folded := ident.Fold(name)
 		return needsQuorum(name) || folded == wire.AuditTable || wire.IsRestoredAudit(folded)
 	})
 }

@@ -48,6 +48,9 @@ func (s grants) list(ctx context.Context, _ wire.None) (wire.RightsList, error) 
 	for _, v := range access.Views(ctx, view) {
 		objects = append(objects, rights.Object{Type: "view", Name: v.Name, Rules: v.Rules, Output: v.Output})
 	}
+	for _, q := range access.Sequences(ctx, view) {
+		objects = append(objects, rights.Object{Type: "sequence", Name: q.Name, Rules: view.SequenceRules(q)})
+	}
 	if view.Rights.Audit != nil && access.CheckReadsAudit(ctx, view) == nil {
 		objects = append(objects, rights.Object{Type: "table", Name: wire.AuditTable, Rules: view.Rights.Audit})
 	}
@@ -62,7 +65,7 @@ func (s grants) explain(ctx context.Context, req wire.ExplainAccess) (wire.Acces
 	o := rights.Object{Name: req.Table}
 	if v, ok := access.View(ctx, view, req.Table); ok {
 		o.Rules = v.Rules
-		o.AsCaller = !v.AsOwner
+		o.AsCaller = !v.Security.MayRunAsOwner()
 	} else if t, err := access.Resolve(ctx, view, req.Table, expr.At{}, access.Describe); err == nil {
 		o.Rules = t.Rules
 		o.Columns = t.Schema
@@ -75,7 +78,7 @@ func (s grants) explain(ctx context.Context, req wire.ExplainAccess) (wire.Acces
 		return wire.Access{}, rights.Denied(
 			"permission denied: %s must be the owner of %q to see the access of other users", who.User, o.Name,
 		).
-			WithHint("tarn access explain %s %s", who.User, o.Name)
+			WithHint("tarn access explain %s %s", who.User, fault.ShellWord(o.Name))
 	}
 	if req.User != who.User {
 		who, err = subjectNamed(view, req.User)

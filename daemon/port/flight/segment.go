@@ -9,7 +9,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
@@ -38,7 +37,6 @@ func (s *segments) register(h handlers) {
 	handle(h, wire.ActionSegments, s.segments)
 	handle(h, wire.ActionSegment, s.verify)
 	handle(h, wire.ActionLayout, s.layout)
-	handle(h, wire.ActionKeep, s.keepVersions)
 
 	ledgers := history.Service{
 		Cluster:  s.cluster,
@@ -128,7 +126,6 @@ func (s *segments) measure(ctx context.Context, req wire.GetLayout) (wire.Layout
 	if err != nil {
 		return wire.Layout{}, err
 	}
-	s.engine.InUse.Begin(catalog.TableVersion{Table: t.ID, Version: t.Version})(true) // the rows are read next
 	switch f, err := s.filtered.Open(ctx, view, t); {
 	case err != nil:
 		return wire.Layout{}, err
@@ -149,19 +146,4 @@ func (s *segments) measure(ctx context.Context, req wire.GetLayout) (wire.Layout
 		return wire.Layout{}, err
 	}
 	return source.Columns(ctx, t, segments[0])
-}
-
-func (s *segments) keepVersions(ctx context.Context, req wire.KeepVersions) (wire.None, error) {
-	if len(req.Versions) > wire.MaxKeepVersions {
-		return wire.None{}, fault.Errorf(fault.LimitExceeded, "%d versions to keep; the limit is %d",
-			len(req.Versions), wire.MaxKeepVersions)
-	}
-	for _, v := range req.Versions {
-		at := expr.At{Table: v.Table, Version: v.Version}
-		if t, err := access.Resolve(ctx, s.engine.Catalog.View(), "", at, access.Pin); err == nil {
-			// otherwise the version has already expired
-			s.engine.InUse.Begin(catalog.TableVersion{Table: t.ID, Version: t.Version})(true)
-		}
-	}
-	return wire.None{}, nil
 }

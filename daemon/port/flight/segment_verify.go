@@ -55,7 +55,7 @@ func chooseSegments(t *catalog.Snapshot, ids []string) ([]*catalog.Segment, erro
 		seg := t.Segment(parsed)
 		if seg == nil {
 			return nil, fault.Errorf(fault.InvalidArgument, "table %q has no segment %q", t.Name, id).
-				WithHint("tarn segment list %s", t.Name)
+				WithHint("tarn segment list %s", fault.ShellWord(t.Name))
 		}
 		chosen = append(chosen, seg)
 	}

@@ -29,7 +29,7 @@ func (s *queries) show(ctx context.Context, show *sql.Show) (arrow.RecordBatch, 
 		return showTasks(ctx, view, show.Name)
 	}
 	if v, ok := access.View(ctx, view, show.Name); ok && show.Kind == sql.ShowCreate {
-		return showCreate(viewInfo(v)), nil
+		return showCreate(viewInfo(ctx, view, v)), nil
 	}
 	need := access.Describe
 	if show.Kind == sql.ShowHistory {
@@ -42,9 +42,9 @@ func (s *queries) show(ctx context.Context, show *sql.Show) (arrow.RecordBatch, 
 
 	switch show.Kind {
 	case sql.ShowCreate:
-		return showCreate(tableInfo(t)), nil
+		return showCreate(withSequences(view, tableInfo(t))), nil
 	case sql.ShowColumns:
-		return showColumns(tableInfo(t)), nil
+		return showColumns(withSequences(view, tableInfo(t))), nil
 	}
 	h, err := historyOf(view, t)
 	slices.Reverse(h.Commits)

@@ -3,6 +3,7 @@ package flight
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -89,6 +90,9 @@ func (s *statements) change(
 		}
 		receipt, err = node.Run(wanted, c, sent) // tarn-sqld requests the rows, which are restored by now
 	}
+	if err != nil && parsed.Source.IsPostgreSQL() && isSentAgain(err) {
+		return err // the transaction goes on
+	}
 	if err != nil {
 		s.transactions.abort(ctx, err) // also if the client has canceled the statement
 		return s.fenceKilled(ctx, sent.BatchID, s.orHeld(ctx, c.Modified(), err))
@@ -115,12 +119,28 @@ func (s *statements) change(
 		err = watchResult()
 	}
 	if err == nil {
-		err = s.sending.sendResult(ctx, stream, withCommand(found, parsed, node.Notice), batches...)
+		err = s.sending.sendResult(ctx, stream, withCommand(found, parsed, node), batches...)
 	}
 	if err == nil || node.DryRun || replica.TransactionOf(ctx) != nil {
 		return err
 	}
 	return fault.ResultLost(err)
+}
+
+// keepText accounts for the copies of a long statement while it runs. Its message is accounted for already.
+func (s *statements) keepText(ctx context.Context, text string) (release func(), _ error) {
+	const longBytes, copies = 2 << 20, 2 // as text, and as values or a request to tarn-sqld
+	if len(text) <= longBytes {
+		return func() {}, nil
+	}
+	kept := s.memory.Keep(ctx)
+	if !kept.Set(copies * int64(len(text))) {
+		kept.Close()
+		return nil, fault.Errorf(fault.LimitExceeded, "the node has no memory for a statement of %d MiB",
+			len(text)>>20).
+			WithHint("send fewer long statements at once, or raise --memory-limit of the node")
+	}
+	return kept.Close, nil
 }
 
 // bindCreate evaluates the defaults in a client's table definition. Only CREATE MATERIALIZED VIEW may define a view.
@@ -157,6 +177,7 @@ func (s *statements) runner(ctx context.Context) *statement.Node {
 		Scan:         s.queries.rows,
 		Create:       s.tables.createTable,
 		CheckCreate:  s.tables.checkCreate,
+		CheckRoom:    s.tables.checkRoom,
 		CheckReplace: s.tables.checkReplace,
 		Alter:        s.tables.alterTable,
 		Drop:         s.tables.dropTable,
@@ -194,7 +215,7 @@ func (s *statements) orHeld(ctx context.Context, table string, err error) error 
 		return err
 	}
 	return cmp.Or(catalog.CheckHeld(view, t.ID, needed.Segments), error(fault.FromError(err).WithHint(
-		"restore the archived rows: tarn tier restore %s --for 7d; or: --archived=restore", table,
+		"restore the archived rows: tarn tier restore %s --for 7d; or: --archived=restore", fault.ShellWord(table),
 	)))
 }
 
@@ -225,14 +246,18 @@ func (s *statements) schema(ctx context.Context, parsed *sql.Statement) ([]byte,
 	if err != nil {
 		return nil, err
 	}
-	return flight.SerializeSchema(withCommand(found, parsed, ""), memory.DefaultAllocator), nil
+	return flight.SerializeSchema(withCommand(found, parsed, node), memory.DefaultAllocator), nil
 }
 
 // withCommand labels a write's result schema, so that clients need not read SQL.
-func withCommand(result *arrow.Schema, parsed *sql.Statement, notice string) *arrow.Schema {
+func withCommand(result *arrow.Schema, parsed *sql.Statement, node *statement.Node) *arrow.Schema {
 	labels := map[string]string{wire.CommandKey: parsed.Verb}
-	if notice != "" {
-		labels[wire.NoticeKey] = notice
+	if node.Taken.Latest != "" {
+		taken, _ := json.Marshal(node.Taken) // it has only strings and integers
+		labels[wire.TakenValuesKey] = string(taken)
+	}
+	if node.Notice != "" {
+		labels[wire.NoticeKey] = node.Notice
 	}
 	if parsed.Change.Returning == nil {
 		labels[wire.RowCountKey] = "true"

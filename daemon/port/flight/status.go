@@ -70,7 +70,7 @@ func (s *status) whoAmI(ctx context.Context, _ wire.None) (wire.User, error) {
 	who := access.Caller(ctx, s.catalog.View())
 	return wire.User{
 		ID:      auth.UserOf(ctx).Credential,
-		Name:    who.User,
+		Name:    access.CurrentUser(ctx, s.catalog.View()),
 		Admin:   who.IsAdmin(),
 		Cluster: s.node.Cluster,
 		Standby: s.standby() != nil,

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 
-	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -23,6 +23,8 @@ type streams struct {
 	topics   *topic.Service
 	feeds    *feed.Service
 	webhooks *webhook.Service
+
+	viewsOfFeeds atomic.Pointer[viewsOfFeeds]
 }
 
 func newStreams(c Config, q *queries) *streams {
@@ -48,23 +50,50 @@ func (s *streams) jobs() []job.Job {
 	return []job.Job{s.topics.BackfillJob(), s.feeds.Job()}
 }
 
-// awaitFeeds waits until the change feeds that a statement names have all earlier commits, so that a client reads its
-// own writes. The statement itself reports any error.
+// awaitFeeds waits until the change feeds that a statement reads, also through views, have all earlier commits, so that
+// a client reads its own writes. The statement itself reports any error.
 func (s *streams) awaitFeeds(ctx context.Context, sql string) {
-	if !strings.Contains(sql, "$") || !strings.Contains(strings.ToLower(sql), wire.FeedSuffix) {
+	state := s.feeds.Engine.Catalog.View()
+	mayNameFeed := strings.Contains(sql, "$") && strings.Contains(strings.ToLower(sql), wire.FeedSuffix)
+	if !mayNameFeed && !s.hasViewOfFeed(state) {
 		return
 	}
-	view := s.feeds.Engine.Catalog.View()
-	seen := map[string]bool{}
-	for _, ref := range syntax.First(sql).Tables() {
-		for _, name := range access.Matching(ctx, view, wire.JoinName(ref.Schema, ref.Name)) {
-			t, err := access.Resolve(ctx, view, name, expr.At{}, access.Describe)
-			if err == nil && t.Kind == wire.KindFeed && !seen[name] {
-				seen[name] = true
-				_, _ = s.feeds.CatchUp(ctx, name)
+
+	var queue []string
+	for _, ref := range syntax.Tables(syntax.First(sql).Tree()) {
+		queue = append(queue, access.Matching(ctx, state, wire.JoinName(ref.Schema(), ref.Name()))...)
+	}
+	ctx = access.Trusted(ctx) // a view may run as its owner
+	for seen := map[string]bool{}; len(queue) > 0; queue = queue[1:] {
+		name := queue[0]
+		if seen[name] {
+			continue
+		}
+		seen[name] = true
+		if v, isView := access.View(ctx, state, name); isView {
+			for _, source := range v.Sources {
+				queue = append(queue, source.Current)
 			}
+		} else if strings.HasSuffix(name, wire.FeedSuffix) {
+			_, _ = s.feeds.CatchUp(ctx, name)
 		}
 	}
+}
+
+// viewsOfFeeds is the result of hasViewOfFeed for one namespace.
+type viewsOfFeeds struct {
+	namespace catalog.Namespace
+	exist     bool
+}
+
+// hasViewOfFeed reports whether any view reads a change feed. Most lakes have none, and so save a parse per statement.
+func (s *streams) hasViewOfFeed(state *catalog.State) bool {
+	known := s.viewsOfFeeds.Load()
+	if known == nil || known.namespace != state.Namespace {
+		known = &viewsOfFeeds{namespace: state.Namespace, exist: state.Namespace.HasViewOfFeed()}
+		s.viewsOfFeeds.Store(known)
+	}
+	return known.exist
 }
 
 // withFormat returns the table that replaces a raw topic when ALTER TABLE gives it a format, or nil for any other
@@ -93,7 +122,7 @@ func (s *streams) withFormat(ctx context.Context, req wire.AlterTable) (*wire.Cr
 			"the columns of topic %q cannot be inferred, because it has no recent record in the format %s",
 			req.Name, req.Options.Topic.Format).
 			WithHint("name at least one column: CREATE OR REPLACE TABLE %s (id BIGINT) WITH (topic = '%s') keeps "+
-				"the records", req.Name, req.Options.Topic.Format)
+				"the records", wire.SQLName(req.Name), req.Options.Topic.Format)
 	}
 	return create, err
 }

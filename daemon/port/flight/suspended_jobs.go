@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
@@ -22,7 +23,8 @@ func suspendedJobs(ctx context.Context, state *catalog.State) (all []wire.Job) {
 		all = append(all, wire.Job{
 			Name:     fmt.Sprintf("%s of %s", job.Label(), t.Name),
 			Failures: catalog.MaxUnfinishedAttempts,
-			Error:    fmt.Sprintf("%s; drop it, or run: tarn table resume %s", attempt.ErrSuspended.Error(), t.Name),
+			Error: fmt.Sprintf("%s; drop it, or run: tarn table resume %s",
+				attempt.ErrSuspended.Error(), fault.ShellWord(t.Name)),
 		})
 	}
 	return all

@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
@@ -133,7 +134,7 @@ func newSystem(c Config, h handlers, q *queries, a *activities, memory *receive.
 }
 
 // has reports whether a name belongs to a system table.
-func (s *system) has(name string) bool { return s.schemaOf(strings.ToLower(name)) != nil }
+func (s *system) has(name string) bool { return s.schemaOf(ident.Fold(name)) != nil }
 
 // schemaOf returns the columns of a system table, or nil.
 func (s *system) schemaOf(name string) *schema.Schema {
@@ -154,7 +155,7 @@ func (r systemRows) isStored() bool { return r.ID != 0 }
 
 // empty returns a system table without rows.
 func (s *system) empty(name string) (systemRows, error) {
-	name = strings.ToLower(name)
+	name = ident.Fold(name)
 	columns := s.schemaOf(name)
 	if columns == nil {
 		return systemRows{}, fault.Errorf(fault.TableNotFound, "table %q does not exist", name).
@@ -207,7 +208,7 @@ func (s *system) keep(call context.Context, batch arrow.RecordBatch) error {
 	lease := s.memory.Keep(call)
 	context.AfterFunc(call, lease.Close)
 	if !lease.Add(schema.BatchBytes(batch)) {
-		return fault.Errorf(fault.LimitExceeded, "not enough memory for the rows of a system table or a view").
+		return fault.Errorf(fault.LimitExceeded, "not enough memory for the rows of a system table").
 			WithHint("run fewer queries at once, or raise --memory-limit of the node")
 	}
 	return nil
@@ -319,6 +320,7 @@ func (s *queries) catalogObjects(ctx context.Context) (rows []catalog.Object, _ 
 		return nil, err
 	}
 	who := access.Caller(ctx, view)
+	stopReason := catalog.StopReasons(view)
 	for o := range view.Objects() {
 		if o.IsInternal || !o.IsVisible(view, who) {
 			continue
@@ -326,6 +328,7 @@ func (s *queries) catalogObjects(ctx context.Context) (rows []catalog.Object, _ 
 		if !who.IsAdmin() { // they may name objects that the caller does not see
 			o.Dependencies = nil
 		}
+		o.Stopped = stopReason(o)
 		if o.Stopped != "" && !who.Owns(&wire.Rules{Owner: o.Owner}) {
 			o.Stopped = "only its owner can see the cause"
 		}

@@ -37,6 +37,8 @@ func (s *tables) register(h handlers) {
 	handle(h, wire.ActionGetTable, s.getTable)
 	handle(h, wire.ActionHistory, s.history)
 	handle(h, wire.ActionDiff, s.diffVersions)
+	handle(h, wire.ActionNextValues, s.nextValues)
+	handle(h, wire.ActionSetValue, s.setValue)
 }
 
 func (s *tables) createTable(ctx context.Context, req wire.CreateTable) (wire.TableInfo, error) {
@@ -92,6 +94,11 @@ func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.Tabl
 	}
 	if req.Comment != nil {
 		if err := checkTable(wire.CreateTable{Options: wire.TableOptions{Comment: *req.Comment}}); err != nil {
+			return wire.TableInfo{}, err
+		}
+	}
+	if c := req.Column; c != nil && c.Comment != nil {
+		if err := checkTable(wire.CreateTable{Fields: []schema.Field{{Name: c.Name, Doc: *c.Comment}}}); err != nil {
 			return wire.TableInfo{}, err
 		}
 	}
@@ -194,7 +201,7 @@ func (s *tables) checkNewKey(ctx context.Context, req *wire.AlterTable) error {
 	for seg := range t.InVaults() {
 		if seg.IsArchived() {
 			return fault.Errorf(fault.Archived, "table %q has archived rows, whose keys cannot be compared", t.Name).
-				WithHint("restore the archived rows: tarn tier restore %s --for 7d", t.Name)
+				WithHint("restore the archived rows: tarn tier restore %s --for 7d", fault.ShellWord(t.Name))
 		}
 	}
 	isKey := func(field int32) bool { return slices.Contains(req.Options.PrimaryKey, columnName(t, field)) }
@@ -209,7 +216,7 @@ func (s *tables) dropTable(ctx context.Context, req wire.DropTable) (wire.None, 
 	if err := access.Authorize(ctx, req.Name, access.Alter); err != nil {
 		return wire.None{}, err
 	}
-	drop := catalog.DropTable{Name: req.Name, IfVersion: catalog.Version(req.IfVersion)}
+	drop := catalog.DropTable{Name: req.Name, IfVersion: catalog.Version(req.IfVersion), Cascade: req.Cascade}
 	if req.IfVersion != 0 {
 		id, err := strconv.ParseInt(req.ID, 10, 64)
 		if err != nil {

@@ -102,7 +102,8 @@ func checkChange(t *catalog.Snapshot, req wire.AlterTable) error {
 // changesColumns reports whether an ALTER TABLE creates a new schema version.
 func changesColumns(req wire.AlterTable) bool {
 	return req.Options == nil && req.RenameTo == "" && req.Comment == nil && req.Properties == nil &&
-		req.RefreshEvery == nil && req.DropConstraint == ""
+		req.RefreshEvery == nil && req.DropConstraint == "" &&
+		req.AddIndex == nil && req.DropIndex == "" && req.AddForeignKey == nil
 }
 
 // checkRoom rejects a new schema or view of the given size if all definitions together would exceed a quarter of the

@@ -7,6 +7,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
@@ -21,9 +22,14 @@ func checkRules(ctx context.Context, t *catalog.Snapshot) error {
 	if err := checkTable(wire.CreateTable{Fields: t.Schema.Fields, Options: t.Options}); err != nil {
 		return err
 	}
+	sample := convert.Sequences(convert.Placeholders)
 	for _, f := range t.Schema.Fields {
-		if _, err := f.Defaults(memory.DefaultAllocator, 1, time.Now()); err != nil {
+		value, err := sample.Defaults(memory.DefaultAllocator, f, 1, time.Now())
+		if err != nil {
 			return fault.Errorf(fault.InvalidArgument, "table %q: %w", t.Name, err)
+		}
+		if err := checkFits(value, f.Declared); err != nil {
+			return fault.Errorf(fault.InvalidArgument, "table %q: the default of column %q: %w", t.Name, f.Name, err)
 		}
 	}
 	for _, c := range t.Options.Checks {
@@ -112,7 +118,7 @@ func (v *validation) scan(ctx context.Context, t, next *catalog.Snapshot, added 
 
 // columnsOf returns the columns that constraints read, or the first column if they read none.
 func columnsOf(s *schema.Schema, c catalog.Constraints) *schema.Schema {
-	read := &schema.Schema{Fields: slices.Clone(c.NotNull)}
+	read := &schema.Schema{Fields: slices.Concat(c.NotNull, c.Limited)}
 	for _, check := range c.Checks {
 		for _, name := range catalog.CheckedColumns(check) {
 			if read.Index(name) < 0 {
@@ -126,13 +132,18 @@ func columnsOf(s *schema.Schema, c catalog.Constraints) *schema.Schema {
 	return read
 }
 
-// verify converts existing rows to the columns of s, and rejects rows that violate NOT NULL or a check.
+// verify converts existing rows to the columns of s, and rejects rows that violate a type or a constraint.
 func verify(table string, s *schema.Schema, checks *constraint.Checks, batch arrow.RecordBatch) (err error) {
 	cols := make([]arrow.Array, len(s.Fields))
 	for i, f := range s.Fields {
-		cols[i], err = schema.ConvertThrough(memory.DefaultAllocator, batch.Column(i), []arrow.DataType{f.Type})
+		cols[i], err = convert.Through(memory.DefaultAllocator, batch.Column(i), []arrow.DataType{f.Type})
 		if err != nil {
 			return fault.Errorf(fault.InvalidArgument, "table %q: column %q: %w", table, f.Name, err)
+		}
+		if err := checkFits(cols[i], f.Declared); err != nil {
+			return fault.Errorf(fault.InvalidArgument, "table %q: column %q: %w", table, f.Name, err).
+				WithHint("UPDATE %s SET %[2]s = rtrim(CAST(%[2]s AS %s))",
+					expr.Col(table), expr.Col(f.Name), f.Declared)
 		}
 		if !f.Nullable && cols[i].NullN() > 0 {
 			return fault.Errorf(fault.NotNullViolation,
@@ -141,4 +152,16 @@ func verify(table string, s *schema.Schema, checks *constraint.Checks, batch arr
 		}
 	}
 	return checks.Verify(cols)
+}
+
+// checkFits rejects stored values that a declared type would reject or trim, because ALTER TABLE rewrites no rows.
+func checkFits(values arrow.Array, to schema.DeclaredType) error {
+	fitted, err := convert.Fit(memory.DefaultAllocator, values, to)
+	if err != nil {
+		return err
+	}
+	if fitted != values {
+		return fault.Errorf(fault.InvalidArgument, "a value has trailing spaces that type %s does not store", to)
+	}
+	return nil
 }

@@ -4,9 +4,9 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
@@ -39,7 +39,11 @@ func (s *tables) findTables(ctx context.Context, req wire.FindTables) (list wire
 			continue
 		}
 		if v, ok := access.View(ctx, view, name); ok {
-			list.Views = append(list.Views, viewInfo(v))
+			info := viewInfo(ctx, view, v)
+			if info.View.IsBarrier {
+				info.Schema.Fields = storedColumnsOf(ctx, view, v)
+			}
+			list.Views = append(list.Views, info)
 			continue
 		}
 		t, err := access.Resolve(ctx, view, name, expr.At{}, access.Describe)
@@ -48,7 +52,15 @@ func (s *tables) findTables(ctx context.Context, req wire.FindTables) (list wire
 		}
 		list.Tables = append(list.Tables, currentInfo(ctx, view, t))
 	}
-	return list, nil
+
+	var sequences []*catalog.Sequence
+	for _, name := range req.Names {
+		if q, err := access.Sequence(ctx, view, name); err == nil && !slices.Contains(sequences, q) {
+			sequences = append(sequences, q)
+		}
+	}
+	list.Sequences, err = s.describeSequences(ctx, view, sequences)
+	return list, err
 }
 
 // withDependencies returns the sorted names of the tables and views that match names, and of their transitive
@@ -57,7 +69,7 @@ func (s *tables) withDependencies(ctx context.Context, view *catalog.State, name
 	found := map[string]bool{}
 	for i := 0; i < len(names); i++ {
 		if s.queries.system.has(names[i]) {
-			found[strings.ToLower(names[i])] = true
+			found[ident.Fold(names[i])] = true
 		}
 		for _, name := range access.Matching(ctx, view, names[i]) {
 			if v, ok := access.View(ctx, view, name); ok && !found[name] {

@@ -3,7 +3,6 @@ package flight
 import (
 	"context"
 	"fmt"
-	"github.com/tarnlake/tarn/internal/sql"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
@@ -14,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/sql/statement"
+	"github.com/tarnlake/tarn/internal/sql"
 )
 
 func (s *tables) getTable(ctx context.Context, req wire.GetTable) (wire.TableInfo, error) {
@@ -25,7 +25,7 @@ func (s *tables) getTable(ctx context.Context, req wire.GetTable) (wire.TableInf
 		return wire.TableInfo{}, err
 	}
 	if v, ok := access.View(ctx, view, req.Name); ok && req.At.Table == "" {
-		return s.describeView(ctx, v)
+		return s.describeView(ctx, view, v)
 	}
 
 	t, err := access.Resolve(ctx, view, req.Name, at, access.Describe)
@@ -41,16 +41,16 @@ func (s *tables) getTable(ctx context.Context, req wire.GetTable) (wire.TableInf
 }
 
 // describeView describes a view with its current result columns.
-func (s *tables) describeView(ctx context.Context, v *wire.View) (wire.TableInfo, error) {
-	info := viewInfo(v)
-	if v.AsOwner {
-		columns, _, err := s.queries.runAsOwner(ctx, v, false)
+func (s *tables) describeView(ctx context.Context, view *catalog.State, v *wire.View) (wire.TableInfo, error) {
+	info := viewInfo(ctx, view, v)
+	if info.View.IsBarrier {
+		b, err := s.queries.openBarrier(ctx, view, v, wire.Statement{})
 		if err == nil {
-			info.Schema = wire.SchemaInfo{ID: columns.ID, Fields: columns.Fields}
+			info.Schema = wire.SchemaInfo{ID: b.columns.ID, Fields: b.columns.Fields}
 		}
 		return info, err
 	}
-	found, err := s.fallback.viewSchema(ctx, info.View)
+	found, err := s.fallback.viewSchema(ctx, info.View, false)
 	if err != nil {
 		return info, err
 	}
@@ -62,8 +62,10 @@ func (s *tables) describeView(ctx context.Context, v *wire.View) (wire.TableInfo
 	return info, err
 }
 
-func viewInfo(v *wire.View) wire.TableInfo {
-	return wire.TableInfo{Name: v.Name, ID: v.ID, Committed: v.Created, View: sql.CurrentView(v)}
+func viewInfo(ctx context.Context, state *catalog.State, v *wire.View) wire.TableInfo {
+	current := sql.CurrentView(v)
+	current.IsBarrier = access.RunsAsOwner(ctx, state, v)
+	return wire.TableInfo{Name: v.Name, ID: v.ID, Committed: v.Created, View: current}
 }
 
 func (s *tables) listTables(ctx context.Context, _ wire.None) (wire.TableList, error) {
@@ -76,7 +78,7 @@ func (s *tables) listTables(ctx context.Context, _ wire.None) (wire.TableList, e
 		list.Tables = append(list.Tables, currentInfo(ctx, view, t))
 	}
 	for _, v := range access.Views(ctx, view) {
-		list.Views = append(list.Views, viewInfo(v))
+		list.Views = append(list.Views, viewInfo(ctx, view, v))
 	}
 	list.Schemas = access.Schemas(ctx, view)
 	for _, name := range list.Schemas {
@@ -95,7 +97,8 @@ func (s *tables) listTables(ctx context.Context, _ wire.None) (wire.TableList, e
 			Until: d.Until,
 		})
 	}
-	return list, nil
+	list.Sequences, err = s.describeSequences(ctx, view, access.Sequences(ctx, view))
+	return list, err
 }
 
 // listSizes handles wire.ActionTableSizes. Columns are most of a listing's bytes and decoding time.
@@ -115,13 +118,19 @@ func (s *tables) listSizes(ctx context.Context, _ wire.None) (wire.TableList, er
 func infoFor(ctx context.Context, view *catalog.State, t *catalog.Snapshot) wire.TableInfo {
 	a := access.Of(ctx, view, t)
 	if a.ReadsAll() {
-		return tableInfo(t)
+		return withSequences(view, tableInfo(t))
 	}
-	info := restrictedInfo(t)
+	info := withSequences(view, restrictedInfo(t))
 	info.Schema.Fields = slices.Clone(info.Schema.Fields)
 	for i, f := range info.Schema.Fields {
 		info.Schema.Fields[i].Nullable = f.Nullable || a.IsMasked(f.ID)
 	}
+	return info
+}
+
+// withSequences names the sequences in the defaults of a table.
+func withSequences(view *catalog.State, info wire.TableInfo) wire.TableInfo {
+	info.Schema.Fields = view.DescribeDefaults(info.Schema.Fields)
 	return info
 }
 

@@ -48,7 +48,7 @@ func (s *tiers) tiers(ctx context.Context, req wire.GetTable) (list wire.TierLis
 	if by == nil {
 		name := t.ReportedName()
 		return list, fault.Errorf(fault.InvalidArgument, "table %q has no storage policy", name).
-			WithHint("tarn tier set %s '%s'", name, policy.Example)
+			WithHint("tarn tier set %s '%s'", fault.ShellWord(name), policy.Example)
 	}
 
 	if err := s.auditor.recordPartitions(ctx, view, t); err != nil {

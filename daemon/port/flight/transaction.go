@@ -146,12 +146,18 @@ func (s *transactions) abort(ctx context.Context, failure error) {
 	s.open.Abort(userOf(ctx), headerOf(ctx, wire.TransactionHeader), failure)
 }
 
+// isSentAgain reports whether the PostgreSQL port answers an error with another translation of its statement.
+func isSentAgain(err error) bool {
+	state := fault.FromError(err).State
+	return state == wire.StalePlan || state == wire.ImplicitRounding
+}
+
 // aborts reports whether a call's error aborts its transaction: the call is a failed write, or a client's failed SQL
 // statement. A result that the client abandons is no failure, and neither is a failed scan on behalf of tarn-sqld, or a
-// stale plan.
+// refusal after which the PostgreSQL port sends the statement again.
 func aborts(ctx context.Context, method string, err error) bool {
 	switch {
-	case err == nil || ctx.Err() != nil || fault.FromError(err).State == wire.StalePlan:
+	case err == nil || ctx.Err() != nil || isSentAgain(err):
 		return false
 	case strings.HasSuffix(method, "/DoGet"):
 		return headerOf(ctx, wire.DelegateHeader) == ""

@@ -12,25 +12,33 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/port/flight/barrier"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
 // bindView sets the sources and the columns of a new view. It rejects a view whose query fails, or that would read
 // itself.
-func (s *tables) bindView(ctx context.Context, v *wire.CreateView) (err error) {
+func (s *tables) bindView(ctx context.Context, v *wire.CreateView, source wire.Statement) (err error) {
 	if err := access.Authorize(ctx, v.Name, access.Alter); err != nil {
 		return err
+	}
+	if v.Security.MayRunAsOwner() {
+		v.Query, err = s.pinInstants(ctx, v.Query, source.TimeZone)
+		if err != nil {
+			return err
+		}
 	}
 	v.Sources, err = s.sourcesOf(ctx, v.Query)
 	if err != nil {
 		return err
 	}
-	output, err := s.outputOf(ctx, &wire.View{Name: v.Name, Columns: v.Columns, Query: v.Query})
+	output, err := s.outputOf(ctx, &wire.View{Name: v.Name, Columns: v.Columns, Query: v.Query}, source.ExactDecimals)
 	if err != nil {
 		return err
 	}
@@ -47,6 +55,27 @@ func (s *tables) bindView(ctx context.Context, v *wire.CreateView) (err error) {
 		return err
 	}
 	return s.checkRoom(catalog.ViewBytes(v.Query, v.Sources, v.Output))
+}
+
+// pinInstants calls barrier.PinInstants with the types that DuckDB infers.
+func (s *tables) pinInstants(ctx context.Context, query, timeZone string) (string, error) {
+	zone, err := schema.LoadZone(timeZone)
+	if err != nil {
+		return "", err
+	}
+	return barrier.PinInstants(query, zone, func(probe string) (bool, error) {
+		request := wire.Statement{SQL: probe, Postgres: &wire.PostgresSession{Probe: wire.ProbeParameters}}
+		found, err := s.fallback.schema(ctx, wire.Forwarded{Statement: request}, sql.Lacks("a view"))
+		if err != nil {
+			return false, err
+		}
+		parameters, err := flight.DeserializeSchema(found, memory.DefaultAllocator)
+		if err != nil || parameters.NumFields() == 0 {
+			return false, err
+		}
+		t, isTimestamp := parameters.Field(0).Type.(*arrow.TimestampType)
+		return isTimestamp && t.TimeZone != "", nil
+	})
 }
 
 func sourceChanged(view string) error {
@@ -68,8 +97,8 @@ func (s *tables) sourcesOf(ctx context.Context, query string) (wire.ViewSources,
 }
 
 // outputOf returns the names and types of a view's columns.
-func (s *tables) outputOf(ctx context.Context, v *wire.View) (*schema.Schema, error) {
-	found, err := s.fallback.viewSchema(ctx, v)
+func (s *tables) outputOf(ctx context.Context, v *wire.View, exactDecimals bool) (*schema.Schema, error) {
+	found, err := s.fallback.viewSchema(ctx, v, exactDecimals)
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +162,7 @@ func (s *tables) checkReplaceView(ctx context.Context, v *wire.CreateView, outpu
 
 	change := typeChange{relation: v.Name, columns: old.Output, replacement: &catalog.CreateView{CreateView: *v}}
 	current := sql.CurrentView(old)
-	before, err := s.outputOf(ctx, &wire.View{Name: v.Name, Columns: current.Columns, Query: current.Query})
+	before, err := s.outputOf(ctx, &wire.View{Name: v.Name, Columns: current.Columns, Query: current.Query}, false)
 	if err == nil { // otherwise any type may change
 		change.columns = retypedColumns(before.Fields, output.Fields)
 	}
@@ -144,10 +173,10 @@ func (s *tables) checkReplaceView(ctx context.Context, v *wire.CreateView, outpu
 func retypedColumns(old, next []schema.Field) (names []string) {
 	types := map[string]arrow.DataType{}
 	for _, f := range next {
-		types[strings.ToLower(f.Name)] = f.Type
+		types[ident.Fold(f.Name)] = f.Type
 	}
 	for _, f := range old {
-		if to := types[strings.ToLower(f.Name)]; to != nil && !arrow.TypeEqual(f.Type, to) {
+		if to := types[ident.Fold(f.Name)]; to != nil && !arrow.TypeEqual(f.Type, to) {
 			names = append(names, f.Name)
 		}
 	}

@@ -18,8 +18,8 @@ import (
 
 // bucket presents the cluster's tables to one user as S3 objects:
 //
-//	orders/country=SE/part-….parquet       as in the mount
-//	orders@42/country=SE/part-….parquet    version 42
+//	orders/country_part=_SE/part-….parquet       as in the mount
+//	orders@42/country_part=_SE/part-….parquet    version 42
 //	.csv/orders/…, .ndjson/…, .arrow/…     other formats
 //	.iceberg/7/…                           Iceberg's files of the table with the id 7
 //

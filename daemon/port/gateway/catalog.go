@@ -102,7 +102,7 @@ func (c *call) route(path string) route {
 	steps := strings.Split(strings.Trim(path, "/"), "/")
 	for i, name := range map[int]*string{1: &c.namespace, 3: &c.table} {
 		if i < len(steps) && steps[0] == "namespaces" {
-			*name, _ = url.PathUnescape(steps[i]) // the server has parsed the path
+			*name, _ = url.QueryUnescape(steps[i]) // Iceberg's Java client writes a space as +
 			steps[i] = strings.Split(tablePath, "/")[i]
 		}
 	}
@@ -234,7 +234,10 @@ func (c call) loadTable() (object, error) {
 		return nil, err
 	}
 	c.bodies.put(memoKey(t, name), newBody(metadata), c.cfg.now()) // ClickHouse reads it again
-	c.leases.begin(t.Table, t.Newest(), c.cfg.now())
+	isAfterWrite := c.Method == http.MethodPost                    // an error would put the commit in doubt
+	if err := c.keepVersion(c.Context(), t.Table, t.Newest()); err != nil && !isAfterWrite {
+		return nil, err
+	}
 	if c.URL.Query().Get("snapshots") == "refs" {
 		_, metadata, _ = t.Metadata(t.Newest(), true) // the version is kept
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/lease"
 	"github.com/tarnlake/tarn/daemon/port/gateway/iceberg"
 	"github.com/tarnlake/tarn/daemon/port/gateway/s3"
 	"github.com/tarnlake/tarn/format/files/part"
@@ -61,7 +62,7 @@ type Gateway struct {
 	bodies    *memo[body] // small files that are rendered whole
 	summaries *memo[iceberg.Summary]
 	pieces    *part.Cache
-	leases    leases
+	lease     *lease.Lease            // never closed, so that queries outlast a restart
 	planning  [maxPlanning]sync.Mutex // held while the manifests of a commit are read; chosen by user
 	log       *slog.Logger            // of requests; nil: none
 
@@ -89,7 +90,7 @@ func Start(ctx context.Context, lake *client.Client, cfg Config) (*Gateway, erro
 
 	var life context.Context
 	life, g.stop = context.WithCancel(context.Background())
-	g.work.Go(func() { contain.Loop(life, "the renewal of leases", func() { g.renewLeases(life) }) })
+	g.work.Go(func() { contain.Loop(life, "the renewal of leases", func() { g.lease.Run(life) }) })
 	g.work.Go(func() {
 		if err := g.server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 			g.ended <- fault.Errorf(fault.Unavailable, "serving %s: %w", g.url, err)
@@ -125,6 +126,10 @@ func newGateway(lake *client.Client, cluster wire.Hello, cfg Config) *Gateway {
 		summaries: newMemo(cfg.now, unit, constant[iceberg.Summary](300)),
 		pieces:    part.NewServerCache(48 * unit),
 	}
+	updateLease := func(ctx context.Context, req wire.UpdateLease) (wire.LeaseState, error) {
+		return client.Call(ctx, lake, wire.ActionGatewayLease, req)
+	}
+	g.lease = lease.New("gateway "+cfg.Listen, updateLease, cfg.Logger)
 	g.server = &http.Server{
 		Handler:           contain.Handler("a gateway request", g),
 		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 32 << 10,

@@ -7,16 +7,15 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/minio/minio-go/v7"
-
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
@@ -88,13 +87,14 @@ func TestListings(t *testing.T) {
 		return dirs
 	}
 	for prefix, want := range map[string]string{
-		"":             "[shop.empty.parquet t-1.parquet t/p-text=d+%2F%25.parquet t/p=a.parquet t/p=b c.parquet]",
-		"t/p=":         "[t/p=a.parquet t/p=b c.parquet]",
-		"t@1/":         "[t@1.parquet]",
-		".csv/t@3/p=b": "[.csv/t@3/p=b c.csv]",
-		".arrow/t-":    "[.arrow/t-1.arrow]",
-		"u/":           "[]",
-		".iceberg/":    "[]",
+		"": "[shop.empty.parquet t-1.parquet t/p_part=_a.parquet t/p_part=_b c.parquet " +
+			"t/p_part=_d+%2F%25.parquet]",
+		"t/p_part=_":         "[t/p_part=_a.parquet t/p_part=_b c.parquet t/p_part=_d+%2F%25.parquet]",
+		"t@1/":               "[t@1.parquet]",
+		".csv/t@3/p_part=_b": "[.csv/t@3/p_part=_b c.csv]",
+		".arrow/t-":          "[.arrow/t-1.arrow]",
+		"u/":                 "[]",
+		".iceberg/":          "[]",
 	} {
 		if got := fmt.Sprint(dirs(c.list(prefix, true))); got != want {
 			t.Errorf("prefix %q: %s; want %s", prefix, got, want)
@@ -104,7 +104,7 @@ func TestListings(t *testing.T) {
 		t.Errorf("the root has %s", got)
 	}
 
-	old := c.list(".csv/t@2/p=b", true)[0]
+	old := c.list(".csv/t@2/p_part=_b", true)[0]
 	got := kit.Must(l.s3(l.startGateway(), l.key.ID, l.key.Secret, "").get(strings.Replace(old, "@2", "", 1)))
 	if string(got) != "id,p\n1,b c\n4,b c\n7,b c\n" {
 		t.Errorf("a file of an earlier listing has %q", got)
@@ -160,7 +160,7 @@ func TestTransactionSummaries(t *testing.T) {
 			if got != want || last.Parent != parent {
 				t.Errorf("%s: %s after %d; want %s after %d", statements, got, last.Parent, want, parent)
 			}
-			kit.Must(client.Call(l.Context(), l.admin, wire.ActionExpire, wire.Expire{Table: "t"}))
+			kit.Must(client.Call(l.Context(), l.admin, wire.ActionExpire, wire.Expire{Table: "t", Force: true}))
 		}
 		l.sql("DROP TABLE t")
 	}
@@ -407,25 +407,36 @@ func TestCertificateIsReloaded(t *testing.T) {
 	}
 }
 
-func TestLeases(t *testing.T) {
-	var l leases
-	start := time.Unix(0, 0)
-	for version := range int64(1000) {
-		l.begin("1", version+1, start)
-	}
-	kept := l.running(start)
-	for i, v := range kept[1:] {
-		if v.Version-kept[i].Version > 40 {
-			t.Errorf("no lease between the versions %d and %d", kept[i].Version, v.Version)
-		}
-	}
-	if len(kept) != wire.MaxKeepVersions || kept[0].Version != 1 || kept[len(kept)-1].Version != 1000 {
-		t.Errorf("leases: %v", kept)
-	}
+func TestPlannedVersionsAreLeased(t *testing.T) {
+	l := newTestLake(t)
+	l.create("t")
+	l.append("t", 0, 9, "a")
+	l.load("t")
+	l.sql("DELETE FROM t WHERE id = 1")
+	l.ana().list("t/", true)
+	l.sql("TRUNCATE t")
 
-	l.extend("1", wire.Entry{Added: 1}, start.Add(time.Minute))
-	l.extend("1", wire.Entry{Added: 1, Until: 2}, start.Add(time.Minute))
-	if kept := l.running(start.Add(leaseTime)); len(kept) != 1 || kept[0].Version != 1 {
-		t.Errorf("after their time: %v", kept)
+	done := kit.Must(client.Call(l.Context(), l.admin, wire.ActionExpire, wire.Expire{Table: "t"}))
+	if done.Kept != 2 || len(done.Leases) != 1 {
+		t.Errorf("%+v; want one lease on the loaded and the listed version", done)
+	}
+}
+
+// TestQuotedTableName reads a table whose name needs escapes. Iceberg's clients write a space as %20 or as +.
+func TestQuotedTableName(t *testing.T) {
+	const name = "Été #1 + 100%"
+	l := newTestLake(t)
+	l.create(name)
+	l.append(name, 0, 3, "a")
+
+	if keys := l.ana().list(name+"/", true); len(keys) != 1 {
+		t.Errorf("got the keys %q; want one", keys)
+	}
+	for _, space := range []string{"+", "%20"} {
+		loaded := l.load(strings.ReplaceAll(url.QueryEscape(name), "+", space))
+		snapshots := loaded.Metadata.Snapshots
+		if values, _ := l.vended(l.Gateway, loaded).scan(snapshots[len(snapshots)-1].List); len(values) != 3 {
+			t.Errorf("with %s: got the rows %q; want three", space, values)
+		}
 	}
 }

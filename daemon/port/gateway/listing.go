@@ -10,6 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/client/lease"
 	"github.com/tarnlake/tarn/daemon/port/gateway/s3"
 )
 
@@ -26,7 +27,7 @@ func (r reader) listParts(ctx context.Context, page *s3.Page) error {
 		return fmt.Sprintf("%q", []string{r.user.ID, page.Prefix, page.Delimiter, last})
 	}
 	if page.Pin == "" {
-		page.Pin, _ = r.pins.find(pinKey(page.After), leaseTime)
+		page.Pin, _ = r.pins.find(pinKey(page.After), lease.GracePeriod)
 	}
 
 	for _, dir := range dirs {
@@ -120,7 +121,9 @@ func (r reader) versionToList(ctx context.Context, dir string, page *s3.Page) (_
 	case v.incomplete != nil:
 		return nil, continues, v.incomplete
 	}
-	r.leases.begin(t.Table, at.version, r.cfg.now())
+	if err := r.keepVersion(ctx, t.Table, at.version); err != nil {
+		return nil, continues, err
+	}
 	return v, continues, nil
 }
 

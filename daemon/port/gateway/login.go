@@ -131,7 +131,7 @@ func (c call) vend(t *iceberg.Table) (map[string]string, error) {
 		"s3.session-token-expires-at-ms": fmt.Sprint(session.Expires.UnixMilli()),
 		"s3.region":                      s3.Region,
 		"client.region":                  s3.Region,
-		"client.refresh-credentials-endpoint": "v1/namespaces/" + url.PathEscape(c.namespace) + "/tables/" +
-			url.PathEscape(c.table) + "/credentials",
+		"client.refresh-credentials-endpoint": "v1/namespaces/" + url.QueryEscape(c.namespace) + "/tables/" +
+			url.QueryEscape(c.table) + "/credentials",
 	}, err
 }

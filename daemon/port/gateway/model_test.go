@@ -49,7 +49,7 @@ func (l *testLake) changeRandomly(random *rand.Rand) {
 	case 4:
 		l.sql(fmt.Sprintf("ALTER TABLE t ADD c%d INT", random.Uint32()))
 	case 5:
-		kit.Must(client.Call(l.Context(), l.admin, wire.ActionExpire, wire.Expire{Table: "t"}))
+		kit.Must(client.Call(l.Context(), l.admin, wire.ActionExpire, wire.Expire{Table: "t", Force: true}))
 	case 6:
 		l.sql("ALTER TABLE t RENAME TO old")
 		l.sql("CREATE TABLE t CLONE old")

@@ -71,7 +71,7 @@ func (r reader) icebergObject(ctx context.Context, t *iceberg.Table, key string)
 			WithHint("load the table again")
 	}
 	if f, is := t.FindFile(name); is {
-		r.leases.extend(t.Table, f.Entry, r.cfg.now())
+		r.keepReplaced(t.Table, f.Entry)
 		return r.fileObject(ctx, t, f)
 	}
 	if name == iceberg.HintName {
@@ -80,7 +80,9 @@ func (r reader) icebergObject(ctx context.Context, t *iceberg.Table, key string)
 
 	render := r.renderMetadata
 	if version, is := t.FindList(name); is {
-		r.leases.begin(t.Table, version, r.cfg.now())
+		if err := r.keepVersion(ctx, t.Table, version); err != nil {
+			return s3.Object{}, err
+		}
 		render = r.renderList
 	} else if strings.HasSuffix(name, ".avro") {
 		render = r.renderManifest

@@ -34,7 +34,7 @@ func placeOf(key string) place {
 		}
 	}
 	if dir, rest, complete := strings.Cut(key[len(p.tree):], "/"); complete {
-		p.table = dir // names of tables have nothing to escape
+		p.table = dir // a key may have any character, and a table name has neither / nor @
 		p.rest = rest
 	}
 	if table, number, _ := strings.Cut(p.table, "@"); isNumber(number) {
@@ -91,7 +91,7 @@ func (r reader) openPart(ctx context.Context, key string) (s3.Object, error) {
 				return s3.Object{}, err
 			}
 			if p, found := v.parts.Get(stem); found {
-				r.leases.extend(t.Table, c.entry, r.cfg.now())
+				r.keepReplaced(t.Table, c.entry)
 				o, err := r.partObject(ctx, v, p, at.format)
 				return r.revocable(t, o), err
 			}

@@ -54,7 +54,7 @@ func TestSecondSiteSnapshots(t *testing.T) {
 			if got != step.want {
 				t.Errorf("%q: %s; want %s", step.statements, got, step.want)
 			}
-			kit.Must(client.Call(t.Context(), site.admin, wire.ActionExpire, wire.Expire{Table: "t"}))
+			kit.Must(client.Call(t.Context(), site.admin, wire.ActionExpire, wire.Expire{Table: "t", Force: true}))
 		}
 		previous = node.VersionOf("t")
 	}

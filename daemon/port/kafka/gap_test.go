@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -83,6 +84,64 @@ func TestOffsetsAreNeverReused(t *testing.T) {
 	kit.Must(second.Follow(vault))
 	testnode.Call(t, second.Client, wire.ActionPromote, wire.Promote{})
 	check("promotion", second)
+}
+
+// A consumer has read two records of topics that were created after the backup.
+func TestOffsetsOfLostTopicsAreNeverReused(t *testing.T) {
+	t.Parallel()
+	r, _ := newBroker(t, "")
+	vault := t.TempDir()
+	r.BackUpTo(vault)
+	r.Checkpoint()
+	r.Crash()
+	r.RecoverFromDisks()
+
+	restored, _ := newBroker(t, "")
+	kit.Must(restored.Restore(wire.RestoreBackup{Vault: vault}))
+	promoted, _ := newBroker(t, "")
+	promoted.Query("DROP TABLE t")
+	kit.Must(promoted.Follow(vault))
+	testnode.Call(t, promoted.Client, wire.ActionPromote, wire.Promote{})
+
+	const own = 2
+	for disaster, n := range map[string]*testnode.Node{"recovery": r, "restore": restored, "promotion": promoted} {
+		n.Stop()
+		n.Start()
+		n.Query("CREATE TABLE plain WITH (topic = 'raw')")
+		n.Query("CREATE TABLE typed (n BIGINT) WITH (topic = 'json', changes = '1 day')")
+		k := kafkatest.Dial(t, n)
+		for _, topic := range []string{"plain", "typed"} {
+			k.Produce(topic, kafkatest.Anonymous, kafkatest.Keyed(`a={"n": 1}`, `b={"n": 2}`, `c={"n": 3}`))
+			records, _, _ := k.Consume(topic, own, 1<<20)
+			kit.WantEqual(t, disaster+": new records of "+topic, len(records), 3)
+		}
+		n.Want("SELECT count(*) FROM typed$changes", "3")
+		feed := kit.Must(catalog.FeedOf(n.Engine.Catalog.View(), "typed"))
+		kit.WantEqual(t, disaster+": the feed has new offsets", feed.Start > own, true)
+	}
+}
+
+// A producer survives its cluster. Its request for metadata creates the topic in the new cluster before the restore.
+func TestProducerContinuesAfterARestore(t *testing.T) {
+	t.Parallel()
+	r, k := newBroker(t, "")
+	send := func(sequence int32, record string) string {
+		return k.Produce("t", kafkatest.Sender{ID: 7, Sequence: sequence}, kafkatest.Keyed(record))
+	}
+	req := wire.RestoreBackup{Vault: t.TempDir()}
+	send(0, "a=1")
+	r.BackUpTo(req.Vault)
+	send(1, "b=1")
+	_, err := r.Restore(req)
+	r.WantCode(err, fault.TableExists)
+
+	r, k = newBroker(t, "")
+	kit.Must(r.Restore(req))
+	send(2, "c=1")
+	send(2, "c=1")
+	kit.WantEqual(t, "a second gap", send(4, "e=1"), kafkatest.ErrorText(code.OutOfOrderSequence))
+	keys, _ := keysFrom(t, k, 0)
+	kit.WantEqual(t, "records", keys, "ac")
 }
 
 func TestReplayAcrossAGap(t *testing.T) {

@@ -118,8 +118,8 @@ func topicWithID(byID map[[16]byte]*topic.Topic, id [16]byte) kmsg.MetadataRespo
 // table of that name.
 func (r *call) topicNamed(view *catalog.State, name string, mayCreate bool) kmsg.MetadataResponseTopic {
 	t, err := topic.Resolve(r.ctx, view, name, access.Describe)
-	if mayCreate && fault.IsCode(err, fault.TableNotFound) &&
-		view.CheckCreates(access.Caller(r.ctx, view), name) == nil {
+	isFree := fault.IsCode(err, fault.TableNotFound) && !view.TableStore.IsBeingRestored(name)
+	if mayCreate && isFree && view.CheckCreates(access.Caller(r.ctx, view), name) == nil {
 		failure := r.Do(r.ctx, wire.ActionCreateTable.Name, wire.CreateTable{
 			Name:    name,
 			Options: wire.TableOptions{Topic: wire.TopicOptions{Format: wire.TopicRaw}},

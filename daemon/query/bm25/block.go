@@ -1,6 +1,7 @@
 package bm25
 
 import (
+	"fmt"
 	"math/bits"
 	"slices"
 
@@ -26,19 +27,39 @@ type Segment struct {
 // Find looks up the query's terms in a segment's index.
 func (q *Query) Find(x *format.TextIndex) (_ *Segment, err error) {
 	s := &Segment{index: x, lists: make([][]index.PostingList, len(q.terms))}
-	for i, t := range q.terms {
-		if q.stems {
-			s.lists[i], err = x.FindStem(t.text, []byte(t.prefix), func(token []byte) bool {
-				return len(token) <= index.MaxTokenBytes && cachedStem(token) == t.text
-			})
-		} else {
-			s.lists[i], err = x.Find([]byte(t.text))
-		}
+	for i := range q.terms {
+		s.lists[i], err = q.findTerm(x, i)
 		if err != nil {
 			return nil, err
 		}
 	}
 	return s, nil
+}
+
+// findTerm returns the posting lists of all tokens that match the term at a position.
+func (q *Query) findTerm(x *format.TextIndex, position int) (lists []index.PostingList, _ error) {
+	t := q.terms[position]
+	if !q.stems && !q.unaccents {
+		return x.Find([]byte(t.text))
+	}
+
+	prefixes := []string{t.prefix}
+	if q.unaccents {
+		prefixes = accentedPrefixes(t.prefix)
+	}
+	matches := func(token []byte) bool {
+		i, ok := q.match(token)
+		return ok && i == position
+	}
+	for _, prefix := range prefixes {
+		cacheKey := fmt.Sprintln(t.text, prefix, q.stems, q.unaccents)
+		found, err := x.FindStem(cacheKey, []byte(prefix), matches)
+		if err != nil {
+			return nil, err
+		}
+		lists = append(lists, found...)
+	}
+	return lists, nil
 }
 
 // Read fills b with a block of the segment.

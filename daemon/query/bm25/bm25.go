@@ -20,32 +20,46 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// English is the only language with stems.
-const English = "english"
+// The options of a search.
+const (
+	English  = "english"  // compares stems
+	Unaccent = "unaccent" // ignores accents
+)
 
 // Query is the words of a search. It is immutable.
 type Query struct {
-	terms    []term
-	position map[string]int // in terms, by text
-	stems    bool
+	terms     []term
+	position  map[string]int // in terms, by text
+	stems     bool
+	unaccents bool
 }
 
 // term is a distinct word of a query, or its stem.
 type term struct {
 	text    string
-	prefix  string // of all tokens that match
+	prefix  string // of all tokens that match, after any removal of accents
 	repeats int    // in the query
 }
 
-// Parse returns the query for some words. With the language English it compares stems, and with "" whole words.
-func Parse(words, language string) (*Query, error) {
-	if language != "" && language != English {
-		return nil, fault.Errorf(fault.InvalidArgument, "stemming is not supported for the language %q", language).
-			WithHint("use '%s', or omit the language to compare whole words", English)
+// Parse returns the query for some words. The options are separated by spaces or commas.
+func Parse(words, options string) (*Query, error) {
+	q := &Query{position: map[string]int{}}
+	for _, option := range index.Words(options) {
+		switch option {
+		case English:
+			q.stems = true
+		case Unaccent:
+			q.unaccents = true
+		default:
+			return nil, fault.Errorf(fault.InvalidArgument, "stemming is not supported for the language %q", option).
+				WithHint("the options are '%s' to compare stems, and '%s' to ignore accents", English, Unaccent)
+		}
 	}
 
-	q := &Query{position: map[string]int{}, stems: language == English}
-	index.EachToken(words, nil, func(token []byte) bool {
+	index.EachSearchToken(words, func(token []byte) bool {
+		if q.unaccents {
+			token = unaccent(token)
+		}
 		q.add(string(token))
 		return len(q.terms) <= MaxTerms
 	})
@@ -77,12 +91,18 @@ func (q *Query) Terms() int { return len(q.terms) }
 
 // match returns the position of the term that a token matches. A token that is too long for an index matches none.
 func (q *Query) match(token []byte) (int, bool) {
+	if len(token) > index.MaxTokenBytes {
+		return 0, false
+	}
+	if q.unaccents {
+		token = unaccent(token)
+	}
 	if !q.stems {
 		i, ok := q.position[string(token)]
 		return i, ok
 	}
 	hasPrefix := func(t term) bool { return len(token) >= len(t.prefix) && string(token[:len(t.prefix)]) == t.prefix }
-	if len(token) > index.MaxTokenBytes || !slices.ContainsFunc(q.terms, hasPrefix) {
+	if !slices.ContainsFunc(q.terms, hasPrefix) {
 		return 0, false
 	}
 	i, ok := q.position[cachedStem(token)]

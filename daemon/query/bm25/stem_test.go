@@ -36,7 +36,7 @@ func TestPrefixOfStem(t *testing.T) {
 func FuzzPrefixOfStem(f *testing.F) {
 	f.Add("probabilities happily hoping dying ÿes")
 	f.Fuzz(func(t *testing.T, text string) {
-		for _, token := range index.Tokens(text) {
+		for _, token := range index.Words(text) {
 			checkPrefix(t, token)
 		}
 	})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 )
@@ -39,9 +40,7 @@ func (a *ArithNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	if a.divides() && PhysicalOf(a.T) != PhysicalFloat {
 		for i := range n {
 			if isZero(y, i&y.Step()) && isLive(out, i, live) {
-				return nil, fault.Errorf(fault.InvalidArgument, "%s: division by zero", a.e).
-					WithState(fault.DivisionByZero).
-					WithHint("test the divisor with CASE WHEN")
+				return nil, divisionByZero(a.e)
 			}
 		}
 	}
@@ -59,6 +58,9 @@ func (a *ArithNode) Eval(b *Batch, live Bits) (*Vec, error) {
 		out.Floats = make([]float64, n)
 		floatOps[a.Op](x.Floats, y.Floats, out.Floats, x.Step(), y.Step())
 		roundTo(a.T, out.Floats)
+		if a.e.Op == expr.Call { // see postgresFunction
+			err = a.checkFloats(x, y, out, live)
+		}
 	}
 	return out, err
 }
@@ -119,6 +121,11 @@ func movesDate(f func(x, y int64) (int64, bool), dateFirst bool) func(x, y int64
 func Overflow(text string, t arrow.DataType) error {
 	return fault.Errorf(fault.InvalidArgument, "%s overflows %s", text, TypeText(t)).WithState(fault.OutOfRange).
 		WithHint("cast an operand to a wider type, such as BIGINT, DECIMAL(38,2) or DOUBLE")
+}
+
+func divisionByZero(e *expr.Expr) error {
+	return fault.Errorf(fault.InvalidArgument, "%s: division by zero", e).WithState(fault.DivisionByZero).
+		WithHint("test the divisor with CASE WHEN")
 }
 
 var intOps = map[expr.Op]func(x, y int64) (int64, bool){
@@ -300,8 +307,8 @@ func dividing(op func(result, x, y *big.Int) *big.Int) decimalOp {
 func aligned(op decimalOp, xscale, yscale int32, t arrow.DataType) decimalOp {
 	scale := ScaleOf(t)
 	return func(x, y decimal128.Num) (decimal128.Num, bool) {
-		x, _ = rescale(x, xscale, scale)
-		y, _ = rescale(y, yscale, scale)
+		x, _ = convert.Rescale(x, xscale, scale)
+		y, _ = convert.Rescale(y, yscale, scale)
 		return op(x, y)
 	}
 }

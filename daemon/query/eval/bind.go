@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 )
@@ -213,7 +214,7 @@ func (b *Binder) Cast(x Node, t arrow.DataType) (Node, error) {
 		return &ConstNode{V: c.V}, nil
 	case sameType(x.Typ(), t):
 		return x, nil
-	case literalKindOf(x) == stringLiteral && hasOffset(c.V.Strs[0], t):
+	case literalKindOf(x) == stringLiteral && convert.DropsOffset(c.V.Strs[0], t):
 		return b.applyOffset(c.V.Strs[0], t)
 	case !castable(x, t):
 		return nil, fault.Errorf(fault.Unsupported, "the node's engine cannot cast %s to %s", describe(x), TypeText(t))

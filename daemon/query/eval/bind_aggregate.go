@@ -16,6 +16,9 @@ func (b *Binder) Aggregated(e *expr.Expr, grouped bool) (Node, error) {
 	case expr.Sum, expr.Avg:
 		return b.summand(e, grouped)
 	}
+	if expr.PostgresAggregates[e.Op] != "" {
+		return b.operand(e.Args[0])
+	}
 
 	x, err := b.comparableArgument(e, 0)
 	if err != nil {
@@ -68,6 +71,11 @@ func (b *Binder) pair(e *expr.Expr, x Node) (Node, error) {
 
 // quantileValues converts the argument of a quantile to a type whose values have at most 64 bits.
 func (b *Binder) quantileValues(e *expr.Expr, x Node) (Node, error) {
+	c, isCast := x.(*CastNode)
+	if isCast && e.Op == expr.QuantileCont && c.T.ID() == arrow.FLOAT64 && arrow.IsSignedInteger(c.X.Typ().ID()) {
+		return c.X, nil // integers are selected faster, and are interpolated as floats too
+	}
+
 	t := x.Typ()
 	physical := PhysicalOf(t)
 	switch {

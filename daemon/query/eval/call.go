@@ -1,6 +1,7 @@
 package eval
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -9,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/pgmath"
 )
 
 // function binds a call of a scalar function. The number of arguments agrees with expr.Functions.
@@ -63,6 +65,9 @@ func functionOf(name string) function {
 		return (*Binder).postgresJSONField
 	}
 
+	if slices.Contains(pgmath.Functions, name) {
+		return (*Binder).postgresFunction
+	}
 	if expr.IsDistance(name) {
 		return (*Binder).distance
 	}
@@ -85,9 +90,9 @@ func (b *Binder) call(e *expr.Expr) (Node, error) {
 		return nil, fault.Errorf(
 			fault.InvalidArgument, "%s cannot take %s", e.Name, fault.Count(len(e.Args), "argument"),
 		)
-	case expr.IsRanking(e) && b.Rank == nil:
+	case e.Name == expr.BM25 && b.Rank == nil:
 		return nil, wire.RefuseRanking()
-	case expr.IsRanking(e):
+	case expr.IsRanking(e) && b.Rank != nil:
 		return b.Rank(e)
 	}
 	return functionOf(e.Name)(b, e)

@@ -1,18 +1,19 @@
 package eval
 
 import (
+	"errors"
 	"math"
-	"math/big"
+	"regexp"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// CastNode computes CAST(X AS T). A value that T cannot hold is an error, but digits after the point are rounded: from
-// a float to an integer half to even, otherwise half away from zero.
+// CastNode computes CAST(X AS T). It converts in the mode convert.Cast.
 type CastNode struct {
 	X    Node
 	T    arrow.DataType
@@ -55,10 +56,10 @@ func castable(x Node, to arrow.DataType) bool {
 		return parsable(x, to)
 	case t == Strings:
 		return f != Durations
-	case f == Timestamps && t == Timestamps: // DuckDB lacks some casts from nanoseconds
+	case f == Timestamps && t == Timestamps: // plain DuckDB lacks or rounds the other casts from nanoseconds
 		unit, hasUnit := unitOf(to)
 		return !isNanos(from) || !hasUnit || unit == arrow.Nanosecond || schema.IsZoned(to) ||
-			(!schema.IsZoned(from) && unit != arrow.Second)
+			(!schema.IsZoned(from) && unit == arrow.Microsecond)
 	case f == Timestamps && t == Times:
 		return from.ID() == arrow.TIMESTAMP && !schema.IsZoned(from) && (isNanos(from) || !isNanos(to))
 	case f == Blobs || f == UUIDs:
@@ -69,6 +70,36 @@ func castable(x Node, to arrow.DataType) bool {
 		return t == Booleans || t == Numbers
 	}
 	return f == t
+}
+
+// parsable reports whether the engine can cast the strings of x to t. DuckDB has more names of time zones, and its own
+// rules for intervals, so for these types only a constant can be checked before the rows are read.
+func parsable(x Node, t arrow.DataType) bool {
+	if !schema.IsZoned(t) && t.ID() != arrow.DURATION {
+		return true
+	}
+	c, isConstant := x.(*ConstNode)
+	if !isConstant {
+		return false
+	}
+	text := c.V.Strs[0]
+	_, err := convert.Rules{Mode: convert.Exact, Dialect: convert.DuckDB}.Parser(t)(text)
+	if schema.IsZoned(t) {
+		return !errors.Is(err, convert.ErrZone)
+	}
+	return err == nil && shortDuration.MatchString(text)
+}
+
+// shortDuration matches durations such as 1h30m and -5s, which DuckDB reads like package convert.
+var shortDuration = regexp.MustCompile(`^(0|-[0-9.]+(h|m|s|ms|us)|([0-9.]+(h|m|s|ms|us))+)$`)
+
+// castFunc returns the conversion of one value. The types must be castable.
+func castFunc(from, to arrow.DataType, zone *time.Location) convert.Func {
+	if to.ID() == arrow.STRING {
+		text := convert.Printer(from, zone)
+		return func(v convert.Value) (convert.Value, error) { return convert.Text(text(v)), nil }
+	}
+	return convert.Rules{Mode: convert.Cast, Dialect: convert.DuckDB, Zone: zone}.Func(from, to)
 }
 
 // castVec returns the values of x as type t.
@@ -83,10 +114,18 @@ func castVec(x *Vec, t arrow.DataType, zone *time.Location, live Bits) (*Vec, er
 		n = 1
 	}
 	out.Alloc(n)
-	cast := caster(x, out, zone)
+	cast := castFunc(x.Typ, t, zone)
+	read := x.Reader()
+	write := out.Writer()
 	for i := range n {
-		if !x.Null(i) && !cast(i) && isLive(x, i, live) {
-			return nil, castError(TextIn(x, zone)(i), x.Typ, t)
+		if x.Null(i) {
+			continue
+		}
+		v, err := cast(read(i))
+		if err == nil {
+			write(i, v)
+		} else if isLive(x, i, live) {
+			return nil, castError(convert.Printer(x.Typ, zone)(read(i)), x.Typ, t)
 		}
 	}
 	return out, nil
@@ -115,6 +154,11 @@ func castNumbers(x, out *Vec) bool {
 		return true
 	}
 
+	if PhysicalOf(x.Typ) == PhysicalFloat && isDecimal(out.Typ) {
+		out.Small = scaleFloats(x.Floats, out.Typ)
+		return out.Small != nil
+	}
+
 	values, scale := narrowDecimals(x)
 	if values == nil || (to != PhysicalInt && to != PhysicalDec) {
 		return false
@@ -136,6 +180,24 @@ func castNumbers(x, out *Vec) bool {
 	return true
 }
 
+// scaleFloats returns floats as unscaled values of a decimal type, or nil unless all fit that type and 64 bits.
+func scaleFloats(values []float64, t arrow.DataType) []int64 {
+	factor, ok := TenTo(ScaleOf(t))
+	if !ok {
+		return nil
+	}
+	_, limit := Limits(t)
+	out := make([]int64, len(values))
+	for i, v := range values {
+		unscaled := math.Round(v * float64(factor))
+		if math.Abs(unscaled) >= float64(limit) || math.IsNaN(v) {
+			return nil
+		}
+		out[i] = int64(unscaled)
+	}
+	return out
+}
+
 // Alloc allocates n zero values in the slice for the vector's physical type.
 func (v *Vec) Alloc(n int) {
 	switch PhysicalOf(v.Typ) {
@@ -154,125 +216,58 @@ func (v *Vec) Alloc(n int) {
 	}
 }
 
-// caster returns a function that casts value i of x into out. It reports whether the type of out can hold the value.
-func caster(x, out *Vec, zone *time.Location) func(i int) bool {
-	to := PhysicalOf(out.Typ)
-	switch {
-	case out.Typ.ID() == arrow.STRING:
-		text := TextIn(x, zone)
-		return func(i int) bool { out.Strs[i] = text(i); return true }
-	case x.Typ.ID() == arrow.STRING:
-		return func(i int) bool { return ParseInto(out, i, x.Strs[i], zone) }
-	case to == PhysicalStr:
-		return func(i int) bool { out.Strs[i] = x.Strs[i]; return fitsWidth(out.Typ, x.Strs[i]) }
-	case isTemporal(out.Typ):
-		return func(i int) (ok bool) {
-			out.Ints[i], ok = convertTime(x.Ints[i], x.Typ, out.Typ, zone)
-			return ok
-		}
-	}
-	return numberCaster(numeric(x), out)
-}
-
-func numberCaster(x, out *Vec) func(i int) bool {
-	from := PhysicalOf(x.Typ)
-	switch to := PhysicalOf(out.Typ); {
-	case to == PhysicalBool:
-		return func(i int) bool { return putBool(out, i, !isZero(x, i)) }
-	case out.Typ.ID() == arrow.FLOAT32 && from == PhysicalInt: // rounds only once
-		return func(i int) bool { return putFloat(out, i, float64(float32(x.Ints[i]))) }
-	case out.Typ.ID() == arrow.FLOAT32 && from == PhysicalUint:
-		return func(i int) bool { return putFloat(out, i, float64(float32(x.Uints[i]))) }
-	case to == PhysicalFloat:
-		values := floats(x)
-		return func(i int) bool { return putFloat(out, i, values[i]) }
-	case from == PhysicalFloat:
-		return func(i int) bool { return putRounded(out, i, x.Floats[i]) }
-	}
-	values, scale := decimals(x)
-	return func(i int) bool { return putDecimal(out, i, values[i], scale) }
-}
-
-// numeric returns booleans as 0 and 1, and numbers unchanged.
-func numeric(x *Vec) *Vec {
-	if PhysicalOf(x.Typ) != PhysicalBool {
-		return x
-	}
-	return &Vec{
-		Typ:   bigint,
-		N:     x.N,
-		One:   x.One,
-		Valid: x.Valid,
-		Ints:  Convert(BytesOf(x), func(b uint8) int64 { return int64(b) }),
-	}
-}
-
 func fitsWidth(t arrow.DataType, s string) bool {
 	f, ok := t.(arrow.FixedWidthDataType)
 	return !ok || len(s) == f.Bytes()
 }
 
-// The put functions store a value as row i of out, and report whether the type of out can hold it.
-
-func putBool(out *Vec, i int, v bool) bool {
-	if v {
-		out.Bools.Set(i)
+// TextOf returns a function that formats value i of v like a cast to VARCHAR in UTC.
+func TextOf(v *Vec) func(i int) string {
+	if FamilyOf(v.Typ) == Opaque {
+		return v.Array().ValueStr
 	}
-	return true
+	read := v.Reader()
+	text := convert.Printer(v.Typ, time.UTC)
+	return func(i int) string { return text(read(i)) }
 }
 
-// putDecimal rounds a decimal with the given scale to the integer or decimal type of out.
-func putDecimal(out *Vec, i int, v decimal128.Num, scale int32) bool {
-	v, ok := rescale(v, scale, ScaleOf(out.Typ))
-	switch PhysicalOf(out.Typ) {
-	case PhysicalDec:
-		out.Decs[i] = v
-		return ok && fitsType(v, out.Typ)
+// Reader returns a function that reads value i of a scalar vector.
+func (v *Vec) Reader() func(i int) convert.Value {
+	switch PhysicalOf(v.Typ) {
+	case PhysicalInt:
+		return func(i int) convert.Value { return convert.Int(v.Ints[i]) }
 	case PhysicalUint:
-		out.Uints[i] = v.LowBits()
-		return ok && v.HighBits() == 0
+		return func(i int) convert.Value { return convert.Uint(v.Uints[i]) }
+	case PhysicalFloat:
+		return func(i int) convert.Value { return convert.Float(v.Floats[i]) }
+	case PhysicalDec:
+		if v.Small != nil {
+			return func(i int) convert.Value { return convert.Int(v.Small[i]) }
+		}
+		return func(i int) convert.Value { return convert.Decimal(v.Decimals()[i]) }
+	case PhysicalStr:
+		return func(i int) convert.Value { return convert.Text(v.Strs[i]) }
 	}
-
-	lo, hi := Limits(out.Typ)
-	out.Ints[i] = int64(v.LowBits())
-	return ok && fitsInt64(v) && lo <= out.Ints[i] && out.Ints[i] <= hi
+	return func(i int) convert.Value { return convert.Bool(v.Bools.Has(i)) }
 }
 
-func putUnscaled(out *Vec, i int, unscaled *big.Int) bool {
-	v, ok := fromBig(unscaled)
-	return ok && putDecimal(out, i, v, ScaleOf(out.Typ))
-}
-
-// putFloat rounds f to the float type of out. A finite value must not overflow.
-func putFloat(out *Vec, i int, f float64) bool {
-	out.Floats[i] = f
-	switch out.Typ.ID() {
-	case arrow.FLOAT32:
-		out.Floats[i] = float64(float32(f))
-	case arrow.FLOAT16:
-		half, fits := schema.ToHalf(f)
-		out.Floats[i] = schema.HalfFloat(half)
-		return fits
+// Writer returns a function that sets value i of a scalar vector after Alloc.
+func (v *Vec) Writer() func(i int, x convert.Value) {
+	switch PhysicalOf(v.Typ) {
+	case PhysicalInt:
+		return func(i int, x convert.Value) { v.Ints[i] = x.Int() }
+	case PhysicalUint:
+		return func(i int, x convert.Value) { v.Uints[i] = x.Uint() }
+	case PhysicalFloat:
+		return func(i int, x convert.Value) { v.Floats[i] = x.Float() }
+	case PhysicalDec:
+		return func(i int, x convert.Value) { v.Decs[i] = x.Decimal() }
+	case PhysicalStr:
+		return func(i int, x convert.Value) { v.Strs[i] = x.Text() }
 	}
-	return !math.IsInf(out.Floats[i], 0) || math.IsInf(f, 0)
-}
-
-// putRounded rounds a float to the integer or decimal type of out. Like DuckDB, it scales in floating point.
-func putRounded(out *Vec, i int, f float64) bool {
-	rounded := math.RoundToEven(f)
-	if isDecimal(out.Typ) {
-		rounded = math.Round(f * powersOfTen[ScaleOf(out.Typ)])
-		if math.Abs(rounded) >= powersOfTen[digitsOf(out.Typ)] {
-			return false
+	return func(i int, x convert.Value) {
+		if x.Bool() {
+			v.Bools.Set(i)
 		}
 	}
-
-	switch magnitude := math.Abs(rounded); {
-	case magnitude < 1<<63:
-		return putDecimal(out, i, decimal128.FromI64(int64(rounded)), ScaleOf(out.Typ))
-	case magnitude < 1<<127:
-		unscaled, _ := big.NewFloat(rounded).Int(nil)
-		return putUnscaled(out, i, unscaled)
-	}
-	return false // also NaN
 }

@@ -2,6 +2,7 @@ package eval
 
 import (
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
@@ -79,9 +80,9 @@ func mayRound(n Node, t arrow.DataType) bool {
 	case t.ID() != arrow.DECIMAL128 || (isConstant && c.V.Null(0)):
 		return false
 	case literalKindOf(n) == stringLiteral:
-		return schema.ExceedsScale(c.V.Strs[0], int(ScaleOf(t)))
+		return convert.ExceedsScale(c.V.Strs[0], int(ScaleOf(t)))
 	case isConstant && dropped > 0:
-		return schema.ExceedsScale(unscaledAt(c.V).String(), -int(dropped))
+		return convert.ExceedsScale(unscaledAt(c.V).String(), -int(dropped))
 	}
 	return dropped > 0
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/format/kern"
 	"github.com/tarnlake/tarn/index"
@@ -199,7 +200,7 @@ func floats(v *Vec) []float64 {
 		return Convert(v.Uints, func(x uint64) float64 { return float64(x) })
 	case PhysicalDec:
 		scale := v.Typ.(*arrow.Decimal128Type).Scale
-		return Convert(v.Decimals(), func(x decimal128.Num) float64 { return floatOf(x, scale) })
+		return Convert(v.Decimals(), func(x decimal128.Num) float64 { return convert.DecimalFloat(x, scale) })
 	}
 	panic("BUG: no float of type " + v.Typ.String())
 }

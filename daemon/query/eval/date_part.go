@@ -64,11 +64,6 @@ func (b *Binder) datePart(e *expr.Expr) (Node, error) {
 		zone = b.zone()
 	case schema.IsZoned(t):
 		zone = b.zone()
-	case isNanos(t): // DuckDB rounds first
-		x, err = b.Cast(x, micros)
-		if err != nil {
-			return nil, err
-		}
 	}
 
 	return b.fold(&funcNode{

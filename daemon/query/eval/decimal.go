@@ -4,7 +4,6 @@ import (
 	"math"
 	"math/big"
 	mathbits "math/bits"
-	"strconv"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
@@ -77,64 +76,12 @@ var Pow10 = func() (p [MaxDigits + 1]decimal128.Num) {
 	return p
 }()
 
-// rescale converts n from one scale to another. Digits that are cut off are rounded half away
-// from zero. It reports whether the result fits 128 bits.
-func rescale(n decimal128.Num, from, to int32) (decimal128.Num, bool) {
-	switch by := to - from; {
-	case by == 0:
-		return n, true
-	case by > MaxDigits:
-		return n, n.Sign() == 0
-	case by > 0:
-		return mulDec(n, Pow10[by])
-	case by < -MaxDigits:
-		return decimal128.Num{}, true
-	default:
-		return roundedDiv(n, Pow10[-by]), true
-	}
-}
-
-func roundedDiv(n, d decimal128.Num) decimal128.Num {
-	q, rem := n.Div(d)
-	twice := new(big.Int).Lsh(rem.Abs().BigInt(), 1)
-	if twice.CmpAbs(d.BigInt()) < 0 {
-		return q
-	}
-	return q.Add(decimal128.FromI64(int64(n.Sign())))
-}
-
 // TenTo returns 10^digits, and whether that is an integer of 64 bits.
 func TenTo(digits int32) (int64, bool) {
 	if digits < 0 || digits > narrowDigits {
 		return 1, false
 	}
 	return int64(Pow10[digits].LowBits()), true
-}
-
-// powersOfTen holds the doubles nearest to 10^0 … 10^38.
-var powersOfTen = Convert(Pow10[:], func(n decimal128.Num) float64 {
-	f, _ := n.BigInt().Float64()
-	return f
-})
-
-// floatOf returns the float64 nearest to a decimal. Like DuckDB, it converts the halves of a 128-bit integer
-// separately.
-func floatOf(n decimal128.Num, scale int32) float64 {
-	if fitsInt64(n) && magnitude(n) < 1<<53 && scale >= 0 && scale <= 22 {
-		f := float64(int64(n.LowBits()))
-		return f / math.Pow10(int(scale)) // both exact, so the quotient is rounded once
-	}
-	switch {
-	case scale == 0 && fitsInt64(n):
-		return float64(int64(n.LowBits()))
-	case scale == 0 && n.HighBits() == -1:
-		return -float64(^n.LowBits()) - 1
-	case scale == 0:
-		return float64(n.LowBits()) + float64(n.HighBits())*(1<<64)
-	}
-
-	f, _ := strconv.ParseFloat(n.BigInt().String()+"e"+strconv.Itoa(int(-scale)), 64)
-	return f
 }
 
 // DecimalType returns a decimal type, with the precision clamped to [1, MaxDigits].

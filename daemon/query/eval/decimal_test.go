@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
+	"github.com/tarnlake/tarn/api/convert"
 	"pgregory.net/rapid"
 )
 
@@ -47,10 +48,10 @@ func TestDecimals(t *testing.T) {
 
 		difference, ok := subDec(xd, yd)
 		check("difference", difference, ok, new(big.Int).Sub(x, y))
-		moved, ok := rescale(xd, xs, ys)
+		moved, ok := convert.Rescale(xd, xs, ys)
 		check("rescale", moved, ok, rounded(ratOf(x, xs), ys))
 		want, _ := ratOf(x, xs).Float64()
-		if got := floatOf(xd, xs); got != want && xs > 0 {
+		if got := convert.DecimalFloat(xd, xs); got != want && xs > 0 {
 			t.Fatalf("%ve-%d as float: got %v; want %v", x, xs, got, want)
 		}
 	})

@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 )
 
 // finiteRows returns the rows of a date or timestamp vector that are neither null nor infinite.
 func finiteRows(x *Vec) Bits {
-	if limit := infinity(x.Typ) - 1; within(x.Ints, -limit, limit) {
+	if limit := convert.Infinity(x.Typ) - 1; within(x.Ints, -limit, limit) {
 		return x.Valid
 	}
 	return Intersect(x.Valid, Fill(len(x.Ints), func(i int) bool { return !isInfinite(x.Typ, x.Ints[i]) }))
@@ -81,7 +82,7 @@ func secondsBetween(x, y *Vec) *Vec {
 	const microsPerDay = secondsPerDay * microsPerSecond
 	out, n := result(double, x, y)
 	out.Floats = make([]float64, n)
-	limit := infinity(micros)
+	limit := convert.Infinity(micros)
 	for i := range out.Floats {
 		to := x.Ints[i&x.Step()]
 		from := y.Ints[i&y.Step()]

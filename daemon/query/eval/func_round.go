@@ -5,6 +5,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
 )
 
@@ -104,10 +105,11 @@ func roundDecimals(x, out *Vec, direction int) {
 	}
 
 	out.Decs = Convert(x.Decimals(), func(v decimal128.Num) decimal128.Num {
-		whole, fraction := v.Div(unit)
-		if fraction.Sign() == direction {
+		whole, _ := convert.Rescale(v, ScaleOf(x.Typ), 0)
+		if v.Sub(whole.Mul(unit)).Sign() == direction {
 			return whole.Add(decimal128.FromI64(int64(direction)))
 		}
 		return whole
 	})
+	out.addNarrow()
 }

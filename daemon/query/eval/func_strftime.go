@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
 )
 
@@ -91,7 +92,7 @@ func (f timeFormat) apply(x *Vec, zone *time.Location) []string {
 	for i, period := range periods {
 		switch {
 		case isInfinite(x.Typ, x.Ints[i]):
-			out[i] = temporalText(x.Typ, x.Ints[i], zone)
+			out[i] = convert.Printer(x.Typ, zone)(convert.Int(x.Ints[i]))
 		case i > 0 && period == periods[i-1] && !isInfinite(x.Typ, x.Ints[i-1]):
 			out[i] = out[i-1]
 		default:

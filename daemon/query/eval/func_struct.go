@@ -2,12 +2,12 @@ package eval
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 )
 
 // structField binds struct_extract(x, 'name'), which is also how the parser represents x.name.
@@ -38,7 +38,7 @@ func (b *Binder) anyField(e *expr.Expr) (Node, error) {
 	if !ok || isConst(x) {
 		return nil, unsupported(e, "needs a STRUCT column")
 	}
-	i := slices.IndexFunc(t.Fields(), func(f arrow.Field) bool { return strings.EqualFold(f.Name, name) })
+	i := slices.IndexFunc(t.Fields(), func(f arrow.Field) bool { return ident.Equal(f.Name, name) })
 	if i < 0 {
 		return nil, fault.Errorf(fault.ColumnNotFound, "no field %q in %s of type %s", name, e.Args[0], TypeText(t))
 	}

@@ -38,6 +38,8 @@ func (b *Binder) textFunction(e *expr.Expr) (Node, error) {
 		return b.regexpExtract(e, x)
 	case "regexp_replace":
 		return b.regexpReplace(e, x)
+	case "pg_input":
+		return b.postgresInput(e, x)
 	case "replace":
 		return b.replace(e, x)
 	}

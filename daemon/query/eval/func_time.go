@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
@@ -172,9 +173,9 @@ func (b *Binder) buckets(e *expr.Expr, x Node, width interval, zone *time.Locati
 			first = tzdb.FromLocal(start, zone)
 		}
 
-		result, ok = instant{sec: first}.in(micros)
-		from, fromFits := instant{sec: max(start-offset, since)}.in(micros)
-		until, untilFits := instant{sec: min(end-offset, before)}.in(micros)
+		result, ok = convert.Instant{Seconds: first}.Micros()
+		from, fromFits := convert.Instant{Seconds: max(start-offset, since)}.Micros()
+		until, untilFits := convert.Instant{Seconds: min(end-offset, before)}.Micros()
 		if !fromFits || !untilFits {
 			return result, 0, 0, ok
 		}

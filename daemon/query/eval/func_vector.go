@@ -1,12 +1,11 @@
 package eval
 
 import (
-	"strconv"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
@@ -40,9 +39,12 @@ func (b *Binder) Distance(e *expr.Expr) (d Distance, err error) {
 		return d, err
 	}
 	dimensions := schema.Dimensions(d.Vector.Typ())
+	if dimensions == 0 && PhysicalOf(d.Vector.Typ()) != PhysicalNested && !isConst(d.Vector) {
+		return d, refuseDistance(e, "needs a column of type FLOAT[n]; "+vector.String()+" is "+TypeText(d.Vector.Typ()))
+	}
 	if dimensions == 0 || isConst(d.Vector) || withoutCast(constant).Op != expr.Literal {
-		return d, refuseDistance(e,
-			"needs a column of type FLOAT[n] and a constant vector; "+vector.String()+" is "+TypeText(d.Vector.Typ()))
+		return d, fault.Errorf(fault.Unsupported, "%s needs a column of type FLOAT[n] and a constant vector; %s is %s",
+			e.Name, vector, TypeText(d.Vector.Typ()))
 	}
 	d.Query, err = constantVector(e, constant, dimensions)
 	if err != nil {
@@ -87,7 +89,7 @@ func (d Distance) apply(name string) func(x, out *Vec, _ Bits) error {
 	}
 }
 
-// refuseDistance leaves an exact distance to DuckDB, which cannot compute an approximate distance.
+// refuseDistance rejects an invalid operand. DuckDB decides about that of an exact distance.
 func refuseDistance(call *expr.Expr, reason string) *fault.Error {
 	if expr.IsRanking(call) {
 		return fault.Errorf(fault.InvalidArgument, "%s %s", call.Name, reason)
@@ -133,12 +135,13 @@ func constantVector(call, e *expr.Expr, dimensions int) ([]float32, error) {
 func parseVector(text string) (vector []float32, ok bool) {
 	text, hasStart := strings.CutPrefix(strings.TrimSpace(text), "[")
 	text, hasEnd := strings.CutSuffix(text, "]")
+	parse := castFunc(varchar, float, nil)
 	for element := range strings.SplitSeq(text, ",") {
-		x, err := strconv.ParseFloat(strings.TrimSpace(element), 32)
+		x, err := parse(convert.Text(element))
 		if err != nil {
 			return nil, false
 		}
-		vector = append(vector, float32(x))
+		vector = append(vector, float32(x.Float()))
 	}
 	return vector, hasStart && hasEnd
 }

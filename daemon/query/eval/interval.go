@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/schema/tzdb"
 )
@@ -93,21 +94,21 @@ func (b *Binder) shift(e *expr.Expr) (_ Node, ok bool, _ error) {
 		moves = &drift{least, most}
 	}
 	n, err := b.timestampFunction(e, x, moves, grain{}, func(v int64) (result, from, until int64, ok bool) {
-		result, ok = by.addTo(instantIn(micros, v), zone).in(micros)
+		result, ok = by.addTo(convert.InstantOf(micros, v), zone).Micros()
 		return result, v, v + 1, ok
 	})
 	return n, true, err
 }
 
 // addTo adds the interval to an instant. Months and days keep the local time of day.
-func (i interval) addTo(at instant, zone *time.Location) instant {
+func (i interval) addTo(at convert.Instant, zone *time.Location) convert.Instant {
 	switch {
 	case i.months != 0:
-		at.sec = tzdb.FromLocal(addMonths(at.sec+tzdb.OffsetAt(at.sec, zone), i.months), zone)
+		at.Seconds = tzdb.FromLocal(addMonths(at.Seconds+tzdb.OffsetAt(at.Seconds, zone), i.months), zone)
 	case i.days != 0:
-		at.sec = addDays(at.sec, i.days, zone)
+		at.Seconds = addDays(at.Seconds, i.days, zone)
 	default:
-		at.sec += i.micros / microsPerSecond
+		at.Seconds += i.micros / microsPerSecond
 	}
 	return at
 }

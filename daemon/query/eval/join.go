@@ -205,9 +205,7 @@ type joinColumn struct {
 const maxJoinDictionary = 1 << 15
 
 func newJoinColumn(values *Vec) *joinColumn {
-	if values.Decs != nil && !slices.ContainsFunc(values.Decs, exceedsInt64) {
-		values.Small = Convert(values.Decs, lowBits)
-	}
+	values.addNarrow()
 	if values.Valid != nil && values.Valid.Count() == values.N {
 		values.Valid = nil
 	}

@@ -2,10 +2,10 @@ package eval
 
 import (
 	"encoding/hex"
-	"strconv"
-	"strings"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
@@ -62,20 +62,23 @@ func blobOf(e *expr.Expr) (Node, error) {
 // it is a decimal of the digits as written. With an exponent, or a point and more than 38 digits, it is a DOUBLE.
 func (b *Binder) number(e *expr.Expr) (Node, error) {
 	text := e.Lit.Text
-	n, ok := ParseNumber(text)
-	digits := int32(len(strings.TrimLeft(text, "+-")) - len("."))
-	switch hasPoint := strings.Contains(text, "."); {
+	n, ok := convert.ScanNumeral(text)
+	digits := len(n.Whole) + len(n.Fraction)
+	switch {
 	case !ok:
 		return nil, badLiteral(e)
-	case !n.plain || (hasPoint && digits > MaxDigits):
+	case n.HasExponent || (n.HasPoint && digits > MaxDigits):
 		return b.Cast(stringOf(text), double)
-	case hasPoint:
-		return &ConstNode{V: constantOf(n.Digits, DecimalType(digits, int32(-n.Exp)))}, nil
+	case n.HasPoint:
+		return b.Cast(stringOf(text), DecimalType(int32(digits), int32(len(n.Fraction))))
 	}
 
 	for _, t := range []arrow.DataType{integer, bigint, Hugeint} {
-		if inRange(n.Digits, t) {
-			return &ConstNode{V: constantOf(n.Digits, t), literal: integerLiteral}, nil
+		if parsed, err := castFunc(varchar, t, nil)(convert.Text(text)); err == nil {
+			v := &Vec{Typ: t, N: 1, One: true}
+			v.Alloc(1)
+			v.Writer()(0, parsed)
+			return &ConstNode{V: v, literal: integerLiteral}, nil
 		}
 	}
 	return nil, fault.Errorf(fault.Unsupported, "%.60s exceeds the range of HUGEINT", text).
@@ -99,29 +102,14 @@ func (b *Binder) parameter(e *expr.Expr) (Node, error) {
 	case family == Blobs:
 		return blobOf(e)
 	case family == Timestamps || family == Durations:
-		v, ok := parseStored(e.Lit.Text, t)
-		if !ok {
+		v, err := convert.Rules{Mode: convert.Exact, Dialect: convert.File, Zone: time.UTC}.Parser(t)(e.Lit.Text)
+		if err != nil && family == Timestamps { // a constant of DuckDB's
+			v, err = castFunc(varchar, t, time.UTC)(convert.Text(e.Lit.Text))
+		}
+		if err != nil {
 			return nil, badLiteral(e)
 		}
-		return intOf(v, t), nil
+		return intOf(v.Int(), t), nil
 	}
 	return b.Cast(stringOf(e.Lit.Text), t)
-}
-
-// parseStored parses the text that schema.TextOf writes for a date, timestamp or duration.
-func parseStored(text string, t arrow.DataType) (int64, bool) {
-	unit, _ := unitOf(t)
-	if t.ID() == arrow.DURATION {
-		v, err := strconv.ParseInt(strings.TrimSuffix(text, unit.String()), 10, 64)
-		return v, err == nil
-	}
-
-	at, err := schema.ParseTimestamp([]byte(text), schema.FileSyntax)
-	switch {
-	case err != nil:
-		return parseTemporal(text, t, nil) // such as infinity
-	case t.ID() == arrow.DATE32:
-		return at.Days, at.Days == int64(int32(at.Days))
-	}
-	return at.In(unit)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 )
@@ -80,7 +81,7 @@ func (n *Resolver) Aliased(e *expr.Expr) *expr.Expr {
 	if e.Op != expr.Column || e.Table != "" {
 		return nil
 	}
-	return n.Alias[strings.ToLower(e.Name)]
+	return n.Alias[ident.Fold(e.Name)]
 }
 
 // ResolveColumns is like Resolve, but without aliases.
@@ -108,8 +109,9 @@ func (n *Resolver) column(e *expr.Expr) (*expr.Expr, error) {
 	near := fault.DidYouMean(e.Name, n.Schema.Names())
 	err := fault.Errorf(fault.ColumnNotFound, "no column %q in table %s%s", e.Name, n.Table, near)
 	if near != "" {
-		return nil, err.WithHint("tarn table describe %s", n.Table)
+		return nil, err.WithHint("tarn table describe %s", fault.ShellWord(n.Table))
 	}
 	return nil, err.
-		WithHint("tarn table describe %s; for a string literal, use single quotes: %s", n.Table, expr.Str(e.Name))
+		WithHint("tarn table describe %s; for a string literal, use single quotes: %s",
+			fault.ShellWord(n.Table), expr.Str(e.Name))
 }

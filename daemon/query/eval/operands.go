@@ -28,6 +28,8 @@ func Operands(n Node) []Node {
 		return []Node{n.x}
 	case *callNode:
 		return n.args
+	case *postgresNode:
+		return n.args
 	case *CastNode:
 		return []Node{n.X}
 	case *FetchNode:
@@ -62,7 +64,7 @@ func MayFail(n Node) bool {
 	switch n := n.(type) {
 	case nil:
 		return false
-	case *ArithNode, *negNode, *FetchNode:
+	case *ArithNode, *postgresNode, *negNode, *FetchNode:
 		return true
 	case *funcNode:
 		return n.mayFail || MayFail(n.x)

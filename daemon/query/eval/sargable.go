@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/schema/tzdb"
@@ -182,7 +183,7 @@ func (c *CastNode) keepsOrder(k *Vec) bool {
 	}
 
 	const margin = 3 * secondsPerDay // exceeds a day plus any offset
-	at := instantIn(c.T, k.Ints[0]).sec
+	at := convert.InstantOf(c.T, k.Ints[0]).Seconds
 	return tzdb.OffsetAt(at-margin, c.zone) == tzdb.OffsetAt(at+margin, c.zone)
 }
 

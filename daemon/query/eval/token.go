@@ -1,6 +1,7 @@
 package eval
 
 import (
+	"bytes"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -22,7 +23,7 @@ func (b *Binder) bindHasToken(e *expr.Expr) (Node, error) {
 		return nullOf(boolean), err
 	}
 
-	tokens := index.Tokens(*word)
+	tokens := index.Words(*word)
 	if len(tokens) != 1 {
 		return nil, fault.Errorf(fault.InvalidArgument, "%s: has_token searches for one word, but %s has %d",
 			e, e.Args[1], len(tokens)).
@@ -54,12 +55,24 @@ func (t *tokenNode) Eval(b *Batch, live Bits) (*Vec, error) {
 		return nil, err
 	}
 	x = x.Expand()
-	return boolVec(x.N, Fill(x.N, func(i int) bool { return index.TokenIn(x.Strs[i], t.token) }), x.Valid), nil
+	return boolVec(x.N, Fill(x.N, func(i int) bool { return index.HasWord(x.Strs[i], t.token) }), x.Valid), nil
 }
 
+// maxProbedTokens limits the index lookups for one long word in a script without spaces.
+const maxProbedTokens = 8
+
 func (t *tokenNode) pred() *index.Pred {
-	if col, ok := t.x.(*ColNode); ok {
-		return col.leaf(index.HasToken, []byte(t.token))
+	col, ok := t.x.(*ColNode)
+	if !ok {
+		return unknown
 	}
-	return unknown
+	var leaves []*index.Pred
+	index.EachSearchToken(t.token, func(token []byte) bool {
+		leaves = append(leaves, col.leaf(index.HasToken, bytes.Clone(token)))
+		return len(leaves) < maxProbedTokens
+	})
+	if len(leaves) == 1 {
+		return leaves[0]
+	}
+	return &index.Pred{Op: index.And, Args: append(leaves, unknown)} // the index cannot tell whether they are adjacent
 }

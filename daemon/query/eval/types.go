@@ -5,13 +5,13 @@ import (
 	"math/big"
 
 	"github.com/apache/arrow-go/v18/arrow"
-
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/schema"
 )
 
 // Hugeint is DuckDB's 128-bit integer, the type of a sum of integers. Arrow represents it as DECIMAL(38,0), but
 // arithmetic treats it as an integer. Only the identity of this pointer distinguishes the two.
-var Hugeint arrow.DataType = &arrow.Decimal128Type{Precision: MaxDigits}
+var Hugeint = convert.Hugeint
 
 var (
 	boolean = arrow.FixedWidthTypes.Boolean
@@ -169,7 +169,7 @@ func rangeOf(t arrow.DataType) (lo, hi *big.Int) {
 	case t.ID() == arrow.UINT64:
 		return new(big.Int), new(big.Int).SetUint64(math.MaxUint64)
 	case FamilyOf(t) == Timestamps:
-		return big.NewInt(-infinity(t)), big.NewInt(infinity(t))
+		return big.NewInt(-convert.Infinity(t)), big.NewInt(convert.Infinity(t))
 	}
 	low, high := Limits(t)
 	return big.NewInt(low), big.NewInt(high)

@@ -1,6 +1,7 @@
 package eval
 
 import (
+	"slices"
 	"unsafe"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -98,6 +99,13 @@ func (v *Vec) Narrow() []int64 {
 		return []int64{int64(v.Decs[0].LowBits())}
 	}
 	return v.Small
+}
+
+// addNarrow sets Small if all of Decs fit 64 bits, so that later operators take their fast paths.
+func (v *Vec) addNarrow() {
+	if v.Decs != nil && !slices.ContainsFunc(v.Decs, exceedsInt64) {
+		v.Small = Convert(v.Decs, lowBits)
+	}
 }
 
 // rowBits expands a constant vector's bitmap (v.Valid or v.Bools) to one bit per row. For other vectors it returns b.

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/pgmath"
 )
 
 // aggregate is the state of one aggregate function, such as sum(qty), for all groups. Each row has a group number; a
@@ -62,6 +63,7 @@ func floatArray(values []float64) arrow.Array {
 // aggSpec describes one aggregate call in a query, such as sum(qty).
 type aggSpec struct {
 	op       expr.Op
+	postgres expr.Op   // the one of expr.PostgresAggregates that op stands for, or ""
 	distinct bool      // duplicates do not change the result
 	arg      eval.Node // nil for count(*)
 	out      arrow.DataType
@@ -82,7 +84,7 @@ var sameAggregate = map[expr.Op]expr.Op{
 // bindAggregate binds the argument of an aggregate and sets its type. grouped means that the query has GROUP BY keys.
 func bindAggregate(e *expr.Expr, b *eval.Binder, grouped bool) (s *aggSpec, err error) {
 	s = &aggSpec{
-		op:       cmp.Or(sameAggregate[e.Op], e.Op),
+		op:       cmp.Or(sameAggregate[e.Op], e.Op.Native()),
 		distinct: e.Distinct || e.Op == expr.ApproxCountDistinct,
 		text:     e.String(),
 	}
@@ -106,6 +108,10 @@ func bindAggregate(e *expr.Expr, b *eval.Binder, grouped bool) (s *aggSpec, err 
 	}
 
 	s.out = s.resultType(s.arg.Typ())
+	if s.out != nil && expr.PostgresAggregates[e.Op] != "" {
+		s.postgres = e.Op
+		s.out = pgmath.AggregateType(e.Op, s.arg.Typ())
+	}
 	if s.out == nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "%s: %s does not accept arguments of type %s",
 			e, e.Op, eval.TypeText(s.arg.Typ())).
@@ -157,7 +163,10 @@ func (s *aggSpec) new() aggregate {
 	case expr.ArgMin, expr.ArgMax:
 		return newArgExtreme(s)
 	case expr.VarPop, expr.VarSamp, expr.StddevPop, expr.StddevSamp:
-		return &variance{op: s.op}
+		if s.out.ID() == arrow.DECIMAL128 {
+			return &exactVariance{spec: s}
+		}
+		return &variance{spec: s}
 	case expr.QuantileCont, expr.QuantileDisc:
 		return &quantile{spec: s}
 	case expr.ApproxCountDistinct:
@@ -166,7 +175,7 @@ func (s *aggSpec) new() aggregate {
 	if eval.PhysicalOf(s.arg.Typ()) == eval.PhysicalFloat {
 		return &floatSum{mean: s.op == expr.Avg}
 	}
-	return &exactSum{typ: sumType(s.arg.Typ()), mean: s.op == expr.Avg, text: s.text}
+	return &exactSum{typ: sumType(s.arg.Typ()), spec: s}
 }
 
 // extend pads s with zeros to a length of at least n.

@@ -4,15 +4,16 @@ import (
 	"math"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/internal/pgmath"
 )
 
 // exactSum is sum or avg of integers and decimals. The state cannot overflow; it is an error
 // if the result does not fit its type.
 type exactSum struct {
 	typ    arrow.DataType // of the sum
-	mean   bool
-	text   string
+	spec   *aggSpec
 	counts []int64
 	sums   []int64     // used while all sums fit 64 bits
 	wide   []eval.Wide // replaces sums after an overflow
@@ -205,10 +206,13 @@ func (s *exactSum) result() (*eval.Vec, error) {
 		var fits bool
 		out.Decs[i], fits = w.Decimal(s.typ)
 		if !fits {
-			return nil, eval.Overflow(s.text, s.typ)
+			return nil, eval.Overflow(s.spec.text, s.typ)
 		}
 	}
-	if !s.mean {
+	if s.spec.postgres != "" {
+		return s.postgresResult(out)
+	}
+	if s.spec.op == expr.Sum {
 		return out, nil
 	}
 
@@ -217,6 +221,28 @@ func (s *exactSum) result() (*eval.Vec, error) {
 		means[i] = s.sumOf(i).Mean(eval.ScaleOf(s.typ), max(1, count))
 	}
 	return &eval.Vec{Typ: arrow.PrimitiveTypes.Float64, N: n, Valid: out.Valid, Floats: means}, nil
+}
+
+// postgresResult converts the sums to the results of expr.PgSum or expr.PgAvg.
+func (s *exactSum) postgresResult(sums *eval.Vec) (*eval.Vec, error) {
+	out := &eval.Vec{Typ: s.spec.out, N: sums.N, Valid: sums.Valid}
+	if s.spec.op == expr.Sum && !s.isWide {
+		storeOrderedInts(out, s.sums)
+		return out, nil
+	}
+
+	out.Alloc(out.N)
+	finish := pgmath.Finisher(s.spec.postgres, s.spec.arg.Typ())
+	read := sums.Reader()
+	write := out.Writer()
+	for g := range out.Valid.All {
+		v, err := finish(pgmath.Sum{Count: s.counts[g], Total: read(g).Decimal()})
+		if err != nil {
+			return nil, eval.Overflow(s.spec.text, out.Typ)
+		}
+		write(g, v)
+	}
+	return out, nil
 }
 
 // floatSum is sum or avg of floats by Neumaier's summation: the error does not grow with the

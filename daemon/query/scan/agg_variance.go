@@ -1,98 +1,110 @@
 package scan
 
 import (
-	"math"
+	"encoding/binary"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/expr"
+
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/internal/pgmath"
 )
 
-// variance is the variance or standard deviation of a sample or population. Rows are added by Welford's method, and
-// states are merged by the parallel algorithm of Chan, Golub and LeVeque. Unlike sums of squares, both are accurate for
-// large means.
-type variance struct {
-	op      expr.Op
-	moments []moments // by group
+// groupMoments has a pgmath.Moments or a pgmath.ExactMoments for each group. Nodes exchange them as bytes.
+type groupMoments[M any] struct{ moments []M }
+
+func (s *groupMoments[M]) width() int   { return binary.Size(new(M)) }
+func (s *groupMoments[M]) grow(n int)   { s.moments = extend(s.moments, n) }
+func (s *groupMoments[M]) Bytes() int64 { return int64(s.width() * len(s.moments)) }
+
+func (s *groupMoments[M]) columns() []arrow.DataType {
+	return []arrow.DataType{&arrow.FixedSizeBinaryType{ByteWidth: s.width()}}
 }
 
-type moments struct {
-	count, mean float64
-	squares     float64 // the sum of the squared distances from the mean
+func (s *groupMoments[M]) save(from, to int) ([]arrow.Array, error) {
+	encoded, err := binary.Append(nil, binary.LittleEndian, s.moments[from:to])
+	if err != nil {
+		return nil, err
+	}
+	v := &eval.Vec{Typ: s.columns()[0], N: to - from}
+	for state := range slices.Chunk(encoded, s.width()) {
+		v.Strs = append(v.Strs, eval.ViewString(state))
+	}
+	return []arrow.Array{v.Array()}, nil
 }
 
-func (m *moments) add(x float64) {
-	m.count++
-	distance := x - m.mean
-	m.mean += distance / m.count
-	m.squares += distance * (x - m.mean)
-}
-
-func (m *moments) merge(o moments) {
-	switch {
-	case m.count == 0:
-		*m = o
-	case o.count > 0:
-		share := o.count / (m.count + o.count)
-		distance := o.mean - m.mean
-		m.squares += o.squares + distance*distance*m.count*share
-		m.mean += distance * share
-		m.count += o.count
+func (s *groupMoments[M]) load(columns []arrow.Array) {
+	s.grow(columns[0].Len())
+	for g, state := range eval.VecOf(columns[0]).Strs {
+		_, _ = binary.Decode([]byte(state), binary.LittleEndian, &s.moments[g]) // the column's type has the width
 	}
 }
 
-func (s *variance) grow(n int)   { s.moments = extend(s.moments, n) }
-func (s *variance) Bytes() int64 { return 24 * int64(len(s.moments)) }
+// variance is the variance or standard deviation of a sample or population of floats.
+type variance struct {
+	groupMoments[pgmath.Moments]
+	spec *aggSpec
+}
 
 func (s *variance) add(groups []int32, n int, v *eval.Vec) {
-	each(groups, n, v, func(g int32, i int) { s.moments[g].add(v.Floats[i]) })
+	each(groups, n, v, func(g int32, i int) { s.moments[g].Add(v.Floats[i]) })
 }
 
 func (s *variance) merge(into []int32, from aggregate) {
 	for i, m := range from.(*variance).moments {
-		s.moments[groupAt(into, i)].merge(m)
-	}
-}
-
-func (s *variance) columns() []arrow.DataType {
-	return []arrow.DataType{arrow.PrimitiveTypes.Float64, arrow.PrimitiveTypes.Float64, arrow.PrimitiveTypes.Float64}
-}
-
-func (s *variance) save(from, to int) ([]arrow.Array, error) {
-	column := func(field func(moments) float64) arrow.Array {
-		return floatArray(eval.Convert(s.moments[from:to], field))
-	}
-	return []arrow.Array{
-		column(func(m moments) float64 { return m.count }),
-		column(func(m moments) float64 { return m.mean }),
-		column(func(m moments) float64 { return m.squares }),
-	}, nil
-}
-
-func (s *variance) load(columns []arrow.Array) {
-	v := eval.Convert(columns, eval.VecOf)
-	s.grow(v[0].N)
-	for g := range s.moments {
-		s.moments[g] = moments{v[0].Floats[g], v[1].Floats[g], v[2].Floats[g]}
+		s.moments[groupAt(into, i)].Merge(&m)
 	}
 }
 
 func (s *variance) result() (*eval.Vec, error) {
-	correction := 0.0
-	if s.op == expr.VarSamp || s.op == expr.StddevSamp {
-		correction = 1
-	}
-
-	n := len(s.moments)
-	out := &eval.Vec{Typ: arrow.PrimitiveTypes.Float64, N: n, Floats: make([]float64, n)}
-	out.Valid = eval.Fill(n, func(g int) bool { return s.moments[g].count > correction })
+	out := s.spec.nullResults(len(s.moments))
 	for g, m := range s.moments {
-		if m.count > 1 { // a single value has no variance, even if it is infinite
-			out.Floats[g] = m.squares / (m.count - correction)
+		if m.Count == 1 && s.spec.postgres == "" { // in DuckDB, a single value has no variance, even if it is infinite
+			m.Squares = 0
 		}
-		if s.op == expr.StddevPop || s.op == expr.StddevSamp {
-			out.Floats[g] = math.Sqrt(out.Floats[g])
+		if v, ok := m.Result(s.spec.op); ok {
+			out.Floats[g] = v
+			out.Valid.Set(g)
 		}
 	}
 	return out, nil
+}
+
+// exactVariance is like variance, for PostgreSQL's aggregates of integers and decimals.
+type exactVariance struct {
+	groupMoments[pgmath.ExactMoments]
+	spec *aggSpec
+}
+
+func (s *exactVariance) add(groups []int32, n int, v *eval.Vec) {
+	read := v.Reader()
+	each(groups, n, v, func(g int32, i int) { s.moments[g].Add(read(i).Decimal()) })
+}
+
+func (s *exactVariance) merge(into []int32, from aggregate) {
+	for i, m := range from.(*exactVariance).moments {
+		s.moments[groupAt(into, i)].Merge(&m)
+	}
+}
+
+func (s *exactVariance) result() (*eval.Vec, error) {
+	out := s.spec.nullResults(len(s.moments))
+	for g, m := range s.moments {
+		v, ok, err := m.Result(s.spec.op, s.spec.arg.Typ())
+		if err != nil {
+			return nil, eval.Overflow(s.spec.text, s.spec.out)
+		}
+		if ok {
+			out.Decs[g] = v.Decimal()
+			out.Valid.Set(g)
+		}
+	}
+	return out, nil
+}
+
+// nullResults returns a null for each group, in a vector that the caller may fill.
+func (s *aggSpec) nullResults(groups int) *eval.Vec {
+	out := &eval.Vec{Typ: s.out, N: groups, Valid: eval.NewBits(groups)}
+	out.Alloc(groups)
+	return out
 }

@@ -1,6 +1,7 @@
 package scan
 
 import (
+	"bytes"
 	"context"
 	"sync"
 
@@ -164,6 +165,9 @@ func (p *Plan) work(
 		if err != nil {
 			return nil, err
 		}
+	}
+	if p.isTop() { // of a stream
+		out.keys = eval.Convert(s.keepSmallest(out.keys, int(p.window())), bytes.Clone) // frees the other keys
 	}
 
 	out.n = s.N

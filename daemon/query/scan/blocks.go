@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
@@ -526,7 +527,7 @@ func (p *Plan) convertColumn(t task, a arrow.Array, rows []int32, f schema.Field
 	if types == nil {
 		types = []arrow.DataType{f.Type}
 	}
-	out, err := schema.ConvertThrough(eval.Mem, a, types)
+	out, err := convert.Through(eval.Mem, a, types)
 	if fault.IsCode(err, fault.LimitExceeded) {
 		return nil, err
 	}

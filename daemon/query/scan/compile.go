@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/query/eval"
@@ -156,7 +157,7 @@ func (c *compiler) selectList(q *expr.Query) error {
 			c.stored, strings.HasPrefix(item.As, wire.KeptMark) || strings.HasPrefix(item.Expr.Name, wire.KeptMark),
 		)
 		if item.As != "" {
-			c.names.Alias[strings.ToLower(item.As)] = e
+			c.names.Alias[ident.Fold(item.As)] = e
 		}
 	}
 	return nil

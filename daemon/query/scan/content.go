@@ -67,4 +67,4 @@ func (p *Plan) contentRows() int {
 }
 
 // IsLocal reports whether the plan must run without other nodes.
-func (p *Plan) IsLocal() bool { return p.IsInMemory() || p.readsContent }
+func (p *Plan) IsLocal() bool { return p.IsInMemory() || p.isStreamed() || p.readsContent }

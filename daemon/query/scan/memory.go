@@ -7,6 +7,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
@@ -52,7 +53,7 @@ func NewWithOverlay(
 	opts.overlay = &overlay{deleted: map[catalog.SegmentID]deletedInMemory{}}
 	segments := snap.Segments()
 	opts.overlay.delete(segments, o.Deleted)
-	added, err := opts.overlay.add(snap, o.Added)
+	added, err := opts.overlay.add(snap.Schema, o.Added)
 	if err != nil {
 		return nil, err
 	}
@@ -79,9 +80,9 @@ func (o *overlay) delete(segments []*catalog.Segment, ids []int64) {
 }
 
 // add encodes rows, and returns their segment if there are any.
-func (o *overlay) add(snap *catalog.Snapshot, batches []arrow.RecordBatch) ([]*catalog.Segment, error) {
+func (o *overlay) add(columns *schema.Schema, batches []arrow.RecordBatch) ([]*catalog.Segment, error) {
 	var file bytes.Buffer
-	w, err := format.NewWriter(&file, snap.Schema, format.Info{}, format.Options{Profile: codec.Fast})
+	w, err := format.NewWriter(&file, columns, format.Info{}, format.Options{Profile: codec.Fast})
 	for i := 0; i < len(batches) && err == nil; i++ {
 		err = w.Write(batches[i])
 	}
@@ -94,7 +95,7 @@ func (o *overlay) add(snap *catalog.Snapshot, batches []arrow.RecordBatch) ([]*c
 		return nil, err
 	}
 	o.added, err = format.Open(bytes.NewReader(file.Bytes()), written.Bytes)
-	return []*catalog.Segment{{ID: addedID, SchemaID: snap.Schema.ID, Rows: written.Rows, Bytes: written.Bytes}}, err
+	return []*catalog.Segment{{ID: addedID, SchemaID: columns.ID, Rows: written.Rows, Bytes: written.Bytes}}, err
 }
 
 // IsInMemory reports whether the plan reads rows or deletions that only this process has.

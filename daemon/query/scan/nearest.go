@@ -28,10 +28,10 @@ func (c *compiler) approximate(s step, e *expr.Expr) (eval.Node, error) {
 	return d.Node, err
 }
 
-// planNearest checks a plan with approximate distances, and decides whether it can use vector indexes.
-func (p *Plan) planNearest() error {
-	if err := p.checkRanking(); err != nil || !p.isTop() || p.opts.NoPrune {
-		return err
+// planNearest decides whether a plan can use vector indexes. Otherwise its search is exact.
+func (p *Plan) planNearest() {
+	if !p.isTop() || p.opts.NoPrune {
+		return
 	}
 	for _, d := range p.distances {
 		column, isStored := d.Vector.(*eval.ColNode)
@@ -39,7 +39,6 @@ func (p *Plan) planNearest() error {
 			p.nearest = &nearest{ivf.NewQuery(d.Query, d.Metric, int(p.window())), column}
 		}
 	}
-	return nil
 }
 
 // keepNearest reduces the selection to the rows that the block's vector index finds, if there is such an index.

@@ -54,6 +54,7 @@ type Options struct {
 	Validate bool // the errors of a restriction have their cause
 
 	overlay    *overlay // see NewWithOverlay
+	stream     Stream   // see NewStreamed
 	isFragment bool     // the segments are one node's share of a query
 
 	// See rank_statistics.go.
@@ -246,11 +247,7 @@ func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Option
 			return nil, err
 		}
 	}
-	if len(p.distances) > 0 {
-		if err := p.planNearest(); err != nil {
-			return nil, err
-		}
-	}
+	p.planNearest()
 	if err := checkRowBytes(p); err != nil {
 		return nil, err
 	}

@@ -104,7 +104,8 @@ func (p *Plan) archivedError(needed []*catalog.Segment) *fault.Error {
 	}
 	return fault.Errorf(fault.Archived, "%s of table %q are archived: %s in vault %s",
 		what, p.snap.Name, quota.SizeText(bytes), strings.Join(vaults, " and ")).
-		WithHint("restore them: tarn tier restore %s%s --for 7d; or skip them: --archived=skip", p.snap.Name, where)
+		WithHint("restore them: tarn tier restore %s%s --for 7d; or skip them: --archived=skip",
+			fault.ShellWord(p.snap.Name), where)
 }
 
 // firstOf formats a truncated list, as in "a, b and 7 more".

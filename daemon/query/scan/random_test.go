@@ -15,6 +15,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/query/eval"
@@ -214,7 +215,7 @@ func (g *generator) addSegment(t *testing.T, b *eval.Batch, value schema.Partiti
 	now.Schema = now.Schemas[3]
 	for i, f := range s.Fields {
 		var err error
-		arrays[i], err = schema.ConvertThrough(eval.Mem, arrays[i], now.TypesSince(s.ID, f.ID))
+		arrays[i], err = convert.Through(eval.Mem, arrays[i], now.TypesSince(s.ID, f.ID))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -73,14 +72,14 @@ func (c *compiler) newSearch(e *expr.Expr) (*search, error) {
 			WithHint("for several columns, add their scores: 2 * bm25(title, 'words') + bm25(body, 'words')")
 	}
 
-	var constants [2]string // the words and the language
+	var constants [2]string // the words and the options
 	for i, arg := range e.Args[1:] {
 		constants[i], err = constantText(b, e, arg)
 		if err != nil {
 			return nil, err
 		}
 	}
-	query, err := bm25.Parse(constants[0], strings.ToLower(constants[1]))
+	query, err := bm25.Parse(constants[0], constants[1])
 	return &search{call: e, query: query, text: text}, err
 }
 
@@ -263,13 +262,13 @@ func (s *selection) keepBlockRows(rows []int32) {
 	s.keep(rows)
 }
 
-// checkRanking rejects a query that calls a ranking function, and is not a top-N over one whole table. LIMIT 0 needs no
+// checkRanking rejects a query with bm25 unless it is a top-N or a subquery over one whole table. LIMIT 0 needs no
 // order, because it only asks for the schema.
 func (p *Plan) checkRanking() error {
 	q := p.q
 	isFragment := p.opts.isFragment
 	isPartial := (len(q.Segments) > 0 && !isFragment) || q.Blocks != nil || q.Stored != 0 || q.Except != (expr.At{})
-	if p.grouped || len(q.Joins) > 0 || isPartial || (!p.isTop() && p.limit > 0) {
+	if p.grouped || len(q.Joins) > 0 || isPartial || (!p.isTop() && !q.Subquery && p.limit > 0) {
 		return wire.RefuseRanking()
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 )
 
@@ -55,7 +56,7 @@ func (c *compiler) mask(s step, name string) (eval.Node, error) {
 	if slices.Contains(r.Denied, name) {
 		return nil, fault.Errorf(fault.PermissionDenied,
 			"permission denied for table %q: the privilege SELECT on column %q is missing", t.Name, name).
-			WithHint("select only the granted columns: SHOW GRANTS ON %s", t.Name)
+			WithHint("select only the granted columns: SHOW GRANTS ON %s", wire.SQLName(t.Name))
 	}
 	if r.Masks[name] == nil {
 		return nil, nil
@@ -103,4 +104,4 @@ func (c *compiler) unusable(what string, cause error) error {
 
 // IsRestricted reports whether the caller may not read all of the table. Counts of rows and segments must then stay on
 // the node.
-func (p *Plan) IsRestricted() bool { return p.q.Restriction != nil }
+func (p *Plan) IsRestricted() bool { return p.q.Restriction != nil || p.isStreamed() }

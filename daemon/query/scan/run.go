@@ -9,8 +9,8 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/ordered"
 	"github.com/tarnlake/tarn/daemon/query/quota"
@@ -79,7 +79,7 @@ const smallRows = 4 * format.BlockRows
 // isSmall reports whether catalog metadata shows that a query reads few rows. Examples are count(*), which the catalog
 // answers, and the first rows of a table.
 func isSmall(p *Plan) bool {
-	if p.opts.SliceRows < format.BlockRows {
+	if p.opts.SliceRows < format.BlockRows || p.isStreamed() {
 		return false
 	}
 	if p.takesAnyRows() && p.window() <= format.BlockRows {
@@ -124,7 +124,7 @@ func (p *Plan) run(ctx context.Context, o Opener, accept format.Features, w *wri
 		return nil
 	}
 
-	if p.isTop() {
+	if p.isTop() && !p.isStreamed() { // it reads blocks twice
 		return runTop(ctx, p, o, w.budget, w)
 	}
 
@@ -153,6 +153,9 @@ func (p *Plan) run(ctx context.Context, o Opener, accept format.Features, w *wri
 func (p *Plan) blockResults(
 	ctx context.Context, o Opener, accept format.Features, limit *groupLimit, b *quota.Query,
 ) iter.Seq2[*blockResult, error] {
+	if p.isStreamed() {
+		return p.streamedResults(ctx, o, limit, b)
+	}
 	kept := newKeptPartials(p, b)
 	workers := &ordered.Workers[task, *blockResult]{
 		HeldBytes: heldBytes(p),
@@ -323,7 +326,7 @@ func (p *Plan) outputArrays(arrays []arrow.Array) ([]arrow.Array, error) {
 			continue
 		}
 		var err error
-		out[i], err = schema.SQLValues(eval.Mem, a, p.q.TimeZone)
+		out[i], err = convert.SQLValues(eval.Mem, a, p.q.TimeZone)
 		if err != nil {
 			return nil, fault.Errorf(fault.InvalidArgument, "column %q: %w", f.Name, err)
 		}

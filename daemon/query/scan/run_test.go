@@ -394,7 +394,7 @@ func TestMalformedQuery(t *testing.T) {
 		},
 		{Table: "t", Select: []expr.Item{{Expr: &expr.Expr{Op: expr.Call, Name: "nosuch"}}}},
 		{Table: "t", Select: []expr.Item{{Expr: &expr.Expr{Op: expr.Call, Name: "coalesce"}}}},
-		{Table: "t", Where: expr.New(expr.Eq, expr.Col("id"), expr.Num("1e99999999"))},
+		{Table: "t", Where: expr.New(expr.Eq, expr.Col("id"), expr.Num("1e+"))},
 		{Table: "t", Where: expr.New(expr.Eq, expr.Col("id"), expr.Num("12x"))},
 		{Table: "t", Where: expr.New(expr.Eq, expr.Col("s"), expr.Lit(expr.Bytes, "zz"))},
 		{Table: "t", Select: []expr.Item{{Expr: expr.Lit("nosuch", "x")}}},

@@ -87,7 +87,7 @@ func (p *Plan) passesThrough() bool {
 			return false
 		}
 	}
-	return true
+	return len(p.searches) == 0
 }
 
 // storedBlock is a block whose pages are sent to the client still encoded, as they are on disk.

@@ -140,3 +140,34 @@ func TestIndexSkipsBlocks(t *testing.T) {
 		}
 	}
 }
+
+// TestSearchInOtherLanguages compares the rows that are found with and without the index.
+func TestSearchInOtherLanguages(t *testing.T) {
+	l := newLake(t, "i int64", "note string")
+	l.addJSON(t, `[{"i": 1, "note": "我们的数据库很快"}, {"i": 2, "note": "数据，据库"}, {"i": 3, "note": "仓库SQL"},
+		{"i": 4, "note": "Café"}, {"i": 5, "note": "cafe\u0301s"}, {"i": 6, "note": "cafe in Łódź"},
+		{"i": 7, "note": "Éclair, Straße"}, {"i": 8, "note": "서울에서 データベース"}, {"i": 9, "note": null}]`)
+	for where, want := range map[string]int{
+		"has_token(note, '数据库')":                           1,
+		"NOT has_token(note, '数据库')":                       7,
+		"has_token(note, '数据')":                            2,
+		"has_token(note, '库')":                             3,
+		"has_token(note, 'sql')":                           1,
+		"has_token(note, '서울') AND has_token(note, 'データ')": 1,
+		"bm25(note, '数据库') > 0":                            2,
+		"bm25(note, 'cafe') > 0":                           1,
+		"bm25(note, 'cafe', 'unaccent') > 0":               2,
+		"bm25(note, 'CAFÉ', 'unaccent') > 0":               2,
+		"bm25(note, 'cafe', 'english') > 0":                1,
+		"bm25(note, 'cafe', 'english, unaccent') > 0":      3,
+		"bm25(note, 'lodz eclair 仓库', 'unaccent') > 0":     3,
+		"bm25(note, 'strasse', 'unaccent') > 0":            1,
+	} {
+		for _, opts := range []Options{{}, {NoPrune: true}} {
+			got, err := l.query(parse(t, "SELECT i FROM t WHERE "+where+" ORDER BY i LIMIT 10"), opts)
+			if err != nil || len(got) != want {
+				t.Errorf("%s, %+v: %d rows, %v; want %d", where, opts, len(got), err, want)
+			}
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"iter"
+	"math"
 	"slices"
 	"time"
 
@@ -241,13 +242,20 @@ func cutToTop(ctx context.Context, p *Plan, t task, s *selection, bound *topBoun
 	}
 
 	keys, err := sortKeys(p, s.Batch)
-	if err != nil || int64(s.N) <= p.window() {
-		return keys, err
+	if err != nil {
+		return nil, err
 	}
+	return s.keepSmallest(keys, int(p.window())), nil
+}
 
-	best := smallest(keys, int(p.window()))
+// keepSmallest reduces the selection to the n rows with the smallest sort keys, and returns their keys.
+func (s *selection) keepSmallest(keys [][]byte, n int) [][]byte {
+	if s.N <= n {
+		return keys
+	}
+	best := smallest(keys, n)
 	s.keep(best)
-	return eval.Gather(keys, best), nil
+	return eval.Gather(keys, best)
 }
 
 // cut drops the rows whose first ORDER BY key sorts after the current top-N cutoff, or after the block's first LIMIT +
@@ -412,6 +420,7 @@ func bestFirst(p *Plan, tasks iter.Seq2[task, error], bound *topBound) iter.Seq2
 	key := p.topKey
 	return func(yield func(rankedTask, error) bool) {
 		var some []rankedTask
+		var nulls leadingNulls
 		segments := 0 // whose blocks are all in some
 		flush := func() bool {
 			slices.SortStableFunc(some, func(a, b rankedTask) int { return cmp.Compare(a.best, b.best) })
@@ -435,6 +444,12 @@ func bestFirst(p *Plan, tasks iter.Seq2[task, error], bound *topBound) iter.Seq2
 			if !p.opts.NoPrune {
 				zones := p.zonesOf(t.seg, t.r, t.block)
 				best, has = key.best(zones.of)
+				if nulls.fillWindowBefore(t, bound.window) {
+					bound.lower(minPrefix)
+					best = math.MaxInt64
+				} else {
+					nulls.add(t, key, zones.of)
+				}
 			}
 			if len(some) > 0 && some[len(some)-1].nth != t.nth {
 				segments++
@@ -448,6 +463,30 @@ func bestFirst(p *Plan, tasks iter.Seq2[task, error], bound *topBound) iter.Seq2
 		}
 		flush()
 	}
+}
+
+// leadingNulls counts the nulls of a single sort key with NULLS FIRST, which is PostgreSQL's order for DESC. They tie,
+// so the first ones in the table win, and the blocks after them need not be read.
+type leadingNulls struct {
+	count int64
+	last  int // see blockNumber
+}
+
+// blockNumber orders the blocks of a table.
+func blockNumber(t task) int { return t.nth<<32 + t.block }
+
+func (n *leadingNulls) add(t task, k *topKey, zoneOf zones) {
+	if k == nil || k.col == nil || !k.alone || !k.nullsFirst || !t.all || t.from > 0 {
+		return
+	}
+	if z, ok := zoneOf(k.col.Field); ok && z.Nulls > 0 {
+		n.count += int64(z.Nulls)
+		n.last = max(n.last, blockNumber(t))
+	}
+}
+
+func (n *leadingNulls) fillWindowBefore(t task, window int) bool {
+	return window > 0 && n.count >= int64(window) && blockNumber(t) > n.last
 }
 
 // Limits for the blocks that a top-N query reorders at a time by their zone maps.

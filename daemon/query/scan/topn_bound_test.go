@@ -91,3 +91,22 @@ func TestInfiniteFloatSums(t *testing.T) {
 		t.Errorf("got %v, %v; want zeros", rows, err)
 	}
 }
+
+// TestTopWithNullsFirst checks that a block is skipped only after enough nulls that pass the filter and tie.
+func TestTopWithNullsFirst(t *testing.T) {
+	l := newLake(t, "id INTEGER", "x INTEGER")
+	l.addJSON(t, `[{"id": 1, "x": 5}, {"id": 2}]`)
+	l.addJSON(t, `[{"id": 3, "x": 9}]`)
+	l.addJSON(t, `[{"id": 4}, {"id": 5}]`)
+	for clauses, want := range map[string][]string{
+		"ORDER BY x DESC NULLS FIRST LIMIT 1":               {"2"},
+		"ORDER BY x DESC NULLS FIRST LIMIT 3 OFFSET 1":      {"4", "5", "3"},
+		"ORDER BY x DESC NULLS FIRST, id DESC LIMIT 1":      {"5"},
+		"WHERE id <> 2 ORDER BY x DESC NULLS FIRST LIMIT 1": {"4"},
+	} {
+		rows, err := l.query(parse(t, "SELECT id FROM t "+clauses), Options{})
+		if err != nil || !slices.Equal(rows, want) {
+			t.Errorf("%s: got %v, %v; want %v", clauses, rows, err, want)
+		}
+	}
+}

@@ -44,6 +44,9 @@ func (a *Archiver) List(ctx context.Context, _ struct{}) (list wire.VaultList, e
 			}
 		}
 		out.Problem = a.problem(v.Name)
+		if v.LostFiles > 0 {
+			out.Problem = "it has lost " + fault.Count(v.LostFiles, "archived file")
+		}
 		out.Waiting = waiting[v.Name]
 		out.Restoring = bytesOf(wantedFrom(view, v.Name, a.Engine.Catalog.Now()))
 		list.Vaults = append(list.Vaults, out)
@@ -113,7 +116,7 @@ func (a *Archiver) Restore(
 ) (done wire.RestoredRows, err error) {
 	if req.For <= 0 || req.For > maxFor {
 		return done, fault.Errorf(fault.InvalidArgument, "invalid restore period %v", req.For).
-			WithHint("tarn tier restore %s --for 7d", req.Table)
+			WithHint("tarn tier restore %s --for 7d", fault.ShellWord(req.Table))
 	}
 	view, err := a.Engine.Catalog.Read(ctx)
 	if err != nil {
@@ -198,7 +201,8 @@ func Explain(view *catalog.State, t *catalog.Snapshot, needed *scan.ArchivedErro
 	clone := fmt.Sprintf("%s_%d", t.Name, t.Version)
 	return fault.Errorf(fault.Archived,
 		"version %d of table %q has archived rows that the newest version does not have", t.Version, t.Name).
-		WithHint("tarn table clone %s %s --at %d; then query %[2]s with --archived=restore", t.Name, clone, t.Version)
+		WithHint("tarn table clone %s %s --at %d; then query %[2]s with --archived=restore",
+			fault.ShellWord(t.Name), fault.ShellWord(clone), t.Version)
 }
 
 // patience is how long a restore waits without progress before it assumes that the vault is disconnected. The shorter

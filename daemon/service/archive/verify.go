@@ -24,7 +24,7 @@ func (a *Archiver) Verify(ctx context.Context, name string) (report wire.VaultRe
 	needed := archivedFiles(view, name)
 	onDisks := copiesOf(view, name)
 	if len(needed)+len(onDisks) == 0 {
-		return report, nil
+		return report, a.noteLostFiles(ctx, view, name, 0)
 	}
 	at, err := view.Vaults.Named(name)
 	if err != nil {
@@ -69,7 +69,18 @@ func (a *Archiver) Verify(ctx context.Context, name string) (report wire.VaultRe
 	}
 	slices.SortFunc(missing, func(a, b vault.Ref) int { return cmp.Compare(a.Base, b.Base) })
 	report.Problems, err = a.copyAgain(ctx, view, v, name, missing, needed)
-	return report, err
+	if err != nil {
+		return report, err
+	}
+	return report, a.noteLostFiles(ctx, view, name, len(slices.DeleteFunc(missing, v.Has)))
+}
+
+// noteLostFiles records the outcome of a verification for the status, if it has changed.
+func (a *Archiver) noteLostFiles(ctx context.Context, view *catalog.State, name string, count int) error {
+	if v, _ := view.Vaults.Named(name); v.LostFiles == count {
+		return nil
+	}
+	return a.Engine.Must(ctx, catalog.Command{Change: &catalog.NoteLostFiles{Vault: name, Count: count}})
 }
 
 // restoredFrom returns the restored segments whose original files should be in a vault.

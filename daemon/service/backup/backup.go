@@ -26,6 +26,8 @@ type Header struct {
 	Index   uint64    `json:"index"` // catalog log index
 
 	Purged map[string]bool `json:"purged,omitempty"` // the purges whose rows the backup lacks; see catalog.PurgedIn
+
+	Tiers map[catalog.GroupID]string `json:"tiers,omitempty"` // of the placement groups
 }
 
 // Backup is a backup with its tables and objects. The segment entries stay in the vault, and are read on demand. The
@@ -95,8 +97,10 @@ func archivedIn(tables []Table) wire.ArchivedElsewhere {
 func BaseOf(id catalog.SegmentID) string { return catalog.SegmentFile(id).String() }
 
 // Names returns the names of the backups in a vault, the newest first.
-func Names(v *vault.Vault) ([]string, error) {
-	all, err := v.List(folder)
+func Names(v *vault.Vault) ([]string, error) { return namesIn(v, folder) }
+
+func namesIn(v *vault.Vault, manifestFolder string) ([]string, error) {
+	all, err := v.List(manifestFolder)
 	if err != nil {
 		return nil, err
 	}
@@ -169,6 +173,12 @@ func (v Vault) Find(ctx context.Context, prefix string) (*Backup, error) {
 		if strings.HasPrefix(name, prefix) {
 			return v.read(ctx, name)
 		}
+	}
+	if successor, newest, _ := newestOfSuccessors(v.Vault, prefix); newest != "" {
+		return nil, fault.Errorf(fault.InvalidArgument,
+			"the vault has no such backup, but a restored cluster has written backup %s to its folder %s",
+			newest, successor.Folder).
+			WithHint("use that folder as the vault")
 	}
 	if len(names) == 0 {
 		return nil, fault.Errorf(fault.InvalidArgument, "the vault has no backup").

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"bytes"
-	"github.com/tarnlake/tarn/test/kit"
 	"maps"
 	"path"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 

@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/internal/retry"
+	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
@@ -198,15 +199,15 @@ func (c *coordinator) copyMissing(ctx context.Context, p *plan, pl *placer, work
 
 // probe returns the nodes that reach the vault, beginning with this node, and the free space. A disk whose node does
 // not answer counts as empty, because only a certain lack of space may refuse a restore.
-func (c *coordinator) probe(ctx context.Context, view *catalog.State, work estimate) (nodes []string, _ tierBytes) {
+func (c *coordinator) probe(ctx context.Context, view *catalog.State, work estimate) (nodes []string, _ freeSpace) {
 	g := c.engine.Ingester()
 	nodes = []string{g.Node}
 	if work.bytes == 0 {
 		return nodes, nil
 	}
 	req := c.request(nil)
-	req.NeededBytes = slices.Max(slices.Collect(maps.Values(work.asCopies)))
-	room := roomOf(c.engine, req.NeededBytes)
+	req.Needed = work.asCopies.total()
+	room := roomOf(c.engine, req.Needed)
 
 	var asked contain.WaitGroup
 	for _, n := range view.Topology.Nodes() {
@@ -225,14 +226,14 @@ func (c *coordinator) probe(ctx context.Context, view *catalog.State, work estim
 	}
 	asked.Wait()
 
-	free := tierBytes{}
+	free := freeSpace{}
 	for _, d := range view.Topology.Disks() {
-		bytes, isKnown := room[d.ID]
+		left, isKnown := room[d.ID]
 		if !isKnown {
-			bytes = d.Bytes
+			left = tiering.Room{Bytes: d.Bytes, Inodes: tiering.UnlimitedInodes}
 		}
 		if d.State != catalog.DiskLost && !d.Leaves() {
-			free[d.Tier] += bytes
+			free[d.Tier] = append(free[d.Tier], left)
 		}
 	}
 	return nodes, free
@@ -313,7 +314,7 @@ func (c *coordinator) fail(ctx context.Context, err error) error {
 			}
 		}
 		err = fault.Errorf(cause.Code, "table %q cannot be copied from backup %s, and no table was changed: %w",
-			failed.table, c.restore.Backup, cause)
+			failed.table, c.restore.Backup, cause.WithHint(""))
 	} else if !c.hasBegun || errors.Is(err, errTakenOver) {
 		return err
 	}
@@ -327,7 +328,7 @@ func (c *coordinator) fail(ctx context.Context, err error) error {
 		hints = append(hints, continueHint(r))
 	}
 	hints = slices.DeleteFunc(hints, func(hint string) bool { return hint == "" })
-	return fault.Errorf(cause.Code, "%w", err).WithHint("%s", strings.Join(hints, "; "))
+	return fault.FromError(err).WithHint("%s", strings.Join(hints, "; "))
 }
 
 func continueHint(r *catalog.Restore) string {

@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"errors"
-	"github.com/tarnlake/tarn/internal/retry"
 	"maps"
 	"slices"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/internal/progress"
+	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 

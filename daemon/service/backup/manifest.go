@@ -8,13 +8,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"io/fs"
 	"path"
 	"slices"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
@@ -115,8 +115,11 @@ func (v Vault) readManifest(ctx context.Context, name string) (*Backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := m.check(name, cluster, id); err != nil {
+	if err := m.check(name); err != nil {
 		return nil, damagedManifest(name, file, err)
+	}
+	if err := m.checkVault(file, cluster, id); err != nil {
+		return nil, err
 	}
 	if keys == nil && v.Keys.Keys != nil && m.Cluster == v.Keys.Ring().Cluster {
 		return nil, damagedManifest(
@@ -169,15 +172,29 @@ func unseal(v *vault.Vault, keys *crypt.Keyring, stored []byte) ([]byte, error) 
 	return s.Backup, nil
 }
 
-// check compares a manifest with the place where it was found. cluster and id are "" if the vault has lost them.
-func (m storedManifest) check(name, cluster, id string) error {
+// checkVault compares a manifest with the ids of its vault, which are "" if the vault has lost them. These have no
+// checksum, so they may be what is damaged.
+func (m storedManifest) checkVault(file, cluster, id string) error {
+	mismatch := func(idFile, found, wanted string) error {
+		return fault.Errorf(fault.Corrupt, "backup %s does not match its vault: %s has the id %q instead of %q",
+			m.Name, idFile, found, wanted).
+			WithHint("if all backups have this error, %s is damaged: write %q to it, without a newline; "+
+				"otherwise the backup is from another vault: remove %s", idFile, wanted, file)
+	}
+	switch {
+	case cluster != "" && m.Cluster != cluster:
+		return mismatch(vaultcopy.OwnerFile, cluster, m.Cluster)
+	case id != "" && m.Vault != "" && m.Vault != id:
+		return mismatch(vaultcopy.IDFile, id, m.Vault)
+	}
+	return nil
+}
+
+// check compares a manifest with the name under which it was found.
+func (m storedManifest) check(name string) error {
 	switch {
 	case m.Name != name || m.Time.UTC().Format(nameLayout) != name:
 		return fmt.Errorf("it describes backup %q, taken at %s", m.Name, m.Time.UTC().Format(nameLayout))
-	case cluster != "" && m.Cluster != cluster:
-		return fmt.Errorf("it is from cluster %q, but the vault belongs to cluster %q", m.Cluster, cluster)
-	case id != "" && m.Vault != "" && m.Vault != id:
-		return fmt.Errorf("it was written to the vault with id %q, but this vault has id %q", m.Vault, id)
 	case m.Summary.Name != name:
 		return fmt.Errorf("it has the summary of backup %q", m.Summary.Name)
 	}

@@ -65,6 +65,17 @@ func TestUnknownFormat(t *testing.T) {
 	}
 }
 
+func TestDamagedVaultIDIsNamed(t *testing.T) {
+	v := backedUpLake(t, 10).open()
+	id := kit.Must(v.Read("id.txt"))
+	kit.NoError(t, v.Remove("id.txt"))
+	kit.NoError(t, v.Write("id.txt", []byte("XX")))
+	_, err := v.Find(t.Context(), "")
+	if err == nil || !strings.Contains(err.Error(), `id.txt is damaged: write "`+string(id)) {
+		t.Errorf("got %v; want the file and its content", err)
+	}
+}
+
 func TestUnrestorableBackupIsNotPublished(t *testing.T) {
 	l := backedUpLake(t, 10)
 	v := l.open()

@@ -2,15 +2,11 @@ package backup
 
 import (
 	"context"
-	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 )
@@ -100,40 +96,34 @@ func belongsInStripe(e *Entry) bool {
 	return e.Stored.Scheme.Data > 1 || e.Segment.Level >= catalog.FinalLevel
 }
 
-// tierBytes is disk space by tier.
-type tierBytes map[string]int64
-
 // estimate sums up the work that remains of a plan.
 type estimate struct {
 	tasks       int
 	rows, bytes int64 // of the segments to copy
 
-	space    tierBytes
-	asCopies tierBytes // the space if no stripe with parity can be written
+	space    neededSpace
+	asCopies neededSpace // the space if no stripe with parity can be written
 	striped  map[shards.StorageClass]bool
 }
 
 func (pl *placer) estimate(ctx context.Context, p *plan) (estimate, error) {
-	copies := map[string]int64{}
-	for _, g := range pl.view.Topology.Groups() {
-		if g.Scheme.Copies() {
-			copies[g.Tier] = max(copies[g.Tier], int64(len(g.Slots)))
-		}
-	}
-
-	sum := estimate{space: tierBytes{}, asCopies: tierBytes{}, striped: map[shards.StorageClass]bool{}}
+	copies := copiesByTier(pl.view)
+	sum := estimate{space: neededSpace{}, asCopies: neededSpace{}, striped: map[shards.StorageClass]bool{}}
 	err := pl.eachStripe(ctx, p, func(st stripeTask) error {
 		size := st.size()
 		tier := st.Class.Tier
 		sum.tasks += len(st.Segments)
 		sum.rows += size.rows
 		sum.bytes += size.bytes
-		sum.asCopies[tier] += size.space * copies[tier]
-		if len(st.Segments) == 1 {
-			sum.space[tier] += size.space * copies[tier]
+		if !st.Segments[0].copiesRows() {
 			return nil
 		}
-		sum.space[tier] += size.space + size.longest*int64(st.Class.Scheme.Parity)
+		sum.asCopies.addCopies(tier, size, copies[tier])
+		if len(st.Segments) == 1 {
+			sum.space.addCopies(tier, size, copies[tier])
+			return nil
+		}
+		sum.space.addStripe(tier, size, int64(st.Class.Scheme.Parity))
 		sum.striped[st.Class] = true
 		return nil
 	})
@@ -142,6 +132,7 @@ func (pl *placer) estimate(ctx context.Context, p *plan) (estimate, error) {
 
 // stripeSize describes the segments that a stripeTask copies.
 type stripeSize struct {
+	files          int64
 	rows, bytes    int64
 	space, longest int64 // the disk space of all segments, and of the longest, in whole blocks
 }
@@ -152,6 +143,7 @@ func (st stripeTask) size() (sum stripeSize) {
 			continue
 		}
 		seg := task.File.Segment
+		sum.files++
 		sum.rows += seg.LiveRows()
 		sum.bytes += seg.Bytes
 		sum.space += catalog.DiskSpace(seg.Bytes)
@@ -160,15 +152,23 @@ func (st stripeTask) size() (sum stripeSize) {
 	return sum
 }
 
+// shortages describes the tiers that lack space, unless the segments fit as copies, which need fewer disks.
+func (e estimate) shortages(free freeSpace) []string {
+	if e.asCopies.beyond(free) == nil {
+		return nil
+	}
+	return e.space.beyond(free)
+}
+
 // fit returns an estimate that fits into the free space, or fault.DiskFull. It sets keepsTiers if that is necessary.
-func (pl *placer) fit(ctx context.Context, p *plan, work estimate, free tierBytes) (estimate, error) {
-	shortages := work.space.beyond(free)
+func (pl *placer) fit(ctx context.Context, p *plan, work estimate, free freeSpace) (estimate, error) {
+	shortages := work.shortages(free)
 	if shortages == nil {
 		return work, nil
 	}
 	pl.keepsTiers = true
 	work, err := pl.estimate(ctx, p)
-	if err != nil || work.space.beyond(free) == nil {
+	if err != nil || work.shortages(free) == nil {
 		return work, err
 	}
 
@@ -179,15 +179,4 @@ func (pl *placer) fit(ctx context.Context, p *plan, work estimate, free tierByte
 	return work, fault.Errorf(fault.DiskFull, "backup %s does not fit: %s",
 		p.backup.Name, strings.Join(shortages, "; ")).
 		WithHint("%s", hint)
-}
-
-// beyond describes the tiers that have less free space than is needed.
-func (needed tierBytes) beyond(free tierBytes) (shortages []string) {
-	for _, tier := range slices.Sorted(maps.Keys(needed)) {
-		if needed[tier] > free[tier] {
-			shortages = append(shortages, fmt.Sprintf("tier %s needs %s with redundancy, but has room for %s",
-				tier, health.Bytes(needed[tier]), health.Bytes(free[tier])))
-		}
-	}
-	return shortages
 }

@@ -6,8 +6,6 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"io/fs"
 	"maps"
 	"path"
@@ -16,6 +14,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/internal/crypt"
 )
 
@@ -48,12 +47,32 @@ func (v Vault) erasures(ctx context.Context) (all []catalog.Erasure, _ error) {
 		}
 		e, err := v.readErasure(ctx, path.Join(purgeFolder, name))
 		if err != nil {
-			return nil, fmt.Errorf("%s/%s in the vault cannot be read, so a restore could bring back purged rows: %w",
-				purgeFolder, name, err)
+			cause := fault.FromError(err)
+			return nil, fault.Errorf(cause.Code,
+				"%s/%s in the vault cannot be read, so a restore could bring back purged rows: %w",
+				purgeFolder, name, cause.WithHint("")).
+				WithHint("%s", cause.Hint)
 		}
 		all = append(all, e)
 	}
 	return all, nil
+}
+
+// repairErasures replaces the damaged records of the purges that a catalog state has.
+func (v Vault) repairErasures(ctx context.Context, view *catalog.State) error {
+	for _, p := range view.Purges() {
+		name := path.Join(purgeFolder, p.UID+suffix)
+		if _, err := v.readErasure(ctx, name); !fault.IsCode(err, fault.Corrupt) {
+			continue
+		}
+		if err := v.Remove(name); err != nil {
+			return err
+		}
+		if err := v.SaveErasure(p.Erasure, view.Keys.Active); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (v Vault) readErasure(ctx context.Context, name string) (e catalog.Erasure, _ error) {

@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -119,7 +120,7 @@ func planRestore(view *catalog.State, b *Backup, req wire.RestoreBackup, cluster
 	holds := activeHolds(b.holds(), now)
 	isOwn := b.Cluster == cluster
 	for _, t := range tables {
-		if req.Table == "" && b.isRestored(view, t.Name) {
+		if req.Table == "" && b.isRestored(view, t) {
 			continue
 		}
 		if isOwn {
@@ -160,7 +161,7 @@ func checkContains(ctx context.Context, v Vault, b *Backup, req wire.RestoreBack
 	}
 	return fault.Errorf(fault.TableNotFound, "backup %s has no table %q; the newest backup that has it is %s",
 		b.Name, req.Table, all[i].Name).
-		WithHint("tarn backup restore %s --table %s --backup %s", req.Vault, req.Table, all[i].Name)
+		WithHint("tarn backup restore %s --table %s --backup %s", req.Vault, fault.ShellWord(req.Table), all[i].Name)
 }
 
 // choose returns the tables that a request selects.
@@ -207,7 +208,7 @@ func checkSelection(t Table, req wire.RestoreBackup) error {
 	case kind.IsCompanion() && cmp.Or(req.As, t.Name) == t.Name:
 		return fault.Errorf(fault.InvalidArgument,
 			"table %q is restored together with table %q, or under another name", t.Name, parent).
-			WithHint("--table %s, or --as NAME", parent)
+			WithHint("--table %s, or --as NAME", fault.ShellWord(parent))
 	case req.As != "":
 		return kind.Check(t.Name, tablekind.RestoreAs)
 	}
@@ -225,11 +226,15 @@ func (b *Backup) historyAfterRestore(view *catalog.State, table string) []catalo
 	return nil
 }
 
-// isRestored reports whether a table was restored from this backup, and has only been merged since.
-func (b *Backup) isRestored(view *catalog.State, table string) bool {
-	history := b.historyAfterRestore(view, table)
+// isRestored reports whether a table was restored from this backup, and has only been merged or recomputed since.
+func (b *Backup) isRestored(view *catalog.State, t Table) bool {
+	history := b.historyAfterRestore(view, t.Name)
 	if len(history) == 0 {
 		return false
+	}
+	isDerived := t.Kind == wire.KindMaterializedView || t.Kind == wire.KindViewState || t.Kind == wire.KindFeed
+	if isDerived {
+		return true
 	}
 	isComplete := int(history[len(history)-1].Version-history[0].Version) == len(history)-1
 	return isComplete &&
@@ -241,19 +246,34 @@ func (b *Backup) contains(name string) bool {
 		slices.ContainsFunc(b.views, func(v *wire.View) bool { return v.Name == name })
 }
 
+// claimName rejects the restore of a table under a name that is taken. But a topic replaces an unused topic, which a
+// Kafka client creates merely by staying connected.
+func (p *plan) claimName(t Table, name string) error {
+	isTopic := name == t.Name && t.Options.Topic.Format != ""
+	hint := fmt.Sprintf("restore it under another name: --table %s --as %[1]s_restored; or omit it: --exclude %[1]s",
+		fault.ShellWord(t.Name))
+	switch {
+	case !p.view.HasName(name):
+		return nil
+	case isTopic && catalog.IsUnusedTopic(p.view, name):
+		p.command.Drop = append(p.command.Drop, name)
+		return nil
+	case isTopic:
+		hint = "if a producer has created it, stop the producers, and rename or drop it; otherwise " + hint
+	}
+	return fault.Errorf(fault.TableExists, "table %q already exists; nothing was restored", name).WithHint("%s", hint)
+}
+
 // addTable plans to restore a table under a name. A renamed copy is for inspection, so it is not a topic, and gets no
 // storage policy and no holds.
 func (p *plan) addTable(t Table, name string, holds []wire.Hold) (err error) {
 	if wire.IsSystemTable(name) {
 		return fault.Errorf(fault.InvalidArgument,
 			"table name %q is in the reserved schema system; nothing was restored", name).
-			WithHint("restore it under another name: --table %s --as NAME", t.Name)
+			WithHint("restore it under another name: --table %s --as NAME", fault.ShellWord(t.Name))
 	}
-	_, isView := p.view.Namespace.View(name)
-	if _, err := p.view.Table(name); err == nil || isView {
-		return fault.Errorf(fault.TableExists, "table %q already exists; nothing was restored", name).
-			WithHint("restore it under another name: --table %s --as %[1]s_restored; or omit it: --exclude %[1]s",
-				t.Name)
+	if err := p.claimName(t, name); err != nil {
+		return err
 	}
 
 	original := t
@@ -266,6 +286,7 @@ func (p *plan) addTable(t Table, name string, holds []wire.Hold) (err error) {
 		t.SourceNames = append(slices.Clip(t.SourceNames), t.Name) // for a purge after the original has expired
 		t.Name = name
 		t.Options.StoragePolicy = ""
+		t.Options.ForeignKeys = nil // as in a clone
 		t.Webhooks = nil
 		t.Kept = slices.DeleteFunc(slices.Clone(t.Kept), func(c catalog.Commit) bool {
 			return !slices.ContainsFunc(t.Named, func(n wire.NamedVersion) bool {

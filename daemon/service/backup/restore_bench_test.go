@@ -20,9 +20,10 @@ import (
 	"github.com/tarnlake/tarn/test/kit"
 )
 
-var restoreSegments = flag.Int("restore-segments", 1_000_000, "segments in BenchmarkLargeRestore")
-
-const syntheticColumns = 10
+var (
+	restoreSegments = flag.Int("restore-segments", 1_000_000, "segments in BenchmarkLargeRestore")
+	restoreColumns  = flag.Int("restore-columns", 10, "columns in BenchmarkLargeRestore")
+)
 
 // withoutFiles is the FileCopier of a catalog that has only metadata.
 type withoutFiles struct{}
@@ -31,9 +32,9 @@ func (withoutFiles) CopyMissing(context.Context, catalog.SegmentID, string) erro
 
 func (withoutFiles) End() error { return nil }
 
-func syntheticZones(id catalog.SegmentID) (zones index.Zones) {
+func syntheticZones(id catalog.SegmentID, columns int) (zones index.Zones) {
 	rng := rand.New(rand.NewPCG(uint64(id), 0))
-	for field := range int32(syntheticColumns) {
+	for field := range int32(columns) {
 		zone := index.Zone{Rows: 10, Min: index.IntKey(nil, -rng.Int64()), Max: index.IntKey(nil, rng.Int64())}
 		zones = append(zones, index.FieldZone{Field: field + 1, Zone: zone})
 	}
@@ -54,10 +55,10 @@ func (l *fakeLake) savePages() error {
 	return nil
 }
 
-func syntheticBackup(tb testing.TB, segments int) *Backup {
+func syntheticBackup(tb testing.TB, segments, columns int) *Backup {
 	l := newSpillingLake(tb)
 	create := wire.CreateTable{Name: "t"}
-	for i := range syntheticColumns {
+	for i := range columns {
 		create.Fields = append(create.Fields, schema.Field{Name: fmt.Sprint("c", i), Type: arrow.PrimitiveTypes.Int64})
 	}
 	l.apply(&catalog.CreateTable{CreateTable: create})
@@ -66,7 +67,7 @@ func syntheticBackup(tb testing.TB, segments int) *Backup {
 		for range min(left, 1000) {
 			file := l.addFile(c)
 			seg := catalog.Segment{ID: file.Segment, SchemaID: c.SchemaID, Rows: 10, Bytes: file.Bytes, Hash: file.Hash}
-			seg.Zones = syntheticZones(seg.ID)
+			seg.Zones = syntheticZones(seg.ID, columns)
 			c.Segments = append(c.Segments, seg)
 		}
 		l.apply(c)
@@ -89,7 +90,7 @@ func BenchmarkLargeRestore(b *testing.B) {
 	catalog.SpillAfter = 512
 
 	start := time.Now()
-	saved := syntheticBackup(b, *restoreSegments)
+	saved := syntheticBackup(b, *restoreSegments, *restoreColumns)
 	setup := time.Since(start)
 	for b.Loop() {
 		l := newSpillingLake(b)
@@ -98,7 +99,7 @@ func BenchmarkLargeRestore(b *testing.B) {
 			backup:     saved,
 			batchSize:  maxBatchSegments,
 			afterBatch: l.savePages,
-			zonesOf:    syntheticZones,
+			zonesOf:    func(id catalog.SegmentID) index.Zones { return syntheticZones(id, *restoreColumns) },
 		}
 		kit.NoError(b, r.run())
 		kit.WantEqual(b, "segments", l.table().SegmentCount(), *restoreSegments)
@@ -115,14 +116,18 @@ func BenchmarkLargeRestore(b *testing.B) {
 
 // TestRestoreCommandsAreBounded checks that the zone maps limit a batch, and not only the number of its segments.
 func TestRestoreCommandsAreBounded(t *testing.T) {
-	const segments = 1000
+	const segments, columns = 1000, 40
 	batches := 0
-	r := fakeRestore{fakeLake: newEmptyLake(t), backup: syntheticBackup(t, segments), batchSize: maxBatchSegments}
+	r := fakeRestore{
+		fakeLake:  newEmptyLake(t),
+		backup:    syntheticBackup(t, segments, columns),
+		batchSize: maxBatchSegments,
+	}
 	r.afterBatch = func() error {
 		batches++
 		return nil
 	}
 	kit.NoError(t, r.run())
 	kit.WantEqual(t, "segments", r.table().SegmentCount(), segments)
-	kit.WantEqual(t, "batches", batches, 2)
+	kit.WantEqual(t, "batches", batches, 6)
 }

@@ -45,14 +45,23 @@ func (s *Service) SetSchedule(ctx context.Context, req wire.Schedule) (wire.None
 		return wire.None{}, err
 	}
 
+	req.Vault = s.scheduledName(ctx, v, req.Vault) // the old retention would prune the new backups
+	return wire.None{}, s.Engine.Must(ctx, catalog.Command{Change: (*catalog.SetSchedule)(&req)})
+}
+
+// scheduledName returns the name or location under which a vault has a schedule, or else name.
+func (s *Service) scheduledName(ctx context.Context, v *vault.Vault, name string) string {
+	all := s.Engine.Catalog.View().Vaults.Schedules()
+	if slices.ContainsFunc(all, func(one wire.ScheduleState) bool { return one.Vault == name }) {
+		return name // without opening the other vaults, which may hang
+	}
 	id := idOf(v)
-	for _, old := range s.Engine.Catalog.View().Vaults.Schedules() {
-		if old.Vault != req.Vault && id != "" && s.VaultID(ctx, old.Vault) == id {
-			// the old retention would prune the new backups
-			req.Vault = old.Vault
+	for _, other := range all {
+		if id != "" && s.VaultID(ctx, other.Vault) == id {
+			return other.Vault
 		}
 	}
-	return wire.None{}, s.Engine.Must(ctx, catalog.Command{Change: (*catalog.SetSchedule)(&req)})
+	return name
 }
 
 // idOf returns the id of a vault, or "" before its first backup.
@@ -177,6 +186,10 @@ func (s *Service) runFollow(ctx context.Context, schedule wire.Schedule) error {
 }
 
 func shortMessage(err error) string {
-	text := fault.FromError(err).Message
+	e := fault.FromError(err)
+	text := e.Message
+	if e.Hint != "" {
+		text += "; try: " + e.Hint
+	}
 	return strings.ToValidUTF8(text[:min(len(text), maxErrorBytes)], "")
 }

@@ -39,14 +39,41 @@ func (s *Service) runBackup(ctx context.Context, schedule *wire.ScheduleState) e
 func (s *Service) createWithRoom(ctx context.Context, schedule wire.Schedule) (wire.CreatedBackup, error) {
 	req := wire.CreateBackup{Vault: schedule.Vault}
 	created, err := s.Create(ctx, req)
-	isFull := errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) || fault.IsCode(err, fault.DiskFull)
-	if !isFull || schedule.Keep == 0 {
-		return created, err
+	if isVaultFull(err) && schedule.Keep > 0 {
+		if err := s.makeRoom(ctx, schedule); err != nil { // it may have made room nevertheless
+			s.Logger.Warn("a full vault cannot be pruned", "vault", schedule.Vault, "error", err)
+		}
+		created, err = s.Create(ctx, req)
 	}
-	if err := s.pruneExpired(ctx, schedule); err != nil { // it may have made room nevertheless
-		s.Logger.Warn("a full vault cannot be pruned", "vault", schedule.Vault, "error", err)
+	if isVaultFull(err) {
+		return created, fault.Errorf(fault.DiskFull, "the vault is full; enlarge it, or shorten --keep: %w", err)
 	}
-	return s.Create(ctx, req)
+	return created, err
+}
+
+func isVaultFull(err error) bool {
+	return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) || fault.IsCode(err, fault.DiskFull)
+}
+
+// makeRoom prunes a vault, and then frees the unused files that a prune leaves in its volumes.
+func (s *Service) makeRoom(ctx context.Context, schedule wire.Schedule) error {
+	if err := s.pruneExpired(ctx, schedule); err != nil {
+		return err
+	}
+	v, leave, err := s.open(ctx, schedule.Vault, false)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	view, err := s.Engine.Catalog.Read(ctx)
+	if err != nil {
+		return err
+	}
+	needs, err := s.withKeys(v).Needs(ctx, view)
+	if err != nil {
+		return err
+	}
+	return v.Repack(needs.Files.Has)
 }
 
 func (s *Service) pruneExpired(ctx context.Context, schedule wire.Schedule) error {
@@ -102,16 +129,23 @@ func (s *Service) scrub(
 		return nil, err
 	}
 	defer leave()
-	next, problems, err := s.withKeys(v).Scrub(ctx, schedule.ScrubCursor, budgetBytes)
-	if err != nil || len(problems) > 0 {
-		return problems, err
+	r, err := s.withKeys(v).Scrub(ctx, schedule.ScrubCursor, budgetBytes)
+	if err != nil {
+		return nil, err
 	}
-	if next == "" {
+	if len(r.Problems) > 0 {
+		return r.Problems, s.noteDamaged(ctx, v, schedule.Vault)
+	}
+	if len(r.OlderProblems) > 0 {
+		s.Logger.Warn("older backups are damaged", "vault", schedule.Vault,
+			"problems", len(r.OlderProblems), "first", r.OlderProblems[0])
+	}
+	if r.Next == "" {
 		if err := s.noteVerified(ctx, v, schedule.Vault, ""); err != nil {
 			return nil, err
 		}
 	}
-	schedule.ScrubCursor = next
+	schedule.ScrubCursor = r.Next
 	return nil, nil
 }
 
@@ -126,5 +160,24 @@ func (s *Service) noteVerified(ctx context.Context, v *vault.Vault, name, backup
 	if err != nil || !s.Engine.Catalog.View().Vaults.IsLastBackup(b.digest) {
 		return err
 	}
-	return s.Engine.Must(ctx, catalog.Command{Change: &catalog.NoteVerified{Vault: name, Backup: b.Note().Backup}})
+	note := &catalog.NoteVerified{Vault: s.scheduledName(ctx, v, name), VaultID: b.Vault, Backup: b.Note().Backup}
+	return s.Engine.Must(ctx, catalog.Command{Change: note})
+}
+
+// noteDamaged records the damage that a verification has found in a locked vault, if it affects this cluster's last
+// backup there.
+func (s *Service) noteDamaged(ctx context.Context, v *vault.Vault, name string) error {
+	id := idOf(v)
+	for _, last := range s.Engine.Catalog.View().Vaults.LastBackups() {
+		if last.Vault != id {
+			continue
+		}
+		c := s.withKeys(v).newVerification()
+		if err := c.findKnownDamage(ctx, last.Backup.Name); err != nil || len(c.report.Problems) == 0 {
+			return err
+		}
+		note := &catalog.NoteVerified{Vault: s.scheduledName(ctx, v, name), VaultID: id, IsDamaged: true}
+		return s.Engine.Must(ctx, catalog.Command{Change: note})
+	}
+	return nil
 }

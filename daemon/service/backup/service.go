@@ -90,7 +90,14 @@ func (s *Service) List(ctx context.Context, req wire.VaultName) (list wire.Backu
 		return list, err
 	}
 	list.Backups, err = s.withKeys(v).Backups(ctx)
-	return list, err
+	if err != nil || len(list.Backups) == 0 {
+		return list, err
+	}
+	newest := &list.Backups[0]
+	if err := s.checkNoSuccessor(v, req.Vault, *newest, ""); err != nil {
+		newest.Problem = cmp.Or(newest.Problem, fault.FromError(err).Message)
+	}
+	return list, nil
 }
 
 // Verify checks the files of backups.
@@ -111,10 +118,15 @@ func (s *Service) Verify(ctx context.Context, req wire.VerifyBackup) (report wir
 	meter, end := s.Meter(ctx)
 	defer end()
 	report, err = s.withKeys(v).VerifyBackups(ctx, name, meter)
-	if err != nil || len(report.Problems) > 0 {
+	if err != nil {
 		return report, err
 	}
-	if err := s.noteVerified(ctx, v, req.Vault, name); err != nil { // the report is needed most while writes fail
+	if len(report.Problems) > 0 {
+		err = s.noteDamaged(ctx, v, req.Vault)
+	} else {
+		err = s.noteVerified(ctx, v, req.Vault, name)
+	}
+	if err != nil { // the report is needed most while writes fail
 		s.Logger.Warn("the verification of a backup cannot be recorded", "vault", req.Vault, "error", err)
 	}
 	return report, nil
@@ -173,13 +185,20 @@ func (s *Service) Restore(ctx context.Context, req wire.RestoreBackup) (done wir
 	}
 	defer leave()
 	b, err := s.withKeys(v).Find(ctx, req.Backup)
-	if err == nil {
-		err = checkContains(ctx, s.withKeys(v), b, req)
-	}
-	if err == nil {
-		b.erasures, err = s.knownErasures(ctx, s.withKeys(v), b.Cluster)
-	}
 	if err != nil {
+		return done, err
+	}
+	if err := s.checkNoSuccessor(v, req.Vault, b.summary, req.Backup); err != nil {
+		return done, err
+	}
+	if err := checkContains(ctx, s.withKeys(v), b, req); err != nil {
+		return done, err
+	}
+	b.erasures, err = s.knownErasures(ctx, s.withKeys(v), b.Cluster)
+	if err != nil {
+		return done, err
+	}
+	if err := s.addPurgesOfSuccessors(ctx, v, req.Vault, b); err != nil {
 		return done, err
 	}
 	meter, end := s.Meter(ctx)
@@ -222,10 +241,21 @@ func (s *Service) Follow(ctx context.Context, req wire.FollowBackups) (done wire
 	if err != nil {
 		return done, err
 	}
+	view := s.Engine.Catalog.View()
+	hasPrimaryAdvanced := view.Following() != nil && !b.isFollowed(view)
+	if !hasPrimaryAdvanced {
+		if err := s.checkNoSuccessor(v, req.Vault, b.summary, ""); err != nil {
+			return done, err
+		}
+	}
 	if err := s.finishStep(ctx, req, b); err != nil {
 		return done, err
 	}
-	return s.followTo(ctx, v, b, req)
+	done, err = s.followTo(ctx, v, b, req)
+	if err != nil || req.Continue { // a purge must not delay a schedule or a promotion
+		return done, err
+	}
+	return done, s.awaitPurges(ctx, b.Name)
 }
 
 // finishStep finishes an interrupted step to an older backup, because a step that takes longer than the interval of the

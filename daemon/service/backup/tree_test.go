@@ -161,13 +161,53 @@ func TestNextBackupRepairsVault(t *testing.T) {
 // scrub makes one pass, a volume at a time, and returns the last problems.
 func (l *fakeLake) scrub() []string {
 	for cursor := ""; ; {
-		next, problems, err := l.open().Scrub(l.tb.Context(), cursor, 1)
+		r, err := l.open().Scrub(l.tb.Context(), cursor, 1)
 		kit.NoError(l.tb, err)
-		if next == "" {
-			return problems
+		if r.Next == "" {
+			return append(r.Problems, r.OlderProblems...)
 		}
-		cursor = next
+		cursor = r.Next
 	}
+}
+
+func TestScrubReportsOlderBackups(t *testing.T) {
+	l := backedUpLake(t, 10)
+	l.commit(1, l.table().Segments()...)
+	l.backUp()
+	l.flipBit("volumes", "rows of")
+	kit.WantEqual(t, "problems", len(l.scrub()), 1)
+}
+
+func TestHiddenFileIsNoVolume(t *testing.T) {
+	l := backedUpLake(t, 10)
+	kit.NoError(t, l.open().Write("volumes/._20270102T193608.735339372Z.tar", []byte("from macOS")))
+	l.wantProblems("", 0)
+}
+
+func TestBackupHasTheNewTierOfAGroup(t *testing.T) {
+	l := backedUpLake(t, 10)
+	g := l.state.Topology.Groups()[0]
+	l.apply(&catalog.SetGroup{ID: g.ID, IfIndex: g.Index, Tier: "cold", Scheme: g.Scheme, Disks: []string{"d"}})
+	for e, err := range l.backUp().Tables[0].Entries(t.Context(), 0) {
+		kit.NoError(t, err)
+		kit.WantEqual(t, "tier", e.Stored.Tier, "cold")
+	}
+	kit.WantEqual(t, "copied files", l.copied, 0)
+}
+
+func TestRepackFreesAHalfUsedVolume(t *testing.T) {
+	l := backedUpLake(t, 10)
+	removed := l.table().Segments()[:5]
+	l.commit(1, removed...)
+	l.backUp()
+	l.prune(l.now)
+	garbage := vault.Ref{Base: BaseOf(removed[0].ID), Hash: removed[0].Hash}
+	kit.WantEqual(t, "garbage after a prune", l.open().Lists(garbage), true)
+
+	v := l.open()
+	kit.NoError(t, v.Repack(kit.Must(v.Needs(t.Context(), l.state)).Files.Has))
+	kit.WantEqual(t, "garbage after repacking", l.open().Lists(garbage), false)
+	l.wantProblems("", 0)
 }
 
 func TestInterruptedBackup(t *testing.T) {

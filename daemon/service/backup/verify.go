@@ -54,6 +54,7 @@ func (v Vault) VerifyBackups(ctx context.Context, name string, meter *progress.M
 	if err := c.addBackups(ctx, names, v.Lists); err != nil {
 		return c.report, err
 	}
+	c.readErasures(ctx)
 	err = errors.Join(c.readFiles(ctx, meter), c.repairPages(ctx))
 	c.reportLost(ctx, names)
 	if len(c.report.Problems) > 0 {
@@ -67,42 +68,51 @@ func (v Vault) VerifyBackups(ctx context.Context, name string, meter *progress.M
 	return c.report, err
 }
 
-// Scrub verifies a part of a locked vault; see vault.Vault.Scrub for the cursors. It repairs pages, and returns the
-// known problems of the newest backup, which the next backup will not have.
-func (v Vault) Scrub(ctx context.Context, after string, budgetBytes int64) (next string, problems []string, _ error) {
-	next, err := v.Vault.Scrub(ctx, after, budgetBytes)
+// ScrubResult is the outcome of Vault.Scrub.
+type ScrubResult struct {
+	Next          string   // the cursor
+	Problems      []string // of the newest backup; the next backup will not have them
+	OlderProblems []string // of the other backups, if the newest has none
+}
+
+// Scrub verifies a part of a locked vault, and repairs pages; see vault.Vault.Scrub for the cursors.
+func (v Vault) Scrub(ctx context.Context, after string, budgetBytes int64) (r ScrubResult, err error) {
+	r.Next, err = v.Vault.Scrub(ctx, after, budgetBytes)
 	if err != nil {
-		return after, nil, err
+		return r, err
 	}
 	names, err := Names(v.Vault)
 	if err != nil || len(names) == 0 {
-		return next, nil, err
+		return r, err
 	}
 	baseline, err := v.ReadBaseline()
 	if err != nil {
-		return after, nil, err
+		return r, err
 	}
 	newest, err := v.readRestorable(ctx, names[0], nil)
 	isComplete := err == nil && newest.digest == baseline.Backup
-	if isComplete && next != "" { // the end of a pass does not rely on the baseline
-		return next, nil, nil
+	if isComplete && r.Next != "" { // the end of a pass does not rely on the baseline
+		return r, nil
 	}
 
 	c := v.newVerification()
-	if err := c.addBackups(ctx, names[:1], v.Has); err != nil {
-		return after, nil, err
+	if err := c.findKnownDamage(ctx, names[0]); err != nil {
+		return r, err
 	}
-	c.reportLost(ctx, names[:1])
-	problems = slices.Clone(c.report.Problems)
-	if len(problems) > 0 {
+	r.Problems = slices.Clone(c.report.Problems)
+	if len(r.Problems) > 0 {
 		if err := v.DiscardBaseline(); err != nil {
-			return after, problems, err
+			return r, err
 		}
 	}
 	if err := c.addBackups(ctx, names[1:], v.Has); err != nil { // their pages are repaired too
-		return after, nil, err
+		return r, err
 	}
-	return next, problems, c.repairPages(ctx)
+	if len(r.Problems) == 0 {
+		c.reportLost(ctx, names[1:])
+		r.OlderProblems = c.report.Problems
+	}
+	return r, c.repairPages(ctx)
 }
 
 // readRestorable calls readExcept, and checks that the vault has the key ring that another lake needs for it.
@@ -161,6 +171,24 @@ func (c *verification) addBackups(ctx context.Context, names []string, isPresent
 			c.addProblem("%v", err)
 		}
 	}
+	return nil
+}
+
+// readErasures reads the records of purges, which every restore needs.
+func (c *verification) readErasures(ctx context.Context) {
+	if _, err := c.vault.erasures(ctx); err != nil {
+		c.addProblem("%v", err)
+	}
+}
+
+// findKnownDamage reports the problems of a backup without reading its files.
+func (c *verification) findKnownDamage(ctx context.Context, name string) error {
+	names := []string{name}
+	if err := c.addBackups(ctx, names, c.vault.Has); err != nil {
+		return err
+	}
+	c.readErasures(ctx)
+	c.reportLost(ctx, names)
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/service/backup/vaultcopy"
+	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
@@ -25,13 +26,13 @@ type workerRequest struct {
 	Run    string `json:"run"` // see catalog.Restore
 	Batch  *batch `json:"batch,omitempty"`
 
-	NeededBytes int64 `json:"needed_bytes,omitempty"` // see tiering.Disk.Room
+	Needed tiering.Room `json:"needed,omitzero"` // see tiering.Disk.Room
 }
 
 type workerAnswer struct {
-	Room      map[string]int64 `json:"room,omitempty"` // bytes by disk; it is set even if the vault is out of reach
-	ReadBytes int64            `json:"read_bytes,omitempty"`
-	Err       *fault.Error     `json:"error,omitempty"`
+	Room      map[string]tiering.Room `json:"room,omitempty"` // by disk; set even if the vault is out of reach
+	ReadBytes int64                   `json:"read_bytes,omitempty"`
+	Err       *fault.Error            `json:"error,omitempty"`
 }
 
 // worker runs the batches of the restores that other nodes coordinate. It is safe for concurrent use.
@@ -68,7 +69,7 @@ func (w *worker) receive(ctx context.Context, message []byte) ([]byte, error) {
 
 func (w *worker) serve(ctx context.Context, req workerRequest) (answer workerAnswer, _ error) {
 	if req.Batch == nil {
-		answer.Room = roomOf(w.engine, req.NeededBytes)
+		answer.Room = roomOf(w.engine, req.Needed)
 		_, err := w.open(ctx, req)
 		return answer, err
 	}
@@ -125,10 +126,10 @@ func (w *worker) keep(run string, v *vault.Vault) {
 }
 
 // roomOf returns tiering.Disk.Room for the disks of this node. A disk that fails has none.
-func roomOf(e *engine.Engine, neededBytes int64) map[string]int64 {
-	room := map[string]int64{}
+func roomOf(e *engine.Engine, needed tiering.Room) map[string]tiering.Room {
+	room := map[string]tiering.Room{}
 	for _, d := range e.Shards.LocalDisks() {
-		room[d.ID()], _ = d.Room(neededBytes)
+		room[d.ID()], _ = d.Room(needed)
 	}
 	return room
 }

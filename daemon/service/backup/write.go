@@ -51,6 +51,11 @@ func Write(ctx context.Context, v Vault, view *catalog.State, files FileCopier, 
 	if err := w.chooseParent(ctx, id); err != nil {
 		return nil, err
 	}
+	if !w.isParentComplete {
+		if err := v.repairErasures(ctx, view); err != nil && !vault.IsReadOnly(err) {
+			return nil, err
+		}
+	}
 
 	b := &Backup{Header: Header{
 		Name:    o.Now.UTC().Format(nameLayout),
@@ -59,6 +64,7 @@ func Write(ctx context.Context, v Vault, view *catalog.State, files FileCopier, 
 		Time:    o.Now.UTC(),
 		Index:   view.Index(),
 		Purged:  catalog.PurgedIn(view),
+		Tiers:   groupTiers(view),
 	}}
 	b.Objects, err = catalog.InventoryOf(view, v.keepsSecrets())
 	if err != nil {
@@ -101,6 +107,9 @@ func (w *backupWriter) chooseParent(ctx context.Context, vaultID string) error {
 	if last == nil || last.key != w.view.Keys.Active { // after a rotation, all pages get the new key
 		return nil
 	}
+	if last.hasStaleTiers(w.view) {
+		return nil
+	}
 	w.isParentComplete = baseline.Backup == last.digest
 	if !w.isParentComplete && w.vault.repairPagesOf(ctx, last) != nil {
 		return nil // all pages are written again
@@ -110,6 +119,25 @@ func (w *backupWriter) chooseParent(ctx context.Context, vaultID string) error {
 		w.parentTables[t.ID] = t
 	}
 	return nil
+}
+
+func groupTiers(view *catalog.State) map[catalog.GroupID]string {
+	tiers := map[catalog.GroupID]string{}
+	for _, g := range view.Topology.Groups() {
+		tiers[g.ID] = g.Tier
+	}
+	return tiers
+}
+
+// hasStaleTiers reports whether a placement group has moved to another tier since the backup. That changes no entry of
+// the catalog, but the backup's entries have their tiers.
+func (b *Backup) hasStaleTiers(view *catalog.State) bool {
+	for id, tier := range groupTiers(view) {
+		if old, existed := b.Tiers[id]; existed && old != tier {
+			return true
+		}
+	}
+	return false
 }
 
 // lastRecorded returns the backup that a catalog state has recorded for a vault, or nil if it is unreadable or changed.

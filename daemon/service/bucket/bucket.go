@@ -3,6 +3,7 @@ package bucket
 import (
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -109,6 +110,34 @@ func (s *Service) newest(ctx context.Context, name string) (*bucket, rights.Acce
 	return resolve(ctx, view, name)
 }
 
+func (b *bucket) snapshot() wire.BucketSnapshot {
+	identify := func(t *catalog.Snapshot) wire.TableVersion {
+		return wire.TableVersion{Table: strconv.FormatInt(int64(t.ID), 10), Version: int64(t.Version)}
+	}
+	return wire.BucketSnapshot{Objects: identify(b.objects), Chunks: identify(b.chunks)}
+}
+
+// asOf returns the bucket with the objects and chunks of an earlier state.
+func (b *bucket) asOf(ctx context.Context, at wire.BucketSnapshot) (_ *bucket, err error) {
+	if now := b.snapshot(); at.Objects.Table != now.Objects.Table || at.Chunks.Table != now.Chunks.Table {
+		return nil, fault.Errorf(fault.VersionNotFound, "the snapshot does not belong to bucket %q",
+			wire.BucketOf(b.objects.Name))
+	}
+
+	earlier := *b
+	earlier.objects, err = access.Resolve(
+		ctx, b.view, b.objects.Name, expr.At{Version: at.Objects.Version}, access.Select,
+	)
+	if err != nil {
+		return nil, err
+	}
+	earlier.chunks, err = b.view.Snapshot(b.chunks.Name, expr.At{Version: at.Chunks.Version})
+	if err != nil {
+		return nil, err
+	}
+	return &earlier, nil
+}
+
 // result returns a result with the bucket's properties. o may be nil.
 func (b *bucket) result(o *row, refusal wire.Refusal) wire.ObjectResult {
 	r := wire.ObjectResult{Refusal: refusal, IsVersioned: b.Versioning != "", HasLock: b.ObjectLock != nil}
@@ -126,7 +155,8 @@ func (s *Service) Describe(ctx context.Context, req wire.BucketName) (wire.Bucke
 	}
 	info := b.describe(a)
 	if req.CountDeleted && !info.Restricted {
-		info.DeletedBytes = b.view.OldVersions(b.chunks.ID).Bytes
+		old := b.view.OldVersions(b.chunks.ID)
+		info.DeletedBytes = old.Bytes + old.DeletedBytes
 	}
 	return info, nil
 }

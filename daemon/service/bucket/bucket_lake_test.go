@@ -217,7 +217,11 @@ func TestViewOfFilesInheritsTags(t *testing.T) {
 	admin := buckettest.Create(t, c.Dial(0), compliance)
 	const url = "s3://photos/people.csv"
 	c.Running().Commit(&catalog.CreateView{CreateView: wire.CreateView{ // CREATE VIEW would need tarn-sqld
-		Name: "v", Query: "FROM '" + url + "'", Dependencies: []string{url}, Output: []string{"a", "b"}, AsOwner: true,
+		Name:         "v",
+		Query:        "FROM '" + url + "'",
+		Dependencies: []string{url},
+		Output:       []string{"a", "b"},
+		Security:     wire.SecurityDefiner,
 	}})
 	testnode.RunScript(t, admin.Client, "ALTER TABLE photos.objects ALTER content SET TAG pii")
 	testnode.WantSQL(t, admin.Client, "SELECT count(*) FROM system.tags WHERE table_name = 'v'", "2")

@@ -1,6 +1,7 @@
 package bucket_test
 
 import (
+	"fmt"
 	"os"
 	"reflect"
 	"testing"
@@ -15,20 +16,27 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
-// loadLaterObjects loads the later rows of the bucket, and returns the numbers of loaded and skipped versions.
-func loadLaterObjects(b buckettest.Bucket) (counts [2]int64) {
+// loadLaterObjects loads the later rows of the bucket, checks the numbers of loaded and skipped versions, and returns
+// the bucket that has them.
+func loadLaterObjects(b buckettest.Bucket, loaded, skipped int64) buckettest.Bucket {
+	b.T.Helper()
+	var counts [2]int64
 	for _, rows := range kit.Must(client.Call(b.T.Context(), b.Client, wire.ActionLaterRows, wire.None{})).Tables {
 		done := kit.Must(client.Call(
 			b.T.Context(), b.Client, wire.ActionLoadLaterRows, wire.LoadLaterRows{ID: rows.ID},
 		))
 		counts[0] += done.Rows
 		counts[1] += done.Skipped
+		if done.IsBucket {
+			b.Other = wire.BucketOf(done.Table)
+		}
 	}
-	return counts
+	kit.WantEqual(b.T, "the loaded and skipped versions", counts, [2]int64{loaded, skipped})
+	return b
 }
 
 func head(b buckettest.Bucket, o wire.Object) wire.Object {
-	return kit.Must(b.Client.HeadObject(b.T.Context(), buckettest.Name, wire.ObjectVersion{
+	return kit.Must(b.Client.HeadObject(b.T.Context(), b.Name(), wire.ObjectVersion{
 		Key:     o.Key,
 		Version: &o.Version,
 	})).Object
@@ -77,18 +85,24 @@ func TestLaterObjectVersions(t *testing.T) {
 	if next := b.Put("a", "newest"); next.Version <= later[1].Version {
 		t.Errorf("the version %d was used again", next.Version)
 	}
-	kit.WantEqual(t, "the loaded and skipped versions", loadLaterObjects(b), [2]int64{6, 0})
+	separate := loadLaterObjects(b, 6, 0)
 	for i, want := range []string{"checkpointed", "later", large, "", "first", "second", large + "second"} {
 		o := later[i]
-		if got := head(b, o); !reflect.DeepEqual(got, o) || b.Get(o.Key, &o.Version) != want {
+		in := separate
+		if o.Version == old.Version {
+			in = b
+		}
+		if got := head(in, o); !reflect.DeepEqual(got, o) || in.Get(o.Key, &o.Version) != want {
 			t.Errorf("got %+v; want %+v, and its content", got, o)
 		}
-		b.Want(wire.ObjectLocked, wire.ObjectChange{Op: wire.DeleteObject, Object: o, Version: &o.Version}, "")
+		in.Want(wire.ObjectLocked, wire.ObjectChange{Op: wire.DeleteObject, Object: o, Version: &o.Version}, "")
 	}
 	b.WantContent("a", "newest")
-	b.WantContent("b", "second")
-	b.WantKeys(wire.ListUploads, "")
-	wantChunks(r, 12)
+	b.WantKeys(wire.ListVersions, "a a")
+	b.WantKeys(wire.ListUploads, "parts")
+	wantChunks(r, 3)
+	separate.WantContent("b", "second")
+	r.Want(fmt.Sprintf(`SELECT count(*) FROM %q."objects$chunks"`, separate.Name()), "10")
 }
 
 func TestLaterObjectsWithoutVersioning(t *testing.T) {
@@ -113,11 +127,41 @@ func TestLaterObjectsWithoutVersioning(t *testing.T) {
 
 	b.Client = r.Client
 	b.Put("b", "newest")
-	kit.WantEqual(t, "the loaded and skipped versions", loadLaterObjects(b), [2]int64{1, 1})
+	separate := loadLaterObjects(b, 1, 1)
 	b.WantKeys(wire.ListVersions, "a b")
-	b.WantContent("a", "later")
+	b.WantContent("a", "checkpointed")
+	separate.WantKeys(wire.ListVersions, "a")
+	separate.WantContent("a", "later")
 	b.WantContent("b", "newest")
 	wantChunks(r, 2)
+}
+
+// TestLaterObjectsStayDeleted deletes an object before a recovery, and another after it.
+func TestLaterObjectsStayDeleted(t *testing.T) {
+	t.Parallel()
+	for _, isRecreated := range []bool{false, true} {
+		r := testnode.StartWithDisks(t, 1)
+		r.Checkpoint()
+		b := buckettest.Create(t, r.Client, wire.BucketOptions{})
+		if !isRecreated {
+			r.Checkpoint()
+		}
+		for _, key := range []string{"before", "after", "missing"} {
+			b.Put(key, "later")
+		}
+		b.Want("", buckettest.Change(wire.DeleteObject, "before"), "")
+		r.Crash()
+		r.RecoverFromDisks()
+
+		b.Client = r.Client
+		if isRecreated {
+			buckettest.Create(t, r.Client, wire.BucketOptions{})
+		}
+		b.Put("after", "newest")
+		b.Want("", buckettest.Change(wire.DeleteObject, "after"), "")
+		loadLaterObjects(b, 3, 0).WantContent("missing", "later")
+		b.WantKeys(wire.ListVersions, "")
+	}
 }
 
 func TestLaterBucket(t *testing.T) {
@@ -131,7 +175,7 @@ func TestLaterBucket(t *testing.T) {
 	r.RecoverFromDisks()
 
 	b.Client = r.Client
-	kit.WantEqual(t, "the loaded and skipped versions", loadLaterObjects(b), [2]int64{2, 0})
+	loadLaterObjects(b, 2, 0)
 	b.WantContent("a", "second")
 	b.Want(wire.ObjectLocked, wire.ObjectChange{Op: wire.DeleteObject, Object: locked, Version: &locked.Version}, "")
 	if _, err := testnode.TrySQL(t.Context(), r.Client, "DROP TABLE photos.objects"); err == nil {
@@ -155,6 +199,6 @@ func TestLaterBucketWithTakenName(t *testing.T) {
 	_, err := client.Call(t.Context(), r.Client, wire.ActionLoadLaterRows, wire.LoadLaterRows{ID: later.ID})
 	r.WantCode(err, fault.Conflict)
 	r.Query("DROP TABLE photos.objects")
-	kit.WantEqual(t, "the loaded and skipped versions", loadLaterObjects(b), [2]int64{1, 0})
+	loadLaterObjects(b, 1, 0)
 	b.WantContent("a", "of the second bucket")
 }

@@ -18,6 +18,14 @@ type change struct {
 	*request
 }
 
+// keys returns the keys that the change writes.
+func (c change) keys() []string {
+	if c.Op == wire.RenameObject {
+		return []string{c.From, c.Object.Key}
+	}
+	return []string{c.Object.Key}
+}
+
 // apply applies a change to the draft. With a refusal, the draft is unchanged. Rights are checked before anything that
 // reveals a row.
 func (d *draft) apply(c change) (*row, wire.Refusal) {
@@ -33,6 +41,10 @@ func (d *draft) apply(c change) (*row, wire.Refusal) {
 			return d.deleteVersion(c)
 		}
 		return d.deleteCurrent(c)
+	case wire.RenameObject:
+		return d.rename(c)
+	case wire.SetMetadata:
+		return d.setMetadata(c)
 	case wire.CreateUpload:
 		return d.createUpload(c)
 	case wire.PutPart, wire.CompleteUpload, wire.AbortUpload:
@@ -97,6 +109,7 @@ func check(want wire.Conditions, r *row) wire.Refusal {
 		want.ETag != "" && want.ETag != "*" && want.ETag != r.ETag,
 		want.Size != nil && *want.Size != r.Size,
 		!want.Modified.IsZero() && want.Modified.Unix() != r.Modified.Unix(),
+		want.MetadataHash != "" && want.MetadataHash != r.MetadataHash(),
 		want.Sequence != 0 && want.Sequence != r.Sequence:
 		return wire.PreconditionFailed
 	}
@@ -169,14 +182,78 @@ func (d *draft) deleteCurrent(c change) (*row, wire.Refusal) {
 		d.destroy(current)
 		return nil, ""
 	}
-	marker := &row{Object: wire.Object{
-		Key:            c.Object.Key,
-		Modified:       d.now,
-		Sequence:       d.nextSequence(),
-		IsDeleteMarker: true,
-	}}
+	marker := d.newMarker(c.Object.Key)
 	d.supersede(current, marker)
 	return marker, ""
+}
+
+func (d *draft) newMarker(key string) *row {
+	return &row{Object: wire.Object{Key: key, Modified: d.now, Sequence: d.nextSequence(), IsDeleteMarker: true}}
+}
+
+// rename moves the current version of c.From to another key, with its content. It needs SELECT on the source, because
+// the caller could otherwise move an object to a key that it may read.
+func (d *draft) rename(c change) (*row, wire.Refusal) {
+	source := first(d.rows(d.objects, c.From))
+	checked := cmp.Or(source, d.newObject(&wire.Object{Key: c.From}))
+	switch {
+	case !d.mayUse(c, wire.Select, checked) || !d.mayUse(c, wire.Delete, checked):
+		return nil, wire.AccessDenied
+	case source == nil:
+		return nil, wire.NoSuchKey
+	case check(c.IfFrom, source) != "":
+		return nil, wire.PreconditionFailed
+	}
+
+	next := d.newObject(&source.Object)
+	next.Key = c.Object.Key
+	next.Content = source.Content
+	next.Parts = source.Parts
+	next.OriginallyModified = source.Uploaded()
+	next.Retention = wire.Retention{} // the bucket's default applies, as to any new version
+	if len(c.Object.Metadata) > 0 {
+		next.Metadata = c.Object.Metadata
+	}
+	current := first(d.rows(d.objects, next.Key))
+	if refusal := d.admit(c, current, next); refusal != "" {
+		return nil, refusal
+	}
+	if d.isLocked(c, source) || (current != nil && d.isLocked(c, current)) {
+		return nil, wire.ObjectLocked
+	}
+
+	d.remove(source)
+	// The latest version of a key without a current version must be a delete marker.
+	if older := latest(d.rows(d.versions, c.From)); older != nil && !older.IsDeleteMarker {
+		d.supersede(nil, d.newMarker(c.From))
+	}
+	next.Sequence = d.nextSequence()
+	d.supersede(current, next)
+	return next, ""
+}
+
+// setMetadata replaces the user metadata of a version. It needs SELECT, because it returns the whole row.
+func (d *draft) setMetadata(c change) (*row, wire.Refusal) {
+	old, refusal := d.version(c)
+	switch {
+	case !d.mayUse(c, wire.Select, old) || !d.mayUse(c, wire.Update, old):
+		return nil, wire.AccessDenied
+	case refusal != "":
+		return old, refusal
+	case check(c.If, old) != "":
+		return nil, wire.PreconditionFailed
+	case d.isLocked(c, old):
+		return nil, wire.ObjectLocked
+	}
+
+	next := *old
+	next.Metadata = c.Object.Metadata
+	if !c.Permit.allows(d.request, d.objects, wire.Update, nil, &next) {
+		return nil, wire.AccessDenied
+	}
+	d.remove(old)
+	d.insert(old.table, &next)
+	return &next, ""
 }
 
 func (d *draft) version(c change) (*row, wire.Refusal) {
@@ -193,7 +270,7 @@ func (d *draft) deleteVersion(c change) (*row, wire.Refusal) {
 		return nil, wire.NoSuchVersion
 	case check(c.If, old) != "" || (c.If.Noncurrent && old.table == d.objects):
 		return nil, wire.PreconditionFailed
-	case old.LegalHold == wire.HoldOn || d.isRetained(c, old):
+	case d.isLocked(c, old):
 		return nil, wire.ObjectLocked
 	}
 
@@ -205,6 +282,11 @@ func (d *draft) deleteVersion(c change) (*row, wire.Refusal) {
 		}
 	}
 	return &row{Object: wire.Object{Key: old.Key, Version: old.Version, IsDeleteMarker: old.IsDeleteMarker}}, ""
+}
+
+// isLocked reports whether a legal hold or a retention protects a version against the caller.
+func (d *draft) isLocked(c change, r *row) bool {
+	return r.LegalHold == wire.HoldOn || d.isRetained(c, r)
 }
 
 // isRetained reports whether a version's retention binds the caller.

@@ -16,7 +16,7 @@ var errTooLarge = fault.Errorf(fault.InvalidArgument, "a single PUT is limited t
 
 var clientOps = []wire.ObjectOp{
 	wire.PutObject, wire.DeleteObject, wire.SetTags, wire.SetRetention, wire.SetLegalHold, wire.CreateUpload,
-	wire.PutPart, wire.CompleteUpload, wire.AbortUpload,
+	wire.PutPart, wire.CompleteUpload, wire.AbortUpload, wire.RenameObject, wire.SetMetadata,
 }
 
 // checkChanges validates a client's changes, whose content has size bytes, and sets their Object.Size.
@@ -44,8 +44,10 @@ func problemOf(c *wire.ObjectChange) string {
 	switch {
 	case !slices.Contains(clientOps, c.Op):
 		return "the operation is unknown"
-	case o.Key == "" || len(o.Key) > wire.MaxKeyBytes || strings.ContainsRune(o.Key, 0):
+	case !isKey(o.Key) || (c.Op == wire.RenameObject && !isKey(c.From)):
 		return "a key has 1 to 1,024 bytes, and no NUL byte"
+	case c.Op == wire.RenameObject && (c.From == o.Key || c.Version != nil):
+		return "a rename moves the current version to another key"
 	case attributeBytes(o) > maxAttributeBytes:
 		return "its metadata, tags and headers exceed 32 KiB"
 	case c.Op == wire.PutPart && (c.Part < 1 || c.Part > wire.MaxParts):
@@ -59,6 +61,10 @@ func problemOf(c *wire.ObjectChange) string {
 		return "a legal hold is ON or OFF"
 	}
 	return ""
+}
+
+func isKey(key string) bool {
+	return key != "" && len(key) <= wire.MaxKeyBytes && !strings.ContainsRune(key, 0)
 }
 
 func isMode(mode string) bool {

@@ -186,7 +186,7 @@ func (c *contentReader) readChunk(id, offset int64, n int) (mem.Buffer, error) {
 	case len(found) == 0 && len(archived) > 0:
 		return nil, fault.Errorf(fault.Archived, "the content of the object is archived in a vault").
 			WithHint("--archived does not apply to objects: use S3's RestoreObject, or restore the whole bucket: "+
-				"tarn tier restore %s", c.table.ReportedName())
+				"tarn tier restore %s", fault.ShellWord(c.table.ReportedName()))
 	case len(found) == 0:
 		return nil, fault.Errorf(fault.VersionNotFound,
 			"table %q has no chunk %d of content %d: the object was deleted, and its version has expired",

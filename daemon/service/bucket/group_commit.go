@@ -225,8 +225,13 @@ func (w *writer) attempt(all []*pending) (taken, rest []*pending, _ error) {
 		return all, nil, err
 	}
 	d.purpose = tiering.ForCleanup
+	isDeferred := map[string]bool{} // the changes of a key keep their order
+	mustWait := func(key string) bool { return d.hasContent[key] || isDeferred[key] }
 	for _, p := range all {
-		if d.hasContent[p.Object.Key] {
+		if keys := p.keys(); slices.ContainsFunc(keys, mustWait) {
+			for _, key := range keys {
+				isDeferred[key] = true
+			}
 			rest = append(rest, p)
 			continue
 		}

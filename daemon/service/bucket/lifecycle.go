@@ -171,7 +171,7 @@ func (l lifecycle) expiredVersions(versions []*row) (changes []wire.ObjectChange
 
 	top := versions[0]
 	isExpired := func(r wire.LifecycleRule) bool {
-		return l.hasPassed(r.ExpireDays, top.Modified) || (!r.ExpireDate.IsZero() && !l.now.Before(r.ExpireDate)) ||
+		return l.hasPassed(r.ExpireDays, top.Uploaded()) || (!r.ExpireDate.IsZero() && !l.now.Before(r.ExpireDate)) ||
 			(top.IsDeleteMarker && r.ExpireDeleteMarkers)
 	}
 	switch {

@@ -37,12 +37,16 @@ func (s *Service) ListObjects(ctx context.Context, req wire.ListObjects) (wire.O
 	case wire.ListUploads:
 		tables[0] = b.uploads
 		l.policy = p.forUploads()
+		l.WithMetadata = false // it needs SELECT
 	default:
 		return wire.ObjectList{}, fault.Errorf(fault.InvalidArgument, "cannot list %.40q; want versions or uploads",
 			req.Of)
 	}
 
 	fields := listedFields
+	if req.WithMetadata {
+		fields = withMetadata
+	}
 	if l.policy != nil {
 		fields = allFields
 	}
@@ -166,7 +170,7 @@ func (l *listing) add(r *row, sc *scanner) bool {
 	case wire.ListUploads:
 		page.AfterID = &r.Sequence
 	}
-	page.Objects = append(page.Objects, wire.Object{
+	listed := wire.Object{
 		Key:            r.Key,
 		Size:           r.Size,
 		ETag:           r.ETag,
@@ -176,8 +180,14 @@ func (l *listing) add(r *row, sc *scanner) bool {
 		IsDeleteMarker: r.IsDeleteMarker,
 		Checksum:       wire.Checksum{Algorithm: r.Checksum.Algorithm, Type: r.Checksum.Type},
 		IsLatest:       r.IsLatest,
-		StorageClass:   l.classOf(r.Modified),
-	})
+		StorageClass:   l.classOf(r.Uploaded()),
+	}
+	if l.WithMetadata {
+		listed.Metadata = r.Metadata
+		listed.Content = r.Content
+		listed.OriginallyModified = r.OriginallyModified
+	}
+	page.Objects = append(page.Objects, listed)
 	return true
 }
 

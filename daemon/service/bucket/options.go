@@ -26,7 +26,7 @@ var classOfTier = map[string]string{"warm": "STANDARD_IA", "cold": "GLACIER_IR",
 var tierOfClass = map[string]string{"STANDARD_IA": "warm", "GLACIER_IR": "cold", vaultClass: "", "DEEP_ARCHIVE": ""}
 
 // classByAge returns the storage class that a bucket's options prescribe for an object that was written at a time.
-type classByAge func(modified time.Time) string
+type classByAge func(uploaded time.Time) string
 
 func (s *Service) storageClasses(b *bucket) classByAge {
 	by := catalog.PolicyOf(b.chunks.Options)
@@ -34,8 +34,8 @@ func (s *Service) storageClasses(b *bucket) classByAge {
 		return func(time.Time) string { return classOfTier[b.objects.Options.Tier] }
 	}
 	now, _ := s.Now()
-	return func(modified time.Time) string {
-		if d := by.At(now.Sub(modified), nil); d.Vaults == nil {
+	return func(uploaded time.Time) string {
+		if d := by.At(now.Sub(uploaded), nil); d.Vaults == nil {
 			return classOfTier[d.Tier]
 		}
 		return vaultClass

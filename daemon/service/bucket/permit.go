@@ -17,8 +17,10 @@ import (
 //
 //	SELECT   reading and listing
 //	INSERT   new keys, and multipart uploads
-//	UPDATE   overwriting a key, tags, retention and legal holds
+//	UPDATE   overwriting a key, metadata, tags, retention and legal holds
 //	DELETE   deleting
+//
+// A rename reads and deletes one key, and writes the other.
 
 // permit is a caller's access to a bucket, in a form that can be sent to the bucket's owner node.
 type permit struct {

@@ -25,10 +25,24 @@ type Object struct {
 
 // Open looks up a version of an object, after a linearizable read. The caller must close it.
 func (s *Service) Open(ctx context.Context, name string, v wire.ObjectVersion) (*Object, error) {
+	return s.OpenAt(ctx, name, v, wire.BucketSnapshot{})
+}
+
+// OpenAt is like Open in an earlier state, unless at is zero. The current privileges and policies apply.
+func (s *Service) OpenAt(
+	ctx context.Context, name string, v wire.ObjectVersion, at wire.BucketSnapshot,
+) (*Object, error) {
 	b, p, err := s.forReading(ctx, name, wire.Select)
 	if err != nil {
 		return nil, err
 	}
+	if at != (wire.BucketSnapshot{}) {
+		b, err = b.asOf(ctx, at)
+		if err != nil {
+			return nil, err
+		}
+	}
+
 	o := &Object{s: s, bucket: b}
 	found, refusal, err := s.lookUp(ctx, b, p, v)
 	if err != nil {
@@ -37,7 +51,7 @@ func (s *Service) Open(ctx context.Context, name string, v wire.ObjectVersion) (
 
 	o.ObjectResult = b.result(found, refusal)
 	if refusal == "" {
-		o.Object.StorageClass = s.storageClasses(b)(o.Object.Modified)
+		o.Object.StorageClass = s.storageClasses(b)(o.Object.Uploaded())
 		err = o.noteArchived(ctx)
 	}
 	if err != nil {
@@ -46,6 +60,9 @@ func (s *Service) Open(ctx context.Context, name string, v wire.ObjectVersion) (
 	o.unpin = s.Engine.InUse.Begin(catalog.TableVersion{Table: b.chunks.ID, Version: b.chunks.Version})
 	return o, nil
 }
+
+// Snapshot returns the state of the bucket in which the object was opened.
+func (o *Object) Snapshot() wire.BucketSnapshot { return o.bucket.snapshot() }
 
 // Close lets the object's content expire.
 func (o *Object) Close() { o.unpin(false) }

@@ -25,11 +25,12 @@ type Later struct {
 	Open     func(context.Context, *catalog.Segment) (*format.Reader, error) // must be safe for concurrent use
 }
 
-// Recover adds the later versions of objects to a bucket, with their version ids, times and locks. It never replaces a
-// newer version, and does not repeat deletes. skipped counts the versions whose content is incomplete, or belongs to
-// another object. After an error it can be repeated. The caller must be an administrator.
-func (s *Service) Recover(ctx context.Context, name string, later Later) (loaded, skipped int64, _ error) {
-	r := &recovery{Service: s, Later: later, name: name, chunks: map[chunkKey][]place{}}
+// Recover adds the later versions that the bucket origin lacks to the bucket target, with their version ids, times and
+// locks. It does not repeat deletes, so the two may only be the same if the bucket is new. Of a version that origin
+// has, it extends the lock. skipped counts the versions whose content is incomplete, or belongs to another object.
+// After an error it can be repeated. The caller must be an administrator.
+func (s *Service) Recover(ctx context.Context, origin, target string, later Later) (loaded, skipped int64, _ error) {
+	r := &recovery{Service: s, Later: later, origin: origin, target: target, chunks: map[chunkKey][]place{}}
 	err := r.indexChunks(ctx)
 	for _, seg := range later.Versions {
 		if err == nil {
@@ -43,7 +44,7 @@ func (s *Service) Recover(ctx context.Context, name string, later Later) (loaded
 type recovery struct {
 	*Service
 	Later
-	name string
+	origin, target string
 
 	chunks          map[chunkKey][]place // a key has several entries if the ids of a failed commit were reused
 	loaded, skipped atomic.Int64
@@ -77,8 +78,10 @@ func (r *recovery) loadSegment(ctx context.Context, seg *catalog.Segment) error 
 			return err
 		}
 		rows = slices.DeleteFunc(rows, func(o *row) bool { return o.IsDeleteMarker })
-		if err := r.enableOptions(ctx, rows); err != nil {
-			return err
+		for _, name := range []string{r.origin, r.target} {
+			if err := r.enableOptions(ctx, name, rows); err != nil {
+				return err
+			}
 		}
 		workers, ctx := contain.WithContext(ctx)
 		workers.SetLimit(recoveryWorkers)
@@ -93,8 +96,8 @@ func (r *recovery) loadSegment(ctx context.Context, seg *catalog.Segment) error 
 
 // enableOptions enables versioning and object lock if the rows need them, because the recovery may have lost these
 // settings.
-func (r *recovery) enableOptions(ctx context.Context, rows []*row) error {
-	b, _, err := r.newest(ctx, r.name)
+func (r *recovery) enableOptions(ctx context.Context, name string, rows []*row) error {
+	b, _, err := r.newest(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -111,26 +114,43 @@ func (r *recovery) enableOptions(ctx context.Context, rows []*row) error {
 	}})
 }
 
-// load commits one version. It copies the content only if the version is new, and skips a superseded null version.
+// load recovers one version, unless it is a superseded null version. Of a known version, it only extends the lock.
 func (r *recovery) load(ctx context.Context, o *wire.Object) error {
-	b, _, err := r.newest(ctx, r.name)
-	if err != nil {
-		return err
+	var buckets []*bucket
+	for _, name := range slices.Compact([]string{r.origin, r.target}) {
+		b, _, err := r.newest(ctx, name)
+		if err != nil {
+			return err
+		}
+		defer r.Engine.InUse.Keep(b.view)()
+		rows, err := r.find(ctx, o.Key, b.objects, b.versions)
+		if err != nil || isObsolete(o, rows) {
+			return err
+		}
+		if withSequence(rows, o.Sequence) != nil {
+			req := recoveryRequest(ctx, b, o)
+			req.Changes[0].Version = &o.Version
+			_, err = r.submit(ctx, req)
+			return err
+		}
+		buckets = append(buckets, b)
 	}
-	defer r.Engine.InUse.Keep(b.view)()
-	rows, err := r.find(ctx, o.Key, b.objects, b.versions)
-	if err != nil || isObsolete(o, rows) {
-		return err
-	}
+	return r.add(ctx, buckets[0], buckets[len(buckets)-1], o)
+}
 
-	req := &request{
+func recoveryRequest(ctx context.Context, b *bucket, o *wire.Object) *request {
+	return &request{
 		Table:   b.objects.ID,
 		Changes: []wire.ObjectChange{{Op: recoverVersion, Object: *o}},
 		By:      audit.CallersOf(ctx),
 	}
-	isNew := withSequence(rows, o.Sequence) == nil
-	if isNew && o.Size > 0 {
-		err = r.addContent(ctx, b, req)
+}
+
+// add commits a missing version with its content.
+func (r *recovery) add(ctx context.Context, origin, target *bucket, o *wire.Object) (err error) {
+	req := recoveryRequest(ctx, target, o)
+	if o.Size > 0 {
+		err = r.addContent(ctx, origin, target, req)
 	}
 	var results []wire.ObjectResult
 	if err == nil {
@@ -145,7 +165,7 @@ func (r *recovery) load(ctx context.Context, o *wire.Object) error {
 		return err
 	case err != nil || results[0].Refusal != "":
 		r.skipped.Add(1)
-	case isNew:
+	default:
 		r.loaded.Add(1)
 	}
 	return nil
@@ -154,10 +174,10 @@ func (r *recovery) load(ctx context.Context, o *wire.Object) error {
 var errIncomplete = errors.New("the disks lack a chunk of the object")
 
 // addContent reads a small object into a request, and stages the content of any other object.
-func (r *recovery) addContent(ctx context.Context, b *bucket, req *request) (err error) {
+func (r *recovery) addContent(ctx context.Context, origin, b *bucket, req *request) (err error) {
 	o := &req.Changes[0].Object
 	if o.Parts == nil && o.Size <= wire.ChunkBytes {
-		req.content, err = r.smallContent(ctx, o)
+		req.content, err = r.smallContent(ctx, origin, o)
 		return err
 	}
 	stager, err := r.Engine.Ingester().Stage(b.chunks, repair.StorageClassOf(b.view, b.chunks.Options), 0)
@@ -165,10 +185,10 @@ func (r *recovery) addContent(ctx context.Context, b *bucket, req *request) (err
 		for number := int64(0); number < chunksFor(part.Size) && err == nil; number++ {
 			var data []byte
 			data, err = r.readChunk(
-				ctx, b, chunkKey{part.Content, number}, min(wire.ChunkBytes, part.Size-number*wire.ChunkBytes),
+				ctx, origin, chunkKey{part.Content, number}, min(wire.ChunkBytes, part.Size-number*wire.ChunkBytes),
 			)
 			if err == nil {
-				err = stager.Write(ctx, chunkBatch(b.chunks, o.Modified, chunk{part.Content, number, data}))
+				err = stager.Write(ctx, chunkBatch(b.chunks, o.Uploaded(), chunk{part.Content, number, data}))
 			}
 		}
 	}
@@ -183,9 +203,13 @@ func (r *recovery) addContent(ctx context.Context, b *bucket, req *request) (err
 
 // smallContent returns the chunk whose MD5 equals the object's ETag. Content ids are not unique here, because the ids
 // of a failed commit are reused.
-func (r *recovery) smallContent(ctx context.Context, o *wire.Object) ([]byte, error) {
-	for _, at := range r.chunks[chunkKey{o.Content, 0}] {
-		data, err := r.files(ctx).readAt(at, nil, 0, wire.ChunkBytes)
+func (r *recovery) smallContent(ctx context.Context, origin *bucket, o *wire.Object) ([]byte, error) {
+	from, found, err := r.findChunk(ctx, origin, chunkKey{o.Content, 0})
+	if err != nil {
+		return nil, err
+	}
+	for _, at := range found {
+		data, err := from.readAt(at, nil, 0, wire.ChunkBytes)
 		if sum := md5.Sum(data); err != nil || hex.EncodeToString(sum[:]) == o.ETag {
 			return data, err
 		}
@@ -193,14 +217,19 @@ func (r *recovery) smallContent(ctx context.Context, o *wire.Object) ([]byte, er
 	return nil, errIncomplete
 }
 
-// readChunk reads a chunk from the later segments, or from the bucket if its part was uploaded before the checkpoint.
-func (r *recovery) readChunk(ctx context.Context, b *bucket, key chunkKey, size int64) (_ []byte, err error) {
-	from := r.files(ctx)
-	found := r.chunks[key]
-	if found == nil {
-		from = r.content(ctx, b.chunks)
-		found, _, err = from.locate(key.content, key.number, key.number)
+// findChunk looks for a chunk in the later segments, or else in the bucket: a part, or an object that was renamed, may
+// have been uploaded before the checkpoint.
+func (r *recovery) findChunk(ctx context.Context, b *bucket, key chunkKey) (*contentReader, []place, error) {
+	if found := r.chunks[key]; found != nil {
+		return r.files(ctx), found, nil
 	}
+	from := r.content(ctx, b.chunks)
+	found, _, err := from.locate(key.content, key.number, key.number)
+	return from, found, err
+}
+
+func (r *recovery) readChunk(ctx context.Context, b *bucket, key chunkKey, size int64) ([]byte, error) {
+	from, found, err := r.findChunk(ctx, b, key)
 	var data []byte
 	if len(found) == 1 {
 		data, err = from.readAt(found[0], nil, 0, wire.ChunkBytes)

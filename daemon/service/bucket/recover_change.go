@@ -8,7 +8,7 @@ import (
 )
 
 // recoverVersion is an internal change that adds a version with its original sequence number and content ids; see
-// Service.Recover.
+// Service.Recover. If ObjectChange.Version is set, it only extends the lock of an existing version.
 const recoverVersion wire.ObjectOp = "recover"
 
 // isObsolete reports whether o is a null version that a newer null version supersedes.
@@ -31,13 +31,22 @@ func (d *draft) recoverVersion(c change) wire.Refusal {
 		d.extendLock(known, next)
 		return ""
 	}
+	if c.Version != nil { // it was deleted meanwhile
+		return wire.PreconditionFailed
+	}
 
 	replaced := withVersion(rows, next.Version) // only a null version
 	isLocked := replaced != nil && (replaced.LegalHold == wire.HoldOn || replaced.Retention.Mode != "")
-	hasContent := c.Staged != nil || int64(len(c.content)) == next.Size
-	if isObsolete(&next.Object, rows) || isLocked || !hasContent || !d.releaseContent(next) {
+	mayReplace := !isLocked && !isObsolete(&next.Object, rows)
+	if !mayReplace {
 		return wire.PreconditionFailed
 	}
+	hasContent := c.Staged != nil || int64(len(c.content)) == next.Size
+	ownsContent := hasContent && !d.isContentTaken(next)
+	if !ownsContent {
+		return wire.PreconditionFailed
+	}
+
 	d.destroy(replaced)
 	d.addChunks(c, next.Content)
 
@@ -70,29 +79,11 @@ func (d *draft) extendLock(known, later *row) {
 	}
 }
 
-// releaseContent frees the content ids of a recovered version, by aborting the multipart upload that it has completed.
-// It reports false, and changes nothing, if another row has one of these ids.
-func (d *draft) releaseContent(r *row) bool {
-	taken := map[int64]bool{}
-	for _, part := range partsOf(&r.Object) {
+// isContentTaken reports whether another row has one of the content ids of a recovered version.
+func (d *draft) isContentTaken(r *row) bool {
+	return slices.ContainsFunc(partsOf(&r.Object), func(part wire.ObjectPart) bool {
 		found, _, err := d.s.content(d.ctx, d.chunks).all(part.Content)
 		d.err = cmp.Or(d.err, err)
-		if len(found) > 0 {
-			taken[part.Content] = true
-		}
-	}
-	if len(taken) == 0 {
-		return true
-	}
-
-	for _, upload := range d.rows(d.uploads, r.Key) {
-		used := slices.DeleteFunc(d.stored(d.parts, partKeys(upload.Sequence)), func(part *row) bool {
-			return !taken[part.Content]
-		})
-		if len(used) == len(taken) {
-			d.abort(upload)
-			return true
-		}
-	}
-	return false
+		return len(found) > 0
+	})
 }

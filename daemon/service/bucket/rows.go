@@ -59,6 +59,7 @@ var columns = []column{
 	text(func(o *wire.Object) *string { return &o.LegalHold }),
 	{writeParts, func(o *wire.Object, a arrow.Array, i int) { o.Parts = parseParts(a.(*array.String).Value(i)) }},
 	id(func(o *wire.Object) *int64 { return &o.Content }),
+	timestamp(func(o *wire.Object) *time.Time { return &o.OriginallyModified }),
 	{write: func(b array.Builder, _ *wire.Object) { b.AppendNull() }}, // content
 	{
 		func(b array.Builder, o *wire.Object) { b.(*array.BooleanBuilder).Append(o.IsDeleteMarker) },
@@ -70,8 +71,9 @@ var columns = []column{
 const keyField = 1
 
 var (
-	listedFields = []int32{2, 3, 4, 5, 6, 7, 8, 20}
-	allFields    = []int32{2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 20}
+	listedFields = []int32{2, 3, 4, 5, 6, 7, 8, 19, 21}
+	withMetadata = []int32{2, 3, 4, 5, 6, 7, 8, 11, 18, 19, 21}
+	allFields    = []int32{2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 21}
 )
 
 // nullable returns a column that is null for the zero value.

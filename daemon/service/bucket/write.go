@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -46,7 +47,26 @@ func (s *Service) Change(
 		return nil, err
 	}
 	r.content = content
+	if len(changes) == 1 && changes[0].Op == wire.DeleteObject {
+		return s.submitDelete(ctx, r)
+	}
 	return s.submit(ctx, r)
+}
+
+// awaitReserve is long enough for the space of earlier deletes to be freed, and shorter than the timeout of S3 clients.
+var awaitReserve = retry.Policy{Timeout: 40 * time.Second, Delay: time.Second}
+
+// submitDelete waits while the reserve of full disks is used up, as by a client that deletes its objects one by one.
+func (s *Service) submitDelete(ctx context.Context, r *request) (results []wire.ObjectResult, err error) {
+	err = awaitReserve.Do(ctx, func() (bool, error) {
+		results, err = s.submit(ctx, r)
+		return fault.IsCode(err, fault.DiskFull), err
+	})
+	if fault.IsCode(err, fault.DiskFull) {
+		return nil, fault.Errorf(fault.DiskFull, "the object was not deleted: the reserve of the disks is used up").
+			WithHint("delete the files of other programs, drop a table, or add a disk: tarn status")
+	}
+	return results, err
 }
 
 // authorize returns the request for a caller's changes. It needs a linearizable read only for an error.
@@ -72,15 +92,20 @@ func requestIn(
 	if err != nil {
 		return nil, nil, err
 	}
+	for _, c := range changes {
+		if c.TableID != "" && c.TableID != b.snapshot().Objects.Table {
+			return nil, nil, fault.Errorf(fault.VersionNotFound, "bucket %q was dropped and created again", name)
+		}
+	}
 	p, err := permitOf(b, a, privilegeFor(changes[0].Op))
 	return &request{Table: b.objects.ID, Changes: changes, Permit: p, By: audit.CallersOf(ctx)}, b, err
 }
 
 func privilegeFor(op wire.ObjectOp) wire.Privileges {
 	switch op {
-	case wire.DeleteObject:
+	case wire.DeleteObject, wire.RenameObject:
 		return wire.Delete
-	case wire.SetTags, wire.SetRetention, wire.SetLegalHold:
+	case wire.SetTags, wire.SetRetention, wire.SetLegalHold, wire.SetMetadata:
 		return wire.Update
 	}
 	return wire.Insert
@@ -92,14 +117,16 @@ func (b *bucket) purposeOf(c *wire.ObjectChange) tiering.Purpose {
 	switch {
 	case c.Op == wire.DeleteObject || c.Op == wire.AbortUpload:
 		return tiering.ForCleanup
-	case wire.BucketOf(b.objects.Name) == wire.UploadsBucket && icebergDeleteFile.MatchString(c.Object.Key):
+	case wire.BucketOf(b.objects.Name) != wire.UploadsBucket:
+		return tiering.ForData
+	case icebergDeleteFile.MatchString(c.Object.Key):
 		return tiering.ForCleanup
 	}
-	return tiering.ForData
+	return tiering.ForUpload
 }
 
-// icebergDeleteFile matches the files that an Iceberg engine uploads before it commits a DELETE: manifests and delete
-// files. An append fails earlier, at its data files.
+// icebergDeleteFile matches manifests, and the usual names of delete files. They must still fit after the data files of
+// refused appends have taken the space for uploads.
 var icebergDeleteFile = regexp.MustCompile(`/metadata/[^/]+\.avro$|delete[^/]*$`)
 
 var errChunkSize = fault.Errorf(fault.InvalidArgument,

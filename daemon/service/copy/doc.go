@@ -1,6 +1,6 @@
 // Package copy reads and writes files in buckets for SQL:
 //
-//	COPY orders FROM 's3://inbox/orders/*'        load.go, history.go; with WATCH also job.go
+//	COPY orders FROM 's3://inbox/orders/*'        load.go, history.go; with WATCH also job.go, bad_object.go
 //	SELECT * FROM 's3://inbox/orders/*.parquet'   scan.go
 //	COPY orders TO 's3://archive@old/orders.csv'  export.go
 //

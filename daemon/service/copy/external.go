@@ -38,6 +38,9 @@ type Service struct {
 type object struct {
 	key, etag string
 	size      int64
+
+	id        string // survives a rename; "": the object is on a remote, which has no renames
+	isRenamed bool
 }
 
 // store is a bucket as one caller may use it.

@@ -34,6 +34,10 @@ type loadedFile struct {
 
 func (l *loader) history() string { return l.opts.Table + wire.FilesSuffix }
 
+func (l *loader) hasHistory(view *catalog.State) bool {
+	return l.table != 0 && view.HasName(l.history())
+}
+
 // createHistory creates the load history if it is missing. A transaction could not write to a companion that it
 // creates.
 func (l *loader) createHistory() error {
@@ -41,15 +45,25 @@ func (l *loader) createHistory() error {
 	if err != nil || view.HasName(l.history()) {
 		return err
 	}
-	return l.noteFiles(l.ctx)
+	return l.noteFiles(l.ctx, catalog.NoteFiles{})
 }
 
-func (l *loader) noteFiles(ctx context.Context) error {
-	_, err := l.s.Engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.NoteFiles{Table: l.table, Job: l.job}})
+func (l *loader) noteFiles(ctx context.Context, note catalog.NoteFiles) error {
+	note.Table = l.table
+	note.Job = l.job
+	_, err := l.s.Engine.Catalog.Change(ctx, catalog.Command{Change: &note})
 	return err
 }
 
-// unloaded returns the objects of a page that need a load, and the load_number for their URLs.
+// errChanged is the error of a statement for an object that was overwritten after its load.
+func (l *loader) errChanged(url string) error {
+	return fault.Errorf(fault.BadInput, "%s was overwritten after its load into table %q", url, l.opts.Table).
+		WithHint("add the option ON_CHANGE skip, or ON_CHANGE load; to load only this object again: "+
+			"DELETE FROM %s WHERE url = %s", wire.SQLName(l.history()), syntax.QuoteText(url))
+}
+
+// unloaded returns the objects of a page that need a load, and the load_number for their URLs. With errBlocked, it
+// returns those before the bad object. It commits the aliases of the page.
 func (l *loader) unloaded(
 	ctx context.Context, view *catalog.State, page []object,
 ) (pending []object, numbers map[string]int64, _ error) {
@@ -61,27 +75,40 @@ func (l *loader) unloaded(
 	if err != nil {
 		return nil, nil, err
 	}
+	page, err = l.skipAliases(view, page, before)
+	if err != nil {
+		return nil, nil, err
+	}
 
 	numbers = map[string]int64{}
-	for i, o := range page {
-		switch last := before[urls[i]]; {
-		case last.number == 0 || (last.etag != o.etag && l.opts.onChange == changeLoaded):
+	for _, o := range page {
+		url := l.urlOf(o.key)
+		last := before[url]
+		isChanged := last.number > 0 && last.etag != o.etag
+		needsLoad := last.number == 0 || (isChanged && l.opts.onChange == changeLoaded)
+		isError := isChanged && l.opts.onChange == changeFails
+		switch {
+		case needsLoad && l.bad != nil && l.bad.awaitsRetry(url, o):
+			err = l.bad.add(url, l.bad.earlier[url])
+		case needsLoad:
 			pending = append(pending, o)
-			numbers[urls[i]] = last.number + 1
-		case last.etag != o.etag && l.opts.onChange == changeFails:
-			return nil, nil, fault.Errorf(fault.BadInput, "%s was overwritten after its load into table %q",
-				urls[i], l.opts.Table).
-				WithHint("add the option ON_CHANGE skip, or ON_CHANGE load; to load only this object again: "+
-					"DELETE FROM %s WHERE url = %s", l.history(), syntax.QuoteText(urls[i]))
+			numbers[url] = last.number + 1
+		case isError && l.bad != nil:
+			err = l.bad.addChanged(url)
+		case isError:
+			return nil, nil, l.errChanged(url)
+		}
+		if err != nil {
+			return pending, numbers, err
 		}
 	}
 	return pending, numbers, nil
 }
 
-// lastLoads returns the number and the ETag of the last load of each URL. A URL without a load has the number 0.
+// lastLoads returns the number, ETag and object id of the last load of each URL. A URL without a load has the number 0.
 func (l *loader) lastLoads(ctx context.Context, view *catalog.State, urls []string) (map[string]loadedFile, error) {
 	last := map[string]loadedFile{}
-	if l.table == 0 || !view.HasName(l.history()) {
+	if !l.hasHistory(view) {
 		return last, nil
 	}
 	t, err := view.Table(l.history())
@@ -93,32 +120,38 @@ func (l *loader) lastLoads(ctx context.Context, view *catalog.State, urls []stri
 	}
 
 	column := expr.Col("url")
-	inRange := expr.New(
-		expr.And,
-		expr.New(expr.Ge, column, expr.Str(slices.Min(urls))),
-		expr.New(expr.Le, column, expr.Str(slices.Max(urls))),
-	)
-	for batch, err := range l.s.Rows(
-		access.Trusted(ctx), stream.Query(t, inRange, column, expr.Col("load_number"), expr.Col("etag")),
-	) {
+	q := stream.Query(t, inRangeOf(column, urls),
+		column, expr.Col("load_number"), expr.Col("etag"), expr.Col("object_id"))
+	for batch, err := range l.s.Rows(access.Trusted(ctx), q) {
 		if err != nil {
 			return nil, err
 		}
 		for row := range int(batch.NumRows()) {
 			url := batch.Column(0).ValueStr(row)
 			number := stream.NumberAt(batch.Column(1), row)
-			if known, isWanted := last[url]; isWanted && number > known.number {
-				last[strings.Clone(url)] = loadedFile{
-					number: number,
-					object: object{etag: strings.Clone(batch.Column(2).ValueStr(row))},
-				}
+			if known, isWanted := last[url]; !isWanted || number <= known.number {
+				continue
 			}
+			o := object{etag: strings.Clone(batch.Column(2).ValueStr(row))}
+			if ids := batch.Column(3); ids.IsValid(row) {
+				o.id = strings.Clone(ids.ValueStr(row))
+			}
+			last[strings.Clone(url)] = loadedFile{object: o, number: number}
 		}
 	}
 	return last, nil
 }
 
-// record adds files to the load history, in the transaction that has their rows.
+// inRangeOf returns the condition that a column lies between the least and the greatest of some values.
+func inRangeOf(column *expr.Expr, values []string) *expr.Expr {
+	return expr.New(
+		expr.And,
+		expr.New(expr.Ge, column, expr.Str(slices.Min(values))),
+		expr.New(expr.Le, column, expr.Str(slices.Max(values))),
+	)
+}
+
+// record adds files to the load history, in the transaction that has their rows. noteFiles must follow.
 func (l *loader) record(ctx context.Context, files []loadedFile) error {
 	b := array.NewRecordBuilder(memory.DefaultAllocator, (&schema.Schema{Fields: wire.FileFields()}).Arrow())
 	now := arrow.Timestamp(l.s.Engine.Catalog.Now().UnixMicro())
@@ -131,13 +164,12 @@ func (l *loader) record(ctx context.Context, files []loadedFile) error {
 		b.Field(5).(*array.Int64Builder).Append(int64(len(f.rejects)))
 		b.Field(6).(*array.Int64Builder).Append(f.rows)
 		b.Field(7).(*array.TimestampBuilder).Append(now)
+		b.Field(8).(*array.StringBuilder).AppendValues([]string{f.id}, []bool{f.id != ""})
 	}
 
 	put := wire.Put{Table: l.history(), Mode: wire.ModeAppend}
-	if _, err := l.s.Engine.Ingester().Change(access.Trusted(ctx), put, b.NewRecordBatch(), wire.Sent{}); err != nil {
-		return err
-	}
-	return l.noteFiles(ctx)
+	_, err := l.s.Engine.Ingester().Change(access.Trusted(ctx), put, b.NewRecordBatch(), wire.Sent{})
+	return err
 }
 
 // safeReason matches the part of a reject's reason that is known to have no values.

@@ -3,8 +3,6 @@ package copy
 import (
 	"context"
 	"fmt"
-	"regexp"
-	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
@@ -57,6 +55,9 @@ func (s *Service) Job() job.Job {
 type lastRun struct {
 	ended  time.Time
 	inputs inputs // zero after a failure, and for a remote
+
+	bad     map[string]badObject // by URL
+	retryAt time.Time            // of the first of them
 }
 
 // inputs has all that decides the outcome of a run on a bucket of this cluster. While they stay the same, the job lists
@@ -67,6 +68,7 @@ type inputs struct {
 	rights    *rights.State
 	history   catalog.TableID
 	forgotten int64 // rows that were deleted from the history
+	loaded    int64 // rows of the history, only while objects are bad, because a statement may load these
 }
 
 func inputsOf(view *catalog.State, j catalog.CopyJob, history *catalog.Snapshot) inputs {
@@ -78,16 +80,21 @@ func inputsOf(view *catalog.State, j catalog.CopyJob, history *catalog.Snapshot)
 	if err != nil {
 		return inputs{}
 	}
-	return inputs{
-		catalog.TableVersion{Table: t.ID, Version: t.Version},
-		t.Rules,
-		view.Rights,
-		history.ID,
-		history.Commit.TotalDeleted,
+	in := inputs{
+		bucket:    catalog.TableVersion{Table: t.ID, Version: t.Version},
+		rules:     t.Rules,
+		rights:    view.Rights,
+		history:   history.ID,
+		forgotten: history.Commit.TotalDeleted,
 	}
+	if j.BadObjects != "" {
+		in.loaded = history.Commit.TotalRows
+	}
+	return in
 }
 
-var backoff = retry.Policy{Delay: time.Second, MaxDelay: 5 * time.Minute}
+// maxBackoff limits the wait after failures, unless the interval of the job is longer.
+const maxBackoff = 5 * time.Minute
 
 func (s *Service) due(view *catalog.State, history *catalog.Snapshot) (tasks []stream.Task) {
 	t, err := view.TableByID(history.Parent)
@@ -111,47 +118,50 @@ func (s *Service) due(view *catalog.State, history *catalog.Snapshot) (tasks []s
 	return tasks
 }
 
-func (s *Service) isDue(j catalog.CopyJob, now inputs) bool {
+func (s *Service) lastRunOf(j catalog.CopyJob) lastRun {
 	found, _ := s.runs.Load(j.ID)
 	last, _ := found.(lastRun)
+	return last
+}
+
+func (s *Service) isDue(j catalog.CopyJob, now inputs) bool {
+	last := s.lastRunOf(j)
 	wait := j.Every
-	if j.Failures > 0 {
-		wait = max(wait, backoff.Backoff(j.Failures))
+	if j.Failures > 0 { // a short outage must not cost a whole interval
+		wait = retry.Policy{Delay: time.Second, MaxDelay: max(j.Every, maxBackoff)}.Backoff(j.Failures)
 	}
-	isIdle := now != inputs{} && now == last.inputs && j.Failures == 0
+	needsRetry := j.Error != "" && !time.Now().Before(last.retryAt)
+	isIdle := now != inputs{} && now == last.inputs && j.Failures == 0 && !needsRetry
 	return !isIdle && time.Since(last.ended) >= wait && s.Engine.Catalog.Now().Sub(j.Updated).Abs() >= wait
 }
 
-// runJob loads the new objects, and records a failure or the first success after it.
+// runJob loads the new objects. It records each failure, and each change of the bad objects.
 func (s *Service) runJob(ctx context.Context, j catalog.CopyJob, table string, now inputs) error {
-	note := &catalog.NoteCopyJob{ID: j.ID}
-	failure := s.loadAs(auth.AsJob(ctx, "copy job", j.Name, j.Role), j, table)
-	if failure != nil {
-		note.Error = redactedError(failure)
-		now = inputs{}
-	}
-	s.runs.Store(j.ID, lastRun{time.Now(), now})
-	s.forgetDropped()
-	if (note.Error == "" && j.Failures == 0) || ctx.Err() != nil {
+	defer s.forgetDropped()
+	bad := &badObjects{earlier: s.lastRunOf(j).bad, found: map[string]badObject{}}
+	failure := s.loadAs(auth.AsJob(ctx, "copy job", j.Name, j.Role), j, table, bad)
+	run := lastRun{ended: time.Now(), bad: bad.found, retryAt: bad.retryAt}
+	s.runs.Store(j.ID, run)
+	if ctx.Err() != nil {
 		return nil
 	}
-	if _, err := s.Engine.Catalog.Change(ctx, catalog.Command{Change: note}); err != nil {
-		return err
-	}
-	return stream.Recorded(failure)
-}
 
-// errorLocation matches the object and the line in the error of a load.
-var errorLocation = regexp.MustCompile(`s3://[^\s:]{1,300}(: line \d+| was overwritten)?`)
-
-// redactedError is fault.Redact with the location of the error, which the owner needs to correct the object.
-func redactedError(err error) string {
-	text := fault.Redact(err)
-	location := errorLocation.FindString(fault.FromError(err).Message)
-	if strings.Contains(text, location) {
-		return text
+	note := bad.note(j.ID)
+	if failure != nil {
+		note = catalog.NoteCopyJob{ID: j.ID, Error: fault.Redact(failure)}
 	}
-	return location + ": " + text
+	if failure != nil || note.Error != j.Error {
+		if _, err := s.Engine.Catalog.Change(ctx, catalog.Command{Change: &note}); err != nil {
+			return err
+		}
+	}
+	if failure != nil {
+		return stream.Recorded(failure)
+	}
+
+	run.inputs = now // the job may become idle only when its outcome is recorded
+	s.runs.Store(j.ID, run)
+	return nil
 }
 
 func (s *Service) forgetDropped() {
@@ -162,7 +172,7 @@ func (s *Service) forgetDropped() {
 	}
 }
 
-func (s *Service) loadAs(ctx context.Context, j catalog.CopyJob, table string) (err error) {
+func (s *Service) loadAs(ctx context.Context, j catalog.CopyJob, table string, bad *badObjects) (err error) {
 	defer contain.Recover("COPY FROM", &err)
 	l, err := s.newLoader(ctx, table, j.URL, j.Options)
 	if err != nil {
@@ -171,7 +181,12 @@ func (s *Service) loadAs(ctx context.Context, j catalog.CopyJob, table string) (
 	defer l.close()
 	l.table = j.Table
 	l.job = j.ID
-	return l.withProgress(l.run())
+	l.bad = bad
+	bad.isOrdered = l.opts.Mode == wire.ModeUpsert
+	if err := l.run(); err != errBlocked {
+		return l.withProgress(err)
+	}
+	return nil
 }
 
 // JobInfo describes a copy job.

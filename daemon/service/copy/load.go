@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/tarnlake/tarn/api/expr"
@@ -19,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/daemon/write/transaction"
 	"github.com/tarnlake/tarn/format/files/source"
+	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -61,6 +64,7 @@ type loader struct {
 	opts  loadOptions
 	table catalog.TableID // 0: it does not exist yet
 	job   uint64          // 0: a statement
+	bad   *badObjects     // nil: a statement
 
 	matched, loaded int // objects
 	rows            int64
@@ -80,6 +84,7 @@ func (s *Service) newLoader(ctx context.Context, table, url string, options map[
 		return nil, err
 	}
 
+	n.skipsTemporary = opts.watch > 0
 	opts.Table = table
 	opts.Constraints = func(t wire.TableInfo) (source.Check, error) {
 		checks, err := constraint.Bind(ctx, t.Name, t.Schema.Schema(), t.Options.Checks)
@@ -161,14 +166,31 @@ func (l *loader) loadPage(page []object) error {
 		return err
 	}
 	pending, numbers, err := l.unloaded(l.ctx, view, page)
-	for err == nil && len(pending) > 0 {
-		var b *batch
-		b, pending, err = l.nextBatch(pending)
-		if err == nil {
-			err = l.loadBatch(b, numbers)
-		}
+	if err != nil && err != errBlocked {
+		return err
+	}
+	if err := l.loadObjects(pending, numbers); err != nil {
+		return err
 	}
 	return err
+}
+
+// loadObjects loads objects in their order, in as few batches as possible.
+func (l *loader) loadObjects(objects []object, numbers map[string]int64) error {
+	for len(objects) > 0 {
+		b, rest, err := l.nextBatch(objects)
+		if err == nil {
+			err = contain.Call("COPY FROM", func() error { return l.loadBatch(b, numbers) })
+		}
+		if err != nil && l.isolates(err) {
+			err = l.isolate(objects[:len(objects)-len(rest)], numbers, err)
+		}
+		if err != nil {
+			return err
+		}
+		objects = rest
+	}
+	return nil
 }
 
 // loadBatch adapts the table to the objects, and commits their rows. numbers has the load_number of each.
@@ -219,6 +241,11 @@ func (l *loader) write(
 	if err != nil {
 		return nil, err
 	}
+	isLoaded, err := l.loadedUnderOtherKeys(view, slices.Collect(maps.Values(b.objects)))
+	if err != nil {
+		return nil, err
+	}
+
 	put := wire.Put{Table: l.opts.Table, Mode: wire.ModeLoad}
 	if l.opts.Mode == wire.ModeUpsert {
 		put.Mode = wire.ModeUpsert
@@ -231,7 +258,7 @@ func (l *loader) write(
 
 	l.rejectBytes = 0
 	for _, url := range b.urls {
-		if before[url].number >= numbers[url] {
+		if before[url].number >= numbers[url] || isLoaded[b.objects[url].id] {
 			continue
 		}
 		f := loadedFile{url: url, number: numbers[url], object: b.objects[url]}
@@ -243,7 +270,10 @@ func (l *loader) write(
 	if _, err := rows.Commit(); err != nil || loaded == nil {
 		return nil, err
 	}
-	return loaded, l.record(ctx, loaded)
+	if err := l.record(ctx, loaded); err != nil {
+		return nil, err
+	}
+	return loaded, l.noteLoads(ctx, loaded)
 }
 
 func (l *loader) writeFile(ctx context.Context, rows *ingest.Load, files load.Prepared, f *loadedFile) error {

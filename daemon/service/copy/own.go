@@ -25,15 +25,28 @@ type ownBucket struct {
 
 func (b *ownBucket) list(prefix, after string) (page []object, _ error) {
 	found, err := b.buckets.ListObjects(b.ctx, wire.ListObjects{
-		Bucket: b.name,
-		Prefix: prefix,
-		After:  after,
-		Limit:  pageObjects,
+		Bucket:       b.name,
+		Prefix:       prefix,
+		After:        after,
+		Limit:        pageObjects,
+		WithMetadata: true,
 	})
 	for _, o := range found.Objects {
-		page = append(page, object{o.Key, o.ETag, o.Size})
+		page = append(page, object{
+			key:       o.Key,
+			etag:      o.ETag,
+			size:      o.Size,
+			id:        b.idOf(&o),
+			isRenamed: !o.OriginallyModified.IsZero(),
+		})
 	}
 	return page, err
+}
+
+// idOf returns the object_id for the load history. It has the time of the upload, because a bucket that is restored or
+// created again reuses content ids. The time comes first, so that a lookup skips the old segments of the history.
+func (b *ownBucket) idOf(o *wire.Object) string {
+	return fmt.Sprintf("%d-%d-%s", o.Uploaded().UnixMilli(), o.Content, b.name)
 }
 
 func (b *ownBucket) open(listed object) (source.File, error) {

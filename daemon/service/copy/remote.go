@@ -97,7 +97,7 @@ func (b *remoteBucket) list(prefix, after string) (page []object, _ error) {
 	}
 	entries, err := b.List(prefix, after, pageObjects)
 	for _, e := range entries {
-		page = append(page, object{e.Key, e.ETag, e.Size})
+		page = append(page, object{key: e.Key, etag: e.ETag, size: e.Size})
 	}
 	return page, err
 }

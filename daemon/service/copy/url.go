@@ -2,6 +2,7 @@ package copy
 
 import (
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -15,6 +16,8 @@ type location struct {
 	bucket  string
 	remote  string // "": a bucket of this cluster
 	pattern string
+
+	skipsTemporary bool // wildcards do not match the names of unfinished files
 }
 
 const (
@@ -39,7 +42,7 @@ func parseURL(url string) (l location, _ error) {
 	case host == wire.TablesBucket:
 		problem = "names the gateway's bucket of tables; query the tables instead"
 	default:
-		return location{bucket, remote, pattern}, nil
+		return location{bucket: bucket, remote: remote, pattern: pattern}, nil
 	}
 	return l, fault.Errorf(fault.InvalidArgument, "the URL %s", problem).
 		WithHint("s3://BUCKET/PREFIX/*.csv, or s3://BUCKET@REMOTE/PREFIX/*.csv")
@@ -63,21 +66,38 @@ func (l location) matches(key string) bool {
 	if last := len(pattern) - 1; pattern[last] == "" {
 		pattern[last] = "*"
 	}
-	return matchNames(pattern, strings.Split(key, "/"))
+	return l.matchNames(pattern, strings.Split(key, "/"))
 }
 
-// matchNames matches the names between slashes. A name such as _SUCCESS or .staging matches only a pattern with the
-// same first character.
-func matchNames(pattern, names []string) bool {
+// matchNames matches the names between slashes.
+func (l location) matchNames(pattern, names []string) bool {
 	switch {
 	case len(pattern) == 0:
-		return !slices.ContainsFunc(names, source.IsAuxiliary)
+		return len(names) == 0 || (!l.skips("*", names) && l.matchNames(nil, names[1:]))
 	case len(names) == 0:
 		return false
 	case pattern[0] == anyDepth:
-		return matchNames(pattern[1:], names) || (!source.IsAuxiliary(names[0]) && matchNames(pattern, names[1:]))
+		return l.matchNames(pattern[1:], names) || (!l.skips("*", names) && l.matchNames(pattern, names[1:]))
 	}
 	isMatch, _ := path.Match(pattern[0], names[0]) // parseURL has checked the pattern
-	return isMatch && (!source.IsAuxiliary(names[0]) || strings.HasPrefix(pattern[0], names[0][:1])) &&
-		matchNames(pattern[1:], names[1:])
+	return isMatch && !l.skips(pattern[0], names) && l.matchNames(pattern[1:], names[1:])
+}
+
+// temporaryMark matches the parts of a name with which programs mark a file that they will rename or delete.
+var temporaryMark = regexp.MustCompile(`(?i)^(#|~|tmp_)|~$|\.tmp[._-]|` +
+	`\.(tmp|temp|part|partial|filepart|crdownload|inprogress|swp|bak|crc|_copying_)$`)
+
+// skips reports whether the first name is left out although it matches a pattern. A name such as _SUCCESS or .staging
+// needs a pattern with the same first character, and a.csv.tmp needs one with ".tmp".
+func (l location) skips(pattern string, names []string) bool {
+	name := names[0]
+	if source.IsAuxiliary(name) && !strings.HasPrefix(pattern, name[:1]) {
+		return true
+	}
+	isPartition := len(names) > 1 && strings.Contains(name, "=") // its value is data, as in extension=.tmp
+	if !l.skipsTemporary || isPartition {
+		return false
+	}
+	isUnwanted := func(mark string) bool { return !strings.Contains(pattern, mark) }
+	return slices.ContainsFunc(temporaryMark.FindAllString(name, -1), isUnwanted)
 }

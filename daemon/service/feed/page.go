@@ -14,7 +14,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
-	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/zeebo/xxh3"
 )
 
@@ -84,7 +83,7 @@ func (s *Service) Next(ctx context.Context, req wire.NextChanges) (page wire.Cha
 		return page, err
 	case f.Source.Name != req.Table:
 		return page, fault.Errorf(fault.InvalidArgument, "%q is a change feed", req.Table).
-			WithHint("name its table: tarn changes %s", f.Source.Name)
+			WithHint("name its table: tarn changes %s", fault.ShellWord(f.Source.Name))
 	case f.IsBroken:
 		return page, errBroken(s.Engine.Catalog.View(), f)
 	case req.Since == "":
@@ -185,10 +184,14 @@ func (s *Service) snapshot(ctx context.Context, f *catalog.Feed) (page wire.Chan
 	if err != nil {
 		return page, err
 	}
-	own, err := sql.ParseExprs(t.Name, fmt.Sprintf("'%s', CAST(%d AS BIGINT), TIMESTAMPTZ '%s', CAST(NULL AS BIGINT)",
-		wire.ChangeSnapshot, t.Version, timeText(t.Commit.Time)))
-	if err != nil {
-		return page, err
+	cast := func(e *expr.Expr, to string) *expr.Expr {
+		return &expr.Expr{Op: expr.Cast, Name: to, Args: []*expr.Expr{e}}
+	}
+	own := []*expr.Expr{
+		expr.Str(wire.ChangeSnapshot),
+		cast(expr.Num(fmt.Sprint(t.Version)), "BIGINT"),
+		cast(expr.Str(timeText(t.Commit.Time)), "TIMESTAMP WITH TIME ZONE"),
+		cast(expr.Lit(expr.Null, ""), "BIGINT"),
 	}
 	q := stream.Query(t, nil, append(own, columnsOf(s.readable(ctx, t))...)...)
 	for i, field := range wire.FeedFields() {

@@ -160,7 +160,8 @@ func (w *write) markKeys(load *ingest.Load, f wire.IcebergFile, deleted *roaring
 	if !ok || !slices.Equal(columns.Want.Names(), key) {
 		return fault.Errorf(fault.Unsupported, "%s: equality deletes must compare exactly the primary key of table %q",
 			f.URL, w.table.Name).
-			WithHint("ALTER TABLE %s ADD PRIMARY KEY (…), and use its columns as the equality fields", w.table.Name)
+			WithHint("ALTER TABLE %s ADD PRIMARY KEY (…), and use its columns as the equality fields",
+				wire.SQLName(w.table.Name))
 	}
 
 	for batch, err := range w.reader.Rows(w.ctx, f, columns, nil) {

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/format/files/icebergfile"
 	"github.com/tarnlake/tarn/format/files/source"
 	"github.com/zeebo/xxh3"
@@ -51,11 +52,6 @@ func (s *Service) write(ctx context.Context, c wire.IcebergChange) error {
 		snapshot.After = catalog.Version(c.Write.Parent)
 	}
 	if err := cmp.Or(snapshot.Check(t), t.Check(tablekind.CommitIceberg)); err != nil {
-		return err
-	}
-	isData := func(f wire.IcebergFile) bool { return f.Content == wire.IcebergData }
-	addsRows := len(c.Write.Undeleted) > 0 || slices.ContainsFunc(c.Write.Files, isData)
-	if err := s.CheckSpace(); err != nil && addsRows {
 		return err
 	}
 
@@ -105,6 +101,9 @@ func (w *write) changeRows() error {
 	if err == nil {
 		err = w.deleteRows(files)
 	}
+	if err == nil {
+		err = w.admitRows(files)
+	}
 	deletions := &deletion.Files{Open: w.Engine.Ingester().Open}
 	for i := 0; i < len(w.Undeleted) && err == nil; i++ {
 		err = w.restoreRows(w.Undeleted[i], deletions)
@@ -125,6 +124,31 @@ func (w *write) changeRows() error {
 		files = files[n:]
 	}
 	return uploads.Explain(err)
+}
+
+// admitRows runs after deleteRows. A write that adds fewer rows than it has deleted is a copy-on-write delete, and is
+// allowed on full disks. The reader verifies the row count of each file.
+func (w *write) admitRows(files []wire.IcebergFile) error {
+	now, err := w.Engine.Catalog.ViewIn(w.ctx).TableByID(w.table.ID)
+	if err != nil {
+		return err
+	}
+	if len(w.Undeleted) > 0 {
+		return w.CheckSpace()
+	}
+
+	deleted := w.table.Commit.TotalRows - now.Commit.TotalRows
+	for _, f := range files {
+		if f.Content != wire.IcebergData {
+			continue
+		}
+		if f.Rows < 0 || f.Rows >= deleted {
+			return w.CheckSpace()
+		}
+		deleted -= f.Rows
+	}
+	w.ctx = ingest.AsCleanup(w.ctx)
+	return nil
 }
 
 // readPositions reads the position deletes, and returns the other files.

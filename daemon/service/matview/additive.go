@@ -35,7 +35,7 @@ func (w *work) additive(
 		return rows, state, err
 	}
 
-	final := newRollup(d).query(d.query)
+	final := newRollup(d, d.plan).query(d.query)
 	before, err := w.collect(w.scan(inMemory(t.Schema, old), final, view.Schema))
 	if err != nil {
 		return rows, state, err

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"github.com/tarnlake/tarn/internal/sql"
 	"slices"
 
 	"github.com/tarnlake/tarn/api/expr"
@@ -15,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/internal/span"
+	"github.com/tarnlake/tarn/internal/sql"
 )
 
 // Create creates a view as the caller. c has no fields, and no mode in its View. The notice says how the view is

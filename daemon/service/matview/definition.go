@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/statement"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/pushdown"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // definition is a view's query as the node's engine runs it: over one source, whose changes it can follow.
@@ -102,10 +103,9 @@ func (w *work) planJoins(v *wire.Materialized, in *inputs, refusal error) (*expr
 		}, nil
 	}
 
-	queries, err := planner.Whole(
-		w.ctx,
-		pushdown.Resolve(statementOf(v).SQL, func(name string) (wire.TableInfo, bool) { return w.lookUp(in, name) }), 0,
-	)
+	tree := syntax.First(statementOf(v).SQL).Tree()
+	text := pushdown.Resolve(tree, func(name string) (wire.TableInfo, bool) { return w.lookUp(in, name) })
+	queries, err := planner.Whole(w.ctx, text)
 	switch {
 	case err != nil && (w.ctx.Err() != nil || fault.IsCode(err, fault.Unavailable)):
 		return nil, err
@@ -255,7 +255,7 @@ func named(fields []schema.Field, v *wire.Materialized) (*schema.Schema, error) 
 // wrong privileges and masks. That needs a source whose columns the catalog does not know, such as a file.
 func checkQueryColumns(fields []schema.Field, v *wire.Materialized) error {
 	isSame := func(f schema.Field, name string) bool {
-		return strings.EqualFold(f.Name, name) || (sql.IsGeneratedName(f.Name) && sql.IsGeneratedName(name))
+		return ident.Equal(f.Name, name) || (sql.IsGeneratedName(f.Name) && sql.IsGeneratedName(name))
 	}
 	if v.QueryColumns == nil || slices.EqualFunc(fields, v.QueryColumns, isSame) {
 		return nil

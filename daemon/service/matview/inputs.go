@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/pushdown"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/zeebo/xxh3"
 )
@@ -75,7 +76,7 @@ func CheckPopulated(state *catalog.State, t *catalog.Snapshot) error {
 	}
 	return fault.Errorf(fault.SchemaMismatch, "materialized view %q has not been populated", t.Name).
 		WithState(fault.NotInPrerequisiteState).
-		WithHint("REFRESH MATERIALIZED VIEW %s", t.Name)
+		WithHint("REFRESH MATERIALIZED VIEW %s", wire.SQLName(t.Name))
 }
 
 // inputs are the tables and views that a query reads in one catalog state, directly or through views.
@@ -144,12 +145,15 @@ func readFields(sources wire.ViewSources) (fields []int32) {
 
 // add adds the inputs of a query. within has the views that contain it, outermost first.
 func (in *inputs) add(query string, within []string) error {
-	statement := syntax.First(query)
+	statement := syntax.First(query).Tree()
 	if !sql.IsDeterministic(statement) {
 		in.volatile = "the query is not deterministic, as with now(), random() or current_user"
 	}
-	for _, ref := range statement.Tables() {
-		name := in.match(wire.JoinName(ref.Schema, ref.Name))
+	if pushdown.CallsBM25(statement) {
+		in.volatile = "a score of bm25 depends on all rows of its table"
+	}
+	for _, ref := range syntax.Tables(statement) {
+		name := in.match(wire.JoinName(ref.Schema(), ref.Name()))
 		switch {
 		case slices.Contains(within, name) || len(within) > maxNesting:
 			return fault.Errorf(fault.InvalidArgument, "view %q depends on itself, or on more than %d nested views",
@@ -157,16 +161,16 @@ func (in *inputs) add(query string, within []string) error {
 				WithState(fault.InvalidDefinition)
 		case wire.IsTemporary(name):
 			return fault.Errorf(fault.InvalidArgument, "a materialized view cannot read the temporary table %q",
-				ref.Name).
+				ref.Name()).
 				WithState(fault.InvalidDefinition)
-		case ref.Database != "" || wire.IsSystemSchema(ref.Schema) || wire.IsURL(ref.Name) ||
+		case ref.Database() != "" || wire.IsSystemSchema(ref.Schema()) || wire.IsURL(ref.Name()) ||
 			(strings.HasPrefix(name, "pg_") && !in.catalog.HasName(name)):
 			in.volatile = unversioned(ref, within)
 		default:
 			if err := in.addNamed(name, append(slices.Clip(within), name)); err != nil {
 				return err
 			}
-			if t, err := in.catalog.Table(name); err == nil && ref.TimeTravel != nil {
+			if t, err := in.catalog.Table(name); err == nil && ref.AsOf != nil {
 				// a name can move to another version
 				for _, n := range in.catalog.TableStore.NamedVersions(t.ID, in.catalog.Time()) {
 					in.definitions = append(in.definitions, fmt.Sprintln(n.Name, n.Version))
@@ -178,8 +182,8 @@ func (in *inputs) add(query string, within []string) error {
 }
 
 // unversioned explains why the changes of a system table or an external table cannot be followed.
-func unversioned(ref syntax.Table, within []string) string {
-	name := strings.TrimLeft(ref.Database+"."+ref.Schema+"."+ref.Name, ".")
+func unversioned(ref *syntax.TableRef, within []string) string {
+	name := strings.Join(syntax.Names(ref.Path), ".")
 	if len(within) > 1 {
 		return fmt.Sprintf("view %q reads %s, whose changes are not recorded", within[len(within)-1], name)
 	}
@@ -200,7 +204,8 @@ func (in *inputs) addNamed(name string, within []string) error {
 
 	if v, isView := access.View(in.reader, in.catalog, name); isView {
 		in.definitions = append(in.definitions, fmt.Sprint(sql.CurrentQuery(v.Query, v.Sources), v.Columns))
-		if v.AsOwner {
+		// also before it is stored
+		if access.RunsAsOwner(in.reader, in.catalog, v) {
 			in.volatile = fmt.Sprintf("view %q runs as its owner", name)
 			return nil
 		}

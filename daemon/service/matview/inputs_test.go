@@ -2,7 +2,6 @@ package matview
 
 import (
 	"fmt"
-	"github.com/tarnlake/tarn/internal/sql"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/test/kit"
 )
 

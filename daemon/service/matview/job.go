@@ -1,9 +1,9 @@
 package matview
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"github.com/tarnlake/tarn/internal/sql"
 	"slices"
 	"time"
 
@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
 
@@ -152,7 +153,8 @@ func List(ctx context.Context, state *catalog.State, now time.Time) (all []wire.
 		info.Refreshed = p.Time
 		info.Lag = lagOf(state, view, p, now)
 		a := access.Of(ctx, state, view)
-		info.Error = state.TableStore.Position(view.ID, failurePosition).Value
+		failure := state.TableStore.Position(view.ID, failurePosition).Value
+		info.Error = cmp.Or(failure, view.Options.View.Sources.Rejection())
 		if _, err := inputsOf(state, view); err != nil { // also without an automatic refresh
 			info.Error = fault.FromError(err).Message
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 )
@@ -99,5 +100,5 @@ func (d *definition) checkTypes(view *catalog.Snapshot) error {
 	}
 	return fault.Errorf(fault.VersionNotFound,
 		"materialized view %q must be rebuilt, because a column of its source has another type", view.Name).
-		WithHint("run REFRESH MATERIALIZED VIEW %s, or start the transaction again", view.Name)
+		WithHint("run REFRESH MATERIALIZED VIEW %s, or start the transaction again", wire.SQLName(view.Name))
 }

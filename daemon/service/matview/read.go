@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/query/scan"
@@ -36,7 +37,10 @@ func withSources(state *catalog.State, view *catalog.Snapshot) []*catalog.Snapsh
 // fails for a stopped view of any mode.
 func NeedsPending(t *catalog.Snapshot) bool {
 	v := t.Options.View
-	return v != nil && (v.IsAdditive() || v.Sources.Stopped() != "")
+	if v == nil {
+		return false
+	}
+	return v.IsAdditive() || v.Sources.Stopped() != "" || v.Sources.Rejection() != ""
 }
 
 // SourceVersion returns the expr.At.Source for the current rows of a table, or 0 if these are its stored rows.
@@ -72,13 +76,17 @@ func readError(ctx context.Context, state *catalog.State, view *catalog.Snapshot
 	}
 	// The code keeps tarn-sqld from trying again.
 	return fault.Errorf(fault.SchemaMismatch, "materialized view %q cannot be refreshed: %s", view.Name, cause).
-		WithHint("to read the stored rows, run SELECT * FROM %s AS OF VERSION %d", view.Name, view.Version)
+		WithHint("to read the stored rows, run SELECT * FROM %s AS OF VERSION %d",
+			wire.SQLName(view.Name), view.Version)
 }
 
 func (w *work) pending(view *catalog.Snapshot, version catalog.Version) (o scan.Overlay, _ error) {
 	in, err := inputsOf(w.catalog, view)
 	if err != nil {
 		return o, err
+	}
+	if v := view.Options.View; !v.IsAdditive() { // see NeedsPending
+		return o, fault.Errorf(fault.SchemaMismatch, "view %q is stopped: %s", view.Name, v.Sources.Rejection())
 	}
 	source, err := w.sourceAt(view, in, version)
 	if err != nil {

@@ -204,7 +204,7 @@ func (r *refresh) run() error {
 // becomes wire.ByGroup. Unlike wire.Full, that is still refreshed after each change, and can become additive again.
 func (r *refresh) runUnmaintainable(cause error) error {
 	_, isFull := errors.AsType[notIncremental](cause)
-	if v := r.view.Options.View; !isFull || v.Incremental || !readsView(v) {
+	if !isFull || !canChangeMode(r.view.Options.View) {
 		return explainStop(r.view, cause)
 	}
 
@@ -222,6 +222,9 @@ func (r *refresh) runUnmaintainable(cause error) error {
 	return r.withResult(r.AsOwner(r.outer, r.view.Rules), r.view.Name, define,
 		func(columns *schema.Schema, rows batches, p progress) error { return r.retype(&next, columns, rows, p) })
 }
+
+// canChangeMode reports whether runUnmaintainable keeps a view running.
+func canChangeMode(v *wire.Materialized) bool { return !v.Incremental && readsView(v) }
 
 // readsView reports whether a source is an ordinary view. No additive view is created with such a source.
 func readsView(v *wire.Materialized) bool {
@@ -345,7 +348,8 @@ func (r *refresh) rebuild(d *definition) error {
 		return err
 	}
 	return r.write(
-		r.view.Name, change{added: r.scan(relation{Snapshot: t}, newRollup(d).query(d.query), r.view.Schema)}, true,
+		r.view.Name, change{added: r.scan(relation{Snapshot: t}, newRollup(d, d.plan).query(d.query), r.view.Schema)},
+		true,
 	)
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/eval"
@@ -98,10 +99,10 @@ func (c candidate) plan(plain *scan.Plan, q expr.Query) (*scan.Plan, error) {
 	if err != nil || !d.fits(c.view) || d.source.restriction != nil || d.source.Schema != plain.Snapshot().Schema {
 		return nil, errNeedsAllRows
 	}
-	r := newRollup(d)
+	r := newRollup(d, plain)
 	out := r.query(q)
 	f := r.filter(c.ctx, q, d.query.Where)
-	hidesColumn := func(item expr.Item) bool { return d.state.columns.Index(strings.ToLower(item.Name)) >= 0 }
+	hidesColumn := func(item expr.Item) bool { return d.state.columns.Index(ident.Fold(item.Name)) >= 0 }
 	if r.failed || slices.ContainsFunc(q.Select, hidesColumn) {
 		return nil, errNeedsAllRows
 	}

@@ -3,18 +3,23 @@ package matview
 import (
 	"cmp"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/internal/pgmath"
 )
 
 // rollup translates a resolved, grouped query on a source into a query on state rows.
 type rollup struct {
 	*state
-	buckets []*bucket // by key; nil: the key is no time bucket
-	failed  bool      // the state lacks a key or an aggregate
+	plan    *scan.Plan // of the query on the source
+	buckets []*bucket  // by key; nil: the key is no time bucket
+	failed  bool       // the state lacks a key or an aggregate
 }
 
-func newRollup(d *definition) *rollup {
-	r := &rollup{state: d.state}
+func newRollup(d *definition, plan *scan.Plan) *rollup {
+	r := &rollup{state: d.state, plan: plan}
 	for _, key := range r.keys {
 		r.buckets = append(r.buckets, bucketOf(key, d.source.Schema, d.query.TimeZone))
 	}
@@ -81,6 +86,74 @@ func (r rollup) tryTranslate(e *expr.Expr) *expr.Expr {
 		return out
 	}
 	return nil
+}
+
+// aggregate returns an aggregate over the source as an expression over state rows, or nil.
+func (r *rollup) aggregate(e *expr.Expr) *expr.Expr {
+	var parts []*expr.Expr
+	for _, partial := range partialsOf(e) {
+		i := r.findPartial(partial)
+		if i < 0 {
+			return nil
+		}
+		parts = append(parts, r.combined(i))
+	}
+
+	switch {
+	case parts == nil:
+		return nil
+	case e.Op == expr.Count:
+		return call("coalesce", parts[0], expr.Num("0"))
+	case len(parts) == 1:
+		return parts[0]
+	case e.Op == expr.PgSum:
+		parts[1] = cast(parts[1], r.plan.TypeOf(e))
+	case e.Op == expr.PgAvg:
+		parts[1] = call(pgmath.Divide, parts[1], parts[0])
+	case e.Op == expr.Avg:
+		parts[1] = expr.New(expr.Div, cast(parts[1], arrow.PrimitiveTypes.Float64), parts[0])
+	}
+	return expr.New(expr.Case, expr.New(expr.Gt, parts[0], expr.Num("0")), parts[1], expr.Lit(expr.Null, ""))
+}
+
+// findPartial returns the index of a partial aggregate, or -1. The view and the query may come from different ports.
+func (r *rollup) findPartial(partial *expr.Expr) int {
+	if i := indexOf(r.partials, partial); i >= 0 {
+		return i
+	}
+	native := func(e *expr.Expr) *expr.Expr { return expr.Rewrite(e, r.nativeProduct) }
+	return indexOf(eval.Convert(r.partials, native), native(partial))
+}
+
+// nativeProduct returns a product of the PostgreSQL port as x * y if that has the same values, and otherwise e.
+func (r *rollup) nativeProduct(e *expr.Expr) *expr.Expr {
+	if e.Op != expr.Call || e.Name != pgmath.Multiply {
+		return e
+	}
+	product := expr.New(expr.Mul, e.Args...)
+	own := r.typeInSource(e)
+	native := r.typeInSource(product)
+	if own == nil || native == nil || own.ID() != native.ID() || eval.ScaleOf(own) != eval.ScaleOf(native) {
+		return e
+	}
+	return product
+}
+
+// typeInSource returns the type of an expression over the source's columns, or nil if it needs more than those.
+func (r *rollup) typeInSource(e *expr.Expr) arrow.DataType {
+	columns := r.plan.Snapshot().Schema
+	b := eval.Binder{Column: func(name string) (*eval.ColNode, error) {
+		i := columns.Index(name)
+		if i < 0 {
+			return nil, errNeedsAllRows
+		}
+		return &eval.ColNode{T: columns.Fields[i].Type}, nil
+	}}
+	n, err := b.Bind(e)
+	if err != nil {
+		return nil
+	}
+	return n.Typ()
 }
 
 // aggregateOfKeys translates a count, a minimum or a maximum of an expression of the keys, such as count(1). Otherwise

@@ -37,7 +37,7 @@ func partialsOf(e *expr.Expr) []*expr.Expr {
 	case e.Distinct:
 	case e.Op == expr.Count:
 		return []*expr.Expr{e}
-	case e.Op == expr.Sum, e.Op == expr.Avg:
+	case e.Op.Native() == expr.Sum, e.Op.Native() == expr.Avg:
 		return []*expr.Expr{expr.New(expr.Count, x), expr.New(expr.Sum, x)}
 	case e.Op == expr.CountIf:
 		return []*expr.Expr{expr.New(expr.Count, x), e}
@@ -207,30 +207,6 @@ func (s *state) merged() expr.Query {
 	}
 	q.Having = s.exists()
 	return q
-}
-
-// aggregate returns an aggregate over the source as an expression over state rows, or nil.
-func (s *state) aggregate(e *expr.Expr) *expr.Expr {
-	var parts []*expr.Expr
-	for _, partial := range partialsOf(e) {
-		i := indexOf(s.partials, partial)
-		if i < 0 {
-			return nil
-		}
-		parts = append(parts, s.combined(i))
-	}
-
-	switch {
-	case parts == nil:
-		return nil
-	case e.Op == expr.Count:
-		return call("coalesce", parts[0], expr.Num("0"))
-	case len(parts) == 1:
-		return parts[0]
-	case e.Op == expr.Avg:
-		parts[1] = expr.New(expr.Div, cast(parts[1], arrow.PrimitiveTypes.Float64), parts[0])
-	}
-	return expr.New(expr.Case, expr.New(expr.Gt, parts[0], expr.Num("0")), parts[1], expr.Lit(expr.Null, ""))
 }
 
 func cast(e *expr.Expr, to arrow.DataType) *expr.Expr {

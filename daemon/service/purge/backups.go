@@ -82,6 +82,9 @@ func (w *vaultWork) rewriteBackups(ctx context.Context) error {
 	if err := r.addBucketTables(ctx); err != nil {
 		return err
 	}
+	if err := f.collectRenamed(ctx); err != nil { // the cluster may no longer have these objects
+		return err
+	}
 	if err := w.EachBackup(ctx, func(b *backup.Backup) error { return r.rewrite(ctx, b) }); err != nil {
 		return err
 	}

@@ -15,7 +15,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-
+	"github.com/tarnlake/tarn/api/convert"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -47,16 +48,29 @@ type opener func(context.Context, *catalog.Segment) (r *format.Reader, file io.C
 // finder finds the rows of a purge in segments. It is not safe for concurrent use.
 type finder struct {
 	*catalog.Erasure
-	values *valueSet
-	typ    arrow.DataType
-	view   *catalog.State // for the schema registry
-	tables []table
-	used   map[usedKey]*roaring64.Bitmap // see finder.usedBy
+	values  *valueSet
+	typ     arrow.DataType
+	view    *catalog.State // for the schema registry
+	tables  []table
+	used    map[usedKey]*roaring64.Bitmap // see finder.usedBy
+	renamed map[int64][]catalog.Renamed   // by content id
 }
 
 func newFinder(view *catalog.State, e *catalog.Erasure, tables []table) (*finder, error) {
 	typ, err := schema.ParseArrowText(e.Type)
-	return &finder{e, newValueSet(e), typ, view, tables, map[usedKey]*roaring64.Bitmap{}}, err
+	f := &finder{
+		Erasure: e,
+		values:  newValueSet(e),
+		typ:     typ,
+		view:    view,
+		tables:  tables,
+		used:    map[usedKey]*roaring64.Bitmap{},
+		renamed: map[int64][]catalog.Renamed{},
+	}
+	for _, r := range e.Renamed {
+		f.addRenamed(r)
+	}
+	return f, err
 }
 
 // rowsOf returns the row numbers of a segment that the purge erases, including deleted rows.
@@ -87,7 +101,10 @@ func (f *finder) rowsIn(ctx context.Context, t table, r *format.Reader) (rows *r
 			}
 		}
 	}
-	return rows, err
+	if err != nil {
+		return rows, err
+	}
+	return rows, f.findEarlierKeys(ctx, t, r, rows)
 }
 
 // eachBlock calls do with some columns of each block, and the number of its first row.
@@ -125,7 +142,7 @@ func (f *finder) findValues(ctx context.Context, t table, r *format.Reader, fiel
 			if arrow.TypeEqual(values.DataType(), to) || schema.Converts(values.DataType(), to) == schema.NoValues {
 				continue
 			}
-			if converted, err := schema.Convert(memory.DefaultAllocator, values, to); err == nil {
+			if converted, err := convert.Widen(memory.DefaultAllocator, values, to); err == nil {
 				// otherwise no version has shown them so
 				values = converted
 				f.values.each(values, add)
@@ -174,7 +191,7 @@ func (f *finder) decoderConfig(t table) decode.Config {
 		Schemas:      registry.Schemas(f.view, topic),
 	}
 	for _, name := range t.Names {
-		c.FormerNames[strings.ToLower(name)] = f.Column
+		c.FormerNames[ident.Fold(name)] = f.Column
 	}
 	if t.IsKey {
 		c.PrimaryKey = []string{f.Column}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"github.com/tarnlake/tarn/tiering/vault"
 	"iter"
 	"maps"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/service/backup"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/tiering/vault"
 )
 
 // inspection collects the manual steps for a catalog state, or for the backups of a vault.

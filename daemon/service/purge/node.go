@@ -106,7 +106,7 @@ func (s *Service) cleanNode(p *catalog.Purge, r *run) error {
 		s.Engine.Places.Reads.Forget(t.Table)
 	}
 	manifests, err := s.Engine.EraseManifests(nil)
-	if err := errors.Join(err, s.SaveReads(), s.Engine.Readers.ClearBlocks()); err != nil {
+	if err := errors.Join(err, s.SaveReads(), s.RemoveOldCatalogs(), s.Engine.Readers.ClearBlocks()); err != nil {
 		return err
 	}
 	return r.awaitRemoval(s.Node, manifests, errManifestsInUse)

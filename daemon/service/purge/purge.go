@@ -30,6 +30,8 @@ type Config struct {
 
 	// SaveReads writes the node's partition read counts to their file.
 	SaveReads func() error
+
+	RemoveOldCatalogs func() error // deletes the catalogs that recoveries have replaced
 }
 
 // Service starts purges, and runs this node's part of them. It is safe for concurrent use.

@@ -272,7 +272,7 @@ func (s *Service) rebuildViews(
 			return nil, err
 		default: // its message may quote a value
 			problem := fmt.Sprintf("the view cannot be computed; "+
-				"fix the error of REFRESH MATERIALIZED VIEW %s, or drop the view; then purge again", name)
+				"fix the error of REFRESH MATERIALIZED VIEW %s, or drop the view; then purge again", wire.SQLName(name))
 			c := &catalog.NotePurge{
 				ID:      p.ID,
 				Index:   p.Index,

@@ -12,18 +12,16 @@ import (
 	"math/big"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
-	"github.com/tarnlake/tarn/daemon/sql/assign"
 )
 
 type valueHash = [catalog.HashBytes]byte
@@ -131,7 +129,7 @@ func (s *Service) erasure(ctx context.Context, req wire.Purge) (view *catalog.St
 		Key:     []byte(rand.Text()),
 		Targets: []catalog.Target{{Table: t.ID}},
 
-		IsNumber:       assign.IsNumber(column.Type),
+		IsNumber:       convert.IsNumber(column.Type),
 		FormerNames:    view.TableStore.Provenance(t.ID).FormerNames,
 		Time:           s.Engine.Catalog.Now().UTC(),
 		DiscardUploads: req.DiscardUploads,
@@ -141,7 +139,12 @@ func (s *Service) erasure(ctx context.Context, req wire.Purge) (view *catalog.St
 			e.Names = slices.Compact(append(e.Names, t.Schemas[id].Fields[i].Name))
 		}
 	}
-	err = hashValues(&e, req.Values, column.Type)
+	if err := hashValues(&e, req.Values, column.Type); err != nil {
+		return nil, e, err
+	}
+	if t.Kind == wire.KindBucket {
+		e.Renamed, err = s.renamedIn(ctx, view, e)
+	}
 	return view, e, err
 }
 
@@ -162,7 +165,7 @@ func tableOf(view *catalog.State, name string) (*catalog.Snapshot, error) {
 	case t.Parent != 0:
 		parent := t.Traits().ParentName(t.Name)
 		return nil, fault.Errorf(fault.InvalidArgument, "table %q is purged together with table %q", name, parent).
-			WithHint("tarn table purge %s", parent)
+			WithHint("tarn table purge %s", fault.ShellWord(parent))
 	case match == catalog.MatchNone || t.Name == wire.BucketTable(wire.UploadsBucket):
 		return nil, fault.Errorf(fault.Unsupported, "system table %q cannot be purged", name)
 	case match == catalog.MatchView:
@@ -191,7 +194,7 @@ func columnOf(t *catalog.Snapshot, name string) (f schema.Field, _ error) {
 	case f.ID == 0:
 		return f, fault.Errorf(fault.InvalidArgument, "table %q has no column %q%s",
 			t.Name, name, fault.DidYouMean(name, names)).
-			WithHint("tarn table describe %s", t.Name)
+			WithHint("tarn table describe %s", fault.ShellWord(t.Name))
 	case t.Kind == wire.KindBucket && name != "key":
 		return f, fault.Errorf(fault.InvalidArgument, "objects are purged by key, not by column %q", name).
 			WithHint("--column key")
@@ -208,10 +211,11 @@ func hashValues(e *catalog.Erasure, values []string, to arrow.DataType) error {
 	set := newValueSet(e)
 	var hashes [][]byte
 	lengths := map[int]bool{}
+	literal := convert.Rules{Mode: convert.Assign, Dialect: convert.DuckDB}
 	for i, value := range values {
 		b := array.NewStringBuilder(memory.DefaultAllocator)
 		b.Append(value)
-		typed, err := assign.To(b.NewArray(), to, time.UTC)
+		typed, err := literal.Array(memory.DefaultAllocator, b.NewArray(), to)
 		if err != nil || typed.IsNull(0) || isRounded(value, typed) {
 			return fault.Errorf(fault.InvalidArgument,
 				"value %d is not a valid %s, the type of column %q; nothing was purged",
@@ -232,7 +236,7 @@ func hashValues(e *catalog.Erasure, values []string, to arrow.DataType) error {
 
 // isRounded reports whether the conversion of a text to a number has changed it, so that it would select other rows.
 func isRounded(text string, typed arrow.Array) bool {
-	if !assign.IsNumber(typed.DataType()) {
+	if !convert.IsNumber(typed.DataType()) {
 		return false
 	}
 	given, ok := new(big.Rat).SetString(strings.TrimSpace(text))

@@ -228,7 +228,12 @@ func (w *vaultWork) eraseFiles(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := w.Erase(func(f vault.Ref) bool { return erased[f] }); err != nil {
+	err = w.Erase(func(f vault.Ref) bool { return erased[f] })
+	if errors.Is(err, vault.ErrWrongBytes) {
+		return fault.Errorf(fault.Corrupt, "%w", err).
+			WithHint("tarn backup verify VAULT; tarn backup create VAULT; then prune the backups that stay damaged")
+	}
+	if err != nil {
 		return err
 	}
 	w.readers[""] = vaultcopy.NewReader(w.Engine.Keys, w.Vault.Vault) // the files have moved

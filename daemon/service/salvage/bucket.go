@@ -3,7 +3,10 @@ package salvage
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
@@ -41,43 +44,74 @@ func (s *salvager) tablesOf(b laterBucket) (all []catalog.LaterTable) {
 	return all
 }
 
-// prepare creates a bucket that the recovered state lacks. It refuses an older bucket with the same name, because their
-// ids would collide.
-func (s *salvager) prepare(ctx context.Context, b laterBucket, all []catalog.LaterTable) error {
+// checkBucket refuses a dropped bucket, and an older bucket with the same name, because their ids would collide.
+func (s *salvager) checkBucket(b laterBucket, all []catalog.LaterTable) error {
 	t, missing := s.view.Table(b.table)
 	_, dropped := s.view.TableByID(s.later.TableID)
 	isLast := slices.ContainsFunc(all, func(t catalog.LaterTable) bool { return t.ID == s.later.ID })
 	switch {
 	case (!b.isNew && dropped != nil) || s.view.TableStore.IsDropped(s.later.TableID):
 		return fault.Errorf(fault.TableNotFound, "table %q was dropped", b.table).
-			WithHint("tarn table undrop %s", b.table)
+			WithHint("tarn table undrop %s", fault.ShellWord(b.table))
 	case !isLast || (b.isNew && missing == nil && t.Created.Before(s.view.Recovery().Time)):
 		return fault.Errorf(fault.Conflict, "the later rows of table %q belong to another bucket with the name %q",
 			s.later.Table, wire.BucketOf(b.table)).
 			WithHint(
 				"the bucket was dropped and created again; drop the recovered bucket first, or copy the rows with --as",
 			)
-	case missing == nil:
-		return nil
 	}
-	create := wire.CreateTable{Name: b.table, Options: wire.TableOptions{Bucket: &wire.BucketOptions{}}}
-	return s.engine.Must(ctx, catalog.Command{Change: &catalog.CreateTable{CreateTable: create}})
+	return nil
 }
 
 // loadBucket loads the later rows of all tables of a bucket, because an object needs its chunks.
-func (s *salvager) loadBucket(ctx context.Context, b laterBucket) (done wire.LoadedRows, err error) {
+func (s *salvager) loadBucket(ctx context.Context, b laterBucket) (wire.LoadedRows, error) {
 	all := s.tablesOf(b)
-	err = s.prepare(ctx, b, all)
-	done = wire.LoadedRows{Table: b.table, IsBucket: true}
-	if err == nil {
-		done.Rows, done.Skipped, err = s.buckets.Recover(ctx, wire.BucketOf(b.table), s.segmentsOf(all))
+	if err := s.checkBucket(b, all); err != nil {
+		return wire.LoadedRows{}, err
+	}
+	done, err := s.loadObjects(ctx, b, all)
+	if err != nil {
+		return done, err
 	}
 	for _, t := range all {
-		if err == nil {
-			err = s.engine.Must(ctx, catalog.Command{Change: &catalog.MarkLaterRowsLoaded{ID: t.ID}})
+		if err := s.engine.Must(ctx, catalog.Command{Change: &catalog.MarkLaterRowsLoaded{ID: t.ID}}); err != nil {
+			return done, err
 		}
 	}
+	return done, nil
+}
+
+// loadObjects creates a missing bucket with its objects. The missing objects of an existing bucket get a separate
+// bucket, because any of them may have been deleted.
+func (s *salvager) loadObjects(
+	ctx context.Context, b laterBucket, all []catalog.LaterTable,
+) (done wire.LoadedRows, err error) {
+	done = wire.LoadedRows{Table: b.table, IsBucket: true}
+	origin := wire.BucketOf(b.table)
+	later := s.segmentsOf(all)
+	if _, missing := s.view.Table(b.table); missing == nil {
+		if len(later.Versions) == 0 {
+			return done, nil
+		}
+		done.Origin = origin
+		done.Table = wire.BucketTable(separateBucket(origin, all[len(all)-1].ID))
+	}
+
+	if _, missing := s.view.Table(done.Table); missing != nil {
+		create := wire.CreateTable{Name: done.Table, Options: wire.TableOptions{Bucket: &wire.BucketOptions{}}}
+		if err := s.engine.Must(ctx, catalog.Command{Change: &catalog.CreateTable{CreateTable: create}}); err != nil {
+			return done, err
+		}
+	}
+	done.Rows, done.Skipped, err = s.buckets.Recover(ctx, origin, wire.BucketOf(done.Table), later)
 	return done, err
+}
+
+// separateBucket returns a name such as photos-later-9f86d081. A repeated load finds it again, but no user can guess
+// it and create the bucket first. It has no dots, so the grants of no existing schema apply.
+func separateBucket(origin, laterID string) string {
+	hash := sha256.Sum256([]byte(laterID))
+	return fmt.Sprintf("%.40s-later-%x", strings.ReplaceAll(origin, ".", "-"), hash[:4])
 }
 
 // segmentsOf returns the segments of objects, versions and chunks that are not loaded yet. It omits unfinished

@@ -40,13 +40,24 @@ func newReader(
 	return r
 }
 
+// open returns a reader that keeps no file open.
 func (r *reader) open(_ context.Context, seg *catalog.Segment) (*format.Reader, error) {
+	first, err := r.openFile(seg)
+	if err != nil {
+		return nil, err
+	}
+	f := shards.Share(first, func() (*shards.Segment, error) { return r.openFile(seg) })
+	defer f.Release()
+	return shards.OpenReader(r.shards.Keys, seg.ID, f, f.Size())
+}
+
+func (r *reader) openFile(seg *catalog.Segment) (*shards.Segment, error) {
 	f, err := r.shards.OpenAt(r.view, r.stripes[seg.ID].Locate(seg.ID), nil)
 	if err != nil {
 		return nil, fault.Errorf(fault.Unavailable, "segment %s: %w", seg.ID, err).
 			WithHint("attach the disks that the recovery had: tarn disk list")
 	}
-	return shards.OpenReader(r.shards.Keys, seg.ID, f, f.Size())
+	return f, nil
 }
 
 // copy writes the live rows of a segment to a load.

@@ -2,7 +2,7 @@
 // recovered state. They take the path of an ordinary load, which checks types, constraints and primary keys, and
 // commits once.
 //
-// They never go into an existing table. The disks do not show all deletes, so deleted rows could come back.
+// They never go into an existing table or bucket. The disks do not show all deletes, so deleted rows could come back.
 package salvage
 
 import (
@@ -116,7 +116,7 @@ func (s *salvager) tableExists() bool {
 func (s *salvager) createTable(ctx context.Context) (wire.LoadedRows, error) {
 	if s.later.Version != 0 || s.view.TableStore.IsDropped(s.later.TableID) {
 		return wire.LoadedRows{}, fault.Errorf(fault.TableNotFound, "table %q was dropped", s.later.Table).
-			WithHint("tarn recover rows --table %s --as NAME", s.later.Table)
+			WithHint("tarn recover rows --table %s --as NAME", fault.ShellWord(s.later.Table))
 	}
 
 	create := s.later.Definition

@@ -142,7 +142,7 @@ func (r *replay) checkDirectWrites(ctx context.Context, t *Topic) error {
 		"the replay would overwrite changes to the same keys", t.Source.Name, written.Format(time.RFC3339),
 		fault.Count(int(rows[0][0]), "record")).
 		WithHint("delete the obsolete records from %s, then run: tarn topic replay %s --overwrite",
-			t.Rejects().Name, t.Source.Name)
+			t.Rejects().Name, fault.ShellWord(t.Source.Name))
 }
 
 // apply replays the records before next, unless that could undo a later record.

@@ -35,7 +35,7 @@ type expected struct {
 	epoch    int16
 	sequence int32
 	isKnown  bool // the partition has a record of the producer
-	isExact  bool // no later record of the producer can have been deleted
+	isExact  bool // no later record of the producer can have been deleted or lost
 }
 
 // isRetry reports whether a batch precedes the expected batch. The error is for a batch that neither precedes nor
@@ -75,17 +75,21 @@ func (p *producer) expects(partition int32) expected {
 // loadProducer finds a producer's last record in each partition.
 func (s *Service) loadProducer(ctx context.Context, t *Topic, id int64) (*producer, error) {
 	last := func(column *expr.Expr) *expr.Expr { return expr.New(expr.ArgMax, column, offsetColumn) }
-	rows, err := s.Numbers(
-		access.Trusted(ctx),
-		byPartition(t.Table, stream.Compare(producerColumn, expr.Eq, id), last(epochColumn), last(sequenceColumn)),
-	)
-	p := &producer{partitions: map[int32]expected{}, isExact: !t.hasDeletedSince(time.UnixMilli(id >> counterBits))}
+	query := byPartition(t.Table, stream.Compare(producerColumn, expr.Eq, id),
+		last(epochColumn), last(sequenceColumn), expr.New(expr.Max, offsetColumn))
+	rows, err := s.Numbers(access.Trusted(ctx), query)
+
+	started := time.UnixMilli(id >> counterBits)
+	isComplete := !t.hasDeletedSince(started)
+	floor := t.Floor() // the time of the last restore, which may have lost records of an older producer
+	isNewerThanFloor := floor == 0 || started.After(time.UnixMicro(floor))
+	p := &producer{partitions: map[int32]expected{}, isExact: isComplete && isNewerThanFloor}
 	for _, row := range rows {
 		p.partitions[int32(row[0])] = expected{
 			epoch:    int16(row[1]),
 			sequence: addSequence(int32(row[2]), 1),
 			isKnown:  true,
-			isExact:  p.isExact,
+			isExact:  isComplete && row[3] >= floor,
 		}
 	}
 	return p, err

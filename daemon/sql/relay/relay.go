@@ -40,7 +40,12 @@ type request struct {
 	Session wire.SessionKey `json:"session,omitempty"` // of the caller
 	Schema  bool            `json:"schema,omitempty"`  // returns only the result schema
 	Probe   bool            `json:"probe,omitempty"`   // only checks that tarn-sqld is installed
+
+	NeedsSnapshot bool `json:"needs_snapshot,omitempty"` // see QueryInSnapshot
 }
+
+// InSnapshot calls run in a new read-only transaction of a user, which also applies to the scans of tarn-sqld.
+type InSnapshot func(ctx context.Context, user string, run func(context.Context) error) error
 
 // Find returns the node whose tarn-sqld can run a statement. "" is this node. ok is false if there is none.
 func (r *Relay) Find(ctx context.Context) (node string, ok bool) {
@@ -83,8 +88,19 @@ func (r *Relay) Query(
 	if node == "" {
 		return r.query(ctx, caller, statement, out)
 	}
+	return r.askForRows(ctx, node, request{Statement: statement, Caller: caller}, out)
+}
 
-	for frame, err := range r.ask(ctx, node, request{Statement: statement, Caller: caller}) {
+// QueryInSnapshot is Query for another node, on which all scans of the statement then read the same catalog state.
+func (r *Relay) QueryInSnapshot(
+	ctx context.Context, node string, statement wire.Forwarded, out func(*flight.FlightData) error,
+) error {
+	caller, _ := auth.PrincipalOf(ctx)
+	return r.askForRows(ctx, node, request{Statement: statement, Caller: caller, NeedsSnapshot: true}, out)
+}
+
+func (r *Relay) askForRows(ctx context.Context, node string, q request, out func(*flight.FlightData) error) error {
+	for frame, err := range r.ask(ctx, node, q) {
 		if err != nil {
 			return err
 		}
@@ -125,7 +141,7 @@ func (r *Relay) ask(ctx context.Context, node string, q request) iter.Seq2[[]byt
 }
 
 // Answer serves a request that another node has relayed to this node's tarn-sqld.
-func (r *Relay) Answer(ctx context.Context, text []byte, send func([]byte) error) error {
+func (r *Relay) Answer(ctx context.Context, text []byte, inSnapshot InSnapshot, send func([]byte) error) error {
 	var q request
 	if err := json.Unmarshal(text, &q); err != nil {
 		return fault.Errorf(fault.InvalidArgument, "invalid relayed statement: %w", err)
@@ -145,13 +161,19 @@ func (r *Relay) Answer(ctx context.Context, text []byte, send func([]byte) error
 		return send(found)
 	}
 
-	return r.query(ctx, q.Caller, q.Statement, func(m *flight.FlightData) error {
-		frame, err := proto.Marshal(m)
-		if err != nil {
-			return err
-		}
-		return send(frame)
-	})
+	run := func(ctx context.Context) error {
+		return r.query(ctx, q.Caller, q.Statement, func(m *flight.FlightData) error {
+			frame, err := proto.Marshal(m)
+			if err != nil {
+				return err
+			}
+			return send(frame)
+		})
+	}
+	if q.NeedsSnapshot {
+		return inSnapshot(ctx, q.Caller.User(), run)
+	}
+	return run(ctx)
 }
 
 // query runs a statement in the tarn-sqld of this node.

@@ -28,7 +28,7 @@ func TestFind(t *testing.T) {
 			asked += node
 			other := map[bool]*Relay{true: with, false: without}[strings.Contains(step.installed, node)]
 			return func(yield func([]byte, error) bool) {
-				if err := other.Answer(ctx, request, nil); err != nil {
+				if err := other.Answer(ctx, request, nil, nil); err != nil {
 					yield(nil, err)
 				}
 			}

@@ -70,8 +70,10 @@ func (p *process) run(started chan<- error) {
 
 	var served sync.WaitGroup
 	defer served.Wait()
-	defer serves.Close()
-	served.Go(func() { p.cfg.Serve(inherit.Listener(serves)) })
+	for _, conn := range serves {
+		defer conn.Close()
+		served.Go(func() { p.cfg.Serve(inherit.Listener(conn)) })
+	}
 
 	pid := p.cmd.Process.Pid
 	supervise.Sacrifice(pid)
@@ -91,32 +93,40 @@ func (p *process) run(started chan<- error) {
 	close(p.ended)
 }
 
-// start starts tarn-sqld with two connections: one for calls to it, and one for its calls to the node.
-func (p *process) start(spillDir string) (calls *grpc.ClientConn, serves net.Conn, err error) {
-	toChild, served, err := inherit.Pair()
-	if err != nil {
-		return nil, nil, err
-	}
-	defer served.Close()
+// maxNodeSockets limits the connections on which tarn-sqld calls the node. A large scan has a stream on each.
+const maxNodeSockets = 4
 
-	serves, called, err := inherit.Pair()
-	if err != nil {
-		toChild.Close()
-		return nil, nil, err
-	}
-	defer called.Close()
+// start starts tarn-sqld with one connection for calls to it, and several for its calls to the node.
+func (p *process) start(spillDir string) (calls *grpc.ClientConn, serves []net.Conn, err error) {
+	var ours []net.Conn
+	defer func() {
+		if err != nil {
+			for _, conn := range ours {
+				conn.Close()
+			}
+		}
+	}()
 
-	calls, err = dial(toChild)
-	if err == nil {
-		err = p.exec(spillDir, served, called)
+	var theirs []*os.File
+	for range 1 + min(cpu.Count(), maxNodeSockets) {
+		conn, file, err := inherit.Pair()
+		if err != nil {
+			return nil, nil, err
+		}
+		defer file.Close()
+		ours = append(ours, conn)
+		theirs = append(theirs, file)
 	}
+
+	calls, err = dial(ours[0])
 	if err != nil {
-		toChild.Close()
-		serves.Close()
 		return nil, nil, err
 	}
-	calls.Connect() // so that closing calls closes toChild
-	return calls, serves, nil
+	if err := p.exec(spillDir, theirs...); err != nil {
+		return nil, nil, err
+	}
+	calls.Connect() // so that closing calls closes its connection
+	return calls, ours[1:], nil
 }
 
 // exec starts the program with the given files, followed by its Landlock ruleset.
@@ -135,6 +145,7 @@ func (p *process) exec(spillDir string, files ...*os.File) error {
 	p.cmd.Env = []string{ // a minimal environment, without tokens or addresses
 		"PATH=" + os.Getenv("PATH"),
 		fmt.Sprintf("GOMAXPROCS=%d", cpu.Count()), // it may use as many processors as the node
+		fmt.Sprintf("TARN_NODE_SOCKETS=%d", len(files)-1),
 		// planning frees many small objects; saves 2 to 8 ms in TPC-H queries
 		"GLIBC_TUNABLES=glibc.malloc.tcache_count=256:glibc.malloc.mxfast=0",
 	}
@@ -229,7 +240,7 @@ func (p *process) explain(err error) error {
 	if strings.Contains(p.reason(), "duckdb::OutOfMemoryException") { // thrown where DuckDB does not catch it
 		return fault.Errorf(fault.LimitExceeded, "tarn-sqld ended because a statement needs too much memory").
 			WithState(fault.OutOfMemory).
-			WithHint("select fewer rows or columns, or raise --sqld-memory of the node")
+			WithHint("select fewer rows or columns, or raise --memory-limit of the node, up to half of the machine")
 	}
 	return fault.Errorf(fault.Internal, "tarn-sqld ended unexpectedly while running this statement (%s)", p.reason()).
 		WithHint(
@@ -249,14 +260,19 @@ func dial(conn net.Conn) (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///tarn-sqld",
 		grpc.WithContextDialer(take),
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		// With fixed windows, gRPC sends no ping after each message to measure the connection.
+		grpc.WithInitialWindowSize(windowBytes), grpc.WithInitialConnWindowSize(wire.ReadAhead),
 		grpc.WithIdleTimeout(0), // there is no second connection
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: startTimeout}),
+		grpc.WithConnectParams(grpc.ConnectParams{
+			Backoff:           backoff.DefaultConfig,
+			MinConnectTimeout: inherit.HandshakeTimeout,
+		}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage), grpc.ForceCodecV2(wire.Codec())),
 	)
 }
 
-// startTimeout limits the start of tarn-sqld. On an overloaded machine, it exceeds gRPC's default of 20 seconds.
-const startTimeout = 5 * time.Minute
+// windowBytes is how much of a result tarn-sqld may send before the node reads it.
+const windowBytes = 1 << 20
 
 // maxMessage is the maximum message size from tarn-sqld, as in package client. Only a single large row can reach it.
 const maxMessage = 256 << 20

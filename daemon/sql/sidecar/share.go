@@ -7,7 +7,7 @@ import (
 )
 
 // A user's process has a share of the memory while it runs statements. A share never shrinks under a running statement,
-// and all shares together never exceed the total. With 1 GiB:
+// and all shares together exceed the total only by the smallest shares of views' owners. With 1 GiB:
 //
 //	ana starts a join      896 MiB   all but the reserve, because she is alone
 //	ben starts a query      64 MiB   from the reserve, and so does cleo
@@ -48,6 +48,7 @@ type ticket struct {
 	user      string
 	demand    demand
 	nested    bool  // a running statement of the user waits for this one
+	isView    bool  // a running statement of another user waits for this query of a view
 	overdraws bool  // see wire.Forwarded.OverdraftBytes
 	share     int64 // bytes; set on admission
 	admitted  chan struct{}
@@ -138,6 +139,8 @@ func (s *scheduler) offer(t *ticket, ahead []*ticket) int64 {
 		return max(own.share, s.fair(t.user, free))
 	case own.stalled > 0 || (t.nested && own.running > 0): // waiting could deadlock
 		return own.share
+	case t.isView: // its readers may have all the memory
+		return max(own.share, s.small)
 	case s.mayUseReserve(t) && fitsReserve && !slices.ContainsFunc(ahead, s.mayUseReserve):
 		return s.small // delays nobody, because a full share leaves the reserve
 	}

@@ -83,3 +83,15 @@ func TestSharesAreBounded(t *testing.T) {
 		}
 	}
 }
+
+func TestViewDoesNotWaitForItsReaders(t *testing.T) {
+	s := newScheduler(1<<30, true)
+	for _, reader := range []string{"ana", "ben", "cleo"} {
+		s.enqueue(&ticket{user: reader, demand: fairShare})
+	}
+	view := &ticket{user: "owner", demand: fairShare, nested: true, isView: true}
+	s.enqueue(view)
+	if view.share != minShare {
+		t.Errorf("the view has a share of %d bytes; want %d", view.share, minShare)
+	}
+}

@@ -136,17 +136,23 @@ func (s *Sidecar) run(ctx context.Context, user auth.Principal, demand demand, f
 		user = auth.Principal{}
 	}
 
-	t := &ticket{
+	first := ticket{
 		user:   user.ID,
 		demand: demand,
 		nested: len(metadata.ValueFromIncomingContext(ctx, wire.DelegateHeader)) > 0,
+		isView: user.Via == auth.ViaView && auth.IsDelegated(ctx),
 	}
+	t := new(first)
 	final, err := s.attempt(ctx, user, t, f)
+
+	retry := first
+	retry.demand = fullShare
 	if !final && t.share < s.scheduler.full && fault.IsCode(err, fault.LimitExceeded) {
-		final, err = s.attempt(ctx, user, &ticket{user: t.user, demand: fullShare, nested: t.nested}, f)
+		final, err = s.attempt(ctx, user, new(retry), f)
 	}
 	if !final && isOutOfMemory(err) {
-		_, err = s.attempt(ctx, user, &ticket{user: t.user, demand: fullShare, nested: t.nested, overdraws: true}, f)
+		retry.overdraws = true
+		_, err = s.attempt(ctx, user, &retry, f)
 	}
 	return err
 }
@@ -156,7 +162,7 @@ func (s *Sidecar) attempt(ctx context.Context, user auth.Principal, t *ticket, f
 	if err := s.scheduler.admit(ctx, t); err != nil {
 		return true, fault.Errorf(fault.FromError(err).Code,
 			"the statement was waiting for tarn-sqld memory that is in use by other users: %w", err).
-			WithHint("try again later, or raise --sqld-memory of the node")
+			WithHint("try again later, or raise --memory-limit of the node, up to half of the machine")
 	}
 	defer s.scheduler.release(t)
 

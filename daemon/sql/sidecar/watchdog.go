@@ -68,6 +68,7 @@ func (s *Sidecar) limitMemory(measure func(pid int) int64) {
 		s.stop(p,
 			fault.Errorf(fault.LimitExceeded, "tarn-sqld ended because a statement has values that need %d MiB of "+
 				"memory; the limit of the process is %d MiB",
-				used[p]>>20, p.share>>20).WithHint("compute smaller values, or raise --sqld-memory of the node"))
+				used[p]>>20, p.share>>20).
+				WithHint("compute smaller values, or raise --memory-limit of the node, up to half of the machine"))
 	}
 }

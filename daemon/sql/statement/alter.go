@@ -37,10 +37,10 @@ func (n *Node) alter(ctx context.Context, a *sql.Alter) error {
 	case a.View && missing == nil && t.Kind != wire.KindMaterializedView:
 		return fault.Errorf(fault.InvalidArgument, "%q is a table, not a view", a.Name).
 			WithHint("write TABLE instead of VIEW")
-	case isView && first.Column != nil:
-		return fault.Errorf(fault.Unsupported, "the columns of view %q cannot have comments, defaults or constraints",
+	case isView && first.Column != nil && !first.Column.IsComment():
+		return fault.Errorf(fault.Unsupported, "the columns of view %q cannot have defaults or constraints",
 			a.Name)
-	case len(a.Actions) == 1 && len(a.Actions[0].Changes) == 1 && !fills(first):
+	case len(a.Actions) == 1 && len(a.Actions[0].Changes) == 1 && !fills(first) && a.Actions[0].Identity == nil:
 		return n.runAction(ctx, a.Name, a.Actions[0])
 	}
 
@@ -72,8 +72,16 @@ func (n *Node) runAction(ctx context.Context, name string, a sql.Action) error {
 	t, err := access.Resolve(ctx, view, name, expr.At{}, access.Alter)
 	switch {
 	case err != nil: // Alter reports it, unless the name is a view or the statement is a retry
+	case a.Optional && a.Changes[0].AddIndex != nil:
+		if view.HasIndexName(t.ID, a.Changes[0].AddIndex.Name) {
+			return nil
+		}
 	case a.Optional && isDone(t, a.Changes[0]), hasType(t, a.Changes[0].Widen):
 		return nil
+	case a.Identity != nil:
+		if err := n.alterIdentity(ctx, t, a.Changes[0].Column.Name, *a.Identity); err != nil {
+			return err
+		}
 	case a.AddsKey && len(t.Options.PrimaryKey) > 0:
 		return fault.Errorf(fault.InvalidArgument, "table %q already has the primary key (%s)",
 			t.Name, strings.Join(t.Options.PrimaryKey, ", ")).
@@ -82,6 +90,9 @@ func (n *Node) runAction(ctx context.Context, name string, a sql.Action) error {
 
 	for _, change := range a.Changes {
 		change.Name = name
+		if change.AddForeignKey != nil || (change.AddIndex != nil && change.AddIndex.IsUnique) {
+			n.warnUnenforced(name)
+		}
 		if err := n.runChange(ctx, t, change); err != nil {
 			return err
 		}
@@ -114,7 +125,11 @@ func hasType(t *catalog.Snapshot, change *wire.Widen) bool {
 	}
 	i := t.Schema.Index(change.Column)
 	to, err := schema.ParseType(change.Type)
-	return i >= 0 && err == nil && schema.TypeText(t.Schema.Fields[i].Type) == schema.TypeText(to)
+	if i < 0 || err != nil {
+		return false
+	}
+	f := t.Schema.Fields[i]
+	return schema.TypeText(f.Type) == schema.TypeText(to) && f.Declared == change.Declared
 }
 
 // runChange applies one change to table t, which is nil for a view.
@@ -145,6 +160,7 @@ func (n *Node) fill(ctx context.Context, table string) error {
 	}
 	defer load.Abort()
 	load.KeepsKeys = true
+	load.Effect = &catalog.RowEffect{}
 	load.MarkUpdate()
 	if err := n.refill(ctx, load); err != nil {
 		return err
@@ -168,7 +184,7 @@ func (n *Node) refill(ctx context.Context, load *ingest.Load) error {
 		if err != nil {
 			return err
 		}
-		values, err := t.Schema.Fields[last].Defaults(mem, int(batch.NumRows()), n.now)
+		values, err := n.defaults(ctx, t.Schema.Fields[last], int(batch.NumRows()))
 		if err == nil {
 			err = load.Delete(batch.Column(0).(*array.Int64).Int64Values())
 		}

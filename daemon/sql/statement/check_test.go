@@ -30,7 +30,7 @@ func TestColumnLists(t *testing.T) {
 			set = append(set, sql.Assignment{Column: name})
 		}
 		fields, insertErr := targetColumns(orders, c.columns, len(c.columns))
-		_, updateErr := new(Node).planRows(orders, nil, set, nil)
+		_, updateErr := new(Node).planRows(t.Context(), orders, nil, set, nil)
 		for _, err := range []error{insertErr, updateErr} {
 			if (err == nil) != (c.want == "") || (err != nil && !fault.IsCode(err, c.want)) {
 				t.Errorf("%v: got %v; want code %q", c.columns, err, c.want)

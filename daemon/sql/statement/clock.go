@@ -13,8 +13,8 @@ import (
 
 // checkClocks rejects an unquoted current_date, or a relative, if a table of the statement has a column with that name.
 // In DuckDB it means the column, but sql.FreezeTime would replace it by the time of the statement.
-func (n *Node) checkClocks(ctx context.Context) error {
-	clocks, tables := sql.Clocks(n.Source.SQL)
+func (n *Node) checkClocks(ctx context.Context, c *sql.Change) error {
+	clocks, tables := c.Clocks()
 	if len(clocks) == 0 {
 		return nil
 	}
@@ -24,7 +24,7 @@ func (n *Node) checkClocks(ctx context.Context) error {
 		return err
 	}
 	for _, t := range tables {
-		table, err := access.Resolve(ctx, view, wire.JoinName(t.Schema, t.Name), expr.At{}, access.Describe)
+		table, err := access.Resolve(ctx, view, wire.JoinName(t.Schema(), t.Name()), expr.At{}, access.Describe)
 		for _, name := range clocks {
 			if err == nil && table.Schema.Index(name) >= 0 { // the statement reports an unknown table
 				return fault.Errorf(fault.InvalidArgument, "%s is ambiguous: table %q has a column with that name",

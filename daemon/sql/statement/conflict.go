@@ -25,14 +25,16 @@ type conflictUpdate struct {
 	readsExisting bool // the update needs more of the existing row than its key
 }
 
-func (n *Node) planUpdate(t *catalog.Snapshot, i *sql.Insert, set []sql.Assignment) (u *conflictUpdate, err error) {
-	u = &conflictUpdate{node: n, insert: i, needsQuery: !i.Conflict.Where.IsEmpty()}
+func (n *Node) planUpdate(
+	ctx context.Context, t *catalog.Snapshot, i *sql.Insert, set []sql.Assignment,
+) (u *conflictUpdate, err error) {
+	u = &conflictUpdate{node: n, insert: i, needsQuery: i.Conflict.Where != nil}
 	u.pair.Fields = slices.Clone(t.Schema.Fields)
 	for _, f := range t.Schema.Fields {
 		u.pair.Fields = append(u.pair.Fields, schema.Field{Name: sql.Excluded + f.Name, Type: f.Type})
 	}
 
-	u.plan, err = n.planRows(t, t.Schema.Fields, set, u.unchanged)
+	u.plan, err = n.planRows(ctx, t, t.Schema.Fields, set, u.unchanged)
 	if err == nil {
 		err = n.checkUpsert(t, set)
 	}
@@ -40,7 +42,7 @@ func (n *Node) planUpdate(t *catalog.Snapshot, i *sql.Insert, set []sql.Assignme
 		return nil, err
 	}
 	for _, e := range u.plan.computed {
-		at := u.pair.Index(e.Column(i.Alias))
+		at := u.pair.Index(sql.ColumnOf(e, i.Alias))
 		u.copied = append(u.copied, int32(at))
 		u.needsQuery = u.needsQuery || at < 0
 		u.readsExisting = u.readsExisting || at < len(t.Schema.Fields)

@@ -5,14 +5,14 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
-	"github.com/tarnlake/tarn/daemon/sql/assign"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // maxDefault limits the SQL text of a default, in bytes, because every segment file repeats it.
@@ -66,6 +66,9 @@ func (n *Node) bindDefault(ctx context.Context, f schema.Field) (schema.Default,
 	if !f.HasDefault() || f.Type == nil {
 		return schema.Default{}, nil
 	}
+	if f.HasSequence() || f.Default.Options != nil {
+		return n.bindSequence(ctx, f.Default)
+	}
 	if len(f.Default.SQL) > maxDefault {
 		return schema.Default{}, fault.Errorf(fault.LimitExceeded,
 			"the default of column %q has %d bytes; the limit is %d", f.Name, len(f.Default.SQL), maxDefault)
@@ -73,6 +76,10 @@ func (n *Node) bindDefault(ctx context.Context, f schema.Field) (schema.Default,
 	d, err := sql.ParseDefault(f.Default.SQL)
 	if err != nil || d.Function != "" {
 		return schema.Default{SQL: d.Function}, err
+	}
+	if d.Sequence != "" {
+		f, err := n.withNextval(ctx, f, d.Sequence)
+		return f.Default, err
 	}
 
 	value, err := n.defaultValue(ctx, d.Constant, f)
@@ -97,16 +104,20 @@ func (n *Node) bindDefault(ctx context.Context, f schema.Field) (schema.Default,
 }
 
 // defaultValue evaluates a column's constant default like a value of INSERT.
-func (n *Node) defaultValue(ctx context.Context, e sql.Expression, f schema.Field) (value arrow.Array, err error) {
-	if c := n.constantOf(e); c != nil {
-		value, err = n.evaluate(c, f.Type)
+func (n *Node) defaultValue(ctx context.Context, e syntax.Expr, f schema.Field) (value arrow.Array, err error) {
+	if c := n.evaluator().Constant(e); c != nil {
+		value, err = n.evaluator().Value(c, f.Type)
 	} else {
-		value, err = n.computeDefault(ctx, f.Default.SQL)
+		value, err = n.computeDefault(ctx, e)
 	}
 	if err != nil {
 		return nil, err
 	}
-	value, err = assign.To(value, f.Type, n.now.Location())
+	value, err = n.assignment().Array(mem, value, f.Type)
+	if err != nil {
+		return nil, err
+	}
+	value, err = convert.Fit(mem, value, f.Declared)
 	if err != nil {
 		return nil, err
 	}
@@ -114,8 +125,9 @@ func (n *Node) defaultValue(ctx context.Context, e sql.Expression, f schema.Fiel
 }
 
 // computeDefault evaluates a constant expression in tarn-sqld.
-func (n *Node) computeDefault(ctx context.Context, text string) (value arrow.Array, err error) {
-	request := inDuckDB(n.request("SELECT ("+text+"\n)"), "an expression in DEFAULT", "use a literal")
+func (n *Node) computeDefault(ctx context.Context, e syntax.Expr) (value arrow.Array, err error) {
+	query := syntax.NewQuery(&syntax.Select{Items: []*syntax.SelectItem{{X: e}}})
+	request := inDuckDB(n.request(syntax.Format(query)), "an expression in DEFAULT", "use a literal")
 	_, err = n.each(ctx, request, func(batch arrow.RecordBatch) (err error) {
 		if batch.NumRows() > 0 {
 			value, err = array.Concatenate(batch.Columns()[:1], mem)

@@ -44,7 +44,7 @@ func (n *Node) fetch(
 	if len(found.positions) != len(ids) {
 		return nil, fault.Errorf(fault.Archived, "%d of the conflicting rows of table %q cannot be read",
 			len(ids)-len(found.positions), t.Name).
-			WithHint("restore the archived rows: tarn tier restore %s --for 7d", t.Name)
+			WithHint("restore the archived rows: tarn tier restore %s --for 7d", fault.ShellWord(t.Name))
 	}
 	return found.gather(len(ids))
 }

@@ -2,41 +2,60 @@ package statement
 
 import (
 	"context"
+	"maps"
 	"slices"
 
-	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// createIndex runs CREATE INDEX, which adds columns to the table's lookup index. Of two concurrent statements, the
-// second may undo the first.
-func (n *Node) createIndex(ctx context.Context, i *sql.Index) error {
-	if i.Table == "" { // DROP INDEX IF EXISTS
+// dropIndexes runs DROP INDEX.
+func (n *Node) dropIndexes(ctx context.Context, d *sql.DropIndex) error {
+	return n.Atomically(access.ForDDL(ctx), func(ctx context.Context) error {
+		for _, name := range d.Names {
+			if err := n.dropIndex(ctx, d, name); err != nil {
+				return err
+			}
+		}
 		return nil
+	})
+}
+
+// dropIndex drops one index. It searches only the tables that the caller sees.
+func (n *Node) dropIndex(ctx context.Context, d *sql.DropIndex, name string) error {
+	drops := map[string][]wire.AlterTable{} // by the qualified name of the index
+	for _, t := range access.Tables(ctx, n.Ingester.Catalog.ViewIn(ctx), access.Describe) {
+		in, _ := wire.SplitName(t.Name)
+		for _, index := range (wire.TableInfo{Name: t.Name, Options: t.Options}).IndexNames() {
+			qualified := wire.JoinName(in, index)
+			drop := wire.AlterTable{Name: t.Name, DropIndex: index, Cascade: d.Cascade}
+			drops[qualified] = append(drops[qualified], drop)
+		}
 	}
-	view, err := n.Ingester.Catalog.Read(ctx)
-	if err != nil {
-		return err
-	}
-	t, err := access.Resolve(ctx, view, i.Table, expr.At{}, access.Alter)
+	stored, err := wire.ResolveName(name, slices.Sorted(maps.Keys(drops)))
 	if err != nil {
 		return err
 	}
 
-	indexed := slices.Clone(t.Options.Lookup)
-	for _, name := range i.Columns {
-		if at := t.Schema.Index(name); at >= 0 { // Alter rejects unknown columns
-			name = t.Schema.Fields[at].Name
-		}
-		if !slices.Contains(indexed, name) && !slices.Contains(t.Options.PrimaryKey, name) {
-			indexed = append(indexed, name)
-		}
+	if wasQuoted := n.Source.IsPostgreSQL() && ident.Fold(name) != name; wasQuoted {
+		stored = name
 	}
-	if len(indexed) == len(t.Options.Lookup) {
+	found := drops[stored]
+	switch {
+	case len(found) == 0 && d.IfExists:
 		return nil
+	case len(found) == 0:
+		return fault.Errorf(fault.InvalidArgument, "index %q does not exist", name).
+			WithState(fault.UndefinedObject).
+			WithHint("SHOW CREATE TABLE lists the indexes of a table")
+	case len(found) > 1: // one is a restored copy of the other
+		return fault.Errorf(fault.InvalidArgument, "tables %q and %q both have an index %q",
+			found[0].Name, found[1].Name, name).
+			WithHint("rename one of the tables, which gives its index a new name")
 	}
-	_, err = n.Alter(ctx, wire.AlterTable{Name: t.Name, Options: &wire.TableOptions{Lookup: indexed}})
+	_, err = n.Alter(ctx, found[0])
 	return err
 }

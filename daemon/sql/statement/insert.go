@@ -96,12 +96,13 @@ func (n *Node) insertValues(ctx context.Context, i *sql.Insert, sent wire.Sent) 
 // not depend on the time, and so are the defaults that it may use.
 func isRepeatable(t *catalog.Snapshot, i *sql.Insert) bool {
 	varies := func(f schema.Field) bool { return f.HasDefault() && f.Default.Value == "" }
-	if len(i.Rows[0]) < len(t.Schema.Fields) && slices.ContainsFunc(t.Schema.Fields, varies) {
+	usesDefaults := len(i.Rows[0]) < len(t.Schema.Fields) || i.Overriding != ""
+	if usesDefaults && slices.ContainsFunc(t.Schema.Fields, varies) {
 		return false
 	}
 	for _, e := range slices.Concat(i.Rows...) {
-		early, ok := e.Constant(time.Time{})
-		late, _ := e.Constant(time.Time{}.Add(25 * time.Hour))
+		early, ok := sql.ConstantOf(e, time.Time{})
+		late, _ := sql.ConstantOf(e, time.Time{}.Add(25*time.Hour))
 		if !ok || early != late {
 			return false
 		}
@@ -168,8 +169,16 @@ func (n *Node) eachProposed(
 	if err != nil {
 		return err
 	}
+	generated, err := n.generatedColumns(ctx, i, fields)
+	if err != nil {
+		return err
+	}
 	return n.withoutGenerated(result.each(n.inSlices(ctx, func(batch arrow.RecordBatch) error {
 		rows, err := n.assignRows(t, fields, batch)
+		if err != nil {
+			return err
+		}
+		rows, err = n.withGenerated(ctx, generated, rows)
 		if err != nil {
 			return err
 		}
@@ -180,7 +189,7 @@ func (n *Node) eachProposed(
 // inserted completes new rows, and evaluates RETURNING for them. Omitted columns without a default are added only for
 // RETURNING.
 func (n *Node) inserted(ctx context.Context, t *catalog.Snapshot, rows arrow.RecordBatch) (arrow.RecordBatch, error) {
-	rows, err := n.withDefaults(t, rows, n.answer != nil)
+	rows, err := n.withDefaults(ctx, t, rows, n.answer != nil)
 	if err != nil {
 		return nil, err
 	}
@@ -189,7 +198,9 @@ func (n *Node) inserted(ctx context.Context, t *catalog.Snapshot, rows arrow.Rec
 
 // withDefaults returns rows in the table's column order, with the defaults of omitted columns. nulls is whether to add
 // the columns without a default.
-func (n *Node) withDefaults(t *catalog.Snapshot, rows arrow.RecordBatch, nulls bool) (arrow.RecordBatch, error) {
+func (n *Node) withDefaults(
+	ctx context.Context, t *catalog.Snapshot, rows arrow.RecordBatch, nulls bool,
+) (arrow.RecordBatch, error) {
 	var fields []schema.Field
 	var columns []arrow.Array
 	for _, f := range t.Schema.Fields {
@@ -197,7 +208,7 @@ func (n *Node) withDefaults(t *catalog.Snapshot, rows arrow.RecordBatch, nulls b
 		case len(given) > 0:
 			columns = append(columns, rows.Column(given[0]))
 		case nulls || f.HasDefault():
-			defaults, err := f.Defaults(mem, int(rows.NumRows()), n.now)
+			defaults, err := n.defaults(ctx, f, int(rows.NumRows()))
 			if err != nil {
 				return nil, err
 			}

@@ -12,9 +12,9 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
-	"github.com/tarnlake/tarn/daemon/sql/assign"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 var mergePrivileges = map[sql.MergeAction]wire.Privileges{
@@ -49,12 +49,13 @@ func (n *Node) merge(ctx context.Context, m *sql.Merge, sent wire.Sent) (*wire.R
 func (n *Node) mergeInto(ctx context.Context, load *ingest.Load, m *sql.Merge) (count int64, err error) {
 	t := load.Table()
 	load.VerifiesPolicies = true
+	load.Effect = mergeEffect(t, m)
 	if len(m.Clauses)*len(t.Schema.Fields) > expr.MaxNodes {
 		return 0, fault.Errorf(fault.LimitExceeded, "MERGE has %d WHEN clauses for %d columns; the limit is %d values",
 			len(m.Clauses), len(t.Schema.Fields), expr.MaxNodes).WithHint("combine clauses with CASE")
 	}
 	plans := make([]*rowPlan, len(m.Clauses))
-	values := make([][]sql.Expression, len(m.Clauses))
+	values := make([][]syntax.Expr, len(m.Clauses))
 	for i, c := range m.Clauses {
 		plans[i], err = n.planClause(ctx, t, m, c)
 		if err != nil {
@@ -86,7 +87,7 @@ func (n *Node) mergeInto(ctx context.Context, load *ingest.Load, m *sql.Merge) (
 	return count, err
 }
 
-func (n *Node) mergeRequest(query string) wire.Forwarded {
+func (n *Node) mergeRequest(query *syntax.Query) wire.Forwarded {
 	return inDuckDB(n.generated(query), "MERGE", "use INSERT … ON CONFLICT, UPDATE and DELETE")
 }
 
@@ -97,10 +98,10 @@ func (n *Node) planClause(ctx context.Context, t *catalog.Snapshot, m *sql.Merge
 		unchanged = storedValues
 	}
 	switch {
-	case c.Action == sql.MergeError && !c.Message.IsEmpty():
-		return &rowPlan{computed: []sql.Expression{c.Message}}, nil
+	case c.Action == sql.MergeError && c.Message != nil:
+		return &rowPlan{computed: []syntax.Expr{c.Message}}, nil
 	case c.Action == sql.MergeDelete && n.returning != nil:
-		return n.planRows(t, t.Schema.Fields, nil, unchanged)
+		return n.planRows(ctx, t, t.Schema.Fields, nil, unchanged)
 	case c.Action != sql.MergeUpdate && c.Action != sql.MergeInsert:
 		return &rowPlan{}, nil
 	}
@@ -114,11 +115,19 @@ func (n *Node) planClause(ctx context.Context, t *catalog.Snapshot, m *sql.Merge
 		unchanged = (*rowPlan).defaults
 		check = n.checkInsertedValues
 	}
-	plan, err := n.planRows(t, t.Schema.Fields, set, unchanged)
+	plan, err := n.planRows(ctx, t, t.Schema.Fields, withOverriding(set, c.Overriding), unchanged)
 	if err != nil {
 		return nil, err
 	}
 	return plan, check(t, set)
+}
+
+func withOverriding(set []sql.Assignment, overriding syntax.Overriding) []sql.Assignment {
+	set = slices.Clone(set)
+	for i := range set {
+		set[i].Overriding = overriding
+	}
+	return set
 }
 
 // assignmentsOf returns the assignments of a MERGE's UPDATE or INSERT, also if it does not name its columns.
@@ -212,7 +221,7 @@ func (n *Node) mergeError(messages []arrow.Array) error {
 	if len(messages) == 0 || messages[0].IsNull(0) {
 		return fault.Errorf(fault.InvalidArgument, "a row matches a WHEN clause of MERGE whose action is ERROR")
 	}
-	text, err := assign.To(messages[0], arrow.BinaryTypes.String, n.now.Location())
+	text, err := n.assignment().Array(mem, messages[0], arrow.BinaryTypes.String)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
@@ -23,7 +24,7 @@ import (
 // clients. The first column has their ids:
 //
 //	UPDATE orders SET price = 2 * price WHERE id = 7
-//	SELECT "tarn.rowid", id, (2 * price) FROM "target table" AS orders WHERE (id = 7)
+//	SELECT "tarn.rowid", id, 2 * price FROM "@target table" AS orders WHERE id = 7
 //
 // One commit deletes the old rows and adds the new rows. The statement restarts after a write conflict, or if a merge
 // has moved its rows to unknown positions. A restart after a merge blocks further merges, because they would starve a
@@ -147,7 +148,7 @@ func (n *Node) checkName(ctx context.Context, t *catalog.Snapshot, err error) er
 	}
 	if _, expired := view.Snapshot(t.Name, expr.At{Version: int64(t.Version)}); expired != nil {
 		return fault.Errorf(fault.Conflict, "version %d of table %q has expired before it was read", t.Version, t.Name).
-			WithHint("keep more versions: tarn table alter %s set retain-versions=100", t.Name)
+			WithHint("keep more versions: tarn table alter %s set retain-versions=100", fault.ShellWord(t.Name))
 	}
 	return nil
 }
@@ -167,6 +168,13 @@ func (n *Node) modify(ctx context.Context, m *sql.Modify, sent wire.Sent) (*wire
 // modifyRows adds the changes of a DELETE, UPDATE or TRUNCATE to a load, and returns the affected row count.
 func (n *Node) modifyRows(ctx context.Context, load *ingest.Load, m *sql.Modify) (count int64, err error) {
 	t := load.Table()
+	load.Effect = &catalog.RowEffect{Deletes: m.Set == nil && !m.Truncate, Updates: assignedColumns(t, m.Set)}
+	if m.Truncate {
+		view := n.Ingester.Catalog.ViewIn(ctx)
+		if err := view.CheckTruncate(access.Caller(ctx, view), t, m.Cascade); err != nil {
+			return 0, err
+		}
+	}
 	if m.Truncate && !slices.ContainsFunc(slices.Collect(t.InVaults()), (*catalog.Segment).IsArchived) {
 		// otherwise the scan names the rows to restore
 		// An empty table may have tombstones in old versions, and a transaction's commit must detect a concurrent
@@ -186,7 +194,7 @@ func (n *Node) modifyRows(ctx context.Context, load *ingest.Load, m *sql.Modify)
 		return n.modifyRestricted(ctx, load, m, columns)
 	}
 
-	plan, err := n.planRows(t, columns, m.Set, oldValues(m.Alias))
+	plan, err := n.planRows(ctx, t, columns, m.Set, oldValues(m.Alias))
 	if err != nil {
 		return 0, err
 	}
@@ -215,7 +223,7 @@ func (n *Node) modifyRows(ctx context.Context, load *ingest.Load, m *sql.Modify)
 // as the row id.
 func checkColumns(t *catalog.Snapshot) error {
 	for _, f := range t.Schema.Fields {
-		if name := strings.ToLower(f.Name); name == wire.RowID || strings.HasPrefix(name, wire.KeptMark) {
+		if name := ident.Fold(f.Name); name == wire.RowID || strings.HasPrefix(name, wire.KeptMark) {
 			return fault.Errorf(fault.Unsupported, "rows of table %q cannot be changed, because it has a column %q",
 				t.Name, f.Name).
 				WithHint("ALTER TABLE %s RENAME COLUMN %q TO …", expr.Col(t.Name), f.Name)
@@ -226,8 +234,16 @@ func checkColumns(t *catalog.Snapshot) error {
 
 // assignsKey reports whether a SET clause assigns to a primary key column.
 func assignsKey(t *catalog.Snapshot, set []sql.Assignment) bool {
-	return slices.ContainsFunc(set, func(a sql.Assignment) bool {
-		i := t.Schema.Index(a.Column)
-		return i >= 0 && slices.Contains(t.Options.PrimaryKey, t.Schema.Fields[i].Name)
-	})
+	isInKey := func(column string) bool { return slices.Contains(t.Options.PrimaryKey, column) }
+	return slices.ContainsFunc(assignedColumns(t, set), isInKey)
+}
+
+// assignedColumns returns the columns of a SET clause that the table has, as it spells them.
+func assignedColumns(t *catalog.Snapshot, set []sql.Assignment) (names []string) {
+	for _, a := range set {
+		if i := t.Schema.Index(a.Column); i >= 0 {
+			names = append(names, t.Schema.Fields[i].Name)
+		}
+	}
+	return names
 }

@@ -44,6 +44,8 @@ func (n *Node) changeNames(ctx context.Context, c *sql.Change) error {
 		n.Notice, err = n.CheckTask(c.CreateTask.Task, n.Ingester.Catalog.Now())
 	case c.AlterTask != nil:
 		change = (*catalog.AlterTask)(c.AlterTask)
+	case c.CreateSchema != nil && c.CreateSchema.RenamedFrom != "":
+		return n.Atomically(ctx, func(ctx context.Context) error { return n.renameSchema(ctx, c.CreateSchema) })
 	case c.CreateSchema != nil:
 		change = (*catalog.CreateSchema)(c.CreateSchema)
 		err = access.Authorize(ctx, c.CreateSchema.Name, access.Alter)
@@ -57,9 +59,42 @@ func (n *Node) changeNames(ctx context.Context, c *sql.Change) error {
 	return err
 }
 
+// renameSchema runs ALTER SCHEMA … RENAME TO in a transaction. Each table and view moves as by SET SCHEMA, so its
+// dependents follow it.
+func (n *Node) renameSchema(ctx context.Context, c *wire.CreateSchema) error {
+	if _, err := n.Propose(ctx, catalog.Command{Change: (*catalog.CreateSchema)(c)}); err != nil {
+		return err
+	}
+
+	view := n.Ingester.Catalog.ViewIn(ctx)
+	for _, name := range view.Namespace.NamesInSchema(c.RenamedFrom) {
+		if view.HasParent(name) { // a companion follows its parent
+			continue
+		}
+		_, relation := wire.SplitName(name)
+		if _, err := n.Alter(ctx, wire.AlterTable{Name: name, RenameTo: wire.JoinName(c.Name, relation)}); err != nil {
+			return err
+		}
+	}
+	for _, q := range access.Sequences(ctx, view) {
+		if in, name := wire.SplitName(q.Name); in == c.RenamedFrom && q.Table == 0 { // the others follow their tables
+			move := catalog.AlterSequence{ID: q.ID, RenameTo: wire.JoinName(c.Name, name)}
+			if err := n.alterSequence(ctx, move); err != nil {
+				return err
+			}
+		}
+	}
+	_, err := n.Propose(ctx, catalog.Command{Change: &catalog.DropSchema{Name: c.RenamedFrom}})
+	return err
+}
+
 // createView validates and stores a view.
 func (n *Node) createView(ctx context.Context, v *wire.CreateView) error {
-	if err := n.BindView(ctx, v); err != nil {
+	v = new(*v) // the parsed statement may run again
+	if v.Security == "" && n.Source.IsPostgreSQL() && !wire.IsTemporary(v.Name) {
+		v.Security = wire.SecurityBarrier
+	}
+	if err := n.BindView(ctx, v, n.Source); err != nil {
 		return err
 	}
 	if err := n.CheckCaller(ctx); err != nil { // rights may have changed during the check

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -32,8 +33,8 @@ func (n *Node) request(text string) wire.Forwarded {
 }
 
 // generated returns the request for a query that was built from a DML statement. It sees the time of the statement.
-func (n *Node) generated(text string) wire.Forwarded {
-	r := n.request(sql.FreezeTime(text, n.now))
+func (n *Node) generated(query *syntax.Query) wire.Forwarded {
+	r := n.request(syntax.Format(sql.FreezeTime(query, n.now)))
 	r.Now = n.now
 	return r
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // ReplaceWhere makes a load replace the rows that match a condition. Every new row must also match the condition.
@@ -29,7 +30,7 @@ func (n *Node) ReplaceWhere(ctx context.Context, l *ingest.Load, where string) e
 // rowIDs calls found with the ids of the rows that a DELETE matches in the given table version.
 func (n *Node) rowIDs(ctx context.Context, m *sql.Modify, at catalog.Version, found func(ids []int64) error) error {
 	n.target = &wire.Target{Table: m.Table, Version: int64(at)}
-	_, err := n.each(ctx, n.request(m.Query(nil)), func(batch arrow.RecordBatch) error {
+	_, err := n.each(ctx, n.request(syntax.Format(m.Query(nil))), func(batch arrow.RecordBatch) error {
 		return found(batch.Column(0).(*array.Int64).Int64Values())
 	})
 	return err

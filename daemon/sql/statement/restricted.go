@@ -39,7 +39,7 @@ func (n *Node) modifyRestricted(
 	ctx context.Context, load *ingest.Load, m *sql.Modify, columns []schema.Field,
 ) (count int64, err error) {
 	t := load.Table()
-	plan, err := n.planRows(t, columns, m.Set, storedValues)
+	plan, err := n.planRows(ctx, t, columns, m.Set, storedValues)
 	if err == nil {
 		err = n.checkAssignments(t, m.Set)
 	}
@@ -50,8 +50,7 @@ func (n *Node) modifyRestricted(
 		return 0, err
 	}
 
-	load.ReadsRows = load.ReadsRows || m.Where.MayRead() || !m.From.IsEmpty() || !m.With.IsEmpty() ||
-		len(plan.computed) > 0
+	load.ReadsRows = load.ReadsRows || m.MayRead() || len(plan.computed) > 0
 	// a query without expressions of the caller needs neither the privilege SELECT nor its policies
 	asCaller := access.Trusted(ctx)
 	commands := needOf(m).Privileges()
@@ -130,7 +129,7 @@ func (n *Node) fetchMatched(
 	stored, kept, err := n.fetchAllowed(ctx, t, columns, ids, wire.Select|command)
 	if err == nil && len(kept) < len(ids) {
 		err = rights.Denied("existing row violates row-level security policy (USING expression) for table %q", t.Name).
-			WithHint("SHOW POLICIES ON %s", t.Name)
+			WithHint("SHOW POLICIES ON %s", wire.SQLName(t.Name))
 	}
 	return stored, err
 }
@@ -156,7 +155,7 @@ func (n *Node) checkAssignments(t *catalog.Snapshot, set []sql.Assignment) error
 			return n.access.Lacks(t.Name, wire.Update, target.Name)
 		}
 		for _, f := range t.Schema.Fields {
-			if n.access.IsMasked(f.ID) && (f.ID == target.ID || a.Value.Mentions(f.Name)) {
+			if n.access.IsMasked(f.ID) && (f.ID == target.ID || sql.Mentions(a.Value, f.Name)) {
 				return rights.Denied(
 					"permission denied for table %q: column %q is masked for %s, so SET can neither assign nor read it",
 					t.Name, f.Name, n.access.Who.User).
@@ -228,5 +227,5 @@ func (n *Node) withoutValues(table string, err error, codes ...fault.Code) error
 		return fault.Errorf(code, "write conflict in table %q", table).WithHint("try again")
 	}
 	return fault.Errorf(code, "a changed row violates a constraint of table %q; its values are hidden", table).
-		WithHint("SHOW CREATE TABLE %s", table)
+		WithHint("SHOW CREATE TABLE %s", wire.SQLName(table))
 }

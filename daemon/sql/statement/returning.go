@@ -7,6 +7,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
@@ -14,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // answer collects the RETURNING rows of a statement. They are computed before the commit, so that an error changes
@@ -22,8 +24,8 @@ import (
 // The node evaluates plain column lists itself; tarn-sqld evaluates expressions.
 type answer struct {
 	node    *Node
-	places  []int  // column positions; nil: tarn-sqld evaluates the list
-	query   string // for tarn-sqld
+	places  []int         // column positions; nil: tarn-sqld evaluates the list
+	query   *syntax.Query // for tarn-sqld
 	schema  *arrow.Schema
 	batches []arrow.RecordBatch
 	bytes   int64 // of batches
@@ -105,12 +107,13 @@ func (n *Node) beginAnswer(ctx context.Context, columns []schema.Field) error {
 		}
 	}
 	a.query = n.returning.Query(names)
-	found, err := n.eachOver(ctx, n.request(a.query), noRows(columns), func(batch arrow.RecordBatch) error {
-		if batch.NumRows() > 0 {
-			return n.aggregateError()
-		}
-		return nil
-	})
+	found, err := n.eachOver(ctx, n.request(syntax.Format(a.query)), noRows(columns),
+		func(batch arrow.RecordBatch) error {
+			if batch.NumRows() > 0 {
+				return n.aggregateError()
+			}
+			return nil
+		})
 	if fault.IsCode(err, fault.Unsupported) {
 		err = cmp.Or(checkNames(n.returning, columns), err)
 	}
@@ -189,7 +192,7 @@ func (a *answer) add(ctx context.Context, rows arrow.RecordBatch) (err error) {
 
 	values := make([]arrow.Array, len(a.places))
 	for i, place := range a.places {
-		values[i], err = schema.SQLValues(mem, rows.Column(place), a.node.Source.TimeZone)
+		values[i], err = convert.SQLValues(mem, rows.Column(place), a.node.Source.TimeZone)
 		if err != nil {
 			return fault.Errorf(fault.InvalidArgument, "RETURNING %s: %w", a.schema.Field(i).Name, err)
 		}
@@ -216,7 +219,7 @@ func (a *answer) addMerged(ctx context.Context, rows arrow.RecordBatch, action s
 	if a == nil {
 		return nil
 	}
-	actions, err := schema.Repeat(mem, textValue(string(action)), int(rows.NumRows()))
+	actions, err := schema.Repeat(mem, sql.TextArray(string(action)), int(rows.NumRows()))
 	if err != nil {
 		return err
 	}
@@ -263,7 +266,7 @@ func (n *Node) Result(ctx context.Context, r *wire.Receipt) (*arrow.Schema, []ar
 			WithHint("ROLLBACK, and run the transaction again")
 	}
 	if r.Duplicate && !n.repeatable {
-		name := expr.Col(n.returning.Table)
+		name := wire.SQLName(n.returning.Table)
 		return nil, nil, fault.Errorf(fault.OutcomeUnknown,
 			"the statement was already committed, as version %d of table %s, "+
 				"but the rows of RETURNING were lost with the connection", r.Version, name).

@@ -4,18 +4,36 @@ import (
 	"context"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/sql/assign"
-	"github.com/tarnlake/tarn/format/files/source"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // assign converts values to the type of a table's column. Every value that a statement stores passes through it.
 func (n *Node) assign(t *catalog.Snapshot, f schema.Field, values arrow.Array) (arrow.Array, error) {
-	stored, err := assign.To(values, f.Type, n.now.Location())
+	stored, err := n.assignment().Array(mem, values, f.Type)
+	if err != nil {
+		return nil, misfit(t, f, err)
+	}
+	stored, err = convert.Fit(mem, stored, f.Declared)
 	return stored, misfit(t, f, err)
+}
+
+// assignment returns the rules by which the statement's values are converted.
+func (n *Node) assignment() convert.Rules {
+	rules := convert.Rules{Mode: convert.Assign, Dialect: convert.DuckDB, Zone: n.now.Location()}
+	if n.Source.IsPostgreSQL() {
+		rules.Dialect = convert.PostgreSQL
+		rules.DateOrder = convert.DateOrder(n.Source.DateOrder)
+	}
+	return rules
+}
+
+func (n *Node) evaluator() sql.Evaluator {
+	return sql.Evaluator{Parameters: n.Source.Parameters, Rules: n.assignment(), Now: n.now}
 }
 
 // misfit adds the column to an error about one of its values. err may be nil.
@@ -24,7 +42,8 @@ func misfit(t *catalog.Snapshot, f schema.Field, err error) error {
 		return nil
 	}
 	return fault.Errorf(fault.SchemaMismatch, "table %q, column %q: %w", t.Name, f.Name, err).
-		WithHint("correct the value, or change the column's type; tarn table describe %s shows it", t.Name)
+		WithHint("correct the value, or change the column's type; tarn table describe %s shows it",
+			fault.ShellWord(t.Name))
 }
 
 // expectGrowth records that the statement may add so many bytes to each row of its queries; see inSlices.
@@ -70,11 +89,12 @@ func (n *Node) assignRows(
 // rowPlan builds the new rows of an UPDATE, or of one clause of a MERGE or upsert. A query computes some of their
 // values.
 type rowPlan struct {
+	ctx      context.Context // of the statement, for sequences
 	node     *Node
 	table    *catalog.Snapshot
 	fields   []schema.Field
-	columns  []columnSource   // for each field
-	computed []sql.Expression // the values that the query must return
+	columns  []columnSource // for each field
+	computed []syntax.Expr  // the values that the query must return
 
 	constantBytes int64 // of the constants in one row
 }
@@ -88,20 +108,25 @@ type unassigned func(*rowPlan, schema.Field) columnSource
 // planRows plans rows with the given columns of a table. It rejects a SET clause that names an unknown column or
 // assigns a column twice.
 func (n *Node) planRows(
-	t *catalog.Snapshot, fields []schema.Field, set []sql.Assignment, otherwise unassigned,
+	ctx context.Context, t *catalog.Snapshot, fields []schema.Field, set []sql.Assignment, otherwise unassigned,
 ) (*rowPlan, error) {
 	assigned, err := targetColumns(t, columnsOf(set), len(set))
 	if err != nil {
 		return nil, err
 	}
 
-	p := &rowPlan{node: n, table: t, fields: fields}
+	p := &rowPlan{ctx: ctx, node: n, table: t, fields: fields}
 	for _, f := range fields {
-		if i := position(assigned, f); i >= 0 {
-			p.columns = append(p.columns, p.value(f, set[i].Value))
-		} else {
+		i := position(assigned, f)
+		if i < 0 {
 			p.columns = append(p.columns, otherwise(p, f))
+			continue
 		}
+		e, err := identityValue(f, set[i].Value, set[i].Overriding)
+		if err != nil {
+			return nil, err
+		}
+		p.columns = append(p.columns, p.value(f, e))
 	}
 	return p, n.expectGrowth(schema.OmittedBytes(fields) + p.constantBytes)
 }
@@ -115,11 +140,14 @@ func columnsOf(set []sql.Assignment) []string {
 }
 
 // value plans a column that is assigned an expression.
-func (p *rowPlan) value(f schema.Field, e sql.Expression) columnSource {
-	if e.IsDefault() {
+func (p *rowPlan) value(f schema.Field, e syntax.Expr) columnSource {
+	if sql.IsDefault(e) {
 		return p.defaults(f)
 	}
-	if c := p.node.constantOf(e); c != nil {
+	if sequence := sql.NextvalOf(e); sequence != "" {
+		return func(_ []arrow.Array, n int) (arrow.Array, error) { return p.node.nextvals(p.ctx, f, sequence, n) }
+	}
+	if c := p.node.evaluator().Constant(e); c != nil {
 		return p.constant(f, c)
 	}
 	at := p.compute(e)
@@ -128,7 +156,7 @@ func (p *rowPlan) value(f schema.Field, e sql.Expression) columnSource {
 	}
 }
 
-func (p *rowPlan) constant(f schema.Field, c *constant) columnSource {
+func (p *rowPlan) constant(f schema.Field, c *sql.TypedConstant) columnSource {
 	value, err := p.assignConstant(f, c)
 	if err != nil {
 		return func([]arrow.Array, int) (arrow.Array, error) { return nil, err }
@@ -136,11 +164,11 @@ func (p *rowPlan) constant(f schema.Field, c *constant) columnSource {
 	return func(_ []arrow.Array, n int) (arrow.Array, error) { return schema.Repeat(mem, value, n) }
 }
 
-func (p *rowPlan) assignConstant(f schema.Field, c *constant) (arrow.Array, error) {
+func (p *rowPlan) assignConstant(f schema.Field, c *sql.TypedConstant) (arrow.Array, error) {
 	if err := schema.CheckExpansion("the constants of the statement", p.node.constantBytes); err != nil {
 		return nil, err
 	}
-	value, err := p.node.evaluate(c, f.Type)
+	value, err := p.node.evaluator().Value(c, f.Type)
 	if err != nil {
 		return nil, misfit(p.table, f, err)
 	}
@@ -155,7 +183,7 @@ func (p *rowPlan) assignConstant(f schema.Field, c *constant) (arrow.Array, erro
 
 // defaults plans a column that gets its default.
 func (p *rowPlan) defaults(f schema.Field) columnSource {
-	return func(_ []arrow.Array, n int) (arrow.Array, error) { return f.Defaults(mem, n, p.node.now) }
+	return func(_ []arrow.Array, n int) (arrow.Array, error) { return p.node.defaults(p.ctx, f, n) }
 }
 
 // oldValues plans columns that keep the values of the target table with this alias.
@@ -166,14 +194,14 @@ func oldValues(alias string) unassigned {
 			if computed[at].DataType().ID() != arrow.STRING {
 				return p.node.assign(p.table, f, computed[at])
 			}
-			old, err := source.Convert(computed[at], f.Type) // see wire.KeptMark
+			old, err := convert.Load.Array(mem, computed[at], f.Type) // see wire.KeptMark
 			return old, misfit(p.table, f, err)
 		}
 	}
 }
 
 // compute adds an expression to the query's values, and returns its index.
-func (p *rowPlan) compute(e sql.Expression) int {
+func (p *rowPlan) compute(e syntax.Expr) int {
 	p.computed = append(p.computed, e)
 	return len(p.computed) - 1
 }

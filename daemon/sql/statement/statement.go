@@ -3,6 +3,7 @@ package statement
 import (
 	"context"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -15,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -54,6 +56,9 @@ type Node struct {
 	// CheckCreate validates a table definition without changing the catalog.
 	CheckCreate func(context.Context, wire.CreateTable) error
 
+	// CheckRoom rejects a definition of so many bytes if the catalog has no memory for it.
+	CheckRoom func(bytes int64) error
+
 	// CheckReplace rejects a replacement whose column types would break a view. No query may be running meanwhile.
 	CheckReplace func(context.Context, wire.CreateTable) error
 
@@ -68,12 +73,15 @@ type Node struct {
 
 	// Propose commits a catalog command, once for each statement. BindView validates and completes a new view.
 	Propose  func(context.Context, catalog.Command) (catalog.Result, error)
-	BindView func(context.Context, *wire.CreateView) error
+	BindView func(ctx context.Context, v *wire.CreateView, source wire.Statement) error
 
 	Services
 
 	// Notice is a message for the user. Run sets it.
 	Notice string
+
+	// Taken has the last values that Run has taken from sequences.
+	Taken wire.TakenValues
 
 	// Source is the client's statement. Its parameters and time zone apply to all queries that the statement runs.
 	Source wire.Statement
@@ -91,6 +99,8 @@ type Node struct {
 	// addedRowBytes is the most that a row of a query grows by the nulls, defaults and constants of the statement.
 	addedRowBytes int64
 	constantBytes int64 // of the constants in all row plans of the current attempt
+
+	start replica.StatementStart // of an INSERT in a transaction
 
 	now        time.Time      // of the statement, in the session's time zone
 	target     *wire.Target   // the table version that the current attempt changes
@@ -120,7 +130,7 @@ func (n *Node) Run(ctx context.Context, c *sql.Change, sent wire.Sent) (*wire.Re
 	}
 
 	if c.Insert != nil || c.Modify != nil || c.Merge != nil || c.Create != nil || c.Copy != nil {
-		if err := n.checkClocks(ctx); err != nil {
+		if err := n.checkClocks(ctx, c); err != nil {
 			return nil, err
 		}
 	}
@@ -130,6 +140,10 @@ func (n *Node) Run(ctx context.Context, c *sql.Change, sent wire.Sent) (*wire.Re
 		return nil, err
 	}
 	n.now = time.Now().Truncate(time.Microsecond).In(zone)
+	if tx := replica.TransactionOf(ctx); tx != nil && c.Insert != nil {
+		n.start = tx.BeginStatement(n.now, n.Source.IsLaterPart)
+		n.now = n.start.Time.In(zone)
+	}
 
 	if !n.DryRun {
 		n.returning = c.Returning
@@ -137,6 +151,10 @@ func (n *Node) Run(ctx context.Context, c *sql.Change, sent wire.Sent) (*wire.Re
 	switch {
 	case c.Insert != nil:
 		return n.insert(ctx, c.Insert, sent)
+	case c.Sequence != nil:
+		return nil, n.changeSequences(ctx, c.Sequence)
+	case c.Modify != nil && c.Modify.RestartsIdentity && !n.DryRun:
+		return n.truncateAndRestart(ctx, c.Modify)
 	case c.Modify != nil:
 		return n.modify(ctx, c.Modify, sent)
 	case c.Merge != nil:
@@ -144,7 +162,7 @@ func (n *Node) Run(ctx context.Context, c *sql.Change, sent wire.Sent) (*wire.Re
 	case c.Create != nil && c.Create.Query != "":
 		return n.createAs(ctx, c.Create, sent)
 	case c.Create != nil:
-		return nil, n.create(ctx, c.Create.Table)
+		return nil, n.create(ctx, c.Create)
 	case c.Alter != nil:
 		return nil, n.alter(ctx, c.Alter)
 	case c.Clone != nil:
@@ -155,8 +173,11 @@ func (n *Node) Run(ctx context.Context, c *sql.Change, sent wire.Sent) (*wire.Re
 	case c.Undrop != nil:
 		_, err := n.Undrop(ctx, *c.Undrop)
 		return nil, err
-	case c.Index != nil:
-		return nil, n.createIndex(ctx, c.Index)
+	case c.Skipped != "":
+		n.Notice = wire.WarningPrefix + c.Skipped
+		return nil, nil
+	case c.DropIndex != nil:
+		return nil, n.dropIndexes(ctx, c.DropIndex)
 	case c.Rights != nil:
 		return nil, n.changeRights(ctx, *c.Rights)
 	case c.Copy != nil:
@@ -171,11 +192,19 @@ func (n *Node) Run(ctx context.Context, c *sql.Change, sent wire.Sent) (*wire.Re
 	return nil, n.changeNames(ctx, c)
 }
 
-func (n *Node) create(ctx context.Context, t wire.CreateTable) error {
+func (n *Node) create(ctx context.Context, c *sql.Create) error {
+	t, err := n.expandLike(ctx, c)
+	if err != nil {
+		return err
+	}
+	isUnique := func(i wire.Index) bool { return i.IsUnique }
+	if len(t.Options.ForeignKeys) > 0 || slices.ContainsFunc(t.Options.Indexes, isUnique) {
+		n.warnUnenforced(t.Name)
+	}
 	if err := n.BindDefaults(ctx, t.Fields); err != nil {
 		return err
 	}
-	_, err := n.Create(ctx, t)
+	_, err = n.Create(ctx, t)
 	return err
 }
 
@@ -197,9 +226,15 @@ func (n *Node) createAs(ctx context.Context, c *sql.Create, sent wire.Sent) (*wi
 	}
 	defer rows.close()
 
+	declared := schema.Schema{Fields: c.Table.Fields}
 	c.Table.Fields, err = FieldsOf(rows.Schema())
 	if err != nil {
 		return nil, err
+	}
+	for i, f := range c.Table.Fields {
+		if at := declared.Index(f.Name); at >= 0 && arrow.TypeEqual(declared.Fields[at].Type, f.Type) {
+			c.Table.Fields[i].Declared = declared.Fields[at].Declared
+		}
 	}
 	if err := n.CheckCreate(ctx, c.Table); err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
@@ -60,7 +61,7 @@ func wrongNumber(t *catalog.Snapshot, fields []schema.Field, given int) error {
 	names := (&schema.Schema{Fields: fields}).Names()
 	return fault.Errorf(fault.InvalidArgument, "the statement gives %s for %s of table %q",
 		fault.Count(given, "value"), fault.Count(len(names), "column"), t.Name).
-		WithHint("list the target columns: INSERT INTO %s (%s) …", t.Name, strings.Join(names, ", "))
+		WithHint("list the target columns: INSERT INTO %s (%s) …", wire.SQLName(t.Name), strings.Join(names, ", "))
 }
 
 func namesOf(s *arrow.Schema) []string {

@@ -7,8 +7,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/daemon/write/keys"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -30,6 +33,10 @@ const lookupBytes = 16 << 20
 // upsert adds the changes of an upsert to a load, and returns the affected row count.
 func (n *Node) upsert(ctx context.Context, load *ingest.Load, i *sql.Insert) (_ int64, err error) {
 	t := load.Table()
+	if n.Source.IsPostgreSQL() && i.Conflict.NeverOccursIn(t.Options) {
+		err := n.insertInto(ctx, load, i)
+		return load.Rows(), err
+	}
 	if err := i.CheckKey(wire.TableInfo{Name: t.Name, Options: t.Options}); err != nil {
 		return 0, err
 	}
@@ -37,6 +44,10 @@ func (n *Node) upsert(ctx context.Context, load *ingest.Load, i *sql.Insert) (_ 
 		return 0, err
 	}
 
+	load.Effect = &catalog.RowEffect{Updates: assignedColumns(t, i.Conflict.Set)}
+	if i.Conflict.Replace {
+		load.Effect = new(ingest.UpsertEffect(t))
+	}
 	load.VerifiesPolicies = true
 	load.ReadsRows = load.ReadsRows || !i.Conflict.Ignores() || i.Conflict.Key != nil
 	for _, name := range i.Conflict.Key { // as in PostgreSQL
@@ -46,7 +57,7 @@ func (n *Node) upsert(ctx context.Context, load *ingest.Load, i *sql.Insert) (_ 
 	}
 	u := &upserter{node: n, load: load, insert: i}
 	if i.Conflict.Set != nil {
-		u.update, err = n.planUpdate(t, i, i.Conflict.Set)
+		u.update, err = n.planUpdate(ctx, t, i, i.Conflict.Set)
 	}
 	if err == nil {
 		err = n.eachProposed(ctx, t, i, func(rows arrow.RecordBatch) error { return u.add(ctx, rows) })
@@ -68,10 +79,10 @@ func (u *upserter) add(ctx context.Context, rows arrow.RecordBatch) (err error) 
 		for _, name := range namesOf(rows.Schema()) {
 			set = append(set, sql.Assignment{Column: name, Value: sql.ExcludedValue(name)})
 		}
-		u.update, err = u.node.planUpdate(t, u.insert, set)
+		u.update, err = u.node.planUpdate(ctx, t, u.insert, set)
 	}
 	if err == nil {
-		rows, err = u.node.withDefaults(t, rows, true)
+		rows, err = u.node.withDefaults(ctx, t, rows, true)
 	}
 	if err != nil || rows.NumRows() == 0 {
 		return err
@@ -116,6 +127,9 @@ func (u *upserter) flush(ctx context.Context) error {
 		case u.update == nil && (id >= 0 || again[row]):
 		case id < 0: // the commit rejects a key that is proposed twice
 			fresh = append(fresh, int32(row))
+		case u.isFromEarlierPart(id):
+			key := keys.Of(u.load.Table())
+			return key.TwiceError(key.From(proposed), row)
 		default:
 			conflicting = append(conflicting, int32(row))
 		}
@@ -143,6 +157,17 @@ func (u *upserter) flush(ctx context.Context) error {
 		return err
 	}
 	return u.node.writeChanged(ctx, u.load, rows)
+}
+
+// isFromEarlierPart reports whether the statement itself has written a row; see wire.Statement.IsLaterPart.
+func (u *upserter) isFromEarlierPart(id int64) bool {
+	if !u.node.Source.IsLaterPart || u.node.start.State == nil {
+		return false
+	}
+	t := u.load.Table()
+	segment, _ := deletion.PlaceOf(id)
+	before, err := u.node.start.State.TableByID(t.ID)
+	return err != nil || before.Segment(t.SegmentAt(segment).ID) == nil
 }
 
 // updateRows applies DO UPDATE to the conflicting proposed rows: it deletes the existing rows, and adds their new

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // valuesColumn collects one column of a VALUES list. Each value keeps its own type until it is assigned, so the rows
@@ -20,6 +21,7 @@ type valuesColumn struct {
 	textRows    []int32
 	typed       []*scattered // by type
 	defaultRows []int32
+	nextvalRows map[string][]int32 // by the name of the sequence
 }
 
 // pendingValue is a value of a VALUES list that a query must compute.
@@ -47,17 +49,23 @@ func (n *Node) values(ctx context.Context, t *catalog.Snapshot, i *sql.Insert) (
 	}
 
 	var pending []pendingValue
-	var expressions []sql.Expression
+	var expressions []syntax.Expr
 	for row, values := range i.Rows {
 		if len(values) != len(fields) {
 			return nil, wrongNumber(t, fields, len(values))
 		}
 		for k, e := range values {
-			switch c := n.constantOf(e); {
+			e, err := identityValue(fields[k], e, i.Overriding)
+			if err != nil {
+				return nil, err
+			}
+			switch c := n.evaluator().Constant(e); {
 			case c != nil:
 				err = n.addConstant(columns[k], int32(row), c)
-			case e.IsDefault():
+			case sql.IsDefault(e):
 				columns[k].defaultRows = append(columns[k].defaultRows, int32(row))
+			case sql.NextvalOf(e) != "":
+				columns[k].addNextval(int32(row), sql.NextvalOf(e))
 			default:
 				pending = append(pending, pendingValue{columns[k], int32(row)})
 				expressions = append(expressions, e)
@@ -74,7 +82,7 @@ func (n *Node) values(ctx context.Context, t *catalog.Snapshot, i *sql.Insert) (
 	stored := make([]arrow.Array, len(fields))
 	total := int64(0)
 	for k, c := range columns {
-		stored[k], err = n.assignValues(t, c, len(i.Rows))
+		stored[k], err = n.assignValues(ctx, t, c, len(i.Rows))
 		if err != nil {
 			return nil, err
 		}
@@ -87,13 +95,13 @@ func (n *Node) values(ctx context.Context, t *catalog.Snapshot, i *sql.Insert) (
 }
 
 // addConstant adds a constant to a column.
-func (n *Node) addConstant(to *valuesColumn, row int32, c *constant) error {
-	if text, ok := c.text(to.field.Type); ok {
+func (n *Node) addConstant(to *valuesColumn, row int32, c *sql.TypedConstant) error {
+	if text, ok := c.Text(to.field.Type); ok {
 		to.texts.Append(text)
 		to.textRows = append(to.textRows, row)
 		return nil
 	}
-	value, err := n.evaluate(c, to.field.Type)
+	value, err := n.evaluator().Value(c, to.field.Type)
 	if err == nil {
 		to.add(row, value)
 	}
@@ -102,7 +110,7 @@ func (n *Node) addConstant(to *valuesColumn, row int32, c *constant) error {
 
 // addComputed has tarn-sqld evaluate expressions, and adds each value to its column.
 func (n *Node) addComputed(
-	ctx context.Context, i *sql.Insert, expressions []sql.Expression, pending []pendingValue,
+	ctx context.Context, i *sql.Insert, expressions []syntax.Expr, pending []pendingValue,
 ) error {
 	size := valuesPerQuery
 	if i.HasWith() {
@@ -128,6 +136,13 @@ func (n *Node) addComputed(
 	return nil
 }
 
+func (c *valuesColumn) addNextval(row int32, sequence string) {
+	if c.nextvalRows == nil {
+		c.nextvalRows = map[string][]int32{}
+	}
+	c.nextvalRows[sequence] = append(c.nextvalRows[sequence], row)
+}
+
 // add adds a single value.
 func (c *valuesColumn) add(row int32, value arrow.Array) {
 	if value.DataType().ID() == arrow.NULL || value.IsNull(0) {
@@ -147,7 +162,7 @@ func (c *valuesColumn) add(row int32, value arrow.Array) {
 }
 
 // assignValues returns all rows of a column in the column's type.
-func (n *Node) assignValues(t *catalog.Snapshot, c *valuesColumn, rows int) (arrow.Array, error) {
+func (n *Node) assignValues(ctx context.Context, t *catalog.Snapshot, c *valuesColumn, rows int) (arrow.Array, error) {
 	texts := &scattered{}
 	texts.add([]arrow.Array{c.texts.NewArray()}, c.textRows)
 
@@ -168,11 +183,18 @@ func (n *Node) assignValues(t *catalog.Snapshot, c *valuesColumn, rows int) (arr
 	}
 
 	if len(c.defaultRows) > 0 {
-		defaults, err := c.field.Defaults(mem, len(c.defaultRows), n.now)
+		defaults, err := n.defaults(ctx, c.field, len(c.defaultRows))
 		if err != nil {
 			return nil, err
 		}
 		all.add([]arrow.Array{defaults}, c.defaultRows)
+	}
+	for sequence, positions := range c.nextvalRows {
+		values, err := n.nextvals(ctx, c.field, sequence, len(positions))
+		if err != nil {
+			return nil, err
+		}
+		all.add([]arrow.Array{values}, positions)
 	}
 
 	columns, err := all.gather(rows)

@@ -24,7 +24,7 @@ type Dir struct {
 }
 
 // In returns a directory of the operating system.
-func In(path string) Dir { return Dir{tiering.OSFS{}, path} }
+func In(path string) Dir { return Dir{tiering.Host, path} }
 
 // File returns the path of the directory's key ring.
 func (d Dir) File() string { return filepath.Join(d.Path, Folder, "ring.json") }
@@ -83,7 +83,7 @@ func RingAbove(path string, id crypt.KeyID) (newest crypt.Ring) {
 			if !e.Type().IsRegular() || !strings.HasPrefix(e.Name(), "ring") {
 				continue
 			}
-			ring, err := readRing(tiering.OSFS{}, filepath.Join(folder, e.Name()))
+			ring, err := readRing(tiering.Host, filepath.Join(folder, e.Name()))
 			if err == nil && ring.Has(id) && ring.Revision > newest.Revision {
 				newest = ring
 			}

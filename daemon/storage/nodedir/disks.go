@@ -188,7 +188,7 @@ func (n *Dir) guard(disk string) *tiering.Guard {
 	if n.FS != nil {
 		return tiering.NewGuard(n.FS(disk), n.stallAfter)
 	}
-	return tiering.NewGuard(tiering.OSFS{}, n.stallAfter)
+	return tiering.NewGuard(tiering.Host, n.stallAfter)
 }
 
 // AddDisk mounts or formats a directory, locks it, and saves it in node.json. It returns

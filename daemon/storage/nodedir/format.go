@@ -14,7 +14,7 @@ import (
 // build cannot read. It writes nothing, and must be called before anything in dir is changed.
 // Missing and damaged files are not its concern.
 func CheckFormat(dir string) error {
-	if _, err := tiering.ClusterOf(tiering.OSFS{}, dir); errors.Is(err, tiering.ErrOldFormat) {
+	if _, err := tiering.ClusterOf(tiering.Host, dir); errors.Is(err, tiering.ErrOldFormat) {
 		return oldFormatError("disk", dir)
 	}
 

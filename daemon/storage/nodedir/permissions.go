@@ -1,9 +1,10 @@
 package nodedir
 
 import (
-	"github.com/tarnlake/tarn/internal/private"
 	"io/fs"
 	"os"
+
+	"github.com/tarnlake/tarn/internal/private"
 )
 
 // groupAndOtherBits are the permission bits for group and other users. A node's files never have them, because they

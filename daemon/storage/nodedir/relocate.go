@@ -11,7 +11,7 @@ import (
 // the given paths. It writes nothing.
 func (id *Identity) FindDisks(dir string, given ...DiskConfig) {
 	id.findDisks(dir, given, func(path string) (*tiering.Disk, error) {
-		return tiering.Mount(tiering.OSFS{}, path, id.Cluster)
+		return tiering.Mount(tiering.Host, path, id.Cluster)
 	})
 }
 

@@ -66,7 +66,7 @@ func NewestCheckpoint(keys *crypt.Keyring, dir string, id nodedir.Identity) (*ca
 	var disks []*tiering.Disk
 	var errs []error
 	for _, d := range id.Disks {
-		m, err := tiering.Mount(tiering.OSFS{}, nodedir.Absolute(dir, d.Path), id.Cluster)
+		m, err := tiering.Mount(tiering.Host, nodedir.Absolute(dir, d.Path), id.Cluster)
 		if err != nil {
 			errs = append(errs, err)
 			continue

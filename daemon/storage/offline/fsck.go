@@ -308,7 +308,7 @@ func (c *FsckReport) checkDisks(
 
 // mountExpected mounts the disk at a path, which must have the given id, unless that is empty.
 func mountExpected(path, cluster, id string) (*tiering.Disk, error) {
-	m, err := tiering.Mount(tiering.OSFS{}, path, cluster)
+	m, err := tiering.Mount(tiering.Host, path, cluster)
 	if err != nil {
 		return nil, err
 	}

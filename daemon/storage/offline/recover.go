@@ -139,7 +139,7 @@ func checkConfirmation(confirm func(RecoveryPlan) (string, error), s RecoveryPla
 // mounted.
 func availableDisks(dir string, id nodedir.Identity) (disks []*tiering.Disk) {
 	for _, d := range id.Disks {
-		if m, err := tiering.Mount(tiering.OSFS{}, nodedir.Absolute(dir, d.Path), id.Cluster); err == nil {
+		if m, err := tiering.Mount(tiering.Host, nodedir.Absolute(dir, d.Path), id.Cluster); err == nil {
 			disks = append(disks, m)
 		}
 	}

@@ -117,7 +117,7 @@ func identityOfDisk(dir, path string) (nodedir.Identity, error) {
 	if err := nodedir.CheckForeign(dir); err != nil {
 		return nodedir.Identity{}, err
 	}
-	cluster, err := tiering.ClusterOf(tiering.OSFS{}, path)
+	cluster, err := tiering.ClusterOf(tiering.Host, path)
 	if err != nil {
 		return nodedir.Identity{}, fault.Errorf(fault.InvalidArgument, "%s is not a disk of a node: %w", path, err)
 	}
@@ -126,7 +126,7 @@ func identityOfDisk(dir, path string) (nodedir.Identity, error) {
 
 // mountEntry mounts a disk, which must have the entry's id, unless that is empty.
 func (r *catalogRecoverer) mountEntry(d nodedir.DiskEntry) (*tiering.Disk, error) {
-	m, err := tiering.Mount(tiering.OSFS{}, nodedir.Absolute(r.dir, d.Path), r.id.Cluster)
+	m, err := tiering.Mount(tiering.Host, nodedir.Absolute(r.dir, d.Path), r.id.Cluster)
 	if err != nil {
 		return nil, err
 	}

@@ -77,10 +77,10 @@ func mountDisk(dir string) (*tiering.Disk, error) {
 	if err := nodedir.CheckFormat(at); err != nil {
 		return nil, err
 	}
-	cluster, err := tiering.ClusterOf(tiering.OSFS{}, at)
+	cluster, err := tiering.ClusterOf(tiering.Host, at)
 	if err != nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "%s is not a disk of a node: %w", at, err).
 			WithHint("give the directory of the disk: the path in \"tarn disk list\"")
 	}
-	return tiering.Mount(tiering.OSFS{}, at, cluster)
+	return tiering.Mount(tiering.Host, at, cluster)
 }

@@ -58,7 +58,7 @@ func NewCheckpointer(cfg CheckpointConfig) *Checkpointer {
 }
 
 // Save writes a checkpoint of the current state to all disks, including idle ones, unless they have it. It fails only
-// if no disk accepts it; the error then wraps tiering.ErrDiskFull if a disk had no space.
+// if no disk accepts it; the error then wraps tiering.ErrDiskFull or ENOSPC if a disk had no space.
 func (c *Checkpointer) Save() error { return c.SaveOn(c.cfg.Disks()...) }
 
 // SaveOn is Save for the given disks, and for those that are not idle.

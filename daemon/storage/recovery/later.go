@@ -25,7 +25,29 @@ func (g *Gatherer) Later(ctx context.Context, base *catalog.State) ([]catalog.La
 	if err != nil {
 		return nil, err
 	}
+	if base.Index() > 0 { // without a checkpoint, they may be from a restore of long ago
+		found.Segments = g.withoutStaged(found.Segments)
+	}
 	return laterTables(base, found, g.lineage), nil
+}
+
+// withoutStaged omits and reports the tables that only a restore has written. It may not have finished, and its files
+// include deleted rows and older versions. Any other file proves that the table was published.
+func (g *Gatherer) withoutStaged(segments []Segment) []Segment {
+	staged := map[catalog.TableID]string{}
+	for _, f := range segments {
+		staged[f.Table] = f.Origin.Table
+	}
+	for _, f := range segments {
+		if !f.Origin.IsRestored {
+			delete(staged, f.Table)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(staged)) {
+		g.problem(Unknown, "table "+staged[id],
+			"its later files are from a backup, and may be incomplete; repeat tarn backup restore or follow")
+	}
+	return slices.DeleteFunc(segments, func(f Segment) bool { return staged[f.Table] != "" })
 }
 
 // laterTables groups the found files by table. lineage returns the merge inputs that a segment of base lists, or nil.

@@ -2,6 +2,7 @@ package repair
 
 import (
 	"errors"
+	"syscall"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/failpoint"
@@ -20,7 +21,8 @@ func (s *Sweeper) mayCollect(force bool, knows func(checkpoint *catalog.State) b
 	}
 
 	err := s.Checkpoints.SaveOn(disks...)
-	mayGoWithout := force && errors.Is(err, tiering.ErrDiskFull)
+	isFull := errors.Is(err, tiering.ErrDiskFull) || errors.Is(err, syscall.ENOSPC) // the latter is from a manifest
+	mayGoWithout := force && isFull
 	if err != nil && !mayGoWithout {
 		s.Logger.Warn("garbage is kept until a catalog checkpoint can be written", "error", err)
 		return false

@@ -69,6 +69,7 @@ func TestCheckpointPrecedesCollection(t *testing.T) {
 }
 
 // TestCollectionWithoutCheckpoint keeps garbage while checkpoints fail, unless a command reclaims space on full disks.
+// The old copy of a moved shard needs no command, because a recovery reads the new one.
 func TestCollectionWithoutCheckpoint(t *testing.T) {
 	for errno, collected := range map[syscall.Errno]bool{syscall.EIO: false, syscall.ENOSPC: true} {
 		for name, collect := range collections(t) {
@@ -80,8 +81,9 @@ func TestCollectionWithoutCheckpoint(t *testing.T) {
 				return nil
 			})
 			collect(r, s)
-			if _, err := r.Content("n1d1", file); err != nil {
-				t.Errorf("%s, %v: after background work: %v; want the file kept", name, errno, err)
+			isKept := !collected || name != "moved"
+			if _, err := r.Content("n1d1", file); (err == nil) != isKept {
+				t.Errorf("%s, %v: after background work: %v; want the file kept: %v", name, errno, err, isKept)
 			}
 			s.Reclaim(t.Context(), r.State())
 			if _, err := r.Content("n1d1", file); tiering.IsNotExist(err) != collected {

@@ -28,7 +28,8 @@ func (s *Sweeper) trashIfGarbage(m *tiering.Disk, f catalog.ShardFile, force boo
 	}
 
 	knowsGarbage := func(checkpoint *catalog.State) bool { return checkpoint.Verdict(m.ID(), f) == catalog.Trash }
-	if !s.mayCollect(force, knowsGarbage, m) {
+	// A recovery finds a moved shard on its new disk. Its old copy must not take the space for the checkpoint forever.
+	if !s.mayCollect(force || known, knowsGarbage, m) {
 		s.waiting.setWaiting(onDisk{m.ID(), f}, true)
 		return
 	}

@@ -103,9 +103,19 @@ func (s *Store) groupFor(
 	most := groupScore{writableDisks: -1}
 	tierNodes := nodesOf(view, tier)
 	for _, g := range groups {
+		// On healthy disks, most groups lose by their weight alone. That saves looking at each of their disks.
+		atBest := groupScore{
+			hasEnoughDisks: true,
+			writableDisks:  len(g.Slots),
+			hasLocalDisk:   !class.IsRestored,
+			weight:         rendezvousWeight(id, g),
+		}
+		if atBest.compare(most) <= 0 {
+			continue
+		}
 		p := s.scoreGroup(view, g, tierNodes, kind, nil)
 		p.hasLocalDisk = p.hasLocalDisk && !class.IsRestored
-		p.weight = rendezvousWeight(id, g)
+		p.weight = atBest.weight
 		if p.compare(most) > 0 {
 			best = g
 			most = p
@@ -144,7 +154,7 @@ func (s *Store) scoreGroup(
 		d, _ := view.Topology.Disk(slot.Disk)
 		nodes[d.Node] = true
 		p.writableDisks++
-		if kind == noFillLimit && (s.Fill(slot.Disk) >= freshFillLimit || s.failures.has(slot.Disk)) {
+		if kind == noFillLimit && (s.currentFill(slot.Disk) >= freshFillLimit || s.failures.has(slot.Disk)) {
 			p.fullDisks++
 		}
 		if _, here := s.LocalDisk(slot.Disk); here {
@@ -158,7 +168,7 @@ func (s *Store) scoreGroup(
 // acceptsShards reports whether a disk is known to accept new shards.
 func (s *Store) acceptsShards(view *catalog.State, disk string, kind tiering.Fill) bool {
 	d, ok := view.Topology.Disk(disk)
-	if !ok || d.State != catalog.DiskUp || s.Fill(disk) >= kind {
+	if !ok || d.State != catalog.DiskUp || s.currentFill(disk) >= kind {
 		return false
 	}
 	n, _ := view.Topology.Node(d.Node)

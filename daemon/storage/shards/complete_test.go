@@ -2,12 +2,12 @@ package shards_test
 
 import (
 	"errors"
-	"github.com/tarnlake/tarn/test/kit"
 	"testing"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/tiering"
 )
 

@@ -78,3 +78,12 @@ func (r *recentFailures) isFull(disk string) bool {
 	defer r.mu.Unlock()
 	return r.disks[disk].isFull
 }
+
+// forgetFull ends the avoidance of a disk that was only full.
+func (r *recentFailures) forgetFull(disk string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.disks[disk].isFull {
+		delete(r.disks, disk)
+	}
+}

@@ -24,6 +24,7 @@ type Store struct {
 	slow   func(disk string) bool         // nil: no disk is slow
 
 	failures  recentFailures
+	answers   roomAnswers
 	lastWrite recent.Failure // see WriteFailure
 }
 

@@ -77,8 +77,8 @@ type replicaWriter struct {
 const groupsTried = 3
 
 // Create starts writing a replicated L0 segment in the best placement group. If too few of its disks accept the segment
-// it tries other groups. It does not wait for other nodes. The error is fault.Unavailable if other nodes are the
-// reason.
+// it tries other groups. It waits for other nodes only in groupWithRoom. The error is fault.Unavailable if other
+// nodes are the reason.
 func (s *Store) Create(view *catalog.State, table catalog.TableID, id catalog.SegmentID) (*Writer, error) {
 	return s.CreateFor(tiering.ForData, view, table, id)
 }
@@ -93,7 +93,7 @@ func (s *Store) CreateFor(
 		if !errors.Is(err, tiering.ErrDiskFull) {
 			return w, err
 		}
-		// The fill levels of remote disks are some seconds old, and space may have been freed since.
+		// Space may have been freed since the disks were asked.
 	}
 
 	slices.SortStableFunc(tiers, func(a, b string) int { // tiers with space come first
@@ -150,7 +150,7 @@ func (s *Store) create(
 	view *catalog.State, class StorageClass, table catalog.TableID, id catalog.SegmentID, kind tiering.Fill,
 ) (w *Writer, err error) {
 	for range groupsTried {
-		g, groupErr := s.groupFor(view, class, id, kind)
+		g, groupErr := s.groupWithRoom(view, class, id, kind)
 		if groupErr != nil {
 			return nil, groupErr
 		}
@@ -240,7 +240,7 @@ func (w *Writer) begin(view *catalog.State, slot int, standby bool) (*replicaWri
 	if !w.store.reaches(view, id) {
 		return nil, ErrUnreachable
 	}
-	if w.store.Fill(id) >= w.kind {
+	if w.store.currentFill(id) >= w.kind {
 		return nil, tiering.ErrDiskFull
 	}
 	disk, err := w.store.Disk(id)
@@ -405,6 +405,9 @@ func (w *Writer) sufficeWithout(slot int) bool {
 
 // stallTimeout returns how long stalled copies that the commit needs may delay the segment write.
 func (w *Writer) stallTimeout(slots []int) time.Duration {
+	if tiering.IsSlow(w.group.Tier) { // the disks of any other group may be idle too
+		return briefStallTimeout + tiering.SpinUpTime
+	}
 	late := map[string]bool{}
 	for _, slot := range slots {
 		late[w.group.Slots[slot].Disk] = true
@@ -445,6 +448,9 @@ func (w *Writer) collect(slot int) {
 	c := w.copies[slot]
 	if c == nil {
 		return // it was given up before
+	}
+	if c.local == nil && errors.Is(c.async.err, tiering.ErrDiskFull) {
+		w.store.answers.recordRefusal(w.group.Slots[slot].Disk)
 	}
 	if c.async.err != nil {
 		w.drop(slot, c.async.err)

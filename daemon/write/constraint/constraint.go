@@ -15,6 +15,9 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
@@ -75,8 +78,8 @@ func (c *Checks) Verify(cols []arrow.Array) error {
 	})
 }
 
-// Violations calls found for each invalid vector, and for each row and constraint that it violates. It stops at the
-// first error.
+// Violations calls found for each invalid vector, each text that is too long, and each row and constraint that it
+// violates. It stops at the first error.
 func (c *Checks) Violations(cols []arrow.Array, found func(row int, reason string) error) error {
 	for i, f := range c.schema.Fields {
 		for row, problem := range schema.InvalidVectors(cols[i], f.Type) {
@@ -84,8 +87,28 @@ func (c *Checks) Violations(cols []arrow.Array, found func(row int, reason strin
 				return err
 			}
 		}
+		if err := findMisfits(f, cols[i], found); err != nil {
+			return err
+		}
 	}
 	return c.checkViolations(cols, found)
+}
+
+// findMisfits calls found for each value that does not fit the declared type of its column.
+func findMisfits(f schema.Field, values arrow.Array, found func(row int, reason string) error) error {
+	if _, err := convert.Fit(memory.DefaultAllocator, values, f.Declared); err == nil {
+		return nil
+	}
+	for row := range int64(values.Len()) {
+		_, misfit := convert.Fit(memory.DefaultAllocator, array.NewSlice(values, row, row+1), f.Declared)
+		if misfit == nil {
+			continue
+		}
+		if err := found(int(row), fmt.Sprintf("does not fit column %q: %v", f.Name, misfit)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (c *Checks) checkViolations(cols []arrow.Array, found func(row int, reason string) error) error {

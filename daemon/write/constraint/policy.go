@@ -28,7 +28,7 @@ func VerifyPolicy(
 	}
 	if err != nil {
 		return fault.Errorf(fault.PermissionDenied, "new row violates row-level security policy for table %q", table).
-			WithHint("SHOW POLICIES ON %s", table)
+			WithHint("SHOW POLICIES ON %s", wire.SQLName(table))
 	}
 	return nil
 }

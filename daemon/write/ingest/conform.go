@@ -7,6 +7,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -43,7 +44,7 @@ func conform(
 	cols := make([]arrow.Array, len(s.Fields))
 	for i, f := range s.Fields {
 		if from[i] < 0 {
-			cols[i], err = f.Defaults(mem, int(batch.NumRows()), now)
+			cols[i], err = convert.Defaults(mem, f, int(batch.NumRows()), now)
 		} else {
 			cols[i], err = conformColumn(mem, table, f, batch.Column(from[i]))
 		}
@@ -51,8 +52,8 @@ func conform(
 			return nil, err
 		}
 		if !f.Nullable && cols[i].NullN() > 0 {
-			return nil, fault.Errorf(fault.NotNullViolation, "null value in NOT NULL column %q of table %q",
-				f.Name, table)
+			return nil, fault.Errorf(fault.NotNullViolation,
+				"null value in column %q of table %q violates not-null constraint", f.Name, table)
 		}
 	}
 
@@ -87,7 +88,7 @@ func sourceColumns(table string, s *schema.Schema, batch *arrow.Schema) ([]int, 
 		if at < 0 {
 			return nil, fault.Errorf(fault.SchemaMismatch, "table %q has no column %q%s",
 				table, f.Name, fault.DidYouMean(f.Name, s.Names())).
-				WithHint("tarn table alter %s add '%s TYPE'", table, f.Name)
+				WithHint("tarn table alter %s add '%s TYPE'", fault.ShellWord(table), f.Name)
 		}
 		if from[at] >= 0 {
 			return nil, fault.Errorf(fault.SchemaMismatch, "the batch has column %q twice", s.Fields[at].Name)
@@ -106,24 +107,29 @@ func conformColumn(mem memory.Allocator, table string, f schema.Field, col arrow
 	if plain.NullN() == plain.Len() {
 		return schema.UncheckedNulls(mem, f.Type, plain.Len()), nil
 	}
-	convert := schema.Convert
+	widen := convert.Widen
 	if schema.RoundsToVector(plain.DataType(), f.Type) {
-		convert = schema.RoundToVector
+		widen = schema.RoundToVector
 	}
-	wide, err := convert(mem, plain, f.Type)
+	wide, err := widen(mem, plain, f.Type)
 	if err != nil && schema.Converts(plain.DataType(), f.Type) != schema.NoValues {
 		return nil, fault.Errorf(fault.SchemaMismatch, "table %q: column %q is %s: %w",
 			table, f.Name, schema.TypeText(f.Type), err).
-			WithHint("omit the row, or widen the column with: tarn table alter %s widen %s TYPE", table, f.Name)
+			WithHint("omit the row, or widen the column with: tarn table alter %s widen %s TYPE",
+				fault.ShellWord(table), f.Name)
 	}
 	if err != nil {
 		return nil, fault.Errorf(fault.SchemaMismatch, "table %q: column %q is %s, and the batch has %s",
 			table, f.Name, schema.TypeText(f.Type), schema.TypeText(plain.DataType())).
 			WithHint("send %s, or widen the column with: tarn table alter %s widen %s TYPE",
-				schema.TypeText(f.Type), table, f.Name)
+				schema.TypeText(f.Type), fault.ShellWord(table), f.Name)
 	}
 	if err := cmp.Or(schema.CheckValues(wide), schema.CheckVectors(wide, f.Type)); err != nil {
 		return nil, fault.Errorf(fault.BadInput, "table %q: column %q: %w", table, f.Name, err)
 	}
-	return wide, nil
+	fitted, err := convert.Fit(mem, wide, f.Declared)
+	if err != nil {
+		return nil, fault.Errorf(fault.BadInput, "table %q: column %q: %w", table, f.Name, err)
+	}
+	return fitted, nil
 }

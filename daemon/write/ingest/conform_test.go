@@ -75,10 +75,10 @@ func TestConformRefuses(t *testing.T) {
 			batchOf(t, `[{"id":1,"ID":2}]`, id, arrow.Field{Name: "ID", Type: arrow.PrimitiveTypes.Int32}),
 			fault.SchemaMismatch, "twice",
 		},
-		{"null in NOT NULL", batchOf(t, `[{"id":null}]`, id), fault.NotNullViolation, "NOT NULL"},
+		{"null in NOT NULL", batchOf(t, `[{"id":null}]`, id), fault.NotNullViolation, "not-null"},
 		{
 			"missing NOT NULL", batchOf(t, `[{"name":"x"}]`, arrow.Field{Name: "name", Type: arrow.BinaryTypes.String}),
-			fault.NotNullViolation, "NOT NULL",
+			fault.NotNullViolation, "not-null",
 		},
 		{
 			"narrowing", batchOf(t, `[{"id":1}]`, arrow.Field{Name: "id", Type: arrow.PrimitiveTypes.Int64}),

@@ -79,7 +79,7 @@ func (l *Load) DeleteOlder(deleted map[*catalog.Segment]*roaring.Bitmap) (some b
 		}
 		if seg.IsArchived() {
 			return false, fault.Errorf(fault.Archived, "table %q: segment %s is archived", l.table.Name, seg.ID).
-				WithHint("tarn tier restore %s --for 7d", l.table.Name)
+				WithHint("tarn tier restore %s --for 7d", fault.ShellWord(l.table.Name))
 		}
 		free, err := now.add(seg, rows)
 		if err != nil || !free {

@@ -98,11 +98,17 @@ func (g *Ingester) change(
 		return *before, nil, nil
 	}
 
-	if needsLoad(t, put) || !g.isUnchecked(ctx, t, put) {
+	serials := omittedSerials(t, put.Mode, batch)
+	hasManySerials := int64(len(serials))*batch.NumRows() > maxAppendedSerials
+	if needsLoad(t, put) || hasManySerials || !g.isUnchecked(ctx, t, put) {
 		r, err := g.changeAlone(ctx, put, batch, sent)
 		return r, nil, err
 	}
 
+	batch, err = g.Sequences(ctx).Fill(memAllocator, batch, serials)
+	if err != nil {
+		return wire.Receipt{}, nil, err
+	}
 	return g.route(ctx, t, &request{mode: modeOf(put), batch: batch, id: sent.BatchID, by: audit.CallersOf(ctx)})
 }
 

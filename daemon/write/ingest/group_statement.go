@@ -56,6 +56,11 @@ func (l *Load) isSmallStatement() bool {
 // commitInGroup commits a small statement in a group commit.
 func (l *Load) commitInGroup() (wire.Receipt, error) {
 	defer l.writer.abort()
+	if l.deletesRows() {
+		if err := l.checkActions(l.table); err != nil {
+			return wire.Receipt{}, err
+		}
+	}
 	rows, err := l.bufferedRows()
 	if err != nil {
 		return wire.Receipt{}, err

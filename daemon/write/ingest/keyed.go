@@ -69,7 +69,7 @@ func checkMode(t *catalog.Snapshot, mode string) error {
 		return nil
 	}
 	return fault.Errorf(fault.InvalidArgument, "table %q has no primary key, which mode %q requires", t.Name, mode).
-		WithHint("tarn table alter %s set primary-key=COL,…", t.Name)
+		WithHint("tarn table alter %s set primary-key=COL,…", fault.ShellWord(t.Name))
 }
 
 // keyBytes is the memory per appended row for the primary key lookup. An append reserves twice its size, so each key

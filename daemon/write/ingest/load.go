@@ -48,6 +48,10 @@ type Load struct {
 	// KeepsKeys means that the new rows have the same primary keys as the deleted rows. Set it before Commit.
 	KeepsKeys bool
 
+	// Effect is what the load does to the rows that it removes, for the actions of foreign keys. Set it before Commit.
+	// If it is nil, the load's mode decides.
+	Effect *catalog.RowEffect
+
 	// Affected is the row count of a statement, which a retry gets again. Set it before Commit.
 	Affected int64
 
@@ -58,6 +62,7 @@ type Load struct {
 	// Set it before Write.
 	VerifiesPolicies bool
 
+	caller  rights.Subject
 	access  rights.Access // of the caller, when the load began
 	need    access.Need
 	recheck func() error // of the caller's privileges; nil: the load has no caller, or creates its table
@@ -185,9 +190,18 @@ func (g *Ingester) tableNamed(
 	return view, t, err
 }
 
+type cleanupKey struct{}
+
+// AsCleanup returns the context for a load that writes the remaining rows of a delete. Like the delete, it is allowed
+// on full disks.
+func AsCleanup(ctx context.Context) context.Context {
+	return context.WithValue(ctx, cleanupKey{}, true)
+}
+
 // begin starts a load into table t, once the merge backlog and the limit on concurrent loads allow it.
 func (g *Ingester) begin(ctx context.Context, t *catalog.Snapshot, mode string, need access.Need) (*Load, error) {
-	if addsRows := need.Privileges()&(wire.Insert|wire.Update) != 0; addsRows {
+	isCleanup := ctx.Value(cleanupKey{}) != nil
+	if addsRows := need.Privileges()&(wire.Insert|wire.Update) != 0; addsRows && !isCleanup {
 		if err := g.checkBacklog(t.ID, t.Name); err != nil {
 			return nil, err
 		}
@@ -214,6 +228,7 @@ func (g *Ingester) begin(ctx context.Context, t *catalog.Snapshot, mode string, 
 	l.mixed = newMixedRows(to)
 	l.writer = newPartitionWriter(ctx, g, to, l.add)
 	l.writer.change = changeOf[mode]
+	l.writer.isCleanup = isCleanup
 	return l, nil
 }
 
@@ -258,6 +273,11 @@ func (l *Load) take(ctx context.Context, batch arrow.RecordBatch, message int64)
 		return err
 	}
 	defer release()
+
+	batch, err = l.g.Sequences(ctx).Fill(memAllocator, batch, omittedSerials(l.table, l.mode, batch))
+	if err != nil {
+		return err
+	}
 
 	// Constraints may take long, so they must not occupy a processor that the loads of other users wait for.
 	cols, err := l.conform(ctx, batch)

@@ -28,7 +28,11 @@ func needOf(put wire.Put) access.Need {
 // isUnchecked reports whether a caller's batch needs no check beyond the table's constraints, so that it can share a
 // group commit.
 func (g *Ingester) isUnchecked(ctx context.Context, t *catalog.Snapshot, put wire.Put) bool {
-	a := access.Of(ctx, g.Catalog.View(), t)
+	view := g.Catalog.View()
+	if modeOf(put) != "" && view.CheckActions(rights.Nobody, t, effectOfMode(t, put.Mode)) != nil {
+		return false // a load finds out whether any row is affected
+	}
+	a := access.Of(ctx, view, t)
 	need := needOf(put)
 	return t.Traits().Allows(need.Operation()) && a.Has(need.Privileges()) && !a.IsRestricted()
 }
@@ -36,6 +40,7 @@ func (g *Ingester) isUnchecked(ctx context.Context, t *catalog.Snapshot, put wir
 // guard subjects a load to its caller's row policies, and to a revocation before its commit.
 func (l *Load) guard(ctx context.Context, view *catalog.State, need access.Need) {
 	l.access = access.Of(ctx, view, l.table)
+	l.caller = access.Caller(ctx, view)
 	l.need = need
 	l.recheck = func() error { return access.Recheck(ctx, l.g.Catalog.ViewIn(ctx), l.table, need, l.access) }
 }

@@ -131,6 +131,7 @@ func (l *Load) prepare(ctx context.Context) (cmd catalog.CommitSegments, at cata
 		Operation:    l.operation(),
 		Truncates:    l.replacesTable(),
 		Where:        l.where(),
+		IsCleanup:    l.writer.isCleanup,
 	}
 	if l.hold != nil {
 		cmd.Hold = l.hold.ID
@@ -175,10 +176,15 @@ func (l *Load) prepare(ctx context.Context) (cmd catalog.CommitSegments, at cata
 	if l.mode == wire.ModeReplace {
 		cmd.KeysAt = t.Version // concurrently added rows are replaced, too
 	}
+	l.gone = deleted.rows(t)
+	if l.gone > 0 {
+		if err := l.checkActions(t); err != nil {
+			return cmd, 0, err
+		}
+	}
 	if err := l.deleteWithin(t, deleted); err != nil {
 		return cmd, 0, err
 	}
-	l.gone = deleted.rows(t)
 	if l.overwrite != nil && l.overwrite.isTruncate {
 		l.Affected = l.gone
 		cmd.Affected = l.affected()

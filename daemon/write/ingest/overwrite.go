@@ -39,7 +39,7 @@ func (l *Load) guardEmptyReplace() error {
 	}
 	return fault.Errorf(fault.InvalidArgument, "table %q was not replaced, because the input has no rows",
 		l.table.Name).
-		WithHint("to delete all rows: TRUNCATE %s", l.table.Name)
+		WithHint("to delete all rows: TRUNCATE %s", wire.SQLName(l.table.Name))
 }
 
 // overwrittenIn returns all rows of t, the table's newest version.

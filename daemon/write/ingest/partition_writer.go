@@ -51,6 +51,8 @@ type partitionWriter struct {
 	key     string
 	written func(*newSegment) error // is called by tasks
 
+	isCleanup bool // see AsCleanup
+
 	parts     map[string]*openPartition
 	open      int      // parts with a segment
 	maxOpen   int      // limit for open
@@ -283,7 +285,7 @@ func (f *partitionWriter) startTask(p *openPartition, end bool) (err error) {
 		from.Change = f.change
 		from.Key = f.key
 		p.segment, err = f.g.openSegment(
-			f.table, from, f.encodingOf(p, end), purposeOf(f.change == catalog.ChangeDelete),
+			f.table, from, f.encodingOf(p, end), purposeOf(f.isCleanup || f.change == catalog.ChangeDelete),
 		)
 		if err != nil {
 			return err

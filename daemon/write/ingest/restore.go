@@ -70,6 +70,7 @@ func (g *Ingester) RestoreShard(ctx context.Context, c SegmentCopy, to *shards.S
 
 func (c SegmentCopy) writeTo(ctx context.Context, to io.Writer, id catalog.SegmentID) (_ format.Summary, err error) {
 	origin := c.Table.Origin(c.Segment.Partition, nil)
+	origin.IsRestored = c.Replaces == 0
 	if c.Replaces != 0 { // a recovery must not find its rows twice
 		origin.Merged, err = catalog.NewMerged(id, c.Segment.Rows, []catalog.Input{{ID: c.Replaces}})
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
@@ -121,7 +122,7 @@ func (r *rowRange) read(
 		}
 		col, err := schema.Take(memAllocator, cols[0], rows)
 		if err == nil {
-			batch.Cols[i].Arr, err = schema.ConvertThrough(memAllocator, col, r.table.TypesSince(seg.SchemaID, f.ID))
+			batch.Cols[i].Arr, err = convert.Through(memAllocator, col, r.table.TypesSince(seg.SchemaID, f.ID))
 		}
 		if err != nil {
 			return nil, err

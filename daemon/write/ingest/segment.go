@@ -56,7 +56,8 @@ func (g *Ingester) writeSegmentWithRetry(
 ) (s *newSegment, err error) {
 	for range maxSegmentTries {
 		s, err = g.writeSegment(ctx, t, from, batches, purpose)
-		if !fault.IsCode(err, fault.Unavailable) || ctx.Err() != nil || !g.Shards.AcceptsFresh(g.Catalog.View()) {
+		isDiskError := fault.IsCode(err, fault.Unavailable) || fault.IsCode(err, fault.DiskFull)
+		if !isDiskError || ctx.Err() != nil || !g.Shards.AcceptsFresh(g.Catalog.View()) {
 			break
 		}
 		g.Logger.Info("a segment is written again to other disks", "table", t.Name, "error", err)
@@ -195,7 +196,7 @@ func storageOf(t *catalog.Snapshot) string {
 // lookedUp returns the columns that get a point lookup index: those in the table options, and primary key columns with
 // unordered values such as UUIDs. Zone maps suffice for other key columns.
 func lookedUp(t *catalog.Snapshot) []string {
-	names := t.Options.Lookup
+	names := t.LookupColumns()
 	for _, name := range t.Options.PrimaryKey {
 		f := t.Schema.Fields[t.Schema.Index(name)]
 		isOrdered := arrow.IsInteger(f.Type.ID()) || arrow.IsFloating(f.Type.ID()) || f.Type.ID() == arrow.BOOL ||

@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -39,7 +40,7 @@ func plainBytes(s *schema.Schema, batch arrow.RecordBatch, limit int64) (total i
 
 // defaultBytes returns how much more memory a column's default takes than a null.
 func defaultBytes(f schema.Field) int64 {
-	one, err := f.Defaults(memAllocator, 1, time.Time{})
+	one, err := convert.Defaults(memAllocator, f, 1, time.Time{})
 	if err != nil {
 		return 0 // conform reports it
 	}

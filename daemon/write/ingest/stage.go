@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/tiering"
 )
 
 // Rows of a staged segment.
@@ -42,6 +43,10 @@ func (g *Ingester) Stage(t *catalog.Snapshot, class shards.StorageClass, expecte
 	width := int64(class.Scheme.Data)
 	if expected >= width*minStripedRows && g.Shards.CanStripe(g.Catalog.View(), class) {
 		s.striped = (expected + width*stagedRows - 1) / (width * stagedRows) * width
+	}
+	if class.Purpose != tiering.ForData {
+		s.draft.IsCleanup = true
+		return s, nil
 	}
 	return s, g.checkBacklog(t.ID, t.Name)
 }

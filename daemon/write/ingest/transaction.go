@@ -283,7 +283,11 @@ func (c *transactionCommit) command(ctx context.Context, changes []catalog.Comma
 		return catalog.Command{}, err
 	}
 
-	all := catalog.Transaction{Names: map[string]catalog.TableID{}, Requirements: c.t.Requirements}
+	all := catalog.Transaction{
+		Names:        map[string]catalog.TableID{},
+		Requirements: c.t.Requirements,
+		Restarts:     c.t.Restarts(),
+	}
 	renamed := map[string]string{} // names at the transaction's start
 	changes, c.superseded = supersede(changes, c.now)
 	for _, change := range changes {
@@ -461,7 +465,23 @@ func (c *transactionCommit) newCommit(t *catalog.Snapshot, schema int) *catalog.
 		Operation:   "append",
 		Detail:      catalog.DetailTransaction,
 		FromRecords: c.t.AppliesRecords && t.Traits().DecodesRecords,
+		IsCleanup:   c.isCleanup(t.ID),
 	}
+}
+
+// isCleanup reports whether the transaction has added segments to a table, and only in order to free space.
+func (c *transactionCommit) isCleanup(table catalog.TableID) (hasAdded bool) {
+	for _, change := range c.t.Changes() {
+		load, _ := change.Change.(*catalog.CommitSegments)
+		if load == nil || load.Table != table || len(load.Segments) == 0 {
+			continue
+		}
+		if !load.IsCleanup {
+			return false
+		}
+		hasAdded = true
+	}
+	return hasAdded
 }
 
 // withLoadKeys adds the idempotency keys, Iceberg snapshots and positions of the transaction's loads to a table's

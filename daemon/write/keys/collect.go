@@ -5,6 +5,7 @@ import (
 	"math/bits"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
@@ -108,7 +109,7 @@ func (c *Columns) nullError(column int) error {
 	name := c.fields[column].Name
 	return fault.Errorf(fault.KeyExists,
 		"table %q has rows without a value in column %q, which would be in the primary key", c.table, name).
-		WithHint("DELETE FROM %s WHERE %s IS NULL", c.table, name)
+		WithHint("DELETE FROM %s WHERE %s IS NULL", wire.SQLName(c.table), name)
 }
 
 // Exists returns the duplicate key error for the key in a row of the segment.

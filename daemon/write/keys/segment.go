@@ -6,8 +6,8 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
@@ -103,7 +103,7 @@ func (s *Segment) Read(ctx context.Context, block int) ([]arrow.Array, error) {
 	for i, c := range columns {
 		cols[i], err = c.Array(format.Unzeroed)
 		if err == nil {
-			cols[i], err = schema.ConvertThrough(memory.DefaultAllocator, cols[i], s.types[i])
+			cols[i], err = convert.Through(memory.DefaultAllocator, cols[i], s.types[i])
 		}
 		if err != nil {
 			return nil, err
@@ -147,7 +147,7 @@ func (s *Segment) sequence(ctx context.Context, block int) ([]Sequence, error) {
 	}
 	col, err := columns[0].Array(format.Unzeroed)
 	if err == nil {
-		col, err = schema.ConvertThrough(memory.DefaultAllocator, col, s.since)
+		col, err = convert.Through(memory.DefaultAllocator, col, s.since)
 	}
 	if err != nil {
 		return nil, err

@@ -1,9 +1,10 @@
 package keys
 
 import (
-	"github.com/tarnlake/tarn/internal/seeded"
 	"math/bits"
 	"math/rand/v2"
+
+	"github.com/tarnlake/tarn/internal/seeded"
 )
 
 // Key identifies a row's primary key: the integer itself, or a 128-bit hash.

@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/format"
@@ -152,7 +153,7 @@ func (in *input) convert(rows int) (cols []arrow.Array, err error) {
 			in.stored[i] = array.NewSlice(stored, int64(rows), int64(in.storedRows))
 			stored = array.NewSlice(stored, 0, int64(rows))
 		}
-		cols[i], err = schema.ConvertThrough(memory.DefaultAllocator, stored, in.typesOf(f))
+		cols[i], err = convert.Through(memory.DefaultAllocator, stored, in.typesOf(f))
 		if err != nil {
 			return nil, err
 		}

@@ -39,7 +39,7 @@ type sparseStripe struct {
 // shrinkJob returns the next step for a table on a full tier, or nil.
 func (m *Merger) shrinkJob(view *catalog.State, to destination, t *catalog.Snapshot) *Job {
 	isOwn := ingest.OwnerOf(to.owners, t.ID, "") == m.Node
-	if !isOwn || t.Commit.TotalDeleted == 0 || view.TableStore.KeepsOldFiles(t.ID) {
+	if !isOwn || t.Commit.TotalDeleted == 0 {
 		return nil
 	}
 	stripes := m.sparseStripes(view, t)
@@ -82,8 +82,12 @@ func (m *Merger) isReserveTight() bool { return time.Since(m.shrinkFailure) < sh
 
 // sparseStripes returns the stripes of a table whose rewrite frees space. Those that need the least space come first.
 func (m *Merger) sparseStripes(view *catalog.State, t *catalog.Snapshot) (sparse []*sparseStripe) {
+	pinned, ok := view.TableStore.ShrinkableAfter(t.ID)
+	if !ok {
+		return nil
+	}
 	skipped := m.skippedNow()
-	held := view.HeldVersion(t.ID, time.Now())
+	held := max(pinned, view.HeldVersion(t.ID, time.Now()))
 	wouldInflate := inflationTest(t)
 	stripes := map[catalog.SegmentID]*sparseStripe{}
 	for s := range t.All() {

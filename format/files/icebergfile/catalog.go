@@ -72,6 +72,7 @@ func LoadTable(ctx context.Context, uri string, properties map[string]string, na
 	namespace := strings.ReplaceAll(name[:dot], ".", "\x1f")
 	namespaces := strings.TrimPrefix(c.properties["prefix"]+"/namespaces/", "/")
 	c.path = namespaces + url.PathEscape(namespace) + "/tables/" + url.PathEscape(name[dot+1:])
+	c.path = strings.ReplaceAll(c.path, "+", "%2B") // servers read + as a space
 	m, err := c.load()
 	if err != nil {
 		return nil, err

@@ -19,6 +19,8 @@ type filePlan struct {
 	end    int64  // offset behind the last piece and the unused bytes that follow it
 	footer []byte // nil: the file has no unused bytes either
 
+	hasGaps bool // ColumnGap follows each column
+
 	// encode appends the bytes of a piece, given its rows. A piece of one column finds it at an index in these rows.
 	encode func(dst []byte, piece int, rows []arrow.RecordBatch, column int) ([]byte, error)
 }
@@ -153,7 +155,7 @@ func (f *File) Borrow(ctx context.Context, off int64, most int) (Loan, error) {
 // miss.
 func (f *File) borrowPiece(ctx context.Context, i int, from, n int64) (Loan, error) {
 	p := &f.pieces[i]
-	f.files.projection.add(p.column)
+	f.projection().add(p.column)
 	render := func(ctx context.Context, e *cacheEntry) { f.renderFrom(ctx, i, e) }
 	e, err := f.cache.get(ctx, f.cache.pieces, f.key(i), p.size, render)
 	if err != nil {

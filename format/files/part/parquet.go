@@ -111,6 +111,7 @@ func (p *parquetFiles) plan(layout wire.Layout) (*filePlan, error) {
 	}
 
 	out := newFilePlan([]byte(parquetMagic))
+	out.hasGaps = gapOf(total) > 0
 	var chunks [][]columnChunk // by piece
 	for column := range layout.Columns {
 		for g, block := range blocks {
@@ -134,7 +135,7 @@ func (p *parquetFiles) plan(layout wire.Layout) (*filePlan, error) {
 	out.encode = func(dst []byte, i int, rows []arrow.RecordBatch, column int) ([]byte, error) {
 		return p.encode(dst, p.file.Field(out.pieces[i].column), chunks[i], columnOf(rows, column))
 	}
-	if len(blocks) == 1 && gapOf(total) == 0 && out.end <= smallFile {
+	if len(blocks) == 1 && !out.hasGaps && out.end <= smallFile {
 		p.join(out, chunks)
 	}
 	return out, nil

@@ -88,14 +88,17 @@ type Files struct {
 	columns *arrow.Schema
 	fileEncoding
 
-	projection projectionPredictor
+	// In a file without gaps between its columns, the kernel's read-ahead reaches columns that no query needs. Such
+	// files have their own predictor, or each would cause these columns to be rendered in the next large files.
+	withGaps, withoutGaps projectionPredictor
 }
 
 func newFiles(format Format, s *schema.Schema) *Files {
 	return &Files{
-		format:     format,
-		columns:    s.Arrow(),
-		projection: projectionPredictor{expires: make([]atomic.Int64, len(s.Fields))},
+		format:      format,
+		columns:     s.Arrow(),
+		withGaps:    projectionPredictor{expires: make([]atomic.Int64, len(s.Fields))},
+		withoutGaps: projectionPredictor{expires: make([]atomic.Int64, len(s.Fields))},
 	}
 }
 

@@ -35,8 +35,7 @@ func FuzzEscape(f *testing.F) {
 			t.Errorf("%q becomes hidden", s)
 		}
 		for _, name := range []string{
-			TableDir("t" + s), partitionKey{name: "k" + s, text: true}.dir(val("v")),
-			partitionKey{name: "k", text: true}.dir(val(s)),
+			TableDir("t" + s), partitionDir(plainKey("k"+s), val(s)),
 		} {
 			if len(name) > maxName || !utf8.ValidString(name) || strings.ContainsAny(name, "/\x00") {
 				t.Errorf("%q becomes %q", s, name)
@@ -49,40 +48,32 @@ func FuzzEscape(f *testing.F) {
 }
 
 func TestPartitionDir(t *testing.T) {
-	text := partitionKey{name: "k", text: true, other: "k-text"}
-	other := partitionKey{name: "k", other: "k-text"}
-	extra := partitionKey{name: "k_trunc", text: true}
-	long := strings.Repeat("v", 300)
-	for _, c := range []struct {
-		key  partitionKey
-		v    schema.PartitionValue
-		want string
-	}{
-		{text, val("SE"), "k=SE"},
-		{text, val(""), "k="},
-		{text, null, "k-text=__HIVE_DEFAULT_PARTITION__"},
-		{text, val("__HIVE_DEFAULT_PARTITION__"), "k-text=%5F_HIVE_DEFAULT_PARTITION__"},
-		{text, val("null"), "k-text=%6Eull"},
-		{text, val("007"), "k-text=%3007"},
-		{text, val("a/b=c%"), "k-text=a%2Fb%3Dc%25"},
-		{other, val("2025-01-02"), "k=2025-01-02"},
-		{other, val("-5"), "k=-5"},
-		{other, null, "k-text=__HIVE_DEFAULT_PARTITION__"},
-		{extra, val("007"), "k_trunc=%3007"},
-		{extra, val("a/b"), "k_trunc=a%2Fb"},
-		{extra, null, "k_trunc=__HIVE_DEFAULT_PARTITION__"},
-		{partitionKey{name: "a=b.c"}, val("1"), "a%3Db.c=1"},
-		{partitionKey{name: ".k"}, val("1"), "%2Ek=1"},
+	for v, want := range map[schema.PartitionValue]string{
+		val("SE"):         "k=_SE",
+		val(""):           "k=_",
+		null:              "k=NULL",
+		val("NULL"):       "k=_NULL",
+		val("007"):        "k=_007",
+		val("2025-01-02"): "k=_2025-01-02",
+		val("a/b=c%"):     "k=_a%2Fb%3Dc%25",
 	} {
-		if got := c.key.dir(c.v); got != c.want {
-			t.Errorf("%s of %q = %q; want %q", c.key.name, c.v.Text, got, c.want)
+		if got := partitionDir("k", v); got != want {
+			t.Errorf("%+v becomes %q; want %q", v, got, want)
 		}
 	}
-	got := text.dir(val(long))
-	if len(got) != maxName || !strings.HasPrefix(got, "k_cut=vvvv") {
+	for _, reserved := range []string{"_HIVE_DEFAULT_PARTITION__", "a._COPYING_"} {
+		if got := partitionDir("k", val(reserved)); !strings.HasPrefix(got, "k=_"+reserved+"-") {
+			t.Errorf("%q becomes %q; want a hash after it", reserved, got)
+		}
+	}
+
+	key := plainKey(strings.Repeat("𠀀", 63))
+	long := strings.Repeat("v", 300)
+	got := partitionDir(key, val(long))
+	if len(got) != maxName || !strings.HasPrefix(got, key+"=_vvvv") {
 		t.Errorf("a long value becomes %q", got)
 	}
-	if other := text.dir(val(long + "w")); other == got {
+	if partitionDir(key, val(long+"w")) == got {
 		t.Error("two long values share a directory")
 	}
 }
@@ -96,18 +87,16 @@ func TestPartitionKeys(t *testing.T) {
 		return schema.Field{ID: id, Name: name, Type: dt}
 	}
 	s := &schema.Schema{ID: 1, Fields: []schema.Field{
-		field(1, "country", "string"), field(2, "n", "int32"), field(3, "big", "uint64"),
-		field(4, "price", "decimal(9,2)"),
-		field(5, "ts", "timestamp[us, UTC]"), field(6, "TS_DAY", "string"), field(7, "day", "date"),
+		field(1, "country", "string"), field(2, "n", "int32"), field(3, "_n", "uint64"),
+		field(4, ".größe/m=", "decimal(9,2)"), field(5, "ts", "timestamp[us, UTC]"), field(6, "TS_DAY", "string"),
+		field(7, "_loaded_at", "date"), field(8, "%", "date"),
 	}}
 	for want, exprs := range map[string][]string{
-		"country":                        {"country"},
-		"n day":                          {"n", "day"},
-		"big_text price_text":            {"big", "price"},
-		"ts_day_":                        {"day(ts)"}, // ts_day is a column
-		"ts_month ts_hour":               {"month(ts)", "hour(ts)"},
-		"n_bucket n_bucket_ n_bucket__":  {"bucket(4, n)", "bucket(8, n)", "bucket(16, n)"},
-		"country country_ country_trunc": {"country", "country"},
+		"country_part country_truncate": {"country", "truncate(1, country)"},
+		"n_part n_part_2 n_bucket":      {"n", "_n", "bucket(4, n)"},
+		"größe_m_part part":             {`".größe/m="`, `"%"`},
+		"ts_day_2 ts_hour":              {"day(ts)", "hour(ts)"}, // ts_day is a column
+		"loaded_at_day":                 {"day(_loaded_at)"},
 	} {
 		var by []schema.Transform
 		for _, e := range exprs {
@@ -117,14 +106,12 @@ func TestPartitionKeys(t *testing.T) {
 			}
 			by = append(by, tr)
 		}
-		for i, k := range partitionKeys(s, by) {
-			if want := strings.Fields(want)[i]; k.name != want {
-				t.Errorf("%s stands under %q; want %q", exprs[i], k.name, want)
-			}
+		if got := strings.Join(partitionKeys(s, by), " "); got != want {
+			t.Errorf("%q have the keys %q; want %q", exprs, got, want)
 		}
 	}
 	dropped := partitionKeys(s, []schema.Transform{{Kind: schema.Identity, FieldID: 99}})
-	if got := dropped[0].name; got != "#99_text" {
-		t.Errorf("a dropped column stands under %q", got)
+	if got := dropped[0]; got != "99_part" {
+		t.Errorf("a dropped column has the key %q", got)
 	}
 }

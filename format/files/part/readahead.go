@@ -42,6 +42,14 @@ func (p *projectionPredictor) add(column int) {
 
 func (p *projectionPredictor) has(column int) bool { return p.scans.Load() < p.expires[column].Load() }
 
+// projection returns the predictor that the file shares with similar files of its table.
+func (f *sharedFile) projection() *projectionPredictor {
+	if f.hasGaps {
+		return &f.files.withGaps
+	}
+	return &f.files.withoutGaps
+}
+
 // reserve returns the cache entries for one scan to fill: e, which is for f.pieces[first], the following blocks of its
 // column, and the same blocks of the predicted columns.
 func (f *File) reserve(first int, e *cacheEntry) []pieceWindow {
@@ -52,7 +60,7 @@ func (f *File) reserve(first int, e *cacheEntry) []pieceWindow {
 		return windows
 	}
 
-	defer f.files.projection.scans.Add(1)
+	defer f.projection().scans.Add(1)
 	n := len(windows[0].entries)
 	perColumn := len(f.pieces) / f.files.columns.NumFields()
 	budget := f.cache.scanBytes() - f.bytesOf(first, n)
@@ -60,7 +68,7 @@ func (f *File) reserve(first int, e *cacheEntry) []pieceWindow {
 		column := f.pieces[i].column
 		// A decoded block may be larger than its pieces.
 		cost := max(f.bytesOf(i, n), 8*min(f.part.Segment.Rows, format.BlockRows))
-		if !f.files.projection.has(column) || f.streams[column].next > i || cost > budget {
+		if !f.projection().has(column) || f.streams[column].next > i || cost > budget {
 			continue
 		}
 		if w, ok := f.takeWindow(i, n); ok {

@@ -12,6 +12,7 @@ import (
 	"github.com/apache/arrow-go/v18/parquet"
 	"github.com/apache/arrow-go/v18/parquet/compress"
 	"github.com/apache/arrow-go/v18/parquet/pqarrow"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 )
@@ -186,7 +187,7 @@ func ToParquet(a arrow.Array, t arrow.DataType) (arrow.Array, error) {
 	case *array.Duration:
 		return withChildren(a, t, nil)
 	case *array.MonthDayNanoInterval, *array.Decimal256:
-		return schema.Convert(mem, a, t)
+		return convert.Widen(mem, a, t)
 	}
 	return withChildren(a, t, func(child arrow.Array, i int) (arrow.Array, error) {
 		return ToParquet(child, childType(t, i))

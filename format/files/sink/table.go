@@ -5,8 +5,10 @@ import (
 	"io"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/jedib0t/go-pretty/v6/text"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/schema"
 )
 
@@ -98,7 +100,7 @@ func (t *tableSink) Write(b arrow.RecordBatch) error {
 
 	cells := make([]schema.AppendText, b.NumCols())
 	for i, col := range b.Columns() {
-		cells[i] = schema.CellOf(col)
+		cells[i] = displayed(col)
 	}
 	for row := range int(show) {
 		line := make([]string, len(cells))
@@ -108,6 +110,29 @@ func (t *tableSink) Write(b arrow.RecordBatch) error {
 		t.cells = append(t.cells, line)
 	}
 	return nil
+}
+
+// displayed is like schema.CellOf, but shows infinity as a word, and not as the last instant of its type.
+func displayed(a arrow.Array) schema.AppendText {
+	cell := schema.CellOf(a)
+	var value func(row int) int64
+	switch a := a.(type) {
+	case *array.Date32:
+		value = func(row int) int64 { return int64(a.Value(row)) }
+	case *array.Timestamp:
+		value = func(row int) int64 { return int64(a.Value(row)) }
+	default:
+		return cell
+	}
+	return func(dst []byte, row int) []byte {
+		switch infinity := convert.Infinity(a.DataType()); value(row) {
+		case infinity:
+			return append(dst, "infinity"...)
+		case -infinity:
+			return append(dst, "-infinity"...)
+		}
+		return cell(dst, row)
+	}
 }
 
 func (t *tableSink) cell(a arrow.Array, c schema.AppendText, row int) string {

@@ -13,6 +13,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/klauspost/compress/zstd"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/files/avrocheck"
@@ -49,7 +50,7 @@ func (s *Source) startAvro(opts Options) error {
 	if err != nil {
 		return err
 	}
-	r.batch = newBatchBuilder(canonical, opts.Memory)
+	r.batch = newBatchBuilder(canonical, opts)
 	r.maxRows = r.batch.maxRows(opts)
 	for _, b := range r.batch.builders {
 		r.columns = append(r.columns, newAvroAppender(b))
@@ -267,8 +268,7 @@ func avroValue(b array.Builder) avroAppender {
 	case *array.Float64Builder:
 		return avroScalar(b.Append)
 	case *array.StringBuilder:
-		text := stringAppender(b)
-		return avroBytes(text)
+		return avroBytes(convert.Load.Appender(b))
 	case *array.BinaryBuilder:
 		return avroBytes(func(v []byte) error {
 			b.Append(v)

@@ -6,6 +6,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 )
@@ -13,23 +14,25 @@ import (
 // batchBuilder collects parsed rows into an Arrow batch. A rejected row is added as well, and removed when the batch is
 // finished, because Arrow's builders cannot remove values.
 type batchBuilder struct {
-	mem      memory.Allocator
-	schema   *arrow.Schema
-	fields   []schema.Field
-	now      time.Time // the time that defaults use
-	builders []array.Builder
-	omitted  [][]int32 // the rows of each column that get its default
-	rows     int
-	bad      []int // rows to remove, in ascending order
+	mem       memory.Allocator
+	schema    *arrow.Schema
+	fields    []schema.Field
+	now       time.Time // the time that defaults use
+	sequences convert.Sequences
+	builders  []array.Builder
+	omitted   [][]int32 // the rows of each column that get its default
+	rows      int
+	bad       []int // rows to remove, in ascending order
 }
 
-func newBatchBuilder(s *schema.Schema, r Reservation) *batchBuilder {
+func newBatchBuilder(s *schema.Schema, opts Options) *batchBuilder {
 	b := &batchBuilder{
-		mem:     r.builderMemory(),
-		schema:  s.Arrow(),
-		fields:  s.Fields,
-		now:     time.Now().UTC(),
-		omitted: make([][]int32, len(s.Fields)),
+		mem:       opts.Memory.builderMemory(),
+		sequences: opts.Sequences,
+		schema:    s.Arrow(),
+		fields:    s.Fields,
+		now:       time.Now().UTC(),
+		omitted:   make([][]int32, len(s.Fields)),
 	}
 	for _, f := range s.Fields {
 		b.builders = append(b.builders, array.NewBuilder(b.mem, f.Type))
@@ -104,13 +107,13 @@ func (b *batchBuilder) column(i int) (arrow.Array, error) {
 	omitted := b.omitted[i]
 	b.omitted[i] = nil
 	switch {
-	case values.Len() == 0:
-		return b.fields[i].Defaults(b.mem, b.rows, b.now)
+	case values.Len() == 0 && b.rows > 0:
+		return b.sequences.Defaults(b.mem, b.fields[i], b.rows, b.now)
 	case len(omitted) == 0:
 		return values, nil
 	}
 
-	defaults, err := b.fields[i].Defaults(b.mem, len(omitted), b.now)
+	defaults, err := b.sequences.Defaults(b.mem, b.fields[i], len(omitted), b.now)
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
@@ -18,9 +19,11 @@ type batchConformer struct {
 	schema  *arrow.Schema
 	now     time.Time       // the time that defaults use
 	columns []columnMapping // one mapping for each field of the schema
+
+	sequences convert.Sequences
 }
 
-// columnMapping says where the values of an output column or struct field come from.
+// columnMapping says where the values of an output column come from.
 type columnMapping struct {
 	field      schema.Field
 	fileColumn int // column of the file, or -1: the default
@@ -45,12 +48,16 @@ func (s *Source) conformTo(file *arrow.Schema, opts Options) (*batchConformer, e
 	for i := range names {
 		names[i] = from.Field(i).Name
 	}
+	if endsWithRowNumbers(from) && target.Index(pandasIndex) < 0 {
+		names = names[:len(names)-1]
+	}
 	positions, err := matchColumns(s.name, names, target, true)
 	if err != nil {
 		return nil, err
 	}
 
 	c := &batchConformer{name: s.name, mem: opts.Memory.budget(), schema: target.Arrow(), now: time.Now().UTC()}
+	c.sequences = opts.Sequences
 	for _, f := range target.Fields {
 		c.columns = append(c.columns, columnMapping{field: f, fileColumn: -1})
 	}
@@ -72,6 +79,16 @@ func (s *Source) conformTo(file *arrow.Schema, opts Options) (*batchConformer, e
 	}
 	s.schema = target
 	return c, nil
+}
+
+// pandasIndex is the column that pandas appends for an unnamed index.
+const pandasIndex = "__index_level_0__"
+
+// endsWithRowNumbers reports whether the last column has the former row numbers of a filtered or sorted DataFrame. An
+// index of another type has data.
+func endsWithRowNumbers(file *arrow.Schema) bool {
+	last := file.Field(file.NumFields() - 1)
+	return file.NumFields() > 1 && last.Name == pandasIndex && last.Type.ID() == arrow.INT64
 }
 
 // losesText reports whether a cast produces integers, at any nesting depth, from values that the file may spell
@@ -208,7 +225,7 @@ func (c *batchConformer) conform(batch arrow.RecordBatch, firstRow int64) (arrow
 
 func (c *batchConformer) column(col columnMapping, batch arrow.RecordBatch) (arrow.Array, error) {
 	if col.fileColumn < 0 {
-		return col.field.Defaults(c.mem, int(batch.NumRows()), c.now)
+		return c.sequences.Defaults(c.mem, col.field, int(batch.NumRows()), c.now)
 	}
 	a, err := schema.Canonicalize(c.mem, batch.Column(col.fileColumn))
 	if err != nil {

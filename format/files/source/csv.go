@@ -79,7 +79,7 @@ func (s *Source) startCSV(format string, opts Options) error {
 	}
 
 	r := &csvReader{
-		batch:    newBatchBuilder(target, opts.Memory),
+		batch:    newBatchBuilder(target, opts),
 		maxBytes: opts.Memory.batchBytes(),
 		rejects:  s.rejects,
 		oneByOne: opts.Check != nil,

@@ -17,7 +17,8 @@ import (
 // plainTypes are read in plain rows, but for the last.
 var plainTypes = []string{
 	"VARCHAR", "TINYINT", "SMALLINT", "INTEGER", "BIGINT", "DOUBLE", "DECIMAL(5,2)", "DECIMAL(18,0)", "DECIMAL(38,20)",
-	"DATE", "TIMESTAMP_S", "TIMESTAMP_NS", "TIMESTAMP WITH TIME ZONE", "TIMESTAMPTZ_MS('Europe/Berlin')", "BOOLEAN",
+	"DATE", "TIMESTAMP_S", "TIMESTAMP_NS", "TIMESTAMP WITH TIME ZONE", "TIMESTAMPTZ_MS('Europe/Berlin')", "TIME",
+	"BOOLEAN",
 }
 
 // cells are values of those types, and what is like them.
@@ -31,7 +32,7 @@ var cells = strings.Split("|NULL|-|\\N|0|-0|+7|7|007|-12|127|128|-128|-129|32768
 	"2010-12-00|2010-12-32|2010/12/01|20I0-12-01|"+
 	"2010-12-01 08:26:00|2010-12-01T23:59:59|2010-12-01t08:26:00|2010-12-01 24:00:00|2010-12-01 08:26|2010-12-01 "+
 	"08:26:0x|2010-12-01 08:26:00Z|2010-12-01 08:26:00.5|"+
-	"2262-04-11 23:47:16|2262-04-12 00:00:00|true|T|plain words|caf\u00e9|caf\xe9|5\" pipe|\u00a0", "|")
+	"2262-04-11 23:47:16|2262-04-12 00:00:00|08:26:00|true|T|plain words|caf\u00e9|caf\xe9|5\" pipe|\u00a0", "|")
 
 // readBoth reads a file with rows taken together where they are plain, and
 // with rows taken one by one, and fails where that can be told.

@@ -9,7 +9,7 @@
 // # Invariants
 //
 //   - A value that its column cannot hold is an error or a reject. It is not truncated or rounded, except for the
-//     elements of vectors; float.go has the rule for floats.
+//     elements of vectors; package convert has the rules.
 //   - An appender adds exactly one value, even if it fails, so that all columns keep the same length. Rejected rows are
 //     removed when the batch is finished.
 //   - Files are untrusted. Their sizes are limited (see [Reservation]), and a decoder's panic becomes an error.

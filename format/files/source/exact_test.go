@@ -183,7 +183,11 @@ func halfOfLastDigit(text string) *big.Rat {
 // parseInstant reads a date with or without a time. The years of time.Parse are
 // positive, and leap years are the same on both sides of 0.
 func parseInstant(text string) (time.Time, error) {
-	plain, negative := strings.CutPrefix(text, "-")
+	if day, isEnd := strings.CutSuffix(text, " 24:00:00"); isEnd {
+		at, err := parseInstant(day)
+		return at.AddDate(0, 0, 1), err
+	}
+	plain, negative := strings.CutPrefix(strings.ReplaceAll(text, "/", "-"), "-")
 	for _, layout := range []string{
 		time.DateOnly, time.DateTime, "2006-01-02T15:04:05", "2006-01-02t15:04:05", "2006-01-02 15:04",
 		"2006-01-02T15:04",
@@ -236,20 +240,20 @@ func TestTexts(t *testing.T) {
 		"decimal(5,2)": {"1.10|1.1|1|-1.5|.5|1.1000", "1.105|01.10|+1.10|1000|1e0"},
 		"bool":         {"true|false|TRUE|False", "t|f|1|0|yes|no|T| true"},
 		"date": {
-			"2010-12-01|2010-12-01 00:00:00",
-			"02010-12-01|2010-12-01 08:26:00|2010-13-01|-0000-01-01|2010-12-1|2010-12-01Z",
+			"2010-12-01|2010-12-01 00:00:00|2010-12-1|2010/12/01|infinity",
+			"02010-12-01|2010-12-01 08:26:00|2010-13-01|-0000-01-01|10-12-01|12/01/2010|inf|2010-12-01Z",
 		},
 		"timestamp[us]": {
 			"2010-12-01|2010-12-01 08:26|2010-12-01T08:26:00.000001|2010-12-01 08:26:00.0000010",
-			"2010-12-01 08:26:00.0000001|2010-12-01 08:26:00Z|2010-12-01 24:00:00",
+			"2010-12-01 08:26:00.0000001|2010-12-01 08:26:00Z|2010-12-01 24:00:01",
 		},
 		"timestamp[ns]": {
 			"2262-04-11 23:47:16.854775807", "9999-12-31 23:59:59.9999999|2262-04-11 23:47:16.854775808",
 		},
-		"duration[ms]":   {"1500|1500ms|-3", "007|+7|1.5|1500us|1 month|00:00:00.0015|1:2|9999999 days"},
+		"duration[ms]":   {"1500|1500ms|-3", "007|+7|1.5|1500us|1 month|00:00:00.0015|1:2|999999999999 days"},
 		"string":         {" a |a\x00b|01234|+1", "caf\xe9"},
 		"binary":         {"00ff|\\x00ff|0x00FF", "0|0g"},
-		"time[ms]":       {"08:26|08:26:00.5", "24:00:00|08:26:00.0005|8:26"},
+		"time[ms]":       {"08:26|08:26:00.5|8:26|24:00:00", "24:00:01|08:26:00.0005|8:26 PM"},
 		"decimal(38,20)": {"123456789012345678.12345678901234567890", "0.123456789012345678901"},
 	} {
 		typ, err := schema.ParseType(typ)

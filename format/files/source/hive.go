@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 )
 
@@ -97,7 +97,7 @@ func PathParts(roots []string, file string) []Part {
 		if p, ok := partOf(dir); ok {
 			p.Maybe = true
 			// The innermost value wins.
-			parts = slices.DeleteFunc(parts, func(outer Part) bool { return strings.EqualFold(outer.Name, p.Name) })
+			parts = slices.DeleteFunc(parts, func(outer Part) bool { return ident.Equal(outer.Name, p.Name) })
 			parts = append(parts, p)
 		}
 	}
@@ -165,7 +165,7 @@ func openWith(ctx context.Context, path string, opts Options, parts []Part) (*So
 	}
 	if err == nil {
 		parts = slices.DeleteFunc(slices.Clone(parts), func(p Part) bool {
-			return s.schema.Index(p.Name) >= 0 || ofMount(path, p.Name, s.schema)
+			return s.schema.Index(p.Name) >= 0 || ofMount(path, p)
 		})
 	}
 	hasFinalOptions := opts.Want == nil && len(plain.Types) == len(opts.Types)
@@ -193,21 +193,16 @@ func openWith(ctx context.Context, path string, opts Options, parts []Part) (*So
 // mountPart matches a Tarn mount's file names, such as part-00000003-00000001-5f0c2a9e71d4.parquet.
 var mountPart = regexp.MustCompile(`^part-[0-9a-f]{8}-[0-9a-f]{8}-`)
 
-// ofMount reports whether a partition key in a path was derived by a Tarn mount. Mounted files contain all columns, but
-// their directories may be named country-text=007 or time_day=2025-01-02, after the columns country and time.
-func ofMount(path, name string, s *schema.Schema) bool {
-	if !mountPart.MatchString(filepath.Base(path)) {
-		return false
-	}
-	return slices.ContainsFunc(s.Names(), func(column string) bool {
-		n := len(column)
-		return len(name) > n && strings.EqualFold(name[:n], column) && strings.ContainsRune("-_", rune(name[n]))
-	})
+// ofMount reports whether a directory in a path was named by a Tarn mount, as country_part=_SE and ts_day=NULL are. It
+// is not a column, because mounted files contain all columns.
+func ofMount(path string, p Part) bool {
+	isMountValue := strings.HasPrefix(p.Text, "_") || p.Text == "NULL"
+	return isMountValue && !p.Null && mountPart.MatchString(filepath.Base(path))
 }
 
 func duplicatePart(parts []Part) string {
 	for i, p := range parts {
-		if slices.ContainsFunc(parts[:i], func(o Part) bool { return strings.EqualFold(o.Name, p.Name) }) {
+		if slices.ContainsFunc(parts[:i], func(o Part) bool { return ident.Equal(o.Name, p.Name) }) {
 			return p.Name
 		}
 	}
@@ -215,7 +210,7 @@ func duplicatePart(parts []Part) string {
 }
 
 func isPart(parts []Part, name string) bool {
-	return slices.ContainsFunc(parts, func(p Part) bool { return strings.EqualFold(p.Name, name) })
+	return slices.ContainsFunc(parts, func(p Part) bool { return ident.Equal(p.Name, name) })
 }
 
 func withoutTypes(types map[string]string, parts []Part) map[string]string {
@@ -301,7 +296,7 @@ func (s *Source) addParts(parts []Part, opts Options) error {
 // type's canonical form, so that no value changes.
 func (p Part) decide(types map[string]string) (arrow.DataType, string, error) {
 	for name, text := range types {
-		if strings.EqualFold(name, p.Name) {
+		if ident.Equal(name, p.Name) {
 			t, err := schema.ParseType(text)
 			return t, "as asked", err
 		}
@@ -313,7 +308,7 @@ func (p Part) decide(types map[string]string) (arrow.DataType, string, error) {
 	if n, err := strconv.ParseInt(p.Text, 10, 64); err == nil && strconv.FormatInt(n, 10) == p.Text {
 		return arrow.PrimitiveTypes.Int64, why, nil
 	}
-	if _, err := time.Parse(time.DateOnly, p.Text); err == nil {
+	if new(typeGuess).classify([]byte(p.Text)) == kindDate {
 		return arrow.FixedWidthTypes.Date32, why, nil
 	}
 	return arrow.BinaryTypes.String, why, nil

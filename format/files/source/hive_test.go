@@ -205,19 +205,19 @@ func TestPartColumns(t *testing.T) {
 		"of a mount": {
 			file:  "part-00000003-0000000a-0123456789ab.csv",
 			text:  "a,b\n1,2\n",
-			opts:  Options{Parts: append(part("A-text", "%3007"), part("b_day", "2020-01-02")...)},
+			opts:  Options{Parts: append(part("a_part", "_007"), part("b_day", "_2020-01-02")...)},
 			types: "a BIGINT, b BIGINT",
 			rows:  []string{"1|2"},
 		},
 		"of a mount, hash": {
 			file:  "part-00000003-0000000a-5f0c2a9e71d4.csv",
 			text:  "a\n1\n",
-			opts:  Options{Parts: part("a_text", "x")},
+			opts:  Options{Parts: part("a_part", "NULL")},
 			types: "a BIGINT",
 			rows:  []string{"1"},
 		},
 		"of a mount, new": {
-			file:  "part-00000003-0000000a.csv",
+			file:  "part-00000003-0000000a-5f0c2a9e71d4.csv",
 			text:  "a\n1\n",
 			opts:  Options{Parts: part("region", "eu")},
 			types: "a BIGINT, region VARCHAR",
@@ -226,9 +226,9 @@ func TestPartColumns(t *testing.T) {
 		"of Spark": {
 			file:  "part-00000-0a.csv",
 			text:  "a\n1\n",
-			opts:  Options{Parts: part("a_text", "x")},
-			types: "a BIGINT, a_text VARCHAR",
-			rows:  []string{"1|x"},
+			opts:  Options{Parts: part("a_part", "_x")},
+			types: "a BIGINT, a_part VARCHAR",
+			rows:  []string{"1|_x"},
 		},
 		"twice": {
 			file: "x.csv",

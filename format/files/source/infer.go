@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/convert"
 )
 
 // lexicalKind is the lexical class of a field, such as integer or date.
@@ -101,69 +101,59 @@ func isFloatWord(text []byte) bool {
 // 30…) is a code, and stays text. So is 12E5, because programs print one digit before the point (1.2E6), or a
 // sign in the exponent (12E+5).
 func (g *typeGuess) classifyNumber(text []byte) (lexicalKind, bool) {
-	last := text[len(text)-1]
-	endsLikeNumber := isDigit(last) || last == '.'
-	if text[0] == '+' || !endsLikeNumber {
+	number := stringView(text)
+	n, ok := convert.ScanNumeral(number)
+	if !ok || convert.IsCode(number) {
 		return 0, false
 	}
-
-	n, fixed := splitNumeral(text)
-	if !fixed {
-		i := bytes.IndexAny(text, "eE")
-		if i < 1 {
-			return 0, false
-		}
-		n, fixed = splitNumeral(text[:i])
-		if !fixed || (len(n.whole) > 1 && len(n.frac) == 0 && isDigit(text[i+1])) {
-			return 0, false
-		}
-		_, isFloat := parseFloat(text, 64)
-		return kindFloat, isFloat
+	if n.HasExponent {
+		isCode := len(n.Whole) > 1 && n.Fraction == "" && !strings.ContainsAny(number[1:], "+-")
+		_, err := parseDouble(number)
+		return kindFloat, !isCode && err == nil
 	}
 
-	g.wholeDigits = max(g.wholeDigits, len(n.whole))
-	g.fracDigits = max(g.fracDigits, len(n.frac))
-	g.seeFloat(text, n)
-	if len(n.frac) == 1 && n.frac[0] == '0' {
-		if _, ok := parseInt64(text); ok {
-			return kindWhole, true
-		}
+	g.wholeDigits = max(g.wholeDigits, len(n.Whole))
+	g.fracDigits = max(g.fracDigits, len(n.Fraction))
+	g.seeFloat(text, len(n.Whole)+len(n.Fraction))
+	if n.HasPoint && (n.Fraction != "0" || n.Whole == "") {
+		return kindDecimal, true
 	}
-	hasNoPoint := len(n.whole) == len(text) || (n.negative && len(n.whole)+1 == len(text))
-	if hasNoPoint {
-		if _, ok := parseInt64(text); ok {
-			return kindInt, true
-		}
-		g.bigInt = true
+	switch _, err := parseBigint(number); {
+	case err != nil:
+		g.bigInt = g.bigInt || !n.HasPoint
+		return kindDecimal, true
+	case n.HasPoint:
+		return kindWhole, true
 	}
-	return kindDecimal, true
+	return kindInt, true
 }
 
 // seeFloat records a number that a column of floats would reject.
-func (g *typeGuess) seeFloat(text []byte, n numeralParts) {
-	if g.notFloat != "" || len(n.whole)+len(n.frac) <= sureDigits(64) {
+func (g *typeGuess) seeFloat(text []byte, digits int) {
+	const sureDigits = 15
+	if g.notFloat != "" || digits <= sureDigits {
 		return
 	}
-	if _, ok := parseFloat(text, 64); !ok {
+	if _, err := parseDouble(stringView(text)); err != nil {
 		g.notFloat = string(text[:min(len(text), 40)])
 	}
 }
 
 func (g *typeGuess) classifyStamp(text []byte) (lexicalKind, bool) {
-	s, err := schema.ParseTimestamp(text, schema.FileSyntax)
-	if err != nil || s.Days != int64(int32(s.Days)) {
+	s, err := convert.File.ScanDateTime(stringView(text))
+	if err != nil || s.IsUnusual || s.Days != int64(int32(s.Days)) {
 		return 0, false
 	}
-	if g.fine == "" && s.Clock.Nanos%1000 != 0 {
+	if g.fine == "" && s.Local.Nanos%1000 != 0 {
 		g.fine = string(text)
 	}
 	if g.far == "" && (s.Days > maxNanoDays || s.Days < -maxNanoDays) {
 		g.far = string(text)
 	}
 	switch {
-	case bytes.IndexByte(text, ':') < 0:
+	case !s.HasClock:
 		return kindDate, true
-	case s.Zoned:
+	case s.HasZone():
 		return kindZoned, true
 	}
 	return kindStamp, true

@@ -9,27 +9,12 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// parseInterval parses a value of an INTERVAL column, which holds whole microseconds.
-func parseInterval(text []byte) (arrow.MonthDayNanoInterval, bool) {
-	v, ok := schema.ParseInterval(string(text))
-	return v, ok && v.Nanoseconds%1000 == 0
-}
-
-// parseLength returns the length of an interval such as 2 days 03:04:05.5. A day has 24 hours. ok is false for months
-// and years, which have no fixed length, and for a fraction of the unit.
-func parseLength(text string, unit arrow.TimeUnit) (length int64, ok bool) {
-	v, parsed := schema.ParseInterval(text)
-	nanos, fixed := schema.IntervalLength(v)
-	length, exact := inUnit(nanos, 1, int64(unit.Multiplier()))
-	return length, parsed && fixed && exact
-}
-
 // packedInterval is the layout of Parquet's INTERVAL and Avro's duration: unsigned 32-bit months, days and
 // milliseconds.
 var packedInterval = &arrow.FixedSizeBinaryType{ByteWidth: 12}
 
 func unpackIntervals(a arrow.Array) (arrow.Array, error) {
-	return convert(a, schema.Interval, func(b array.Builder, i int) error {
+	return buildArray(a, schema.Interval, func(b array.Builder, i int) error {
 		return appendPacked(b.(*array.MonthDayNanoIntervalBuilder), a.(*array.FixedSizeBinary).Value(i))
 	})
 }

@@ -306,7 +306,7 @@ func (s *Source) startJSON(format string, opts Options) error {
 	}
 
 	r := &jsonReader{
-		batch:    newBatchBuilder(target, opts.Memory),
+		batch:    newBatchBuilder(target, opts),
 		fields:   target.Fields,
 		byKey:    byKey,
 		maxBytes: opts.Memory.batchBytes(),

@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"strconv"
+	"math"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/schema"
 )
 
@@ -43,10 +43,6 @@ func valueAppender(b array.Builder, s *integerSpelling, declared arrow.DataType)
 		return structAppender(b, s, declared)
 	case *array.StringBuilder:
 		return textValueAppender(b)
-	case *array.Date32Builder, *array.TimestampBuilder:
-		if declared != nil && declared.ID() == b.Type().ID() {
-			return scalarAppender(b, TextAppender(b))
-		}
 	}
 	return scalarAppender(b, newTextAppender(b, s))
 }
@@ -114,12 +110,13 @@ func listAppender(b *array.ListBuilder, s *integerSpelling, declared arrow.DataT
 // roundingAppender appends the numbers of a vector, whatever their precision; see schema.RoundsToVector. It passes
 // other values to strict.
 func roundingAppender(b *array.Float32Builder, strict jsonAppender) jsonAppender {
+	parse := convert.Rules{Mode: convert.Cast}.Parser(b.Type()) // a tiny number becomes 0
 	return func(v *jsonValue, i int32) error {
-		x, err := strconv.ParseFloat(string(v.nodes[i].raw), 32)
-		if err != nil {
+		x, err := parse(stringView(v.nodes[i].raw))
+		if err != nil || math.IsInf(x.Float(), 0) {
 			return strict(v, i)
 		}
-		b.Append(float32(x))
+		b.Append(float32(x.Float()))
 		return nil
 	}
 }

@@ -1,10 +1,9 @@
 package source
 
 import (
-	"fmt"
-
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/schema"
 )
 
@@ -85,7 +84,7 @@ func castAppender(b array.Builder, from arrow.DataType) jsonAppender {
 func valueCaster(from, to arrow.DataType) func(*jsonValue, int32) (arrow.Array, error) {
 	cast := newArrayCaster(from, to)
 	if cast == nil {
-		err := fmt.Errorf("type %s cannot be implicitly cast to %s", schema.TypeText(from), schema.TypeText(to))
+		err := convert.Incompatible(from, to)
 		return func(*jsonValue, int32) (arrow.Array, error) { return nil, err }
 	}
 

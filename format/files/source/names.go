@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/files/source/dialect"
 )
@@ -34,14 +35,14 @@ func (s *Source) mendNames(names []string, table *schema.Schema) []string {
 	for _, i := range exactFirst(names, table) {
 		name := names[i]
 		mended := mendName(name, i)
-		for n := 2; seen[strings.ToLower(mended)]; n++ {
+		for n := 2; seen[ident.Fold(mended)]; n++ {
 			mended = fmt.Sprintf("%s_%d", mendName(name, i), n)
 		}
 		if mended != name {
 			s.found(mended, foundName, fmt.Sprintf("the file calls it %s", quoted([]byte(name))))
 		}
 		names[i] = mended
-		seen[strings.ToLower(mended)] = true
+		seen[ident.Fold(mended)] = true
 	}
 	return names
 }

@@ -275,7 +275,7 @@ func (r *parquetReader) column(i int) (_ arrow.Array, err error) {
 		return nil, err
 	}
 	if t := r.flatTypes[i]; t != nil && !arrow.TypeEqual(a.DataType(), t) {
-		return Convert(a, t)
+		return castColumn(a, t)
 	}
 	return a, nil
 }

@@ -205,7 +205,7 @@ func leafCorrection(read arrow.DataType, leaves []arrow.DataType) typeCorrection
 		leaves = leaves[1:]
 		return leaf
 	})
-	return typeCorrection{t: t, cast: func(a arrow.Array) (arrow.Array, error) { return Convert(a, t) }}
+	return typeCorrection{t: t, cast: func(a arrow.Array) (arrow.Array, error) { return castColumn(a, t) }}
 }
 
 // listToMap converts lists of pairs to maps.
@@ -215,7 +215,7 @@ func listToMap(t *arrow.MapType) arrayCaster {
 		if pairs.NullN() > 0 || pairs.Field(0).NullN() > 0 {
 			return nil, errors.New("a map key is null")
 		}
-		entries := relabel(pairs, t.Elem()).Data()
+		entries := schema.WithType(pairs, t.Elem()).Data()
 		d := a.Data()
 		data := array.NewData(t, d.Len(), d.Buffers(), []arrow.ArrayData{entries}, d.NullN(), d.Offset())
 		return array.MakeFromData(data), nil
@@ -282,7 +282,7 @@ func withinDay[T arrow.Time32 | arrow.Time64](a arrow.Array, values []T, day T) 
 	if !slices.ContainsFunc(values, func(v T) bool { return v < 0 || v > day }) {
 		return a, nil
 	}
-	return convert(a, a.DataType(), func(b array.Builder, i int) error {
+	return buildArray(a, a.DataType(), func(b array.Builder, i int) error {
 		v := values[i]
 		if v < 0 || v > day {
 			v = (v%day + day) % day
@@ -296,7 +296,7 @@ func withinDay[T arrow.Time32 | arrow.Time64](a arrow.Array, values []T, day T) 
 // zero.
 func bytesDecimal(t *arrow.Decimal128Type) arrayCaster {
 	return func(a arrow.Array) (arrow.Array, error) {
-		return convert(a, t, func(b array.Builder, i int) error {
+		return buildArray(a, t, func(b array.Builder, i int) error {
 			bytes := a.(*array.Binary).Value(i)
 			v := decimal128.Num{}
 			if len(bytes) > 0 && bytes[0] >= 0x80 {
@@ -320,7 +320,7 @@ func bytesDecimal(t *arrow.Decimal128Type) arrayCaster {
 func int96Correction(unit arrow.TimeUnit) typeCorrection {
 	t := &arrow.TimestampType{Unit: unit, TimeZone: "UTC"}
 	return typeCorrection{t: t, cast: func(a arrow.Array) (arrow.Array, error) {
-		return convert(a, t, func(b array.Builder, i int) error {
+		return buildArray(a, t, func(b array.Builder, i int) error {
 			at := parquet.Int96(a.(*array.FixedSizeBinary).Value(i))
 			v, ok := int96In(at, unit)
 			if !ok && unit == arrow.Nanosecond {

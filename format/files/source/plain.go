@@ -9,11 +9,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/convert"
 )
 
 // plainColumn is the CSV fast path for one column. It parses and appends fields in bulk, starting at row, until a field
-// is null or in an unusual notation, and returns the number appended. The general parser would produce the same values.
+// is null or in an unusual notation, and returns the number appended. Package convert produces the same values.
 type plainColumn func(s *plainRows, column, row int) int
 
 // newPlainColumn returns the fast bulk CSV parser for a column's type, or nil if the type has none.
@@ -31,10 +31,17 @@ func newPlainColumn(b array.Builder) plainColumn {
 		return plainValues(b, plainInt[int64])
 	case *array.Float64Builder:
 		return plainValues(b, func(s *plainRows, at fieldSpan) (float64, bool) {
-			return parseFloat(s.data[at.from:at.to], 64)
+			v, err := parseDouble(stringView(s.data[at.from:at.to]))
+			return v.Float(), err == nil
 		})
 	case *array.Decimal128Builder:
 		return plainDecimals(b, b.Type().(*arrow.Decimal128Type))
+	case *array.Time64Builder:
+		parse := convert.Load.Parser(b.Type())
+		return plainValues(b, func(s *plainRows, at fieldSpan) (arrow.Time64, bool) {
+			v, err := parse(stringView(s.data[at.from:at.to]))
+			return arrow.Time64(v.Int()), err == nil
+		})
 	case *array.Date32Builder:
 		return plainValues(b, plainDate)
 	case *array.TimestampBuilder:
@@ -95,8 +102,9 @@ const zeroes = lowBits * '0'
 // digitsAt returns the number in the first n bytes of b, for n from 1 to 8.
 func digitsAt(b []byte, n int) (uint64, bool) {
 	if len(b) < 8 {
-		v, ok := parseUint(b[:n])
-		return v, ok
+		var padded [8]byte
+		copy(padded[:], b)
+		b = padded[:]
 	}
 	return eightDigits((binary.LittleEndian.Uint64(b) ^ zeroes) << (64 - 8*n))
 }
@@ -241,7 +249,7 @@ const (
 // monthStarts has the first day of each month in days from 1970, with one more month at the end.
 var monthStarts = func() (days [(lastYear-firstYear+1)*12 + 1]int32) {
 	for i := range days {
-		days[i] = int32(schema.DaysSince1970(firstYear+int64(i/12), 1+int64(i%12), 1))
+		days[i] = int32(convert.DaysSince1970(firstYear+int64(i/12), 1+int64(i%12), 1))
 	}
 	return days
 }()
@@ -275,25 +283,39 @@ func dateOf(b []byte) (arrow.Date32, bool) {
 	return arrow.Date32(int(start) + day - 1), day >= 1 && day <= int(monthStarts[place+1]-start)
 }
 
-// plainStamps returns the CSV fast path for timestamps of the form YYYY-MM-DD HH:MM:SS, or nil if the column's time
-// zone requires an offset.
+// plainStamps returns the CSV fast path for timestamps. It reads the form YYYY-MM-DD HH:MM:SS itself.
 func plainStamps(b *array.TimestampBuilder, t *arrow.TimestampType) plainColumn {
-	if !readsUTC(t) {
-		return nil
-	}
+	parse := convert.Load.Parser(t)
+	needsOffset := !convert.ReadsUTC(t)
 	perSecond := int64(1e9) / int64(t.Unit.Multiplier())
 	const most = math.MaxInt64 / (200 * 366 * 86400) // seconds of a table's year in a unit that cannot overflow
 	if perSecond > most {
 		return nil
 	}
 	return plainValues(b, func(s *plainRows, at fieldSpan) (arrow.Timestamp, bool) {
-		if at.to-at.from != 19 {
-			return 0, false
+		if at.to-at.from != 19 || needsOffset {
+			v, err := parse(stringView(s.data[at.from:at.to]))
+			return arrow.Timestamp(v.Int()), err == nil
 		}
 		b := s.data[at.from:at.to]
 		days, ok := dateOf(b[:10])
-		c, err := schema.ParseClock(b[11:], schema.FileSyntax)
-		ok = ok && err == nil && (b[10] == ' ' || b[10] == 'T')
-		return arrow.Timestamp((int64(days)*86400 + c.Seconds) * perSecond), ok
+		seconds, isClock := clockOf(b[11:])
+		ok = ok && isClock && (b[10] == ' ' || b[10] == 'T')
+		return arrow.Timestamp((int64(days)*86400 + seconds) * perSecond), ok
 	})
+}
+
+// clockOf returns HH:MM:SS in seconds.
+func clockOf(b []byte) (int64, bool) {
+	const pattern = zeroes ^ (0xff<<16|0xff<<40)&(zeroes^lowBits*':') // "00:00:00"
+	const most = lowBits*(0x80-10) | 0x09<<16 | 0x09<<40              // digits up to 9, separators 0
+	w := binary.LittleEndian.Uint64(b) ^ pattern
+	if (w+most|w)&highBits != 0 {
+		return 0, false
+	}
+	w = w*10 + w>>8
+	hour := int64(w & 0xff)
+	minute := int64(w >> 24 & 0xff)
+	second := int64(w >> 48 & 0xff)
+	return hour*3600 + minute*60 + second, hour < 24 && minute < 60 && second < 60
 }

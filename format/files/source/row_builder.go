@@ -27,7 +27,7 @@ const maxDeclaredTypes = 16
 func NewRowBuilder(table *schema.Schema) *RowBuilder {
 	r := &RowBuilder{
 		table:    table,
-		batch:    newBatchBuilder(table, 0),
+		batch:    newBatchBuilder(table, Options{}),
 		byName:   map[string]int{},
 		declared: map[declaredColumn]jsonAppender{},
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"github.com/tarnlake/tarn/api/convert"
 	"io"
 	"iter"
 	"strings"
@@ -40,6 +41,9 @@ type Options struct {
 	// as the target types, and columns that the file lacks get their default. Extra columns in the file are an error.
 	// nil: the file's own schema, stored or inferred.
 	Want *schema.Schema
+
+	// Sequences supplies the defaults of serial and identity columns. If it is nil, the file must have their values.
+	Sequences convert.Sequences
 
 	// Types overrides inferred column types by name, in the syntax of schema.ParseType. It cannot be combined with
 	// Want.

@@ -5,10 +5,11 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/ident"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // DuckDB groups the rows of a fragment again, so the fragment may have finer groups than the block. A key or condition
@@ -26,88 +27,92 @@ import (
 
 // call is an aggregate or a ranking function in the block's text.
 type call struct {
-	span
+	node    *syntax.Call
 	value   *expr.Expr // over the inputs
 	columns []int      // of the fragment: the result, or the sum and count of a partial average
 	partial bool       // the block has several rows of the fragment in a group
 
-	// remainder is the last part of the call, which DuckDB evaluates because the engine lacks a function there. It is
-	// empty, or the FILTER clause, or the argument with that clause; see divide.
-	remainder span
+	// remainder has the parts of the call that DuckDB evaluates because the engine lacks a function there: the
+	// condition of FILTER, and the argument if weighted is set; see divide.
+	remainder []syntax.Expr
+	weighted  bool
+}
+
+// callOf returns the entry of calls for a node, or nil.
+func (x *split) callOf(node *syntax.Call) *call {
+	for i := range x.calls {
+		if x.calls[i].node == node {
+			return &x.calls[i]
+		}
+	}
+	return nil
+}
+
+// hasCall reports whether an item has one of the calls that the fragment computes.
+func (x *split) hasCall(it item) bool {
+	return contains(it.node, func(node *syntax.Call) bool { return x.callOf(node) != nil })
 }
 
 // findAggregates lists the block's aggregates in calls. It returns the parts of aggregates that the engine lacks,
 // because the fragment must group by their inputs. ok is false if that would change a result, and for volatile
 // functions.
-func (x *split) findAggregates() (unknown []span, ok bool) {
-	t := x.text
+func (x *split) findAggregates() (unknown []syntax.Expr, ok bool) {
 	ok = true
-	for _, in := range x.remaining() {
-		t.walk(in, func(i int, inSubquery bool) int {
-			aggregate, volatile := x.p.functionAt(t, i)
-			ok = ok && !volatile
-			if !aggregate || inSubquery {
-				return i + 1
-			}
-			at, isWindow := t.callAt(i)
-			if isWindow {
-				return i + 1
-			}
-
-			value := x.scope.resolve(t.parts.Expr(at.start, at.end), nil)
-			ok = ok && !t.Original.IsSymbol(i-1, ".") && !t.Original.Is(at.end, "export_state")
-			if expr.Contains(value, isAggregate) {
-				x.calls = append(x.calls, call{span: at, value: value, remainder: span{at.end, at.end}})
-				return at.end
-			}
-			ok = ok && len(x.mentions(at)) > 0
-			if t.ignoresDuplicates(at) {
-				unknown = append(unknown, at)
-				return i + 1
-			}
-			c := x.divide(at)
-			ok = ok && c.value != nil
-			x.calls = append(x.calls, c)
-			unknown = append(unknown, c.remainder)
-			return c.remainder.start
-		})
-	}
+	walk(x.remaining(), func(n syntax.Node, inSubquery bool) bool {
+		node, isCall := n.(*syntax.Call)
+		if !isCall || !ok {
+			return ok
+		}
+		aggregate, volatile := x.p.function(node)
+		ok = !volatile
+		if ok && aggregate && !inSubquery && node.Over == nil {
+			var lacking []syntax.Expr
+			lacking, ok = x.addAggregate(node)
+			unknown = append(unknown, lacking...)
+			return len(lacking) > 0
+		}
+		return ok
+	})
 	return unknown, ok
 }
 
-// callAt returns the function call at token i with its WITHIN GROUP and FILTER clauses, and whether it is a window
-// function.
-func (t *Text) callAt(i int) (at span, isWindow bool) {
-	s := t.Original
-	end := s.Closing(i+1) + 1
-	if s.Is(end, "within", "group") {
-		end = s.Closing(end+2) + 1
+// addAggregate is findAggregates for one call.
+func (x *split) addAggregate(node *syntax.Call) (unknown []syntax.Expr, ok bool) {
+	if node.Receiver != nil || len(node.Name) > 1 || node.ExportState {
+		return nil, false
 	}
-	if s.Is(end, "filter") && s.IsSymbol(end+1, "(") {
-		end = s.Closing(end+1) + 1
+	value := x.scope.resolve(x.text.parts.Expr(node), nil)
+	switch {
+	case expr.Contains(value, isAggregate):
+		x.calls = append(x.calls, call{node: node, value: value})
+		return nil, true
+	case len(x.mentions(node)) == 0:
+		return nil, false
+	case ignoresDuplicates(node):
+		return []syntax.Expr{node}, true
 	}
-	return span{i, min(end, len(s.Tokens))}, s.Is(end, "over")
+
+	c := x.divide(node)
+	x.calls = append(x.calls, c)
+	return c.remainder, c.value != nil
 }
 
-func (t *Text) ignoresDuplicates(call span) bool {
-	s := t.Original
-	// min(x, 3) is a list
-	hasOneArgument := len(t.split(span{call.start + 2, min(s.Closing(call.start+1), call.end)}, ",")) == 1
-	return s.Is(call.start+2, "distinct") || ((s.Is(call.start, "min") || s.Is(call.start, "max")) && hasOneArgument)
+func ignoresDuplicates(c *syntax.Call) bool {
+	return c.Distinct || (c.Name.Is("min", "max") && len(c.Args) == 1) // min(x, 3) is a list
 }
 
 // planGroups plans a grouped fragment. inputs are expressions whose columns must be keys.
-func (x *split) planGroups(inputs []span) bool {
+func (x *split) planGroups(inputs []syntax.Expr) bool {
 	keys, isSimple, more := x.keys(inputs)
 	known, unknown := x.resolveKeys(keys)
 	if !x.isAggregated(inputs) && !x.sortsBy(known) { // DISTINCT may sort by other columns
-		more = append(more, x.tail)
+		more = append(more, x.tail()...)
 	}
 	raw := x.columnsOf(slices.Concat(inputs, more, x.rest, unknown))
 	isKey := func(c *column) bool { return indexOf(known, c.value) >= 0 }
 
 	partial := !isSimple || len(x.rest)+len(unknown) > 0 || !all(raw, isKey)
-	if slices.ContainsFunc(x.items, func(it item) bool { return it.star }) || (partial && !x.makePartial(&raw)) {
+	if x.hasStar() || (partial && !x.makePartial(&raw)) {
 		return false
 	}
 	x.guessed = !all(raw, isKey)
@@ -124,7 +129,7 @@ func (x *split) planGroups(inputs []span) bool {
 	if isFinal && len(x.r.groupBy) > 0 {
 		x.addTop()
 	}
-	x.ungrouped = isFinal && (x.having.isEmpty() || len(x.r.having) > 0)
+	x.ungrouped = isFinal && (x.node.Having == nil || len(x.r.having) > 0)
 	return true
 }
 
@@ -133,9 +138,9 @@ func all[T any](list []T, f func(T) bool) bool {
 }
 
 // isPlainColumn reports whether a key is a column of FROM.
-func (x *split) isPlainColumn(key span) bool {
+func (x *split) isPlainColumn(key syntax.Expr) bool {
 	value := x.scope.groupKey(x.block, key)
-	columns := x.columnsOf([]span{x.expand(key)})
+	columns := x.columnsOf([]syntax.Expr{x.expand(key)})
 	return len(columns) == 1 && value == columns[0].value
 }
 
@@ -166,24 +171,24 @@ func hasZeroOrNaN(floats arrow.Array) bool {
 }
 
 // isAggregated reports whether the block has aggregates or GROUP BY. unknown is the result of findAggregates.
-func (x *split) isAggregated(unknown []span) bool {
-	return len(x.calls)+len(unknown) > 0 || !x.groupBy.isEmpty()
+func (x *split) isAggregated(unknown []syntax.Expr) bool {
+	return len(x.calls)+len(unknown) > 0 || x.hasGroupBy()
 }
 
 // keys returns the keys of GROUP BY or DISTINCT, and whether they form a single grouping set. mixed has the items of
 // GROUP BY ALL with aggregates, whose other columns may be keys.
-func (x *split) keys(unknown []span) (keys []span, isSimple bool, mixed []span) {
-	if x.isAggregated(unknown) && !x.groupsByAll() {
+func (x *split) keys(unknown []syntax.Expr) (keys []syntax.Expr, isSimple bool, mixed []syntax.Expr) {
+	if x.isAggregated(unknown) && !x.node.GroupByAll {
 		keys, isSimple = x.groupKeys()
 		return keys, isSimple, nil
 	}
+	isUnknown := func(c *syntax.Call) bool { return slices.Contains(unknown, syntax.Expr(c)) }
 	for _, it := range x.items {
 		switch {
-		case slices.ContainsFunc(x.calls, func(c call) bool { return c.within(it.span) }) ||
-			slices.ContainsFunc(unknown, func(c span) bool { return c.within(it.span) }):
-			mixed = append(mixed, it.span)
-		case it.value == nil || expr.Contains(it.value, isColumn) || x.groupBy.isEmpty():
-			keys = append(keys, it.span)
+		case x.hasCall(it) || contains(it.node, isUnknown):
+			mixed = append(mixed, it.node.X)
+		case it.value == nil || expr.Contains(it.value, isColumn) || !x.hasGroupBy():
+			keys = append(keys, it.node.X)
 		}
 	}
 	return keys, true, mixed
@@ -198,10 +203,10 @@ func (x *split) sortsBy(keys []*expr.Expr) bool {
 
 // resolveKeys divides keys into those that the engine computes and the rest. A computed key must read a single column,
 // so that min returns an input of the group.
-func (x *split) resolveKeys(keys []span) (known []*expr.Expr, unknown []span) {
+func (x *split) resolveKeys(keys []syntax.Expr) (known []*expr.Expr, unknown []syntax.Expr) {
 	for _, key := range keys {
 		value := x.scope.groupKey(x.block, key)
-		columns := x.columnsOf([]span{x.expand(key)})
+		columns := x.columnsOf([]syntax.Expr{x.expand(key)})
 		if value != nil && len(columns) <= 1 && !expr.Contains(value, isAggregate) {
 			known = append(known, value)
 		} else {
@@ -212,9 +217,10 @@ func (x *split) resolveKeys(keys []span) (known []*expr.Expr, unknown []span) {
 }
 
 // expand returns the item that a key names by its position or alias, or else the key.
-func (x *split) expand(key span) span {
+func (x *split) expand(key syntax.Expr) syntax.Expr {
 	i := x.itemOf(key)
-	if path, end := x.text.pathAt(key.start); i < 0 && end == key.end {
+	if name, ok := key.(*syntax.ColumnRef); ok && i < 0 {
+		path := syntax.Names(name.Path)
 		if _, isColumn := x.scope.find(path); !isColumn {
 			i, _ = aliased(x.items, path)
 		}
@@ -222,25 +228,25 @@ func (x *split) expand(key span) span {
 	if i < 0 {
 		return key
 	}
-	return x.items[i].span
+	return x.items[i].node.X
 }
 
-// columnsOf returns the columns that spans may read, also through the aliases of items.
-func (x *split) columnsOf(spans []span) (columns []*column) {
-	spans = slices.Clone(spans)
-	for i := 0; i < len(spans); i++ {
-		x.eachName(spans[i:i+1], func(path []string, _ int, _ bool) {
+// columnsOf returns the columns that expressions may read, also through the aliases of items.
+func (x *split) columnsOf(list []syntax.Expr) (columns []*column) {
+	list = slices.Clone(list)
+	for i := 0; i < len(list); i++ {
+		x.eachName(list[i:i+1], func(path []string, _ syntax.Node, _ bool) {
 			if _, isColumn := x.scope.find(path[:1]); isColumn {
 				return
 			}
 			for _, it := range x.items {
-				if strings.EqualFold(it.name, path[0]) && !slices.Contains(spans, it.span) {
-					spans = append(spans, it.span)
+				if ident.Equal(it.name, path[0]) && !slices.Contains(list, it.node.X) {
+					list = append(list, it.node.X)
 				}
 			}
 		})
 	}
-	for _, m := range x.mentions(spans...) {
+	for _, m := range x.mentions(list...) {
 		if !slices.Contains(columns, m.column) {
 			columns = append(columns, m.column)
 		}
@@ -274,7 +280,7 @@ func (x *split) makePartial(raw *[]*column) bool {
 	x.calls = slices.DeleteFunc(slices.Clone(calls), func(c call) bool { return c.value.Distinct })
 	for _, c := range calls {
 		if c.value.Distinct {
-			*raw = append(*raw, x.columnsOf([]span{c.span})...)
+			*raw = append(*raw, x.columnsOf([]syntax.Expr{c.node})...)
 		} else if !canMerge(c.value) {
 			return false
 		}
@@ -283,7 +289,7 @@ func (x *split) makePartial(raw *[]*column) bool {
 }
 
 // addKeys groups the fragment by the raw columns and the known keys, and adds the columns that the keys read.
-func (x *split) addKeys(keys []span, known []*expr.Expr, raw []*column) {
+func (x *split) addKeys(keys []syntax.Expr, known []*expr.Expr, raw []*column) {
 	for _, c := range raw {
 		x.keepKey(c)
 	}
@@ -306,9 +312,9 @@ func (x *split) addKeys(keys []span, known []*expr.Expr, raw []*column) {
 func (x *split) addCalls(partial bool) {
 	for i := range x.calls {
 		c := &x.calls[i]
-		c.partial = partial || !c.remainder.isEmpty()
+		c.partial = partial || len(c.remainder) > 0
 		values := []*expr.Expr{c.value}
-		if c.partial && c.value.Op == expr.Avg {
+		if c.partial && c.value.Op.Native() == expr.Avg {
 			values = []*expr.Expr{expr.New(expr.Sum, c.value.Args...), expr.New(expr.Count, c.value.Args...)}
 		}
 		for _, value := range values {
@@ -330,7 +336,7 @@ func (x *split) addTop() {
 		return
 	}
 	*x.r = top
-	regroups := x.distinct && !x.groupBy.isEmpty()
+	regroups := x.node.Distinct && x.hasGroupBy()
 	if !regroups && !x.hasWindow() && x.scope.addTail(&top, x.block) && top.widenLimit() {
 		*x.r = top
 	}

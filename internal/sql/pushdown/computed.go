@@ -2,9 +2,7 @@ package pushdown
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -29,14 +27,11 @@ func (x *split) inputsOf(c *column) (inputs []*column) {
 	if o == nil {
 		return nil
 	}
-	t := o.block.text
-	alone := &split{block: &block{text: t, items: []item{{span: o.item.span}}}, scope: o.scope}
-	ok := !alone.readsRows()
-	for i := o.item.start; i < o.item.end; i++ {
-		ok = ok && !t.opensQuery(i)
-	}
+	definition := o.item.node.X
+	alone := &split{block: &block{}, scope: o.scope}
+	ok := !alone.readsRows(definition) && !syntax.Has[*syntax.Query](definition) && !CallsBM25(definition)
 
-	alone.eachName(alone.remaining(), func(path []string, _ int, _ bool) {
+	alone.eachName([]syntax.Expr{definition}, func(path []string, _ syntax.Node, _ bool) {
 		_, isInner := o.scope.find(path[:1])
 		_, isOuter := x.scope.find(path[:1])
 		_, isAlias := aliased(o.block.items, path[:1])
@@ -45,7 +40,7 @@ func (x *split) inputsOf(c *column) (inputs []*column) {
 			((isInner && !o.scope.hasTable(path[0])) || (isQualified && !isInner) ||
 				(len(path) == 1 && !isInner && !isOuter && !isAlias))
 	})
-	for _, m := range alone.mentions(o.item.span) {
+	for _, m := range alone.mentions(definition) {
 		ok = ok && m.column.value != nil
 		inputs = append(inputs, m.column)
 	}
@@ -62,22 +57,36 @@ func (x *split) keepComputed(c *column, inputs []*column) {
 	}
 	o := c.origin
 	x.computedIn = o.scope
-	x.selected = append(x.selected, o.block.text.edited(o.item.span)+"AS "+syntax.QuoteName(x.names[c]))
+	x.selected = append(x.selected, syntax.NewItem(Edited(o.block.text, o.item.node.X), x.names[c]))
 }
 
 // source returns the FROM item that replaces the block's FROM clause.
-func (x *split) source(f *Fragment) string {
+func (x *split) source(f *Fragment) syntax.FromItem {
 	if x.computedIn == nil {
 		return f.relation(f.Name)
 	}
 	items := slices.Clone(x.selected)
+	for _, result := range x.callColumns() {
+		items = append(items, &syntax.SelectItem{X: result})
+	}
+	return derivedTable(items, f.relation(cmp.Or(x.computedIn.columns[0].table, f.Name)), x.name)
+}
+
+// callColumns returns the columns of the fragment that exist only for calls, and are not columns of FROM too.
+func (x *split) callColumns() (columns []*syntax.ColumnRef) {
+	seen := map[string]bool{}
+	for _, it := range x.selected {
+		if column, ok := it.X.(*syntax.ColumnRef); ok && it.Alias.Name == "" {
+			seen[column.Path.Last().Name] = true
+		}
+	}
 	for _, c := range x.calls {
 		for _, i := range c.columns {
-			if name := syntax.QuoteName(x.outputs[i].Name); !slices.Contains(items, name) {
-				items = append(items, name)
+			if name := x.outputs[i].Name; !seen[name] {
+				seen[name] = true
+				columns = append(columns, syntax.NewColumn(name))
 			}
 		}
 	}
-	return fmt.Sprintf("(SELECT %s FROM %s) AS %s",
-		strings.Join(items, ", "), f.relation(cmp.Or(x.computedIn.columns[0].table, f.Name)), x.name)
+	return columns
 }

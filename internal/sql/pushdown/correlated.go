@@ -15,7 +15,7 @@ import (
 
 // decorrelate returns the value of such a subquery in the scope's rows, or nil. It adds the join to s.joins.
 func (s *scope) decorrelate(b *block) *expr.Expr {
-	if b.distinct || len(b.items) != 1 || b.items[0].alias != "" {
+	if b.node.Distinct || len(b.items) != 1 || b.items[0].alias != "" {
 		return nil
 	}
 	side, inner := s.p.correlate(s.filtered, s, b, leftJoin)
@@ -45,7 +45,7 @@ func (s *scope) decorrelate(b *block) *expr.Expr {
 // key without rows, or nil.
 func (p *Planner) aggregateOf(side *input, aggregate *expr.Expr) *expr.Expr {
 	value := p.addOutput(side, aggregate)
-	switch aggregate.Op {
+	switch aggregate.Op.Native() {
 	case expr.Sum, expr.Avg, expr.Min, expr.Max:
 		return value
 	case expr.Count:
@@ -57,8 +57,7 @@ func (p *Planner) aggregateOf(side *input, aggregate *expr.Expr) *expr.Expr {
 // correlate returns the FROM and WHERE of a subquery as a side that can be joined to r, and its scope. Both are nil
 // unless equality conditions connect the subquery to r, and the subquery has no further clauses.
 func (p *Planner) correlate(r *relation, outer *scope, b *block, kind joinKind) (*input, *scope) {
-	t := b.text
-	if !b.groupBy.isEmpty() || !b.having.isEmpty() || !b.tail.isEmpty() || b.hasWindow() {
+	if b.hasGroupBy() || b.node.Having != nil || hasTail(b.query) || b.hasWindow() {
 		return nil, nil
 	}
 	sub, inner := p.from(b, outer)
@@ -66,10 +65,7 @@ func (p *Planner) correlate(r *relation, outer *scope, b *block, kind joinKind) 
 		return nil, nil
 	}
 
-	var conditions []*expr.Expr
-	for _, c := range t.conjuncts(b.where) {
-		conditions = append(conditions, inner.condition(t.parts.Expr(c.start, c.end), nil))
-	}
+	conditions := inner.conditions(b.node.Where)
 	side := p.wrap(inner.columns[0].table, sub, nil)
 	if slices.Contains(conditions, nil) || !side.connect(r, kind, conditions) {
 		return nil, nil

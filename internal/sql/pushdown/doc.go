@@ -15,18 +15,20 @@
 //
 //   - Pushdown changes neither the values nor the types or column names of a result.
 //   - A fragment runs before the statement is changed, so any error leaves the SELECT to DuckDB.
+//   - The parsed tree is never modified, so a subquery or view can be planned again after an edit.
 //   - A small side has unique keys, except in semi and anti joins, so a join never adds rows to a block.
 //
 // # Files to read first
 //
-//	block.go       finds the clauses of a SELECT, as token ranges
+//	text.go        holds the syntax tree of a statement or view, and its edits
+//	block.go       finds the SELECTs of a tree
 //	scope.go       resolves column names
 //	from.go        builds the plan tree (relation) of FROM and WHERE, through subqueries, WITH and views
 //	subquery.go    adds the groups and limits of a subquery; filter.go adds IN and EXISTS as joins
 //	scalar.go      computes scalar subqueries; correlated.go turns correlated subqueries into joins
-//	split.go       divides a SELECT into a fragment and the edits for DuckDB; aggregate.go and merge.go handle
+//	split.go       divides a SELECT into a fragment and the rest (edit.go); aggregate.go and merge.go handle
 //	               groups, and computed.go the columns of subqueries that the engine cannot compute
-//	rank.go        moves ranking functions, which DuckDB cannot compute, into the fragment of their top-N
+//	rank.go        moves ranking functions into the fragment of their top-N; score.go serves other calls of bm25
 //	lower.go       turns a relation into a query over its largest table, with small sides (side.go, reduce.go)
 //	fragment.go    runs queries; union.go runs the branches of a UNION ALL
 package pushdown

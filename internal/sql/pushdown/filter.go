@@ -4,17 +4,18 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // filter adds to r the conjuncts of a block's WHERE that the engine can compute. It returns the pushed and the residual
 // conjuncts.
-func (p *Planner) filter(r *relation, s *scope, b *block) (pushed, rest []span) {
+func (p *Planner) filter(r *relation, s *scope, b *block) (pushed, rest []syntax.Expr) {
 	s.filtered = r
 	defer func() { s.filtered = nil }()
-	for _, part := range b.text.conjuncts(b.where) {
+	for _, part := range syntax.Conjuncts(b.node.Where) {
 		s.scalars = nil
 		s.joins = nil
-		condition := s.condition(b.text.parts.Condition(part.start, part.end), b.items)
+		condition := s.condition(b.text.parts.Condition(part), b.items)
 		switch {
 		case condition != nil:
 			r.where = append(r.where, factored(condition)...)
@@ -74,17 +75,17 @@ func indexOf(list []*expr.Expr, e *expr.Expr) int {
 }
 
 // exists adds the condition [NOT] EXISTS (SELECT … WHERE …) to r as a join, and reports whether it did.
-func (p *Planner) exists(r *relation, s *scope, part span) bool {
-	t := s.text
+func (p *Planner) exists(r *relation, s *scope, part syntax.Expr) bool {
 	kind := semiJoin
-	if t.Original.Is(part.start, "not") {
+	if not, ok := syntax.Unparen(part).(*syntax.Unary); ok && not.Op == "NOT" {
 		kind = antiJoin
-		part.start++
+		part = not.X
 	}
-	if !t.Original.Is(part.start, "exists") {
+	subquery, ok := syntax.Unparen(part).(*syntax.Subquery)
+	if !ok || subquery.Kind != syntax.ExistsSubquery {
 		return false
 	}
-	b := t.queryIn(span{part.start + 1, part.end})
+	b := s.text.blockOf(subquery.Query)
 	if b == nil {
 		return false
 	}
@@ -103,25 +104,21 @@ func (p *Planner) exists(r *relation, s *scope, part span) bool {
 }
 
 // in adds the condition x [NOT] IN (SELECT …) to r as a join, and reports whether it did.
-func (p *Planner) in(r *relation, s *scope, part span) bool {
-	t := s.text
-	operands := t.split(part, "in")
-	if len(operands) != 2 || operands[0].start != part.start || operands[1] != (span{operands[0].end + 1, part.end}) ||
-		!t.Original.IsSymbol(operands[1].start, "(") {
+func (p *Planner) in(r *relation, s *scope, part syntax.Expr) bool {
+	in, ok := syntax.Unparen(part).(*syntax.In)
+	if !ok || in.Query == nil {
 		return false
 	}
 	kind := semiJoin
-	if t.Original.Is(operands[0].end-1, "not") {
+	if in.Not {
 		kind = notIn
-		operands[0].end--
 	}
 
-	left := t.parts.Expr(operands[0].start, operands[0].end)
-	probe := s.condition(left, nil)
-	if probe == nil || isConstant(probe) || !slices.Contains(bindsTighter, left.Op) {
+	probe := s.condition(s.text.parts.Expr(in.X), nil)
+	if probe == nil || isConstant(probe) {
 		return false
 	}
-	sub, columns := p.subquery(t.queryIn(operands[1]))
+	sub, columns := p.subquery(s.text.blockOf(in.Query))
 	if len(columns) != 1 || columns[0].value == nil || isConstant(columns[0].value) {
 		return false
 	}
@@ -135,28 +132,22 @@ func (p *Planner) in(r *relation, s *scope, part span) bool {
 	return true
 }
 
-// bindsTighter are the operators whose whole expression is the left operand of a following IN, unlike NOT x or x = y.
-var bindsTighter = []expr.Op{
-	expr.Column, expr.Call, expr.Cast, expr.Case, expr.Add, expr.Sub, expr.Mul, expr.Div, expr.Mod, expr.Neg,
-}
-
-// isScalar reports whether a span has no aggregate, and no volatile or set-returning function. That includes its
-// subqueries, whose aggregates may belong to the outer query.
-func (p *Planner) isScalar(t *Text, in span) bool {
-	for i := in.start; i < in.end; i++ {
-		if aggregate, volatile := p.functionAt(t, i); aggregate || volatile {
+// isScalar reports whether an expression has no star, no aggregate, and no volatile or set-returning function. That
+// includes the functions of its subqueries, whose aggregates may belong to the outer query.
+func (p *Planner) isScalar(x syntax.Expr) bool {
+	for c := range syntax.All[*syntax.Call](x) {
+		if aggregate, volatile := p.function(c); aggregate || volatile {
 			return false
 		}
 	}
-	return true
+	return len(starsIn(x)) == 0
 }
 
-// functionAt describes the function that token i calls, if it does; see duck.Conn.Function.
-func (p *Planner) functionAt(t *Text, i int) (aggregate, volatile bool) {
-	name := t.Original.Tokens[i].Name()
-	if name == "" || !t.Original.IsSymbol(i+1, "(") || t.ranksAt(i) {
+// function describes the function of a call; see duck.Conn.Function.
+func (p *Planner) function(c *syntax.Call) (aggregate, volatile bool) {
+	if isRanking(c) {
 		return false, false
 	}
-	aggregate, volatile = p.Database.Function(name)
-	return aggregate || t.Original.Is(t.Original.Closing(i+1)+1, "within", "group"), volatile
+	aggregate, volatile = p.Database.Function(c.Name.Last().Name)
+	return aggregate || len(c.WithinGroup) > 0, volatile
 }

@@ -40,7 +40,7 @@ type cursor struct {
 	stop func()
 }
 
-func fragmentName(index int) string { return fmt.Sprintf("fragment %d", index+1) } // table names have no spaces
+func fragmentName(index int) string { return fmt.Sprintf("@fragment %d", index+1) } // table names have no @
 
 // maxHeldBytes limits the rows that the fragments of a statement keep in memory.
 const maxHeldBytes = 16 << 20
@@ -58,7 +58,11 @@ func (p *Planner) run(ctx context.Context, x *split) (*Fragment, error) {
 			return nil, err
 		}
 	}
+	return p.newFragment(ctx, q)
+}
 
+// newFragment starts a query, and reads its first rows.
+func (p *Planner) newFragment(ctx context.Context, q *expr.Query) (_ *Fragment, err error) {
 	f := &Fragment{Name: fragmentName(len(p.Fragments)), Plan: append([]string{sql.Format(q)}, p.Sides...)}
 	if p.DryRun {
 		q.Limit = new(int64)
@@ -221,6 +225,9 @@ func (p *Planner) checkGroups(ctx context.Context, q expr.Query) error {
 	return nil
 }
 
+// IsInMemory reports whether the fragment holds all its rows. Otherwise a second scan runs its query again.
+func (f *Fragment) IsInMemory() bool { return f.again == nil }
+
 // Scan yields the fragment's rows. Each batch is valid until the next.
 func (f *Fragment) Scan(yield func(arrow.RecordBatch, error) bool) {
 	rest := f.takeRest()
@@ -258,17 +265,19 @@ func (f *Fragment) close() {
 }
 
 // relation returns the FROM item that reads the fragment with DuckDB's types.
-func (f *Fragment) relation(alias string) string {
-	name := syntax.QuoteName(f.Name)
-	var casts []string
+func (f *Fragment) relation(alias string) syntax.FromItem {
+	star := &syntax.Star{}
 	for _, field := range f.Schema.Fields() {
 		if wire.IsHugeint(field) {
-			casts = append(casts, fmt.Sprintf("CAST(%[1]s AS HUGEINT) AS %[1]s", syntax.QuoteName(field.Name)))
+			value := castTo(syntax.NewColumn(field.Name), "hugeint")
+			star.Replace = append(star.Replace, syntax.NewItem(value, field.Name))
 		}
 	}
-	if casts == nil {
-		return name + " AS " + syntax.QuoteName(alias)
+
+	table := syntax.NewTable(f.Name)
+	if star.Replace != nil {
+		return derivedTable([]*syntax.SelectItem{{X: star}}, table, alias)
 	}
-	return fmt.Sprintf("(SELECT * REPLACE (%s) FROM %s) AS %s",
-		strings.Join(casts, ", "), name, syntax.QuoteName(alias))
+	table.Alias = syntax.NewAlias(alias)
+	return table
 }

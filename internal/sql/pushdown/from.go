@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -101,13 +101,10 @@ func (p *Planner) from(b *block, outer *scope) (*relation, *scope) {
 	t := b.text
 	r := &relation{}
 	s := &scope{p: p, text: t, outer: outer, tables: new([]string)}
-	for _, list := range t.split(b.from, ",") {
+	for _, item := range b.node.From {
 		joined := &scope{p: p, text: t, tables: s.tables} // a comma binds less than JOIN
-		for i := list.start; i < list.end; {
-			i = p.join(r, joined, span{i, list.end})
-			if i < 0 {
-				return nil, nil
-			}
+		if !p.join(r, joined, item) {
+			return nil, nil
 		}
 		s.columns = append(s.columns, joined.columns...)
 	}
@@ -117,54 +114,49 @@ func (p *Planner) from(b *block, outer *scope) (*relation, *scope) {
 	return r, s
 }
 
-var joinKinds = map[string]joinKind{
-	"JOIN":            innerJoin,
-	"INNER JOIN":      innerJoin,
-	"CROSS JOIN":      innerJoin,
-	"LEFT JOIN":       leftJoin,
-	"LEFT OUTER JOIN": leftJoin,
-	"SEMI JOIN":       semiJoin,
-	"ANTI JOIN":       antiJoin,
+var joinKinds = map[syntax.JoinKind]joinKind{
+	syntax.InnerJoin: innerJoin,
+	syntax.CrossJoin: innerJoin,
+	syntax.LeftJoin:  leftJoin,
+	syntax.SemiJoin:  semiJoin,
+	syntax.AntiJoin:  antiJoin,
 }
 
-// joinAt returns the kind of the join whose keywords start at token i, and their number; 0 if there is no such join.
-func (t *Text) joinAt(i int) (kind joinKind, keywords int) {
-	if s := t.Original; !s.Is(i, "join") && !s.Is(i+1, "join") && !s.Is(i+2, "join") {
-		return innerJoin, 0
+// join adds the tables and join conditions of a FROM item to r and s, and reports whether the engine can join them.
+func (p *Planner) join(r *relation, s *scope, item syntax.FromItem) bool {
+	j, isJoin := item.(*syntax.JoinedTable)
+	if !isJoin {
+		return p.joinRight(r, s, &syntax.JoinedTable{Kind: syntax.CrossJoin, Right: item})
 	}
-	for words, kind := range joinKinds {
-		if all := strings.Fields(words); t.Original.Is(i, all...) {
-			return kind, len(all)
-		}
-	}
-	return innerJoin, 0
+	return p.join(r, s, j.Left) && p.joinRight(r, s, j)
 }
 
-// join adds the first table of a span, with its join condition, to r and s. It returns the index of the next token, or
-// -1.
-func (p *Planner) join(r *relation, s *scope, in span) int {
-	kind, keywords := s.text.joinAt(in.start)
-	if isFirst := s.columns == nil; isFirst != (keywords == 0) {
-		return -1
+// joinRight is like join when r and s have the left operand.
+func (p *Planner) joinRight(r *relation, s *scope, j *syntax.JoinedTable) bool {
+	kind, isKnown := joinKinds[j.Kind]
+	if !isKnown || j.Natural || j.AsOf {
+		return false
 	}
-	right, columns, i := p.source(s.text, in.start+keywords)
-	if right == nil || len(columns) == 0 || i > in.end {
-		return -1
+	right, columns := p.source(s.text, j.Right)
+	if right == nil || len(columns) == 0 {
+		return false
 	}
-	*s.tables = append(*s.tables, strings.ToLower(columns[0].table))
+	*s.tables = append(*s.tables, ident.Fold(columns[0].table))
 	left := len(s.columns)
 	s.columns = append(s.columns, columns...)
-	conditions, end := s.joinCondition(left, span{i, in.end})
-	needsCondition := keywords > 0 && !s.text.Original.Is(in.start, "cross")
-	if slices.Contains(conditions, nil) || needsCondition != (len(conditions) > 0) || (!needsCondition && end != i) {
-		return -1
+	conditions := s.conditions(j.On)
+	for _, name := range j.Using {
+		conditions = append(conditions, s.using(left, name.Name))
+	}
+	if slices.Contains(conditions, nil) {
+		return false
 	}
 
 	r.blocks = append(r.blocks, right.blocks...)
 	if kind == innerJoin {
 		r.inputs = append(r.inputs, right.inputs...)
 		r.where = slices.Concat(r.where, right.where, conditions)
-		return end
+		return true
 	}
 
 	side := p.wrap(columns[0].table, right, s.columns[left:])
@@ -172,41 +164,22 @@ func (p *Planner) join(r *relation, s *scope, in span) int {
 		s.columns = s.columns[:left]
 	}
 	if !side.connect(r, kind, conditions) {
-		return -1
+		return false
 	}
 	r.inputs = append(r.inputs, side)
-	return end
+	return true
 }
 
-// joinCondition resolves the ON or USING clause at the start of a span. The right side's columns begin at index left.
-func (s *scope) joinCondition(left int, in span) (conditions []*expr.Expr, end int) {
-	t := s.text
-	switch {
-	case in.isEmpty():
-	case t.Original.Is(in.start, "using") && t.Original.IsSymbol(in.start+1, "("):
-		end = t.Original.Closing(in.start + 1)
-		for _, name := range t.split(span{in.start + 2, end}, ",") {
-			if name.end != name.start+1 {
-				return []*expr.Expr{nil}, end
-			}
-			conditions = append(conditions, s.using(left, t.Original.Tokens[name.start].Value()))
-		}
-		return conditions, end + 1
-	case t.Original.Is(in.start, "on"):
-		for end = in.start; end < in.end; end = t.Original.Closing(end) + 1 {
-			if _, keywords := t.joinAt(end); keywords > 0 {
-				break
-			}
-		}
-		for _, part := range t.conjuncts(span{in.start + 1, min(end, in.end)}) {
-			conditions = append(conditions, s.condition(t.parts.Expr(part.start, part.end), nil))
-		}
-		return conditions, end
+// conditions resolves the conjuncts of a join condition, which may be nil. Those that the engine lacks are nil.
+func (s *scope) conditions(x syntax.Expr) (conditions []*expr.Expr) {
+	for _, part := range syntax.Conjuncts(x) {
+		conditions = append(conditions, s.condition(s.text.parts.Expr(part), nil))
 	}
-	return nil, in.start
+	return conditions
 }
 
-// using returns the condition for a column of USING, or nil, and hides the right side's column.
+// using returns the condition for a column of USING, or nil, and hides the right side's column. The columns of that
+// side begin at index left.
 func (s *scope) using(left int, name string) *expr.Expr {
 	x, _ := (&scope{columns: s.columns[:left]}).find([]string{name})
 	y, _ := (&scope{columns: s.columns[left:]}).find([]string{name})
@@ -263,73 +236,48 @@ func equality(e *expr.Expr, xs, ys []*input) (x, y *expr.Expr) {
 	return nil, nil
 }
 
-// source returns the plain relation and the columns of the table, view or subquery at token i, or nil, and the index of
-// the token after its alias.
-func (p *Planner) source(t *Text, i int) (r *relation, columns []column, end int) {
-	s := t.Original
+// source returns the plain relation and the columns of a table, view or subquery, or nil.
+func (p *Planner) source(t *Text, item syntax.FromItem) (r *relation, columns []column) {
 	p.inputs++
-	if p.inputs > maxInputs || i >= len(s.Tokens) {
-		return nil, nil, 0
+	if p.inputs > maxInputs {
+		return nil, nil
 	}
 
-	source := t.Sources[i]
-	path, end := t.pathAt(i)
-	if s.IsSymbol(i, "(") {
-		end = min(s.Closing(i)+1, len(s.Tokens))
-	}
-	aliasAt := skipTimeTravel(source.Name, end)
-	alias, end := s.Alias(aliasAt)
-	name := alias
-	if name == "" && path != nil {
-		name = path[len(path)-1]
-	}
-
-	r, columns = p.relationAt(t, i, name)
-	hasNames := alias != "" && s.IsSymbol(end-1, ")")
-	if r == nil || !t.isAlias(span{aliasAt, end}) || (hasNames && !rename(columns, t.namesBefore(end))) {
-		return nil, nil, 0
-	}
-	for c := range columns {
-		columns[c].table = name
-		if alias == "" && source.Name.Name != "" {
-			columns[c].schema = cmp.Or(source.Name.Schema, "public")
+	var alias syntax.Alias
+	var schema string
+	switch item := item.(type) {
+	case *syntax.TableRef:
+		alias = item.Alias
+		if alias.Name == "" && t.ctes[item] == nil {
+			schema = cmp.Or(item.Schema(), "public")
+		}
+		alias.Name = cmp.Or(alias.Name, item.Name())
+		r, columns = p.relationOf(t, item, alias.Name)
+	case *syntax.DerivedTable:
+		alias = item.Alias
+		if !item.Lateral && item.Sample == nil {
+			r, columns = p.subquery(t.blockOf(item.Query))
 		}
 	}
+	if r == nil || !rename(columns, syntax.Names(alias.Columns)) {
+		return nil, nil
+	}
+
+	for i := range columns {
+		columns[i].schema = schema
+		columns[i].table = alias.Name
+	}
 	if !r.isPlain() {
-		r = &relation{inputs: []*input{p.wrap(name, r, columns)}, blocks: r.blocks}
+		r = &relation{inputs: []*input{p.wrap(alias.Name, r, columns)}, blocks: r.blocks}
 	}
-	return r, columns, skipTimeTravel(source.Name, end)
+	return r, columns
 }
 
-// isAlias reports whether a span is empty, or has the form [AS] name [(name, …)].
-func (t *Text) isAlias(in span) bool {
-	if in.isEmpty() {
-		return true
-	}
-	if t.Original.Is(in.start, "as") {
-		in.start++
-	}
-	if in.end > len(t.Original.Tokens) || !t.isName(in.start) {
-		return false
-	}
-	names := span{in.start + 2, in.end - 1}
-	return in.end == in.start+1 ||
-		(!names.isEmpty() &&
-			all(t.split(names, ","), func(name span) bool { return name.end == name.start+1 && t.isName(name.start) }))
-}
-
-func skipTimeTravel(table syntax.Table, i int) int {
-	if at := table.TimeTravel; at != nil && at.Start == i {
-		return at.End
-	}
-	return i
-}
-
-// relationAt returns the relation and the unqualified columns of the FROM item at token i, or nil.
-func (p *Planner) relationAt(t *Text, i int, name string) (r *relation, columns []column) {
-	source := t.Sources[i]
-	_, isCTE := t.ctes[i]
+// relationOf returns the relation and the unqualified columns of a table, view or WITH query, or nil.
+func (p *Planner) relationOf(t *Text, ref *syntax.TableRef, name string) (r *relation, columns []column) {
+	source := t.Sources[ref]
 	switch {
+	case ref.Only || ref.IsString || ref.Sample != nil:
 	case source.Table != nil:
 		in := p.newInput(name)
 		in.table = source.Table
@@ -341,38 +289,25 @@ func (p *Planner) relationAt(t *Text, i int, name string) (r *relation, columns 
 		}
 		return &relation{inputs: []*input{in}}, columns
 	case source.View != nil:
-		r, columns = p.subquery(source.View.queryIn(span{0, len(source.View.Original.Tokens)}))
+		r, columns = p.subquery(source.View.blockOf(source.View.Tree))
 		if !rename(columns, source.View.Columns) {
 			return nil, nil
 		}
 		return r, columns
-	case isCTE:
-		return p.commonTable(t, t.ctes[i])
-	case t.Original.IsSymbol(i, "("):
-		return p.subquery(t.queryIn(span{i + 1, t.Original.Closing(i)}))
+	case t.ctes[ref] != nil && ref.AsOf == nil:
+		return p.commonTable(t, t.ctes[ref])
 	}
 	return nil, nil
 }
 
-// commonTable returns the relation of the WITH query whose name is token i. With several references it must be plain,
-// because two evaluations of a LIMIT or of a sum of floats may differ.
-func (p *Planner) commonTable(t *Text, i int) (r *relation, columns []column) {
-	s := t.Original
-	var names []string
-	open := i + 1
-	if s.IsSymbol(open, "(") {
-		open = s.Closing(open) + 1
-		names = t.namesBefore(open)
-	}
-	if !s.Is(open, "as") {
+// commonTable returns the relation of a WITH query. With several references it must be plain, because two evaluations
+// of a LIMIT or of a sum of floats may differ.
+func (p *Planner) commonTable(t *Text, cte *syntax.CTE) (r *relation, columns []column) {
+	if len(cte.Key) > 0 {
 		return nil, nil
 	}
-	for s.Word(open) != "" { // AS NOT MATERIALIZED
-		open++
-	}
-
-	r, columns = p.subquery(t.queryIn(span{open + 1, s.Closing(open)}))
-	if r == nil || (t.uses[i] > 1 && r.summarizes()) || !rename(columns, names) {
+	r, columns = p.subquery(t.blockOf(cte.Body))
+	if r == nil || (t.uses[cte] > 1 && r.summarizes()) || !rename(columns, syntax.Names(cte.Columns)) {
 		return nil, nil
 	}
 	return r, columns
@@ -382,18 +317,6 @@ func (p *Planner) commonTable(t *Text, i int) (r *relation, columns []column) {
 func (r *relation) summarizes() bool {
 	return !r.isPlain() ||
 		slices.ContainsFunc(r.inputs, func(in *input) bool { return in.sub != nil && in.sub.summarizes() })
-}
-
-// namesBefore returns the list of names in the parentheses that end before token end.
-func (t *Text) namesBefore(end int) (names []string) {
-	for i := min(end, len(t.Original.Tokens)) - 2; i > 0; i -= 2 {
-		names = append(names, t.Original.Tokens[i].Value())
-		if !t.Original.IsSymbol(i-1, ",") {
-			break
-		}
-	}
-	slices.Reverse(names)
-	return names
 }
 
 // rename gives the first columns new names. It reports whether there are enough columns, and their names differ.
@@ -408,7 +331,7 @@ func rename(columns []column, names []string) bool {
 func hasDuplicateNames(columns []column) bool {
 	names := map[string]bool{}
 	for _, c := range columns {
-		names[strings.ToLower(c.name)] = true
+		names[ident.Fold(c.name)] = true
 	}
 	return len(names) < len(columns)
 }

@@ -3,6 +3,8 @@ package pushdown
 import (
 	"slices"
 	"strconv"
+
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // needsImplied reports whether DuckDB's plan may show conditions for a fragment that its own blocks lack, or that the
@@ -26,53 +28,55 @@ func sharesViews(texts []*Text) bool {
 
 // mayRestrict reports whether a text has a clause that can discard rows of the fragment.
 func (x *split) mayRestrict(t *Text) bool {
-	s := t.Original
 	t.prepare()
-	var open []*block // the blocks around token i, outermost first
-	for i := range s.Tokens {
-		open = slices.DeleteFunc(open, func(b *block) bool { return b.end <= i })
-		switch word := s.Word(i); word {
-		case "SELECT":
-			open = append(open, t.blockAt(i))
-		case "WHERE", "JOIN", "HAVING", "QUALIFY":
-			if !s.Is(i-2, "filter") && (len(open) == 0 || x.isRestrictedBy(open[len(open)-1], word)) {
-				return true
-			}
-		case "INTERSECT", "EXCEPT":
-			return true
-		case "LIMIT":
-			if i+1 == len(s.Tokens) || !isPositive(s.Tokens[i+1].Text) {
-				return true
-			}
-		case "AS":
-			if s.IsSymbol(i+1, "(") && t.uses[i-1] != 1 {
-				return true
-			}
-		}
+	return slices.ContainsFunc(t.blocks, x.isRestrictedBy) || contains(t.Tree, t.mayDiscard)
+}
+
+// mayDiscard reports whether a node outside a SELECT can make some or all rows of its input unnecessary.
+func (t *Text) mayDiscard(n syntax.Node) bool {
+	switch n := n.(type) {
+	case *syntax.SetOp:
+		return n.Op != "UNION"
+	case *syntax.Limit:
+		return n.Count != nil && !isPositive(n.Count)
+	case *syntax.CTE:
+		return t.uses[n] != 1
 	}
 	return false
 }
 
-func isPositive(number string) bool {
-	n, _ := strconv.Atoi(number)
+func isPositive(x syntax.Expr) bool {
+	literal, ok := x.(*syntax.Literal)
+	if !ok {
+		return false
+	}
+	n, _ := strconv.Atoi(literal.Value)
 	return n > 0
 }
 
-// isRestrictedBy reports whether the clause of a block that begins with a keyword can discard rows of the fragment.
-func (x *split) isRestrictedBy(b *block, keyword string) bool {
+// isRestrictedBy reports whether a block has a condition that the fragment lacks, and that can discard its rows.
+func (x *split) isRestrictedBy(b *block) bool {
+	filtersResult := b.node.Having != nil || b.node.Qualify != nil
 	if b == x.block || slices.Contains(x.r.blocks, b) {
-		return keyword == "HAVING" || keyword == "QUALIFY"
+		return filtersResult
 	}
-	return !b.readsOneTable()
+	hasCondition := filtersResult || b.node.Where != nil || slices.ContainsFunc(b.node.From, mayJoin)
+	return hasCondition && !b.readsOneTable()
+}
+
+func mayJoin(item syntax.FromItem) bool {
+	switch item.(type) {
+	case *syntax.TableRef, *syntax.DerivedTable, *syntax.TableFunction:
+		return false
+	}
+	return true
 }
 
 // readsOneTable reports whether the block's only source of rows is one table.
 func (b *block) readsOneTable() bool {
-	t := b.text
-	for i := b.start; i < b.end; i++ {
-		if t.opensQuery(i) || t.Original.Is(i, "join") {
-			return false
-		}
+	if len(b.node.From) != 1 {
+		return false
 	}
-	return t.Sources[b.from.start].Table != nil && len(t.split(b.from, ",")) == 1
+	ref, _ := b.node.From[0].(*syntax.TableRef)
+	return b.text.Sources[ref].Table != nil && !slices.ContainsFunc(b.nodes(), syntax.Has[*syntax.Query])
 }

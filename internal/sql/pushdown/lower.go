@@ -11,6 +11,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/ident"
 )
 
 // The nodes scan the largest table of a relation, its root. The other inputs form small sides, which are read first and
@@ -357,7 +358,7 @@ func (s *side) lookup(value *expr.Expr) *expr.Expr {
 		i = len(s.outputs)
 		s.outputs = append(s.outputs, expr.Item{Expr: value, Name: fmt.Sprintf("column %d", i+1)})
 		if isColumn(value) &&
-			!slices.ContainsFunc(s.outputs, func(o expr.Item) bool { return strings.EqualFold(o.Name, value.Name) }) &&
+			!slices.ContainsFunc(s.outputs, func(o expr.Item) bool { return ident.Equal(o.Name, value.Name) }) &&
 			!strings.Contains(value.Name, " ") {
 			s.outputs[i].Name = value.Name
 		}

@@ -1,12 +1,12 @@
 package pushdown
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/internal/pgmath"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -21,105 +21,129 @@ import (
 // mergedBy has the function that combines the partial results of an aggregate.
 var mergedBy = map[expr.Op]string{expr.Count: "sum", expr.Sum: "sum", expr.Avg: "sum", expr.Min: "min", expr.Max: "max"}
 
-func canMerge(aggregate *expr.Expr) bool { return !aggregate.Distinct && mergedBy[aggregate.Op] != "" }
+func canMerge(aggregate *expr.Expr) bool {
+	return !aggregate.Distinct && mergedBy[aggregate.Op.Native()] != ""
+}
 
-// divide splits an aggregate that the engine cannot compute into a partial aggregate and the text that is left to
+// divide splits an aggregate that the engine cannot compute into a partial aggregate and the parts that are left to
 // DuckDB. The call's value is nil if that is impossible.
-func (x *split) divide(at span) call {
-	s := x.text.Original
-	filter := min(s.Closing(at.start+1)+1, at.end)
-	value := x.scope.resolve(x.text.parts.Expr(at.start, filter), nil)
-	if value != nil && canMerge(value) && s.Is(filter, "filter") {
-		return call{span: at, value: value, remainder: span{filter, at.end}}
+func (x *split) divide(node *syntax.Call) call {
+	c := call{node: node}
+	if node.Filter != nil {
+		c.remainder = []syntax.Expr{node.Filter}
+		unfiltered := *node
+		unfiltered.Filter = nil
+		if value := x.scope.resolve(x.text.parts.Expr(&unfiltered), nil); value != nil && canMerge(value) {
+			c.value = value
+			return c
+		}
 	}
 
-	c := call{span: at, remainder: span{at.start + 1, at.end}}
-	hasOneArgument := !s.Is(filter, "within") && len(x.text.split(span{at.start + 2, filter - 1}, ",")) == 1
-	if slices.Contains([]string{"COUNT", "SUM", "AVG"}, s.Word(at.start)) && hasOneArgument &&
-		!slices.ContainsFunc(x.p.texts, (*Text).hasBignum) {
+	hasOnlyArgument := len(node.Args) == 1 && len(node.OrderBy)+len(node.WithinGroup) == 0 && node.Nulls == ""
+	canWeight := node.Name.Is("count", "sum", "avg", string(expr.PgSum), string(expr.PgAvg))
+	if canWeight && hasOnlyArgument && !slices.ContainsFunc(x.p.texts, (*Text).hasBignum) {
 		c.value = expr.New(expr.Count, expr.New(expr.Star))
+		c.remainder = slices.Concat(node.Args, c.remainder)
+		c.weighted = true
 	}
 	return c
 }
 
-// isWeighted reports whether DuckDB evaluates the call's argument.
-func (c call) isWeighted() bool { return c.remainder.start == c.start+1 }
-
 // hasBignum reports whether the text names the type BIGNUM, whose products are floats.
 func (t *Text) hasBignum() bool {
-	return slices.ContainsFunc(t.Original.Tokens, func(t syntax.Token) bool {
-		return strings.EqualFold(t.Name(), "bignum") || strings.EqualFold(t.Name(), "varint")
+	return contains(t.Tree, func(n *syntax.TypeName) bool {
+		return strings.EqualFold(n.Name, "bignum") || strings.EqualFold(n.Name, "varint")
 	})
 }
 
-// merge returns the expression that computes an aggregate from the fragment.
-func (x *split) merge(c call, f *Fragment) string {
-	var columns []string
+// merge returns the expression that computes an aggregate from the fragment. It may have a node in several places.
+func (x *split) merge(c call, f *Fragment) syntax.Expr {
+	var columns []syntax.Expr
 	for _, i := range c.columns {
-		columns = append(columns, x.name+"."+syntax.QuoteName(f.Schema.Field(i).Name))
+		columns = append(columns, syntax.NewColumn(x.name, f.Schema.Field(i).Name))
 	}
-	filter := x.text.edited(c.remainder)
-	decimal, _ := f.Schema.Field(c.columns[0]).Type.(*arrow.Decimal128Type)
-	switch op := c.value.Op; {
+	var filter syntax.Expr
+	if len(c.remainder) > 0 {
+		filter = Edited(x.text, c.node.Filter)
+	}
+
+	switch {
 	case x.ungrouped:
 		return columns[0]
 	case !c.partial:
-		return aggregateText("first", columns[0], "")
-	case c.isWeighted():
-		return x.weighted(c, columns[0])
-	case op == expr.Count:
-		return countText(columns[0], filter)
-	case op == expr.Avg && decimal != nil && decimal.Scale > 0:
-		return decimalQuotientText(
-			aggregateText("sum", columns[0], filter),
-			aggregateText("sum", columns[1], filter),
-			fmt.Sprint(decimal.Scale),
-		)
-	case op == expr.Avg:
-		return quotientText(aggregateText("sum", columns[0], filter), aggregateText("sum", columns[1], filter))
+		return syntax.NewCall("first", columns[0])
+	case c.weighted:
+		return x.weighted(c.node, columns[0], filter)
+	case c.value.Op == expr.Count:
+		return totalCount(columns[0], filter)
+	case c.value.Op == expr.PgSum && f.Schema.Field(c.columns[0]).Type.ID() == arrow.INT64:
+		return castTo(filteredCall("sum", columns[0], filter), "bigint")
+	case c.value.Op.Native() != expr.Avg:
+		return filteredCall(mergedBy[c.value.Op.Native()], columns[0], filter)
 	}
-	return aggregateText(mergedBy[c.value.Op], columns[0], filter)
+
+	sum := filteredCall("sum", columns[0], filter)
+	count := filteredCall("sum", columns[1], filter)
+	if c.value.Op == expr.PgAvg {
+		return syntax.NewCall(pgmath.Divide, sum, count)
+	}
+	if decimal, ok := f.Schema.Field(c.columns[0]).Type.(*arrow.Decimal128Type); ok && decimal.Scale > 0 {
+		return decimalQuotient(sum, count, syntax.NewInt(int(decimal.Scale)))
+	}
+	return quotient(sum, count)
 }
 
 // weighted returns a count, sum or average in which each row of the fragment is weighted by a column.
-func (x *split) weighted(c call, weight string) string {
-	s := x.text.Original
-	end := s.Closing(c.start+1) + 1
-	argument := x.text.edited(span{c.start + 1, end})
-	filter := x.text.edited(span{end, c.end})
+func (x *split) weighted(node *syntax.Call, weight, filter syntax.Expr) syntax.Expr {
+	argument := Edited(x.text, node.Args[0])
+	counted := caseWhen(&syntax.Is{X: argument, Not: true, Value: "NULL"}, weight, nil)
+	if node.Name.Is("count") {
+		return totalCount(counted, filter)
+	}
 
-	counted := fmt.Sprintf("CASE WHEN %s IS NOT NULL THEN %s END", argument, weight)
-	// list_sum widens the value as sum does
-	sum := aggregateText("sum", fmt.Sprintf("list_sum([%s]) * %s", argument, weight), filter)
-	switch s.Word(c.start) {
-	case "COUNT":
-		return countText(counted, filter)
-	case "SUM":
+	widened := syntax.NewCall("list_sum", &syntax.Array{Elements: []syntax.Expr{argument}}) // to the type of sum
+	sum := filteredCall("sum", syntax.NewBinary(widened, "*", weight), filter)
+	count := filteredCall("sum", counted, filter)
+	switch {
+	case node.Name.Is("sum"):
 		return sum
+	case node.Name.Is(string(expr.PgSum)):
+		return syntax.NewCall("cast_to_type", sum, filteredCall(string(expr.PgSum), argument, filter))
+	case node.Name.Is(string(expr.PgAvg)):
+		return syntax.NewCall(pgmath.Divide, sum, count)
 	}
-	count := aggregateText("sum", counted, filter)
-	scale := "length(split_part(CAST(" + sum + " AS VARCHAR), '.', 2))"
-	return fmt.Sprintf("CASE WHEN typeof(%s) LIKE 'DECIMAL%%' THEN %s ELSE %s END",
-		sum, decimalQuotientText(sum, count, scale), quotientText(sum, count))
+
+	isDecimal := &syntax.Like{X: syntax.NewCall("typeof", sum), Op: "LIKE", Pattern: syntax.NewString("DECIMAL%")}
+	fraction := syntax.NewCall("split_part", castTo(sum, "varchar"), syntax.NewString("."), syntax.NewInt(2))
+	return caseWhen(isDecimal, decimalQuotient(sum, count, syntax.NewCall("length", fraction)), quotient(sum, count))
 }
 
-func aggregateText(name, argument, filter string) string { return name + "(" + argument + ")" + filter }
-
-func countText(counts, filter string) string {
-	return "CAST(coalesce(" + aggregateText("sum", counts, filter) + ", 0) AS BIGINT)"
+// filteredCall returns name(argument) FILTER (WHERE filter). filter may be nil.
+func filteredCall(name string, argument, filter syntax.Expr) syntax.Expr {
+	c := syntax.NewCall(name, argument)
+	c.Filter = filter
+	return c
 }
 
-func quotientText(sum, count string) string { return "(CAST(" + sum + " AS DOUBLE) / (" + count + "))" }
-
-// decimalQuotientText divides unscaled values, so that it rounds only once, like avg.
-func decimalQuotientText(sum, count, scale string) string {
-	return quotientText("replace(CAST("+sum+" AS VARCHAR), '.', '')", count+" * pow(10, "+scale+")")
+func caseWhen(condition, result, otherwise syntax.Expr) syntax.Expr {
+	return &syntax.Case{Whens: []*syntax.When{{Condition: condition, Result: result}}, Else: otherwise}
 }
 
-// edited returns the current text of a span, followed by a newline that ends any line comment.
-func (t *Text) edited(in span) string {
-	if in.isEmpty() {
-		return ""
-	}
-	return " " + t.Edited.Until(in.end).From(in.start).String() + "\n"
+func castTo(x syntax.Expr, typeName string) syntax.Expr {
+	return syntax.NewCast(x, syntax.NewType(typeName))
+}
+
+// totalCount adds partial counts. Like count, it is a BIGINT and never null.
+func totalCount(counts, filter syntax.Expr) syntax.Expr {
+	return castTo(syntax.NewCall("coalesce", filteredCall("sum", counts, filter), syntax.NewInt(0)), "bigint")
+}
+
+func quotient(sum, count syntax.Expr) syntax.Expr {
+	return syntax.NewBinary(castTo(sum, "double"), "/", count)
+}
+
+// decimalQuotient divides unscaled values, so that it rounds only once, like avg.
+func decimalQuotient(sum, count, scale syntax.Expr) syntax.Expr {
+	unscaled := syntax.NewCall("replace", castTo(sum, "varchar"), syntax.NewString("."), syntax.NewString(""))
+	return quotient(unscaled, syntax.NewBinary(count, "*", syntax.NewCall("pow", syntax.NewInt(10), scale)))
 }

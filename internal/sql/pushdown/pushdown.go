@@ -1,7 +1,6 @@
 package pushdown
 
 import (
-	"cmp"
 	"context"
 	"iter"
 	"slices"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -22,29 +20,6 @@ type Table struct {
 	Implied  []*expr.Expr // conditions that all needed rows satisfy, also those from enclosing queries
 	Partners []*Table     // filtered tables whose join keys would prune its scan
 	Pushed   bool         // set if a fragment reads it
-}
-
-// Text is a statement, or the query of a view.
-type Text struct {
-	Original   syntax.Statement
-	Edited     syntax.Statement // has the same token indexes, and receives the edits
-	Parameters wire.Parameters
-	Sources    map[int]Source // by the first token of their name
-	Columns    []string       // the names that a view gives to its first columns
-	Changed    bool           // set by an edit
-
-	isView bool
-	parts  *sql.Parts
-	ctes   map[int]int    // see syntax.Statement.CTEs
-	uses   map[int]int    // the number of references to each WITH query, by the token of its name
-	blocks map[int]*block // by first token
-}
-
-// Source is a table or view in a FROM clause.
-type Source struct {
-	Name  syntax.Table
-	Table *Table
-	View  *Text
 }
 
 // Database is what the planner needs of a DuckDB connection.
@@ -76,14 +51,13 @@ type Planner struct {
 	Notes     []string    // for EXPLAIN: why DuckDB does a join
 	Sides     []string    // for EXPLAIN: the small sides of the last query
 
-	// Refusal is set by Run if a call of a ranking function is in no fragment, so that DuckDB must not run the
-	// statement.
-	Refusal      error
-	rankingError error // of the last fragment with such a call
+	// Refusal is set by Run if a call of a ranking function is invalid, so that DuckDB must not run the statement.
+	Refusal error
 
 	texts  []*Text  // see Run
 	whole  *block   // see Whole
 	nested []nested // its subqueries
+	scores []scoreLookup
 
 	evaluate func(*block) *scalar
 	ctx      context.Context // of Run or Whole
@@ -104,8 +78,11 @@ func (p *Planner) Run(ctx context.Context, statement *Text, views []*Text) {
 	}
 	p.texts = append(slices.Clip(views), statement)
 	for _, t := range slices.Backward(p.texts) {
-		if !t.dependsOnNames() {
+		if !contains(t.Tree, dependsOnNames) {
 			p.pushBlocks(ctx, t)
+		}
+		if p.Refusal == nil {
+			p.Refusal = p.lookUpScores(ctx, t)
 		}
 	}
 }
@@ -119,47 +96,45 @@ func (p *Planner) begin(ctx context.Context) {
 
 // pushBlocks tries each SELECT before the subqueries and common table expressions that it reads.
 func (p *Planner) pushBlocks(ctx context.Context, t *Text) {
-	var blocks []*block
-	for i, token := range t.Original.Tokens {
-		if token.Is("select") {
-			blocks = append(blocks, t.blockAt(i))
+	t.prepare()
+	for _, b := range t.blocks {
+		if b.consumed || b.erased || ctx.Err() != nil {
+			continue
 		}
-	}
-	slices.SortFunc(blocks, func(a, b *block) int { return cmp.Compare(b.end, a.end) })
-
-	var named []span // items whose text is the name of a column
-	for _, b := range blocks {
-		erased := !t.Edited.Is(b.start, "select")
-		ranks := len(t.rankingsIn(b.span)) > 0
-		if b.consumed || erased || (p.streams && !ranks) || ctx.Err() != nil ||
-			(slices.ContainsFunc(named, b.within) && !ranks) {
+		ranks := len(rankingsIn(b.nodes()...)) > 0
+		if !ranks && (p.streams || b.inName) {
 			continue
 		}
 		p.terms = 0
 		p.inputs = 0
 		p.push(ctx, b)
-		if ranks && !b.consumed && p.Refusal == nil {
-			p.Refusal = p.refuseRanking(b)
+		b.markNames()
+	}
+}
+
+// markNames marks the subqueries from whose text DuckDB derives a column name of the block.
+func (b *block) markNames() {
+	for _, it := range b.items {
+		if it.alias != "" || b.outermost {
+			continue
 		}
-		for _, item := range b.items {
-			if item.alias == "" && !b.outermost {
-				named = append(named, item.span)
-			}
+		for _, inner := range b.text.blocksIn(it.node) {
+			inner.inName = true
 		}
 	}
 }
 
-// dependsOnNames reports whether the result may depend on generated column names, which edits change.
-func (t *Text) dependsOnNames() bool {
-	s := t.Original
-	for i := range s.Tokens {
-		switch s.Word(i) {
-		case "DESCRIBE", "SHOW", "SUMMARIZE", "PIVOT", "UNPIVOT", "PIVOT_LONGER", "PIVOT_WIDER", "NATURAL":
-			return true
-		}
-		if (s.Is(i, "columns") && s.IsSymbol(i+1, "(")) || (s.Is(i, "desc") && i == 0) {
-			return true
-		}
+// dependsOnNames reports whether a node's result may depend on generated column names, which edits change.
+func dependsOnNames(n syntax.Node) bool {
+	switch n := n.(type) {
+	case *syntax.Describe, *syntax.Pivot:
+		return true
+	case *syntax.Opaque:
+		return n.Kind == syntax.OpaquePivot || n.Kind == syntax.OpaqueUnpack
+	case *syntax.JoinedTable:
+		return n.Natural
+	case *syntax.Call:
+		return n.Name.Is("columns")
 	}
 	return false
 }

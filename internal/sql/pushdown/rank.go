@@ -1,59 +1,43 @@
 package pushdown
 
 import (
-	"errors"
 	"slices"
-	"strings"
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// DuckDB cannot compute a ranking function, so the top-N that calls it must become a fragment, with a column for each
+// Only the nodes have indexes, so a top-N that calls a ranking function becomes a fragment, with a column for each
 // call:
 //
 //	SELECT md5(title), bm25(body, 'wing') AS score FROM papers ORDER BY score DESC LIMIT 10
 //	SELECT md5(title), f."1" AS score FROM f ORDER BY score DESC LIMIT 10
+//
+// If that is impossible, the search is exact: DuckDB computes all distances, and looks up all scores (score.go).
 
-// ranksAt reports whether token i starts a call of a ranking function.
-func (t *Text) ranksAt(i int) bool {
-	return t.Original.IsSymbol(i+1, "(") &&
-		slices.Contains(expr.Rankings, strings.ToLower(t.Original.Tokens[i].Name())) && !t.isDeclaredAt(i)
-}
+func isRanking(c *syntax.Call) bool { return slices.ContainsFunc(expr.Rankings, c.Name.Last().Is) }
 
-// isDeclaredAt reports whether token i is the name of a WITH query or a table alias, which a list of column names may
-// follow.
-func (t *Text) isDeclaredAt(i int) bool {
-	s := t.Original
-	end := s.Closing(i+1) + 1
-	return s.Is(i-1, "as") || s.IsSymbol(i-1, ")") || (s.Is(end, "as") && s.IsSymbol(end+1, "("))
-}
-
-// rankingsIn returns the calls of ranking functions in spans, outside their subqueries.
-func (t *Text) rankingsIn(spans ...span) (calls []span) {
-	for _, in := range spans {
-		t.walk(in, func(i int, inSubquery bool) int {
-			if inSubquery || !t.ranksAt(i) {
-				return i + 1
-			}
-			at, _ := t.callAt(i)
-			calls = append(calls, at)
-			return at.end
-		})
-	}
+// rankingsIn returns the outermost calls of ranking functions in trees, outside their subqueries.
+func rankingsIn[T syntax.Node](trees ...T) (calls []*syntax.Call) {
+	walk(trees, func(n syntax.Node, inSubquery bool) bool {
+		if c, ok := n.(*syntax.Call); ok && isRanking(c) {
+			calls = append(calls, c)
+			return false
+		}
+		return !inSubquery
+	})
 	return calls
 }
 
 // findRankings lists the ranking functions of a top-N in calls, and reports whether the engine can compute them.
 func (x *split) findRankings() bool {
-	for _, at := range x.text.rankingsIn(x.remaining()...) {
-		value := x.scope.resolve(x.text.parts.Expr(at.start, at.end), nil)
+	for _, node := range rankingsIn(x.remaining()...) {
+		value := x.scope.resolve(x.text.parts.Expr(node), nil)
 		if value == nil {
 			return false
 		}
-		x.calls = append(x.calls, call{span: at, value: value, remainder: span{at.end, at.end}})
+		x.calls = append(x.calls, call{node: node, value: value})
 	}
 	x.ungrouped = len(x.calls) > 0
 	return true
@@ -73,69 +57,13 @@ func (x *split) ranks() bool {
 
 // keepsNames reports whether the modifiers of a star leave the meaning of names in ORDER BY unchanged. It is only known
 // for a block with a ranking function, which has one table.
-func (b *block) keepsNames(star item) bool {
-	redefines := func(t syntax.Token) bool { return t.Is("replace") || t.Is("rename") }
-	return len(b.text.rankingsIn(b.span)) > 0 &&
-		!slices.ContainsFunc(b.text.Original.Tokens[star.start:star.end], redefines)
+func (b *block) keepsNames(star *syntax.Star) bool {
+	return len(star.Replace)+len(star.Rename) == 0 && len(rankingsIn(b.nodes()...)) > 0
 }
 
-// excludeScores keeps the fragment's columns for calls out of an item such as *.
-func (x *split) excludeScores(star item) {
-	var names []string
-	for _, c := range x.calls {
-		name := syntax.QuoteName(x.outputs[c.columns[0]].Name)
-		if !slices.Contains(names, name) && x.isScore(c.columns[0]) {
-			names = append(names, name)
-		}
-	}
-	if names == nil {
-		return
-	}
-
-	s := x.text.Original
-	tokens := x.text.Edited.Tokens
-	at := star.start
-	for !s.IsSymbol(at, "*") {
-		at++
-	}
-	list := strings.Join(names, ", ")
-	switch {
-	case !s.Is(at+1, "exclude"):
-		tokens[at].Text += " EXCLUDE (" + list + ") "
-	case s.IsSymbol(at+2, "("):
-		tokens[at+2].Text += list + ", "
-	default:
-		_, end := x.text.pathAt(at + 2)
-		tokens[at+1].Text += " (" + list + ", "
-		tokens[end-1].Text += ") "
-	}
-}
-
-// isScore reports whether an output of the fragment exists only for a call, and is not a column of FROM too.
-func (x *split) isScore(output int) bool {
-	return !slices.Contains(x.selected, syntax.QuoteName(x.outputs[output].Name))
-}
-
-// refuseRanking returns the reason why a block with a ranking function has no fragment.
-func (p *Planner) refuseRanking(b *block) error {
-	if _, isFromNode := errors.AsType[*fault.Error](p.rankingError); isFromNode {
-		return p.rankingError
-	}
-	clauses := []span{b.where, b.tail}
-	for _, item := range b.items {
-		if len(b.text.rankingsIn(item.span)) > 0 {
-			clauses = append(clauses, item.span)
-		}
-	}
-	for _, clause := range clauses {
-		if clause.start >= clause.end {
-			continue
-		}
-		if err := b.text.parts.Unsupported(clause.start, clause.end, clause == b.tail); err != nil {
-			refusal := wire.RefuseRanking()
-			refusal.Message = fault.FromError(err).Message + " in the ranking or filter of a search: " + refusal.Message
-			return refusal
-		}
-	}
-	return wire.RefuseRanking()
+// hasInvalidVector reports whether the nodes have rejected the operands of a vector search, which DuckDB checks less
+// strictly. With a join, the error may concern the join instead.
+func (x *split) hasInvalidVector(err error) bool {
+	isVectorSearch := len(rankingsIn(x.nodes()...)) > 0 && len(x.scores()) == 0
+	return isVectorSearch && len(x.r.inputs) == 1 && fault.IsCode(err, fault.InvalidArgument)
 }

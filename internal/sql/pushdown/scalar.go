@@ -2,7 +2,6 @@ package pushdown
 
 import (
 	"context"
-	"strconv"
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
@@ -22,8 +21,7 @@ type scalar struct {
 
 // resolveScalar returns the value of a subquery that sql.Parts has found, or nil.
 func (s *scope) resolveScalar(e *expr.Expr) *expr.Expr {
-	open, _ := strconv.Atoi(e.Name)
-	b := s.text.queryIn(span{open + 1, s.text.Original.Closing(open)})
+	b := s.text.blockOf(s.text.parts.Query(e))
 	if b == nil {
 		return nil
 	}

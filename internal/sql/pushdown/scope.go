@@ -2,9 +2,9 @@ package pushdown
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql"
 )
@@ -39,7 +39,7 @@ func (s *scope) find(path []string) (found *column, exists bool) {
 	last := len(path) - 1
 	for i := range s.columns {
 		c := &s.columns[i]
-		if !strings.EqualFold(c.name, path[last]) || !c.hasQualifier(path[:last]) {
+		if !ident.Equal(c.name, path[last]) || !c.hasQualifier(path[:last]) {
 			continue
 		}
 		if found != nil {
@@ -55,10 +55,10 @@ func (c *column) hasQualifier(qualifier []string) bool {
 	case 0:
 		return !c.hidden
 	case 1:
-		return strings.EqualFold(c.table, qualifier[0])
+		return ident.Equal(c.table, qualifier[0])
 	case 2:
 		return c.schema != "" &&
-			strings.EqualFold(wire.JoinName(c.schema, c.table), wire.JoinName(qualifier[0], qualifier[1]))
+			ident.Equal(wire.JoinName(c.schema, c.table), wire.JoinName(qualifier[0], qualifier[1]))
 	}
 	return false
 }
@@ -119,7 +119,7 @@ func itself(e *expr.Expr) *expr.Expr { return e }
 // hasTable reports whether name is the qualifier of a column.
 func (s *scope) hasTable(name string) bool {
 	for _, c := range s.columns {
-		if strings.EqualFold(c.table, name) {
+		if ident.Equal(c.table, name) {
 			return true
 		}
 	}
@@ -131,7 +131,7 @@ func (s *scope) hasTable(name string) bool {
 func aliased(items []item, path []string) (index int, exists bool) {
 	index = -1
 	for i, it := range items {
-		if len(path) != 1 || !strings.EqualFold(it.name, path[0]) || (it.alias == "" && it.value != nil) {
+		if len(path) != 1 || !ident.Equal(it.name, path[0]) || (it.alias == "" && it.value != nil) {
 			continue
 		}
 		if exists || it.alias == "" {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -16,10 +17,10 @@ type split struct {
 	p     *Planner
 	scope *scope
 	r     *relation // of the fragment
-	name  string    // of the fragment, as an identifier
+	name  string    // of the fragment
 
-	pushed, rest []span // the conjuncts of WHERE
-	calls        []call // the aggregates that the fragment computes
+	pushed, rest []syntax.Expr // the conjuncts of WHERE
+	calls        []call        // the aggregates that the fragment computes
 	outputs      []expr.Item
 	names        map[*column]string // the columns of FROM that the fragment has
 	// the fragment has one row for each row of the block, so GROUP BY and HAVING are removed
@@ -27,20 +28,13 @@ type split struct {
 	recomputes bool // DuckDB computes keys or conditions from the columns of the fragment
 	guessed    bool // the fragment may have many more groups than the block
 
-	computedIn *scope   // of the subquery whose columns DuckDB computes over the fragment; nil: none
-	selected   []string // the select list that does so, without the aggregates
-}
-
-// mention is a name in the block's text that may mean a column of FROM.
-type mention struct {
-	span
-	column     *column
-	inSubquery bool
+	computedIn *scope               // of the subquery whose columns DuckDB computes over the fragment; nil: none
+	selected   []*syntax.SelectItem // the select list that does so, without the aggregates
 }
 
 const (
 	maxRows            = 100_000    // the largest LIMIT of a top-N in a fragment
-	maxNameComparisons = 10_000_000 // columns times tokens; it bounds the time of name resolution
+	maxNameComparisons = 10_000_000 // columns times nodes; it bounds the time of name resolution
 )
 
 // push moves a block's joins, filters and groups, or its top-N, into a fragment. It changes nothing if that is
@@ -50,9 +44,9 @@ func (p *Planner) push(ctx context.Context, b *block) {
 		return
 	}
 	x := &split{block: b, p: p, names: map[*column]string{}}
-	x.name = syntax.QuoteName(fragmentName(len(p.Fragments)))
+	x.name = fragmentName(len(p.Fragments))
 	x.r, x.scope = p.from(b, nil)
-	if x.r == nil || len(x.scope.columns)*(b.end-b.start) > maxNameComparisons {
+	if x.r == nil || len(x.scope.columns)*b.size > maxNameComparisons {
 		return
 	}
 	x.pushed, x.rest = p.filter(x.r, x.scope, b)
@@ -73,8 +67,8 @@ func (p *Planner) push(ctx context.Context, b *block) {
 	f, err := p.run(ctx, x)
 	if err != nil {
 		p.note(x.r, err)
-		if !isOptional {
-			p.rankingError = err
+		if !isOptional && p.Refusal == nil && x.hasInvalidVector(err) {
+			p.Refusal = err
 		}
 		return
 	}
@@ -83,6 +77,7 @@ func (p *Planner) push(ctx context.Context, b *block) {
 		return
 	}
 	x.edit(f)
+	b.isSplit = true
 	p.Fragments = append(p.Fragments, f)
 	for _, b := range append(x.r.blocks, b) {
 		b.consume()
@@ -92,9 +87,11 @@ func (p *Planner) push(ctx context.Context, b *block) {
 // consume records that a fragment includes the block and its tables.
 func (b *block) consume() {
 	b.consumed = true
-	for i := b.from.start; i < b.from.end; i++ {
-		if t := b.text.Sources[i].Table; t != nil {
-			t.Pushed = true
+	for _, from := range b.node.From {
+		for ref := range syntax.All[*syntax.TableRef](from) {
+			if t := b.text.Sources[ref].Table; t != nil {
+				t.Pushed = true
+			}
 		}
 	}
 }
@@ -105,11 +102,13 @@ func (x *split) plan() bool {
 	switch {
 	case !ok:
 		return false
+	case len(x.scores()) > 0 && (x.isAggregated(inputs) || x.node.Distinct):
+		return false
 	case x.isAggregated(inputs):
 		return x.planGroups(inputs)
-	case !x.having.isEmpty() || x.hasWindow():
+	case x.node.Having != nil || x.hasWindow():
 		return false
-	case x.distinct:
+	case x.node.Distinct:
 		return x.planGroups(nil)
 	}
 	return x.planRows()
@@ -120,7 +119,7 @@ func (x *split) planRows() bool {
 	if len(x.rest) > 0 || !x.scope.addTail(x.r, x.block) || !x.r.widenLimit() || !x.findRankings() {
 		return false
 	}
-	if slices.ContainsFunc(x.items, func(it item) bool { return it.star }) {
+	if x.hasStar() {
 		for i := range x.scope.columns {
 			c := &x.scope.columns[i]
 			if c.table != x.scope.columns[0].table || x.nameOf(c) != c.name {
@@ -158,7 +157,7 @@ func (x *split) keep(c *column, value *expr.Expr) {
 		return
 	}
 	x.addOutput(x.names[c], value)
-	x.selected = append(x.selected, syntax.QuoteName(x.names[c]))
+	x.selected = append(x.selected, &syntax.SelectItem{X: syntax.NewColumn(x.names[c])})
 }
 
 // addOutput adds a named value to the fragment, unless it has it.
@@ -176,64 +175,30 @@ func (x *split) nameOf(c *column) string {
 	return c.table + "." + c.name
 }
 
-// remaining returns the parts of the block that DuckDB evaluates over the fragment, with the aggregates of calls.
-func (x *split) remaining() []span {
-	parts := append(slices.Clip(x.rest), x.groupBy, x.having, x.windows, x.tail)
+// remaining returns the parts of the block that DuckDB evaluates over the fragment, with the aggregates of calls. Some
+// may be nil.
+func (x *split) remaining() []syntax.Expr {
+	parts := slices.Concat(x.rest, x.node.GroupBy, []syntax.Expr{x.node.Having}, x.windows(), x.tail())
 	for _, it := range x.items {
-		parts = append(parts, it.span)
+		parts = append(parts, it.node.X)
 	}
 	return parts
-}
-
-// mentions returns the columns that spans may name, outside the aggregates of calls. It may return too many: day in
-// INTERVAL 1 DAY.
-func (x *split) mentions(spans ...span) (all []mention) {
-	x.eachName(spans, func(path []string, start int, inSubquery bool) {
-		for n := min(len(path), 3); n > 0; n-- { // the other parts are struct fields
-			if c, _ := x.scope.find(path[:n]); c != nil {
-				all = append(all, mention{span{start, start + 2*n - 1}, c, inSubquery})
-				return
-			}
-		}
-	})
-	return all
-}
-
-// eachName calls f for the qualified names in spans, outside the aggregates of calls, except for the names of functions
-// and types.
-func (x *split) eachName(spans []span, f func(path []string, start int, inSubquery bool)) {
-	s := x.text.Original
-	for _, in := range spans {
-		x.text.walk(in, func(i int, inSubquery bool) int {
-			if at := slices.IndexFunc(x.calls, func(c call) bool { return c.start == i }); at >= 0 {
-				return x.calls[at].remainder.start
-			}
-			path, end := x.text.pathAt(i)
-			if path != nil && s.IsSymbol(end, "(") {
-				path = path[:len(path)-1]
-			}
-			if len(path) > 0 && !s.IsSymbol(i-1, ".") && !s.IsSymbol(i-1, "::") && !s.Is(i-1, "as") {
-				f(path, i, inSubquery)
-			}
-			return max(end, i+1)
-		})
-	}
 }
 
 // isComplete reports whether the edited block will mean the same.
 func (x *split) isComplete() bool {
 	seen := map[string]bool{}
 	for _, output := range x.outputs {
-		if output.Expr == nil || seen[strings.ToLower(output.Name)] {
+		if output.Expr == nil || seen[ident.Fold(output.Name)] {
 			return false
 		}
-		seen[strings.ToLower(output.Name)] = true
+		seen[ident.Fold(output.Name)] = true
 	}
 
 	// it may have a table of the same name
 	inSubquery := func(m mention) bool { return m.inSubquery && x.names[m.column] != "" }
 	unnamed := func(it item) bool { return !x.outermost && it.value == nil && x.renames(it) }
-	return len(x.outputs) > 0 && !x.renamesFields() && !x.readsRows() &&
+	return len(x.outputs) > 0 && !x.renamesFields() && !x.readsRows(x.remaining()...) &&
 		!slices.ContainsFunc(x.mentions(x.remaining()...), inSubquery) && !slices.ContainsFunc(x.items, unnamed)
 }
 
@@ -241,82 +206,23 @@ func (x *split) isComplete() bool {
 // renames.
 func (x *split) renamesFields() bool {
 	isRenamed := func(m mention) bool { return x.names[m.column] != "" && x.names[m.column] != m.column.name }
-	buildsStruct := func(t syntax.Token) bool { return strings.HasPrefix(strings.ToLower(t.Name()), "struct_") }
-	return slices.ContainsFunc(x.text.Original.Tokens[x.start:x.end], buildsStruct) &&
+	buildsStruct := func(c *syntax.Call) bool {
+		return strings.HasPrefix(ident.Fold(c.Name.Last().Name), "struct_")
+	}
+	return slices.ContainsFunc(x.nodes(), func(n syntax.Node) bool { return contains(n, buildsStruct) }) &&
 		slices.ContainsFunc(x.mentions(x.remaining()...), isRenamed)
-}
-
-// readsRows reports whether the block reads all columns other than by an item such as table.*: to_json(table), GROUP BY
-// *.
-func (x *split) readsRows() (found bool) {
-	s := x.text.Original
-	isStar := func(i int) bool {
-		return slices.ContainsFunc(x.items, func(it item) bool { return it.star && it.start == i })
-	}
-	x.eachName(x.remaining(), func(path []string, start int, _ bool) {
-		_, isColumn := x.scope.find(path[:1])
-		_, isAlias := aliased(x.items, path)
-		isTable := x.scope.hasTable(path[len(path)-1]) && !isColumn
-		found = found || (isStar(start) && !isTable) ||
-			(!isStar(start) && isTable && !isAlias && len(x.mentions(span{start, start + 2*len(path) - 1})) == 0)
-	})
-	for _, in := range x.remaining() {
-		x.text.walk(in, func(i int, inSubquery bool) int {
-			follows := s.IsSymbol(i-1, ",") || s.Is(i-1, "by") || (s.IsSymbol(i-1, "(") && !s.Is(i-2, "count"))
-			found = found || (s.IsSymbol(i, "*") && follows && !inSubquery && !isStar(i))
-			return i + 1
-		})
-	}
-	return found
 }
 
 // renames reports whether the edits change the name that DuckDB derives from an item's text.
 func (x *split) renames(it item) bool {
-	if it.alias != "" || it.star {
+	if it.alias != "" || it.isStar() {
 		return false
 	}
 	isColumn := it.value != nil && it.value.Op == expr.Column
 	changes := func(m mention) bool {
-		return m.end > m.start+1 && x.names[m.column] != "" && (!isColumn || x.names[m.column] != m.column.name)
+		return m.length > 1 && x.names[m.column] != "" && (!isColumn || x.names[m.column] != m.column.name)
 	}
-	return slices.ContainsFunc(x.mentions(it.span), changes) ||
-		slices.ContainsFunc(x.calls, func(c call) bool { return c.within(it.span) })
-}
-
-// edit makes the block read the fragment.
-func (x *split) edit(f *Fragment) {
-	edited := x.text.Edited
-	replace := func(at span, text string) { edited.Replace(at.start, at.end-at.start, " "+text+" ") }
-	for _, m := range x.mentions(x.remaining()...) {
-		if name := x.names[m.column]; name != "" && m.end > m.start+1 {
-			replace(m.span, x.name+"."+syntax.QuoteName(name))
-		}
-	}
-	for _, c := range x.calls {
-		replace(c.span, x.merge(c, f))
-	}
-	for _, it := range x.items {
-		if path, end := x.text.pathAt(it.start); it.star && path != nil {
-			replace(span{it.start, end}, x.name)
-		}
-		if it.star {
-			x.excludeScores(it)
-		}
-		if x.renames(it) && it.value != nil {
-			edited.Tokens[it.end-1].Text += " AS " + syntax.QuoteName(it.name) + " "
-		}
-	}
-	for _, part := range x.pushed {
-		replace(part, "true")
-	}
-	if x.ungrouped && !x.groupBy.isEmpty() {
-		replace(span{x.groupBy.start - 2, x.groupBy.end}, "")
-	}
-	if x.ungrouped && !x.having.isEmpty() {
-		replace(span{x.having.start - 1, x.having.end}, "")
-	}
-	replace(x.from, x.source(f))
-	x.text.Changed = true
+	return slices.ContainsFunc(x.mentions(it.node.X), changes) || x.hasCall(it)
 }
 
 // note records for EXPLAIN why the nodes do not join r's tables.

@@ -3,9 +3,10 @@ package pushdown
 import (
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/ident"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // subquery returns the relation and the columns of a block that the engine can run entirely, or nil. b may be nil. A
@@ -38,7 +39,7 @@ func (p *Planner) subquery(b *block) (*relation, []column) {
 // outputs returns the columns of a select list, or nil if an item may change the number of rows or columns.
 func (p *Planner) outputs(s *scope, b *block) (columns []column) {
 	for i, it := range b.items {
-		if it.star {
+		if it.isStar() {
 			all := s.star(it)
 			if all == nil || len(columns)+len(all) > expr.MaxColumns {
 				return nil
@@ -48,7 +49,7 @@ func (p *Planner) outputs(s *scope, b *block) (columns []column) {
 		}
 
 		value := typed(s.resolve(it.value, b.items[:i]))
-		if value == nil && (p.whole != nil || !p.isScalar(b.text, it.span)) {
+		if value == nil && (p.whole != nil || !p.isScalar(it.node.X)) {
 			return nil
 		}
 		columns = append(columns, column{name: s.nameOf(it), value: value})
@@ -71,11 +72,17 @@ func (s *scope) nameOf(it item) string {
 
 // star returns the columns of * or table.*. It is nil if the item has a modifier such as EXCLUDE.
 func (s *scope) star(it item) (columns []column) {
-	qualifier, end := s.text.pathAt(it.start)
-	_, isColumn := s.find([]string{s.text.Original.Tokens[it.start].Value()})
-	if isColumn || (it.end != it.start+1 && (qualifier == nil || it.end != end+2)) {
+	star := it.star
+	if it.node.X != star || it.node.Alias.Name != "" || len(star.Exclude)+len(star.Replace)+len(star.Rename) > 0 {
 		return nil
 	}
+	qualifier := syntax.Names(star.Table)
+	if len(qualifier) > 0 {
+		if _, isColumn := s.find(qualifier[:1]); isColumn {
+			return nil
+		}
+	}
+
 	for _, c := range s.columns {
 		if c.hasQualifier(qualifier) {
 			columns = append(columns, column{name: c.name, value: c.value, origin: c.origin})
@@ -113,14 +120,14 @@ func (s *scope) summarize(r *relation, b *block, columns []column) bool {
 	}
 	keyColumns := s.read
 	s.read = selected
-	if b.distinct {
-		isSimple = keys == nil && !hasAggregate && b.having.isEmpty()
+	if b.node.Distinct {
+		isSimple = keys == nil && !hasAggregate && b.node.Having == nil
 		for _, c := range columns {
 			r.groupBy = append(r.groupBy, c.value)
 		}
 	}
 
-	r.grouped = len(r.groupBy) > 0 || hasAggregate || !b.having.isEmpty()
+	r.grouped = len(r.groupBy) > 0 || hasAggregate || b.node.Having != nil
 	if !isSimple || slices.Contains(r.groupBy, nil) ||
 		(len(r.groupBy) > 0 && !slices.ContainsFunc(r.groupBy, isVariable)) {
 		return false
@@ -133,7 +140,8 @@ func (s *scope) summarize(r *relation, b *block, columns []column) bool {
 	}
 	// inlining would hide a column that is missing from GROUP BY
 	isKey := func(c *column) bool { return slices.Contains(keyColumns, c) }
-	return (!r.grouped || b.distinct || all(s.read, isKey)) && (!r.isPlain() || b.tail.isEmpty() || b == s.p.whole)
+	return (!r.grouped || b.node.Distinct || all(s.read, isKey)) &&
+		(!r.isPlain() || !hasTail(b.query) || b == s.p.whole)
 }
 
 // mustBind reports whether a key is a constant expression that may be invalid. Constant keys are left out of queries,
@@ -146,40 +154,28 @@ func isVariable(e *expr.Expr) bool { return !isConstant(e) }
 
 // groupKeys returns the keys of GROUP BY, and whether they form a single grouping set. For GROUP BY ALL, these are the
 // items without aggregates.
-func (b *block) groupKeys() (keys []span, isSimple bool) {
-	t := b.text
-	if b.groupsByAll() {
+func (b *block) groupKeys() (keys []syntax.Expr, isSimple bool) {
+	if b.node.GroupByAll {
 		isSimple = true
 		for _, it := range b.items {
 			isSimple = isSimple && it.value != nil
 			if it.value != nil && !expr.Contains(it.value, isAggregate) && expr.Contains(it.value, isColumn) {
-				keys = append(keys, it.span)
+				keys = append(keys, it.node.X)
 			}
 		}
 		return keys, isSimple
 	}
-	keys = t.keysIn(b.groupBy)
-	return keys, slices.Equal(keys, t.split(b.groupBy, ","))
-}
-
-func (b *block) groupsByAll() bool {
-	return b.groupBy.end == b.groupBy.start+1 && b.text.Original.Is(b.groupBy.start, "all")
+	keys = keysIn(b.node.GroupBy)
+	return keys, slices.Equal(keys, b.node.GroupBy)
 }
 
 // keysIn returns the expressions in a list that may have ROLLUP, CUBE and GROUPING SETS.
-func (t *Text) keysIn(list span) (keys []span) {
-	s := t.Original
-	for _, key := range t.split(list, ",") {
-		sets := key
-		if s.Is(key.start, "rollup") || s.Is(key.start, "cube") {
-			sets.start++
-		} else if s.Is(key.start, "grouping", "sets") {
-			sets.start += 2
-		}
-
-		inner := t.unwrapped(sets)
-		if inner != sets && !t.startsQuery(inner.start) && (sets != key || len(t.split(inner, ",")) != 1) {
-			keys = append(keys, t.keysIn(inner)...)
+func keysIn(list []syntax.Expr) (keys []syntax.Expr) {
+	for _, key := range list {
+		if set, ok := key.(*syntax.GroupingSet); ok {
+			keys = append(keys, keysIn(set.Args)...)
+		} else if row, ok := syntax.Unparen(key).(*syntax.Row); ok && !row.Keyword {
+			keys = append(keys, keysIn(row.Values)...)
 		} else {
 			keys = append(keys, key)
 		}
@@ -188,11 +184,11 @@ func (t *Text) keysIn(list span) (keys []span) {
 }
 
 // groupKey returns a key of GROUP BY over the inputs, or nil.
-func (s *scope) groupKey(b *block, key span) *expr.Expr {
+func (s *scope) groupKey(b *block, key syntax.Expr) *expr.Expr {
 	if i := b.itemOf(key); i >= 0 {
 		return s.resolve(b.items[i].value, b.items[:i])
 	}
-	e := s.text.parts.Expr(key.start, key.end)
+	e := s.text.parts.Expr(key)
 	switch {
 	case e == nil || e.Op == expr.Literal:
 		return nil
@@ -203,11 +199,11 @@ func (s *scope) groupKey(b *block, key span) *expr.Expr {
 }
 
 // itemOf returns the index of the item that a key of GROUP BY is, or names by its position; otherwise -1.
-func (b *block) itemOf(key span) int {
-	if i := slices.IndexFunc(b.items, func(it item) bool { return it.span == key }); i >= 0 {
+func (b *block) itemOf(key syntax.Expr) int {
+	if i := slices.IndexFunc(b.items, func(it item) bool { return it.node.X == key }); i >= 0 {
 		return i
 	}
-	return b.position(b.text.parts.Expr(key.start, key.end))
+	return b.position(b.text.parts.Expr(key))
 }
 
 // position returns the index of the item that an integer literal names, or -1. e may be nil.
@@ -216,7 +212,7 @@ func (b *block) position(e *expr.Expr) int {
 		return -1
 	}
 	n, _ := strconv.Atoi(e.Lit.Text)
-	if n < 1 || n > len(b.items) || slices.ContainsFunc(b.items[:n], func(it item) bool { return it.star }) {
+	if n < 1 || n > len(b.items) || slices.ContainsFunc(b.items[:n], item.isStar) {
 		return -1
 	}
 	return n - 1
@@ -224,11 +220,11 @@ func (b *block) position(e *expr.Expr) int {
 
 // addHaving adds a block's HAVING to r, and reports whether the engine can compute it.
 func (s *scope) addHaving(r *relation, b *block) bool {
-	if b.having.isEmpty() {
+	if b.node.Having == nil {
 		return true
 	}
 	s.scalars = nil
-	condition := s.afterGrouping(b, s.text.parts.WithSubqueries(b.having.start, b.having.end))
+	condition := s.afterGrouping(b, s.text.parts.WithSubqueries(b.node.Having))
 	if condition != nil {
 		r.blocks = slices.Concat(r.blocks, s.scalars)
 		r.having = append(r.having, condition)
@@ -258,15 +254,18 @@ func (s *scope) afterGrouping(b *block, e *expr.Expr) *expr.Expr {
 
 // addTail adds a block's ORDER BY, LIMIT and OFFSET to r, and reports whether the engine can compute them.
 func (s *scope) addTail(r *relation, b *block) bool {
-	tail, ok := s.text.parts.Tail(b.tail.start, b.tail.end)
-	if b.tail.isEmpty() || !ok {
-		return b.tail.isEmpty()
+	if !hasTail(b.query) {
+		return true
+	}
+	tail, ok := s.text.parts.Tail(b.query)
+	if !ok {
+		return false
 	}
 
 	for i, o := range tail.OrderBy {
 		tail.OrderBy[i].Expr = s.orderKey(b, o.Expr)
 		key := tail.OrderBy[i].Expr
-		if key == nil || ((!r.grouped || (b.distinct && b.groupBy.isEmpty())) && expr.Contains(key, isAggregate)) ||
+		if key == nil || ((!r.grouped || (b.node.Distinct && !b.hasGroupBy())) && expr.Contains(key, isAggregate)) ||
 			s.p.mustBind(key) {
 			return false
 		}
@@ -288,11 +287,11 @@ func (s *scope) orderKey(b *block, e *expr.Expr) *expr.Expr {
 	if e.Op == expr.Column {
 		i, isAlias = aliased(b.items, s.text.parts.Path(e))
 	}
+	hidesNames := func(it item) bool { return it.isStar() && s.star(it) == nil && !b.keepsNames(it.star) }
 	switch {
 	case i >= 0:
 		return s.resolve(b.items[i].value, b.items[:i])
-	case isAlias || e.Op == expr.Literal ||
-		slices.ContainsFunc(b.items, func(it item) bool { return it.star && s.star(it) == nil && !b.keepsNames(it) }):
+	case isAlias || e.Op == expr.Literal || slices.ContainsFunc(b.items, hidesNames):
 		return nil
 	}
 	if named := s.outputsNamed(b, e); len(named) > 0 {
@@ -311,14 +310,14 @@ func (s *scope) outputsNamed(b *block, e *expr.Expr) (values []*expr.Expr) {
 	}
 	for _, it := range b.items {
 		var columns []column
-		if it.star {
+		if it.isStar() {
 			columns = s.star(it)
 		} else if it.alias == "" && it.value != nil && it.value.Op == expr.Column &&
-			strings.EqualFold(it.name, e.Name) {
+			ident.Equal(it.name, e.Name) {
 			columns = []column{{name: it.name, value: s.resolve(it.value, nil)}}
 		}
 		for _, c := range columns {
-			if strings.EqualFold(c.name, e.Name) {
+			if ident.Equal(c.name, e.Name) {
 				values = append(values, c.value)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // The engine runs a UNION ALL of small results with equal types, because planning it in DuckDB would cost more than the
@@ -18,29 +19,31 @@ import (
 // maxBranchRows limits the result of each branch.
 const maxBranchRows = tinySideRows
 
-// branches returns the SELECT that fills a span, or the SELECTs of a UNION ALL. It is nil if there is another operator
-// or clause.
-func (t *Text) branches(in span) (blocks []*block) {
-	if b := t.queryIn(in); b != nil {
-		return []*block{b}
-	}
-	s := t.Original
-	next := in.start
-	for i, part := range t.split(in, "union") {
-		if part.start != next || (i > 0 && (!s.Is(part.start, "all") || s.Is(part.start+1, "with"))) {
-			return nil
-		}
-		next = part.end + 1
-		part.start += min(i, 1)
-		b := t.queryIn(part)
-		if b == nil || (!b.tail.isEmpty() && t.unwrapped(part) == part) {
-			return nil
-		}
-		blocks = append(blocks, b)
-	}
-	if next != in.end+1 {
+// branches returns the SELECT that the text consists of, or the SELECTs of its UNION ALL. It is nil if there is another
+// operator or clause.
+func (t *Text) branches() (blocks []*block) {
+	q := t.query()
+	if q == nil {
 		return nil
 	}
+
+	body := q.Body
+	for {
+		union, isSetOp := body.(*syntax.SetOp)
+		if !isSetOp {
+			break
+		}
+		if union.Op != "UNION" || !union.All || union.ByName || hasTail(q) {
+			return nil
+		}
+		blocks = append(blocks, t.blockOf(union.Right))
+		body = union.Left
+	}
+	blocks = append(blocks, t.blockOf(body))
+	if slices.Contains(blocks, nil) {
+		return nil
+	}
+	slices.Reverse(blocks)
 	return blocks
 }
 

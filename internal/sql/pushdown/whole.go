@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -19,33 +19,33 @@ const maxTextBytes = 64 << 10
 
 // Resolve returns a statement with its tables and views, for Whole. It leaves out the names that find does not know,
 // and references to other versions.
-func Resolve(statement string, find func(name string) (wire.TableInfo, bool)) *Text {
+func Resolve(statement syntax.Stmt, find func(name string) (wire.TableInfo, bool)) *Text {
 	left := maxTextBytes
 	return resolve(statement, find, &left)
 }
 
-func resolve(query string, find func(string) (wire.TableInfo, bool), left *int) *Text {
-	t := &Text{Sources: map[int]Source{}}
-	*left -= len(query)
+func resolve(tree syntax.Stmt, find func(string) (wire.TableInfo, bool), left *int) *Text {
+	t := &Text{Sources: map[*syntax.TableRef]Source{}}
+	*left -= len(tree.Pos().Input())
 	if *left < 0 {
 		return t
 	}
 
-	t.Original = syntax.First(query)
-	for _, ref := range t.Original.Tables() {
+	t.Tree = tree
+	for _, ref := range syntax.Tables(t.Tree) {
 		if *left < 0 {
 			break
 		}
-		info, found := find(wire.JoinName(ref.Schema, ref.Name))
+		info, found := find(wire.JoinName(ref.Schema(), ref.Name()))
 		switch {
-		case !found || ref.Database != "" || ref.TimeTravel != nil || ref.Role != syntax.Source:
+		case !found || ref.Database() != "" || ref.AsOf != nil || ref.Role != syntax.Source:
 		case info.View != nil && info.View.Stopped != nil:
 		case info.View != nil:
-			view := resolve(info.View.Query, find, left)
+			view := resolve(syntax.First(info.View.Query).Tree(), find, left)
 			view.Columns = info.View.Columns
-			t.Sources[ref.Start] = Source{Name: ref, View: view}
+			t.Sources[ref] = Source{View: view}
 		default:
-			t.Sources[ref.Start] = Source{Name: ref, Table: &Table{Info: info}}
+			t.Sources[ref] = Source{Table: &Table{Info: info}}
 		}
 	}
 	return t
@@ -57,12 +57,12 @@ type nested struct {
 	columns []column
 }
 
-// Whole returns one query for the statement that starts at token first, with its small sides, or one query for each
+// Whole returns one query for a statement, which may have an EXPLAIN, with its small sides, or one query for each
 // branch of a UNION ALL. DuckDB does not see the statement, so every part must be valid, even a column that nothing
 // reads. After any error, DuckDB must decide.
-func (p *Planner) Whole(ctx context.Context, t *Text, first int) (queries []*expr.Query, err error) {
+func (p *Planner) Whole(ctx context.Context, t *Text) (queries []*expr.Query, err error) {
 	p.begin(ctx)
-	outermost := t.branches(span{first, len(t.Original.Tokens)})
+	outermost := t.branches()
 	var planned []nested
 	var included []*block
 	for _, b := range outermost {
@@ -103,9 +103,12 @@ func (p *Planner) Whole(ctx context.Context, t *Text, first int) (queries []*exp
 
 // isCoveredBy reports whether blocks includes every SELECT of the text and of the views that it reads.
 func (t *Text) isCoveredBy(blocks []*block) bool {
-	for i, token := range t.Original.Tokens {
-		startsHere := func(b *block) bool { return b.text == t && b.start == i }
-		if (token.Is("select") && !slices.ContainsFunc(blocks, startsHere)) || (token.Is("with") && !t.isPlainWith(i)) {
+	t.prepare()
+	if !all(t.blocks, func(b *block) bool { return slices.Contains(blocks, b) }) {
+		return false
+	}
+	for with := range syntax.All[*syntax.With](t.Tree) {
+		if !t.isPlainWith(with) {
 			return false
 		}
 	}
@@ -117,38 +120,18 @@ func (t *Text) isCoveredBy(blocks []*block) bool {
 	return true
 }
 
-// isPlainWith reports whether the keyword WITH at token i is part of a type, or introduces a list of name AS (SELECT …)
-// with different names.
-func (t *Text) isPlainWith(i int) bool {
-	s := t.Original
-	if s.Is(i+1, "time", "zone") {
-		return true
-	}
+// isPlainWith reports whether a WITH clause is a list of name AS (SELECT …) with different names.
+func (t *Text) isPlainWith(with *syntax.With) bool {
 	seen := map[string]bool{}
-	for ; s.Is(i, "with") || s.IsSymbol(i, ","); i = s.Closing(i+3) + 1 {
-		if !s.Is(i+2, "as") || !s.IsSymbol(i+3, "(") || (!s.Is(i+4, "select") && !s.Is(i+4, "with")) ||
-			!t.isName(i+1) || seen[strings.ToLower(s.Tokens[i+1].Value())] {
+	for _, cte := range with.CTEs {
+		name := ident.Fold(cte.Name.Name)
+		if seen[name] || len(cte.Columns) > 0 || cte.Materialized != "" || t.blockOf(cte.Body) == nil {
 			return false
 		}
-		seen[strings.ToLower(s.Tokens[i+1].Value())] = true
+		seen[name] = true
 	}
-	return s.Is(i, "select")
+	return !with.Recursive
 }
-
-// isName reports whether token i is an identifier in any place.
-func (t *Text) isName(i int) bool {
-	e := t.parts.Expr(i, i+1)
-	return e != nil && e.Op == expr.Column && !reserved[t.Original.Word(i)]
-}
-
-// reserved has the keywords of DuckDB that the engine's parser accepts as names, but that cannot name a table.
-var reserved = syntax.WordSet(`
-	ANALYSE ANALYZE ANTI ANY ARRAY ASOF ASYMMETRIC AT AUTHORIZATION BINARY BOTH CAST CHECK COLLATE COLLATION COLUMN
-	CONCURRENTLY CONSTRAINT CREATE CROSS DEFAULT DEFERRABLE DESCRIBE DO END FETCH FOR FOREIGN FREEZE FULL GENERATED GLOB
-	GRANT INITIALLY INNER INTO ISNULL LAMBDA LATERAL LEADING LEFT MAP NATURAL NOTNULL OFFSET ONLY OUTER OVERLAPS PIVOT
-	PIVOT_LONGER PIVOT_WIDER PLACING POSITIONAL PRIMARY QUALIFY RECURSIVE REFERENCES RETURNING RIGHT SEMI SHOW SIMILAR
-	SOME STRUCT SUMMARIZE SYMMETRIC TABLE TABLESAMPLE TO TRAILING TRY_CAST UNIQUE UNPACK UNPIVOT USING VARIADIC VERBOSE
-	WINDOW WITH`)
 
 // check has the engine bind all columns of a subquery, without reading rows.
 func (p *Planner) check(ctx context.Context, n nested) error {

@@ -3,7 +3,6 @@ package pushdown
 import (
 	"context"
 	"fmt"
-	"iter"
 	"strings"
 	"testing"
 	"time"
@@ -13,28 +12,32 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// plan plans a statement over the tables lines, orders and parts, which have the columns k and v. All queries return no
-// rows.
-func plan(statement string) ([]*expr.Query, error) {
-	find := func(name string) (wire.TableInfo, bool) {
+// textOf resolves a statement over the tables lines, orders and parts, which have the columns k and v.
+func textOf(statement string) *Text {
+	return Resolve(syntax.First(statement).Tree(), func(name string) (wire.TableInfo, bool) {
 		rows := map[string]int64{"lines": 5_000_000, "orders": 1_000_000, "parts": 100}[name]
 		fields := []schema.Field{
 			{Name: "k", Type: arrow.PrimitiveTypes.Int64},
 			{Name: "v", Type: arrow.PrimitiveTypes.Int64},
 		}
 		return wire.TableInfo{Name: name, Rows: rows, Schema: wire.SchemaInfo{Fields: fields}}, rows > 0
+	})
+}
+
+func scanNoRows(_ context.Context, q *expr.Query) (*arrow.Schema, batches, error) {
+	var fields []arrow.Field
+	for _, item := range q.Select {
+		fields = append(fields, arrow.Field{Name: item.Name, Type: arrow.PrimitiveTypes.Int64})
 	}
-	scan := func(_ context.Context, q *expr.Query) (*arrow.Schema, iter.Seq2[arrow.RecordBatch, error], error) {
-		var fields []arrow.Field
-		for _, item := range q.Select {
-			fields = append(fields, arrow.Field{Name: item.Name, Type: arrow.PrimitiveTypes.Int64})
-		}
-		return arrow.NewSchema(fields, nil), func(func(arrow.RecordBatch, error) bool) {}, nil
-	}
-	p := &Planner{Scan: scan, Now: time.Unix(1, 0)}
-	return p.Whole(context.Background(), Resolve(statement, find), 0)
+	return arrow.NewSchema(fields, nil), func(func(arrow.RecordBatch, error) bool) {}, nil
+}
+
+func plan(statement string) ([]*expr.Query, error) {
+	p := &Planner{Scan: scanNoRows, Now: time.Unix(1, 0)}
+	return p.Whole(context.Background(), textOf(statement))
 }
 
 func TestWhole(t *testing.T) {
@@ -91,6 +94,7 @@ func FuzzWhole(f *testing.F) {
 	f.Fuzz(func(_ *testing.T, statement string) {
 		if _, err := sql.ParseStatement(wire.Statement{SQL: statement}); err == nil {
 			_, _ = plan(statement)
+			runEdited(textOf(statement))
 		}
 	})
 }

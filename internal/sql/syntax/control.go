@@ -1,11 +1,12 @@
 package syntax
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 )
 
-// Control is a transaction control statement.
+// Control is a transaction control statement, for a client without settings. See TransactionCommand.
 type Control struct {
 	Action    Action
 	Savepoint string // for Savepoint, RollbackTo and Release
@@ -39,69 +40,94 @@ var actions = map[string]Action{
 // ParseControl parses a transaction control statement. It returns nil for all other statements, and an error for a
 // clause that Tarn does not support.
 func ParseControl(s Statement) (*Control, error) {
-	verb := s.Word(0)
-	c := &Control{Action: actions[verb]}
-	if c.Action == 0 {
+	if actions[s.word(0)] == 0 {
 		return nil, nil
 	}
+	parsed, err := ParseCommand(s)
+	if err != nil {
+		return nil, err
+	}
+	c := parsed.(*TransactionCommand)
+	if c.Chain {
+		return nil, fmt.Errorf("%s does not support AND CHAIN", c.Tag)
+	}
 
-	s = s.From(1)
-	_ = c.Action < Savepoint && (s.accept("work") || s.accept("transaction"))
-	if c.Action == Rollback && s.accept("to") {
+	modes := map[string]string{}
+	for _, m := range c.Modes {
+		modes[m.Setting] = m.Value
+	}
+	isReadOnly := modes["transaction_read_only"] == "on"
+	if modes["transaction_isolation"] == "serializable" && !isReadOnly {
+		return nil, errors.New("isolation level SERIALIZABLE needs READ ONLY; " +
+			"other transactions have snapshot isolation, which is REPEATABLE READ")
+	}
+	return &Control{Action: c.Action, Savepoint: c.Savepoint, ReadOnly: isReadOnly}, nil
+}
+
+// transactionTags has the command tags that differ from the first word.
+var transactionTags = map[string]string{"START": "START TRANSACTION", "END": "COMMIT", "ABORT": "ROLLBACK"}
+
+func (p *commandParser) transaction() Command {
+	c := &TransactionCommand{Action: actions[p.name], Tag: cmp.Or(transactionTags[p.name], p.name)}
+	p.name = c.Tag
+	if c.Action != Savepoint && c.Action != Release {
+		p.acceptAny("WORK", "TRANSACTION")
+	}
+	if c.Action == Rollback && p.accept("TO") {
 		c.Action = RollbackTo
 	}
 
 	switch c.Action {
 	case Begin:
-		if err := c.modes(&s); err != nil {
-			return nil, err
-		}
+		c.Modes = p.transactionModes("transaction_")
 	case Commit, Rollback:
-		s.accept("and", "no", "chain")
+		c.Chain = !p.accept("AND", "NO", "CHAIN") && p.accept("AND", "CHAIN")
 	default:
-		_ = len(s.Tokens) > 1 && s.accept("savepoint")
-		if len(s.Tokens) == 0 || s.Tokens[0].Name() == "" {
-			return nil, fmt.Errorf("%s needs a savepoint name", verb)
-		}
-		c.Savepoint = s.Tokens[0].Name()
-		s = s.From(1)
+		c.Savepoint = p.savepointName()
 	}
-
-	if len(s.Tokens) > 0 {
-		return nil, fmt.Errorf("%s does not support %q", verb, s.String())
-	}
-	return c, nil
+	return c
 }
 
-// modes consumes the transaction modes of BEGIN. Snapshot isolation satisfies every level, unless a SERIALIZABLE
-// transaction writes.
-func (c *Control) modes(s *Statement) error {
-	for serializable := false; ; {
-		switch {
-		case s.accept("read", "only"):
-			c.ReadOnly = true
-		case s.accept("read", "write"):
-			c.ReadOnly = false
-		case s.accept("isolation", "level", "serializable"):
-			serializable = true
-		case s.IsSymbol(0, ","):
-			*s = s.From(1)
-		case s.accept("isolation", "level", "repeatable", "read"), s.accept("isolation", "level", "read", "committed"),
-			s.accept("isolation", "level", "read", "uncommitted"):
-		case serializable && !c.ReadOnly:
-			return errors.New("isolation level SERIALIZABLE needs READ ONLY; " +
-				"other transactions have snapshot isolation, which is REPEATABLE READ")
-		default:
-			return nil
-		}
+// savepointName parses [SAVEPOINT] name.
+func (p *commandParser) savepointName() string {
+	if p.left() > 1 {
+		p.accept("SAVEPOINT")
 	}
+	if p.left() != 1 || !p.isLabel(0) {
+		p.malformed(p.name+" needs the name of a savepoint", "")
+	}
+	return p.objectName()
 }
 
-// accept removes the given keywords from the start of the statement, and reports whether they were there.
-func (s *Statement) accept(words ...string) bool {
-	if !s.Is(0, words...) {
-		return false
+// transactionModes parses a list of modes, in which commas are optional. prefix starts the names of their settings.
+func (p *commandParser) transactionModes(prefix string) (modes []TransactionMode) {
+	for !p.ended() {
+		name, value := p.transactionMode()
+		modes = append(modes, TransactionMode{Setting: prefix + name, Value: value})
+		p.accept(",")
 	}
-	*s = s.From(len(words))
-	return true
+	return modes
+}
+
+func (p *commandParser) transactionMode() (name, value string) {
+	switch {
+	case p.accept("ISOLATION", "LEVEL", "SERIALIZABLE"):
+		return "isolation", "serializable"
+	case p.accept("ISOLATION", "LEVEL", "REPEATABLE", "READ"):
+		return "isolation", "repeatable read"
+	case p.accept("ISOLATION", "LEVEL", "READ", "COMMITTED"):
+		return "isolation", "read committed"
+	case p.accept("ISOLATION", "LEVEL", "READ", "UNCOMMITTED"):
+		return "isolation", "read uncommitted"
+	case p.accept("READ", "ONLY"):
+		return "read_only", "on"
+	case p.accept("READ", "WRITE"):
+		return "read_only", "off"
+	case p.accept("DEFERRABLE"):
+		return "deferrable", "on"
+	case p.accept("NOT", "DEFERRABLE"):
+		return "deferrable", "off"
+	}
+	p.unexpected()
+	return "", ""
 }

@@ -1,24 +1,29 @@
-// Package syntax is Tarn's only SQL scanner. It splits text into statements and tokens as DuckDB does, and reads a
-// statement's outline: its verb, tables and parameters. It accepts any text, and all functions are safe for concurrent
-// use.
+// Package syntax is Tarn's SQL scanner and its one syntax tree, with a parser, a visitor and a printer. It reads
+// DuckDB's dialect, PostgreSQL's operators and Tarn's own statements, and knows no schema.
 //
-//	for _, s := range syntax.Split("BEGIN; DELETE FROM orders WHERE id = ?") {
-//		s.Verb()       // BEGIN, DELETE
-//		s.Parameters() // 0, 1
+//	tree, err := syntax.First("SELECT total FROM orders").Parse()
+//	for _, t := range syntax.Tables(tree) {
+//		t.Path = syntax.NewPath("my shop", t.Name())
 //	}
+//	syntax.Format(tree) // SELECT total FROM "my shop".orders
 //
-// The design is described in docs/internals/sql.md#parsing.
+// A Statement answers the questions that need no tree, such as Verb and IsWrite. Several goroutines may read one
+// statement or tree. The design is described in docs/internals/sql.md#parsing.
 //
 // # Invariants
 //
-//   - The node, the shell and tarn-sqld all use these tokens, so they agree on where a comment, a string or a statement
-//     ends.
-//   - Scanning never fails. An unterminated string, identifier or comment extends to the end of the text.
-//   - Access control does not rest on the outline: a missed reference is a table that DuckDB does not find.
+//   - The node, the shell and tarn-sqld all use this scanner, so they agree on where a comment, a string or a statement
+//     ends. Scanning never fails: an unterminated string, identifier or comment extends to the end of the text.
+//   - Parsing takes linear time, and the depth of a parsed tree is bounded.
+//   - A printed tree parses to the same tree, apart from parentheses and quotes. Spans affect only its layout.
+//   - Access control does not rest on the tree: a missed reference is a table that DuckDB does not find.
 //
 // # Files to read first
 //
-//   - token.go and scan.go: tokens, and the scanner.
-//   - statement.go: statements, and edits of their tokens.
-//   - outline.go and tables.go: a statement's outline, and its table references.
+//   - node.go and node_*.go: the tree. build.go has shortcuts for building one.
+//   - walk.go: Inspect, Rewrite and Clone. references.go is a short example of their use.
+//   - dialect.go: the precedence and the keywords, which the parser and the printer share.
+//   - parser.go and printer.go: the machinery behind the rules in parse_*.go and print_*.go.
+//   - scan.go and statement.go: tokens, and the division of a text into statements.
+//   - command.go: the commands of a session, such as SET and DECLARE.
 package syntax

@@ -8,9 +8,21 @@ import (
 
 func ExampleSplit() {
 	for _, s := range syntax.Split("BEGIN; SELECT ';' FROM orders -- all") {
-		fmt.Println(s.Tokens[0].Is("select"), s.String())
+		fmt.Println(s.IsQuery(), s.String())
 	}
 	// Output:
 	// false BEGIN
 	// true SELECT ';' FROM orders
+}
+
+func ExampleRewrite() {
+	tree := syntax.First("select price * 2 as twice  from orders").Tree()
+	tree = syntax.Rewrite(tree, func(n syntax.Node) syntax.Node {
+		if column, ok := n.(*syntax.ColumnRef); ok && column.Path.Is("price") {
+			return syntax.NewBinary(syntax.NewColumn("net"), "+", syntax.NewColumn("sales tax"))
+		}
+		return n
+	})
+	fmt.Println(syntax.Format(tree))
+	// Output: select (net + "sales tax") * 2 as twice  from orders
 }

@@ -25,12 +25,12 @@ func (s Statement) Explain() (e Explain, err error) {
 	if s.Is(e.End, "verbose") {
 		return e, unknownOption("VERBOSE")
 	}
-	if !s.IsSymbol(e.End, "(") || s.Word(e.End+1) == "" || queryWords[s.Word(e.End+1)] || s.Is(e.End+1, "values") {
+	if !s.isSymbol(e.End, "(") || s.word(e.End+1) == "" || queryWords[s.word(e.End+1)] {
 		return e, nil
 	}
 
-	for more := true; more; more = s.IsSymbol(e.End, ",") {
-		option := s.Word(e.End + 1)
+	for more := true; more; more = s.isSymbol(e.End, ",") {
+		option := s.word(e.End + 1)
 		value := ""
 		e.End += 2
 		if e.End < len(s.Tokens) && s.Tokens[e.End].Kind != Symbol {
@@ -41,7 +41,7 @@ func (s Statement) Explain() (e Explain, err error) {
 			return e, err
 		}
 	}
-	if !s.IsSymbol(e.End, ")") {
+	if !s.isSymbol(e.End, ")") {
 		return e, fmt.Errorf("the options of EXPLAIN must be separated by commas")
 	}
 	e.End++
@@ -70,17 +70,4 @@ func (e *Explain) set(option, value string) error {
 
 func unknownOption(option string) error {
 	return fmt.Errorf("the EXPLAIN option %s is not supported; the options are ANALYZE and FORMAT", option)
-}
-
-// String returns the prefix in a form that DuckDB honours, with a trailing space. DuckDB would read ANALYZE false as
-// ANALYZE.
-func (e Explain) String() string {
-	prefix := "EXPLAIN "
-	if e.Analyze {
-		prefix += "ANALYZE "
-	}
-	if e.Format != "" {
-		prefix += "(FORMAT " + e.Format + ") "
-	}
-	return prefix
 }

@@ -49,34 +49,32 @@ func appendStatement(all []Statement, s Statement) []Statement {
 	return append(all, s)
 }
 
-// String returns the statement with the current text of its tokens. It separates words that would otherwise merge, as
-// in id=ANY(x) after =ANY is replaced by IN.
+// String returns the statement as it was written, but with $n for each ?.
 func (s Statement) String() string {
 	var b strings.Builder
-	last := byte(0)
 	for i, t := range s.Tokens {
 		if i > 0 {
-			between := s.text[s.Tokens[i-1].to:t.from]
-			if between == "" && t.Text != "" && isWordByte(last) && isWordByte(t.Text[0]) &&
-				!(isWordByte(s.text[t.from-1]) && isWordByte(s.text[t.from])) {
-				between = " "
-			}
-			b.WriteString(between)
-			last = lastByte(between, last)
+			b.WriteString(s.gap(s.Tokens[i-1], t))
 		}
 		b.WriteString(t.Text)
-		last = lastByte(t.Text, last)
 	}
 	return b.String()
 }
 
-// lastByte returns the last byte of text, or the fallback before if text is empty.
-func lastByte(text string, before byte) byte {
-	if text == "" {
-		return before
+// gap returns the text between two tokens. It separates a numbered ? from a word, because LIMIT$1 is one name.
+func (s Statement) gap(before, after Token) string {
+	isNumbered := s.text[before.from] == '?' || s.text[after.from] == '?'
+	if before.to == after.from && isNumbered && wouldMerge(before.Text, after.Text) {
+		return " "
 	}
-	return text[len(text)-1]
+	return s.text[before.to:after.from]
 }
+
+// IsEmpty reports whether the statement has no tokens.
+func (s Statement) IsEmpty() bool { return len(s.Tokens) == 0 }
+
+// Len returns the number of tokens, to which the memory of the statement and of its tree is proportional.
+func (s Statement) Len() int { return len(s.Tokens) }
 
 // Source returns the text given to Split, which the statement keeps in memory.
 func (s Statement) Source() string { return s.text }
@@ -89,15 +87,6 @@ func (s Statement) From(i int) Statement { return Statement{Tokens: s.Tokens[i:]
 
 // Until returns the statement up to, but not including, token i.
 func (s Statement) Until(i int) Statement { return Statement{Tokens: s.Tokens[:i], text: s.text} }
-
-// Replace replaces the statement's n tokens from index i by text, in place.
-func (s Statement) Replace(i, n int, text string) {
-	for k := range n {
-		s.Tokens[i+k].Kind = Symbol
-		s.Tokens[i+k].Text = ""
-	}
-	s.Tokens[i].Text = text
-}
 
 // Is reports whether the tokens from index i are the given keywords, ignoring case.
 func (s Statement) Is(i int, words ...string) bool {
@@ -112,23 +101,13 @@ func (s Statement) Is(i int, words ...string) bool {
 	return true
 }
 
-// IsSymbol reports whether token i exists and is the given operator or punctuation mark.
-func (s Statement) IsSymbol(i int, text string) bool {
+// isSymbol reports whether token i exists and is the given operator or punctuation mark.
+func (s Statement) isSymbol(i int, text string) bool {
 	return i >= 0 && i < len(s.Tokens) && s.Tokens[i].IsSymbol(text)
 }
 
-// AccessMode returns READ ONLY or READ WRITE if the statement has these words, as BEGIN and SET TRANSACTION may, or "".
-func (s Statement) AccessMode() string {
-	for i := range s.Tokens {
-		if s.Is(i, "read", "only") || s.Is(i, "read", "write") {
-			return "READ " + s.Word(i+1)
-		}
-	}
-	return ""
-}
-
-// Word returns token i as a word in upper case, or "".
-func (s Statement) Word(i int) string {
+// word returns token i as a word in upper case, or "".
+func (s Statement) word(i int) string {
 	if i < len(s.Tokens) && s.Tokens[i].Kind == Word {
 		return strings.ToUpper(s.Tokens[i].Text)
 	}

@@ -111,12 +111,9 @@ func FuzzSplit(f *testing.F) {
 	})
 }
 
-// TestReplacedSymbols: a word in place of an operator stays apart from the words beside it.
-func TestReplacedSymbols(t *testing.T) {
-	st := Split("a=b AND$1abc")[0]
-	st.Tokens[1].Text = "IN"
-	const want = "a IN b AND$1abc"
-	if got := st.String(); got != want {
+func TestNumberedParametersStayApart(t *testing.T) {
+	const want = "a=$1 AND $2 OR$1abc"
+	if got := First("a=?AND?OR$1abc").String(); got != want {
 		t.Errorf("got %s; want %s", got, want)
 	}
 }

@@ -2,7 +2,8 @@ package syntax
 
 import (
 	"strconv"
-	"strings"
+
+	"github.com/tarnlake/tarn/api/ident"
 )
 
 // Kind is the kind of a token.
@@ -23,7 +24,7 @@ const (
 // Token is a lexical token of a statement.
 type Token struct {
 	Kind Kind
-	Text string // as written; it may be changed
+	Text string // as written
 	from int    // byte offset in the text given to Split
 	to   int
 }
@@ -35,7 +36,7 @@ func (t Token) Start() int { return t.from }
 func (t Token) End() int { return t.to }
 
 // Is reports whether t is the given keyword or unquoted name, ignoring case.
-func (t Token) Is(word string) bool { return t.Kind == Word && strings.EqualFold(t.Text, word) }
+func (t Token) Is(word string) bool { return t.Kind == Word && ident.Equal(t.Text, word) }
 
 // IsSymbol reports whether t is the given operator or punctuation mark.
 func (t Token) IsSymbol(text string) bool { return t.Kind == Symbol && t.Text == text }
@@ -45,7 +46,7 @@ func (t Token) IsSymbol(text string) bool { return t.Kind == Symbol && t.Text ==
 func (t Token) Name() string {
 	switch t.Kind {
 	case Word:
-		return strings.ToLower(t.Text)
+		return ident.Fold(t.Text)
 	case Quoted:
 		return unquoted(t.Text)
 	}

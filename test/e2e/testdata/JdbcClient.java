@@ -105,7 +105,7 @@ public class JdbcClient {
 		c.setReadOnly(true);
 		c.setAutoCommit(false);
 		want("schema", "public", c.getSchema());
-		want("isolation", Connection.TRANSACTION_REPEATABLE_READ, c.getTransactionIsolation());
+		want("isolation", Connection.TRANSACTION_READ_COMMITTED, c.getTransactionIsolation());
 		try (Statement s = c.createStatement()) {
 			s.setQueryTimeout(30);
 			s.setMaxRows(5);

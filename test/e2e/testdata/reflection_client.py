@@ -45,7 +45,7 @@ asyncio.run(arrays())
 with adbc.connect(url) as c:
     check([str(f.type) for f in c.adbc_get_table_schema("t")], ["int32", "string", "int32"])
 
-with adbc.connect(url, autocommit=True) as c, c.cursor() as cursor:  # the driver would create a DECIMAL without a precision
+with adbc.connect(url, autocommit=True) as c, c.cursor() as cursor:  # the driver would create a plain numeric, which has 19 whole digits
     price = decimal.Decimal("12345678901234567890.1234567")
     cursor.execute("CREATE TABLE prices (p numeric(30, 7))")
     check(cursor.adbc_ingest("prices", pyarrow.table({"p": [price]}), mode="append"), 1)

@@ -22,6 +22,7 @@ const schemaScript = testnode.ShopScript + `;
 	CREATE SCHEMA bulk;
 	CREATE TABLE ledger (id BIGINT PRIMARY KEY, amount BIGINT) WITH (retain_for = '365d', changes = '365 days');
 	CREATE MATERIALIZED VIEW totals AS SELECT id % 2 AS odd, count(*) AS n FROM ledger GROUP BY 1;
+	CREATE SEQUENCE tickets;
 	CREATE TABLE evidence (id BIGINT);
 	INSERT INTO evidence VALUES (1), (2);
 	CREATE TABLE people (name TEXT);

@@ -21,10 +21,10 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
-	"github.com/tarnlake/tarn/internal/capacity"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testdisk"
+	"github.com/tarnlake/tarn/tiering/capacity"
 )
 
 // Size is the number of tables and of their segments in the schema bulk. The other content is the same in each size.
@@ -132,6 +132,7 @@ func (l *Lake) unlock(i int) (nodedir.Identity, *crypt.Keyring) {
 
 // measureDisks chooses one size for the disks of each tier, of which the fullest disk's files take UsedPercent.
 func (l *Lake) measureDisks() {
+	testdisk.Limit(l.t, l.vaults, 1<<40) // the health must not depend on the disk of the machine
 	l.disks = map[string]capacity.Limit{}
 	for _, tier := range Tiers {
 		total := capacity.Usage{Bytes: minDiskBytes, Inodes: 1 << 20}

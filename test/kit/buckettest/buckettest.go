@@ -3,6 +3,7 @@ package buckettest
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -20,7 +21,11 @@ import (
 type Bucket struct {
 	T      testing.TB
 	Client *client.Client
+	Other  string // the name of another bucket to use; "": photos
 }
+
+// Name returns the name of the bucket.
+func (b Bucket) Name() string { return cmp.Or(b.Other, Name) }
 
 // Name is the name of the bucket.
 const Name = "photos"
@@ -31,7 +36,7 @@ func Create(t testing.TB, c *client.Client, o wire.BucketOptions) Bucket {
 	if err := client.Do(t.Context(), c, wire.ActionCreateBucket, wire.AlterBucket{Name: Name, Options: o}); err != nil {
 		t.Fatal(err)
 	}
-	return Bucket{t, c}
+	return Bucket{T: t, Client: c}
 }
 
 // StartNode starts a node that merges, and creates the bucket.
@@ -42,7 +47,7 @@ func StartNode(t *testing.T, disks int, o wire.BucketOptions) (*testnode.Node, B
 
 // Alter replaces the options of the bucket.
 func (b Bucket) Alter(o wire.BucketOptions) error {
-	return client.Do(b.T.Context(), b.Client, wire.ActionAlterBucket, wire.AlterBucket{Name: Name, Options: o})
+	return client.Do(b.T.Context(), b.Client, wire.ActionAlterBucket, wire.AlterBucket{Name: b.Name(), Options: o})
 }
 
 // Change returns an operation on a key.
@@ -50,11 +55,16 @@ func Change(op wire.ObjectOp, key string) wire.ObjectChange {
 	return wire.ObjectChange{Op: op, Object: wire.Object{Key: key}}
 }
 
+// Rename returns the rename of a key.
+func Rename(from, to string) wire.ObjectChange {
+	return wire.ObjectChange{Op: wire.RenameObject, Object: wire.Object{Key: to}, From: from}
+}
+
 // Write applies a change. It may be called from any goroutine.
 func (b Bucket) Write(c wire.ObjectChange, content []byte) wire.ObjectResult {
 	b.T.Helper()
 	c.Object.Size = int64(len(content))
-	r, err := b.Client.PutObject(b.T.Context(), Name, c, bytes.NewReader(content), nil)
+	r, err := b.Client.PutObject(b.T.Context(), b.Name(), c, bytes.NewReader(content), nil)
 	if err != nil {
 		b.T.Errorf("%s %q: %v", c.Op, c.Object.Key, err)
 	}
@@ -79,7 +89,7 @@ func (b Bucket) Put(key, content string) wire.Object {
 
 // Get returns the content of a version, or the refusal or error in brackets.
 func (b Bucket) Get(key string, version *int64) string {
-	r, err := b.Client.OpenObject(b.T.Context(), Name, wire.ObjectVersion{Key: key, Version: version})
+	r, err := b.Client.OpenObject(b.T.Context(), b.Name(), wire.ObjectVersion{Key: key, Version: version})
 	if err != nil {
 		return fmt.Sprintf("[%s]", fault.FromError(err).Code)
 	}
@@ -105,7 +115,7 @@ func (b Bucket) WantContent(key, want string) {
 // List returns all pages of a listing as text: the objects of each page, then its prefixes.
 func (b Bucket) List(req wire.ListObjects) (objects []wire.Object, prefixes []string) {
 	b.T.Helper()
-	for req.Bucket = Name; ; {
+	for req.Bucket = b.Name(); ; {
 		page, err := client.Call(b.T.Context(), b.Client, wire.ActionListObjects, req)
 		if n := len(page.Objects) + len(page.Prefixes); err != nil || (page.IsTruncated && n != req.Limit) {
 			b.T.Fatalf("%+v: %d entries, %v", req, n, err)

@@ -31,6 +31,7 @@ var localFields = map[string]*regexp.Regexp{
 		`options\.view\.sources\.\d+\.(table|view)|` +
 		`positions|webhooks|legal_holds|named_versions)`), // these are kinds of their own
 	"view":            fields(`id|sources\.\d+\.(table|view)`),
+	"sequence":        fields(`table|last|is_called`), // a restore skips values
 	"position":        fields(`index|lost`),
 	"legal hold":      fields(`set|by|since|commit`),
 	"vault":           fields(`added`),

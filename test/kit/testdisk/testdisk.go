@@ -4,17 +4,19 @@
 //	testdisk.Fill(t, dir, 96)      // the node refuses rows
 //	testdisk.Free(t, dir)          // and accepts them again
 //
-// Nodes see the limits in the free space that they measure, and tiering.OSFS fails with ENOSPC. Raft's log and vaults
-// are written without tiering.OSFS, so their writes never fail. Paths must be absolute.
+// Nodes see the limits in the free space that they measure, and tiering.Host fails with ENOSPC. Raft's log and vaults
+// are written without tiering.Host, so their writes never fail. Paths must be absolute.
 package testdisk
 
 import (
 	"math"
 	"testing"
 
-	"github.com/tarnlake/tarn/internal/capacity"
 	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/tiering/capacity"
 )
+
+func init() { capacity.Install() }
 
 // defaultTotal is the size of a directory for which a test has not chosen one.
 var defaultTotal = capacity.Usage{Bytes: 16 << 30, Inodes: 1 << 20}

@@ -7,11 +7,13 @@ import (
 	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/lake"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/dialect"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -26,10 +28,22 @@ type Catalog struct {
 }
 
 // Statement returns the request that runs a query in Tarn's dialect on the emulated system catalogs.
-func (c *Catalog) Statement(st syntax.Statement, parameters wire.Parameters) wire.Statement {
+func (c *Catalog) Statement(tree syntax.Stmt, parameters wire.Parameters) wire.Statement {
+	return c.Request(translate(tree, c.Session), parameters)
+}
+
+// Request returns another request for the text in a result of Statement.
+func (c *Catalog) Request(text string, parameters wire.Parameters) wire.Statement {
 	session := c.Session
+	if !dependsOn(syntax.Identifiers(text), "tarn_settings", map[string]bool{}) {
+		// Encoding all settings twice is a large part of a short query.
+		session.Settings = map[string]string{
+			"application_name": session.Settings["application_name"],
+			"search_path":      session.Settings["search_path"],
+		}
+	}
 	return wire.Statement{
-		SQL:           translate(st, session),
+		SQL:           text,
 		Parameters:    parameters,
 		TimeZone:      c.TimeZone,
 		ExactDecimals: true,
@@ -37,18 +51,23 @@ func (c *Catalog) Statement(st syntax.Statement, parameters wire.Parameters) wir
 	}
 }
 
-// Parameters returns the parameter types of a statement by number, as far as they can be inferred.
-func (c *Catalog) Parameters(ctx context.Context, st syntax.Statement) map[int]arrow.DataType {
-	st, err := dialect.Normalize(st, c.Session.Database)
-	if err != nil || len(st.Tokens) == 0 {
-		return nil
+// Parameters returns the parameter types of a statement by number, as far as they can be inferred. An invalid
+// statement has none. It fails if the probe could not run, because a missing type can change a result.
+func (c *Catalog) Parameters(ctx context.Context, tree syntax.Stmt) (map[int]arrow.DataType, error) {
+	tree, err := dialect.Normalize(tree, c.Session.Database, c.Session.Settings["datestyle"])
+	if err != nil {
+		return nil, nil
 	}
 
-	request := c.Statement(st, nil)
+	request := c.Statement(tree, nil)
 	request.Postgres.Probe = wire.ProbeParameters
 	found, err := c.Node.Schema(ctx, request)
+	if fault.IsCode(err, fault.Internal) || fault.IsCode(err, fault.Unavailable) ||
+		fault.IsCode(err, fault.LimitExceeded) {
+		return nil, err
+	}
 	if err != nil {
-		return nil
+		return nil, nil
 	}
 
 	types := map[int]arrow.DataType{}
@@ -56,22 +75,37 @@ func (c *Catalog) Parameters(ctx context.Context, st syntax.Statement) map[int]a
 		number, _ := strconv.Atoi(f.Name)
 		types[number] = f.Type
 	}
-	return types
+	return types, nil
 }
 
 // Parses reports whether a statement is syntactically valid for DuckDB. It is also true if that is unknown.
-func (c *Catalog) Parses(ctx context.Context, st syntax.Statement) bool {
-	st, _ = dialect.Normalize(st, c.Session.Database)
-	problems, err := c.Node.Schema(ctx, wire.Statement{SQL: st.String(), Postgres: &Session{Probe: wire.ProbeSyntax}})
+func (c *Catalog) Parses(ctx context.Context, tree syntax.Stmt) bool {
+	if normal, err := dialect.Normalize(tree, c.Session.Database, c.Session.Settings["datestyle"]); err == nil {
+		tree = normal
+	}
+	request := wire.Statement{SQL: syntax.Format(tree), Postgres: &Session{Probe: wire.ProbeSyntax}}
+	problems, err := c.Node.Schema(ctx, request)
 	return err != nil || problems.NumFields() == 0
 }
 
-// Extend returns an engine that also has the system catalogs of a session.
-func Extend(tables *lake.Engine, s Session) *lake.Engine { return tables.With(extension{tables, s}) }
+// Extend returns an engine that also has the system catalogs of a session. sent is wire.Forwarded.Tables.
+func Extend(tables *lake.Engine, s Session, sent *wire.TableList) *lake.Engine {
+	return tables.With(extension{tables, s, sent})
+}
 
 type extension struct {
 	tables  *lake.Engine // without the system catalogs
 	session Session
+	sent    *wire.TableList // may be nil
+}
+
+// find is lake.Engine.Find, but makes no call for a table that the node has sent with the statement.
+func (x extension) find(ctx context.Context, names []string) (wire.TableList, error) {
+	isWanted := func(t wire.TableInfo) bool { return len(names) == 1 && t.Name == names[0] }
+	if x.sent != nil && slices.ContainsFunc(x.sent.Tables, isWanted) {
+		return *x.sent, nil
+	}
+	return x.tables.Find(ctx, names...)
 }
 
 // Extend implements lake.Extension: it adds the views and functions that a statement names.
@@ -83,6 +117,10 @@ func (x extension) Extend(ctx context.Context, conn *duck.Conn, text string) err
 		d.rights = newRights(list)
 		return err
 	})
+	d.find = func(names []string) (wire.TableList, error) { return x.find(ctx, names) }
+	d.bindViews = func(all wire.TableList, views []wire.TableInfo) (map[string]*arrow.Schema, error) {
+		return x.tables.ViewColumns(ctx, all, views)
+	}
 	d.load = sync.OnceValue(func() error {
 		all, err := x.tables.List(ctx)
 		if x.session.Settings["application_name"] == "pg_dump" {
@@ -90,52 +128,56 @@ func (x extension) Extend(ctx context.Context, conn *duck.Conn, text string) err
 			all.Tables = slices.DeleteFunc(slices.Clone(all.Tables), func(t wire.TableInfo) bool {
 				return t.Kind == wire.KindBucket
 			})
+			all.Schemas = slices.DeleteFunc(slices.Clone(all.Schemas), wire.IsTemporary)
 		}
-		d.objects = newObjects(all)
-		d.views = sync.OnceValues(func() (map[string]*arrow.Schema, error) { return x.tables.ViewColumns(ctx, all) })
+		d.setObjects(all, newObjects(all))
 		return err
 	})
 
-	for _, st := range syntax.Split(text) {
-		if err := d.define(st); err != nil {
-			return err
-		}
-	}
-	return nil
+	return d.define(syntax.Identifiers(text))
 }
 
 // Knows reports whether the catalog should run a statement: it names a PostgreSQL system object, or it reads no table,
 // like the SELECT 1 with which tools test a connection.
-func Knows(st syntax.Statement) bool {
-	if first := st.Word(0); first != "SELECT" && first != "WITH" && first != "VALUES" {
+func Knows(tree syntax.Stmt) bool {
+	query, ok := tree.(*syntax.Query)
+	if !ok || rewrite.Is[*syntax.Describe](query.Body) {
 		return false
 	}
-	reads := false
-	for i, t := range st.Tokens {
-		reads = reads || t.Is("from")
-		if isOurs(st, i) {
+	for n := range syntax.All[syntax.Node](query) {
+		if isSystemObject(n) {
 			return true
 		}
 	}
-	return !reads
+	return !readsRows(query)
 }
 
-// isOurs reports whether token i names a PostgreSQL system object.
-func isOurs(st syntax.Statement, i int) bool {
-	t := st.Tokens[i]
-	name := t.Name()
-	called := i+1 < len(st.Tokens) && st.Tokens[i+1].IsSymbol("(")
-	qualified := i+1 < len(st.Tokens) && st.Tokens[i+1].IsSymbol(".")
-	d, known := definitions()[name]
-	switch {
-	case name == "":
-		return false
-	case known:
-		return d.isFunction == called
-	case name == "pg_catalog" || name == "information_schema":
-		return qualified
-	case i > 0 && st.Tokens[i-1].IsSymbol("::"):
-		return slices.Contains(objectTypes, name)
+// readsRows reports whether a statement has a table or a FROM clause.
+func readsRows(tree syntax.Stmt) bool {
+	for n := range syntax.All[syntax.Node](tree) {
+		switch n.(type) {
+		case *syntax.TableRef, *syntax.TableFunction, *syntax.DerivedTable:
+			return true
+		}
 	}
-	return sessionWord(st, i) && !t.Is("user")
+	return false
+}
+
+// isSystemObject reports whether a node names a PostgreSQL system object.
+func isSystemObject(n syntax.Node) bool {
+	if _, i := findSystemSchema(n); i >= 0 {
+		return true
+	}
+	switch n := n.(type) {
+	case *syntax.TableRef:
+		d, known := definitions()[n.Path.Last().Folded()]
+		return known && !d.isFunction
+	case *syntax.Call:
+		return definitions()[n.Name.Last().Folded()].isFunction
+	case *syntax.TypeName:
+		return slices.Contains(objectTypes, n.Name)
+	case *syntax.ColumnRef:
+		return rewrite.IsSessionKeyword(n) && !n.Path.Is("user")
+	}
+	return false
 }

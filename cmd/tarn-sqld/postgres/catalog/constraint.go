@@ -1,41 +1,137 @@
 package catalog
 
 import (
-	"fmt"
+	"cmp"
 	"iter"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/dialect"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
+	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// constraintTable lists primary keys and checks. The condition of a primary key is its column list.
+// constraint is a row of pg_constraint.
+type constraint struct {
+	oid        int64
+	index      int64  // the OID of its own index, or of the referenced one
+	name, kind string // kind is contype
+	definition string // of a check, only its condition
+	columns    []string
+	deferral   wire.Deferral
+
+	foreignKey wire.ForeignKey
+	referenced object
+}
+
+// constraintTable lists primary keys, UNIQUE constraints, checks and foreign keys.
 func (d *definer) constraintTable() duck.Table {
+	tables := map[string]object{}
+	for _, o := range d.objects {
+		tables[o.info.Name] = o
+	}
+
 	var rows [][]any
 	for _, o := range d.objects {
-		if key := o.info.Options.PrimaryKey; len(key) > 0 {
+		for _, c := range slices.Concat(o.keysAndChecks(), d.foreignKeys(o, tables)) {
+			k := c.foreignKey
 			rows = append(rows, []any{
-				o.constraints[0], o.oid, o.info.PrimaryKeyName(), "p", columnList(key), o.positions(key),
-			})
-		}
-		for i, check := range o.info.Options.Checks {
-			condition := portable(check.Condition.String())
-			rows = append(rows, []any{
-				o.constraints[1+i], o.oid, check.Name, "c", condition, o.positions(columnsIn(check.Condition)),
+				c.oid, o.oid, c.index, c.referenced.oid,
+				c.name, c.kind, c.definition, o.positions(c.columns), c.referenced.positions(k.Referenced),
+				string(cmp.Or(k.OnUpdate, "NO ACTION")), string(cmp.Or(k.OnDelete, "NO ACTION")),
+				k.MatchFull, !k.NotValid, c.deferral.IsDeferrable, c.deferral.IsDeferred,
 			})
 		}
 	}
-	names := []string{"oid", "relid", "name", "kind", "condition", "keys"}
-	return tableOf(names, []arrow.DataType{integers, integers, texts, texts, texts, texts}, rows)
+	names := []string{
+		"oid", "relid", "indexid", "refid",
+		"name", "kind", "definition", "keys", "refkeys", "on_update", "on_delete",
+		"match_full", "is_valid", "is_deferrable", "is_deferred",
+	}
+	types := []arrow.DataType{
+		integers, integers, integers, integers,
+		texts, texts, texts, texts, texts, texts, texts,
+		bools, bools, bools, bools,
+	}
+	return tableOf(names, types, rows)
 }
+
+func (o object) keysAndChecks() (all []constraint) {
+	for _, i := range o.indexes() {
+		if !i.IsConstraint {
+			continue
+		}
+		oid := o.indexOIDs[i.Name]
+		c := constraint{oid: oid, index: oid, name: i.Name, kind: "u", columns: i.Columns(), deferral: i.Deferral}
+		c.definition = sql.FormatUnique(i.Index, identifier)
+		if i.isPrimary {
+			c.kind = "p"
+			c.definition = "PRIMARY KEY (" + columnList(c.columns) + ")"
+		}
+		all = append(all, c)
+	}
+	for _, check := range o.info.Options.Checks {
+		all = append(all, constraint{
+			oid:        o.constraintOIDs[check.Name],
+			name:       check.Name,
+			kind:       "c",
+			definition: portable(check.Condition.String()),
+			columns:    columnsIn(check.Condition),
+		})
+	}
+	return all
+}
+
+// foreignKeys omits a key whose referenced table is hidden from the caller, or was left out of a restore.
+func (d *definer) foreignKeys(o object, tables map[string]object) (all []constraint) {
+	for _, k := range o.info.Options.ForeignKeys {
+		referenced := tables[k.Table]
+		index := referenced.info.KeyOn(k.Referenced)
+		if index == "" {
+			continue
+		}
+		all = append(all, constraint{
+			oid:        o.constraintOIDs[k.Name],
+			index:      referenced.indexOIDs[index],
+			name:       k.Name,
+			kind:       "f",
+			definition: sql.FormatForeignKey(k, d.shownName(referenced, tables), identifier),
+			columns:    k.Columns,
+			deferral:   k.Deferral,
+			foreignKey: k,
+			referenced: referenced,
+		})
+	}
+	return all
+}
+
+// shownName returns a table's name as SQL, with its schema unless the search path finds the table.
+func (d *definer) shownName(o object, tables map[string]object) string {
+	setting := d.session.Settings["search_path"]
+	for _, schema := range SearchPath(setting) {
+		first, exists := tables[wire.JoinName(schema, o.name)]
+		if !exists {
+			continue
+		}
+		if first.oid == o.oid && strings.Contains(setting, schema) { // pg_dump's path is empty
+			return identifier(o.name)
+		}
+		break
+	}
+	return o.qualifiedName()
+}
+
+func (o object) qualifiedName() string { return identifier(o.schema) + "." + identifier(o.name) }
 
 func columnsIn(condition *expr.Expr) (names []string) {
 	expr.Walk(condition, func(e *expr.Expr) bool {
@@ -49,9 +145,14 @@ func columnsIn(condition *expr.Expr) (names []string) {
 
 // positions returns the numbers of columns as the text of a list.
 func (o object) positions(columns []string) string {
+	return numberList(columns, func(name string) int { return o.info.Schema.Schema().Index(name) + 1 })
+}
+
+// numberList returns the text of a list with a number for each item.
+func numberList[T any](items []T, numberOf func(T) int) string {
 	var numbers []string
-	for _, name := range columns {
-		numbers = append(numbers, fmt.Sprint(o.info.Schema.Schema().Index(name)+1))
+	for _, item := range items {
+		numbers = append(numbers, strconv.Itoa(numberOf(item)))
 	}
 	return "[" + strings.Join(numbers, ",") + "]"
 }
@@ -86,18 +187,35 @@ func tableOf(names []string, types []arrow.DataType, rows [][]any) duck.Table {
 	return table(names, types, len(rows), func([]int) (iter.Seq[[]any], error) { return slices.Values(rows), nil })
 }
 
-// portable returns a stored expression in PostgreSQL's spelling.
-func portable(text string) string { return dialect.Portable(syntax.First(text)).String() }
+// portable returns a stored expression in PostgreSQL's spelling. Any other text, such as "", stays as it is.
+func portable(text string) string {
+	x, err := syntax.ParseExpr(text)
+	if err != nil {
+		return text
+	}
+	return dialect.Portable(x)
+}
+
+// isLiteral reports whether a stored expression is one literal, with or without a sign.
+func isLiteral(text string) bool {
+	x, err := syntax.ParseExpr(text)
+	if err != nil {
+		return false
+	}
+	if sign, ok := x.(*syntax.Unary); ok && sign.Op == "-" {
+		x = sign.X
+	}
+	_, ok := x.(*syntax.Literal)
+	return ok
+}
 
 // portableDefault returns a column's default in PostgreSQL's spelling. Only DuckDB may have the syntax of a compound
 // constant, such as INTERVAL 1 DAY, so that is replaced by its value.
 func portableDefault(f schema.Field) string {
-	st := syntax.First(f.Default.SQL)
-	isSimple := len(st.Tokens) == 1 || (len(st.Tokens) == 2 && st.IsSymbol(0, "-"))
-	if f.Default.Value == "" || (isSimple && !arrow.IsNested(f.Type.ID())) {
+	if f.Default.Value == "" || (isLiteral(f.Default.SQL) && !arrow.IsNested(f.Type.ID())) {
 		return portable(f.Default.SQL)
 	}
-	constant, err := f.Defaults(memory.DefaultAllocator, 1, time.Time{})
+	constant, err := convert.Defaults(memory.DefaultAllocator, f, 1, time.Time{})
 	if t, _ := schema.ResultType(f.Type); err != nil || constant.IsNull(0) || !arrow.TypeEqual(t, f.Type) {
 		return portable(f.Default.SQL)
 	}

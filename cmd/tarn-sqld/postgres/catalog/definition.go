@@ -4,8 +4,6 @@ import (
 	"cmp"
 	_ "embed" // for the definitions
 	"fmt"
-	"strconv"
-	"strings"
 	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -14,50 +12,83 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// The emulated system views and functions. Each line of empty.txt defines a view without rows: its name and its
-// columns, which are BIGINT unless a type follows the colon.
-var (
-	//go:embed catalog.sql
-	catalogSQL string
-	//go:embed empty.txt
-	emptyViews string
-)
+// catalogSQL has the emulated system views and functions.
+//
+//go:embed catalog.sql
+var catalogSQL string
 
 // definition is an emulated PostgreSQL system view or function.
 type definition struct {
 	isFunction bool
-	text       string // CREATE OR REPLACE TEMP …
-	statement  syntax.Statement
+	tree       func() syntax.Stmt // CREATE OR REPLACE TEMP …; it is built on demand, and shared
+	uses       []string           // the identifiers in the tree
 }
 
 var definitions = sync.OnceValue(func() map[string]definition {
 	all := map[string]definition{}
-	for _, st := range syntax.Split(catalogSQL) {
-		text := "CREATE OR REPLACE TEMP " + st.From(1).String()
-		all[st.Tokens[2].Name()] = definition{isFunction: st.Tokens[1].Is("macro"), text: text, statement: st.From(3)}
+	for name := range relations() {
+		all[name] = definition{tree: sync.OnceValue(func() syntax.Stmt { return createRelation(name, nil) })}
 	}
-	for line := range strings.Lines(emptyViews) {
-		name, columns, _ := strings.Cut(strings.TrimSpace(line), " ")
-		all[name] = definition{text: "CREATE OR REPLACE TEMP VIEW " + name + " AS " + noRows(columns)}
+	for _, st := range syntax.Split(catalogSQL) {
+		names := syntax.Identifiers(st.String())[1:] // after CREATE: VIEW or MACRO, its name, and the rest
+		create := st.AsTemporary
+		if relations()[names[1]] != nil {
+			create = func() syntax.Stmt {
+				query := st.Tree().(*syntax.Utility).Body()
+				return createRelation(names[1], query.(*syntax.Query))
+			}
+		}
+		all[names[1]] = definition{isFunction: names[0] == "macro", tree: sync.OnceValue(create), uses: names[2:]}
 	}
 	return all
 })
 
-var columnTypes = map[string]string{
-	"":      "BIGINT",
-	"text":  "VARCHAR",
-	"bool":  "BOOLEAN",
-	"list":  "BIGINT[]",
-	"texts": "VARCHAR[]",
+// dependsOn reports whether one of the names is a base table, or a definition that needs it.
+func dependsOn(names []string, table string, visited map[string]bool) bool {
+	for _, name := range names {
+		if visited[name] {
+			continue
+		}
+		visited[name] = true
+		if name == table || dependsOn(definitions()[name].uses, table, visited) {
+			return true
+		}
+	}
+	return false
 }
 
-func noRows(columns string) string {
-	var items []string
-	for _, column := range strings.Fields(columns) {
-		name, kind, _ := strings.Cut(column, ":")
-		items = append(items, fmt.Sprintf("NULL::%s AS %s", columnTypes[kind], name))
+// forSession returns the statement that creates the view or function, with values for variables such as $user.
+func (d definition) forSession(s Session) syntax.Stmt {
+	return syntax.CloneWith(d.tree(), func(n syntax.Node) syntax.Node {
+		if variable, ok := n.(*syntax.Opaque); ok && variable.Kind == syntax.OpaqueParameter {
+			return sessionValue(s, variable.Written())
+		}
+		return nil
+	})
+}
+
+// sessionValue returns the value of a variable in catalog.sql, or nil.
+func sessionValue(s Session, variable string) syntax.Node {
+	switch variable {
+	case "$user":
+		return syntax.NewString(s.User)
+	case "$database":
+		return syntax.NewString(s.Database)
+	case "$pid":
+		return syntax.NewInt(int(s.ID))
+	case "$temporary":
+		return syntax.NewString(s.TemporarySchema)
+	case "$path", "$explicit_path":
+		path := &syntax.Array{}
+		if s.TemporarySchema != "" && variable == "$path" {
+			path.Elements = append(path.Elements, syntax.NewString(s.TemporarySchema))
+		}
+		for _, schema := range SearchPath(s.Settings["search_path"]) {
+			path.Elements = append(path.Elements, syntax.NewString(schema))
+		}
+		return path
 	}
-	return "SELECT " + strings.Join(items, ", ") + " WHERE false"
+	return nil
 }
 
 // definer defines on a connection the views and functions that a statement uses, with their dependencies.
@@ -69,16 +100,34 @@ type definer struct {
 	views   func() (map[string]*arrow.Schema, error) // columns by name
 	done    map[string]bool
 
+	list      wire.TableList // has the objects, and all that their views read
+	find      func(names []string) (wire.TableList, error)
+	bindViews func(all wire.TableList, views []wire.TableInfo) (map[string]*arrow.Schema, error)
+
 	loadRights func() error // sets rights
 	rights     *rights
 
 	sessions func() (wire.SessionList, error)
 }
 
-func (d *definer) define(st syntax.Statement) error {
-	for _, t := range st.Tokens {
-		name := t.Name()
-		if name == "" || d.done[name] {
+// setObjects sets list, objects and views.
+func (d *definer) setObjects(list wire.TableList, objects []object) {
+	d.list = list
+	d.objects = objects
+	d.views = sync.OnceValues(func() (map[string]*arrow.Schema, error) {
+		var views []wire.TableInfo
+		for _, o := range objects {
+			if o.kind == "v" {
+				views = append(views, o.info)
+			}
+		}
+		return d.bindViews(list, views)
+	})
+}
+
+func (d *definer) define(names []string) error {
+	for _, name := range names {
+		if d.done[name] {
 			continue
 		}
 		d.done[name] = true
@@ -92,7 +141,7 @@ func (d *definer) define(st syntax.Statement) error {
 func (d *definer) addSource(name string) error {
 	var err error
 	switch name {
-	case "tarn_settings", "tarn_sessions":
+	case informationColumns, "tarn_all_types", "tarn_settings", "tarn_sessions":
 	case "tarn_roles", "tarn_members":
 		err = d.loadRights()
 	case "tarn_grants", "tarn_policies":
@@ -101,7 +150,7 @@ func (d *definer) addSource(name string) error {
 		err = d.load()
 	}
 	if err == nil {
-		_, err = d.conn.AddTable(name, sources[name](d))
+		err = d.conn.AddTable(name, sources[name](d))
 	}
 	return err
 }
@@ -115,16 +164,8 @@ func (d *definer) add(name string) error {
 	if !ok {
 		return nil
 	}
-	if err := d.define(found.statement); err != nil {
+	if err := d.define(found.uses); err != nil {
 		return err
 	}
-
-	var path []string
-	for _, schema := range SearchPath(d.session.Settings["search_path"]) {
-		path = append(path, syntax.QuoteText(schema))
-	}
-	texts := strings.NewReplacer("$catalogs", catalogMap(), "$pid", strconv.FormatInt(d.session.ID, 10),
-		"$user", syntax.QuoteText(d.session.User), "$database", syntax.QuoteText(d.session.Database), "$path",
-		"["+strings.Join(path, ", ")+"]")
-	return d.conn.Define(texts.Replace(found.text))
+	return d.conn.Define(syntax.Format(found.forSession(d.session)))
 }

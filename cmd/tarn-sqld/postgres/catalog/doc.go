@@ -17,5 +17,6 @@
 //
 //   - catalog.go: which statements need the catalogs, and how they get them.
 //   - translate.go: the rewriting of schemas, OID types and functions that DuckDB lacks.
+//   - relation.go: which relations exist, and their columns.
 //   - table.go: the rows that describe tables.
 package catalog

@@ -16,7 +16,11 @@ type object struct {
 	name   string // without the schema
 	info   wire.TableInfo
 
-	constraints []int64 // OIDs: the primary key's, and then the checks'
+	// The OIDs of a table's indexes, and of its checks and foreign keys, by name. A key has the OID of its index.
+	indexOIDs, constraintOIDs map[string]int64
+
+	sequence     *wire.SequenceInfo // of the kind S
+	firstDefault int64              // the OID of the first column's default; those of the others follow it
 }
 
 // newObjects returns the cluster's tables, views and schemas with their PostgreSQL OIDs.
@@ -40,6 +44,9 @@ func newObjects(all wire.TableList) []object {
 		}
 		found = append(found, o)
 	}
+	for _, q := range all.Sequences {
+		found = append(found, sequenceObject(q))
+	}
 	slices.Sort(schemas)
 	for _, name := range slices.Compact(schemas) {
 		found = append(found, object{kind: "n", name: name, info: wire.TableInfo{ID: "schema " + name}})
@@ -56,11 +63,21 @@ const firstOID = 16384
 func number(all []object) {
 	slices.SortFunc(all, func(a, b object) int { return cmp.Compare(a.info.ID, b.info.ID) })
 	next := oids{}.next
+	nextDefault := int64(firstOID + 1<<30)
 	for i, o := range all {
+		all[i].firstDefault = nextDefault
+		nextDefault += int64(len(o.info.Schema.Fields))
 		all[i].oid = next(o.info.ID)
-		all[i].constraints = []int64{next(o.info.ID + " key")}
+		all[i].indexOIDs = map[string]int64{}
+		for _, name := range o.info.IndexNames() {
+			all[i].indexOIDs[name] = next(o.info.ID + " index " + name)
+		}
+		all[i].constraintOIDs = map[string]int64{}
 		for _, check := range o.info.Options.Checks {
-			all[i].constraints = append(all[i].constraints, next(o.info.ID+" check "+check.Name))
+			all[i].constraintOIDs[check.Name] = next(o.info.ID + " constraint " + check.Name)
+		}
+		for _, k := range o.info.Options.ForeignKeys {
+			all[i].constraintOIDs[k.Name] = next(o.info.ID + " constraint " + k.Name)
 		}
 	}
 }

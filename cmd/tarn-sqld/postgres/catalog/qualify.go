@@ -1,9 +1,10 @@
 package catalog
 
 import (
-	"slices"
 	"strings"
 
+	"github.com/tarnlake/tarn/api/ident"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -23,67 +24,47 @@ func SearchPath(setting string) []string {
 	return path
 }
 
-// Qualify adds schemas to the unqualified table names of a statement. schemas maps lower-case table names to their
-// schema, and pg_temp to the session's temporary schema. If lines is in shop:
+// Qualify adds schemas to the unqualified table names of a tree, in place. schemas maps lower-case table names to
+// their schema, and pg_temp to the session's temporary schema. If lines is in shop:
 //
 //	SELECT lines.id FROM lines JOIN orders USING (id)
 //	SELECT lines.id FROM "shop".lines JOIN orders USING (id)
-func Qualify(st syntax.Statement, schemas map[string]string) syntax.Statement {
-	qualified := st
-	qualified.Tokens = slices.Clone(st.Tokens)
-	for i := range st.Tokens {
-		if schema, known := schemas["pg_temp"]; known && is(st, i, "pg_temp", ".") {
-			qualified.Tokens[i].Text = quoteName(schema)
+func Qualify(tree syntax.Node, schemas map[string]string) {
+	if temporary, known := schemas["pg_temp"]; known {
+		for n := range syntax.All[syntax.Node](tree) {
+			path, qualifiers := rewrite.QualifiedName(n)
+			for i := range qualifiers {
+				if (*path)[i].Folded() == "pg_temp" {
+					(*path)[i] = syntax.QuotedIdent(temporary)
+				}
+			}
 		}
 	}
-	for _, t := range st.Tables() {
-		switch schema, known := schemas[strings.ToLower(t.Name)]; {
-		case !known || t.Schema != "":
-		case st.Tokens[t.Start].Kind != syntax.Text:
-			qualified.Tokens[t.Start].Text = quoteName(schema) + "." + st.Tokens[t.Start].Text
-		case t.Role == syntax.Argument:
-			qualified.Tokens[t.Start].Text = syntax.QuoteText(schema + "." + t.Name)
+	for _, table := range syntax.Tables(tree) {
+		mayBeFile := table.IsString && table.Role != syntax.Argument
+		if schema, known := schemas[ident.Fold(table.Name())]; known && !mayBeFile {
+			addSchema(table, syntax.QuotedIdent(schema))
 		}
 	}
-	return qualified
 }
 
-// QualifyNew adds a schema to the table or view that a statement creates, unless the name is already qualified.
-func QualifyNew(st syntax.Statement, schema string) syntax.Statement {
-	name := NewName(st)
-	if name == 0 || is(st, name+1, ".") {
-		return st
+// QualifyNew adds a schema to the table or view that a statement creates, in place, unless it is temporary.
+func QualifyNew(tree syntax.Stmt, schema string) {
+	u, ok := tree.(*syntax.Utility)
+	if !ok || u.Created() == nil {
+		return
 	}
-	qualified := st
-	qualified.Tokens = slices.Clone(st.Tokens)
-	qualified.Tokens[name].Text = quoteName(schema) + "." + st.Tokens[name].Text
-	return qualified
+	for clause := range syntax.All[*syntax.Opaque](u) {
+		if clause.Kind == syntax.OpaqueTemporary {
+			return
+		}
+	}
+	addSchema(u.Created(), syntax.QuotedIdent(schema))
 }
 
-// NewName returns the index of the token that starts the new name in CREATE TABLE, CREATE VIEW or UNDROP TABLE … AS,
-// and otherwise 0.
-func NewName(st syntax.Statement) int {
-	if last := len(st.Tokens) - 1; st.Is(0, "undrop") && st.Is(last-1, "as") {
-		return last
+// addSchema qualifies the name of a table, unless it has a schema already.
+func addSchema(table *syntax.TableRef, schema syntax.Ident) {
+	if len(table.Path) == 1 {
+		table.Path = syntax.Path{schema, table.Path[0]}
 	}
-	name := 1
-	if is(st, name, "or", "replace") {
-		name += 2
-	}
-	if is(st, name, "materialized") {
-		name++
-	}
-	if !st.Is(0, "create") || (!is(st, name, "table") && !is(st, name, "view")) {
-		return 0
-	}
-	name++
-	if is(st, name, "if", "not", "exists") {
-		name += 3
-	}
-	if name >= len(st.Tokens) {
-		return 0
-	}
-	return name
 }
-
-func quoteName(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }

@@ -120,7 +120,10 @@ func (r *rights) closure(name string) []string {
 func (r *rights) owner(o object) *role { return cmp.Or(r.owners[o.key()], r.roles[admin]) }
 
 func (o object) privileges() wire.Privileges {
-	if o.kind == "n" {
+	switch o.kind {
+	case "S":
+		return wire.SequencePrivileges
+	case "n":
 		return wire.SchemaPrivileges
 	}
 	return wire.TablePrivileges
@@ -128,6 +131,12 @@ func (o object) privileges() wire.Privileges {
 
 // aclLetters has PostgreSQL's letters for wire.PrivilegeNames.
 const aclLetters = "rawdDUC"
+
+var ownerLetters = map[wire.Privileges]string{
+	wire.TablePrivileges:    "arwdD",
+	wire.SchemaPrivileges:   "UC",
+	wire.SequencePrivileges: "rwU",
+}
 
 // acl returns the access control list of an object or column, with an aclitem on each line, or "" if there are no
 // grants. The grantor is always the owner, as in PostgreSQL for the grants of a superuser.
@@ -145,7 +154,7 @@ func (r *rights) acl(o object, column string) string {
 	owner := r.owner(o)
 	if grantees != nil && column == "" {
 		grantees = slices.Insert(slices.DeleteFunc(grantees, func(g *role) bool { return g == owner }), 0, owner)
-		letters[owner] = map[bool]string{true: "UC", false: "arwdD"}[o.kind == "n"]
+		letters[owner] = ownerLetters[o.privileges()]
 	}
 
 	var items []string
@@ -202,7 +211,7 @@ func (d *definer) grantTable() duck.Table {
 		}
 		add(d.rights.owner(o), "", false, o.privileges().Names()...)
 		add(d.rights.roles[writer], "", true, o.privileges().Names()...)
-		add(d.rights.roles[reader], "", true, (o.privileges() & (wire.Select | wire.Usage)).Names()...)
+		add(d.rights.roles[reader], "", true, cmp.Or(o.privileges()&wire.Select, wire.Usage).Names()...)
 		for _, g := range d.rights.grants[o.key()] {
 			if g.Column == "" || o.position(g.Column) > 0 {
 				add(d.rights.roles[g.Grantee], g.Column, false, g.Privilege)

@@ -1,83 +1,84 @@
 package catalog
 
 import (
+	"cmp"
+	_ "embed" // for oidsText
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/ident"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// catalogOIDs has the OIDs of the system catalogs whose rows have comments or dependencies.
-var catalogOIDs = map[string]int{
-	"pg_type":       1247,
-	"pg_attribute":  1249,
-	"pg_proc":       1255,
-	"pg_class":      1259,
-	"pg_database":   1262,
-	"pg_am":         2601,
-	"pg_attrdef":    2604,
-	"pg_constraint": 2606,
-	"pg_namespace":  2615,
-	"pg_rewrite":    2618,
-	"pg_extension":  3079,
-	"pg_policy":     3256,
-}
+// oidsText has the name and the OID of each system relation of PostgreSQL 15, also of those that are not emulated.
+//
+//go:embed oids.txt
+var oidsText string
 
-// catalogMap returns catalogOIDs as a MAP literal.
-func catalogMap() string {
-	var entries []string
-	for name, oid := range catalogOIDs {
-		entries = append(entries, syntax.QuoteText(name)+": "+strconv.Itoa(oid))
+var catalogOIDs = sync.OnceValue(func() map[string]int {
+	oids := map[string]int{}
+	for line := range strings.Lines(oidsText) {
+		words := strings.Fields(line)
+		oids[words[0]], _ = strconv.Atoi(words[1])
 	}
-	return "(MAP {" + strings.Join(entries, ", ") + "})"
+	return oids
+})
+
+// catalogTable lists catalogOIDs.
+func (*definer) catalogTable() duck.Table {
+	var rows [][]any
+	for name, oid := range catalogOIDs() {
+		rows = append(rows, []any{int64(oid), name})
+	}
+	return tableOf([]string{"oid", "name"}, []arrow.DataType{integers, texts}, rows)
 }
 
-// tableOIDs replaces the system column tableoid by the OID of its catalog.
-func tableOIDs(st syntax.Statement, _ Session) {
-	tables := st.Tables()
-	for i, t := range st.Tokens {
-		first := i
-		alias := ""
-		if is(st, i-1, ".") && i > 1 {
-			first = i - 2
-			alias = st.Tokens[first].Name()
+// tableOID replaces the system column tableoid by the OID of its catalog. Other tables lack that column.
+func tableOID(t *queryTranslator, c *syntax.ColumnRef) syntax.Node {
+	if c.Path.Last().Folded() != "tableoid" {
+		return c
+	}
+	oid, isCatalog := catalogOIDs()[t.tableInScope(c.Path.Qualifier(1).Name)]
+	if !isCatalog {
+		return c
+	}
+	t.KeepColumnName(c)
+	return syntax.NewInt(oid)
+}
+
+// tableInScope returns the name of the table that a qualifier stands for, or "". Without a qualifier, that is the first
+// table of the innermost query.
+func (t *queryTranslator) tableInScope(qualifier string) string {
+	for n := range t.Ancestors() {
+		query, ok := n.(*syntax.Select)
+		if !ok {
+			continue
 		}
-		if t.Name() == "tableoid" && !is(st, i-1, "as") {
-			text := strconv.Itoa(ownerOID(st, tables, first, alias))
-			if isResultColumn(st, first, i) {
-				text += " AS tableoid"
+		for _, table := range joinedTables(query.From...) {
+			if qualifier == "" || ident.Equal(qualifier, cmp.Or(table.Alias.Name, table.Name())) {
+				return table.Path.Last().Folded()
 			}
-			st.Replace(first, i+1-first, text)
 		}
 	}
+	return ""
 }
 
-// ownerOID returns the OID of the catalog with an alias, or else of the outermost catalog, for the column at token i.
-func ownerOID(st syntax.Statement, tables []syntax.Table, i int, alias string) int {
-	for _, t := range tables {
-		if (alias != "" && (t.Alias == alias || t.Name == alias)) ||
-			(alias == "" && t.Start > i && depth(st, t.Start) == depth(st, i)) {
-			return catalogOIDs[t.Name]
-		}
+// joinedTables returns the tables of a FROM clause, without those of its subqueries.
+func joinedTables(from ...syntax.FromItem) (tables []*syntax.TableRef) {
+	for _, item := range from {
+		syntax.Inspect(item, func(n syntax.Node) bool {
+			if table, ok := n.(*syntax.TableRef); ok {
+				tables = append(tables, table)
+			}
+			return !rewrite.Is[*syntax.Query](n)
+		})
 	}
-	return 0
-}
-
-func depth(st syntax.Statement, i int) (n int) {
-	for _, t := range st.Tokens[:i] {
-		n += t.Nesting()
-	}
-	return n
-}
-
-// isResultColumn reports whether the tokens from first to last are a whole item of the outermost select list.
-func isResultColumn(st syntax.Statement, first, last int) bool {
-	isItem := (is(st, first-1, "select") || is(st, first-1, ",")) && (is(st, last+1, ",") || is(st, last+1, "from"))
-	from := slices.IndexFunc(st.Tables(), func(t syntax.Table) bool {
-		return t.Start < first && depth(st, t.Start) == 0
-	})
-	return isItem && from < 0 && depth(st, first) == 0
+	return tables
 }
 
 // Columns whose type has a text form of its own. Vectors also count their subscripts from 0.
@@ -86,38 +87,60 @@ var (
 	functionColumns = []string{"typinput", "typoutput", "typreceive", "typsend"}
 )
 
-// textForms formats the columns of the types int2vector, oidvector and regproc where they are results or are cast to
-// text.
-func textForms(st syntax.Statement, _ Session) {
-	for i, t := range st.Tokens {
-		prefix := "array_to_string("
-		suffix := ", ' ')"
-		switch isVector := slices.Contains(vectorColumns, t.Name()); {
-		case isVector && is(st, i+1, "["):
-			st.Tokens[i+1].Text += "1 + "
-			continue
-		case slices.Contains(functionColumns, t.Name()):
-			prefix = "tarn_from_regproc("
-			suffix = ")"
-		case !isVector:
-			continue
-		}
-
-		first := operand(st, i+1)
-		if isResultColumn(st, first, i) {
-			suffix += " AS " + t.Text
-		} else if !is(st, i+1, "::", "text") {
-			continue
-		}
-		st.Tokens[first].Text = prefix + st.Tokens[first].Text
-		st.Tokens[i].Text += suffix
+// textForm formats a column of the type int2vector, oidvector or regproc where it is a result or is cast to text.
+func textForm(t *queryTranslator, c *syntax.ColumnRef) syntax.Node {
+	name := c.Path.Last().Folded()
+	isVector := slices.Contains(vectorColumns, name)
+	if !isVector && !slices.Contains(functionColumns, name) {
+		return c
 	}
+	if !t.isResultColumn() && !isTextCast(t.Parent()) {
+		return c
+	}
+	t.KeepColumnName(c)
+	if isVector {
+		return syntax.NewCall("array_to_string", c, syntax.NewString(" "))
+	}
+	return syntax.NewCall("tarn_from_regproc", c)
+}
+
+// isResultColumn reports whether the current expression is a whole item of the outermost select list.
+func (t *queryTranslator) isResultColumn() bool {
+	for n := range t.Ancestors() {
+		switch n.(type) {
+		case *syntax.SelectItem, *syntax.Select, *syntax.SetOp, *syntax.Query:
+		default:
+			return false
+		}
+	}
+	return rewrite.Is[*syntax.SelectItem](t.Parent())
+}
+
+// vectorSubscript rewrites indkey[0] as indkey[1 + 0], and likewise the bounds of a slice.
+func vectorSubscript(_ *queryTranslator, s *syntax.Subscript) syntax.Node {
+	column, ok := syntax.Unparen(s.X).(*syntax.ColumnRef)
+	if !ok || !slices.Contains(vectorColumns, column.Path.Last().Folded()) {
+		return s
+	}
+	slice, ok := s.Index.(*syntax.Opaque)
+	if !ok {
+		s.Index = syntax.NewBinary(syntax.NewInt(1), "+", s.Index)
+		return s
+	}
+	for i, part := range slice.Parts {
+		if bound, ok := part.(syntax.Expr); ok {
+			slice.Parts[i] = syntax.NewBinary(syntax.NewInt(1), "+", bound)
+		}
+	}
+	return s
 }
 
 // typeIntrospection replaces asyncpg's recursive query for the types in $1. Its own result has array types, for which
 // asyncpg would run it again.
-func typeIntrospection(st syntax.Statement, _ Session) {
-	if is(st, 0, "with", "recursive", "typeinfo_tree") {
-		st.Replace(0, len(st.Tokens), "SELECT * FROM tarn_typeinfo($1::BIGINT[])")
+func typeIntrospection(_ *queryTranslator, q *syntax.Query) syntax.Node {
+	if q.With == nil || !q.With.Recursive || !q.With.CTEs[0].Name.Is("typeinfo_tree") {
+		return q
 	}
+	oids := syntax.NewCast(&syntax.Param{Index: 1}, &syntax.TypeName{Name: "bigint", Bounds: []string{""}})
+	return syntax.NewQuery(syntax.SelectAll(&syntax.TableFunction{Call: syntax.NewCall("tarn_typeinfo", oids)}))
 }

@@ -16,8 +16,12 @@ import (
 
 // sources are the base tables under the emulated system views.
 var sources = map[string]func(*definer) duck.Table{
+	informationColumns:  (*definer).informationColumnTable,
+	"tarn_all_types":    (*definer).typeTable,
 	"tarn_objects":      (*definer).objectTable,
 	"tarn_constraints":  (*definer).constraintTable,
+	"tarn_catalogs":     (*definer).catalogTable,
+	"tarn_indexes":      (*definer).indexTable,
 	"tarn_dependencies": (*definer).dependencyTable,
 	"tarn_columns":      (*definer).columnTable,
 	"tarn_sessions":     (*definer).sessionTable,
@@ -26,6 +30,9 @@ var sources = map[string]func(*definer) duck.Table{
 	"tarn_members":      (*definer).memberTable,
 	"tarn_grants":       (*definer).grantTable,
 	"tarn_policies":     (*definer).policyTable,
+
+	"tarn_sequences":         (*definer).sequenceTable,
+	"tarn_sequence_defaults": (*definer).sequenceDefaultTable,
 }
 
 // table returns a DuckDB table of int64, string and bool values, whose rows are generated on read. Columns that are not
@@ -37,28 +44,22 @@ func table(
 	for i, name := range names {
 		fields = append(fields, arrow.Field{Name: name, Type: types[i]})
 	}
-	all := arrow.NewSchema(fields, nil)
-	scan := func(columns []int) iter.Seq2[arrow.RecordBatch, error] {
+	return scannedTable(fields, count, func(scan duck.Scan) (iter.Seq[[]any], error) { return rows(scan.Columns) })
+}
+
+// scannedTable is like table, but rows also gets the filters of the scan.
+func scannedTable(fields []arrow.Field, count int, rows func(duck.Scan) (iter.Seq[[]any], error)) duck.Table {
+	scan := func(request duck.Scan) iter.Seq2[arrow.RecordBatch, error] {
 		return func(yield func(arrow.RecordBatch, error) bool) {
-			found, err := rows(columns)
+			found, err := rows(request)
 			if err != nil {
 				yield(nil, err)
 				return
 			}
-			yield(project(build(all, found), columns), nil)
+			yield(build(fields, request.Columns, found), nil)
 		}
 	}
-	return duck.Table{Schema: all, Rows: func() int64 { return int64(count) }, Scan: scan}
-}
-
-func project(rows arrow.RecordBatch, columns []int) arrow.RecordBatch {
-	var fields []arrow.Field
-	var values []arrow.Array
-	for _, c := range columns {
-		fields = append(fields, rows.Schema().Field(c))
-		values = append(values, rows.Column(c))
-	}
-	return array.NewRecordBatch(arrow.NewSchema(fields, nil), values, rows.NumRows())
+	return duck.Table{Schema: arrow.NewSchema(fields, nil), Rows: func() int64 { return int64(count) }, Scan: scan}
 }
 
 var (
@@ -67,12 +68,21 @@ var (
 	bools    = arrow.FixedWidthTypes.Boolean
 )
 
-func build(all *arrow.Schema, rows iter.Seq[[]any]) arrow.RecordBatch {
-	b := array.NewRecordBuilder(memory.DefaultAllocator, all)
+// build returns some columns of the rows.
+func build(fields []arrow.Field, columns []int, rows iter.Seq[[]any]) arrow.RecordBatch {
+	var selected []arrow.Field
+	for _, c := range columns {
+		selected = append(selected, fields[c])
+	}
+	b := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema(selected, nil))
 	defer b.Release()
 	for row := range rows {
-		for i, v := range row {
-			switch v := v.(type) {
+		for i, c := range columns {
+			switch v := row[c].(type) {
+			case nil:
+				b.Field(i).AppendNull()
+			case int32:
+				b.Field(i).(*array.Int32Builder).Append(v)
 			case int64:
 				b.Field(i).(*array.Int64Builder).Append(v)
 			case string:
@@ -88,10 +98,10 @@ func build(all *arrow.Schema, rows iter.Seq[[]any]) arrow.RecordBatch {
 func (d *definer) objectTable() duck.Table {
 	names := []string{
 		"oid", "kind", "schema", "name", "rows", "bytes", "query", "comment", "owner", "acl", "secured", "populated",
-		"columns",
+		"option", "columns",
 	}
 	types := []arrow.DataType{
-		integers, texts, texts, texts, integers, integers, texts, texts, integers, texts, bools, bools, integers,
+		integers, texts, texts, texts, integers, integers, texts, texts, integers, texts, bools, bools, texts, integers,
 	}
 	return table(names, types, len(d.objects), func(columns []int) (iter.Seq[[]any], error) {
 		width := func(object) int { return 0 }
@@ -106,7 +116,8 @@ func (d *definer) objectTable() duck.Table {
 			for _, o := range d.objects {
 				if !yield([]any{
 					o.oid, o.kind, o.schema, o.name, o.info.Rows, o.info.Bytes, d.viewDefinition(o), o.info.Comment(),
-					r.owner(o).oid, r.acl(o, ""), r.secured[o.info.Name], !o.info.Unpopulated, int64(width(o)),
+					r.owner(o).oid, r.acl(o, ""), r.secured[o.info.Name], !o.info.Unpopulated, o.viewOption(),
+					int64(width(o)),
 				}) {
 					return
 				}
@@ -138,24 +149,32 @@ func (d *definer) columnsOf(o object) []schema.Field {
 	}
 	var fields []schema.Field
 	for _, f := range views[o.info.Name].Fields() {
-		fields = append(fields, schema.Field{Name: f.Name, Type: f.Type, Nullable: true})
+		comment := o.info.View.ColumnComments[f.Name]
+		fields = append(fields, schema.Field{Name: f.Name, Type: f.Type, Nullable: true, Doc: comment})
 	}
 	return fields
 }
 
 const columnsOfView = 10 // a guess, because the true number takes time
 
-func (d *definer) columnTable() duck.Table {
-	count := 0
+func (d *definer) estimateColumns() (count int) {
 	for _, o := range d.objects {
 		if o.kind == "v" {
 			count += columnsOfView
 		}
 		count += len(o.info.Schema.Schema().Fields)
 	}
-	names := []string{"relid", "num", "name", "type", "modifier", "required", "initial", "comment", "acl"}
-	types := []arrow.DataType{integers, integers, texts, integers, integers, bools, texts, texts, texts}
-	return table(names, types, count, func(columns []int) (iter.Seq[[]any], error) {
+	return count
+}
+
+func (d *definer) columnTable() duck.Table {
+	names := []string{
+		"relid", "num", "name", "type", "modifier", "required", "initial", "comment", "acl", "identity", "default_oid",
+	}
+	types := []arrow.DataType{
+		integers, integers, texts, integers, integers, bools, texts, texts, texts, texts, integers,
+	}
+	return table(names, types, d.estimateColumns(), func(columns []int) (iter.Seq[[]any], error) {
 		r, err := d.rightsFor(names, columns)
 		if err != nil {
 			return nil, err
@@ -169,10 +188,10 @@ func (d *definer) columnRows(r *rights) (iter.Seq[[]any], error) {
 	return func(yield func([]any) bool) {
 		for _, o := range d.objects {
 			for n, f := range d.columnsOf(o) {
-				t := typeOf(f.Type)
+				t := columnType(f)
 				if !yield([]any{
-					o.oid, int64(n + 1), f.Name, int64(t.OID), int64(t.Modifier), !f.Nullable, portableDefault(f),
-					f.Doc, r.acl(o, f.Name),
+					o.oid, int64(n + 1), f.Name, int64(t.OID), int64(t.Modifier), !f.Nullable, d.columnDefault(f),
+					f.Doc, r.acl(o, f.Name), identityLetters[f.Default.Identity], o.firstDefault + int64(n),
 				}) {
 					return
 				}
@@ -181,11 +200,13 @@ func (d *definer) columnRows(r *rights) (iter.Seq[[]any], error) {
 	}, err
 }
 
-func typeOf(t arrow.DataType) value.Type {
+// columnType returns the type that the catalogs show for a column.
+func columnType(f schema.Field) value.Type {
+	t := f.Type
 	if canonical, err := schema.ResultType(t); err == nil {
 		t = canonical
 	}
-	return value.TypeOf(t)
+	return value.TypeOf(t).AsDeclared(f.Declared)
 }
 
 func (d *definer) settingTable() duck.Table {

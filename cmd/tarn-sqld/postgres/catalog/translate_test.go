@@ -13,8 +13,8 @@ func TestTranslate(t *testing.T) {
 	for _, test := range []struct{ text, want string }{
 		{"SELECT relname FROM pg_catalog.pg_class c", "SELECT relname FROM pg_class c"},
 		{
-			`SELECT * FROM information_schema.tables, "information_schema"."columns"`,
-			"SELECT * FROM information_schema_tables, information_schema_columns",
+			`SELECT * FROM information_schema.views, "information_schema"."columns" c`,
+			"SELECT * FROM information_schema_views AS views, information_schema_columns AS c",
 		},
 		{"SELECT c.tableoid FROM pg_class c", "SELECT 1259 AS tableoid FROM pg_class c"},
 		{
@@ -26,35 +26,38 @@ func TestTranslate(t *testing.T) {
 		{"c.oid::pg_catalog.regclass::text", "tarn_from_regclass(c.oid)::text"},
 		{"'a'::text::regclass::oid", "tarn_to_regclass('a'::text)::oid"},
 		{"f(a, (b))::regtype", "tarn_from_regtype(f(a, (b)))"},
-		{"CAST('a' AS regclass), CAST(b AS regtype)", "tarn_to_regclass('a'  ), tarn_from_regtype(b  )"},
+		{"CAST('a' AS regclass), CAST(b AS regtype)", "tarn_to_regclass('a'), tarn_from_regtype(b)"},
 		{"SELECT current_user, u.user, 1 AS user FROM t", `SELECT 'ana', u.user, 1 AS user FROM t`},
 		{
 			"SELECT current_setting('search_path') AS a, current_setting($1, true) AS b",
 			"SELECT 'public' AS a, tarn_setting($1, true) AS b",
 		},
 		{
-			"SELECT generate_series(1, 2) x FROM generate_series(1, 2) AS s",
-			"SELECT unnest(generate_series(1, 2)) x FROM generate_series(1, 2) AS s(s)",
-		},
-		{
 			"SELECT s FROM t, pg_string_to_array('a', ',') s",
-			"SELECT s FROM t, (SELECT pg_string_to_array('a', ',')) s(s)",
+			"SELECT s FROM t, (SELECT pg_string_to_array('a', ',')) AS s (s)",
 		},
 		{
-			"SELECT s[i] FROM pg_string_to_array('a', ',') s, generate_series(1, 2) i",
-			"SELECT s[i] FROM (SELECT pg_string_to_array('a', ',')) s(s), generate_series(1, 2) i(i)",
+			"SELECT s[i] FROM pg_string_to_array('a', ',') s",
+			"SELECT s[i] FROM (SELECT pg_string_to_array('a', ',')) AS s (s)",
 		},
 		{"a = ANY(SELECT b) AND a = ANY(f(b))", "a = ANY(SELECT b) AND a = ANY(f(b))"},
 		{
 			"SELECT name::name AS name, CAST(a AS information_schema.cardinal_number) FROM (SELECT 1 AS name)",
-			"SELECT name::VARCHAR AS name, CAST(a AS INTEGER) FROM (SELECT 1 AS name)",
+			"SELECT name::varchar AS name, CAST(a AS integer) FROM (SELECT 1 AS name)",
 		},
 		{"SELECT ')(' a -- ::regclass\n, 'pg_catalog.x' b", "SELECT ')(' a -- ::regclass\n, 'pg_catalog.x' b"},
 		{"::regclass", "::regclass"},
 		{"a ~", "a ~"},
-		{") ::regclass", "tarn_from_regclass() )"},
+		{") ::regclass", ") ::regclass"},
+		{"* EXCLUDE (tableoid) FROM current_setting('a')", "* EXCLUDE (tableoid) FROM current_setting('a')"},
+		{
+			"c.tableoid FROM pg_class c UNION SELECT c.tableoid FROM pg_type c",
+			"1259 AS tableoid FROM pg_class c UNION SELECT 1247 AS tableoid FROM pg_type c",
+		},
 	} {
-		if got := translate(syntax.Split(test.text)[0], session); got != test.want {
+		prefix := "SELECT "
+		tree := syntax.First(prefix + strings.TrimPrefix(test.text, prefix)).Tree()
+		if got := translate(tree, session); got != prefix+strings.TrimPrefix(test.want, prefix) {
 			t.Errorf("%s\n got %s\nwant %s", test.text, got, test.want)
 		}
 	}
@@ -75,7 +78,7 @@ func TestKnows(t *testing.T) {
 		"EXPLAIN SELECT 1":                               false,
 		"SELECT 'pg_class' FROM orders -- pg_class":      false,
 	} {
-		if got := Knows(syntax.Split(text)[0]); got != want {
+		if got := Knows(syntax.First(text).Tree()); got != want {
 			t.Errorf("%s: got %v; want %v", text, got, want)
 		}
 	}
@@ -86,12 +89,12 @@ func FuzzTranslate(f *testing.F) {
 		"CAST(a AS regclass)", "x::regclass", "format('", "generate_series(", "OPERATOR(~)",
 		"information_schema.tables", "limit '", "\"::regtype",
 	} {
-		f.Add(text)
+		f.Add("SELECT " + text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		for _, st := range syntax.Split(text) {
-			_ = Knows(st)
-			_ = translate(st, session)
+			_ = Knows(st.Tree())
+			_ = translate(st.Tree(), session)
 		}
 	})
 }
@@ -151,8 +154,8 @@ func TestQualify(t *testing.T) {
 			"SELECT * FROM b JOIN c ON b.a = c.a, S.a ORDER BY b, a",
 		},
 		{
-			"SELECT f(a) DESC, a FROM a(1), LATERAL (SELECT a) x(a), a",
-			"SELECT f(a) DESC, a FROM a(1), LATERAL (SELECT a) x(a), S.a",
+			"SELECT f(a) AS DESC, a FROM a(1), LATERAL (SELECT a) x(a), a",
+			"SELECT f(a) AS DESC, a FROM a(1), LATERAL (SELECT a) x(a), S.a",
 		},
 		{"WITH a AS (SELECT * FROM a) SELECT * FROM a", "WITH a AS (SELECT * FROM S.a) SELECT * FROM a"},
 		{
@@ -166,8 +169,9 @@ func TestQualify(t *testing.T) {
 		{")", ")"},
 	} {
 		test.want = strings.ReplaceAll(test.want, "S.", `"s".`)
-		got := Qualify(syntax.Split(test.text)[0], map[string]string{"a": "s", "pg_temp": "s"}).String()
-		if got != test.want {
+		tree := syntax.First(test.text).Tree()
+		Qualify(tree, map[string]string{"a": "s", "pg_temp": "s"})
+		if got := syntax.Format(tree); got != test.want {
 			t.Errorf("%s\n got %s\nwant %s", test.text, got, test.want)
 		}
 	}
@@ -179,11 +183,14 @@ func TestQualifyNew(t *testing.T) {
 		{"CREATE OR REPLACE VIEW a AS SELECT 1", `CREATE OR REPLACE VIEW "s".a AS SELECT 1`},
 		{"CREATE TABLE IF NOT EXISTS a AS SELECT 1", `CREATE TABLE IF NOT EXISTS "s".a AS SELECT 1`},
 		{"CREATE TABLE b.a (a INT)", "CREATE TABLE b.a (a INT)"},
+		{"CREATE TEMP TABLE a (a INT)", "CREATE TEMP TABLE a (a INT)"},
 		{"CREATE SCHEMA a", "CREATE SCHEMA a"},
 		{"CREATE TABLE", "CREATE TABLE"},
 		{"DROP TABLE a", "DROP TABLE a"},
 	} {
-		if got := QualifyNew(syntax.Split(test.text)[0], "s").String(); got != test.want {
+		tree := syntax.First(test.text).Tree()
+		QualifyNew(tree, "s")
+		if got := syntax.Format(tree); got != test.want {
 			t.Errorf("%s\n got %s\nwant %s", test.text, got, test.want)
 		}
 	}

@@ -1,12 +1,14 @@
 package catalog
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/dialect"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -18,6 +20,16 @@ func (o object) view() *wire.View {
 	return o.info.View
 }
 
+// viewOption returns the element of pg_class.reloptions, or "". A view without an option needs one, because a restore
+// would otherwise let it run as its owner.
+func (o object) viewOption() string {
+	v := o.info.View
+	if v == nil || v.Security == wire.SecurityBarrier || wire.IsTemporary(v.Name) {
+		return ""
+	}
+	return strings.ReplaceAll(string(cmp.Or(v.Security, wire.SecurityInvoker)), " ", "")
+}
+
 // viewDefinition returns a view's query as pg_get_viewdef does, or "" for other objects. Tables get the schema public
 // if the search path lacks it, as in pg_dump.
 func (d *definer) viewDefinition(o object) string {
@@ -25,19 +37,29 @@ func (d *definer) viewDefinition(o object) string {
 	if view == nil {
 		return ""
 	}
-	st := syntax.First(view.Query)
-	for _, t := range st.Tables() {
-		if t.Schema == "" && !strings.Contains(t.Name, ".") &&
-			!strings.Contains(d.session.Settings["search_path"], "public") {
-			st.Tokens[t.Start].Text = "public." + st.Tokens[t.Start].Text
+	query, ok := syntax.First(view.Query).Tree().(*syntax.Query)
+	if !ok {
+		return view.Query + ";"
+	}
+	searchesPublic := strings.Contains(d.session.Settings["search_path"], "public")
+	for _, table := range syntax.Tables(query) {
+		if !searchesPublic && !strings.Contains(table.Name(), ".") {
+			addSchema(table, syntax.NewIdent("public"))
 		}
 	}
 
-	query := portable(st.String())
 	if view.Columns != nil {
-		query = "SELECT * FROM (" + query + ") AS " + identifier(o.name) + " (" + columnList(view.Columns) + ")"
+		alias := syntax.Alias{Ident: portableIdent(o.name)}
+		for _, name := range view.Columns {
+			alias.Columns = append(alias.Columns, portableIdent(name))
+		}
+		query = syntax.NewQuery(syntax.SelectAll(&syntax.DerivedTable{Query: query, Alias: alias}))
 	}
-	return query + ";"
+	return dialect.Portable(query) + ";"
+}
+
+func portableIdent(name string) syntax.Ident {
+	return syntax.Ident{Name: name, Quoted: identifier(name) != name}
 }
 
 // dependencyTable lists the tables and views that each view reads. pg_dump orders views by them.

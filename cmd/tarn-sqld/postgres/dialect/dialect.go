@@ -1,12 +1,19 @@
 package dialect
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -15,92 +22,147 @@ type Session struct {
 	Database   string
 	Parameters wire.Parameters
 	IsUTC      bool // the session's time zone
+	DateOrder  convert.DateOrder
 
-	// Infer returns the OID of each parameter's type, or 0 if the statement does not determine it. It is called only
-	// for statements whose translation depends on types.
-	Infer func(syntax.Statement) ([]uint32, error)
+	// Infer returns each parameter's type, whose OID is 0 if the statement does not determine it. It may change the
+	// probe. It is called only for statements whose translation depends on types.
+	Infer func(probe syntax.Stmt) ([]value.Parameter, error)
 
 	// Columns returns the OID of each column of the statement's tables, by its name in lower case. It is 0 if they
-	// disagree.
+	// disagree. A translation calls it at most once.
 	Columns func() map[string]uint32
+
+	// Tables describes the statement's tables and views, and those that the views read. A translation calls it at most
+	// once. It may be nil.
+	Tables func() (wire.TableList, error)
+}
+
+// Parse parses a statement by PostgreSQL's rules. A statement that is invalid in Tarn's dialect too is returned as a
+// *syntax.Opaque without an error, because the node has the better message for it.
+func Parse(st syntax.Statement) (syntax.Stmt, error) {
+	tree, err := st.ParseAs(syntax.PostgreSQL)
+	if err == nil {
+		return tree, nil
+	}
+	var invalid *syntax.Error
+	isTooDeep := errors.As(err, &invalid) && invalid.Kind == syntax.TooDeep
+	if _, nativeErr := st.Parse(); nativeErr == nil || isTooDeep { // the node might run it without a translation
+		return tree, fault.Errorf(fault.InvalidArgument, "%w", err)
+	}
+	return tree, nil
 }
 
 // Translate returns the statement in Tarn's dialect, or an error if it would silently have another meaning there.
-func Translate(st syntax.Statement, s Session) (syntax.Statement, error) {
-	copiesQuery := st.Is(0, "copy") && st.IsSymbol(1, "(") && !st.Is(2, "copy")
-	if end := st.Closing(1); copiesQuery && end > 2 && end < len(st.Tokens) {
-		// its options are not expressions
-		query, err := Translate(syntax.First(st.Until(end).From(2).String()), s)
-		return syntax.First("COPY (" + query.String() + st.From(end).String()), err
-	}
-	if st.ChangesRights() || st.ShowsRights() || st.Is(0, "copy") { // the node parses them, and DuckDB never sees them
-		return rewrite(st, func(e *editor, i int) { qualifiers(e, i, s.Database) })
-	}
-	st, err := Normalize(st, s.Database)
-	if err != nil {
-		return st, err
-	}
-	for _, step := range steps {
-		st, err = step(st, s)
-		if err != nil {
-			return st, err
-		}
-	}
-	bound := func(e *editor, i int) {
-		truncations(e, i, s)
-		nullArrays(e, i, s.Parameters)
-		byteaCasts(e, i, s.Parameters)
-	}
-	return rewrite(st, numericCasts, castModifiers, matchOperators, lockingClauses, bound)
+func Translate(tree syntax.Stmt, s Session) (syntax.Stmt, error) {
+	return translate(tree, s, slices.Concat(normalPasses, sessionPasses, arithmeticPasses))
 }
 
-// Signature returns the properties of parameters on which Translate depends: their types, and whether they are null. ok
-// is false if a value matters too.
+// Normalize is Translate without a session. DuckDB can bind its result and infer the types of the parameters.
+func Normalize(tree syntax.Stmt, database, dateStyle string) (syntax.Stmt, error) {
+	return translate(
+		tree,
+		Session{Database: database, DateOrder: value.DateOrder(dateStyle)},
+		slices.Concat(normalPasses, arithmeticPasses),
+	)
+}
+
+// Signature returns the properties of parameters on which Translate depends: their types, and whether they are null or
+// padded. ok is false if a value matters too.
 func Signature(parameters wire.Parameters) (_ string, ok bool) {
 	var b strings.Builder
 	for _, p := range parameters {
 		if text, isText := p.(*array.String); isText && isDocument(text.Value(0)) {
 			return "", false
 		}
-		fmt.Fprintln(&b, p.DataType(), p.NullN())
+		fmt.Fprintln(&b, p.DataType(), p.NullN(), hasPadding(p))
 	}
 	return b.String(), true
 }
 
-// steps are the parts of a translation that depend on types.
-var steps = []func(syntax.Statement, Session) (syntax.Statement, error){
-	jsonColumns, typeLiterals, typeOperands, typedOperators,
+// CountParameters returns the highest parameter number in a tree. Unlike the scanner, it does not count the operator ?.
+func CountParameters(n syntax.Node) int {
+	count := 0
+	for p := range syntax.All[*syntax.Param](n) {
+		count = max(count, p.Index)
+	}
+	return count
 }
 
-// Normalize is the first step of Translate. DuckDB can bind its result and infer the types of the parameters.
-func Normalize(st syntax.Statement, database string) (syntax.Statement, error) {
-	st, err := rewrite(st, unicodeStrings, explicitOperators, func(e *editor, i int) { qualifiers(e, i, database) })
-	if err != nil {
-		return st, err
-	}
-	st, err = rewrite(st, columnNames, typeNames, typedLiterals, quantifiedLiterals, quantifiedPatterns, jsonPaths,
-		setFunctions, synonyms, counts)
-	if err != nil {
-		return st, err
-	}
-	return rewrite(st, calls, timeZones, func(e *editor, i int) { jsonbOperators(e, i, nil) })
+// translator is the context of the rules for one statement.
+type translator struct {
+	rewrite.Cursor
+	session Session
+	tree    syntax.Stmt
+
+	// Facts about the whole statement, which are computed when a rule first needs them.
+	columnTypes func() map[string]uint32
+	sharedNames func() map[string]bool
+	cteNames    func() map[string]bool
+	groupsRows  func() bool
+	mayDivide   func() bool
+
+	relationNames   func() map[string]bool
+	selectsArrays   func() bool
+	selectsRows     func() bool
+	namesInTwoCases func() map[string]bool
+	binder          func() *scopeBinder
+
+	inputTypes      func() map[string]uint32 // like columnTypes, for operands
+	scalarFunctions func() []*syntax.TableFunction
+	isUserQuery     func() bool
+	computesJSON    func() bool
+
+	groupedJSON   map[string]bool                 // see findGroupedJSON
+	arrayOperands map[*syntax.Binary]*syntax.Expr // the operand of each || that isKnownArray
+	deferred      deferredRules                   // of the current pass
 }
 
-// rule records the edits for the construct at token i, if there is one.
-type rule func(e *editor, i int)
+func translate(original syntax.Stmt, s Session, passes []pass) (syntax.Stmt, error) {
+	if rewrite.Is[*syntax.Opaque](original) {
+		return syntax.Clone(original), nil // see Parse
+	}
 
-// rewrite applies rules to each token. All of them see the original tokens.
-func rewrite(st syntax.Statement, rules ...rule) (syntax.Statement, error) {
-	e := newEditor(st)
-	for i := range st.Tokens {
-		for _, r := range rules {
-			r(e, i)
+	if s.Columns != nil {
+		s.Columns = sync.OnceValue(s.Columns)
+	}
+	t := &translator{session: s, tree: syntax.Clone(original), groupedJSON: map[string]bool{}}
+	t.arrayOperands = map[*syntax.Binary]*syntax.Expr{}
+	t.columnTypes = sync.OnceValue(func() map[string]uint32 { return withoutAliases(s.Columns(), t.tree) })
+	t.inputTypes = sync.OnceValue(func() map[string]uint32 {
+		return withoutAliases(s.Columns(), t.tree, resultItems(t.tree)...)
+	})
+	t.scalarFunctions = sync.OnceValue(func() []*syntax.TableFunction { return scalarFunctionsInFrom(original) })
+	t.isUserQuery = sync.OnceValue(func() bool { return isUserQuery(original) })
+	t.computesJSON = sync.OnceValue(t.findJSON)
+	t.sharedNames = sync.OnceValue(func() map[string]bool { return sharedTableNames(original) })
+	t.cteNames = sync.OnceValue(func() map[string]bool { return cteNames(original) })
+	t.mayDivide = sync.OnceValue(func() bool { return mayDivide(original) })
+	t.groupsRows = sync.OnceValue(func() bool { return groupsRows(original) })
+	t.relationNames = sync.OnceValue(func() map[string]bool { return relationNames(original) })
+	t.selectsRows = sync.OnceValue(func() bool { return selectsRows(original, t.relationNames()) })
+	t.selectsArrays = sync.OnceValue(func() bool { return selectsArrays(original) })
+	t.namesInTwoCases = sync.OnceValue(func() map[string]bool { return namesInTwoCases(original) })
+	t.binder = sync.OnceValue(t.newScopeBinder)
+
+	for _, rules := range passes {
+		t.tree = rewrite.Apply(t, t.tree, rules...)
+		if err := t.Err(); err != nil {
+			return nil, err
 		}
-		if e.err != nil {
-			return st, e.err
+		if err := t.runDeferred(); err != nil {
+			return nil, err
 		}
 	}
-	return e.result(), nil
+	return t.tree, nil
+}
+
+// parameter returns the value of x if it is a bound parameter, or nil.
+func (t *translator) parameter(x syntax.Expr) arrow.Array {
+	p, ok := syntax.Unparen(x).(*syntax.Param)
+	if !ok || p.Index < 1 || p.Index > len(t.session.Parameters) {
+		return nil
+	}
+	return t.session.Parameters[p.Index-1]
 }
 
 func unsupported(format string, args ...any) *fault.Error {

@@ -1,195 +1,259 @@
 package dialect
 
 import (
+	"cmp"
 	"slices"
-	"strings"
+	"strconv"
 
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/pgfunc"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // duckNames maps the names of PostgreSQL's functions to DuckDB's.
 var duckNames = map[string]string{
-	"json_build_object":  "json_object",
-	"jsonb_build_object": "json_object",
-	"json_build_array":   "json_array",
-	"jsonb_build_array":  "json_array",
-	"json_agg":           "json_group_array",
-	"jsonb_agg":          "json_group_array",
-	"json_object_agg":    "json_group_object",
-	"jsonb_object_agg":   "json_group_object",
-	"to_jsonb":           "to_json",
 	"jsonb_array_length": "pg_json_array_length",
+	"pow":                "power",
+	"log10":              "log",
+	"every":              "bool_and",
 	"btrim":              "trim",
 	"jsonb_exists":       "pg_jsonb_exists",
 	"jsonb_exists_any":   "pg_jsonb_exists_any",
 	"jsonb_exists_all":   "pg_jsonb_exists_all",
 }
 
-func synonyms(e *editor, i int) {
-	if name := duckNames[e.keyword(i)]; name != "" && e.isCall(i) {
-		e.set(i, name)
-	}
-}
-
-// setFunctions translates the functions that return rows in PostgreSQL: unnest(a, b) in FROM, which DuckDB lacks, and
-// generate_series in a select list, which is a list there.
-func setFunctions(e *editor, i int) {
-	if e.isOneOf(i, "select") {
-		for _, item := range e.selectList(i) {
-			if e.Is(item.start, "generate_series") && e.isCall(item.start) {
-				e.wrap(span{item.start, e.after(item.start + 1)}, "unnest(", ")")
-			}
-		}
-	}
-	if !e.Is(i, "unnest") || !e.isCall(i) || !e.isOneOf(i-1, "from", "join", "lateral", "using", ",") {
-		return
-	}
-	lists := e.split(e.inside(i+1), ",")
-	if len(lists) == 1 || e.isOneOf(lists[1].start+1, ":=", "=>") {
-		return
-	}
-	e.set(i, "")
-	e.set(i+1, "(SELECT ")
-	if end := e.after(i + 1); e.Is(end, "with", "ordinality") {
-		e.wrap(span{i, end}, "(SELECT *, row_number() OVER () AS ordinality FROM ", ")")
-		e.replace(end, end+2, "")
-	}
-	for _, list := range lists {
-		e.wrap(list, "unnest(", `) AS "unnest"`)
-	}
-}
-
 // macros has the argument counts with which a function is replaced by the macro pg_….
 var macros = map[string][]int{
-	"round": {1}, "to_hex": {1}, "reverse": {1}, "split_part": {3}, "string_to_array": {2}, "encode": {2},
-	"decode": {2}, "array_length": {2}, "regexp_replace": {3, 4}, "regexp_split_to_array": {2}, "date_trunc": {3},
-	"array_to_string": {2}, "json_array_length": {1},
+	"round": {1}, "to_hex": {1}, "reverse": {1}, "split_part": {3}, "string_to_array": {2},
+	"array_length": {2}, "date_trunc": {3},
+	"json_array_length": {1}, "array_cat": {2}, "pg_typeof": {1}, "make_interval": {0, 1, 2, 3, 4, 5, 6, 7},
+	"sqrt": {1}, "ln": {1}, "log": {1, 2}, "exp": {1}, "power": {2},
 }
 
-// calls translates the functions that have the same name in DuckDB, but other results.
-func calls(e *editor, i int) {
-	if !e.isCall(i) {
-		return
+// functionSynonym applies duckNames.
+func functionSynonym(_ *translator, c *syntax.Call) syntax.Node {
+	if name := duckNames[rewrite.FunctionName(c)]; name != "" {
+		return renamed(c, name)
 	}
-	name := e.keyword(i)
-	arguments := e.split(e.inside(i+1), ",")
-	first, isText := e.text(arguments[0])
-	switch {
-	case name == "regexp_replace" && len(arguments) == 4 && !e.hasPortableFlags(arguments[3]):
-		e.err = unsupported("regexp_replace supports only the constant flags g, i and c")
-	case name == "date_trunc" && (strings.EqualFold(first, "century") || strings.EqualFold(first, "millennium")):
-		e.err = unsupported("date_trunc('%s', …) is not supported", first).WithHint("use extract(%s FROM …)", first)
-	case name == "split_part" && len(arguments) == 3 && e.isPlainSplit(arguments[1], arguments[2]):
-	case slices.Contains(macros[name], len(arguments)):
-		e.set(i, "pg_"+name)
-	case name == "cardinality" && len(arguments) == 1: // DuckDB cannot define a macro that calls it
-		e.wrap(arguments[0], "pg_one_dimension(", ")")
-		e.wrap(span{i, e.after(i + 1)}, "CAST(", " AS BIGINT)")
-	case name == "substring" || name == "substr":
-		e.substring(i)
-	case name == "trim" || name == "ltrim" || name == "rtrim":
-		e.trim(i)
-	case name == "extract":
-		e.extract(i)
-	case name == "date_part" && (!isText || secondScales[strings.ToLower(first)] != ""):
-		e.set(i, "pg_date_part")
-	case name == "to_char" && len(arguments) == 2:
-		e.toChar(i, arguments[1])
-	case name == "format" && isText && strings.Contains(first, "%"):
-		e.format(i, first, arguments)
-	case name == "regexp_matches" && !e.isOneOf(i-1, "where", "and", "or", "not", "when", "on", "having"):
-		e.err = unsupported("regexp_matches is supported only as a condition").
-			WithHint("use substring(text FROM 'pattern') or regexp_extract_all")
-	}
+	return c
 }
 
-// isPlainSplit reports whether split_part has the same results in DuckDB, so that the node's engine can compute it.
-func (o *outline) isPlainSplit(delimiter, position span) bool {
-	text, isText := o.text(delimiter)
-	return isText && text != "" && !o.isNotPositive(position) &&
-		!strings.ContainsAny(o.Tokens[position.start].Text, ".eE")
+// functionCall applies functionRules, and macros to the functions without a rule.
+func functionCall(t *translator, c *syntax.Call) syntax.Node {
+	if returnsSet(rewrite.FunctionName(c)) {
+		return setReturning(t, c)
+	}
+	if rule := functionRules[rewrite.FunctionName(c)]; rule != nil {
+		return rule(t, c)
+	}
+	return asMacro(c)
 }
 
-func (o *outline) hasPortableFlags(s span) bool {
-	flags, isText := o.text(s)
-	return isText && strings.Trim(flags, "gic") == ""
+// asMacro rewrites f(x) as pg_f(x) if macros or package pgfunc has the function.
+func asMacro(c *syntax.Call) syntax.Node {
+	name := rewrite.FunctionName(c)
+	staysDuckDBs := len(c.Args) == 1 && c.Name.Is("encode", "decode", "to_timestamp")
+	if staysDuckDBs || (!slices.Contains(macros[name], len(c.Args)) && pgfunc.Functions["pg_"+name] == nil) {
+		return c
+	}
+	c.Keywords = nil
+	return renamed(c, "pg_"+name)
 }
 
-// substring translates the call at token i unless its start is positive. DuckDB counts negative positions from the end.
-func (e *editor) substring(i int) {
-	arguments := e.split(e.inside(i+1), ",", "from", "for")
-	if len(arguments) == 1 || e.Is(arguments[0].end, "for") || !slices.ContainsFunc(arguments[1:], e.isNotPositive) {
-		return
+// byteaFunction reads a string as bytea, if it is the first argument.
+func byteaFunction(t *translator, c *syntax.Call) syntax.Node {
+	isDuckDBs := c.Name.Is("encode") && len(c.Args) == 1
+	if text, isText := stringArgument(c, 0); isText && !isDuckDBs {
+		c.Args[0] = t.byteaLiteral(text)
 	}
-	e.set(i, "pg_substring")
-	if _, isPattern := e.text(arguments[1]); isPattern && e.Is(i, "substring") && len(arguments) == 2 {
-		e.set(i, "pg_regexp_substring")
-	}
-	for _, a := range arguments[1:] {
-		e.set(a.start-1, ",")
+	return asMacro(c)
+}
+
+// arrayFunction returns the rule for a function whose argument i is an array, and may be a string.
+func arrayFunction(i int, element uint32) func(*translator, *syntax.Call) syntax.Node {
+	return func(t *translator, c *syntax.Call) syntax.Node {
+		if text, _ := stringArgument(c, i); isArray(text) {
+			c.Args[i] = t.arrayLiteral(text, element)
+		}
+		return asMacro(c)
 	}
 }
 
-func (o *outline) isNotPositive(s span) bool {
-	return s.len() != 1 || !o.isKind(s.start, syntax.Number) || strings.Trim(o.Tokens[s.start].Text, "0") == ""
+// regexpReplace leaves the simple constant patterns to DuckDB, which is four times as fast.
+func regexpReplace(_ *translator, c *syntax.Call) syntax.Node {
+	pattern, _ := stringArgument(c, 1)
+	replacement, isConstant := stringArgument(c, 2)
+	flags, _ := stringArgument(c, 3)
+	hasPlainFlags := len(c.Args) == 3 || (len(c.Args) == 4 && flags == "g")
+	if isConstant && hasPlainFlags && pgfunc.ReplacesLikeRE2(pattern, replacement) {
+		return renamed(c, "pg_re2_replace")
+	}
+	return asMacro(c)
+}
+
+// pad supplies the default of lpad and rpad.
+func pad(_ *translator, c *syntax.Call) syntax.Node {
+	if len(c.Args) == 2 {
+		c.Args = append(c.Args, syntax.NewString(" "))
+	}
+	return c
+}
+
+// toNumber gives the result of to_number the digits of its template.
+func toNumber(t *translator, c *syntax.Call) syntax.Node {
+	template, isConstant := stringArgument(c, 1)
+	precision, scale, err := pgfunc.NumberDigits(template)
+	if err != nil {
+		return t.Fail(err)
+	}
+	to := syntax.NewType("numeric")
+	if isConstant { // a text without a decimal point can fill all places with whole digits
+		to = syntax.NewType("numeric", min(precision+1+scale, maxDigits), scale)
+	}
+	return castTo(renamed(c, "pg_to_number"), to)
+}
+
+// bivariateStatistic makes the aggregates of two variables null where they are undefined. DuckDB returns NaN there,
+// so arguments that can cause NaN must be refused.
+func bivariateStatistic(_ *translator, c *syntax.Call) syntax.Node {
+	if len(c.Args) != 2 || rewrite.FunctionName(c.Args[0]) == "pg_finite" {
+		return c
+	}
+	for i, x := range c.Args {
+		c.Args[i] = syntax.NewCall("pg_finite", x)
+	}
+	return syntax.NewCall("pg_nan_as_null", c)
+}
+
+// stringAggregate makes a null delimiter empty, and refuses bytea, whose escaped text DuckDB would join.
+func stringAggregate(t *translator, c *syntax.Call) syntax.Node {
+	if len(rewrite.Arguments(c, "string_agg")) != 2 {
+		return c
+	}
+	if isNull(c.Args[1]) {
+		c.Args[1] = syntax.NewString("")
+	}
+	if p := t.parameter(c.Args[1]); p != nil && p.NullN() > 0 {
+		c.Args[1] = syntax.NewCall("coalesce", c.Args[1], syntax.NewString(""))
+	}
+	return t.withQueryTypes(c.Args[:1], func(types []uint32) syntax.Node {
+		if types[0] != value.Bytea {
+			return c
+		}
+		return t.Fail(unsupported("string_agg of bytea is not supported").
+			WithHint("use decode(string_agg(encode(x, 'hex'), ''), 'hex')"))
+	})
+}
+
+// distinctOrder sorts the values of array_agg(DISTINCT x). PostgreSQL does not promise that, but always does it.
+func distinctOrder(t *translator, c *syntax.Call) syntax.Node {
+	isUnordered := c.Distinct && len(c.OrderBy) == 0 && c.Name.Is("array_agg", "string_agg") && len(c.Args) > 0
+	if !isUnordered || t.isJSON(c.Args[0]) || !syntax.Has[*syntax.ColumnRef](c.Args[0]) {
+		return c
+	}
+	if !syntax.Has[*syntax.OrderItem](c) { // nested copies would grow exponentially
+		c.OrderBy = []*syntax.OrderItem{{X: syntax.Clone(c.Args[0])}}
+	}
+	return c
+}
+
+// ntile refuses a count that can vary, because PostgreSQL reads it once for each partition, and DuckDB for each row.
+func ntile(t *translator, c *syntax.Call) syntax.Node {
+	if len(c.Args) == 1 && syntax.Has[*syntax.ColumnRef](c.Args[0]) {
+		return t.Fail(unsupported("ntile supports only a constant number of buckets"))
+	}
+	return c
+}
+
+// lengthFunction chooses DuckDB's function for the length of bytea, and for the bytes of text.
+func lengthFunction(t *translator, c *syntax.Call) syntax.Node {
+	if !c.Name.Is("length", "octet_length") || len(c.Args) != 1 {
+		return c
+	}
+	return t.withTypes(c.Args, func(types []uint32) syntax.Node {
+		switch {
+		case types[0] == value.Bytea:
+			return renamed(c, "octet_length")
+		case c.Name.Is("octet_length") && (types[0] == value.Text || isString(c.Args[0])):
+			return renamed(c, "strlen")
+		}
+		return c
+	})
+}
+
+// cardinality refuses an array of several dimensions. DuckDB cannot define a macro that calls this function.
+func cardinality(_ *translator, c *syntax.Call) syntax.Node {
+	if len(c.Args) != 1 || rewrite.FunctionName(c.Args[0]) == "pg_one_dimension" {
+		return c
+	}
+	c.Args[0] = syntax.NewCall("pg_one_dimension", c.Args[0])
+	return syntax.NewCast(c, syntax.NewType("bigint"))
+}
+
+// isCondition reports whether the current expression is in a place that requires a boolean.
+func (t *translator) isCondition() bool {
+	switch parent := t.Parent().(type) {
+	case *syntax.Logical, *syntax.JoinedTable, *syntax.Update, *syntax.Delete, *syntax.Merge, *syntax.MergeWhen,
+		*syntax.OnConflict:
+		return true
+	case *syntax.Unary:
+		return parent.Op == "NOT"
+	case *syntax.When:
+		return t.IsAt(parent.Condition)
+	case *syntax.Call:
+		return t.IsAt(parent.Filter)
+	case *syntax.Select:
+		return t.IsAt(parent.Where) || t.IsAt(parent.Having)
+	}
+	return false
+}
+
+// splitPart keeps the calls that have the same results in DuckDB, so that the node's engine can compute them.
+func splitPart(_ *translator, c *syntax.Call) syntax.Node {
+	delimiter, _ := stringArgument(c, 1)
+	if len(c.Args) == 3 && delimiter != "" && arePositiveIntegers(c.Args[2]) {
+		return c
+	}
+	return asMacro(c)
+}
+
+// substring translates a call unless its bounds are positive. DuckDB counts negative positions from the end.
+func substring(_ *translator, c *syntax.Call) syntax.Node {
+	if len(c.Args) < 2 || arePositiveIntegers(c.Args[1:]...) {
+		return c
+	}
+	if slices.Index(c.Keywords, "FOR") == 1 { // substring(s FOR count [FROM start])
+		var start syntax.Expr = syntax.NewInt(1)
+		if len(c.Args) > 2 {
+			start = c.Args[2]
+		}
+		return syntax.NewCall("pg_substring", c.Args[0], start, c.Args[1])
+	}
+	if _, isPattern := stringArgument(c, 1); isPattern && c.Name.Is("substring") && len(c.Args) == 2 {
+		return syntax.NewCall("pg_regexp_substring", c.Args...)
+	}
+	return syntax.NewCall("pg_substring", c.Args...)
+}
+
+func arePositiveIntegers(operands ...syntax.Expr) bool {
+	for _, x := range operands {
+		number := literalOf(x, syntax.NumberLiteral)
+		if number == nil {
+			return false
+		}
+		if n, err := strconv.Atoi(number.Value); err != nil || n <= 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // trim names the space as the character to remove, because DuckDB's default is all Unicode spaces.
-func (e *editor) trim(i int) {
-	content := e.inside(i + 1)
-	parts := e.split(content, ",", "from")
-	switch {
-	case len(parts) == 1 && !e.isOneOf(content.start, "both", "leading", "trailing"):
-		e.wrap(content, "", ", ' '")
-	case len(parts) == 2 && parts[0].len() == 1 && e.isOneOf(content.start, "both", "leading", "trailing"):
-		e.wrap(parts[0], "", " ' '")
+func trim(_ *translator, c *syntax.Call) syntax.Node {
+	if len(c.Args) != 1 {
+		return c
 	}
-}
-
-// secondScales has the factor from microseconds to each field that has a fraction in PostgreSQL, but not in DuckDB.
-var secondScales = map[string]string{
-	"s": "0.000001", "sec": "0.000001", "secs": "0.000001", "second": "0.000001", "seconds": "0.000001",
-	"ms": "0.001", "msec": "0.001", "msecs": "0.001", "millisecond": "0.001", "milliseconds": "0.001",
-}
-
-func (e *editor) extract(i int) {
-	if scale := secondScales[strings.ToLower(e.Tokens[i+2].Value())]; scale != "" {
-		e.set(i+2, "microseconds")
-		e.wrap(span{i, e.after(i + 1)}, "(", " * "+scale+")")
-	}
-}
-
-// format rewrites format('%s.%I', a, b) as a call of concat, because DuckDB's placeholder is {}.
-func (e *editor) format(i int, template string, arguments []span) {
-	texts, verbs := splitTemplate(template)
-	if len(verbs) != len(arguments)-1 || strings.Trim(verbs, "sIL") != "" {
-		e.err = unsupported("format(%s, …) is not supported", syntax.QuoteText(template)).
-			WithHint("use %%s, %%I and %%L, with one argument each")
-		return
-	}
-	e.set(i, "concat")
-	e.replace(arguments[0].start, arguments[0].end, syntax.QuoteText(texts[0]))
-	for n, a := range arguments[1:] {
-		quote := map[byte]string{'I': "pg_quote_ident", 'L': "pg_quote_nullable"}[verbs[n]]
-		e.wrap(a, quote+"(", "), "+syntax.QuoteText(texts[n+1]))
-	}
-}
-
-// splitTemplate returns the letters of the format specifiers in a template, and the texts around them.
-func splitTemplate(template string) (texts []string, verbs string) {
-	var text, letters []byte
-	for i := 0; i < len(template); i++ {
-		c := template[i]
-		if c == '%' && i+1 < len(template) {
-			i++
-		}
-		if c != '%' || template[i] == '%' {
-			text = append(text, c)
-			continue
-		}
-		texts = append(texts, string(text))
-		letters = append(letters, template[i])
-		text = nil
-	}
-	return append(texts, string(text)), string(letters)
+	name := callName(c)
+	return syntax.NewCall(cmp.Or(duckNames[name], name), c.Args[0], syntax.NewString(" "))
 }

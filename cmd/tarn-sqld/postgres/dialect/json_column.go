@@ -4,122 +4,147 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// jsonColumns marks the JSON columns that are used in ways which only jsonb allows, because Tarn stores jsonb as JSON
-// text:
+// Tarn stores jsonb as JSON text. So the JSON columns that are used in ways which only jsonb allows are marked, with a
+// cast for the rules of the operators, and with pg_jsonb where rows are compared:
 //
-//	SELECT j, count(*) FROM t WHERE j <> k GROUP BY j
-//	SELECT pg_jsonb(j) AS j, count(*) FROM t WHERE j::json <> k::json GROUP BY pg_jsonb(j)
-func jsonColumns(st syntax.Statement, s Session) (syntax.Statement, error) {
-	e := newEditor(st)
-	groups := e.groupsRows()
-	all := e.columnReferences()
-	if !groups && !slices.ContainsFunc(all, e.isJSONBOperand) {
-		return st, nil
-	}
+//	SELECT j, count(*) FROM t WHERE k <> l GROUP BY j
+//	SELECT pg_jsonb(j) AS j, count(*) FROM t WHERE k::json <> l GROUP BY pg_jsonb(j)
 
-	columns := e.columnTypes(s)
-	all = slices.DeleteFunc(all, func(c span) bool { return columns[e.referencedName(c)] != value.JSON })
-	grouped := map[string]bool{}
-	for _, c := range all {
-		if groups && e.isListItem(c) {
-			grouped[e.referencedName(c)] = true
-		}
+// findGroupedJSON records the JSON columns by which rows may be grouped. It is a pass of its own, because all
+// references to such a column must change, or they would no longer match GROUP BY.
+func findGroupedJSON(t *translator, c *syntax.ColumnRef) syntax.Node {
+	if t.isListItem() && t.groupsRows() && t.columnTypes()[columnKey(c)] == value.JSON {
+		t.groupedJSON[columnKey(c)] = true
 	}
-
-	isSelectItem := e.selectItems()
-	for _, c := range all {
-		switch {
-		case !grouped[e.referencedName(c)]:
-			if e.isJSONBOperand(c) {
-				e.wrap(c, "", "::json")
-			}
-		case isSelectItem[c]:
-			e.wrap(c, "pg_jsonb(", ") AS "+e.Tokens[c.end-1].Text)
-		default:
-			e.wrap(c, "pg_jsonb(", ")")
-		}
-	}
-	return e.result(), nil
+	return c
 }
 
-// groupsRows reports whether a query looks for equal rows.
-func (o *outline) groupsRows() bool {
-	for i := range o.Tokens {
-		isSetOperator := o.isOneOf(i, "intersect", "except") || (o.Is(i, "union") && !o.Is(i+1, "all"))
-		if isSetOperator || o.Is(i, "group", "by") || o.Is(i, "partition", "by") ||
-			(o.Is(i, "distinct") && !o.Is(i+1, "from")) {
-			return !o.isOneOf(0, "create", "alter") ||
-				slices.ContainsFunc(o.Tokens, func(t syntax.Token) bool { return t.Is("select") })
+// jsonColumn marks a JSON column.
+func jsonColumn(t *translator, c *syntax.ColumnRef) syntax.Node {
+	switch {
+	case t.groupedJSON[columnKey(c)]:
+		t.KeepColumnName(c)
+		return syntax.NewCall("pg_jsonb", c)
+	case t.mayBeJSONBOperand() && t.columnTypes()[columnKey(c)] == value.JSON:
+		return castTo(c, syntax.NewType("json"))
+	}
+	return c
+}
+
+// groupsRows reports whether a statement looks for equal rows.
+func groupsRows(tree syntax.Stmt) (groups bool) {
+	syntax.Inspect(tree, func(n syntax.Node) bool {
+		if groups {
+			return false
+		}
+		switch n := n.(type) {
+		case *syntax.Select:
+			groups = n.Distinct || n.GroupByAll || len(n.GroupBy) > 0
+		case *syntax.SetOp:
+			groups = n.Op != "UNION" || !n.All
+		case *syntax.Window:
+			groups = len(n.PartitionBy) > 0
+		case *syntax.Call:
+			groups = n.Distinct
+		}
+		return true
+	})
+	return groups
+}
+
+// isListItem reports whether the current expression is a whole item of a list such as SELECT, GROUP BY or DISTINCT.
+func (t *translator) isListItem() bool {
+	switch parent := t.Parent().(type) {
+	case *syntax.Select, *syntax.SelectItem, *syntax.OrderItem, *syntax.Window, *syntax.GroupingSet, *syntax.Row:
+		return true
+	case *syntax.Call:
+		return parent.Distinct
+	}
+	return false
+}
+
+// mayBeJSONBOperand reports whether the type of the current column decides if its operator is one of jsonb. It saves
+// the lookup of the columns for conditions such as id = $1.
+func (t *translator) mayBeJSONBOperand() bool {
+	switch parent := t.Parent().(type) {
+	case *syntax.In:
+		return parent.Query != nil || !t.IsAt(parent.X) || slices.ContainsFunc(parent.List, mayHideJSON)
+	case *syntax.Binary:
+		if isComparison(parent.Op) || parent.Op == "||" {
+			return mayHideJSON(parent.Left) && mayHideJSON(parent.Right)
+		}
+		deletesKey := parent.Op == "-" && t.IsAt(parent.Left) && mayBeKey(parent.Right)
+		return containerOperators[parent.Op] || deletesKey
+	}
+	return false
+}
+
+// mayHideJSON reports whether an expression may be JSON although isJSON cannot tell.
+func mayHideJSON(x syntax.Expr) bool {
+	switch x := syntax.Unparen(x).(type) {
+	case *syntax.Literal:
+		return isDocument(x.Value)
+	case *syntax.Param, *syntax.Cast, *syntax.Interval, *syntax.Unary:
+		return false
+	case *syntax.Binary:
+		return x.Op == "||"
+	}
+	return true
+}
+
+// mayBeKey reports whether the right operand of - is a string or an array.
+func mayBeKey(x syntax.Expr) bool {
+	c, isCast := x.(*syntax.Cast)
+	return isString(x) || rewrite.Is[*syntax.Array](x) || (isCast && inputOID(c.Type) == value.Text)
+}
+
+// findJSON reports whether a statement has an expression that returns JSON, or rows of it.
+func (t *translator) findJSON() bool {
+	for x := range syntax.All[syntax.Expr](t.tree) {
+		if name := rewrite.FunctionName(x); t.isJSON(x) || strings.HasPrefix(name, "pg_jsonb_") {
+			return true
 		}
 	}
 	return false
 }
 
-// columnReferences returns the terms that are plain or qualified names in an expression.
-func (o *outline) columnReferences() (all []span) {
-	isTable := map[int]bool{}
-	for _, t := range o.Tables() {
-		isTable[t.Start] = true
+// derivedJSON marks the JSON in a comparison with a column of a subquery or a function, for jsonbComparison.
+func derivedJSON(t *translator, b *syntax.Binary) syntax.Node {
+	hasColumn := rewrite.Is[*syntax.ColumnRef](b.Left) || rewrite.Is[*syntax.ColumnRef](b.Right)
+	if !isComparison(b.Op) || !hasColumn || t.isJSON(b.Left) || t.isJSON(b.Right) || !t.computesJSON() {
+		return b
 	}
-	for i := range o.Tokens {
-		c := o.termFrom(i)
-		isAlias := o.Is(i-1, "as") || o.termUpTo(i).len() > 0
-		if o.isColumn(c) && !isAlias && !o.isTarget[i] && !o.isInColumnList(i) && !isTable[i] &&
-			!o.isOneOf(i-1, "table", "view") {
-			all = append(all, c)
+	return t.withQueryTypes([]syntax.Expr{b.Left, b.Right}, func(types []uint32) syntax.Node {
+		if slices.Contains(types, value.JSON) {
+			b.Left = castTo(b.Left, syntax.NewType("json"))
 		}
+		return b
+	})
+}
+
+// jsonbOrder sorts JSON by value, and not by its text.
+func jsonbOrder(t *translator, key *syntax.OrderItem) syntax.Node {
+	if call, ok := t.Parent().(*syntax.Call); key.X == nil || (ok && slices.Contains(call.WithinGroup, key)) {
+		return key
 	}
-	return all
-}
-
-func (o *outline) isColumn(s span) bool {
-	return s.len()%2 == 1 && o.termFrom(s.start) == s && o.isName(s.end-1) && (s.len() == 1 || o.IsSymbol(s.end-2, "."))
-}
-
-// isInColumnList reports whether token i is in a list such as USING (a, b) or INTO t (a, b).
-func (o *outline) isInColumnList(i int) bool {
-	open := o.parent[i]
-	table := o.termUpTo(open)
-	return open >= 0 && !o.isQuery(open+1) && (o.isOneOf(open-1, "using", "insert", "conflict") ||
-		(table.len() > 0 &&
-			(o.isOneOf(table.start-1, "into", "as", "with", "view") || o.termUpTo(table.start).len() > 0)))
-}
-
-func (o *outline) referencedName(column span) string {
-	return strings.ToLower(o.Tokens[column.end-1].Name())
-}
-
-// isJSONBOperand reports whether a column is beside an operator of jsonb, and the other operand may be JSON.
-func (o *outline) isJSONBOperand(c span) bool {
-	operators := []string{"=", "<>", "!=", "<", "<=", ">", ">=", "||"}
-	mayBeJSON := func(i int) bool { return o.isName(i) || o.isOneOf(i, "(", ")") || o.isDocumentOperand(i) }
-	isAssigned := o.IsSymbol(c.start-1, "=") && o.isTarget[o.chainUpTo(c.start-1).start]
-	return (o.isOneOf(c.end, operators...) && mayBeJSON(c.end+1)) ||
-		(o.isOneOf(c.start-1, operators...) && mayBeJSON(c.start-2) && !isAssigned) ||
-		o.isOneOf(c.end, "@>", "<@") || o.isOneOf(c.start-1, "@>", "<@") || o.Is(c.start-2, "distinct", "from") ||
-		(o.Is(c.end, "in") && o.isQuery(c.end+2))
-}
-
-func (o *outline) isListItem(c span) bool {
-	isArgument := o.isCall(o.parent[c.start]-1) && !o.isOneOf(o.parent[c.start]-1, "over", "rollup", "cube")
-	return o.Is(c.start-1, "distinct") ||
-		(!isArgument && o.isOneOf(c.start-1, "select", "by", ",") &&
-			(!o.isKind(c.end, syntax.Symbol) || o.isOneOf(c.end, ",", ")")))
-}
-
-// selectItems returns the items of all select lists, with their aliases.
-func (o *outline) selectItems() map[span]bool {
-	all := map[span]bool{}
-	for i := range o.Tokens {
-		if o.isOneOf(i, "select", "returning") {
-			for _, item := range o.selectList(i) {
-				all[item] = true
-			}
+	sorted := selectedBy(&key.X, resultItems(t.Parent()))
+	column, isColumn := (*sorted).(*syntax.ColumnRef)
+	if !t.computesJSON() && (!isColumn || t.inputTypes()[columnKey(column)] != value.JSON) {
+		return key
+	}
+	return t.withQueryTypes([]syntax.Expr{*sorted}, func(types []uint32) syntax.Node {
+		if types[0] != value.JSON {
+			return key
 		}
-	}
-	return all
+		if query, ok := t.Parent().(*syntax.Query); ok && rewrite.Is[*syntax.SetOp](query.Body) {
+			return t.Fail(unsupported("a set operation cannot be ordered by jsonb").WithHint("move it into a subquery"))
+		}
+		key.X = jsonbSortKey(syntax.Clone(*sorted))
+		return key
+	})
 }

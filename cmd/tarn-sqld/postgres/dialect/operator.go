@@ -1,132 +1,85 @@
 package dialect
 
 import (
+	"cmp"
 	"strings"
 	"unicode/utf8"
 
-	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// likeOperators maps the spellings of LIKE to the regular expression operator with the same negation and case.
-var likeOperators = map[string]string{"like": "~", "ilike": "~*", "~~": "~", "~~*": "~*", "!~~": "!~", "!~~*": "!~*"}
-
 // likeKeywords maps the operators for LIKE to the keywords, which alone accept ESCAPE.
-var likeKeywords = map[string]string{"~~": " LIKE ", "~~*": " ILIKE ", "!~~": " NOT LIKE ", "!~~*": " NOT ILIKE "}
+var likeKeywords = map[string]string{"~~": "LIKE", "~~*": "ILIKE", "!~~": "NOT LIKE", "!~~*": "NOT ILIKE"}
 
-func (o *outline) isRegexOperator(i int) bool { return o.isOneOf(i, "~", "~*", "!~", "!~*") }
-
-// leftOperand returns the chain before the operator at token i and its NOT, and the first token of the operator.
-func (o *outline) leftOperand(i int) (left span, operator int) {
-	if o.isKind(i, syntax.Word) && o.Is(i-1, "not") {
-		i--
-	}
-	return o.chainUpTo(i), i
-}
+// likeRegexes maps each kind of LIKE to the regular expression operator with the same negation and case.
+var likeRegexes = map[string]string{"LIKE": "~", "ILIKE": "~*", "NOT LIKE": "!~", "NOT ILIKE": "!~*"}
 
 // quantifiedPatterns translates LIKE ANY(…) and ~ ANY(…), and likewise ALL.
-func quantifiedPatterns(e *editor, i int) {
-	like, isLike := likeOperators[e.keyword(i)]
-	if (!isLike && !e.isRegexOperator(i)) || !e.isQuantifier(i+1) || e.isOneOf(i+3, "pg_likes", "pg_regexes") {
-		return
+func quantifiedPatterns(t *translator, q *syntax.Quantified) syntax.Node {
+	regex, isLike := likeRegexes[cmp.Or(likeKeywords[q.Op], q.Op)]
+	if q.Array == nil || (!isLike && !regexOperators[q.Op]) || rewrite.FunctionName(q.Array) == "pg_likes" {
+		return q
 	}
-	patterns := e.inside(i + 2)
-	if text, isText := e.text(patterns); isText {
-		e.replace(patterns.start, patterns.end, e.arrayLiteral(text, syntax.QuoteText))
+	if text, isText := syntax.StringValue(q.Array); isText {
+		q.Array = t.arrayLiteral(text, value.Text)
 	}
 	if !isLike {
-		e.wrap(patterns, "pg_regexes(", ")")
-		return
+		q.Array = wrapOnce("pg_regexes", q.Array)
+		return q
 	}
-
-	_, operator := e.leftOperand(i)
-	if operator < i {
-		like = "!" + like
-	}
-	e.replace(operator, i+1, like)
-	e.wrap(patterns, "pg_likes(", ")")
+	q.Op = regex
+	q.Array = syntax.NewCall("pg_likes", q.Array)
+	return q
 }
 
-// matchOperators translates LIKE, SIMILAR TO and the regular expression operators.
-func matchOperators(e *editor, i int) {
-	_, isLike := likeOperators[e.keyword(i)]
-	if (!isLike && !e.isRegexOperator(i) && !e.Is(i, "similar", "to")) || e.isQuantifier(i+1) {
-		return
+// likeOperator rewrites a ~~ b as a LIKE b, for likeEscape.
+func likeOperator(_ *translator, b *syntax.Binary) syntax.Node {
+	keyword, not := strings.CutPrefix(likeKeywords[b.Op], "NOT ")
+	if keyword == "" {
+		return b
 	}
-	left, operator := e.leftOperand(i)
-	switch {
-	case left.len() == 0: // a bitwise NOT, or CREATE TABLE t (LIKE u)
-	case e.Is(i+1, "pg_similar"): // already translated
-	case !isLike && e.isInCheck(i):
-		e.err = unsupported("regular expressions are not supported in a check").WithHint("use LIKE")
-	case e.Is(i, "similar"):
-		e.similarTo(operator, i+2)
-	case e.isKind(i, syntax.Word):
-		e.escapeLike(e.chainFrom(i + 1))
-	case isLike:
-		e.group(left, e.termFrom(i+1))
-		e.set(i, likeKeywords[e.spelling(i)])
-		e.escapeLike(e.termFrom(i + 1))
-	default:
-		e.group(left, e.termFrom(i+1))
-		e.translateRegex(e.termFrom(i + 1))
-	}
+	return &syntax.Like{X: b.Left, Not: not, Op: keyword, Pattern: b.Right}
 }
 
-func (o *outline) isInCheck(i int) bool {
-	for o.isOneOf(0, "create", "alter") && o.parent[i] >= 0 {
-		i = o.parent[i]
-		if o.Is(i-1, "check") {
-			return true
+// selectsColumns reports whether the left operand of a pattern is a star, as in SELECT * LIKE 'a%'. Only DuckDB has
+// that syntax, and it needs the pattern as a constant.
+func selectsColumns(x syntax.Expr) bool { return rewrite.Is[*syntax.Star](x) }
+
+// likeEscape makes the backslash the escape character. DuckDB has none by default.
+func likeEscape(_ *translator, l *syntax.Like) syntax.Node {
+	if dependsOnDefaultEscape(l) && !selectsColumns(l.X) {
+		l.Escape = syntax.NewString(`\`)
+	}
+	return l
+}
+
+// dependsOnDefaultEscape reports whether a LIKE has no ESCAPE, and its pattern may have a backslash.
+func dependsOnDefaultEscape(l *syntax.Like) bool {
+	text, isText := syntax.StringValue(l.Pattern)
+	return (l.Op == "LIKE" || l.Op == "ILIKE") && l.Escape == nil && (!isText || strings.Contains(text, `\`))
+}
+
+// similarTo rewrites a SIMILAR TO b as a ~ pg_similar(b).
+func similarTo(t *translator, l *syntax.Like) syntax.Node {
+	if l.Op != "SIMILAR TO" || selectsColumns(l.X) {
+		return l
+	}
+	if escape, isConstant := syntax.StringValue(l.Escape); l.Escape != nil && escape != `\` {
+		text, isText := syntax.StringValue(l.Pattern)
+		if !isConstant || !isText || utf8.RuneCountInString(escape) > 1 {
+			return t.Fail(unsupported("SIMILAR TO … ESCAPE needs a constant pattern and one constant character").
+				WithHint("escape with backslashes"))
 		}
-	}
-	return false
-}
-
-// group keeps PostgreSQL's precedence for an operator that has the precedence of || there, and a lower one in DuckDB.
-func (e *editor) group(left, right span) {
-	if whole := (span{left.start, right.end}); !e.IsSymbol(whole.start-1, "(") || !e.IsSymbol(whole.end, ")") {
-		e.wrap(whole, "(", ")")
-	}
-}
-
-// escapeLike makes the backslash the escape character of a pattern that may have one.
-func (e *editor) escapeLike(pattern span) {
-	text, isText := e.text(pattern)
-	if !e.Is(pattern.end, "escape") && (!isText || strings.Contains(text, `\`)) {
-		e.wrap(pattern, "", ` ESCAPE '\'`)
-	}
-}
-
-func (e *editor) translateRegex(pattern span) {
-	text, isText := e.text(pattern)
-	isPortable := isText && !strings.ContainsAny(text, `\.`) && !strings.Contains(text, "(?") &&
-		!strings.Contains(text, "[:") && !strings.Contains(text, "[=")
-	if !isPortable && !e.Is(pattern.start, "pg_regex") {
-		e.wrap(pattern, "pg_regex(", ")")
-	}
-}
-
-// similarTo translates [NOT] SIMILAR TO, which is the tokens from operator to start.
-func (e *editor) similarTo(operator, start int) {
-	pattern := e.chainFrom(start)
-	e.replace(operator, start, map[bool]string{false: "~", true: "!~"}[e.Is(operator, "not")])
-	e.wrap(pattern, "pg_similar(", ")")
-	if !e.Is(pattern.end, "escape") {
-		return
+		l.Pattern = syntax.NewString(withBackslashes(text, escape))
 	}
 
-	clause := e.termFrom(pattern.end + 1)
-	escape, isConstant := e.text(clause)
-	text, isText := e.text(pattern)
-	switch {
-	case !isConstant || utf8.RuneCountInString(escape) > 1 || (!isText && escape != `\`):
-		e.err = unsupported("SIMILAR TO … ESCAPE needs a constant pattern and one constant character").
-			WithHint("escape with backslashes")
-	case escape != `\`:
-		e.replace(pattern.start, pattern.end, syntax.QuoteText(withBackslashes(text, escape)))
+	operator := "~"
+	if l.Not {
+		operator = "!~"
 	}
-	e.replace(pattern.end, clause.end, "")
+	return syntax.NewBinary(l.X, operator, syntax.NewCall("pg_similar", l.Pattern))
 }
 
 // withBackslashes changes the escape character of a pattern to the backslash.
@@ -137,25 +90,34 @@ func withBackslashes(pattern, escape string) string {
 	return strings.NewReplacer(escape+escape, `\`+escape, escape+`\`, `\\`, escape, `\`, `\`, `\\`).Replace(pattern)
 }
 
-// nullArrays makes ANY and ALL over a null array null. DuckDB takes it for an empty array.
-func nullArrays(e *editor, i int, parameters wire.Parameters) {
-	if !e.isQuantifier(i) || !e.isOneOf(i-1, "=", "<>", "!=", "<", "<=", ">", ">=") {
-		return
+// regexOperator translates the pattern of ~ and its variants.
+func regexOperator(t *translator, b *syntax.Binary) syntax.Node {
+	if !regexOperators[b.Op] || selectsColumns(b.Left) {
+		return b
 	}
-	list := e.inside(i + 1)
-	if p := e.parameter(list, parameters); p != nil && p.IsValid(0) {
-		return // the session turns ANY($1) into an IN list
+	if rewrite.Within[*syntax.Check](t) {
+		return t.Fail(unsupported("regular expressions are not supported in a check").WithHint("use LIKE"))
 	}
-	isDone := e.Is(list.start, "coalesce") && e.Is(list.end-3, "null") && e.IsSymbol(list.end-2, "]")
-	if !isDone && !e.isOneOf(list.start, "array", "[") {
-		e.wrap(list, "coalesce(", ", [NULL])")
+	if !isPortableRegex(b.Right) && rewrite.FunctionName(b.Right) != "pg_similar" {
+		b.Right = wrapOnce("pg_regex", b.Right)
 	}
+	return b
 }
 
-// lockingClauses rejects FOR UPDATE and FOR SHARE.
-func lockingClauses(e *editor, i int) {
-	if e.Is(i, "for") && (e.isOneOf(i+1, "update", "share") || e.Is(i+1, "no", "key") || e.Is(i+1, "key", "share")) {
-		e.err = unsupported("FOR UPDATE and FOR SHARE are not supported, because rows cannot be locked").
-			WithHint("omit the clause: concurrent changes of a row fail with SQLSTATE 40001; retry them")
+// isPortableRegex reports whether a pattern is a constant that has the same meaning in DuckDB.
+func isPortableRegex(pattern syntax.Expr) bool {
+	text, isText := syntax.StringValue(pattern)
+	return isText && !strings.ContainsAny(text, `\.`) && !strings.Contains(text, "(?") &&
+		!strings.Contains(text, "[:") && !strings.Contains(text, "[=")
+}
+
+// operatorMacros has the operators that differ only for extreme operands.
+var operatorMacros = map[string]string{"<<": "pg_shift_left", ">>": "pg_shift_right", "^": "pg_power"}
+
+// macroOperator applies operatorMacros.
+func macroOperator(_ *translator, b *syntax.Binary) syntax.Node {
+	if macro := operatorMacros[b.Op]; macro != "" {
+		return syntax.NewCall(macro, b.Left, b.Right)
 	}
+	return b
 }

@@ -2,148 +2,247 @@ package dialect
 
 import (
 	"cmp"
-	"maps"
 	"slices"
-	"strconv"
-	"sync"
+	"strings"
 
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// typeOperands translates the constructs whose meaning depends on the type of an operand: length of bytea; greatest and
-// least of intervals, which DuckDB compares by months first; and the difference of timestamps with time zone, which
-// counts calendar days there.
-func typeOperands(st syntax.Statement, s Session) (syntax.Statement, error) {
-	e := newEditor(st)
-	var constructs []int
-	var open []span
-	for i := range st.Tokens {
-		if operands := e.typedOperands(i, s); operands != nil {
-			constructs = append(constructs, i)
-			open = append(open, operands...)
+// The port has no binder. A rule that needs types is deferred to the end of its pass, where one probe answers all such
+// rules. The probe is the statement with a parameter for each question, whose type Session.Infer finds:
+//
+//	SELECT length(f(a))               FROM t WHERE b = '\x00'
+//	SELECT length(coalesce(f(a), $1)) FROM t WHERE b = $2
+
+// deferredRules has the rules of a pass that wait for types. An unknown type has the OID 0.
+type deferredRules struct {
+	rules     map[syntax.Node][]func() syntax.Node
+	questions map[syntax.Node]*value.Parameter // where the probe puts the type of each expression
+	byText    map[string]*value.Parameter      // a select item and its copy in GROUP BY must get the same translation
+}
+
+// withTypes defers the rest of a rule until the types of some operands are known. The rule returns its result, and no
+// other rule of the pass may replace the node or its operands, except by being deferred too. So finish must read the
+// operands from the node again.
+func (t *translator) withTypes(operands []syntax.Expr, finish func(types []uint32) syntax.Node) syntax.Node {
+	answers := make([]*value.Parameter, len(operands))
+	t.deferRule(func() syntax.Node {
+		var types []uint32
+		for _, answer := range answers {
+			types = append(types, answer.OID)
+		}
+		return finish(types)
+	})
+
+	for i, x := range operands {
+		if oid, ok := t.evidentType(x); ok {
+			answers[i] = &value.Parameter{OID: oid}
+			continue
+		}
+		text := syntax.Canonical(x)
+		answers[i] = cmp.Or(t.deferred.byText[text], new(value.Parameter))
+		t.deferred.byText[text] = answers[i]
+		t.deferred.questions[x] = answers[i]
+	}
+	return t.Node()
+}
+
+// withQueryTypes is withTypes for the rules of common operators. It skips checks, defaults and policies, which only
+// the node's engine computes. It also skips queries of the system catalogs, whose cost a probe would double.
+func (t *translator) withQueryTypes(operands []syntax.Expr, finish func(types []uint32) syntax.Node) syntax.Node {
+	if !t.isUserQuery() {
+		return t.Node()
+	}
+	return t.withTypes(operands, finish)
+}
+
+// withOperandTypes is withTypes for the first rule of an operator that DuckDB may be unable to bind. If the types are
+// evident, it finishes at once, so that the operator does not spoil the probe for the other rules.
+func (t *translator) withOperandTypes(b *syntax.Binary, finish func(types []uint32) syntax.Node) syntax.Node {
+	left, hasLeft := t.evidentType(b.Left)
+	right, hasRight := t.evidentType(b.Right)
+	if hasLeft && hasRight {
+		return finish([]uint32{left, right})
+	}
+	return t.withTypes([]syntax.Expr{b.Left, b.Right}, finish)
+}
+
+// isUserQuery reports whether a statement is or has a query or a write, and does not read only system catalogs.
+func isUserQuery(tree syntax.Stmt) bool {
+	if isDefinition(tree) {
+		return false
+	}
+	readsCatalog := false
+	ctes := syntax.CTEs(tree)
+	for table := range syntax.All[*syntax.TableRef](tree) {
+		isSystem := strings.HasPrefix(table.Name(), "pg_") || table.Schema() == "information_schema"
+		if !isSystem && ctes[table] == nil {
+			return true
+		}
+		readsCatalog = readsCatalog || isSystem
+	}
+	return !readsCatalog
+}
+
+// isDefinition reports whether a statement is DDL without a query.
+func isDefinition(tree syntax.Stmt) bool {
+	u, ok := tree.(*syntax.Utility)
+	return ok && u.Body() == nil
+}
+
+// withContextType is like withTypes, for the type that the current string gets from its context.
+func (t *translator) withContextType(literal *syntax.Literal, finish func(value.Parameter) syntax.Node) syntax.Node {
+	var answer value.Parameter
+	t.deferRule(func() syntax.Node { return finish(answer) })
+	t.deferred.questions[literal] = &answer
+	return literal
+}
+
+func (t *translator) deferRule(finish func() syntax.Node) {
+	if t.deferred.rules == nil {
+		t.deferred = deferredRules{
+			rules:     map[syntax.Node][]func() syntax.Node{},
+			questions: map[syntax.Node]*value.Parameter{},
+			byText:    map[string]*value.Parameter{},
 		}
 	}
-	types, err := e.typesOf(open, s)
+	t.deferred.rules[t.Node()] = append(t.deferred.rules[t.Node()], finish)
+}
+
+// runDeferred finishes the deferred rules, from the leaves up. The first rule that replaces a node is its last.
+func (t *translator) runDeferred() error {
+	deferred := t.deferred
+	t.deferred = deferredRules{}
+	if len(deferred.rules) == 0 {
+		return nil
+	}
+	if err := t.answer(deferred.questions); err != nil {
+		return err
+	}
+
+	t.tree = rewrite.Apply(t, t.tree, func(_ *translator, n syntax.Node) syntax.Node {
+		rules := deferred.rules[n]
+		delete(deferred.rules, n)
+		for _, finish := range rules {
+			if replacement := finish(); replacement != n {
+				return replacement
+			}
+		}
+		return n
+	})
+	if err := t.Err(); err != nil {
+		return err
+	}
+	if len(deferred.rules) > 0 || len(deferred.questions) > 0 {
+		return fault.Errorf(fault.Internal, "a translation rule has replaced an expression that waits for its type")
+	}
+	return nil
+}
+
+// answer finds the types of expressions with one probe, and removes the questions that it has asked.
+func (t *translator) answer(questions map[syntax.Node]*value.Parameter) error {
+	if len(questions) == 0 {
+		return nil
+	}
+	b := &probeBuilder{open: questions, answers: map[int]*value.Parameter{}, parameters: CountParameters(t.tree)}
+	b.arrayOperands = t.arrayOperands
+	types, err := t.session.Infer(defaultsAsQuery(groupByColumns(syntax.CloneWith(t.tree, b.replace))))
 	if err != nil {
-		return st, err
+		return err
 	}
-
-	typeOf := func(operand span) uint32 { return types[e.source(operand)] }
-	for _, i := range constructs {
-		switch operands := e.typedOperands(i, s); {
-		case e.Is(i, "length") && typeOf(operands[0]) == value.Bytea:
-			e.set(i, "octet_length")
-		case extremes[e.keyword(i)] != "" &&
-			slices.ContainsFunc(operands, func(s span) bool { return typeOf(s) == value.Interval }):
-			e.set(i, extremes[e.keyword(i)])
-			e.wrap(e.inside(i+1), "[", "]::interval[]")
-		case e.IsSymbol(i, "-") && isElapsedTime(typeOf(operands[0]), typeOf(operands[1])):
-			e.wrap(span{operands[0].start, operands[1].end}, "pg_elapsed(", ")")
-			e.set(i, ",")
+	for i, found := range types {
+		if answer := b.answers[i+1]; answer != nil && answer.OID == 0 {
+			*answer = found
 		}
 	}
-	return e.result(), nil
+	return nil
 }
 
-var extremes = map[string]string{"greatest": "list_max", "least": "list_min"}
+// probeBuilder turns a copy of a statement into a probe.
+type probeBuilder struct {
+	open       map[syntax.Node]*value.Parameter // the questions that have no parameter yet
+	answers    map[int]*value.Parameter         // by parameter number
+	parameters int                              // the highest number so far
 
-// typedOperands returns the operands whose types decide the meaning of token i, or nil.
-func (o *outline) typedOperands(i int, s Session) []span {
-	if o.isOneOf(i, "length", "greatest", "least") && o.isCall(i) && o.inside(i+1).len() > 0 {
-		return o.split(o.inside(i+1), ",")
-	}
-	if !o.IsSymbol(i, "-") || s.IsUTC {
-		return nil
-	}
-	left := o.chainUpTo(i)
-	right := o.termFrom(i + 1)
-	if o.isAtTimeZone(right.end) {
-		right.end = o.termFrom(right.end + 3).end
-	}
-	if left.len() == 0 || right.len() == 0 || o.isKind(right.start, syntax.Number) || o.Is(right.start, "interval") {
-		return nil
-	}
-	return []span{left, right}
+	arrayOperands map[*syntax.Binary]*syntax.Expr // see translator
 }
 
-func isElapsedTime(left, right uint32) bool {
-	instants := []uint32{value.Date, value.Timestamp, value.TimestampTZ}
-	return (left == value.TimestampTZ || right == value.TimestampTZ) && slices.Contains(instants, left) &&
-		slices.Contains(instants, right)
-}
-
-// typesOf returns the types of expressions by their text, so that a select item and its copy in GROUP BY get the same
-// translation. Types that are not evident are inferred from coalesce(expression, $n).
-func (o *outline) typesOf(expressions []span, s Session) (map[string]uint32, error) {
-	types := map[string]uint32{}
-	columns := sync.OnceValue(func() map[string]uint32 { return o.columnTypes(s) })
-	probe := newEditor(o.Statement)
-	first := o.Parameters()
-	var open []span
-	for _, e := range expressions {
-		if p := o.parameter(e, s.Parameters); p != nil {
-			types[o.source(e)] = value.TypeOf(p.DataType()).OID
-			continue
+// replace returns the probe's form of a node, or nil if that is a plain copy.
+func (b *probeBuilder) replace(n syntax.Node) syntax.Node {
+	if answer := b.open[n]; answer != nil {
+		delete(b.open, n)
+		b.parameters++
+		b.answers[b.parameters] = answer
+		parameter := &syntax.Param{Index: b.parameters}
+		if rewrite.Is[*syntax.Literal](n) {
+			return parameter
 		}
-		if oid, ok := o.evidentType(o.bare(e), columns); ok {
-			types[o.source(e)] = oid
-			continue
-		}
-		open = append(open, e)
-		probe.wrap(e, "coalesce(", ", $"+strconv.Itoa(first+len(open))+")")
-	}
-	if len(open) == 0 {
-		return types, nil
+		return syntax.NewCall("coalesce", b.copyOf(n.(syntax.Expr)), parameter)
 	}
 
-	oids, err := s.Infer(probe.result())
-	for n, oid := range oids[min(first, len(oids)):] {
-		types[o.source(open[n])] = cmp.Or(types[o.source(open[n])], oid)
+	// DuckDB infers nothing from these operators, whose operands have the same type.
+	x, ok := n.(*syntax.Binary)
+	if ok && containerOperators[x.Op] && (b.isOpenContainer(x.Left) || b.isOpenContainer(x.Right)) {
+		return syntax.NewCall("coalesce", b.copyOf(x.Left), b.copyOf(x.Right))
 	}
-	return types, err
+
+	// DuckDB cannot bind array || element. This CASE has both operands, and the type of the array.
+	if list := b.arrayOperands[x]; list != nil {
+		other := x.Left
+		if list == &x.Left {
+			other = x.Right
+		}
+		test := &syntax.Is{X: b.copyOf(other), Value: "NULL"}
+		return &syntax.Case{Whens: []*syntax.When{{Condition: test, Result: b.copyOf(*list)}}}
+	}
+	return nil
 }
 
-// evidentType returns the type of a column, a constant or a cast. It is 0 if no translation depends on it.
-func (o *outline) evidentType(s span, columns func() map[string]uint32) (oid uint32, ok bool) {
-	switch {
-	case s.len() == 0 || o.termFrom(s.start) != s:
-		return 0, s.len() == 0
-	case o.isColumn(s) && !o.Is(s.start, "null"):
-		oid = columns()[o.referencedName(s)]
-		return oid, oid != 0
-	case o.isKind(s.start, syntax.Hex) && s.len() == 1:
-		return value.Bytea, true
-	case o.Is(s.start, "now") && s.len() == 3:
-		return value.TimestampTZ, true
-	case o.IsSymbol(s.end-2, "::"):
-		return namedTypes[o.internalTypeName(s.end-1)], true
-	case s.len() == 2 && o.isKind(s.end-1, syntax.Text):
-		return namedTypes[o.internalTypeName(s.start)], true
-	}
-	return 0, s.len() == 1
+func (b *probeBuilder) copyOf(x syntax.Expr) syntax.Expr { return syntax.CloneWith(x, b.replace) }
+
+// isOpenContainer reports whether x is a string of unknown type with an array or a JSON document.
+func (b *probeBuilder) isOpenContainer(x syntax.Expr) bool {
+	text, _ := syntax.StringValue(x)
+	return b.open[syntax.Unparen(x)] != nil && (isArray(text) || isDocument(text))
 }
 
-// columnTypes returns the types of the table columns whose names are not column aliases, too.
-func (o *outline) columnTypes(s Session) map[string]uint32 {
-	types := maps.Clone(s.Columns())
-	endsTable := map[int]bool{}
-	for _, t := range o.Tables() {
-		endsTable[t.End] = true
-	}
-	for i := range o.Tokens {
-		isAlias := (o.Is(i-1, "as") && !endsTable[i-1]) ||
-			(o.termUpTo(i).len() > 0 && o.termFrom(i).len() > 0 && !endsTable[i])
-		if !o.isName(i) || !isAlias {
-			continue
-		}
-		name := o.referencedName(span{i, i + 1})
-		aliased := o.termUpTo(i - 1)
-		if !o.isColumn(aliased) || o.referencedName(aliased) != name || o.chainUpTo(i-1) != aliased {
-			delete(types, name)
+// groupByColumns adds the columns in each grouping key of a probe as keys. The copies of a key have different
+// parameters, and so no longer match it.
+func groupByColumns(probe syntax.Stmt) syntax.Stmt {
+	for _, query := range slices.Collect(syntax.All[*syntax.Select](probe)) {
+		for _, key := range query.GroupBy {
+			key = *selectedBy(&key, query.Items)
+			if !syntax.Has[*syntax.Param](key) || syntax.Has[*syntax.Query](key) {
+				continue
+			}
+			for column := range syntax.All[*syntax.ColumnRef](key) {
+				query.GroupBy = append(query.GroupBy, syntax.Clone(column))
+			}
 		}
 	}
-	return types
+	return probe
 }
 
-func (o *outline) source(s span) string { return o.Until(s.end).From(s.start).String() }
+// defaultsAsQuery returns SELECT c = x FROM t for ALTER TABLE t ALTER COLUMN c SET DEFAULT x, and other statements
+// unchanged.
+func defaultsAsQuery(tree syntax.Stmt) syntax.Stmt {
+	if u, ok := tree.(*syntax.Utility); !ok || u.Verb != "ALTER" {
+		return tree
+	}
+	query := &syntax.Select{}
+	for column := range syntax.All[*syntax.ColumnDef](tree) {
+		if column.Type() == nil && column.Default() != nil {
+			comparison := syntax.NewBinary(syntax.NewColumn(column.Name.Name), "=", column.Default().X)
+			query.Items = append(query.Items, syntax.NewItem(comparison, ""))
+		}
+	}
+	tables := syntax.Tables(tree)
+	if len(query.Items) == 0 || len(tables) == 0 {
+		return tree
+	}
+	query.From = []syntax.FromItem{syntax.NewTable(syntax.Names(tables[0].Path)...)}
+	return syntax.NewQuery(query)
+}

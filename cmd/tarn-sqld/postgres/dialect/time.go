@@ -1,110 +1,247 @@
 package dialect
 
 import (
-	"math"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
-	"time"
 
-	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/convert"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
+	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// timeZones checks the zone in AT TIME ZONE and timezone(…), unless it is a constant that has the same meaning in
-// DuckDB.
-func timeZones(e *editor, i int) {
-	var zone span
-	switch {
-	case e.isAtTimeZone(i):
-		zone = e.termFrom(i + 3)
-	case e.Is(i, "timezone") && e.isCall(i) && len(e.split(e.inside(i+1), ",")) == 2:
-		zone = e.split(e.inside(i+1), ",")[0]
-	default:
-		return
+// atTimeZone translates the zone in x AT TIME ZONE zone.
+func atTimeZone(_ *translator, b *syntax.Binary) syntax.Node {
+	if b.Op == "AT TIME ZONE" {
+		b.Right = checkedZone(b.Right)
 	}
-	text, _ := e.text(zone)
-	if !strings.Contains(text, "/") && !strings.EqualFold(text, "UTC") && !e.Is(zone.start, "pg_time_zone") {
-		e.wrap(zone, "pg_time_zone(", ")")
-	}
+	return b
 }
 
-// truncations translates date_trunc to hours, for which DuckDB takes the second of two repeated hours.
-func truncations(e *editor, i int, s Session) {
-	if s.IsUTC || !e.Is(i, "date_trunc") || !e.isCall(i) {
-		return
+// timezone translates the zone in timezone(zone, x).
+func timezone(_ *translator, c *syntax.Call) syntax.Node {
+	if len(c.Args) == 2 {
+		c.Args[0] = checkedZone(c.Args[0])
 	}
-	unit := e.split(e.inside(i+1), ",")[0]
-	if text, isText := e.text(unit); !isText || strings.HasPrefix(strings.ToLower(text), "h") {
-		e.set(i, "pg_date_trunc")
-	}
+	return c
 }
 
-// roundFraction rounds a constant that is cast to a type with microseconds. DuckDB truncates.
-func (e *editor) roundFraction(c cast, text string) {
-	whole, fraction, _ := strings.Cut(text, ".")
-	rest := strings.TrimLeft(fraction, "0123456789")
-	if len(fraction)-len(rest) <= 6 || e.IsSymbol(c.target.start+1, "(") || e.isTimeTravel(c.whole.start) {
-		return
+// checkedZone returns pg_time_zone(zone), unless the zone is a constant that has the same meaning in DuckDB.
+func checkedZone(zone syntax.Expr) syntax.Expr {
+	text, _ := syntax.StringValue(sql.NameArgument(zone))
+	if strings.Contains(text, "/") || strings.EqualFold(text, "UTC") {
+		return zone
 	}
-	seconds, _ := strconv.ParseFloat("."+fraction[:len(fraction)-len(rest)], 64)
-	micros, _ := strconv.ParseFloat(fraction[:6], 64)
-	e.replace(c.operand.start, c.operand.end, syntax.QuoteText(whole+"."+fraction[:6]+rest))
-	if math.RoundToEven(seconds*1e6) > micros {
-		e.wrap(c.whole, "(", " + INTERVAL '1 microsecond')")
+	return wrapOnce("pg_time_zone", zone)
+}
+
+var centuryUnit = regexp.MustCompile(`(?i)^(c|mils?$|millen)`)
+
+// dateTrunc refuses the units that start in another year in DuckDB.
+func dateTrunc(t *translator, c *syntax.Call) syntax.Node {
+	unit, _ := stringArgument(c, 0)
+	if centuryUnit.MatchString(unit) {
+		return t.Fail(unsupported("date_trunc('%s', …) is not supported", unit).
+			WithHint("use extract(%s FROM …)", unit))
 	}
+	return asMacro(c)
 }
 
-// isTimeTravel reports whether the term at token i selects a table version. It keeps all digits, because commit times
-// have nanoseconds.
-func (o *outline) isTimeTravel(i int) bool {
-	return o.Is(i-2, "as", "of") || o.Is(i-3, "as", "of", "timestamp") ||
-		(o.Is(i-2, "timestamp") && o.IsSymbol(i-1, "=>")) ||
-		o.Is(0, "restore") || (o.Is(0, "create") && o.Is(o.termUpTo(i).start-1, "clone"))
+// hourTruncation translates date_trunc to hours, for which DuckDB takes the second of two repeated hours.
+func hourTruncation(t *translator, c *syntax.Call) syntax.Node {
+	if t.session.IsUTC || rewrite.FunctionName(c) != "date_trunc" {
+		return c
+	}
+	if unit, isText := stringArgument(c, 0); isText && !strings.HasPrefix(strings.ToLower(unit), "h") {
+		return c
+	}
+	return renamed(c, "pg_date_trunc")
 }
 
-// needsRespelling reports whether text is a boolean, a date, a timestamp or an interval that DuckDB rejects or reads
-// differently.
-func needsRespelling(text string) bool {
-	_, isInterval := respellInterval(text)
-	return isInterval || strings.EqualFold(text, "on") || strings.EqualFold(text, "off") ||
-		(isTimestamp(text) && strings.HasSuffix(text, " BC")) || foreignZone(text) != ""
+// secondScales has the factor from microseconds to each field that has a fraction in PostgreSQL, but not in DuckDB.
+var secondScales = map[string]string{
+	"s": "0.000001", "sec": "0.000001", "secs": "0.000001", "second": "0.000001", "seconds": "0.000001",
+	"ms": "0.001", "msec": "0.001", "msecs": "0.001", "millisecond": "0.001", "milliseconds": "0.001",
+	"msecond": "0.001", "mseconds": "0.001",
 }
 
-// respell translates the string at token i for a type.
-func (e *editor) respell(i int, oid uint32) {
-	text := e.Tokens[i].Value()
-	switch isDate := oid == value.Date || oid == value.Timestamp || oid == value.TimestampTZ; {
-	case oid == value.TimestampTZ && foreignZone(text) != "":
-		e.err = unsupported("the time zone %q in %s is not supported", foreignZone(text), e.Tokens[i].Text).
-			WithHint("use an offset such as +01:00, or a name such as Europe/Berlin")
-	case isDate && strings.HasSuffix(text, " BC"):
-		date, clock, _ := strings.Cut(strings.TrimSuffix(text, " BC"), " ")
-		e.set(i, syntax.QuoteText(strings.TrimSpace(date+" (BC) "+clock)))
-	case oid == value.Bool:
-		if b, err := value.ParseBool(text); err == nil {
-			e.set(i, syntax.QuoteText(strconv.FormatBool(b)))
+// extract rewrites extract(second FROM x) as extract(microseconds FROM x) * 0.000001.
+func extract(_ *translator, c *syntax.Call) syntax.Node {
+	if len(c.Args) != 2 {
+		return c
+	}
+	field, ok := c.Args[0].(*syntax.Literal)
+	if !ok {
+		return c
+	}
+	scale := secondScales[strings.ToLower(field.Value)]
+	if scale == "" {
+		return c
+	}
+	c.Args[0] = &syntax.Literal{Kind: syntax.WordLiteral, Value: "microseconds"}
+	return syntax.NewBinary(c, "*", syntax.NewNumber(scale))
+}
+
+// zonedTimeEpoch refuses the epoch of a time with time zone, for which DuckDB ignores the offset.
+func zonedTimeEpoch(t *translator, c *syntax.Call) syntax.Node {
+	if !c.Name.Is("extract", "date_part") || len(c.Args) != 2 {
+		return c
+	}
+	field, isConstant := c.Args[0].(*syntax.Literal)
+	cast, isCast := c.Args[1].(*syntax.Cast)
+	name, _ := columnName(c.Args[1])
+	isZoned := (isCast && internalTypeName(cast.Type) == "timetz") || (!isCast && name == "current_time")
+	if isZoned && isConstant && strings.EqualFold(field.Value, "epoch") {
+		return t.Fail(unsupported("the epoch of a time with time zone is not supported").WithHint("cast it to time"))
+	}
+	return c
+}
+
+// datePart translates date_part if its field may be in secondScales.
+func datePart(_ *translator, c *syntax.Call) syntax.Node {
+	if field, isText := stringArgument(c, 0); isText && secondScales[strings.ToLower(field)] == "" {
+		return c
+	}
+	return renamed(c, "pg_date_part")
+}
+
+var listExtremes = map[string]string{"greatest": "list_max", "least": "list_min"}
+
+// intervalExtreme translates greatest and least of intervals, which DuckDB compares by months first.
+func intervalExtreme(t *translator, c *syntax.Call) syntax.Node {
+	function := listExtremes[rewrite.FunctionName(c)]
+	if function == "" {
+		return c
+	}
+	return t.withTypes(c.Args, func(types []uint32) syntax.Node {
+		if !slices.Contains(types, value.Interval) {
+			return c
 		}
-	case oid == value.Interval:
-		if spelled, ok := respellInterval(text); ok {
-			e.set(i, syntax.QuoteText(spelled))
-		}
-	}
+		return syntax.NewCall(function, castTo(&syntax.Array{Elements: c.Args}, arrayType("interval")))
+	})
 }
 
-// respellInterval converts an interval from ISO 8601.
-func respellInterval(text string) (spelled string, ok bool) {
-	if !strings.HasPrefix(text, "P") || !strings.ContainsAny(text, "0123456789") {
-		return "", false
+// timeDifference translates the difference of times, and of timestamps with time zone, which counts calendar days in
+// DuckDB. A string gets the type of the other operand.
+func timeDifference(t *translator, b *syntax.Binary) syntax.Node {
+	mayBeTime := func(x syntax.Expr) bool {
+		c, isCast := x.(*syntax.Cast)
+		text, _ := syntax.StringValue(x)
+		return mayBeDate(x) || isTimestamp(text) || (isCast && castOID(c.Type) == value.Time)
 	}
-	decoded, err := value.Parameter{OID: value.Interval}.Decode(value.TextFormat, []byte(text), time.UTC)
-	if err != nil {
-		return "", false
+	if b.Op != "-" || !mayBeTime(b.Left) || !mayBeTime(b.Right) {
+		return b
 	}
-	v := decoded.(*array.MonthDayNanoInterval).Value(0)
-	return string(schema.AppendInterval(nil, int64(v.Months), int64(v.Days), v.Nanoseconds)), true
+	return t.withOperandTypes(b, func(types []uint32) syntax.Node {
+		for i, operand := range []*syntax.Expr{&b.Left, &b.Right} {
+			if other := types[1-i]; isString(*operand) && isInstant(other) {
+				to := syntax.NewType(value.Parameter{OID: other}.Name())
+				*operand = castTo(t.literalAs(literalOf(*operand, syntax.StringLiteral), to), to)
+				types[i] = other
+			}
+		}
+		switch {
+		case types[0] == value.Time && types[1] == value.Time:
+			return syntax.NewCall("pg_time_mi_time", b.Left, b.Right)
+		case isInstant(types[0]) && isInstant(types[1]) && slices.Contains(types, value.TimestampTZ):
+			return syntax.NewCall("pg_elapsed", b.Left, b.Right)
+		}
+		return b
+	})
 }
+
+var intervalFunctions = map[string]string{"+": "pg_timestamptz_pl_interval", "-": "pg_timestamptz_mi_interval"}
+
+// intervalArithmetic translates a timestamp with time zone plus or minus an interval that may have several units,
+// because DuckDB applies negative ones in another order.
+func intervalArithmetic(t *translator, b *syntax.Binary) syntax.Node {
+	function := intervalFunctions[b.Op]
+	mayAdd := func(instant, span syntax.Expr) bool { return mayBeDate(instant) && mayMixUnits(span) }
+	if function == "" || (!mayAdd(b.Left, b.Right) && (b.Op == "-" || !mayAdd(b.Right, b.Left))) {
+		return b
+	}
+	return t.withQueryTypes([]syntax.Expr{b.Left, b.Right}, func(types []uint32) syntax.Node {
+		switch {
+		case types[0] == value.TimestampTZ && (types[1] == value.Interval || isString(b.Right)):
+			return syntax.NewCall(function, b.Left, b.Right)
+		case types[0] == value.Interval && types[1] == value.TimestampTZ && b.Op == "+":
+			return syntax.NewCall(function, b.Right, b.Left)
+		}
+		return b
+	})
+}
+
+var singleUnit = regexp.MustCompile(`^-?(\d+ *[a-zA-Z]*|\d+:[\d:.]+)$`)
+
+// mayMixUnits is false for numbers, and for intervals such as 2 * interval '3 days'.
+func mayMixUnits(x syntax.Expr) bool {
+	switch x := syntax.Unparen(x).(type) {
+	case *syntax.Literal:
+		return x.Kind == syntax.StringLiteral && !singleUnit.MatchString(x.Value)
+	case *syntax.Interval:
+		return isString(x.X) && mayMixUnits(x.X)
+	case *syntax.Cast:
+		return typeOID(x.Type) == value.Interval && mayMixUnits(x.X)
+	case *syntax.Binary:
+		isWholeMultiple := func(n, span syntax.Expr) bool { return arePositiveIntegers(n) && !mayMixUnits(span) }
+		return x.Op != "*" || (!isWholeMultiple(x.Left, x.Right) && !isWholeMultiple(x.Right, x.Left))
+	}
+	return true
+}
+
+// truncatedDate makes date_trunc of a date a timestamp with time zone.
+func truncatedDate(t *translator, c *syntax.Call) syntax.Node {
+	if len(rewrite.Arguments(c, "date_trunc")) != 2 {
+		return c
+	}
+	return t.withQueryTypes(c.Args[1:], func(types []uint32) syntax.Node {
+		if types[0] == value.Date {
+			c.Args[1] = castTo(c.Args[1], syntax.NewType("timestamptz"))
+		}
+		return c
+	})
+}
+
+// makeDate translates a year that may be negative, because DuckDB has a year 0.
+func makeDate(_ *translator, c *syntax.Call) syntax.Node {
+	if len(c.Args) >= 3 && !arePositiveIntegers(c.Args[0]) {
+		c.Args[0] = wrapOnce("pg_year", c.Args[0])
+	}
+	return c
+}
+
+// makeTimestampTZ refuses the zones that may have another meaning in DuckDB.
+func makeTimestampTZ(t *translator, c *syntax.Call) syntax.Node {
+	if len(c.Args) == 7 && checkedZone(c.Args[6]) != c.Args[6] {
+		return t.Fail(unsupported("make_timestamptz supports only a constant time zone such as 'Europe/Berlin'").
+			WithHint("use make_timestamp(…) AT TIME ZONE zone"))
+	}
+	return c
+}
+
+// mayBeInstant is false for operands such as 1 and n * interval '1 day', which are not worth a probe.
+func mayBeInstant(x syntax.Expr) bool {
+	switch x := syntax.Unparen(x).(type) {
+	case *syntax.Literal, *syntax.Interval:
+		return false
+	case *syntax.Cast:
+		return isInstant(typeOID(x.Type))
+	case *syntax.Binary:
+		return x.Op != "*" && x.Op != "/"
+	}
+	return true
+}
+
+func isInstant(oid uint32) bool {
+	return oid == value.Date || oid == value.Timestamp || oid == value.TimestampTZ
+}
+
+// isTimeTravel reports whether the current expression selects a table version. It keeps all digits, because commit
+// times have nanoseconds.
+func (t *translator) isTimeTravel() bool { return rewrite.Within[*syntax.AsOf](t) }
 
 func isTimestamp(text string) bool {
 	year, _, ok := strings.Cut(strings.TrimSpace(text), "-")
@@ -116,7 +253,7 @@ func isTimestamp(text string) bool {
 func foreignZone(text string) string {
 	_, clock, _ := strings.Cut(text, ":")
 	zone := strings.TrimSpace(strings.TrimSuffix(strings.TrimLeft(clock, "0123456789:. "), " BC"))
-	if !isTimestamp(text) || zone == "" || zone[0] == '+' || zone[0] == '-' || value.IsZoneName(zone) {
+	if !isTimestamp(text) || zone == "" || zone[0] == '+' || zone[0] == '-' || convert.IsZoneName(zone) {
 		return ""
 	}
 	return zone
@@ -127,16 +264,23 @@ var patterns = strings.Fields(`
 	FMMonth %B FMDay %A FMHH24 %-H FMHH12 %-I FMMM %-m FMDD %-d YYYY %Y IYYY %G HH24 %H HH12 %I DDD %j Mon %b YY %y
 	MM %m DD %d HH %I MI %M SS %S MS %g US %f IW %V ID %u Dy %a AM %p PM %p % %%`)
 
-// toChar rewrites to_char with a constant template for dates and times as strftime.
-func (e *editor) toChar(i int, argument span) {
-	template, isText := e.text(argument)
-	format, ok := strftimeFormat(template)
-	if !isText || !ok {
-		e.err = unsupported("to_char does not support the template %.40s", e.source(argument)).
-			WithHint("use a constant such as 'YYYY-MM-DD HH24:MI:SS', strftime for other times, or printf for numbers")
+// toStrftime rewrites to_char of a date or timestamp as strftime if that can express its template, because the node's
+// engine has that function.
+func toStrftime(t *translator, c *syntax.Call) syntax.Node {
+	if len(rewrite.Arguments(c, "pg_to_char")) != 2 {
+		return c
 	}
-	e.set(i, "strftime")
-	e.replace(argument.start, argument.end, syntax.QuoteText(format))
+	template, _ := stringArgument(c, 1)
+	format, ok := strftimeFormat(template)
+	if !ok || template == "" {
+		return c
+	}
+	return t.withTypes(c.Args[:1], func(types []uint32) syntax.Node {
+		if !isInstant(types[0]) && !isDefinition(t.tree) {
+			return c
+		}
+		return syntax.NewCall("strftime", c.Args[0], syntax.NewString(format))
+	})
 }
 
 func strftimeFormat(template string) (format string, ok bool) {
@@ -160,7 +304,7 @@ func cutPattern(template string) (format, rest string, ok bool) {
 	}
 	for i := 0; i < len(patterns); i += 2 {
 		if rest, found := strings.CutPrefix(template, patterns[i]); found {
-			return patterns[i+1], rest, !strings.HasPrefix(template, "SSSS")
+			return patterns[i+1], rest, !strings.HasPrefix(template, "SSSS") && !strings.HasPrefix(template, "IDDD")
 		}
 	}
 	return template[:1], template[1:], strings.Contains(" -/:.,;_()[]", template[:1])

@@ -1,161 +1,196 @@
 package dialect
 
 import (
+	"cmp"
 	"strconv"
 
 	"github.com/apache/arrow-go/v18/arrow"
-
-	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// cast is operand::type, CAST(operand AS type) or type 'operand'.
-type cast struct {
-	whole, operand, target span
+// internalTypes maps SQL's type names to the names in pg_type.
+var internalTypes = map[string]string{
+	"smallint":          "int2",
+	"int":               "int4",
+	"integer":           "int4",
+	"bigint":            "int8",
+	"real":              "float4",
+	"float":             "float8",
+	"double":            "float8",
+	"double precision":  "float8",
+	"boolean":           "bool",
+	"decimal":           "numeric",
+	"dec":               "numeric",
+	"char":              "bpchar",
+	"character":         "bpchar",
+	"char varying":      "varchar",
+	"character varying": "varchar",
 }
 
-// castTo returns the cast whose type name starts at token i.
-func (o *outline) castTo(i int) (c cast, ok bool) {
-	if !o.isName(i) {
-		return c, false
-	}
-	c.target = span{i, o.typeEnd(i)}
-	switch open := o.parent[i]; {
-	case o.IsSymbol(i-1, "::"):
-		c.operand = o.termUpTo(i - 1)
-		c.whole = span{c.operand.start, c.target.end}
-	case o.Is(i-1, "as") && o.isOneOf(open-1, "cast", "try_cast") && o.after(open) == c.target.end+1:
-		c.operand = span{open + 1, i - 1}
-		c.whole = span{open - 1, c.target.end + 1}
-	case o.isKind(c.target.end, syntax.Text) && o.termFrom(i).end > c.target.end:
-		c.operand = span{c.target.end, c.target.end + 1}
-		c.whole = span{i, c.operand.end}
-	}
-	return c, c.operand.len() > 0
+// namedTypes has the types on which a translation depends, by their names in pg_type.
+var namedTypes = map[string]uint32{
+	"bool":        value.Bool,
+	"bytea":       value.Bytea,
+	"date":        value.Date,
+	"interval":    value.Interval,
+	"json":        value.JSON,
+	"numeric":     value.Numeric,
+	"text":        value.Text,
+	"varchar":     value.Text,
+	"bpchar":      value.Text,
+	"timestamp":   value.Timestamp,
+	"timestamptz": value.TimestampTZ,
 }
 
-// replaceCast replaces a cast by text around its operand.
-func (e *editor) replaceCast(c cast, prefix, suffix string) {
-	e.wrap(c.whole, prefix, suffix)
-	if c.whole.start < c.operand.start {
-		e.replace(c.whole.start, c.operand.start, "")
+// internalTypeName returns the name in pg_type of a type, or of an array's elements.
+func internalTypeName(n *syntax.TypeName) string {
+	const realBits = 24
+	switch bits, hasModifier := modifier(n); {
+	case n.Quoted:
+		return n.Name
+	case n.Name == "float" && hasModifier && bits <= realBits:
+		return "float4"
+	case n.Suffix == "with time zone":
+		return n.Name + "tz"
 	}
-	if c.operand.end < c.whole.end {
-		e.replace(c.operand.end, c.whole.end, "")
-	}
+	return cmp.Or(internalTypes[n.Name], n.Name)
 }
 
-// isColumnType reports whether token i starts the type of a column in CREATE TABLE or ALTER TABLE.
-func (o *outline) isColumnType(i int) bool {
-	open := o.parent[i]
-	switch {
-	case !o.isName(i) || !o.isName(i-1):
-		return false
-	case o.Is(0, "create"):
-		return open >= 0 && o.parent[open] < 0 && o.isOneOf(i-2, "(", ",") &&
-			o.isOneOf(o.termUpTo(open).start-1, "table", "exists")
+// typeOID returns the OID of one of the namedTypes, and 0 for arrays and other types.
+func typeOID(n *syntax.TypeName) uint32 {
+	if isArrayType(n) {
+		return 0
 	}
-	return o.Is(0, "alter") && open < 0 &&
-		(o.Is(i-1, "type") || o.isOneOf(i-2, "add", "exists") || o.Is(i-3, "add", "column")) && !o.Is(i-1, "column")
+	return namedTypes[internalTypeName(n)]
 }
 
-func (o *outline) isArrayType(s span) bool { return o.IsSymbol(s.end-1, "]") }
+func isArrayType(n *syntax.TypeName) bool { return len(n.Bounds) > 0 }
 
 // modifier returns the number in a type such as varchar(10).
-func (o *outline) modifier(i int) (n int, ok bool) {
-	if o.Is(i+1, "varying") {
-		i++
-	}
-	if !o.IsSymbol(i+1, "(") || !o.IsSymbol(i+3, ")") {
+func modifier(n *syntax.TypeName) (number int, ok bool) {
+	if len(n.Args) != 1 {
 		return 0, false
 	}
-	n, err := strconv.Atoi(o.Tokens[i+2].Text)
-	return n, err == nil
+	literal, ok := n.Args[0].(*syntax.Literal)
+	if !ok {
+		return 0, false
+	}
+	number, err := strconv.Atoi(literal.Value)
+	return number, err == nil
 }
 
-// typeNames replaces the type names that DuckDB lacks, or uses for another type.
-func typeNames(e *editor, i int) {
-	c, isCast := e.castTo(i)
-	if !isCast && !e.isColumnType(i) {
-		return
+// columnDefinition translates the type of a table's column, and a string that is its default.
+func columnDefinition(t *translator, c *syntax.ColumnDef) syntax.Node {
+	if !t.declaresColumnType(c) {
+		return c
 	}
-	n, hasModifier := e.modifier(i)
-	switch name := e.spelling(i); {
-	case name == "float" && e.IsSymbol(i+1, "[") && !e.IsSymbol(i+2, "]"): // a vector
-	case name == "float" && !hasModifier:
-		e.set(i, "double precision")
-	case name == "float" && n <= 24:
-		e.replace(i, i+4, "real")
-	case name == "float":
-		e.replace(i, i+4, "double precision")
-	case name == "jsonb":
-		e.set(i, "json")
-		if isCast {
-			e.jsonbCast(c)
+	isJSONB := c.Type().Name == "jsonb"
+	t.translateType(c.Type())
+	if initial := c.Default(); initial != nil {
+		if literal := literalOf(initial.X, syntax.StringLiteral); literal != nil {
+			initial.X = t.literalAs(literal, c.Type())
 		}
-	case !hasModifier || !e.isOneOf(i, "time", "timestamp", "timestamptz", "interval"):
-	case n == 6:
-		e.replace(i+1, i+4, "")
-	case name == "interval":
-		e.err = unsupported("interval(%d) is not supported", n).WithHint("use interval, which has microseconds")
-	case n%3 != 0:
-		e.err = unsupported("%s(%d) is not supported", name, n).WithHint("use 0, 3 or 6 fractional digits")
+	}
+	if isJSONB {
+		c.Type().Name = "jsonb" // the node records it as the declared type
+	}
+	return c
+}
+
+// redundantUsing rewrites ALTER COLUMN c TYPE t USING c::t, which ORMs write, as … USING c. The node converts the
+// stored values itself, and would not recognize the translation of the cast.
+func redundantUsing(t *translator, c *syntax.Cast) syntax.Node {
+	column, isAfterUsing := t.Parent().(*syntax.ColumnDef)
+	if isAfterUsing && syntax.Canonical(c.Type) == syntax.Canonical(column.Type()) {
+		return c.X
+	}
+	return c
+}
+
+// declaresColumnType is false for the fields of a struct, which only DuckDB has, and so have DuckDB's types.
+func (t *translator) declaresColumnType(c *syntax.ColumnDef) bool {
+	return c.Type() != nil && !rewrite.Is[*syntax.TypeName](t.Parent())
+}
+
+// castType translates the type of a cast.
+func castType(t *translator, c *syntax.Cast) syntax.Node {
+	isJSONB := c.Type.Name == "jsonb" && !isArrayType(c.Type)
+	t.translateType(c.Type)
+	if isJSONB {
+		return t.normalizeJSON(c)
+	}
+	return c
+}
+
+var floatTypes = map[string]string{"float4": "real", "float8": "double precision"}
+
+// translateType replaces a type name that DuckDB lacks, or uses for another type.
+func (t *translator) translateType(n *syntax.TypeName) {
+	switch n.Name {
+	case "float":
+		isVector := len(n.Args) == 0 && isArrayType(n) && n.Bounds[0] != ""
+		if !isVector && !n.Quoted {
+			n.Name = floatTypes[internalTypeName(n)]
+			n.Args = nil
+		}
+	case "jsonb":
+		n.Name = "json"
+	case "time", "timestamp", "timestamptz", "interval":
+		t.translatePrecision(n)
 	}
 }
 
-// numericCasts translates numeric without a precision, which is DECIMAL(18,3) in DuckDB and would round.
-func numericCasts(e *editor, i int) {
-	if !e.isOneOf(i, "numeric", "decimal", "dec") || e.IsSymbol(i+1, "(") {
-		return
-	}
-	c, isCast := e.castTo(i)
-	text, _ := e.text(c.operand)
-	switch number, isNumber := exactNumber(text); {
-	case e.isColumnType(i):
-		e.err = unsupported("column %s: %s without a precision is not supported, because values would be rounded",
-			e.Tokens[i-1].Text, e.Tokens[i].Text).
-			WithHint("give a precision and scale, as in numeric(38,9); " +
-				"if a driver creates the table, create it first and append")
-	case !isCast:
-	case e.isArrayType(c.target):
-		e.replaceCast(c, "pg_numerics(", ")")
-	case isNumber:
-		e.replace(c.whole.start, c.whole.end, number)
-	default:
-		e.replaceCast(c, "pg_numeric(", ")")
-	}
-}
-
-// byteaCasts translates the casts to bytea whose operand may be text, which has another format in DuckDB.
-func byteaCasts(e *editor, i int, parameters wire.Parameters) {
-	if !e.Is(i, "bytea") {
-		return
-	}
-	c, isCast := e.castTo(i)
-	p := e.parameter(c.operand, parameters)
-	if isCast && c.target.len() == 1 && !e.Is(c.operand.start, "null") &&
-		(p == nil || p.DataType().ID() != arrow.BINARY) {
-		e.replaceCast(c, "pg_bytea(", ")")
-	}
-}
-
-// castModifiers honours the length in a cast to varchar(n) or char(n), which DuckDB ignores.
-func castModifiers(e *editor, i int) {
-	c, isCast := e.castTo(i)
-	if !isCast {
-		return
-	}
-	n, hasModifier := e.modifier(i)
-	if e.isOneOf(i, "char", "character") && c.target.len() == 1 && c.operand.start < i {
-		n = 1
-		hasModifier = true
-	}
-
-	switch isText := e.isOneOf(i, "varchar", "char", "character", "bpchar"); {
+// translatePrecision removes the default number of fractional digits, and refuses those that Tarn cannot store.
+func (t *translator) translatePrecision(n *syntax.TypeName) {
+	switch digits, hasModifier := modifier(n); {
 	case !hasModifier:
-	case isText && e.isArrayType(c.target):
-		e.replaceCast(c, "list_transform((", ")::text[], lambda _s: left(_s, "+strconv.Itoa(n)+"))")
-	case isText:
-		e.replaceCast(c, "left((", ")::text, "+strconv.Itoa(n)+")")
+	case digits == 6:
+		n.Args = nil
+	case n.Name == "interval":
+		t.Fail(unsupported("interval(%d) is not supported", digits).WithHint("use interval, which has microseconds"))
+	case digits%3 != 0:
+		t.Fail(unsupported("%s(%d) is not supported", n.Name, digits).WithHint("use 0, 3 or 6 fractional digits"))
 	}
+}
+
+// byteaCast translates a cast to bytea whose operand may be text, which has another format in DuckDB.
+func byteaCast(t *translator, c *syntax.Cast) syntax.Node {
+	if typeOID(c.Type) != value.Bytea || isNull(c.X) {
+		return c
+	}
+	if p := t.parameter(c.X); p != nil && p.DataType().ID() == arrow.BINARY {
+		return c
+	}
+	return syntax.NewCall("pg_bytea", c.X)
+}
+
+// bitCast refuses a cast to a bit string, whose length DuckDB ignores.
+func bitCast(t *translator, c *syntax.Cast) syntax.Node {
+	if c.Type.Name == "bit" && !isNull(c.X) {
+		return t.Fail(unsupported("a cast to bit is not supported").WithHint("use integers and their operators"))
+	}
+	return c
+}
+
+// intervalFieldsCast refuses a cast to a type such as interval day, whose fields DuckDB ignores.
+func intervalFieldsCast(t *translator, c *syntax.Cast) syntax.Node {
+	keepsValue := c.Type.Suffix == "" || c.Type.Suffix == "second" || c.Type.Suffix == "day to second"
+	if c.Type.Name != "interval" || keepsValue {
+		return c
+	}
+	return t.Fail(unsupported("a cast to interval %s is not supported", c.Type.Suffix).
+		WithHint("write the unit in the value, as in '3 days'::interval, or use date_trunc"))
+}
+
+// singleByteCast refuses a cast to "char" that may have to truncate, because that type is text in DuckDB.
+func singleByteCast(t *translator, c *syntax.Cast) syntax.Node {
+	if !c.Type.Quoted || c.Type.Name != "char" || isNull(c.X) || !t.isUserQuery() {
+		return c
+	}
+	if text, isText := syntax.StringValue(c.X); isText && len(text) <= 1 {
+		return c
+	}
+	return t.Fail(unsupported(`a cast to "char" is supported only for a constant of one byte`).WithHint("use char(1)"))
 }

@@ -16,90 +16,13 @@ var (
 	errElement    = errors.New("wrong element type")
 )
 
-// dimensions returns the nesting depth of the list that holds an array.
-func dimensions(format int16, sent []byte) int {
+// Dimensions returns the nesting depth of the list that holds an array.
+func Dimensions(format int16, sent []byte) int {
 	n := bytes.Count(sent[:len(sent)-len(bytes.TrimLeft(sent, "{ \t\r\n"))], []byte("{"))
 	if format == BinaryFormat && len(sent) >= 4 {
 		n = int(order.Uint32(sent))
 	}
 	return min(max(n, 1), maxDimensions)
-}
-
-// appendTextArray decodes an array such as {a,"b c",NULL} or {{1,2},{3,4}}.
-func (d *Decoder) appendTextArray(b *array.ListBuilder, text []byte) error {
-	rest, err := d.takeTextArray(b, text)
-	if err == nil && len(rest) > 0 {
-		return errSyntax
-	}
-	return err
-}
-
-// takeTextArray decodes the array at the start of text, and returns the text after it.
-func (d *Decoder) takeTextArray(b *array.ListBuilder, text []byte) (_ []byte, err error) {
-	text, ok := cutSymbol(text, "{")
-	if !ok {
-		return nil, errSyntax
-	}
-
-	b.Append(true)
-	for first := true; ; first = false {
-		if rest, closed := cutSymbol(text, "}"); closed {
-			return rest, nil
-		}
-		text, ok = cutSymbol(text, ",")
-		if ok == first {
-			return nil, errSyntax
-		}
-
-		if inner, nested := b.ValueBuilder().(*array.ListBuilder); nested {
-			text, err = d.takeTextArray(inner, text)
-		} else {
-			text, err = d.takeElement(b.ValueBuilder(), text)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-}
-
-// cutSymbol removes a punctuation mark, and the white space after it, from the start of text.
-func cutSymbol(text []byte, symbol string) (rest []byte, found bool) {
-	rest, found = bytes.CutPrefix(bytes.TrimLeft(text, whiteSpace), []byte(symbol))
-	return bytes.TrimLeft(rest, whiteSpace), found
-}
-
-const whiteSpace = " \t\r\n\v\f"
-
-// takeElement decodes the array element at the start of text, and returns the text after it.
-func (d *Decoder) takeElement(b array.Builder, text []byte) (rest []byte, err error) {
-	element := []byte{}
-	quoted := false
-	literal := -1 // length of the element up to its last quote or escape, which is not trimmed
-	i := 0
-	for ; i < len(text) && (quoted || (text[i] != ',' && text[i] != '}')); i++ {
-		switch {
-		case text[i] == '"':
-			quoted = !quoted
-			literal = len(element)
-		case text[i] == '\\' && i+1 < len(text):
-			i++
-			element = append(element, text[i])
-			literal = len(element)
-		case text[i] == '{' && !quoted:
-			return nil, errDimensions
-		default:
-			element = append(element, text[i])
-		}
-	}
-
-	element = element[:max(literal, len(bytes.TrimRight(element, whiteSpace)))]
-	switch {
-	case literal < 0 && len(element) == 0:
-		return nil, errSyntax
-	case literal < 0 && bytes.EqualFold(element, []byte("null")):
-		element = nil
-	}
-	return text[i:], d.append(b, element)
 }
 
 // appendBinaryArray decodes an array in the format that arrayBinary describes.

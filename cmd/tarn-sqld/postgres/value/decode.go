@@ -2,52 +2,72 @@ package value
 
 import (
 	"bytes"
-	"encoding/hex"
 	"errors"
 	"math"
-	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 )
 
-// Decoder collects values in PostgreSQL's text or binary format into an Arrow array. It never rounds decimals or times.
+// Rules returns the rules by which the port converts a client's values. zone is the session's time zone.
+func Rules(zone *time.Location) convert.Rules {
+	return convert.Rules{Mode: convert.Assign, Dialect: convert.PostgreSQL, Zone: zone}
+}
+
+// DateOrder returns the order of fields in a value of the setting DateStyle, such as "ISO, MDY".
+func DateOrder(dateStyle string) convert.DateOrder {
+	return convert.DateOrder(strings.TrimPrefix(dateStyle, "ISO, "))
+}
+
+// Decoder collects values in PostgreSQL's text or binary format, and assigns them to a type.
 type Decoder struct {
 	oid    uint32 // of the values, or of their elements if they are arrays
 	format int16
-	zone   *time.Location
+	rules  convert.Rules
+	target arrow.DataType
 
-	builder array.Builder // its type follows oid; numerics are strings, because each has its own scale
-	target  arrow.DataType
-	digits  digits
+	builder    array.Builder // has strings for numerics in the binary format, and for nested values in the text format
+	appendText func([]byte) error
 }
 
-// NewDecoder returns a decoder for a column of type t, whose values the client sends as TypeOf(t). zone applies to a
-// timestamptz without an offset.
-func NewDecoder(t arrow.DataType, format int16, zone *time.Location) *Decoder {
-	oid := TypeOf(t).OID
-	d := &Decoder{oid: elementOf(oid), format: format, zone: zone, target: t}
-	depth := 0
-	if IsArray(oid) {
-		t = t.(*arrow.ListType).Elem()
-		depth = 1
+// NewDecoder returns a decoder for a column of type t, whose values the client sends as TypeOf(t).
+func NewDecoder(t arrow.DataType, format int16, rules convert.Rules) *Decoder {
+	return newDecoder(TypeOf(t).OID, t, format, rules)
+}
+
+func newDecoder(oid uint32, t arrow.DataType, format int16, rules convert.Rules) *Decoder {
+	d := &Decoder{oid: elementOf(oid), format: format, rules: rules, target: t}
+	if format == BinaryFormat {
+		sent := decodedType(d.oid)
+		for ; IsArray(oid) && t.ID() == arrow.LIST; t = t.(*arrow.ListType).Elem() {
+			sent = arrow.ListOf(sent)
+		}
+		d.builder = array.NewBuilder(memory.DefaultAllocator, sent)
+		return d
 	}
-	if t.ID() != arrow.TIMESTAMP && t.ID() != arrow.TIME64 { // these keep their unit
-		t = decodedType(d.oid)
+
+	switch {
+	case arrow.IsNested(t.ID()):
+		t = arrow.BinaryTypes.String
+	case t.ID() == arrow.FIXED_SIZE_BINARY: // Finish limits the memory of wide nulls
+		t = arrow.BinaryTypes.Binary
 	}
-	return d.start(listOfDepth(t, depth))
+	d.builder = array.NewBuilder(memory.DefaultAllocator, t)
+	d.appendText = d.rules.Appender(d.builder)
+	return d
 }
 
 // Append decodes a value; nil is null. After an error, the decoder must be discarded.
 func (d *Decoder) Append(sent []byte) error {
 	err := d.append(d.builder, sent)
-	if err == nil {
-		return nil
+	if err == nil || d.format != BinaryFormat {
+		return badInput(err)
 	}
 
 	name := nameOf(d.oid)
@@ -58,7 +78,7 @@ func (d *Decoder) Append(sent []byte) error {
 	case errors.Is(err, errBinary):
 		return fault.Errorf(fault.Unsupported, "the binary format of type %s is not supported", name).
 			WithHint("send the value as text")
-	case errors.Is(err, strconv.ErrRange):
+	case errors.Is(err, convert.ErrRange):
 		return fault.Errorf(fault.BadInput, "value %.80q is out of range for type %s", sent, name).
 			WithState(fault.OutOfRange)
 	}
@@ -71,9 +91,9 @@ func (d *Decoder) Finish() (arrow.Array, error) {
 	if arrow.TypeEqual(decoded.DataType(), d.target) {
 		return decoded, nil
 	}
-	converted, err := convert(decoded, d.target)
+	converted, err := assign(d.rules, decoded, d.target)
 	for i := 0; err != nil && i < decoded.Len(); i++ {
-		if _, err := convert(array.NewSlice(decoded, int64(i), int64(i+1)), d.target); err != nil {
+		if _, err := assign(d.rules, array.NewSlice(decoded, int64(i), int64(i+1)), d.target); err != nil {
 			return nil, &RowError{i, err}
 		}
 	}
@@ -90,11 +110,9 @@ type RowError struct {
 func (e *RowError) Unwrap() error { return e.error }
 
 var (
-	errSyntax    = strconv.ErrSyntax
-	errLength    = errors.New("incorrect binary data length")
-	errEncoding  = errors.New("invalid UTF-8")
-	errPrecision = errors.New("too many fractional digits")
-	errBinary    = errors.New("no binary format")
+	errLength   = errors.New("incorrect binary data length")
+	errEncoding = errors.New("invalid UTF-8")
+	errBinary   = errors.New("no binary format")
 )
 
 func (d *Decoder) append(b array.Builder, sent []byte) error {
@@ -103,53 +121,12 @@ func (d *Decoder) append(b array.Builder, sent []byte) error {
 	case sent == nil:
 		b.AppendNull()
 		return nil
-	case isList && d.format == BinaryFormat:
-		return d.appendBinaryArray(list, sent)
+	case d.format != BinaryFormat:
+		return d.appendText(sent)
 	case isList:
-		return d.appendTextArray(list, sent)
-	case d.format == BinaryFormat:
-		return d.appendBinary(b, sent)
+		return d.appendBinaryArray(list, sent)
 	}
-	return d.appendText(b, sent)
-}
-
-func (d *Decoder) appendText(b array.Builder, sent []byte) error {
-	switch b := b.(type) {
-	case *array.StringBuilder:
-		return d.appendString(b, sent)
-	case *array.BinaryBuilder:
-		return add(b)(ParseBytea(sent))
-	}
-
-	text := string(bytes.TrimSpace(sent))
-	switch b := b.(type) {
-	case *array.BooleanBuilder:
-		return add(b)(ParseBool(text))
-	case *array.Int16Builder:
-		return add(b)(parseInteger[int16](text))
-	case *array.Int32Builder:
-		return add(b)(parseInteger[int32](text))
-	case *array.Int64Builder:
-		return add(b)(parseInteger[int64](text))
-	case *array.Float32Builder:
-		return add(b)(parseFloat[float32](text, 32))
-	case *array.Float64Builder:
-		return add(b)(parseFloat[float64](text, 64))
-	case *array.Date32Builder:
-		return add(b)(parseDate(text))
-	case *array.Time64Builder:
-		return add(b)(parseTime(text, b.Type().(*arrow.Time64Type).Unit))
-	case *array.TimestampBuilder:
-		return add(b)(parseTimestamp(text, b.Type().(*arrow.TimestampType), d.zone))
-	case *array.MonthDayNanoIntervalBuilder:
-		return add(b)(parseInterval(text))
-	}
-
-	id, err := hex.DecodeString(strings.ReplaceAll(strings.Trim(text, "{}"), "-", ""))
-	if err != nil || len(id) != 16 {
-		return errSyntax
-	}
-	return d.appendBinary(b, id)
+	return d.appendBinary(b, sent)
 }
 
 func (d *Decoder) appendBinary(b array.Builder, v []byte) error {
@@ -181,9 +158,9 @@ func (d *Decoder) appendBinary(b array.Builder, v []byte) error {
 	case *array.Date32Builder:
 		return add(b)(dateFromBinary(int32(order.Uint32(v))))
 	case *array.Time64Builder:
-		return add(b)(timeFromBinary(int64(order.Uint64(v)), b.Type().(*arrow.Time64Type).Unit))
+		return add(b)(timeFromBinary(int64(order.Uint64(v))))
 	case *array.TimestampBuilder:
-		return add(b)(timestampFromBinary(int64(order.Uint64(v)), b.Type().(*arrow.TimestampType).Unit))
+		return add(b)(timestampFromBinary(int64(order.Uint64(v))))
 	case *array.MonthDayNanoIntervalBuilder:
 		return add(b)(intervalFromBinary(v))
 	case *array.StringBuilder:
@@ -196,22 +173,13 @@ func (d *Decoder) appendBinaryString(b *array.StringBuilder, v []byte) error {
 	switch d.oid {
 	case Numeric:
 		v = []byte(numericText(v))
-	case JSONB:
+	case JSON, JSONB: // a jsonb column is stored as JSON
 		v = bytes.TrimPrefix(v, []byte{1}) // the format version
 	}
-	return d.appendString(b, v)
-}
-
-func (d *Decoder) appendString(b *array.StringBuilder, text []byte) error {
-	switch {
-	case !utf8.Valid(text):
+	if !utf8.Valid(v) {
 		return errEncoding
-	case d.oid == Numeric:
-		return add(b)(d.digits.plain(string(bytes.TrimSpace(text))))
-	case (d.oid == JSON || d.oid == JSONB) && schema.CheckJSON(text) != nil:
-		return errSyntax
 	}
-	b.BinaryBuilder.Append(text)
+	b.BinaryBuilder.Append(v)
 	return nil
 }
 
@@ -223,55 +191,16 @@ func add[T any](b interface{ Append(T) }) func(T, error) error {
 	}
 }
 
-func parseInteger[T int16 | int32 | int64](text string) (T, error) {
-	n, err := strconv.ParseInt(text, 10, 64)
-	if int64(T(n)) != n {
-		return 0, strconv.ErrRange
-	}
-	return T(n), errors.Unwrap(err)
-}
-
-func parseFloat[T float32 | float64](text string, bits int) (T, error) {
-	f, err := strconv.ParseFloat(text, bits)
-	return T(f), errors.Unwrap(err)
-}
-
 // ParseBool parses PostgreSQL's spellings of true and false.
 func ParseBool(text string) (bool, error) {
-	switch strings.ToLower(text) {
-	case "t", "tr", "tru", "true", "y", "ye", "yes", "on", "1":
-		return true, nil
-	case "f", "fa", "fal", "fals", "false", "n", "no", "of", "off", "0":
-		return false, nil
-	}
-	return false, errSyntax
+	v, err := Rules(nil).Parser(arrow.FixedWidthTypes.Boolean)(text)
+	return v.Bool(), err
 }
 
 // ParseBytea parses the hex format of bytea, \x00ff, and its escape format, a\000\\.
 func ParseBytea(text []byte) ([]byte, error) {
-	if digits, isHex := bytes.CutPrefix(text, []byte(`\x`)); isHex {
-		return hex.AppendDecode([]byte{}, bytes.Join(bytes.Fields(digits), nil))
-	}
-
-	value := []byte{}
-	for {
-		plain, rest, escaped := bytes.Cut(text, []byte(`\`))
-		value = append(value, plain...)
-		if !escaped {
-			return value, nil
-		}
-		if bytes.HasPrefix(rest, []byte(`\`)) {
-			value = append(value, '\\')
-			text = rest[1:]
-			continue
-		}
-		code, err := strconv.ParseUint(string(rest[:min(3, len(rest))]), 8, 8)
-		if err != nil || len(rest) < 3 {
-			return nil, errSyntax
-		}
-		value = append(value, byte(code))
-		text = rest[3:]
-	}
+	v, err := Rules(nil).Parser(arrow.BinaryTypes.Binary)(string(text))
+	return []byte(v.Text()), err
 }
 
 // decodedType returns the type into which values of a scalar type are decoded.
@@ -282,10 +211,15 @@ func decodedType(oid uint32) arrow.DataType {
 	return arrow.BinaryTypes.String
 }
 
-// inNanoseconds returns a time or timestamp type with nanosecond precision.
-func inNanoseconds(t arrow.DataType) arrow.DataType {
-	if stamp, ok := t.(*arrow.TimestampType); ok {
-		return &arrow.TimestampType{Unit: arrow.Nanosecond, TimeZone: stamp.TimeZone}
+func assign(rules convert.Rules, values arrow.Array, to arrow.DataType) (arrow.Array, error) {
+	assigned, err := rules.Array(memory.DefaultAllocator, values, to)
+	return assigned, badInput(err)
+}
+
+// badInput returns the error of a conversion, which may be nil, as an error in the client's input.
+func badInput(err error) error {
+	if err == nil {
+		return nil
 	}
-	return arrow.FixedWidthTypes.Time64ns
+	return fault.Errorf(fault.BadInput, "%w", err)
 }

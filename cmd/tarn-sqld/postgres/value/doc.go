@@ -4,13 +4,13 @@
 //	cell := style.Cells(values, value.BinaryFormat)
 //	row = cell(row, 0)
 //
-//	ids, err := value.Parameter{OID: value.ArrayOf(value.Int8)}.Decode(value.TextFormat, []byte("{7,9}"), time.UTC)
+//	ids, err := value.Parameter{OID: value.ArrayOf(value.Int8)}.Decode(value.TextFormat, []byte("{7,9}"), rules)
 //
 // The design is described in docs/internals/sql.md#the-postgresql-port.
 //
 // # Invariants
 //
-//   - Decoding never rounds a decimal or a time.
+//   - A parameter keeps all digits of a decimal or a time. Package convert parses all text.
 //   - Every result type has a PostgreSQL type. Structs and nested lists are sent as JSON.
 //
 // # Files to read first

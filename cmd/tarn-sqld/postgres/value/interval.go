@@ -2,11 +2,11 @@ package value
 
 import (
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/schema"
 )
 
@@ -22,12 +22,12 @@ func (s Style) intervalText(a *array.MonthDayNanoInterval) schema.AppendText {
 	if s.ISOIntervals {
 		return func(dst []byte, i int) []byte { return appendISOInterval(dst, a.Value(i)) }
 	}
-	return func(dst []byte, i int) []byte { return appendIntervalText(dst, a.Value(i)) }
+	return func(dst []byte, i int) []byte { return AppendIntervalText(dst, a.Value(i)) }
 }
 
-// appendIntervalText writes an interval in PostgreSQL's default style, which drivers parse: 1 year 2 mons 3 days
+// AppendIntervalText writes an interval in PostgreSQL's default style, which drivers parse: 1 year 2 mons 3 days
 // 04:05:06.5. The part after a negative part has an explicit sign: -1 days +02:00:00.
-func appendIntervalText(dst []byte, v arrow.MonthDayNanoInterval) []byte {
+func AppendIntervalText(dst []byte, v arrow.MonthDayNanoInterval) []byte {
 	start := len(dst)
 	before := int32(0)
 	for _, part := range []struct {
@@ -94,34 +94,11 @@ func appendISOInterval(dst []byte, v arrow.MonthDayNanoInterval) []byte {
 func intervalFromBinary(v []byte) (arrow.MonthDayNanoInterval, error) {
 	micros := int64(order.Uint64(v))
 	if micros != micros*1000/1000 {
-		return arrow.MonthDayNanoInterval{}, strconv.ErrRange
+		return arrow.MonthDayNanoInterval{}, convert.ErrRange
 	}
 	return arrow.MonthDayNanoInterval{
 		Nanoseconds: micros * 1000,
 		Days:        int32(order.Uint32(v[8:])),
 		Months:      int32(order.Uint32(v[12:])),
 	}, nil
-}
-
-// The designators of ISO 8601, before and after the T.
-var (
-	dateDesignators = strings.NewReplacer("Y", " years ", "M", " months ", "W", " weeks ", "D", " days ")
-	timeDesignators = strings.NewReplacer("H", " hours ", "M", " minutes ", "S", " seconds ")
-)
-
-// parseInterval parses the output styles postgres and iso_8601, 2 weeks ago, and Python's 1 day, 2:03:04.
-func parseInterval(text string) (arrow.MonthDayNanoInterval, error) {
-	if iso, ok := strings.CutPrefix(text, "P"); ok {
-		date, clock, _ := strings.Cut(iso, "T")
-		text = dateDesignators.Replace(date) + timeDesignators.Replace(clock)
-	}
-	text, isAgo := strings.CutSuffix(text, " ago")
-	v, ok := schema.ParseInterval(strings.ReplaceAll(text, ", ", " "))
-	if !ok {
-		return v, errSyntax
-	}
-	if isAgo {
-		return arrow.MonthDayNanoInterval{Months: -v.Months, Days: -v.Days, Nanoseconds: -v.Nanoseconds}, nil
-	}
-	return v, nil
 }

@@ -2,79 +2,46 @@ package value
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 )
 
-// digits accumulates the decimal digits that numerics need.
-type digits struct {
-	whole, scale int
-	needed       int  // scale without trailing zeros
-	special      bool // NaN or an infinity
-}
+// maxPadded limits the zeros that show a numeric's scale in its text: 1e999 has ten bytes, but a thousand digits.
+const maxPadded = 50
 
-// maxExponent limits the length of a numeric in plain notation.
-const maxExponent = 1000
-
-// maxDigits rejects numerics that no column can hold before they are kept: 1e999 has five bytes, but a thousand digits.
-const maxDigits = 100
-
-// plain returns a numeric without an exponent, 0.015 for 1.5e-2, and counts its digits.
-func (d *digits) plain(text string) (string, error) {
-	sign := ""
-	if strings.HasPrefix(text, "-") {
-		sign = "-"
-	}
-	text = strings.ToLower(strings.TrimPrefix(text, cmp.Or(sign, "+")))
-	if text == "nan" || text == "inf" || text == "infinity" {
-		d.special = true
-		return sign + text, nil
-	}
-
-	mantissa, power, scientific := strings.Cut(text, "e")
-	whole, fraction, _ := strings.Cut(mantissa, ".")
-	all := whole + fraction
-	exponent, err := strconv.Atoi(power)
-	switch {
-	case all == "" || strings.Trim(all, "0123456789") != "" || (scientific && err != nil):
-		return "", errSyntax
-	case exponent > maxExponent || exponent < -maxExponent:
-		return "", strconv.ErrRange
-	}
-
-	point := len(whole) + exponent
-	all = strings.Repeat("0", max(0, -point)) + all + strings.Repeat("0", max(0, point-len(all)))
-	whole = strings.TrimLeft(all[:max(0, point)], "0")
-	fraction = all[max(0, point):]
-	d.whole = max(d.whole, len(whole))
-	d.scale = max(d.scale, len(fraction))
-
-	fraction = strings.TrimRight(fraction, "0")
-	d.needed = max(d.needed, len(fraction))
-	if len(whole)+len(fraction) > maxDigits {
-		return "", strconv.ErrRange
-	}
-	return strings.TrimSuffix(sign+cmp.Or(whole, "0")+"."+fraction, "."), nil
-}
-
-// fittingType returns the narrowest type that holds all counted numerics.
-func (d *digits) fittingType() (arrow.DataType, error) {
+// numericType returns the narrowest type that holds all numerics, with the scale in which they are written. Only a
+// float holds NaN and infinity.
+func numericType(texts *array.String) (arrow.DataType, error) {
 	const most = 38
-	switch {
-	case d.special:
-		return arrow.PrimitiveTypes.Float64, nil
-	case d.whole+d.needed > most:
-		return nil, fault.Errorf(fault.BadInput, "a numeric has %d digits; the limit is %d", d.whole+d.needed, most).
+	var whole, needed, written int // needed is the scale without trailing zeros
+	for i := range texts.Len() {
+		if texts.IsNull(i) {
+			continue
+		}
+		text := strings.TrimSpace(texts.Value(i))
+		if slices.Contains([]string{"nan", "inf", "infinity"}, strings.ToLower(strings.TrimLeft(text, "+-"))) {
+			return arrow.PrimitiveTypes.Float64, nil
+		}
+		n, _ := convert.ScanNumeral(strings.ReplaceAll(text, "_", "")) // the conversion reports invalid syntax
+		before, after := n.Digits()
+		whole = max(whole, before)
+		needed = max(needed, after)
+		written = max(written, len(n.Fraction)-n.Exponent)
+	}
+	if whole+needed > most {
+		return nil, fault.Errorf(fault.BadInput, "a numeric has %d digits; the limit is %d", whole+needed, most).
 			WithState(fault.OutOfRange).WithHint("round it, or send a float")
 	}
-	scale := min(d.scale, most-d.whole)
-	return &arrow.Decimal128Type{Precision: int32(max(1, d.whole+scale)), Scale: int32(scale)}, nil
+	scale := min(written, most-whole)
+	return &arrow.Decimal128Type{Precision: int32(max(1, whole+scale)), Scale: int32(scale)}, nil
 }
 
 // Signs of a binary numeric.
@@ -106,12 +73,12 @@ func numericText(v []byte) string {
 		text = fmt.Appendf(text, "%04d", order.Uint16(rest))
 	}
 
-	scale := min(int(order.Uint16(v[6:])), maxExponent)
+	scale := int(order.Uint16(v[6:]))
 	exponent := 4 * (int(int16(order.Uint16(v[2:]))) + 1 - int(order.Uint16(v)))
 	for ; exponent < -scale && len(text) > 2 && text[len(text)-1] == '0'; exponent++ {
 		text = text[:len(text)-1]
 	}
-	for ; exponent > -scale && exponent <= maxExponent; exponent-- {
+	for ; exponent > -scale && len(text) < maxPadded; exponent-- {
 		text = append(text, '0')
 	}
 	return string(text) + "e" + strconv.Itoa(exponent)
@@ -120,7 +87,7 @@ func numericText(v []byte) string {
 // numericBinary returns the encoder for PostgreSQL's binary numeric format, which has base-10,000 digits: 12345.67 is
 // 1, 2345, 6700 with weight 1.
 func numericBinary(a arrow.Array) schema.AppendText {
-	text := schema.TextOf(a)
+	text := exactText(a)
 	var buf []byte
 	return func(dst []byte, i int) []byte {
 		buf = text(buf[:0], i)
@@ -173,4 +140,21 @@ func appendNumeric(dst, text []byte) []byte {
 		dst = order.AppendUint16(dst, g)
 	}
 	return dst
+}
+
+// OmitsZeros reports whether a decimal type is that of numeric without a precision, or of its sums and products.
+func OmitsZeros(precision, scale int) bool {
+	return precision >= schema.PlainNumericPrecision && scale == schema.PlainNumericScale
+}
+
+// exactText returns the text encoder of exact numbers. A numeric without a precision has no trailing zeros, because
+// the scale of each value is not stored.
+func exactText(a arrow.Array) schema.AppendText {
+	text := schema.TextOf(a)
+	if t, ok := a.DataType().(*arrow.Decimal128Type); !ok || !OmitsZeros(int(t.Precision), int(t.Scale)) {
+		return text
+	}
+	return func(dst []byte, i int) []byte {
+		return bytes.TrimSuffix(bytes.TrimRight(text(dst, i), "0"), []byte("."))
+	}
 }

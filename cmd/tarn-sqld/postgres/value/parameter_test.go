@@ -69,7 +69,7 @@ func TestParameterText(t *testing.T) {
 		{ArrayOf(JSON), `{"[1]"}`, `{[1]}`},
 	} {
 		p := Parameter{OID: test.oid}
-		a, err := p.Decode(TextFormat, []byte(test.sent), style.Zone)
+		a, err := p.Decode(TextFormat, []byte(test.sent), Rules(style.Zone))
 		if err != nil {
 			t.Errorf("%s %q: %v", p.Name(), test.sent, err)
 			continue
@@ -77,7 +77,7 @@ func TestParameterText(t *testing.T) {
 		if got := string(style.Cells(a, TextFormat)(nil, 0)); got != test.want {
 			t.Errorf("%s %q: got %s; want %s", p.Name(), test.sent, got, test.want)
 		}
-		again, err := p.Decode(BinaryFormat, style.Cells(a, BinaryFormat)([]byte{}, 0), style.Zone)
+		again, err := p.Decode(BinaryFormat, style.Cells(a, BinaryFormat)([]byte{}, 0), Rules(style.Zone))
 		if err != nil || !array.Equal(a, again) {
 			t.Errorf("%s %q: the binary format gives %v, %v; want %v", p.Name(), test.sent, again, err, a)
 		}
@@ -111,7 +111,7 @@ func TestParameterTypes(t *testing.T) {
 			"TIMESTAMP_NS 2024-01-01 00:00:00.000000001",
 		},
 	} {
-		a, err := test.p.Decode(test.format, []byte(test.sent), time.UTC)
+		a, err := test.p.Decode(test.format, []byte(test.sent), Rules(time.UTC))
 		if err != nil {
 			t.Errorf("%q: %v", test.sent, err)
 		} else if got := schema.TypeText(a.DataType()) + " " + string(schema.CellOf(a)(nil, 0)); got != test.want {
@@ -138,7 +138,7 @@ func TestInvalidParameters(t *testing.T) {
 		ArrayOf(Int4): {"1", "{1", "{1,}", "{,1}", "{1}}", "{1,{2}}", "{{1},2}", "[0:1]={1,2}", "{{{{{{{1}}}}}}}"},
 	} {
 		for _, text := range texts {
-			if got, err := (Parameter{OID: oid}).Decode(TextFormat, []byte(text), time.UTC); err == nil {
+			if got, err := (Parameter{OID: oid}).Decode(TextFormat, []byte(text), Rules(time.UTC)); err == nil {
 				t.Errorf("%q as type %d: got %v; want an error", text, oid, got)
 			}
 		}
@@ -155,7 +155,7 @@ func FuzzParameter(f *testing.F) {
 	f.Add(uint32(Numeric), true, []byte("\x00\x01\x00\x00\x00\x00\x00\x00\x00\x01"))
 	f.Add(ArrayOf(TimestampTZ), false, []byte(`{{"2024-01-01 00:00:00+01 BC"}}`))
 	f.Fuzz(func(t *testing.T, oid uint32, binary bool, sent []byte) {
-		a, err := Parameter{OID: oid}.Decode(int16(bit(binary)), sent, time.UTC)
+		a, err := Parameter{OID: oid}.Decode(int16(bit(binary)), sent, Rules(time.UTC))
 		if err == nil && (a.Len() != 1 || array.ValidateFull(a) != nil) {
 			t.Errorf("type %d, %q: got %v", oid, sent, a)
 		}
@@ -165,8 +165,9 @@ func FuzzParameter(f *testing.F) {
 // TestZoneAbbreviations checks that names with another meaning in PostgreSQL than in DuckDB are refused.
 func TestZoneAbbreviations(t *testing.T) {
 	for _, name := range []string{"BST", "pst", "GMT+2"} {
-		if zone, err := parseZone(name); err == nil {
-			t.Errorf("%s: got %v; want an error", name, zone)
+		sent := []byte("2024-01-01 00:00 " + name)
+		if got, err := (Parameter{OID: TimestampTZ}).Decode(TextFormat, sent, Rules(time.UTC)); err == nil {
+			t.Errorf("%s: got %v; want an error", name, got)
 		}
 	}
 }

@@ -40,15 +40,17 @@ func (s Style) textOf(a arrow.Array) schema.AppendText {
 	case *array.Boolean:
 		return func(dst []byte, i int) []byte { return append(dst, "ft"[bit(a.Value(i))]) }
 	case *array.Float32:
-		return func(dst []byte, i int) []byte { return s.appendFloat(dst, float64(a.Value(i)), 32) }
+		return func(dst []byte, i int) []byte { return s.AppendFloat(dst, float64(a.Value(i)), 32) }
 	case *array.Float64:
-		return func(dst []byte, i int) []byte { return s.appendFloat(dst, a.Value(i), 64) }
+		return func(dst []byte, i int) []byte { return s.AppendFloat(dst, a.Value(i), 64) }
 	case *array.Binary:
 		return func(dst []byte, i int) []byte { return hex.AppendEncode(append(dst, `\x`...), a.Value(i)) }
 	case *array.FixedSizeBinary:
 		return func(dst []byte, i int) []byte { return hex.AppendEncode(append(dst, `\x`...), a.Value(i)) }
+	case *array.Decimal128:
+		return exactText(a)
 	case *array.Date32:
-		return func(dst []byte, i int) []byte { return appendDate(dst, a.Value(i)) }
+		return func(dst []byte, i int) []byte { return AppendDate(dst, a.Value(i)) }
 	case *array.Time32:
 		return clockText(a.Value, a.DataType().(*arrow.Time32Type).Unit)
 	case *array.Time64:
@@ -74,8 +76,8 @@ func bit(b bool) int {
 	return 0
 }
 
-// appendFloat writes a float like C's %g.
-func (s Style) appendFloat(dst []byte, v float64, bits int) []byte {
+// AppendFloat writes a float like C's %g.
+func (s Style) AppendFloat(dst []byte, v float64, bits int) []byte {
 	digits := 15
 	if bits == 32 {
 		digits = 6
@@ -109,15 +111,15 @@ func (s Style) arrayText(a *array.List) schema.AppendText {
 				continue
 			}
 			start := len(dst)
-			dst = quoteElement(cell(dst, int(v)), start)
+			dst = QuoteElement(cell(dst, int(v)), start)
 		}
 		return append(dst, '}')
 	}
 }
 
-// quoteElement quotes the PostgreSQL array element in dst[start:] if it is empty, spells NULL or has special
+// QuoteElement quotes the PostgreSQL array element in dst[start:] if it is empty, spells NULL or has special
 // characters.
-func quoteElement(dst []byte, start int) []byte {
+func QuoteElement(dst []byte, start int) []byte {
 	text := string(dst[start:])
 	if text != "" && !strings.ContainsAny(text, "{},\"\\ \t\r\n\v\f") && !strings.EqualFold(text, "null") {
 		return dst

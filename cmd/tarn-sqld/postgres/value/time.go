@@ -8,6 +8,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/schema"
 )
 
@@ -39,7 +40,7 @@ func dateFromBinary(v int32) (arrow.Date32, error) {
 	case v == math.MinInt32:
 		return -infiniteDate, nil
 	case v >= infiniteDate-epochDays:
-		return 0, strconv.ErrRange
+		return 0, convert.ErrRange
 	}
 	return arrow.Date32(v + epochDays), nil
 }
@@ -51,39 +52,24 @@ func timestampToBinary(micros int64) int64 {
 	return max(micros, math.MinInt64+epochMicros) - epochMicros
 }
 
-func timestampFromBinary(micros int64, unit arrow.TimeUnit) (arrow.Timestamp, error) {
+func timestampFromBinary(micros int64) (arrow.Timestamp, error) {
 	switch micros {
 	case math.MaxInt64:
 		return infiniteTimestamp, nil
 	case math.MinInt64:
 		return -infiniteTimestamp, nil
 	}
-	ticks, err := ticksOf(time.UnixMicro(micros).Add(epochMicros*time.Microsecond), unit)
-	return arrow.Timestamp(ticks), err
+	if micros >= infiniteTimestamp-epochMicros {
+		return 0, convert.ErrRange
+	}
+	return arrow.Timestamp(micros + epochMicros), nil
 }
 
-func timeFromBinary(micros int64, unit arrow.TimeUnit) (arrow.Time64, error) {
+func timeFromBinary(micros int64) (arrow.Time64, error) {
 	if micros < 0 || micros > secondsPerDay*1e6 {
-		return 0, strconv.ErrRange
+		return 0, convert.ErrRange
 	}
-	ticks, err := ticksOf(time.UnixMicro(micros), unit)
-	return arrow.Time64(ticks), err
-}
-
-// ticksOf returns the exact time since 1970 in a unit.
-func ticksOf(t time.Time, unit arrow.TimeUnit) (int64, error) {
-	at := schema.Timestamp{
-		Clock: schema.Clock{Seconds: t.Unix() % secondsPerDay, Nanos: int64(t.Nanosecond())},
-		Days:  t.Unix() / secondsPerDay,
-	}
-	if _, exact := at.Clock.Fraction(unit); !exact {
-		return 0, errPrecision
-	}
-	ticks, ok := at.In(unit)
-	if !ok {
-		return 0, strconv.ErrRange
-	}
-	return ticks, nil
+	return arrow.Time64(micros), nil
 }
 
 // microsOf returns a function that converts a time to microseconds, PostgreSQL's unit. It rounds down, keeps infinity,
@@ -103,7 +89,8 @@ func microsOf(unit arrow.TimeUnit) func(int64) int64 {
 	}
 }
 
-func appendDate(dst []byte, v arrow.Date32) []byte {
+// AppendDate writes a date in the text format.
+func AppendDate(dst []byte, v arrow.Date32) []byte {
 	if v == infiniteDate || v <= -infiniteDate {
 		return appendInfinity(dst, v < 0)
 	}
@@ -118,27 +105,31 @@ func clockText[T arrow.Time32 | arrow.Time64](value func(int) T, unit arrow.Time
 // timestampText returns the encoder for timestamps. A timestamptz is written in zone, with its offset.
 func timestampText(a *array.Timestamp, zone *time.Location) schema.AppendText {
 	t := a.DataType().(*arrow.TimestampType)
-	layout := "-01-02 15:04:05.999999-07:00:00"
 	if t.TimeZone == "" {
-		layout = "-01-02 15:04:05.999999"
-		zone = time.UTC
+		zone = nil
+	}
+	micros := microsOf(t.Unit)
+	return func(dst []byte, i int) []byte { return AppendTimestamp(dst, micros(int64(a.Value(i))), zone) }
+}
+
+// AppendTimestamp writes the microseconds since 1970 in the text format. zone is nil for a timestamp without one.
+func AppendTimestamp(dst []byte, micros int64, zone *time.Location) []byte {
+	const layout = "-01-02 15:04:05.999999"
+	if micros == infiniteTimestamp || micros == -infiniteTimestamp {
+		return appendInfinity(dst, micros < 0)
+	}
+	if zone == nil {
+		return appendTime(dst, time.UnixMicro(micros).UTC(), layout)
 	}
 
-	micros := microsOf(t.Unit)
-	return func(dst []byte, i int) []byte {
-		v := micros(int64(a.Value(i)))
-		if v == infiniteTimestamp || v == -infiniteTimestamp {
-			return appendInfinity(dst, v < 0)
-		}
-		dst, isBC := bytes.CutSuffix(appendTime(dst, time.UnixMicro(v).In(zone), layout), []byte(" BC"))
-		for t.TimeZone != "" && bytes.HasSuffix(dst, []byte(":00")) { // +01:00:00 is +01
-			dst = dst[:len(dst)-3]
-		}
-		if isBC {
-			return append(dst, " BC"...)
-		}
-		return dst
+	dst, isBC := bytes.CutSuffix(appendTime(dst, time.UnixMicro(micros).In(zone), layout+"-07:00:00"), []byte(" BC"))
+	for bytes.HasSuffix(dst, []byte(":00")) { // +01:00:00 is +01
+		dst = dst[:len(dst)-3]
 	}
+	if isBC {
+		return append(dst, " BC"...)
+	}
+	return dst
 }
 
 func appendInfinity(dst []byte, isNegative bool) []byte {

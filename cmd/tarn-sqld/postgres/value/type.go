@@ -29,6 +29,7 @@ const (
 	Float4      = 700
 	Float8      = 701
 	Unknown     = 705
+	Bpchar      = 1042
 	Varchar     = 1043
 	Date        = 1082
 	Time        = 1083
@@ -69,7 +70,7 @@ var types = map[uint32]struct {
 	Varchar:     {"varchar", 1015, 0, nil, ""},
 	18:          {"text", 1002, 0, nil, ""}, // "char"
 	19:          {"text", 1003, 0, nil, ""}, // name
-	1042:        {"text", 1014, 0, nil, ""}, // bpchar
+	Bpchar:      {"text", 1014, 0, nil, ""},
 }
 
 // elements maps array OIDs to element OIDs.
@@ -111,6 +112,9 @@ func TypeOf(t arrow.DataType) Type {
 
 	switch t := t.(type) {
 	case *arrow.Decimal128Type:
+		if schema.IsPlainNumeric(t) {
+			return fixed(Numeric)
+		}
 		return numeric(t.Precision, t.Scale)
 	case *arrow.TimestampType:
 		if t.TimeZone != "" {
@@ -131,6 +135,30 @@ func TypeOf(t arrow.DataType) Type {
 		return fixed(JSON)
 	}
 	return fixed(oid)
+}
+
+// declaredOIDs has the declared types that are not the type of their stored values.
+var declaredOIDs = map[string]uint32{
+	schema.DeclaredVarchar: Varchar,
+	schema.DeclaredChar:    Bpchar,
+	schema.DeclaredJSONB:   JSONB,
+}
+
+// AsDeclared returns the type of a column that is stored as t.
+func (t Type) AsDeclared(d schema.DeclaredType) Type {
+	oid, differs := declaredOIDs[d.Name]
+	isNestedList := t.OID == JSON && oid != JSONB
+	if !differs || isNestedList {
+		return t
+	}
+	if IsArray(t.OID) {
+		oid = ArrayOf(oid)
+	}
+	t.OID = oid
+	if d.Length > 0 {
+		t.Modifier = int32(d.Length) + 4 // see numeric
+	}
+	return t
 }
 
 var simple = map[arrow.Type]uint32{

@@ -158,7 +158,8 @@ func verifyAudit(out *output, pages iter.Seq2[wire.AuditPage, error], anchor wir
 				v.Head.Number-v.Entries+1, v.Head.Number, v.Head.Number, v.Head.Hash)
 		}
 		for _, table := range v.Restored {
-			text += "\nfor the restored audit log of another cluster: tarn audit verify --table " + table
+			text += "\nfor the restored audit log of another cluster: tarn audit verify --table " +
+				fault.ShellWord(table)
 		}
 		return out.printLine("%s", text)
 	})

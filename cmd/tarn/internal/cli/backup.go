@@ -72,7 +72,7 @@ The leader runs it, so every node must reach the vault.`,
 		fmt.Fprintf(term.stdout, "backup %s has %s in %s; %s copied\n",
 			b.Name, fault.Count(b.Rows, "row"), fault.Count(len(b.Tables), "table"), health.Bytes(b.CopiedBytes))
 		printArchived(term, b.Archived, req.Vault)
-		return storeSchedule(ctx, n, term, schedule)
+		return scheduleBackups(ctx, n, term, schedule)
 	})
 	return c
 }
@@ -80,8 +80,8 @@ The leader runs it, so every node must reach the vault.`,
 // printArchived names the other vaults that hold archived rows of a backup.
 func printArchived(term *terminal, elsewhere wire.ArchivedElsewhere, vault string) {
 	if others := slices.DeleteFunc(elsewhere.Vaults, func(name string) bool { return name == vault }); len(others) > 0 {
-		fmt.Fprintf(term.stdout, "%s are archived: also keep the vaults %s\n",
-			fault.Count(elsewhere.Rows, "row"), strings.Join(others, " and "))
+		fmt.Fprintf(term.stdout, "also keep the vaults %s, for %s\n",
+			strings.Join(others, " and "), fault.Count(elsewhere.Rows, "archived row"))
 	}
 }
 

@@ -87,3 +87,16 @@ func storeSchedule(ctx context.Context, n *client.Client, term *terminal, s wire
 	fmt.Fprintf(term.stdout, "the cluster repeats this every %s: tarn backup schedule list\n", span.Text(s.Every))
 	return nil
 }
+
+// scheduleBackups calls storeSchedule, and then writes a backup that has the schedule. The schedule cannot precede the
+// first backup, which creates the vault.
+func scheduleBackups(ctx context.Context, n *client.Client, term *terminal, s wire.Schedule) error {
+	if err := storeSchedule(ctx, n, term, s); err != nil || s.Every == 0 {
+		return err
+	}
+	_, err := callWithProgress(ctx, n, term, wire.ActionCreateBackup, wire.CreateBackup{Vault: s.Vault})
+	if fault.IsCode(err, fault.Conflict) { // the schedule is running already
+		return nil
+	}
+	return err
+}

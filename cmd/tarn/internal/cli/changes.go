@@ -54,7 +54,7 @@ func printChanges(
 	defer func() {
 		if last.Position != "" && !fault.IsCode(failed, fault.VersionNotFound) {
 			fmt.Fprintf(term.stderr, "to continue: tarn changes %s --since %s (offset %d of topic %[1]s.changes)\n",
-				table, last.Position, last.Offset)
+				fault.ShellWord(table), last.Position, last.Offset)
 		}
 	}()
 	var lines []byte

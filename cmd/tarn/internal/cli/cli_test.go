@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"github.com/tarnlake/tarn/client"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -13,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/format/kern"
 	"github.com/tarnlake/tarn/test/kit"

@@ -29,15 +29,11 @@ func parseColumn(text string) (schema.Field, error) {
 	if err != nil {
 		return schema.Field{}, err
 	}
-	f := schema.Field{Name: name, Nullable: true}
-	words := syntax.First(rest)
-	switch n := len(words.Tokens); {
-	case words.Is(n-2, "not", "null"):
-		f.Nullable = false
-		rest = rest[:words.Tokens[n-2].Start()]
-	case n > 1 && words.Is(n-1, "null"):
-		rest = rest[:words.Tokens[n-1].Start()]
+	rest, isNotNull := syntax.CutKeywords(rest, "not", "null")
+	if !isNotNull {
+		rest, _ = syntax.CutKeywords(rest, "null")
 	}
+	f := schema.Field{Name: name, Nullable: !isNotNull}
 	f.Type, err = schema.ParseType(strings.TrimSpace(rest))
 	if err != nil {
 		return f, fault.Errorf(fault.InvalidArgument, "column %q: %w", name, err).
@@ -49,11 +45,11 @@ func parseColumn(text string) (schema.Field, error) {
 func columnName(text string) (name, rest string, err error) {
 	text = strings.TrimSpace(text)
 	if strings.HasPrefix(text, `"`) {
-		quoted := syntax.First(text).Tokens[0]
-		if quoted.IsUnterminated() {
+		name, rest, ok := syntax.CutQuotedName(text)
+		if !ok {
 			return "", "", fault.Errorf(fault.InvalidArgument, "column %s: the closing quote is missing", text)
 		}
-		return quoted.Value(), text[quoted.End():], nil
+		return name, rest, nil
 	}
 	name, rest, ok := strings.Cut(text, " ")
 	if !ok || name == "" {

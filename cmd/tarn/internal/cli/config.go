@@ -15,10 +15,11 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/cobra"
-
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/cmd/internal/memorylimit"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/internal/certfile"
 	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/span"
@@ -49,7 +50,6 @@ type serverFile struct {
 	Watermarks     string   `toml:"watermarks"`
 	StallAfter     string   `toml:"stall_after"`
 	SQLD           string   `toml:"sqld"`
-	SQLDMemory     any      `toml:"sqld_memory"`  // text, or a number of bytes
 	SQLDSpill      any      `toml:"sqld_spill"`   // text, or a number of bytes
 	ReadCache      any      `toml:"read_cache"`   // text, or a number of bytes
 	ResultCache    any      `toml:"result_cache"` // text, or a number of bytes
@@ -87,7 +87,7 @@ var serverKeys = []string{
 	"dir", "name", "disk", "listen", "allow_users", "http", "http_hosts", "http_cert", "http_key", "profiles",
 	"safe_mode",
 	"memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks",
-	"stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "result_cache", "system_retention",
+	"stall_after", "sqld", "sqld_spill", "read_cache", "result_cache", "system_retention",
 	"audit_retention", "vault_roots", "master_key", "backup_key", "encrypted_temp_dir", "gossip", "advertise", "zone",
 	"join", "kafka", "kafka_advertise", "kafka_cert", "kafka_key", "postgres", "flight_sql", "sql_cert", "sql_key",
 	"s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log",
@@ -114,7 +114,6 @@ func (f *serverFile) value(key string) string {
 		"watermarks":         f.Watermarks,
 		"stall_after":        f.StallAfter,
 		"sqld":               f.SQLD,
-		"sqld_memory":        sizeText(f.SQLDMemory),
 		"sqld_spill":         sizeText(f.SQLDSpill),
 		"read_cache":         sizeText(f.ReadCache),
 		"result_cache":       sizeText(f.ResultCache),
@@ -209,30 +208,16 @@ var tomlTypes = map[string]string{
 	"bool":     "true or false",
 }
 
-// minMemoryLimit is the least memory in which a node can load and scan, in bytes.
-const minMemoryLimit = 64 << 20
-
-// memoryLimit parses a memory limit: a size, or auto.
-func memoryLimit(text string) (int64, error) {
-	if text == "auto" {
-		return autoMemory(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)), nil
-	}
-	n, err := parseBytes(text)
-	if err == nil && n < minMemoryLimit {
-		err = fault.Errorf(fault.InvalidArgument, "%s is too little memory for a node", text).
-			WithHint("use 64MiB or more, or auto")
-	}
-	return n, err
-}
-
-// autoMemory returns a quarter of the machine's or container's memory, leaving the rest for the page cache. Machines
-// under 2 GiB get 512 MiB, but at most half. If the memory size is unknown, it returns the daemon's default.
-func autoMemory(memory memlimit.Provider) int64 {
+// sqldMemory returns the memory of all tarn-sqld processes of a node with the given limit. They get as much as the
+// node, so a query that is too large for the engine's third has more room in DuckDB. But they get only the memory that
+// the node leaves, which is less if it takes over half of the machine.
+func sqldMemory(limit int64, memory memlimit.Provider) int64 {
+	const leastUseful = 256 << 20
 	all, err := memory()
 	if err != nil {
-		return daemon.DefaultMemoryLimit
+		return limit
 	}
-	return int64(max(all/4, min(all/2, daemon.DefaultMemoryLimit), minMemoryLimit))
+	return min(limit, max(int64(all)-limit, leastUseful))
 }
 
 // setting returns the value of a key from the first source that has it: flag, environment, file, flag default.
@@ -338,7 +323,7 @@ func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) 
 	if err != nil {
 		return cfg, err
 	}
-	cfg.MemoryLimit, err = memoryLimit(get("memory_limit"))
+	cfg.MemoryLimit, err = memorylimit.Parse(get("memory_limit"))
 	if err != nil {
 		return cfg, about("memory_limit", err)
 	}
@@ -372,16 +357,13 @@ func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) 
 		return cfg, about("watermarks", err)
 	}
 	cfg.SQLD = sqldPath(get("sqld"))
-	cfg.SQLDMemory, err = memoryLimit(get("sqld_memory"))
-	if err != nil {
-		return cfg, about("sqld_memory", err)
-	}
-	cfg.SQLDSpill, err = parseBytes(get("sqld_spill"))
+	cfg.SQLDMemory = sqldMemory(cfg.MemoryLimit, memorylimit.Machine)
+	cfg.SQLDSpill, err = bytesize.Parse(get("sqld_spill"))
 	if err != nil {
 		return cfg, about("sqld_spill", err)
 	}
 	if size := get("read_cache"); size != "none" {
-		cfg.ReadCache, err = parseBytes(size)
+		cfg.ReadCache, err = bytesize.Parse(size)
 		if err == nil && cfg.ReadCache < minReadCache {
 			err = fault.Errorf(fault.InvalidArgument, "%s is too small for the read cache", size)
 		}
@@ -504,7 +486,7 @@ func resultCacheSize(text string, memoryLimit int64) (int64, error) {
 	case "0", "none":
 		return 0, nil
 	}
-	size, err := parseBytes(text)
+	size, err := bytesize.Parse(text)
 	if err == nil && size > memoryLimit/8 {
 		return 0, fault.Errorf(fault.InvalidArgument, "%s is more than an eighth of the memory limit", text).
 			WithHint("raise --memory-limit")
@@ -537,7 +519,7 @@ func repairRate(text string) (int64, error) {
 	if text == "auto" {
 		return 0, nil
 	}
-	n, err := parseBytes(text)
+	n, err := bytesize.Parse(text)
 	if err == nil && n <= 0 {
 		err = fault.Errorf(fault.InvalidArgument, "%s is not a valid repair rate", text).
 			WithHint("use auto, or 100MiB for 100 MiB per second")
@@ -551,7 +533,7 @@ const minMergeTarget = 4 << 10
 const maxMergeTarget = 4 << 30
 
 func mergeTarget(text string) (int64, error) {
-	n, err := parseBytes(text)
+	n, err := bytesize.Parse(text)
 	if err == nil && (n < minMergeTarget || n > maxMergeTarget) {
 		err = fault.Errorf(fault.InvalidArgument, "%s is out of range for merged segments", text).
 			WithHint("use 4KiB to 4GiB; the default is 256MiB")

@@ -1,29 +1,19 @@
 package cli
 
-import (
-	"errors"
-	"testing"
+import "testing"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
-)
-
-func TestAutoMemory(t *testing.T) {
-	for all, want := range map[uint64]int64{
-		64 << 20:  64 << 20,
-		512 << 20: 256 << 20,
-		1 << 30:   512 << 20,
-		2 << 30:   512 << 20,
-		64 << 30:  16 << 30,
+func TestSQLDMemory(t *testing.T) {
+	const GiB = 1 << 30
+	for _, test := range []struct{ machine, limit, want int64 }{
+		{24 * GiB, 6 * GiB, 6 * GiB},
+		{24 * GiB, 12 * GiB, 12 * GiB},
+		{24 * GiB, 22 * GiB, 2 * GiB},
+		{24 * GiB, 32 * GiB, GiB / 4},
+		{24 * GiB, GiB / 16, GiB / 16},
 	} {
-		if got := autoMemory(memlimit.Limit(all)); got != want {
-			t.Errorf("%d MiB of memory: the limit is %d MiB; want %d", all>>20, got>>20, want>>20)
+		machine := func() (uint64, error) { return uint64(test.machine), nil }
+		if got := sqldMemory(test.limit, machine); got != test.want {
+			t.Errorf("%+v: got %d", test, got)
 		}
-	}
-	unknown := func() (uint64, error) { return 0, errors.New("no /proc") }
-	if got := autoMemory(unknown); got != 512<<20 {
-		t.Errorf("unknown memory: the limit is %d; want 512 MiB", got)
-	}
-	if got, err := memoryLimit("auto"); err != nil || got < minMemoryLimit {
-		t.Errorf("this machine: got %d, %v", got, err)
 	}
 }

@@ -47,10 +47,11 @@ func parseAt(flag, text string, now time.Time) (expr.At, error) {
 	if expr.IsVersionName(text) {
 		return expr.At{Name: text}, nil
 	}
-	if ago, err := time.ParseDuration(text); err == nil {
-		if ago < 0 {
+	length, isNegative := strings.CutPrefix(text, "-")
+	if ago, err := span.ParseOrZero(length); err == nil {
+		if isNegative {
 			return expr.At{}, fault.Errorf(fault.InvalidArgument, "%s %s is in the future", flag, text).
-				WithHint("%s %s means %[2]s ago", flag, -ago)
+				WithHint("%s %s means %[2]s ago", flag, ago)
 		}
 		return expr.At{Time: now.Add(-ago).UTC()}, nil
 	}
@@ -111,30 +112,6 @@ func forceFlag(
 		return conn.withClient(c.Context(), func(n *client.Client) error { return force(c.Context(), n, args[0]) })
 	}
 	return c
-}
-
-var byteUnits = []struct {
-	suffix string
-	factor int64
-}{
-	{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40},
-	{"kB", 1e3}, {"KB", 1e3}, {"MB", 1e6}, {"GB", 1e9}, {"TB", 1e12}, {"B", 1}, {"", 1},
-}
-
-// parseBytes parses a size such as 512MiB, 4GB or 1048576.
-func parseBytes(text string) (int64, error) {
-	for _, u := range byteUnits {
-		digits, ok := strings.CutSuffix(text, u.suffix)
-		if !ok {
-			continue
-		}
-		n, err := strconv.ParseInt(strings.TrimSpace(digits), 10, 64)
-		if err == nil && n > 0 && n <= (1<<62)/u.factor {
-			return n * u.factor, nil
-		}
-	}
-	return 0, fault.Errorf(fault.InvalidArgument, "%q is not a size", text).
-		WithHint("use 512MiB, 4GiB or a number of bytes")
 }
 
 // optionalSpan parses the value of a duration flag, such as 2h or 7d. An empty value is 0, which selects the default.

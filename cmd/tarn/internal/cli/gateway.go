@@ -6,11 +6,12 @@ import (
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
-
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/cmd/internal/memorylimit"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/port/gateway"
+	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/internal/certfile"
 	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/private"
@@ -80,8 +81,8 @@ with the role gateway if it should only read. Any number of gateways can run.
 }
 
 func gatewayMemory(setting, text string) (int64, error) {
-	n, err := parseBytes(text)
-	if err == nil && n < minMemoryLimit {
+	n, err := bytesize.Parse(text)
+	if err == nil && n < memorylimit.Min {
 		err = fault.Errorf(fault.InvalidArgument, "%s is too little memory for a gateway", text).
 			WithHint("use 64MiB or more")
 	}

@@ -69,10 +69,11 @@ command with a later expiry. A hold cannot be shortened.`,
 // parseEnd sets a legal hold's expiry from --for or --until. The node rejects a request that has both.
 func parseEnd(req *wire.SetHold, length, end string, now time.Time) (err error) {
 	if length != "" {
-		req.For, err = parseAge(length, now)
+		age, err := span.ParseAge(length)
 		if err != nil {
 			return err
 		}
+		req.For = age.After(now).Sub(now)
 	}
 	if end != "" {
 		req.Until, err = sql.ParseTime(end)
@@ -81,16 +82,6 @@ func parseEnd(req *wire.SetHold, length, end string, now time.Time) (err error) 
 		}
 	}
 	return nil
-}
-
-// parseAge parses a duration such as 2h or 7d, or a number of calendar years from now, such as 7y.
-func parseAge(text string, now time.Time) (time.Duration, error) {
-	years, inYears := strings.CutSuffix(text, "y")
-	n, err := strconv.Atoi(years)
-	if inYears && err == nil && 0 < n && n <= 100 {
-		return now.AddDate(n, 0, 0).Sub(now), nil
-	}
-	return span.Parse(text)
 }
 
 // heldText describes a legal hold's scope and expiry.

@@ -16,7 +16,7 @@ func TestParseEnd(t *testing.T) {
 		{"7y", "", now.AddDate(7, 0, 0)},
 		{"90d", "", now.AddDate(0, 0, 90)},
 		{"", "2033-01-01", time.Date(2033, 1, 1, 0, 0, 0, 0, time.UTC)},
-		{"101y", "", time.Time{}},
+		{"300y", "", time.Time{}},
 		{"-1y", "", time.Time{}},
 		{"", "soon", time.Time{}},
 	} {

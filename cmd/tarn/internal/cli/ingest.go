@@ -361,7 +361,7 @@ func reportUnknown(w io.Writer, opts load.Options, r load.Result, err error) err
 	}
 	return e.WithHint(
 		"tarn table history %s shows whether the rows were committed; with --key, a command can always be run again",
-		opts.Table)
+		fault.ShellWord(opts.Table))
 }
 
 // namesText formats a list of file names, truncated if it is long.

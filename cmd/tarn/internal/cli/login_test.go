@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/client/login"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/logintest"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"google.golang.org/grpc/metadata"
 )
@@ -28,7 +29,7 @@ import (
 type loginLake struct {
 	t           *testing.T
 	node        *testnode.Node
-	provider    *identityProvider
+	provider    *logintest.Provider
 	admin, user *cli
 	ca          []byte
 	skipped     *atomic.Int64 // time that is added to the node's clock
@@ -36,10 +37,10 @@ type loginLake struct {
 
 func newLoginLake(t *testing.T) *loginLake {
 	t.Parallel()
-	return newLakeWithProvider(t, newIdentityProvider(t))
+	return newLakeWithProvider(t, logintest.NewProvider(t))
 }
 
-func newLakeWithProvider(t *testing.T, provider *identityProvider) *loginLake {
+func newLakeWithProvider(t *testing.T, provider *logintest.Provider) *loginLake {
 	cfg := daemon.Config{HTTP: "127.0.0.1:0"}
 	began := time.Now()
 	skipped := new(atomic.Int64)
@@ -118,12 +119,12 @@ func TestLogoutRevokesRefreshToken(t *testing.T) {
 		saved.Expires = 0 // the refresh token outlasts the login token
 	})
 	l.user.run("logout").ok("")
-	if _, works := l.provider.redeem(url.Values{"refresh_token": {refresh}}); works {
+	if _, works := l.provider.Redeem(url.Values{"refresh_token": {refresh}}); works {
 		t.Error("the refresh token works after the logout")
 	}
 
 	l.logIn()
-	l.provider.isDown.Store(true)
+	l.provider.IsDown.Store(true)
 	l.user.run("logout").fails(0, "the refresh token was not revoked", "503")
 	l.user.run("login", "token").fails(13, "not logged in")
 }
@@ -155,7 +156,7 @@ func TestLoginByDeviceCode(t *testing.T) {
 	token := l.user.run("login", "token").out
 	key := l.user.run("token", "key").out
 	open := l.dial(client.WithToken(strings.TrimSpace(token), l.ca))
-	l.provider.set(claims{"preferred_username": "renamed", "address": claims{"country": "FR"}})
+	l.provider.Set(logintest.Claims{"preferred_username": "renamed", "address": logintest.Claims{"country": "FR"}})
 	l.makeDue()
 	var commands sync.WaitGroup
 	for range 4 { // they share a refresh token that works once
@@ -173,7 +174,7 @@ func TestLoginByDeviceCode(t *testing.T) {
 		t.Errorf("an open connection after a renewal: %v, %v", who, err)
 	}
 
-	l.provider.set(claims{"groups": nil})
+	l.provider.Set(logintest.Claims{"groups": nil})
 	l.makeDue()
 	l.query().fails(4, "does not exist")
 	l.user.run("logout").ok("")
@@ -186,7 +187,7 @@ func TestLoginByDeviceCode(t *testing.T) {
 func TestLoginWhileProviderIsDown(t *testing.T) {
 	l := newLoginLake(t)
 	l.logIn()
-	l.provider.isDown.Store(true)
+	l.provider.IsDown.Store(true)
 	l.makeDue()
 	r := l.query()
 	r.ok("country\nDE")
@@ -194,7 +195,7 @@ func TestLoginWhileProviderIsDown(t *testing.T) {
 
 	l.edit(func(saved *login.Login) { saved.Expires = 0 })
 	l.query().fails(12, "identity provider is unavailable")
-	l.provider.isDown.Store(false)
+	l.provider.IsDown.Store(false)
 	l.query().ok("country\nDE")
 }
 
@@ -211,7 +212,7 @@ func TestLoginIsRenewedInTheBackground(t *testing.T) {
 	}
 	defer c.Close()
 
-	l.provider.set(claims{"groups": nil})
+	l.provider.Set(logintest.Claims{"groups": nil})
 	l.makeDue()
 	kit.Await(t, "the loss of the role", func() bool {
 		tables, err := c.Tables(t.Context())
@@ -269,7 +270,7 @@ func TestLoginRefusesIDTokens(t *testing.T) {
 	l.admin.run("token", "create", "etl", "--role", "writer").matches()
 	p := l.provider
 	anonymous := l.dial(client.WithTokenSource(nil, l.ca))
-	valid := p.sign(p.key, nil)
+	valid := p.Sign(p.Key, nil)
 	ana, err := anonymous.Login(t.Context(), wire.Login{IDToken: valid})
 	if err != nil {
 		t.Fatal(err)
@@ -278,28 +279,32 @@ func TestLoginRefusesIDTokens(t *testing.T) {
 	hourAgo := time.Now().Add(-time.Hour).Unix()
 	unsigned := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none"}`)) + "." + strings.Split(valid, ".")[1] +
 		"."
-	stranger := func(name string) string { return p.sign(p.key, claims{"sub": "2", "preferred_username": name}) }
+	stranger := func(name string) string {
+		return p.Sign(p.Key, logintest.Claims{"sub": "2", "preferred_username": name})
+	}
 	for want, req := range map[string]wire.Login{
-		"expected audience": {IDToken: p.sign(p.key, claims{"aud": "other"})},
+		"expected audience": {IDToken: p.Sign(p.Key, logintest.Claims{"aud": "other"})},
 		"issued to the client": {
-			IDToken: p.sign(p.key, claims{"aud": []string{"tarn", "other"}, "azp": "other"}),
+			IDToken: p.Sign(p.Key, logintest.Claims{"aud": []string{"tarn", "other"}, "azp": "other"}),
 		},
-		"different provider":         {IDToken: p.sign(p.key, claims{"iss": "https://other.example.com"})},
-		"failed to verify signature": {IDToken: p.sign(newSigningKey(), nil)},
+		"different provider":         {IDToken: p.Sign(p.Key, logintest.Claims{"iss": "https://other.example.com"})},
+		"failed to verify signature": {IDToken: p.Sign(logintest.NewSigningKey(), nil)},
 		"malformed":                  {IDToken: unsigned},
-		"token is expired":           {IDToken: p.sign(p.key, claims{"exp": hourAgo})},
-		"not within ten minutes":     {IDToken: p.sign(p.key, claims{"iat": hourAgo})},
-		"no subject":                 {IDToken: p.sign(p.key, claims{"sub": ""})},
-		"not a list":                 {IDToken: p.sign(p.key, claims{"groups": 1})},
-		"not a single value":         {IDToken: p.sign(p.key, claims{"address": claims{"country": []string{"DE"}}})},
-		"lacks the claim":            {IDToken: stranger("")},
-		"not a valid user name":      {IDToken: stranger("a b")},
-		"name ana belongs":           {IDToken: stranger("ana")},
-		"name local belongs":         {IDToken: stranger("local")},
-		"name analyst belongs":       {IDToken: stranger("analyst")},
-		"name admin belongs":         {IDToken: stranger("admin")},
-		"belongs to another user":    {IDToken: stranger("bob"), Renew: ana.Token},
-		"ID token is refused":        {Renew: ana.Token},
+		"token is expired":           {IDToken: p.Sign(p.Key, logintest.Claims{"exp": hourAgo})},
+		"not within ten minutes":     {IDToken: p.Sign(p.Key, logintest.Claims{"iat": hourAgo})},
+		"no subject":                 {IDToken: p.Sign(p.Key, logintest.Claims{"sub": ""})},
+		"not a list":                 {IDToken: p.Sign(p.Key, logintest.Claims{"groups": 1})},
+		"not a single value": {
+			IDToken: p.Sign(p.Key, logintest.Claims{"address": logintest.Claims{"country": []string{"DE"}}}),
+		},
+		"lacks the claim":         {IDToken: stranger("")},
+		"not a valid user name":   {IDToken: stranger("a b")},
+		"name ana belongs":        {IDToken: stranger("ana")},
+		"name local belongs":      {IDToken: stranger("local")},
+		"name analyst belongs":    {IDToken: stranger("analyst")},
+		"name admin belongs":      {IDToken: stranger("admin")},
+		"belongs to another user": {IDToken: stranger("bob"), Renew: ana.Token},
+		"ID token is refused":     {Renew: ana.Token},
 	} {
 		_, err := anonymous.Login(t.Context(), req)
 		if !fault.IsCode(err, fault.Unauthenticated) || !strings.Contains(err.Error(), want) {
@@ -316,12 +321,12 @@ func TestLoginRefusesIDTokens(t *testing.T) {
 	}
 
 	const forgeries = 200
-	before := p.requests.Load()
-	forged := wire.Login{IDToken: p.sign(newSigningKey(), nil)}
+	before := p.Requests.Load()
+	forged := wire.Login{IDToken: p.Sign(logintest.NewSigningKey(), nil)}
 	for range forgeries {
 		_, _ = anonymous.Login(t.Context(), forged)
 	}
-	if got := p.requests.Load() - before; got >= forgeries/2 {
+	if got := p.Requests.Load() - before; got >= forgeries/2 {
 		t.Errorf("%d forged tokens have caused %d requests to the provider", forgeries, got)
 	}
 }
@@ -355,7 +360,7 @@ func TestLoginToConsole(t *testing.T) {
 	b.visit("/login/callback?"+own.Encode(), nil, 401, "did not complete")
 
 	b.visit("/login/provider", nil, 200, "<span>ana")
-	l.provider.isDown.Store(true)
+	l.provider.IsDown.Store(true)
 	b.visit("/table?name=t", nil, 200, "country")
 	l.admin.run("token", "revoke", "ana").matches()
 	b.visit("/tables", nil, 401, "revoked")

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/port/console"
 	"github.com/tarnlake/tarn/format/kern"
 	"github.com/tarnlake/tarn/fuse/service"
+	"github.com/tarnlake/tarn/tiering/capacity"
 	"golang.org/x/term"
 )
 
@@ -23,6 +24,9 @@ var version = ""
 func Main(release string) int {
 	console.RunIfLoader()
 	version = release
+	if capacity.IsInherited() {
+		capacity.Install()
+	}
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

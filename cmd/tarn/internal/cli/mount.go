@@ -12,12 +12,13 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
-
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fuse"
 	"github.com/tarnlake/tarn/fuse/service"
+	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/internal/certfile"
+	"github.com/tarnlake/tarn/internal/span"
 )
 
 // programBytes is the memory that a mount may use beyond --memory-limit before the garbage collector works harder.
@@ -30,47 +31,61 @@ const spareThreads = 6
 func mountCommand(conn *connection, out *output) *cobra.Command {
 	var opts fuse.Options
 	var memory string
-	var ingest, background bool
+	var background bool
 	var logFile string
 	c := &cobra.Command{
 		Use:   "mount DIR",
 		Short: "Mount all tables as read-only files",
 		Long: `Mount all tables as read-only files in DIR, with FUSE:
 
-  DIR/TABLE/COLUMN=VALUE/part-….parquet
+  DIR/TABLE/COLUMN_part=_VALUE/part-….parquet
   DIR/.csv/TABLE/…/part-….csv            the same rows as CSV
   DIR/.ndjson/TABLE/…/part-….ndjson      the same rows as NDJSON
   DIR/.arrow/TABLE/…/part-….arrow        the same rows as Arrow IPC
   DIR/.at/VERSION/… and DIR/.at/TIME/…   earlier versions (time travel)
+  DIR/.at/NAME/…                         named versions
+  DIR/.snapshot                          a link to one state of all tables
   DIR/.buckets/BUCKET/KEY                the objects of buckets
   DIR/.status                            the status of the mount
 
-With --ingest, each file written to the drop box DIR/.ingest/TABLE/ is loaded into
-TABLE exactly once. A receipt, NAME.done or NAME.rejected, then appears there.
+With --writable, programs can also write to buckets. A file becomes a durable
+object at fsync, and when its writer closes it.
 
 The command runs until Ctrl-C or "tarn umount DIR". With --background, it returns
 as soon as the mount is ready.`,
 		Example: `  tarn mount ./mnt
   duckdb -c "SELECT count(*) FROM read_parquet('mnt/orders/**/*.parquet')"
-  tarn umount ./mnt
-  tarn mount ./mnt --ingest --background
-  cp may.csv mnt/.ingest/orders/`,
+  tarn umount ./mnt`,
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: completeDirs,
 	}
 	f := c.Flags()
 	f.StringVar(&opts.CacheDir, "cache-dir", "",
-		"`DIR` directory for cached file sizes and the drop box spool (default: tarn/mount in your cache directory)")
+		"`DIR` directory for cached file sizes and staged files (default: tarn/mount in your cache directory)")
 	f.StringVar(&memory, "memory-limit", "256MiB", "`SIZE` memory limit for cached file contents")
 	f.BoolVar(&opts.AllowOther, "allow-other", false, "allow other users to read the files")
-	f.BoolVar(&ingest, "ingest", false, "enable the drop box: load files written to DIR/.ingest/TABLE/")
+	f.BoolVar(&opts.Snapshot, "snapshot", false, "show one state of all tables until the unmount, and no buckets")
+	f.BoolVar(&opts.Writable, "writable", false, "allow the user who mounts to write to buckets")
+	staging := f.String("staging-limit", "10GiB", "`SIZE` limit for all files that are being written")
 	f.BoolVar(&background, "background", false, "run the mount in the background, and return when it is ready")
 	f.StringVar(&logFile, "log-file", "", "`FILE` log file for --background (default: in ~/.local/state/tarn)")
+	timeout := f.String("outage-timeout", "",
+		"`TIME` fail with EIO once the cluster has been unavailable for this long (default: wait)")
 	_ = c.MarkFlagDirname("cache-dir")
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
-		opts.MemoryBytes, err = parseBytes(memory)
+		opts.MemoryBytes, err = bytesize.Parse(memory)
 		if err != nil {
 			return about("--memory-limit", err)
+		}
+		opts.StagingBytes, err = bytesize.Parse(*staging)
+		if err != nil {
+			return about("--staging-limit", err)
+		}
+		if *timeout != "" {
+			opts.OutageTimeout, err = span.Parse(*timeout)
+			if err != nil {
+				return about("--outage-timeout", err)
+			}
 		}
 		if background {
 			return mountInBackground(c, conn, out.terminal, args[0], cmp.Or(logFile, service.DefaultLog(args[0])))
@@ -79,16 +94,14 @@ as soon as the mount is ready.`,
 			return fault.Errorf(fault.InvalidArgument, "--log-file requires --background").
 				WithHint("add --background, or redirect standard error")
 		}
-		return serveMount(c.Context(), conn, out.terminal, args[0], opts, ingest)
+		return serveMount(c.Context(), conn, out.terminal, args[0], opts)
 	}
 	c.AddCommand(mountListCommand(out))
 	return conn.addFlags(c)
 }
 
 // serveMount mounts the tables at dir, and serves them until they are unmounted.
-func serveMount(
-	ctx context.Context, conn *connection, term *terminal, dir string, opts fuse.Options, ingest bool,
-) error {
+func serveMount(ctx context.Context, conn *connection, term *terminal, dir string, opts fuse.Options) error {
 	certfile.IgnoreHangup()
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(opts.MemoryBytes + programBytes))
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the heap is small, and the limit bounds it
@@ -99,9 +112,6 @@ func serveMount(
 	err := conn.withClient(ctx, func(n *client.Client) error {
 		opts.Addr = n.Addr()
 		opts.Buckets = n
-		if ingest {
-			opts.Ingest = n
-		}
 		m, err := fuse.Mount(ctx, dir, n, opts) // ends with the context
 		if err != nil {
 			return err

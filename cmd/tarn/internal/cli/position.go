@@ -53,7 +53,7 @@ func positionMove(conn *connection, term *terminal) *cobra.Command {
 			req.Name = args[1]
 			if req.To == "" {
 				return fault.Errorf(fault.InvalidArgument, "--to needs a value").
-					WithHint("to drop the position: tarn position drop %s %s", req.Table, req.Name)
+					WithHint("to drop the position: tarn position drop %s %s", fault.ShellWord(req.Table), req.Name)
 			}
 			err := n.MovePosition(ctx, req)
 			if err == nil {
@@ -65,7 +65,7 @@ func positionMove(conn *connection, term *terminal) *cobra.Command {
 	c.PreRunE = func(c *cobra.Command, args []string) error {
 		if c.Flags().Changed("retain") && req.Retain < 1 {
 			return fault.Errorf(fault.InvalidArgument, "--retain needs a table version, which is at least 1").
-				WithHint("tarn table history %s", args[0])
+				WithHint("tarn table history %s", fault.ShellWord(args[0]))
 		}
 		return nil
 	}
@@ -89,7 +89,7 @@ func positionDrop(conn *connection, term *terminal) *cobra.Command {
 			i := slices.IndexFunc(all, func(p wire.Position) bool { return p.Name == args[1] })
 			if i < 0 {
 				return fault.Errorf(fault.InvalidArgument, "table %q has no position %q", args[0], args[1]).
-					WithHint("tarn position list %s", args[0])
+					WithHint("tarn position list %s", fault.ShellWord(args[0]))
 			}
 			err = n.MovePosition(ctx, wire.MovePosition{Table: args[0], Name: args[1], From: all[i].Value})
 			if err == nil {

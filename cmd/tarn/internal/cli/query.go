@@ -202,11 +202,14 @@ func printChange(term *terminal, result *client.Result, prefix string, started t
 // the plan, without the row that names the engine.
 func explainStatement(c *cobra.Command, out *output, n *client.Client, s wire.Statement) error {
 	isJSON := out.format == "json" || out.format == "ndjson"
-	prefix := "EXPLAIN "
-	if isJSON {
-		prefix += "(FORMAT json) "
+	if statements := syntax.Split(s.SQL); len(statements) != 1 {
+		return fault.Errorf(fault.InvalidArgument, "found %d statements; expected one", len(statements))
 	}
-	s.SQL = prefix + s.SQL
+	explain := &syntax.ExplainStmt{Body: syntax.First(s.SQL).Tree()}
+	if isJSON {
+		explain.Format = "json"
+	}
+	s.SQL = syntax.Format(explain)
 	result, err := n.Execute(c.Context(), s)
 	if err != nil {
 		return err
@@ -320,14 +323,13 @@ func unquoted(args []string) error {
 
 	e := fault.Errorf(fault.InvalidArgument, "%s", message)
 	query := strings.Join(restored, " ")
-	if slices.ContainsFunc(syntax.First(query).Tokens, startsCondition) && !strings.Contains(query, "'") {
+	_, hasCondition := syntax.First(query).FindKeyword("where", "having")
+	if hasCondition && !strings.Contains(query, "'") {
 		return e.WithHint(`put string literals in single quotes, and the query in double quotes: ` +
 			`tarn query "SELECT … WHERE country = 'IT'"`)
 	}
 	return e.WithHint("tarn query '%s'", strings.ReplaceAll(query, "'", `'\''`))
 }
-
-func startsCondition(t syntax.Token) bool { return t.Is("where") || t.Is("having") }
 
 // shellFiles returns the names that a shell puts in place of a star, sorted.
 func shellFiles(dir string) (names []string) {

@@ -64,7 +64,8 @@ found on the disks, by table. "tarn recover rows" loads their rows afterwards.`,
 		fromFile := checkpoint != ""
 		usesCheckpoint := fromDisks || fromFile
 		discardsLog := rejoin || usesCheckpoint
-		if (rejoin && usesCheckpoint) || (fromDisks && fromFile) {
+		hasSeveralSources := (rejoin && usesCheckpoint) || (fromDisks && fromFile)
+		if hasSeveralSources {
 			return fault.Errorf(fault.InvalidArgument,
 				"--rejoin, --from-checkpoint and --from-disks cannot be combined")
 		}

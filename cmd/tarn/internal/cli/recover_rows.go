@@ -28,8 +28,9 @@ newer than the recovered state. The node must be running. Files do not record
 whether they were committed, so later rows may include uncommitted rows and parts of
 transactions.
 
---load creates the missing tables with their rows, and adds the missing objects of
-buckets. It never writes to an existing table, because deleted rows could come back.
+--load creates the missing tables and buckets with their contents. It adds nothing to an
+existing table or bucket, because deleted rows could come back. The missing objects of
+an existing bucket go to a new bucket, whose name it prints.
 --as copies the later rows of any table to a new table, where you can inspect them,
 and from which you can insert the rows that you need.
 
@@ -134,7 +135,7 @@ func loadLaterRows(
 		if err != nil {
 			fmt.Fprintf(w,
 				"table %s: failed: %s\n  to copy its later rows instead: tarn recover rows --table %[1]s --as NAME\n",
-				t.Table, fault.FromError(err).Message)
+				fault.ShellWord(t.Table), fault.FromError(err).Message)
 			errs = append(errs, err)
 			continue
 		}
@@ -157,7 +158,8 @@ func printLoaded(w io.Writer, t wire.LaterRows, done wire.LoadedRows, copied boo
 	if done.Exists {
 		fmt.Fprintf(w, "table %s: not loaded, because the table exists\n", t.Table)
 		if t.Inserted+t.Updated > 0 {
-			fmt.Fprintf(w, "  to copy its later rows: tarn recover rows --table %s --as NAME\n", t.Table)
+			fmt.Fprintf(w, "  to copy its later rows: tarn recover rows --table %s --as NAME\n",
+				fault.ShellWord(t.Table))
 		}
 		return
 	}
@@ -167,15 +169,19 @@ func printLoaded(w io.Writer, t wire.LaterRows, done wire.LoadedRows, copied boo
 	} else {
 		fmt.Fprintf(w, "table %s: %s loaded\n", done.Table, fault.Count(done.Rows, "row"))
 	}
+	if done.Origin != "" {
+		fmt.Fprintf(w, "  they are missing from bucket %s, and may have been deleted there; to copy one back: "+
+			"aws s3 cp s3://%s/KEY s3://%[1]s/KEY\n", done.Origin, wire.BucketOf(done.Table))
+	}
 	if done.Skipped > 0 && !done.IsBucket {
 		fmt.Fprintf(w,
 			"  %s skipped, because the table has no primary key; to see them: tarn recover rows --table %s --as NAME\n",
-			fault.Count(done.Skipped, "updated row"), t.Table)
+			fault.Count(done.Skipped, "updated row"), fault.ShellWord(t.Table))
 	}
 	if done.Superseded > 0 {
 		fmt.Fprintf(w, "  %s superseded by sequence value, possibly including committed SQL changes; "+
 			"to see all rows: tarn recover rows --table %s --as NAME\n",
-			fault.Count(done.Superseded, "row"), t.Table)
+			fault.Count(done.Superseded, "row"), fault.ShellWord(t.Table))
 	}
 	for _, key := range done.Keys {
 		fmt.Fprintf(w, "  includes rows of the load with key %q, which may be incomplete; "+

@@ -1,14 +1,15 @@
 package cli
 
 import (
-	"fmt"
+	"cmp"
 	"slices"
-	"strings"
+	"strconv"
 
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // scanFlags are the clauses of a query, one per flag.
@@ -88,33 +89,57 @@ func (f scanFlags) query(table string) (*expr.Query, error) {
 			return nil, about(check.flag, err)
 		}
 	}
-	return sql.Parse(f.statement(table))
+	statement, err := f.statement(table)
+	if err != nil {
+		return nil, fault.Errorf(fault.InvalidArgument, "%w", err)
+	}
+	return sql.Parse(syntax.Format(statement))
 }
 
-func (f scanFlags) statement(table string) string {
-	items := f.items
-	switch {
-	case items == "" && f.groupBy != "":
-		items = f.groupBy + "\n, count(*)"
-	case items == "":
-		items = "*"
+func (f scanFlags) statement(table string) (*syntax.Query, error) {
+	body, err := f.selectFrom(table)
+	if err != nil {
+		return nil, err
 	}
-	var b strings.Builder
-	clause := func(words, text string) {
-		if text != "" {
-			fmt.Fprintf(&b, "%s %s\n", words, text) // the line ends a comment in the text
+	q := syntax.NewQuery(body)
+	if f.orderBy != "" {
+		q.OrderBy, err = syntax.ParseOrder(f.orderBy)
+		if err != nil {
+			return nil, err
 		}
 	}
-	clause("SELECT", items)
-	clause("FROM", expr.Col(table).String())
-	clause("WHERE", f.where)
-	clause("GROUP BY", f.groupBy)
-	clause("ORDER BY", f.orderBy)
+	q.Limit = &syntax.Limit{Offset: syntax.NewNumber(strconv.FormatInt(f.offset, 10))}
 	if f.limit >= 0 {
-		clause("LIMIT", fmt.Sprint(f.limit))
+		q.Limit.Count = syntax.NewNumber(strconv.FormatInt(f.limit, 10))
 	}
-	if f.offset > 0 {
-		clause("OFFSET", fmt.Sprint(f.offset))
+	return q, nil
+}
+
+func (f scanFlags) selectFrom(table string) (*syntax.Select, error) {
+	items, err := syntax.ParseItems(cmp.Or(f.items, f.groupBy, "*"))
+	if err != nil {
+		return nil, err
 	}
-	return b.String()
+	s := &syntax.Select{Items: items, From: []syntax.FromItem{syntax.NewTable(table)}}
+	if f.where != "" {
+		s.Where, err = syntax.ParseExpr(f.where)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if f.groupBy == "" {
+		return s, nil
+	}
+
+	keys, err := syntax.ParseItems(f.groupBy)
+	if err != nil {
+		return nil, err
+	}
+	for _, key := range keys {
+		s.GroupBy = append(s.GroupBy, key.X)
+	}
+	if f.items == "" {
+		s.Items = append(s.Items, syntax.NewItem(syntax.NewCall("count", &syntax.Star{}), ""))
+	}
+	return s, nil
 }

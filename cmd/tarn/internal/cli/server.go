@@ -7,6 +7,7 @@ import (
 	"log/slog"
 
 	"github.com/spf13/cobra"
+	"github.com/tarnlake/tarn/tiering/capacity"
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
@@ -64,7 +65,8 @@ the file.`,
 	flags.String("profiles", "off",
 		"`on|off`: serve pprof profiles to you and --allow-users, at /debug/pprof/ on the --http address")
 	flags.String("memory-limit", "auto",
-		"`SIZE` memory limit of the process, or auto: a quarter of the machine's memory, at least 512MiB")
+		"`SIZE` memory limit of the process, or auto: a quarter of the machine's memory, at least 512MiB; "+
+			"its tarn-sqld processes share up to as much again")
 	flags.String("trash-for", "24h", "`TIME` how long deleted files stay in the trash and can be restored")
 	flags.String("send-timeout", "5m",
 		"cancel a query whose client reads no rows, or an incomplete multi-table write, after `TIME`")
@@ -73,12 +75,10 @@ the file.`,
 	flags.String("merge", "on", "`on|off`: merge (compact) small segments in the background")
 	flags.String("merge-target", "256MiB", "`SIZE` target size of merged segments")
 	flags.String("watermarks", "85,90,93,95", "`PERCENT` four disk usage thresholds, "+
-		"which stop new placement groups, merges, repairs and all writes; or none")
+		"which stop new placement groups, merges, repairs and new rows; or none")
 	flags.String("stall-after", "10s", "treat a disk as stalled, and avoid it, if it does not respond for `TIME`")
 	flags.String("sqld", "", "`FILE` path of tarn-sqld, which runs the SQL that the built-in engine lacks; "+
 		"or none (default: next to the tarn binary)")
-	flags.String("sqld-memory", "1GiB", "`SIZE` memory limit shared by the tarn-sqld processes of all users; "+
-		"a process is killed if the total exceeds twice this limit plus 256MiB")
 	flags.String("sqld-spill", "10GiB",
 		"`SIZE` limit for the temporary spill files of all tarn-sqld processes, in DIR or --encrypted-temp-dir")
 	flags.String("read-cache", "10GiB",
@@ -125,6 +125,11 @@ func serve(ctx context.Context, term *terminal, cfg nodeConfig) error {
 	slog.SetDefault(cfg.Logger) // for contained panics
 	daemon.LimitMemory(cfg.MemoryLimit)
 	defer addConsole(&cfg.Config)()
+	capacity.Count(cfg.Dir)
+	for _, disk := range cfg.Disks {
+		capacity.Count(disk.Path)
+	}
+
 	node, err := daemon.Start(ctx, cfg.Config)
 	if err != nil {
 		return err

@@ -76,6 +76,7 @@ func runSQLPorts(ctx context.Context, term *terminal, node *daemon.Node, cfg nod
 	worker := supervise.Worker{Path: cfg.SQLD, Env: []string{"PATH=" + os.Getenv("PATH")}, Stderr: term.stderr}
 	worker.Args = []string{
 		"serve", "--addr", node.Addr(), "--listen=", "--ca", files.Authorities, "--allow-users", cfg.sql.users,
+		"--memory-limit", fmt.Sprint(cfg.SQLDMemory),
 	}
 	worker.Args = append(
 		worker.Args, "--tls-cert", cmp.Or(cfg.sql.cert, files.Server), "--tls-key", cmp.Or(cfg.sql.key, files.Server),

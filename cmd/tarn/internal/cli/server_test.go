@@ -155,7 +155,7 @@ func TestMount(t *testing.T) {
 	if !strings.Contains(line, "is mounted at "+dir) {
 		t.Fatalf("got line %q (%s)", line, errs.String())
 	}
-	parts, err := filepath.Glob(dir + "/.csv/orders/country=*/part-*.csv")
+	parts, err := filepath.Glob(dir + "/.csv/orders/country_part=_*/part-*.csv")
 	if err != nil || len(parts) != 2 {
 		t.Errorf("parts are %q, %v; want 2", parts, err)
 	}

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
-	"github.com/tarnlake/tarn/client"
 	"io"
 	"io/fs"
 	"log/slog"
@@ -23,6 +22,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
@@ -32,6 +32,7 @@ import (
 	"github.com/tarnlake/tarn/test/kit/testdisk"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/capacity"
 )
 
 // outages are faults that stop reads or writes, each with the problem that the status must list.
@@ -82,7 +83,8 @@ func TestAdviceCuresOutages(t *testing.T) {
 			testnode.Virtual(t, func(t *testing.T) {
 				o := startOutage(t)
 				fault.inject(o)
-				deadline := time.Now().Add(30 * time.Second)
+				injected := time.Now()
+				deadline := injected.Add(30 * time.Second)
 				if o.useAllNodes() == nil {
 					t.Error("the fault stops neither reads nor writes")
 				}
@@ -92,10 +94,11 @@ func TestAdviceCuresOutages(t *testing.T) {
 					}
 					time.Sleep(time.Second)
 				}
+				t.Logf("the status reports the fault after %v", time.Since(injected).Round(time.Second))
 				if fault.code != health.NoLeader {
 					kit.WantEqual(t, "/readyz", o.get("/readyz"), "ready\n")
 				}
-				o.cure()
+				o.cure(deadline)
 			})
 		})
 	}
@@ -258,13 +261,17 @@ func (o *outage) reports(code string) bool {
 	return h.Level == wire.LevelDanger && slices.Contains(listed, code) && slices.Equal(listed, slices.Compact(counted))
 }
 
-// cure follows the advice until the status is ok. Then reads and writes must work.
-func (o *outage) cure() {
+// cure follows the advice until the status is ok. Then reads and writes must work. Until the deadline, the status may
+// lack the faults of nodes that have not probed their disks yet.
+func (o *outage) cure(deadline time.Time) {
 	for range 60 {
 		h := o.health()
 		if h.Level == wire.LevelOK {
-			kit.NoError(o.t, o.useAllNodes())
-			return
+			err := o.useAllNodes()
+			if err == nil || time.Now().After(deadline) {
+				kit.NoError(o.t, err)
+				return
+			}
 		}
 		if i := slices.IndexFunc(h.Problems, func(p wire.Problem) bool { return p.Next == h.Next }); i >= 0 {
 			o.t.Logf("%s: %.250s; next: %.100s", h.Level, h.Problems[i].Text, h.Next)
@@ -305,6 +312,8 @@ func (o *outage) follow(p wire.Problem) {
 		}
 	case says(`wait`), says(`search the log`):
 		time.Sleep(3 * time.Second)
+	case says(`tarn query "(.+)"$`):
+		o.tarn("query", words[1])
 	case says(`(?:fix the reason .*; then: )?tarn ([^;]+)`):
 		o.tarn(strings.Fields(strings.Replace(words[1], "FILE", "@new", 1))...)
 	default:
@@ -329,7 +338,7 @@ func (o *outage) reboot(node string) {
 // brokenFS cannot create files while its directory has a fault. With ENOENT it cannot open them either, and with
 // ETIMEDOUT it hangs.
 type brokenFS struct {
-	tiering.OSFS
+	capacity.FS
 	dir    string
 	faults *sync.Map
 }
@@ -349,12 +358,12 @@ func (b brokenFS) Create(path string, mode fs.FileMode) (tiering.Handle, error) 
 	if err := b.fault(); err != nil {
 		return nil, &fs.PathError{Op: "open", Path: path, Err: err}
 	}
-	return b.OSFS.Create(path, mode)
+	return b.FS.Create(path, mode)
 }
 
 func (b brokenFS) Open(path string) (tiering.Handle, error) {
 	if errno, _ := b.faults.Load(b.dir); errno == syscall.ENOENT {
 		return nil, &fs.PathError{Op: "open", Path: path, Err: syscall.ENOENT}
 	}
-	return b.OSFS.Open(path)
+	return b.FS.Open(path)
 }

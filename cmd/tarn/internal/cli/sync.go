@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/cmd/internal/replication"
+	"github.com/tarnlake/tarn/internal/bytesize"
 )
 
 func syncCommand(conn *connection, out *output) *cobra.Command {
@@ -138,7 +139,7 @@ func (s *syncSettings) resolve(
 	if len(args) > 0 {
 		c.Source = args[0]
 	}
-	c.ChunkBytes, err = parseBytes(s.chunkSize)
+	c.ChunkBytes, err = bytesize.Parse(s.chunkSize)
 	if err != nil {
 		return c, err
 	}

@@ -85,7 +85,7 @@ func tableCreate(conn *connection, term *terminal) *cobra.Command {
 		if columns == "" {
 			return fault.Errorf(fault.InvalidArgument, "a table needs columns").
 				WithHint("--schema \"id BIGINT NOT NULL, name VARCHAR\", or infer the columns from files: "+
-					"tarn ingest %s FILE… --create", req.Name)
+					"tarn ingest %s FILE… --create", fault.ShellWord(req.Name))
 		}
 		req.Fields, err = parseColumns(columns)
 		if err != nil {
@@ -249,6 +249,13 @@ func settings(info wire.TableInfo) []pair {
 	for _, c := range info.Options.Checks {
 		checks = append(checks, fmt.Sprintf("%s (%s)", c.Name, c.Condition))
 	}
+	var indexes, foreignKeys []string
+	for _, i := range info.Options.Indexes {
+		indexes = append(indexes, fmt.Sprintf("%s (%s)", i.Name, strings.Join(i.Columns(), ", ")))
+	}
+	for _, k := range info.Options.ForeignKeys {
+		foreignKeys = append(foreignKeys, fmt.Sprintf("%s (%s) to %s", k.Name, strings.Join(k.Columns, ", "), k.Table))
+	}
 	rows := fmt.Sprint(info.Rows)
 	stored := fmt.Sprintf(
 		"%s in %s, %s",
@@ -273,6 +280,8 @@ func settings(info wire.TableInfo) []pair {
 		{"sort by", info.SortText()},
 		{"primary key", strings.Join(info.Options.PrimaryKey, ", ")},
 		{"checks", strings.Join(checks, ", ")},
+		{"indexes", strings.Join(indexes, ", ")},
+		{"foreign keys", strings.Join(foreignKeys, ", ")},
 		{"topic", topicText(info.Options)},
 		{"change feed", info.Options.Changes},
 		{"sequence by", info.Options.SequenceBy},
@@ -393,7 +402,7 @@ func tableDrop(conn *connection, term *terminal) *cobra.Command {
 		if err := n.DropTable(ctx, args[0]); err != nil {
 			return err
 		}
-		term.note("to restore it: tarn table undrop %s", args[0])
+		term.note("to restore it: tarn table undrop %s", fault.ShellWord(args[0]))
 		return term.printDone("table %s is dropped", args[0])
 	})
 	return c
@@ -451,7 +460,7 @@ options do not change.`,
 		}
 		if at == (expr.At{}) {
 			return fault.Errorf(fault.InvalidArgument, "--to is empty").
-				WithHint("tarn table history %s shows the versions", args[0])
+				WithHint("tarn table history %s shows the versions", fault.ShellWord(args[0]))
 		}
 		return conn.withClient(c.Context(), func(n *client.Client) error {
 			before, err := n.Table(c.Context(), args[0], at)
@@ -476,7 +485,7 @@ func warnOfDroppedColumns(term *terminal, before, after wire.TableInfo) {
 		if !slices.ContainsFunc(after.Schema.Fields, func(kept schema.Field) bool { return kept.ID == f.ID }) {
 			fmt.Fprintf(term.stderr, "warning: column %q was dropped later, and is not restored; a clone has it: "+
 				"tarn table clone %s NEW --at %d\n",
-				f.Name, after.Name, before.Version)
+				f.Name, fault.ShellWord(after.Name), before.Version)
 		}
 	}
 }
@@ -543,7 +552,7 @@ data that differs between the versions is read.`,
 		}
 		if earlier == (expr.At{}) {
 			return fault.Errorf(fault.InvalidArgument, "--from is empty").
-				WithHint("tarn table history %s shows the versions", args[0])
+				WithHint("tarn table history %s shows the versions", fault.ShellWord(args[0]))
 		}
 		if err := out.checkFormat(); err != nil {
 			return err
@@ -599,7 +608,7 @@ func confirmDrop(ctx context.Context, term *terminal, n *client.Client, name str
 	}
 	if !term.inTerminal {
 		return fault.Errorf(fault.InvalidArgument, "dropping table %q needs a confirmation", name).
-			WithHint("tarn table drop %s --yes", name)
+			WithHint("tarn table drop %s --yes", fault.ShellWord(name))
 	}
 	info, err := n.Table(ctx, name, expr.At{})
 	if err != nil {

@@ -107,7 +107,8 @@ func alteration(ctx context.Context, n *client.Client, table, verb string, args 
 	case alterUsage[verb] != "":
 		return req, fault.Errorf(fault.InvalidArgument, "tarn table alter: %s takes %s; got %q",
 			verb, alterUsage[verb], args).
-			WithHint("make one change per command: tarn table alter %s %s %s", table, verb, alterUsage[verb])
+			WithHint("make one change per command: tarn table alter %s %s %s",
+				fault.ShellWord(table), verb, alterUsage[verb])
 	default:
 		return req, fault.Errorf(fault.InvalidArgument, "tarn table alter: %q is not one of %s%s",
 			verb, strings.Join(alterations, ", "), fault.DidYouMean(verb, alterations)).

@@ -27,7 +27,8 @@ needs the admin role. "tarn table list --old-versions" shows the size of old ver
 
 Versions are kept if they are under a legal hold, or in use by a query, transaction or
 backup. Change feeds and readers' positions retain their unread versions, and the output
-lists them. With --force, such a feed restarts, and such a position is lost.`,
+lists them. With --force, such a feed restarts, and such a position is lost. The same
+holds for the leases of mounts and gateways, whose readers fail after --force.`,
 		Example:           "  tarn table expire orders --older-than 1d\n  tarn table expire --all --yes",
 		Args:              args(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
@@ -35,7 +36,7 @@ lists them. With --force, such a feed restarts, and such a position is lost.`,
 	c.Flags().BoolVar(&req.All, "all", false, "expire all tables, and empty the trash")
 	c.Flags().StringVar(&olderThan, "older-than", "",
 		"`TIME` expire only versions that were superseded at least this long ago, and keep the trash")
-	c.Flags().BoolVar(&req.Force, "force", false, "also expire the versions that change feeds and positions retain")
+	c.Flags().BoolVar(&req.Force, "force", false, "also expire the versions that feeds, positions and leases retain")
 	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) (err error) {
 		req.Table = strings.Join(args, "")
@@ -74,17 +75,20 @@ func confirmDeletion(term *terminal, data string) error {
 }
 
 func printExpired(out *output, done wire.Expired) error {
-	positions := ""
+	readers := ""
 	if len(done.Positions) > 0 {
-		positions = "; positions that retain versions (see --force): " + strings.Join(done.Positions, ", ")
+		readers = "; positions that retain versions (see --force): " + strings.Join(done.Positions, ", ")
 	}
 	if len(done.LostPositions) > 0 {
-		positions += "; lost positions: " + strings.Join(done.LostPositions, ", ")
+		readers += "; lost positions: " + strings.Join(done.LostPositions, ", ")
+	}
+	if len(done.Leases) > 0 {
+		readers += "; leases that retain versions (see tarn lease list, or --force): " + strings.Join(done.Leases, ", ")
 	}
 	err := out.printMessage(done, func() error {
 		return out.printDone("deleted %s and %s, freed %s; %s kept%s",
 			fault.Count(done.Versions, "old version"), fault.Count(done.Dropped, "dropped table"),
-			health.Bytes(done.Bytes), fault.Count(done.Kept, "old version"), positions)
+			health.Bytes(done.Bytes), fault.Count(done.Kept, "old version"), readers)
 	})
 	if err == nil && len(done.Unreached) > 0 {
 		return fault.Errorf(fault.Unavailable,
@@ -108,6 +112,7 @@ func listOldVersions(ctx context.Context, out *output, n *client.Client) error {
 		numbers("replaced_tables", t, func(r row) int64 { return int64(r.Replaced) }),
 		sizes("bytes", t, func(r row) int64 { return r.Bytes }),
 		times("since", t, func(r row) time.Time { return r.Since }),
+		sizes("deleted_bytes", t, func(r row) int64 { return r.DeletedBytes }),
 	)
 }
 

@@ -52,7 +52,7 @@ hashes of the values.`,
 		req.Table = args[0]
 		if req.Column == "" || file == "" {
 			return fault.Errorf(fault.InvalidArgument, "a purge needs --column and --values").
-				WithHint("tarn table purge %s --column email --values emails.txt", req.Table)
+				WithHint("tarn table purge %s --column email --values emails.txt", fault.ShellWord(req.Table))
 		}
 		req.Values, err = readValues(file, c.InOrStdin())
 		action := wire.ActionPurge

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"fmt"
-	"github.com/tarnlake/tarn/client"
 	"io"
 	"log/slog"
 	"math"
@@ -14,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/format/files/sink"
 	"github.com/tarnlake/tarn/format/files/source/pipe"
 )

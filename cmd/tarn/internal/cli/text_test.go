@@ -4,11 +4,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"time"
 
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -44,19 +43,6 @@ func TestSplitList(t *testing.T) {
 	} {
 		if got := sql.SplitList(text); !slices.Equal(got, want) {
 			t.Errorf("sql.SplitList(%q) = %q; want %q", text, got, want)
-		}
-	}
-}
-
-func TestParseBytes(t *testing.T) {
-	for text, want := range map[string]int64{"1": 1, "512MiB": 512 << 20, "4 GB": 4e9, "2GiB": 2 << 30, "7B": 7} {
-		if got, err := parseBytes(text); err != nil || got != want {
-			t.Errorf("parseBytes(%q) = %d, %v; want %d", text, got, err, want)
-		}
-	}
-	for _, text := range []string{"", "0", "-1", "x", "1.5GiB", "99999999999TiB"} {
-		if got, err := parseBytes(text); err == nil {
-			t.Errorf("parseBytes(%q) = %d; want an error", text, got)
 		}
 	}
 }

@@ -71,7 +71,7 @@ func setPolicy(ctx context.Context, term *terminal, n *client.Client, table, tex
 	if info.Options.StoragePolicy == "" {
 		fmt.Fprintf(term.stdout, "%s has no storage policy any more, and its rows stay on their current tiers; "+
 			"to move them: tarn table alter %[1]s set tier=hot; to restore archived rows: tarn tier restore %[1]s\n",
-			info.Name)
+			fault.ShellWord(info.Name))
 		return nil
 	}
 	fmt.Fprintf(term.stdout, "%s: %s\n", info.Name, info.Options.StoragePolicy)

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/shell/chart"
+	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/policy"
 )
@@ -140,7 +141,7 @@ func (f *forecast) set(text, arriving string, prices map[string]string) (err err
 				WithHint("specify the growth per month: --new 1TB")
 		}
 	default:
-		bytes, err := parseBytes(arriving)
+		bytes, err := bytesize.Parse(arriving)
 		if err != nil {
 			return err
 		}

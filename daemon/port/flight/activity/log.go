@@ -62,12 +62,9 @@ func (e *Entry) redactInvalid() string {
 // write before it parses that query.
 func RedactRejected(text string) string {
 	text = syntax.RedactRejected(text)
-	if st := syntax.First(text); st.IsWrite() {
-		for _, t := range st.Tokens {
-			if t.Is("as") || t.Is("select") {
-				return text[:t.Start()] + sql.RedactUnparsed(text[t.Start():])
-			}
-		}
+	st := syntax.First(text)
+	if query, found := st.FindKeyword("as", "select"); found && st.IsWrite() {
+		return text[:query] + sql.RedactUnparsed(text[query:])
 	}
 	return text
 }

@@ -51,7 +51,7 @@ func (t *Table) Count(ctx context.Context, seg *catalog.Segment, v catalog.Versi
 	n, err := t.count(ctx, seg, v)
 	if err == nil && n > 0 && seg.IsArchived() {
 		return 0, fault.Errorf(fault.Archived, "the files of table %q need archived rows", t.Info.Name).
-			WithHint("the owner can run: tarn tier restore %s", t.Info.Name)
+			WithHint("the owner can run: tarn tier restore %s", fault.ShellWord(t.Info.Name))
 	}
 	return n, err
 }

@@ -25,7 +25,7 @@ type source struct {
 	view  weak.Pointer[wire.View]
 }
 
-// maxViewBytes limits the total text of a query's views, because each execution scans it.
+// maxViewBytes limits the total text of a query's views, because each execution parses it.
 const maxViewBytes = 64 << 10
 
 // Resolve returns the sources of a query in a catalog state. ok is false if its result must not be cached: query is
@@ -66,7 +66,8 @@ func (r *resolver) addView(v *wire.View) bool {
 	query := sql.CurrentQuery(v.Query, v.Sources)
 	r.viewBytes += len(query) // which also ends a cycle
 	r.sources = append(r.sources, source{view: weak.Make(v)})
-	return !v.AsOwner && r.viewBytes <= maxViewBytes && r.addQuery(sql.CacheableOf(syntax.First(query)))
+	return !access.RunsAsOwner(r.ctx, r.state, v) && r.viewBytes <= maxViewBytes &&
+		r.addQuery(sql.CacheableOf(syntax.First(query).Tree()))
 }
 
 // addMatching adds the table or view with this name, or else the only one whose name differs from it only in case.

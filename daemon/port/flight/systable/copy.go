@@ -35,7 +35,7 @@ func copyState(j copy.JobInfo) string {
 	if j.IsSuspended {
 		return wire.WebhookSuspended
 	}
-	if j.Failures > 0 {
+	if j.Error != "" {
 		return wire.WebhookRetrying
 	}
 	return wire.WebhookActive

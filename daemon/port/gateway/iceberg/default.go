@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format/files/icebergfile"
@@ -58,7 +59,7 @@ func defaultJSON(d schema.Default, t arrow.DataType) any {
 	if d.Value == "" || isNested(t) {
 		return nil
 	}
-	value, err := schema.Field{Type: t, Default: d}.Defaults(memory.DefaultAllocator, 1, time.Time{})
+	value, err := convert.Defaults(memory.DefaultAllocator, schema.Field{Type: t, Default: d}, 1, time.Time{})
 	if err == nil {
 		value, err = ToFile(value)
 	}

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format/files/icebergfile"
@@ -79,7 +79,7 @@ func (e *evolution) rename(path []string, old, next []icebergfile.Field) {
 	}
 	for i, f := range old {
 		if slices.ContainsFunc(next, func(other icebergfile.Field) bool {
-			return other.ID != f.ID && strings.EqualFold(other.Name, f.Name)
+			return other.ID != f.ID && ident.Equal(other.Name, f.Name)
 		}) {
 			to(&old[i], fmt.Sprint("former_field_", f.ID))
 		}

@@ -64,7 +64,7 @@ func (t *Table) SchemaAt(version int64) (*Schema, error) {
 	i := sort.Search(len(t.Kept), func(i int) bool { return t.Kept[i].Last >= version })
 	if i == len(t.Kept) || version < t.Kept[i].First {
 		return nil, fault.Errorf(fault.VersionNotFound, "table %q does not retain version %d", t.Name, version).
-			WithHint("tarn table history %s", t.Name)
+			WithHint("tarn table history %s", fault.ShellWord(t.Name))
 	}
 	return t.Schema(t.Kept[i].Schema), nil
 }

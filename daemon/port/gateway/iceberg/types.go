@@ -7,6 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/schema"
 )
 
@@ -107,7 +108,7 @@ func ToFile(a arrow.Array) (arrow.Array, error) {
 	case from.ID() == arrow.DECIMAL128:
 		return unscaled(a.(*array.Decimal128), to)
 	}
-	return schema.Convert(memory.DefaultAllocator, a, to)
+	return convert.Widen(memory.DefaultAllocator, a, to)
 }
 
 // withType reinterprets the buffers of a as another type, and converts its children.

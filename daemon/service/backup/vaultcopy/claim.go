@@ -17,13 +17,13 @@ import (
 // A location becomes a vault when a cluster claims it, by writing its id there. Before that, Tarn creates and removes
 // nothing else.
 
-// ownerName is the vault object that stores the owning cluster's id.
-const ownerName = "cluster.txt"
+// OwnerFile is the vault object that stores the owning cluster's id.
+const OwnerFile = "cluster.txt"
 
 // ErrForeign is wrapped by the error of CheckOwner if the vault belongs to another cluster.
 var ErrForeign = errors.New("the vault has backups of another cluster")
 
-var errUnclaimed = fault.Errorf(fault.Conflict, "the location is not a vault of this cluster: it has no %s", ownerName).
+var errUnclaimed = fault.Errorf(fault.Conflict, "the location is not a vault of this cluster: it has no %s", OwnerFile).
 	WithHint("is the right disk mounted? for the first backup in an empty directory: tarn backup create VAULT --new")
 
 // Claim makes an empty location a vault of a cluster. It leaves an existing vault unchanged, whichever cluster owns it.
@@ -41,7 +41,7 @@ func (p Places) Claim(ctx context.Context, at catalog.Vault, cluster string) err
 		err = p.checkEmpty(ctx, at, v)
 	}
 	if err == nil {
-		err = v.Write(ownerName, []byte(cluster))
+		err = v.Write(OwnerFile, []byte(cluster))
 	}
 	return explained(at.Place, err)
 }
@@ -64,18 +64,18 @@ func (p Places) ClaimNamed(ctx context.Context, view *catalog.State, name, clust
 func (p Places) checkEmpty(ctx context.Context, at catalog.Vault, v *vault.Vault) error {
 	plain, err := p(ctx, catalog.Vault{Place: at.Place})
 	if dir, ok := plain.(vault.Dir); ok {
-		err = dir.CheckEmpty(ownerName)
+		err = dir.CheckEmpty(OwnerFile)
 	}
 	if errors.Is(err, unix.ENOTEMPTY) || !v.IsEmpty() {
 		return fault.Errorf(fault.Conflict, "%s is not a vault, because it has no %s, and it is not empty",
-			at.Place, ownerName).
+			at.Place, OwnerFile).
 			WithHint("use an empty directory; the existing files were left unchanged")
 	}
 	return err
 }
 
 func checkClaimed(store vault.Store) error {
-	src, err := store.Open(ownerName)
+	src, err := store.Open(OwnerFile)
 	if err == nil {
 		return src.Close()
 	}
@@ -91,13 +91,13 @@ func checkClaimed(store vault.Store) error {
 // CheckOwner ensures that a vault holds backups of this cluster only, because segment ids are not unique across
 // clusters.
 func CheckOwner(v *vault.Vault, cluster string) error {
-	owner, err := readID(v, ownerName)
+	owner, err := readID(v, OwnerFile)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return errUnclaimed
 	case err == nil && owner != cluster:
 		return fault.Errorf(fault.Conflict, "%w, %s", ErrForeign, owner).
-			WithHint("use a separate directory for each cluster")
+			WithHint("use a separate directory for each cluster; tarn backup schedule list shows those in use")
 	}
 	return err
 }
@@ -118,11 +118,11 @@ func readID(v *vault.Vault, name string) (string, error) {
 // IDs returns the id of a vault's cluster, and the vault's own id. Each is "" if it is missing or damaged.
 func IDs(v *vault.Vault) (cluster, id string, err error) {
 	ids := map[string]string{}
-	for _, name := range []string{ownerName, idName} {
+	for _, name := range []string{OwnerFile, IDFile} {
 		ids[name], err = readID(v, name)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && !fault.IsCode(err, fault.Corrupt) {
 			return "", "", err
 		}
 	}
-	return ids[ownerName], ids[idName], nil
+	return ids[OwnerFile], ids[IDFile], nil
 }

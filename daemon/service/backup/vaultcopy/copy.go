@@ -110,12 +110,16 @@ func FolderOf(view *catalog.State, t *catalog.Snapshot, seg *catalog.Segment) st
 	if view.Keys.IsEncrypted() {
 		return fmt.Sprintf("table-%d", t.ID)
 	}
-	folders := []string{t.Name}
+	folders := []string{folderName(t.Name)}
 	for i, v := range seg.Partition {
-		name := url.PathEscape(t.PartitionBy[i].Name(t.Schema) + "=" + v.Text)
-		folders = append(folders, name[:min(len(name), maxFolder)])
+		folders = append(folders, folderName(t.PartitionBy[i].Name(t.Schema)+"="+v.Text))
 	}
 	return path.Join(folders...)
+}
+
+func folderName(text string) string {
+	name := url.PathEscape(text)
+	return name[:min(len(name), maxFolder)]
 }
 
 // maxFolder is the maximum length of a folder name in bytes, which all common filesystems accept.

@@ -3,14 +3,14 @@ package vaultcopy
 import (
 	"context"
 	"errors"
-	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/storage/shards"
-	"github.com/tarnlake/tarn/tiering"
 
 	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 

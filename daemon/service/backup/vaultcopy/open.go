@@ -51,7 +51,7 @@ func (p Places) OpenToVerify(
 	if !p.Reachable(ctx, at) {
 		_, err := p.Read(ctx, view, name) // may return a more specific error
 		return nil, nil, cmp.Or(err,
-			error(fault.Errorf(fault.Unavailable, "there is no vault at %s: it has no %s", at.Place, ownerName).
+			error(fault.Errorf(fault.Unavailable, "there is no vault at %s: it has no %s", at.Place, OwnerFile).
 				WithHint("is the right disk mounted?")))
 	}
 	v, leave, err = p.Open(ctx, view, name, false)
@@ -75,17 +75,18 @@ func (p Places) Read(ctx context.Context, view *catalog.State, name string) (*va
 	return v, explained(name, err)
 }
 
-const idName = "id.txt"
+// IDFile is the vault object that stores the vault's own id.
+const IDFile = "id.txt"
 
 // Identify returns the id of a vault, and assigns an id if there is none. It returns "" for a write-protected vault
 // without an id.
 func Identify(v *vault.Vault) (string, error) {
-	id, err := readID(v, idName)
+	id, err := readID(v, IDFile)
 	if !errors.Is(err, fs.ErrNotExist) {
 		return id, err
 	}
 	fresh := rand.Text()
-	err = v.Write(idName, []byte(fresh))
+	err = v.Write(IDFile, []byte(fresh))
 	if vault.IsReadOnly(err) {
 		return "", nil
 	}
@@ -97,7 +98,7 @@ func checkID(v *vault.Vault, wanted catalog.Vault) error {
 	if wanted.ID == "" {
 		return nil
 	}
-	id, err := v.Read(idName)
+	id, err := v.Read(IDFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -116,7 +117,7 @@ func (p Places) checkKey(ctx context.Context, at catalog.Vault) error {
 	if err != nil {
 		return err
 	}
-	other := ownerName
+	other := OwnerFile
 	if at.Key == "" {
 		other += encrypted.Suffix
 	}

@@ -126,7 +126,7 @@ func (s *Service) Skip(ctx context.Context, req wire.WebhookName) (wire.None, er
 		case h.Name != req.Name:
 		case h.IsSuspended:
 			return wire.None{}, fault.Errorf(fault.InvalidArgument, "webhook %q is suspended since a restore", h.Name).
-				WithHint("tarn backup resume webhook %s --table %s", h.Name, h.feed.Source.Name)
+				WithHint("tarn backup resume webhook %s --table %s", h.Name, fault.ShellWord(h.feed.Source.Name))
 		case h.Stopped != "":
 			return wire.None{}, fault.Errorf(fault.InvalidArgument, "webhook %q needs another condition: %s",
 				h.Name, h.Stopped).
@@ -167,7 +167,7 @@ func Describe(view *catalog.State) []wire.WebhookInfo {
 
 // recreation returns the command that resumes a webhook whose condition has stopped it.
 func (h *hook) recreation() string {
-	return "tarn webhook create " + h.feed.Source.Name + " " + h.Name + " --url … --where …"
+	return "tarn webhook create " + fault.ShellWord(h.feed.Source.Name) + " " + h.Name + " --url … --where …"
 }
 
 func (h *hook) describe() wire.WebhookInfo {
@@ -187,14 +187,15 @@ func (h *hook) describe() wire.WebhookInfo {
 	switch {
 	case h.IsSuspended:
 		info.State = wire.WebhookSuspended
-		info.Error = "it was restored; to continue: tarn backup resume webhook " + h.Name + " --table " + info.Table
+		info.Error = "it was restored; to continue: tarn backup resume webhook " + h.Name + " --table " +
+			fault.ShellWord(info.Table)
 	case h.Stopped != "":
 		info.State = wire.WebhookStopped
 		info.Error = h.Stopped + "; to continue with another condition: " + h.recreation()
 	case h.isStopped():
 		info.State = wire.WebhookStopped
 		info.Error = "undelivered changes have expired, or the feed has restarted; " +
-			"to continue with the remaining changes: tarn webhook skip " + info.Table + " " + h.Name
+			"to continue with the remaining changes: tarn webhook skip " + fault.ShellWord(info.Table) + " " + h.Name
 	case h.Failures > 0:
 		info.State = wire.WebhookRetrying
 	}

@@ -6,6 +6,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -85,9 +86,9 @@ func (h *hook) identity() []byte {
 // bodyOf joins the events as text, because encoding/json refuses deeply nested values.
 func bodyOf(h *hook, events []feed.Event) []byte {
 	last := time.UnixMilli(events[len(events)-1].Millis).UTC().Format(time.RFC3339Nano)
-	// names are ASCII
-	body := fmt.Appendf(nil, `{"type":"table.changed","timestamp":%q,"data":{"webhook":%q,"table":%q,"changes":[`,
-		last, h.Name, h.feed.Source.Name)
+	table, _ := json.Marshal(h.feed.Source.Name) // it cannot fail; the webhook's name is ASCII
+	body := fmt.Appendf(nil, `{"type":"table.changed","timestamp":%q,"data":{"webhook":%q,"table":%s,"changes":[`,
+		last, h.Name, table)
 	for i, e := range events {
 		if i > 0 {
 			body = append(body, ',')

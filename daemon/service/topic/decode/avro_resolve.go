@@ -5,9 +5,9 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/twmb/avro"
 )
 
@@ -32,7 +32,7 @@ func (t *target) member(name string) *target {
 	if t == nil {
 		return nil
 	}
-	return t.members[strings.ToLower(name)]
+	return t.members[ident.Fold(name)]
 }
 
 // id returns a text that is equal for all names of a member.
@@ -40,7 +40,7 @@ func (t *target) id(name string) string {
 	if m := t.member(name); m != nil {
 		name = m.name
 	}
-	return strings.ToLower(name)
+	return ident.Fold(name)
 }
 
 func newTarget(name string, t arrow.DataType) *target {
@@ -52,7 +52,7 @@ func newTarget(name string, t arrow.DataType) *target {
 	case *arrow.StructType:
 		members := map[string]*target{}
 		for _, f := range t.Fields() {
-			members[strings.ToLower(f.Name)] = newTarget(f.Name, f.Type)
+			members[ident.Fold(f.Name)] = newTarget(f.Name, f.Type)
 		}
 		return &target{name: name, members: members}
 	}
@@ -65,7 +65,7 @@ func rootTarget(c Config) *target {
 	for _, f := range c.Table.Fields {
 		column := newTarget(f.Name, f.Type)
 		column.hasDefault = f.HasDefault() || slices.Contains(c.PrimaryKey, f.Name)
-		row.members[strings.ToLower(f.Name)] = column
+		row.members[ident.Fold(f.Name)] = column
 	}
 	for former, current := range c.FormerNames {
 		row.members[former] = cmp.Or(row.member(former), row.member(current), &target{name: former, hasDefault: true})

@@ -2,8 +2,8 @@ package decode
 
 import (
 	"fmt"
-	"strings"
 
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/files/source"
 )
@@ -57,7 +57,7 @@ func (b *builder) match(object datum) ([]field, error) {
 			i = b.Column(name)
 		}
 		if i < 0 && len(b.formerNames) > 0 {
-			current, isFormer := b.formerNames[strings.ToLower(string(name))]
+			current, isFormer := b.formerNames[ident.Fold(string(name))]
 			if isFormer && current == "" {
 				continue
 			}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/files/source"
 )
@@ -56,7 +57,7 @@ func (c *newColumns) propose(table *schema.Schema, unknown []field) error {
 
 // column returns the new column with the name of f, and adds it if necessary.
 func (c *newColumns) column(f schema.Field, declared bool) *newColumn {
-	name := strings.ToLower(f.Name)
+	name := ident.Fold(f.Name)
 	if c.byName == nil {
 		c.byName = map[string]*newColumn{}
 	}
@@ -85,7 +86,7 @@ func (c *newColumns) check(table *schema.Schema, fields []field) ([]schema.Field
 		if err != nil {
 			return nil, inField(string(f.name), err)
 		}
-		name := strings.ToLower(string(f.name))
+		name := ident.Fold(string(f.name))
 		if c.byName[name] == nil {
 			total++
 		}
@@ -100,7 +101,7 @@ func (c *newColumns) check(table *schema.Schema, fields []field) ([]schema.Field
 			return nil, fmt.Errorf("field %.60q is not a column, and a record may add at most %d nested fields",
 				f.name, maxLeaves)
 		case slices.ContainsFunc(table.Fields, func(other schema.Field) bool {
-			return strings.ToLower(other.Name) == name
+			return ident.Fold(other.Name) == name
 		}):
 			return nil, fmt.Errorf("field %.60q differs from a column only in case", f.name)
 		}

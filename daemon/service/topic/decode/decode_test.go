@@ -234,10 +234,9 @@ func TestNewColumns(t *testing.T) {
 	c := Config{Format: JSON, Table: tableOf(t, ""), AddColumns: true}
 	out, added := decodeAll(t, c,
 		values(`{"i":1,"n":1,"mixed":1,"never":null}`, `{"N":2.5,"mixed":[1],"at":"2026-01-02T03:04:05Z"}`,
-			`{"":1,"lost":1}`, `{"x":1,"X":2}`, `{"İ":1}`, wideRecord("c", 1000)))
+			`{"":1,"lost":1}`, `{"x":1,"X":2}`, wideRecord("c", 1000)))
 	expectEqual(t, added, "i BIGINT; n DOUBLE; mixed VARCHAR; at TIMESTAMP WITH TIME ZONE")
-	expect(t, out, "1|1|1|NULL", "NULL|2.5|[1]|2026-01-02 03:04:05Z", "!no name", "!duplicate column", "!only in case",
-		"!may add 300")
+	expect(t, out, "1|1|1|NULL", "NULL|2.5|[1]|2026-01-02 03:04:05Z", "!no name", "!duplicate column", "!may add 300")
 
 	out, _ = decodeAll(
 		t, c, values(wideRecord("a", 300), wideRecord("b", 300), wideRecord("c", 300), wideRecord("d", 300), `{"e":1}`),

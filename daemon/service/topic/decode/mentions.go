@@ -3,9 +3,9 @@ package decode
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/ident"
 )
 
 // Mentions returns each value that records have for the only column of Config.Table, under any of Config.FormerNames:
@@ -100,7 +100,7 @@ func (m *mentionCollector) addValue(record int, r Record) {
 	}
 	for _, row := range rows {
 		for name, member := range row.Members {
-			if !slices.Contains(m.otherColumns, strings.ToLower(string(name))) {
+			if !slices.Contains(m.otherColumns, ident.Fold(string(name))) {
 				m.unassigned(record, fmt.Appendf(nil, "%q:%s", name, member.Raw()))
 			}
 		}
@@ -110,7 +110,7 @@ func (m *mentionCollector) addValue(record int, r Record) {
 // addFields collects the column's fields in an object, which may have a field twice.
 func (m *mentionCollector) addFields(record int, object datum) {
 	for name, member := range object.Members {
-		if _, is := m.config.FormerNames[strings.ToLower(string(name))]; is {
+		if _, is := m.config.FormerNames[ident.Fold(string(name))]; is {
 			m.add(record, object.child(string(name), member))
 		}
 	}

@@ -12,12 +12,17 @@ import (
 )
 
 // fillDefaults gives the cells of absent fields the defaults of their columns.
-func (c *chunk) fillDefaults(context.Context) error {
+func (c *chunk) fillDefaults(ctx context.Context) error {
 	for column, rows := range c.Absent {
 		if len(rows) == 0 {
 			continue
 		}
-		defaults, err := c.table.Schema.Fields[column].Defaults(mem, len(rows), c.Lake.Engine.Catalog.Now().UTC())
+		defaults, err := c.Lake.Engine.Ingester().Sequences(ctx).Defaults(
+			mem, c.table.Schema.Fields[column], len(rows), c.Lake.Engine.Catalog.Now().UTC(),
+		)
+		if err != nil && c.table.Schema.Fields[column].HasSequence() { // the records are not at fault
+			return err
+		}
 		if err != nil {
 			c.rejectRows(rows, err.Error())
 			continue

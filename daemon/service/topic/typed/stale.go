@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -43,7 +44,7 @@ func (c *chunk) rejectAfterRejected(ctx context.Context) error {
 		case first.precedes(c.keyOf(record), c.offsetOf(record)):
 			c.rejects[record] = "a field is a placeholder for an unchanged value, " +
 				"but an earlier record with this key was rejected; " +
-				"fix the cause of that rejection, and run: tarn topic replay " + c.table.Name
+				"fix the cause of that rejection, and run: tarn topic replay " + fault.ShellWord(c.table.Name)
 		default:
 			continue
 		}

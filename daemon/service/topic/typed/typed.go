@@ -13,11 +13,11 @@ import (
 	"iter"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -153,7 +153,7 @@ func formerNames(t *catalog.Snapshot) map[string]string {
 	for _, id := range slices.Sorted(maps.Keys(t.Schemas)) {
 		for _, f := range t.Schemas[id].Fields {
 			if f.Name != current[f.ID] {
-				names[strings.ToLower(f.Name)] = current[f.ID]
+				names[ident.Fold(f.Name)] = current[f.ID]
 			}
 		}
 	}

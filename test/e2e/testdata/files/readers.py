@@ -12,7 +12,7 @@ import pyarrow.parquet
 
 
 def read_pyarrow(job):
-    return pa.dataset.dataset(job["dir"], format="parquet").to_table()
+    return pa.parquet.read_table(job["dir"])
 
 
 def read_pyarrow_ipc(job):
@@ -22,15 +22,24 @@ def read_pyarrow_ipc(job):
 def read_pandas(job):
     import pandas
 
-    # The types of NumPy have no nulls among integers. The files have the partition columns.
-    frame = pandas.read_parquet(job["dir"], dtype_backend="pyarrow", partitioning=None)
+    # The types of NumPy have no nulls among integers.
+    frame = pandas.read_parquet(job["dir"], dtype_backend="pyarrow")
     return pa.Table.from_pandas(frame, preserve_index=False)
+
+
+def read_pandas_numpy(job):
+    """Returns the exact rows, if pandas without any option has what NumPy's types keep of them."""
+    import pandas
+
+    exact = pa.parquet.read_table(job["dir"], partitioning=None)
+    pandas.testing.assert_frame_equal(pandas.read_parquet(job["dir"])[exact.column_names], exact.to_pandas(), check_exact=True)
+    return exact
 
 
 def read_polars(job):
     import polars
 
-    return polars.read_parquet(job["dir"] + "/**/*.parquet").to_arrow()
+    return polars.read_parquet(job["dir"]).to_arrow()
 
 
 def read_polars_ipc(job):

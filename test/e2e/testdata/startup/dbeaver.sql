@@ -13,7 +13,7 @@ search_path
 SHOW TRANSACTION ISOLATION LEVEL;
 ----
 transaction_isolation
-repeatable read
+read committed
 
 -- The database, with all columns of the catalog
 -- values: lake

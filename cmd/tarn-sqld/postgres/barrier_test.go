@@ -1,0 +1,47 @@
+package postgres
+
+import (
+	"context"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/test/kit/testnode"
+)
+
+// TestBarrierScansAgree scans a barrier view twice in each statement while its table grows. Node 1 has no tarn-sqld.
+func TestBarrierScansAgree(t *testing.T) {
+	t.Parallel()
+	paths := []string{sqldPath, filepath.Join(t.TempDir(), "missing")}
+	c := &testnode.Cluster{T: t, Configure: func(i int, cfg *daemon.Config) { cfg.SQLD = paths[i] }}
+	c.Form(2)
+	admin := c.Dial(0)
+	testnode.RunScript(t, admin, `CREATE USER ana; CREATE TABLE t (a TEXT, b TEXT);
+		CREATE VIEW v WITH (security_barrier) AS SELECT a, b FROM t; GRANT SELECT ON v TO ana;
+		CREATE TABLE drift (n BIGINT, updates INT); INSERT INTO drift VALUES (0, 0); GRANT ALL ON drift TO ana`)
+
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	writer.Go(func() {
+		for ctx.Err() == nil {
+			if _, err := testnode.TrySQL(ctx, admin,
+				"INSERT INTO t VALUES ('a', 'b')"); err != nil && ctx.Err() == nil {
+				t.Error(err)
+				return
+			}
+		}
+	})
+
+	const difference = "abs((SELECT count(md5(a)) FROM v) - (SELECT count(md5(b)) FROM v))"
+	for node, token := range []string{"local", "relayed"} {
+		ana := c.DialAs(node, token, "ana")
+		for range 10 {
+			testnode.WantSQL(t, ana, "SELECT "+difference, "0")
+			testnode.RunScript(t, ana, "UPDATE drift SET updates = updates + 1, n = n + "+difference)
+		}
+	}
+	testnode.WantSQL(t, admin, "SELECT * FROM drift", "0|20")
+}

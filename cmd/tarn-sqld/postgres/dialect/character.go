@@ -1,0 +1,362 @@
+package dialect
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+)
+
+// A value of char(n) has no trailing spaces in Tarn, which is right for keys, groups, sorts and most functions. The
+// rules here trim what it is compared with, and pad it where PostgreSQL sees the padding:
+//
+//	c = 'ab  ' OR c LIKE '%b'   →   c = 'ab' OR rpad(c, 5, ' ') LIKE '%b'
+
+// perhapsChar is the declared type of a column that is either char(n) or text; see scopeColumn.behindBarrier.
+const perhapsChar = "char or text"
+
+// castPadding has the characters that a cast to char(n) trims. The second space tells the cast from a call of rtrim in
+// a stored view.
+const castPadding = "  "
+
+func errUnknownPadding(x syntax.Expr) error {
+	return unsupported("%.60s depends on the padding of a char value whose length is unknown", syntax.Format(x)).
+		WithHint("cast the value to text or to char(n)")
+}
+
+// characterComparison trims the operands of a comparison with char(n). One with text compares as text.
+func characterComparison(t *translator, x syntax.Expr) syntax.Node {
+	operands := comparedOperands(x)
+	if !t.mayCompareWithPadding(operands) {
+		return x
+	}
+	visible := t.scope()
+	typeOf := func(x *syntax.Expr) string { return t.binder().declaredType(visible, *x).Name }
+	types := map[string]bool{}
+	for _, operand := range operands {
+		types[typeOf(operand)] = true
+	}
+	if !types[schema.DeclaredChar] && !types[perhapsChar] {
+		return x
+	}
+
+	for _, operand := range operands {
+		if typeOf(operand) == schema.DeclaredVarchar || t.isPaddedConstant(*operand) {
+			if types[perhapsChar] {
+				return t.Fail(errUnknownPadding(x))
+			}
+			*operand = t.withoutPadding(*operand)
+		}
+	}
+	return x
+}
+
+// characterJoin refuses USING for char(n) and varchar, because it has no operand that could be trimmed.
+func characterJoin(t *translator, join *syntax.JoinedTable) syntax.Node {
+	for _, name := range join.Using {
+		_, left := scope{t.binder().fromItem(join.Left)}.find(syntax.NewColumn(name.Name))
+		_, right := scope{t.binder().fromItem(join.Right)}.find(syntax.NewColumn(name.Name))
+		types := setOf(left.declared.Name, right.declared.Name)
+		if types[schema.DeclaredChar] && types[schema.DeclaredVarchar] {
+			return t.Fail(unsupported("USING (%s) cannot join char(n) and varchar", name.Name).WithHint("use ON"))
+		}
+	}
+	return join
+}
+
+// comparedOperands returns the places of the values that an expression compares with each other.
+func comparedOperands(x syntax.Expr) (operands []*syntax.Expr) {
+	switch x := x.(type) {
+	case *syntax.Binary:
+		if isComparison(x.Op) {
+			return []*syntax.Expr{&x.Left, &x.Right}
+		}
+	case *syntax.Between:
+		return []*syntax.Expr{&x.X, &x.Low, &x.High}
+	case *syntax.In:
+		return append(placesOf(x.List), &x.X, asScalar(x.Query))
+	case *syntax.Quantified:
+		if isComparison(x.Op) {
+			return []*syntax.Expr{&x.X, &x.Array, asScalar(x.Query)}
+		}
+	case *syntax.Case:
+		if x.X == nil {
+			return nil
+		}
+		for _, when := range x.Whens {
+			operands = append(operands, &when.Condition)
+		}
+		return append(operands, &x.X)
+	case *syntax.Call:
+		if x.Name.Is("nullif", "greatest", "least", "coalesce") {
+			return placesOf(x.Args)
+		}
+	}
+	return operands
+}
+
+func placesOf(list []syntax.Expr) (places []*syntax.Expr) {
+	for i := range list {
+		places = append(places, &list[i])
+	}
+	return places
+}
+
+// asScalar returns a place with a subquery that shares a query, or with nil.
+func asScalar(query *syntax.Query) *syntax.Expr {
+	var x syntax.Expr
+	if query != nil {
+		x = &syntax.Subquery{Query: query}
+	}
+	return &x
+}
+
+// mayCompareWithPadding saves the lookup of the tables for conditions such as id = $1.
+func (t *translator) mayCompareWithPadding(operands []*syntax.Expr) bool {
+	variables := 0
+	for _, place := range operands {
+		x := syntax.Unparen(*place)
+		if c, ok := x.(*syntax.Cast); ok && characterType(c.Type).Name == schema.DeclaredVarchar {
+			x = c.X
+		}
+		if t.isPaddedConstant(x) {
+			return true
+		}
+		if mayBeCharacter(x) {
+			variables++
+		}
+	}
+	return variables > 1
+}
+
+func mayBeCharacter(x syntax.Expr) bool {
+	switch x := syntax.Unparen(x).(type) {
+	case *syntax.ColumnRef, *syntax.Subquery:
+		return true
+	case *syntax.Cast:
+		return characterType(x.Type).Name != ""
+	}
+	return slices.ContainsFunc(alternativesOf(x), mayBeCharacter)
+}
+
+// isPaddedConstant reports whether x is a string or a parameter that ends with a space.
+func (t *translator) isPaddedConstant(x syntax.Expr) bool {
+	text, _ := syntax.StringValue(x)
+	return strings.HasSuffix(text, " ") || hasPadding(t.parameter(x))
+}
+
+// hasPadding reports whether a parameter value, which may be nil, has a string that ends with a space.
+func hasPadding(values arrow.Array) bool {
+	switch values := values.(type) {
+	case *array.List:
+		return hasPadding(values.ListValues())
+	case *array.String:
+		for i := range values.Len() {
+			if strings.HasSuffix(values.Value(i), " ") {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// withoutPadding trims a string, the elements of an array parameter, or the result of a subquery.
+func (t *translator) withoutPadding(x syntax.Expr) syntax.Expr {
+	if text, ok := syntax.StringValue(x); ok {
+		return syntax.NewString(strings.TrimRight(text, " "))
+	}
+	if _, ok := t.parameter(x).(*array.List); ok {
+		return eachElement(x, trimSpaces)
+	}
+	if sub, ok := x.(*syntax.Subquery); ok {
+		rows := syntax.SelectAll(&syntax.DerivedTable{Query: new(*sub.Query), Alias: syntax.NewAlias("_rows", "_s")})
+		rows.Items[0].X = trimSpaces(syntax.NewColumn("_s"))
+		*sub.Query = syntax.Query{Body: rows}
+		return sub
+	}
+	return trimSpaces(x)
+}
+
+func trimSpaces(x syntax.Expr) syntax.Expr { return syntax.NewCall("rtrim", x, syntax.NewString(" ")) }
+
+// eachElement applies a function to the elements of an array.
+func eachElement(list syntax.Expr, f func(syntax.Expr) syntax.Expr) syntax.Expr {
+	return syntax.NewCall("list_transform", list,
+		&syntax.Lambda{Params: []syntax.Ident{syntax.NewIdent("_s")}, Body: f(syntax.NewColumn("_s"))})
+}
+
+// characterPadding pads a value of char(n) for the operators and functions that do not cast it to text first.
+func characterPadding(t *translator, x syntax.Expr) syntax.Node {
+	if rewrite.Is[*syntax.Paren](x) || !t.seesPadding() || !mayBeCharacter(x) {
+		return x
+	}
+	declared := t.binder().declaredType(t.scope(), x)
+	hasSeveralLengths := declared == schema.DeclaredType{Name: schema.DeclaredChar} && alternativesOf(x) != nil
+	if declared.Name == perhapsChar || hasSeveralLengths {
+		return t.Fail(errUnknownPadding(x))
+	}
+	if declared.Name != schema.DeclaredChar || declared.Length == 0 {
+		return x
+	}
+	return syntax.NewCall("rpad", x, syntax.NewInt(declared.Length), syntax.NewString(" "))
+}
+
+// seesPadding reports whether the parent's result would depend on trailing spaces of the current value.
+func (t *translator) seesPadding() bool {
+	switch parent := t.Parent().(type) {
+	case *syntax.Like:
+		pattern, _ := syntax.StringValue(parent.Pattern)
+		ignoresEnd := strings.HasSuffix(pattern, "%") && !strings.ContainsAny(pattern, ` _\|[`) && parent.Escape == nil
+		return t.IsAt(parent.X) && !ignoresEnd
+	case *syntax.Binary:
+		return t.IsAt(parent.Left) && (regexOperators[parent.Op] || likeKeywords[parent.Op] != "")
+	case *syntax.Quantified:
+		return t.IsAt(parent.X) && !isComparison(parent.Op)
+	case *syntax.Array:
+		return t.isJoinedElement()
+	case *syntax.Call:
+		isFirst := len(parent.Args) > 0 && t.IsAt(parent.Args[0])
+		name := strings.TrimPrefix(rewrite.FunctionName(parent), "pg_")
+		if name == "array_agg" {
+			return isFirst && t.isJoinedElement()
+		}
+		return name == "concat" || name == "octet_length" || strings.Contains(name, "json") ||
+			((name == "concat_ws" || name == "format") && !isFirst)
+	}
+	return false
+}
+
+// isJoinedElement reports whether the parent, which builds an array, is an argument of array_to_string.
+func (t *translator) isJoinedElement() bool {
+	for n := range t.Ancestors() {
+		if n != t.Parent() {
+			return strings.TrimPrefix(rewrite.FunctionName(n), "pg_") == "array_to_string"
+		}
+	}
+	return false
+}
+
+// declaredType returns the type of an expression if it is char(n) or varchar(n).
+func (b *scopeBinder) declaredType(visible scope, x syntax.Expr) (declared schema.DeclaredType) {
+	switch x := syntax.Unparen(x).(type) {
+	case *syntax.ColumnRef:
+		_, c := visible.find(x)
+		return c.declared
+	case *syntax.Cast:
+		return characterType(x.Type)
+	case *syntax.Call:
+		if padding, _ := stringArgument(x, 1); x.Name.Is("rtrim") && padding == castPadding {
+			declared.Name = schema.DeclaredChar
+			if left := rewrite.Arguments(x.Args[0], "left"); len(left) == 2 {
+				declared.Length, _ = strconv.Atoi(syntax.Canonical(left[1]))
+			}
+			return declared
+		}
+	case *syntax.Subquery:
+		if columns := b.output(x.Query).columns; x.Kind == syntax.ScalarSubquery && len(columns) == 1 {
+			return columns[0].declared
+		}
+	}
+
+	// As in PostgreSQL, the first alternative with a type decides. It keeps its length only if all agree.
+	alternatives := slices.DeleteFunc(alternativesOf(x), func(x syntax.Expr) bool { return x == nil || isNull(x) })
+	lengths := map[int]bool{}
+	for _, other := range slices.Backward(alternatives) {
+		own := b.declaredType(visible, other)
+		lengths[own.Length] = true
+		if !rewrite.Is[*syntax.Literal](other) && !rewrite.Is[*syntax.Param](other) {
+			declared = own
+		}
+	}
+	if len(lengths) > 1 {
+		declared.Length = 0
+	}
+	return declared
+}
+
+// alternativesOf returns a new list of the operands that an expression may return unchanged. Some may be nil.
+func alternativesOf(x syntax.Expr) (alternatives []syntax.Expr) {
+	switch x := syntax.Unparen(x).(type) {
+	case *syntax.Case:
+		alternatives = append(alternatives, x.Else)
+		for _, when := range x.Whens {
+			alternatives = append(alternatives, when.Result)
+		}
+	case *syntax.Call:
+		if x.Name.Is("coalesce", "greatest", "least") {
+			return slices.Clone(x.Args)
+		}
+		if len(x.Args) > 0 && x.Name.Is("nullif", "min", "max", "lag", "lead", "first_value", "last_value") {
+			return []syntax.Expr{x.Args[0]}
+		}
+	}
+	return alternatives
+}
+
+// characterType returns a type, which may be nil, if it is char(n) or varchar(n).
+func characterType(n *syntax.TypeName) schema.DeclaredType {
+	if n == nil || isArrayType(n) {
+		return schema.DeclaredType{}
+	}
+	name := internalTypeName(n)
+	if name != schema.DeclaredChar && name != schema.DeclaredVarchar {
+		return schema.DeclaredType{}
+	}
+	length, _ := modifier(n)
+	return schema.DeclaredType{Name: name, Length: length}
+}
+
+// nationalString gives N'ab ' its type, which is char. That matters only if the string has trailing spaces.
+func nationalString(_ *translator, literal *syntax.Literal) syntax.Node {
+	if !IsPaddedNational(literal) {
+		return literal
+	}
+	return syntax.NewCast(syntax.NewString(literal.Value), syntax.NewType(schema.DeclaredChar))
+}
+
+// IsPaddedNational reports whether a literal has the prefix N and ends with a space.
+func IsPaddedNational(literal *syntax.Literal) bool {
+	return strings.HasSuffix(literal.Value, " ") && strings.IndexAny(literal.Written(), "Nn") == 0
+}
+
+// characterCast honours the length in a cast to varchar(n) or char(n), which DuckDB ignores.
+func characterCast(_ *translator, c *syntax.Cast) syntax.Node {
+	length, isLimited := characterLength(c)
+	isTrimmed := internalTypeName(c.Type) == schema.DeclaredChar
+	fit := func(x syntax.Expr) syntax.Expr {
+		if isLimited {
+			x = syntax.NewCall("left", x, syntax.NewInt(length))
+		}
+		if isTrimmed {
+			x = syntax.NewCall("rtrim", x, syntax.NewString(castPadding))
+		}
+		return x
+	}
+
+	text, isText := syntax.StringValue(c.X)
+	switch {
+	case !isLimited && !isTrimmed:
+		return c
+	case isArrayType(c.Type):
+		return eachElement(castTo(c.X, arrayType("text")), fit)
+	case isText && !isLimited: // pg_dump writes the constants of defaults and checks like this
+		return castTo(syntax.NewString(strings.TrimRight(text, " ")), syntax.NewType("text"))
+	}
+	return fit(castTo(c.X, syntax.NewType("text")))
+}
+
+// characterLength returns the length to which a cast truncates text. x::char means char(1), but char 'abc' does not.
+func characterLength(c *syntax.Cast) (length int, isLimited bool) {
+	if name := internalTypeName(c.Type); name != "varchar" && name != "bpchar" {
+		return 0, false
+	}
+	if length, ok := modifier(c.Type); ok {
+		return length, true
+	}
+	return 1, internalTypes[c.Type.Name] == "bpchar" && c.Style != syntax.CastPrefix
+}

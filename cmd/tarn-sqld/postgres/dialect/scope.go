@@ -1,0 +1,325 @@
+package dialect
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+)
+
+// A probe finds the stored type of any expression. A scope finds what DuckDB does not know about a name: its table's
+// primary key, and its declared type. It follows columns through subqueries, WITH queries and views.
+
+// scope has the relations that are visible to an expression, by query level from the inside out.
+type scope [][]*relation
+
+// relation is an item of a FROM clause, or the target of a statement.
+type relation struct {
+	name    string
+	columns []scopeColumn
+	key     []string // the primary key of a table
+
+	isIncomplete   bool // some columns, or their names, are unknown
+	isNullExtended bool // an outer join may replace its row by nulls
+}
+
+// scopeColumn is a column of a relation.
+type scopeColumn struct {
+	name       string
+	declared   schema.DeclaredType
+	isNotNull  bool
+	isComputed bool // by an expression that never returns char(n)
+	isText     bool // set only for the columns of tables
+	isRow      bool // a subquery selects a row constructor or a whole row
+	isArray    bool // a subquery builds an array
+	isReal     bool
+}
+
+// maxScopeColumns limits the columns of a subquery, which each level of SELECT *, * doubles.
+const maxScopeColumns = 1664
+
+// reference returns an expression for one of the relation's columns.
+func (r *relation) reference(c scopeColumn) syntax.Expr { return syntax.NewColumn(r.name, c.name) }
+
+// answersTo reports whether a qualifier, which may be zero, includes the relation.
+func (r *relation) answersTo(qualifier syntax.Ident) bool {
+	return qualifier.Name == "" || qualifier.Is(r.name)
+}
+
+// find returns the column that an expression names. The relation is nil if there is none.
+func (s scope) find(x syntax.Expr) (*relation, scopeColumn) {
+	ref, ok := syntax.Unparen(x).(*syntax.ColumnRef)
+	if !ok {
+		return nil, scopeColumn{}
+	}
+	for _, r := range slices.Concat(s...) {
+		i := slices.IndexFunc(r.columns, func(c scopeColumn) bool { return ref.Path.Last().Is(c.name) })
+		if i >= 0 && r.answersTo(ref.Path.Qualifier(1)) {
+			return r, r.columns[i]
+		}
+	}
+	return nil, scopeColumn{}
+}
+
+// scope returns the scope of the current node. Its first use costs a call to the node.
+func (t *translator) scope() (s scope) {
+	for n := range t.Ancestors() {
+		if level := t.binder().relationsOf(n); len(level) > 0 {
+			s = append(s, level)
+		}
+	}
+	return s
+}
+
+// scopeBinder finds the relations of a statement. It visits each query and view once.
+type scopeBinder struct {
+	tables wire.TableList
+	ctes   map[*syntax.TableRef]*syntax.CTE
+	levels map[syntax.Node][]*relation
+	views  map[string]syntax.Stmt
+}
+
+func (t *translator) newScopeBinder() *scopeBinder {
+	b := &scopeBinder{ctes: syntax.CTEs(t.tree), levels: map[syntax.Node][]*relation{}, views: map[string]syntax.Stmt{}}
+	if t.session.Tables == nil {
+		return b
+	}
+	tables, err := t.session.Tables()
+	if err != nil {
+		t.Fail(err)
+	}
+	b.tables = tables
+	return b
+}
+
+// relationsOf returns the relations that a node makes visible to its expressions.
+func (b *scopeBinder) relationsOf(n syntax.Node) []*relation {
+	level, isKnown := b.levels[n]
+	if isKnown {
+		return level
+	}
+	b.levels[n] = nil // a view may name itself
+
+	switch n := n.(type) {
+	case *syntax.Query:
+		level = b.relationsOf(n.Body)
+	case *syntax.Select, *syntax.Insert, *syntax.Update, *syntax.Delete, *syntax.Merge, *syntax.Utility:
+		for child := range syntax.Children(n) {
+			level = append(level, b.fromItem(child)...)
+		}
+	}
+	b.levels[n] = level
+	return level
+}
+
+// fromItem returns new relations for a FROM item or a column definition, and none for other nodes.
+func (b *scopeBinder) fromItem(n syntax.Node) []*relation {
+	switch n := n.(type) {
+	case *syntax.TableRef:
+		return b.table(n).as(cmp.Or(n.Alias.Name, n.Name()), n.Alias.Columns)
+	case *syntax.DerivedTable:
+		return b.output(n.Query).as(n.Alias.Name, n.Alias.Columns)
+	case *syntax.TableFunction:
+		name := cmp.Or(n.Alias.Name, n.Call.Name.Last().Name)
+		scalar := relation{columns: []scopeColumn{{name: name}}, isIncomplete: true}
+		return scalar.as(name, n.Alias.Columns)
+	case *syntax.ColumnDef:
+		c := scopeColumn{name: n.Name.Name, declared: characterType(n.Type())}
+		c.isText = n.Type() != nil && typeOID(n.Type()) == value.Text
+		return []*relation{{columns: []scopeColumn{c}}}
+	case *syntax.ParenTable:
+		if n.Alias.Name == "" {
+			return b.fromItem(n.X)
+		}
+		var joined relation
+		joined.addStar(b.fromItem(n.X), &syntax.Star{})
+		return joined.as(n.Alias.Name, n.Alias.Columns)
+	case *syntax.JoinedTable:
+		left := nullExtendedIf(n.Kind == syntax.RightJoin || n.Kind == syntax.FullJoin, b.fromItem(n.Left))
+		right := nullExtendedIf(n.Kind == syntax.LeftJoin || n.Kind == syntax.FullJoin, b.fromItem(n.Right))
+		return append(left, right...)
+	}
+	return nil
+}
+
+func nullExtendedIf(isOuter bool, side []*relation) []*relation {
+	for _, r := range side {
+		r.isNullExtended = r.isNullExtended || isOuter
+	}
+	return side
+}
+
+// as applies an alias.
+func (r relation) as(name string, columns []syntax.Ident) []*relation {
+	r.name = name
+	r.rename(syntax.Names(columns))
+	return []*relation{&r}
+}
+
+func (r *relation) rename(columns []string) {
+	for i, name := range columns {
+		if i == len(r.columns) {
+			r.columns = append(r.columns, scopeColumn{})
+		}
+		r.columns[i].name = name
+		r.key = nil
+	}
+}
+
+func (b *scopeBinder) table(ref *syntax.TableRef) (r relation) {
+	if cte := b.ctes[ref]; cte != nil {
+		r = b.output(cte.Body)
+		r.rename(syntax.Names(cte.Columns))
+		return r
+	}
+	info, found, _ := b.tables.Resolve(wire.JoinName(ref.Schema(), ref.Name())) // the node reports errors
+	switch {
+	case !found:
+		return relation{isIncomplete: true}
+	case info.View != nil:
+		return b.view(info.View, info.Schema.Fields...)
+	}
+
+	isCurrent := ref.AsOf == nil // an older version may have other columns and constraints
+	for _, f := range info.Schema.Schema().Fields {
+		c := columnOfField(f)
+		c.isNotNull = !f.Nullable && isCurrent
+		r.columns = append(r.columns, c)
+	}
+	if isCurrent {
+		r.key = info.Options.PrimaryKey
+	}
+	if v := info.Options.View; v != nil { // its stored columns have no declared types
+		computed := b.view(&wire.View{Name: info.Name, Query: v.Query, Output: info.Schema.Schema().Names()})
+		for i, c := range computed.columns {
+			r.columns[i].declared = c.declared
+		}
+	}
+	r.isIncomplete = !isCurrent
+	return r
+}
+
+func columnOfField(f schema.Field) scopeColumn {
+	c := scopeColumn{name: f.Name, isReal: f.Type.ID() == arrow.FLOAT32}
+	if f.Type.ID() == arrow.STRING { // and not an array of the declared type
+		c.declared = f.Declared
+		c.isText = true
+	}
+	return c
+}
+
+// view returns the columns of a view. stored has those that come from tables which the user may not see.
+func (b *scopeBinder) view(v *wire.View, stored ...schema.Field) relation {
+	if b.views[v.Name] == nil {
+		b.views[v.Name] = syntax.First(v.Query).Tree()
+		maps.Copy(b.ctes, syntax.CTEs(b.views[v.Name]))
+	}
+	r := b.output(b.views[v.Name])
+	if len(r.columns) != len(v.Output) {
+		r.columns = nil
+	}
+	r.rename(v.Output)
+	for i, c := range r.columns {
+		if at := slices.IndexFunc(stored, func(f schema.Field) bool { return f.Name == c.name }); at >= 0 {
+			r.columns[i] = c.behindBarrier(stored[at])
+		}
+	}
+	r.isIncomplete = len(v.Output) == 0
+	return r
+}
+
+// behindBarrier completes a view's column with the node's description. char without a length only says that the column
+// is computed from char(n).
+func (c scopeColumn) behindBarrier(f schema.Field) scopeColumn {
+	if f.Declared != (schema.DeclaredType{Name: schema.DeclaredChar}) {
+		return columnOfField(f)
+	}
+	if c.declared.Name == "" && !c.isComputed {
+		c.declared.Name = perhapsChar
+	}
+	return c
+}
+
+// output returns the result columns of a query.
+func (b *scopeBinder) output(query syntax.Node) (r relation) {
+	switch query := query.(type) {
+	case *syntax.Query:
+		return b.output(query.Body)
+	case *syntax.SetOp:
+		r = b.output(query.Left)
+		right := b.output(query.Right).columns
+		for i := range r.columns {
+			r.columns[i].isNotNull = false
+			if i >= len(right) || right[i].declared != r.columns[i].declared {
+				r.columns[i].declared.Length = 0
+			}
+		}
+	case *syntax.Values:
+		for i := range query.Rows[0].Values {
+			r.columns = append(r.columns, scopeColumn{name: fmt.Sprint("column", i+1)})
+		}
+	case *syntax.Select:
+		for _, item := range query.Items {
+			b.addItem(&r, query, item)
+		}
+	default:
+		r.isIncomplete = true
+	}
+	return r
+}
+
+func (b *scopeBinder) addItem(r *relation, query *syntax.Select, item *syntax.SelectItem) {
+	from := b.relationsOf(query)
+	if star, ok := item.X.(*syntax.Star); ok {
+		r.addStar(from, star)
+		return
+	}
+
+	source, c := scope{from}.find(item.X)
+	c.name = outputName(item)
+	c.isComputed = c.isComputed || !mayBeCharacter(item.X)
+	c.isArray = c.isArray || buildsArray(item.X)
+	c.isRow = c.isRow || isRow(item.X)
+	if ref, ok := item.X.(*syntax.ColumnRef); ok && source == nil {
+		c.isRow = slices.ContainsFunc(from, func(r *relation) bool { return ref.Path.Is(r.name) })
+	}
+	c.declared = b.declaredType(scope{from}, item.X)
+	c.isNotNull = c.isNotNull && !source.isNullExtended && !slices.ContainsFunc(query.GroupBy, isGroupingSet)
+	r.add(c)
+}
+
+func (r *relation) addStar(from []*relation, star *syntax.Star) {
+	for _, source := range from {
+		if !source.answersTo(star.Table.Last()) {
+			continue
+		}
+		r.isIncomplete = r.isIncomplete || source.isIncomplete
+		for _, c := range source.columns {
+			c.isNotNull = c.isNotNull && !source.isNullExtended
+			r.add(c)
+		}
+	}
+}
+
+func (r *relation) add(c scopeColumn) {
+	if len(r.columns) >= maxScopeColumns {
+		r.isIncomplete = true
+		return
+	}
+	r.columns = append(r.columns, c)
+}
+
+// outputName returns the name of a select item, or "".
+func outputName(item *syntax.SelectItem) string {
+	name, _ := columnName(item.X)
+	return cmp.Or(item.Alias.Name, name)
+}
+
+func isGroupingSet(x syntax.Expr) bool { return rewrite.Is[*syntax.GroupingSet](x) }

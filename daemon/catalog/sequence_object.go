@@ -1,0 +1,172 @@
+package catalog
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+)
+
+const sequenceObject = "sequence"
+
+func init() {
+	declare(ObjectKind{
+		Name:        sequenceObject,
+		Backup:      BackupValue,
+		NotRestored: "its table was excluded, or its name is taken",
+		Purge:       PurgeSearch,
+		Dump:        DumpIncludes,
+		fields:      []string{"State.sequences", "Namespace.sequences"},
+		list:        func(s *State) []Object { return describeEach(s.sequences.Values(), s.describeSequence) },
+		snapshot:    storeEach(func(s *State) []*Sequence { return s.sequences.Values() }, takeSequence),
+		restore:     restoreIn(afterTables, restoreSequences),
+		isVisible:   seesSequence,
+		inSchema:    sequencesInSchema,
+		drop:        dropSequences,
+		revoke:      revokeOnSequences,
+	})
+}
+
+func (s *State) describeSequence(q *Sequence) Object {
+	value := *q
+	value.Rules = s.SequenceRules(q)
+	o := Object{Name: q.Name, Value: value, IsInternal: !s.hasSequenceName(q) || wire.IsTemporary(q.Name)}
+	if q.Table == 0 {
+		o.Owner = value.Rules.Owner
+		o.Hint = "ALTER SEQUENCE " + q.Name + " OWNER TO admin"
+	}
+	if !o.IsInternal {
+		o.saved = value
+	}
+	return o
+}
+
+func seesSequence(s *State, who rights.Subject, o Object) bool {
+	return s.SeesSequence(who, new(o.Value.(Sequence)))
+}
+
+// takeSequence adds a sequence from a Raft snapshot or, on a second site, from a backup.
+func takeSequence(s *State, from *Sequence) error {
+	if err := from.check(); err != nil {
+		return err
+	}
+	q := s.storeSequence(*from)
+	if s.TableStore.IsDropped(q.Table) {
+		return nil
+	}
+	return s.nameSequence(q, q.Name)
+}
+
+// sequencesInSchema omits the sequences that are dropped with their tables.
+func sequencesInSchema(s *State, schema string) (all []Object) {
+	uses := s.sequenceUses()
+	for _, q := range s.Sequences() {
+		if rights.SchemaOf(q.Name) == schema && (q.Table == 0 || q.isShared(uses)) {
+			all = append(all, s.describeSequence(q))
+		}
+	}
+	return all
+}
+
+func dropSequences(s *State, sequences []Object) error {
+	for _, o := range sequences {
+		drop := DropSequence{ID: s.sequenceNamed(o.Name).ID, Cascade: true}
+		if _, err := drop.apply(s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func revokeOnSequences(s *State, role string) {
+	for _, q := range s.sequences.Values() {
+		if rules := rights.WithoutRole(q.Rules, role); rules != q.Rules {
+			s.storeSequence(*q).Rules = rules
+		}
+	}
+}
+
+func restoreSequences(r *restoration, all []decodedObject[Sequence]) error {
+	if r.isSecondSite() {
+		return followSequences(r.State, all)
+	}
+	restored := slices.Collect(maps.Values(r.tables))
+	uses := r.sequenceUses()
+	for _, o := range all {
+		q := o.value
+		if err := q.check(); err != nil {
+			return err
+		}
+		users := omit(uses[q.ID], func(use sequenceUse) bool { return !slices.Contains(restored, use.table.id) })
+		isMissing := q.Table == 0 && !r.sequences.Contains(q.ID) && r.Namespace.checkFree(q.Name) == nil
+		if len(users) > 0 || r.tables[q.Table] != 0 || (r.isWhole && isMissing) {
+			if err := r.restoreSequence(q, users); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// restoreSequence adds a sequence for the restored columns that use it. If the cluster still has the sequence, the
+// restored one continues after it. That is a copy, unless no column owns the sequence.
+func (r *restoration) restoreSequence(saved Sequence, users []sequenceUse) error {
+	live := r.SequenceByID(saved.ID)
+	saved.Rules = r.Rights.WithKnownRoles(saved.Rules)
+	if r.IsOwn { // its grants may have been revoked since
+		saved.Rules = &wire.Rules{Owner: ownerIn(saved.Rules)}
+	}
+	saved.passValuesOf(&saved)
+	if live == nil || !r.IsOwn {
+		saved.skipLostValues(narrowestBits(users))
+	}
+
+	switch {
+	case live != nil && live.Table == 0 && !saved.IsIdentity:
+		r.storeSequence(*live).passValuesOf(&saved)
+		return nil
+	case live != nil:
+		saved.passValuesOf(live)
+		saved.ID = r.derivedSequenceID(live.ID)
+		saved.Rules = r.SequenceRules(live)
+		for _, use := range users {
+			t := *r.TableStore.tableEvenDropped(use.table.id)
+			t.replaceSequence(t.newest.Schema.ID, live.ID, saved.ID)
+			r.TableStore.set(t.publish())
+		}
+	}
+
+	saved.Table = r.tables[saved.Table]
+	q := r.storeSequence(saved)
+	t, isOwned := r.TableStore.tables.Get(q.Table)
+	if !isOwned {
+		r.disownSequence(q)
+		return r.nameSequence(q, r.Namespace.numberedName(q.Name))
+	}
+	i := t.newest.Schema.ByIdentity(q.Column)
+	if i < 0 {
+		return fault.Errorf(fault.InvalidArgument, "sequence %.80q of the backup has no column", q.Name)
+	}
+	return r.attachSequence(q, t, t.newest.Schema.Fields[i], q.Name)
+}
+
+// followSequences replaces the sequences of a second site, whose names ApplyBackup has freed. Those of dropped tables
+// stay, because the tables can be undropped after a promotion.
+func followSequences(s *State, all []decodedObject[Sequence]) error {
+	for _, q := range s.sequences.Values() {
+		if !s.TableStore.IsDropped(q.Table) {
+			s.removeSequence(q)
+		}
+	}
+	for _, o := range all {
+		q := o.value
+		q.Table = s.follow.Tables[q.Table]
+		q.Rules = s.Rights.WithKnownRoles(q.Rules)
+		if err := takeSequence(s, &q); err != nil {
+			return err
+		}
+	}
+	return nil
+}

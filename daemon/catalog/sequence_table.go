@@ -1,0 +1,315 @@
+package catalog
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+)
+
+// This file makes sequences follow the tables that own or use them. Each *tableState that it changes is unpublished.
+
+// sequenceUse is a column whose default is a sequence.
+type sequenceUse struct {
+	table  *tableState
+	column schema.Field
+}
+
+// sequenceUses returns the uses in all tables that are not dropped, by the id of the sequence.
+func (s *State) sequenceUses() map[string][]sequenceUse {
+	uses := map[string][]sequenceUse{}
+	for _, t := range s.TableStore.tables.Scan {
+		for _, f := range t.newest.Schema.Fields {
+			if f.HasSequence() && t.parent == 0 {
+				uses[f.Default.Sequence] = append(uses[f.Default.Sequence], sequenceUse{t, f})
+			}
+		}
+	}
+	return uses
+}
+
+// SequencesOf returns the sequences that the columns of a table own.
+func (s *State) SequencesOf(table TableID) (owned []*Sequence) {
+	for _, q := range s.sequences.Scan {
+		if q.Table == table {
+			owned = append(owned, q)
+		}
+	}
+	return owned
+}
+
+// isShared reports whether a column other than its owner uses a sequence.
+func (q *Sequence) isShared(uses map[string][]sequenceUse) bool {
+	return slices.ContainsFunc(uses[q.ID], func(use sequenceUse) bool {
+		return use.table.id != q.Table || use.column.Identity() != q.Column
+	})
+}
+
+// DescribeDefaults returns columns whose defaults have the current names and options of their sequences. A schema has
+// only the ids, so that it need not change with a sequence.
+func (s *State) DescribeDefaults(fields []schema.Field) []schema.Field {
+	if !slices.ContainsFunc(fields, schema.Field.HasSequence) {
+		return fields
+	}
+	fields = slices.Clone(fields)
+	for i, f := range fields {
+		switch q := s.SequenceByID(f.Default.Sequence); {
+		case q == nil:
+		case f.Default.Identity != "":
+			fields[i].Default.Options = q.options()
+			fallthrough
+		default:
+			fields[i].Default.SQL = fmt.Sprintf("nextval(%s)", expr.Str(wire.SQLName(q.Name)))
+		}
+	}
+	return fields
+}
+
+// checkSequenceColumn rejects a column that cannot be the serial or identity column that it is declared as.
+func checkSequenceColumn(f schema.Field) error {
+	isIdentity := f.Default.Identity != ""
+	switch {
+	case (isIdentity || f.Default.Options != nil) && schema.SequenceBits(f.Type) == 0:
+		return invalidSequence("the type of identity column %q must be SMALLINT, INTEGER or BIGINT", f.Name)
+	case isIdentity && f.Nullable:
+		return fault.Errorf(fault.InvalidArgument, "identity column %q must be NOT NULL", f.Name).
+			WithState(fault.NotInPrerequisiteState)
+	}
+	return nil
+}
+
+// alterDefault applies the changes of a default or an identity to a column.
+func alterDefault(f *schema.Field, c wire.AlterColumn) error {
+	refuse := func(reason string) *fault.Error {
+		return fault.Errorf(fault.InvalidArgument, "column %q %s", f.Name, reason).
+			WithState(fault.NotInPrerequisiteState)
+	}
+	isIdentity := f.Default.Identity != ""
+	switch {
+	case c.Default != nil && isIdentity:
+		return refuse("is an identity column").WithHint("ALTER TABLE … ALTER COLUMN … DROP IDENTITY")
+	case c.Default != nil && c.Default.Identity != "" && f.HasDefault():
+		return refuse("already has a default").WithHint("ALTER TABLE … ALTER COLUMN … DROP DEFAULT")
+	case c.Default != nil:
+		f.Default = *c.Default
+	case c.Identity == nil, !isIdentity && c.Identity.IfExists:
+	case !isIdentity:
+		return refuse("is not an identity column")
+	case c.Identity.Generated == "":
+		f.Default = schema.Default{}
+	default:
+		f.Default.Identity = c.Identity.Generated
+	}
+	return nil
+}
+
+// syncSequences creates, changes and drops the sequences of a table after it was created or altered.
+func (s *State) syncSequences(t *tableState, columns *schema.Schema) error {
+	for i := range columns.Fields {
+		if err := s.provideSequence(t, &columns.Fields[i]); err != nil {
+			return err
+		}
+	}
+
+	for _, old := range s.SequencesOf(t.id) {
+		q := s.storeSequence(*old)
+		i := columns.ByIdentity(q.Column)
+		switch {
+		case i >= 0 && (!q.IsIdentity || columns.Fields[i].Default.Sequence == q.ID):
+			if err := s.followColumn(q, t, columns.Fields[i]); err != nil {
+				return err
+			}
+		case q.isShared(s.sequenceUses()):
+			s.disownSequence(q)
+		default:
+			s.removeSequence(q)
+		}
+	}
+	return nil
+}
+
+// provideSequence creates the sequence of a new serial or identity column. A table that replaces the owner of its
+// sequence takes it over.
+func (s *State) provideSequence(t *tableState, f *schema.Field) error {
+	if err := checkSequenceColumn(*f); err != nil {
+		return err
+	}
+	if f.Default.Options == nil {
+		if q := s.SequenceByID(f.Default.Sequence); q != nil && slices.Contains(t.predecessors, q.Table) {
+			return s.attachSequence(s.storeSequence(*q), t, *f, q.Name)
+		}
+		return nil
+	}
+
+	options := *f.Default.Options
+	options.Bits = schema.SequenceBits(f.Type)
+	f.Default.Options = nil
+	q, err := s.addSequence(f.Default.Sequence, options)
+	if err != nil {
+		return err
+	}
+	if options.Name != "" {
+		if err := s.Namespace.checkFree(inSchemaOf(t.name, options.Name)); err != nil {
+			return err
+		}
+	}
+	return s.attachSequence(q, t, *f, options.Name)
+}
+
+// inSchemaOf moves a name into the schema of a table.
+func inSchemaOf(table, name string) string {
+	in, _ := wire.SplitName(table)
+	_, name = wire.SplitName(name)
+	return wire.JoinName(in, name)
+}
+
+// attachSequence makes a column the owner of an unpublished sequence without a name. The sequence gets the preferred
+// name if that is free, or else one like orders_id_seq.
+func (s *State) attachSequence(q *Sequence, t *tableState, f schema.Field, preferred string) error {
+	q.Table = t.id
+	q.Column = f.Identity()
+	q.IsIdentity = f.Default.Identity != ""
+	if name := inSchemaOf(t.name, preferred); preferred != "" && s.nameSequence(q, name) == nil {
+		return nil
+	}
+
+	name := t.name + "_" + strings.ReplaceAll(f.Name, ".", "_") + "_seq"
+	if checkTableName(name+"99") != nil { // the name of a column has fewer restrictions
+		name = inSchemaOf(t.name, "seq")
+	}
+	return s.nameSequence(q, s.Namespace.numberedName(name))
+}
+
+// numberedName returns the first free name of name, name1, name2 and so on.
+func (ns *Namespace) numberedName(name string) string {
+	next := name
+	for n := 1; ns.checkFree(next) != nil; n++ {
+		next = name + strconv.Itoa(n)
+	}
+	return next
+}
+
+// followColumn keeps an unpublished sequence in the schema of its table, and widens it with an identity column.
+func (s *State) followColumn(q *Sequence, t *tableState, f schema.Field) error {
+	if rights.SchemaOf(q.Name) != rights.SchemaOf(t.name) {
+		return s.nameSequence(q, inSchemaOf(t.name, q.Name))
+	}
+	if q.IsIdentity {
+		return q.setOptions(schema.SequenceOptions{Bits: max(q.Bits, schema.SequenceBits(f.Type))})
+	}
+	return nil
+}
+
+// releaseSequences frees the names of the sequences of a table that is being dropped. One that another table uses
+// stays, without an owning column.
+func (s *State) releaseSequences(t *tableState) {
+	for _, q := range s.SequencesOf(t.id) {
+		isOtherTable := func(use sequenceUse) bool { return use.table.id != t.id }
+		if slices.ContainsFunc(s.sequenceUses()[q.ID], isOtherTable) {
+			s.disownSequence(s.storeSequence(*q))
+		} else {
+			s.freeSequenceName(q)
+		}
+	}
+}
+
+func (s *State) purgeSequences(table TableID) {
+	for _, q := range s.SequencesOf(table) {
+		s.removeSequence(q)
+	}
+}
+
+// undropSequences names the sequences of a table that was undropped, and those of other dropped tables that it uses.
+func (s *State) undropSequences(t *tableState) error {
+	for _, f := range t.newest.Schema.Fields {
+		for _, q := range s.sequences.Values() {
+			isOwned := q.Table == t.id && q.Column == f.Identity()
+			if (!isOwned && q.ID != f.Default.Sequence) || s.hasSequenceName(q) {
+				continue
+			}
+			if err := s.attachSequence(s.storeSequence(*q), t, f, q.Name); err != nil {
+				return err
+			}
+		}
+	}
+	s.passPeaks(t.newest.Schema)
+	return nil
+}
+
+// passPeaks advances the sequences of columns whose earlier rows have come back, in case they were restarted since.
+func (s *State) passPeaks(columns *schema.Schema) {
+	for _, f := range columns.Fields {
+		if q := s.SequenceByID(f.Default.Sequence); q != nil && q.Peak != nil {
+			s.storeSequence(*q).passValuesOf(q)
+		}
+	}
+}
+
+// cloneSequences gives a clone a copy of each sequence that it uses, so that neither table can restart or exhaust the
+// sequences of the other.
+func (s *State) cloneSequences(t *tableState, schemaID int) error {
+	for i, f := range t.schemas[schemaID].Fields {
+		original := s.SequenceByID(f.Default.Sequence)
+		isCopied := t.schemas[schemaID].Fields[i].Default.Sequence != f.Default.Sequence // for an earlier column
+		if original == nil || isCopied {
+			continue
+		}
+		if original.Table != t.sources[0] && !s.SequenceAccess(s.caller(), original).IsVisible() {
+			return rights.Denied("permission denied: the clone would copy the sequence of column %q", f.Name).
+				WithHint("the owner can run: GRANT SELECT ON SEQUENCE … TO …")
+		}
+
+		q := *original
+		q.ID = s.derivedSequenceID(q.ID)
+		q.Rules = nil
+		q.passValuesOf(original)
+		t.replaceSequence(schemaID, original.ID, q.ID)
+		if err := s.attachSequence(s.storeSequence(q), t, f, ""); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// derivedSequenceID returns the id for the copy of a sequence that the current command makes.
+func (s *State) derivedSequenceID(original string) string {
+	return fmt.Sprintf("%.16x", sha256.Sum256(fmt.Append(nil, original, s.index, s.time.UnixNano())))
+}
+
+// replaceSequence changes the defaults in a schema of a new table.
+func (t *tableState) replaceSequence(schemaID int, from, to string) {
+	fields := slices.Clone(t.schemas[schemaID].Fields)
+	for i, f := range fields {
+		if f.Default.Sequence == from {
+			fields[i].Default.Sequence = to
+		}
+	}
+	t.schemas = maps.Clone(t.schemas)
+	t.schemas[schemaID] = &schema.Schema{ID: schemaID, Fields: fields}
+}
+
+// narrowestBits returns the width of the narrowest integer column among uses. A BIGINT sequence often fills an INTEGER.
+func narrowestBits(uses []sequenceUse) int {
+	bits := 64
+	for _, use := range uses {
+		bits = min(bits, cmp.Or(schema.SequenceBits(use.column.Type), bits))
+	}
+	return bits
+}
+
+// skipLostSequenceValues calls skipLostValues for all sequences, after a promotion or a recovery.
+func (s *State) skipLostSequenceValues() {
+	uses := s.sequenceUses()
+	for _, q := range s.sequences.Values() {
+		s.storeSequence(*q).skipLostValues(narrowestBits(uses[q.ID]))
+	}
+}

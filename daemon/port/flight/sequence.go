@@ -1,0 +1,82 @@
+package flight
+
+import (
+	"context"
+	"slices"
+
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+)
+
+// nextValues handles wire.ActionNextValues.
+func (s *tables) nextValues(ctx context.Context, req wire.NextValues) (wire.SequenceValues, error) {
+	if req.Count < 0 || req.Count > wire.MaxNextValues {
+		return wire.SequenceValues{}, fault.Errorf(fault.InvalidArgument, "the count must be from 0 to %d",
+			wire.MaxNextValues)
+	}
+	values, err := s.takeValues(ctx, req)
+	return wire.SequenceValues{Values: values}, err
+}
+
+func (s *tables) takeValues(ctx context.Context, req wire.NextValues) ([]int64, error) {
+	view, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := authorizeNextValues(ctx, view, req); err != nil {
+		return nil, err
+	}
+	return s.engine.Catalog.NextValues(ctx, req.Sequence, req.Count)
+}
+
+// authorizeNextValues needs no privilege on the sequence from a loader, which fills in the defaults of a table itself.
+func authorizeNextValues(ctx context.Context, view *catalog.State, req wire.NextValues) error {
+	if req.Table != "" {
+		t, err := access.Resolve(ctx, view, req.Table, expr.At{}, access.Changing(wire.Insert).WithPolicies())
+		if err != nil {
+			return err
+		}
+		a := access.Of(ctx, view, t)
+		usesSequence := func(f schema.Field) bool { return f.Default.Sequence == req.Sequence && !a.IsMasked(f.ID) }
+		if slices.ContainsFunc(t.Schema.Fields, usesSequence) {
+			return nil
+		}
+	}
+	return access.CheckSequence(ctx, view, req.Sequence, wire.Usage)
+}
+
+// setValue handles wire.ActionSetValue.
+func (s *tables) setValue(ctx context.Context, req wire.SetValue) (wire.None, error) {
+	view, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return wire.None{}, err
+	}
+	if err := access.CheckSequence(ctx, view, req.Sequence, wire.Update); err != nil {
+		return wire.None{}, err
+	}
+	ctx = s.engine.Catalog.ForSequence(ctx, req.Sequence)
+	_, err = propose(ctx, s.engine.Catalog, catalog.Command{Change: (*catalog.SetSequence)(&req)})
+	return wire.None{}, err
+}
+
+// describeSequences describes sequences of a state, with the cluster's current counters.
+func (s *tables) describeSequences(
+	ctx context.Context, view *catalog.State, sequences []*catalog.Sequence,
+) (all []wire.SequenceInfo, err error) {
+	newest := view
+	if len(sequences) > 0 && replica.TransactionOf(ctx) != nil {
+		newest, err = s.engine.Catalog.Read(replica.OutsideTransaction(ctx))
+		if err != nil {
+			return nil, err
+		}
+	}
+	for _, q := range sequences {
+		all = append(all, access.DescribeSequence(ctx, view, newest, q))
+	}
+	return all, nil
+}

@@ -1,0 +1,40 @@
+package statement
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+// warnUnenforced warns about a table's new UNIQUE constraints, unique indexes or foreign keys.
+func (n *Node) warnUnenforced(name string) {
+	_, table := wire.SplitName(name)
+	n.Notice = wire.WarningPrefix + fmt.Sprintf(
+		"UNIQUE and FOREIGN KEY are recorded for table %q, but not enforced: rows that violate them are accepted",
+		table)
+}
+
+// dropsReferencing reports whether a statement drops all tables whose foreign keys refer to one of its tables. It then
+// needs no CASCADE.
+func (n *Node) dropsReferencing(ctx context.Context, d *sql.Drop, table string) bool {
+	return n.Ingester.Catalog.ViewIn(ctx).TableStore.IsReferencedOnlyBy(table, d.Names)
+}
+
+// mergeEffect returns what the clauses of a MERGE may do to existing rows.
+func mergeEffect(t *catalog.Snapshot, m *sql.Merge) *catalog.RowEffect {
+	effect := &catalog.RowEffect{}
+	for _, c := range m.Clauses {
+		switch {
+		case c.Action == sql.MergeDelete:
+			effect.Deletes = true
+		case c.Action == sql.MergeUpdate && c.Set == nil:
+			effect.Updates = t.Schema.Names()
+		case c.Action == sql.MergeUpdate:
+			effect.Updates = append(effect.Updates, assignedColumns(t, c.Set)...)
+		}
+	}
+	return effect
+}

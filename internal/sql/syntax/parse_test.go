@@ -1,0 +1,129 @@
+package syntax
+
+import (
+	"cmp"
+	"errors"
+	"strings"
+	"testing"
+)
+
+// groupings has expressions with all their implied parentheses. postgres is "" where the dialects agree.
+var groupings = []struct{ text, duckDB, postgres string }{
+	{"a OR b AND NOT c = d OR e", "(a OR (b AND (NOT (c = d))) OR e)", ""},
+	{"a - b - c * -d ^ e", "((a - b) - (c * ((-d) ^ e)))", ""},
+	{"-a::int", "(-(a::int))", ""},
+	{"a = b IS NULL = c", "(((a = b) IS NULL) = c)", ""},
+	{"a < NOT b IS NULL", "(a < (NOT (b IS NULL)))", ""},
+	{"a IS DISTINCT FROM b = c", "(a IS DISTINCT FROM (b = c))", ""},
+	{"a BETWEEN b AND c || d AND e", "((a BETWEEN b AND (c || d)) AND e)", ""},
+	{"a + b AT TIME ZONE c", "(a + (b AT TIME ZONE c))", ""},
+	{"a OPERATOR(pg_catalog.*) b + c", "(a * (b + c))", ""},
+	{"end - left + at", `(("end" - "left") + "at")`, ""},
+	{"a ~ b || c", "(a ~ (b || c))", "((a ~ b) || c)"},
+	{"a || b & c", "(a || (b & c))", "((a || b) & c)"},
+	{"a -> b = c", "(a -> (b = c))", "((a -> b) = c)"},
+	{"a #>> b ?| c ? d", "error", "(((a #>> b) ?| c) ? d)"},
+	{`E'\u00e9' || U&'!00e9' UESCAPE '!'`, "error", "('é' || 'é')"},
+}
+
+func TestPrecedence(t *testing.T) {
+	enclose := func(n Node) Node {
+		switch n.(type) {
+		case *Logical, *Binary, *Unary, *Is, *Between, *Cast:
+			return &Paren{X: n.(Expr)}
+		}
+		return n
+	}
+	for _, test := range groupings {
+		for d, want := range map[Dialect]string{DuckDB: test.duckDB, PostgreSQL: cmp.Or(test.postgres, test.duckDB)} {
+			got := "error"
+			if tree, err := First("SELECT " + test.text).ParseAs(d); err == nil {
+				got = strings.TrimPrefix(Canonical(Rewrite(tree, enclose)), "SELECT ")
+			}
+			if got != want {
+				t.Errorf("%s in dialect %d: got %s; want %s", test.text, d, got, want)
+			}
+		}
+	}
+}
+
+// TestErrorPosition has statements with a mark before the offending token.
+func TestErrorPosition(t *testing.T) {
+	for _, marked := range []string{
+		"SELECT a b »c",
+		"SELECT a, », b",
+		"SELECT (1 + 2»",
+		"SELECT f(»'open",
+		`SELECT »""`,
+		"SELECT a = b »= c",
+		"SELECT a »INTO t",
+		"FROM a JOIN b »WHERE c",
+		"DELETE FROM t WHERE a »LIMIT 1",
+		"MERGE INTO t USING u ON a WHEN MATCHED THEN »INSERT",
+		"CREATE TABLE t (a int CHECK (a > »))",
+		"»",
+	} {
+		before, after, _ := strings.Cut(marked, "»")
+		err := checkTree(t, First(before+after), DuckDB)
+		if e, ok := errors.AsType[*Error](err); !ok || e.Start() != len(before) || e.Token != First(before).Len() {
+			t.Errorf("%s: got %#v", marked, err)
+		}
+	}
+}
+
+func TestDepthIsBounded(t *testing.T) {
+	const many = MaxHeight + 1
+	for prefix, parts := range map[string][]string{
+		"":                 {"(", "EXPLAIN ", "DESCRIBE ", "WITH a AS (", "PREPARE a AS ", "SELECT 1 UNION "},
+		"SELECT ":          {"(", "[", "{a:", "- ", "NOT ", "f(", "CASE ", "1 + ", "lambda a: ", "INTERVAL ("},
+		"SELECT a":         {"::int", "[1]", " IS NULL"},
+		"SELECT 1::":       {"struct(a ", "list("},
+		"FROM ":            {"(", "a JOIN ", "a CROSS JOIN "},
+		"FROM t GROUP BY ": {"CUBE ("},
+		"SELECT " + strings.Repeat("(", 900) + "1": {strings.Repeat("+1", 12) + ")"},
+	} {
+		for _, part := range parts {
+			text := prefix + strings.Repeat(part, min(many, 160_000/len(part)))
+			_, err := First(text + " a").Parse()
+			if e, ok := errors.AsType[*Error](err); !ok || e.Kind != TooDeep {
+				t.Errorf("%.20s%s…: got %v", prefix, part, err)
+			}
+		}
+	}
+	for _, part := range []string{"a + 1, ", "a = 1 OR "} {
+		if _, err := First("SELECT " + strings.Repeat(part, many) + " a").Parse(); err != nil {
+			t.Errorf("%s…: %v", part, err)
+		}
+	}
+}
+
+func TestDefaultAt(t *testing.T) {
+	s := First("a int DEFAULT (b NOT NULL)::int NOT NULL")
+	x, next, err := s.DefaultAt(3)
+	if got := Format(x); err != nil || got != "(b IS NOT NULL)::int" || next != s.Len()-2 {
+		t.Errorf("got %s before token %d, and %v", got, next, err)
+	}
+}
+
+func BenchmarkTree(b *testing.B) {
+	for name, text := range map[string]string{
+		"lookup": "SELECT id, name, total FROM shop.orders WHERE id = $1 AND day >= DATE '2024-05-06' LIMIT 10",
+		"values": "INSERT INTO t VALUES " + strings.Repeat("(12345, 'some text', 1.5, NULL, $1), ", 10_000),
+	} {
+		s := First(text)
+		tree := s.Tree()
+		for step, run := range map[string]func(){
+			"scan":  func() { First(text) },
+			"parse": func() { s.Tree() },
+			"clone": func() { Clone(tree) },
+			"print": func() { Format(tree) },
+		} {
+			b.Run(name+"/"+step, func(b *testing.B) {
+				b.ReportAllocs()
+				for b.Loop() {
+					run()
+				}
+			})
+		}
+	}
+}

@@ -1,0 +1,92 @@
+package e2e
+
+import (
+	"strings"
+	"testing"
+)
+
+// TestPostgresNamesAndOrder compares null order, names, char(n), dates and rows with PostgreSQL.
+func TestPostgresNamesAndOrder(t *testing.T) {
+	t.Parallel()
+	setup := []string{
+		`CREATE TABLE T (Id int PRIMARY KEY, Qty int, price numeric(10,2), c char(5), v varchar(9), s text, d date)`,
+		`INSERT INTO t VALUES (1, 25, 1.00, 'abc  ', 'abc ', 'abc ', '12/11/24'),
+			(2, 28, 1.01, 'x', 'y', 'x', 'Jan 8, 1999'), (3, NULL, NULL, NULL, NULL, NULL, NULL)`,
+		`CREATE VIEW Ranked AS SELECT id, c AS Code, row_number() OVER (ORDER BY price DESC) AS Place FROM t`,
+	}
+	tarn := connectTo(t, startPostgresPort(t), setup...)
+	postgres := connectTo(t, startPostgreSQL(t), setup...)
+	wantSameAnswers(t, tarn, postgres,
+		// Nulls are the largest values.
+		`SELECT id FROM t ORDER BY price DESC LIMIT 2`,
+		`SELECT id FROM t ORDER BY price DESC NULLS LAST`,
+		`SELECT DISTINCT ON (id > 0) id FROM t ORDER BY id > 0, price DESC`,
+		`SELECT array_agg(id ORDER BY qty DESC), percentile_disc(0.1) WITHIN GROUP (ORDER BY qty DESC) FROM t`,
+		`SELECT place FROM ranked UNION ALL SELECT NULL ORDER BY 1 DESC`,
+		`SELECT id FROM ranked WHERE place = 1`,
+
+		// Unquoted names are folded.
+		`CREATE SCHEMA Shop; CREATE TABLE Shop.Sales AS SELECT 1 AS One, 2 AS "Two", 3 AS Été;
+			ALTER TABLE SHOP.SALES RENAME One TO Uno; ALTER TABLE Shop.Sales RENAME TO Sold;
+			DROP TABLE IF EXISTS shop."Sold"; CREATE TABLE IF NOT EXISTS shop."SOLD" (Other int)`,
+		`SELECT table_name, column_name FROM INFORMATION_SCHEMA.COLUMNS WHERE table_schema = 'shop'
+			ORDER BY ascii(table_name), ordinal_position`,
+		`SELECT * FROM SHOP.SOLD`,
+		`SELECT -id AS "ID" FROM t ORDER BY id`,
+		`SELECT -id AS "ID" FROM t ORDER BY "ID"`,
+
+		// char(n) ignores trailing spaces, except in patterns.
+		`SELECT c = 'abc', c = 'abc ', c < 'abc  ', c IN ('x ', 'y'), c BETWEEN 'abc ' AND 'b', c = v, c = s,
+			CASE c WHEN 'x ' THEN 1 END, c IN (SELECT v FROM t), v = 'abc'::char(4), v = 'abc' FROM t ORDER BY id`,
+		`SELECT c LIKE 'abc', c LIKE 'abc__', c LIKE 'a%', c ~ 'c$', length(c), octet_length(c), c || '.',
+			concat(c, '.'), s::char(4) = 'abc' FROM t ORDER BY id`,
+		`WITH q (x) AS (SELECT max(code) FROM ranked) SELECT x = 'x  ' FROM (SELECT * FROM q) r`,
+		`UPDATE t SET qty = 25 WHERE c = 'abc  ' RETURNING id`,
+
+		// Rows.
+		`SELECT a.id FROM t a LEFT JOIN t b ON b.id = a.id + 2 WHERE b IS NULL ORDER BY 1`,
+		`SELECT t IS NULL, t IS NOT NULL, t.* IS NOT NULL, (qty, price) IS NULL, ROW(t.*) IS NULL FROM t ORDER BY id`,
+		`SELECT q IS NULL, qty IS NULL FROM (SELECT id, qty FROM t) qty, (SELECT NULL::int AS x) q ORDER BY id`,
+		`SELECT count(b), count(b.*), count(a.*) FROM t a LEFT JOIN t b ON b.id = a.id + 2`,
+		`SELECT (id, qty) = (3, NULL), (id, qty) <> (3, 1), (qty, id) > (25, 1), (id, qty) NOT IN ((3, 1), (1, 25)),
+			(id, qty) BETWEEN (1, 26) AND (3, 0) FROM t ORDER BY id`,
+
+		// Columns depend on a grouped primary key.
+		`SELECT id, qty, count(*) FROM t GROUP BY id ORDER BY price DESC`,
+		`SELECT a.id AS k, a.qty + sum(b.qty) FROM t a, t b GROUP BY 1 HAVING a.price > 1`,
+		`SELECT count(*) FROM (SELECT a.*, count(b.id) FROM t a, t b GROUP BY a.id) q`,
+
+		// Dates follow DateStyle.
+		`SELECT d, d = '12/11/24', d > '1/2/69', '12/11/24'::date, date '19990108', date '08-Jan-99',
+			timestamp '1.2.2003 04:05', (id || '/2/03')::date FROM t ORDER BY id`,
+		`SELECT ARRAY['12/11/24']::date[], ARRAY[id || '/2/03']::date[] FROM t ORDER BY id`,
+		`SELECT count(*) FROM (SELECT d, c FROM t UNION SELECT '12/11/24', 'abc ') q`,
+		`CREATE TABLE k (s text CHECK (s::date > '2000-01-01')); INSERT INTO k VALUES ('12/11/24')`,
+		`SET DateStyle = 'ISO, DMY'; SET DateStyle = ISO; INSERT INTO t (id, d) VALUES (4, '01/02/03') RETURNING d`,
+		`SELECT id, (id || '/2/03')::date FROM t WHERE d = '1.2.2003'`,
+		`SET DateStyle = YMD; SELECT date '01/02/03', date '01-Feb-03', date '1 February 2003'`,
+	)
+
+	padded := pgStatement{
+		text:       `SELECT id FROM t WHERE c = $1 AND c = ANY($2) AND d = $3`,
+		parameters: [][]byte{[]byte("abc "), []byte(`{"abc  "}`), []byte("24/12/11")},
+	}
+	if got := askPg(t, tarn, padded); got.tag != askPg(t, postgres, padded).tag {
+		t.Errorf("%s: got %q, %v; want one row", padded.text, got.rows, got.err)
+	}
+
+	for script, want := range map[string]string{
+		`SELECT a FROM (SELECT 1 AS "A", 2 AS a) q`:                    "differs only in case",
+		`SELECT b.qty FROM t a, t b GROUP BY a.id`:                     "GROUP BY",
+		`SELECT qty FROM t GROUP BY ROLLUP (id)`:                       "GROUP BY",
+		`SELECT count(q) FROM t LEFT JOIN (SELECT 1 AS x) q ON x = id`: "NOT NULL column",
+		`SELECT x IS NULL FROM (SELECT (id, qty) AS x FROM t) q`:       "holds rows",
+		`SELECT 1 FROM t JOIN (SELECT v AS c FROM t) q USING (c)`:      "char(n) and varchar",
+		`SELECT (random(), 1) < (0.5, 2)`:                              "volatile",
+		`RESET DateStyle; SELECT id FROM t WHERE d = '24/12/11'`:       "is not of type DATE",
+	} {
+		if got := textAnswer(t, tarn, script); !strings.Contains(got, want) {
+			t.Errorf("%s\n got %s\nwant %s", script, got, want)
+		}
+	}
+}

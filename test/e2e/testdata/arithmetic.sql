@@ -1,0 +1,78 @@
+-- TestPostgresArithmetic runs each line on the PostgreSQL port and on PostgreSQL.
+CREATE TABLE t (id int PRIMARY KEY, qty int, small smallint, big bigint, price numeric(10,2), rate numeric(38,18), wide numeric(38,9), f float8, r real, d date, at timestamp, span interval)
+INSERT INTO t VALUES (1, 25, 30000, 9007199254740993, 1.00, 1.085, 150000000.5, 1.005, 0.1, '2024-01-11', '2024-01-01 00:02:30', '1 month 1 day 1 second')
+INSERT INTO t VALUES (2, 28, -7, -4, 1.01, 250.123456789, -0.000000005, -2.5, 3, '2023-12-30', '2024-03-01 10:00:00.5', '-5 hours')
+INSERT INTO t (id) VALUES (3)
+-- Operators
+SELECT 7 / 2, -7 / 2, 7 % -2, 7 / 2.0, round(100.0 * 1 / 8), 100 / 7 / 2, 5 / 1e3, 2.5e-1 * 2, NULL / 2, 7 / '2', '-1.5' * 2.0
+SELECT (DATE '2024-01-11' - DATE '2024-01-01') / 7, 150000000.00::numeric(18,4) * 1.085::numeric(18,6)
+SELECT qty / 10, qty * 10, qty % id, small * 100, small / small, big / 2, qty / price, price / 3, price % 0.3 FROM t ORDER BY id
+SELECT mod(big, 0.7), mod(qty, 4), div(price, 0.3), div(qty, 2), wide % rate, rate * rate, wide * rate, wide / rate FROM t ORDER BY id
+SELECT f / 3, f * price, r * 3, r / r, r * 1.5, qty / f, qty * NULL, NULL::numeric / qty FROM t ORDER BY id
+SELECT span * 1.5, qty * span, span / 7, span / price, interval '1 day' * (qty / 2) FROM t ORDER BY id
+SELECT qty / 10 * 10, count(*) FROM t WHERE id < 3 GROUP BY 1
+SELECT id FROM t WHERE qty / 10 = 2 AND price / 3 > 0.335
+SELECT CASE WHEN qty <> 25 THEN price / (qty - 25) END, f / nullif(qty - 25, 0) FROM t ORDER BY id
+SELECT r = 0.1, 0.1 < r, r BETWEEN 0 AND 0.1, r + 1.5, price - r, r + r, r + 1, r + r = 0.2, r IN (0.1) FROM t ORDER BY id
+-- Errors
+SELECT qty / (id - 1) FROM t
+SELECT sum(price) / sum(qty - qty) FROM t
+SELECT f / 0 FROM t
+SELECT price % 0 FROM t
+SELECT span / 0 FROM t
+SELECT qty * 2000000000 FROM t
+SELECT big * big FROM t
+SELECT (-2147483647 - id) / -1 FROM t WHERE id = 1
+SELECT f * 1e308::float8 FROM t
+SELECT wide::numeric(5,2) FROM t
+SELECT d * 2 FROM t
+-- Aggregates
+SELECT round(avg(price), 2), avg(qty), avg(big), avg(rate), avg(f), sum(qty), sum(small), sum(big), sum(price * qty) FROM t
+SELECT sum(qty) / count(*), sum(big) / count(big), sum(CASE WHEN id = 1 THEN 1 ELSE 0 END) * 100 / count(*) FROM t
+SELECT avg(qty), sum(qty), stddev(qty), avg(f) FROM t WHERE id > 2
+SELECT avg(DISTINCT id / 2), sum(DISTINCT id / 2), avg(price) FILTER (WHERE id > 1), avg(span), sum(span) FROM t
+SELECT variance(qty), var_pop(price), stddev(price), stddev_pop(small), round(var_samp(qty)), stddev_pop(r * 0) FROM t
+SELECT id / 2, avg(price), stddev(id) FROM t GROUP BY ROLLUP (id / 2) HAVING avg(price) > 1 ORDER BY avg(price)
+SELECT avg(price) OVER (), avg(qty) OVER w, sum(qty) OVER w / 2, var_pop(id) OVER w, sum(id) OVER (PARTITION BY id / 2) FROM t WINDOW w AS (ORDER BY id ROWS 1 PRECEDING) ORDER BY id
+SELECT count(*) / sum(count(*)) OVER () FROM t GROUP BY id / 2 ORDER BY 1
+SELECT (SELECT avg(u.price) FROM t u WHERE u.id = t.id + 1) FROM t ORDER BY id
+SELECT percentile_cont(0.5) WITHIN GROUP (ORDER BY x) FROM (VALUES (10.50), (3.33)) v(x)
+SELECT percentile_cont(0.5) WITHIN GROUP (ORDER BY price), percentile_cont(0.25) WITHIN GROUP (ORDER BY qty) FROM t
+-- Rounding, and the types that decide a division
+SELECT f::numeric(10,2), f::numeric, r::numeric, qty::numeric / 2, (qty / 2.0)::int, round(f), round(qty / 2.0), round(qty, 1) / 2 FROM t ORDER BY id
+SELECT floor(wide / 7), ceil(wide / 7), trunc(wide / 7, 3), round(wide / 7, -2), sign(price) / 2 FROM t ORDER BY id
+SELECT extract(year FROM d) / 10, extract(epoch FROM at), round(extract(epoch FROM at - timestamp '2024-01-01') / 60) FROM t ORDER BY id
+SELECT extract(month FROM d), count(*) FROM t WHERE extract(year FROM d) > 2000 GROUP BY 1 HAVING extract(month FROM d) > 1
+SELECT sum(length(price::text)) / 3, sum(d - DATE '2024-01-01') / 3, sum(d - '2024-01-01') / 3 FROM t
+SELECT round(power(1.005, 1), 2), round(100 * 1.05 ^ 2, 1), trunc(sqrt(1.3225), 2)
+-- Common types
+SELECT CASE WHEN count(*) > 1 THEN sum(price) * 0.9 ELSE sum(price) END FROM t
+SELECT coalesce(avg(price), sum(price)), greatest(sum(price) / 7, -sum(big)), sum(price) + avg(price) FROM t
+SELECT CASE WHEN id = 2 THEN wide * 0.9 ELSE wide END, coalesce(rate * price, wide) FROM t ORDER BY id
+SELECT 'sum' AS k, sum(price) AS v FROM t UNION ALL SELECT 'avg', avg(price) FROM t ORDER BY k
+WITH a AS (SELECT sum(price) AS v FROM t), b AS (SELECT avg(price) FROM t) SELECT * FROM a UNION SELECT * FROM b ORDER BY v
+SELECT round(sum(wide) / 3 * 1.19 * avg(rate) * (1 - avg(price) / 100), 2) FROM t
+SELECT sum(price) IN (SELECT avg(price) * 2 + 0.001 FROM t), avg(price) >= ALL (SELECT sum(price) - 1 FROM t) FROM t
+-- Writes and definitions
+CREATE TABLE plain (amount numeric, rate numeric)
+INSERT INTO plain VALUES (150000000000.25, 1.085)
+UPDATE plain SET amount = amount * rate / 7 * rate RETURNING round(amount, 2)
+CREATE MATERIALIZED VIEW means AS SELECT id / 3 AS k, coalesce(avg(price), sum(price)) AS mean FROM t GROUP BY 1
+SELECT * FROM means ORDER BY k
+CREATE TABLE cents (c int DEFAULT 399 / 2 CHECK (c / 100 < 2), share numeric(10,4) DEFAULT 1 / 8.0)
+INSERT INTO cents DEFAULT VALUES RETURNING *
+INSERT INTO cents VALUES (401 / 2)
+UPDATE cents SET c = c / 100, share = share / 3 RETURNING *
+UPDATE cents SET share = (SELECT coalesce(avg(price), sum(price)) FROM t) RETURNING share
+BEGIN
+UPDATE cents SET c = c + 1 RETURNING c, coalesce(share / 7, c::numeric(38))
+INSERT INTO cents VALUES (5, 1) RETURNING coalesce(share / 7, c::numeric(38))
+CREATE TABLE mixed AS SELECT coalesce(avg(c), sum(share)) AS mean FROM cents
+CREATE MATERIALIZED VIEW stored AS SELECT coalesce(avg(price), sum(price)) AS mean FROM t
+CREATE VIEW shown AS SELECT coalesce(avg(c), sum(share)) FROM cents
+SELECT coalesce(avg(price), sum(price)) FROM t
+COMMIT
+SELECT * FROM cents, mixed, stored ORDER BY c
+CREATE VIEW totals AS SELECT sum(qty) AS units, coalesce(avg(price), sum(price)) AS mean FROM t
+CREATE TABLE copied AS SELECT sum(qty) AS units, sum(price) AS total, avg(price) AS mean FROM t
+SELECT a.units / 2, a.mean, b.units / 2, least(b.total, b.mean) FROM totals a, copied b
