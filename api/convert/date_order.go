@@ -30,7 +30,8 @@ func (f dateField) isLong() bool { return f.digits > 2 }
 //	1999-1-8    19990108    1/8/99    08.01.1999    08-Jan-1999    January 8, 1999
 func (s *timeScanner) scanPostgresDate() (year, month, day int64) {
 	first := s.scanDateField()
-	if first.digits == len("yyyymmdd") && (s.atEnd() || s.peek() == ' ' || s.peek() == 'T') {
+	isDateEnd := s.atEnd() || s.peek() == ' ' || s.peek() == 'T'
+	if first.digits == len("yyyymmdd") && isDateEnd {
 		year = first.value / 10_000
 		s.require(year > 0)
 		return year, first.value / 100 % 100, first.value % 100

@@ -15,7 +15,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/feed/webhook"
 	"github.com/tarnlake/tarn/daemon/service/topic"
 	"github.com/tarnlake/tarn/internal/job"
-	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // streams has a node's topics, change feeds and webhooks.
@@ -60,8 +59,8 @@ func (s *streams) awaitFeeds(ctx context.Context, sql string) {
 	}
 
 	var queue []string
-	for _, ref := range syntax.Tables(syntax.First(sql).Tree()) {
-		queue = append(queue, access.Matching(ctx, state, wire.JoinName(ref.Schema(), ref.Name()))...)
+	for _, name := range tableNames(sql) {
+		queue = append(queue, access.Matching(ctx, state, name)...)
 	}
 	ctx = access.Trusted(ctx) // a view may run as its owner
 	for seen := map[string]bool{}; len(queue) > 0; queue = queue[1:] {
