@@ -38,7 +38,8 @@ func (t *translator) evidentType(x syntax.Expr) (oid uint32, ok bool) {
 	case *syntax.Interval:
 		oid = value.Interval
 	case *syntax.ColumnRef:
-		oid = resultTypes[strings.ToUpper(syntax.Format(x))]
+		keyword := strings.ToUpper(syntax.Format(x))
+		oid = resultTypes[keyword]
 		if oid == 0 {
 			oid = t.inputTypes()[columnKey(x)]
 		}
@@ -99,8 +100,8 @@ func (t *translator) callType(c *syntax.Call) uint32 {
 	if t.isJSON(c) {
 		return value.JSON
 	}
-	if resultTypes[name] != 0 || len(c.Args) == 0 {
-		return resultTypes[name]
+	if fixed := resultTypes[name]; fixed != 0 || len(c.Args) == 0 {
+		return fixed
 	}
 
 	switch name {

@@ -134,7 +134,8 @@ func (t *translator) isJSON(x syntax.Expr) bool {
 		return typeOID(x.Type) == value.JSON
 	case *syntax.Call:
 		name := rewrite.FunctionName(x)
-		return jsonFunctions[name] || (resultTypes[name] == value.JSON && strings.Contains(name, "jsonb"))
+		returnsJSONB := resultTypes[name] == value.JSON && strings.Contains(name, "jsonb")
+		return jsonFunctions[name] || returnsJSONB
 	}
 	return false
 }

@@ -116,7 +116,9 @@ func (t *translator) findJSON() bool {
 // derivedJSON marks the JSON in a comparison with a column of a subquery or a function, for jsonbComparison.
 func derivedJSON(t *translator, b *syntax.Binary) syntax.Node {
 	hasColumn := rewrite.Is[*syntax.ColumnRef](b.Left) || rewrite.Is[*syntax.ColumnRef](b.Right)
-	if !isComparison(b.Op) || !hasColumn || t.isJSON(b.Left) || t.isJSON(b.Right) || !t.computesJSON() {
+	comparesColumn := isComparison(b.Op) && hasColumn
+	isMarked := t.isJSON(b.Left) || t.isJSON(b.Right)
+	if !comparesColumn || isMarked || !t.computesJSON() {
 		return b
 	}
 	return t.withQueryTypes([]syntax.Expr{b.Left, b.Right}, func(types []uint32) syntax.Node {
@@ -133,8 +135,8 @@ func jsonbOrder(t *translator, key *syntax.OrderItem) syntax.Node {
 		return key
 	}
 	sorted := selectedBy(&key.X, resultItems(t.Parent()))
-	column, isColumn := (*sorted).(*syntax.ColumnRef)
-	if !t.computesJSON() && (!isColumn || t.inputTypes()[columnKey(column)] != value.JSON) {
+	mayBeJSON := t.computesJSON() || t.isJSONColumn(*sorted)
+	if !mayBeJSON {
 		return key
 	}
 	return t.withQueryTypes([]syntax.Expr{*sorted}, func(types []uint32) syntax.Node {
@@ -147,4 +149,10 @@ func jsonbOrder(t *translator, key *syntax.OrderItem) syntax.Node {
 		key.X = jsonbSortKey(syntax.Clone(*sorted))
 		return key
 	})
+}
+
+// isJSONColumn reports whether x names a JSON column of a table.
+func (t *translator) isJSONColumn(x syntax.Expr) bool {
+	column, isColumn := x.(*syntax.ColumnRef)
+	return isColumn && t.inputTypes()[columnKey(column)] == value.JSON
 }

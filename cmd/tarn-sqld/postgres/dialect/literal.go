@@ -124,10 +124,12 @@ func (t *translator) isDocumentOperand(text string) bool {
 // text would be converted silently.
 func (t *translator) byteaOrText(literal *syntax.Literal) syntax.Node {
 	operator, isOperand := t.Parent().(*syntax.Binary)
-	if isOperand && operator.Op == "||" && resultTypes[rewrite.FunctionName(operator.Right)] == value.Text {
+	isConcatenated := isOperand && operator.Op == "||"
+	precedesText := isConcatenated && resultTypes[rewrite.FunctionName(operator.Right)] == value.Text
+	if precedesText {
 		return castTo(literal, syntax.NewType("text"))
 	}
-	if storesValues(t.tree) || (isOperand && operator.Op == "||") {
+	if storesValues(t.tree) || isConcatenated {
 		return t.Fail(unsupported("cannot determine whether %.40s is bytea or text", syntax.Format(literal)).
 			WithHint("add ::bytea or ::text"))
 	}

@@ -93,10 +93,11 @@ func concatenation(t *translator, b *syntax.Binary) syntax.Node {
 	return t.withOperandTypes(b, func(types []uint32) syntax.Node {
 		isText := func(x syntax.Expr, oid uint32) bool { return oid == value.Text && !rewrite.Is[*syntax.Param](x) }
 		hasText := isText(b.Left, types[0]) || isText(b.Right, types[1])
+		joinsDocuments := types[0] == value.JSON && types[1] == value.JSON && t.computesJSON()
 		switch {
 		case slices.ContainsFunc(types, value.IsArray):
 			return syntax.NewCall("pg_array_cat", asArray(b.Left, types[0]), asArray(b.Right, types[1]))
-		case types[0] == value.JSON && types[1] == value.JSON && t.computesJSON():
+		case joinsDocuments:
 			return syntax.NewCall(jsonMacros[b.Op], b.Left, b.Right)
 		}
 
