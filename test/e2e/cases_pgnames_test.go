@@ -13,6 +13,7 @@ func TestPostgresNamesAndOrder(t *testing.T) {
 		`INSERT INTO t VALUES (1, 25, 1.00, 'abc  ', 'abc ', 'abc ', '12/11/24'),
 			(2, 28, 1.01, 'x', 'y', 'x', 'Jan 8, 1999'), (3, NULL, NULL, NULL, NULL, NULL, NULL)`,
 		`CREATE VIEW Ranked AS SELECT id, c AS Code, row_number() OVER (ORDER BY price DESC) AS Place FROM t`,
+		`CREATE TABLE u (k int, "Big" text, id int); INSERT INTO u VALUES (7, 'a', 1), (8, 'b', 9)`,
 	}
 	tarn := connectTo(t, startPostgresPort(t), setup...)
 	postgres := connectTo(t, startPostgreSQL(t), setup...)
@@ -56,6 +57,14 @@ func TestPostgresNamesAndOrder(t *testing.T) {
 		`SELECT a.id AS k, a.qty + sum(b.qty) FROM t a, t b GROUP BY 1 HAVING a.price > 1`,
 		`SELECT count(*) FROM (SELECT a.*, count(b.id) FROM t a, t b GROUP BY a.id) q`,
 
+		// The columns of USING come first.
+		`SELECT * FROM u JOIN (SELECT v, id FROM t) q USING (id) JOIN u again USING (k), (SELECT 0 AS id) z`,
+		`SELECT j.* FROM (u JOIN (SELECT v, id FROM t) q USING (id)) j`,
+		`SELECT * FROM u JOIN unnest(ARRAY[9]) WITH ORDINALITY a (id, n) USING (id)`,
+		`SELECT * FROM u NATURAL FULL JOIN (SELECT v, id FROM t) q ORDER BY 1`,
+		`SELECT *, u.* FROM u RIGHT JOIN generate_series(1, 2) g (id) USING (id) ORDER BY 1`,
+		`CREATE VIEW joined AS SELECT * FROM u JOIN t USING (id); SELECT x, "Big" FROM joined j (x) WHERE c = 'abc '`,
+
 		// Dates follow DateStyle.
 		`SELECT d, d = '12/11/24', d > '1/2/69', '12/11/24'::date, date '19990108', date '08-Jan-99',
 			timestamp '1.2.2003 04:05', (id || '/2/03')::date FROM t ORDER BY id`,
@@ -82,6 +91,7 @@ func TestPostgresNamesAndOrder(t *testing.T) {
 		`SELECT count(q) FROM t LEFT JOIN (SELECT 1 AS x) q ON x = id`: "NOT NULL column",
 		`SELECT x IS NULL FROM (SELECT (id, qty) AS x FROM t) q`:       "holds rows",
 		`SELECT 1 FROM t JOIN (SELECT v AS c FROM t) q USING (c)`:      "char(n) and varchar",
+		`SELECT * FROM u JOIN (SELECT id, v, v FROM t) q USING (id)`: "names are ambiguous",
 		`SELECT (random(), 1) < (0.5, 2)`:                              "volatile",
 		`RESET DateStyle; SELECT id FROM t WHERE d = '24/12/11'`:       "is not of type DATE",
 	} {

@@ -43,6 +43,7 @@ var normalPasses = []pass{
 		rewrite.On(jsonbOperator),
 		rewrite.On(quantifiedList),
 		rewrite.On(quantifiedPatterns),
+		rewrite.On(aliasedJoin),
 		rewrite.On(distinctOnSets),
 		rewrite.On(limitStrings),
 		rewrite.On(samplePercentage),
@@ -51,7 +52,8 @@ var normalPasses = []pass{
 
 // sessionPasses follow normalPasses. They may depend on the tables, the parameters and the time zone.
 var sessionPasses = []pass{
-	// These rules resolve names; see scope. Rows come first, because their fields become operands.
+	// These rules resolve names; see scope. Stars and rows come first, because their columns become operands.
+	{rewrite.On(joinedStar)},
 	{rewrite.On(rowResult)},
 	{
 		rewrite.On(caseSensitiveName),

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
@@ -40,13 +41,24 @@ type scopeColumn struct {
 	isRow      bool // a subquery selects a row constructor or a whole row
 	isArray    bool // a subquery builds an array
 	isReal     bool
+	isMerged   bool // USING has merged it into a column of the join's left side, so * omits it
 }
 
 // maxScopeColumns limits the columns of a subquery, which each level of SELECT *, * doubles.
 const maxScopeColumns = 1664
 
 // reference returns an expression for one of the relation's columns.
-func (r *relation) reference(c scopeColumn) syntax.Expr { return syntax.NewColumn(r.name, c.name) }
+func (r *relation) reference(c scopeColumn) syntax.Expr {
+	if r.name == "" {
+		return &syntax.ColumnRef{Path: syntax.Path{exactIdent(c.name)}}
+	}
+	return &syntax.ColumnRef{Path: syntax.Path{exactIdent(r.name), exactIdent(c.name)}}
+}
+
+// exactIdent quotes a name that would be folded otherwise.
+func exactIdent(name string) syntax.Ident {
+	return syntax.Ident{Name: name, Quoted: name != ident.Fold(name)}
+}
 
 // answersTo reports whether a qualifier, which may be zero, includes the relation.
 func (r *relation) answersTo(qualifier syntax.Ident) bool {
@@ -128,7 +140,7 @@ func (b *scopeBinder) fromItem(n syntax.Node) []*relation {
 		return b.output(n.Query).as(n.Alias.Name, n.Alias.Columns)
 	case *syntax.TableFunction:
 		name := cmp.Or(n.Alias.Name, n.Call.Name.Last().Name)
-		scalar := relation{columns: []scopeColumn{{name: name}}, isIncomplete: true}
+		scalar := relation{columns: []scopeColumn{{name: name}}, isIncomplete: !namesAllColumns(n)}
 		return scalar.as(name, n.Alias.Columns)
 	case *syntax.ColumnDef:
 		c := scopeColumn{name: n.Name.Name, declared: characterType(n.Type())}
@@ -144,9 +156,37 @@ func (b *scopeBinder) fromItem(n syntax.Node) []*relation {
 	case *syntax.JoinedTable:
 		left := nullExtendedIf(n.Kind == syntax.RightJoin || n.Kind == syntax.FullJoin, b.fromItem(n.Left))
 		right := nullExtendedIf(n.Kind == syntax.LeftJoin || n.Kind == syntax.FullJoin, b.fromItem(n.Right))
+		for _, name := range joinColumns(n, left, right) {
+			markMerged(right, name)
+		}
 		return append(left, right...)
 	}
 	return nil
+}
+
+// joinColumns returns the names that USING lists, or that NATURAL implies.
+func joinColumns(join *syntax.JoinedTable, left, right []*relation) []string {
+	if !join.Natural {
+		return syntax.Names(join.Using)
+	}
+	var all relation
+	all.addStar(left, &syntax.Star{})
+
+	var common []string
+	for _, c := range all.columns {
+		if r, _ := (scope{right}).find(syntax.NewColumn(c.name)); r != nil {
+			common = append(common, c.name)
+		}
+	}
+	return common
+}
+
+func markMerged(side []*relation, name string) {
+	for _, r := range side {
+		for i, c := range r.columns {
+			r.columns[i].isMerged = c.isMerged || ident.Equal(c.name, name)
+		}
+	}
 }
 
 func nullExtendedIf(isOuter bool, side []*relation) []*relation {
@@ -279,8 +319,10 @@ func (b *scopeBinder) addItem(r *relation, query *syntax.Select, item *syntax.Se
 	from := b.relationsOf(query)
 	if star, ok := item.X.(*syntax.Star); ok {
 		r.addStar(from, star)
+		r.isIncomplete = r.isIncomplete || !isPlainStar(star)
 		return
 	}
+	r.isIncomplete = r.isIncomplete || expandsToColumns(item.X)
 
 	source, c := scope{from}.find(item.X)
 	c.name = outputName(item)
@@ -302,6 +344,9 @@ func (r *relation) addStar(from []*relation, star *syntax.Star) {
 		}
 		r.isIncomplete = r.isIncomplete || source.isIncomplete
 		for _, c := range source.columns {
+			if c.isMerged && len(star.Table) == 0 {
+				continue
+			}
 			c.isNotNull = c.isNotNull && !source.isNullExtended
 			r.add(c)
 		}
@@ -309,6 +354,7 @@ func (r *relation) addStar(from []*relation, star *syntax.Star) {
 }
 
 func (r *relation) add(c scopeColumn) {
+	c.isMerged = false
 	if len(r.columns) >= maxScopeColumns {
 		r.isIncomplete = true
 		return

@@ -66,6 +66,13 @@ func nameColumns(from *syntax.TableFunction, function string, columns []string) 
 	}
 }
 
+// namesAllColumns reports whether nameColumns has completed the alias of a translated function.
+func namesAllColumns(from *syntax.TableFunction) bool {
+	returnsRows := from.Call.Name.Is("pg_generate_series", "pg_rows", "unnest")
+	namesOrdinality := !from.Ordinality || len(from.Alias.Columns) > 1
+	return returnsRows && len(from.Alias.Columns) > 0 && namesOrdinality
+}
+
 // unnestAlias names the column of FROM unnest(a) x.
 func unnestAlias(_ *translator, from *syntax.TableFunction) syntax.Node {
 	if len(rewrite.Arguments(from.Call, "unnest")) == 1 && from.Alias.Name != "" {

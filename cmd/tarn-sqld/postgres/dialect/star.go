@@ -1,0 +1,161 @@
+package dialect
+
+import (
+	"slices"
+
+	"github.com/tarnlake/tarn/api/ident"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+)
+
+// A star stays as it is, unless a rule needs its columns. Finding them costs a call to the node.
+
+// joinedStar puts the columns of USING and NATURAL first. DuckDB leaves them in their places on the left side:
+//
+//	SELECT *              FROM t JOIN u USING (id)
+//	SELECT t.id, t.a, u.b FROM t JOIN u USING (id)
+func joinedStar(t *translator, s *syntax.Select) syntax.Node {
+	isUnqualified := func(item *syntax.SelectItem) bool {
+		star, ok := item.X.(*syntax.Star)
+		return ok && len(star.Table) == 0
+	}
+	if !slices.ContainsFunc(s.Items, isUnqualified) || !slices.ContainsFunc(s.From, mergesColumns) || !t.isUserQuery() {
+		return s
+	}
+	written := t.binder().output(s)
+	if written.isIncomplete {
+		return s
+	}
+
+	items, ok := t.binder().expandStars(s)
+	hasName := func(item *syntax.SelectItem, c scopeColumn) bool { return ident.Equal(outputName(item), c.name) }
+	if slices.EqualFunc(items, written.columns, hasName) {
+		return s
+	}
+	if !ok {
+		return t.Fail(unsupported("* cannot put the columns of USING first, because some names are ambiguous").
+			WithHint("name the columns, or give them distinct aliases"))
+	}
+	s.Items = items
+	return s
+}
+
+// aliasedJoin rewrites (t JOIN u USING (id)) j as (SELECT * FROM t JOIN u USING (id)) j, for joinedStar.
+func aliasedJoin(_ *translator, paren *syntax.ParenTable) syntax.Node {
+	if paren.Alias.Name == "" || !mergesColumns(paren.X) {
+		return paren
+	}
+	rows := syntax.NewQuery(syntax.SelectAll(paren.X))
+	return &syntax.DerivedTable{Query: rows, Alias: paren.Alias, Sample: paren.Sample}
+}
+
+// mergesColumns reports whether a FROM item has a join with USING or NATURAL, outside its subqueries.
+func mergesColumns(item syntax.FromItem) bool {
+	switch item := item.(type) {
+	case *syntax.ParenTable:
+		return mergesColumns(item.X)
+	case *syntax.JoinedTable:
+		return item.Natural || len(item.Using) > 0 || mergesColumns(item.Left) || mergesColumns(item.Right)
+	}
+	return false
+}
+
+// isPlainStar is false for DuckDB's * EXCLUDE, REPLACE and RENAME.
+func isPlainStar(star *syntax.Star) bool {
+	return len(star.Exclude)+len(star.Replace)+len(star.Rename) == 0
+}
+
+// expandStars returns a select list with columns in the places of its stars. ok is false if the columns are unknown, or
+// cannot be told apart by their names.
+func (b *scopeBinder) expandStars(s *syntax.Select) (items []*syntax.SelectItem, ok bool) {
+	if b.output(s).isIncomplete {
+		return nil, false
+	}
+	from := b.relationsOf(s)
+	for _, item := range s.Items {
+		star, isStar := item.X.(*syntax.Star)
+		switch {
+		case !isStar:
+			items = append(items, item)
+		case len(star.Table) == 0:
+			for _, source := range s.From {
+				items = append(items, b.starItems(source)...)
+			}
+		default:
+			i := slices.IndexFunc(from, func(r *relation) bool { return r.answersTo(star.Table.Last()) })
+			if i < 0 { // a relation of an outer query, or a struct
+				return nil, false
+			}
+			items = append(items, from[i].items()...)
+		}
+	}
+	return items, haveDistinctNames(from)
+}
+
+// starItems returns the columns of a FROM item in PostgreSQL's order.
+func (b *scopeBinder) starItems(source syntax.FromItem) (items []*syntax.SelectItem) {
+	if paren, ok := source.(*syntax.ParenTable); ok && paren.Alias.Name == "" {
+		return b.starItems(paren.X)
+	}
+	if join, ok := source.(*syntax.JoinedTable); ok {
+		return b.joinedItems(join)
+	}
+	for _, r := range b.fromItem(source) {
+		items = append(items, r.items()...)
+	}
+	return items
+}
+
+func (b *scopeBinder) joinedItems(join *syntax.JoinedTable) []*syntax.SelectItem {
+	left := b.starItems(join.Left)
+	if join.Kind == syntax.SemiJoin || join.Kind == syntax.AntiJoin {
+		return left
+	}
+	right := b.starItems(join.Right)
+
+	var merged []*syntax.SelectItem
+	for _, name := range joinColumns(join, b.fromItem(join.Left), b.fromItem(join.Right)) {
+		isNamed := func(item *syntax.SelectItem) bool { return ident.Equal(outputName(item), name) }
+		l := slices.IndexFunc(left, isNamed)
+		r := slices.IndexFunc(right, isNamed)
+		if l < 0 || r < 0 {
+			continue // DuckDB reports it
+		}
+		merged = append(merged, mergedItem(join.Kind, left[l], right[r]))
+		left = slices.Delete(left, l, l+1)
+		right = slices.Delete(right, r, r+1)
+	}
+	return slices.Concat(merged, left, right)
+}
+
+// mergedItem returns the column that USING makes of two.
+func mergedItem(kind syntax.JoinKind, left, right *syntax.SelectItem) *syntax.SelectItem {
+	switch kind {
+	case syntax.RightJoin:
+		return right
+	case syntax.FullJoin:
+		return &syntax.SelectItem{X: syntax.NewCall("coalesce", left.X, right.X), Alias: exactIdent(outputName(left))}
+	}
+	return left
+}
+
+func (r *relation) items() (items []*syntax.SelectItem) {
+	for _, c := range r.columns {
+		items = append(items, syntax.NewItem(r.reference(c), ""))
+	}
+	return items
+}
+
+// haveDistinctNames reports whether relation.reference is unambiguous for all columns.
+func haveDistinctNames(from []*relation) bool {
+	isSeen := map[[2]string]bool{}
+	for _, r := range from {
+		for _, c := range r.columns {
+			name := [2]string{ident.Fold(r.name), ident.Fold(c.name)}
+			if c.name == "" || isSeen[name] {
+				return false
+			}
+			isSeen[name] = true
+		}
+	}
+	return true
+}
