@@ -92,6 +92,7 @@ func TestPostgresNamesAndOrder(t *testing.T) {
 		`SELECT x IS NULL FROM (SELECT (id, qty) AS x FROM t) q`:       "holds rows",
 		`SELECT 1 FROM t JOIN (SELECT v AS c FROM t) q USING (c)`:      "char(n) and varchar",
 		`SELECT * FROM u JOIN (SELECT id, v, v FROM t) q USING (id)`: "names are ambiguous",
+		`SELECT 1 FROM t NATURAL JOIN (SELECT v AS c FROM t) q`: "char(n) and varchar",
 		`SELECT (random(), 1) < (0.5, 2)`:                              "volatile",
 		`RESET DateStyle; SELECT id FROM t WHERE d = '24/12/11'`:       "is not of type DATE",
 	} {

@@ -56,14 +56,21 @@ func characterComparison(t *translator, x syntax.Expr) syntax.Node {
 	return x
 }
 
-// characterJoin refuses USING for char(n) and varchar, because it has no operand that could be trimmed.
+// characterJoin refuses USING and NATURAL for char(n) and varchar, because they have no operand that could be trimmed.
 func characterJoin(t *translator, join *syntax.JoinedTable) syntax.Node {
-	for _, name := range join.Using {
-		_, left := scope{t.binder().fromItem(join.Left)}.find(syntax.NewColumn(name.Name))
-		_, right := scope{t.binder().fromItem(join.Right)}.find(syntax.NewColumn(name.Name))
-		types := setOf(left.declared.Name, right.declared.Name)
-		if types[schema.DeclaredChar] && types[schema.DeclaredVarchar] {
-			return t.Fail(unsupported("USING (%s) cannot join char(n) and varchar", name.Name).WithHint("use ON"))
+	if !join.Natural && len(join.Using) == 0 {
+		return join
+	}
+	left := t.binder().fromItem(join.Left)
+	right := t.binder().fromItem(join.Right)
+	for _, name := range joinColumns(join, left, right) {
+		_, l := scope{left}.find(syntax.NewColumn(name))
+		_, r := scope{right}.find(syntax.NewColumn(name))
+		types := setOf(l.declared.Name, r.declared.Name)
+		mayHaveChar := types[schema.DeclaredChar] || types[perhapsChar]
+		if mayHaveChar && types[schema.DeclaredVarchar] {
+			return t.Fail(unsupported("USING and NATURAL cannot join char(n) and varchar, as in the column %q", name).
+				WithHint("use ON"))
 		}
 	}
 	return join
