@@ -65,6 +65,17 @@ func TestPostgresNamesAndOrder(t *testing.T) {
 		`SELECT *, u.* FROM u RIGHT JOIN generate_series(1, 2) g (id) USING (id) ORDER BY 1`,
 		`CREATE VIEW joined AS SELECT * FROM u JOIN t USING (id); SELECT x, "Big" FROM joined j (x) WHERE c = 'abc '`,
 
+		// The first side of a set operation, and the first operand of coalesce, decide whether it is char(n).
+		`SELECT (SELECT count(*) FROM (SELECT c FROM t UNION SELECT v FROM t) q),
+			(SELECT count(*) FROM (SELECT v FROM t UNION SELECT c FROM t) q),
+			(SELECT count(*) FROM (SELECT c FROM t INTERSECT SELECT * FROM (SELECT s FROM t) a) q),
+			(SELECT count(*) FROM (SELECT c FROM t EXCEPT ALL VALUES ('abc ')) q),
+			(SELECT count(DISTINCT x) FROM (SELECT NULL x UNION ALL SELECT c FROM t UNION ALL SELECT v FROM t) q)`,
+		`SELECT count(*) FROM (SELECT NULL AS c UNION ALL SELECT c FROM t) q WHERE c LIKE 'abc__'`,
+		`WITH RECURSIVE r (c, n) AS (SELECT c, 1 FROM t UNION ALL SELECT c, n + 1 FROM r WHERE n < 2)
+			SELECT count(*) FROM r WHERE c LIKE 'abc__'`,
+		`SELECT coalesce(v, c) || '.', coalesce(nullif(c, 'abc'), s) || '.' FROM t ORDER BY id`,
+
 		// Dates follow DateStyle.
 		`SELECT d, d = '12/11/24', d > '1/2/69', '12/11/24'::date, date '19990108', date '08-Jan-99',
 			timestamp '1.2.2003 04:05', (id || '/2/03')::date FROM t ORDER BY id`,
@@ -93,6 +104,7 @@ func TestPostgresNamesAndOrder(t *testing.T) {
 		`SELECT 1 FROM t JOIN (SELECT v AS c FROM t) q USING (c)`:      "char(n) and varchar",
 		`SELECT * FROM u JOIN (SELECT id, v, v FROM t) q USING (id)`: "names are ambiguous",
 		`SELECT 1 FROM t NATURAL JOIN (SELECT v AS c FROM t) q`: "char(n) and varchar",
+		`SELECT c ~ 'c$' FROM (SELECT c FROM t UNION SELECT 'c') q`: "length is unknown",
 		`SELECT (random(), 1) < (0.5, 2)`:                              "volatile",
 		`RESET DateStyle; SELECT id FROM t WHERE d = '24/12/11'`:       "is not of type DATE",
 	} {

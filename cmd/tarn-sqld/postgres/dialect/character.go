@@ -20,6 +20,9 @@ import (
 // perhapsChar is the declared type of a column that is either char(n) or text; see scopeColumn.behindBarrier.
 const perhapsChar = "char or text"
 
+// severalLengths is the declared length of an expression whose values come from char(n) with different n.
+const severalLengths = -1
+
 // castPadding has the characters that a cast to char(n) trims. The second space tells the cast from a call of rtrim in
 // a stored view.
 const castPadding = "  "
@@ -45,6 +48,15 @@ func characterComparison(t *translator, x syntax.Expr) syntax.Node {
 		return x
 	}
 
+	call, isCall := x.(*syntax.Call)
+	hasCommonType := isCall && !call.Name.Is("nullif")
+	if hasCommonType && typeOf(&x) != perhapsChar {
+		if typeOf(&x) == schema.DeclaredChar {
+			t.trimAlternatives(call, visible)
+		}
+		return x
+	}
+
 	for _, operand := range operands {
 		if typeOf(operand) == schema.DeclaredVarchar || t.isPaddedConstant(*operand) {
 			if types[perhapsChar] {
@@ -54,6 +66,23 @@ func characterComparison(t *translator, x syntax.Expr) syntax.Node {
 		}
 	}
 	return x
+}
+
+// trimAlternatives converts the operands of coalesce, greatest or least to char, which is the type of the first one.
+func (t *translator) trimAlternatives(call *syntax.Call, visible scope) {
+	for i, x := range call.Args {
+		switch {
+		case t.isPaddedConstant(x):
+			call.Args[i] = t.withoutPadding(x)
+		case !isConstant(x) && t.binder().declaredType(visible, x).Name != schema.DeclaredChar:
+			call.Args[i] = asCharacter(x)
+		}
+	}
+}
+
+// asCharacter converts text to char without a length.
+func asCharacter(x syntax.Expr) syntax.Expr {
+	return syntax.NewCall("rtrim", x, syntax.NewString(castPadding))
 }
 
 // characterJoin refuses USING and NATURAL for char(n) and varchar, because they have no operand that could be trimmed.
@@ -203,7 +232,7 @@ func characterPadding(t *translator, x syntax.Expr) syntax.Node {
 		return x
 	}
 	declared := t.binder().declaredType(t.scope(), x)
-	hasSeveralLengths := declared == schema.DeclaredType{Name: schema.DeclaredChar} && alternativesOf(x) != nil
+	hasSeveralLengths := declared == schema.DeclaredType{Name: schema.DeclaredChar, Length: severalLengths}
 	if declared.Name == perhapsChar || hasSeveralLengths {
 		return t.Fail(errUnknownPadding(x))
 	}
@@ -276,14 +305,19 @@ func (b *scopeBinder) declaredType(visible scope, x syntax.Expr) (declared schem
 	for _, other := range slices.Backward(alternatives) {
 		own := b.declaredType(visible, other)
 		lengths[own.Length] = true
-		if !rewrite.Is[*syntax.Literal](other) && !rewrite.Is[*syntax.Param](other) {
+		if !isConstant(other) {
 			declared = own
 		}
 	}
 	if len(lengths) > 1 {
-		declared.Length = 0
+		declared.Length = severalLengths
 	}
 	return declared
+}
+
+func isConstant(x syntax.Expr) bool {
+	x = syntax.Unparen(x)
+	return rewrite.Is[*syntax.Literal](x) || rewrite.Is[*syntax.Param](x)
 }
 
 // alternativesOf returns a new list of the operands that an expression may return unchanged. Some may be nil.
@@ -340,7 +374,7 @@ func characterCast(_ *translator, c *syntax.Cast) syntax.Node {
 			x = syntax.NewCall("left", x, syntax.NewInt(length))
 		}
 		if isTrimmed {
-			x = syntax.NewCall("rtrim", x, syntax.NewString(castPadding))
+			x = asCharacter(x)
 		}
 		return x
 	}

@@ -46,7 +46,7 @@ func groupsRows(tree syntax.Stmt) (groups bool) {
 		case *syntax.Select:
 			groups = n.Distinct || n.GroupByAll || len(n.GroupBy) > 0
 		case *syntax.SetOp:
-			groups = n.Op != "UNION" || !n.All
+			groups = comparesRows(n)
 		case *syntax.Window:
 			groups = len(n.PartitionBy) > 0
 		case *syntax.Call:

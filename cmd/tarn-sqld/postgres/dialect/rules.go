@@ -78,6 +78,7 @@ var sessionPasses = []pass{
 		rewrite.On(realIn),
 	},
 	{rewrite.On(setOperationStrings)},
+	{rewrite.On(characterSetOperation)},
 	{rewrite.On(untypedString)},
 
 	// These rules ask for the types of their operands; see translator.withTypes.

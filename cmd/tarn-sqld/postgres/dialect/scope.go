@@ -41,6 +41,8 @@ type scopeColumn struct {
 	isRow      bool // a subquery selects a row constructor or a whole row
 	isArray    bool // a subquery builds an array
 	isReal     bool
+	isConstant bool // a subquery selects a literal or a parameter
+	isNull     bool // that is NULL
 	isMerged   bool // USING has merged it into a column of the join's left side, so * omits it
 }
 
@@ -295,15 +297,15 @@ func (b *scopeBinder) output(query syntax.Node) (r relation) {
 	case *syntax.SetOp:
 		r = b.output(query.Left)
 		right := b.output(query.Right).columns
+		for i := range min(len(r.columns), len(right)) {
+			r.columns[i] = r.columns[i].combinedWith(right[i])
+		}
 		for i := range r.columns {
 			r.columns[i].isNotNull = false
-			if i >= len(right) || right[i].declared != r.columns[i].declared {
-				r.columns[i].declared.Length = 0
-			}
 		}
 	case *syntax.Values:
-		for i := range query.Rows[0].Values {
-			r.columns = append(r.columns, scopeColumn{name: fmt.Sprint("column", i+1)})
+		for i, x := range query.Rows[0].Values {
+			r.columns = append(r.columns, scopeColumn{name: fmt.Sprint("column", i+1), isComputed: !mayBeCharacter(x)})
 		}
 	case *syntax.Select:
 		for _, item := range query.Items {
@@ -313,6 +315,23 @@ func (b *scopeBinder) output(query syntax.Node) (r relation) {
 		r.isIncomplete = true
 	}
 	return r
+}
+
+// combinedWith returns the column of a set operation. As in PostgreSQL, the first side with a type decides.
+func (c scopeColumn) combinedWith(right scopeColumn) scopeColumn {
+	if c.isConstant {
+		right.name = c.name
+		c, right = right, c
+	}
+	c.isConstant = false
+
+	// The column of a recursive query is unknown within that query. It must have the type of the first side.
+	isKnown := right.isText || right.isComputed || right.declared.Name != ""
+	if isKnown && !right.isNull && c.declared.Name != "" && right.declared != c.declared {
+		c.declared.Length = severalLengths
+	}
+	c.isNull = c.isNull && right.isNull
+	return c
 }
 
 func (b *scopeBinder) addItem(r *relation, query *syntax.Select, item *syntax.SelectItem) {
@@ -327,6 +346,8 @@ func (b *scopeBinder) addItem(r *relation, query *syntax.Select, item *syntax.Se
 	source, c := scope{from}.find(item.X)
 	c.name = outputName(item)
 	c.isComputed = c.isComputed || !mayBeCharacter(item.X)
+	c.isConstant = isConstant(item.X)
+	c.isNull = isNull(item.X)
 	c.isArray = c.isArray || buildsArray(item.X)
 	c.isRow = c.isRow || isRow(item.X)
 	if ref, ok := item.X.(*syntax.ColumnRef); ok && source == nil {
@@ -348,6 +369,7 @@ func (r *relation) addStar(from []*relation, star *syntax.Star) {
 				continue
 			}
 			c.isNotNull = c.isNotNull && !source.isNullExtended
+			c.isConstant = false
 			r.add(c)
 		}
 	}

@@ -1,6 +1,7 @@
 package dialect
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -64,4 +65,77 @@ func firstSelect(body syntax.QueryBody) *syntax.Select {
 		return body
 	}
 	return nil
+}
+
+// characterSetOperation trims the right side of a set operation where the left side is char(n), which decides the type:
+//
+//	SELECT c FROM t UNION SELECT v FROM u
+//	SELECT c FROM t UNION SELECT rtrim(_1, '  ') FROM (SELECT v FROM u) _rows (_1)
+func characterSetOperation(t *translator, op *syntax.SetOp) syntax.Node {
+	if op.ByName || t.onlyAppendsResults(op) || !maySelectCharacter(op.Left) || !t.isUserQuery() {
+		return op
+	}
+	left := t.binder().output(op.Left)
+	right := t.binder().output(op.Right)
+	if left.isIncomplete {
+		return op
+	}
+
+	rows := &syntax.DerivedTable{Query: syntax.NewQuery(op.Right), Alias: syntax.NewAlias("_rows")}
+	trimmed := &syntax.Select{From: []syntax.FromItem{rows}}
+	trims := false
+	for i, c := range left.columns {
+		name := fmt.Sprint("_", i+1)
+		var x syntax.Expr = syntax.NewColumn(name)
+		if c.declared.Name == schema.DeclaredChar && right.mayHavePadding(i) {
+			x = asCharacter(x)
+			trims = true
+		}
+		rows.Alias.Columns = append(rows.Alias.Columns, syntax.NewIdent(name))
+		trimmed.Items = append(trimmed.Items, syntax.NewItem(x, ""))
+	}
+
+	matches := right.isIncomplete || len(right.columns) == len(left.columns) // otherwise DuckDB reports it
+	if trims && matches {
+		op.Right = trimmed
+	}
+	return op
+}
+
+// mayHavePadding reports whether column i may end with a space. setOperationStrings trims the constants.
+func (r *relation) mayHavePadding(i int) bool {
+	if r.isIncomplete || i >= len(r.columns) {
+		return true
+	}
+	return r.columns[i].declared.Name != schema.DeclaredChar && !r.columns[i].isConstant
+}
+
+// onlyAppendsResults reports whether the rows of the current set operation reach the client without being compared.
+func (t *translator) onlyAppendsResults(op *syntax.SetOp) bool {
+	for n := range t.Ancestors() {
+		switch n := n.(type) {
+		case *syntax.SetOp:
+			if comparesRows(n) {
+				return false
+			}
+		case *syntax.Query:
+			if len(n.OrderBy) > 0 {
+				return false
+			}
+		default:
+			return false
+		}
+	}
+	return !comparesRows(op)
+}
+
+func comparesRows(op *syntax.SetOp) bool { return op.Op != "UNION" || !op.All }
+
+func maySelectCharacter(body syntax.QueryBody) bool {
+	for item := range syntax.All[*syntax.SelectItem](body) {
+		if isStar(item.X) || mayBeCharacter(item.X) {
+			return true
+		}
+	}
+	return false
 }
