@@ -76,6 +76,15 @@ func TestPostgresNamesAndOrder(t *testing.T) {
 			SELECT count(*) FROM r WHERE c LIKE 'abc__'`,
 		`SELECT coalesce(v, c) || '.', coalesce(nullif(c, 'abc'), s) || '.' FROM t ORDER BY id`,
 
+		// A string has the type of the other side.
+		`SELECT x / 2 FROM (SELECT 10 AS x, 1.5 AS y UNION SELECT '9', '1.50' UNION SELECT '010', '1.5') q
+			WHERE x > 9`,
+		`SELECT id > 1, ARRAY[id], 1.1::real, '\x61'::bytea FROM t UNION SELECT 'yes', '{2}', '1.10', '\x61'
+			ORDER BY 2`,
+		`SELECT NULL UNION SELECT d FROM t UNION SELECT '12/11/24' UNION SELECT 'epoch' ORDER BY 1`,
+		`SELECT *, '12/11/24' FROM (SELECT id FROM t) a INTERSECT SELECT * FROM (SELECT id, d FROM t) b`,
+		`VALUES (date '2024-12-11') UNION SELECT '12/11/24'`,
+
 		// Dates follow DateStyle.
 		`SELECT d, d = '12/11/24', d > '1/2/69', '12/11/24'::date, date '19990108', date '08-Jan-99',
 			timestamp '1.2.2003 04:05', (id || '/2/03')::date FROM t ORDER BY id`,
@@ -87,12 +96,19 @@ func TestPostgresNamesAndOrder(t *testing.T) {
 		`SET DateStyle = YMD; SELECT date '01/02/03', date '01-Feb-03', date '1 February 2003'`,
 	)
 
-	padded := pgStatement{
-		text:       `SELECT id FROM t WHERE c = $1 AND c = ANY($2) AND d = $3`,
-		parameters: [][]byte{[]byte("abc "), []byte(`{"abc  "}`), []byte("24/12/11")},
-	}
-	if got := askPg(t, tarn, padded); got.tag != askPg(t, postgres, padded).tag {
-		t.Errorf("%s: got %q, %v; want one row", padded.text, got.rows, got.err)
+	for _, st := range []pgStatement{
+		{
+			text:       `SELECT id FROM t WHERE c = $1 AND c = ANY($2) AND d = $3`,
+			parameters: [][]byte{[]byte("abc "), []byte(`{"abc  "}`), []byte("24/12/11")},
+		},
+		{
+			text:       `SELECT id, c, d FROM t INTERSECT SELECT $1, $2, $3`,
+			parameters: [][]byte{[]byte("01"), []byte("abc "), []byte("24/12/11")},
+		},
+	} {
+		if got := askPg(t, tarn, st); got.tag != askPg(t, postgres, st).tag {
+			t.Errorf("%s: got %q, %v; want one row", st.text, got.rows, got.err)
+		}
 	}
 
 	for script, want := range map[string]string{

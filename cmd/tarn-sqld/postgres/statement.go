@@ -234,7 +234,8 @@ func (s *session) columnTypes(ctx context.Context, st syntax.Stmt) map[string]ui
 	seen := map[string]bool{}
 	for _, t := range syntax.Tables(st) {
 		query := syntax.Format(selectFrom(&syntax.TableRef{Path: t.Path, IsString: t.IsString}, nil))
-		if seen[query] || (t.Role != syntax.Source && t.Role != syntax.Target) {
+		hasVisibleColumns := t.Role == syntax.Source || t.Role == syntax.Target || t.Role == syntax.Operand
+		if seen[query] || !hasVisibleColumns {
 			continue
 		}
 		seen[query] = true

@@ -27,6 +27,12 @@ func unquotedCount(x syntax.Expr) syntax.Expr {
 	return syntax.NewNumber(text)
 }
 
+// tableQuery rewrites TABLE t as SELECT * FROM t, so that the other rules need to know only one form.
+func tableQuery(_ *translator, q *syntax.TableQuery) syntax.Node {
+	q.Table.Role = syntax.Source
+	return syntax.SelectAll(q.Table)
+}
+
 // samplePercentage gives TABLESAMPLE SYSTEM (5) its unit, which would be rows in DuckDB.
 func samplePercentage(t *translator, size *syntax.SampleSize) syntax.Node {
 	keywords := strings.Join(syntax.Identifiers(t.Parent().Pos().Written()), " ")

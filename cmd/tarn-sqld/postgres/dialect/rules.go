@@ -47,6 +47,7 @@ var normalPasses = []pass{
 		rewrite.On(distinctOnSets),
 		rewrite.On(limitStrings),
 		rewrite.On(samplePercentage),
+		rewrite.On(tableQuery),
 	},
 }
 

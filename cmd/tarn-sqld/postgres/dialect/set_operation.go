@@ -1,11 +1,14 @@
 package dialect
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -14,44 +17,145 @@ import (
 //
 //	SELECT d FROM t UNION SELECT '12/11/24'   →   SELECT d FROM t UNION SELECT '2024-12-11'::date
 func setOperationStrings(t *translator, op *syntax.SetOp) syntax.Node {
-	left := firstSelect(op.Left)
-	right := firstSelect(op.Right)
-	if left == nil || right == nil || op.ByName || len(left.Items) != len(right.Items) {
-		return op
-	}
-	for i := range left.Items {
-		if isStar(left.Items[i].X) || isStar(right.Items[i].X) {
-			break
-		}
-		t.typeLike(left.Items[i], right, right.Items[i].X)
-		t.typeLike(right.Items[i], left, left.Items[i].X)
+	if !op.ByName {
+		t.typeStrings(op.Left, firstOperation(op.Right))
+		t.typeStrings(op.Right, firstOperation(op.Left))
 	}
 	return op
 }
 
-// typeLike gives an item that is a string the type of an expression in another query.
-func (t *translator) typeLike(item *syntax.SelectItem, query *syntax.Select, other syntax.Expr) {
-	literal := literalOf(item.X, syntax.StringLiteral)
-	if literal == nil || literalOf(other, syntax.StringLiteral) != nil {
-		return
+// typeStrings gives the strings that one side selects the types of the other side. Those of a nested set operation have
+// their types already.
+func (t *translator) typeStrings(side, other syntax.QueryBody) {
+	if query, ok := side.(*syntax.Query); ok {
+		side = query.Unparen().Body
 	}
-	if t.isPaddedConstant(literal) {
-		if b := t.binder(); b.declaredType(scope{b.relationsOf(query)}, other).Name == schema.DeclaredChar {
-			item.X = t.withoutPadding(literal)
-			return
-		}
-	}
-	if !strings.ContainsAny(literal.Value, "0123456789") { // a label, which is not worth a probe
+	s, ok := side.(*syntax.Select)
+	dependsOnType := func(item *syntax.SelectItem) bool { return t.isPaddedConstant(item.X) || t.mayBeTyped(item.X) }
+	if !ok || !slices.ContainsFunc(s.Items, dependsOnType) {
 		return
 	}
 
-	t.withTypes([]syntax.Expr{other}, func(types []uint32) syntax.Node {
-		to := value.Parameter{OID: types[0]}
-		if respelledTypes[to.OID] != nil || slices.Contains([]uint32{value.Numeric, value.Float8, value.UUID}, to.OID) {
-			item.X = castTo(t.respell(literal, to), syntax.NewType(to.Name()))
+	for i, item := range t.listedItems(s) {
+		if t.isPaddedConstant(item.X) && t.binder().output(other).isCharacter(i) {
+			item.X = t.withoutPadding(item.X)
+		} else if t.mayBeTyped(item.X) {
+			t.typeLike(item, t.typedColumn(other, i))
 		}
+	}
+}
+
+// typeLike gives an item the type of an expression, which may be nil.
+func (t *translator) typeLike(item *syntax.SelectItem, model syntax.Expr) {
+	if model == nil {
+		return
+	}
+	t.withTypes([]syntax.Expr{model}, func(types []uint32) syntax.Node {
+		oid := types[0]
+		if oid == 0 {
+			oid = t.commonType(model) // of a number
+		}
+		item.X = t.typedString(item.X, oid)
 		return t.Node()
 	})
+}
+
+// typedWords are the texts without digits that are booleans, floats or times.
+var typedWords = setOf(
+	"t", "true", "y", "yes", "on", "f", "false", "n", "no", "off",
+	"nan", "inf", "-inf", "infinity", "-infinity", "epoch", "allballs",
+)
+
+// mayBeTyped reports whether x is a string or a text parameter that another type may accept. A label is not worth a
+// probe.
+func (t *translator) mayBeTyped(x syntax.Expr) bool {
+	if _, isText := t.parameter(x).(*array.String); isText {
+		return true
+	}
+	text, _ := syntax.StringValue(x)
+	return strings.ContainsAny(text, `0123456789{["\`) || typedWords[strings.ToLower(strings.TrimSpace(text))]
+}
+
+// typedColumn returns the first expression for column i of a query that is neither a string nor NULL, or nil.
+func (t *translator) typedColumn(body syntax.QueryBody, i int) syntax.Expr {
+	hasType := func(x syntax.Expr) bool {
+		return !isString(x) && !t.mayBeTyped(x) && literalOf(x, syntax.NullLiteral) == nil
+	}
+	switch body := body.(type) {
+	case *syntax.Query:
+		return t.typedColumn(body.Body, i)
+	case *syntax.SetOp:
+		if x := t.typedColumn(body.Left, i); x != nil {
+			return x
+		}
+		return t.typedColumn(body.Right, i)
+	case *syntax.Select:
+		if items := t.listedItems(body); i < len(items) && hasType(items[i].X) {
+			return items[i].X
+		}
+	case *syntax.Values:
+		for _, row := range body.Rows {
+			if i < len(row.Values) && hasType(row.Values[i]) {
+				return row.Values[i]
+			}
+		}
+	}
+	return nil
+}
+
+// listedItems expands the stars of a select list, and returns the items whose positions are known.
+func (t *translator) listedItems(s *syntax.Select) []*syntax.SelectItem {
+	first := slices.IndexFunc(s.Items, func(item *syntax.SelectItem) bool { return expandsToColumns(item.X) })
+	if first < 0 {
+		return s.Items
+	}
+	items, ok := t.binder().expandStars(s)
+	if !ok {
+		return s.Items[:first]
+	}
+	s.Items = items
+	return items
+}
+
+// typedString returns a string or a text parameter as a value that has a type without a context.
+func (t *translator) typedString(x syntax.Expr, oid uint32) syntax.Expr {
+	if oid == 0 || oid == value.Text {
+		return x
+	}
+	to := value.Parameter{OID: oid}
+	isContainer := oid == value.JSON || value.IsArray(oid) // DuckDB converts the text, or fails
+	literal := literalOf(x, syntax.StringLiteral)
+	if literal == nil {
+		if isContainer {
+			return x
+		}
+		return castTo(x, syntax.NewType(to.Name()))
+	}
+
+	switch text := strings.TrimSpace(literal.Value); {
+	case oid == value.Int8 && isInteger(text): // see evidentType: the other side may be any exact number
+		return syntax.NewNumber(text)
+	case oid == value.Int8:
+		return castTo(literal, syntax.NewType("numeric"))
+	case oid == value.Bytea:
+		return t.byteaLiteral(literal.Value)
+	case value.IsArray(oid) && isArray(text):
+		return t.typedArray(text, oid)
+	case oid == value.JSON && t.groupsRows() && json.Valid([]byte(text)):
+		return syntax.NewCall("pg_jsonb", castTo(literal, syntax.NewType("json")))
+	case isContainer:
+		return literal
+	}
+	return castTo(t.respell(literal, to), syntax.NewType(to.Name()))
+}
+
+// firstOperation returns a UNION b for a UNION b UNION c, and other queries unchanged. It decides the types of the
+// whole chain, so a rule need not read all sides for each operation.
+func firstOperation(body syntax.QueryBody) syntax.QueryBody {
+	if op, ok := body.(*syntax.SetOp); ok && rewrite.Is[*syntax.SetOp](op.Left) {
+		return firstOperation(op.Left)
+	}
+	return body
 }
 
 // firstSelect returns the leftmost SELECT of a query, or nil.
@@ -72,10 +176,11 @@ func firstSelect(body syntax.QueryBody) *syntax.Select {
 //	SELECT c FROM t UNION SELECT v FROM u
 //	SELECT c FROM t UNION SELECT rtrim(_1, '  ') FROM (SELECT v FROM u) _rows (_1)
 func characterSetOperation(t *translator, op *syntax.SetOp) syntax.Node {
-	if op.ByName || t.onlyAppendsResults(op) || !maySelectCharacter(op.Left) || !t.isUserQuery() {
+	first := firstOperation(op.Left)
+	if op.ByName || !maySelectCharacter(first) || t.onlyAppendsResults(op) || !t.isUserQuery() {
 		return op
 	}
-	left := t.binder().output(op.Left)
+	left := t.binder().output(first)
 	right := t.binder().output(op.Right)
 	if left.isIncomplete {
 		return op
@@ -84,10 +189,10 @@ func characterSetOperation(t *translator, op *syntax.SetOp) syntax.Node {
 	rows := &syntax.DerivedTable{Query: syntax.NewQuery(op.Right), Alias: syntax.NewAlias("_rows")}
 	trimmed := &syntax.Select{From: []syntax.FromItem{rows}}
 	trims := false
-	for i, c := range left.columns {
+	for i := range left.columns {
 		name := fmt.Sprint("_", i+1)
 		var x syntax.Expr = syntax.NewColumn(name)
-		if c.declared.Name == schema.DeclaredChar && right.mayHavePadding(i) {
+		if left.isCharacter(i) && right.mayHavePadding(i) {
 			x = asCharacter(x)
 			trims = true
 		}
@@ -102,12 +207,16 @@ func characterSetOperation(t *translator, op *syntax.SetOp) syntax.Node {
 	return op
 }
 
+func (r relation) isCharacter(i int) bool {
+	return i < len(r.columns) && r.columns[i].declared.Name == schema.DeclaredChar
+}
+
 // mayHavePadding reports whether column i may end with a space. setOperationStrings trims the constants.
-func (r *relation) mayHavePadding(i int) bool {
+func (r relation) mayHavePadding(i int) bool {
 	if r.isIncomplete || i >= len(r.columns) {
 		return true
 	}
-	return r.columns[i].declared.Name != schema.DeclaredChar && !r.columns[i].isConstant
+	return !r.isCharacter(i) && !r.columns[i].isConstant
 }
 
 // onlyAppendsResults reports whether the rows of the current set operation reach the client without being compared.
