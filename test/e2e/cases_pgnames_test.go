@@ -14,6 +14,8 @@ func TestPostgresNamesAndOrder(t *testing.T) {
 			(2, 28, 1.01, 'x', 'y', 'x', 'Jan 8, 1999'), (3, NULL, NULL, NULL, NULL, NULL, NULL)`,
 		`CREATE VIEW Ranked AS SELECT id, c AS Code, row_number() OVER (ORDER BY price DESC) AS Place FROM t`,
 		`CREATE TABLE u (k int, "Big" text, id int); INSERT INTO u VALUES (7, 'a', 1), (8, 'b', 9)`,
+		`CREATE TABLE docs (id int, j jsonb); INSERT INTO docs VALUES (1, '{"a": {"x":1,"y":2}, "b":2}'),
+			(1, '{"b":2,"a":{"y":2,"x":1}}'), (2, '10'), (3, '9'), (4, '"z"')`,
 	}
 	tarn := connectTo(t, startPostgresPort(t), setup...)
 	postgres := connectTo(t, startPostgreSQL(t), setup...)
@@ -84,6 +86,16 @@ func TestPostgresNamesAndOrder(t *testing.T) {
 		`SELECT NULL UNION SELECT d FROM t UNION SELECT '12/11/24' UNION SELECT 'epoch' ORDER BY 1`,
 		`SELECT *, '12/11/24' FROM (SELECT id FROM t) a INTERSECT SELECT * FROM (SELECT id, d FROM t) b`,
 		`VALUES (date '2024-12-11') UNION SELECT '12/11/24'`,
+
+		// jsonb is compared by value, also through stars and aliases.
+		`SELECT id FROM (SELECT * FROM docs ORDER BY 2 LIMIT 2) q ORDER BY id`,
+		`SELECT id FROM (SELECT id, j AS k FROM docs) q ORDER BY k`,
+		`SELECT * FROM jsonb_each('{"a": 10, "b": 9}') ORDER BY 2`,
+		`SELECT id FROM (SELECT DISTINCT * FROM docs ORDER BY 2 OFFSET 1) q ORDER BY id`,
+		`SELECT count(*) FROM (SELECT DISTINCT ON (2) docs.* FROM docs) q`,
+		`SELECT count(*) FROM (SELECT * FROM docs GROUP BY id, j) q`,
+		`SELECT count(*) FROM (TABLE docs UNION SELECT 1, '{"b":2,  "a":{"y":2,"x":1}}') q`,
+		`SELECT (j -> 'a') ->> 'x', count(*) FROM docs GROUP BY j -> 'a' ORDER BY 1`,
 
 		// Dates follow DateStyle.
 		`SELECT d, d = '12/11/24', d > '1/2/69', '12/11/24'::date, date '19990108', date '08-Jan-99',

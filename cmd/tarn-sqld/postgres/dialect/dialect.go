@@ -112,9 +112,10 @@ type translator struct {
 	isUserQuery     func() bool
 	computesJSON    func() bool
 
-	groupedJSON   map[string]bool                 // see findGroupedJSON
-	arrayOperands map[*syntax.Binary]*syntax.Expr // the operand of each || that isKnownArray
-	deferred      deferredRules                   // of the current pass
+	groupedJSON     map[string]bool                 // see findGroupedJSON
+	groupsJSONParts bool                            // see findGroupedPart
+	arrayOperands   map[*syntax.Binary]*syntax.Expr // the operand of each || that isKnownArray
+	deferred        deferredRules                   // of the current pass
 }
 
 func translate(original syntax.Stmt, s Session, passes []pass) (syntax.Stmt, error) {

@@ -126,10 +126,15 @@ func typedAsJSON(x syntax.Expr) syntax.Expr {
 
 // isJSON reports whether an expression is evidently JSON.
 func (t *translator) isJSON(x syntax.Expr) bool {
+	if p := t.parameter(x); p != nil {
+		return schema.IsJSON(p.DataType())
+	}
+	return returnsJSON(x)
+}
+
+// returnsJSON is isJSON for expressions other than parameters.
+func returnsJSON(x syntax.Expr) bool {
 	switch x := syntax.Unparen(x).(type) {
-	case *syntax.Param:
-		p := t.parameter(x)
-		return p != nil && schema.IsJSON(p.DataType())
 	case *syntax.Cast:
 		return typeOID(x.Type) == value.JSON
 	case *syntax.Call:

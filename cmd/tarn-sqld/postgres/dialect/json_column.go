@@ -1,6 +1,7 @@
 package dialect
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -15,6 +16,59 @@ import (
 //	SELECT j, count(*) FROM t WHERE k <> l GROUP BY j
 //	SELECT pg_jsonb(j) AS j, count(*) FROM t WHERE k::json <> l GROUP BY pg_jsonb(j)
 
+// jsonStar expands the stars of a query that sorts or groups by their JSON columns, so that the other rules see these.
+func jsonStar(t *translator, s *syntax.Select) syntax.Node {
+	if !slices.ContainsFunc(s.Items, func(item *syntax.SelectItem) bool { return isStar(item.X) }) {
+		return s
+	}
+	keys, comparesAll := t.comparedResults(s)
+	if (len(keys) == 0 && !comparesAll) || !t.isUserQuery() {
+		return s
+	}
+	items, ok := t.binder().expandStars(s)
+	if !ok {
+		return s
+	}
+
+	from := scope{t.binder().relationsOf(s)}
+	mayBeJSON := func(key syntax.Expr) bool {
+		x := *selectedBy(&key, items)
+		_, c := from.find(x)
+		return c.mayBeJSON || t.isJSON(x)
+	}
+	if comparesAll {
+		for _, item := range items {
+			keys = append(keys, item.X)
+		}
+	}
+	if slices.ContainsFunc(keys, mayBeJSON) {
+		s.Items = items
+	}
+	return s
+}
+
+// comparedResults returns the keys of the current query that may stand for a column of a star. The other rules find
+// the names in ORDER BY and DISTINCT ON by themselves.
+func (t *translator) comparedResults(s *syntax.Select) (keys []syntax.Expr, comparesAll bool) {
+	comparesAll = s.Distinct && len(s.DistinctOn) == 0
+	keys = slices.Clone(s.DistinctOn)
+	for n := range t.Ancestors() {
+		if op, ok := n.(*syntax.SetOp); ok {
+			comparesAll = comparesAll || comparesRows(op)
+			continue
+		}
+		query, ok := n.(*syntax.Query)
+		if !ok {
+			break
+		}
+		for _, key := range query.OrderBy {
+			keys = append(keys, key.X)
+		}
+	}
+	keys = slices.DeleteFunc(keys, func(x syntax.Expr) bool { return literalOf(x, syntax.NumberLiteral) == nil })
+	return append(keys, s.GroupBy...), comparesAll
+}
+
 // findGroupedJSON records the JSON columns by which rows may be grouped. It is a pass of its own, because all
 // references to such a column must change, or they would no longer match GROUP BY.
 func findGroupedJSON(t *translator, c *syntax.ColumnRef) syntax.Node {
@@ -23,6 +77,24 @@ func findGroupedJSON(t *translator, c *syntax.ColumnRef) syntax.Node {
 	}
 	return c
 }
+
+// findGroupedPart is like findGroupedJSON, for the results of -> and #>.
+func findGroupedPart(t *translator, c *syntax.Call) syntax.Node {
+	if isJSONPart(c) && t.isListItem() && t.groupsRows() {
+		t.groupsJSONParts = true
+	}
+	return c
+}
+
+// jsonPart normalizes the results of -> and #> in a statement that may group rows by one of them.
+func jsonPart(t *translator, c *syntax.Call) syntax.Node {
+	if !t.groupsJSONParts || !isJSONPart(c) || rewrite.FunctionName(t.Parent()) == "pg_jsonb" {
+		return c
+	}
+	return syntax.NewCall("pg_jsonb", c)
+}
+
+func isJSONPart(c *syntax.Call) bool { return c.Name.Is(jsonMacros["->"], jsonMacros["#>"]) }
 
 // jsonColumn marks a JSON column.
 func jsonColumn(t *translator, c *syntax.ColumnRef) syntax.Node {
@@ -106,12 +178,14 @@ func mayBeKey(x syntax.Expr) bool {
 // findJSON reports whether a statement has an expression that returns JSON, or rows of it.
 func (t *translator) findJSON() bool {
 	for x := range syntax.All[syntax.Expr](t.tree) {
-		if name := rewrite.FunctionName(x); t.isJSON(x) || strings.HasPrefix(name, "pg_jsonb_") {
+		if t.isJSON(x) || callsJSONB(x) {
 			return true
 		}
 	}
 	return false
 }
+
+func callsJSONB(x syntax.Expr) bool { return strings.HasPrefix(rewrite.FunctionName(x), "pg_jsonb_") }
 
 // derivedJSON marks the JSON in a comparison with a column of a subquery or a function, for jsonbComparison.
 func derivedJSON(t *translator, b *syntax.Binary) syntax.Node {
@@ -151,8 +225,19 @@ func jsonbOrder(t *translator, key *syntax.OrderItem) syntax.Node {
 	})
 }
 
-// isJSONColumn reports whether x names a JSON column of a table.
+// isJSONColumn reports whether x names a JSON column of a table, perhaps by an alias in a subquery.
 func (t *translator) isJSONColumn(x syntax.Expr) bool {
 	column, isColumn := x.(*syntax.ColumnRef)
-	return isColumn && t.inputTypes()[columnKey(column)] == value.JSON
+	if !isColumn {
+		return false
+	}
+	if oid := t.inputTypes()[columnKey(column)]; oid != 0 {
+		return oid == value.JSON
+	}
+	readsJSON := slices.Contains(slices.Collect(maps.Values(t.session.Columns())), value.JSON)
+	if !readsJSON {
+		return false
+	}
+	_, c := t.scope().find(x)
+	return c.mayBeJSON
 }

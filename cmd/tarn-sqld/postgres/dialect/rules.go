@@ -54,7 +54,7 @@ var normalPasses = []pass{
 // sessionPasses follow normalPasses. They may depend on the tables, the parameters and the time zone.
 var sessionPasses = []pass{
 	// These rules resolve names; see scope. Stars and rows come first, because their columns become operands.
-	{rewrite.On(joinedStar)},
+	{rewrite.On(joinedStar), rewrite.On(jsonStar)},
 	{rewrite.On(rowResult)},
 	{
 		rewrite.On(caseSensitiveName),
@@ -67,9 +67,10 @@ var sessionPasses = []pass{
 	},
 
 	// Columns and strings get their types, which the later rules need.
-	{rewrite.On(findGroupedJSON)},
+	{rewrite.On(findGroupedJSON), rewrite.On(findGroupedPart)},
 	{
 		rewrite.On(jsonColumn),
+		rewrite.On(jsonPart),
 		rewrite.On(dependentColumns),
 		rewrite.On(characterComparison),
 		rewrite.On(characterJoin),

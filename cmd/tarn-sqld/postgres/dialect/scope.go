@@ -41,6 +41,7 @@ type scopeColumn struct {
 	isRow      bool // a subquery selects a row constructor or a whole row
 	isArray    bool // a subquery builds an array
 	isReal     bool
+	mayBeJSON  bool
 	isConstant bool // a subquery selects a literal or a parameter
 	isNull     bool // that is NULL
 	isMerged   bool // USING has merged it into a column of the join's left side, so * omits it
@@ -143,7 +144,11 @@ func (b *scopeBinder) fromItem(n syntax.Node) []*relation {
 	case *syntax.TableFunction:
 		name := cmp.Or(n.Alias.Name, n.Call.Name.Last().Name)
 		scalar := relation{columns: []scopeColumn{{name: name}}, isIncomplete: !namesAllColumns(n)}
-		return scalar.as(name, n.Alias.Columns)
+		scalar.rename(syntax.Names(n.Alias.Columns))
+		for i := range scalar.columns {
+			scalar.columns[i].mayBeJSON = slices.ContainsFunc(n.Call.Args, callsJSONB)
+		}
+		return scalar.as(name, nil)
 	case *syntax.ColumnDef:
 		c := scopeColumn{name: n.Name.Name, declared: characterType(n.Type())}
 		c.isText = n.Type() != nil && typeOID(n.Type()) == value.Text
@@ -249,7 +254,7 @@ func (b *scopeBinder) table(ref *syntax.TableRef) (r relation) {
 }
 
 func columnOfField(f schema.Field) scopeColumn {
-	c := scopeColumn{name: f.Name, isReal: f.Type.ID() == arrow.FLOAT32}
+	c := scopeColumn{name: f.Name, isReal: f.Type.ID() == arrow.FLOAT32, mayBeJSON: schema.IsJSON(f.Type)}
 	if f.Type.ID() == arrow.STRING { // and not an array of the declared type
 		c.declared = f.Declared
 		c.isText = true
@@ -348,6 +353,7 @@ func (b *scopeBinder) addItem(r *relation, query *syntax.Select, item *syntax.Se
 	c.isComputed = c.isComputed || !mayBeCharacter(item.X)
 	c.isConstant = isConstant(item.X)
 	c.isNull = isNull(item.X)
+	c.mayBeJSON = c.mayBeJSON || returnsJSON(item.X)
 	c.isArray = c.isArray || buildsArray(item.X)
 	c.isRow = c.isRow || isRow(item.X)
 	if ref, ok := item.X.(*syntax.ColumnRef); ok && source == nil {
