@@ -97,6 +97,11 @@ func TestPostgresNamesAndOrder(t *testing.T) {
 		`SELECT count(*) FROM (TABLE docs UNION SELECT 1, '{"b":2,  "a":{"y":2,"x":1}}') q`,
 		`SELECT (j -> 'a') ->> 'x', count(*) FROM docs GROUP BY j -> 'a' ORDER BY 1`,
 
+		// Arrays and rows keep the padding when they become text or JSON. A key of JSON is text.
+		`SELECT array_to_string(array_agg(DISTINCT c ORDER BY c DESC), ','), json_agg(DISTINCT c ORDER BY c),
+			array_agg(c ORDER BY c)::text, json_object_agg(id, c ORDER BY id) FROM t`,
+		`SELECT ROW(c, id)::text, to_json(ARRAY[c]), '{"abc": 1}'::json ->> c FROM t ORDER BY id`,
+
 		// Dates follow DateStyle.
 		`SELECT d, d = '12/11/24', d > '1/2/69', '12/11/24'::date, date '19990108', date '08-Jan-99',
 			timestamp '1.2.2003 04:05', (id || '/2/03')::date FROM t ORDER BY id`,

@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -253,28 +254,45 @@ func (t *translator) seesPadding() bool {
 		return t.IsAt(parent.Left) && (regexOperators[parent.Op] || likeKeywords[parent.Op] != "")
 	case *syntax.Quantified:
 		return t.IsAt(parent.X) && !isComparison(parent.Op)
-	case *syntax.Array:
-		return t.isJoinedElement()
+	case *syntax.Array, *syntax.Row:
+		return t.isPrintedElement()
+	case *syntax.OrderItem: // with DISTINCT, a key must stay equal to the argument
+		call, isCall := slices.Collect(t.Ancestors())[1].(*syntax.Call)
+		return isCall && call.Distinct && call.Name.Is("array_agg") && t.isPrintedElement()
 	case *syntax.Call:
 		isFirst := len(parent.Args) > 0 && t.IsAt(parent.Args[0])
-		name := strings.TrimPrefix(rewrite.FunctionName(parent), "pg_")
-		if name == "array_agg" {
-			return isFirst && t.isJoinedElement()
+		switch name := strings.TrimPrefix(rewrite.FunctionName(parent), "pg_"); name {
+		case "array_agg":
+			return isFirst && t.isPrintedElement()
+		case "concat_ws", "format":
+			return !isFirst
+		default:
+			return name == "concat" || name == "octet_length" || buildsJSON(name)
 		}
-		return name == "concat" || name == "octet_length" || strings.Contains(name, "json") ||
-			((name == "concat_ws" || name == "format") && !isFirst)
 	}
 	return false
 }
 
-// isJoinedElement reports whether the parent, which builds an array, is an argument of array_to_string.
-func (t *translator) isJoinedElement() bool {
+// isPrintedElement reports whether the array or row that the parent builds becomes text or JSON.
+func (t *translator) isPrintedElement() bool {
 	for n := range t.Ancestors() {
-		if n != t.Parent() {
-			return strings.TrimPrefix(rewrite.FunctionName(n), "pg_") == "array_to_string"
+		name := strings.TrimPrefix(rewrite.FunctionName(n), "pg_")
+		isContainer := rewrite.Is[*syntax.Array](n) || rewrite.Is[*syntax.Row](n) || name == "array_agg"
+		if n == t.Parent() || isContainer {
+			continue
 		}
+		if c, isCast := n.(*syntax.Cast); isCast {
+			return typeOID(c.Type) == value.Text
+		}
+		return name == "array_to_string" || name == "concat" || buildsJSON(name)
 	}
 	return false
+}
+
+// buildsJSON reports whether a function converts its arguments to JSON. The other JSON functions take keys as text.
+func buildsJSON(function string) bool {
+	collects := strings.Contains(function, "_build_") || strings.HasSuffix(function, "_agg")
+	return strings.Contains(function, "to_json") || (strings.HasPrefix(function, "json") && collects)
 }
 
 // declaredType returns the type of an expression if it is char(n) or varchar(n).
