@@ -102,6 +102,10 @@ func TestPostgresNamesAndOrder(t *testing.T) {
 			array_agg(c ORDER BY c)::text, json_object_agg(id, c ORDER BY id) FROM t`,
 		`SELECT ROW(c, id)::text, to_json(ARRAY[c]), '{"abc": 1}'::json ->> c FROM t ORDER BY id`,
 
+		// An element needs one subscript for each dimension.
+		`SELECT b[2], b[id] IS NULL, b[2][1], b[2:2]::text, l[1], l[1][1]
+			FROM t, (SELECT ARRAY[[1, 2], [3, 4]] AS b, ARRAY['ab'] AS l) q`,
+
 		// Dates follow DateStyle.
 		`SELECT d, d = '12/11/24', d > '1/2/69', '12/11/24'::date, date '19990108', date '08-Jan-99',
 			timestamp '1.2.2003 04:05', (id || '/2/03')::date FROM t ORDER BY id`,
@@ -135,9 +139,9 @@ func TestPostgresNamesAndOrder(t *testing.T) {
 		`SELECT count(q) FROM t LEFT JOIN (SELECT 1 AS x) q ON x = id`: "NOT NULL column",
 		`SELECT x IS NULL FROM (SELECT (id, qty) AS x FROM t) q`:       "holds rows",
 		`SELECT 1 FROM t JOIN (SELECT v AS c FROM t) q USING (c)`:      "char(n) and varchar",
-		`SELECT * FROM u JOIN (SELECT id, v, v FROM t) q USING (id)`: "names are ambiguous",
-		`SELECT 1 FROM t NATURAL JOIN (SELECT v AS c FROM t) q`: "char(n) and varchar",
-		`SELECT c ~ 'c$' FROM (SELECT c FROM t UNION SELECT 'c') q`: "length is unknown",
+		`SELECT * FROM u JOIN (SELECT id, v, v FROM t) q USING (id)`:   "names are ambiguous",
+		`SELECT 1 FROM t NATURAL JOIN (SELECT v AS c FROM t) q`:        "char(n) and varchar",
+		`SELECT c ~ 'c$' FROM (SELECT c FROM t UNION SELECT 'c') q`:    "length is unknown",
 		`SELECT (random(), 1) < (0.5, 2)`:                              "volatile",
 		`RESET DateStyle; SELECT id FROM t WHERE d = '24/12/11'`:       "is not of type DATE",
 	} {

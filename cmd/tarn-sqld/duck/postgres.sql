@@ -85,6 +85,8 @@ CREATE MACRO pg_array_length(_list, _dimension) AS CASE
 	WHEN typeof(_list) LIKE '%][]' THEN error('only the first dimension of an array is supported') END;
 CREATE MACRO pg_one_dimension(_list) AS
   CASE WHEN typeof(_list) LIKE '%][]' THEN error('cardinality and unnest do not support a multidimensional array; pass flatten(a)') ELSE _list END;
+CREATE MACRO pg_last_dimension(_list) AS CASE WHEN typeof(_list) NOT LIKE '%][]' THEN _list END;
+CREATE MACRO pg_inner_array(_x) AS CASE WHEN typeof(_x) <> 'VARCHAR' THEN _x END;
 CREATE MACRO pg_json_array_length(_json) AS CAST(json_array_length(_json) AS BIGINT);
 
 CREATE MACRO pg_date_part(_field, _x) AS CASE

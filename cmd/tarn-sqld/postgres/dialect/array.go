@@ -164,6 +164,26 @@ func negativeSubscript(t *translator, s *syntax.Subscript) syntax.Node {
 	})
 }
 
+// dimensionCount makes an element null unless it has one subscript for each dimension. DuckDB would return an inner
+// array for too few, and a character of a string for too many:
+//
+//	a[1]      →   pg_last_dimension(a)[1]
+//	a[1][2]   →   pg_last_dimension(pg_inner_array(a[1]))[2]
+func dimensionCount(t *translator, s *syntax.Subscript) syntax.Node {
+	isElement := !rewrite.Is[*syntax.Opaque](s.Index) && !isString(s.Index)
+	isTranslated := rewrite.FunctionName(s.X) == "pg_last_dimension"
+	outer, isNested := t.Parent().(*syntax.Subscript)
+	isLast := !isNested || !t.IsAt(outer.X)
+	if !isElement || isTranslated || !isLast || !t.isUserQuery() {
+		return s
+	}
+	if rewrite.Is[*syntax.Subscript](s.X) {
+		s.X = syntax.NewCall("pg_inner_array", s.X)
+	}
+	s.X = syntax.NewCall("pg_last_dimension", s.X)
+	return s
+}
+
 // nestedSlice refuses a[1:2][2:3] and a[1:2][2]. DuckDB would apply both subscripts to the first dimension.
 func nestedSlice(t *translator, s *syntax.Subscript) syntax.Node {
 	inner, isNested := s.X.(*syntax.Subscript)

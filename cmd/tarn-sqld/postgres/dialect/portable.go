@@ -160,8 +160,7 @@ func restoreOperand(_ *rewrite.Cursor, c *syntax.Call) syntax.Node {
 	case "pg_jsonb", "pg_jsonb_key", "pg_jsonb_order":
 		return asJSONB(x)
 	case "pg_regex", "pg_regexes", "pg_time_zone", "pg_one_dimension", "pg_text", "pg_texts", "pg_cast_text",
-		"pg_finite",
-		"pg_nan_as_null", "pg_subscript", "pg_year":
+		"pg_finite", "pg_nan_as_null", "pg_subscript", "pg_last_dimension", "pg_inner_array", "pg_year":
 		return x
 	}
 	return c

@@ -112,6 +112,7 @@ var sessionPasses = []pass{
 		rewrite.On(jsonbBetween),
 		rewrite.On(arrayContainment),
 		rewrite.On(unnestDimensions),
+		rewrite.On(dimensionCount),
 		rewrite.On(macroOperator),
 		rewrite.On(numericColumn),
 		rewrite.On(numericCast),
