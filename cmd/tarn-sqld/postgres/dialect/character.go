@@ -312,8 +312,8 @@ func (b *scopeBinder) declaredType(visible scope, x syntax.Expr) (declared schem
 			return declared
 		}
 	case *syntax.Subquery:
-		if columns := b.output(x.Query).columns; x.Kind == syntax.ScalarSubquery && len(columns) == 1 {
-			return columns[0].declared
+		if x.Kind == syntax.ScalarSubquery {
+			return b.onlyColumn(x).declared
 		}
 	}
 

@@ -37,21 +37,55 @@ func rowNullTest(t *translator, is *syntax.Is) syntax.Node {
 	return syntax.And(tests...)
 }
 
-// rowResult refuses a row as a column for the client, because the port has no type record.
-func rowResult(t *translator, q *syntax.Query) syntax.Node {
+// rowResult refuses rows, and arrays of them, as columns for the client, because the port has no type record.
+func rowResult(t *translator, st syntax.Stmt) syntax.Node {
 	u, isUtility := t.Parent().(*syntax.Utility)
-	isResult := t.tree == q || (isUtility && u.Verb == "COPY")
+	isResult := t.tree == st || (isUtility && u.Verb == "COPY")
 	if !isResult || !t.selectsRows() || !t.isUserQuery() {
-		return q
+		return st
 	}
-	for _, c := range t.binder().output(q).columns {
-		mayHaveColumn := func(r *relation) bool { return r.isIncomplete && ident.Equal(r.name, c.name) }
-		if c.isRow && !slices.ContainsFunc(t.binder().relationsOf(q), mayHaveColumn) {
-			return t.Fail(unsupported("the result column %q is a row, which is not supported", c.name).
-				WithHint("select its fields, cast it to text, or use to_json"))
+	for _, c := range t.binder().output(st).columns {
+		if c.hasRows {
+			return t.Fail(unsupported("the result column %q is a row or an array of rows, which is not supported",
+				c.name).WithHint("select its fields, cast it to text, or use to_json"))
 		}
 	}
-	return q
+	return st
+}
+
+// hasRows reports whether an expression returns a row or an array of rows.
+func (b *scopeBinder) hasRows(from []*relation, x syntax.Expr) bool {
+	switch x := syntax.Unparen(x).(type) {
+	case *syntax.Row, *syntax.Star:
+		return true
+	case *syntax.ColumnRef:
+		if source, c := (scope{from}).find(x); source != nil {
+			return c.hasRows
+		}
+		// An incomplete relation may have a column with its own name.
+		return slices.ContainsFunc(from, func(r *relation) bool { return x.Path.Is(r.name) && !r.isIncomplete })
+	case *syntax.Subquery:
+		return x.Kind != syntax.ExistsSubquery && b.onlyColumn(x).hasRows
+	}
+	return slices.ContainsFunc(carriedValues(x), func(x syntax.Expr) bool { return b.hasRows(from, x) })
+}
+
+// carriedValues returns the operands that an expression may return, put into an array, or take an element of.
+func carriedValues(x syntax.Expr) []syntax.Expr {
+	switch x := syntax.Unparen(x).(type) {
+	case *syntax.Array:
+		return x.Elements
+	case *syntax.Subscript:
+		if selectsField := isString(x.Index) || isRow(x.X); !selectsField {
+			return []syntax.Expr{x.X}
+		}
+	case *syntax.Call:
+		collectsOrExpands := x.Name.Is("array_agg", "unnest") && len(x.Args) == 1
+		if collectsOrExpands || x.Name.Is("array_append", "array_prepend", "pg_array_cat") {
+			return x.Args
+		}
+	}
+	return alternativesOf(x)
 }
 
 // isRowColumn reports whether x names a row that a subquery selects.
@@ -63,11 +97,26 @@ func (t *translator) isRowColumn(x syntax.Expr) bool {
 	return c.isRow
 }
 
-// selectsRows reports whether a select item may be a row, given the statement's relationNames.
+// selectsRows reports whether a statement may select a row or an array of rows, given its relationNames.
 func selectsRows(tree syntax.Stmt, relations map[string]bool) bool {
-	for item := range syntax.All[*syntax.SelectItem](tree) {
-		if ref, isName := item.X.(*syntax.ColumnRef); isRow(item.X) || (isName && relations[columnKey(ref)]) {
-			return true
+	var mayHaveRows func(syntax.Expr) bool
+	mayHaveRows = func(x syntax.Expr) bool {
+		if ref, isName := syntax.Unparen(x).(*syntax.ColumnRef); isName {
+			return relations[columnKey(ref)]
+		}
+		return isRow(x) || isStar(x) || slices.ContainsFunc(carriedValues(x), mayHaveRows)
+	}
+
+	for n := range syntax.All[syntax.Node](tree) {
+		switch n := n.(type) {
+		case *syntax.SelectItem:
+			if !isStar(n.X) && mayHaveRows(n.X) {
+				return true
+			}
+		case *syntax.Values:
+			if slices.ContainsFunc(n.Rows[0].Values, mayHaveRows) {
+				return true
+			}
 		}
 	}
 	return false

@@ -39,6 +39,7 @@ type scopeColumn struct {
 	isComputed bool // by an expression that never returns char(n)
 	isText     bool // set only for the columns of tables
 	isRow      bool // a subquery selects a row constructor or a whole row
+	hasRows    bool // that, or an array of rows
 	isArray    bool // a subquery builds an array
 	isReal     bool
 	mayBeJSON  bool
@@ -99,10 +100,13 @@ type scopeBinder struct {
 	ctes   map[*syntax.TableRef]*syntax.CTE
 	levels map[syntax.Node][]*relation
 	views  map[string]syntax.Stmt
+
+	subqueries map[*syntax.Query]scopeColumn // see onlyColumn
 }
 
 func (t *translator) newScopeBinder() *scopeBinder {
 	b := &scopeBinder{ctes: syntax.CTEs(t.tree), levels: map[syntax.Node][]*relation{}, views: map[string]syntax.Stmt{}}
+	b.subqueries = map[*syntax.Query]scopeColumn{}
 	if t.session.Tables == nil {
 		return b
 	}
@@ -294,7 +298,7 @@ func (c scopeColumn) behindBarrier(f schema.Field) scopeColumn {
 	return c
 }
 
-// output returns the result columns of a query.
+// output returns the result columns of a query, or of RETURNING.
 func (b *scopeBinder) output(query syntax.Node) (r relation) {
 	switch query := query.(type) {
 	case *syntax.Query:
@@ -310,16 +314,33 @@ func (b *scopeBinder) output(query syntax.Node) (r relation) {
 		}
 	case *syntax.Values:
 		for i, x := range query.Rows[0].Values {
-			r.columns = append(r.columns, scopeColumn{name: fmt.Sprint("column", i+1), isComputed: !mayBeCharacter(x)})
+			c := scopeColumn{name: fmt.Sprint("column", i+1), isComputed: !mayBeCharacter(x), hasRows: b.hasRows(nil, x)}
+			r.columns = append(r.columns, c)
 		}
-	case *syntax.Select:
-		for _, item := range query.Items {
-			b.addItem(&r, query, item)
+	case *syntax.Select, *syntax.Insert, *syntax.Update, *syntax.Delete, *syntax.Merge:
+		for child := range syntax.Children(query) {
+			if item, ok := child.(*syntax.SelectItem); ok {
+				b.addItem(&r, query, item)
+			}
 		}
 	default:
 		r.isIncomplete = true
 	}
 	return r
+}
+
+// onlyColumn returns the column of a subquery, if it has one. It is cached, because each level of nested subqueries
+// needs it twice.
+func (b *scopeBinder) onlyColumn(sub *syntax.Subquery) scopeColumn {
+	c, isKnown := b.subqueries[sub.Query]
+	if isKnown {
+		return c
+	}
+	if columns := b.output(sub.Query).columns; len(columns) == 1 {
+		c = columns[0]
+	}
+	b.subqueries[sub.Query] = c
+	return c
 }
 
 // combinedWith returns the column of a set operation. As in PostgreSQL, the first side with a type decides.
@@ -339,7 +360,7 @@ func (c scopeColumn) combinedWith(right scopeColumn) scopeColumn {
 	return c
 }
 
-func (b *scopeBinder) addItem(r *relation, query *syntax.Select, item *syntax.SelectItem) {
+func (b *scopeBinder) addItem(r *relation, query syntax.Node, item *syntax.SelectItem) {
 	from := b.relationsOf(query)
 	if star, ok := item.X.(*syntax.Star); ok {
 		r.addStar(from, star)
@@ -360,7 +381,11 @@ func (b *scopeBinder) addItem(r *relation, query *syntax.Select, item *syntax.Se
 		c.isRow = slices.ContainsFunc(from, func(r *relation) bool { return ref.Path.Is(r.name) })
 	}
 	c.declared = b.declaredType(scope{from}, item.X)
-	c.isNotNull = c.isNotNull && !source.isNullExtended && !slices.ContainsFunc(query.GroupBy, isGroupingSet)
+	c.hasRows = b.hasRows(from, item.X)
+
+	s, isSelect := query.(*syntax.Select)
+	hasGroupingSets := isSelect && slices.ContainsFunc(s.GroupBy, isGroupingSet)
+	c.isNotNull = c.isNotNull && !source.isNullExtended && !hasGroupingSets
 	r.add(c)
 }
 
