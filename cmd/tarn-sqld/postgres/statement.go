@@ -190,6 +190,7 @@ func (s *session) translateDialect(
 		IsUTC:      slices.Contains([]string{"UTC", "Etc/UTC", "GMT"}, s.settings.zone().String()),
 		Tables:     func() (wire.TableList, error) { return s.findTables(ctx, st) },
 		Infer:      infer,
+		Canceled:   ctx.Err,
 		Columns:    sync.OnceValue(func() map[string]uint32 { return s.columnTypes(ctx, st) }),
 	})
 }

@@ -35,6 +35,9 @@ type Session struct {
 	// Tables describes the statement's tables and views, and those that the views read. A translation calls it at most
 	// once. It may be nil.
 	Tables func() (wire.TableList, error)
+
+	// Canceled returns an error once the statement is canceled. It may be nil.
+	Canceled func() error
 }
 
 // Parse parses a statement by PostgreSQL's rules. A statement that is invalid in Tarn's dialect too is returned as a

@@ -1,6 +1,8 @@
 package dialect
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -194,6 +196,22 @@ func TestTimeTravelKeepsNanoseconds(t *testing.T) {
 		if got, err := translated(text); err != nil || got != text {
 			t.Errorf("got %s, %v; want %s", got, err, text)
 		}
+	}
+}
+
+// TestCostlyDocuments: the port leaves the long jsonb constants to the user's process, and stops between short ones.
+func TestCostlyDocuments(t *testing.T) {
+	for _, document := range []string{"[1e400]", "[" + strings.Repeat("1,", maxNormalizedBytes) + "1]"} {
+		got, err := translated("SELECT '" + document + "'::jsonb AS j")
+		if want := "SELECT pg_jsonb('" + document + "'::json) AS j"; err != nil || got != want {
+			t.Errorf("got %.60s, %v; want %.60s", got, err, want)
+		}
+	}
+
+	canceled := session
+	canceled.Canceled = func() error { return context.Canceled }
+	if _, err := Translate(syntax.First(`SELECT '[1]'::jsonb`).Tree(), canceled); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v; want %v", err, context.Canceled)
 	}
 }
 

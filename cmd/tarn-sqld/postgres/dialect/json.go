@@ -99,18 +99,32 @@ func jsonbBetween(t *translator, b *syntax.Between) syntax.Node {
 	return b
 }
 
+// The port normalizes only the constants that take little time and memory, because all users share its process, and
+// one document cannot be interrupted. The user's own process gets the others.
+const (
+	maxNormalizedBytes = 64 << 10
+	maxNormalGrowth    = 4 // 1e400 would grow 80 times
+)
+
 // normalizeJSON makes a cast to json normalize its operand, as a cast to jsonb does.
 func (t *translator) normalizeJSON(c *syntax.Cast) syntax.Node {
 	if isNull(c.X) {
 		return c
 	}
 	text, isText := syntax.StringValue(c.X)
-	if !isText {
+	if !isText || len(text) > maxNormalizedBytes {
 		return syntax.NewCall("pg_jsonb", c)
 	}
+	if t.session.Canceled != nil && t.session.Canceled() != nil { // a statement may have many constants
+		return t.Fail(t.session.Canceled())
+	}
+
 	normal, err := jsonb.Normalize(text)
 	if err != nil {
 		return t.Fail(fault.Errorf(fault.BadInput, "%w", err))
+	}
+	if len(normal) > maxNormalGrowth*len(text) {
+		return syntax.NewCall("pg_jsonb", c)
 	}
 	c.X = syntax.NewString(normal)
 	return c
