@@ -240,6 +240,10 @@ var Functions = map[string]Arity{
 	// The PostgreSQL port translates to these macros of tarn-sqld where PostgreSQL's results differ from DuckDB's.
 	"pg_round":         {1, 1},
 	"pg_date_trunc":    {2, 2},
+	"pg_year_part":     {1, 1},
+	"pg_epoch_part":    {1, 1},
+	"pg_strftime":      {3, 3},
+	"pg_time_text":     {1, 1},
 	"pg_input":         {3, 3},
 	"pg_json_get":      {2, 2},
 	"pg_json_get_text": {2, 2},

@@ -62,8 +62,12 @@ var omittedRows = map[string]string{
 	`^array_agg\(<_`:   `,`,                                // PostgreSQL needs arrays of one length
 	`<timeinput>`:      `-.*; yyyymmdd`,                    // PostgreSQL reads "-0" as a month
 
+	// Listing these in refused.txt would end the comparison of the other values.
+	`^age\(|^date_part\('(century|decade|isoyear|millennium|year)'`: `infinity`,
+	`^date_trunc\('decade'`: `BC`,
+
 	// The differences in docs/reference/postgresql.md.
-	`^(date_part|date_trunc|age|concat\w*)\(|>::text$|\|\||^to_char\(<\w+>, '`: `infinity|BC|1500-`,
+	`^(date_part|date_trunc|age|concat\w*)\(|>::text$|\|\||^to_char\(<\w+>, '`: `1500-`,
 
 	`^<jsonb> ->> <int4>`: `^[^[]`,
 	`^pg_typeof\(<jsonb>`: ``,

@@ -37,6 +37,7 @@ const (
 	Or             ExpressionKind = 51
 	Constant       ExpressionKind = 75
 	Call           ExpressionKind = 141
+	Case           ExpressionKind = 150 // its last operand follows ELSE
 	ColumnRef      ExpressionKind = 228
 )
 

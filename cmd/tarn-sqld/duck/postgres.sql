@@ -89,10 +89,24 @@ CREATE MACRO pg_last_dimension(_list) AS CASE WHEN typeof(_list) NOT LIKE '%][]'
 CREATE MACRO pg_inner_array(_x) AS CASE WHEN typeof(_x) <> 'VARCHAR' THEN _x END;
 CREATE MACRO pg_json_array_length(_json) AS CAST(json_array_length(_json) AS BIGINT);
 
+-- _pg_is_ad is true for the finite values after 0001-01-01, whose fields are the same in both systems.
+CREATE MACRO _pg_is_ad(_x) AS epoch(_x) > -62135510400;
+
+-- Scans recognize the expansion of pg_year_part in a filter; see package lake.
+CREATE MACRO pg_year_part(_x) AS CASE WHEN _pg_is_ad(_x) THEN year(_x) ELSE _pg_date_part('year', _x, year(_x)) END;
+CREATE MACRO pg_epoch_part(_x) AS coalesce(epoch(_x), _x::VARCHAR::DOUBLE);
+CREATE MACRO pg_strftime(_x, _format, _template) AS if(_pg_is_ad(_x), strftime(_x, _format), pg_to_char(_x, _template));
+CREATE MACRO pg_ad_only(_x) AS
+	if(NOT _pg_is_ad(_x), error('Not implemented Error: date_trunc to decades does not support years BC; use extract(decade FROM x)'), _x);
+CREATE MACRO pg_finite_only(_x) AS
+	if(NOT isfinite(_x), error('Not implemented Error: age does not support infinity; test for it with isfinite(x)'), _x);
+CREATE MACRO pg_time_text(_x) AS if(_pg_is_ad(_x), _x::VARCHAR, regexp_replace(_x::VARCHAR, ' \(BC\)(.*)', '\1 BC'));
+
 CREATE MACRO pg_date_part(_field, _x) AS CASE
 	WHEN lower(_field) IN ('s', 'sec', 'secs', 'second', 'seconds') THEN date_part('microseconds', _x) / 1e6
 	WHEN lower(_field) IN ('ms', 'msec', 'msecs', 'msecond', 'mseconds', 'millisecond', 'milliseconds') THEN date_part('microseconds', _x) / 1e3
-	ELSE date_part(_field, _x) END;
+	WHEN _pg_is_ad(_x) THEN date_part(_field, _x)
+	ELSE _pg_date_part(_field, _x, date_part(_field, _x)) END;
 
 -- pg_elapsed subtracts timestamps with time zone. Its days have 24 hours.
 CREATE MACRO pg_elapsed(_a, _b) AS timezone('UTC', _a::TIMESTAMPTZ) - timezone('UTC', _b::TIMESTAMPTZ);

@@ -23,6 +23,7 @@ var scalarTypes = map[reflect.Type]duckdb.Type{
 	reflect.TypeFor[bool]():               duckdb.TypeBoolean,
 	reflect.TypeFor[int32]():              duckdb.TypeInteger,
 	reflect.TypeFor[int64]():              duckdb.TypeBigInt,
+	reflect.TypeFor[float64]():            duckdb.TypeDouble,
 	reflect.TypeFor[string]():             duckdb.TypeVarchar,
 	reflect.TypeFor[pgfunc.Date]():        duckdb.TypeDate,
 	reflect.TypeFor[pgfunc.Time]():        duckdb.TypeTime,

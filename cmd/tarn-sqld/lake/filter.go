@@ -187,6 +187,9 @@ func (t *table) compareLocal(op expr.Op, x, constant *duck.Expression) *expr.Exp
 // operand translates a column, or a function of a column by which the nodes can prune. It returns nil for other
 // expressions.
 func (t *table) operand(e *duck.Expression) *expr.Expr {
+	if x := yearPartOperand(e); x != nil && isOne(x.Type, dateType, timestampType, instantType) {
+		return completeNamed(expr.Call, "pg_year_part", t.column(x))
+	}
 	if len(e.Args) != 1 {
 		return t.column(e)
 	}
@@ -202,6 +205,21 @@ func (t *table) operand(e *duck.Expression) *expr.Expr {
 		return completeNamed(expr.Call, e.Text, t.column(x))
 	}
 	return nil
+}
+
+// yearPartOperand returns x if e is the expansion of the macro pg_year_part(x), and otherwise nil.
+func yearPartOperand(e *duck.Expression) *duck.Expression {
+	if e.Kind != duck.Case || len(e.Args) == 0 {
+		return nil
+	}
+	call := e.Args[len(e.Args)-1]
+	if call.Kind != duck.Call || call.Text != "_pg_date_part" {
+		return nil
+	}
+	if field := call.Args[0]; field.Kind != duck.Constant || field.Text != "year" {
+		return nil
+	}
+	return call.Args[1]
 }
 
 // isWidening reports whether a cast keeps each value, so that the nodes can compare without it.

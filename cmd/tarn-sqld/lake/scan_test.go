@@ -147,6 +147,7 @@ func (l *eventLake) checkFilters() {
 		"tz = '2023-12-31 22:55:00'", "tz IN ('2024-01-01 00:00:00Z', '2024-01-01 00:00:00')",
 		"month(tz) = 12", "tz::DATE = '2023-12-31'", "date_trunc('day', ts) = '2023-12-31'",
 		"ms < TIMESTAMP '2023-12-31 23:50:01.0001'", "id = ANY ([1, 2, NULL])", "id IN (" + long + ")",
+		"pg_year_part(ts) = 2023", "pg_year_part(tz) BETWEEN 2000 AND 2023",
 	} {
 		query := "SELECT noise FROM events WHERE xor(noise, 1) > 0 AND " + condition + " ORDER BY 1"
 		if bytes := l.check(query); bytes > noiseBytes/3 {

@@ -43,11 +43,15 @@ func functionOf(name string) function {
 		return (*Binder).timeBucket
 	case "contains", "starts_with", "ends_with":
 		return (*Binder).search
-	case "epoch":
+	case "pg_year_part":
+		return (*Binder).postgresYear
+	case "pg_time_text":
+		return (*Binder).postgresTimeText
+	case "epoch", "pg_epoch_part":
 		return (*Binder).epoch
 	case "to_timestamp":
 		return (*Binder).toTimestamp
-	case "strftime":
+	case "strftime", "pg_strftime":
 		return (*Binder).strftime
 	case "concat":
 		return (*Binder).concat

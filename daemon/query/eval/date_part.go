@@ -28,8 +28,8 @@ var dateParts = map[string]datePart{
 	"year":      ofDate(time.Time.Year),
 }
 
-// yearOfEra is the year of a timestamp with a time zone, for which ICU counts the years BC from 1.
-var yearOfEra = ofDate(func(t time.Time) int { return max(t.Year(), 1-t.Year()) })
+// yearOfEra counts the years BC from 1, as ICU does for a timestamp with a time zone.
+func yearOfEra(t time.Time) int { return max(t.Year(), 1-t.Year()) }
 
 func modulo(n, offset int64) func(int64) int64 {
 	return func(v int64) int64 { return v + offset - n*floorDiv(v+offset, n) }
@@ -60,7 +60,7 @@ func (b *Binder) datePart(e *expr.Expr) (Node, error) {
 	case FamilyOf(t) == Times:
 		part.of = func(hours int64) int64 { return hours } // up to 24
 	case schema.IsZoned(t) && e.Name == "year":
-		part = yearOfEra
+		part = ofDate(yearOfEra)
 		zone = b.zone()
 	case schema.IsZoned(t):
 		zone = b.zone()

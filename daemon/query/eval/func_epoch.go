@@ -11,15 +11,20 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 )
 
+func isAllFinite(x *Vec) bool {
+	limit := convert.Infinity(x.Typ) - 1
+	return within(x.Ints, -limit, limit)
+}
+
 // finiteRows returns the rows of a date or timestamp vector that are neither null nor infinite.
 func finiteRows(x *Vec) Bits {
-	if limit := convert.Infinity(x.Typ) - 1; within(x.Ints, -limit, limit) {
+	if isAllFinite(x) {
 		return x.Valid
 	}
 	return Intersect(x.Valid, Fill(len(x.Ints), func(i int) bool { return !isInfinite(x.Typ, x.Ints[i]) }))
 }
 
-// epoch binds epoch(x), the seconds since 1970 as a DOUBLE.
+// epoch binds epoch(x), the seconds since 1970 as a DOUBLE. That of infinity is null, except in pg_epoch_part.
 func (b *Binder) epoch(e *expr.Expr) (Node, error) {
 	if x, y := b.subtractedTimestamps(e.Args[0]); x != nil {
 		return b.epochOfDifference(e, x, y)
@@ -30,11 +35,15 @@ func (b *Binder) epoch(e *expr.Expr) (Node, error) {
 		return nil, err
 	}
 	return b.infallible(x, double, func(x, out *Vec) {
-		out.Valid = finiteRows(x)
 		if x.Typ.ID() == arrow.DATE32 {
 			out.Floats = Convert(x.Ints, func(days int64) float64 { return float64(days * secondsPerDay) })
 		} else {
 			out.Floats = Convert(x.Ints, func(v int64) float64 { return float64(v) / microsPerSecond })
+		}
+		if e.Name == "epoch" {
+			out.Valid = finiteRows(x)
+		} else {
+			keepInfinity(x, out)
 		}
 	})
 }
@@ -102,7 +111,7 @@ func secondsBetween(x, y *Vec) *Vec {
 // time buckets.
 func epochGrain(x Node) grain {
 	quotient, ok := x.(*ArithNode)
-	if !ok || quotient.Op != expr.Div || quotient.e.Args[0].Op != expr.Call || quotient.e.Args[0].Name != "epoch" {
+	if !ok || quotient.Op != expr.Div || !isEpoch(quotient.e.Args[0]) {
 		return grain{}
 	}
 	epoch, ok := quotient.X.(*funcNode)
@@ -115,6 +124,10 @@ func epochGrain(x Node) grain {
 		return grain{}
 	}
 	return grainOver(epoch.x, int64(seconds), time.UTC)
+}
+
+func isEpoch(e *expr.Expr) bool {
+	return e.Op == expr.Call && (e.Name == "epoch" || e.Name == "pg_epoch_part")
 }
 
 // toTimestamp binds to_timestamp(seconds).

@@ -41,6 +41,12 @@ var timeFields = map[string]timeField{
 	"%%":  literalField("%"),
 }
 
+// eraFields replaces some timeFields in pg_strftime.
+var eraFields = map[string]timeField{
+	"%Y": numberField(secondsPerDay, "%04d", yearOfEra),
+	"%y": numberField(secondsPerDay, "%02d", func(t time.Time) int { return yearOfEra(t) % 100 }),
+}
+
 func layoutField(seconds int64, layout string) timeField {
 	return timeField{seconds, func(dst []byte, t time.Time) []byte { return t.AppendFormat(dst, layout) }}
 }
@@ -68,7 +74,7 @@ type timeFormat struct {
 	seconds int64 // the shortest period of the fields
 }
 
-func parseTimeFormat(text string) (f timeFormat, ok bool) {
+func parseTimeFormat(text string, isPostgres bool) (f timeFormat, ok bool) {
 	f.seconds = secondsPerDay
 	for _, part := range timeFormatParts.FindAllString(text, -1) {
 		field, known := timeFields[part]
@@ -77,6 +83,8 @@ func parseTimeFormat(text string) (f timeFormat, ok bool) {
 			field = literalField(part)
 		case !known:
 			return f, false
+		case isPostgres && eraFields[part].append != nil:
+			field = eraFields[part]
 		}
 		f.fields = append(f.fields, field)
 		f.seconds = min(f.seconds, field.seconds)
@@ -106,7 +114,8 @@ func (f timeFormat) apply(x *Vec, zone *time.Location) []string {
 	return out
 }
 
-// strftime binds strftime(x, 'format').
+// strftime binds strftime(x, 'format') and pg_strftime(x, 'format', 'template'). Like to_char with that template, the
+// latter counts the years BC from 1, and is null for infinity.
 func (b *Binder) strftime(e *expr.Expr) (Node, error) {
 	const maxGrowth = 5 // from %A to Wednesday
 	x, zone, err := b.momentArgument(e, 0)
@@ -117,12 +126,18 @@ func (b *Binder) strftime(e *expr.Expr) (Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	format, ok := parseTimeFormat(text[:min(len(text), maxTextBytes)]) // a longer one is refused below
+	isPostgres := e.Name == "pg_strftime"
+	format, ok := parseTimeFormat(text[:min(len(text), maxTextBytes)], isPostgres) // a longer one is refused below
 	if !ok {
 		return nil, unsupported(e, "does not support this format")
 	}
 
-	apply := neverFailing(func(x, out *Vec) { out.Strs = format.apply(x, zone) })
+	apply := neverFailing(func(x, out *Vec) {
+		out.Strs = format.apply(x, zone)
+		if isPostgres {
+			out.Valid = finiteRows(x)
+		}
+	})
 	return b.lengthening(e, &funcNode{
 		x:     x,
 		t:     varchar,

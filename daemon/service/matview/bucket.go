@@ -36,6 +36,8 @@ var periods = map[string]period{
 	"month":     {months: 1},
 	"quarter":   {months: 3},
 	"year":      {months: 12},
+
+	"pg_year_part": {months: 12},
 }
 
 // divides reports whether each period of the length coarser consists of whole periods p. All weeks and time_bucket

@@ -53,6 +53,15 @@ SELECT 'sum' AS k, sum(price) AS v FROM t UNION ALL SELECT 'avg', avg(price) FRO
 WITH a AS (SELECT sum(price) AS v FROM t), b AS (SELECT avg(price) FROM t) SELECT * FROM a UNION SELECT * FROM b ORDER BY v
 SELECT round(sum(wide) / 3 * 1.19 * avg(rate) * (1 - avg(price) / 100), 2) FROM t
 SELECT sum(price) IN (SELECT avg(price) * 2 + 0.001 FROM t), avg(price) >= ALL (SELECT sum(price) - 1 FROM t) FROM t
+-- The years BC and infinity
+CREATE TABLE eras (id int, d date, at timestamp, zoned timestamptz)
+INSERT INTO eras VALUES (1, '0044-03-15 BC', '0001-12-31 12:00:01.5 BC', '2024-03-15 12:00 BC'), (2, '2024-05-06', '0001-01-01', '2024-05-06'), (3, NULL, NULL, NULL), (4, 'infinity', '-infinity', 'infinity')
+SELECT extract(year FROM d), extract(year FROM at), extract(year FROM zoned) FROM eras WHERE id < 4 ORDER BY id
+SELECT extract(century FROM d), extract(decade FROM at), extract(millennium FROM zoned), extract(isoyear FROM zoned) FROM eras WHERE id < 4 ORDER BY id
+SELECT id FROM eras WHERE extract(year FROM zoned) >= 2024 AND extract(epoch FROM d) > 0 ORDER BY id
+SELECT date_part('epoch', at), d::text, 'at ' || at, concat(d, at), to_char(d, 'YYYY YY'), to_char(zoned, 'YYYY-MM') FROM eras ORDER BY id
+SELECT extract(year FROM d), d::text, date_part('epoch', at), to_char(at, 'YYYY'), ARRAY[d]::text[] FROM eras WHERE id < 4 AND random() < 2 ORDER BY id
+SELECT id, date_part('epoch', at), to_char(at, 'YYYY') FROM eras WHERE extract(year FROM zoned) >= 2024 AND random() < 2 ORDER BY id
 -- Writes and definitions
 CREATE TABLE plain (amount numeric, rate numeric)
 INSERT INTO plain VALUES (150000000000.25, 1.085)

@@ -70,11 +70,11 @@ var resultTypes = func() map[string]uint32 {
 	types := map[string]uint32{}
 	for oid, names := range map[uint32]string{
 		value.Text: `concat concat_ws left lower lpad ltrim md5 pg_json_get_text pg_json_path_text pg_split_part
-			pg_cast_text pg_substring pg_text replace right rpad rtrim split_part strftime
+			pg_cast_text pg_strftime pg_substring pg_text pg_time_text replace right rpad rtrim split_part strftime
 			pg_re2_replace string_agg substr substring trim upper`,
 		value.Bytea:       "pg_jsonb_order",
 		value.Int8:        "count dense_rank length rank row_number strpos",
-		value.Float8:      "pg_exp pg_ln pg_log pg_power pg_sqrt",
+		value.Float8:      "pg_epoch_part pg_exp pg_ln pg_log pg_power pg_sqrt pg_year_part",
 		value.Interval:    "pg_elapsed pg_time_mi_time",
 		value.Date:        "CURRENT_DATE make_date",
 		value.TimestampTZ: "CURRENT_TIMESTAMP now to_timestamp",
@@ -116,7 +116,7 @@ func (t *translator) callType(c *syntax.Call) uint32 {
 	case "sum", "avg", "abs", "ceil", "floor", "round", pgmath.Fractional:
 		return numberType(t.commonType(c.Args[0]))
 	case "extract":
-		if field, ok := c.Args[0].(*syntax.Literal); ok && !floatFields[strings.ToLower(field.Value)] {
+		if field, ok := c.Args[0].(*syntax.Literal); ok && !floatFields[pgfunc.MonotonicField(field.Value)] {
 			return value.Int8
 		}
 	case "date_trunc":
@@ -175,7 +175,9 @@ func (t *translator) operatorType(b *syntax.Binary) uint32 {
 	}
 	left := t.commonType(b.Left)
 	right := t.commonType(b.Right)
-	isPlain := func(x syntax.Expr, oid uint32) bool { return isString(x) || hasPlainText(oid) || numberType(oid) != 0 }
+	isPlain := func(x syntax.Expr, oid uint32) bool {
+		return isString(x) || hasPlainText(oid) || isInstant(oid) || numberType(oid) != 0
+	}
 	switch {
 	case b.Op == "||" && isPlain(b.Left, left) && isPlain(b.Right, right):
 		return value.Text

@@ -17,6 +17,7 @@ func Portable(n syntax.Node) string {
 // portableRules never fail.
 var portableRules = []rewrite.Rule[*rewrite.Cursor]{
 	rewrite.On(portableDivision),
+	rewrite.On(restoreField),
 	rewrite.On(restoreArithmetic),
 	rewrite.On(portableType),
 	rewrite.On(portableBytes),
@@ -89,9 +90,7 @@ func portableFunction(_ *rewrite.Cursor, c *syntax.Call) syntax.Node {
 		return renamed(c, "gen_random_uuid")
 	case "year", "month", "day", "hour", "minute":
 		if len(c.Args) == 1 {
-			field := syntax.NewCall("extract", &syntax.Literal{Kind: syntax.WordLiteral, Value: name}, c.Args[0])
-			field.Keywords = []string{"", "FROM"}
-			return field
+			return newExtract(name, c.Args[0])
 		}
 	case "if":
 		if len(c.Args) == 3 {
@@ -102,13 +101,15 @@ func portableFunction(_ *rewrite.Cursor, c *syntax.Call) syntax.Node {
 }
 
 // restoreFunction restores a function that has become a macro.
-func restoreFunction(_ *rewrite.Cursor, c *syntax.Call) syntax.Node {
+func restoreFunction(at *rewrite.Cursor, c *syntax.Call) syntax.Node {
 	switch name, isMacro := strings.CutPrefix(rewrite.FunctionName(c), "pg_"); {
-	case !isMacro, returnsSet(name), restoredOperators["pg_"+name] != "":
+	case !isMacro, returnsSet(name), restoredOperators["pg_"+name] != "", convertedPart(at.Parent()) != nil:
 	case pgfunc.Functions["pg_"+name] != nil:
 		return restoreCall(c, name)
 	case macros[name] != nil, name == "date_part":
 		return renamed(c, name)
+	case name == "strftime" && len(c.Args) == 3:
+		return syntax.NewCall("to_char", c.Args[0], c.Args[2])
 	case name == "re2_replace":
 		return renamed(c, "regexp_replace")
 	case name == "substring", name == "regexp_substring":
@@ -160,7 +161,8 @@ func restoreOperand(_ *rewrite.Cursor, c *syntax.Call) syntax.Node {
 	case "pg_jsonb", "pg_jsonb_key", "pg_jsonb_order":
 		return asJSONB(x)
 	case "pg_regex", "pg_regexes", "pg_time_zone", "pg_one_dimension", "pg_text", "pg_texts", "pg_cast_text",
-		"pg_finite", "pg_nan_as_null", "pg_subscript", "pg_last_dimension", "pg_inner_array", "pg_year":
+		"pg_time_text", "pg_ad_only", "pg_finite_only", "pg_finite", "pg_nan_as_null", "pg_subscript", "pg_year",
+		"pg_last_dimension", "pg_inner_array":
 		return x
 	}
 	return c

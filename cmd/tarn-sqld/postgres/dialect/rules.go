@@ -126,6 +126,9 @@ var sessionPasses = []pass{
 		rewrite.On(distinctOrder),
 		rewrite.On(nullOrder),
 		rewrite.On(hourTruncation),
+		rewrite.On(decadeTruncation),
+		rewrite.On(finiteAge),
+		rewrite.On(monotonicField),
 		rewrite.On(lockingClause),
 	},
 }

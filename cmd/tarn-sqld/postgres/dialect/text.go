@@ -16,7 +16,7 @@ import (
 // hasPlainText reports whether the casts of a type to text are the same in both systems. A numeric without a
 // precision would get trailing zeros.
 func hasPlainText(oid uint32) bool {
-	return numberType(oid) == value.Int8 || isInstant(oid) ||
+	return numberType(oid) == value.Int8 ||
 		slices.Contains([]uint32{value.Text, value.Bool, value.Time, value.UUID}, oid)
 }
 
@@ -31,6 +31,9 @@ func (t *translator) asText(x syntax.Expr, oid uint32) syntax.Expr {
 	}
 	if oid == 0 {
 		return syntax.NewCall("pg_cast_text", x)
+	}
+	if isInstant(oid) { // the node's engine has this function
+		return syntax.NewCall("pg_time_text", x)
 	}
 	return syntax.NewCall("pg_text", x)
 }
@@ -55,7 +58,10 @@ func castToTextArray(t *translator, c *syntax.Cast) syntax.Node {
 		return c
 	}
 	return t.withQueryTypes([]syntax.Expr{c.X}, func(types []uint32) syntax.Node {
-		for _, element := range []uint32{value.Float4, value.Float8, value.Numeric, value.Bytea, value.Interval} {
+		for _, element := range []uint32{
+			value.Float4, value.Float8, value.Numeric, value.Bytea,
+			value.Interval, value.Date, value.Timestamp, value.TimestampTZ,
+		} {
 			if types[0] == value.ArrayOf(element) {
 				c.X = syntax.NewCall("pg_texts", c.X)
 			}
@@ -71,7 +77,8 @@ func concatArguments(t *translator, c *syntax.Call) syntax.Node {
 	}
 	return t.withQueryTypes(c.Args, func(types []uint32) syntax.Node {
 		for i, x := range c.Args {
-			if types[i] == value.Bool || t.asText(x, types[i]) != x {
+			c.Args[i] = t.asText(x, types[i])
+			if types[i] == value.Bool || (types[i] == 0 && c.Args[i] != x) {
 				c.Args[i] = syntax.NewCall("pg_text", x)
 			}
 		}

@@ -7,8 +7,10 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/convert"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/pgfunc"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
+	"github.com/tarnlake/tarn/internal/pgmath"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -42,12 +44,43 @@ var centuryUnit = regexp.MustCompile(`(?i)^(c|mils?$|millen)`)
 
 // dateTrunc refuses the units that start in another year in DuckDB.
 func dateTrunc(t *translator, c *syntax.Call) syntax.Node {
-	unit, _ := stringArgument(c, 0)
+	unit := truncationUnit(c)
 	if centuryUnit.MatchString(unit) {
 		return t.Fail(unsupported("date_trunc('%s', …) is not supported", unit).
 			WithHint("use extract(%s FROM …)", unit))
 	}
 	return asMacro(c)
+}
+
+// truncationUnit returns the unit of a call of date_trunc if it is a constant, also with a cast.
+func truncationUnit(c *syntax.Call) string {
+	if len(c.Args) == 0 {
+		return ""
+	}
+	unit, _ := syntax.StringValue(sql.NameArgument(c.Args[0]))
+	return unit
+}
+
+// decadeTruncation refuses the years BC, whose decades start in another year in DuckDB.
+func decadeTruncation(_ *translator, c *syntax.Call) syntax.Node {
+	truncates := c.Name.Is("date_trunc", "pg_date_trunc") && len(c.Args) > 1
+	if truncates && pgfunc.MonotonicField(truncationUnit(c)) == "decade" {
+		c.Args[1] = wrapOnce("pg_ad_only", c.Args[1])
+	}
+	return c
+}
+
+// finiteAge refuses infinity, whose age is null or arbitrary in DuckDB. An operand without a type stays as it is.
+func finiteAge(t *translator, c *syntax.Call) syntax.Node {
+	if !c.Name.Is("age") || !t.isUserExpression() {
+		return c
+	}
+	for i, x := range c.Args {
+		if mayBeInstant(x) && t.parameter(x) == nil {
+			c.Args[i] = wrapOnce("pg_finite_only", x)
+		}
+	}
+	return c
 }
 
 // hourTruncation translates date_trunc to hours, for which DuckDB takes the second of two repeated hours.
@@ -106,6 +139,84 @@ func datePart(_ *translator, c *syntax.Call) syntax.Node {
 		return c
 	}
 	return renamed(c, "pg_date_part")
+}
+
+// partFunctions has the functions for the monotonic fields that the node's engine can compute.
+var partFunctions = map[string]string{"year": "pg_year_part", "epoch": "pg_epoch_part"}
+
+// monotonicField translates the fields that differ for the years BC and for infinity. Their functions return a float,
+// which may be infinite. A whole number becomes an integer again, unless it is only compared:
+//
+//	extract(year FROM d)   →   pg_year_part(d)::bigint
+func monotonicField(t *translator, c *syntax.Call) syntax.Node {
+	if !c.Name.Is("extract", "date_part") || len(c.Args) != 2 {
+		return c
+	}
+	spelling, isConstant := c.Args[0].(*syntax.Literal)
+	if !isConstant || pgfunc.MonotonicField(spelling.Value) == "" {
+		return c
+	}
+
+	field := pgfunc.MonotonicField(spelling.Value)
+	part := syntax.NewCall("pg_date_part", syntax.NewString(field), c.Args[1])
+	if function := partFunctions[field]; function != "" {
+		part = syntax.NewCall(function, c.Args[1])
+	}
+	if floatFields[field] || t.isOnlyCompared() {
+		return part
+	}
+	return castTo(part, syntax.NewType("bigint"))
+}
+
+// restoreField restores the results of monotonicField. A float that nothing converts becomes date_part.
+func restoreField(at *rewrite.Cursor, x syntax.Expr) syntax.Node {
+	if part := convertedPart(x); part != nil {
+		field, operand := monotonicPart(part)
+		return newExtract(field, operand)
+	}
+	if field, operand := monotonicPart(x); field != "" && convertedPart(at.Parent()) == nil {
+		return syntax.NewCall("date_part", syntax.NewString(field), operand)
+	}
+	return x
+}
+
+// monotonicPart returns the field and the operand of a call that monotonicField has written. The field is "" for other
+// expressions.
+func monotonicPart(x syntax.Expr) (field string, operand syntax.Expr) {
+	for field, function := range partFunctions {
+		if arguments := rewrite.Arguments(x, function); len(arguments) == 1 {
+			return field, arguments[0]
+		}
+	}
+	if arguments := rewrite.Arguments(x, "pg_date_part"); len(arguments) == 2 {
+		spelling, _ := syntax.StringValue(arguments[0])
+		return pgfunc.MonotonicField(spelling), arguments[1]
+	}
+	return "", nil
+}
+
+// convertedPart returns the operand of n if n gives a monotonic field the type of extract, and otherwise nil.
+func convertedPart(n syntax.Node) syntax.Expr {
+	switch n := n.(type) {
+	case *syntax.Cast:
+		if field, _ := monotonicPart(n.X); field != "" && !floatFields[field] && n.Type.Name == "bigint" {
+			return n.X
+		}
+	case *syntax.Call:
+		if seconds := rewrite.Arguments(n, pgmath.Epoch); len(seconds) == 1 {
+			if field, _ := monotonicPart(seconds[0]); field != "" {
+				return seconds[0]
+			}
+		}
+	}
+	return nil
+}
+
+// newExtract returns extract(field FROM x).
+func newExtract(field string, x syntax.Expr) *syntax.Call {
+	c := syntax.NewCall("extract", &syntax.Literal{Kind: syntax.WordLiteral, Value: field}, x)
+	c.Keywords = []string{"", "FROM"}
+	return c
 }
 
 var listExtremes = map[string]string{"greatest": "list_max", "least": "list_min"}
@@ -264,8 +375,8 @@ var patterns = strings.Fields(`
 	FMMonth %B FMDay %A FMHH24 %-H FMHH12 %-I FMMM %-m FMDD %-d YYYY %Y IYYY %G HH24 %H HH12 %I DDD %j Mon %b YY %y
 	MM %m DD %d HH %I MI %M SS %S MS %g US %f IW %V ID %u Dy %a AM %p PM %p % %%`)
 
-// toStrftime rewrites to_char of a date or timestamp as strftime if that can express its template, because the node's
-// engine has that function.
+// toStrftime rewrites to_char of a date or timestamp as pg_strftime if strftime can express its template, because the
+// node's engine has that function.
 func toStrftime(t *translator, c *syntax.Call) syntax.Node {
 	if len(rewrite.Arguments(c, "pg_to_char")) != 2 {
 		return c
@@ -279,7 +390,7 @@ func toStrftime(t *translator, c *syntax.Call) syntax.Node {
 		if !isInstant(types[0]) && !isDefinition(t.tree) {
 			return c
 		}
-		return syntax.NewCall("strftime", c.Args[0], syntax.NewString(format))
+		return syntax.NewCall("pg_strftime", c.Args[0], syntax.NewString(format), c.Args[1])
 	})
 }
 
