@@ -151,6 +151,8 @@ CREATE MACRO pg_generate_series(_from, _to, _step := 1) AS TABLE
 
 -- Operators and operands
 
+CREATE MACRO pg_unless_type(_x, _pattern) AS CASE WHEN _pg_check_type(typeof(_x), _pattern) THEN _x END;
+
 CREATE MACRO pg_array_cat(_a, _b) AS CASE WHEN _a IS NOT NULL OR _b IS NOT NULL THEN list_concat(_a, _b) END;
 CREATE MACRO pg_array_contains(_a, _b) AS if(_a @> _b, list_count(_b) = len(_b), _a @> _b);
 CREATE MACRO pg_texts(_list) AS [pg_text(_e) FOR _e IN _list];

@@ -111,6 +111,7 @@ var Helpers = map[string][]any{
 	"_pg_like":            {translateLike},
 	"_pg_input":           {input},
 	"_pg_date_part":       {datePart},
+	"_pg_check_type":      {checkType},
 	"_pg_type_name":       {typeName},
 	"_pg_jsonb":           {jsonb.Normalize},
 	"_pg_jsonb_key":       {jsonb.Key},

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/hex"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -143,4 +144,19 @@ func typeName(duckName string) string {
 		return name + "[]"
 	}
 	return name
+}
+
+var typePattern = cached(maxTemplateBytes, regexp.Compile)
+
+// checkType fails if the result of DuckDB's typeof matches a pattern, and is otherwise true.
+func checkType(duckName, pattern string) (bool, error) {
+	refused, err := typePattern(pattern)
+	if err != nil {
+		return false, err
+	}
+	if refused.MatchString(duckName) {
+		return false, unsupported("an operand of type %[1]s needs a translation, but its type could not be determined "+
+			"in advance; cast it, as in x::%[1]s", typeName(duckName))
+	}
+	return true, nil
 }

@@ -68,6 +68,13 @@ INSERT INTO plain VALUES (150000000000.25, 1.085)
 UPDATE plain SET amount = amount * rate / 7 * rate RETURNING round(amount, 2)
 CREATE MATERIALIZED VIEW means AS SELECT id / 3 AS k, coalesce(avg(price), sum(price)) AS mean FROM t GROUP BY 1
 SELECT * FROM means ORDER BY k
+CREATE TABLE checked (id serial, s varchar(9) DEFAULT 'a' || 1 CHECK (s::text || checked.id <> 'a11'), d date CHECK (d::text <> '0044-03-15 BC' AND date_trunc('month', d) <> d))
+ALTER TABLE checked ADD n int CHECK (n - id <> 0 AND n::text <> s)
+ALTER TABLE checked ADD IF NOT EXISTS n int CHECK (n::text <> s)
+INSERT INTO checked (id) VALUES (1)
+INSERT INTO checked (id, d) VALUES (2, '0044-03-15 BC')
+INSERT INTO checked (id, s, n) VALUES (3, '4', 4)
+INSERT INTO checked (id, d, n) VALUES (4, '0044-03-16 BC', 1) RETURNING s::text
 CREATE TABLE cents (c int DEFAULT 399 / 2 CHECK (c / 100 < 2), share numeric(10,4) DEFAULT 1 / 8.0)
 INSERT INTO cents DEFAULT VALUES RETURNING *
 INSERT INTO cents VALUES (401 / 2)

@@ -16,7 +16,7 @@ import (
 
 var columns = map[string]uint32{
 	"b": value.Bytea, "l": value.ArrayOf(value.Int4), "doc": value.JSON, "tz": value.TimestampTZ,
-	"span": value.Interval,
+	"span": value.Interval, "label": value.Text, "😀": value.Text, "qty": value.Int4,
 }
 
 var session = Session{Database: "shop", Columns: func() map[string]uint32 { return columns }, Infer: infer}
@@ -47,7 +47,7 @@ var translations = []struct{ text, want string }{
 		`FROM t, other.public.t WHERE now() > a.public.b LIMIT 5`,
 	},
 	{`FROM t TABLESAMPLE SYSTEM (10)`, `FROM t TABLESAMPLE SYSTEM (10 PERCENT)`},
-	{`a || b ~ 'x.' || c AND ~d = 1`, `(a || b ~ pg_regex('x.')) || c AND ~d = 1`},
+	{`label || label ~ 'x.' || qty AND ~d = 1`, `(label || label ~ pg_regex('x.')) || qty AND ~d = 1`},
 	{`NOT t.a[1]::text OPERATOR(pg_catalog.!~*) f($1)`,
 		`NOT pg_cast_text(pg_last_dimension(t.a)[1])::text !~* pg_regex(f($1))`},
 	{
@@ -81,8 +81,8 @@ var translations = []struct{ text, want string }{
 		`pg_jsonb_contains(pg_json_path(j, ARRAY['a']), '{"b":1}'::json) AND pg_jsonb_key(k) = pg_jsonb_key('{"a": ` +
 			`2, "b": 1}'::json)`},
 	{
-		`date_trunc('hour', timezone('CET', t)), 'P1D'::interval`,
-		`pg_date_trunc('hour', timezone(pg_time_zone('CET'), t)), '1 day'::interval`,
+		`date_trunc('hour', timezone('CET', tz)), 'P1D'::interval`,
+		`pg_date_trunc('hour', timezone(pg_time_zone('CET'), tz)), '1 day'::interval`,
 	},
 	{
 		`UPDATE t SET a = b::json, c = d::json RETURNING 1 x, e = f::json y`,
@@ -97,9 +97,9 @@ var translations = []struct{ text, want string }{
 		`substring(s FROM 2) || substr(s, n, 1) || trim(s)`,
 		`substring(s FROM 2) || pg_substring(s, n, 1) || trim(s, ' ')`,
 	},
-	{`SELECT *, t.*, a, t.a, b c, count(*), a::int, 1::int, a + 1, NULL FROM t`,
-		`SELECT *, t.*, a, t.a, b c, count(*) AS "count", a::int AS "a", 1::int AS "int4", a + 1 AS "?column?", ` +
-			`NULL AS "?column?" FROM t`},
+	{`SELECT *, t.*, a, t.a, b c, count(*), qty::int, 1::int, a + 1, NULL FROM t`,
+		`SELECT *, t.*, a, t.a, b c, count(*) AS "count", qty::int AS "qty", 1::int AS "int4", ` +
+			`a + 1 AS "?column?", NULL AS "?column?" FROM t`},
 	{`FROM t, (SELECT count(*)) q`, `FROM t, (SELECT count(*) AS "count") q`},
 	{`INSERT INTO t SELECT 1 RETURNING (SELECT max(a))`, `INSERT INTO t SELECT 1 RETURNING (SELECT max(a)) AS "max"`},
 	{`SELECT max(COLUMNS('a')), (s).*`, `SELECT max(COLUMNS('a')), (s).*`},
@@ -126,12 +126,14 @@ var translations = []struct{ text, want string }{
 	{`avg(a * b) / 1e3, a % 2, a % b`, `pg_divide(pg_avg(pg_multiply(a, b)), 1000.), a % 2, pg_modulo(a, b)`},
 	{`floor(extract(epoch FROM t) / 60)`, `floor(pg_divide(pg_epoch_part(t), 60))`},
 	{`SELECT extract(year FROM tz) y FROM t WHERE extract(year FROM tz) = 2024`,
-		`SELECT pg_fractional(pg_year_part(tz)::bigint) y FROM t WHERE pg_year_part(tz) = 2024`},
+		`SELECT pg_fractional(pg_year_part(tz)::bigint) AS y FROM t WHERE pg_year_part(tz) = 2024`},
 	{`j ? 'a' AND j ?| '{a}'`, `pg_jsonb_exists(j, 'a') AND pg_jsonb_exists_any(j, ARRAY['a'])`},
 	{`doc IN (k), doc || '[1]'`,
 		`pg_jsonb_key(doc::json) IN (pg_jsonb_key(k)), pg_jsonb_order(pg_jsonb_concat(doc::json, '[1]'::json))`},
 	{`SELECT doc FROM t GROUP BY doc`, `SELECT pg_jsonb(doc) AS doc FROM t GROUP BY pg_jsonb(doc)`},
 	{`length(b), length(f(b)), length(s)`, `octet_length(b), octet_length(f(b)), length(s)`},
+	{`x::date, date_trunc('day', x)`,
+		`pg_unless_type(x, '^VARCHAR')::date, date_trunc('day', pg_unless_type(x, '^DATE'))`},
 	{`least(f(tz) - tz, span)`, `list_min([pg_elapsed(f(tz), tz), span]::interval[])`},
 }
 

@@ -75,6 +75,7 @@ var resultTypes = func() map[string]uint32 {
 		value.Bytea:       "pg_jsonb_order",
 		value.Int8:        "count dense_rank length rank row_number strpos",
 		value.Float8:      "pg_epoch_part pg_exp pg_ln pg_log pg_power pg_sqrt pg_year_part",
+		value.Numeric:     pgmath.Numeric,
 		value.Interval:    "pg_elapsed pg_time_mi_time",
 		value.Date:        "CURRENT_DATE make_date",
 		value.TimestampTZ: "CURRENT_TIMESTAMP now to_timestamp",

@@ -139,6 +139,7 @@ func stringAggregate(t *translator, c *syntax.Call) syntax.Node {
 	}
 	return t.withQueryTypes(c.Args[:1], func(types []uint32) syntax.Node {
 		if types[0] != value.Bytea {
+			c.Args[0] = t.guarded(c.Args[0], types[0], byteaTypes)
 			return c
 		}
 		return t.Fail(unsupported("string_agg of bytea is not supported").

@@ -145,8 +145,8 @@ func restoreCall(c *syntax.Call, name string) syntax.Node {
 
 // restoreOperand restores a cast that has become a macro, and removes the macros that only adapt an operand.
 func restoreOperand(_ *rewrite.Cursor, c *syntax.Call) syntax.Node {
-	if arguments := rewrite.Arguments(c, "pg_input"); len(arguments) > 0 {
-		return arguments[0]
+	if c.Name.Is("pg_input", typeGuard) && len(c.Args) > 0 {
+		return c.Args[0]
 	}
 	if len(c.Args) != 1 {
 		return c

@@ -50,10 +50,10 @@ func (t *translator) withTypes(operands []syntax.Expr, finish func(types []uint3
 	return t.Node()
 }
 
-// withQueryTypes is withTypes for the rules of common operators. It skips checks, defaults and policies, which only
-// the node's engine computes. It also skips queries of the system catalogs, whose cost a probe would double.
+// withQueryTypes is withTypes for the rules of common operators. It skips queries of the system catalogs, whose cost a
+// probe would double.
 func (t *translator) withQueryTypes(operands []syntax.Expr, finish func(types []uint32) syntax.Node) syntax.Node {
-	if !t.isUserQuery() {
+	if !t.isUserExpression() {
 		return t.Node()
 	}
 	return t.withTypes(operands, finish)
@@ -68,6 +68,48 @@ func (t *translator) withOperandTypes(b *syntax.Binary, finish func(types []uint
 		return finish([]uint32{left, right})
 	}
 	return t.withTypes([]syntax.Expr{b.Left, b.Right}, finish)
+}
+
+// Patterns for DuckDB's names of the types on which the rules depend; see guarded.
+const (
+	textTypes      = `^VARCHAR`
+	byteaTypes     = `^BLOB`
+	intervalTypes  = `^INTERVAL`
+	timeTypes      = `^(DATE|TIME)$|TIME ZONE$|TZ_NS$`
+	formattedTypes = `^(FLOAT|DOUBLE|DECIMAL|BLOB|JSON|INTERVAL|DATE|TIMESTAMP|STRUCT|TUPLE)`
+	arrayTypes     = `\]$`
+)
+
+const typeGuard = "pg_unless_type"
+
+// guarded returns an operand, given the type that a rule has got for it. If the probe has failed, the result fails for
+// the types that the rule would have translated. Failing at once would hide the node's error for an invalid statement,
+// and would refuse harmless types too.
+func (t *translator) guarded(x syntax.Expr, oid uint32, translatedTypes string) syntax.Expr {
+	if oid != 0 || !t.isUserExpression() || rewrite.Arguments(x, typeGuard) != nil {
+		return x
+	}
+	if evident, ok := t.evidentType(x); ok && evident == 0 {
+		return x
+	}
+	return syntax.NewCall(typeGuard, x, syntax.NewString(translatedTypes))
+}
+
+// guardOperands applies guarded to both operands of an operator.
+func (t *translator) guardOperands(b *syntax.Binary, types []uint32, translatedTypes string) *syntax.Binary {
+	b.Left = t.guarded(b.Left, types[0], translatedTypes)
+	b.Right = t.guarded(b.Right, types[1], translatedTypes)
+	return b
+}
+
+// isUserExpression reports whether the current expression computes with the values of users, unlike those in queries of
+// the system catalogs.
+func (t *translator) isUserExpression() bool { return t.isUserQuery() || t.isInConstraint() }
+
+// isInConstraint reports whether the current expression is in a check or a default, which only the node's engine
+// computes.
+func (t *translator) isInConstraint() bool {
+	return rewrite.Within[*syntax.Check](t) || rewrite.Within[*syntax.ColumnDefault](t)
 }
 
 // isUserQuery reports whether a statement is or has a query or a write, and does not read only system catalogs.
@@ -149,7 +191,7 @@ func (t *translator) answer(questions map[syntax.Node]*value.Parameter) error {
 	}
 	b := &probeBuilder{open: questions, answers: map[int]*value.Parameter{}, parameters: CountParameters(t.tree)}
 	b.arrayOperands = t.arrayOperands
-	types, err := t.session.Infer(defaultsAsQuery(groupByColumns(syntax.CloneWith(t.tree, b.replace))))
+	types, err := t.session.Infer(definitionAsQuery(groupByColumns(syntax.CloneWith(t.tree, b.replace))))
 	if err != nil {
 		return err
 	}
@@ -224,25 +266,4 @@ func groupByColumns(probe syntax.Stmt) syntax.Stmt {
 		}
 	}
 	return probe
-}
-
-// defaultsAsQuery returns SELECT c = x FROM t for ALTER TABLE t ALTER COLUMN c SET DEFAULT x, and other statements
-// unchanged.
-func defaultsAsQuery(tree syntax.Stmt) syntax.Stmt {
-	if u, ok := tree.(*syntax.Utility); !ok || u.Verb != "ALTER" {
-		return tree
-	}
-	query := &syntax.Select{}
-	for column := range syntax.All[*syntax.ColumnDef](tree) {
-		if column.Type() == nil && column.Default() != nil {
-			comparison := syntax.NewBinary(syntax.NewColumn(column.Name.Name), "=", column.Default().X)
-			query.Items = append(query.Items, syntax.NewItem(comparison, ""))
-		}
-	}
-	tables := syntax.Tables(tree)
-	if len(query.Items) == 0 || len(tables) == 0 {
-		return tree
-	}
-	query.From = []syntax.FromItem{syntax.NewTable(syntax.Names(tables[0].Path)...)}
-	return syntax.NewQuery(query)
 }

@@ -164,14 +164,12 @@ func textCast(t *translator, c *syntax.Cast) syntax.Node {
 	}
 	return t.withTypes([]syntax.Expr{c.X}, func(types []uint32) syntax.Node {
 		switch {
-		case isArrayType(c.Type):
-			if types[0] == value.TextArray {
-				c.X = eachElement(c.X, read)
-			}
-		case types[0] == value.Text:
+		case isArrayType(c.Type) && types[0] == value.TextArray:
+			c.X = eachElement(c.X, read)
+		case !isArrayType(c.Type) && types[0] == value.Text:
 			c.X = read(c.X)
-		case types[0] == 0 && rewrite.Within[*syntax.Check](t) && t.readsTextColumn(c.X): // a check has no probe
-			c.X = read(castTo(c.X, syntax.NewType("text")))
+		default:
+			c.X = t.guarded(c.X, types[0], textTypes)
 		}
 		return c
 	})
@@ -179,15 +177,6 @@ func textCast(t *translator, c *syntax.Cast) syntax.Node {
 
 func isComputed(x syntax.Expr) bool {
 	return !rewrite.Is[*syntax.Literal](x) && !rewrite.Is[*syntax.Array](x)
-}
-
-// readsTextColumn reports whether x may pass on a text column of the table that the statement creates or alters.
-func (t *translator) readsTextColumn(x syntax.Expr) bool {
-	if call, ok := syntax.Unparen(x).(*syntax.Call); ok {
-		return slices.ContainsFunc(call.Args, t.readsTextColumn)
-	}
-	_, c := t.scope().find(x)
-	return c.isText
 }
 
 // dateFunction rewrites date(x) as a cast, which it is in PostgreSQL.

@@ -156,7 +156,7 @@ func dateDifference(t *translator, b *syntax.Binary) syntax.Node {
 	}
 	return t.withTypes([]syntax.Expr{b.Left, b.Right}, func(types []uint32) syntax.Node {
 		if !slices.Contains(types, value.Date) || (types[0] != types[1] && !hasString) {
-			return b
+			return t.guardOperands(b, types, timeTypes)
 		}
 		return t.asInteger(b)
 	})

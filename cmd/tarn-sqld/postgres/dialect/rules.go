@@ -130,6 +130,7 @@ var sessionPasses = []pass{
 		rewrite.On(finiteAge),
 		rewrite.On(monotonicField),
 		rewrite.On(lockingClause),
+		rewrite.On(constraintOperand),
 	},
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
-	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -155,7 +154,6 @@ func (b *scopeBinder) fromItem(n syntax.Node) []*relation {
 		return scalar.as(name, nil)
 	case *syntax.ColumnDef:
 		c := scopeColumn{name: n.Name.Name, declared: characterType(n.Type())}
-		c.isText = n.Type() != nil && typeOID(n.Type()) == value.Text
 		return []*relation{{columns: []scopeColumn{c}}}
 	case *syntax.ParenTable:
 		if n.Alias.Name == "" {

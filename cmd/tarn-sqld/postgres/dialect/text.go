@@ -66,6 +66,7 @@ func castToTextArray(t *translator, c *syntax.Cast) syntax.Node {
 				c.X = syntax.NewCall("pg_texts", c.X)
 			}
 		}
+		c.X = t.guarded(c.X, types[0], formattedTypes)
 		return c
 	})
 }
@@ -88,7 +89,7 @@ func concatArguments(t *translator, c *syntax.Call) syntax.Node {
 
 // concatenation translates || for arrays, for jsonb from a subquery, and for values that become text.
 func concatenation(t *translator, b *syntax.Binary) syntax.Node {
-	if b.Op != "||" || t.isJSON(b.Left) || t.isJSON(b.Right) || !t.isUserQuery() {
+	if b.Op != "||" || t.isJSON(b.Left) || t.isJSON(b.Right) || !t.isUserExpression() {
 		return b
 	}
 	if t.isKnownArray(b.Left) {
@@ -114,7 +115,7 @@ func concatenation(t *translator, b *syntax.Binary) syntax.Node {
 				*operand = t.asText(*operand, types[i])
 			}
 		}
-		return b
+		return t.guardOperands(b, types, formattedTypes+"|"+arrayTypes)
 	})
 }
 

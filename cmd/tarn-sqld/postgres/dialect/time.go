@@ -229,6 +229,9 @@ func intervalExtreme(t *translator, c *syntax.Call) syntax.Node {
 	}
 	return t.withTypes(c.Args, func(types []uint32) syntax.Node {
 		if !slices.Contains(types, value.Interval) {
+			for i, x := range c.Args {
+				c.Args[i] = t.guarded(x, types[i], intervalTypes)
+			}
 			return c
 		}
 		return syntax.NewCall(function, castTo(&syntax.Array{Elements: c.Args}, arrayType("interval")))
@@ -260,7 +263,7 @@ func timeDifference(t *translator, b *syntax.Binary) syntax.Node {
 		case isInstant(types[0]) && isInstant(types[1]) && slices.Contains(types, value.TimestampTZ):
 			return syntax.NewCall("pg_elapsed", b.Left, b.Right)
 		}
-		return b
+		return t.guardOperands(b, types, timeTypes)
 	})
 }
 
@@ -281,7 +284,7 @@ func intervalArithmetic(t *translator, b *syntax.Binary) syntax.Node {
 		case types[0] == value.Interval && types[1] == value.TimestampTZ && b.Op == "+":
 			return syntax.NewCall(function, b.Right, b.Left)
 		}
-		return b
+		return t.guardOperands(b, types, timeTypes)
 	})
 }
 
@@ -312,6 +315,7 @@ func truncatedDate(t *translator, c *syntax.Call) syntax.Node {
 		if types[0] == value.Date {
 			c.Args[1] = castTo(c.Args[1], syntax.NewType("timestamptz"))
 		}
+		c.Args[1] = t.guarded(c.Args[1], types[0], `^DATE`)
 		return c
 	})
 }
@@ -387,7 +391,7 @@ func toStrftime(t *translator, c *syntax.Call) syntax.Node {
 		return c
 	}
 	return t.withTypes(c.Args[:1], func(types []uint32) syntax.Node {
-		if !isInstant(types[0]) && !isDefinition(t.tree) {
+		if !isInstant(types[0]) {
 			return c
 		}
 		return syntax.NewCall("pg_strftime", c.Args[0], syntax.NewString(format), c.Args[1])
