@@ -14,6 +14,12 @@ SELECT qty / 10 * 10, count(*) FROM t WHERE id < 3 GROUP BY 1
 SELECT id FROM t WHERE qty / 10 = 2 AND price / 3 > 0.335
 SELECT CASE WHEN qty <> 25 THEN price / (qty - 25) END, f / nullif(qty - 25, 0) FROM t ORDER BY id
 SELECT r = 0.1, 0.1 < r, r BETWEEN 0 AND 0.1, r + 1.5, price - r, r + r, r + 1, r + r = 0.2, r IN (0.1) FROM t ORDER BY id
+SELECT a = 0.1, b = 0.1, c = 0.1, e = 0.1, g = 0.1, a + 1.5 FROM (SELECT r a, -(-r) b, 0.1::real c, CASE WHEN id > 0 THEN r END e, max(r) OVER () / 30::real g FROM t) q ORDER BY a
+WITH q (a) AS (SELECT 0.1 UNION ALL SELECT min(r) FROM t) SELECT a = 0.1, a > 0.1, v = 16777217 FROM q, (VALUES (NULL), (16777216::real)) w (v) ORDER BY v
+SELECT (SELECT min(r) FROM t) = 0.1, 0.1 IN (SELECT r FROM t), 0.1 < ALL (SELECT r FROM t WHERE id < 3), (SELECT u.r) = 0.1 FROM t u ORDER BY id
+SELECT r = (SELECT 0.1), r IN (SELECT 0.1), r = ANY (ARRAY[0.1, 3]), r = ANY ('{0.1}'), r = price / 10, r = coalesce(0.1, price), 0.1 BETWEEN r AND r FROM t ORDER BY id
+CREATE VIEW reals AS SELECT min(r) AS least, min(r * r) AS square FROM t
+SELECT least = 0.1, square = 0.010000001 FROM reals
 -- Errors
 SELECT qty / (id - 1) FROM t
 SELECT sum(price) / sum(qty - qty) FROM t

@@ -58,10 +58,11 @@ func stringArgument(c *syntax.Call, i int) (text string, ok bool) {
 
 // Classes of operators.
 var (
-	equalityOperators  = setOf("=", "<>", "!=", "IS DISTINCT FROM", "IS NOT DISTINCT FROM")
-	orderingOperators  = setOf("<", "<=", ">", ">=")
-	regexOperators     = setOf("~", "~*", "!~", "!~*")
-	containerOperators = setOf("||", "@>", "<@") // of arrays and jsonb
+	equalityOperators   = setOf("=", "<>", "!=", "IS DISTINCT FROM", "IS NOT DISTINCT FROM")
+	orderingOperators   = setOf("<", "<=", ">", ">=")
+	arithmeticOperators = setOf("+", "-", "*", "/", "%")
+	regexOperators      = setOf("~", "~*", "!~", "!~*")
+	containerOperators  = setOf("||", "@>", "<@") // of arrays and jsonb
 )
 
 func isComparison(operator string) bool {

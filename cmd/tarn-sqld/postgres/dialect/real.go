@@ -1,10 +1,12 @@
 package dialect
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
 	"github.com/tarnlake/tarn/internal/pgmath"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -27,15 +29,43 @@ func realOperator(t *translator, b *syntax.Binary) syntax.Node {
 func realBetween(t *translator, b *syntax.Between) syntax.Node {
 	b.Low = t.besideReal(b.X, b.Low)
 	b.High = t.besideReal(b.X, b.High)
+	b.X = t.besideReal(b.Low, b.X)
+	b.X = t.besideReal(b.High, b.X)
 	return b
 }
 
-// realIn translates IN with one value, which PostgreSQL reads as =. Several values become reals there too.
+// realIn translates IN with a query or with one value, which PostgreSQL reads as =. Several values become reals there
+// too.
 func realIn(t *translator, in *syntax.In) syntax.Node {
+	if in.Query != nil {
+		in.X = t.comparedWithSet(in.X, &syntax.Subquery{Query: in.Query})
+	}
 	if len(in.List) == 1 {
 		in.List[0] = t.besideReal(in.X, in.List[0])
+		in.X = t.besideReal(in.List[0], in.X)
 	}
 	return in
+}
+
+// realQuantified is like realIn, for ANY and ALL.
+func realQuantified(t *translator, q *syntax.Quantified) syntax.Node {
+	switch {
+	case !isComparison(q.Op):
+	case q.Query != nil:
+		q.X = t.comparedWithSet(q.X, &syntax.Subquery{Query: q.Query})
+	default:
+		q.X = t.comparedWithSet(q.X, q.Array)
+	}
+	return q
+}
+
+// comparedWithSet makes x a double precision if it is a real and the members of a set are exact numbers, or vice versa.
+func (t *translator) comparedWithSet(x, set syntax.Expr) syntax.Expr {
+	widensX := t.besideReal(set, x) != x
+	if widensX || (t.besideReal(x, set) != set && t.numberKind(set) != untypedNumber) {
+		return wrapOnce(pgmath.Float, x)
+	}
+	return x
 }
 
 // besideReal makes x a double precision if only the other operand is a real.
@@ -61,8 +91,21 @@ func (t *translator) mayExceedReal(x syntax.Expr) bool {
 		return p != nil && p.DataType().ID() == arrow.DECIMAL128
 	case *syntax.Cast:
 		return internalTypeName(x.Type) == "numeric"
-	case *syntax.ColumnRef:
+	case *syntax.ColumnRef, *syntax.Subquery:
 		return true
+	case *syntax.Binary:
+		shiftsTime := rewrite.Is[*syntax.Interval](x.Right) || rewrite.Is[*syntax.Cast](x.Right)
+		return arithmeticOperators[x.Op] && (t.mayExceedReal(x.Right) || (!shiftsTime && t.mayExceedReal(x.Left)))
+	case *syntax.Array:
+		return slices.ContainsFunc(x.Elements, t.mayExceedReal)
+	case *syntax.Case:
+		return slices.ContainsFunc(alternativesOf(x), t.mayExceedReal)
+	case *syntax.Call:
+		name := rewrite.FunctionName(x)
+		if len(x.Args) > 0 && (name == "sum" || statistics[name] || keepingFunctions[name]) {
+			return t.mayExceedReal(x.Args[0])
+		}
+		return slices.ContainsFunc(alternativesOf(x), t.mayExceedReal)
 	}
 	return false
 }
@@ -78,21 +121,11 @@ func (t *translator) isVisibleSum() bool {
 	return !isAssigned || !isColumn || !assignment.Column.Is(columnKey(column))
 }
 
-// isReal reports whether an expression is evidently a real.
+// isReal reports whether an expression is a real.
 func (t *translator) isReal(x syntax.Expr) bool {
-	switch x := syntax.Unparen(x).(type) {
-	case *syntax.ColumnRef:
-		_, column := t.scope().find(x)
-		return column.isReal
-	case *syntax.Unary:
-		return x.Op != "NOT" && t.isReal(x.X)
-	case *syntax.Binary:
-		return strings.Contains("+ - * /", x.Op) && t.isReal(x.Right) && t.isReal(x.Left)
-	case *syntax.Cast:
-		return internalTypeName(x.Type) == "float4"
-	case *syntax.Call:
-		keepsType := choiceFunctions[x.Name.Last().Folded()] || x.Name.Is("abs")
-		return keepsType && len(x.Args) > 0 && t.isReal(x.Args[0])
+	name := rewrite.FunctionName(syntax.Unparen(x))
+	if name == "sum" || statistics[name] { // which saves the lookup of a column
+		return false
 	}
-	return false
+	return t.numberKind(x) == realNumber
 }

@@ -78,6 +78,7 @@ var sessionPasses = []pass{
 		rewrite.On(realOperator),
 		rewrite.On(realBetween),
 		rewrite.On(realIn),
+		rewrite.On(realQuantified),
 	},
 	{rewrite.On(setOperationStrings)},
 	{rewrite.On(characterSetOperation)},

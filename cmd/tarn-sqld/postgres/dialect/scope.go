@@ -40,7 +40,7 @@ type scopeColumn struct {
 	isRow      bool // a subquery selects a row constructor or a whole row
 	hasRows    bool // that, or an array of rows
 	isArray    bool // a subquery builds an array
-	isReal     bool
+	kind       numberKind
 	mayBeJSON  bool
 	isConstant bool // a subquery selects a literal or a parameter
 	isNull     bool // that is NULL
@@ -101,11 +101,14 @@ type scopeBinder struct {
 	views  map[string]syntax.Stmt
 
 	subqueries map[*syntax.Query]scopeColumn // see onlyColumn
+
+	parameter func(syntax.Expr) arrow.Array // see translator.parameter
 }
 
 func (t *translator) newScopeBinder() *scopeBinder {
 	b := &scopeBinder{ctes: syntax.CTEs(t.tree), levels: map[syntax.Node][]*relation{}, views: map[string]syntax.Stmt{}}
 	b.subqueries = map[*syntax.Query]scopeColumn{}
+	b.parameter = t.parameter
 	if t.session.Tables == nil {
 		return b
 	}
@@ -151,9 +154,13 @@ func (b *scopeBinder) fromItem(n syntax.Node) []*relation {
 		for i := range scalar.columns {
 			scalar.columns[i].mayBeJSON = slices.ContainsFunc(n.Call.Args, callsJSONB)
 		}
+		scalar.columns[0].kind = b.kindsIn(nil).of(n.Call)
 		return scalar.as(name, nil)
 	case *syntax.ColumnDef:
 		c := scopeColumn{name: n.Name.Name, declared: characterType(n.Type())}
+		if n.Type() != nil {
+			c.kind = typeKinds[internalTypeName(n.Type())]
+		}
 		return []*relation{{columns: []scopeColumn{c}}}
 	case *syntax.ParenTable:
 		if n.Alias.Name == "" {
@@ -249,6 +256,9 @@ func (b *scopeBinder) table(ref *syntax.TableRef) (r relation) {
 		computed := b.view(&wire.View{Name: info.Name, Query: v.Query, Output: info.Schema.Schema().Names()})
 		for i, c := range computed.columns {
 			r.columns[i].declared = c.declared
+			if c.kind == inexactNumeric {
+				r.columns[i].kind = c.kind
+			}
 		}
 	}
 	r.isIncomplete = !isCurrent
@@ -256,7 +266,7 @@ func (b *scopeBinder) table(ref *syntax.TableRef) (r relation) {
 }
 
 func columnOfField(f schema.Field) scopeColumn {
-	c := scopeColumn{name: f.Name, isReal: f.Type.ID() == arrow.FLOAT32, mayBeJSON: schema.IsJSON(f.Type)}
+	c := scopeColumn{name: f.Name, kind: kindOfType(f.Type), mayBeJSON: schema.IsJSON(f.Type)}
 	if f.Type.ID() == arrow.STRING { // and not an array of the declared type
 		c.declared = f.Declared
 		c.isText = true
@@ -312,8 +322,12 @@ func (b *scopeBinder) output(query syntax.Node) (r relation) {
 		}
 	case *syntax.Values:
 		for i, x := range query.Rows[0].Values {
-			c := scopeColumn{name: fmt.Sprint("column", i+1), isComputed: !mayBeCharacter(x), hasRows: b.hasRows(nil, x)}
-			r.columns = append(r.columns, c)
+			r.columns = append(r.columns, scopeColumn{
+				name:       fmt.Sprint("column", i+1),
+				isComputed: !mayBeCharacter(x),
+				hasRows:    b.hasRows(nil, x),
+				kind:       b.valuesKind(query, i),
+			})
 		}
 	case *syntax.Select, *syntax.Insert, *syntax.Update, *syntax.Delete, *syntax.Merge:
 		for child := range syntax.Children(query) {
@@ -325,6 +339,17 @@ func (b *scopeBinder) output(query syntax.Node) (r relation) {
 		r.isIncomplete = true
 	}
 	return r
+}
+
+func (b *scopeBinder) valuesKind(values *syntax.Values, column int) numberKind {
+	finder := b.kindsIn(nil)
+	kind := untypedNumber
+	for _, row := range values.Rows {
+		if column < len(row.Values) {
+			kind = max(kind, finder.of(row.Values[column]))
+		}
+	}
+	return kind
 }
 
 // onlyColumn returns the column of a subquery, if it has one. It is cached, because each level of nested subqueries
@@ -348,6 +373,7 @@ func (c scopeColumn) combinedWith(right scopeColumn) scopeColumn {
 		c, right = right, c
 	}
 	c.isConstant = false
+	c.kind = max(c.kind, right.kind)
 
 	// The column of a recursive query is unknown within that query. It must have the type of the first side.
 	isKnown := right.isText || right.isComputed || right.declared.Name != ""
@@ -379,6 +405,7 @@ func (b *scopeBinder) addItem(r *relation, query syntax.Node, item *syntax.Selec
 		c.isRow = slices.ContainsFunc(from, func(r *relation) bool { return ref.Path.Is(r.name) })
 	}
 	c.declared = b.declaredType(scope{from}, item.X)
+	c.kind = b.kindsIn(scope{from}).of(item.X)
 	c.hasRows = b.hasRows(from, item.X)
 
 	s, isSelect := query.(*syntax.Select)
