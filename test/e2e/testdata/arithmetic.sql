@@ -51,6 +51,11 @@ SELECT extract(year FROM d) / 10, extract(epoch FROM at), round(extract(epoch FR
 SELECT extract(month FROM d), count(*) FROM t WHERE extract(year FROM d) > 2000 GROUP BY 1 HAVING extract(month FROM d) > 1
 SELECT sum(length(price::text)) / 3, sum(d - DATE '2024-01-01') / 3, sum(d - '2024-01-01') / 3 FROM t
 SELECT round(power(1.005, 1), 2), round(100 * 1.05 ^ 2, 1), trunc(sqrt(1.3225), 2)
+SELECT round(sqrt(price * 6.25))::int, round(power(price, 2) * 5 / 2)::int, round(-exp(price - 1) / 2)::int, round(ln(price) + 2.5)::int, sqrt(price * 6.25)::int FROM t WHERE id = 1
+SELECT round(sqrt(qty) / 2)::int, round(sqrt(price) * 2.5::float8)::int, (sqrt(qty) / 2)::int, round(sqrt(r * 0 + 6.25))::int FROM t WHERE id = 1
+WITH q AS (SELECT sqrt(price * 6.25) AS n, sqrt(qty) / 2 AS f, power(1.005, id) AS p FROM t WHERE id = 1) SELECT round(n)::int, n::int, round(f)::int, round(p, 2), round((SELECT avg(n) FROM q))::int FROM q
+CREATE VIEW roots AS SELECT sqrt(sum(price) * 6.25) AS n, sqrt(sum(qty)) / 2 AS f FROM t WHERE id = 1
+SELECT round(n)::int, round(coalesce(n, 0) + 2)::int, n::int, round(f)::int, f::int FROM roots
 -- Common types
 SELECT CASE WHEN count(*) > 1 THEN sum(price) * 0.9 ELSE sum(price) END FROM t
 SELECT coalesce(avg(price), sum(price)), greatest(sum(price) / 7, -sum(big)), sum(price) + avg(price) FROM t

@@ -103,6 +103,7 @@ type translator struct {
 	cteNames    func() map[string]bool
 	groupsRows  func() bool
 	mayDivide   func() bool
+	hasPower    func() bool
 
 	relationNames   func() map[string]bool
 	selectsArrays   func() bool
@@ -141,6 +142,7 @@ func translate(original syntax.Stmt, s Session, passes []pass) (syntax.Stmt, err
 	t.sharedNames = sync.OnceValue(func() map[string]bool { return sharedTableNames(original) })
 	t.cteNames = sync.OnceValue(func() map[string]bool { return cteNames(original) })
 	t.mayDivide = sync.OnceValue(func() bool { return mayDivide(original) })
+	t.hasPower = sync.OnceValue(func() bool { return hasPower(original) })
 	t.groupsRows = sync.OnceValue(func() bool { return groupsRows(original) })
 	t.relationNames = sync.OnceValue(func() map[string]bool { return relationNames(original) })
 	t.selectsRows = sync.OnceValue(func() bool { return selectsRows(original, t.relationNames()) })

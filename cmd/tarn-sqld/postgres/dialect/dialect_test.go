@@ -169,6 +169,7 @@ func TestProbes(t *testing.T) {
 		`SELECT (sum(a * b) - sum(c)) / avg(d) / 2 FROM t`:                                    0,
 		`SELECT upper(a) || '-' || count(*)::text FROM t`:                                     0,
 		`SELECT a::text || b FROM pg_class`:                                                   0,
+		`SELECT round(avg(a), 2), extract(year FROM tz) FROM t HAVING sum(a) > 0.5`:           0,
 		`INSERT INTO t VALUES ('{1}', 'on'), ('{2}', 'off')`:                                  1,
 	} {
 		calls := 0

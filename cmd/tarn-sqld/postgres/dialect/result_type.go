@@ -58,21 +58,6 @@ func resultType(t *translator, c *syntax.Call) syntax.Node {
 	return c
 }
 
-// roundedPower makes the argument of round(x, 2) or trunc(x, 2) a numeric if it has a power or a root. Tarn computes
-// those as floats, whose last binary digit would decide a tie.
-func roundedPower(_ *translator, c *syntax.Call) syntax.Node {
-	if !c.Name.Is("round", "trunc") || len(c.Args) != 2 || rewrite.Is[*syntax.Cast](c.Args[0]) {
-		return c
-	}
-	for n := range syntax.All[syntax.Node](c.Args[0]) {
-		if b, isOperator := n.(*syntax.Binary); (isOperator && b.Op == "^") || powerFunctions[rewrite.FunctionName(n)] {
-			c.Args[0] = castTo(c.Args[0], syntax.NewType("numeric", maxDigits, pgmath.QuotientScale))
-			break
-		}
-	}
-	return c
-}
-
 // numericField makes the result of extract a numeric.
 func (t *translator) numericField(c *syntax.Call) syntax.Node {
 	field, ok := c.Args[0].(*syntax.Literal)
@@ -208,30 +193,4 @@ func withoutExponent(number *syntax.Literal) syntax.Expr {
 		text += "."
 	}
 	return syntax.NewNumber(text)
-}
-
-// roundedRoot rounds a root or a power of numerics half away from zero, although Tarn computes it as a float.
-func roundedRoot(t *translator, c *syntax.Call) syntax.Node {
-	if len(rewrite.Arguments(c, "pg_round")) != 1 {
-		return c
-	}
-	operands := slices.Concat(rewrite.Arguments(c.Args[0], "pg_sqrt"), rewrite.Arguments(c.Args[0], "pg_power"))
-	if power, ok := syntax.Unparen(c.Args[0]).(*syntax.Binary); ok && power.Op == "^" {
-		operands = []syntax.Expr{power.Left, power.Right}
-	}
-	if len(operands) == 0 {
-		return c
-	}
-
-	hasFraction := slices.ContainsFunc(operands, func(x syntax.Expr) bool {
-		number := literalOf(x, syntax.NumberLiteral)
-		return number != nil && !isInteger(number.Value)
-	})
-	return t.withQueryTypes(operands, func(types []uint32) syntax.Node {
-		hasFloat := slices.Contains(types, value.Float4) || slices.Contains(types, value.Float8)
-		if hasFloat || (!hasFraction && !slices.Contains(types, value.Numeric)) {
-			return c
-		}
-		return syntax.NewCall("round", c.Args[0], syntax.NewInt(0))
-	})
 }
