@@ -367,7 +367,7 @@ func isTimestamp(text string) bool {
 // foreignZone returns the zone of a timestamp if it is an abbreviation or a POSIX offset, such as BST or UTC+3.
 func foreignZone(text string) string {
 	_, clock, _ := strings.Cut(text, ":")
-	zone := strings.TrimSpace(strings.TrimSuffix(strings.TrimLeft(clock, "0123456789:. "), " BC"))
+	zone := strings.TrimSpace(strings.TrimLeft(strings.TrimSuffix(clock, " BC"), "0123456789:. "))
 	if !isTimestamp(text) || zone == "" || zone[0] == '+' || zone[0] == '-' || convert.IsZoneName(zone) {
 		return ""
 	}
