@@ -309,7 +309,10 @@ func TestSQLOnThreeNodes(t *testing.T) {
 		if n.Name != "n1" {
 			program += "-missing"
 		}
-		n.Flags = append(n.Flags, "--sqld", program)
+		n.Flags = append(n.Flags, "--sqld", program, "--merge", "off")
+		if program == testproc.SQLD {
+			n.Flags = append(n.Flags, "--postgres", "127.0.0.1:0")
+		}
 	})
 	c.Grow(3)
 	dir := filepath.Join(t.TempDir(), "shop")
@@ -318,6 +321,7 @@ func TestSQLOnThreeNodes(t *testing.T) {
 		c.Tarn("ingest", table, filepath.Join(dir, table), "--create")
 	}
 	compareEveryday(t, c.Dial(), dir)
+	checkDistributedVariances(t, c.Nodes[1])
 
 	token := strings.TrimSpace(c.Tarn("token", "create", "anna"))
 	ca := filepath.Join(t.TempDir(), "ca.pem")

@@ -51,6 +51,7 @@ var farQueries = []string{
 	`SELECT count(DISTINCT id), count(DISTINCT s), sum(id), min(s) FROM t WHERE id % 5 = 0`,
 	`SELECT id % 3, median(id), quantile_disc(id, 0.9), approx_count_distinct(s), arg_max(s, id), round(stddev(id), ` +
 		`3) FROM t WHERE id % 4 = 0 GROUP BY 1`,
+	`SELECT id % 3, pg_var_samp(id), pg_stddev_pop(id * -0.01) FROM t WHERE id % 4 = 0 GROUP BY 1`,
 }
 
 // TestExchangeFaults lets a node fail at each frame of each result. The rows must be the same,
