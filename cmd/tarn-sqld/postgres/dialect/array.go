@@ -23,7 +23,7 @@ func quantifiedList(t *translator, q *syntax.Quantified) syntax.Node {
 	}
 	if text, _ := syntax.StringValue(q.Array); isArray(text) {
 		q.Array = t.arrayLiteral(text, value.Text)
-	} else if !rewrite.Within[*syntax.Check](t) {
+	} else if !t.isInCheck() {
 		return q
 	}
 

@@ -1,9 +1,6 @@
 package dialect
 
-import (
-	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
-	"github.com/tarnlake/tarn/internal/sql/syntax"
-)
+import "github.com/tarnlake/tarn/internal/sql/syntax"
 
 // These rules undo spellings of pg_dump that a default or a check cannot have.
 
@@ -11,7 +8,8 @@ import (
 // current_date and its relatives in that form.
 func dumpedClock(t *translator, c *syntax.Cast) syntax.Node {
 	inner, isCast := syntax.Unparen(c.X).(*syntax.Cast)
-	if !isCast || inner.Type.Name != "text" || !rewrite.Within[*syntax.ColumnDefault](t) {
+	isFromText := isCast && inner.Type.Name == "text"
+	if !isFromText || !t.isInDefault() {
 		return c
 	}
 	if text, _ := syntax.StringValue(inner.X); text == "now" {
@@ -24,7 +22,8 @@ func dumpedClock(t *translator, c *syntax.Cast) syntax.Node {
 // of an IN on a varchar column.
 func dumpedTextArray(t *translator, q *syntax.Quantified) syntax.Node {
 	cast, isCast := syntax.Unparen(q.Array).(*syntax.Cast)
-	if !isCast || cast.Type.Name != "text" || !isArrayType(cast.Type) || !rewrite.Within[*syntax.Check](t) {
+	isTextArray := isCast && cast.Type.Name == "text" && isArrayType(cast.Type)
+	if !isTextArray || !t.isInCheck() {
 		return q
 	}
 	list, isList := syntax.Unparen(cast.X).(*syntax.Array)

@@ -95,7 +95,7 @@ func regexOperator(t *translator, b *syntax.Binary) syntax.Node {
 	if !regexOperators[b.Op] || selectsColumns(b.Left) {
 		return b
 	}
-	if rewrite.Within[*syntax.Check](t) {
+	if t.isInCheck() {
 		return t.Fail(unsupported("regular expressions are not supported in a check").WithHint("use LIKE"))
 	}
 	if !isPortableRegex(b.Right) && rewrite.FunctionName(b.Right) != "pg_similar" {

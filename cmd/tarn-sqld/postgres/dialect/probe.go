@@ -109,8 +109,11 @@ func (t *translator) isUserExpression() bool { return t.isUserQuery() || t.isInC
 // isInConstraint reports whether the current expression is in a check or a default, which only the node's engine
 // computes.
 func (t *translator) isInConstraint() bool {
-	return rewrite.Within[*syntax.Check](t) || rewrite.Within[*syntax.ColumnDefault](t)
+	return t.isInCheck() || t.isInDefault()
 }
+
+func (t *translator) isInCheck() bool   { return rewrite.Within[*syntax.Check](t) }
+func (t *translator) isInDefault() bool { return rewrite.Within[*syntax.ColumnDefault](t) }
 
 // isUserQuery reports whether a statement is or has a query or a write, and does not read only system catalogs.
 func isUserQuery(tree syntax.Stmt) bool {

@@ -149,13 +149,8 @@ var sharedInterval = regexp.MustCompile(`(?i)^([-+.\d]+|` +
 //	s::date   →   pg_input(s, 'DATE', 'MDY')::date
 func textCast(t *translator, c *syntax.Cast) syntax.Node {
 	to := respelledTypes[inputOID(c.Type)]
-	isRespelled := rewrite.Is[*syntax.Literal](syntax.Unparen(c.X)) || rewrite.FunctionName(c.X) == "pg_input"
-	isDuckDBs := c.Style == syntax.CastTry || strings.HasSuffix(c.Type.Name, "_ns")
-	if to == nil || isRespelled || isDuckDBs || t.isTimeTravel() {
+	if to == nil || isRespelled(c.X) || t.keepsNativeSpellings(c) {
 		return c
-	}
-	if list, ok := c.X.(*syntax.Array); ok && !slices.ContainsFunc(list.Elements, isComputed) {
-		return c // see castLiteral
 	}
 
 	read := func(text syntax.Expr) syntax.Expr {
@@ -173,6 +168,20 @@ func textCast(t *translator, c *syntax.Cast) syntax.Node {
 		}
 		return c
 	})
+}
+
+// isRespelled reports whether castLiteral or textCast has translated the operand of a cast.
+func isRespelled(x syntax.Expr) bool {
+	if list, ok := x.(*syntax.Array); ok {
+		return !slices.ContainsFunc(list.Elements, isComputed)
+	}
+	return rewrite.Is[*syntax.Literal](syntax.Unparen(x)) || rewrite.FunctionName(x) == "pg_input"
+}
+
+// keepsNativeSpellings reports whether the current cast has a form, a type or a place that only Tarn's dialect has.
+func (t *translator) keepsNativeSpellings(c *syntax.Cast) bool {
+	hasNanoseconds := strings.HasSuffix(c.Type.Name, "_ns")
+	return c.Style == syntax.CastTry || hasNanoseconds || t.isTimeTravel()
 }
 
 func isComputed(x syntax.Expr) bool {

@@ -33,7 +33,9 @@ var (
 
 // mayDivide reports whether a statement has a division, or defines columns that later statements may divide.
 func mayDivide(tree syntax.Stmt) bool {
-	if u, ok := tree.(*syntax.Utility); ok && u.Verb == "CREATE" && u.Body() != nil {
+	u, isUtility := tree.(*syntax.Utility)
+	definesColumns := isUtility && u.Verb == "CREATE" && u.Body() != nil
+	if definesColumns {
 		return true
 	}
 	for b := range syntax.All[*syntax.Binary](tree) {
@@ -134,17 +136,22 @@ func (t *translator) isOnlyCompared() bool {
 
 // dateDifference makes the days between two dates an integer. That matters only if they are summed before a division.
 func dateDifference(t *translator, b *syntax.Binary) syntax.Node {
-	isCandidate := func(x syntax.Expr) bool { return isString(x) || mayBeDate(x) }
-	hasString := isString(b.Left) || isString(b.Right) // it takes the type of the other operand
-	if b.Op != "-" || !isCandidate(b.Left) || !isCandidate(b.Right) || !t.mayDivide() {
+	if !maySubtractDates(b) || !t.mayDivide() {
 		return b
 	}
+	hasString := isString(b.Left) || isString(b.Right) // it takes the type of the other operand
 	return t.withTypes([]syntax.Expr{b.Left, b.Right}, func(types []uint32) syntax.Node {
-		if !slices.Contains(types, value.Date) || (types[0] != types[1] && !hasString) {
+		haveOneType := types[0] == types[1] || hasString
+		if !haveOneType || !slices.Contains(types, value.Date) {
 			return t.guardOperands(b, types, timeTypes)
 		}
 		return t.asInteger(b)
 	})
+}
+
+func maySubtractDates(b *syntax.Binary) bool {
+	isCandidate := func(x syntax.Expr) bool { return isString(x) || mayBeDate(x) }
+	return b.Op == "-" && isCandidate(b.Left) && isCandidate(b.Right)
 }
 
 var (
