@@ -71,6 +71,7 @@ func TestPostgresValues(t *testing.T) {
 		`CREATE TABLE w (s text DEFAULT concat(true))`:          "cannot convert true to text",
 		`ALTER TABLE v ADD CHECK (nope::text <> '')`:            "the type of nope",
 		`SELECT pg_unless_type(i, '^INTERVAL') FROM v`:          "x::interval (SQLSTATE 0A000)",
+		`SELECT age(t, 'infinity'::timestamptz) FROM v`:         "infinity",
 		`SELECT 5::bit(4)`:                                      "cast to bit",
 		`SELECT extract(epoch FROM current_time)`:               "epoch",
 		`SELECT j->'a' FROM v UNION SELECT j FROM v ORDER BY 1`: "set operation",
