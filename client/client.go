@@ -140,7 +140,8 @@ func (c *Client) DropTableIf(ctx context.Context, req wire.DropTable) error {
 	return Do(ctx, c, wire.ActionDropTable, req)
 }
 
-// NextValues takes any number of values from a sequence. A rollback does not return them.
+// NextValues takes any number of values from a sequence. A rollback does not return them. If ctx has a
+// wire.RestartLog, a load with that log fails after a restart of the sequence.
 func (c *Client) NextValues(ctx context.Context, req wire.NextValues) (all []int64, _ error) {
 	for count := req.Count; len(all) < count; {
 		req.Count = min(count-len(all), wire.MaxNextValues)
@@ -148,6 +149,7 @@ func (c *Client) NextValues(ctx context.Context, req wire.NextValues) (all []int
 		if err != nil {
 			return nil, err
 		}
+		wire.RestartLogOf(ctx).Add(taken.Restarts)
 		all = append(all, taken.Values...)
 	}
 	return all, nil

@@ -136,7 +136,8 @@ func (c *Client) load(
 			Where:      how.Where,
 			SequenceBy: how.SequenceBy,
 		},
-		once: how.Once,
+		once:     how.Once,
+		restarts: wire.RestartLogOf(ctx),
 	}
 	l.keep = how.Immutable
 	l.put.ID = wire.NewID(time.Now())
@@ -174,15 +175,16 @@ func (c *Client) load(
 }
 
 type load struct {
-	c      *Client
-	put    wire.Put
-	stream flight.FlightService_DoPutClient
-	writer *wire.BatchWriter
-	sender *sender // owns writer until it ends; nil: it has ended
-	schema *arrow.Schema
-	rows   int64
-	once   Once
-	keep   bool // see Changes.Immutable
+	c        *Client
+	put      wire.Put
+	stream   flight.FlightService_DoPutClient
+	writer   *wire.BatchWriter
+	sender   *sender // owns writer until it ends; nil: it has ended
+	schema   *arrow.Schema
+	rows     int64
+	once     Once
+	restarts *wire.RestartLog
+	keep     bool // see Changes.Immutable
 }
 
 func (l *load) write(ctx context.Context, batch arrow.RecordBatch) error {
@@ -277,7 +279,7 @@ func (l *load) finish(w *write) (wire.Receipt, error) {
 
 // end returns the metadata of a bulk load's final message, with the row count and content hash (wire.LoadEnd).
 func (l *load) end() ([]byte, error) {
-	last := wire.LoadEnd{Rows: l.rows}
+	last := wire.LoadEnd{Rows: l.rows, Restarts: l.restarts.Restarts()}
 	if l.once.Noncanonical != nil {
 		last.Noncanonical = l.once.Noncanonical()
 	}

@@ -5,8 +5,11 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -36,6 +39,41 @@ func TestSequencesAreUniqueOnAllNodes(t *testing.T) {
 		survivor.Want("INSERT INTO t (id) VALUES (3) RETURNING number", "30043")
 		survivor.Want("SELECT count(DISTINCT number) FROM t", "30043")
 	})
+}
+
+func TestRestartRejectsRunningWrites(t *testing.T) {
+	t.Parallel()
+	n := testnode.Start(t, daemon.Config{})
+	n.Query("CREATE TABLE t (number SERIAL, id BIGINT, n BIGINT, noise BIGINT)")
+	const restart = "TRUNCATE t RESTART IDENTITY"
+	ingester := n.Engine.Ingester()
+	rows := testnode.Accounts(1, func(int) int { return 0 })
+
+	// The node fills the column of a load.
+	load, _, err := ingester.NewLoad(auth.AsNode(t.Context()), "t", "")
+	kit.NoError(t, err)
+	defer load.Abort()
+	kit.NoError(t, load.Write(t.Context(), rows, 0))
+	n.Query(restart)
+	_, err = load.Commit()
+	n.WantCode(err, fault.Conflict)
+
+	// A statement takes values before its group commit, and a client before its load.
+	ctx := new(wire.RestartLog).In(t.Context())
+	kit.Must(n.Client.NextValues(ctx, wire.NextValues{Sequence: n.Table().Schema.Fields[0].Default.Sequence, Count: 1}))
+	n.Query(restart)
+	_, err = ingester.Append(auth.AsNode(ctx), "t", rows, wire.BatchID{})
+	n.WantCode(err, fault.Conflict)
+	n.Query("CREATE TABLE filled " + testnode.AccountColumns)
+	_, err = n.Client.Load(ctx, "filled", "", func(yield func(arrow.RecordBatch, error) bool) { yield(rows, nil) })
+	n.WantCode(err, fault.Conflict)
+
+	// The truncation does not see a row whose value is older than the restart.
+	tx := kit.Must(n.Client.Begin(t.Context()))
+	n.Want("INSERT INTO t (id) VALUES (1) RETURNING number", "2") // the append has left a gap
+	kit.Must(testnode.TrySQL(tx.In(t.Context()), n.Client, restart))
+	n.WantCode(tx.Commit(t.Context()), fault.Conflict)
+	n.Want("INSERT INTO t (id) VALUES (2) RETURNING number", "3")
 }
 
 func TestSequencesSkipLostValues(t *testing.T) {

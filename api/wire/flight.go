@@ -149,6 +149,9 @@ type LoadEnd struct {
 
 	// Noncanonical is added to TableOptions.Noncanonical.
 	Noncanonical []string `json:"noncanonical,omitempty"`
+
+	// Restarts is set if the client has filled columns from sequences.
+	Restarts Restarts `json:"restarts,omitempty"`
 }
 
 // Receipt is the node's acknowledgement of a write: the rows are durable, and visible from this table version on.

@@ -61,7 +61,8 @@ type NextValues struct {
 
 // SequenceValues is the result of NextValues.
 type SequenceValues struct {
-	Values []int64 `json:"values"`
+	Values   []int64  `json:"values"`
+	Restarts Restarts `json:"restarts,omitempty"` // for LoadEnd; a transaction has its own
 }
 
 // SetValue sets the state of a sequence, like setval.

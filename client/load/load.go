@@ -91,6 +91,8 @@ type Loader struct {
 	created *wire.DropTable // drops the table; nil unless this load created it
 	pipe    *source.Source  // an input that can be read only once, kept open after inference
 	checked bool            // the partition count has been estimated
+
+	restarts wire.RestartLog // of the sequences that fill omitted columns
 }
 
 // Open looks up or creates the table. Unless Open fails, the caller must call Run once.
@@ -113,7 +115,7 @@ func Open(ctx context.Context, lake *client.Client, opts Options) (*Loader, erro
 // the table that Open created. After fault.OutcomeUnknown, the first uncommitted file may have been committed.
 func (l *Loader) Run(ctx context.Context) (Result, error) {
 	defer l.close()
-	err := l.loadAll(ctx)
+	err := l.loadAll(l.restarts.In(ctx))
 	if err != nil && !fault.IsCode(err, fault.OutcomeUnknown) {
 		l.result.DropErr = l.undoCreate(ctx)
 	}
@@ -227,7 +229,7 @@ func (l *Loader) open(ctx context.Context, path string) (*source.Source, error) 
 	opts.Hash = l.opts.Key != ""
 	opts.Want = l.want
 	opts.Sequences = func(id string, count int) ([]int64, error) {
-		return l.tables.NextValues(ctx, wire.NextValues{Table: l.table.Name, Sequence: id, Count: count})
+		return l.tables.NextValues(l.restarts.In(ctx), wire.NextValues{Table: l.table.Name, Sequence: id, Count: count})
 	}
 	if l.opts.Mode == wire.ModeDelete {
 		opts.Want = onlyKeyRequired(l.want, l.table.Options.PrimaryKey)

@@ -54,6 +54,9 @@ type CommitSegments struct {
 	// validates its earlier rows when it adds a constraint.
 	ValidatedIn int `json:"validated_in,omitempty"`
 
+	// Restarts is set if the new rows have values from sequences, unless the commit is part of a Transaction.
+	Restarts wire.Restarts `json:"restarts,omitempty"`
+
 	// Hold is the id of a segment lease (see HoldSegments) that the commit releases.
 	Hold string `json:"hold,omitempty"`
 
@@ -171,6 +174,9 @@ func (c *CommitSegments) apply(s *State) (Result, error) {
 	}
 	if slices.ContainsFunc(c.Producers, func(b wire.BatchID) bool { return s.IsFenced(b.Producer) }) {
 		return Result{}, ErrFenced
+	}
+	if err := s.CheckRestarts(c.Restarts); err != nil {
+		return Result{}, err
 	}
 
 	return c.commit(s, *t)

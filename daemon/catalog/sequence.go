@@ -27,7 +27,10 @@ type Sequence struct {
 	// may have all values up to it.
 	Peak *int64 `json:"peak,omitempty"`
 
-	Restarts int `json:"restarts,omitempty"` // see Transaction.Restarts
+	Restarts int `json:"restarts,omitempty"` // see wire.Restarts
+
+	// Original is the id of the first sequence in a series of copies that restores have made.
+	Original string `json:"original,omitempty"`
 
 	// The column that owns the sequence, if any. While its table is dropped, the sequence's name is free.
 	Table  TableID `json:"table,omitempty"`
@@ -353,15 +356,26 @@ func (s *State) disownSequence(q *Sequence) {
 	q.IsIdentity = false
 }
 
-// checkRestarts checks Transaction.Restarts.
-func (s *State) checkRestarts(seen map[string]int) error {
+// CheckRestarts rejects a write if a sequence was restarted after the write took values from it. PostgreSQL would make
+// the restart wait.
+func (s *State) CheckRestarts(seen wire.Restarts) error {
 	for _, id := range slices.Sorted(maps.Keys(seen)) {
 		if q := s.SequenceByID(id); q != nil && q.Restarts != seen[id] {
-			return fault.Errorf(fault.Conflict, "another session has restarted sequence %q during the transaction",
-				q.Name)
+			return fault.Errorf(fault.Conflict, "another session has restarted sequence %q; nothing was committed",
+				q.Name).
+				WithHint("run the write or its transaction again")
 		}
 	}
 	return nil
+}
+
+// HasRestartedSince reports whether a sequence that fills a table was restarted after an earlier state.
+func (s *State) HasRestartedSince(earlier *State, t *Snapshot) bool {
+	return slices.ContainsFunc(t.Schema.Fields, func(f schema.Field) bool {
+		before := earlier.SequenceByID(f.Default.Sequence)
+		now := s.SequenceByID(f.Default.Sequence)
+		return before != nil && now != nil && now.Restarts != before.Restarts
+	})
 }
 
 // DropSequence drops a sequence. Cascade also drops the defaults that use it.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 )
 
@@ -21,9 +22,11 @@ type Transaction struct {
 	// Requirements must hold before the first change. They may refer to tables that the transaction does not change.
 	Requirements []SnapshotRequirement `json:"requirements,omitempty"`
 
-	// Restarts has Sequence.Restarts, by id, from when the transaction first took a value. After another restart, the
-	// sequence would repeat the values in the new rows.
-	Restarts map[string]int `json:"restarts,omitempty"`
+	Restarts wire.Restarts `json:"restarts,omitempty"`
+
+	// Renumbered has the tables that the transaction truncates and whose sequences it restarts, with the version that
+	// it has read. Later rows would survive, and the sequences would repeat their values.
+	Renumbered map[TableID]Version `json:"renumbered,omitempty"`
 
 	Changes []Command `json:"changes"` // without Proposal, Time and By
 }
@@ -43,7 +46,7 @@ func (c *Transaction) apply(s *State) (Result, error) {
 				"table %q was created, renamed or dropped by another session during the transaction", name)
 		}
 	}
-	if err := s.checkRestarts(c.Restarts); err != nil {
+	if err := c.CheckSequences(s); err != nil {
 		return Result{}, err
 	}
 	if err := CheckRequirements(s, c.Requirements...); err != nil {
@@ -70,4 +73,16 @@ func (c *Transaction) apply(s *State) (Result, error) {
 		s.recordAudit(cmd.Change, &before, r)
 	}
 	return Result{}, nil
+}
+
+// CheckSequences returns fault.Conflict unless Restarts and Renumbered hold.
+func (c *Transaction) CheckSequences(s *State) error {
+	for table, version := range c.Renumbered {
+		if s.TableStore.MayHaveNewKeys(table, version) {
+			return fault.Errorf(fault.Conflict,
+				"another session has added rows to a table that the transaction truncates and whose ids it restarts").
+				WithHint("run the transaction again")
+		}
+	}
+	return s.CheckRestarts(c.Restarts)
 }

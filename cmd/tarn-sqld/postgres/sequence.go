@@ -115,6 +115,7 @@ func (s *session) noteTaken(result *arrow.Schema) {
 func (s *session) load(
 	ctx context.Context, table wire.TableInfo, batches iter.Seq2[arrow.RecordBatch, error],
 ) (wire.Receipt, error) {
+	ctx = new(wire.RestartLog).In(ctx)
 	next := convert.Sequences(func(id string, count int) ([]int64, error) {
 		return s.nextValues(ctx, wire.NextValues{Table: table.Name, Sequence: id, Count: count})
 	})

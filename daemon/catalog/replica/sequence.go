@@ -2,10 +2,10 @@ package replica
 
 import (
 	"context"
-	"maps"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
@@ -31,28 +31,18 @@ func (c *Catalog) NextValues(ctx context.Context, id string, count int) ([]int64
 	if err != nil {
 		return nil, err
 	}
-	if t := TransactionOf(ctx); t != nil && !r.Sequence.IsUncommitted {
-		t.noteRestarts(r.Sequence)
+	if !r.Sequence.IsUncommitted {
+		restartLogOf(ctx).Add(wire.Restarts{id: r.Sequence.Restarts})
 	}
 	return r.Sequence.Values(count), nil
 }
 
-func (t *Transaction) noteRestarts(q *catalog.Sequence) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.restarts == nil {
-		t.restarts = map[string]int{}
+// restartLogOf returns the log for the commit that makes the rows of a call visible.
+func restartLogOf(ctx context.Context) *wire.RestartLog {
+	if t := TransactionOf(ctx); t != nil {
+		return &t.Restarts
 	}
-	if _, isKnown := t.restarts[q.ID]; !isKnown {
-		t.restarts[q.ID] = q.Restarts
-	}
-}
-
-// Restarts returns catalog.Transaction.Restarts.
-func (t *Transaction) Restarts() map[string]int {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return maps.Clone(t.restarts)
+	return wire.RestartLogOf(ctx)
 }
 
 // redoCounters repeats nextval and setval on the transaction's own counters, because a rollback to a savepoint does not

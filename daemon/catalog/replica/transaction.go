@@ -9,6 +9,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 )
@@ -37,6 +38,9 @@ type Transaction struct {
 	// Requirements are checked atomically with the commit. Only the transaction's owner may change them.
 	Requirements []catalog.SnapshotRequirement
 
+	// Restarts has the sequences from which the transaction has taken values.
+	Restarts wire.RestartLog
+
 	mu      sync.Mutex // guards the fields below
 	state   *catalog.State
 	changes []catalog.Command
@@ -46,7 +50,6 @@ type Transaction struct {
 
 	commitCPU time.Duration // see maxCommitCPU
 	statement StatementStart
-	restarts  map[string]int // see Restarts
 }
 
 // StatementStart is the time and the private state at which a statement of a transaction began.

@@ -248,6 +248,7 @@ func (s *writes) load(ctx context.Context, stream *receive.Put, rows *receive.Ro
 	if end != nil {
 		l.Content = end.Content
 		l.Noncanonical = end.Noncanonical
+		l.Restarts.Add(end.Restarts)
 	}
 
 	r, err := l.Commit()

@@ -19,8 +19,9 @@ func (s *tables) nextValues(ctx context.Context, req wire.NextValues) (wire.Sequ
 		return wire.SequenceValues{}, fault.Errorf(fault.InvalidArgument, "the count must be from 0 to %d",
 			wire.MaxNextValues)
 	}
-	values, err := s.takeValues(ctx, req)
-	return wire.SequenceValues{Values: values}, err
+	var log wire.RestartLog
+	values, err := s.takeValues(log.In(ctx), req)
+	return wire.SequenceValues{Values: values, Restarts: log.Restarts()}, err
 }
 
 func (s *tables) takeValues(ctx context.Context, req wire.NextValues) ([]int64, error) {

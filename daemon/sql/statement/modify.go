@@ -86,6 +86,7 @@ func (n *Node) tryOnce(
 	}
 	defer load.Abort()
 	load.MarkUpdate()
+	load.Restarts.Reset()
 	n.constantBytes = 0
 	n.target = &wire.Target{Table: load.Table().Name, Version: int64(load.Table().Version)}
 	err = checkColumns(load.Table())

@@ -145,6 +145,7 @@ func (n *Node) Run(ctx context.Context, c *sql.Change, sent wire.Sent) (*wire.Re
 		n.now = n.start.Time.In(zone)
 	}
 
+	ctx = new(wire.RestartLog).In(ctx)
 	if !n.DryRun {
 		n.returning = c.Returning
 	}

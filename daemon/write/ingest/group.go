@@ -105,11 +105,18 @@ func (g *Ingester) change(
 		return r, nil, err
 	}
 
-	batch, err = g.Sequences(ctx).Fill(memAllocator, batch, serials)
+	log := wire.RestartLogOf(ctx)
+	batch, err = g.Sequences(log.In(ctx)).Fill(memAllocator, batch, serials)
 	if err != nil {
 		return wire.Receipt{}, nil, err
 	}
-	return g.route(ctx, t, &request{mode: modeOf(put), batch: batch, id: sent.BatchID, by: audit.CallersOf(ctx)})
+	return g.route(ctx, t, &request{
+		mode:     modeOf(put),
+		batch:    batch,
+		id:       sent.BatchID,
+		by:       audit.CallersOf(ctx),
+		restarts: log.Restarts(),
+	})
 }
 
 // submit queues a request for the group commit of t, and waits for its answer. See change for inUse.
@@ -429,6 +436,10 @@ func (gr *group) prepare(view *catalog.State, t *catalog.Snapshot, all []*reques
 			gr.answer(r, wire.Receipt{}, errOutcomeUnknown)
 			continue
 		}
+		if err := view.CheckRestarts(r.restarts); err != nil {
+			gr.answer(r, wire.Receipt{}, err)
+			continue
+		}
 		cut, err := gr.cut(t, r)
 		if err != nil || (r.batch.NumRows() == 0 && r.statement == nil) {
 			gr.answer(r, wire.Receipt{Version: int64(t.Version)}, err)
@@ -513,6 +524,7 @@ func (gr *group) plan(t *catalog.Snapshot, all []fitting) (_ *plannedCommit, err
 		Operation: k.operation(o),
 		Producers: producersOf(out.requests),
 		Affected:  affectedBy(out.requests),
+		Restarts:  restartsOf(out.requests),
 	}
 	return out, nil
 }

@@ -67,7 +67,7 @@ func (l *Load) commitInGroup() (wire.Receipt, error) {
 	}
 
 	r, _, err := l.g.route(l.ctx, l.table, &request{
-		batch: rows, id: l.batch, bytes: l.writer.held, release: func() {}, by: l.by,
+		batch: rows, id: l.batch, bytes: l.writer.held, release: func() {}, by: l.by, restarts: l.Restarts.Restarts(),
 		statement: &statement{l.table.Schema.ID, l.operation(), l.Affected, l.KeepsKeys, l.deleted.byID(l.table)},
 	})
 	if err != nil || !r.Duplicate {

@@ -55,6 +55,9 @@ type Load struct {
 	// Affected is the row count of a statement, which a retry gets again. Set it before Commit.
 	Affected int64
 
+	// Restarts has the sequences whose values are in the rows. It is the log of the context that began the load.
+	Restarts *wire.RestartLog
+
 	// ReadsRows means that new rows must also pass the caller's policies for SELECT. Set it before Write.
 	ReadsRows bool
 
@@ -220,6 +223,7 @@ func (g *Ingester) begin(ctx context.Context, t *catalog.Snapshot, mode string, 
 		by:    audit.CallersOf(ctx),
 		began: g.Catalog.Now().UTC(),
 	}
+	l.Restarts = wire.RestartLogOf(ctx)
 	to := t
 	if l.lastWins() {
 		to = staged(t, mode)
@@ -274,7 +278,7 @@ func (l *Load) take(ctx context.Context, batch arrow.RecordBatch, message int64)
 	}
 	defer release()
 
-	batch, err = l.g.Sequences(ctx).Fill(memAllocator, batch, omittedSerials(l.table, l.mode, batch))
+	batch, err = l.g.Sequences(l.Restarts.In(ctx)).Fill(memAllocator, batch, omittedSerials(l.table, l.mode, batch))
 	if err != nil {
 		return err
 	}

@@ -132,6 +132,7 @@ func (l *Load) prepare(ctx context.Context) (cmd catalog.CommitSegments, at cata
 		Truncates:    l.replacesTable(),
 		Where:        l.where(),
 		IsCleanup:    l.writer.isCleanup,
+		Restarts:     l.Restarts.Restarts(),
 	}
 	if l.hold != nil {
 		cmd.Hold = l.hold.ID

@@ -25,6 +25,7 @@ type forwardedRequest struct {
 	Rows      []byte                                 `json:"rows"` // an Arrow IPC stream
 	Statement *statement                             `json:"statement,omitempty"`
 	Deleted   map[catalog.SegmentID]index.RowNumbers `json:"deleted,omitempty"`
+	Restarts  wire.Restarts                          `json:"restarts,omitempty"`
 }
 
 // forwardedAnswer carries the owner's error in the message, so that it cannot be mistaken for a network error.
@@ -67,7 +68,17 @@ func encodeRequest(table catalog.TableID, r *request) (_ []byte, err error) {
 			return nil, err
 		}
 	}
-	return json.Marshal(forwardedRequest{table, r.mode, r.id, r.since, r.by, stream.Bytes(), r.statement, deleted})
+	return json.Marshal(forwardedRequest{
+		Table:     table,
+		Mode:      r.mode,
+		ID:        r.id,
+		Since:     r.since,
+		By:        r.by,
+		Rows:      stream.Bytes(),
+		Statement: r.statement,
+		Deleted:   deleted,
+		Restarts:  r.restarts,
+	})
 }
 
 func decodeRequest(change []byte) (catalog.TableID, *request, error) {
@@ -98,6 +109,7 @@ func decodeRequest(change []byte) (catalog.TableID, *request, error) {
 		id:        f.ID,
 		since:     f.Since,
 		by:        f.By,
+		restarts:  f.Restarts,
 		statement: f.Statement,
 	}, err
 }

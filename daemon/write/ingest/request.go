@@ -24,6 +24,7 @@ type request struct {
 	bytes     int64           // size after conversion to the table's schema
 	release   func()          // releases the rows' memory; nil: submit reserves it
 	by        []audit.Caller
+	restarts  wire.Restarts
 	statement *statement // nil: a batch
 
 	alone   bool         // it needs its own commit, because the catalog has rejected a shared one

@@ -286,7 +286,8 @@ func (c *transactionCommit) command(ctx context.Context, changes []catalog.Comma
 	all := catalog.Transaction{
 		Names:        map[string]catalog.TableID{},
 		Requirements: c.t.Requirements,
-		Restarts:     c.t.Restarts(),
+		Restarts:     c.t.Restarts.Restarts(),
+		Renumbered:   map[catalog.TableID]catalog.Version{},
 	}
 	renamed := map[string]string{} // names at the transaction's start
 	changes, c.superseded = supersede(changes, c.now)
@@ -304,6 +305,9 @@ func (c *transactionCommit) command(ctx context.Context, changes []catalog.Comma
 				continue
 			}
 			all.Names[before.Name] = t.ID // after a concurrent rename, readers of that name would miss the rows
+			if t.Commit.LastTruncate > before.Version && c.t.State().HasRestartedSince(c.t.Base(), t) {
+				all.Renumbered[t.ID] = before.Version
+			}
 		}
 		if err := c.checkSchema(t); err != nil {
 			return catalog.Command{}, err
@@ -316,7 +320,7 @@ func (c *transactionCommit) command(ctx context.Context, changes []catalog.Comma
 			all.Changes = append(all.Changes, catalog.Command{Change: rows})
 		}
 	}
-	return catalog.Command{Change: &all}, nil
+	return catalog.Command{Change: &all}, all.CheckSequences(now) // no further attempt could succeed
 }
 
 // rebased makes an ALTER TABLE refer to the cluster's versions instead of the transaction's own: of the committed rows,
