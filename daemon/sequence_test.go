@@ -76,6 +76,26 @@ func TestRestartRejectsRunningWrites(t *testing.T) {
 	n.Want("INSERT INTO t (id) VALUES (2) RETURNING number", "3")
 }
 
+func TestSequencesInRepeatedRestores(t *testing.T) {
+	t.Parallel()
+	n := testnode.StartWithDisks(t, 1)
+	vault := t.TempDir()
+	n.RunAll("CREATE TABLE t (id SERIAL); CREATE TABLE borrower (id INT DEFAULT nextval('t_id_seq'))")
+	n.BackUpTo(vault)
+	restore := func(table, wantNext string) {
+		t.Helper()
+		n.Query("DROP TABLE " + table)
+		kit.Must(n.Restore(wire.RestoreBackup{Vault: vault, Table: table}))
+		n.Want("INSERT INTO "+table+" DEFAULT VALUES RETURNING id", wantNext)
+	}
+
+	restore("borrower", "1")
+	n.Want("INSERT INTO t DEFAULT VALUES RETURNING id", "2")
+	n.Query("DROP TABLE borrower")
+	restore("t", "3")
+	restore("t", "4")
+}
+
 func TestSequencesSkipLostValues(t *testing.T) {
 	t.Parallel()
 	fresh := func() *testnode.Node {

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -111,7 +112,7 @@ func restoreSequences(r *restoration, all []decodedObject[Sequence]) error {
 }
 
 // restoreSequence adds a sequence for the restored columns that use it. If the cluster still has the sequence, the
-// restored one continues after it. That is a copy, unless no column owns the sequence.
+// restored one continues after it and its earlier copies. That is a copy, unless the columns can share the sequence.
 func (r *restoration) restoreSequence(saved Sequence, users []sequenceUse) error {
 	live := r.SequenceByID(saved.ID)
 	saved.Rules = r.Rights.WithKnownRoles(saved.Rules)
@@ -123,12 +124,20 @@ func (r *restoration) restoreSequence(saved Sequence, users []sequenceUse) error
 		saved.skipLostValues(narrowestBits(users))
 	}
 
+	original := cmp.Or(saved.Original, saved.ID)
+	for _, q := range r.sequences.Scan {
+		if q.ID == original || q.Original == original {
+			saved.passValuesOf(q)
+		}
+	}
+
+	isBorrowed := live != nil && r.tables[saved.Table] == 0 && r.hasSequenceName(live) // its table is not restored
 	switch {
-	case live != nil && live.Table == 0 && !saved.IsIdentity:
+	case live != nil && (live.Table == 0 || isBorrowed) && !saved.IsIdentity:
 		r.storeSequence(*live).passValuesOf(&saved)
 		return nil
 	case live != nil:
-		saved.passValuesOf(live)
+		saved.Original = original
 		saved.ID = r.derivedSequenceID(live.ID)
 		saved.Rules = r.SequenceRules(live)
 		for _, use := range users {

@@ -270,6 +270,7 @@ func (s *State) cloneSequences(t *tableState, schemaID int) error {
 
 		q := *original
 		q.ID = s.derivedSequenceID(q.ID)
+		q.Original = ""
 		q.Rules = nil
 		q.passValuesOf(original)
 		t.replaceSequence(schemaID, original.ID, q.ID)
