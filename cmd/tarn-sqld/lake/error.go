@@ -79,7 +79,16 @@ func isOverflow(reason string) bool {
 	)
 }
 
-const undefinedTable fault.State = "42P01"
+// missingObject matches the errors of the PostgreSQL port's catalogs for a name, as in a cast to regclass.
+var missingObject = regexp.MustCompile(`^(relation|column|schema|type|role) ".*" does not exist`)
+
+var missingStates = map[string]fault.State{
+	"relation": "42P01",
+	"column":   "42703",
+	"schema":   "3F000",
+	"type":     fault.UndefinedObject,
+	"role":     fault.UndefinedObject,
+}
 
 // stateOf returns the SQLSTATE of a DuckDB error, or "". DuckDB's error kinds are too coarse for that.
 func stateOf(e *duck.Error) fault.State {
@@ -93,8 +102,8 @@ func stateOf(e *duck.Error) fault.State {
 		return fault.DivisionByZero
 	case strings.Contains(reason, "Function with name") || strings.HasPrefix(reason, "No function matches"):
 		return fault.UndefinedFunction
-	case e.Kind == "Invalid Input" && strings.HasPrefix(reason, `relation "`): // from a cast to regclass
-		return undefinedTable
+	case e.Kind == "Invalid Input" && missingObject.MatchString(reason):
+		return missingStates[missingObject.FindStringSubmatch(reason)[1]]
 	case e.Kind == "Invalid Input":
 		return fault.InvalidValue
 	}

@@ -112,6 +112,7 @@ var Helpers = map[string][]any{
 	"_pg_input":           {input},
 	"_pg_date_part":       {datePart},
 	"_pg_check_type":      {checkType},
+	"_pg_internal_type":   {internalType},
 	"_pg_type_name":       {typeName},
 	"_pg_jsonb":           {jsonb.Normalize},
 	"_pg_jsonb_key":       {jsonb.Key},

@@ -162,10 +162,14 @@ CREATE VIEW information_schema_sequences AS SELECT $database AS sequence_catalog
 
 CREATE MACRO tarn_counter(_id) AS TABLE SELECT last AS last_value, is_called FROM tarn_sequences WHERE id = _id;
 CREATE MACRO pg_sequence_last_value(_sequence) AS (SELECT _last FROM (SELECT seqrelid AS _relid, last AS _last FROM tarn_sequences WHERE is_called) WHERE _relid = tarn_table(_sequence));
-CREATE MACRO pg_get_serial_sequence(_table, _column) AS (SELECT min(_shown) FROM (SELECT relid AS _relid, column_name AS _owner, qualified AS _shown FROM tarn_sequences)
-	WHERE _relid = tarn_table(if(contains(_table::VARCHAR, '"'), _table::VARCHAR, lower(_table::VARCHAR))) AND _owner = _column);
-CREATE MACRO tarn_serial_oid(_table, _column) AS (SELECT min(_sequence) FROM (SELECT relid AS _relid, column_name AS _owner, seqrelid AS _sequence FROM tarn_sequences)
-	WHERE _relid = tarn_table(_table) AND _owner = _column);
+CREATE VIEW tarn_serials AS SELECT c.relid AS _relid, c.name AS _owner, seqrelid AS _sequence, qualified AS _shown FROM tarn_column_names c
+	LEFT JOIN tarn_sequences s ON s.relid = c.relid AND column_name = c.name;
+CREATE MACRO tarn_serial(_table, _column) AS (SELECT CASE WHEN bool_or(_owner = _column) OR _column IN ('tableoid', 'ctid', 'xmin', 'xmax', 'cmin', 'cmax')
+	THEN min({'name': _shown, 'oid': _sequence}) FILTER (_owner = _column AND _sequence IS NOT NULL)
+	WHEN count(*) > 0 AND _column IS NOT NULL THEN error('column "' || _column || '" of relation "' || _table::VARCHAR || '" does not exist') END
+	FROM tarn_serials WHERE _relid = tarn_to_regclass(_table));
+CREATE MACRO pg_get_serial_sequence(_table, _column) AS struct_extract(tarn_serial(_table, _column), 'name');
+CREATE MACRO tarn_serial_oid(_table, _column) AS struct_extract(tarn_serial(_table, _column), 'oid');
 CREATE MACRO tarn_on_sequence(_user, _sequence, _privilege) AS tarn_holds(_user, tarn_table(_sequence), tarn_privileges(_privilege, ['USAGE', 'SELECT', 'UPDATE']));
 CREATE MACRO has_sequence_privilege(_sequence, _privilege) AS tarn_on_sequence($user, _sequence, _privilege), (_user, _sequence, _privilege) AS tarn_on_sequence(_user, _sequence, _privilege);
 
@@ -226,21 +230,50 @@ CREATE MACRO txid_current() AS error('txid_current is not supported, because tra
 -- Names. One with a schema is shop.orders, "shop"."orders" or "shop.orders".
 
 CREATE MACRO tarn_plain(_name) AS replace(regexp_replace(regexp_replace(_name::VARCHAR, '"\s*\.\s*"', '"."'), '^"?(public|pg_catalog)"?\.', ''), '"', '');
-CREATE VIEW tarn_classes AS SELECT oid AS _class, name AS _class_name, tarn_shown(schema, name) AS _class_path, list_position($path, schema) AS _class_rank FROM tarn_relations
+
+-- The names that a text may mean: with its unquoted parts folded, or as it is written, because other ports do not fold. The
+-- first is preferred, and sorts last.
+CREATE MACRO tarn_spellings(_name) AS [array_to_string(list_transform(string_split(trim(_name::VARCHAR), '"'),
+	lambda _part, _position: if(_position % 2 = 1, regexp_replace(lower(_part), '\s*\.\s*', '.', 'g'), _part)), '"'), _name::VARCHAR];
+CREATE MACRO tarn_meanings(_name) AS list_transform(tarn_spellings(_name), lambda _spelling: tarn_plain(_spelling));
+CREATE MACRO tarn_missing(_kind, _name) AS CASE WHEN _name IS NOT NULL THEN error(_kind || ' "' || _name::VARCHAR || '" does not exist') END;
+
+CREATE VIEW tarn_classes AS SELECT oid AS _class, name AS _class_name, tarn_shown(pg_quote_ident(schema), pg_quote_ident(name)) AS _class_path, list_position($path, schema) AS _class_rank FROM tarn_relations
 	UNION ALL SELECT oid, name, name, 0 FROM tarn_catalogs;
-CREATE MACRO to_regclass(_name) AS coalesce(try_cast(_name::VARCHAR AS BIGINT), (SELECT first(_class ORDER BY _class_rank NULLS LAST) FROM tarn_classes
-	WHERE replace(_class_path, '"', '') = tarn_plain(_name) OR _class_name = replace(_name::VARCHAR, '"', '') AND _class_rank IS NOT NULL));
-CREATE MACRO tarn_to_regclass(_name) AS coalesce(to_regclass(_name), CASE WHEN _name IS NOT NULL THEN error('relation "' || _name::VARCHAR || '" does not exist') END);
+CREATE MACRO to_regclass(_name) AS coalesce(try_cast(_name::VARCHAR AS BIGINT), (SELECT first(_class ORDER BY _class_rank NULLS LAST, _class_name DESC)
+	FROM tarn_classes, (SELECT tarn_plain(_spelling) AS _path, replace(_spelling, '"', '') AS _last FROM (SELECT unnest(tarn_spellings(_name)) AS _spelling))
+	WHERE replace(_class_path, '"', '') = _path OR _class_name = _last AND _class_rank IS NOT NULL));
+CREATE MACRO tarn_to_regclass(_name) AS coalesce(to_regclass(_name), tarn_missing('relation', _name));
 CREATE MACRO tarn_from_regclass(_oid) AS coalesce((SELECT _class_path FROM tarn_classes WHERE _class = _oid), nullif(_oid::VARCHAR, '0'), if(_oid = 0, '-', NULL));
 CREATE MACRO tarn_shown(_schema, _name) AS CASE _schema WHEN 'public' THEN _name ELSE _schema || '.' || _name END;
-CREATE MACRO tarn_to_regtype(_name) AS coalesce(try_cast(_name AS BIGINT), (SELECT min(oid) FROM tarn_all_types WHERE tarn_plain(_name) IN (typname, long)))::BIGINT;
+
+-- Tools also name types of PostgreSQL that Tarn lacks, as psql does with 'trigger'::regtype.
+CREATE VIEW tarn_type_names AS SELECT oid AS _type, typname AS _type_name, typarray AS _array FROM tarn_all_types UNION ALL VALUES
+	(27, 'tid', 1010), (28, 'xid', 1011), (29, 'cid', 1012), (30, 'oidvector', 1013), (142, 'xml', 143), (194, 'pg_node_tree', 0), (269, 'table_am_handler', 0),
+	(325, 'index_am_handler', 0), (600, 'point', 1017), (601, 'lseg', 1018), (602, 'path', 1019), (603, 'box', 1020), (604, 'polygon', 1027), (628, 'line', 629),
+	(650, 'cidr', 651), (718, 'circle', 719), (774, 'macaddr8', 775), (790, 'money', 791), (829, 'macaddr', 1040), (869, 'inet', 1041), (1033, 'aclitem', 1034),
+	(1266, 'timetz', 1270), (1560, 'bit', 1561), (1562, 'varbit', 1563), (1790, 'refcursor', 2201), (2202, 'regprocedure', 2207), (2203, 'regoper', 2208),
+	(2204, 'regoperator', 2209), (2249, 'record', 2287), (2275, 'cstring', 1263), (2276, 'any', 0), (2277, 'anyarray', 0), (2278, 'void', 0), (2279, 'trigger', 0),
+	(2280, 'language_handler', 0), (2281, 'internal', 0), (2283, 'anyelement', 0), (2776, 'anynonarray', 0), (2970, 'txid_snapshot', 2949), (3115, 'fdw_handler', 0),
+	(3220, 'pg_lsn', 3221), (3310, 'tsm_handler', 0), (3500, 'anyenum', 0), (3614, 'tsvector', 3643), (3615, 'tsquery', 3645), (3642, 'gtsvector', 3644),
+	(3734, 'regconfig', 3735), (3769, 'regdictionary', 3770), (3831, 'anyrange', 0), (3838, 'event_trigger', 0), (3904, 'int4range', 3905), (3906, 'numrange', 3907),
+	(3908, 'tsrange', 3909), (3910, 'tstzrange', 3911), (3912, 'daterange', 3913), (3926, 'int8range', 3927), (4072, 'jsonpath', 4073), (4089, 'regnamespace', 4090),
+	(4096, 'regrole', 4097), (4191, 'regcollation', 4192), (4451, 'int4multirange', 6150), (4532, 'nummultirange', 6151), (4533, 'tsmultirange', 6152),
+	(4534, 'tstzmultirange', 6153), (4535, 'datemultirange', 6155), (4536, 'int8multirange', 6157), (4537, 'anymultirange', 0),
+	(4538, 'anycompatiblemultirange', 0), (5038, 'pg_snapshot', 5039), (5069, 'xid8', 271), (5077, 'anycompatible', 0), (5078, 'anycompatiblearray', 0),
+	(5079, 'anycompatiblenonarray', 0), (5080, 'anycompatiblerange', 0);
+CREATE MACRO to_regtype(_name) AS coalesce(try_cast(_name AS BIGINT), (SELECT min(if(_internal LIKE '%[]', nullif(_array, 0), _type))
+	FROM tarn_type_names, (SELECT _pg_internal_type(_name::VARCHAR) AS _internal) WHERE _type_name = rtrim(_internal, '[]')))::BIGINT;
+CREATE MACRO tarn_to_regtype(_name) AS coalesce(to_regtype(_name), tarn_missing('type', _name));
 CREATE MACRO tarn_from_regtype(_oid) AS coalesce((SELECT _long FROM (SELECT oid AS _number, long AS _long FROM tarn_all_types) WHERE _number = _oid), _oid::VARCHAR);
-CREATE MACRO to_regtype(_name) AS tarn_to_regtype(_name);
 CREATE MACRO tarn_to_regproc(_name) AS coalesce(try_cast(_name AS BIGINT), (SELECT oid FROM pg_proc WHERE proname = tarn_plain(_name)), 0);
 CREATE MACRO tarn_from_regproc(_oid) AS coalesce((SELECT _shown FROM (SELECT oid AS _number, proname AS _shown FROM pg_proc) WHERE _number = _oid), '-');
-CREATE MACRO tarn_to_regnamespace(_name) AS coalesce(try_cast(_name AS BIGINT), (SELECT oid FROM pg_namespace WHERE nspname = tarn_plain(_name)));
+CREATE MACRO to_regnamespace(_name) AS coalesce(try_cast(_name AS BIGINT), (SELECT first(_number ORDER BY _shown DESC)
+	FROM (SELECT oid AS _number, name AS _shown FROM tarn_schemas UNION ALL VALUES (99, 'pg_toast')) WHERE _shown IN tarn_meanings(_name)));
+CREATE MACRO tarn_to_regnamespace(_name) AS coalesce(to_regnamespace(_name), tarn_missing('schema', _name));
 CREATE MACRO tarn_from_regnamespace(_oid) AS coalesce((SELECT _shown FROM (SELECT oid AS _number, nspname AS _shown FROM pg_namespace) WHERE _number = _oid), _oid::VARCHAR);
-CREATE MACRO tarn_to_regrole(_name) AS coalesce(try_cast(_name AS BIGINT), tarn_role(tarn_plain(_name)));
+CREATE MACRO to_regrole(_name) AS coalesce(try_cast(_name AS BIGINT), tarn_role(tarn_meanings(_name)[1]), tarn_role(tarn_plain(_name)));
+CREATE MACRO tarn_to_regrole(_name) AS coalesce(to_regrole(_name), tarn_missing('role', _name));
 CREATE MACRO tarn_from_regrole(_oid) AS pg_get_userbyid(_oid);
 CREATE MACRO pg_get_userbyid(_oid) AS coalesce((SELECT _shown FROM (SELECT oid AS _number, name AS _shown FROM tarn_roles) WHERE _number = _oid), 'unknown (OID=' || _oid || ')');
 CREATE MACRO pg_encoding_to_char(_encoding) AS 'UTF8';
@@ -305,8 +338,9 @@ CREATE VIEW tarn_held AS SELECT member || ' ' || objid || unnest(if(num = 0, [''
 	UNION ALL SELECT oid || unnest([' 11', ' 13000']), 'USAGE' FROM tarn_roles;
 CREATE MACRO tarn_holds(_user, _object, _asked) AS CASE WHEN len(_asked) > 0
 	THEN tarn_subject(_user) || ' ' || _object IN (SELECT _held FROM tarn_held WHERE list_contains(_asked, _granted)) END;
-CREATE MACRO tarn_table(_table) AS (SELECT first(_oid ORDER BY list_position($path, _in) NULLS LAST) FROM (SELECT oid AS _oid, schema AS _in, name AS _bare FROM tarn_objects WHERE kind <> 'n')
-	WHERE tarn_plain(_table) IN (_oid::VARCHAR, tarn_shown(_in, _bare)) OR _bare = replace(_table::VARCHAR, '"', '') AND list_contains($path, _in));
+CREATE MACRO tarn_table(_table) AS (SELECT first(_oid ORDER BY list_position($path, _in) NULLS LAST, _bare DESC) FROM (SELECT oid AS _oid, schema AS _in, name AS _bare FROM tarn_objects WHERE kind <> 'n'),
+	(SELECT tarn_plain(_spelling) AS _path, replace(_spelling, '"', '') AS _last FROM (SELECT unnest(tarn_spellings(_table)) AS _spelling))
+	WHERE _path IN (_oid::VARCHAR, tarn_shown(_in, _bare)) OR _bare = _last AND list_contains($path, _in));
 
 CREATE MACRO tarn_on_table(_user, _table, _privilege) AS tarn_holds(_user, tarn_table(_table),
 	tarn_privileges(_privilege, ['SELECT', 'INSERT', 'UPDATE', 'DELETE', 'TRUNCATE', 'REFERENCES', 'TRIGGER']));

@@ -59,6 +59,20 @@ func (d *definer) sequenceTable() duck.Table {
 	return tableOf(names, types, rows)
 }
 
+// columnNameTable has the columns of tables for pg_get_serial_sequence. Unlike tarn_columns, it binds no views.
+func (d *definer) columnNameTable() duck.Table {
+	var rows [][]any
+	for _, o := range d.objects {
+		if o.kind != "r" {
+			continue
+		}
+		for _, f := range o.info.Schema.Fields {
+			rows = append(rows, []any{o.oid, f.Name})
+		}
+	}
+	return tableOf([]string{"relid", "name"}, []arrow.DataType{integers, texts}, rows)
+}
+
 // sequenceDefaultTable pairs the OIDs of defaults and their sequences. By them, pg_dump sets the default of a serial
 // column after it has created the sequence.
 func (d *definer) sequenceDefaultTable() duck.Table {

@@ -32,6 +32,7 @@ var sources = map[string]func(*definer) duck.Table{
 	"tarn_policies":     (*definer).policyTable,
 
 	"tarn_sequences":         (*definer).sequenceTable,
+	"tarn_column_names":      (*definer).columnNameTable,
 	"tarn_sequence_defaults": (*definer).sequenceDefaultTable,
 }
 

@@ -417,5 +417,5 @@ func characterLength(c *syntax.Cast) (length int, isLimited bool) {
 	if length, ok := modifier(c.Type); ok {
 		return length, true
 	}
-	return 1, internalTypes[c.Type.Name] == "bpchar" && c.Style != syntax.CastPrefix
+	return 1, (c.Type.Name == "char" || c.Type.Name == "character") && c.Style != syntax.CastPrefix
 }

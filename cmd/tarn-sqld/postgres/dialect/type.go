@@ -1,33 +1,14 @@
 package dialect
 
 import (
-	"cmp"
 	"strconv"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/pgfunc"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
-
-// internalTypes maps SQL's type names to the names in pg_type.
-var internalTypes = map[string]string{
-	"smallint":          "int2",
-	"int":               "int4",
-	"integer":           "int4",
-	"bigint":            "int8",
-	"real":              "float4",
-	"float":             "float8",
-	"double":            "float8",
-	"double precision":  "float8",
-	"boolean":           "bool",
-	"decimal":           "numeric",
-	"dec":               "numeric",
-	"char":              "bpchar",
-	"character":         "bpchar",
-	"char varying":      "varchar",
-	"character varying": "varchar",
-}
 
 // namedTypes has the types on which a translation depends, by their names in pg_type.
 var namedTypes = map[string]uint32{
@@ -45,18 +26,7 @@ var namedTypes = map[string]uint32{
 }
 
 // internalTypeName returns the name in pg_type of a type, or of an array's elements.
-func internalTypeName(n *syntax.TypeName) string {
-	const realBits = 24
-	switch bits, hasModifier := modifier(n); {
-	case n.Quoted:
-		return n.Name
-	case n.Name == "float" && hasModifier && bits <= realBits:
-		return "float4"
-	case n.Suffix == "with time zone":
-		return n.Name + "tz"
-	}
-	return cmp.Or(internalTypes[n.Name], n.Name)
-}
+func internalTypeName(n *syntax.TypeName) string { return pgfunc.InternalTypeName(n) }
 
 // typeOID returns the OID of one of the namedTypes, and 0 for arrays and other types.
 func typeOID(n *syntax.TypeName) uint32 {
