@@ -75,7 +75,7 @@ func (e Explanation) String() string {
 
 	add("query", "%s", e.Query)
 	if e.Restricted {
-		add("rows", "hidden, because a row policy, mask or column privilege applies")
+		add("rows", "hidden, because you may not read all of the underlying data")
 		return strings.Join(lines, "\n")
 	}
 	add("version", "%d", e.Version)
