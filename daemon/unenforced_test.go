@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -56,6 +57,137 @@ func TestForeignKeyActionsWithoutSQL(t *testing.T) {
 	wantRefusal(c.Upsert(ctx, "parent", codeRow(1, "c")))
 	kit.Must(c.Upsert(ctx, "parent", codeRow(2, "c")))
 	testnode.WantSQL(t, c, "SELECT * FROM parent ORDER BY id", "1|b;2|c")
+}
+
+// family has a row that depends on another.
+const family = `CREATE TABLE parent (id INT CONSTRAINT parent_key PRIMARY KEY, code TEXT UNIQUE);
+	CREATE TABLE child (id INT CONSTRAINT up REFERENCES parent ON DELETE CASCADE);
+	CREATE INDEX by_id ON child (id);
+	INSERT INTO parent VALUES (1, 'a');
+	INSERT INTO child VALUES (1)`
+
+// referencesOf returns the tables and columns to which the foreign keys of a table refer.
+func referencesOf(n *testnode.Node, table string) (all string) {
+	for _, k := range kit.Must(n.Engine.Catalog.View().Table(table)).Options.ForeignKeys {
+		all += fmt.Sprint(k.Table, k.Referenced)
+	}
+	return all
+}
+
+func TestForeignKeysInRestores(t *testing.T) {
+	t.Parallel()
+	primary := testnode.StartWithDisks(t, 1)
+	primary.RunAll(family)
+	vault := t.TempDir()
+	primary.BackUpTo(vault)
+
+	n := testnode.NewManual(t, daemon.Config{})
+	n.Start()
+	restore := func(table, as string) (next []string) {
+		t.Helper()
+		for _, o := range kit.Must(n.Restore(wire.RestoreBackup{Vault: vault, Table: table, As: as})).NotRestored {
+			if o.Kind == "foreign key" {
+				next = append(next, o.Next)
+			}
+		}
+		return next
+	}
+	kit.WantEqual(t, "keys lost by a whole restore", len(restore("", "")), 0)
+	testnode.WantRefusal(t, n.Client, "DELETE FROM parent", "could trigger")
+	n.Query("DROP TABLE child")
+	kit.WantEqual(t, "keys lost beside their table", len(restore("child", "")), 0)
+	testnode.WantRefusal(t, n.Client, "DELETE FROM parent", "could trigger")
+
+	restore("child", "copied")
+	kit.WantEqual(t, "references of a copy", referencesOf(n, "copied"), "")
+
+	const add = "ALTER TABLE child ADD CONSTRAINT up FOREIGN KEY (id) REFERENCES parent(id) ON DELETE CASCADE"
+	for _, change := range []string{"ALTER TABLE parent RENAME id TO number", "DROP TABLE parent"} {
+		n.RunAll("DROP TABLE child; " + change)
+		kit.WantEqual(t, change, strings.Join(restore("child", ""), "\n"), fault.Command("tarn query", add))
+		kit.WantEqual(t, change, referencesOf(n, "child"), "")
+	}
+	restore("parent", "")
+	n.Query(add)
+}
+
+func TestForeignKeysOnSecondSite(t *testing.T) {
+	t.Parallel()
+	primary := testnode.StartWithDisks(t, 1)
+	standby := testnode.NewManual(t, daemon.Config{})
+	standby.Start()
+	vault := t.TempDir()
+	const addKey = "ALTER TABLE child ADD FOREIGN KEY (id) REFERENCES parent ON DELETE CASCADE"
+	for _, step := range []struct{ script, want string }{
+		{family, "parent[id]"},
+		{"DROP TABLE parent CASCADE", ""},
+		{"UNDROP TABLE parent; " + addKey, "parent[id]"},
+		{"ALTER TABLE parent RENAME id TO number; ALTER TABLE parent RENAME TO elder", "elder[number]"},
+	} {
+		primary.RunAll(step.script)
+		primary.BackUpTo(vault)
+		kit.Must(standby.Follow(vault))
+		kit.WantEqual(t, step.script, referencesOf(standby, "child"), step.want)
+	}
+	testnode.Call(t, standby.Client, wire.ActionPromote, wire.Promote{})
+	testnode.WantRefusal(t, standby.Client, "DELETE FROM elder", "could trigger")
+}
+
+func TestCopiesGetFreeIndexNames(t *testing.T) {
+	t.Parallel()
+	n := testnode.StartWithDisks(t, 1)
+	n.RunAll(family)
+	vault := t.TempDir()
+	n.BackUpTo(vault)
+	n.RunAll("CREATE TABLE twin CLONE parent; ALTER TABLE child RENAME TO former")
+	kit.Must(n.Restore(wire.RestoreBackup{Vault: vault, Table: "parent", As: "copied"}))
+	kit.Must(n.Restore(wire.RestoreBackup{Vault: vault, Table: "parent", As: "other.parent"}))
+	kit.Must(n.Restore(wire.RestoreBackup{Vault: vault, Table: "child"}))
+
+	for table, want := range map[string]string{
+		"parent":       "parent_code_key parent_key",
+		"twin":         "twin_code_key twin_pkey",
+		"copied":       "copied_code_key copied_pkey",
+		"other.parent": "parent_code_key parent_key",
+		"former":       "by_id",
+		"child":        "child_id_idx",
+	} {
+		info := kit.Must(n.Client.Table(t.Context(), table, expr.At{}))
+		kit.WantEqual(t, table, strings.Join(info.IndexNames(), " "), want)
+	}
+}
+
+func TestForeignKeysInIcebergCommits(t *testing.T) {
+	t.Parallel()
+	n := testnode.Start(t, daemon.Config{})
+	n.RunAll(family)
+	commit := func(changes ...wire.IcebergChange) error {
+		return client.Do(t.Context(), n.Client, wire.ActionIcebergCommit, wire.IcebergCommit{Tables: changes})
+	}
+	deleteAll := func(name string) wire.IcebergChange {
+		table := kit.Must(n.Engine.Catalog.View().Table(name))
+		write := &wire.IcebergWrite{
+			Snapshot:        wire.IcebergSnapshot{ID: 1 << 40},
+			Parent:          int64(table.Version),
+			SegmentSuffixes: []string{""},
+		}
+		for s := range table.All() {
+			write.Removed = append(write.Removed, s.ID.String())
+		}
+		return wire.IcebergChange{Name: name, Write: write}
+	}
+
+	n.WantCode(commit(deleteAll("parent")), fault.Unsupported)
+	rollback := &wire.IcebergRollback{From: n.VersionOf("parent"), To: 1}
+	n.WantCode(commit(wire.IcebergChange{Name: "parent", Rollback: rollback}), fault.Unsupported)
+	n.Want("SELECT id FROM parent", "1")
+
+	rename := wire.AlterTable{Rename: &wire.Rename{From: "id", To: "number"}}
+	n.WantCode(commit(wire.IcebergChange{Name: "parent", Alter: []wire.AlterTable{rename}}), "")
+	kit.WantEqual(t, "references", referencesOf(n, "child"), "parent[number]")
+
+	n.WantCode(commit(deleteAll("child"), deleteAll("parent")), "")
+	n.Want("SELECT count(*) FROM parent", "0")
 }
 
 func TestDeclaredLengthWithoutSQL(t *testing.T) {

@@ -87,6 +87,9 @@ func (c *ApplyBackup) apply(s *State) (Result, error) {
 	restoreHolds(s, c.Holds)
 	if c.Follow != nil {
 		s.follow.Missing = c.Objects.Inventory.MissingIn(s)
+	} else {
+		s.renameRestoredIndexes(c.Tables)
+		s.revalidateRestoredKeys(c.Tables)
 	}
 	return Result{}, beginPurges(s, c.Purges)
 }

@@ -98,8 +98,8 @@ func (t *tableState) referencedKey(k wire.ForeignKey) (columns []string, err err
 
 func (t *tableState) hasKeyOn(columns []string) bool { return t.keyInfo().KeyOn(columns) != "" }
 
-// revalidateForeignKeys adds the foreign keys of an undropped table again, because they have not followed the changes
-// of other tables. It returns the names of those that are no longer valid.
+// revalidateForeignKeys adds the foreign keys of an undropped or restored table again, because they have not followed
+// the changes of other tables. It returns the names of those that are no longer valid.
 func (s *State) revalidateForeignKeys(t *tableState) (lost []string) {
 	keys := t.options.ForeignKeys
 	t.options.ForeignKeys = nil
@@ -112,6 +112,18 @@ func (s *State) revalidateForeignKeys(t *tableState) (lost []string) {
 		}
 	}
 	return lost
+}
+
+// revalidateRestoredKeys drops the foreign keys of restored tables whose referenced table or key is missing. Such a key
+// would block changes of any later table with that name.
+func (s *State) revalidateRestoredKeys(restored []TableID) {
+	for _, id := range restored {
+		current, _ := s.TableStore.tables.Get(id)
+		t := new(*current)
+		if lost := s.revalidateForeignKeys(t); lost != nil {
+			s.TableStore.set(t.publish())
+		}
+	}
 }
 
 // renameReferencing is like renameChecked, for a table's own columns in its foreign keys.

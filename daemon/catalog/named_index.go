@@ -80,6 +80,14 @@ func (t *tableState) keyColumns(kind string, names []string) ([]string, error) {
 // takenIndexNames returns a test for the names that a new index of t, an unpublished copy, cannot have. As in
 // PostgreSQL, these are the names of all relations in its schema.
 func (s *State) takenIndexNames(t *tableState) func(string) bool {
+	isTakenByOthers := s.namesBeside(t)
+	return func(name string) bool {
+		return isTakenByOthers(name) || slices.Contains(t.keyInfo().IndexNames(), name)
+	}
+}
+
+// namesBeside is takenIndexNames without the indexes of t.
+func (s *State) namesBeside(t *tableState) func(string) bool {
 	schemaName, own := wire.SplitName(t.name)
 	taken := map[string]bool{own: true}
 	for _, other := range s.TableStore.tables.Scan {
@@ -91,8 +99,7 @@ func (s *State) takenIndexNames(t *tableState) func(string) bool {
 		}
 	}
 	return func(name string) bool {
-		isRelation := s.Namespace.kindOf(wire.JoinName(schemaName, name)) != ""
-		return isRelation || taken[name] || slices.Contains(t.keyInfo().IndexNames(), name)
+		return taken[name] || s.Namespace.kindOf(wire.JoinName(schemaName, name)) != ""
 	}
 }
 
@@ -142,6 +149,10 @@ func shortenedName(table, columns, label string) string {
 // renameTakenIndexes gives default names to the indexes of t whose names are in use. t is an unpublished table that
 // enters a schema, for example as a clone.
 func (s *State) renameTakenIndexes(t *tableState) {
+	if name := t.options.PrimaryKeyName; name != "" && s.namesBeside(t)(name) {
+		t.options.PrimaryKeyName = ""
+	}
+
 	indexes := t.options.Indexes
 	if len(indexes) == 0 {
 		return
@@ -154,6 +165,32 @@ func (s *State) renameTakenIndexes(t *tableState) {
 		}
 		t.options.Indexes = append(t.options.Indexes, i)
 	}
+}
+
+// renameRestoredIndexes calls renameTakenIndexes for restored tables. That visits all tables, so one pass first finds
+// the few names that are repeated.
+func (s *State) renameRestoredIndexes(restored []TableID) {
+	uses := map[string]int{}
+	for _, t := range s.TableStore.tables.Scan {
+		for _, name := range t.qualifiedIndexNames() {
+			uses[name]++
+		}
+	}
+
+	isTaken := func(name string) bool { return uses[name] > 1 || s.Namespace.kindOf(name) != "" }
+	for _, id := range restored {
+		t, _ := s.TableStore.tables.Get(id)
+		if slices.ContainsFunc(t.qualifiedIndexNames(), isTaken) {
+			t = new(*t)
+			s.renameTakenIndexes(t)
+			s.TableStore.set(t.publish())
+		}
+	}
+}
+
+func (t *tableState) qualifiedIndexNames() []string {
+	schemaName, _ := wire.SplitName(t.name)
+	return renameEach(t.keyInfo().IndexNames(), func(name string) string { return wire.JoinName(schemaName, name) })
 }
 
 // dropIndex removes an index that is not a constraint.

@@ -2,6 +2,7 @@ package sql
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/tarnlake/tarn/api/wire"
@@ -80,6 +81,18 @@ func FormatForeignKey(k wire.ForeignKey, table string, quote func(string) string
 	text += clauseIf(k.OnUpdate != "", "ON UPDATE "+string(k.OnUpdate))
 	text += clauseIf(k.OnDelete != "", "ON DELETE "+string(k.OnDelete))
 	return text + formatDeferral(k.Deferral) + clauseIf(k.NotValid, "NOT VALID")
+}
+
+// FormatAddForeignKey returns the statement that adds a foreign key to a table. It omits an unknown action, because k
+// may come from a vault, which is not trusted.
+func FormatAddForeignKey(table string, k wire.ForeignKey) string {
+	for _, action := range []*wire.ReferentialAction{&k.OnDelete, &k.OnUpdate} {
+		if !slices.Contains(wire.ReferentialActions, *action) {
+			*action = ""
+		}
+	}
+	definition := FormatForeignKey(k, FormatTableName(k.Table), formatName)
+	return fmt.Sprintf("ALTER TABLE %s ADD CONSTRAINT %s %s", FormatTableName(table), formatName(k.Name), definition)
 }
 
 func formatDeferral(d wire.Deferral) string {

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/service/matview"
 	"github.com/tarnlake/tarn/internal/progress"
+	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
@@ -70,8 +71,30 @@ func Restore(
 	if req.Table != "" {
 		expected = expected.Of(req.Table, cmp.Or(req.As, req.Table))
 	}
-	done.NotRestored = expected.NotRestoredIn(view, req.Vault, b.Name)
+	done.NotRestored = append(expected.NotRestoredIn(view, req.Vault, b.Name), lostForeignKeys(view, tables)...)
 	return done, checkHoldsSet(view, p.holds)
+}
+
+// lostForeignKeys reports the foreign keys that the catalog has dropped from restored tables.
+func lostForeignKeys(view *catalog.State, restored []Table) (lost []wire.NotRestored) {
+	for _, saved := range restored {
+		t, err := view.Table(saved.Name)
+		if err != nil { // it was dropped since
+			continue
+		}
+		for _, k := range saved.Options.ForeignKeys {
+			isSame := func(kept wire.ForeignKey) bool { return kept.Name == k.Name }
+			if slices.ContainsFunc(t.Options.ForeignKeys, isSame) {
+				continue
+			}
+			lost = append(lost, wire.NotRestored{
+				ObjectSummary: wire.ObjectSummary{Kind: "foreign key", Name: k.Name, Table: t.Name},
+				Reason:        "its referenced table or key is missing",
+				Next:          fault.Command("tarn query", sql.FormatAddForeignKey(t.Name, k)),
+			})
+		}
+	}
+	return lost
 }
 
 // describeRestore returns the catalog's record of a request.

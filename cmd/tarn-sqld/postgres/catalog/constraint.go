@@ -92,7 +92,7 @@ func (o object) keysAndChecks() (all []constraint) {
 	return all
 }
 
-// foreignKeys omits a key whose referenced table is hidden from the caller, or was left out of a restore.
+// foreignKeys omits a key whose referenced table is hidden from the caller.
 func (d *definer) foreignKeys(o object, tables map[string]object) (all []constraint) {
 	for _, k := range o.info.Options.ForeignKeys {
 		referenced := tables[k.Table]
