@@ -100,6 +100,20 @@ func Misfit(text string, to arrow.DataType, reason error) error {
 	return err.WithState(fault.InvalidText)
 }
 
+// NumericHint returns the advice for a Misfit in a column of plain numeric, or "" for any other error or column. That
+// type has no limits in PostgreSQL, so its users do not expect these.
+func NumericHint(column arrow.DataType, err error) string {
+	for column.ID() == arrow.LIST {
+		column = column.(*arrow.ListType).Elem()
+	}
+	isTooLong := errors.Is(err, ErrInexact) || fault.FromError(err).State == fault.OutOfRange
+	if !schema.IsPlainNumeric(column) || !isTooLong {
+		return ""
+	}
+	return "numeric without a precision has 19 digits before the point and 18 after it; round the value, or " +
+		"declare the column as numeric(p,s), which rounds, or as double precision"
+}
+
 // Incompatible returns the error for two types between which the rules have no conversion.
 func Incompatible(from, to arrow.DataType) error {
 	return fmt.Errorf("type %s cannot be implicitly cast to %s", schema.TypeText(from), schema.TypeText(to))

@@ -140,7 +140,8 @@ func (r *copyRows) finish(first int64) (arrow.RecordBatch, error) {
 
 func inCell(row int64, f schema.Field, err error) error {
 	e := coded(err)
-	return errorf(e.code, "row %d, column %q: %s", row, f.Name, e.message).WithHint("%s", e.hint)
+	hint := cmp.Or(e.hint, convert.NumericHint(f.Type, err))
+	return errorf(e.code, "row %d, column %q: %s", row, f.Name, e.message).WithHint("%s", hint)
 }
 
 // next passes the next row to the decoders and returns its size in bytes, or returns io.EOF.

@@ -89,7 +89,8 @@ func (n *Node) bindDefault(ctx context.Context, f schema.Field) (schema.Default,
 			code = known
 		}
 		return schema.Default{}, fault.Errorf(code, "column %q cannot have the default %s: %w",
-			f.Name, f.Default.SQL, err)
+			f.Name, f.Default.SQL, err).
+			WithHint("%s", convert.NumericHint(f.Type, err))
 	}
 	if value.NullN() > 0 {
 		return schema.Default{}, nil

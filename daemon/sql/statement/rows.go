@@ -41,9 +41,12 @@ func misfit(t *catalog.Snapshot, f schema.Field, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fault.Errorf(fault.SchemaMismatch, "table %q, column %q: %w", t.Name, f.Name, err).
-		WithHint("correct the value, or change the column's type; tarn table describe %s shows it",
-			fault.ShellWord(t.Name))
+	e := fault.Errorf(fault.SchemaMismatch, "table %q, column %q: %w", t.Name, f.Name, err)
+	if hint := convert.NumericHint(f.Type, err); hint != "" {
+		return e.WithHint("%s", hint)
+	}
+	return e.WithHint("correct the value, or change the column's type; tarn table describe %s shows it",
+		fault.ShellWord(t.Name))
 }
 
 // expectGrowth records that the statement may add so many bytes to each row of its queries; see inSlices.
