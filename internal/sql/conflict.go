@@ -58,7 +58,8 @@ func (i *Insert) CheckKey(table wire.TableInfo) error {
 			return fault.Errorf(fault.Unsupported,
 				"ON CONFLICT could depend on the unique constraint or index %q of table %q, which is not enforced",
 				index.Name, i.Table).
-				WithHint("name the columns of the primary key after ON CONFLICT, or use MERGE INTO %s … ON …",
+				WithHint("name the primary key after ON CONFLICT, or use MERGE INTO %s … ON …; if a tool generates "+
+					"the statement, insert only the missing rows, or drop the constraint or index",
 					FormatTableName(i.Table))
 		}
 	}
