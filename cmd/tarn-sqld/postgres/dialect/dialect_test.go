@@ -134,6 +134,9 @@ var translations = []struct{ text, want string }{
 	{`length(b), length(f(b)), length(s)`, `octet_length(b), octet_length(f(b)), length(s)`},
 	{`x::date, date_trunc('day', x)`,
 		`pg_unless_type(x, '^VARCHAR')::date, date_trunc('day', pg_unless_type(x, '^DATE'))`},
+	{`SELECT x AS k, '1'::json AS j FROM t WHERE x = y ORDER BY k`,
+		`SELECT x AS k, '1'::json AS j FROM t WHERE pg_unless_type(x, '^JSON$') = pg_unless_type(y, '^JSON$') ` +
+			`ORDER BY pg_unless_type(x, '^JSON$')`},
 	{`least(f(tz) - tz, span)`, `list_min([pg_elapsed(f(tz), tz), span]::interval[])`},
 }
 

@@ -198,8 +198,9 @@ func derivedJSON(t *translator, b *syntax.Binary) syntax.Node {
 	return t.withQueryTypes([]syntax.Expr{b.Left, b.Right}, func(types []uint32) syntax.Node {
 		if slices.Contains(types, value.JSON) {
 			b.Left = castTo(b.Left, syntax.NewType("json"))
+			return b
 		}
-		return b
+		return t.guardOperands(b, types, jsonTypes)
 	})
 }
 
@@ -214,13 +215,18 @@ func jsonbOrder(t *translator, key *syntax.OrderItem) syntax.Node {
 		return key
 	}
 	return t.withQueryTypes([]syntax.Expr{*sorted}, func(types []uint32) syntax.Node {
-		if types[0] != value.JSON {
-			return key
-		}
-		if query, ok := t.Parent().(*syntax.Query); ok && rewrite.Is[*syntax.SetOp](query.Body) {
+		query, isQuery := t.Parent().(*syntax.Query)
+		sortsSetOperation := isQuery && rewrite.Is[*syntax.SetOp](query.Body) // whose keys cannot be expressions
+		switch {
+		case types[0] == value.JSON && sortsSetOperation:
 			return t.Fail(unsupported("a set operation cannot be ordered by jsonb").WithHint("move it into a subquery"))
+		case types[0] == value.JSON:
+			key.X = jsonbSortKey(syntax.Clone(*sorted))
+		case types[0] == 0 && !sortsSetOperation && rewrite.Is[*syntax.ColumnRef](*sorted):
+			if guarded := t.guarded(*sorted, 0, jsonTypes); guarded != *sorted {
+				key.X = syntax.Clone(guarded)
+			}
 		}
-		key.X = jsonbSortKey(syntax.Clone(*sorted))
 		return key
 	})
 }

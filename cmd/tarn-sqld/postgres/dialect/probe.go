@@ -74,6 +74,7 @@ func (t *translator) withOperandTypes(b *syntax.Binary, finish func(types []uint
 const (
 	textTypes      = `^VARCHAR`
 	byteaTypes     = `^BLOB`
+	jsonTypes      = `^JSON$`
 	intervalTypes  = `^INTERVAL`
 	timeTypes      = `^(DATE|TIME)$|TIME ZONE$|TZ_NS$`
 	formattedTypes = `^(FLOAT|DOUBLE|DECIMAL|BLOB|JSON|INTERVAL|DATE|TIMESTAMP|STRUCT|TUPLE)`
