@@ -24,6 +24,9 @@ func TestPostgresValues(t *testing.T) {
 		`SELECT count(DISTINCT j), count(DISTINCT s) FROM v`, `SELECT j, count(*) FROM v GROUP BY j ORDER BY 2`,
 		`SELECT DISTINCT j FROM v j WHERE id < 3`,
 		`SELECT string_agg(s, NULL ORDER BY id), every(ok) FROM v`,
+		`SELECT x, x::text, x::real, (-x::real)::text FROM unnest('{1e23,5e22,9e9,3e10,1e22,1e30}'::float8[]) x`,
+		`SELECT md5(string_agg((g * 1e7)::real::text || (g * 1e19::float8)::text, ',' ORDER BY g)) ` +
+			`FROM generate_series(1, 9999) g`,
 		`round(sqrt(6.25)), round(power(2.5, 1)), round(sqrt(6.25::float8)), ('\x' || md5(s))::bytea`,
 		`substring(s FROM '(([a-z]+|"([^"]+|"")+")+)')`,
 		`SELECT a.id, b.id, a.j || b.j, a.s || b.s FROM v a JOIN v b ON a.j = b.j ORDER BY 1, 2`,

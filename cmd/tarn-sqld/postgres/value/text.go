@@ -3,6 +3,7 @@ package value
 import (
 	"encoding/hex"
 	"math"
+	"math/big"
 	"strconv"
 	"strings"
 	"time"
@@ -90,9 +91,35 @@ func (s Style) AppendFloat(dst []byte, v float64, bits int) []byte {
 	case s.ExtraFloatDigits <= 0:
 		return strconv.AppendFloat(dst, v, 'g', max(1, digits+s.ExtraFloatDigits), bits)
 	case abs != 0 && (abs < 1e-4 || abs >= math.Pow10(digits)):
-		return strconv.AppendFloat(dst, v, 'e', -1, bits)
+		return appendScientific(dst, v, bits)
 	}
 	return strconv.AppendFloat(dst, v, 'f', -1, bits)
+}
+
+// appendScientific writes the shortest digits that identify a finite float. Unlike strconv, PostgreSQL never writes a
+// number that is halfway between two floats, so 1e23 becomes 9.999999999999999e+22.
+func appendScientific(dst []byte, v float64, bits int) []byte {
+	mantissaBits := 53
+	if bits == 32 {
+		mantissaBits = 24
+	}
+	if math.Abs(v) < math.Ldexp(1, mantissaBits) { // its halfway points are fractions with more digits
+		return strconv.AppendFloat(dst, v, 'e', -1, bits)
+	}
+
+	text := strconv.FormatFloat(v, 'e', -1, bits)
+	for significantBits(text) == mantissaBits+1 { // which only a halfway point has
+		mantissa, _, _ := strings.Cut(text, "e")
+		_, fraction, _ := strings.Cut(mantissa, ".")
+		text = strconv.FormatFloat(v, 'e', len(fraction)+1, bits)
+	}
+	return append(dst, text...)
+}
+
+// significantBits returns the width of an integer without its trailing zero bits. The text may have an exponent.
+func significantBits(text string) int {
+	exact, _ := new(big.Rat).SetString(text)
+	return exact.Num().BitLen() - int(exact.Num().TrailingZeroBits())
 }
 
 // arrayText writes a list as {a,"b c",NULL}.
