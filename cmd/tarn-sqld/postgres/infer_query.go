@@ -54,7 +54,7 @@ func inferCompared(query *syntax.Query, types []value.Parameter, bind func(probe
 		for i, p := range some {
 			b.numbers[p] = i + 1
 		}
-		found := bind(syntax.CloneWith(query, b.replace))
+		found := bind(wrapCastFields(syntax.CloneWith(query, b.replace)))
 		for i, p := range some {
 			if t := found[i+1]; t != nil {
 				resolveType(types, p.Index, rules[p].typeFor(t))
@@ -78,6 +78,19 @@ func inferCompared(query *syntax.Query, types []value.Parameter, bind func(probe
 			probe(open[i : i+1]) // another parameter may have hidden this one
 		}
 	}
+}
+
+// wrapCastFields puts the fields of rows that are casts of parameters into coalesce, which keeps their types. DuckDB
+// crashes when it prepares (a, b) = ($1::integer[], 1).
+func wrapCastFields(probe syntax.Stmt) syntax.Stmt {
+	for row := range syntax.All[*syntax.Row](probe) {
+		for i, field := range row.Values {
+			if _, isCast := syntax.Unparen(field).(*syntax.Cast); isCast && syntax.Has[*syntax.Param](field) {
+				row.Values[i] = syntax.NewCall("coalesce", field, syntax.NewNull())
+			}
+		}
+	}
+	return probe
 }
 
 // probeBuilder turns the copy of a query into a probe for some occurrences of parameters.

@@ -72,6 +72,10 @@ func TestInfer(t *testing.T) {
 			"timestamptz, bigint, bigint, numeric, bigint",
 		},
 		{
+			"SELECT id FROM orders WHERE (ARRAY[id], 1) NOT IN ((ARRAY[id], 2), ($1::bigint[], $2::smallint))",
+			"bigint[], smallint",
+		},
+		{
 			"DELETE FROM orders WHERE placed BETWEEN $1 AND $2 - INTERVAL '1 day' AND greatest(id, $3) > 0",
 			"timestamptz, timestamptz, bigint",
 		},
