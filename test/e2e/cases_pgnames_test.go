@@ -39,6 +39,7 @@ func TestPostgresNamesAndOrder(t *testing.T) {
 		`SELECT -id AS "ID" FROM t ORDER BY "ID"`,
 
 		// char(n) ignores trailing spaces, except in patterns.
+		`SELECT c = (s || ' ')::varchar, s::char(2) < concat(s, '  ')::varchar(9) FROM t ORDER BY id`,
 		`SELECT c = 'abc', c = 'abc ', c < 'abc  ', c IN ('x ', 'y'), c BETWEEN 'abc ' AND 'b', c = v, c = s,
 			CASE c WHEN 'x ' THEN 1 END, c IN (SELECT v FROM t), v = 'abc'::char(4), v = 'abc' FROM t ORDER BY id`,
 		`SELECT c LIKE 'abc', c LIKE 'abc__', c LIKE 'a%', c ~ 'c$', length(c), octet_length(c), c || '.',

@@ -158,7 +158,8 @@ func (t *translator) mayCompareWithPadding(operands []*syntax.Expr) bool {
 	variables := 0
 	for _, place := range operands {
 		x := syntax.Unparen(*place)
-		if c, ok := x.(*syntax.Cast); ok && characterType(c.Type).Name == schema.DeclaredVarchar {
+		c, isCast := x.(*syntax.Cast)
+		if isCast && characterType(c.Type).Name == schema.DeclaredVarchar && isConstant(c.X) {
 			x = c.X
 		}
 		if t.isPaddedConstant(x) {
