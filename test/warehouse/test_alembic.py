@@ -63,6 +63,8 @@ def test_up_and_down(url, db, tmp_path, monkeypatch):
     # Autogenerate would drop the tables of the other tests.
     db.execute("CREATE SCHEMA migrated")
     monkeypatch.setenv("PGOPTIONS", "-c search_path=migrated")
+    # Alembic's env.py would disable all loggers of this process, and dbt's tests read theirs.
+    monkeypatch.setattr("logging.config.fileConfig", lambda _: None)
 
     engine = sa.create_engine(url, poolclass=sa.NullPool)
     config = new_project(tmp_path, url)
