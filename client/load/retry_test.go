@@ -15,19 +15,19 @@ func TestRepeatable(t *testing.T) {
 	stopped := fault.Errorf(fault.OutcomeUnknown, "no receipt came")
 	for _, c := range []struct {
 		what string
-		l    Loader
+		l    *Loader
 		err  error
 		want bool
 	}{
-		{"a node that stops", Loader{}, stops, true},
-		{"a lost answer", Loader{}, unknown, false},
-		{"a lost answer, with a key", Loader{opts: Options{Key: "k"}}, unknown, true},
-		{"a node that stopped in the commit", Loader{}, stopped, false},
-		{"a node that stopped in the commit, with a key", Loader{opts: Options{Key: "k"}}, stopped, true},
-		{"bad rows were set aside, with a key", Loader{opts: Options{MaxRejects: 1, Key: "k"}}, unknown, false},
-		{"bad rows were set aside", Loader{opts: Options{MaxRejects: 1}}, stops, false},
-		{"a bad file", Loader{}, fault.Errorf(fault.InvalidArgument, "bad"), false},
-		{"another error", Loader{}, errors.New("bad"), false},
+		{"a node that stops", &Loader{}, stops, true},
+		{"a lost answer", &Loader{}, unknown, false},
+		{"a lost answer, with a key", &Loader{opts: Options{Key: "k"}}, unknown, true},
+		{"a node that stopped in the commit", &Loader{}, stopped, false},
+		{"a node that stopped in the commit, with a key", &Loader{opts: Options{Key: "k"}}, stopped, true},
+		{"bad rows were set aside, with a key", &Loader{opts: Options{MaxRejects: 1, Key: "k"}}, unknown, false},
+		{"bad rows were set aside", &Loader{opts: Options{MaxRejects: 1}}, stops, false},
+		{"a bad file", &Loader{}, fault.Errorf(fault.InvalidArgument, "bad"), false},
+		{"another error", &Loader{}, errors.New("bad"), false},
 	} {
 		if got := c.l.repeatable("x.csv", c.err); got != c.want {
 			t.Errorf("%s: got %v; want %v", c.what, got, c.want)
