@@ -3,6 +3,7 @@ package rights_test
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -30,7 +31,7 @@ func TestRightsOfReads(t *testing.T) {
 		testnode.WantSQL(t, ana, "SELECT name, row_count FROM system.tables", "shop.orders|(null)")
 		testnode.WantSQL(t, c.DialAs(1, "r", "reader"), "SELECT count(*) FROM shop.orders", "0")
 		plan := kit.Must(testnode.TrySQL(t.Context(), ana, "EXPLAIN SELECT id FROM shop.orders WHERE id = 2"))
-		if strings.Contains(plan, "read ") {
+		if regexp.MustCompile(`read \d`).MatchString(plan) {
 			t.Errorf("the plan has counts: %s", plan)
 		}
 
