@@ -47,6 +47,12 @@ func TestPostgresNamesAndOrder(t *testing.T) {
 		`WITH q (x) AS (SELECT max(code) FROM ranked) SELECT x = 'x  ' FROM (SELECT * FROM q) r`,
 		`UPDATE t SET qty = 25 WHERE c = 'abc  ' RETURNING id`,
 
+		// LATERAL passes on the types of outer columns.
+		`SELECT x = 'abc  ', r = 0.1, round(p * 2.5) FROM (SELECT c, 0.1::real AS f, price FROM t) a,
+			LATERAL (SELECT c AS x, f AS r, sqrt(price) AS p) b ORDER BY price`,
+		`SELECT (SELECT r = 0.1 FROM (SELECT f AS r) b), v = 0.1 FROM (SELECT 0.1::real AS f) a
+			CROSS JOIN LATERAL (VALUES (f)) w (v)`,
+
 		// Rows.
 		`SELECT a.id FROM t a LEFT JOIN t b ON b.id = a.id + 2 WHERE b IS NULL ORDER BY 1`,
 		`SELECT t IS NULL, t IS NOT NULL, t.* IS NOT NULL, (qty, price) IS NULL, ROW(t.*) IS NULL FROM t ORDER BY id`,

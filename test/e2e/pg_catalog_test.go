@@ -90,6 +90,18 @@ func TestCatalogRows(t *testing.T) {
 		`SELECT grolist FROM pg_group WHERE groname = 'analyst'`,
 		`SELECT utc_offset, is_dst FROM pg_timezone_names WHERE name = 'Asia/Tokyo'`,
 
+		// The values of the catalogs are computed and formatted like others.
+		`SELECT conkey::text, concat(convalidated, conkey), conname || conkey::text, conkey[-1], conkey || 7::int2
+			FROM pg_constraint WHERE conrelid = 'shop.t'::regclass`,
+		`SELECT indkey::text, concat(indisprimary), (indnatts * 1e15::float8)::text FROM pg_index
+			WHERE indrelid = 'shop.t'::regclass`,
+		`SELECT n::text || '' FROM (SELECT array_agg(relname ORDER BY relname) AS n FROM pg_class
+			WHERE relnamespace = 'shop'::regnamespace AND relkind IN ('r', 'v')) q`,
+		`SELECT typname FROM pg_type WHERE typinput = 'array_in(cstring,oid,integer)'::regprocedure AND typelem = 23
+			AND typname LIKE '\_%'`,
+		`SELECT * FROM information_schema.tables
+			JOIN (VALUES (1, 'sql_parts', 'public')) v (n, table_name, table_schema) USING (table_name, table_schema)`,
+
 		// Temporary tables, as Ibis and SQLAlchemy find them.
 		`SELECT table_name FROM information_schema.tables WHERE table_type = 'LOCAL TEMPORARY'`,
 		`SELECT relname, relpersistence, pg_table_is_visible(oid), oid = 'scratch'::regclass, current_schema(),
@@ -118,6 +130,7 @@ func TestCatalogRows(t *testing.T) {
 
 	for _, missing := range []string{
 		"information_schema.sql_parts", "pg_prepared_statements", "pg_am WHERE txid_current() > 0",
+		"pg_type WHERE typinput = 'missing'::regproc",
 	} {
 		if got := textAnswer(t, tarn, "SELECT count(*) FROM "+missing); !strings.Contains(got, "SQLSTATE") {
 			t.Errorf("%s: got %s; want an error", missing, got)

@@ -83,7 +83,8 @@ func (c *Conn) Close() {
 // reset returns the session to its initial state, and reports whether it could. A change of that state must be
 // recorded in the Conn even if its statement fails.
 func (c *Conn) reset() bool {
-	if (c.running && !c.begun) || c.altered || c.db.unchecked || len(c.variables) > maxResetVariables {
+	hasOpenStatement := c.running && !c.begun
+	if hasOpenStatement || c.altered || c.db.unchecked || len(c.variables) > maxResetVariables {
 		return false
 	}
 

@@ -288,7 +288,8 @@ func expandStar(star *syntax.Star, from columnList) (columns []scopeColumn, isKn
 		isExcluded := slices.ContainsFunc(star.Exclude, func(x *syntax.ColumnRef) bool {
 			return ident.Fold(x.Path.Last().Name) == c.name
 		})
-		if isExcluded || (table == "" && c.hidden) || (table != "" && c.table != table) {
+		isCovered := (table == "" && !c.hidden) || (table != "" && c.table == table)
+		if isExcluded || !isCovered {
 			continue
 		}
 		if c.name == "" && (star.Exclude != nil || star.Replace != nil) {

@@ -80,12 +80,13 @@ func isOverflow(reason string) bool {
 }
 
 // missingObject matches the errors of the PostgreSQL port's catalogs for a name, as in a cast to regclass.
-var missingObject = regexp.MustCompile(`^(relation|column|schema|type|role) ".*" does not exist`)
+var missingObject = regexp.MustCompile(`^(relation|column|schema|type|role|function) ".*" does not exist`)
 
 var missingStates = map[string]fault.State{
 	"relation": "42P01",
 	"column":   "42703",
 	"schema":   "3F000",
+	"function": "42883",
 	"type":     fault.UndefinedObject,
 	"role":     fault.UndefinedObject,
 }

@@ -29,7 +29,8 @@ func (a *analysis) join(j *syntax.JoinedTable, lateral *nameScope) columnList {
 	a.hasJoin = true
 	left := a.fromItem(j.Left, lateral)
 	right := a.fromItem(j.Right, &nameScope{columnList: left, outer: lateral})
-	if (j.Natural && (left.open || right.open)) || !a.spend(&nameScope{columnList: left}) {
+	hasUnknownKeys := j.Natural && (left.open || right.open)
+	if hasUnknownKeys || !a.spend(&nameScope{columnList: left}) {
 		return unknownColumns
 	}
 	if j.AsOf || j.Kind == syntax.PositionalJoin {

@@ -29,10 +29,11 @@ var internalTypes = map[string]string{
 
 // InternalTypeName returns the name in pg_type of a type, or of an array's elements.
 func InternalTypeName(n *syntax.TypeName) string {
-	switch {
+	const realBits = 24
+	switch bits, hasModifier := TypeModifier(n); {
 	case n.Quoted:
 		return n.Name
-	case n.Name == "float" && len(n.Args) == 1 && fitsReal(n.Args[0]):
+	case n.Name == "float" && hasModifier && bits <= realBits:
 		return "float4"
 	case n.Suffix == "with time zone":
 		return n.Name + "tz"
@@ -40,15 +41,17 @@ func InternalTypeName(n *syntax.TypeName) string {
 	return cmp.Or(internalTypes[n.Name], n.Name)
 }
 
-// fitsReal reports whether float(precision) is real.
-func fitsReal(precision syntax.Node) bool {
-	const realBits = 24
-	literal, isLiteral := precision.(*syntax.Literal)
-	if !isLiteral {
-		return false
+// TypeModifier returns the number in a type such as varchar(10).
+func TypeModifier(n *syntax.TypeName) (number int, ok bool) {
+	if len(n.Args) != 1 {
+		return 0, false
 	}
-	bits, err := strconv.Atoi(literal.Value)
-	return err == nil && bits <= realBits
+	literal, ok := n.Args[0].(*syntax.Literal)
+	if !ok {
+		return 0, false
+	}
+	number, err := strconv.Atoi(literal.Value)
+	return number, err == nil
 }
 
 // internalType is InternalTypeName for the input of regtype, with [] after an array's elements. It returns nil unless

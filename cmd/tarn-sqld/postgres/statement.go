@@ -228,7 +228,7 @@ func missingSources(list wire.TableList, requested []string) (missing []string) 
 // columnTypes implements dialect.Session.Columns. A missing table is left to the statement's execution.
 func (s *session) columnTypes(ctx context.Context, st syntax.Stmt) map[string]uint32 {
 	if catalog.Knows(st) {
-		return nil
+		return catalog.ColumnTypes(st)
 	}
 	s.plans.catalogReads++
 	types := map[string]uint32{}

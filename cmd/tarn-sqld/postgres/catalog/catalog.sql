@@ -266,7 +266,8 @@ CREATE MACRO to_regtype(_name) AS coalesce(try_cast(_name AS BIGINT), (SELECT mi
 	FROM tarn_type_names, (SELECT _pg_internal_type(_name::VARCHAR) AS _internal) WHERE _type_name = rtrim(_internal, '[]')))::BIGINT;
 CREATE MACRO tarn_to_regtype(_name) AS coalesce(to_regtype(_name), tarn_missing('type', _name));
 CREATE MACRO tarn_from_regtype(_oid) AS coalesce((SELECT _long FROM (SELECT oid AS _number, long AS _long FROM tarn_all_types) WHERE _number = _oid), _oid::VARCHAR);
-CREATE MACRO tarn_to_regproc(_name) AS coalesce(try_cast(_name AS BIGINT), (SELECT oid FROM pg_proc WHERE proname = tarn_plain(_name)), 0);
+CREATE MACRO tarn_to_regproc(_name) AS coalesce(try_cast(_name AS BIGINT), if(_name::VARCHAR = '-', 0, NULL),
+	(SELECT oid FROM pg_proc WHERE proname = split_part(tarn_plain(_name), '(', 1)), tarn_missing('function', _name));
 CREATE MACRO tarn_from_regproc(_oid) AS coalesce((SELECT _shown FROM (SELECT oid AS _number, proname AS _shown FROM pg_proc) WHERE _number = _oid), '-');
 CREATE MACRO to_regnamespace(_name) AS coalesce(try_cast(_name AS BIGINT), (SELECT first(_number ORDER BY _shown DESC)
 	FROM (SELECT oid AS _number, name AS _shown FROM tarn_schemas UNION ALL VALUES (99, 'pg_toast')) WHERE _shown IN tarn_meanings(_name)));

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -42,6 +43,39 @@ var columnTypes = map[string]syntax.TypeName{
 	"list":     {Name: "bigint", Bounds: []string{""}},
 	"floats":   {Name: "double", Bounds: []string{""}},
 	"texts":    {Name: "varchar", Bounds: []string{""}},
+}
+
+var columnOIDs = map[string]uint32{
+	"": value.Text, "bool": value.Bool, "int": value.Int4, "long": value.Int8, "float": value.Float8,
+	"time": value.TimestampTZ, "interval": value.Interval,
+	"list": value.ArrayOf(value.Int8), "floats": value.ArrayOf(value.Float8), "texts": value.TextArray,
+}
+
+// ColumnTypes returns the OID of each column of a statement's system relations, by name, or 0 if they disagree. It
+// returns nil if the statement reads other tables too.
+func ColumnTypes(tree syntax.Stmt) map[string]uint32 {
+	types := map[string]uint32{}
+	for _, table := range syntax.Tables(tree) {
+		name := table.Path.Last().Folded()
+		if table.Path.Qualifier(1).Is("information_schema") {
+			name = "information_schema_" + name
+		}
+		if relations()[name] == nil {
+			return nil
+		}
+
+		for _, c := range relations()[name] {
+			oid := columnOIDs[c.kind]
+			if slices.Contains(vectorColumns, c.name) { // textForm formats it
+				oid = value.Text
+			}
+			if other, ok := types[c.name]; ok && other != oid {
+				oid = 0
+			}
+			types[c.name] = oid
+		}
+	}
+	return types
 }
 
 // createRelation returns the statement that creates a view with PostgreSQL's columns, in their order. The columns that

@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/pgfunc"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -363,11 +364,11 @@ func characterType(n *syntax.TypeName) schema.DeclaredType {
 	if n == nil || isArrayType(n) {
 		return schema.DeclaredType{}
 	}
-	name := internalTypeName(n)
+	name := pgfunc.InternalTypeName(n)
 	if name != schema.DeclaredChar && name != schema.DeclaredVarchar {
 		return schema.DeclaredType{}
 	}
-	length, _ := modifier(n)
+	length, _ := pgfunc.TypeModifier(n)
 	return schema.DeclaredType{Name: name, Length: length}
 }
 
@@ -387,7 +388,7 @@ func IsPaddedNational(literal *syntax.Literal) bool {
 // characterCast honours the length in a cast to varchar(n) or char(n), which DuckDB ignores.
 func characterCast(_ *translator, c *syntax.Cast) syntax.Node {
 	length, isLimited := characterLength(c)
-	isTrimmed := internalTypeName(c.Type) == schema.DeclaredChar
+	isTrimmed := pgfunc.InternalTypeName(c.Type) == schema.DeclaredChar
 	fit := func(x syntax.Expr) syntax.Expr {
 		if isLimited {
 			x = syntax.NewCall("left", x, syntax.NewInt(length))
@@ -412,10 +413,10 @@ func characterCast(_ *translator, c *syntax.Cast) syntax.Node {
 
 // characterLength returns the length to which a cast truncates text. x::char means char(1), but char 'abc' does not.
 func characterLength(c *syntax.Cast) (length int, isLimited bool) {
-	if name := internalTypeName(c.Type); name != "varchar" && name != "bpchar" {
+	if name := pgfunc.InternalTypeName(c.Type); name != "varchar" && name != "bpchar" {
 		return 0, false
 	}
-	if length, ok := modifier(c.Type); ok {
+	if length, ok := pgfunc.TypeModifier(c.Type); ok {
 		return length, true
 	}
 	return 1, (c.Type.Name == "char" || c.Type.Name == "character") && c.Style != syntax.CastPrefix

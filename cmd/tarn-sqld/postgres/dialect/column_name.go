@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/pgfunc"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -90,7 +91,7 @@ func columnName(x syntax.Expr) (name string, weak bool) {
 		if x.Style == syntax.CastTry {
 			return "try_cast", false
 		}
-		return strongNameOr(x.X, internalTypeName(x.Type))
+		return strongNameOr(x.X, pgfunc.InternalTypeName(x.Type))
 	case *syntax.Case:
 		return strongNameOr(x.Else, "case")
 	case *syntax.Interval:

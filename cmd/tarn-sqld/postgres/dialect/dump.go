@@ -1,6 +1,9 @@
 package dialect
 
-import "github.com/tarnlake/tarn/internal/sql/syntax"
+import (
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/pgfunc"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+)
 
 // These rules undo spellings of pg_dump that a default or a check cannot have.
 
@@ -31,7 +34,7 @@ func dumpedTextArray(t *translator, q *syntax.Quantified) syntax.Node {
 		return q
 	}
 	for _, element := range list.Elements {
-		if c, ok := element.(*syntax.Cast); !ok || internalTypeName(c.Type) != "varchar" {
+		if c, ok := element.(*syntax.Cast); !ok || pgfunc.InternalTypeName(c.Type) != "varchar" {
 			return q
 		}
 	}

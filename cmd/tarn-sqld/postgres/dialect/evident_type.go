@@ -58,7 +58,7 @@ func (t *translator) evidentType(x syntax.Expr) (oid uint32, ok bool) {
 var otherTypes = map[string]uint32{"float4": value.Float4, "float8": value.Float8, "uuid": value.UUID}
 
 func castOID(n *syntax.TypeName) uint32 {
-	oid := cmp.Or(inputOID(n), otherTypes[internalTypeName(n)])
+	oid := cmp.Or(inputOID(n), otherTypes[pgfunc.InternalTypeName(n)])
 	if isArrayType(n) {
 		return value.ArrayOf(oid)
 	}
@@ -71,7 +71,9 @@ var resultTypes = func() map[string]uint32 {
 	for oid, names := range map[uint32]string{
 		value.Text: `concat concat_ws left lower lpad ltrim md5 pg_json_get_text pg_json_path_text pg_split_part
 			pg_cast_text pg_strftime pg_substring pg_text pg_time_text replace right rpad rtrim split_part strftime
-			pg_re2_replace string_agg substr substring trim upper`,
+			pg_re2_replace string_agg substr substring trim upper
+			array_to_string col_description format_type obj_description pg_get_constraintdef pg_get_expr
+			pg_get_indexdef pg_get_serial_sequence pg_get_userbyid pg_get_viewdef quote_ident`,
 		value.Bytea:       "pg_jsonb_order",
 		value.Int8:        "count dense_rank length rank row_number strpos",
 		value.Float8:      "pg_epoch_part pg_exp pg_ln pg_log pg_power pg_sqrt pg_year_part",

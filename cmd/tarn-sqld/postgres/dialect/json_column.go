@@ -222,6 +222,8 @@ func jsonbOrder(t *translator, key *syntax.OrderItem) syntax.Node {
 			return t.Fail(unsupported("a set operation cannot be ordered by jsonb").WithHint("move it into a subquery"))
 		case types[0] == value.JSON:
 			key.X = jsonbSortKey(syntax.Clone(*sorted))
+		case types[0] == 0 && sortsSetOperation && sorted != &key.X:
+			t.guardResult(query.Body, sorted, jsonTypes)
 		case types[0] == 0 && !sortsSetOperation && rewrite.Is[*syntax.ColumnRef](*sorted):
 			if guarded := t.guarded(*sorted, 0, jsonTypes); guarded != *sorted {
 				key.X = syntax.Clone(guarded)

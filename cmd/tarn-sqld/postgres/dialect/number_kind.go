@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/pgfunc"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -78,7 +79,7 @@ func (f kindFinder) of(x syntax.Expr) numberKind {
 		_, column := f.scope().find(x)
 		return column.kind
 	case *syntax.Cast:
-		return typeKinds[internalTypeName(x.Type)]
+		return typeKinds[pgfunc.InternalTypeName(x.Type)]
 	case *syntax.Unary:
 		return f.of(x.X)
 	case *syntax.Subscript:

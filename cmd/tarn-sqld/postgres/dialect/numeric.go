@@ -1,9 +1,11 @@
 package dialect
 
 import (
-	"github.com/tarnlake/tarn/api/schema"
 	"math/big"
 	"strings"
+
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/pgfunc"
 
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -11,7 +13,7 @@ import (
 // isUnconstrainedNumeric reports whether a type is numeric without a precision, or an array of it. In DuckDB that is
 // DECIMAL(18,3), which would round.
 func isUnconstrainedNumeric(n *syntax.TypeName) bool {
-	return internalTypeName(n) == "numeric" && len(n.Args) == 0
+	return pgfunc.InternalTypeName(n) == "numeric" && len(n.Args) == 0
 }
 
 // numericColumn gives a column of unconstrained numeric its stored type.

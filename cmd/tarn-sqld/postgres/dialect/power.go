@@ -3,6 +3,7 @@ package dialect
 import (
 	"strings"
 
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/pgfunc"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
 	"github.com/tarnlake/tarn/internal/pgmath"
@@ -50,7 +51,7 @@ func asQuotient(x syntax.Expr) syntax.Expr {
 // that have a power, because round(avg(x), 2) is too common for a lookup of the tables.
 func roundedNumeric(t *translator, c *syntax.Call) syntax.Node {
 	switch {
-	case !t.isUserExpression():
+	case !t.isEvaluated():
 	case len(rewrite.Arguments(c, "pg_round")) == 1 && t.numberKind(c.Args[0]) == inexactNumeric:
 		return awayFromZero(c.Args[0])
 	case hasPlaces(c) && t.hasPower() && t.numberKind(c.Args[0]) == inexactNumeric:
@@ -61,8 +62,8 @@ func roundedNumeric(t *translator, c *syntax.Call) syntax.Node {
 
 // integerCast translates the cast of an inexactNumeric to an integer.
 func integerCast(t *translator, c *syntax.Cast) syntax.Node {
-	isToInteger := typeKinds[internalTypeName(c.Type)] == integerNumber && !isArrayType(c.Type)
-	if !isToInteger || isAwayFromZero(c.X) || !t.isUserExpression() {
+	isToInteger := typeKinds[pgfunc.InternalTypeName(c.Type)] == integerNumber && !isArrayType(c.Type)
+	if !isToInteger || isAwayFromZero(c.X) || !t.isEvaluated() {
 		return c
 	}
 	if oid, isEvident := t.evidentType(c.X); isEvident && oid != value.Float8 { // textCast needs this type anyway

@@ -50,10 +50,9 @@ func (t *translator) withTypes(operands []syntax.Expr, finish func(types []uint3
 	return t.Node()
 }
 
-// withQueryTypes is withTypes for the rules of common operators. It skips queries of the system catalogs, whose cost a
-// probe would double.
+// withQueryTypes is withTypes for the rules of common operators, which leave an expression alone unless it isEvaluated.
 func (t *translator) withQueryTypes(operands []syntax.Expr, finish func(types []uint32) syntax.Node) syntax.Node {
-	if !t.isUserExpression() {
+	if !t.isEvaluated() {
 		return t.Node()
 	}
 	return t.withTypes(operands, finish)
@@ -79,6 +78,7 @@ const (
 	timeTypes      = `^(DATE|TIME)$|TIME ZONE$|TZ_NS$`
 	formattedTypes = `^(FLOAT|DOUBLE|DECIMAL|BLOB|JSON|INTERVAL|DATE|TIMESTAMP|STRUCT|TUPLE)`
 	arrayTypes     = `\]$`
+	nonTextTypes   = `^[^V]|` + arrayTypes
 )
 
 const typeGuard = "pg_unless_type"
@@ -87,13 +87,27 @@ const typeGuard = "pg_unless_type"
 // the types that the rule would have translated. Failing at once would hide the node's error for an invalid statement,
 // and would refuse harmless types too.
 func (t *translator) guarded(x syntax.Expr, oid uint32, translatedTypes string) syntax.Expr {
-	if oid != 0 || !t.isUserExpression() || rewrite.Arguments(x, typeGuard) != nil {
+	if oid != 0 || !t.isEvaluated() || rewrite.Arguments(x, typeGuard) != nil {
 		return x
 	}
 	if evident, ok := t.evidentType(x); ok && evident == 0 {
 		return x
 	}
 	return syntax.NewCall(typeGuard, x, syntax.NewString(translatedTypes))
+}
+
+// guardResult applies guarded to a result column of a query, after a failed probe. The column keeps its name.
+func (t *translator) guardResult(query syntax.Node, column *syntax.Expr, translatedTypes string) {
+	guarded := t.guarded(*column, 0, translatedTypes)
+	if guarded == *column {
+		return
+	}
+	for item := range syntax.All[*syntax.SelectItem](query) {
+		if name := outputName(item); &item.X == column && name != "" {
+			item.Alias = exactIdent(name)
+		}
+	}
+	*column = guarded
 }
 
 // guardOperands applies guarded to both operands of an operator.
@@ -103,9 +117,8 @@ func (t *translator) guardOperands(b *syntax.Binary, types []uint32, translatedT
 	return b
 }
 
-// isUserExpression reports whether the current expression computes with the values of users, unlike those in queries of
-// the system catalogs.
-func (t *translator) isUserExpression() bool { return t.isUserQuery() || t.isInConstraint() }
+// isEvaluated is false for the expressions of DDL that only describe something, such as options and partition keys.
+func (t *translator) isEvaluated() bool { return !isDefinition(t.tree) || t.isInConstraint() }
 
 // isInConstraint reports whether the current expression is in a check or a default, which only the node's engine
 // computes.
@@ -116,7 +129,8 @@ func (t *translator) isInConstraint() bool {
 func (t *translator) isInCheck() bool   { return rewrite.Within[*syntax.Check](t) }
 func (t *translator) isInDefault() bool { return rewrite.Within[*syntax.ColumnDefault](t) }
 
-// isUserQuery reports whether a statement is or has a query or a write, and does not read only system catalogs.
+// isUserQuery reports whether a statement is or has a query or a write, and does not read only system catalogs. These
+// have no columns of char(n), JSON or rows, and their arrays have one dimension.
 func isUserQuery(tree syntax.Stmt) bool {
 	if isDefinition(tree) {
 		return false

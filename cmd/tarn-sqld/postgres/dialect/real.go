@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/pgfunc"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
 	"github.com/tarnlake/tarn/internal/pgmath"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -90,7 +91,7 @@ func (t *translator) mayExceedReal(x syntax.Expr) bool {
 		p := t.parameter(x)
 		return p != nil && p.DataType().ID() == arrow.DECIMAL128
 	case *syntax.Cast:
-		return internalTypeName(x.Type) == "numeric"
+		return pgfunc.InternalTypeName(x.Type) == "numeric"
 	case *syntax.ColumnRef, *syntax.Subquery:
 		return true
 	case *syntax.Binary:

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/pgfunc"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -36,7 +37,7 @@ var respelledTypes = map[uint32]arrow.DataType{
 
 // inputOID returns the type whose spellings apply to a declared type, or to an array's elements. It may be 0.
 func inputOID(n *syntax.TypeName) uint32 {
-	switch name := internalTypeName(n); name {
+	switch name := pgfunc.InternalTypeName(n); name {
 	case "int2":
 		return value.Int2
 	case "int4":
@@ -98,7 +99,7 @@ func (t *translator) respell(literal *syntax.Literal, target value.Parameter) sy
 
 	cast, isCast := t.Node().(*syntax.Cast)
 	castRounds := isCast && len(cast.Type.Args) == 0 &&
-		slices.Contains([]string{"time", "timestamp", "timestamptz"}, internalTypeName(cast.Type))
+		slices.Contains([]string{"time", "timestamp", "timestamptz"}, pgfunc.InternalTypeName(cast.Type))
 	if !castRounds && !target.Rounds { // a column may have nanoseconds
 		to = convert.PostgreSQL.PreciseType(text, to)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/convert"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/pgfunc"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
 	"github.com/tarnlake/tarn/internal/pgmath"
@@ -105,7 +106,7 @@ func (t *translator) converted(x syntax.Expr, function string) syntax.Node {
 // asInteger casts the current expression to integer.
 func (t *translator) asInteger(x syntax.Expr) syntax.Node {
 	parent, isCast := t.Parent().(*syntax.Cast)
-	if (isCast && internalTypeName(parent.Type) == "int4") || t.isOnlyCompared() {
+	if (isCast && pgfunc.InternalTypeName(parent.Type) == "int4") || t.isOnlyCompared() {
 		return x
 	}
 	return castTo(x, syntax.NewType("integer"))

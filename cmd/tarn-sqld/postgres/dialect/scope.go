@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/cmd/tarn-sqld/pgfunc"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -85,12 +86,12 @@ func (s scope) find(x syntax.Expr) (*relation, scopeColumn) {
 
 // scope returns the scope of the current node. Its first use costs a call to the node.
 func (t *translator) scope() (s scope) {
-	for n := range t.Ancestors() {
-		if level := t.binder().relationsOf(n); len(level) > 0 {
-			s = append(s, level)
-		}
+	b := t.binder()
+	defer b.restore(b.outer)
+	for _, n := range slices.Backward(slices.Collect(t.Ancestors())) {
+		b.enter(b.relationsOf(n))
 	}
-	return s
+	return b.outer
 }
 
 // scopeBinder finds the relations of a statement. It visits each query and view once.
@@ -99,6 +100,7 @@ type scopeBinder struct {
 	ctes   map[*syntax.TableRef]*syntax.CTE
 	levels map[syntax.Node][]*relation
 	views  map[string]syntax.Stmt
+	outer  scope // what the current FROM item may refer to: the items before it, and those of the outer queries
 
 	subqueries map[*syntax.Query]scopeColumn // see onlyColumn
 
@@ -120,6 +122,22 @@ func (t *translator) newScopeBinder() *scopeBinder {
 	return b
 }
 
+// enter adds an inner level to b.outer.
+func (b *scopeBinder) enter(level []*relation) {
+	if len(level) > 0 {
+		b.outer = append(scope{level}, b.outer...)
+	}
+}
+
+func (b *scopeBinder) restore(outer scope) { b.outer = outer }
+
+// itemAfter is fromItem for an item that may be LATERAL.
+func (b *scopeBinder) itemAfter(before []*relation, n syntax.Node) []*relation {
+	defer b.restore(b.outer)
+	b.enter(before)
+	return b.fromItem(n)
+}
+
 // relationsOf returns the relations that a node makes visible to its expressions.
 func (b *scopeBinder) relationsOf(n syntax.Node) []*relation {
 	level, isKnown := b.levels[n]
@@ -133,7 +151,7 @@ func (b *scopeBinder) relationsOf(n syntax.Node) []*relation {
 		level = b.relationsOf(n.Body)
 	case *syntax.Select, *syntax.Insert, *syntax.Update, *syntax.Delete, *syntax.Merge, *syntax.Utility:
 		for child := range syntax.Children(n) {
-			level = append(level, b.fromItem(child)...)
+			level = append(level, b.itemAfter(level, child)...)
 		}
 	}
 	b.levels[n] = level
@@ -154,12 +172,12 @@ func (b *scopeBinder) fromItem(n syntax.Node) []*relation {
 		for i := range scalar.columns {
 			scalar.columns[i].mayBeJSON = slices.ContainsFunc(n.Call.Args, callsJSONB)
 		}
-		scalar.columns[0].kind = b.kindsIn(nil).of(n.Call)
+		scalar.columns[0].kind = b.kindsIn(b.outer).of(n.Call)
 		return scalar.as(name, nil)
 	case *syntax.ColumnDef:
 		c := scopeColumn{name: n.Name.Name, declared: characterType(n.Type())}
 		if n.Type() != nil {
-			c.kind = typeKinds[internalTypeName(n.Type())]
+			c.kind = typeKinds[pgfunc.InternalTypeName(n.Type())]
 		}
 		return []*relation{{columns: []scopeColumn{c}}}
 	case *syntax.ParenTable:
@@ -171,7 +189,7 @@ func (b *scopeBinder) fromItem(n syntax.Node) []*relation {
 		return joined.as(n.Alias.Name, n.Alias.Columns)
 	case *syntax.JoinedTable:
 		left := nullExtendedIf(n.Kind == syntax.RightJoin || n.Kind == syntax.FullJoin, b.fromItem(n.Left))
-		right := nullExtendedIf(n.Kind == syntax.LeftJoin || n.Kind == syntax.FullJoin, b.fromItem(n.Right))
+		right := nullExtendedIf(n.Kind == syntax.LeftJoin || n.Kind == syntax.FullJoin, b.itemAfter(left, n.Right))
 		for _, name := range joinColumns(n, left, right) {
 			markMerged(right, name)
 		}
@@ -342,7 +360,7 @@ func (b *scopeBinder) output(query syntax.Node) (r relation) {
 }
 
 func (b *scopeBinder) valuesKind(values *syntax.Values, column int) numberKind {
-	finder := b.kindsIn(nil)
+	finder := b.kindsIn(b.outer)
 	kind := untypedNumber
 	for _, row := range values.Rows {
 		if column < len(row.Values) {
@@ -404,8 +422,12 @@ func (b *scopeBinder) addItem(r *relation, query syntax.Node, item *syntax.Selec
 	if ref, ok := item.X.(*syntax.ColumnRef); ok && source == nil {
 		c.isRow = slices.ContainsFunc(from, func(r *relation) bool { return ref.Path.Is(r.name) })
 	}
-	c.declared = b.declaredType(scope{from}, item.X)
-	c.kind = b.kindsIn(scope{from}).of(item.X)
+	visible := scope{from}
+	if !slices.ContainsFunc(from, func(r *relation) bool { return r.isIncomplete }) { // it might hide an outer column
+		visible = append(visible, b.outer...)
+	}
+	c.declared = b.declaredType(visible, item.X)
+	c.kind = b.kindsIn(visible).of(item.X)
 	c.hasRows = b.hasRows(from, item.X)
 
 	s, isSelect := query.(*syntax.Select)

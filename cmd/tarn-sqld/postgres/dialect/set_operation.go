@@ -1,6 +1,7 @@
 package dialect
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -40,20 +41,21 @@ func (t *translator) typeStrings(side, other syntax.QueryBody) {
 		if t.isPaddedConstant(item.X) && t.binder().output(other).isCharacter(i) {
 			item.X = t.withoutPadding(item.X)
 		} else if t.mayBeTyped(item.X) {
-			t.typeLike(item, t.typedColumn(other, i))
+			t.typeLike(item, other, i)
 		}
 	}
 }
 
-// typeLike gives an item the type of an expression, which may be nil.
-func (t *translator) typeLike(item *syntax.SelectItem, model syntax.Expr) {
+// typeLike gives an item the type of column i of the other side.
+func (t *translator) typeLike(item *syntax.SelectItem, other syntax.QueryBody, i int) {
+	model := t.typedColumn(other, i)
 	if model == nil {
 		return
 	}
-	t.withTypes([]syntax.Expr{model}, func(types []uint32) syntax.Node {
-		oid := types[0]
+	t.withTypes([]syntax.Expr{*model}, func(types []uint32) syntax.Node {
+		oid := cmp.Or(types[0], t.commonType(*model)) // the latter for a number
 		if oid == 0 {
-			oid = t.commonType(model) // of a number
+			t.guardResult(other, model, nonTextTypes)
 		}
 		item.X = t.typedString(item.X, oid)
 		return t.Node()
@@ -77,7 +79,7 @@ func (t *translator) mayBeTyped(x syntax.Expr) bool {
 }
 
 // typedColumn returns the first expression for column i of a query that is neither a string nor NULL, or nil.
-func (t *translator) typedColumn(body syntax.QueryBody, i int) syntax.Expr {
+func (t *translator) typedColumn(body syntax.QueryBody, i int) *syntax.Expr {
 	hasType := func(x syntax.Expr) bool {
 		return !isString(x) && !t.mayBeTyped(x) && literalOf(x, syntax.NullLiteral) == nil
 	}
@@ -91,12 +93,12 @@ func (t *translator) typedColumn(body syntax.QueryBody, i int) syntax.Expr {
 		return t.typedColumn(body.Right, i)
 	case *syntax.Select:
 		if items := t.listedItems(body); i < len(items) && hasType(items[i].X) {
-			return items[i].X
+			return &items[i].X
 		}
 	case *syntax.Values:
 		for _, row := range body.Rows {
 			if i < len(row.Values) && hasType(row.Values[i]) {
-				return row.Values[i]
+				return &row.Values[i]
 			}
 		}
 	}

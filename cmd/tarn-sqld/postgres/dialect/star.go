@@ -16,14 +16,14 @@ import (
 func joinedStar(t *translator, s *syntax.Select) syntax.Node {
 	isUnqualified := func(item *syntax.SelectItem) bool {
 		star, ok := item.X.(*syntax.Star)
-		return ok && len(star.Table) == 0
+		return ok && len(star.Table) == 0 && isPlainStar(star)
 	}
-	if !slices.ContainsFunc(s.Items, isUnqualified) || !slices.ContainsFunc(s.From, mergesColumns) || !t.isUserQuery() {
+	if !slices.ContainsFunc(s.Items, isUnqualified) || !slices.ContainsFunc(s.From, mergesColumns) {
 		return s
 	}
 	written := t.binder().output(s)
 	if written.isIncomplete {
-		return s
+		return t.liftUsingColumns(s, isUnqualified)
 	}
 
 	items, ok := t.binder().expandStars(s)
@@ -37,6 +37,50 @@ func joinedStar(t *translator, s *syntax.Select) syntax.Node {
 	}
 	s.Items = items
 	return s
+}
+
+// liftUsingColumns is joinedStar for tables whose columns are unknown. It handles a chain of joins:
+//
+//	SELECT *                      FROM t JOIN u USING (a) JOIN v USING (b)
+//	SELECT b, a, * EXCLUDE (b, a) FROM t JOIN u USING (a) JOIN v USING (b)
+func (t *translator) liftUsingColumns(s *syntax.Select, isUnqualified func(*syntax.SelectItem) bool) syntax.Node {
+	merged, ok := usingChain(s.From[0])
+	if !ok || slices.ContainsFunc(s.From[1:], mergesColumns) {
+		return t.Fail(unsupported("* cannot put the common columns of a join first, because a table is unknown").
+			WithHint("check the names of the tables, or name the columns"))
+	}
+
+	var items []*syntax.SelectItem
+	for _, item := range s.Items {
+		if isUnqualified(item) {
+			star := item.X.(*syntax.Star)
+			for _, name := range merged {
+				column := &syntax.ColumnRef{Path: syntax.Path{name}}
+				items = append(items, syntax.NewItem(column, ""))
+				star.Exclude = append(star.Exclude, syntax.Clone(column))
+			}
+		}
+		items = append(items, item)
+	}
+	s.Items = items
+	return s
+}
+
+// usingChain returns the columns of USING in a left-deep join, those of the last join first. ok is false if other
+// columns are merged too.
+func usingChain(item syntax.FromItem) (merged []syntax.Ident, ok bool) {
+	if paren, isParen := item.(*syntax.ParenTable); isParen {
+		return usingChain(paren.X)
+	}
+	join, isJoin := item.(*syntax.JoinedTable)
+	if !isJoin {
+		return nil, true
+	}
+	earlier, ok := usingChain(join.Left)
+	earlier = slices.DeleteFunc(earlier, func(name syntax.Ident) bool {
+		return slices.ContainsFunc(join.Using, func(later syntax.Ident) bool { return later.Is(name.Name) })
+	})
+	return slices.Concat(join.Using, earlier), ok && !join.Natural && !mergesColumns(join.Right)
 }
 
 // aliasedJoin rewrites (t JOIN u USING (id)) j as (SELECT * FROM t JOIN u USING (id)) j, for joinedStar.

@@ -89,7 +89,7 @@ func concatArguments(t *translator, c *syntax.Call) syntax.Node {
 
 // concatenation translates || for arrays, for jsonb from a subquery, and for values that become text.
 func concatenation(t *translator, b *syntax.Binary) syntax.Node {
-	if b.Op != "||" || t.isJSON(b.Left) || t.isJSON(b.Right) || !t.isUserExpression() {
+	if b.Op != "||" || t.isJSON(b.Left) || t.isJSON(b.Right) || !t.isEvaluated() {
 		return b
 	}
 	if t.isKnownArray(b.Left) {

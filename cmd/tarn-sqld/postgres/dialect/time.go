@@ -72,7 +72,7 @@ func decadeTruncation(_ *translator, c *syntax.Call) syntax.Node {
 
 // finiteAge refuses infinity, whose age is null or arbitrary in DuckDB. An operand without a type stays as it is.
 func finiteAge(t *translator, c *syntax.Call) syntax.Node {
-	if !c.Name.Is("age") || !t.isUserExpression() {
+	if !c.Name.Is("age") || !t.isEvaluated() {
 		return c
 	}
 	for i, x := range c.Args {
@@ -126,7 +126,7 @@ func zonedTimeEpoch(t *translator, c *syntax.Call) syntax.Node {
 	field, isConstant := c.Args[0].(*syntax.Literal)
 	cast, isCast := c.Args[1].(*syntax.Cast)
 	name, _ := columnName(c.Args[1])
-	isZoned := (isCast && internalTypeName(cast.Type) == "timetz") || (!isCast && name == "current_time")
+	isZoned := (isCast && pgfunc.InternalTypeName(cast.Type) == "timetz") || (!isCast && name == "current_time")
 	if isZoned && isConstant && strings.EqualFold(field.Value, "epoch") {
 		return t.Fail(unsupported("the epoch of a time with time zone is not supported").WithHint("cast it to time"))
 	}

@@ -1,8 +1,6 @@
 package dialect
 
 import (
-	"strconv"
-
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/pgfunc"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
@@ -25,31 +23,15 @@ var namedTypes = map[string]uint32{
 	"timestamptz": value.TimestampTZ,
 }
 
-// internalTypeName returns the name in pg_type of a type, or of an array's elements.
-func internalTypeName(n *syntax.TypeName) string { return pgfunc.InternalTypeName(n) }
-
 // typeOID returns the OID of one of the namedTypes, and 0 for arrays and other types.
 func typeOID(n *syntax.TypeName) uint32 {
 	if isArrayType(n) {
 		return 0
 	}
-	return namedTypes[internalTypeName(n)]
+	return namedTypes[pgfunc.InternalTypeName(n)]
 }
 
 func isArrayType(n *syntax.TypeName) bool { return len(n.Bounds) > 0 }
-
-// modifier returns the number in a type such as varchar(10).
-func modifier(n *syntax.TypeName) (number int, ok bool) {
-	if len(n.Args) != 1 {
-		return 0, false
-	}
-	literal, ok := n.Args[0].(*syntax.Literal)
-	if !ok {
-		return 0, false
-	}
-	number, err := strconv.Atoi(literal.Value)
-	return number, err == nil
-}
 
 // columnDefinition translates the type of a table's column, and a string that is its default.
 func columnDefinition(t *translator, c *syntax.ColumnDef) syntax.Node {
@@ -102,7 +84,7 @@ func (t *translator) translateType(n *syntax.TypeName) {
 	case "float":
 		isVector := len(n.Args) == 0 && isArrayType(n) && n.Bounds[0] != ""
 		if !isVector && !n.Quoted {
-			n.Name = floatTypes[internalTypeName(n)]
+			n.Name = floatTypes[pgfunc.InternalTypeName(n)]
 			n.Args = nil
 		}
 	case "jsonb":
@@ -114,7 +96,7 @@ func (t *translator) translateType(n *syntax.TypeName) {
 
 // translatePrecision removes the default number of fractional digits, and refuses those that Tarn cannot store.
 func (t *translator) translatePrecision(n *syntax.TypeName) {
-	switch digits, hasModifier := modifier(n); {
+	switch digits, hasModifier := pgfunc.TypeModifier(n); {
 	case !hasModifier:
 	case digits == 6:
 		n.Args = nil
