@@ -135,8 +135,8 @@ func (d *pgDiff) compare(st pgStatement) bool {
 }
 
 // skipsError reports whether Tarn has only avoided PostgreSQL's error by not evaluating a subexpression, as a plan may:
-// alone, that subexpression fails on both servers. PostgreSQL assigns constants while it plans,
-// even if no row gets them.
+// alone, that subexpression fails on both servers, or has a value for which only Tarn has room. PostgreSQL assigns
+// constants while it plans, even if no row gets them.
 func (d *pgDiff) skipsError(st pgStatement, got pgResult) bool {
 	if st.changes { // PostgreSQL's transaction is aborted
 		d.both("ROLLBACK")
@@ -152,7 +152,7 @@ func (d *pgDiff) skipsError(st pgStatement, got pgResult) bool {
 			if got.err == nil && want.isFloatOverflow() { // a documented difference, and not the statement's error
 				continue
 			}
-			return want.class() == "22" && got.err != nil
+			return want.class() == "22" && (got.err != nil || got.exceedsPostgreSQL(e))
 		}
 	}
 	return false
@@ -222,6 +222,18 @@ func (r pgResult) isFloatOverflow() bool {
 
 func (r pgResult) isIntegerOverflow() bool {
 	return r.err != nil && strings.Contains(r.err.Error(), "ERROR: integer out of range")
+}
+
+// ancientTime matches the cell of a date or timestamp before 4713 BC.
+var ancientTime = regexp.MustCompile(`^=(\d{5,}|[5-9]\d{3}|4[7-9]\d\d)-.* BC$`)
+
+// exceedsPostgreSQL reports whether the result of an expression has an ancientTime, or is the negation of the constant
+// -2^31.
+func (r pgResult) exceedsPostgreSQL(expression string) bool {
+	negatesConstant := strings.HasPrefix(expression, "(- ") && !strings.Contains(expression, "t.c_")
+	return slices.ContainsFunc(r.rows, func(row []string) bool {
+		return ancientTime.MatchString(row[0]) || (negatesConstant && row[0] == "=2147483648")
+	})
 }
 
 // returnsBigint matches the functions that are documented to return a bigint, so that arithmetic has more room.
