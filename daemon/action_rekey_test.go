@@ -10,10 +10,10 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/gossip"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
@@ -26,13 +26,13 @@ func TestRekey(t *testing.T) {
 		old := c.Nodes[0].Engine.Catalog.View().Trust().GossipKeys[0]
 		c.Stop(2)
 		c.Until("it to be down", func() bool { return !allUp(c.Nodes[0]) })
-		err := client.Do(t.Context(), c.Dial(0), wire.ActionRekey, wire.None{})
+		err := rpc.Do(t.Context(), c.Dial(0), wire.ActionRekey, wire.None{})
 		if !fault.IsCode(err, fault.Unavailable) {
 			t.Errorf("with a node away: got %v", err)
 		}
 		c.Start(2)
 		c.Until("it to be up", func() bool { return allUp(c.Nodes[0]) })
-		if err := client.Do(t.Context(), c.Dial(0), wire.ActionRekey, wire.None{}); err != nil {
+		if err := rpc.Do(t.Context(), c.Dial(0), wire.ActionRekey, wire.None{}); err != nil {
 			t.Fatal(err)
 		}
 		if keys := c.Nodes[1].Engine.Catalog.View().Trust().GossipKeys; len(keys) != 1 || bytes.Equal(keys[0], old) {
@@ -80,16 +80,16 @@ func TestRotateAuthority(t *testing.T) {
 		before := c.Running().Engine.Catalog.View().Trust()
 		at := c.Leader()
 		finish := wire.RotateAuthority{Finish: true}
-		_, err := client.Call(t.Context(), c.Dial(at), wire.ActionRotate, finish)
+		_, err := rpc.Call(t.Context(), c.Dial(at), wire.ActionRotate, finish)
 		if !fault.IsCode(err, fault.Conflict) {
 			t.Errorf("finished before it was begun: got %v; want CONFLICT", err)
 		}
 
-		r, err := client.Call(t.Context(), c.Dial(at), wire.ActionRotate, wire.RotateAuthority{})
+		r, err := rpc.Call(t.Context(), c.Dial(at), wire.ActionRotate, wire.RotateAuthority{})
 		if err != nil || len(r.Outdated) != 1 || r.Outdated[0] != "admin" {
 			t.Fatalf("got %+v, %v; want that the admin needs a new certificate", r, err)
 		}
-		_, err = client.Call(t.Context(), c.Dial(at), wire.ActionRotate, finish)
+		_, err = rpc.Call(t.Context(), c.Dial(at), wire.ActionRotate, finish)
 		if !fault.IsCode(err, fault.Conflict) || !strings.Contains(err.Error(), "admin") {
 			t.Errorf("with an old client: got %v; want CONFLICT and its name", err)
 		}
@@ -117,7 +117,7 @@ func TestRotateAuthority(t *testing.T) {
 		admin := c.Dial((at + 1) % 3)
 		done := make(chan error, 1)
 		go func() {
-			_, err := client.Call(t.Context(), admin, wire.ActionRotate, finish)
+			_, err := rpc.Call(t.Context(), admin, wire.ActionRotate, finish)
 			done <- err
 		}()
 
@@ -149,7 +149,7 @@ func TestRotateAuthority(t *testing.T) {
 			}
 		}
 
-		late, err := testnode.TryDial(t, c.Nodes[at].Addr(), client.WithCertificate(old))
+		late, err := testnode.TryDial(t, c.Nodes[at].Addr(), rpc.WithCertificate(old))
 		if err == nil {
 			defer late.Close()
 			_, err = late.Tables(t.Context())

@@ -10,11 +10,11 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
@@ -39,21 +39,21 @@ func TestDiskReplaced(t *testing.T) {
 		appendRows(r, 0, 100)
 		old := r.Disk(r.Config.Disks[1].Path)
 		others := []wire.Disk{r.Disk(r.Config.Disks[0].Path), r.Disk(r.Config.Disks[2].Path)}
-		err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: old.ID, Change: wire.DiskRemove})
+		err := rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: old.ID, Change: wire.DiskRemove})
 		if !fault.IsCode(err, fault.Conflict) || !strings.Contains(err.Error(), "still has slots in") {
 			t.Errorf("removing a disk in use: %v; want CONFLICT with what is left", err)
 		}
 		fresh := filepath.Join(t.TempDir(), "fresh")
-		err = client.Do(t.Context(), r.Client, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: old.ID, By: fresh})
+		err = rpc.Do(t.Context(), r.Client, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: old.ID, By: fresh})
 		if !fault.IsCode(err, fault.InvalidArgument) {
 			t.Errorf("by a directory that is not there: %v; want INVALID_ARGUMENT", err)
 		}
 		fresh = t.TempDir()
-		err = client.Do(t.Context(), r.Client, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: old.ID, By: fresh})
+		err = rpc.Do(t.Context(), r.Client, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: old.ID, By: fresh})
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = client.Do(t.Context(), r.Client, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: old.ID, By: fresh})
+		err = rpc.Do(t.Context(), r.Client, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: old.ID, By: fresh})
 		if err != nil { // again: no harm
 			t.Fatal(err)
 		}
@@ -71,7 +71,7 @@ func TestDiskReplaced(t *testing.T) {
 			}
 		}
 		checkRows(r, 200)
-		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: old.ID, Change: wire.DiskRemove})
+		err = rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: old.ID, Change: wire.DiskRemove})
 		if err != nil {
 			t.Error(err)
 		}
@@ -81,7 +81,7 @@ func TestDiskReplaced(t *testing.T) {
 		r.Stop()
 		r.Config.Disks = slices.Delete(r.Config.Disks, 1, 2)
 		r.Start()
-		list, err := client.Call(t.Context(), r.Client, wire.ActionDisks, wire.None{})
+		list, err := rpc.Call(t.Context(), r.Client, wire.ActionDisks, wire.None{})
 		if err != nil || len(list.Disks) != 3 {
 			t.Errorf("after a restart there are %d disks, %v; want 3 without the old one", len(list.Disks), err)
 		}
@@ -100,12 +100,12 @@ func TestDiskReplacedInPlace(t *testing.T) {
 		makeTable(t, r.Client)
 		appendRows(r, 0, 100)
 		spare := r.Disk(r.Config.Disks[3].Path)
-		err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: spare.ID, Change: wire.DiskDrain})
+		err := rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: spare.ID, Change: wire.DiskDrain})
 		if err != nil {
 			t.Fatal(err)
 		}
 		r.Until("an empty disk", func(view *catalog.State) bool { return slotsOn(view, spare.ID) == 0 })
-		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: spare.ID, Change: wire.DiskRemove})
+		err = rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: spare.ID, Change: wire.DiskRemove})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -119,7 +119,7 @@ func TestDiskReplacedInPlace(t *testing.T) {
 		} {
 			path := r.Config.Disks[i].Path
 			old := r.Disk(path)
-			if err := client.Do(
+			if err := rpc.Do(
 				t.Context(), r.Client, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: old.ID, By: path},
 			); !fault.IsCode(err, fault.InvalidArgument) {
 				t.Errorf("by itself: %v; want INVALID_ARGUMENT", err)
@@ -130,11 +130,11 @@ func TestDiskReplacedInPlace(t *testing.T) {
 			if err := mount(path); err != nil {
 				t.Fatal(err)
 			}
-			_, err := client.Call(t.Context(), r.Client, wire.ActionAddDisk, wire.AddDisk{Path: path})
+			_, err := rpc.Call(t.Context(), r.Client, wire.ActionAddDisk, wire.AddDisk{Path: path})
 			if hint := fault.FromError(err).Hint; err == nil || !strings.Contains(hint, "tarn disk replace "+old.ID) {
 				t.Errorf("adding it: %v, %s; want the command that replaces the old disk", err, hint)
 			}
-			err = client.Do(t.Context(), r.Client, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: old.ID, By: path})
+			err = rpc.Do(t.Context(), r.Client, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: old.ID, By: path})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -144,7 +144,7 @@ func TestDiskReplacedInPlace(t *testing.T) {
 			if now := r.Disk(path); now.ID == old.ID || now.State != "up" || shardsIn(t, path) != 10 {
 				t.Errorf("the new disk is %+v with %d shards; want another one, up, with 10", now, shardsIn(t, path))
 			}
-			err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+			err = rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
 				ID:     old.ID,
 				Change: wire.DiskRemove,
 			})
@@ -172,16 +172,16 @@ func TestDiskAdded(t *testing.T) {
 			"not there":  {Path: filepath.Join(t.TempDir(), "mistyped")},
 		}
 		for name, req := range refused {
-			if id, err := client.Call(t.Context(), r.Client, wire.ActionAddDisk, req); err == nil {
+			if id, err := rpc.Call(t.Context(), r.Client, wire.ActionAddDisk, req); err == nil {
 				t.Errorf("%s: became disk %s", name, id.ID)
 			}
 		}
 		fresh := t.TempDir()
-		id, err := client.Call(t.Context(), r.Client, wire.ActionAddDisk, wire.AddDisk{Path: fresh})
+		id, err := rpc.Call(t.Context(), r.Client, wire.ActionAddDisk, wire.AddDisk{Path: fresh})
 		if err != nil {
 			t.Fatal(err)
 		}
-		again, err := client.Call(t.Context(), r.Client, wire.ActionAddDisk, wire.AddDisk{Path: fresh})
+		again, err := rpc.Call(t.Context(), r.Client, wire.ActionAddDisk, wire.AddDisk{Path: fresh})
 		if err != nil || again.ID != id.ID {
 			t.Errorf("again: disk %s, %v; want %s", again.ID, err, id.ID)
 		}
@@ -190,15 +190,15 @@ func TestDiskAdded(t *testing.T) {
 		})
 		appendRows(r, 100, 200)
 		checkRows(r, 200)
-		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: id.ID, Change: wire.DiskEvict})
+		err = rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: id.ID, Change: wire.DiskEvict})
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = client.Call(t.Context(), r.Client, wire.ActionAddDisk, wire.AddDisk{Path: fresh})
+		_, err = rpc.Call(t.Context(), r.Client, wire.ActionAddDisk, wire.AddDisk{Path: fresh})
 		if !fault.IsCode(err, fault.Conflict) || !strings.Contains(err.Error(), "disk use") {
 			t.Errorf("an evicted disk: %v; want CONFLICT and how to take it back", err)
 		}
-		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: id.ID, Change: wire.DiskUse})
+		err = rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: id.ID, Change: wire.DiskUse})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -221,12 +221,12 @@ func TestTierOfAKnownDisk(t *testing.T) {
 	r.Config.Disks[1].Tier = "cold"
 	r.Start()
 	cold := r.Disk(r.Config.Disks[1].Path)
-	_, err := client.Call(t.Context(), r.Client, wire.ActionAddDisk, wire.AddDisk{Path: cold.Path, Tier: "warm"})
+	_, err := rpc.Call(t.Context(), r.Client, wire.ActionAddDisk, wire.AddDisk{Path: cold.Path, Tier: "warm"})
 	hint := fault.FromError(err).Hint
 	if !fault.IsCode(err, fault.Conflict) || !strings.Contains(hint, "tarn disk set "+cold.ID+" tier=warm") {
 		t.Errorf("adding it: got %v, %s; want CONFLICT and the command", err, hint)
 	}
-	id, err := client.Call(t.Context(), r.Client, wire.ActionAddDisk, wire.AddDisk{Path: cold.Path})
+	id, err := rpc.Call(t.Context(), r.Client, wire.ActionAddDisk, wire.AddDisk{Path: cold.Path})
 	if err != nil || id.ID != cold.ID {
 		t.Errorf("adding it without a tier: %s, %v; want %s", id.ID, err, cold.ID)
 	}
@@ -262,11 +262,11 @@ func TestForeignDisksAreRejected(t *testing.T) {
 		}
 		for _, path := range []string{theirs.Dir(), clone} {
 			to := c.Dial(1)
-			_, err := client.Call(t.Context(), to, wire.ActionAddDisk, wire.AddDisk{Path: path})
+			_, err := rpc.Call(t.Context(), to, wire.ActionAddDisk, wire.AddDisk{Path: path})
 			if !fault.IsCode(err, fault.Conflict) {
 				t.Errorf("adding %s: %v; want CONFLICT", path, err)
 			}
-			err = client.Do(t.Context(), to, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: mine.ID(), By: path})
+			err = rpc.Do(t.Context(), to, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: mine.ID(), By: path})
 			if !fault.IsCode(err, fault.Conflict) {
 				t.Errorf("replacing a disk by %s: %v; want CONFLICT", path, err)
 			}
@@ -301,12 +301,12 @@ func TestNodeReplaced(t *testing.T) {
 		c.Stop(gone)
 		c.Leader()
 		cl := c.Dial(at)
-		err := client.Do(t.Context(), cl, wire.ActionRemoveNode, wire.NodeName{Node: id})
+		err := rpc.Do(t.Context(), cl, wire.ActionRemoveNode, wire.NodeName{Node: id})
 		if !fault.IsCode(err, fault.Conflict) || !strings.Contains(fmt.Sprint(err), "placement groups") {
 			t.Errorf("removing a node in use: %v; want CONFLICT with what is left", err)
 		}
 		c.Join(3)
-		err = client.Do(t.Context(), cl, wire.ActionReplaceNode, wire.ReplaceNode{Node: id, By: "node3"})
+		err = rpc.Do(t.Context(), cl, wire.ActionReplaceNode, wire.ReplaceNode{Node: id, By: "node3"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -322,7 +322,7 @@ func TestNodeReplaced(t *testing.T) {
 		if rows, sum := sumsOn(c, 3); rows != 100 || sum != 99*100/2 {
 			t.Errorf("%d rows of sum %d; want 100 of %d", rows, sum, 99*100/2)
 		}
-		if err := client.Do(t.Context(), cl, wire.ActionRemoveNode, wire.NodeName{Node: id}); err != nil {
+		if err := rpc.Do(t.Context(), cl, wire.ActionRemoveNode, wire.NodeName{Node: id}); err != nil {
 			t.Error(err)
 		}
 	})
@@ -338,16 +338,16 @@ func TestEvictCostsRows(t *testing.T) {
 		r.Until("both copies", testnode.IsRepaired)
 		a := r.Disk(r.Config.Disks[0].Path)
 		b := r.Disk(r.Config.Disks[1].Path)
-		err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: a.ID, Change: wire.DiskEvict})
+		err := rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: a.ID, Change: wire.DiskEvict})
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: b.ID, Change: wire.DiskEvict})
+		err = rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: b.ID, Change: wire.DiskEvict})
 		if !fault.IsCode(err, fault.Conflict) || !strings.Contains(err.Error(), "5 stripes would lose") {
 			t.Errorf("losing the last copies: %v; want CONFLICT", err)
 		}
 		checkRows(r, 50)
-		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+		err = rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
 			ID:     b.ID,
 			Change: wire.DiskEvict,
 			Force:  true,

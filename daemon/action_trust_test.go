@@ -8,9 +8,9 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -20,7 +20,7 @@ func TestAuditLog(t *testing.T) {
 	t.Parallel()
 	c := testnode.NewCluster(t, 1)
 	admin := c.Dial(0)
-	secret, err := client.Call(
+	secret, err := rpc.Call(
 		t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: "etl", Role: "writer"},
 	)
 	if err != nil {
@@ -30,7 +30,7 @@ func TestAuditLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	etl, err := testnode.TryDial(t, c.Nodes[0].Addr(), client.WithToken(secret.Text, ca))
+	etl, err := testnode.TryDial(t, c.Nodes[0].Addr(), rpc.WithToken(secret.Text, ca))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +43,7 @@ func TestAuditLog(t *testing.T) {
 	if err := etl.DropTable(t.Context(), "t"); err != nil {
 		t.Fatal(err)
 	}
-	_, err = client.Call(t.Context(), etl, wire.ActionAudit, wire.ReadAudit{Newest: true})
+	_, err = rpc.Call(t.Context(), etl, wire.ActionAudit, wire.ReadAudit{Newest: true})
 	if !fault.IsCode(err, fault.PermissionDenied) {
 		t.Errorf("the log for a writer: got %v; want PERMISSION_DENIED", err)
 	}
@@ -58,7 +58,7 @@ func TestAuditLog(t *testing.T) {
 		t.Errorf("after undrop: got %d rows; want 10", rows)
 	}
 
-	log, err := client.Call(t.Context(), admin, wire.ActionAudit, wire.ReadAudit{Newest: true})
+	log, err := rpc.Call(t.Context(), admin, wire.ActionAudit, wire.ReadAudit{Newest: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,27 +93,27 @@ func TestRotationReplacesOrNamesEachSecret(t *testing.T) {
 		Place: "s3://lake/tarn",
 		Key:   "secret",
 	}}))
-	kit.Must(client.Call(ctx, c.Dial(0), wire.ActionCreateToken, wire.CreateToken{Name: "old", Role: "reader"}))
-	kit.Must(client.Call(ctx, c.Dial(0), wire.ActionAccessKey, wire.GetAccessKey{Token: "old"}))
+	kit.Must(rpc.Call(ctx, c.Dial(0), wire.ActionCreateToken, wire.CreateToken{Name: "old", Role: "reader"}))
+	kit.Must(rpc.Call(ctx, c.Dial(0), wire.ActionAccessKey, wire.GetAccessKey{Token: "old"}))
 	stolen := node.Engine.Catalog.View().Trust().S3Root
 
-	kit.Must(client.Call(ctx, c.Dial(0), wire.ActionRotate, wire.RotateAuthority{}))
+	kit.Must(rpc.Call(ctx, c.Dial(0), wire.ActionRotate, wire.RotateAuthority{}))
 	newAdmin(c, "root")
 	admin := c.Dial(0)
-	r := kit.Must(client.Call(ctx, admin, wire.ActionRotate, wire.RotateAuthority{Finish: true, Force: true}))
+	r := kit.Must(rpc.Call(ctx, admin, wire.ActionRotate, wire.RotateAuthority{Finish: true, Force: true}))
 	if len(r.Exposed) != 2 || !strings.Contains(r.Exposed[0].Secret, "key of vault cloud") ||
 		!strings.Contains(r.Exposed[1].Secret, "credentials") {
 		t.Errorf("exposed: %+v; want the vault's key and credentials", r.Exposed)
 	}
 
-	own := kit.Must(client.Dial(ctx, node.Addr(), client.WithConnection(kit.Must(node.Connect()))))
+	own := kit.Must(rpc.Dial(ctx, node.Addr(), rpc.WithConnection(kit.Must(node.Connect()))))
 	defer own.Close()
-	kit.Must(client.Call(ctx, own, wire.ActionCreateToken, wire.CreateToken{Name: "new", Role: "reader"}))
+	kit.Must(rpc.Call(ctx, own, wire.ActionCreateToken, wire.CreateToken{Name: "new", Role: "reader"}))
 	thief := node.Engine.Catalog.View().Trust()
 	thief.S3Root = stolen
 	for _, name := range []string{"old", "new"} {
 		forged := kit.Must(thief.AccessKey(time.Now(), auth.Principal{Role: auth.Admin}, name))
-		issued := kit.Must(client.Call(ctx, own, wire.ActionAccessKey, wire.GetAccessKey{Token: name}))
+		issued := kit.Must(rpc.Call(ctx, own, wire.ActionAccessKey, wire.GetAccessKey{Token: name}))
 		for key, valid := range map[wire.AccessKey]bool{forged: false, issued: true} {
 			user := kit.Must(own.Identify(ctx, wire.Claim{KeyID: key.ID, Secret: key.Secret}))
 			if valid != (user.Refusal == "") || forged == issued {
@@ -130,7 +130,7 @@ func TestNewTokenIsValidOnEveryNode(t *testing.T) {
 		c.Until("all nodes", func() bool { return allUp(c.Nodes[0]) && allUp(c.Nodes[1]) })
 		admin := c.Dial(c.Leader())
 		for i := range 3 {
-			secret := kit.Must(client.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{
+			secret := kit.Must(rpc.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{
 				Name: fmt.Sprint("u", i),
 				Role: "reader",
 			}))
@@ -153,12 +153,12 @@ func TestClockJumpExpiresNoCredentials(t *testing.T) {
 	cfg.Clock = f.Config()
 	c.StartWith(0, cfg)
 	ctx := t.Context()
-	token := kit.Must(client.Call(ctx, c.Dial(0), wire.ActionCreateToken, wire.CreateToken{
+	token := kit.Must(rpc.Call(ctx, c.Dial(0), wire.ActionCreateToken, wire.CreateToken{
 		Name: "ana",
 		Role: "admin",
 		For:  2 * time.Minute,
 	})).Text
-	ana := kit.Must(client.Dial(ctx, c.Nodes[0].Addr(), client.WithToken(token, kit.Must(c.Dial(0).Authorities(ctx)))))
+	ana := kit.Must(rpc.Dial(ctx, c.Nodes[0].Addr(), rpc.WithToken(token, kit.Must(c.Dial(0).Authorities(ctx)))))
 	defer ana.Close()
 	check := func(valid bool) {
 		t.Helper()

@@ -15,10 +15,10 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering/vault/s3test"
@@ -48,7 +48,7 @@ func TestArchive(t *testing.T) {
 		places := map[string]string{}
 		for _, name := range []string{"tape", "shelf"} {
 			places[name] = filepath.Join(t.TempDir(), name)
-			_, err := client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{
+			_, err := rpc.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{
 				Name:  name,
 				Place: places[name],
 			})
@@ -58,7 +58,7 @@ func TestArchive(t *testing.T) {
 			if err := os.Mkdir(places[name], 0o700); err != nil {
 				t.Fatal(err)
 			}
-			_, err = client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{
+			_, err = rpc.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{
 				Name:    name,
 				Place:   places[name],
 				Encrypt: name == "tape",
@@ -103,7 +103,7 @@ func TestArchive(t *testing.T) {
 
 		damageVolume(r, places["shelf"])
 		for _, want := range []int{1, 0} { // the first call repairs
-			report, err := client.Call(
+			report, err := rpc.Call(
 				t.Context(), r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: "shelf"},
 			)
 			if err != nil || len(report.Problems) != want ||
@@ -131,7 +131,7 @@ func TestArchive(t *testing.T) {
 		if got := answerWith(r, wire.ArchivedSkip, all); got != "[6 615 new]" {
 			t.Errorf("without archived rows: %s", got)
 		}
-		err = client.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"})
+		err = rpc.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"})
 		if !fault.IsCode(err, fault.Conflict) {
 			t.Errorf("removing a vault with rows: %v", err)
 		}
@@ -146,7 +146,7 @@ func TestArchive(t *testing.T) {
 		}
 		f.Passed.Store(int64(3670 * 24 * time.Hour))
 		untilArchived(r, 5)
-		done, err := client.Call(t.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{
+		done, err := rpc.Call(t.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{
 			Table: "t",
 			For:   time.Hour,
 			Wait:  true,
@@ -177,7 +177,7 @@ func TestArchive(t *testing.T) {
 func checkBurntBuilding(r *testnode.Node, places map[string]string, query, want string) {
 	r.T.Helper()
 	backups := r.T.TempDir()
-	_, err := client.Call(
+	_, err := rpc.Call(
 		r.T.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: backups, New: true},
 	)
 	if err != nil {
@@ -194,12 +194,12 @@ func checkBurntBuilding(r *testnode.Node, places map[string]string, query, want 
 		"an encrypted vault without its key": {Name: "x", Place: places["tape"]},
 		"a key for a plain vault":            {Name: "x", Place: places["shelf"], Encrypt: true},
 	} {
-		_, err := client.Call(r.T.Context(), testnode.StartWithDisks(r.T, 1).Client, wire.ActionAddVault, add)
+		_, err := rpc.Call(r.T.Context(), testnode.StartWithDisks(r.T, 1).Client, wire.ActionAddVault, add)
 		if !fault.IsCode(err, fault.InvalidArgument) {
 			r.T.Errorf("%s: %v; want INVALID_ARGUMENT", name, err)
 		}
 	}
-	_, err = client.Call(r.T.Context(), r.Client, wire.ActionAddVault, wire.AddVault{
+	_, err = rpc.Call(r.T.Context(), r.Client, wire.ActionAddVault, wire.AddVault{
 		Name:  "second",
 		Place: places["shelf"] + "/",
 	})
@@ -247,7 +247,7 @@ func archivedRows(r *testnode.Node) (rows int64) {
 }
 
 func archivedContext(r *testnode.Node, mode string) context.Context {
-	ctx, err := client.WithArchived(r.T.Context(), mode)
+	ctx, err := rpc.WithArchived(r.T.Context(), mode)
 	if err != nil {
 		r.T.Fatal(err)
 	}
@@ -283,7 +283,7 @@ func TestBucketVault(t *testing.T) {
 	const all = "SELECT count(*), sum(id) FROM t"
 	before := firstRow(r, all)
 	place := server.Address("lake")
-	added, err := client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{
+	added, err := rpc.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{
 		Name:    "cloud",
 		Place:   place,
 		Encrypt: true,
@@ -292,7 +292,7 @@ func TestBucketVault(t *testing.T) {
 	if err != nil || added.Key == "" {
 		t.Fatalf("%+v, %v; want a key", added, err)
 	}
-	_, err = client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: "cloud"})
+	_, err = rpc.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: "cloud"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -305,11 +305,11 @@ func TestBucketVault(t *testing.T) {
 	}
 
 	site := testnode.StartWithDisks(t, 1)
-	_, err = client.Call(t.Context(), site.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: place})
+	_, err = rpc.Call(t.Context(), site.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: place})
 	if err == nil || !strings.Contains(err.Error(), "encrypted") {
 		t.Errorf("without the key: %v", err)
 	}
-	old, err := client.Call(t.Context(), site.Client, wire.ActionAddVault, wire.AddVault{
+	old, err := rpc.Call(t.Context(), site.Client, wire.ActionAddVault, wire.AddVault{
 		Name:  "old",
 		Place: place,
 		Key:   added.Key,
@@ -323,7 +323,7 @@ func TestBucketVault(t *testing.T) {
 	if got := firstRow(site, all); got != before {
 		t.Errorf("after the building burnt down: %s; want %s", got, before)
 	}
-	_, err = client.Call(t.Context(), site.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: "old"})
+	_, err = rpc.Call(t.Context(), site.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: "old"})
 	if !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("a backup to the vault of another cluster: %v; want CONFLICT", err)
 	}
@@ -362,7 +362,7 @@ func TestHeldArchivedVersion(t *testing.T) {
 		f := &testnode.FakeClock{}
 		r := newArchivingNode(t, f, "hot for 1 year, then vault tape; delete after 20 years")
 		held := int64(r.Table().Version)
-		_, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{
+		_, err := rpc.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{
 			Name:    "case",
 			Table:   "t",
 			Version: held,
@@ -376,7 +376,7 @@ func TestHeldArchivedVersion(t *testing.T) {
 			t.Fatalf("after 21 years: %s; want no rows", got)
 		}
 		alterOptions(r, wire.TableOptions{StoragePolicy: wire.Auto})
-		err = client.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"})
+		err = rpc.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"})
 		if !fault.IsCode(err, fault.Held) {
 			t.Errorf("removing a vault with rows of a held version: %v; want HELD", err)
 		}
@@ -409,12 +409,12 @@ func TestHeldRowsStayInNamedVaults(t *testing.T) {
 		r := newArchivingNode(t, f, "hot for 1 year, then vault tape")
 		r.AddVault("mine")
 		hold := wire.SetHold{Name: "tax", Table: "t", For: 30 * 24 * time.Hour, Locked: true}
-		h, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, hold)
+		h, err := rpc.Call(t.Context(), r.Client, wire.ActionSetHold, hold)
 		if err != nil || !slices.Equal(h.Vaults, []string{"tape"}) {
 			t.Fatalf("%+v, %v; want a hold that names the vault of its archived rows", h, err)
 		}
 		hold.Vaults = []string{"mine"}
-		if _, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, hold); !fault.IsCode(err, fault.Held) {
+		if _, err := rpc.Call(t.Context(), r.Client, wire.ActionSetHold, hold); !fault.IsCode(err, fault.Held) {
 			t.Errorf("adding a vault to a locked hold: %v; want HELD", err)
 		}
 
@@ -430,7 +430,7 @@ func TestHeldRowsStayInNamedVaults(t *testing.T) {
 		if err != nil || archivedRows(r) != 3 || !slices.ContainsFunc(list.Places, isExplained) {
 			t.Errorf("%+v, %v; want the new row on the disks because of the hold", list.Places, err)
 		}
-		err = client.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"})
+		err = rpc.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"})
 		if !fault.IsCode(err, fault.Held) {
 			t.Errorf("removing the vault of held rows: %v; want HELD", err)
 		}
@@ -446,11 +446,11 @@ func TestLostVault(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		f := &testnode.FakeClock{}
 		r := newArchivingNode(t, f, "hot for 1 year, then vault tape")
-		err := client.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"})
+		err := rpc.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"})
 		if err == nil || !strings.Contains(err.Error(), "tarn tier set t") {
 			t.Errorf("removing the vault of a policy: %v; want the command that changes the policy", err)
 		}
-		_, err = client.Call(t.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{
+		_, err = rpc.Call(t.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{
 			Table: "t",
 			For:   time.Hour,
 			Wait:  true,
@@ -465,10 +465,10 @@ func TestLostVault(t *testing.T) {
 		}
 
 		alterOptions(r, wire.TableOptions{StoragePolicy: wire.Auto})
-		if err := client.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"}); err != nil {
+		if err := rpc.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"}); err != nil {
 			t.Fatal(err)
 		}
-		_, err = client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{
+		_, err = rpc.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{
 			Name:    "tape",
 			Place:   t.TempDir(),
 			Durable: true,
@@ -495,7 +495,7 @@ func TestVaultsAreNotMistaken(t *testing.T) {
 		if err := os.Symlink(place, link); err != nil {
 			t.Fatal(err)
 		}
-		_, err := client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{Name: "second", Place: link})
+		_, err := rpc.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{Name: "second", Place: link})
 		if !fault.IsCode(err, fault.Conflict) {
 			t.Errorf("a link to a vault as another one: %v; want CONFLICT", err)
 		}
@@ -507,11 +507,11 @@ func TestVaultsAreNotMistaken(t *testing.T) {
 		if err := os.CopyFS(place, os.DirFS(r.AddVault("other"))); err != nil {
 			t.Fatal(err)
 		}
-		_, err = client.Call(t.Context(), r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: "tape"})
+		_, err = rpc.Call(t.Context(), r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: "tape"})
 		if !fault.IsCode(err, fault.Unavailable) || !strings.Contains(err.Error(), "right disk") {
 			t.Errorf("another disk in the place of a vault: %v; want UNAVAILABLE", err)
 		}
-		_, err = client.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{
+		_, err = rpc.Call(t.Context(), r.Client, wire.ActionAddVault, wire.AddVault{
 			Name:    "tape",
 			Place:   moved,
 			Durable: true,
@@ -533,7 +533,7 @@ func TestVaultIsReplaced(t *testing.T) {
 		alterOptions(r, wire.TableOptions{StoragePolicy: "hot for 1 year, then vault next"})
 		r.Until("the rows to be in the next vault", func(*catalog.State) bool {
 			r.Archiver.Step(t.Context())
-			return client.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"}) == nil
+			return rpc.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"}) == nil
 		})
 		if got := answerWith(r, wire.ArchivedRestore, "SELECT sum(id) FROM t"); got != "[6]" {
 			t.Errorf("from the next vault: %s; want [6]", got)
@@ -546,7 +546,7 @@ func TestVaultForgets(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		f := &testnode.FakeClock{}
 		r := newArchivingNode(t, f, "hot for 1 year, then vault tape")
-		_, err := client.Call(t.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{
+		_, err := rpc.Call(t.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{
 			Table: "t",
 			For:   time.Hour,
 			Wait:  true,
@@ -576,7 +576,7 @@ func TestArchivedRowsElsewhere(t *testing.T) {
 		follow := func(want string) {
 			t.Helper()
 			f.Passed.Add(int64(time.Second))
-			_, err := client.Call(
+			_, err := rpc.Call(
 				t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: backups, New: true},
 			)
 			if err != nil {
@@ -592,7 +592,7 @@ func TestArchivedRowsElsewhere(t *testing.T) {
 		follow("[6]")
 		r.Query("INSERT INTO t VALUES (10, DATE '2020-01-01')")
 		follow("[16]")
-		_, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "case", Table: "t"})
+		_, err := rpc.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "case", Table: "t"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -600,11 +600,11 @@ func TestArchivedRowsElsewhere(t *testing.T) {
 			t.Errorf("deleting a held, archived row: %v; want HELD, because a restore would not help", err)
 		}
 		follow("[16]")
-		if _, err := client.Call(t.Context(), site.Client, wire.ActionPromote, wire.Promote{}); err != nil {
+		if _, err := rpc.Call(t.Context(), site.Client, wire.ActionPromote, wire.Promote{}); err != nil {
 			t.Fatal(err)
 		}
 		site.AddVault("own") // because the other one belongs to the first cluster
-		_, err = client.Call(t.Context(), site.Client, wire.ActionSetHold, wire.SetHold{
+		_, err = rpc.Call(t.Context(), site.Client, wire.ActionSetHold, wire.SetHold{
 			Name:   "case",
 			Table:  "t",
 			Vaults: []string{"own"},
@@ -633,7 +633,7 @@ func TestArchiveOutlivesPrune(t *testing.T) {
 		r.Query("CREATE TABLE t (id BIGINT, at DATE)")
 		r.Query(fmt.Sprintf("INSERT INTO t VALUES (1, DATE '%s'), (2, DATE '%[1]s')",
 			r.Clock.Now().UTC().Format(time.DateOnly)))
-		_, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: "tape"})
+		_, err := rpc.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: "tape"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -641,7 +641,7 @@ func TestArchiveOutlivesPrune(t *testing.T) {
 		f.Passed.Store(int64(10 * 365 * 24 * time.Hour))
 		untilArchived(r, 2)
 		other := t.TempDir()
-		_, err = client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: other, New: true})
+		_, err = rpc.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: other, New: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -651,11 +651,11 @@ func TestArchiveOutlivesPrune(t *testing.T) {
 		r.Until("the dropped table to be deleted", func(s *catalog.State) bool {
 			return !new(catalog.PurgeDropped).IsDue(s)
 		})
-		_, err = client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: "tape"})
+		_, err = rpc.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: "tape"})
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = client.Call(t.Context(), r.Client, wire.ActionPruneBackups, wire.PruneBackups{
+		_, err = rpc.Call(t.Context(), r.Client, wire.ActionPruneBackups, wire.PruneBackups{
 			Vault: "tape",
 			Keep:  time.Hour,
 		})
@@ -697,7 +697,7 @@ func TestArchivedClones(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := client.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"}); err != nil {
+		if err := rpc.Do(t.Context(), r.Client, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"}); err != nil {
 			t.Fatal(err)
 		}
 		_, err = r.Client.RollbackTable(t.Context(), "t", expr.At{Version: archived})

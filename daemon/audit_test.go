@@ -12,12 +12,12 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/port/flight/systable"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -25,7 +25,7 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-func wantVerified(t *testing.T, c *client.Client, want string) {
+func wantVerified(t *testing.T, c *rpc.Client, want string) {
 	t.Helper()
 	if _, err := audit.Verify(c.AuditLog(t.Context(), 0), wire.AuditLink{}); !strings.Contains(fmt.Sprint(err), want) {
 		t.Errorf("verification: got %v; want %s", err, want)
@@ -49,13 +49,13 @@ func TestAuditOfChanges(t *testing.T) {
 		"GRANT SELECT ON system.audit TO ana; INSERT OR REPLACE INTO shop.orders VALUES (1, 'DE', 'secret', '', 1)")
 	c.DialAs(0, "system.x", "reader")
 	for i := range 2 {
-		kit.Must(client.Call(t.Context(), admin, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: i == 0}))
+		kit.Must(rpc.Call(t.Context(), admin, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: i == 0}))
 	}
-	kit.Must(client.Call(t.Context(), admin, wire.ActionPruneBackups, wire.PruneBackups{
+	kit.Must(rpc.Call(t.Context(), admin, wire.ActionPruneBackups, wire.PruneBackups{
 		Vault: vault,
 		Keep:  time.Nanosecond,
 	}))
-	kit.Must(client.Call(t.Context(), admin, wire.ActionRestoreBackup, wire.RestoreBackup{
+	kit.Must(rpc.Call(t.Context(), admin, wire.ActionRestoreBackup, wire.RestoreBackup{
 		Vault: vault,
 		Table: "shop.orders",
 		As:    "copy",
@@ -128,13 +128,13 @@ func TestAuditOfRefusals(t *testing.T) {
 		testnode.WantRefusal(t, ana, "INSERT INTO shop.orders VALUES (6, 'FR', 'value', '', 1)", "row-level security")
 		testnode.WantRefusal(t, ana, "SELECT * FROM system.disks", "needs the role reader")
 		testnode.WantRefusal(t, ana, "SELECT nothing FROM shop.orders", "nothing")
-		_, _ = client.Call(t.Context(), ana, wire.ActionRekey, wire.None{})
+		_, _ = rpc.Call(t.Context(), ana, wire.ActionRekey, wire.None{})
 		testnode.WantAudit(t, admin, "query", "user_name = 'ana' AND action = 'refusal'",
 			"SELECT * FROM shop.salaries WHERE id = ?|3;INSERT INTO shop.orders VALUES ?|1;SELECT * FROM "+
 				"system.disks|1;(null)|1")
 
 		revoked := c.DialAs(1, "old", "reader")
-		kit.Must(0, client.Do(t.Context(), admin, wire.ActionRevokeToken, wire.Revoke{Name: "old"}))
+		kit.Must(0, rpc.Do(t.Context(), admin, wire.ActionRevokeToken, wire.Revoke{Name: "old"}))
 		testnode.WantRefusal(t, revoked, "SELECT 1", "revoked")
 		testnode.WantSQL(t, admin,
 			"SELECT DISTINCT via FROM system.audit WHERE user_name IS NULL AND detail LIKE '%was revoked%'",
@@ -156,9 +156,9 @@ func TestAuditOfKillsAndConsoleLogins(t *testing.T) {
 	runtime.KeepAlive(stalled)
 
 	session := metadata.AppendToOutgoingContext(ctx, wire.SessionHeader, "ada:one")
-	signal := func(caller *client.Client, s wire.Signal) {
-		kit.Must(0, client.Do(session, ada, wire.ActionReportSession, wire.SessionState{ID: 7}))
-		kit.Must(client.Call(ctx, caller, wire.ActionSignalSession, wire.SignalSession{ID: 7, Signal: s}))
+	signal := func(caller *rpc.Client, s wire.Signal) {
+		kit.Must(0, rpc.Do(session, ada, wire.ActionReportSession, wire.SessionState{ID: 7}))
+		kit.Must(rpc.Call(ctx, caller, wire.ActionSignalSession, wire.SignalSession{ID: 7, Signal: s}))
 	}
 	signal(ada, wire.Signal{Cancel: true})
 	signal(admin, wire.Signal{Cancel: true})
@@ -167,7 +167,7 @@ func TestAuditOfKillsAndConsoleLogins(t *testing.T) {
 		"admin|query kill|"+id+"|1;admin|session cancel|7|1;admin|session terminate|7|1")
 
 	c.Nodes[0].OpenConsoleLinks("http://console")
-	_, code, _ := strings.Cut(kit.Must(client.Call(ctx, ada, wire.ActionConsoleLink, wire.None{})).URL, "code=")
+	_, code, _ := strings.Cut(kit.Must(rpc.Call(ctx, ada, wire.ActionConsoleLink, wire.None{})).URL, "code=")
 	for range 2 {
 		_, _ = c.Nodes[0].Redeem(code)
 	}
@@ -193,7 +193,7 @@ func TestAuditorNeedsAGrant(t *testing.T) {
 	c, admin, ana := testnode.NewShop(t, 1)
 	const query = "SELECT count(*) > 0 FROM system.audit"
 	writer := c.DialAs(0, "etl", "writer")
-	for _, caller := range []*client.Client{ana, writer} {
+	for _, caller := range []*rpc.Client{ana, writer} {
 		testnode.WantRefusal(t, caller, query, "lacks the privilege SELECT")
 		testnode.WantRefusal(t, caller, "GRANT SELECT ON system.audit TO ana", "needs the role admin")
 		wantVerified(t, caller, "lacks the privilege SELECT")
@@ -281,7 +281,7 @@ func TestAuditLogSurvivesDisasters(t *testing.T) {
 	anchor := kit.Must(audit.Verify(s.primary.Client.AuditLog(t.Context(), 0), wire.AuditLink{})).Head
 	s.step("CREATE TABLE u (x BIGINT)")
 	s.primary.Stop()
-	kit.Must(client.Call(t.Context(), s.second.Client, wire.ActionPromote, wire.Promote{}))
+	kit.Must(rpc.Call(t.Context(), s.second.Client, wire.ActionPromote, wire.Promote{}))
 	vault := t.TempDir()
 	s.second.BackUpTo(vault)
 
@@ -326,7 +326,7 @@ func TestRestoredAuditLogNeedsAGrant(t *testing.T) {
 	source.BackUpTo(vault)
 	_, admin, ana := testnode.NewShop(t, 1, vault)
 	query := "SELECT count(*) > 0 FROM " +
-		kit.Must(client.Call(t.Context(), admin, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault})).Audit[0]
+		kit.Must(rpc.Call(t.Context(), admin, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault})).Audit[0]
 	testnode.WantRefusal(t, ana, query, "lacks the privilege SELECT")
 	testnode.RunScript(t, admin, "GRANT SELECT ON system.audit TO ana")
 	testnode.WantSQL(t, ana, query, "true")

@@ -14,10 +14,10 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/service/backup"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/agedlake"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
@@ -241,7 +241,7 @@ func TestPromotedSiteEqualsTheAgedLake(t *testing.T) {
 		lake := agedlake.Copy(t, agedlake.Small)
 		c := lake.Start(daemon.Config{})
 		c.Until("a backup", func() bool { // the schedule may have locked the vault
-			_, err := client.Call(
+			_, err := rpc.Call(
 				t.Context(), c.Dial(0), wire.ActionCreateBackup, wire.CreateBackup{Vault: agedlake.BackupVault},
 			)
 			return err == nil
@@ -312,7 +312,7 @@ func TestSecondSiteFollowsTheIdentityProvider(t *testing.T) {
 			time.Sleep(time.Second)
 			primary.Commit(&catalog.SetProvider{Provider: p})
 			primary.BackUpTo(place)
-			_, err := client.Call(t.Context(), second.Client, wire.ActionFollow, wire.FollowBackups{Vault: place})
+			_, err := rpc.Call(t.Context(), second.Client, wire.ActionFollow, wire.FollowBackups{Vault: place})
 			kit.WantEqual(t, "a confirmation is needed", err != nil, needsConfirmation)
 			kit.Must(second.Follow(place))
 			got := cmp.Or(second.Engine.Catalog.View().Trust().Provider, provider("none"))

@@ -18,10 +18,10 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/service/backup"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
@@ -150,7 +150,7 @@ func TestInterruptedStep(t *testing.T) {
 	if _, err := s.second.Follow(s.vault); !fault.IsCode(err, fault.Corrupt) || contentsOf(s.second) != want {
 		t.Errorf("%v, with\n%s\nwant CORRUPT, with\n%s", err, contentsOf(s.second), want)
 	}
-	done, err := client.Call(t.Context(), s.second.Client, wire.ActionPromote, wire.Promote{})
+	done, err := rpc.Call(t.Context(), s.second.Client, wire.ActionPromote, wire.Promote{})
 	if err != nil || done.Problem == "" || contentsOf(s.second) != want {
 		t.Errorf("promotion: %+v, %v, with\n%s\nwant a problem, with\n%s", done, err, contentsOf(s.second), want)
 	}
@@ -200,7 +200,7 @@ func TestPromoteDuringStep(t *testing.T) {
 		t.Fatal(err)
 	}
 	store.before = sync.OnceFunc(func() {
-		_, err := client.Call(t.Context(), s.second.Client, wire.ActionPromote, wire.Promote{AsIs: true})
+		_, err := rpc.Call(t.Context(), s.second.Client, wire.ActionPromote, wire.Promote{AsIs: true})
 		if err != nil {
 			t.Error(err)
 		}
@@ -260,7 +260,7 @@ func TestLoadKeysFollowRows(t *testing.T) {
 	r := s.primary
 	isKnown := func(on *testnode.Node, table, key string) bool {
 		t.Helper()
-		_, known, err := on.Client.Loaded(t.Context(), table, client.Once{Key: key})
+		_, known, err := on.Client.Loaded(t.Context(), table, rpc.Once{Key: key})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -283,11 +283,11 @@ func TestLoadKeysFollowRows(t *testing.T) {
 	s.step("INSERT INTO t VALUES (2)")
 	r.Stop()
 	r.Start()
-	if err := load("undone"); !errors.Is(err, client.ErrUndone) {
+	if err := load("undone"); !errors.Is(err, rpc.ErrUndone) {
 		t.Errorf("repeating a load that was rolled back: %v", err)
 	}
 
-	_, err1 := client.Call(t.Context(), s.second.Client, wire.ActionPromote, wire.Promote{})
+	_, err1 := rpc.Call(t.Context(), s.second.Client, wire.ActionPromote, wire.Promote{})
 	_, err2 := r.Restore(wire.RestoreBackup{Vault: s.vault, Table: "t", As: "newest"})
 	_, err3 := r.Restore(wire.RestoreBackup{Vault: s.vault, Backup: older.Name, Table: "t", As: "older"})
 	_, err4 := r.Client.CloneTable(t.Context(), "t", "cloned", expr.At{})
@@ -316,7 +316,7 @@ func TestLoadKeysFollowRows(t *testing.T) {
 	}
 
 	r.Query("RESTORE TABLE t TO VERSION AS OF 3")
-	if err := load("last"); !errors.Is(err, client.ErrUndone) || !isKnown(r, "t", "undone") {
+	if err := load("last"); !errors.Is(err, rpc.ErrUndone) || !isKnown(r, "t", "undone") {
 		t.Errorf("after a rollback of the rollback: %v", err)
 	}
 }
@@ -338,7 +338,7 @@ func TestBackupOmitsOpenTransaction(t *testing.T) {
 	if b := r.BackUpTo(place); b.Rows != 0 {
 		t.Errorf("the backup has %d rows", b.Rows)
 	}
-	b, err := client.Call(tx.In(t.Context()), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: place})
+	b, err := rpc.Call(tx.In(t.Context()), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: place})
 	if err == nil {
 		t.Errorf("a backup in the transaction has %d rows; want an error", b.Rows)
 	}
@@ -349,13 +349,13 @@ func TestRenamedManifest(t *testing.T) {
 	t.Parallel()
 	for _, suffix := range []string{".json", ".json.age"} {
 		s := newSites(t)
-		added, err := client.Call(t.Context(), s.primary.Client, wire.ActionAddVault, wire.AddVault{
+		added, err := rpc.Call(t.Context(), s.primary.Client, wire.ActionAddVault, wire.AddVault{
 			Name:    "v",
 			Place:   s.vault,
 			Encrypt: suffix != ".json",
 		})
 		if err == nil {
-			_, err = client.Call(t.Context(), s.second.Client, wire.ActionAddVault, wire.AddVault{
+			_, err = rpc.Call(t.Context(), s.second.Client, wire.ActionAddVault, wire.AddVault{
 				Name:  "v",
 				Place: s.vault,
 				Key:   added.Key,
@@ -372,7 +372,7 @@ func TestRenamedManifest(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		report, err := client.Call(
+		report, err := rpc.Call(
 			t.Context(), s.primary.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: "v"},
 		)
 		if err != nil || len(report.Problems) != 1 {
@@ -380,7 +380,7 @@ func TestRenamedManifest(t *testing.T) {
 		}
 		_, restored := s.second.Restore(wire.RestoreBackup{Vault: "v"})
 		_, followed := s.second.Follow("v")
-		_, pruned := client.Call(t.Context(), s.primary.Client, wire.ActionPruneBackups, wire.PruneBackups{
+		_, pruned := rpc.Call(t.Context(), s.primary.Client, wire.ActionPruneBackups, wire.PruneBackups{
 			Vault: "v",
 			Keep:  time.Nanosecond,
 		})
@@ -408,7 +408,7 @@ func TestSettingsNeedConfirmation(t *testing.T) {
 	r.BackUpTo(s.vault)
 
 	req := wire.RestoreBackup{Vault: s.vault}
-	shown, err := client.Call(
+	shown, err := rpc.Call(
 		t.Context(), s.second.Client, wire.ActionReviewBackup, wire.ReviewBackup{RestoreBackup: req},
 	)
 	if err != nil || len(shown.Settings) != 3 {
@@ -417,8 +417,8 @@ func TestSettingsNeedConfirmation(t *testing.T) {
 	r.Commit(&catalog.SetHold{Name: "case", Table: "t", For: 100 * time.Hour, Locked: true})
 	r.BackUpTo(s.vault)
 	for _, req.Confirm = range []string{"", shown.Digest} {
-		_, restored := client.Call(t.Context(), s.second.Client, wire.ActionRestoreBackup, req)
-		_, followed := client.Call(t.Context(), s.second.Client, wire.ActionFollow, wire.FollowBackups{
+		_, restored := rpc.Call(t.Context(), s.second.Client, wire.ActionRestoreBackup, req)
+		_, followed := rpc.Call(t.Context(), s.second.Client, wire.ActionFollow, wire.FollowBackups{
 			Vault:   s.vault,
 			Confirm: req.Confirm,
 		})
@@ -432,13 +432,13 @@ func TestSettingsNeedConfirmation(t *testing.T) {
 	s.step()
 	r.Query("CREATE TABLE u (x BIGINT)")
 	r.BackUpTo(s.vault)
-	_, err = client.Call(t.Context(), s.second.Client, wire.ActionFollow, wire.FollowBackups{Vault: s.vault})
+	_, err = rpc.Call(t.Context(), s.second.Client, wire.ActionFollow, wire.FollowBackups{Vault: s.vault})
 	if err != nil {
 		t.Errorf("a step without new settings: %v", err)
 	}
 	r.Commit(&catalog.SetHold{Name: "later", Table: "u"})
 	r.BackUpTo(s.vault)
-	_, err = client.Call(t.Context(), s.second.Client, wire.ActionPromote, wire.Promote{})
+	_, err = rpc.Call(t.Context(), s.second.Client, wire.ActionPromote, wire.Promote{})
 	if !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("a promotion with a new hold: %v", err)
 	}

@@ -13,12 +13,12 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/service/backup"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
@@ -65,7 +65,7 @@ func TestBackup(t *testing.T) {
 		before[table] = answersOf(r, table)
 	}
 
-	first, err := client.Call(
+	first, err := rpc.Call(
 		t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true},
 	)
 	if err != nil {
@@ -76,22 +76,22 @@ func TestBackup(t *testing.T) {
 	}
 	r.Query("INSERT INTO orders VALUES (400, 'IT', 'later')")
 	r.Query("DELETE FROM shop.keyed")
-	second, err := client.Call(
+	second, err := rpc.Call(
 		t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true},
 	)
 	if err != nil || (second.CopiedFiles > first.CopiedFiles/2 && second.CopiedFiles > 4) {
 		t.Errorf("the second backup copied %d files, %v; the first one %d", second.CopiedFiles, err, first.CopiedFiles)
 	}
-	report, err := client.Call(t.Context(), r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault})
+	report, err := rpc.Call(t.Context(), r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault})
 	if err != nil || len(report.Problems) > 0 || report.Files < first.CopiedFiles {
 		t.Errorf("%+v, %v; want intact files", report, err)
 	}
 
-	_, err = client.Call(t.Context(), r.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault})
+	_, err = rpc.Call(t.Context(), r.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault})
 	if !fault.IsCode(err, fault.TableExists) {
 		t.Errorf("restoring over live tables: %v; want TABLE_EXISTS", err)
 	}
-	_, err = client.Call(t.Context(), r.Client, wire.ActionRestoreBackup, wire.RestoreBackup{
+	_, err = rpc.Call(t.Context(), r.Client, wire.ActionRestoreBackup, wire.RestoreBackup{
 		Vault:  vault,
 		Backup: first.Name,
 		Table:  "orders",
@@ -107,14 +107,14 @@ func TestBackup(t *testing.T) {
 	other := testnode.NewManual(t, daemon.Config{MergeTarget: 16 << 10})
 	other.AddDisks(6)
 	other.Start()
-	done, err := client.Call(t.Context(), other.Client, wire.ActionRestoreBackup, wire.RestoreBackup{
+	done, err := rpc.Call(t.Context(), other.Client, wire.ActionRestoreBackup, wire.RestoreBackup{
 		Vault:  vault,
 		Backup: first.Name,
 	})
 	if err != nil || len(done.Tables) != 3 {
 		t.Fatalf("%+v, %v", done, err)
 	}
-	again, err := client.Call(t.Context(), other.Client, wire.ActionRestoreBackup, wire.RestoreBackup{
+	again, err := rpc.Call(t.Context(), other.Client, wire.ActionRestoreBackup, wire.RestoreBackup{
 		Vault:  vault,
 		Backup: first.Name,
 	})
@@ -126,7 +126,7 @@ func TestBackup(t *testing.T) {
 			t.Errorf("%s in another cluster:\n%s\nwant\n%s", table, got, want)
 		}
 	}
-	_, err = client.Call(t.Context(), other.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
+	_, err = rpc.Call(t.Context(), other.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
 	if !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("a backup into the vault of another cluster: %v", err)
 	}
@@ -152,7 +152,7 @@ func TestDamagedVault(t *testing.T) {
 	makeTable(t, r.Client)
 	appendRows(r, 0, 100)
 	vault := t.TempDir()
-	_, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
+	_, err := rpc.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -169,11 +169,11 @@ func TestDamagedVault(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	report, err := client.Call(t.Context(), r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault})
+	report, err := rpc.Call(t.Context(), r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault})
 	if err != nil || len(report.Problems) != 1 {
 		t.Errorf("%+v, %v; want one problem", report, err)
 	}
-	_, err = client.Call(t.Context(), r.Client, wire.ActionRestoreBackup, wire.RestoreBackup{
+	_, err = rpc.Call(t.Context(), r.Client, wire.ActionRestoreBackup, wire.RestoreBackup{
 		Vault: vault,
 		Table: "t",
 		As:    "again",
@@ -181,7 +181,7 @@ func TestDamagedVault(t *testing.T) {
 	if !fault.IsCode(err, fault.Corrupt) {
 		t.Errorf("%v; want CORRUPT", err)
 	}
-	_, err = client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{
+	_, err = rpc.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{
 		Vault: filepath.Join(vault, "not", "mounted"),
 		New:   true,
 	})
@@ -194,7 +194,7 @@ func TestDamagedVault(t *testing.T) {
 	if err := os.WriteFile(volumes[0], text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	report, err = client.Call(t.Context(), r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault})
+	report, err = rpc.Call(t.Context(), r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault})
 	if err != nil || len(report.Problems) != 0 {
 		t.Errorf("after the file was repaired: %+v, %v; want no problem", report, err)
 	}
@@ -213,25 +213,25 @@ func TestPruneBackups(t *testing.T) {
 		f.Passed.Store(int64(day) * int64(24*time.Hour))
 		r.Query("TRUNCATE t")
 		appendRows(r, 0, 50*(day+1))
-		_, err := client.Call(
+		_, err := rpc.Call(
 			t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true},
 		)
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	pruned, err := client.Call(t.Context(), r.Client, wire.ActionPruneBackups, wire.PruneBackups{
+	pruned, err := rpc.Call(t.Context(), r.Client, wire.ActionPruneBackups, wire.PruneBackups{
 		Vault: vault,
 		Keep:  30 * time.Hour,
 	})
 	if err != nil || len(pruned.Backups) != 2 || pruned.Volumes != 2 {
 		t.Errorf("%+v, %v; want two backups and their volumes", pruned, err)
 	}
-	list, err := client.Call(t.Context(), r.Client, wire.ActionBackups, wire.VaultName{Vault: vault})
+	list, err := rpc.Call(t.Context(), r.Client, wire.ActionBackups, wire.VaultName{Vault: vault})
 	if err != nil || len(list.Backups) != 2 || list.Backups[0].Rows != 200 || list.Backups[1].Rows != 150 {
 		t.Errorf("%+v, %v; want the backups of the last two days", list.Backups, err)
 	}
-	report, err := client.Call(t.Context(), r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault})
+	report, err := rpc.Call(t.Context(), r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault})
 	if err != nil || len(report.Problems) > 0 {
 		t.Errorf("%+v, %v", report, err)
 	}
@@ -247,7 +247,7 @@ func TestFollow(t *testing.T) {
 	vault := t.TempDir()
 	backUp := func() {
 		t.Helper()
-		_, err := client.Call(
+		_, err := rpc.Call(
 			t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true},
 		)
 		if err != nil {
@@ -297,7 +297,7 @@ func TestFollow(t *testing.T) {
 	r.Query("INSERT INTO orders VALUES (100, 'FR', 'new', 5)")
 	r.Query("DELETE FROM orders WHERE id = 7")
 	r.Query("CREATE TABLE more (id BIGINT PRIMARY KEY)")
-	_, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "case", Table: "more"})
+	_, err := rpc.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "case", Table: "more"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -319,7 +319,7 @@ func TestFollow(t *testing.T) {
 	if err := os.RemoveAll(vault); err != nil {
 		t.Fatal(err)
 	}
-	done, err := client.Call(t.Context(), site.Client, wire.ActionPromote, wire.Promote{})
+	done, err := rpc.Call(t.Context(), site.Client, wire.ActionPromote, wire.Promote{})
 	if err != nil || done.Backup != second.Backup || done.Problem == "" || done.Missing <= 0 {
 		t.Errorf("%+v, %v; want the second backup, although the vault is gone", done, err)
 	}
@@ -330,7 +330,7 @@ func TestFollow(t *testing.T) {
 	if _, err := site.Client.SQL(t.Context(), "DELETE FROM more"); !fault.IsCode(err, fault.Held) {
 		t.Errorf("the site has forgotten a legal hold: %v", err)
 	}
-	_, err = client.Call(t.Context(), site.Client, wire.ActionPromote, wire.Promote{})
+	_, err = rpc.Call(t.Context(), site.Client, wire.ActionPromote, wire.Promote{})
 	if !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("promoting again: %v", err)
 	}
@@ -345,12 +345,12 @@ func TestFollowReplacedTable(t *testing.T) {
 	vault := t.TempDir()
 	step := func() error {
 		t.Helper()
-		if _, err := client.Call(
+		if _, err := rpc.Call(
 			t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true},
 		); err != nil {
 			t.Fatal(err)
 		}
-		_, err := client.Call(t.Context(), site.Client, wire.ActionFollow, wire.FollowBackups{Vault: vault})
+		_, err := rpc.Call(t.Context(), site.Client, wire.ActionFollow, wire.FollowBackups{Vault: vault})
 		return err
 	}
 	r.Query("CREATE TABLE a (x BIGINT)")
@@ -388,16 +388,16 @@ func TestFollowReplacedTable(t *testing.T) {
 	r.Query("DROP TABLE b")
 	r.Query("CREATE TABLE z (x BIGINT)")
 	r.Query("INSERT INTO z VALUES (1)")
-	_, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault})
+	_, err := rpc.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault})
 	if err != nil {
 		t.Fatal(err)
 	}
 	damageLast(r, vault)
-	_, err = client.Call(t.Context(), site.Client, wire.ActionFollow, wire.FollowBackups{Vault: vault})
+	_, err = rpc.Call(t.Context(), site.Client, wire.ActionFollow, wire.FollowBackups{Vault: vault})
 	if !fault.IsCode(err, fault.Corrupt) {
 		t.Errorf("a damaged volume: %v; want CORRUPT", err)
 	}
-	done, err := client.Call(t.Context(), site.Client, wire.ActionPromote, wire.Promote{})
+	done, err := rpc.Call(t.Context(), site.Client, wire.ActionPromote, wire.Promote{})
 	if err != nil || done.Problem == "" {
 		t.Errorf("%+v, %v; want the backup before, and why not the newest", done, err)
 	}
@@ -461,7 +461,7 @@ func TestBackupUnderLoad(t *testing.T) {
 	place := t.TempDir()
 	for n := range 4 {
 		time.Sleep(200 * time.Millisecond)
-		_, err := client.Call(
+		_, err := rpc.Call(
 			t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: place, New: true},
 		)
 		if err != nil {
@@ -476,7 +476,7 @@ func TestBackupUnderLoad(t *testing.T) {
 			t.Fatal(err)
 		}
 		site := testnode.StartWithDisks(t, 1)
-		_, err = client.Call(t.Context(), site.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: place})
+		_, err = rpc.Call(t.Context(), site.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: place})
 		if err != nil {
 			t.Fatal(err)
 		}

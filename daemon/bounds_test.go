@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/write/merge"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -29,7 +29,7 @@ func numberedList(pattern string, count int) string {
 	return strings.Join(list, ", ")
 }
 
-func wantLimitExceeded(t *testing.T, c *client.Client, statement string) {
+func wantLimitExceeded(t *testing.T, c *rpc.Client, statement string) {
 	t.Helper()
 	if _, err := testnode.TrySQL(t.Context(), c, statement); !fault.IsCode(err, fault.LimitExceeded) {
 		t.Errorf("%.100s: %.300v; want LIMIT_EXCEEDED", statement, err)

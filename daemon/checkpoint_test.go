@@ -9,12 +9,12 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -201,12 +201,12 @@ func TestRevocationIsCheckpointed(t *testing.T) {
 	c := testnode.NewCluster(t, 1)
 	admin := c.Dial(0)
 	saved := c.Nodes[0].Engine.Checkpoints.Newest
-	_, err := client.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: "ann", Role: "reader"})
+	_, err := rpc.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: "ann", Role: "reader"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	created := len(saved().Trust().Tokens)
-	if err := client.Do(t.Context(), admin, wire.ActionRevokeToken, wire.Revoke{Name: "ann"}); err != nil {
+	if err := rpc.Do(t.Context(), admin, wire.ActionRevokeToken, wire.Revoke{Name: "ann"}); err != nil {
 		t.Fatal(err)
 	}
 	if revoked := len(saved().Trust().Tokens); created != 1 || revoked != 0 {

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -76,7 +76,7 @@ func TestClockOfOneNode(t *testing.T) {
 		}
 		c.StartWith(2, cfg)
 		c.Until("the others to see the clock", func() bool {
-			nodes, err := client.Call(t.Context(), c.Dial(0), wire.ActionNodes, wire.None{})
+			nodes, err := rpc.Call(t.Context(), c.Dial(0), wire.ActionNodes, wire.None{})
 			if err != nil {
 				return false
 			}

@@ -13,11 +13,11 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering"
@@ -200,12 +200,12 @@ func TestEvictedNode(t *testing.T) {
 		c := newLoadedCluster(t, 3)
 		given := (c.Leader() + 1) % 3
 		name := fmt.Sprintf("node%d", given)
-		if err := client.Do(
+		if err := rpc.Do(
 			t.Context(), c.Dial(c.Leader()), wire.ActionEvictNode, wire.NodeName{Node: name},
 		); !fault.IsCode(err, fault.Conflict) {
 			t.Errorf("giving up a node that answers: %v; want CONFLICT", err)
 		}
-		if err := client.Do(
+		if err := rpc.Do(
 			t.Context(), c.Dial(c.Leader()), wire.ActionEvictNode, wire.NodeName{Node: name, Force: true},
 		); err != nil {
 			t.Fatal(err)
@@ -245,30 +245,30 @@ func TestEvictedNodeIsLockedOut(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		thief, err := testnode.TryDial(t, c.Nodes[at].Addr(), client.WithCertificate(cert))
+		thief, err := testnode.TryDial(t, c.Nodes[at].Addr(), rpc.WithCertificate(cert))
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer thief.Close()
-		if _, err := client.Call(t.Context(), thief, wire.ActionNodes, wire.None{}); err != nil {
+		if _, err := rpc.Call(t.Context(), thief, wire.ActionNodes, wire.None{}); err != nil {
 			t.Fatal(err)
 		}
 
 		c.Stop(given)
-		err = client.Do(t.Context(), c.Dial(at), wire.ActionEvictNode, wire.NodeName{
+		err = rpc.Do(t.Context(), c.Dial(at), wire.ActionEvictNode, wire.NodeName{
 			Node: fmt.Sprintf("node%d", given),
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = client.Call(t.Context(), thief, wire.ActionNodes, wire.None{})
+		_, err = rpc.Call(t.Context(), thief, wire.ActionNodes, wire.None{})
 		if !fault.IsCode(err, fault.PermissionDenied) {
 			t.Errorf("on the old connection: got %v; want PERMISSION_DENIED", err)
 		}
-		again, err := testnode.TryDial(t, c.Nodes[at].Addr(), client.WithCertificate(cert))
+		again, err := testnode.TryDial(t, c.Nodes[at].Addr(), rpc.WithCertificate(cert))
 		if err == nil {
 			defer again.Close()
-			_, err = client.Call(t.Context(), again, wire.ActionNodes, wire.None{})
+			_, err = rpc.Call(t.Context(), again, wire.ActionNodes, wire.None{})
 		}
 		if !fault.IsCode(err, fault.PermissionDenied) {
 			t.Errorf("on a new connection: got %v; want PERMISSION_DENIED", err)

@@ -9,9 +9,9 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -33,7 +33,7 @@ func duringCommits(r *testnode.Node, interfere func()) {
 // replaceValue1 replaces the rows of table t that have value 1 by a row with id 9.
 func replaceValue1(r *testnode.Node, ctx context.Context) wire.Receipt {
 	rows := func(yield func(arrow.RecordBatch, error) bool) { yield(sequenced(`[{"id": 9, "value": 1}]`), nil) }
-	return kit.Must(r.Client.LoadChanges(ctx, "t", client.Changes{Mode: wire.ModeReplace, Where: "value = 1"}, rows))
+	return kit.Must(r.Client.LoadChanges(ctx, "t", rpc.Changes{Mode: wire.ModeReplace, Where: "value = 1"}, rows))
 }
 
 // TestAppendsDoNotStarveReplace overtakes every attempt to commit that has no lease.

@@ -21,7 +21,6 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -30,6 +29,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/port/console"
 	"github.com/tarnlake/tarn/daemon/port/flight/systable"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering"
@@ -58,7 +58,7 @@ func BenchmarkSystemConsole(b *testing.B) {
 	}
 
 	browser := &http.Client{Jar: kit.Must(cookiejar.New(nil))}
-	link := kit.Must(client.Call(b.Context(), lake, wire.ActionConsoleLink, wire.None{}))
+	link := kit.Must(rpc.Call(b.Context(), lake, wire.ActionConsoleLink, wire.None{}))
 	csrf := regexp.MustCompile(`name="csrf" value="(\w+)"`).
 		FindStringSubmatch(readPage(b, kit.Must(browser.PostForm(link.URL, nil)), "tarn status"))[1:]
 	b.Run("no-page", func(b *testing.B) {
@@ -114,7 +114,7 @@ func readPage(b *testing.B, res *http.Response, want string) string {
 	return page
 }
 
-func startConsoleNode(b *testing.B) (*testnode.Node, *client.Client) {
+func startConsoleNode(b *testing.B) (*testnode.Node, *rpc.Client) {
 	c := &testnode.Cluster{T: b, Config: daemon.Config{SystemRetention: testnode.Week}}
 	cfg := c.ConfigOf(0)
 	cfg.HTTP = "127.0.0.1:0"
@@ -132,7 +132,7 @@ func startConsoleNode(b *testing.B) (*testnode.Node, *client.Client) {
 	return c.Nodes[0], c.Dial(0)
 }
 
-func drain(ctx context.Context, lake *client.Client, text string) error {
+func drain(ctx context.Context, lake *rpc.Client, text string) error {
 	rows, err := lake.SQL(ctx, text)
 	if err != nil {
 		return err
@@ -146,7 +146,7 @@ func drain(ctx context.Context, lake *client.Client, text string) error {
 }
 
 // fillConsoleTables creates tables with ten columns and one row.
-func fillConsoleTables(b *testing.B, n *testnode.Node, lake *client.Client) {
+func fillConsoleTables(b *testing.B, n *testnode.Node, lake *rpc.Client) {
 	kit.Must(0, drain(b.Context(), lake, `CREATE TABLE t0 (id BIGINT NOT NULL, part BIGINT, ts TIMESTAMP,
 		name VARCHAR, country VARCHAR, price DECIMAL(12,2), score DOUBLE, qty INTEGER, paid BOOLEAN, born DATE)`))
 	kit.Must(0, drain(b.Context(), lake, "INSERT INTO t0 (id, name) VALUES (1, 'Customer')"))
@@ -167,7 +167,7 @@ func fillConsoleTables(b *testing.B, n *testnode.Node, lake *client.Client) {
 }
 
 // fillConsoleMetrics writes the samples of all nodes for one day.
-func fillConsoleMetrics(b *testing.B, n *testnode.Node, lake *client.Client) {
+func fillConsoleMetrics(b *testing.B, n *testnode.Node, lake *rpc.Client) {
 	kit.Must(0, drain(b.Context(), lake, "SELECT count(*) FROM system.metrics")) // creates the table
 	for hour := range 24 {
 		var samples []systable.Sample

@@ -17,9 +17,9 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -35,7 +35,7 @@ func gzipText(text string) string {
 }
 
 // firstColumnOfFiles returns the values of the first column of the files at a URL, or the error's code.
-func firstColumnOfFiles(ctx context.Context, c *client.Client, url string) string {
+func firstColumnOfFiles(ctx context.Context, c *rpc.Client, url string) string {
 	var values []string
 	for batch, err := range c.Scan(ctx, &expr.Query{Table: url}) {
 		if err != nil {
@@ -176,7 +176,7 @@ func TestLoadHistoryFollowsItsTable(t *testing.T) {
 
 	const rollback = "RESTORE TABLE u TO VERSION AS OF 1"
 	testnode.WantRefusal(t, r.Client, rollback, "COPY has loaded objects since")
-	kit.Must(0, client.Do(t.Context(), r.Client, wire.ActionMovePosition, wire.MovePosition{
+	kit.Must(0, rpc.Do(t.Context(), r.Client, wire.ActionMovePosition, wire.MovePosition{
 		Table: "u",
 		Name:  catalog.FilesPosition,
 		From:  "loaded",
@@ -405,11 +405,11 @@ func TestRightsOnRemotes(t *testing.T) {
 		Secret:   "the secret",
 		Readers:  []string{"etl"},
 	}
-	err := client.Do(t.Context(), c.DialAs(0, "loader", "writer"), wire.ActionSetRemote, remote)
+	err := rpc.Do(t.Context(), c.DialAs(0, "loader", "writer"), wire.ActionSetRemote, remote)
 	if !fault.IsCode(err, fault.PermissionDenied) {
 		t.Errorf("a writer sets a remote: %v", err)
 	}
-	kit.Must(0, client.Do(t.Context(), admin, wire.ActionSetRemote, remote))
+	kit.Must(0, rpc.Do(t.Context(), admin, wire.ActionSetRemote, remote))
 	testnode.WantRefusal(t, ana, "COPY t FROM 's3://data@old/*'", "may not read")
 	testnode.WantRefusal(t, admin, "COPY t FROM 's3://data@127.0.0.1/*'", "does not exist")
 	testnode.RunScript(t, admin, "GRANT etl TO ana")
@@ -420,7 +420,7 @@ func TestRightsOnRemotes(t *testing.T) {
 	testnode.WantRefusal(t, ana, "COPY t FROM 's3://data@old/*'", "may not read")
 
 	view := c.Nodes[0].Engine.Catalog.View()
-	listed := kit.Must(client.Call(t.Context(), admin, wire.ActionRemotes, wire.None{}))
+	listed := kit.Must(rpc.Call(t.Context(), admin, wire.ActionRemotes, wire.None{}))
 	shown := fmt.Sprint(
 		listed, view.ForDisks().External, kit.Must(testnode.TrySQL(t.Context(), admin, "SELECT * FROM system.audit")),
 	)
@@ -432,7 +432,7 @@ func TestRightsOnRemotes(t *testing.T) {
 func TestCopyWithRemote(t *testing.T) {
 	server := s3test.Start(t)
 	r := testnode.StartWithDisks(t, 1)
-	kit.Must(0, client.Do(t.Context(), r.Client, wire.ActionSetRemote, wire.Remote{
+	kit.Must(0, rpc.Do(t.Context(), r.Client, wire.ActionSetRemote, wire.Remote{
 		Name:     "old",
 		Endpoint: server.Endpoint,
 		Region:   "us-east-1",

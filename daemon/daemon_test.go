@@ -24,8 +24,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering"
 	"google.golang.org/grpc"
@@ -33,13 +33,13 @@ import (
 )
 
 // start runs a node in dir until the test ends, and a client of it.
-func start(t *testing.T, dir string) (*testnode.Node, *client.Client) {
+func start(t *testing.T, dir string) (*testnode.Node, *rpc.Client) {
 	t.Helper()
 	return startWith(t, daemon.Config{Dir: dir})
 }
 
 // startWith runs a node on free ports of loopback.
-func startWith(t *testing.T, cfg daemon.Config) (*testnode.Node, *client.Client) {
+func startWith(t *testing.T, cfg daemon.Config) (*testnode.Node, *rpc.Client) {
 	t.Helper()
 	cfg.HTTP = "127.0.0.1:0"
 	n := testnode.Start(t, cfg)
@@ -54,7 +54,7 @@ func field(name, typ string) schema.Field {
 	return schema.Field{Name: name, Type: t, Nullable: true}
 }
 
-func createOrders(t *testing.T, c *client.Client) {
+func createOrders(t *testing.T, c *rpc.Client) {
 	t.Helper()
 	_, err := c.CreateTable(t.Context(), wire.CreateTable{
 		Name:        "orders",
@@ -106,13 +106,13 @@ func seq(batches ...arrow.RecordBatch) iter.Seq2[arrow.RecordBatch, error] {
 }
 
 // rows runs SQL and returns each row as text.
-func rows(t *testing.T, c *client.Client, sql string) []string {
+func rows(t *testing.T, c *rpc.Client, sql string) []string {
 	t.Helper()
 	return rowsWithID(t, c, "", sql)
 }
 
 // rowsWithID is like rows, for a statement with a given id.
-func rowsWithID(t *testing.T, c *client.Client, id, sql string) []string {
+func rowsWithID(t *testing.T, c *rpc.Client, id, sql string) []string {
 	t.Helper()
 	out, err := testnode.TryRows(t.Context(), c, wire.Statement{SQL: sql, ID: id})
 	if err != nil {
@@ -121,7 +121,7 @@ func rowsWithID(t *testing.T, c *client.Client, id, sql string) []string {
 	return out
 }
 
-func wantRows(t *testing.T, c *client.Client, sql string, want ...string) {
+func wantRows(t *testing.T, c *rpc.Client, sql string, want ...string) {
 	t.Helper()
 	if got := rows(t, c, sql); !slices.Equal(got, want) {
 		t.Errorf("%s\n got %q\nwant %q", sql, got, want)
@@ -493,7 +493,7 @@ func TestProgress(t *testing.T) {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	ctx, id := client.WithProgress(ctx)
+	ctx, id := rpc.WithProgress(ctx)
 	result, err := c.SQL(ctx, "SELECT id * 1.5, country, price FROM orders")
 	if err != nil {
 		t.Fatal(err)

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
@@ -51,7 +51,7 @@ func TestDeletionChainExpires(t *testing.T) {
 		r.Query(statement)
 		r.Stop()
 		r.Start()
-		if _, err := client.Call(t.Context(), r.Client, wire.ActionExpire, wire.Expire{All: true}); err != nil {
+		if _, err := rpc.Call(t.Context(), r.Client, wire.ActionExpire, wire.Expire{All: true}); err != nil {
 			t.Fatal(err)
 		}
 		gone := slices.DeleteFunc(slices.Clone(files), r.Engine.Catalog.View().TableStore.IsReferenced)

@@ -18,9 +18,9 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/format/files/sink"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -232,7 +232,7 @@ func (c columnChange) modes(effect string) []string {
 type dependentCase struct {
 	*testing.T
 	node                           *testnode.Node
-	admin, ana                     *client.Client
+	admin, ana                     *rpc.Client
 	table, view, column, condition string
 }
 
@@ -305,7 +305,7 @@ func (c *dependentCase) load(ctx context.Context, format string) {
 	text := fmt.Sprintf(`[{"id": 1, "c": %s}, {"id": 2, "c": %s}]`, fmt.Sprintf(format, 1), fmt.Sprintf(format, 9))
 	rows, _, err := array.RecordFromJSON(memory.DefaultAllocator, columns, strings.NewReader(text))
 	batches := func(yield func(arrow.RecordBatch, error) bool) { yield(rows, err) }
-	if _, err := c.admin.LoadChanges(ctx, c.table, client.Changes{Mode: wire.ModeLoad}, batches); err != nil {
+	if _, err := c.admin.LoadChanges(ctx, c.table, rpc.Changes{Mode: wire.ModeLoad}, batches); err != nil {
 		c.Fatal(err)
 	}
 }
@@ -367,7 +367,7 @@ func (c *dependentCase) expand(text string) string {
 }
 
 // query returns the rows of a query in brackets, or its error.
-func (c *dependentCase) query(as *client.Client, text string) string {
+func (c *dependentCase) query(as *rpc.Client, text string) string {
 	rows, err := testnode.TrySQL(c.Context(), as, c.expand(text))
 	if err != nil {
 		return err.Error()
@@ -378,7 +378,7 @@ func (c *dependentCase) query(as *client.Client, text string) string {
 // firstChanges returns the table's first two changes as JSON, or an error.
 func (c *dependentCase) firstChanges() string {
 	var text []byte
-	for batch, err := range c.admin.Changes(c.Context(), c.table, client.ChangesOptions{Since: "1"}) {
+	for batch, err := range c.admin.Changes(c.Context(), c.table, rpc.ChangesOptions{Since: "1"}) {
 		if err != nil {
 			return err.Error()
 		}

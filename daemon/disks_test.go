@@ -17,15 +17,15 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // makeTable makes the table t of one column, whose appends are commits at once.
-func makeTable(t *testing.T, c *client.Client) {
+func makeTable(t *testing.T, c *rpc.Client) {
 	t.Helper()
 	_, err := c.CreateTable(t.Context(), wire.CreateTable{
 		Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}},
@@ -138,7 +138,7 @@ func TestDiskLost(t *testing.T) {
 			t.Errorf("with a disk gone: got %s; want %s", got, want)
 		}
 		appendRows(r, 200, 300)
-		err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+		err := rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
 			ID:     gone.ID[:8],
 			Change: wire.DiskEvict,
 		})
@@ -160,7 +160,7 @@ func TestDiskLost(t *testing.T) {
 		if got := redundancyOf(r); got != "any 2 disks may be lost, but not a node" {
 			t.Errorf("redundancy at the end: %s", got)
 		}
-		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: gone.ID, Change: wire.DiskRemove})
+		err = rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: gone.ID, Change: wire.DiskRemove})
 		if err != nil {
 			t.Error(err)
 		}
@@ -174,14 +174,14 @@ func TestDiskDrained(t *testing.T) {
 		makeTable(t, r.Client)
 		appendRows(r, 0, 100)
 		leaving := r.Disk(r.Config.Disks[0].Path)
-		err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+		err := rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
 			ID:     leaving.ID,
 			Change: wire.DiskRemove,
 		})
 		if !fault.IsCode(err, fault.Conflict) {
 			t.Errorf("removing a disk in use: %v; want CONFLICT", err)
 		}
-		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: leaving.ID, Change: wire.DiskDrain})
+		err = rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: leaving.ID, Change: wire.DiskDrain})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -197,7 +197,7 @@ func TestDiskDrained(t *testing.T) {
 			return testnode.IsRepaired(view)
 		})
 		checkRows(r, 200)
-		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+		err = rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
 			ID:     leaving.ID,
 			Change: wire.DiskRemove,
 		})
@@ -224,7 +224,7 @@ func TestPlacementDuringRebuild(t *testing.T) {
 		}
 		leaving := r.Disk(r.Config.Disks[used].Path).ID
 		lost := r.Disk(r.Config.Disks[used+1].Path).ID
-		err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: leaving, Change: wire.DiskDrain})
+		err := rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: leaving, Change: wire.DiskDrain})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -232,7 +232,7 @@ func TestPlacementDuringRebuild(t *testing.T) {
 		for !r.Engine.Repairing() {
 			time.Sleep(time.Millisecond)
 		}
-		err = client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: lost, Change: wire.DiskEvict})
+		err = rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: lost, Change: wire.DiskEvict})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -322,7 +322,7 @@ func TestScrubRepairs(t *testing.T) {
 		evictOne(t, r.Config.Disks[1].Path)
 		for i, bad := range []int64{5, 1, 0} {
 			d := r.Disk(r.Config.Disks[i].Path)
-			if err := client.Do(t.Context(), r.Client, wire.ActionScrubDisk, wire.DiskName{ID: d.ID[:8]}); err != nil {
+			if err := rpc.Do(t.Context(), r.Client, wire.ActionScrubDisk, wire.DiskName{ID: d.ID[:8]}); err != nil {
 				t.Fatal(err)
 			}
 			for d.Scrub.Last.IsZero() {
@@ -345,7 +345,7 @@ func TestScrubRepairs(t *testing.T) {
 		if d := r.Disk(r.Config.Disks[0].Path); d.Scrub.Last.IsZero() || d.Scrub.LastBad != 5 {
 			t.Errorf("after a restart: %+v; want what the pass has found", d.Scrub)
 		}
-		err := client.Do(t.Context(), r.Client, wire.ActionScrubDisk, wire.DiskName{ID: "nosuch"})
+		err := rpc.Do(t.Context(), r.Client, wire.ActionScrubDisk, wire.DiskName{ID: "nosuch"})
 		if !fault.IsCode(err, fault.InvalidArgument) {
 			t.Errorf("of no disk: %v", err)
 		}
@@ -376,7 +376,7 @@ func TestMovedShardsAreTrashed(t *testing.T) {
 		leaving := r.Disk(r.Config.Disks[0].Path)
 		n := r
 		n.Engine.ClearMoved(t.Context())
-		err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+		err := rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
 			ID:     leaving.ID,
 			Change: wire.DiskDrain,
 		})

@@ -22,12 +22,12 @@ import (
 	"github.com/google/uuid"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -58,7 +58,7 @@ func newNodeWithKeys(t *testing.T, disks int, keys keystore.Config) *testnode.No
 	return r
 }
 
-func confirmKey(t *testing.T, c *client.Client, key crypt.MasterKey) {
+func confirmKey(t *testing.T, c *rpc.Client, key crypt.MasterKey) {
 	t.Helper()
 	testnode.Call(t, c, wire.ActionKeyConfirm, wire.ConfirmKey{Proof: key.Proof()})
 }
@@ -324,17 +324,17 @@ func TestKeyRotation(t *testing.T) {
 		underLoad(c, []int{0, 1, 2}, func() {
 			first = testnode.Call(t, r.Client, wire.ActionKeyRotate, wire.None{})
 			writeKeys(t, file, next, old)
-			_, err := client.Call(t.Context(), r.Client, wire.ActionKeyRotate, wire.None{})
+			_, err := rpc.Call(t.Context(), r.Client, wire.ActionKeyRotate, wire.None{})
 			r.WantCode(err, fault.Conflict) // the new master key is not saved
 			r.WantCode(
-				client.Do(t.Context(), r.Client, wire.ActionKeyConfirm, wire.ConfirmKey{
+				rpc.Do(t.Context(), r.Client, wire.ActionKeyConfirm, wire.ConfirmKey{
 					Proof: crypt.NewMasterKey().Proof(),
 				}),
 				fault.InvalidArgument,
 			)
 			confirmKey(t, r.Client, next)
 
-			_, err = client.Call(t.Context(), r.Client, wire.ActionKeyRotate, wire.None{})
+			_, err = rpc.Call(t.Context(), r.Client, wire.ActionKeyRotate, wire.None{})
 			pending := testnode.Call(t, r.Client, wire.ActionKeyStatus, wire.None{})
 			if err == nil || !strings.Contains(err.Error(), "node2") || pending.ActiveKey != first.ActiveKey ||
 				pending.NextKey == "" {
@@ -361,7 +361,7 @@ func TestKeyRotation(t *testing.T) {
 			return id.String() == status.ActiveKey
 		})
 		writeKeys(t, file, old, next)
-		_, err := client.Call(t.Context(), r.Client, wire.ActionKeyRotate, wire.None{})
+		_, err := rpc.Call(t.Context(), r.Client, wire.ActionKeyRotate, wire.None{})
 		r.WantCode(err, fault.Conflict) // the retired master key is first
 		writeKeys(t, file, next)
 		c.RestartAll(func(int) {})
@@ -421,7 +421,7 @@ func TestBackupsConvertLakes(t *testing.T) {
 	r := newNodeWithKeys(t, 1, keystore.Config{Master: file})
 	kit.Must(r.Restore(wire.RestoreBackup{Vault: first}))
 	checkMarkers(r)
-	_, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: second, New: true})
+	_, err := rpc.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: second, New: true})
 	r.WantCode(err, fault.Conflict)
 	problems := kit.Must(r.Client.Status(t.Context())).Health.Problems
 	if !slices.ContainsFunc(problems, func(p wire.Problem) bool { return p.Code == "key_not_saved" }) {
@@ -576,7 +576,7 @@ func TestStandbyOfEncryptedLake(t *testing.T) {
 	confirmKey(t, r.Client, next)
 	testnode.Call(t, r.Client, wire.ActionKeyRotate, wire.None{})
 	r.BackUpTo(backups)
-	_, err := client.Call(t.Context(), standby.Client, wire.ActionPromote, wire.Promote{})
+	_, err := rpc.Call(t.Context(), standby.Client, wire.ActionPromote, wire.Promote{})
 	r.WantCode(err, fault.InvalidArgument)
 
 	forger := testnode.NewManual(t, daemon.Config{})

@@ -11,8 +11,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -89,7 +89,7 @@ func TestTransitMasterKey(t *testing.T) {
 	vault.kill()
 	r = c.Nodes[0]
 	underLoad(c, []int{0, 1, 2}, func() {
-		_, err := client.Call(t.Context(), r.Client, wire.ActionKeyRotate, wire.None{})
+		_, err := rpc.Call(t.Context(), r.Client, wire.ActionKeyRotate, wire.None{})
 		r.WantCode(err, fault.Unavailable)
 		checkMarkers(r)
 		r.BackUpTo(backups)

@@ -8,8 +8,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -51,10 +51,10 @@ func TestFilteredFilesOfArchivedRows(t *testing.T) {
 		wantFiles(1)
 		testnode.RunScript(t, admin, "ALTER POLICY p ON t USING (length(team) > 1)")
 		// must not be cached
-		_, _ = ana.WatchTable(kit.Must(client.WithArchived(t.Context(), wire.ArchivedSkip)), wire.WatchTable{Name: "t"})
+		_, _ = ana.WatchTable(kit.Must(rpc.WithArchived(t.Context(), wire.ArchivedSkip)), wire.WatchTable{Name: "t"})
 		wantFiles(0)
 		for _, err := range kit.Must(admin.SQL(
-			kit.Must(client.WithArchived(t.Context(), wire.ArchivedRestore)), "SELECT team FROM t",
+			kit.Must(rpc.WithArchived(t.Context(), wire.ArchivedRestore)), "SELECT team FROM t",
 		)).Batches() {
 			kit.Must(0, err)
 		}

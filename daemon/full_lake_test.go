@@ -13,9 +13,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
@@ -125,7 +125,7 @@ func (l *fullLake) empty(cases []emptyingCase) {
 		l.RunAll("DROP MATERIALIZED VIEW IF EXISTS total; DROP TABLE IF EXISTS t; DROP TABLE IF EXISTS photos.objects")
 		for _, d := range l.Engine.Catalog.View().TableStore.Dropped() {
 			// A companion is gone after its table.
-			_, _ = client.Call(l.T.Context(), l.Client, wire.ActionExpire, wire.Expire{Table: d.Table.Name})
+			_, _ = rpc.Call(l.T.Context(), l.Client, wire.ActionExpire, wire.Expire{Table: d.Table.Name})
 		}
 	}
 }
@@ -165,7 +165,7 @@ var rowCases = []emptyingCase{
 		keys := func(yield func(arrow.RecordBatch, error) bool) {
 			yield(testnode.Accounts(1, func(int) int { return 2 }), nil)
 		}
-		_, err = l.Client.LoadChanges(ctx, "t", client.Changes{Mode: wire.ModeDelete}, keys)
+		_, err = l.Client.LoadChanges(ctx, "t", rpc.Changes{Mode: wire.ModeDelete}, keys)
 		l.WantCode(err, "")
 		tx := kit.Must(l.Client.Begin(ctx))
 		testnode.RunIn(tx.In(ctx), l.T, l.Client, "DELETE FROM t WHERE id = 3", "DELETE FROM t WHERE id = 4")
@@ -212,7 +212,7 @@ var rowCases = []emptyingCase{
 			write.Removed = append(write.Removed, s.ID.String())
 		}
 		commit := wire.IcebergCommit{Tables: []wire.IcebergChange{{Name: "t", Write: write}}}
-		l.WantCode(client.Do(l.T.Context(), l.Client, wire.ActionIcebergCommit, commit), "")
+		l.WantCode(rpc.Do(l.T.Context(), l.Client, wire.ActionIcebergCommit, commit), "")
 		l.expire()
 	}},
 }
@@ -242,7 +242,7 @@ var objectCases = []emptyingCase{
 			b.Want("", remove, "")
 		}
 		l.WantCode(
-			client.Do(l.T.Context(), l.Client, wire.ActionDropBucket, wire.BucketName{Name: buckettest.Name}), "",
+			rpc.Do(l.T.Context(), l.Client, wire.ActionDropBucket, wire.BucketName{Name: buckettest.Name}), "",
 		)
 	}},
 	{"AbortMultipartUpload", func(l *fullLake) {

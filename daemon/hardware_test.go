@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/login"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
+	"github.com/tarnlake/tarn/internal/client/login"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/agedlake"
@@ -87,10 +87,10 @@ func TestClientsReloadCertificates(t *testing.T) {
 		caFile := filepath.Join(t.TempDir(), "ca.pem")
 		n := c.Nodes[0]
 		token := testnode.Call(t, n.Client, wire.ActionCreateToken, wire.CreateToken{Name: "etl", Role: "reader"})
-		withToken := client.WithToken(token.Text, kit.Must(n.Client.Authorities(t.Context())))
-		reloading := []*client.Client{
-			n.Dial(client.WithReload(certFile)),
-			testnode.Dial(t, n.Addr(), withToken, client.WithReload(caFile)),
+		withToken := rpc.WithToken(token.Text, kit.Must(n.Client.Authorities(t.Context())))
+		reloading := []*rpc.Client{
+			n.Dial(rpc.WithReload(certFile)),
+			testnode.Dial(t, n.Addr(), withToken, rpc.WithReload(caFile)),
 		}
 
 		logIn := func(file string) []byte {

@@ -8,10 +8,10 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
@@ -26,7 +26,7 @@ func newHeldNode(t *testing.T) *testnode.Node {
 	r.Query("INSERT INTO orders VALUES (1, 'DE', TIMESTAMP '2001-01-01 00:00:00'), (2, 'DE', " +
 		"TIMESTAMP '2001-01-01 00:00:00'), (3, 'DE', NULL)")
 	r.Query("INSERT INTO orders VALUES (11, 'FR', TIMESTAMP '2001-01-01 00:00:00'), (12, 'FR', NULL)")
-	_, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{
+	_, err := rpc.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{
 		Name:      "case-4711",
 		Table:     "orders",
 		Partition: "country=DE",
@@ -76,7 +76,7 @@ func TestLegalHold(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = r.Client.LoadChanges(t.Context(), "orders", client.Changes{Mode: mode}, rows.Batches())
+		_, err = r.Client.LoadChanges(t.Context(), "orders", rpc.Changes{Mode: mode}, rows.Batches())
 		wantHeld(t, "a load with the mode "+mode, err)
 	}
 	if got := strings.Join(r.Query(all), " "); got != before {
@@ -86,7 +86,7 @@ func TestLegalHold(t *testing.T) {
 	r.Query("INSERT INTO orders VALUES (4, 'DE', NULL), (13, 'FR', NULL)")
 	r.Query("DELETE FROM orders WHERE id = 12")
 	r.Query("UPDATE orders SET at = NULL WHERE id = 13")
-	err = client.Do(t.Context(), r.Client, wire.ActionReleaseHold, wire.ReleaseHold{Name: "case-4711"})
+	err = rpc.Do(t.Context(), r.Client, wire.ActionReleaseHold, wire.ReleaseHold{Name: "case-4711"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +95,7 @@ func TestLegalHold(t *testing.T) {
 		t.Errorf("after the release the table has the rows %s; want 4 11 13", got)
 	}
 	r.Query("DROP TABLE orders")
-	_, err = client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "late", Table: "orders"})
+	_, err = rpc.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "late", Table: "orders"})
 	if !fault.IsCode(err, fault.TableNotFound) {
 		t.Errorf("a hold on a dropped table: %v", err)
 	}
@@ -125,7 +125,7 @@ func TestHeldRowsOutliveTheirPolicy(t *testing.T) {
 		}
 		version := r.VersionOf("orders")
 
-		_, err = client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "all", Table: "orders"})
+		_, err = rpc.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "all", Table: "orders"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -146,7 +146,7 @@ func TestHeldRowsOutliveTheirPolicy(t *testing.T) {
 				got, r.VersionOf("orders"), version+1)
 		}
 		for _, name := range []string{"all", "case-4711"} {
-			err := client.Do(t.Context(), r.Client, wire.ActionReleaseHold, wire.ReleaseHold{Name: name})
+			err := rpc.Do(t.Context(), r.Client, wire.ActionReleaseHold, wire.ReleaseHold{Name: name})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -163,7 +163,7 @@ func TestHoldSurvivesRecovery(t *testing.T) {
 	t.Parallel()
 	r := newHeldNode(t)
 	held := wire.SetHold{Name: "audit", Table: "orders", Version: 2, Until: time.Now().AddDate(1, 0, 0), Locked: true}
-	if _, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, held); err != nil {
+	if _, err := rpc.Call(t.Context(), r.Client, wire.ActionSetHold, held); err != nil {
 		t.Fatal(err)
 	}
 	r.Crash()
@@ -171,14 +171,14 @@ func TestHoldSurvivesRecovery(t *testing.T) {
 
 	_, err := r.Client.SQL(t.Context(), "DELETE FROM orders WHERE id = 1")
 	wantHeld(t, "after a recovery", err)
-	err = client.Do(t.Context(), r.Client, wire.ActionReleaseHold, wire.ReleaseHold{Name: "audit"})
+	err = rpc.Do(t.Context(), r.Client, wire.ActionReleaseHold, wire.ReleaseHold{Name: "audit"})
 	if !fault.IsCode(err, fault.Held) {
 		t.Errorf("release of a locked hold: %v", err)
 	}
 	if got := firstRow(r, "SELECT count(*) FROM orders AS OF VERSION 2"); got != "[3]" {
 		t.Errorf("the held version has %s rows; want 3", got)
 	}
-	list, err := client.Call(t.Context(), r.Client, wire.ActionHolds, wire.None{})
+	list, err := rpc.Call(t.Context(), r.Client, wire.ActionHolds, wire.None{})
 	if err != nil || len(list.Holds) != 2 || list.Holds[0].Name != "audit" || list.Holds[1].Partition != "country=DE" {
 		t.Errorf("the holds are %+v, %v", list.Holds, err)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 // keyedRow is a row of the tables of these tests: id, part, value.
@@ -82,7 +82,7 @@ func TestLoadModes(t *testing.T) {
 // keyedModel is a table with a primary key, and a map with the rows that it must have.
 type keyedModel struct {
 	t      *testing.T
-	c      *client.Client
+	c      *rpc.Client
 	table  string
 	rng    *rand.Rand
 	rows   map[string]keyedRow // by key
@@ -104,7 +104,7 @@ func (m *keyedModel) change(t *testing.T) {
 		rows = append(rows, keyedRow{m.rng.Int64N(50), m.rng.Int64N(3), m.rng.Int64N(1000)})
 	}
 	load := func(mode string) (wire.Receipt, error) {
-		return m.c.LoadChanges(t.Context(), m.table, client.Changes{Mode: mode}, inBatches(rows))
+		return m.c.LoadChanges(t.Context(), m.table, rpc.Changes{Mode: mode}, inBatches(rows))
 	}
 
 	var got wire.Receipt
@@ -212,7 +212,7 @@ func TestReplaceWhere(t *testing.T) {
 	mustSQL(t, c, "CREATE TABLE t (id BIGINT, part BIGINT, value BIGINT)")
 	mustSQL(t, c, "INSERT INTO t VALUES (1, 1, 1), (2, 1, 2), (3, 2, 3), (4, 3, 4)")
 	load := func(where string, rows ...keyedRow) (wire.Receipt, error) {
-		return c.LoadChanges(t.Context(), "t", client.Changes{Mode: wire.ModeReplace, Where: where}, inBatches(rows))
+		return c.LoadChanges(t.Context(), "t", rpc.Changes{Mode: wire.ModeReplace, Where: where}, inBatches(rows))
 	}
 	if _, err := load("part <= 1", keyedRow{5, 1, 5}, keyedRow{6, 2, 6}); !fault.IsCode(err, fault.BadInput) {
 		t.Errorf("a row outside of the condition: %v; want BAD_INPUT", err)
@@ -259,11 +259,11 @@ func TestSequence(t *testing.T) {
 		case rng.IntN(2) == 0 && isDelete:
 			_, err = c.Delete(t.Context(), "t", keyedBatch(batch))
 		case isDelete:
-			_, err = c.LoadChanges(t.Context(), "t", client.Changes{Mode: wire.ModeDelete}, inBatches(batch))
+			_, err = c.LoadChanges(t.Context(), "t", rpc.Changes{Mode: wire.ModeDelete}, inBatches(batch))
 		case rng.IntN(2) == 0:
 			_, err = c.Upsert(t.Context(), "t", keyedBatch(batch))
 		default:
-			_, err = c.LoadChanges(t.Context(), "t", client.Changes{Mode: wire.ModeUpsert}, inBatches(batch))
+			_, err = c.LoadChanges(t.Context(), "t", rpc.Changes{Mode: wire.ModeUpsert}, inBatches(batch))
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -300,7 +300,7 @@ func TestReplaceAtTheSameTime(t *testing.T) {
 	_, c := start(t, t.TempDir())
 	mustSQL(t, c, "CREATE TABLE t (id BIGINT, part BIGINT, value BIGINT) WITH (partition_by = 'part')")
 	for part := range int64(10) {
-		how := client.Changes{Mode: wire.ModeReplace}
+		how := rpc.Changes{Mode: wire.ModeReplace}
 		if part%2 == 1 {
 			how.Where = fmt.Sprint("part = ", part)
 		}
@@ -328,7 +328,7 @@ func TestReplaceByNothing(t *testing.T) {
 	r, err := c.LoadChanges(
 		t.Context(),
 		"t",
-		client.Changes{Mode: wire.ModeReplace, Where: "part = 1"},
+		rpc.Changes{Mode: wire.ModeReplace, Where: "part = 1"},
 		func(func(arrow.RecordBatch, error) bool) {},
 	)
 	if err != nil || r.Deleted != 2 {

@@ -13,8 +13,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 // visits yields rows 0 to n in batches of size: id i, kind i%kinds, and a
@@ -46,7 +46,7 @@ func visits(n, size, kinds int, flaw bool) iter.Seq2[arrow.RecordBatch, error] {
 	}
 }
 
-func createVisits(t *testing.T, c *client.Client, name string, partitionBy ...string) {
+func createVisits(t *testing.T, c *rpc.Client, name string, partitionBy ...string) {
 	t.Helper()
 	id := field("id", "int64")
 	id.Nullable = false
@@ -119,7 +119,7 @@ func TestLoadFillsSegments(t *testing.T) {
 }
 
 // checkVisits compares counts, sums and rows with those of visits.
-func checkVisits(t *testing.T, c *client.Client, n, kinds int) {
+func checkVisits(t *testing.T, c *rpc.Client, n, kinds int) {
 	t.Helper()
 	wantRows(t, c, "SELECT count(*), sum(id), min(id), max(id) FROM visits",
 		fmt.Sprintf("%d|%d|0|%d", n, n*(n-1)/2, n-1))

@@ -15,7 +15,6 @@ import (
 	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/zstd"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
@@ -23,6 +22,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering"
@@ -242,11 +242,11 @@ func TestCheckpointOnNewDiskAtPathOfRemovedDisk(t *testing.T) {
 		r := spill(t, testnode.StartWithDisks(t, 4))
 		old := r.Disk(r.Config.Disks[3].Path)
 		kit.NoError(
-			t, client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: old.ID, Change: wire.DiskDrain}),
+			t, rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: old.ID, Change: wire.DiskDrain}),
 		)
 		r.Until("an empty disk", func(view *catalog.State) bool { return slotsOn(view, old.ID) == 0 })
 		kit.NoError(
-			t, client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: old.ID, Change: wire.DiskRemove}),
+			t, rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: old.ID, Change: wire.DiskRemove}),
 		)
 		r.Until("a released path", func(*catalog.State) bool {
 			return !slices.ContainsFunc(r.ListedDisks(), func(d nodedir.DiskEntry) bool { return d.ID == old.ID })
@@ -254,7 +254,7 @@ func TestCheckpointOnNewDiskAtPathOfRemovedDisk(t *testing.T) {
 
 		kit.NoError(t, os.Rename(old.Path, old.Path+".removed"))
 		kit.NoError(t, os.Mkdir(old.Path, 0o700))
-		kit.NoError(t, client.Do(t.Context(), r.Client, wire.ActionReplaceDisk, wire.ReplaceDisk{
+		kit.NoError(t, rpc.Do(t.Context(), r.Client, wire.ActionReplaceDisk, wire.ReplaceDisk{
 			ID: r.Disk(r.Config.Disks[0].Path).ID,
 			By: old.Path,
 		}))

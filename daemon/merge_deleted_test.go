@@ -12,7 +12,6 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
@@ -20,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -242,7 +242,7 @@ func TestTransactionAfterMerges(t *testing.T) {
 				t.Fatal(err)
 			}
 			appendRows(r, 0, 70)
-			var open []*client.Transaction
+			var open []*rpc.Transaction
 			for range 3 {
 				tx, err := r.Client.Begin(t.Context())
 				if err != nil {
@@ -260,7 +260,7 @@ func TestTransactionAfterMerges(t *testing.T) {
 				t.Fatal("nothing was merged")
 			}
 
-			change := func(tx *client.Transaction, where string) error {
+			change := func(tx *rpc.Transaction, where string) error {
 				_, err := r.Client.SQL(tx.In(t.Context()), "DELETE FROM t WHERE "+where)
 				return err
 			}

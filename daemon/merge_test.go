@@ -19,10 +19,10 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/merge"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
@@ -196,7 +196,7 @@ func TestMergeFormsStripes(t *testing.T) {
 		}
 		r.Start()
 		for _, m := range lost {
-			err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+			err := rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
 				ID:     m.Disk,
 				Change: wire.DiskEvict,
 			})
@@ -221,7 +221,7 @@ func TestNodeIsUsedAgain(t *testing.T) {
 		c.Form(5)
 		c.CreateNumbers(0)
 		away := c.Nodes[(c.Leader()+1)%5].ID.Node
-		if err := client.Do(t.Context(), c.Dial(0), wire.ActionDrainNode, wire.NodeName{Node: away}); err != nil {
+		if err := rpc.Do(t.Context(), c.Dial(0), wire.ActionDrainNode, wire.NodeName{Node: away}); err != nil {
 			t.Fatal(err)
 		}
 
@@ -235,7 +235,7 @@ func TestNodeIsUsedAgain(t *testing.T) {
 		})
 
 		for _, d := range disksOfNode(c.Nodes[0].Engine.Catalog.View(), away) {
-			err := client.Do(t.Context(), c.Dial(0), wire.ActionSetDisk, wire.SetDisk{ID: d.ID, Change: wire.DiskUse})
+			err := rpc.Do(t.Context(), c.Dial(0), wire.ActionSetDisk, wire.SetDisk{ID: d.ID, Change: wire.DiskUse})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 // TestChangeRows deletes and changes rows with SQL. Old versions keep theirs.
@@ -34,7 +34,7 @@ func TestChangeRows(t *testing.T) {
 	wantRows(t, c, "SELECT country, count(*) FROM t GROUP BY country ORDER BY country", "DE|2", "IT|1", "(null)|1")
 	wantRows(t, c, "SELECT count(*), min(price) FROM t AS OF VERSION 2", "5|1")
 
-	counted, err := c.SQL(client.DryRun(t.Context()), "DELETE FROM t WHERE id < 4")
+	counted, err := c.SQL(rpc.DryRun(t.Context()), "DELETE FROM t WHERE id < 4")
 	if err != nil {
 		t.Fatal(err)
 	}

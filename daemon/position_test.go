@@ -8,14 +8,14 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // beginBatch returns an open transaction that has inserted a row into the table p, and the result of moving its
 // position.
-func beginBatch(r *testnode.Node, from, to string) (*client.Transaction, error) {
+func beginBatch(r *testnode.Node, from, to string) (*rpc.Transaction, error) {
 	r.T.Helper()
 	tx, err := r.Client.Begin(r.T.Context())
 	if err != nil {
@@ -29,7 +29,7 @@ func beginBatch(r *testnode.Node, from, to string) (*client.Transaction, error) 
 	for _, err := range result.Batches() {
 		r.WantCode(err, "")
 	}
-	return tx, client.Do(ctx, r.Client, wire.ActionMovePosition, wire.MovePosition{
+	return tx, rpc.Do(ctx, r.Client, wire.ActionMovePosition, wire.MovePosition{
 		Table: "p",
 		Name:  "source",
 		From:  from,
@@ -113,7 +113,7 @@ func TestRollbackIntoTransactionOfPosition(t *testing.T) {
 	kit.Must(testnode.TrySQL(in, r.Client, "CREATE TABLE p (x BIGINT)"))
 	kit.Must(testnode.TrySQL(in, r.Client, "INSERT INTO p VALUES (1)"))
 	r.WantCode(
-		client.Do(in, r.Client, wire.ActionMovePosition, wire.MovePosition{Table: "p", Name: "source", To: "1"}), "",
+		rpc.Do(in, r.Client, wire.ActionMovePosition, wire.MovePosition{Table: "p", Name: "source", To: "1"}), "",
 	)
 	r.WantCode(tx.Commit(t.Context()), "")
 	_, err := r.Client.RollbackTable(t.Context(), "p", expr.At{Version: 1})
@@ -143,14 +143,14 @@ func TestEarlyExpiryKeepsPositions(t *testing.T) {
 	r.WantCode(
 		r.Client.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "current", To: "3", Retain: 3}), "",
 	)
-	done := kit.Must(client.Call(t.Context(), r.Client, wire.ActionExpire, wire.Expire{Table: "p"}))
+	done := kit.Must(rpc.Call(t.Context(), r.Client, wire.ActionExpire, wire.Expire{Table: "p"}))
 	if got := fmt.Sprint(done.Versions, done.Positions); got != "1 [p/behind]" {
 		t.Errorf("expired versions and retaining positions: %s; want 1 and p/behind", got)
 	}
 	rows := r.Query("SELECT table_name, name, value, retained_version, is_lost FROM system.positions ORDER BY name")
 	kit.WantEqual(t, "system.positions", fmt.Sprint(rows), "[p|behind|2|2|false p|current|3|3|false]")
 
-	done = kit.Must(client.Call(t.Context(), r.Client, wire.ActionExpire, wire.Expire{Table: "p", Force: true}))
+	done = kit.Must(rpc.Call(t.Context(), r.Client, wire.ActionExpire, wire.Expire{Table: "p", Force: true}))
 	kit.WantEqual(t, "forced expiry", fmt.Sprint(done.Versions, done.Positions, done.LostPositions), "1 [] [p/behind]")
 	kit.WantEqual(
 		t, "lost positions", testnode.Execute(t, r.Client, "SELECT name FROM system.positions WHERE is_lost"), "behind",

@@ -9,12 +9,12 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // mustSQL runs a statement and returns its rows as text.
-func mustSQL(t *testing.T, c *client.Client, statement string) string {
+func mustSQL(t *testing.T, c *rpc.Client, statement string) string {
 	t.Helper()
 	text, err := trySQL(t, c, statement)
 	if err != nil {
@@ -23,7 +23,7 @@ func mustSQL(t *testing.T, c *client.Client, statement string) string {
 	return text
 }
 
-func trySQL(t *testing.T, c *client.Client, statement string) (string, error) {
+func trySQL(t *testing.T, c *rpc.Client, statement string) (string, error) {
 	text, err := testnode.TrySQL(t.Context(), c, statement)
 	return strings.NewReplacer("|", " ", ";", "\n").Replace(text), err
 }

@@ -18,12 +18,12 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/subjects"
 	"github.com/tarnlake/tarn/daemon/service/feed/webhook"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
@@ -299,7 +299,7 @@ func addWebhook(condition string) func(*markerLake) error {
 		if err := l.run(beginFeed); err != nil {
 			return err
 		}
-		_, err := client.Call(l.T.Context(), l.Client, wire.ActionCreateWebhook, wire.CreateWebhook{
+		_, err := rpc.Call(l.T.Context(), l.Client, wire.ActionCreateWebhook, wire.CreateWebhook{
 			WebhookName: wire.WebhookName{Table: "t", Name: l.expand("hook#")},
 			URL:         "http://127.0.0.1:1",
 			Where:       l.expand(condition),
@@ -411,7 +411,7 @@ func (l *markerLake) commitIceberg() error {
 		write.Columns[f.ID] = f.Name
 	}
 	commit := wire.IcebergCommit{Tables: []wire.IcebergChange{{Name: "t", Table: fmt.Sprint(t.ID), Write: write}}}
-	return client.Do(l.T.Context(), l.Client, wire.ActionIcebergCommit, commit)
+	return rpc.Do(l.T.Context(), l.Client, wire.ActionIcebergCommit, commit)
 }
 
 func (l *markerLake) uploadAndDiscard() error {
@@ -431,7 +431,7 @@ func (l *markerLake) rollBack() error {
 	if err := l.run(insertPerson); err != nil {
 		return err
 	}
-	_, err := client.Call(l.T.Context(), l.Client, wire.ActionRollback, wire.RollbackTable{Name: "t", To: before})
+	_, err := rpc.Call(l.T.Context(), l.Client, wire.ActionRollback, wire.RollbackTable{Name: "t", To: before})
 	return err
 }
 

@@ -15,8 +15,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
@@ -263,7 +263,7 @@ func TestPurgeWaitsForHold(t *testing.T) {
 			wantOpen(t, untilPurge(r, 2, wire.PurgeOpen), "tarn hold release")
 
 			req := wire.AcknowledgePurge{ID: 2, Places: []string{"table " + held}, Reason: "checked"}
-			_, err := client.Call(t.Context(), r.Client, wire.ActionAcknowledgePurge, req)
+			_, err := rpc.Call(t.Context(), r.Client, wire.ActionAcknowledgePurge, req)
 			if err == nil || !strings.Contains(err.Error(), "tarn hold release") {
 				t.Errorf("got %v; want a refusal that says what to do", err)
 			}
@@ -365,9 +365,9 @@ func TestAcknowledgePurge(t *testing.T) {
 			kit.NoError(t, l.send(topic, "unrelated"))
 		}
 		wantOpen(t, l.purge(), "table logs: ", "table traces: ")
-		acknowledge := func(c *client.Client, id int64, place, reason string) error {
+		acknowledge := func(c *rpc.Client, id int64, place, reason string) error {
 			req := wire.AcknowledgePurge{ID: id, Places: []string{place}, Reason: reason}
-			_, err := client.Call(t.Context(), c, wire.ActionAcknowledgePurge, req)
+			_, err := rpc.Call(t.Context(), c, wire.ActionAcknowledgePurge, req)
 			return err
 		}
 

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
@@ -29,7 +29,7 @@ const person = "z" + marker + "@example.com"
 // runPurge starts a purge, and waits for a state.
 func runPurge(r *testnode.Node, state, table, column string, values ...string) wire.PurgeReceipt {
 	r.T.Helper()
-	receipt, err := client.Call(r.T.Context(), r.Client, wire.ActionPurge, wire.Purge{
+	receipt, err := rpc.Call(r.T.Context(), r.Client, wire.ActionPurge, wire.Purge{
 		Table:  table,
 		Column: column,
 		Values: values,
@@ -282,7 +282,7 @@ func TestPurgeOfPartitionAndChangedColumn(t *testing.T) {
 			"needs 1 to":                    {Table: "u", Column: "id"},
 			"does not exist":                {Table: "v", Column: "id", Values: []string{"1"}},
 		} {
-			_, err := client.Call(t.Context(), r.Client, wire.ActionPurge, req)
+			_, err := rpc.Call(t.Context(), r.Client, wire.ActionPurge, req)
 			if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), marker) {
 				t.Errorf("got %v; want %q", err, want)
 			}
@@ -418,7 +418,7 @@ func TestPurgeOfObjects(t *testing.T) {
 
 		other := testnode.StartWithDisks(t, 1)
 		kit.Must(other.Restore(wire.RestoreBackup{Vault: vault}))
-		for _, b.Client = range []*client.Client{r.Client, other.Client} {
+		for _, b.Client = range []*rpc.Client{r.Client, other.Client} {
 			b.WantContent(person, "[no such key]")
 			b.WantContent("other", large)
 			b.WantContent("parts", "parts")

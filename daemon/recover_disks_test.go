@@ -14,9 +14,9 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
@@ -216,7 +216,7 @@ func TestLostMajorityWithADisk(t *testing.T) {
 		}
 		c.Start(0)
 		for _, name := range []string{"node1", "node2"} {
-			if err := client.Do(t.Context(), c.Dial(0), wire.ActionEvictNode, wire.NodeName{Node: name}); err != nil {
+			if err := rpc.Do(t.Context(), c.Dial(0), wire.ActionEvictNode, wire.NodeName{Node: name}); err != nil {
 				t.Fatal(err)
 			}
 		}

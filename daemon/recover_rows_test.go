@@ -8,12 +8,12 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -109,7 +109,7 @@ func TestLaterRowsAfterMerges(t *testing.T) {
 		testnode.InsertLaterRows(t, r.Client, "t")
 		checkRows(r, 250)
 
-		if err := client.Do(t.Context(), r.Client, wire.ActionDiscardLaterRows, wire.None{}); err != nil {
+		if err := rpc.Do(t.Context(), r.Client, wire.ActionDiscardLaterRows, wire.None{}); err != nil {
 			t.Fatal(err)
 		}
 		files, err := r.Engine.Shards.LocalDisks()[0].Inventory()

@@ -7,11 +7,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -86,7 +86,7 @@ func TestReloadAfterMerge(t *testing.T) {
 
 			rows := func(yield func(arrow.RecordBatch, error) bool) { yield(sequenced(`[{"id": 5, "value": 1}]`), nil) }
 			kit.Must(r.Client.LoadChanges(
-				tx.In(t.Context()), "t", client.Changes{Mode: wire.ModeReplace, Where: where}, rows,
+				tx.In(t.Context()), "t", rpc.Changes{Mode: wire.ModeReplace, Where: where}, rows,
 			))
 			if err := tx.Commit(t.Context()); mergesNewRow {
 				r.WantCode(err, fault.Conflict)
@@ -104,12 +104,12 @@ func TestReloadOfStructFieldRange(t *testing.T) {
 	r := testnode.StartWithDisks(t, 1)
 	r.Query("CREATE TABLE t (id BIGINT, value BIGINT, s STRUCT(id BIGINT))")
 	rows := func(yield func(arrow.RecordBatch, error) bool) { yield(sequenced(`[{"id": 1}]`), nil) }
-	_, err := r.Client.LoadChanges(t.Context(), "t", client.Changes{Mode: wire.ModeReplace, Where: "s.id = 1"}, rows)
+	_, err := r.Client.LoadChanges(t.Context(), "t", rpc.Changes{Mode: wire.ModeReplace, Where: "s.id = 1"}, rows)
 	r.WantCode(err, fault.BadInput)
 
 	tx := kit.Must(r.Client.Begin(t.Context()))
 	kit.Must(r.Client.LoadChanges(
-		tx.In(t.Context()), "t", client.Changes{Mode: wire.ModeReplace, Where: "s.id IS NULL"}, rows,
+		tx.In(t.Context()), "t", rpc.Changes{Mode: wire.ModeReplace, Where: "s.id IS NULL"}, rows,
 	))
 	r.Query("INSERT INTO t (id) VALUES (2)")
 	r.WantCode(tx.Commit(t.Context()), fault.Conflict)

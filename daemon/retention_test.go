@@ -14,14 +14,14 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering"
 )
 
 // sumAsOf returns sum(x) of a table at a time.
-func sumAsOf(ctx context.Context, c *client.Client, table string, at time.Time) (string, error) {
+func sumAsOf(ctx context.Context, c *rpc.Client, table string, at time.Time) (string, error) {
 	return testnode.TryValue(
 		ctx, c, fmt.Sprintf("SELECT sum(x) FROM %s AS OF TIMESTAMP '%s'", table, at.UTC().Format(time.RFC3339Nano)),
 	)
@@ -57,7 +57,7 @@ func TestRemovedRowsCanBeBroughtBack(t *testing.T) {
 		f.Passed.Add(int64(40 * time.Minute))
 		r.Engine.Expire(t.Context())
 
-		old, err := client.Call(t.Context(), r.Client, wire.ActionOldVersions, wire.GetTable{Name: "t"})
+		old, err := rpc.Call(t.Context(), r.Client, wire.ActionOldVersions, wire.GetTable{Name: "t"})
 		if err != nil || old.Tables[0].Bytes != before.Bytes {
 			t.Errorf("old versions after %s: got %+v, %v; want %d bytes", statement, old, err, before.Bytes)
 		}
@@ -156,7 +156,7 @@ func TestExpireNeedsRunningQueries(t *testing.T) {
 		silent := c.Nodes[(leader+1)%3]
 		silent.StopGRPC()
 
-		_, err := client.Call(t.Context(), admin, wire.ActionExpire, wire.Expire{All: true})
+		_, err := rpc.Call(t.Context(), admin, wire.ActionExpire, wire.Expire{All: true})
 		if !fault.IsCode(err, fault.Unavailable) || !strings.Contains(err.Error(), silent.Config.Name) {
 			t.Errorf("got %v; want UNAVAILABLE that names the node", err)
 		}
@@ -190,13 +190,13 @@ func TestExpireOnFullDisks(t *testing.T) {
 		}
 
 		all := wire.Expire{All: true}
-		if got, err := client.Call(ctx, admin, wire.ActionExpire, all); err != nil || got.Kept != 1 {
+		if got, err := rpc.Call(ctx, admin, wire.ActionExpire, all); err != nil || got.Kept != 1 {
 			t.Errorf("got %+v, %v; want that the transaction's version stays", got, err)
 		}
 		if err := tx.Rollback(ctx); err != nil {
 			t.Fatal(err)
 		}
-		got, err := client.Call(ctx, admin, wire.ActionExpire, all)
+		got, err := rpc.Call(ctx, admin, wire.ActionExpire, all)
 		if err != nil || got.Versions != 1 || got.Unreached != nil {
 			t.Errorf("got %+v, %v; want that its version expires", got, err)
 		}

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -22,7 +22,7 @@ func BenchmarkRights(b *testing.B) {
 		CREATE USER ana IN ROLE analyst ATTRIBUTES (first = '1000000');
 		CREATE TABLE small (n BIGINT); INSERT INTO small VALUES (1), (2); GRANT SELECT ON small, t TO staff;
 		CREATE POLICY own ON t TO analyst USING (n >= user_attribute('first'))`)
-	callers := []*client.Client{c.DialAs(0, "root", "admin"), c.DialAs(0, "laptop", "ana")}
+	callers := []*rpc.Client{c.DialAs(0, "root", "admin"), c.DialAs(0, "laptop", "ana")}
 
 	for _, w := range []struct {
 		name    string

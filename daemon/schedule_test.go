@@ -13,10 +13,10 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -48,7 +48,7 @@ func TestScheduleSurvivesLeader(t *testing.T) {
 		c.Stop(old)
 		stopped := time.Now()
 		c.Until("only backups of the next leader", func() bool {
-			list, err := client.Call(t.Context(), admin, wire.ActionBackups, wire.VaultName{Vault: vault})
+			list, err := rpc.Call(t.Context(), admin, wire.ActionBackups, wire.VaultName{Vault: vault})
 			return err == nil && len(list.Backups) == 1 && list.Backups[0].Time.After(stopped) &&
 				list.Backups[0].Rows == 100
 		})
@@ -81,13 +81,13 @@ func TestScheduleNeedsASharedVault(t *testing.T) {
 		admin := c.Dial(0)
 		first := testnode.Call(t, admin, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
 		c.Until("the refusal", func() bool {
-			err := client.Do(t.Context(), admin, wire.ActionSetSchedule, wire.Schedule{Vault: vault, Every: time.Hour})
+			err := rpc.Do(t.Context(), admin, wire.ActionSetSchedule, wire.Schedule{Vault: vault, Every: time.Hour})
 			return err != nil && strings.Contains(err.Error(), "node node2 does not find")
 		})
 
 		testnode.RunScript(t, admin, "DROP TABLE t")
 		testnode.Call(t, admin, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault})
-		_, err := client.Call(
+		_, err := rpc.Call(
 			t.Context(), admin, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Table: "t"},
 		)
 		if err == nil || !strings.Contains(err.Error(), "has it is "+first.Backup.Name) {
@@ -133,7 +133,7 @@ func TestScheduledFollowAfterPromotion(t *testing.T) {
 	s := newSites(t)
 	s.step()
 	testnode.Call(t, s.second.Client, wire.ActionPromote, wire.Promote{AsIs: true})
-	_, err := client.Call(t.Context(), s.second.Client, wire.ActionFollow, wire.FollowBackups{
+	_, err := rpc.Call(t.Context(), s.second.Client, wire.ActionFollow, wire.FollowBackups{
 		Vault:    s.vault,
 		Continue: true,
 	})

@@ -10,8 +10,8 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -44,7 +44,7 @@ func (m sequenceModel) delete(key, value int) {
 }
 
 // change applies a random write to the model and to table t.
-func (m sequenceModel) change(ctx context.Context, c *client.Client, random *rand.Rand) {
+func (m sequenceModel) change(ctx context.Context, c *rpc.Client, random *rand.Rand) {
 	key := random.IntN(modelKeys)
 	value := 1 + random.IntN(modelValues)
 	row := sequenced(fmt.Sprintf(`[{"id": %d, "value": %d}]`, key, value))
@@ -57,7 +57,7 @@ func (m sequenceModel) change(ctx context.Context, c *client.Client, random *ran
 		kit.Must(c.LoadChanges(
 			ctx,
 			"t",
-			client.Changes{Mode: wire.ModeUpsert},
+			rpc.Changes{Mode: wire.ModeUpsert},
 			func(yield func(arrow.RecordBatch, error) bool) { yield(row, nil) },
 		))
 		m.upsert(key, value)

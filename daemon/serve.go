@@ -141,7 +141,7 @@ func (n *Node) serveSidecar(l net.Listener) {
 	n.serveLocal(l, func(g *auth.Guard) { g.Delegates = &n.delegates })
 }
 
-// Connect returns a connection for a client in this process, such as a gateway; see client.WithConnection. It has all
+// Connect returns a connection for a client in this process, such as a gateway; see rpc.WithConnection. It has all
 // rights. Close it before the node.
 func (n *Node) Connect() (net.Conn, error) {
 	ours, theirs, err := inherit.Both()

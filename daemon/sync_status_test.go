@@ -8,15 +8,15 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/catalog/syncstate"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // recordSync sets a position of the state table of schema shop.
-func recordSync(t *testing.T, c *client.Client, name string, value any) {
+func recordSync(t *testing.T, c *rpc.Client, name string, value any) {
 	t.Helper()
 	move := wire.MovePosition{Table: wire.SyncStateName("shop"), Name: name, To: string(kit.Must(json.Marshal(value)))}
 	for _, p := range kit.Must(c.Positions(t.Context(), move.Table)) {

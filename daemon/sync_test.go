@@ -10,9 +10,9 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/merge"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -21,7 +21,7 @@ const replicaRefusal = `table "shop.orders" is a replica, and only tarn sync cha
 
 // replicate runs statements as tarn-sync does: in a transaction that moves the lock of shop.orders. A lock is created
 // if from is "".
-func replicate(t *testing.T, c *client.Client, from string, statements ...string) {
+func replicate(t *testing.T, c *rpc.Client, from string, statements ...string) {
 	t.Helper()
 	tx := kit.Must(c.Begin(t.Context()))
 	ctx := tx.In(t.Context())
@@ -48,7 +48,7 @@ func replicate(t *testing.T, c *client.Client, from string, statements ...string
 }
 
 // createReplica creates the replica shop.orders with two rows, by way of its hidden table.
-func createReplica(t *testing.T, c *client.Client) {
+func createReplica(t *testing.T, c *rpc.Client) {
 	t.Helper()
 	testnode.RunScript(t, c, `CREATE SCHEMA shop;
 		CREATE TABLE shop._tarn_sync (name VARCHAR);
@@ -92,7 +92,7 @@ func TestReplicaRefusesWrites(t *testing.T) {
 	} {
 		testnode.WantRefusal(t, r.Client, text, replicaRefusal)
 	}
-	_, err := client.Call(ctx, r.Client, wire.ActionRollback, wire.RollbackTable{
+	_, err := rpc.Call(ctx, r.Client, wire.ActionRollback, wire.RollbackTable{
 		Name: "shop.orders",
 		To:   expr.At{Version: before},
 	})
@@ -132,7 +132,7 @@ func TestSyncTablesAreHidden(t *testing.T) {
 	admin := c.Dial(0)
 	writer := c.DialAs(0, "sync", "writer")
 	createReplica(t, writer)
-	start := kit.Must(client.Call(ctx, admin, wire.ActionWatch, wire.Cursor{}))
+	start := kit.Must(rpc.Call(ctx, admin, wire.ActionWatch, wire.Cursor{}))
 
 	replicate(t, writer, "shop",
 		"CREATE TABLE shop._tarn_sync_orders (id BIGINT PRIMARY KEY, n INTEGER, placed DATE)",
@@ -153,9 +153,9 @@ func TestSyncTablesAreHidden(t *testing.T) {
 
 	_, misspelled := testnode.TrySQL(ctx, admin, "SELECT * FROM shop._tarn_synk")
 	for what, listing := range map[string]any{
-		"the list of tables": kit.Must(client.Call(ctx, admin, wire.ActionListTables, wire.None{})),
+		"the list of tables": kit.Must(rpc.Call(ctx, admin, wire.ActionListTables, wire.None{})),
 		"the first watch":    start,
-		"a later watch":      kit.Must(client.Call(ctx, admin, wire.ActionWatch, start.Cursor)),
+		"a later watch":      kit.Must(rpc.Call(ctx, admin, wire.ActionWatch, start.Cursor)),
 		"system.tables":      kit.Must(testnode.TrySQL(ctx, admin, "SELECT name FROM system.tables")),
 		"a suggestion":       misspelled,
 	} {
@@ -168,7 +168,7 @@ func TestSyncTablesAreHidden(t *testing.T) {
 	testnode.RunScript(t, admin,
 		"CREATE USER ana; GRANT USAGE, CREATE ON SCHEMA shop TO ana; GRANT ALL ON ALL TABLES IN SCHEMA shop TO ana")
 	ana := c.DialAs(0, "laptop", "ana")
-	for _, other := range []*client.Client{c.DialAs(0, "reader", "reader"), ana} {
+	for _, other := range []*rpc.Client{c.DialAs(0, "reader", "reader"), ana} {
 		testnode.WantSQL(t, other, "SELECT id FROM shop.orders", "3")
 		testnode.WantRefusal(t, other, "SELECT * FROM shop._tarn_sync_orders", "does not exist")
 		if _, err := other.Positions(ctx, "shop._tarn_sync"); !fault.IsCode(err, fault.TableNotFound) {
@@ -210,7 +210,7 @@ func TestReplicaIsMaintained(t *testing.T) {
 			ctx, "t", "key", func(yield func(arrow.RecordBatch, error) bool) { yield(tenFrom(200), nil) },
 		)
 		r.WantCode(err, fault.Unsupported)
-		r.WantCode(r.Client.Write(ctx, []client.TableWrite{{Table: "t", Rows: tenFrom(200)}}), fault.Unsupported)
+		r.WantCode(r.Client.Write(ctx, []rpc.TableWrite{{Table: "t", Rows: tenFrom(200)}}), fault.Unsupported)
 		r.Until("the refused files are freed", func(view *catalog.State) bool {
 			for name := range r.SegmentFiles() {
 				if _, known := view.Topology.Locate(kit.Must(catalog.ParseShardFile(name)).ID); !known {

@@ -14,12 +14,12 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/port/flight/activity"
 	"github.com/tarnlake/tarn/daemon/port/flight/systable"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"google.golang.org/grpc/metadata"
@@ -93,7 +93,7 @@ func TestSystemTablesOfCluster(t *testing.T) {
 			As:   "copied",
 			At:   expr.At{Table: kit.Must(bob.Table(ctx, "t", expr.At{})).ID, Version: 2},
 		}
-		if _, err := client.Call(ctx, bob, wire.ActionClone, byID); !fault.IsCode(err, fault.InvalidArgument) {
+		if _, err := rpc.Call(ctx, bob, wire.ActionClone, byID); !fault.IsCode(err, fault.InvalidArgument) {
 			t.Errorf("a writer cloned the log with the id of another table: %v", err)
 		}
 		disguised := metadata.AppendToOutgoingContext(ctx, wire.DelegateHeader, "x")
@@ -111,7 +111,7 @@ func TestSystemTablesOfCluster(t *testing.T) {
 		testnode.WantSQL(t, admin, "SELECT count(*) FROM system.query_log WHERE id = '"+id+"'", "1")
 
 		c.Stop(1) // no quorum
-		list := kit.Must(client.Call(ctx, admin, wire.ActionQueries, wire.None{}))
+		list := kit.Must(rpc.Call(ctx, admin, wire.ActionQueries, wire.None{}))
 		if !slices.Equal(list.Unreachable, []string{"node1", "node2"}) {
 			t.Errorf("unreachable: %v", list.Unreachable)
 		}
@@ -136,9 +136,9 @@ func TestKillDuringCommit(t *testing.T) {
 		}()
 		isKilled := false
 		for len(ended) == 0 && !isKilled {
-			for _, q := range kit.Must(client.Call(ctx, r.Client, wire.ActionQueries, wire.None{})).Queries {
+			for _, q := range kit.Must(rpc.Call(ctx, r.Client, wire.ActionQueries, wire.None{})).Queries {
 				isKilled = q.RowsRead > 0 &&
-					client.Do(ctx, r.Client, wire.ActionKillQuery, wire.KillQuery{ID: q.ID}) == nil
+					rpc.Do(ctx, r.Client, wire.ActionKillQuery, wire.KillQuery{ID: q.ID}) == nil
 			}
 		}
 		if err := <-ended; err == nil && !isKilled {
@@ -201,7 +201,7 @@ func TestUsersSeeAllOfTheirOwnLog(t *testing.T) {
 		// would fail on the rows of admin
 		testnode.WantSQL(t, bob, "SELECT count(*) FROM system.query_log WHERE CAST(query AS INTEGER) = 7", "12000")
 		testnode.WantSQL(t, bob, "SELECT count(*), min(user_name) FROM system.query_log", "12001|bob")
-		found := kit.Must(client.Call(ctx, bob, wire.ActionFindTables, wire.FindTables{Names: []string{
+		found := kit.Must(rpc.Call(ctx, bob, wire.ActionFindTables, wire.FindTables{Names: []string{
 			wire.QueryLogTable,
 		}})).Tables[0]
 		if !found.Restricted || found.Rows != 0 || found.Bytes != 0 {
@@ -245,7 +245,7 @@ func TestEachSiteHasItsOwnLog(t *testing.T) {
 		))
 		site.DeleteOldRows(auth.AsNode(t.Context()))
 		testnode.WantSQL(t, site.Client, "SELECT name FROM system.metrics WHERE node IS NULL", "recent")
-		changes := kit.Must(client.Call(t.Context(), site.Client, wire.ActionWatch, wire.Cursor{}))
+		changes := kit.Must(rpc.Call(t.Context(), site.Client, wire.ActionWatch, wire.Cursor{}))
 		if len(changes.Tables) != 1 {
 			t.Errorf("a mount sees %d tables", len(changes.Tables))
 		}

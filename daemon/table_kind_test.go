@@ -16,10 +16,10 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
@@ -366,7 +366,7 @@ func (f *kindFixture) putObject(ctx context.Context) error {
 
 func (f *kindFixture) commitIceberg(ctx context.Context) error {
 	change := wire.IcebergChange{Name: f.table.Name, Write: &wire.IcebergWrite{Snapshot: wire.IcebergSnapshot{ID: 1}}}
-	return client.Do(ctx, f.Client, wire.ActionIcebergCommit, wire.IcebergCommit{Tables: []wire.IcebergChange{change}})
+	return rpc.Do(ctx, f.Client, wire.ActionIcebergCommit, wire.IcebergCommit{Tables: []wire.IcebergChange{change}})
 }
 
 func (f *kindFixture) listFiles(ctx context.Context) error {
@@ -395,13 +395,13 @@ func (f *kindFixture) restoreAs(context.Context) error {
 }
 
 func (f *kindFixture) nameVersion(ctx context.Context) error {
-	_, err := client.Call(ctx, f.Client, wire.ActionNameVersion, wire.NameVersion{Table: f.table.Name, Name: "v"})
+	_, err := rpc.Call(ctx, f.Client, wire.ActionNameVersion, wire.NameVersion{Table: f.table.Name, Name: "v"})
 	return err
 }
 
 func (f *kindFixture) hold(ctx context.Context) error {
 	hold := wire.SetHold{Name: f.newName(), Table: f.table.Name, For: time.Hour}
-	_, err := client.Call(ctx, f.Client, wire.ActionSetHold, hold)
+	_, err := rpc.Call(ctx, f.Client, wire.ActionSetHold, hold)
 	return err
 }
 

@@ -21,11 +21,11 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering"
@@ -126,12 +126,12 @@ func untilPlaced(r *testnode.Node, now time.Time, hot, warm int) {
 // checkTierReport compares the report with the bytes on the disks.
 func checkTierReport(r *testnode.Node) {
 	r.T.Helper()
-	disks, err := client.Call(r.T.Context(), r.Client, wire.ActionDisks, wire.None{})
+	disks, err := rpc.Call(r.T.Context(), r.Client, wire.ActionDisks, wire.None{})
 	if err != nil {
 		r.T.Fatal(err)
 	}
 	for _, d := range disks.Disks {
-		err := client.Do(r.T.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+		err := rpc.Do(r.T.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
 			ID:     d.ID,
 			Change: wire.DiskDescribe,
 			Cost:   new(map[string]float64{"hot": 100, "warm": 20, "cold": 4}[d.Tier]),
@@ -145,7 +145,7 @@ func checkTierReport(r *testnode.Node) {
 
 // tierReportMatches may be false while expired files are being collected.
 func tierReportMatches(r *testnode.Node) bool {
-	report, err := client.Call(r.T.Context(), r.Client, wire.ActionTierReport, wire.None{})
+	report, err := rpc.Call(r.T.Context(), r.Client, wire.ActionTierReport, wire.None{})
 	if err != nil {
 		r.T.Fatal(err)
 	}
@@ -280,7 +280,7 @@ func TestDisksChangeTier(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		r := coldNode(t)
 		for _, d := range r.Config.Disks[2:] {
-			err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+			err := rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
 				ID:     r.Disk(d.Path).ID,
 				Change: wire.DiskDescribe,
 				Tier:   "warm",
@@ -291,7 +291,7 @@ func TestDisksChangeTier(t *testing.T) {
 		}
 		untilTier(r, "warm")
 		checkRows(r, 800)
-		err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+		err := rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
 			ID:     r.Disk(r.Config.Disks[2].Path).ID,
 			Change: wire.DiskDescribe,
 			Tier:   "frozen",
@@ -303,7 +303,7 @@ func TestDisksChangeTier(t *testing.T) {
 		var drained []string
 		for _, d := range r.Config.Disks[2:] {
 			drained = append(drained, r.Disk(d.Path).ID)
-			err := client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+			err := rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
 				ID:     drained[len(drained)-1],
 				Change: wire.DiskDrain,
 			})
@@ -313,7 +313,7 @@ func TestDisksChangeTier(t *testing.T) {
 		}
 		for _, id := range drained {
 			r.Until("an empty disk", func(*catalog.State) bool {
-				return client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+				return rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
 					ID:     id,
 					Change: wire.DiskRemove,
 				}) == nil
@@ -441,7 +441,7 @@ func retailRows(t *testing.T) (all []arrow.RecordBatch) {
 func archiveAndRestore(r *testnode.Node, answers map[string]string) {
 	r.T.Helper()
 	for _, name := range []string{"tape", "shelf"} {
-		_, err := client.Call(r.T.Context(), r.Client, wire.ActionAddVault, wire.AddVault{
+		_, err := rpc.Call(r.T.Context(), r.Client, wire.ActionAddVault, wire.AddVault{
 			Name:  name,
 			Place: r.T.TempDir(),
 		})
@@ -464,7 +464,7 @@ func archiveAndRestore(r *testnode.Node, answers map[string]string) {
 			r.T.Errorf("restored, %s: got %s; want %s", q, got, want)
 		}
 	}
-	_, err := client.Call(r.T.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{
+	_, err := rpc.Call(r.T.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{
 		Table: "t",
 		For:   5 * 365 * 24 * time.Hour,
 	})

@@ -13,9 +13,9 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/merge"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -116,7 +116,7 @@ func TestUpsertRequiresSequenceValue(t *testing.T) {
 		_, err = r.Client.LoadChanges(
 			t.Context(),
 			"t",
-			client.Changes{Mode: wire.ModeUpsert},
+			rpc.Changes{Mode: wire.ModeUpsert},
 			func(yield func(arrow.RecordBatch, error) bool) { yield(batch, nil) },
 		)
 		r.WantCode(err, fault.NotNullViolation)
@@ -308,7 +308,7 @@ func TestDeleteOfAnEmptyBatch(t *testing.T) {
 	testnode.CreateAccounts(t, c, "t", 1)
 	empty := array.NewRecordBatch(arrow.NewSchema(nil, nil), nil, 0)
 	_, err := c.Delete(t.Context(), "t", empty)
-	err = errors.Join(err, c.Write(t.Context(), []client.TableWrite{{Table: "t", Mode: wire.ModeDelete, Rows: empty}}))
+	err = errors.Join(err, c.Write(t.Context(), []rpc.TableWrite{{Table: "t", Mode: wire.ModeDelete, Rows: empty}}))
 	if err != nil {
 		t.Error(err)
 	}

@@ -7,14 +7,14 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 const partitionedTable = "CREATE OR REPLACE TABLE t (id BIGINT, part BIGINT, value BIGINT) WITH (partition_by = 'part')"
 
 // wantReloaded commits a transaction, and compares its error code and the ids in table t.
-func wantReloaded(t *testing.T, c *client.Client, tx *client.Transaction, code fault.Code, ids string) {
+func wantReloaded(t *testing.T, c *rpc.Client, tx *rpc.Transaction, code fault.Code, ids string) {
 	t.Helper()
 	err := tx.Commit(t.Context())
 	got := answer(t.Context(), t, c, "SELECT id FROM t ORDER BY id")
@@ -81,7 +81,7 @@ func TestTransactionReloadsPartition(t *testing.T) {
 		_, err := c.LoadChanges(
 			in,
 			"t",
-			client.Changes{Mode: wire.ModeReplace, Where: test.where},
+			rpc.Changes{Mode: wire.ModeReplace, Where: test.where},
 			inBatches([]keyedRow{{1, test.part, 1}}),
 		)
 		if err != nil {
@@ -97,7 +97,7 @@ func TestConcurrentReloads(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
 	testnode.RunIn(t.Context(), t, c, partitionedTable)
-	var reloads []*client.Transaction
+	var reloads []*rpc.Transaction
 	for range 8 {
 		tx, in := begin(t, c)
 		testnode.RunIn(in, t, c, "INSERT OVERWRITE t VALUES (1, 1, 1)")
@@ -128,7 +128,7 @@ func TestTransactionReloadsTableAndClone(t *testing.T) {
 	tx, in := begin(t, c)
 	for table, where := range map[string]string{"t": "id = 2", "u": "id <= 2"} {
 		_, err := c.LoadChanges(
-			in, table, client.Changes{Mode: wire.ModeReplace, Where: where}, inBatches([]keyedRow{{2, 1, 1}}),
+			in, table, rpc.Changes{Mode: wire.ModeReplace, Where: where}, inBatches([]keyedRow{{2, 1, 1}}),
 		)
 		if err != nil {
 			t.Fatal(err)

@@ -8,18 +8,18 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // try runs a statement and returns its error.
-func try(ctx context.Context, c *client.Client, text string) error {
+func try(ctx context.Context, c *rpc.Client, text string) error {
 	_, err := testnode.TryValue(ctx, c, text)
 	return err
 }
 
 // tryAndUndo runs a statement under a savepoint, so that the transaction survives its error.
-func tryAndUndo(ctx context.Context, t *testing.T, c *client.Client, tx *client.Transaction, text string) error {
+func tryAndUndo(ctx context.Context, t *testing.T, c *rpc.Client, tx *rpc.Transaction, text string) error {
 	t.Helper()
 	if err := tx.Save(ctx, "try"); err != nil {
 		t.Fatal(err)
@@ -31,7 +31,7 @@ func tryAndUndo(ctx context.Context, t *testing.T, c *client.Client, tx *client.
 	return failure
 }
 
-func begin(t *testing.T, c *client.Client) (*client.Transaction, context.Context) {
+func begin(t *testing.T, c *rpc.Client) (*rpc.Transaction, context.Context) {
 	t.Helper()
 	tx, err := c.Begin(t.Context())
 	if err != nil {
@@ -102,7 +102,7 @@ func TestTransaction(t *testing.T) {
 }
 
 // answer returns the rows of a query as text.
-func answer(ctx context.Context, t *testing.T, c *client.Client, query string) (text string) {
+func answer(ctx context.Context, t *testing.T, c *rpc.Client, query string) (text string) {
 	t.Helper()
 	result, err := c.SQL(ctx, query)
 	if err != nil {
@@ -235,7 +235,7 @@ func TestReplaceInTransaction(t *testing.T) {
 		"INSERT INTO t VALUES (1, 1, 1), (2, 1, 1), (3, 1, 1)", "DELETE FROM t WHERE id = 1")
 	tx, in := begin(t, c)
 	testnode.RunIn(in, t, c, "DELETE FROM t WHERE id = 2")
-	_, err := c.LoadChanges(in, "t", client.Changes{Mode: wire.ModeReplace}, inBatches([]keyedRow{{7, 1, 1}}))
+	_, err := c.LoadChanges(in, "t", rpc.Changes{Mode: wire.ModeReplace}, inBatches([]keyedRow{{7, 1, 1}}))
 	if err != nil {
 		t.Fatal(err)
 	}

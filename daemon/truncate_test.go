@@ -7,8 +7,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -81,7 +81,7 @@ func TestReplaceResetsSequenceValues(t *testing.T) {
 	r := testnode.StartWithDisks(t, 1)
 	createSequenced(r)
 	rows := func(yield func(arrow.RecordBatch, error) bool) { yield(sequenced(`[{"id": 9, "value": 9}]`), nil) }
-	kit.Must(r.Client.LoadChanges(t.Context(), "t", client.Changes{Mode: wire.ModeReplace}, rows))
+	kit.Must(r.Client.LoadChanges(t.Context(), "t", rpc.Changes{Mode: wire.ModeReplace}, rows))
 	wantReload(r, "t", "3")
 }
 
@@ -145,7 +145,7 @@ func TestEmptyReplaceKeepsTombstones(t *testing.T) {
 	createSequenced(r)
 	r.Query("DELETE FROM t")
 	_, err := r.Client.LoadChanges(
-		t.Context(), "t", client.Changes{Mode: wire.ModeReplace}, func(func(arrow.RecordBatch, error) bool) {},
+		t.Context(), "t", rpc.Changes{Mode: wire.ModeReplace}, func(func(arrow.RecordBatch, error) bool) {},
 	)
 	r.WantCode(err, fault.InvalidArgument)
 	wantReload(r, "t", "1")

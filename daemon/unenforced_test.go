@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -48,8 +48,8 @@ func TestForeignKeyActionsWithoutSQL(t *testing.T) {
 	batches := func(yield func(arrow.RecordBatch, error) bool) { yield(codeRow(1, "c"), nil) }
 
 	wantRefusal(c.Delete(ctx, "parent", codeRow(1, "a")))
-	wantRefusal(c.LoadChanges(ctx, "parent", client.Changes{Mode: wire.ModeDelete}, batches))
-	wantRefusal(c.LoadChanges(ctx, "parent", client.Changes{Mode: wire.ModeReplace}, batches))
+	wantRefusal(c.LoadChanges(ctx, "parent", rpc.Changes{Mode: wire.ModeDelete}, batches))
+	wantRefusal(c.LoadChanges(ctx, "parent", rpc.Changes{Mode: wire.ModeReplace}, batches))
 	wantRefusal(c.RollbackTable(ctx, "parent", expr.At{Version: 1}))
 	kit.Must(c.Upsert(ctx, "parent", codeRow(1, "b")))
 
@@ -162,7 +162,7 @@ func TestForeignKeysInIcebergCommits(t *testing.T) {
 	n := testnode.Start(t, daemon.Config{})
 	n.RunAll(family)
 	commit := func(changes ...wire.IcebergChange) error {
-		return client.Do(t.Context(), n.Client, wire.ActionIcebergCommit, wire.IcebergCommit{Tables: changes})
+		return rpc.Do(t.Context(), n.Client, wire.ActionIcebergCommit, wire.IcebergCommit{Tables: changes})
 	}
 	deleteAll := func(name string) wire.IcebergChange {
 		table := kit.Must(n.Engine.Catalog.View().Table(name))

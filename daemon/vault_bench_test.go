@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
@@ -64,7 +64,7 @@ func BenchmarkVault(b *testing.B) {
 	r.node.Archiver.Places = places
 	r.node.Backups.Places = places
 	r.fill("t", tierRows/2)
-	_, err := client.Call(b.Context(), r.c, wire.ActionAddVault, wire.AddVault{
+	_, err := rpc.Call(b.Context(), r.c, wire.ActionAddVault, wire.AddVault{
 		Name:    "slow",
 		Place:   b.TempDir(),
 		Durable: true,
@@ -76,7 +76,7 @@ func BenchmarkVault(b *testing.B) {
 	backUp := func() time.Duration {
 		disk.begin()
 		begin := time.Now()
-		_, err := client.Call(b.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: "slow"})
+		_, err := rpc.Call(b.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: "slow"})
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -89,7 +89,7 @@ func BenchmarkVault(b *testing.B) {
 		b.ReportMetric(float64(backUp())/float64(full), "incremental")
 
 		disk.begin()
-		_, err := client.Call(b.Context(), r.c, wire.ActionRestoreBackup, wire.RestoreBackup{
+		_, err := rpc.Call(b.Context(), r.c, wire.ActionRestoreBackup, wire.RestoreBackup{
 			Vault: "slow",
 			Table: "t",
 			As:    "again",
@@ -109,7 +109,7 @@ func BenchmarkVault(b *testing.B) {
 		}
 		for archived := false; !archived; time.Sleep(20 * time.Millisecond) {
 			r.node.Archiver.Step(b.Context())
-			list, err := client.Call(b.Context(), r.c, wire.ActionVaults, wire.None{})
+			list, err := rpc.Call(b.Context(), r.c, wire.ActionVaults, wire.None{})
 			if err != nil {
 				b.Fatal(err)
 			}

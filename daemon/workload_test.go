@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/port/gateway"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
@@ -39,7 +39,7 @@ type mixedWorkload struct {
 	*testnode.Cluster
 	vault   string
 	token   string // of a writer
-	ana     *client.Client
+	ana     *rpc.Client
 	bucket  buckettest.Bucket
 	kafka   *kafkatest.Client
 	gateway *gateway.Gateway

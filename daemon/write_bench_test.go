@@ -12,14 +12,14 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
-func upsert(t testing.TB, c *client.Client, table string, rows arrow.RecordBatch) {
+func upsert(t testing.TB, c *rpc.Client, table string, rows arrow.RecordBatch) {
 	if _, err := c.Upsert(t.Context(), table, rows); err != nil {
 		t.Error(err)
 	}
@@ -62,7 +62,7 @@ func BenchmarkWriteUpdates(b *testing.B) {
 				daemon.LimitMemory(int64(with.nodes) * daemon.DefaultMemoryLimit)
 				defer daemon.LimitMemory(daemon.DefaultMemoryLimit)
 				cluster := newQuietCluster(b, with.nodes)
-				var clients []*client.Client
+				var clients []*rpc.Client
 				for i := range with.clients {
 					clients = append(clients, cluster.Dial(i%with.through))
 				}
@@ -181,7 +181,7 @@ func BenchmarkWriteTables(b *testing.B) {
 
 func appendToTables(b *testing.B, tables int, columns string, rows arrow.RecordBatch) {
 	cluster := newQuietCluster(b, 1)
-	var clients []*client.Client
+	var clients []*rpc.Client
 	for i := range 32 {
 		clients = append(clients, cluster.Dial(0))
 		testnode.Execute(b, clients[i], "CREATE TABLE t%d %s", i, columns)

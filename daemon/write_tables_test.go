@@ -8,13 +8,13 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
-func changeOf(table, mode string, ids ...int) client.TableWrite {
-	return client.TableWrite{
+func changeOf(table, mode string, ids ...int) rpc.TableWrite {
+	return rpc.TableWrite{
 		Table: table,
 		Mode:  mode,
 		Rows:  testnode.Accounts(len(ids), func(row int) int { return ids[row] }),
@@ -37,18 +37,18 @@ func TestWriteTables(t *testing.T) {
 	r.Queries("CREATE TABLE a "+testnode.AccountColumns, "CREATE TABLE b "+testnode.AccountColumns)
 	move := wire.MovePosition{Table: "a", Name: "source", To: "1"}
 	r.WantCode(r.Client.Write(ctx, nil), "")
-	r.WantCode(r.Client.Write(ctx, []client.TableWrite{
+	r.WantCode(r.Client.Write(ctx, []rpc.TableWrite{
 		changeOf("a", "", 1, 2, 3), changeOf("b", wire.ModeUpsert, 7), changeOf("a", wire.ModeDelete, 2),
 		changeOf("b", ""),
 	}, move), "")
 	wantWritten(r, "[1 3] [7]")
 
 	valid := changeOf("a", wire.ModeDelete, 1)
-	r.WantCode(r.Client.Write(ctx, []client.TableWrite{valid}, move), fault.Conflict)
+	r.WantCode(r.Client.Write(ctx, []rpc.TableWrite{valid}, move), fault.Conflict)
 	move.From = "1"
 	move.To = "2"
-	r.WantCode(r.Client.Write(ctx, []client.TableWrite{valid}, move, move), fault.InvalidArgument)
-	for invalid, code := range map[client.TableWrite]fault.Code{
+	r.WantCode(r.Client.Write(ctx, []rpc.TableWrite{valid}, move, move), fault.InvalidArgument)
+	for invalid, code := range map[rpc.TableWrite]fault.Code{
 		changeOf("b", "", 7):       fault.KeyExists,
 		changeOf("missing", "", 7): fault.TableNotFound,
 		{Table: "b"}:               fault.InvalidArgument,
@@ -56,13 +56,13 @@ func TestWriteTables(t *testing.T) {
 		// rejected while the client is sending
 		changeOf("b", wire.ModeReplace, make([]int, 500_000)...): fault.InvalidArgument,
 	} {
-		r.WantCode(r.Client.Write(ctx, []client.TableWrite{valid, invalid, valid}, move), code)
+		r.WantCode(r.Client.Write(ctx, []rpc.TableWrite{valid, invalid, valid}, move), code)
 	}
 	wantWritten(r, "[1 3] [7]")
 
 	tx, err := r.Client.Begin(ctx)
 	r.WantCode(err, "")
-	r.WantCode(r.Client.Write(tx.In(ctx), []client.TableWrite{valid, changeOf("b", "", 8)}, move), "")
+	r.WantCode(r.Client.Write(tx.In(ctx), []rpc.TableWrite{valid, changeOf("b", "", 8)}, move), "")
 	wantWritten(r, "[1 3] [7]")
 	r.WantCode(tx.Commit(ctx), "")
 	wantWritten(r, "[3] [7 8]")
@@ -81,7 +81,7 @@ func TestWriteTablesConcurrently(t *testing.T) {
 			for n := range 5 {
 				move := wire.MovePosition{Table: "a", Name: "source", From: fmt.Sprint(n), To: fmt.Sprint(n + 1)}
 				err := r.Client.Write(
-					t.Context(), []client.TableWrite{changeOf("a", "", n), changeOf("b", "", n)}, move,
+					t.Context(), []rpc.TableWrite{changeOf("a", "", n), changeOf("b", "", n)}, move,
 				)
 				if err != nil && !fault.IsCode(err, fault.Conflict) {
 					t.Error(err)
@@ -102,7 +102,7 @@ func TestPriorityExpires(t *testing.T) {
 	_, priority := r.Engine.Ingester().WithPriority(t.Context())
 	priority.Take([]catalog.TableID{id, id})
 	r.WantCode(
-		r.Client.Write(t.Context(), []client.TableWrite{changeOf("a", wire.ModeUpsert, 1), changeOf("b", "", 2)}), "",
+		r.Client.Write(t.Context(), []rpc.TableWrite{changeOf("a", wire.ModeUpsert, 1), changeOf("b", "", 2)}), "",
 	)
 	wantWritten(r, "[1] [2]")
 }

@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 // keyFolder is the directory of the keys with a prefix. The node applies the user's grants and row policies to each
@@ -36,8 +36,8 @@ type keyPage struct {
 }
 
 // page returns the entries after a key whose components begin with stem.
-func (f keyFolder) page(ctx context.Context, c *client.Client, stem, after string) (keyPage, error) {
-	list, err := client.Call(ctx, c, wire.ActionListObjects, wire.ListObjects{
+func (f keyFolder) page(ctx context.Context, c *rpc.Client, stem, after string) (keyPage, error) {
+	list, err := rpc.Call(ctx, c, wire.ActionListObjects, wire.ListObjects{
 		Bucket:       f.bucket,
 		Prefix:       f.prefix + stem,
 		Delimiter:    "/",
@@ -77,8 +77,8 @@ func (f keyFolder) page(ctx context.Context, c *client.Client, stem, after strin
 func isMarker(o *wire.Object, prefix string) bool { return o.Key == prefix && o.Size == 0 }
 
 // firstTwo returns the first two objects with a prefix.
-func (f keyFolder) firstTwo(ctx context.Context, c *client.Client, prefix string) ([]wire.Object, error) {
-	list, err := client.Call(ctx, c, wire.ActionListObjects, wire.ListObjects{
+func (f keyFolder) firstTwo(ctx context.Context, c *rpc.Client, prefix string) ([]wire.Object, error) {
+	list, err := rpc.Call(ctx, c, wire.ActionListObjects, wire.ListObjects{
 		Bucket:       f.bucket,
 		Prefix:       prefix,
 		Limit:        2,
@@ -88,7 +88,7 @@ func (f keyFolder) firstTwo(ctx context.Context, c *client.Client, prefix string
 }
 
 // find returns the entry with a name, or ENOENT.
-func (f keyFolder) find(ctx context.Context, c *client.Client, name string) (keyEntry, error) {
+func (f keyFolder) find(ctx context.Context, c *rpc.Client, name string) (keyEntry, error) {
 	if !utf8.ValidString(name) {
 		return keyEntry{}, syscall.ENOENT
 	}
@@ -104,7 +104,7 @@ func (f keyFolder) find(ctx context.Context, c *client.Client, name string) (key
 
 // findKey returns the directory below a key or, if there is none or onlyFile is set, the object with the key. One
 // request usually decides both, because only keys such as "a.csv" sort between "a" and "a/".
-func (f keyFolder) findKey(ctx context.Context, c *client.Client, name, key string, onlyFile bool) (keyEntry, error) {
+func (f keyFolder) findKey(ctx context.Context, c *rpc.Client, name, key string, onlyFile bool) (keyEntry, error) {
 	prefix := key + "/"
 	objects, err := f.firstTwo(ctx, c, key)
 	if err != nil {
@@ -134,7 +134,7 @@ func (f keyFolder) findKey(ctx context.Context, c *client.Client, name, key stri
 }
 
 // search is find for a name that was cut.
-func (f keyFolder) search(ctx context.Context, c *client.Client, stem, name string) (_ keyEntry, err error) {
+func (f keyFolder) search(ctx context.Context, c *rpc.Client, stem, name string) (_ keyEntry, err error) {
 	for p := (keyPage{}); !p.isLast; {
 		p, err = f.page(ctx, c, stem, p.after)
 		if err != nil {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/format/files/part"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/share"
 )
 
@@ -59,7 +59,7 @@ type objectReader struct {
 
 // objectPin is an object that is open on a node.
 type objectPin struct {
-	content *client.ObjectReader
+	content *rpc.ObjectReader
 	share   *share.Lease
 	call    context.Context
 	release context.CancelFunc
@@ -152,7 +152,7 @@ func (r *objectReader) newPin(ctx context.Context) (_ *objectPin, err error) {
 }
 
 // open opens the reader's version on a node. The call ends with ctx. The caller holds mu.
-func (r *objectReader) open(ctx context.Context) (*client.ObjectReader, error) {
+func (r *objectReader) open(ctx context.Context) (*rpc.ObjectReader, error) {
 	got, err := r.find(ctx)
 	switch {
 	case err != nil:
@@ -172,7 +172,7 @@ func (r *objectReader) open(ctx context.Context) (*client.ObjectReader, error) {
 
 // find opens the key's current version at first, and later the reader's own version. It prefers the newest state of the
 // bucket, which does not depend on the lease.
-func (r *objectReader) find(ctx context.Context) (*client.ObjectReader, error) {
+func (r *objectReader) find(ctx context.Context) (*rpc.ObjectReader, error) {
 	buckets := r.m.opts.Buckets
 	bucket := wire.BucketOf(r.table.Name)
 	if r.snapshot == nil {
@@ -187,7 +187,7 @@ func (r *objectReader) find(ctx context.Context) (*client.ObjectReader, error) {
 	return buckets.OpenObjectAt(ctx, bucket, r.object.Key, *r.snapshot)
 }
 
-func (r *objectReader) matches(got *client.ObjectReader) bool {
+func (r *objectReader) matches(got *rpc.ObjectReader) bool {
 	return got.Refusal == "" && isSameVersion(&got.Object, &r.object)
 }
 

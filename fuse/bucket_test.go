@@ -17,8 +17,8 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"golang.org/x/sys/unix"
@@ -28,7 +28,7 @@ import (
 type bucketLake struct {
 	*testing.T
 	node *testnode.Node
-	c    *client.Client
+	c    *rpc.Client
 }
 
 func startLake(t *testing.T) bucketLake {
@@ -39,12 +39,12 @@ func startLake(t *testing.T) bucketLake {
 
 func newBucketLake(t *testing.T) bucketLake {
 	l := startLake(t)
-	kit.Must(0, client.Do(t.Context(), l.c, wire.ActionCreateBucket, wire.AlterBucket{Name: "photos"}))
+	kit.Must(0, rpc.Do(t.Context(), l.c, wire.ActionCreateBucket, wire.AlterBucket{Name: "photos"}))
 	return l
 }
 
-func (l bucketLake) dial(as client.Option) bucketLake {
-	l.c = kit.Must(client.Dial(l.Context(), l.node.Addr(), as))
+func (l bucketLake) dial(as rpc.Option) bucketLake {
+	l.c = kit.Must(rpc.Dial(l.Context(), l.node.Addr(), as))
 	l.Cleanup(func() { l.c.Close() })
 	return l
 }
@@ -95,7 +95,7 @@ func etagOf(content []byte) string { return fmt.Sprintf("%x", md5.Sum(content)) 
 
 // listed returns the ETag of each key.
 func (l bucketLake) listed() map[string]string {
-	page := kit.Must(client.Call(l.Context(), l.c, wire.ActionListObjects, wire.ListObjects{
+	page := kit.Must(rpc.Call(l.Context(), l.c, wire.ActionListObjects, wire.ListObjects{
 		Bucket: "photos",
 		Limit:  wire.MaxListed,
 	}))
@@ -194,9 +194,9 @@ func TestOneLake(t *testing.T) {
 	}
 
 	vault := t.TempDir()
-	kit.Must(client.Call(t.Context(), l.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}))
+	kit.Must(rpc.Call(t.Context(), l.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}))
 	other := startLake(t)
-	kit.Must(client.Call(t.Context(), other.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault}))
+	kit.Must(rpc.Call(t.Context(), other.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault}))
 	listed := l.listed()
 	for name, got := range map[string]map[string]string{
 		"SQL":                  l.queried(),
@@ -227,7 +227,7 @@ func TestOpenObjectKeepsItsContent(t *testing.T) {
 	if _, err := os.Open(dir + "/k"); !errors.Is(err, syscall.ENOENT) {
 		t.Errorf("after a delete: %v", err)
 	}
-	kit.Must(client.Call(t.Context(), l.c, wire.ActionExpire, wire.Expire{All: true}))
+	kit.Must(rpc.Call(t.Context(), l.c, wire.ActionExpire, wire.Expire{All: true}))
 	if got := string(kit.Must(io.ReadAll(f))); got != old || kit.Must(f.Stat()).Size() != int64(len(old)) {
 		t.Errorf("the open file has changed; it has %d bytes", len(got))
 	}
@@ -264,10 +264,10 @@ func TestRightsInMountedBuckets(t *testing.T) {
 	}
 	l.sql("CREATE USER ana")
 	l.sql("GRANT USAGE ON SCHEMA photos TO ana")
-	token := kit.Must(client.Call(
+	token := kit.Must(rpc.Call(
 		t.Context(), l.c, wire.ActionCreateToken, wire.CreateToken{Name: "laptop", Role: "ana"},
 	)).Text
-	dir := l.dial(client.WithToken(token, kit.Must(l.c.Authorities(t.Context())))).mount(0)
+	dir := l.dial(rpc.WithToken(token, kit.Must(l.c.Authorities(t.Context())))).mount(0)
 	if names := namesIn(filepath.Dir(dir)); names != nil {
 		t.Errorf("without a grant, the buckets are %q", names)
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client/lease"
 	"github.com/tarnlake/tarn/format/files/part"
+	"github.com/tarnlake/tarn/internal/client/lease"
 )
 
 // catalogCache caches the cluster's table list and each table's directory tree for at most maxAge. It also keeps data

@@ -10,7 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client/lease"
+	"github.com/tarnlake/tarn/internal/client/lease"
 	"github.com/tarnlake/tarn/test/kit"
 )
 

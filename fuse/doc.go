@@ -11,7 +11,7 @@
 // different rows or a different schema give it a new name. Package part computes its size and renders its bytes on
 // read; nothing is written to disk.
 //
-// The package reads tables through a Lake, such as a *client.Client.
+// The package reads tables through a Lake, such as a *rpc.Client.
 //
 // # Invariants
 //

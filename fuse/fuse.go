@@ -11,13 +11,13 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/format/files/part"
 	"github.com/tarnlake/tarn/fuse/staging"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/private"
 )
 
-// Lake is the access to a cluster that the mount needs; *client.Client
+// Lake is the access to a cluster that the mount needs; *rpc.Client
 // implements it. It must be safe for concurrent use. A scan of one segment must
 // return the same rows in the same order each time.
 type Lake interface {
@@ -59,7 +59,7 @@ type Options struct {
 	AllowOther bool
 
 	// Buckets reads the objects below DIR/.buckets. It is the client of the Lake. nil: the mount shows no buckets.
-	Buckets *client.Client
+	Buckets *rpc.Client
 
 	// Snapshot shows the state of all tables at the time of the mount, and no buckets.
 	Snapshot bool

@@ -16,8 +16,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client/lease"
 	"github.com/tarnlake/tarn/format/files/part"
+	"github.com/tarnlake/tarn/internal/client/lease"
 	"github.com/tarnlake/tarn/internal/retry"
 )
 

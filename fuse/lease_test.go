@@ -17,9 +17,9 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/lease"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/client/lease"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -28,7 +28,7 @@ import (
 type leasedLake struct {
 	t    *testing.T
 	node *testnode.Node
-	bob  *client.Client
+	bob  *rpc.Client
 }
 
 // The rows that bob sees at first, and the result of csvRows for files that are gone.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
@@ -48,7 +48,7 @@ func TestCatalogFollowsChanges(t *testing.T) {
 }
 
 // changeRandomly tries a random change of a random table. It may fail, for example because the table does not exist.
-func changeRandomly(t *testing.T, c *client.Client, random *rand.Rand) {
+func changeRandomly(t *testing.T, c *rpc.Client, random *rand.Rand) {
 	name := fmt.Sprint("t", random.IntN(3))
 	run := func(text string) {
 		digit := func() string { return fmt.Sprint(random.IntN(3)) }
@@ -68,7 +68,7 @@ func changeRandomly(t *testing.T, c *client.Client, random *rand.Rand) {
 	case n < len(statements):
 		run(statements[n])
 	case n == 9:
-		_, _ = client.Call(t.Context(), c, wire.ActionExpire, wire.Expire{Table: name})
+		_, _ = rpc.Call(t.Context(), c, wire.ActionExpire, wire.Expire{Table: name})
 	case n < 12:
 		info, _ := c.Table(t.Context(), name, expr.At{})
 		_, _ = c.RollbackTable(t.Context(), name, expr.At{Version: info.Version - 1 - random.Int64N(3)})

@@ -9,9 +9,9 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
-	"github.com/tarnlake/tarn/client/lease"
 	"github.com/tarnlake/tarn/format/files/part"
 	"github.com/tarnlake/tarn/fuse/staging"
+	"github.com/tarnlake/tarn/internal/client/lease"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/zeebo/xxh3"
 	"golang.org/x/sys/unix"

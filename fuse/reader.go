@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/client/lease"
+	"github.com/tarnlake/tarn/internal/client/lease"
 )
 
 // processWalks assigns a process's listings of one table to its traversals. FUSE identifies the calling thread but not

@@ -12,14 +12,14 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // mountAsUser mounts a real node as the user bob, who may read table t. run runs statements as the administrator.
-func mountAsUser(t *testing.T) (dir string, admin *client.Client, run func(script string)) {
+func mountAsUser(t *testing.T) (dir string, admin *rpc.Client, run func(script string)) {
 	t.Parallel()
 	node := testnode.StartSecured(t, daemon.Config{NoMerge: true})
 	admin = node.Client
@@ -34,12 +34,12 @@ func mountAsUser(t *testing.T) (dir string, admin *client.Client, run func(scrip
 		ALTER TABLE t ALTER email SET TAG pii;
 		INSERT INTO t VALUES (1, 'DE', 'secret1'), (2, 'secret', 'secret2'), (3, 'DE', 'secret3');
 		CREATE USER bob; GRANT SELECT ON t TO bob`)
-	token := kit.Must(client.Call(
+	token := kit.Must(rpc.Call(
 		t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: "laptop", Role: "bob"},
 	))
 	return mountLake(
 		t,
-		testnode.Dial(t, node.Addr(), client.WithToken(token.Text, kit.Must(admin.Authorities(t.Context())))),
+		testnode.Dial(t, node.Addr(), rpc.WithToken(token.Text, kit.Must(admin.Authorities(t.Context())))),
 		Options{Logger: quiet},
 	), admin, run
 }
@@ -102,7 +102,7 @@ func TestPurgeRevokesFiles(t *testing.T) {
 		open = append(open, f)
 	}
 
-	kit.Must(client.Call(t.Context(), admin, wire.ActionPurge, wire.Purge{
+	kit.Must(rpc.Call(t.Context(), admin, wire.ActionPurge, wire.Purge{
 		Table:  "t",
 		Column: "email",
 		Values: []string{"secret1"},

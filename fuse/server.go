@@ -12,8 +12,8 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
-	"github.com/tarnlake/tarn/client/lease"
 	"github.com/tarnlake/tarn/format/files/part"
+	"github.com/tarnlake/tarn/internal/client/lease"
 )
 
 // Server serves one FUSE mount. It is safe for concurrent use.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/client/lease"
+	"github.com/tarnlake/tarn/internal/client/lease"
 )
 
 // hike lists directories of a table as one process, and says which version each

@@ -91,8 +91,8 @@ func (r Rules) toScalars(mem memory.Allocator, a arrow.Array, to arrow.DataType)
 	b := array.NewBuilder(mem, to)
 	defer b.Release()
 	b.Reserve(a.Len())
-	read := readerOf(a)
-	write := writerOf(b)
+	read := ReaderOf(a)
+	write := WriterOf(b)
 	hasNulls := a.NullN() > 0
 	for row := range a.Len() {
 		if hasNulls && a.IsNull(row) {

@@ -40,7 +40,7 @@ func (r Rules) formatterOf(a arrow.Array) formatter {
 		})
 	}
 
-	read := readerOf(a)
+	read := ReaderOf(a)
 	if r.Dialect == File || read == nil {
 		text := schema.TextOf(a)
 		var room []byte

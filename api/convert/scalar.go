@@ -57,7 +57,7 @@ func (r Rules) Parser(to arrow.DataType) Parser {
 func (r Rules) Appender(b array.Builder) func(text []byte) error {
 	to := b.Type()
 	parse := r.Parser(to)
-	write := writerOf(b)
+	write := WriterOf(b)
 	return func(text []byte) error {
 		v, err := parse(stringView(text))
 		if err != nil {

@@ -95,6 +95,13 @@ func mulAdd(a, b, c int64) (int64, bool) {
 	return int64(low), signedHigh == int64(low)>>63
 }
 
+// InstantFunc returns the conversion of instants to a date, time, timestamp or duration type. An error is a reason for
+// [Misfit].
+func (r Rules) InstantFunc(to arrow.DataType) func(Instant) (Value, error) {
+	t := timeTypeOf(to)
+	return func(at Instant) (Value, error) { return r.fitInstant(at, t) }
+}
+
 // fitInstant returns an instant as a value of a type. A date is the day that contains the instant.
 func (r Rules) fitInstant(at Instant, t timeType) (Value, error) {
 	var v, lost int64
@@ -150,7 +157,8 @@ func (r Rules) timeFunc(from, to arrow.DataType) Func {
 	if !isSameKind && !dropsDate {
 		return nil
 	}
-	if r.Mode == Exact && (dropsDate || dropsZone || addsZone) {
+	changesMeaning := dropsDate || dropsZone || addsZone
+	if r.Mode == Exact && changesMeaning {
 		return nil
 	}
 

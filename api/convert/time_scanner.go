@@ -239,7 +239,8 @@ func (s *timeScanner) scanClock() {
 		hour := pair(t[0], t[1])
 		minute := pair(t[3], t[4])
 		second := pair(t[6], t[7])
-		if hour|minute|second >= 0 && hour < 24 && minute < 60 && second < 60 {
+		areNumbers := hour|minute|second >= 0
+		if areNumbers && hour < 24 && minute < 60 && second < 60 {
 			s.at += len(time.TimeOnly)
 			s.Local = Instant{hour*3600 + minute*60 + second, s.scanFraction()}
 			return

@@ -77,8 +77,9 @@ func stringView(b []byte) string { return unsafe.String(unsafe.SliceData(b), len
 // bytesView returns the bytes of s without a copy. They must not be changed.
 func bytesView(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
 
-// readerOf returns a function that reads the values of a scalar array, or nil for other arrays.
-func readerOf(a arrow.Array) func(row int) Value {
+// ReaderOf returns a function that reads the values of a scalar array, or nil for other arrays. A text shares
+// the memory of the array.
+func ReaderOf(a arrow.Array) func(row int) Value {
 	switch a := schema.Storage(a).(type) {
 	case *array.Boolean:
 		return func(row int) Value { return Bool(a.Value(row)) }
@@ -132,11 +133,11 @@ func intReader[T ~int8 | ~int16 | ~int32 | ~int64 | ~uint8 | ~uint16 | ~uint32](
 	return func(row int) Value { return Int(int64(values[row])) }
 }
 
-// writerOf returns a function that appends values to a builder of a scalar type. They must be in the type's range.
-func writerOf(b array.Builder) func(Value) {
+// WriterOf returns a function that appends values to a builder of a scalar type. They must be in the type's range.
+func WriterOf(b array.Builder) func(Value) {
 	switch b := b.(type) {
 	case *array.ExtensionBuilder:
-		return writerOf(b.StorageBuilder())
+		return WriterOf(b.StorageBuilder())
 	case *array.BooleanBuilder:
 		return func(v Value) { b.Append(v.Bool()) }
 	case *array.Int8Builder:

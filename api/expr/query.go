@@ -43,9 +43,13 @@ type Query struct {
 	// same segment are excluded. The remaining rows were added, deleted or moved by a merge between the two versions.
 	Except At `json:"except,omitzero"`
 
-	// Segments, if set, restricts the scan to these segments. The mount uses it to present one segment as one file. A
-	// segment that is not part of the snapshot is an error.
-	Segments []string `json:"segments,omitempty"`
+	// Segments, unless it is nil, restricts the scan to these segments, so an empty list reads no rows. The mount uses
+	// it to present one segment as one file. A segment that is not part of the snapshot is an error.
+	Segments []string `json:"segments,omitzero"`
+
+	// IsPart says that a node has listed Segments for this version, so that only a purge can have removed one. See
+	// wire.ScanPart.
+	IsPart bool `json:"is_part,omitempty"`
 
 	// Blocks, if set, restricts the scan to a block range of the only segment in Segments. The query must have no
 	// aggregates.

@@ -24,7 +24,13 @@ import (
 )
 
 // Code classifies an error. The Go client, Flight, the command line and the documentation use the same codes.
+// It is an error only as a target of errors.Is:
+//
+//	errors.Is(err, fault.TableNotFound)
 type Code string
+
+// Error returns the code itself.
+func (c Code) Error() string { return string(c) }
 
 // Error codes. They are part of the wire format: they may be added, but never changed. A write that fails with any code
 // except OutcomeUnknown has changed nothing, and never will.
@@ -34,6 +40,7 @@ const (
 	TableNotFound    Code = "TABLE_NOT_FOUND"
 	TableExists      Code = "TABLE_EXISTS"
 	ColumnNotFound   Code = "COLUMN_NOT_FOUND"
+	ObjectNotFound   Code = "OBJECT_NOT_FOUND"
 	SchemaMismatch   Code = "SCHEMA_MISMATCH"    // rows do not match the table's schema
 	KeyExists        Code = "KEY_EXISTS"         // duplicate primary key
 	NotNullViolation Code = "NOT_NULL_VIOLATION" // a null in a NOT NULL column
@@ -69,6 +76,7 @@ var kinds = map[Code]struct {
 	TableNotFound:    {codes.NotFound, 4, false},
 	TableExists:      {codes.AlreadyExists, 5, false},
 	ColumnNotFound:   {codes.NotFound, 4, false},
+	ObjectNotFound:   {codes.NotFound, 4, false},
 	SchemaMismatch:   {codes.FailedPrecondition, 6, false},
 	KeyExists:        {codes.AlreadyExists, 6, false},
 	NotNullViolation: {codes.FailedPrecondition, 6, false},
@@ -145,8 +153,8 @@ func (e *Error) Error() string {
 // Unwrap returns the wrapped error, or nil.
 func (e *Error) Unwrap() error { return e.cause }
 
-// Is makes errors.Is find context.Canceled, context.DeadlineExceeded and fs.ErrPermission in errors with the matching
-// code, including errors received from a node.
+// Is makes errors.Is find the code. It also finds context.Canceled, context.DeadlineExceeded and fs.ErrPermission in
+// errors with the matching code, including errors received from a node.
 func (e *Error) Is(target error) bool {
 	switch target {
 	case context.Canceled:
@@ -156,7 +164,20 @@ func (e *Error) Is(target error) bool {
 	case fs.ErrPermission:
 		return e.Code == PermissionDenied
 	}
-	return false
+	return target == e.Code
+}
+
+// WithOneCode returns a copy of e in which errors.Is finds no other code. An unknown outcome, for example, must not
+// pass for the Unavailable that has caused it, because that invites a retry. Causes without a code stay.
+func (e *Error) WithOneCode() *Error {
+	c := *e
+	for {
+		inner, ok := errors.AsType[*Error](c.cause)
+		if !ok {
+			return &c
+		}
+		c.cause = inner.cause
+	}
 }
 
 // Retryable reports whether the same call may succeed later.

@@ -1,7 +1,9 @@
 package fault
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"syscall"
 	"testing"
@@ -25,5 +27,13 @@ func TestErrorsOfTheMachine(t *testing.T) {
 		if err := Errorf(Corrupt, "segment 7: %w", err); FromError(err).Code != Corrupt {
 			t.Errorf("%v lost its code", err)
 		}
+	}
+}
+
+func TestIsFindsOneCode(t *testing.T) {
+	cause := Errorf(Unavailable, "connection lost: %w", io.EOF)
+	err := Errorf(OutcomeUnknown, "the outcome is unknown: %w", cause).WithOneCode()
+	if !errors.Is(err, OutcomeUnknown) || !errors.Is(err, io.EOF) || errors.Is(err, Unavailable) {
+		t.Errorf("%v: want only its own code, and the cause without a code", err)
 	}
 }

@@ -17,7 +17,7 @@ type ActionInfo struct {
 	Description string
 }
 
-// Action is an ActionInfo with the types of its request and response. client.Call sends it, and package
+// Action is an ActionInfo with the types of its request and response. rpc.Call sends it, and package
 // daemon/port/flight registers its handler. It has no methods, because every importer would compile them again for each
 // action.
 type Action[Request, Response any] ActionInfo

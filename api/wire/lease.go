@@ -7,7 +7,7 @@ import (
 )
 
 // Actions on leases, which keep table versions from expiring while a mount or a gateway serves their files. Package
-// client/lease is the client; see docs/internals/catalog.md#leases.
+// internal/client/lease is the client; see docs/internals/catalog.md#leases.
 var (
 	ActionUpdateLease = declareByGrants[UpdateLease, LeaseState]("tarn.lease.update", credential.Reader, retry,
 		"create, change or renew a lease on table versions")

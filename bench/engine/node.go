@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
@@ -22,7 +22,7 @@ var quiet = slog.New(slog.NewTextHandler(io.Discard, nil))
 // Node is a running tarn server process with a connected client.
 type Node struct {
 	Addr   string
-	Client *client.Client
+	Client *rpc.Client
 	child  *testproc.Child
 	bin    string
 	cert   string // file with the administrator's certificate; "": a single node

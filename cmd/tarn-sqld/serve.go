@@ -16,12 +16,12 @@ import (
 
 	"github.com/spf13/pflag"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/internal/memorylimit"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/budget"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/flightsql"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres"
 	"github.com/tarnlake/tarn/internal/certfile"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/supervise"
@@ -67,7 +67,7 @@ func (f *serveFlags) set() *pflag.FlagSet {
 		"`HOST:PORT` address for PostgreSQL clients; port 0 is any free port (TARN_SQLD_LISTEN)")
 	flags.StringVar(&f.flight, "flight", os.Getenv("TARN_SQLD_FLIGHT"),
 		"`HOST:PORT` address for Arrow Flight SQL clients; disabled by default (TARN_SQLD_FLIGHT)")
-	flags.StringVar(&f.addr, "addr", cmp.Or(os.Getenv("TARN_ADDR"), client.DefaultAddr),
+	flags.StringVar(&f.addr, "addr", cmp.Or(os.Getenv("TARN_ADDR"), rpc.DefaultAddr),
 		"`HOST:PORT` address of a node, or several addresses separated by commas: "+
 			"the first reachable node is used (TARN_ADDR)")
 	flags.StringVar(&f.ca, "ca", os.Getenv("TARN_CA"),
@@ -289,15 +289,15 @@ func (f *serveFlags) checkAccess() error {
 }
 
 // dial connects a user to a node. It reads the CA file each time, so a rotation of the authority needs no restart.
-func (f *serveFlags) dial(ctx context.Context, token string) (*client.Client, error) {
+func (f *serveFlags) dial(ctx context.Context, token string) (*rpc.Client, error) {
 	ca, err := f.authority()
 	switch {
 	case err != nil:
 		return nil, err
 	case ca == nil:
-		return client.Dial(ctx, f.addr, client.WithSmallBuffers(), client.WithCallReuse())
+		return rpc.Dial(ctx, f.addr, rpc.WithSmallBuffers(), rpc.WithCallReuse())
 	}
-	return client.Dial(ctx, f.addr, client.WithSmallBuffers(), client.WithCallReuse(), client.WithToken(token, ca))
+	return rpc.Dial(ctx, f.addr, rpc.WithSmallBuffers(), rpc.WithCallReuse(), rpc.WithToken(token, ca))
 }
 
 func (f *serveFlags) authority() ([]byte, error) {

@@ -13,7 +13,6 @@ import (
 	"golang.org/x/term"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/internal/replication"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/mysql"
@@ -21,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/cmd/tarn-sync/replica"
 	"github.com/tarnlake/tarn/format/files/sink"
 	"github.com/tarnlake/tarn/internal/certfile"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 var stderr = sink.NewPrintableWriter(os.Stderr)
@@ -66,7 +66,7 @@ func run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	r.Lake, err = client.Dial(ctx, req.Addr, options...)
+	r.Lake, err = rpc.Dial(ctx, req.Addr, options...)
 	if err != nil {
 		return err
 	}

@@ -37,6 +37,19 @@ func ParseStatement(source wire.Statement) (*Statement, error) {
 	return p.parse(source)
 }
 
+// Single scans a text with exactly one statement, within the limits of ParseStatement.
+func Single(text string) (syntax.Statement, error) {
+	p, err := newStatementParser(text)
+	if err != nil {
+		return syntax.Statement{}, err
+	}
+	if count := p.input.Parameters(); count > wire.MaxParameters {
+		return p.input, fault.Errorf(fault.InvalidArgument, "the statement has %d parameters; the limit is %d",
+			count, wire.MaxParameters)
+	}
+	return p.input, nil
+}
+
 // newStatementParser returns a parser for a text with exactly one statement.
 func newStatementParser(text string) (*parser, error) {
 	p, err := newParser(text)

@@ -15,8 +15,8 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/agedlake"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
@@ -32,7 +32,7 @@ type tellerClient struct {
 }
 
 func flightDialer(s clientSettings) dialer {
-	return dialFlight(strings.Join(s.addresses(agedlake.NodePort), ","), client.WithToken(s.token, s.authority))
+	return dialFlight(strings.Join(s.addresses(agedlake.NodePort), ","), rpc.WithToken(s.token, s.authority))
 }
 
 func postgresDialer(s clientSettings) dialer {

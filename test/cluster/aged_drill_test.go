@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/agedlake"
 	"github.com/tarnlake/tarn/test/kit/lakediff"
@@ -83,9 +83,9 @@ func (a *agedCluster) restoreWithKills() wire.RestoredBackup {
 
 	var restored wire.RestoredBackup
 	ended := make(chan error, 1)
-	restoreAt := func(node *client.Client) {
+	restoreAt := func(node *rpc.Client) {
 		var err error
-		restored, err = client.Call(a.t.Context(), node, wire.ActionRestoreBackup, request)
+		restored, err = rpc.Call(a.t.Context(), node, wire.ActionRestoreBackup, request)
 		ended <- err
 	}
 
@@ -109,7 +109,7 @@ func (a *agedCluster) restoreWithKills() wire.RestoredBackup {
 
 // awaitThirds waits until a restore has copied some thirds of its bytes, and returns the copied bytes, which must never
 // fall. The small lake may be copied in one step, so there it only waits until the restore has begun.
-func (a *agedCluster) awaitThirds(observer *client.Client, thirds, copied int64, ended chan error) int64 {
+func (a *agedCluster) awaitThirds(observer *rpc.Client, thirds, copied int64, ended chan error) int64 {
 	a.t.Helper()
 	if a.size == agedlake.Small {
 		thirds = 0
@@ -118,7 +118,7 @@ func (a *agedCluster) awaitThirds(observer *client.Client, thirds, copied int64,
 		if len(ended) > 0 {
 			a.t.Fatalf("the restore has ended before its kill, with the error %v", <-ended)
 		}
-		list, err := client.Call(a.t.Context(), observer, wire.ActionRestores, wire.None{})
+		list, err := rpc.Call(a.t.Context(), observer, wire.ActionRestores, wire.None{})
 		if err != nil {
 			return err
 		}

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/bank"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
@@ -44,7 +44,7 @@ func (b *bankTest) cutConnections() {
 	postgres := newProxy(b.t, postgresProtocol, certificate, port)
 	links := []link{
 		{"client to PostgreSQL port", postgres, dialPostgres(postgres.addr, b.token), false},
-		{"client to node", flight, dialFlight(flight.addr, client.WithToken(b.token, b.ca)), true},
+		{"client to node", flight, dialFlight(flight.addr, rpc.WithToken(b.token, b.ca)), true},
 		{"PostgreSQL port to node", behindPort, dialPostgres(port, b.token), true},
 	}
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/bank"
 )
 
@@ -44,7 +44,7 @@ func newSites(b *bankTest) *sites {
 
 // jobs make backups and follow them, and read the second site meanwhile.
 func (s *sites) jobs() []job {
-	standby := dialFlight(s.standby.addrs(), client.WithCertificate(s.standby.admin))
+	standby := dialFlight(s.standby.addrs(), rpc.WithCertificate(s.standby.admin))
 	return []job{
 		{s.bank.anyFlight, 2 * time.Second, s.backUp},
 		{standby, time.Second, s.follow},
@@ -53,7 +53,7 @@ func (s *sites) jobs() []job {
 
 func (s *sites) backUp(ctx context.Context, primary session) error {
 	from := time.Now()
-	done, err := client.Call(
+	done, err := rpc.Call(
 		ctx, primary.(*flightSession).client, wire.ActionCreateBackup, wire.CreateBackup{Vault: s.vault, New: true},
 	)
 	if err != nil {
@@ -69,7 +69,7 @@ func (s *sites) backUp(ctx context.Context, primary session) error {
 func (s *sites) follow(ctx context.Context, standby session) error {
 	step := make(chan error, 1)
 	go func() {
-		done, err := client.Call(
+		done, err := rpc.Call(
 			ctx, standby.(*flightSession).client, wire.ActionFollow, wire.FollowBackups{Vault: s.vault},
 		)
 		s.mu.Lock()
@@ -103,12 +103,12 @@ func (s *sites) auditBackups() {
 	b.must(s.follow(ctx, s.standby.sessionAt(s.standby.Nodes[0])))
 
 	empty := newCluster(b.t, 1).dial()
-	list, err := client.Call(ctx, empty, wire.ActionBackups, wire.VaultName{Vault: s.vault})
+	list, err := rpc.Call(ctx, empty, wire.ActionBackups, wire.VaultName{Vault: s.vault})
 	b.must(err)
 	unlisted := maps.Clone(s.backups)
 	for _, backup := range list.Backups {
 		delete(unlisted, backup.Name)
-		_, err := client.Call(ctx, empty, wire.ActionRestoreBackup, wire.RestoreBackup{
+		_, err := rpc.Call(ctx, empty, wire.ActionRestoreBackup, wire.RestoreBackup{
 			Vault:  s.vault,
 			Backup: backup.Name,
 		})

@@ -17,7 +17,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/bank"
 	"github.com/tarnlake/tarn/test/kit/netns"
@@ -76,7 +76,7 @@ func openBank(c *cluster) *bankTest {
 	b := &bankTest{cluster: c, history: bank.NewHistory(accounts), counts: map[string]int{}}
 	c.t.Cleanup(b.keepHistory)
 	admin := c.dial()
-	secret, err := client.Call(c.t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{
+	secret, err := rpc.Call(c.t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{
 		Name: "teller",
 		Role: "writer",
 	})
@@ -204,7 +204,7 @@ func (b *bankTest) anyFlight(ctx context.Context) (session, error) {
 	for _, i := range mathrand.Perm(len(b.Nodes)) {
 		addrs = append(addrs, b.Nodes[i].Addr)
 	}
-	return dialFlight(strings.Join(addrs, ","), client.WithCertificate(b.admin))(ctx)
+	return dialFlight(strings.Join(addrs, ","), rpc.WithCertificate(b.admin))(ctx)
 }
 
 // anyPostgres connects to the PostgreSQL port of a random node.

@@ -18,7 +18,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -108,7 +108,7 @@ func steadyBatch(n int64) arrow.RecordBatch {
 }
 
 // space returns the disk space of the cluster in sizes of the table's newest version.
-func (c *cluster) space(cl *client.Client, table string) float64 {
+func (c *cluster) space(cl *rpc.Client, table string) float64 {
 	c.t.Helper()
 	list, err := cl.Segments(c.t.Context(), table, expr.At{})
 	if err != nil {

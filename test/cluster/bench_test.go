@@ -14,7 +14,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
@@ -226,7 +226,7 @@ func (c *cluster) scan(table string) float64 {
 	return float64(scanRows()) / kit.Median(times) * 1000
 }
 
-func count(t testing.TB, cl *client.Client, sql string, atLeast int64) {
+func count(t testing.TB, cl *rpc.Client, sql string, atLeast int64) {
 	t.Helper()
 	res, err := cl.SQL(t.Context(), sql)
 	if err != nil {
@@ -275,7 +275,7 @@ func BenchmarkRebuild(b *testing.B) {
 	away := c.Nodes[3]
 	lost := c.diskAt(away, away.Disks[0])
 	begin := time.Now()
-	err := client.Do(b.Context(), cl, wire.ActionSetDisk, wire.SetDisk{ID: lost.ID, Change: wire.DiskEvict})
+	err := rpc.Do(b.Context(), cl, wire.ActionSetDisk, wire.SetDisk{ID: lost.ID, Change: wire.DiskEvict})
 	kit.NoError(b, err)
 	c.untilWhole()
 	took := time.Since(begin).Seconds()

@@ -13,7 +13,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/netns"
 	"github.com/tarnlake/tarn/test/kit/objecthistory"
@@ -24,13 +24,13 @@ const photos = "photos"
 
 func (c *cluster) createBucket(o wire.BucketOptions) {
 	c.t.Helper()
-	err := client.Do(c.t.Context(), c.dial(), wire.ActionCreateBucket, wire.AlterBucket{Name: photos, Options: o})
+	err := rpc.Do(c.t.Context(), c.dial(), wire.ActionCreateBucket, wire.AlterBucket{Name: photos, Options: o})
 	if err != nil {
 		c.t.Fatal(err)
 	}
 }
 
-func getObject(ctx context.Context, cl *client.Client, key string) (wire.Object, []byte, error) {
+func getObject(ctx context.Context, cl *rpc.Client, key string) (wire.Object, []byte, error) {
 	r, err := cl.OpenObject(ctx, photos, wire.ObjectVersion{Key: key})
 	if err != nil {
 		return wire.Object{}, nil, err
@@ -43,10 +43,10 @@ func getObject(ctx context.Context, cl *client.Client, key string) (wire.Object,
 
 // callBucket runs a call of a history. The content of an object is its ETag, after padding.
 func callBucket(
-	ctx context.Context, t *testing.T, cl *client.Client, call objecthistory.Call, padding int,
+	ctx context.Context, t *testing.T, cl *rpc.Client, call objecthistory.Call, padding int,
 ) (objecthistory.Answer, error) {
 	if call.Key == "" {
-		page, err := client.Call(ctx, cl, wire.ActionListObjects, wire.ListObjects{
+		page, err := rpc.Call(ctx, cl, wire.ActionListObjects, wire.ListObjects{
 			Bucket: photos,
 			Limit:  wire.MaxListed,
 		})
@@ -116,7 +116,7 @@ func TestBucketHistories(t *testing.T) {
 	}
 }
 
-func useBucket(ctx context.Context, t *testing.T, cl *client.Client, history *objecthistory.History, who int) {
+func useBucket(ctx context.Context, t *testing.T, cl *rpc.Client, history *objecthistory.History, who int) {
 	rng := rand.New(rand.NewPCG(rand.Uint64(), 0))
 	var known objecthistory.State
 	for n := 0; ctx.Err() == nil; n++ {
@@ -183,7 +183,7 @@ func TestObjectsOutliveANodeAndADisk(t *testing.T) {
 	n.Kill()
 	n.Disks[0] += "-new"
 	testproc.Restart(n)
-	err := client.Do(t.Context(), cl, wire.ActionSetDisk, wire.SetDisk{ID: lost.ID, Change: wire.DiskEvict})
+	err := rpc.Do(t.Context(), cl, wire.ActionSetDisk, wire.SetDisk{ID: lost.ID, Change: wire.DiskEvict})
 	if err != nil {
 		t.Fatal(err)
 	}

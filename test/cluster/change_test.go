@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -31,13 +31,13 @@ func TestReplacedNode(t *testing.T) {
 		}
 	}
 	cl := c.dial()
-	if err := client.Do(t.Context(), cl, wire.ActionEvictNode, wire.NodeName{Node: old.ID}); err != nil {
+	if err := rpc.Do(t.Context(), cl, wire.ActionEvictNode, wire.NodeName{Node: old.ID}); err != nil {
 		t.Fatal(err)
 	}
 	c.Join(gone)
 	w.more(20)
 	c.untilEmpty(old.ID)
-	if err := client.Do(t.Context(), cl, wire.ActionRemoveNode, wire.NodeName{Node: old.ID}); err != nil {
+	if err := rpc.Do(t.Context(), cl, wire.ActionRemoveNode, wire.NodeName{Node: old.ID}); err != nil {
 		t.Fatal(err)
 	}
 	if now := c.nodeInfo(gone.Name); now.ID == old.ID {
@@ -53,7 +53,7 @@ func TestReplacedNode(t *testing.T) {
 
 func (c *cluster) nodeInfo(name string) (info wire.Node) {
 	c.t.Helper()
-	nodes, err := client.Call(c.t.Context(), c.dial(), wire.ActionNodes, wire.None{})
+	nodes, err := rpc.Call(c.t.Context(), c.dial(), wire.ActionNodes, wire.None{})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func (c *cluster) nodeInfo(name string) (info wire.Node) {
 func (c *cluster) untilEmpty(node string) {
 	c.t.Helper()
 	cl, name := c.dial(), node
-	nodes, err := client.Call(c.t.Context(), cl, wire.ActionNodes, wire.None{})
+	nodes, err := rpc.Call(c.t.Context(), cl, wire.ActionNodes, wire.None{})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -80,7 +80,7 @@ func (c *cluster) untilEmpty(node string) {
 		}
 	}
 	c.until("an empty node", func(ctx context.Context) bool {
-		disks, err := client.Call(ctx, cl, wire.ActionDisks, wire.None{})
+		disks, err := rpc.Call(ctx, cl, wire.ActionDisks, wire.None{})
 		for _, d := range disks.Disks {
 			if d.Node == name && (d.State == "lost" || d.State == "draining") && d.Slots > 0 {
 				return false
@@ -106,13 +106,13 @@ func TestAddAndDrain(t *testing.T) {
 	id := c.nodeInfo(leaves.Name).ID
 	stays := c.without(leaves)
 	cl := c.dialAt(stays[0].Addr + "," + stays[1].Addr)
-	if err := client.Do(t.Context(), cl, wire.ActionDrainNode, wire.NodeName{Node: id}); err != nil {
+	if err := rpc.Do(t.Context(), cl, wire.ActionDrainNode, wire.NodeName{Node: id}); err != nil {
 		t.Fatal(err)
 	}
 	c.untilEmpty(id)
 	w.more(20)
 	leaves.Kill()
-	if err := client.Do(t.Context(), cl, wire.ActionRemoveNode, wire.NodeName{Node: id}); err != nil {
+	if err := rpc.Do(t.Context(), cl, wire.ActionRemoveNode, wire.NodeName{Node: id}); err != nil {
 		t.Fatal(err)
 	}
 	w.more(20)

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/netns"
 	"github.com/tarnlake/tarn/test/kit/testproc"
@@ -124,13 +124,13 @@ func (c *cluster) addrs(first ...*testproc.Node) string {
 }
 
 // dial returns a client that knows all nodes which run.
-func (c *cluster) dial(first ...*testproc.Node) *client.Client {
+func (c *cluster) dial(first ...*testproc.Node) *rpc.Client {
 	c.t.Helper()
 	return c.dialAt(c.addrs(first...))
 }
 
 // dialAt returns a client of these addresses.
-func (c *cluster) dialAt(addrs string) *client.Client {
+func (c *cluster) dialAt(addrs string) *rpc.Client {
 	c.t.Helper()
 	lake := c.For(c.t)
 	lake.Addr = addrs
@@ -158,8 +158,8 @@ func (c *cluster) leader() (leader *testproc.Node) {
 	return leader
 }
 
-func (c *cluster) leaderAt(ctx context.Context, cl *client.Client) *testproc.Node {
-	nodes, err := client.Call(ctx, cl, wire.ActionNodes, wire.None{})
+func (c *cluster) leaderAt(ctx context.Context, cl *rpc.Client) *testproc.Node {
+	nodes, err := rpc.Call(ctx, cl, wire.ActionNodes, wire.None{})
 	if err != nil {
 		return nil
 	}
@@ -208,7 +208,7 @@ func (c *cluster) untilWhole() {
 	c.t.Helper()
 	cl := c.dial()
 	c.until("repair", func(ctx context.Context) bool {
-		disks, err := client.Call(ctx, cl, wire.ActionDisks, wire.None{})
+		disks, err := rpc.Call(ctx, cl, wire.ActionDisks, wire.None{})
 		for _, d := range disks.Disks {
 			if d.Missing > 0 {
 				return false

@@ -14,7 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
@@ -122,7 +122,7 @@ func TestWipedDisk(t *testing.T) {
 	n.Disks[1] += "-new"
 	testproc.Restart(n)
 	w.more(20)
-	err := client.Do(t.Context(), c.dial(), wire.ActionSetDisk, wire.SetDisk{ID: lost.ID, Change: wire.DiskEvict})
+	err := rpc.Do(t.Context(), c.dial(), wire.ActionSetDisk, wire.SetDisk{ID: lost.ID, Change: wire.DiskEvict})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -138,7 +138,7 @@ func TestWipedDisk(t *testing.T) {
 // diskAt returns what a node calls its disk at a path.
 func (c *cluster) diskAt(n *testproc.Node, path string) wire.Disk {
 	c.t.Helper()
-	disks, err := client.Call(c.t.Context(), c.dialAt(n.Addr), wire.ActionDisks, wire.None{})
+	disks, err := rpc.Call(c.t.Context(), c.dialAt(n.Addr), wire.ActionDisks, wire.None{})
 	if err != nil {
 		c.t.Fatal(err)
 	}

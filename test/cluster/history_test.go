@@ -11,7 +11,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/netns"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
@@ -92,7 +92,7 @@ type history struct {
 
 func (h *history) now() int64 { return int64(time.Since(h.began)) }
 
-func (h *history) append(ctx context.Context, who int, cl *client.Client, table int) {
+func (h *history) append(ctx context.Context, who int, cl *rpc.Client, table int) {
 	h.mu.Lock()
 	id := h.next[table]
 	h.next[table]++
@@ -116,7 +116,7 @@ func (h *history) append(ctx context.Context, who int, cl *client.Client, table 
 }
 
 // read keeps what a read has seen; one that fails has seen nothing.
-func (h *history) read(ctx context.Context, who int, cl *client.Client, table int) error {
+func (h *history) read(ctx context.Context, who int, cl *rpc.Client, table int) error {
 	op := porcupine.Operation{ClientId: who, Input: read{table}, Call: h.now()}
 	got, err := readBatches(ctx, cl, tableName(table))
 	if err != nil {
@@ -131,7 +131,7 @@ func (h *history) read(ctx context.Context, who int, cl *client.Client, table in
 
 func tableName(table int) string { return fmt.Sprintf("t%d", table) }
 
-func readBatches(ctx context.Context, cl *client.Client, table string) (got seen, err error) {
+func readBatches(ctx context.Context, cl *rpc.Client, table string) (got seen, err error) {
 	res, err := cl.SQL(ctx, "SELECT batch FROM "+table+" WHERE line = 0")
 	if err != nil {
 		return got, err

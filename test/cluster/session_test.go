@@ -8,7 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/bank"
 )
 
@@ -28,13 +28,13 @@ type session interface {
 type dialer func(context.Context) (session, error)
 
 type flightSession struct {
-	client *client.Client
-	tx     *client.Transaction // nil outside a transaction
+	client *rpc.Client
+	tx     *rpc.Transaction // nil outside a transaction
 }
 
-func dialFlight(addrs string, credentials client.Option) dialer {
+func dialFlight(addrs string, credentials rpc.Option) dialer {
 	return func(ctx context.Context) (session, error) {
-		cl, err := client.Dial(ctx, addrs, credentials)
+		cl, err := rpc.Dial(ctx, addrs, credentials)
 		return &flightSession{client: cl}, err
 	}
 }

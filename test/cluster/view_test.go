@@ -17,7 +17,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
@@ -62,7 +62,7 @@ var modelQueries = []string{
 type viewModel struct {
 	*cluster
 	rng    *rand.Rand
-	lake   *client.Client
+	lake   *rpc.Client
 	nextID int
 	extra  bool           // the table has the column extra
 	down   *testproc.Node // killed, and not restarted yet
@@ -349,7 +349,7 @@ func (m *viewModel) tryRows(ctx context.Context, statement string) (rows []strin
 
 // withoutViews returns a context whose queries are not rewritten.
 func (m *viewModel) withoutViews() context.Context {
-	return kit.Must(client.WithArchived(m.t.Context(), wire.ArchivedSkip))
+	return kit.Must(rpc.WithArchived(m.t.Context(), wire.ArchivedSkip))
 }
 
 // compare runs a query, and another query without rewriting.

@@ -13,7 +13,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
@@ -80,7 +80,7 @@ func batchRows(first, n int64) arrow.RecordBatch {
 }
 
 // append adds one batch, and writes down what became of it.
-func (w *workload) append(cl *client.Client, within time.Duration) error {
+func (w *workload) append(cl *rpc.Client, within time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), within)
 	defer cancel()
 	w.mu.Lock()
@@ -175,7 +175,7 @@ func (w *workload) more(batches int) {
 
 // look reads once. A read that fails is nothing wrong while nodes are away;
 // one that succeeds has all that was acknowledged before it began.
-func (w *workload) look(ctx context.Context, cl *client.Client) {
+func (w *workload) look(ctx context.Context, cl *rpc.Client) {
 	ctx, cancel := context.WithTimeout(ctx, appendWithin)
 	defer cancel()
 	acked, _ := w.counts()
@@ -193,7 +193,7 @@ func (w *workload) look(ctx context.Context, cl *client.Client) {
 	}
 }
 
-func totals(ctx context.Context, cl *client.Client, table string) (rows, sum int64, err error) {
+func totals(ctx context.Context, cl *rpc.Client, table string) (rows, sum int64, err error) {
 	res, err := cl.SQL(ctx, "SELECT count(*), coalesce(sum(amount), 0)::BIGINT FROM "+table)
 	if err != nil {
 		return 0, 0, err

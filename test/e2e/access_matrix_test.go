@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -115,7 +115,7 @@ func TestAccessMatrix(t *testing.T) {
 	}
 
 	n, nobody := startAllPorts(t, "--merge", "off")
-	kit.Must(0, client.Do(t.Context(), n.Dial(), wire.ActionCreateBucket, wire.AlterBucket{Name: "exports"}))
+	kit.Must(0, rpc.Do(t.Context(), n.Dial(), wire.ActionCreateBucket, wire.AlterBucket{Name: "exports"}))
 	admin := connectTo(t, nobody.named(n, "boss", "admin").postgresURL(), script...)
 	users := map[string]*sqlUser{}
 	for _, name := range []string{"ana", "lea", "wes"} {

@@ -15,7 +15,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql"
 	"github.com/jackc/pgx/v5"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -136,7 +136,7 @@ type sqlUser struct {
 	t   *testing.T
 	ctx context.Context
 
-	node              *client.Client
+	node              *rpc.Client
 	flight, flightSQL *flightsql.Client
 	postgres          *pgx.Conn
 	browser           *http.Client
@@ -171,7 +171,7 @@ func (u *sqlUser) placeholders(statement string) *strings.Replacer {
 	return strings.NewReplacer("$sql", statement, "$new", fmt.Sprint(u.name, u.objects))
 }
 
-func lastValue(result *client.Result, err error) (value string, _ error) {
+func lastValue(result *rpc.Result, err error) (value string, _ error) {
 	if err != nil {
 		return "", err
 	}

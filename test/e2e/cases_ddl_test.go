@@ -15,7 +15,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
@@ -40,7 +40,7 @@ type ddlSession struct {
 	*testing.T
 	ctx    context.Context
 	node   *testproc.Node
-	client *client.Client
+	client *rpc.Client
 }
 
 // try returns a statement's rows as "a,b;c,d".

@@ -11,7 +11,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 // TestWriteCases shares one node among the writes that need more than a SQL script.
@@ -38,12 +38,12 @@ func TestWriteCases(t *testing.T) {
 // writeCase runs the statements of one case.
 type writeCase struct {
 	*testing.T
-	c   *client.Client
+	c   *rpc.Client
 	ctx context.Context
 }
 
 // rowsOf returns a result's values, with | between columns.
-func (w writeCase) rowsOf(r *client.Result, err error) (rows []string, _ error) {
+func (w writeCase) rowsOf(r *rpc.Result, err error) (rows []string, _ error) {
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +83,7 @@ func (w writeCase) want(statement, want string, values ...any) {
 
 // testAssignment stores the same values with every kind of statement. PostgreSQL 15 has the same numbers and times.
 func testAssignment(w writeCase) {
-	w.ctx = client.WithTimeZone(w.ctx, "Europe/Berlin")
+	w.ctx = rpc.WithTimeZone(w.ctx, "Europe/Berlin")
 	cases := []struct{ typ, value, want string }{
 		{"DECIMAL(10,2)", "19.995", "20.00"},
 		{"DECIMAL(10,2)", "'-0.005'", "-0.01"},

@@ -17,7 +17,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 	"golang.org/x/sync/errgroup"
@@ -27,7 +27,7 @@ import (
 // createInbox creates the bucket inbox, and returns a function that puts an object into it.
 func createInbox(t *testing.T, n *testproc.Node) func(key string, content []byte) error {
 	c := n.Dial()
-	if err := client.Do(t.Context(), c, wire.ActionCreateBucket, wire.AlterBucket{Name: "inbox"}); err != nil {
+	if err := rpc.Do(t.Context(), c, wire.ActionCreateBucket, wire.AlterBucket{Name: "inbox"}); err != nil {
 		t.Fatal(err)
 	}
 	return func(key string, content []byte) error {

@@ -25,7 +25,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
@@ -107,7 +107,7 @@ func (d *statementDiffer) run(seeds *seedRange) {
 // statementDiffer has the table edges in a node and in plain DuckDB.
 type statementDiffer struct {
 	t    *testing.T
-	tarn *client.Client
+	tarn *rpc.Client
 	duck *sql.DB
 	*statementCounts
 }
@@ -191,7 +191,7 @@ func (d *statementDiffer) forgiveCancellation(s diffStatement, got, want stateme
 
 // inTarn runs a statement, and rolls its changes back.
 func (d *statementDiffer) inTarn(s diffStatement, way wire.Statement) (o statementOutcome) {
-	ctx := client.WithTimeZone(d.t.Context(), s.zone)
+	ctx := rpc.WithTimeZone(d.t.Context(), s.zone)
 	if s.isChange {
 		tx, err := d.tarn.Begin(ctx)
 		if err != nil {

@@ -17,9 +17,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/format/files/sink"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
@@ -153,10 +153,10 @@ func envInt(t *testing.T, name string, n int) int {
 // differ is the engines that are compared, and what came of it.
 type differ struct {
 	t    *testing.T
-	tarn *client.Client
+	tarn *rpc.Client
 	duck *sql.DB
 	lake *diffLake
-	tx   *client.Transaction // nil: changes take effect at once
+	tx   *rpc.Transaction // nil: changes take effect at once
 
 	alike, refused int
 	skipped        int // errors that only one plan reached
@@ -216,7 +216,7 @@ func (d *differ) askTarn(ctx context.Context, query string) ([]cells, error) {
 
 // diffNode starts a node and fills its tables, one commit a
 // batch. sqld is the path of tarn-sqld; without it, only the engine answers.
-func diffNode(t *testing.T, tables []*diffTable, sqld ...string) *client.Client {
+func diffNode(t *testing.T, tables []*diffTable, sqld ...string) *rpc.Client {
 	t.Helper()
 	c := testproc.Start(t, "--sqld", cmp.Or(strings.Join(sqld, ""), "none")).Dial()
 	for _, table := range tables {

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
@@ -78,7 +78,7 @@ func TestFilesHaveTheirSize(t *testing.T) {
 	}
 }
 
-func newestCommit(t *testing.T, c *client.Client, table string) wire.Commit {
+func newestCommit(t *testing.T, c *rpc.Client, table string) wire.Commit {
 	t.Helper()
 	commits, err := c.History(t.Context(), table)
 	if err != nil {

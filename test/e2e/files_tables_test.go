@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
@@ -170,7 +170,7 @@ func widened(name string, sequences ...string) sampleTable {
 }
 
 // create makes the table with its first rows, and applies its changes.
-func (s sampleTable) create(t *testing.T, n *testproc.Lake, c *client.Client) {
+func (s sampleTable) create(t *testing.T, n *testproc.Lake, c *rpc.Client) {
 	t.Helper()
 	args := []string{
 		"table", "create", s.name, "--schema", "id int64 not null, " + strings.Join(strings.Fields(s.columns), " "),
@@ -202,7 +202,7 @@ func (s sampleTable) change(n *testproc.Lake, change string) {
 	n.Tarn(append([]string{"table", "alter", s.name}, strings.Split(change, "|")...)...)
 }
 
-func (s sampleTable) load(t *testing.T, c *client.Client, first, rows int) {
+func (s sampleTable) load(t *testing.T, c *rpc.Client, first, rows int) {
 	t.Helper()
 	info, err := c.Table(t.Context(), s.name, expr.At{})
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
@@ -42,7 +42,7 @@ func (f fuzzTable) create() []string {
 type fuzzer struct {
 	rng    *rand.Rand
 	node   *testproc.Node
-	tarn   *client.Client
+	tarn   *rpc.Client
 	flight flight.Client
 	kinds  []func(context.Context)
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func probePostgres(t *testing.T, u twinUser) func(prober) reply {
@@ -53,7 +53,7 @@ func (u twinUser) logInToConsole(t *testing.T) (browser *http.Client, origin, cs
 		t.Fatal(err)
 	}
 	defer c.Close()
-	link, err := client.Call(t.Context(), c, wire.ActionConsoleLink, wire.None{})
+	link, err := rpc.Call(t.Context(), c, wire.ActionConsoleLink, wire.None{})
 	if err != nil {
 		t.Fatal(err)
 	}

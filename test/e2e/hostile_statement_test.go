@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
@@ -130,7 +130,7 @@ func TestCanceledStatementsEnd(t *testing.T) {
 }
 
 // cancelWhenBusy runs a statement until it has used some CPU time.
-func cancelWhenBusy(n *testproc.Node, c *client.Client, statement string) error {
+func cancelWhenBusy(n *testproc.Node, c *rpc.Client, statement string) error {
 	ctx, cancel := context.WithTimeout(n.T.Context(), kit.Patience)
 	defer cancel()
 	enough := n.CPUWithChildren() + 500*time.Millisecond

@@ -12,7 +12,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 	"google.golang.org/grpc"
@@ -81,7 +81,7 @@ func TestHostileQueries(t *testing.T) {
 	n.WantQuery("SELECT count(*) FROM wide", "70000")
 }
 
-func readAll(ctx context.Context, c *client.Client, query string) error {
+func readAll(ctx context.Context, c *rpc.Client, query string) error {
 	r, err := c.SQL(ctx, query)
 	if err != nil {
 		return err

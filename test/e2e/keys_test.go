@@ -12,7 +12,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
@@ -104,7 +104,7 @@ func TestUpsertsAreLinearizable(t *testing.T) {
 }
 
 // run returns the value that a read has found, and for changes 1 if the key had a row.
-func (op keyOperation) run(ctx context.Context, c *client.Client) (int64, error) {
+func (op keyOperation) run(ctx context.Context, c *rpc.Client) (int64, error) {
 	b := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema(
 		[]arrow.Field{
 			{Name: "id", Type: arrow.PrimitiveTypes.Int64},

@@ -13,7 +13,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
@@ -66,7 +66,7 @@ func (l *ledger) ackedCount() int {
 const rowsPerBatch = 7
 
 func (l *ledger) write(ctx context.Context, t *testing.T, addr string) {
-	c, err := client.Dial(ctx, addr)
+	c, err := rpc.Dial(ctx, addr)
 	if err != nil {
 		return // killed before this writer began
 	}

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/agedlake"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
@@ -38,7 +38,7 @@ var soakTables = []string{"debits", "refunds"}
 type mountSoak struct {
 	t       *testing.T
 	cluster *testproc.Cluster
-	admin   *client.Client
+	admin   *rpc.Client
 	live    string // the directory of the mount
 
 	running context.Context
@@ -178,7 +178,7 @@ func (s *mountSoak) commit(ctx context.Context) error {
 
 // moveTiers sends a table to the cold tier, and back to the hot tier once rows have arrived there.
 func (s *mountSoak) moveTiers(ctx context.Context) error {
-	report, err := client.Call(ctx, s.admin, wire.ActionTierReport, wire.None{})
+	report, err := rpc.Call(ctx, s.admin, wire.ActionTierReport, wire.None{})
 	if err != nil {
 		return err
 	}

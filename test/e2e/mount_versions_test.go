@@ -13,7 +13,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
@@ -93,7 +93,7 @@ func bookParts() int64 { return kit.Size[int64](5, 40) }
 
 // writeBooks commits a batch every second until ctx ends. Each has a row for each
 // partition. After an error the batch may be there or not.
-func writeBooks(ctx context.Context, c *client.Client) {
+func writeBooks(ctx context.Context, c *rpc.Client) {
 	for batch := int64(1); ctx.Err() == nil; batch++ {
 		_ = appendBook(ctx, c, batch)
 		within(ctx.Done(), time.Second)
@@ -101,7 +101,7 @@ func writeBooks(ctx context.Context, c *client.Client) {
 }
 
 // appendBook commits a batch with a row for each partition.
-func appendBook(ctx context.Context, c *client.Client, batch int64) error {
+func appendBook(ctx context.Context, c *rpc.Client, batch int64) error {
 	b := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{
 		{Name: "part", Type: arrow.PrimitiveTypes.Int64}, {Name: "batch", Type: arrow.PrimitiveTypes.Int64}}, nil))
 	for i := range bookParts() {

@@ -18,7 +18,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/signer"
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
@@ -56,7 +56,7 @@ func (v visitor) named(n *testproc.Node, name, role string) visitor {
 	n.T.Helper()
 	v.Token = strings.TrimSpace(n.Tarn("token", "create", name, "--role", role))
 	var err error
-	v.Key, err = client.Call(n.T.Context(), n.Dial(), wire.ActionAccessKey, wire.GetAccessKey{Token: name})
+	v.Key, err = rpc.Call(n.T.Context(), n.Dial(), wire.ActionAccessKey, wire.GetAccessKey{Token: name})
 	if err != nil {
 		n.T.Fatal(err)
 	}
@@ -86,8 +86,8 @@ func (v visitor) GetRequestMetadata(context.Context, ...string) (map[string]stri
 // RequireTransportSecurity implements credentials.PerRPCCredentials.
 func (visitor) RequireTransportSecurity() bool { return true }
 
-func (v visitor) client(ctx context.Context) (*client.Client, error) {
-	return client.Dial(ctx, v.Node, client.WithToken(v.Token, v.CA))
+func (v visitor) client(ctx context.Context) (*rpc.Client, error) {
+	return rpc.Dial(ctx, v.Node, rpc.WithToken(v.Token, v.CA))
 }
 
 // flight returns a client of the node's port or the Flight SQL port.

@@ -16,7 +16,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/jackc/pgx/v5"
 	"github.com/tarnlake/tarn/api/schema"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
@@ -190,7 +190,7 @@ func TestPsqlViews(t *testing.T) {
 const endOfStatement = "=== end ==="
 
 // clientRows returns the rows of a statement as psql shows them, except for nested values.
-func clientRows(t *testing.T, c *client.Client, statement string) (rows []string) {
+func clientRows(t *testing.T, c *rpc.Client, statement string) (rows []string) {
 	t.Helper()
 	r, err := c.SQL(t.Context(), statement)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql"
 	"github.com/jackc/pgx/v5"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 )
@@ -35,7 +35,7 @@ func (u localUser) flight(ctx context.Context, addr string) error {
 	if err != nil {
 		return err
 	}
-	c, err := client.Dial(ctx, addr, client.WithConnection(conn))
+	c, err := rpc.Dial(ctx, addr, rpc.WithConnection(conn))
 	if err != nil {
 		return err
 	}

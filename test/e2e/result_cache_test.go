@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 	"google.golang.org/grpc/credentials/insecure"
 )
@@ -149,7 +149,7 @@ func TestResultCacheIsPrivate(t *testing.T) {
 	var query func() error
 	for _, user := range []string{"ann", "bob"} {
 		token := strings.TrimSpace(n.Tarn("token", "create", user, "--role", "reader"))
-		c, err := client.Dial(t.Context(), n.Addr, client.WithToken(token, []byte(ca)))
+		c, err := rpc.Dial(t.Context(), n.Addr, rpc.WithToken(token, []byte(ca)))
 		if err != nil {
 			t.Fatal(err)
 		}

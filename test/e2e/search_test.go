@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
@@ -157,7 +157,7 @@ func cranfield(t *testing.T, name string) (texts []string) {
 	return texts
 }
 
-func insertTexts(t *testing.T, c *client.Client, first int, texts []string) {
+func insertTexts(t *testing.T, c *rpc.Client, first int, texts []string) {
 	var rows []string
 	for i, text := range texts {
 		rows = append(rows, fmt.Sprintf("(%d, %s)", first+i, syntax.QuoteText(text)))
@@ -169,7 +169,7 @@ func insertTexts(t *testing.T, c *client.Client, first int, texts []string) {
 
 const createTexts = "CREATE TABLE texts (id INTEGER, body TEXT) WITH (text = 'body')"
 
-func searchTexts(t *testing.T, c *client.Client, column, words, language string) []string {
+func searchTexts(t *testing.T, c *rpc.Client, column, words, language string) []string {
 	return clientRows(t, c, fmt.Sprintf(
 		"SELECT %s FROM (SELECT id, bm25(body, %s%s) AS s FROM texts) ORDER BY s DESC LIMIT 10",
 		column, syntax.QuoteText(words), language))

@@ -15,7 +15,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/jackc/pgx/v5"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
@@ -147,7 +147,7 @@ func (s *spilling) ports() []spillPort {
 }
 
 func (s *spilling) queryFlight(ctx context.Context, sql string, row func(a, b int64)) error {
-	c, err := client.Dial(ctx, s.Addr)
+	c, err := rpc.Dial(ctx, s.Addr)
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
@@ -68,7 +68,7 @@ func TestEverydaySQL(t *testing.T) {
 
 // compareEveryday compares the answers to everyday.sql with those of DuckDB on the same files. Some statements
 // run in the node's engine, the others in tarn-sqld.
-func compareEveryday(t *testing.T, c *client.Client, dir string) {
+func compareEveryday(t *testing.T, c *rpc.Client, dir string) {
 	t.Helper()
 	d := &differ{tarn: c, duck: shopDuck(t, dir)}
 	statements := readStatements(t, "everyday.sql")
@@ -248,7 +248,7 @@ func TestHungryValue(t *testing.T) {
 }
 
 // answerOf returns the rows of a statement as text.
-func answerOf(t *testing.T, c *client.Client, statement string) string {
+func answerOf(t *testing.T, c *rpc.Client, statement string) string {
 	t.Helper()
 	rows, err := (&differ{tarn: c}).askTarn(t.Context(), statement)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
@@ -194,7 +194,7 @@ func ingestTables(n *testproc.Lake, files map[string]string) {
 	}
 }
 
-func compareSuite(t *testing.T, c *client.Client, duck *sql.DB, queries []string) {
+func compareSuite(t *testing.T, c *rpc.Client, duck *sql.DB, queries []string) {
 	d := &differ{tarn: c, duck: duck}
 	equal := 0
 	for i, query := range queries {

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
@@ -190,7 +190,7 @@ func TestWritesOutliveNodes(t *testing.T) {
 }
 
 // write runs statement i, which adds 40 rows.
-func write(t *testing.T, c *client.Client, i int) error {
+func write(t *testing.T, c *rpc.Client, i int) error {
 	r, err := c.SQL(t.Context(), "INSERT INTO t SELECT ? AS statement, id FROM numbers", i)
 	if err != nil {
 		return err

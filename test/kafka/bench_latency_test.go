@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -83,7 +83,7 @@ func measureLatency(b *testing.B, nodes []*testproc.Node, token string, rate int
 	kit.Must(producer.ProduceSync(ctx, &kgo.Record{Topic: topic}).First())
 	poll(b, consumer, 1)
 	other := nodes[(slices.Index(nodes, leaderOf(nodes[0], nodes, topic))+1)%len(nodes)]
-	reader := kit.Must(client.Dial(ctx, other.IP+":7460", client.WithCertificate(kit.Must(os.ReadFile(other.Cert)))))
+	reader := kit.Must(rpc.Dial(ctx, other.IP+":7460", rpc.WithCertificate(kit.Must(os.ReadFile(other.Cert)))))
 	defer reader.Close()
 
 	var consumed, queried delays

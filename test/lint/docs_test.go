@@ -41,7 +41,7 @@ func TestExportedDocs(t *testing.T) {
 
 // TestClientExamples keeps the rule that each package of the Go client has an example that runs.
 func TestClientExamples(t *testing.T) {
-	for _, dir := range []string{"client", "api/wire", "api/credential"} {
+	for _, dir := range []string{"client", "client/admin", "api/wire", "api/credential"} {
 		var files []*ast.File
 		for _, name := range kit.Must(filepath.Glob(dir + "/*_test.go")) {
 			files = append(files, kit.Must(parser.ParseFile(token.NewFileSet(), name, nil, parser.ParseComments)))

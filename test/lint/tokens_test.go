@@ -15,7 +15,7 @@ import (
 // tokenReaders are the SQL parser, and the shell's editor, whose text is not a statement yet.
 var tokenReaders = []string{
 	"internal/sql", "internal/sql/syntax",
-	"client/shell/complete.go", "client/shell/highlight.go", "client/shell/names.go",
+	"internal/client/shell/complete.go", "internal/client/shell/highlight.go", "internal/client/shell/names.go",
 }
 
 // TestOnlyParserReadsTokens keeps the grammar in one place. All other code works on the syntax tree.

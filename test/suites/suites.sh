@@ -13,7 +13,7 @@ cd "$(dirname "$0")/../.."
 node_packages=(./daemon ./test/sim ./daemon/service/{bucket,matview,task} ./daemon/port/kafka ./daemon/catalog/rights)
 
 concurrent_packages=(
-  ./client{,/lease} ./fuse{,/staging}
+  ./client ./internal/client/{rpc,lease} ./fuse{,/staging}
   ./tiering{,/blockcache,/vault} ./internal/{job,progress,share} ./format/files/source/pipe
   ./daemon/{auth,catalog/replica,sql/sidecar} ./daemon/port/{flight,gateway} ./daemon/cluster/{gossip,peer}
   ./daemon/query/{ordered,quota} ./daemon/storage/{repair,shards} ./daemon/write/{ingest,merge,transaction}

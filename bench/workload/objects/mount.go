@@ -16,7 +16,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/bench/harness"
 	"github.com/tarnlake/tarn/bench/result"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
@@ -146,7 +146,7 @@ func (m mountTrial) measure(ctx context.Context, verb string, use func(context.C
 // write returns when the node has committed all files, because rclone uploads a file some seconds after its close.
 func (m mountTrial) write(ctx context.Context, dir string) error {
 	countObjects := func() (int64, error) {
-		info, err := client.Call(ctx, m.node.Client, wire.ActionGetBucket, wire.BucketName{Name: bucket})
+		info, err := rpc.Call(ctx, m.node.Client, wire.ActionGetBucket, wire.BucketName{Name: bucket})
 		return info.Objects, err
 	}
 	if err := os.Mkdir(dir, 0o755); err != nil {

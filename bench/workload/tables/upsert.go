@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/bench/engine"
 	"github.com/tarnlake/tarn/bench/harness"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/format/files/source"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 // The data of the workloads that change rows: a table with a primary key, and files of 100,000 unordered rows, of which
@@ -128,7 +128,7 @@ func loadCustomers(ctx context.Context, n *engine.Node, file, mode string) error
 			return err
 		}
 	}
-	_, err = n.Client.LoadChanges(ctx, "customers", client.Changes{Mode: mode}, src.Batches())
+	_, err = n.Client.LoadChanges(ctx, "customers", rpc.Changes{Mode: mode}, src.Batches())
 	return err
 }
 

@@ -84,6 +84,7 @@ _classes: dict[str, type[Error]] = {
     "TABLE_NOT_FOUND": ProgrammingError,
     "TABLE_EXISTS": ProgrammingError,
     "COLUMN_NOT_FOUND": ProgrammingError,
+    "OBJECT_NOT_FOUND": ProgrammingError,
     "VERSION_NOT_FOUND": ProgrammingError,
     "SCHEMA_MISMATCH": IntegrityError,
     "KEY_EXISTS": IntegrityError,

@@ -8,7 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client/login"
+	"github.com/tarnlake/tarn/internal/client/login"
 )
 
 // RequestVariable is the environment variable with a Request in JSON. Unlike arguments, it is hidden from other users.

@@ -9,7 +9,7 @@ import (
 	"context"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/share"
 )
 
@@ -69,7 +69,7 @@ func (b *Budget) Rows(user string, evict func(reason error)) Rows {
 // Hold sets the bytes of the rows, to which it adds the buffer of the call to the node. It fails with
 // fault.LimitExceeded.
 func (r Rows) Hold(bytes int64) error {
-	if r.Set(client.SmallBufferBytes + bytes) {
+	if r.Set(rpc.SmallBufferBytes + bytes) {
 		return nil
 	}
 	return fault.Errorf(fault.LimitExceeded,

@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 // undoTimeout limits the cleanup after a failed call.
@@ -47,7 +47,7 @@ func (s *service) DoPutCommandStatementIngest(
 // target creates the table or checks that it exists, as the client's options demand.
 func target(
 	ctx context.Context,
-	node *client.Client,
+	node *rpc.Client,
 	name string,
 	want *flightsql.TableDefinitionOptions,
 	rows flight.MessageReader,

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/share"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -16,7 +16,7 @@ import (
 // login is a verified access token, with its own connection to a node.
 type login struct {
 	token string // "" on a server without tokens
-	node  *client.Client
+	node  *rpc.Client
 	user  share.User
 }
 
@@ -25,7 +25,7 @@ type loginKey struct{}
 func loginOf(ctx context.Context) *login { return ctx.Value(loginKey{}).(*login) }
 
 // nodeOf returns the cluster client of a call's user.
-func nodeOf(ctx context.Context) *client.Client { return loginOf(ctx).node }
+func nodeOf(ctx context.Context) *rpc.Client { return loginOf(ctx).node }
 
 // authenticate verifies a call's token, before any of its messages is read. The caller must call done when the call
 // ends.

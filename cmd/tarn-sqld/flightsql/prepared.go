@@ -9,7 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 // handle is a prepared statement's whole state. The client holds it as the opaque Flight SQL handle, so the server
@@ -144,8 +144,8 @@ func (s *service) DoPutPreparedStatementUpdate(
 // updates are the statements of one call.
 type updates struct {
 	service     *service
-	transaction []byte              // id; empty: none
-	own         *client.Transaction // if it was begun for this call
+	transaction []byte           // id; empty: none
+	own         *rpc.Transaction // if it was begun for this call
 	rows        int64
 }
 

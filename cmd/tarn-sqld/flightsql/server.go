@@ -11,8 +11,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/budget"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/receive"
 	"github.com/tarnlake/tarn/internal/share"
@@ -22,9 +22,9 @@ import (
 
 // Config describes a Server.
 type Config struct {
-	Dial    func(ctx context.Context, token string) (*client.Client, error) // connects a user to a node
-	Tokens  bool                                                            // each call needs a token
-	TLS     *tls.Config                                                     // nil: no TLS
+	Dial    func(ctx context.Context, token string) (*rpc.Client, error) // connects a user to a node
+	Tokens  bool                                                         // each call needs a token
+	TLS     *tls.Config                                                  // nil: no TLS
 	Memory  *budget.Budget
 	Version string // of this program
 }

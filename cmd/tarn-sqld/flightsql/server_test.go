@@ -8,8 +8,8 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/budget"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
@@ -19,7 +19,7 @@ import (
 // no part that only programs can read.
 func TestTokens(t *testing.T) {
 	var tokens []string
-	dial := func(_ context.Context, token string) (*client.Client, error) {
+	dial := func(_ context.Context, token string) (*rpc.Client, error) {
 		tokens = append(tokens, token)
 		return nil, fault.Errorf(fault.Unauthenticated, "no node today").WithHint("tomorrow")
 	}

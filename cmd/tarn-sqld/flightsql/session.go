@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/share"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -72,7 +72,7 @@ func inSession(ctx context.Context, statement wire.Statement) wire.Statement {
 }
 
 // adoptSetting stores a setting in the call's session if result is from SET or RESET.
-func adoptSetting(ctx context.Context, result *client.Result) error {
+func adoptSetting(ctx context.Context, result *rpc.Result) error {
 	if result.TimeZone() == "" && result.ResultCache() == "" {
 		return nil
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -138,11 +138,11 @@ func (s *service) run(ctx context.Context, statement wire.Statement) (*arrow.Sch
 }
 
 // execute runs a statement in the call's session.
-func execute(ctx context.Context, statement wire.Statement) (*client.Result, error) {
+func execute(ctx context.Context, statement wire.Statement) (*rpc.Result, error) {
 	if err := sql.CheckSize(statement.SQL); err != nil {
 		return nil, err
 	}
-	result, err := nodeOf(ctx).Execute(client.Revocable(ctx), inSession(ctx, statement))
+	result, err := nodeOf(ctx).Execute(rpc.Revocable(ctx), inSession(ctx, statement))
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +150,7 @@ func execute(ctx context.Context, statement wire.Statement) (*client.Result, err
 }
 
 // sendBatches streams a result to a channel, until it ends or the call is canceled.
-func sendBatches(ctx context.Context, result *client.Result, to chan<- flight.StreamChunk) (err error) {
+func sendBatches(ctx context.Context, result *rpc.Result, to chan<- flight.StreamChunk) (err error) {
 	memory := heldOf(ctx)
 	idle := memory.Busy()
 	defer func() { idle() }()

@@ -14,7 +14,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql/schema_ref"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -118,7 +118,7 @@ func (s *service) DoGetTables(
 }
 
 // columnsOf returns the Arrow schema of a table or view. A view that refers to a missing table has no columns.
-func (s *service) columnsOf(ctx context.Context, node *client.Client, t wire.TableInfo, kind string) []byte {
+func (s *service) columnsOf(ctx context.Context, node *rpc.Client, t wire.TableInfo, kind string) []byte {
 	found := t.Schema.Schema().Arrow()
 	if kind == view {
 		query := syntax.SelectAll(syntax.NewTable(t.Name))

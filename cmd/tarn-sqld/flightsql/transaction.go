@@ -10,7 +10,7 @@ import (
 )
 
 // A Flight SQL client begins a transaction with an action, and passes its id in later commands. The node holds the
-// transaction's state; see client.Transaction.
+// transaction's state; see rpc.Transaction.
 
 // BeginTransaction begins a transaction.
 func (s *service) BeginTransaction(ctx context.Context, _ flightsql.ActionBeginTransactionRequest) ([]byte, error) {

@@ -7,15 +7,15 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // afterFetch runs a statement on the node once, between the fetch of a query's tables and their scans.
 type afterFetch struct {
-	node      *client.Client
+	node      *rpc.Client
 	statement string
 }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/pushdown"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -22,11 +22,11 @@ import (
 // Engine runs SQL statements in DuckDB. It is safe for concurrent use.
 type Engine struct {
 	db    *duck.DB
-	node  *client.Client
+	node  *rpc.Client
 	extra Extension // nil: none
 
-	streams    []*client.Client // node, and further connections to it; see scanTable
-	streamRows int64            // a scan gets a stream for each so many rows
+	streams    []*rpc.Client // node, and further connections to it; see scanTable
+	streamRows int64         // a scan gets a stream for each so many rows
 }
 
 // Extension adds its own tables and functions, such as PostgreSQL's system catalogs, to a statement's DuckDB
@@ -37,8 +37,8 @@ type Extension interface {
 
 // New returns an engine that runs SQL in db and reads the cluster's tables through node. Large scans also use more,
 // which are further connections to the same node.
-func New(db *duck.DB, node *client.Client, more ...*client.Client) *Engine {
-	return &Engine{db: db, node: node, streams: append([]*client.Client{node}, more...), streamRows: defaultStreamRows}
+func New(db *duck.DB, node *rpc.Client, more ...*rpc.Client) *Engine {
+	return &Engine{db: db, node: node, streams: append([]*rpc.Client{node}, more...), streamRows: defaultStreamRows}
 }
 
 // With returns an engine with an extension. The extension then supplies catalog metadata such as information_schema.
@@ -58,12 +58,12 @@ func (e *Engine) Find(ctx context.Context, names ...string) (wire.TableList, err
 
 // Sessions returns the PostgreSQL sessions that the caller may see.
 func (e *Engine) Sessions(ctx context.Context) (wire.SessionList, error) {
-	return client.Call(ctx, e.node, wire.ActionSessions, wire.None{})
+	return rpc.Call(ctx, e.node, wire.ActionSessions, wire.None{})
 }
 
 // Rights returns the roles and rules that the caller may see.
 func (e *Engine) Rights(ctx context.Context) (wire.RightsList, error) {
-	return client.Call(ctx, e.node, wire.ActionRights, wire.None{})
+	return rpc.Call(ctx, e.node, wire.ActionRights, wire.None{})
 }
 
 // Answer is a statement's result.

@@ -14,9 +14,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -48,9 +48,9 @@ type eventLake struct {
 func newEventLake(t *testing.T) *eventLake {
 	node := testnode.Start(t, daemon.Config{})
 	l := &eventLake{t: t}
-	dial := func(i int) *client.Client {
+	dial := func(i int) *rpc.Client {
 		return testnode.Dial(
-			t, node.Addr(), client.WithConnection(countingConn{kit.Must(node.Connect()), &l.received[i]}),
+			t, node.Addr(), rpc.WithConnection(countingConn{kit.Must(node.Connect()), &l.received[i]}),
 		)
 	}
 	l.Engine = New(openDB(t), dial(0), dial(1))

@@ -12,7 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/contain"
 )
 
@@ -129,7 +129,7 @@ func (e *Engine) scanRanges(ctx context.Context, q *expr.Query, ranges [][]strin
 
 // scanOn runs a query on the nodes. If they refuse its filter, they send all rows instead, because DuckDB filters them
 // anyway.
-func scanOn(ctx context.Context, node *client.Client, q *expr.Query) batchSeq {
+func scanOn(ctx context.Context, node *rpc.Client, q *expr.Query) batchSeq {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		mayRetry := q.Where != nil
 		for batch, err := range node.Scan(ctx, q) {

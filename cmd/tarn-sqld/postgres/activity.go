@@ -7,7 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/contain"
 )
 
@@ -32,7 +32,7 @@ func (s *session) announce() {
 
 	ctx, cancel := context.WithTimeout(s.ctx, greetingTime)
 	defer cancel()
-	_ = client.Do(ctx, s.node, wire.ActionReportSession, *s.state.Load()) // awaitSignals registers the session too
+	_ = rpc.Do(ctx, s.node, wire.ActionReportSession, *s.state.Load()) // awaitSignals registers the session too
 }
 
 // watchActivity runs the session's background calls. stop ends them, and waits for that.
@@ -87,7 +87,7 @@ func (s *session) reportChanges(ctx context.Context) {
 		if !pause(ctx, reportDelay) {
 			return
 		}
-		if client.Do(ctx, s.node, wire.ActionReportSession, *s.state.Load()) != nil && pause(ctx, awaitPause) {
+		if rpc.Do(ctx, s.node, wire.ActionReportSession, *s.state.Load()) != nil && pause(ctx, awaitPause) {
 			s.scheduleReport()
 		}
 	}
@@ -95,7 +95,7 @@ func (s *session) reportChanges(ctx context.Context) {
 
 func (s *session) awaitSignals(ctx context.Context) {
 	for {
-		signal, err := client.Call(ctx, s.node, wire.ActionAwaitSignal, *s.state.Load())
+		signal, err := rpc.Call(ctx, s.node, wire.ActionAwaitSignal, *s.state.Load())
 		switch {
 		case err != nil:
 			s.scheduleReport() // which finds another node

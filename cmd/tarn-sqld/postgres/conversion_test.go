@@ -17,9 +17,9 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/service/topic/decode"
 	files "github.com/tarnlake/tarn/format/files/source"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/valuetest"
@@ -100,10 +100,10 @@ func insertTexts(table, way string, texts []string, hasParameters bool) string {
 	return "INSERT INTO " + table + " VALUES " + strings.Join(rows, ", ")
 }
 
-func nativeWays(ctx context.Context, c *client.Client) []sqlWay {
+func nativeWays(ctx context.Context, c *rpc.Client) []sqlWay {
 	run := func(statement wire.Statement) error {
 		got := nativeSession{send: c.Execute, format: textFormatter}.execute(
-			client.WithTimeZone(ctx, conversionZone), statement,
+			rpc.WithTimeZone(ctx, conversionZone), statement,
 		)
 		if got.err != nil {
 			return got.err

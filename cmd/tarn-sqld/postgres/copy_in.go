@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/dialect"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -71,7 +71,7 @@ func (c *copyIn) run(ctx context.Context) (tag string, err error) {
 		return "", err
 	}
 
-	ctx = client.WithTimeZone(ctx, s.settings.zone().String())
+	ctx = rpc.WithTimeZone(ctx, s.settings.zone().String())
 	var receipt wire.Receipt
 	loaded := make(chan error, 1)
 	go func() {

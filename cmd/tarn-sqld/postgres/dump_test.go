@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func TestDumpWarnsAboutTopicsAndFeeds(t *testing.T) {
@@ -45,12 +45,12 @@ func TestDumpOmitsBuckets(t *testing.T) {
 		t.Skip("pg_dump is not installed")
 	}
 	n := startNode(t)
-	c, err := client.Dial(t.Context(), n.Addr())
+	c, err := rpc.Dial(t.Context(), n.Addr())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if err := client.Do(t.Context(), c, wire.ActionCreateBucket, wire.AlterBucket{Name: "photos"}); err != nil {
+	if err := rpc.Do(t.Context(), c, wire.ActionCreateBucket, wire.AlterBucket{Name: "photos"}); err != nil {
 		t.Fatal(err)
 	}
 

@@ -8,7 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -36,7 +36,7 @@ var effects = map[string]effect{
 func signalEffect(signal wire.Signal) effect {
 	send := func(s *session, ctx context.Context, arguments []any, times int, results array.Builder) error {
 		req := wire.SignalSession{ID: arguments[0].(int64), Signal: signal}
-		sent, err := client.Call(ctx, s.node, wire.ActionSignalSession, req)
+		sent, err := rpc.Call(ctx, s.node, wire.ActionSignalSession, req)
 		results.(*array.BooleanBuilder).AppendValues(slices.Repeat([]bool{sent.Found}, times), nil)
 		return err
 	}

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/dialect"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/infer"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -47,9 +47,9 @@ func (s *session) inferTypes(ctx context.Context, st syntax.Stmt, types []value.
 	removeVersionParameters(st, types)
 	st = syntax.Rewrite(innermost(st), simplifyForProbe)
 	inferInsertedCasts(st, types)
-	if w := splitWrite(st); w != nil {
+	if w := infer.SplitWrite(st); w != nil {
 		s.inferAssigned(ctx, w, types)
-		st = w.query()
+		st = w.Query()
 	}
 	if query, ok := st.(*syntax.Query); ok {
 		inferCompared(query, types, func(probe syntax.Stmt) map[int]arrow.DataType {
@@ -157,23 +157,23 @@ func plainType(name *syntax.TypeName) arrow.DataType {
 }
 
 // inferAssigned gives each parameter that is assigned to a column the type of that column.
-func (s *session) inferAssigned(ctx context.Context, w *writeParts, types []value.Parameter) {
-	if len(w.assigned) == 0 {
+func (s *session) inferAssigned(ctx context.Context, w *infer.Write, types []value.Parameter) {
+	if len(w.Assignments) == 0 {
 		return
 	}
-	table, err := s.planNode(selectFrom(w.target, nil), nil).schema(ctx)
+	table, err := s.planNode(selectFrom(w.Target, nil), nil).schema(ctx)
 	if err != nil {
 		return
 	}
 
-	fields := table.Fields()
-	for _, a := range w.assigned {
-		i := a.position
-		if a.column != "" {
-			i = slices.IndexFunc(fields, func(f arrow.Field) bool { return ident.Equal(f.Name, a.column) })
-		}
-		if i >= 0 && i < len(fields) {
-			resolveType(types, a.parameter, value.ParameterOf(fields[i].Type))
+	var names []string
+	for _, f := range table.Fields() {
+		names = append(names, f.Name)
+	}
+	for _, a := range w.Assignments {
+		p, isParameter := a.Value.(*syntax.Param)
+		if i := a.Column(names); isParameter && i >= 0 {
+			resolveType(types, p.Index, value.ParameterOf(table.Field(i).Type))
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
+	"github.com/tarnlake/tarn/internal/sql/infer"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -108,8 +109,8 @@ func TestInferMalformed(t *testing.T) {
 				strings.Join(words[:i], " "), strings.Join(words[:i], " ") + " " + strings.Join(words[i+1:], " "),
 			} {
 				st := syntax.First(text).Tree()
-				if w := splitWrite(st); w != nil {
-					st = w.query()
+				if w := infer.SplitWrite(st); w != nil {
+					st = w.Query()
 				}
 				if query, ok := st.(*syntax.Query); ok {
 					inferCompared(

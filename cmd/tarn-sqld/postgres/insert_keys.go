@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -72,7 +72,7 @@ func (k *knownKeys) sequenceHasPassed(before [][]byte) bool {
 }
 
 // sequenceMayCycle reports whether the generated column could get an earlier value again.
-func (k *knownKeys) sequenceMayCycle(ctx context.Context, node *client.Client) bool {
+func (k *knownKeys) sequenceMayCycle(ctx context.Context, node *rpc.Client) bool {
 	d, err := sql.ParseDefault(k.fields[slices.Index(k.places, -1)].Default.SQL)
 	if err != nil {
 		return true
@@ -81,7 +81,7 @@ func (k *knownKeys) sequenceMayCycle(ctx context.Context, node *client.Client) b
 	return err != nil || slices.ContainsFunc(found.Sequences, func(q wire.SequenceInfo) bool { return q.Cycle })
 }
 
-func (k *knownKeys) readMaxima(ctx context.Context, node *client.Client) error {
+func (k *knownKeys) readMaxima(ctx context.Context, node *rpc.Client) error {
 	k.maxima = make([][]byte, len(k.fields))
 	for i, f := range k.fields {
 		if !index.IsOrdinal(f.Type) {
@@ -98,7 +98,7 @@ func (k *knownKeys) readMaxima(ctx context.Context, node *client.Client) error {
 	return nil
 }
 
-func (k *knownKeys) readAll(ctx context.Context, node *client.Client) error {
+func (k *knownKeys) readAll(ctx context.Context, node *rpc.Client) error {
 	var items []*syntax.SelectItem
 	for _, f := range k.fields {
 		items = append(items, syntax.NewItem(keyColumn(f), ""))
@@ -113,7 +113,7 @@ func keyColumn(f schema.Field) syntax.Expr {
 
 // scan calls visit for each row of a query of the table, with the types of fields.
 func (k *knownKeys) scan(
-	ctx context.Context, node *client.Client, items []*syntax.SelectItem, fields []schema.Field,
+	ctx context.Context, node *rpc.Client, items []*syntax.SelectItem, fields []schema.Field,
 	visit func(columns []arrow.Array, row int),
 ) error {
 	from := []syntax.FromItem{syntax.NewTable(wire.SplitName(k.table))}

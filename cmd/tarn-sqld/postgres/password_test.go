@@ -14,7 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func certificate(t *testing.T) tls.Certificate {
@@ -41,7 +41,7 @@ func TestPassword(t *testing.T) {
 		c.Tokens = true
 		c.TLS = &tls.Config{Certificates: []tls.Certificate{certificate(t)}, MinVersion: tls.VersionTLS12}
 		dial := c.Dial
-		c.Dial = func(ctx context.Context, token string) (*client.Client, error) {
+		c.Dial = func(ctx context.Context, token string) (*rpc.Client, error) {
 			if token != "token" {
 				return nil, fault.Errorf(fault.InvalidArgument, "this is not an access token")
 			}

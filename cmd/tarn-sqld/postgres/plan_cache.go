@@ -9,8 +9,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/dialect"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/lru"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -130,7 +130,7 @@ func (s *session) planAndAdd(key string, st syntax.Statement, parameters wire.Pa
 			s.plans.add(key, p)
 		default:
 			// on failure, the next execution tries again
-			found, _ := client.Call(ctx, s.node, wire.ActionSchemaVersion, wire.None{})
+			found, _ := rpc.Call(ctx, s.node, wire.ActionSchemaVersion, wire.None{})
 			s.plans.schemaVersion = found.Version
 		}
 		return rows, err

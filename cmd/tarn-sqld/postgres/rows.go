@@ -14,29 +14,29 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/budget"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 // source yields a statement's rows.
 type source interface {
 	Schema() *arrow.Schema
 	Next() (arrow.RecordBatch, error) // io.EOF after the last one; the caller must release it
-	// rejects the rows that Next has returned, if the user has lost access since; see client.Result
+	// rejects the rows that Next has returned, if the user has lost access since; see rpc.Result
 	Reauthorize() error
 	Close()
 }
 
 // nodeRows are rows that a node sends.
 type nodeRows struct {
-	*client.Result
+	*rpc.Result
 	next func() (arrow.RecordBatch, error, bool)
 	stop func()
 }
 
-func queryNode(ctx context.Context, node *client.Client, statement wire.Statement) (source, error) {
-	result, err := sendNarrowing(client.Revocable(ctx), node.Execute, statement)
+func queryNode(ctx context.Context, node *rpc.Client, statement wire.Statement) (source, error) {
+	result, err := sendNarrowing(rpc.Revocable(ctx), node.Execute, statement)
 	if err != nil {
 		return nil, err
 	}

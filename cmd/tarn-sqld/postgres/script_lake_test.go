@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -16,8 +16,8 @@ import (
 // PostgreSQL port has a search path.
 type scriptLake struct {
 	*testnode.Node
-	logins     map[string][]client.Option // by user; "" is the administrator
-	generation int                        // counts the calls of clear, to make statement ids unique
+	logins     map[string][]rpc.Option // by user; "" is the administrator
+	generation int                     // counts the calls of clear, to make statement ids unique
 }
 
 // scriptConfig has no merges, because scripts name versions, and a merge would take one at any time.
@@ -37,7 +37,7 @@ func startScriptLake(t *testing.T, hasSQLD bool) *scriptLake {
 func startScriptCluster(t *testing.T, hasSQLD bool) *scriptLake {
 	c := &testnode.Cluster{T: t, Config: scriptConfig(hasSQLD)}
 	c.Form(1)
-	return &scriptLake{Node: c.Nodes[0], logins: map[string][]client.Option{"": {client.WithCertificate(c.Admin)}}}
+	return &scriptLake{Node: c.Nodes[0], logins: map[string][]rpc.Option{"": {rpc.WithCertificate(c.Admin)}}}
 }
 
 // dialer returns a function that connects as a user, or with a built-in role such as reader.
@@ -47,7 +47,7 @@ func (l *scriptLake) dialer(t *testing.T, user string) dialFunc {
 	}
 	if user != "" && l.logins[user] == nil {
 		token := testnode.Call(t, l.Client, wire.ActionCreateToken, wire.CreateToken{Name: "token-" + user, Role: user})
-		l.logins[user] = []client.Option{client.WithToken(token.Text, kit.Must(l.Client.Authorities(t.Context())))}
+		l.logins[user] = []rpc.Option{rpc.WithToken(token.Text, kit.Must(l.Client.Authorities(t.Context())))}
 	}
 	return dialerOf(l.Node, l.logins[user]...)
 }

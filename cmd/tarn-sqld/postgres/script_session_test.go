@@ -15,9 +15,9 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
-	shell "github.com/tarnlake/tarn/client/shell/session"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/value"
+	"github.com/tarnlake/tarn/internal/client/rpc"
+	shell "github.com/tarnlake/tarn/internal/client/shell/session"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/sqllogic"
 )
@@ -74,7 +74,7 @@ func (run *scriptRun) request(r *sqllogic.Record, text string) (wire.Statement, 
 // nativeSession is a session of the Go client, as in "tarn sql".
 type nativeSession struct {
 	*shell.Session
-	send   func(context.Context, wire.Statement) (*client.Result, error)
+	send   func(context.Context, wire.Statement) (*rpc.Result, error)
 	format func(arrow.Array) schema.AppendText
 }
 

@@ -14,9 +14,9 @@ import (
 	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/dialect"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -83,7 +83,7 @@ func (s *session) setval(ctx context.Context, arguments []any, times int, result
 		return err
 	}
 	to := wire.SequenceCounter{Last: arguments[1].(int64), IsCalled: arguments[2].(bool)}
-	if err := client.Do(ctx, s.node, wire.ActionSetValue, wire.SetValue{
+	if err := rpc.Do(ctx, s.node, wire.ActionSetValue, wire.SetValue{
 		Sequence:        q.ID,
 		SequenceCounter: to,
 	}); err != nil {

@@ -12,17 +12,17 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/budget"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/share"
 )
 
 // Config describes a Server.
 type Config struct {
-	Dial        func(ctx context.Context, token string) (*client.Client, error) // connects a session to a node
-	Tokens      bool                                                            // each session needs a token
-	TLS         *tls.Config                                                     // nil: no TLS
+	Dial        func(ctx context.Context, token string) (*rpc.Client, error) // connects a session to a node
+	Tokens      bool                                                         // each session needs a token
+	TLS         *tls.Config                                                  // nil: no TLS
 	MaxSessions int
 	Memory      *budget.Budget
 	Logger      *slog.Logger

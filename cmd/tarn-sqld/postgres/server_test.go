@@ -20,9 +20,9 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/budget"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -48,13 +48,13 @@ func startNode(t *testing.T) *testnode.Node {
 	return testnode.Start(t, daemon.Config{SQLD: sqldPath})
 }
 
-type dialFunc = func(ctx context.Context, token string) (*client.Client, error)
+type dialFunc = func(ctx context.Context, token string) (*rpc.Client, error)
 
 // dialerOf returns a Config.Dial that ignores the token.
-func dialerOf(n *testnode.Node, options ...client.Option) dialFunc {
-	options = append([]client.Option{client.WithCallReuse()}, options...)
-	return func(ctx context.Context, _ string) (*client.Client, error) {
-		return client.Dial(ctx, n.Addr(), options...)
+func dialerOf(n *testnode.Node, options ...rpc.Option) dialFunc {
+	options = append([]rpc.Option{rpc.WithCallReuse()}, options...)
+	return func(ctx context.Context, _ string) (*rpc.Client, error) {
+		return rpc.Dial(ctx, n.Addr(), options...)
 	}
 }
 
@@ -85,7 +85,7 @@ func servePort(t *testing.T, dial dialFunc, change func(*Config)) *testLake {
 	return &testLake{s, "127.0.0.1", l.Addr().(*net.TCPAddr).Port}
 }
 
-func fillOrders(t *testing.T, c *client.Client) {
+func fillOrders(t *testing.T, c *rpc.Client) {
 	t.Helper()
 	fields := []arrow.Field{
 		{Name: "id", Type: arrow.PrimitiveTypes.Int64},

@@ -10,8 +10,8 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/budget"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -27,7 +27,7 @@ type session struct {
 	secret  uint32
 	ctx     context.Context
 	cancel  context.CancelFunc
-	node    *client.Client
+	node    *rpc.Client
 	user    string // the owner of the token
 	busy    func() // ends the mark of socket.Busy; nil: the session is idle
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 // heldConn delivers no responses while hold is locked.
@@ -50,12 +50,12 @@ func TestTerminateAfterCommit(t *testing.T) {
 	observer := servePort(t, dialerOf(n), nil).dial(t, "")
 	var hold sync.Mutex
 	l := servePort(t, dialerOf(n), func(cfg *Config) {
-		cfg.Dial = func(ctx context.Context, _ string) (*client.Client, error) {
+		cfg.Dial = func(ctx context.Context, _ string) (*rpc.Client, error) {
 			conn, err := net.Dial("tcp", n.Addr())
 			if err != nil {
 				return nil, err
 			}
-			return client.Dial(ctx, n.Addr(), client.WithConnection(heldConn{conn, &hold}))
+			return rpc.Dial(ctx, n.Addr(), rpc.WithConnection(heldConn{conn, &hold}))
 		}
 	})
 

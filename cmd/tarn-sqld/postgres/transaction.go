@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 // States of a transaction, as clients see them.
@@ -24,12 +24,12 @@ const (
 // transaction's only statement runs in autocommit mode. At READ COMMITTED, so do all queries before the first write.
 type transaction struct {
 	status     byte
-	started    time.Time           // of the block; zero: none
-	continues  bool                // more statements may follow the running one in the implicit transaction
-	node       *client.Transaction // nil: not begun
-	written    bool                // a statement has changed tables in node
-	hasQueried bool                // it is too late to change the characteristics
-	part       int                 // of the long INSERT that is running, from 1; 0: none
+	started    time.Time        // of the block; zero: none
+	continues  bool             // more statements may follow the running one in the implicit transaction
+	node       *rpc.Transaction // nil: not begun
+	written    bool             // a statement has changed tables in node
+	hasQueried bool             // it is too late to change the characteristics
+	part       int              // of the long INSERT that is running, from 1; 0: none
 	inserts    insertRun
 	before     settings
 	savepoints []savepoint

@@ -17,9 +17,9 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/lake"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/inherit"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -58,7 +58,7 @@ func run(o duck.Options) error {
 	defer db.Close()
 
 	sockets, _ := strconv.Atoi(os.Getenv("TARN_NODE_SOCKETS"))
-	var nodes []*client.Client
+	var nodes []*rpc.Client
 	for i := range max(1, sockets) {
 		node, err := dialNode(nodeFD + i)
 		if err != nil {
@@ -89,14 +89,14 @@ func run(o duck.Options) error {
 	return nil
 }
 
-func dialNode(fd int) (*client.Client, error) {
+func dialNode(fd int) (*rpc.Client, error) {
 	conn, err := inherit.Conn(fd)
 	if err != nil {
 		return nil, fmt.Errorf("no inherited connection: without \"serve\", this program must be started by a node: %w",
 			err)
 	}
-	patience := client.WithDialTimeout(inherit.HandshakeTimeout)
-	return client.Dial(context.Background(), "127.0.0.1:0", client.WithConnection(conn), patience)
+	patience := rpc.WithDialTimeout(inherit.HandshakeTimeout)
+	return rpc.Dial(context.Background(), "127.0.0.1:0", rpc.WithConnection(conn), patience)
 }
 
 // Grace periods for a canceled statement.

@@ -12,14 +12,14 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/schema"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // lake is a node without logins, or a cluster.
 type lake struct {
-	*client.Client
+	*rpc.Client
 	t     testing.TB
 	cli   *testproc.Lake
 	nodes []*testproc.Node

@@ -10,7 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
@@ -377,7 +377,7 @@ func TestDeleteRowsNeedsTransaction(t *testing.T) {
 	l.cli.Tarn("query", "INSERT INTO t VALUES (1)")
 	deleteRows := func(ctx context.Context, column string) error {
 		rows := l.Scan(ctx, &expr.Query{Table: "t", Select: []expr.Item{{Expr: expr.Col(column)}}})
-		_, err := l.LoadChanges(ctx, "t", client.Changes{Mode: wire.ModeDeleteRows}, rows)
+		_, err := l.LoadChanges(ctx, "t", rpc.Changes{Mode: wire.ModeDeleteRows}, rows)
 		return err
 	}
 	if err := deleteRows(t.Context(), wire.RowID); !fault.IsCode(err, fault.InvalidArgument) {

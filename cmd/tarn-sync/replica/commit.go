@@ -10,8 +10,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/zeebo/xxh3"
 )
@@ -20,7 +20,7 @@ import (
 type commit struct {
 	*state
 	ctx      context.Context // of the transaction
-	tx       *client.Transaction
+	tx       *rpc.Transaction
 	changed  []*table // rows of the state table to write or delete
 	unlocked map[*table]bool
 }
@@ -49,7 +49,7 @@ func (c *commit) end() {
 }
 
 // rollBack also works after ctx has ended, because an open transaction would lock rows until it times out.
-func rollBack(ctx context.Context, tx *client.Transaction) {
+func rollBack(ctx context.Context, tx *rpc.Transaction) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	_ = tx.Rollback(ctx) // the node may be down, which also ends the transaction
@@ -156,7 +156,7 @@ func (c *commit) write(name, mode string, rows arrow.RecordBatch) error {
 	_, err := c.lake.LoadChanges(
 		c.ctx,
 		name,
-		client.Changes{Mode: mode, Immutable: true},
+		rpc.Changes{Mode: mode, Immutable: true},
 		func(yield func(arrow.RecordBatch, error) bool) { yield(rows, nil) },
 	)
 	return err

@@ -16,8 +16,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"golang.org/x/sync/errgroup"
 )
 
@@ -233,7 +233,7 @@ func (s *session) copyChunk(ctx context.Context, reader cdc.Reader, c chunk) err
 		return err
 	}
 	batches := s.read(ctx, reader, t, c.definition, t.Copy.Chunks[c.number])
-	_, err = s.Lake.LoadChanges(ctx, t.target(), client.Changes{Mode: c.mode, Immutable: true}, batches)
+	_, err = s.Lake.LoadChanges(ctx, t.target(), rpc.Changes{Mode: c.mode, Immutable: true}, batches)
 	if err != nil {
 		return blame(t, err)
 	}

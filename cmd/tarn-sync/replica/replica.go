@@ -13,9 +13,9 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/internal/replication"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/retry"
 	"golang.org/x/sync/errgroup"
 )
@@ -24,9 +24,9 @@ import (
 type Replication struct {
 	Config   replication.Config
 	Connect  func(context.Context, cdc.Options) (cdc.Source, error)
-	Lake     *client.Client // not needed by Check
-	Out      io.Writer      // for messages
-	Terminal io.Writer      // for the progress bar, or nil
+	Lake     *rpc.Client // not needed by Check
+	Out      io.Writer   // for messages
+	Terminal io.Writer   // for the progress bar, or nil
 
 	owner      string // identifies this run in the state
 	isClaimed  bool

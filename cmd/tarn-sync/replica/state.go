@@ -17,8 +17,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/tarn-sync/cdc"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 // status is the value of the position wire.SyncLog. Every commit moves it, so two programs cannot both write.
@@ -88,7 +88,7 @@ var stateFields = []schema.Field{
 
 // state is a replication's state in the lake.
 type state struct {
-	lake   *client.Client
+	lake   *rpc.Client
 	schema string
 
 	mu        sync.Mutex // held by the open commit
@@ -103,7 +103,7 @@ func (s *state) name() string { return wire.SyncStateName(s.schema) }
 func (s *state) exists() bool { return s.positions[wire.SyncLog] != "" }
 
 // loadState reads the state of a schema's replication, or returns a new state.
-func loadState(ctx context.Context, lake *client.Client, schema string) (*state, error) {
+func loadState(ctx context.Context, lake *rpc.Client, schema string) (*state, error) {
 	s := &state{lake: lake, schema: schema, positions: map[string]string{}}
 	s.status.Name = fmt.Sprintf("tarn_%.30s_%.8s", strings.ToLower(plainName(schema)), strings.ToLower(rand.Text()))
 	tx, err := lake.Begin(ctx)

@@ -16,10 +16,10 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"google.golang.org/grpc"
@@ -71,7 +71,7 @@ func TestReplacedTableHasTheRulesOfItsSuccessor(t *testing.T) {
 
 // appendAs appends a batch with a fixed id, which package client does not offer.
 func appendAs(c *testnode.Cluster, name, role, table string, batch arrow.RecordBatch, id wire.BatchID) {
-	token := kit.Must(client.Call(
+	token := kit.Must(rpc.Call(
 		c.T.Context(), c.Dial(0), wire.ActionCreateToken, wire.CreateToken{Name: name, Role: role},
 	)).Text
 	conn := kit.Must(flight.NewClientWithMiddleware(
@@ -257,11 +257,11 @@ func TestExceptOfAnotherTable(t *testing.T) {
 }
 
 // loadMail loads one row with the column mail. content is the hash of its source.
-func loadMail(t *testing.T, c *client.Client, key, content string) (wire.Receipt, error) {
+func loadMail(t *testing.T, c *rpc.Client, key, content string) (wire.Receipt, error) {
 	columns := arrow.NewSchema([]arrow.Field{{Name: "mail", Type: arrow.BinaryTypes.String}}, nil)
 	batch, _, err := array.RecordFromJSON(memory.DefaultAllocator, columns, strings.NewReader(`[{"mail": "guess"}]`))
 	kit.Must(0, err)
-	once := client.Once{Key: key, Hash: func() (string, error) { return content, nil }}
+	once := rpc.Once{Key: key, Hash: func() (string, error) { return content, nil }}
 	return c.LoadOnce(t.Context(), "t", once, func(yield func(arrow.RecordBatch, error) bool) { yield(batch, nil) })
 }
 
@@ -280,7 +280,7 @@ func TestPseudonymsOfGuesses(t *testing.T) {
 	} {
 		testnode.WantRefusal(t, ana, statement, "could test guesses")
 	}
-	for _, user := range []*client.Client{ana, c.DialAs(0, "etl", "writer")} {
+	for _, user := range []*rpc.Client{ana, c.DialAs(0, "etl", "writer")} {
 		if _, err := loadMail(t, user, "", ""); !fault.IsCode(err, fault.PermissionDenied) {
 			t.Errorf("a load of guesses: %v", err)
 		}
@@ -301,7 +301,7 @@ func TestLoadKeysOfARestrictedWriter(t *testing.T) {
 	c, admin, _ := testnode.NewShop(t, 1)
 	testnode.RunScript(t, admin, "CREATE TABLE t (mail VARCHAR)")
 	etl := c.DialAs(0, "etl", "writer")
-	want := func(who *client.Client, key, content string, isDuplicate bool) {
+	want := func(who *rpc.Client, key, content string, isDuplicate bool) {
 		t.Helper()
 		if r, err := loadMail(t, who, key, content); err != nil || r.Duplicate != isDuplicate || r.Content == "secret" {
 			t.Errorf("the load of %s: %+v, %v", key, r, err)
@@ -384,7 +384,7 @@ func TestSegmentsOfACloneHaveATime(t *testing.T) {
 	t.Parallel()
 	_, admin, ana := testnode.NewShop(t, 1)
 	testnode.RunScript(t, admin, "CREATE TABLE shop.copy CLONE shop.orders")
-	for _, user := range []*client.Client{admin, ana} {
+	for _, user := range []*rpc.Client{admin, ana} {
 		changes := kit.Must(user.WatchTable(t.Context(), wire.WatchTable{Name: "shop.copy"}))
 		if got := changes.Added[0].Committed; got.IsZero() || got.After(changes.Table.Committed) {
 			t.Errorf("the segment is from %v, and the clone from %v", got, changes.Table.Committed)

@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -78,7 +78,7 @@ func TestWriterIsSubjectToPolicies(t *testing.T) {
 	etl := c.DialAs(0, "etl", "writer")
 	testnode.WantRefusal(t, admin, "CREATE USER etl", "name of a token")
 	for _, name := range []string{"ana", "admin"} {
-		_, err := client.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: name, Role: "reader"})
+		_, err := rpc.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: name, Role: "reader"})
 		if !fault.IsCode(err, fault.Conflict) {
 			t.Errorf("a reader's token with the name %s: %v", name, err)
 		}
@@ -102,7 +102,7 @@ func TestActionsHaveRules(t *testing.T) {
 	c, admin, _ := testnode.NewShop(t, 1)
 	testnode.RunScript(t, admin, "CREATE USER nobody")
 	info := kit.Must(admin.Table(t.Context(), "shop.orders", expr.At{}))
-	callers := map[credential.Role]*client.Client{}
+	callers := map[credential.Role]*rpc.Client{}
 	for _, role := range []credential.Role{"nobody", credential.Reader, credential.Writer} {
 		callers[role] = c.DialAs(0, "as-"+string(role), string(role))
 	}
@@ -120,7 +120,7 @@ func TestActionsHaveRules(t *testing.T) {
 					"as":    "copy",
 					"user":  "ana",
 				}
-				response, err := client.Call(t.Context(), caller, wire.Action[any, json.RawMessage](a), any(request))
+				response, err := rpc.Call(t.Context(), caller, wire.Action[any, json.RawMessage](a), any(request))
 				if !(a.ByGrants && role.IsUser()) && !fault.IsCode(err, fault.PermissionDenied) {
 					t.Errorf("%s as %s: %v; want a refusal", a.Name, role, err)
 				}
@@ -185,11 +185,11 @@ func TestRightsInBackups(t *testing.T) {
 	c.Start(0)
 	testnode.WantSQL(t, c.DialAs(0, "phone", "ana"), "SELECT id, email FROM shop.orders", "3|***")
 
-	for _, apply := range []func(*client.Client){
-		func(to *client.Client) {
+	for _, apply := range []func(*rpc.Client){
+		func(to *rpc.Client) {
 			testnode.Call(t, to, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault})
 		},
-		func(to *client.Client) { testnode.Call(t, to, wire.ActionFollow, wire.FollowBackups{Vault: vault}) },
+		func(to *rpc.Client) { testnode.Call(t, to, wire.ActionFollow, wire.FollowBackups{Vault: vault}) },
 	} {
 		other := &testnode.Cluster{T: t, Config: daemon.Config{VaultRoots: []string{vault}}}
 		other.Form(1)
@@ -204,7 +204,7 @@ func TestRevocationCancelsRunningQuery(t *testing.T) {
 		c, admin, ana := testnode.NewShop(t, 1)
 		testnode.CreateAccounts(t, admin, "big", 4e6) // more than the buffers of a stream hold
 		testnode.RunScript(t, admin, "GRANT SELECT ON big TO ana; CREATE TABLE copy CLONE big")
-		var results []*client.Result
+		var results []*rpc.Result
 		for _, name := range []string{"big", "copy"} {
 			results = append(results, kit.Must(ana.SQL(t.Context(), "SELECT * FROM "+name)))
 		}

@@ -7,12 +7,12 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func activity(v *visit) {
 	d := data{"Jobs": fetchPage(v, "jobs", func(ctx context.Context) ([]wire.Job, error) {
-		list, err := client.Call(ctx, v.lake, wire.ActionJobs, wire.None{})
+		list, err := rpc.Call(ctx, v.lake, wire.ActionJobs, wire.None{})
 		slices.SortStableFunc(list.Jobs, func(a, b wire.Job) int {
 			return cmp.Or(urgency(b)-urgency(a), b.LastRun.Compare(a.LastRun))
 		})
@@ -20,7 +20,7 @@ func activity(v *visit) {
 	})}
 	if v.Role == "admin" {
 		d["Audit"] = fetchPage(v, "audit", func(ctx context.Context) ([]wire.AuditEntry, error) {
-			page, err := client.Call(ctx, v.lake, wire.ActionAudit, wire.ReadAudit{Newest: true})
+			page, err := rpc.Call(ctx, v.lake, wire.ActionAudit, wire.ReadAudit{Newest: true})
 			slices.Reverse(page.Entries)
 			slices.SortStableFunc(page.Entries, func(a, b wire.AuditEntry) int { return b.Last.Compare(a.Last) })
 			return page.Entries, err
@@ -66,7 +66,7 @@ func backups(v *visit) {
 }
 
 func kill(v *visit) {
-	err := client.Do(v.r.Context(), v.lake, wire.ActionKillQuery, wire.KillQuery{ID: v.r.PostFormValue("id")})
+	err := rpc.Do(v.r.Context(), v.lake, wire.ActionKillQuery, wire.KillQuery{ID: v.r.PostFormValue("id")})
 	if err != nil {
 		v.fail(err)
 		return

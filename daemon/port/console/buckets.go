@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -33,7 +33,7 @@ func createBucket(v *visit) {
 	if v.r.PostFormValue("versioning") != "" {
 		req.Options.Versioning = wire.VersioningEnabled
 	}
-	if err := client.Do(v.r.Context(), v.lake, wire.ActionCreateBucket, req); err != nil {
+	if err := rpc.Do(v.r.Context(), v.lake, wire.ActionCreateBucket, req); err != nil {
 		v.showBuckets(err)
 		return
 	}

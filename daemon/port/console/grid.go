@@ -6,7 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/schema"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 // grid is the start of a result, as text.
@@ -19,7 +19,7 @@ type grid struct {
 type cell struct{ Text, Class string }
 
 // gridOf reads the start of a result, which shares the limits of a page with so many results.
-func gridOf(rows *client.Result, results int) (*grid, error) {
+func gridOf(rows *rpc.Result, results int) (*grid, error) {
 	g := new(grid)
 	for _, f := range rows.Schema().Fields() {
 		g.Columns = append(g.Columns, cell{f.Name, classOf(f.Type)})
@@ -45,7 +45,7 @@ func classOf(t arrow.DataType) string {
 }
 
 // cellsOf yields the rows of a result.
-func cellsOf(rows *client.Result) iter.Seq2[[]cell, error] {
+func cellsOf(rows *rpc.Result) iter.Seq2[[]cell, error] {
 	return func(yield func([]cell, error) bool) {
 		for batch, err := range rows.Batches() {
 			if err != nil {

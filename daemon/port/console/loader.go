@@ -11,8 +11,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
-	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/load"
+	"github.com/tarnlake/tarn/internal/client/load"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/inherit"
 )
 
@@ -135,7 +135,7 @@ func loadFile(ctx context.Context, opts load.Options) error {
 	if err != nil {
 		return err
 	}
-	lake, err := client.Dial(ctx, client.DefaultAddr, client.WithConnection(conn))
+	lake, err := rpc.Dial(ctx, rpc.DefaultAddr, rpc.WithConnection(conn))
 	if err != nil {
 		return err
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/shell/chart"
+	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/client/shell/chart"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -29,7 +29,7 @@ func plots(v *visit) {
 	}
 	since := time.Now().Add(-6 * time.Hour).UTC().Format(time.DateTime)
 	newPlot := func(
-		title string, query *syntax.Select, draw func(context.Context, *client.Client, string) (template.HTML, error),
+		title string, query *syntax.Select, draw func(context.Context, *rpc.Client, string) (template.HTML, error),
 	) plot {
 		text := syntax.Format(query)
 		return plot{
@@ -63,7 +63,7 @@ func metricQuery(metric, since, aggregate, label string, keys ...string) *syntax
 
 // chartOfTotals runs a query of minutes, nodes and values, and draws the sum of all nodes. The query averages each
 // node's samples, because readers cause further samples within a minute. A sum of averages in SQL would need tarn-sqld.
-func chartOfTotals(ctx context.Context, lake *client.Client, text string) (template.HTML, error) {
+func chartOfTotals(ctx context.Context, lake *rpc.Client, text string) (template.HTML, error) {
 	rows, err := lake.SQL(ctx, text)
 	if err != nil {
 		return "", err

@@ -14,7 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/span"
 )
@@ -57,7 +57,7 @@ func fetch[T any](v *visit, get func(context.Context) (T, error)) *section[T] {
 
 // call is fetch for an action.
 func call[Request, Response any](v *visit, action wire.Action[Request, Response], req Request) *section[Response] {
-	return fetch(v, func(ctx context.Context) (Response, error) { return client.Call(ctx, v.lake, action, req) })
+	return fetch(v, func(ctx context.Context) (Response, error) { return rpc.Call(ctx, v.lake, action, req) })
 }
 
 // data has the values of a template.

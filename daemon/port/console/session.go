@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/shell"
+	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/client/shell"
 	"github.com/tarnlake/tarn/internal/inherit"
 )
 
@@ -32,7 +32,7 @@ type session struct {
 	uploads   string // directory
 	expires   time.Time
 	expiry    *time.Timer // ends the session
-	lake      *client.Client
+	lake      *rpc.Client
 	serve     func(net.Conn) // see Login.Serve
 	completer *shell.Completer
 }
@@ -95,7 +95,7 @@ func (c *Console) newSession(ctx context.Context, login Login) (*session, error)
 		return nil, err
 	}
 	login.Serve(nodes)
-	lake, err := client.Dial(ctx, client.DefaultAddr, client.WithConnection(ours), client.WithSmallBuffers())
+	lake, err := rpc.Dial(ctx, rpc.DefaultAddr, rpc.WithConnection(ours), rpc.WithSmallBuffers())
 	if err != nil {
 		ours.Close()
 		return nil, err

@@ -14,11 +14,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
-	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/shell"
-	"github.com/tarnlake/tarn/client/shell/chart"
-	sqlsession "github.com/tarnlake/tarn/client/shell/session"
 	"github.com/tarnlake/tarn/format/files/sink"
+	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/client/shell"
+	"github.com/tarnlake/tarn/internal/client/shell/chart"
+	sqlsession "github.com/tarnlake/tarn/internal/client/shell/session"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -133,7 +133,7 @@ func (r *result) execute(ctx context.Context, s *sqlsession.Session, statements 
 }
 
 // chartOf runs a query and draws it. A result without rows gives "".
-func chartOf(ctx context.Context, lake *client.Client, text string) (template.HTML, error) {
+func chartOf(ctx context.Context, lake *rpc.Client, text string) (template.HTML, error) {
 	rows, err := lake.SQL(ctx, text)
 	if err != nil {
 		return "", err
@@ -170,7 +170,7 @@ func (v *visit) download(ctx context.Context, text, format string) error {
 	if format != "csv" && format != "parquet" {
 		return fault.Errorf(fault.InvalidArgument, "a download is csv or parquet, not %q", format)
 	}
-	rows, err := v.lake.SQL(client.Revocable(ctx), text)
+	rows, err := v.lake.SQL(rpc.Revocable(ctx), text)
 	if err != nil {
 		return err
 	}
@@ -186,7 +186,7 @@ func (v *visit) download(ctx context.Context, text, format string) error {
 // revocableWriter checks the user's access to a result before each 64 KiB, because Parquet buffers a whole row group.
 type revocableWriter struct {
 	out  io.Writer
-	rows *client.Result
+	rows *rpc.Result
 }
 
 // Write implements io.Writer.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -66,7 +66,7 @@ func table(v *visit) {
 			return commits, err
 		})
 		d["Cost"] = fetch(v, func(ctx context.Context) ([]wire.TierShare, error) {
-			report, err := client.Call(ctx, v.lake, wire.ActionTierReport, wire.None{})
+			report, err := rpc.Call(ctx, v.lake, wire.ActionTierReport, wire.None{})
 			return slices.DeleteFunc(report.Shares, func(s wire.TierShare) bool {
 				return s.Table != info.Data.Name
 			}), err

@@ -12,7 +12,6 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
@@ -20,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/port/flight/activity"
 	"github.com/tarnlake/tarn/daemon/service/backup"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/job"
 )
@@ -181,7 +181,7 @@ func (s *activities) answer(ctx context.Context, req activityRequest) (r activit
 	case req.Kill != "":
 		reason := fault.Errorf(fault.Canceled, "the query was killed by %s",
 			cmp.Or(req.Viewer.User, "an administrator")).
-			WithState(client.Killed)
+			WithState(rpc.Killed)
 		r.Found = s.registry.Kill(req.Viewer, req.Kill, reason)
 	case req.Signal != nil:
 		r.Found = s.registry.Signal(req.Viewer, req.Signal.ID, req.Signal.Signal)

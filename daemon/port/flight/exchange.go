@@ -34,7 +34,7 @@ func (s *queries) exchange(ctx context.Context, p *scan.Plan) scan.Exchange {
 		meter: s.meters.Of(ctx),
 		load:  map[string]int64{},
 	}
-	nodes.isLookup = p.IsKeyLookup()
+	nodes.prefersSelf = p.IsKeyLookup() || p.IsPart()
 	return scan.Exchange{Index: view.Index(), Nodes: nodes}
 }
 
@@ -46,7 +46,7 @@ type locations struct {
 	peers *peer.Client
 	meter *progress.Meter // the query's progress meter; nil: none
 
-	isLookup bool // the scan reads little of each segment
+	prefersSelf bool // the scan reads little of each segment, or its client has chosen this node
 
 	mu   sync.Mutex
 	load map[string]int64 // bytes assigned so far, by node
@@ -65,7 +65,7 @@ func (h *locations) assign(seg *catalog.Segment, nodes []string) (node string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if len(nodes) == 0 ||
-		((h.isLookup || h.load[h.self]+seg.Bytes < minRemoteBytes) && slices.Contains(nodes, h.self)) {
+		((h.prefersSelf || h.load[h.self]+seg.Bytes < minRemoteBytes) && slices.Contains(nodes, h.self)) {
 		node = h.self
 	} else {
 		least := slices.MinFunc(nodes, func(a, b string) int { return cmp.Compare(h.load[a], h.load[b]) })

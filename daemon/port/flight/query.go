@@ -62,6 +62,8 @@ func (s *queries) register(h handlers) {
 	handle(h, wire.ActionCancel, s.cancelQuery)
 	handle(h, wire.ActionSchemaVersion, s.schemaVersion)
 	handle(h, wire.ActionExplain, s.explain)
+	handle(h, wire.ActionParameterTypes, s.parameterTypes)
+	handleOutsideTransactions(h, wire.ActionSplit, s.split)
 	handle(h, wire.ActionCountBlocks, s.countBlocks)
 	handle(h, wire.ActionNameVersion, s.nameVersion)
 	handle(h, wire.ActionNamedVersions, s.namedVersions)

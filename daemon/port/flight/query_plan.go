@@ -238,5 +238,5 @@ func (s *queries) prepare(
 // travelsToVersion reports whether a query reads all rows of a committed version that it names. Differences and single
 // segments may come from any version.
 func travelsToVersion(ctx context.Context, q *expr.Query) bool {
-	return q.At.Version != 0 && q.Except == (expr.At{}) && len(q.Segments) == 0 && replica.TransactionOf(ctx) == nil
+	return q.At.Version != 0 && q.Except == (expr.At{}) && q.Segments == nil && replica.TransactionOf(ctx) == nil
 }

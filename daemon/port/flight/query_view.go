@@ -41,7 +41,7 @@ type barrierView struct {
 func (s *queries) planBarrier(
 	ctx context.Context, state *catalog.State, v *wire.View, q *expr.Query, evict func(error),
 ) (*scan.Plan, error) {
-	if q.At.IsPinned() || q.Except != (expr.At{}) || q.Stored != 0 || len(q.Segments) > 0 || q.Take != nil {
+	if q.At.IsPinned() || q.Except != (expr.At{}) || q.Stored != 0 || q.Segments != nil || q.Take != nil {
 		return nil, fault.Errorf(fault.Unsupported, "view %q has no old versions and no segments", v.Name).
 			WithHint("query its current rows")
 	}

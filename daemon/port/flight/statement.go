@@ -289,7 +289,7 @@ func (s *statements) queryUnheld(request wire.Forwarded, out flight.FlightServic
 			q.Segments = append(q.Segments, seg.ID.String())
 		}
 	}
-	if len(q.Segments) == 0 { // an empty list would mean all segments
+	if len(q.Segments) == 0 { // nil would mean all segments
 		q.Limit = new(int64)
 	}
 

@@ -277,7 +277,7 @@ func (s *system) plan(ctx context.Context, q *expr.Query, evict func(error)) (*s
 	case err != nil:
 		return nil, err
 	case (hasVersion && evict != nil && !r.isStored()) || q.Except != (expr.At{}) || q.Stored != 0 ||
-		len(q.Segments) > 0:
+		q.Segments != nil:
 		return nil, fault.Errorf(fault.Unsupported, "%s has no old versions and no segments", r.Name).
 			WithHint("query its current rows")
 	}

@@ -60,30 +60,45 @@ func (s *queries) namedVersions(ctx context.Context, req wire.GetTable) (list wi
 func (s *queries) countBlocks(ctx context.Context, req wire.Statement) (counts wire.BlockCounts, _ error) {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	view, err := s.state(ctx)
+	p, pinned, err := s.prepareNumbered(ctx, req, end)
 	if err != nil {
-		return counts, err
-	}
-	p, err := s.prepare(ctx, len(req.SQL), func() (*sql.Statement, error) { return sql.ParseStatement(req) }, end)
-	if err != nil {
-		return counts, err
-	}
-	if err := checkNumbered(ctx, view, p); err != nil {
 		return counts, err
 	}
 	defer s.engine.InUse.Begin(p.plan.Version())(true)
 
 	t := p.plan.Snapshot()
-	counts.Query = *p.pinned
+	counts.Query = pinned
 	counts.IsVolatile = expr.Contains(p.pinned.Where, func(e *expr.Expr) bool {
 		return (e.Op == expr.Call && e.Name == "now") ||
 			(e.Op == expr.Column && expr.Clock(e.Name) != nil && t.Schema.Index(e.Name) < 0)
 	})
-	counts.Query.At.Table = fmt.Sprint(t.ID)
-	counts.Query.Restriction = nil
-	counts.Query.RestrictionID = new(access.RestrictionID(ctx, view, view.TableStore.EvenDropped(t.ID)))
 	counts.Blocks, err = s.rowsByBlock(ctx, p.plan, *p.pinned)
 	return counts, err
+}
+
+// prepareNumbered plans a query whose rows a client reads in several calls. It also returns the query for these calls,
+// which fails if the table or the caller's restriction has changed.
+func (s *queries) prepareNumbered(
+	ctx context.Context, req wire.Statement, evict func(error),
+) (p prepared, pinned expr.Query, _ error) {
+	view, err := s.state(ctx)
+	if err != nil {
+		return p, pinned, err
+	}
+	p, err = s.prepare(ctx, len(req.SQL), func() (*sql.Statement, error) { return sql.ParseStatement(req) }, evict)
+	if err != nil {
+		return p, pinned, err
+	}
+	if err := checkNumbered(ctx, view, p); err != nil {
+		return p, pinned, err
+	}
+
+	t := p.plan.Snapshot()
+	pinned = *p.pinned
+	pinned.At.Table = fmt.Sprint(t.ID)
+	pinned.Restriction = nil
+	pinned.RestrictionID = new(access.RestrictionID(ctx, view, view.TableStore.EvenDropped(t.ID)))
+	return p, pinned, nil
 }
 
 // checkNumbered fails unless the rows of a statement can be read by number.
@@ -99,11 +114,11 @@ func checkNumbered(ctx context.Context, view *catalog.State, p prepared) error {
 		return p.Refusal
 	case p.Refusal != nil:
 		return fault.Errorf(fault.Unsupported,
-			"a reader or take requires a table, and a filter that the node's engine supports: %s",
+			"a split, reader or take requires a table, and a filter that the node's engine supports: %s",
 			fault.FromError(p.Refusal).Message).
 			WithHint(hint)
 	case !isTable || p.Explain != nil:
-		return fault.Errorf(fault.Unsupported, "a reader or take requires a table, not a view or system table").
+		return fault.Errorf(fault.Unsupported, "a split, reader or take requires a table, not a view or system table").
 			WithHint(hint)
 	}
 	return p.plan.CheckTake()

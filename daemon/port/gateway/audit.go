@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/port/gateway/s3"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 // audited returns a file whose download is recorded in the audit log, if its table has tagged columns. Users share
@@ -17,8 +17,8 @@ func (r reader) audited(tableID string, o s3.Object) s3.Object {
 		_, err := r.seen.get(ctx, "download "+r.seenKey(wire.GetLedger{Table: tableID}), recently,
 			func(ctx context.Context) (string, error) {
 				return s3.Patiently(ctx, func() (string, error) {
-					return tableID, client.Do(
-						client.For(ctx, r.user), r.lake, wire.ActionAuditDownload, wire.AuditDownload{Table: tableID},
+					return tableID, rpc.Do(
+						rpc.For(ctx, r.user), r.lake, wire.ActionAuditDownload, wire.AuditDownload{Table: tableID},
 					)
 				})
 			})

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -29,10 +29,10 @@ func TestCachedDownloadsAreAudited(t *testing.T) {
 
 	for user, file := range files {
 		l.newToken(user, "reader")
-		key := kit.Must(client.Call(t.Context(), l.admin, wire.ActionAccessKey, wire.GetAccessKey{Token: user}))
+		key := kit.Must(rpc.Call(t.Context(), l.admin, wire.ActionAccessKey, wire.GetAccessKey{Token: user}))
 		kit.Must(l.s3(l.Gateway, key.ID, key.Secret, "").get(file))
 
-		entries := kit.Must(client.Call(t.Context(), l.admin, wire.ActionAudit, wire.ReadAudit{Newest: true})).Entries
+		entries := kit.Must(rpc.Call(t.Context(), l.admin, wire.ActionAudit, wire.ReadAudit{Newest: true})).Entries
 		if !slices.ContainsFunc(entries, func(e wire.AuditEntry) bool {
 			return e.User == user && e.Change == "read" && e.Columns == "id"
 		}) {

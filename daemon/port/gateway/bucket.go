@@ -9,10 +9,10 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/port/gateway/iceberg"
 	"github.com/tarnlake/tarn/daemon/port/gateway/s3"
 	"github.com/tarnlake/tarn/format/files/part"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/contain"
 )
 
@@ -77,7 +77,7 @@ func (r reader) Layout(ctx context.Context, req wire.GetLayout) (wire.Layout, er
 
 // Scan implements part.Lake.
 func (r reader) Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
-	return r.lake.Scan(client.For(ctx, r.user), q)
+	return r.lake.Scan(rpc.For(ctx, r.user), q)
 }
 
 // lazyFile is a part's file that is opened only if its bytes are needed, or if its size cannot be computed from the

@@ -6,7 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -14,7 +14,7 @@ import (
 func TestTablesOfBucketsHaveNoFiles(t *testing.T) {
 	l := newTestLake(t)
 	l.create("t")
-	kit.Must(0, client.Do(t.Context(), l.admin, wire.ActionCreateBucket, wire.AlterBucket{Name: "photos"}))
+	kit.Must(0, rpc.Do(t.Context(), l.admin, wire.ActionCreateBucket, wire.AlterBucket{Name: "photos"}))
 	kit.Must(l.admin.PutObject(
 		t.Context(),
 		"photos",
@@ -45,7 +45,7 @@ func TestBucketIsNoNamespace(t *testing.T) {
 	l := newTestLake(t)
 	change := func(req wire.ChangeSchema) error {
 		req.Name = "staging"
-		return client.Do(t.Context(), l.admin, wire.ActionIcebergNamespace, req)
+		return rpc.Do(t.Context(), l.admin, wire.ActionIcebergNamespace, req)
 	}
 	wantNamespace := func(want bool) {
 		t.Helper()
@@ -90,11 +90,11 @@ func TestBucketsWithNamesThatSQLReserves(t *testing.T) {
 	testnode.WantSQL(t, l.admin, "SELECT name FROM system.buckets ORDER BY 1", "main;memory;public;system;temp;temp.eu")
 
 	for _, name := range []string{"temp_bucket", wire.TablesBucket, wire.UploadsBucket} {
-		if client.Do(t.Context(), l.admin, wire.ActionCreateBucket, wire.AlterBucket{Name: name}) == nil {
+		if rpc.Do(t.Context(), l.admin, wire.ActionCreateBucket, wire.AlterBucket{Name: name}) == nil {
 			t.Errorf("bucket %s was created", name)
 		}
 	}
-	if _, err := client.Call(
+	if _, err := rpc.Call(
 		t.Context(), l.admin, wire.ActionGetBucket, wire.BucketName{Name: "temp_bucket"},
 	); err == nil {
 		t.Error("temp_bucket is an alias of temp")

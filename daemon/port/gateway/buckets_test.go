@@ -15,8 +15,8 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -29,7 +29,7 @@ func newBucketLake(t *testing.T) (*testLake, testUser) {
 	l.own = testnode.Dial(
 		t,
 		l.node.Addr(),
-		client.WithToken(l.newToken("s3", "write-gateway"), kit.Must(l.admin.Authorities(t.Context()))),
+		rpc.WithToken(l.newToken("s3", "write-gateway"), kit.Must(l.admin.Authorities(t.Context()))),
 	)
 	l.Gateway = l.startGateway()
 	l.sql("CREATE USER olga IN ROLE writer")
@@ -101,7 +101,7 @@ func TestRightsOnBuckets(t *testing.T) {
 	l.own = testnode.Dial(
 		t,
 		l.node.Addr(),
-		client.WithToken(l.newToken("iceberg", "gateway"), kit.Must(l.admin.Authorities(t.Context()))),
+		rpc.WithToken(l.newToken("iceberg", "gateway"), kit.Must(l.admin.Authorities(t.Context()))),
 	)
 	l.Gateway = l.startGateway()
 	for _, user := range []testUser{l.reconnect(olga), l.reconnect(bob)} {
@@ -198,11 +198,11 @@ func TestChunkSignaturesOfAnotherLibrary(t *testing.T) {
 }
 
 // openGateway returns a gateway without tokens, and the client of its cluster with the bucket photos.
-func openGateway(t *testing.T, cfg Config) (*Gateway, *client.Client) {
+func openGateway(t *testing.T, cfg Config) (*Gateway, *rpc.Client) {
 	t.Parallel()
 	node := testnode.Start(t, daemon.Config{NoMerge: true})
-	lake := testnode.Dial(t, node.Addr(), client.WithConnection(kit.Must(node.Connect())))
-	kit.Must(0, client.Do(t.Context(), lake, wire.ActionCreateBucket, wire.AlterBucket{Name: photos}))
+	lake := testnode.Dial(t, node.Addr(), rpc.WithConnection(kit.Must(node.Connect())))
+	kit.Must(0, rpc.Do(t.Context(), lake, wire.ActionCreateBucket, wire.AlterBucket{Name: photos}))
 	cfg.Listen = ":0"
 	cfg.Logger = quiet
 	g := kit.Must(Start(t.Context(), lake, cfg))
@@ -248,7 +248,7 @@ func TestFailedUploadsLeaveNothing(t *testing.T) {
 			}
 		}
 	}
-	b := kit.Must(client.Call(t.Context(), lake, wire.ActionGetBucket, wire.BucketName{Name: photos}))
+	b := kit.Must(rpc.Call(t.Context(), lake, wire.ActionGetBucket, wire.BucketName{Name: photos}))
 	if b.Objects != 0 || b.Bytes != 0 {
 		t.Errorf("the bucket has %d objects and %d bytes", b.Objects, b.Bytes)
 	}
@@ -300,7 +300,7 @@ func TestWritesAreLogged(t *testing.T) {
 		}
 	}
 
-	entries := kit.Must(client.Call(t.Context(), l.admin, wire.ActionAudit, wire.ReadAudit{Newest: true})).Entries
+	entries := kit.Must(rpc.Call(t.Context(), l.admin, wire.ActionAudit, wire.ReadAudit{Newest: true})).Entries
 	var changes []string
 	for _, e := range entries {
 		if e.User == "olga" && e.Object == "photos.objects" {

@@ -12,10 +12,10 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/port/gateway/iceberg"
 	"github.com/tarnlake/tarn/daemon/port/gateway/s3"
 	"github.com/tarnlake/tarn/format/files/icebergfile"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/seeded"
 )
 
@@ -45,7 +45,7 @@ func act[Req, Res any](ctx context.Context, r reader, action wire.Action[Req, Re
 	return ask(
 		ctx,
 		r.user,
-		func(ctx context.Context, req Req) (Res, error) { return client.Call(ctx, r.lake, action, req) },
+		func(ctx context.Context, req Req) (Res, error) { return rpc.Call(ctx, r.lake, action, req) },
 		req,
 	)
 }
@@ -280,7 +280,7 @@ func (c *commitFiles) read(url string) ([]byte, error) {
 }
 
 func (c *commitFiles) readUpload(url, key string) ([]byte, error) {
-	r, err := c.lake.OpenObject(client.For(c.Context(), c.user), Bucket, wire.ObjectVersion{Key: key})
+	r, err := c.lake.OpenObject(rpc.For(c.Context(), c.user), Bucket, wire.ObjectVersion{Key: key})
 	if err == nil {
 		defer r.Close()
 	}

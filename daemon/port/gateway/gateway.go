@@ -13,12 +13,12 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/lease"
 	"github.com/tarnlake/tarn/daemon/port/gateway/iceberg"
 	"github.com/tarnlake/tarn/daemon/port/gateway/s3"
 	"github.com/tarnlake/tarn/format/files/part"
 	"github.com/tarnlake/tarn/internal/certfile"
+	"github.com/tarnlake/tarn/internal/client/lease"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/share"
@@ -47,7 +47,7 @@ type Config struct {
 // Gateway is a running gateway. It is safe for concurrent use.
 type Gateway struct {
 	cfg     Config
-	lake    *client.Client
+	lake    *rpc.Client
 	cluster wire.Hello
 	url     string // of the listener
 
@@ -76,7 +76,7 @@ type Gateway struct {
 
 // Start starts a gateway, which serves until Close. The client lake must have the role gateway, write-gateway or admin,
 // and stay open until then. ctx applies only to startup.
-func Start(ctx context.Context, lake *client.Client, cfg Config) (*Gateway, error) {
+func Start(ctx context.Context, lake *rpc.Client, cfg Config) (*Gateway, error) {
 	hello, err := lake.Hello(ctx)
 	if err != nil {
 		return nil, err
@@ -99,7 +99,7 @@ func Start(ctx context.Context, lake *client.Client, cfg Config) (*Gateway, erro
 	return g, nil
 }
 
-func newGateway(lake *client.Client, cluster wire.Hello, cfg Config) *Gateway {
+func newGateway(lake *rpc.Client, cluster wire.Hello, cfg Config) *Gateway {
 	cfg.MemoryBytes = cmp.Or(cfg.MemoryBytes, 256<<20)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
 	if cfg.now == nil {
@@ -127,7 +127,7 @@ func newGateway(lake *client.Client, cluster wire.Hello, cfg Config) *Gateway {
 		pieces:    part.NewServerCache(48 * unit),
 	}
 	updateLease := func(ctx context.Context, req wire.UpdateLease) (wire.LeaseState, error) {
-		return client.Call(ctx, lake, wire.ActionGatewayLease, req)
+		return rpc.Call(ctx, lake, wire.ActionGatewayLease, req)
 	}
 	g.lease = lease.New("gateway "+cfg.Listen, updateLease, cfg.Logger)
 	g.server = &http.Server{
@@ -261,5 +261,5 @@ func (g *Gateway) readerFor(user wire.User) reader { return reader{g, user} }
 func ask[Req, Res any](
 	ctx context.Context, user wire.User, method func(context.Context, Req) (Res, error), req Req,
 ) (Res, error) {
-	return s3.Patiently(ctx, func() (Res, error) { return method(client.For(ctx, user), req) })
+	return s3.Patiently(ctx, func() (Res, error) { return method(rpc.For(ctx, user), req) })
 }

@@ -19,9 +19,9 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/internal/certfile"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -160,7 +160,7 @@ func TestTransactionSummaries(t *testing.T) {
 			if got != want || last.Parent != parent {
 				t.Errorf("%s: %s after %d; want %s after %d", statements, got, last.Parent, want, parent)
 			}
-			kit.Must(client.Call(l.Context(), l.admin, wire.ActionExpire, wire.Expire{Table: "t", Force: true}))
+			kit.Must(rpc.Call(l.Context(), l.admin, wire.ActionExpire, wire.Expire{Table: "t", Force: true}))
 		}
 		l.sql("DROP TABLE t")
 	}
@@ -240,7 +240,7 @@ func TestRefusals(t *testing.T) {
 	vended.wantCode(loaded.Location, "NoSuchKey")
 	l.ana().wantCode(file, "NoSuchKey")
 
-	kit.Must(0, client.Do(t.Context(), l.admin, wire.ActionRevokeToken, wire.Revoke{Name: "ana"}))
+	kit.Must(0, rpc.Do(t.Context(), l.admin, wire.ActionRevokeToken, wire.Revoke{Name: "ana"}))
 	l.ana().wantCode("v/part.parquet", "InvalidAccessKeyId") // at once, because the node is asked
 	l.aSecondLater()
 	vended.wantCode(loaded.Location, "InvalidAccessKeyId")
@@ -326,7 +326,7 @@ func TestCatalog(t *testing.T) {
 // TestWithoutTokens: the gateway of a node that is alone serves everyone on its machine, and nobody else.
 func TestAccessLogHasTheReasonOfEachRefusal(t *testing.T) {
 	l := newTestLake(t)
-	kit.Must(client.Call(t.Context(), l.admin, wire.ActionRevokeToken, wire.Revoke{Name: "ana"}))
+	kit.Must(rpc.Call(t.Context(), l.admin, wire.ActionRevokeToken, wire.Revoke{Name: "ana"}))
 	var log bytes.Buffer
 	g := newGateway(l.own, wire.Hello{}, Config{AccessLog: &log, Logger: quiet})
 	for _, c := range []struct{ method, target, token, want string }{
@@ -348,7 +348,7 @@ func TestAccessLogHasTheReasonOfEachRefusal(t *testing.T) {
 
 func TestWithoutTokens(t *testing.T) {
 	node := testnode.Start(t, daemon.Config{NoMerge: true})
-	lake := testnode.Dial(t, node.Addr(), client.WithConnection(kit.Must(node.Connect())))
+	lake := testnode.Dial(t, node.Addr(), rpc.WithConnection(kit.Must(node.Connect())))
 	_, err := Start(t.Context(), lake, Config{Listen: "0.0.0.0:0", PlainHTTP: true})
 	if !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("on all addresses: %v", err)
@@ -416,7 +416,7 @@ func TestPlannedVersionsAreLeased(t *testing.T) {
 	l.ana().list("t/", true)
 	l.sql("TRUNCATE t")
 
-	done := kit.Must(client.Call(l.Context(), l.admin, wire.ActionExpire, wire.Expire{Table: "t"}))
+	done := kit.Must(rpc.Call(l.Context(), l.admin, wire.ActionExpire, wire.Expire{Table: "t"}))
 	if done.Kept != 2 || len(done.Leases) != 1 {
 		t.Errorf("%+v; want one lease on the loaded and the listed version", done)
 	}

@@ -22,8 +22,8 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/twmb/avro/ocf"
@@ -35,8 +35,8 @@ var quiet = slog.New(slog.DiscardHandler)
 type testLake struct {
 	*testing.T
 	node  *testnode.Node
-	admin *client.Client
-	own   *client.Client // with the role gateway
+	admin *rpc.Client
+	own   *rpc.Client // with the role gateway
 	token string
 	key   wire.AccessKey
 	ahead atomic.Int64 // nanoseconds by which the clocks of the gateways are ahead
@@ -49,16 +49,16 @@ func newTestLake(t *testing.T) *testLake {
 	l := &testLake{T: t, node: testnode.StartSecured(t, daemon.Config{NoMerge: true})}
 	l.admin = l.node.Client
 	l.token = l.newToken("ana", "reader")
-	l.key = kit.Must(client.Call(t.Context(), l.admin, wire.ActionAccessKey, wire.GetAccessKey{Token: "ana"}))
+	l.key = kit.Must(rpc.Call(t.Context(), l.admin, wire.ActionAccessKey, wire.GetAccessKey{Token: "ana"}))
 	l.own = testnode.Dial(
-		t, l.node.Addr(), client.WithToken(l.newToken("gw", "gateway"), kit.Must(l.admin.Authorities(t.Context()))),
+		t, l.node.Addr(), rpc.WithToken(l.newToken("gw", "gateway"), kit.Must(l.admin.Authorities(t.Context()))),
 	)
 	l.Gateway = l.startGateway()
 	return l
 }
 
 func (l *testLake) newToken(name, role string) string {
-	return kit.Must(client.Call(
+	return kit.Must(rpc.Call(
 		l.Context(), l.admin, wire.ActionCreateToken, wire.CreateToken{Name: name, Role: role},
 	)).Text
 }

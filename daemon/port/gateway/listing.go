@@ -10,8 +10,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client/lease"
 	"github.com/tarnlake/tarn/daemon/port/gateway/s3"
+	"github.com/tarnlake/tarn/internal/client/lease"
 )
 
 // listParts fills an S3 listing page with the tables' data files. All pages of a listing use one table version, because

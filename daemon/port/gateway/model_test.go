@@ -10,7 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -49,7 +49,7 @@ func (l *testLake) changeRandomly(random *rand.Rand) {
 	case 4:
 		l.sql(fmt.Sprintf("ALTER TABLE t ADD c%d INT", random.Uint32()))
 	case 5:
-		kit.Must(client.Call(l.Context(), l.admin, wire.ActionExpire, wire.Expire{Table: "t", Force: true}))
+		kit.Must(rpc.Call(l.Context(), l.admin, wire.ActionExpire, wire.Expire{Table: "t", Force: true}))
 	case 6:
 		l.sql("ALTER TABLE t RENAME TO old")
 		l.sql("CREATE TABLE t CLONE old")
@@ -86,12 +86,12 @@ func TestGatewayForgetsPurgedRows(t *testing.T) {
 	running := newReader()
 	before := old(running)
 
-	kit.Must(client.Call(t.Context(), l.admin, wire.ActionPurge, wire.Purge{
+	kit.Must(rpc.Call(t.Context(), l.admin, wire.ActionPurge, wire.Purge{
 		Table:  "t",
 		Column: "id",
 		Values: []string{"1"},
 	}))
-	for kit.Must(client.Call(
+	for kit.Must(rpc.Call(
 		t.Context(), l.admin, wire.ActionReceipts, wire.None{},
 	)).Receipts[0].State == wire.PurgeRunning {
 		time.Sleep(50 * time.Millisecond)

@@ -18,7 +18,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -39,7 +39,7 @@ type testUser struct {
 
 func (l *testLake) login(user string) testUser {
 	token := l.newToken("of-"+user, user)
-	key := kit.Must(client.Call(l.Context(), l.admin, wire.ActionAccessKey, wire.GetAccessKey{Token: "of-" + user}))
+	key := kit.Must(rpc.Call(l.Context(), l.admin, wire.ActionAccessKey, wire.GetAccessKey{Token: "of-" + user}))
 	return l.reconnect(testUser{token: token, key: key})
 }
 
@@ -325,10 +325,10 @@ func TestNodeRefusesOtherRestrictions(t *testing.T) {
 	l, ana, bob := newSharedLake(t, "")
 	ctx := t.Context()
 	trusted := kit.Must(l.admin.Authorities(ctx))
-	c := testnode.Dial(t, l.node.Addr(), client.WithToken(ana.token, trusted))
+	c := testnode.Dial(t, l.node.Addr(), rpc.WithToken(ana.token, trusted))
 	own := kit.Must(c.Ledger(ctx, wire.GetLedger{Name: "t"}))
 	other := kit.Must(
-		testnode.Dial(t, l.node.Addr(), client.WithToken(bob.token, trusted)).Ledger(ctx, wire.GetLedger{Name: "t"}),
+		testnode.Dial(t, l.node.Addr(), rpc.WithToken(bob.token, trusted)).Ledger(ctx, wire.GetLedger{Name: "t"}),
 	)
 	segments := kit.Must(l.admin.WatchTable(ctx, wire.WatchTable{Name: "t"})).Added
 	mixed := segments[0].ID

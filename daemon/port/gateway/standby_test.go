@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -40,10 +40,10 @@ func TestSecondSiteSnapshots(t *testing.T) {
 		for _, text := range step.statements {
 			primary.sql(text)
 		}
-		kit.Must(client.Call(
+		kit.Must(rpc.Call(
 			t.Context(), primary.admin, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: i == 0},
 		))
-		kit.Must(client.Call(t.Context(), site.admin, wire.ActionFollow, wire.FollowBackups{Vault: vault}))
+		kit.Must(rpc.Call(t.Context(), site.admin, wire.ActionFollow, wire.FollowBackups{Vault: vault}))
 
 		for range 2 { // expiry must not change the snapshot
 			snapshots := site.load("t").Metadata.Snapshots
@@ -54,7 +54,7 @@ func TestSecondSiteSnapshots(t *testing.T) {
 			if got != step.want {
 				t.Errorf("%q: %s; want %s", step.statements, got, step.want)
 			}
-			kit.Must(client.Call(t.Context(), site.admin, wire.ActionExpire, wire.Expire{Table: "t", Force: true}))
+			kit.Must(rpc.Call(t.Context(), site.admin, wire.ActionExpire, wire.Expire{Table: "t", Force: true}))
 		}
 		previous = node.VersionOf("t")
 	}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/port/gateway/s3"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/internal/share"
 )
@@ -96,7 +96,7 @@ func (g *Gateway) owner(user wire.User) share.User {
 		return share.User{}
 	}
 	return share.User{Name: user.Name, Credential: user.ID, Verify: func(ctx context.Context) error {
-		_, err := g.lake.WhoAmI(client.For(ctx, user))
+		_, err := g.lake.WhoAmI(rpc.For(ctx, user))
 		return err
 	}}
 }

@@ -9,8 +9,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/write/merge"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -103,7 +103,7 @@ func TestEventsOfRefilledColumn(t *testing.T) {
 }
 
 // wantNoNullsForZip expects a refusal from each way to get the earlier values of t.zip in its present type.
-func wantNoNullsForZip(t *testing.T, n *testnode.Node, admin *client.Client) {
+func wantNoNullsForZip(t *testing.T, n *testnode.Node, admin *rpc.Client) {
 	const refusal = `before column "zip" got`
 	testnode.WantRefusal(t, admin, "CREATE TABLE saved CLONE t$changes", refusal)
 	testnode.RunScript(t, admin, "CREATE TABLE earlier CLONE t AS OF VERSION 2; CREATE TABLE later CLONE t")

@@ -12,11 +12,11 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
 	"github.com/tarnlake/tarn/daemon/write/merge"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -28,11 +28,11 @@ type follower struct {
 	rows     map[string]int
 }
 
-func (f *follower) catchUp(t *testing.T, c *client.Client, table string) error {
+func (f *follower) catchUp(t *testing.T, c *rpc.Client, table string) error {
 	if f.rows == nil {
 		f.rows = map[string]int{}
 	}
-	for batch, err := range c.Changes(t.Context(), table, client.ChangesOptions{Since: f.position}) {
+	for batch, err := range c.Changes(t.Context(), table, rpc.ChangesOptions{Since: f.position}) {
 		if err != nil {
 			return err
 		}
@@ -70,7 +70,7 @@ var trailingNulls = regexp.MustCompile(`(\|\(null\))+$`)
 
 func withoutTrailingNulls(row string) string { return trailingNulls.ReplaceAllString(row, "") }
 
-func (f *follower) wantEqual(t *testing.T, c *client.Client, table string, rows []string) {
+func (f *follower) wantEqual(t *testing.T, c *rpc.Client, table string, rows []string) {
 	t.Helper()
 	if err := f.catchUp(t, c, table); err != nil {
 		t.Fatal(err)
@@ -335,7 +335,7 @@ func TestTableKeepsItsOwnVersions(t *testing.T) {
 	r, _ := kafkatest.StartNode(
 		t, ordersWithFeed+"; ALTER TABLE t RENAME TO u; ALTER TABLE u RENAME TO t; DROP TABLE t",
 	)
-	kit.Must(client.Call(t.Context(), r.Client, wire.ActionUndropTable, wire.UndropTable{Name: "t"}))
+	kit.Must(rpc.Call(t.Context(), r.Client, wire.ActionUndropTable, wire.UndropTable{Name: "t"}))
 	r.Want("SELECT count(*) FROM t$changes SINCE VERSION 1", "5")
 }
 
@@ -412,7 +412,7 @@ func TestCompanionsFollowTheirTable(t *testing.T) {
 
 	r.Query("DROP SCHEMA s CASCADE")
 	wantTables("")
-	kit.Must(client.Call(t.Context(), r.Client, wire.ActionUndropTable, wire.UndropTable{Name: "s.b", As: "t"}))
+	kit.Must(rpc.Call(t.Context(), r.Client, wire.ActionUndropTable, wire.UndropTable{Name: "s.b", As: "t"}))
 	wantTables("t t$changes t$log t$rejects")
 	kit.WantEqual(t, "offset", k.Produce("t", kafkatest.Anonymous, values(`{"id": 2}`)), "2")
 	r.Want("SELECT id FROM t$changes ORDER BY 1", "1 2")

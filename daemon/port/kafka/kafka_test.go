@@ -15,13 +15,13 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/service/topic"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
 	"github.com/tarnlake/tarn/daemon/write/merge"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -369,7 +369,7 @@ func TestTopicsInBackups(t *testing.T) {
 	)
 }
 
-func newKafkaCluster(t *testing.T, nodes int, script string) (*testnode.Cluster, *client.Client) {
+func newKafkaCluster(t *testing.T, nodes int, script string) (*testnode.Cluster, *rpc.Client) {
 	c := &testnode.Cluster{T: t, Config: daemon.Config{Kafka: daemon.KafkaConfig{Listen: "127.0.0.1:0"}}}
 	c.Form(nodes)
 	admin := c.Dial(0)
@@ -378,8 +378,8 @@ func newKafkaCluster(t *testing.T, nodes int, script string) (*testnode.Cluster,
 }
 
 // tokenFor creates a token for a user or role.
-func tokenFor(c *testnode.Cluster, admin *client.Client, role string) string {
-	return kit.Must(client.Call(c.T.Context(), admin, wire.ActionCreateToken, wire.CreateToken{
+func tokenFor(c *testnode.Cluster, admin *rpc.Client, role string) string {
+	return kit.Must(rpc.Call(c.T.Context(), admin, wire.ActionCreateToken, wire.CreateToken{
 		Name: "kafka-" + role,
 		Role: role,
 	})).Text
@@ -442,7 +442,7 @@ func TestKafkaRights(t *testing.T) {
 	kit.WantEqual(t, "filtered producer", app.Produce("t", kafkatest.Anonymous, kafkatest.Keyed("c=3")), denied)
 
 	kit.WantEqual(t, "wrong token", kafkatest.Dial(t, c.Nodes[0]).Login("tarn_wrong"), code.SASLAuthenticationFailed)
-	kit.Must(client.Call(t.Context(), admin, wire.ActionRevokeToken, wire.Revoke{Name: "kafka-ana"}))
+	kit.Must(rpc.Call(t.Context(), admin, wire.ActionRevokeToken, wire.Revoke{Name: "kafka-ana"}))
 	for name, k := range map[string]*kafkatest.Client{"revoked": ana, "anonymous": kafkatest.Dial(t, c.Nodes[0])} {
 		req := &kmsg.MetadataRequest{Version: 12}
 		// the connection may be closed already

@@ -9,11 +9,11 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/service/topic"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -30,7 +30,7 @@ func values(all ...string) (records []kmsg.Record) {
 func wantReplayed(r *testnode.Node, want wire.Replayed) {
 	r.T.Helper()
 	kit.WantEqual(
-		r.T, "replay", kit.Must(client.Call(r.T.Context(), r.Client, wire.ActionReplay, wire.Replay{Topic: "t"})), want,
+		r.T, "replay", kit.Must(rpc.Call(r.T.Context(), r.Client, wire.ActionReplay, wire.Replay{Topic: "t"})), want,
 	)
 }
 
@@ -336,7 +336,7 @@ func TestLaterRowsOfTypedTopic(t *testing.T) {
 	r.Crash()
 	r.RecoverFromDisks()
 	for _, later := range r.Engine.Catalog.View().LaterRows() {
-		_, err := client.Call(t.Context(), r.Client, wire.ActionLoadLaterRows, wire.LoadLaterRows{ID: later.ID})
+		_, err := rpc.Call(t.Context(), r.Client, wire.ActionLoadLaterRows, wire.LoadLaterRows{ID: later.ID})
 		kit.WantEqual(t, "loading "+later.Table+" has failed", err != nil, later.Table == "t$log")
 	}
 	testnode.InsertLaterRows(t, r.Client, "t")
@@ -371,12 +371,12 @@ func TestReplayRefusesToUndoADirectWrite(t *testing.T) {
 
 			r.RunAll(write + "; ALTER TABLE t ALTER COLUMN n TYPE BIGINT")
 			k.Produce("t", kafkatest.Anonymous, kafkatest.Keyed(`3={"n": 3}`))
-			_, err := client.Call(t.Context(), r.Client, wire.ActionReplay, wire.Replay{Topic: "t"})
+			_, err := rpc.Call(t.Context(), r.Client, wire.ActionReplay, wire.Replay{Topic: "t"})
 			if !fault.IsCode(err, fault.Conflict) {
 				t.Fatalf("the replay was not refused: %v", err)
 			}
 			r.Want("SELECT count(*) FROM t WHERE n = 1000", "0")
-			kit.Must(client.Call(t.Context(), r.Client, wire.ActionReplay, wire.Replay{Topic: "t", Overwrite: true}))
+			kit.Must(rpc.Call(t.Context(), r.Client, wire.ActionReplay, wire.Replay{Topic: "t", Overwrite: true}))
 			r.Want("SELECT id FROM t WHERE n = 1000", "1")
 		})
 	}

@@ -8,10 +8,10 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/service/feed/webhook"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -74,12 +74,12 @@ func TestWebhookConditionAndRights(t *testing.T) {
 		"already has":   {WebhookName: name, URL: "http://x"},
 		"whsec_":        {WebhookName: other, URL: "http://x", Secret: "short"},
 	} {
-		_, err := client.Call(t.Context(), admin, wire.ActionCreateWebhook, req)
+		_, err := rpc.Call(t.Context(), admin, wire.ActionCreateWebhook, req)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: got %v; want %q", req, err, want)
 		}
 	}
-	_, err := client.Call(t.Context(), c.DialAs(0, "writer", "writer"), wire.ActionCreateWebhook, wire.CreateWebhook{
+	_, err := rpc.Call(t.Context(), c.DialAs(0, "writer", "writer"), wire.ActionCreateWebhook, wire.CreateWebhook{
 		WebhookName: other,
 		URL:         "http://x",
 	})
@@ -95,7 +95,7 @@ func TestWebhookSkipsOnlyTheFailingChange(t *testing.T) {
 	node.Until("the condition has failed", func(view *catalog.State) bool {
 		return webhook.Describe(view)[0].State == wire.WebhookRetrying
 	})
-	node.WantCode(client.Do(t.Context(), node.Client, wire.ActionSkipWebhook, name), "")
+	node.WantCode(rpc.Do(t.Context(), node.Client, wire.ActionSkipWebhook, name), "")
 	node.Until("the last change was delivered", func(view *catalog.State) bool {
 		return webhook.Describe(view)[0].Lag == 0
 	})

@@ -20,12 +20,12 @@ type pruneCount struct {
 // pruneSegments sets the segments to read: the requested segments that may contain a result row.
 func (p *Plan) pruneSegments(ctx context.Context) error {
 	from := p.snap
-	if len(p.q.Segments) > 0 {
+	if p.q.Segments != nil {
 		named, err := p.snap.Named(p.q.Segments)
-		if err != nil && p.q.Take != nil {
+		if err != nil && (p.q.Take != nil || p.q.IsPart) {
 			err = fault.Errorf(fault.VersionNotFound,
-				"rows were purged from version %d of table %q after they were numbered", p.snap.Version, p.snap.Name).
-				WithHint("create the reader again")
+				"rows were purged from version %d of table %q after the read was planned", p.snap.Version, p.snap.Name).
+				WithHint("create the reader, or split the scan, again")
 		}
 		if err != nil {
 			return err

@@ -267,7 +267,7 @@ func (s *selection) keepBlockRows(rows []int32) {
 func (p *Plan) checkRanking() error {
 	q := p.q
 	isFragment := p.opts.isFragment
-	isPartial := (len(q.Segments) > 0 && !isFragment) || q.Blocks != nil || q.Stored != 0 || q.Except != (expr.At{})
+	isPartial := (q.Segments != nil && !isFragment) || q.Blocks != nil || q.Stored != 0 || q.Except != (expr.At{})
 	if p.grouped || len(q.Joins) > 0 || isPartial || (!p.isTop() && !q.Subquery && p.limit > 0) {
 		return wire.RefuseRanking()
 	}

@@ -17,10 +17,14 @@ func (p *Plan) CheckTake() error {
 	if p.grouped || len(p.order) > 0 || p.q.Limit != nil || p.offset > 0 || p.q.At.Source != 0 ||
 		p.q.Except != (expr.At{}) {
 		return fault.Errorf(fault.InvalidArgument,
-			"rows cannot be read by number from a query with aggregates, ORDER BY, LIMIT or OFFSET")
+			"a query with aggregates, ORDER BY, LIMIT or OFFSET cannot be split, or read by number").
+			WithHint("only select and filter the rows, and combine them in your program")
 	}
 	return nil
 }
+
+// IsPart reports whether the plan reads a part of a split scan.
+func (p *Plan) IsPart() bool { return p.q.IsPart }
 
 // taking returns the task for some ranks of a block. The first worker of the block's slices evaluates the filter for
 // all of them.

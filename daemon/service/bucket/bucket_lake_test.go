@@ -12,10 +12,10 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/kafkatest"
@@ -99,7 +99,7 @@ func TestBucketOnSecondSite(t *testing.T) {
 	}
 
 	lost := primary.Put("c", "not replicated")
-	kit.Must(client.Call(t.Context(), secondNode.Client, wire.ActionPromote, wire.Promote{AsIs: true}))
+	kit.Must(rpc.Call(t.Context(), secondNode.Client, wire.ActionPromote, wire.Promote{AsIs: true}))
 	if next := second.Put("c", large); next.Version <= lost.Version {
 		t.Errorf("after the promotion a version has the id %d; the primary has used %d", next.Version, lost.Version)
 	}
@@ -159,7 +159,7 @@ func TestBucketTiersAndCost(t *testing.T) {
 		)
 
 		data := map[string]int64{}
-		for _, share := range kit.Must(client.Call(t.Context(), r.Client, wire.ActionTierReport, wire.None{})).Shares {
+		for _, share := range kit.Must(rpc.Call(t.Context(), r.Client, wire.ActionTierReport, wire.None{})).Shares {
 			data[share.Table+" "+share.Tier] += share.Data
 			if strings.Contains(share.Table, "$") {
 				t.Errorf("the report has a line for %s", share.Table)
@@ -203,7 +203,7 @@ func TestBucketIsRepaired(t *testing.T) {
 		}
 
 		wipe(paths[0])
-		kit.NoError(t, client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
+		kit.NoError(t, rpc.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{
 			ID:     stripe.Group.Slots[0].Disk,
 			Change: wire.DiskEvict,
 		}))
@@ -293,14 +293,14 @@ func TestNothingRemovesLockedVersions(t *testing.T) {
 		}
 
 		for what, err := range map[string]error{
-			"a rollback": failure(client.Call(ctx, r.Client, wire.ActionRollback, wire.RollbackTable{
+			"a rollback": failure(rpc.Call(ctx, r.Client, wire.ActionRollback, wire.RollbackTable{
 				Name: name,
 				To:   expr.At{Version: 1},
 			})),
 			"an overwrite": failure(r.Client.LoadChanges(
 				ctx,
 				name,
-				client.Changes{Mode: wire.ModeReplace, Where: "content_id > 0"},
+				rpc.Changes{Mode: wire.ModeReplace, Where: "content_id > 0"},
 				func(func(arrow.RecordBatch, error) bool) {},
 			)),
 			"a new bucket": failure(r.Client.CreateTable(ctx, wire.CreateTable{
@@ -322,7 +322,7 @@ func TestNothingRemovesLockedVersions(t *testing.T) {
 					Mode: "NONE",
 				}}},
 			})),
-			"a position": client.Do(ctx, r.Client, wire.ActionMovePosition, wire.MovePosition{
+			"a position": rpc.Do(ctx, r.Client, wire.ActionMovePosition, wire.MovePosition{
 				Table: name,
 				Name:  "p",
 				To:    "1",
@@ -348,7 +348,7 @@ func TestNothingRemovesLockedVersions(t *testing.T) {
 	_, err = r.Follow(vault)
 	r.WantCode(err, fault.Conflict)
 	r.Query("ALTER TABLE photos.objects SET (retain_versions = 1, retain_for = '1 second')")
-	kit.Must(client.Call(ctx, r.Client, wire.ActionExpire, wire.Expire{All: true}))
+	kit.Must(rpc.Call(ctx, r.Client, wire.ActionExpire, wire.Expire{All: true}))
 	r.Commit(&catalog.PurgeDropped{})
 	r.CleanTopics(1000 * time.Hour)
 
@@ -364,17 +364,17 @@ func TestBucketExpiresAsAWhole(t *testing.T) {
 	b := buckettest.Create(t, r.Client, wire.BucketOptions{})
 	b.Put("k", "erased")
 	b.Put("k", "kept")
-	kit.Must(client.Call(t.Context(), r.Client, wire.ActionExpire, wire.Expire{Table: "photos.objects"}))
+	kit.Must(rpc.Call(t.Context(), r.Client, wire.ActionExpire, wire.Expire{Table: "photos.objects"}))
 	kit.WantEqual(t, "the versions of the chunks",
 		len(kit.Must(r.Client.History(t.Context(), "photos.objects$chunks"))), 1)
 
 	r.Query("DROP TABLE photos.objects")
-	_, err := client.Call(t.Context(), r.Client, wire.ActionUndropTable, wire.UndropTable{
+	_, err := rpc.Call(t.Context(), r.Client, wire.ActionUndropTable, wire.UndropTable{
 		Name: "photos.objects$chunks",
 		As:   "chunks",
 	})
 	r.WantCode(err, fault.Unsupported)
-	kit.Must(client.Call(t.Context(), r.Client, wire.ActionExpire, wire.Expire{Table: "photos.objects$chunks"}))
-	_, err = client.Call(t.Context(), r.Client, wire.ActionUndropTable, wire.UndropTable{Name: "photos.objects"})
+	kit.Must(rpc.Call(t.Context(), r.Client, wire.ActionExpire, wire.Expire{Table: "photos.objects$chunks"}))
+	_, err = rpc.Call(t.Context(), r.Client, wire.ActionUndropTable, wire.UndropTable{Name: "photos.objects"})
 	r.WantCode(err, fault.TableNotFound)
 }

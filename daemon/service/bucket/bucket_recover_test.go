@@ -9,8 +9,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -21,8 +21,8 @@ import (
 func loadLaterObjects(b buckettest.Bucket, loaded, skipped int64) buckettest.Bucket {
 	b.T.Helper()
 	var counts [2]int64
-	for _, rows := range kit.Must(client.Call(b.T.Context(), b.Client, wire.ActionLaterRows, wire.None{})).Tables {
-		done := kit.Must(client.Call(
+	for _, rows := range kit.Must(rpc.Call(b.T.Context(), b.Client, wire.ActionLaterRows, wire.None{})).Tables {
+		done := kit.Must(rpc.Call(
 			b.T.Context(), b.Client, wire.ActionLoadLaterRows, wire.LoadLaterRows{ID: rows.ID},
 		))
 		counts[0] += done.Rows
@@ -195,8 +195,8 @@ func TestLaterBucketWithTakenName(t *testing.T) {
 	r.RecoverFromDisks()
 
 	b.Client = r.Client
-	later := kit.Must(client.Call(t.Context(), r.Client, wire.ActionLaterRows, wire.None{})).Tables[0]
-	_, err := client.Call(t.Context(), r.Client, wire.ActionLoadLaterRows, wire.LoadLaterRows{ID: later.ID})
+	later := kit.Must(rpc.Call(t.Context(), r.Client, wire.ActionLaterRows, wire.None{})).Tables[0]
+	_, err := rpc.Call(t.Context(), r.Client, wire.ActionLoadLaterRows, wire.LoadLaterRows{ID: later.ID})
 	r.WantCode(err, fault.Conflict)
 	r.Query("DROP TABLE photos.objects")
 	loadLaterObjects(b, 1, 0)

@@ -22,11 +22,11 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fuse"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -235,7 +235,7 @@ func TestMultipartUpload(t *testing.T) {
 	putPart(upload, 2, "unused")
 	putPart(other, 1, "aborted")
 	b.WantKeys(wire.ListUploads, "k k")
-	list := kit.Must(client.Call(t.Context(), r.Client, wire.ActionListParts, wire.ListParts{
+	list := kit.Must(rpc.Call(t.Context(), r.Client, wire.ActionListParts, wire.ListParts{
 		Bucket: buckettest.Name,
 		Key:    "k",
 		Upload: upload,
@@ -359,7 +359,7 @@ func TestObjectLock(t *testing.T) {
 	} {
 		testnode.WantRefusal(t, r.Client, statement, text)
 	}
-	_, err = client.Call(t.Context(), r.Client, wire.ActionRollback, wire.RollbackTable{
+	_, err = rpc.Call(t.Context(), r.Client, wire.ActionRollback, wire.RollbackTable{
 		Name: "photos.objects",
 		To:   expr.At{Version: 1},
 	})
@@ -430,7 +430,7 @@ func TestArchivedObjects(t *testing.T) {
 	kit.WantEqual(
 		t,
 		"a restore on disk",
-		kit.Must(client.Call(t.Context(), r.Client, wire.ActionRestoreObject, restore)).Refusal,
+		kit.Must(rpc.Call(t.Context(), r.Client, wire.ActionRestoreObject, restore)).Refusal,
 		wire.NotArchived,
 	)
 	archived := func(rows int64) {
@@ -470,7 +470,7 @@ func TestArchivedObjects(t *testing.T) {
 		t.Fatal(err)
 	}
 	archived(1)
-	kit.Must(client.Call(t.Context(), r.Client, wire.ActionRestoreObject, restore))
+	kit.Must(rpc.Call(t.Context(), r.Client, wire.ActionRestoreObject, restore))
 	archived(0)
 	b.WantContent("restored", "a")
 	o := kit.Must(r.Client.HeadObject(t.Context(), buckettest.Name, restore.ObjectVersion)).Object
@@ -480,7 +480,7 @@ func TestArchivedObjects(t *testing.T) {
 
 	clock.Passed.Add(int64(2 * 24 * time.Hour))
 	archived(1)
-	kit.Must(client.Call(t.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{
+	kit.Must(rpc.Call(t.Context(), r.Client, wire.ActionRestoreRows, wire.RestoreRows{
 		Table: "photos.objects",
 		For:   time.Hour,
 		Wait:  true,
@@ -492,7 +492,7 @@ func TestArchivedObjects(t *testing.T) {
 	}
 	first := until()
 	restore.Days += 30
-	kit.Must(client.Call(t.Context(), r.Client, wire.ActionRestoreObject, restore))
+	kit.Must(rpc.Call(t.Context(), r.Client, wire.ActionRestoreObject, restore))
 	if !until().After(first.AddDate(0, 0, 29)) {
 		t.Errorf("a longer restore ends at %v; the first ended at %v", until(), first)
 	}
@@ -519,22 +519,22 @@ func TestBucketAsTable(t *testing.T) {
 	large := buckettest.RandomContent(1, 2<<20)
 	b.Put("large", large)
 	vault := t.TempDir()
-	kit.Must(client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}))
+	kit.Must(rpc.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}))
 	other := testnode.StartWithDisks(t, 1)
-	kit.Must(client.Call(t.Context(), other.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault}))
+	kit.Must(rpc.Call(t.Context(), other.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault}))
 	restored := buckettest.Bucket{T: t, Client: other.Client}
 	restored.Put("new", "after the restore")
 	restored.WantKeys("", "a b large new")
 	restored.WantContent("a", "two")
 	restored.WantContent("large", large)
 
-	err := client.Do(t.Context(), r.Client, wire.ActionDropBucket, wire.BucketName{Name: buckettest.Name})
+	err := rpc.Do(t.Context(), r.Client, wire.ActionDropBucket, wire.BucketName{Name: buckettest.Name})
 	if fault.FromError(err).State != fault.DependentObjects {
 		t.Errorf("the drop of a bucket with objects: %v", err)
 	}
 	r.Query("DROP TABLE photos.objects")
 	b.WantContent("a", "[TABLE_NOT_FOUND]")
-	kit.Must(client.Call(t.Context(), r.Client, wire.ActionUndropTable, wire.UndropTable{Name: "photos.objects"}))
+	kit.Must(rpc.Call(t.Context(), r.Client, wire.ActionUndropTable, wire.UndropTable{Name: "photos.objects"}))
 	b.WantContent("a", "two")
 }
 
@@ -578,13 +578,13 @@ func TestRightsOnBuckets(t *testing.T) {
 	testnode.WantRefusal(t, ana.Client, `SELECT count(*) FROM photos."objects$chunks"`, "permission denied")
 
 	user := wire.User{ID: kit.Must(ana.Client.WhoAmI(t.Context())).ID}
-	putFor := func(gateway *client.Client, ctx context.Context) error {
+	putFor := func(gateway *rpc.Client, ctx context.Context) error {
 		_, err := gateway.ChangeObjects(ctx, buckettest.Name, buckettest.Change(wire.PutObject, "ana/3"))
 		return err
 	}
 	writing := c.DialAs(0, "s3", "write-gateway")
 	for name, err := range map[string]error{
-		"a read-only gateway":  putFor(c.DialAs(0, "iceberg", "gateway"), client.For(t.Context(), user)),
+		"a read-only gateway":  putFor(c.DialAs(0, "iceberg", "gateway"), rpc.For(t.Context(), user)),
 		"a gateway on its own": putFor(writing, t.Context()),
 		"a reader":             putFor(c.DialAs(0, "r", "reader"), t.Context()),
 	} {
@@ -592,17 +592,17 @@ func TestRightsOnBuckets(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if err := putFor(writing, client.For(t.Context(), user)); err != nil {
+	if err := putFor(writing, rpc.For(t.Context(), user)); err != nil {
 		t.Error(err)
 	}
 	writer := wire.User{ID: kit.Must(c.DialAs(0, "w", "writer").WhoAmI(t.Context())).ID}
-	err := client.Do(
-		client.For(t.Context(), writer), writing, wire.ActionCreateBucket, wire.AlterBucket{Name: "second"},
+	err := rpc.Do(
+		rpc.For(t.Context(), writer), writing, wire.ActionCreateBucket, wire.AlterBucket{Name: "second"},
 	)
 	if err != nil {
 		t.Error(err)
 	}
-	_, err = testnode.TrySQL(client.For(t.Context(), writer), writing, "CREATE TABLE t (a INT)")
+	_, err = testnode.TrySQL(rpc.For(t.Context(), writer), writing, "CREATE TABLE t (a INT)")
 	if !fault.IsCode(err, fault.PermissionDenied) {
 		t.Errorf("SQL through an object gateway: %v", err)
 	}

@@ -12,12 +12,12 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client/load"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/service/bucket"
 	"github.com/tarnlake/tarn/format/files/source"
+	"github.com/tarnlake/tarn/internal/client/load"
 	"github.com/tarnlake/tarn/internal/retry"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client/load"
 	"github.com/tarnlake/tarn/format/files/source"
+	"github.com/tarnlake/tarn/internal/client/load"
 	"github.com/tarnlake/tarn/internal/span"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/test/kit/webhooktest"
@@ -23,14 +23,14 @@ const salesScript = `CREATE TABLE sales (at TIMESTAMPTZ, shop TEXT, amount INT, 
 	CREATE MATERIALIZED VIEW daily
 		AS SELECT CAST(at AS DATE) AS day, shop, sum(amount) AS total FROM sales GROUP BY 1, 2`
 
-func newSales(t *testing.T) (*testnode.Cluster, *client.Client) {
+func newSales(t *testing.T) (*testnode.Cluster, *rpc.Client) {
 	c := testnode.NewCluster(t, 1)
 	admin := c.Dial(0)
 	testnode.RunScript(t, admin, salesScript)
 	return c, admin
 }
 
-func wantPlan(t *testing.T, c *client.Client, zone, query, view string) {
+func wantPlan(t *testing.T, c *rpc.Client, zone, query, view string) {
 	t.Helper()
 	plan := ""
 	for batch, err := range kit.Must(c.Execute(t.Context(), wire.Statement{SQL: "EXPLAIN " + query, TimeZone: zone})).
@@ -155,13 +155,13 @@ func TestClientsCannotDefineViewsByOptions(t *testing.T) {
 	t.Parallel()
 	_, admin := newSales(t)
 	info := kit.Must(admin.Table(t.Context(), "daily", expr.At{}))
-	_, err := client.Call(t.Context(), admin, wire.ActionCreateTable, wire.CreateTable{
+	_, err := rpc.Call(t.Context(), admin, wire.ActionCreateTable, wire.CreateTable{
 		Name:    "forged",
 		Fields:  info.Schema.Fields,
 		Options: info.Options,
 	})
 	kit.WantEqual(t, "refused", err != nil && strings.Contains(err.Error(), "option view"), true)
-	kit.Must(client.Call(t.Context(), admin, wire.ActionAlterTable, wire.AlterTable{
+	kit.Must(rpc.Call(t.Context(), admin, wire.ActionAlterTable, wire.AlterTable{
 		Name:    "sales",
 		Options: &info.Options,
 	}))
@@ -202,7 +202,7 @@ func TestViewAfterARestore(t *testing.T) {
 	c := &testnode.Cluster{T: t, Config: daemon.Config{VaultRoots: []string{vault}}}
 	c.Form(1)
 	admin := c.Dial(0)
-	kit.Must(client.Call(t.Context(), admin, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault}))
+	kit.Must(rpc.Call(t.Context(), admin, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault}))
 	testnode.WantSQL(t, admin, "SELECT * FROM v", "500")
 	testnode.RunScript(t, admin, "REFRESH MATERIALIZED VIEW v")
 	testnode.WantSQL(t, admin, "SELECT sum(y) FROM a", "500")

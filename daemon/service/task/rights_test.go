@@ -7,14 +7,14 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // runAsTask runs a statement in a task of the client, and returns the error of the run, or "".
-func runAsTask(t *testing.T, c *client.Client, statement string) (failure string) {
+func runAsTask(t *testing.T, c *rpc.Client, statement string) (failure string) {
 	t.Helper()
 	const finished = "SELECT state, error FROM system.task_history WHERE state IN ('succeeded', 'failed')"
 	testnode.RunScript(t, c, "CREATE TASK once SCHEDULE '0 0 29 2 *' AS "+statement+"; EXECUTE TASK once")
@@ -31,7 +31,7 @@ func runAsTask(t *testing.T, c *client.Client, statement string) (failure string
 }
 
 // wantRefusedTask expects the same refusal for a client's statement and for a task with it.
-func wantRefusedTask(t *testing.T, c *client.Client, statement, text string) {
+func wantRefusedTask(t *testing.T, c *rpc.Client, statement, text string) {
 	t.Helper()
 	testnode.WantRefusal(t, c, statement, text)
 	if failure := runAsTask(t, c, statement); !strings.Contains(failure, text) {
@@ -39,7 +39,7 @@ func wantRefusedTask(t *testing.T, c *client.Client, statement, text string) {
 	}
 }
 
-func wantSuccessfulTask(t *testing.T, c *client.Client, statement string) {
+func wantSuccessfulTask(t *testing.T, c *rpc.Client, statement string) {
 	t.Helper()
 	if failure := runAsTask(t, c, statement); failure != "" {
 		t.Errorf("a task with %s: %s", statement, failure)
@@ -47,7 +47,7 @@ func wantSuccessfulTask(t *testing.T, c *client.Client, statement string) {
 }
 
 // uploadTo uploads a file for a table as an Iceberg writer does, which creates system.uploads.
-func uploadTo(t *testing.T, c *client.Client, table string) {
+func uploadTo(t *testing.T, c *rpc.Client, table string) {
 	info := kit.Must(c.Table(t.Context(), table, expr.At{}))
 	key := fmt.Sprintf("%s%s/data/1.parquet", wire.IcebergRoot, info.ID)
 	put := wire.ObjectChange{Op: wire.PutObject, Object: wire.Object{Key: key, Size: int64(len("secret"))}}
@@ -65,7 +65,7 @@ func TestTaskCannotChangeAuditLog(t *testing.T) {
 	testnode.RunScript(t, admin, storeAudit)
 	testnode.RunScript(t, local, storeAudit)
 
-	for _, c := range []*client.Client{secured.DialAs("etl", "writer"), admin, local} {
+	for _, c := range []*rpc.Client{secured.DialAs("etl", "writer"), admin, local} {
 		wantRefusedTask(t, c, "DELETE FROM system.audit", "reserved")
 		wantRefusedTask(t, c, "DROP TABLE system.audit", "reserved")
 	}
@@ -101,7 +101,7 @@ func TestReadsOfJobsAreAudited(t *testing.T) {
 		CREATE TABLE p (email TEXT, phone TEXT, city TEXT); INSERT INTO p VALUES ('a', 'b', 'c');
 		ALTER TABLE p ALTER email SET TAG pii; ALTER TABLE p ALTER phone SET TAG pii`)
 	ana := n.DialAs("ana", "ana")
-	if err := client.Do(t.Context(), ana, wire.ActionCreateBucket, wire.AlterBucket{Name: "exports"}); err != nil {
+	if err := rpc.Do(t.Context(), ana, wire.ActionCreateBucket, wire.AlterBucket{Name: "exports"}); err != nil {
 		t.Fatal(err)
 	}
 

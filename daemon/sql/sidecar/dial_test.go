@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/inherit"
 	"github.com/tarnlake/tarn/test/kit"
 	"google.golang.org/grpc/connectivity"
@@ -32,8 +32,8 @@ func TestChildWaitsForASlowNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node, child := net.Pipe()
 		defer node.Close()
-		patience := client.WithDialTimeout(inherit.HandshakeTimeout)
-		go client.Dial(t.Context(), "127.0.0.1:0", client.WithConnection(child), patience)
+		patience := rpc.WithDialTimeout(inherit.HandshakeTimeout)
+		go rpc.Dial(t.Context(), "127.0.0.1:0", rpc.WithConnection(child), patience)
 
 		start := time.Now()
 		_, _ = io.Copy(io.Discard, node)

@@ -29,7 +29,7 @@ func Formats() []Format { return []Format{Parquet, CSV, NDJSON, Arrow} }
 
 func (f Format) isText() bool { return f == CSV || f == NDJSON }
 
-// Lake is the cluster API that rendering a segment as a file needs; *client.Client implements it. It must be safe for
+// Lake is the cluster API that rendering a segment as a file needs; *rpc.Client implements it. It must be safe for
 // concurrent use.
 type Lake interface {
 	// Layout returns a segment's row counts and value sizes per block.

@@ -20,18 +20,18 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/files/part"
 	"github.com/tarnlake/tarn/format/files/sink"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/zeebo/xxh3"
 )
 
 // startLake returns a client of a new node.
-func startLake(t testing.TB) *client.Client {
+func startLake(t testing.TB) *rpc.Client {
 	t.Helper()
 	return testnode.Start(t, daemon.Config{}).Client
 }
@@ -114,7 +114,7 @@ func rowsOfAllTypes(t testing.TB, rows int) arrow.RecordBatch {
 	return array.NewRecordBatch(arrow.NewSchema(fields, nil), columns, int64(rows))
 }
 
-func createTable(t testing.TB, c *client.Client, name string, batch arrow.RecordBatch) {
+func createTable(t testing.TB, c *rpc.Client, name string, batch arrow.RecordBatch) {
 	t.Helper()
 	var fields []schema.Field
 	for _, f := range batch.Schema().Fields() {
@@ -131,7 +131,7 @@ func createTable(t testing.TB, c *client.Client, name string, batch arrow.Record
 
 // openParts returns the files of all segments of a table, and how many of their sizes the catalog has told.
 func openParts(
-	t testing.TB, c *client.Client, table string, format part.Format, cache *part.Cache,
+	t testing.TB, c *rpc.Client, table string, format part.Format, cache *part.Cache,
 ) (files []*part.File, listed int) {
 	t.Helper()
 	info, err := c.Table(t.Context(), table, expr.At{})
@@ -237,7 +237,7 @@ func arrowRowsOf(t testing.TB, b []byte) arrow.Table {
 
 // checkTable compares the files of a table, which has one segment at most, with its rows. It returns the formats whose
 // sizes were measured.
-func checkTable(t *testing.T, c *client.Client, table string) (measured []part.Format) {
+func checkTable(t *testing.T, c *rpc.Client, table string) (measured []part.Format) {
 	t.Helper()
 	r, err := c.Query(t.Context(), &expr.Query{Table: table})
 	if err != nil {
@@ -302,7 +302,7 @@ func sameRows(t *testing.T, format part.Format, got, want arrow.Table) {
 	}
 }
 
-func run(t *testing.T, c *client.Client, statement string) {
+func run(t *testing.T, c *rpc.Client, statement string) {
 	t.Helper()
 	r, err := c.SQL(t.Context(), statement)
 	if err != nil {

@@ -12,9 +12,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/files/part"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 // recordingLake records the number of columns in each scan, and fails the scans of a damaged column.
@@ -37,7 +37,7 @@ func (l *recordingLake) Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow
 }
 
 // opener returns a function that opens the segment of table t with an empty cache, as if it were the table's next file.
-func opener(t *testing.T, c *client.Client) func(part.Lake) *part.File {
+func opener(t *testing.T, c *rpc.Client) func(part.Lake) *part.File {
 	info, err := c.Table(t.Context(), "t", expr.At{})
 	if err != nil {
 		t.Fatal(err)

@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/internal/tuning"
 	"github.com/tarnlake/tarn/test/kit"
@@ -108,7 +108,7 @@ func (l *Lake) configureProcess(i int, n *testproc.Node) {
 }
 
 // finishStart confirms the master key of a new cluster, or records where the vaults of a copy are.
-func (l *Lake) finishStart(admin *client.Client) {
+func (l *Lake) finishStart(admin *rpc.Client) {
 	l.t.Helper()
 	if l.isEmpty {
 		keys := kit.Must(crypt.ParseMasterKeys(string(kit.Must(os.ReadFile(l.MasterKey)))))
@@ -121,7 +121,7 @@ func (l *Lake) finishStart(admin *client.Client) {
 }
 
 // addVaults registers the vaults, or their new locations.
-func (l *Lake) addVaults(admin *client.Client) {
+func (l *Lake) addVaults(admin *rpc.Client) {
 	l.t.Helper()
 	archive := wire.AddVault{Name: ArchiveVault, Place: l.VaultDir(ArchiveVault), Durable: true}
 	testnode.Call(l.t, admin, wire.ActionAddVault, archive)

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -31,7 +31,7 @@ var answers = map[string]string{
 
 // Verify reads the content of a lake, including each segment of the schema bulk, and reports every difference from what
 // was written.
-func Verify(t testing.TB, admin *client.Client, size Size) {
+func Verify(t testing.TB, admin *rpc.Client, size Size) {
 	t.Helper()
 	for query, want := range answers {
 		testnode.WantSQL(t, admin, query, want)

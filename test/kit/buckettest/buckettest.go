@@ -12,7 +12,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -20,7 +20,7 @@ import (
 // Bucket is a client of the bucket photos.
 type Bucket struct {
 	T      testing.TB
-	Client *client.Client
+	Client *rpc.Client
 	Other  string // the name of another bucket to use; "": photos
 }
 
@@ -31,9 +31,9 @@ func (b Bucket) Name() string { return cmp.Or(b.Other, Name) }
 const Name = "photos"
 
 // Create creates the bucket.
-func Create(t testing.TB, c *client.Client, o wire.BucketOptions) Bucket {
+func Create(t testing.TB, c *rpc.Client, o wire.BucketOptions) Bucket {
 	t.Helper()
-	if err := client.Do(t.Context(), c, wire.ActionCreateBucket, wire.AlterBucket{Name: Name, Options: o}); err != nil {
+	if err := rpc.Do(t.Context(), c, wire.ActionCreateBucket, wire.AlterBucket{Name: Name, Options: o}); err != nil {
 		t.Fatal(err)
 	}
 	return Bucket{T: t, Client: c}
@@ -47,7 +47,7 @@ func StartNode(t *testing.T, disks int, o wire.BucketOptions) (*testnode.Node, B
 
 // Alter replaces the options of the bucket.
 func (b Bucket) Alter(o wire.BucketOptions) error {
-	return client.Do(b.T.Context(), b.Client, wire.ActionAlterBucket, wire.AlterBucket{Name: b.Name(), Options: o})
+	return rpc.Do(b.T.Context(), b.Client, wire.ActionAlterBucket, wire.AlterBucket{Name: b.Name(), Options: o})
 }
 
 // Change returns an operation on a key.
@@ -116,7 +116,7 @@ func (b Bucket) WantContent(key, want string) {
 func (b Bucket) List(req wire.ListObjects) (objects []wire.Object, prefixes []string) {
 	b.T.Helper()
 	for req.Bucket = b.Name(); ; {
-		page, err := client.Call(b.T.Context(), b.Client, wire.ActionListObjects, req)
+		page, err := rpc.Call(b.T.Context(), b.Client, wire.ActionListObjects, req)
 		if n := len(page.Objects) + len(page.Prefixes); err != nil || (page.IsTruncated && n != req.Limit) {
 			b.T.Fatalf("%+v: %d entries, %v", req, n, err)
 		}

@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -142,7 +142,7 @@ func (c *Cluster) tryStart(i int, cfg daemon.Config) (err error) {
 	}
 	c.Nodes[i] = n
 	c.T.Cleanup(func() { c.Stop(i) })
-	n.Client, err = TryDial(c.T, n.Addr(), client.WithCertificate(c.Admin))
+	n.Client, err = TryDial(c.T, n.Addr(), rpc.WithCertificate(c.Admin))
 	return err
 }
 
@@ -248,13 +248,13 @@ func (c *Cluster) Until(event string, done func() bool) {
 }
 
 // Dial returns a new client of node i, with all rights.
-func (c *Cluster) Dial(i int) *client.Client {
+func (c *Cluster) Dial(i int) *rpc.Client {
 	c.T.Helper()
 	return c.Nodes[i].Dial()
 }
 
 // DialAs calls Node.DialAs of node i.
-func (c *Cluster) DialAs(i int, tokenName, role string) *client.Client {
+func (c *Cluster) DialAs(i int, tokenName, role string) *rpc.Client {
 	c.T.Helper()
 	return c.Nodes[i].DialAs(tokenName, role)
 }

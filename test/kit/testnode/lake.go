@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/merge"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -68,7 +68,7 @@ func (n *Node) SegmentFiles() map[string]bool {
 // Disk returns the status of the disk at a path.
 func (n *Node) Disk(path string) wire.Disk {
 	n.T.Helper()
-	all, err := client.Call(n.T.Context(), n.Client, wire.ActionDisks, wire.None{})
+	all, err := rpc.Call(n.T.Context(), n.Client, wire.ActionDisks, wire.None{})
 	if err != nil {
 		n.T.Fatal(err)
 	}

@@ -26,10 +26,10 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/tuning"
 	"github.com/tarnlake/tarn/test/kit"
@@ -53,8 +53,8 @@ type Node struct {
 	daemon.Components
 
 	T      testing.TB
-	Config daemon.Config  // for the next start
-	Client *client.Client // has all rights; each start replaces it
+	Config daemon.Config // for the next start
+	Client *rpc.Client   // has all rights; each start replaces it
 
 	cluster *Cluster // nil: the node has no logins
 	log     kit.Buffer
@@ -133,20 +133,20 @@ func (n *Node) AddDisks(count int) {
 }
 
 // Dial returns a new client with all rights.
-func (n *Node) Dial(options ...client.Option) *client.Client {
+func (n *Node) Dial(options ...rpc.Option) *rpc.Client {
 	n.T.Helper()
 	if n.cluster != nil {
-		options = append(options, client.WithCertificate(n.cluster.Admin))
+		options = append(options, rpc.WithCertificate(n.cluster.Admin))
 	}
 	return Dial(n.T, n.Addr(), options...)
 }
 
 // DialAs creates an access token for a role or user, and returns a client that has it. The node must be in a cluster.
-func (n *Node) DialAs(tokenName, role string) *client.Client {
+func (n *Node) DialAs(tokenName, role string) *rpc.Client {
 	n.T.Helper()
 	admin := n.Dial()
 	token := Call(n.T, admin, wire.ActionCreateToken, wire.CreateToken{Name: tokenName, Role: role})
-	return Dial(n.T, n.Addr(), client.WithToken(token.Text, kit.Must(admin.Authorities(n.T.Context()))))
+	return Dial(n.T, n.Addr(), rpc.WithToken(token.Text, kit.Must(admin.Authorities(n.T.Context()))))
 }
 
 // Until waits for a condition on the node's catalog.
@@ -156,7 +156,7 @@ func (n *Node) Until(event string, done func(*catalog.State) bool) {
 }
 
 // Dial returns a client that the end of the test closes.
-func Dial(t testing.TB, address string, options ...client.Option) *client.Client {
+func Dial(t testing.TB, address string, options ...rpc.Option) *rpc.Client {
 	t.Helper()
 	c, err := TryDial(t, address, options...)
 	kit.NoError(t, err)
@@ -164,8 +164,8 @@ func Dial(t testing.TB, address string, options ...client.Option) *client.Client
 }
 
 // TryDial is Dial for a connection that may be refused.
-func TryDial(t testing.TB, address string, options ...client.Option) (*client.Client, error) {
-	c, err := client.Dial(t.Context(), address, append(options, client.WithDialer(DialContext))...)
+func TryDial(t testing.TB, address string, options ...rpc.Option) (*rpc.Client, error) {
+	c, err := rpc.Dial(t.Context(), address, append(options, rpc.WithDialer(DialContext))...)
 	if err != nil {
 		return nil, err
 	}

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -18,7 +18,7 @@ func (n *Node) AddVault(name string) (place string) {
 	n.T.Helper()
 	place = n.T.TempDir()
 	vault := wire.AddVault{Name: name, Place: place, Durable: true}
-	if _, err := client.Call(n.T.Context(), n.Client, wire.ActionAddVault, vault); err != nil {
+	if _, err := rpc.Call(n.T.Context(), n.Client, wire.ActionAddVault, vault); err != nil {
 		n.T.Fatal(err)
 	}
 	return place
@@ -27,7 +27,7 @@ func (n *Node) AddVault(name string) (place string) {
 // BackUpTo creates a backup in a vault.
 func (n *Node) BackUpTo(place string) wire.CreatedBackup {
 	n.T.Helper()
-	b, err := client.Call(n.T.Context(), n.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: place, New: true})
+	b, err := rpc.Call(n.T.Context(), n.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: place, New: true})
 	if err != nil {
 		n.T.Fatal(err)
 	}
@@ -37,16 +37,16 @@ func (n *Node) BackUpTo(place string) wire.CreatedBackup {
 // Follow applies the newest backup, and confirms its settings.
 func (n *Node) Follow(place string) (wire.Followed, error) {
 	request := wire.ReviewBackup{RestoreBackup: wire.RestoreBackup{Vault: place}, Follow: true}
-	review, _ := client.Call(n.T.Context(), n.Client, wire.ActionReviewBackup, request)
+	review, _ := rpc.Call(n.T.Context(), n.Client, wire.ActionReviewBackup, request)
 	follow := wire.FollowBackups{Vault: place, Confirm: review.Digest}
-	return client.Call(n.T.Context(), n.Client, wire.ActionFollow, follow)
+	return rpc.Call(n.T.Context(), n.Client, wire.ActionFollow, follow)
 }
 
 // Restore restores a backup, and confirms its settings.
 func (n *Node) Restore(req wire.RestoreBackup) (wire.RestoredBackup, error) {
-	review, _ := client.Call(n.T.Context(), n.Client, wire.ActionReviewBackup, wire.ReviewBackup{RestoreBackup: req})
+	review, _ := rpc.Call(n.T.Context(), n.Client, wire.ActionReviewBackup, wire.ReviewBackup{RestoreBackup: req})
 	req.Confirm = review.Digest
-	return client.Call(n.T.Context(), n.Client, wire.ActionRestoreBackup, req)
+	return rpc.Call(n.T.Context(), n.Client, wire.ActionRestoreBackup, req)
 }
 
 // Checkpoint saves the catalog on the data disks.
@@ -88,22 +88,22 @@ func (n *Node) RecoverFromDisks() (plan offline.RecoveryPlan) {
 }
 
 // LoadLaterRows recovers all missing tables and objects.
-func LoadLaterRows(t *testing.T, c *client.Client) {
+func LoadLaterRows(t *testing.T, c *rpc.Client) {
 	t.Helper()
-	list, err := client.Call(t.Context(), c, wire.ActionLaterRows, wire.None{})
+	list, err := rpc.Call(t.Context(), c, wire.ActionLaterRows, wire.None{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, table := range list.Tables {
 		load := wire.LoadLaterRows{ID: table.ID}
-		if _, err := client.Call(t.Context(), c, wire.ActionLoadLaterRows, load); err != nil {
+		if _, err := rpc.Call(t.Context(), c, wire.ActionLoadLaterRows, load); err != nil {
 			t.Fatalf("table %s: %v", table.Table, err)
 		}
 	}
 }
 
 // InsertLaterRows copies the later rows of an existing table to the new table NAME_later, and inserts them from there.
-func InsertLaterRows(t *testing.T, c *client.Client, table string) {
+func InsertLaterRows(t *testing.T, c *rpc.Client, table string) {
 	t.Helper()
 	copied := table + "_later"
 	for _, later := range Call(t, c, wire.ActionLaterRows, wire.None{}).Tables {

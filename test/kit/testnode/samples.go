@@ -9,8 +9,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 // CreateNumbers creates the table t (n BIGINT) through node i.
@@ -53,7 +53,7 @@ const ShopScript = `CREATE SCHEMA shop;
 	CREATE MASK hide ON TAG pii USING '***'`
 
 // NewShop returns a cluster after ShopScript, with clients for the administrator and for ana.
-func NewShop(t *testing.T, nodes int, vaults ...string) (c *Cluster, admin, ana *client.Client) {
+func NewShop(t *testing.T, nodes int, vaults ...string) (c *Cluster, admin, ana *rpc.Client) {
 	c = &Cluster{T: t, Config: daemon.Config{VaultRoots: vaults}}
 	c.Form(nodes)
 	admin = c.Dial(0)
@@ -78,7 +78,7 @@ func Accounts(rows int, id func(row int) int) arrow.RecordBatch {
 }
 
 // CreateAccounts creates a table with the ids from 0 to rows-1.
-func CreateAccounts(t testing.TB, c *client.Client, table string, rows int) {
+func CreateAccounts(t testing.TB, c *rpc.Client, table string, rows int) {
 	Execute(t, c, "CREATE TABLE %s %s", table, AccountColumns)
 	_, err := c.Load(t.Context(), table, "", func(yield func(arrow.RecordBatch, error) bool) {
 		const step = 1 << 16

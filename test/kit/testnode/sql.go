@@ -8,18 +8,18 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
 // TrySQL returns the rows of a statement, with | between cells and ; between rows.
-func TrySQL(ctx context.Context, c *client.Client, text string) (string, error) {
+func TrySQL(ctx context.Context, c *rpc.Client, text string) (string, error) {
 	rows, err := TryRows(ctx, c, wire.Statement{SQL: text})
 	return strings.Join(rows, ";"), err
 }
 
 // TryRows returns each row of a statement, with | between cells.
-func TryRows(ctx context.Context, c *client.Client, statement wire.Statement) (rows []string, _ error) {
+func TryRows(ctx context.Context, c *rpc.Client, statement wire.Statement) (rows []string, _ error) {
 	result, err := c.Execute(ctx, statement)
 	if err != nil {
 		return nil, err
@@ -40,7 +40,7 @@ func TryRows(ctx context.Context, c *client.Client, statement wire.Statement) (r
 }
 
 // WantSQL compares the result of TrySQL with want.
-func WantSQL(t testing.TB, c *client.Client, text, want string) {
+func WantSQL(t testing.TB, c *rpc.Client, text, want string) {
 	t.Helper()
 	if got, err := TrySQL(t.Context(), c, text); err != nil || got != want {
 		t.Errorf("%s = %q, %v; want %q", text, got, err, want)
@@ -48,7 +48,7 @@ func WantSQL(t testing.TB, c *client.Client, text, want string) {
 }
 
 // RunScript runs statements that are separated by semicolons.
-func RunScript(t testing.TB, c *client.Client, script string) {
+func RunScript(t testing.TB, c *rpc.Client, script string) {
 	t.Helper()
 	for text := range strings.SplitSeq(script, ";") {
 		if _, err := TrySQL(t.Context(), c, text); err != nil {
@@ -58,7 +58,7 @@ func RunScript(t testing.TB, c *client.Client, script string) {
 }
 
 // WantRefusal expects an error that contains text. It must not contain the word secret, which marks hidden values.
-func WantRefusal(t testing.TB, c *client.Client, statement, text string) {
+func WantRefusal(t testing.TB, c *rpc.Client, statement, text string) {
 	t.Helper()
 	got, err := TrySQL(t.Context(), c, statement)
 	if err == nil || !strings.Contains(err.Error(), text) || strings.Contains(err.Error(), "secret") {
@@ -67,9 +67,9 @@ func WantRefusal(t testing.TB, c *client.Client, statement, text string) {
 }
 
 // Call returns the response of an action that must succeed.
-func Call[In, Out any](t testing.TB, c *client.Client, action wire.Action[In, Out], request In) Out {
+func Call[In, Out any](t testing.TB, c *rpc.Client, action wire.Action[In, Out], request In) Out {
 	t.Helper()
-	response, err := client.Call(t.Context(), c, action, request)
+	response, err := rpc.Call(t.Context(), c, action, request)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +77,7 @@ func Call[In, Out any](t testing.TB, c *client.Client, action wire.Action[In, Ou
 }
 
 // TryValue runs a statement, and returns the first value of its result.
-func TryValue(ctx context.Context, c *client.Client, statement string) (value string, _ error) {
+func TryValue(ctx context.Context, c *rpc.Client, statement string) (value string, _ error) {
 	rows, err := c.SQL(ctx, statement)
 	if err != nil {
 		return "", err
@@ -94,7 +94,7 @@ func TryValue(ctx context.Context, c *client.Client, statement string) (value st
 }
 
 // RunIn runs statements, each of which has to succeed.
-func RunIn(ctx context.Context, t testing.TB, c *client.Client, statements ...string) {
+func RunIn(ctx context.Context, t testing.TB, c *rpc.Client, statements ...string) {
 	t.Helper()
 	for _, statement := range statements {
 		if _, err := TryValue(ctx, c, statement); err != nil {
@@ -104,7 +104,7 @@ func RunIn(ctx context.Context, t testing.TB, c *client.Client, statements ...st
 }
 
 // WantAudit compares the distinct values of columns in the entries that match a condition, with their number of events.
-func WantAudit(t *testing.T, c *client.Client, columns, where, want string) {
+func WantAudit(t *testing.T, c *rpc.Client, columns, where, want string) {
 	t.Helper()
 	const query = "SELECT %s, sum(events) FROM system.audit WHERE %s GROUP BY %[1]s ORDER BY min(first_time), %[1]s"
 	WantSQL(t, c, fmt.Sprintf(query, columns, where), want)
@@ -149,13 +149,13 @@ func (n *Node) WantCode(err error, code fault.Code) {
 }
 
 // UntilSQL repeats a query until TrySQL returns want.
-func (c *Cluster) UntilSQL(lake *client.Client, query, want string) {
+func (c *Cluster) UntilSQL(lake *rpc.Client, query, want string) {
 	c.T.Helper()
 	c.Until(query+" = "+want, func() bool { got, _ := TrySQL(c.T.Context(), lake, query); return got == want })
 }
 
 // Execute runs a statement and returns its first value. It may be called from any goroutine.
-func Execute(t testing.TB, c *client.Client, format string, args ...any) (value string) {
+func Execute(t testing.TB, c *rpc.Client, format string, args ...any) (value string) {
 	t.Helper()
 	value, err := TryValue(t.Context(), c, fmt.Sprintf(format, args...))
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -30,7 +30,7 @@ func (l *Lake) For(t testing.TB) *Lake {
 }
 
 // Dial returns a client, which the end of the test closes.
-func (l *Lake) Dial() *client.Client {
+func (l *Lake) Dial() *rpc.Client {
 	l.T.Helper()
 	c, err := Dial(l.T.Context(), l.Addr, l.Cert)
 	kit.NoError(l.T, err)

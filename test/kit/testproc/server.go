@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -87,21 +87,21 @@ func Ready(node *Child) (addr, http string, _ error) {
 }
 
 // Dial connects to nodes with a certificate file, or without a login if cert is empty.
-func Dial(ctx context.Context, addr, cert string) (*client.Client, error) {
-	patient := client.WithDialTimeout(kit.Patience)
+func Dial(ctx context.Context, addr, cert string) (*rpc.Client, error) {
+	patient := rpc.WithDialTimeout(kit.Patience)
 	if cert == "" {
-		return client.Dial(ctx, addr, patient)
+		return rpc.Dial(ctx, addr, patient)
 	}
 	pem, err := os.ReadFile(cert)
 	if err != nil {
 		return nil, err
 	}
-	return client.Dial(ctx, addr, patient, client.WithCertificate(pem))
+	return rpc.Dial(ctx, addr, patient, rpc.WithCertificate(pem))
 }
 
 // JoinFlags returns the flags with which one new node joins an administrator's cluster through the node at addr.
-func JoinFlags(ctx context.Context, admin *client.Client, addr string) ([]string, error) {
-	token, err := client.Call(ctx, admin, wire.ActionJoinToken, wire.CreateJoinToken{Uses: 1, For: time.Hour})
+func JoinFlags(ctx context.Context, admin *rpc.Client, addr string) ([]string, error) {
+	token, err := rpc.Call(ctx, admin, wire.ActionJoinToken, wire.CreateJoinToken{Uses: 1, For: time.Hour})
 	if err != nil {
 		return nil, err
 	}
@@ -109,13 +109,13 @@ func JoinFlags(ctx context.Context, admin *client.Client, addr string) ([]string
 }
 
 // AwaitVoters waits until a cluster has a leader, a replica of the catalog on each node, and one, three or five voters.
-func AwaitVoters(ctx context.Context, admin *client.Client, nodes int) error {
+func AwaitVoters(ctx context.Context, admin *rpc.Client, nodes int) error {
 	ctx, cancel := context.WithTimeout(ctx, kit.Patience)
 	defer cancel()
 	wantVoters := 1 + 2*min((nodes-1)/2, 2)
 
 	for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
-		list, err := client.Call(ctx, admin, wire.ActionNodes, wire.None{})
+		list, err := rpc.Call(ctx, admin, wire.ActionNodes, wire.None{})
 		if err != nil {
 			continue // during an election
 		}

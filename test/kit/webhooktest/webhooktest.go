@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -32,12 +32,12 @@ type Receiver struct {
 }
 
 // NewReceiver starts a receiver, and creates a webhook for it.
-func NewReceiver(t *testing.T, admin *client.Client, req wire.CreateWebhook) *Receiver {
+func NewReceiver(t *testing.T, admin *rpc.Client, req wire.CreateWebhook) *Receiver {
 	r := &Receiver{t: t, Bodies: map[string]string{}}
 	server := httptest.NewServer(r)
 	t.Cleanup(server.Close)
 	req.URL = server.URL + "/hidden-path"
-	r.Set(func() { r.Secret = kit.Must(client.Call(t.Context(), admin, wire.ActionCreateWebhook, req)).Secret })
+	r.Set(func() { r.Secret = kit.Must(rpc.Call(t.Context(), admin, wire.ActionCreateWebhook, req)).Secret })
 	return r
 }
 

@@ -9,11 +9,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/duck"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/lake"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/dialect"
 	"github.com/tarnlake/tarn/cmd/tarn-sqld/postgres/rewrite"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -22,7 +22,7 @@ type Session = wire.PostgresSession
 
 // Catalog translates and analyzes the statements of one session.
 type Catalog struct {
-	Node     *client.Client
+	Node     *rpc.Client
 	Session  Session
 	TimeZone string // as in wire.Statement
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func accessCommand(conn *connection, out *output) *cobra.Command {
@@ -26,8 +26,8 @@ Only administrators and the table's owner may ask about other users.
 SQL changes and lists the rules: GRANT, CREATE POLICY, CREATE MASK, SHOW GRANTS.`,
 		Example: "  tarn access explain ana shop.orders",
 		Args:    args(cobra.ExactArgs(2)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			a, err := client.Call(ctx, n, wire.ActionExplainAccess, wire.ExplainAccess{User: args[0], Table: args[1]})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
+			a, err := rpc.Call(ctx, n, wire.ActionExplainAccess, wire.ExplainAccess{User: args[0], Table: args[1]})
 			if err != nil {
 				return err
 			}

@@ -16,8 +16,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func auditCommand(conn *connection, out *output) *cobra.Command {
@@ -37,8 +37,8 @@ An entry without a user comes from the cluster itself, from a node without TLS, 
 a failed login.`,
 		Example: "  tarn audit list\n  tarn query \"SELECT * FROM system.audit WHERE action = 'refusal'\"",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			page, err := client.Call(ctx, n, wire.ActionAudit, wire.ReadAudit{Newest: true})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
+			page, err := rpc.Call(ctx, n, wire.ActionAudit, wire.ReadAudit{Newest: true})
 			if err != nil {
 				return err
 			}
@@ -70,7 +70,7 @@ func auditExport(conn *connection, out *output) *cobra.Command {
 			"system.audit; null values are omitted.",
 		Example: "  tarn audit export > audit.jsonl\n  tarn audit export --after 5120 >> audit.jsonl",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
 			if after < 0 {
 				return fault.Errorf(fault.InvalidArgument, "--after is negative").
 					WithHint("give the number of the last exported entry")
@@ -119,7 +119,7 @@ Verify each with --table.`,
 				return err
 			}
 			if len(files) == 0 {
-				return conn.withClient(c.Context(), func(n *client.Client) error {
+				return conn.withClient(c.Context(), func(n *rpc.Client) error {
 					return verifyAudit(out, n.RestoredAuditLog(c.Context(), table, 0), anchor)
 				})
 			}

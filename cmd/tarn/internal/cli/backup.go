@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/span"
 )
 
@@ -58,7 +58,7 @@ The leader runs it, so every node must reach the vault.`,
 	c.Flags().StringVar(&every, "every", "", "`TIME` also store a schedule with this interval (default: back up once)")
 	c.Flags().StringVar(&keep, "keep", "",
 		"`AGE` with --every: prune older backups after each scheduled backup (default: keep all)")
-	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+	c.RunE = conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
 		req.Vault = args[0]
 		schedule, err := parseSchedule(req.Vault, every, keep)
 		if err != nil {
@@ -105,7 +105,7 @@ On the primary cluster, run "tarn backup create VAULT --every 1m" with the same 
 	}
 	c.Flags().StringVar(&every, "every", "", "`TIME` also store a schedule with this interval (default: check once)")
 	settings := confirmationFlags(c, term)
-	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+	c.RunE = conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
 		schedule, err := parseSchedule(args[0], every, "")
 		if err != nil {
 			return err
@@ -140,7 +140,7 @@ func backupPromote(conn *connection, term *terminal) *cobra.Command {
 	}
 	c.Flags().BoolVar(&req.AsIs, "as-is", false, "do not apply the newest backup first")
 	settings := confirmationFlags(c, term)
-	c.RunE = conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+	c.RunE = conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
 		p, err := confirmed(ctx, n, settings, wire.ReviewBackup{Follow: true},
 			func(digest string) (wire.Promoted, error) {
 				req.Confirm = digest
@@ -167,8 +167,8 @@ func backupList(conn *connection, out *output) *cobra.Command {
 		Short:   "List the backups in a vault, newest first",
 		Example: "  tarn backup list /mnt/shelf",
 		Args:    args(cobra.ExactArgs(1)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			list, err := client.Call(ctx, n, wire.ActionBackups, wire.VaultName{Vault: args[0]})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
+			list, err := rpc.Call(ctx, n, wire.ActionBackups, wire.VaultName{Vault: args[0]})
 			if err != nil {
 				return err
 			}
@@ -197,8 +197,8 @@ func backupVerify(conn *connection, term *terminal) *cobra.Command {
 }
 
 func verifyVault(c *cobra.Command, conn *connection, term *terminal, vault, backup string) error {
-	return conn.withProgress(c.Context(), func(ctx context.Context, n *client.Client) error {
-		r, err := client.Call(ctx, n, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault, Backup: backup})
+	return conn.withProgress(c.Context(), func(ctx context.Context, n *rpc.Client) error {
+		r, err := rpc.Call(ctx, n, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault, Backup: backup})
 		if err != nil {
 			return err
 		}
@@ -233,10 +233,10 @@ func backupPrune(conn *connection, term *terminal) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return conn.withClient(c.Context(), func(n *client.Client) error {
+		return conn.withClient(c.Context(), func(n *rpc.Client) error {
 			req.Vault = args[0]
 			req.Keep = age
-			p, err := client.Call(c.Context(), n, wire.ActionPruneBackups, req)
+			p, err := rpc.Call(c.Context(), n, wire.ActionPruneBackups, req)
 			if err == nil {
 				fmt.Fprintf(term.stdout, "%s removed\n", fault.Count(len(p.Backups), "backup"))
 			}
@@ -265,7 +265,7 @@ Vaults, storage policies and legal holds in the backup require confirmation.`,
 	c.Flags().StringVar(&req.As, "as", "", "`NAME` with --table: name for the restored table")
 	c.Flags().StringArrayVar(&req.Exclude, "exclude", nil, "`NAME` omit this table or view; may be repeated")
 	settings := confirmationFlags(c, term)
-	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+	c.RunE = conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
 		req.Vault = args[0]
 		done, err := confirmed(ctx, n, settings, wire.ReviewBackup{RestoreBackup: req},
 			func(digest string) (wire.RestoredBackup, error) {

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/shell"
+	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/client/shell"
 )
 
 // confirmation has the flags that confirm the vaults, storage policies and legal holds in a backup.
@@ -31,13 +31,13 @@ func confirmationFlags(c *cobra.Command, term *terminal) *confirmation {
 // confirmed calls apply. If the node requires a confirmation, it shows the settings and calls apply again with their
 // digest, so the node installs only what was shown.
 func confirmed[T any](
-	ctx context.Context, n *client.Client, f *confirmation, req wire.ReviewBackup, apply func(digest string) (T, error),
+	ctx context.Context, n *rpc.Client, f *confirmation, req wire.ReviewBackup, apply func(digest string) (T, error),
 ) (T, error) {
 	done, err := apply(f.digest)
 	if !fault.IsCode(err, fault.InvalidArgument) {
 		return done, err
 	}
-	r, failed := client.Call(ctx, n, wire.ActionReviewBackup, req)
+	r, failed := rpc.Call(ctx, n, wire.ActionReviewBackup, req)
 	if failed != nil || r.Digest == "" || r.Digest == f.digest { // the error has another cause
 		return done, err
 	}
@@ -64,9 +64,9 @@ func (f *confirmation) ask(r wire.BackupReview) error {
 
 // callWithProgress calls an action and shows its progress meanwhile.
 func callWithProgress[Request, Response any](
-	ctx context.Context, n *client.Client, term *terminal, a wire.Action[Request, Response], req Request,
+	ctx context.Context, n *rpc.Client, term *terminal, a wire.Action[Request, Response], req Request,
 ) (Response, error) {
 	ctx, stop := shell.ShowProgress(ctx, n, term.progressWriter())
 	defer stop()
-	return client.Call(ctx, n, a, req)
+	return rpc.Call(ctx, n, a, req)
 }

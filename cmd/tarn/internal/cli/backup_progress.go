@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func backupProgress(conn *connection, out *output) *cobra.Command {
@@ -18,8 +18,8 @@ func backupProgress(conn *connection, out *output) *cobra.Command {
 		Short:   "List the restores that are running or were interrupted",
 		Example: "  tarn backup progress",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			list, err := client.Call(ctx, n, wire.ActionRestores, wire.None{})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
+			list, err := rpc.Call(ctx, n, wire.ActionRestores, wire.None{})
 			if err != nil {
 				return err
 			}
@@ -45,9 +45,9 @@ table changes. TABLE selects the restore of a single table, as "tarn backup prog
 lists it.`,
 		Example: "  tarn backup abandon\n  tarn backup abandon orders_before",
 		Args:    args(cobra.MaximumNArgs(1)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
 			req := wire.AbandonRestore{Table: strings.Join(args, "")}
-			if _, err := client.Call(ctx, n, wire.ActionAbandonRestore, req); err != nil {
+			if _, err := rpc.Call(ctx, n, wire.ActionAbandonRestore, req); err != nil {
 				return err
 			}
 			fmt.Fprintln(term.stdout, "the restore was abandoned")

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func backupResume(conn *connection, term *terminal) *cobra.Command {
@@ -29,12 +29,12 @@ vault, in a folder of its old vault.`,
 	}
 	c.Flags().StringVar(&req.Table, "table", "", "`TABLE` resume only the copy jobs and webhooks of this table")
 	c.Flags().BoolVar(&req.DryRun, "dry-run", false, "only list the suspended objects")
-	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+	c.RunE = conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
 		if len(args) > 0 {
 			req.Kind = args[0]
 			req.Name = strings.Join(args[1:], "")
 		}
-		done, err := client.Call(ctx, n, wire.ActionResumeRestored, req)
+		done, err := rpc.Call(ctx, n, wire.ActionResumeRestored, req)
 		if err != nil {
 			return err
 		}

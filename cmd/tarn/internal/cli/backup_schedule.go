@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/span"
 )
 
@@ -17,8 +17,8 @@ func backupSchedule(conn *connection, out *output) *cobra.Command {
 	c.AddCommand(scheduleList(conn, out),
 		nameCommand(conn, "remove VAULT", "Stop scheduled backups to a vault, or stop following it",
 			"  tarn backup schedule remove cloud",
-			func(ctx context.Context, n *client.Client, vault string) error {
-				return client.Do(ctx, n, wire.ActionRemoveSchedule, wire.VaultName{Vault: vault})
+			func(ctx context.Context, n *rpc.Client, vault string) error {
+				return rpc.Do(ctx, n, wire.ActionRemoveSchedule, wire.VaultName{Vault: vault})
 			}))
 	return group(c)
 }
@@ -29,8 +29,8 @@ func scheduleList(conn *connection, out *output) *cobra.Command {
 		Short:   "List the schedules, with the outcome of their last run",
 		Example: "  tarn backup schedule list",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			list, err := client.Call(ctx, n, wire.ActionSchedules, wire.None{})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
+			list, err := rpc.Call(ctx, n, wire.ActionSchedules, wire.None{})
 			if err != nil {
 				return err
 			}
@@ -77,11 +77,11 @@ func parseSchedule(vault, every, keep string) (s wire.Schedule, err error) {
 }
 
 // storeSchedule stores a schedule in the cluster, if it has an interval.
-func storeSchedule(ctx context.Context, n *client.Client, term *terminal, s wire.Schedule) error {
+func storeSchedule(ctx context.Context, n *rpc.Client, term *terminal, s wire.Schedule) error {
 	if s.Every == 0 {
 		return nil
 	}
-	if err := client.Do(ctx, n, wire.ActionSetSchedule, s); err != nil {
+	if err := rpc.Do(ctx, n, wire.ActionSetSchedule, s); err != nil {
 		return err
 	}
 	fmt.Fprintf(term.stdout, "the cluster repeats this every %s: tarn backup schedule list\n", span.Text(s.Every))
@@ -90,7 +90,7 @@ func storeSchedule(ctx context.Context, n *client.Client, term *terminal, s wire
 
 // scheduleBackups calls storeSchedule, and then writes a backup that has the schedule. The schedule cannot precede the
 // first backup, which creates the vault.
-func scheduleBackups(ctx context.Context, n *client.Client, term *terminal, s wire.Schedule) error {
+func scheduleBackups(ctx context.Context, n *rpc.Client, term *terminal, s wire.Schedule) error {
 	if err := storeSchedule(ctx, n, term, s); err != nil || s.Every == 0 {
 		return err
 	}

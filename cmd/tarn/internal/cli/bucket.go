@@ -16,8 +16,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -133,10 +133,10 @@ func bucketCreate(conn *connection, term *terminal) *cobra.Command {
 	var options bucketFlags
 	return options.addTo(nameCommand(conn, "create NAME", "Create a bucket",
 		"  tarn bucket create photos\n  tarn bucket create invoices --object-lock compliance:10y",
-		func(ctx context.Context, n *client.Client, name string) error {
+		func(ctx context.Context, n *rpc.Client, name string) error {
 			o, err := options.parse()
 			if err == nil {
-				err = client.Do(ctx, n, wire.ActionCreateBucket, wire.AlterBucket{Name: name, Options: o})
+				err = rpc.Do(ctx, n, wire.ActionCreateBucket, wire.AlterBucket{Name: name, Options: o})
 			}
 			if err != nil {
 				return err
@@ -151,14 +151,14 @@ func bucketAlter(conn *connection, term *terminal) *cobra.Command {
 	c := options.addTo(nameCommand(conn, "alter NAME", "Change the options of a bucket",
 		"  tarn bucket alter photos --versioning enabled --tag team=design\n"+
 			"  tarn bucket alter photos --lifecycle rules.json",
-		func(ctx context.Context, n *client.Client, name string) error {
+		func(ctx context.Context, n *rpc.Client, name string) error {
 			o, err := options.parse()
 			if err == nil && o.Versioning == "" && o.Lifecycle == nil && o.Tags == nil {
 				err = fault.Errorf(fault.InvalidArgument, "no option specified for bucket %s", name).
 					WithHint("tarn bucket alter --help")
 			}
 			if err == nil {
-				err = client.Do(ctx, n, wire.ActionAlterBucket, wire.AlterBucket{Name: name, Options: o})
+				err = rpc.Do(ctx, n, wire.ActionAlterBucket, wire.AlterBucket{Name: name, Options: o})
 			}
 			if err != nil {
 				return err
@@ -181,8 +181,8 @@ func bucketList(conn *connection, out *output) *cobra.Command {
 		Short:   "List the buckets",
 		Example: "  tarn bucket list",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			list, err := client.Call(ctx, n, wire.ActionListBuckets, wire.None{})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
+			list, err := rpc.Call(ctx, n, wire.ActionListBuckets, wire.None{})
 			if err != nil {
 				return err
 			}
@@ -204,8 +204,8 @@ func bucketList(conn *connection, out *output) *cobra.Command {
 func bucketShow(conn *connection, out *output) *cobra.Command {
 	return out.reportFlag(nameCommand(conn, "show NAME", "Show the size and options of a bucket",
 		"  tarn bucket show photos\n  tarn bucket show photos --output json",
-		func(ctx context.Context, n *client.Client, name string) error {
-			b, err := client.Call(ctx, n, wire.ActionGetBucket, wire.BucketName{Name: name, CountDeleted: true})
+		func(ctx context.Context, n *rpc.Client, name string) error {
+			b, err := rpc.Call(ctx, n, wire.ActionGetBucket, wire.BucketName{Name: name, CountDeleted: true})
 			if err != nil {
 				return err
 			}
@@ -239,8 +239,8 @@ func bucketSettings(b wire.Bucket) []pair {
 
 func bucketDrop(conn *connection, term *terminal) *cobra.Command {
 	c := nameCommand(conn, "drop NAME", "Drop an empty bucket", "  tarn bucket drop photos",
-		func(ctx context.Context, n *client.Client, name string) error {
-			if err := client.Do(ctx, n, wire.ActionDropBucket, wire.BucketName{Name: name}); err != nil {
+		func(ctx context.Context, n *rpc.Client, name string) error {
+			if err := rpc.Do(ctx, n, wire.ActionDropBucket, wire.BucketName{Name: name}); err != nil {
 				return err
 			}
 			return term.printDone("bucket %s is dropped", name)

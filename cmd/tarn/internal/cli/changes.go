@@ -12,12 +12,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/format/files/sink"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func changesCommand(conn *connection, term *terminal) *cobra.Command {
-	var o client.ChangesOptions
+	var o rpc.ChangesOptions
 	var positionFile string
 	c := conn.addFlags(&cobra.Command{
 		Use:   "changes TABLE",
@@ -28,7 +28,7 @@ func changesCommand(conn *connection, term *terminal) *cobra.Command {
 		Example: "  tarn changes orders --follow\n  tarn changes orders --since 42\n" +
 			"  tarn changes orders --position-file orders.position >> orders.ndjson",
 		Args: args(cobra.ExactArgs(1)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
 			return printChanges(ctx, term, n, args[0], o, positionFile)
 		}),
 	})
@@ -40,7 +40,7 @@ func changesCommand(conn *connection, term *terminal) *cobra.Command {
 }
 
 func printChanges(
-	ctx context.Context, term *terminal, n *client.Client, table string, o client.ChangesOptions, positionFile string,
+	ctx context.Context, term *terminal, n *rpc.Client, table string, o rpc.ChangesOptions, positionFile string,
 ) (failed error) {
 	if saved, err := os.ReadFile(positionFile); err == nil {
 		o.Since = strings.TrimSpace(string(saved))
@@ -50,7 +50,7 @@ func printChanges(
 		return fault.Errorf(fault.BadInput, "--position-file: %w", err)
 	}
 
-	var last client.ChangeBatch
+	var last rpc.ChangeBatch
 	defer func() {
 		if last.Position != "" && !fault.IsCode(failed, fault.VersionNotFound) {
 			fmt.Fprintf(term.stderr, "to continue: tarn changes %s --since %s (offset %d of topic %[1]s.changes)\n",
@@ -99,8 +99,8 @@ func topicCommand(conn *connection, term *terminal) *cobra.Command {
 		Short:   "Reprocess the rejected records of a topic",
 		Example: "  tarn query 'SELECT reason FROM orders$rejects LIMIT 10'\n  tarn topic replay orders",
 		Args:    args(cobra.ExactArgs(1)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			r, err := client.Call(ctx, n, wire.ActionReplay, wire.Replay{Topic: args[0], Overwrite: overwrite})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
+			r, err := rpc.Call(ctx, n, wire.ActionReplay, wire.Replay{Topic: args[0], Overwrite: overwrite})
 			if err == nil {
 				fmt.Fprintf(term.stdout, "applied %s; %d superseded by later records, %d still rejected\n",
 					fault.Count(int(r.Applied), "record"), r.Superseded, r.Rejected)

@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/format/kern"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -25,7 +25,7 @@ type cli struct {
 	dir string // what relative names in the arguments are in
 	env map[string]string
 
-	dialOptions []client.Option
+	dialOptions []rpc.Option
 }
 
 // result is what a command left.

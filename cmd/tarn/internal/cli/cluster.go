@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func clusterCommand(conn *connection, out *output) *cobra.Command {
@@ -47,8 +47,8 @@ func clusterToken(conn *connection, out *output) *cobra.Command {
 				return fault.Errorf(fault.InvalidArgument, "--uses %d: must be 1 or more", req.Uses).
 					WithHint("tarn cluster token --uses 1")
 			}
-			return conn.withClient(c.Context(), func(n *client.Client) error {
-				secret, err := client.Call(c.Context(), n, wire.ActionJoinToken, req)
+			return conn.withClient(c.Context(), func(n *rpc.Client) error {
+				secret, err := rpc.Call(c.Context(), n, wire.ActionJoinToken, req)
 				if err != nil {
 					return err
 				}
@@ -61,8 +61,8 @@ func clusterToken(conn *connection, out *output) *cobra.Command {
 	c.AddCommand(joinTokenList(conn, out),
 		nameCommand(conn, "revoke ID", "Revoke a join token; nodes that already joined are not affected",
 			"  tarn cluster token revoke 4x7qz3",
-			func(ctx context.Context, n *client.Client, id string) error {
-				return client.Do(ctx, n, wire.ActionRevokeJoin, wire.Revoke{Name: id})
+			func(ctx context.Context, n *rpc.Client, id string) error {
+				return rpc.Do(ctx, n, wire.ActionRevokeJoin, wire.Revoke{Name: id})
 			}))
 	return c
 }
@@ -73,8 +73,8 @@ func joinTokenList(conn *connection, out *output) *cobra.Command {
 		Short:   "List the join tokens",
 		Example: "  tarn cluster token list",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			list, err := client.Call(ctx, n, wire.ActionListJoins, wire.None{})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
+			list, err := rpc.Call(ctx, n, wire.ActionListJoins, wire.None{})
 			if err != nil {
 				return err
 			}
@@ -99,8 +99,8 @@ func clusterRekey(conn *connection) *cobra.Command {
 node. All nodes must be up. No restart is needed.`,
 		Example: "  tarn cluster rekey",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			return client.Do(ctx, n, wire.ActionRekey, wire.None{})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
+			return rpc.Do(ctx, n, wire.ActionRekey, wire.None{})
 		}),
 	}
 }
@@ -118,7 +118,7 @@ fixing the node clocks, reset the catalog clock with --set. This also corrects t
 timestamps of the affected versions.`,
 		Example: "  tarn cluster clock\n  tarn cluster clock --set",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
 			return showClock(ctx, out, n, set)
 		}),
 	})
@@ -126,7 +126,7 @@ timestamps of the affected versions.`,
 	return c
 }
 
-func showClock(ctx context.Context, out *output, n *client.Client, set bool) error {
+func showClock(ctx context.Context, out *output, n *rpc.Client, set bool) error {
 	ask := n.Clock
 	if set {
 		ask = n.SetClock
@@ -166,8 +166,8 @@ If the command is interrupted, run it again. If the old key is compromised, use
 node always works with --cert.`,
 		Example: "  tarn cluster rotate-authority\n  tarn cluster rotate-authority --finish",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			r, err := client.Call(ctx, n, wire.ActionRotate, req)
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
+			r, err := rpc.Call(ctx, n, wire.ActionRotate, req)
 			if err != nil {
 				return err
 			}
@@ -216,7 +216,7 @@ func clusterCA(conn *connection, term *terminal) *cobra.Command {
 		Short:   "Print the cluster's CA certificate, for --ca",
 		Example: "  tarn cluster ca --cert admin.pem > ca.pem",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
 			pem, err := n.Authorities(ctx)
 			if err != nil {
 				return err

@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func certCommand(conn *connection, out *output) *cobra.Command {
@@ -20,11 +20,11 @@ func certCommand(conn *connection, out *output) *cobra.Command {
 		forceFlag(conn,
 			nameCommand(conn, "revoke NAME", "Revoke client certificates, by client name or serial number",
 				"  tarn cluster cert revoke etl",
-				func(ctx context.Context, n *client.Client, name string) error {
-					return client.Do(ctx, n, wire.ActionRevokeCert, wire.Revoke{Name: name})
+				func(ctx context.Context, n *rpc.Client, name string) error {
+					return rpc.Do(ctx, n, wire.ActionRevokeCert, wire.Revoke{Name: name})
 				}), noAdmin,
-			func(ctx context.Context, n *client.Client, name string) error {
-				return client.Do(ctx, n, wire.ActionRevokeCert, wire.Revoke{Name: name, Force: true})
+			func(ctx context.Context, n *rpc.Client, name string) error {
+				return rpc.Do(ctx, n, wire.ActionRevokeCert, wire.Revoke{Name: name, Force: true})
 			}))
 	return group(c)
 }
@@ -50,7 +50,7 @@ read it. The private key is generated locally and is never sent to the cluster.`
 			if path == "" {
 				return fault.Errorf(fault.InvalidArgument, "--out is missing").WithHint("--out %s.pem", args[0])
 			}
-			return conn.withClient(c.Context(), func(n *client.Client) error {
+			return conn.withClient(c.Context(), func(n *rpc.Client) error {
 				return issueInto(c.Context(), n, path, args[0], role, life)
 			})
 		},
@@ -62,7 +62,7 @@ read it. The private key is generated locally and is never sent to the cluster.`
 
 // issueInto writes a new certificate to path. It creates the file first, so that no certificate is issued that cannot
 // be saved.
-func issueInto(ctx context.Context, n *client.Client, path, name, role string, life time.Duration) error {
+func issueInto(ctx context.Context, n *rpc.Client, path, name, role string, life time.Duration) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if errors.Is(err, fs.ErrExist) {
 		return fault.Errorf(fault.InvalidArgument, "--out: %s exists already, and may hold a key in use", path).
@@ -78,7 +78,7 @@ func issueInto(ctx context.Context, n *client.Client, path, name, role string, l
 	return nil
 }
 
-func writeIssued(ctx context.Context, n *client.Client, f *os.File, name, role string, life time.Duration) error {
+func writeIssued(ctx context.Context, n *rpc.Client, f *os.File, name, role string, life time.Duration) error {
 	cert, err := n.IssueCertificate(ctx, name, role, life)
 	if err != nil {
 		return err
@@ -99,8 +99,8 @@ func certList(conn *connection, out *output) *cobra.Command {
 		Short:   "List the client certificates",
 		Example: "  tarn cluster cert list",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			list, err := client.Call(ctx, n, wire.ActionListCerts, wire.None{})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
+			list, err := rpc.Call(ctx, n, wire.ActionListCerts, wire.None{})
 			if err != nil {
 				return err
 			}

@@ -7,20 +7,20 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 // completionTimeout limits how long shell completion waits for the node. Tests raise it.
 var completionTimeout = 500 * time.Millisecond
 
 // suggest returns the completions that f fetches from the node, or nil if the node does not answer in time.
-func (conn *connection) suggest(ctx context.Context, f func(context.Context, *client.Client) []string) []string {
+func (conn *connection) suggest(ctx context.Context, f func(context.Context, *rpc.Client) []string) []string {
 	if ctx == nil {
 		ctx = context.Background()
 	}
 	ctx, cancel := context.WithTimeout(ctx, completionTimeout)
 	defer cancel()
-	c, err := conn.dial(ctx, client.WithDialTimeout(completionTimeout))
+	c, err := conn.dial(ctx, rpc.WithDialTimeout(completionTimeout))
 	if err != nil {
 		return nil
 	}
@@ -41,7 +41,7 @@ func (conn *connection) completeTables(files bool) cobra.CompletionFunc {
 	}
 }
 
-func tableNames(ctx context.Context, c *client.Client) []string {
+func tableNames(ctx context.Context, c *rpc.Client) []string {
 	tables, err := c.Tables(ctx)
 	if err != nil {
 		return nil
@@ -62,7 +62,7 @@ func (conn *connection) completeColumns(
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	before := word[:strings.LastIndexAny(word, ", (")+1]
-	return conn.suggest(c.Context(), func(ctx context.Context, n *client.Client) []string {
+	return conn.suggest(c.Context(), func(ctx context.Context, n *rpc.Client) []string {
 		info, err := n.Table(ctx, args[0], expr.At{})
 		if err != nil {
 			return nil

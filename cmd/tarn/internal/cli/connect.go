@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/login"
-	"github.com/tarnlake/tarn/client/shell"
+	"github.com/tarnlake/tarn/internal/client/login"
+	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/client/shell"
 	"github.com/tarnlake/tarn/internal/crypt"
 )
 
@@ -29,7 +29,7 @@ type connection struct {
 // addFlags adds --addr and the credential flags to a command and its subcommands.
 func (conn *connection) addFlags(c *cobra.Command) *cobra.Command {
 	f := c.PersistentFlags()
-	f.StringVar(&conn.addr, "addr", cmp.Or(conn.term.getenv("TARN_ADDR"), client.DefaultAddr),
+	f.StringVar(&conn.addr, "addr", cmp.Or(conn.term.getenv("TARN_ADDR"), rpc.DefaultAddr),
 		"`HOST:PORT` node address, or a comma-separated list; the first reachable node is used (TARN_ADDR)")
 	f.StringVar(&conn.cert, "cert", "",
 		"`FILE` PEM file with the client key, the client certificate and the CA certificate (TARN_CERT)")
@@ -41,15 +41,15 @@ func (conn *connection) addFlags(c *cobra.Command) *cobra.Command {
 
 // run returns a cobra RunE function that calls f with a connected client.
 func (conn *connection) run(
-	f func(ctx context.Context, n *client.Client, args []string) error,
+	f func(ctx context.Context, n *rpc.Client, args []string) error,
 ) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
-		return conn.withClient(c.Context(), func(n *client.Client) error { return f(c.Context(), n, args) })
+		return conn.withClient(c.Context(), func(n *rpc.Client) error { return f(c.Context(), n, args) })
 	}
 }
 
 // withClient runs f with a connection to a node.
-func (conn *connection) withClient(ctx context.Context, f func(*client.Client) error) error {
+func (conn *connection) withClient(ctx context.Context, f func(*rpc.Client) error) error {
 	ctx, stopRenewal := context.WithCancel(ctx)
 	defer stopRenewal()
 	c, err := conn.dial(ctx)
@@ -60,7 +60,7 @@ func (conn *connection) withClient(ctx context.Context, f func(*client.Client) e
 	return f(c)
 }
 
-func (conn *connection) dial(ctx context.Context, options ...client.Option) (*client.Client, error) {
+func (conn *connection) dial(ctx context.Context, options ...rpc.Option) (*rpc.Client, error) {
 	credentials, err := conn.credentials(ctx)
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func (conn *connection) dial(ctx context.Context, options ...client.Option) (*cl
 	if err != nil {
 		return nil, err
 	}
-	return client.Dial(ctx, conn.addr, slices.Concat(options, secrets, conn.term.dialOptions)...)
+	return rpc.Dial(ctx, conn.addr, slices.Concat(options, secrets, conn.term.dialOptions)...)
 }
 
 // credentials validates the address, and reads the certificate or the token, or else finds the saved login. If either
@@ -160,8 +160,8 @@ func (t *terminal) readSecret(ctx context.Context, flag, path string) ([]byte, e
 }
 
 // withProgress is withClient for long calls. On a terminal it shows their progress.
-func (conn *connection) withProgress(ctx context.Context, f func(context.Context, *client.Client) error) error {
-	return conn.withClient(ctx, func(n *client.Client) error {
+func (conn *connection) withProgress(ctx context.Context, f func(context.Context, *rpc.Client) error) error {
+	return conn.withClient(ctx, func(n *rpc.Client) error {
 		ctx, stop := shell.ShowProgress(ctx, n, conn.term.progressWriter())
 		defer stop()
 		return f(ctx, n)

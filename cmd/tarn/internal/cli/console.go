@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth/openid"
 	"github.com/tarnlake/tarn/daemon/port/console"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func consoleCommand(conn *connection) *cobra.Command {
@@ -26,8 +26,8 @@ The link works once, and expires after ten minutes. It needs no quorum.
 The console is on the node's --http port. Beyond loopback, the node needs --http-cert.`,
 		Example: "  tarn console\n  xdg-open \"$(tarn console)\"",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			link, err := client.Call(ctx, n, wire.ActionConsoleLink, wire.None{})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
+			link, err := rpc.Call(ctx, n, wire.ActionConsoleLink, wire.None{})
 			if err != nil {
 				return err
 			}
@@ -38,7 +38,7 @@ The console is on the node's --http port. Beyond loopback, the node needs --http
 }
 
 // tunnelAdvice says how to open a loopback link of a node on another machine, or returns "".
-func tunnelAdvice(ctx context.Context, n *client.Client, link string) string {
+func tunnelAdvice(ctx context.Context, n *rpc.Client, link string) string {
 	console, err := url.Parse(link)
 	if err != nil || console.Scheme != "http" {
 		return ""

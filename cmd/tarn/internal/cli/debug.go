@@ -19,7 +19,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func debugCommand(conn *connection, term *terminal) *cobra.Command {
@@ -41,7 +41,7 @@ because they may quote values. Parts that are unavailable are listed in missing.
 		if err := files.addLog(c.Context(), term, logFile); err != nil {
 			return err
 		}
-		err := conn.withClient(c.Context(), func(n *client.Client) error {
+		err := conn.withClient(c.Context(), func(n *rpc.Client) error {
 			files.addCluster(c.Context(), n)
 			return nil
 		})
@@ -65,7 +65,7 @@ type bundleFiles map[string][]byte
 // bundleCallTime limits each call, because some wait for a quorum.
 const bundleCallTime = 10 * time.Second
 
-func (b bundleFiles) addCluster(ctx context.Context, n *client.Client) {
+func (b bundleFiles) addCluster(ctx context.Context, n *rpc.Client) {
 	addResponse(ctx, b, n, "status.json", wire.ActionStatus, nil)
 	addResponse(ctx, b, n, "nodes.json", wire.ActionKnownNodes, nil)
 	addResponse(ctx, b, n, "disks.json", wire.ActionKnownDisks, nil)
@@ -97,7 +97,7 @@ func hideError(text *string) {
 func addResponse[Response any](
 	ctx context.Context,
 	b bundleFiles,
-	n *client.Client,
+	n *rpc.Client,
 	name string,
 	a wire.Action[wire.None, Response],
 	redact func(*Response),
@@ -109,7 +109,7 @@ func addResponse[Response any](
 func addResponseTo[Request, Response any](
 	ctx context.Context,
 	b bundleFiles,
-	n *client.Client,
+	n *rpc.Client,
 	name string,
 	a wire.Action[Request, Response],
 	req Request,
@@ -117,7 +117,7 @@ func addResponseTo[Request, Response any](
 ) {
 	ctx, cancel := context.WithTimeout(ctx, bundleCallTime)
 	defer cancel()
-	res, err := client.Call(ctx, n, a, req)
+	res, err := rpc.Call(ctx, n, a, req)
 	if err == nil {
 		if redact != nil {
 			redact(&res)

@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -52,8 +52,8 @@ unless the disk returns to service.
 
 Use "tarn disk drain" for a disk that is still readable.`)
 	return forceFlag(conn, c, rowsLost,
-		func(ctx context.Context, n *client.Client, id string) error {
-			return client.Do(ctx, n, wire.ActionSetDisk, wire.SetDisk{ID: id, Change: wire.DiskEvict, Force: true})
+		func(ctx context.Context, n *rpc.Client, id string) error {
+			return rpc.Do(ctx, n, wire.ActionSetDisk, wire.SetDisk{ID: id, Change: wire.DiskEvict, Force: true})
 		})
 }
 
@@ -63,8 +63,8 @@ func diskList(conn *connection, out *output) *cobra.Command {
 		Short:   "List the disks with their state and usage",
 		Example: "  tarn disk list\n  tarn disk list --output json",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			list, err := client.Call(ctx, n, wire.ActionDisks, wire.None{})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
+			list, err := rpc.Call(ctx, n, wire.ActionDisks, wire.None{})
 			if err != nil {
 				return err
 			}
@@ -114,8 +114,8 @@ takes a few seconds and slows down other I/O on the disk. "tarn disk list" shows
 latest result.`,
 		Example: "  tarn disk bench 7f3c",
 		Args:    args(cobra.ExactArgs(1)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			speed, err := client.Call(ctx, n, wire.ActionMeasureDisk, wire.DiskName{ID: args[0]})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
+			speed, err := rpc.Call(ctx, n, wire.ActionMeasureDisk, wire.DiskName{ID: args[0]})
 			if err == nil {
 				fmt.Fprintln(term.stdout, speedText(&speed))
 			}
@@ -155,8 +155,8 @@ Every disk is also scrubbed in the background every two weeks. This command star
 scrub immediately, at full speed.`,
 		Example: "  tarn disk scrub 7f3c",
 		Args:    args(cobra.ExactArgs(1)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			return client.Do(ctx, n, wire.ActionScrubDisk, wire.DiskName{ID: args[0]})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
+			return rpc.Do(ctx, n, wire.ActionScrubDisk, wire.DiskName{ID: args[0]})
 		}),
 	}
 }
@@ -189,8 +189,8 @@ PRICE is the cost per TB and month, for "tarn tier report".`,
 		if err != nil {
 			return err
 		}
-		return conn.withClient(c.Context(), func(n *client.Client) error {
-			added, err := client.Call(c.Context(), n, wire.ActionAddDisk, wire.AddDisk{
+		return conn.withClient(c.Context(), func(n *rpc.Client) error {
+			added, err := rpc.Call(c.Context(), n, wire.ActionAddDisk, wire.AddDisk{
 				Path: d.Path,
 				Tier: d.Tier,
 				Node: node,
@@ -200,7 +200,7 @@ PRICE is the cost per TB and month, for "tarn tier report".`,
 			}
 			fmt.Fprintln(term.stdout, added.ID)
 			if priced {
-				return client.Do(c.Context(), n, wire.ActionSetDisk, wire.SetDisk{
+				return rpc.Do(c.Context(), n, wire.ActionSetDisk, wire.SetDisk{
 					ID:     added.ID,
 					Change: wire.DiskDescribe,
 					Cost:   &cost,
@@ -229,8 +229,8 @@ PRICE is the cost per TB and month, in any currency, for "tarn tier report".`,
 			if err != nil {
 				return err
 			}
-			return conn.withClient(c.Context(), func(n *client.Client) error {
-				return client.Do(c.Context(), n, wire.ActionSetDisk, wire.SetDisk{
+			return conn.withClient(c.Context(), func(n *rpc.Client) error {
+				return rpc.Do(c.Context(), n, wire.ActionSetDisk, wire.SetDisk{
 					ID:     args[0],
 					Change: wire.DiskDescribe,
 					Tier:   tier,
@@ -295,8 +295,8 @@ new disk, or a disk id from "tarn disk list".
 		Args:    args(cobra.ExactArgs(2)),
 	}
 	c.Flags().StringVar(&node, "node", "", "`NODE` node that has the new disk (default: the old disk's node)")
-	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-		return client.Do(ctx, n, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: args[0], By: args[1], Node: node})
+	c.RunE = conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
+		return rpc.Do(ctx, n, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: args[0], By: args[1], Node: node})
 	})
 	c.PostRun = func(_ *cobra.Command, args []string) {
 		fmt.Fprintf(term.stdout,
@@ -313,8 +313,8 @@ func diskChange(conn *connection, name, change, short, long string) *cobra.Comma
 		Long:    long,
 		Example: "  tarn disk " + name + " 7f3c",
 		Args:    args(cobra.ExactArgs(1)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			return client.Do(ctx, n, wire.ActionSetDisk, wire.SetDisk{ID: args[0], Change: change})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
+			return rpc.Do(ctx, n, wire.ActionSetDisk, wire.SetDisk{ID: args[0], Change: change})
 		}),
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/span"
 	"github.com/tarnlake/tarn/internal/sql"
 )
@@ -71,7 +71,7 @@ func archivedFlag(c *cobra.Command) *cobra.Command {
 	_ = c.RegisterFlagCompletionFunc("archived", oneOf(wire.ArchivedFail, wire.ArchivedSkip, wire.ArchivedRestore))
 	run := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
-		ctx, err := client.WithArchived(c.Context(), mode)
+		ctx, err := rpc.WithArchived(c.Context(), mode)
 		if err != nil {
 			return err
 		}
@@ -101,7 +101,7 @@ const noAdmin = "no admin remains"
 // forceFlag adds the flag --force, which runs force instead of the command's own action. consequence completes the help
 // text "proceed even if …".
 func forceFlag(
-	conn *connection, c *cobra.Command, consequence string, force func(context.Context, *client.Client, string) error,
+	conn *connection, c *cobra.Command, consequence string, force func(context.Context, *rpc.Client, string) error,
 ) *cobra.Command {
 	forced := c.Flags().Bool("force", false, "proceed even if "+consequence)
 	run := c.RunE
@@ -109,7 +109,7 @@ func forceFlag(
 		if !*forced {
 			return run(c, args)
 		}
-		return conn.withClient(c.Context(), func(n *client.Client) error { return force(c.Context(), n, args[0]) })
+		return conn.withClient(c.Context(), func(n *rpc.Client) error { return force(c.Context(), n, args[0]) })
 	}
 	return c
 }
@@ -136,7 +136,7 @@ func checkAddr(flag, addr string) error {
 		return nil
 	}
 
-	example := cmp.Or(exampleAddrs[flag], client.DefaultAddr)
+	example := cmp.Or(exampleAddrs[flag], rpc.DefaultAddr)
 	if _, err := strconv.ParseUint(addr, 10, 16); err == nil { // only a port
 		example = example[:strings.IndexByte(example, ':')+1] + addr
 	}

@@ -7,12 +7,12 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/cmd/internal/memorylimit"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/port/gateway"
 	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/internal/certfile"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/private"
 )
@@ -73,7 +73,7 @@ with the role gateway if it should only read. Any number of gateways can run.
 		certfile.IgnoreHangup()
 		defer debug.SetMemoryLimit(debug.SetMemoryLimit(cfg.MemoryBytes + programBytes))
 		go cpu.LimitLatency(c.Context())
-		return conn.withClient(c.Context(), func(n *client.Client) error {
+		return conn.withClient(c.Context(), func(n *rpc.Client) error {
 			return runGateway(c.Context(), term, n, cfg)
 		})
 	}
@@ -131,7 +131,7 @@ func runGatewayOf(ctx context.Context, term *terminal, node *daemon.Node, cfg ga
 		return err
 	}
 	defer pipe.Close()
-	lake, err := client.Dial(ctx, client.DefaultAddr, client.WithConnection(pipe))
+	lake, err := rpc.Dial(ctx, rpc.DefaultAddr, rpc.WithConnection(pipe))
 	if err != nil {
 		return err
 	}
@@ -140,7 +140,7 @@ func runGatewayOf(ctx context.Context, term *terminal, node *daemon.Node, cfg ga
 }
 
 // runGateway runs a gateway until ctx ends.
-func runGateway(ctx context.Context, term *terminal, lake *client.Client, cfg gatewayConfig) error {
+func runGateway(ctx context.Context, term *terminal, lake *rpc.Client, cfg gatewayConfig) error {
 	if cfg.accessLog != "" {
 		log, err := private.OpenLog(cfg.accessLog)
 		if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/span"
 	"github.com/tarnlake/tarn/internal/sql"
 )
@@ -55,8 +55,8 @@ command with a later expiry. A hold cannot be shortened.`,
 		if err := parseEnd(&req, length, end, time.Now()); err != nil {
 			return err
 		}
-		return conn.withClient(c.Context(), func(n *client.Client) error {
-			h, err := client.Call(c.Context(), n, wire.ActionSetHold, req)
+		return conn.withClient(c.Context(), func(n *rpc.Client) error {
+			h, err := rpc.Call(c.Context(), n, wire.ActionSetHold, req)
 			if err == nil {
 				fmt.Fprintf(term.stdout, "%s holds %s\n", h.Name, heldText(h))
 			}
@@ -108,8 +108,8 @@ func holdList(conn *connection, out *output) *cobra.Command {
 		Short:   "List the legal holds and their reasons",
 		Example: "  tarn hold list\n  tarn hold list --output json",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			list, err := client.Call(ctx, n, wire.ActionHolds, wire.None{})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
+			list, err := rpc.Call(ctx, n, wire.ActionHolds, wire.None{})
 			if err != nil {
 				return err
 			}
@@ -145,8 +145,8 @@ func holdRelease(conn *connection, term *terminal) *cobra.Command {
 		Short:   "Release a legal hold, unless it is locked",
 		Example: "  tarn hold release case-4711",
 		Args:    args(cobra.ExactArgs(1)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			err := client.Do(ctx, n, wire.ActionReleaseHold, wire.ReleaseHold{Name: args[0]})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
+			err := rpc.Do(ctx, n, wire.ActionReleaseHold, wire.ReleaseHold{Name: args[0]})
 			if err == nil {
 				fmt.Fprintf(term.stdout, "%s is released\n", args[0])
 			}

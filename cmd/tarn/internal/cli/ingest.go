@@ -17,11 +17,11 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/load"
 	"github.com/tarnlake/tarn/daemon/write/constraint"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/format/files/source"
+	"github.com/tarnlake/tarn/internal/client/load"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 // ingestFlags are the flags of "tarn ingest". Most are parsed directly into the load options.
@@ -136,7 +136,7 @@ loaded in one commit, without the rows that its delete files remove.`,
 		if f.explain {
 			return explainFiles(c.Context(), out, f.Options)
 		}
-		return conn.withClient(c.Context(), func(n *client.Client) error {
+		return conn.withClient(c.Context(), func(n *rpc.Client) error {
 			return runIngest(c.Context(), out.terminal, n, f.Options)
 		})
 	}
@@ -252,7 +252,7 @@ func explainFiles(ctx context.Context, out *output, opts load.Options) error {
 const ingestBallast = 16 << 20
 
 // runIngest loads the files, and prints each commit and a summary.
-func runIngest(ctx context.Context, term *terminal, n *client.Client, opts load.Options) error {
+func runIngest(ctx context.Context, term *terminal, n *rpc.Client, opts load.Options) error {
 	defer runtime.KeepAlive(make([]byte, ingestBallast))
 
 	started := time.Now()
@@ -341,7 +341,7 @@ func reportFailure(w io.Writer, opts load.Options, r load.Result, err error) {
 
 	fmt.Fprintf(w, "committed: %s\nnot committed: %s\n",
 		namesText(opts.Files[:r.Committed]), namesText(opts.Files[r.Committed:]))
-	if opts.Key != "" && !errors.Is(err, client.ErrOtherContent) {
+	if opts.Key != "" && !errors.Is(err, rpc.ErrOtherContent) {
 		fmt.Fprintf(w, "run the same command again, with --key %s, to continue\n", opts.Key)
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/crypt"
 )
 
@@ -73,10 +73,10 @@ Until then, "tarn status" warns, and backups, archiving and a change of the mast
 are refused.`,
 		Example: "  tarn key confirm /media/safe/master.key\n  pass show tarn/master | tarn key confirm -",
 		Args:    args(cobra.ExactArgs(1)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
 			key, err := readKeyCopy(ctx, term, n, args[0])
 			if err == nil {
-				err = client.Do(ctx, n, wire.ActionKeyConfirm, wire.ConfirmKey{Proof: key.Proof()})
+				err = rpc.Do(ctx, n, wire.ActionKeyConfirm, wire.ConfirmKey{Proof: key.Proof()})
 			}
 			if err != nil {
 				return err
@@ -87,7 +87,7 @@ are refused.`,
 }
 
 // readKeyCopy returns the first key in a saved copy, which must not be the node's own key file.
-func readKeyCopy(ctx context.Context, term *terminal, n *client.Client, path string) (key crypt.MasterKey, err error) {
+func readKeyCopy(ctx context.Context, term *terminal, n *rpc.Client, path string) (key crypt.MasterKey, err error) {
 	text, err := readCopy(ctx, term, n, path)
 	if err != nil {
 		return key, err
@@ -100,7 +100,7 @@ func readKeyCopy(ctx context.Context, term *terminal, n *client.Client, path str
 	return keys[0], nil
 }
 
-func readCopy(ctx context.Context, term *terminal, n *client.Client, path string) ([]byte, error) {
+func readCopy(ctx context.Context, term *terminal, n *rpc.Client, path string) ([]byte, error) {
 	if path == "-" {
 		return io.ReadAll(io.LimitReader(term.stdin, maxSecret))
 	}
@@ -122,12 +122,12 @@ func lakeAbove(file string) string {
 	return ""
 }
 
-func checkIsCopy(ctx context.Context, n *client.Client, path string) error {
+func checkIsCopy(ctx context.Context, n *rpc.Client, path string) error {
 	if dir := lakeAbove(path); dir != "" {
 		return fault.Errorf(fault.InvalidArgument, "%s is in %s, beside the data that the key protects", path, dir).
 			WithHint("move the copy out of the cluster")
 	}
-	status, err := client.Call(ctx, n, wire.ActionKeyStatus, wire.None{})
+	status, err := rpc.Call(ctx, n, wire.ActionKeyStatus, wire.None{})
 	given, _ := os.Stat(path) // reading the file reports the error
 	for _, file := range status.KeyFiles {
 		if own, err := os.Stat(file); err == nil && os.SameFile(own, given) {
@@ -146,8 +146,8 @@ func keyStatus(conn *connection, out *output) *cobra.Command {
 "outdated" list the nodes and backup vaults that still need the previous master key.`,
 		Example: "  tarn key status",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			status, err := client.Call(ctx, n, wire.ActionKeyStatus, wire.None{})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
+			status, err := rpc.Call(ctx, n, wire.ActionKeyStatus, wire.None{})
 			if err != nil {
 				return err
 			}
@@ -171,8 +171,8 @@ when "tarn key status" lists nothing as outdated, but keep its copy for older co
 backup vaults.`,
 		Example: "  tarn key rotate",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			status, err := client.Call(ctx, n, wire.ActionKeyRotate, wire.None{})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
+			status, err := rpc.Call(ctx, n, wire.ActionKeyRotate, wire.None{})
 			if err != nil {
 				return err
 			}

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func leaseCommand(conn *connection, out *output) *cobra.Command {
@@ -26,8 +26,8 @@ func leaseList(conn *connection, out *output) *cobra.Command {
 		Short:   "List the leases, with the size of the old files that they keep",
 		Example: "  tarn lease list",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			list, err := client.Call(ctx, n, wire.ActionLeases, wire.None{})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
+			list, err := rpc.Call(ctx, n, wire.ActionLeases, wire.None{})
 			if err != nil {
 				return err
 			}
@@ -50,8 +50,8 @@ func leaseEnd(conn *connection, term *terminal) *cobra.Command {
 		Short:   "Let the versions of a lease expire, which fails their readers",
 		Example: "  tarn lease end 5f0c2a9e71d4b386",
 		Args:    args(cobra.ExactArgs(1)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			if err := client.Do(ctx, n, wire.ActionEndLease, wire.EndLease{ID: args[0]}); err != nil {
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
+			if err := rpc.Do(ctx, n, wire.ActionEndLease, wire.EndLease{ID: args[0]}); err != nil {
 				return err
 			}
 			fmt.Fprintf(term.stdout, "ended lease %s\n%s\n", args[0], wire.ExpireHint)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/client/login"
+	"github.com/tarnlake/tarn/internal/client/login"
 )
 
 func loginCommand(conn *connection, out *output) *cobra.Command {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/span"
 )
 
@@ -20,8 +20,8 @@ func providerCommand(conn *connection, out *output) *cobra.Command {
 		Short:   "Remove the identity provider, and revoke all login tokens",
 		Example: "  tarn login provider remove",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			return client.Do(ctx, n, wire.ActionSetProvider, wire.SetProvider{})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
+			return rpc.Do(ctx, n, wire.ActionSetProvider, wire.SetProvider{})
 		}),
 	})
 	return group(c)
@@ -39,7 +39,7 @@ there as a public client with the device authorization grant. A login gets the e
 roles that are named like its groups. Another issuer or client id revokes all login tokens.`,
 		Example: "  tarn login provider set https://id.example.com/realms/corp --client-id tarn --attribute country",
 		Args:    args(cobra.ExactArgs(1)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) (err error) {
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) (err error) {
 			p.Issuer = args[0]
 			p.Scopes = strings.Fields(strings.ReplaceAll(scopes, ",", " "))
 			p.Attributes = map[string]string{}
@@ -51,7 +51,7 @@ roles that are named like its groups. Another issuer or client id revokes all lo
 			if err != nil {
 				return err
 			}
-			return client.Do(ctx, n, wire.ActionSetProvider, wire.SetProvider{Provider: &p})
+			return rpc.Do(ctx, n, wire.ActionSetProvider, wire.SetProvider{Provider: &p})
 		}),
 	}
 	f := c.Flags()
@@ -71,8 +71,8 @@ func providerShow(conn *connection, out *output) *cobra.Command {
 		Short:   "Show the settings of the identity provider",
 		Example: "  tarn login provider show",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			p, err := client.Call(ctx, n, wire.ActionProvider, wire.None{})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
+			p, err := rpc.Call(ctx, n, wire.ActionProvider, wire.None{})
 			if err != nil {
 				return err
 			}

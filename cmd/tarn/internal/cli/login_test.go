@@ -16,9 +16,9 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/login"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/client/login"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/logintest"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -106,7 +106,7 @@ func (l *loginLake) edit(change func(*login.Login)) {
 
 func (l *loginLake) makeDue() { l.edit(func(saved *login.Login) { saved.RenewAt = 0 }) }
 
-func (l *loginLake) dial(option client.Option) *client.Client {
+func (l *loginLake) dial(option rpc.Option) *rpc.Client {
 	return testnode.Dial(l.t, l.node.Addr(), option)
 }
 
@@ -155,7 +155,7 @@ func TestLoginByDeviceCode(t *testing.T) {
 
 	token := l.user.run("login", "token").out
 	key := l.user.run("token", "key").out
-	open := l.dial(client.WithToken(strings.TrimSpace(token), l.ca))
+	open := l.dial(rpc.WithToken(strings.TrimSpace(token), l.ca))
 	l.provider.Set(logintest.Claims{"preferred_username": "renamed", "address": logintest.Claims{"country": "FR"}})
 	l.makeDue()
 	var commands sync.WaitGroup
@@ -269,7 +269,7 @@ func TestLoginRefusesIDTokens(t *testing.T) {
 	l := newLoginLake(t)
 	l.admin.run("token", "create", "etl", "--role", "writer").matches()
 	p := l.provider
-	anonymous := l.dial(client.WithTokenSource(nil, l.ca))
+	anonymous := l.dial(rpc.WithTokenSource(nil, l.ca))
 	valid := p.Sign(p.Key, nil)
 	ana, err := anonymous.Login(t.Context(), wire.Login{IDToken: valid})
 	if err != nil {

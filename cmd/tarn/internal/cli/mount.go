@@ -13,11 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fuse"
 	"github.com/tarnlake/tarn/fuse/service"
 	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/internal/certfile"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/span"
 )
 
@@ -109,7 +109,7 @@ func serveMount(ctx context.Context, conn *connection, term *terminal, dir strin
 	useBatchScheduling()
 	supervisor := service.FindSupervisor(term.getenv)
 	opts.Logger = slog.New(slog.NewTextHandler(term.stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	err := conn.withClient(ctx, func(n *client.Client) error {
+	err := conn.withClient(ctx, func(n *rpc.Client) error {
 		opts.Addr = n.Addr()
 		opts.Buckets = n
 		m, err := fuse.Mount(ctx, dir, n, opts) // ends with the context

@@ -10,19 +10,19 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func nodeCommand(conn *connection, out *output) *cobra.Command {
 	c := conn.addFlags(&cobra.Command{Use: "node", Short: "List, drain, replace and evict nodes"})
 	c.AddCommand(nodeList(conn, out), nodeReplace(conn), nodeEvict(conn), nodeMaintenance(conn, out.terminal),
 		nameCommand(conn, "drain NODE", "Move all data off a node", "  tarn node drain n3",
-			func(ctx context.Context, n *client.Client, node string) error {
-				return client.Do(ctx, n, wire.ActionDrainNode, wire.NodeName{Node: node})
+			func(ctx context.Context, n *rpc.Client, node string) error {
+				return rpc.Do(ctx, n, wire.ActionDrainNode, wire.NodeName{Node: node})
 			}),
 		nameCommand(conn, "remove NODE", "Remove an empty node from the cluster", "  tarn node remove n3",
-			func(ctx context.Context, n *client.Client, node string) error {
-				return client.Do(ctx, n, wire.ActionRemoveNode, wire.NodeName{Node: node})
+			func(ctx context.Context, n *rpc.Client, node string) error {
+				return rpc.Do(ctx, n, wire.ActionRemoveNode, wire.NodeName{Node: node})
 			}))
 	return group(c)
 }
@@ -30,8 +30,8 @@ func nodeCommand(conn *connection, out *output) *cobra.Command {
 func nodeEvict(conn *connection) *cobra.Command {
 	c := nameCommand(conn, "evict NODE", "Mark a node as permanently failed and rebuild its data",
 		"  tarn node evict n3",
-		func(ctx context.Context, n *client.Client, node string) error {
-			return client.Do(ctx, n, wire.ActionEvictNode, wire.NodeName{Node: node})
+		func(ctx context.Context, n *rpc.Client, node string) error {
+			return rpc.Do(ctx, n, wire.ActionEvictNode, wire.NodeName{Node: node})
 		})
 	c.Long = `Mark a node as permanently failed, and rebuild its shards on other nodes. The command
 fails if rows would be lost, unless --force is given.
@@ -42,8 +42,8 @@ cluster's keys: tarn cluster rotate-authority
 
 Use "tarn node drain" for a node that is still running.`
 	return forceFlag(conn, c, rowsLost,
-		func(ctx context.Context, n *client.Client, node string) error {
-			return client.Do(ctx, n, wire.ActionEvictNode, wire.NodeName{Node: node, Force: true})
+		func(ctx context.Context, n *rpc.Client, node string) error {
+			return rpc.Do(ctx, n, wire.ActionEvictNode, wire.NodeName{Node: node, Force: true})
 		})
 }
 
@@ -64,7 +64,7 @@ While the node is down, rows have less redundancy; "tarn status" shows how much.
 	}
 	c.Flags().StringVar(&length, "for", "", "`TIME` length of the maintenance from now, at most 7d")
 	c.Flags().BoolVar(&end, "end", false, "end the maintenance now")
-	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+	c.RunE = conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
 		if end == (length != "") {
 			return fault.Errorf(fault.InvalidArgument, "maintenance needs either --for or --end").
 				WithHint("tarn node maintenance %s --for 1h", args[0])
@@ -74,7 +74,7 @@ While the node is down, rows have less redundancy; "tarn status" shows how much.
 			return err
 		}
 
-		m, err := client.Call(ctx, n, wire.ActionMaintenance, wire.SetMaintenance{Node: args[0], For: window})
+		m, err := rpc.Call(ctx, n, wire.ActionMaintenance, wire.SetMaintenance{Node: args[0], For: window})
 		if err == nil {
 			fmt.Fprintln(term.stdout, maintenanceText(m))
 		}
@@ -102,8 +102,8 @@ OLD if that node is reachable, and is otherwise rebuilt from other nodes.
 If both nodes have the same name, evict OLD first and refer to it by its id.`,
 		Example: "  tarn node replace n3 n7",
 		Args:    args(cobra.ExactArgs(2)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			return client.Do(ctx, n, wire.ActionReplaceNode, wire.ReplaceNode{Node: args[0], By: args[1]})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
+			return rpc.Do(ctx, n, wire.ActionReplaceNode, wire.ReplaceNode{Node: args[0], By: args[1]})
 		}),
 	}
 }
@@ -114,8 +114,8 @@ func nodeList(conn *connection, out *output) *cobra.Command {
 		Short:   "List the nodes and their state",
 		Example: "  tarn node list\n  tarn node list --output json",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			list, err := client.Call(ctx, n, wire.ActionNodes, wire.None{})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
+			list, err := rpc.Call(ctx, n, wire.ActionNodes, wire.None{})
 			if err != nil {
 				return err
 			}

@@ -10,8 +10,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/client/shell/chart"
 	"github.com/tarnlake/tarn/format/files/sink"
+	"github.com/tarnlake/tarn/internal/client/shell/chart"
 )
 
 // output prints results in the format that --output selects.

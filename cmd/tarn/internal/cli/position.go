@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func positionCommand(conn *connection, out *output) *cobra.Command {
@@ -24,7 +24,7 @@ func positionList(conn *connection, out *output) *cobra.Command {
 		Short:   "List the positions of a table",
 		Example: "  tarn position list orders",
 		Args:    args(cobra.ExactArgs(1)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
 			s, err := n.Positions(ctx, args[0])
 			if err != nil {
 				return err
@@ -48,7 +48,7 @@ func positionMove(conn *connection, term *terminal) *cobra.Command {
 		Short:   "Create a position, or move it if it has the expected value",
 		Example: "  tarn position move orders shop --to 100\n  tarn position move orders shop --from 100 --to 200",
 		Args:    args(cobra.ExactArgs(2)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
 			req.Table = args[0]
 			req.Name = args[1]
 			if req.To == "" {
@@ -81,7 +81,7 @@ func positionDrop(conn *connection, term *terminal) *cobra.Command {
 		Short:   "Drop a position, and release the versions that it retains",
 		Example: "  tarn position drop orders shop",
 		Args:    args(cobra.ExactArgs(2)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
 			all, err := n.Positions(ctx, args[0])
 			if err != nil {
 				return err

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func queriesCommand(conn *connection, out *output) *cobra.Command {
@@ -25,8 +25,8 @@ func queriesList(conn *connection, out *output) *cobra.Command {
 of all users, and other users their own. Finished queries are in system.query_log.`,
 		Example: "  tarn queries list",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			list, err := client.Call(ctx, n, wire.ActionQueries, wire.None{})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
+			list, err := rpc.Call(ctx, n, wire.ActionQueries, wire.None{})
 			if err != nil {
 				return err
 			}
@@ -66,8 +66,8 @@ func queriesKill(conn *connection, term *terminal) *cobra.Command {
 the queries of all users, and other users their own.`,
 		Example: "  tarn queries kill 3f2a9c1e-hlq0m2x7k4",
 		Args:    args(cobra.ExactArgs(1)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			err := client.Do(ctx, n, wire.ActionKillQuery, wire.KillQuery{ID: args[0]})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
+			err := rpc.Do(ctx, n, wire.ActionKillQuery, wire.KillQuery{ID: args[0]})
 			if err == nil {
 				fmt.Fprintf(term.stdout, "killed query %s\n", args[0])
 			}

@@ -17,9 +17,9 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/shell"
 	"github.com/tarnlake/tarn/format/files/sink"
+	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/client/shell"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -129,7 +129,7 @@ func runStatement(c *cobra.Command, conn *connection, out *output, s *statement,
 	}
 
 	reached := false
-	err := conn.withClient(c.Context(), func(n *client.Client) error {
+	err := conn.withClient(c.Context(), func(n *rpc.Client) error {
 		reached = true
 		if explain {
 			return explainStatement(c, out, n, s.Statement)
@@ -174,9 +174,9 @@ func runDry(c *cobra.Command, conn *connection, term *terminal, s *statement) er
 		return fault.Errorf(fault.InvalidArgument, "--dry-run applies only to UPDATE, DELETE, MERGE and TRUNCATE").
 			WithHint("omit --dry-run")
 	}
-	return conn.withClient(c.Context(), func(n *client.Client) error {
+	return conn.withClient(c.Context(), func(n *rpc.Client) error {
 		started := time.Now()
-		result, err := n.Execute(client.DryRun(c.Context()), s.Statement)
+		result, err := n.Execute(rpc.DryRun(c.Context()), s.Statement)
 		if err != nil {
 			return err
 		}
@@ -185,7 +185,7 @@ func runDry(c *cobra.Command, conn *connection, term *terminal, s *statement) er
 }
 
 // printChange prints the number of rows that a statement wrote, updated or deleted, if the result has one.
-func printChange(term *terminal, result *client.Result, prefix string, started time.Time) error {
+func printChange(term *terminal, result *rpc.Result, prefix string, started time.Time) error {
 	count, participle, err := shell.RowCount(result)
 	if err != nil {
 		return err
@@ -200,7 +200,7 @@ func printChange(term *terminal, result *client.Result, prefix string, started t
 
 // explainStatement prints the result of EXPLAIN as plain text, because a plan has many lines. As JSON it prints only
 // the plan, without the row that names the engine.
-func explainStatement(c *cobra.Command, out *output, n *client.Client, s wire.Statement) error {
+func explainStatement(c *cobra.Command, out *output, n *rpc.Client, s wire.Statement) error {
 	isJSON := out.format == "json" || out.format == "ndjson"
 	if statements := syntax.Split(s.SQL); len(statements) != 1 {
 		return fault.Errorf(fault.InvalidArgument, "found %d statements; expected one", len(statements))
@@ -256,7 +256,7 @@ func runQuery(c *cobra.Command, conn *connection, out *output, q *expr.Query, at
 	if err := out.checkFormat(); err != nil {
 		return err
 	}
-	return conn.withClient(c.Context(), func(n *client.Client) error {
+	return conn.withClient(c.Context(), func(n *rpc.Client) error {
 		if explain {
 			return explainQuery(c, out, n, q)
 		}
@@ -269,7 +269,7 @@ func runQuery(c *cobra.Command, conn *connection, out *output, q *expr.Query, at
 	})
 }
 
-func printResult(out *output, result *client.Result, shown int, started time.Time) error {
+func printResult(out *output, result *rpc.Result, shown int, started time.Time) error {
 	if out.chart {
 		return out.printChart(result.Schema(), result.Batches())
 	}
@@ -300,7 +300,7 @@ func shown(q *expr.Query) int {
 	return 0
 }
 
-func explainQuery(c *cobra.Command, out *output, n *client.Client, q *expr.Query) error {
+func explainQuery(c *cobra.Command, out *output, n *rpc.Client, q *expr.Query) error {
 	e, err := n.Explain(c.Context(), q)
 	if err != nil {
 		return err

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 const uncommittedWarning = "later rows may include rows that were never committed, or were deleted afterwards"
@@ -47,7 +47,7 @@ The files of later rows are kept until --discard.`,
 	c.Flags().BoolVar(&yes, "yes", false, "with --discard: do not ask for confirmation")
 	c.MarkFlagsMutuallyExclusive("discard", "load")
 	c.MarkFlagsMutuallyExclusive("discard", "table")
-	c.RunE = conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+	c.RunE = conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
 		if req.As != "" && table == "" {
 			return fault.Errorf(fault.InvalidArgument, "--as requires --table")
 		}
@@ -68,8 +68,8 @@ The files of later rows are kept until --discard.`,
 }
 
 // laterRowsOf returns the later rows of a table, or of all tables if the name is "".
-func laterRowsOf(ctx context.Context, n *client.Client, table string) ([]wire.LaterRows, error) {
-	list, err := client.Call(ctx, n, wire.ActionLaterRows, wire.None{})
+func laterRowsOf(ctx context.Context, n *rpc.Client, table string) ([]wire.LaterRows, error) {
+	list, err := rpc.Call(ctx, n, wire.ActionLaterRows, wire.None{})
 	if err != nil || table == "" {
 		return list.Tables, err
 	}
@@ -101,7 +101,7 @@ func listLaterRows(out *output, s []wire.LaterRows) error {
 }
 
 // discardLaterRows releases the files of all later rows. It needs a confirmation if any of them were not loaded.
-func discardLaterRows(ctx context.Context, n *client.Client, out *output, tables []wire.LaterRows, yes bool) error {
+func discardLaterRows(ctx context.Context, n *rpc.Client, out *output, tables []wire.LaterRows, yes bool) error {
 	var unloaded []string
 	for _, t := range tables {
 		if !t.Loaded && t.Inserted+t.Updated > 0 {
@@ -115,7 +115,7 @@ func discardLaterRows(ctx context.Context, n *client.Client, out *output, tables
 		}
 	}
 
-	if err := client.Do(ctx, n, wire.ActionDiscardLaterRows, wire.None{}); err != nil {
+	if err := rpc.Do(ctx, n, wire.ActionDiscardLaterRows, wire.None{}); err != nil {
 		return err
 	}
 	return out.printLine("the files of the later rows were released")
@@ -123,12 +123,12 @@ func discardLaterRows(ctx context.Context, n *client.Client, out *output, tables
 
 // loadLaterRows loads each table's later rows. If one table fails, it continues with the rest.
 func loadLaterRows(
-	ctx context.Context, n *client.Client, w io.Writer, tables []wire.LaterRows, req wire.LoadLaterRows,
+	ctx context.Context, n *rpc.Client, w io.Writer, tables []wire.LaterRows, req wire.LoadLaterRows,
 ) error {
 	var errs []error
 	for _, t := range tables {
 		req.ID = t.ID
-		done, err := client.Call(ctx, n, wire.ActionLoadLaterRows, req)
+		done, err := rpc.Call(ctx, n, wire.ActionLoadLaterRows, req)
 		if err != nil && req.As != "" {
 			return err
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func remoteCommand(conn *connection, out *output) *cobra.Command {
@@ -50,8 +50,8 @@ secret key, and only backups in an encrypted vault contain it.`,
 		if err != nil {
 			return err
 		}
-		return conn.withClient(c.Context(), func(n *client.Client) error {
-			return client.Do(c.Context(), n, wire.ActionSetRemote, req)
+		return conn.withClient(c.Context(), func(n *rpc.Client) error {
+			return rpc.Do(c.Context(), n, wire.ActionSetRemote, req)
 		})
 	}
 	return c
@@ -78,8 +78,8 @@ func remoteList(conn *connection, out *output) *cobra.Command {
 		Short:   "List the remotes, and the roles that may use them",
 		Example: "  tarn remote list",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			list, err := client.Call(ctx, n, wire.ActionRemotes, wire.None{})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
+			list, err := rpc.Call(ctx, n, wire.ActionRemotes, wire.None{})
 			if err != nil {
 				return err
 			}
@@ -103,8 +103,8 @@ func remoteRemove(conn *connection) *cobra.Command {
 		Short:   "Unregister a remote; its objects are kept",
 		Example: "  tarn remote remove old",
 		Args:    args(cobra.ExactArgs(1)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			return client.Do(ctx, n, wire.ActionRemoveRemote, wire.RemoteName{Name: args[0]})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
+			return rpc.Do(ctx, n, wire.ActionRemoveRemote, wire.RemoteName{Name: args[0]})
 		}),
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/shell"
 	"github.com/tarnlake/tarn/format/files/sink"
+	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/client/shell"
 )
 
 // exitBrokenPipe is the status that a shell reports for a program ended by SIGPIPE.
@@ -75,7 +75,7 @@ files, runs queries, and exposes every table as Parquet, CSV and Arrow files.
   tarn query 'SELECT count(*) FROM orders'      run a query
   tarn mount ./mnt                              mount all tables as files
 
-Commands connect to the node at --addr, TARN_ADDR or ` + client.DefaultAddr + `. For a cluster,
+Commands connect to the node at --addr, TARN_ADDR or ` + rpc.DefaultAddr + `. For a cluster,
 run "tarn login", or add --cert, or --token and --ca.`,
 		Version:       versionText(),
 		SilenceErrors: true,
@@ -174,11 +174,11 @@ func args(check cobra.PositionalArgs) cobra.PositionalArgs {
 
 // nameCommand returns a command that calls do with its only argument, an object name.
 func nameCommand(
-	conn *connection, use, short, example string, do func(context.Context, *client.Client, string) error,
+	conn *connection, use, short, example string, do func(context.Context, *rpc.Client, string) error,
 ) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Example: example,
 		Args: args(cobra.ExactArgs(1)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error { return do(ctx, n, args[0]) }),
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error { return do(ctx, n, args[0]) }),
 	}
 }

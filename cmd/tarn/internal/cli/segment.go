@@ -21,11 +21,11 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/format/kern"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/crypt"
 )
 
@@ -59,14 +59,14 @@ func segmentList(conn *connection, out *output) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return conn.withClient(c.Context(), func(n *client.Client) error {
+		return conn.withClient(c.Context(), func(n *rpc.Client) error {
 			return listSegments(c.Context(), out, n, args[0], when)
 		})
 	}
 	return out.formatFlag(c)
 }
 
-func listSegments(ctx context.Context, out *output, n *client.Client, table string, at expr.At) error {
+func listSegments(ctx context.Context, out *output, n *rpc.Client, table string, at expr.At) error {
 	info, err := n.Table(ctx, table, at)
 	if err != nil {
 		return err
@@ -125,7 +125,7 @@ without a node, and is not compared with the catalog.`,
 			if isFileName(args[0]) {
 				return verifyFiles(c, term, args)
 			}
-			return conn.withClient(c.Context(), func(n *client.Client) error {
+			return conn.withClient(c.Context(), func(n *rpc.Client) error {
 				report, err := n.VerifySegments(c.Context(), wire.VerifySegments{Table: args[0], IDs: args[1:]})
 				if err != nil {
 					return err
@@ -390,7 +390,7 @@ func openRegular(name string) (*os.File, int64, error) {
 
 // openSegmentOf opens a segment's local file, at the path that the node reports.
 func openSegmentOf(ctx context.Context, conn *connection, id string) (file *os.File, size int64, err error) {
-	err = conn.withClient(ctx, func(n *client.Client) error {
+	err = conn.withClient(ctx, func(n *rpc.Client) error {
 		path, err := findSegment(ctx, n, id)
 		if err != nil {
 			return err
@@ -409,7 +409,7 @@ func openSegmentOf(ctx context.Context, conn *connection, id string) (file *os.F
 	return file, size, err
 }
 
-func findSegment(ctx context.Context, n *client.Client, id string) (path string, err error) {
+func findSegment(ctx context.Context, n *rpc.Client, id string) (path string, err error) {
 	tables, err := n.Tables(ctx)
 	if err != nil {
 		return "", err

@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/internal/certfile"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/internal/private"
@@ -43,7 +43,7 @@ the file.`,
 	flags.StringArray("disk", nil, "`PATH[,tier=TIER]` storage directory on a disk; "+
 		"TIER is hot, warm, cold or archive; may be repeated (default: DIR). In TARN_DISK, separate disks with colons")
 	flags.String("name", "", "`NAME` node name (default: the host name)")
-	flags.String("listen", client.DefaultAddr,
+	flags.String("listen", rpc.DefaultAddr,
 		"`HOST:PORT` listen address for clients and other nodes; port 0 picks a free port")
 	flags.String(private.Flag, "", private.Usage)
 	flags.String("join", "", "`HOST:PORT` address of any node in the cluster: to join it with --token, "+

@@ -9,9 +9,9 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/shell"
 	"github.com/tarnlake/tarn/format/files/sink"
+	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/client/shell"
 )
 
 func sqlCommand(conn *connection, out *output) *cobra.Command {
@@ -46,7 +46,7 @@ the first error, reports its file and line, and exits with status 1.`,
 		if err := out.checkFormat(); err != nil {
 			return err
 		}
-		return conn.withClient(c.Context(), func(n *client.Client) error {
+		return conn.withClient(c.Context(), func(n *rpc.Client) error {
 			return runShell(c, out.terminal, newShell(out, n, zone), args, statements)
 		})
 	}
@@ -81,7 +81,7 @@ func runShell(c *cobra.Command, term *terminal, s *shell.Shell, args, statements
 	return s.RunScript(c.Context(), "standard input", term.stdin)
 }
 
-func newShell(out *output, n *client.Client, zone string) *shell.Shell {
+func newShell(out *output, n *rpc.Client, zone string) *shell.Shell {
 	return shell.New(shell.Options{
 		Client:   n,
 		Printer:  out.printer(),

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func statusCommand(conn *connection, out *output) *cobra.Command {
@@ -26,12 +26,12 @@ For scripts, use --output json. The field "level" is ok, busy, warning or danger
 		Example: "  tarn status\n  tarn status --output json | jq .health.level",
 		Args:    args(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
-			return conn.withClient(c.Context(), func(n *client.Client) error { return printStatus(c, out, n) })
+			return conn.withClient(c.Context(), func(n *rpc.Client) error { return printStatus(c, out, n) })
 		},
 	}))
 }
 
-func printStatus(c *cobra.Command, out *output, n *client.Client) error {
+func printStatus(c *cobra.Command, out *output, n *rpc.Client) error {
 	s, err := n.Status(c.Context())
 	if err != nil {
 		return err
@@ -47,8 +47,8 @@ func printStatus(c *cobra.Command, out *output, n *client.Client) error {
 }
 
 // knownNode returns the node with an id, if the caller may list nodes.
-func knownNode(ctx context.Context, n *client.Client, id string) (wire.Node, bool) {
-	list, _ := client.Call(ctx, n, wire.ActionKnownNodes, wire.None{}) // empty after an error
+func knownNode(ctx context.Context, n *rpc.Client, id string) (wire.Node, bool) {
+	list, _ := rpc.Call(ctx, n, wire.ActionKnownNodes, wire.None{}) // empty after an error
 	i := slices.IndexFunc(list.Nodes, func(node wire.Node) bool { return node.ID == id })
 	if i < 0 {
 		return wire.Node{}, false

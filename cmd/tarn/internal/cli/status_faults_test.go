@@ -22,11 +22,11 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/internal/certfile"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/agedlake"
 	"github.com/tarnlake/tarn/test/kit/testdisk"
@@ -167,7 +167,7 @@ func startOutage(t *testing.T) *outage {
 }
 
 func (o *outage) logIn() {
-	o.dialOptions = []client.Option{client.WithDialer(testnode.DialContext)}
+	o.dialOptions = []rpc.Option{rpc.WithDialer(testnode.DialContext)}
 	o.write("admin.pem", string(o.cluster.Admin))
 	o.env["TARN_CERT"] = filepath.Join(o.dir, "admin.pem")
 }

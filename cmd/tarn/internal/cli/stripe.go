@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func stripeCommand(conn *connection, out *output) *cobra.Command {
@@ -39,7 +39,7 @@ state. ID is the id of a stripe or of a segment, or the name of a file.
 			return fault.Errorf(fault.InvalidArgument, "specify either a stripe id or --table").
 				WithHint("tarn stripe show --table TABLE")
 		}
-		return conn.withClient(c.Context(), func(n *client.Client) error {
+		return conn.withClient(c.Context(), func(n *rpc.Client) error {
 			if table != "" {
 				stripes, err := n.TableStripes(c.Context(), table)
 				return printStripes(out, stripes, err)
@@ -96,8 +96,8 @@ func stripeRetry(conn *connection) *cobra.Command {
 "tarn status --output json" lists these shards with the reason for each failure.`,
 		Example: "  tarn stripe retry",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			return client.Do(ctx, n, wire.ActionRetry, wire.None{})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
+			return rpc.Do(ctx, n, wire.ActionRetry, wire.None{})
 		}),
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 // syncStatusQuery has the most important columns first, because a narrow terminal hides columns from the right.
@@ -26,7 +26,7 @@ func syncStatus(conn *connection, out *output) *cobra.Command {
 		Long:    "Show the state and the lag of replicated tables, from system.replication.",
 		Example: "  tarn sync status\n  tarn sync status shop --output json",
 		Args:    args(cobra.MaximumNArgs(1)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
 			schema := ""
 			if len(args) > 0 {
 				schema = args[0]
@@ -45,7 +45,7 @@ func syncStatus(conn *connection, out *output) *cobra.Command {
 }
 
 // queryColumns returns a query's whole result, for printList.
-func queryColumns(ctx context.Context, n *client.Client, query string, values ...any) (columns []column, _ error) {
+func queryColumns(ctx context.Context, n *rpc.Client, query string, values ...any) (columns []column, _ error) {
 	result, err := n.SQL(ctx, query, values...)
 	if err != nil {
 		return nil, err
@@ -81,7 +81,7 @@ func syncDetach(conn *connection, term *terminal) *cobra.Command {
 their source, and accept all writes. The tables are detached atomically.`,
 		Example: "  tarn sync detach shop.orders",
 		Args:    args(cobra.MinimumNArgs(1)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
 			tables := slices.Compact(slices.Sorted(slices.Values(args)))
 			if err := detachReplicas(ctx, n, tables); err != nil {
 				return err
@@ -95,7 +95,7 @@ their source, and accept all writes. The tables are detached atomically.`,
 }
 
 // detachReplicas uses one transaction, so that the tables stop at the same state of their source.
-func detachReplicas(ctx context.Context, n *client.Client, tables []string) error {
+func detachReplicas(ctx context.Context, n *rpc.Client, tables []string) error {
 	tx, err := n.Begin(ctx)
 	if err != nil {
 		return err
@@ -109,7 +109,7 @@ func detachReplicas(ctx context.Context, n *client.Client, tables []string) erro
 	return tx.Commit(ctx)
 }
 
-func dropSyncLock(ctx context.Context, n *client.Client, table string) error {
+func dropSyncLock(ctx context.Context, n *rpc.Client, table string) error {
 	all, err := n.Positions(ctx, table)
 	if err != nil {
 		return err

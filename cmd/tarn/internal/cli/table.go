@@ -13,9 +13,9 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/format/codec"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/span"
 )
 
@@ -99,7 +99,7 @@ func tableCreate(conn *connection, term *terminal) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return conn.withClient(c.Context(), func(n *client.Client) error {
+		return conn.withClient(c.Context(), func(n *rpc.Client) error {
 			info, err := n.CreateTable(c.Context(), req)
 			if err != nil {
 				return err
@@ -126,7 +126,7 @@ func tableList(conn *connection, out *output) *cobra.Command {
 			if old {
 				list = listOldVersions
 			}
-			return conn.withClient(c.Context(), func(n *client.Client) error { return list(c.Context(), out, n) })
+			return conn.withClient(c.Context(), func(n *rpc.Client) error { return list(c.Context(), out, n) })
 		},
 	}
 	c.Flags().BoolVar(&dropped, "dropped", false, "list dropped tables that can still be restored")
@@ -135,7 +135,7 @@ func tableList(conn *connection, out *output) *cobra.Command {
 	return out.formatFlag(c)
 }
 
-func listDropped(ctx context.Context, out *output, n *client.Client) error {
+func listDropped(ctx context.Context, out *output, n *rpc.Client) error {
 	t, err := n.DroppedTables(ctx)
 	if err != nil {
 		return err
@@ -152,7 +152,7 @@ func listDropped(ctx context.Context, out *output, n *client.Client) error {
 	)
 }
 
-func listTables(ctx context.Context, out *output, n *client.Client) error {
+func listTables(ctx context.Context, out *output, n *rpc.Client) error {
 	list, err := n.List(ctx)
 	if err != nil {
 		return err
@@ -204,7 +204,7 @@ func tableDescribe(conn *connection, out *output) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return conn.withClient(c.Context(), func(n *client.Client) error {
+		return conn.withClient(c.Context(), func(n *rpc.Client) error {
 			info, err := n.Table(c.Context(), args[0], when)
 			if err != nil {
 				return err
@@ -310,7 +310,7 @@ kept_until marks the version before a statement that removed or changed rows.`,
 		Example:           "  tarn table history orders",
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
 			commits, err := n.History(ctx, args[0])
 			if err != nil {
 				return err
@@ -355,8 +355,8 @@ that ended with their node. The table system.jobs lists these jobs.`,
 		Example:           "  tarn table resume orders",
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			if err := client.Do(ctx, n, wire.ActionResumeJobs, wire.ResumeJobs{Table: args[0]}); err != nil {
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
+			if err := rpc.Do(ctx, n, wire.ActionResumeJobs, wire.ResumeJobs{Table: args[0]}); err != nil {
 				return err
 			}
 			return term.printDone("resumed the jobs of table %s", args[0])
@@ -373,7 +373,7 @@ must use the new name.`,
 		Example:           "  tarn table rename orders orders_old\n  tarn table rename orders shop.orders",
 		Args:              args(cobra.ExactArgs(2)),
 		ValidArgsFunction: conn.completeTables(false),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
 			info, err := n.AlterTable(ctx, wire.AlterTable{Name: args[0], RenameTo: args[1]})
 			if err != nil {
 				return err
@@ -395,7 +395,7 @@ func tableDrop(conn *connection, term *terminal) *cobra.Command {
 		ValidArgsFunction: conn.completeTables(false),
 	}
 	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
-	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+	c.RunE = conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
 		if err := confirmDrop(ctx, term, n, args[0], yes); err != nil {
 			return err
 		}
@@ -424,7 +424,7 @@ restore an earlier table.`,
 		},
 		RunE: func(c *cobra.Command, args []string) error {
 			req.Name = args[0]
-			return conn.withClient(c.Context(), func(n *client.Client) error {
+			return conn.withClient(c.Context(), func(n *rpc.Client) error {
 				info, err := n.UndropTable(c.Context(), req)
 				if err != nil {
 					return err
@@ -462,7 +462,7 @@ options do not change.`,
 			return fault.Errorf(fault.InvalidArgument, "--to is empty").
 				WithHint("tarn table history %s shows the versions", fault.ShellWord(args[0]))
 		}
-		return conn.withClient(c.Context(), func(n *client.Client) error {
+		return conn.withClient(c.Context(), func(n *rpc.Client) error {
 			before, err := n.Table(c.Context(), args[0], at)
 			if err != nil {
 				return err
@@ -510,7 +510,7 @@ The clone's version numbers continue from the source table's version.`,
 		if err != nil {
 			return err
 		}
-		return conn.withClient(c.Context(), func(n *client.Client) error {
+		return conn.withClient(c.Context(), func(n *rpc.Client) error {
 			info, err := n.CloneTable(c.Context(), args[0], args[1], at)
 			if err != nil {
 				return err
@@ -557,7 +557,7 @@ data that differs between the versions is read.`,
 		if err := out.checkFormat(); err != nil {
 			return err
 		}
-		return conn.withClient(c.Context(), func(n *client.Client) error {
+		return conn.withClient(c.Context(), func(n *rpc.Client) error {
 			diff, err := n.Diff(c.Context(), args[0], earlier, later)
 			if err != nil {
 				return err
@@ -572,7 +572,7 @@ data that differs between the versions is read.`,
 	return out.formatFlag(c)
 }
 
-func printDiffCount(out *output, diff *client.Diff) error {
+func printDiffCount(out *output, diff *rpc.Diff) error {
 	removed, added, err := diff.Count()
 	if err != nil {
 		return err
@@ -589,7 +589,7 @@ func printDiffCount(out *output, diff *client.Diff) error {
 	})
 }
 
-func droppedNames(ctx context.Context, n *client.Client) []string {
+func droppedNames(ctx context.Context, n *rpc.Client) []string {
 	dropped, err := n.DroppedTables(ctx)
 	if err != nil {
 		return nil
@@ -602,7 +602,7 @@ func droppedNames(ctx context.Context, n *client.Client) []string {
 }
 
 // confirmDrop asks the user to type the table's name.
-func confirmDrop(ctx context.Context, term *terminal, n *client.Client, name string, yes bool) error {
+func confirmDrop(ctx context.Context, term *terminal, n *rpc.Client, name string, yes bool) error {
 	if yes {
 		return nil
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -66,7 +66,7 @@ Options of a Kafka topic:
   tarn table alter orders set lookup=id,email text=note`,
 		Args:              args(cobra.MinimumNArgs(3)),
 		ValidArgsFunction: completeAlter(conn),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
 			req, err := alteration(ctx, n, args[0], args[1], args[2:])
 			if err != nil {
 				return err
@@ -88,7 +88,7 @@ var alterUsage = map[string]string{
 }
 
 // alteration builds the request for "tarn table alter" from a verb, such as add or rename, and its arguments.
-func alteration(ctx context.Context, n *client.Client, table, verb string, args []string) (wire.AlterTable, error) {
+func alteration(ctx context.Context, n *rpc.Client, table, verb string, args []string) (wire.AlterTable, error) {
 	req := wire.AlterTable{Name: table}
 	var err error
 	switch {
@@ -118,7 +118,7 @@ func alteration(ctx context.Context, n *client.Client, table, verb string, args 
 }
 
 // changedOptions returns the table's options with the OPTION=VALUE changes applied.
-func changedOptions(ctx context.Context, n *client.Client, table string, changes []string) (*wire.TableOptions, error) {
+func changedOptions(ctx context.Context, n *rpc.Client, table string, changes []string) (*wire.TableOptions, error) {
 	info, err := n.Table(ctx, table, expr.At{})
 	if err != nil {
 		return nil, err

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func tableExpire(conn *connection, out *output) *cobra.Command {
@@ -38,7 +38,7 @@ holds for the leases of mounts and gateways, whose readers fail after --force.`,
 		"`TIME` expire only versions that were superseded at least this long ago, and keep the trash")
 	c.Flags().BoolVar(&req.Force, "force", false, "also expire the versions that feeds, positions and leases retain")
 	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
-	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) (err error) {
+	c.RunE = conn.run(func(ctx context.Context, n *rpc.Client, args []string) (err error) {
 		req.Table = strings.Join(args, "")
 		if req.All == (req.Table != "") {
 			return fault.Errorf(fault.InvalidArgument, "specify either a table or --all").
@@ -55,7 +55,7 @@ holds for the leases of mounts and gateways, whose readers fail after --force.`,
 			}
 		}
 
-		done, err := client.Call(ctx, n, wire.ActionExpire, req)
+		done, err := rpc.Call(ctx, n, wire.ActionExpire, req)
 		if err != nil {
 			return err
 		}
@@ -99,8 +99,8 @@ func printExpired(out *output, done wire.Expired) error {
 	return err
 }
 
-func listOldVersions(ctx context.Context, out *output, n *client.Client) error {
-	list, err := client.Call(ctx, n, wire.ActionOldVersions, wire.GetTable{})
+func listOldVersions(ctx context.Context, out *output, n *rpc.Client) error {
+	list, err := rpc.Call(ctx, n, wire.ActionOldVersions, wire.GetTable{})
 	if err != nil {
 		return err
 	}
@@ -117,11 +117,11 @@ func listOldVersions(ctx context.Context, out *output, n *client.Client) error {
 }
 
 // describeOldVersions returns the line of "tarn table describe" about a table's old versions. It is empty for a view.
-func describeOldVersions(ctx context.Context, n *client.Client, info wire.TableInfo) (pair, error) {
+func describeOldVersions(ctx context.Context, n *rpc.Client, info wire.TableInfo) (pair, error) {
 	if info.View != nil || info.Restricted {
 		return pair{}, nil
 	}
-	list, err := client.Call(ctx, n, wire.ActionOldVersions, wire.GetTable{Name: info.Name})
+	list, err := rpc.Call(ctx, n, wire.ActionOldVersions, wire.GetTable{Name: info.Name})
 	if err != nil {
 		return pair{}, err
 	}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
@@ -48,7 +48,7 @@ hashes of the values.`,
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "count the stored rows, and erase nothing")
 	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	c.Flags().BoolVar(&noWait, "no-wait", false, "return when the purge has started")
-	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) (err error) {
+	c.RunE = conn.run(func(ctx context.Context, n *rpc.Client, args []string) (err error) {
 		req.Table = args[0]
 		if req.Column == "" || file == "" {
 			return fault.Errorf(fault.InvalidArgument, "a purge needs --column and --values").
@@ -66,7 +66,7 @@ hashes of the values.`,
 			return err
 		}
 
-		receipt, err := client.Call(ctx, n, action, req)
+		receipt, err := rpc.Call(ctx, n, action, req)
 		if err == nil && !noWait {
 			receipt, err = awaitPurge(ctx, n, receipt)
 		}
@@ -97,7 +97,7 @@ func readValues(file string, stdin io.Reader) ([]string, error) {
 }
 
 // awaitPurge returns the receipt of a purge when it no longer runs.
-func awaitPurge(ctx context.Context, n *client.Client, r wire.PurgeReceipt) (wire.PurgeReceipt, error) {
+func awaitPurge(ctx context.Context, n *rpc.Client, r wire.PurgeReceipt) (wire.PurgeReceipt, error) {
 	for id := r.ID; r.State == wire.PurgeRunning; {
 		err := retry.Sleep(ctx, 200*time.Millisecond)
 		if err == nil {
@@ -111,7 +111,7 @@ func awaitPurge(ctx context.Context, n *client.Client, r wire.PurgeReceipt) (wir
 	return r, nil
 }
 
-func receiptNamed(ctx context.Context, n *client.Client, number string) (wire.PurgeReceipt, error) {
+func receiptNamed(ctx context.Context, n *rpc.Client, number string) (wire.PurgeReceipt, error) {
 	id, err := strconv.ParseInt(number, 10, 64)
 	if err != nil {
 		return wire.PurgeReceipt{}, fault.Errorf(fault.InvalidArgument, "%q is not the number of a purge", number).
@@ -120,8 +120,8 @@ func receiptNamed(ctx context.Context, n *client.Client, number string) (wire.Pu
 	return receiptOf(ctx, n, id)
 }
 
-func receiptOf(ctx context.Context, n *client.Client, id int64) (wire.PurgeReceipt, error) {
-	list, err := client.Call(ctx, n, wire.ActionReceipts, wire.None{})
+func receiptOf(ctx context.Context, n *rpc.Client, id int64) (wire.PurgeReceipt, error) {
+	list, err := rpc.Call(ctx, n, wire.ActionReceipts, wire.None{})
 	if i := slices.IndexFunc(list.Receipts, func(r wire.PurgeReceipt) bool { return r.ID == id }); i >= 0 {
 		return list.Receipts[i], nil
 	}
@@ -191,7 +191,7 @@ these places. It needs the admin role, and is recorded in the audit log.`,
 	c.Flags().StringArrayVar(&req.Places, "place", nil, "`PLACE` open place, as the receipt names it; may be repeated")
 	c.Flags().BoolVar(&all, "all", false, "acknowledge all open places")
 	c.Flags().StringVar(&req.Reason, "reason", "", "`TEXT` why the places need no further action")
-	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+	c.RunE = conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
 		r, err := receiptNamed(ctx, n, args[0])
 		if err != nil {
 			return err
@@ -207,7 +207,7 @@ these places. It needs the admin role, and is recorded in the audit log.`,
 				req.Places = append(req.Places, step.Place)
 			}
 		}
-		r, err = client.Call(ctx, n, wire.ActionAcknowledgePurge, req)
+		r, err = rpc.Call(ctx, n, wire.ActionAcknowledgePurge, req)
 		if err != nil {
 			return err
 		}
@@ -226,7 +226,7 @@ system.purges has the steps of all purges.`,
 		Example: "  tarn table receipts\n  tarn table receipts 3 --output json > receipt.json",
 		Args:    args(cobra.MaximumNArgs(1)),
 	}
-	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+	c.RunE = conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
 		if len(args) == 0 {
 			return listReceipts(ctx, out, n)
 		}
@@ -239,8 +239,8 @@ system.purges has the steps of all purges.`,
 	return out.formatFlag(c)
 }
 
-func listReceipts(ctx context.Context, out *output, n *client.Client) error {
-	list, err := client.Call(ctx, n, wire.ActionReceipts, wire.None{})
+func listReceipts(ctx context.Context, out *output, n *rpc.Client) error {
+	list, err := rpc.Call(ctx, n, wire.ActionReceipts, wire.None{})
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func tableVersion(conn *connection, out *output) *cobra.Command {
@@ -26,7 +26,7 @@ func versionName(conn *connection, term *terminal) *cobra.Command {
 			"  tarn table version name orders run-17 --at run-17 --for 365d",
 		Args:              args(cobra.ExactArgs(2)),
 		ValidArgsFunction: conn.completeTables(false),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) (err error) {
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) (err error) {
 			req := wire.NameVersion{Table: args[0], Name: args[1]}
 			req.At, err = parseAt("--at", at, time.Now())
 			if err == nil {
@@ -35,7 +35,7 @@ func versionName(conn *connection, term *terminal) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			named, err := client.Call(ctx, n, wire.ActionNameVersion, req)
+			named, err := rpc.Call(ctx, n, wire.ActionNameVersion, req)
 			if err != nil {
 				return err
 			}
@@ -55,8 +55,8 @@ func versionList(conn *connection, out *output) *cobra.Command {
 		Example:           "  tarn table version list orders",
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			list, err := client.Call(ctx, n, wire.ActionNamedVersions, wire.GetTable{Name: args[0]})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
+			list, err := rpc.Call(ctx, n, wire.ActionNamedVersions, wire.GetTable{Name: args[0]})
 			if err != nil {
 				return err
 			}
@@ -77,8 +77,8 @@ func versionDrop(conn *connection, term *terminal) *cobra.Command {
 		Example:           "  tarn table version drop orders run-17",
 		Args:              args(cobra.ExactArgs(2)),
 		ValidArgsFunction: conn.completeTables(false),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			named, err := client.Call(ctx, n, wire.ActionNameVersion, wire.NameVersion{
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
+			named, err := rpc.Call(ctx, n, wire.ActionNameVersion, wire.NameVersion{
 				Table: args[0],
 				Name:  args[1],
 				Drop:  true,

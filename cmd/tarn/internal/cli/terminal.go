@@ -13,9 +13,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/format/files/sink"
 	"github.com/tarnlake/tarn/format/files/source/pipe"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 // terminal is the standard streams and the environment of a command. Tests replace them. While a command
@@ -29,7 +29,7 @@ type terminal struct {
 	errTerminal    bool
 	width          int // columns of stdout; 0 if unknown or not a terminal
 
-	dialOptions []client.Option // tests connect to nodes in virtual time
+	dialOptions []rpc.Option // tests connect to nodes in virtual time
 }
 
 // printError writes "tarn: message" and the hint below it.

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/span"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/tiering/policy"
@@ -56,14 +56,14 @@ columns, name the column: "…; by ordered_at". The policy "auto" removes the po
 					return err
 				}
 			}
-			return conn.withClient(c.Context(), func(n *client.Client) error {
+			return conn.withClient(c.Context(), func(n *rpc.Client) error {
 				return setPolicy(c.Context(), term, n, args[0], args[1])
 			})
 		},
 	}
 }
 
-func setPolicy(ctx context.Context, term *terminal, n *client.Client, table, text string) error {
+func setPolicy(ctx context.Context, term *terminal, n *rpc.Client, table, text string) error {
 	info, err := n.AlterTable(ctx, wire.AlterTable{Name: table, Options: &wire.TableOptions{StoragePolicy: text}})
 	if err != nil {
 		return err
@@ -104,8 +104,8 @@ background as soon as the vault is connected to a node.`,
 		if err != nil {
 			return err
 		}
-		return conn.withProgress(c.Context(), func(ctx context.Context, n *client.Client) error {
-			done, err := client.Call(ctx, n, wire.ActionRestoreRows, req)
+		return conn.withProgress(c.Context(), func(ctx context.Context, n *rpc.Client) error {
+			done, err := rpc.Call(ctx, n, wire.ActionRestoreRows, req)
 			if err == nil && done.Rows == 0 {
 				fmt.Fprintln(term.stdout, "no matching rows are archived")
 			} else if err == nil {
@@ -154,7 +154,7 @@ func tierExplain(conn *connection, out *output) *cobra.Command {
 func listPlaces(
 	ctx context.Context, conn *connection, out *output, table string, choose func(wire.TierPlace) bool,
 ) error {
-	return conn.withClient(ctx, func(n *client.Client) error {
+	return conn.withClient(ctx, func(n *rpc.Client) error {
 		list, err := n.Tiers(ctx, table)
 		if err != nil {
 			return err
@@ -212,8 +212,8 @@ parity and replicas. A line without a table name covers old versions and dropped
 Costs are based on the disk prices: tarn disk set ID cost=4`,
 		Example: "  tarn tier report\n  tarn tier report --output json",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			r, err := client.Call(ctx, n, wire.ActionTierReport, wire.None{})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
+			r, err := rpc.Call(ctx, n, wire.ActionTierReport, wire.None{})
 			if err != nil {
 				return err
 			}

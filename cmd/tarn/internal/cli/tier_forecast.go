@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/shell/chart"
 	"github.com/tarnlake/tarn/internal/bytesize"
+	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/internal/client/shell/chart"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/policy"
 )
@@ -71,7 +71,7 @@ With --policy, --new and --price, no table and no cluster is needed.`,
 		}
 		f := &forecast{prices: map[string]float64{}}
 		if len(args) == 1 {
-			err := conn.withClient(c.Context(), func(n *client.Client) error { return f.read(c.Context(), n, args[0]) })
+			err := conn.withClient(c.Context(), func(n *rpc.Client) error { return f.read(c.Context(), n, args[0]) })
 			if err != nil {
 				return err
 			}
@@ -86,7 +86,7 @@ With --policy, --new and --price, no table and no cluster is needed.`,
 }
 
 // read fetches a table's size by age, its policy and the disk prices.
-func (f *forecast) read(ctx context.Context, n *client.Client, table string) error {
+func (f *forecast) read(ctx context.Context, n *rpc.Client, table string) error {
 	list, err := n.Tiers(ctx, table)
 	if err != nil {
 		return err
@@ -95,7 +95,7 @@ func (f *forecast) read(ctx context.Context, n *client.Client, table string) err
 	if err != nil {
 		return err
 	}
-	report, err := client.Call(ctx, n, wire.ActionTierReport, wire.None{})
+	report, err := rpc.Call(ctx, n, wire.ActionTierReport, wire.None{})
 	if err != nil {
 		return err
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func tokenCommand(conn *connection, out *output) *cobra.Command {
@@ -34,8 +34,8 @@ does not store it. Clients use it with --token and --ca: see "tarn cluster ca".`
 			if _, err := credential.ParseClientRole(role); err != nil {
 				return about("--role", err)
 			}
-			return conn.withClient(c.Context(), func(n *client.Client) error {
-				secret, err := client.Call(c.Context(), n, wire.ActionCreateToken, wire.CreateToken{
+			return conn.withClient(c.Context(), func(n *rpc.Client) error {
+				secret, err := rpc.Call(c.Context(), n, wire.ActionCreateToken, wire.CreateToken{
 					Name: args[0],
 					Role: role,
 					For:  life,
@@ -60,8 +60,8 @@ token's role and expires with the token. NAME defaults to the token that this co
 authenticates with. Other tokens' keys require the admin role.`,
 		Example: "  export $(tarn token key dashboard)",
 		Args:    args(cobra.MaximumNArgs(1)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			key, err := client.Call(ctx, n, wire.ActionAccessKey, wire.GetAccessKey{Token: strings.Join(args, "")})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
+			key, err := rpc.Call(ctx, n, wire.ActionAccessKey, wire.GetAccessKey{Token: strings.Join(args, "")})
 			if err != nil {
 				return err
 			}
@@ -87,8 +87,8 @@ func tokenList(conn *connection, out *output) *cobra.Command {
 		Short:   "List the access tokens",
 		Example: "  tarn token list",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			list, err := client.Call(ctx, n, wire.ActionListTokens, wire.None{})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
+			list, err := rpc.Call(ctx, n, wire.ActionListTokens, wire.None{})
 			if err != nil {
 				return err
 			}
@@ -108,10 +108,10 @@ func tokenList(conn *connection, out *output) *cobra.Command {
 func tokenRevoke(conn *connection) *cobra.Command {
 	return forceFlag(conn,
 		nameCommand(conn, "revoke NAME", "Revoke an access token, by name or id", "  tarn token revoke dashboard",
-			func(ctx context.Context, n *client.Client, name string) error {
-				return client.Do(ctx, n, wire.ActionRevokeToken, wire.Revoke{Name: name})
+			func(ctx context.Context, n *rpc.Client, name string) error {
+				return rpc.Do(ctx, n, wire.ActionRevokeToken, wire.Revoke{Name: name})
 			}), noAdmin,
-		func(ctx context.Context, n *client.Client, name string) error {
-			return client.Do(ctx, n, wire.ActionRevokeToken, wire.Revoke{Name: name, Force: true})
+		func(ctx context.Context, n *rpc.Client, name string) error {
+			return rpc.Do(ctx, n, wire.ActionRevokeToken, wire.Revoke{Name: name, Force: true})
 		})
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func vaultCommand(conn *connection, out *output) *cobra.Command {
@@ -52,8 +52,8 @@ AWS_SECRET_ACCESS_KEY, or from ~/.aws/credentials.
 			}
 			req.Key = strings.TrimSpace(string(text))
 		}
-		return conn.withClient(c.Context(), func(n *client.Client) error {
-			added, err := client.Call(c.Context(), n, wire.ActionAddVault, req)
+		return conn.withClient(c.Context(), func(n *rpc.Client) error {
+			added, err := rpc.Call(c.Context(), n, wire.ActionAddVault, req)
 			if err != nil {
 				return err
 			}
@@ -78,8 +78,8 @@ func vaultList(conn *connection, out *output) *cobra.Command {
 		Short:   "List the vaults with their state and size",
 		Example: "  tarn vault list",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			list, err := client.Call(ctx, n, wire.ActionVaults, wire.None{})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
+			list, err := rpc.Call(ctx, n, wire.ActionVaults, wire.None{})
 			if err != nil {
 				return err
 			}
@@ -129,8 +129,8 @@ func vaultRemove(conn *connection) *cobra.Command {
 		Short:   "Unregister a vault without archived rows; its files are kept",
 		Example: "  tarn vault remove tape",
 		Args:    args(cobra.ExactArgs(1)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			return client.Do(ctx, n, wire.ActionRemoveVault, wire.VaultName{Vault: args[0]})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
+			return rpc.Do(ctx, n, wire.ActionRemoveVault, wire.VaultName{Vault: args[0]})
 		}),
 	}
 }

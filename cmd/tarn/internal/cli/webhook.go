@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 func webhookCommand(conn *connection, out *output) *cobra.Command {
@@ -33,7 +33,7 @@ func webhookCreate(conn *connection, term *terminal) *cobra.Command {
 		Short:   "Send the future changes of a table to a URL, and print the secret that signs them",
 		Example: "  tarn webhook create orders large --url https://example.com/hooks/orders --where 'total > 1000'",
 		Args:    args(cobra.ExactArgs(2)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
 			req.WebhookName = wire.WebhookName{Table: args[0], Name: args[1]}
 			if secretFile != "" {
 				secret, err := os.ReadFile(secretFile)
@@ -42,7 +42,7 @@ func webhookCreate(conn *connection, term *terminal) *cobra.Command {
 					return fault.Errorf(fault.BadInput, "--secret-file %s is empty or cannot be read", secretFile)
 				}
 			}
-			created, err := client.Call(ctx, n, wire.ActionCreateWebhook, req)
+			created, err := rpc.Call(ctx, n, wire.ActionCreateWebhook, req)
 			if err == nil && secretFile == "" {
 				fmt.Fprintf(term.stderr, "created webhook %s; its secret is shown only once:\n", req.Name)
 				fmt.Fprintln(term.stdout, created.Secret)
@@ -66,8 +66,8 @@ func webhookList(conn *connection, out *output) *cobra.Command {
 		Short:   "List the webhooks with their lag and errors",
 		Example: "  tarn webhook list",
 		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			list, err := client.Call(ctx, n, wire.ActionWebhooks, wire.None{})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
+			list, err := rpc.Call(ctx, n, wire.ActionWebhooks, wire.None{})
 			if err != nil {
 				return err
 			}
@@ -96,8 +96,8 @@ func webhookChange(
 		Short:   help,
 		Example: "  tarn webhook " + verb + " orders large",
 		Args:    args(cobra.ExactArgs(2)),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			err := client.Do(ctx, n, action, wire.WebhookName{Table: args[0], Name: args[1]})
+		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
+			err := rpc.Do(ctx, n, action, wire.WebhookName{Table: args[0], Name: args[1]})
 			if err == nil {
 				fmt.Fprintf(term.stdout, "%s webhook %s\n", done, args[1])
 			}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 var tablesBucket = wire.Bucket{Name: wire.TablesBucket, Created: time.Unix(0, 0)}
@@ -22,7 +22,7 @@ func (q *Request) describeBucket() (wire.Bucket, error) {
 }
 
 func (q *Request) alterBucket(options wire.BucketOptions) error {
-	return client.Do(q.ctx, q.Lake, wire.ActionAlterBucket, wire.AlterBucket{Name: q.bucket, Options: options})
+	return rpc.Do(q.ctx, q.Lake, wire.ActionAlterBucket, wire.AlterBucket{Name: q.bucket, Options: options})
 }
 
 // visibleBuckets returns the buckets of the user, sorted by name.
@@ -90,7 +90,7 @@ func (q *Request) createBucket() error {
 		return err
 	}
 
-	err = client.Do(q.ctx, q.Lake, wire.ActionCreateBucket, wire.AlterBucket{Name: q.bucket, Options: options})
+	err = rpc.Do(q.ctx, q.Lake, wire.ActionCreateBucket, wire.AlterBucket{Name: q.bucket, Options: options})
 	switch {
 	case err == nil:
 		q.w.Header().Set("Location", "/"+q.bucket)
@@ -136,7 +136,7 @@ func (q *Request) newBucketOptions() (o wire.BucketOptions, err error) {
 
 // deleteBucket answers DeleteBucket.
 func (q *Request) deleteBucket() error {
-	err := client.Do(q.ctx, q.Lake, wire.ActionDropBucket, wire.BucketName{Name: q.bucket})
+	err := rpc.Do(q.ctx, q.Lake, wire.ActionDropBucket, wire.BucketName{Name: q.bucket})
 	if err == nil || fault.FromError(err).State != fault.DependentObjects {
 		return q.noContent(err)
 	}

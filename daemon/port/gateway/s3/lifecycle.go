@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 // lifecycle is a lifecycle configuration. It lacks what Tarn refuses: NoncurrentVersionTransition, and the Date of a
@@ -224,7 +224,7 @@ func (q *Request) restoreObject() error {
 		return errMalformedXML.hint("the tier is Standard, Bulk or Expedited")
 	}
 
-	r, err := client.Call(q.ctx, q.Lake, wire.ActionRestoreObject, wire.RestoreObject{
+	r, err := rpc.Call(q.ctx, q.Lake, wire.ActionRestoreObject, wire.RestoreObject{
 		Bucket:        q.bucket,
 		ObjectVersion: v,
 		Days:          req.Days,

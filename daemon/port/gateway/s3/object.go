@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 // source is an open object of any bucket.
@@ -30,7 +30,7 @@ func (q *Request) open(bucket string, v wire.ObjectVersion, withContent bool) (*
 		r, err := Patiently(q.ctx, func() (wire.ObjectResult, error) { return q.Lake.HeadObject(q.ctx, bucket, v) })
 		return &source{ObjectResult: r, close: func() {}}, inBucket(bucket, err)
 	}
-	r, err := Patiently(q.ctx, func() (*client.ObjectReader, error) { return q.Lake.OpenObject(q.ctx, bucket, v) })
+	r, err := Patiently(q.ctx, func() (*rpc.ObjectReader, error) { return q.Lake.OpenObject(q.ctx, bucket, v) })
 	if err != nil {
 		return nil, inBucket(bucket, err)
 	}

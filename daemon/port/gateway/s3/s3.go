@@ -13,7 +13,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
@@ -25,8 +25,8 @@ const account = "tarn"
 
 // Backend is what an authenticated request may use.
 type Backend struct {
-	Lake      *client.Client // may call for User
-	Files     Bucket         // as User sees them
+	Lake      *rpc.Client // may call for User
+	Files     Bucket      // as User sees them
 	User      wire.User
 	Signature *Signature // verified; nil if the cluster has no tokens
 
@@ -82,7 +82,7 @@ func (q *Request) Operation() string { return q.op.name }
 // has already begun. Only a GET or HEAD may be served again after an error.
 func (q *Request) Serve(b Backend) error {
 	q.Backend = b
-	q.ctx = client.For(q.http.Context(), b.User)
+	q.ctx = rpc.For(q.http.Context(), b.User)
 	err := q.admit()
 	if err != nil {
 		return err
@@ -171,7 +171,7 @@ func Patiently[T any](ctx context.Context, read func() (T, error)) (result T, er
 
 // ask calls an action that may be repeated.
 func ask[Req, Res any](q *Request, action wire.Action[Req, Res], req Req) (Res, error) {
-	return Patiently(q.ctx, func() (Res, error) { return client.Call(q.ctx, q.Lake, action, req) })
+	return Patiently(q.ctx, func() (Res, error) { return rpc.Call(q.ctx, q.Lake, action, req) })
 }
 
 // noContent completes a request without a response body, unless it has failed.

@@ -1,0 +1,92 @@
+package flight
+
+import (
+	"context"
+	"strconv"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/infer"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+)
+
+// parameterTypes handles wire.ActionParameterTypes.
+func (s *queries) parameterTypes(ctx context.Context, req wire.Statement) (types wire.ParameterTypes, _ error) {
+	statement, err := sql.Single(req.SQL)
+	if err != nil {
+		return types, err
+	}
+	ctx = s.withOneState(ctx)
+	parameters, err := infer.Parameters(statement, infer.Catalog{
+		Columns:  func(table *syntax.TableRef) (*schema.Schema, error) { return s.targetColumns(ctx, table) },
+		Describe: func(query string) (arrow.DataType, error) { return s.columnType(ctx, query, req.TimeZone) },
+	})
+	if err != nil {
+		return types, err
+	}
+
+	fields := make([]arrow.Field, len(parameters))
+	for i, p := range parameters {
+		fields[i] = arrow.Field{Name: strconv.Itoa(i + 1), Type: arrow.Null, Nullable: true}
+		if p.Type != nil {
+			fields[i].Type = p.Type
+		}
+		types.Uses = append(types.Uses, p.Use)
+	}
+	types.Schema = flight.SerializeSchema(arrow.NewSchema(fields, nil), memory.DefaultAllocator)
+	return types, nil
+}
+
+// targetColumns implements infer.Catalog.Columns. Unlike a query, it needs no SELECT privilege.
+func (s *queries) targetColumns(ctx context.Context, table *syntax.TableRef) (*schema.Schema, error) {
+	name := wire.JoinName(table.Schema(), table.Name())
+	list, err := s.fallback.findTables(ctx, wire.FindTables{Names: []string{name}})
+	if err != nil {
+		return nil, unlessInvalid(err)
+	}
+	info, found, _ := list.Resolve(name) // the statement reports an ambiguous name
+	if !found {
+		return nil, nil
+	}
+	return info.Schema.Schema(), nil
+}
+
+// columnType implements infer.Catalog.Describe.
+func (s *queries) columnType(ctx context.Context, query, zone string) (arrow.DataType, error) {
+	parse := func() (*sql.Statement, error) { return sql.ParseStatement(wire.Statement{SQL: query, TimeZone: zone}) }
+	p, err := s.prepare(ctx, len(query), parse, nil)
+	if err != nil || p.Change != nil {
+		return nil, unlessInvalid(err)
+	}
+	defer s.planJoins(ctx, &p, nil, true)()
+	serialized, err := s.resultSchema(ctx, p)
+	if err != nil {
+		return nil, unlessInvalid(err)
+	}
+
+	columns, err := flight.DeserializeSchema(serialized, memory.DefaultAllocator)
+	if err != nil || columns.NumFields() != 1 {
+		return nil, err
+	}
+	t, _ := schema.ResultType(columns.Field(0).Type) // nil for a type that no parameter can have
+	return t, nil
+}
+
+// unlessInvalid returns nil if an error, which may be nil, is the fault of a probe. Other errors must not change what a
+// value means, so they end the inference.
+func unlessInvalid(err error) error {
+	if err == nil {
+		return nil
+	}
+	switch fault.FromError(err).Code {
+	case fault.InvalidArgument, fault.Unsupported, fault.TableNotFound, fault.ColumnNotFound, fault.SchemaMismatch,
+		fault.BadInput, fault.PermissionDenied:
+		return nil
+	}
+	return err
+}

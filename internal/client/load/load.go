@@ -1,0 +1,317 @@
+package load
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/format/files/source"
+	"github.com/tarnlake/tarn/format/files/source/pipe"
+	"github.com/tarnlake/tarn/internal/client/rpc"
+)
+
+// Options configures a load. Only Table and Files are required.
+type Options struct {
+	Table string
+	Files []string // paths; "-" is standard input
+	Roots []string // directories below which names such as country=IT become columns
+
+	// Source has the Format, Encoding, CSV dialect and OnWait callback for all files, or a Table. Its other fields must
+	// be zero.
+	Source source.Options
+
+	Create   bool     // create the table if it does not exist
+	NewTable NewTable // with Create
+	Evolve   bool     // add and widen columns, so that the files fit the table
+
+	Atomic     bool   // one commit for all files instead of one per file; excludes Key
+	Mode       string // wire.ModeAppend (the default), ModeUpsert, ModeDelete or ModeReplace
+	Where      string // SQL condition for the rows that ModeReplace replaces
+	SequenceBy string // column whose highest value wins among rows with the same primary key
+	Key        string // idempotency key; each file's path is appended to it
+
+	MaxRejects          int64  // limit of rejected rows over all files
+	AllowMostlyRejected bool   // load a file even if most of its rows are rejected
+	RejectFile          string // CSV file to which rejected rows are appended; required with MaxRejects
+
+	// Constraints, if not nil, compiles a table's check constraints, so that violating rows count as rejected rows.
+	// Otherwise the node fails the load.
+	Constraints func(wire.TableInfo) (source.Check, error)
+
+	// The callbacks may be nil. They are never called concurrently.
+	// an attempt to read a file starts; src is nil if the file is skipped
+	OnRead   func(path string, src *source.Source)
+	OnCommit func(Commit)      // files were committed, now or by an earlier load
+	OnNotice func(text string) // a warning, a retry or a schema change
+}
+
+// NewTable defines the table that a load creates. If the table exists, all fields that are set must match it.
+type NewTable struct {
+	PartitionBy, SortBy      []string
+	PrimaryKey, Lookup, Text []string
+	Profile                  string
+	Types                    map[string]string // types by column name; they override inference
+}
+
+// Commit describes the commit of one file, or of all files of an atomic load.
+type Commit struct {
+	wire.Receipt        // Duplicate is set if an earlier load committed the file
+	Path         string // empty for an atomic load
+	Rejects      int64  // rejected rows
+	Comments     int64  // lines that were skipped as comments
+}
+
+// Result holds a load's totals: files, rows and bytes. It is also valid after a failure.
+type Result struct {
+	Committed  int          // number of committed files, which are the first of Options.Files
+	Duplicates int          // how many of these files an earlier load committed
+	Total      wire.Receipt // sums of Rows, Replaced and Deleted
+	Bytes      int64        // read from the files
+	Rejects    int64        // rows in the reject file
+	Evolved    []string     // schema changes, which remain after a failure
+	DropErr    error        // why the table that a failed load created could not be dropped
+}
+
+// Loader loads a list of files into a table. It can be run only once.
+type Loader struct {
+	lake    *rpc.Client // nil in Prepared
+	tables  Tables
+	opts    Options
+	result  Result
+	rejects *rejectFile
+
+	table   wire.TableInfo
+	want    *schema.Schema  // the table's current schema
+	created *wire.DropTable // drops the table; nil unless this load created it
+	pipe    *source.Source  // an input that can be read only once, kept open after inference
+	checked bool            // the partition count has been estimated
+
+	restarts wire.RestartLog // of the sequences that fill omitted columns
+}
+
+// Open looks up or creates the table. Unless Open fails, the caller must call Run once.
+func Open(ctx context.Context, lake *rpc.Client, opts Options) (*Loader, error) {
+	opts.Mode = cmp.Or(opts.Mode, wire.ModeAppend)
+	opts.detectEscapes(ctx)
+
+	l := &Loader{lake: lake, tables: lake, opts: opts}
+	l.rejects = &rejectFile{path: opts.RejectFile, create: func(path string) (*os.File, error) {
+		return pipe.OpenFile(ctx, path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644, func() { opts.waiting(path) })
+	}}
+	if err := l.findOrCreateTable(ctx); err != nil {
+		l.close()
+		return nil, err
+	}
+	return l, nil
+}
+
+// Run loads the files in order and stops at the first error. If no file was committed by then, it drops
+// the table that Open created. After fault.OutcomeUnknown, the first uncommitted file may have been committed.
+func (l *Loader) Run(ctx context.Context) (Result, error) {
+	defer l.close()
+	err := l.loadAll(l.restarts.In(ctx))
+	if err != nil && !fault.IsCode(err, fault.OutcomeUnknown) {
+		l.result.DropErr = l.undoCreate(ctx)
+	}
+	if err == nil && l.rejects.close() != nil {
+		err = fault.Errorf(fault.Internal, "reject file %s: %w", l.rejects.path, l.rejects.err)
+	}
+	return l.result, err
+}
+
+func (l *Loader) close() {
+	if l.pipe != nil {
+		l.pipe.Close()
+	}
+	l.rejects.close()
+}
+
+// detectEscapes applies backslash escapes to all CSV files if any file has them, because most parts of
+// an export contain no escape.
+func (o *Options) detectEscapes(ctx context.Context) {
+	o.Source.CSV.Parts = len(o.Files) > 1 && o.Source.CSV.Escape == 0 && !slices.ContainsFunc(o.Files, readOnce) &&
+		source.AnyEscapes(ctx, o.Files, o.Source)
+}
+
+func (o Options) waiting(path string) {
+	if o.Source.OnWait != nil {
+		o.Source.OnWait(path)
+	}
+}
+
+func (l *Loader) notice(format string, args ...any) {
+	if l.opts.OnNotice != nil {
+		l.opts.OnNotice(fmt.Sprintf(format, args...))
+	}
+}
+
+func (l *Loader) reading(path string, src *source.Source) {
+	if l.opts.OnRead != nil {
+		l.opts.OnRead(path, src)
+	}
+}
+
+// finished adds a fully read file's counters to the load result.
+func (l *Loader) finished(src *source.Source) {
+	_, read, _ := src.Progress()
+	l.result.Bytes += read
+	l.result.Rejects += src.Rejects()
+}
+
+// committed adds a commit of the given number of files to the result.
+func (l *Loader) committed(c Commit, files int) {
+	l.result.Committed += files
+	if c.Duplicate {
+		l.result.Duplicates += files
+	} else {
+		l.result.Total.Rows += c.Rows
+		l.result.Total.Replaced += c.Replaced
+		l.result.Total.Deleted += c.Deleted
+	}
+	if l.opts.OnCommit != nil {
+		l.opts.OnCommit(c)
+	}
+}
+
+// loadAll loads the files in order and stops at the first that fails.
+func (l *Loader) loadAll(ctx context.Context) error {
+	if err := l.evolveAll(ctx); err != nil {
+		return err
+	}
+	if l.opts.Atomic || (l.opts.Mode == wire.ModeReplace && len(l.opts.Files) > 1) {
+		return l.loadTogether(ctx)
+	}
+	for _, path := range l.opts.Files {
+		if err := l.loadWithRetries(ctx, path); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// load loads one file in one commit.
+func (l *Loader) load(ctx context.Context, path string) error {
+	known, err := l.loadedBefore(ctx, path)
+	if known || err != nil {
+		return err
+	}
+	src, err := l.open(ctx, path)
+	if err != nil {
+		return err
+	}
+	defer src.Close()
+	l.reading(path, src)
+	receipt, err := l.lake.LoadChanges(
+		ctx, l.opts.Table, l.opts.changes(onceOf(l.opts.keyOf(path), src)), l.warnPartitions(src, l.acceptable(src)),
+	)
+	if refused := l.refused(path, receipt, err); refused != nil {
+		return refused
+	}
+	if err != nil {
+		return l.withHint(err)
+	}
+	l.finished(src)
+	l.committed(Commit{Receipt: receipt, Path: path, Rejects: src.Rejects(), Comments: src.Comments()}, 1)
+	return nil
+}
+
+func (l *Loader) open(ctx context.Context, path string) (*source.Source, error) {
+	if l.pipe != nil { // the only file
+		return l.pipe, nil
+	}
+	opts := l.opts.Source
+	opts.Hash = l.opts.Key != ""
+	opts.Want = l.want
+	opts.Sequences = func(id string, count int) ([]int64, error) {
+		return l.tables.NextValues(l.restarts.In(ctx), wire.NextValues{Table: l.table.Name, Sequence: id, Count: count})
+	}
+	if l.opts.Mode == wire.ModeDelete {
+		opts.Want = onlyKeyRequired(l.want, l.table.Options.PrimaryKey)
+	}
+	opts.Parts = source.PathParts(l.opts.Roots, path)
+	l.limitRejects(&opts, path)
+	hasChecks := len(l.table.Options.Checks) > 0 ||
+		slices.ContainsFunc(l.want.Fields, func(f schema.Field) bool {
+			return schema.Dimensions(f.Type) > 0 || f.Declared.Restricts()
+		})
+	if l.opts.Constraints != nil && l.opts.MaxRejects > 0 && l.opts.Mode != wire.ModeDelete && hasChecks {
+		table := l.table
+		table.Schema.Fields = l.want.Fields
+		var err error
+		opts.Check, err = l.opts.Constraints(table)
+		if err != nil {
+			return nil, err
+		}
+	}
+	opts.Check = l.withSequenceCheck(opts.Check)
+	return source.Open(ctx, path, opts)
+}
+
+// withSequenceCheck extends a check, which may be nil, so that upserts and deletes without a sequence value count as
+// rejected rows. Without MaxRejects, the node fails the load.
+func (l *Loader) withSequenceCheck(next source.Check) source.Check {
+	name := cmp.Or(l.opts.SequenceBy, l.table.Options.SequenceBy)
+	at := l.want.Index(name)
+	writesByKey := l.opts.Mode == wire.ModeUpsert || l.opts.Mode == wire.ModeDelete
+	if at < 0 || l.opts.MaxRejects == 0 || !writesByKey {
+		return next
+	}
+	reason := fmt.Sprintf("has no value in the sequence column %q", name)
+	return func(cols []arrow.Array, found func(row int, reason string) error) (err error) {
+		for row := 0; row < cols[at].Len() && err == nil; row++ {
+			if cols[at].IsNull(row) {
+				err = found(row, reason)
+			}
+		}
+		if err != nil || next == nil {
+			return err
+		}
+		return next(cols, found)
+	}
+}
+
+// onlyKeyRequired returns a table's schema for a file of deletes, which may omit all columns but the primary key.
+func onlyKeyRequired(table *schema.Schema, key []string) *schema.Schema {
+	relaxed := *table
+	relaxed.Fields = slices.Clone(table.Fields)
+	for i, f := range relaxed.Fields {
+		relaxed.Fields[i].Nullable = !slices.Contains(key, f.Name)
+		if f.HasSequence() {
+			relaxed.Fields[i].Default = schema.Default{}
+		}
+	}
+	return &relaxed
+}
+
+func (l *Loader) limitRejects(opts *source.Options, path string) {
+	opts.MaxRejects = l.opts.MaxRejects - l.result.Rejects
+	if l.opts.MaxRejects > 0 {
+		opts.OnReject = func(r source.Reject) { l.rejects.add(path, r) }
+	}
+}
+
+// changes returns the client options for one commit: the write mode (append, upsert, delete or replace) and the
+// idempotency key.
+func (o Options) changes(once rpc.Once) rpc.Changes {
+	if o.Mode == wire.ModeAppend {
+		return rpc.Changes{Once: once, Immutable: true}
+	}
+	how := rpc.Changes{Once: once, Mode: o.Mode, Where: o.Where, Immutable: true}
+	if o.Mode != wire.ModeReplace {
+		how.SequenceBy = o.SequenceBy
+	}
+	return how
+}
+
+// readOnce reports whether a path can be read only once, because it is standard input
+// or a pipe.
+func readOnce(path string) bool {
+	info, err := os.Stat(path)
+	return path == "-" || (err == nil && !info.Mode().IsRegular() && !info.IsDir())
+}

@@ -1,0 +1,4 @@
+package rpc
+
+// UploadInParts is Client.UploadObject with a given part size.
+var UploadInParts = (*Client).uploadObject

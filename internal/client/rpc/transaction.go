@@ -1,0 +1,151 @@
+package rpc
+
+import (
+	"context"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"google.golang.org/grpc/metadata"
+)
+
+// Transaction groups calls so that they commit atomically:
+//
+//	tx, err := c.Begin(ctx)
+//	defer tx.Rollback(ctx)                                       // has no effect after Commit
+//	result, err := c.SQL(tx.In(ctx), "DELETE FROM orders WHERE …")
+//	receipt, err := c.Append(tx.In(ctx), "orders", batch)
+//	err = tx.Commit(ctx)
+//
+// Its calls see the tables as they were at Begin, and the changes of the transaction. Nobody else sees these before
+// Commit. A transaction belongs to the node that has begun it, and ends with that node, or after 15 minutes without a
+// call. Use it from one goroutine at a time.
+type Transaction struct {
+	c        *Client
+	id       string
+	ended    bool
+	attempts write // to commit
+}
+
+// Begin begins a transaction.
+func (c *Client) Begin(ctx context.Context) (*Transaction, error) { return c.BeginAs(ctx, "") }
+
+// BeginAs begins a transaction that replaces the previous transaction of a named writer; see wire.Begin.
+func (c *Client) BeginAs(ctx context.Context, writer string) (*Transaction, error) {
+	t, err := Call(ctx, c, wire.ActionBegin, wire.Begin{Writer: writer})
+	return &Transaction{c: c, id: t.ID}, err
+}
+
+// ID returns the transaction's id, with which another Client can join it; see Client.Transaction.
+func (t *Transaction) ID() string { return t.id }
+
+// Transaction returns a handle for a transaction that another Client of the same user has begun on the same node.
+func (c *Client) Transaction(id string) *Transaction { return &Transaction{c: c, id: id} }
+
+// In returns a context for calls that belong to the transaction.
+func (t *Transaction) In(ctx context.Context) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, wire.TransactionHeader, t.id)
+}
+
+// transactionIn returns the id of the transaction of a context, or "".
+func transactionIn(ctx context.Context) string {
+	md, _ := metadata.FromOutgoingContext(ctx)
+	if ids := md.Get(wire.TransactionHeader); len(ids) > 0 {
+		return ids[len(ids)-1]
+	}
+	return ""
+}
+
+// outside returns a context for calls that belong to no transaction.
+func outside(ctx context.Context) context.Context {
+	md, _ := metadata.FromOutgoingContext(ctx) // a copy
+	if len(md.Get(wire.TransactionHeader)) == 0 {
+		return ctx
+	}
+	md.Delete(wire.TransactionHeader)
+	return metadata.NewOutgoingContext(ctx, md)
+}
+
+// Commit makes all changes visible atomically, and ends the transaction. fault.Conflict means that another writer has
+// changed the same rows since Begin, or that the transaction was lost with its node; it can be retried. After
+// fault.OutcomeUnknown it may have been committed, and a second Commit tries again to find out.
+func (t *Transaction) Commit(ctx context.Context) error {
+	if failure, ok := t.c.aborted.Load(t.id); ok {
+		return t.refuse(ctx, fault.FromError(failure.(error)))
+	}
+
+	ctx = outside(ctx)
+	err := t.commit(ctx)
+	if t.attempts.inDoubt && !isDecided(err) {
+		again, cancel := context.WithTimeout(context.WithoutCancel(ctx), resolveTimeout)
+		defer cancel()
+		if second := t.commit(again); isDecided(second) {
+			err = second
+		} else {
+			err = unknownOutcome(ctx, err,
+				"check whether the transaction's changes are visible before you run it again")
+		}
+	}
+	t.ended = t.ended || t.attempts.inDoubt || isDecided(err) // otherwise the node may not have seen the call
+	return err
+}
+
+func (t *Transaction) commit(ctx context.Context) error {
+	commit := wire.ActionInfo(wire.ActionTransaction)
+	commit.Retry = true // unlike the other steps, a commit is idempotent
+	return t.c.send(ctx, &t.attempts, commit, wire.TransactionStep{ID: t.id, Do: wire.StepCommit}, new(wire.None))
+}
+
+// isDecided reports whether the answer to a commit call also holds for all earlier calls.
+func isDecided(err error) bool { return err == nil || fault.IsCode(err, fault.Conflict) }
+
+// refuse rolls back a transaction in which a write has failed.
+func (t *Transaction) refuse(ctx context.Context, failure *fault.Error) error {
+	_ = t.Rollback(ctx) // otherwise it times out
+	code := fault.InvalidArgument
+	if failure.Retryable() {
+		code = fault.Conflict
+	}
+	return fault.Errorf(code, "the transaction was rolled back, because a statement had failed: %s", failure.Message).
+		WithHint("run the transaction again")
+}
+
+// Rollback ends the transaction without any change. After Commit it does nothing.
+func (t *Transaction) Rollback(ctx context.Context) error {
+	if t.ended {
+		return nil
+	}
+	t.ended = true
+	err := t.step(ctx, wire.StepRollBack, "")
+	if isDecided(err) {
+		t.c.aborted.Delete(t.id)
+	}
+	return err
+}
+
+// Save creates a savepoint, for RollbackTo.
+func (t *Transaction) Save(ctx context.Context, name string) error {
+	if failure, ok := t.c.aborted.Load(t.id); ok { // the savepoint could include the failed write
+		return fault.Errorf(fault.InvalidArgument, "the transaction is aborted by an earlier error: %s",
+			fault.FromError(failure.(error)).Message).
+			WithHint("ROLLBACK, or ROLLBACK TO a savepoint")
+	}
+	return t.step(ctx, wire.StepSave, name)
+}
+
+// RollbackTo undoes all changes since a savepoint.
+func (t *Transaction) RollbackTo(ctx context.Context, name string) error {
+	err := t.step(ctx, wire.StepRollBack, name)
+	if err == nil {
+		t.c.aborted.Delete(t.id)
+	}
+	return err
+}
+
+// Release removes a savepoint and all later savepoints.
+func (t *Transaction) Release(ctx context.Context, name string) error {
+	return t.step(ctx, wire.StepRelease, name)
+}
+
+func (t *Transaction) step(ctx context.Context, do, savepoint string) error {
+	return Do(outside(ctx), t.c, wire.ActionTransaction, wire.TransactionStep{ID: t.id, Do: do, Savepoint: savepoint})
+}

@@ -1,0 +1,247 @@
+// Package infer finds the types of a statement's parameters:
+//
+//	UPDATE orders SET day = $1 WHERE paid > $2 AND id = ANY($3)
+//	-- $1 is assigned to a DATE; $2 and $3 are compared with a TIMESTAMP and a BIGINT[]
+//
+// It has no binder. It describes the other operand of each comparison with a query of its own, so it works with the
+// node's engine alone, and also through views and subqueries. See docs/internals/protocol.md#parameters.
+package infer
+
+import (
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+)
+
+// Catalog has the types of columns and expressions. Its errors end the inference. An invalid or forbidden statement is
+// no such error, because its execution reports that.
+type Catalog struct {
+	// Columns returns the columns of a table that is written, or nil if it is unknown.
+	Columns func(table *syntax.TableRef) (*schema.Schema, error)
+
+	// Describe returns the type of a query's only column, or nil if the query is invalid.
+	Describe func(query string) (arrow.DataType, error)
+}
+
+// Parameter is the type of a parameter. Type is nil for wire.UseUnknown and wire.UseConflicting.
+type Parameter struct {
+	Type arrow.DataType
+	Use  wire.ParameterUse
+}
+
+// Parameters returns the types of $1, $2 and so on. It fails with fault.LimitExceeded if the parameters are compared
+// with too many expressions.
+func Parameters(st syntax.Statement, catalog Catalog) ([]Parameter, error) {
+	f := &finder{catalog: catalog, found: make([]Parameter, st.Parameters()), described: map[string]arrow.DataType{}}
+	f.visit(syntax.Clone(st.Tree()), nil)
+	return f.found, f.err
+}
+
+// finder is the state of an inference.
+type finder struct {
+	catalog   Catalog
+	found     []Parameter
+	described map[string]arrow.DataType // by query
+	err       error
+}
+
+func (f *finder) visit(n syntax.Node, outer *scope) {
+	if f.err != nil {
+		return
+	}
+	switch n := n.(type) {
+	case *syntax.Insert, *syntax.Update, *syntax.Delete, *syntax.Merge:
+		w := SplitWrite(n.(syntax.Stmt))
+		f.assign(w)
+		f.visit(w.Query(), outer)
+		return
+	case *syntax.Query:
+		outer = f.visitWith(n.With, outer)
+	case *syntax.With: // its query has visited it
+		return
+	case *syntax.Select:
+		outer = outer.within(n)
+	case syntax.Expr:
+		f.visitExpression(n, outer)
+	}
+	for child := range syntax.Children(n) {
+		f.visit(child, outer)
+	}
+}
+
+// visitWith returns the scope after a WITH clause, which may be nil.
+func (f *finder) visitWith(with *syntax.With, outer *scope) *scope {
+	if with == nil {
+		return outer
+	}
+	for _, cte := range with.CTEs {
+		before := outer
+		outer = outer.after(cte, with.Recursive)
+		if with.Recursive {
+			before = outer
+		}
+		f.visit(cte.Body, before)
+	}
+	return outer
+}
+
+func (f *finder) assign(w *Write) {
+	if len(w.Assignments) == 0 {
+		return
+	}
+	table, err := f.catalog.Columns(w.Target)
+	if err != nil || table == nil {
+		f.err = err
+		return
+	}
+	names := table.Names()
+	for _, a := range w.Assignments {
+		if i := a.Column(names); i >= 0 {
+			f.expect(a.Value, Parameter{table.Fields[i].Type, wire.UseAssigned})
+		}
+	}
+}
+
+var comparisons = map[string]bool{
+	"=": true, "==": true, "<>": true, "!=": true, "<": true, "<=": true, ">": true, ">=": true,
+	"IS DISTINCT FROM": true, "IS NOT DISTINCT FROM": true, "@>": true, "<@": true, "&&": true,
+}
+
+func (f *finder) visitExpression(x syntax.Expr, s *scope) {
+	switch x := x.(type) {
+	case *syntax.Cast:
+		if syntax.Has[*syntax.Param](x.X) {
+			to, _ := schema.ParseType(syntax.Format(x.Type)) // nil for a type that only DuckDB has
+			f.expect(x.X, Parameter{to, wire.UseCompared})
+		}
+	case *syntax.Binary:
+		if comparisons[x.Op] {
+			f.compare(s, x.Left, x.Right)
+		}
+	case *syntax.Between:
+		f.compare(s, x.X, x.Low, x.High)
+	case *syntax.In:
+		f.compare(s, x.X, x.List...)
+		f.compareWithSet(s, x.X, x.Array, x.Query)
+	case *syntax.Quantified:
+		f.compareWithSet(s, x.X, x.Array, x.Query)
+	case *syntax.Case:
+		for _, when := range x.Whens {
+			f.compare(s, x.X, when.Condition)
+		}
+	}
+}
+
+// compare handles the comparisons of x, which may be nil, with other operands.
+func (f *finder) compare(s *scope, x syntax.Expr, others ...syntax.Expr) {
+	if x == nil {
+		return
+	}
+	row, isRow := syntax.Unparen(x).(*syntax.Row)
+	for _, other := range others {
+		otherRow, isOtherRow := syntax.Unparen(other).(*syntax.Row)
+		switch {
+		case isRow && isOtherRow:
+			for i := range min(len(row.Values), len(otherRow.Values)) {
+				f.compare(s, row.Values[i], otherRow.Values[i])
+			}
+		case takesType(other):
+			f.expect(other, Parameter{f.typeOf(x, s), wire.UseCompared})
+		case takesType(x):
+			f.expect(x, Parameter{f.typeOf(other, s), wire.UseCompared})
+		}
+	}
+}
+
+// compareWithSet handles the comparison of x with the elements of an array or the rows of a query. Both may be nil.
+func (f *finder) compareWithSet(s *scope, x, array syntax.Expr, query *syntax.Query) {
+	switch {
+	case query != nil:
+		f.compare(s, x, &syntax.Subquery{Query: query})
+	case array == nil:
+	case takesType(array):
+		f.expect(array, Parameter{listOf(f.typeOf(x, s)), wire.UseCompared})
+	case takesType(x):
+		f.expect(x, Parameter{elementOf(f.typeOf(array, s)), wire.UseCompared})
+	}
+}
+
+// takesType reports whether a parameter within x gets its type from the context of x.
+func takesType(x syntax.Expr) (takes bool) {
+	passType(x, arrow.Null, func(*syntax.Param, arrow.DataType) { takes = true })
+	return takes
+}
+
+// expect records the type that its context gives x. It may be nil.
+func (f *finder) expect(x syntax.Expr, context Parameter) {
+	passType(x, context.Type, func(p *syntax.Param, t arrow.DataType) {
+		if p.Index >= 1 && p.Index <= len(f.found) {
+			f.found[p.Index-1] = f.found[p.Index-1].and(Parameter{t, context.Use})
+		}
+	})
+}
+
+// and combines two uses of a parameter.
+func (p Parameter) and(next Parameter) Parameter {
+	switch {
+	case p.Use == wire.UseUnknown:
+		return next
+	case p.Use == wire.UseConflicting || !arrow.TypeEqual(schema.SQLType(p.Type, ""), schema.SQLType(next.Type, "")):
+		return Parameter{Use: wire.UseConflicting}
+	case next.Use == wire.UseAssigned:
+		return next
+	}
+	return p
+}
+
+// passType calls found for the parameters that are the result of x, or its elements, if x has a type. Each part of
+// arrow.Null has that type too.
+func passType(x syntax.Expr, t arrow.DataType, found func(*syntax.Param, arrow.DataType)) {
+	if t == nil {
+		return
+	}
+	var results []syntax.Expr
+	switch x := syntax.Unparen(x).(type) {
+	case *syntax.Param:
+		found(x, t)
+	case *syntax.Array:
+		results = x.Elements
+		t = elementOf(t)
+	case *syntax.Case:
+		for _, when := range x.Whens {
+			results = append(results, when.Result)
+		}
+		if x.Else != nil {
+			results = append(results, x.Else)
+		}
+	case *syntax.Call:
+		if x.Name.Is("coalesce", "ifnull", "nullif", "greatest", "least") {
+			results = x.Args
+		}
+		if x.Name.Is("unnest") && len(x.Args) == 1 {
+			results = x.Args
+			t = listOf(t)
+		}
+	}
+	for _, result := range results {
+		passType(result, t, found)
+	}
+}
+
+func listOf(element arrow.DataType) arrow.DataType {
+	if element == nil || element == arrow.Null {
+		return element
+	}
+	return arrow.ListOf(element)
+}
+
+func elementOf(t arrow.DataType) arrow.DataType {
+	if list, ok := t.(*arrow.ListType); ok {
+		return list.Elem()
+	}
+	if t == arrow.Null {
+		return t
+	}
+	return nil
+}
