@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/fault"
 )
 
 // ActionResolve decides the outcome of a write that was not answered. Either it has been committed, or the catalog
@@ -45,3 +46,10 @@ func TimeOfID(id string) (_ time.Time, ok bool) {
 	}
 	return time.UnixMilli(int64(binary.BigEndian.Uint64(parsed[:]) >> 16)), true
 }
+
+// Starting begins the message of a node that has rejected a call because it is not ready yet.
+const Starting = "the node is starting"
+
+// Killed is the state of the error of a query that KILL QUERY has ended. Unlike other cancellations by a node, it is
+// not retried.
+const Killed fault.State = "57014"

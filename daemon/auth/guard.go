@@ -8,7 +8,6 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/share"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
@@ -246,7 +245,7 @@ func (g *Guard) caller(ctx context.Context) (Principal, error) {
 // catching up, because the caller's token or certificate may be new.
 func (g *Guard) known(p Principal, err error) (Principal, error) {
 	if err != nil && g.Ready != nil && !g.Ready() {
-		err = fault.Errorf(fault.Unavailable, rpc.Starting+" and does not know all tokens and certificates yet").
+		err = fault.Errorf(fault.Unavailable, wire.Starting+" and does not know all tokens and certificates yet").
 			WithHint("try again, or use another node")
 	}
 	return p, err

@@ -85,7 +85,7 @@ func checkParameters(s syntax.Statement, values wire.Parameters) error {
 		return fault.Errorf(fault.InvalidArgument, "the statement has %s, but got %s",
 			fault.Count(wanted, "parameter"), fault.Count(len(values), "value")).
 			WithHint(
-				"pass one value for each ? or $n: tarn query --param VALUE …, or client.SQL(ctx, statement, value)",
+				"pass one value for each ? or $n: tarn query --param VALUE …, or c.Query(ctx, statement, value)",
 			)
 	}
 	return CheckParameterSize(s, values)

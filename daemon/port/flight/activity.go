@@ -19,7 +19,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/port/flight/activity"
 	"github.com/tarnlake/tarn/daemon/service/backup"
-	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/job"
 )
@@ -181,7 +180,7 @@ func (s *activities) answer(ctx context.Context, req activityRequest) (r activit
 	case req.Kill != "":
 		reason := fault.Errorf(fault.Canceled, "the query was killed by %s",
 			cmp.Or(req.Viewer.User, "an administrator")).
-			WithState(rpc.Killed)
+			WithState(wire.Killed)
 		r.Found = s.registry.Kill(req.Viewer, req.Kill, reason)
 	case req.Signal != nil:
 		r.Found = s.registry.Signal(req.Viewer, req.Signal.ID, req.Signal.Signal)

@@ -9,7 +9,6 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/query/scan"
-	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/recent"
@@ -76,7 +75,7 @@ func (s *gate) guardStream(
 }
 
 // ErrStarting is the error of calls that arrive before the node has started.
-var ErrStarting = fault.Errorf(fault.Unavailable, rpc.Starting+": it is catching up with its cluster").
+var ErrStarting = fault.Errorf(fault.Unavailable, wire.Starting+": it is catching up with its cluster").
 	WithHint("try again, or use another node")
 
 // checkStarted rejects clients until the node has started. Other nodes are served, because their own start may depend

@@ -15,7 +15,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/port/flight/activity"
 	"github.com/tarnlake/tarn/daemon/write/transaction"
-	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
 // resolveWrite reports that a write was committed, or fences it.
@@ -41,7 +40,7 @@ func (s *statements) fence(ctx context.Context, req wire.Sent) (wire.Outcome, er
 func (s *statements) fenceKilled(call context.Context, id wire.BatchID, err error) error {
 	reason := endReason(call)
 	if reason == nil ||
-		(fault.FromError(reason).State != rpc.Killed && !fault.IsCode(reason, fault.DeadlineExceeded)) {
+		(fault.FromError(reason).State != wire.Killed && !fault.IsCode(reason, fault.DeadlineExceeded)) {
 		return err
 	}
 	if !fault.IsCode(err, fault.OutcomeUnknown) || id.Producer == "" || replica.TransactionOf(call) != nil {

@@ -81,7 +81,7 @@ func lost(err error) bool {
 // gone reports whether err means that the node stopped or the connection broke. A node
 // that stops cancels its running calls, or cannot tell their outcome.
 func gone(ctx context.Context, err error) bool {
-	if err == nil || ctx.Err() != nil || fault.FromError(err).State == Killed {
+	if err == nil || ctx.Err() != nil || fault.FromError(err).State == wire.Killed {
 		return false
 	}
 	return lost(err) || fault.IsCode(err, fault.Canceled) || fault.IsCode(err, fault.OutcomeUnknown)
@@ -94,19 +94,12 @@ func unable(err error) bool {
 	return err != nil && e.Code == fault.Unavailable && e.Unwrap() == nil
 }
 
-// Starting begins the message of a node that has rejected a call because it is not ready yet.
-const Starting = "the node is starting"
-
 // isStarting reports whether a node has rejected a call before it could have any effect.
 func isStarting(err error) bool {
-	return unable(err) && strings.HasPrefix(fault.FromError(err).Message, Starting)
+	return unable(err) && strings.HasPrefix(fault.FromError(err).Message, wire.Starting)
 }
 
 // passes reports whether a call can fail over to another node after the current node was unavailable.
 func (c *Client) passes(ctx context.Context, err error) bool {
 	return unable(err) && ctx.Err() == nil && len(c.dialer.addrs) > 1
 }
-
-// Killed is the state of the error of a query that KILL QUERY has ended. Unlike other cancellations by a node, it is
-// not retried.
-const Killed fault.State = "57014"

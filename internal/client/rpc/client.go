@@ -35,6 +35,8 @@ type Client struct {
 	mu      sync.Mutex
 	streams map[wire.Put][]*producerStream // idle append streams
 	done    bool
+
+	siblings siblings
 }
 
 // Addr returns the node address, or the list of addresses, that was given to Dial.
@@ -51,6 +53,7 @@ func (c *Client) Close() error {
 	}
 	c.streams = nil
 	c.mu.Unlock()
+	c.siblings.close()
 	return c.conn.Close()
 }
 

@@ -126,6 +126,7 @@ func Dial(ctx context.Context, addrs string, opts ...Option) (*Client, error) {
 		streams:  map[wire.Put][]*producerStream{},
 		flight:   flight.NewClientFromConn(conn, nil),
 		reuse:    set.reuse,
+		siblings: siblings{options: opts, clients: map[string]*Client{}, avoided: map[string]time.Time{}},
 	}, nil
 }
 

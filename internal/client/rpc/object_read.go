@@ -27,6 +27,7 @@ func (c *Client) HeadObject(ctx context.Context, bucket string, version wire.Obj
 //	r, err := c.OpenObject(ctx, "photos", wire.ObjectVersion{Key: "cats/1.jpg"})
 //	…
 //	defer r.Close()
+//	if r.Refusal != "" { … }
 //	for piece, err := range r.Range(0, r.Object.Size) {
 func (c *Client) OpenObject(ctx context.Context, bucket string, version wire.ObjectVersion) (*ObjectReader, error) {
 	return c.openObject(ctx, wire.ObjectCall{Bucket: bucket, Open: &version, WithContent: true})

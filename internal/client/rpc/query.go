@@ -34,6 +34,8 @@ type Result struct {
 	version int64
 	suspect suspicion
 
+	isSentOnce bool // the caller handles the failure of a node
+
 	authorization *authorization // nil: see Revocable
 
 	write *write      // the attempts to start the statement
@@ -56,19 +58,17 @@ func (c *Client) Query(ctx context.Context, q *expr.Query) (*Result, error) {
 //
 //	result, err := c.SQL(ctx, "SELECT * FROM orders WHERE id = ANY($1) AND at > $2", []int64{7, 9}, since)
 //
-// values are the parameters ? or $1, $2 and so on. They are sent as typed values, never as SQL text. A value is nil, a
-// bool, a number, a string, a []byte, a time.Time (TIMESTAMPTZ), a time.Duration (INTERVAL), a uuid.UUID, a slice of or
-// pointer to these types, or an arrow.Array with one element.
+// values are the parameters ? or $1, $2 and so on; see Bind. They are sent as typed values, never as SQL text.
 //
 // A statement that changes tables is committed when SQL returns. The result has the rows of RETURNING, or one column,
 // count: the number of rows written. If the node dies during the statement, it is retried on another node, and takes
 // effect only once. If no node responds, the error is fault.OutcomeUnknown.
 func (c *Client) SQL(ctx context.Context, text string, values ...any) (*Result, error) {
-	parameters, err := parametersOf(values)
+	statement, err := c.Bind(ctx, text, values...)
 	if err != nil {
 		return nil, err
 	}
-	return c.Execute(ctx, wire.Statement{SQL: text, Parameters: parameters})
+	return c.Execute(ctx, statement)
 }
 
 // Execute is like SQL, for a statement whose parameters are already typed. It assigns an id to a write that has none.
@@ -111,7 +111,7 @@ func (c *Client) start(ctx context.Context, r *Result) (*Result, error) {
 	var first *rows
 	var version int64
 	began := time.Now()
-	err := c.again(ctx, &r.suspect, func(ctx context.Context) (_ bool, err error) {
+	err := r.again(ctx, func(ctx context.Context) (_ bool, err error) {
 		first, version, err = r.resolve(ctx)
 		return true, err
 	})
@@ -123,11 +123,20 @@ func (c *Client) start(ctx context.Context, r *Result) (*Result, error) {
 	}
 	r.version = version
 	r.authorization = first.authorization(began)
-	r.query.At = expr.At{Version: version}
+	r.query.At = expr.At{Version: version, Table: r.query.At.Table}
 	r.schema = first.Schema()
 	r.first.Store(first)
 	r.forget = cleanup.Add(r, first.cancel)
 	return r, nil
+}
+
+// again is Client.again for an attempt of the query.
+func (r *Result) again(ctx context.Context, attempt func(context.Context) (repeatable bool, err error)) error {
+	if !r.isSentOnce {
+		return r.c.again(ctx, &r.suspect, attempt)
+	}
+	_, err := attempt(r.suspect.mark(ctx))
+	return err
 }
 
 // resolve starts the query, and returns its result stream and the table version that it reads.
@@ -178,14 +187,14 @@ func (r *Result) Version() int64 { return r.version }
 
 // Batches yields the rows. A batch is valid until the next iteration; call Retain to keep it
 // longer. An error is the last element. Each further range over the sequence runs the query
-// again, on the same version.
+// again: on the same version, unless Version is 0.
 func (r *Result) Batches() iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		out := &delivery{yield: yield}
 		if r.authorization != nil {
 			out.yield = r.reauthorizing(yield)
 		}
-		err := r.c.again(r.ctx, &r.suspect, func(ctx context.Context) (bool, error) {
+		err := r.again(r.ctx, func(ctx context.Context) (bool, error) {
 			err := r.read(ctx, out, format.PageAbilities|format.Masks)
 			if _, isCount := r.Command(); isCount && out.rows > 0 {
 				// the result is complete, even if the end of its stream is lost
@@ -300,14 +309,6 @@ func (r *Result) run(ctx context.Context, w *write, accept format.Features) (_ *
 // DryRun returns a context in which UPDATE, DELETE, MERGE and TRUNCATE only count the rows that they would change.
 func DryRun(ctx context.Context) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, wire.DryRunHeader, "1")
-}
-
-// WithTimeZone returns a context whose statements run in an IANA time zone, such as Europe/Berlin, instead of UTC.
-func WithTimeZone(ctx context.Context, zone string) context.Context {
-	headers, _ := metadata.FromOutgoingContext(ctx)
-	headers = headers.Copy()
-	headers.Set(wire.TimeZoneHeader, zone)
-	return metadata.NewOutgoingContext(ctx, headers)
 }
 
 // identify adds the statement id to a call's headers, so that a retried statement takes effect only once.

@@ -62,6 +62,10 @@ func (f *finder) visit(n syntax.Node, outer *scope) {
 		return
 	case *syntax.Select:
 		outer = outer.within(n)
+	case *syntax.AsOf:
+		if n.Unit == "TIMESTAMP" { // the times of commits have nanoseconds
+			f.expect(n.Value, Parameter{arrow.FixedWidthTypes.Timestamp_ns, wire.UseCompared})
+		}
 	case syntax.Expr:
 		f.visitExpression(n, outer)
 	}

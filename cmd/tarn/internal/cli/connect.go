@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"io"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -80,67 +79,29 @@ func (conn *connection) credentials(ctx context.Context) (c login.Credentials, e
 			return c, err
 		}
 	}
-	cert, token, ca := conn.cert, conn.token, cmp.Or(conn.ca, conn.term.getenv("TARN_CA"))
-	if cert == "" && token == "" {
-		cert = conn.term.getenv("TARN_CERT")
-		token = conn.term.getenv("TARN_TOKEN")
-	}
-	for _, path := range []string{cert, ca} {
-		if absolute, err := filepath.Abs(path); err == nil && path != "" { // a mount leaves its working directory
-			c.Files = append(c.Files, absolute)
+	sources := conn.term.credentialSources(ctx)
+	sources.Addr = conn.addr
+	sources.Cert = conn.cert
+	sources.Token = conn.token
+	sources.CA = conn.ca
+	return sources.Credentials()
+}
+
+// credentialSources returns sources that read files, and ask for the passphrase of an encrypted certificate.
+func (t *terminal) credentialSources(ctx context.Context) login.Sources {
+	read := func(flag, path string) ([]byte, error) {
+		content, err := t.readSecret(ctx, flag, path)
+		if err == nil && flag == "--cert" && crypt.IsEncrypted(bytes.NewReader(content)) {
+			return t.decryptCertificate(ctx, path, content)
 		}
+		return content, err
 	}
-	switch _, isLoggedIn := login.Find(conn.term.getenv, conn.addr); {
-	case cert != "" && token != "":
-		err = fault.Errorf(fault.InvalidArgument, "both a certificate and a token are set; only one can be used").
-			WithHint("use either --cert, or --token and --ca")
-	case cert != "":
-		c.Certificate, err = conn.readCertificate(ctx, cert, ca)
-	case token != "":
-		c.Token, c.CA, err = conn.readToken(ctx, token, ca)
-	case isLoggedIn:
-		c.Saved = new(login.Cluster)
-		*c.Saved, err = conn.savedLogin(ctx)
-	case conn.ca != "":
-		err = fault.Errorf(fault.InvalidArgument, "--ca verifies the cluster, but does not authenticate the client").
-			WithHint("add --token, or use --cert, or run tarn login")
-	}
-	return c, err
-}
-
-func (conn *connection) readCertificate(ctx context.Context, cert, ca string) ([]byte, error) {
-	pem, err := conn.term.readSecret(ctx, "--cert", cert)
-	if err == nil && crypt.IsEncrypted(bytes.NewReader(pem)) {
-		pem, err = conn.term.decryptCertificate(ctx, cert, pem)
-	}
-	if err != nil || ca == "" {
-		return pem, err
-	}
-	more, err := conn.term.readSecret(ctx, "--ca", ca)
-	return append(append(pem, '\n'), more...), err
-}
-
-func (conn *connection) readToken(ctx context.Context, token, ca string) (text string, pem []byte, err error) {
-	if ca == "" {
-		return "", nil, fault.Errorf(fault.InvalidArgument,
-			"a token needs --ca, so that it is never sent to an unverified server").
-			WithHint("--ca FILE, or TARN_CA: the output of \"tarn cluster ca\"")
-	}
-	pem, err = conn.term.readSecret(ctx, "--ca", ca)
-	if err == nil {
-		text, err = conn.term.tokenText(ctx, token)
-	}
-	return text, pem, err
+	return login.Sources{Getenv: t.getenv, ReadFile: read}
 }
 
 // tokenText returns a token that is given as text or as @FILE.
 func (t *terminal) tokenText(ctx context.Context, given string) (string, error) {
-	path, isFile := strings.CutPrefix(given, "@")
-	if !isFile {
-		return given, nil
-	}
-	text, err := t.readSecret(ctx, "--token", path)
-	return strings.TrimSpace(string(text)), err
+	return t.credentialSources(ctx).TokenText(given)
 }
 
 // maxSecret limits the size of a certificate or token file, in bytes.

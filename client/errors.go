@@ -1,0 +1,45 @@
+package client
+
+import "github.com/tarnlake/tarn/api/fault"
+
+// Error is the type of all errors of this package, except those of the caller's own readers and iterators. Its fields
+// are Code, which is one of the constants below, Message, and Hint, which says what to try next.
+type Error = fault.Error
+
+// The codes of errors, for errors.Is. An error has exactly one.
+const (
+	ErrInvalidArgument  = fault.InvalidArgument // a malformed statement or argument
+	ErrUnsupported      = fault.Unsupported
+	ErrTableNotFound    = fault.TableNotFound // also for a view or a bucket
+	ErrTableExists      = fault.TableExists
+	ErrColumnNotFound   = fault.ColumnNotFound
+	ErrObjectNotFound   = fault.ObjectNotFound  // errors.Is also finds fs.ErrNotExist
+	ErrVersionNotFound  = fault.VersionNotFound // it has expired, or rows were purged from it
+	ErrSchemaMismatch   = fault.SchemaMismatch  // a value does not fit its column or its Go type
+	ErrBadInput         = fault.BadInput
+	ErrKeyExists        = fault.KeyExists // a primary key, or the key of an object
+	ErrNotNullViolation = fault.NotNullViolation
+	ErrCheckViolation   = fault.CheckViolation
+	ErrConflict         = fault.Conflict // a concurrent change has committed first; try again
+	ErrHeld             = fault.Held     // a legal hold or an object lock protects the data
+	ErrArchived         = fault.Archived // the rows must be restored first
+	ErrReadOnly         = fault.ReadOnly // the cluster is a second site
+	ErrLimitExceeded    = fault.LimitExceeded
+	ErrDiskFull         = fault.DiskFull
+	ErrCorrupt          = fault.Corrupt
+	ErrUnavailable      = fault.Unavailable // no node can serve the call now; try again
+	ErrUnauthenticated  = fault.Unauthenticated
+	ErrPermissionDenied = fault.PermissionDenied
+	ErrOutcomeUnknown   = fault.OutcomeUnknown // a write may have taken effect; check before you repeat it
+	ErrCanceled         = fault.Canceled
+	ErrDeadlineExceeded = fault.DeadlineExceeded
+	ErrInternal         = fault.Internal // a bug in Tarn
+)
+
+// public returns an error, which may be nil, as an *Error with one code.
+func public(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fault.FromError(err).WithOneCode()
+}

@@ -1,0 +1,98 @@
+package govalue
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
+)
+
+// boundField is a field of a Go struct, with the index of its column.
+type boundField struct {
+	reflect.StructField // the Offset is from the start of the outermost struct
+
+	column int
+}
+
+// bindFields finds the column of each exported field of a struct. The name of a column is the field's tag db, or else
+// its name, in any case and with any underscores. A column may lack a field.
+func bindFields(t reflect.Type, columns []arrow.Field) ([]boundField, error) {
+	var names []string
+	for _, c := range columns {
+		names = append(names, c.Name)
+	}
+
+	fields := exportedFields(t, 0)
+	if len(fields) == 0 {
+		return nil, fault.Errorf(fault.SchemaMismatch, "type %s has no exported fields", t)
+	}
+	owners := map[int]string{}
+	for i := range fields {
+		f := &fields[i]
+		var err error
+		f.column, err = findColumn(names, cmp.Or(tagOf(f.StructField), f.Name))
+		if err != nil {
+			return nil, fault.Errorf(fault.ColumnNotFound, "field %s of type %s: %w", f.Name, t, err).
+				WithHint(`name its column with the tag db:"NAME", or skip the field with db:"-"`)
+		}
+		if other := owners[f.column]; other != "" {
+			return nil, fault.Errorf(fault.SchemaMismatch, "fields %s and %s of type %s both belong to column %q",
+				other, f.Name, t, names[f.column])
+		}
+		owners[f.column] = f.Name
+	}
+	return fields, nil
+}
+
+// exportedFields also returns the fields of embedded structs.
+func exportedFields(t reflect.Type, offset uintptr) (fields []boundField) {
+	for f := range t.Fields() {
+		f.Offset += offset
+		switch tag := tagOf(f); {
+		case tag == "-":
+		case f.Anonymous && tag == "" && isRecord(f.Type):
+			fields = append(fields, exportedFields(f.Type, f.Offset)...)
+		case f.IsExported():
+			fields = append(fields, boundField{StructField: f})
+		}
+	}
+	return fields
+}
+
+func tagOf(f reflect.StructField) string {
+	name, _, _ := strings.Cut(f.Tag.Get("db"), ",")
+	return name
+}
+
+// findColumn prefers an exact match.
+func findColumn(names []string, name string) (int, error) {
+	if i := slices.Index(names, name); i >= 0 {
+		return i, nil
+	}
+	loose := func(name string) string { return strings.ReplaceAll(ident.Fold(name), "_", "") }
+	matches := func(other string) bool { return loose(other) == loose(name) }
+	i := slices.IndexFunc(names, matches)
+	switch {
+	case i < 0:
+		return 0, fmt.Errorf("there is no column %q among %.300s", name, strings.Join(names, ", "))
+	case slices.ContainsFunc(names[i+1:], matches):
+		return 0, fmt.Errorf("several columns match %q", name)
+	}
+	return i, nil
+}
+
+// inColumn adds the name of a column or a struct's field to an error, and keeps its code and hint.
+func inColumn(name string, err error) error { return within(fmt.Sprintf("column %q", name), err) }
+
+func within(place string, err error) error {
+	e, ok := err.(*fault.Error)
+	if !ok {
+		return fault.Errorf(fault.SchemaMismatch, "%s: %w", place, err)
+	}
+	return fault.Errorf(e.Code, "%s: %w", place, e.WithHint("")).WithHint("%s", e.Hint)
+}

@@ -1,0 +1,74 @@
+package infer
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+)
+
+// probes has the only valid queries, without SELECT and LIMIT.
+var probes = map[string]string{
+	"a FROM t": "INTEGER", "d FROM t": "DATE", "t.d FROM t": "DATE", "tags FROM t": "DATE[]", "x.d FROM t AS x": "DATE",
+	"max(d) FROM t": "DATE", "(SELECT d FROM t)": "DATE", "e FROM u": "TIME",
+	"k FROM (SELECT d AS k FROM t WHERE a = NULL) q": "DATE",
+	"WITH q AS (SELECT d AS k FROM t) SELECT k FROM q":  "DATE",
+}
+
+var catalog = Catalog{
+	Columns: func(table *syntax.TableRef) (*schema.Schema, error) {
+		if table.Name() != "t" {
+			return nil, nil
+		}
+		return &schema.Schema{Fields: []schema.Field{
+			{Name: "a", Type: arrow.PrimitiveTypes.Int32}, {Name: "d", Type: arrow.FixedWidthTypes.Date32},
+		}}, nil
+	},
+	Describe: func(query string) (arrow.DataType, error) {
+		t, _ := schema.ParseType(probes[strings.TrimSuffix(strings.TrimPrefix(query, "SELECT "), " LIMIT 0")])
+		return t, nil
+	},
+}
+
+func TestParameters(t *testing.T) {
+	for statement, want := range map[string]string{
+		"INSERT INTO t VALUES (?, ?, ?)":                                     "assigned INTEGER, assigned DATE, -",
+		"INSERT INTO t (D) SELECT unnest($1)":                                "assigned DATE[]",
+		"INSERT INTO t BY NAME SELECT $1 AS d":                               "assigned DATE",
+		"INSERT INTO t VALUES (1) ON CONFLICT DO UPDATE SET d = $1":          "assigned DATE",
+		"INSERT INTO missing VALUES ($1)":                                    "-",
+		"UPDATE t SET d = coalesce($1, d) WHERE d <> $1 AND a + $2 > 0":      "assigned DATE, -",
+		"UPDATE t SET d = CASE a WHEN $1 THEN $2 END":                        "compared INTEGER, assigned DATE",
+		"UPDATE t SET a = $1, d = $1":                                        "conflicting",
+		"MERGE INTO t USING u ON e = $1 WHEN MATCHED THEN UPDATE SET d = $2": "compared TIME, assigned DATE",
+		"EXPLAIN DELETE FROM t WHERE (a, d) > ($1, $2)":                      "compared INTEGER, compared DATE",
+		"FROM t WHERE d = ANY($1) OR $2 = ANY(tags)":                         "compared DATE[], compared DATE",
+		"SELECT $1 IN (SELECT d FROM t), $2::TIME, $3 = 5":                   "compared DATE, compared TIME, -",
+		"FROM unnest($2), t AS x WHERE x.d = $1":                             "compared DATE, -",
+		"FROM t WHERE EXISTS (FROM u WHERE t.d BETWEEN $1 AND e)":            "compared DATE",
+		"SELECT max(d) AS last FROM t HAVING last > $1":                      "compared DATE",
+		"FROM (SELECT d AS k FROM t WHERE a = $2) q WHERE k = $1":            "compared DATE, compared INTEGER",
+		"WITH q AS (SELECT d AS k FROM t) FROM q WHERE k = $1":               "compared DATE",
+		"FROM t AS OF VERSION $1 WHERE d = $2":                               "-, compared DATE",
+		"SELECT FROM WHERE $1":                                               "-",
+	} {
+		parameters, err := Parameters(syntax.First(statement), catalog)
+		var got []string
+		for _, p := range parameters {
+			switch {
+			case p.Type != nil:
+				got = append(got, fmt.Sprint(p.Use, " ", schema.TypeText(p.Type)))
+			case p.Use != "":
+				got = append(got, string(p.Use))
+			default:
+				got = append(got, "-")
+			}
+		}
+		if strings.Join(got, ", ") != want || err != nil {
+			t.Errorf("%s: got %q, %v; want %s", statement, got, err, want)
+		}
+	}
+}
