@@ -18,7 +18,8 @@
 //	}
 //
 // [Client.Split] divides a scan among goroutines or machines. [Rows.Batches] and [Client.Append] are the fast paths for
-// Arrow. Package admin manages a cluster, and package tarntest starts a node for a test. docs/guides/go.md is the guide.
+// Arrow. Package admin manages a cluster, and package tarntest starts a node for a test. The guide is
+// docs/guides/go.md.
 //
 // # Values
 //

@@ -38,8 +38,8 @@ func (s *session) Delete(ctx context.Context, table string, keys arrow.RecordBat
 	return receiptOf(s.rpc.Delete(s.within(ctx), table, keys))
 }
 
-// Load streams any number of batches with one schema into one commit. If key is not "", a second Load with that key adds
-// nothing, so it is safe to repeat after any error. An error of batches is returned unchanged, and commits nothing.
+// Load streams any number of batches with one schema into one commit. If key is not "", a second Load with that key
+// adds nothing, so it can be repeated after any error. An error of batches is returned unchanged, and commits nothing.
 func (s *session) Load(
 	ctx context.Context, table, key string, batches iter.Seq2[arrow.RecordBatch, error],
 ) (Receipt, error) {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql"
@@ -205,6 +206,11 @@ func responseText(action string, response []byte) string {
 	switch action {
 	case wire.ActionAuthorities.Name, wire.ActionAccessKey.Name, wire.ActionConsoleLink.Name:
 		return ""
+	case wire.ActionSplit.Name:
+		var plan wire.SplitPlan
+		err := json.Unmarshal(response, &plan)
+		plan.Query.Now = time.Time{}
+		return fmt.Sprint(string(jsonOf(plan)), err)
 	case wire.ActionLedger.Name:
 		var ledger wire.Ledger
 		err := json.Unmarshal(response, &ledger)
@@ -223,6 +229,11 @@ func (p prober) actionRequest(u twinUser, action string) any {
 	switch action {
 	case wire.ActionExplain.Name:
 		return p.rawQuery(u)
+	case wire.ActionSplit.Name:
+		query := fmt.Sprintf("SELECT * FROM %s WHERE id %s %d", name, p.text("=", "<", ">"), p.IntN(100))
+		return wire.Split{Statement: wire.Statement{SQL: query}, Parts: 1 + p.IntN(3)}
+	case wire.ActionParameterTypes.Name:
+		return wire.Statement{SQL: fmt.Sprintf("UPDATE %s SET code = $1 WHERE id = $2", name)}
 	case wire.ActionLedger.Name:
 		return []wire.GetLedger{{Name: name}, {Table: table.id}}[p.IntN(2)]
 	case wire.ActionStored.Name:

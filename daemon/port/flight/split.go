@@ -39,7 +39,10 @@ func (s *queries) segmentsToSplit(ctx context.Context, p prepared) (segments []s
 	if !p.plan.IsRestricted() {
 		for _, seg := range p.plan.Segments() {
 			segments = append(segments, split.Segment{
-				ID: seg.ID.String(), Node: s.addressFor(holders, seg.ID), Rows: seg.Rows, Blocks: format.BlocksOf(seg.Rows),
+				ID:     seg.ID.String(),
+				Node:   s.addressFor(holders, seg.ID),
+				Rows:   seg.Rows,
+				Blocks: format.BlocksOf(seg.Rows),
 			})
 		}
 		return segments, nil

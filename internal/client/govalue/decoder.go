@@ -40,7 +40,7 @@ func NewDecoder[T any](result *arrow.Schema) (*Decoder[T], error) {
 	case d.isRow:
 		d.decode, err = decoderOf(t, arrow.StructOf(columns...), 0)
 	case len(columns) != 1:
-		err = fault.Errorf(fault.SchemaMismatch, "%d columns cannot be read into one value of type %s", len(columns), t).
+		err = fault.Errorf(fault.SchemaMismatch, "%d columns cannot be read into one %s", len(columns), t).
 			WithHint("use a struct, or map[string]any")
 	default:
 		d.column = columns[0].Name
@@ -59,10 +59,12 @@ func (d *Decoder[T]) wrap(err error) error {
 // Decode passes the rows of a batch to yield, until it returns false. It reports whether all rows were passed. After an
 // error, some rows before the faulty one may be missing too.
 func (d *Decoder[T]) Decode(batch arrow.RecordBatch, yield func(T, error) bool) (more bool, _ error) {
-	values := batch.Column(0)
+	var values arrow.Array
 	if d.isRow {
 		values = array.RecordToStructArray(batch)
 		defer values.Release()
+	} else {
+		values = batch.Column(0)
 	}
 
 	for first := 0; first < values.Len(); first += len(d.chunk) {

@@ -145,7 +145,8 @@ var (
 	errBackslash = errors.New("a backslash may start an escape; pass a []byte")
 )
 
-// parsed reads a text like a string literal, or as the bytes of a BLOB. It refuses the texts that pgx would store as other values.
+// parsed reads a text like a string literal, or as the bytes of a BLOB. It refuses the texts that pgx would store as
+// other values.
 func (s *encodeState) parsed(read func(unsafe.Pointer) (string, error), to arrow.DataType) valueFunc {
 	parse := s.rules.Parser(to)
 	if parse == nil {

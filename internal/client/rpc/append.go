@@ -41,10 +41,15 @@ func (c *Client) Delete(ctx context.Context, table string, batch arrow.RecordBat
 	return c.change(ctx, wire.Put{Table: table, Mode: wire.ModeDelete, Each: true}, batch)
 }
 
+var errNoBatch = fault.Errorf(fault.InvalidArgument, "the record batch is nil")
+
 // change sends a batch as one commit, and retries until a node responds.
 func (c *Client) change(ctx context.Context, put wire.Put, batch arrow.RecordBatch) (wire.Receipt, error) {
 	if err := ctx.Err(); err != nil { // otherwise the batch could be committed before its stream is canceled
 		return wire.Receipt{}, fault.FromError(err)
+	}
+	if batch == nil {
+		return wire.Receipt{}, errNoBatch
 	}
 	l, err := c.takeStream(put, transactionIn(ctx))
 	if err != nil {

@@ -188,6 +188,9 @@ type load struct {
 }
 
 func (l *load) write(ctx context.Context, batch arrow.RecordBatch) error {
+	if batch == nil {
+		return errNoBatch
+	}
 	batch, err := plainFloats(batch)
 	if err != nil {
 		return err

@@ -45,8 +45,8 @@ type partFailures struct {
 	brokenAt []string // the distinct addresses of these
 }
 
-// ReadPart starts to read a part. It fails with fault.VersionNotFound if the version has expired, or if rows of the part
-// were purged. The caller must cancel ctx.
+// ReadPart starts to read a part. It fails with fault.VersionNotFound if the version has expired, or if rows of the
+// part were purged. The caller must cancel ctx.
 func (c *Client) ReadPart(ctx context.Context, part wire.ScanPart) (*PartReader, error) {
 	if len(part.Ranges) == 0 || !part.Query.IsPart {
 		return nil, fault.Errorf(fault.InvalidArgument, "this is not a part of a scan").

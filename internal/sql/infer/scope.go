@@ -108,7 +108,7 @@ func (f *finder) describe(with *syntax.With, x syntax.Expr, from []syntax.FromIt
 		return t
 	}
 	if len(f.described) == maxProbes {
-		f.err = fault.Errorf(fault.LimitExceeded, "the parameters are compared with more than %d expressions", maxProbes).
+		f.err = fault.Errorf(fault.LimitExceeded, "parameters are compared with more than %d expressions", maxProbes).
 			WithHint("divide the statement, or pass the values as strings")
 		return nil
 	}

@@ -153,7 +153,7 @@ func checkText(t *testing.T, name, got string, width int) {
 		t.Fatal(err)
 	}
 	if got != string(want) {
-		t.Errorf("%s has changed; go test ./internal/client/shell/chart -update accepts it. got\n%s\nwant\n%s", name, got, want)
+		t.Errorf("%s has changed (-update accepts it); got\n%s\nwant\n%s", name, got, want)
 	}
 }
 
