@@ -22,6 +22,7 @@ from .error import (
 )
 from .lake import Lake, connect
 from .result import Result
+from .split import Split
 from .table import Commit, NamedVersion, Table
 from .transaction import Transaction
 from .write_tables import MovePosition, Position, TableWrite
@@ -44,6 +45,7 @@ __all__ = [
     "ProgrammingError",
     "Receipt",
     "Result",
+    "Split",
     "Table",
     "TableWrite",
     "Transaction",

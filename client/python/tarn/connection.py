@@ -31,8 +31,11 @@ CONNECT_SECONDS = 5.0
 # Seconds to wait for the outcome of a write that has no answer.
 _RESOLVE_SECONDS = 5.0
 
+# Seconds for which the parts of a scan prefer other nodes to one that has failed.
+_AVOID_SECONDS = 30.0
+
 # Marks the retry of a call during which a node died, because the call may have crashed it.
-_suspect = (b"tarn-suspect", b"1")
+SUSPECT = (b"tarn-suspect", b"1")
 
 _connections: weakref.WeakSet[Connection] = weakref.WeakSet()
 
@@ -60,6 +63,8 @@ class Connection:
         self._lock = threading.Lock()
         self._client: flight.FlightClient | None = None
         self._at = 0  # index of the address of _client
+        self._siblings: dict[str, flight.FlightClient] = {}  # by address
+        self._avoided: dict[str, float] = {}  # until when, by address
         self.is_closed = False
         for address in self.addresses:
             if not re.fullmatch(r".*:\d+", address):
@@ -90,15 +95,52 @@ class Connection:
 
     def client(self) -> flight.FlightClient:
         """Returns the client of the current node. Without one, it connects to the first node that answers."""
-        if self.is_inherited or self._client is None and any(c.is_inherited and c._client for c in list(_connections)):  # gRPC would hang
-            message = "a forked process cannot use Tarn if its parent had an open connection"
-            raise error("INVALID_ARGUMENT", message, 'use the start method "spawn" or "forkserver": DataLoader(…, multiprocessing_context="spawn")')
+        self._check_process()
         with self._lock:
-            if self.is_closed:
-                raise error("UNAVAILABLE", "the lake is closed")
+            self._check_open()
             if self._client is None:
                 self._client = interruptible(self._connect, lambda: None)
             return self._client
+
+    def _check_process(self) -> None:
+        if self.is_inherited or self._client is None and any(c.is_inherited and (c._client or c._siblings) for c in list(_connections)):  # gRPC would hang
+            message = "a forked process cannot use Tarn if its parent had an open connection"
+            raise error("INVALID_ARGUMENT", message, 'use the start method "spawn" or "forkserver": DataLoader(…, multiprocessing_context="spawn")')
+
+    def _check_open(self) -> None:
+        if self.is_closed:
+            raise error("UNAVAILABLE", "the lake is closed")
+
+    def addresses_near(self, hint: str) -> list[str]:
+        """Returns the addresses for a read, the best first. hint may be hostile, so it needs TLS, which shows it to be a node of this cluster."""
+        at = self._at % len(self.addresses)
+        own = self.addresses[at:] + self.addresses[:at]
+        return [hint, *own] if hint and self.credentials.secure else own
+
+    def healthiest(self, addresses: list[str]) -> str:
+        """Returns the first address without a recent failure, or else the one with the oldest."""
+        now = time.monotonic()
+        return min(addresses, key=lambda address: max(now, self._avoided.get(address, now)))
+
+    def avoid(self, address: str) -> None:
+        """Records the failure of a sibling, and discards its client."""
+        self._avoided[address] = time.monotonic() + _AVOID_SECONDS
+        self._siblings.pop(address, None)
+
+    def sibling(self, address: str) -> flight.FlightClient:
+        """Returns a client of one node, without failover. The node has just answered, so that a dead node is no suspect of the next call."""
+        self._check_process()
+        self._check_open()
+        try:
+            client = self._siblings.get(address) or self._dial(address)
+            list(client.list_actions(self.call_options(timeout=CONNECT_SECONDS)))
+        except FlightFailure as cause:
+            failure = from_flight(cause)
+            if address in self.addresses and not failure.is_retryable:
+                raise failure from None
+            raise error("UNAVAILABLE", f"no Tarn node answers at {address}: {failure.message}", "tarn status") from None
+        self._siblings[address] = client
+        return client
 
     def leave(self, client: flight.FlightClient, skip: bool) -> None:
         """Discards a client that failed. With skip, the next address is tried first."""
@@ -112,6 +154,7 @@ class Connection:
         with self._lock:
             self.is_closed = True
             self._client = None
+            self._siblings = {}
         if self.credentials.login and not self._in_transaction:
             self.credentials.login.close()
 
@@ -173,7 +216,7 @@ class Connection:
                 write.note(failure)
             self._after(failure, client, left, bool(headers))
             if failure.is_lost:
-                headers = [_suspect]
+                headers = [SUSPECT]
         raise AssertionError("unreachable")
 
     def _after(self, failure: Error, client: flight.FlightClient, left: int, suspect: bool) -> None:

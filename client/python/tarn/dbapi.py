@@ -23,6 +23,7 @@ from typing import Any
 import pyarrow as pa
 
 from . import lake
+from .bind import bind
 from .error import (
     DatabaseError,
     DataError,
@@ -196,7 +197,8 @@ class Cursor:
 
     def executemany(self, operation: str, seq_of_parameters: Iterable[Sequence[Any]]) -> Cursor:
         """Runs a statement for each element, atomically. For INSERT … VALUES (?, …), many rows go into one statement."""
-        statements = (rows for group in _groups(seq_of_parameters) for rows in ([group] if self._repeats(operation, group) else [[row] for row in group]))
+        groups = (bind(self.connection._within()._connection, operation, group, is_query=False) for group in _groups(seq_of_parameters))
+        statements = (rows for group in groups for rows in ([group] if self._repeats(operation, group) else [[row] for row in group]))
         first = list(itertools.islice(statements, 2))
         count = 0
         with contextlib.ExitStack() as stack:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import weakref
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -15,8 +16,10 @@ from .credentials import Credentials
 from .error import Error, error
 from .frames import sparse_keys, to_arrow
 from .interrupt import interruptible
+from .part import PartReader
 from .program import find_program, flags, run_program
 from .result import Result
+from .split import Lease
 from .statement import Statement, request
 from .table import Table
 from .types import column_type_text, conform, fold
@@ -51,17 +54,29 @@ class Lake:
         self._program = program
         self._appender = Appender(connection)
         self._schemas: dict[str, pa.Schema] = {}  # cached schemas of the tables that append has written to
+        self._leases: weakref.WeakSet[Lease] = weakref.WeakSet()  # of splits
 
     def sql(self, text: str, parameters: Sequence[Any] | None = None) -> Result:
         """Runs an SQL statement.
 
             lake.sql("SELECT country, sum(total) FROM orders WHERE total > ? GROUP BY 1", [100]).df()
 
-        Parameters are the typed values of each ?, or of $1, $2 and so on. A statement that changes tables is committed when
-        sql returns, and takes effect only once, even if the node fails. Ctrl-C cancels the statement on the node.
+        Parameters are the values of each ?, or of $1, $2 and so on. Each takes the type of the column that it is assigned
+        to or compared with. A statement that changes tables is committed when sql returns, and takes effect only once, even if
+        the node fails. Ctrl-C cancels the statement on the node.
         SET TimeZone and SET result_cache apply to all later statements of this Lake.
         """
         return Result(Statement(self._connection, text, [() if parameters is None else parameters]))
+
+    def read_part(self, part: str) -> Result:
+        """Reads a part of Table.split, or of Split in Go, with this connection's rights.
+
+            for batch in lake.read_part(part): ...
+
+        If a node fails, the read resumes at the next row on another node, and it waits up to a minute for one. An Error with
+        the code VERSION_NOT_FOUND means that the version has expired, or that rows of the part were purged.
+        """
+        return Result(PartReader(self._connection, part))
 
     def schema(self, text: str, parameters: Sequence[Any] = ()) -> pa.Schema:
         """Returns the columns that a query would return, without running it."""
@@ -220,7 +235,9 @@ class Lake:
         return self._connection.act(action, request)
 
     def close(self) -> None:
-        """Closes the connection."""
+        """Closes the connection, and its splits."""
+        for lease in list(self._leases):
+            lease.close()
         self._appender.close()
         self._connection.close()
 

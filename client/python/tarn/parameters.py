@@ -15,8 +15,6 @@ from .values import ConversionFailure, array_of, plain, with_interval
 def encode(rows: Sequence[Sequence[Any]]) -> str:
     """Returns the parameter values of one or more executions as an Arrow stream in base64. The node reads it row by row."""
     for row in rows:
-        if isinstance(row, (str, bytes, Mapping, set, frozenset)):
-            raise error("INVALID_ARGUMENT", f"the parameters cannot be a {type(row).__name__}", "pass a list of values")
         if len(row) != len(rows[0]):
             raise error("INVALID_ARGUMENT", f"the parameter lists have different lengths: {len(rows[0])} and {len(row)}")
 

@@ -10,6 +10,7 @@ import pyarrow as pa
 from . import show
 from .error import error
 from .frames import to_pandas, with_durations
+from .part import PartReader
 from .statement import Statement
 from .types import type_text
 
@@ -25,7 +26,7 @@ class Result:
     batches without caching them.
     """
 
-    def __init__(self, statement: Statement) -> None:
+    def __init__(self, statement: Statement | PartReader) -> None:
         self._statement = statement
         self._read: list[pa.RecordBatch] = []  # batches that show has read
         self._table: pa.Table | None = None

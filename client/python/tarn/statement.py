@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 import pyarrow as pa
 import pyarrow.flight as flight
 
+from .bind import bind
 from .connection import Connection, Headers, waited
 from .error import Error, FlightFailure, error, from_flight
 from .interrupt import interruptible
@@ -29,6 +30,7 @@ def request(connection: Connection, text: str, rows: Sequence[Sequence[Any]]) ->
     fields: dict[str, Any] = {"sql": text, "time_zone": connection.session.time_zone, "session": True}
     if not connection.session.result_cache:
         fields["no_result_cache"] = True
+    rows = bind(connection, text, rows, is_query=bool(_query.match(text)))
     if any(len(row) for row in rows):
         fields["parameters"] = encode(rows)
     if len(rows) > 1:

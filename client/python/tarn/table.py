@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime as dt
+import operator
 from collections.abc import Iterator, Sequence
 from html import escape
 from typing import TYPE_CHECKING, Any, NamedTuple, SupportsIndex
@@ -13,6 +14,7 @@ from .changes import Changes, read_changes
 from .error import Error, error
 from .parameters import quote
 from .show import NO_FORMULAS
+from .split import Split
 from .statement import request
 
 if TYPE_CHECKING:
@@ -81,6 +83,26 @@ class Table:
         where is an SQL condition. at is a version number, a version name, or a time as a datetime or string.
         """
         return self._lake.sql(self._select(columns, where, at) + ("" if limit is None else f" LIMIT {int(limit)}"), parameters)
+
+    def split(
+        self,
+        count: int,
+        columns: Sequence[str] | None = None,
+        where: str = "",
+        parameters: Sequence[Any] = (),
+        at: int | dt.date | str | None = None,
+    ) -> Split:
+        """Divides a scan into count parts of similar size, for Lake.read_part in other threads or processes. Some may be empty.
+
+            with orders.split(4, ["total"], "country = ?", ["IT"]) as split:
+                totals = pool.map(work, split.parts)
+
+        columns, where, parameters and at are as in scan. Keep the result open until the last part has been read.
+        """
+        connection = self._lake._connection
+        split = Split(connection, request(connection, self._select(columns, where, at), [parameters or ()]), operator.index(count))
+        self._lake._leases.add(split._lease)
+        return split
 
     def reader(
         self,

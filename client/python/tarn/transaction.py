@@ -13,6 +13,7 @@ from .write import Write
 
 if TYPE_CHECKING:
     from .connection import Connection
+    from .result import Result
 
 
 class Transaction(Lake):
@@ -80,6 +81,10 @@ class Transaction(Lake):
         except Error as failure:
             self._connection.aborted = failure  # the step may or may not have run
             raise
+
+    def read_part(self, part: str) -> Result:
+        """Raises an Error, because a part has its own snapshot."""
+        raise error("UNSUPPORTED", "a part of a scan cannot be read in a transaction", "lake.read_part(part)")
 
     def close(self) -> None:
         """Rolls back a transaction that is still open."""

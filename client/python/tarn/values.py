@@ -7,6 +7,7 @@ import json
 import sys
 from collections.abc import Mapping, Sequence
 from decimal import Decimal
+from itertools import accumulate
 from typing import Any
 from uuid import UUID
 
@@ -42,14 +43,16 @@ def imported(name: str) -> Any:
 def array_for(target: pa.DataType, values: Sequence[Any]) -> pa.Array:
     """Like array_of, for a column of the type target."""
     if isinstance(target, pa.BaseExtensionType) and target.extension_name == "arrow.json":
-        return pa.array([_document(plain(value)) for value in values], pa.string())
+        return pa.array([document(plain(value)) for value in values], pa.string())
     if pa.types.is_interval(target):
         return array_of([with_interval(plain(value)) for value in values])
     return array_of(values)
 
 
-def _document(value: Any) -> str | None:
-    """Returns a value as JSON text. A string is JSON text already."""
+def document(value: Any) -> str | None:
+    """Returns a value as JSON text. Strings and bytes are JSON text already."""
+    if isinstance(value, bytes):
+        return value.decode()
     if value is None or isinstance(value, str):
         return value
     text = json.dumps(value, ensure_ascii=False, allow_nan=False)
@@ -81,6 +84,10 @@ def array_of(values: Sequence[Any]) -> pa.Array:
     values = [plain(value) for value in values]
     if any(isinstance(value, UUID) for value in values) and all(value is None or isinstance(value, UUID) for value in values):
         return pa.array([None if value is None else value.bytes for value in values], pa.uuid())
+    if all(value is None or isinstance(value, list) for value in values) and any(isinstance(item, UUID) for value in values for item in value or ()):
+        offsets = list(accumulate((len(value or ()) for value in values), initial=0))
+        items = array_of([item for value in values for item in value or ()])
+        return pa.ListArray.from_arrays(offsets, items, mask=pa.array([value is None for value in values]))
 
     array = pa.array(values)
     if not _same(values, array.to_pylist()):

@@ -7,6 +7,7 @@ from zoneinfo import ZoneInfo
 
 import numpy as np
 import pandas as pd
+import pyarrow as pa
 import pytest
 import tarn
 import tarn.dbapi
@@ -77,3 +78,90 @@ def test_result_cache_setting(lake):
     assert lake.sql("SHOW result_cache").arrow().to_pylist() == [{"result_cache": "off"}]
     lake.sql("RESET result_cache")
     assert lake.sql("SHOW result_cache").arrow().to_pylist() == [{"result_cache": "on"}]
+
+
+MIDNIGHT = dt.datetime(2026, 3, 1, tzinfo=dt.timezone(dt.timedelta(hours=1)))
+NANOS = pd.Timestamp("2026-03-01 00:00:00.123456789+01:00")
+DAY = dt.date(2026, 3, 1)
+ID = uuid.UUID(int=2**127 + 1)
+
+
+@pytest.mark.parametrize(
+    ("kind", "value", "stored"),
+    [
+        ("JSON", b'{"a":1}', '{"a":1}'), ("JSON", {"a": [1, "x"]}, '{"a": [1, "x"]}'), ("JSON", [1, "x"], '[1, "x"]'), ("JSON", '{"a":1}', '{"a":1}'),
+        ("VARCHAR", "é".encode(), "é"), ("UUID", ID.bytes, ID), ("DATE", MIDNIGHT, DAY), ("DATE", NANOS, DAY), ("TIME", MIDNIGHT, dt.time()),
+        ("TIMESTAMP", MIDNIGHT, dt.datetime(2026, 3, 1)), ("TIMESTAMP", NANOS, dt.datetime(2026, 3, 1, 0, 0, 0, 123456)),
+        ("TIMESTAMP_NS", NANOS, NANOS.tz_localize(None)), ("TIMESTAMPTZ", NANOS, MIDNIGHT.replace(microsecond=123456)),
+        ("TIMESTAMPTZ", pd.Timestamp("2025-10-26 01:30:00.000000001Z").tz_convert("Europe/Berlin"), dt.datetime(2025, 10, 26, 1, 30, tzinfo=dt.timezone.utc)),
+        ("INTEGER", 2.0, 2), ("FLOAT", 0.1, float(np.float32(0.1))), ("DECIMAL(38,20)", 19.99, Decimal("19.99")), ("DECIMAL(12,2)", np.float64(19.99), Decimal("19.99")),
+        ("DATE[]", [MIDNIGHT, None], [DAY, None]), ("VARCHAR[]", ["é".encode()], ["é"]), ("FLOAT[]", [0.1], [float(np.float32(0.1))]),
+        ("UUID[]", [str(ID)], [ID]), ("UUID[]", [None, ID], [None, ID]), ("STRUCT(a DATE, b VARCHAR)", {"B": b"x", "a": MIDNIGHT}, {"a": DAY, "b": "x"}),
+        ("MAP(INTEGER, DATE)", {1: MIDNIGHT}, [(1, DAY)]), ("MAP(VARCHAR, INTEGER)", {}, []),
+    ],
+)  # fmt: skip
+def test_values_take_the_types_of_columns(lake: tarn.Lake, joins: None, kind: str, value: object, stored: object) -> None:
+    lake.sql(f"CREATE OR REPLACE TABLE adapted (v {kind})")
+    lake.sql("INSERT INTO adapted VALUES (?)", [value])
+    assert lake.sql("SELECT v FROM adapted").fetchall() == [(stored,)]
+    assert lake.sql("SELECT v FROM adapted WHERE v = ?", [value]).fetchall() == [(stored,)]
+
+
+@pytest.mark.parametrize(
+    ("kind", "value"),
+    [
+        ("INTEGER", 1.5), ("INTEGER", True), ("INTEGER", Decimal("1.5")), ("INTEGER", float("nan")), ("INTEGER[]", [1, 1.5]), ("DOUBLE", True), ("BOOLEAN", 2),
+        ("DECIMAL(4,2)", 100.0), ("VARCHAR", b"\xff"), ("VARCHAR", {"a": 1}), ("BLOB", "\\x41"), ("JSON", b"{"), ("JSON", {1: 2}),
+        ("TIMESTAMP", "2026-03-01 00:00:00+01:00"), ("STRUCT(a INTEGER)", {"a": 1, "b": 2}),
+    ],
+)  # fmt: skip
+def test_misfits_fail(lake: tarn.Lake, kind: str, value: object) -> None:
+    lake.sql(f"CREATE OR REPLACE TABLE misfits (v {kind})")
+    with pytest.raises(tarn.Error, match=r"\$1.*cannot be stored|JSON"):
+        lake.sql("INSERT INTO misfits VALUES (?)", [value])
+
+
+def test_comparisons(lake: tarn.Lake) -> None:
+    lake.sql("CREATE TABLE compared (id INTEGER, day DATE, valid_to TIMESTAMPTZ, r FLOAT, d DECIMAL(12,2), u UUID)")
+    lake.sql("INSERT INTO compared VALUES (2, '2026-03-01', '9999-12-31', 0.1, 19.99, ?)", [ID])
+    for where, value in [
+        ("valid_to > ?", NANOS), ("id > ?", 1.5), ("id < ?", 1e300), ("id IN ?", [1.5, 2.0]), ("d > ?", 19.989), ("d IN ?", [19.99]), ("r IN ?", [0.1]),
+        ("r < ?", 1e300), ("r > ?", pa.scalar(0.1)), ("day IN ?", [MIDNIGHT]), ("day IN ?", ["2026-03-01"]), ("day = ?::DATE", MIDNIGHT), ("u IN ?", [str(ID)]),
+    ]:  # fmt: skip
+        assert lake.table("compared").scan(["id"], where, [value]).fetchall() == [(2,)], where
+    assert lake.table("compared").reader(where="day = ?", parameters=[MIDNIGHT]).rows == 1
+
+    with pytest.raises(tarn.ProgrammingError, match=r"\$1 is used with columns of different types"):
+        lake.sql("UPDATE compared SET day = $1, valid_to = $1", [MIDNIGHT])
+    with pytest.raises(tarn.ProgrammingError, match="parameter"):
+        lake.sql("UPDATE compared SET day = ?", [MIDNIGHT, MIDNIGHT])
+
+
+def test_types_in_a_transaction(node: Node) -> None:
+    with tarn.dbapi.connect(node.address, autocommit=False) as connection, connection.cursor() as cursor:
+        cursor.execute("CREATE TABLE fresh (day DATE, doc JSON)")
+        cursor.executemany("INSERT INTO fresh VALUES (?, ?)", [(MIDNIGHT, b"[1]"), (None, {"a": 1})])
+        cursor.executemany("UPDATE fresh SET doc = ? WHERE day = ?", [([2], MIDNIGHT), (["x"], NANOS)])
+        assert cursor.execute("SELECT * FROM fresh ORDER BY day").fetchall() == [(DAY, '["x"]'), (None, '{"a": 1}')]
+
+
+def test_round_trips(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
+    with tarn.dbapi.connect(node.address) as connection, connection.cursor() as cursor:
+        cursor.execute("CREATE TABLE trips (id BIGINT, name VARCHAR, day DATE)")
+        actions = []
+        act = connection.lake._connection.act
+        monkeypatch.setattr(connection.lake._connection, "act", lambda action, *more: actions.append(action) or act(action, *more))
+        cursor.execute("SELECT * FROM trips WHERE id IN ? AND id > ? AND name = ? AND day = ?", [[1, 2], np.int64(0), "x", DAY])
+        cursor.execute("SELECT ?", [np.ones(3, np.float32)])
+        assert actions == []
+        cursor.executemany("UPDATE trips SET day = ?", [[MIDNIGHT]] * 3)
+        assert actions.count("tarn.query.parameters") == 1
+
+
+def test_append_takes_bytes_as_json_text(lake: tarn.Lake) -> None:
+    lake.sql("CREATE TABLE marshaled (doc JSON)")
+    lake.append("marshaled", [{"doc": b'{"a":1}'}])
+    for rows in ([{"doc": b"{"}], [{"doc": b'"\xff"'}], pa.table({"doc": [b"{"]})):
+        with pytest.raises(tarn.Error):
+            lake.append("marshaled", rows)
+    assert lake.sql("SELECT doc FROM marshaled").fetchall() == [('{"a":1}',)]

@@ -1,0 +1,211 @@
+"""A parameter takes its type from its column; see docs/internals/protocol.md#parameters."""
+
+from __future__ import annotations
+
+import base64
+import datetime as dt
+import math
+import re
+from collections.abc import Mapping, Sequence
+from decimal import ROUND_HALF_UP, Context, Decimal
+from itertools import chain, repeat
+from typing import Any, NamedTuple
+from uuid import UUID
+
+import pyarrow as pa
+
+from .connection import Connection
+from .error import error
+from .types import fold, type_text
+from .values import ConversionFailure, array_of, document, plain
+
+# Matches the text of a time with an offset from UTC.
+_offset = re.compile(r":\d\d(\.\d*)?\s*[+-][0:]*[1-9]")
+
+
+class _Bound(tuple[Any, ...]):
+    """Parameter values that have been adapted to their columns."""
+
+
+class _Column(NamedTuple):
+    """The column of a parameter. use is a wire.ParameterUse."""
+
+    kind: pa.DataType
+    use: str
+
+
+def bind(connection: Connection, text: str, rows: Sequence[Sequence[Any]], is_query: bool) -> Sequence[Sequence[Any]]:
+    """Adapts the parameter values of each execution to their columns.
+
+    That costs a call, unless rows is a result of bind, or the statement is a query and its values are unambiguous.
+    """
+    for row in rows:
+        if isinstance(row, (str, bytes, Mapping, set, frozenset)):
+            raise error("INVALID_ARGUMENT", f"the parameters cannot be a {type(row).__name__}", "pass a list of values")
+    values = (value for row in rows if not isinstance(row, _Bound) for value in row if not _is_final(value))
+    if all(is_query and (_is_vector(value) or _is_unambiguous(plain(value))) for value in values):
+        return rows
+
+    found = connection.act("tarn.query.parameters", {"sql": text, "time_zone": connection.session.time_zone})
+    schema = pa.ipc.read_schema(pa.py_buffer(base64.b64decode(found["schema"])))
+    columns = list(map(_Column, schema.types, found["uses"] or []))
+    surplus = repeat(_Column(pa.null(), ""))  # the execution reports a wrong number of values
+    return [_Bound(map(_bind, range(1, len(row) + 1), row, chain(columns, surplus))) for row in rows]
+
+
+def _is_final(value: Any) -> bool:
+    """Reports whether a value is null, or has a type that the caller has chosen."""
+    return value is None or isinstance(value, pa.Scalar)
+
+
+def _is_vector(value: Any) -> bool:
+    """Reports whether a value is an array of float32, whose elements need no rounding."""
+    return getattr(value, "ndim", 0) == 1 and str(value.dtype).endswith("float32")
+
+
+def _is_unambiguous(value: Any) -> bool:
+    """Reports whether a value means the same beside each column."""
+    if isinstance(value, list):  # only a whole parameter is read like a literal
+        return all(not isinstance(item, str) and _is_unambiguous(item) for item in value)
+    return not isinstance(value, float) and not _depends_on_column(value)
+
+
+def _depends_on_column(value: Any) -> bool:
+    """Reports whether a cast on the node could give a value another meaning than _adapt does."""
+    if isinstance(value, list):
+        return any(map(_depends_on_column, value))
+    return isinstance(value, (dt.datetime, bytes, dict))
+
+
+def _bind(number: int, value: Any, column: _Column) -> Any:
+    if _is_final(value):
+        return value
+    value = plain(value)
+    if column.use == "conflicting" and _depends_on_column(value):
+        raise error("INVALID_ARGUMENT", f"parameter ${number} is used with columns of different types", "pass the value once for each column")
+    if column.use == "compared" and not _is_unambiguous(value):
+        try:
+            return _comparable(_adapt(value, column.kind, is_compared=True), column.kind)
+        except ConversionFailure:
+            return value  # it keeps its own type, so that n > 1.5 is right for integers
+    if column.use != "assigned":
+        return value
+    try:
+        return _storable(_adapt(value, column.kind, is_compared=False), column.kind)
+    except ConversionFailure as cause:
+        message = f"parameter ${number}: {value!r:.80} cannot be stored as {type_text(column.kind)}: {cause}"
+        raise error("SCHEMA_MISMATCH", message, "convert the value, or cast the parameter") from None
+
+
+def _comparable(value: Any, kind: pa.DataType) -> Any:
+    """Gives floats the width of a FLOAT column, because 0.1 differs from the FLOAT that it is stored as."""
+    element = kind.value_type if _is_list(kind) else kind
+    if element not in (pa.float16(), pa.float32()):
+        return _storable(value, kind)
+    numbers = value if _is_list(kind) else [value]
+    narrow = pa.array(numbers, pa.float32())
+    for given, stored in zip(numbers, narrow.to_pylist()):
+        if given and math.isfinite(given) and not 0 < abs(stored) < math.inf:
+            raise ValueError("it is out of range")
+    return pa.ListArray.from_arrays([0, len(narrow)], narrow)[0] if _is_list(kind) else narrow[0]
+
+
+def _storable(value: Any, kind: pa.DataType) -> Any:
+    """Returns a dict for a MAP column as a map, because it would otherwise be a struct."""
+    if not pa.types.is_map(kind) or not isinstance(value, dict):
+        return value
+    if not value:
+        return pa.scalar([], pa.map_(pa.string(), pa.string()))
+    return pa.MapArray.from_arrays([0, len(value)], array_of(list(value)), array_of(list(value.values())))[0]
+
+
+def _is_list(kind: pa.DataType) -> bool:
+    return bool(pa.types.is_list(kind) or pa.types.is_large_list(kind) or pa.types.is_fixed_size_list(kind))
+
+
+def _adapt(value: Any, kind: pa.DataType, is_compared: bool) -> Any:
+    """Returns a value that keeps its meaning when the node casts it to a type, or raises a ConversionFailure."""
+    if value is None:
+        return None
+    if getattr(kind, "extension_name", "") == "arrow.json":
+        return document(value)
+    if isinstance(value, (list, dict)):
+        return _from_nested(value, kind, is_compared)
+    if isinstance(value, dt.datetime):
+        return _from_datetime(value, kind)
+    if isinstance(value, (int, float, Decimal)):
+        return _from_number(value, kind, is_compared)
+    if isinstance(value, str):
+        return _from_text(value, kind, is_compared)
+    if isinstance(value, bytes) and type_text(kind) == "VARCHAR":
+        return value.decode()
+    if isinstance(value, bytes) and type_text(kind) == "UUID":
+        return UUID(bytes=value)
+    return value
+
+
+def _from_nested(value: list[Any] | dict[Any, Any], kind: pa.DataType, is_compared: bool) -> Any:
+    if pa.types.is_map(kind):  # a query returns a list of pairs
+        return {_adapt(key, kind.key_type, is_compared): _adapt(item, kind.item_type, is_compared) for key, item in dict(value).items()}
+    if isinstance(value, list) and _is_list(kind):
+        return [_adapt(item, kind.value_type, is_compared) for item in value]
+    if not isinstance(value, dict) or not pa.types.is_struct(kind):
+        raise TypeError(f"it is a {type(value).__name__}")
+
+    items = {fold(str(key)): item for key, item in value.items()}
+    if len(items) < len(value) or not items.keys() <= {fold(field.name) for field in kind}:
+        raise ValueError("each key must be another field")
+    return {field.name: _adapt(items.get(fold(field.name)), field.type, is_compared) for field in kind}
+
+
+def _from_datetime(value: dt.datetime, kind: pa.DataType) -> Any:
+    """A type without a time zone gets the value's own date and clock. Nanoseconds are dropped unless the type has them."""
+    if pa.types.is_date(kind):
+        return value.date()
+    nanoseconds = getattr(value, "nanosecond", 0) if getattr(kind, "unit", "") == "ns" else 0
+    if pa.types.is_time(kind):
+        return f"{value:%H:%M:%S.%f}{nanoseconds:03}" if nanoseconds else value.time()
+    if not pa.types.is_timestamp(kind):
+        return value
+    if not nanoseconds:
+        value = dt.datetime.combine(value.date(), value.timetz())
+    return value if kind.tz else value.replace(tzinfo=None)
+
+
+def _from_number(value: int | float | Decimal, kind: pa.DataType, is_compared: bool) -> Any:
+    """Rounds only to floats and decimals, as PostgreSQL does."""
+    if pa.types.is_boolean(kind):
+        if value not in (0, 1):
+            raise ValueError("it is neither 0 nor 1")
+        return bool(value)
+    is_integer = pa.types.is_integer(kind)
+    is_decimal = pa.types.is_decimal(kind)
+    if isinstance(value, bool) and (is_integer or is_decimal or pa.types.is_floating(kind)):
+        raise TypeError("it is not a number")
+    if is_integer:
+        if not -(2**63) <= value < 2**64 or value != int(value):
+            raise ValueError("it is not an integer in the type's range")
+        return int(value)
+    if not is_decimal:
+        return value
+
+    digits = Decimal(str(value))  # 19.99 means these digits, and not the nearest binary fraction
+    rounded = digits.quantize(Decimal(f"1e{-kind.scale}"), context=Context(kind.precision, ROUND_HALF_UP, traps=[]))
+    if rounded.is_nan() or is_compared and rounded != digits:
+        raise ValueError("it is out of range")
+    return rounded
+
+
+def _from_text(value: str, kind: pa.DataType, is_compared: bool) -> Any:
+    """The node casts an assigned text like a literal. A compared text is part of a list or dict, which it does not cast."""
+    if pa.types.is_string(kind):
+        return value
+    if pa.types.is_binary(kind) or pa.types.is_fixed_size_binary(kind):
+        if "\\" in value:
+            raise ValueError("a backslash may start an escape; pass bytes")
+        return value.encode()
+    if pa.types.is_timestamp(kind) and not kind.tz and _offset.search(value):
+        raise ValueError("it has an offset, and the type has no time zone")
+    if not is_compared:
+        return value
+    return UUID(value) if type_text(kind) == "UUID" else pa.scalar(value).cast(kind).as_py()
