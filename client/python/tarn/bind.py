@@ -50,7 +50,7 @@ def bind(connection: Connection, text: str, rows: Sequence[Sequence[Any]], is_qu
     schema = pa.ipc.read_schema(pa.py_buffer(base64.b64decode(found["schema"])))
     columns = list(map(_Column, schema.types, found["uses"] or []))
     surplus = repeat(_Column(pa.null(), ""))  # the execution reports a wrong number of values
-    return [_Bound(map(_bind, range(1, len(row) + 1), row, chain(columns, surplus))) for row in rows]
+    return [_Bound(map(_bind, range(1, len(row) + 1), row, chain(columns, surplus), repeat(is_query))) for row in rows]
 
 
 def _is_final(value: Any) -> bool:
@@ -77,11 +77,16 @@ def _depends_on_column(value: Any) -> bool:
     return isinstance(value, (dt.datetime, bytes, dict))
 
 
-def _bind(number: int, value: Any, column: _Column) -> Any:
+def _needs_check(value: Any) -> bool:
+    """Reports whether an assignment on the node could round a value, or make a number of it."""
+    return any(map(_needs_check, value)) if isinstance(value, list) else isinstance(value, (float, Decimal, bool))
+
+
+def _bind(number: int, value: Any, column: _Column, is_query: bool) -> Any:
     if _is_final(value):
         return value
     value = plain(value)
-    if column.use == "conflicting" and _depends_on_column(value):
+    if column.use == "conflicting" and (_depends_on_column(value) or not is_query and _needs_check(value)):
         raise error("INVALID_ARGUMENT", f"parameter ${number} is used with columns of different types", "pass the value once for each column")
     if column.use == "compared" and not _is_unambiguous(value):
         try:

@@ -133,6 +133,8 @@ def test_comparisons(lake: tarn.Lake) -> None:
 
     with pytest.raises(tarn.ProgrammingError, match=r"\$1 is used with columns of different types"):
         lake.sql("UPDATE compared SET day = $1, valid_to = $1", [MIDNIGHT])
+    with pytest.raises(tarn.ProgrammingError, match="different types"):
+        lake.sql("UPDATE compared SET id = $1 WHERE day > $1", [1.5])
     with pytest.raises(tarn.ProgrammingError, match="parameter"):
         lake.sql("UPDATE compared SET day = ?", [MIDNIGHT, MIDNIGHT])
 
