@@ -83,6 +83,7 @@ func BenchmarkSystemConsole(b *testing.B) {
 			url.Values{"csrf": csrf, "view": {"table"}, "sql": {"SELECT * FROM system.tables ORDER BY 1 DESC"}},
 		},
 		{"completion", "/complete", prefix, url.Values{"csrf": csrf, "before": {"SELECT * FROM " + prefix}}},
+		{"schema", "/schema", kit.Size("of 1,000 tables", "of 10,000 tables"), nil},
 		{"activity", "/activity", kit.Size("ana", "of 99"), nil},
 	} {
 		b.Run(page.name, func(b *testing.B) {

@@ -56,7 +56,7 @@ async function drop(page, name, rows) {
   await drag("dragOver");
   await page.waitForSelector("#drop.over");
   await drag("drop");
-  await page.waitForURL(/upload/);
+  await page.waitForSelector("#load");
 }
 
 async function run(page, sql, button) {
@@ -106,7 +106,9 @@ async function showsTables(page) {
 
 async function escapesNames(page) {
   const name = "<script>alert(1)</script><img src=x onerror=alert(1)>";
-  await drop(page, "<script>.csv", [name + ",n", name + ",1"]);
+  await drop(page, "<odd>-raw.csv", [name + ",n", name + ",1"]);
+  await page.reload();
+  assert.equal(await page.inputValue("[name=table]"), "odd_raw");
   await page.fill("[name=table]", name);
   await page.click("button.primary");
   await page.waitForSelector("div.error:has-text('<script>')"); // Tarn refuses this table name
@@ -128,6 +130,7 @@ async function escapesNames(page) {
 async function runsSQL(page) {
   await run(page, "SELECT day, country, sum(total) AS revenue\nFROM orders\nGROUP BY day, country", "Chart");
   assert.equal(await page.locator("#result polyline").count(), 3);
+  await page.waitForSelector("#schema details[open]:has-text('orders') li:has-text('country')");
   await check(page, "sql");
   await runCommands(page);
   const [download] = await Promise.all([page.waitForEvent("download"), page.click("text=Download CSV")]);
@@ -168,6 +171,73 @@ async function runsSelection(page) {
   assert.match(await page.innerText("#result"), /1 row deleted/);
   tarn("sql", "-c", "DROP TABLE kept");
   console.log("ok selection");
+}
+
+async function writesOnce(page) {
+  const count = () => tarn("query", "--output", "csv", "SELECT count(*) FROM clicks").split("\n")[1];
+  tarn("sql", "-c", "CREATE TABLE clicks (n BIGINT)");
+  await run(page, "INSERT INTO clicks VALUES (1)", "Run");
+  for (const move of [() => page.reload(), () => page.click("nav >> text=Tables"), () => page.goBack(), () => page.goBack(), () => page.goForward()]) {
+    await Promise.all([page.waitForEvent("load"), move()]);
+  }
+  assert.match(await page.innerText("#result"), /1 row/);
+  assert.equal(count(), "1");
+
+  // The node receives the form, and the browser sends it again without having seen the response.
+  await page.route(/\/sql\?form=/, async (route) => {
+    await route.fetch({ maxRedirects: 0 });
+    await route.continue();
+  }, { times: 1 });
+  await Promise.all([page.waitForEvent("load"), page.dblclick("button:text-is('Run')")]);
+  assert.match(await page.innerText("#result"), /1 row/);
+  assert.equal(count(), "2");
+  tarn("sql", "-c", "DROP TABLE clicks");
+  console.log("ok one write");
+}
+
+async function keepsText(browser) {
+  tarn("sql", "-c", `CREATE TABLE "sales & more" (sold DATE)`);
+  const page = await login(browser), text = "SELECT 'private' -- größer\nFROM orders";
+  const go = (move) => Promise.all([page.waitForEvent("load"), move()]), tab = (name) => () => page.click("nav >> text=" + name);
+  await go(tab("SQL"));
+  await page.locator("textarea").pressSequentially(text);
+  for (const moves of [[() => page.reload()], [tab("Tables"), () => page.goBack()], [tab("Tables"), tab("SQL")]]) {
+    for (const move of moves) await go(move);
+    assert.equal(await page.inputValue("textarea"), text);
+  }
+
+  await page.waitForSelector("#schema details[open]");
+  await page.fill("#find input", "sal");
+  await page.waitForSelector("#schema details[open]", { state: "detached" });
+  await page.click("#schema summary:has-text('sales & more')");
+  await page.waitForSelector("#schema li:has-text('sold'):has-text('DATE')");
+
+  await page.goto(new URL("/table?name=sales", page.url()).href);
+  await go(() => page.click("text=Open in SQL"));
+  await Promise.all([page.waitForResponse(/draft/), page.keyboard.type("0")]);
+  await page.reload();
+  assert.match(await page.inputValue("textarea"), /sales LIMIT 100/);
+  await page.click("#replaced summary");
+  assert.equal(await page.innerText("#replaced pre"), text);
+  await page.waitForSelector("#schema details[open]");
+  await check(page, "editor");
+
+  // The next user of this tab goes back through its whole history.
+  await go(() => page.click("text=Log out"));
+  await page.goto(tarn("console"));
+  await go(() => page.click("main button"));
+  let editors = 0;
+  while (await page.goBack() && page.url() !== "about:blank") {
+    assert.doesNotMatch(await page.content(), /private/);
+    for (const editor of await page.locator("textarea").all()) {
+      assert.equal(await editor.inputValue(), "");
+      editors++;
+    }
+  }
+  assert(editors > 0);
+  assert.deepEqual((await page.context().storageState()).origins, []);
+  await page.context().close();
+  tarn("sql", "-c", `DROP TABLE "sales & more"`);
 }
 
 async function browsesBucket(page) {
@@ -221,6 +291,7 @@ async function worksByKeyboard(page) {
 
   await page.goto(new URL("/sql", page.url()).href);
   await page.waitForSelector("textarea:focus");
+  await page.keyboard.press("Control+A");
   await page.keyboard.type("SELECT count(*) FROM orde");
   await page.keyboard.press("Control+Space");
   await page.waitForFunction(() => document.querySelector("textarea").value.endsWith("orders"));
@@ -261,12 +332,14 @@ async function cancelsQuery(page, reader) {
   await page.click("nav >> text=Activity");
   const cancel = page.locator(".query:has(b:text-is('ana')) button"), id = await cancel.getAttribute("value");
   await page.waitForSelector("#backups tr:has-text('MiB')");
+  await page.waitForSelector("#finished tr:has-text('FROM orders')");
   await check(page, "activity");
   await runCommands(page, "kill");
   await page.click("#audit [rel=next]");
   await page.waitForSelector("#audit .pager:has-text('11–')");
 
   assert.doesNotMatch(await reader.innerText("#queries"), /FROM big/);
+  assert.deepEqual(new Set(await reader.locator("#finished td:nth-child(2)").allInnerTexts()), new Set(["bob"]));
   assert.equal((await post(reader, "/kill", { id })).status(), 400);
 
   const before = await cancel.elementHandle();
@@ -364,7 +437,7 @@ async function survivesFailures(browser, page) {
   const browser = await chromium.launch({ executablePath: "/usr/bin/chromium" });
   const page = await login(browser);
 
-  for (const step of [loadsFile, showsTables, escapesNames, runsSQL, runsSelection, browsesBucket, worksByKeyboard]) await step(page);
+  for (const step of [loadsFile, showsTables, () => keepsText(browser), escapesNames, runsSQL, runsSelection, writesOnce, browsesBucket, worksByKeyboard]) await step(page);
   const reader = await limitsReader(browser);
   await cancelsQuery(page, reader);
   await endsRevokedSession(reader);

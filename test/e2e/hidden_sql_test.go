@@ -75,7 +75,7 @@ func probeConsole(t *testing.T, u twinUser) func(prober) reply {
 		path := p.text("/", "/plots", "/cluster", "/tables?order="+p.text("Name", "Rows", "Size", "Partitions"),
 			"/tables?filter="+p.text("s", "pay"),
 			"/table?name="+table, "/table?name="+table, "/access", "/access?user=ana&table="+table, "/sql", "/activity",
-			"/queries", "/backups")
+			"/queries", "/backups", "/schema", "/columns?table="+table)
 		var form url.Values
 		switch p.IntN(10) {
 		case 0:

@@ -46,6 +46,7 @@ var timesAndIDs = regexp.MustCompile(strings.Join([]string{
 	`\d{4}-\d\d-\d\d([T +]|%20)\d\d(:|%3[aA])\d\d(:|%3[aA])\d\d(\.\d+)?`, `\w{3}, \d\d \w{3} \d{4} [\d:]{8} GMT`,
 	`-ms":"?\d{13}`,
 	`\d+ (s|min) ago`, `[\d.]+(s|ms|µs)</span>`, // durations in the console
+	`form=\d+`,                                                  // the console numbers the forms of a session
 	`127(\.\d+){3}:\d+`, `"index":\d+`, `^{"version":"[^"]+"}$`, // addresses, and versions of the catalog
 	// UUIDs, random ids, restriction ids and ETags
 	`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`, `\b[A-Z2-7]{26}\b`, `\b[0-9a-f]{32}\b`,

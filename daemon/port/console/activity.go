@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"context"
-	"net/http"
 	"slices"
 
 	"github.com/tarnlake/tarn/api/wire"
@@ -53,6 +52,16 @@ func (v *visit) withQueries(d data) data {
 	return d
 }
 
+// finishedQuery omits queries of system tables, because the console's own would soon fill the list. The node shows
+// users only their own rows of the log.
+const finishedQuery = "SELECT query, coalesce(error_code, ''), coalesce(user_name, ''), node, started, elapsed_ms " +
+	"FROM system.query_log WHERE query NOT LIKE '% FROM system.%' ORDER BY started DESC LIMIT 100"
+
+// finishedQueries is separate from the Activity page, because the query log needs a quorum.
+func finishedQueries(v *visit) {
+	v.render("finished", "Activity", data{"SQL": finishedQuery, "Finished": fetchRecords(v, "finished", finishedQuery)})
+}
+
 // backups is separate from the Activity page, because a vault may be slow.
 func backups(v *visit) {
 	const text = `SELECT vault, name, "time", tables, row_count, bytes, ` +
@@ -71,5 +80,5 @@ func kill(v *visit) {
 		v.fail(err)
 		return
 	}
-	http.Redirect(v.w, v.r, "/activity", http.StatusSeeOther)
+	v.redirect("/activity")
 }

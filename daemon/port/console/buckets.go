@@ -37,7 +37,7 @@ func createBucket(v *visit) {
 		v.showBuckets(err)
 		return
 	}
-	http.Redirect(v.w, v.r, place{Bucket: req.Name}.FolderURL(), http.StatusSeeOther)
+	v.redirect(place{Bucket: req.Name}.FolderURL())
 }
 
 // place is an object or a folder in a bucket. It is always in the URL, because browsers change the line breaks in a

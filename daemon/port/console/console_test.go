@@ -147,3 +147,48 @@ func TestBusyLoaderRefusesUploads(t *testing.T) {
 		}
 	})
 }
+
+func TestProposedTableNeedsNoQuotes(t *testing.T) {
+	t.Parallel()
+	_, admin := startNode(t)
+	for file, want := range map[string]string{
+		"penguins-raw.csv":    "penguins_raw",
+		"Sales (2026).csv.gz": "Sales_2026",
+		"2026-01.parquet":     "upload_2026_01",
+		"order.json":          "upload_order",
+		"table.csv":           "upload_table",
+		"数据.csv":              "upload",
+	} {
+		if got := proposeTable(file); got != want {
+			t.Errorf("%s: got %s, want %s", file, got, want)
+		}
+		testnode.RunScript(t, admin, fmt.Sprintf("CREATE TABLE %s (n BIGINT); SELECT n FROM %[1]s", want))
+	}
+}
+
+func TestSingleNodeHasNoEmptyLabel(t *testing.T) {
+	t.Parallel()
+	_, admin := startNode(t)
+	b := newBrowser(t, admin)
+	for _, path := range []string{"/", "/cluster"} {
+		b.get(path).has("<dt>Redundancy</dt>").lacks("<dd></dd>", `<dd class="next"></dd>`)
+	}
+}
+
+func TestActivityShowsFinishedQueries(t *testing.T) {
+	t.Parallel()
+	n, admin := startNode(t)
+	bob := n.DialAs("bob", "reader")
+	b := newBrowser(t, admin)
+	b.get("/activity").has(`data-source="/finished"`)
+	b.get("/finished").has("has no queries")
+
+	testnode.WantSQL(t, admin, "SELECT 1 AS of_admin", "1")
+	testnode.WantSQL(t, bob, "SELECT 1 AS of_bob", "1")
+	testnode.WantRefusal(t, bob, "SELECT * FROM missing", "missing")
+	b.get("/plots")
+	b.get("/finished").
+		has("of_admin", "of_bob", "<td>bob</td>", `class="pill down"`).
+		lacks("<code>SELECT query", "metrics", "NULL")
+	newBrowser(t, bob).get("/finished").has("of_bob", "FROM missing").lacks("of_admin")
+}

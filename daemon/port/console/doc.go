@@ -10,6 +10,8 @@
 // # Invariants
 //
 //   - A POST in a session needs its CSRF token and the same origin.
+//   - A form writes at most once, and is answered with a redirect; see submission.go and outcome.go.
+//   - What a session keeps is bounded, and ends with it. The browser stores only the cookie.
 //   - Pages have no inline scripts or styles, which the content security policy forbids.
 //   - Each section of a page has its own time limit and error, so one failure leaves the rest readable.
 //   - Uploaded files are read by a child process, because the loader does not account for its memory.

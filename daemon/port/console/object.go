@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"mime"
 	"mime/multipart"
@@ -120,7 +121,7 @@ func (v *visit) showFolder(at place, failure error) {
 		v.fail(failure)
 		return
 	}
-	http.Redirect(v.w, v.r, at.FolderURL(), http.StatusSeeOther)
+	v.redirect(at.FolderURL())
 }
 
 const maxPutFormBytes = wire.MaxPutBytes + maxFormBytes
@@ -141,12 +142,16 @@ func putObject(v *visit) {
 	}
 
 	at.Key = change.Object.Key
-	r, err := v.lake.PutObject(v.r.Context(), at.Bucket, change, file, nil)
-	if r.Refusal == wire.PreconditionFailed {
-		err = fault.Errorf(fault.Conflict, "object %q already exists, and was not replaced", at.Key).
-			WithHint("select “Replace an existing object”, and upload it again")
-	}
-	v.showFolder(at, at.refusal(r, err))
+	v.once(fmt.Sprint(at, change.If.Absent), func() {
+		r, err := v.lake.PutObject(v.r.Context(), at.Bucket, change, file, nil)
+		// A second submit interrupts the file of the first, and must then upload its own.
+		v.submission.isVoid = err != nil && !fault.IsCode(err, fault.OutcomeUnknown)
+		if r.Refusal == wire.PreconditionFailed {
+			err = fault.Errorf(fault.Conflict, "object %q already exists, and was not replaced", at.Key).
+				WithHint("select “Replace an existing object”, and upload it again")
+		}
+		v.showFolder(at, at.refusal(r, err))
+	})
 }
 
 // readPutForm reads the fields of an upload to a folder, up to its file.

@@ -1,9 +1,10 @@
 package console
 
 import (
-	"bytes"
 	"context"
 	"html/template"
+	"io"
+	"maps"
 	"mime/multipart"
 	"net/http"
 	"strconv"
@@ -26,6 +27,10 @@ type visit struct {
 	r     *http.Request
 	parts *multipart.Reader // of an upload
 	calls sync.WaitGroup    // see fetch
+
+	returnPath string      // see returningTo
+	submission *submission // see once
+	isExpired  bool        // the request is for an outcome that is no longer kept
 
 	hasProvider bool // the cluster has an identity provider
 }
@@ -70,6 +75,9 @@ var templates = sync.OnceValue(func() *template.Template {
 		"ago":      ago,
 		"word":     fault.ShellWord,
 		"type":     schema.TypeText,
+		"table":    tableInSQL,
+		"column":   columnInSQL,
+		"millis":   millisText,
 		"fault":    fault.FromError,
 		"commands": withCommands,
 		"percent":  percent,
@@ -89,16 +97,42 @@ func (v *visit) render(name, tab string, d data) { v.renderStatus(http.StatusOK,
 
 func (v *visit) renderStatus(status int, name, tab string, d data) {
 	v.calls.Wait()
-	d["Session"] = v.session
-	d["Tab"] = tab
-	var page bytes.Buffer
-	if err := templates().ExecuteTemplate(&page, name, d); err != nil {
+	v.send(page{status, name, tab, d})
+}
+
+// page is a template with its values.
+type page struct {
+	status    int
+	name, tab string
+	values    data
+}
+
+// markup executes the template of a page. It does not change the page, because requests may share an outcome.
+func (v *visit) markup(p page) (string, error) {
+	values := data{"Session": v.session, "Tab": p.tab, "IsExpired": v.isExpired}
+	maps.Copy(values, p.values)
+	var markup strings.Builder
+	err := templates().ExecuteTemplate(&markup, p.name, values)
+	return markup.String(), err
+}
+
+// send responds with a page, or with a redirect to it if it becomes an outcome.
+func (v *visit) send(p page) {
+	markup, err := v.markup(p)
+	if err != nil {
 		http.Error(v.w, err.Error(), http.StatusInternalServerError)
 		return
 	}
+	if v.returnPath != "" {
+		sizeBytes := len(markup) + len(v.r.PostForm.Encode()) // the values may refer to the form
+		if id, isKept := v.outcomes.keep(p, sizeBytes); isKept {
+			v.redirect(v.returnPath + "?" + outcomeParameter + "=" + id)
+			return
+		}
+	}
 	v.w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	v.w.WriteHeader(status)
-	_, _ = page.WriteTo(v.w) // the browser may have left
+	v.w.WriteHeader(p.status)
+	_, _ = io.WriteString(v.w, markup) // the browser may have left
 }
 
 func statusOf(err error) int {
@@ -149,6 +183,7 @@ func paginate[T any](v *visit, name string, rows int, all []T) paged[T] {
 			return ""
 		}
 		query := v.r.URL.Query()
+		query.Del(outcomeParameter)
 		query.Set(name, strconv.Itoa(to))
 		return "?" + query.Encode() + "#" + name
 	}

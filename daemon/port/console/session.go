@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
@@ -24,7 +25,7 @@ const (
 	maxFormBytes    = 1 << 20
 )
 
-// session is a logged-in browser. It does not change after the login.
+// session is a logged-in browser. It is safe for concurrent use.
 type session struct {
 	User, Role, CSRF string
 
@@ -35,6 +36,11 @@ type session struct {
 	lake      *rpc.Client
 	serve     func(net.Conn) // see Login.Serve
 	completer *shell.Completer
+
+	forms       atomic.Int64 // see NewForm
+	submissions submissions
+	outcomes    outcomes
+	drafts      drafts
 }
 
 // cookie returns the session cookie. Its name has the port, because the nodes of one host share their cookies.
@@ -136,6 +142,7 @@ func (c *Console) endSessions(ends func(*session) bool) {
 		}
 		s.expiry.Stop()
 		s.lake.Close()
+		s.outcomes.drop(func(outcome) bool { return true })
 		_ = os.RemoveAll(s.uploads) // otherwise the next start removes it
 		return true
 	})
@@ -143,7 +150,10 @@ func (c *Console) endSessions(ends func(*session) bool) {
 
 func (c *Console) logout(v *visit) {
 	c.endSession(v.session)
-	http.Redirect(v.w, v.r, "/", http.StatusSeeOther)
+	expired := cookie(v.r, "") // a browser evicts the pages that it keeps for Back when their cookie changes
+	expired.MaxAge = -1
+	http.SetCookie(v.w, expired)
+	v.redirect("/")
 }
 
 func (c *Console) sessionOf(r *http.Request) (*session, error) {
@@ -163,7 +173,7 @@ func (c *Console) sessionOf(r *http.Request) (*session, error) {
 
 // authenticated serves a page to sessions whose credentials are still valid. A POST also needs the session's CSRF
 // token.
-func (c *Console) authenticated(page func(*visit)) http.HandlerFunc {
+func (c *Console) authenticated(handler func(*visit)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		v := &visit{w: w, r: r, hasProvider: c.hasProvider()}
 		s, err := c.sessionOf(r)
@@ -178,7 +188,14 @@ func (c *Console) authenticated(page func(*visit)) http.HandlerFunc {
 			return
 		}
 		v.session = s
-		page(v)
+		if id := r.URL.Query().Get(outcomeParameter); id != "" && r.Method == http.MethodGet {
+			if kept, found := s.outcomes.find(id); found {
+				v.send(kept)
+				return
+			}
+			v.isExpired = true
+		}
+		handler(v)
 	}
 }
 

@@ -31,20 +31,44 @@ const (
 	chartCells    = 100_000
 )
 
-func editor(v *visit) { v.render("sql", "SQL", data{"Editor": v.r.FormValue("sql")}) }
-
 // runSQL runs the selected text, or the whole text of the editor if nothing is selected.
 func runSQL(v *visit) {
+	v.keepDraft()
+	form := v.r.PostForm
+	text := cmp.Or(form.Get("selection"), form.Get("sql"))
+	view := form.Get("view")
+	mayWrite := slices.ContainsFunc(syntax.Split(text), func(s syntax.Statement) bool { return !s.IsQuery() })
+	if mayWrite && view == "table" {
+		v.once(text, func() { v.showResult(text, view) })
+		return
+	}
+	v.showResult(text, view)
+}
+
+// repeatQuery refreshes a result. It leaves the draft as it is.
+func repeatQuery(v *visit) {
+	text := v.r.PostForm.Get("sql")
+	if !isSingleQuery(syntax.Split(text)) {
+		v.fail(fault.Errorf(fault.InvalidArgument, "only a single query can be refreshed; nothing was run"))
+		return
+	}
+	v.showResult(text, v.r.PostForm.Get("view"))
+}
+
+func isSingleQuery(statements []syntax.Statement) bool {
+	return len(statements) == 1 && statements[0].IsQuery()
+}
+
+// showResult runs statements, and sends the editor with their result, or a download.
+func (v *visit) showResult(text, view string) {
 	ctx, cancel := context.WithCancel(v.r.Context())
 	defer cancel() // stops a query whose rows are left unread
 
-	form := v.r.PostForm
-	text := strings.ReplaceAll(cmp.Or(form.Get("selection"), form.Get("sql")), "\r\n", "\n")
-	view := form.Get("view")
+	text = strings.ReplaceAll(text, "\r\n", "\n")
 	statements := syntax.Split(text)
-	isQuery := len(statements) == 1 && statements[0].IsQuery()
+	isQuery := isSingleQuery(statements)
 	d := data{
-		"Editor": form.Get("sql"), "Range": form.Get("range"), "SQL": text, "View": view,
+		"SQL": text, "View": view,
 		"Statements": len(statements), "Repeatable": isQuery, "Command": "tarn sql -c " + fault.ShellWord(text),
 	}
 	started := time.Now()
@@ -74,7 +98,14 @@ func runSQL(v *visit) {
 	}
 	d["Err"] = err
 	d["Took"] = time.Since(started).Round(time.Millisecond / 10)
-	v.render("sql", "SQL", d)
+
+	// An outcome keeps the result as markup, whose size is known. The editor above it always has the latest draft.
+	markup, err := v.markup(page{name: "result", values: d})
+	if err != nil {
+		v.fail(err)
+		return
+	}
+	v.render("sql", "SQL", data{"Result": template.HTML(markup)})
 }
 
 // result is the outcome of one statement: rows, a text, or an error.

@@ -24,9 +24,7 @@ func tables(v *visit) {
 	v.calls.Wait()
 
 	filter := v.r.FormValue("filter")
-	all := slices.DeleteFunc(append(list.Data.Tables, list.Data.Views...), func(t wire.TableInfo) bool {
-		return !strings.Contains(strings.ToLower(t.Name), strings.ToLower(filter))
-	})
+	all := tablesMatching(list.Data, filter)
 	order := v.r.FormValue("order")
 	compare := tableOrders[order]
 	if compare == nil {
@@ -39,6 +37,14 @@ func tables(v *visit) {
 		"Filter": filter,
 		"Order":  order,
 		"Tables": paginate(v, "tables", pageRows, all),
+	})
+}
+
+// tablesMatching returns the tables and views whose names contain a text, in any case.
+func tablesMatching(list wire.TableList, filter string) []wire.TableInfo {
+	filter = strings.ToLower(filter)
+	return slices.DeleteFunc(append(list.Tables, list.Views...), func(t wire.TableInfo) bool {
+		return !strings.Contains(strings.ToLower(t.Name), filter)
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"html"
 	"html/template"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -29,6 +30,16 @@ func countText(n any) string {
 		text = text[:i] + "," + text[i:]
 	}
 	return text
+}
+
+// millisText formats a number of milliseconds, such as "1520.371", as a duration.
+func millisText(millis string) (string, error) {
+	n, err := strconv.ParseFloat(millis, 64)
+	d := time.Duration(n * float64(time.Millisecond))
+	if d >= time.Second {
+		return d.Round(time.Second / 10).String(), err
+	}
+	return d.Round(time.Millisecond / 10).String(), err
 }
 
 func ago(t time.Time) string {

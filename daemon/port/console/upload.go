@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/credential"
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 )
 
@@ -124,7 +125,20 @@ func (c *Console) withLoader(v *visit, req loadRequest) (loadResult, error) {
 	return result, &e
 }
 
-var notInTableName = regexp.MustCompile(`[^\w-]+`)
+var notInTableName = regexp.MustCompile(`\W+`)
+
+// proposeTable returns a table name for a file. The name needs no quotes in SQL.
+func proposeTable(file string) string {
+	stem, _, _ := strings.Cut(file, ".")
+	name := strings.Trim(notInTableName.ReplaceAllString(stem, "_"), "_")
+	switch {
+	case name == "":
+		return "upload"
+	case tableInSQL(name) != name || expr.IsKeyword(name):
+		return "upload_" + name
+	}
+	return name
+}
 
 // upload receives a file, and shows its inferred types. It loads nothing.
 func (c *Console) upload(v *visit) {
@@ -139,9 +153,7 @@ func (c *Console) upload(v *visit) {
 		v.fail(err)
 		return
 	}
-	stem, _, _ := strings.Cut(name, ".")
-	table := strings.Trim(notInTableName.ReplaceAllString(stem, "_"), "_-")
-	c.showTypes(v, loadRequest{File: v.uploadPath(name), Table: cmp.Or(table, "upload")}, nil)
+	c.showTypes(v, loadRequest{File: v.uploadPath(name), Table: proposeTable(name)}, nil)
 }
 
 // showTypes sends the form for a load, with the error of the last attempt.
@@ -199,5 +211,5 @@ func (c *Console) load(v *visit) {
 		return
 	}
 	_ = os.RemoveAll(v.uploads) // otherwise the end of the session removes it
-	http.Redirect(v.w, v.r, "/table?name="+url.QueryEscape(req.Table), http.StatusSeeOther)
+	v.redirect("/table?name=" + url.QueryEscape(req.Table))
 }

@@ -1,7 +1,17 @@
-// Pages work without this script. It adds refreshing, file drop, completion, and running the selection.
+// Pages work without this script. It adds refreshing, file drop, completion, running the selection, and saving while typing.
 const $ = (selector) => document.querySelector(selector);
 const pause = (seconds) => new Promise((resolve) => setTimeout(resolve, seconds * 1000));
 const post = (form) => ({ method: "POST", body: new URLSearchParams(new FormData(form)) });
+
+// A page that the browser has kept for Back has an old draft and used forms, and its session may have ended.
+onpageshow = ({ persisted }) => {
+  if (!persisted) return;
+  document.body.replaceChildren();
+  location.reload();
+};
+
+// A result that is too large to be kept is the response to its POST. This makes a reload a GET all the same.
+if (new URLSearchParams(location.search).has("form")) history.replaceState(null, "", $("nav [aria-current]")?.href.concat("?result=none"));
 
 // replace swaps an element's content, and keeps the scroll positions and the focus. A link or button keeps the focus only if its
 // target is the same, so that Enter never cancels another query.
@@ -15,11 +25,11 @@ function replace(element, content) {
   all(focusable).find((e) => focused.includes(key(e)))?.focus({ preventScroll: true });
 }
 
-// update replaces an element's content with that of the same element in a new page, unless the user has selected text in it.
-async function update(element, url, options) {
+// update replaces an element's content with that of the element id in a new page, unless the user has selected text in it.
+async function update(element, url, options, id = element.id) {
   try {
     const page = new DOMParser().parseFromString(await (await fetch(url, options)).text(), "text/html");
-    const content = page.getElementById(element.id).childNodes;
+    const content = page.getElementById(id).childNodes;
     if (getSelection().isCollapsed || !getSelection().containsNode(element, true)) replace(element, content);
     $("#stale").hidden = true;
   } catch {
@@ -39,7 +49,7 @@ document.querySelectorAll("[data-refresh]").forEach(async (element) => {
 document.querySelectorAll("#repeat").forEach(async (form) => {
   for (;;) {
     await pause(5);
-    if (form.querySelector(":checked")) await update($("#result"), "/sql", post(form));
+    if (form.querySelector(":checked")) await update($("#result"), "/repeat", post(form));
   }
 });
 
@@ -64,15 +74,56 @@ if (load) {
   load.oninput = () => { last = last.then(() => update($("#load-command"), "/load-command", post(load))); };
 }
 
+const find = $("#find");
+if (find) {
+  const schema = $("#schema");
+  let timer, last = Promise.resolve(); // keeps the responses in order
+  const list = () => { last = last.then(() => update(schema, "/schema?" + new URLSearchParams(new FormData(find)))); };
+  find.oninput = () => { clearTimeout(timer); timer = setTimeout(list, 250); };
+  find.onsubmit = (event) => event.preventDefault();
+  schema.addEventListener("toggle", ({ target }) => {
+    const link = target.querySelector(".unread > a");
+    if (link) update(link.parentNode, link.href, {}, "columns");
+  }, true);
+  if ("deferred" in schema.dataset) list();
+}
+
 const editor = $("#editor");
 if (editor) {
   const text = editor.sql, list = $("#completions");
-  let timer;
+  let timer, edits = 0, savedEdits = 0, isSaving = false;
   // The selection outlasts a run, or a second Ctrl+Enter would run all statements.
   text.setSelectionRange(...text.dataset.range?.split(",") ?? [text.value.length, text.value.length]);
   editor.onformdata = ({ formData }) => {
     formData.set("selection", text.value.slice(text.selectionStart, text.selectionEnd));
     formData.set("range", `${text.selectionStart},${text.selectionEnd}`);
+    formData.set("edit", edits);
+  };
+
+  const draftURL = "/draft" + new URL(editor.action).search;
+  const draft = () => { const request = post(editor); request.body.delete("selection"); return request; };
+  // save sends one request at a time, until the node has the last edit. After a failure, the next edit tries again.
+  const save = async () => {
+    if (isSaving) return;
+    isSaving = true;
+    while (savedEdits < edits) {
+      const sent = edits, response = await fetch(draftURL, draft()).catch(() => null);
+      if (!response?.ok) break;
+      savedEdits = Math.max(savedEdits, sent);
+    }
+    isSaving = false;
+  };
+  editor.onsubmit = () => { savedEdits = edits; };
+  // A beacon outlives the page. If the text is too large for one, the browser asks before it leaves.
+  onbeforeunload = (event) => {
+    if (savedEdits < edits && !navigator.sendBeacon(draftURL, draft().body)) event.preventDefault();
+  };
+
+  const edited = () => {
+    edits++;
+    save();
+    list.replaceChildren();
+    if (editor.linked) history.replaceState(null, "", "/sql"); // or a reload would show the link's query again
   };
   const suggest = async () => {
     const { value, selectionStart: at } = text;
@@ -81,10 +132,10 @@ if (editor) {
     if (text.value !== value) return;
     list.replaceChildren(...(found ?? []).map((word) => Object.assign(document.createElement("button"), {
       type: "button", textContent: word.text, title: word.kind,
-      onclick() { text.setRangeText(word.text, at - start.length, at, "end"); list.replaceChildren(); text.focus(); },
+      onclick() { text.setRangeText(word.text, at - start.length, at, "end"); edited(); text.focus(); },
     })));
   };
-  text.oninput = () => { list.replaceChildren(); clearTimeout(timer); timer = setTimeout(suggest, 150); };
+  text.oninput = () => { edited(); clearTimeout(timer); timer = setTimeout(suggest, 150); };
   text.onkeydown = async (event) => {
     if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) {
       event.preventDefault(); // a line break would replace the selection
