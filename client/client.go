@@ -111,7 +111,7 @@ func with(option rpc.Option) Option {
 	return func(s *settings) { s.options = append(s.options, option) }
 }
 
-// WithCertificate logs in with the content of a file from "tarn cluster cert issue".
+// WithCertificate logs in with the content of a file from "tarn cluster cert create".
 func WithCertificate(pem []byte) Option { return withCredentials(rpc.WithCertificate(pem)) }
 
 // WithToken logs in with an access token. caPEM is the output of "tarn cluster ca"; no other server gets the token.

@@ -154,7 +154,7 @@ func TestRotateAuthority(t *testing.T) {
 			defer late.Close()
 			_, err = late.Tables(t.Context())
 		}
-		if hint := fault.FromError(err).Hint; err == nil || !strings.Contains(hint, "tarn cluster cert issue") {
+		if hint := fault.FromError(err).Hint; err == nil || !strings.Contains(hint, "tarn cluster cert create") {
 			t.Errorf("a client with the old certificate: got %v, hint %q; want how to get a new one", err, hint)
 		}
 

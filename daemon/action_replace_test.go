@@ -223,7 +223,7 @@ func TestTierOfAKnownDisk(t *testing.T) {
 	cold := r.Disk(r.Config.Disks[1].Path)
 	_, err := rpc.Call(t.Context(), r.Client, wire.ActionAddDisk, wire.AddDisk{Path: cold.Path, Tier: "warm"})
 	hint := fault.FromError(err).Hint
-	if !fault.IsCode(err, fault.Conflict) || !strings.Contains(hint, "tarn disk set "+cold.ID+" tier=warm") {
+	if !fault.IsCode(err, fault.Conflict) || !strings.Contains(hint, "tarn disk alter "+cold.ID+" tier=warm") {
 		t.Errorf("adding it: got %v, %s; want CONFLICT and the command", err, hint)
 	}
 	id, err := rpc.Call(t.Context(), r.Client, wire.ActionAddDisk, wire.AddDisk{Path: cold.Path})

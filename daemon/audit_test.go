@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/port/flight/systable"
+	"github.com/tarnlake/tarn/internal/auditchain"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/test/kit"
@@ -27,7 +28,8 @@ import (
 
 func wantVerified(t *testing.T, c *rpc.Client, want string) {
 	t.Helper()
-	if _, err := audit.Verify(c.AuditLog(t.Context(), 0), wire.AuditLink{}); !strings.Contains(fmt.Sprint(err), want) {
+	_, err := auditchain.Verify(c.AuditLog(t.Context(), 0), wire.AuditLink{})
+	if !strings.Contains(fmt.Sprint(err), want) {
 		t.Errorf("verification: got %v; want %s", err, want)
 	}
 }
@@ -278,7 +280,7 @@ func TestAuditLogSurvivesDisasters(t *testing.T) {
 	s := newSites(t)
 	first := wire.RestoredAuditTable(s.primary.ID.Cluster)
 	s.step("CREATE TABLE t (x BIGINT)")
-	anchor := kit.Must(audit.Verify(s.primary.Client.AuditLog(t.Context(), 0), wire.AuditLink{})).Head
+	anchor := kit.Must(auditchain.Verify(s.primary.Client.AuditLog(t.Context(), 0), wire.AuditLink{})).Head
 	s.step("CREATE TABLE u (x BIGINT)")
 	s.primary.Stop()
 	kit.Must(rpc.Call(t.Context(), s.second.Client, wire.ActionPromote, wire.Promote{}))
@@ -288,7 +290,7 @@ func TestAuditLogSurvivesDisasters(t *testing.T) {
 	third := testnode.StartWithDisks(t, 1)
 	logs := kit.Must(third.Restore(wire.RestoreBackup{Vault: vault})).Audit
 	second := wire.RestoredAuditTable(s.second.ID.Cluster)
-	own := kit.Must(audit.Verify(third.Client.AuditLog(t.Context(), 0), wire.AuditLink{}))
+	own := kit.Must(auditchain.Verify(third.Client.AuditLog(t.Context(), 0), wire.AuditLink{}))
 	if len(logs) != 2 || len(own.Restored) != 2 {
 		t.Errorf("restored %v, and the verification lists %v; want two audit logs", logs, own.Restored)
 	}
@@ -298,7 +300,7 @@ func TestAuditLogSurvivesDisasters(t *testing.T) {
 		if table := kit.Must(r.Engine.Catalog.View().Table(first)); r.ExpiredRows(t.Context(), table) != nil {
 			t.Error("the retention of the query log applies to a restored audit log")
 		}
-		kit.Must(audit.Verify(r.Client.RestoredAuditLog(t.Context(), first, 0), anchor))
+		kit.Must(auditchain.Verify(r.Client.RestoredAuditLog(t.Context(), first, 0), anchor))
 		testnode.WantSQL(t, r.Client, "SELECT object_name FROM "+first+" WHERE action = 'table create' ORDER BY number",
 			"t;u")
 		_, err := testnode.TrySQL(t.Context(), r.Client, "DELETE FROM "+first)
@@ -308,7 +310,7 @@ func TestAuditLogSurvivesDisasters(t *testing.T) {
 	}
 
 	tamper(third, "UPDATE "+first+" SET user_name = 'bob' WHERE number = 2")
-	_, err := audit.Verify(third.Client.RestoredAuditLog(t.Context(), first, 0), anchor)
+	_, err := auditchain.Verify(third.Client.RestoredAuditLog(t.Context(), first, 0), anchor)
 	if !fault.IsCode(err, fault.Corrupt) {
 		t.Errorf("an edited entry: %v", err)
 	}

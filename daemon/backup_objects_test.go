@@ -221,7 +221,7 @@ func TestRestoreWithLogins(t *testing.T) {
 		).NotRestored {
 			commands += o.Next + "\n"
 		}
-		want := `^tarn cluster cert issue admin --role admin --for \w+ --out admin-\w+.pem\n` +
+		want := `^tarn cluster cert create admin --role admin --for \w+ --out admin-\w+.pem\n` +
 			`tarn token create laptop --role ana\ntarn backup resume task nightly\n$`
 		if !regexp.MustCompile(want).MatchString(commands) {
 			t.Errorf("the next commands are:\n%s", commands)

@@ -20,7 +20,7 @@ import (
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
-	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/disktier"
 )
 
 // newLoadedCluster returns a cluster whose nodes have joined an aged lake, with a table of a hundred rows.
@@ -225,7 +225,7 @@ func TestEvictedNode(t *testing.T) {
 		disk := filepath.Join(c.Dirs[given], "disks", "0")
 		c.Dirs[given] = filepath.Join(t.TempDir(), "anew")
 		cfg := c.ConfigOf(given)
-		cfg.Disks = []nodedir.DiskConfig{{Path: disk, Tier: tiering.Tiers[0]}}
+		cfg.Disks = []nodedir.DiskConfig{{Path: disk, Tier: disktier.Names[0]}}
 		cfg.Join = daemon.Join{Address: c.Running().Addr(), Token: c.JoinToken()}
 		c.StartWith(given, cfg)
 		if rows, _ := sumsOn(c, given); rows != 100 {

@@ -93,7 +93,7 @@ func (n *Node) consoleLink(ctx context.Context, _ wire.None) (wire.ConsoleLink, 
 	} else if !guarded || user.Role == auth.Node || user.Via == auth.ViaGateway {
 		return wire.ConsoleLink{}, fault.Errorf(fault.PermissionDenied,
 			"only a client with its own certificate or token can log in to the console").
-			WithHint("use admin.pem, or: tarn cluster cert issue NAME --role admin --out FILE")
+			WithHint("use admin.pem, or: tarn cluster cert create NAME --role admin --out FILE")
 	}
 	return n.links.issue(user, time.Now())
 }

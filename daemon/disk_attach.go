@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/diskcheck"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/disktier"
 	"golang.org/x/sys/unix"
 )
 
@@ -27,7 +28,7 @@ func (dm *diskManager) attachDisk(p peer.AttachDisk) (facts catalog.DiskFacts, e
 		return facts, fault.Errorf(fault.InvalidArgument, "the path %q of a disk is not absolute", p.Path)
 	}
 
-	if !slices.Contains(tiering.Tiers, p.Tier) {
+	if !slices.Contains(disktier.Names, p.Tier) {
 		return facts, fault.Errorf(fault.InvalidArgument, "there is no tier %q", p.Tier)
 	}
 

@@ -396,7 +396,7 @@ func TestEncryptedRecovery(t *testing.T) {
 	r.Stop()
 
 	kit.Must(offline.RecoverFromCheckpoint(t.Context(), key, r.Config.Dir, exported, yes))
-	if err := os.RemoveAll(filepath.Join(r.Config.Dir, keystore.Folder)); err != nil { // the disks have copies
+	if err := os.RemoveAll(filepath.Join(r.Config.Dir, crypt.RingFolder)); err != nil { // the disks have copies
 		t.Fatal(err)
 	}
 	r.Start()
@@ -454,7 +454,7 @@ func TestBackupsConvertLakes(t *testing.T) {
 		checkMarkers(restored)
 	}
 
-	if err := os.RemoveAll(filepath.Join(second, keystore.Folder)); err != nil {
+	if err := os.RemoveAll(filepath.Join(second, crypt.RingFolder)); err != nil {
 		t.Fatal(err)
 	}
 	report := testnode.Call(t, r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: second})

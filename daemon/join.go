@@ -26,7 +26,7 @@ import (
 // Join has the parameters to join a cluster.
 type Join struct {
 	Address string // host:port of any node of the cluster
-	Token   string // join token, from "tarn cluster token"
+	Token   string // join token, from "tarn cluster token create"
 }
 
 // clusterOf returns the UUID of the cluster to join, or "" for none. An existing node in dir needs neither address nor

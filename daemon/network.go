@@ -312,7 +312,7 @@ func (w *clusterNetwork) checkConnection(p auth.Peer) error {
 }
 
 const rejoinHint = "to use the machine again, start it in an empty directory with a new join token: " +
-	"tarn cluster token; its old disks can be added with --disk"
+	"tarn cluster token create; its old disks can be added with --disk"
 
 // watchLockout cancels the start if a peer reports that this node was evicted. Otherwise the start would wait for the
 // cluster forever.

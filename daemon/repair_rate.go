@@ -6,7 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/internal/retry"
-	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/disktier"
 )
 
 // RepairRates has the default rate limit for moving shards to a node, in bytes per second, by the node's fastest tier.
@@ -31,7 +31,7 @@ func (dm *diskManager) repairRate() int64 {
 	}
 	dm.listMu.Lock()
 	defer dm.listMu.Unlock()
-	rate := RepairRates[tiering.Tiers[len(tiering.Tiers)-1]]
+	rate := RepairRates[disktier.Names[len(disktier.Names)-1]]
 	for _, d := range dm.n.id.Disks {
 		rate = max(rate, RepairRates[d.Tier])
 	}

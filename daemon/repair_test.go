@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
-	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/disktier"
 )
 
 // TestRepairRate expects the rate of the fastest tier of the node, unless it is
@@ -30,7 +30,7 @@ func TestRepairRate(t *testing.T) {
 			t.Errorf("%v with %d given: got %d; want %d", c.tiers, c.given, got, c.want)
 		}
 	}
-	for _, tier := range tiering.Tiers {
+	for _, tier := range disktier.Names {
 		if RepairRates[tier] == 0 {
 			t.Errorf("tier %s has no rate", tier)
 		}

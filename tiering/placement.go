@@ -6,9 +6,6 @@ import (
 	"slices"
 )
 
-// Tiers are the classes of disks, the fastest first.
-var Tiers = []string{"hot", "warm", "cold", "archive"}
-
 // Candidate describes a disk to the placement algorithm.
 type Candidate struct {
 	ID     string // disk id

@@ -3,6 +3,8 @@ package tiering
 import (
 	"fmt"
 	"slices"
+
+	"github.com/tarnlake/tarn/tiering/disktier"
 )
 
 // Shape counts a cluster's zones, nodes and disks, which determine the default schemes. DisksPerNode is the minimum
@@ -73,7 +75,9 @@ func DefaultSchemes(s Shape) Schemes {
 }
 
 // IsSlow reports whether a tier is for rows that are seldom read: cold or archive.
-func IsSlow(tier string) bool { return slices.Index(Tiers, tier) >= slices.Index(Tiers, "cold") }
+func IsSlow(tier string) bool {
+	return slices.Index(disktier.Names, tier) >= slices.Index(disktier.Names, "cold")
+}
 
 // MergedScheme returns the default scheme of merged segments on a tier. Slow tiers are rarely read, so they use wider
 // stripes if these save space and tolerate as many node failures.

@@ -118,7 +118,7 @@ func explain(id Identity, leaf *x509.Certificate, now time.Time, err error) erro
 		return fault.Errorf(fault.Unauthenticated,
 			"the certificate of %s is not signed by an authority that this side trusts", id).
 			WithHint("the cluster may have a new authority: an admin makes a new certificate for --cert with tarn " +
-				"cluster cert issue, and a new file for --ca with tarn cluster ca")
+				"cluster cert create, and a new file for --ca with tarn cluster ca")
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return outsideLife(id, leaf, now)
 	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
@@ -151,7 +151,7 @@ func renewal(id Identity) string {
 		return "a node renews its own certificate: is it running, and is its clock right?"
 	}
 	return fmt.Sprintf("on the machine of any node, as its user: "+
-		"tarn cluster cert issue %s --role %s --out NEW.pem --cert DIR/node.pem", id.Name, id.Role)
+		"tarn cluster cert create %s --role %s --out NEW.pem --cert DIR/node.pem", id.Name, id.Role)
 }
 
 // Stamp formats a time for messages.

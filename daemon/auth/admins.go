@@ -14,7 +14,7 @@ func (s State) CheckAdminLeft(next State, now time.Time) error {
 	}
 	return fault.Errorf(fault.Conflict,
 		"cannot revoke the last admin: nobody could manage tokens or certificates afterwards").
-		WithHint("first create another admin: tarn cluster cert issue NAME --role admin --out FILE; " +
+		WithHint("first create another admin: tarn cluster cert create NAME --role admin --out FILE; " +
 			"to revoke it anyway: --force")
 }
 

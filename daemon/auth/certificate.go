@@ -117,7 +117,7 @@ func (s State) Recognize(p Peer) (Principal, error) {
 	if !listed || c.Revoked || c.Name != p.Name || c.Role != p.Role {
 		return Principal{}, fault.Errorf(fault.Unauthenticated,
 			"certificate %s of client %s was revoked, or this node does not know it yet", p.Serial, p.Name).
-			WithHint("issue a new certificate with tarn cluster cert issue %s", p.Name)
+			WithHint("issue a new certificate with tarn cluster cert create %s", p.Name)
 	}
 	return who, nil
 }

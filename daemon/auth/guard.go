@@ -228,7 +228,7 @@ func (g *Guard) caller(ctx context.Context) (Principal, error) {
 	switch {
 	case conn == nil || (conn.refused == nil && !conn.known):
 		return Principal{}, fault.Errorf(fault.Unauthenticated, "the call has neither a certificate nor a token").
-			WithHint("create a token with tarn token create, or a certificate with tarn cluster cert issue")
+			WithHint("create a token with tarn token create, or a certificate with tarn cluster cert create")
 	case conn.refused != nil:
 		return Principal{}, conn.refused
 	}

@@ -167,7 +167,7 @@ func NewJoiner(now time.Time, token string, facts NodeFacts, key *ecdsa.PrivateK
 		return nil, fault.Errorf(fault.Unauthenticated,
 			"the join token expired at %s; the clock of this machine shows %s",
 			credential.Stamp(t.Expires), credential.Stamp(now)).
-			WithHint("create a new token with tarn cluster token, or correct the clock of this machine")
+			WithHint("create a new token with tarn cluster token create, or correct the clock of this machine")
 	}
 	if err := facts.check(); err != nil {
 		return nil, err
@@ -207,7 +207,7 @@ func (j *Joiner) pinned(chain []*x509.Certificate) (*Roots, error) {
 	return nil, fault.Errorf(fault.Unauthenticated,
 		"the server has no certificate of the authority in the join token; nothing was sent to it").
 		WithHint("check that --join is a node's address, and that the token is from its cluster; " +
-			"if the cluster has a new authority, make a new token: tarn cluster token")
+			"if the cluster has a new authority, make a new token: tarn cluster token create")
 }
 
 // Request returns the join request to send over the verified connection.

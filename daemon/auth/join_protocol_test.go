@@ -70,7 +70,7 @@ func TestJoinOverTheNetwork(t *testing.T) {
 		}
 	}
 	_, err := p.ask(newJoiner(t, token))
-	wantError(t, err, fault.Unauthenticated, "used up", "create a new token with tarn cluster token")
+	wantError(t, err, fault.Unauthenticated, "used up", "create a new token with tarn cluster token create")
 	p.waitLog("used up")
 	if said, _ := p.log.read(); strings.Contains(said, token[20:]) {
 		t.Error("the log holds the token")

@@ -179,7 +179,7 @@ func (s State) WithUse(now time.Time, id string, u Use) (State, error) {
 	}
 	if expired(j.Expires, now) {
 		return s, fault.Errorf(fault.Unauthenticated, "join token %s expired at %s", id, credential.Stamp(j.Expires)).
-			WithHint("create a new token with tarn cluster token")
+			WithHint("create a new token with tarn cluster token create")
 	}
 	if err := s.checkNewNode(u); err != nil {
 		return s, err
@@ -187,7 +187,7 @@ func (s State) WithUse(now time.Time, id string, u Use) (State, error) {
 	if len(j.Used) >= j.Uses {
 		return s, fault.Errorf(fault.Unauthenticated, "join token %s is used up: %d of %d nodes have joined with it",
 			id, len(j.Used), j.Uses).
-			WithHint("create a new token with tarn cluster token")
+			WithHint("create a new token with tarn cluster token create")
 	}
 
 	j.Used = append(slices.Clone(j.Used), u)
@@ -197,7 +197,7 @@ func (s State) WithUse(now time.Time, id string, u Use) (State, error) {
 
 func unknownJoin(id string) error {
 	return fault.Errorf(fault.Unauthenticated, "join token %s was revoked, or expired long ago", credential.Quote(id)).
-		WithHint("create a new token with tarn cluster token")
+		WithHint("create a new token with tarn cluster token create")
 }
 
 // checkNewNode rejects a node that has already joined, with any token.

@@ -385,7 +385,8 @@ func (t *tableState) dropColumn(next *schema.Schema, column string) (string, err
 	if len(next.Fields) == 1 {
 		return "", fault.Errorf(fault.InvalidArgument, "table %q: column %q cannot be dropped: it is the only column",
 			t.name, f.Name).
-			WithHint("tarn table drop %s", fault.ShellWord(t.name))
+			WithHint("add another column first; or, to delete all rows too: tarn table drop %s",
+				fault.ShellWord(t.name))
 	}
 	next.Fields = slices.Delete(next.Fields, i, i+1)
 	t.options = renameIndexed(t.options, f.Name, "")

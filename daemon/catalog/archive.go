@@ -279,7 +279,7 @@ func (vs *Vaults) checkKnown(t *Snapshot) error {
 		if seg.IsArchived() && !slices.ContainsFunc(seg.Archived.Vaults, vs.isRegistered) {
 			return fault.Errorf(fault.Archived, "version %d of table %q has rows in vault %s, which was removed",
 				t.Version, t.Name, strings.Join(seg.Archived.Vaults, " and ")).
-				WithHint("tarn vault add %s PLACE", seg.Archived.Vaults[0])
+				WithHint("tarn vault create %s PLACE", seg.Archived.Vaults[0])
 		}
 	}
 	return nil

@@ -211,7 +211,7 @@ func (ts *TableStore) checkReserved(id TableID) error {
 // ExistsError returns the error for a new table whose name is taken.
 func ExistsError(name string) error {
 	return fault.Errorf(fault.TableExists, "table %q already exists", name).
-		WithHint("tarn table describe %s", fault.ShellWord(name))
+		WithHint("tarn table show %s", fault.ShellWord(name))
 }
 
 // FutureTable returns the first version of a table that does not exist yet, so that segments can be written for it. id

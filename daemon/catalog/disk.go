@@ -10,7 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/internal/failpoint"
-	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/disktier"
 )
 
 func init() { register(&AddDisk{}, &RemoveDisk{}, &SetDiskState{}, &DescribeDisk{}) }
@@ -132,7 +132,7 @@ type DescribeDisk struct {
 func (*DescribeDisk) kind() changeKind { return changeKind{"describe_disk", onFollower} }
 
 func (c *DescribeDisk) audit(*State, Result) audit.Entry {
-	return audit.Entry{Change: "disk set", Object: c.Disk, Detail: c.String()}
+	return audit.Entry{Change: "disk alter", Object: c.Disk, Detail: c.String()}
 }
 
 func (c *DescribeDisk) apply(s *State) (Result, error) {
@@ -143,9 +143,9 @@ func (c *DescribeDisk) apply(s *State) (Result, error) {
 	if c.Cost != nil && !(*c.Cost >= 0 && *c.Cost <= 1e9) { // also rejects NaN
 		return Result{}, fault.Errorf(fault.InvalidArgument, "invalid disk cost %v per TB and month", *c.Cost)
 	}
-	if c.Tier != "" && !slices.Contains(tiering.Tiers, c.Tier) {
+	if c.Tier != "" && !slices.Contains(disktier.Names, c.Tier) {
 		return Result{}, fault.Errorf(fault.InvalidArgument, "unknown tier %q; want %s",
-			c.Tier, strings.Join(tiering.Tiers, ", "))
+			c.Tier, strings.Join(disktier.Names, ", "))
 	}
 	next := *d
 	next.Tier = cmp.Or(c.Tier, d.Tier)

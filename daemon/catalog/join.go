@@ -14,7 +14,7 @@ type CreateJoin auth.JoinSecret
 func (*CreateJoin) kind() changeKind { return changeKind{"create_join", onFollower} }
 
 func (c *CreateJoin) audit(*State, Result) audit.Entry {
-	return audit.Entry{Change: "cluster token", Object: c.ID}
+	return audit.Entry{Change: "cluster token create", Object: c.ID}
 }
 
 func (c *CreateJoin) apply(s *State) (Result, error) {

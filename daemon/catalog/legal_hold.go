@@ -46,7 +46,7 @@ func (c *SetHold) audit(before *State, _ Result) audit.Entry {
 	}
 
 	h := legal.Hold{Until: c.end(before.time), Locked: c.Locked, Reason: c.Reason}
-	return audit.Entry{Change: "hold set", Object: c.Name, Detail: on + ", " + h.String()}
+	return audit.Entry{Change: "hold create", Object: c.Name, Detail: on + ", " + h.String()}
 }
 
 func (c *SetHold) apply(s *State) (Result, error) {

@@ -328,8 +328,8 @@ func TestSetHold(t *testing.T) {
 			log = append(log, fmt.Sprintf("%s: %s %s: %s", e.User, e.Change, e.Object, e.Detail))
 		}
 	}
-	want := "ana: hold set tax: table s.t, partition price=2, until 2033-03-01 12:00:00, locked: § 147 AO|" +
-		"ana: hold set case: table s.t, version 2, until it is released|bob: hold release case: table s.t"
+	want := "ana: hold create tax: table s.t, partition price=2, until 2033-03-01 12:00:00, locked: § 147 AO|" +
+		"ana: hold create case: table s.t, version 2, until it is released|bob: hold release case: table s.t"
 	if got := strings.Join(log, "|"); got != want {
 		t.Errorf("audit log: got %s\nwant %s", got, want)
 	}

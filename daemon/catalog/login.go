@@ -18,7 +18,7 @@ func (*SetProvider) kind() changeKind { return changeKind{"set_provider", onFoll
 
 func (c *SetProvider) audit(*State, Result) audit.Entry {
 	if c.Provider == nil {
-		return audit.Entry{Change: "login provider remove"}
+		return audit.Entry{Change: "login provider drop"}
 	}
 	return audit.Entry{Change: "login provider set", Object: c.Provider.Issuer, Detail: "client " + c.Provider.ClientID}
 }

@@ -36,7 +36,7 @@ func (c *NameVersion) audit(*State, Result) audit.Entry {
 	if c.Drop {
 		return audit.Entry{Change: "table version drop", Object: c.Table, Detail: c.Name}
 	}
-	return audit.Entry{Change: "table version name", Object: c.Table, Detail: c.Name}
+	return audit.Entry{Change: "table version create", Object: c.Table, Detail: c.Name}
 }
 
 func (c *NameVersion) apply(s *State) (Result, error) {

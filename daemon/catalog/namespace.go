@@ -172,7 +172,7 @@ func (ns *Namespace) checkFree(name string) error {
 		return ExistsError(name)
 	case "view":
 		return fault.Errorf(fault.TableExists, "view %q already exists", name).
-			WithHint("tarn table describe %s", fault.ShellWord(name))
+			WithHint("tarn table show %s", fault.ShellWord(name))
 	}
 	return nil
 }
@@ -180,7 +180,7 @@ func (ns *Namespace) checkFree(name string) error {
 // notATable returns the error for a view where a table is required.
 func notATable(name string) error {
 	return fault.Errorf(fault.Unsupported, "%q is a view, not a table", name).
-		WithHint("tarn table describe %s shows its query", fault.ShellWord(name))
+		WithHint("tarn table show %s shows its query", fault.ShellWord(name))
 }
 
 // renameTable gives t, a copy of a table, another name. It returns a description for the table's history.

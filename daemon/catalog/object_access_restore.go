@@ -127,7 +127,7 @@ func adviseToken(m *missingObject, c savedCredential) {
 func adviseCertificate(m *missingObject, c savedCredential) {
 	// Certificates can share a name, and the file must be new.
 	file := fmt.Sprintf("%s-%.2x.pem", strings.ReplaceAll(m.Name, "/", "-"), sha256.Sum256([]byte(m.Detail)))
-	m.Next = fault.Command("tarn cluster cert issue", append(c.arguments(m.Name), "--out", file)...)
+	m.Next = fault.Command("tarn cluster cert create", append(c.arguments(m.Name), "--out", file)...)
 }
 
 // restoreProvider never replaces a provider that this cluster has chosen, because that would end the logins of its

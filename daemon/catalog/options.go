@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/disktier"
 )
 
 // Defaults and limits of table options.
@@ -36,8 +37,8 @@ func checkOptions(o wire.TableOptions) error {
 		err = fmt.Errorf("retain_versions is %d; want 1 or more", o.RetainVersions)
 	case o.Profile != "" && !slices.Contains(Profiles, o.Profile):
 		err = fmt.Errorf("profile is %q; want %s", o.Profile, strings.Join(Profiles, ", "))
-	case hasTier && !slices.Contains(tiering.Tiers, o.Tier):
-		err = fmt.Errorf("tier is %q; want %s or %s", o.Tier, strings.Join(tiering.Tiers, ", "), wire.Auto)
+	case hasTier && !slices.Contains(disktier.Names, o.Tier):
+		err = fmt.Errorf("tier is %q; want %s or %s", o.Tier, strings.Join(disktier.Names, ", "), wire.Auto)
 	case hasTier && hasPolicy:
 		err = fmt.Errorf("a table has either a tier (%s) or a storage policy (%s); set one of them to %s",
 			o.Tier, o.StoragePolicy, wire.Auto)

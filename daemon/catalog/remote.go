@@ -44,7 +44,7 @@ type SetRemote wire.Remote
 func (*SetRemote) kind() changeKind { return changeKind{"set_remote", onFollower | onFullDisk} }
 
 func (c *SetRemote) audit(*State, Result) audit.Entry {
-	return audit.Entry{Change: "remote set", Object: c.Name, Detail: remoteDetail(wire.Remote(*c))}
+	return audit.Entry{Change: "remote create", Object: c.Name, Detail: remoteDetail(wire.Remote(*c))}
 }
 
 func (c *SetRemote) apply(s *State) (Result, error) {
@@ -84,7 +84,7 @@ type RemoveRemote wire.RemoteName
 func (*RemoveRemote) kind() changeKind { return changeKind{"remove_remote", onFollower | onFullDisk} }
 
 func (c *RemoveRemote) audit(*State, Result) audit.Entry {
-	return audit.Entry{Change: "remote remove", Object: c.Name}
+	return audit.Entry{Change: "remote drop", Object: c.Name}
 }
 
 func (c *RemoveRemote) apply(s *State) (Result, error) {
@@ -143,7 +143,7 @@ func describeRemote(r wire.Remote) Object {
 	if r.KeyID != "" {
 		o.Secrets = []wire.ExposedSecret{{
 			Secret:  "the secret key of remote " + r.Name,
-			Replace: "revoke it at the provider, and store a new one: tarn remote set " + r.Name,
+			Replace: "revoke it at the provider, and store a new one: tarn remote create " + r.Name,
 		}}
 	}
 	return o
@@ -190,7 +190,7 @@ func adviseRemote(m *missingObject, r wire.Remote) {
 	if r.KeyID != "" {
 		arguments = append(arguments, "--access-key-id", r.KeyID, "--secret-key-file", "-")
 	}
-	m.Next = fault.Command("tarn remote set", arguments...)
+	m.Next = fault.Command("tarn remote create", arguments...)
 	if now, _ := m.state.External.Remote(r.Name); now.KeyID != "" && now.Secret == "" {
 		m.Reason = secretOmitted
 	}

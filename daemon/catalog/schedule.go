@@ -118,7 +118,7 @@ func (*RemoveSchedule) kind() changeKind {
 }
 
 func (c *RemoveSchedule) audit(*State, Result) audit.Entry {
-	return audit.Entry{Change: "backup schedule remove", Object: c.Vault}
+	return audit.Entry{Change: "backup schedule drop", Object: c.Vault}
 }
 
 func (c *RemoveSchedule) apply(s *State) (Result, error) {

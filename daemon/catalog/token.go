@@ -51,7 +51,7 @@ type IssueCertificate auth.Certificate
 func (*IssueCertificate) kind() changeKind { return changeKind{"issue_certificate", onFollower} }
 
 func (c *IssueCertificate) audit(*State, Result) audit.Entry {
-	return audit.Entry{Change: "cluster cert issue", Object: c.Name, Detail: string(c.Role) + ", serial " + c.Serial}
+	return audit.Entry{Change: "cluster cert create", Object: c.Name, Detail: string(c.Role) + ", serial " + c.Serial}
 }
 
 func (c *IssueCertificate) apply(s *State) (Result, error) {

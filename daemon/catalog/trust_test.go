@@ -245,7 +245,8 @@ func TestWhoChangedTheCluster(t *testing.T) {
 		}
 	}
 	want := []string{
-		"cluster token " + testTrust().join.ID, "token create loader", "token revoke loader", "cluster cert issue ana",
+		"cluster token create " + testTrust().join.ID, "token create loader", "token revoke loader",
+		"cluster cert create ana",
 		"cluster cert revoke ana", "cluster rekey ", "disk drain d2", "node evict n2",
 	}
 	if !slices.Equal(got, want) {

@@ -95,7 +95,7 @@ type AddVault Vault
 func (*AddVault) kind() changeKind { return changeKind{"add_vault", onFollower} }
 
 func (c *AddVault) audit(*State, Result) audit.Entry {
-	return audit.Entry{Change: "vault add", Object: c.Name, Detail: c.Place}
+	return audit.Entry{Change: "vault create", Object: c.Name, Detail: c.Place}
 }
 
 func (c *AddVault) apply(s *State) (Result, error) {
@@ -156,7 +156,7 @@ type RemoveVault struct {
 func (*RemoveVault) kind() changeKind { return changeKind{"remove_vault", onFollower} }
 
 func (c *RemoveVault) audit(*State, Result) audit.Entry {
-	return audit.Entry{Change: "vault remove", Object: c.Name}
+	return audit.Entry{Change: "vault drop", Object: c.Name}
 }
 
 func (c *RemoveVault) apply(s *State) (Result, error) {
@@ -218,7 +218,7 @@ func (vs *Vaults) Wanted() map[SegmentID]time.Time {
 func (c *RemoveVault) check(s *State) error {
 	if s.Vaults.scheduleOf(c.Name) >= 0 {
 		return fault.Errorf(fault.Conflict, "vault %q has a schedule", c.Name).
-			WithHint("tarn backup schedule remove %s", c.Name)
+			WithHint("tarn backup schedule drop %s", c.Name)
 	}
 
 	for _, t := range s.TableStore.tables.Scan {
@@ -271,8 +271,7 @@ func (vs *Vaults) checkRowsIn(t *tableState, vault string) error {
 		case len(others) > 0 && vs.checkSafe(others) == nil:
 		case seg.Removed == 0:
 			return fault.Errorf(fault.Conflict, "table %q has rows in vault %q", t.name, vault).
-				WithHint("restore them first: tarn tier restore %s --for 30d; or drop the table",
-					fault.ShellWord(t.name))
+				WithHint("restore them first: tarn tier restore %s --for 30d", fault.ShellWord(t.name))
 		case t.isHeldEntry(seg):
 			return fault.Errorf(fault.Held, "a legal hold keeps a version of table %q with rows in vault %q",
 				t.name, vault).
@@ -323,7 +322,7 @@ func (vs *Vaults) checkSafe(names []string) error {
 			"the only copy of the rows would be in vault %s, which is not declared durable",
 			strings.Join(names, " and ")).
 			WithHint("name two vaults in different places: then vault %s and ANOTHER; "+
-				"or remove it and declare it durable: tarn vault add %[1]s PLACE --durable", names[0])
+				"or remove it and declare it durable: tarn vault create %[1]s PLACE --durable", names[0])
 	}
 	return nil
 }
@@ -349,8 +348,8 @@ func describeVault(v Vault) Object {
 	if v.Encrypted {
 		o.Secrets = append(o.Secrets, wire.ExposedSecret{
 			Secret: "the encryption key of vault " + v.Name,
-			Replace: "tarn vault add NEW PLACE --encrypt; tarn backup create NEW; when it has no archived rows: " +
-				"tarn vault remove " + v.Name,
+			Replace: "tarn vault create NEW PLACE --encrypt; tarn backup create NEW; when it has no archived rows: " +
+				"tarn vault drop " + v.Name,
 		})
 	}
 	if strings.HasPrefix(v.Place, "s3://") {

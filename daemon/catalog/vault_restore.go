@@ -29,7 +29,7 @@ func restoreVault(r *restoration, v Vault) error {
 	if name := r.Vaults.nameOfID(v.ID); name != "" && name != v.Name {
 		return fault.Errorf(fault.Conflict, "the backup refers to vault %q, which has the name %q in this cluster",
 			v.Name, name).
-			WithHint("tarn vault remove %s; then add it under the name %q", name, v.Name)
+			WithHint("tarn vault drop %s; then add it under the name %q", name, v.Name)
 	}
 
 	known, unknown := r.Vaults.Named(v.Name)
@@ -126,5 +126,5 @@ func adviseVault(m *missingObject, v Vault) {
 	case m.state.Vaults.isRegistered(v.Name):
 		arguments[0] += "-restored"
 	}
-	m.Next = fault.Command("tarn vault add", arguments...)
+	m.Next = fault.Command("tarn vault create", arguments...)
 }

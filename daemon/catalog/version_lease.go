@@ -280,7 +280,7 @@ type EndLease struct {
 func (*EndLease) kind() changeKind { return changeKind{"end_lease", onFollower | onFullDisk} }
 
 func (c *EndLease) audit(*State, Result) audit.Entry {
-	return audit.Entry{Change: "lease end", Object: c.ID}
+	return audit.Entry{Change: "lease drop", Object: c.ID}
 }
 
 func (c *EndLease) apply(s *State) (Result, error) {

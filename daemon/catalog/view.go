@@ -112,7 +112,7 @@ func (c *DropView) apply(s *State) (Result, error) {
 			WithHint("DROP MATERIALIZED VIEW %s", wire.SQLName(c.Name))
 	case s.Namespace.kindOf(c.Name) == "table":
 		return Result{}, fault.Errorf(fault.InvalidArgument, "%q is a table, not a view", c.Name).
-			WithHint("DROP TABLE %s", wire.SQLName(c.Name))
+			WithHint("to delete the table with all its rows: DROP TABLE %s", wire.SQLName(c.Name))
 	case s.Namespace.kindOf(c.Name) == "view":
 		edit(&s.Namespace.views).Delete(c.Name)
 		return Result{}, nil

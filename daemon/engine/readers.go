@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/blockcache"
+	"github.com/tarnlake/tarn/tiering/disktier"
 	"golang.org/x/sys/unix"
 )
 
@@ -168,7 +169,7 @@ func (rs *Readers) readFooter(
 // blocksOf returns a segment's file, wrapped in a block cache if it is on a slow tier.
 func (rs *Readers) blocksOf(view *catalog.State, id catalog.SegmentID, f *shards.SharedSegment) io.ReaderAt {
 	at, ok := view.Topology.Locate(id)
-	if !ok || at.Group.Tier == tiering.Tiers[0] || rs.blocks == nil {
+	if !ok || at.Group.Tier == disktier.Names[0] || rs.blocks == nil {
 		return f
 	}
 	cache := rs.blocks()

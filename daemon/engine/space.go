@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/recent"
 	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/disktier"
 )
 
 // spaceJob frees the space of deleted data while a disk is short of space. It runs more often than the maintenance,
@@ -95,7 +96,7 @@ func (e *Engine) fullTiers(view *catalog.State) (full []string) {
 			hasRoom[d.Tier] = hasRoom[d.Tier] || !e.isShort(d)
 		}
 	}
-	for _, tier := range tiering.Tiers {
+	for _, tier := range disktier.Names {
 		if room, hasDisks := hasRoom[tier]; hasDisks && !room {
 			full = append(full, tier)
 		}

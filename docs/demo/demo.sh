@@ -62,7 +62,7 @@ shop_tour() {
   run "tarn scan clicks --where \"page LIKE '/p/%' AND referrer IS NOT NULL\" --select 'at, page, device, shown' --limit 3"
 
   if [ -x "$bin-sqld" ]; then
-    say 'A join, for which the node starts tarn-sqld:'
+    say 'A join:'
     run "tarn query 'SELECT p.category, count(*) AS sold, sum(l.quantity * l.unit_price) AS revenue FROM order_lines l JOIN products p USING (product_id) GROUP BY ALL ORDER BY revenue DESC LIMIT 5'"
   fi
 
@@ -104,7 +104,7 @@ own_tour() {
   run 'tarn table list'
   for table in "${loaded[@]:0:5}"; do
     say "The table $table:"
-    run "tarn table describe $table"
+    run "tarn table show $table"
     run "tarn scan $table --limit 5"
     run "tarn query 'SELECT count(*) FROM \"$table\"'"
     run "tarn query --explain 'SELECT count(*) FROM \"$table\"'"

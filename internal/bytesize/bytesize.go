@@ -1,7 +1,8 @@
-// Package bytesize reads sizes as flags and SQL settings spell them: 512MiB, 1.5 GB or 1048576.
+// Package bytesize reads and prints sizes as flags and SQL settings spell them: 512MiB, 1.5 GB or 1048576.
 package bytesize
 
 import (
+	"fmt"
 	"math"
 	"strconv"
 	"strings"
@@ -26,4 +27,20 @@ func Parse(text string) (int64, error) {
 			WithHint("use 512MiB, 4GiB or a number of bytes")
 	}
 	return int64(size), nil
+}
+
+// Format returns the text of a size, as in "12.3 MiB".
+func Format(n int64) string {
+	if n < 1024 {
+		return fmt.Sprintf("%d B", n)
+	}
+	v := float64(n)
+	unit := ""
+	for _, unit = range []string{"KiB", "MiB", "GiB", "TiB", "PiB"} {
+		v /= 1024
+		if v < 1024 {
+			break
+		}
+	}
+	return fmt.Sprintf("%.1f %s", v, unit)
 }

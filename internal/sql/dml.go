@@ -60,7 +60,7 @@ func (d *dmlLowerer) refuseClause() error {
 	switch {
 	case d.sees("PARTITION", "("):
 		return wordError(t.text,
-			"replace some rows with DELETE and INSERT in a transaction, or with tarn ingest --mode replace")
+			"replace some rows with DELETE and INSERT in a transaction, or with tarn ingest --replace-where")
 	case d.sees("CURRENT", "OF") || (d.at(-1).is("CURRENT") && d.sees("OF")):
 		return unsupported("WHERE CURRENT OF").WithHint("identify the row by its primary key")
 	case d.sees("[") && (d.at(-2).is("SET") || d.at(-2).is(",")):

@@ -16,7 +16,7 @@ type Clone struct {
 func (p ddlParser) clone(t wire.CreateTable) *Clone {
 	if t.Replace {
 		p.fail(unsupported("OR REPLACE with CLONE").
-			WithHint("DROP TABLE IF EXISTS %s, and then clone", expr.Col(t.Name)))
+			WithHint("clone under another name; then drop %s, and rename the clone", expr.Col(t.Name)))
 	}
 	c := &Clone{CloneTable: wire.CloneTable{Name: p.tableName(), As: t.Name}, IfNotExists: t.IfNotExists}
 	switch {

@@ -30,9 +30,9 @@ func refuseStatement(first, second token) error {
 	switch verb {
 	case "SHOW":
 		return Lacks(strings.TrimSpace("SHOW " + upper(second.text))).
-			WithHint("tarn table list, tarn table describe NAME, tarn status")
+			WithHint("tarn table list, tarn table show NAME, tarn status")
 	case "DESCRIBE", "DESC", "SUMMARIZE":
-		return Lacks("this " + verb + " statement").WithHint("tarn table describe NAME")
+		return Lacks("this " + verb + " statement").WithHint("tarn table show NAME")
 	case "EXPLAIN":
 		return unsupported("EXPLAIN as a statement").WithHint("tarn query --explain 'SELECT …'")
 	case "INSERT", "UPDATE", "DELETE", "REPLACE", "MERGE":
@@ -68,7 +68,7 @@ var instead = map[string]string{
 	"PREPARE":    "use query parameters: tarn query --param 7 'SELECT … WHERE id = ?'",
 	"INSTALL":    "DuckDB extensions cannot be loaded",
 	"LOAD":       "DuckDB extensions cannot be loaded; load files with tarn ingest TABLE FILE",
-	"PRAGMA":     "tarn table list, tarn table describe NAME, tarn status",
+	"PRAGMA":     "tarn table list, tarn table show NAME, tarn status",
 	"RESET":      "session settings are only available over the PostgreSQL protocol, as in psql",
 	"SET":        "session settings are only available over the PostgreSQL protocol, as in psql",
 	"USE":        "qualify the table with its schema: FROM shop.orders; in psql, use SET search_path",
@@ -93,6 +93,15 @@ func otherwise(object string) string {
 		return "a cluster is one database; use schemas to group tables: CREATE SCHEMA shop"
 	}
 	return "tarn table create, tarn table alter and tarn table drop"
+}
+
+const localFilesHint = "load the file first: tarn ingest TABLE FILE --create; " +
+	"or put it in a bucket, and query 's3://BUCKET/KEY'"
+
+// RefuseLocalFiles returns the error for a statement that names a file, as in FROM 'a.csv' or read_csv('a.csv').
+func RefuseLocalFiles() *fault.Error {
+	return fault.Errorf(fault.Unsupported, "local files are disabled in SQL, because it runs on the server").
+		WithHint("%s", localFilesHint)
 }
 
 // RefuseLocks returns the error for SELECT … FOR UPDATE and FOR SHARE.

@@ -82,7 +82,7 @@ func (l *lowerer) items(list []*syntax.SelectItem) (items []expr.Item) {
 	case len(list) == 0:
 		l.fail(Lacks("an empty select list"))
 	case len(list) > 1 && len(items) < len(list):
-		l.fail(Lacks("* with other output columns").WithHint("name the columns; tarn table describe NAME lists them"))
+		l.fail(Lacks("* with other output columns").WithHint("name the columns; tarn table show NAME lists them"))
 	}
 	return items
 }
@@ -132,7 +132,7 @@ func checkTable(t *syntax.TableRef) error {
 	case t.IsString && wire.IsURL(t.Name()):
 		return Lacks("a query of files").WithHint("load them with COPY TABLE FROM 's3://…'")
 	case t.IsString:
-		return unexpected(t)
+		return Lacks("a query of files").WithHint("%s", localFilesHint)
 	case t.Database() != "":
 		return unsupported("a database qualifier on a table name").
 			WithHint("remove it: FROM orders, or FROM shop.orders")

@@ -34,7 +34,7 @@ func restoreCluster(w *portWorkload) {
 
 	site := startLake(w.t, w.lake.Empty(), w.size)
 	kit.NoError(w.t, os.WriteFile(site.path("shelf.key"), []byte(w.lake.VaultKey), 0o600))
-	site.sh(`tarn vault add shelf "$1" --key-file shelf.key`, w.lake.VaultDir(agedlake.BackupVault))
+	site.sh(`tarn vault create shelf "$1" --key-file shelf.key`, w.lake.VaultDir(agedlake.BackupVault))
 	began := time.Now()
 	restored := site.restoreWithKills()
 	w.t.Logf("the restore took %v, and lists %+v", time.Since(began), restored.NotRestored)

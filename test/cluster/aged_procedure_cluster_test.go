@@ -29,7 +29,7 @@ func (a *agedCluster) newDisk(name string) string {
 
 func changeDisks(w *portWorkload) {
 	w.sh(`tarn disk add "$1" --node node1`, w.newDisk("added"))
-	w.sh(`tarn disk set "$1" tier=cold cost=4
+	w.sh(`tarn disk alter "$1" tier=cold cost=4
 		tarn disk bench "$1" --addr "$3"
 		tarn disk drain "$2"
 		eventually tarn disk remove "$2"`, w.diskAt(w.Nodes[1], w.path("added")).ID, w.diskID(1, "cold"),
@@ -160,19 +160,19 @@ func rotateKeys(w *portWorkload) {
 		cp next.key "$TARN_MASTER_KEY"
 		tarn backup verify shelf
 
-		tarn cluster cert issue etl --role writer --out etl.pem
+		tarn cluster cert create etl --role writer --out etl.pem
 		tarn table list --cert etl.pem
 		tarn cluster cert revoke etl
 		refuses 'revoked\|certificate' tarn table list --cert etl.pem
 		tarn token revoke month3
-		tarn cluster token --uses 2 --for 1h
+		tarn cluster token create --uses 2 --for 1h
 		tarn cluster token revoke "$(tarn cluster token list --output csv | tail -1 | cut -d, -f1)"
 		tarn query 'ALTER USER ana NOLOGIN'
-		tarn login provider remove
+		tarn login provider drop
 		tarn cluster rekey
 
 		tarn cluster rotate-authority
-		tarn cluster cert issue admin --role admin --out admin.pem
+		tarn cluster cert create admin --role admin --out admin.pem
 		cp admin.pem "$TARN_CERT"`)
 	w.renewCredentials()
 	w.sh(`tarn cluster rotate-authority --finish`)

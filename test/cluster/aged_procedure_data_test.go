@@ -14,12 +14,12 @@ func manageBackups(w *portWorkload) {
 	w.sh(`mkdir plain cloud
 		refuses vault-roots tarn backup create /usr --new
 		tarn backup create "$PWD/plain" --new
-		tarn vault add cloud "$PWD/cloud" --encrypt > cloud.key
+		tarn vault create cloud "$PWD/cloud" --encrypt > cloud.key
 		tarn backup create cloud --every 2s --keep 30d
 		prints cloud tarn backup schedule list
 		count() { tarn backup list "$1" --output csv | tail -n +2 | wc -l; }
 		until (($(count cloud) > 1)); do sleep 1; done
-		tarn backup schedule remove cloud
+		tarn backup schedule drop cloud
 
 		oldest=$(tarn backup list shelf --output csv | tail -n +2 | sort | sed -n '1s/T.*//p')
 		tarn backup restore shelf --backup "$oldest" --table ledger --as ledger_before
@@ -44,7 +44,7 @@ func manageBackups(w *portWorkload) {
 		segments=(files/table-1/*.seg)
 		prints shop.orders tarn segment dump "${segments[0]}"
 		prints secret3 tarn segment export "${segments[0]}" --output csv
-		tarn vault remove "$PWD/plain"`)
+		tarn vault drop "$PWD/plain"`)
 }
 
 // failOverToStandby follows the lake on a single node with another master key, and promotes that node.
@@ -69,7 +69,7 @@ func failOverToStandby(w *portWorkload) {
 	}
 	step(`cp site.key copy.key
 		tarn key confirm copy.key
-		tarn vault add shelf "$3" --key-file shelf.key
+		tarn vault create shelf "$3" --key-file shelf.key
 		refuses --confirm tarn backup follow shelf
 		tarn backup follow shelf --yes`)
 	step(`tarn backup follow shelf
@@ -80,11 +80,11 @@ func failOverToStandby(w *portWorkload) {
 }
 
 func holdAndPurge(w *portWorkload) {
-	w.sh(`tarn hold set case-4711 --table cold --partition p=1 --reason 'lawsuit of Miller'
+	w.sh(`tarn hold create case-4711 --table cold --partition p=1 --reason 'lawsuit of Miller'
 		prints case-4711 tarn hold list
 		refuses case-4711 tarn query 'DELETE FROM cold WHERE p = 1'
 		tarn hold release case-4711
-		tarn hold set tax --table archived --for 7y --locked --vault tape
+		tarn hold create tax --table archived --for 7y --locked --vault tape
 		refuses tax tarn hold release tax
 		tarn table clone evidence evidence_2 --at 2
 		returns 2 'SELECT count(*) FROM evidence_2'
@@ -120,7 +120,7 @@ func manageSpace(w *portWorkload) {
 		tarn query 'DELETE FROM bulk.t0'
 		tarn table history bulk.t0
 		tarn table rollback bulk.t0 --to 2
-		tarn table describe bulk.t0
+		tarn table show bulk.t0
 		tarn segment list bulk.t0
 		tarn table list --old-versions`)
 
@@ -168,10 +168,10 @@ func mountInBackground(w *portWorkload) {
 		prints "$lease" tarn table expire notes --yes
 		grep -r leased mnt/.csv/notes
 
-		tarn lease end "$lease"
+		tarn lease drop "$lease"
 		tarn table expire notes --yes
 		refuses 'Stale file handle' grep -r leased mnt/.ndjson/notes
-		refuses 'tarn lease list' tarn lease end 0123456789abcdef`)
+		refuses 'tarn lease list' tarn lease drop 0123456789abcdef`)
 
 	// This is how mount(8) calls the program for a line of fstab.
 	w.sh(`ln -s "$TARN" mount.fuse.tarn

@@ -59,7 +59,7 @@ func recoverBeforeEntry(w *portWorkload) {
 	entry := w.lake.Catalog(0).Index() + 1
 	w.Nodes[0].Query("CREATE TABLE unwanted (id BIGINT)")
 	w.recoverWith(fmt.Sprintf(`tarn recover --before-entry %d --yes --dir "$1"`, entry))
-	w.sh(`refuses unwanted tarn table describe unwanted`)
+	w.sh(`refuses unwanted tarn table show unwanted`)
 }
 
 func recoverFromCheckpoint(w *portWorkload) {

@@ -86,7 +86,7 @@ async function loadsFile(page) {
 async function showsTables(page) {
   tarn("ingest", "sales", dir + "/orders.csv", "--create", "--partition-by", "country,month(day)");
   for (let i = 0; i < 11; i++) tarn("ingest", "sales", dir + "/orders.csv");
-  for (const { disk, tier } of disks()) tarn("disk", "set", disk, "cost=" + (tier === "hot" ? 20 : 4));
+  for (const { disk, tier } of disks()) tarn("disk", "alter", disk, "cost=" + (tier === "hot" ? 20 : 4));
   await page.click("nav >> text=Tables");
   await page.click("th >> text=Rows");
   await page.waitForSelector("tbody tr:first-child:has-text('sales')");
@@ -323,7 +323,7 @@ async function cancelsQuery(page, reader) {
   fs.writeFileSync(dir + "/big.csv", "n,text\n" + Array.from({ length: 200000 }, (_, i) => `${i},${"x".repeat(100)}${(i * 7919 % 100003).toString(36)}${Math.random()}`).join("\n"));
   tarn("ingest", "big", dir + "/big.csv", "--create");
   fs.mkdirSync(dir + "/shelf");
-  tarn("vault", "add", "shelf", dir + "/shelf");
+  tarn("vault", "create", "shelf", dir + "/shelf");
   tarn("backup", "create", "shelf", "--every", "6h");
   const wide = Array.from({ length: 12 }, (_, i) => `text || '${i}' AS c${i}`).join(", ");
   const runaway = spawn(bin, ["query", "--cert", dir + "/ana.pem", "--output", "csv", `SELECT ${wide} FROM big`], { env });
@@ -433,7 +433,7 @@ async function survivesFailures(browser, page) {
 }
 
 (async () => {
-  tarn("cluster", "cert", "issue", "ana", "--role", "reader", "--out", dir + "/ana.pem");
+  tarn("cluster", "cert", "create", "ana", "--role", "reader", "--out", dir + "/ana.pem");
   const browser = await chromium.launch({ executablePath: "/usr/bin/chromium" });
   const page = await login(browser);
 

@@ -164,10 +164,10 @@ func testConstraintsInAppends(s ddlSession) {
 func testDescribeShowsDefinition(s ddlSession) {
 	s.run("CREATE SCHEMA shop", `CREATE TABLE shop."order" (id BIGINT COMMENT 'Ada''s', "desc" TEXT CHECK ("desc" > ''),
 		at TIMESTAMP DEFAULT now()) COMMENT 'All orders'`)
-	described := s.node.Tarn("table", "describe", "shop.order")
+	described := s.node.Tarn("table", "show", "shop.order")
 	for _, want := range []string{"All orders", "Ada's", "now()", "order_desc_check"} {
 		if !strings.Contains(described, want) {
-			s.Errorf("tarn table describe lacks %q:\n%s", want, described)
+			s.Errorf("tarn table show lacks %q:\n%s", want, described)
 		}
 	}
 }

@@ -33,10 +33,10 @@ func wantFailure(t *testing.T, n *testproc.Node, want string, args ...string) {
 	}
 }
 
-// wantColumnTypes expects the types that "tarn table describe" shows, in order.
+// wantColumnTypes expects the types that "tarn table show" shows, in order.
 func wantColumnTypes(t *testing.T, n *testproc.Node, table string, types ...string) {
 	t.Helper()
-	rows := strings.Split(n.Tarn("table", "describe", table, "--output", "ndjson"), "\n")
+	rows := strings.Split(n.Tarn("table", "show", table, "--output", "ndjson"), "\n")
 	for i, want := range types {
 		if i >= len(rows) || !strings.Contains(rows[i], fmt.Sprintf(`"type":%q`, want)) {
 			t.Errorf("table %s: column %d is not %s:\n%s", table, i+1, want, strings.Join(rows, "\n"))

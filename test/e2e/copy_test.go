@@ -56,7 +56,8 @@ func createRemoteInbox(t *testing.T, n *testproc.Node) func(key string, content 
 		t.Fatal(err)
 	}
 	kit.Until(t, func() error { return s3.MakeBucket(t.Context(), "inbox", minio.MakeBucketOptions{}) })
-	r := n.TryInput(password, "remote", "set", "old", "http://"+addr, "--access-key-id", user, "--secret-key-file", "-")
+	r := n.TryInput(password, "remote", "create", "old", "http://"+addr,
+		"--access-key-id", user, "--secret-key-file", "-")
 	if r.Status != 0 {
 		t.Fatal(r.Stderr)
 	}

@@ -10,10 +10,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
-var runnable = regexp.MustCompile("(?ms)^```sh run\n(.*?)^```$")
+var (
+	runnable = regexp.MustCompile("(?ms)^```sh run\n(.*?)^```$")
+
+	// example matches commands, which may need FUSE, and their output if it follows at once.
+	example = regexp.MustCompile("(?ms)^```sh (run|fuse)\n(.*?)^```$(?:\n```\n(.*?)^```$)?")
+)
 
 // TestDocs runs the shell examples of the documents that are marked "sh run",
 // those of one document in order, in one directory, against one node.
@@ -45,7 +51,7 @@ func TestDocs(t *testing.T) {
 		ran++
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			t.Parallel()
-			runDocument(t, script.String())
+			runScript(t, startSQLNode(t), t.TempDir(), script.String())
 		})
 	}
 	if ran == 0 {
@@ -53,15 +59,51 @@ func TestDocs(t *testing.T) {
 	}
 }
 
-func runDocument(t *testing.T, script string) {
-	n := startSQLNode(t)
+// TestFirstHour follows a new user: the README and then the tutorial, in one directory and on one lake.
+func TestFirstHour(t *testing.T) {
+	t.Parallel()
+	testproc.RequireFUSE(t)
 	dir := t.TempDir()
-	if err := os.Symlink(testproc.Tarn, filepath.Join(dir, "tarn")); err != nil {
+	n := testproc.NewNode(t, "--sqld", testproc.SQLD)
+	n.Dir = filepath.Join(dir, "lake")
+	n.Production = true // the documents rely on the default retention
+	n.Start()
+	t.Cleanup(func() { n.Try("umount", filepath.Join(dir, "mnt")) }) // after a failure
+
+	var script strings.Builder
+	var outputs []string
+	for _, page := range []string{"README.md", "docs/tutorial.md"} {
+		for _, block := range example.FindAllStringSubmatch(string(kit.Must(os.ReadFile(kit.Path(page)))), -1) {
+			script.WriteString(block[2])
+			if block[3] != "" {
+				outputs = append(outputs, block[3])
+			}
+		}
+	}
+	if len(outputs) == 0 {
+		t.Fatal("no example shows its output")
+	}
+
+	got := runScript(t, n, dir, script.String())
+	for _, want := range outputs {
+		if !strings.Contains(got, want) {
+			t.Errorf("no command has printed\n%s", want)
+		}
+	}
+	n.WantQuery("SELECT count(*) FROM orders AS OF VERSION 4", "12614")
+	n.WantQuery("SELECT count(*) FROM orders_restored", "15000")
+}
+
+// runScript runs shell commands in a directory, against a node, and returns their output.
+func runScript(t *testing.T, n *testproc.Node, dir, script string) string {
+	bin := t.TempDir()
+	if err := os.Symlink(testproc.Tarn, filepath.Join(bin, "tarn")); err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.Command("bash", "-euxo", "pipefail", "-c", script)
-	cmd.Dir = t.TempDir()
-	cmd.Env = append(os.Environ(), "TARN_ADDR="+n.Addr, "PATH="+dir+":"+os.Getenv("PATH"))
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "TARN_ADDR="+n.Addr, "PATH="+bin+":"+os.Getenv("PATH"))
+	cmd.Env = append(cmd.Env, "XDG_CACHE_HOME="+t.TempDir(), "XDG_STATE_HOME="+t.TempDir()) // for a mount
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.WaitDelay = 10 * time.Second // for what a script that failed has left running
 	out, err := cmd.CombinedOutput()
@@ -70,4 +112,5 @@ func runDocument(t *testing.T, script string) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	t.Logf("%s", out)
+	return string(out)
 }

@@ -97,9 +97,9 @@ func TestCommandsDescribeLayeredViews(t *testing.T) {
 	t.Parallel()
 	n := startNames(t)
 	n.Query("CREATE VIEW middle AS SELECT * FROM totals")
-	described := n.Tarn("table", "describe", "middle")
+	described := n.Tarn("table", "show", "middle")
 	if !strings.Contains(strings.Join(strings.Fields(described), " "), "dependencies totals") {
-		t.Errorf("tarn table describe: %s", described)
+		t.Errorf("tarn table show: %s", described)
 	}
 	plan := n.Tarn("query", "--explain", "SELECT * FROM middle WHERE total > 3")
 	if !strings.Contains(plan, "shop.orders, version 2") {

@@ -110,6 +110,7 @@ func TestSQLErrors(t *testing.T) {
 		{"SELECT o.nosuch FROM orders o JOIN order_lines l USING (order_id)", `no column "nosuch" in o`},
 		{"SELECT * FORM orders", "syntax error"},
 		{"SELECT * FROM read_text('/etc/hostname') JOIN orders ON true", "disabled"},
+		{"SELECT * FROM 'a.csv'", "local files are disabled in SQL"},
 		{"COPY orders TO 'orders.csv'", "tarn query --output parquet"},
 		{strings.Repeat("/*", 20_000) + " SELECT 1", "never closed"},
 		{"EXPLAIN ANALYZE SET GLOBAL threads = 1", "EXPLAIN of SET is not supported"},

@@ -188,7 +188,7 @@ def test_constraints_holds_and_feeds_apply(lake: Lake) -> None:
     table.append(rows(2, 2))
     until(lambda: lake.query(f'SELECT id FROM "{name}$changes"')["id"].to_pylist() == [2], "the change")
 
-    lake.tarn("hold", "set", unique("case"), "--table", name)
+    lake.tarn("hold", "create", unique("case"), "--table", name)
     with rejected("hold"):
         table.delete("id = 1")
     assert stored(lake, name) == [1, 2]

@@ -195,7 +195,7 @@ def test_java_metadata(java: Client, lake: Lake, name: str) -> None:
     assert answer["stored"] == metadata
     assert metadata["format-version"] == (3 if name.endswith(("_v3", "nanos")) else 2)
 
-    columns = json.loads(lake.tarn("table", "describe", table, "--output", "json"))
+    columns = json.loads(lake.tarn("table", "show", table, "--output", "json"))
     current = schemas[metadata["current-schema-id"]]
     assert [(field["name"], field["required"]) for field in current["fields"]] == [(column["column"], not column["nullable"]) for column in columns]
 

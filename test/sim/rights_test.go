@@ -14,7 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
-	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/internal/auditchain"
 	"google.golang.org/grpc/tap"
 )
 
@@ -159,14 +159,14 @@ func rowsOfUser(ctx context.Context, l *process, table string) (map[batchID][]in
 // checkAudit checks the audit chain on each node (I29). Each chain must contain the head of the chain that was read
 // before.
 func (r *rightsWork) checkAudit() {
-	var before audit.Verified
+	var before auditchain.Verified
 	for _, l := range r.c.serving() {
 		view, err := l.catalog().Read(r.c.ctx)
 		if !r.c.check.must("reading", err) {
 			return
 		}
 		page := wire.AuditPage{Entries: view.AuditLog().Sealed(), Head: view.AuditLog().Head}
-		before, err = audit.Verify(func(yield func(wire.AuditPage, error) bool) { yield(page, nil) }, before.Head)
+		before, err = auditchain.Verify(func(yield func(wire.AuditPage, error) bool) { yield(page, nil) }, before.Head)
 		var recorded []string
 		for _, e := range page.Entries {
 			if e.Change == "access change" || e.Change == "table rights" {

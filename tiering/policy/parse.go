@@ -11,7 +11,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/span"
-	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/disktier"
 )
 
 // The grammar, with case-insensitive keywords:
@@ -53,7 +53,9 @@ func unitOf(length time.Duration) string {
 }
 
 // Slower reports whether tier a is slower than tier b.
-func Slower(a, b string) bool { return slices.Index(tiering.Tiers, a) > slices.Index(tiering.Tiers, b) }
+func Slower(a, b string) bool {
+	return slices.Index(disktier.Names, a) > slices.Index(disktier.Names, b)
+}
 
 // Parse parses a policy. Errors have the code InvalidArgument, and give the line and column.
 func Parse(text string) (_ *Policy, err error) {
@@ -269,8 +271,8 @@ func (r *policyParser) keep() {
 
 func (r *policyParser) tier() string {
 	tier := r.word
-	if !slices.Contains(tiering.Tiers, tier) {
-		r.fail("expected a tier (%s), found %s", strings.Join(tiering.Tiers, ", "), r.found())
+	if !slices.Contains(disktier.Names, tier) {
+		r.fail("expected a tier (%s), found %s", strings.Join(disktier.Names, ", "), r.found())
 	}
 	r.next()
 	return tier

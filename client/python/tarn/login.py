@@ -10,7 +10,7 @@ import weakref
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
-from urllib.parse import quote
+from urllib.parse import quote_plus
 
 from .error import Error, error
 from .program import find_program, run_program
@@ -36,11 +36,12 @@ class Login:
     @classmethod
     def find(cls, addresses: str, ca: str, program: str, env: Mapping[str, str] = os.environ) -> Login | None:
         """Returns the login of the first address that has one."""
-        state = env.get("XDG_STATE_HOME") or env.get("HOME") and Path(env["HOME"], ".local", "state")
+        home = env.get("HOME") and Path(env["HOME"], ".local", "state")
+        state = env.get("XDG_STATE_HOME") or env.get("LOCALAPPDATA") or home
         if not state:
             return None
         for address in addresses.split(","):
-            file = Path(state, "tarn", "logins", quote(address.strip(), safe=":") + ".json")
+            file = Path(state, "tarn", "logins", quote_plus(address.strip()) + ".json")
             if os.path.lexists(file):
                 return cls(file, addresses, ca, program)
         return None
@@ -63,7 +64,7 @@ class Login:
     def _read(self) -> dict[str, Any]:
         try:
             with self._file.open("rb") as file:
-                if os.fstat(file.fileno()).st_uid != os.geteuid():
+                if os.name == "posix" and os.fstat(file.fileno()).st_uid != os.geteuid():
                     raise PermissionError(f"{self._file} belongs to another user")
                 saved = json.load(file)
             return {key: saved[key] for key in ("user", "token", "ca", "expires", "renew_at")}

@@ -39,7 +39,7 @@ def run_program(program: str, arguments: Sequence[str], environment: Mapping[str
     if done.returncode != 0:
         message, _, hint = done.stderr.strip().removeprefix("tarn: ").partition("\n  try: ")
         if "--" in hint:
-            hint += "\n  in Python, the flag --max-rejects 10 is the argument max_rejects=10"
+            hint += "\n  in Python, the flag --sort-by id is the argument sort_by=\"id\""
         raise error(_codes.get(done.returncode, "INTERNAL"), message or f"{program} exited with status {done.returncode}", hint)
     if done.stderr.strip():
         warnings.warn(done.stderr.strip(), stacklevel=4)

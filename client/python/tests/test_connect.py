@@ -112,7 +112,7 @@ def test_load(lake: tarn.Lake, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
     (tmp_path / "bad.csv").write_text("id;price;day\nx;1,50;2024-05-03\n")
     with pytest.raises(tarn.Error, match="bad.csv") as failure:
         lake.load("loaded", tmp_path / "bad.csv")
-    assert failure.value.code in ("BAD_INPUT", "SCHEMA_MISMATCH") and "max_rejects=10" in failure.value.hint
+    assert failure.value.code in ("BAD_INPUT", "SCHEMA_MISMATCH") and "is the argument" in failure.value.hint
     with pytest.raises(tarn.Error, match=r"(?s)not a dict.*lake\.append"):
         lake.load("loaded", {"id": [1]})  # type: ignore[arg-type]
     with pytest.raises(tarn.Error, match="nosuch"):

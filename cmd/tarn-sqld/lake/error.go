@@ -28,6 +28,9 @@ var codes = map[string]fault.Code{
 	"":                fault.Internal,
 }
 
+// deniedFile matches the refusals of FROM 'a.csv' by DuckDB, and of read_csv('a.csv') by package duck.
+var deniedFile = regexp.MustCompile(`file system operations are disabled|statements cannot read files`)
+
 // faultOf converts a DuckDB error to a *fault.Error, and returns other errors unchanged.
 func faultOf(err error) error {
 	var e *duck.Error
@@ -51,6 +54,9 @@ func faultOf(err error) error {
 	}
 	if strings.Contains(e.Message, "locking clause") {
 		return sql.RefuseLocks()
+	}
+	if e.Kind == "Permission" && deniedFile.MatchString(e.Message) {
+		return sql.RefuseLocalFiles()
 	}
 
 	code, ok := codes[e.Kind]

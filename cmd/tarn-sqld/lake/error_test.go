@@ -82,3 +82,15 @@ func TestOtherFunction(t *testing.T) {
 		t.Errorf("got %q", e.Message)
 	}
 }
+
+func TestLocalFile(t *testing.T) {
+	for _, message := range []string{
+		`Cannot access file "a.csv" - file system operations are disabled by configuration`,
+		"the table function read_csv is disabled, because statements cannot read files",
+	} {
+		e := fault.FromError(faultOf(&duck.Error{Kind: "Permission", Message: message}))
+		if e.Code != fault.Unsupported || !strings.Contains(e.Hint, "tarn ingest TABLE FILE") {
+			t.Errorf("%s: got %s with the hint %q", message, e.Code, e.Hint)
+		}
+	}
+}

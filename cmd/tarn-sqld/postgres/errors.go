@@ -146,7 +146,7 @@ func inClientTerms(st syntax.Statement, err error) error {
 	if !strings.Contains(strings.ReplaceAll(st.String(), "\t", " "), strings.Trim(excerpt, ".")) {
 		e.message = strings.TrimSpace(message)
 	}
-	if table, ok := strings.CutPrefix(e.hint, "tarn table describe "); ok {
+	if table, ok := strings.CutPrefix(e.hint, "tarn table show "); ok {
 		e.hint = `\d ` + shellQuoted.ReplaceAllStringFunc(table, func(word string) string {
 			return wire.SQLName(strings.Trim(word, "'"))
 		})

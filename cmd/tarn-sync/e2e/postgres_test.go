@@ -205,7 +205,7 @@ func TestPostgresRestoredReplica(t *testing.T) {
 	kit.Long(t)
 	p, _ := postgresPair(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
 	p.follow()
-	p.cli.Tarn("vault", "add", "shelf", t.TempDir())
+	p.cli.Tarn("vault", "create", "shelf", t.TempDir())
 	p.cli.Tarn("backup", "create", "shelf")
 	p.awaitFollowed("INSERT INTO t VALUES (2)", "t")
 	p.program.Kill()

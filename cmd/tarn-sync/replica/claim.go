@@ -76,7 +76,7 @@ func (s *state) checkFree(ctx context.Context, name string) error {
 		return err
 	}
 	return fault.Errorf(fault.TableExists, "the lake already has a table or view %q", name).
-		WithHint("drop or rename it, and restart tarn sync")
+		WithHint("rename it, and restart tarn sync")
 }
 
 // checkSource rejects a source that is not the database of the replication.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/auditchain"
 )
 
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
@@ -115,7 +116,7 @@ func chainOf(objects ...string) Log {
 }
 
 func verify(entries []Entry, ends Ends, anchor wire.AuditLink) error {
-	_, err := Verify(func(yield func(wire.AuditPage, error) bool) {
+	_, err := auditchain.Verify(func(yield func(wire.AuditPage, error) bool) {
 		yield(wire.AuditPage{Entries: entries, Expired: ends.Expired, Head: ends.Head}, nil)
 	}, anchor)
 	return err
@@ -150,11 +151,11 @@ func TestVerify(t *testing.T) {
 		err  error
 		want string
 	}{
-		{verify(e, l.Ends, linkOf(e[1])), "<nil>"},
+		{verify(e, l.Ends, auditchain.Link(e[1])), "<nil>"},
 		{verify(nil, Ends{}, none), "<nil>"},
 		{verify(e[1:], expired, none), "<nil>"},
-		{verify(e[2:], expired, linkOf(e[1])), "<nil>"},
-		{verify(e[2:], expired, linkOf(e[0])), "entry 1 of the anchor has expired"},
+		{verify(e[2:], expired, auditchain.Link(e[1])), "<nil>"},
+		{verify(e[2:], expired, auditchain.Link(e[0])), "entry 1 of the anchor has expired"},
 		{verify(e[3:], expired, none), "entry 3 is missing"},
 		{verify(e[1:], l.Ends, none), "entry 1 is missing"},
 		{verify([]Entry{e[0], e[3]}, l.Ends, none), "entries 2 to 3 are missing"},
@@ -163,7 +164,7 @@ func TestVerify(t *testing.T) {
 		{verify([]Entry{e[0], e[0], e[1], e[2], e[3]}, l.Ends, none), "entry 1 was inserted"},
 		{verify([]Entry{e[0], forged.Sealed()[1], e[2], e[3]}, l.Ends, none), "entry 2 or entry 3 was replaced"},
 		{verify(forged.Sealed(), l.Ends, none), "differs from the last entry 4 in the catalog"},
-		{verify(forged.Sealed(), forged.Ends, linkOf(e[2])), "no entry 3 with the hash of the anchor"},
+		{verify(forged.Sealed(), forged.Ends, auditchain.Link(e[2])), "no entry 3 with the hash of the anchor"},
 	} {
 		if !strings.Contains(fmt.Sprint(c.err), c.want) {
 			t.Errorf("case %d: got %v; want %s", i, c.err, c.want)

@@ -2,9 +2,6 @@ package audit
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
-	"fmt"
 	"strings"
 	"time"
 
@@ -84,17 +81,3 @@ func sizeOf(e Entry) int {
 	return overhead + len(e.User) + len(e.Credential) + len(e.Via) + len(e.Object) + len(e.Columns) + len(e.Detail) +
 		len(e.Query)
 }
-
-// hashOf returns the hash of an entry. docs/reference/audit.md specifies it.
-func hashOf(e Entry) string {
-	h := sha256.New()
-	fmt.Fprintf(h, "%d,%d,%d,%d,%d,%d,%d,",
-		e.Number, e.Time.UnixMicro(), e.Last.UnixMicro(), e.Times, e.Version, e.Added, e.Deleted)
-	texts := []string{e.User, e.Credential, e.Via, e.Change, e.Object, e.Columns, e.Detail, e.Query, e.Previous}
-	for _, text := range texts {
-		fmt.Fprintf(h, "%d:%s,", len(text), text)
-	}
-	return hex.EncodeToString(h.Sum(nil))
-}
-
-func linkOf(e Entry) wire.AuditLink { return wire.AuditLink{Number: e.Number, Hash: e.Hash} }

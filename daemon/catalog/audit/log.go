@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/internal/auditchain"
 )
 
 // MergeWindow is how long an open entry counts events.
@@ -127,8 +128,8 @@ func (l *Log) charge(e Entry, bytes int) {
 func (l *Log) seal(e Entry) {
 	e.Number = l.Head.Number + 1
 	e.Previous = l.Head.Hash
-	e.Hash = hashOf(e)
-	l.Head = linkOf(e)
+	e.Hash = auditchain.Hash(e)
+	l.Head = auditchain.Link(e)
 	l.sealed.Set(e.Number, e)
 }
 

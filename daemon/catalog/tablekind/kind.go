@@ -111,7 +111,7 @@ var declared = []*Traits{
 	&materializedView, &viewState,
 }
 
-var undeclared = Traits{reason: "its kind is unknown", hint: "tarn table describe {table}"}
+var undeclared = Traits{reason: "its kind is unknown", hint: "tarn table show {table}"}
 
 // All returns the declarations of all kinds.
 func All() []*Traits { return slices.Clone(declared) }

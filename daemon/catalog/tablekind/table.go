@@ -23,7 +23,7 @@ var ordinaryTable = Traits{
 	allows:  ordinary,
 	becomes: wire.KindTypedTopic,
 	reason:  "it is an ordinary table",
-	hint:    "tarn table describe {table}",
+	hint:    "tarn table show {table}",
 	Storage: Storage{LaterRows: LoadLaterRows},
 }
 

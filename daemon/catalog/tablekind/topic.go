@@ -35,7 +35,7 @@ var typedTopic = Traits{
 	allows:           ordinary | Produce,
 	becomes:          wire.KindTable,
 	reason:           "it is a typed topic",
-	hint:             "tarn table describe {table}",
+	hint:             "tarn table show {table}",
 	layout:           requireTopicColumns,
 	checkOptions:     checkTypedTopic,
 	checkAlter:       CheckKeepsPartitions,

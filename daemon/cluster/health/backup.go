@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/bytesize"
 )
 
 const (
@@ -28,8 +29,9 @@ func (f Facts) restores() (all []wire.Problem) {
 			Code:  RestoreStalled,
 			Level: wire.LevelWarning,
 			Since: r.Updated,
-			Text:  fmt.Sprintf("a restore has stopped after %s of %s", Bytes(r.CopiedBytes), Bytes(r.Bytes)),
-			Next:  askAdmin,
+			Text: fmt.Sprintf("a restore has stopped after %s of %s",
+				bytesize.Format(r.CopiedBytes), bytesize.Format(r.Bytes)),
+			Next: askAdmin,
 		}
 		if f.IsForAdmin {
 			p.Next = r.Command + "; to give it up: " + r.AbandonCommand()

@@ -105,7 +105,8 @@ func (f Facts) describeCertificate(c Certificate, node string) (subject, next st
 			return "the certificate of a client", askAdmin
 		}
 		return "the certificate of client " + c.client.Name,
-			fmt.Sprintf("tarn cluster cert issue %s --role %s --out FILE; if it is unused: tarn cluster cert revoke %s",
+			fmt.Sprintf(
+				"tarn cluster cert create %s --role %s --out FILE; if it is unused: tarn cluster cert revoke %s",
 				fault.ShellWord(c.client.Name), fault.ShellWord(string(c.client.Role)), c.client.Serial)
 	}
 	return fmt.Sprintf("the certificate of %s on node %s", c.Kind, node),

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/syncstate"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
+	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -241,11 +242,11 @@ votes_short warning: 2 of 3 voters are up: if one more fails, nothing can be wri
   wait until the vote of the evicted node has gone to another one: tarn status
 node_lost warning: node n3 was evicted (requested by an operator): its shards wait for a new node, ` +
 		`because the others cannot take them
-  let a new node join: tarn cluster token; then: tarn node replace N3 NEW
+  let a new node join: tarn cluster token create; then: tarn node replace N3 NEW
 disk_no_place warning: disk D3 of node n3 was evicted: its shards wait for a new disk, ` +
 		`because the other disks cannot take them
   add a disk or a node: tarn disk add PATH; the disk itself may go into another node
-next let a new node join: tarn cluster token; then: tarn node replace N3 NEW
+next let a new node join: tarn cluster token create; then: tarn node replace N3 NEW
 `},
 	{"the shards of an evicted node are rebuilt", func(f *Facts) {
 		evictNode(f)
@@ -574,8 +575,8 @@ if one more disk fails, nothing is lost
 writing goes on if any 1 node fails
 votes 3/3 n1
 disk_tier warning: disk D2 of node n2 is of tier hot, although its node was started with --disk /mnt/b,tier=cold
-  start the node without that tier; or change the disk's tier: tarn disk set D2 tier=cold
-next start the node without that tier; or change the disk's tier: tarn disk set D2 tier=cold
+  start the node without that tier; or change the disk's tier: tarn disk alter D2 tier=cold
+next start the node without that tier; or change the disk's tier: tarn disk alter D2 tier=cold
 `},
 	{"a node was copied", func(f *Facts) {
 		f.Reports["N1"] = Report{Copies: map[string]string{"N3": "10.0.0.9:7460"}}
@@ -586,8 +587,8 @@ writing goes on if any 1 node fails
 votes 3/3 n1
 node_copied danger: a copy of node n3 runs at 10.0.0.9:7460, with the same identity: ` +
 		`it takes the place of the node when that stops, and rows may be missing then
-  stop the node at 10.0.0.9:7460 and delete its directory; a new node needs an empty one: tarn cluster token
-next stop the node at 10.0.0.9:7460 and delete its directory; a new node needs an empty one: tarn cluster token
+  stop the node at 10.0.0.9:7460 and delete its directory; a new node needs an empty one: tarn cluster token create
+next stop the node at 10.0.0.9:7460 and delete its directory; a new node needs an empty one: tarn cluster token create
 `},
 	{"a manifest is lost", func(f *Facts) { f.Reports["N1"] = Report{LostManifests: 2} }, `
 danger: any 2 disks or 2 nodes may be lost
@@ -671,7 +672,7 @@ func render(h wire.Health) string {
 		h.Level, h.Summary, h.NextLoss, h.Writing, h.Votes.Up, h.Votes.Voters, h.Votes.Leader)
 	for _, w := range h.Work {
 		fmt.Fprintf(&b, "%s: %d, %d waiting, %s at %s/s, %d s\n",
-			w.Kind, w.Count, w.Waiting, Bytes(w.Bytes), Bytes(w.Rate), w.Seconds)
+			w.Kind, w.Count, w.Waiting, bytesize.Format(w.Bytes), bytesize.Format(w.Rate), w.Seconds)
 	}
 	for _, p := range h.Problems {
 		fmt.Fprintf(&b, "%s %s: %s\n  %s\n", p.Code, p.Level, p.Text, p.Next)

@@ -11,7 +11,9 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
+	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/disktier"
 )
 
 const (
@@ -124,7 +126,8 @@ func (f Facts) rows() (all []wire.Problem) {
 		case c.Spare < 0 && c.Rows == 0:
 			all = append(all, wire.Problem{Code: RowsOutOfReach, Level: wire.LevelWarning,
 				Text: fmt.Sprintf("older versions of tables cannot be read (%s in %s); the newest ones are complete",
-					Bytes(c.Bytes), count(int64(c.Stripes), "stripe", "stripes")),
+					bytesize.Format(c.Bytes),
+					count(int64(c.Stripes), "stripe", "stripes")),
 				Next: "bring back disks and nodes if you need these versions: tarn disk list"})
 		case c.Spare < 0:
 			all = append(all, wire.Problem{Code: RowsOutOfReach, Level: wire.LevelDanger,
@@ -158,7 +161,8 @@ func (f Facts) redundant() bool {
 
 func amount(c repair.Class) string {
 	return fmt.Sprintf(
-		"%s (%s in %s)", count(c.Rows, "row", "rows"), Bytes(c.Bytes), count(int64(c.Stripes), "stripe", "stripes"),
+		"%s (%s in %s)", count(c.Rows, "row", "rows"), bytesize.Format(c.Bytes),
+		count(int64(c.Stripes), "stripe", "stripes"),
 	)
 }
 
@@ -266,7 +270,7 @@ func (f Facts) lockedOut(n *catalog.Node, p *wire.Problem) {
 		p.Text = fmt.Sprintf(
 			"node %s was evicted%s: its shards wait for a new node, because the others cannot take them",
 			n.Name, because(n.Reason))
-		p.Next = "let a new node join: tarn cluster token; then: tarn node replace " + n.ID + " NEW"
+		p.Next = "let a new node join: tarn cluster token create; then: tarn node replace " + n.ID + " NEW"
 	case held > 0:
 		p.Next = "wait until its shards are rebuilt; then: " + remove
 	default:
@@ -288,7 +292,8 @@ func (f Facts) copied() (all []wire.Problem) {
 				Text: fmt.Sprintf("a copy of node %s runs at %s, with the same identity: "+
 					"it takes the place of the node when that stops, and rows may be missing then", n.Name, at),
 				Next: fmt.Sprintf(
-					"stop the node at %s and delete its directory; a new node needs an empty one: tarn cluster token",
+					"stop the node at %s and delete its directory; "+
+						"a new node needs an empty one: tarn cluster token create",
 					at)})
 		}
 	}
@@ -368,7 +373,7 @@ func (f Facts) stateOf(d *catalog.Disk, report DiskReport) wire.Problem {
 func (f Facts) noPlace(d *catalog.Disk) wire.Problem {
 	ofTier := ""
 	withTier := ""
-	if slices.Index(tiering.Tiers, d.Tier) > 0 {
+	if slices.Index(disktier.Names, d.Tier) > 0 {
 		ofTier = " of tier " + d.Tier
 		withTier = ",tier=" + d.Tier
 	}
@@ -501,7 +506,7 @@ func tierOf(d *catalog.Disk, r DiskReport) wire.Problem {
 		Code: DiskTier,
 		Text: fmt.Sprintf("is of tier %s, although its node was started with --disk %s,tier=%s",
 			d.Tier, r.Path, r.Tier),
-		Next: fmt.Sprintf("start the node without that tier; or change the disk's tier: tarn disk set %s tier=%s",
+		Next: fmt.Sprintf("start the node without that tier; or change the disk's tier: tarn disk alter %s tier=%s",
 			d.ID, r.Tier),
 	}
 }

@@ -72,7 +72,7 @@ var problemCases = []healthCase{
 			{ID: "small", Bytes: 2 << 20},
 			{ID: "5f", User: "ana", Client: "mount", Bytes: 90 << 30},
 		}
-	}, `warning…lease_large…lease 5f of ana ("mount") keeps 90.0 GiB…next wait…tarn lease end 5f`},
+	}, `warning…lease_large…lease 5f of ana ("mount") keeps 90.0 GiB…next wait…tarn lease drop 5f`},
 	{"a lease on a filling disk", func(f *Facts) {
 		onNodes(1, func(r *Report) { r.Disks[0].Free = 5 << 30 })(f)
 		f.Leases = []wire.Lease{{Bytes: 1}}
@@ -137,7 +137,7 @@ var problemCases = []healthCase{
 	{"a key does not match", onNodes(1, func(r *Report) {
 		r.Certificates = []Certificate{{Kind: "--s3-cert", Expires: now.Add(90 * day), Error: "wrong key"}}
 	}), "warning…certificate_invalid…wrong key"},
-	{"a client's certificate", withClient(true, 29*day), "warning…next tarn cluster cert issue etl --role admin"},
+	{"a client's certificate", withClient(true, 29*day), "warning…next tarn cluster cert create etl --role admin"},
 	{"a reader sees no client", withClient(false, -day), "warning…of a client expired…next " + askAdmin},
 	{"a client has a successor", withClient(true, day, 300*day), "ok"},
 	{"a client is long gone", withClient(true, -31*day), "ok"},

@@ -10,7 +10,9 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
+	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/disktier"
 )
 
 // fillingPercent is the usage at which a filesystem is reported. By default, a disk then gets no more placement groups.
@@ -106,8 +108,8 @@ func (f Facts) leases() (all []wire.Problem) {
 		}
 		if f.IsForAdmin {
 			p.Text = fmt.Sprintf("lease %s of %s (%q) keeps %s of old table versions",
-				l.ID, l.User, l.Client, Bytes(l.Bytes))
-			p.Next = "wait for its readers, or fail them: tarn lease end " + l.ID
+				l.ID, l.User, l.Client, bytesize.Format(l.Bytes))
+			p.Next = "wait for its readers, or fail them: tarn lease drop " + l.ID
 		}
 		all = append(all, p)
 	}
@@ -141,7 +143,7 @@ func (f Facts) fillOf(d *catalog.Disk, r DiskReport) wire.Problem {
 	case f.isFilledByTables(d, r):
 		p.Next = "add a disk: " + f.addDisk(d) + "; or drop tables"
 	default:
-		p.Text += "; tables use only " + Bytes(f.Shards.Held[d.ID].Bytes)
+		p.Text += "; tables use only " + bytesize.Format(f.Shards.Held[d.ID].Bytes)
 		p.Next = deleteOtherFiles(r.Path, node) + "; deleted tables are in " + path.Join(r.Path, "trash")
 	}
 	p.Next += "; " + f.expireHint()
@@ -173,7 +175,7 @@ func (f Facts) isRebalancing(full *catalog.Disk) bool {
 // addDisk returns the command that adds a disk with the tier and the node of d.
 func (f Facts) addDisk(d *catalog.Disk) string {
 	disk := "PATH"
-	if slices.Index(tiering.Tiers, d.Tier) > 0 {
+	if slices.Index(disktier.Names, d.Tier) > 0 {
 		disk += ",tier=" + d.Tier
 	}
 	return fmt.Sprintf("tarn disk add %s --node %s", disk, f.nodeOf(d.ID))
@@ -206,5 +208,6 @@ func usageText(s tiering.Space) string {
 	if s.IsLimitedByInodes() {
 		return fmt.Sprintf("is %d%% full: %d of %d inodes are free", int(s.Percent()), s.FreeInodes, s.Inodes)
 	}
-	return fmt.Sprintf("is %d%% full: %s of %s are free", int(s.Percent()), Bytes(s.Free), Bytes(s.Total))
+	return fmt.Sprintf("is %d%% full: %s of %s are free",
+		int(s.Percent()), bytesize.Format(s.Free), bytesize.Format(s.Total))
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/syncstate"
+	"github.com/tarnlake/tarn/internal/bytesize"
 )
 
 const (
@@ -56,7 +57,7 @@ func replicationProblems(r *syncstate.Replication) (all []wire.Problem) {
 			status+"; to release the log and end the replication: tarn sync drop",
 			format,
 			r.Schema,
-			Bytes(r.HeldBytes),
+			bytesize.Format(r.HeldBytes),
 		)
 	}
 	return all

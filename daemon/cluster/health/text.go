@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/storage/repair"
+	"github.com/tarnlake/tarn/internal/bytesize"
 )
 
 // nextLoss describes the data loss that one more disk failure would cause.
@@ -67,7 +68,7 @@ func (f Facts) ownLog() string {
 // are moving, at rate bytes per second.
 func RemainingText(what string, held repair.Held, leaves bool, rate int64) string {
 	text := fmt.Sprintf("%s still has slots in %s, with %s",
-		what, count(int64(held.Slots), "placement group", "placement groups"), Bytes(held.Bytes))
+		what, count(int64(held.Slots), "placement group", "placement groups"), bytesize.Format(held.Bytes))
 	switch {
 	case !leaves:
 		return text + " that are not being moved"
@@ -77,7 +78,7 @@ func RemainingText(what string, held repair.Held, leaves bool, rate int64) strin
 		return text + " left to move: nothing has moved for a minute"
 	}
 	return fmt.Sprintf("%s left to move: about %v at %s/s",
-		text, time.Duration(seconds(held.Bytes, rate))*time.Second, Bytes(rate))
+		text, time.Duration(seconds(held.Bytes, rate))*time.Second, bytesize.Format(rate))
 }
 
 func count(n int64, one, many string) string {
@@ -85,20 +86,4 @@ func count(n int64, one, many string) string {
 		return "1 " + one
 	}
 	return fmt.Sprintf("%d %s", n, many)
-}
-
-// Bytes formats a size, as in "12.3 MiB".
-func Bytes(n int64) string {
-	if n < 1024 {
-		return fmt.Sprintf("%d B", n)
-	}
-	v := float64(n)
-	unit := ""
-	for _, unit = range []string{"KiB", "MiB", "GiB", "TiB", "PiB"} {
-		v /= 1024
-		if v < 1024 {
-			break
-		}
-	}
-	return fmt.Sprintf("%.1f %s", v, unit)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/disktier"
 )
 
 // ElectionWindow is the period of Report.Elections. More than maxElections in it are a problem.
@@ -70,7 +70,7 @@ func (f Facts) writes() (all []wire.Problem) {
 // makeRoom returns the advice for one full disk, or "". A write needs two disks of one tier on different nodes, so it
 // prefers the fastest tier, and there a node without a writable disk.
 func (f Facts) makeRoom(isFull func(DiskReport) bool) string {
-	for _, tier := range tiering.Tiers {
+	for _, tier := range disktier.Names {
 		writable := map[string]int{}
 		var full []*catalog.Disk
 		for _, d := range f.Disks {

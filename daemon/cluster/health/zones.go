@@ -33,9 +33,10 @@ func (f Facts) zones() (all []wire.Problem) {
 		return nil
 	}
 
-	next := "join nodes until each zone has about as many nodes, and disks of each tier: tarn cluster token"
+	next := "join nodes until each zone has about as many nodes, and disks of each tier: tarn cluster token create"
 	if len(voters) < minZones {
-		next = "join a node in a third zone: tarn cluster token; or accept the risk, and start all nodes without --zone"
+		next = "join a node in a third zone: tarn cluster token create; " +
+			"or accept the risk, and start all nodes without --zone"
 	}
 	warn := func(text string) {
 		all = append(all, wire.Problem{Code: ZoneRisk, Level: wire.LevelWarning, Text: text, Next: next})

@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
-	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/disktier"
 )
 
 // disks lists and manages the disks of the cluster.
@@ -171,7 +171,7 @@ func (s *disks) addDisk(ctx context.Context, req wire.AddDisk) (added wire.Added
 	}
 	facts, err := s.attachInto(ctx, view, n.ID, peer.AttachDisk{
 		Path: req.Path,
-		Tier: cmp.Or(req.Tier, tiering.Tiers[0]),
+		Tier: cmp.Or(req.Tier, disktier.Names[0]),
 	})
 	if err != nil {
 		return added, err

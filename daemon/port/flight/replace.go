@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
+	"github.com/tarnlake/tarn/internal/bytesize"
 )
 
 // replaceDisk moves a disk's shards to another disk, or to a directory that becomes a disk.
@@ -76,7 +77,7 @@ func CheckReplacementSize(old string, held, has int64) error {
 		return nil
 	}
 	return fault.Errorf(fault.Conflict, "disk %s holds %s, but its replacement has only %s",
-		old, health.Bytes(held), health.Bytes(has)).
+		old, bytesize.Format(held), bytesize.Format(has)).
 		WithHint("use a larger disk, or move the shards to several disks: tarn disk drain %s", old)
 }
 

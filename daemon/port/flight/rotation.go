@@ -166,7 +166,7 @@ func outdatedClients(old []auth.Certificate) error {
 	return fault.Errorf(fault.Conflict,
 		"these clients would be refused, because their certificates were issued by the old authority: %s",
 		strings.Join(names, ", ")).
-		WithHint("tarn cluster cert issue %s --role ROLE --out FILE; to refuse them: "+
+		WithHint("tarn cluster cert create %s --role ROLE --out FILE; to refuse them: "+
 			"tarn cluster rotate-authority --finish --force", names[0])
 }
 

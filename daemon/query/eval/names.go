@@ -109,9 +109,9 @@ func (n *Resolver) column(e *expr.Expr) (*expr.Expr, error) {
 	near := fault.DidYouMean(e.Name, n.Schema.Names())
 	err := fault.Errorf(fault.ColumnNotFound, "no column %q in table %s%s", e.Name, n.Table, near)
 	if near != "" {
-		return nil, err.WithHint("tarn table describe %s", fault.ShellWord(n.Table))
+		return nil, err.WithHint("tarn table show %s", fault.ShellWord(n.Table))
 	}
 	return nil, err.
-		WithHint("tarn table describe %s; for a string literal, use single quotes: %s",
+		WithHint("tarn table show %s; for a string literal, use single quotes: %s",
 			fault.ShellWord(n.Table), expr.Str(e.Name))
 }

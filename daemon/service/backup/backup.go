@@ -108,7 +108,7 @@ func namesIn(v *vault.Vault, manifestFolder string) ([]string, error) {
 	for _, name := range all {
 		if strings.HasSuffix(name, suffix+encrypted.Suffix) {
 			return nil, fault.Errorf(fault.InvalidArgument, "the vault is encrypted").
-				WithHint("tarn vault add NAME PLACE --key-file FILE; then use its name")
+				WithHint("tarn vault create NAME PLACE --key-file FILE; then use its name")
 		}
 		name, ok := strings.CutSuffix(name, suffix)
 		name = strings.TrimSuffix(name, rewritten)

@@ -46,7 +46,7 @@ func (s *Service) Resume(ctx context.Context, req wire.ResumeRestored) (done wir
 		o.Reason = shortMessage(err)
 		if o.Kind == catalog.ScheduleObject {
 			o.Reason += "; correct that and resume it, or schedule backups to another vault and remove this schedule"
-			o.Next = fault.Command("tarn backup schedule remove", o.Name)
+			o.Next = fault.Command("tarn backup schedule drop", o.Name)
 		}
 		done.Left = append(done.Left, o)
 	}

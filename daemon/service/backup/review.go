@@ -102,7 +102,7 @@ func checkHoldsSet(view *catalog.State, holds []wire.Hold) error {
 			return other.Name == h.Name && other.Table == h.Table
 		}) {
 			return fault.Errorf(fault.Conflict, "the tables are ready, but %s could not be set", describeHold(h)).
-				WithHint("set it with tarn hold set, which gives the reason")
+				WithHint("set it with tarn hold create, which gives the reason")
 		}
 	}
 	return nil

@@ -7,7 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/cluster/health"
+	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -111,7 +111,7 @@ func (d tierDemand) shortage(disks []tiering.Room) string {
 		bytes = append(bytes, room.Bytes)
 		inodes = append(inodes, room.Inodes)
 	}
-	if shortage := d.bytes.shortage(bytes, health.Bytes); shortage != "" {
+	if shortage := d.bytes.shortage(bytes, bytesize.Format); shortage != "" {
 		return shortage
 	}
 	return d.inodes.shortage(inodes, func(n int64) string { return fault.Count(n, "inode") })

@@ -28,7 +28,7 @@ func (s *Service) checkNoSuccessor(v *vault.Vault, name string, b wire.Backup, p
 	use := "use the vault " + fault.ShellWord(place)
 	marker := successor.Marker
 	if s.withKeys(v).keepsSecrets() {
-		use = fault.Command("tarn vault add", "NAME", place, "--key-file", "FILE") + ", and use that vault"
+		use = fault.Command("tarn vault create", "NAME", place, "--key-file", "FILE") + ", and use that vault"
 		marker += encrypted.Suffix
 	}
 	for _, known := range view.Vaults.All() {

@@ -12,7 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
-	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/disktier"
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 
@@ -122,13 +122,13 @@ func storagePolicy(view *catalog.State, rules []wire.LifecycleRule) (string, err
 	}
 	slices.SortStableFunc(all, func(a, b wire.Transition) int { return cmp.Compare(a.Days, b.Days) })
 
-	by := &policy.Policy{Steps: []policy.Step{{Tier: tiering.Tiers[0]}}}
+	by := &policy.Policy{Steps: []policy.Step{{Tier: disktier.Names[0]}}}
 	for _, t := range all {
 		tier, known := tierOfClass[t.StorageClass]
 		if !known {
 			tier = strings.ToLower(t.StorageClass)
 		}
-		if (!known && !slices.Contains(tiering.Tiers, tier)) || by.Vaults != nil {
+		if (!known && !slices.Contains(disktier.Names, tier)) || by.Vaults != nil {
 			return "", fault.Errorf(fault.InvalidArgument, "cannot move objects to the storage class %.40q",
 				t.StorageClass).
 				WithHint("the classes are, in this order: STANDARD_IA (warm), GLACIER_IR (cold), ARCHIVE, " +
@@ -145,7 +145,7 @@ func storagePolicy(view *catalog.State, rules []wire.LifecycleRule) (string, err
 		if by.Vaults == nil {
 			return "", fault.Errorf(fault.InvalidArgument,
 				"the storage class %s needs a vault, and the cluster has none", t.StorageClass).
-				WithHint("tarn vault add NAME PLACE --durable")
+				WithHint("tarn vault create NAME PLACE --durable")
 		}
 	}
 	return by.String(), nil

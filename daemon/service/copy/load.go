@@ -318,8 +318,7 @@ func (l *loader) reject(r source.Reject) {
 	}
 }
 
-const loadHint = "correct or delete the object, or set options of COPY such as CREATE, EVOLVE, MAX_REJECTS, FORMAT, " +
-	"HEADER and DELIMITER"
+const loadHint = "correct the object, or set options of COPY such as CREATE, EVOLVE, FORMAT, HEADER and DELIMITER"
 
 const headerHint = "set the option HEADER true if the first row has the column names; " +
 	"with HEADER false, a file needs all columns of the table, in their order"

@@ -67,7 +67,7 @@ func (s *Service) connect(ctx context.Context, at location) (*remoteBucket, erro
 	if r.KeyID != "" && r.Secret == "" {
 		return nil, fault.Errorf(fault.InvalidArgument, "remote %q has lost its secret key in a recovery or a restore",
 			r.Name).
-			WithHint("an administrator can run: tarn remote set")
+			WithHint("an administrator can run: tarn remote create")
 	}
 	b.Remote, err = serverOf(r).Connect(ctx, at.bucket)
 	return b, err

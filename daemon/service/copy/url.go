@@ -33,7 +33,7 @@ func parseURL(url string) (l location, _ error) {
 	problem := ""
 	switch deep := strings.Count(pattern, anyDepth); {
 	case strings.Contains(host, ":") || strings.Contains(pattern, "?endpoint="):
-		problem = "cannot have credentials or an endpoint; an administrator names other servers with tarn remote set"
+		problem = "cannot have credentials or an endpoint; an administrator names other servers with tarn remote create"
 	case !wire.IsURL(url) || bucket == "" || (hasRemote && remote == "") || len(url) > 2*wire.MaxKeyBytes ||
 		badPattern != nil:
 		problem = "is malformed"

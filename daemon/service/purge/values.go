@@ -194,7 +194,7 @@ func columnOf(t *catalog.Snapshot, name string) (f schema.Field, _ error) {
 	case f.ID == 0:
 		return f, fault.Errorf(fault.InvalidArgument, "table %q has no column %q%s",
 			t.Name, name, fault.DidYouMean(name, names)).
-			WithHint("tarn table describe %s", fault.ShellWord(t.Name))
+			WithHint("tarn table show %s", fault.ShellWord(t.Name))
 	case t.Kind == wire.KindBucket && name != "key":
 		return f, fault.Errorf(fault.InvalidArgument, "objects are purged by key, not by column %q", name).
 			WithHint("--column key")

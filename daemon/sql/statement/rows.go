@@ -45,7 +45,7 @@ func misfit(t *catalog.Snapshot, f schema.Field, err error) error {
 	if hint := convert.NumericHint(f.Type, err); hint != "" {
 		return e.WithHint("%s", hint)
 	}
-	return e.WithHint("correct the value, or change the column's type; tarn table describe %s shows it",
+	return e.WithHint("correct the value, or change the column's type; tarn table show %s shows it",
 		fault.ShellWord(t.Name))
 }
 

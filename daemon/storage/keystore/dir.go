@@ -4,18 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 )
-
-// Folder has the key ring in a node directory, on a disk and in a vault.
-const Folder = "keys"
 
 // Dir is a node directory or the directory of a disk.
 type Dir struct {
@@ -27,15 +21,11 @@ type Dir struct {
 func In(path string) Dir { return Dir{tiering.Host, path} }
 
 // File returns the path of the directory's key ring.
-func (d Dir) File() string { return filepath.Join(d.Path, Folder, "ring.json") }
-
-const maxRingBytes = 16 << 20
+func (d Dir) File() string { return filepath.Join(d.Path, crypt.RingFolder, "ring.json") }
 
 // Read returns the directory's key ring, or the zero value if it has none.
-func (d Dir) Read() (crypt.Ring, error) { return readRing(d.FS, d.File()) }
-
-func readRing(on tiering.FS, path string) (crypt.Ring, error) {
-	f, err := on.Open(path)
+func (d Dir) Read() (crypt.Ring, error) {
+	f, err := d.FS.Open(d.File())
 	if tiering.IsNotExist(err) {
 		return crypt.Ring{}, nil
 	}
@@ -44,13 +34,9 @@ func readRing(on tiering.FS, path string) (crypt.Ring, error) {
 	}
 	defer f.Close()
 
-	text, err := io.ReadAll(io.NewSectionReader(f, 0, maxRingBytes))
+	ring, err := crypt.ReadRing(f)
 	if err != nil {
-		return crypt.Ring{}, err
-	}
-	ring, err := crypt.DecodeRing(text)
-	if err != nil {
-		return ring, fmt.Errorf("%s: %w", path, err)
+		return ring, fmt.Errorf("%s: %w", d.File(), err)
 	}
 	return ring, nil
 }
@@ -72,22 +58,3 @@ func RingsIn(cluster string, dirs ...Dir) (rings []crypt.Ring, damage error) {
 }
 
 func newestFirst(a, b crypt.Ring) int { return cmp.Compare(b.Revision, a.Revision) }
-
-// RingAbove returns the newest key ring with a lake key in the directories above a file, which has an absolute path; or
-// the zero value. It finds the rings of node directories, disks and vaults.
-func RingAbove(path string, id crypt.KeyID) (newest crypt.Ring) {
-	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
-		folder := filepath.Join(filepath.Dir(path), Folder)
-		entries, _ := os.ReadDir(folder) // most directories have no such folder
-		for _, e := range entries {
-			if !e.Type().IsRegular() || !strings.HasPrefix(e.Name(), "ring") {
-				continue
-			}
-			ring, err := readRing(tiering.Host, filepath.Join(folder, e.Name()))
-			if err == nil && ring.Has(id) && ring.Revision > newest.Revision {
-				newest = ring
-			}
-		}
-	}
-	return newest
-}

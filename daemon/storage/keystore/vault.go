@@ -36,7 +36,7 @@ func SaveToVault(v *vault.Vault, keys catalog.Keys) (isOnlyRing bool, _ error) {
 	}
 
 	for _, suffix := range []string{"a", "b"} {
-		name := fmt.Sprintf("%s/ring-%06d-%s-%s.json", Folder, keys.Ring.Revision, keys.Ring.Newest, suffix)
+		name := fmt.Sprintf("%s/ring-%06d-%s-%s.json", crypt.RingFolder, keys.Ring.Revision, keys.Ring.Newest, suffix)
 		if _, isIntact := rings[name]; !isIntact {
 			if err := replaceInVault(v, name, keys.Ring.Encode()); err != nil {
 				return false, err
@@ -68,13 +68,13 @@ func replaceInVault(v *vault.Vault, name string, content []byte) error {
 
 // ringsIn returns the intact key rings of a vault, by name.
 func ringsIn(v *vault.Vault) (map[string]crypt.Ring, error) {
-	names, err := v.List(Folder)
+	names, err := v.List(crypt.RingFolder)
 	if err != nil {
 		return nil, err
 	}
 	rings := map[string]crypt.Ring{}
 	for _, name := range names {
-		text, err := v.Read(path.Join(Folder, name))
+		text, err := v.Read(path.Join(crypt.RingFolder, name))
 		if errors.Is(err, fs.ErrNotExist) || fault.IsCode(err, fault.Corrupt) {
 			continue
 		}
@@ -82,7 +82,7 @@ func ringsIn(v *vault.Vault) (map[string]crypt.Ring, error) {
 			return nil, err
 		}
 		if ring, err := crypt.DecodeRing(text); err == nil {
-			rings[path.Join(Folder, name)] = ring
+			rings[path.Join(crypt.RingFolder, name)] = ring
 		}
 	}
 	return rings, nil
@@ -104,7 +104,7 @@ func ringsWith(v *vault.Vault, id crypt.KeyID) ([]crypt.Ring, error) {
 	if len(rings) == 0 {
 		return nil, fault.Errorf(fault.Corrupt, "the vault has no intact key ring with lake key %s", id).
 			WithHint("take a new backup, or copy %s/ring.json from any node or disk of the lake to the vault's "+
-				"directory %[1]s", Folder)
+				"directory %[1]s", crypt.RingFolder)
 	}
 	return slices.SortedFunc(maps.Values(rings), newestFirst), nil
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/disktier"
 )
 
 const terabyte = 1e12
@@ -44,7 +44,7 @@ func Report(view *catalog.State) (r wire.TierReport) {
 	slices.SortFunc(r.Shares, func(a, b wire.TierShare) int {
 		return cmp.Or(
 			cmp.Compare(a.Table, b.Table),
-			cmp.Compare(slices.Index(tiering.Tiers, a.Tier), slices.Index(tiering.Tiers, b.Tier)),
+			cmp.Compare(slices.Index(disktier.Names, a.Tier), slices.Index(disktier.Names, b.Tier)),
 		)
 	})
 	r.Hot = float64(total) / terabyte * hotPrice(view)
@@ -98,7 +98,7 @@ func pricesOf(view *catalog.State) map[string]float64 {
 
 // hotPrice returns the mean disk price of the fastest tier that has disks.
 func hotPrice(view *catalog.State) float64 {
-	for _, tier := range tiering.Tiers {
+	for _, tier := range disktier.Names {
 		sum := 0.0
 		disks := 0
 		for _, d := range view.Topology.Disks() {

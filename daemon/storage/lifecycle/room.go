@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/disktier"
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 
@@ -73,7 +73,7 @@ func (p *Placer) demotedTo(t *catalog.Snapshot, g *Group) (tier string) {
 // bytes of tables without a storage policy by tier, and size the tier capacities.
 func demoteToFit(members []*tierMember, used, size map[string]float64) map[readKey]string {
 	moved := map[readKey]string{}
-	for _, tier := range tiering.Tiers { // a demoted group needs space on the next tier
+	for _, tier := range disktier.Names { // a demoted group needs space on the next tier
 		for _, m := range members {
 			if m.Tier != tier {
 				continue

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/disktier"
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 
@@ -385,7 +386,7 @@ func (p *Placer) divide(t *catalog.Snapshot, by *policy.Policy) tierDivision {
 
 // split returns a snapshot of t for each target tier, with the segments that belong on that tier.
 func (d tierDivision) split(t *catalog.Snapshot) (tables []*catalog.Snapshot) {
-	for _, tier := range tiering.Tiers {
+	for _, tier := range disktier.Names {
 		if d.segmentsByTier[tier] == nil {
 			continue
 		}

@@ -8,13 +8,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/disktier"
 	"golang.org/x/sys/unix"
 )
 
@@ -22,24 +22,6 @@ import (
 type DiskConfig struct {
 	Path string
 	Tier string // hot, warm, cold or archive; default: a known disk keeps its tier, a new disk is hot
-}
-
-// ParseDisk reads "PATH" or "PATH,tier=warm". The error is fault.InvalidArgument.
-func ParseDisk(text string) (DiskConfig, error) {
-	path, options, given := strings.Cut(text, ",")
-	d := DiskConfig{Path: path}
-	if given {
-		tier, ok := strings.CutPrefix(options, "tier=")
-		if !ok || !slices.Contains(tiering.Tiers, tier) {
-			return d, fault.Errorf(fault.InvalidArgument, "disk %q: want PATH,tier=%s",
-				text, strings.Join(tiering.Tiers, "|"))
-		}
-		d.Tier = tier
-	}
-	if path == "" {
-		return d, fault.Errorf(fault.InvalidArgument, "disk %q has no path", text)
-	}
-	return d, nil
 }
 
 // DiskEntry is a disk in node.json. The header on the disk has the same id, which identifies the disk. The path is
@@ -98,7 +80,7 @@ func (n *Dir) Close() error {
 // without it, unless no disk is left.
 func (n *Dir) MountDisks(given []DiskConfig) ([]*tiering.Disk, error) {
 	if len(given) == 0 && len(n.Disks) == 0 {
-		given = []DiskConfig{{Path: filepath.Join(n.path, "disks", "0"), Tier: tiering.Tiers[0]}}
+		given = []DiskConfig{{Path: filepath.Join(n.path, "disks", "0"), Tier: disktier.Names[0]}}
 	}
 
 	found, err := n.mountPaths(given)
@@ -138,7 +120,7 @@ func (n *Dir) MountDisks(given []DiskConfig) ([]*tiering.Disk, error) {
 // OtherTier returns the error for adding a known disk with a tier that differs from its current tier.
 func OtherTier(disk, path, has, wanted string) *fault.Error {
 	return fault.Errorf(fault.Conflict, "disk %s in %s is of tier %s, not %s", disk, path, has, wanted).
-		WithHint("tarn disk set %s tier=%s", disk, wanted)
+		WithHint("tarn disk alter %s tier=%s", disk, wanted)
 }
 
 // mountPaths mounts the known and the given paths, and saves the new paths of the disks that have moved among them.
@@ -221,7 +203,7 @@ func (n *Dir) AddDisk(d DiskConfig) (*tiering.Disk, error) {
 		return nil, err
 	}
 
-	id.Disks = append(id.Disks, DiskEntry{ID: m.ID(), Path: Relative(dir, at), Tier: cmp.Or(d.Tier, tiering.Tiers[0])})
+	id.Disks = append(id.Disks, DiskEntry{ID: m.ID(), Path: Relative(dir, at), Tier: cmp.Or(d.Tier, disktier.Names[0])})
 	return m, id.Write(dir)
 }
 

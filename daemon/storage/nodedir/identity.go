@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/storage/keystore"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"golang.org/x/sys/unix"
 )
 
@@ -111,11 +111,11 @@ func CheckForeign(dir string) error {
 // ownNames are files that may exist before node.json: after a crash in the first start, or because
 // an operator has copied the keys of the cluster for a recovery.
 var ownNames = map[string]bool{
-	LockName:        true,
-	identityTmp:     true,
-	KnownPeersName:  true,
-	keystore.Folder: true,
-	"lost+found":    true,
+	LockName:         true,
+	identityTmp:      true,
+	KnownPeersName:   true,
+	crypt.RingFolder: true,
+	"lost+found":     true,
 }
 
 // DirError wraps the error of a directory that cannot be created, read or written.

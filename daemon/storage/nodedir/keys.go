@@ -38,7 +38,7 @@ func (id Identity) Unlock(
 			"the lake is encrypted, but no intact key ring was found; nothing was changed: %w",
 			cmp.Or(damage, fs.ErrNotExist)).
 			WithHint("copy a key ring from the directory %s of another node, a disk or a backup vault to %s",
-				keystore.Folder, dirs[0].File())
+				crypt.RingFolder, dirs[0].File())
 	case rings == nil && cfg.Master == nil:
 		return keystore.Plain(cfg.Backup), nil
 	case rings == nil:

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/disktier"
 )
 
 // RecoverFromDisks restores the catalog of a stopped node from its disks and from the additional disks in more, which
@@ -146,7 +147,7 @@ func (r *catalogRecoverer) mount(more []nodedir.DiskConfig) error {
 		}
 		r.id.Disks = append(r.id.Disks, nodedir.DiskEntry{
 			Path: nodedir.Relative(r.dir, at),
-			Tier: cmp.Or(d.Tier, tiering.Tiers[0]),
+			Tier: cmp.Or(d.Tier, disktier.Names[0]),
 		})
 	}
 

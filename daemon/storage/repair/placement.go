@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/disktier"
 )
 
 // maxMoves is how many placement group slots (shard positions) may be moving to another disk at a time.
@@ -238,12 +239,12 @@ func mergedSchemes(view *catalog.State, tier string, disks []tiering.Candidate) 
 // CheckStorageClass rejects table options whose tier has no disks, has too few disks for the scheme, or would store
 // merged rows less safely than newly ingested rows.
 func CheckStorageClass(view *catalog.State, o wire.TableOptions) error {
-	if slices.Contains(tiering.Tiers, o.Tier) && len(disksOf(view, o.Tier)) == 0 {
+	if slices.Contains(disktier.Names, o.Tier) && len(disksOf(view, o.Tier)) == 0 {
 		return fault.Errorf(fault.InvalidArgument, "there are no disks of tier %s", o.Tier).
 			WithHint("add disks first: tarn disk add PATH,tier=%s", o.Tier)
 	}
 
-	if slices.Contains(tiering.Tiers, o.Tier) && !shards.SafeTier(view, o.Tier) {
+	if slices.Contains(disktier.Names, o.Tier) && !shards.SafeTier(view, o.Tier) {
 		return fault.Errorf(fault.InvalidArgument, "merged rows would be less safe on tier %s than newly appended "+
 			"rows: the tier has too few disks, or disks on too few nodes", o.Tier).
 			WithHint("add disks first: tarn disk add PATH,tier=%s --node NODE", o.Tier)
@@ -254,7 +255,7 @@ func CheckStorageClass(view *catalog.State, o wire.TableOptions) error {
 		return nil
 	}
 	tier := o.Tier
-	if !slices.Contains(tiering.Tiers, tier) {
+	if !slices.Contains(disktier.Names, tier) {
 		tier = shards.TierOf(view, o)
 	}
 

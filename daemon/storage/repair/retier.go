@@ -5,13 +5,14 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/disktier"
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 
 // An operator can give a disk another tier while it has shards. The placement groups of its old tier then leave it, as
 // if it were draining:
 //
-//	hot: A B C    tarn disk set C tier=cold    hot: A B, and groups that move from C    cold: C
+//	hot: A B C    tarn disk alter C tier=cold    hot: A B, and groups that move from C    cold: C
 //
 // A tier whose last disk leaves in this way, or drains, gives its groups to another tier.
 
@@ -51,7 +52,7 @@ func formerDisks(view *catalog.State, tier string) (all []tiering.Candidate) {
 // would otherwise never become empty.
 func retierGroups(view *catalog.State) (all []catalog.Command) {
 	staying := map[string]int{} // disks of each tier
-	for _, tier := range tiering.Tiers {
+	for _, tier := range disktier.Names {
 		for _, d := range disksOf(view, tier) {
 			if d.State != tiering.DiskLeaving {
 				staying[tier]++
@@ -101,10 +102,10 @@ func successorOf(view *catalog.State, g catalog.Group, staying map[string]int) s
 		}
 	}
 
-	at := slices.Index(tiering.Tiers, g.Tier)
+	at := slices.Index(disktier.Names, g.Tier)
 	best := ""
 	bestRank := []int{}
-	for i, tier := range tiering.Tiers {
+	for i, tier := range disktier.Names {
 		if staying[tier] == 0 || tier == g.Tier {
 			continue
 		}

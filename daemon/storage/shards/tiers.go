@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/disktier"
 )
 
 // StorageClass says how segments are stored: on which tier, and in stripes of which
@@ -40,7 +41,7 @@ func (c StorageClass) fillLimit() tiering.Fill {
 func IngestTiers(view *catalog.State) []string {
 	kept := tiersWithCopies(view)
 	if len(kept) == 0 {
-		return tiering.Tiers[:1]
+		return disktier.Names[:1]
 	}
 	safe := quorumsByTier(view)
 	safest := slices.MaxFunc(kept, func(a, b string) int { return safe[a].compare(safe[b]) })
@@ -50,7 +51,7 @@ func IngestTiers(view *catalog.State) []string {
 // tiersWithCopies returns the tiers that have replicated placement groups, the fastest first.
 func tiersWithCopies(view *catalog.State) (tiers []string) {
 	groups := view.Topology.Groups()
-	for _, tier := range tiering.Tiers {
+	for _, tier := range disktier.Names {
 		if slices.ContainsFunc(groups, func(g catalog.Group) bool { return g.Tier == tier && g.Scheme.Copies() }) {
 			tiers = append(tiers, tier)
 		}

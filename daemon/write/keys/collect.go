@@ -109,7 +109,7 @@ func (c *Columns) nullError(column int) error {
 	name := c.fields[column].Name
 	return fault.Errorf(fault.KeyExists,
 		"table %q has rows without a value in column %q, which would be in the primary key", c.table, name).
-		WithHint("DELETE FROM %s WHERE %s IS NULL", wire.SQLName(c.table), name)
+		WithHint("give them values: UPDATE %s SET %[2]s = … WHERE %[2]s IS NULL", wire.SQLName(c.table), name)
 }
 
 // Exists returns the duplicate key error for the key in a row of the segment.

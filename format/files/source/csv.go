@@ -23,6 +23,9 @@ type csvReader struct {
 	maxBytes int
 	rejects  *rejectTracker
 
+	hasRows         bool // a row with the right number of fields has been read
+	mayHaveComments bool // lines begin with #, and no option says what they are
+
 	plain    plainRows
 	misfits  []misfitCell // the fields of plain that were rejected
 	oneByOne bool         // disables the fast path for plain rows, which records no lines
@@ -84,6 +87,7 @@ func (s *Source) startCSV(format string, opts Options) error {
 		rejects:  s.rejects,
 		oneByOne: opts.Check != nil,
 	}
+	r.mayHaveComments = opts.CSV.Comment == 0 && text.hasHashLines
 	r.maxRows = r.batch.maxRows(opts)
 	r.columns, err = s.csvColumns(names, target, r.batch, opts, d)
 	if err != nil {
@@ -319,6 +323,7 @@ func (r *csvReader) next() (arrow.RecordBatch, error) {
 			}
 			if n > 0 {
 				taken += n
+				r.hasRows = true
 				continue
 			}
 		}
@@ -353,8 +358,9 @@ func (r *csvReader) row(fields []csvField) error {
 	has := len(fields)
 	fields, fits := r.split.Align(fields)
 	if !fits {
-		return r.reject("", fmt.Sprintf("has %s where most rows have %d", fault.Count(has, "field"), r.split.Columns()))
+		return r.rejectWidth(has)
 	}
+	r.hasRows = true
 
 	var bad *csvColumn
 	var why error
@@ -372,6 +378,27 @@ func (r *csvReader) row(fields []csvField) error {
 	r.batch.bad = append(r.batch.bad, r.batch.rows-1)
 	return r.reject(bad.name, why.Error())
 }
+
+// rejectWidth rejects the current row, which has another number of fields than the table.
+func (r *csvReader) rejectWidth(fields int) error {
+	want := r.split.Columns()
+	err := r.reject("", fmt.Sprintf("has %s where most rows have %d", fault.Count(fields, "field"), want))
+	if err == nil || fields > want {
+		return err
+	}
+
+	hint := "--pad loads short rows, with nulls for their last columns"
+	if r.mayHaveComments {
+		hint += "; if the lines that begin with # are comments: --pad --comment '#'"
+	}
+	if fields == 1 && !r.hasRows && r.split.start <= maxTitleLine { // --skip also skips all earlier lines
+		hint = fmt.Sprintf("--skip %d if that line is a title; %s", r.split.start, hint)
+	}
+	return fault.FromError(err).WithHint("%s", hint)
+}
+
+// maxTitleLine is the last line on which a row with one field is probably a title.
+const maxTitleLine = 20
 
 func (r *csvReader) reject(column, reason string) error {
 	return r.rejects.add(Reject{Line: r.split.start, Column: column, Reason: reason, Text: string(r.split.raw)})

@@ -37,11 +37,16 @@ const NoCharacter = dialect.None
 // number, date or empty cell. The guess may be wrong if all rows are text.
 const NamesByLook = dialect.ByLook
 
+// MaybeTitle is found (Finding.Found) if the first row of a CSV file may be a title. The reason names the remedy.
+const MaybeTitle = dialect.MaybeTitle
+
 // csvText is a CSV file's detected dialect and its sampled text, starting at the header or first row.
 type csvText struct {
 	*dialect.Table
 	sample []byte
 	whole  bool // the sample is the rest of the file
+
+	hasHashLines bool // a line begins with #, possibly above the sample
 }
 
 // sniffCSV reads the start of a CSV file and detects its dialect.
@@ -65,7 +70,8 @@ func (s *Source) sniffCSV(format string, opts Options) (csvText, error) {
 	for _, f := range t.Findings {
 		s.found("", f.Found, f.Why)
 	}
-	return csvText{Table: t, sample: sample[t.Start:], whole: whole}, nil
+	hasHashLines := bytes.HasPrefix(sample, []byte("#")) || bytes.Contains(sample, []byte("\n#"))
+	return csvText{Table: t, sample: sample[t.Start:], whole: whole, hasHashLines: hasHashLines}, nil
 }
 
 // AnyEscapes reports whether one of the CSV files has a backslash before quotes as an escape. Then the other

@@ -441,32 +441,31 @@ func (r *rejectTracker) add(x Reject) error {
 	return err
 }
 
-// rejectError returns the error for a bad row, with its file, line and column, the reason, and a hint that names a
-// helpful flag.
+// rejectError returns the error for a bad row, with its file, line and column, and the reason.
 func rejectError(file string, x Reject) *fault.Error {
 	where := fmt.Sprintf("%s: line %d", file, x.Line)
-	hint := "--max-rejects N skips up to N bad rows"
 	if x.Column != "" {
 		where += fmt.Sprintf(", column %q", x.Column)
-		hint = fmt.Sprintf("--types '%s=VARCHAR' gives the column another type; %s", x.Column, hint)
 	}
-	switch {
-	case strings.HasSuffix(x.Reason, notUTF8):
-		hint = "--encoding windows-1252, or the file's actual encoding"
-	case strings.Contains(x.Reason, "the quote that opens field"):
-		hint = "--quote none treats quotes as literal; " + hint
-	case strings.Contains(x.Reason, "closing quote"):
-		hint = `--escape '\' if a backslash escapes quotes, --quote none treats quotes as literal; ` + hint
-	case strings.Contains(x.Reason, "as comments do"):
-		hint = "--comment '#' or --comment none resolves the ambiguity; " + hint
-	case strings.HasPrefix(x.Reason, "has 1 field ") && x.Line <= maxTitleLine:
-		hint = fmt.Sprintf("--skip %d if that line is a title; %s", x.Line, hint)
-	case strings.HasSuffix(x.Reason, keyTwice):
-		hint = "remove one of the two values, or skip up to N bad rows: --max-rejects N"
-	}
-	return fault.Errorf(fault.BadInput, "%s: %s", where, x.Reason).WithHint("%s", hint)
+	return fault.Errorf(fault.BadInput, "%s: %s", where, x.Reason).WithHint("%s", rejectHint(x))
 }
 
-// maxTitleLine is the highest line number at which a one-field CSV row is probably a title, so that the error hint
-// suggests --skip.
-const maxTitleLine = 20
+// rejectHint says how to load a bad row. It never suggests --max-rejects, because a good row that was misread would
+// then be missing from the table, with all others like it.
+func rejectHint(x Reject) string {
+	switch {
+	case strings.HasSuffix(x.Reason, notUTF8):
+		return "--encoding windows-1252, or the file's actual encoding"
+	case strings.Contains(x.Reason, "the quote that opens field"):
+		return "close the quote; or --quote none treats quotes as literal"
+	case strings.Contains(x.Reason, "closing quote"):
+		return `--escape '\' if a backslash escapes quotes, --quote none treats quotes as literal`
+	case strings.Contains(x.Reason, "as comments do"):
+		return "--comment none loads such lines as rows; if they are all comments: --comment '#'"
+	case strings.HasSuffix(x.Reason, keyTwice):
+		return "rename one of the two keys"
+	case x.Column != "":
+		return fmt.Sprintf("--types '%s=VARCHAR' gives the column another type", x.Column)
+	}
+	return "correct that line; --explain shows how the file is read"
+}

@@ -23,12 +23,10 @@ func (l *Loader) withHint(err error) error {
 		if l.opts.Evolve { // evolution never converts numbers and times to strings; see losesSpelling
 			return e.WithHint("correct the file, or %s", l.workaround(e.Hint))
 		}
-		return e.WithHint(
-			"correct the file, let --evolve widen the column, or reject up to N rows with --max-rejects N",
-		)
+		return e.WithHint("correct the file, or let --evolve widen the column")
 	}
 	if l.created == nil && e.Code == fault.SchemaMismatch && e.Hint == "" {
-		return e.WithHint("tarn table describe %s shows the column types; "+
+		return e.WithHint("tarn table show %s shows the column types; "+
 			"convert the column to that type, or load the file into another table", fault.ShellWord(l.opts.Table))
 	}
 	return e

@@ -83,6 +83,7 @@ type schemaUnion struct {
 	fields []schema.Field // all-null columns and nested fields have type arrow.Null
 	from   []string       // for each column the file that determined its type; "" if no file had a value
 	byLook bool           // some file's header was a guess
+	titles []string       // a warning for each file whose first row may be a title
 	files  []fileSchema
 }
 
@@ -218,6 +219,9 @@ func (f *schemaUnion) add(path string, src *source.Source) error {
 	for _, found := range src.Explain() {
 		empty[found.Column] = source.IsEmpty(found)
 		f.byLook = f.byLook || found.Why == source.NamesByLook
+		if found.Found == source.MaybeTitle {
+			f.titles = append(f.titles, path+": "+found.Why)
+		}
 	}
 	fields := slices.Clone(src.Schema().Fields)
 	for i, field := range fields {

@@ -73,8 +73,9 @@ func (l *Loader) changed(path string, before wire.Receipt) error {
 	if l.opts.Mode != wire.ModeAppend {
 		return err.WithHint("load it with a new key: --key %s-2", l.opts.Key)
 	}
-	return err.WithHint("to append all rows of the file again, use a new key: --key %s-2\nto replace the old rows: "+
-		"--key %[1]s-2 with --mode upsert (by primary key) or --mode replace (by partition)", l.opts.Key)
+	// --mode replace would also delete the rows that other files have added to the same partitions.
+	return err.WithHint("to append all rows of the file again, use a new key: --key %s-2\n"+
+		"to replace the old rows by primary key: --key %[1]s-2 --mode upsert", l.opts.Key)
 }
 
 // refused explains an error that is caused by a file's earlier load. It returns nil for other errors.

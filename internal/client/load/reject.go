@@ -122,8 +122,8 @@ func (r *rejectFile) tooMany(rejected, rows int64) error {
 		text += ": " + x.Reason
 	}
 	return fault.Errorf(fault.BadInput, "%s", text).
-		WithHint("check the inferred columns and types: --explain\nto load the accepted rows anyway: " +
-			"--allow-mostly-rejected")
+		WithHint("the file is probably misread: check its columns and types with --explain, " +
+			"or omit --max-rejects to see how to load the first of these rows")
 }
 
 // close closes the file of rejected rows, and returns any earlier write error.

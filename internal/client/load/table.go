@@ -36,6 +36,19 @@ func (l *Loader) findOrCreateTable(ctx context.Context) error {
 	return nil
 }
 
+// checkKey rejects an idempotency key that was probably meant as the primary key of a new table.
+func (l *Loader) checkKey(s *schema.Schema) error {
+	names := sql.SplitList(l.opts.Key)
+	isUnknown := func(name string) bool { return s.Index(name) < 0 }
+	if len(names) == 0 || len(l.opts.NewTable.PrimaryKey) > 0 || slices.ContainsFunc(names, isUnknown) {
+		return nil
+	}
+	return fault.Errorf(fault.InvalidArgument,
+		"--key %s names a column, but --key is the name of a load, and makes no primary key", l.opts.Key).
+		WithHint("for a primary key: --primary-key %s; to load each file only once, choose another name: --key first",
+			fault.ShellWord(l.opts.Key))
+}
+
 // createTable creates a table with a schema that fits all files. If another client
 // has created it in the meantime, that table is used.
 func (l *Loader) createTable(ctx context.Context) (wire.TableInfo, error) {
@@ -47,6 +60,13 @@ func (l *Loader) createTable(ctx context.Context) (wire.TableInfo, error) {
 		l.notice("the first row was used as the header: %s; use --header=false if it is data",
 			strings.Join(names, ", "))
 	}
+	for _, warning := range fit.titles {
+		l.notice("%s", warning)
+	}
+	if err := l.checkKey(fit.schema()); err != nil {
+		return wire.TableInfo{}, err
+	}
+
 	t := l.opts.NewTable
 	info, err := l.tables.CreateTable(ctx, wire.CreateTable{
 		Name: l.opts.Table, Fields: fit.schema().Fields, PartitionBy: t.PartitionBy, SortBy: t.SortBy,
@@ -125,7 +145,7 @@ func differs(table, asked, has string) error {
 	}
 	return fault.Errorf(fault.SchemaMismatch, "%s is only for a new table; table %s exists and has %s",
 		asked, table, has).
-		WithHint("omit the flag, or drop the table: tarn table drop %s", fault.ShellWord(table))
+		WithHint("omit the flag to add the rows to this table, or name a new table")
 }
 
 // plainList normalizes a list of expressions for comparison.

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/internal/private"
@@ -17,19 +16,31 @@ import (
 // Find returns the file of the saved login for the first of a cluster's addresses that has one. Otherwise it returns
 // the file for a new login, or "" without a home directory.
 func Find(getenv func(string) string, addrs string) (file string, exists bool) {
-	state := getenv("XDG_STATE_HOME")
-	if state == "" && getenv("HOME") == "" {
+	state := stateDir(getenv)
+	if state == "" {
 		return "", false
 	}
-	dir := filepath.Join(cmp.Or(state, filepath.Join(getenv("HOME"), ".local", "state")), "tarn", "logins")
 	for addr := range strings.SplitSeq(addrs, ",") {
-		path := filepath.Join(dir, url.PathEscape(strings.TrimSpace(addr))+".json")
+		name := url.QueryEscape(strings.TrimSpace(addr)) // also escapes the colon, which Windows forbids
+		path := filepath.Join(state, "tarn", "logins", name+".json")
 		if _, err := os.Lstat(path); err == nil {
 			return path, true
 		}
 		file = cmp.Or(file, path)
 	}
 	return file, false
+}
+
+// stateDir returns the directory for a user's state, or "". LOCALAPPDATA precedes HOME, because only some shells of
+// Windows set HOME. client/python/tarn/login.py has the same rules.
+func stateDir(getenv func(string) string) string {
+	if dir := cmp.Or(getenv("XDG_STATE_HOME"), getenv("LOCALAPPDATA")); dir != "" {
+		return dir
+	}
+	if home := getenv("HOME"); home != "" {
+		return filepath.Join(home, ".local", "state")
+	}
+	return ""
 }
 
 // load reads the saved login. It refuses a file that another user could have written.
@@ -73,7 +84,7 @@ func (c Cluster) locked(f func() error) error {
 		return err
 	}
 	defer lock.Close()
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+	if err := private.Lock(lock); err != nil {
 		return fault.Errorf(fault.Unavailable, "locking %s: %w", lock.Name(), err)
 	}
 	return f()

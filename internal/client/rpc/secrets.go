@@ -74,7 +74,7 @@ func (c certificates) parseFiles(contents [][]byte) (next certificates, err erro
 }
 
 // WithCertificate authenticates the client with a certificate, and accepts only nodes of the
-// cluster that issued it. pem is a file of "tarn cluster cert issue": the private key, the
+// cluster that issued it. pem is a file of "tarn cluster cert create": the private key, the
 // certificate, and the certificate of the cluster's authority.
 func WithCertificate(pem []byte) Option {
 	return func(s *settings) {

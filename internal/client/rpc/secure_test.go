@@ -382,7 +382,7 @@ func TestRefusals(t *testing.T) {
 	}{
 		{
 			"expired", addr, rpc.WithCertificate(old), fault.Unauthenticated,
-			"cert issue old --role writer --out NEW.pem --cert DIR/node.pem",
+			"cert create old --role writer --out NEW.pem --cert DIR/node.pem",
 		},
 		{"revoked certificate", addr, rpc.WithCertificate(gone), fault.Unauthenticated, "was revoked"},
 		{"revoked token", addr, rpc.WithToken(revoked, cas), fault.Unauthenticated, "was revoked"},

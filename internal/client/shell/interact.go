@@ -66,7 +66,7 @@ func (s *Shell) readPlain(terminal io.Reader) func() (string, error) {
 }
 
 // shellHints replaces tarn commands in hints with the equivalent meta-commands.
-var shellHints = strings.NewReplacer("tarn table list", `\d`, "tarn table describe ", `\d `)
+var shellHints = strings.NewReplacer("tarn table list", `\d`, "tarn table show ", `\d `)
 
 // inShell adapts an error for interactive use: hints name meta-commands, and the line number is removed.
 func inShell(err error) error {

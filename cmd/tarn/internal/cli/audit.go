@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/internal/auditchain"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
@@ -147,7 +147,7 @@ func parseAnchor(text string) (anchor wire.AuditLink, _ error) {
 }
 
 func verifyAudit(out *output, pages iter.Seq2[wire.AuditPage, error], anchor wire.AuditLink) error {
-	v, err := audit.Verify(pages, anchor)
+	v, err := auditchain.Verify(pages, anchor)
 	if err != nil {
 		return err
 	}

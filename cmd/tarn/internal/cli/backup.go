@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/cluster/health"
+	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/span"
 )
@@ -41,7 +41,7 @@ func backupCreate(conn *connection, term *terminal) *cobra.Command {
 		Short: "Back up all tables",
 		Long: `Create a consistent, incremental backup of all tables while the cluster is running.
 
-VAULT is a vault name (see "tarn vault add"), a directory on the node at --addr, or
+VAULT is a vault name (see "tarn vault create"), a directory on the node at --addr, or
 s3://BUCKET/FOLDER. Only segments that are not yet in the vault are copied. Backups
 are stored as plain tar archives.
 
@@ -70,7 +70,7 @@ The leader runs it, so every node must reach the vault.`,
 			return err
 		}
 		fmt.Fprintf(term.stdout, "backup %s has %s in %s; %s copied\n",
-			b.Name, fault.Count(b.Rows, "row"), fault.Count(len(b.Tables), "table"), health.Bytes(b.CopiedBytes))
+			b.Name, fault.Count(b.Rows, "row"), fault.Count(len(b.Tables), "table"), bytesize.Format(b.CopiedBytes))
 		printArchived(term, b.Archived, req.Vault)
 		return scheduleBackups(ctx, n, term, schedule)
 	})
@@ -124,7 +124,7 @@ On the primary cluster, run "tarn backup create VAULT --every 1m" with the same 
 			return err
 		}
 		fmt.Fprintf(term.stdout, "applied backup %s: %s changed, %s copied\n",
-			f.Backup, fault.Count(f.Tables, "table"), health.Bytes(f.Bytes))
+			f.Backup, fault.Count(f.Tables, "table"), bytesize.Format(f.Bytes))
 		return storeSchedule(ctx, n, term, schedule)
 	})
 	return c
@@ -210,7 +210,7 @@ func verifyVault(c *cobra.Command, conn *connection, term *terminal, vault, back
 				WithHint("tarn backup create %s rewrites damaged backup files; "+
 					"archived rows are copied from another connected vault", vault)
 		}
-		fmt.Fprintf(term.stdout, "%s with %s are intact\n", fault.Count(r.Files, "file"), health.Bytes(r.Bytes))
+		fmt.Fprintf(term.stdout, "%s with %s are intact\n", fault.Count(r.Files, "file"), bytesize.Format(r.Bytes))
 		return nil
 	})
 }

@@ -13,10 +13,10 @@ import (
 )
 
 func backupSchedule(conn *connection, out *output) *cobra.Command {
-	c := &cobra.Command{Use: "schedule", Short: "List and remove the schedules that --every has stored"}
+	c := &cobra.Command{Use: "schedule", Short: "List and drop the schedules that --every has stored"}
 	c.AddCommand(scheduleList(conn, out),
-		nameCommand(conn, "remove VAULT", "Stop scheduled backups to a vault, or stop following it",
-			"  tarn backup schedule remove cloud",
+		nameCommand(conn, "drop VAULT", "Stop scheduled backups to a vault, or stop following it",
+			"  tarn backup schedule drop cloud",
 			func(ctx context.Context, n *rpc.Client, vault string) error {
 				return rpc.Do(ctx, n, wire.ActionRemoveSchedule, wire.VaultName{Vault: vault})
 			}))

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/cluster/health"
+	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/sql"
 )
@@ -215,8 +215,8 @@ func bucketShow(conn *connection, out *output) *cobra.Command {
 
 func bucketSettings(b wire.Bucket) []pair {
 	objects := fmt.Sprint(b.Objects)
-	stored := health.Bytes(b.Bytes) + ", with noncurrent versions and uploads"
-	deleted := health.Bytes(b.DeletedBytes) + " of deleted or replaced content, not yet reclaimed"
+	stored := bytesize.Format(b.Bytes) + ", with noncurrent versions and uploads"
+	deleted := bytesize.Format(b.DeletedBytes) + " of deleted or replaced content, not yet reclaimed"
 	if b.Restricted {
 		objects = "hidden, because you may not read all of the bucket"
 		stored = ""

@@ -1,16 +1,20 @@
 package cli
 
 import (
+	"bytes"
 	"compress/gzip"
 	"io"
 	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -53,7 +57,7 @@ func TestBundleHasNoMarkers(t *testing.T) {
 	c.run("query", "CREATE TABLE d (v VARCHAR DEFAULT 'MARKER-default')").matches()
 	failed := c.run("query", "SELECT 'MARKER-error'::BIGINT FROM t")
 	vault := t.TempDir()
-	added := c.run("vault", "add", "shelf", vault, "--encrypt")
+	added := c.run("vault", "create", "shelf", vault, "--encrypt")
 	if !strings.Contains(added.out, "AGE-SECRET-KEY") || !strings.Contains(failed.err, "MARKER") {
 		t.Fatalf("the markers are not planted: %s %s", added.err, failed.err)
 	}
@@ -95,5 +99,18 @@ func TestListsForPeople(t *testing.T) {
 	if tableWidth(shown) > 60 || !slices.Equal(hidden, []string{"id"}) || shown[1].values.ValueStr(0) != "3.0 MiB" ||
 		columns[1].values.ValueStr(0) != "3145728" {
 		t.Errorf("shown %v, hidden %v", shown, hidden)
+	}
+}
+
+// TestHistoryFits: a terminal with 100 columns has the columns that the tutorial shows.
+func TestHistoryFits(t *testing.T) {
+	var stdout, stderr bytes.Buffer
+	out := &output{terminal: &terminal{stdout: &stdout, stderr: &stderr, getenv: noEnv, width: 100}, format: "table"}
+	commit := wire.Commit{Version: 2, Time: time.Now(), Operation: "append", Rows: 15000, Bytes: 4e5, TotalRows: 15000}
+	if err := printCommits(out, []wire.Commit{commit}); err != nil {
+		t.Fatal(err)
+	}
+	if !regexp.MustCompile(`version .* operation .* total_rows`).MatchString(stdout.String()) {
+		t.Errorf("got\n%s", &stdout)
 	}
 }

@@ -2,14 +2,12 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
@@ -19,7 +17,6 @@ func clusterCommand(conn *connection, out *output) *cobra.Command {
 		Short: "Create a cluster, and manage join tokens, certificates and keys",
 	})
 	c.AddCommand(
-		clusterInit(out.terminal),
 		clusterToken(conn, out),
 		clusterRekey(conn),
 		clusterClock(conn, out),
@@ -31,12 +28,23 @@ func clusterCommand(conn *connection, out *output) *cobra.Command {
 }
 
 func clusterToken(conn *connection, out *output) *cobra.Command {
+	c := &cobra.Command{Use: "token", Short: "Create, list and revoke join tokens"}
+	c.AddCommand(joinTokenCreate(conn, out), joinTokenList(conn, out),
+		nameCommand(conn, "revoke ID", "Revoke a join token; nodes that already joined are not affected",
+			"  tarn cluster token revoke 4x7qz3",
+			func(ctx context.Context, n *rpc.Client, id string) error {
+				return rpc.Do(ctx, n, wire.ActionRevokeJoin, wire.Revoke{Name: id})
+			}))
+	return group(c)
+}
+
+func joinTokenCreate(conn *connection, out *output) *cobra.Command {
 	var req wire.CreateJoinToken
 	var span string
 	c := &cobra.Command{
-		Use:     "token",
+		Use:     "create",
 		Short:   "Create a join token for new nodes",
-		Example: "  tarn cluster token --uses 3 --for 1h",
+		Example: "  tarn cluster token create --uses 3 --for 1h",
 		Args:    args(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) (err error) {
 			req.For, err = optionalSpan("for", span)
@@ -45,7 +53,7 @@ func clusterToken(conn *connection, out *output) *cobra.Command {
 			}
 			if req.Uses < 1 {
 				return fault.Errorf(fault.InvalidArgument, "--uses %d: must be 1 or more", req.Uses).
-					WithHint("tarn cluster token --uses 1")
+					WithHint("tarn cluster token create --uses 1")
 			}
 			return conn.withClient(c.Context(), func(n *rpc.Client) error {
 				secret, err := rpc.Call(c.Context(), n, wire.ActionJoinToken, req)
@@ -58,12 +66,6 @@ func clusterToken(conn *connection, out *output) *cobra.Command {
 	}
 	c.Flags().IntVar(&req.Uses, "uses", 1, "`N` number of nodes that can join with the token")
 	c.Flags().StringVar(&span, "for", "", "`TIME` token lifetime, such as 1h (default 1d)")
-	c.AddCommand(joinTokenList(conn, out),
-		nameCommand(conn, "revoke ID", "Revoke a join token; nodes that already joined are not affected",
-			"  tarn cluster token revoke 4x7qz3",
-			func(ctx context.Context, n *rpc.Client, id string) error {
-				return rpc.Do(ctx, n, wire.ActionRevokeJoin, wire.Revoke{Name: id})
-			}))
 	return c
 }
 
@@ -153,7 +155,7 @@ after a machine was stolen. No restart is needed, and reads and writes continue.
 
   1. Run "tarn cluster rotate-authority". The cluster now trusts both the old
      and the new CA.
-  2. Reissue each client certificate: tarn cluster cert issue NAME
+  2. Reissue each client certificate: tarn cluster cert create NAME
      Tokens stay valid, but their clients need the new --ca file, which
      "tarn cluster ca" prints.
   3. Run the command again with --finish. Nodes get new certificates, the old
@@ -185,7 +187,7 @@ func printRotation(term *terminal, r wire.Rotation, finished bool) error {
 	}
 	if len(r.Outdated) > 0 {
 		err := term.printLine(
-			"clients that need a new certificate: %s\nnext: tarn cluster cert issue NAME --role ROLE --out FILE",
+			"clients that need a new certificate: %s\nnext: tarn cluster cert create NAME --role ROLE --out FILE",
 			strings.Join(r.Outdated, ", "))
 		if err != nil {
 			return err
@@ -225,48 +227,4 @@ func clusterCA(conn *connection, term *terminal) *cobra.Command {
 			return err
 		}),
 	}
-}
-
-func clusterInit(term *terminal) *cobra.Command {
-	c := &cobra.Command{
-		Use:   "init --dir DIR",
-		Short: "Turn a single node into a cluster that other nodes can join",
-		Long: `Turn a single node into a cluster that other nodes can join. The node must be
-stopped, and keeps all its tables. If DIR is empty or missing, a new node is created.
-
-Afterwards the node requires TLS. The command writes an admin key and certificate to
-DIR/admin.pem. Keep this file secret, and pass it to commands with --cert or
-TARN_CERT.`,
-		Example: `  tarn cluster init --dir ./lake
-  tarn server --dir ./lake --listen 0.0.0.0:7460
-  tarn cluster token --cert ./lake/admin.pem`,
-		Args: args(cobra.NoArgs),
-	}
-	dir := c.Flags().String("dir", "", "`DIR` data directory of the node, created if missing")
-	_ = c.MarkFlagDirname("dir")
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		if *dir == "" {
-			return fault.Errorf(fault.InvalidArgument, "--dir is missing").WithHint("tarn cluster init --dir DIR")
-		}
-		log, err := term.logger("warn")
-		if err != nil {
-			return err
-		}
-		master, err := term.masterKey(c)
-		if err != nil {
-			return err
-		}
-		privateFiles()
-		f, err := offline.InitCluster(c.Context(), master, *dir, log)
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(term.stdout, "cluster %s\nfirst node %s\nadmin certificate %s\nnext: %s --listen HOST:PORT\n",
-			f.Cluster, f.Node, f.Admin, serverLine(*dir, master))
-		if master != nil {
-			fmt.Fprintf(term.stdout, "the lake is encrypted, but %s is not: move it off this machine\n", f.Admin)
-		}
-		return nil
-	}
-	return masterKeyFlag(c)
 }

@@ -15,8 +15,8 @@ import (
 )
 
 func certCommand(conn *connection, out *output) *cobra.Command {
-	c := &cobra.Command{Use: "cert", Short: "Issue, list and revoke client certificates"}
-	c.AddCommand(certIssue(conn), certList(conn, out),
+	c := &cobra.Command{Use: "cert", Short: "Create, list and revoke client certificates"}
+	c.AddCommand(certCreate(conn), certList(conn, out),
 		forceFlag(conn,
 			nameCommand(conn, "revoke NAME", "Revoke client certificates, by client name or serial number",
 				"  tarn cluster cert revoke etl",
@@ -29,15 +29,15 @@ func certCommand(conn *connection, out *output) *cobra.Command {
 	return group(c)
 }
 
-func certIssue(conn *connection) *cobra.Command {
+func certCreate(conn *connection) *cobra.Command {
 	var role, span, path string
 	c := &cobra.Command{
-		Use:   "issue NAME",
+		Use:   "create NAME",
 		Short: "Issue a client certificate",
 		Long: `Issue a client certificate. The output file works with --cert: it contains the private
 key, the client certificate and the cluster's CA certificate. Only the file's owner can
 read it. The private key is generated locally and is never sent to the cluster.`,
-		Example: "  tarn cluster cert issue etl --role writer --out etl.pem",
+		Example: "  tarn cluster cert create etl --role writer --out etl.pem",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			life, err := optionalSpan("for", span)

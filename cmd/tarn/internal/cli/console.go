@@ -4,15 +4,11 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/http"
 	"net/url"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon"
-	"github.com/tarnlake/tarn/daemon/auth/openid"
-	"github.com/tarnlake/tarn/daemon/port/console"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
@@ -51,33 +47,4 @@ func tunnelAdvice(ctx context.Context, n *rpc.Client, link string) string {
 	}
 	return fmt.Sprintf("; open it on node %s, or first run: ssh -L %s:%s %s",
 		node.Name, console.Port(), console.Host, host)
-}
-
-// addConsole makes a node serve the console. Call the result after the node has stopped.
-func addConsole(cfg *daemon.Config) (closeConsole func()) {
-	var node *daemon.Node
-	uploads, allowsRows := cfg.TempPath("uploads")
-	c := console.New(console.Config{
-		UploadDir: uploads, NoUploads: !allowsRows,
-		Redeem: func(code string) (console.Login, error) {
-			login, err := node.Redeem(code)
-			return console.Login(login), err
-		},
-		Provider: console.Provider{
-			Exists: func() bool { return node.HasProvider() },
-			LoginURL: func(ctx context.Context, r console.Redirect) (string, error) {
-				return node.LoginURL(ctx, openid.Redirect(r))
-			},
-			Exchange: func(ctx context.Context, r console.Redirect, code string) (console.Login, error) {
-				login, err := node.Exchange(ctx, openid.Redirect(r), code)
-				return console.Login(login), err
-			},
-		},
-	})
-	cfg.Console = func(n *daemon.Node) http.Handler {
-		node = n
-		c.RemoveUploads() // only now is the directory locked
-		return c
-	}
-	return c.Close
 }

@@ -12,17 +12,15 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/cluster/health"
-	"github.com/tarnlake/tarn/daemon/storage/nodedir"
-	"github.com/tarnlake/tarn/daemon/storage/offline"
+	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/internal/client/rpc"
-	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/disktier"
 )
 
 func diskCommand(conn *connection, out *output) *cobra.Command {
 	c := conn.addFlags(&cobra.Command{Use: "disk", Short: "Manage disks: add, replace, drain, evict and scrub"})
-	c.AddCommand(diskList(conn, out), diskAdd(conn, out.terminal), diskSet(conn), diskBench(conn, out.terminal),
-		diskScrub(conn), diskUndelete(out), diskReplace(conn, out.terminal), diskEvict(conn),
+	c.AddCommand(diskList(conn, out), diskAdd(conn, out.terminal), diskAlter(conn), diskBench(conn, out.terminal),
+		diskScrub(conn), diskReplace(conn, out.terminal), diskEvict(conn),
 		diskChange(conn, "drain", wire.DiskDrain, "Move all data off a disk",
 			`Move all data from a disk to other disks. The disk accepts no new data, and stays
 readable until it is empty.
@@ -102,7 +100,7 @@ func speedText(s *wire.DiskSpeed) string {
 		return ""
 	}
 	return fmt.Sprintf("writes %s/s, reads %s/s, %d small reads/s",
-		health.Bytes(s.Write), health.Bytes(s.Read), s.Reads)
+		bytesize.Format(s.Write), bytesize.Format(s.Read), s.Reads)
 }
 
 func diskBench(conn *connection, term *terminal) *cobra.Command {
@@ -180,8 +178,8 @@ PRICE is the cost per TB and month, for "tarn tier report".`,
 	}
 	c.Flags().StringVar(&node, "node", "", "`NODE` node that has the disk (default: the node at --addr)")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		path, price, priced := strings.Cut(args[0], ",cost=")
-		d, err := nodedir.ParseDisk(path)
+		disk, price, priced := strings.Cut(args[0], ",cost=")
+		path, tier, err := parseDisk(disk)
 		cost := 0.0
 		if err == nil && priced {
 			cost, err = parsePrice(price)
@@ -191,8 +189,8 @@ PRICE is the cost per TB and month, for "tarn tier report".`,
 		}
 		return conn.withClient(c.Context(), func(n *rpc.Client) error {
 			added, err := rpc.Call(c.Context(), n, wire.ActionAddDisk, wire.AddDisk{
-				Path: d.Path,
-				Tier: d.Tier,
+				Path: path,
+				Tier: tier,
 				Node: node,
 			})
 			if err != nil {
@@ -212,9 +210,9 @@ PRICE is the cost per TB and month, for "tarn tier report".`,
 	return c
 }
 
-func diskSet(conn *connection) *cobra.Command {
+func diskAlter(conn *connection) *cobra.Command {
 	return &cobra.Command{
-		Use:   "set ID [tier=TIER] [cost=PRICE]",
+		Use:   "alter ID [tier=TIER] [cost=PRICE]",
 		Short: "Change the tier or the price of a disk",
 		Long: `Change the tier or the price of a disk. The disk may be in use.
 
@@ -222,7 +220,7 @@ TIER is hot, warm, cold or archive. The disk's data moves to other disks of the 
 tier. If that tier has no other disk, the data stays until a storage policy moves it.
 
 PRICE is the cost per TB and month, in any currency, for "tarn tier report".`,
-		Example: "  tarn disk set 7f3c tier=cold cost=4",
+		Example: "  tarn disk alter 7f3c tier=cold cost=4",
 		Args:    args(cobra.RangeArgs(2, 3)),
 		RunE: func(c *cobra.Command, args []string) error {
 			tier, cost, err := parseDiskOptions(args[1:])
@@ -241,14 +239,28 @@ PRICE is the cost per TB and month, in any currency, for "tarn tier report".`,
 	}
 }
 
+// parseDisk reads "PATH" or "PATH,tier=warm".
+func parseDisk(text string) (path, tier string, _ error) {
+	path, options, hasOptions := strings.Cut(text, ",")
+	tier, isTier := strings.CutPrefix(options, "tier=")
+	if hasOptions && (!isTier || !slices.Contains(disktier.Names, tier)) {
+		return "", "", fault.Errorf(fault.InvalidArgument, "disk %q: want PATH,tier=%s",
+			text, strings.Join(disktier.Names, "|"))
+	}
+	if path == "" {
+		return "", "", fault.Errorf(fault.InvalidArgument, "disk %q has no path", text)
+	}
+	return path, tier, nil
+}
+
 // parseDiskOptions reads "tier=cold" and "cost=4", in any order.
 func parseDiskOptions(options []string) (tier string, cost *float64, err error) {
 	for _, o := range options {
 		switch name, value, _ := strings.Cut(o, "="); name {
 		case "tier":
-			if !slices.Contains(tiering.Tiers, value) {
+			if !slices.Contains(disktier.Names, value) {
 				return "", nil, fault.Errorf(fault.InvalidArgument, "unknown tier %q", value).
-					WithHint("choose one of %s", strings.Join(tiering.Tiers, ", "))
+					WithHint("choose one of %s", strings.Join(disktier.Names, ", "))
 			}
 			tier = value
 		case "cost":
@@ -259,7 +271,7 @@ func parseDiskOptions(options []string) (tier string, cost *float64, err error) 
 			cost = &price
 		default:
 			return "", nil, fault.Errorf(fault.InvalidArgument, "unknown disk option %q", name).
-				WithHint("tarn disk set ID tier=cold cost=4")
+				WithHint("tarn disk alter ID tier=cold cost=4")
 		}
 	}
 	return tier, cost, nil
@@ -317,44 +329,4 @@ func diskChange(conn *connection, name, change, short, long string) *cobra.Comma
 			return rpc.Do(ctx, n, wire.ActionSetDisk, wire.SetDisk{ID: args[0], Change: change})
 		}),
 	}
-}
-
-func diskUndelete(out *output) *cobra.Command {
-	c := &cobra.Command{
-		Use:   "undelete PATH [FILE…]",
-		Short: "List or restore the deleted files in a disk's trash",
-		Long: `List the files in the trash of a local disk, oldest first, or restore the given files.
-"tarn server --trash-for" sets how long deleted files stay in the trash. If a file was
-deleted several times, its newest copy is restored; INDEX/FILE selects an older copy.
-
-The node may be running. Afterwards run "tarn stripe retry", so that repair finds the
-restored shards. Unreferenced files are deleted again when the node restarts.`,
-		Example: "  tarn disk undelete /mnt/a\n  tarn disk undelete /mnt/a 0000000a-0000002f.seg\n" +
-			"  tarn disk undelete /mnt/a 4711/0000000a-0000002f.seg",
-		Args: args(cobra.MinimumNArgs(1)),
-		RunE: func(_ *cobra.Command, args []string) error {
-			if len(args) == 1 {
-				return listTrash(out, args[0])
-			}
-			back, err := offline.Undelete(args[0], args[1:])
-			if back > 0 {
-				fmt.Fprintf(out.stderr, "%s restored\n", fault.Count(back, "file"))
-			}
-			return err
-		},
-	}
-	return out.formatFlag(c)
-}
-
-func listTrash(out *output, dir string) error {
-	trash, err := offline.Trashed(dir)
-	if err != nil {
-		return err
-	}
-	type row = tiering.Deleted
-	return out.printList(
-		texts("file", trash, func(r row) string { return r.Name }),
-		sizes("bytes", trash, func(r row) int64 { return r.Size }),
-		numbers("index", trash, func(r row) int64 { return int64(r.Index) }),
-	)
 }

@@ -1,7 +1,13 @@
 package cli
 
 import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
 	"fmt"
+	"hash"
+	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -34,7 +40,7 @@ func generateCommand(term *terminal) *cobra.Command {
 		Long: `Generate sample retail data, with one directory per table: products, orders,
 order_lines and clicks. Like real data, it is skewed and includes returns, guest
 orders and late rows. The same seed and row count always produce the same rows.
-Existing files are not overwritten.
+Existing files are not overwritten: the command fails unless they are the same.
 
 The last two lines of output are a test query and its expected result, as CSV.`,
 		Example: `  tarn generate ./shop
@@ -132,20 +138,27 @@ func writeTable(dir string, table generate.Table, f generateFlags) (files int, e
 	return files, out.close()
 }
 
-// dataFile is an output file. It is removed after a write error.
+// dataFile is an output file. A new one is removed after a write error.
 type dataFile struct {
-	file *os.File
-	sink sink.Sink
-	rows int64
+	name  string
+	file  io.WriteCloser
+	isNew bool
+	sink  sink.Sink
+	rows  int64
 }
 
-func newDataFile(name, format string, s *arrow.Schema) (*dataFile, error) {
-	file, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
+func newDataFile(name, format string, s *arrow.Schema) (_ *dataFile, err error) {
+	d := &dataFile{name: name, isNew: true}
+	d.file, err = os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
+	if errors.Is(err, fs.ErrExist) {
+		d.isNew = false
+		d.file, err = openComparison(name)
+	}
 	if err != nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "%w", err).WithHint("choose another directory")
 	}
-	d := &dataFile{file: file}
-	d.sink, err = sink.New(format, file, s, sink.Options{})
+
+	d.sink, err = sink.New(format, d.file, s, sink.Options{})
 	if err != nil {
 		return nil, d.fail(err)
 	}
@@ -169,6 +182,39 @@ func (d *dataFile) close() error {
 
 func (d *dataFile) fail(err error) error {
 	d.file.Close()
-	os.Remove(d.file.Name())
-	return fmt.Errorf("%s: %w", d.file.Name(), err)
+	if d.isNew {
+		os.Remove(d.name)
+	}
+	return fmt.Errorf("%s: %w", d.name, err)
+}
+
+// A comparison takes the place of an output file that exists, so that the command can be repeated. It writes nothing,
+// and Close fails unless the file has exactly the written bytes.
+type comparison struct {
+	hash.Hash
+	name string
+	want []byte
+}
+
+func openComparison(name string) (*comparison, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+
+	existing := sha256.New()
+	if _, err := io.Copy(existing, f); err != nil {
+		return nil, err
+	}
+	return &comparison{Hash: sha256.New(), name: name, want: existing.Sum(nil)}, nil
+}
+
+// Close implements io.Closer.
+func (c *comparison) Close() error {
+	if bytes.Equal(c.Sum(nil), c.want) {
+		return nil
+	}
+	return fault.Errorf(fault.InvalidArgument, "%s: the file exists with other content", c.name).
+		WithHint("choose another directory")
 }

@@ -53,7 +53,9 @@ func (t *terminal) usage(c *cobra.Command) error {
 	}
 	part("Usage", usageLines(c))
 	part("Examples", c.Example)
-	part("Commands", t.commandLines(c))
+	for _, s := range sectionsOf(c) {
+		part(s.title, t.commandLines(c, s.commands))
+	}
 	part("Flags", t.flagLines(c.LocalFlags()))
 	part("Connection", t.flagLines(c.InheritedFlags()))
 
@@ -73,11 +75,42 @@ func usageLines(c *cobra.Command) string {
 	return "  " + c.UseLine() + "\n" + sub
 }
 
-func (t *terminal) commandLines(c *cobra.Command) string {
+// A commandSet is a titled list of commands in a help text.
+type commandSet struct {
+	title    string
+	commands []string
+}
+
+// tasks has each top-level command once. What new users need comes first.
+var tasks = []commandSet{
+	{"Load and query data", []string{"ingest", "query", "sql", "scan", "console", "mount", "umount", "generate"}},
+	{"Manage tables and files", []string{"table", "bucket", "remote", "tier"}},
+	{"Stream changes", []string{"sync", "changes", "topic", "webhook", "position"}},
+	{"Run a cluster", []string{"server", "gateway", "status", "cluster", "node", "disk", "queries", "lease"}},
+	{"Control access", []string{"login", "logout", "token", "access", "audit", "key", "hold"}},
+	{"Back up and recover", []string{"backup", "vault", "checkpoint", "recover"}},
+	{"Find problems", []string{"doctor", "fsck", "segment", "stripe", "debug"}},
+	{"Other commands", []string{"version", "completion"}},
+}
+
+func sectionsOf(c *cobra.Command) []commandSet {
+	if c.HasParent() {
+		return []commandSet{{"Commands", commandNames(c)}}
+	}
+	return tasks
+}
+
+// commandLines lists some subcommands of c with their summaries.
+func (t *terminal) commandLines(c *cobra.Command, names []string) string {
+	width := 0 // the same in all sections
+	for _, name := range commandNames(c) {
+		width = max(width, len(name))
+	}
+
 	var shown []pair
-	for _, sub := range c.Commands() {
-		if sub.IsAvailableCommand() {
-			shown = append(shown, pair{"  " + sub.Name(), sub.Short})
+	for _, name := range names {
+		if sub := subcommand(c, name); sub != nil {
+			shown = append(shown, pair{fmt.Sprintf("  %-*s", width, name), sub.Short})
 		}
 	}
 	return t.aligned(shown, 2)

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -40,7 +41,7 @@ func TestHelpFits(t *testing.T) {
 	var walk func(c *cobra.Command)
 	walk = func(c *cobra.Command) {
 		for line := range strings.Lines(
-			term.fitted(c.Long) + "\n" + term.commandLines(c) + term.flagLines(c.LocalFlags()),
+			term.fitted(c.Long) + "\n" + term.commandLines(c, commandNames(c)) + term.flagLines(c.LocalFlags()),
 		) {
 			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > term.width {
 				t.Errorf("%s --help: %d columns: %s", c.CommandPath(), n, line)
@@ -77,5 +78,19 @@ func TestPrintWrapped(t *testing.T) {
 	}
 	if want := "read 1 of 2 rows in 1\n  block of t\n"; out.String() != want {
 		t.Errorf("got %q; want %q", out.String(), want)
+	}
+}
+
+// TestTasks: the help has each top-level command in one section.
+func TestTasks(t *testing.T) {
+	root := rootCommand(&terminal{getenv: noEnv})
+	root.InitDefaultCompletionCmd()
+	var listed []string
+	for _, s := range tasks {
+		listed = append(listed, s.commands...)
+	}
+	slices.Sort(listed)
+	if want := commandNames(root); !slices.Equal(listed, want) {
+		t.Errorf("the sections have\n%q\nwant\n%q", listed, want)
 	}
 }

@@ -17,16 +17,16 @@ import (
 
 func holdCommand(conn *connection, out *output) *cobra.Command {
 	c := conn.addFlags(&cobra.Command{Use: "hold", Short: "Manage legal holds and retention locks"})
-	c.AddCommand(holdSet(conn, out.terminal), holdList(conn, out), holdRelease(conn, out.terminal))
+	c.AddCommand(holdCreate(conn, out.terminal), holdList(conn, out), holdRelease(conn, out.terminal))
 	return group(c)
 }
 
-func holdSet(conn *connection, term *terminal) *cobra.Command {
+func holdCreate(conn *connection, term *terminal) *cobra.Command {
 	var req wire.SetHold
 	length := ""
 	end := ""
 	c := &cobra.Command{
-		Use:   "set NAME --table TABLE",
+		Use:   "create NAME --table TABLE",
 		Short: "Place a legal hold on a table, a partition or a version",
 		Long: `Place a legal hold on a table, a partition or a version. Held rows cannot be deleted,
 even by an admin. New rows can still be added, and are held too.
@@ -34,9 +34,9 @@ even by an admin. New rows can still be added, and are held too.
 A hold lasts until "tarn hold release", or until the expiry set by --for or --until.
 With --locked, it cannot be released before it expires. To extend a hold, repeat the
 command with a later expiry. A hold cannot be shortened.`,
-		Example: "  tarn hold set case-4711 --table orders --reason 'lawsuit of Miller'\n" +
-			"  tarn hold set tax-2026 --table orders --partition ordered_at_year=2026 --for 10y --locked\n" +
-			"  tarn hold set audit --table orders --version 42 --until 2033-01-01",
+		Example: "  tarn hold create case-4711 --table orders --reason 'lawsuit of Miller'\n" +
+			"  tarn hold create tax-2026 --table orders --partition ordered_at_year=2026 --for 10y --locked\n" +
+			"  tarn hold create audit --table orders --version 42 --until 2033-01-01",
 		Args: args(cobra.ExactArgs(1)),
 	}
 	c.Flags().StringVar(&req.Table, "table", "", "`TABLE` table to hold")

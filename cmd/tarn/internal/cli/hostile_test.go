@@ -99,8 +99,8 @@ func TestTerminalStaysSafe(t *testing.T) {
 		{"ingest", "e", "@bad.csv"},
 		{"ingest", "n", "@bad.csv", "--create", "--types", "a=int64"},
 		{"ingest", "none" + evil, file},
-		{"table", "describe", "e"},
-		{"table", "describe", evil},
+		{"table", "show", "e"},
+		{"table", "show", evil},
 		{"query", "SELECT * FROM e"},
 		{"query", "SELECT " + evil},
 		{"query", "--explain", "SELECT a FROM e WHERE a = '" + evil + "'"},
@@ -156,5 +156,5 @@ func TestEmptyListsOfArrowFile(t *testing.T) {
 	c.write("empty.arrow", file.String())
 	c.write("full.json", `{"l":[{"x":1}]}`)
 	c.run("ingest", "t", "@empty.arrow", "@full.json", "--create").matches("2 rows from 2 files")
-	c.run("table", "describe", "t").matches(`STRUCT\(x BIGINT\)\[\]`)
+	c.run("table", "show", "t").matches(`STRUCT\(x BIGINT\)\[\]`)
 }

@@ -108,8 +108,8 @@ loaded in one commit, without the rows that its delete files remove.`,
 		"`FORMAT` file format: csv, tsv, ndjson, json, parquet, avro or arrow (default: detected)")
 	f.csv.register(flags)
 	f.iceberg.register(flags)
-	flags.StringVar(&f.Key, "key", "", "`KEY` idempotency key, so that each file is loaded only once; "+
-		"a table remembers at least its last 10,000 files")
+	flags.StringVar(&f.Key, "key", "", "`KEY` name of this load, so that each file is loaded only once (not a column: "+
+		"see --primary-key); a table remembers at least its last 10,000 files")
 	flags.Int64Var(&f.MaxRejects, "max-rejects", 0,
 		"skip up to `N` bad rows in total, and write them to the reject file")
 	flags.BoolVar(&f.AllowMostlyRejected, "allow-mostly-rejected", false,

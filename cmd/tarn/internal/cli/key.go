@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/crypt"
 )
@@ -115,7 +114,7 @@ func lakeAbove(file string) string {
 	dir, _ := filepath.Abs(file) // reading the file reports the error
 	for dir != filepath.Dir(dir) {
 		dir = filepath.Dir(dir)
-		if rings, _ := filepath.Glob(filepath.Join(dir, keystore.Folder, "ring*.json")); rings != nil {
+		if rings, _ := filepath.Glob(filepath.Join(dir, crypt.RingFolder, "ring*.json")); rings != nil {
 			return dir
 		}
 	}

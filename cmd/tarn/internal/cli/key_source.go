@@ -5,12 +5,10 @@ import (
 	"cmp"
 	"context"
 	"io"
-	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/internal/crypt"
 )
 
@@ -38,29 +36,6 @@ func checkNotEmpty(c *cobra.Command) error {
 	return nil
 }
 
-// keySettings returns a node's key sources. It looks for the backup key files, so that a wrong path is noticed before a
-// restore needs it.
-func keySettings(c *cobra.Command, get, getenv func(string) string) (cfg keystore.Config, err error) {
-	cfg.Master, err = crypt.ParseMaster(get("master_key"), getenv)
-	if err == nil {
-		cfg.Backup, err = crypt.ParseMaster(get("backup_key"), getenv)
-	}
-	for _, file := range crypt.Files(cfg.Backup) {
-		if _, missing := os.Stat(file); missing != nil {
-			return cfg, fault.Errorf(fault.InvalidArgument, "backup_key: %w", missing)
-		}
-	}
-	return cfg, cmp.Or(err, checkNotEmpty(c))
-}
-
-// serverLine returns the command that starts the node in a directory.
-func serverLine(dir string, master crypt.Master) string {
-	if master == nil {
-		return "tarn server --dir " + dir
-	}
-	return "tarn server --dir " + dir + " --master-key SOURCE"
-}
-
 // decryptFile returns the content of a file of a lake, which may be encrypted. It looks for the key ring in the
 // directories above the file.
 func decryptFile(
@@ -78,12 +53,12 @@ func decryptFile(
 	if err != nil {
 		return nil, err
 	}
-	ring := keystore.RingAbove(path, id)
+	ring := crypt.RingAbove(path, id)
 	if ring.IsZero() {
 		return nil, fault.Errorf(fault.InvalidArgument,
 			"could not find a key ring with lake key %s in the parent directories of %s", id, path).
 			WithHint("copy the directory %q from a node directory, a disk or a vault into the file's directory",
-				keystore.Folder)
+				crypt.RingFolder)
 	}
 	secrets, err := ring.Unwrap(ctx, master)
 	if err != nil {

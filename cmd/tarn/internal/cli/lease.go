@@ -16,7 +16,7 @@ func leaseCommand(conn *connection, out *output) *cobra.Command {
 		Use:   "lease",
 		Short: "Manage the leases of mounts and gateways on table versions",
 	})
-	c.AddCommand(leaseList(conn, out), leaseEnd(conn, out.terminal))
+	c.AddCommand(leaseList(conn, out), leaseDrop(conn, out.terminal))
 	return group(c)
 }
 
@@ -44,11 +44,11 @@ func leaseList(conn *connection, out *output) *cobra.Command {
 	})
 }
 
-func leaseEnd(conn *connection, term *terminal) *cobra.Command {
+func leaseDrop(conn *connection, term *terminal) *cobra.Command {
 	return &cobra.Command{
-		Use:     "end ID",
+		Use:     "drop ID",
 		Short:   "Let the versions of a lease expire, which fails their readers",
-		Example: "  tarn lease end 5f0c2a9e71d4b386",
+		Example: "  tarn lease drop 5f0c2a9e71d4b386",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
 			if err := rpc.Do(ctx, n, wire.ActionEndLease, wire.EndLease{ID: args[0]}); err != nil {

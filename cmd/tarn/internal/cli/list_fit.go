@@ -7,23 +7,26 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/jedib0t/go-pretty/v6/text"
-	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/format/files/sink"
+	"github.com/tarnlake/tarn/internal/bytesize"
 )
 
 // sizes builds a column of byte counts. The table format shows them as in "12.3 MiB"; other formats are exact.
 func sizes[R any](name string, rows []R, value func(R) int64) column {
 	width := 0
 	for _, r := range rows {
-		width = max(width, len(health.Bytes(value(r))))
+		width = max(width, len(bytesize.Format(value(r))))
 	}
 	c := numbers(name, rows, value)
-	c.display = texts(name, rows, func(r R) string { return fmt.Sprintf("%*s", width, health.Bytes(value(r))) }).values
+	padded := func(r R) string { return fmt.Sprintf("%*s", width, bytesize.Format(value(r))) }
+	c.display = texts(name, rows, padded).values
 	return c
 }
 
 // essentialColumns explain a fault or identify a row, so they are never hidden for lack of space.
-var essentialColumns = []string{"state", "reason", "held", "maintenance_until", "problem", "error", "query"}
+var essentialColumns = []string{
+	"state", "reason", "held", "maintenance_until", "problem", "error", "query", "operation", "total_rows",
+}
 
 // forPeople returns the columns for the table format. To fit a terminal's width (0: no limit), it drops the empty
 // columns, abbreviates disk ids, and then hides columns from the right, sizes last. If that is not enough it hides

@@ -17,7 +17,8 @@ func loginCommand(conn *connection, out *output) *cobra.Command {
 		Long: `Log in with the cluster's OpenID Connect provider. Open the printed page in a browser
 on any device. The first login needs --ca.
 
-The login is saved in ~/.local/state/tarn/logins. Commands, mounts and the Python
+The login is saved in tarn/logins, below ~/.local/state or %LOCALAPPDATA%.
+Commands, mounts and the Python
 package use and renew it if they have the same address, and no certificate or token.`,
 		Example: "  export TARN_ADDR=n1:7460,n2:7460\n  tarn login --ca ca.pem",
 		Args:    args(cobra.NoArgs),

@@ -14,11 +14,11 @@ import (
 )
 
 func providerCommand(conn *connection, out *output) *cobra.Command {
-	c := &cobra.Command{Use: "provider", Short: "Set, show and remove the identity provider"}
+	c := &cobra.Command{Use: "provider", Short: "Set, show and drop the identity provider"}
 	c.AddCommand(providerSet(conn), providerShow(conn, out), &cobra.Command{
-		Use:     "remove",
-		Short:   "Remove the identity provider, and revoke all login tokens",
-		Example: "  tarn login provider remove",
+		Use:     "drop",
+		Short:   "Drop the identity provider, and revoke all login tokens",
+		Example: "  tarn login provider drop",
 		Args:    args(cobra.NoArgs),
 		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
 			return rpc.Do(ctx, n, wire.ActionSetProvider, wire.SetProvider{})

@@ -148,7 +148,7 @@ func TestLoginByDeviceCode(t *testing.T) {
 	l.logIn()
 	l.query().ok("country\nDE")
 	l.user.run("token", "list").fails(15, "needs the role admin") // the group admin is not the built-in role
-	l.user.run("login", "provider", "remove").fails(15, "needs the role admin")
+	l.user.run("login", "provider", "drop").fails(15, "needs the role admin")
 	l.admin.run("query", "GRANT admin TO ana").fails(2, "identity provider")
 	l.admin.run("login", "provider", "show").matches("country=address.country", "1h")
 	l.admin.run("audit", "list").matches("user login.*ana.*roles analyst")
@@ -261,7 +261,7 @@ func TestLoginIsRevoked(t *testing.T) {
 	l.admin.run("login", "provider", "set", "http://192.0.2.1").fails(2, "https")
 	l.admin.run("login", "provider", "set", l.provider.URL+"/other").fails(12, "unavailable")
 	l.query().ok("country\nDE")
-	l.admin.run("login", "provider", "remove").ok("")
+	l.admin.run("login", "provider", "drop").ok("")
 	l.query().fails(13, "revoked")
 }
 

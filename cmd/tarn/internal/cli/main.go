@@ -5,15 +5,13 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"syscall"
 
 	"github.com/spf13/cobra"
-	"github.com/tarnlake/tarn/daemon/port/console"
 	"github.com/tarnlake/tarn/format/kern"
-	"github.com/tarnlake/tarn/fuse/service"
-	"github.com/tarnlake/tarn/tiering/capacity"
 	"golang.org/x/term"
 )
 
@@ -22,11 +20,8 @@ var version = ""
 
 // Main runs the command in os.Args and returns its exit code. If release is empty, the Go module version is used.
 func Main(release string) int {
-	console.RunIfLoader()
 	version = release
-	if capacity.IsInherited() {
-		capacity.Install()
-	}
+	arguments := prepareProcess()
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -35,7 +30,7 @@ func Main(release string) int {
 	if err != nil {
 		width = 0 // not a terminal
 	}
-	return run(ctx, service.Args(os.Args), terminal{
+	return run(ctx, arguments, terminal{
 		stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, getenv: os.Getenv,
 		inTerminal:  term.IsTerminal(int(os.Stdin.Fd())),
 		outTerminal: term.IsTerminal(int(os.Stdout.Fd())),
@@ -83,4 +78,13 @@ func versionText() string {
 	}
 	return fmt.Sprintf("tarn %s (%s, %s/%s, %s)",
 		buildVersion(), runtime.Version(), runtime.GOOS, runtime.GOARCH, kernels)
+}
+
+// besideSelf returns the path of a program in the directory of this program, or "" if that is unknown.
+func besideSelf(program string) string {
+	self, err := os.Executable()
+	if err != nil {
+		return ""
+	}
+	return filepath.Join(filepath.Dir(self), program)
 }

@@ -12,7 +12,7 @@ import (
 )
 
 func queriesCommand(conn *connection, out *output) *cobra.Command {
-	c := conn.addFlags(&cobra.Command{Use: "queries", Short: "List and end running queries"})
+	c := conn.addFlags(&cobra.Command{Use: "queries", Short: "List and kill the queries that are running now"})
 	c.AddCommand(queriesList(conn, out), queriesKill(conn, out.terminal))
 	return group(c)
 }

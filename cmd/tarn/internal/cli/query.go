@@ -30,7 +30,7 @@ func queryCommand(conn *connection, out *output) *cobra.Command {
 	var values []string
 	c := &cobra.Command{
 		Use:   "query 'SELECT … FROM TABLE …'",
-		Short: "Run an SQL statement",
+		Short: "Run one SQL statement, and print its result",
 		Long: `Run an SQL statement. The node's built-in engine runs single-table SELECT statements with
 WHERE, GROUP BY, HAVING, ORDER BY, LIMIT and OFFSET. Other queries, such as joins, run
 in tarn-sqld (DuckDB), if that program is installed.
@@ -40,7 +40,10 @@ is one commit. The SQL reference lists all statements:
 https://github.com/tarnlake/tarn/blob/main/docs/reference/sql.md
 
 For time travel, write FROM orders AS OF VERSION 42 or AS OF TIMESTAMP '…'. The --at
-flag does the same for queries that the built-in engine runs.`,
+flag does the same for queries that the built-in engine runs.
+
+"tarn sql" is the shell, and runs scripts. "tarn scan" reads a table without SQL.
+"tarn queries" shows what is running on the cluster.`,
 		Example: `  tarn query 'SELECT country, count(*), sum(price) FROM orders GROUP BY country ` +
 			`ORDER BY 3 DESC LIMIT 10'
   tarn query --output parquet "SELECT * FROM orders WHERE at >= DATE '2024-01-01'" > orders.parquet

@@ -17,15 +17,15 @@ func remoteCommand(conn *connection, out *output) *cobra.Command {
 		Use:   "remote",
 		Short: "Manage the S3 servers that SQL may read and write (remotes)",
 	})
-	c.AddCommand(remoteSet(conn, out.terminal), remoteList(conn, out), remoteRemove(conn))
+	c.AddCommand(remoteCreate(conn, out.terminal), remoteList(conn, out), remoteDrop(conn))
 	return group(c)
 }
 
-func remoteSet(conn *connection, term *terminal) *cobra.Command {
+func remoteCreate(conn *connection, term *terminal) *cobra.Command {
 	req := wire.Remote{}
 	secretFile := ""
 	c := &cobra.Command{
-		Use:   "set NAME ENDPOINT",
+		Use:   "create NAME ENDPOINT",
 		Short: "Register an S3 server as a remote, or replace its definition",
 		Long: `Register an S3 server as a remote, or replace its whole definition. COPY and SELECT
 then name its objects as 's3://BUCKET@NAME/KEY'.
@@ -33,9 +33,9 @@ then name its objects as 's3://BUCKET@NAME/KEY'.
 Administrators, and the roles in --readers and --writers, reach all buckets that the
 credentials allow. Without credentials, requests are anonymous. No command shows the
 secret key, and only backups in an encrypted vault contain it.`,
-		Example: `  tarn remote set old https://minio.example.com:9000 \
+		Example: `  tarn remote create old https://minio.example.com:9000 \
       --access-key-id tarn --secret-key-file secret.txt --readers etl
-  tarn remote set aws https://s3.amazonaws.com --region eu-central-1 --readers public`,
+  tarn remote create aws https://s3.amazonaws.com --region eu-central-1 --readers public`,
 		Args: args(cobra.ExactArgs(2)),
 	}
 	c.Flags().StringVar(&req.Region, "region", "", "`REGION` of the buckets (default: discovered)")
@@ -97,11 +97,11 @@ func remoteList(conn *connection, out *output) *cobra.Command {
 	})
 }
 
-func remoteRemove(conn *connection) *cobra.Command {
+func remoteDrop(conn *connection) *cobra.Command {
 	return &cobra.Command{
-		Use:     "remove NAME",
+		Use:     "drop NAME",
 		Short:   "Unregister a remote; its objects are kept",
-		Example: "  tarn remote remove old",
+		Example: "  tarn remote drop old",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
 			return rpc.Do(ctx, n, wire.ActionRemoveRemote, wire.RemoteName{Name: args[0]})

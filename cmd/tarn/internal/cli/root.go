@@ -76,7 +76,9 @@ files, runs queries, and exposes every table as Parquet, CSV and Arrow files.
   tarn mount ./mnt                              mount all tables as files
 
 Commands connect to the node at --addr, TARN_ADDR or ` + rpc.DefaultAddr + `. For a cluster,
-run "tarn login", or add --cert, or --token and --ca.`,
+run "tarn login", or add --cert, or --token and --ca.
+
+Objects share the verbs create, list, show, alter and drop: tarn table show orders`,
 		Version:       versionText(),
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -84,7 +86,6 @@ run "tarn login", or add --cert, or --token and --ca.`,
 	root.SetIn(term.stdin)
 	root.SetOut(term.stdout)
 	root.SetErr(term.stderr)
-	root.SetFlagErrorFunc(usageError)
 	root.SetHelpFunc(term.help)
 	root.SetUsageFunc(term.usage)
 	root.SetVersionTemplate("{{.Version}}\n")
@@ -97,13 +98,12 @@ run "tarn login", or add --cert, or --token and --ca.`,
 		leaseCommand(conn, out), webhookCommand(conn, out), remoteCommand(conn, out),
 		queriesCommand(conn, out), accessCommand(conn, out), auditCommand(conn, out), loginCommand(conn, out),
 		logoutCommand(conn),
-		serverCommand(term), consoleCommand(conn), gatewayCommand(conn, term), mountCommand(conn, out),
-		mountHelperCommand(conn, out), umountCommand(),
 		statusCommand(conn, out), clusterCommand(conn, out), nodeCommand(conn, out), diskCommand(conn, out),
 		stripeCommand(conn, out), tokenCommand(conn, out), keyCommand(conn, out),
-		doctorCommand(out), debugCommand(conn, term), fsckCommand(out), recoverCommand(conn, out),
-		checkpointCommand(term), versionCommand(term),
+		consoleCommand(conn), debugCommand(conn, term), versionCommand(term),
 	)
+	addHostCommands(root, conn, out)
+	subcommand(root, "recover").AddCommand(recoverRows(conn, out))
 	group(root)
 	return root
 }
@@ -115,13 +115,26 @@ func group(c *cobra.Command) *cobra.Command {
 		if len(args) == 0 {
 			return c.Help()
 		}
-		e := fault.Errorf(fault.InvalidArgument, "%s has no command %q", c.CommandPath(), args[0])
-		if near := fault.Closest(args[0], commandNames(c)); near != "" {
-			return e.WithHint("did you mean %s %s?", c.CommandPath(), near)
-		}
-		return e.WithHint("%s --help", c.CommandPath())
+		return unknownCommand(c, args[0])
 	}
+	c.SetFlagErrorFunc(func(failed *cobra.Command, err error) error {
+		// In "tarn load t x.csv --create", the mistake is the command, not its flag.
+		if failed == c && c.Flags().NArg() > 0 {
+			return unknownCommand(c, c.Flags().Arg(0))
+		}
+		return usageError(failed, err)
+	})
 	return c
+}
+
+// subcommand returns the command with a name directly below c, or nil.
+func subcommand(c *cobra.Command, name string) *cobra.Command {
+	for _, sub := range c.Commands() {
+		if sub.Name() == name {
+			return sub
+		}
+	}
+	return nil
 }
 
 func commandNames(c *cobra.Command) []string {

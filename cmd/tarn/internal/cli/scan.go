@@ -26,7 +26,7 @@ func scanCommand(conn *connection, out *output) *cobra.Command {
 	var f scanFlags
 	c := &cobra.Command{
 		Use:   "scan TABLE",
-		Short: "Query one table with flags instead of SQL",
+		Short: "Read one table, with flags instead of SQL",
 		Example: `  tarn scan orders --limit 10
   tarn scan orders --where "country = 'IT' AND price > 100" --select 'id, price * 1.22 AS gross' --output csv
   tarn scan orders --group-by 'year(at), country' --select 'year(at), country, count(*), sum(price)' --order-by '4 DESC'

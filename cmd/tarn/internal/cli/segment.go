@@ -21,10 +21,10 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/format/kern"
+	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/crypt"
 )
@@ -151,7 +151,7 @@ func verifyFiles(c *cobra.Command, term *terminal, names []string) error {
 			damaged++
 			err = term.printLine("%s: %v", name, err)
 		case err == nil:
-			err = term.printLine("%s, %s: intact", name, health.Bytes(size))
+			err = term.printLine("%s, %s: intact", name, bytesize.Format(size))
 		}
 		if err != nil {
 			return err
@@ -192,7 +192,7 @@ func printVerdict(term *terminal, table string, r wire.SegmentReport) error {
 		return fault.Errorf(fault.Corrupt, "%d of %d segments of table %s are damaged or missing",
 			len(r.Problems), r.Checked, table)
 	}
-	return term.printLine("%s of %s, %s: intact", fault.Count(r.Checked, "segment"), table, health.Bytes(r.Bytes))
+	return term.printLine("%s of %s, %s: intact", fault.Count(r.Checked, "segment"), table, bytesize.Format(r.Bytes))
 }
 
 func segmentStats(conn *connection, out *output) *cobra.Command {
@@ -246,7 +246,7 @@ func indexBytes(c format.ColumnStats) (n int64) {
 func indexesText(c format.ColumnStats) string {
 	parts := make([]string, len(c.Indexes))
 	for i, x := range c.Indexes {
-		parts[i] = fmt.Sprintf("%s %s", x.Name, health.Bytes(x.Bytes))
+		parts[i] = fmt.Sprintf("%s %s", x.Name, bytesize.Format(x.Bytes))
 		if x.Holds != "" {
 			parts[i] += " (" + x.Holds + ")"
 		}

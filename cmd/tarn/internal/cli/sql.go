@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -19,7 +20,7 @@ func sqlCommand(conn *connection, out *output) *cobra.Command {
 	var zone string
 	c := &cobra.Command{
 		Use:   "sql [FILE]",
-		Short: "Run SQL interactively, or from a file",
+		Short: "Open an SQL shell, or run a script of several statements",
 		Long: `Without FILE, open an interactive SQL shell. Statements end with a semicolon. Tab
 completes names, \d lists the tables, \chart draws the last result, and \? lists all
 commands. Transactions and SET TimeZone last across statements.
@@ -96,7 +97,7 @@ func newShell(out *output, n *rpc.Client, zone string) *shell.Shell {
 	})
 }
 
-// describeTo prints the output of "tarn table describe" to a shell's printer.
+// describeTo prints the output of "tarn table show" to a shell's printer.
 func describeTo(term *terminal, p sink.Printer, info wire.TableInfo) error {
 	redirected := *term
 	redirected.stdout = sink.NewPrintableWriter(p.Out)
@@ -106,7 +107,7 @@ func describeTo(term *terminal, p sink.Printer, info wire.TableInfo) error {
 
 // historyFile returns the path of the shell history, or "" if there is no home directory.
 func historyFile(term *terminal) string {
-	home := term.getenv("HOME")
+	home := cmp.Or(term.getenv("HOME"), term.getenv("USERPROFILE"))
 	if home == "" {
 		return ""
 	}

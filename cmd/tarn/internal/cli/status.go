@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/cluster/health"
+	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
@@ -172,13 +172,13 @@ func votesText(v wire.Votes) string {
 func workText(w wire.Work) string {
 	text := fmt.Sprintf("%s: %s", w.Kind, fault.Count(w.Count, workUnits[w.Kind]))
 	if w.Bytes > 0 {
-		text += fmt.Sprintf(", %s left", health.Bytes(w.Bytes))
+		text += fmt.Sprintf(", %s left", bytesize.Format(w.Bytes))
 	}
 	if w.Waiting > 0 {
 		text += fmt.Sprintf(", %d waiting for their disk or node", w.Waiting)
 	}
 	if w.Rate > 0 {
-		text += fmt.Sprintf(", %s/s", health.Bytes(w.Rate))
+		text += fmt.Sprintf(", %s/s", bytesize.Format(w.Rate))
 	}
 	if w.Seconds > 0 {
 		text += ", about " + (time.Duration(w.Seconds) * time.Second).String()

@@ -128,7 +128,7 @@ func TestAdviceRenewsCertificates(t *testing.T) {
 		issue(auth.NodeLife)
 		kit.WantEqual(t, "with new files", o.health().Level, wire.LevelOK)
 
-		o.tarn("cluster", "cert", "issue", "etl", "--role", "writer", "--for", "5m", "--out", "@old.pem")
+		o.tarn("cluster", "cert", "create", "etl", "--role", "writer", "--for", "5m", "--out", "@old.pem")
 		kit.WantEqual(t, "with a client's certificate", o.health().Level, wire.LevelWarning)
 		for _, p := range o.health().Problems {
 			o.follow(p)

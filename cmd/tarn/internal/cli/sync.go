@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"os"
+	"runtime"
 	"strings"
 	"syscall"
 
@@ -154,6 +155,9 @@ func override[T any](f *pflag.FlagSet, flag string, setting *T, value T) {
 
 // execSync replaces this process by tarn-sync. The source's password is then no longer among the arguments.
 func execSync(req replication.Request) error {
+	if runtime.GOOS != "linux" {
+		return needsLinux("tarn sync")
+	}
 	request, err := json.Marshal(req)
 	if err != nil {
 		return err

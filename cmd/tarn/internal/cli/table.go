@@ -13,8 +13,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/format/codec"
+	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/span"
 )
@@ -24,7 +24,7 @@ func tableCommand(conn *connection, out *output) *cobra.Command {
 	c.AddCommand(
 		tableCreate(conn, out.terminal),
 		tableList(conn, out),
-		tableDescribe(conn, out),
+		tableShow(conn, out),
 		tableHistory(conn, out),
 		tableVersion(conn, out),
 		tableAlter(conn, out.terminal),
@@ -187,14 +187,14 @@ func kindOf(info wire.TableInfo) string {
 	return "table"
 }
 
-func tableDescribe(conn *connection, out *output) *cobra.Command {
+func tableShow(conn *connection, out *output) *cobra.Command {
 	var at string
 	c := &cobra.Command{
-		Use:   "describe TABLE",
+		Use:   "show TABLE",
 		Short: "Show the columns and options of a table or view",
 		Long: "Show the columns of a table or view. The default output format also shows the table's\n" +
 			"options or the view's query.",
-		Example:           "  tarn table describe orders\n  tarn table describe orders --at 3",
+		Example:           "  tarn table show orders\n  tarn table show orders --at 3",
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
 	}
@@ -259,7 +259,7 @@ func settings(info wire.TableInfo) []pair {
 	rows := fmt.Sprint(info.Rows)
 	stored := fmt.Sprintf(
 		"%s in %s, %s",
-		health.Bytes(info.Bytes),
+		bytesize.Format(info.Bytes),
 		fault.Count(info.Segments, "segment"),
 		fault.Count(info.Partitions, "partition"),
 	)
@@ -621,4 +621,15 @@ func confirmDrop(ctx context.Context, term *terminal, n *rpc.Client, name string
 			"table %s was not dropped: the confirmation %q does not match its name", info.Name, typed)
 	}
 	return nil
+}
+
+// topicText describes the options of a topic, or returns "" for another table.
+func topicText(o wire.TableOptions) string {
+	if o.Topic.Format == "" {
+		return ""
+	}
+	t := o.Topic
+	return fmt.Sprintf("%s, %s, cleanup %s, retention %s",
+		t.Format, fault.Count(int(max(1, t.Partitions)), "partition"), cmp.Or(t.Cleanup, wire.CleanupDelete),
+		cmp.Or(t.Retention, "forever"))
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/cluster/health"
+	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 )
 
@@ -88,7 +88,7 @@ func printExpired(out *output, done wire.Expired) error {
 	err := out.printMessage(done, func() error {
 		return out.printDone("deleted %s and %s, freed %s; %s kept%s",
 			fault.Count(done.Versions, "old version"), fault.Count(done.Dropped, "dropped table"),
-			health.Bytes(done.Bytes), fault.Count(done.Kept, "old version"), readers)
+			bytesize.Format(done.Bytes), fault.Count(done.Kept, "old version"), readers)
 	})
 	if err == nil && len(done.Unreached) > 0 {
 		return fault.Errorf(fault.Unavailable,
@@ -116,7 +116,7 @@ func listOldVersions(ctx context.Context, out *output, n *rpc.Client) error {
 	)
 }
 
-// describeOldVersions returns the line of "tarn table describe" about a table's old versions. It is empty for a view.
+// describeOldVersions returns the line of "tarn table show" about a table's old versions. It is empty for a view.
 func describeOldVersions(ctx context.Context, n *rpc.Client, info wire.TableInfo) (pair, error) {
 	if info.View != nil || info.Restricted {
 		return pair{}, nil
@@ -126,7 +126,7 @@ func describeOldVersions(ctx context.Context, n *rpc.Client, info wire.TableInfo
 		return pair{}, err
 	}
 	old := list.Tables[0]
-	text := health.Bytes(old.Bytes) + " in " + fault.Count(old.Versions, "version")
+	text := bytesize.Format(old.Bytes) + " in " + fault.Count(old.Versions, "version")
 	if old.Replaced > 0 {
 		text += " and " + fault.Count(old.Replaced, "replaced table")
 	}

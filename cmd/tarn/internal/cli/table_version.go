@@ -11,19 +11,19 @@ import (
 
 func tableVersion(conn *connection, out *output) *cobra.Command {
 	c := &cobra.Command{Use: "version", Short: "Manage named versions"}
-	c.AddCommand(versionName(conn, out.terminal), versionList(conn, out), versionDrop(conn, out.terminal))
+	c.AddCommand(versionCreate(conn, out.terminal), versionList(conn, out), versionDrop(conn, out.terminal))
 	return group(c)
 }
 
-func versionName(conn *connection, term *terminal) *cobra.Command {
+func versionCreate(conn *connection, term *terminal) *cobra.Command {
 	var at, lifetime string
 	c := &cobra.Command{
-		Use:   "name TABLE NAME",
+		Use:   "create TABLE NAME",
 		Short: "Name a table version, and keep it until the name expires",
 		Long: `Name a table version, and keep it until the name expires or is dropped. Read it with
 --at NAME or AS OF VERSION 'NAME'. To change the expiry, name the version again.`,
-		Example: "  tarn table version name orders run-17 --for 90d\n" +
-			"  tarn table version name orders run-17 --at run-17 --for 365d",
+		Example: "  tarn table version create orders run-17 --for 90d\n" +
+			"  tarn table version create orders run-17 --at run-17 --for 365d",
 		Args:              args(cobra.ExactArgs(2)),
 		ValidArgsFunction: conn.completeTables(false),
 		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) (err error) {

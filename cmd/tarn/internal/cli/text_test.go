@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -43,14 +42,6 @@ func TestSplitList(t *testing.T) {
 	} {
 		if got := sql.SplitList(text); !slices.Equal(got, want) {
 			t.Errorf("sql.SplitList(%q) = %q; want %q", text, got, want)
-		}
-	}
-}
-
-func TestByteText(t *testing.T) {
-	for n, want := range map[int64]string{0: "0 B", 1023: "1023 B", 1536: "1.5 KiB", 5 << 30: "5.0 GiB"} {
-		if got := health.Bytes(n); got != want {
-			t.Errorf("health.Bytes(%d) = %q; want %q", n, got, want)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/cluster/health"
+	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/span"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -110,7 +110,7 @@ background as soon as the vault is connected to a node.`,
 				fmt.Fprintln(term.stdout, "no matching rows are archived")
 			} else if err == nil {
 				fmt.Fprintf(term.stdout, "%s with %s are on the disks until %s\n",
-					fault.Count(done.Rows, "row"), health.Bytes(done.Bytes), done.Until.Format(time.DateOnly))
+					fault.Count(done.Rows, "row"), bytesize.Format(done.Bytes), done.Until.Format(time.DateOnly))
 			}
 			return err
 		})
@@ -195,7 +195,7 @@ func printMoves(term *terminal, all []wire.TierPlace, rate int64) {
 		return
 	}
 	took := time.Duration(2*bytes/rate+1) * time.Second // they are written and read back
-	fmt.Fprintf(term.stdout, "\n%s to move, in about %v.", health.Bytes(bytes), took)
+	fmt.Fprintf(term.stdout, "\n%s to move, in about %v.", bytesize.Format(bytes), took)
 	if saves > 0 {
 		fmt.Fprintf(term.stdout, " That saves %.2f a month.", saves)
 	}
@@ -209,7 +209,7 @@ func tierReport(conn *connection, out *output) *cobra.Command {
 		Long: `Show each table's size and monthly cost on each tier. The redundancy column counts
 parity and replicas. A line without a table name covers old versions and dropped tables.
 
-Costs are based on the disk prices: tarn disk set ID cost=4`,
+Costs are based on the disk prices: tarn disk alter ID cost=4`,
 		Example: "  tarn tier report\n  tarn tier report --output json",
 		Args:    args(cobra.NoArgs),
 		RunE: conn.run(func(ctx context.Context, n *rpc.Client, _ []string) error {
@@ -258,7 +258,7 @@ func printTierReport(out *output, r wire.TierReport) error {
 	}
 	fmt.Fprintln(out.stdout)
 	if len(r.Free) > 0 {
-		fmt.Fprintf(out.stdout, "%s without a price: tarn disk set %s cost=4\n",
+		fmt.Fprintf(out.stdout, "%s without a price: tarn disk alter %s cost=4\n",
 			fault.Count(len(r.Free), "disk"), r.Free[0])
 	}
 	return nil

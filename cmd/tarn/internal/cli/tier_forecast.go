@@ -14,7 +14,7 @@ import (
 	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/client/shell/chart"
-	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/disktier"
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 
@@ -151,9 +151,9 @@ func (f *forecast) set(text, arriving string, prices map[string]string) (err err
 		f.prices = map[string]float64{}
 	}
 	for tier, price := range prices {
-		if !slices.Contains(tiering.Tiers, tier) {
+		if !slices.Contains(disktier.Names, tier) {
 			return fault.Errorf(fault.InvalidArgument, "unknown tier %q; the tiers are %s",
-				tier, strings.Join(tiering.Tiers, ", "))
+				tier, strings.Join(disktier.Names, ", "))
 		}
 		f.prices[tier], err = parsePrice(price)
 		if err != nil {
@@ -163,7 +163,7 @@ func (f *forecast) set(text, arriving string, prices map[string]string) (err err
 	for _, s := range f.policy.Steps {
 		if _, known := f.prices[s.Tier]; !known {
 			return fault.Errorf(fault.InvalidArgument, "the price of tier %s is not known", s.Tier).
-				WithHint("--price %s=4, or tarn disk set ID cost=4", s.Tier)
+				WithHint("--price %s=4, or tarn disk alter ID cost=4", s.Tier)
 		}
 	}
 	return nil

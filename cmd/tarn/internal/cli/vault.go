@@ -14,15 +14,16 @@ import (
 
 func vaultCommand(conn *connection, out *output) *cobra.Command {
 	c := conn.addFlags(&cobra.Command{Use: "vault", Short: "Manage backup and archive targets (vaults)"})
-	c.AddCommand(vaultAdd(conn, out.terminal), vaultList(conn, out), vaultVerify(conn, out.terminal), vaultRemove(conn))
+	c.AddCommand(vaultCreate(conn, out.terminal), vaultList(conn, out), vaultVerify(conn, out.terminal),
+		vaultDrop(conn))
 	return group(c)
 }
 
-func vaultAdd(conn *connection, term *terminal) *cobra.Command {
+func vaultCreate(conn *connection, term *terminal) *cobra.Command {
 	req := wire.AddVault{}
 	keyFile := ""
 	c := &cobra.Command{
-		Use:   "add NAME PLACE",
+		Use:   "create NAME PLACE",
 		Short: "Register a directory or an S3 bucket as a vault",
 		Long: `Register a directory or an S3 bucket as a vault: a target for backups and for rows
 that storage policies archive.
@@ -33,9 +34,9 @@ other than AWS. The node reads its S3 credentials from AWS_ACCESS_KEY_ID and
 AWS_SECRET_ACCESS_KEY, or from ~/.aws/credentials.
 
 --encrypt prints the vault's encryption key. Store the key off-site.`,
-		Example: `  tarn vault add shelf /mnt/shelf
-  tarn vault add tape /mnt/ltfs --encrypt
-  tarn vault add cloud 's3://lake/archive?region=eu-central-1' --durable`,
+		Example: `  tarn vault create shelf /mnt/shelf
+  tarn vault create tape /mnt/ltfs --encrypt
+  tarn vault create cloud 's3://lake/archive?region=eu-central-1' --durable`,
 		Args: args(cobra.ExactArgs(2)),
 	}
 	c.Flags().BoolVar(&req.Durable, "durable", false,
@@ -123,11 +124,11 @@ func vaultVerify(conn *connection, term *terminal) *cobra.Command {
 	}
 }
 
-func vaultRemove(conn *connection) *cobra.Command {
+func vaultDrop(conn *connection) *cobra.Command {
 	return &cobra.Command{
-		Use:     "remove NAME",
+		Use:     "drop NAME",
 		Short:   "Unregister a vault without archived rows; its files are kept",
-		Example: "  tarn vault remove tape",
+		Example: "  tarn vault drop tape",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: conn.run(func(ctx context.Context, n *rpc.Client, args []string) error {
 			return rpc.Do(ctx, n, wire.ActionRemoveVault, wire.VaultName{Vault: args[0]})

@@ -56,7 +56,7 @@ func (p Places) ClaimNamed(ctx context.Context, view *catalog.State, name, clust
 		!p.Reachable(ctx, at) {
 		return fault.Errorf(fault.Conflict,
 			"%s has a schedule, so it is a vault already, but this node does not find that vault", name).
-			WithHint("mount the same storage on every node; or start anew: tarn backup schedule remove %s", name)
+			WithHint("mount the same storage on every node; or start anew: tarn backup schedule drop %s", name)
 	}
 	return p.Claim(ctx, at, cluster)
 }

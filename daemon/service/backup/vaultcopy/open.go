@@ -104,7 +104,7 @@ func checkID(v *vault.Vault, wanted catalog.Vault) error {
 	}
 	if string(id) != wanted.ID {
 		return fault.Errorf(fault.Unavailable, "the storage at %s is not vault %s", wanted.Place, wanted.Name).
-			WithHint("is the right disk mounted? if the vault has moved: tarn vault add %s NEWPLACE", wanted.Name)
+			WithHint("is the right disk mounted? if the vault has moved: tarn vault create %s NEWPLACE", wanted.Name)
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func (p Places) checkKey(ctx context.Context, at catalog.Vault) error {
 		return nil
 	case at.Key == "":
 		err = fault.Errorf(fault.InvalidArgument, "the vault at %s is encrypted", at.Place).
-			WithHint("tarn vault add NAME %s --key-file FILE; then use its name", at.Place)
+			WithHint("tarn vault create NAME %s --key-file FILE; then use its name", at.Place)
 	default:
 		err = fault.Errorf(fault.InvalidArgument, "the vault at %s is not encrypted", at.Place).
 			WithHint("omit the key, or use another directory")

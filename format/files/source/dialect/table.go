@@ -204,25 +204,48 @@ func (n *dialectSniffer) skipTitles(c *dialectCandidate) {
 		return
 	}
 	rows := c.rows[c.firstRow:]
-	isTitle := func(r *Row) bool {
-		filled := 0
-		for _, f := range r.Fields {
-			if len(f.Text) > 0 {
-				filled++
-			}
-		}
-		return filled <= 1
-	}
 	titles := 0
-	for titles < min(len(rows), maxTitles) && isTitle(&rows[titles]) {
+	for titles < min(len(rows), maxTitles) && rows[titles].filled() <= 1 {
 		titles++
 	}
 	if titles == 0 || titles == len(rows) {
 		return
 	}
-	if n.detectHeader(rows[titles:], c.width).isCertain && !n.detectHeader(rows, c.width).isCertain {
+	if !n.detectHeader(rows[titles:], c.width).isCertain {
+		return
+	}
+
+	// A title above a column of numbers looks like its name, too. Then the real header must name all columns.
+	header := &rows[titles]
+	namesAll := header.filled() == c.width && !n.hasValue(header) && n.knownName(rows[0].Fields) == ""
+	if namesAll || !n.detectHeader(rows, c.width).isCertain {
 		c.firstRow += titles
 	}
+}
+
+// filled counts the fields that are not empty.
+func (r *Row) filled() int {
+	n := 0
+	for _, f := range r.Fields {
+		if len(f.Text) > 0 {
+			n++
+		}
+	}
+	return n
+}
+
+// MaybeTitle is found (Finding.Found) if the first row of the table looks like a title, but was kept because it may be
+// a header or data.
+const MaybeTitle = "possible title"
+
+// mayStartWithTitle reports whether the first row has only its first field, and is above a complete row of words.
+func (n *dialectSniffer) mayStartWithTitle(c *dialectCandidate) bool {
+	rows := c.rows[c.firstRow:]
+	if n.opts.Skip != nil || n.opts.Header != nil || c.width < 2 || len(rows) < 2 {
+		return false
+	}
+	isTitle := rows[0].filled() == 1 && len(rows[0].Fields[0].Text) > 0
+	return isTitle && rows[1].filled() == c.width && !n.hasValue(&rows[1])
 }
 
 // dropUnnamed omits a last column that has no name and no values, unless the target table has a column for it.

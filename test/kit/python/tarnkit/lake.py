@@ -114,7 +114,7 @@ class Lake:
         self.reader = self.token("reader")
 
         for node in range(1, self.size):
-            token = self.tarn("cluster", "token").strip()
+            token = self.tarn("cluster", "token", "create").strip()
             self.nodes.append(self._start_node(node, "--join", first.address, "--token", token))
         if self.size > 1:
             until(lambda: self._voters() >= self.size, "votes")

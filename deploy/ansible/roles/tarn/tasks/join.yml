@@ -33,7 +33,7 @@
   when: tarn_serving | length > 0
   block:
     - name: Create a join token for one use
-      ansible.builtin.command: /usr/bin/tarn cluster token --uses 1 --for 10m --addr {{ tarn_serving[0].stdout }} --cert {{ tarn_dir }}/node.pem
+      ansible.builtin.command: /usr/bin/tarn cluster token create --uses 1 --for 10m --addr {{ tarn_serving[0].stdout }} --cert {{ tarn_dir }}/node.pem
       delegate_to: "{{ tarn_serving[0].item | default(inventory_hostname) }}" # evaluated even if the task is skipped
       changed_when: true
       register: tarn_token

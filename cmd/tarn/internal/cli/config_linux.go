@@ -3,24 +3,23 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
-	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/cmd/internal/memorylimit"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/internal/bytesize"
 	"github.com/tarnlake/tarn/internal/certfile"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/span"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -158,54 +157,6 @@ func sizeText(v any) string {
 func readConfig(ctx context.Context, term *terminal, path string) (*serverFile, error) {
 	var file serverFile
 	return &file, readTOML(ctx, term, path, &file, serverKeys)
-}
-
-// readTOML decodes a configuration file with the given valid keys into a struct.
-func readTOML(ctx context.Context, term *terminal, path string, into any, keys []string) error {
-	f, err := term.openInput(ctx, path)
-	if err != nil {
-		return fault.Errorf(fault.InvalidArgument, "configuration: %w", err)
-	}
-	defer f.Close()
-	if err := toml.NewDecoder(f).DisallowUnknownFields().Decode(into); err != nil {
-		return configError(path, err, keys)
-	}
-	return nil
-}
-
-func configError(path string, err error, keys []string) error {
-	var unknown *toml.StrictMissingError
-	if errors.As(err, &unknown) && len(unknown.Errors) > 0 {
-		first := unknown.Errors[0]
-		line, _ := first.Position()
-		key := strings.Join(first.Key(), ".")
-		return fault.Errorf(fault.InvalidArgument, "%s:%d: unknown key %q%s",
-			path, line, key, fault.DidYouMean(key, keys)).
-			WithHint("valid keys: %s", strings.Join(keys, ", "))
-	}
-	var syntax *toml.DecodeError
-	if errors.As(err, &syntax) {
-		line, column := syntax.Position()
-		reason := strings.TrimPrefix(syntax.Error(), "toml: ")
-		shown := syntax.String()
-		if strings.Contains(reason, "struct field") {
-			expected := cmp.Or(tomlTypes[reason[strings.LastIndexByte(reason, ' ')+1:]], "a quoted string")
-			shown = strings.ReplaceAll(shown, reason, "expected "+expected)
-			reason = fmt.Sprintf("the value of %s must be %s", strings.Join(syntax.Key(), "."), expected)
-		}
-		if slices.Contains(keys, "source") { // the excerpt could show the source's password
-			return fault.Errorf(fault.InvalidArgument, "%s:%d:%d: %s", path, line, column, reason)
-		}
-		return fault.Errorf(fault.InvalidArgument, "%s:%d:%d: %s\n%s", path, line, column, reason, shown)
-	}
-	return fault.Errorf(fault.InvalidArgument, "%s: %w", path, err)
-}
-
-// tomlTypes describes the Go types of configuration keys, other than strings.
-var tomlTypes = map[string]string{
-	"[]string": "a list of quoted strings",
-	"int":      "a whole number",
-	"bool":     "true or false",
 }
 
 // sqldMemory returns the memory of all tarn-sqld processes of a node with the given limit. They get as much as the
@@ -505,15 +456,6 @@ func sqldPath(given string) string {
 	return besideSelf("tarn-sqld")
 }
 
-// besideSelf returns the path of a program in the directory of this program, or "" if that is unknown.
-func besideSelf(program string) string {
-	self, err := os.Executable()
-	if err != nil {
-		return ""
-	}
-	return filepath.Join(filepath.Dir(self), program)
-}
-
 // repairRate parses a rate in bytes per second. It returns 0 for auto.
 func repairRate(text string) (int64, error) {
 	if text == "auto" {
@@ -550,11 +492,26 @@ func isOn(key, text string) (bool, error) {
 
 func parseDisks(texts []string) (disks []nodedir.DiskConfig, err error) {
 	for _, text := range texts {
-		d, err := nodedir.ParseDisk(text)
+		path, tier, err := parseDisk(text)
 		if err != nil {
 			return nil, err
 		}
-		disks = append(disks, d)
+		disks = append(disks, nodedir.DiskConfig{Path: path, Tier: tier})
 	}
 	return disks, nil
+}
+
+// keySettings returns a node's key sources. It looks for the backup key files, so that a wrong path is noticed before a
+// restore needs it.
+func keySettings(c *cobra.Command, get, getenv func(string) string) (cfg keystore.Config, err error) {
+	cfg.Master, err = crypt.ParseMaster(get("master_key"), getenv)
+	if err == nil {
+		cfg.Backup, err = crypt.ParseMaster(get("backup_key"), getenv)
+	}
+	for _, file := range crypt.Files(cfg.Backup) {
+		if _, missing := os.Stat(file); missing != nil {
+			return cfg, fault.Errorf(fault.InvalidArgument, "backup_key: %w", missing)
+		}
+	}
+	return cfg, cmp.Or(err, checkNotEmpty(c))
 }

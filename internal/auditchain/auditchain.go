@@ -1,6 +1,10 @@
-package audit
+// Package auditchain defines the hash chain of the audit log. A node extends the chain, and a client verifies it.
+package auditchain
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
 	"iter"
 
 	"github.com/tarnlake/tarn/api/fault"
@@ -33,7 +37,7 @@ func Verify(pages iter.Seq2[wire.AuditPage, error], anchor wire.AuditLink) (v Ve
 			if err := checkNext(v.Head, e); err != nil {
 				return v, err
 			}
-			v = Verified{Entries: v.Entries + 1, Head: linkOf(e)}
+			v = Verified{Entries: v.Entries + 1, Head: Link(e)}
 			isAnchored = isAnchored || v.Head == anchor
 		}
 		head = page.Head
@@ -55,9 +59,9 @@ func Verify(pages iter.Seq2[wire.AuditPage, error], anchor wire.AuditLink) (v Ve
 	return v, nil
 }
 
-func checkNext(last wire.AuditLink, e Entry) error {
+func checkNext(last wire.AuditLink, e wire.AuditEntry) error {
 	switch {
-	case e.Hash != hashOf(e):
+	case e.Hash != Hash(e):
 		return brokenChainError("entry %d was edited", e.Number)
 	case e.Number <= last.Number:
 		return brokenChainError("entry %d was inserted after entry %d", e.Number, last.Number)
@@ -80,3 +84,18 @@ func brokenChainError(format string, args ...any) error {
 	return fault.Errorf(fault.Corrupt, "the audit log is not intact: "+format, args...).
 		WithHint("compare it with an earlier output of tarn audit export")
 }
+
+// Hash returns the hash of an entry. docs/reference/audit.md specifies it.
+func Hash(e wire.AuditEntry) string {
+	h := sha256.New()
+	fmt.Fprintf(h, "%d,%d,%d,%d,%d,%d,%d,",
+		e.Number, e.Time.UnixMicro(), e.Last.UnixMicro(), e.Times, e.Version, e.Added, e.Deleted)
+	texts := []string{e.User, e.Credential, e.Via, e.Change, e.Object, e.Columns, e.Detail, e.Query, e.Previous}
+	for _, text := range texts {
+		fmt.Fprintf(h, "%d:%s,", len(text), text)
+	}
+	return hex.EncodeToString(h.Sum(nil))
+}
+
+// Link returns the position of an entry in the chain.
+func Link(e wire.AuditEntry) wire.AuditLink { return wire.AuditLink{Number: e.Number, Hash: e.Hash} }

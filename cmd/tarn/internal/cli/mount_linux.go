@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"runtime"
 	"runtime/debug"
 	"slices"
+	"strconv"
 
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
@@ -19,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/internal/certfile"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/span"
+	"golang.org/x/sys/unix"
 )
 
 // programBytes is the memory that a mount may use beyond --memory-limit before the garbage collector works harder.
@@ -217,5 +220,29 @@ func umountCommand() *cobra.Command {
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: completeDirs,
 		RunE:              func(_ *cobra.Command, args []string) error { return fuse.Unmount(args[0]) },
+	}
+}
+
+// prepareHeap makes the next bytes of heap growth cheap, for a new process that allocates large, short-lived buffers.
+// It requests transparent huge pages for them, and keeps an eighth as untouched ballast, so that the garbage collector
+// runs less often. The ballast counts towards the runtime's memory limit until release is called. See
+// docs/internals/files.md#first-reads.
+func prepareHeap(bytes int64) (release func()) {
+	ballast := make([]byte, bytes/8)
+	_ = unix.Madvise(make([]byte, bytes), unix.MADV_HUGEPAGE) // a hint, which stays with the address range
+	runtime.GC()                                              // frees that range for later allocations
+	return func() { runtime.KeepAlive(ballast) }
+}
+
+// useBatchScheduling gives the process the policy SCHED_BATCH, unless the operator has chosen a policy. Its CPU share
+// is unchanged, but a FUSE request no longer preempts the reader that is about to send the next request. New threads
+// inherit the policy. Errors only cost speed. See sched(7) and docs/internals/files.md#first-reads.
+func useBatchScheduling() {
+	threads, _ := os.ReadDir("/proc/self/task")
+	for _, thread := range threads {
+		id, _ := strconv.Atoi(thread.Name())
+		if attr, err := unix.SchedGetAttr(id, 0); err == nil && attr.Policy == unix.SCHED_NORMAL {
+			_ = unix.SchedSetAttr(id, &unix.SchedAttr{Policy: unix.SCHED_BATCH, Nice: attr.Nice, Flags: attr.Flags}, 0)
+		}
 	}
 }

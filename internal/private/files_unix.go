@@ -1,3 +1,5 @@
+//go:build unix
+
 package private
 
 import (
@@ -168,6 +170,9 @@ func OpenLog(path string) (*os.File, error) {
 	}
 	return os.OpenFile(path, flags, 0o600)
 }
+
+// Lock waits for an exclusive lock on a file. Closing the file releases it.
+func Lock(f *os.File) error { return syscall.Flock(int(f.Fd()), syscall.LOCK_EX) }
 
 func stat(info fs.FileInfo) *syscall.Stat_t { return info.Sys().(*syscall.Stat_t) }
 

@@ -5,13 +5,17 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net/http"
 
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/tiering/capacity"
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/daemon/auth/openid"
+	"github.com/tarnlake/tarn/daemon/port/console"
 	"github.com/tarnlake/tarn/internal/certfile"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/cpu"
@@ -49,7 +53,7 @@ the file.`,
 	flags.String("join", "", "`HOST:PORT` address of any node in the cluster: to join it with --token, "+
 		"or to find it after all addresses have changed")
 	flags.String("token", "",
-		"`TOKEN` join token from \"tarn cluster token\", or @FILE to read it from a file (TARN_JOIN_TOKEN)")
+		"`TOKEN` join token from \"tarn cluster token create\", or @FILE to read it from a file (TARN_JOIN_TOKEN)")
 	flags.String("advertise", "",
 		"`HOST:PORT` address at which other nodes reach this node, if it differs from --listen")
 	flags.String("gossip", "", "`HOST:PORT` address for gossip between nodes, UDP and TCP (default: port "+
@@ -177,4 +181,57 @@ func httpPart(addr string) string {
 		return ""
 	}
 	return ", http " + addr
+}
+
+func addKafkaFlags(c *cobra.Command) {
+	f := c.Flags()
+	f.String("kafka", "none", "`HOST:PORT` listen address for Kafka clients, or none")
+	f.String("kafka-advertise", "",
+		"`HOST:PORT` address at which Kafka clients reach this node, if it differs from --kafka")
+	f.String("kafka-cert", "", "`FILE` TLS certificate for --kafka, in PEM format; required beyond loopback")
+	f.String("kafka-key", "", "`FILE` private key of the --kafka-cert certificate")
+}
+
+func kafkaSettings(get func(key string) string) (cfg daemon.KafkaConfig, err error) {
+	cfg.Advertise = get("kafka_advertise")
+	if get("kafka") != "none" {
+		cfg.Listen = get("kafka")
+		err = checkAddr("--kafka", cfg.Listen)
+	} else if cfg.Advertise != "" {
+		err = fault.Errorf(fault.InvalidArgument, "--kafka-advertise cannot be used with --kafka none").
+			WithHint("use --kafka :9092")
+	}
+	if err == nil && cfg.Advertise != "" {
+		err = checkAddr("--kafka-advertise", cfg.Advertise)
+	}
+	return cfg, err
+}
+
+// addConsole makes a node serve the console. Call the result after the node has stopped.
+func addConsole(cfg *daemon.Config) (closeConsole func()) {
+	var node *daemon.Node
+	uploads, allowsRows := cfg.TempPath("uploads")
+	c := console.New(console.Config{
+		UploadDir: uploads, NoUploads: !allowsRows,
+		Redeem: func(code string) (console.Login, error) {
+			login, err := node.Redeem(code)
+			return console.Login(login), err
+		},
+		Provider: console.Provider{
+			Exists: func() bool { return node.HasProvider() },
+			LoginURL: func(ctx context.Context, r console.Redirect) (string, error) {
+				return node.LoginURL(ctx, openid.Redirect(r))
+			},
+			Exchange: func(ctx context.Context, r console.Redirect, code string) (console.Login, error) {
+				login, err := node.Exchange(ctx, openid.Redirect(r), code)
+				return console.Login(login), err
+			},
+		},
+	})
+	cfg.Console = func(n *daemon.Node) http.Handler {
+		node = n
+		c.RemoveUploads() // only now is the directory locked
+		return c
+	}
+	return c.Close
 }

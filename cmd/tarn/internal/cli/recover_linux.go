@@ -15,8 +15,7 @@ import (
 	"github.com/tarnlake/tarn/internal/crypt"
 )
 
-func recoverCommand(conn *connection, out *output) *cobra.Command {
-	term := out.terminal
+func recoverCommand(term *terminal) *cobra.Command {
 	var dir, checkpoint string
 	var disks []string
 	var beforeEntry uint64
@@ -59,7 +58,6 @@ found on the disks, by table. "tarn recover rows" loads their rows afterwards.`,
 	c.Flags().Uint64Var(&beforeEntry, "before-entry", 0, "`INDEX` discard this log entry and all later entries")
 	c.Flags().BoolVar(&sure, "yes", false, "do not ask for confirmation")
 	_ = c.MarkFlagDirname("dir")
-	c.AddCommand(recoverRows(conn, out))
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		fromFile := checkpoint != ""
 		usesCheckpoint := fromDisks || fromFile
