@@ -128,6 +128,11 @@ install_node() { debian npm nodejs npm; }
 
 install_tmux() { debian tmux; }
 
+install_qemu() {
+  debian qemu-aarch64 qemu-user
+  provide "TARN_QEMU=$(command -v qemu-aarch64)"
+}
+
 install_nfpm() { GOBIN=$bin once "$bin/nfpm.installed" "$go" install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.46.3; }
 
 install_venv() {

@@ -137,6 +137,15 @@ suite_deploy() { ## the packages and the Ansible role, on four machines that boo
   echo 'PASS: deploy.sh'
 }
 
+suite_platforms() { ## tarn compiled for macOS, Windows and arm64; an arm64 node under qemu-user, on a lake of amd64
+  need qemu
+  for target in linux/arm64 darwin/arm64 windows/amd64; do
+    GOOS=${target%/*} GOARCH=${target#*/} "$GO" build -o "$bin/platforms/$target/" ./cmd/tarn
+    GOOS=${target%/*} GOARCH=${target#*/} "$GO" build ./client
+  done
+  TARN_ARM64_BIN=$bin/platforms/linux/arm64/tarn go_test . -count=1 ./test/platforms
+}
+
 suite_mount() { ## DuckDB and ClickHouse on a mount, beside commits and killed nodes
   need clickhouse
   TARN_MOUNT_QUERIES=$(size 6 200) e2e 'Mount'
