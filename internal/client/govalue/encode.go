@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"time"
 	"unsafe"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -25,6 +26,12 @@ type encodeState struct {
 	bytes   int    // of the appended strings and elements
 	depth   int    // of the running calls of compile, and of the encodeFuncs of interfaces
 	scratch []byte // for the text of a float
+}
+
+// assignment returns the rules for storing a value. A string has PostgreSQL's spellings, because pgx sends it as text:
+// "1.5" is no integer, and "01-02-03" no date.
+func assignment(zone *time.Location) convert.Rules {
+	return convert.Rules{Mode: convert.Assign, Dialect: convert.PostgreSQL, Zone: zone}
 }
 
 // fail appends the value that stands for an error. A null could be an invalid key of a map.
@@ -72,7 +79,7 @@ func (s *encodeState) compileValue(t reflect.Type, b array.Builder) (encodeFunc,
 			return s.compileMap(t, b)
 		}
 	case *array.ListBuilder:
-		if t.Kind() == reflect.Slice || t.Kind() == reflect.Array {
+		if t.Kind() == reflect.Slice || (t.Kind() == reflect.Array && t != uuidType) {
 			return s.compileList(t, b)
 		}
 	case *array.StructBuilder:

@@ -107,6 +107,12 @@ func (s *encodeState) valueFunc(t reflect.Type, to arrow.DataType) valueFunc {
 		return converted(read, s.rules.Func(schema.Interval, to))
 	case isDecimal(t) && convert.IsNumber(to):
 		return s.decimalFunc(to)
+	case isDecimal(t):
+		return nil
+	case t.Kind() == reflect.Float32 && to.ID() == arrow.DECIMAL128: // 19.99, or 19.9899997711 as in pgx?
+		return nil
+	case t == uuidType && to.ID() == arrow.BINARY: // its bytes, or its text as in pgx?
+		return nil
 	case numberTypes[t.Kind()] != nil && convert.IsNumber(to):
 		return s.numberFunc(t.Kind(), to)
 	case isByteSlice(t) && (holdsBytes(to) || to.ID() == arrow.STRING):
@@ -157,7 +163,7 @@ func (s *encodeState) parsed(read func(unsafe.Pointer) (string, error), to arrow
 		fit := convert.Load.Func(arrow.BinaryTypes.Binary, to)
 		parse = func(text string) (convert.Value, error) { return fit(convert.Text(text)) }
 	}
-	isLocalTime := to.ID() == arrow.TIMESTAMP && !schema.IsZoned(to)
+	isLocalTime := isClock(to) || (to.ID() == arrow.TIMESTAMP && !schema.IsZoned(to))
 	return func(p unsafe.Pointer) (convert.Value, error) {
 		switch text, err := read(p); {
 		case err != nil:
@@ -178,9 +184,8 @@ func (s *encodeState) numberFunc(kind reflect.Kind, to arrow.DataType) valueFunc
 	read := numberReader(from)
 	switch isFloat := arrow.IsFloating(from.ID()); {
 	case isFloat && to.ID() == arrow.DECIMAL128: // 19.99 means these digits, and not the nearest binary fraction
-		bits := schema.BitWidth(from)
 		return s.parsed(func(p unsafe.Pointer) (string, error) {
-			s.scratch = strconv.AppendFloat(s.scratch[:0], read(p).Float(), 'f', -1, bits)
+			s.scratch = strconv.AppendFloat(s.scratch[:0], read(p).Float(), 'f', -1, 64)
 			return unsafe.String(&s.scratch[0], len(s.scratch)), nil
 		}, to)
 	case isFloat && arrow.IsFloating(to.ID()):

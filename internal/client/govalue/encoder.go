@@ -9,7 +9,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 )
@@ -43,7 +42,7 @@ func NewEncoder[T any](table []arrow.Field, zone *time.Location) (*Encoder[T], e
 	}
 
 	e := &Encoder[T]{builder: array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema(columns, nil))}
-	e.state.rules = convert.Rules{Mode: convert.Assign, Dialect: convert.DuckDB, Zone: zone}
+	e.state.rules = assignment(zone)
 	for i, f := range bound {
 		encode, err := e.state.compile(f.Type, e.builder.Field(i))
 		if err != nil {

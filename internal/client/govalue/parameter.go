@@ -56,7 +56,7 @@ func isUnambiguous(t arrow.DataType) bool {
 		return false
 	}
 	switch id := t.ID(); id {
-	case arrow.NULL, arrow.BOOL, arrow.STRING, arrow.DECIMAL128, arrow.INTERVAL_MONTH_DAY_NANO:
+	case arrow.NULL, arrow.BOOL, arrow.STRING, arrow.DECIMAL128:
 		return true
 	default:
 		return arrow.IsInteger(id) || schema.IsUUID(t)
@@ -74,7 +74,7 @@ func (p Parameter) Bind(column arrow.DataType, use wire.ParameterUse, zone *time
 }
 
 func (p Parameter) bind(column arrow.DataType, use wire.ParameterUse, zone *time.Location) (arrow.Array, error) {
-	rules := convert.Rules{Mode: convert.Assign, Dialect: convert.DuckDB, Zone: zone}
+	rules := assignment(zone)
 	isLiteral := p.own != nil && p.own.ID() == arrow.STRING && p.value.Kind() == reflect.String
 	switch {
 	case p.array != nil && p.array.Len() != 1:
