@@ -184,6 +184,11 @@ suite_drivers() { ## every type as a parameter in eight drivers; Django and pg_d
   e2e '^TestDriver'
 }
 
+suite_go-library() { ## the Go guide's programs with plain go build, while a node is killed; parameters beside pgx
+  need postgres
+  TARN_PLAIN_BUILD=1 e2e '^TestGo(Guide|Parameters)'
+}
+
 suite_dbt() { ## dbt's models and snapshots, built twice
   need dbt
   e2e '^TestDBT$'
