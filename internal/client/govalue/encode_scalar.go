@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 	"unsafe"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -32,7 +33,7 @@ func (s *encodeState) compileScalar(t reflect.Type, b array.Builder) (encodeFunc
 	}
 
 	write := convert.WriterOf(b)
-	return func(p unsafe.Pointer) error {
+	encode := func(p unsafe.Pointer) error {
 		v, err := value(p)
 		if err != nil {
 			return fail(b, convert.Misfit(display(t, p), to, err))
@@ -40,7 +41,42 @@ func (s *encodeState) compileScalar(t reflect.Type, b array.Builder) (encodeFunc
 		s.bytes += len(v.Text())
 		write(v)
 		return nil
-	}, nil
+	}
+	return s.withFastPath(t, b, encode), nil
+}
+
+// safeSeconds is a distance from 1970 within which each time fits a timestamp in microseconds.
+const safeSeconds = 1 << 42
+
+// withFastPath bypasses encode for ordinary strings and times, whose conversion would cost more than their appending.
+func (s *encodeState) withFastPath(t reflect.Type, b array.Builder, encode encodeFunc) encodeFunc {
+	if b, ok := b.(*array.StringBuilder); ok && t == reflect.TypeFor[string]() {
+		return func(p unsafe.Pointer) error {
+			text := *(*string)(p)
+			if !utf8.ValidString(text) {
+				return encode(p)
+			}
+			s.bytes += len(text)
+			b.Append(text)
+			return nil
+		}
+	}
+
+	times, ok := b.(*array.TimestampBuilder)
+	if !ok || t != timeType || b.Type().(*arrow.TimestampType).Unit != arrow.Microsecond || !schema.IsZoned(b.Type()) {
+		return encode
+	}
+	return func(p unsafe.Pointer) error {
+		at := (*time.Time)(p)
+		if seconds := at.Unix(); seconds < -safeSeconds || seconds > safeSeconds {
+			return encode(p)
+		}
+		if times.Len() == times.Cap() {
+			times.Reserve(1)
+		}
+		times.UnsafeAppend(arrow.Timestamp(at.UnixMicro()))
+		return nil
+	}
 }
 
 // display returns a value for an error message.
@@ -62,32 +98,53 @@ func cannotStore(t reflect.Type, to arrow.DataType) error {
 	return err.WithHint("convert the value, or implement driver.Valuer")
 }
 
-// directEncoder returns the encodeFunc of a type that the column stores as it is, or nil.
+// directEncoder returns the encodeFunc of a type that the column stores as it is, or nil. The cases are written
+// out, because the compiler inlines neither Append nor the methods of a type parameter.
 func directEncoder(t reflect.Type, b array.Builder) encodeFunc {
 	if b, ok := b.(*array.BooleanBuilder); ok && t.Kind() == reflect.Bool {
-		return appendDirectly(b.Append)
+		return func(p unsafe.Pointer) error {
+			b.Append(*(*bool)(p))
+			return nil
+		}
 	}
 	if own := numberTypes[t.Kind()]; own == nil || own.ID() != b.Type().ID() {
 		return nil
 	}
 	switch b := b.(type) {
 	case *array.Int32Builder:
-		return appendDirectly(b.Append)
+		return func(p unsafe.Pointer) error {
+			if b.Len() == b.Cap() {
+				b.Reserve(1)
+			}
+			b.UnsafeAppend(*(*int32)(p))
+			return nil
+		}
 	case *array.Int64Builder:
-		return appendDirectly(b.Append)
+		return func(p unsafe.Pointer) error {
+			if b.Len() == b.Cap() {
+				b.Reserve(1)
+			}
+			b.UnsafeAppend(*(*int64)(p))
+			return nil
+		}
 	case *array.Float32Builder:
-		return appendDirectly(b.Append)
+		return func(p unsafe.Pointer) error {
+			if b.Len() == b.Cap() {
+				b.Reserve(1)
+			}
+			b.UnsafeAppend(*(*float32)(p))
+			return nil
+		}
 	case *array.Float64Builder:
-		return appendDirectly(b.Append)
+		return func(p unsafe.Pointer) error {
+			if b.Len() == b.Cap() {
+				b.Reserve(1)
+			}
+			b.UnsafeAppend(*(*float64)(p))
+			return nil
+		}
 	}
 	return nil
-}
-
-func appendDirectly[T any](add func(T)) encodeFunc {
-	return func(p unsafe.Pointer) error {
-		add(*(*T)(p))
-		return nil
-	}
 }
 
 // valueFunc returns the conversion from a Go type to a scalar column type, or nil.

@@ -81,7 +81,7 @@ func (e *Encoder[T]) Size() (rows, bytes int) {
 // Take returns the batch, in garbage-collected memory, and begins an empty one.
 func (e *Encoder[T]) Take() (arrow.RecordBatch, error) {
 	batch := e.builder.NewRecordBatch()
-	e.builder.Reserve(e.rows) // the next batch is likely to be as long
+	e.reserveLike(batch)
 	rejected := e.rejected
 	e.rows = 0
 	e.rejected = nil
@@ -93,4 +93,16 @@ func (e *Encoder[T]) Take() (arrow.RecordBatch, error) {
 		_, isRejected := slices.BinarySearch(rejected, row)
 		return !isRejected
 	})
+}
+
+// reserveLike makes room for a batch of the same size. Reserve would round it up to twice as much.
+func (e *Encoder[T]) reserveLike(batch arrow.RecordBatch) {
+	for i, column := range batch.Columns() {
+		b := e.builder.Field(i)
+		b.Resize(column.Len())
+		if texts, ok := column.(*array.String); ok {
+			bytes := len(texts.ValueBytes())
+			b.(*array.StringBuilder).ReserveData(bytes + bytes/8)
+		}
+	}
 }

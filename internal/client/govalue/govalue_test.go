@@ -257,6 +257,8 @@ func TestAssignedParameters(t *testing.T) {
 		{midnight, "TIME", "00:00:00.123456"},
 		{midnight, "VARCHAR", "error"},
 		{time.Time{}, "TIMESTAMP_NS", "error"},
+		{time.Unix(-1, 1999), "TIMESTAMPTZ", "1969-12-31 23:59:59.000001+00"},
+		{midnight.AddDate(300_000, 0, 0), "TIMESTAMPTZ", "error"},
 		{"2026-03-01T00:00:00+01:00", "TIMESTAMP", "error"},
 		{sql.NullTime{Time: midnight, Valid: true}, "DATE", "2026-03-01"},
 		{sql.Null[any]{V: 5}, "INTEGER", "NULL"},
