@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/bench/workload/objects"
 	"github.com/tarnlake/tarn/bench/workload/search"
 	"github.com/tarnlake/tarn/bench/workload/serving"
+	"github.com/tarnlake/tarn/bench/workload/structs"
 	"github.com/tarnlake/tarn/bench/workload/tables"
 	"github.com/tarnlake/tarn/bench/workload/views"
 )
@@ -33,6 +34,7 @@ var groups = []struct {
 	{"changes", tables.Changes},
 	{"writes", external.Writes},
 	{"reads", append(tables.Reads, external.TrainingReader)},
+	{"library", []harness.Workload{structs.Workload}},
 	{"mount", files.Mount},
 	{"gateway", append(files.Gateway, external.IcebergWrites)},
 	{"objects", objects.Workloads},

@@ -215,6 +215,8 @@ install_clickhouse() {
   provide "TARN_CHDB=$bin/clickhouse"
 }
 
+install_clickhouse-server() { debian /usr/sbin/clickhouse-server clickhouse-server; }
+
 install_sql-clients() {
   debian psql postgresql-client
   debian javac default-jdk-headless

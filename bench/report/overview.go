@@ -59,6 +59,7 @@ var topics = []topic{
 	{"Loading Parquet", "CPU time", "load-parquet", "/load-parquet/"},
 	{"Loading CSV", "time", "loads", "^loads/.*/s$"},
 	{"Upserts", "time", "upsert", "^changes/upsert/"},
+	{"Structs in Go, beside pgx and clickhouse-go", "client CPU time", "structs", "/structs/.*/cpu-ns"},
 	{"Mount, repeated access", "time", "mount", "^mount/.*(warm|second run|repeated)/ms"},
 	{"Mount, first access", "time", "mount", "^mount/.*(first touch|first|parquet)/ms"},
 	{"Tables through S3", "time", "gateway", "/gateway-"},

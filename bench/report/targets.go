@@ -44,6 +44,8 @@ var targets = []target{
 	{"/export/", "", 1},
 	{"/open-wide/open", "", 2},
 	{"/open-wide/read", "", 1},
+	{"/structs/.*/cpu-ns", "arrow loop", 1.5},
+	{"/structs/.*fixed.*/allocs", "", 0.01},
 
 	{"/mount-warm/|(group-by|filter|join|month|country), second run", "local-files", 1.5},
 	{"/mount-list/repeated|(group-by|filter|join|month|country), first touch", "local-files", 2.5},
