@@ -205,6 +205,7 @@ func marshaledText(t reflect.Type) func(unsafe.Pointer) (string, error) {
 
 var (
 	errOffset    = errors.New("it has an offset, and the type has no time zone")
+	errDate      = errors.New("it has a date, and the type has none")
 	errBackslash = errors.New("a backslash may start an escape; pass a []byte")
 )
 
@@ -229,10 +230,19 @@ func (s *encodeState) parsed(read func(unsafe.Pointer) (string, error), to arrow
 			return convert.Value{}, errBackslash
 		case isLocalTime && convert.DropsOffset(text, to):
 			return convert.Value{}, errOffset
+		case isLength(to) && convert.DropsOffset(text, arrow.FixedWidthTypes.Time64us): // +02 would add two seconds
+			return convert.Value{}, errOffset
+		case isClock(to) && hasDate(text):
+			return convert.Value{}, errDate
 		default:
 			return parse(text)
 		}
 	}
+}
+
+func hasDate(text string) bool {
+	_, err := convert.PostgreSQL.ScanDateTime(text)
+	return err == nil
 }
 
 // numberFunc rounds only to floats and decimals, as PostgreSQL does.

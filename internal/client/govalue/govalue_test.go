@@ -223,6 +223,8 @@ func TestAssignedParameters(t *testing.T) {
 		{cents(1999), "INTEGER", "error"},
 		{"01-02-03", "DATE", "error"},
 		{"12:00:00+02", "TIME", "error"},
+		{"12:00:00+02", "INTERVAL", "error"},
+		{"2026-03-01 24:00:00", "TIME", "error"},
 		{[16]byte{}, "TINYINT[]", "[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0]"},
 		{uuid.Nil, "TINYINT[]", "error"},
 		{uuid.Nil, "BLOB", "error"},
