@@ -51,7 +51,7 @@ func TestDocs(t *testing.T) {
 		ran++
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			t.Parallel()
-			runScript(t, startSQLNode(t), t.TempDir(), script.String())
+			runShell(t, startSQLNode(t), t.TempDir(), script.String())
 		})
 	}
 	if ran == 0 {
@@ -84,7 +84,7 @@ func TestFirstHour(t *testing.T) {
 		t.Fatal("no example shows its output")
 	}
 
-	got := runScript(t, n, dir, script.String())
+	got := runShell(t, n, dir, script.String())
 	for _, want := range outputs {
 		if !strings.Contains(got, want) {
 			t.Errorf("no command has printed\n%s", want)
@@ -94,8 +94,8 @@ func TestFirstHour(t *testing.T) {
 	n.WantQuery("SELECT count(*) FROM orders_restored", "15000")
 }
 
-// runScript runs shell commands in a directory, against a node, and returns their output.
-func runScript(t *testing.T, n *testproc.Node, dir, script string) string {
+// runShell runs shell commands in a directory, against a node, and returns their output.
+func runShell(t *testing.T, n *testproc.Node, dir, script string) string {
 	bin := t.TempDir()
 	if err := os.Symlink(testproc.Tarn, filepath.Join(bin, "tarn")); err != nil {
 		t.Fatal(err)
