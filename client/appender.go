@@ -2,9 +2,16 @@ package client
 
 import (
 	"context"
+	"slices"
+	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/govalue"
+	"github.com/tarnlake/tarn/internal/retry"
 )
 
 // An Appender commits when its buffer reaches one of these limits.
@@ -16,34 +23,61 @@ const (
 // Appender buffers structs, and appends them to a table in order. Like a bufio.Writer, it must be flushed at the end,
 // and it is not safe for concurrent use. Several appenders may write to one table.
 //
-// Each flush is a call of Client.Append, so it outlasts the failure of a node. If it fails nevertheless, all later
-// calls return its error, and Committed tells where to continue.
+// Each flush is a call of Client.Append, so it waits for a node until the appender's context ends. If it fails, all
+// later calls return its error, and Committed counts the rows before it. A flush also fails if the type of one of its
+// columns has changed.
 type Appender[T any] struct {
 	ctx     context.Context
 	session *session
-	table   string
+	table   wire.TableInfo // as of NewAppender
 	encoder *govalue.Encoder[T]
 
 	committed int64
 	err       error
 }
 
-// NewAppender returns an appender for a table. Each field of T needs a column; other columns get their defaults. ctx
-// applies to all flushes.
+// NewAppender returns an appender for a table. T is a struct, or a pointer to one. Each of its fields needs a column;
+// other columns get their defaults. ctx applies to all flushes.
 func NewAppender[T any](ctx context.Context, q Querier, table string) (*Appender[T], error) {
 	s := q.base()
-	info, err := s.rpc.Resolve(s.within(ctx), table)
+	inside, err := s.enter(ctx)
+	if err != nil {
+		return nil, err
+	}
+	info, err := s.rpc.Resolve(inside, table)
 	if err != nil {
 		return nil, public(err)
 	}
-	if info.View != nil {
+	if info.View != nil || info.Options.View != nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "%q is a view", info.Name).WithHint("append to its table")
 	}
 	encoder, err := govalue.NewEncoder[T](info.Schema.Schema().Arrow().Fields(), s.zone)
 	if err != nil {
 		return nil, public(err)
 	}
-	return &Appender[T]{ctx: ctx, session: s, table: info.Name, encoder: encoder}, nil
+	if err := checkColumns(info, encoder.Schema()); err != nil {
+		return nil, err
+	}
+
+	a := &Appender[T]{ctx: ctx, session: s, table: info, encoder: encoder}
+	if s.tx != nil {
+		s.tx.flushes = append(s.tx.flushes, a.Flush)
+	}
+	return a, nil
+}
+
+// checkColumns refuses a struct with which each flush would fail, or would store zeros as the ids of all rows.
+func checkColumns(table wire.TableInfo, written *arrow.Schema) error {
+	for _, c := range table.Schema.Fields {
+		switch hasField := written.HasField(c.Name); {
+		case hasField && c.Default.Identity == schema.GeneratedAlways:
+			return fault.Errorf(fault.SchemaMismatch, "column %q is GENERATED ALWAYS, but has a field", c.Name).
+				WithHint(`append a struct without that field, or give it the tag db:"-"`)
+		case !hasField && !c.Nullable && !c.HasDefault():
+			return fault.Errorf(fault.NotNullViolation, "column %q is NOT NULL, but has no field", c.Name)
+		}
+	}
+	return nil
 }
 
 // Append copies a row into the buffer, and flushes it after 65,536 rows or 4 MiB. A row with a value that does not fit
@@ -74,7 +108,7 @@ func (a *Appender[T]) isFull() bool {
 	return rows >= appenderRows || bytes >= appenderBytes
 }
 
-// Flush commits the buffered rows, or none of them. In a transaction they become durable with its commit.
+// Flush commits the buffered rows, or none of them. A transaction flushes its appenders before its commit.
 func (a *Appender[T]) Flush() error {
 	if rows, _ := a.encoder.Size(); a.err == nil && rows > 0 {
 		a.err = public(a.flush())
@@ -87,12 +121,46 @@ func (a *Appender[T]) flush() error {
 	if err != nil || batch.NumRows() == 0 {
 		return err
 	}
-	if _, err := a.session.Append(a.ctx, a.table, batch); err != nil {
+	if err := a.checkTypes(batch.Schema()); err != nil {
+		return err
+	}
+	if _, err := a.session.Append(a.ctx, a.table.Name, batch); err != nil {
 		return err
 	}
 	a.committed += batch.NumRows()
 	return nil
 }
 
-// Committed returns how many rows have been flushed successfully.
+var lookupRetries = retry.Policy{Delay: 20 * time.Millisecond, MaxDelay: time.Second, Jitter: true}
+
+// checkTypes fails if the table has changed since NewAppender. The node would accept the values, although they have
+// been rounded to the old types.
+func (a *Appender[T]) checkTypes(written *arrow.Schema) error {
+	ctx, err := a.session.enter(a.ctx)
+	if err != nil {
+		return err
+	}
+	var current wire.TableInfo
+	err = lookupRetries.Do(ctx, func() (again bool, err error) {
+		current, err = a.session.rpc.Table(ctx, a.table.Name, expr.At{})
+		return fault.IsCode(err, fault.Unavailable) && !a.session.rpc.IsClosed(), err
+	})
+	if err != nil {
+		return err
+	}
+
+	columns := current.Schema.Schema()
+	hasChanged := slices.ContainsFunc(written.Fields(), func(f arrow.Field) bool {
+		i := columns.Index(f.Name)
+		return i < 0 || !arrow.TypeEqual(columns.Fields[i].Type, f.Type)
+	})
+	if hasChanged || current.ID != a.table.ID {
+		return fault.Errorf(fault.SchemaMismatch, "table %q has been replaced, or its columns changed", a.table.Name).
+			WithHint("append the rows that are not committed with a new appender")
+	}
+	return nil
+}
+
+// Committed returns how many of the rows that Append has accepted were flushed successfully. After ErrOutcomeUnknown,
+// the later ones may be stored too. In a transaction, they still depend on its commit.
 func (a *Appender[T]) Committed() int64 { return a.committed }

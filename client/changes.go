@@ -27,7 +27,7 @@ type ChangeBatch struct {
 // ErrVersionNotFound if the next changes have expired.
 func (c *Client) Changes(ctx context.Context, table string, options ChangesOptions) iter.Seq2[ChangeBatch, error] {
 	return func(yield func(ChangeBatch, error) bool) {
-		for batch, err := range c.rpc.Changes(c.within(ctx), table, rpc.ChangesOptions(options)) {
+		for batch, err := range c.rpc.Changes(c.withZone(ctx), table, rpc.ChangesOptions(options)) {
 			if !yield(ChangeBatch(batch), public(err)) {
 				return
 			}

@@ -217,6 +217,10 @@ func TestParametersTakeTheTypesOfColumns(t *testing.T) {
 	wantError(t, err, client.ErrSchemaMismatch)
 	_, err = c.Exec(t.Context(), "UPDATE g SET day = $1, valid_to = $1", midnight)
 	wantError(t, err, client.ErrInvalidArgument)
+	huge := "SELECT [?" + strings.Repeat(", ?", 4000) + "]::STRUCT(" + strings.Repeat("a", 250) + " INT, " +
+		strings.Repeat("b", 250) + " INT, " + strings.Repeat("c", 250) + " INT)[]"
+	_, err = c.Exec(t.Context(), huge, midnight)
+	wantError(t, err, client.ErrLimitExceeded)
 	_, err = c.Exec(t.Context(), "UPDATE missing SET day = $1", midnight)
 	wantError(t, err, client.ErrTableNotFound)
 }
@@ -255,6 +259,58 @@ func TestAppenderStopsAfterAFailedFlush(t *testing.T) {
 	wantError(t, a.Append(row{1}), client.ErrCheckViolation)
 	kit.WantEqual(t, "committed", a.Committed(), flushed)
 	want(t, c, fmt.Sprint(flushed), "SELECT count(*) FROM t WHERE note = 'none'")
+}
+
+func TestAppenderChecksItsTable(t *testing.T) {
+	t.Parallel()
+	c := tarntest.Start(t).Client
+	run(t, c, `CREATE TABLE t (n DECIMAL(10,1)); CREATE TABLE numbered (n BIGINT GENERATED ALWAYS AS IDENTITY);
+		CREATE TABLE strict (n INT, m INT NOT NULL)`)
+	type row struct{ N float64 }
+	_, err := client.NewAppender[row](t.Context(), c, "numbered")
+	wantError(t, err, client.ErrSchemaMismatch)
+	_, err = client.NewAppender[row](t.Context(), c, "strict")
+	wantError(t, err, client.ErrNotNullViolation)
+
+	a := kit.Must(client.NewAppender[row](t.Context(), c, "t"))
+	run(t, c, "ALTER TABLE t ADD other INT")
+	kit.NoError(t, a.Append(row{1.2}))
+	kit.NoError(t, a.Flush())
+	run(t, c, "ALTER TABLE t ALTER n TYPE DECIMAL(12,3)")
+	kit.NoError(t, a.Append(row{1.26}))
+	wantError(t, a.Flush(), client.ErrSchemaMismatch)
+	want(t, c, "1.200", "SELECT n FROM t")
+}
+
+func TestEndOfTransaction(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	c := tarntest.Start(t).Client
+	run(t, c, "CREATE TABLE t (n INT)")
+	type row struct{ N int }
+
+	tx := kit.Must(c.Begin(ctx))
+	a := kit.Must(client.NewAppender[row](ctx, tx, "t"))
+	kit.NoError(t, a.Append(row{1}))
+	kit.NoError(t, tx.Commit(ctx))
+	kit.NoError(t, a.Append(row{2}))
+	_, err := tx.Exec(ctx, "INSERT INTO t VALUES (3)")
+	for _, err := range []error{err, a.Flush(), tx.Commit(ctx)} {
+		wantError(t, err, client.ErrInvalidArgument) // ErrConflict would make the caller repeat the transaction
+	}
+
+	tx = kit.Must(c.Begin(ctx))
+	run(t, tx, "INSERT INTO t VALUES (4)")
+	canceled, cancel := context.WithCancel(ctx)
+	cancel()
+	kit.NoError(t, tx.Rollback(canceled))
+	wantError(t, tx.Commit(ctx), client.ErrInvalidArgument)
+	want(t, c, "1", "SELECT n FROM t")
+
+	c.Close()
+	if _, err := c.Exec(ctx, "SELECT n FROM t"); !strings.Contains(fmt.Sprint(err), "closed") {
+		t.Errorf("after Close: %v", err)
+	}
 }
 
 func TestObjects(t *testing.T) {

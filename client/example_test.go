@@ -164,7 +164,7 @@ func ExampleClient_Load() {
 
 	batches := func(yield func(arrow.RecordBatch, error) bool) { yield(cityBatch("Bern"), nil) }
 	for range 2 {
-		receipt, err := node.Client.Load(ctx, "cities", "census-2026", batches)
+		receipt, err := node.Client.Load(ctx, "cities", batches, client.LoadOptions{Key: "census-2026"})
 		check(err)
 		fmt.Println(receipt.Duplicate)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"io/fs"
+	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
@@ -41,6 +42,9 @@ func (c *Client) PutObject(
 		Op:     wire.PutObject,
 		Object: wire.Object{Key: key, ContentType: options.ContentType, Metadata: options.Metadata},
 		If:     wire.Conditions{Absent: options.IfAbsent},
+	}
+	if body == nil {
+		body = strings.NewReader("")
 	}
 	source := &watchedReader{Reader: body}
 	result, err := c.rpc.PutObject(ctx, bucket, change, source, nil)

@@ -23,6 +23,7 @@ type Rows struct {
 type rowSource interface {
 	Schema() *arrow.Schema
 	Version() int64
+	Recycle()
 	Batches() iter.Seq2[arrow.RecordBatch, error]
 }
 
@@ -76,6 +77,7 @@ func decode[T any](rows *Rows, yield func(T, error) bool) error {
 	if err != nil {
 		return err
 	}
+	rows.source.Recycle() // the decoder copies all values
 	for batch, err := range rows.Batches() {
 		if err != nil {
 			return err

@@ -20,28 +20,40 @@ type Querier interface {
 // session has the methods that a Client and a Tx share.
 type session struct {
 	rpc      *rpc.Client
-	tx       *rpc.Transaction // nil: each write commits by itself
+	tx       *transaction // nil: each write commits by itself
 	zone     *time.Location
 	zoneName string // "": UTC
 }
 
 func (s *session) base() *session { return s }
 
-// within returns the context for a call of the session.
-func (s *session) within(ctx context.Context) context.Context {
-	if s.zoneName != "" {
-		ctx = rpc.WithTimeZone(ctx, s.zoneName)
+// withZone returns the context for a call outside transactions.
+func (s *session) withZone(ctx context.Context) context.Context {
+	if s.zoneName == "" {
+		return ctx
 	}
-	if s.tx != nil {
-		ctx = s.tx.In(ctx)
+	return rpc.WithTimeZone(ctx, s.zoneName)
+}
+
+// enter returns the context for a call of the session.
+func (s *session) enter(ctx context.Context) (context.Context, error) {
+	switch {
+	case s.tx == nil:
+		return s.withZone(ctx), nil
+	case s.tx.HasEnded():
+		return nil, errEnded
 	}
-	return ctx
+	return s.tx.In(s.withZone(ctx)), nil
 }
 
 // Query runs a statement, and returns when its first rows have arrived. args are the values of $1, $2 and so on, or of
 // each ?. They never become SQL text. ctx also applies to reading the rows.
 func (s *session) Query(ctx context.Context, sql string, args ...any) (*Rows, error) {
-	ctx, cancel := context.WithCancel(s.within(ctx))
+	ctx, err := s.enter(ctx)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
 	result, err := s.rpc.SQL(ctx, sql, args...)
 	if err != nil {
 		cancel()
@@ -53,7 +65,11 @@ func (s *session) Query(ctx context.Context, sql string, args ...any) (*Rows, er
 
 // Exec is like Query, but returns only the number of rows that the statement has written or returned.
 func (s *session) Exec(ctx context.Context, sql string, args ...any) (rows int64, _ error) {
-	result, err := s.rpc.SQL(s.within(ctx), sql, args...)
+	ctx, err := s.enter(ctx)
+	if err != nil {
+		return 0, err
+	}
+	result, err := s.rpc.SQL(ctx, sql, args...)
 	if err != nil {
 		return 0, public(err)
 	}
@@ -74,25 +90,3 @@ func (s *session) Exec(ctx context.Context, sql string, args ...any) (rows int64
 	}
 	return rows, nil
 }
-
-// Tx is a transaction. Its calls see the tables as they were at Begin, and its own changes. Nobody else sees these
-// before Commit. It ends with its node, or after 15 minutes without a call. It is not safe for concurrent use.
-type Tx struct{ session }
-
-// Begin begins a transaction.
-func (c *Client) Begin(ctx context.Context) (*Tx, error) {
-	begun, err := c.rpc.Begin(ctx)
-	if err != nil {
-		return nil, public(err)
-	}
-	tx := &Tx{c.session}
-	tx.tx = begun
-	return tx, nil
-}
-
-// Commit makes all changes durable and visible at once. After ErrConflict, run the transaction again. After
-// ErrOutcomeUnknown, another Commit tries to find out.
-func (t *Tx) Commit(ctx context.Context) error { return public(t.tx.Commit(ctx)) }
-
-// Rollback discards all changes. It has no effect after Commit, so it can be deferred.
-func (t *Tx) Rollback(ctx context.Context) error { return public(t.tx.Rollback(ctx)) }

@@ -30,7 +30,7 @@ type Part string
 // Split divides a query that selects and filters the rows of one table into count parts of similar size. Some may be
 // empty. The caller must close the result after the last part has been read.
 func (c *Client) Split(ctx context.Context, count int, sql string, args ...any) (*Split, error) {
-	ctx = c.within(ctx)
+	ctx = c.withZone(ctx)
 	statement, err := c.rpc.Bind(ctx, sql, args...)
 	if err != nil {
 		return nil, public(err)

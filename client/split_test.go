@@ -148,10 +148,10 @@ func TestPartsCarryNoRights(t *testing.T) {
 
 	all := kit.Must(owner.Split(t.Context(), 1, "SELECT * FROM t"))
 	defer all.Close()
-	for _, c := range []*client.Client{ana, dialAs(t, n, "bob", n.Addr())} {
-		if ids, err := readPart(t.Context(), c, all.Parts[0], func() {}); err == nil {
-			t.Errorf("the owner's part has given another user the rows %v", ids)
-		}
+	_, err := ana.ReadPart(t.Context(), all.Parts[0])
+	wantError(t, err, client.ErrPermissionDenied)
+	if _, err := dialAs(t, n, "bob", n.Addr()).ReadPart(t.Context(), all.Parts[0]); err == nil {
+		t.Error("a user without any privilege has read the part")
 	}
 
 	own := kit.Must(ana.Split(t.Context(), 3, "SELECT * FROM t"))
@@ -162,6 +162,10 @@ func TestPartsCarryNoRights(t *testing.T) {
 	if segments := rangesOf(probe.Parts[0])[0].Segments; len(segments) > 0 {
 		t.Errorf("the part reveals that the segments %v have a hidden value", segments)
 	}
+
+	run(t, owner, "CREATE POLICY recent ON t AS RESTRICTIVE TO ana USING (now() > TIMESTAMPTZ '2000-01-01')")
+	_, err = ana.Split(t.Context(), 1, "SELECT * FROM t")
+	wantError(t, err, client.ErrPermissionDenied)
 }
 
 func rangesOf(part client.Part) []wire.ScanRange {

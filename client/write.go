@@ -3,9 +3,11 @@ package client
 import (
 	"context"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 )
@@ -16,7 +18,16 @@ type Receipt struct {
 	Duplicate bool  // an earlier Load had the same key, so nothing was added
 }
 
-func receiptOf(r wire.Receipt, err error) (Receipt, error) {
+// change sends a batch with a method of the connection.
+func (s *session) change(
+	ctx context.Context, table string, batch arrow.RecordBatch,
+	send func(context.Context, string, arrow.RecordBatch) (wire.Receipt, error),
+) (Receipt, error) {
+	ctx, err := s.enter(ctx)
+	if err != nil {
+		return Receipt{}, err
+	}
+	r, err := send(ctx, table, batch)
 	return Receipt{Version: r.Version}, public(err)
 }
 
@@ -25,26 +36,43 @@ func receiptOf(r wire.Receipt, err error) (Receipt, error) {
 //
 // If a node fails, Append continues at the next address until ctx ends, and never adds the rows twice.
 func (s *session) Append(ctx context.Context, table string, batch arrow.RecordBatch) (Receipt, error) {
-	return receiptOf(s.rpc.Append(s.within(ctx), table, batch))
+	return s.change(ctx, table, batch, s.rpc.Append)
 }
 
 // Upsert is like Append, but its rows replace those with the same primary key.
 func (s *session) Upsert(ctx context.Context, table string, batch arrow.RecordBatch) (Receipt, error) {
-	return receiptOf(s.rpc.Upsert(s.within(ctx), table, batch))
+	return s.change(ctx, table, batch, s.rpc.Upsert)
 }
 
 // Delete is like Append, but deletes the rows with the primary keys in the batch.
 func (s *session) Delete(ctx context.Context, table string, keys arrow.RecordBatch) (Receipt, error) {
-	return receiptOf(s.rpc.Delete(s.within(ctx), table, keys))
+	return s.change(ctx, table, keys, s.rpc.Delete)
 }
 
-// Load streams any number of batches with one schema into one commit. If key is not "", a second Load with that key
-// adds nothing, so it can be repeated after any error. An error of batches is returned unchanged, and commits nothing.
+// LoadOptions are the options of Client.Load.
+type LoadOptions struct {
+	Key   string // a second Load with this key changes nothing, so it can be repeated after any error; "": none
+	Mode  string // "upsert", "delete" or "replace", as in docs/guides/changing-rows.md; "": add the rows
+	Where string // the condition for the rows that "replace" deletes
+}
+
+// Load streams any number of batches with one schema into one commit. An error of batches is returned unchanged, and
+// commits nothing.
 func (s *session) Load(
-	ctx context.Context, table, key string, batches iter.Seq2[arrow.RecordBatch, error],
+	ctx context.Context, table string, batches iter.Seq2[arrow.RecordBatch, error], options LoadOptions,
 ) (Receipt, error) {
+	ctx, err := s.enter(ctx)
+	if err != nil {
+		return Receipt{}, err
+	}
+	if !slices.Contains([]string{"", wire.ModeUpsert, wire.ModeDelete, wire.ModeReplace}, options.Mode) {
+		return Receipt{}, fault.Errorf(fault.InvalidArgument, "a load has no mode %q", options.Mode).
+			WithHint(`use "upsert", "delete" or "replace", or "" to add the rows`)
+	}
+
+	how := rpc.Changes{Once: rpc.Once{Key: options.Key}, Mode: options.Mode, Where: options.Where}
 	var sourceErr error
-	r, err := s.rpc.Load(s.within(ctx), table, key, func(yield func(arrow.RecordBatch, error) bool) {
+	r, err := s.rpc.LoadChanges(ctx, table, how, func(yield func(arrow.RecordBatch, error) bool) {
 		for batch, err := range batches {
 			sourceErr = err
 			if !yield(batch, err) {
@@ -86,13 +114,7 @@ func (c *Client) Write(ctx context.Context, changes []TableWrite, positions ...M
 	for _, move := range positions {
 		moves = append(moves, wire.MovePosition(move))
 	}
-	return public(c.rpc.Write(c.within(ctx), writes, moves...))
-}
-
-// MovePosition moves a position with the transaction's commit. It or the commit fails with ErrConflict if the position
-// is not at From.
-func (t *Tx) MovePosition(ctx context.Context, move MovePosition) error {
-	return public(t.rpc.MovePosition(t.within(ctx), wire.MovePosition(move)))
+	return public(c.rpc.Write(c.withZone(ctx), writes, moves...))
 }
 
 // Position records how far a writer has copied a source into a table, or how far a reader has followed the table.
@@ -106,7 +128,11 @@ type Position struct {
 
 // Positions returns the positions of a table, sorted by name.
 func (s *session) Positions(ctx context.Context, table string) (positions []Position, _ error) {
-	found, err := s.rpc.Positions(s.within(ctx), table)
+	ctx, err := s.enter(ctx)
+	if err != nil {
+		return nil, err
+	}
+	found, err := s.rpc.Positions(ctx, table)
 	for _, p := range found {
 		positions = append(positions, Position(p))
 	}

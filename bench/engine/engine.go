@@ -118,7 +118,11 @@ func command(ctx context.Context, k Kind, p Place) (*exec.Cmd, error) {
 		return nil, err
 	}
 	if k == ClickHouse || k == MergeTree {
-		script := filepath.Join(os.Getenv("TARN_CHDB"), "bench.mjs")
+		installed := os.Getenv("TARN_CHDB")
+		if installed == "" {
+			return nil, errors.New("ClickHouse is not installed: export $(test/install.sh clickhouse)")
+		}
+		script := filepath.Join(installed, "bench.mjs")
 		if err := os.WriteFile(script, []byte(chdbScript), 0o644); err != nil {
 			return nil, err
 		}

@@ -26,7 +26,7 @@ const (
 // withoutSession says how a single statement gets each setting.
 var withoutSession = map[string]string{
 	TimeZone:    "tarn query --time-zone ZONE, client.WithTimeZone, or the header " + wire.TimeZoneHeader,
-	ResultCache: "use tarn sql, or set wire.Statement.NoResultCache",
+	ResultCache: "use tarn sql, the PostgreSQL port or Python",
 }
 
 // setting parses SET, RESET and SHOW of a session setting. It returns nil for all other statements. source has the

@@ -18,7 +18,7 @@ const RequestVariable = "TARN_SYNC_REQUEST"
 type Request struct {
 	Command     string // "run", "check", "verify" or "drop"
 	Config      Config
-	Addr        string // as for client.Dial
+	Addr        string // as for rpc.Dial
 	Credentials login.Credentials
 }
 

@@ -310,7 +310,13 @@ func Query(ctx context.Context, view *catalog.State, q *expr.Query) (*catalog.Sn
 
 	now := time.Now()
 	if q.RestrictionID != nil {
-		if err := CheckRestriction(ctx, view, t, *q.RestrictionID); err != nil {
+		err := CheckRestriction(ctx, view, t, *q.RestrictionID)
+		if err != nil && q.IsPart {
+			err = fault.Errorf(fault.PermissionDenied, "the scan of %q was split with rights to other rows or columns",
+				t.Name).
+				WithHint("split it again, as the user who reads it")
+		}
+		if err != nil {
 			return nil, err
 		}
 		now = time.Time{}

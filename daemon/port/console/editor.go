@@ -21,7 +21,7 @@ import (
 type draft struct {
 	Text     string
 	Range    string // the selection, as "start,end"
-	Replaced string // the text before the user last edited or ran the query of a link
+	Replaced string // the last text that the query of a link, or an older tab, has replaced
 
 	form, edit int64 // which form has sent Text, and after how many edits
 }
@@ -41,7 +41,8 @@ func (d *drafts) save(next draft, isFromLink bool) {
 		return
 	}
 	next.Replaced = d.latest.Replaced
-	if isFromLink && !isSameForm && next.Text != d.latest.Text {
+	isFromOlderTab := next.form < d.latest.form
+	if (isFromLink || isFromOlderTab) && !isSameForm && next.Text != d.latest.Text {
 		next.Replaced = d.latest.Text
 	}
 	d.latest = next

@@ -216,7 +216,8 @@ func (v *visit) checkToken(want string) error {
 	} else {
 		v.r.Body = http.MaxBytesReader(v.w, v.r.Body, maxFormBytes)
 		if err := v.r.ParseForm(); err != nil {
-			return fault.Errorf(fault.InvalidArgument, "reading the form: %w", err)
+			return fault.Errorf(fault.InvalidArgument, "reading the form: %w", err).
+				WithHint("a form may have %d KiB; run a longer script with tarn sql", maxFormBytes>>10)
 		}
 		sent = v.r.PostForm.Get("csrf")
 	}

@@ -15,14 +15,18 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
+// maxParameterTypeBytes limits the text of a statement's parameter types, because each parameter may repeat a large
+// struct.
+const maxParameterTypeBytes = 2 << 20
+
 // parameterTypes handles wire.ActionParameterTypes.
 func (s *queries) parameterTypes(ctx context.Context, req wire.Statement) (types wire.ParameterTypes, _ error) {
-	statement, err := sql.Single(req.SQL)
+	tree, count, err := s.parseForInference(ctx, req.SQL)
 	if err != nil {
 		return types, err
 	}
 	ctx = s.withOneState(ctx)
-	parameters, err := infer.Parameters(statement, infer.Catalog{
+	parameters, err := infer.Parameters(ctx, tree, count, infer.Catalog{
 		Columns:  func(table *syntax.TableRef) (*schema.Schema, error) { return s.targetColumns(ctx, table) },
 		Describe: func(query string) (arrow.DataType, error) { return s.columnType(ctx, query, req.TimeZone) },
 	})
@@ -31,15 +35,35 @@ func (s *queries) parameterTypes(ctx context.Context, req wire.Statement) (types
 	}
 
 	fields := make([]arrow.Field, len(parameters))
+	left := maxParameterTypeBytes
 	for i, p := range parameters {
 		fields[i] = arrow.Field{Name: strconv.Itoa(i + 1), Type: arrow.Null, Nullable: true}
 		if p.Type != nil {
 			fields[i].Type = p.Type
+			left -= len(p.Type.String())
+		}
+		if left < 0 {
+			return types, fault.Errorf(fault.LimitExceeded, "the types of the parameters are too large").
+				WithHint("send fewer rows in each statement, or append them")
 		}
 		types.Uses = append(types.Uses, p.Use)
 	}
 	types.Schema = flight.SerializeSchema(arrow.NewSchema(fields, nil), memory.DefaultAllocator)
 	return types, nil
+}
+
+// parseForInference returns a statement's tree and number of parameters. Each probe then waits for a turn of its own.
+func (s *queries) parseForInference(ctx context.Context, text string) (_ syntax.Stmt, parameters int, _ error) {
+	done, err := s.awaitPlanning(ctx, len(text))
+	if err != nil {
+		return nil, 0, err
+	}
+	defer done()
+	statement, err := sql.Single(text)
+	if err != nil {
+		return nil, 0, err
+	}
+	return statement.Tree(), statement.Parameters(), nil
 }
 
 // targetColumns implements infer.Catalog.Columns. Unlike a query, it needs no SELECT privilege.

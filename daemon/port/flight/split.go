@@ -3,6 +3,7 @@ package flight
 import (
 	"context"
 
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -16,20 +17,16 @@ func (s *queries) split(ctx context.Context, req wire.Split) (plan wire.SplitPla
 		return plan, fault.Errorf(fault.InvalidArgument, "a scan can be split into 1 to %d parts, not %d",
 			wire.MaxScanParts, req.Parts)
 	}
-	ctx, end := context.WithCancelCause(ctx)
-	defer end(nil)
-	p, pinned, err := s.prepareNumbered(ctx, req.Statement, end)
-	if err != nil {
-		return plan, err
-	}
-	defer s.engine.InUse.Begin(p.plan.Version())(true) // until the client has leased it
-
-	segments, err := s.segmentsToSplit(ctx, p)
-	if err != nil {
-		return plan, err
-	}
-	pinned.IsPart = true
-	return wire.SplitPlan{Query: pinned, Parts: split.Divide(segments, req.Parts)}, nil
+	err := s.withNumbered(ctx, req.Statement, func(ctx context.Context, p prepared, pinned expr.Query) error {
+		segments, err := s.segmentsToSplit(ctx, p)
+		if err != nil {
+			return err
+		}
+		pinned.IsPart = true
+		plan = wire.SplitPlan{Query: pinned, Parts: split.Divide(segments, req.Parts)}
+		return nil
+	})
+	return plan, err
 }
 
 // segmentsToSplit returns the segments that a query reads. Under a row policy it counts the visible rows, because the
@@ -48,6 +45,10 @@ func (s *queries) segmentsToSplit(ctx context.Context, p prepared) (segments []s
 		return segments, nil
 	}
 
+	// A policy that reads the clock would fail each part.
+	if _, err := s.filtered.Open(ctx, holders.view, p.plan.Snapshot()); err != nil {
+		return nil, err
+	}
 	blocks, err := s.rowsByBlock(ctx, p.plan, *p.pinned)
 	for i, b := range blocks {
 		if i == 0 || b.Segment != blocks[i-1].Segment {

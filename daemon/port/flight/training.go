@@ -58,47 +58,53 @@ func (s *queries) namedVersions(ctx context.Context, req wire.GetTable) (list wi
 
 // countBlocks handles wire.ActionCountBlocks.
 func (s *queries) countBlocks(ctx context.Context, req wire.Statement) (counts wire.BlockCounts, _ error) {
-	ctx, end := context.WithCancelCause(ctx)
-	defer end(nil)
-	p, pinned, err := s.prepareNumbered(ctx, req, end)
+	err := s.withNumbered(ctx, req, func(ctx context.Context, p prepared, pinned expr.Query) (err error) {
+		t := p.plan.Snapshot()
+		counts.Query = pinned
+		counts.IsVolatile = expr.Contains(p.pinned.Where, func(e *expr.Expr) bool {
+			return (e.Op == expr.Call && e.Name == "now") ||
+				(e.Op == expr.Column && expr.Clock(e.Name) != nil && t.Schema.Index(e.Name) < 0)
+		})
+		counts.Blocks, err = s.rowsByBlock(ctx, p.plan, *p.pinned)
+		return err
+	})
+	return counts, err
+}
+
+// withNumbered plans a query whose rows a client reads in several calls, and calls use within the limits of a
+// statement, because it may scan. pinned is the query for these calls, which fails if the table or the caller's
+// restriction has changed. Its version is kept for a while afterwards.
+func (s *queries) withNumbered(
+	ctx context.Context, req wire.Statement, use func(_ context.Context, p prepared, pinned expr.Query) error,
+) (err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	ctx, end, err := s.track(ctx, cancel)
+	defer func() { err = end(err) }()
 	if err != nil {
-		return counts, err
+		return err
+	}
+	noteText(ctx, wire.Descriptor{Statement: req})
+
+	view, err := s.state(ctx)
+	if err != nil {
+		return err
+	}
+	p, err := s.prepare(ctx, len(req.SQL), func() (*sql.Statement, error) { return sql.ParseStatement(req) }, cancel)
+	if err != nil {
+		return err
+	}
+	if err := checkNumbered(ctx, view, p); err != nil {
+		return err
 	}
 	defer s.engine.InUse.Begin(p.plan.Version())(true)
 
 	t := p.plan.Snapshot()
-	counts.Query = pinned
-	counts.IsVolatile = expr.Contains(p.pinned.Where, func(e *expr.Expr) bool {
-		return (e.Op == expr.Call && e.Name == "now") ||
-			(e.Op == expr.Column && expr.Clock(e.Name) != nil && t.Schema.Index(e.Name) < 0)
-	})
-	counts.Blocks, err = s.rowsByBlock(ctx, p.plan, *p.pinned)
-	return counts, err
-}
-
-// prepareNumbered plans a query whose rows a client reads in several calls. It also returns the query for these calls,
-// which fails if the table or the caller's restriction has changed.
-func (s *queries) prepareNumbered(
-	ctx context.Context, req wire.Statement, evict func(error),
-) (p prepared, pinned expr.Query, _ error) {
-	view, err := s.state(ctx)
-	if err != nil {
-		return p, pinned, err
-	}
-	p, err = s.prepare(ctx, len(req.SQL), func() (*sql.Statement, error) { return sql.ParseStatement(req) }, evict)
-	if err != nil {
-		return p, pinned, err
-	}
-	if err := checkNumbered(ctx, view, p); err != nil {
-		return p, pinned, err
-	}
-
-	t := p.plan.Snapshot()
-	pinned = *p.pinned
+	pinned := *p.pinned
 	pinned.At.Table = fmt.Sprint(t.ID)
 	pinned.Restriction = nil
 	pinned.RestrictionID = new(access.RestrictionID(ctx, view, view.TableStore.EvenDropped(t.ID)))
-	return p, pinned, nil
+	return use(ctx, p, pinned)
 }
 
 // checkNumbered fails unless the rows of a statement can be read by number.
@@ -117,6 +123,8 @@ func checkNumbered(ctx context.Context, view *catalog.State, p prepared) error {
 			"a split, reader or take requires a table, and a filter that the node's engine supports: %s",
 			fault.FromError(p.Refusal).Message).
 			WithHint(hint)
+	case p.Query == nil:
+		return fault.Errorf(fault.InvalidArgument, "a split, reader or take requires a query, not %s", p.Verb)
 	case !isTable || p.Explain != nil:
 		return fault.Errorf(fault.Unsupported, "a split, reader or take requires a table, not a view or system table").
 			WithHint(hint)

@@ -4,7 +4,7 @@
 // The sample is the first bytes of a text file, from which the dialect and the types are inferred. A finding is one
 // inferred fact. A reject is a row that could not be read.
 //
-// The package does not connect to a cluster; see client.Load.
+// The package does not connect to a cluster; see package internal/client/load.
 //
 // # Invariants
 //

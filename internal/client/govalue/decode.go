@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 	"unsafe"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -85,7 +86,7 @@ func validDecoder(t reflect.Type, from arrow.DataType, depth int) (decodeFunc, e
 	case from.ID() == arrow.NULL:
 		return func(arrow.Array, span) error { return nil }, nil
 	case t.Kind() == reflect.Pointer:
-		return pointerDecoder(t, from, depth)
+		return through(t.Elem(), from, depth, setPointer)
 	case t.Kind() == reflect.Interface && t.NumMethod() == 0:
 		return through(naturalType(from), from, depth, func(value reflect.Value, p unsafe.Pointer) error {
 			*(*any)(p) = value.Interface()
@@ -93,10 +94,8 @@ func validDecoder(t reflect.Type, from arrow.DataType, depth int) (decodeFunc, e
 		})
 	case isOptional(t):
 		return optionalDecoder(t, from, depth)
-	case isScanner(t):
-		return through(driverType(from), from, depth, func(value reflect.Value, p unsafe.Pointer) error {
-			return as[sql.Scanner](t, p).Scan(value.Interface())
-		})
+	case isScanner(t) && !hasElementsOf(t, from):
+		return scannerDecoder(t, from, depth)
 	case schema.IsJSON(from) && !isJSONText[json.Unmarshaler](t):
 		return through(rawJSONType, from, depth, func(text reflect.Value, p unsafe.Pointer) error {
 			return json.Unmarshal(text.Bytes(), reflect.NewAt(t, p).Interface())
@@ -134,6 +133,11 @@ func through(
 	via reflect.Type, from arrow.DataType, depth int, set func(value reflect.Value, p unsafe.Pointer) error,
 ) (decodeFunc, error) {
 	decode, err := validDecoder(via, from, depth)
+	return indirect(via, decode, set), err
+}
+
+// indirect is through for the decodeFunc of via.
+func indirect(via reflect.Type, decode decodeFunc, set func(value reflect.Value, p unsafe.Pointer) error) decodeFunc {
 	sliceType := reflect.SliceOf(via)
 	return func(a arrow.Array, s span) error {
 		values := reflect.MakeSlice(sliceType, s.count, s.count)
@@ -141,14 +145,22 @@ func through(
 			return err
 		}
 		return s.eachValid(a, func(i int) error { return set(values.Index(i), s.at(i)) })
-	}, err
+	}
 }
 
-// pointerDecoder allocates the values of a span together.
-func pointerDecoder(t reflect.Type, from arrow.DataType, depth int) (decodeFunc, error) {
-	return through(t.Elem(), from, depth, func(value reflect.Value, p unsafe.Pointer) error {
-		*(*unsafe.Pointer)(p) = unsafe.Pointer(value.UnsafeAddr())
-		return nil
+// setPointer makes p point to a value. So the values of a span are allocated together.
+func setPointer(value reflect.Value, p unsafe.Pointer) error {
+	*(*unsafe.Pointer)(p) = value.Addr().UnsafePointer()
+	return nil
+}
+
+func scannerDecoder(t reflect.Type, from arrow.DataType, depth int) (decodeFunc, error) {
+	return through(driverType(from), from, depth, func(value reflect.Value, p unsafe.Pointer) error {
+		v := value.Interface()
+		if schema.IsInterval(from) { // scanners expect PostgreSQL's text
+			v = strings.Replace(value.String(), " month", " mon", 1)
+		}
+		return as[sql.Scanner](t, p).Scan(v)
 	})
 }
 

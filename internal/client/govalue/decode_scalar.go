@@ -162,8 +162,13 @@ func storeBytes(text string, p unsafe.Pointer) error {
 	return nil
 }
 
+var toRFC3339 = strings.NewReplacer(" ", "T", "+00", "Z")
+
 func unmarshalingDecoder(t reflect.Type, from arrow.DataType) decodeFunc {
 	return textDecoder(from, func(text string, p unsafe.Pointer) error {
+		if from.ID() == arrow.TIMESTAMP {
+			text = toRFC3339.Replace(text)
+		}
 		return as[encoding.TextUnmarshaler](t, p).UnmarshalText([]byte(text))
 	})
 }
@@ -283,9 +288,10 @@ func decodeMicroseconds(a arrow.Array, s span) error {
 		return nil
 	}
 	infinity := convert.Infinity(a.DataType())
+	hasNulls := !nulls.isEmpty()
 	for i, v := range valuesOf[int64](a, s) {
 		switch {
-		case nulls.has(s.first + i):
+		case hasNulls && nulls.has(s.first+i):
 		case v == infinity || v == -infinity:
 			return errInfinite
 		default:

@@ -21,32 +21,45 @@ type Decoder[T any] struct {
 // chunkBytes is the size of the values that are decoded at once, so that they stay in the CPU's first cache.
 const chunkBytes = 16 << 10
 
-// NewDecoder returns the decoder for a result. T is a struct or a map for its columns, or the type of its only column.
-// It fails if a field has no column, or one of another type.
+// NewDecoder returns the decoder for a result. T is a struct or map[string]any for its columns, or the type of its only
+// column. It fails if a field has no column, or one of another type.
 func NewDecoder[T any](result *arrow.Schema) (*Decoder[T], error) {
 	t := reflect.TypeFor[T]()
 	d := &Decoder[T]{chunk: make([]T, max(1, chunkBytes/max(t.Size(), 16)))}
 	columns := result.Fields()
 
-	row := t
-	if t.Kind() == reflect.Pointer {
-		row = t.Elem()
-	}
-	hasParts := len(columns) == 1 && (arrow.IsNested(columns[0].Type.ID()) || schema.IsJSON(columns[0].Type))
-	d.isRow = isRecord(row) || (hasStringKeys(row) && !hasParts) || (len(columns) > 1 && row.Kind() == reflect.Struct)
-
 	var err error
+	d.decode, err = rowDecoder(t, columns)
+	d.isRow = d.decode != nil
+	// The fields may be those of the only column. JSON is not tried, because it would also accept a mistyped field.
+	isOneStruct := len(columns) == 1 && columns[0].Type.ID() == arrow.STRUCT
 	switch {
-	case d.isRow:
-		d.decode, err = decoderOf(t, arrow.StructOf(columns...), 0)
+	case d.isRow || (err != nil && !isOneStruct):
+		return d, err
 	case len(columns) != 1:
-		err = fault.Errorf(fault.SchemaMismatch, "%d columns cannot be read into one %s", len(columns), t).
+		return nil, fault.Errorf(fault.SchemaMismatch, "%d columns cannot be read into one %s", len(columns), t).
 			WithHint("use a struct, or map[string]any")
-	default:
-		d.column = columns[0].Name
-		d.decode, err = decoderOf(t, columns[0].Type, 0)
 	}
+	d.column = columns[0].Name
+	d.decode, err = decoderOf(t, columns[0].Type, 0)
 	return d, d.wrap(err)
+}
+
+// rowDecoder returns nil if t is a single value. The methods that a struct inherits from a field do not apply to a row.
+func rowDecoder(t reflect.Type, columns []arrow.Field) (decodeFunc, error) {
+	switch {
+	case t == reflect.TypeFor[map[string]any]():
+		return fieldMapDecoder(t, columns, 0)
+	case isRecord(t) || (t.Kind() == reflect.Struct && len(columns) > 1):
+		return structDecoder(t, columns, 0)
+	case t.Kind() != reflect.Pointer || t.Elem().Kind() != reflect.Struct:
+		return nil, nil
+	}
+	decode, err := rowDecoder(t.Elem(), columns)
+	if decode == nil {
+		return nil, err
+	}
+	return indirect(t.Elem(), decode, setPointer), nil
 }
 
 func (d *Decoder[T]) wrap(err error) error {

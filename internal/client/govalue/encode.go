@@ -54,7 +54,7 @@ func (s *encodeState) compile(t reflect.Type, b array.Builder) (encodeFunc, erro
 		return func(p unsafe.Pointer) error { return encode(reflect.NewAt(t, p).Elem().Elem()) }, nil
 	case isOptional(t):
 		return s.compileOptional(t, b)
-	case isValuer(t):
+	case isValuer(t) && !hasElementsOf(t, b.Type()):
 		return s.compileValuer(t, b), nil
 	}
 
@@ -126,7 +126,10 @@ func (s *encodeState) compileValuer(t reflect.Type, b array.Builder) encodeFunc 
 		if err != nil {
 			return fail(b, fmt.Errorf("%s.Value: %w", t, err))
 		}
-		return encode(reflect.ValueOf(value))
+		if err := encode(reflect.ValueOf(value)); err != nil {
+			return within(fmt.Sprintf("the result of %s.Value", t), err)
+		}
+		return nil
 	}
 }
 

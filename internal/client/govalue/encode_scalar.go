@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 	"unsafe"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -23,8 +22,11 @@ import (
 type valueFunc func(p unsafe.Pointer) (convert.Value, error)
 
 func (s *encodeState) compileScalar(t reflect.Type, b array.Builder) (encodeFunc, error) {
-	if encode := directEncoder(t, b); encode != nil {
-		return encode, nil
+	if b, isFloat := b.(*array.Float32Builder); isFloat && t.Kind() == reflect.Float32 { // the elements of vectors
+		return func(p unsafe.Pointer) error {
+			b.Append(*(*float32)(p))
+			return nil
+		}, nil
 	}
 	to := b.Type()
 	value := s.valueFunc(t, to)
@@ -33,7 +35,7 @@ func (s *encodeState) compileScalar(t reflect.Type, b array.Builder) (encodeFunc
 	}
 
 	write := convert.WriterOf(b)
-	encode := func(p unsafe.Pointer) error {
+	return func(p unsafe.Pointer) error {
 		v, err := value(p)
 		if err != nil {
 			return fail(b, convert.Misfit(display(t, p), to, err))
@@ -41,42 +43,7 @@ func (s *encodeState) compileScalar(t reflect.Type, b array.Builder) (encodeFunc
 		s.bytes += len(v.Text())
 		write(v)
 		return nil
-	}
-	return s.withFastPath(t, b, encode), nil
-}
-
-// safeSeconds is a distance from 1970 within which each time fits a timestamp in microseconds.
-const safeSeconds = 1 << 42
-
-// withFastPath bypasses encode for ordinary strings and times, whose conversion would cost more than their appending.
-func (s *encodeState) withFastPath(t reflect.Type, b array.Builder, encode encodeFunc) encodeFunc {
-	if b, ok := b.(*array.StringBuilder); ok && t == reflect.TypeFor[string]() {
-		return func(p unsafe.Pointer) error {
-			text := *(*string)(p)
-			if !utf8.ValidString(text) {
-				return encode(p)
-			}
-			s.bytes += len(text)
-			b.Append(text)
-			return nil
-		}
-	}
-
-	times, ok := b.(*array.TimestampBuilder)
-	if !ok || t != timeType || b.Type().(*arrow.TimestampType).Unit != arrow.Microsecond || !schema.IsZoned(b.Type()) {
-		return encode
-	}
-	return func(p unsafe.Pointer) error {
-		at := (*time.Time)(p)
-		if seconds := at.Unix(); seconds < -safeSeconds || seconds > safeSeconds {
-			return encode(p)
-		}
-		if times.Len() == times.Cap() {
-			times.Reserve(1)
-		}
-		times.UnsafeAppend(arrow.Timestamp(at.UnixMicro()))
-		return nil
-	}
+	}, nil
 }
 
 // display returns a value for an error message.
@@ -84,6 +51,8 @@ func display(t reflect.Type, p unsafe.Pointer) string {
 	switch {
 	case t.Kind() == reflect.String || isByteSlice(t):
 		return *(*string)(p)
+	case implements[fmt.Stringer](t):
+		return as[fmt.Stringer](t, p).String()
 	case hasNil(t) || isRecord(t): // it may be cyclic
 		return t.String()
 	}
@@ -96,55 +65,6 @@ func cannotStore(t reflect.Type, to arrow.DataType) error {
 		return err.WithHint("it has no scale: use client.Decimal")
 	}
 	return err.WithHint("convert the value, or implement driver.Valuer")
-}
-
-// directEncoder returns the encodeFunc of a type that the column stores as it is, or nil. The cases are written
-// out, because the compiler inlines neither Append nor the methods of a type parameter.
-func directEncoder(t reflect.Type, b array.Builder) encodeFunc {
-	if b, ok := b.(*array.BooleanBuilder); ok && t.Kind() == reflect.Bool {
-		return func(p unsafe.Pointer) error {
-			b.Append(*(*bool)(p))
-			return nil
-		}
-	}
-	if own := numberTypes[t.Kind()]; own == nil || own.ID() != b.Type().ID() {
-		return nil
-	}
-	switch b := b.(type) {
-	case *array.Int32Builder:
-		return func(p unsafe.Pointer) error {
-			if b.Len() == b.Cap() {
-				b.Reserve(1)
-			}
-			b.UnsafeAppend(*(*int32)(p))
-			return nil
-		}
-	case *array.Int64Builder:
-		return func(p unsafe.Pointer) error {
-			if b.Len() == b.Cap() {
-				b.Reserve(1)
-			}
-			b.UnsafeAppend(*(*int64)(p))
-			return nil
-		}
-	case *array.Float32Builder:
-		return func(p unsafe.Pointer) error {
-			if b.Len() == b.Cap() {
-				b.Reserve(1)
-			}
-			b.UnsafeAppend(*(*float32)(p))
-			return nil
-		}
-	case *array.Float64Builder:
-		return func(p unsafe.Pointer) error {
-			if b.Len() == b.Cap() {
-				b.Reserve(1)
-			}
-			b.UnsafeAppend(*(*float64)(p))
-			return nil
-		}
-	}
-	return nil
 }
 
 // valueFunc returns the conversion from a Go type to a scalar column type, or nil.
@@ -166,6 +86,8 @@ func (s *encodeState) valueFunc(t reflect.Type, to arrow.DataType) valueFunc {
 		return s.decimalFunc(to)
 	case isDecimal(t):
 		return nil
+	case t.Kind() == reflect.Bool && to.ID() == arrow.BOOL:
+		return func(p unsafe.Pointer) (convert.Value, error) { return convert.Bool(*(*bool)(p)), nil }
 	case t.Kind() == reflect.Float32 && to.ID() == arrow.DECIMAL128: // 19.99, or 19.9899997711 as in pgx?
 		return nil
 	case t == uuidType && to.ID() == arrow.BINARY: // its bytes, or its text as in pgx?

@@ -27,14 +27,16 @@ func bindFields(t reflect.Type, columns []arrow.Field) ([]boundField, error) {
 		names = append(names, c.Name)
 	}
 
-	fields := exportedFields(t, 0)
+	fields, err := exportedFields(t, 0)
+	if err != nil {
+		return nil, err
+	}
 	if len(fields) == 0 {
 		return nil, fault.Errorf(fault.SchemaMismatch, "type %s has no exported fields", t)
 	}
 	owners := map[int]string{}
 	for i := range fields {
 		f := &fields[i]
-		var err error
 		f.column, err = findColumn(names, cmp.Or(tagOf(f.StructField), f.Name))
 		if err != nil {
 			return nil, fault.Errorf(fault.ColumnNotFound, "field %s of type %s: %w", f.Name, t, err).
@@ -49,19 +51,38 @@ func bindFields(t reflect.Type, columns []arrow.Field) ([]boundField, error) {
 	return fields, nil
 }
 
-// exportedFields also returns the fields of embedded structs.
-func exportedFields(t reflect.Type, offset uintptr) (fields []boundField) {
+// exportedFields also returns the fields of embedded structs, unless they are shadowed. It refuses the fields that seem
+// to be meant for columns, but cannot be reached.
+func exportedFields(t reflect.Type, offset uintptr) (fields []boundField, _ error) {
 	for f := range t.Fields() {
 		f.Offset += offset
-		switch tag := tagOf(f); {
+		tag := tagOf(f)
+		isEmbedded := f.Anonymous && tag == ""
+		switch {
 		case tag == "-":
-		case f.Anonymous && tag == "" && isRecord(f.Type):
-			fields = append(fields, exportedFields(f.Type, f.Offset)...)
+		case isEmbedded && isRecord(f.Type):
+			inner, err := exportedFields(f.Type, f.Offset)
+			if err != nil {
+				return nil, err
+			}
+			fields = append(fields, slices.DeleteFunc(inner, func(f boundField) bool { return isShadowed(t, f) })...)
+		case isEmbedded && f.Type.Kind() == reflect.Pointer && isRecord(f.Type.Elem()):
+			return nil, fault.Errorf(fault.SchemaMismatch, "type %s embeds the pointer %s", t, f.Type).
+				WithHint("embed %s by value", f.Type.Elem())
 		case f.IsExported():
 			fields = append(fields, boundField{StructField: f})
+		case tag != "" || (isEmbedded && f.Type.Kind() == reflect.Struct):
+			return nil, fault.Errorf(fault.SchemaMismatch, "field %s of type %s is not exported", f.Name, t).
+				WithHint(`give it a name with a capital letter, or skip it with the tag db:"-"`)
 		}
 	}
-	return fields
+	return fields, nil
+}
+
+// isShadowed reports whether a struct declares a field with the name of an embedded one.
+func isShadowed(t reflect.Type, embedded boundField) bool {
+	own, found := t.FieldByName(embedded.Name)
+	return found && len(own.Index) == 1
 }
 
 func tagOf(f reflect.StructField) string {

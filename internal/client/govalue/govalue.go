@@ -105,8 +105,21 @@ func isDecimal(t reflect.Type) bool {
 	return t.Kind() == reflect.Struct && t.ConvertibleTo(reflect.TypeFor[Decimal]())
 }
 
-// isTime includes types such as type Day time.Time.
-func isTime(t reflect.Type) bool { return t.Kind() == reflect.Struct && t.ConvertibleTo(timeType) }
+// isTime includes types such as type Day time.Time, and struct{ time.Time }.
+func isTime(t reflect.Type) bool {
+	if t.Kind() != reflect.Struct {
+		return false
+	}
+	isWrapper := t.NumField() == 1 && t.Field(0).Anonymous && t.Field(0).Type == timeType
+	return isWrapper || t.ConvertibleTo(timeType)
+}
+
+// hasElementsOf reports whether a slice or a map is stored by its elements, even if it converts itself. The arrays of
+// lib/pq would have PostgreSQL's text.
+func hasElementsOf(t reflect.Type, column arrow.DataType) bool {
+	isList := t.Kind() == reflect.Slice && !isByteSlice(t) && column.ID() == arrow.LIST
+	return isList || (t.Kind() == reflect.Map && column.ID() == arrow.MAP)
+}
 
 func isByteSlice(t reflect.Type) bool {
 	return t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8

@@ -191,6 +191,12 @@ func (c *cents) Scan(v any) error {
 	return err
 }
 
+// textArray has PostgreSQL's text, like the arrays of lib/pq.
+type textArray []string
+
+func (a textArray) Value() (driver.Value, error) { return "{" + strings.Join(a, ",") + "}", nil }
+func (a *textArray) Scan(any) error              { return errors.New("not the text of an array") }
+
 type loop struct{}
 
 func (l loop) Value() (driver.Value, error) { return l, nil }
@@ -233,6 +239,8 @@ func TestAssignedParameters(t *testing.T) {
 		{big.NewInt(5), "DECIMAL(12,2)", "5.00"},
 		{2.0, "INTEGER", "2"},
 		{1.5, "INTEGER", "error"},
+		{"1.5", "INTEGER", "error"},
+		{cents(150), "INTEGER", "error"},
 		{Decimal{decimal128.FromI64(15), 1}, "INTEGER", "error"},
 		{1 << 40, "INTEGER", "error"},
 		{1<<53 + 1, "DOUBLE", "error"},
@@ -275,7 +283,7 @@ func TestAssignedParameters(t *testing.T) {
 		{cycle, "JSON", "error"},
 		{make(chan int), "JSON", "error"},
 	} {
-		got := textOf(NewParameter(1, c.value).Bind(kit.Must(schema.ParseType(c.column)), wire.UseAssigned, nil))
+		got := textOf(NewParameter(1, c.value, true).Bind(kit.Must(schema.ParseType(c.column)), wire.UseAssigned, nil))
 		if got != c.want && !strings.HasSuffix(got, " "+c.want) {
 			t.Errorf("%T as %s: got %s; want %s", c.value, c.column, got, c.want)
 		}
@@ -297,8 +305,17 @@ func TestOtherParameters(t *testing.T) {
 		{midnight, wire.UseCompared, "TIMESTAMP_S", "TIMESTAMP 2026-03-01 00:00:00.123456"},
 		{midnight, wire.UseUnknown, "", "TIMESTAMP WITH TIME ZONE 2026-02-28 23:00:00.123456+00"},
 		{midnight, wire.UseConflicting, "", "error"},
+		{1.5, wire.UseConflicting, "", "error"},
 		{5, wire.UseConflicting, "", "INTEGER 5"},
-		{cents(5), wire.UseUnknown, "", "VARCHAR 0.05"},
+		{cents(5), wire.UseUnknown, "", "DECIMAL(2,2) 0.05"},
+		{cents(1995), wire.UseCompared, "DECIMAL(5,1)", "DECIMAL(4,2) 19.95"},
+		{cents(150), wire.UseCompared, "INTEGER", "DECIMAL(2,1) 1.5"},
+		{cents(150), wire.UseCompared, "VARCHAR", "VARCHAR 1.50"},
+		{cents(150), wire.UseCompared, "VARCHAR[]", "error"},
+		{"19.995", wire.UseCompared, "DECIMAL(5,2)", "DECIMAL(5,3) 19.995"},
+		{"1.50", wire.UseUnknown, "", "VARCHAR 1.50"},
+		{textArray{"a"}, wire.UseCompared, "VARCHAR[]", `VARCHAR[] ["a"]`},
+		{struct{ time.Time }{midnight}, wire.UseCompared, "DATE", "DATE 2026-03-01"},
 		{Decimal{decimal128.FromI64(-1999), 2}, wire.UseUnknown, "", "DECIMAL(4,2) -19.99"},
 		{Decimal{decimal128.FromI64(5), -2}, wire.UseUnknown, "", "DECIMAL(38,0) 500"},
 		{[]any{int8(1), nil, int64(2)}, wire.UseUnknown, "", "BIGINT[] [1,null,2]"},
@@ -306,7 +323,7 @@ func TestOtherParameters(t *testing.T) {
 		{map[string]int{}, wire.UseUnknown, "", "error"},
 	} {
 		column, _ := schema.ParseType(c.column)
-		if got := textOf(NewParameter(1, c.value).Bind(column, c.use, nil)); got != c.want {
+		if got := textOf(NewParameter(1, c.value, true).Bind(column, c.use, nil)); got != c.want {
 			t.Errorf("%v, %s with %s: got %s; want %s", c.value, c.use, c.column, got, c.want)
 		}
 	}
@@ -365,7 +382,11 @@ func TestDecoding(t *testing.T) {
 	wantDecoded[uuid.UUID](t, "VARCHAR", uuid.Max, uuid.Max.String())
 	wantDecoded[uuid.NullUUID](t, "UUID", nil, "{"+uuid.Nil.String()+" false}")
 	wantDecoded[*big.Int](t, "DECIMAL(38,0)", "123456789012345678901234567890", "123456789012345678901234567890")
-	wantDecoded[map[string]any](t, "JSON", `{"a":1}`, "map[a:1]")
+	wantDecoded[map[string]int](t, "JSON", `{"a":1}`, "map[a:1]")
+	wantDecoded[map[string]any](t, "INTEGER[]", []int{1}, "map[x:[1]]")
+	wantDecoded[struct{ A int }](t, "STRUCT(a INTEGER)", struct{ A int }{1}, "{1}")
+	wantDecoded[textArray](t, "VARCHAR[]", textArray{"a"}, "[a]")
+	wantDecoded[sql.Null[struct{ time.Time }]](t, "DATE", "2026-03-01", "{2026-03-01 00:00:00 +0000 UTC true}")
 	wantDecoded[map[string]any](t, "INTEGER", 1, "map[x:1]")
 	wantDecoded[struct{ X, Y int }](t, "INTEGER", 1, "error")
 	wantDecoded[struct{ x int }](t, "INTEGER", 1, "error")
@@ -375,32 +396,68 @@ func TestDecoding(t *testing.T) {
 	}](t, "INTEGER", 1, "error")
 }
 
+func TestEmbeddedFields(t *testing.T) {
+	type base struct{ X int }
+	wantDecoded[struct{ base }](t, "INTEGER", 1, "{{1}}")
+	wantDecoded[struct{ *base }](t, "INTEGER", 1, "error")
+	wantDecoded[struct {
+		base
+		X int
+	}](t, "INTEGER", 1, "{{0} 1}")
+	wantDecoded[struct {
+		X int
+		y int `db:"y"`
+	}](t, "INTEGER", 1, "error")
+
+	type scanningRow struct {
+		uuid.NullUUID `db:"key"`
+		ID            int
+	}
+	e := kit.Must(NewEncoder[*scanningRow]([]arrow.Field{
+		{Name: "key", Type: schema.UUID}, {Name: "id", Type: arrow.PrimitiveTypes.Int32},
+	}, nil))
+	want := scanningRow{uuid.NullUUID{UUID: uuid.Max, Valid: true}, 7}
+	kit.NoError(t, e.Append(new(&want)))
+	if got := kit.Must(decodeAll[*scanningRow](kit.Must(e.Take()))); *got[0] != want {
+		t.Errorf("got %v", got[0])
+	}
+}
+
 // TestRejectedRows fails in the middle of nested values, which must leave the other rows intact.
 func TestRejectedRows(t *testing.T) {
 	type inner struct{ A, B int }
 	type row struct {
 		ID    *int
 		Parts map[int][]inner
+		Name  sql.NullString
+		At    time.Time
 	}
+	parts := kit.Must(schema.ParseType("MAP(TINYINT, STRUCT(a TINYINT, b TINYINT)[])"))
 	e := kit.Must(NewEncoder[row]([]arrow.Field{
 		{Name: "id", Type: arrow.PrimitiveTypes.Int64},
-		{Name: "parts", Type: kit.Must(schema.ParseType("MAP(TINYINT, STRUCT(a TINYINT, b TINYINT)[])"))},
+		{Name: "parts", Type: parts, Nullable: true},
+		{Name: "name", Type: arrow.BinaryTypes.String, Nullable: true},
+		{Name: "at", Type: arrow.FixedWidthTypes.Timestamp_us},
 	}, nil))
 
-	good := row{new(1), map[int][]inner{1: {{2, 3}}}}
+	named := row{new(1), map[int][]inner{1: {{2, 3}}}, sql.NullString{String: "é", Valid: true}, time.Unix(5, 0).UTC()}
+	unnamed := row{ID: named.ID}
 	bad := []row{
-		{nil, good.Parts},
-		{good.ID, map[int][]inner{1: {{2, 3}}, 999: {{2, 3}}}},
-		{good.ID, map[int][]inner{1: {{2, 3}, {999, 3}}}},
+		{Parts: named.Parts},
+		{ID: named.ID, Parts: map[int][]inner{1: {{2, 3}}, 999: {{2, 3}}}},
+		{ID: named.ID, Parts: map[int][]inner{1: {{2, 3}, {999, 3}}}},
+		{ID: named.ID, Name: sql.NullString{String: "\xff", Valid: true}},
+		{ID: named.ID, At: time.Unix(1<<50, 0)},
 	}
-	for _, r := range bad {
-		kit.NoError(t, e.Append(&good))
+	for _, r := range bad { // each in a batch of its own, which reuses the buffers
+		kit.NoError(t, e.Append(&named))
 		if e.Append(&r) == nil {
 			t.Errorf("%v was accepted", r)
 		}
-	}
-	if got := kit.Must(decodeAll[row](kit.Must(e.Take()))); !reflect.DeepEqual(got, []row{good, good, good}) {
-		t.Errorf("got %v", got)
+		kit.NoError(t, e.Append(&unnamed))
+		if got := kit.Must(decodeAll[row](kit.Must(e.Take()))); !reflect.DeepEqual(got, []row{named, unnamed}) {
+			t.Errorf("got %v", got)
+		}
 	}
 }
 

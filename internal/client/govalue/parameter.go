@@ -23,11 +23,15 @@ type Parameter struct {
 	value  reflect.Value  // invalid for nil
 	own    arrow.DataType // its type without a column; nil: it has none
 	array  arrow.Array    // if the caller has chosen the type
+
+	isInWrite   bool
+	isConverted bool           // it is the string of a driver.Valuer, which may stand for any type
+	numeral     arrow.DataType // the exact type of a string that is a number; nil: it is none
 }
 
-// NewParameter returns the parameter $number. An arrow.Array with one element keeps its type.
-func NewParameter(number int, v any) Parameter {
-	p := Parameter{number: number, value: reflect.ValueOf(v)}
+// NewParameter returns the parameter $number of a query or a write. An arrow.Array with one element keeps its type.
+func NewParameter(number int, v any, isInWrite bool) Parameter {
+	p := Parameter{number: number, value: reflect.ValueOf(v), isInWrite: isInWrite}
 	p.array, _ = v.(arrow.Array)
 	if p.array == nil {
 		p.own = typeOf(p.value, 0)
@@ -35,15 +39,52 @@ func NewParameter(number int, v any) Parameter {
 	if n, isInt := v.(int); isInt && n == int(int32(n)) {
 		p.own = arrow.PrimitiveTypes.Int32 // like a literal, because DuckDB never narrows a BIGINT implicitly
 	}
+	if p.own != nil && p.own.ID() == arrow.STRING {
+		p.describeText()
+	}
 	return p
 }
 
+// describeText finds out what a string may stand for.
+func (p *Parameter) describeText() {
+	t := p.value.Type()
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	p.isConverted = isValuer(t) && t.Kind() != reflect.String
+
+	a, err := p.encode(p.own, assignment(nil))
+	if err != nil || a.IsNull(0) {
+		return
+	}
+	text := a.(*array.String).Value(0)
+	numeral, isNumber := convert.ScanNumeral(text)
+	if !isNumber || convert.IsCode(text) {
+		return
+	}
+	whole, scale := numeral.Digits()
+	scale = max(scale, 0)
+	if digits := max(whole, 0) + scale; digits <= maxDigits {
+		p.numeral = &arrow.Decimal128Type{Precision: int32(max(digits, 1)), Scale: int32(scale)}
+	}
+}
+
+// isAmbiguous reports whether the meaning of a compared value depends on its column. The node would round the string
+// 19.995 to the scale of the column.
+func (p Parameter) isAmbiguous() bool {
+	return !isUnambiguous(p.own) || p.isConverted || p.isFraction()
+}
+
+func (p Parameter) isFraction() bool {
+	return p.numeral != nil && p.numeral.(*arrow.Decimal128Type).Scale > 0
+}
+
 // NeedsColumn reports whether the type of the parameter's column matters. Any value that is written must be checked.
-func (p Parameter) NeedsColumn(isWrite bool) bool {
+func (p Parameter) NeedsColumn() bool {
 	if p.array != nil || p.own == arrow.Null {
 		return false
 	}
-	return isWrite || !isUnambiguous(p.own)
+	return p.isInWrite || p.isAmbiguous()
 }
 
 // isUnambiguous reports whether the values of a type, which may be nil, mean the same beside each column.
@@ -75,7 +116,7 @@ func (p Parameter) Bind(column arrow.DataType, use wire.ParameterUse, zone *time
 
 func (p Parameter) bind(column arrow.DataType, use wire.ParameterUse, zone *time.Location) (arrow.Array, error) {
 	rules := assignment(zone)
-	isLiteral := p.own != nil && p.own.ID() == arrow.STRING && p.value.Kind() == reflect.String
+	isLiteral := p.own != nil && p.own.ID() == arrow.STRING && !p.isConverted
 	switch {
 	case p.array != nil && p.array.Len() != 1:
 		return nil, fault.Errorf(fault.InvalidArgument, "the array has %d elements; expected one", p.array.Len())
@@ -85,18 +126,16 @@ func (p Parameter) bind(column arrow.DataType, use wire.ParameterUse, zone *time
 		return array.NewNull(1), nil
 	case use == wire.UseAssigned && !(isLiteral && arrow.IsNested(column.ID())): // the node reads '[1, 2]'
 		return p.encode(parameterType(column), rules)
-	case use == wire.UseCompared && !isUnambiguous(p.own):
-		// A value that the column cannot hold keeps its type, so that n > 1.5 is right for integers.
-		exact := rules
-		exact.Mode = convert.Exact
-		if a, err := p.encode(parameterType(column), exact); err == nil {
-			return a, nil
-		}
-	case use == wire.UseConflicting && dependsOnColumn(p.own):
+	case use == wire.UseCompared && p.isAmbiguous():
+		return p.compareWith(parameterType(column), rules)
+	case use == wire.UseConflicting && (p.dependsOnColumn(p.own) || p.isFraction()):
 		return nil, fault.Errorf(fault.InvalidArgument, "it is used with columns of different types").
 			WithHint("pass the value once for each column")
 	}
 
+	if p.isConverted && p.numeral != nil { // as in price * $1
+		return p.encode(p.numeral, rules)
+	}
 	if p.own == nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "the SQL type of this %s is unknown", p.value.Type()).
 			WithHint("cast the parameter, as in $%d::JSON, or pass a client.Decimal for a decimal", p.number)
@@ -104,13 +143,36 @@ func (p Parameter) bind(column arrow.DataType, use wire.ParameterUse, zone *time
 	return p.encode(p.own, rules)
 }
 
+// compareWith returns a parameter for comparisons with a type. A value that the type cannot hold keeps its own, so that
+// n > 1.5 is right for integers.
+func (p Parameter) compareWith(column arrow.DataType, rules convert.Rules) (arrow.Array, error) {
+	exact := rules
+	exact.Mode = convert.Exact
+	a, err := p.encode(column, exact)
+	switch isNumber := convert.IsNumber(column); {
+	case err == nil:
+		return a, nil
+	case isNumber && p.numeral != nil:
+		return p.encode(p.numeral, rules)
+	case p.own == nil && !isNumber: // such as the text of a time with nanoseconds
+		return p.encode(column, rules)
+	case p.own == nil, p.isConverted: // x IN $1 would search within a string
+		return nil, err
+	}
+	return p.encode(p.own, rules)
+}
+
 // dependsOnColumn reports whether an assignment cast could give a value of a type, which may be nil, another meaning
 // than Bind does.
-func dependsOnColumn(t arrow.DataType) bool {
+func (p Parameter) dependsOnColumn(t arrow.DataType) bool {
 	if list, ok := t.(*arrow.ListType); ok {
-		return dependsOnColumn(list.Elem())
+		return p.dependsOnColumn(list.Elem())
 	}
-	return t == nil || t.ID() == arrow.TIMESTAMP || t.ID() == arrow.BINARY
+	if t == nil || t.ID() == arrow.TIMESTAMP || t.ID() == arrow.BINARY {
+		return true
+	}
+	mayBecomeInteger := arrow.IsFloating(t.ID()) || t.ID() == arrow.DECIMAL128 || t.ID() == arrow.BOOL
+	return p.isInWrite && mayBecomeInteger
 }
 
 func (p Parameter) encode(to arrow.DataType, rules convert.Rules) (arrow.Array, error) {

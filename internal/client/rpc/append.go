@@ -112,7 +112,7 @@ func (c *Client) takeStream(put wire.Put, within string) (*producerStream, error
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.done {
-		return nil, fault.Errorf(fault.Unavailable, "the client is closed")
+		return nil, errClosed
 	}
 	if idle := c.streams[put]; len(idle) > 0 && within == "" {
 		c.streams[put] = idle[:len(idle)-1]

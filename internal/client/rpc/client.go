@@ -10,8 +10,10 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/google/uuid"
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -39,6 +41,8 @@ type Client struct {
 	siblings siblings
 }
 
+var errClosed = fault.Errorf(fault.Unavailable, "the client is closed")
+
 // Addr returns the node address, or the list of addresses, that was given to Dial.
 func (c *Client) Addr() string { return c.addr }
 
@@ -56,6 +60,9 @@ func (c *Client) Close() error {
 	c.siblings.close()
 	return c.conn.Close()
 }
+
+// IsClosed reports whether Close has been called.
+func (c *Client) IsClosed() bool { return c.conn.GetState() == connectivity.Shutdown }
 
 // CreateTable creates a table.
 func (c *Client) CreateTable(ctx context.Context, req wire.CreateTable) (wire.TableInfo, error) {

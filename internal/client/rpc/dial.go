@@ -326,6 +326,8 @@ func (d *dialer) connect(call context.Context, conn *grpc.ClientConn) error {
 		switch state {
 		case connectivity.Ready:
 			return nil
+		case connectivity.Shutdown:
+			return errClosed
 		case connectivity.Idle:
 			conn.Connect()
 		}

@@ -27,14 +27,14 @@ func (c *Client) Bind(ctx context.Context, text string, values ...any) (wire.Sta
 		return statement, fault.Errorf(fault.InvalidArgument, "%w", err)
 	}
 
+	isWrite := syntax.First(text).IsWrite()
 	parameters := make([]govalue.Parameter, len(values))
 	for i, v := range values {
-		parameters[i] = govalue.NewParameter(i+1, v)
+		parameters[i] = govalue.NewParameter(i+1, v, isWrite)
 	}
 	types := make([]arrow.DataType, len(values))
 	uses := make([]wire.ParameterUse, len(values))
-	isWrite := syntax.First(text).IsWrite()
-	if slices.ContainsFunc(parameters, func(p govalue.Parameter) bool { return p.NeedsColumn(isWrite) }) {
+	if slices.ContainsFunc(parameters, govalue.Parameter.NeedsColumn) {
 		if err := c.describeParameters(ctx, text, types, uses); err != nil {
 			return statement, err
 		}

@@ -11,7 +11,6 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/retry"
-	"google.golang.org/grpc/connectivity"
 )
 
 // What a part endures without getting a row.
@@ -35,6 +34,7 @@ type PartReader struct {
 	rows   int64   // that the caller has of the first range
 
 	failures partFailures
+	recycles bool
 }
 
 // partFailures describes the failed attempts since the last row.
@@ -65,6 +65,9 @@ func (r *PartReader) Schema() *arrow.Schema { return r.schema }
 
 // Version returns the table version that the part belongs to.
 func (r *PartReader) Version() int64 { return r.part.Query.At.Version }
+
+// Recycle is like Result.Recycle.
+func (r *PartReader) Recycle() { r.recycles = true }
 
 // Batches is like Result.Batches, but it can be ranged over only once.
 func (r *PartReader) Batches() iter.Seq2[arrow.RecordBatch, error] {
@@ -103,6 +106,7 @@ func (r *PartReader) readRange(yield func(arrow.RecordBatch, error) bool) error 
 
 func (r *PartReader) drain(yield func(arrow.RecordBatch, error) bool) error {
 	result := r.result
+	result.recycles = r.recycles
 	r.result = nil
 	for batch, err := range result.Batches() {
 		if err != nil {
@@ -165,7 +169,7 @@ func (r *PartReader) nextClient() (*Client, error) {
 // awaitRetry waits until the next attempt after a failure, or returns the error with which the part ends.
 func (r *PartReader) awaitRetry(err error) error {
 	isTransient := gone(r.ctx, err) || fault.IsCode(err, fault.Unavailable)
-	if !isTransient || r.ctx.Err() != nil || r.c.conn.GetState() == connectivity.Shutdown {
+	if !isTransient || r.ctx.Err() != nil || r.c.IsClosed() {
 		return err
 	}
 	r.c.siblings.avoid(r.part.Ranges[0].Node)

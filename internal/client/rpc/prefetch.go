@@ -81,7 +81,7 @@ func (c *Client) decodeBlocks(rows *rows, next wire.Rows, out *delivery) error {
 	}
 	options := wire.DecodingOf(ctx)
 	p.unexpanded = options.Unexpanded
-	if options.Recycle {
+	if options.Recycle || (out.recycles && p.mem == format.Unzeroed) {
 		p.mem = format.Recycled
 	}
 

@@ -35,6 +35,7 @@ type Result struct {
 	suspect suspicion
 
 	isSentOnce bool // the caller handles the failure of a node
+	recycles   bool // see Recycle
 
 	authorization *authorization // nil: see Revocable
 
@@ -185,12 +186,16 @@ func (r *Result) ResultCache() string {
 // Version returns the table version that the query reads.
 func (r *Result) Version() int64 { return r.version }
 
+// Recycle makes Batches reuse the memory of its batches, like wire.Decoding.Recycle, for a caller that copies all
+// values.
+func (r *Result) Recycle() { r.recycles = true }
+
 // Batches yields the rows. A batch is valid until the next iteration; call Retain to keep it
 // longer. An error is the last element. Each further range over the sequence runs the query
 // again: on the same version, unless Version is 0.
 func (r *Result) Batches() iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
-		out := &delivery{yield: yield}
+		out := &delivery{yield: yield, recycles: r.recycles}
 		if r.authorization != nil {
 			out.yield = r.reauthorizing(yield)
 		}
@@ -391,6 +396,8 @@ type delivery struct {
 	yield func(arrow.RecordBatch, error) bool
 	skip  int64 // rows that the consumer already has, when a query is repeated
 	rows  int64 // rows of the current attempt
+
+	recycles bool // see Result.Recycle
 }
 
 // errEnough means that the caller has left its loop over a result's batches early.

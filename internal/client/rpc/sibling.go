@@ -5,8 +5,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/tarnlake/tarn/api/fault"
 )
 
 const (
@@ -58,7 +56,7 @@ func (c *Client) sibling(ctx context.Context, addr string) (*Client, error) {
 	switch {
 	case s.isClosed:
 		dialed.Close()
-		return nil, fault.Errorf(fault.Unavailable, "the client is closed")
+		return nil, errClosed
 	case s.clients[addr] != nil: // a concurrent caller was faster
 		dialed.Close()
 	default:

@@ -109,6 +109,9 @@ func (t *Transaction) refuse(ctx context.Context, failure *fault.Error) error {
 		WithHint("run the transaction again")
 }
 
+// HasEnded reports whether Commit or Rollback has ended the transaction, or may have.
+func (t *Transaction) HasEnded() bool { return t.ended }
+
 // Rollback ends the transaction without any change. After Commit it does nothing.
 func (t *Transaction) Rollback(ctx context.Context) error {
 	if t.ended {

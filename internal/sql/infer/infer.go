@@ -8,6 +8,8 @@
 package infer
 
 import (
+	"context"
+
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
@@ -30,24 +32,42 @@ type Parameter struct {
 	Use  wire.ParameterUse
 }
 
-// Parameters returns the types of $1, $2 and so on. It fails with fault.LimitExceeded if the parameters are compared
-// with too many expressions.
-func Parameters(st syntax.Statement, catalog Catalog) ([]Parameter, error) {
-	f := &finder{catalog: catalog, found: make([]Parameter, st.Parameters()), described: map[string]arrow.DataType{}}
-	f.visit(syntax.Clone(st.Tree()), nil)
+// Parameters returns the types of $1 to $count, and destroys the tree. It fails with fault.LimitExceeded if the
+// parameters are compared with too many or too long expressions.
+func Parameters(ctx context.Context, tree syntax.Stmt, count int, catalog Catalog) ([]Parameter, error) {
+	f := &finder{
+		ctx:       ctx,
+		catalog:   catalog,
+		found:     make([]Parameter, count),
+		operands:  map[syntax.Expr]arrow.DataType{},
+		described: map[string]arrow.DataType{},
+	}
+	f.visit(tree, nil)
 	return f.found, f.err
 }
 
 // finder is the state of an inference.
 type finder struct {
-	catalog   Catalog
-	found     []Parameter
-	described map[string]arrow.DataType // by query
-	err       error
+	ctx     context.Context
+	catalog Catalog
+	found   []Parameter
+	err     error
+
+	operands   map[syntax.Expr]arrow.DataType
+	described  map[string]arrow.DataType // by query
+	probeBytes int
+}
+
+// hasFailed reports whether the inference must end.
+func (f *finder) hasFailed() bool {
+	if f.err == nil {
+		f.err = f.ctx.Err()
+	}
+	return f.err != nil
 }
 
 func (f *finder) visit(n syntax.Node, outer *scope) {
-	if f.err != nil {
+	if f.hasFailed() {
 		return
 	}
 	switch n := n.(type) {
@@ -61,7 +81,7 @@ func (f *finder) visit(n syntax.Node, outer *scope) {
 	case *syntax.With: // its query has visited it
 		return
 	case *syntax.Select:
-		outer = outer.within(n)
+		outer = &scope{outer: outer, query: n}
 	case *syntax.AsOf:
 		if n.Unit == "TIMESTAMP" { // the times of commits have nanoseconds
 			f.expect(n.Value, Parameter{arrow.FixedWidthTypes.Timestamp_ns, wire.UseCompared})
@@ -81,7 +101,7 @@ func (f *finder) visitWith(with *syntax.With, outer *scope) *scope {
 	}
 	for _, cte := range with.CTEs {
 		before := outer
-		outer = outer.after(cte, with.Recursive)
+		outer = &scope{outer: outer, cte: cte, isRecursive: with.Recursive}
 		if with.Recursive {
 			before = outer
 		}
@@ -91,7 +111,7 @@ func (f *finder) visitWith(with *syntax.With, outer *scope) *scope {
 }
 
 func (f *finder) assign(w *Write) {
-	if len(w.Assignments) == 0 {
+	if len(w.Assignments) == 0 || f.hasFailed() {
 		return
 	}
 	table, err := f.catalog.Columns(w.Target)
@@ -101,6 +121,9 @@ func (f *finder) assign(w *Write) {
 	}
 	names := table.Names()
 	for _, a := range w.Assignments {
+		if f.hasFailed() {
+			return
+		}
 		if i := a.Column(names); i >= 0 {
 			f.expect(a.Value, Parameter{table.Fields[i].Type, wire.UseAssigned})
 		}
@@ -115,7 +138,7 @@ var comparisons = map[string]bool{
 func (f *finder) visitExpression(x syntax.Expr, s *scope) {
 	switch x := x.(type) {
 	case *syntax.Cast:
-		if syntax.Has[*syntax.Param](x.X) {
+		if takesType(x.X) {
 			to, _ := schema.ParseType(syntax.Format(x.Type)) // nil for a type that only DuckDB has
 			f.expect(x.X, Parameter{to, wire.UseCompared})
 		}
@@ -143,16 +166,19 @@ func (f *finder) compare(s *scope, x syntax.Expr, others ...syntax.Expr) {
 		return
 	}
 	row, isRow := syntax.Unparen(x).(*syntax.Row)
+	isOpen := takesType(x)
 	for _, other := range others {
 		otherRow, isOtherRow := syntax.Unparen(other).(*syntax.Row)
 		switch {
+		case f.hasFailed():
+			return
 		case isRow && isOtherRow:
 			for i := range min(len(row.Values), len(otherRow.Values)) {
 				f.compare(s, row.Values[i], otherRow.Values[i])
 			}
 		case takesType(other):
 			f.expect(other, Parameter{f.typeOf(x, s), wire.UseCompared})
-		case takesType(x):
+		case isOpen:
 			f.expect(x, Parameter{f.typeOf(other, s), wire.UseCompared})
 		}
 	}
@@ -178,10 +204,10 @@ func takesType(x syntax.Expr) (takes bool) {
 }
 
 // expect records the type that its context gives x. It may be nil.
-func (f *finder) expect(x syntax.Expr, context Parameter) {
-	passType(x, context.Type, func(p *syntax.Param, t arrow.DataType) {
-		if p.Index >= 1 && p.Index <= len(f.found) {
-			f.found[p.Index-1] = f.found[p.Index-1].and(Parameter{t, context.Use})
+func (f *finder) expect(x syntax.Expr, expected Parameter) {
+	passType(x, expected.Type, func(p *syntax.Param, t arrow.DataType) {
+		if p.Index >= 1 && p.Index <= len(f.found) && !f.hasFailed() {
+			f.found[p.Index-1] = f.found[p.Index-1].and(Parameter{t, expected.Use})
 		}
 	})
 }

@@ -1,11 +1,14 @@
 package infer
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -14,8 +17,8 @@ import (
 var probes = map[string]string{
 	"a FROM t": "INTEGER", "d FROM t": "DATE", "t.d FROM t": "DATE", "tags FROM t": "DATE[]", "x.d FROM t AS x": "DATE",
 	"max(d) FROM t": "DATE", "(SELECT d FROM t)": "DATE", "e FROM u": "TIME",
-	"k FROM (SELECT d AS k FROM t WHERE a = NULL) q": "DATE",
-	"WITH q AS (SELECT d AS k FROM t) SELECT k FROM q":  "DATE",
+	"k FROM (SELECT d AS k FROM t WHERE a = NULL) q":   "DATE",
+	"WITH q AS (SELECT d AS k FROM t) SELECT k FROM q": "DATE",
 }
 
 var catalog = Catalog{
@@ -55,7 +58,7 @@ func TestParameters(t *testing.T) {
 		"FROM t AS OF VERSION $1 WHERE d = $2":                               "-, compared DATE",
 		"SELECT FROM WHERE $1":                                               "-",
 	} {
-		parameters, err := Parameters(syntax.First(statement), catalog)
+		parameters, err := parametersOf(t.Context(), statement)
 		var got []string
 		for _, p := range parameters {
 			switch {
@@ -70,5 +73,28 @@ func TestParameters(t *testing.T) {
 		if strings.Join(got, ", ") != want || err != nil {
 			t.Errorf("%s: got %q, %v; want %s", statement, got, err, want)
 		}
+	}
+}
+
+func parametersOf(ctx context.Context, text string) ([]Parameter, error) {
+	st := syntax.First(text)
+	return Parameters(ctx, st.Tree(), st.Parameters(), catalog)
+}
+
+func TestLimits(t *testing.T) {
+	long := "concat(a" + strings.Repeat(", 1", 10_000) + ")"
+	if _, err := parametersOf(t.Context(), "FROM t WHERE "+long+" IN (?"+strings.Repeat(", ?", 1000)+")"); err != nil {
+		t.Errorf("a long operand is described more than once: %v", err)
+	}
+	repeated := "WITH q AS (SELECT '" + strings.Repeat("x", 1<<20) + "') FROM t WHERE a = ?" +
+		strings.Repeat(" OR a = ?", 20)
+	if _, err := parametersOf(t.Context(), repeated); !errors.Is(err, fault.LimitExceeded) {
+		t.Errorf("long probes: %v", err)
+	}
+
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := parametersOf(canceled, "FROM t WHERE a = ?"); !errors.Is(err, context.Canceled) {
+		t.Errorf("after the end of the context: %v", err)
 	}
 }

@@ -8,53 +8,56 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// scope has the names that an expression may use. It is immutable, and nil outside all queries.
+// scope has the names that an expression may use, as a list from the inside out. It is nil outside all queries.
 type scope struct {
-	with    *syntax.With     // all visible common table expressions; nil: none
-	selects []*syntax.Select // from the outside in
+	outer *scope
+
+	// Each element has either a query or a common table expression.
+	query       *syntax.Select
+	cte         *syntax.CTE
+	isRecursive bool
 }
 
-func (s *scope) copy() *scope {
-	if s == nil {
-		return &scope{}
+// with returns a clause with all visible common table expressions, or nil.
+func (s *scope) with() *syntax.With {
+	var with syntax.With
+	for ; s != nil; s = s.outer {
+		if s.cte != nil {
+			with.CTEs = append(with.CTEs, s.cte)
+			with.Recursive = with.Recursive || s.isRecursive
+		}
 	}
-	return new(*s)
-}
-
-// within returns the scope of the expressions in a SELECT.
-func (s *scope) within(query *syntax.Select) *scope {
-	inner := s.copy()
-	inner.selects = append(slices.Clip(inner.selects), query)
-	return inner
-}
-
-// after returns the scope with one more common table expression.
-func (s *scope) after(cte *syntax.CTE, isRecursive bool) *scope {
-	next := s.copy()
-	with := syntax.With{}
-	if next.with != nil {
-		with = *next.with
+	if with.CTEs == nil {
+		return nil
 	}
-	with.CTEs = append(slices.Clip(with.CTEs), cte)
-	with.Recursive = with.Recursive || isRecursive
-	next.with = &with
-	return next
+	slices.Reverse(with.CTEs)
+	return &with
 }
 
 // typeOf returns the type of an expression, or nil. A constant has none, because it is no column.
 func (f *finder) typeOf(x syntax.Expr, s *scope) arrow.DataType {
-	isConstant := !syntax.Has[*syntax.ColumnRef](x) && !syntax.Has[*syntax.Cast](x)
-	if s == nil || isConstant {
-		return nil
+	t, isKnown := f.operands[x]
+	if !isKnown && (syntax.Has[*syntax.ColumnRef](x) || syntax.Has[*syntax.Cast](x)) {
+		t = f.search(x, s)
 	}
-	for _, level := range slices.Backward(s.selects) {
-		for _, from := range sourcesOf(x, level.From) {
-			if t := f.describe(s.with, x, from); t != nil {
+	f.operands[x] = t
+	return t
+}
+
+// search describes an expression in each query around it, from the inside out.
+func (f *finder) search(x syntax.Expr, s *scope) arrow.DataType {
+	with := s.with()
+	for ; s != nil && !f.hasFailed(); s = s.outer {
+		if s.query == nil {
+			continue
+		}
+		for _, from := range sourcesOf(x, s.query.From) {
+			if t := f.describe(with, x, from); t != nil {
 				return t
 			}
 		}
-		if item := aliased(x, level.Items); item != nil {
-			return f.describe(s.with, item.X, level.From)
+		if item := aliased(x, s.query.Items); item != nil {
+			return f.describe(with, item.X, s.query.From)
 		}
 	}
 	return nil
@@ -92,25 +95,32 @@ func aliased(x syntax.Expr, items []*syntax.SelectItem) *syntax.SelectItem {
 	return nil
 }
 
-// maxProbes limits the queries of an inference, each of which may be as long as the statement.
-const maxProbes = 500
+// The limits for the queries of an inference, each of which may be as long as the statement.
+const (
+	maxProbes     = 500     // distinct ones
+	maxProbeBytes = 8 << 20 // of all, including the repeated ones
+)
 
 // describe returns the type of SELECT x FROM …, or nil.
 func (f *finder) describe(with *syntax.With, x syntax.Expr, from []syntax.FromItem) arrow.DataType {
+	if f.hasFailed() {
+		return nil
+	}
 	probe := &syntax.Query{
 		With:  with,
 		Body:  &syntax.Select{Items: []*syntax.SelectItem{{X: x}}, From: from},
 		Limit: &syntax.Limit{Count: syntax.NewInt(0)},
 	}
 	text := syntax.Format(syntax.CloneWith(probe, withoutParameter))
-	t, isKnown := f.described[text]
-	if isKnown || f.err != nil {
-		return t
-	}
-	if len(f.described) == maxProbes {
-		f.err = fault.Errorf(fault.LimitExceeded, "parameters are compared with more than %d expressions", maxProbes).
-			WithHint("divide the statement, or pass the values as strings")
+	f.probeBytes += len(text)
+	if f.probeBytes > maxProbeBytes || len(f.described) > maxProbes {
+		f.err = fault.Errorf(fault.LimitExceeded, "parameters are compared with too many or too long expressions").
+			WithHint("divide the statement, or cast the parameters")
 		return nil
+	}
+	t, isKnown := f.described[text]
+	if isKnown {
+		return t
 	}
 	t, f.err = f.catalog.Describe(text)
 	f.described[text] = t

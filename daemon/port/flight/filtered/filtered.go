@@ -128,7 +128,8 @@ func (t *Table) checkImmutable(ctx context.Context, r *expr.Restriction) error {
 		return err
 	}
 	return rights.Denied(
-		"table %q cannot be read as files or by row number, because a row policy or mask depends on the current time",
+		"table %q cannot be read as files, in parts or by row number, because a row policy or mask depends on the "+
+			"current time",
 		t.Info.Name).
 		WithHint("query the table with SQL, or ask its owner to replace now() by a constant")
 }
