@@ -8,7 +8,7 @@ import math
 import re
 from collections.abc import Mapping, Sequence
 from decimal import ROUND_HALF_UP, Context, Decimal
-from itertools import chain, repeat
+from itertools import accumulate, chain, repeat
 from typing import Any, NamedTuple
 from uuid import UUID
 
@@ -21,6 +21,12 @@ from .values import ConversionFailure, array_of, document, plain
 
 # Matches the text of a time with an offset from UTC.
 _offset = re.compile(r":\d\d(\.\d*)?\s*[+-][0:]*[1-9]")
+
+# Matches a numeral with a fraction or an exponent, which a cast on the node would round.
+_fraction = re.compile(r"\s*[+-]?(?=.*[.eE])(\d[\d_]*(\.[\d_]*)?|\.\d[\d_]*)([eE][+-]?\d+)?\s*", re.ASCII | re.DOTALL)
+
+# Matches the start of a date whose first number is too short for a year, as in 01-02-03.
+_short_year = re.compile(r"\s*\d{1,3}[-/\\ ]")
 
 
 class _Bound(tuple[Any, ...]):
@@ -60,7 +66,7 @@ def _is_final(value: Any) -> bool:
 
 def _is_vector(value: Any) -> bool:
     """Reports whether a value is an array of float32, whose elements need no rounding."""
-    return getattr(value, "ndim", 0) == 1 and str(value.dtype).endswith("float32")
+    return getattr(value, "ndim", 0) == 1 and str(getattr(value, "dtype", "")).endswith("float32")
 
 
 def _is_unambiguous(value: Any) -> bool:
@@ -74,7 +80,21 @@ def _depends_on_column(value: Any) -> bool:
     """Reports whether a cast on the node could give a value another meaning than _adapt does."""
     if isinstance(value, list):
         return any(map(_depends_on_column, value))
-    return isinstance(value, (dt.datetime, bytes, dict))
+    return isinstance(value, (dt.datetime, bytes, dict)) or _is_fraction(value)
+
+
+def _is_fraction(value: Any) -> bool:
+    return isinstance(value, str) and _fraction.fullmatch(value) is not None
+
+
+def _with_decimals(value: Any, kind: pa.DataType) -> Any:
+    """Replaces the numerals that an integer or decimal type would round by their exact values."""
+    if isinstance(value, list) and _is_list(kind):
+        return [_with_decimals(item, kind.value_type) for item in value]
+    if not isinstance(value, str) or not (pa.types.is_integer(kind) or pa.types.is_decimal(kind)):
+        return value
+    is_numeral = _is_fraction(value) or value.strip().lstrip("+-").isdecimal()  # a list needs one type
+    return Decimal(value) if is_numeral else value
 
 
 def _needs_check(value: Any) -> bool:
@@ -90,6 +110,7 @@ def _bind(number: int, value: Any, column: _Column, is_query: bool) -> Any:
         raise error("INVALID_ARGUMENT", f"parameter ${number} is used with columns of different types", "pass the value once for each column")
     if column.use == "compared" and not _is_unambiguous(value):
         try:
+            value = _with_decimals(value, column.kind)
             return _comparable(_adapt(value, column.kind, is_compared=True), column.kind)
         except ConversionFailure:
             return value  # it keeps its own type, so that n > 1.5 is right for integers
@@ -116,12 +137,38 @@ def _comparable(value: Any, kind: pa.DataType) -> Any:
 
 
 def _storable(value: Any, kind: pa.DataType) -> Any:
-    """Returns a dict for a MAP column as a map, because it would otherwise be a struct."""
-    if not pa.types.is_map(kind) or not isinstance(value, dict):
+    """Returns the dicts for MAP types as maps, because they would otherwise be structs."""
+    if not isinstance(value, (list, dict)) or not _has_map(kind):
         return value
-    if not value:
-        return pa.scalar([], pa.map_(pa.string(), pa.string()))
-    return pa.MapArray.from_arrays([0, len(value)], array_of(list(value)), array_of(list(value.values())))[0]
+    return _array_with_maps([value], kind)[0]
+
+
+def _has_map(kind: pa.DataType) -> bool:
+    return pa.types.is_map(kind) or any(_has_map(kind.field(i).type) for i in range(kind.num_fields))
+
+
+def _array_with_maps(values: list[Any], kind: pa.DataType) -> pa.Array:
+    """Like array_of, for results of _adapt. Only the shape comes from the type: the node casts the elements."""
+    if all(value is None for value in values):
+        return pa.nulls(len(values), kind)
+    if not _has_map(kind):
+        return array_of(values)
+    if not all(value is None or isinstance(value, (list, dict)) for value in values):
+        raise TypeError(f"a {type_text(kind)} needs a list or a dict")
+
+    if pa.types.is_struct(kind):
+        fields = [_array_with_maps([value and value[field.name] for value in values], field.type) for field in kind]
+        is_null = pa.array([value is None for value in values])
+        return pa.StructArray.from_arrays(fields, [field.name for field in kind], mask=is_null)
+
+    starts = list(accumulate((len(value or ()) for value in values), initial=0))
+    offsets = [None if value is None else start for value, start in zip(values, starts)] + starts[-1:]
+    elements = [element for value in values for element in value or ()]  # of a dict, its keys
+    if _is_list(kind):
+        return pa.ListArray.from_arrays(offsets, _array_with_maps(elements, kind.value_type))
+    keys = _array_with_maps(elements, kind.key_type)
+    items = _array_with_maps([item for value in values if value for item in value.values()], kind.item_type)
+    return pa.MapArray.from_arrays(offsets, keys, items)
 
 
 def _is_list(kind: pa.DataType) -> bool:
@@ -134,6 +181,8 @@ def _adapt(value: Any, kind: pa.DataType, is_compared: bool) -> Any:
         return None
     if getattr(kind, "extension_name", "") == "arrow.json":
         return document(value)
+    if isinstance(value, str):
+        value = _with_decimals(value, kind)
     if isinstance(value, (list, dict)):
         return _from_nested(value, kind, is_compared)
     if isinstance(value, dt.datetime):
@@ -150,8 +199,8 @@ def _adapt(value: Any, kind: pa.DataType, is_compared: bool) -> Any:
 
 
 def _from_nested(value: list[Any] | dict[Any, Any], kind: pa.DataType, is_compared: bool) -> Any:
-    if pa.types.is_map(kind):  # a query returns a list of pairs
-        return {_adapt(key, kind.key_type, is_compared): _adapt(item, kind.item_type, is_compared) for key, item in dict(value).items()}
+    if pa.types.is_map(kind):
+        return _from_pairs(value, kind, is_compared)
     if isinstance(value, list) and _is_list(kind):
         return [_adapt(item, kind.value_type, is_compared) for item in value]
     if not isinstance(value, dict) or not pa.types.is_struct(kind):
@@ -161,6 +210,18 @@ def _from_nested(value: list[Any] | dict[Any, Any], kind: pa.DataType, is_compar
     if len(items) < len(value) or not items.keys() <= {fold(field.name) for field in kind}:
         raise ValueError("each key must be another field")
     return {field.name: _adapt(items.get(fold(field.name)), field.type, is_compared) for field in kind}
+
+
+def _from_pairs(value: list[Any] | dict[Any, Any], kind: pa.DataType, is_compared: bool) -> dict[Any, Any]:
+    """Accepts a list of pairs too, because a query returns a MAP as one."""
+    if isinstance(value, list) and not all(isinstance(pair, list) and len(pair) == 2 for pair in value):
+        raise TypeError("it is neither a dict nor a list of pairs")
+    entries = {}
+    for key, item in dict(value).items():
+        entries[_adapt(key, kind.key_type, is_compared)] = _adapt(item, kind.item_type, is_compared)
+    if len(entries) < len(value):
+        raise ValueError("it has a key twice")
+    return entries
 
 
 def _from_datetime(value: dt.datetime, kind: pa.DataType) -> Any:
@@ -183,6 +244,8 @@ def _from_number(value: int | float | Decimal, kind: pa.DataType, is_compared: b
         if value not in (0, 1):
             raise ValueError("it is neither 0 nor 1")
         return bool(value)
+    if isinstance(value, (float, bool)) and type_text(kind) == "VARCHAR":  # pandas has NaN for a missing text
+        raise TypeError(f"it is a {type(value).__name__}")
     is_integer = pa.types.is_integer(kind)
     is_decimal = pa.types.is_decimal(kind)
     if isinstance(value, bool) and (is_integer or is_decimal or pa.types.is_floating(kind)):
@@ -211,6 +274,8 @@ def _from_text(value: str, kind: pa.DataType, is_compared: bool) -> Any:
         return value.encode()
     if pa.types.is_timestamp(kind) and not kind.tz and _offset.search(value):
         raise ValueError("it has an offset, and the type has no time zone")
+    if (pa.types.is_date(kind) or pa.types.is_timestamp(kind)) and _short_year.match(value):
+        raise ValueError("it must begin with a year of four digits, as in 2026-03-01")
     if not is_compared:
         return value
     return UUID(value) if type_text(kind) == "UUID" else pa.scalar(value).cast(kind).as_py()

@@ -63,7 +63,7 @@ def test_executemany_keeps_each_value(node: Node) -> None:
     with tarn.dbapi.connect(node.address, autocommit=False) as connection:
         cursor = connection.cursor()
         cursor.execute("CREATE TABLE many (id BIGINT, s VARCHAR)")
-        cursor.executemany("INSERT INTO many VALUES (?, ?)", iter([(1, 1), (2, 2.5), (3, "x")]))
+        cursor.executemany("INSERT INTO many VALUES (?, ?)", iter([(1, 1), (2, Decimal("2.5")), (3, "x")]))
         assert cursor.executemany("UPDATE many SET id = ? WHERE id = ?", [(4, 3), (5, 4)]).rowcount == 2
         assert cursor.execute("SELECT * FROM many ORDER BY id").fetchall() == [(1, "1"), (2, "2.5"), (5, "x")]
 
@@ -98,6 +98,12 @@ ID = uuid.UUID(int=2**127 + 1)
         ("DATE[]", [MIDNIGHT, None], [DAY, None]), ("VARCHAR[]", ["é".encode()], ["é"]), ("FLOAT[]", [0.1], [float(np.float32(0.1))]),
         ("UUID[]", [str(ID)], [ID]), ("UUID[]", [None, ID], [None, ID]), ("STRUCT(a DATE, b VARCHAR)", {"B": b"x", "a": MIDNIGHT}, {"a": DAY, "b": "x"}),
         ("MAP(INTEGER, DATE)", {1: MIDNIGHT}, [(1, DAY)]), ("MAP(VARCHAR, INTEGER)", {}, []),
+        ("MAP(VARCHAR, VARCHAR)", [("a", "b")], [("a", "b")]), ("MAP(VARCHAR, UUID)", {"a": None}, [("a", None)]),
+        ("MAP(INTEGER, DATE)[]", [None, {1: MIDNIGHT}, {}, None], [None, [(1, DAY)], [], None]),
+        ("STRUCT(m MAP(VARCHAR, INTEGER), n INTEGER)", {"m": {"a": 1}}, {"m": [("a", 1)], "n": None}),
+        ("MAP(VARCHAR, MAP(VARCHAR, INTEGER))", {"a": {"b": 1}}, [("a", [("b", 1)])]),
+        ("BLOB", memoryview(b"ab"), b"ab"), ("INTEGER", "1e2", 100), ("INTEGER", "12", 12), ("VARCHAR", "1.50", "1.50"),
+        ("FLOAT", "0.1", float(np.float32(0.1))), ("DATE", "0001-02-03", dt.date(1, 2, 3)),
     ],
 )  # fmt: skip
 def test_values_take_the_types_of_columns(lake: tarn.Lake, joins: None, kind: str, value: object, stored: object) -> None:
@@ -113,6 +119,10 @@ def test_values_take_the_types_of_columns(lake: tarn.Lake, joins: None, kind: st
         ("INTEGER", 1.5), ("INTEGER", True), ("INTEGER", Decimal("1.5")), ("INTEGER", float("nan")), ("INTEGER[]", [1, 1.5]), ("DOUBLE", True), ("BOOLEAN", 2),
         ("DECIMAL(4,2)", 100.0), ("VARCHAR", b"\xff"), ("VARCHAR", {"a": 1}), ("BLOB", "\\x41"), ("JSON", b"{"), ("JSON", {1: 2}),
         ("TIMESTAMP", "2026-03-01 00:00:00+01:00"), ("STRUCT(a INTEGER)", {"a": 1, "b": 2}),
+        ("INTEGER", "1.5"), ("INTEGER", "15e-1"), ("INTEGER[]", ["1.5"]),
+        ("DATE", "01-02-03"), ("TIMESTAMP", "1/2/3 04:05:06"),
+        ("VARCHAR", float("nan")), ("VARCHAR", True), ("VARCHAR[]", [2.5]),
+        ("MAP(VARCHAR, VARCHAR)", ["ab", "cd"]), ("MAP(VARCHAR, INTEGER)", [("a", 1), ("a", 2)]),
     ],
 )  # fmt: skip
 def test_misfits_fail(lake: tarn.Lake, kind: str, value: object) -> None:
@@ -137,6 +147,19 @@ def test_comparisons(lake: tarn.Lake) -> None:
         lake.sql("UPDATE compared SET id = $1 WHERE day > $1", [1.5])
     with pytest.raises(tarn.ProgrammingError, match="parameter"):
         lake.sql("UPDATE compared SET day = ?", [MIDNIGHT, MIDNIGHT])
+
+
+def test_compared_numerals_are_exact(lake: tarn.Lake, joins: None) -> None:
+    lake.sql("CREATE TABLE numerals (n INTEGER, price DECIMAL(12,2))")
+    lake.sql("INSERT INTO numerals VALUES (2, 20.00)")
+    for where, value, count in [
+        ("price = ?", "19.995", 0), ("price > ?", "19.995", 1), ("price = ?", "2e1", 1), ("price IN ?", ["19.995"], 0),
+        ("n > ?", "1.5", 1), ("n = ?", " 15E-1 ", 0), ("n = ?", "2.0", 1), ("n < ?", "1e20", 1),
+        ("n IN ?", ["1.5", "3"], 0), ("n IN ?", ["1.5", "2"], 1),
+    ]:  # fmt: skip
+        found = lake.sql(f"SELECT count(*) FROM numerals WHERE {where}", [value]).fetchall()
+        assert found == [(count,)], (where, value)
+    assert lake.sql("DELETE FROM numerals WHERE price = ?", ["19.995"]).fetchall() == [(0,)]
 
 
 def test_types_in_a_transaction(node: Node) -> None:
