@@ -14,16 +14,34 @@ var synonyms = [][]string{
 	{"list", "ls"},
 	{"show", "describe", "desc", "info", "get", "inspect"},
 	{"alter", "set", "update", "edit", "change", "modify"},
-	{"drop", "remove", "rm", "delete", "del", "end", "revoke", "release", "kill", "cancel"},
+	slices.Concat(dropWords, endWords),
 	{"ingest", "load", "import", "upload", "insert", "append", "copy"},
 	{"query", "select", "exec", "execute", "export"},
 	{"sql", "shell", "repl"},
 	{"server", "serve", "start"},
 }
 
+var (
+	dropWords = []string{"drop", "remove", "rm", "delete", "del"}
+	endWords  = []string{"end", "revoke", "release", "kill", "cancel"} // milder: they do not ask to destroy anything
+)
+
+// destructive are the commands that are suggested only for one of dropWords, and never for a similar spelling.
+var destructive = []string{"drop", "remove", "purge", "expire", "prune", "evict", "replace", "abandon"}
+
+// dropHints replace the suggestion of drop where the user may mean only some of the contents.
+var dropHints = map[string]string{
+	"tarn table": "to delete rows: tarn query 'DELETE FROM TABLE WHERE …'; " +
+		"to remove the whole table: tarn table drop",
+	"tarn bucket": "to delete objects, use an S3 client; to remove the whole bucket: tarn bucket drop",
+}
+
 // unknownCommand returns the error for a word that is not a subcommand of c.
 func unknownCommand(c *cobra.Command, word string) error {
 	err := fault.Errorf(fault.InvalidArgument, "%s has no command %q", c.CommandPath(), word)
+	if hint := dropHints[c.CommandPath()]; hint != "" && slices.Contains(dropWords, word) {
+		return err.WithHint("%s", hint)
+	}
 	if near := suggestCommand(word, commandNames(c)); near != "" {
 		return err.WithHint("did you mean %s %s?", c.CommandPath(), near)
 	}
@@ -32,6 +50,12 @@ func unknownCommand(c *cobra.Command, word string) error {
 
 // suggestCommand returns the name that has the meaning of a word, or else a similar spelling, or "".
 func suggestCommand(word string, names []string) string {
+	if !slices.Contains(dropWords, word) {
+		names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+			return slices.Contains(destructive, name)
+		})
+	}
+
 	// A name that is a synonym itself is the last choice: "disk set" means alter, and not add.
 	for _, firstOnly := range []bool{true, false} {
 		for _, words := range synonyms {

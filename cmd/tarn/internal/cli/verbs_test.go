@@ -65,3 +65,23 @@ func TestSuggestions(t *testing.T) {
 		}
 	}
 }
+
+// TestNoDestructiveSuggestions: a mild word, or one that may mean rows, does not lead to a command that destroys more.
+func TestNoDestructiveSuggestions(t *testing.T) {
+	for line, want := range map[string]string{
+		"table delete t --where id=1": "tarn query 'DELETE FROM",
+		"bucket rm b/key":             "to delete objects",
+		"table release t":             "tarn table --help",
+		"table export t":              "tarn table --help", // not expire
+		"node cancel":                 "tarn node --help",
+		"node revoke":                 "tarn node --help",
+		"disk cancel":                 "tarn disk --help",
+		"queries cancel 7":            "did you mean tarn queries kill?",
+	} {
+		var stderr bytes.Buffer
+		status := run(t.Context(), strings.Fields(line), terminal{stdout: &stderr, stderr: &stderr, getenv: noEnv})
+		if status != 2 || !strings.Contains(stderr.String(), want) {
+			t.Errorf("tarn %s: status %d, %q; want %q", line, status, &stderr, want)
+		}
+	}
+}
