@@ -23,8 +23,9 @@ type csvReader struct {
 	maxBytes int
 	rejects  *rejectTracker
 
-	hasRows         bool // a row with the right number of fields has been read
+	hasRows         bool // the header or a row with the right number of fields has been read
 	mayHaveComments bool // lines begin with #, and no option says what they are
+	mayBeRagged     bool // many rows are too long, and --pad was not given
 
 	plain    plainRows
 	misfits  []misfitCell // the fields of plain that were rejected
@@ -86,7 +87,9 @@ func (s *Source) startCSV(format string, opts Options) error {
 		maxBytes: opts.Memory.batchBytes(),
 		rejects:  s.rejects,
 		oneByOne: opts.Check != nil,
+		hasRows:  d.Header,
 	}
+	r.mayBeRagged = opts.CSV.Pad == nil && text.IsRagged
 	r.mayHaveComments = opts.CSV.Comment == 0 && text.hasHashLines
 	r.maxRows = r.batch.maxRows(opts)
 	r.columns, err = s.csvColumns(names, target, r.batch, opts, d)
@@ -262,9 +265,12 @@ func refuseExtra(text []byte) error {
 // is false. Fields that the file lacks must be nullable or have a default.
 func matchColumns(file string, names []string, target *schema.Schema, byName bool) ([]int, error) {
 	if !byName && len(names) != len(target.Fields) {
+		hint := "columns without a header are matched by position; use --header if the first row has names"
+		if len(names) < len(target.Fields) {
+			hint += ", or --pad for nulls in the last columns"
+		}
 		return nil, fault.Errorf(fault.SchemaMismatch, "%s: has %d columns and no header; the table has %d",
-			file, len(names), len(target.Fields)).
-			WithHint("columns without a header are matched by position; use --header if the first row has names")
+			file, len(names), len(target.Fields)).WithHint("%s", hint)
 	}
 
 	isInTable := func(name string) bool { return fieldNamed(target, name) >= 0 }
@@ -383,12 +389,16 @@ func (r *csvReader) row(fields []csvField) error {
 func (r *csvReader) rejectWidth(fields int) error {
 	want := r.split.Columns()
 	err := r.reject("", fmt.Sprintf("has %s where most rows have %d", fault.Count(fields, "field"), want))
-	if err == nil || fields > want {
+	if err == nil || (fields > want && !r.mayBeRagged) {
 		return err
 	}
 
 	hint := "--pad loads short rows, with nulls for their last columns"
-	if r.mayHaveComments {
+	if fields > want {
+		hint = "quote the values that contain the delimiter; or, if the file has no header, " +
+			"--pad --header=false adds columns for the longest rows"
+	}
+	if r.mayHaveComments && fields < want {
 		hint += "; if the lines that begin with # are comments: --pad --comment '#'"
 	}
 	if fields == 1 && !r.hasRows && r.split.start <= maxTitleLine { // --skip also skips all earlier lines

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 )
 
@@ -341,6 +342,46 @@ func TestMaybeRow(t *testing.T) {
 		if _, _, err := readText(t, "x.csv", text, Options{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v; want %s", text, err, want)
 		}
+	}
+}
+
+// TestSkipHint: --skip is offered only if it skips neither a header nor a row.
+func TestSkipHint(t *testing.T) {
+	for text, want := range map[string]bool{
+		"name,city,land\nAnn\nBob,Oslo,Norway\nCy,Rome,Italy\nDi,Bern,Swiss\nEd,Riga,Latvia": false,
+		"a,b\na#b\nx,y": false,
+		"Cities of May\nid,name\na,Rome\nb,Paris\n": true,
+	} {
+		_, _, err := readText(t, "x.csv", text, Options{})
+		if err == nil {
+			t.Fatalf("%q: no error", text)
+		}
+		if hint := fault.FromError(err).Hint; strings.Contains(hint, "--skip") != want {
+			t.Errorf("%q: got the hint %q", text, hint)
+		}
+	}
+}
+
+// TestPadWidens: without a header, padded rows get the width of the table, or else of the widest row.
+func TestPadWidens(t *testing.T) {
+	pad := CSVOptions{Pad: new(true)}
+	const ragged = "a,b\nc,d\ne,f,g\nh,i\nj,k,l\n"
+	_, batches, err := readText(t, "x.csv", ragged, Options{CSV: pad})
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantRows(t, batches, "a|b|∅", "c|d|∅", "e|f|g", "h|i|∅", "j|k|l")
+
+	table := schemaOfTypes(t, "BIGINT", "BIGINT", "BIGINT")
+	_, batches, err = readText(t, "x.csv", "1,2\n3,4\n", Options{CSV: pad, Want: table})
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantRows(t, batches, "1|2|∅", "3|4|∅")
+
+	_, _, err = readText(t, "x.csv", "id,t\n1,a\n2,b,c\n3,d\n4,e,f\n5,g\n", Options{CSV: pad})
+	if err == nil || !strings.Contains(err.Error(), "line 3: has 3 fields") {
+		t.Errorf("rows that are longer than the header: got %v", err)
 	}
 }
 

@@ -40,6 +40,9 @@ const NamesByLook = dialect.ByLook
 // MaybeTitle is found (Finding.Found) if the first row of a CSV file may be a title. The reason names the remedy.
 const MaybeTitle = dialect.MaybeTitle
 
+// SkippedTitle is found (Finding.Found) if lines of a CSV file were skipped as titles. The reason names the remedy.
+const SkippedTitle = dialect.SkippedTitle
+
 // csvText is a CSV file's detected dialect and its sampled text, starting at the header or first row.
 type csvText struct {
 	*dialect.Table
@@ -129,6 +132,7 @@ func (o Options) dialect(format string) dialect.Options {
 	}
 	if o.Want != nil {
 		out.Known = func(name string) bool { return o.Want.Index(name) >= 0 }
+		out.Columns = len(o.Want.Fields)
 	}
 	return out
 }

@@ -48,7 +48,7 @@ func (l *Loader) batchesOf(
 			return false
 		}
 	}
-	l.finished(src)
+	l.finished(path, src)
 	*noncanonical = append(*noncanonical, src.Noncanonical()...)
 	return true
 }

@@ -158,10 +158,15 @@ func (l *Loader) reading(path string, src *source.Source) {
 }
 
 // finished adds a fully read file's counters to the load result.
-func (l *Loader) finished(src *source.Source) {
+func (l *Loader) finished(path string, src *source.Source) {
 	_, read, _ := src.Progress()
 	l.result.Bytes += read
 	l.result.Rejects += src.Rejects()
+	for _, found := range src.Explain() {
+		if found.Found == source.SkippedTitle {
+			l.notice("%s: %s", path, found.Why)
+		}
+	}
 }
 
 // committed adds a commit of the given number of files to the result.
@@ -216,7 +221,7 @@ func (l *Loader) load(ctx context.Context, path string) error {
 	if err != nil {
 		return l.withHint(err)
 	}
-	l.finished(src)
+	l.finished(path, src)
 	l.committed(Commit{Receipt: receipt, Path: path, Rejects: src.Rejects(), Comments: src.Comments()}, 1)
 	return nil
 }

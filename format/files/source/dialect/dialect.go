@@ -18,8 +18,9 @@ type Options struct {
 	Header    *bool // whether the first row is column names
 	Pad       *bool // whether rows may end early: the missing fields are null
 
-	Look  func(text []byte) Look // classifies a field as a number, a time and so on
-	Known func(name string) bool // reports whether the target table has a column; nil if there is no table
+	Look    func(text []byte) Look // classifies a field as a number, a time and so on
+	Known   func(name string) bool // reports whether the target table has a column; nil if there is no table
+	Columns int                    // of the target table; 0 if there is no table
 }
 
 // None is the value of Options.Quote or Options.Comment for a file without such a character.

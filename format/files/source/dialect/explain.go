@@ -34,6 +34,9 @@ func (n *dialectSniffer) explain(c *dialectCandidate, v headerVerdict) (all []Fi
 	if c.firstRow > 0 {
 		add(start, false, fmt.Sprintf("the lines above are not rows, such as %s", quoted(c.rows[0].Raw)))
 	}
+	if why := n.whySkipped(c); why != "" {
+		add(SkippedTitle, false, why)
+	}
 	if n.mayStartWithTitle(c) {
 		add(MaybeTitle, false, fmt.Sprintf("line %d has only one value; if it is a title: --skip %[1]d", c.Line))
 	}

@@ -14,6 +14,7 @@ type Table struct {
 	Start       int  // offset of the header or the first row in the sample; its length if there is no row
 	First       *Row // nil: there is no row
 	OldLineEnds bool // carriage returns end lines; use NewLineEnds
+	IsRagged    bool // many rows have more than Fields, so they are probably not mistakes
 	Findings    []Finding
 }
 
@@ -68,6 +69,7 @@ func Find(sample []byte, whole bool, o Options) (*Table, error) {
 
 	v := n.finish(best)
 	t.Dialect = best.Dialect
+	t.IsRagged = best.isRagged()
 	t.Findings = append(t.Findings, n.explain(best, v)...)
 	t.Start = len(sample)
 	if best.firstRow < len(best.rows) {

@@ -92,10 +92,52 @@ func (n *dialectSniffer) finish(c *dialectCandidate) headerVerdict {
 		why := fmt.Sprintf("the first row has %d fields, most rows have %d", len(rows[0].Fields), c.width)
 		v = headerVerdict{why: why}
 	}
+	if n.opts.Pad != nil && c.Pad {
+		v = n.widen(c, v)
+	}
 	c.Header = v.header
 	n.dropUnnamed(c)
 	c.takeTrailing()
 	return v
+}
+
+// widen gives a padded file without a header the width of the target table, or else of its widest row. A header keeps
+// its width, because a longer row probably has an unquoted delimiter.
+func (n *dialectSniffer) widen(c *dialectCandidate, v headerVerdict) headerVerdict {
+	isGuess := v.why == ByLook
+	if isGuess && c.isRagged() {
+		v = headerVerdict{why: "many rows have more fields than the first"}
+	}
+	if v.header {
+		return v
+	}
+	if n.opts.Columns > 0 {
+		c.setWidth(max(c.width, n.opts.Columns))
+		return v
+	}
+	for i := range c.rows[c.firstRow:] {
+		if r := &c.rows[c.firstRow+i]; r.exceedsWidth(c.width) {
+			c.setWidth(len(r.Fields))
+		}
+	}
+	return v
+}
+
+// exceedsWidth reports whether the row has too many fields for a table with width columns.
+func (r *Row) exceedsWidth(width int) bool {
+	return r.Broken == "" && len(r.Fields) > width && !r.fitsWidth(width)
+}
+
+// isRagged reports whether many rows are longer than the table is wide.
+func (c *dialectCandidate) isRagged() bool {
+	rows := c.rows[c.firstRow:]
+	longRows := 0
+	for i := range rows {
+		if rows[i].exceedsWidth(c.width) {
+			longRows++
+		}
+	}
+	return longRows >= 2 && 10*longRows >= len(rows)
 }
 
 // isShortHeader reports whether the row above a table has a name for all
@@ -238,6 +280,24 @@ func (r *Row) filled() int {
 // a header or data.
 const MaybeTitle = "possible title"
 
+// SkippedTitle is found (Finding.Found) if lines above the table were skipped as titles, although they may be data.
+const SkippedTitle = "skipped title"
+
+// whySkipped describes the titles above the table and how to keep them, or returns "" if there are none.
+func (n *dialectSniffer) whySkipped(c *dialectCandidate) string {
+	titles := slices.DeleteFunc(slices.Clone(c.rows[:c.firstRow]), func(r Row) bool { return n.isComment(c, &r) })
+	if len(titles) == 0 {
+		return ""
+	}
+	first := titles[0]
+	if len(titles) == 1 {
+		return fmt.Sprintf("line %d was skipped as a title: %s; --skip %d keeps it",
+			first.Line, quoted(first.Raw), first.Line-1)
+	}
+	return fmt.Sprintf("%d lines were skipped as titles, from line %d: %s; --skip %d keeps them",
+		len(titles), first.Line, quoted(first.Raw), first.Line-1)
+}
+
 // mayStartWithTitle reports whether the first row has only its first field, and is above a complete row of words.
 func (n *dialectSniffer) mayStartWithTitle(c *dialectCandidate) bool {
 	rows := c.rows[c.firstRow:]
@@ -304,7 +364,7 @@ func (n *dialectSniffer) takeShortRows(c *dialectCandidate) {
 	for i := range rows {
 		r := &rows[i]
 		switch {
-		case r.Broken != "" || (len(r.Fields) > width && !r.fitsWidth(width)):
+		case r.Broken != "" || r.exceedsWidth(width):
 			return
 		case !r.fitsWidth(width):
 			shortRows++
