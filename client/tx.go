@@ -11,8 +11,8 @@ import (
 )
 
 // Tx is a transaction. Its calls see the tables as they were at Begin, and its own changes. Nobody else sees these
-// before Commit. As in PostgreSQL, a statement that fails on the node aborts it. It also ends with its node, or after 15
-// minutes without a call. It is not safe for concurrent use.
+// before Commit. As in PostgreSQL, a statement that fails on the node aborts it. It also ends with its node, or after
+// 15 minutes without a call. It is not safe for concurrent use.
 type Tx struct{ session }
 
 // transaction is the state of a Tx.

@@ -55,7 +55,7 @@ func (v *visit) withQueries(d data) data {
 // finishedQuery omits queries of system tables, because the console's own would soon fill the list. The node shows
 // users only their own rows of the log.
 const finishedQuery = "SELECT query, coalesce(error_code, ''), coalesce(user_name, ''), node, started, elapsed_ms " +
-	"FROM system.query_log WHERE query NOT ILIKE '% FROM system.%' ORDER BY started DESC LIMIT 100"
+	"FROM system.query_log WHERE query NOT ILIKE 'SELECT % FROM system.%' ORDER BY started DESC LIMIT 100"
 
 // finishedQueries is separate from the Activity page, because the query log needs a quorum.
 func finishedQueries(v *visit) {
