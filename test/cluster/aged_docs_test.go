@@ -134,6 +134,7 @@ var otherSections = map[string][]string{
 	},
 	"TestAgedJoinAndReplacement":   {"cluster: Adding, removing and replacing hardware"},
 	"TestIdleColdDisksGetNoWrites": {"storage-tiers: Idle disks"},
+	"the suite platforms tests it": {"install: Laptops and arm64"},
 	"need root or systemd; the suites deploy and mount run them on a new lake": {
 		"install: Installing Tarn",
 		"install: Disks",

@@ -117,6 +117,7 @@ var sqlWays = map[string]sqlWay{
 // otherSQLFiles says why some files that match runsSQL are no way to run a user's statement.
 var otherSQLFiles = map[string]string{
 	"daemon/auth/delegate.go":                "it defines the identities",
+	"daemon/port/flight/parameter_types.go":  "it only describes queries, as the user; see probeActions",
 	"daemon/port/flight/statement.go":        "the node's own query for expired rows",
 	"daemon/port/flight/training.go":         "it only counts the rows of one table; see probeFlight",
 	"daemon/service/copy/job.go":             "a copy job has a URL, and no query",
