@@ -149,6 +149,7 @@ func calls(c *rpc.Client) map[string]func(context.Context) error {
 	arguments := map[reflect.Type]reflect.Value{}
 	for _, v := range []any{
 		&expr.Query{Table: "t"}, wire.NextValues{Count: 1}, iter.Seq2[arrow.RecordBatch, error](one),
+		wire.ScanPart{Query: expr.Query{IsPart: true}, Ranges: []wire.ScanRange{{}}},
 	} {
 		arguments[reflect.TypeOf(v)] = reflect.ValueOf(v)
 	}
@@ -173,7 +174,7 @@ func calls(c *rpc.Client) map[string]func(context.Context) error {
 					if takes.In(at).Elem().Kind() == reflect.Struct {
 						break
 					}
-					v = reflect.ValueOf("t") // a table name, or a parameter
+					v = reflect.ValueOf("1.5") // a table name, or a parameter that needs the type of its column
 				} else if !ok {
 					v = reflect.Zero(takes.In(at))
 				}
