@@ -42,7 +42,8 @@ func (d *drafts) save(next draft, isFromLink bool) {
 	}
 	next.Replaced = d.latest.Replaced
 	isFromOlderTab := next.form < d.latest.form
-	if (isFromLink || isFromOlderTab) && !isSameForm && next.Text != d.latest.Text {
+	isFromElsewhere := !isSameForm && (isFromLink || isFromOlderTab)
+	if isFromElsewhere && next.Text != d.latest.Text {
 		next.Replaced = d.latest.Text
 	}
 	d.latest = next

@@ -89,7 +89,11 @@ func concatArguments(t *translator, c *syntax.Call) syntax.Node {
 
 // concatenation translates || for arrays, for jsonb from a subquery, and for values that become text.
 func concatenation(t *translator, b *syntax.Binary) syntax.Node {
-	if b.Op != "||" || t.isJSON(b.Left) || t.isJSON(b.Right) || !t.isEvaluated() {
+	if b.Op != "||" {
+		return b
+	}
+	hasJSONOperand := t.isJSON(b.Left) || t.isJSON(b.Right)
+	if hasJSONOperand || !t.isEvaluated() {
 		return b
 	}
 	if t.isKnownArray(b.Left) {

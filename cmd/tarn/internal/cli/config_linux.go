@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -505,13 +504,17 @@ func parseDisks(texts []string) (disks []nodedir.DiskConfig, err error) {
 // restore needs it.
 func keySettings(c *cobra.Command, get, getenv func(string) string) (cfg keystore.Config, err error) {
 	cfg.Master, err = crypt.ParseMaster(get("master_key"), getenv)
-	if err == nil {
-		cfg.Backup, err = crypt.ParseMaster(get("backup_key"), getenv)
+	if err != nil {
+		return cfg, err
+	}
+	cfg.Backup, err = crypt.ParseMaster(get("backup_key"), getenv)
+	if err != nil {
+		return cfg, err
 	}
 	for _, file := range crypt.Files(cfg.Backup) {
 		if _, missing := os.Stat(file); missing != nil {
 			return cfg, fault.Errorf(fault.InvalidArgument, "backup_key: %w", missing)
 		}
 	}
-	return cfg, cmp.Or(err, checkNotEmpty(c))
+	return cfg, checkNotEmpty(c)
 }

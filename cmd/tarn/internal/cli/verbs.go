@@ -57,12 +57,15 @@ func suggestCommand(word string, names []string) string {
 	}
 
 	// A name that is a synonym itself is the last choice: "disk set" means alter, and not add.
-	for _, firstOnly := range []bool{true, false} {
-		for _, words := range synonyms {
-			i := slices.IndexFunc(words, func(w string) bool { return slices.Contains(names, w) })
-			if slices.Contains(words, word) && (i == 0 || (i > 0 && !firstOnly)) {
-				return words[i]
-			}
+	for _, words := range synonyms {
+		if slices.Contains(words, word) && slices.Contains(names, words[0]) {
+			return words[0]
+		}
+	}
+	for _, words := range synonyms {
+		i := slices.IndexFunc(words, func(w string) bool { return slices.Contains(names, w) })
+		if i >= 0 && slices.Contains(words, word) {
+			return words[i]
 		}
 	}
 	return fault.Closest(word, names)
