@@ -39,7 +39,7 @@ func (s *Service) stepVaults(ctx context.Context, p *catalog.Purge) (errs error)
 		switch {
 		case !p.IsOpen(kind, v.ID) || (vaultcopy.IsBucket(v) && !leads):
 		case s.Places.Reachable(ctx, v):
-			errs = errors.Join(errs, s.note(ctx, p, kind, v.ID, s.stepVault(ctx, p, v, kind)))
+			errs = errors.Join(errs, s.stepVault(ctx, p, v, kind))
 		case leads && p.Problem(kind, v.ID) == "":
 			errs = errors.Join(errs, s.Engine.Must(ctx, catalog.Command{Change: &catalog.NotePurge{
 				ID:      p.ID,
@@ -69,24 +69,36 @@ type vaultWork struct {
 	readers map[string]*vaultcopy.Reader // by vault name; "": this vault
 }
 
+// stepVault does a step and records its outcome, unless another node has done it. A repetition would keep backups and
+// restores out of the vault after the receipt is complete.
 func (s *Service) stepVault(ctx context.Context, p *catalog.Purge, at catalog.Vault, kind catalog.StepKind) error {
-	v, leave, err := s.Places.OpenPlace(ctx, at, false)
-	if err != nil {
+	isDone := func(view *catalog.State) bool { return !view.Purges()[p.ID-1].IsOpen(kind, at.ID) }
+	view, err := s.Engine.Catalog.Read(ctx) // p is out of date on a node that is catching up
+	if err != nil || isDone(view) {
 		return err
 	}
-	defer leave()
-	view, err := s.Engine.Catalog.Read(ctx) // under the lock, so that it knows all archived files
+	v, leave, err := s.Places.OpenPlace(ctx, at, false)
 	if err != nil {
+		return s.note(ctx, p, kind, at.ID, err)
+	}
+	defer leave()
+
+	view, err = s.Engine.Catalog.Read(ctx) // under the lock, so that it knows all archived files
+	if err != nil || isDone(view) {
 		return err
 	}
 	w := &vaultWork{
 		s, backup.Vault{Vault: v, Keys: s.Engine.Keys}, at, view, view.Purges()[p.ID-1],
 		map[string]*vaultcopy.Reader{"": vaultcopy.NewReader(s.Engine.Keys, v)},
 	}
+	return s.note(ctx, p, kind, at.ID, w.run(ctx, kind))
+}
+
+func (w *vaultWork) run(ctx context.Context, kind catalog.StepKind) error {
 	if err := w.searchArchived(ctx); err != nil {
 		return err
 	}
-	if err := vaultcopy.CheckOwner(v, s.Cluster); err != nil {
+	if err := vaultcopy.CheckOwner(w.Vault.Vault, w.Cluster); err != nil {
 		return fault.Errorf(fault.InvalidArgument, "%w", err).WithHint("purge the rows in that cluster")
 	}
 	if kind == catalog.BackupsStep {
