@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -20,6 +21,7 @@ type Transform struct {
 	Path    Path          `json:"path,omitempty"`  // within a struct column
 	N       int64         `json:"n,omitempty"`     // bucket count, or width of truncate
 	Scale   uint8         `json:"scale,omitempty"` // of N, for a decimal column: the width 0.25 has N 25 and Scale 2
+	Alias   string        `json:"alias,omitempty"` // replaces the default of Name
 }
 
 // TransformKind is the function of a partition expression. Its values are
@@ -40,9 +42,31 @@ const (
 	Truncate TransformKind = "truncate"
 )
 
+// aliased matches an expression that is followed by AS and a name.
+var aliased = regexp.MustCompile(`(?is)^((?:[^"]|` + quotedName + `)+)\sAS\s+(` + quotedName + `|[^\s"().]+)\s*$`)
+
 // ParseTransform reads one partition expression over the fields of s, such as
-// `country`, `day(event.ts)`, `bucket(16, id)` or `truncate(100, price)`.
+// `country`, `day(event.ts)`, `bucket(16, id)` or `truncate(100, price) AS band`.
 func ParseTransform(s *Schema, text string) (Transform, error) {
+	parts := aliased.FindStringSubmatch(text)
+	if parts == nil || s.Index(text) >= 0 { // a column may be called "known as x"
+		return parseUnnamedTransform(s, text)
+	}
+	t, err := parseUnnamedTransform(s, parts[1])
+	if err != nil {
+		return t, err
+	}
+	name := unquoteName(parts[2])
+	if err := checkName(name); err != nil {
+		return t, fmt.Errorf("partition expression %q: %w", text, err)
+	}
+	if name != t.Name(s) {
+		t.Alias = name
+	}
+	return t, nil
+}
+
+func parseUnnamedTransform(s *Schema, text string) (Transform, error) {
 	t := Transform{Kind: Identity}
 	column := strings.TrimSpace(text)
 	call, args, isCall := strings.Cut(column, "(")
@@ -152,19 +176,30 @@ func isDateOrTimestamp(dt arrow.DataType) bool {
 
 // Text returns the expression in the form that ParseTransform reads. A column
 // name that is not a plain identifier is in double quotes, with Go escapes.
-func (t Transform) Text(s *Schema) string {
-	name := t.Source(s, quoteName)
+func (t Transform) Text(s *Schema) string { return t.Format(s, quoteName) }
+
+// Format is like Text, with a function that quotes names.
+func (t Transform) Format(s *Schema, quote func(string) string) string {
+	text := t.Source(s, quote)
 	switch t.Kind {
 	case Identity:
-		return name
 	case Bucket, Truncate:
-		return fmt.Sprintf("%s(%s, %s)", t.Kind, t.Argument(), name)
+		text = fmt.Sprintf("%s(%s, %s)", t.Kind, t.Argument(), text)
+	default:
+		text = fmt.Sprintf("%s(%s)", t.Kind, text)
 	}
-	return fmt.Sprintf("%s(%s)", t.Kind, name)
+	if t.Alias != "" {
+		text += " AS " + quote(t.Alias)
+	}
+	return text
 }
 
-// Name returns the transform's key in partition directory names: the column name for identity, `ts_day` for day(ts).
+// Name returns the transform's key in partition directory names. The default is the column name for identity, and
+// `ts_day` for day(ts).
 func (t Transform) Name(s *Schema) string {
+	if t.Alias != "" {
+		return t.Alias
+	}
 	if t.Kind == Identity {
 		return t.column(s)
 	}
@@ -174,6 +209,36 @@ func (t Transform) Name(s *Schema) string {
 func (t Transform) column(s *Schema) string {
 	return t.Source(s, func(name string) string { return name })
 }
+
+// FormerPartitioning is a partition key that a table has replaced. Its JSON is part of the disk format.
+type FormerPartitioning struct {
+	LastSchema int         `json:"last_schema"` // a new key begins with a new schema
+	By         []Transform `json:"by,omitempty"`
+}
+
+// PartitionHistory has the former partition keys of a table, oldest first.
+type PartitionHistory []FormerPartitioning
+
+// Before returns the keys that were replaced before a schema became current.
+func (h PartitionHistory) Before(schemaID int) PartitionHistory {
+	for n := len(h); n > 0; n-- {
+		if h[n-1].LastSchema < schemaID {
+			return h[:n:n]
+		}
+	}
+	return nil
+}
+
+// At returns the partition key of the versions and segments that have a schema.
+func (h PartitionHistory) At(schemaID int, current []Transform) []Transform {
+	if i := len(h.Before(schemaID)); i < len(h) {
+		return h[i].By
+	}
+	return current
+}
+
+// ChangesBetween reports whether the key was replaced between two schemas.
+func (h PartitionHistory) ChangesBetween(a, b int) bool { return len(h.Before(a)) != len(h.Before(b)) }
 
 // PartitionValue is the value of one partition expression, such as 2026-03-01 for day(ts): a text, or null. Values are
 // equal exactly if their texts are.

@@ -80,7 +80,10 @@ func (t Transform) Source(s *Schema, format func(string) string) string {
 	return text
 }
 
-var pathStep = regexp.MustCompile(` *"(?:[^"\\]|\\.|"")*" *|[^."]+`)
+// quotedName matches the input of unquoteName.
+const quotedName = `"(?:[^"\\]|\\.|"")*"`
+
+var pathStep = regexp.MustCompile(` *` + quotedName + ` *|[^."]+`)
 
 // setSource reads the path to a struct field, or else the name of a column. It reports whether s has it.
 func (t *Transform) setSource(s *Schema, text string) bool {

@@ -51,6 +51,8 @@ type Ledger struct {
 	Partial bool        `json:"partial,omitempty"`
 	Cursor  TableCursor `json:"cursor,omitzero"`
 
+	FormerPartitions schema.PartitionHistory `json:"former_partitions,omitempty"`
+
 	Schemas     []SchemaInfo       `json:"schemas,omitempty"` // all that the table ever had, by id
 	PartitionBy []schema.Transform `json:"partition_by,omitempty"`
 	Kept        []Span             `json:"kept,omitempty"` // in order

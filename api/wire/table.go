@@ -359,6 +359,9 @@ type AlterTable struct {
 	DropIndex     string      `json:"drop_index,omitempty"` // its name
 	AddForeignKey *ForeignKey `json:"add_foreign_key,omitempty"`
 
+	// PartitionBy is the new partition key of an empty table. An empty list that is not nil removes the key.
+	PartitionBy []string `json:"partition_by,omitzero"`
+
 	RefreshEvery *time.Duration `json:"refresh_every,omitempty"` // see Materialized.Every
 
 	// Cascade stops the views, policies and webhooks that cannot follow the change. Otherwise they prevent it.

@@ -152,6 +152,8 @@ func (s *State) alterDefinition(t *tableState, a wire.AlterTable) (string, error
 	case a.Properties != nil:
 		t.options.Properties = t.options.Properties.With(a.Properties)
 		return "properties", checkProperties(t.options.Properties)
+	case a.PartitionBy != nil:
+		return "partition key", s.alterPartition(t, a.PartitionBy)
 	case a.AddIndex != nil:
 		return s.addIndex(t, *a.AddIndex)
 	case a.DropIndex != "":
@@ -222,6 +224,7 @@ func countAlterations(a wire.AlterTable) int {
 		a.Add != nil, a.Drop != "", a.Rename != nil, a.Widen != nil, a.Options != nil, a.RenameTo != "",
 		a.Column != nil, a.AddCheck != nil, a.DropConstraint != "", a.Comment != nil, a.Properties != nil,
 		a.Field != nil, a.RefreshEvery != nil, a.AddIndex != nil, a.DropIndex != "", a.AddForeignKey != nil,
+		a.PartitionBy != nil,
 	}
 	n := 0
 	for _, set := range isSet {

@@ -94,7 +94,7 @@ func (t *tableState) isValidEntry(s *Segment) bool {
 			return false
 		}
 	}
-	return t.schemas[s.SchemaID] != nil && len(s.Partition) == len(t.partition)
+	return t.schemas[s.SchemaID] != nil && len(s.Partition) == len(t.partitionAt(s.SchemaID))
 }
 
 // checkTrees checks that each tree of the newest version has exactly the live entries.

@@ -132,6 +132,8 @@ func (t *tableState) branch(at *Snapshot) *tableState {
 	next.schemas = maps.Clone(t.schemas)
 	maps.DeleteFunc(next.schemas, func(id int, _ *schema.Schema) bool { return id > at.Schema.ID })
 	next.options = tablekind.ForClone(t.optionsFor(at.Schema))
+	next.partition = at.PartitionBy
+	next.formerPartitions = t.formerPartitions.Before(at.Schema.ID)
 	next.webhooks = nil
 	next.layouts = nil
 	next.leases = nil

@@ -315,6 +315,11 @@ func (c *CommitSegments) admit(s *State) (*tableState, error) {
 		if t.schemas[seg.SchemaID] == nil {
 			return nil, fault.Errorf(fault.SchemaMismatch, "table %q has no schema %d", t.name, seg.SchemaID)
 		}
+		if t.formerPartitions.ChangesBetween(seg.SchemaID, t.newest.Schema.ID) {
+			return nil, fault.Errorf(fault.Conflict, "table %q was altered concurrently: it has a new partition key",
+				t.name).
+				WithHint("try again")
+		}
 		if len(seg.Partition) != len(t.partition) {
 			return nil, fault.Errorf(fault.SchemaMismatch, "segment %s has %s; table %q has %d",
 				seg.ID, fault.Count(len(seg.Partition), "partition value"), t.name, len(t.partition))
@@ -411,7 +416,7 @@ func (c *CommitSegments) commit(s *State, t tableState) (Result, error) {
 	s.Topology.addStripes(c.Stripes)
 	if c.Delete != nil {
 		s.TableStore.segments.Set(c.Delete.File.Segment, segmentRef{t.id, version})
-		t.allowDeleteFiles()
+		t.leaveFormatVersion1()
 	}
 	if c.Hold != "" {
 		t.leases = t.leasesExcept(c.Hold, s.time)

@@ -29,6 +29,8 @@ type TableDefinition struct {
 	Webhooks    []wire.Webhook     `json:"webhooks,omitempty"`
 	Layouts     []FeedLayout       `json:"layouts,omitempty"`
 	Originals   []Original         `json:"originals,omitempty"` // the sources of a restored table, oldest first
+
+	FormerPartitions schema.PartitionHistory `json:"former_partitions,omitempty"`
 }
 
 func (t *tableState) definition() TableDefinition {
@@ -43,6 +45,8 @@ func (t *tableState) definition() TableDefinition {
 		Webhooks:    t.webhooks,
 		Layouts:     t.layouts,
 		Originals:   t.originals,
+
+		FormerPartitions: t.formerPartitions,
 	}
 	for _, id := range slices.Sorted(maps.Keys(t.schemas)) {
 		d.Schemas = append(d.Schemas, wire.SchemaInfo{ID: id, Fields: t.schemas[id].Fields})
@@ -105,7 +109,12 @@ func (ts *TableStore) Continues(id TableID, d TableDefinition) bool {
 		}
 	}
 	newest := d.Schemas[len(d.Schemas)-1].ID
-	return newest >= t.newest.Schema.ID && reflect.DeepEqual(t.partition, d.PartitionBy)
+	return newest >= t.newest.Schema.ID && slices.Equal(t.partition, d.PartitionAt(t.newest.Schema.ID))
+}
+
+// PartitionAt returns the partition key of the segments that have a schema.
+func (d TableDefinition) PartitionAt(schemaID int) []schema.Transform {
+	return d.FormerPartitions.At(schemaID, d.PartitionBy)
 }
 
 // table builds a table from the definition, without id and versions.
@@ -125,6 +134,8 @@ func (d TableDefinition) table() (*tableState, error) {
 		producers: collections.NewWindow[producerState](),
 		keys:      collections.NewWindow[Keyed](),
 		positions: newPositions(),
+
+		formerPartitions: d.FormerPartitions,
 	}
 	for _, info := range d.Schemas {
 		s := info.Schema()
@@ -140,6 +151,9 @@ func (d TableDefinition) table() (*tableState, error) {
 			}
 		}
 		t.schemas[s.ID] = s
+	}
+	if err := t.checkFormerPartitions(); err != nil {
+		return nil, err
 	}
 	return t, errors.Join(checkTableName(t.traits().ParentName(t.name)), t.checkDefinition())
 }

@@ -114,6 +114,9 @@ func (f *Feed) LayoutAt(offset int64) (_ FeedLayout, end int64) {
 func (t *Snapshot) WithSchema(id int) *Snapshot {
 	next := *t
 	next.Schema = t.Schemas[id]
+	if t.FormerPartitions.ChangesBetween(t.Schema.ID, id) {
+		next.PartitionBy = nil // its columns may be gone, or have types that hash differently
+	}
 	next.Rules = rights.ForSchema(t.Rules, t.Schemas, next.Schema)
 	return &next
 }

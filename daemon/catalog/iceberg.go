@@ -84,9 +84,9 @@ func (c *Commit) continueSnapshot(previous Commit) {
 	}
 }
 
-// allowDeleteFiles upgrades a table from Iceberg's format version 1, which cannot represent deleted rows. t must be a
-// copy.
-func (t *tableState) allowDeleteFiles() {
+// leaveFormatVersion1 upgrades a table from Iceberg's format version 1, which can represent neither deleted rows nor a
+// removed partition field. t must be a copy.
+func (t *tableState) leaveFormatVersion1() {
 	if t.options.Properties[wire.FormatProperty] == "1" {
 		t.options.Properties = t.options.Properties.With(wire.PropertyChanges{wire.FormatProperty: new("2")})
 	}

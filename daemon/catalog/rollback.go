@@ -61,6 +61,9 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 	if err := old.checkRollbackRows(before); err != nil {
 		return Result{}, err
 	}
+	if err := s.TableStore.checkRollbackPartition(old, before); err != nil {
+		return Result{}, err
+	}
 	if err := s.Vaults.checkKnown(before); err != nil {
 		return Result{}, err
 	}

@@ -58,7 +58,7 @@ func (trees segmentTrees) All() iter.Seq[*Segment] { return trees[byPosition].Al
 // treeOrders returns the order of each kind of tree.
 func (t *Snapshot) treeOrders() (orders [treeKinds]treeOrder) {
 	orders[byID].id = true
-	orders[byPartition].partition = len(t.PartitionBy) > 0
+	orders[byPartition].partition = len(t.PartitionBy)+len(t.FormerPartitions) > 0 // old versions share the order
 	if len(t.SortBy) > 0 {
 		orders[byPartition].field = t.SortBy[0].FieldID
 	}

@@ -24,12 +24,14 @@ type Snapshot struct {
 	Commit      Commit
 	Schema      *schema.Schema         // the schema as of Version
 	Schemas     map[int]*schema.Schema // maps ids to schemas, including that of every segment
-	PartitionBy []schema.Transform
+	PartitionBy []schema.Transform     // the partition key as of Version
 	SortBy      []schema.SortKey
 	Options     wire.TableOptions
 	Rules       *wire.Rules // the current rules, whatever the version; nil: none
 	LastPurge   Version     // the value of the newest commit, whatever the version
 	Stored      bool        // the snapshot comes from State.Stored and includes deleted rows
+
+	FormerPartitions schema.PartitionHistory // all of the table, whatever the version
 
 	segments *segmentSet        // nil: none
 	whole    *Snapshot          // set by Subset

@@ -66,7 +66,7 @@ func (p publication) apply(s *State) (Result, error) {
 		return !isRetained
 	})
 	if t.all.Totals().deletionBytes > 0 {
-		t.allowDeleteFiles()
+		t.leaveFormatVersion1()
 	}
 
 	edit(&s.TableStore.staged).Delete(t.id)

@@ -183,6 +183,8 @@ func (t tableState) withDefinitionOf(as *tableState) *tableState {
 	t.lastField = as.lastField
 	t.schemas = maps.Clone(t.schemas) // its older versions need them
 	maps.Copy(t.schemas, as.schemas)
+	t.partition = as.partition
+	t.formerPartitions = as.formerPartitions
 	t.sort = as.sort
 	t.rules = as.rules
 	t.webhooks = as.webhooks

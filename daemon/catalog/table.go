@@ -43,6 +43,8 @@ type tableState struct {
 	// is replaced itself.
 	predecessors []TableID
 
+	formerPartitions schema.PartitionHistory
+
 	keyedSince int // the first schema whose versions have the primary key; 0: all have it
 
 	commits            collections.List[Commit] // kept versions, oldest first
@@ -95,11 +97,13 @@ func (t *tableState) snapshot(c Commit, segments *segmentSet) *Snapshot {
 		Commit:      c,
 		Schema:      t.schemas[c.SchemaID],
 		Schemas:     t.schemas,
-		PartitionBy: t.partition,
+		PartitionBy: t.partitionAt(c.SchemaID),
 		SortBy:      t.sort,
 		Options:     withDefaults(t.options),
 		Rules:       t.rules,
 		segments:    segments,
+
+		FormerPartitions: t.formerPartitions,
 	}
 }
 

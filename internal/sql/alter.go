@@ -98,7 +98,11 @@ func (p ddlParser) action() Action {
 	case p.accept("REFRESH"):
 		return actionOf(wire.AlterTable{RefreshEvery: new(p.refreshInterval())})
 	case p.sees("SET", "(") || p.sees("RESET", "("):
-		return actionOf(wire.AlterTable{Options: p.alterOptions()})
+		return p.alterOptions()
+	case p.accept("SET", "PARTITIONED", "BY") || p.accept("SET", "PARTITION", "BY"):
+		return actionOf(wire.AlterTable{PartitionBy: p.textList()})
+	case p.accept("RESET", "PARTITIONED", "BY") || p.accept("RESET", "PARTITION", "BY"):
+		return actionOf(wire.AlterTable{PartitionBy: []string{}})
 	case p.accept("SET", "LOGGED") || p.accept("SET", "UNLOGGED"): // all tables are durable
 		return actionOf(wire.AlterTable{Options: &wire.TableOptions{}})
 	case p.sees("SET") || p.sees("RESET"):

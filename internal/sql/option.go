@@ -143,17 +143,26 @@ func (p ddlParser) createOptions(t *wire.CreateTable) {
 }
 
 // alterOptions parses SET (name = value, …) or RESET (name, …).
-func (p ddlParser) alterOptions() *wire.TableOptions {
+func (p ddlParser) alterOptions() (a Action) {
 	o := &wire.TableOptions{}
+	hasOptions := false
 	p.options(p.next().is("SET"), func(name, value string) error {
-		if name == "partition_by" || name == "sort_by" {
+		switch name {
+		case "partition_by":
+			a = actionOf(wire.AlterTable{PartitionBy: append([]string{}, SplitList(value)...)})
+			return nil
+		case "sort_by":
 			return fault.Errorf(fault.Unsupported, "%s cannot be altered", name).
 				WithHint("create a table u from the output of SHOW CREATE TABLE t, with the new clause; " +
 					"then INSERT INTO u SELECT * FROM t, DROP TABLE t, and ALTER TABLE u RENAME TO t")
 		}
+		hasOptions = true
 		return SetOption(o, name, value)
 	})
-	return o
+	if hasOptions || a.Changes == nil {
+		a.Changes = append(a.Changes, wire.AlterTable{Options: o})
+	}
+	return a
 }
 
 // SplitList splits text at commas outside of brackets and quotes: "a, bucket(16, id)" has two parts.

@@ -114,7 +114,7 @@ func formatClauses(info wire.TableInfo) (text string) {
 	s := info.Schema.Schema()
 	if len(info.PartitionBy) > 0 {
 		text += "\nPARTITION BY (" +
-			join(info.PartitionBy, func(t schema.Transform) string { return formatTransform(s, t) }) + ")"
+			join(info.PartitionBy, func(t schema.Transform) string { return t.Format(s, formatName) }) + ")"
 	}
 	if len(info.SortBy) > 0 {
 		text += "\nSORTED BY (" + join(info.SortBy, func(k schema.SortKey) string { return formatSortKey(s, k) }) + ")"
@@ -197,17 +197,6 @@ func formatColumn(f schema.Field) string {
 		text += " COMMENT " + expr.Str(f.Doc).String()
 	}
 	return text
-}
-
-func formatTransform(s *schema.Schema, t schema.Transform) string {
-	column := t.Source(s, formatName)
-	switch {
-	case t.Kind == schema.Identity:
-		return column
-	case t.N > 0:
-		column = t.Argument() + ", " + column
-	}
-	return string(t.Kind) + "(" + column + ")"
 }
 
 func formatSortKey(s *schema.Schema, k schema.SortKey) string {

@@ -96,7 +96,7 @@ func OfAlter(a wire.AlterTable) Operation {
 		return AlterRefresh
 	case a.Add != nil, a.Drop != "", a.Rename != nil, a.Widen != nil, a.Field != nil, a.Column != nil:
 		return AlterColumns
-	case a.AddCheck != nil, a.AddIndex != nil, a.AddForeignKey != nil, a.DropConstraint != "":
+	case a.AddCheck != nil, a.AddIndex != nil, a.AddForeignKey != nil, a.DropConstraint != "", a.PartitionBy != nil:
 		return AlterColumns
 	}
 	return 0

@@ -130,7 +130,7 @@ func describeShard(ctx context.Context, view *catalog.State, at catalog.Location
 		m.Table = t.Name
 		if !slices.ContainsFunc(access.Tags(ctx, t), func(tag wire.Tag) bool { return isPartitionedBy(t, tag.Field) }) {
 			// it is not audited
-			m.Partition = t.PartitionText(seg.Partition)
+			m.Partition = t.PartitionedAs(seg).PartitionText(seg.Partition)
 		}
 		m.Rows = seg.LiveRows()
 		m.Replaced = seg.Removed != 0

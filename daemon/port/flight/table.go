@@ -92,6 +92,9 @@ func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.Tabl
 			return wire.TableInfo{}, err
 		}
 	}
+	if err := checkTable(wire.CreateTable{PartitionBy: req.PartitionBy}); err != nil {
+		return wire.TableInfo{}, err
+	}
 	if req.Comment != nil {
 		if err := checkTable(wire.CreateTable{Options: wire.TableOptions{Comment: *req.Comment}}); err != nil {
 			return wire.TableInfo{}, err

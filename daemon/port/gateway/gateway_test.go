@@ -290,8 +290,8 @@ func TestCatalog(t *testing.T) {
 		{"GET namespaces/shop/tables/a", "", 404, "NoSuchTableException"},
 		{"POST namespaces/public/register", "{}", 406, "support registerTable"},
 		{
-			"POST namespaces/public/tables/a", `{"updates": [{"action": "add-spec"}]}`, 406,
-			"changing the partition spec",
+			"POST namespaces/public/tables/a", `{"updates": [{"action": "add-sort-order"}]}`, 406,
+			"changing the sort order",
 		},
 		{
 			"POST namespaces/public/tables/a", `{"updates": [{"action": "set-properties", "updates": {"a": "b"}}]}`,

@@ -245,7 +245,8 @@ func (commit *comparedCommit) localSegment(c *tableCursor) *comparedSegment {
 func (commit *comparedCommit) readSaved(c *tableCursor, added catalog.Version) error {
 	for ; c.err == nil && c.saved.Segment != nil; c.saved, c.err, _ = c.nextSaved() {
 		entry := c.saved.Segment
-		if entry.Added < added || entry.Added > c.table.Version || len(entry.Partition) != len(c.table.PartitionBy) {
+		fitsKey := len(entry.Partition) == len(c.table.PartitionAt(entry.SchemaID))
+		if entry.Added < added || entry.Added > c.table.Version || !fitsKey {
 			return fault.Errorf(fault.Corrupt, "the entry of segment %s is invalid or out of order", entry.ID)
 		}
 		if entry.Added > added {

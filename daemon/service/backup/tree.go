@@ -193,7 +193,8 @@ func (t *Table) readNode(ctx context.Context, s subtree) (n *treeNode, err error
 	if found := n.summary(); found.height != s.height || !reflect.DeepEqual(found.totals, s.totals) {
 		return nil, damagedPage(errors.New("it differs from the summary in its parent"))
 	}
-	if slices.ContainsFunc(n.entries, func(e Entry) bool { return len(e.Segment.Partition) != len(t.PartitionBy) }) {
+	hasOtherKey := func(e Entry) bool { return len(e.Segment.Partition) != len(t.PartitionAt(e.Segment.SchemaID)) }
+	if slices.ContainsFunc(n.entries, hasOtherKey) {
 		return nil, damagedPage(errors.New("a segment does not have the partition values of its table"))
 	}
 	return n, nil

@@ -69,7 +69,8 @@ func (g *Ingester) RestoreShard(ctx context.Context, c SegmentCopy, to *shards.S
 }
 
 func (c SegmentCopy) writeTo(ctx context.Context, to io.Writer, id catalog.SegmentID) (_ format.Summary, err error) {
-	origin := c.Table.Origin(c.Segment.Partition, nil)
+	table := c.Table.PartitionedAs(c.Segment)
+	origin := table.Origin(c.Segment.Partition, nil)
 	origin.IsRestored = c.Replaces == 0
 	if c.Replaces != 0 { // a recovery must not find its rows twice
 		origin.Merged, err = catalog.NewMerged(id, c.Segment.Rows, []catalog.Input{{ID: c.Replaces}})
@@ -80,7 +81,7 @@ func (c SegmentCopy) writeTo(ctx context.Context, to io.Writer, id catalog.Segme
 	if c.Segment.Tombstones {
 		origin.Change = catalog.ChangeDelete
 	}
-	return CopySegment(ctx, to, c.Table, origin, id, c.Reader)
+	return CopySegment(ctx, to, table, origin, id, c.Reader)
 }
 
 func (c SegmentCopy) entry(file catalog.Shard, summary format.Summary) catalog.Segment {

@@ -36,6 +36,7 @@ Options that apply to all rows:
   retain-versions=N         number of deletes and updates that can be undone
   retain-for=TIME           how long old versions are kept
   primary-key=COL,…         primary key; existing rows must be unique
+  partition-by=EXPR,…       partition key of an empty table; set it on its own
 
 Options that apply to new rows:
 
@@ -102,6 +103,8 @@ func alteration(ctx context.Context, n *rpc.Client, table, verb string, args []s
 		req.Rename = &wire.Rename{From: args[0], To: args[1]}
 	case verb == "widen" && len(args) == 2:
 		req.Widen = &wire.Widen{Column: args[0], Type: args[1]}
+	case verb == "set" && len(args) == 1 && strings.HasPrefix(args[0], "partition-by="):
+		req.PartitionBy = append([]string{}, sql.SplitList(strings.TrimPrefix(args[0], "partition-by="))...)
 	case verb == "set":
 		req.Options, err = changedOptions(ctx, n, table, args)
 	case alterUsage[verb] != "":
@@ -147,7 +150,7 @@ func completeAlter(conn *connection) cobra.CompletionFunc {
 			if args[1] == "set" {
 				return []string{
 					"flush-interval=", "retain-versions=", "retain-for=", "profile=", "tier=", "scheme=", "lookup=",
-					"text=", "primary-key=", "sequence-by=",
+					"text=", "primary-key=", "sequence-by=", "partition-by=",
 				}, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 			}
 			return conn.completeColumns(c, args, word)

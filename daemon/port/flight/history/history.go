@@ -103,6 +103,7 @@ func (s Service) Staged(view *catalog.State, t *catalog.Snapshot) wire.Ledger {
 
 func describe(out *wire.Ledger, t *catalog.Snapshot) {
 	out.PartitionBy = t.PartitionBy
+	out.FormerPartitions = t.FormerPartitions
 	out.Options = wire.TableOptions{
 		PrimaryKey: t.Options.PrimaryKey,
 		Comment:    t.Options.Comment,

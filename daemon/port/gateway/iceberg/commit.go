@@ -27,7 +27,8 @@ type update struct {
 	Location string             `json:"location"`
 	Schema   icebergfile.Schema `json:"schema"`
 	SchemaID int                `json:"schema-id"`
-	Spec     partitionSpec      `json:"spec"`
+	Spec     icebergfile.Spec   `json:"spec"`
+	SpecID   int                `json:"spec-id"`
 	Order    sortOrder          `json:"sort-order"`
 	Snapshot snapshot           `json:"snapshot"`
 	Ref      string             `json:"ref-name"`
@@ -56,6 +57,8 @@ type outcome struct {
 	definition CreateRequest
 	schemas    []icebergfile.Schema // that the commit adds
 	schema     *icebergfile.Schema  // the new current schema; nil: no change
+	specs      []icebergfile.Spec   // that the commit adds
+	setsSpec   bool                 // definition.Spec is the new default spec
 	properties wire.PropertyChanges
 	snapshots  []snapshot // that the commit adds
 	main       int64      // the new snapshot of the branch main; 0: no change
@@ -112,6 +115,10 @@ func (o *outcome) apply(u update) error {
 		o.schemas = append(o.schemas, u.Schema)
 	case "set-current-schema":
 		return o.setSchema(u.SchemaID)
+	case "add-spec":
+		o.specs = append(o.specs, u.Spec)
+	case "set-default-spec":
+		return o.setSpec(u.SpecID)
 	case "upgrade-format-version":
 		o.properties[formatProperty] = new(fmt.Sprint(u.Format))
 	case "set-properties", "remove-properties":
@@ -141,15 +148,11 @@ func (o *outcome) define(u update) error {
 		o.definition.Location = u.Location
 	case u.Action == "set-location":
 		return unsupported("changing the location of a table, because it stores all tables on its own disks")
-	case (u.Action == "add-spec" || u.Action == "set-default-spec") && t != nil:
-		return unsupported("changing the partition spec of a table; copy it with CREATE TABLE … AS SELECT")
 	case (u.Action == "add-sort-order" || u.Action == "set-default-sort-order") && t != nil:
 		return unsupported("changing the sort order of a table; copy it with CREATE TABLE … AS SELECT")
-	case u.Action == "add-spec":
-		o.definition.Spec = u.Spec
 	case u.Action == "add-sort-order":
 		o.definition.Order = u.Order
-	case u.Action != "set-default-spec" && u.Action != "set-default-sort-order":
+	case u.Action != "set-default-sort-order":
 		return unsupported("the table update %.80s", u.Action)
 	}
 	return nil
@@ -248,15 +251,20 @@ func (t *Table) Change(r CommitRequest, read ReadFile) (c Change, _ error) {
 
 	if o.schema != nil {
 		c.Alter, err = t.alterations(o.schema, max(t.current().Format, formatOf(wire.Properties{}.With(o.properties))))
+		if err != nil {
+			return c, err
+		}
+	}
+	c.Alter, err = o.withPartitionKey(c.Alter)
+	if err != nil {
+		return c, err
 	}
 	c.Alter = append(c.Alter, o.propertyChanges()...)
-	if err == nil {
-		c.Write, err = o.write(read)
-	}
+	c.Write, err = o.write(read)
 	if c.Write != nil && c.Rollback != nil {
 		c.Write.Parent = c.Rollback.From + 1
 	}
-	if o.schema != nil || c.Write != nil {
+	if o.schema != nil || o.setsSpec || c.Write != nil {
 		c.Schema = t.current().ID
 	}
 	return c, err
@@ -301,6 +309,7 @@ func (o *outcome) propertyChanges() (all []wire.AlterTable) {
 	delete(changes, commentProperty)
 	delete(changes, orderProperty)
 	delete(changes, idsProperty)
+	delete(changes, renumberedProperty)
 	if len(changes) > 0 {
 		all = append(all, wire.AlterTable{Properties: changes})
 	}
@@ -365,9 +374,9 @@ func (r CommitRequest) check(t *Table, isRollback bool) error {
 			"assert-last-assigned-field-id": {q.LastField == s.lastID, "last assigned field id changed"},
 			"assert-current-schema-id":      {q.Schema == icebergID(s.ID), "current schema changed"},
 			"assert-last-assigned-partition-id": {
-				q.LastPartition == t.lastPartitionID(), "last assigned partition id changed",
+				q.LastPartition == s.spec.lastFieldID, "last assigned partition id changed",
 			},
-			"assert-default-spec-id":       {q.Spec == 0, "default partition spec changed"},
+			"assert-default-spec-id":       {q.Spec == s.spec.id, "default partition spec changed"},
 			"assert-default-sort-order-id": {q.Order == t.sortOrder(s).ID, "default sort order changed"},
 		}[q.Type]
 		switch {

@@ -3,11 +3,7 @@ package iceberg
 import (
 	"cmp"
 	"slices"
-	"strconv"
-	"strings"
 
-	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format/files/icebergfile"
 )
@@ -17,19 +13,10 @@ type CreateRequest struct {
 	Name       string             `json:"name"`
 	Location   string             `json:"location"`
 	Schema     icebergfile.Schema `json:"schema"`
-	Spec       partitionSpec      `json:"partition-spec"`
+	Spec       icebergfile.Spec   `json:"partition-spec"`
 	Order      sortOrder          `json:"write-order"`
 	IsStaged   bool               `json:"stage-create"`
 	Properties wire.Properties    `json:"properties"`
-}
-
-type partitionSpec struct {
-	Fields []specField `json:"fields"`
-}
-
-type specField struct {
-	Source    int32  `json:"source-id"`
-	Transform string `json:"transform"`
 }
 
 // Definition returns the change that creates the Tarn table.
@@ -53,9 +40,9 @@ func (r CreateRequest) Definition(bucket, name string) (wire.IcebergChange, erro
 // the sort order its sort key.
 func (r CreateRequest) table(name string) (c wire.CreateTable, err error) {
 	c.Name = name
-	c.Options.PrimaryKey, err = primaryKey(&r.Schema)
+	c.Options.PrimaryKey, err = r.Schema.PrimaryKey()
 	if err == nil {
-		c.PartitionBy, err = r.partitionBy()
+		c.PartitionBy, err = r.Spec.PartitionBy(&r.Schema)
 	}
 
 	changes := wire.PropertyChanges{commentProperty: nil}
@@ -70,57 +57,6 @@ func (r CreateRequest) table(name string) (c wire.CreateTable, err error) {
 	return c, err
 }
 
-func primaryKey(s *icebergfile.Schema) (names []string, _ error) {
-	for _, id := range s.Identifiers {
-		f := s.Column(id)
-		if f == nil {
-			return nil, unsupported("the nested identifier field %q; use a top-level column",
-				strings.Join(pathTo(s.Fields, id), "."))
-		}
-		names = append(names, f.Name)
-	}
-	return names, nil
-}
-
-func (r CreateRequest) partitionBy() (texts []string, _ error) {
-	for _, p := range r.Spec.Fields {
-		if p.Transform == "void" { // all rows have the same value
-			continue
-		}
-		path := pathTo(r.Schema.Fields, p.Source)
-		if path == nil {
-			return nil, invalid("the partition spec has the field %d, which is not a column or a struct field",
-				p.Source)
-		}
-		column, err := r.Schema.Fields[r.columnIndex(path[0])].Column()
-		if err != nil {
-			return nil, err
-		}
-		only := &schema.Schema{Fields: []schema.Field{column}}
-		t := parseTransform(p.Transform, schema.NewPath(path[1:]...), column.Type)
-		if transformName(only, t) != p.Transform { // engines would get a spec without the field
-			return nil, unsupported("the partition transform %.40s of %q", p.Transform, strings.Join(path, "."))
-		}
-		texts = append(texts, t.Text(only))
-	}
-	return texts, nil
-}
-
 func (r CreateRequest) columnIndex(name string) int {
 	return slices.IndexFunc(r.Schema.Fields, func(f icebergfile.Field) bool { return f.Name == name })
-}
-
-// parseTransform is the inverse of transformName, for the names that it returns.
-func parseTransform(name string, path schema.Path, column arrow.DataType) schema.Transform {
-	kind, argument, _ := strings.Cut(strings.TrimSuffix(name, "]"), "[")
-	t := schema.Transform{Kind: schema.TransformKind(kind), Path: path}
-	if t.Kind != schema.Bucket && t.Kind != schema.Truncate && !slices.Contains(periods, t.Kind) {
-		t.Kind = schema.Identity
-	}
-	t.N, _ = strconv.ParseInt(argument, 10, 64)
-	if d, is := path.TypeIn(column).(*arrow.Decimal128Type); is && t.Kind == schema.Truncate {
-		// Iceberg counts units of the last place
-		t.Scale = uint8(max(0, d.Scale))
-	}
-	return t
 }

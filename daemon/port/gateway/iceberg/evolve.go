@@ -27,7 +27,7 @@ func (e *evolution) alter(a wire.AlterTable) { e.changes = append(e.changes, a) 
 // alterations returns the changes from the current schema to next.
 func (t *Table) alterations(next *icebergfile.Schema, format int) ([]wire.AlterTable, error) {
 	e := &evolution{current: t.current(), old: t.described(t.current()), next: next, format: format}
-	key, err := primaryKey(next)
+	key, err := next.PrimaryKey()
 	if err != nil {
 		return nil, err
 	}

@@ -51,11 +51,11 @@ func (r *valueRange) add(key []byte) {
 // type cannot represent a partition value.
 func (t *Table) Manifest(m Manifest, details []Details) ([]byte, Summary, error) {
 	s := m.Files[0].Schema
-	sum := Summary{partitions: make([]valueRange, len(t.spec))}
+	sum := Summary{partitions: make([]valueRange, len(s.spec.fields))}
 	entries := items{n: int64(len(m.Files))}
 	for i, f := range m.Files {
 		var partition avro
-		for j, p := range t.spec {
+		for j, p := range s.spec.fields {
 			key, err := p.key(s, details[i].Segment.Partition[p.position])
 			if err != nil {
 				return nil, sum, fault.Errorf(fault.Unsupported, "table %q: %w", t.Name, err)
@@ -71,8 +71,8 @@ func (t *Table) Manifest(m Manifest, details []Details) ([]byte, Summary, error)
 	file := container(t.entrySchema(s, m.format), map[string]string{
 		"schema":            jsonText(s.json()),
 		"schema-id":         fmt.Sprint(icebergID(s.ID)),
-		"partition-spec":    jsonText(t.specJSON(s)),
-		"partition-spec-id": "0",
+		"partition-spec":    jsonText(s.specFields()),
+		"partition-spec-id": fmt.Sprint(s.spec.id),
 		"format-version":    fmt.Sprint(m.format),
 		"content":           []string{"data", "deletes"}[m.kind.content()],
 	}, entries)
@@ -109,13 +109,13 @@ func (t *Table) snapshotOf(g group, f File) int64 {
 func (t *Table) entrySchema(s *Schema, format int) object {
 	var partition []object
 	var names []string
-	for i, name := range t.partitionNames(s) {
+	for i, name := range s.partitionNames() {
 		name = avroName(name)
 		for slices.Contains(names, name) {
 			name += "_"
 		}
 		names = append(names, name)
-		p := t.spec[i]
+		p := s.spec.fields[i]
 		partition = append(partition, optional(p.id, name, avroType(p.resultType(s), p.id)))
 	}
 
@@ -260,6 +260,9 @@ func listSchema(format int) object {
 
 // writeListed writes a manifest's entry in the manifest list as an Avro record, without first_row_id; see listSchema.
 func (t *Table) writeListed(a *avro, s *Schema, m ManifestRef, sum Summary) {
+	if written := t.Schema(m.schema); written.spec != s.spec {
+		s = written
+	}
 	made := cmp.Or(m.addedBy, m.newest+1) // the first version that may have the manifest
 
 	snapshot := made
@@ -268,7 +271,7 @@ func (t *Table) writeListed(a *avro, s *Schema, m ManifestRef, sum Summary) {
 	}
 
 	a.text(t.Location() + "/" + t.ManifestName(m))
-	for _, n := range []int64{int64(sum.length), 0, m.kind.content(), made, m.oldest, snapshot} {
+	for _, n := range []int64{int64(sum.length), int64(s.spec.id), m.kind.content(), made, m.oldest, snapshot} {
 		a.long(n)
 	}
 	added := min(m.addedBy, 1)
@@ -278,17 +281,17 @@ func (t *Table) writeListed(a *avro, s *Schema, m ManifestRef, sum Summary) {
 		a.long(0)
 	}
 
-	if slices.ContainsFunc(t.spec, func(p partitionField) bool { return p.hasNoBounds(s) }) {
+	if slices.ContainsFunc(s.spec.fields, func(p partitionField) bool { return p.hasNoBounds(s) }) {
 		a.nulls(2)
 		return
 	}
-	ranges := items{n: int64(len(t.spec))}
+	ranges := items{n: int64(len(s.spec.fields))}
 	for i, r := range sum.partitions {
 		ranges.avro = append(ranges.avro, map[bool]byte{true: 1}[r.null])
 		ranges.someLong(0) // no NaN
 		for _, key := range [][]byte{r.low, r.high} {
 			if ranges.present(key != nil) {
-				ranges.text(string(single(t.spec[i].resultType(s), key)))
+				ranges.text(string(single(s.spec.fields[i].resultType(s), key)))
 			}
 		}
 	}

@@ -101,9 +101,9 @@ func (t *Table) definition(s *Schema) object {
 		"last-column-id":        s.lastID,
 		"current-schema-id":     icebergID(s.ID),
 		"schemas":               schemas,
-		"default-spec-id":       0,
-		"partition-specs":       []object{{"spec-id": 0, "fields": t.specJSON(s)}},
-		"last-partition-id":     t.lastPartitionID(),
+		"default-spec-id":       s.spec.id,
+		"partition-specs":       t.specsUpTo(s),
+		"last-partition-id":     s.spec.lastFieldID,
 		"default-sort-order-id": order.ID,
 		"sort-orders":           []sortOrder{order},
 		"properties":            t.properties(),
@@ -112,7 +112,7 @@ func (t *Table) definition(s *Schema) object {
 	switch t.format(s) {
 	case 1:
 		metadata["schema"] = t.schemaJSON(s)
-		metadata["partition-spec"] = t.specJSON(s)
+		metadata["partition-spec"] = s.specFields()
 	case 3:
 		metadata["next-row-id"] = maxRowID // rows are numbered anew in each snapshot
 	}
@@ -123,8 +123,6 @@ func (t *Table) definition(s *Schema) object {
 const maxRowID int64 = 1 << 52
 
 func (t *Table) uuid() string { return nameUUID([]byte(t.Cluster + "/" + t.Table)) }
-
-func (t *Table) lastPartitionID() int { return firstPartitionID + len(t.spec) - 1 }
 
 // schemaJSON returns a schema. The current schema has the primary key as its identifier fields, if Iceberg allows them.
 func (t *Table) schemaJSON(s *Schema) object {

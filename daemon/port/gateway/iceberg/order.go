@@ -13,7 +13,8 @@ type sortOrder struct {
 }
 
 type sortField struct {
-	specField
+	Source    int32  `json:"source-id"`
+	Transform string `json:"transform"`
 	Direction string `json:"direction"`
 	Nulls     string `json:"null-order"`
 }
@@ -63,7 +64,7 @@ func (s *Schema) fieldAt(column int32, path []string) field {
 func (r CreateRequest) sortBy() (texts []string, order *string, _ error) {
 	var stored []storedSortField
 	for i, key := range r.Order.Fields {
-		path := pathTo(r.Schema.Fields, key.Source)
+		path := icebergfile.PathTo(r.Schema.Fields, key.Source)
 		if path == nil {
 			return nil, nil, invalid("the sort order has the field %d, which is not a column or a struct field",
 				key.Source)
@@ -76,17 +77,4 @@ func (r CreateRequest) sortBy() (texts []string, order *string, _ error) {
 		order = new(jsonText(stored))
 	}
 	return texts, order, nil
-}
-
-// pathTo returns the names that lead through structs to the field with an id, or nil.
-func pathTo(siblings []icebergfile.Field, id int32) []string {
-	for _, f := range siblings {
-		if f.ID == id {
-			return []string{f.Name}
-		}
-		if rest := pathTo(f.Type.Children, id); rest != nil && f.Type.Name == "struct" {
-			return append([]string{f.Name}, rest...)
-		}
-	}
-	return nil
 }

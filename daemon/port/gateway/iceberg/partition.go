@@ -13,6 +13,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/format/files/icebergfile"
 	"github.com/tarnlake/tarn/index"
 )
 
@@ -22,6 +23,7 @@ const firstPartitionID = 1000
 type partitionField struct {
 	schema.Transform
 	id        int
+	name      string // when the key was set
 	transform string // as Iceberg spells it
 	position  int    // of its value in the partition of a segment
 }
@@ -29,7 +31,7 @@ type partitionField struct {
 // periods are the time partition transforms, from coarse to fine.
 var periods = []schema.TransformKind{schema.Year, schema.Month, schema.Day, schema.Hour}
 
-// newSpec returns the Iceberg partition spec. It omits expressions that Iceberg cannot represent, and expressions
+// newSpec returns the fields of a spec, without ids. It omits expressions that Iceberg cannot represent, and those
 // implied by another, which Iceberg forbids.
 func newSpec(s *schema.Schema, by []schema.Transform) (spec []partitionField) {
 	for i, t := range by {
@@ -38,63 +40,16 @@ func newSpec(s *schema.Schema, by []schema.Transform) (spec []partitionField) {
 			return other.FieldID == t.FieldID && other.Path == t.Path && period >= 0 &&
 				slices.Index(periods, other.Kind) > period
 		}
-		name := transformName(s, t)
-		if name != "" && !slices.Contains(by[:i], t) && !slices.ContainsFunc(by, finer) {
-			spec = append(spec, partitionField{t, firstPartitionID + len(spec), name, i})
+		same := func(other schema.Transform) bool {
+			other.Alias = t.Alias
+			return other == t
+		}
+		transform := icebergfile.TransformName(s, t)
+		if transform != "" && !slices.ContainsFunc(by[:i], same) && !slices.ContainsFunc(by, finer) {
+			spec = append(spec, partitionField{Transform: t, name: t.Name(s), transform: transform, position: i})
 		}
 	}
 	return spec
-}
-
-// transformName returns Iceberg's name for a partition transform, or "" if Iceberg has no equivalent.
-func transformName(s *schema.Schema, t schema.Transform) string {
-	if t.Kind == schema.Bucket {
-		return fmt.Sprintf("bucket[%d]", t.N)
-	}
-	if t.Kind != schema.Truncate {
-		return string(t.Kind)
-	}
-
-	width := float64(t.N)
-	most := float64(math.MaxInt32)
-	stored := t.SourceType(s)
-	if d, is := stored.(*arrow.Decimal128Type); is { // Iceberg counts units of the last place
-		width *= math.Pow10(int(max(d.Scale, -d.Scale)) - int(t.Scale))
-		// so that every value fits the bytes of its type
-		most = min(most, math.Pow10(int(FileType(d).(*arrow.Decimal128Type).Precision))/4)
-	}
-	if width > most {
-		return ""
-	}
-	return fmt.Sprintf("truncate[%d]", int64(width))
-}
-
-// specJSON returns the partition spec's fields as JSON objects, with their names and source column ids in schema s.
-func (t *Table) specJSON(s *Schema) []object {
-	fields := []object{}
-	for i, name := range t.partitionNames(s) {
-		p := t.spec[i]
-		fields = append(fields, object{
-			"source-id": p.source(s).id,
-			"field-id":  p.id,
-			"name":      name,
-			"transform": p.transform,
-		})
-	}
-	return fields
-}
-
-// partitionNames returns unique partition field names. Only an identity transform may share a column's name.
-func (t *Table) partitionNames(s *Schema) (names []string) {
-	for _, p := range t.spec {
-		name := p.Name(s.Stored)
-		for slices.Contains(names, name) ||
-			(s.Stored.Index(name) >= 0 && (p.Kind != schema.Identity || name != p.source(s).name)) {
-			name += "_"
-		}
-		names = append(names, name)
-	}
-	return names
 }
 
 func (p partitionField) source(s *Schema) field { return s.fieldAt(p.FieldID, p.Path.Names()) }

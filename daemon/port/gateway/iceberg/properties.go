@@ -36,6 +36,7 @@ func (t *Table) properties() wire.Properties {
 	delete(all, formatProperty)
 	delete(all, orderProperty)
 	delete(all, idsProperty)
+	delete(all, renumberedProperty)
 	if t.Options.Comment != "" {
 		all[commentProperty] = t.Options.Comment
 	}
@@ -67,7 +68,7 @@ func checkProperty(name, value string) error {
 		if value != "1" && value != "2" && value != "3" {
 			return unsupported("format version %.20s; use 1, 2 or 3", value)
 		}
-	case idsProperty:
+	case idsProperty, renumberedProperty:
 		return invalid("the property %s is reserved", name)
 	case logProperty:
 		if _, err := strconv.ParseInt(value, 10, 32); err != nil {

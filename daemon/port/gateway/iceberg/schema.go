@@ -30,6 +30,7 @@ type Schema struct {
 	Format int
 
 	columns []column // in the order of Stored
+	spec    *partitionSpec
 	numbering
 	hash func() uint64 // of the columns
 	seal func() string // caches Table.seal

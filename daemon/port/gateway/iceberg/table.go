@@ -18,7 +18,6 @@ type Table struct {
 	counts  *counts
 	bucket  string
 	schemas []*Schema // by id
-	spec    []partitionField
 }
 
 // New builds the Iceberg table from a complete ledger (a table's retained versions and their segments), which it takes

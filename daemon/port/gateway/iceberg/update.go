@@ -30,7 +30,7 @@ func (t *Table) Update(ledger wire.Ledger) (*Table, error) {
 		bucket:  t.bucket,
 		schemas: numberSchemas(ledger.Schemas, formatOf(ledger.Options.Properties), ids),
 	}
-	next.spec = newSpec(next.schemas[0].Stored, ledger.PartitionBy)
+	next.numberSpecs()
 	next.Entries = nil
 	for _, s := range next.schemas {
 		s.seal = sync.OnceValue(func() string { return next.seal(s) })

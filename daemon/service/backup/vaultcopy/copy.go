@@ -110,6 +110,7 @@ func FolderOf(view *catalog.State, t *catalog.Snapshot, seg *catalog.Segment) st
 	if view.Keys.IsEncrypted() {
 		return fmt.Sprintf("table-%d", t.ID)
 	}
+	t = t.PartitionedAs(seg)
 	folders := []string{folderName(t.Name)}
 	for i, v := range seg.Partition {
 		folders = append(folders, folderName(t.PartitionBy[i].Name(t.Schema)+"="+v.Text))

@@ -1,0 +1,129 @@
+package catalog
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+)
+
+// Only an empty table gets a new partition key, and the key begins with a new schema. So all segments of a version have
+// one key, and a segment's schema id tells which. See docs/internals/catalog.md#a-new-partition-key.
+
+// partitionAt returns the partition key of the versions and segments that have a schema.
+func (t *tableState) partitionAt(schemaID int) []schema.Transform {
+	return t.formerPartitions.At(schemaID, t.partition)
+}
+
+// PartitionedAs returns a copy of the snapshot with the partition key of a segment of this or an older version.
+func (t *Snapshot) PartitionedAs(seg *Segment) *Snapshot {
+	next := *t
+	next.PartitionBy = t.FormerPartitions.At(seg.SchemaID, t.PartitionBy)
+	return &next
+}
+
+// alterPartition sets the partition key of t, an unpublished copy.
+func (s *State) alterPartition(t *tableState, texts []string) error {
+	current := t.newest.Schema
+	key, err := parsePartition(current, texts)
+	if err != nil {
+		return err
+	}
+	if slices.Equal(key, t.partition) {
+		return nil
+	}
+	if err := s.checkNewPartition(t, key); err != nil {
+		return err
+	}
+
+	onlyAdds := len(key) > len(t.partition) && slices.Equal(key[:len(t.partition)], t.partition)
+	if !onlyAdds {
+		t.leaveFormatVersion1()
+	}
+	former := schema.FormerPartitioning{LastSchema: current.ID, By: t.partition}
+	t.formerPartitions = append(slices.Clip(t.formerPartitions), former)
+	t.partition = key
+	t.schemas = maps.Clone(t.schemas)
+	t.schemas[current.ID+1] = &schema.Schema{ID: current.ID + 1, Fields: current.Fields}
+	return nil
+}
+
+// checkNewPartition rejects a new partition key while anything depends on the current one.
+func (s *State) checkNewPartition(t *tableState, key []schema.Transform) error {
+	refuse := func(reason string) *fault.Error {
+		return fault.Errorf(fault.Unsupported, "the partition key of table %q cannot be changed: %s", t.name, reason)
+	}
+	holdsPartition := func(h legalHold) bool { return h.Active(s.time) && len(h.Partition) > 0 }
+	policy := PolicyOf(t.options)
+
+	switch {
+	case t.newest.Commit.TotalRows > 0:
+		return refuse("the table has rows").
+			WithHint("rewrite it, and then add its constraints, comments and options again: %s", t.rewriteWith(key))
+	case !s.TableStore.isEmpty(t.newest):
+		return refuse("the table still stores deleted rows or their keys").
+			WithHint("first run TRUNCATE %s", sqlTableName(t.name))
+	case slices.ContainsFunc(t.legalHolds, holdsPartition):
+		return refuse("a partition is under a legal hold")
+	case len(key) == 0 && policy != nil && len(policy.Keep) > 0:
+		return refuse("its storage policy counts reads by partition").
+			WithHint("first remove from the policy: keep %s while read …", policy.Keep[0].Tier)
+	}
+	return nil
+}
+
+// rewriteWith returns the statement that rewrites the table's rows with another partition key.
+func (t *tableState) rewriteWith(key []schema.Transform) string {
+	var texts []string
+	for _, by := range key {
+		texts = append(texts, by.Format(t.newest.Schema, sqlName))
+	}
+	clause := ""
+	if len(key) > 0 {
+		clause = " PARTITIONED BY (" + strings.Join(texts, ", ") + ")"
+	}
+	return fmt.Sprintf("CREATE OR REPLACE TABLE %s%s AS SELECT * FROM %[1]s", sqlTableName(t.name), clause)
+}
+
+func sqlName(name string) string { return expr.Col(name).String() }
+
+func sqlTableName(name string) string {
+	if in, relation, isQualified := strings.Cut(name, "."); isQualified {
+		return sqlName(in) + "." + sqlName(relation)
+	}
+	return sqlName(name)
+}
+
+// isEmpty reports whether a version needs no segment, not even for tombstones.
+func (ts *TableStore) isEmpty(t *Snapshot) bool {
+	return t.SegmentCount() == 0 && len(ts.RemovedTombstones(t)) == 0
+}
+
+// checkRollbackPartition rejects a rollback to segments of a former partition key.
+func (ts *TableStore) checkRollbackPartition(t *tableState, to *Snapshot) error {
+	if !t.formerPartitions.ChangesBetween(to.Schema.ID, t.newest.Schema.ID) || ts.isEmpty(to) {
+		return nil
+	}
+	return fault.Errorf(fault.InvalidArgument,
+		"table %q cannot be rolled back to version %d, which is older than its partition key", t.name, to.Version).
+		WithHint("tarn table clone %s NEW --at %d", fault.ShellWord(t.name), to.Version)
+}
+
+// checkFormerPartitions validates the former keys of a decoded definition.
+func (t *tableState) checkFormerPartitions() error {
+	previous := 0
+	for _, former := range t.formerPartitions {
+		s := t.schemas[former.LastSchema]
+		lacksSource := func(by schema.Transform) bool { return by.SourceType(s) == nil }
+		isInOrder := s != nil && previous < s.ID && s.ID < t.lastSchema()
+		if !isInOrder || slices.ContainsFunc(former.By, lacksSource) {
+			return fmt.Errorf("table %q: the partition key of schema %d is invalid", t.name, former.LastSchema)
+		}
+		previous = s.ID
+	}
+	return nil
+}
