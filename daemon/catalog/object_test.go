@@ -52,7 +52,7 @@ var notObjects = []struct{ part, fields string }{
 	{"TableStore", "formerFeeds unspilled changes altered"},
 
 	// The definition and the history of a table itself.
-	{"tableState", "id name kind parent created options lastField schemas partition sort keyedSince"},
+	{"tableState", "id name kind parent created options lastField schemas partition formerPartitions sort keyedSince"},
 	{"tableState", "sources inputs originals predecessors layouts formerNames sourceNames viewHashes"},
 	{"tableState", "commits all live leases producers keys producersEvictedAt newest"},
 }

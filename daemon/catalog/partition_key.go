@@ -61,8 +61,8 @@ func (s *State) checkNewPartition(t *tableState, key []schema.Transform) error {
 	policy := PolicyOf(t.options)
 
 	switch {
-	case t.newest.Commit.TotalRows > 0:
-		return refuse("the table has rows").
+	case t.newest.Commit.TotalRows > 0: // a transaction commits its definitions before its deletions
+		return refuse("the table has rows, or their deletion is not yet committed").
 			WithHint("rewrite it, and then add its constraints, comments and options again: %s", t.rewriteWith(key))
 	case !s.TableStore.isEmpty(t.newest):
 		return refuse("the table still stores deleted rows or their keys").
