@@ -162,7 +162,7 @@ def test_filters_find_each_partition(engine: Engine, lake: Lake, kind: str, tran
 @pytest.mark.only("spark")
 @pytest.mark.parametrize("kind, transform, shown, literals", [
     ("float", "c", "c", [f"float('{text}')" for text in ("0.1", "-0.0", "NaN", "-Infinity")]),
-    ("decimal(9,2)", "truncate(50, c)", "truncate(0.5, c)", ["10.49", "10.65", "-0.01"]),
+    ("decimal(9,2)", "truncate(50, c)", "truncate(0.5, c) AS c_trunc", ["10.49", "10.65", "-0.01"]),
 ])
 def test_spark_finds_each_partition(engine: Engine, lake: Lake, kind: str, transform: str, shown: str, literals: list[str]) -> None:
     """The table is in a namespace with two levels, and its partition column is widened."""
