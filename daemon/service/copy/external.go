@@ -121,9 +121,14 @@ func (n *session) close() {
 func (n *session) pages() iter.Seq2[[]object, error] {
 	return func(yield func([]object, error) bool) {
 		after := ""
+		tables := tableFinder{n, map[string]bool{}}
 		for more := true; more; {
 			page, err := n.list(n.prefix(), after)
 			if err != nil {
+				yield(nil, err)
+				return
+			}
+			if err := tables.check(page, after); err != nil {
 				yield(nil, err)
 				return
 			}
@@ -132,13 +137,15 @@ func (n *session) pages() iter.Seq2[[]object, error] {
 				after = page[len(page)-1].key
 			}
 
-			page = slices.DeleteFunc(page, func(o object) bool { return o.size == 0 || !n.matches(o.key) })
+			page = slices.DeleteFunc(page, func(o object) bool { return !n.selects(o) })
 			if len(page) > 0 && !yield(page, nil) {
 				return
 			}
 		}
 	}
 }
+
+func (n *session) selects(o object) bool { return o.size > 0 && n.matches(o.key) }
 
 func (n *session) errNoMatch() error {
 	return fault.Errorf(fault.BadInput, "no object matches %s", n.urlOf(n.pattern)).
@@ -150,8 +157,8 @@ var inputErrors = []fault.Code{fault.BadInput, fault.SchemaMismatch, fault.Inval
 // explain returns the reason if the node has ended the session. hint, unless it is "", replaces the hints that name
 // flags of tarn ingest.
 func (n *session) explain(err error, hint string) error {
-	if err == nil {
-		return nil
+	if err == nil || errors.Is(err, source.ErrTableFiles) {
+		return err
 	}
 	if reason, isEvicted := context.Cause(n.ctx).(*fault.Error); isEvicted {
 		return reason

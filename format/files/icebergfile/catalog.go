@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/minio/minio-go/v7"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/format/files/source"
 )
@@ -25,13 +24,26 @@ var CatalogProperties = []string{
 
 // restCatalog is a client of an Iceberg REST catalog.
 type restCatalog struct {
-	ctx        context.Context
-	uri        string // ends with /v1/
-	properties map[string]string
-	path       string // the table's path below uri
+	fileStore
+	uri    string    // ends with /v1/
+	path   string    // the table's path below uri
+	vended time.Time // when the table was last loaded
+}
 
-	vended time.Time     // when the table was last loaded
-	server *minio.Client // a client with the credentials of that load; nil until connected
+// credentialAge is the age at which vended credentials are renewed. They usually last an hour, and at least 15 minutes.
+const credentialAge = 10 * time.Minute
+
+// openRenewing opens a file of the table with valid credentials.
+func (c *restCatalog) openRenewing(address string) (source.File, error) {
+	if time.Since(c.vended) > credentialAge {
+		if err := c.login(); err != nil {
+			return nil, err
+		}
+		if _, err := c.load(); err != nil {
+			return nil, err
+		}
+	}
+	return c.open(address)
 }
 
 // loadedTable is the response to loadTable.
@@ -57,9 +69,8 @@ func LoadTable(ctx context.Context, uri string, properties map[string]string, na
 	}
 
 	c := &restCatalog{
-		ctx:        ctx,
-		uri:        strings.TrimSuffix(strings.TrimRight(uri, "/"), "/v1") + "/v1/",
-		properties: map[string]string{},
+		fileStore: fileStore{ctx: ctx, properties: map[string]string{}},
+		uri:       strings.TrimSuffix(strings.TrimRight(uri, "/"), "/v1") + "/v1/",
 	}
 	maps.Copy(c.properties, properties)
 	if err := c.login(); err != nil {
@@ -77,7 +88,7 @@ func LoadTable(ctx context.Context, uri string, properties map[string]string, na
 	if err != nil {
 		return nil, err
 	}
-	return Reader{Open: c.open}.Table(ctx, m)
+	return Reader{Open: c.openRenewing}.Table(ctx, m)
 }
 
 // login exchanges the property credential for a token (RFC 6749, client credentials).
@@ -139,7 +150,6 @@ func (c *restCatalog) load() (Metadata, error) {
 }
 
 func (c *restCatalog) call(method, address, form string, answer any) error {
-	const maxBytes = 256 << 20
 	ctx, cancel := context.WithTimeout(c.ctx, time.Minute)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, address, strings.NewReader(form))
@@ -159,7 +169,7 @@ func (c *restCatalog) call(method, address, form string, answer any) error {
 		return fault.Errorf(fault.BadInput, "the Iceberg catalog: %w", err)
 	}
 	defer res.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(res.Body, maxBytes))
+	body, err := io.ReadAll(io.LimitReader(res.Body, maxMetadataBytes))
 	if err != nil || res.StatusCode != http.StatusOK || json.Unmarshal(body, answer) != nil {
 		var failure struct{ Error struct{ Message string } }
 		_ = json.Unmarshal(body, &failure) // other bodies are shown as they are

@@ -10,7 +10,7 @@
 //
 // # Invariants
 //
-//   - Columns are matched by field id, never by name.
+//   - Columns are matched by field id. Only a table's name mapping gives ids to a file without them.
 //   - A file must have the size and the row count that its manifest states.
 //   - The memory for decoding a manifest and for deleted positions is limited.
 //
@@ -18,7 +18,7 @@
 //
 //   - manifest.go decodes manifest lists and manifests.
 //   - rows.go reads data files, and positions.go their deleted rows.
-//   - scan.go combines them to read a whole table.
+//   - scan.go combines them to read a whole table, whose definition is in metadata.go.
 //
 // See docs/internals/gateway.md for the design.
 package icebergfile

@@ -2,11 +2,11 @@ package icebergfile
 
 import (
 	"cmp"
+	"context"
 	"io"
 	"net/url"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -14,8 +14,16 @@ import (
 	"github.com/tarnlake/tarn/format/files/source"
 )
 
-// credentialAge is the age at which vended credentials are renewed. They usually last an hour, and at least 15 minutes.
-const credentialAge = 10 * time.Minute
+// fileStore opens the files of a table, on an S3 server or on this machine.
+type fileStore struct {
+	ctx        context.Context
+	properties map[string]string
+	server     *minio.Client // nil until connected
+}
+
+func isURL(address string) bool {
+	return strings.Contains(address, "://") || strings.HasPrefix(address, "file:")
+}
 
 type localFile struct {
 	*os.File
@@ -25,18 +33,23 @@ type localFile struct {
 func (f localFile) Size() int64 { return f.size }
 
 // open opens a file of the table. It downloads an object whole, because all its columns are read.
-func (c *restCatalog) open(address string) (_ source.File, err error) {
+func (s *fileStore) open(address string) (_ source.File, err error) {
 	var file *os.File
 	switch scheme, path, _ := strings.Cut(address, ":"); {
-	case strings.HasPrefix(address, "/"):
+	case !isURL(address):
 		file, err = os.Open(address)
 	case scheme == "file":
 		file, err = os.Open(path)
 	case scheme == "s3" || scheme == "s3a" || scheme == "s3n":
-		file, err = c.download(strings.TrimPrefix(path, "//"))
+		file, err = s.download(strings.TrimPrefix(path, "//"))
+		if err != nil {
+			return nil, fault.Errorf(fault.BadInput, "%s: %v", address, err).
+				WithHint("check AWS_ENDPOINT_URL and the AWS credentials, or set --iceberg-property s3.endpoint=URL")
+		}
 	default:
 		return nil, fault.Errorf(fault.Unsupported,
-			"%s: tarn ingest reads Iceberg tables only from S3 and from local files", address)
+			"%s: tarn ingest reads Iceberg tables only from S3 and from local files", address).
+			WithHint("copy the table's directory to this machine, and name the metadata file of the copy")
 	}
 	if err != nil {
 		return nil, fault.Errorf(fault.BadInput, "%s: %v", address, err)
@@ -46,13 +59,13 @@ func (c *restCatalog) open(address string) (_ source.File, err error) {
 }
 
 // download copies an object to a temporary file without a name.
-func (c *restCatalog) download(path string) (*os.File, error) {
-	server, err := c.s3()
+func (s *fileStore) download(path string) (*os.File, error) {
+	server, err := s.s3()
 	if err != nil {
 		return nil, err
 	}
 	bucket, key, _ := strings.Cut(path, "/")
-	object, err := server.GetObject(c.ctx, bucket, key, minio.GetObjectOptions{})
+	object, err := server.GetObject(s.ctx, bucket, key, minio.GetObjectOptions{})
 	if err != nil {
 		return nil, err
 	}
@@ -73,22 +86,14 @@ func (c *restCatalog) download(path string) (*os.File, error) {
 	return file, nil
 }
 
-// s3 returns an S3 client. It uses vended credentials, and falls back to the AWS environment variables and credentials
+// s3 returns an S3 client. It uses the properties, and falls back to the AWS environment variables and credentials
 // file.
-func (c *restCatalog) s3() (*minio.Client, error) {
-	if time.Since(c.vended) > credentialAge {
-		if err := c.login(); err != nil {
-			return nil, err
-		}
-		if _, err := c.load(); err != nil {
-			return nil, err
-		}
-	}
-	if c.server != nil {
-		return c.server, nil
+func (s *fileStore) s3() (*minio.Client, error) {
+	if s.server != nil {
+		return s.server, nil
 	}
 
-	p := c.properties
+	p := s.properties
 	endpoint, err := url.Parse(cmp.Or(p["s3.endpoint"], os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com"))
 	if err != nil {
 		return nil, err
@@ -106,6 +111,6 @@ func (c *restCatalog) s3() (*minio.Client, error) {
 	if p["s3.path-style-access"] == "true" {
 		options.BucketLookup = minio.BucketLookupPath
 	}
-	c.server, err = minio.New(endpoint.Host, options)
-	return c.server, err
+	s.server, err = minio.New(endpoint.Host, options)
+	return s.server, err
 }

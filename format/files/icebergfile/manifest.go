@@ -9,6 +9,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format/files/avrocheck"
+	"github.com/tarnlake/tarn/format/files/source"
 	"github.com/twmb/avro"
 	"github.com/twmb/avro/ocf"
 )
@@ -85,17 +86,18 @@ func (b *decodeBudget) account(v any, _ *avro.SchemaNode) (any, error) {
 // eachRecord decodes an Avro object container file. visit returns the bytes that it keeps.
 func eachRecord(file []byte, visit func(decodedRecord, *avro.SchemaNode) (int, error)) error {
 	var b decodeBudget
-	var accounted []avro.SchemaOpt
+	var options []avro.SchemaOpt
 	for _, name := range []string{"record", "array", "map", "string", "bytes"} {
-		accounted = append(accounted, avro.CustomType{AvroType: name, Decode: b.account})
+		options = append(options, avro.CustomType{AvroType: name, Decode: b.account})
 	}
+	options = append(options, source.RawAvroTypes()...)
 
 	header := &io.LimitedReader{R: bytes.NewReader(file), N: maxHeaderBytes}
 	r, err := avrocheck.NewReader(
 		header,
 		ocf.WithMaxBlockBytes(maxBlockBytes),
 		ocf.WithMaxDecompressedBlockBytes(maxBlockBytes),
-		ocf.WithSchemaOpts(accounted...),
+		ocf.WithSchemaOpts(options...),
 	)
 	if err != nil && header.N == 0 {
 		return fmt.Errorf("its header has more than %d MiB", maxHeaderBytes>>20)
@@ -157,14 +159,26 @@ const statusDeleted = 2
 
 // ReadManifest returns the live files of a manifest.
 func ReadManifest(file []byte, m Manifest) (live []wire.IcebergFile, err error) {
+	err = eachLiveFile(file, m, func(f wire.IcebergFile, _ []any) error {
+		live = append(live, f)
+		return nil
+	})
+	return live, err
+}
+
+// eachLiveFile visits the live files of a manifest, with their partition values in the order of the spec.
+func eachLiveFile(file []byte, m Manifest, visit func(wire.IcebergFile, []any) error) error {
 	if int64(len(file)) != m.Bytes { // a file that ends after a block would look complete
-		return nil, fmt.Errorf("it has %d bytes, but %d in its manifest list", len(file), m.Bytes)
+		return fmt.Errorf("it has %d bytes, but %d in its manifest list", len(file), m.Bytes)
 	}
-	err = eachRecord(file, func(entry decodedRecord, root *avro.SchemaNode) (int, error) {
+	return eachRecord(file, func(entry decodedRecord, root *avro.SchemaNode) (int, error) {
 		r := recordOf(entry["data_file"])
 		f := fileOf(r)
-		partitionType := avroFieldType(avroFieldType(root, "data_file"), "partition")
-		f.Partition = partitionOf(m.spec, recordOf(r["partition"]), partitionType)
+		var values []any
+		for _, field := range avroFieldType(avroFieldType(root, "data_file"), "partition").Fields {
+			values = append(values, recordOf(r["partition"])[field.Name])
+		}
+		f.Partition = partitionOf(m.spec, values)
 		f.Sequence = m.sequence
 		if own := entry["sequence_number"]; own != nil {
 			f.Sequence = numberOf(own)
@@ -172,12 +186,11 @@ func ReadManifest(file []byte, m Manifest) (live []wire.IcebergFile, err error) 
 		if f.URL == "" || f.Content < wire.IcebergData || f.Content > wire.IcebergEqualityDeletes {
 			return 0, errors.New("an entry has no file_path, or an unknown content")
 		}
-		if entry.number("status") != statusDeleted {
-			live = append(live, f)
+		if entry.number("status") == statusDeleted {
+			return EntryBytes(f), nil
 		}
-		return EntryBytes(f), nil
+		return EntryBytes(f), visit(f, values)
 	})
-	return live, err
 }
 
 func fileOf(r decodedRecord) wire.IcebergFile {
@@ -208,13 +221,13 @@ func avroFieldType(n *avro.SchemaNode, name string) *avro.SchemaNode {
 }
 
 // partitionOf returns wire.IcebergFile.Partition. It omits the names of the fields, because they can change.
-func partitionOf(spec int64, values decodedRecord, of *avro.SchemaNode) string {
-	if len(of.Fields) == 0 {
+func partitionOf(spec int64, values []any) string {
+	if len(values) == 0 {
 		return ""
 	}
 	key := fmt.Append(nil, spec)
-	for _, f := range of.Fields {
-		key = fmt.Appendf(key, " %t %q", values[f.Name] == nil, fmt.Sprint(values[f.Name]))
+	for _, v := range values {
+		key = fmt.Appendf(key, " %t %q", v == nil, fmt.Sprint(v))
 	}
 	return string(key)
 }

@@ -17,6 +17,8 @@ import (
 type Reader struct {
 	Open   func(url string) (source.File, error)
 	Memory source.Reservation
+
+	mapping source.NameMapping
 }
 
 // Columns maps the columns of a file to the columns of a table.
@@ -79,7 +81,7 @@ func (r Reader) read(
 	if f.Format != "PARQUET" && f.Format != "AVRO" {
 		return fault.Errorf(fault.Unsupported,
 			"%s: the file format is %.20s, but Tarn reads only Parquet and Avro files of Iceberg", f.URL, f.Format).
-			WithHint("set the table property write.format.default to parquet")
+			WithHint("set the table property write.format.default to parquet, and rewrite the existing files")
 	}
 	if err := CheckPositions(f, deleted); err != nil {
 		return err
@@ -87,11 +89,12 @@ func (r Reader) read(
 
 	open := func(string) (source.File, error) { return r.open(f) }
 	src, err := source.Open(ctx, f.URL, source.Options{
-		Format:     strings.ToLower(f.Format),
-		Want:       c.Want,
-		FieldNames: c.Names,
-		Open:       open,
-		Memory:     r.Memory,
+		Format:      strings.ToLower(f.Format),
+		Want:        c.Want,
+		FieldNames:  c.Names,
+		NameMapping: r.mapping,
+		Open:        open,
+		Memory:      r.Memory,
 	})
 	if err != nil {
 		return err

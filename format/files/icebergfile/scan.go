@@ -14,24 +14,14 @@ import (
 	"github.com/tarnlake/tarn/format/files/source"
 )
 
-// Metadata is the part of a table's metadata that a scan of its current snapshot needs.
-type Metadata struct {
-	Schemas       []Schema `json:"schemas"`
-	CurrentSchema int      `json:"current-schema-id"`
-	Current       *int64   `json:"current-snapshot-id"`
-	Snapshots     []struct {
-		ID   int64  `json:"snapshot-id"`
-		List string `json:"manifest-list"`
-	} `json:"snapshots"`
-}
-
 // snapshotScan reads one snapshot. It keeps all deletes in memory.
 type snapshotScan struct {
 	Reader
-	columns   Columns
-	data      []wire.IcebergFile
-	positions Positions
-	equality  map[string][]*equalityDeletes // maps a partition to its deletes; "" has the global deletes
+	columns       Columns
+	data, deletes []wire.IcebergFile
+	partitions    map[string]Columns // columns, with the values of each partition as defaults
+	positions     Positions
+	equality      map[string][]*equalityDeletes // maps a partition to its deletes; "" has the global deletes
 }
 
 // equalityDeletes has the deleted values of some columns, each with the highest sequence number of its delete files.
@@ -43,74 +33,78 @@ type equalityDeletes struct {
 
 // Table reads the manifests and delete files of a table's current snapshot, and returns its rows with the current
 // schema.
-func (r Reader) Table(ctx context.Context, m Metadata) (_ *source.Table, err error) {
-	s := &snapshotScan{Reader: r, equality: map[string][]*equalityDeletes{}}
+func (r Reader) Table(ctx context.Context, m Metadata) (*source.Table, error) {
+	if err := m.normalize(); err != nil {
+		return nil, err
+	}
+	table, err := m.definition()
+	if err != nil {
+		return nil, err
+	}
+	s := &snapshotScan{Reader: r, partitions: map[string]Columns{}, equality: map[string][]*equalityDeletes{}}
 	s.columns, err = m.columns()
 	if err != nil {
 		return nil, err
 	}
-	if m.Current != nil && *m.Current != -1 {
-		err = s.plan(ctx, m)
+	s.mapping, err = m.nameMapping()
+	if err != nil {
+		return nil, err
 	}
-	return &source.Table{Schema: s.columns.Want.Arrow(), Scan: s.rows}, err
-}
 
-func (m Metadata) columns() (Columns, error) {
-	c := Columns{&schema.Schema{}, map[int32]string{}}
-	var current []Field
-	for _, s := range m.Schemas {
-		AddNames(c.Names, s.Fields...)
-		if s.ID == m.CurrentSchema {
-			current = s.Fields
+	manifests, err := s.manifests(m)
+	if err != nil {
+		return nil, err
+	}
+	for _, manifest := range manifests {
+		if err := s.addManifest(m, manifest); err != nil {
+			return nil, err
 		}
 	}
-	for id := range c.Names {
-		c.Names[id] = ""
-	}
-	AddNames(c.Names, current...)
+	table.Scan = s.rows
+	return table, s.readDeletes(ctx)
+}
 
-	for _, f := range current {
-		column, err := f.Column()
+// manifests returns the manifests of the current snapshot.
+func (s *snapshotScan) manifests(m Metadata) (all []Manifest, _ error) {
+	if m.Current == nil || *m.Current == -1 {
+		return nil, nil
+	}
+	i := slices.IndexFunc(m.Snapshots, func(s snapshotEntry) bool { return s.ID == *m.Current })
+	if i < 0 {
+		return nil, fault.Errorf(fault.BadInput, "the table metadata lacks its current snapshot %d", *m.Current)
+	}
+	current := m.Snapshots[i]
+	switch {
+	case current.KeyID != "":
+		return nil, fault.Errorf(fault.Unsupported, "the Iceberg table is encrypted").WithHint(copyHint)
+	case current.List != "":
+		return Decode(s.readFile, current.List, ReadList)
+	case current.Manifests == nil || len(m.Specs) > 1: // only a list has the spec of each manifest
+		return nil, fault.Errorf(fault.Unsupported, "snapshot %d has no manifest list", current.ID).WithHint(copyHint)
+	}
+
+	for _, url := range current.Manifests {
+		file, err := s.readFile(url)
 		if err != nil {
-			return c, err
+			return nil, err
 		}
-		column.Default, err = f.Default(f.InitialDefault) // for files without the column
-		if err != nil {
-			return c, err
-		}
-		column.ID = f.ID
-		c.Want.Fields = append(c.Want.Fields, column)
+		all = append(all, Manifest{URL: url, Bytes: int64(len(file)), spec: int64(m.DefaultSpec)})
 	}
-	return c, nil
+	return all, nil
 }
 
-func (s *snapshotScan) plan(ctx context.Context, m Metadata) error {
-	for _, snapshot := range m.Snapshots {
-		if snapshot.ID == *m.Current {
-			return s.addList(ctx, snapshot.List)
-		}
-	}
-	return fault.Errorf(fault.BadInput, "the table metadata lacks its current snapshot %d", *m.Current)
-}
-
-func (s *snapshotScan) addList(ctx context.Context, url string) error {
-	manifests, err := Decode(s.readFile, url, ReadList)
+func (s *snapshotScan) addManifest(table Metadata, m Manifest) error {
+	spec, err := table.spec(int(m.spec))
 	if err != nil {
 		return err
 	}
-
-	for _, m := range manifests {
-		files, err := Decode(s.readFile, m.URL, func(file []byte) ([]wire.IcebergFile, error) {
-			return ReadManifest(file, m)
-		})
-		if err != nil {
-			return err
-		}
-		for _, f := range files {
-			if err := s.addFile(ctx, f); err != nil {
-				return err
-			}
-		}
+	file, err := s.readFile(m.URL)
+	if err != nil {
+		return err
+	}
+	err = eachLiveFile(file, m, func(f wire.IcebergFile, values []any) error { return s.addFile(f, spec, values) })
+	if err != nil {
+		return fault.Errorf(fault.BadInput, "%s: the file is damaged: %w", m.URL, err)
 	}
 	return nil
 }
@@ -137,20 +131,61 @@ func (s *snapshotScan) readFile(url string) ([]byte, error) {
 	return io.ReadAll(io.NewSectionReader(file, 0, file.Size()))
 }
 
-func (s *snapshotScan) addFile(ctx context.Context, f wire.IcebergFile) error {
-	switch f.Content {
-	case wire.IcebergPositionDeletes:
-		return s.ReadPositions(ctx, f, &s.positions)
-	case wire.IcebergEqualityDeletes:
-		return s.addEqualityDeletes(ctx, f)
+func (s *snapshotScan) addFile(f wire.IcebergFile, spec Spec, values []any) (err error) {
+	isPartitioned := slices.ContainsFunc(spec.Fields, func(p SpecField) bool { return p.Transform != "void" })
+	if !isPartitioned {
+		f.Partition = ""
+	}
+	if f.Content != wire.IcebergData {
+		s.deletes = append(s.deletes, f)
+		return nil
 	}
 	s.data = append(s.data, f)
+	if _, known := s.partitions[f.Partition]; !known {
+		s.partitions[f.Partition], err = s.columns.inPartition(spec, values)
+	}
+	return err
+}
+
+func (s *snapshotScan) readDeletes(ctx context.Context) (err error) {
+	sequences := map[string]int64{}
+	for _, f := range s.data {
+		sequences[f.URL] = f.Sequence
+	}
+	for _, f := range s.deletes {
+		if f.Content == wire.IcebergEqualityDeletes {
+			err = s.addEqualityDeletes(ctx, f)
+		} else {
+			err = s.addPositionDeletes(ctx, f, sequences)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addPositionDeletes skips the data files with a higher sequence number, because add_files can add a file again.
+func (s *snapshotScan) addPositionDeletes(ctx context.Context, f wire.IcebergFile, sequences map[string]int64) error {
+	var found Positions
+	if err := s.ReadPositions(ctx, f, &found); err != nil {
+		return err
+	}
+	for url, rows := range found.ByFile {
+		if sequences[url] > f.Sequence {
+			continue
+		}
+		if err := s.add(&s.positions, url, rows); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
 func (s *snapshotScan) addEqualityDeletes(ctx context.Context, f wire.IcebergFile) error {
 	keys, ok := s.columns.Only(f.EqualityIDs)
-	if !ok {
+	isNested := func(id int32) bool { return s.columns.Want.ByID(id) < 0 } // it may have the name of a column
+	if !ok || slices.ContainsFunc(f.EqualityIDs, isNested) {
 		return fault.Errorf(fault.Unsupported, "%s: equality deletes compare a nested or dropped column", f.URL).
 			WithHint("compact the source table first")
 	}
@@ -184,7 +219,7 @@ func (s *snapshotScan) deletesFor(f wire.IcebergFile, keys Columns) *equalityDel
 func (s *snapshotScan) rows(ctx context.Context) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for _, f := range s.data {
-			for batch, err := range s.Rows(ctx, f, s.columns, s.positions.ByFile[f.URL]) {
+			for batch, err := range s.Rows(ctx, f, s.partitions[f.Partition], s.positions.ByFile[f.URL]) {
 				if err != nil {
 					yield(nil, err)
 					return

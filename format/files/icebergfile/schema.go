@@ -33,6 +33,8 @@ type Field struct {
 type Type struct {
 	Name     string // without spaces, such as decimal(9,2), or struct, list or map
 	Children []Field
+
+	hasAnnotations bool // a child is required or has a comment, which Children omits
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -57,6 +59,7 @@ func typeOf(tree any) Type {
 	t := Type{Name: r.text("type")}
 	for _, part := range childNames[t.Name] {
 		t.Children = append(t.Children, Field{ID: int32(r.number(part + "-id")), Name: part, Type: typeOf(r[part])})
+		t.hasAnnotations = t.hasAnnotations || r[part+"-required"] == true
 	}
 	if fields, _ := r["fields"].([]any); t.Name == "struct" {
 		for _, f := range fields {
@@ -65,6 +68,7 @@ func typeOf(tree any) Type {
 			child.InitialDefault = rawJSON(f["initial-default"])
 			child.WriteDefault = rawJSON(f["write-default"])
 			t.Children = append(t.Children, child)
+			t.hasAnnotations = t.hasAnnotations || f["required"] == true || f.text("doc") != ""
 		}
 	}
 	return t

@@ -63,7 +63,7 @@ func (s *Source) planAvro(r *avroReader, opts Options) (decoded *schema.Schema, 
 	root := r.file.Schema().Root()
 	types := newAvroTypes(root, opts.Memory)
 	if opts.FieldNames != nil {
-		root, err = withoutSkipped(*root, opts.FieldNames)
+		root, err = s.withoutSkipped(*root, opts)
 		if err != nil {
 			return nil, err
 		}
@@ -93,7 +93,7 @@ func (r *avroReader) blockBytes() int { return r.memory.limit(maxAvroBlock, perR
 
 // open reads the header of the file.
 func (r *avroReader) open(in io.Reader) (err error) {
-	types := rawLogicalTypes()
+	types := RawAvroTypes()
 	if r.memory != 0 {
 		for _, name := range []string{"record", "array", "map"} {
 			types = append(types, avro.CustomType{AvroType: name, Decode: r.account})

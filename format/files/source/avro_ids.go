@@ -21,14 +21,16 @@ func avroFieldID(f *avro.SchemaField) int32 {
 }
 
 // withoutSkipped returns a file's record without the columns that Options.FieldNames skips.
-func withoutSkipped(root avro.SchemaNode, names fieldNames) (*avro.SchemaNode, error) {
+func (s *Source) withoutSkipped(root avro.SchemaNode, opts Options) (*avro.SchemaNode, error) {
 	all := root.Fields
 	root.Fields = nil
 	for _, f := range all {
-		if err := names.checkColumn(f.Name, avroFieldID(&f)); err != nil {
+		id, err := s.columnID(f.Name, avroFieldID(&f), opts)
+		if err != nil {
 			return nil, err
 		}
-		if names[avroFieldID(&f)] != "" {
+		if opts.FieldNames[id] != "" {
+			f.Props = map[string]any{"field-id": int64(id)}
 			root.Fields = append(root.Fields, f)
 		}
 	}

@@ -16,7 +16,8 @@ var rawLogical = []string{
 	"local-timestamp-millis", "local-timestamp-micros", "local-timestamp-nanos", "decimal", "uuid", "duration",
 }
 
-func rawLogicalTypes() (opts []avro.SchemaOpt) {
+// RawAvroTypes returns the options with which logical types are decoded as their integers or bytes.
+func RawAvroTypes() (opts []avro.SchemaOpt) {
 	for _, name := range rawLogical {
 		opts = append(opts, avro.CustomType{LogicalType: name})
 	}

@@ -64,7 +64,7 @@ func (s *Source) conformTo(file *arrow.Schema, opts Options) (*batchConformer, e
 	for i, p := range positions {
 		col := &c.columns[p]
 		col.fileColumn = i
-		col.cast = newArrayCaster(from.Field(i).Type, col.field.Type)
+		col.cast = s.mappedCaster(from.Field(i), col.field.Type, opts.FieldNames)
 		if file.Field(i).Type.ID() == arrow.NULL { // fits any column
 			col.cast = nullsOf(col.field.Type)
 		}

@@ -13,16 +13,21 @@ import (
 // Expand returns the files that match the patterns, in order and without duplicates. A pattern is a file, "-"
 // for standard input, a directory, or a glob. A directory stands for all files below it, except those without
 // data, such as _SUCCESS, README, LICENSE and *.md. The files of a directory or a glob are sorted by path,
-// and names that begin with a dot are left out. A pattern without a match is an error.
+// and names that begin with a dot are left out. A pattern without a match is an error, and so is a file of a table
+// with one of the TableFormats.
 func Expand(patterns []string) ([]string, error) {
 	var files []string
 	seen := map[string]bool{}
+	plain := plainDirs{}
 	for _, pattern := range patterns {
 		found, err := expandOne(pattern)
 		if err != nil {
 			return nil, err
 		}
 		for _, f := range found {
+			if err := plain.checkFile(f); err != nil {
+				return nil, err
+			}
 			if !seen[f] {
 				files = append(files, f)
 				seen[f] = true
@@ -41,6 +46,11 @@ func expandOne(pattern string) ([]string, error) {
 			return dataFilesBelow(pattern)
 		}
 		return []string{pattern}, nil // even if its name contains [ or *
+	}
+
+	if strings.HasPrefix(pattern, "s3://") {
+		return nil, fault.Errorf(fault.BadInput, "%s: no such file", pattern).
+			WithHint("name the metadata.json of an Iceberg table; load other objects with SQL: COPY TABLE FROM 'URL'")
 	}
 
 	matches, err := filepath.Glob(pattern)
@@ -69,6 +79,9 @@ func expandOne(pattern string) ([]string, error) {
 }
 
 func dataFilesBelow(dir string) ([]string, error) {
+	if err := checkNoTableLog(filepath.Clean(dir)); err != nil { // also if the table has no data files
+		return nil, err
+	}
 	var files []string
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		switch {
@@ -105,7 +118,7 @@ func IsAuxiliary(path string) bool { return path != "" && (isHiddenName(path) ||
 var metadataNames = []string{"README", "LICENSE", "LICENCE", "COPYING", "NOTICE", "CHANGELOG", "MD5SUMS", "SHA256SUMS"}
 
 // isMetadataName reports whether a file name denotes metadata that a directory load skips, such as _SUCCESS,
-// _delta_log, README or LICENSE.
+// _temporary, README or LICENSE.
 func isMetadataName(path string) bool {
 	name := strings.ToUpper(filepath.Base(path))
 	if strings.HasPrefix(name, "_") || strings.HasSuffix(name, ".MD") {

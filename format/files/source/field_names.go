@@ -15,7 +15,7 @@ const firstReservedID = 2147483447
 func (names fieldNames) checkColumn(name string, id int32) error {
 	switch _, isKnown := names[id]; {
 	case id < 0:
-		return fmt.Errorf("column %q has no Iceberg field id", name)
+		return fmt.Errorf("column %q has no Iceberg field id, and no schema.name-mapping.default applies", name)
 	case !isKnown && id < firstReservedID:
 		return fmt.Errorf("column %q has the field id %d, which the table does not have", name, id)
 	}
@@ -23,7 +23,9 @@ func (names fieldNames) checkColumn(name string, id int32) error {
 }
 
 // droppedPrefix begins the name of a struct field that is skipped, because the table has dropped it.
-const droppedPrefix = "(dropped field id "
+const droppedPrefix = "(dropped field "
+
+func droppedName(name string) string { return droppedPrefix + name + ")" }
 
 // nameOf returns the name of a field. A field with an unknown id gets a name that matches no field of the table,
 // because its own name may have been reused.
@@ -32,7 +34,7 @@ func (names fieldNames) nameOf(name string, id int32) string {
 		return name
 	}
 	if current, isKnown := names[id]; isKnown && current == "" {
-		return fmt.Sprint(droppedPrefix, id, ")")
+		return droppedName(name)
 	}
 	return cmp.Or(names[id], fmt.Sprintf("%s (field id %d)", name, id))
 }

@@ -169,7 +169,7 @@ func seedAvro(codec ocf.WriterOpt) []byte {
 	if codec != nil {
 		opts = append(opts, codec)
 	}
-	w, err := ocf.NewWriter(&out, avro.MustParse(seedAvroSchema, rawLogicalTypes()...), opts...)
+	w, err := ocf.NewWriter(&out, avro.MustParse(seedAvroSchema, RawAvroTypes()...), opts...)
 	if err != nil {
 		panic(err)
 	}

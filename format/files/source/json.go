@@ -276,6 +276,9 @@ func (s *Source) startJSON(format string, opts Options) error {
 	if err != nil {
 		return err
 	}
+	if IsIcebergMetadata(sample) {
+		return errIcebergMetadata(s.name)
+	}
 	hasOldLineEnds := bytes.IndexByte(sample, '\n') < 0 && bytes.IndexByte(sample, '\r') >= 0
 	if hasOldLineEnds {
 		sample, err = s.in.endLines(sample, 0, 0)

@@ -87,7 +87,7 @@ func (s *Source) startParquet(opts Options) error {
 		return err
 	}
 
-	r.wanted, err = nameByIDs(pf, opts.FieldNames)
+	r.wanted, err = s.nameByIDs(pf, opts)
 	if err != nil {
 		return err
 	}

@@ -9,22 +9,31 @@ import (
 )
 
 // nameByIDs applies Options.FieldNames to a file's schema, and returns the columns that are not skipped.
-func nameByIDs(pf *file.Reader, names fieldNames) (wanted []int, _ error) {
+func (s *Source) nameByIDs(pf *file.Reader, opts Options) (wanted []int, _ error) {
 	root := pf.MetaData().Schema.Root()
+	names := fieldNames(opts.FieldNames)
 	if names == nil {
 		return upTo(root.NumFields()), nil
 	}
-	for i := range root.NumFields() {
+	columns := make(pqschema.FieldList, root.NumFields())
+	for i := range columns {
 		column := root.Field(i)
-		if err := names.checkColumn(column.Name(), column.FieldID()); err != nil {
+		id, err := s.columnID(column.Name(), column.FieldID(), opts)
+		if err != nil {
 			return nil, err
 		}
-		if names[column.FieldID()] != "" {
+		name := droppedName(column.Name())
+		if names[id] != "" {
+			name = names[id]
 			wanted = append(wanted, i)
+		}
+		columns[i], err = renamedNode(column, name, names)
+		if err != nil {
+			return nil, err
 		}
 	}
 
-	renamed, err := renamedGroup(root, root.Name(), names)
+	renamed, err := pqschema.NewGroupNode(root.Name(), root.RepetitionType(), columns, root.FieldID())
 	if err != nil {
 		return nil, err
 	}
@@ -32,8 +41,7 @@ func nameByIDs(pf *file.Reader, names fieldNames) (wanted []int, _ error) {
 	return wanted, nil
 }
 
-func renamedNode(n pqschema.Node, names fieldNames) (pqschema.Node, error) {
-	name := names.nameOf(n.Name(), n.FieldID())
+func renamedNode(n pqschema.Node, name string, names fieldNames) (pqschema.Node, error) {
 	leaf, isLeaf := n.(*pqschema.PrimitiveNode)
 	switch {
 	case !isLeaf && strings.HasPrefix(name, droppedPrefix): // the key and the value of a map must keep their names
@@ -51,7 +59,8 @@ func renamedNode(n pqschema.Node, names fieldNames) (pqschema.Node, error) {
 func renamedGroup(g *pqschema.GroupNode, name string, names fieldNames) (_ *pqschema.GroupNode, err error) {
 	fields := make(pqschema.FieldList, g.NumFields())
 	for i := range fields {
-		fields[i], err = renamedNode(g.Field(i), names)
+		f := g.Field(i)
+		fields[i], err = renamedNode(f, names.nameOf(f.Name(), f.FieldID()), names)
 		if err != nil {
 			return nil, err
 		}

@@ -91,6 +91,9 @@ type Options struct {
 	// unless it has a name. Other unknown ids are an error.
 	FieldNames map[int32]string
 
+	// NameMapping, if not nil, gives ids to the columns that have none. The columns that it lacks are skipped.
+	NameMapping NameMapping
+
 	// Table, if not nil, is read instead of a file. Only Want, Types, Check and the options for rejects then apply.
 	Table *Table
 
@@ -146,6 +149,7 @@ type Source struct {
 	rejects  *rejectTracker
 	spelled  []*integerSpelling // by column, in no order
 	sampled  map[string]arrow.DataType
+	mappings map[string]NameMapping // by the table's name of each column without a field id
 	rowsRead atomic.Int64
 	comments atomic.Int64
 	noRows   bool

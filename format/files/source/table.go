@@ -6,11 +6,16 @@ import (
 	"iter"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/schema"
 )
 
 // Table has rows that come from no single file, such as a table of another Iceberg catalog.
 type Table struct {
-	Schema *arrow.Schema
+	// Schema has the constraints, defaults and comments for a new table. With the next fields, it is its definition.
+	Schema                  *schema.Schema
+	Comment                 string
+	PartitionBy, PrimaryKey func() ([]string, error) // they fail if Tarn cannot represent the key
+	Omitted                 []string                 // the parts of the definition that a new table lacks
 
 	// Scan yields all rows. Each call must yield the same rows.
 	Scan func(context.Context) iter.Seq2[arrow.RecordBatch, error]
@@ -25,7 +30,7 @@ type tableReader struct {
 }
 
 func (s *Source) startTable(opts Options) error {
-	conform, err := s.conformTo(opts.Table.Schema, opts)
+	conform, err := s.conformTo(opts.Table.Schema.Arrow(), opts)
 	if err != nil {
 		return err
 	}

@@ -19,6 +19,9 @@ func (l *Loader) withHint(err error) error {
 		}
 		return e.WithHint("check the node with tarn status; then %s", again)
 	}
+	if l.created != nil && l.opts.Source.Table != nil && e.Code == fault.KeyExists {
+		return e.WithHint("Iceberg does not enforce identifier fields; to keep all rows, " + omitKeyHint)
+	}
 	if l.created == nil && strings.HasPrefix(e.Hint, "--types ") {
 		if l.opts.Evolve { // evolution never converts numbers and times to strings; see losesSpelling
 			return e.WithHint("correct the file, or %s", l.workaround(e.Hint))

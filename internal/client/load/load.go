@@ -51,7 +51,8 @@ type Options struct {
 	OnNotice func(text string) // a warning, a retry or a schema change
 }
 
-// NewTable defines the table that a load creates. If the table exists, all fields that are set must match it.
+// NewTable defines the table that a load creates. If the table exists, all fields that are set must match it. A nil
+// PartitionBy or PrimaryKey stands for that of a source table.
 type NewTable struct {
 	PartitionBy, SortBy      []string
 	PrimaryKey, Lookup, Text []string

@@ -68,7 +68,7 @@ func (l *Loader) createTable(ctx context.Context) (wire.TableInfo, error) {
 	}
 
 	t := l.opts.NewTable
-	info, err := l.tables.CreateTable(ctx, wire.CreateTable{
+	create := wire.CreateTable{
 		Name: l.opts.Table, Fields: fit.schema().Fields, PartitionBy: t.PartitionBy, SortBy: t.SortBy,
 		Options: wire.TableOptions{
 			Profile:    t.Profile,
@@ -77,7 +77,11 @@ func (l *Loader) createTable(ctx context.Context) (wire.TableInfo, error) {
 			PrimaryKey: t.PrimaryKey,
 			SequenceBy: l.opts.SequenceBy,
 		},
-	})
+	}
+	if err := l.inheritDefinition(&create); err != nil {
+		return wire.TableInfo{}, err
+	}
+	info, err := l.tables.CreateTable(ctx, create)
 	if fault.IsCode(err, fault.TableExists) {
 		info, err = l.tables.Table(ctx, l.opts.Table, expr.At{})
 		if err == nil {
@@ -90,6 +94,40 @@ func (l *Loader) createTable(ctx context.Context) (wire.TableInfo, error) {
 	}
 	return info, err
 }
+
+// inheritDefinition gives a new table the definition of the source table, if any, except for the keys in the options.
+func (l *Loader) inheritDefinition(create *wire.CreateTable) (err error) {
+	from := l.opts.Source.Table
+	if from == nil {
+		return nil
+	}
+	if create.PartitionBy == nil {
+		create.PartitionBy, err = from.PartitionBy()
+		if err != nil {
+			return fault.FromError(err).WithHint("omit the partition key with --partition-by '', or name another")
+		}
+	}
+	if create.Options.PrimaryKey == nil {
+		create.Options.PrimaryKey, err = from.PrimaryKey()
+		if err != nil {
+			return fault.FromError(err).WithHint(omitKeyHint + ", or name another")
+		}
+	}
+
+	create.Options.Comment = from.Comment
+	for i := range create.Fields {
+		column := from.Schema.Fields[i]
+		create.Fields[i].Nullable = column.Nullable
+		create.Fields[i].Doc = column.Doc
+		create.Fields[i].Default = schema.Default{SQL: column.Default.SQL} // the node evaluates it
+	}
+	for _, omitted := range from.Omitted {
+		l.notice("warning: the new table does not get %s", omitted)
+	}
+	return nil
+}
+
+const omitKeyHint = "omit the primary key with --primary-key ''"
 
 // undoCreate drops the table that this load created, unless the table has changed, so that a failed load leaves nothing
 // behind.

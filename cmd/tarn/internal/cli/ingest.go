@@ -67,14 +67,17 @@ A row that does not match the table's schema stops the load. With --max-rejects,
 rows go to a reject file instead, but a file with more bad rows than good rows still
 fails. With --evolve, columns are first added or widened to fit the files.
 
-With --iceberg-catalog, the current snapshot of a table in another Iceberg catalog is
-loaded in one commit, without the rows that its delete files remove.`,
+If FILE is the metadata.json of an Iceberg table, as a path or an s3:// URL, its
+current snapshot is loaded in one commit. So is a table of --iceberg-catalog. --create
+keeps its keys, constraints and comments; --partition-by '' and --primary-key '' omit
+a key. Other files of a Delta, Hudi or Iceberg table are refused.`,
 		Example: `  tarn ingest orders 'data/*.csv' --create --partition-by 'month(at)' --sort-by at
   tarn ingest orders new.parquet --key 2024-05-06
   tarn ingest orders export.csv --max-rejects 100 --types 'zip=VARCHAR,price=DECIMAL(10,2)' --create
   tarn ingest customers changes.csv --mode upsert
   tarn ingest orders may.csv --mode replace --replace-where "at >= '2024-05-01' AND at < '2024-06-01'"
   zcat log.json.gz | tarn ingest clicks - --format ndjson
+  tarn ingest orders s3://warehouse/orders/metadata/v7.metadata.json --create
   tarn ingest orders shop.orders --create --iceberg-catalog http://polaris:8181/api/catalog \
       --iceberg-property token=env:TOKEN
   tarn ingest orders data/ --explain`,
@@ -198,7 +201,9 @@ func (f *ingestFlags) complete(ctx context.Context, flags *pflag.FlagSet, table 
 
 	t := &f.NewTable
 	for _, list := range []*[]string{&t.PartitionBy, &t.SortBy, &t.PrimaryKey, &t.Lookup, &t.Text} {
-		*list = splitLists(*list)
+		if *list != nil { // an empty flag overrides the key of a source table
+			*list = append([]string{}, splitLists(*list)...)
+		}
 	}
 	t.Types = map[string]string{}
 	for _, text := range splitLists(f.types) {
@@ -209,7 +214,7 @@ func (f *ingestFlags) complete(ctx context.Context, flags *pflag.FlagSet, table 
 		t.Types[strings.TrimSpace(column)] = strings.TrimSpace(typ)
 	}
 
-	if f.iceberg.catalog != "" || f.iceberg.properties != nil {
+	if f.iceberg.isSource(paths) {
 		f.Files = paths
 		f.Source.Table, err = f.iceberg.table(ctx, flags, paths)
 		return err

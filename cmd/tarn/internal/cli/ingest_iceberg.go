@@ -22,24 +22,29 @@ func (f *icebergFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&f.catalog, "iceberg-catalog", "",
 		"`URL` Iceberg REST catalog to read from; FILE is then one of its tables, as NAMESPACE.TABLE")
 	flags.StringArrayVar(&f.properties, "iceberg-property", nil,
-		"`NAME=VALUE` property of that catalog, such as warehouse, token, credential or s3.endpoint; "+
+		"`NAME=VALUE` property of that catalog or of S3, such as warehouse, token, credential or s3.endpoint; "+
 			"a VALUE of env:VARIABLE is read from the environment; may be repeated")
 }
 
-// fileFlags have no effect on a table of a catalog.
+// fileFlags have no effect on an Iceberg table.
 var fileFlags = []string{
 	"key", "format", "hive", "header", "skip", "delimiter", "quote", "escape", "comment", "pad", "null", "encoding",
+}
+
+// isSource reports whether the arguments name an Iceberg table instead of files.
+func (f *icebergFlags) isSource(names []string) bool {
+	return f.catalog != "" || f.properties != nil || (len(names) == 1 && icebergfile.IsMetadataFile(names[0]))
 }
 
 // table returns the table that the arguments name.
 func (f *icebergFlags) table(ctx context.Context, flags *pflag.FlagSet, names []string) (*source.Table, error) {
 	if i := slices.IndexFunc(fileFlags, flags.Changed); i >= 0 {
-		return nil, fault.Errorf(fault.InvalidArgument, "--%s is only for files, not for --iceberg-catalog",
+		return nil, fault.Errorf(fault.InvalidArgument, "--%s is only for files, not for an Iceberg table",
 			fileFlags[i])
 	}
-	if f.catalog == "" || len(names) != 1 {
+	if len(names) != 1 {
 		return nil, fault.Errorf(fault.InvalidArgument,
-			"an Iceberg source needs --iceberg-catalog and exactly one table").
+			"an Iceberg source is exactly one metadata file, or one table of --iceberg-catalog").
 			WithHint("tarn ingest TABLE NAMESPACE.TABLE --iceberg-catalog URL")
 	}
 
@@ -59,6 +64,9 @@ func (f *icebergFlags) table(ctx context.Context, flags *pflag.FlagSet, names []
 			}
 		}
 		properties[name] = value
+	}
+	if f.catalog == "" {
+		return icebergfile.LoadFile(ctx, names[0], properties)
 	}
 	return icebergfile.LoadTable(ctx, f.catalog, properties, names[0])
 }
