@@ -119,6 +119,9 @@ type LifecycleRule struct {
 	LargerThan  *int64            `json:"larger_than,omitempty"`  // bytes
 	SmallerThan *int64            `json:"smaller_than,omitempty"` // bytes
 
+	// HasLegacyPrefix is set if an S3 client has written Prefix without a Filter, so that it reads the same form back.
+	HasLegacyPrefix bool `json:"has_legacy_prefix,omitempty"`
+
 	ExpireDays          int       `json:"expire_days,omitempty"`
 	ExpireDate          time.Time `json:"expire_date,omitzero"`
 	ExpireDeleteMarkers bool      `json:"expire_delete_markers,omitempty"` // that are the only version of their key

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
@@ -63,9 +64,11 @@ func (s *Service) TableOptions(ctx context.Context, req wire.AlterBucket) (o wir
 
 // Limits of a bucket's options.
 const (
-	maxRules       = 1000
-	maxOptionBytes = 256 << 10
-	maxDays        = 36_500
+	maxRules           = 1000
+	maxOptionBytes     = 256 << 10
+	maxDays            = 36_500
+	maxRuleID          = 255 // characters
+	maxNewerNoncurrent = 100
 )
 
 // CheckOptions rejects options that exceed a limit, and invalid rules.
@@ -81,10 +84,19 @@ func CheckOptions(o wire.BucketOptions) error {
 				"and either days or years, up to 100 years")
 		}
 	}
-	for i, r := range o.Lifecycle {
-		if problem := problemOfRule(r); problem != "" {
+	return checkLifecycle(o.Lifecycle)
+}
+
+func checkLifecycle(rules []wire.LifecycleRule) error {
+	isTaken := map[string]bool{}
+	for i, r := range rules {
+		if problem := cmp.Or(problemOfRule(r), problemOfFilter(r), problemOfExpiration(r)); problem != "" {
 			return fault.Errorf(fault.InvalidArgument, "lifecycle rule %d: %s", i+1, problem)
 		}
+		if r.ID != "" && isTaken[r.ID] {
+			return fault.Errorf(fault.InvalidArgument, "lifecycle rule %d: the id %q is not unique", i+1, r.ID)
+		}
+		isTaken[r.ID] = true
 	}
 	return nil
 }
@@ -92,21 +104,59 @@ func CheckOptions(o wire.BucketOptions) error {
 func areDays(days ...int) bool { return slices.Min(days) >= 0 && slices.Max(days) <= maxDays }
 
 func problemOfRule(r wire.LifecycleRule) string {
-	byAttributes := len(r.Tags) > 0 || r.LargerThan != nil || r.SmallerThan != nil
 	switch {
-	case !areDays(r.ExpireDays, r.NoncurrentDays, r.NewerNoncurrent, r.AbortUploadDays):
+	case utf8.RuneCountInString(r.ID) > maxRuleID:
+		return "its id has more than 255 characters"
+	case r.NewerNoncurrent < 0 || r.NewerNoncurrent > maxNewerNoncurrent:
+		return "NewerNoncurrentVersions must be from 1 to 100"
+	case !areDays(r.ExpireDays, r.NoncurrentDays, r.AbortUploadDays):
 		return "days must be from 1 to 36,500"
 	case r.ExpireDays+r.NoncurrentDays+r.AbortUploadDays+len(r.Transitions) == 0 && r.ExpireDate.IsZero() &&
 		!r.ExpireDeleteMarkers:
 		return "it has no action"
 	case r.NewerNoncurrent > 0 && r.NoncurrentDays == 0:
 		return "NewerNoncurrentVersions requires NoncurrentDays"
+	case slices.ContainsFunc(r.Transitions, func(t wire.Transition) bool { return !areDays(t.Days) }):
+		return "the days of a transition must be from 0 to 36,500"
+	}
+	return ""
+}
+
+func problemOfFilter(r wire.LifecycleRule) string {
+	byAttributes := len(r.Tags) > 0 || r.LargerThan != nil || r.SmallerThan != nil
+	switch {
+	case len(r.Prefix) > wire.MaxKeyBytes:
+		return "its prefix has more than 1,024 bytes"
+	case r.LargerThan != nil && *r.LargerThan < 0:
+		return "ObjectSizeGreaterThan must not be negative"
+	case r.SmallerThan != nil && *r.SmallerThan < 1:
+		return "ObjectSizeLessThan must be positive"
+	case r.LargerThan != nil && r.SmallerThan != nil && *r.LargerThan >= *r.SmallerThan:
+		return "ObjectSizeGreaterThan must be below ObjectSizeLessThan"
+	case byAttributes && r.HasLegacyPrefix:
+		return "a rule with a legacy prefix cannot be filtered by tags or size"
 	case byAttributes && (r.ExpireDeleteMarkers || r.AbortUploadDays > 0):
 		return "delete markers and uploads cannot be filtered by tags or size"
 	case len(r.Transitions) > 0 && r.HasFilter():
 		return "transitions apply to whole buckets, so their rule cannot have a filter"
-	case slices.ContainsFunc(r.Transitions, func(t wire.Transition) bool { return !areDays(t.Days) }):
-		return "the days of a transition must be from 0 to 36,500"
+	}
+	return ""
+}
+
+func problemOfExpiration(r wire.LifecycleRule) string {
+	hasDays := r.ExpireDays > 0
+	hasDate := !r.ExpireDate.IsZero()
+	isTooLate := func(t wire.Transition) bool { return t.Days >= r.ExpireDays }
+	switch {
+	case !r.ExpireDate.Truncate(policy.Day).Equal(r.ExpireDate): // boto3 takes "20350101" for seconds since 1970
+		return "the date " + r.ExpireDate.Format(time.RFC3339Nano) +
+			" is not at midnight UTC; write it like 2035-01-01T00:00:00Z"
+	case (hasDays && hasDate) || (r.ExpireDeleteMarkers && (hasDays || hasDate)):
+		return "an expiration has only one of Days, Date and ExpiredObjectDeleteMarker"
+	case hasDate && len(r.Transitions) > 0:
+		return "an expiration by date and a transition by days need separate rules"
+	case hasDays && slices.ContainsFunc(r.Transitions, isTooLate):
+		return "the expiration must have more days than each transition"
 	}
 	return ""
 }

@@ -2,6 +2,7 @@ package s3
 
 import (
 	"cmp"
+	"crypto/rand"
 	"net/http"
 	"slices"
 	"time"
@@ -53,14 +54,14 @@ type expiration struct {
 
 type transition struct {
 	strict
-	Days         int
+	Days         *int
 	StorageClass string
 }
 
 type noncurrentExpiration struct {
 	strict
-	Days  int `xml:"NoncurrentDays"`
-	Newer int `xml:"NewerNoncurrentVersions,omitempty"`
+	Days  int  `xml:"NoncurrentDays"`
+	Newer *int `xml:"NewerNoncurrentVersions,omitempty"`
 }
 
 type uploadExpiration struct {
@@ -81,6 +82,8 @@ func (p *predicates) count() int {
 // selection returns the conditions of a rule, from whichever of their three places has them.
 func (r *lifecycleRule) selection() (*predicates, error) {
 	switch f := r.Filter; {
+	case f == nil && r.Prefix == nil:
+		return nil, errMalformedXML.hint("a rule needs a Filter; an empty Filter selects the whole bucket")
 	case f == nil:
 		return &predicates{Prefix: r.Prefix}, nil
 	case (r.Prefix != nil && *r.Prefix != "") || f.count() > 1 || (f.And != nil && f.count() > 0):
@@ -106,6 +109,10 @@ func (r *lifecycleRule) parse() (rule wire.LifecycleRule, _ error) {
 		return rule, errMalformedXML.hint("the status of a rule is Enabled or Disabled")
 	case e.Days != nil && e.Date != nil:
 		return rule, errMalformedXML.hint("an expiration has either Days or a Date")
+	case e.DeleteMarkers && (e.Days != nil || e.Date != nil):
+		return rule, errMalformedXML.hint("an expiration with Days or a Date cannot have ExpiredObjectDeleteMarker")
+	case noncurrent.Newer != nil && *noncurrent.Newer < 1:
+		return rule, Errorf(InvalidArgument, "NewerNoncurrentVersions must be a positive integer.")
 	case (e.Days != nil && *e.Days < 1) || (r.Noncurrent != nil && noncurrent.Days < 1) ||
 		(r.Abort != nil && abort.Days < 1):
 		return rule, Errorf(InvalidArgument, "The days of an expiration must be a positive integer.")
@@ -115,17 +122,21 @@ func (r *lifecycleRule) parse() (rule wire.LifecycleRule, _ error) {
 		ID:                  r.ID,
 		Disabled:            r.Status == "Disabled",
 		Prefix:              orZero(p.Prefix),
+		HasLegacyPrefix:     r.Filter == nil,
 		LargerThan:          p.LargerThan,
 		SmallerThan:         p.SmallerThan,
 		ExpireDays:          orZero(e.Days),
 		ExpireDate:          orZero(e.Date),
 		ExpireDeleteMarkers: e.DeleteMarkers,
 		NoncurrentDays:      noncurrent.Days,
-		NewerNoncurrent:     noncurrent.Newer,
+		NewerNoncurrent:     orZero(noncurrent.Newer),
 		AbortUploadDays:     abort.Days,
 	}
 	for _, t := range r.Transitions {
-		rule.Transitions = append(rule.Transitions, wire.Transition{Days: t.Days, StorageClass: t.StorageClass})
+		if t.Days == nil {
+			return rule, errMalformedXML.hint("a transition needs Days")
+		}
+		rule.Transitions = append(rule.Transitions, wire.Transition{Days: *t.Days, StorageClass: t.StorageClass})
 	}
 	rule.Tags, err = p.Tags.ofObject()
 	return rule, err
@@ -146,17 +157,24 @@ func ruleOf(rule wire.LifecycleRule) lifecycleRule {
 			Days:          unlessZero(rule.ExpireDays),
 			DeleteMarkers: rule.ExpireDeleteMarkers,
 		}),
-		Noncurrent: unlessZero(noncurrentExpiration{Days: rule.NoncurrentDays, Newer: rule.NewerNoncurrent}),
-		Abort:      unlessZero(uploadExpiration{Days: rule.AbortUploadDays}),
+		Noncurrent: unlessZero(noncurrentExpiration{
+			Days:  rule.NoncurrentDays,
+			Newer: unlessZero(rule.NewerNoncurrent),
+		}),
+		Abort: unlessZero(uploadExpiration{Days: rule.AbortUploadDays}),
 	}
 	if p.count() > 1 {
 		r.Filter = &filter{And: &p}
+	}
+	if rule.HasLegacyPrefix {
+		r.Prefix = &rule.Prefix
+		r.Filter = nil
 	}
 	if rule.Disabled {
 		r.Status = "Disabled"
 	}
 	for _, t := range rule.Transitions {
-		r.Transitions = append(r.Transitions, transition{Days: t.Days, StorageClass: t.StorageClass})
+		r.Transitions = append(r.Transitions, transition{Days: &t.Days, StorageClass: t.StorageClass})
 	}
 	return r
 }
@@ -193,9 +211,7 @@ func (q *Request) putLifecycle() error {
 		if err != nil {
 			return err
 		}
-		if r.ID != "" && slices.ContainsFunc(rules, func(other wire.LifecycleRule) bool { return other.ID == r.ID }) {
-			return invalidArgument("ID", r.ID, "Rule ID must be unique. Found same ID for more than one rule")
-		}
+		rule.ID = cmp.Or(rule.ID, rand.Text()) // tools edit and remove rules by id
 		rules = append(rules, rule)
 	}
 	return q.alterBucket(wire.BucketOptions{Lifecycle: rules})

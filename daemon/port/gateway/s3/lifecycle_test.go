@@ -22,10 +22,11 @@ func TestLifecycleRules(t *testing.T) {
 	none := map[string]string{}
 	for text, want := range map[string]wire.LifecycleRule{
 		"<ID>a</ID><Prefix>logs/</Prefix><Expiration><Days>3</Days></Expiration>": {
-			ID:         "a",
-			Prefix:     "logs/",
-			Tags:       none,
-			ExpireDays: 3,
+			ID:              "a",
+			Prefix:          "logs/",
+			Tags:            none,
+			ExpireDays:      3,
+			HasLegacyPrefix: true,
 		},
 		"<Filter><Tag><Key>k</Key><Value>v</Value></Tag></Filter>" +
 			"<Expiration><Date>2030-01-01T00:00:00.000Z</Date></Expiration>": {
@@ -64,13 +65,16 @@ func TestLifecycleRules(t *testing.T) {
 // A rule must never expire more than its author has selected.
 func TestRefusedLifecycleRules(t *testing.T) {
 	for text, want := range map[string]string{
-		"<Filter><Suffix>.log</Suffix></Filter>":                                   "element Suffix",
-		"<Filter><And><Suffix>.log</Suffix></And></Filter>":                        "element Suffix",
-		"<Prefix>a</Prefix><Filter/>":                                              "several conditions",
-		"<Filter><Prefix>a</Prefix><And><Prefix>b</Prefix></And></Filter>":         "several conditions",
-		"<Transition><Date>2030-01-01T00:00:00Z</Date></Transition>":               "element Date",
-		"<Expiration><Days>0</Days></Expiration>":                                  "positive",
-		"<Expiration><Days>1</Days><Date>2030-01-01T00:00:00Z</Date></Expiration>": "either Days or a Date",
+		"<Filter><Suffix>.log</Suffix></Filter>":                                 "element Suffix",
+		"<Filter><And><Suffix>.log</Suffix></And></Filter>":                      "element Suffix",
+		"<Prefix>a</Prefix><Filter/>":                                            "several conditions",
+		"<Filter><Prefix>a</Prefix><And><Prefix>b</Prefix></And></Filter>":       "several conditions",
+		"<Transition><Date>2030-01-01T00:00:00Z</Date></Transition>":             "element Date",
+		"<Expiration><Days>1</Days></Expiration>":                                "needs a Filter",
+		"<Filter/><Expiration><Days>0</Days></Expiration>":                       "positive",
+		"<Filter/><Transition><StorageClass>GLACIER</StorageClass></Transition>": "needs Days",
+
+		"<Filter/><Expiration><Days>1</Days><Date>2030-01-01T00:00:00Z</Date></Expiration>": "either Days or a Date",
 
 		"<NoncurrentVersionTransition/>": "element NoncurrentVersionTransition",
 	} {
