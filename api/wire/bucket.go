@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -33,6 +34,25 @@ var (
 	ActionRestoreObject = declareByGrants[RestoreObject, ObjectResult]("tarn.bucket.restore", credential.Writer, retry,
 		"restore an archived object from its vault")
 )
+
+// ActionPublish is not named tarn.bucket.…, so that no gateway may call it; see ActionInfo.IsGatewayWrite.
+var ActionPublish = declare[Publish, None]("tarn.access.publish", credential.Admin, once,
+	"make a bucket or prefix public, or private again")
+
+// Publish lets anyone read the current objects below a prefix, through a gateway.
+type Publish struct {
+	Bucket string `json:"bucket"`
+	Prefix string `json:"prefix,omitempty"` // "": the whole bucket
+	Revoke bool   `json:"revoke,omitempty"` // make all keys below Prefix private instead
+}
+
+// Prefixes is a sorted list of prefixes of keys.
+type Prefixes []string
+
+// Covers reports whether a key has one of the prefixes.
+func (p Prefixes) Covers(key string) bool {
+	return slices.ContainsFunc(p, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+}
 
 // TablesBucket is the name of the read-only bucket in which a gateway serves tables as files.
 const TablesBucket = "lake"
@@ -167,12 +187,22 @@ type Bucket struct {
 	Bytes   int64         `json:"bytes"`   // stored content of all versions and uploads, without redundancy
 	IsOwn   bool          `json:"is_own"`  // the caller may alter and drop it
 
+	Public Prefixes `json:"public,omitempty"` // see Publish
+
 	// DeletedBytes is the content that only old table versions keep: that of deleted and overwritten objects, and the
 	// inputs of merges. See BucketName.CountDeleted.
 	DeletedBytes int64 `json:"deleted_bytes,omitempty"`
 
 	// the caller may not read all objects; Objects and Bytes are then zero
 	Restricted bool `json:"restricted,omitempty"`
+}
+
+// PublicText describes the public keys, such as "css/*, img/*". It is "" for a private bucket.
+func (b Bucket) PublicText() string {
+	if len(b.Public) == 0 {
+		return ""
+	}
+	return strings.Join(b.Public, "*, ") + "*"
 }
 
 // BucketList has the buckets on which the caller has a privilege, sorted by name.

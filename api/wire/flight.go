@@ -73,6 +73,10 @@ const UserHeader = "tarn-user-bin"
 // ForHeader names the access token on whose behalf a gateway reads. The node then applies the role of that token.
 const ForHeader = "tarn-for"
 
+// Anonymous is the ForHeader and the user name of a request without credentials, which may only read public objects.
+// No token has this id or name.
+const Anonymous = "(anonymous)"
+
 // DelegateHeader names the client call on whose behalf tarn-sqld reads. The node then applies the rights of that
 // client.
 const DelegateHeader = "tarn-delegate"

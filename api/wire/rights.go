@@ -68,6 +68,9 @@ type Rules struct {
 
 	// HasTooManyTags is set if a view cannot inherit all tags of its sources. Only its owner can read it.
 	HasTooManyTags bool `json:"has_too_many_tags,omitempty"`
+
+	// Public has the keys of a bucket that anyone may read; see Publish.
+	Public Prefixes `json:"public,omitempty"`
 }
 
 // Grant gives privileges to a role.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 // AccessPrefix starts every access token.
@@ -146,6 +147,9 @@ type Principal struct {
 
 // Issued returns the role of the principal's token or certificate.
 func (p Principal) Issued() Role { return cmp.Or(p.As, p.Role) }
+
+// IsPublicReader reports whether a gateway calls for a client without credentials.
+func (p Principal) IsPublicReader() bool { return p.Via == ViaGateway && p.ID == wire.Anonymous }
 
 // User returns the name of the principal's user, or else of its token or certificate.
 func (p Principal) User() string {

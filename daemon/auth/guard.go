@@ -141,7 +141,7 @@ func (g *Guard) authorize(ctx context.Context, method string) (context.Context, 
 		}
 	}
 	if err == nil {
-		err = allow(p, calls[method], strings.HasPrefix(method, flightService), method)
+		err = allowCall(ctx, p, method)
 	}
 	if err != nil {
 		g.audit(ctx, p, err)
@@ -340,6 +340,8 @@ func (s State) recheck(now time.Time, p Principal) error {
 		return nil // Splitter.Recheck closes the connections of removed nodes
 	case p.Via == ViaView:
 		return nil // the call of the view's reader is checked
+	case p.IsPublicReader():
+		return nil // it has no credential
 	case p.IsJob:
 		return s.CheckOwner(now, p.Name, p.Issued())
 	case p.Via == ViaToken || p.Via == ViaGateway:

@@ -7,7 +7,9 @@ import (
 
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 )
 
 const (
@@ -54,6 +56,22 @@ var calls = map[string]Role{
 	peerService + "Reclaim":     Node,
 	peerService + "Activity":    Node,
 }
+
+// allowCall rejects a principal who may not call a gRPC method.
+func allowCall(ctx context.Context, p Principal, method string) error {
+	if !p.IsPublicReader() {
+		return allow(p, calls[method], strings.HasPrefix(method, flightService), method)
+	}
+	header := metadata.ValueFromIncomingContext(ctx, wire.ObjectHeader)
+	isObjectCall := method == doExchange && len(header) == 1 && header[0] != ""
+	if !isObjectCall {
+		return ErrOnlyPublicReads
+	}
+	return nil
+}
+
+// ErrOnlyPublicReads rejects all other calls of a public reader; see Principal.IsPublicReader.
+var ErrOnlyPublicReads = fault.Errorf(fault.PermissionDenied, "an anonymous caller may only read public objects")
 
 // IsPeerCall reports whether ctx belongs to a call of the service between nodes.
 func IsPeerCall(ctx context.Context) bool {

@@ -235,6 +235,9 @@ func (s State) actFor(now time.Time, gateway Principal, token string) (Principal
 	if err := allow(gateway, Gateway, false, what); err != nil {
 		return gateway, err
 	}
+	if token == wire.Anonymous { // the role gateway has no privilege, not even those of PUBLIC
+		return Principal{Name: wire.Anonymous, Role: Gateway, Via: ViaGateway, ID: wire.Anonymous}, nil
+	}
 	user := s.user(now, token)
 	if user.Refusal != "" {
 		return gateway, fault.Errorf(fault.Unauthenticated, "%s", user.Refusal)

@@ -182,6 +182,7 @@ func TestGatewayRole(t *testing.T) {
 		return callAction(ctx, lake, action)
 	}
 
+	c.ids[wire.Anonymous] = wire.Anonymous
 	if _, err := call(Gateway, "", wire.ActionIdentify.Name); err != nil {
 		t.Error(err)
 	}
@@ -196,6 +197,8 @@ func TestGatewayRole(t *testing.T) {
 		{Gateway, "", wire.ActionAccessKey.Name},
 		{Gateway, Admin, wire.ActionDropTable.Name},
 		{Gateway, Admin, wire.ActionIdentify.Name},
+		{Gateway, wire.Anonymous, wire.ActionIdentify.Name},
+		{Admin, wire.Anonymous, wire.ActionListObjects.Name},
 		{Writer, "", wire.ActionIdentify.Name},
 		{Writer, "", wire.ActionSession.Name},
 		{Writer, Reader, wire.ActionLedger.Name},

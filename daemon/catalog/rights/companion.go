@@ -57,6 +57,7 @@ func ForRawRecords(rules *wire.Rules) *wire.Rules {
 // ForCopy returns the rules that a copy of a table gets under another name. Masks cannot protect raw records, so a copy
 // of tagged records shows no rows until its owner creates a policy. rules may be nil.
 func ForCopy(rules *wire.Rules) *wire.Rules {
+	rules = Private(rules)
 	if rules == nil || !rules.RawRecords {
 		return rules
 	}

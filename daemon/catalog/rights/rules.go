@@ -43,6 +43,11 @@ func (e *Editor) Result() (*wire.Rules, error) {
 		return nil, fault.Errorf(fault.LimitExceeded, "%q may have %d grants, %d policies and %d tags",
 			e.name, maxGrants, maxPolicies, maxTags)
 	}
+	if len(e.Public) > 0 && len(e.Tags) > 0 {
+		return nil, fault.Errorf(fault.InvalidArgument,
+			"%q cannot both be public and have tagged columns: anonymous reads are neither masked nor audited", e.name).
+			WithHint("remove the tags, or run: tarn bucket unpublish %s", wire.BucketOf(e.name))
+	}
 	return new(e.Rules), e.state.CheckMasks(e.name, &e.Rules)
 }
 
@@ -316,6 +321,7 @@ func (s *State) Carry(name string, rules *wire.Rules, from, to *schema.Schema) (
 	e.Grants = nil
 	e.Tags = nil
 	e.Policies = nil
+	e.Public = nil
 
 	ids := map[int32]int32{0: 0}
 	for _, f := range from.Fields {

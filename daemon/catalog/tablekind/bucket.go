@@ -171,6 +171,12 @@ func CheckBucketName(name string) error {
 	return nil
 }
 
+// MayBePublic is false for the bucket with the files of tables, and for the names system and system.….
+func MayBePublic(bucket string) bool {
+	first, _, _ := strings.Cut(bucket, ".")
+	return bucket != wire.TablesBucket && first != "system"
+}
+
 // withBucketLayout completes the definition of a new bucket.
 func withBucketLayout(c wire.CreateTable) (wire.CreateTable, error) {
 	if len(c.Fields)+len(c.PartitionBy)+len(c.SortBy)+len(c.Options.PrimaryKey)+len(c.Options.Checks) > 0 {

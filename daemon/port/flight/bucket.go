@@ -44,6 +44,7 @@ func (s *buckets) register(h handlers) {
 	handleOutsideTransactions(h, wire.ActionListObjects, s.ListObjects)
 	handleOutsideTransactions(h, wire.ActionListParts, s.listParts)
 	handleOutsideTransactions(h, wire.ActionRestoreObject, s.restore)
+	handleOutsideTransactions(h, wire.ActionPublish, s.publish)
 }
 
 // handleOutsideTransactions is handle for an action that cannot be part of a transaction.
@@ -99,6 +100,11 @@ func (s *buckets) drop(ctx context.Context, req wire.BucketName) (wire.None, err
 		Name:          table,
 		IsEmptyBucket: true,
 	}})
+	return wire.None{}, err
+}
+
+func (s *buckets) publish(ctx context.Context, req wire.Publish) (wire.None, error) {
+	_, err := propose(ctx, s.Engine.Catalog, catalog.Command{Change: new(catalog.PublishBucket(req))})
 	return wire.None{}, err
 }
 

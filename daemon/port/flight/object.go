@@ -33,6 +33,12 @@ func (s *buckets) exchange(stream objectStream) error {
 	if err := decodeRequest(m.AppMetadata, &call); err != nil {
 		return err
 	}
+	if caller, _ := auth.PrincipalOf(ctx); caller.IsPublicReader() {
+		if call.Open == nil {
+			return auth.ErrOnlyPublicReads
+		}
+		return s.read(ctx, stream, &call)
+	}
 	ctx, err = s.redirect(ctx, &call)
 	if err != nil {
 		return err

@@ -148,6 +148,7 @@ func planRestore(view *catalog.State, b *Backup, req wire.RestoreBackup, cluster
 		}
 		if isOwn {
 			t.TableDefinition = view.WithCurrentRules(t.ID, t.TableDefinition)
+			t.Rules = rights.Private(t.Rules)
 		}
 		isState := func(c Table) bool { return c.Parent == t.ID && c.Kind == wire.KindViewState }
 		if v := t.Options.View; v != nil && v.State != nil && !slices.ContainsFunc(tables, isState) {

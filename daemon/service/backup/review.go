@@ -9,13 +9,14 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
 // A manifest can make a cluster write rows to a foreign vault, delete rows by a storage policy, or keep rows for ever.
 // So an administrator reviews these settings, and confirms them by the digest of their text.
 
-// review lists the vaults, storage policies, legal holds and administrators that the plan installs. All texts from the
-// manifest are quoted, so that they cannot imitate other lines or control a terminal.
+// review lists the vaults, storage policies, public prefixes, legal holds and administrators that the plan installs.
+// All texts from the manifest are quoted, so that they cannot imitate other lines or control a terminal.
 func (p *plan) review() wire.BackupReview {
 	r := wire.BackupReview{Backup: p.backup.Name, Settings: slices.Clone(p.settings)}
 	for _, t := range p.tables {
@@ -24,6 +25,12 @@ func (p *plan) review() wire.BackupReview {
 			r.Settings = append(
 				r.Settings, fmt.Sprintf("storage policy of table %+q: %+q", t.Name, t.Options.StoragePolicy),
 			)
+		}
+		for _, prefix := range rights.PublicPrefixes(t.Rules) {
+			isKnown := t.local != nil && rights.PublicPrefixes(t.local.Rules).Covers(prefix)
+			if !isKnown && t.Kind == wire.KindBucket {
+				r.Settings = append(r.Settings, fmt.Sprintf("public access to %+q", wire.BucketOf(t.Name)+"/"+prefix))
+			}
 		}
 	}
 	for _, h := range p.holds {

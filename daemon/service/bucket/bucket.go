@@ -185,6 +185,7 @@ func (b *bucket) describe(a rights.Access) wire.Bucket {
 		Created: b.objects.Created,
 		Options: b.BucketOptions,
 		IsOwn:   a.Manages(),
+		Public:  rights.PublicPrefixes(b.objects.Rules),
 	}
 	info.Restricted = !a.ReadsAll()
 	if !info.Restricted {

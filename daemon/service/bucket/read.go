@@ -32,6 +32,9 @@ func (s *Service) Open(ctx context.Context, name string, v wire.ObjectVersion) (
 func (s *Service) OpenAt(
 	ctx context.Context, name string, v wire.ObjectVersion, at wire.BucketSnapshot,
 ) (*Object, error) {
+	if isPublicReader(ctx) {
+		return s.openPublic(ctx, name, v, at)
+	}
 	b, p, err := s.forReading(ctx, name, wire.Select)
 	if err != nil {
 		return nil, err
@@ -42,7 +45,10 @@ func (s *Service) OpenAt(
 			return nil, err
 		}
 	}
+	return s.openIn(ctx, b, p, v)
+}
 
+func (s *Service) openIn(ctx context.Context, b *bucket, p *permit, v wire.ObjectVersion) (*Object, error) {
 	o := &Object{s: s, bucket: b}
 	found, refusal, err := s.lookUp(ctx, b, p, v)
 	if err != nil {
@@ -170,6 +176,9 @@ func (o *Object) Range(ctx context.Context, offset, length int64) iter.Seq2[mem.
 func (o *Object) recheck(ctx context.Context) error {
 	before := o.bucket
 	view := o.s.Engine.Catalog.View()
+	if isPublicReader(ctx) {
+		return o.recheckPublic(view)
+	}
 	t := view.EvenDropped(before.objects.ID)
 	if t == nil || (t.Rules == before.objects.Rules && view.Rights == before.view.Rights) {
 		return nil

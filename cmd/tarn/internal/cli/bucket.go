@@ -34,6 +34,8 @@ name for queries, grants, storage policies, change feeds and webhooks.`,
 		bucketList(conn, out),
 		bucketShow(conn, out),
 		bucketAlter(conn, out.terminal),
+		bucketPublish(conn, out.terminal),
+		bucketUnpublish(conn, out.terminal),
 		bucketDrop(conn, out.terminal),
 	)
 	return group(c)
@@ -195,6 +197,7 @@ func bucketList(conn *connection, out *output) *cobra.Command {
 				nullWhere(s, isRestricted, sizes("bytes", s, func(r row) int64 { return r.Bytes })),
 				texts("versioning", s, func(r row) string { return r.Options.Versioning }),
 				texts("object_lock", s, func(r row) string { return r.Options.LockText() }),
+				texts("public", s, row.PublicText),
 				times("created", s, func(r row) time.Time { return r.Created }),
 			)
 		}),
@@ -226,6 +229,7 @@ func bucketSettings(b wire.Bucket) []pair {
 		{"bucket", b.Name}, {"table", wire.BucketTable(b.Name)}, {"created", b.Created.UTC().Format(time.RFC3339)},
 		{"objects", objects}, {"stored", stored}, {"deleted", deleted},
 		{"versioning", cmp.Or(b.Options.Versioning, "off")}, {"object lock", cmp.Or(b.Options.LockText(), "off")},
+		{"public", cmp.Or(b.PublicText(), "off")},
 	}
 	for _, key := range slices.Sorted(maps.Keys(b.Options.Tags)) {
 		all = append(all, pair{"tag", key + "=" + b.Options.Tags[key]})
@@ -235,6 +239,35 @@ func bucketSettings(b wire.Bucket) []pair {
 		all = append(all, pair{"lifecycle rule", string(text)})
 	}
 	return all
+}
+
+func bucketPublish(conn *connection, term *terminal) *cobra.Command {
+	c := nameCommand(conn, "publish NAME[/PREFIX]", "Let anyone read a bucket or a prefix",
+		"  tarn bucket publish photos/avatars/",
+		func(ctx context.Context, n *rpc.Client, path string) error {
+			name, prefix, _ := strings.Cut(path, "/")
+			if err := rpc.Do(ctx, n, wire.ActionPublish, wire.Publish{Bucket: name, Prefix: prefix}); err != nil {
+				return err
+			}
+			return term.printDone("%s/%s* is public", name, prefix)
+		})
+	c.Long = `Let anyone who reaches a gateway read the current objects of a bucket, or those
+whose keys begin with a prefix. Listings, older versions and writes still need a
+key. It needs the role admin, and is audited.`
+	return c
+}
+
+func bucketUnpublish(conn *connection, term *terminal) *cobra.Command {
+	return nameCommand(conn, "unpublish NAME[/PREFIX]", "End all public access to a bucket or a prefix",
+		"  tarn bucket unpublish photos",
+		func(ctx context.Context, n *rpc.Client, path string) error {
+			name, prefix, _ := strings.Cut(path, "/")
+			req := wire.Publish{Bucket: name, Prefix: prefix, Revoke: true}
+			if err := rpc.Do(ctx, n, wire.ActionPublish, req); err != nil {
+				return err
+			}
+			return term.printDone("%s/%s* is private", name, prefix)
+		})
 }
 
 func bucketDrop(conn *connection, term *terminal) *cobra.Command {

@@ -15,5 +15,6 @@ var Buckets = tableOf(
 	text("versioning", func(b wire.Bucket) string { return b.Options.Versioning }),
 	text("object_lock", func(b wire.Bucket) string { return b.Options.LockText() }),
 	integer("lifecycle_rules", func(b wire.Bucket) int64 { return int64(len(b.Options.Lifecycle)) }),
+	text("public", wire.Bucket.PublicText),
 	instant("created", func(b wire.Bucket) time.Time { return b.Created }),
 )
