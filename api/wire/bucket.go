@@ -92,6 +92,7 @@ type BucketOptions struct {
 	// nil: off. It needs versioning, and cannot be turned off.
 	ObjectLock *DefaultRetention `json:"object_lock,omitempty"`
 	Lifecycle  []LifecycleRule   `json:"lifecycle,omitzero"`
+	CORS       []CORSRule        `json:"cors,omitzero"`
 	Tags       map[string]string `json:"tags,omitzero"`
 }
 
@@ -162,6 +163,22 @@ func (r LifecycleRule) HasFilter() bool {
 type Transition struct {
 	Days         int    `json:"days"`
 	StorageClass string `json:"storage_class"`
+}
+
+// CORSRule lets the pages of some origins send requests to a bucket. It grants no privilege. An origin or a header may
+// have one wildcard, *.
+type CORSRule struct {
+	ID            string   `json:"id,omitempty"`
+	Origins       []string `json:"origins"`
+	Methods       []string `json:"methods"`
+	Headers       []string `json:"headers,omitempty"`        // of requests
+	ExposeHeaders []string `json:"expose_headers,omitempty"` // of responses
+	MaxAgeSeconds *int     `json:"max_age_seconds,omitempty"`
+}
+
+// CORSRules has the CORS rules of a bucket. A missing bucket has none.
+type CORSRules struct {
+	Rules []CORSRule `json:"rules,omitempty"`
 }
 
 // BucketName names a bucket.

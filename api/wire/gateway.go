@@ -17,6 +17,8 @@ var (
 		"authenticate a gateway user")
 	ActionSession = declare[NewSession, Session]("tarn.gateway.session", credential.Gateway, retry,
 		"create temporary credentials for a gateway user")
+	ActionCORS = declare[BucketName, CORSRules]("tarn.gateway.cors", credential.Gateway, retry,
+		"get the CORS rules of a bucket, for a request without a user")
 )
 
 // IsGatewayWrite reports whether a gateway with the role credential.WriteGateway may call the action with its user's
@@ -42,8 +44,8 @@ type Hello struct {
 	Open bool `json:"open,omitempty"` // the node has no tokens, and admits local users instead
 }
 
-// Claim has the credentials that a user has presented to a gateway: a bearer token, a key with its secret, or a key
-// with the scope of a signature.
+// Claim has the credentials that a user has presented to a gateway: a bearer token, a key with its secret, a key with
+// the scope of a signature, or a key with a Signature Version 2.
 type Claim struct {
 	Bearer string `json:"bearer,omitempty"` // an access token, or the Token of a Session without a table
 
@@ -51,6 +53,10 @@ type Claim struct {
 	Secret  string `json:"secret,omitempty"`
 	Session string `json:"session,omitempty"` // the Token of a Session with a table
 	Scope   Scope  `json:"scope,omitzero"`
+
+	// Version 2 signs with the secret itself, so only a node can verify it.
+	SignatureV2 string   `json:"signature_v2,omitempty"`
+	SignedTexts []string `json:"signed_texts,omitempty"` // equivalent strings to sign, of which one must match
 }
 
 // Scope is the credential scope of AWS Signature Version 4.
@@ -70,8 +76,9 @@ type User struct {
 	// SigningKey verifies signatures in the Scope. The user is authenticated only if the signature matches.
 	SigningKey []byte `json:"signing_key,omitempty"`
 
-	Refusal string `json:"refusal,omitempty"` // why the claim was rejected; "": it was accepted
-	Expired bool   `json:"expired,omitempty"` // the credentials have expired
+	Refusal  string `json:"refusal,omitempty"`  // why the claim was rejected; "": it was accepted
+	Expired  bool   `json:"expired,omitempty"`  // the credentials have expired
+	Mismatch bool   `json:"mismatch,omitempty"` // the key is valid, but Claim.SignatureV2 is wrong
 
 	// Only ActionWhoAmI sets these.
 	Cluster string `json:"cluster,omitempty"` // UUID

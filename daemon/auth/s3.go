@@ -3,6 +3,7 @@ package auth
 import (
 	"context"
 	"crypto/hmac"
+	"crypto/sha1"
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
@@ -148,6 +149,8 @@ func (s State) Identify(now time.Time, c wire.Claim) wire.User {
 		return user
 	case c.Session != "" && (user.ID != id || user.Table == ""):
 		return refusal("the session token does not belong to key %s", c.KeyID)
+	case c.SignatureV2 != "":
+		return verifyV2(user, secret, c)
 	case c.Scope != (wire.Scope{}):
 		return withSigningKey(now, user, secret, c.Scope)
 	case !hmac.Equal([]byte(c.Secret), []byte(secret)):
@@ -211,6 +214,18 @@ func (s State) user(now time.Time, id string) wire.User {
 
 func refusal(format string, args ...any) wire.User {
 	return wire.User{Refusal: fmt.Sprintf(format, args...)}
+}
+
+// verifyV2 returns the user if a claim has a valid AWS Signature Version 2.
+func verifyV2(user wire.User, secret string, c wire.Claim) wire.User {
+	for _, text := range c.SignedTexts {
+		h := hmac.New(sha1.New, []byte(secret))
+		h.Write([]byte(text))
+		if hmac.Equal(base64.StdEncoding.AppendEncode(nil, h.Sum(nil)), []byte(c.SignatureV2)) {
+			return user
+		}
+	}
+	return wire.User{Refusal: "the signature does not match", Mismatch: true}
 }
 
 // withSigningKey adds an AWS Signature Version 4 signing key to a user. The key is valid for one day, so a gateway

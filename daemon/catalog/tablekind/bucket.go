@@ -201,12 +201,18 @@ func MergeBucketOptions(old, changed *wire.BucketOptions) *wire.BucketOptions {
 	if changed.Lifecycle != nil {
 		next.Lifecycle = changed.Lifecycle
 	}
+	if changed.CORS != nil {
+		next.CORS = changed.CORS
+	}
 	if changed.Tags != nil {
 		next.Tags = changed.Tags
 	}
 
 	if len(next.Lifecycle) == 0 {
 		next.Lifecycle = nil
+	}
+	if len(next.CORS) == 0 {
+		next.CORS = nil
 	}
 	if len(next.Tags) == 0 {
 		next.Tags = nil

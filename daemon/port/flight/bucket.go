@@ -45,6 +45,7 @@ func (s *buckets) register(h handlers) {
 	handleOutsideTransactions(h, wire.ActionListParts, s.listParts)
 	handleOutsideTransactions(h, wire.ActionRestoreObject, s.restore)
 	handleOutsideTransactions(h, wire.ActionPublish, s.publish)
+	handleOutsideTransactions(h, wire.ActionCORS, s.CORS)
 }
 
 // handleOutsideTransactions is handle for an action that cannot be part of a transaction.

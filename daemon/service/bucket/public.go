@@ -68,3 +68,15 @@ func (o *Object) recheckPublic(view *catalog.State) error {
 	}
 	return nil
 }
+
+// CORS handles wire.ActionCORS.
+func (s *Service) CORS(ctx context.Context, req wire.BucketName) (wire.CORSRules, error) {
+	view, err := s.Engine.Catalog.Read(ctx)
+	if err != nil {
+		return wire.CORSRules{}, err
+	}
+	if b := unchecked(view, req.Name); b != nil {
+		return wire.CORSRules{Rules: b.CORS}, nil
+	}
+	return wire.CORSRules{}, nil
+}

@@ -238,6 +238,10 @@ func bucketSettings(b wire.Bucket) []pair {
 		text, _ := json.Marshal(rule) // it was decoded from JSON
 		all = append(all, pair{"lifecycle rule", string(text)})
 	}
+	for _, rule := range b.Options.CORS {
+		text, _ := json.Marshal(rule) // likewise
+		all = append(all, pair{"CORS rule", string(text)})
+	}
 	return all
 }
 
