@@ -46,11 +46,14 @@ func (g *Gateway) logRequest(r *request, start time.Time) {
 		return
 	}
 	line := []any{
-		"method", r.Method, "path", r.URL.Path, "status", r.w.status, "bytes", r.w.bytes,
+		"id", r.id, "method", r.Method, "path", r.path(), "status", r.w.status, "bytes", r.w.bytes,
 		"user", r.user.Name, "client", r.RemoteAddr, "ms", time.Since(start).Milliseconds(),
 	}
 	if r.operation != "" {
 		line = append(line, "operation", r.operation)
+	}
+	if r.formKey != "" {
+		line = append(line, "key", r.formKey)
 	}
 	if source := r.Header.Get("X-Amz-Copy-Source"); source != "" {
 		line = append(line, "source", source)

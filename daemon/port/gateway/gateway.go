@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"io"
 	"log/slog"
@@ -34,6 +35,7 @@ type Config struct {
 	Cert        *certfile.Pair // for HTTPS; nil: plain HTTP
 	PlainHTTP   bool           // allows HTTP beyond loopback
 	URL         string         // public URL of the gateway; default: the URL of each request
+	Domains     string         // host names, with commas, below which buckets have virtual hosts
 	MemoryBytes int64          // for the contents of files and for metadata; default 256 MiB
 
 	Users private.Users // local users who may connect if the node has no tokens; default: this user and root
@@ -50,6 +52,7 @@ type Gateway struct {
 	lake    *rpc.Client
 	cluster wire.Hello
 	url     string // of the listener
+	domains domains
 
 	users     *memo[wire.User]
 	ledgers   *memo[*iceberg.Table] // latest ledger of each table and restriction, by iceberg.Table.Dir
@@ -111,6 +114,7 @@ func newGateway(lake *rpc.Client, cluster wire.Hello, cfg Config) *Gateway {
 		cfg:       cfg,
 		lake:      lake,
 		cluster:   cluster,
+		domains:   domainsOf(cfg),
 		ended:     make(chan error, 1),
 		port:      share.NewPort(connections),
 		requests:  share.NewPool(share.WithReserve(max(cfg.MemoryBytes/requestBytes, 64))),
@@ -162,11 +166,14 @@ func (g *Gateway) Close() {
 // request is an HTTP request with its response writer and user.
 type request struct {
 	*http.Request
-	w         *recorder
-	user      wire.User
-	operation string // of S3
-	reason    string // why it was refused or has failed
-	leave     func() // releases the user's shares
+	w          *recorder
+	id         string
+	hostBucket string // the bucket that the host name addresses; "": path style
+	user       wire.User
+	operation  string // of S3
+	formKey    string // of PostObject, whose path has no key
+	reason     string // why it was refused or has failed
+	leave      func() // releases the user's shares
 }
 
 // ServeHTTP implements http.Handler.
@@ -181,6 +188,9 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusContinue)
 	}
 	req := &request{Request: r, w: &recorder{ResponseWriter: w, status: http.StatusOK}, leave: func() {}}
+	req.id = rand.Text()
+	req.hostBucket, _ = g.domains.bucketOf(r.Host)
+	w.Header().Set(s3.RequestIDHeader, req.id)
 	defer func() { req.leave() }()
 	defer g.logRequest(req, time.Now())
 
@@ -197,7 +207,17 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (r *request) isForCatalog() bool { return strings.HasPrefix(r.URL.Path, "/v1/") }
+func (r *request) isForCatalog() bool {
+	return r.hostBucket == "" && strings.HasPrefix(r.URL.Path, "/v1/")
+}
+
+// path returns the path of the request in path style.
+func (r *request) path() string {
+	if r.hostBucket == "" {
+		return r.URL.Path
+	}
+	return "/" + r.hostBucket + r.URL.Path
+}
 
 func (g *Gateway) serve(r *request) error {
 	if err := g.checkLocal(r.Request); err != nil {
@@ -216,7 +236,8 @@ func (g *Gateway) fail(r *request, err error) {
 	r.reason = catalogErrorOf(err).Message
 	if r.Context().Err() == nil &&
 		(broken || (status >= http.StatusInternalServerError && status != http.StatusNotImplemented)) {
-		g.cfg.Logger.Warn("request failed", "method", r.Method, "path", r.URL.Path, "user", r.user.Name, "error", err)
+		g.cfg.Logger.Warn("request failed",
+			"id", r.id, "method", r.Method, "path", r.path(), "user", r.user.Name, "error", err)
 	}
 	switch {
 	case broken:
@@ -229,14 +250,19 @@ func (g *Gateway) fail(r *request, err error) {
 }
 
 func (g *Gateway) serveS3(r *request) error {
-	q, err := s3.Parse(r.w, r.Request)
+	isPreflight, err := s3.ServeCORS(r.w, r.Request, r.hostBucket, g.lake)
+	if isPreflight || err != nil {
+		return err
+	}
+	q, err := s3.Parse(r.w, r.Request, r.hostBucket)
 	if err != nil {
 		return err
 	}
 	r.operation = q.Operation()
+	r.formKey = q.FormKey()
 
 	var signature *s3.Signature
-	r.user, signature, err = g.signer(r.Request, "s3")
+	r.user, signature, err = g.s3User(r.Request, q)
 	if err == nil {
 		err = g.admit(r)
 	}

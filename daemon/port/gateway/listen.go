@@ -23,6 +23,9 @@ func (g *Gateway) listen() (net.Listener, error) {
 	if err := checkURL(g.cfg.URL); err != nil {
 		return nil, err
 	}
+	if err := checkDomains(g.cfg.Domains); err != nil {
+		return nil, err
+	}
 
 	address := g.cfg.Listen
 	if g.cluster.Open && strings.HasPrefix(address, ":") {
@@ -86,13 +89,13 @@ func (g *Gateway) checkLocal(r *http.Request) error {
 		return err
 	}
 
-	host := (&url.URL{Host: r.Host}).Hostname()
-	public, _ := url.Parse(g.cfg.URL) // listen has checked it
-	if _, err := netip.ParseAddr(host); err == nil || host == "localhost" || host == public.Hostname() {
+	host := hostName(r.Host)
+	_, isOwn := g.domains.bucketOf(r.Host)
+	if _, err := netip.ParseAddr(host); err == nil || isOwn {
 		return nil
 	}
 	return s3.Errorf(s3.AccessDenied, "this gateway has no authentication, "+
-		"so it serves only path-style requests to localhost or an IP address, not to %.80q", host)
+		"so it serves only requests to localhost, an IP address or its own domains, not to %.80q", host)
 }
 
 // endpoint returns the URL under which a client reaches the gateway.

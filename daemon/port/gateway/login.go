@@ -29,7 +29,7 @@ func (g *Gateway) catalogUser(r *http.Request) (user wire.User, err error) {
 	case strings.EqualFold(scheme, "bearer"):
 		user, err = g.identify(r.Context(), wire.Claim{Bearer: cmp.Or(strings.TrimSpace(token), anyone)})
 	default:
-		user, _, err = g.signer(r, "")
+		user, err = g.catalogSigner(r)
 	}
 
 	if refusal, is := errors.AsType[*s3.Error](err); is {

@@ -27,34 +27,57 @@ func (g *Gateway) identify(ctx context.Context, claim wire.Claim) (wire.User, er
 		return wire.User{}, err
 	case user.Expired:
 		return wire.User{}, s3.Errorf(s3.ExpiredToken, "%s", user.Refusal)
+	case user.Mismatch:
+		return wire.User{}, s3.MismatchV2(claim)
 	case user.Refusal != "":
 		return wire.User{}, s3.UnknownKey(claim.KeyID, user.Refusal)
 	}
 	return user, nil
 }
 
-// signer returns the user who signed a request for a service, or for any if service is empty. If the cluster has no
-// tokens, it returns the zero User and no signature for any request.
-func (g *Gateway) signer(r *http.Request, service string) (wire.User, *s3.Signature, error) {
+// anonymous is the user of a request without credentials. A node allows it only to read public objects.
+var anonymous = wire.User{ID: wire.Anonymous, Name: wire.Anonymous}
+
+// s3User returns the user of an S3 request, and its verified signature if it needs one. If the cluster has no tokens,
+// it returns the zero User.
+func (g *Gateway) s3User(r *http.Request, q *s3.Request) (wire.User, *s3.Signature, error) {
 	if g.cluster.Open {
 		return wire.User{}, nil, nil
 	}
-	s, err := s3.ParseSignature(r, service, g.cfg.now())
+	if q.IsPublicRead() {
+		return anonymous, nil, nil
+	}
+	s, err := q.ParseSignature(g.cfg.now())
 	if err != nil {
 		return wire.User{}, nil, err
 	}
-	user, err := g.identify(r.Context(), wire.Claim{
-		KeyID:   s.KeyID,
-		Session: s.SessionToken,
-		Scope:   wire.Scope{Date: s.Date, Region: s.Region, Service: s.Service},
-	})
-	if err == nil {
-		err = s.Verify(r, user.SigningKey)
-	}
+	user, err := g.signer(r, s)
+	return user, s, err
+}
+
+// catalogSigner returns the user who has signed a request to the catalog, for any service.
+func (g *Gateway) catalogSigner(r *http.Request) (wire.User, error) {
+	s, err := s3.ParseSignature(r, "", g.cfg.now())
 	if err != nil {
-		return wire.User{}, nil, err
+		return wire.User{}, err
 	}
-	return user, s, nil
+	return g.signer(r, s)
+}
+
+// signer verifies the signature of a request, and returns its user.
+func (g *Gateway) signer(r *http.Request, s *s3.Signature) (wire.User, error) {
+	claim := s.Claim()
+	user, err := g.identify(r.Context(), claim)
+	if err != nil {
+		return wire.User{}, err
+	}
+	if claim.SignatureV2 != "" { // the node has verified it
+		return user, nil
+	}
+	if err := s.Verify(r, user.SigningKey); err != nil {
+		return wire.User{}, err
+	}
+	return user, nil
 }
 
 // requestBytes is the memory that a request may hold while its client does not read.
@@ -94,6 +117,9 @@ var errRequests = fault.Errorf(fault.LimitExceeded,
 func (g *Gateway) owner(user wire.User) share.User {
 	if g.cluster.Open {
 		return share.User{}
+	}
+	if user.ID == wire.Anonymous {
+		return share.User{Name: user.Name, Credential: user.ID}
 	}
 	return share.User{Name: user.Name, Credential: user.ID, Verify: func(ctx context.Context) error {
 		_, err := g.lake.WhoAmI(rpc.For(ctx, user))

@@ -69,6 +69,7 @@ type serverFile struct {
 	S3Key          string   `toml:"s3_key"`
 	S3PlainHTTP    string   `toml:"s3_plain_http"`
 	S3URL          string   `toml:"s3_url"`
+	S3Domain       string   `toml:"s3_domain"`
 	S3Memory       any      `toml:"s3_memory"` // text, or a number of bytes
 	S3AccessLog    string   `toml:"s3_access_log"`
 
@@ -88,7 +89,7 @@ var serverKeys = []string{
 	"stall_after", "sqld", "sqld_spill", "read_cache", "result_cache", "system_retention",
 	"audit_retention", "vault_roots", "master_key", "backup_key", "encrypted_temp_dir", "gossip", "advertise", "zone",
 	"join", "kafka", "kafka_advertise", "kafka_cert", "kafka_key", "postgres", "flight_sql", "sql_cert", "sql_key",
-	"s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log",
+	"s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_domain", "s3_memory", "s3_access_log",
 }
 
 // value returns a configuration key's value as text.
@@ -140,6 +141,7 @@ func (f *serverFile) value(key string) string {
 		"s3_key":             f.S3Key,
 		"s3_plain_http":      f.S3PlainHTTP,
 		"s3_url":             f.S3URL,
+		"s3_domain":          f.S3Domain,
 		"s3_memory":          sizeText(f.S3Memory),
 		"s3_access_log":      f.S3AccessLog,
 	}[key]

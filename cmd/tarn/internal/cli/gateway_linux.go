@@ -23,6 +23,8 @@ type gatewayConfig struct {
 	accessLog string
 }
 
+const domainUsage = "`NAMES` host names of the gateway, with commas; BUCKET.NAME then addresses a bucket"
+
 func gatewayCommand(conn *connection, term *terminal) *cobra.Command {
 	var cfg gatewayConfig
 	var memory, users, cert, key string
@@ -51,6 +53,7 @@ with the role gateway if it should only read. Any number of gateways can run.
 	f.StringVar(&key, "tls-key", "", "`FILE` private key of the HTTPS certificate")
 	f.BoolVar(&cfg.PlainHTTP, "plain-http", false, "allow unencrypted HTTP on non-loopback addresses")
 	f.StringVar(&cfg.URL, "url", "", "`URL` public URL of the gateway, if it is behind a proxy")
+	f.StringVar(&cfg.Domains, "domain", "", domainUsage)
 	f.StringVar(&memory, "memory-limit", "1GiB", "`SIZE` memory limit for cached file contents and metadata")
 	f.StringVar(&cfg.accessLog, "access-log", "", "`FILE` access log, with one JSON line per S3 or Iceberg request")
 	f.StringVar(&users, private.Flag, term.getenv("TARN_ALLOW_USERS"), private.Usage+" (TARN_ALLOW_USERS)")
@@ -100,6 +103,7 @@ func addS3Flags(c *cobra.Command) {
 	f.String("s3-key", "", "`FILE` private key of the HTTPS certificate")
 	f.String("s3-plain-http", "off", "`on|off`: allow unencrypted HTTP if --s3 is not a loopback address")
 	f.String("s3-url", "", "`URL` public URL of the S3 gateway, if it is behind a proxy")
+	f.String("s3-domain", "", domainUsage)
 	f.String("s3-memory", "256MiB", "`SIZE` memory limit of the S3 gateway, in addition to --memory-limit")
 	f.String("s3-access-log", "", "`FILE` access log, with one JSON line per S3 or Iceberg request")
 }
@@ -110,7 +114,7 @@ func s3Settings(get func(key string) string) (cfg *gatewayConfig, err error) {
 		return nil, nil
 	}
 	cfg = &gatewayConfig{
-		gateway.Config{Listen: get("s3"), URL: get("s3_url")},
+		gateway.Config{Listen: get("s3"), URL: get("s3_url"), Domains: get("s3_domain")},
 		get("s3_access_log"),
 	}
 	err = checkAddr("--s3", cfg.Listen)

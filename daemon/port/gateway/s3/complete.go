@@ -70,7 +70,7 @@ func (q *Request) completeUpload() error {
 
 	q.noteNewVersion(r)
 	d := newDocument("CompleteMultipartUploadResult")
-	d.text("Location", q.Endpoint+"/"+q.bucket+"/"+escape(q.key, "/"))
+	d.text("Location", q.location())
 	d.text("Bucket", q.bucket)
 	d.text("Key", q.key)
 	d.etag(r.Object.ETag)

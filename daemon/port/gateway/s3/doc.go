@@ -1,7 +1,7 @@
-// Package s3 implements the Amazon S3 protocol with path-style addressing:
+// Package s3 implements the Amazon S3 protocol:
 //
-//	q, err := s3.Parse(w, r)                       // selects the operation, or refuses it by name
-//	signature, err := s3.ParseSignature(r, "s3", now)
+//	q, err := s3.Parse(w, r, hostBucket)           // selects the operation, or refuses it by name
+//	signature, err := q.ParseSignature(now)
 //	…                                              // the caller finds the user, and verifies the signature
 //	err = q.Serve(s3.Backend{Lake: lake, Files: files, User: user, Signature: signature, Now: now})
 //
@@ -19,7 +19,9 @@
 // # Files to read first
 //
 //	operations.go                       the operations, with the parameters and headers that each accepts
-//	signature.go                        Signature Version 4
+//	signature.go, signature_v2.go       Signature Version 4, and version 2 for presigned requests
+//	cors.go, form.go, form_policy.go    requests of browsers
+//	constant.go                         features that are never configured
 //	body.go, chunked.go, checksum.go    request bodies, and their verification
 //	object.go, put.go, copy.go, …       one file for each group of operations
 //	files.go, page.go                   the bucket of table files

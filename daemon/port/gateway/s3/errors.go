@@ -50,7 +50,10 @@ var (
 		"The difference between the request time and the current time is too large.")
 	errOldSignature = newError("InvalidRequest", 400,
 		"The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.").
-		hint("some clients do so with the region %q", Region)
+		hint("Signature Version 2 works only in presigned links and forms; " +
+			`set signature_version="s3v4" in boto3, signature_v2 = False in s3cmd, or --api S3v4 in mc`)
+	errUnsigned = newError("AccessDenied", 403, `the request is not signed; "tarn token key" prints a key`).
+			hint(`the request is not signed, so it can only read current objects, after "tarn bucket publish"`)
 
 	errInvalidURI       = newError("InvalidURI", 400, "The specified URI couldn't be parsed.")
 	errKeyTooLong       = newError("KeyTooLongError", 400, "Your key is too long.")
@@ -221,7 +224,8 @@ func inBucket(bucket string, err error) error {
 	}
 	if fault.IsCode(err, fault.TableNotFound) {
 		return errNoSuchBucket.with("BucketName", bucket).hint(
-			"bucket %.80q does not exist, or you have no privilege on it; clients must use path-style addressing",
+			"bucket %.80q does not exist, or you have no privilege on it; "+
+				"a virtual-hosted name must be BUCKET.DOMAIN, with the DOMAIN in the gateway's --domain",
 			bucket)
 	}
 	return err
@@ -255,7 +259,7 @@ func refused(r wire.ObjectResult) error {
 // WriteError writes an S3 error response.
 func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 	e := ErrorOf(err)
-	d := &document{root: "Error", bytes: []byte(xmlHeader + "<Error>")}
+	d := newPlainDocument("Error")
 	d.text("Code", e.Code.Name)
 	d.text("Message", e.Message)
 	for pair := range slices.Chunk(e.details, 2) {
@@ -263,6 +267,7 @@ func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 	}
 	d.optional("Hint", e.Hint)
 	d.text("Resource", strings.Map(printable, r.URL.Path))
+	d.optional("RequestId", w.Header().Get(RequestIDHeader))
 	d.sendWith(w, e.Code.Status)
 }
 

@@ -154,9 +154,9 @@ func (q *Request) beginObject(o *wire.Object, bytes span) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Content-Security-Policy", "sandbox") // the console may have the same host name, and so share its cookies
 	h.Set("Content-Length", strconv.FormatInt(bytes.end-bytes.from, 10))
-	for name, values := range q.query {
-		if header, overrides := strings.CutPrefix(name, "response-"); overrides {
-			h.Set(header, values[0])
+	for _, name := range responseOverrides {
+		if q.query.Has(name) {
+			h.Set(strings.TrimPrefix(name, "response-"), q.query.Get(name))
 		}
 	}
 

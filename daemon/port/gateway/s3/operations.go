@@ -37,6 +37,11 @@ const (
 	bypassHeader = "X-Amz-Bypass-Governance-Retention"
 )
 
+// responseOverrides are the parameters that replace a header of an object.
+var responseOverrides = strings.Fields(`
+	response-cache-control response-content-disposition response-content-encoding response-content-language
+	response-content-type response-expires`)
+
 // Parameters and headers that several operations accept.
 var (
 	// The last four mean nothing to Tarn: SDKs name themselves, and offer to pay and to receive an MD5 after the
@@ -49,11 +54,9 @@ var (
 	ofBody    = "X-Amz-Decoded-Content-Length X-Amz-Trailer X-Amz-Checksum-Algorithm"
 	ofListing = "prefix delimiter encoding-type X-Amz-Optional-Object-Attributes"
 	ofRead    = "versionId If-Match If-None-Match If-Modified-Since If-Unmodified-Since"
-	ofGet     = ofRead + `
-		If-Range partNumber response-cache-control response-content-disposition response-content-encoding
-		response-content-language response-content-type response-expires`
-	ofWrite  = "If-Match If-None-Match"
-	ofObject = metadataPrefix + `
+	ofGet     = ofRead + " If-Range partNumber " + strings.Join(responseOverrides, " ")
+	ofWrite   = "If-Match If-None-Match"
+	ofObject  = metadataPrefix + `
 		X-Amz-Acl X-Amz-Storage-Class X-Amz-Tagging X-Amz-Website-Redirect-Location X-Amz-Object-Lock-Mode
 		X-Amz-Object-Lock-Retain-Until-Date X-Amz-Object-Lock-Legal-Hold`
 	ofCopy = `
@@ -62,24 +65,37 @@ var (
 )
 
 // operations has the operations by method, target and subresource. "copy" stands for the header X-Amz-Copy-Source.
+// constant.go adds more.
 var operations = map[string]*operation{
 	"GET Service": newOperation("ListBuckets", (*Request).listBuckets,
 		"prefix max-buckets continuation-token bucket-region"),
 
 	"PUT Bucket": newOperation("CreateBucket", (*Request).createBucket, ofBody,
 		"X-Amz-Acl X-Amz-Object-Ownership X-Amz-Bucket-Object-Lock-Enabled"),
-	"DELETE Bucket":          newOperation("DeleteBucket", (*Request).deleteBucket),
-	"HEAD Bucket":            newOperation("HeadBucket", (*Request).headBucket).alsoForFiles(),
-	"GET Bucket location":    newOperation("GetBucketLocation", (*Request).getLocation).alsoForFiles(),
-	"GET Bucket versioning":  newOperation("GetBucketVersioning", (*Request).getVersioning).alsoForFiles(),
-	"PUT Bucket versioning":  newOperation("PutBucketVersioning", (*Request).putVersioning, ofBody),
-	"GET Bucket tagging":     newOperation("GetBucketTagging", (*Request).getBucketTags),
-	"PUT Bucket tagging":     newOperation("PutBucketTagging", (*Request).putBucketTags, ofBody),
-	"DELETE Bucket tagging":  newOperation("DeleteBucketTagging", (*Request).deleteBucketTags),
-	"GET Bucket object-lock": newOperation("GetObjectLockConfiguration", (*Request).getLockConfiguration),
+	"DELETE Bucket":         newOperation("DeleteBucket", (*Request).deleteBucket),
+	"HEAD Bucket":           newOperation("HeadBucket", (*Request).headBucket).alsoForFiles(),
+	"GET Bucket location":   newOperation("GetBucketLocation", (*Request).getLocation).alsoForFiles(),
+	"GET Bucket versioning": newOperation("GetBucketVersioning", (*Request).getVersioning).alsoForFiles(),
+	"PUT Bucket versioning": newOperation("PutBucketVersioning", (*Request).putVersioning, ofBody),
+	"GET Bucket tagging":    newOperation("GetBucketTagging", (*Request).getBucketTags).alsoForFiles(),
+	"PUT Bucket tagging":    newOperation("PutBucketTagging", (*Request).putBucketTags, ofBody),
+	"DELETE Bucket tagging": newOperation("DeleteBucketTagging", (*Request).deleteBucketTags),
+	"GET Bucket object-lock": newOperation("GetObjectLockConfiguration", (*Request).getLockConfiguration).
+		alsoForFiles(),
 	"PUT Bucket object-lock": newOperation("PutObjectLockConfiguration", (*Request).putLockConfiguration, ofBody),
 
-	"GET Bucket lifecycle":    newOperation("GetBucketLifecycleConfiguration", (*Request).getLifecycle),
+	"GET Bucket cors":    newOperation("GetBucketCors", (*Request).getCORS).alsoForFiles(),
+	"PUT Bucket cors":    newOperation("PutBucketCors", (*Request).putCORS, ofBody),
+	"DELETE Bucket cors": newOperation("DeleteBucketCors", (*Request).deleteCORS),
+	"POST Bucket":        newOperation("PostObject", (*Request).postObject, ofBody, ofObject),
+
+	"GET Bucket acl":          newOperation("GetBucketAcl", (*Request).getACL).alsoForFiles(),
+	"GET Object acl":          newOperation("GetObjectAcl", (*Request).getACL, "versionId").alsoForFiles(),
+	"PUT Bucket acl":          newOperation("PutBucketAcl", (*Request).putACL, ofBody),
+	"PUT Object acl":          newOperation("PutObjectAcl", (*Request).putACL, ofBody, "versionId"),
+	"GET Bucket policyStatus": newOperation("GetBucketPolicyStatus", (*Request).getPolicyStatus).alsoForFiles(),
+
+	"GET Bucket lifecycle":    newOperation("GetBucketLifecycleConfiguration", (*Request).getLifecycle).alsoForFiles(),
 	"PUT Bucket lifecycle":    newOperation("PutBucketLifecycleConfiguration", (*Request).putLifecycle, ofBody),
 	"DELETE Bucket lifecycle": newOperation("DeleteBucketLifecycle", (*Request).deleteLifecycle),
 	"POST Object restore":     newOperation("RestoreObject", (*Request).restoreObject, ofBody, "versionId"),
@@ -132,29 +148,31 @@ var operations = map[string]*operation{
 
 // subresources are the parameters that select an operation, supported or not.
 var subresources = strings.Fields(`
-	abac accelerate acl analytics attributes cors delete encryption intelligent-tiering inventory legal-hold lifecycle
-	list-type location logging metadataConfiguration metadataTable metrics notification object-lock ownershipControls
-	policy policyStatus publicAccessBlock renameObject replication requestPayment restore retention select session
-	tagging torrent uploadId uploads versioning versions website`)
+	abac accelerate acl analytics annotation attributes cors delete encryption intelligent-tiering inventory legal-hold
+	lifecycle list-type location logging metadataAnnotationTable metadataConfiguration metadataInventoryTable
+	metadataJournalTable metadataTable metrics notification object-lock ownershipControls policy policyStatus
+	publicAccessBlock renameObject replication requestPayment restore retention select session tagging torrent uploadId
+	uploads versioning versions website`)
+
+// selectsResource reports whether a parameter changes what a request reads or writes, so that it cannot be ignored.
+func selectsResource(name string) bool {
+	return name == "versionId" || name == "partNumber" || slices.Contains(subresources, name)
+}
 
 // irregular names the unsupported operations whose name does not follow from method, target and subresource.
 var irregular = map[string]string{
-	"POST Bucket":             "PostObject (HTML forms)",
 	"POST Object select":      "SelectObjectContent",
 	"PUT Object renameObject": "RenameObject",
 	"GET Bucket session":      "CreateSession",
-	"OPTIONS Bucket":          "CORS",
-	"OPTIONS Object":          "CORS",
-	"OPTIONS Service":         "CORS",
 }
 
-const useGrants = "use SQL privileges instead: GRANT SELECT ON photos.objects TO ana"
+const useGrants = "use SQL privileges instead: GRANT SELECT ON photos.objects TO ana; " +
+	"or, for anonymous reads: tarn bucket publish photos/PREFIX"
 
 // alternatives has Tarn's way for some unsupported subresources and headers.
 var alternatives = map[string]string{
 	"acl":                    useGrants,
 	"policy":                 useGrants,
-	"policyStatus":           useGrants,
 	"ownershipControls":      useGrants,
 	"publicAccessBlock":      useGrants,
 	"X-Amz-Acl":              useGrants,
@@ -179,8 +197,7 @@ func unsupported(what, topic string) error {
 	return Errorf(NotImplemented, "Tarn does not support %s", what)
 }
 
-// route returns the request's operation. It refuses unknown parameters, because one of them might select an operation
-// of a newer S3.
+// route returns the request's operation.
 func (q *Request) route() (*operation, error) {
 	target := q.target()
 	sub := q.subresource()
@@ -208,7 +225,11 @@ func (q *Request) route() (*operation, error) {
 	case sub == "":
 		return nil, errMethodNotAllowed.with("Method", q.http.Method, "ResourceType", strings.ToUpper(target))
 	}
-	return nil, unsupported(capital(strings.ToLower(q.http.Method))+target+capital(sub), sub)
+	return nil, unsupported(operationName(q.http.Method, target, sub), sub)
+}
+
+func operationName(method, target, sub string) string {
+	return capital(strings.ToLower(method)) + target + capital(sub)
 }
 
 func (q *Request) target() string {
@@ -247,14 +268,10 @@ func (q *Request) checkRoute(route string) error {
 	return nil
 }
 
-// checkParameters rejects unknown parameters. Those with x- are a client's own, as in S3, or are headers.
+// checkParameters rejects the subresources that an operation would ignore. Like S3, it ignores other parameters.
 func (q *Request) checkParameters(op *operation, sub string) error {
-	if q.query.Has("AWSAccessKeyId") {
-		return errOldSignature
-	}
 	for name := range q.query {
-		if name != sub && name != "" && !strings.HasPrefix(strings.ToLower(name), "x-") &&
-			!slices.Contains(op.accepts, name) {
+		if name != sub && selectsResource(name) && !slices.Contains(op.accepts, name) {
 			return unsupported("the parameter "+shorten(name)+" in "+op.name, name)
 		}
 	}
@@ -274,6 +291,10 @@ func (q *Request) checkHeaders() error {
 		case !isRelevant:
 		case strings.HasSuffix(name, "-Expected-Bucket-Owner") && values[0] != account:
 			return errAccessDenied.hint("the owner of all buckets is %q", account)
+		case name == aclHeader && values[0] == publicRead:
+			if err := q.checkIsPublic(); err != nil {
+				return err
+			}
 		case allowed != nil && !slices.Contains(allowed, values[0]):
 			return unsupported(strings.ToLower(name)+": "+shorten(values[0]), name)
 		case allowed == nil && !slices.Contains(ofAnyRequest, name) && !slices.Contains(q.op.accepts, kind):

@@ -9,17 +9,23 @@ import (
 
 // putObject answers PutObject.
 func (q *Request) putObject() error {
+	_, err := q.storeObject(q.openBody)
+	return err
+}
+
+// storeObject writes a body as the request's object, and sets the headers of the response.
+func (q *Request) storeObject(open func() (*body, error)) (etag string, _ error) {
 	c, err := q.newPut()
 	if err != nil {
-		return err
+		return "", err
 	}
-	b, err := q.openBody()
+	b, err := open()
 	if err != nil {
-		return err
+		return "", err
 	}
 	named, err := q.algorithmIn(algorithmHeader)
 	if err != nil {
-		return err
+		return "", err
 	}
 	if b.given != nil {
 		named = b.given.checksumAlgorithm
@@ -28,14 +34,14 @@ func (q *Request) putObject() error {
 
 	r, err := q.write(c, b)
 	if err != nil {
-		return err
+		return "", err
 	}
 	h := q.w.Header()
 	setETag(h, r.Object.ETag)
 	setChecksum(h, r.Object.Checksum)
 	h.Set("X-Amz-Object-Size", strconv.FormatInt(r.Object.Size, 10))
 	q.noteNewVersion(r)
-	return nil
+	return r.Object.ETag, nil
 }
 
 // newPut returns the change for PutObject or CopyObject.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -28,7 +29,7 @@ type Backend struct {
 	Lake      *rpc.Client // may call for User
 	Files     Bucket      // as User sees them
 	User      wire.User
-	Signature *Signature // verified; nil if the cluster has no tokens
+	Signature *Signature // verified; nil for a public read, or if the cluster has no tokens
 
 	Endpoint string // URL of the gateway
 	Now      time.Time
@@ -40,30 +41,63 @@ type Request struct {
 
 	w           http.ResponseWriter
 	http        *http.Request
-	header      http.Header // with the x-amz- parameters of a presigned URL
+	header      http.Header // with the x-amz- parameters of a presigned URL; or the fields of form
 	query       url.Values
 	bucket, key string
+	isVirtual   bool  // the host name has the bucket
+	form        *form // only of PostObject
 	op          *operation
 	ctx         context.Context // for calls of Lake
 }
 
-// Parse selects the operation of a request. It needs no authentication, and does not read the body.
-func Parse(w http.ResponseWriter, r *http.Request) (*Request, error) {
-	query, err := url.ParseQuery(r.URL.RawQuery)
+// RequestIDHeader has the id of a request in its response. WriteError repeats it in the body.
+const RequestIDHeader = "X-Amz-Request-Id"
+
+// Parse selects the operation of a request. hostBucket is the bucket that its host name addresses, or "". It needs no
+// authentication. Of a body, it reads only the fields of a form.
+func Parse(w http.ResponseWriter, r *http.Request, hostBucket string) (*Request, error) {
+	query, err := parseQuery(r.URL.RawQuery)
 	if err != nil || !utf8.ValidString(r.URL.Path) || !areText(query) {
 		return nil, errInvalidURI.hint("keys and parameters must be UTF-8, with reserved characters escaped")
 	}
 
-	q := &Request{w: w, http: r, header: r.Header, query: query}
-	q.bucket, q.key, _ = strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
+	q := &Request{w: w, http: r, header: r.Header, query: query, isVirtual: hostBucket != ""}
+	q.bucket, q.key = bucketAndKey(r, hostBucket)
+	q.hoistHeaders()
 	q.op, err = q.route()
-	if err == nil {
-		err = checkPayload(r.Header.Get(payloadHeader))
-	}
 	if err != nil {
 		return nil, err
 	}
-	return q, nil
+	if err := checkPayload(r.Header.Get(payloadHeader)); err != nil {
+		return nil, err
+	}
+	if q.op.name == "PostObject" {
+		q.form, err = readForm(w, r)
+	}
+	return q, err
+}
+
+// parseQuery is url.ParseQuery, except that a semicolon is an ordinary character, as in S3.
+func parseQuery(text string) (url.Values, error) {
+	return url.ParseQuery(strings.ReplaceAll(text, ";", "%3B"))
+}
+
+func bucketAndKey(r *http.Request, hostBucket string) (bucket, key string) {
+	path := strings.TrimPrefix(r.URL.Path, "/")
+	if hostBucket != "" {
+		return hostBucket, path
+	}
+	bucket, key, _ = strings.Cut(path, "/")
+	return bucket, key
+}
+
+// location returns the URL of the request's object, in the style of the request.
+func (q *Request) location() string {
+	if q.isVirtual {
+		scheme, _, _ := strings.Cut(q.Endpoint, ":")
+		return scheme + "://" + q.http.Host + "/" + escape(q.key, "/")
+	}
+	return q.Endpoint + "/" + q.bucket + "/" + escape(q.key, "/")
 }
 
 func areText(values map[string][]string) bool {
@@ -92,6 +126,9 @@ func (q *Request) Serve(b Backend) error {
 	if err == nil || q.bucket == wire.TablesBucket {
 		return err
 	}
+	if q.User.ID == wire.Anonymous {
+		return forAnonymous(err)
+	}
 	if e, is := errors.AsType[*Error](err); is && e.isAboutArguments() && q.key != "" {
 		// as in S3, a missing bucket takes precedence
 		if _, missing := q.describeBucket(); fault.IsCode(missing, fault.TableNotFound) {
@@ -101,14 +138,36 @@ func (q *Request) Serve(b Backend) error {
 	return inBucket(q.bucket, err)
 }
 
+// IsPublicRead reports whether the request has no credentials, and may be served if its key is public.
+func (q *Request) IsPublicRead() bool {
+	isRead := q.op.name == "GetObject" || q.op.name == "HeadObject"
+	isSigned := q.http.Header.Get("Authorization") != "" || q.query.Has("X-Amz-Algorithm") || q.query.Has(keyIDV2)
+	return isRead && !isSigned && q.bucket != wire.TablesBucket && !q.query.Has("versionId")
+}
+
+// forAnonymous replaces the error about privileges, which a public reader does not have.
+func forAnonymous(err error) error {
+	if err == refusals[wire.AccessDenied] {
+		return errUnsigned
+	}
+	return err
+}
+
 // admit runs the checks that are common to all operations.
 func (q *Request) admit() error {
 	if err := q.Signature.checkHeaders(q.http.Header); err != nil {
 		return err
 	}
-	q.hoistHeaders()
+
+	if q.form != nil {
+		if err := q.admitForm(); err != nil {
+			return err
+		}
+	}
 
 	switch {
+	case q.User.ID == wire.Anonymous && slices.ContainsFunc(responseOverrides, q.query.Has):
+		return Errorf(InvalidRequest, "Request specific response headers cannot be used for anonymous GET requests.")
 	case q.bucket == wire.TablesBucket && !q.op.isForFiles &&
 		!(q.op.isForUploads && (q.key == "" || q.isUpload(q.key))):
 		return q.errReadOnly()
@@ -125,7 +184,6 @@ func (q *Request) admit() error {
 // hoistHeaders treats the x-amz- parameters of a URL as headers, because SDKs move headers there when they presign a
 // request.
 func (q *Request) hoistHeaders() {
-	q.header = q.http.Header
 	if !hasAmzParameter(q.query) {
 		return
 	}

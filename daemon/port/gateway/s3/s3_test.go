@@ -54,7 +54,7 @@ func (k keys) Open(_ context.Context, key string) (Object, error) {
 
 // serveFiles serves a request with a temporary key, for which only the bucket of files exists.
 func serveFiles(w http.ResponseWriter, r *http.Request, b Bucket) error {
-	q, err := Parse(w, r)
+	q, err := Parse(w, r, "")
 	if err != nil {
 		return err
 	}
@@ -112,12 +112,18 @@ func TestRequests(t *testing.T) {
 		{"PUT /lake/a", []string{"X-Amz-Copy-Source: b"}, 403, "CopyObject is denied"},
 		{"DELETE /lake/a", nil, 403, "DeleteObject is denied"},
 		{"POST /lake/a?uploads", nil, 403, "CreateMultipartUpload is denied"},
-		{"GET /lake/a?acl", nil, 501, "support GetObjectAcl; use SQL privileges"},
+		{"GET /lake/a?acl", nil, 200, "<Permission>FULL_CONTROL<"},
+		{"GET /lake/b?acl", nil, 404, "<Code>NoSuchKey<"},
 		{"PUT /pond?policy", nil, 501, "support PutBucketPolicy;"},
-		{"PUT /pond?cors", nil, 501, "support PutBucketCors<"},
-		{"POST /pond", nil, 501, "support PostObject"},
-		{"OPTIONS /pond/a", nil, 501, "support CORS"},
-		{"PUT /pond/a?future", nil, 501, "the parameter future in PutObject"},
+		{"GET /lake?policy", nil, 404, "<Code>NoSuchBucketPolicy<"},
+		{"GET /lake?lifecycle&withUpdatedAt=true", nil, 404, "<Code>NoSuchLifecycleConfiguration<"},
+		{"GET /lake?list-type=2&metadata=true", nil, 200, "<Key>a<"},
+		{"GET /lake/a?v=3;4&prefix=b", nil, 200, "0123456789"},
+		{"POST /pond", nil, 412, "multipart/form-data"},
+		{"PUT /pond/a?versionId=1", nil, 501, "the parameter versionId in PutObject"},
+		{"DELETE /pond/a?partNumber=1", nil, 501, "the parameter partNumber in DeleteObject"},
+		{"DELETE /pond/a?acl", nil, 501, "support DeleteObjectAcl"},
+		{"DELETE /pond?cors&website", nil, 501, "the parameter website in DeleteBucketCors"},
 		{"GET /lake/a?x-id=GetObject", nil, 200, "0123456789"},
 		{
 			"GET /lake/a", []string{"X-Amz-Server-Side-Encryption-Customer-Key: k"}, 501,

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/tarnlake/tarn/api/wire"
 )
 
 const (
@@ -24,7 +26,8 @@ const (
 	maxLifetime = 7 * 24 * time.Hour // of a presigned URL
 )
 
-// Signature is an AWS Signature Version 4, from the header Authorization or from a presigned URL.
+// Signature is an AWS Signature Version 4, from the header Authorization, a presigned URL or a form. The last two may
+// also have version 2.
 type Signature struct {
 	KeyID, SessionToken   string
 	Date, Region, Service string // the scope of the signing key
@@ -33,18 +36,45 @@ type Signature struct {
 	headers              []string // the signed ones
 	query                url.Values
 	key                  []byte // set by Verify
+
+	policy  string   // of a form with version 4, which signs nothing else
+	textsV2 []string // the strings to sign of version 2; nil: version 4
 }
 
-// ParseSignature parses the signature of a request and checks its time against now. An empty service allows any. Errors
-// are *Error.
+// ParseSignature parses the request's signature, in any form that S3 operations accept.
+func (q *Request) ParseSignature(now time.Time) (*Signature, error) {
+	switch {
+	case q.form != nil:
+		return q.form.signature()
+	case q.query.Has(keyIDV2):
+		return q.parsePresignedV2(now)
+	}
+	return ParseSignature(q.http, "s3", now)
+}
+
+// Claim returns what a node needs to derive the signing key for Verify, or to verify version 2 itself.
+func (s *Signature) Claim() wire.Claim {
+	c := wire.Claim{KeyID: s.KeyID, Session: s.SessionToken}
+	if s.textsV2 == nil {
+		c.Scope = wire.Scope{Date: s.Date, Region: s.Region, Service: s.Service}
+		return c
+	}
+	c.SignatureV2 = s.value
+	c.SignedTexts = s.textsV2
+	return c
+}
+
+// ParseSignature parses the Signature Version 4 of a request and checks its time against now. An empty service allows
+// any. Errors are *Error.
 func ParseSignature(r *http.Request, service string, now time.Time) (*Signature, error) {
 	header := r.Header.Get("Authorization")
 	scheme, fields, hasFields := strings.Cut(header, " ")
-	s := &Signature{Service: service, query: r.URL.Query()}
+	s := &Signature{Service: service}
+	s.query, _ = parseQuery(r.URL.RawQuery) // handlers do not get malformed parameters either
 	switch {
 	case scheme == algorithm:
 		return s, s.parseHeader(r, fields, now)
-	case scheme == "AWS" || s.query.Has("AWSAccessKeyId"):
+	case scheme == "AWS" || s.query.Has(keyIDV2):
 		return nil, errOldSignature
 	case hasFields:
 		return nil, invalidArgument("Authorization", shorten(scheme), "Unsupported Authorization Type")
@@ -54,7 +84,7 @@ func ParseSignature(r *http.Request, service string, now time.Time) (*Signature,
 	case s.query.Has("X-Amz-Algorithm"):
 		return s, s.parsePresigned(now)
 	}
-	return nil, Errorf(AccessDenied, `the request is not signed; "tarn token key" prints a key`)
+	return nil, errUnsigned
 }
 
 func malformedHeader(problem string) error {
@@ -162,13 +192,14 @@ func (s *Signature) checkLifetime(expires string, now time.Time) error {
 	case signed.After(now.Add(maxSkew)):
 		return Errorf(AccessDenied, "Request is not valid yet.")
 	case now.After(signed.Add(lifetime)):
-		details := []string{
-			"X-Amz-Expires", expires, "Expires", signed.Add(lifetime).Format(time.RFC3339), "ServerTime",
-			now.UTC().Format(time.RFC3339),
-		}
-		return &Error{Code: AccessDenied, Message: "Request has expired.", details: details}
+		return expired(signed.Add(lifetime), now).with("X-Amz-Expires", expires)
 	}
 	return nil
+}
+
+func expired(end, now time.Time) *Error {
+	details := []string{"Expires", end.UTC().Format(time.RFC3339), "ServerTime", now.UTC().Format(time.RFC3339)}
+	return &Error{Code: AccessDenied, Message: "Request has expired.", details: details}
 }
 
 // parseCredential sets the key id and the scope. It returns what is wrong with them, or "".
@@ -212,6 +243,9 @@ func (s *Signature) parseHeaderNames(list string) (problem string) {
 // verified when it is read.
 func (s *Signature) Verify(r *http.Request, key []byte) error {
 	s.key = key
+	if s.policy != "" {
+		return s.verifyPolicy()
+	}
 	rest := s.canonicalRest(r)
 
 	// Clients sign the canonical path or the raw path. For services other than S3, they encode the raw path twice.
@@ -229,18 +263,21 @@ func (s *Signature) Verify(r *http.Request, key []byte) error {
 
 // signs reports whether value is the signature of a string to sign, which ends with some lines and a hash.
 func (s *Signature) signs(value, kind, lines string, hash []byte) bool {
+	text := kind + "\n" + s.time + "\n" + s.Date + "/" + s.Region + "/" + s.Service + "/aws4_request\n" + lines
+	return s.signsText(value, hex.AppendEncode([]byte(text), hash))
+}
+
+func (s *Signature) signsText(value string, text []byte) bool {
 	given, err := hex.DecodeString(value)
 	h := hmac.New(sha256.New, s.key)
-	h.Write(hex.AppendEncode(
-		[]byte(kind+"\n"+s.time+"\n"+s.Date+"/"+s.Region+"/"+s.Service+"/aws4_request\n"+lines), hash,
-	))
+	h.Write(text)
 	return err == nil && len(s.key) > 0 && hmac.Equal(h.Sum(nil), given)
 }
 
 // checkHeaders rejects x-amz- headers that are not signed, because with them the holder of a presigned URL could copy
 // any object. s may be nil.
 func (s *Signature) checkHeaders(h http.Header) error {
-	if s == nil {
+	if s == nil || s.headers == nil { // version 2 signs all of them, and a form uses none
 		return nil
 	}
 	var unsigned []string

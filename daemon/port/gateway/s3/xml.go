@@ -28,6 +28,11 @@ func newDocument(root string) *document {
 	return &document{root, []byte(xmlHeader + "<" + root + ` xmlns="` + namespace + `">`)}
 }
 
+// newPlainDocument is newDocument for the responses that have no namespace in S3.
+func newPlainDocument(root string) *document {
+	return &document{root, []byte(xmlHeader + "<" + root + ">")}
+}
+
 func (d *document) open(name string) { d.bytes = append(append(append(d.bytes, '<'), name...), '>') }
 func (d *document) close(name string) {
 	d.bytes = append(append(append(d.bytes, '<', '/'), name...), '>')
