@@ -20,7 +20,8 @@ import (
 const maxFormBytes = 32 << 10
 
 var (
-	errNoForm        = errPrecondition.with("Condition", "Bucket POST must be of the enclosure-type multipart/form-data")
+	errNoForm = errPrecondition.with("Condition",
+		"Bucket POST must be of the enclosure-type multipart/form-data")
 	errMalformedForm = newError("MalformedPOSTRequest", 400,
 		"The body of your POST request is not well-formed multipart/form-data.")
 	errFormTooLong = newError("MaxPostPreDataLengthExceededError", 400,
@@ -120,13 +121,17 @@ func (f *form) Read(p []byte) (int, error) {
 	f.readBytes += int64(n)
 	switch {
 	case f.readBytes > f.sizes.most:
-		return 0, errTooLarge.with("MaxSizeAllowed", strconv.FormatInt(f.sizes.most, 10))
+		return 0, f.sizeError(errTooLarge, "MaxSizeAllowed", f.sizes.most)
 	case err == io.EOF && f.readBytes < f.sizes.least:
-		return 0, errPartTooSmall.with("MinSizeAllowed", strconv.FormatInt(f.sizes.least, 10))
+		return 0, f.sizeError(errPartTooSmall, "MinSizeAllowed", f.sizes.least)
 	case err != nil && err != io.EOF:
 		return 0, formError(err)
 	}
 	return n, err
+}
+
+func (f *form) sizeError(e *Error, element string, limit int64) error {
+	return e.with("ProposedSize", strconv.FormatInt(f.readBytes, 10), element, strconv.FormatInt(limit, 10))
 }
 
 // FormKey returns the key of a PostObject, or "".
@@ -172,11 +177,7 @@ func (f *form) headers() (http.Header, error) {
 		if err := xml.Unmarshal([]byte(text), &t); err != nil {
 			return nil, errMalformedXML.hint("the field tagging: %.200v", err)
 		}
-		pairs := url.Values{}
-		for _, tag := range t.TagSet.Tags {
-			pairs.Add(tag.Key, tag.Value)
-		}
-		h.Set("X-Amz-Tagging", pairs.Encode())
+		h.Set("X-Amz-Tagging", t.TagSet.Tags.header())
 	}
 	return h, nil
 }

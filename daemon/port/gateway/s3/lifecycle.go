@@ -79,12 +79,18 @@ func (p *predicates) count() int {
 	return n
 }
 
+// hasLegacyPrefix reports whether a rule selects by its element Prefix. mc adds an empty Filter to such a rule.
+func (r *lifecycleRule) hasLegacyPrefix() bool {
+	f := orZero(r.Filter)
+	return r.Prefix != nil && f.And == nil && f.count() == 0
+}
+
 // selection returns the conditions of a rule, from whichever of their three places has them.
 func (r *lifecycleRule) selection() (*predicates, error) {
 	switch f := r.Filter; {
 	case f == nil && r.Prefix == nil:
 		return nil, errMalformedXML.hint("a rule needs a Filter; an empty Filter selects the whole bucket")
-	case f == nil:
+	case r.hasLegacyPrefix():
 		return &predicates{Prefix: r.Prefix}, nil
 	case (r.Prefix != nil && *r.Prefix != "") || f.count() > 1 || (f.And != nil && f.count() > 0):
 		return nil, errMalformedXML.hint("a rule with several conditions must have all of them in Filter and And")
@@ -122,7 +128,7 @@ func (r *lifecycleRule) parse() (rule wire.LifecycleRule, _ error) {
 		ID:                  r.ID,
 		Disabled:            r.Status == "Disabled",
 		Prefix:              orZero(p.Prefix),
-		HasLegacyPrefix:     r.Filter == nil,
+		HasLegacyPrefix:     r.hasLegacyPrefix(),
 		LargerThan:          p.LargerThan,
 		SmallerThan:         p.SmallerThan,
 		ExpireDays:          orZero(e.Days),

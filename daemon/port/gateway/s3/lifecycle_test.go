@@ -67,7 +67,7 @@ func TestRefusedLifecycleRules(t *testing.T) {
 	for text, want := range map[string]string{
 		"<Filter><Suffix>.log</Suffix></Filter>":                                 "element Suffix",
 		"<Filter><And><Suffix>.log</Suffix></And></Filter>":                      "element Suffix",
-		"<Prefix>a</Prefix><Filter/>":                                            "several conditions",
+		"<Prefix>a</Prefix><Filter><Prefix>b</Prefix></Filter>":                  "several conditions",
 		"<Filter><Prefix>a</Prefix><And><Prefix>b</Prefix></And></Filter>":       "several conditions",
 		"<Transition><Date>2030-01-01T00:00:00Z</Date></Transition>":             "element Date",
 		"<Expiration><Days>1</Days></Expiration>":                                "needs a Filter",

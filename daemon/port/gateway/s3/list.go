@@ -3,6 +3,10 @@ package s3
 import (
 	"cmp"
 	"encoding/base64"
+	"maps"
+	"net/http"
+	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -13,6 +17,10 @@ import (
 type listing struct {
 	*document
 	isEscaped bool // encoding-type=url
+
+	// hasMetadata is MinIO's extension metadata=true: user metadata, and times in milliseconds. Without them, a
+	// repeated "mc mirror --preserve" takes some copies for older than their originals.
+	hasMetadata bool
 }
 
 // newListing begins a listing, whose element bucketElement names the bucket.
@@ -21,7 +29,7 @@ func (q *Request) newListing(root, bucketElement string) (listing, error) {
 	if encoding != "" && encoding != "url" {
 		return listing{}, invalidArgument("encoding-type", encoding, "Invalid Encoding Method specified in Request")
 	}
-	l := listing{newDocument(root), encoding != ""}
+	l := listing{newDocument(root), encoding != "", q.query.Get("metadata") == "true"}
 	l.text(bucketElement, q.bucket)
 	l.optional("EncodingType", encoding)
 	return l, nil
@@ -62,6 +70,7 @@ func (q *Request) list(k keyListing) (l listing, page wire.ObjectList, err error
 	case q.bucket == wire.TablesBucket:
 		page, err = q.listFiles(req, !k.isStartAfter)
 	default:
+		req.WithMetadata = l.hasMetadata
 		page, err = ask(q, wire.ActionListObjects, req)
 	}
 	if err != nil {
@@ -92,7 +101,12 @@ func (l listing) finish(q *Request, page wire.ObjectList) error {
 // object adds the elements that objects and versions share.
 func (l listing) object(o *wire.Object, withOwner bool) {
 	l.text("Key", l.encoded(o.Key))
-	l.time("LastModified", o.Modified)
+	if l.hasMetadata {
+		l.text("LastModified", o.Modified.UTC().Format("2006-01-02T15:04:05.000Z"))
+		l.userMetadata(o.Metadata)
+	} else {
+		l.time("LastModified", o.Modified)
+	}
 	if !o.IsDeleteMarker {
 		l.etag(o.ETag)
 		l.optional("ChecksumAlgorithm", o.Checksum.Algorithm)
@@ -103,6 +117,19 @@ func (l listing) object(o *wire.Object, withOwner bool) {
 	if withOwner {
 		l.owner("Owner", account, account)
 	}
+}
+
+var elementName = regexp.MustCompile(`^[\w.-]+$`)
+
+// userMetadata omits the names that an XML element cannot have.
+func (l listing) userMetadata(metadata map[string]string) {
+	l.open("UserMetadata")
+	for _, name := range slices.Sorted(maps.Keys(metadata)) {
+		if elementName.MatchString(name) {
+			l.text(http.CanonicalHeaderKey(metadataPrefix+name), strings.Map(printable, metadata[name]))
+		}
+	}
+	l.close("UserMetadata")
 }
 
 func (l listing) contents(page wire.ObjectList, withOwner bool) {

@@ -160,6 +160,10 @@ func (q *Request) beginObject(o *wire.Object, bytes span) {
 		}
 	}
 
+	// An extension of MinIO, without which "mc mirror --preserve" would silently drop the tags.
+	if len(o.Tags) > 0 && q.header.Get("X-Amz-Tagging-Directive") == "ACCESS" {
+		h.Set("X-Amz-Tagging", tagsOf(o.Tags).header())
+	}
 	if bytes.end-bytes.from == o.Size && strings.EqualFold(q.header.Get("X-Amz-Checksum-Mode"), "ENABLED") {
 		setChecksum(h, o.Checksum)
 	}

@@ -54,7 +54,7 @@ var (
 	ofBody    = "X-Amz-Decoded-Content-Length X-Amz-Trailer X-Amz-Checksum-Algorithm"
 	ofListing = "prefix delimiter encoding-type X-Amz-Optional-Object-Attributes"
 	ofRead    = "versionId If-Match If-None-Match If-Modified-Since If-Unmodified-Since"
-	ofGet     = ofRead + " If-Range partNumber " + strings.Join(responseOverrides, " ")
+	ofGet     = ofRead + " If-Range partNumber X-Amz-Tagging-Directive " + strings.Join(responseOverrides, " ")
 	ofWrite   = "If-Match If-None-Match"
 	ofObject  = metadataPrefix + `
 		X-Amz-Acl X-Amz-Storage-Class X-Amz-Tagging X-Amz-Website-Redirect-Location X-Amz-Object-Lock-Mode
@@ -148,11 +148,11 @@ var operations = map[string]*operation{
 
 // subresources are the parameters that select an operation, supported or not.
 var subresources = strings.Fields(`
-	abac accelerate acl analytics annotation attributes cors delete encryption intelligent-tiering inventory legal-hold
-	lifecycle list-type location logging metadataAnnotationTable metadataConfiguration metadataInventoryTable
-	metadataJournalTable metadataTable metrics notification object-lock ownershipControls policy policyStatus
-	publicAccessBlock renameObject replication requestPayment restore retention select session tagging torrent uploadId
-	uploads versioning versions website`)
+	abac accelerate acl analytics annotation attributes cors default-storage-class delete encryption
+	intelligent-tiering inventory legal-hold lifecycle list-type location logging metadataAnnotationTable
+	metadataConfiguration metadataInventoryTable metadataJournalTable metadataTable metrics notification object-lock
+	ownershipControls part policy policyStatus publicAccessBlock renameObject replication requestPayment restore
+	retention select session tagging torrent uploadId uploads versioning versions website`)
 
 // selectsResource reports whether a parameter changes what a request reads or writes, so that it cannot be ignored.
 func selectsResource(name string) bool {

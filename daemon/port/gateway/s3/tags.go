@@ -93,6 +93,15 @@ func isTagText(text string, longest int) bool {
 	})
 }
 
+// header is the inverse of parseTagHeader.
+func (t tags) header() string {
+	pairs := url.Values{}
+	for _, tag := range t {
+		pairs.Add(tag.Key, tag.Value)
+	}
+	return pairs.Encode()
+}
+
 // parseTagHeader parses X-Amz-Tagging, which has the form of a URL's query.
 func parseTagHeader(text string) (map[string]string, error) {
 	if text == "" {
