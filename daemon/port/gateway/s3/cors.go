@@ -48,8 +48,6 @@ func (r corsRule) check() error {
 	switch {
 	case len(r.Origins) == 0 || len(r.Methods) == 0:
 		return errMalformedXML.hint("a CORS rule needs an AllowedOrigin and an AllowedMethod")
-	case orZero(r.MaxAgeSeconds) < 0:
-		return errMalformedXML.hint("MaxAgeSeconds must not be negative")
 	case utf8.RuneCountInString(r.ID) > maxCORSRuleID:
 		return invalidArgument("ID", shorten(r.ID), "ID length should not exceed allowed limit of 255")
 	}

@@ -19,7 +19,7 @@ import (
 // The fields that each version of a signature needs.
 var (
 	formFieldsV2 = []string{keyIDV2, "Signature", "policy"}
-	formFieldsV4 = []string{"X-Amz-Algorithm", "X-Amz-Credential", "X-Amz-Date", "X-Amz-Signature", "policy"}
+	formFieldsV4 = []string{"x-amz-algorithm", "x-amz-credential", "x-amz-date", "policy", "x-amz-signature"}
 )
 
 // unconditionalFields need no condition in a policy.

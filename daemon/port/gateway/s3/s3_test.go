@@ -322,6 +322,7 @@ func TestDocumentIsXML(t *testing.T) {
 
 func FuzzRequest(f *testing.F) {
 	f.Add("/lake/a", "list-type=2&prefix=a&delimiter=/", "bytes=1-", exampleRequest().Header.Get("Authorization"))
+	f.Add("/lake/a", "AWSAccessKeyId=a&Expires=2000000000&Signature=b&versionId=1&x-amz-te=c", "", "")
 	f.Fuzz(func(t *testing.T, path, query, span, authorization string) {
 		r := exampleRequest()
 		r.URL = &url.URL{Path: path, RawQuery: query}
@@ -329,6 +330,9 @@ func FuzzRequest(f *testing.F) {
 		r.Header.Set("Authorization", authorization)
 		if verify(r, then) == nil && path != "/test.txt" {
 			t.Error("the signature is accepted")
+		}
+		if q, err := Parse(httptest.NewRecorder(), r, ""); err == nil {
+			_, _ = q.ParseSignature(then)
 		}
 		_ = serveFiles(httptest.NewRecorder(), r, keys{"a", "a/b"})
 	})
