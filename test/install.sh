@@ -281,6 +281,13 @@ install_s3-clients() {
   debian restic
 }
 
+install_applications() {
+  conda "$bin/minio" minio-server=2025.01.20.14.49.07 minio-client=2025.08.13.08.35.41
+  pypi applications -r test/applications/requirements.txt
+  provide "TARN_MINIO=$bin/minio/bin/minio" "TARN_MC=$bin/minio/bin/mc"
+  provide_sources
+}
+
 install_spark() { jars spark; }
 
 install_iceberg() {

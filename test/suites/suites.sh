@@ -223,6 +223,11 @@ suite_s3-conformance() { ## versitygw's conformance suite on the gateway
   pytest python -s s3_suite.py
 }
 
+suite_s3-applications() { ## mc beside MinIO, django-storages, presigned links, and uploads from Chromium
+  need applications browser
+  pytest applications test/applications
+}
+
 suite_copy() { ## a COPY of OBJECTS=50000 objects from a bucket and from MinIO, with two kills
   need object-stores
   TARN_COPY_OBJECTS=${OBJECTS:-$(size '' 50000)} e2e '^TestCopyLoadsEachObjectOnce$'
