@@ -91,7 +91,7 @@ def test_copy_large_file(kind: type[Login], lake: Lake, mount: Path, tmp_path: P
         lake.samples.add("large")
         lake.create("large", "b binary")
         lake.load("large", pa.table({"b": [os.urandom(10_000) for _ in range(2000)]}))
-        until(lambda: list((mount / "large").glob("*.parquet")), "the table in the mount")
+        until(lambda: list((mount / "large").glob("part-0*.parquet")), "the table in the mount")
     assert_copies(kind(lake.gateway.url, *lake.key("reader")), "large/", mount / "large", tmp_path / "copy")
 
 
