@@ -211,7 +211,7 @@ var rowCases = []emptyingCase{
 		for s := range t.All() {
 			write.Removed = append(write.Removed, s.ID.String())
 		}
-		commit := wire.IcebergCommit{Tables: []wire.IcebergChange{{Name: "t", Write: write}}}
+		commit := wire.IcebergCommit{Tables: []wire.IcebergChange{{Name: "t", Writes: []wire.IcebergWrite{*write}}}}
 		l.WantCode(rpc.Do(l.T.Context(), l.Client, wire.ActionIcebergCommit, commit), "")
 		l.expire()
 	}},

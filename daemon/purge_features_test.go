@@ -410,7 +410,9 @@ func (l *markerLake) commitIceberg() error {
 	for _, f := range t.Schema.Fields {
 		write.Columns[f.ID] = f.Name
 	}
-	commit := wire.IcebergCommit{Tables: []wire.IcebergChange{{Name: "t", Table: fmt.Sprint(t.ID), Write: write}}}
+	commit := wire.IcebergCommit{
+		Tables: []wire.IcebergChange{{Name: "t", Table: fmt.Sprint(t.ID), Writes: []wire.IcebergWrite{*write}}},
+	}
 	return rpc.Do(l.T.Context(), l.Client, wire.ActionIcebergCommit, commit)
 }
 

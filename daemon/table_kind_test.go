@@ -365,7 +365,8 @@ func (f *kindFixture) putObject(ctx context.Context) error {
 }
 
 func (f *kindFixture) commitIceberg(ctx context.Context) error {
-	change := wire.IcebergChange{Name: f.table.Name, Write: &wire.IcebergWrite{Snapshot: wire.IcebergSnapshot{ID: 1}}}
+	change := wire.IcebergChange{Name: f.table.Name}
+	change.Writes = []wire.IcebergWrite{{Snapshot: wire.IcebergSnapshot{ID: 1}}}
 	return rpc.Do(ctx, f.Client, wire.ActionIcebergCommit, wire.IcebergCommit{Tables: []wire.IcebergChange{change}})
 }
 

@@ -174,7 +174,7 @@ func TestForeignKeysInIcebergCommits(t *testing.T) {
 		for s := range table.All() {
 			write.Removed = append(write.Removed, s.ID.String())
 		}
-		return wire.IcebergChange{Name: name, Write: write}
+		return wire.IcebergChange{Name: name, Writes: []wire.IcebergWrite{*write}}
 	}
 
 	n.WantCode(commit(deleteAll("parent")), fault.Unsupported)

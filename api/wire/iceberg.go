@@ -2,6 +2,7 @@ package wire
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -52,6 +53,18 @@ type Properties map[string]string
 
 // FormatProperty is the table property with the Iceberg format version that an engine has requested.
 const FormatProperty = "format-version"
+
+// Table properties that lengthen the retention of the snapshots of engines.
+const (
+	SnapshotAgeProperty   = "history.expire.max-snapshot-age-ms"
+	SnapshotCountProperty = "history.expire.min-snapshots-to-keep"
+)
+
+// Int returns the value of an integer property, or 0 if it is missing or invalid.
+func (p Properties) Int(name string) int64 {
+	n, _ := strconv.ParseInt(p[name], 10, 64)
+	return n
+}
 
 // PropertyChanges maps property names to new values. A nil value removes the property.
 type PropertyChanges map[string]*string
@@ -105,7 +118,7 @@ type IcebergCommit struct {
 // IcebergChange is the part of a commit for one table. Its fields apply in order.
 type IcebergChange struct {
 	Name string `json:"name"`
-	// id that the table must have; with Create, from ActionIcebergStage; "": any
+	// id that the table must have; for a new table, from ActionIcebergStage; "": any
 	Table  string `json:"table,omitempty"`
 	Schema int    `json:"schema,omitempty"` // id of the schema that must be current; 0: any
 
@@ -115,7 +128,9 @@ type IcebergChange struct {
 	Rollback *IcebergRollback `json:"rollback,omitempty"`
 	Create   *CreateTable     `json:"create,omitempty"`
 	Alter    []AlterTable     `json:"alter,omitempty"`
-	Write    *IcebergWrite    `json:"write,omitempty"`
+	Tags     []NameVersion    `json:"tags,omitempty"`   // without Table
+	Expire   []VersionRange   `json:"expire,omitempty"` // the versions that engines no longer see
+	Writes   []IcebergWrite   `json:"writes,omitempty"` // each is the parent of the next
 }
 
 // IcebergRollback rolls a table back from its newest version to an earlier version.
@@ -124,10 +139,10 @@ type IcebergRollback struct {
 	To   int64 `json:"to"`
 }
 
-// IcebergWrite is the difference between a table version and an engine's new snapshot.
+// IcebergWrite is the difference between an engine's new snapshot and its parent.
 type IcebergWrite struct {
 	Snapshot IcebergSnapshot `json:"snapshot"`
-	Parent   int64           `json:"parent,omitempty"` // the table version
+	Parent   int64           `json:"parent,omitempty"` // the table version before the commit's first snapshot
 
 	// IsOrdered makes the write conflict with any snapshot that another engine has committed after Parent. Without a
 	// Checkpoint, it also conflicts with rows added between Parent and its first upload, because the engine has read a
@@ -140,7 +155,7 @@ type IcebergWrite struct {
 	Checkpoint *MovePosition `json:"checkpoint,omitempty"`
 
 	Files   []IcebergFile `json:"files,omitempty"`   // uploads
-	Removed []string      `json:"removed,omitempty"` // URLs of data files of Parent
+	Removed []string      `json:"removed,omitempty"` // URLs of data files of Parent, or of earlier Writes
 
 	// Undeleted has the URLs of the remaining data files whose delete files are removed. Only the deletes in Files then
 	// apply to them.
@@ -164,7 +179,9 @@ const CheckpointUser = "tarn.user"
 // IcebergSnapshot is an engine's name and description for a table version. Its JSON is part of the disk format.
 type IcebergSnapshot struct {
 	ID           int64      `json:"id"`
+	Operation    string     `json:"operation,omitempty"`     // append, overwrite, delete or replace
 	Summary      Properties `json:"summary,omitempty"`       // without counts
+	IsRoot       bool       `json:"is_root,omitempty"`       // it has no parent, so it replaces all rows
 	IsCompaction bool       `json:"is_compaction,omitempty"` // its files are discarded
 }
 
@@ -173,7 +190,9 @@ func (s *IcebergSnapshot) WithoutSummary() *IcebergSnapshot {
 	if s == nil {
 		return nil
 	}
-	return &IcebergSnapshot{ID: s.ID, IsCompaction: s.IsCompaction}
+	bare := *s
+	bare.Summary = nil
+	return &bare
 }
 
 // String describes the snapshot in a table's history.

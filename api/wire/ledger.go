@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sort"
+	"time"
 
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/schema"
@@ -55,10 +57,9 @@ type Ledger struct {
 
 	Schemas     []SchemaInfo       `json:"schemas,omitempty"` // all that the table ever had, by id
 	PartitionBy []schema.Transform `json:"partition_by,omitempty"`
-	Kept        []Span             `json:"kept,omitempty"` // in order
-	// the newest snapshots, back to the first time that is not retained; oldest first, at most 1,000
-	Commits []Commit `json:"commits,omitempty"`
-	Entries Entries  `json:"entries,omitempty"`
+	Kept        []Span             `json:"kept,omitempty"`    // in order
+	Commits     []ListedCommit     `json:"commits,omitempty"` // oldest first
+	Entries     Entries            `json:"entries,omitempty"`
 
 	// Options has the PrimaryKey, Comment and Properties of the newest version. Its other fields are not set.
 	Options TableOptions `json:"options,omitzero"`
@@ -69,12 +70,46 @@ type Ledger struct {
 
 	// the retained snapshots with several versions, in order
 	Transactions []VersionRange `json:"transactions,omitempty"`
+
+	Created time.Time      `json:"created,omitzero"`
+	Expired []VersionRange `json:"expired,omitempty"` // the retained versions that engines have expired, in order
+	Named   []NamedVersion `json:"named,omitempty"`
+}
+
+// ListedCommit is a retained version that the Iceberg metadata lists. It is the last version of a transaction, or of an
+// engine's snapshot.
+type ListedCommit struct {
+	Version   int64            `json:"version"`
+	Time      time.Time        `json:"time"`
+	Operation string           `json:"operation"` // of the whole transaction, as in Commit; "": unknown
+	SchemaID  int              `json:"schema_id"`
+	Snapshot  *IcebergSnapshot `json:"snapshot,omitempty"` // nil: not committed by an engine
+
+	// Since is when the table got these rows, if that commit is not listed. Until is when it got other rows, if no
+	// version with those is listed.
+	Since time.Time `json:"since,omitzero"`
+	Until time.Time `json:"until,omitzero"`
+
+	RollbackTo       int64 `json:"rollback_to,omitempty"`
+	IsEngineRollback bool  `json:"is_engine_rollback,omitempty"`
+
+	// IsAppendOnly is set if the table was created empty, and had not lost a row by this version.
+	IsAppendOnly bool `json:"is_append_only,omitempty"`
 }
 
 // VersionRange is an inclusive range of table versions.
 type VersionRange struct {
 	First int64 `json:"first"`
 	Last  int64 `json:"last"`
+}
+
+// FindRange returns the range that contains a version. The ranges must be disjoint and in order.
+func FindRange(all []VersionRange, version int64) (_ VersionRange, found bool) {
+	i := sort.Search(len(all), func(i int) bool { return all[i].Last >= version })
+	if i == len(all) || version < all[i].First {
+		return VersionRange{}, false
+	}
+	return all[i], true
 }
 
 // Span is a range of table versions, First to Last, that share a schema.

@@ -23,7 +23,8 @@ type NameVersion struct {
 	Table string        `json:"table"`
 	Name  string        `json:"name"`
 	At    expr.At       `json:"at,omitzero"`
-	For   time.Duration `json:"for,omitempty"` // 0: the name does not expire
+	For   time.Duration `json:"for,omitempty"`  // 0: the name does not expire
+	Until time.Time     `json:"until,omitzero"` // instead of For
 	Drop  bool          `json:"drop,omitempty"`
 }
 

@@ -89,6 +89,7 @@ func (s *State) retainedVersions(t *tableState, now time.Time, inUse []TableVers
 		files = s.filesOf(t, t.retentionHorizon())
 	}
 	kept.retain(files, now)
+	kept.delayExpiry(now, s.Leases.engineGraceOf(t.id))
 	kept.expireInherited(now.Add(-t.newest.Options.RetainFor))
 	return kept
 }
@@ -169,7 +170,7 @@ func (c *ExpireEarly) apply(s *State) (Result, error) {
 
 // changesTable reports whether State.expire would change the table at a time.
 func (s *versionSelection) changesTable(now time.Time, inUse []TableVersion) bool {
-	if s.dropsInherited || slices.Contains(s.kept, false) {
+	if s.dropsInherited || s.isRevised || slices.Contains(s.kept, false) {
 		return true
 	}
 	t := s.table

@@ -7,8 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// maxSummaryBytes limits the summary of an Iceberg snapshot, because each load of the table returns up to 1,000 of
-// them.
+// maxSummaryBytes limits the summary of an Iceberg snapshot, because each load of the table returns all of them.
 const maxSummaryBytes = 8 << 10
 
 // NewSnapshot makes a commit the snapshot of an Iceberg engine.

@@ -27,9 +27,9 @@ const maxVersionName = 128 // characters
 
 func (c *NameVersion) kind() changeKind {
 	if c.Drop {
-		return changeKind{"name_version", onFullDisk}
+		return changeKind{"name_version", transactional | onFullDisk}
 	}
-	return changeKind{"name_version", 0}
+	return changeKind{"name_version", transactional}
 }
 
 func (c *NameVersion) audit(*State, Result) audit.Entry {
@@ -71,7 +71,7 @@ func (c *NameVersion) resolve(s *State, t *tableState) (named wire.NamedVersion,
 	if err != nil {
 		return named, err
 	}
-	named = wire.NamedVersion{Name: c.Name, Version: int64(at.Version)}
+	named = wire.NamedVersion{Name: c.Name, Version: int64(at.Version), Until: c.Until}
 	if c.For > 0 {
 		named.Until = s.time.Add(c.For)
 	}
@@ -89,6 +89,10 @@ func (c *NameVersion) check(s *State, t *tableState, at *Snapshot) error {
 			WithHint("use up to 128 letters, digits, '_', '.' and '-', beginning with a letter")
 	case c.For < 0:
 		return fault.Errorf(fault.InvalidArgument, "the lifetime of version %q is negative", c.Name)
+	case !c.Until.IsZero() && !c.Until.After(s.time):
+		return fault.Errorf(fault.InvalidArgument, "the name %q would already have expired, at %s",
+			c.Name, timeText(c.Until)).
+			WithHint("retain it for longer; the age of an Iceberg tag counts from its snapshot")
 	case !isRetained: // only a running statement holds it
 		return fault.Errorf(fault.VersionNotFound, "version %d of table %q has expired", at.Version, t.name).
 			WithHint("tarn table history %s", fault.ShellWord(t.name))

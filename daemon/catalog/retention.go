@@ -18,6 +18,7 @@ import (
 //   - the last RetainVersions versions with tombstones that a merge has since removed, for RetainFor;
 //   - versions that queries read, or may have begun to read;
 //   - versions that a reader's position or a lease retains, and named versions;
+//   - the snapshots of Iceberg engines, for RetainFor; see iceberg_retention.go;
 //   - the newest RetainVersions versions, if the option was set.
 //
 // Other recent versions stay as far as a space budget allows. They are expensive because they keep the inputs of
@@ -94,6 +95,7 @@ type versionSelection struct {
 	kept     []bool
 
 	dropsInherited bool // see expireInherited
+	isRevised      bool // versions is a changed copy of the table's history; see delayExpiry
 }
 
 // newVersionSelection selects a table's newest version, and the versions that queries read.
@@ -154,6 +156,7 @@ func (s *versionSelection) retain(files versionedFiles, now time.Time) {
 	guaranteed := s.keepGuaranteed(now)
 	s.keepTombstones(now)
 	s.keepNamed(now)
+	s.keepSnapshots(now)
 	budget := s.budget(files)
 	_, others := files.costs(s.kept)
 
@@ -226,7 +229,7 @@ func (s *versionSelection) keepInstants(now time.Time) {
 
 // commits returns the selected versions, with the bounds of their periods where their neighbours expire.
 func (s *versionSelection) commits() collections.List[Commit] {
-	if !slices.Contains(s.kept, false) {
+	if !s.isRevised && !slices.Contains(s.kept, false) {
 		return s.table.commits
 	}
 

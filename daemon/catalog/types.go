@@ -149,6 +149,12 @@ type Commit struct {
 	SnapshotFrom      Version `json:"snapshot_from,omitempty"`
 	SnapshotOperation string  `json:"snapshot_operation,omitempty"`
 
+	// IsExpiredSnapshot hides the version from Iceberg engines; see ExpireSnapshots.
+	IsExpiredSnapshot bool `json:"is_expired_snapshot,omitempty"`
+
+	// Delisted is when retention gave up a version that engines may still be about to read; see delayExpiry.
+	Delisted time.Time `json:"delisted,omitzero"`
+
 	// LastPurge is the first version after the last purge, or 0. Earlier versions have other segments than readers may
 	// have cached.
 	LastPurge Version `json:"last_purge,omitempty"`

@@ -28,6 +28,8 @@ type VersionLease struct {
 	User    string       `json:"user"`
 	Renewed time.Time    `json:"renewed"` // only for display
 
+	IsGateway bool `json:"is_gateway,omitempty"` // it is for Iceberg engines, whatever the role of its holder
+
 	// See wire.UpdateLease and wire.LeaseState.
 	Sequence      int64 `json:"sequence"`
 	FirstSequence int64 `json:"first_sequence"`
@@ -193,6 +195,8 @@ type UpdateLease struct {
 	Add      []TableVersion `json:"add,omitempty"`
 	Remove   []TableVersion `json:"remove,omitempty"`
 	Close    bool           `json:"close,omitempty"`
+
+	IsGateway bool `json:"is_gateway,omitempty"`
 }
 
 // Reads work on a second site and on a full disk, so leases must work there too.
@@ -250,6 +254,7 @@ func (c *UpdateLease) renewed(s *State) (*VersionLease, error) {
 		Holder:        s.by[0],
 		User:          s.caller().User,
 		Renewed:       s.time,
+		IsGateway:     c.IsGateway,
 		Sequence:      c.Sequence,
 		FirstSequence: c.Sequence,
 		Versions:      map[TableID][]Version{},

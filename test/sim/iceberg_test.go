@@ -137,7 +137,7 @@ func upload(ctx context.Context, l *process, b batchID, plan planner, snapshot i
 			file.Bytes(),
 		)
 	}
-	return wire.IcebergChange{Name: t.Name, Table: fmt.Sprint(t.ID), Write: write}, err
+	return wire.IcebergChange{Name: t.Name, Table: fmt.Sprint(t.ID), Writes: []wire.IcebergWrite{*write}}, err
 }
 
 func planAppend(_ context.Context, _ *process, t *catalog.Snapshot, b batchID) (int, arrow.RecordBatch, error) {

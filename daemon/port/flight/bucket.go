@@ -63,7 +63,7 @@ func handleOutsideTransactions[Request, Response any](
 func checkNoTransaction(ctx context.Context) error {
 	if headerOf(ctx, wire.TransactionHeader) != "" {
 		return fault.Errorf(fault.Unsupported,
-			"operations on buckets and objects, and Iceberg commits, cannot be part of a transaction")
+			"operations on buckets, objects and named versions, and Iceberg commits, cannot be part of a transaction")
 	}
 	return nil
 }

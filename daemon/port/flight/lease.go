@@ -23,18 +23,18 @@ func (s versionLeases) register(h handlers) {
 }
 
 func (s versionLeases) updateForReader(ctx context.Context, req wire.UpdateLease) (wire.LeaseState, error) {
-	return s.update(ctx, req, access.Lease)
+	return s.update(ctx, req, false /* isGateway */)
 }
 
 func (s versionLeases) updateForGateway(ctx context.Context, req wire.UpdateLease) (wire.LeaseState, error) {
-	return s.update(ctx, req, access.Pin)
+	return s.update(ctx, req, true /* isGateway */)
 }
 
 // update reports the version of a hidden table as missing, like that of a table that does not exist.
 func (s versionLeases) update(
-	ctx context.Context, req wire.UpdateLease, need access.Need,
+	ctx context.Context, req wire.UpdateLease, isGateway bool,
 ) (state wire.LeaseState, _ error) {
-	change, err := s.changeOf(ctx, req, need)
+	change, err := s.changeOf(ctx, req, isGateway)
 	if err != nil {
 		return state, err
 	}
@@ -55,15 +55,16 @@ func (s versionLeases) update(
 	return state, nil
 }
 
-// changeOf returns the command for a request, without the new versions of tables on which the caller lacks a need.
+// changeOf returns the command for a request, without the new versions of tables that the caller may not lease.
 func (s versionLeases) changeOf(
-	ctx context.Context, req wire.UpdateLease, need access.Need,
+	ctx context.Context, req wire.UpdateLease, isGateway bool,
 ) (*catalog.UpdateLease, error) {
 	if max(len(req.Add), len(req.Remove)) > wire.MaxLeaseChanges {
 		return nil, fault.Errorf(fault.InvalidArgument, "an update of a lease can add or remove at most %d versions",
 			wire.MaxLeaseChanges)
 	}
 	change := &catalog.UpdateLease{ID: req.ID, Client: req.Client, Sequence: req.Sequence, Close: req.Close}
+	change.IsGateway = isGateway
 	if err := change.Check(); err != nil {
 		return nil, err
 	}
@@ -72,6 +73,10 @@ func (s versionLeases) changeOf(
 		return nil, err
 	}
 
+	need := access.Lease
+	if isGateway {
+		need = access.Pin
+	}
 	for _, v := range req.Add {
 		if _, err := access.Resolve(ctx, view, "", expr.At{Table: v.Table}, need); err == nil {
 			change.Add = append(change.Add, parseTableVersion(v))

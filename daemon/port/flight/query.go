@@ -65,7 +65,7 @@ func (s *queries) register(h handlers) {
 	handle(h, wire.ActionParameterTypes, s.parameterTypes)
 	handleOutsideTransactions(h, wire.ActionSplit, s.split)
 	handle(h, wire.ActionCountBlocks, s.countBlocks)
-	handle(h, wire.ActionNameVersion, s.nameVersion)
+	handleOutsideTransactions(h, wire.ActionNameVersion, s.nameVersion)
 	handle(h, wire.ActionNamedVersions, s.namedVersions)
 
 	explain := h[wire.ActionExplain.Name]

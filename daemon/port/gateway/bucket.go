@@ -43,10 +43,7 @@ func (b *bucket) List(ctx context.Context, page *s3.Page) error {
 	if err := b.checkScope(page.Prefix); err != nil {
 		return err
 	}
-	if table, _, is := wire.SplitIcebergKey(page.Prefix); is {
-		return b.listIceberg(ctx, table, page)
-	}
-	return b.listParts(ctx, page)
+	return b.listPage(ctx, page)
 }
 
 // IsUpload implements s3.Bucket.

@@ -229,13 +229,18 @@ func (c call) loadTable() (object, error) {
 	if err != nil {
 		return nil, err
 	}
+	return c.describe(t)
+}
+
+// describe returns the LoadTableResult of a table.
+func (c call) describe(t *iceberg.Table) (object, error) {
 	name, metadata, err := t.Metadata(t.Newest(), false)
 	if err != nil {
 		return nil, err
 	}
-	c.bodies.put(memoKey(t, name), newBody(metadata), c.cfg.now()) // ClickHouse reads it again
-	isAfterWrite := c.Method == http.MethodPost                    // an error would put the commit in doubt
-	if err := c.keepVersion(c.Context(), t.Table, t.Newest()); err != nil && !isAfterWrite {
+	c.bodies.put(metadataKey(t, name), newBody(metadata), c.cfg.now()) // ClickHouse reads it again
+	isAfterWrite := c.Method == http.MethodPost                        // an error would put the commit in doubt
+	if _, err := c.keepSnapshot(c.Context(), t, t.Newest()); err != nil && !isAfterWrite {
 		return nil, err
 	}
 	if c.URL.Query().Get("snapshots") == "refs" {

@@ -158,23 +158,35 @@ func (c call) updateTable() (object, error) {
 	if err := c.decode(&req); err != nil {
 		return nil, err
 	}
-	change, err := c.plan(req)
+	// A merge between the plan and the commit fails a rollback, which PyIceberg does not retry.
+	const rollbackAttempts = 5
+	change, err := c.planAndCommit(req)
+	for n := 1; n < rollbackAttempts && change.Rollback != nil && fault.IsCode(err, fault.Conflict); n++ {
+		change, err = c.planAndCommit(req)
+	}
 	switch {
-	case err != nil:
-	case change.Create != nil:
-		_, err = write(c, wire.ActionIcebergCommit, wire.IcebergCommit{Tables: []wire.IcebergChange{
-			change.IcebergChange,
-		}})
-		if fault.IsCode(err, fault.TableExists) {
-			err = alreadyExists("Requirement failed: table", dotted(c.namespace)+"."+c.table)
-		}
-	case !change.IsEmpty():
-		err = c.commit(change.IcebergChange)
-	}
-	if err != nil {
+	case req.Creates() && fault.IsCode(err, fault.TableExists):
+		return nil, alreadyExists("Requirement failed: table", dotted(c.namespace)+"."+c.table)
+	case req.Creates() && err != nil:
 		return nil, writeError(err)
+	case err != nil:
+		return nil, c.tableError(err)
 	}
-	return c.afterWrite(c.loadTable())
+
+	t, err := c.theTable()
+	if err != nil {
+		return c.afterWrite(nil, err)
+	}
+	return c.afterWrite(c.describe(t.WithUUID(change.FormerUUID)))
+}
+
+func (c call) planAndCommit(req iceberg.CommitRequest) (iceberg.Change, error) {
+	change, err := c.plan(req)
+	if err != nil || change.IsEmpty() {
+		return change, err
+	}
+	_, err = write(c, wire.ActionIcebergCommit, wire.IcebergCommit{Tables: []wire.IcebergChange{change.IcebergChange}})
+	return change, err
 }
 
 func (c call) commitTransaction() (object, error) {
@@ -212,8 +224,8 @@ func (c call) plan(req iceberg.CommitRequest) (iceberg.Change, error) {
 
 	files := &commitFiles{call: c}
 	change, err := c.translate(req, files.read)
-	if change.Write != nil {
-		change.Write.Began = files.oldest
+	if change.Writes != nil {
+		change.Writes[0].Began = files.oldest
 	}
 	return change, err
 }

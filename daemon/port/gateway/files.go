@@ -131,10 +131,13 @@ func (r reader) dataFile(ctx context.Context, t *iceberg.Table, f iceberg.File, 
 		At:          func(context.Context) expr.At { return at },
 		Restriction: t.Restriction,
 	}
-	if t.Restriction == "" {
+	if f.OmitsDeleted {
+		p.Segment.Rows -= f.Entry.Deleted
+	}
+	if t.Restriction == "" && !f.OmitsDeleted {
 		p.Stored = s.ID
-	} else {
-		at.Version = t.LastWith(f.Entry)
+	} else if at.Version, err = t.LastWith(f); err != nil {
+		return nil, err
 	}
 	return &lazyFile{files: format.Files, lake: fileTypes{r, s.Stored}, part: p, cache: r.pieces}, nil
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -270,7 +271,7 @@ func (g *Gateway) serveS3(r *request) error {
 		return err
 	}
 	return q.Serve(s3.Backend{
-		Lake: g.lake, Files: &bucket{g.readerFor(r.user)}, User: r.user, Signature: signature,
+		Lake: g.lake, Files: g.filesFor(r), User: r.user, Signature: signature,
 		Endpoint: g.endpoint(r.Request), Now: g.cfg.now(),
 	})
 }
@@ -278,10 +279,16 @@ func (g *Gateway) serveS3(r *request) error {
 // reader reads the cluster on behalf of a user.
 type reader struct {
 	*Gateway
-	user wire.User
+	user    wire.User
+	program string // the first word of an S3 request's User-Agent
 }
 
-func (g *Gateway) readerFor(user wire.User) reader { return reader{g, user} }
+func (g *Gateway) readerFor(user wire.User) reader { return reader{Gateway: g, user: user} }
+
+func (g *Gateway) filesFor(r *request) *bucket {
+	program, _, _ := strings.Cut(r.UserAgent(), " ")
+	return &bucket{reader{g, r.user, fmt.Sprintf("%.100s", program)}}
+}
 
 // ask calls a client method on behalf of a user, with retries.
 func ask[Req, Res any](

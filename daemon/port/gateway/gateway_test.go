@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/daemon/port/gateway/iceberg"
 	"github.com/tarnlake/tarn/internal/certfile"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
@@ -65,9 +66,44 @@ func TestSnapshots(t *testing.T) {
 			t.Errorf("two gateways have other bytes for %s", key)
 		}
 	}
-	got := fmt.Sprint(one.list(".iceberg/1/metadata/", true))
-	if got != "[.iceberg/1/metadata/v8.metadata.json .iceberg/1/metadata/version-hint.text]" {
-		t.Errorf("listing: %s", got)
+}
+
+// TestLocationIsOneVersion lists each directory of a location after another commit, as a slow copy does.
+func TestLocationIsOneVersion(t *testing.T) {
+	l := newTestLake(t)
+	l.create("t")
+	l.append("t", 0, 9, "a", "b")
+	l.sql("DELETE FROM t WHERE id = 1")
+	c := l.ana()
+	const root = ".iceberg/1/"
+
+	list := l.load("t").Metadata.Snapshots[2].List
+	want := []string{list, root + "metadata/v3.metadata.json", root + iceberg.HintName}
+	for _, manifest := range c.avro(list) {
+		want = append(want, manifest["manifest_path"].(string))
+		for _, entry := range c.avro(want[len(want)-1]) {
+			want = append(want, entry["data_file"].(map[string]any)["file_path"].(string))
+		}
+	}
+	for i := range want {
+		want[i] = strings.TrimPrefix(want[i], "s3://lake/")
+	}
+	slices.Sort(want)
+
+	var got []string
+	for _, dir := range c.list(root, false) {
+		l.append("t", 10, 11, "a")
+		for o := range c.ListObjectsIter(t.Context(), Bucket, minio.ListObjectsOptions{Prefix: dir, MaxKeys: 2}) {
+			got = append(got, kit.Must(o.Key, o.Err))
+		}
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q; want %q", got, want)
+	}
+	for _, want := range []string{"3", "5"} {
+		if got := string(kit.Must(c.get(root + iceberg.HintName))); got != want {
+			t.Errorf("the version hint is %s; want %s", got, want)
+		}
 	}
 }
 
@@ -138,7 +174,8 @@ func TestVersionInsideTransaction(t *testing.T) {
 	}
 }
 
-// TestTransactionSummaries: incremental scans skip all operations but "append", so expiry must not change a summary.
+// TestTransactionSummaries: incremental scans skip all operations but "append", so the expiry of a
+// transaction's earlier versions must not change its summary.
 func TestTransactionSummaries(t *testing.T) {
 	l := newTestLake(t)
 	const insert = "INSERT INTO t (id) VALUES (20), (21)"
@@ -152,6 +189,8 @@ func TestTransactionSummaries(t *testing.T) {
 		l.create("t")
 		l.append("t", 0, 9, "a")
 		parent := l.load("t").Metadata.Snapshots[1].Parent + 1
+		name := wire.NameVersion{Table: "t", Name: "parent"}
+		kit.Must(rpc.Call(l.Context(), l.admin, wire.ActionNameVersion, name))
 		l.transaction(statements)
 		for range 2 {
 			snapshots := l.load("t").Metadata.Snapshots
@@ -162,6 +201,8 @@ func TestTransactionSummaries(t *testing.T) {
 			}
 			kit.Must(rpc.Call(l.Context(), l.admin, wire.ActionExpire, wire.Expire{Table: "t", Force: true}))
 		}
+		name.Drop = true
+		kit.Must(rpc.Call(l.Context(), l.admin, wire.ActionNameVersion, name))
 		l.sql("DROP TABLE t")
 	}
 }
@@ -290,8 +331,10 @@ func TestCatalog(t *testing.T) {
 		{"GET namespaces/shop/tables/a", "", 404, "NoSuchTableException"},
 		{"POST namespaces/public/register", "{}", 406, "support registerTable"},
 		{
-			"POST namespaces/public/tables/a", `{"updates": [{"action": "add-sort-order"}]}`, 406,
-			"changing the sort order",
+			"POST namespaces/public/tables/a", `{"updates": [
+				{"action": "add-sort-order", "sort-order": {"fields": [{"source-id": 1, "transform": "identity"}]}},
+				{"action": "set-default-sort-order", "sort-order-id": -1}]}`,
+			406, "changing the sort order",
 		},
 		{
 			"POST namespaces/public/tables/a", `{"updates": [{"action": "set-properties", "updates": {"a": "b"}}]}`,

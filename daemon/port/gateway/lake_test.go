@@ -190,6 +190,9 @@ func (c s3Client) scan(manifestList string) (values, paths []string) {
 	rows := map[string]string{} // by path and position
 	for _, manifest := range c.avro(manifestList) {
 		for _, entry := range c.avro(manifest["manifest_path"].(string)) {
+			if entry["status"] == int32(2) { // DELETED
+				continue
+			}
 			f := entry["data_file"].(map[string]any)
 			path := f["file_path"].(string)
 			file := kit.Must(c.get(path))

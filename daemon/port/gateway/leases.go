@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/port/gateway/iceberg"
 )
 
 // keepVersion leases a version that an engine plans a query with. The engine reads the files much later, when merges
@@ -22,4 +23,29 @@ func (g *Gateway) keepReplaced(table string, e wire.Entry) {
 	if e.Until != 0 {
 		g.lease.Extend(table, e.Added, e.Until-1)
 	}
+}
+
+// keepList leases the files of a manifest list.
+func (g *Gateway) keepList(ctx context.Context, t *iceberg.Table, l iceberg.List) error {
+	for _, version := range t.VersionsToLease(l) {
+		if err := g.keepVersion(ctx, t.Table, version); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keepSnapshot leases a version, and the files of the snapshot that is current at it.
+func (g *Gateway) keepSnapshot(ctx context.Context, t *iceberg.Table, version int64) (iceberg.List, error) {
+	l, err := t.ListAt(version)
+	if err != nil {
+		return l, err
+	}
+	if err := g.keepVersion(ctx, t.Table, version); err != nil {
+		return l, err
+	}
+	if err := g.keepVersion(ctx, t.Table, l.Version); err != nil {
+		return l, err
+	}
+	return l, g.keepList(ctx, t, l)
 }

@@ -14,15 +14,10 @@ import (
 	"github.com/tarnlake/tarn/internal/client/lease"
 )
 
-// listParts fills an S3 listing page with the tables' data files. All pages of a listing use one table version, because
-// a merge between pages would otherwise duplicate or lose rows. The continuation token or marker carries the version;
-// for clients that continue from the last key, the gateway remembers it.
-func (r reader) listParts(ctx context.Context, page *s3.Page) error {
-	at := placeOf(page.Prefix)
-	dirs, err := r.tableDirs(ctx, at, page.Prefix)
-	if err != nil {
-		return err
-	}
+// listPage fills an S3 listing page. All pages of a listing use one table version, because a merge between pages would
+// otherwise duplicate or lose rows. The continuation token or marker carries the version; for clients that continue
+// from the last key, the gateway remembers it.
+func (r reader) listPage(ctx context.Context, page *s3.Page) (err error) {
 	pinKey := func(last string) string {
 		return fmt.Sprintf("%q", []string{r.user.ID, page.Prefix, page.Delimiter, last})
 	}
@@ -30,6 +25,23 @@ func (r reader) listParts(ctx context.Context, page *s3.Page) error {
 		page.Pin, _ = r.pins.find(pinKey(page.After), lease.GracePeriod)
 	}
 
+	if table, _, is := wire.SplitIcebergKey(page.Prefix); is {
+		err = r.listIceberg(ctx, table, page)
+	} else {
+		err = r.listParts(ctx, page)
+	}
+	if err == nil && page.Full {
+		r.pins.put(pinKey(page.Last), page.Pin, r.cfg.now())
+	}
+	return err
+}
+
+// listParts adds the tables' data files to a listing page.
+func (r reader) listParts(ctx context.Context, page *s3.Page) error {
+	dirs, err := r.tableDirs(ctx, placeOf(page.Prefix), page.Prefix)
+	if err != nil {
+		return err
+	}
 	for _, dir := range dirs {
 		if !page.Enter(dir) {
 			continue
@@ -37,9 +49,6 @@ func (r reader) listParts(ctx context.Context, page *s3.Page) error {
 		if err := r.listTable(ctx, dir, page); err != nil {
 			return err
 		}
-	}
-	if page.Full {
-		r.pins.put(pinKey(page.Last), page.Pin, r.cfg.now())
 	}
 	return nil
 }
@@ -96,8 +105,7 @@ func (r reader) list(ctx context.Context) (wire.TableList, error) {
 func (r reader) versionToList(ctx context.Context, dir string, page *s3.Page) (_ *version, continues bool, _ error) {
 	at := placeOf(dir)
 	which := wire.GetLedger{Name: at.table}
-	var table, pinned int64
-	_, _ = fmt.Sscanf(page.Pin, "%d@%d", &table, &pinned) // a page may have no pin
+	table, pinned := parsePin(page.Pin)
 	continues = pinned != 0 && strings.HasPrefix(page.After, dir)
 	if continues {
 		which = wire.GetLedger{Table: fmt.Sprint(table)}
@@ -130,6 +138,12 @@ func (r reader) versionToList(ctx context.Context, dir string, page *s3.Page) (_
 // pinOf returns the s3.Page.Pin of a table version. It covers the restriction, because all file names change with it.
 func pinOf(table string, version int64, restriction string) string {
 	return fmt.Sprint(table, "@", version, "@", crc32.ChecksumIEEE([]byte(restriction)))
+}
+
+// parsePin returns zeros for a page without a pin.
+func parsePin(pin string) (table, version int64) {
+	_, _ = fmt.Sscanf(pin, "%d@%d", &table, &version)
+	return table, version
 }
 
 // listVersion adds a table version's files, below dir, to a listing page.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/port/gateway/iceberg"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 )
@@ -68,7 +69,7 @@ func (l *testLake) describe(r reader) []string {
 	t := kit.Must(r.newest(l.Context(), wire.GetLedger{Name: "t"}))
 	v := kit.Must(r.version(l.Context(), t, t.Newest()))
 	live := slices.DeleteFunc(t.EntriesOf(0, math.MaxUint64), func(e wire.Entry) bool { return e.Until != 0 })
-	return append(v.parts.Keys(), fmt.Sprint(live, kit.Must(t.Manifests(t.Newest()))))
+	return append(v.parts.Keys(), fmt.Sprint(live, kit.Must(t.Manifests(iceberg.List{Version: t.Newest()}))))
 }
 
 // TestGatewayForgetsPurgedRows compares an old version in a running gateway with a new gateway.
@@ -80,7 +81,9 @@ func TestGatewayForgetsPurgedRows(t *testing.T) {
 	old := func(r reader) string {
 		table := kit.Must(r.newest(t.Context(), wire.GetLedger{Name: "t"}))
 		return fmt.Sprint(
-			table.Lineage, kit.Must(r.version(t.Context(), table, 2)).parts.Keys(), kit.Must(table.Manifests(2)),
+			table.Lineage,
+			kit.Must(r.version(t.Context(), table, 2)).parts.Keys(),
+			kit.Must(table.Manifests(iceberg.List{Version: 2})),
 		)
 	}
 	running := newReader()

@@ -72,22 +72,26 @@ func (r reader) icebergObject(ctx context.Context, t *iceberg.Table, key string)
 	}
 	if f, is := t.FindFile(name); is {
 		r.keepReplaced(t.Table, f.Entry)
+		r.extendCopy(t)
 		return r.fileObject(ctx, t, f)
 	}
 	if name == iceberg.HintName {
-		return newBody(fmt.Append(nil, t.Newest())).object(), nil
+		return r.openHint(t, key), nil
 	}
 
 	render := r.renderMetadata
-	if version, is := t.FindList(name); is {
-		if err := r.keepVersion(ctx, t.Table, version); err != nil {
+	cached := memoKey(t, name)
+	if l, is := t.FindList(name); is {
+		if err := r.keepList(ctx, t, l); err != nil {
 			return s3.Object{}, err
 		}
 		render = r.renderList
 	} else if strings.HasSuffix(name, ".avro") {
 		render = r.renderManifest
+	} else {
+		cached = metadataKey(t, name)
 	}
-	b, err := r.bodies.get(ctx, memoKey(t, name), forever, func(ctx context.Context) (body, error) {
+	b, err := r.bodies.get(ctx, cached, forever, func(ctx context.Context) (body, error) {
 		bytes, err := render(ctx, t, name)
 		return newBody(bytes), err
 	})
@@ -95,6 +99,22 @@ func (r reader) icebergObject(ctx context.Context, t *iceberg.Table, key string)
 		return r.audited(t.Table, b.object()), err
 	}
 	return b.object(), err
+}
+
+// metadataKey is memoKey for a metadata file. A file with a hash in its name stays, because expire_snapshots compares
+// the files from before and after its commit.
+func metadataKey(t *iceberg.Table, name string) string {
+	if strings.HasPrefix(name, "metadata/v") {
+		return memoKey(t, fmt.Sprint(name, t.RefsHash()))
+	}
+	return memoKey(t, name)
+}
+
+// hintObject returns the version hint. It is the only file that changes, so tools that synchronize need its true time.
+func hintObject(t *iceberg.Table, version int64) s3.Object {
+	o := newBody(fmt.Append(nil, version)).object()
+	o.Modified = t.TimeOf(version)
+	return o
 }
 
 func (r reader) renderMetadata(_ context.Context, t *iceberg.Table, name string) ([]byte, error) {
@@ -107,8 +127,8 @@ func (r reader) renderMetadata(_ context.Context, t *iceberg.Table, name string)
 }
 
 func (r reader) renderList(ctx context.Context, t *iceberg.Table, name string) ([]byte, error) {
-	version, _ := t.FindList(name) // the caller has found it
-	manifests, err := t.Manifests(version)
+	l, _ := t.FindList(name) // the caller has found it
+	manifests, err := t.Manifests(l)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +137,7 @@ func (r reader) renderList(ctx context.Context, t *iceberg.Table, name string) (
 	err = inParallel(ctx, len(manifests), func(ctx context.Context, i int) (err error) {
 		key := memoKey(t, t.ManifestName(manifests[i]))
 		summaries[i], err = r.summaries.get(ctx, key, forever, func(ctx context.Context) (iceberg.Summary, error) {
-			bytes, summary, err := r.manifest(ctx, t, t.Expand(manifests[i], version))
+			bytes, summary, err := r.manifest(ctx, t, t.Expand(manifests[i], l))
 			if err == nil {
 				r.bodies.put(key, newBody(bytes), r.cfg.now())
 			}
@@ -128,7 +148,7 @@ func (r reader) renderList(ctx context.Context, t *iceberg.Table, name string) (
 	if err != nil {
 		return nil, err
 	}
-	return t.ManifestList(version, manifests, summaries)
+	return t.ManifestList(l, manifests, summaries)
 }
 
 func (r reader) renderManifest(ctx context.Context, t *iceberg.Table, name string) ([]byte, error) {
@@ -142,6 +162,9 @@ func (r reader) renderManifest(ctx context.Context, t *iceberg.Table, name strin
 
 // manifest fetches the sizes and statistics of a manifest's files, and returns the encoded manifest.
 func (r reader) manifest(ctx context.Context, t *iceberg.Table, m iceberg.Manifest) ([]byte, iceberg.Summary, error) {
+	if m.IsGap() {
+		return t.Manifest(m, iceberg.GapDetails())
+	}
 	segments, err := r.stored(ctx, t, m.Files)
 	if err != nil {
 		return nil, iceberg.Summary{}, err
@@ -155,28 +178,4 @@ func (r reader) manifest(ctx context.Context, t *iceberg.Table, m iceberg.Manife
 		return nil, iceberg.Summary{}, err
 	}
 	return t.Manifest(m, details)
-}
-
-// listIceberg lists a table's newest metadata files, for engines that use no catalog.
-func (r reader) listIceberg(ctx context.Context, table string, page *s3.Page) error {
-	t, err := r.newest(ctx, wire.GetLedger{Table: table})
-	if fault.IsCode(err, fault.TableNotFound) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	for _, name := range []string{iceberg.HintedName(t.Newest()), iceberg.HintName} {
-		key := t.Dir() + "/" + name
-		if !page.Offer(key) {
-			continue
-		}
-		o, err := r.icebergObject(ctx, t, key)
-		if err != nil {
-			return err
-		}
-		o.Key = key
-		page.Objects = append(page.Objects, o.Info)
-	}
-	return nil
 }

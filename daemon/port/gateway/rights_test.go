@@ -154,12 +154,14 @@ func newSharedLake(t *testing.T, partitionBy string) (l *testLake, ana, bob test
 	return l, l.login("anna"), l.login("bob")
 }
 
-// ids returns the values of the column id in each snapshot that a user gets.
+// ids returns the values of the column id in each committed snapshot that a user gets.
 func (l *testLake) ids(u testUser) string {
 	var all [][]string
 	for _, snapshot := range l.loadAs(u.token, "t").Metadata.Snapshots {
-		values, _ := u.scan(snapshot.List)
-		all = append(all, values)
+		if snapshot.Summary["tarn.role"] == "" {
+			values, _ := u.scan(snapshot.List)
+			all = append(all, values)
+		}
 	}
 	return fmt.Sprint(all)
 }

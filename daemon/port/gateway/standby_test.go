@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/tarnlake/tarn/api/wire"
@@ -13,7 +14,7 @@ import (
 
 // TestSecondSiteSnapshots: an incremental scan skips all operations but "append", and fails unless its start is an
 // ancestor of its end. So a backup that adds files must be an append of exactly the new rows, or must not descend from
-// the previous backup.
+// the previous backup. Then a base has its changes, as after the expiry of that backup.
 func TestSecondSiteSnapshots(t *testing.T) {
 	site := newTestLake(t)
 	node := testnode.Start(t, daemon.Config{NoMerge: true})
@@ -30,12 +31,12 @@ func TestSecondSiteSnapshots(t *testing.T) {
 		{[]string{insert + "(1), (2), (3)"}, "append 3 true"},
 		{[]string{insert + "(4)", "ALTER TABLE t ADD COLUMN n INTEGER", insert + "(5)"}, "append 2 true"},
 		{[]string{"DELETE FROM t WHERE id = 1"}, "overwrite 0 true"},
-		{[]string{insert + "(6)", "DELETE FROM t WHERE id = 2"}, "overwrite 1 false"},
-		{[]string{insert + "(7), (8)", "DELETE FROM t WHERE id = 7"}, "overwrite 2 false"},
-		{[]string{"INSERT OVERWRITE t SELECT * FROM t", insert + "(9)"}, "overwrite 6 false"},
+		{[]string{insert + "(6)", "DELETE FROM t WHERE id = 2"}, "replace 1 false"},
+		{[]string{insert + "(7), (8)", "DELETE FROM t WHERE id = 7"}, "replace 2 false"},
+		{[]string{"INSERT OVERWRITE t SELECT * FROM t", insert + "(9)"}, "replace 6 false"},
 		{[]string{insert + "(10)"}, "append 1 true"},
 		{[]string{"TRUNCATE t"}, "overwrite 0 true"},
-		{[]string{"RESTORE TABLE t TO VERSION AS OF 13"}, "overwrite 0 false"}, // as on the primary
+		{[]string{"RESTORE TABLE t TO VERSION AS OF 13"}, "replace 0 false"}, // as on the primary
 	} {
 		for _, text := range step.statements {
 			primary.sql(text)
@@ -45,14 +46,18 @@ func TestSecondSiteSnapshots(t *testing.T) {
 		))
 		kit.Must(rpc.Call(t.Context(), site.admin, wire.ActionFollow, wire.FollowBackups{Vault: vault}))
 
-		for range 2 { // expiry must not change the snapshot
+		afterExpiry := strings.NewReplacer("overwrite", "replace", "true", "false").Replace(step.want)
+		if i == 0 {
+			afterExpiry = step.want
+		}
+		for _, want := range []string{step.want, afterExpiry} {
 			snapshots := site.load("t").Metadata.Snapshots
 			last := snapshots[len(snapshots)-1]
 			got := fmt.Sprint(
 				last.Summary["operation"], " ", last.Summary["added-records"], " ", last.Parent == previous,
 			)
-			if got != step.want {
-				t.Errorf("%q: %s; want %s", step.statements, got, step.want)
+			if got != want {
+				t.Errorf("%q: %s; want %s", step.statements, got, want)
 			}
 			kit.Must(rpc.Call(t.Context(), site.admin, wire.ActionExpire, wire.Expire{Table: "t", Force: true}))
 		}

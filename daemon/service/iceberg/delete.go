@@ -1,8 +1,6 @@
 package iceberg
 
 import (
-	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -21,10 +19,25 @@ import (
 // deleting refuses a caller with a row policy or mask, whose files have other positions and lack the hidden rows.
 var deleting = access.Changing(wire.Select | wire.Delete)
 
-// deleteRows deletes the rows of the removed data files, and applies position deletes to existing data files.
-func (w *write) deleteRows(added []wire.IcebergFile) error {
-	byURL := map[string]*roaring.Bitmap{}
-	maps.Copy(byURL, w.positions.ByFile)
+// truncate deletes all rows.
+func (w *write) truncate() error {
+	load, _, err := w.Engine.Ingester().NewStatement(w.ctx, w.table.Name, wire.Sent{}, deleting)
+	if err != nil {
+		return err
+	}
+	defer load.Abort()
+	load.Truncate()
+	_, err = load.Commit()
+	return err
+}
+
+// deleteRows deletes the rows of the removed data files, and applies position deletes to existing data files. It
+// returns the uploads of earlier snapshots that must be loaded again.
+func (w *write) deleteRows(added []wire.IcebergFile) (again []wire.IcebergFile, _ error) {
+	for _, url := range w.Removed {
+		delete(w.positions.ByFile, url)
+	}
+	byURL := w.earlier.addPositions(w.positions.ByFile)
 	for _, f := range added {
 		delete(byURL, f.URL)
 	}
@@ -32,24 +45,28 @@ func (w *write) deleteRows(added []wire.IcebergFile) error {
 		byURL[url] = nil
 	}
 	if len(byURL) == 0 {
-		return nil
+		return nil, nil
 	}
 
 	load, _, err := w.Engine.Ingester().NewStatement(w.ctx, w.table.Name, wire.Sent{}, deleting)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer load.Abort()
+	undone, again := w.earlier.undoLoads(byURL)
 	rows, err := w.bySegment(byURL)
-	some := false
-	if err == nil {
-		some, err = load.DeleteOlder(rows)
+	if err != nil {
+		return nil, err
 	}
+	for _, seg := range undone {
+		rows[seg] = nil
+	}
+	some, err := load.DeleteOlder(rows)
 	if !some {
-		return err
+		return again, err
 	}
 	_, err = load.Commit()
-	return err
+	return again, err
 }
 
 // bySegment replaces the URLs of data files by segment entries. nil means all rows.
@@ -66,6 +83,9 @@ func (w *write) bySegment(byURL map[string]*roaring.Bitmap) (map[*catalog.Segmen
 		}
 		if err := icebergfile.CheckPositions(wire.IcebergFile{URL: url, Rows: seg.Rows}, rows); err != nil {
 			return nil, err
+		}
+		if earlier := w.earlier.deleted[url]; rows == nil && earlier != nil {
+			rows = roaring.Flip(earlier, 0, uint64(seg.Rows))
 		}
 		seen[seg.ID] = true
 		all[seg] = rows
@@ -121,7 +141,7 @@ func (w *write) began() time.Time {
 	if len(w.Files) == 0 {
 		return w.Began
 	}
-	key, _ := uploadKey(w.ctx, fmt.Sprint(w.table.ID), w.Files[0].URL) // reading the file reports errors
+	key, _ := uploadKey(w.ctx, w.location, w.Files[0].URL) // reading the file reports errors
 	o, err := w.Buckets.Open(inUploads(w.ctx), wire.UploadsBucket, wire.ObjectVersion{Key: key})
 	if err != nil {
 		return w.Began

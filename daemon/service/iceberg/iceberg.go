@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/service/copy"
 	"github.com/tarnlake/tarn/daemon/write/transaction"
 )
@@ -72,20 +73,24 @@ func (s *Service) Commit(ctx context.Context, req wire.IcebergCommit) (none wire
 
 // isCommitted reports whether an earlier attempt was committed. All its writes then have their keys.
 func (s *Service) isCommitted(ctx context.Context, req wire.IcebergCommit) (bool, error) {
-	i := slices.IndexFunc(req.Tables, func(c wire.IcebergChange) bool { return c.Write != nil })
+	i := slices.IndexFunc(req.Tables, func(c wire.IcebergChange) bool { return len(c.Writes) > 0 })
 	view, err := s.Engine.Catalog.Read(ctx)
 	if i < 0 || err != nil {
 		return false, err
 	}
 	c := req.Tables[i]
+	if c.Create != nil && c.Create.Replace {
+		c.Table = "" // the keys are in its successor
+	}
 	t, err := access.Resolve(ctx, view, c.Name, expr.At{Table: c.Table}, access.Describe)
 	if err != nil || (c.Create != nil && t.Name != c.Name) {
 		return false, nil // the commit creates the table, or reports the error
 	}
 
-	k, found := view.TableStore.CommittedKey(t.ID, keyOf(c.Write))
-	isRestart := c.Write.Checkpoint != nil && len(req.Tables) == 1
-	if found && (k.IsUndone() || (k.Content != fmt.Sprint(c.Write.Snapshot.ID) && !isRestart)) {
+	w := &c.Writes[len(c.Writes)-1]
+	k, found := view.TableStore.CommittedKey(t.ID, keyOf(w))
+	isRestart := w.Checkpoint != nil && len(req.Tables) == 1
+	if found && (k.IsUndone() || (k.Content != fmt.Sprint(w.Snapshot.ID) && !isRestart)) {
 		return false, fault.Errorf(fault.InvalidArgument,
 			"table %q: snapshot %s has already committed the same files, as version %d", t.Name, k.Content, k.Version).
 			WithHint("write new files")
@@ -137,10 +142,42 @@ func (s *Service) change(ctx context.Context, c wire.IcebergChange) error {
 			return err
 		}
 	}
-	if c.Write == nil {
+	if err := s.changeHistory(ctx, c); err != nil {
+		return err
+	}
+	var earlier earlierWrites
+	for i := range c.Writes {
+		if err := s.write(ctx, c, &c.Writes[i], &earlier); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// changeHistory sets and drops tags, and expires snapshots.
+func (s *Service) changeHistory(ctx context.Context, c wire.IcebergChange) error {
+	view := s.Engine.Catalog.ViewIn(ctx)
+	for _, tag := range c.Tags {
+		t, err := access.Resolve(ctx, view, c.Name, expr.At{}, access.Write.For(tablekind.NameVersion))
+		if err != nil {
+			return err
+		}
+		tag.Table = t.Name
+		tag.At.Table = fmt.Sprint(t.ID)
+		name := &catalog.NameVersion{NameVersion: tag}
+		if _, err := s.Engine.Catalog.Change(ctx, catalog.Command{Change: name}); err != nil {
+			return err
+		}
+	}
+	if len(c.Expire) == 0 {
 		return nil
 	}
-	return s.write(ctx, c)
+	if _, err := access.Resolve(ctx, view, c.Name, expr.At{}, access.Alter); err != nil {
+		return err
+	}
+	expire := &catalog.ExpireSnapshots{Name: c.Name, Versions: c.Expire}
+	_, err := s.Engine.Catalog.Change(ctx, catalog.Command{Change: expire})
+	return err
 }
 
 // checkTable verifies that the table is as the gateway has seen it.
@@ -163,7 +200,11 @@ func (s *Service) create(ctx context.Context, c wire.IcebergChange) error {
 	if err := s.checkNew(ctx, create.CreateTable); err != nil {
 		return err
 	}
-	if c.Table != "" {
+	if create.Replace {
+		if err := s.checkTable(ctx, c); err != nil {
+			return err
+		}
+	} else if c.Table != "" {
 		if err := s.checkStaged(ctx, c.Table); err != nil {
 			return err
 		}
@@ -173,9 +214,9 @@ func (s *Service) create(ctx context.Context, c wire.IcebergChange) error {
 	return err
 }
 
-// checkNew rejects a table that is not a plain, new table.
+// checkNew rejects a table that is temporary, or whose name is taken by a table that it does not replace.
 func (s *Service) checkNew(ctx context.Context, c wire.CreateTable) error {
-	if c.Replace || c.IfNotExists || wire.IsTemporary(c.Name) {
+	if c.IfNotExists || wire.IsTemporary(c.Name) {
 		return fault.Errorf(fault.Unsupported, "an Iceberg commit creates only new, permanent tables")
 	}
 	if err := s.PrepareCreate(ctx, c); err != nil {
@@ -186,7 +227,7 @@ func (s *Service) checkNew(ctx context.Context, c wire.CreateTable) error {
 		return err
 	}
 	_, isView := view.Namespace.View(c.Name)
-	if _, err := view.Table(c.Name); err == nil || isView {
+	if _, err := view.Table(c.Name); (err == nil && !c.Replace) || isView {
 		return catalog.ExistsError(c.Name)
 	}
 	return nil

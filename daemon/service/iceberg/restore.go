@@ -1,8 +1,10 @@
 package iceberg
 
 import (
+	"cmp"
 	"context"
 	"iter"
+	"strings"
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
@@ -20,6 +22,14 @@ import (
 func (w *write) restoreRows(url string, files *deletion.Files) error {
 	if _, err := access.Resolve(w.ctx, w.Engine.Catalog.ViewIn(w.ctx), w.table.Name, expr.At{}, deleting); err != nil {
 		return err
+	}
+	own := w.earlier.deleted[url]
+	if own != nil && !own.Equals(cmp.Or(w.positions.ByFile[url], roaring.New())) {
+		return fault.Errorf(fault.Unsupported, "%.500s: a commit cannot restore rows that it has deleted itself", url).
+			WithHint("commit the snapshots one by one")
+	}
+	if own != nil && !strings.HasPrefix(url, w.SegmentPrefix) {
+		return nil // an upload has no deleted rows but those of this commit
 	}
 	seg, err := w.segmentOf(url)
 	if err != nil {

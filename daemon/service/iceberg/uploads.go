@@ -155,9 +155,11 @@ func (s *Service) deleteUploads(ctx context.Context, req wire.IcebergCommit) {
 		if c.Create != nil && c.Table != "" {
 			remove(folder(ctx, c.Table))
 		}
-		for i := 0; c.Write != nil && i < len(c.Write.Files); i++ {
-			if key, err := uploadKey(ctx, c.Table, c.Write.Files[i].URL); err == nil {
-				remove(key)
+		for _, w := range c.Writes {
+			for _, f := range w.Files {
+				if key, err := uploadKey(ctx, c.Table, f.URL); err == nil {
+					remove(key)
+				}
 			}
 		}
 	}

@@ -7,7 +7,9 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
@@ -38,26 +40,40 @@ type write struct {
 	*wire.IcebergWrite
 	ctx       context.Context
 	table     *catalog.Snapshot // before the rows change
+	location  string            // id of the table whose location has the uploads
+	earlier   *earlierWrites
 	reader    icebergfile.Reader
 	positions icebergfile.Positions
 }
 
-func (s *Service) write(ctx context.Context, c wire.IcebergChange) error {
+func (s *Service) write(ctx context.Context, c wire.IcebergChange, one *wire.IcebergWrite, e *earlierWrites) error {
 	t, err := resolveForWrite(ctx, s.Engine.Catalog.ViewIn(ctx), c.Name, "")
 	if err != nil {
 		return err
 	}
-	snapshot := &catalog.NewSnapshot{IcebergSnapshot: c.Write.Snapshot}
-	if c.Write.IsOrdered {
-		snapshot.After = catalog.Version(c.Write.Parent)
+	snapshot := &catalog.NewSnapshot{IcebergSnapshot: one.Snapshot}
+	if one.IsOrdered {
+		snapshot.After = catalog.Version(one.Parent)
 	}
-	if err := cmp.Or(snapshot.Check(t), t.Check(tablekind.CommitIceberg)); err != nil {
+	if err := snapshot.Check(t); err != nil {
+		return err
+	}
+	if err := t.Check(tablekind.CommitIceberg); err != nil {
 		return err
 	}
 
-	w := &write{Service: s, IcebergWrite: c.Write, ctx: ctx, table: t}
+	if e.deleted == nil {
+		*e = earlierWrites{rowsBefore: t.Commit.TotalRows, deleted: map[string]*roaring.Bitmap{}}
+	}
+	w := &write{Service: s, IcebergWrite: one, ctx: ctx, table: t, earlier: e}
+	w.location = cmp.Or(c.Table, fmt.Sprint(t.ID))
 	if w.IsOrdered && w.Checkpoint == nil && w.Parent != 0 {
 		if err := w.checkUnseenRows(); err != nil {
+			return err
+		}
+	}
+	if w.Snapshot.IsRoot && c.Create == nil {
+		if err := w.truncate(); err != nil {
 			return err
 		}
 	}
@@ -66,23 +82,31 @@ func (s *Service) write(ctx context.Context, c wire.IcebergChange) error {
 			return err
 		}
 	}
+	return w.record(snapshot)
+}
+
+// record ends the snapshot with a commit that has its id, its idempotency key and its checkpoint.
+func (w *write) record(snapshot *catalog.NewSnapshot) error {
 	moves, err := w.checkpointMoves()
-	if err == nil {
-		cmd := catalog.CommitSegments{
-			Table:     t.ID,
-			SchemaID:  t.Schema.ID,
-			Key:       keyOf(c.Write),
-			Content:   fmt.Sprint(snapshot.ID),
-			Snapshot:  snapshot,
-			Positions: moves,
-		}
-		_, err = s.Engine.Ingester().Commit(ctx, cmd)
+	if err != nil {
+		return err
+	}
+	r, err := w.Engine.Ingester().Commit(w.ctx, catalog.CommitSegments{
+		Table:     w.table.ID,
+		SchemaID:  w.table.Schema.ID,
+		Key:       keyOf(w.IcebergWrite),
+		Content:   fmt.Sprint(snapshot.ID),
+		Snapshot:  snapshot,
+		Positions: moves,
+	})
+	if err == nil && r.Duplicate {
+		return fault.Errorf(fault.InvalidArgument, "table %q: the files of snapshot %d were already committed",
+			w.table.Name, snapshot.ID).
+			WithHint("write new files")
 	}
 	return err
 }
 
-// changeRows applies the files in the order of Iceberg's sequence numbers: equality deletes affect only older data
-// files.
 func (w *write) changeRows() error {
 	uploads, err := w.OpenBucket(inUploads(w.ctx), wire.UploadsBucket)
 	if err != nil {
@@ -90,40 +114,55 @@ func (w *write) changeRows() error {
 	}
 	defer uploads.Close()
 	w.reader = icebergfile.Reader{Memory: uploads.Memory(), Open: func(url string) (source.File, error) {
-		key, err := uploadKey(w.ctx, fmt.Sprint(w.table.ID), url)
+		key, err := uploadKey(w.ctx, w.location, url)
 		if err != nil {
 			return nil, err
 		}
 		return uploads.Open(key, url)
 	}}
 
+	return uploads.Explain(w.applyFiles())
+}
+
+// applyFiles follows the order of Iceberg's sequence numbers: equality deletes affect only older data files.
+func (w *write) applyFiles() error {
 	files, err := w.readPositions()
-	if err == nil {
-		err = w.deleteRows(files)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		err = w.admitRows(files)
+	again, err := w.deleteRows(files)
+	if err != nil {
+		return err
+	}
+	if err := w.admitRows(files); err != nil {
+		return err
 	}
 	deletions := &deletion.Files{Open: w.Engine.Ingester().Open}
-	for i := 0; i < len(w.Undeleted) && err == nil; i++ {
-		err = w.restoreRows(w.Undeleted[i], deletions)
+	for _, url := range w.Undeleted {
+		if err := w.restoreRows(url, deletions); err != nil {
+			return err
+		}
 	}
+
+	files = append(files, again...)
 	slices.SortStableFunc(files, func(a, b wire.IcebergFile) int {
 		return cmp.Or(cmp.Compare(a.Sequence, b.Sequence), cmp.Compare(b.Content, a.Content))
 	})
-	for len(files) > 0 && err == nil {
+	for len(files) > 0 {
 		n := 1
 		for n < len(files) && files[n].Content == files[0].Content {
 			n++
 		}
+		apply := w.deleteKeys
 		if files[0].Content == wire.IcebergData {
-			err = w.load(w.rowsOf(files[:n]))
-		} else {
-			err = w.deleteKeys(files[:n])
+			apply = w.loadFiles
+		}
+		if err := apply(files[:n]); err != nil {
+			return err
 		}
 		files = files[n:]
 	}
-	return uploads.Explain(err)
+	return nil
 }
 
 // admitRows runs after deleteRows. A write that adds fewer rows than it has deleted is a copy-on-write delete, and is
@@ -137,7 +176,7 @@ func (w *write) admitRows(files []wire.IcebergFile) error {
 		return w.CheckSpace()
 	}
 
-	deleted := w.table.Commit.TotalRows - now.Commit.TotalRows
+	deleted := w.earlier.rowsBefore - now.Commit.TotalRows
 	for _, f := range files {
 		if f.Content != wire.IcebergData {
 			continue
@@ -171,7 +210,7 @@ func (w *write) columns() icebergfile.Columns {
 func (w *write) rowsOf(files []wire.IcebergFile) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for _, f := range files {
-			for batch, err := range w.reader.Rows(w.ctx, f, w.columns(), w.positions.ByFile[f.URL]) {
+			for batch, err := range w.reader.Rows(w.ctx, f, w.columns(), w.earlier.deleted[f.URL]) {
 				if !yield(batch, err) {
 					return
 				}

@@ -396,6 +396,9 @@ func (c *transactionCommit) noteNames(names map[string]catalog.TableID, change c
 // segments.
 func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegments, error) {
 	base, _ := c.t.Base().TableByID(t.ID) // nil if the transaction has created the table
+	if c.countSnapshots(t.ID) > 1 {
+		return c.stepsOf(base, t)
+	}
 	added, before := changedSegments(base, t)
 
 	commits := map[int]*catalog.CommitSegments{}
@@ -508,7 +511,7 @@ func (c *transactionCommit) withLoadKeys(
 		}
 		commits[next].Key = load.Key
 		commits[next].Content = load.Content
-		commits[next].Snapshot = load.Snapshot
+		commits[len(commits)-1].Snapshot = load.Snapshot
 		next++
 	}
 	return commits

@@ -3,7 +3,6 @@ package history
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"sort"
 
@@ -99,7 +98,7 @@ func (s Service) filteredLedger(
 	out := wire.Ledger{
 		Table: f.Info.ID,
 		Name:  t.Name,
-		Tag:   fmt.Sprint(t.Version, len(h.commits), " ", f.Info.Restriction),
+		Tag:   historyTag(view, t, h.commits) + f.Info.Restriction,
 	}
 	if known == out.Tag {
 		return out, nil

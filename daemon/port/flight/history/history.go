@@ -5,12 +5,14 @@ package history
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/zeebo/xxh3"
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
@@ -56,8 +58,8 @@ func (s Service) Ledger(ctx context.Context, req wire.GetLedger) (wire.Ledger, e
 		return wire.Ledger{}, err
 	}
 
-	// Between commits, versions and entries can only expire, so their counts identify the ledger.
-	tag := fmt.Sprint(t.ID, t.Version, len(commits), entries.Len(), " ", s.Cluster, view.Recovery().ID)
+	// Between commits, entries can only expire, so their count identifies them.
+	tag := fmt.Sprint(t.ID, entries.Len(), " ", historyTag(view, t, commits), s.Cluster, view.Recovery().ID)
 	out := wire.Ledger{Table: fmt.Sprint(t.ID), Name: t.Name, Tag: tag}
 	if req.Known == tag {
 		return out, nil
@@ -96,7 +98,7 @@ func (s Service) Staged(view *catalog.State, t *catalog.Snapshot) wire.Ledger {
 		Cluster: s.Cluster,
 		Kept:    spans([]catalog.Commit{t.Commit}),
 	}
-	out.Commits = []wire.Commit{{Version: int64(t.Version), Time: view.Time(), SchemaID: t.Schema.ID}}
+	out.Commits = []wire.ListedCommit{{Version: int64(t.Version), Time: view.Time(), SchemaID: t.Schema.ID}}
 	describe(&out, t)
 	return out
 }
@@ -114,11 +116,29 @@ func describe(out *wire.Ledger, t *catalog.Snapshot) {
 	}
 }
 
+// historyTag identifies the result of setHistory.
+func historyTag(view *catalog.State, t *catalog.Snapshot, commits []catalog.Commit) string {
+	state := fmt.Append(nil, t.Version, len(commits), view.TableStore.NamedVersions(t.ID, view.Time()))
+	for i := range commits {
+		if c := &commits[i]; c.IsExpiredSnapshot {
+			state = binary.AppendVarint(state, int64(c.Version))
+		} else if !c.Delisted.IsZero() {
+			state = binary.AppendVarint(state, -int64(c.Version))
+		}
+	}
+	return fmt.Sprintf("%016x", xxh3.Hash(state))
+}
+
 // setHistory describes the newest commits of a table.
 func setHistory(out *wire.Ledger, view *catalog.State, t *catalog.Snapshot, commits []catalog.Commit) {
 	validity := view.TableStore.Validity(t.ID)
+	first := len(validity) - len(commits)
+	isListed := catalog.ListedVersions(view, t.ID)[first:]
+	out.Created = t.Created
+	out.Named = view.TableStore.NamedVersions(t.ID, view.Time())
 	out.Kept = spans(commits)
-	out.Commits = shown(commits, validity[len(validity)-len(commits):])
+	out.Expired = expiredRanges(commits, isListed)
+	out.Commits = listed(commits, isListed, validity[first:], view.TableStore.WasCreatedEmpty(t.ID))
 	out.SnapshotIDs = map[int64]int64{}
 	for i := range commits {
 		c := &commits[i]
@@ -158,32 +178,54 @@ func spans(commits []catalog.Commit) (all []wire.Span) {
 	return all
 }
 
-// shown picks the commits that a gateway presents as Iceberg snapshots: at most 1,000, because engines read the whole
-// list for each query. For a time, engines take the last snapshot before it. So the list has no gap, and a merge that
-// stands for an expired commit has that commit's time.
-func shown(commits []catalog.Commit, validity []wire.Validity) (some []wire.Commit) {
-	const most = 1000
-	for i := len(commits) - 1; i >= 0 && len(some) < most; i-- {
-		if c := commits[i]; endsSnapshot(commits, i) {
-			operation := cmp.Or(c.SnapshotOperation, c.Operation)
-			some = append(some, wire.Commit{
-				Version:   int64(c.Version),
-				Time:      c.Time,
-				Operation: operation,
-				SchemaID:  c.SchemaID,
-				Snapshot:  c.Snapshot,
-			})
-		}
-		if i > 0 && validity[i-1].From.Equal(validity[i].From) {
-			continue
-		}
-		some[len(some)-1].Time = validity[i].From
-		if i > 0 && !validity[i-1].To.Equal(validity[i].From) {
-			break
+// expiredRanges returns wire.Ledger.Expired. A name lists an expired version again.
+func expiredRanges(commits []catalog.Commit, isListed []bool) (all []wire.VersionRange) {
+	for i := range commits {
+		v := int64(commits[i].Version)
+		switch last := len(all) - 1; {
+		case isListed[i] || !commits[i].IsExpiredSnapshot:
+		case last >= 0 && all[last].Last == int64(commits[i-1].Version):
+			all[last].Last = v
+		default:
+			all = append(all, wire.VersionRange{First: v, Last: v})
 		}
 	}
-	slices.Reverse(some)
-	return some
+	return all
+}
+
+// listed returns wire.Ledger.Commits. The slices have an element for each commit.
+func listed(
+	commits []catalog.Commit, isListed []bool, validity []wire.Validity, wasCreatedEmpty bool,
+) (all []wire.ListedCommit) {
+	var previous wire.Validity
+	for i := range commits {
+		if !isListed[i] || !endsSnapshot(commits, i) {
+			continue
+		}
+		c := &commits[i]
+		next := wire.ListedCommit{
+			Version:      int64(c.Version),
+			Time:         c.Time,
+			Operation:    cmp.Or(c.SnapshotOperation, c.Operation),
+			SchemaID:     c.SchemaID,
+			Snapshot:     c.Snapshot,
+			IsAppendOnly: wasCreatedEmpty && c.TotalDeleted == 0 && c.LastPurge == 0,
+		}
+		next.RollbackTo, _ = wire.Commit{Operation: c.Operation, Detail: c.Detail}.RolledBackTo()
+		next.IsEngineRollback = next.RollbackTo != 0 && c.IsByEngine()
+
+		since := validity[i].From
+		beginsPeriod := !since.Equal(previous.From)
+		if beginsPeriod && !since.Equal(c.Time) {
+			next.Since = since
+		}
+		if beginsPeriod && all != nil && !since.Equal(previous.To) {
+			all[len(all)-1].Until = previous.To
+		}
+		all = append(all, next)
+		previous = validity[i]
+	}
+	return all
 }
 
 // Stored returns the metadata and zone maps of segments as written, that is, including rows deleted since.

@@ -20,20 +20,25 @@ func TestSpans(t *testing.T) {
 	}
 }
 
-// TestShown expects no snapshot before a time that is not retained, because engines would read it for that time.
-func TestShown(t *testing.T) {
+// TestListed expects the bounds of each time without a listed version, because engines would read the version before.
+func TestListed(t *testing.T) {
 	at := func(second int64) time.Time { return time.Unix(second, 0) }
-	commits := []catalog.Commit{
-		{Version: 1, Time: at(1)}, {Version: 4, Time: at(4)}, {Version: 5, Time: at(5)}, {Version: 7, Time: at(7)},
+	var commits []catalog.Commit
+	for _, v := range []int64{1, 4, 5, 7, 8, 9} {
+		commits = append(commits, catalog.Commit{Version: catalog.Version(v), Time: at(v)})
 	}
 	validity := []wire.Validity{
-		{From: at(1), To: at(2)}, {From: at(3), To: at(6)}, {From: at(3), To: at(6)}, {From: at(6)},
+		{From: at(1), To: at(2)}, {From: at(3), To: at(6)}, {From: at(3), To: at(6)}, {From: at(6), To: at(8)},
+		{From: at(8), To: at(9)}, {From: at(9)},
 	}
-	want := []wire.Commit{{Version: 4, Time: at(3)}, {Version: 5, Time: at(5)}, {Version: 7, Time: at(6)}}
-	if got := shown(commits, validity); !slices.Equal(got, want) {
+	want := []wire.ListedCommit{
+		{Version: 1, Time: at(1), Until: at(2)},
+		{Version: 4, Time: at(4), Since: at(3)},
+		{Version: 5, Time: at(5)},
+		{Version: 7, Time: at(7), Since: at(6), Until: at(8)},
+		{Version: 9, Time: at(9)},
+	}
+	if got := listed(commits, []bool{true, true, true, true, false, true}, validity, false); !slices.Equal(got, want) {
 		t.Errorf("got %v; want %v", got, want)
-	}
-	if got := shown(make([]catalog.Commit, 2000), make([]wire.Validity, 2000)); len(got) != 1000 {
-		t.Errorf("got %d snapshots; want 1000", len(got))
 	}
 }

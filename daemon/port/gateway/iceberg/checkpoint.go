@@ -1,16 +1,15 @@
 package iceberg
 
 import (
+	"fmt"
 	"maps"
-	"slices"
 	"strings"
 
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/zeebo/xxh3"
 )
 
 // After a restart, a streaming job walks back through the ancestors of the current snapshot until it finds its own last
-// commit. Tarn shows only the newest versions, so the job would commit its last checkpoint again. Therefore a position
+// commit. Behind a gap it would find none, and commit its last checkpoint again. Therefore a position
 // keeps that commit's summary, and the metadata shows it as the oldest ancestor.
 
 // streamingJobs lists, for each engine, the summary properties that identify a job, followed by its checkpoint
@@ -39,35 +38,29 @@ func checkpointOf(summary wire.Properties) *wire.MovePosition {
 	return nil
 }
 
-// withCheckpoints inserts an ancestor without changes for each job whose last snapshot is not an ancestor of the newest
-// snapshot.
-func (t *Table) withCheckpoints(snapshots []snapshotJSON) []snapshotJSON {
-	first := len(snapshots) - 1
-	for first > 0 && snapshots[first].Parent == snapshots[first-1].ID {
-		first--
-	}
+// withCheckpoints adds an empty ancestor for each job whose last snapshot is not among the ancestors of the current
+// snapshot, which are given newest first.
+func (t *Table) withCheckpoints(ancestors []snapshotJSON) []snapshotJSON {
 	shown := map[string]bool{}
-	for i := first; i < len(snapshots) && t.Checkpoints != nil; i++ {
-		summary, _ := snapshots[i].Summary.(wire.Properties)
+	for i := 0; i < len(ancestors) && t.Checkpoints != nil; i++ {
+		summary, _ := ancestors[i].Summary.(wire.Properties)
 		if c := checkpointOf(summary); c != nil {
 			shown[c.Name] = true
 		}
 	}
 
-	var ancestors []snapshotJSON
-	oldest := &snapshots[first]
 	for _, summary := range t.Checkpoints {
 		c := checkpointOf(summary)
 		if c == nil || shown[c.Name] {
 			continue
 		}
-		summary = maps.Clone(summary)
-		summary["operation"] = "append"
-		ancestor := *oldest
-		ancestor.ID = int64(xxh3.HashString(c.To+oldest.List)>>1) | minSnapshotID
-		ancestor.Summary = summary
-		ancestors = append(ancestors, ancestor)
-		oldest.Parent = ancestor.ID
+		oldest := &ancestors[len(ancestors)-1]
+		added := t.derived(*oldest, List{kind: emptyList}, "checkpoint")
+		maps.Copy(added.Summary.(wire.Properties), summary.With(wire.PropertyChanges{"operation": nil}))
+		added.ID = derivedID(fmt.Sprint(c.To, oldest.ID))
+		added.Parent = oldest.Parent
+		oldest.Parent = added.ID
+		ancestors = append(ancestors, added)
 	}
-	return slices.Insert(snapshots, first, ancestors...)
+	return ancestors
 }

@@ -35,6 +35,13 @@ type update struct {
 	RefTo    int64              `json:"snapshot-id"`
 	Updates  wire.Properties    `json:"updates"`
 	Removals []string           `json:"removals"`
+	OrderID  int                `json:"sort-order-id"`
+	Removed  []int64            `json:"snapshot-ids"`
+
+	RefType        string `json:"type"`
+	MaxRefAge      int64  `json:"max-ref-age-ms"`
+	MaxSnapshotAge int64  `json:"max-snapshot-age-ms"`
+	MinSnapshots   int64  `json:"min-snapshots-to-keep"`
 }
 
 // ReadFile returns the content of a manifest or manifest list.
@@ -43,12 +50,14 @@ type ReadFile func(url string) ([]byte, error)
 // Change is a commit in Tarn's terms.
 type Change struct {
 	wire.IcebergChange
-	IsRepeated bool // the table already has the commit's snapshot
+	IsRepeated bool   // the table already has the commit's snapshot
+	FormerUUID string // of the table that Create replaces
 }
 
 // IsEmpty reports whether the commit has nothing for the node to change or to check.
 func (c Change) IsEmpty() bool {
-	return c.Create == nil && c.Alter == nil && c.Write == nil && c.Rollback == nil && c.Asserted == 0
+	changes := len(c.Alter) + len(c.Writes) + len(c.Tags) + len(c.Expire)
+	return changes == 0 && c.Create == nil && c.Rollback == nil && c.Asserted == 0
 }
 
 // outcome is the net effect of a commit's updates.
@@ -60,24 +69,25 @@ type outcome struct {
 	specs      []icebergfile.Spec   // that the commit adds
 	setsSpec   bool                 // definition.Spec is the new default spec
 	properties wire.PropertyChanges
-	snapshots  []snapshot // that the commit adds
-	main       int64      // the new snapshot of the branch main; 0: no change
-	isReset    bool       // the branch main is set before the first new snapshot
+	snapshots  []snapshot         // that the commit adds
+	main       int64              // the new snapshot of the branch main; 0: no change
+	isReset    bool               // the branch main is set before the first new snapshot
+	isReplace  bool               // the branch main is removed; see replace.go
+	order      sortOrder          // the last that the commit adds
+	tags       map[string]*update // by name; nil: it is removed
+	removed    map[int64]bool     // snapshot ids
 }
 
-// upkeep has the updates without an effect, because Tarn computes statistics itself, and its retention decides which
-// versions remain.
+// upkeep has the updates without an effect, because Tarn computes statistics itself, and keeps all schemas and specs.
 var upkeep = []string{
-	"remove-snapshots", "remove-schemas", "remove-partition-specs", "set-statistics", "remove-statistics",
+	"remove-schemas", "remove-partition-specs", "set-statistics", "remove-statistics",
 	"set-partition-statistics", "remove-partition-statistics",
 }
 
 func (r CommitRequest) outcome(t *Table) (*outcome, error) {
-	o := &outcome{table: t, properties: wire.PropertyChanges{}}
-	if slices.ContainsFunc(r.Updates, func(u update) bool {
-		return u.Action == "remove-snapshot-ref" && u.Ref == "main"
-	}) {
-		return nil, errReplace
+	o := &outcome{table: t, properties: wire.PropertyChanges{}, tags: map[string]*update{}, removed: map[int64]bool{}}
+	if t != nil {
+		o.definition.Order = t.sortOrder(t.current())
 	}
 	for _, u := range r.Updates {
 		if err := o.apply(u); err != nil {
@@ -91,7 +101,15 @@ func (r CommitRequest) outcome(t *Table) (*outcome, error) {
 			}
 		}
 	}
+	if err := o.checkTags(); err != nil {
+		return nil, err
+	}
 	return o, o.checkUpgrade()
+}
+
+// format returns the Schema.Format of an existing table after the commit.
+func (o *outcome) format() int {
+	return max(o.table.current().Format, formatOf(wire.Properties{}.With(o.properties)))
 }
 
 // checkUpgrade rejects a lower format version, and omits the current version from the changes.
@@ -130,8 +148,18 @@ func (o *outcome) apply(u update) error {
 		}
 	case "add-snapshot":
 		o.snapshots = append(o.snapshots, u.Snapshot)
-	case "set-snapshot-ref", "remove-snapshot-ref":
+	case "set-snapshot-ref":
 		return o.setRef(u)
+	case "remove-snapshot-ref":
+		o.removeRef(u.Ref)
+	case "remove-snapshots":
+		for _, id := range u.Removed {
+			o.removed[id] = true
+		}
+	case "add-sort-order":
+		o.order = u.Order
+	case "set-default-sort-order":
+		return o.setOrder(u.OrderID)
 	default:
 		return o.define(u)
 	}
@@ -148,28 +176,11 @@ func (o *outcome) define(u update) error {
 		o.definition.Location = u.Location
 	case u.Action == "set-location":
 		return unsupported("changing the location of a table, because it stores all tables on its own disks")
-	case (u.Action == "add-sort-order" || u.Action == "set-default-sort-order") && t != nil:
-		return unsupported("changing the sort order of a table; copy it with CREATE TABLE … AS SELECT")
-	case u.Action == "add-sort-order":
-		o.definition.Order = u.Order
-	case u.Action != "set-default-sort-order":
+	default:
 		return unsupported("the table update %.80s", u.Action)
 	}
 	return nil
 }
-
-func (o *outcome) setRef(u update) error {
-	if u.Ref != "main" {
-		return unsupported("branches and tags, such as %.80q; a clone is the closest feature: tarn table clone", u.Ref)
-	}
-	o.main = u.RefTo
-	o.isReset = o.isReset || o.snapshots == nil
-	return nil
-}
-
-var errReplace = unsupported(
-	"replacing a table through Iceberg; use INSERT OVERWRITE, or drop the table and create it again",
-)
 
 // setSchema selects the current schema. -1 is the last added schema.
 func (o *outcome) setSchema(id int) error {
@@ -210,8 +221,13 @@ func (r CommitRequest) Create(bucket, name string, read ReadFile) (c Change, _ e
 	if o.schema == nil {
 		return c, invalid("the commit creates a table without a current schema")
 	}
+	return o.create(bucket, name, nil, read)
+}
+
+// create returns the change for a new table, whose properties begin as inherited.
+func (o *outcome) create(bucket, name string, inherited wire.Properties, read ReadFile) (c Change, err error) {
 	o.definition.Schema = *o.schema
-	o.definition.Properties = wire.Properties{}.With(o.properties)
+	o.definition.Properties = inherited.With(o.properties)
 	maps.DeleteFunc(o.definition.Properties, func(name, value string) bool {
 		return value != "" && defaultProperties[name] == value
 	})
@@ -223,7 +239,7 @@ func (r CommitRequest) Create(bucket, name string, read ReadFile) (c Change, _ e
 	if id, _, isStaged := wire.SplitIcebergURL(o.definition.Location + "/"); isStaged {
 		c.Table = id
 	}
-	c.Write, err = o.write(read)
+	c.Writes, err = o.writes(read)
 	return c, err
 }
 
@@ -231,26 +247,49 @@ func (r CommitRequest) Create(bucket, name string, read ReadFile) (c Change, _ e
 // again.
 func (t *Table) Change(r CommitRequest, read ReadFile) (c Change, _ error) {
 	c.IcebergChange = wire.IcebergChange{Name: t.Name, Table: t.Table}
+	c.IsRepeated = r.isCommitted(t)
+	if c.IsRepeated {
+		return c, nil
+	}
 	o, err := r.outcome(t)
-	c.IsRepeated = err == nil && o.isCommitted()
-	if err != nil || c.IsRepeated {
+	if err != nil {
 		return c, err
 	}
 	start := o.rollbackTarget(r.Requirements)
 	if err := r.check(t, start != 0); err != nil {
 		return c, err
 	}
-	c.Asserted, err = r.assertedVersion(t)
+	asserted, err := r.assertedVersion(t)
 	if err != nil {
 		return c, err
+	}
+	if o.needsNewTable() {
+		c, err = o.replacement(read)
+	} else {
+		c.IcebergChange, err = o.change(start, read)
+	}
+	c.Asserted = asserted
+	return c, err
+}
+
+// change returns the change of an existing table. start is the result of rollbackTarget.
+func (o *outcome) change(start int64, read ReadFile) (c wire.IcebergChange, err error) {
+	t := o.table
+	c = wire.IcebergChange{Name: t.Name, Table: t.Table, Expire: o.expiredVersions()}
+	if o.changesOrder() {
+		return c, unsupported("changing the sort order of a table; rewrite it with CREATE OR REPLACE TABLE … AS SELECT")
 	}
 	c.Rollback, err = t.rollback(start)
 	if err != nil {
 		return c, err
 	}
+	c.Tags, err = o.tagChanges()
+	if err != nil {
+		return c, err
+	}
 
 	if o.schema != nil {
-		c.Alter, err = t.alterations(o.schema, max(t.current().Format, formatOf(wire.Properties{}.With(o.properties))))
+		c.Alter, err = t.alterations(o.schema, o.format())
 		if err != nil {
 			return c, err
 		}
@@ -260,20 +299,32 @@ func (t *Table) Change(r CommitRequest, read ReadFile) (c Change, _ error) {
 		return c, err
 	}
 	c.Alter = append(c.Alter, o.propertyChanges()...)
-	c.Write, err = o.write(read)
-	if c.Write != nil && c.Rollback != nil {
-		c.Write.Parent = c.Rollback.From + 1
+
+	c.Writes, err = o.writes(read)
+	if err != nil {
+		return c, err
 	}
-	if o.schema != nil || o.setsSpec || c.Write != nil {
+	if o.isReplace && o.main == 0 {
+		c.Writes = []wire.IcebergWrite{t.emptyRoot()}
+	}
+	for i := 0; i < len(c.Writes) && c.Rollback != nil; i++ {
+		c.Writes[i].Parent = c.Rollback.From + 1
+	}
+	if o.schema != nil || o.setsSpec || c.Writes != nil {
 		c.Schema = t.current().ID
 	}
-	return c, err
+	return c, nil
 }
 
 // isCommitted reports whether the table has the commit's snapshot, so that the request is a repetition.
-func (o *outcome) isCommitted() bool {
-	version, found := o.table.versionOf(o.main)
-	return o.snapshots != nil && found && o.table.SnapshotIDs[version] == o.main
+func (r CommitRequest) isCommitted(t *Table) bool {
+	for _, u := range slices.Backward(r.Updates) {
+		if u.Action == "add-snapshot" {
+			version, found := t.versionOf(u.Snapshot.ID)
+			return found && t.SnapshotIDs[version] == u.Snapshot.ID
+		}
+	}
+	return false
 }
 
 // rollbackTarget returns the snapshot to which the commit resets the branch main before it adds snapshots, or 0.
@@ -282,7 +333,7 @@ func (o *outcome) rollbackTarget(requirements []requirement) int64 {
 		return o.main
 	}
 	parent := o.snapshots[0].Parent
-	isOther := func(q requirement) bool { return q.Ref == "main" && q.Snapshot != nil && *q.Snapshot != parent }
+	isOther := func(q requirement) bool { return q.Ref == mainBranch && q.Snapshot != nil && *q.Snapshot != parent }
 	if o.isReset || slices.ContainsFunc(requirements, isOther) {
 		return parent
 	}
@@ -291,12 +342,12 @@ func (o *outcome) rollbackTarget(requirements []requirement) int64 {
 
 // rollback returns nil for the snapshot 0 and for the current snapshot.
 func (t *Table) rollback(snapshot int64) (*wire.IcebergRollback, error) {
-	if snapshot == 0 || snapshot == t.SnapshotID(t.Newest()) {
+	if snapshot == 0 || snapshot == t.currentID(t.Newest()) {
 		return nil, nil
 	}
-	version, found := t.versionOf(snapshot)
-	if !found {
-		return nil, invalid("table %q does not retain the snapshot %d", t.Name, snapshot)
+	version, err := t.readableVersion(snapshot)
+	if err != nil {
+		return nil, err
 	}
 	return &wire.IcebergRollback{From: t.Newest(), To: version}, nil
 }
@@ -332,7 +383,7 @@ type requirement struct {
 // assertedVersion returns the oldest version that the commit requires as the head of the branch main, or 0.
 func (r CommitRequest) assertedVersion(t *Table) (oldest int64, _ error) {
 	for _, q := range r.Requirements {
-		if q.Type != "assert-ref-snapshot-id" || q.Ref != "main" || q.Snapshot == nil {
+		if q.Type != "assert-ref-snapshot-id" || q.Ref != mainBranch || q.Snapshot == nil {
 			continue
 		}
 		version, err := t.baseVersion(*q.Snapshot)
@@ -346,30 +397,49 @@ func (r CommitRequest) assertedVersion(t *Table) (oldest int64, _ error) {
 	return oldest, nil
 }
 
-// baseVersion returns the version of a snapshot on which a commit depends, or fault.Conflict if it has expired.
+// baseVersion returns the last version at which a snapshot was current, or fault.Conflict if it has expired.
 func (t *Table) baseVersion(snapshot int64) (int64, error) {
 	version, found := t.versionOf(snapshot)
 	if !found {
 		return 0, fault.Errorf(fault.Conflict,
 			"Requirement failed: branch main has changed: table %q no longer has the snapshot %d", t.Name, snapshot)
 	}
+	for i := len(t.Commits) - 1; i >= 0 && t.Commits[i].Version > version; i-- {
+		if c := t.Commits[i]; c.IsEngineRollback && t.headAt(c.Version) == version {
+			return c.Version, nil
+		}
+	}
 	return version, nil
 }
 
-// check verifies the requirements. A rollback needs the branch main to be unchanged. Other commits may follow native
-// commits and merges, so the node checks their snapshot; see wire.IcebergChange.Asserted.
+// refHolds checks assert-ref-snapshot-id. A rollback needs the rows of the branch main to be unchanged. Other commits
+// may follow native commits, so the node checks their snapshot; see wire.IcebergChange.Asserted.
+func (t *Table) refHolds(q requirement, ref refJSON, isRollback bool) bool {
+	switch {
+	case q.Snapshot == nil:
+		return ref.ID == 0
+	case q.Ref != mainBranch:
+		return ref.ID == *q.Snapshot
+	case isRollback:
+		version, err := t.baseVersion(*q.Snapshot)
+		return err == nil && version >= t.lastRowChange()
+	}
+	return true
+}
+
+// check verifies the requirements.
 func (r CommitRequest) check(t *Table, isRollback bool) error {
 	s := t.current()
+	refs := t.refsAt(t.Newest())
 	for _, q := range r.Requirements {
-		isOnMain := q.Snapshot != nil && (!isRollback || *q.Snapshot == t.SnapshotID(t.Newest()))
 		c, known := map[string]struct {
 			holds   bool
 			failure string
 		}{
 			"assert-table-uuid": {strings.EqualFold(q.UUID, t.uuid()), "UUID does not match"},
 			"assert-ref-snapshot-id": {
-				(q.Ref == "main" && isOnMain) || (q.Ref != "main" && q.Snapshot == nil),
-				"branch " + q.Ref + " has changed",
+				t.refHolds(q, refs[q.Ref], isRollback),
+				cmp.Or(refs[q.Ref].Type, "branch") + " " + q.Ref + " has changed",
 			},
 			"assert-last-assigned-field-id": {q.LastField == s.lastID, "last assigned field id changed"},
 			"assert-current-schema-id":      {q.Schema == icebergID(s.ID), "current schema changed"},

@@ -3,9 +3,10 @@
 //
 //	t, err := iceberg.New(bucket, ledger)
 //	_, text, err := t.Metadata(version, false)     // names a manifest list for each version
-//	manifests, err := t.Manifests(version)         // the entries of that list
+//	l, err := t.ListAt(version)
+//	manifests, err := t.Manifests(l)               // the entries of that list
 //	body, summary, err := t.Manifest(m, files)     // one of them, after t.Expand
-//	list, err := t.ManifestList(version, manifests, summaries)
+//	list, err := t.ManifestList(l, manifests, summaries)
 //
 // A transaction is a snapshot, a segment is a data file, and its deleted rows are a delete file. Nothing is stored:
 // each file can be regenerated from its name (see name.go).
@@ -27,5 +28,6 @@
 //
 //   - table.go and name.go: a table, and the names of its files.
 //   - metadata.go, divide.go and manifest.go: the metadata file, and the manifests of a version.
+//   - history.go: the snapshots, their parents, and what stands for the versions that are gone.
 //   - commit.go: the translation of an engine's commit.
 package iceberg

@@ -31,9 +31,7 @@ func (t *Table) alterations(next *icebergfile.Schema, format int) ([]wire.AlterT
 	if err != nil {
 		return nil, err
 	}
-	changesKey := !slices.Equal(
-		slices.Sorted(slices.Values(e.old.Identifiers)), slices.Sorted(slices.Values(next.Identifiers)),
-	)
+	changesKey := !hasSameKey(e.old, next)
 	if changesKey && e.old.Identifiers != nil {
 		e.alter(wire.AlterTable{Options: &wire.TableOptions{PrimaryKey: []string{}}})
 	}
@@ -55,6 +53,10 @@ func (t *Table) alterations(next *icebergfile.Schema, format int) ([]wire.AlterT
 	}
 	err = e.keepIDs()
 	return e.changes, err
+}
+
+func hasSameKey(a, b *icebergfile.Schema) bool {
+	return slices.Equal(slices.Sorted(slices.Values(a.Identifiers)), slices.Sorted(slices.Values(b.Identifiers)))
 }
 
 // keepIDs gives the new fields the ids that they have in next.

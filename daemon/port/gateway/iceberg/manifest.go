@@ -84,22 +84,25 @@ func (t *Table) Manifest(m Manifest, details []Details) ([]byte, Summary, error)
 func (k Kind) content() int64 { return int64(min(k, 1)) }
 
 func (f File) records() int64 {
+	if f.OmitsDeleted {
+		return f.Entry.Rows - f.Entry.Deleted
+	}
 	if f.Kind == Data {
 		return f.Entry.Rows
 	}
 	return f.Entry.Deleted
 }
 
-// snapshotOf returns the snapshot id for a file's manifest entry: the snapshot that added the file. A data file
+// entrySnapshot returns the id for a file's manifest entry: the snapshot that added or deleted the file. A data file
 // rendered with a newer schema than its segment's gets the nonexistent id 0, so that ClickHouse takes the schema from
 // the manifest instead of the snapshot.
 //
 // An older file has the version number even if an engine has given that version another id, or the version is inside a
 // transaction. Both facts expire, and must not change the manifest.
-func (t *Table) snapshotOf(g group, f File) int64 {
+func (t *Table) entrySnapshot(g group, f File) int64 {
 	switch {
-	case g.addedBy != 0:
-		return t.SnapshotID(g.addedBy)
+	case g.status != existing:
+		return t.idOf(g.list)
 	case int64(f.Schema.ID) != f.Entry.Schema:
 		return 0
 	}
@@ -146,8 +149,8 @@ func (t *Table) entrySchema(s *Schema, format int) object {
 
 // writeEntry writes a file's manifest entry as an Avro record; see entrySchema.
 func (t *Table) writeEntry(a *avro, g group, f File, d Details, partition avro) {
-	a.long(min(g.addedBy, 1)) // EXISTING or ADDED
-	a.someLong(t.snapshotOf(g, f))
+	a.long(int64(g.status))
+	a.someLong(t.entrySnapshot(g, f))
 	a.someLong(f.sequence())
 	a.someLong(f.sequence())
 
@@ -185,7 +188,7 @@ func (t *Table) metricsOf(f File, d Details) (m metrics) {
 		m.lower.add(icebergfile.PathField).text(t.DataURL(f))
 		m.upper.add(icebergfile.PathField).text(t.DataURL(f))
 	}
-	if f.Kind != Data {
+	if f.Kind != Data || f.OmitsDeleted { // zone maps include deleted rows
 		return m
 	}
 
@@ -209,9 +212,9 @@ func (t *Table) metricsOf(f File, d Details) (m metrics) {
 	return m
 }
 
-// ManifestList encodes a table version's manifest list, given its manifests and their summaries.
-func (t *Table) ManifestList(version int64, manifests []ManifestRef, summaries []Summary) ([]byte, error) {
-	s, err := t.SchemaAt(version)
+// ManifestList encodes a manifest list, given its manifests and their summaries.
+func (t *Table) ManifestList(l List, manifests []ManifestRef, summaries []Summary) ([]byte, error) {
+	s, err := t.schemaOfList(l)
 	if err != nil {
 		return nil, err
 	}
@@ -224,15 +227,10 @@ func (t *Table) ManifestList(version int64, manifests []ManifestRef, summaries [
 			rowID += m.rows
 		}
 	}
-	parent := t.parentOf(version)
-	header := map[string]string{
-		"snapshot-id":        fmt.Sprint(t.SnapshotID(version)),
-		"parent-snapshot-id": fmt.Sprint(parent),
-		"sequence-number":    fmt.Sprint(version),
-		"format-version":     fmt.Sprint(s.Format),
-	}
-	if parent == 0 {
-		header["parent-snapshot-id"] = "null"
+	header := map[string]string{ // without the parent, which can change
+		"snapshot-id":     fmt.Sprint(t.idOf(l)),
+		"sequence-number": fmt.Sprint(l.Version),
+		"format-version":  fmt.Sprint(s.Format),
 	}
 	return container(listSchema(s.Format), header, list), nil
 }
@@ -263,22 +261,26 @@ func (t *Table) writeListed(a *avro, s *Schema, m ManifestRef, sum Summary) {
 	if written := t.Schema(m.schema); written.spec != s.spec {
 		s = written
 	}
-	made := cmp.Or(m.addedBy, m.newest+1) // the first version that may have the manifest
+	if m.IsGap() {
+		s = t.gapSchema()
+	}
+	made := cmp.Or(m.list.Version, m.newest+1) // the first version that may have the manifest
 
-	snapshot := made
-	if m.addedBy != 0 {
-		snapshot = t.SnapshotID(m.addedBy)
+	// Spark's streams number all files in the manifests of a snapshot, and stop at the number of its added files.
+	snapshot := missingSnapshot
+	if m.status != existing {
+		snapshot = t.idOf(m.list)
 	}
 
 	a.text(t.Location() + "/" + t.ManifestName(m))
 	for _, n := range []int64{int64(sum.length), int64(s.spec.id), m.kind.content(), made, m.oldest, snapshot} {
 		a.long(n)
 	}
-	added := min(m.addedBy, 1)
 	for _, n := range []int64{m.files, m.rows} {
-		a.long(n * added)
-		a.long(n * (1 - added))
-		a.long(0)
+		counts := map[entryStatus]int64{m.status: n}
+		a.long(counts[added])
+		a.long(counts[existing])
+		a.long(counts[deleted])
 	}
 
 	if slices.ContainsFunc(s.spec.fields, func(p partitionField) bool { return p.hasNoBounds(s) }) {

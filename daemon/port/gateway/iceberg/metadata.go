@@ -4,8 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"sort"
+	"slices"
 	"strconv"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/google/uuid"
@@ -14,23 +15,30 @@ import (
 )
 
 // Metadata returns the table metadata JSON as of a version, and its file name below Dir. Content and name change as
-// older versions expire. It fails with fault.VersionNotFound unless the version is a retained snapshot. onlyNewest
-// omits older snapshots.
-func (t *Table) Metadata(version int64, onlyNewest bool) (name string, text []byte, _ error) {
-	s, err := t.snapshotSchema(version)
+// older versions expire. It fails with fault.VersionNotFound unless the version is a retained snapshot. onlyRefs omits
+// the snapshots without a branch or tag.
+func (t *Table) Metadata(version int64, onlyRefs bool) (name string, text []byte, _ error) {
+	commits, err := t.commitsUpTo(version)
 	if err != nil {
 		return "", nil, err
 	}
-	commits := t.commitsUpTo(version, s)
+	last := commits[len(commits)-1]
+	s := t.Schema(last.SchemaID)
 	metadata := t.definition(s)
-	metadata["metadata-log"] = t.metadataLog(commits[:len(commits)-1])
-	if onlyNewest {
-		commits = commits[len(commits)-1:]
-	}
 
-	snapshots, log := t.snapshots(commits)
-	if !onlyNewest {
-		snapshots = t.withCheckpoints(snapshots)
+	snapshots := t.snapshots(commits)
+	log := t.snapshotLog(commits)
+	if gap, ok := t.gapOf(snapshots, log); ok {
+		snapshots = slices.Insert(snapshots, 0, gap)
+		metadata["partition-specs"] = t.withGapSpec(t.specsUpTo(s))
+	}
+	refs := t.refsAt(version)
+	if onlyRefs {
+		isReferenced := map[int64]bool{}
+		for _, ref := range refs {
+			isReferenced[ref.ID] = true
+		}
+		snapshots = slices.DeleteFunc(snapshots, func(s snapshotJSON) bool { return !isReferenced[s.ID] })
 	}
 	if t.format(s) > 1 {
 		metadata["last-sequence-number"] = version
@@ -40,11 +48,12 @@ func (t *Table) Metadata(version int64, onlyNewest bool) (name string, text []by
 		}
 	}
 	maps.Copy(metadata, object{
-		"last-updated-ms":     commits[len(commits)-1].Time.UnixMilli(),
+		"metadata-log":        t.metadataLog(commits[:len(commits)-1]),
+		"last-updated-ms":     last.Time.UnixMilli(),
 		"snapshots":           snapshots,
 		"snapshot-log":        log,
-		"current-snapshot-id": t.SnapshotID(version),
-		"refs":                object{"main": object{"snapshot-id": t.SnapshotID(version), "type": "branch"}},
+		"current-snapshot-id": refs[mainBranch].ID,
+		"refs":                refs,
 	})
 	text = []byte(jsonText(metadata))
 	return fmt.Sprintf("metadata/%05d-%s.metadata.json", version, nameUUID(text)), text, nil
@@ -60,7 +69,7 @@ type metadataEntryJSON struct {
 
 // metadataLog lists the metadata files of the newest earlier commits. Files that leave the log need no deletion,
 // because they are not stored.
-func (t *Table) metadataLog(earlier []wire.Commit) []metadataEntryJSON {
+func (t *Table) metadataLog(earlier []wire.ListedCommit) []metadataEntryJSON {
 	limit, err := strconv.Atoi(t.Options.Properties[logProperty])
 	if err != nil {
 		limit = defaultPreviousVersions
@@ -122,7 +131,7 @@ func (t *Table) definition(s *Schema) object {
 // maxRowID is above the row ids of any snapshot.
 const maxRowID int64 = 1 << 52
 
-func (t *Table) uuid() string { return nameUUID([]byte(t.Cluster + "/" + t.Table)) }
+func (t *Table) uuid() string { return cmp.Or(t.formerUUID, nameUUID([]byte(t.Cluster+"/"+t.Table))) }
 
 // schemaJSON returns a schema. The current schema has the primary key as its identifier fields, if Iceberg allows them.
 func (t *Table) schemaJSON(s *Schema) object {
@@ -152,7 +161,7 @@ func (t *Table) FindMetadata(name string) (version int64, _ error) {
 	}
 	_, _ = fmt.Sscanf(name, "metadata/%d-%36s", &version, &rest) // the next line checks the result
 	if uuid.Validate(rest) != nil || name != fmt.Sprintf("metadata/%05d-%s.metadata.json", version, rest) {
-		return 0, fault.Errorf(fault.VersionNotFound, "no retained version of table %q has this file", t.Name)
+		return 0, t.errNoFile()
 	}
 	return version, nil
 }
@@ -163,123 +172,25 @@ const HintName = "metadata/version-hint.text"
 // HintedName returns the name under which engines without a catalog look for the metadata of a version.
 func HintedName(version int64) string { return fmt.Sprintf("metadata/v%d.metadata.json", version) }
 
-// commitsUpTo returns the commits up to version, which become Iceberg snapshots. If the table's history no longer lists
-// that version's commit, it gets the time of the next listed commit.
-func (t *Table) commitsUpTo(version int64, s *Schema) []wire.Commit {
-	i := sort.Search(len(t.Commits)-1, func(i int) bool { return t.Commits[i].Version >= version })
-	if t.Commits[i].Version == version {
-		return t.Commits[:i+1]
+// commitsUpTo returns the listed commits up to a version, or fault.VersionNotFound unless that is a retained snapshot.
+// If the version is not listed itself, it gets the time of the next listed commit.
+func (t *Table) commitsUpTo(version int64) ([]wire.ListedCommit, error) {
+	s, err := t.snapshotSchema(version)
+	if err != nil {
+		return nil, err
 	}
-	return append(t.Commits[:i:i], wire.Commit{Version: version, Time: t.Commits[i].Time, SchemaID: s.ID})
-}
-
-// operations maps Tarn's commit operations to Iceberg's. The default is "overwrite".
-var operations = map[string]string{
-	"create": "append",
-	"append": "append",
-	"alter":  "append",
-	"undrop": "append",
-	"merge":  "replace",
-	"delete": "delete",
-}
-
-// operation returns the Iceberg operation of a snapshot with the totals n.
-func (t *Table) operation(c wire.Commit, n totals) string {
-	replacesFiles := c.Operation == "delete" && t.Restriction != ""
-	deletesOwnRows := c.Operation == "append" && n.addedDeleted > 0 // incremental append scans ignore delete files
-	if replacesFiles || deletesOwnRows {
-		return "overwrite"
+	if t.isExpired(version) {
+		return nil, fault.Errorf(fault.VersionNotFound, "an engine has expired version %d of table %q", version, t.Name)
 	}
-	return cmp.Or(operations[c.Operation], "overwrite")
-}
-
-// missingSnapshot is an id that no snapshot has.
-const missingSnapshot = minSnapshotID - 1
-
-// parentID returns the id of a snapshot's parent. An incremental scan skips an "overwrite", but fails at a missing
-// ancestor. So the parent is missing if the snapshot may include appends: it is a backup that has other changes too, or
-// its operation is unknown.
-func (t *Table) parentID(c wire.Commit) int64 {
-	if c.Operation == "restore" || c.Operation == "" {
-		return missingSnapshot
+	i, isListed := t.findCommit(version)
+	if isListed {
+		return t.Commits[:i+1], nil
 	}
-	return t.SnapshotID(t.parentOf(c.Version))
+	return append(t.Commits[:i:i], wire.ListedCommit{Version: version, Time: t.Commits[i].Time, SchemaID: s.ID}), nil
 }
 
-// snapshotJSON and its parts are structs, unlike the rest of the metadata, because a table has up to 1,000 of them.
-type snapshotJSON struct {
-	List string `json:"manifest-list"`
-	// also if it is not shown, so that an incremental scan fails at a gap
-	Parent     int64 `json:"parent-snapshot-id,omitempty"`
-	Schema     int   `json:"schema-id"`
-	Sequence   int64 `json:"sequence-number,omitempty"` // format version 1 has none
-	ID         int64 `json:"snapshot-id"`
-	Summary    any   `json:"summary"` // a summaryJSON, or wire.Properties
-	TimeMillis int64 `json:"timestamp-ms"`
-}
-
-type summaryJSON struct {
-	AddedFiles      int64  `json:"added-data-files,string"`
-	AddedRows       int64  `json:"added-records,string"`
-	Operation       string `json:"operation"`
-	Files           int64  `json:"total-data-files,string"`
-	DeleteFiles     int64  `json:"total-delete-files,string"`
-	EqualityDeletes int64  `json:"total-equality-deletes,string"`
-	Deleted         int64  `json:"total-position-deletes,string"`
-	Rows            int64  `json:"total-records,string"`
-}
-
-// with adds the summary of an engine's snapshot, which may be nil.
-func (s summaryJSON) with(own *wire.IcebergSnapshot) any {
-	if own == nil {
-		return s
-	}
-	if own.IsCompaction {
-		s.Operation = "replace"
-	}
-	all := wire.Properties{}
-	maps.Copy(all, own.Summary)
-	all["operation"] = s.Operation
-	for name, n := range map[string]int64{
-		"added-data-files":       s.AddedFiles,
-		"added-records":          s.AddedRows,
-		"total-data-files":       s.Files,
-		"total-delete-files":     s.DeleteFiles,
-		"total-equality-deletes": s.EqualityDeletes,
-		"total-position-deletes": s.Deleted,
-		"total-records":          s.Rows,
-	} {
-		all[name] = strconv.FormatInt(n, 10)
-	}
-	return all
-}
-
-type logEntryJSON struct {
-	ID         int64 `json:"snapshot-id"`
-	TimeMillis int64 `json:"timestamp-ms"`
-}
-
-// snapshots returns a snapshot for each commit, and the snapshot log. The log has only the last snapshot of each
-// millisecond, because DuckDB's time travel breaks ties arbitrarily.
-func (t *Table) snapshots(commits []wire.Commit) (snapshots []snapshotJSON, log []logEntryJSON) {
-	for i, n := range t.totalsOf(commits) {
-		c := commits[i]
-		summary := summaryJSON{
-			Operation: t.operation(c, n), AddedFiles: n.addedFiles, AddedRows: n.addedRows,
-			Files: n.files, Rows: n.rows, DeleteFiles: n.deleteFiles, Deleted: n.deleted,
-		}
-		snapshots = append(snapshots, snapshotJSON{
-			ID:         t.SnapshotID(c.Version),
-			Parent:     t.parentID(c),
-			Sequence:   c.Version,
-			TimeMillis: c.Time.UnixMilli(),
-			Schema:     icebergID(c.SchemaID),
-			List:       t.Location() + "/" + t.ListName(c.Version, t.Schema(c.SchemaID)),
-			Summary:    summary.with(c.Snapshot),
-		})
-		if i == len(commits)-1 || commits[i+1].Time.UnixMilli() != c.Time.UnixMilli() {
-			log = append(log, logEntryJSON{t.SnapshotID(c.Version), c.Time.UnixMilli()})
-		}
-	}
-	return snapshots, log
+// TimeOf returns the commit time of a retained version, or that of the next listed version.
+func (t *Table) TimeOf(version int64) time.Time {
+	i, _ := t.findCommit(version)
+	return t.Commits[i].Time
 }

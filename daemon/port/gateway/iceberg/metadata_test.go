@@ -15,7 +15,7 @@ func ancestors(table *Table, version int64) (found []snapshotJSON) {
 	_, text, err := table.Metadata(version, false)
 	kit.Must(0, err)
 	kit.Must(0, json.Unmarshal(text, &metadata))
-	for id := version; ; id = found[len(found)-1].Parent {
+	for id := table.currentID(version); ; id = found[len(found)-1].Parent {
 		i := slices.IndexFunc(metadata.Snapshots, func(s snapshotJSON) bool { return s.ID == id })
 		if i < 0 {
 			return found
@@ -46,8 +46,8 @@ func TestCheckpointIsAnAncestor(t *testing.T) {
 		h.Checkpoints = []wire.Properties{{"spark.sql.streaming.queryId": "q", "spark.sql.streaming.epochId": "7"}}
 
 		got := ancestors(h.table(t, func(v int64) bool { return v == expired }), 4)
-		if len(got) != 3 || got[2].Summary.(map[string]any)["spark.sql.streaming.epochId"] != "7" {
-			t.Errorf("%s: got %+v; want the versions 4 and 3, and the checkpoint", operation, got)
+		if len(got) != 5 || got[3].Summary.(map[string]any)["spark.sql.streaming.epochId"] != "7" {
+			t.Errorf("%s: got %+v; want the versions 4 and 3, the base, the checkpoint and the root", operation, got)
 		}
 	}
 }

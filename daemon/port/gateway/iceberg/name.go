@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format/files/part"
 	"github.com/zeebo/xxh3"
@@ -14,9 +15,10 @@ import (
 // The files of the table with the id 7 are below .iceberg/7/, so they keep their names if the table is renamed:
 //
 //	metadata/00042-HASH.metadata.json                  version 42, with the snapshots up to it
-//	metadata/snap-42-SEAL.avro                         the manifest list of version 42
+//	metadata/snap-42-SEAL.avro                         the manifest list of version 42; see List for its variants
 //	metadata/manifest-…-FIRST-LAST-HASH-SEAL.avro      a manifest; see Table.ManifestName
 //	data/part-SEGMENT-3-SEAL.parquet                   all rows of a segment, with the columns of schema 3
+//	data/part-SEGMENT-3-live-42-SEAL.parquet           its live rows as of version 42, for a base snapshot
 //	data/deletes-SEGMENT-3-42-SEAL.parquet or .puffin  the segment's deleted rows as of version 42
 //
 // A SEAL is a hash of all other inputs to the content, because engines cache files by their names.
@@ -26,13 +28,14 @@ import (
 
 // revision versions the encoding of the generated Iceberg files, and is hashed into their names because engines cache
 // by name. Increment it whenever any file's content changes; TestFilesKeepTheirBytes detects that.
-const revision = 3
+const revision = 4
 
 // Prefix returns the S3 key prefix for a table's Iceberg files, given the table id.
 func Prefix(table string) string { return wire.IcebergRoot + table + "/" }
 
 var generated = regexp.MustCompile(`(^|/)(data/(part|deletes)-[0-9a-f]{8}-[0-9a-f]{8}-\d+-[^/]*|` +
-	`metadata/(snap-\d+-[0-9a-f]{12}(-v\d)?\.avro|manifest-\d-[^/]*|[^/]*\.metadata\.json(\.gz)?|version-hint\.text))$`)
+	`metadata/(snap-\d+-[0-9a-f]{12}(-[a-z]+)?(-v\d)?\.avro|manifest-\d-[^/]*|` +
+	`[^/]*\.metadata\.json(\.gz)?|version-hint\.text))$`)
 
 // IsUpload reports whether a key is in the location of a table, and cannot be one of the files above. Engines write
 // such keys.
@@ -52,22 +55,6 @@ func (t *Table) seal(s *Schema) string {
 	return fmt.Sprintf("%016x", xxh3.HashString(text))[:12]
 }
 
-// ListName returns the file name of a table version's manifest list, given that version's schema.
-func (t *Table) ListName(version int64, s *Schema) string {
-	if s.Format > 2 { // an upgrade changes the lists of all versions
-		return fmt.Sprintf("metadata/snap-%d-%s-v%d.avro", version, s.seal(), s.Format)
-	}
-	return fmt.Sprintf("metadata/snap-%d-%s.avro", version, s.seal())
-}
-
-// FindList returns the table version for a manifest list's file name. It returns false unless that version is a
-// retained snapshot.
-func (t *Table) FindList(name string) (version int64, ok bool) {
-	_, _ = fmt.Sscanf(name, "metadata/snap-%d-", &version) // no table has version 0
-	s, err := t.snapshotSchema(version)
-	return version, err == nil && name == t.ListName(version, s)
-}
-
 // Kind distinguishes data files from the two kinds of delete file.
 type Kind int
 
@@ -84,11 +71,18 @@ type File struct {
 	Kind   Kind
 	Entry  wire.Entry
 	Schema *Schema // of the data file
+
+	OmitsDeleted bool // the data file has only the live rows, because streams ignore delete files
 }
 
 // FileName returns a data or delete file's name, relative to the table's location.
 func (t *Table) FileName(f File) string {
 	switch {
+	case f.Entry == gapEntry:
+		return gapFiles[f.Kind]
+	case f.OmitsDeleted:
+		return fmt.Sprintf("data/part-%s-%d-live-%d-%s.parquet",
+			wire.SegmentID(f.Entry.Segment), f.Schema.ID, f.Entry.Since, f.Schema.seal())
 	case f.Kind == Data && t.Restriction != "":
 		return fmt.Sprintf("data/part-%s-%d-%016x-%s.parquet",
 			wire.SegmentID(f.Entry.Segment), f.Schema.ID, uint64(f.Entry.State), f.Schema.seal())
@@ -121,7 +115,7 @@ func (t *Table) DataURL(f File) string {
 }
 
 // FindFile returns the data or delete file with the given name. It returns false unless a retained table version has
-// its segment.
+// its segment, and no engine has expired that version.
 func (t *Table) FindFile(name string) (File, bool) {
 	_, rest, _ := strings.Cut(name, "-")
 	segment, _ := ParseSegmentID(rest) // no segment has id 0
@@ -133,12 +127,24 @@ func (t *Table) FindFile(name string) (File, bool) {
 	}
 
 	for _, e := range slices.Backward(t.EntriesOf(segment, segment)) {
-		for _, kind := range []Kind{Data, PositionDeletes, DeletionVector} {
-			f := File{kind, e, s}
-			if e.Schema <= int64(s.ID) && (kind == Data || e.Deleted > 0) && t.FileName(f) == name {
+		if e.Schema > int64(s.ID) || !t.isReadable(e) {
+			continue
+		}
+		files := []File{{Kind: Data}}
+		if e.Deleted > 0 {
+			files = append(files, File{OmitsDeleted: true}, File{Kind: PositionDeletes}, File{Kind: DeletionVector})
+		}
+		for _, f := range files {
+			f.Entry = e
+			f.Schema = s
+			if t.FileName(f) == name {
 				return f, true
 			}
 		}
 	}
 	return File{}, false
+}
+
+func (t *Table) errNoFile() error {
+	return fault.Errorf(fault.VersionNotFound, "no retained version of table %q has this file", t.Name)
 }

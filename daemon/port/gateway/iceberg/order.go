@@ -78,3 +78,21 @@ func (r CreateRequest) sortBy() (texts []string, order *string, _ error) {
 	}
 	return texts, order, nil
 }
+
+// setOrder selects the default sort order. -1 is the last added order, and 0 is unsorted.
+func (o *outcome) setOrder(id int) error {
+	switch id {
+	case -1, o.order.ID:
+		o.definition.Order = o.order
+	case 0:
+		o.definition.Order = sortOrder{}
+	case o.definition.Order.ID:
+	default:
+		return invalid("the table has no sort order %d", id)
+	}
+	return nil
+}
+
+func (o *outcome) changesOrder() bool {
+	return !slices.Equal(o.definition.Order.Fields, o.table.sortOrder(o.table.current()).Fields)
+}

@@ -16,6 +16,7 @@ const (
 	idsProperty     = "tarn.field-ids"   // see numbering
 	commentProperty = "comment"          // wire.TableOptions.Comment
 	logProperty     = "write.metadata.previous-versions-max"
+	refAgeProperty  = "history.expire.max-ref-age-ms" // the default lifetime of new tags
 )
 
 // defaultProperties choose position deletes, which the node can follow through merges. With the granularity "file",
@@ -73,6 +74,10 @@ func checkProperty(name, value string) error {
 	case logProperty:
 		if _, err := strconv.ParseInt(value, 10, 32); err != nil {
 			return invalid("%s = %.20s; use an integer", name, value)
+		}
+	case wire.SnapshotAgeProperty, wire.SnapshotCountProperty, refAgeProperty:
+		if n, err := strconv.ParseInt(value, 10, 64); err != nil || n < 0 {
+			return invalid("%s = %.20s; use an integer of 0 or more", name, value)
 		}
 	case "write.format.default", "write.delete.format.default":
 		if !strings.EqualFold(value, "parquet") && !strings.EqualFold(value, "avro") {

@@ -14,8 +14,8 @@ import (
 // manifestFiles is the maximum number of files in a manifest. Each commit causes one manifest to be rendered again.
 const manifestFiles = 1000
 
-// Manifest lists the files of an Iceberg manifest. The files that a snapshot adds get their own manifests, so that an
-// incremental scan finds each file once. All other manifests are identical in every version that has their files.
+// Manifest lists the files of an Iceberg manifest. The files that a snapshot adds or deletes get their own manifests,
+// so that an incremental scan finds each file once. All other manifests are shared by the versions with their files.
 type Manifest struct {
 	ManifestRef
 	Files []File // ordered by segment
@@ -61,11 +61,21 @@ func (m *ManifestRef) extend(next ManifestRef) {
 
 // group holds the attributes shared by all files of a manifest.
 type group struct {
-	kind    Kind
-	format  int
-	schema  int   // of the data files
-	addedBy int64 // the version whose snapshot adds the files; 0: earlier snapshots added them
+	kind   Kind
+	format int
+	schema int // of the data files
+	status entryStatus
+	list   List // the only list that has the manifest; zero: it is shared
 }
+
+// entryStatus is the status of a manifest entry, with the values of the specification.
+type entryStatus int
+
+const (
+	existing entryStatus = iota
+	added
+	deleted
+)
 
 // sequence returns a file's Iceberg sequence number: the table version that created it.
 func (f File) sequence() int64 {
@@ -83,14 +93,13 @@ func (f File) hash() uint64 {
 	))
 }
 
-const manifestName = "metadata/manifest-%d-%d-%d-%d-%x-%x-%x-%s"
+const manifestName = "metadata/manifest-%d-%d-%d-%d-%d-%d-%x-%x-%x-%s"
 
 // ManifestName returns a manifest's file name, relative to the table's location. The name encodes the files' kind and
 // schema, the segment id range and a hash, so that FindManifest can rebuild the manifest from it.
 func (t *Table) ManifestName(m ManifestRef) string {
-	return fmt.Sprintf(
-		manifestName, m.kind, m.format, m.schema, m.addedBy, m.first, m.last, m.hash, t.Schema(m.schema).seal()+".avro",
-	)
+	return fmt.Sprintf(manifestName, m.kind, m.format, m.schema, m.status, m.list.Version, m.list.kind,
+		m.first, m.last, m.hash, t.Schema(m.schema).seal()+".avro")
 }
 
 func has(e wire.Entry, version int64) bool {
@@ -105,17 +114,41 @@ type member struct {
 
 // FindManifest rebuilds a manifest from its file name. It returns false unless the table still retains all its files.
 func (t *Table) FindManifest(name string) (m Manifest, ok bool) {
-	var first, last, hash uint64
-	_, err := fmt.Sscanf(
-		name, manifestName, &m.kind, &m.format, &m.schema, &m.addedBy, &first, &last, &hash, new(string),
-	)
-	valid := (m.format == 2 && (m.kind == Data || m.kind == PositionDeletes)) ||
-		(m.format == 3 && (m.kind == Data || m.kind == DeletionVector))
-	if err != nil || !valid || t.Schema(m.schema) == nil {
+	var ref ManifestRef
+	_, err := fmt.Sscanf(name, manifestName, &ref.kind, &ref.format, &ref.schema, &ref.status,
+		&ref.list.Version, &ref.list.kind, &ref.first, &ref.last, &ref.hash, new(string))
+	if err != nil || !ref.isValid() || t.Schema(ref.schema) == nil {
 		return m, false
 	}
 
-	members := t.members(m.group, t.EntriesOf(first, last))
+	if ref.list == (List{}) {
+		m = t.findShared(ref)
+	} else if _, err := t.schemaOfList(ref.list); err == nil {
+		m = t.Expand(ref, ref.list)
+	}
+	return m, len(m.Files) > 0 && len(m.Files) <= manifestFiles && t.ManifestName(m.ManifestRef) == name
+}
+
+func (g group) isValid() bool {
+	if g.list == (List{}) {
+		deletes, isKnown := deleteKinds[g.format]
+		return isKnown && g.status == existing && (g.kind == Data || g.kind == deletes)
+	}
+	return g.kind >= Data && g.list.kind >= plainList && g.list.kind < listKindsCount
+}
+
+// deleteKinds has the kind of delete files by format version.
+var deleteKinds = map[int]Kind{2: PositionDeletes, 3: DeletionVector}
+
+// add appends a file with a higher segment id.
+func (m *Manifest) add(g group, f File) {
+	m.Files = append(m.Files, f)
+	m.extend(g.with(f))
+}
+
+// findShared searches the retained versions for the files with the hash of a shared manifest.
+func (t *Table) findShared(ref ManifestRef) (m Manifest) {
+	members := t.members(ref.group, t.EntriesOf(ref.first, ref.last))
 	changes := map[int64]uint64{} // of the hash, by version
 	for _, f := range members {
 		changes[f.since] += f.hash()
@@ -125,18 +158,17 @@ func (t *Table) FindManifest(name string) (m Manifest, ok bool) {
 	sum := uint64(0)
 	for _, version := range slices.Sorted(maps.Keys(changes)) {
 		sum += changes[version]
-		if sum != hash {
+		if sum != ref.hash {
 			continue
 		}
 		for _, f := range members {
 			if f.since <= version && version < f.until {
-				m.Files = append(m.Files, f.File)
-				m.extend(m.with(f.File))
+				m.add(ref.group, f.File)
 			}
 		}
-		return m, len(m.Files) > 0 && len(m.Files) <= manifestFiles && t.ManifestName(m.ManifestRef) == name
+		break
 	}
-	return m, false
+	return m
 }
 
 // members returns the files of the given segments that a manifest with the attributes g lists in some retained table
@@ -151,14 +183,9 @@ func (t *Table) members(g group, entries []wire.Entry) (members []member) {
 			spans[e.Schema] = t.spansWith(int(e.Schema), g.schema)
 		}
 
-		f := File{g.kind, e, t.Schema(g.schema)}
-		existing := t.transactionOf(f.sequence()).Last + 1
-		since := max(e.Since, existing)
+		f := File{Kind: g.kind, Entry: e, Schema: t.Schema(g.schema)}
+		since := max(e.Since, t.transactionOf(f.sequence()).Last+1)
 		until := cmp.Or(e.Until, math.MaxInt64)
-		if g.addedBy != 0 {
-			since = max(e.Since, g.addedBy)
-			until = min(until, existing, g.addedBy+1)
-		}
 		for _, span := range spans[e.Schema] {
 			if m := (member{f, max(since, span.First), min(until, span.Last+1)}); m.since < m.until {
 				members = append(members, m)

@@ -123,7 +123,7 @@ func (t *Table) specsUpTo(current *Schema) (specs []icebergfile.Spec) {
 func (o *outcome) setSpec(id int) error {
 	known := o.specs
 	if o.table != nil && id != -1 {
-		known = append(o.table.specsUpTo(o.table.current()), known...)
+		known = append(o.table.withGapSpec(o.table.specsUpTo(o.table.current())), known...)
 	}
 	for _, spec := range slices.Backward(known) {
 		if id == -1 || spec.ID == id {

@@ -18,6 +18,8 @@ type Table struct {
 	counts  *counts
 	bucket  string
 	schemas []*Schema // by id
+
+	formerUUID string // see WithUUID
 }
 
 // New builds the Iceberg table from a complete ledger (a table's retained versions and their segments), which it takes

@@ -61,7 +61,7 @@ func (h *history) commit(operation string, change func(version int64)) {
 			h.rows[version][e.Segment] = e.Deleted
 		}
 	}
-	h.Commits = append(h.Commits, wire.Commit{
+	h.Commits = append(h.Commits, wire.ListedCommit{
 		Version:   version,
 		Time:      time.Unix(version, 0),
 		Operation: operation,
@@ -120,7 +120,7 @@ func (h *history) table(t *testing.T, dropped func(version int64) bool) *Table {
 func (h *history) ledger(dropped func(version int64) bool) wire.Ledger {
 	l := h.Ledger
 	l.Kept = slices.DeleteFunc(slices.Clone(l.Kept), func(s wire.Span) bool { return dropped(s.First) })
-	l.Commits = slices.DeleteFunc(slices.Clone(l.Commits), func(c wire.Commit) bool { return dropped(c.Version) })
+	l.Commits = slices.DeleteFunc(slices.Clone(l.Commits), func(c wire.ListedCommit) bool { return dropped(c.Version) })
 	l.Entries = slices.DeleteFunc(slices.Clone(l.Entries), func(e wire.Entry) bool {
 		return !slices.ContainsFunc(l.Kept, func(s wire.Span) bool { return has(e, s.First) })
 	})
@@ -130,8 +130,8 @@ func (h *history) ledger(dropped func(version int64) bool) wire.Ledger {
 func none(int64) bool { return false }
 
 func expanded(t *Table, version int64) (all []Manifest) {
-	for _, m := range kit.Must(t.Manifests(version)) {
-		all = append(all, t.Expand(m, version))
+	for _, m := range kit.Must(t.Manifests(List{Version: version})) {
+		all = append(all, t.Expand(m, List{Version: version}))
 	}
 	return all
 }
@@ -316,7 +316,7 @@ func TestFilesKeepTheirBytes(t *testing.T) {
 
 	hash := xxh3.New()
 	for _, version := range []int64{3, 4} {
-		manifests := kit.Must(table.Manifests(version))
+		manifests := kit.Must(table.Manifests(List{Version: version}))
 		var summaries []Summary
 		for _, m := range expanded(table, version) {
 			d := Details{Size: 99, Vector: 44}
@@ -338,7 +338,7 @@ func TestFilesKeepTheirBytes(t *testing.T) {
 			hash.Write(file)
 		}
 
-		list := kit.Must(table.ManifestList(version, manifests, summaries))
+		list := kit.Must(table.ManifestList(List{Version: version}, manifests, summaries))
 		got := records(t, list)
 		if len(got) != 2 || !strings.Contains(got[0], "existing_rows_count:2000") ||
 			!strings.Contains(got[0], "lower_bound:[255 106]") {
@@ -347,7 +347,7 @@ func TestFilesKeepTheirBytes(t *testing.T) {
 		puffin, _ := table.Puffin(expanded(table, version)[1].Files[0], []byte("bitmap"))
 		hash.Write(slices.Concat(list, puffin))
 	}
-	if got := fmt.Sprintf("%x", hash.Sum64()); got != "c4fb2dd27579ca15" {
+	if got := fmt.Sprintf("%x", hash.Sum64()); got != "b043b57cc6cfa4ea" {
 		t.Errorf("the hash of all files is %s", got)
 	}
 }
@@ -355,7 +355,7 @@ func TestFilesKeepTheirBytes(t *testing.T) {
 func FuzzNames(f *testing.F) {
 	table := kit.Must(New("lake", randomHistory(1).Ledger))
 	manifests, files := names(table, table.Newest())
-	for _, name := range slices.Concat(manifests, files, []string{HintedName(3), table.ListName(1, table.Schema(1))}) {
+	for _, name := range slices.Concat(manifests, files, []string{HintedName(3), table.ListName(List{Version: 1})}) {
 		f.Add(name)
 	}
 	f.Fuzz(func(t *testing.T, name string) {

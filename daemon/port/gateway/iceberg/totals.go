@@ -70,7 +70,7 @@ func (c *counts) change(version int64, by totals, sign int64) {
 }
 
 // totalsOf returns the totals of each snapshot. It undoes the deltas from the newest version backwards.
-func (t *Table) totalsOf(snapshots []wire.Commit) []totals {
+func (t *Table) totalsOf(snapshots []wire.ListedCommit) []totals {
 	all := make([]totals, len(snapshots))
 	sum := t.counts.sum
 	deltas := t.counts.deltas.Iter()
@@ -83,7 +83,7 @@ func (t *Table) totalsOf(snapshots []wire.Commit) []totals {
 	}
 	for i, c := range slices.Backward(snapshots) {
 		all[i] = sumAt(c.Version)
-		parent := sumAt(t.parentOf(c.Version))
+		parent := sumAt(t.versionBefore(c.Version))
 		all[i].add(
 			totals{addedFiles: parent.addedFiles, addedRows: parent.addedRows, addedDeleted: parent.addedDeleted}, -1,
 		)

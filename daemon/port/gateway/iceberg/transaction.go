@@ -1,8 +1,6 @@
 package iceberg
 
 import (
-	"sort"
-
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 )
@@ -12,16 +10,14 @@ import (
 
 // transactionOf returns the versions that were committed together with a version.
 func (t *Table) transactionOf(version int64) wire.VersionRange {
-	all := t.Transactions
-	i := sort.Search(len(all), func(i int) bool { return all[i].Last >= version })
-	if i < len(all) && all[i].First <= version {
-		return all[i]
+	if versions, found := wire.FindRange(t.Transactions, version); found {
+		return versions
 	}
 	return wire.VersionRange{First: version, Last: version}
 }
 
-// parentOf returns the version before a snapshot's transaction, or 0.
-func (t *Table) parentOf(version int64) int64 { return t.transactionOf(version).First - 1 }
+// versionBefore returns the version before a snapshot's transaction, or 0.
+func (t *Table) versionBefore(version int64) int64 { return t.transactionOf(version).First - 1 }
 
 func (t *Table) isSnapshot(version int64) bool { return t.transactionOf(version).Last == version }
 

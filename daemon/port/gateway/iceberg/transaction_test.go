@@ -1,6 +1,7 @@
 package iceberg
 
 import (
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -19,7 +20,7 @@ func TestTransactions(t *testing.T) {
 		for first := int64(1); first <= int64(len(h.rows)); {
 			last := min(first+random.Int64N(4), int64(len(h.rows)))
 			h.Transactions = append(h.Transactions, wire.VersionRange{First: first, Last: last})
-			h.Commits = slices.DeleteFunc(h.Commits, func(c wire.Commit) bool {
+			h.Commits = slices.DeleteFunc(h.Commits, func(c wire.ListedCommit) bool {
 				return first <= c.Version && c.Version < last
 			})
 			first = last + 1
@@ -37,7 +38,8 @@ func TestTransactions(t *testing.T) {
 		thinned := h.table(t, isExpired)
 		for _, versions := range h.Transactions {
 			checkVersion(t, h, thinned, versions.Last)
-			if !slices.Equal(kit.Must(whole.Manifests(versions.Last)), kit.Must(thinned.Manifests(versions.Last))) {
+			l := List{Version: versions.Last}
+			if !slices.Equal(kit.Must(whole.Manifests(l)), kit.Must(thinned.Manifests(l))) {
 				t.Errorf("seed %d: retention changes the manifests of %v", seed, versions)
 			}
 		}
@@ -57,7 +59,7 @@ func checkTransaction(t *testing.T, h *history, table *Table, versions wire.Vers
 	isAdded := map[uint64]bool{}
 	for _, m := range expanded(table, versions.Last) {
 		for i := 0; i < len(m.Files) && m.kind == Data; i++ {
-			isAdded[m.Files[i].Entry.Segment] = m.addedBy == versions.Last
+			isAdded[m.Files[i].Entry.Segment] = m.status == added
 		}
 	}
 	if !maps.Equal(isAdded, isNew) {
@@ -65,7 +67,7 @@ func checkTransaction(t *testing.T, h *history, table *Table, versions wire.Vers
 	}
 
 	for v := versions.First; v < versions.Last; v++ {
-		_, hasList := table.FindList(table.ListName(v, kit.Must(table.SchemaAt(v))))
+		_, hasList := table.FindList(fmt.Sprintf("metadata/snap-%d-%s.avro", v, kit.Must(table.SchemaAt(v)).seal()))
 		if _, _, err := table.Metadata(v, false); err == nil || hasList {
 			t.Errorf("version %d of %v is readable", v, versions)
 		}

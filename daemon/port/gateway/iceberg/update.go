@@ -78,18 +78,34 @@ func (t *Table) versionsUpTo(last int64) (n int64) {
 	return n
 }
 
-// LastWith returns the newest retained version that has an entry, or 0.
-func (t *Table) LastWith(e wire.Entry) int64 {
+// LastWith returns the newest retained version that has a file's entry and schema, or fault.VersionNotFound.
+func (t *Table) LastWith(f File) (int64, error) {
 	for _, span := range slices.Backward(t.Kept) {
-		if last := min(span.Last, cmp.Or(e.Until, math.MaxInt64)-1); last >= max(span.First, e.Since) {
-			return last
+		last := min(span.Last, cmp.Or(f.Entry.Until, math.MaxInt64)-1)
+		if span.Schema == f.Schema.ID && last >= max(span.First, f.Entry.Since) {
+			return last, nil
 		}
 	}
-	return 0
+	return 0, t.errNoFile()
+}
+
+// isReadable reports whether an entry is in a retained version that no engine has expired.
+func (t *Table) isReadable(e wire.Entry) bool {
+	first := t.firstRetained(e.Since)
+	if expired, found := wire.FindRange(t.Expired, first); found {
+		first = t.firstRetained(expired.Last + 1)
+	}
+	return has(e, first)
+}
+
+// firstRetained returns the first retained version from a version on, or 0.
+func (t *Table) firstRetained(from int64) int64 {
+	i := sort.Search(len(t.Kept), func(i int) bool { return t.Kept[i].Last >= from })
+	if i == len(t.Kept) {
+		return 0
+	}
+	return max(from, t.Kept[i].First)
 }
 
 // retains reports whether a retained version has an entry.
-func (t *Table) retains(e wire.Entry) bool {
-	i := sort.Search(len(t.Kept), func(i int) bool { return t.Kept[i].Last >= e.Since })
-	return i < len(t.Kept) && has(e, max(e.Since, t.Kept[i].First))
-}
+func (t *Table) retains(e wire.Entry) bool { return has(e, t.firstRetained(e.Since)) }

@@ -65,7 +65,8 @@ func checkEqual(t *testing.T, got, want *Table, version int64) {
 		got.EntryBytes() != want.EntryBytes() {
 		t.Fatalf("the entries differ at version %d", got.Newest())
 	}
-	if manifests := kit.Must(got.Manifests(version)); !slices.Equal(manifests, kit.Must(want.Manifests(version))) {
+	l := kit.Must(want.ListAt(version))
+	if manifests := kit.Must(got.Manifests(l)); !slices.Equal(manifests, kit.Must(want.Manifests(l))) {
 		t.Fatalf("version %d has wrong manifests: %v", version, manifests)
 	}
 	_, a, _ := got.Metadata(version, false)

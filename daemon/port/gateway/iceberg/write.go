@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/format/files/icebergfile"
 )
@@ -18,39 +19,77 @@ type snapshot struct {
 	Summary wire.Properties `json:"summary"`
 }
 
-// write returns the difference between the last new snapshot and the parent of the first, or nil if there are no new
-// snapshots. So a commit is one table version, with the id of its last snapshot.
-func (o *outcome) write(read ReadFile) (*wire.IcebergWrite, error) {
+// writes returns the difference between each new snapshot and its parent.
+func (o *outcome) writes(read ReadFile) (all []wire.IcebergWrite, _ error) {
 	if o.snapshots == nil {
 		return nil, nil
 	}
-	last := o.snapshots[len(o.snapshots)-1]
-	w := &wire.IcebergWrite{
-		Snapshot: wire.IcebergSnapshot{ID: last.ID, Summary: wire.Properties{}, IsCompaction: true},
-		Columns:  o.columnNames(),
+	if err := o.checkSnapshots(); err != nil {
+		return nil, err
 	}
-	for i, s := range o.snapshots {
-		if o.main != last.ID || (i > 0 && s.Parent != o.snapshots[i-1].ID) {
-			return nil, unsupported("snapshots outside the branch main, as for write-audit-publish")
-		}
-		w.Snapshot.IsCompaction = w.Snapshot.IsCompaction && s.Summary["operation"] == "replace"
-		w.IsOrdered = w.IsOrdered || (s.Summary["operation"] != "append" && s.Summary["operation"] != "replace")
-		maps.Copy(w.Snapshot.Summary, s.Summary)
-	}
-	maps.DeleteFunc(w.Snapshot.Summary, func(name, _ string) bool { return isCount(name) })
-	w.Checkpoint = checkpointOf(w.Snapshot.Summary)
-	w.IsOrdered = w.IsOrdered || w.Checkpoint != nil
-
-	parentList, err := o.setParent(w)
+	common := wire.IcebergWrite{Columns: o.columnNames()}
+	parentList, err := o.setParent(&common)
 	if err != nil {
 		return nil, err
 	}
+
+	// A later snapshot could refer to the files of a compaction.
+	onlyCompacts := !slices.ContainsFunc(o.snapshots, func(s snapshot) bool { return s.operation() != "replace" })
+	isOrdered := false
 	d := difference{read: read}
-	if err := d.compare(parentList, last.List); err != nil {
-		return nil, err
+	for _, s := range o.snapshots {
+		w := common
+		w.Snapshot = wire.IcebergSnapshot{ID: s.ID, Operation: s.operation(), Summary: maps.Clone(s.Summary)}
+		w.Snapshot.IsRoot = parentList == ""
+		w.Snapshot.IsCompaction = onlyCompacts && !w.Snapshot.IsRoot
+		maps.DeleteFunc(w.Snapshot.Summary, func(name, _ string) bool { return isCount(name) })
+		w.Checkpoint = checkpointOf(s.Summary)
+
+		d.bytes += columnBytes * len(w.Columns)
+		if err := d.compare(parentList, s.List); err != nil {
+			return nil, err
+		}
+		d.addTo(&w)
+		changesRows := s.operation() == "delete" || s.operation() == "overwrite" || w.Undeleted != nil
+		isOrdered = isOrdered || changesRows || w.Checkpoint != nil
+		all = append(all, w)
+		parentList = s.List
 	}
-	d.addTo(w)
-	return w, nil
+	all[0].IsOrdered = isOrdered // the others follow it atomically
+	return all, nil
+}
+
+// columnBytes estimates the size of an element of wire.IcebergWrite.Columns in a request.
+const columnBytes = 64
+
+// operation returns a valid operation. Format version 1 needs none.
+func (s snapshot) operation() string {
+	if name := s.Summary["operation"]; name == "append" || name == "replace" || name == "delete" {
+		return name
+	}
+	return "overwrite"
+}
+
+// checkSnapshots rejects new snapshots unless they are a chain that ends at the branch main, and have unused ids.
+func (o *outcome) checkSnapshots() error {
+	isUsed := map[int64]bool{}
+	if o.table != nil {
+		for _, id := range o.table.SnapshotIDs {
+			isUsed[id] = true
+		}
+	}
+	for i, s := range o.snapshots {
+		switch {
+		case o.main != o.snapshots[len(o.snapshots)-1].ID || (i > 0 && s.Parent != o.snapshots[i-1].ID):
+			return unsupported("snapshots outside the branch main, as for write-audit-publish")
+		case s.ID > 0 && s.ID < minSnapshotID:
+			return invalid("the snapshot id %d is too small: ids below %d are table versions", s.ID, minSnapshotID)
+		case isUsed[s.ID]:
+			return invalid("the snapshot id %d is already in use", s.ID)
+		}
+		isUsed[s.ID] = true
+	}
+	return nil
 }
 
 // isCount reports whether a summary property describes the engine's files, which Tarn does not keep.
@@ -62,28 +101,27 @@ func isCount(name string) bool {
 	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
-// setParent sets the fields that refer to the table, and returns the URL of the parent's manifest list, or "" for a new
-// table.
-func (o *outcome) setParent(w *wire.IcebergWrite) (string, error) {
+// setParent sets the fields that refer to the table, and returns the URL of the first parent's manifest list, or "" if
+// the commit creates or replaces the table.
+func (o *outcome) setParent(w *wire.IcebergWrite) (_ string, err error) {
 	t := o.table
 	parent := o.snapshots[0].Parent
 	switch {
-	case t == nil:
+	case t == nil || (parent == 0 && o.isReplace):
 		return "", nil
 	case parent == 0:
-		return "", errReplace
-	case w.Snapshot.ID > 0 && w.Snapshot.ID < minSnapshotID:
-		return "", invalid("the snapshot id %d is too small: ids below %d are table versions",
-			w.Snapshot.ID, minSnapshotID)
+		return "", invalid("the snapshot has no parent; to replace table %q, remove its branch main first", t.Name)
 	}
-	version, err := t.baseVersion(parent)
+	w.Parent, err = t.baseVersion(parent)
 	if err != nil {
 		return "", err
 	}
-	s, err := t.SchemaAt(version)
-	w.Parent = version
 	w.SegmentPrefix, w.SegmentSuffixes = t.segmentURLs()
-	return t.Location() + "/" + t.ListName(version, s), err
+	list, err := t.ListAt(w.Parent)
+	if err != nil {
+		return "", fault.Errorf(fault.Conflict, "Requirement failed: branch main has changed: %v", err)
+	}
+	return t.listURL(list), nil
 }
 
 // minSnapshotID keeps the ids of engines apart from version numbers. Engines draw 63 random bits.
@@ -94,7 +132,7 @@ const minSnapshotID int64 = 1 << 32
 type difference struct {
 	read          ReadFile
 	before, after map[fileID]wire.IcebergFile
-	bytes         int // of both
+	bytes         int // of all comparisons so far
 }
 
 // fileID identifies a manifest entry. A Puffin file has a deletion vector for each of several data files.
@@ -167,7 +205,6 @@ func (d *difference) addTo(w *wire.IcebergWrite) {
 			w.Removed = append(w.Removed, f.URL)
 		case !d.isRemoved(f.DataFile):
 			w.Undeleted = append(w.Undeleted, f.DataFile)
-			w.IsOrdered = true
 		}
 	}
 	slices.Sort(w.Removed)
