@@ -98,7 +98,7 @@ def test_copies_are_read_where_they_are(lake: Lake, events, tmp_path: Path, s3, 
     assert rows(lake, ingest(lake, f"{url}/metadata/{current.name}", *flags)) == want
 
     for part in ("", "/data", "/data/*.parquet", "/metadata"):
-        with rejected("metadata/v9.gz.metadata.json --create"):
+        with rejected("metadata/VERSION.metadata.json --create"):
             ingest(lake, f"{root}{part}")
         with rejected("Iceberg table .* cannot be loaded as plain files"):
             lake.query(f"COPY never FROM '{url}{part}' (CREATE)")

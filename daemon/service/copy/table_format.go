@@ -73,7 +73,7 @@ func (f tableFinder) checkNoLog(objects []object, folders map[string]bool) error
 			dir, name, isDir := strings.Cut(o.key[len(folder):], "/")
 			for _, format := range source.TableFormats {
 				if isDir && dir == format.LogDir && folders[folder] && format.IsLogFile(name) {
-					return format.Refuse(strings.TrimSuffix(f.urlOf(folder), "/"), nil)
+					return format.Refuse(strings.TrimSuffix(f.urlOf(folder), "/"))
 				}
 			}
 		}

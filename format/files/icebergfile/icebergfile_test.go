@@ -78,7 +78,7 @@ func manifestOf() []byte {
 
 func TestManifestHasLiveFilesWithInheritedSequences(t *testing.T) {
 	file := manifestOf()
-	m := Manifest{Bytes: int64(len(file)), sequence: 7}
+	m := Manifest{Bytes: int64(len(file)), sequence: 7, entries: 3}
 	live := kit.Must(ReadManifest(file, m))
 	if len(live) != 2 || live[0].Sequence != 3 || live[1].Sequence != 7 || live[1].URL != "bc" {
 		t.Errorf("got %+v", live)
@@ -86,6 +86,18 @@ func TestManifestHasLiveFilesWithInheritedSequences(t *testing.T) {
 	for n := range file {
 		if _, err := ReadManifest(file[:n], m); err == nil {
 			t.Errorf("the first %d bytes are accepted", n)
+		}
+	}
+	m.Bytes++
+	if _, err := ReadManifest(file, m); err != nil {
+		t.Errorf("with all entries and a stale length: %v", err)
+	}
+}
+
+func TestSpellingsOfALocation(t *testing.T) {
+	for a, b := range map[string]string{"./t/": "t", "file:/w/t": "file:///w/t", "s3a://b/t": "s3://b/t/"} {
+		if pathOf(a) != pathOf(b) {
+			t.Errorf("%s is %s, but %s is %s", a, pathOf(a), b, pathOf(b))
 		}
 	}
 }

@@ -134,6 +134,7 @@ type Manifest struct {
 	Bytes    int64
 	spec     int64
 	sequence int64
+	entries  int64 // 0: unknown
 }
 
 // ReadList decodes a manifest list.
@@ -144,6 +145,9 @@ func ReadList(file []byte) (all []Manifest, err error) {
 			Bytes:    r.number("manifest_length"),
 			spec:     r.number("partition_spec_id"),
 			sequence: r.number("sequence_number"),
+		}
+		for _, status := range []string{"added", "existing", "deleted"} {
+			m.entries += max(r.number(status+"_files_count"), r.number(status+"_data_files_count"))
 		}
 		if m.URL == "" {
 			return 0, errors.New("an entry has no manifest_path")
@@ -168,10 +172,9 @@ func ReadManifest(file []byte, m Manifest) (live []wire.IcebergFile, err error) 
 
 // eachLiveFile visits the live files of a manifest, with their partition values in the order of the spec.
 func eachLiveFile(file []byte, m Manifest, visit func(wire.IcebergFile, []any) error) error {
-	if int64(len(file)) != m.Bytes { // a file that ends after a block would look complete
-		return fmt.Errorf("it has %d bytes, but %d in its manifest list", len(file), m.Bytes)
-	}
-	return eachRecord(file, func(entry decodedRecord, root *avro.SchemaNode) (int, error) {
+	entries := int64(0)
+	err := eachRecord(file, func(entry decodedRecord, root *avro.SchemaNode) (int, error) {
+		entries++
 		r := recordOf(entry["data_file"])
 		f := fileOf(r)
 		var values []any
@@ -191,6 +194,15 @@ func eachLiveFile(file []byte, m Manifest, visit func(wire.IcebergFile, []any) e
 		}
 		return EntryBytes(f), visit(f, values)
 	})
+	if err != nil {
+		return err
+	}
+	// A file that ends after a block looks complete. Iceberg's rewrite_table_path has left wrong lengths, though.
+	hasAllEntries := entries > 0 && entries == m.entries
+	if !hasAllEntries && int64(len(file)) != m.Bytes {
+		return fmt.Errorf("it has %d bytes, but %d in its manifest list", len(file), m.Bytes)
+	}
+	return nil
 }
 
 func fileOf(r decodedRecord) wire.IcebergFile {

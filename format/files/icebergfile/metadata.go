@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/files/source"
 )
@@ -121,6 +122,16 @@ const maxExpiredID = 1 << 16
 
 // columns returns the projection of data files on the current schema.
 func (m Metadata) columns() (Columns, error) {
+	seen := map[string]string{}
+	for _, f := range m.Schema.Fields {
+		if other, found := seen[ident.Fold(f.Name)]; found {
+			return Columns{}, fault.Errorf(fault.Unsupported,
+				"the columns %q and %q differ only in case", other, f.Name).
+				WithHint("rename one of them in the Iceberg table")
+		}
+		seen[ident.Fold(f.Name)] = f.Name
+	}
+
 	names := map[int32]string{}
 	for _, s := range m.Schemas {
 		AddNames(names, s.Fields...)

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"io"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 
@@ -53,10 +54,10 @@ func LoadFile(ctx context.Context, address string, properties map[string]string)
 	}
 
 	// A table that was copied still has its old URLs. Its files are immutable, so either copy will do.
-	from := strings.TrimSuffix(m.Location, "/") + "/"
+	from := pathOf(m.Location) + "/"
 	to := locationOf(address)
 	open := func(url string) (source.File, error) {
-		if name, isInside := strings.CutPrefix(url, from); isInside && to != "" && to != from {
+		if name, isInside := strings.CutPrefix(pathOf(url), from); isInside && to != "" && to+name != url {
 			if file, err := store.open(to + name); err == nil {
 				return file, nil
 			}
@@ -64,6 +65,14 @@ func LoadFile(ctx context.Context, address string, properties map[string]string)
 		return store.open(url)
 	}
 	return Reader{Open: open}.Table(ctx, m)
+}
+
+// pathOf removes the differences between spellings of a URL, such as s3a:// and s3://, or ./t and t.
+func pathOf(url string) string {
+	if scheme, rest, found := strings.Cut(url, ":/"); found && !strings.Contains(scheme, "/") {
+		url = rest
+	}
+	return path.Clean("/" + url)
 }
 
 // locationOf returns the directory, with a final slash, whose folder metadata has a file. It is "" if there is none.

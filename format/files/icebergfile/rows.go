@@ -55,7 +55,8 @@ func (r Reader) open(f wire.IcebergFile) (source.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if file.Size() != f.Bytes {
+	mayBeRewritten := f.Content == wire.IcebergPositionDeletes && f.Format == "PARQUET" // by rewrite_table_path
+	if file.Size() != f.Bytes && !mayBeRewritten {
 		defer file.Close()
 		return nil, damaged(f, "the file has %d bytes, but %d in its manifest", file.Size(), f.Bytes)
 	}

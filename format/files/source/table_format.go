@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 
 	"github.com/tarnlake/tarn/api/fault"
 )
@@ -23,7 +23,7 @@ type TableFormat struct {
 
 	name    string
 	logFile *regexp.Regexp // nil: LogDir alone identifies the format
-	hint    string
+	hint    func(dir string) string
 }
 
 const icebergHint = "load the metadata file that its catalog names as current: tarn ingest TABLE %s --create"
@@ -33,58 +33,40 @@ var TableFormats = []TableFormat{
 	{
 		LogDir: "_delta_log",
 		name:   "Delta",
-		hint: "read it with delta-rs, in Python: " +
-			`lake.append("TABLE", deltalake.DeltaTable(%q).to_pyarrow_table(), create=True)`,
+		hint: func(dir string) string {
+			return fmt.Sprintf("read it with delta-rs, in Python: "+
+				`lake.append("TABLE", deltalake.DeltaTable(%q).to_pyarrow_table(), create=True)`, dir)
+		},
 	},
 	{
 		LogDir: ".hoodie",
 		name:   "Hudi",
-		hint:   `export it with Spark, and load the export: spark.read.format("hudi").load(%q).write.parquet("export")`,
+		hint: func(dir string) string {
+			return fmt.Sprintf("export it with Spark, and load the export: "+
+				`spark.read.format("hudi").load(%q).write.parquet("export")`, dir)
+		},
 	},
 	{
 		LogDir: "metadata",
 		name:   "Iceberg",
-		logFile: regexp.MustCompile(metadataFile.String() +
-			`|^(version-hint\.text|snap-\d+-.*\.avro|[0-9a-f-]{36}-m\d+\.avro)$`),
-		hint: icebergHint,
+		logFile: regexp.MustCompile(`^((v\d+|\d{5,}-[0-9a-f-]+)(\.gz)?\.metadata\.json(\.gz)?|` +
+			`version-hint\.text|snap-\d+-.*\.avro|[0-9a-f-]{36}-m\d+\.avro)$`),
+		hint: func(dir string) string { // the highest version may belong to a failed commit
+			return fmt.Sprintf(icebergHint, fault.ShellWord(dir+"/metadata/VERSION.metadata.json"))
+		},
 	},
 }
-
-// metadataFile matches the names that catalogs give to Iceberg's metadata files. One of the groups is the version.
-var metadataFile = regexp.MustCompile(`^(?:v(\d+)|(\d{5,})-[0-9a-f-]+)(?:\.gz)?\.metadata\.json(?:\.gz)?$`)
 
 // IsLogFile reports whether a path within LogDir identifies the format.
 func (f TableFormat) IsLogFile(name string) bool {
 	return f.logFile == nil || f.logFile.MatchString(name)
 }
 
-// Refuse returns the error for a load from the table in dir. log has names within LogDir, or is nil if not all are
-// known.
-func (f TableFormat) Refuse(dir string, log []string) error {
-	target := dir
-	if f.hint == icebergHint {
-		target = fault.ShellWord(dir + "/metadata/" + newestMetadata(log))
-	}
+// Refuse returns the error for a load from the table in dir.
+func (f TableFormat) Refuse(dir string) error {
 	return fault.Errorf(fault.Unsupported, "the %s table %s %w, because they include deleted and outdated rows",
 		f.name, dir, ErrTableFiles).
-		WithHint(f.hint, target)
-}
-
-// newestMetadata returns the metadata file with the highest version, or else a placeholder.
-func newestMetadata(names []string) string {
-	newest := "VERSION.metadata.json"
-	highest := -1
-	for _, name := range names {
-		parts := metadataFile.FindStringSubmatch(name)
-		if parts == nil {
-			continue
-		}
-		if version, _ := strconv.Atoi(parts[1] + parts[2]); version > highest {
-			highest = version
-			newest = name
-		}
-	}
-	return newest
+		WithHint("%s", f.hint(dir))
 }
 
 // plainDirs has the local directories that are known to be outside all tables.
@@ -131,7 +113,7 @@ func checkNoTableLog(dir string) error {
 			names = append(names, e.Name())
 		}
 		if f.logFile == nil || slices.ContainsFunc(names, f.IsLogFile) {
-			return f.Refuse(dir, names)
+			return f.Refuse(dir)
 		}
 	}
 	return nil
