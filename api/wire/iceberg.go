@@ -25,6 +25,9 @@ var (
 // IcebergRoot is the prefix of the Iceberg files of all tables in TablesBucket. The table id follows it.
 const IcebergRoot = ".iceberg/"
 
+// MainBranch is the only branch of a table in Iceberg. No version can have this name.
+const MainBranch = "main"
+
 // UploadsBucket is the hidden bucket with the files that engines have written below IcebergRoot, until their commit.
 const UploadsBucket = "system.uploads"
 

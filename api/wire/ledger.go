@@ -81,7 +81,7 @@ type Ledger struct {
 type ListedCommit struct {
 	Version   int64            `json:"version"`
 	Time      time.Time        `json:"time"`
-	Operation string           `json:"operation"` // of the whole transaction, as in Commit; "": unknown
+	Operation string           `json:"operation"` // of the whole transaction, as in Commit
 	SchemaID  int              `json:"schema_id"`
 	Snapshot  *IcebergSnapshot `json:"snapshot,omitempty"` // nil: not committed by an engine
 
@@ -90,8 +90,14 @@ type ListedCommit struct {
 	Since time.Time `json:"since,omitzero"`
 	Until time.Time `json:"until,omitzero"`
 
-	RollbackTo       int64 `json:"rollback_to,omitempty"`
-	IsEngineRollback bool  `json:"is_engine_rollback,omitempty"`
+	RollbackTo int64 `json:"rollback_to,omitempty"`
+
+	// AddsNoSnapshot is set if an engine has only created, altered or rolled back the table.
+	AddsNoSnapshot bool `json:"adds_no_snapshot,omitempty"`
+
+	// HasUnknownChanges is set if no reader may go on from an earlier version: a backup has mixed appends with other
+	// changes, or a purge has changed the files of the earlier versions.
+	HasUnknownChanges bool `json:"has_unknown_changes,omitempty"`
 
 	// IsAppendOnly is set if the table was created empty, and had not lost a row by this version.
 	IsAppendOnly bool `json:"is_append_only,omitempty"`

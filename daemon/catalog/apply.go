@@ -166,6 +166,7 @@ func (s *State) commitTo(t *tableState, c Commit) Result {
 	c.Clock = s.proposedAt()
 	c.Index = s.index
 	c.By = audit.Names(s.by)
+	c.IsEngineDDL = s.byEngine && (c.Operation == "create" || c.Operation == "alter")
 	if t.commits.Len() > 0 {
 		last := t.lastCommit()
 		c.Version = max(c.Version, last.Version+1)

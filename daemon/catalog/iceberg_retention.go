@@ -88,7 +88,6 @@ func (all VersionLeases) engineGraceOf(table TableID) time.Duration {
 func (s *versionSelection) delayExpiry(now time.Time, grace time.Duration) {
 	if grace > 0 {
 		s.keepFrom(s.currentAt(now.Add(-grace)))
-		defer s.keepRollbacks()
 	}
 	for i := len(s.versions) - 1; i >= 0; i-- {
 		var delisted time.Time
@@ -107,6 +106,9 @@ func (s *versionSelection) delayExpiry(now time.Time, grace time.Duration) {
 			s.isRevised = true
 		}
 		s.versions[i].Delisted = delisted
+	}
+	if grace > 0 {
+		s.keepRollbacks()
 	}
 }
 

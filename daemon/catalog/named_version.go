@@ -87,6 +87,8 @@ func (c *NameVersion) check(s *State, t *tableState, at *Snapshot) error {
 	case !versionName.MatchString(c.Name) || utf8.RuneCountInString(c.Name) > maxVersionName:
 		return fault.Errorf(fault.InvalidArgument, "invalid version name %.200q", c.Name).
 			WithHint("use up to 128 letters, digits, '_', '.' and '-', beginning with a letter")
+	case c.Name == wire.MainBranch:
+		return fault.Errorf(fault.InvalidArgument, "the version name %q is reserved for Iceberg's branch", c.Name)
 	case c.For < 0:
 		return fault.Errorf(fault.InvalidArgument, "the lifetime of version %q is negative", c.Name)
 	case !c.Until.IsZero() && !c.Until.After(s.time):

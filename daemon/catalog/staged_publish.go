@@ -151,15 +151,12 @@ func (p publication) commitAfter(s *State, last Commit) Commit {
 }
 
 // snapshotOperation returns the Commit.SnapshotOperation of the new version. It stays OperationRestore if the appended
-// rows cannot be told from merged, updated, restored or deleted rows.
+// rows cannot be told from merged, updated, restored or deleted rows, or a deletion from a rollback.
 func (p publication) snapshotOperation(s *State, deletedRows int64) string {
 	succeedsOtherTable := s.follow == nil && lastVersionBefore(s, p.tableState) > 0
-	switch {
-	case succeedsOtherTable || p.Changes.HasRevised:
-	case p.Changes.Changed == 0 && (p.Base == 0 || deletedRows == 0):
+	onlyAdds := !p.Changes.HasRevised && p.Changes.Changed == 0 && (p.Base == 0 || deletedRows == 0)
+	if onlyAdds && !succeedsOtherTable {
 		return "append"
-	case p.Changes.Added == 0:
-		return "overwrite"
 	}
 	return OperationRestore
 }

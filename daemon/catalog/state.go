@@ -60,6 +60,8 @@ type State struct {
 	clock time.Time      // the current proposer's clock
 	by    []audit.Caller // clients that requested the current command
 
+	byEngine bool // the current command is an Iceberg commit
+
 	// Proposals has the newest proposals by id, with the index of their entry.
 	Proposals           collections.Window[uint64]
 	statements          collections.Window[statementOutcome]    // newest DDL statements and transactions, by id

@@ -22,6 +22,8 @@ type Transaction struct {
 	// Requirements must hold before the first change. They may refer to tables that the transaction does not change.
 	Requirements []SnapshotRequirement `json:"requirements,omitempty"`
 
+	ByEngine bool `json:"by_engine,omitempty"` // it is an Iceberg commit; see Commit.IsEngineDDL
+
 	Restarts wire.Restarts `json:"restarts,omitempty"`
 
 	// Renumbered has the tables that the transaction truncates and whose sequences it restarts, with the version that
@@ -53,6 +55,8 @@ func (c *Transaction) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 
+	s.byEngine = c.ByEngine
+	defer func() { s.byEngine = false }()
 	for _, cmd := range c.Changes {
 		if _, isRollback := cmd.Change.(*RollbackTable); !isRollback && !cmd.IsTransactional() {
 			return Result{}, fault.Errorf(fault.InvalidArgument, "a transaction cannot contain the command %T",

@@ -149,6 +149,9 @@ type Commit struct {
 	SnapshotFrom      Version `json:"snapshot_from,omitempty"`
 	SnapshotOperation string  `json:"snapshot_operation,omitempty"`
 
+	// IsEngineDDL is set if an Iceberg engine has created or altered the table, for which it expects no snapshot.
+	IsEngineDDL bool `json:"is_engine_ddl,omitempty"`
+
 	// IsExpiredSnapshot hides the version from Iceberg engines; see ExpireSnapshots.
 	IsExpiredSnapshot bool `json:"is_expired_snapshot,omitempty"`
 

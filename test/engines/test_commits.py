@@ -233,7 +233,7 @@ def test_restricted_user_can_only_append(lake: Lake) -> None:
     with rejected("another user"):
         table.append(ids(4), checkpoint | {"flink.max-committed-checkpoint-id": "99"})
     with rejected("owner"):
-        table.refresh().manage_snapshots().rollback_to_snapshot(2).commit()
+        table.refresh().manage_snapshots().rollback_to_snapshot(table.history()[-2].snapshot_id).commit()
     with rejected("owner"):
         table.catalog.drop_table(table.name())
     assert stored(lake, name) == [1, 2, 3, 100]

@@ -12,7 +12,9 @@ from datetime import datetime, timezone
 from pathlib import Path
 
 import pytest
+from pyiceberg.catalog.rest import RestCatalog
 from pyiceberg.table import Table
+from pyiceberg.types import LongType
 
 from adapter import Engine
 from engine_duckdb import new_database
@@ -112,6 +114,23 @@ def test_rollback_starts_a_branch(lake: Lake) -> None:
 
 
 @short
+def test_ddl_adds_no_snapshot(lake: Lake) -> None:
+    catalog = RestCatalog("lake", uri=lake.gateway.url, token=lake.writer)
+    table = catalog.create_table(unique("public.defined"), ids().schema)
+    stale = catalog.load_table(table.name())
+    assert table.current_snapshot() is None and table.inspect.files().num_rows == 0
+
+    first = append(table, 1)
+    second = append(stale, 2)
+    table.refresh().update_schema().add_column("more", LongType()).commit()
+    assert table.current_snapshot().snapshot_id == second
+    third = append(table, 3)
+    chain = [(s.parent_snapshot_id, s.snapshot_id) for s in table.snapshots()]
+    assert chain == [(None, first), (first, second), (second, third)]
+    assert [entry.snapshot_id for entry in table.history()] == [first, second, third]
+
+
+@short
 def test_native_rollback_starts_a_branch(lake: Lake) -> None:
     name = new_table(lake, "id BIGINT", "(0)", "(666)")
     lake.script(f"RESTORE TABLE {name} TO VERSION AS OF 2; INSERT INTO {name} VALUES (1)")
@@ -134,6 +153,7 @@ def test_each_snapshot_of_a_transaction(lake: Lake, columns: str) -> None:
         ("delete", [1, 2]), ("overwrite", [2]), ("append", [2, 5, 6]), ("overwrite", [2, 6]), ("append", [0, 2, 6]),
     ]
     assert appended_after(table, 3) == [0, 5, 6]
+    assert max(table.snapshots(), key=lambda s: s.timestamp_ms) == table.current_snapshot()
     assert stored(lake, name) == [0, 2, 6]
 
 
@@ -180,6 +200,44 @@ def test_expiry_hides_snapshots_only_from_engines(lake: Lake) -> None:
     assert lake.select(name, version).num_rows == 2
     audited = f"SELECT 1 FROM system.audit WHERE object_name = '{name}' AND action = 'table expire snapshots'"
     until(lambda: lake.query(audited).num_rows == 1, "the audit entry")
+
+
+@short
+def test_main_is_no_tag(lake: Lake) -> None:
+    name = new_table(lake, "id BIGINT", "(1)", "(2)")
+    with pytest.raises(Exception, match="cannot be removed"):
+        load(lake, name).manage_snapshots().remove_tag("main").commit()
+    with pytest.raises(Exception, match="cannot be a tag"):
+        load(lake, name).manage_snapshots().create_tag(2, "main").commit()
+    assert stored(lake, name) == [1, 2]
+
+
+@short
+def test_change_of_type_begins_a_chain(lake: Lake) -> None:
+    name = new_table(lake, "id INTEGER", "(1)")
+    lake.script(f"ALTER TABLE {name} ALTER id TYPE VARCHAR; INSERT INTO {name} VALUES ('2')")
+    table = load(lake, name)
+    assert appended_after(table, None) == ["1", "2"]
+    with pytest.raises(FileNotFoundError, match="not-retained"):
+        read(table.incremental_append_scan(to_snapshot_id_inclusive=2))
+
+
+@short
+def test_rollback_to_an_expired_snapshot(lake: Lake) -> None:
+    name = new_table(lake, "id BIGINT", "(1)", "(2)")
+    load(lake, name).maintenance.expire_snapshots().older_than(instant()).commit()
+    lake.query(f"RESTORE TABLE {name} TO VERSION AS OF 2")
+    assert appended_after(load(lake, name), None) == [1]
+
+
+@short
+def test_engines_get_the_newest_version_after_a_listing(lake: Lake) -> None:
+    name = new_table(lake, "id BIGINT", "(1)")
+    table = load(lake, name)
+    s3, location = s3_of(lake, table), key_of(table.location())
+    s3.list_objects_v2(Bucket="lake", Prefix=f"{location}/")
+    lake.query(f"INSERT INTO {name} VALUES (2)")
+    assert s3.get_object(Bucket="lake", Key=f"{location}/metadata/version-hint.text")["Body"].read() == b"3"
 
 
 def thinned_table(lake: Lake) -> tuple[str, list[datetime]]:
@@ -265,6 +323,7 @@ def test_change_scan(writing: Engine) -> None:
 def test_replace(writing: Engine, lake: Lake) -> None:
     name = unique("replaced")
     replace = f"CREATE OR REPLACE TABLE {writing.name_of('public.' + name)}"
+    writing.execute(f"{replace} (id date)")
     writing.execute(f"{replace} AS SELECT CAST(1 AS bigint) AS id")
     first = load(lake, name).current_snapshot().snapshot_id
     writing.execute(f"{replace} AS SELECT CAST(2 AS bigint) AS id")
@@ -280,6 +339,18 @@ def test_replace(writing: Engine, lake: Lake) -> None:
     assert [f.name for f in load(lake, name).spec().fields] == ["id"]
     writing.execute(f"{replace} (id varchar(9)) {partitioned}")
     assert stored(lake, name) == []
+
+
+@spark
+def test_replace_keeps_masks_and_options(writing: Engine, lake: Lake) -> None:
+    name = new_table(lake, "id BIGINT PRIMARY KEY, email VARCHAR CHECK (email <> '')")
+    replace = f"CREATE OR REPLACE TABLE {writing.name_of('public.' + name)} AS SELECT 1L id, "
+    writing.execute(replace + "'a' email")
+    assert "CHECK" in str(lake.query(f"SHOW CREATE TABLE {name}").to_pylist())
+    lake.query(f"ALTER TABLE {name} ALTER email SET TAG private")
+    writing.connect(lake.gateway.url, lake.token(unique("admin"), role="admin"))
+    with pytest.raises(Exception, match="tagged column"):
+        writing.execute(f"CREATE OR REPLACE TABLE {writing.name_of('public.' + name)} AS SELECT 1L id, 'b' EMAIL")
 
 
 @spark

@@ -35,6 +35,9 @@ type Transaction struct {
 	// catalog.CommitSegments.FromRecords.
 	AppliesRecords bool
 
+	// ByEngine is set by an Iceberg commit; see catalog.Transaction.ByEngine.
+	ByEngine bool
+
 	// Requirements are checked atomically with the commit. Only the transaction's owner may change them.
 	Requirements []catalog.SnapshotRequirement
 

@@ -55,8 +55,8 @@ func (g *Gateway) logRequest(r *request, start time.Time) {
 	if r.formKey != "" {
 		line = append(line, "key", r.formKey)
 	}
-	if source := r.Header.Get("X-Amz-Copy-Source"); source != "" {
-		line = append(line, "source", source)
+	if r.copySource != "" {
+		line = append(line, "source", r.copySource)
 	}
 	if r.reason != "" {
 		line = append(line, "reason", r.reason)

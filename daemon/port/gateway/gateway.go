@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -173,6 +172,7 @@ type request struct {
 	user       wire.User
 	operation  string // of S3
 	formKey    string // of PostObject, whose path has no key
+	copySource string
 	reason     string // why it was refused or has failed
 	leave      func() // releases the user's shares
 }
@@ -261,6 +261,7 @@ func (g *Gateway) serveS3(r *request) error {
 	}
 	r.operation = q.Operation()
 	r.formKey = q.FormKey()
+	r.copySource = q.CopySource()
 
 	var signature *s3.Signature
 	r.user, signature, err = g.s3User(r.Request, q)
@@ -279,15 +280,14 @@ func (g *Gateway) serveS3(r *request) error {
 // reader reads the cluster on behalf of a user.
 type reader struct {
 	*Gateway
-	user    wire.User
-	program string // the first word of an S3 request's User-Agent
+	user        wire.User
+	copyProgram string // see copyProgramOf
 }
 
 func (g *Gateway) readerFor(user wire.User) reader { return reader{Gateway: g, user: user} }
 
 func (g *Gateway) filesFor(r *request) *bucket {
-	program, _, _ := strings.Cut(r.UserAgent(), " ")
-	return &bucket{reader{g, r.user, fmt.Sprintf("%.100s", program)}}
+	return &bucket{reader{g, r.user, copyProgramOf(r.Request)}}
 }
 
 // ask calls a client method on behalf of a user, with retries.

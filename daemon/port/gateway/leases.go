@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/tarnlake/tarn/api/fault"
@@ -44,7 +45,7 @@ func (g *Gateway) keepSnapshot(ctx context.Context, t *iceberg.Table, version in
 	if err := g.keepVersion(ctx, t.Table, version); err != nil {
 		return l, err
 	}
-	if err := g.keepVersion(ctx, t.Table, l.Version); err != nil {
+	if err := g.keepVersion(ctx, t.Table, cmp.Or(l.Version, version)); err != nil {
 		return l, err
 	}
 	return l, g.keepList(ctx, t, l)

@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -21,27 +22,54 @@ import (
 //	list .iceberg/7/metadata/
 //	get  version-hint.text      possibly hours later
 //
-// So a listing of the whole location promises its version to the next use of each of these names by the same user and
-// program. Engines list only metadata/, and always get the newest version.
+// So a listing of the whole location pins its version for the next use of each of these names by the same user and
+// program. That applies only to programs that copy files, because an engine must always get the newest version.
 
-// promiseKey returns the key in Gateway.pins of the promise for an S3 key or prefix.
-func (r reader) promiseKey(name string) string {
-	return fmt.Sprintf("%q", []string{r.user.ID, r.program, name})
+// copyPrograms has the beginnings of their User-Agent headers. MinIO stands for mc.
+var copyPrograms = []string{"rclone/", "aws-cli/", "MinIO "}
+
+// copyProgramOf returns the element of copyPrograms that has sent a request, or "".
+func copyProgramOf(r *http.Request) string {
+	for _, program := range copyPrograms {
+		if strings.HasPrefix(r.UserAgent(), program) {
+			return program
+		}
+	}
+	return ""
 }
 
-// extendCopy renews the promise of the version hint, and its lease, while the program reads data files.
-func (r reader) extendCopy(t *iceberg.Table) {
-	key := r.promiseKey(t.Dir() + "/" + iceberg.HintName)
-	if pin, found := r.pins.find(key, lease.GracePeriod); found {
-		_, version := parsePin(pin)
-		r.pins.put(key, pin, r.cfg.now())
+// copyKey returns the key in Gateway.pins for an S3 key or prefix.
+func (r reader) copyKey(name string) string {
+	return fmt.Sprintf("%q", []string{r.user.ID, r.copyProgram, name})
+}
+
+// pinForCopy pins a version for a name within the table's location.
+func (r reader) pinForCopy(t *iceberg.Table, name string, version int64) {
+	if r.copyProgram != "" {
+		r.pins.put(r.copyKey(t.Dir()+"/"+name), pinOf(t.Table, version, t.Restriction), r.cfg.now())
+	}
+}
+
+// followCopy renews the pin of the version hint, and its lease, when a copy reads another file. The metadata file that
+// it reads corrects a pin that a later listing has moved, or that is in another gateway.
+func (r reader) followCopy(t *iceberg.Table, key string) {
+	if r.copyProgram == "" {
+		return
+	}
+	version, err := t.FindMetadata(strings.TrimPrefix(key, t.Dir()+"/"))
+	if err != nil {
+		pin, _ := r.pins.find(r.copyKey(t.Dir()+"/"+iceberg.HintName), lease.GracePeriod)
+		_, version = parsePin(pin)
+	}
+	if version > 0 {
+		r.pinForCopy(t, iceberg.HintName, version)
 		r.lease.Extend(t.Table, version, version)
 	}
 }
 
-// openHint returns the version hint, which has the key. Reading it uses up its promise.
+// openHint returns the version hint, which has the key. Reading it uses up its pin.
 func (r reader) openHint(t *iceberg.Table, key string) s3.Object {
-	pin, _ := r.pins.find(r.promiseKey(key), lease.GracePeriod)
+	pin, _ := r.pins.find(r.copyKey(key), lease.GracePeriod)
 	_, version := parsePin(pin)
 	if version == 0 || version > t.Newest() {
 		return hintObject(t, t.Newest())
@@ -49,7 +77,7 @@ func (r reader) openHint(t *iceberg.Table, key string) s3.Object {
 	o := hintObject(t, version)
 	bytesAt := o.BytesAt
 	o.BytesAt = func(ctx context.Context, off int64, most int) ([]byte, error) {
-		r.pins.entries.Remove(r.promiseKey(key))
+		r.pins.entries.Remove(r.copyKey(key))
 		return bytesAt(ctx, off, most)
 	}
 	return o
@@ -92,8 +120,8 @@ func (r reader) listIceberg(ctx context.Context, table string, page *s3.Page) er
 // pinLocation returns the version to list, and sets the page's pin.
 func (r reader) pinLocation(t *iceberg.Table, page *s3.Page) (version int64, _ error) {
 	if page.Pin == "" {
-		page.Pin, _ = r.pins.find(r.promiseKey(page.Prefix), lease.GracePeriod)
-		r.pins.entries.Remove(r.promiseKey(page.Prefix))
+		page.Pin, _ = r.pins.find(r.copyKey(page.Prefix), lease.GracePeriod)
+		r.pins.entries.Remove(r.copyKey(page.Prefix))
 	}
 	if page.Pin != "" {
 		_, version = parsePin(page.Pin)
@@ -104,14 +132,13 @@ func (r reader) pinLocation(t *iceberg.Table, page *s3.Page) (version int64, _ e
 	}
 
 	page.Pin = pinOf(t.Table, t.Newest(), t.Restriction)
-	if root := t.Dir() + "/"; strings.HasPrefix(root, page.Prefix) {
-		promised := []string{iceberg.HintName}
-		if page.Delimiter != "" {
-			promised = append(promised, "data/", "metadata/")
-		}
-		for _, name := range promised {
-			r.pins.put(r.promiseKey(root+name), page.Pin, r.cfg.now())
-		}
+	isWhole := strings.HasPrefix(t.Dir()+"/", page.Prefix)
+	if isWhole {
+		r.pinForCopy(t, iceberg.HintName, t.Newest())
+	}
+	if isWhole && page.Delimiter != "" {
+		r.pinForCopy(t, "data/", t.Newest())
+		r.pinForCopy(t, "metadata/", t.Newest())
 	}
 	return t.Newest(), nil
 }

@@ -103,4 +103,8 @@ func TestGatewayForgetsPurgedRows(t *testing.T) {
 	if got := old(running); got != want || got == before {
 		t.Errorf("after the purge: %s; want %s", got, want)
 	}
+	snapshots := l.load("t").Metadata.Snapshots
+	if base := snapshots[len(snapshots)-2]; base.Summary["tarn.role"] != "base" {
+		t.Errorf("the purge follows %+v; want a base, because the offsets of streams have moved", base)
+	}
 }

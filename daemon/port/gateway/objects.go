@@ -50,6 +50,7 @@ func (r reader) openIceberg(ctx context.Context, table, key string) (s3.Object, 
 		if err != nil {
 			return s3.Object{}, err
 		}
+		r.followCopy(t, key)
 		if o, err := r.icebergObject(ctx, t, key); !fault.IsCode(err, fault.VersionNotFound) {
 			return r.revocable(t, o), err
 		}
@@ -72,7 +73,6 @@ func (r reader) icebergObject(ctx context.Context, t *iceberg.Table, key string)
 	}
 	if f, is := t.FindFile(name); is {
 		r.keepReplaced(t.Table, f.Entry)
-		r.extendCopy(t)
 		return r.fileObject(ctx, t, f)
 	}
 	if name == iceberg.HintName {

@@ -394,3 +394,17 @@ func TestRefusalIsNotShared(t *testing.T) {
 		}
 	})
 }
+
+// TestOtherFilesBeginAnotherChain: a stream's offset is the number of a file within an ancestor of the current
+// snapshot. So a snapshot whose files change must not stay a parent.
+func TestOtherFilesBeginAnotherChain(t *testing.T) {
+	l, ana, _ := newSharedLake(t, "PARTITION BY (country)")
+	before := l.loadAs(ana.token, "t").Metadata.Snapshots
+	l.sql("ALTER USER anna SET ATTRIBUTES (country = 'FR')")
+	l.aSecondLater()
+	for i, s := range l.loadAs(ana.token, "t").Metadata.Snapshots {
+		if s.Parent != 0 && s.Parent == before[i].Parent {
+			t.Errorf("snapshot %d is a parent under both policies", s.Parent)
+		}
+	}
+}

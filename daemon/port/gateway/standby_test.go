@@ -13,7 +13,7 @@ import (
 )
 
 // TestSecondSiteSnapshots: an incremental scan skips all operations but "append", and fails unless its start is an
-// ancestor of its end. So a backup that adds files must be an append of exactly the new rows, or must not descend from
+// ancestor of its end. So each backup must be an append of exactly the new rows, or must not descend from
 // the previous backup. Then a base has its changes, as after the expiry of that backup.
 func TestSecondSiteSnapshots(t *testing.T) {
 	site := newTestLake(t)
@@ -30,12 +30,12 @@ func TestSecondSiteSnapshots(t *testing.T) {
 	}{
 		{[]string{insert + "(1), (2), (3)"}, "append 3 true"},
 		{[]string{insert + "(4)", "ALTER TABLE t ADD COLUMN n INTEGER", insert + "(5)"}, "append 2 true"},
-		{[]string{"DELETE FROM t WHERE id = 1"}, "overwrite 0 true"},
+		{[]string{"DELETE FROM t WHERE id = 1"}, "replace 0 false"},
 		{[]string{insert + "(6)", "DELETE FROM t WHERE id = 2"}, "replace 1 false"},
 		{[]string{insert + "(7), (8)", "DELETE FROM t WHERE id = 7"}, "replace 2 false"},
 		{[]string{"INSERT OVERWRITE t SELECT * FROM t", insert + "(9)"}, "replace 6 false"},
 		{[]string{insert + "(10)"}, "append 1 true"},
-		{[]string{"TRUNCATE t"}, "overwrite 0 true"},
+		{[]string{"TRUNCATE t"}, "replace 0 false"},
 		{[]string{"RESTORE TABLE t TO VERSION AS OF 13"}, "replace 0 false"}, // as on the primary
 	} {
 		for _, text := range step.statements {
@@ -46,7 +46,7 @@ func TestSecondSiteSnapshots(t *testing.T) {
 		))
 		kit.Must(rpc.Call(t.Context(), site.admin, wire.ActionFollow, wire.FollowBackups{Vault: vault}))
 
-		afterExpiry := strings.NewReplacer("overwrite", "replace", "true", "false").Replace(step.want)
+		afterExpiry := strings.Replace(step.want, "true", "false", 1)
 		if i == 0 {
 			afterExpiry = step.want
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/format/files/icebergfile"
 )
@@ -19,8 +20,23 @@ import (
 // deleting refuses a caller with a row policy or mask, whose files have other positions and lack the hidden rows.
 var deleting = access.Changing(wire.Select | wire.Delete)
 
-// truncate deletes all rows.
+// truncate deletes all rows for a replacement. As in SQL, that cannot drop a tagged column, whose values would return
+// in another column without their mask.
 func (w *write) truncate() error {
+	before, err := replica.TransactionOf(w.ctx).Base().TableByID(w.table.ID)
+	if err != nil {
+		return err
+	}
+	for _, f := range before.Schema.Fields {
+		isOnField := func(tag wire.Tag) bool { return tag.Field == f.ID || tag.Field == f.Identity() }
+		isTagged := before.Rules != nil && slices.ContainsFunc(before.Rules.Tags, isOnField)
+		if isTagged && w.table.Schema.ByID(f.ID) < 0 {
+			return fault.Errorf(fault.InvalidArgument, "table %q cannot be replaced without its tagged column %q",
+				before.Name, f.Name).
+				WithHint("keep the column, with exactly this name, or drop it first")
+		}
+	}
+
 	load, _, err := w.Engine.Ingester().NewStatement(w.ctx, w.table.Name, wire.Sent{}, deleting)
 	if err != nil {
 		return err

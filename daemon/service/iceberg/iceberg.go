@@ -49,6 +49,7 @@ func (s *Service) Commit(ctx context.Context, req wire.IcebergCommit) (none wire
 			len(req.Tables), maxTables)
 	}
 	err := s.Transaction(ctx, func(ctx context.Context) error {
+		replica.TransactionOf(ctx).ByEngine = true
 		isDone, err := s.isCommitted(ctx, req)
 		for _, step := range []func(context.Context, wire.IcebergChange) error{s.require, s.rollBack, s.change} {
 			for i := 0; i < len(req.Tables) && err == nil && !isDone; i++ {
@@ -217,7 +218,7 @@ func (s *Service) create(ctx context.Context, c wire.IcebergChange) error {
 // checkNew rejects a table that is temporary, or whose name is taken by a table that it does not replace.
 func (s *Service) checkNew(ctx context.Context, c wire.CreateTable) error {
 	if c.IfNotExists || wire.IsTemporary(c.Name) {
-		return fault.Errorf(fault.Unsupported, "an Iceberg commit creates only new, permanent tables")
+		return fault.Errorf(fault.Unsupported, "an Iceberg commit supports neither TEMPORARY nor IF NOT EXISTS")
 	}
 	if err := s.PrepareCreate(ctx, c); err != nil {
 		return err

@@ -286,6 +286,7 @@ func (c *transactionCommit) command(ctx context.Context, changes []catalog.Comma
 	all := catalog.Transaction{
 		Names:        map[string]catalog.TableID{},
 		Requirements: c.t.Requirements,
+		ByEngine:     c.t.ByEngine,
 		Restarts:     c.t.Restarts.Restarts(),
 		Renumbered:   map[catalog.TableID]catalog.Version{},
 	}

@@ -57,6 +57,10 @@ func (h filteredHistory) entryOf(ctx context.Context, seg *catalog.Segment) (wir
 		Since:   h.firstFrom(seg.Since()),
 		Rows:    rows,
 	}
+	first := h.commits[h.before(seg.Since())]
+	if seg.Since() == seg.Added && first.SnapshotFrom != 0 && first.SnapshotFrom <= seg.Added {
+		e.Since = e.Added // so that its snapshot counts it as added, which is where Spark's streams stop reading
+	}
 	if seg.Removed != 0 {
 		e.Until = h.firstFrom(seg.Removed)
 	}

@@ -212,7 +212,10 @@ func listed(
 			IsAppendOnly: wasCreatedEmpty && c.TotalDeleted == 0 && c.LastPurge == 0,
 		}
 		next.RollbackTo, _ = wire.Commit{Operation: c.Operation, Detail: c.Detail}.RolledBackTo()
-		next.IsEngineRollback = next.RollbackTo != 0 && c.IsByEngine()
+		next.AddsNoSnapshot = c.IsEngineDDL || (next.RollbackTo != 0 && c.IsByEngine())
+		crossesPurge := c.Operation == catalog.OperationPurge ||
+			(next.RollbackTo != 0 && next.RollbackTo < int64(c.LastPurge))
+		next.HasUnknownChanges = crossesPurge || next.Operation == catalog.OperationRestore
 
 		since := validity[i].From
 		beginsPeriod := !since.Equal(previous.From)

@@ -51,7 +51,7 @@ func (t *Table) withCheckpoints(ancestors []snapshotJSON) []snapshotJSON {
 
 	for _, summary := range t.Checkpoints {
 		c := checkpointOf(summary)
-		if c == nil || shown[c.Name] {
+		if c == nil || shown[c.Name] || ancestors == nil {
 			continue
 		}
 		oldest := &ancestors[len(ancestors)-1]

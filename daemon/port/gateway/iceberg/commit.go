@@ -101,7 +101,8 @@ func (r CommitRequest) outcome(t *Table) (*outcome, error) {
 			}
 		}
 	}
-	if err := o.checkTags(); err != nil {
+	o.isReplace = o.isReplace || (t != nil && r.replacesWithoutBranch(o))
+	if err := o.checkRefs(); err != nil {
 		return nil, err
 	}
 	return o, o.checkUpgrade()
@@ -304,11 +305,13 @@ func (o *outcome) change(start int64, read ReadFile) (c wire.IcebergChange, err 
 	if err != nil {
 		return c, err
 	}
-	if o.isReplace && o.main == 0 {
+	if o.isReplace && o.main == 0 && t.headAt(t.Newest()) != 0 {
 		c.Writes = []wire.IcebergWrite{t.emptyRoot()}
 	}
-	for i := 0; i < len(c.Writes) && c.Rollback != nil; i++ {
-		c.Writes[i].Parent = c.Rollback.From + 1
+	if c.Rollback != nil {
+		for i := range c.Writes {
+			c.Writes[i].Parent = c.Rollback.From + 1
+		}
 	}
 	if o.schema != nil || o.setsSpec || c.Writes != nil {
 		c.Schema = t.current().ID
@@ -320,7 +323,7 @@ func (o *outcome) change(start int64, read ReadFile) (c wire.IcebergChange, err 
 func (r CommitRequest) isCommitted(t *Table) bool {
 	for _, u := range slices.Backward(r.Updates) {
 		if u.Action == "add-snapshot" {
-			version, found := t.versionOf(u.Snapshot.ID)
+			version, found := t.versionOf(u.Snapshot.ID ^ t.idMask())
 			return found && t.SnapshotIDs[version] == u.Snapshot.ID
 		}
 	}
@@ -383,8 +386,11 @@ type requirement struct {
 // assertedVersion returns the oldest version that the commit requires as the head of the branch main, or 0.
 func (r CommitRequest) assertedVersion(t *Table) (oldest int64, _ error) {
 	for _, q := range r.Requirements {
-		if q.Type != "assert-ref-snapshot-id" || q.Ref != mainBranch || q.Snapshot == nil {
+		if q.Type != "assert-ref-snapshot-id" || q.Ref != mainBranch {
 			continue
+		}
+		if q.Snapshot == nil {
+			return t.Newest(), nil // the table has no snapshot; see refHolds
 		}
 		version, err := t.baseVersion(*q.Snapshot)
 		if err != nil {
@@ -405,7 +411,7 @@ func (t *Table) baseVersion(snapshot int64) (int64, error) {
 			"Requirement failed: branch main has changed: table %q no longer has the snapshot %d", t.Name, snapshot)
 	}
 	for i := len(t.Commits) - 1; i >= 0 && t.Commits[i].Version > version; i-- {
-		if c := t.Commits[i]; c.IsEngineRollback && t.headAt(c.Version) == version {
+		if c := t.Commits[i]; c.AddsNoSnapshot && t.headAt(c.Version) == version {
 			return c.Version, nil
 		}
 	}

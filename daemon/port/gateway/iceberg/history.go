@@ -44,26 +44,40 @@ func (t *Table) isExpired(version int64) bool {
 	return found
 }
 
-// headAt returns the version whose snapshot is current at a version. That is the version itself, except after an
-// engine's rollback to a snapshot whose files still fit the schema.
+// headAt returns the version whose snapshot is current at a version, or 0 if there is none yet. As in any catalog, an
+// engine's DDL or rollback is no snapshot, unless the earlier snapshot cannot stand for it.
 func (t *Table) headAt(version int64) int64 {
-	i, found := t.findCommit(version)
-	if !found || !t.Commits[i].IsEngineRollback {
-		return version
+	if head, found := t.heads[version]; found {
+		return head
 	}
-	to, found := t.findCommit(t.Commits[i].RollbackTo)
-	if !found {
-		return version
-	}
-	then := t.Schema(t.Commits[to].SchemaID)
-	if t.Schema(t.Commits[i].SchemaID).fileSchema(then) != then.ID {
-		return version
-	}
-	return t.headAt(t.Commits[to].Version)
+	return version
 }
 
-// currentID returns the id of the snapshot that is current at a version.
-func (t *Table) currentID(version int64) int64 { return t.SnapshotID(t.headAt(version)) }
+// findHeads sets t.heads.
+func (t *Table) findHeads() {
+	t.heads = map[int64]int64{}
+	for _, c := range t.Commits {
+		if !c.AddsNoSnapshot || c.HasUnknownChanges {
+			continue
+		}
+		same := cmp.Or(c.RollbackTo, t.versionBefore(c.Version))
+		i, isListed := t.findCommit(same)
+		hasSameFormat := t.Schema(t.Commits[i].SchemaID).Format == t.Schema(c.SchemaID).Format
+		if c.Operation == "create" {
+			t.heads[c.Version] = 0
+		} else if isListed && hasSameFormat && t.fitsCurrentSchema(same) {
+			t.heads[c.Version] = t.headAt(same)
+		}
+	}
+}
+
+// currentID returns the id of the snapshot that is current at a version, or 0.
+func (t *Table) currentID(version int64) int64 {
+	if head := t.headAt(version); head != 0 {
+		return t.SnapshotID(head)
+	}
+	return 0
+}
 
 // lastRowChange returns the newest listed version after which there were only merges and changes of the definition.
 func (t *Table) lastRowChange() int64 {
@@ -116,14 +130,13 @@ func (t *Table) linkOf(c wire.ListedCommit, n totals) link {
 	before := t.versionBefore(c.Version)
 	isRoot := c.Snapshot != nil && c.Snapshot.IsRoot
 	isFirst := isRoot || c.Operation == "create" || (before == 0 && l.operation == "append")
-	if isFirst && n.addedFiles >= n.files {
+	if isFirst && n.addedFiles >= n.files && t.fitsCurrentSchema(c.Version) {
 		return l
 	}
 
 	parent := cmp.Or(c.RollbackTo, before)
-	mayHideAppends := c.Operation == "restore" || c.Operation == "" // a backup with several kinds of change, or unknown
-	hasParent := t.isListed(parent) || t.isExpired(parent)
-	if isFirst || mayHideAppends || !hasParent {
+	hasParent := t.isListed(parent) || (c.RollbackTo == 0 && t.isExpired(parent))
+	if isFirst || c.HasUnknownChanges || !hasParent || !t.fitsCurrentSchema(parent) {
 		l.parent = gapSnapshot
 		if l.operation != "append" { // its changes are unknown, so they count as part of the gap
 			l.operation = "replace"
@@ -133,16 +146,25 @@ func (t *Table) linkOf(c wire.ListedCommit, n totals) link {
 
 	l.parent = t.currentID(parent)
 	// A merge lists no deleted files. They would fail the validation of a concurrent MERGE, which Tarn can apply.
-	removes := l.operation == "delete" || l.operation == "overwrite"
-	if _, err := t.SchemaAt(before); removes && err == nil {
+	if l.operation == "delete" || l.operation == "overwrite" {
 		l.list.kind = removingList
 	}
 	return l
 }
 
+// fitsCurrentSchema reports whether the files of a version have the current field ids of their columns. Incremental
+// scans use the current schema, and would read null for a column whose change of type has given it a new id.
+func (t *Table) fitsCurrentSchema(version int64) bool {
+	then, err := t.SchemaAt(version)
+	return err == nil && (then == t.current() || t.current().fileSchema(then) == then.ID)
+}
+
 // ListAt returns the manifest list of the snapshot that is current at a version. It fails with fault.VersionNotFound
 // unless the version is a retained snapshot.
 func (t *Table) ListAt(version int64) (List, error) {
+	if t.headAt(version) == 0 {
+		return List{kind: emptyList}, nil
+	}
 	commits, err := t.commitsUpTo(t.headAt(version))
 	if err != nil {
 		return List{}, err
@@ -196,16 +218,22 @@ func (s summaryJSON) with(own *wire.IcebergSnapshot) any {
 }
 
 // snapshots returns the snapshots of commits, with the ancestors that the last commit needs, but without the gap.
-func (t *Table) snapshots(commits []wire.ListedCommit) (all []snapshotJSON) {
+func (t *Table) snapshots(commits []wire.ListedCommit) []snapshotJSON {
+	all := []snapshotJSON{}
 	var ancestors []snapshotJSON // of the last commit, newest first
 	wanted := t.currentID(commits[len(commits)-1].Version)
 	totals := t.totalsOf(commits)
+	times := snapshotTimes(commits)
 	for i, c := range slices.Backward(commits) {
+		c.Time = times[i]
 		if t.headAt(c.Version) != c.Version {
 			continue
 		}
 		l := t.linkOf(c, totals[i])
 		s := t.snapshotOf(c, l, totals[i])
+		if t.Restriction != "" {
+			all = append(all, t.aliasOf(s, l.list))
+		}
 		if s.ID != wanted {
 			all = append(all, s)
 			continue
@@ -230,6 +258,18 @@ func (t *Table) snapshots(commits []wire.ListedCommit) (all []snapshotJSON) {
 	slices.Reverse(all)
 	slices.SortStableFunc(all, func(a, b snapshotJSON) int { return cmp.Compare(a.Sequence, b.Sequence) })
 	return all
+}
+
+// snapshotTimes moves the earlier snapshots of one commit a millisecond apart, because users sort snapshots by time.
+func snapshotTimes(commits []wire.ListedCommit) []time.Time {
+	times := make([]time.Time, len(commits))
+	for i, c := range slices.Backward(commits) {
+		times[i] = c.Time
+		if c.Snapshot != nil && i+1 < len(commits) && commits[i+1].Time.Equal(c.Time) {
+			times[i] = times[i+1].Add(-time.Millisecond)
+		}
+	}
+	return times
 }
 
 func (t *Table) snapshotOf(c wire.ListedCommit, l link, n totals) snapshotJSON {
@@ -258,6 +298,15 @@ func (t *Table) derived(s snapshotJSON, l List, role string) snapshotJSON {
 	return s
 }
 
+// aliasOf returns a snapshot with the same rows as s, and the id that unrestricted users know; see Table.idMask.
+func (t *Table) aliasOf(s snapshotJSON, l List) snapshotJSON {
+	alias := t.derived(s, l, "alias")
+	alias.ID ^= t.idMask()
+	alias.Parent = s.ID
+	alias.Summary.(wire.Properties)["operation"] = "replace"
+	return alias
+}
+
 // baseOf returns the base for the snapshot s of a commit. If the base is exactly what was appended since the table's
 // creation, the root is version 1, and the streams that began there go on.
 func (t *Table) baseOf(c wire.ListedCommit, l link, s snapshotJSON) snapshotJSON {
@@ -268,7 +317,7 @@ func (t *Table) baseOf(c wire.ListedCommit, l link, s snapshotJSON) snapshotJSON
 	base := t.derived(s, list, "base")
 	base.Parent = rootSnapshot
 	if c.IsAppendOnly && c.Version > 1 && !t.isExpired(1) {
-		base.Parent = 1
+		base.Parent = t.SnapshotID(1)
 	}
 	return base
 }
@@ -286,8 +335,11 @@ func (t *Table) rootOf(child snapshotJSON) snapshotJSON {
 func (t *Table) gapOf(snapshots []snapshotJSON, log []logEntryJSON) (_ snapshotJSON, ok bool) {
 	isParent := slices.ContainsFunc(snapshots, func(s snapshotJSON) bool { return s.Parent == gapSnapshot })
 	isLogged := slices.ContainsFunc(log, func(e logEntryJSON) bool { return e.ID == gapSnapshot })
+	if !isParent && !isLogged {
+		return snapshotJSON{}, false
+	}
 	like := snapshotJSON{Sequence: 1, TimeMillis: log[0].TimeMillis, Schema: snapshots[len(snapshots)-1].Schema}
-	return t.derived(like, List{kind: gapList}, "gap"), isParent || isLogged
+	return t.derived(like, List{kind: gapList}, "gap"), true
 }
 
 type logEntryJSON struct {
@@ -301,7 +353,7 @@ func (t *Table) snapshotLog(commits []wire.ListedCommit) (log []logEntryJSON) {
 	add := func(id int64, at time.Time) {
 		if last := len(log) - 1; last >= 0 && log[last].TimeMillis >= at.UnixMilli() {
 			log[last].ID = id
-		} else {
+		} else if last < 0 || log[last].ID != id {
 			log = append(log, logEntryJSON{id, at.UnixMilli()})
 		}
 	}
@@ -315,5 +367,5 @@ func (t *Table) snapshotLog(commits []wire.ListedCommit) (log []logEntryJSON) {
 			add(gapSnapshot, c.Until)
 		}
 	}
-	return log
+	return slices.DeleteFunc(log, func(e logEntryJSON) bool { return e.ID == 0 })
 }

@@ -50,7 +50,7 @@ func (h *history) rollBack(to int64, byEngine bool) {
 	})
 	last := &h.Commits[len(h.Commits)-1]
 	last.RollbackTo = to
-	last.IsEngineRollback = byEngine
+	last.AddsNoSnapshot = byEngine
 }
 
 // TestAncestorsAddUp replays the added and deleted files of all ancestors, as a new stream or change scan does. They

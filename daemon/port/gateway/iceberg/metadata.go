@@ -48,13 +48,15 @@ func (t *Table) Metadata(version int64, onlyRefs bool) (name string, text []byte
 		}
 	}
 	maps.Copy(metadata, object{
-		"metadata-log":        t.metadataLog(commits[:len(commits)-1]),
-		"last-updated-ms":     last.Time.UnixMilli(),
-		"snapshots":           snapshots,
-		"snapshot-log":        log,
-		"current-snapshot-id": refs[mainBranch].ID,
-		"refs":                refs,
+		"metadata-log":    t.metadataLog(commits[:len(commits)-1]),
+		"last-updated-ms": last.Time.UnixMilli(),
+		"snapshots":       snapshots,
+		"snapshot-log":    log,
+		"refs":            refs,
 	})
+	if main, exists := refs[mainBranch]; exists {
+		metadata["current-snapshot-id"] = main.ID
+	}
 	text = []byte(jsonText(metadata))
 	return fmt.Sprintf("metadata/%05d-%s.metadata.json", version, nameUUID(text)), text, nil
 }
@@ -186,7 +188,8 @@ func (t *Table) commitsUpTo(version int64) ([]wire.ListedCommit, error) {
 	if isListed {
 		return t.Commits[:i+1], nil
 	}
-	return append(t.Commits[:i:i], wire.ListedCommit{Version: version, Time: t.Commits[i].Time, SchemaID: s.ID}), nil
+	unlisted := wire.ListedCommit{Version: version, Time: t.Commits[i].Time, SchemaID: s.ID, HasUnknownChanges: true}
+	return append(t.Commits[:i:i], unlisted), nil
 }
 
 // TimeOf returns the commit time of a retained version, or that of the next listed version.

@@ -14,7 +14,7 @@ import (
 )
 
 // mainBranch is the only branch. All other references are tags, which are Tarn's named versions.
-const mainBranch = "main"
+const mainBranch = wire.MainBranch
 
 type refJSON struct {
 	ID           int64  `json:"snapshot-id"`
@@ -38,7 +38,9 @@ func (t *Table) refsAt(version int64) map[string]refJSON {
 		}
 		refs[n.Name] = tag
 	}
-	refs[mainBranch] = refJSON{ID: t.currentID(version), Type: "branch"}
+	if id := t.currentID(version); id != 0 {
+		refs[mainBranch] = refJSON{ID: id, Type: "branch"}
+	}
 	return refs
 }
 
@@ -47,6 +49,8 @@ func (t *Table) RefsHash() uint64 { return xxh3.HashString(fmt.Sprint(t.Named, t
 
 func (o *outcome) setRef(u update) error {
 	switch {
+	case u.Ref == mainBranch && u.RefType == "tag":
+		return invalid("main is a branch, and cannot be a tag")
 	case u.Ref == mainBranch && (u.MaxSnapshotAge != 0 || u.MinSnapshots != 0):
 		return unsupported("retention settings on a branch; set the table properties %s and %s",
 			wire.SnapshotAgeProperty, wire.SnapshotCountProperty)
@@ -97,8 +101,12 @@ func (o *outcome) tagChanges() (all []wire.NameVersion, _ error) {
 	return all, nil
 }
 
-// checkTags rejects a tag on a snapshot of the same commit, whose version is not known yet.
-func (o *outcome) checkTags() error {
+// checkRefs rejects a tag on a snapshot of the same commit, whose version is not known yet, and the removal of main
+// unless it is part of a replacement.
+func (o *outcome) checkRefs() error {
+	if o.isReplace && o.schema == nil && o.main == 0 {
+		return invalid("the branch main cannot be removed; to delete all rows, truncate or replace the table")
+	}
 	for name, u := range o.tags {
 		if u != nil && slices.ContainsFunc(o.snapshots, func(s snapshot) bool { return s.ID == u.RefTo }) {
 			return unsupported("the tag %.80q in the commit that adds its snapshot; create the tag afterwards", name)
@@ -128,7 +136,9 @@ func (o *outcome) expiredVersions() (all []wire.VersionRange) {
 		if o.removed[t.currentID(c.Version)] && !isCurrent {
 			all = append(all, wire.VersionRange{First: previous + 1, Last: c.Version})
 		}
-		previous = c.Version
+		if t.headAt(c.Version) != 0 {
+			previous = c.Version
+		}
 	}
 	return all
 }

@@ -13,6 +13,22 @@ import (
 // TABLE can reach the new definition whatever rows the table has, the table keeps its history, as in any catalog.
 // Otherwise the commit becomes Tarn's CREATE OR REPLACE, and the old table can be undropped.
 
+// replacesWithoutBranch recognizes the replacement of a table that had no branch main to remove. Unlike an ALTER, it
+// sets the whole definition, and does not require the current schema.
+func (r CommitRequest) replacesWithoutBranch(o *outcome) bool {
+	beginsAgain := o.snapshots != nil && o.snapshots[0].Parent == 0
+	if !beginsAgain && o.table.headAt(o.table.Newest()) != 0 {
+		return false
+	}
+	for _, action := range []string{"set-current-schema", "set-default-spec", "set-default-sort-order"} {
+		if !slices.ContainsFunc(r.Updates, func(u update) bool { return u.Action == action }) {
+			return false
+		}
+	}
+	requiresSchema := func(q requirement) bool { return q.Type == "assert-current-schema-id" }
+	return !slices.ContainsFunc(r.Requirements, requiresSchema)
+}
+
 // needsNewTable reports whether the commit replaces the table by one with an incompatible definition.
 func (o *outcome) needsNewTable() bool {
 	if !o.isReplace {
@@ -29,12 +45,12 @@ func (o *outcome) needsNewTable() bool {
 		before := old.Column(f.ID)
 		return f.Required && (before == nil || !before.Required)
 	})
-	changesKey := !hasSameKey(old, next)
+	addsKey := len(next.Identifiers) > 0 && !hasSameKey(old, next)
 	changesSpec := o.setsSpec && !slices.Equal(o.definition.Spec.Fields, t.current().specFields())
-	return addsNotNull || changesKey || changesSpec || o.changesOrder()
+	return addsNotNull || addsKey || changesSpec || o.changesOrder()
 }
 
-// replacement translates a commit for which needsNewTable is true. Whatever it does not set stays as it was.
+// replacement translates a commit for which needsNewTable is true. It keeps the Iceberg properties.
 func (o *outcome) replacement(read ReadFile) (Change, error) {
 	t := o.table
 	o.schema = cmp.Or(o.schema, t.described(t.current()))

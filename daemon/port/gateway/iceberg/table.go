@@ -17,7 +17,8 @@ type Table struct {
 	root    *trie
 	counts  *counts
 	bucket  string
-	schemas []*Schema // by id
+	schemas []*Schema       // by id
+	heads   map[int64]int64 // see headAt
 
 	formerUUID string // see WithUUID
 }
@@ -35,17 +36,29 @@ func (t *Table) EntryBytes() int { return 64 * (int(t.counts.entries) + t.counts
 func (t *Table) Newest() int64 { return t.Kept[len(t.Kept)-1].Last }
 
 // SnapshotID returns the snapshot id of a version: the id that an engine has committed, or else the version number.
-func (t *Table) SnapshotID(version int64) int64 { return cmp.Or(t.SnapshotIDs[version], version) }
+func (t *Table) SnapshotID(version int64) int64 {
+	return cmp.Or(t.SnapshotIDs[version], version) ^ t.idMask()
+}
+
+// idMask gives each restriction its own snapshot ids. A stream's offset is the number of a file within a snapshot, so
+// it would skip or repeat rows after a policy has changed which files are visible.
+func (t *Table) idMask() int64 {
+	if t.Restriction == "" {
+		return 0
+	}
+	return derivedID(t.Restriction)
+}
 
 // versionOf is the inverse of SnapshotID. ok is false unless the version is retained.
 func (t *Table) versionOf(snapshot int64) (_ int64, ok bool) {
+	snapshot ^= t.idMask()
 	for version, id := range t.SnapshotIDs {
 		if id == snapshot {
 			return version, true
 		}
 	}
 	_, err := t.SchemaAt(snapshot)
-	return snapshot, err == nil && t.SnapshotID(snapshot) == snapshot
+	return snapshot, err == nil && t.SnapshotIDs[snapshot] == 0
 }
 
 // current returns the schema of the newest version.

@@ -62,10 +62,11 @@ func (h *history) commit(operation string, change func(version int64)) {
 		}
 	}
 	h.Commits = append(h.Commits, wire.ListedCommit{
-		Version:   version,
-		Time:      time.Unix(version, 0),
-		Operation: operation,
-		SchemaID:  len(h.Schemas),
+		Version:           version,
+		Time:              time.Unix(version, 0),
+		Operation:         operation,
+		HasUnknownChanges: operation == "restore",
+		SchemaID:          len(h.Schemas),
 	})
 	h.Kept = append(h.Kept, wire.Span{First: version, Last: version, Schema: len(h.Schemas)})
 }

@@ -31,6 +31,7 @@ func (t *Table) Update(ledger wire.Ledger) (*Table, error) {
 		schemas: numberSchemas(ledger.Schemas, formatOf(ledger.Options.Properties), ids),
 	}
 	next.numberSpecs()
+	next.findHeads()
 	next.Entries = nil
 	for _, s := range next.schemas {
 		s.seal = sync.OnceValue(func() string { return next.seal(s) })

@@ -50,6 +50,10 @@ func (o *outcome) writes(read ReadFile) (all []wire.IcebergWrite, _ error) {
 			return nil, err
 		}
 		d.addTo(&w)
+		if slices.ContainsFunc(w.Files, func(f wire.IcebergFile) bool { return generated.MatchString(f.URL) }) {
+			return nil, unsupported("adding the files of an earlier snapshot again, as a cherry-pick does; " +
+				"use INSERT INTO … SELECT … VERSION AS OF")
+		}
 		changesRows := s.operation() == "delete" || s.operation() == "overwrite" || w.Undeleted != nil
 		isOrdered = isOrdered || changesRows || w.Checkpoint != nil
 		all = append(all, w)
@@ -109,6 +113,10 @@ func (o *outcome) setParent(w *wire.IcebergWrite) (_ string, err error) {
 	switch {
 	case t == nil || (parent == 0 && o.isReplace):
 		return "", nil
+	case parent == 0 && t.headAt(t.Newest()) == 0:
+		w.Parent = t.Newest()
+		w.SegmentPrefix, w.SegmentSuffixes = t.segmentURLs()
+		return t.listURL(List{kind: emptyList}), nil
 	case parent == 0:
 		return "", invalid("the snapshot has no parent; to replace table %q, remove its branch main first", t.Name)
 	}

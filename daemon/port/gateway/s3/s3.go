@@ -109,6 +109,9 @@ func areText(values map[string][]string) bool {
 	return true
 }
 
+// CopySource returns the source of a copy, from a header or a presigned link, or "".
+func (q *Request) CopySource() string { return q.header.Get("X-Amz-Copy-Source") }
+
 // Operation returns the name of the request's operation, such as PutObject.
 func (q *Request) Operation() string { return q.op.name }
 
@@ -181,10 +184,10 @@ func (q *Request) admit() error {
 	return q.verifyNoBody()
 }
 
-// hoistHeaders treats the x-amz- parameters of a URL as headers, because SDKs move headers there when they presign a
-// request.
+// hoistHeaders treats the x-amz- parameters and object attributes of a URL as headers, because SDKs move headers there
+// when they presign a request.
 func (q *Request) hoistHeaders() {
-	if !hasAmzParameter(q.query) {
+	if !hasAmzParameter(q.query) && !q.query.Has(keyIDV2) {
 		return
 	}
 	q.header = q.header.Clone()
@@ -192,10 +195,16 @@ func (q *Request) hoistHeaders() {
 		name = http.CanonicalHeaderKey(name)
 		// The SDK for JavaScript presigns with the checksum of an empty body, whatever is uploaded later.
 		isPlaceholder := name == sdkAlgorithmHeader || (name == "X-Amz-Checksum-Crc32" && values[0] == "AAAAAA==")
-		if strings.HasPrefix(name, amzPrefix) && !isPlaceholder {
+		isAttribute := slices.Contains(hoistedAttributes, name) && q.header.Get(name) == ""
+		if isAttribute || (strings.HasPrefix(name, amzPrefix) && !isPlaceholder) {
 			q.header[name] = values
 		}
 	}
+}
+
+// hoistedAttributes omits Expires, which is the lifetime of a link with Signature Version 2.
+var hoistedAttributes = []string{
+	"Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language", "Content-Type",
 }
 
 func hasAmzParameter(query url.Values) bool {

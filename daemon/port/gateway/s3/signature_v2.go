@@ -28,7 +28,7 @@ func MismatchV2(c wire.Claim) error {
 	return errSignature.with(keyIDV2, c.KeyID, "StringToSign", c.SignedTexts[0]).
 		hint("the signature does not match the request: check the secret of key %s. "+
 			"Signature Version 2 also covers Content-Type, so presign with the type that is sent, "+
-			`or with version 4 (boto3: signature_version="s3v4")`, c.KeyID)
+			`or with version 4 (boto3: signature_version="s3v4"), which the operations of object lock need`, c.KeyID)
 }
 
 func (q *Request) parsePresignedV2(now time.Time) (*Signature, error) {
