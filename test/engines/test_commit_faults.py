@@ -38,7 +38,8 @@ def test_kills_lose_and_double_nothing(tmp_path: Path) -> None:
             else:
                 lake.restart(node)
             unanswered += status != 204
-            assert send(table, request, url=gateway.url).status_code == 204
+            response = send(table, request, url=gateway.url)
+            assert response.status_code == 204, response.text
             want = sorted({*want, step, 1000 + step} - {step - 2})
             assert stored(lake, name) == want, f"step {step}"
         print(f"{unanswered} commits had no answer")

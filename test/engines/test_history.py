@@ -20,7 +20,7 @@ from adapter import Engine
 from engine_duckdb import new_database
 from s3_clients import Rclone
 from tarnkit import Lake, unique, until
-from test_commits import ids, key_of, load, new_table, s3_of, stored
+from test_commits import ids, key_of, load, new_table, request_of, s3_of, send, stored
 from writers import writer
 
 short = pytest.mark.short
@@ -155,6 +155,16 @@ def test_each_snapshot_of_a_transaction(lake: Lake, columns: str) -> None:
     assert appended_after(table, 3) == [0, 5, 6]
     assert max(table.snapshots(), key=lambda s: s.timestamp_ms) == table.current_snapshot()
     assert stored(lake, name) == [0, 2, 6]
+
+
+@short
+def test_concurrent_repetitions_succeed_once(lake: Lake) -> None:
+    name = new_table(lake, "id BIGINT", "(1), (2)")
+    table = load(lake, name)
+    request = request_of(table, lambda changes: changes.overwrite(ids(3), "id = 1"))
+    with ThreadPoolExecutor(4) as pool:
+        assert list(pool.map(lambda _: send(table, request).text, range(4))) == [""] * 4
+    assert stored(lake, name) == [2, 3]
 
 
 @short

@@ -12,6 +12,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
@@ -24,8 +25,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/transaction"
 )
 
-// Service runs commits with the rights of the caller in the context. All fields are required. It is safe for concurrent
-// use.
+// Service runs commits with the rights of the caller in the context. All exported fields are required. It is safe for
+// concurrent use.
 type Service struct {
 	*copy.Service
 
@@ -37,6 +38,8 @@ type Service struct {
 
 	// Alter applies a change as ALTER TABLE does.
 	Alter func(context.Context, wire.AlterTable) error
+
+	running sync.Map // by the key of a commit's first write, a channel that is closed when the commit ends
 }
 
 // maxTables limits the tables of a commit.
@@ -48,7 +51,13 @@ func (s *Service) Commit(ctx context.Context, req wire.IcebergCommit) (none wire
 		return none, fault.Errorf(fault.LimitExceeded, "the commit changes %d tables; the limit is %d",
 			len(req.Tables), maxTables)
 	}
-	err := s.Transaction(ctx, func(ctx context.Context) error {
+	end, err := s.awaitEarlierAttempt(ctx, req)
+	if err != nil {
+		return none, err
+	}
+	defer end()
+
+	err = s.Transaction(ctx, func(ctx context.Context) error {
 		replica.TransactionOf(ctx).ByEngine = true
 		isDone, err := s.isCommitted(ctx, req)
 		for _, step := range []func(context.Context, wire.IcebergChange) error{s.require, s.rollBack, s.change} {
@@ -61,7 +70,8 @@ func (s *Service) Commit(ctx context.Context, req wire.IcebergCommit) (none wire
 		}
 		return nil
 	})
-	if fault.IsCode(err, fault.BadInput) { // a concurrent attempt may have committed and deleted the uploads
+	// An attempt on another node may have committed, and so deleted the uploads or the same rows.
+	if fault.IsCode(err, fault.BadInput) || fault.IsCode(err, fault.Conflict) {
 		if isDone, _ := s.isCommitted(ctx, req); isDone {
 			return none, nil
 		}
@@ -72,9 +82,36 @@ func (s *Service) Commit(ctx context.Context, req wire.IcebergCommit) (none wire
 	return none, err
 }
 
+// awaitEarlierAttempt waits while this node runs the same commit. The repetition would otherwise report a conflict on
+// its own rows, although the commit succeeds. The caller must call end.
+func (s *Service) awaitEarlierAttempt(ctx context.Context, req wire.IcebergCommit) (end func(), _ error) {
+	i := slices.IndexFunc(req.Tables, hasWrites)
+	if i < 0 {
+		return func() {}, nil
+	}
+	key := keyOf(&req.Tables[i].Writes[0])
+	done := make(chan struct{})
+	for {
+		earlier, isRunning := s.running.LoadOrStore(key, done)
+		if !isRunning {
+			return func() {
+				s.running.Delete(key)
+				close(done)
+			}, nil
+		}
+		select {
+		case <-earlier.(chan struct{}):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func hasWrites(c wire.IcebergChange) bool { return len(c.Writes) > 0 }
+
 // isCommitted reports whether an earlier attempt was committed. All its writes then have their keys.
 func (s *Service) isCommitted(ctx context.Context, req wire.IcebergCommit) (bool, error) {
-	i := slices.IndexFunc(req.Tables, func(c wire.IcebergChange) bool { return len(c.Writes) > 0 })
+	i := slices.IndexFunc(req.Tables, hasWrites)
 	view, err := s.Engine.Catalog.Read(ctx)
 	if i < 0 || err != nil {
 		return false, err
