@@ -213,7 +213,7 @@ public class IcebergClient {
 
         switch (operation) {
             case "create namespace" -> catalog.createNamespace(Namespace.of("other"));
-            case "alter namespace" -> catalog.setProperties(name.namespace(), Map.of("owner", "me"));
+            case "alter namespace" -> catalog.setProperties(name.namespace(), new HashMap<>(Map.of("owner", "me")));
             case "drop namespace" -> catalog.dropNamespace(name.namespace());
             case "create table" -> catalog.createTable(other, table().schema());
             case "register table" -> catalog.registerTable(other, ((BaseTable) table()).operations().current().metadataFileLocation());

@@ -16,7 +16,7 @@ def test_spark_snippet(started_engine, lake: Lake, capsys: pytest.CaptureFixture
     """The example gets the running session, so it downloads nothing. That session has the packages that it names."""
     [block] = snippets.of("Spark", lake)
     packages = re.findall(r"(org\.apache\.iceberg):([\w.-]+):([\d.]+)", block)
-    assert {"{}.{}-{}.jar".format(*package) for package in packages} == {jar.name for jar in jvm.JARS.glob("spark/*")}
+    assert {"{}.{}-{}.jar".format(*package) for package in packages} == {jar.name for jar in jvm.JARS.glob("spark/org.apache.iceberg.*")}
 
     exec(block, {})
     snippets.assert_sums(capsys.readouterr().out)

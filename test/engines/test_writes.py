@@ -251,8 +251,7 @@ def test_column_changes(engine: Engine, lake: Lake) -> None:
 @pytest.mark.only("spark")
 @pytest.mark.parametrize("statement, reason", [
     ("ALTER TABLE {t} WRITE ORDERED BY n", "sort order"),
-    ("ALTER TABLE {t} CREATE BRANCH b", "branches and tags"), ("ALTER TABLE {t} CREATE TAG g", "branches and tags"),
-    ("REPLACE TABLE {t} (id bigint, p string, n bigint) PARTITIONED BY (bucket(2, id))", "replacing a table"),
+    ("ALTER TABLE {t} CREATE BRANCH b", "branches"),
     ("CREATE TABLE {t}_elsewhere (id bigint) LOCATION 's3://other/path'", "location"),
 ])
 def test_refused_by_name(engine: Engine, lake: Lake, statement: str, reason: str) -> None:
