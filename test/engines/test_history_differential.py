@@ -60,6 +60,10 @@ class PyIcebergTable:
                     changes.overwrite(ids(*new), condition)
         except (CommitFailedException, ValidationException) as error:
             raise Conflict from error
+        except ValueError as error:
+            if "older than last sequence number" in str(error):  # the reference, after a rollback to the writer's parent
+                raise Conflict from error
+            raise
 
     def snapshots(self) -> list[int]:
         return [s.snapshot_id for s in self.reader.refresh().snapshots() if not s.summary.get("tarn.role")]
