@@ -8,11 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/daemon/write/merge"
+	"github.com/tarnlake/tarn/internal/client/lease"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -29,6 +32,7 @@ type steadyTable struct {
 	merged int64 // bytes of these rows in a large segment
 	rows   int64 // of all appends, in appends
 	space  map[string]int64
+	leased []catalog.TableVersion // oldest first
 }
 
 func newSteadyTable(t *testing.T, fresh, merged int64) *steadyTable {
@@ -147,6 +151,20 @@ func (s *steadyTable) merge() {
 	}
 }
 
+// follow leases the newest version, as a gateway does for a stream that loads the table each second.
+func (s *steadyTable) follow() {
+	newest := catalog.TableVersion{Table: 1, Version: s.table().Version}
+	update := &catalog.UpdateLease{ID: "0123456789abcdef", Client: "gateway", IsGateway: true}
+	update.Add = []catalog.TableVersion{newest}
+	s.leased = append(s.leased, newest)
+	if len(s.leased) > int(lease.GracePeriod/time.Second) {
+		update.Remove = s.leased[:1]
+		s.leased = s.leased[1:]
+	}
+	gateway := audit.Caller{Name: "gateway", Role: credential.Gateway}
+	s.cluster.Apply(catalog.Command{Time: s.now, By: []audit.Caller{gateway}, Change: update})
+}
+
 // maintain does what a leading node does every 10 seconds.
 func (s *steadyTable) maintain() {
 	if s.cluster.State().Expirable(s.now) {
@@ -183,17 +201,26 @@ func TestSpaceOfSteadyTable(t *testing.T) {
 		perSecond     int
 		lasts         time.Duration
 		most          float64
+		isFollowed    bool
 	}{
-		"1,000 rows ten times a second": {24_000, 18_000, 10, time.Hour, 10},
+		"1,000 rows ten times a second": {24_000, 18_000, 10, time.Hour, 10, false},
+		// its leases keep 15 minutes of versions
+		"the same with an Iceberg stream": {24_000, 18_000, 10, time.Hour, 11, true},
 		// the peak: the kept minutes need the inputs of a large merge
-		"a few rows at a time": {2_000, 175, 17, 9 * time.Minute, 11},
+		"a few rows at a time": {2_000, 175, 17, 9 * time.Minute, 11, false},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if c.isFollowed && testing.Short() {
+				t.Skip("runs in make long")
+			}
 			s := newSteadyTable(t, c.fresh, c.merged)
 			for second := range int(c.lasts / time.Second) {
 				for range c.perSecond {
 					s.now = s.now.Add(time.Second / time.Duration(c.perSecond))
 					s.append()
+				}
+				if c.isFollowed {
+					s.follow()
 				}
 				s.merge()
 				if second%10 == 9 {
