@@ -407,6 +407,24 @@ func (r *Reader) Probes(ctx context.Context, leaf *index.Pred) ([]index.Probe, e
 	return out, nil
 }
 
+// Locate finds the rows in which a column may have a key with one of the given results of index.HashKey, however many
+// these are. It returns nil if the column has no lookup index. Ascending hashes read the index in order.
+func (r *Reader) Locate(ctx context.Context, fieldID int32, hashes []uint64) (index.Probe, error) {
+	places, err := r.places([]int32{fieldID})
+	if err != nil {
+		return nil, err
+	}
+	filter, locator, err := r.lookupIndex(ctx, places[0])
+	if locator == nil || err != nil {
+		return nil, err
+	}
+	rows, err := index.ProbeHashes(hashes, filter, locator)
+	if err != nil {
+		return nil, r.badIndex(places[0], sectionLocate, err)
+	}
+	return rows, nil
+}
+
 // sectionProbe wraps an index.Probe and adds the index and column names to its errors.
 type sectionProbe struct {
 	index.Probe
@@ -437,15 +455,21 @@ func (r *Reader) probeLookup(ctx context.Context, place int, leaf *index.Pred) (
 	if leaf.Op != index.Eq && leaf.Op != index.In {
 		return nil, nil
 	}
-	filter, err := r.bloom(ctx, place)
-	if err != nil {
-		return nil, err
-	}
-	locator, err := r.locator(ctx, place)
+	filter, locator, err := r.lookupIndex(ctx, place)
 	if locator == nil || err != nil {
 		return nil, err
 	}
 	return index.ProbeLookup(leaf, filter, locator)
+}
+
+// lookupIndex returns a column's Bloom filter and locator. Either may be nil.
+func (r *Reader) lookupIndex(ctx context.Context, place int) (*index.Bloom, *index.Locator, error) {
+	filter, err := r.bloom(ctx, place)
+	if err != nil {
+		return nil, nil, err
+	}
+	locator, err := r.locator(ctx, place)
+	return filter, locator, err
 }
 
 func (r *Reader) probeText(ctx context.Context, place int, leaf *index.Pred) (index.Probe, error) {

@@ -177,9 +177,17 @@ func ProbeLookup(leaf *Pred, filter *Bloom, locator *Locator) (Probe, error) {
 		return nil, nil
 	}
 
+	hashes := make([]uint64, len(leaf.Keys))
+	for i, key := range leaf.Keys {
+		hashes[i] = HashKey(key)
+	}
+	return ProbeHashes(hashes, filter, locator)
+}
+
+// ProbeHashes finds the rows that may have a key with one of the given results of HashKey. filter may be nil.
+func ProbeHashes(hashes []uint64, filter *Bloom, locator *Locator) (Probe, error) {
 	var rows []uint32
-	for _, key := range leaf.Keys {
-		hash := HashKey(key)
+	for _, hash := range hashes {
 		if filter != nil {
 			mayHold, err := filter.MayHold(hash)
 			if err != nil {

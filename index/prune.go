@@ -200,17 +200,12 @@ func newOutcomeSet(mayBeTrue, mayBeFalse bool) outcomeSet {
 }
 
 func inListOutcomes(keys [][]byte, z Zone) outcomeSet {
-	out := canFalse
 	for _, k := range keys {
-		if !mayContain(z, k) {
-			continue
-		}
-		out |= canTrue
-		if isConstant(z) {
-			return canTrue
+		if mayContain(z, k) {
+			return newOutcomeSet(true, !isConstant(z))
 		}
 	}
-	return out
+	return canFalse
 }
 
 // isConstant reports whether all non-null values of zone map z are equal.

@@ -55,6 +55,10 @@ type Query struct {
 	// aggregates.
 	Blocks *Blocks `json:"blocks,omitempty"`
 
+	// OnlyRows, if set, has the numbers of the rows that are needed from each block of Blocks. It is ignored for a
+	// restricted caller, who must not learn the positions of hidden rows.
+	OnlyRows []uint16 `json:"only_rows,omitempty"`
+
 	// Take, if set, restricts the result to some rows, by segment id and block number. Segments must list these
 	// segments. See wire.BlockCounts.
 	Take map[string]map[int]Ranks `json:"take,omitempty"`

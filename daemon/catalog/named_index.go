@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
@@ -234,6 +235,21 @@ func (t *Snapshot) LookupColumns() []string {
 			if at >= 0 && !isCovered && checkIndexed("lookup", t.Schema.Fields[at]) == nil {
 				names = append(names, name)
 			}
+		}
+	}
+	return names
+}
+
+// IndexedLookups returns the columns that get a lookup index: LookupColumns, and primary key columns with unordered
+// values such as UUIDs. Zone maps suffice for other key columns.
+func (t *Snapshot) IndexedLookups() []string {
+	names := t.LookupColumns()
+	for _, name := range t.Options.PrimaryKey {
+		f := t.Schema.Fields[t.Schema.Index(name)]
+		isOrdered := arrow.IsInteger(f.Type.ID()) || arrow.IsFloating(f.Type.ID()) || f.Type.ID() == arrow.BOOL ||
+			f.Type.ID() == arrow.DATE32 || f.Type.ID() == arrow.TIMESTAMP
+		if !isOrdered && !slices.Contains(names, name) {
+			names = append(slices.Clip(names), name)
 		}
 	}
 	return names

@@ -132,6 +132,7 @@ func (p prober) rawQuery(u twinUser) *expr.Query {
 		case 4:
 			q.Segments = []string{p.segment(table)}
 			q.Blocks = &expr.Blocks{First: p.IntN(2), End: 1 + p.IntN(2)}
+			q.OnlyRows = []uint16{0, 2, 3, 5, 8}
 		case 5:
 			q.Restriction = &expr.Restriction{}
 		case 6:

@@ -66,6 +66,7 @@ var Loads = []harness.Workload{
 var Changes = []harness.Workload{
 	{Name: "append", Title: "Acknowledged append of 100 rows", Run: appendLatency, Trial: appendTrial},
 	{Name: "upsert", Title: "Upsert of 100,000 rows, and the next query", Needs: clickHouse, Run: upsert},
+	{Name: "keyed", Title: "Small changes by key in 12 million rows", Run: keyed, Trial: keyedTrial},
 	{Name: "delete", Title: "Deleting one row of a hundred, anywhere in the table", Run: deletions},
 	{Name: "deleted-rows", Title: "Grouped aggregation of a table with 5 % of its rows deleted", Run: deletedRows},
 }

@@ -344,6 +344,7 @@ func Query(ctx context.Context, view *catalog.State, q *expr.Query) (*catalog.Sn
 	if q.Restriction != nil {
 		hideDropped(q.Restriction, t.Schema, newest.Schema)
 		q.Restriction.IDKey = RowIDKey(view, t)
+		q.OnlyRows = nil
 	}
 	return t, nil
 }

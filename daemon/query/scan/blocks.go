@@ -248,6 +248,9 @@ func (p *Plan) blockTasks(
 			p.opts.Meter.Done(int64(t.rows))
 			continue
 		}
+		if p.q.Blocks != nil && len(p.q.OnlyRows) > 0 && !t.keepOnly(p.q.OnlyRows) {
+			continue
+		}
 		if isTaken {
 			t = p.taking(ctx, t, ranks)
 		}
@@ -277,7 +280,26 @@ func (t *task) removeDeleted(deleted index.RowNumbers) (some bool, err error) {
 		}
 		return true, err
 	}
+	return t.narrow(mask), nil
+}
 
+// keepOnly excludes all other rows from a block's candidate rows. It reports whether any row remains.
+func (t *task) keepOnly(rows []uint16) bool {
+	mask := freeIndexMasks.Get().(*index.Mask)
+	*mask = index.Mask{}
+	for _, row := range rows {
+		if int(row) < t.rows && (t.mask == nil || t.mask.Has(int(row))) {
+			mask.Add(int(row))
+		}
+	}
+	if t.mask != nil {
+		freeIndexMasks.Put(t.mask)
+	}
+	return t.narrow(mask)
+}
+
+// narrow replaces the candidate rows by a subset, and reports whether that has a row. If not, it frees the mask.
+func (t *task) narrow(mask *index.Mask) bool {
 	t.mask = mask
 	switch {
 	case t.all:
@@ -287,10 +309,10 @@ func (t *task) removeDeleted(deleted index.RowNumbers) (some bool, err error) {
 		t.found = index.Candidates
 	}
 	if !mask.Empty() {
-		return true, nil
+		return true
 	}
 	freeIndexMasks.Put(mask)
-	return false, nil
+	return false
 }
 
 // indexes finds a filter's candidate rows in a segment's indexes, which it opens lazily.

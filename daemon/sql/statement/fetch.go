@@ -50,21 +50,24 @@ func (n *Node) fetch(
 }
 
 // fetchSome returns columns of those rows with the given distinct ids that pass a restriction, which may be nil. It
-// reads only the blocks with these rows.
+// decodes only these rows.
 func (n *Node) fetchSome(
 	ctx context.Context, t *catalog.Snapshot, columns []schema.Field, ids []int64, r *expr.Restriction,
 ) (*scattered, error) {
 	positions := make(map[int64]int32, len(ids))
-	blocks := map[block]bool{}
+	blocks := map[block][]uint16{}
 	for i, id := range ids {
 		positions[id] = int32(i)
 		segment, row := deletion.PlaceOf(id)
-		blocks[block{segment, int(row / format.BlockRows)}] = true
+		b := block{segment, int(row / format.BlockRows)}
+		blocks[b] = append(blocks[b], uint16(row%format.BlockRows))
 	}
 
 	var found scattered
-	for b := range blocks {
-		for batch, err := range n.Scan(ctx, blockQuery(t, columns, b, r)) {
+	for b, wanted := range blocks {
+		q := blockQuery(t, columns, b, r)
+		q.OnlyRows = wanted
+		for batch, err := range n.Scan(ctx, q) {
 			if err == nil {
 				err = addWanted(&found, batch, positions)
 			}

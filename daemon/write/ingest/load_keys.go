@@ -64,7 +64,7 @@ func (l *Load) newLoadKeys(ctx context.Context) (*loadKeys, error) {
 // addFilter summarizes the load's primary keys as exact values or ranges, so that the lookup can prune the table's
 // segments and blocks.
 func (k *loadKeys) addFilter(ctx context.Context) (err error) {
-	if k.rows <= keys.FewKeys {
+	if k.columns.NeedsValues(k.rows, k.l.table.Commit.TotalRows) {
 		k.filter, err = k.columns.FilterOf(ctx, k.new)
 		return err
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"slices"
 	"strconv"
 	"time"
 
@@ -148,7 +147,7 @@ func NewSegmentWriter(
 	to io.Writer, t *catalog.Snapshot, from catalog.Origin, id catalog.SegmentID, opts format.Options,
 ) (*format.Writer, error) {
 	info := infoOf(t, from, id)
-	opts.Lookup = fieldIDs(t.Schema, lookedUp(t))
+	opts.Lookup = fieldIDs(t.Schema, t.IndexedLookups())
 	opts.Text = fieldIDs(t.Schema, t.Options.Text)
 	if t.Traits().SkipsIndexes && len(opts.Lookup)+len(opts.Text) == 0 {
 		opts.IndexRows = math.MaxInt
@@ -189,23 +188,8 @@ const storageProperty = "storage"
 // storageOf describes profile, indexes and sort key of new segments, for example "compact lookup=3,5 text= sort=2".
 func storageOf(t *catalog.Snapshot) string {
 	return fmt.Sprintf("%s lookup=%v text=%v sort=%v",
-		cmp.Or(t.Options.Profile, "default"), fieldIDs(t.Schema, lookedUp(t)), fieldIDs(t.Schema, t.Options.Text),
+		cmp.Or(t.Options.Profile, "default"), fieldIDs(t.Schema, t.IndexedLookups()), fieldIDs(t.Schema, t.Options.Text),
 		t.SortBy)
-}
-
-// lookedUp returns the columns that get a point lookup index: those in the table options, and primary key columns with
-// unordered values such as UUIDs. Zone maps suffice for other key columns.
-func lookedUp(t *catalog.Snapshot) []string {
-	names := t.LookupColumns()
-	for _, name := range t.Options.PrimaryKey {
-		f := t.Schema.Fields[t.Schema.Index(name)]
-		isOrdered := arrow.IsInteger(f.Type.ID()) || arrow.IsFloating(f.Type.ID()) || f.Type.ID() == arrow.BOOL ||
-			f.Type.ID() == arrow.DATE32 || f.Type.ID() == arrow.TIMESTAMP
-		if !isOrdered && !slices.Contains(names, name) {
-			names = append(slices.Clip(names), name)
-		}
-	}
-	return names
 }
 
 // abort discards the segment. It does nothing after commit.

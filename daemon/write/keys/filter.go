@@ -9,22 +9,38 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// FewKeys is the largest key count for which a primary key lookup prunes by exact values; beyond it, the lookup prunes
-// by range.
-const FewKeys = 1000
+const (
+	// fewKeys is the largest key count for which a search compares each key with the zone maps. Beyond it, the search
+	// prunes by their range.
+	fewKeys = 1000
 
-// Filter summarizes the searched keys for pruning by zone maps and indexes: the exact values of each key column for up
-// to FewKeys rows, and otherwise their range.
+	// rowsPerProbe is the number of rows whose keys can be hashed in the time of one search of a lookup index.
+	rowsPerProbe = 32
+
+	// maxProbedKeys is the key count from which no segment's lookup index is faster than its scan.
+	maxProbedKeys = index.MaxLookupRows / rowsPerProbe
+)
+
+// Filter summarizes the searched keys for zone maps and indexes. For each key column it has the range, the values of up
+// to fewKeys rows, and the hashes of up to maxProbedKeys rows. It is not safe for concurrent use.
 type Filter struct {
 	columns *Columns
 	rows    int
 	values  []map[string]bool // by key column
 	zones   []index.Zone      // by key column
+	hashes  [][]uint64        // by key column; see index.HashKey
+}
+
+// NeedsValues reports whether a Filter gains from the values of n keys, and not only from their range, in a table with
+// so many rows.
+func (c *Columns) NeedsValues(n, tableRows int64) bool {
+	mayProbe := slices.Contains(c.isProbed, true) && n <= min(maxProbedKeys, tableRows/rowsPerProbe)
+	return n <= fewKeys || mayProbe
 }
 
 // NewFilter returns an empty summary of the primary keys to look up, for pruning segments and blocks.
 func (c *Columns) NewFilter() *Filter {
-	f := &Filter{columns: c, zones: make([]index.Zone, len(c.fields))}
+	f := &Filter{columns: c, zones: make([]index.Zone, len(c.fields)), hashes: make([][]uint64, len(c.fields))}
 	for range c.fields {
 		f.values = append(f.values, map[string]bool{})
 	}
@@ -51,26 +67,62 @@ func (f *Filter) Add(cols []arrow.Array) {
 	f.rows += cols[0].Len()
 	for i, col := range cols {
 		f.zones[i] = f.zones[i].Merge(index.ZoneOf(col))
-		if f.rows > FewKeys {
+		if !f.isFew() {
 			f.values[i] = nil
+		}
+		if !f.isFew() && !f.hasHashes(i) {
+			f.hashes[i] = nil
 			continue
 		}
+		var key []byte
 		for row := range col.Len() {
-			f.values[i][string(index.AppendKey(nil, col, row))] = true
+			key = index.AppendKey(key[:0], col, row)
+			f.hashes[i] = append(f.hashes[i], index.HashKey(key))
+			if f.isFew() {
+				f.values[i][string(key)] = true
+			}
 		}
 	}
 }
 
+func (f *Filter) hasHashes(column int) bool {
+	return f.rows <= maxProbedKeys && f.columns.isProbed[column]
+}
+
+// columnProbe has the distinct, sorted hashes of a key column.
+type columnProbe struct {
+	field  int32
+	hashes []uint64
+}
+
+// probes returns the columns whose lookup indexes can stand for more than fewKeys keys. A column whose values repeat
+// would find too many other rows.
+func (f *Filter) probes() (all []columnProbe) {
+	for i, field := range f.columns.fields {
+		if !f.hasHashes(i) {
+			continue
+		}
+		slices.Sort(f.hashes[i])
+		f.hashes[i] = slices.Compact(f.hashes[i])
+		isSelective := len(f.columns.fields) == 1 || len(f.hashes[i]) >= f.rows/8
+		if isSelective {
+			all = append(all, columnProbe{field.ID, f.hashes[i]})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b columnProbe) int { return len(b.hashes) - len(a.hashes) })
+	return all
+}
+
 // AddZones widens the filter by zone maps, one per key column, instead of exact keys.
 func (f *Filter) AddZones(zones []index.Zone) {
-	f.rows += FewKeys + 1
+	f.rows += maxProbedKeys + 1
 	for i, z := range zones {
 		f.zones[i] = f.zones[i].Merge(z)
 	}
 }
 
 // isFew reports whether the filter still holds exact values rather than ranges.
-func (f *Filter) isFew() bool { return f.rows <= FewKeys }
+func (f *Filter) isFew() bool { return f.rows <= fewKeys }
 
 // pred returns an index predicate that matches at least the rows with the searched keys.
 func (f *Filter) pred() *index.Pred {

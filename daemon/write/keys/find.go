@@ -3,6 +3,7 @@ package keys
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/eval"
@@ -35,6 +36,7 @@ type Search struct {
 
 	found  map[catalog.SegmentID][]Match // of all searched segments, also rows that are deleted
 	sorted []int64                       // the keys, if they are a few integers
+	probes func() []columnProbe          // caches Filter.probes
 }
 
 // In returns a table version's live rows that have a searched key, by segment position.
@@ -107,6 +109,7 @@ func (s *Search) searchNew(
 	if s.found == nil {
 		s.found = map[catalog.SegmentID][]Match{}
 		s.sorted = s.Set.fewInts()
+		s.probes = sync.OnceValue(s.Filter.probes)
 	}
 
 	var pred *index.Pred
@@ -173,7 +176,7 @@ func (s *Search) searchEach(
 type searched struct {
 	*Segment
 	pred *index.Pred
-	rows *index.Rows // for a few keys; nil: pred is compared with zone maps only
+	rows index.Probe // nil: pred is compared with zone maps only
 }
 
 // predFor returns pred, or nil if a key column has another type in the segment.
@@ -198,10 +201,25 @@ func (s *Search) open(
 		return nil, err
 	}
 	out := &searched{Segment: in, pred: pred}
-	if pred != nil && s.Filter.isFew() {
+	switch {
+	case pred == nil:
+	case s.Filter.isFew():
 		out.rows, err = in.r.FindRows(ctx, pred)
+	case int64(s.Set.Len())*rowsPerProbe <= seg.Rows:
+		out.rows, err = s.locate(ctx, in)
 	}
 	return out, err
+}
+
+// locate searches the best lookup index that a segment has on a key column, or returns nil.
+func (s *Search) locate(ctx context.Context, in *Segment) (index.Probe, error) {
+	for _, p := range s.probes() {
+		rows, err := in.r.Locate(ctx, p.field, p.hashes)
+		if rows != nil || err != nil {
+			return rows, err
+		}
+	}
+	return nil, nil
 }
 
 // match uses zone maps and indexes to find the rows in a block that may have a searched key.

@@ -11,9 +11,9 @@ import (
 // maxComparedKeys is the key count up to which one SIMD comparison per key is faster than a hash lookup per row.
 const maxComparedKeys = 16
 
-// fewInts returns the keys in ascending order, or nil unless they are at most FewKeys integers.
+// fewInts returns the keys in ascending order, or nil unless they are at most fewKeys integers.
 func (s *Set) fewInts() (sorted []int64) {
-	if s.wide || s.Len() > FewKeys {
+	if s.wide || s.Len() > fewKeys {
 		return nil
 	}
 	for _, key := range s.lo {

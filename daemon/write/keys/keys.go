@@ -33,6 +33,9 @@ type Columns struct {
 	order  index.Order
 	ints   bool // the key is one integer or time
 
+	// isProbed is set for each column whose lookup index is searched for many keys. The scan of one integer is faster.
+	isProbed []bool
+
 	// Sequence is an integer or time column that orders rows with the same key: the highest value is the newest. Nil:
 	// none.
 	Sequence *schema.Field
@@ -61,6 +64,10 @@ func New(t *catalog.Snapshot, names []string) *Columns {
 	}
 	c.order = index.NewOrder(only, by)
 	c.ints = len(c.fields) == 1 && index.IsOrdinal(c.fields[0].Type)
+	indexed := t.IndexedLookups()
+	for _, f := range c.fields {
+		c.isProbed = append(c.isProbed, !c.ints && !arrow.IsFloating(f.Type.ID()) && slices.Contains(indexed, f.Name))
+	}
 	return c
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // numbersOf is a table of one segment with the columns id and text, and a reader of it.
@@ -34,7 +35,7 @@ func numbersOf(t *testing.T, ids []int64, key ...string) (*catalog.Snapshot, Ope
 		b.Field(1).(*array.StringBuilder).Append(string(rune('a' + id%2)))
 	}
 	var file bytes.Buffer
-	w, err := format.NewWriter(&file, s, format.Info{}, format.Options{})
+	w, err := format.NewWriter(&file, s, format.Info{}, format.Options{Lookup: []int32{1, 2}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -182,6 +183,50 @@ func TestSearchFewInts(t *testing.T) {
 			if err != nil || !slices.Equal(found[0], want) {
 				t.Errorf("%d keys in %s values: %d rows, %v; want %d", count, name, len(found[0]), err, len(want))
 			}
+		}
+	}
+}
+
+// TestSearchOfManyKeys expects the same rows from exact values, from the lookup index and from a scan.
+func TestSearchOfManyKeys(t *testing.T) {
+	const rows = 100_000
+	ids := make([]int64, rows)
+	for i := range ids {
+		ids[i] = int64(2 * i)
+	}
+	table, open := numbersOf(t, ids, "text", "id")
+	table.Options.Lookup = []string{"id"}
+	table.Schemas = map[int]*schema.Schema{1: table.Schema}
+	c := Of(table)
+	c.Sequence = &table.Schema.Fields[0]
+
+	for n, usesIndex := range map[int]bool{
+		fewKeys: true, fewKeys + 1: true, rows / rowsPerProbe: true, rows/rowsPerProbe + 1: false,
+	} {
+		var wanted []int64
+		var want []Match
+		for i := range n {
+			wanted = append(wanted, int64(61*i))
+			if i%2 == 0 {
+				want = append(want, Match{Row: uint32(61 * i / 2), Key: uint32(i)})
+			}
+		}
+		given, openGiven := numbersOf(t, wanted, "text", "id")
+		sources := kit.Must(c.Sources(t.Context(), openGiven, given))
+		for i, value := range Sequences(kit.Must(sources[0].Read(t.Context(), 0))[1]) {
+			if i%2 == 0 {
+				want[i/2].Sequence = value
+			}
+		}
+		search := &Search{Open: open, Columns: c, Set: c.NewSet(n), Filter: kit.Must(c.FilterOf(t.Context(), sources))}
+		kit.Must(0, c.Collect(t.Context(), search.Set, Part{}, sources))
+
+		if got := kit.Must(search.In(t.Context(), table))[0]; !slices.Equal(got, want) {
+			t.Errorf("%d keys: found %d rows, or other ones; want %d", n, len(got), len(want))
+		}
+		in := kit.Must(search.open(t.Context(), table, table.SegmentAt(0), search.Filter.pred()))
+		if got := in.rows != nil; got != usesIndex {
+			t.Errorf("%d keys: uses an index: %v", n, got)
 		}
 	}
 }

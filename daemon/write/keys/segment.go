@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
 )
@@ -125,13 +126,26 @@ func (s *Segment) explain(
 
 // addSequence reads the sequence (row version) column for a block's rows that matched a primary key lookup.
 func (s *Segment) addSequence(ctx context.Context, block int, rows []Match) error {
-	values, err := s.sequence(ctx, block)
-	for i, m := range rows {
-		if err == nil {
-			rows[i].Sequence = values[m.Row%format.BlockRows]
-		}
+	f := s.columns.Sequence
+	if !s.r.Has(f.ID) {
+		return nil
 	}
-	return err
+	numbers := make([]int32, len(rows))
+	for i, m := range rows {
+		numbers[i] = int32(m.Row % format.BlockRows)
+	}
+	stored, err := eval.ReadRows(ctx, s.r, block, []int32{f.ID}, numbers)
+	if err != nil {
+		return err
+	}
+	values, err := convert.Through(memory.DefaultAllocator, stored[0], s.since)
+	if err != nil {
+		return err
+	}
+	for i, value := range Sequences(values) {
+		rows[i].Sequence = value
+	}
+	return nil
 }
 
 // sequence reads a block's values in the sequence column, which orders changes to the same primary key.
