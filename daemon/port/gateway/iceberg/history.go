@@ -136,7 +136,8 @@ func (t *Table) linkOf(c wire.ListedCommit, n totals) link {
 
 	parent := cmp.Or(c.RollbackTo, before)
 	hasParent := t.isListed(parent) || (c.RollbackTo == 0 && t.isExpired(parent))
-	if isFirst || c.HasUnknownChanges || !hasParent || !t.fitsCurrentSchema(parent) {
+	continuesParent := hasParent && !c.HasUnknownChanges && t.fitsCurrentSchema(parent)
+	if isFirst || !continuesParent {
 		l.parent = gapSnapshot
 		if l.operation != "append" { // its changes are unknown, so they count as part of the gap
 			l.operation = "replace"
