@@ -71,7 +71,7 @@ func (w *work) commitSnapshot(rng *rand.Rand, b batchID, plan planner) bool {
 		pause(rng, 3*time.Second)
 		if !w.until(rng, func(ctx context.Context, l *process) error {
 			_, err := l.icebergWrites().Commit(ctx, wire.IcebergCommit{Tables: []wire.IcebergChange{change}})
-			isRejected = change.Write.IsOrdered &&
+			isRejected = change.Writes[0].IsOrdered &&
 				(fault.IsCode(err, fault.Conflict) || fault.IsCode(err, fault.Archived))
 			if isRejected {
 				return nil
