@@ -109,6 +109,13 @@ func (k *checker) note(what string) {
 	k.notes[what]++
 }
 
+// count returns how often something was noted.
+func (k *checker) count(what string) int {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.notes[what]
+}
+
 // worked records the background work of a process.
 func (k *checker) worked(l *process) {
 	e := l.eng.Load()

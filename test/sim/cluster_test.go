@@ -191,6 +191,8 @@ func (c *cluster) run(plan []disturbance) {
 	w.wg.Go(topics.begin)
 	objects := &bucketWork{work: w}
 	w.wg.Go(objects.begin)
+	changes := newChangeWork(w)
+	w.wg.Go(changes.run)
 	disturbing, calm := context.WithCancel(ctx)
 	watching.Go(func() { c.damageManifests(disturbing) })
 	watching.Go(func() { c.rotateKeys(disturbing) })
@@ -213,6 +215,7 @@ func (c *cluster) run(plan []disturbance) {
 	c.lastDamage(plan)
 	c.quiesce()
 	c.check.everything()
+	changes.close()
 	rights.checkAudit()
 	bank.close()
 	c.check.manifests()

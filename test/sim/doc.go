@@ -69,4 +69,9 @@
 //	     each key rotation completes                                checker.encryption
 //	I38  after a purge no file has the person, and all versions
 //	     and backups have the other rows                            runPurge
+//	I39  with a sequence column, each key has its highest change    changeWork.audit
+//	I40  a replacing load leaves exactly its rows in its table,
+//	     partition or range, as of its commit                       changeWork.audit
+//	I41  without faults, a commit that is always overtaken
+//	     succeeds under a lease                                     runChangesAlone
 package sim

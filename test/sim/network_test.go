@@ -168,6 +168,9 @@ func (w *transport) TimeoutNow(
 type peers struct{ process *process }
 
 func (p peers) Propose(ctx context.Context, node string, entry []byte) (uint64, error) {
+	if link := p.process.slowLink.Load(); link != nil {
+		link.delay()
+	}
 	return p.call(node, func(l *process) (uint64, error) { return l.catalog().ApplyEntry(ctx, entry) })
 }
 

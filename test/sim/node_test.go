@@ -74,6 +74,7 @@ type process struct {
 
 	eng      atomic.Pointer[engine.Engine]    // nil until it is open
 	archiver atomic.Pointer[archive.Archiver] // nil without vaults
+	slowLink atomic.Pointer[slowLink]         // nil: proposals are not held up
 	serving  atomic.Bool                      // its start is through
 	tries    int32                            // epochs asked for by the Register under way
 	step     atomic.Value                     // a string: how far the start is, for people
