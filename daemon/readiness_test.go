@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
+	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/testdisk"
@@ -30,11 +31,11 @@ func ownedBy(c *testnode.Cluster, observer, node int) string {
 	n := view.Topology.NameOwner(fmt.Sprint("node", node))
 	var owned []string
 	for table := range catalog.TableID(200) {
-		if c.Nodes[observer].Engine.Ingester().OwnerElsewhere(table) == n.ID {
+		if c.Nodes[observer].Engine.Ingester().Forwarder().RemoteOwner(table) == n.ID {
 			owned = []string{"tables"}
 		}
 	}
-	if slices.Contains(stream.Brokers(view), n) {
+	if slices.Contains(owner.Brokers(view), n) {
 		owned = append(owned, "topics")
 	}
 	return strings.Join(owned, " ")

@@ -21,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/daemon/write/merge"
+	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/contain"
@@ -102,7 +103,7 @@ type Network struct {
 	Moved movedRowsFunc
 
 	// Forward calls Engine.Receive on another node. If nil, this node commits all its changes itself.
-	Forward ingest.Forwarder
+	Forward owner.Transport
 }
 
 // movedRowsFunc returns the new positions of a segment's rows after a merge on a node, or nil; see merge.Merger.Moved.
@@ -151,7 +152,7 @@ type Engine struct {
 	merger  atomic.Pointer[merge.Merger]
 	scrubs  sync.Map      // *repair.Scrub by disk
 	moved   movedRowsFunc // asks other nodes for merged row positions; see Network.Moved
-	forward ingest.Forwarder
+	forward owner.Transport
 
 	receivers sync.Map     // Receiver by tag
 	receiving atomic.Int32 // running calls of Receive
@@ -261,26 +262,25 @@ func (e *Engine) Epoch() catalog.Epoch { return catalog.Epoch(e.epoch.Load()) }
 // Ingester returns the node's ingester, or nil before Begin.
 func (e *Engine) Ingester() *ingest.Ingester { return e.ingest.Load() }
 
-// Receive commits a change that another node has forwarded; see ingest.Forwarder. It declines the change before
-// DeclareReady and after DeclareStopping.
-func (e *Engine) Receive(ctx context.Context, change []byte) ([]byte, error) {
+// Receive passes a message from another node to the Receiver for its first byte; see owner.Transport. It declines the
+// message if there is none, and before DeclareReady and after DeclareStopping.
+func (e *Engine) Receive(ctx context.Context, message []byte) ([]byte, error) {
 	e.receiving.Add(1)
 	defer e.receiving.Add(-1)
-	if !e.isReady.Load() {
+	if !e.isReady.Load() || len(message) == 0 {
 		return nil, nil
 	}
-	if len(change) > 0 {
-		if receive, ok := e.receivers.Load(change[0]); ok {
-			return receive.(Receiver)(ctx, change)
-		}
+	receive, ok := e.receivers.Load(message[0])
+	if !ok {
+		return nil, nil
 	}
-	return e.Ingester().Receive(ctx, change)
+	return receive.(Receiver)(ctx, message)
 }
 
 // Receiver handles a message that another node has forwarded, and returns the answer.
 type Receiver func(ctx context.Context, message []byte) ([]byte, error)
 
-// HandleForwarded makes Receive pass the messages that begin with a tag, other than '{', to a writer above the engine.
+// HandleForwarded sets the Receiver of the messages that begin with a tag.
 func (e *Engine) HandleForwarded(tag byte, receive Receiver) { e.receivers.Store(tag, receive) }
 
 // Must commits a catalog command. A rejection is an error.
@@ -362,6 +362,7 @@ func (e *Engine) Begin(ctx context.Context) error {
 		Open:    e.Readers.OpenSegment,
 		Moved:   e.movedOn,
 	})
+	e.HandleForwarded(ingest.ForwardTag, g.Receive)
 
 	e.reconciled = e.Catalog.View().Topology.StripeCount() <= reconcileAtStart
 	if e.reconciled {

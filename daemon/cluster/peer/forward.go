@@ -12,7 +12,7 @@ const forward = "Forward"
 // maxForwarded limits an encoded change and its answer, in bytes.
 const maxForwarded = 4 << 20
 
-// Forward sends a small change to the node that owns its table, and returns the answer: see ingest.Ingester.Receive.
+// Forward sends a small change to the node that owns its table, and returns the answer: see owner.Transport.
 // If there is no connection, nothing is sent and the answer is empty, so that the outcome is not in doubt.
 func (c *Client) Forward(ctx context.Context, node string, change []byte) ([]byte, error) {
 	if !c.awaitConnection(ctx, node) {

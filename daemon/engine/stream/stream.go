@@ -22,6 +22,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/tarnlake/tarn/daemon/write/transaction"
 	"github.com/tarnlake/tarn/internal/retry"
 )
@@ -38,19 +39,9 @@ type Lake struct {
 	CheckSpace func() error
 }
 
-// Owns reports whether this node does the background work for a table. If any node has a Kafka port, that is the
-// table's Kafka leader.
+// Owns reports whether this node does the background work for a table. No node of a standby cluster does.
 func (l *Lake) Owns(view *catalog.State, table catalog.TableID) bool {
-	nodes := Brokers(view)
-	if len(nodes) == 0 {
-		nodes = view.Topology.Owners(nil)
-	}
-	return view.Following() == nil && ingest.OwnerOf(catalog.NodeIDs(nodes), table, "") == l.Node
-}
-
-// Brokers returns the nodes that may lead topics and coordinate consumer groups.
-func Brokers(view *catalog.State) []*catalog.Node {
-	return view.Topology.Owners(func(n *catalog.Node) bool { return n.Kafka != "" })
+	return view.Following() == nil && owner.Is(owner.OfTable(view, table), l.Node)
 }
 
 // Atomically runs a transaction, and repeats it after a write conflict; see transaction.Open.Run. view is the state at

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/port/kafka/group"
 	"github.com/tarnlake/tarn/daemon/service/topic"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
+	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/tarnlake/tarn/internal/share"
 )
 
@@ -83,7 +84,7 @@ func (c *coordinator) check(view *catalog.State, id string) code.Code {
 	if id == "" || len(id) > topic.MaxGroupBytes || !utf8.ValidString(id) {
 		return code.InvalidGroupID
 	}
-	if n := topic.Coordinator(view, id); n == nil || n.ID != c.server.Topics.Node {
+	if n := owner.OfConsumerGroup(view, id); n == nil || n.ID != c.server.Topics.Node {
 		return code.NotCoordinator
 	}
 	return code.None

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/port/kafka/group"
 	"github.com/tarnlake/tarn/daemon/service/topic"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
+	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -36,7 +37,7 @@ func (r *call) findCoordinator(req *kmsg.FindCoordinatorRequest) (*kmsg.FindCoor
 			Port:         -1,
 		}, nil
 	}
-	b := brokerOf(topic.Coordinator(view, req.CoordinatorKey))
+	b := brokerOf(owner.OfConsumerGroup(view, req.CoordinatorKey))
 	res := &kmsg.FindCoordinatorResponse{NodeID: b.NodeID, Host: b.Host, Port: b.Port}
 	if b.NodeID == noBroker {
 		res.ErrorCode = code.CoordinatorNotAvailable

@@ -9,9 +9,9 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
-	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/service/topic"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
+	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/zeebo/xxh3"
 )
@@ -36,7 +36,7 @@ func brokerOf(n *catalog.Node) kmsg.MetadataResponseBroker {
 
 // controller returns the id of the broker for administrative requests. Any broker serves them.
 func (s *Server) controller(view *catalog.State) int32 {
-	return brokerOf(topic.Coordinator(view, "")).NodeID
+	return brokerOf(owner.OfConsumerGroup(view, "")).NodeID
 }
 
 func (r *call) describeCluster(*kmsg.DescribeClusterRequest) (*kmsg.DescribeClusterResponse, error) {
@@ -47,7 +47,7 @@ func (r *call) describeCluster(*kmsg.DescribeClusterRequest) (*kmsg.DescribeClus
 	res := kmsg.NewPtrDescribeClusterResponse()
 	res.ClusterID = r.Cluster
 	res.ControllerID = r.controller(view)
-	for _, n := range stream.Brokers(view) {
+	for _, n := range owner.Brokers(view) {
 		b := brokerOf(n)
 		res.Brokers = append(res.Brokers, kmsg.DescribeClusterResponseBroker{
 			NodeID: b.NodeID,
@@ -68,7 +68,7 @@ func (r *call) metadata(req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, erro
 	res := kmsg.NewPtrMetadataResponse()
 	res.ClusterID = &r.Cluster
 	res.ControllerID = r.controller(view)
-	for _, n := range stream.Brokers(view) {
+	for _, n := range owner.Brokers(view) {
 		res.Brokers = append(res.Brokers, brokerOf(n))
 	}
 

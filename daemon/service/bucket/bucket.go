@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/tarnlake/tarn/api/expr"
@@ -16,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
+	"github.com/tarnlake/tarn/daemon/write/pipeline"
 )
 
 // Config has the dependencies of a Service. All fields are required.
@@ -33,28 +33,24 @@ type Config struct {
 // concurrent use.
 type Service struct {
 	Config
-	ctx    context.Context // ends with Close
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-
-	mu      sync.Mutex
-	writers map[catalog.TableID]*writer
+	ctx     context.Context // ends with Close
+	cancel  context.CancelFunc
+	commits *pipeline.Pipeline[*pending]
 }
 
 // New returns a Service, which also commits the writes that other nodes forward. Close it after the engine's ingester.
 func New(cfg Config) *Service {
-	s := &Service{Config: cfg, writers: map[catalog.TableID]*writer{}}
+	s := &Service{Config: cfg}
 	s.ctx, s.cancel = context.WithCancel(auth.AsNode(context.Background()))
+	s.commits = pipeline.New(s.ctx, s.pipelineConfig())
 	cfg.Engine.HandleForwarded(forwardTag, s.receive)
 	return s
 }
 
 // Close fails the waiting writes, and returns when the current commits have ended.
 func (s *Service) Close() {
-	s.mu.Lock()
 	s.cancel()
-	s.mu.Unlock()
-	s.wg.Wait()
+	s.commits.Close()
 }
 
 // bucket is a bucket in one catalog state. It is immutable.

@@ -23,7 +23,8 @@
 //
 //	read.go, list.go, scanner.go   lookups and listings, which merge the sorted segments
 //	content.go                     chunks
-//	write.go, group_commit.go      uploads, and the commits of a bucket's owner node
+//	write.go, submit.go            uploads, and their way to the bucket's owner node
+//	group_commit.go                the commits of that node
 //	change.go, draft.go            what each change does to the rows
 //	lifecycle.go                   expiration and transitions
 //	recover*.go                    versions that are newer than a recovered catalog

@@ -4,172 +4,43 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/daemon/write/pipeline"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// Limits of a group commit.
-const (
-	groupBytes   = 8 << 20
-	groupChanges = 2 * wire.MaxObjectChanges
-	maxConflicts = 30 // with merges and other nodes
-	idleTimeout  = time.Second
-)
+// maxConflicts limits the attempts of a commit that conflicts with merges and other nodes.
+const maxConflicts = 30
 
 // pending is a change that waits for its commit.
 type pending struct {
+	pipeline.Ticket
 	change
 	ctx    context.Context
 	result wire.ObjectResult
-	err    error
-	done   *sync.WaitGroup
 }
 
-func (p *pending) finish(err error) {
-	p.err = err
-	p.done.Done()
-}
-
-// writer is the group commit of one bucket on this node. It applies the waiting changes in order to the newest state,
-// and commits the result with a compare-and-set on the bucket's sequence number. So writes and failed preconditions are
+// writer turns the changes of a bucket's group commits into drafts. It applies them in order to the newest state, and
+// commits the result with a compare-and-set on the bucket's sequence number. So writes and failed preconditions are
 // both linearizable.
 type writer struct {
 	*Service
-	table   catalog.TableID
-	queue   []*pending // guarded by Service.mu
-	arrived chan struct{}
-	regroup ingest.Regrouping
-	due     time.Time // of the next commit
+	table catalog.TableID
 }
 
-var errStopping = fault.Errorf(fault.Unavailable, "the node is stopping")
-
-// commitHere queues a request, and waits for all its changes, even after ctx has ended, because they still use its
-// memory.
-func (s *Service) commitHere(ctx context.Context, r *request) ([]wire.ObjectResult, error) {
-	var done sync.WaitGroup
-	all := make([]*pending, len(r.Changes))
-	for i := range all {
-		all[i] = &pending{change: change{&r.Changes[i], r}, ctx: ctx, done: &done}
-	}
-	done.Add(len(all))
-	if !s.enqueue(r.Table, all) {
-		return nil, errStopping
-	}
-	done.Wait()
-
-	results := make([]wire.ObjectResult, len(all))
-	for i, p := range all {
-		if p.err != nil && len(all) > 1 && fault.IsCode(p.err, fault.Unavailable) {
-			// a client must not repeat the other changes
-			return nil, fault.Errorf(fault.OutcomeUnknown, "some of the changes may be committed: %v", p.err)
-		}
-		if p.err != nil {
-			return nil, p.err
-		}
-		results[i] = p.result
-	}
-	return results, nil
-}
-
-func (s *Service) enqueue(table catalog.TableID, changes []*pending) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.ctx.Err() != nil {
-		return false
-	}
-	w := s.writers[table]
-	if w == nil {
-		w = &writer{Service: s, table: table, arrived: make(chan struct{}, 1)}
-		s.writers[table] = w
-		s.wg.Go(w.run)
-	}
-	w.queue = append(w.queue, changes...)
-	select {
-	case w.arrived <- struct{}{}:
-	default:
-	}
-	return true
-}
-
-func (w *writer) queued() int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return len(w.queue)
-}
-
-func (w *writer) run() {
-	for w.await() {
-		all := w.take()
-		began := time.Now()
-		w.regroup.Expected = 0
-		for rest := all; len(rest) > 0; {
-			rest = w.commit(rest)
-		}
-		if w.regroup.Expected > 1 {
-			w.regroup.Begin(began, time.Now())
-		}
-	}
-}
-
-// await waits until a group commit is due. It returns false, and ends the writer, if no change arrives.
-func (w *writer) await() bool {
-	for {
-		n := w.queued()
-		delay := idleTimeout
-		if n > 0 {
-			delay = max(time.Until(w.due), w.regroup.Delay(time.Now(), n))
-		}
-		if delay <= 0 {
-			return true
-		}
-		select {
-		case <-w.arrived:
-			continue
-		case <-time.After(delay):
-		case <-w.ctx.Done():
-		}
-		return !w.endIfIdle()
-	}
-}
-
-func (w *writer) endIfIdle() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if len(w.queue) == 0 {
-		delete(w.writers, w.table)
-	}
-	return len(w.queue) == 0
-}
-
-// take removes the changes for the next group commit from the queue.
-func (w *writer) take() []*pending {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	n := 0
-	for bytes := 0; n < min(len(w.queue), groupChanges) && bytes < groupBytes; n++ {
-		bytes += len(w.queue[n].content)
-	}
-	all := slices.Clone(w.queue[:n])
-	w.queue = slices.Delete(w.queue, 0, n)
-	return all
-}
-
-// commit commits and answers changes. It returns the changes that need a later commit.
+// commit is the pipeline.Committer of a bucket.
 func (w *writer) commit(all []*pending) (rest []*pending) {
 	all = slices.DeleteFunc(all, func(p *pending) bool {
 		err := context.Cause(p.ctx)
 		if err != nil {
-			p.finish(fault.Errorf(fault.Unavailable, "the write was canceled before its commit: %v", err))
+			p.Finish(fault.Errorf(fault.Unavailable, "the write was canceled before its commit: %v", err))
 		}
 		return err != nil
 	})
@@ -186,9 +57,8 @@ func (w *writer) commit(all []*pending) (rest []*pending) {
 		return all[half:]
 	}
 
-	w.regroup.Expected = max(w.regroup.Expected, len(taken)+w.queued())
 	for _, p := range taken {
-		p.finish(err)
+		p.Finish(err)
 	}
 	return rest
 }
@@ -248,7 +118,7 @@ func (w *writer) attempt(all []*pending) (taken, rest []*pending, _ error) {
 
 func (w *writer) begin() (*draft, error) {
 	if w.ctx.Err() != nil {
-		return nil, errStopping
+		return nil, pipeline.ErrStopping
 	}
 	view, err := w.Engine.Catalog.Read(w.ctx)
 	if err != nil {
@@ -286,11 +156,11 @@ func (w *writer) propose(d *draft, by []audit.Caller) (err error) {
 
 func (w *writer) commitDrafts(commits []*catalog.CommitSegments, d *draft, by []audit.Caller) (err error) {
 	panicked := contain.Call("a commit to a bucket", func() error {
-		w.due, err = w.Engine.Ingester().CommitDrafts(commits, d.move(), by)
+		err = w.Engine.Ingester().CommitDrafts(commits, d.move(), by)
 		return nil
 	})
 	if panicked != nil {
-		return ingest.InDoubt(panicked)
+		return pipeline.InDoubt(panicked)
 	}
 	return err
 }

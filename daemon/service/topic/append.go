@@ -13,9 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
 	"github.com/tarnlake/tarn/daemon/service/topic/record"
-	"github.com/tarnlake/tarn/daemon/write/ingest"
-	"github.com/tarnlake/tarn/internal/contain"
-	"github.com/tarnlake/tarn/internal/retry"
+	"github.com/tarnlake/tarn/daemon/write/pipeline"
 	"github.com/tarnlake/tarn/internal/share"
 )
 
@@ -24,37 +22,25 @@ var Produce = access.Changing(wire.Insert).WithPolicies().For(tablekind.Produce)
 
 // Append is a request to append a record batch to a partition.
 type Append struct {
+	pipeline.Ticket
 	partition int32
-	batch     *record.Batch
+	batch     *record.Batch // nil once it is finished
 	by        []audit.Caller
-	memory    *share.Lease
-
-	done   chan struct{}
-	offset int64
-	err    error
+	offset    int64
 }
 
 // Wait returns the offset of the batch's first record once it is durable and visible. If ctx ends first, the batch may
 // still be committed.
 func (a *Append) Wait(ctx context.Context) (int64, error) {
 	select {
-	case <-a.done:
-		return a.offset, a.err
+	case <-a.Done():
+		return a.offset, a.Err()
 	case <-ctx.Done():
 		return 0, code.Errorf(code.RequestTimedOut, "the batch was not committed in time, and its outcome is unknown")
 	}
 }
 
-func (a *Append) finish(err error) {
-	a.err = err
-	a.batch = nil
-	a.memory.Close()
-	close(a.done)
-}
-
 var errOtherLeader = fault.Errorf(fault.Conflict, "another node has appended to the topic concurrently")
-
-var errStopping = fault.Errorf(fault.Unavailable, "the node is stopping")
 
 // Append queues a batch for a topic that was resolved with Produce, and takes ownership of it. It waits for memory, but
 // not for the commit. Batches are committed in the order of the calls.
@@ -66,22 +52,19 @@ func (s *Service) Append(ctx context.Context, t *Topic, partition int32, b *reco
 	if err != nil {
 		return nil, err
 	}
-	a := &Append{partition: partition, batch: b, by: audit.CallersOf(ctx), memory: memory, done: make(chan struct{})}
 
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.ctx.Err() != nil {
+	urgency := pipeline.AfterInterval
+	if s.waiting.Used() > s.waiting.Limit()/2 { // a pause would soon block the producers
+		urgency = pipeline.AtOnce
+	}
+	a := &Append{partition: partition, batch: b, by: audit.CallersOf(ctx)}
+	a.Ticket = pipeline.NewTicket(int64(b.RecordBytes()), urgency, func() {
+		a.batch = nil
 		memory.Close()
-		return nil, errStopping
+	})
+	if err := s.commits.Submit(t.Table.ID, a); err != nil {
+		return nil, err
 	}
-	to := s.appenders[t.Table.ID]
-	if to == nil {
-		to = &appender{Service: s, table: t.Table.ID, queued: make(chan struct{}, 1)}
-		s.appenders[t.Table.ID] = to
-		s.wg.Go(to.run)
-	}
-	to.queue = append(to.queue, a)
-	signal(to.queued)
 	return a, nil
 }
 
@@ -113,123 +96,42 @@ func (s *Service) admit(ctx context.Context, t *Topic, b *record.Batch) error {
 	return nil
 }
 
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
-// appender forms the group commits of a topic. An idle topic commits at once; batches that arrive during a commit share
-// the next commit.
-type appender struct {
-	*Service
-	table  catalog.TableID
-	queued chan struct{}
-
-	// Service.mu guards these.
-	queue   []*Append
-	fetched time.Time // by a consumer
-
-	// Only run uses these.
-	ends      []int64             // by partition, after the last commit
-	producers map[int64]*producer // valid as long as the topic has these ends
-}
-
 const (
-	groupBytes   = 8 << 20        // of the records in a group commit, unless its first batch is larger
 	maxProducers = 10_000         // whose sequence numbers a topic keeps in memory
 	appenderIdle = 24 * time.Hour // after which the topic forgets them
 )
 
-func (w *appender) run() {
-	idle := time.NewTimer(appenderIdle)
-	defer idle.Stop()
-	for {
-		if all := w.take(); len(all) > 0 {
-			w.commitOrFail(all)
-			idle.Reset(appenderIdle)
-			continue
-		}
-		select {
-		case <-w.queued:
-			continue
-		case <-idle.C:
-		case <-w.ctx.Done():
-		}
-		if w.endIfIdle() {
-			return
-		}
+// pipelineConfig returns how topics use the commit pipeline.
+func (s *Service) pipelineConfig() pipeline.Config[*Append] {
+	return pipeline.Config[*Append]{
+		Name: "a commit to a topic",
+		NewCommitter: func(table catalog.TableID) pipeline.Committer[*Append] {
+			return (&appender{Service: s, table: table}).commit
+		},
+		IdleTimeout:         appenderIdle,
+		Pace:                func(table catalog.TableID) pipeline.Pace { return s.Engine.Ingester().Pace(table) },
+		ThrottlesFullGroups: true,
 	}
 }
 
-// take removes the batches for the next group commit from the queue.
-func (w *appender) take() []*Append {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	n := 0
-	for bytes := 0; n < len(w.queue); n++ {
-		bytes += w.queue[n].batch.RecordBytes()
-		if n > 0 && bytes > groupBytes {
-			break
+// appender turns the batches of a topic's group commits into changes. It is not safe for concurrent use.
+type appender struct {
+	*Service
+	table     catalog.TableID
+	ends      []int64             // by partition, after the last commit
+	producers map[int64]*producer // valid as long as the topic has these ends
+}
+
+// commit is the pipeline.Committer of a topic.
+func (w *appender) commit(all []*Append) (rest []*Append) {
+	g, err := w.begin()
+	if err != nil {
+		for _, a := range all {
+			a.Finish(err)
 		}
-	}
-	all := w.queue[:n:n]
-	w.queue = w.queue[n:]
-	return all
-}
-
-func (w *appender) endIfIdle() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if len(w.queue) == 0 {
-		delete(w.appenders, w.table)
-	}
-	return len(w.queue) == 0
-}
-
-// commitOrFail calls commitAll. After a panic, it fails the batches that have no answer yet.
-func (w *appender) commitOrFail(all []*Append) {
-	err := contain.Call("a commit to a topic", func() error {
-		w.commitAll(all)
 		return nil
-	})
-	if err == nil {
-		return
 	}
-
-	w.ends = nil // the next commit reads the sequence numbers again
-	for _, a := range all {
-		if a.batch != nil {
-			a.finish(ingest.InDoubt(err))
-		}
-	}
-}
-
-// commitAll answers the batches, and waits until the next commit is due.
-func (w *appender) commitAll(all []*Append) {
-	var due time.Time
-	isShared := len(all) > 1
-	for len(all) > 0 {
-		g, err := w.begin()
-		if err != nil {
-			for _, a := range all {
-				a.finish(err)
-			}
-			return
-		}
-		all = g.fill(all)
-		due = g.commit()
-	}
-
-	w.mu.Lock()
-	isFull := len(w.queue) > 0 && w.waiting.Used() > w.waiting.Limit()/2
-	w.mu.Unlock()
-	pause := time.Until(due)
-	if isShared {
-		pause = max(pause, ingest.RegroupDelay)
-	}
-	if !isFull {
-		_ = retry.Sleep(w.ctx, pause) // after Close, begin fails
-	}
+	rest = g.fill(all)
+	g.commit()
+	return rest
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"time"
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -29,9 +28,6 @@ type producerPartition struct {
 
 // begin starts a group commit at the newest catalog state.
 func (w *appender) begin() (*groupCommit, error) {
-	if w.ctx.Err() != nil {
-		return nil, errStopping
-	}
 	t, err := w.newest(w.ctx, w.table)
 	if err == nil && w.ends == nil {
 		t, err = w.adoptRecovered(w.ctx, t)
@@ -71,13 +67,16 @@ func (s *Service) adoptRecovered(ctx context.Context, t *Topic) (*Topic, error) 
 		return t, nil
 	}
 	rows, err := s.Numbers(access.Trusted(ctx), byPartition(t.Table, nil, expr.New(expr.Max, offsetColumn)))
+	if err != nil {
+		return nil, err
+	}
 	var moves []catalog.MovePosition
 	for _, row := range rows {
 		if p := int32(row[0]); row[1] >= t.End(p) {
 			moves = append(moves, t.move(endPrefix, p, row[1]+1))
 		}
 	}
-	if err := cmp.Or(err, s.Move(ctx, moves...)); err != nil {
+	if err := s.Move(ctx, moves...); err != nil {
 		return nil, err
 	}
 	return s.newest(ctx, t.Table.ID)
@@ -95,7 +94,7 @@ func (g *groupCommit) fill(all []*Append) (rest []*Append) {
 			a.offset, err = g.w.offsetOfRetry(g.w.ctx, g.topic, a.partition, a.batch)
 		}
 		if isRetry || err != nil {
-			a.finish(err)
+			a.Finish(err)
 			continue
 		}
 		a.offset = max(g.ends[a.partition], g.floor)
@@ -143,10 +142,10 @@ func (g *groupCommit) checkSequence(a *Append) (isRetry bool, err error) {
 	return false, nil
 }
 
-// commit commits and answers the batches. It returns the earliest time for the next commit.
-func (g *groupCommit) commit() (due time.Time) {
+// commit commits and answers the batches.
+func (g *groupCommit) commit() {
 	if len(g.batches) == 0 {
-		return due
+		return
 	}
 	var moves []catalog.MovePosition
 	for p, end := range g.ends {
@@ -158,7 +157,7 @@ func (g *groupCommit) commit() (due time.Time) {
 			moves = append(moves, g.topic.skipToFloor(int32(p)))
 		}
 	}
-	r, due, err := g.write(rowsOf(g.topic.Table.Schema.Arrow(), g.batches), moves)
+	r, err := g.write(rowsOf(g.topic.Table.Schema.Arrow(), g.batches), moves)
 	if err == nil {
 		g.w.ends = g.ends
 		for key, e := range g.expected {
@@ -167,9 +166,8 @@ func (g *groupCommit) commit() (due time.Time) {
 		g.w.publish(r, g.batches)
 	}
 	for _, a := range g.batches {
-		a.finish(err)
+		a.Finish(err)
 	}
-	return due
 }
 
 // callers returns the producers, for the audit log.

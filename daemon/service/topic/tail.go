@@ -28,10 +28,14 @@ const tailEntryBytes = 256
 // consumerIdle is the time after a topic's last fetch at which its batches are no longer cached.
 const consumerIdle = time.Minute
 
+// maxFetchedTopics limits the topics whose consumers are remembered.
+const maxFetchedTopics = 10_000
+
 // publish caches the batches of a commit, and wakes the topic's consumers.
 func (w *appender) publish(r catalog.Result, batches []*Append) {
+	fetched, _ := w.fetched.Get(w.table)
 	w.mu.Lock()
-	hasConsumers := time.Since(w.fetched) < consumerIdle || w.watchers[w.table] != nil
+	hasConsumers := time.Since(fetched) < consumerIdle || w.watchers[w.table] != nil
 	w.mu.Unlock()
 	if hasConsumers && r.Table != nil && r.Table.Version == r.Version {
 		// otherwise a later version may have deleted them
@@ -51,7 +55,10 @@ func (s *Service) wakeConsumers(table catalog.TableID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.watchers[table] {
-		signal(c)
+		select {
+		case c <- struct{}{}:
+		default:
+		}
 	}
 }
 
@@ -61,7 +68,7 @@ func (s *Service) ReadTail(t *Topic, partition int32, offset int64, limit int) (
 	if t.Table.Rules != nil && len(t.Table.Rules.Tags) > 0 {
 		return nil, nil
 	}
-	s.noteFetch(t.Table.ID)
+	s.fetched.Put(t.Table.ID, time.Now(), 1)
 	for end := t.End(partition); offset < end; {
 		b, ok := s.tail.Get(tailKey{t.Table.ID, t.Table.Commit.TotalDeleted, partition, offset})
 		if ok && batches == nil && len(b.bytes) > limit {
@@ -74,14 +81,6 @@ func (s *Service) ReadTail(t *Topic, partition int32, offset int64, limit int) (
 		offset += int64(b.count)
 	}
 	return batches, nil
-}
-
-func (s *Service) noteFetch(table catalog.TableID) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if w := s.appenders[table]; w != nil {
-		w.fetched = time.Now()
-	}
 }
 
 // Watch signals c, whose capacity is 1, after each commit of this node to a topic, until stop is called.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
@@ -20,7 +21,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/feed"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
 	"github.com/tarnlake/tarn/daemon/service/topic/typed"
-	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/daemon/write/owner"
+	"github.com/tarnlake/tarn/daemon/write/pipeline"
 	"github.com/tarnlake/tarn/internal/lru"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/zeebo/xxh3"
@@ -40,14 +42,14 @@ type Service struct {
 	producerIDs atomic.Uint32
 	tail        *lru.Cache[tailKey, tailBatch]
 	converters  *lru.Cache[catalog.TableID, *converter]
+	fetched     *lru.Cache[catalog.TableID, time.Time] // when a consumer has last read a topic
+	commits     *pipeline.Pipeline[*Append]
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
-	wg     sync.WaitGroup
 
-	mu        sync.Mutex
-	appenders map[catalog.TableID]*appender
-	watchers  map[catalog.TableID]map[chan struct{}]bool
+	mu       sync.Mutex
+	watchers map[catalog.TableID]map[chan struct{}]bool
 }
 
 // New returns a Service. Close it after the engine's ingester.
@@ -57,21 +59,20 @@ func New(cfg Config) *Service {
 		waiting:    share.NewPool(share.WithReserve(cfg.Memory)),
 		tail:       lru.New[tailKey, tailBatch](cfg.Memory / 4),
 		converters: lru.New[catalog.TableID, *converter](maxConverters),
-		appenders:  map[catalog.TableID]*appender{},
+		fetched:    lru.New[catalog.TableID, time.Time](maxFetchedTopics),
 		watchers:   map[catalog.TableID]map[chan struct{}]bool{},
 	}
 	cfg.Feeds.Committed = s.wakeConsumers
 	s.producerIDs.Store(rand.Uint32())
 	s.ctx, s.cancel = context.WithCancel(auth.AsNode(context.Background()))
+	s.commits = pipeline.New(s.ctx, s.pipelineConfig())
 	return s
 }
 
 // Close fails the waiting batches, and returns when the current commits have ended.
 func (s *Service) Close() {
-	s.mu.Lock()
 	s.cancel()
-	s.mu.Unlock()
-	s.wg.Wait()
+	s.commits.Close()
 }
 
 // Topic is a topic in one catalog state. It is immutable.
@@ -204,20 +205,16 @@ func (t *Topic) move(prefix string, p int32, to int64) catalog.MovePosition {
 }
 
 // Leader returns the broker that leads all partitions of the topic, or nil.
-func (t *Topic) Leader() *catalog.Node { return owner(t.view, t.Table.ID, "") }
-
-// Coordinator returns the broker that coordinates a consumer group, or nil.
-func Coordinator(view *catalog.State, group string) *catalog.Node { return owner(view, 0, group) }
-
-func owner(view *catalog.State, table catalog.TableID, key string) *catalog.Node {
-	ids := catalog.NodeIDs(stream.Brokers(view))
-	n, _ := view.Topology.Node(ingest.OwnerOf(ids, table, key))
-	return n
+func (t *Topic) Leader() *catalog.Node {
+	if n := owner.OfTable(t.view, t.Table.ID); owner.IsBroker(n) {
+		return n
+	}
+	return nil
 }
 
 // CheckLeads returns code.NotLeaderOrFollower unless this node leads a topic.
 func (s *Service) CheckLeads(t *Topic) error {
-	if n := t.Leader(); n == nil || n.ID != s.Node {
+	if !owner.Is(t.Leader(), s.Node) {
 		return code.Errorf(code.NotLeaderOrFollower, "this node does not lead topic %q", t.Name)
 	}
 	return nil

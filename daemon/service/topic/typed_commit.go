@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strconv"
-	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -98,17 +97,15 @@ const maxCatchUp = 50_000
 
 // write commits the records of a group commit, and for a typed topic also their rows. ends are the moves of the
 // partitions' ends.
-func (g *groupCommit) write(
-	records arrow.RecordBatch, ends []catalog.MovePosition,
-) (r catalog.Result, due time.Time, err error) {
+func (g *groupCommit) write(records arrow.RecordBatch, ends []catalog.MovePosition) (r catalog.Result, err error) {
 	appendLog := func(ctx context.Context) (err error) {
-		r, due, err = g.w.Engine.Ingester().AppendAt(ctx, g.topic.Table, records, ends, g.callers())
+		r, err = g.w.Engine.Ingester().AppendAt(ctx, g.topic.Table, records, ends, g.callers())
 		return err
 	}
 	converts := g.topic.IsTyped() && g.w.Engine.Attempts.MayRun(g.topic.backfillJob())
 	if !converts || g.topic.allUnapplied() > maxCatchUp {
 		err = appendLog(g.w.ctx)
-		return r, due, err
+		return r, err
 	}
 
 	c := g.w.lockConverter(g.topic.Source.ID)
@@ -117,13 +114,13 @@ func (g *groupCommit) write(
 	for isBehind := g.topic.allUnapplied() > 0; isBehind; {
 		isBehind, err = g.w.backfill(ctx, c)
 		if err != nil {
-			return r, due, err
+			return r, err
 		}
 	}
 	err = c.Atomically(ctx, func(ctx context.Context, view *catalog.State, table *catalog.Snapshot) error {
 		return g.writeTyped(ctx, c, view, table, records, appendLog)
 	})
-	return r, due, err
+	return r, err
 }
 
 func (g *groupCommit) writeTyped(

@@ -49,7 +49,7 @@ func (n *Node) untilCommitted(
 	lostToMerge := false
 	var read *catalog.Snapshot
 	for try := 0; ; try++ {
-		if try >= starvedAfter && read != nil && n.Ingester.OwnerElsewhere(read.ID) == "" {
+		if try >= starvedAfter && read != nil && n.Ingester.Forwarder().RemoteOwner(read.ID) == "" {
 			priority.Take([]catalog.TableID{read.ID})
 		}
 		r, err := n.tryOnce(ctx, table, sent, need, func(load *ingest.Load) (int64, error) {

@@ -23,10 +23,10 @@ func (g *Ingester) backlog(t catalog.TableID) int {
 	return g.Backlog(t)
 }
 
-// backlogInterval returns a table's flush interval, given its number of unmerged segments.
-func backlogInterval(interval time.Duration, waiting int) time.Duration {
+// backlogInterval returns the minimum time between a table's group commits, given its number of unmerged segments.
+func backlogInterval(waiting int) time.Duration {
 	over := max(0, min(waiting, maxBacklog)-slowBacklog)
-	return max(interval, maxBacklogDelay*time.Duration(over)/(maxBacklog-slowBacklog))
+	return maxBacklogDelay * time.Duration(over) / (maxBacklog - slowBacklog)
 }
 
 // canMerge reports whether there is disk space for the merges of a table.

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/write/pipeline"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/internal/retry"
 )
@@ -144,18 +145,13 @@ func (g *Ingester) offerUnchanged(
 			return r, true, err
 		}
 		if replica.IsRefused(err) { // each further proposal would be refused, too
-			return r, false, InDoubt(err)
+			return r, false, pipeline.InDoubt(err)
 		}
 		g.Logger.Warn("commit outcome unknown; retrying", "txn", id, "error", err)
 		if retry.Sleep(ctx, retryCommit) != nil {
 			return r, false, errOutcomeUnknown
 		}
 	}
-}
-
-// InDoubt returns the error for a write that has panicked, perhaps after its proposal. Its files must stay.
-func InDoubt(panicked error) error {
-	return fault.Errorf(fault.OutcomeUnknown, "the outcome of the write is unknown: %w", panicked)
 }
 
 // isFinal reports whether a proposal's error means that it can never reach the Raft log.

@@ -1,7 +1,7 @@
 // Package ingest turns batches of rows into durable, visible segments.
 //
 // An append, step by step:
-//  1. group.collect gathers the appends to a table until a flush interval, 20 ms by default, after the last commit
+//  1. Package pipeline gathers the appends to a table until a flush interval, 20 ms by default, after the last commit
 //     began.
 //  2. group.prepare checks each batch against the schema and splits it by partition.
 //  3. Ingester.writeSegment writes one segment for each partition. Its shards.Writer stores
@@ -34,8 +34,8 @@
 //
 // # Files to read first
 //
-//   - ingest.go and group.go: the [Ingester] and its group commits.
+//   - ingest.go, submit.go and group.go: the [Ingester], and how its requests enter a group commit and become a change.
 //   - segment.go and commit.go: the two steps of every write.
 //   - load.go and deletion.go: loads, and deleted rows.
-//   - owner.go and transaction.go: table owners, and the commit of a transaction.
+//   - forward.go and transaction.go: requests for a table's owner, and the commit of a transaction.
 package ingest

@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// A draft is a table's part of a commit whose files are durable. It is for a writer that forms its own group commits
-// over several tables, and that excludes other writers with a position. So the keys of a draft are not checked, and it
+// A draft is a table's part of a commit whose files are durable. It is for a pipeline.Committer that changes
+// several tables, and that excludes other writers with a position. So the keys of a draft are not checked, and it
 // needs no lease against merges: after a conflict, the writer plans again.
 
 // Draft writes the files that add rows to a table version and delete rows by their ids (see deletion.RowID). rows has
@@ -64,33 +64,26 @@ func (g *Ingester) newDraft(t *catalog.Snapshot) *catalog.CommitSegments {
 const draftTimeout = 30 * time.Second
 
 // CommitDrafts commits drafts, also those of other nodes, together with the move of a position. After an error other
-// than fault.OutcomeUnknown nothing was committed, and the caller must discard its drafts. due is the earliest time for
-// the writer's next commit.
-func (g *Ingester) CommitDrafts(
-	drafts []*catalog.CommitSegments, move catalog.MovePosition, by []audit.Caller,
-) (due time.Time, _ error) {
+// than fault.OutcomeUnknown nothing was committed, and the caller must discard its drafts.
+func (g *Ingester) CommitDrafts(drafts []*catalog.CommitSegments, move catalog.MovePosition, by []audit.Caller) error {
 	all := &catalog.Transaction{Changes: []catalog.Command{{Change: &move}}}
-	var files, backlog int
+	files := 0
 	for _, draft := range drafts {
 		all.Changes = append(all.Changes, catalog.Command{Change: draft})
 		files += len(draft.Stripes)
-		backlog = max(backlog, g.backlog(draft.Table))
 	}
-	due = time.Now().Add(backlogInterval(0, backlog))
-	if budgeted := g.files.charge(time.Now(), files); budgeted.After(due) {
-		due = budgeted
-	}
+	g.files.chargeTable(move.Table, files)
 
 	ctx, cancel := context.WithTimeout(audit.WithCallers(g.ctx, by), draftTimeout)
 	defer cancel()
 	r, rejected, err := g.offer(ctx, move.To, catalog.Command{Change: all}, g.Catalog.Propose)
 	switch {
 	case err == nil && r.Err == nil:
-		return due, nil
+		return nil
 	case !rejected:
-		return due, errOutcomeUnknown
+		return errOutcomeUnknown
 	case err == nil:
-		return due, r.Err
+		return r.Err
 	}
-	return due, err
+	return err
 }

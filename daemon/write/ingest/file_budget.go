@@ -3,6 +3,8 @@ package ingest
 import (
 	"sync"
 	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
 // Each file of a group commit costs two disk flushes for each copy. So a node's tables share a budget of files. For
@@ -19,6 +21,7 @@ const (
 type fileBudget struct {
 	mu   sync.Mutex
 	paid time.Time // when the bucket is full again
+	due  sync.Map  // by table id: the earliest time.Time for its next commit
 }
 
 // charge records the files of a group commit, and returns the earliest time for the table's next commit.
@@ -28,4 +31,15 @@ func (b *fileBudget) charge(now time.Time, files int) time.Time {
 	debt := max(0, b.paid.Sub(now)) + time.Duration(files)*time.Second/filesPerSecond
 	b.paid = now.Add(min(debt, fileBurst+maxFileDebt))
 	return b.paid.Add(-fileBurst)
+}
+
+func (b *fileBudget) chargeTable(table catalog.TableID, files int) {
+	b.due.Store(table, b.charge(time.Now(), files))
+}
+
+// takeDue returns the earliest time for a table's next commit, and forgets it.
+func (b *fileBudget) takeDue(table catalog.TableID) time.Time {
+	stored, _ := b.due.LoadAndDelete(table)
+	due, _ := stored.(time.Time)
+	return due
 }

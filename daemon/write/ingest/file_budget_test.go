@@ -3,6 +3,8 @@ package ingest
 import (
 	"testing"
 	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
 // TestFileBudget lets tables commit as often as they may, on a simulated clock.
@@ -14,7 +16,7 @@ func TestFileBudget(t *testing.T) {
 		var budget fileBudget
 		due := make([]time.Time, c.tables)
 		files := 0
-		for now := time.Unix(0, 0); now.Unix() < seconds; now = now.Add(DefaultFlushInterval) {
+		for now := time.Unix(0, 0); now.Unix() < seconds; now = now.Add(catalog.DefaultFlushInterval) {
 			for i := range due {
 				if !now.Before(due[i]) {
 					due[i] = budget.charge(now, c.partitions)

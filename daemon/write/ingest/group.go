@@ -19,27 +19,15 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/keys"
+	"github.com/tarnlake/tarn/daemon/write/pipeline"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
-// group is the group commit of one table. One goroutine collects, writes and commits; requests that arrive meanwhile
-// form the next group.
+// group turns the requests of a table's group commits into changes; see pipeline.Committer.
 type group struct {
 	g     *Ingester
 	table catalog.TableID
-	name  string
-	in    chan *request
-
-	// Only run uses these.
-	began    time.Time // start of the last write
-	regroup  Regrouping
-	budgeted time.Time // see fileBudget.charge
-
-	joining int // appends that are about to enter the queue; guarded by Ingester.mu
-
-	mu      sync.Mutex
-	waiting map[wire.BatchID]*request // by batch, so that a retry joins the first request
 }
 
 // Append adds the rows of batch to a table and returns when they are durable and visible.
@@ -119,44 +107,6 @@ func (g *Ingester) change(
 	})
 }
 
-// submit queues a request for the group commit of t, and waits for its answer. See change for inUse.
-func (g *Ingester) submit(
-	ctx context.Context, t *catalog.Snapshot, own *request,
-) (_ wire.Receipt, inUse <-chan struct{}, err error) {
-	if own.release == nil {
-		own.bytes, own.release, err = g.reserveAppend(ctx, t, own.batch)
-		if err != nil {
-			return wire.Receipt{}, nil, err
-		}
-	}
-
-	own.done = make(chan struct{})
-	gr, err := g.group(t)
-	if err != nil {
-		own.release()
-		return wire.Receipt{}, nil, err
-	}
-
-	r, err := gr.join(ctx, own)
-	gr.joined()
-	if err != nil {
-		return wire.Receipt{}, nil, err
-	}
-
-	select {
-	case <-r.done:
-		receipt := r.receipt
-		if r != own && own.statement != nil { // the first attempt may have computed other rows
-			receipt.Duplicate = true
-		}
-		return receipt, nil, r.err
-	case <-ctx.Done():
-		gr.leave(r)
-		return wire.Receipt{}, r.done, fault.Errorf(fault.OutcomeUnknown,
-			"the append was canceled before its outcome was known: %w", ctx.Err())
-	}
-}
-
 // find returns a table from the local catalog state. If it is missing, find reads the newest state, because another
 // node may just have created it.
 func (g *Ingester) find(ctx context.Context, table string) (*catalog.Snapshot, error) {
@@ -171,168 +121,15 @@ func (g *Ingester) find(ctx context.Context, table string) (*catalog.Snapshot, e
 	return access.Resolve(ctx, view, table, expr.At{}, need)
 }
 
-// group returns a table's group committer, starting it if necessary. It cannot stop for idleness until the caller calls
-// joined.
-func (g *Ingester) group(t *catalog.Snapshot) (*group, error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.ctx.Err() != nil {
-		return nil, errStopping
-	}
-	gr := g.groups[t.ID]
-	if gr == nil {
-		gr = &group{g: g, table: t.ID, name: t.Name, in: make(chan *request, 256), waiting: map[wire.BatchID]*request{}}
-		g.groups[t.ID] = gr
-		g.wg.Go(gr.run)
-	}
-	gr.joining++
-	return gr, nil
-}
-
-func (gr *group) joined() {
-	gr.g.mu.Lock()
-	defer gr.g.mu.Unlock()
-	gr.joining--
-}
-
-// endIfIdle removes an idle group committer, and reports whether it did.
-func (gr *group) endIfIdle() bool {
-	gr.g.mu.Lock()
-	defer gr.g.mu.Unlock()
-	if gr.joining > 0 || len(gr.in) > 0 {
-		return false
-	}
-	delete(gr.g.groups, gr.table)
-	return true
-}
-
-// groupIdleTimeout is the idle time after which a table's group committer stops.
-const groupIdleTimeout = 10 * time.Minute
-
-// join queues an append for the next group commit. For a retry of a batch that is still pending, it returns the first
-// attempt's request.
-func (gr *group) join(ctx context.Context, r *request) (*request, error) {
-	r.callers.Store(1)
-	if r.id.Producer != "" {
-		gr.mu.Lock()
-		first := gr.waiting[r.id]
-		if first == nil {
-			gr.waiting[r.id] = r
-		} else {
-			first.callers.Add(1)
-		}
-		gr.mu.Unlock()
-		if first != nil {
-			r.release()
-			return first, nil
-		}
-	}
-
-	select {
-	case gr.in <- r:
-		return r, nil
-	case <-gr.g.ctx.Done():
-		gr.refuse(r, errStopping)
-		return r, nil
-	case <-ctx.Done():
-		gr.refuse(r, errGone)
-		return nil, errGone
-	}
-}
-
-// leave ends a caller's wait. A queued append that has no other caller is not written.
-func (gr *group) leave(r *request) {
-	gr.mu.Lock()
-	isGone := r.callers.Add(-1) == 0 && r.begin()
-	if isGone {
-		delete(gr.waiting, r.id)
-	}
-	gr.mu.Unlock()
-	if isGone {
-		r.batch = nil // the request may still be in the queue
-		r.finish(wire.Receipt{}, errGone)
-	}
-}
-
-// dropAbandoned fails the claimed requests that have no caller, and returns the remaining requests.
-func (gr *group) dropAbandoned(all []*request) []*request {
-	gr.mu.Lock()
-	defer gr.mu.Unlock()
-	return slices.DeleteFunc(all, func(r *request) bool {
-		isGone := r.callers.Load() == 0
-		if isGone {
-			delete(gr.waiting, r.id)
-			r.finish(wire.Receipt{}, errGone)
-		}
-		return isGone
-	})
-}
-
-// refuse fails a queued append with err, unless its rows are already being written.
-func (gr *group) refuse(r *request, err error) {
-	if r.begin() {
-		r.batch = nil // the request may still be in the queue
-		gr.answer(r, wire.Receipt{}, err)
-	}
+// flush is the pipeline.Committer of a table. Its requests become one table version, as far as they can share one.
+func (gr *group) flush(all []*request) (rest []*request) {
+	slices.SortStableFunc(all, compareKinds)
+	return gr.flushFirst(all)
 }
 
 func (gr *group) answer(r *request, receipt wire.Receipt, err error) {
-	gr.mu.Lock()
-	delete(gr.waiting, r.id)
-	gr.mu.Unlock()
-	r.finish(receipt, err)
-}
-
-func (gr *group) run() {
-	idle := time.NewTimer(groupIdleTimeout)
-	defer idle.Stop()
-	for {
-		select {
-		case first := <-gr.in:
-			all := gr.collect(first)
-			gr.began = time.Now()
-			gr.flush(all)
-			if len(all) > 1 {
-				gr.regroup.Begin(gr.began, time.Now())
-			}
-			idle.Reset(groupIdleTimeout)
-		case <-idle.C:
-			if gr.endIfIdle() {
-				return
-			}
-			idle.Reset(groupIdleTimeout)
-		case <-gr.g.ctx.Done():
-			gr.drain()
-			return
-		}
-	}
-}
-
-// drain fails the waiting requests when the node stops.
-func (gr *group) drain() {
-	for {
-		select {
-		case r := <-gr.in:
-			gr.refuse(r, errStopping)
-		default:
-			return
-		}
-	}
-}
-
-// flush commits the collected appends and replies to each. They become one table version, as far as they can share one.
-func (gr *group) flush(all []*request) {
-	all = slices.DeleteFunc(all, func(r *request) bool { return !r.begin() })
-	slices.SortStableFunc(all, compareKinds)
-	err := contain.Call("a group commit", func() error {
-		for rest := slices.Clone(all); len(rest) > 0; {
-			rest = gr.flushFirst(rest)
-		}
-		return nil
-	})
-	if err != nil {
-		gr.answerAll(slices.DeleteFunc(all, (*request).isFinished), wire.Receipt{}, InDoubt(err))
-	}
+	r.receipt = receipt
+	r.Finish(err)
 }
 
 // flushFirst writes and commits as many appends as fit into one group commit, and returns the remaining appends.
@@ -348,7 +145,7 @@ func (gr *group) flushFirst(all []*request) (rest []*request) {
 
 	t, err := view.TableByID(gr.table)
 	if err != nil {
-		gr.answerAll(all, wire.Receipt{}, fault.Errorf(fault.TableNotFound, "table %q was dropped", gr.name))
+		gr.answerAll(all, wire.Receipt{}, fault.Errorf(fault.TableNotFound, "table %q was dropped", all[0].tableName))
 		return nil
 	}
 
@@ -372,7 +169,7 @@ func (gr *group) flushFirst(all []*request) (rest []*request) {
 
 	segments, err := gr.writeFiles(t, next)
 	if errors.Is(err, errGone) { // a request that has lost a write conflict to an abandoned request may succeed now
-		return append(gr.dropAbandoned(next.all), rest...)
+		return append(gr.g.dropAbandoned(next.all), rest...)
 	}
 	if fault.IsCode(err, fault.DiskFull) && !onlyDelete(next.all...) {
 		return append(gr.refuseNewRows(next.all, err), rest...)
@@ -625,7 +422,7 @@ func (gr *group) writeFiles(t *catalog.Snapshot, next *plannedCommit) (segments 
 		return nil, err
 	}
 	next.first = &first
-	gr.budgeted = gr.g.files.charge(time.Now(), len(segments)+len(first.Stripes))
+	gr.g.files.chargeTable(gr.table, len(segments)+len(first.Stripes))
 	return segments, nil
 }
 
@@ -702,7 +499,7 @@ func (gr *group) commit(next *plannedCommit, segments []newSegment) (again []*re
 		}
 		return next.all
 	case errors.Is(err, context.Canceled):
-		gr.answerAll(next.all, wire.Receipt{}, errStopping)
+		gr.answerAll(next.all, wire.Receipt{}, pipeline.ErrStopping)
 	default:
 		gr.answerAll(next.all, wire.Receipt{}, err)
 	}
@@ -712,7 +509,6 @@ func (gr *group) commit(next *plannedCommit, segments []newSegment) (again []*re
 // answerEach replies to the requests of a finished group commit. The failed ones have waited for it, because it may be
 // their cause.
 func (gr *group) answerEach(done *plannedCommit, version catalog.Version, segments int) {
-	gr.regroup.Expected = len(done.requests) + len(gr.in)
 	for i, r := range done.all {
 		if err := done.outcome.errs[i]; err != nil {
 			gr.answer(r, wire.Receipt{}, err)

@@ -15,11 +15,11 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/write/pipeline"
 	"github.com/tarnlake/tarn/format"
 )
 
-// newKeyedTable returns a table (id, seq) with the ids 0 to 4 in one segment. Its group commits only when the test
-// calls flush.
+// newKeyedTable returns a table (id, seq) with the ids 0 to 4 in one segment.
 func newKeyedTable(t *testing.T) (*group, *catalog.Snapshot) {
 	g := newLoneIngester(t)
 	g.Open = func(ctx context.Context, seg *catalog.Segment) (*format.Reader, error) {
@@ -47,7 +47,7 @@ func newKeyedTable(t *testing.T) (*group, *catalog.Snapshot) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return queueOnly(t, g, "keyed")
+	return groupOf(t, g, "keyed")
 }
 
 func keyedRows(t *catalog.Snapshot, seq int64, ids ...int64) arrow.RecordBatch {
@@ -60,13 +60,20 @@ func keyedRows(t *catalog.Snapshot, seq int64, ids ...int64) arrow.RecordBatch {
 // flushAll commits requests together, and returns the table's newest version.
 func flushAll(gr *group, all []*request) *catalog.Snapshot {
 	for _, r := range all {
-		r.release = func() {}
-		r.done = make(chan struct{})
 		r.callers.Store(1)
 	}
-	gr.flush(slices.Clone(all))
+	flushAsTheyAre(gr, all)
 	t, _ := gr.g.Catalog.View().TableByID(gr.table)
 	return t
+}
+
+func flushAsTheyAre(gr *group, all []*request) {
+	for _, r := range all {
+		r.Ticket = pipeline.NewTicket(0, r.urgency(), nil)
+	}
+	for rest := slices.Clone(all); len(rest) > 0; {
+		rest = gr.flush(rest)
+	}
 }
 
 func TestStatementsShareACommit(t *testing.T) {
@@ -103,7 +110,7 @@ func TestStatementsShareACommit(t *testing.T) {
 		t.Errorf("got %+v; want one version that replaces two rows", now.Commit)
 	}
 	for i, c := range cases {
-		if err := all[i].err; (err != nil || c.want != "") && !fault.IsCode(err, c.want) {
+		if err := all[i].Err(); (err != nil || c.want != "") && !fault.IsCode(err, c.want) {
 			t.Errorf("%+v: got %v", c, err)
 		}
 	}
@@ -126,8 +133,8 @@ func TestSequencedUpsertsShareACommit(t *testing.T) {
 		t.Errorf("got %+v; want one version that replaces two rows and adds two", now.Commit)
 	}
 	for i, r := range all {
-		if r.err != nil || r.receipt.Rows != 1 {
-			t.Errorf("request %d: got %+v, %v; want one row", i, r.receipt, r.err)
+		if r.Err() != nil || r.receipt.Rows != 1 {
+			t.Errorf("request %d: got %+v, %v; want one row", i, r.receipt, r.Err())
 		}
 	}
 }
@@ -154,7 +161,7 @@ func TestAbandonedStatementCausesNoConflict(t *testing.T) {
 	var all []*request
 	for callers := range int32(2) {
 		r := &request{
-			batch: keyedRows(table, 6, 0), release: func() {}, done: make(chan struct{}),
+			batch: keyedRows(table, 6, 0),
 			statement: &statement{
 				SchemaID:  table.Schema.ID,
 				Operation: "update",
@@ -164,8 +171,8 @@ func TestAbandonedStatementCausesNoConflict(t *testing.T) {
 		r.callers.Store(callers)
 		all = append(all, r)
 	}
-	gr.flush(slices.Clone(all))
-	if all[0].err != errGone || all[1].err != nil {
-		t.Errorf("the statements ended with %v and %v; want only the first to fail", all[0].err, all[1].err)
+	flushAsTheyAre(gr, all)
+	if all[0].Err() != errGone || all[1].Err() != nil {
+		t.Errorf("the statements ended with %v and %v; want only the first to fail", all[0].Err(), all[1].Err())
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/daemon/write/owner"
+	"github.com/tarnlake/tarn/daemon/write/pipeline"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/lru"
@@ -26,7 +28,7 @@ type Config struct {
 	Epoch   catalog.Epoch // the current epoch of the node; segment ids contain it
 	Cluster string
 	Node    string
-	Forward Forwarder // nil: this node commits all its changes itself
+	Forward owner.Transport // nil: this node commits all its changes itself
 	Logger  *slog.Logger
 
 	Open func(context.Context, *catalog.Segment) (*format.Reader, error) // opens a segment to read its deleted rows
@@ -51,12 +53,14 @@ const defaultMemory = 128 << 20
 // Ingester writes appends and loads of all tables. It is safe for concurrent use.
 type Ingester struct {
 	Config
-	lastID   atomic.Uint32
-	lastTxn  atomic.Uint64
-	files    fileBudget
-	appends  workMemory
-	forwards workMemory // separate from appends, or two owners could wait for each other
-	silent   sync.Map   // by node id: the time.Time at which a forwarded change got no answer
+	lastID  atomic.Uint32
+	lastTxn atomic.Uint64
+	files   fileBudget
+	appends workMemory
+	commits *pipeline.Pipeline[*request]
+	pending pendingBatches
+
+	forwarder *owner.Forwarder
 
 	// completed has the uncommitted stripes that complete has changed, by id, because writers keep the originals.
 	completed sync.Map
@@ -68,11 +72,9 @@ type Ingester struct {
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
-	wg     sync.WaitGroup
 
-	mu     sync.Mutex
-	groups map[catalog.TableID]*group
-	locks  map[catalog.TableID]chan struct{} // see lockTable
+	mu    sync.Mutex
+	locks map[catalog.TableID]chan struct{} // see lockTable
 }
 
 // New returns an Ingester. Close it when done.
@@ -81,27 +83,31 @@ func New(cfg Config) *Ingester {
 		cfg.Memory = defaultMemory
 	}
 	g := &Ingester{
-		Config:   cfg,
-		groups:   map[catalog.TableID]*group{},
-		locks:    map[catalog.TableID]chan struct{}{},
-		appends:  newWorkMemory(cfg.Memory / 4),
-		slices:   newWorkMemory(cfg.Memory / 4),
-		running:  share.NewPool(share.WithReserve(max(1, cfg.Memory/minLoadMemory))),
-		cpus:     newProcessors(),
-		forwards: newWorkMemory(cfg.Memory / 8),
-		choices:  lru.New[choiceKey, recentChoices](cfg.Memory / 32),
+		Config:  cfg,
+		pending: pendingBatches{byID: map[pendingID]*request{}},
+		locks:   map[catalog.TableID]chan struct{}{},
+		appends: newWorkMemory(cfg.Memory / 4),
+		slices:  newWorkMemory(cfg.Memory / 4),
+		running: share.NewPool(share.WithReserve(max(1, cfg.Memory/minLoadMemory))),
+		cpus:    newProcessors(),
+		choices: lru.New[choiceKey, recentChoices](cfg.Memory / 32),
 	}
 	g.ctx, g.cancel = context.WithCancel(auth.AsNode(context.Background()))
+	g.commits = pipeline.New(g.ctx, g.pipelineConfig())
+	g.forwarder = &owner.Forwarder{
+		Node:    cfg.Node,
+		View:    cfg.Catalog.View,
+		Send:    cfg.Forward,
+		Reserve: newWorkMemory(cfg.Memory / 8).reserve,
+	}
 	return g
 }
 
 // Close rejects new rows, fails waiting appends with fault.Unavailable, and returns when
 // the current commits have ended.
 func (g *Ingester) Close() {
-	g.mu.Lock()
-	g.cancel() // no group commit starts after this
-	g.mu.Unlock()
-	g.wg.Wait()
+	g.cancel()
+	g.commits.Close()
 }
 
 // NewSegmentID returns an unused segment id. The id contains the epoch, a number that is unique to this node and this
@@ -113,8 +119,6 @@ func (g *Ingester) NewSegmentID() (catalog.SegmentID, error) {
 	}
 	return catalog.NewSegmentID(g.Epoch, n), nil
 }
-
-var errStopping = fault.Errorf(fault.Unavailable, "the node is stopping")
 
 // errOutcomeUnknown is returned if the rows may have been committed, or may still be.
 var errOutcomeUnknown = fault.Errorf(fault.OutcomeUnknown,

@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/write/keys"
+	"github.com/tarnlake/tarn/daemon/write/pipeline"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/share"
 )
@@ -183,7 +184,7 @@ func (g *Ingester) tableNamed(
 	ctx context.Context, name string, need access.Need,
 ) (*catalog.State, *catalog.Snapshot, error) {
 	if g.ctx.Err() != nil {
-		return nil, nil, errStopping
+		return nil, nil, pipeline.ErrStopping
 	}
 	view, err := g.Catalog.Read(ctx)
 	if err != nil {

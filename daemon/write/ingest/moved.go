@@ -24,7 +24,7 @@ func (g *Ingester) movedAnywhere(
 		return to, err
 	}
 	peers := slices.DeleteFunc(g.Catalog.View().Topology.Nodes(), func(n *catalog.Node) bool {
-		return n.ID == g.Node || !g.isResponsive(n)
+		return n.ID == g.Node || !g.forwarder.IsResponsive(n)
 	})
 	return g.movedOn(ctx, catalog.NodeIDs(peers), table, id, rows), nil
 }
@@ -44,7 +44,7 @@ func (g *Ingester) movedOn(
 				return err
 			})
 			if err != nil && ctx.Err() == context.DeadlineExceeded {
-				g.silent.Store(node, time.Now())
+				g.forwarder.NoteSilence(node)
 			}
 			answers <- to
 		}()

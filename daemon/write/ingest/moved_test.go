@@ -6,12 +6,14 @@ import (
 	"testing/synctest"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/tarnlake/tarn/index"
 )
 
 func TestFrozenNodeDoesNotDelayMovedRows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := new(Ingester)
+		g := &Ingester{forwarder: new(owner.Forwarder)}
+		frozen := &catalog.Node{ID: "frozen", State: catalog.NodeUp}
 		g.Moved = func(
 			ctx context.Context, node string, _ catalog.TableID, _ catalog.SegmentID, _ index.RowNumbers,
 		) (movedRows, error) {
@@ -24,11 +26,11 @@ func TestFrozenNodeDoesNotDelayMovedRows(t *testing.T) {
 
 		to := g.movedOn(t.Context(), []string{"frozen", "merger"}, 1, 1, nil)
 		synctest.Wait()
-		if _, timedOut := g.silent.Load("frozen"); to == nil || timedOut {
+		if timedOut := !g.forwarder.IsResponsive(frozen); to == nil || timedOut {
 			t.Errorf("with the merging node: positions %v, timeout %v", to, timedOut)
 		}
 		to = g.movedOn(t.Context(), []string{"frozen"}, 1, 1, nil)
-		if _, timedOut := g.silent.Load("frozen"); to != nil || !timedOut {
+		if timedOut := !g.forwarder.IsResponsive(frozen); to != nil || !timedOut {
 			t.Errorf("without the merging node: positions %v, timeout %v", to, timedOut)
 		}
 	})

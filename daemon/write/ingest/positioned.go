@@ -2,7 +2,6 @@ package ingest
 
 import (
 	"context"
-	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/schema"
@@ -12,26 +11,22 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// AppendAt commits a batch together with moves of the table's positions, for a writer that forms its own group commits.
+// AppendAt commits a batch together with moves of the table's positions, for the pipeline.Committer of another feature.
 // The batch has the schema of t, which has neither partitions nor constraints. The error is fault.Conflict if a
-// position has moved. due is the earliest time for the writer's next commit. Only the transaction in ctx counts, not
-// its cancellation.
+// position has moved. Only the transaction in ctx counts, not its cancellation.
 func (g *Ingester) AppendAt(
 	ctx context.Context, t *catalog.Snapshot, batch arrow.RecordBatch, moves []catalog.MovePosition, by []audit.Caller,
-) (r catalog.Result, due time.Time, err error) {
-	due = time.Now().Add(backlogInterval(t.Options.FlushInterval, g.backlog(t.ID)))
+) (r catalog.Result, err error) {
 	if err := g.checkBacklog(t.ID, t.Name); err != nil {
-		return r, due, err
+		return r, err
 	}
 	s, err := g.writeSegmentWithRetry(
 		g.ctx, asFresh(t, batch), t.Origin(nil, nil), []arrow.RecordBatch{batch}, tiering.ForData,
 	)
 	if err != nil {
-		return r, due, err
+		return r, err
 	}
-	if budgeted := g.files.charge(time.Now(), 1); budgeted.After(due) {
-		due = budgeted
-	}
+	g.files.chargeTable(t.ID, 1)
 
 	r, err = g.commit(g.within(ctx), t.ID, func(context.Context) (catalog.CommitSegments, catalog.Version, error) {
 		return catalog.CommitSegments{Table: t.ID, SchemaID: t.Schema.ID, Positions: moves}, 0, nil
@@ -39,7 +34,7 @@ func (g *Ingester) AppendAt(
 	if err == nil && r.Err != nil {
 		err = r.Err
 	}
-	return r, due, err
+	return r, err
 }
 
 // FullTopicSegment is the size in bytes from which a commit to a topic compresses its segment.

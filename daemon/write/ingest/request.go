@@ -12,11 +12,14 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/write/pipeline"
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
 // request is an Append or a small statement that waits for its commit.
 type request struct {
+	pipeline.Ticket
+
 	mode      string // wire.ModeUpsert or wire.ModeDelete; "": the rows must be new
 	batch     arrow.RecordBatch
 	id        wire.BatchID
@@ -27,14 +30,23 @@ type request struct {
 	restarts  wire.Restarts
 	statement *statement // nil: a batch
 
-	alone   bool         // it needs its own commit, because the catalog has rejected a shared one
-	tries   int          // write conflicts so far
-	callers atomic.Int32 // waiting calls: the first attempt and its retries
-	begun   atomic.Bool  // whoever sets it answers the request
+	// submit sets these.
+	tableID   catalog.TableID
+	tableName string
+	callers   atomic.Int32 // waiting calls: the first attempt and its retries
 
-	done    chan struct{} // closed when receipt and err are set
+	// The group commit sets these.
+	alone   bool // it needs its own commit, because the catalog has rejected a shared one
+	tries   int  // write conflicts so far
 	receipt wire.Receipt
-	err     error
+}
+
+// urgency exempts statements from the flush interval, because waiting makes conflicts likelier.
+func (r *request) urgency() pipeline.Urgency {
+	if r.statement != nil {
+		return pipeline.AfterRegrouping
+	}
+	return pipeline.AfterInterval
 }
 
 // sharesWith reports whether two requests may be in one commit. Each shares only with its own kind, so that the
@@ -71,26 +83,6 @@ func compareKinds(a, b *request) int {
 // deduplication window, for example while this node was paused.
 func (r *request) mayBeForgotten(view *catalog.State, table catalog.TableID) bool {
 	return r.id.Producer != "" && r.since != 0 && view.TableStore.MayHaveForgottenAfter(table, r.since)
-}
-
-// begin claims a queued append, either to write it or to fail it. It returns false if the append was already claimed.
-func (r *request) begin() bool { return r.begun.CompareAndSwap(false, true) }
-
-func (r *request) isFinished() bool {
-	select {
-	case <-r.done:
-		return true
-	default:
-		return false
-	}
-}
-
-func (r *request) finish(receipt wire.Receipt, err error) {
-	receipt.Seq = r.id.Seq
-	r.receipt = receipt
-	r.err = err
-	r.release()
-	close(r.done)
 }
 
 // errGone is the error for an append whose client disconnected before the commit. It is Unavailable, not Canceled, so

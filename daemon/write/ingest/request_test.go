@@ -3,6 +3,7 @@ package ingest
 import (
 	"context"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -13,18 +14,34 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/write/pipeline"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
-// queueOnly returns the group of a table that only writes when the test calls flush.
-func queueOnly(t *testing.T, g *Ingester, table string) (*group, *catalog.Snapshot) {
+// groupOf returns a committer of a table, to which the test passes the requests itself.
+func groupOf(t *testing.T, g *Ingester, table string) (*group, *catalog.Snapshot) {
 	t.Helper()
 	s, err := g.find(auth.AsNode(t.Context()), table)
 	if err != nil {
 		t.Fatal(err)
 	}
-	gr := &group{g: g, table: s.ID, name: s.Name, in: make(chan *request, 10), waiting: map[wire.BatchID]*request{}}
-	g.groups[s.ID] = gr
-	return gr, s
+	return &group{g: g, table: s.ID}, s
+}
+
+// holdRequests keeps all requests in their queues until proceed is called. hasQueued is closed by the first of them.
+func holdRequests(t *testing.T, g *Ingester) (hasQueued <-chan struct{}, proceed func()) {
+	queued := make(chan struct{})
+	held, proceed := context.WithCancel(t.Context())
+	signal := sync.OnceFunc(func() { close(queued) })
+
+	cfg := g.pipelineConfig()
+	cfg.Pace = func(catalog.TableID) pipeline.Pace {
+		signal()
+		<-held.Done()
+		return pipeline.Pace{}
+	}
+	g.commits = pipeline.New(g.ctx, cfg)
+	return queued, proceed
 }
 
 // TestAppendEndsWithItsClient: rows whose client has left are not written, and their memory is
@@ -33,7 +50,8 @@ func TestAppendEndsWithItsClient(t *testing.T) {
 	for name, retry := range map[string]bool{"gone": false, "retried": true} {
 		t.Run(name, func(t *testing.T) {
 			g := newLoneIngester(t)
-			gr, table := queueOnly(t, g, "t")
+			table := kit.Must(g.Catalog.View().Table("t"))
+			hasQueued, proceed := holdRequests(t, g)
 			batch := numbers(table.Schema, 10)
 			id := wire.BatchID{Producer: "p", Seq: 1}
 			answers := make(chan error, 2)
@@ -44,7 +62,8 @@ func TestAppendEndsWithItsClient(t *testing.T) {
 
 			ctx, leave := context.WithCancel(t.Context())
 			go send(ctx)
-			r := <-gr.in
+			<-hasQueued
+			r := g.pending.byID[pendingID{table.ID, id}]
 			if retry {
 				go send(t.Context())
 				for r.callers.Load() < 2 {
@@ -59,7 +78,7 @@ func TestAppendEndsWithItsClient(t *testing.T) {
 			if free := g.appends.Used() == 0; free == retry {
 				t.Errorf("all memory is free: %v; want %v", free, !retry)
 			}
-			gr.flush([]*request{r})
+			proceed()
 			want := 0
 			if retry {
 				want = 1
@@ -67,6 +86,8 @@ func TestAppendEndsWithItsClient(t *testing.T) {
 					t.Errorf("the retry: %v", err)
 				}
 			}
+			g.commits.Close()
+			kit.WantEqual(t, "pending batches", len(g.pending.byID), 0)
 			if now, err := g.find(auth.AsNode(t.Context()), "t"); err != nil || len(now.Segments()) != want {
 				t.Errorf("the table has segments %+v, %v; want %d", now, err, want)
 			}
@@ -77,7 +98,7 @@ func TestAppendEndsWithItsClient(t *testing.T) {
 // TestWriteEndsWithItsClients: a group stops to write segments when nobody waits for them.
 func TestWriteEndsWithItsClients(t *testing.T) {
 	g := newLoneIngester(t)
-	gr, table := queueOnly(t, g, "t")
+	gr, table := groupOf(t, g, "t")
 	parts := map[string]*buffered{"": {batches: []arrow.RecordBatch{numbers(table.Schema, 10)}}}
 	r := &request{batch: parts[""].batches[0]}
 	if _, err := gr.write(table, []*request{r}, parts); err != errGone {
@@ -104,10 +125,10 @@ func TestManyPartitionsHaveTheirOwnCommit(t *testing.T) {
 	if err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}
-	gr, table := queueOnly(t, g, "parts")
+	gr, table := groupOf(t, g, "parts")
 	var all []*request
 	for _, rows := range []int{1, 2, 5000, 3} {
-		all = append(all, &request{batch: distinct(table.Schema, rows), release: func() {}, done: make(chan struct{})})
+		all = append(all, &request{batch: distinct(table.Schema, rows)})
 	}
 	var commits []int
 	for rest := slices.Clone(all); len(rest) > 0; {

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/write/pipeline"
 )
 
 // A SQL statement is a load that counts as one batch, with the statement id as its producer. So the catalog recognizes
@@ -45,7 +46,7 @@ func (g *Ingester) NewTable(
 	ctx context.Context, create wire.CreateTable, sent wire.Sent,
 ) (*Load, *wire.Receipt, error) {
 	if g.ctx.Err() != nil {
-		return nil, nil, errStopping
+		return nil, nil, pipeline.ErrStopping
 	}
 	view, err := g.Catalog.Read(ctx)
 	if err != nil {

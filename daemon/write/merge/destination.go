@@ -15,7 +15,6 @@ type destination struct {
 	hasSpace bool // for replicated merged segments
 	isFull   bool // the tier has space only for a shrinkJob
 	lessSafe func(tiering.Scheme) bool
-	owners   []string // the nodes that merge
 }
 
 // destinations caches destinations by tier and scheme for one pass over the tables, because computing a destination
@@ -33,7 +32,6 @@ func (known destinations) of(m *Merger, view *catalog.State, t *catalog.Snapshot
 		class:    class,
 		hasSpace: m.Shards.AcceptsMerged(view, class.Tier),
 		lessSafe: m.lessSafe(view, class),
-		owners:   upNodes(view),
 	}
 	to.isFull = !to.hasSpace || (m.FullTiers != nil && slices.Contains(m.FullTiers(view), class.Tier))
 	if (class.Scheme.Copies() && to.hasSpace) || m.Shards.CanStripe(view, class) {

@@ -15,7 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
-	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/internal/tuning"
@@ -305,14 +305,15 @@ func (m *Merger) policy(view *catalog.State, known destinations, t *catalog.Snap
 	p.WaitedLongEnough = m.waitedLongEnough
 	skipped := m.skippedNow()
 	held := view.HeldVersion(t.ID, time.Now())
-	p.Skip = func(id catalog.TableID, partition string, s *catalog.Segment) bool {
+	owns := m.ownedPartitions(view, t)
+	p.Skip = func(_ catalog.TableID, partition string, s *catalog.Segment) bool {
 		if _, out := skipped[s.ID]; out || s.Added <= held { // a statement is about to change it
 			return true
 		}
 		if p.tier(t, s) == FinalLevel { // stripes are formed of several partitions
 			partition = ""
 		}
-		return own && ingest.OwnerOf(to.owners, id, partition) != m.Node
+		return own && !owns(partition)
 	}
 	return p
 }
@@ -364,19 +365,18 @@ func placement(
 	return Final
 }
 
-// upNodes returns the ids of the nodes that merge. A merge needs no port, so while none of them is ready, all that are
-// up merge.
-func upNodes(view *catalog.State) []string {
-	if ready := view.Topology.Owners(func(n *catalog.Node) bool { return !n.NoMerge }); len(ready) > 0 {
-		return catalog.NodeIDs(ready)
-	}
-	var up []string
-	for _, n := range view.Topology.Nodes() {
-		if n.State == catalog.NodeUp && !n.NoMerge {
-			up = append(up, n.ID)
+// ownedPartitions returns a function that reports whether this node merges a partition of t. It caches the answers,
+// because it is called for each segment.
+func (m *Merger) ownedPartitions(view *catalog.State, t *catalog.Snapshot) func(partition string) bool {
+	known := map[string]bool{}
+	return func(partition string) bool {
+		isOwn, isKnown := known[partition]
+		if !isKnown {
+			isOwn = owner.Is(owner.OfMerges(view, t, partition), m.Node)
+			known[partition] = isOwn
 		}
+		return isOwn
 	}
-	return up
 }
 
 // waitedLongEnough reports whether a level 0 segment that needs a rewrite, for example to another storage tier, has

@@ -8,7 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
-	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -38,7 +38,7 @@ type sparseStripe struct {
 
 // shrinkJob returns the next step for a table on a full tier, or nil.
 func (m *Merger) shrinkJob(view *catalog.State, to destination, t *catalog.Snapshot) *Job {
-	isOwn := ingest.OwnerOf(to.owners, t.ID, "") == m.Node
+	isOwn := owner.Is(owner.OfMerges(view, t, ""), m.Node)
 	if !isOwn || t.Commit.TotalDeleted == 0 {
 		return nil
 	}

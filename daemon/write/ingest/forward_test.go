@@ -2,12 +2,14 @@ package ingest
 
 import (
 	"context"
+	"encoding/json"
 	"io"
 	"testing"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // TestForward loses a forwarded append or its answer. The row is added once, and an error is definite only if the owner
@@ -27,9 +29,8 @@ func TestForward(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			gr, table := newKeyedTable(t)
 			g := gr.g
-			g.wg.Go(gr.run)
 			calls := 0
-			g.Forward = func(ctx context.Context, _ string, change []byte) (answer []byte, err error) {
+			g.forwarder.Send = func(ctx context.Context, _ string, change []byte) (answer []byte, err error) {
 				calls++
 				if c.arrives {
 					answer, err = g.Receive(ctx, change)
@@ -48,7 +49,7 @@ func TestForward(t *testing.T) {
 			if now, _ := g.find(auth.AsNode(t.Context()), table.Name); now.Commit.TotalRows != 5+min(c.id, 1) {
 				t.Errorf("the table has %d rows", now.Commit.TotalRows)
 			}
-			if avoided := g.ownerFor(table, &request{id: id}) == ""; avoided == c.answers {
+			if avoided := g.forwarder.RemoteOwner(table.ID) == ""; avoided == c.answers {
 				t.Errorf("the owner is avoided: %v", avoided)
 			}
 		})
@@ -60,9 +61,8 @@ func TestForward(t *testing.T) {
 func TestLateForwardedUpsert(t *testing.T) {
 	gr, table := newKeyedTable(t)
 	g := gr.g
-	g.wg.Go(gr.run)
 	var late []byte
-	g.Forward = func(_ context.Context, _ string, change []byte) ([]byte, error) {
+	g.forwarder.Send = func(_ context.Context, _ string, change []byte) ([]byte, error) {
 		late = change
 		return nil, io.EOF
 	}
@@ -77,11 +77,9 @@ func TestLateForwardedUpsert(t *testing.T) {
 	}
 	forgetProducers(t, g, table)
 
-	answer, err := g.Receive(t.Context(), late)
-	if err == nil {
-		_, err = decodeAnswer(answer)
-	}
-	if !fault.IsCode(err, fault.OutcomeUnknown) {
-		t.Errorf("got %v; want an unknown outcome, and no second commit", err)
+	var answer struct{ Error *fault.Error }
+	kit.NoError(t, json.Unmarshal(kit.Must(g.Receive(t.Context(), late)), &answer))
+	if answer.Error == nil || answer.Error.Code != fault.OutcomeUnknown {
+		t.Errorf("got %v; want an unknown outcome, and no second commit", answer.Error)
 	}
 }

@@ -1,0 +1,98 @@
+package bucket
+
+import (
+	"context"
+	"time"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/write/owner"
+	"github.com/tarnlake/tarn/daemon/write/pipeline"
+)
+
+// forwardTag begins the messages for Service.receive.
+const forwardTag = 'B'
+
+// submit commits a request on the bucket's owner, because nodes that write to one bucket reject each other's commits.
+func (s *Service) submit(ctx context.Context, r *request) ([]wire.ObjectResult, error) {
+	return owner.Commit(ctx, s.Engine.Ingester().Forwarder(), owner.Change[[]wire.ObjectResult]{
+		Table:      r.Table,
+		Tag:        forwardTag,
+		Bytes:      int64(len(r.content)),
+		Encode:     func() (any, []byte, error) { return r, r.content, nil },
+		CommitHere: func() ([]wire.ObjectResult, error) { return s.commitHere(ctx, r) },
+		IsAtomic:   len(r.Changes) == 1,
+	})
+}
+
+// receive commits a request that another node has authorized and forwarded.
+func (s *Service) receive(ctx context.Context, message []byte) ([]byte, error) {
+	return owner.Receive(message, func(r *request, content []byte) ([]wire.ObjectResult, error) {
+		r.content = content
+		return s.commitHere(ctx, r)
+	})
+}
+
+// pipelineConfig returns how buckets use the commit pipeline.
+func (s *Service) pipelineConfig() pipeline.Config[*pending] {
+	return pipeline.Config[*pending]{
+		Name: "a group commit of a bucket",
+		NewCommitter: func(table catalog.TableID) pipeline.Committer[*pending] {
+			return (&writer{Service: s, table: table}).commit
+		},
+		IdleTimeout:         time.Minute,
+		Pace:                s.pace,
+		MaxRequests:         2 * wire.MaxObjectChanges,
+		ThrottlesFullGroups: true,
+	}
+}
+
+// pace returns the pace of a bucket, which follows the longest merge backlog among its tables.
+func (s *Service) pace(table catalog.TableID) pipeline.Pace {
+	g := s.Engine.Ingester()
+	pace := g.Pace(table)
+	view := s.Engine.Catalog.View()
+	for _, kind := range companionKinds {
+		if t := view.TableStore.Companion(table, kind); t != nil {
+			pace.Backpressure = max(pace.Backpressure, g.Pace(t.ID).Backpressure)
+		}
+	}
+	return pace
+}
+
+var companionKinds = []wire.TableKind{
+	wire.KindBucketVersions, wire.KindBucketUploads, wire.KindBucketParts, wire.KindBucketChunks,
+}
+
+// commitHere queues a request, and waits for all its changes, even after ctx has ended, because they still use its
+// memory.
+func (s *Service) commitHere(ctx context.Context, r *request) ([]wire.ObjectResult, error) {
+	all := make([]*pending, len(r.Changes))
+	for i := range all {
+		all[i] = &pending{
+			Ticket: pipeline.NewTicket(int64(len(r.content)), pipeline.AfterRegrouping, nil),
+			change: change{&r.Changes[i], r},
+			ctx:    ctx,
+		}
+	}
+	if err := s.commits.Submit(r.Table, all...); err != nil {
+		return nil, err
+	}
+	for _, p := range all {
+		<-p.Done()
+	}
+
+	results := make([]wire.ObjectResult, len(all))
+	for i, p := range all {
+		err := p.Err()
+		if len(all) > 1 && fault.IsCode(err, fault.Unavailable) { // a client must not repeat the other changes
+			return nil, fault.Errorf(fault.OutcomeUnknown, "some of the changes may be committed: %v", err)
+		}
+		if err != nil {
+			return nil, err
+		}
+		results[i] = p.result
+	}
+	return results, nil
+}
