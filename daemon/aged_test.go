@@ -61,7 +61,7 @@ func TestAgedLake(t *testing.T) {
 
 // A node with a large heap rarely collects garbage, so a backup of many segments ran out of file descriptors.
 func TestBackupClosesSegments(t *testing.T) {
-	n := testnode.StartWithDisks(t, 1)
+	n := testnode.StartWithoutPacks(t)
 	n.Age()
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	n.BackUpTo(t.TempDir())

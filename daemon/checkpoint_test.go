@@ -73,7 +73,7 @@ func TestRecoverFromCheckpoint(t *testing.T) {
 	if rows, _ := sumsOn(c, 0); rows != 150 {
 		t.Errorf("%d rows; want 150", rows)
 	}
-	if got := len(segmentsIn(t, dir)) - testnode.AgedRows; got != 3 {
+	if got := shardsIn(t, filepath.Join(dir, "disks", "0")) - testnode.AgedRows; got != 3 {
 		t.Errorf("%d segment files; want 3: the one in doubt is kept", got)
 	}
 }

@@ -44,6 +44,11 @@ func (w *coldWrites) Create(path string, mode fs.FileMode) (tiering.Handle, erro
 	return f, w.note("create", path, err)
 }
 
+func (w *coldWrites) Append(path string) (tiering.Handle, error) {
+	f, err := w.FS.Append(path)
+	return f, w.note("append", path, err)
+}
+
 func (w *coldWrites) Mkdir(path string, mode fs.FileMode) error {
 	return w.note("mkdir", path, w.FS.Mkdir(path, mode))
 }

@@ -1,12 +1,12 @@
 package daemon_test
 
 import (
+	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,6 +22,7 @@ import (
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
+	"github.com/tarnlake/tarn/test/kit/testshard"
 )
 
 // makeTable makes the table t of one column, whose appends are commits at once.
@@ -95,19 +96,10 @@ func redundancyOf(r *testnode.Node) string {
 	return s.Redundancy
 }
 
-// shardsIn counts the shard files on a disk.
-func shardsIn(t *testing.T, disk string) (n int) {
+// shardsIn counts the segments on a disk.
+func shardsIn(t *testing.T, disk string) int {
 	t.Helper()
-	err := filepath.WalkDir(filepath.Join(disk, "data"), func(path string, d fs.DirEntry, err error) error {
-		if err == nil && strings.HasSuffix(path, ".seg") {
-			n++
-		}
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return n
+	return len(testshard.Segments(t, testshard.Mount(t, disk)))
 }
 
 // TestDiskLost wipes one of three disks with three copies. No row is lost, appends work,
@@ -248,15 +240,9 @@ func TestDamagedCopy(t *testing.T) {
 		makeTable(t, r.Client)
 		appendRows(r, 0, 50)
 		r.Stop()
-		err := filepath.WalkDir(filepath.Join(r.Config.Disks[0].Path, "data"),
-			func(path string, d fs.DirEntry, err error) error {
-				if err == nil && !d.IsDir() {
-					err = os.Remove(path)
-				}
-				return err
-			})
-		if err != nil {
-			t.Fatal(err)
+		disk := testshard.Mount(t, r.Config.Disks[0].Path)
+		for _, name := range testshard.Names(t, disk) {
+			testshard.Remove(t, disk, name)
 		}
 		r.Start()
 		r.Until("copies made again", testnode.IsRepaired)
@@ -293,21 +279,11 @@ func TestBitRot(t *testing.T) {
 }
 
 // rot flips a byte in the first page of every shard on a disk.
-func rot(t *testing.T, disk string) {
+func rot(t *testing.T, dir string) {
 	t.Helper()
-	err := filepath.WalkDir(filepath.Join(disk, "data"), func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
-		b, err := os.ReadFile(path)
-		if err != nil {
-			return err
-		}
-		b[70] ^= 1
-		return errors.Join(os.Chmod(path, 0o644), os.WriteFile(path, b, 0o444))
-	})
-	if err != nil {
-		t.Fatal(err)
+	disk := testshard.Mount(t, dir)
+	for _, name := range testshard.Names(t, disk) {
+		testshard.Flip(t, disk, name, 70)
 	}
 }
 
@@ -319,7 +295,8 @@ func TestScrubRepairs(t *testing.T) {
 		makeTable(t, r.Client)
 		appendRows(r, 0, 50)
 		rot(t, r.Config.Disks[0].Path)
-		evictOne(t, r.Config.Disks[1].Path)
+		second, _ := r.Engine.Shards.LocalDisk(r.Disk(r.Config.Disks[1].Path).ID)
+		testshard.Remove(t, second, testshard.Names(t, second)[0])
 		for i, bad := range []int64{5, 1, 0} {
 			d := r.Disk(r.Config.Disks[i].Path)
 			if err := rpc.Do(t.Context(), r.Client, wire.ActionScrubDisk, wire.DiskName{ID: d.ID[:8]}); err != nil {
@@ -352,18 +329,35 @@ func TestScrubRepairs(t *testing.T) {
 	})
 }
 
-// evictOne deletes a shard from a disk.
-func evictOne(t *testing.T, disk string) {
-	t.Helper()
-	err := filepath.WalkDir(filepath.Join(disk, "data"), func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
+// TestDamagedPackIsRepaired flips a bit in the header of the first record of a pack and in the content of its last
+// record, which looks like a torn write. The next start repairs both, without a read or a scrub.
+func TestDamagedPackIsRepaired(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		r := testnode.StartWithDisks(t, 2)
+		makeTable(t, r.Client)
+		appendRows(r, 0, 50)
+		r.Stop()
+
+		dir := r.Config.Disks[0].Path
+		disk := testshard.Mount(t, dir)
+		intact := map[string][]byte{}
+		names := testshard.Names(t, disk)
+		for _, name := range names {
+			intact[name] = testshard.Read(disk, name)
 		}
-		return errors.Join(os.Remove(path), fs.SkipAll)
+		first := kit.Must(disk.Locate(names[0]))
+		flip(t, first.Path, int(first.Offset)-1)
+		testshard.Flip(t, disk, names[len(names)-1], 70)
+		kit.WantEqual(t, "the shards that a scan finds", shardsIn(t, dir), len(names)-1)
+
+		r.Start()
+		r.Until("the repair", func(view *catalog.State) bool {
+			disk := testshard.Mount(t, dir)
+			isDamaged := func(name string) bool { return !bytes.Equal(testshard.Read(disk, name), intact[name]) }
+			return !slices.ContainsFunc(names, isDamaged) && testnode.IsRepaired(view)
+		})
+		checkRows(r, 50)
 	})
-	if err != nil && !errors.Is(err, fs.SkipAll) {
-		t.Fatal(err)
-	}
 }
 
 // TestMovedShardsAreTrashed expects that files on the old disk go to the trash after a

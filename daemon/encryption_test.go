@@ -31,6 +31,7 @@ import (
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
+	"github.com/tarnlake/tarn/test/kit/testshard"
 )
 
 // writeKeys replaces a key file atomically, because nodes may read it at any time.
@@ -127,10 +128,11 @@ func checkMarkers(r *testnode.Node) {
 	r.Want("SELECT sum(n) FROM parts WHERE p = '"+marker+"'", "6")
 }
 
-// notEncrypted matches the files of an encrypted lake that have no encryption header. The log and parity consist of
-// encrypted parts.
+// notEncrypted matches the files of an encrypted lake that have no encryption header. The log, parity and packs
+// consist of encrypted parts, and the index of a pack has only their names and checksums.
 var notEncrypted = regexp.MustCompile(
-	`/(node\.json|LOCK|admin\.pem|keys/ring\.json|scrub/[^/]+|log\.db|meta\.json|disk\.json|speed\.json|[^/]+\.p\d+)$`,
+	`/(node\.json|LOCK|admin\.pem|keys/ring\.json|scrub/[^/]+|log\.db|meta\.json|disk\.json|speed\.json|[^/]+\.p\d+|` +
+		`packs/\w+\.(pack|index))$`,
 )
 
 // TestEncryptedFilesHaveNoSecrets also searches a lake without encryption, to show that the search finds secrets.
@@ -162,7 +164,7 @@ func TestEncryptedFilesHaveNoSecrets(t *testing.T) {
 			if found := filesWith(files, secrets...); found != nil {
 				t.Errorf("secrets are in %v", found)
 			}
-			for path, content := range files { // compression would hide a marker
+			for path, content := range testshard.WithRecords(files) { // compression would hide a marker
 				// The files of job.CrashBackoff have only a size.
 				isCounter := strings.Contains(path, "/attempts/") && len(bytes.Trim(content, "\x00")) == 0
 				isExempt := isCounter || notEncrypted.MatchString(path)
@@ -242,13 +244,14 @@ func TestTamperedSegmentIsRepaired(t *testing.T) {
 		id := kit.Must(view.Table("big")).Segments()[0].ID
 		path := r.Engine.Shards.Path(view, id)
 		intact := kit.Must(os.ReadFile(path))
+		other := testshard.Read(r.Engine.Shards.LocalDisks()[0], catalog.SegmentFile(small.ID).String())
 		for name, tamper := range map[string]func(b []byte){
 			"a changed frame":  func(b []byte) { b[header+frame] ^= 1 },
 			"a changed key id": func(b []byte) { b[10] ^= 1 },
 			"swapped frames": func(b []byte) {
 				copy(b[header:], slices.Concat(b[header+frame:][:frame], b[header:][:frame]))
 			},
-			"another segment": func(b []byte) { copy(b, kit.Must(os.ReadFile(r.Engine.Shards.Path(view, small.ID)))) },
+			"another segment": func(b []byte) { copy(b, other) },
 		} {
 			tampered := bytes.Clone(intact)
 			tamper(tampered)

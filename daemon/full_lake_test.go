@@ -352,7 +352,7 @@ func TestFullLakeShrinksStripes(t *testing.T) {
 
 func TestFullLakeWithoutInodes(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
-		l := startFullLake(t, 1, 0)
+		l := newFullLake(testnode.StartWithoutPacks(t)) // a delete in packs frees hardly any inodes
 		testnode.CreateAccounts(t, l.Client, "t", 100)
 		for id := range 50 {
 			l.Query(fmt.Sprint("UPDATE t SET n = 1 WHERE id = ", id))
@@ -412,7 +412,7 @@ func TestFullLakeSharesItsFilesystemWithTheLog(t *testing.T) {
 
 // TestExpireClosesDeletedFiles is not parallel, because it stops the garbage collector, which would close them too.
 func TestExpireClosesDeletedFiles(t *testing.T) {
-	n := testnode.StartWithDisks(t, 1)
+	n := testnode.StartWithoutPacks(t)
 	hasOpenSegment := func() bool {
 		for _, descriptor := range kit.Must(filepath.Glob("/proc/self/fd/*")) {
 			path, _ := os.Readlink(descriptor) // it may be closed by now

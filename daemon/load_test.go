@@ -2,7 +2,6 @@ package daemon_test
 
 import (
 	"fmt"
-	"io/fs"
 	"iter"
 	"path/filepath"
 	"slices"
@@ -15,6 +14,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testshard"
 )
 
 // visits yields rows 0 to n in batches of size: id i, kind i%kinds, and a
@@ -59,20 +60,12 @@ func createVisits(t *testing.T, c *rpc.Client, name string, partitionBy ...strin
 	}
 }
 
-// files returns the sizes of the files in a folder of the node's disk.
-func files(t *testing.T, dir, folder string) (sizes []int64) {
+// fileSizes returns the sizes of the finished and unfinished shards on the node's disk.
+func fileSizes(t *testing.T, dir string) (sizes []int64) {
 	t.Helper()
-	err := filepath.WalkDir(filepath.Join(dir, "disks", "0", folder),
-		func(path string, d fs.DirEntry, err error) error {
-			if err != nil || d.IsDir() {
-				return err
-			}
-			info, err := d.Info()
-			sizes = append(sizes, info.Size())
-			return err
-		})
-	if err != nil {
-		t.Fatal(err)
+	disk := testshard.Mount(t, filepath.Join(dir, "disks", "0"))
+	for _, f := range append(kit.Must(disk.Temporary()), kit.Must(disk.Inventory())...) {
+		sizes = append(sizes, f.Size)
 	}
 	slices.Sort(sizes)
 	return sizes
@@ -108,7 +101,7 @@ func TestLoadFillsSegments(t *testing.T) {
 					c.kinds, c.partitionBy, r.Rows, r.Segments, rows, c.fewest, c.most)
 			}
 			checkVisits(t, cl, rows, c.kinds)
-			sizes := files(t, dir, "data")
+			sizes := fileSizes(t, dir)
 			if before != nil && !slices.Equal(sizes, before) {
 				t.Errorf("%d kinds by %v: the same rows made segments of %v bytes, and of %v",
 					c.kinds, c.partitionBy, before, sizes)
@@ -144,7 +137,7 @@ func TestLoadThatFailsLeavesNothing(t *testing.T) {
 	if _, err := c.Load(t.Context(), "visits", "", visits(4*65536, 10_000, 2, true)); err == nil {
 		t.Fatal("a null in a column that has none was taken")
 	}
-	if got := append(files(t, dir, "tmp"), files(t, dir, "data")...); len(got) != 0 {
+	if got := fileSizes(t, dir); len(got) != 0 {
 		t.Errorf("files of %v bytes are left", got)
 	}
 	wantRows(t, c, "SELECT count(*) FROM visits", "0")

@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/tarnlake/tarn/api/fault"
@@ -15,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
+	"github.com/tarnlake/tarn/test/kit/testshard"
 )
 
 // stoppedNode returns the directory of a stopped node with rows.
@@ -38,22 +38,6 @@ func fsck(t *testing.T, dir string) offline.FsckReport {
 		t.Fatal(err)
 	}
 	return c
-}
-
-// segmentsIn returns the segment files of a node.
-func segmentsIn(t *testing.T, dir string) (files []string) {
-	t.Helper()
-	err := filepath.WalkDir(filepath.Join(dir, "disks", "0", "data"),
-		func(path string, d fs.DirEntry, err error) error {
-			if strings.HasSuffix(path, ".seg") {
-				files = append(files, path)
-			}
-			return err
-		})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return files
 }
 
 // content returns all files of a directory and what is in them.
@@ -125,12 +109,12 @@ func TestFsckFindsNothing(t *testing.T) {
 func TestFsckFindsDamage(t *testing.T) {
 	t.Parallel()
 	dir := stoppedNode(t)
-	files := segmentsIn(t, dir)
-	flip(t, files[0], 200)
-	if err := os.Remove(files[1]); err != nil {
-		t.Fatal(err)
-	}
-	foreign := filepath.Join(filepath.Dir(files[2]), "notes.txt")
+	disk := testshard.Mount(t, filepath.Join(dir, "disks", "0"))
+	names := testshard.Segments(t, disk)
+	testshard.Flip(t, disk, names[0], 200)
+	testshard.Remove(t, disk, names[1])
+	files := []string{disk.Path(names[0]), disk.Path(names[1])}
+	foreign := filepath.Join(disk.Dir(), "data", "00", "notes.txt")
 	if err := os.WriteFile(foreign, []byte("mine"), 0o644); err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,7 @@ func openSegments(n *testnode.Node) (count int) {
 func TestReadersBoundOpenFiles(t *testing.T) {
 	t.Parallel()
 	const cached, segments, perLoad = 1024, 1100, 100
-	n := testnode.StartWithDisks(t, 1)
+	n := testnode.StartWithoutPacks(t)
 	n.Query("CREATE TABLE t (x BIGINT) PARTITION BY (x)")
 	values := make([]int64, perLoad)
 	for i := range values {

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testnode"
+	"github.com/tarnlake/tarn/test/kit/testshard"
 )
 
 // evictCatalog deletes the catalog and all checkpoints of a stopped node.
@@ -261,18 +261,14 @@ func TestDamagedCopiesAreRejected(t *testing.T) {
 		r.Until("every shard to be where it belongs", testnode.IsRepaired)
 		r.Stop()
 		evictCatalogOf(r)
-		var names []string
-		for path := range content(t, r.Config.Disks[0].Path) {
-			if strings.HasSuffix(path, ".seg") {
-				names = append(names, strings.TrimPrefix(path, r.Config.Disks[0].Path))
-			}
-		}
+		first := testshard.Mount(t, r.Config.Disks[0].Path)
+		names := testshard.Segments(t, first)
 		if len(names) != 2 {
 			t.Fatalf("segments are %v; want 2", names)
 		}
-		flip(t, r.Config.Disks[0].Path+names[0], 100)
+		testshard.Flip(t, first, names[0], 100)
 		for _, d := range r.Config.Disks {
-			flip(t, d.Path+names[1], 100)
+			testshard.Flip(t, testshard.Mount(t, d.Path), names[1], 100)
 		}
 		if plan := r.RecoverFromDisks(); laterText(plan) != "t+10~0-0" || len(plan.Problems) != 3 {
 			t.Errorf("the plan is %+v; want 10 later rows, and three damaged files", plan)

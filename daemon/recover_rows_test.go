@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
+	"github.com/tarnlake/tarn/test/kit/testshard"
 )
 
 func laterText(p offline.RecoveryPlan) string {
@@ -212,9 +213,7 @@ func TestRecoveryFromThePreviousCheckpoint(t *testing.T) {
 		t.Fatal(err)
 	}
 	e.Sweeper.Sweep(t.Context(), e.Catalog.View())
-	if err := os.Remove(e.Shards.Path(e.Catalog.View(), u.Segments()[0].ID)); err != nil {
-		t.Fatal(err)
-	}
+	testshard.Remove(t, e.Shards.LocalDisks()[0], catalog.SegmentFile(u.Segments()[0].ID).String())
 	newest, _ := e.Shards.LocalDisks()[0].Checkpoints()
 	flip(t, newest[0], 100)
 	r.Crash()
@@ -244,8 +243,10 @@ func TestStagedFilesAreNoLaterRows(t *testing.T) {
 	kit.Must(r.Restore(restore))
 	r.RunAll("CREATE TABLE other (id INT); INSERT INTO other VALUES (1)")
 	r.Stop()
-	kit.NoError(t, os.RemoveAll(filepath.Join(crashed, "data")))
-	kit.NoError(t, os.Rename(filepath.Join(disk, "data"), filepath.Join(crashed, "data")))
+	for _, shards := range []string{"data", "packs"} {
+		kit.NoError(t, os.RemoveAll(filepath.Join(crashed, shards)))
+		kit.NoError(t, os.Rename(filepath.Join(disk, shards), filepath.Join(crashed, shards)))
+	}
 	r.Config.Disks[0].Path = crashed
 	r.Config.Dir = t.TempDir()
 

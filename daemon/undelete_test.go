@@ -56,7 +56,12 @@ func TestUndelete(t *testing.T) {
 		for _, c := range []struct {
 			name string
 			want fault.Code // "": it comes back
-		}{{"1/" + name, fault.InvalidArgument}, {"2/" + name, ""}, {name, fault.InvalidArgument}} {
+		}{
+			{"3/" + name, fault.InvalidArgument},
+			{"2/" + name, ""},
+			{"2/" + name, fault.InvalidArgument},
+			{name, fault.Conflict}, // the record in the pack has stayed in the trash
+		} {
 			_, err := offline.Undelete(m.Dir(), []string{c.name})
 			if (c.want == "") != (err == nil) || (err != nil && !fault.IsCode(err, c.want)) {
 				t.Errorf("again, as %s: %v; want %q", c.name, err, c.want)

@@ -60,8 +60,8 @@ func (d *Disk) DropCheckpoints() error {
 }
 
 func (d *Disk) lockCheckpoints() (unlock func()) {
-	d.checkpointLock <- struct{}{}
-	return func() { <-d.checkpointLock }
+	d.checkpointLock.lock()
+	return d.checkpointLock.unlock
 }
 
 func (d *Disk) keepCheckpoints(newest int) error {

@@ -3,7 +3,6 @@ package tiering_test
 import (
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -188,6 +187,7 @@ func checkFates(t *testing.T, where string, m *Disk, fates map[string]fate) {
 	}
 }
 
+// contents returns the shards that the disk takes for intact.
 func contents(t *testing.T, where string, m *Disk) map[string]string {
 	t.Helper()
 	entries, err := m.Inventory()
@@ -196,6 +196,9 @@ func contents(t *testing.T, where string, m *Disk) map[string]string {
 	}
 	shards := map[string]string{}
 	for _, e := range entries {
+		if e.IsDamaged {
+			continue
+		}
 		f, err := m.Open(e.Name)
 		if err != nil {
 			t.Fatalf("%s: open %s: %v", where, e.Name, err)
@@ -211,18 +214,10 @@ func contents(t *testing.T, where string, m *Disk) map[string]string {
 func trashedContent(t *testing.T, m *Disk, name string) string {
 	t.Helper()
 	for _, index := range []uint64{7, 8} {
-		f, err := m.OpenTrashed(index, name)
+		b, err := m.ReadTrashed(index, name)
 		if IsNotExist(err) {
 			continue
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		info, err := f.Stat()
-		if err != nil {
-			t.Fatal(err)
-		}
-		b, err := io.ReadAll(io.NewSectionReader(f, 0, info.Size()))
 		if err != nil {
 			t.Fatal(err)
 		}

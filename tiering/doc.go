@@ -8,6 +8,8 @@
 //	disk.json            the header of the disk
 //	tmp/NAME             files that are being written
 //	data/00…ff/NAME      committed files, in 256 directories by a hash of their name
+//	packs/ID.pack        small committed files, as records that are appended
+//	packs/ID.index       the records of a pack, and which of them are in the trash
 //	catalog/NAME.ckpt    the two newest checkpoints of the catalog
 //	manifests/           the manifests to which the checkpoints refer
 //	trash/INDEX/NAME     deleted files; INDEX is the catalog index that allowed the deletion
@@ -18,9 +20,10 @@
 //
 // # Invariants
 //
-//   - A file is written to tmp, synced, and renamed into data. It is durable when [Writer.Commit] succeeds, and never
-//     changes.
-//   - A committed file is deleted by a rename into the trash, which is emptied later.
+//   - A file is written to tmp, synced, and renamed into data, or it is appended to a pack. It is durable when
+//     [Writer.Commit] succeeds, and never changes.
+//   - An append to a pack never writes a block that holds a committed file. A failed append is the pack's last.
+//   - A committed file is deleted by a move into the trash, which is emptied later.
 //   - A failed fsync is never retried. It makes the disk suspect, and a suspect disk accepts no new files until it is
 //     mounted again.
 //   - [Disk.Open] verifies nothing: readers verify the checksums of their format. In a stripe with parity, a [Decoder]
@@ -31,6 +34,7 @@
 // # Files to read first
 //
 //   - tiering.go and file.go have the disk and the life of a file. guard.go adds timeouts for stalled disks.
+//   - pack_record.go has the format of packs, and pack.go their store.
 //   - stripe.go describes a stripe. encode.go and decode.go process it, one row of blocks at a time (row.go).
 //   - placement.go and assign.go choose the disks of a placement group, and rebalance.go plans moves.
 package tiering

@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-// Erase durably deletes the whole trash, the temporary files without a Writer, and the catalog checkpoints whose names
-// sort before a name. It is for purges.
+// Erase durably deletes the whole trash, every deleted byte in packs, the temporary files without a Writer, and the
+// catalog checkpoints whose names sort before a name. It is for purges.
 func (d *Disk) Erase(checkpoint string) error {
 	defer d.Wake() // an idle disk may be left without a checkpoint
 
 	// Each step runs even if an earlier one fails, so that as much as possible is erased.
 	leftoversErr := d.RemoveLeftovers()
 	syncErr := d.syncDir(filepath.Join(d.dir, tmpDir))
-	trashErr := d.EmptyTrash(func(uint64) bool { return true })
+	trashErr := d.eraseTrash()
 	if err := errors.Join(leftoversErr, syncErr, trashErr); err != nil {
 		return err
 	}
@@ -31,4 +31,17 @@ func (d *Disk) Erase(checkpoint string) error {
 		}
 	}
 	return errors.Join(err, d.syncDir(dir), d.syncDir(filepath.Join(d.dir, trashDir)))
+}
+
+func (d *Disk) eraseTrash() error {
+	d.trashLock.lock()
+	defer d.trashLock.unlock()
+	if err := d.packs.load(); err != nil {
+		return err
+	}
+	if err := d.packs.rescan(); err != nil {
+		return err
+	}
+	emptyErr := d.emptyBins(func(uint64) bool { return true })
+	return errors.Join(emptyErr, d.packs.erase())
 }

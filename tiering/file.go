@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/zeebo/xxh3"
@@ -25,7 +26,8 @@ type Writer struct {
 	disk        *Disk
 	name        string
 	purpose     Purpose
-	file        Handle // nil once the writer has ended
+	file        Handle // the temporary file; nil while the content may still go to a pack, and once it is closed
+	hasEnded    bool
 	hash        *xxh3.Hasher
 	head        []byte // the unwritten bytes of a small file
 	size        int64
@@ -41,6 +43,20 @@ func (d *Disk) Create(name string) (*Writer, error) { return d.CreateFor(ForData
 
 // CreateFor is Create for a file whose purpose may entitle it to a part of the reserve.
 func (d *Disk) CreateFor(purpose Purpose, name string) (*Writer, error) {
+	w, err := d.CreatePacked(purpose, name)
+	if err != nil {
+		return nil, err
+	}
+	if err := w.open(); err != nil {
+		w.end()
+		return nil, err
+	}
+	return w, nil
+}
+
+// CreatePacked is CreateFor, but stores the file in a pack if it turns out to be small. It then shares a flush with the
+// other files that are committed at the same time.
+func (d *Disk) CreatePacked(purpose Purpose, name string) (*Writer, error) {
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
@@ -55,10 +71,6 @@ func (d *Disk) CreateFor(purpose Purpose, name string) (*Writer, error) {
 	if _, taken := d.writing.LoadOrStore(name, w); taken {
 		return nil, &fs.PathError{Op: "create shard", Path: d.tmp(name), Err: fs.ErrExist}
 	}
-	if err := w.open(); err != nil {
-		w.end()
-		return nil, fmt.Errorf("create shard: %w", d.createError(err))
-	}
 
 	// Check only after the name is claimed, so that no other writer can commit it concurrently.
 	exists, err := d.has(name)
@@ -72,24 +84,33 @@ func (d *Disk) CreateFor(purpose Purpose, name string) (*Writer, error) {
 	return w, nil
 }
 
-// open creates the shard's temporary file. It replaces a stale file that an earlier writer could not remove while the
-// disk was stalled.
-func (w *Writer) open() (err error) {
-	tmp := w.disk.tmp(w.name)
-	w.file, err = w.disk.fs.Create(tmp, modeShard)
-	if !errors.Is(err, fs.ErrExist) {
-		return err
+// open creates the shard's temporary file.
+func (w *Writer) open() error {
+	f, err := createAnew(w.disk.fs, w.disk.tmp(w.name))
+	if err != nil {
+		return fmt.Errorf("create shard: %w", w.disk.createError(err))
 	}
+	w.file = f
+	return nil
+}
 
-	if err := w.disk.fs.Remove(tmp); err != nil && !IsNotExist(err) {
-		return err
+// createAnew creates a temporary file. It replaces a stale one that a crash or a stall has left.
+func createAnew(on FS, path string) (Handle, error) {
+	f, err := on.Create(path, modeShard)
+	if !errors.Is(err, fs.ErrExist) {
+		return f, err
 	}
-	w.file, err = w.disk.fs.Create(tmp, modeShard)
-	return err
+	if err := ignoreNotExist(on.Remove(path)); err != nil {
+		return nil, err
+	}
+	return on.Create(path, modeShard)
 }
 
 // end unregisters the writer from its disk, so that the file name can be used again.
-func (w *Writer) end() { w.disk.writing.CompareAndDelete(w.name, w) }
+func (w *Writer) end() {
+	w.hasEnded = true
+	w.disk.writing.CompareAndDelete(w.name, w)
+}
 
 // createError classifies a failed create. An existing file or the open file limit does not count as a disk fault.
 func (d *Disk) createError(err error) error {
@@ -102,14 +123,31 @@ func (d *Disk) createError(err error) error {
 }
 
 func (d *Disk) has(name string) (bool, error) {
-	f, err := d.fs.Open(d.Path(name))
-	if IsNotExist(err) {
-		return false, nil
+	_, err := d.Locate(name)
+	return err == nil, ignoreNotExist(err)
+}
+
+// Extent is the place of a file's bytes in the filesystem.
+type Extent struct {
+	Path         string
+	Offset, Size int64
+	IsPacked     bool // Path is a pack, which has other files too, and may be replaced at any time
+}
+
+// Locate returns where the bytes of a file are now. If it does not exist, the error satisfies IsNotExist.
+func (d *Disk) Locate(name string) (Extent, error) {
+	if err := checkName(name); err != nil {
+		return Extent{}, err
 	}
+	if at, err := d.packs.locate(name); !IsNotExist(err) {
+		return at, err
+	}
+
+	f, err := d.openUnpacked(name)
 	if err != nil {
-		return false, err
+		return Extent{}, err
 	}
-	return true, f.Close()
+	return Extent{Path: d.dataPath(name), Size: f.Size()}, f.Close()
 }
 
 // checkSpaceBytes is the number of bytes written to a file between two free space checks, because the final size is
@@ -119,7 +157,7 @@ const checkSpaceBytes = 1 << 20
 // Write appends to the file. After an error only Abort may be called. It checks free space once per MiB, and fails with
 // ErrDiskFull as Create does.
 func (w *Writer) Write(p []byte) (int, error) {
-	if w.file == nil {
+	if w.hasEnded {
 		return 0, fmt.Errorf("write shard %s: %w", w.name, fs.ErrClosed)
 	}
 	if w.err != nil {
@@ -137,7 +175,7 @@ func (w *Writer) Write(p []byte) (int, error) {
 	w.hash.Write(p)
 	w.size += int64(len(p))
 	if w.size <= smallFileBytes {
-		w.head = append(slices.Grow(w.head, smallFileBytes-len(w.head)), p...)
+		w.head = append(w.head, p...)
 		return len(p), nil
 	}
 	if err := w.flush(p); err != nil {
@@ -149,11 +187,14 @@ func (w *Writer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// smallFileBytes is the size up to which a file is written with one system call, by Commit.
-const smallFileBytes = 16 << 10
+// smallFileBytes is the size up to which a file is kept in memory until Commit, and so may go to a pack.
+const smallFileBytes = 32 << 10
 
 // flush writes the buffered bytes and p, and returns the writer's first failure.
 func (w *Writer) flush(p []byte) error {
+	if w.file == nil && w.err == nil {
+		w.err = w.open()
+	}
 	for _, part := range [][]byte{w.head, p} {
 		if len(part) == 0 || w.err != nil {
 			continue
@@ -199,48 +240,53 @@ func onFile(file any, f func(fd int)) {
 }
 
 // Commit makes the file durable and visible. After an error the file must not be used: it
-// was discarded, or, if the sync of the directory failed, it may exist as garbage. A
-// failed sync is never repeated.
+// was discarded, or, if a sync failed, it may exist as garbage. A failed sync is never
+// repeated.
 func (w *Writer) Commit() (Receipt, error) {
-	if w.file == nil {
+	if w.hasEnded {
 		return Receipt{}, fmt.Errorf("commit shard %s: %w", w.name, fs.ErrClosed)
 	}
 
 	defer w.end()
 	w.disk.Wake()
-	if err := w.syncAndClose(); err != nil {
-		return Receipt{}, errors.Join(err, w.Abort())
+	if err := w.store(); err != nil {
+		return Receipt{}, err
 	}
-	if err := w.disk.fs.Rename(w.disk.tmp(w.name), w.disk.Path(w.name)); err != nil {
-		return Receipt{}, errors.Join(w.disk.classifyWriteError(err), w.disk.fs.Remove(w.disk.tmp(w.name)))
+	return Receipt{Size: w.size, Hash: HashText(w.hash.Sum128())}, nil
+}
+
+// store makes the file durable, in a pack or under its own name.
+func (w *Writer) store() error {
+	d := w.disk
+	isInMemory := w.file == nil && w.err == nil
+	if isInMemory && d.packs.hasRoom() {
+		return d.packs.append(w.name, w.head)
+	}
+
+	if err := w.syncAndClose(); err != nil {
+		return errors.Join(err, w.Abort())
+	}
+	if err := d.fs.Rename(d.tmp(w.name), d.dataPath(w.name)); err != nil {
+		return errors.Join(d.classifyWriteError(err), d.fs.Remove(d.tmp(w.name)))
 	}
 
 	// The tmp directory needs no sync: after a crash the old name is removed as a leftover, which does not affect the
 	// shard.
-	if err := w.disk.syncDir(w.disk.dataDirOf(w.name)); err != nil {
-		return Receipt{}, err
-	}
-
-	return Receipt{Size: w.size, Hash: HashText(w.hash.Sum128())}, nil
+	return d.syncDir(d.dataDirOf(w.name))
 }
 
-// Keep syncs the directory entry of an existing file, in case its Commit failed or was interrupted. It waits for a
-// running TrashIf. If the file is gone, the error satisfies IsNotExist.
+// Keep makes an existing file durable, in case its Commit failed or was interrupted. It waits for a running TrashIf. If
+// the file is gone, the error satisfies IsNotExist.
 func (d *Disk) Keep(name string) error {
-	if err := checkName(name); err != nil {
-		return err
-	}
-
-	d.trashMu.Lock()
-	exists, err := d.has(name)
-	d.trashMu.Unlock()
+	d.trashLock.lock()
+	defer d.trashLock.unlock()
+	at, err := d.Locate(name)
 	if err != nil {
 		return err
 	}
-	if !exists {
-		return &fs.PathError{Op: "keep shard", Path: d.Path(name), Err: fs.ErrNotExist}
+	if at.IsPacked {
+		return d.packs.keep(name)
 	}
-
 	return d.syncDir(d.dataDirOf(name))
 }
 
@@ -275,10 +321,10 @@ func (w *Writer) sync() error {
 
 // Abort discards the file. It does nothing after Commit or an earlier Abort.
 func (w *Writer) Abort() error {
+	defer w.end()
 	if w.file == nil {
 		return nil
 	}
-	defer w.end()
 	f := w.file
 	w.file = nil
 	return errors.Join(f.Close(), w.disk.fs.Remove(w.disk.tmp(w.name)))
@@ -310,6 +356,10 @@ func (f *File) WillNeed(off, n int64) {
 
 // DropCache evicts the file from the page cache, so that the next read comes from the disk. Dirty pages stay.
 func (f *File) DropCache() {
+	if packed, ok := f.ReaderAt.(*packedFile); ok {
+		packed.dropCache()
+		return
+	}
 	onFile(f.ReaderAt, func(fd int) { _ = unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED) }) // only a hint
 }
 
@@ -322,7 +372,18 @@ func (d *Disk) Open(name string) (*File, error) {
 		return nil, err
 	}
 
-	f, err := d.fs.Open(d.Path(name))
+	f, err := d.packs.open(name)
+	if IsNotExist(err) {
+		return d.openUnpacked(name)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("open shard %s: %w", name, err)
+	}
+	return f, nil
+}
+
+func (d *Disk) openUnpacked(name string) (*File, error) {
+	f, err := d.fs.Open(d.dataPath(name))
 	if err != nil {
 		return nil, fmt.Errorf("open shard: %w", err)
 	}
@@ -338,11 +399,18 @@ func (d *Disk) Open(name string) (*File, error) {
 type Entry struct {
 	Name string
 	Size int64
+
+	// IsDamaged says that the file is in a pack, and is known not to match its checksum. Its write was torn by a crash,
+	// or it was committed and damaged later; only the catalog knows which.
+	IsDamaged bool
 }
 
-// Inventory lists all committed shard files on the disk, in no particular order.
+// Inventory lists all committed shard files on the disk, by name.
 func (d *Disk) Inventory() ([]Entry, error) {
-	var all []Entry
+	all, err := d.packs.inventory()
+	if err != nil {
+		return nil, err
+	}
 	for i := range dataDirs {
 		some, err := d.list(filepath.Join(d.dir, dataDir, dataDirName(byte(i))))
 		if err != nil {
@@ -350,11 +418,28 @@ func (d *Disk) Inventory() ([]Entry, error) {
 		}
 		all = append(all, some...)
 	}
-	return all, nil
+	return withoutDuplicates(all), nil
+}
+
+// withoutDuplicates sorts entries by name, and keeps the first of each name.
+func withoutDuplicates(entries []Entry) []Entry {
+	slices.SortStableFunc(entries, func(a, b Entry) int { return strings.Compare(a.Name, b.Name) })
+	return slices.CompactFunc(entries, func(a, b Entry) bool { return a.Name == b.Name })
 }
 
 // Temporary lists the files that are being written, and the leftovers of interrupted writes.
-func (d *Disk) Temporary() ([]Entry, error) { return d.list(filepath.Join(d.dir, tmpDir)) }
+func (d *Disk) Temporary() ([]Entry, error) {
+	files, err := d.list(filepath.Join(d.dir, tmpDir))
+	if err != nil {
+		return nil, err
+	}
+	for name, w := range d.writing.Range { // small files are only in memory
+		if w != nil {
+			files = append(files, Entry{Name: name.(string)})
+		}
+	}
+	return withoutDuplicates(files), nil
+}
 
 // RemoveLeftovers removes the temporary files that no Writer has open, which a crash or a stall leaves.
 func (d *Disk) RemoveLeftovers() error {
@@ -387,7 +472,7 @@ func (d *Disk) list(dir string) ([]Entry, error) {
 		if err != nil {
 			return nil, err
 		}
-		files = append(files, Entry{e.Name(), info.Size()})
+		files = append(files, Entry{Name: e.Name(), Size: info.Size()})
 	}
 
 	return files, nil

@@ -107,7 +107,13 @@ func (d *Disk) Room(wanted Room) (Room, error) {
 		return room, nil
 	}
 
-	trash, err := d.Deleted()
+	if err := d.packs.load(); err != nil {
+		return Room{}, err
+	}
+	for _, f := range d.packs.deleted() {
+		room.Bytes += f.Size
+	}
+	trash, err := d.deletedUnpacked()
 	for _, f := range trash {
 		room.Bytes += f.Size
 		room.Inodes++

@@ -1,6 +1,7 @@
 package tiering
 
 import (
+	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -16,16 +17,17 @@ import (
 // diskHeader is the content of disk.json, which identifies a disk and its cluster. JSON keys may be added, but never
 // changed. Checksum is the xxh3-128 of the same JSON with an empty checksum.
 type diskHeader struct {
-	Format   string `json:"format"`  // headerFormat
-	Version  int    `json:"version"` // headerVersion
-	Disk     string `json:"disk"`    // UUID
-	Cluster  string `json:"cluster"` // UUID
+	Format   string `json:"format"`   // headerFormat
+	Version  int    `json:"version"`  // headerVersion
+	Disk     string `json:"disk"`     // UUID
+	Cluster  string `json:"cluster"`  // UUID
+	PackKey  string `json:"pack_key"` // random; see packCodec
 	Checksum string `json:"checksum"`
 }
 
 const (
 	headerFormat   = "tarn disk"
-	headerVersion  = 1
+	headerVersion  = 2
 	maxHeaderBytes = 4096
 )
 
@@ -56,7 +58,13 @@ func Format(fsys FS, dir, cluster, id string) error {
 	if err := makeDirs(fsys, dir); err != nil {
 		return err
 	}
-	return writeHeader(fsys, dir, diskHeader{Format: headerFormat, Version: headerVersion, Disk: id, Cluster: cluster})
+	return writeHeader(fsys, dir, diskHeader{
+		Format:  headerFormat,
+		Version: headerVersion,
+		Disk:    id,
+		Cluster: cluster,
+		PackKey: rand.Text(),
+	})
 }
 
 // checkUnused rejects a directory that cannot be formatted as a disk, because it contains files.
@@ -71,7 +79,7 @@ func checkUnused(fsys FS, dir string) error {
 
 	for _, e := range entries {
 		switch e.Name() {
-		case dataDir, tmpDir, trashDir, checkpointDir, ManifestDir:
+		case dataDir, packDir, tmpDir, trashDir, checkpointDir, ManifestDir:
 			err = checkNoFiles(fsys, filepath.Join(dir, e.Name()))
 		case HeaderName + ".tmp", "lost+found":
 		default:
@@ -106,7 +114,7 @@ func checkNoFiles(fsys FS, dir string) error {
 }
 
 func makeDirs(fsys FS, dir string) error {
-	for _, name := range []string{tmpDir, trashDir, dataDir} {
+	for _, name := range []string{tmpDir, trashDir, packDir, dataDir} {
 		if err := mkdir(fsys, filepath.Join(dir, name)); err != nil {
 			return err
 		}
@@ -118,7 +126,10 @@ func makeDirs(fsys FS, dir string) error {
 			return err
 		}
 	}
-	return fsys.SyncDir(data)
+	if err := fsys.SyncDir(data); err != nil {
+		return err
+	}
+	return fsys.SyncDir(dir) // or else a crash could keep the header without a directory
 }
 
 func mkdir(fsys FS, dir string) error {
@@ -179,7 +190,8 @@ func Mount(fsys FS, dir, cluster string) (*Disk, error) {
 		return nil, err
 	}
 
-	d := &Disk{fs: fsys, dir: dir, header: h, checkpointLock: make(chan struct{}, 1)}
+	d := &Disk{fs: fsys, dir: dir, header: h, trashLock: newIOMutex(), checkpointLock: newIOMutex()}
+	d.packs = newPackStore(d)
 	d.SetReserve(-1)
 	d.configureReadQueue(d.Speed())
 	return d, nil
@@ -237,14 +249,16 @@ func parseHeader(b []byte) (diskHeader, error) {
 		return h, fmt.Errorf("has the format %.40q, not %q", h.Format, headerFormat)
 	case h.Version > headerVersion: // before the checksum, whose rule may have changed
 		return h, fmt.Errorf("has version %d; this build supports %d: use a newer build", h.Version, headerVersion)
-	case h.Version < 1 || h.Checksum != h.sum():
+	case h.Version == 1 && h.PackKey == "":
+		return h, fmt.Errorf("has version 1: %w", ErrOldFormat)
+	case h.Version != headerVersion || h.Checksum != h.sum():
 		return h, errors.New("is damaged: its checksum does not match")
 	}
 	return h, nil
 }
 
 func checkDirs(fsys FS, dir string) error {
-	for _, name := range []string{tmpDir, trashDir} {
+	for _, name := range []string{tmpDir, trashDir, packDir} {
 		if _, err := fsys.ReadDir(filepath.Join(dir, name)); err != nil {
 			return fmt.Errorf("mount %s: %w", dir, err)
 		}

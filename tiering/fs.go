@@ -15,6 +15,7 @@ import (
 // OSFS is the real filesystem. Guard adds time limits. Package crashfs, for tests, loses unsynced data.
 type FS interface {
 	Create(path string, mode fs.FileMode) (Handle, error) // a new file to write; fs.ErrExist if it exists
+	Append(path string) (Handle, error)                   // an existing file to write at its end
 	Open(path string) (Handle, error)                     // an existing file to read
 	Rename(from, to string) error                         // atomic; replaces to
 	Remove(path string) error                             // a file or an empty directory
@@ -24,10 +25,11 @@ type FS interface {
 	Space(path string) (Space, error)
 }
 
-// File modes. Only the node may read its files, because they contain rows and keys. A
-// committed file is never opened for writing.
+// File modes. Only the node may read its files, because they contain rows and keys. Only
+// a pack is ever opened for writing again.
 const (
 	modeShard      fs.FileMode = 0o400
+	modePack       fs.FileMode = 0o600
 	modeCheckpoint fs.FileMode = 0o600
 	modeDir        fs.FileMode = 0o700
 )
@@ -80,6 +82,15 @@ func openFile(path string, flags int, mode fs.FileMode) (*os.File, error) {
 // Create creates a file for writing.
 func (OSFS) Create(path string, mode fs.FileMode) (Handle, error) {
 	f, err := openFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+	if err != nil {
+		return nil, err
+	}
+	return osFile{f}, nil
+}
+
+// Append opens a file for writing at its end.
+func (OSFS) Append(path string) (Handle, error) {
+	f, err := openFile(path, os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		return nil, err
 	}

@@ -189,6 +189,9 @@ func (g *Guard) Create(path string, mode fs.FileMode) (Handle, error) {
 	return g.handle("create", path, func(path string) (Handle, error) { return g.fs.Create(path, mode) })
 }
 
+// Append opens a file for writing at its end.
+func (g *Guard) Append(path string) (Handle, error) { return g.handle("open", path, g.fs.Append) }
+
 // Open opens a file for reading.
 func (g *Guard) Open(path string) (Handle, error) { return g.handle("open", path, g.fs.Open) }
 

@@ -38,14 +38,13 @@ type Disk struct {
 	activity atomic.Int32   // see IsIdle
 	noRoom   recent.Failure // see NeedsCleanup
 	noSpace  recent.Failure // see RecentlyFull
-	trashMu  sync.Mutex     // held while trash directories change
+	packs    *packStore
 
 	headroom atomic.Int64                // see SetHeadroom
 	refused  atomic.Pointer[refusedFile] // the last; nil: none
 
-	// checkpointLock is held while checkpoints change. It is a channel, because the simulation's clock would stand
-	// still while goroutines wait for a mutex.
-	checkpointLock chan struct{}
+	trashLock      ioMutex // held while the trash changes, and while packs are rewritten
+	checkpointLock ioMutex // held while checkpoints change
 }
 
 // ID returns the UUID of the disk.
@@ -68,11 +67,19 @@ func (d *Disk) Check() error {
 	return nil
 }
 
-// Path returns the path of a file with that name, whether it exists or not. It is for
-// messages; use Open to read the file.
+// Path returns the path of a file with that name, whether it exists or not. For a file in a pack it returns
+// "PACK:OFFSET+SIZE:NAME", which "tarn segment" accepts. It is for messages; use Open to read the file.
 func (d *Disk) Path(name string) string {
-	return filepath.Join(d.dataDirOf(name), name)
+	r, err := d.packs.find(name)
+	if err != nil || r == nil {
+		return d.dataPath(name)
+	}
+	at := d.packs.snapshot(r)
+	return fmt.Sprintf("%s:%d+%d:%s", d.packs.path(at.pack.id, packSuffix), at.offset, at.size, name)
 }
+
+// dataPath returns the path of a file that is not in a pack.
+func (d *Disk) dataPath(name string) string { return filepath.Join(d.dataDirOf(name), name) }
 
 // dataDirOf returns the directory for a file. It hashes the name, because names are sequential, so their prefixes would
 // fill one directory at a time.
@@ -133,10 +140,7 @@ func isNoSpace(err error) bool {
 // markSuspect marks the disk as suspect because of err, which blocks further writes. Every failed sync must do so,
 // because the kernel may have dropped the dirty pages.
 func (d *Disk) markSuspect(err error) error {
-	if errors.Is(err, ErrStalled) { // its Guard reports the outcome later
-		return fmt.Errorf("disk %s: %w", d.dir, err)
-	}
-	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) { // no request has reached the disk
+	if isTransient(err) { // no request has reached the disk, or its Guard reports the outcome later
 		return fmt.Errorf("disk %s: %w", d.dir, err)
 	}
 	d.faults.Add(1)

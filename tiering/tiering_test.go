@@ -205,7 +205,7 @@ func TestWriterEndsOnce(t *testing.T) {
 		if _, err := w.Write([]byte("x")); !errors.Is(err, fs.ErrClosed) {
 			t.Errorf("write after commit: got %v; want fs.ErrClosed", err)
 		}
-		if all, err := m.Inventory(); err != nil || len(all) != 1 || all[0] != (Entry{"a", 0}) {
+		if all, err := m.Inventory(); err != nil || len(all) != 1 || all[0] != (Entry{Name: "a"}) {
 			t.Errorf("inventory: got %v, %v; want one empty shard", all, err)
 		}
 	})
@@ -270,7 +270,7 @@ func TestDiskFull(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n, err := w.Write(bytes.Repeat([]byte("x"), 20_000)); !errors.Is(err, ErrDiskFull) || n == 20_000 {
+	if n, err := w.Write(bytes.Repeat([]byte("x"), 40_000)); !errors.Is(err, ErrDiskFull) || n == 40_000 {
 		t.Errorf("write: got %d, %v; want a short write and ErrDiskFull", n, err)
 	}
 	if _, err := w.Write([]byte("x")); !errors.Is(err, ErrDiskFull) {
@@ -401,7 +401,7 @@ func headerBytes(t testing.TB) []byte {
 }
 
 func TestNewerHeader(t *testing.T) {
-	_, err := ParseHeader([]byte(`{"format":"tarn disk","version":2,"disk":"m","cluster":"c","checksum":"?"}`))
+	_, err := ParseHeader([]byte(`{"format":"tarn disk","version":3,"disk":"m","cluster":"c","checksum":"?"}`))
 	if err == nil || !strings.Contains(err.Error(), "newer build") {
 		t.Errorf("got %v; want advice to use a newer build", err)
 	}
@@ -533,7 +533,7 @@ func TestMeasureSpeed(t *testing.T) {
 // TestSmallWrites: only a small file stays in memory until its commit.
 func TestSmallWrites(t *testing.T) {
 	eachFS(t, func(t *testing.T, m *Disk) {
-		for lines, onDisk := range map[int]int64{100: 0, 5000: 25_000} {
+		for lines, onDisk := range map[int]int64{100: 0, 8000: 40_000} {
 			name := fmt.Sprint("lines", lines)
 			w, err := m.Create(name)
 			if err != nil {

@@ -1,6 +1,7 @@
 package tiering
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,7 +11,8 @@ import (
 )
 
 // Deletes work on full and suspect disks, because they only affect garbage. If the filesystem has no block or inode
-// left for an entry in the trash, the file is removed instead: the trash of such a disk is emptied at once anyway.
+// left for an entry in the trash, the file is removed instead: the trash of such a disk is emptied at once anyway. A
+// file in a pack needs room for the pack's index. Without it the move fails, but emptying the trash still frees the file.
 
 // trashAt returns the trash directory for files that were deleted at a catalog log index. Its name has 16 hexadecimal
 // digits, so that names sort like indexes.
@@ -27,8 +29,8 @@ func (d *Disk) Trash(name string, index uint64) error {
 // TrashIf is like Trash, but first calls isGarbage, and reports whether it has trashed the file. No Keep succeeds
 // between that call and the move.
 func (d *Disk) TrashIf(name string, index uint64, isGarbage func() bool) (trashed bool, err error) {
-	d.trashMu.Lock()
-	defer d.trashMu.Unlock()
+	d.trashLock.lock()
+	defer d.trashLock.unlock()
 	if !isGarbage() {
 		return false, nil
 	}
@@ -39,12 +41,46 @@ func (d *Disk) TrashIf(name string, index uint64, isGarbage func() bool) (trashe
 // TrashAll moves several files to the disk's trash, with one sync per directory. It returns an error or nil for each
 // file.
 func (d *Disk) TrashAll(names []string, index uint64) []error {
-	d.trashMu.Lock()
-	defer d.trashMu.Unlock()
+	d.trashLock.lock()
+	defer d.trashLock.unlock()
 	return d.trashAllLocked(names, index)
 }
 
 func (d *Disk) trashAllLocked(names []string, index uint64) []error {
+	if err := d.packs.load(); err != nil {
+		return slices.Repeat([]error{err}, len(names))
+	}
+
+	// A packed file can also have a file of its own, if it was undeleted and its pack has lost the index since.
+	var unpacked []string
+	for _, name := range names {
+		if !d.packs.trash(name, index) || !d.isMissing(d.dataPath(name)) {
+			unpacked = append(unpacked, name)
+		}
+	}
+	saveErr := d.packs.save()
+
+	fileErrs := map[string]error{}
+	for i, err := range d.trashUnpacked(unpacked, index) {
+		fileErrs[unpacked[i]] = err
+	}
+	errs := make([]error, len(names))
+	for i, name := range names {
+		errs[i] = fileErrs[name]
+		// A file that seems not to exist may be in a pack, where its deletion is not durable yet.
+		mayBePacked := IsNotExist(errs[i]) || d.packs.findTrashed(name, index) != nil
+		if saveErr != nil && mayBePacked {
+			errs[i] = fmt.Errorf("trash shard %s: %w", name, saveErr)
+		}
+	}
+	return errs
+}
+
+// trashUnpacked is TrashAll for the files that are not in packs.
+func (d *Disk) trashUnpacked(names []string, index uint64) []error {
+	if len(names) == 0 {
+		return nil
+	}
 	errs := make([]error, len(names))
 	bin := d.trashAt(index)
 	mkdirErr := mkdir(d.fs, bin)
@@ -53,7 +89,7 @@ func (d *Disk) trashAllLocked(names []string, index uint64) []error {
 		case err != nil:
 			errs[i] = err
 		case isNoSpace(mkdirErr):
-			errs[i] = d.fs.Remove(d.Path(name))
+			errs[i] = d.fs.Remove(d.dataPath(name))
 		case mkdirErr != nil:
 			errs[i] = mkdirErr
 		default:
@@ -86,9 +122,9 @@ func (d *Disk) trashAllLocked(names []string, index uint64) []error {
 }
 
 func (d *Disk) trashOne(name, bin string) error {
-	err := d.fs.Rename(d.Path(name), filepath.Join(bin, name))
+	err := d.fs.Rename(d.dataPath(name), filepath.Join(bin, name))
 	if isNoSpace(err) {
-		err = d.fs.Remove(d.Path(name))
+		err = d.fs.Remove(d.dataPath(name))
 	}
 	if IsNotExist(err) && d.isTrashed(name, bin) {
 		return nil // moved by an earlier attempt, which may not have synced
@@ -108,14 +144,23 @@ func (d *Disk) isTrashed(name, bin string) bool {
 	return true
 }
 
-// Undelete moves a file back from a catalog index's trash directory. It never replaces an existing file.
+func (d *Disk) isMissing(path string) bool {
+	f, err := d.fs.Open(path)
+	if err == nil {
+		f.Close()
+	}
+	return IsNotExist(err)
+}
+
+// Undelete moves a file back from the trash of a catalog index. It never replaces an existing file. A file in a pack is
+// copied to a file of its own and also stays in the trash, so Undelete is safe while another process uses the disk.
 func (d *Disk) Undelete(name string, index uint64) error {
 	if err := checkName(name); err != nil {
 		return err
 	}
 
-	d.trashMu.Lock()
-	defer d.trashMu.Unlock()
+	d.trashLock.lock()
+	defer d.trashLock.unlock()
 	exists, err := d.has(name)
 	if exists {
 		return &fs.PathError{Op: "undelete shard", Path: d.Path(name), Err: fs.ErrExist}
@@ -124,10 +169,31 @@ func (d *Disk) Undelete(name string, index uint64) error {
 		return err
 	}
 
-	if err := d.fs.Rename(filepath.Join(d.trashAt(index), name), d.Path(name)); err != nil {
+	err = d.fs.Rename(filepath.Join(d.trashAt(index), name), d.dataPath(name))
+	if r := d.packs.findTrashed(name, index); r != nil && IsNotExist(err) {
+		return d.unpack(r)
+	}
+	if err != nil {
 		return fmt.Errorf("undelete shard: %w", err)
 	}
 	return errors.Join(d.syncDir(d.dataDirOf(name)), d.syncBin(index))
+}
+
+// unpack copies a record to a file of its own.
+func (d *Disk) unpack(r *record) error {
+	content, err := d.packs.read(r)
+	if err != nil {
+		return fmt.Errorf("undelete shard %s: %w", r.name, err)
+	}
+	w, err := d.CreateFor(ForDeletion, r.name)
+	if err != nil {
+		return err
+	}
+	if _, err := w.Write(content); err != nil {
+		return errors.Join(err, w.Abort())
+	}
+	_, err = w.Commit()
+	return err
 }
 
 // syncBin syncs a catalog index's trash directory, unless it has been removed concurrently.
@@ -140,15 +206,31 @@ func (d *Disk) syncBin(index uint64) error {
 
 // EmptyTrash permanently deletes the trash of every catalog index for which ripe returns true, in ascending order. It
 // does not sync: files that reappear after a crash are deleted by the next call.
+//
+// It then rewrites the packs that are mostly deleted, and indexes the full ones, so it should be called regularly.
 func (d *Disk) EmptyTrash(ripe func(index uint64) bool) error {
-	d.trashMu.Lock()
-	defer d.trashMu.Unlock()
-	bins, err := d.bins()
+	d.trashLock.lock()
+	defer d.trashLock.unlock()
+	if err := d.packs.load(); err != nil {
+		return err
+	}
+	emptyErr := d.emptyBins(ripe)
+	return errors.Join(emptyErr, d.packs.reclaim())
+}
+
+func (d *Disk) emptyBins(ripe func(index uint64) bool) error {
+	dirs, err := d.bins()
 	if err != nil {
 		return err
 	}
-	for _, index := range bins {
+	bins := append(d.packs.bins(), dirs...)
+	slices.Sort(bins)
+	for _, index := range slices.Compact(bins) {
 		if !ripe(index) {
+			continue
+		}
+		d.packs.emptyBin(index)
+		if _, hasDir := slices.BinarySearch(dirs, index); !hasDir {
 			continue
 		}
 		if err := d.emptyBin(d.trashAt(index)); err != nil {
@@ -159,14 +241,21 @@ func (d *Disk) EmptyTrash(ripe func(index uint64) bool) error {
 }
 
 // Purge permanently deletes the named files from the trash of a catalog index. Missing files are ignored. Like
-// EmptyTrash it does not sync.
+// EmptyTrash it does not sync. The space of files in packs is freed by a later EmptyTrash.
 func (d *Disk) Purge(index uint64, names ...string) error {
-	d.trashMu.Lock()
-	defer d.trashMu.Unlock()
+	d.trashLock.lock()
+	defer d.trashLock.unlock()
+	if err := d.packs.load(); err != nil {
+		return err
+	}
+
 	bin := d.trashAt(index)
 	for _, name := range names {
 		if err := checkName(name); err != nil {
 			return err
+		}
+		if d.packs.purge(name, index) {
+			continue
 		}
 		if err := d.fs.Remove(filepath.Join(bin, name)); err != nil && !IsNotExist(err) {
 			return fmt.Errorf("purge trash: %w", err)
@@ -234,31 +323,35 @@ func (d *Disk) emptyBin(bin string) error {
 	return nil
 }
 
-// Trashed lists the files in the disk's trash that were deleted at the given catalog log index.
-func (d *Disk) Trashed(index uint64) ([]Entry, error) {
-	entries, err := d.list(d.trashAt(index))
-	if IsNotExist(err) {
-		return nil, nil
-	}
-	return entries, err
-}
-
 // Deleted is a file in the trash.
 type Deleted struct {
 	Entry
 	Index uint64 // the catalog index that allowed the delete
 }
 
-// Deleted lists all files in the trash, in ascending order of catalog index.
+// Deleted lists all files in the trash, in ascending order of catalog index and name.
 func (d *Disk) Deleted() ([]Deleted, error) {
+	if err := d.packs.load(); err != nil {
+		return nil, err
+	}
+	all, err := d.deletedUnpacked()
+	all = append(all, d.packs.deleted()...)
+	slices.SortFunc(all, func(a, b Deleted) int {
+		return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.Name, b.Name))
+	})
+	return all, err
+}
+
+// deletedUnpacked lists the files in the trash directories.
+func (d *Disk) deletedUnpacked() ([]Deleted, error) {
 	bins, err := d.bins()
 	if err != nil {
 		return nil, err
 	}
 	var all []Deleted
 	for _, index := range bins {
-		files, err := d.Trashed(index)
-		if err != nil {
+		files, err := d.list(d.trashAt(index))
+		if ignoreNotExist(err) != nil {
 			return all, err
 		}
 		for _, f := range files {

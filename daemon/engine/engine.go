@@ -216,6 +216,7 @@ func Open(cfg Config) (*Engine, error) {
 		return nil, fmt.Errorf("opening the catalog: %w", err)
 	}
 
+	e.Shards.View = e.Catalog.View
 	e.Keys.Attach(keystore.Node{ID: cfg.Replica.Node, Catalog: e.Catalog, Disks: e.Shards.LocalDisks})
 	e.Jobs = &job.Runner{Leads: e.Catalog.Leads, Logger: cfg.Logger, Crashes: cfg.Crashes}
 	e.Attempts = &attempt.Tracker{Catalog: e.Catalog, Epoch: e.Epoch, IsSafeMode: cfg.SafeMode}

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/test/kit/logintest"
 	"github.com/tarnlake/tarn/test/kit/testdisk"
 	"github.com/tarnlake/tarn/test/kit/testproc"
+	"github.com/tarnlake/tarn/test/kit/testshard"
 )
 
 // diskID returns the id of one of the two disks with which node i has started.
@@ -97,12 +98,14 @@ func restartNodes(w *portWorkload) {
 				tarn recover --rejoin --yes --dir "$1"`, w.lake.NodeDir(2), w.Nodes[2].Addr)
 		},
 		func() {
-			w.sh(`segments=("$1"/data/*/*.seg)
-				mkdir -p "$1/trash/0000000000000001"
-				mv "${segments[0]}" "$1/trash/0000000000000001"
-				tarn disk undelete "$1" "${segments[0]##*/}"
-				test -f "${segments[0]}"
-				tarn stripe retry`, w.lake.Disk(3, "hot"))
+			dir := w.lake.Disk(3, "hot")
+			disk := testshard.Mount(w.t, dir)
+			name := testshard.Segments(w.t, disk)[0]
+			content := testshard.Read(disk, name)
+			kit.NoError(w.t, disk.Trash(name, 1))
+			w.sh(`tarn disk undelete "$1" "1/$2"
+				tarn stripe retry`, dir, name)
+			kit.WantEqual(w.t, "the restored shard", string(testshard.Read(disk, name)), string(content))
 		},
 		func() {
 			w.sh(`unset TARN_MASTER_KEY

@@ -121,7 +121,9 @@ func (c *cluster) space(cl *rpc.Client, table string) float64 {
 	used := int64(0)
 	for _, n := range c.Nodes {
 		for _, disk := range n.Disks {
-			used += blocksIn(filepath.Join(disk, "data")) + blocksIn(filepath.Join(disk, "trash"))
+			for _, folder := range []string{"data", "packs", "trash"} {
+				used += blocksIn(filepath.Join(disk, folder))
+			}
 		}
 	}
 	return float64(used) / float64(rows)

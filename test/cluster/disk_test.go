@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
+	"github.com/tarnlake/tarn/test/kit/testshard"
 )
 
 // wipe removes all that is on a disk, whether its node runs or not.
@@ -165,15 +166,13 @@ func TestDamagedFiles(t *testing.T) {
 		return len(c.tripled()) >= 9
 	})
 	c.untilWhole()
-	sound := map[string][]byte{} // files that are damaged now, as they were
-	for i, copies := range c.tripled() {
-		file := copies[i%3]
-		b, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		sound[file] = b
-		flip(t, file)
+	sound := map[shardCopy][]byte{} // shards that are damaged now, as they were
+	for i, name := range c.tripled() {
+		dir := c.Nodes[i%3].Disks[0]
+		disk := testshard.Mount(t, dir)
+		content := testshard.Read(disk, name)
+		sound[shardCopy{dir, name}] = content
+		testshard.Flip(t, disk, name, len(content)/2)
 	}
 	if len(sound) < 3 {
 		t.Fatalf("%d files were damaged: the test shows nothing", len(sound))
@@ -191,27 +190,26 @@ func TestDamagedFiles(t *testing.T) {
 	w.check()
 }
 
-// tripled returns the files of segments that all of three nodes have.
-func (c *cluster) tripled() (files [][3]string) {
-	for _, file := range shardFiles(c.Nodes[0], 0) {
-		var copies [3]string
-		there := 0
-		for i, n := range c.Nodes {
-			copies[i] = filepath.Join(n.Disks[0], "data", filepath.Base(filepath.Dir(file)), filepath.Base(file))
-			if _, err := os.Stat(copies[i]); err == nil {
-				there++
+// shardCopy is a shard on the disk in a directory.
+type shardCopy struct{ dir, name string }
+
+// tripled returns the names of the shards that all of three nodes have.
+func (c *cluster) tripled() (names []string) {
+	copies := map[string]int{}
+	for _, n := range c.Nodes {
+		for _, name := range testshard.Names(c.t, testshard.Mount(c.t, n.Disks[0])) {
+			copies[name]++
+			if copies[name] == 3 {
+				names = append(names, name)
 			}
 		}
-		if there == 3 {
-			files = append(files, copies)
-		}
 	}
-	return files
+	return names
 }
 
 // damaged returns a file that is not as it was, of a segment that the table
 // still has: those that were merged meanwhile are nobody's haste.
-func (c *cluster) damaged(table string, sound map[string][]byte) string {
+func (c *cluster) damaged(table string, sound map[shardCopy][]byte) string {
 	c.t.Helper()
 	list, err := c.dial().Segments(c.t.Context(), table, expr.At{})
 	if err != nil {
@@ -219,11 +217,11 @@ func (c *cluster) damaged(table string, sound map[string][]byte) string {
 	}
 	for _, s := range list.Segments {
 		for file, want := range sound {
-			if filepath.Base(file) != s.ID+".seg" {
+			if file.name != s.ID+".seg" {
 				continue
 			}
-			if got, err := os.ReadFile(file); err != nil || !bytes.Equal(got, want) {
-				return file
+			if disk := testshard.Mount(c.t, file.dir); !bytes.Equal(testshard.Read(disk, file.name), want) {
+				return disk.Path(file.name)
 			}
 		}
 	}
@@ -299,9 +297,4 @@ func TestReadOnlyDisk(t *testing.T) {
 	c.untilWhole()
 	w.check()
 	c.verify(n, "log")
-}
-
-// shardFiles returns the shard files on a disk of a node.
-func shardFiles(n *testproc.Node, disk int) []string {
-	return kit.Must(filepath.Glob(filepath.Join(n.Disks[disk], "data", "*", "*")))
 }

@@ -1,17 +1,21 @@
 package e2e
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
+	"github.com/tarnlake/tarn/test/kit/testshard"
+	"github.com/tarnlake/tarn/tiering"
 )
 
 // TestJSONSuite: what must be refused is refused, what must be taken is taken.
@@ -93,25 +97,14 @@ func TestDamagedSegments(t *testing.T) {
 	const question = "SELECT count(*), sum(id), count(distinct name) FROM t WHERE id >= 0"
 	want := n.Query(question)
 	n.Stop()
-	var segment string
-	filepath.WalkDir(n.Dir, func(path string, _ os.DirEntry, _ error) error {
-		if strings.HasSuffix(path, ".seg") {
-			segment = path
-		}
-		return nil
-	})
-	whole, err := os.ReadFile(segment)
-	if err != nil {
-		t.Fatal(err)
-	}
-	os.Chmod(segment, 0o644)
+	dir := filepath.Join(n.Dir, "disks", "0")
+	segment := largestSegment(t, dir)
+	whole := testshard.Read(testshard.Mount(t, dir), segment)
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range kit.Size(3, 12) {
 		broken := append([]byte{}, whole...)
 		broken[rng.IntN(len(broken))] ^= 0x10
-		if err := os.WriteFile(segment, broken, 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testshard.Overwrite(t, testshard.Mount(t, dir), segment, broken)
 		n.Start()
 		r := n.Try("query", question, "--output", "csv")
 		if r.Status == 0 && !strings.Contains(r.Stdout, want) {
@@ -122,6 +115,12 @@ func TestDamagedSegments(t *testing.T) {
 		}
 		n.Kill()
 	}
+}
+
+// largestSegment returns the name of the largest segment on the disk in a directory.
+func largestSegment(t *testing.T, dir string) string {
+	all := kit.Must(testshard.Mount(t, dir).Inventory())
+	return slices.MaxFunc(all, func(a, b tiering.Entry) int { return cmp.Compare(a.Size, b.Size) }).Name
 }
 
 // TestMemory streams a CSV of four times the limit through the client and the

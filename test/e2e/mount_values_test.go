@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/test/kit/testproc"
+	"github.com/tarnlake/tarn/test/kit/testshard"
 )
 
 // oddValues are texts that engines misread in the names of directories.
@@ -69,11 +70,12 @@ func TestDamagedSegmentThroughTheMount(t *testing.T) {
 	n := testproc.Start(t)
 	loadOddValues(t, n, "texts", "s")
 	files := "'" + n.Mount() + "/texts/**/*.parquet'"
-	segments, err := filepath.Glob(filepath.Join(n.Dir, "disks", "*", "data", "*", "*.seg"))
-	if err != nil || len(segments) < 2 {
-		t.Fatalf("%d segment files, %v; want several", len(segments), err)
+	disk := testshard.Mount(t, filepath.Join(n.Dir, "disks", "0"))
+	segments := testshard.Segments(t, disk)
+	if len(segments) < 2 {
+		t.Fatalf("%d segments; want several", len(segments))
 	}
-	damage(t, segments[0])
+	testshard.Flip(t, disk, segments[0], 100)
 
 	if rows, err := duckTry("SELECT count(*) FROM read_parquet(" + files + ")"); err == nil {
 		t.Errorf("DuckDB counts %s rows beside a damaged segment; want an error", rows)
@@ -82,21 +84,5 @@ func TestDamagedSegmentThroughTheMount(t *testing.T) {
 		if rows, err := clickhouse.try("SELECT count(*) FROM file(" + files + ", Parquet, 'id Int64')"); err == nil {
 			t.Errorf("ClickHouse counts %s rows beside a damaged segment; want an error", rows)
 		}
-	}
-}
-
-// damage changes one byte of a file.
-func damage(t *testing.T, path string) {
-	t.Helper()
-	if err := os.Chmod(path, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	data, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	data[100] ^= 1
-	if err := os.WriteFile(path, data, 0o600); err != nil {
-		t.Fatal(err)
 	}
 }

@@ -37,14 +37,14 @@ const (
 )
 
 // mount returns the filesystem of the drive as one process sees it.
-func (d *drive) mount(l *process) tiering.FS {
+func (d *drive) mount(l *process) *processDisk {
 	d.fs.Load().FailSync(func(name string) error {
 		if d.sick.Load() {
 			return &fs.PathError{Op: "fsync", Path: name, Err: syscall.EIO}
 		}
 		return nil
 	})
-	return &processDisk{d, d.fs.Load(), l}
+	return &processDisk{drive: d, fs: d.fs.Load(), process: l}
 }
 
 // processDisk is a drive in one process of its node.
@@ -52,6 +52,42 @@ type processDisk struct {
 	drive   *drive
 	fs      *crashfs.FS
 	process *process
+
+	disk    *tiering.Disk            // once it is mounted
+	trashed map[tiering.Deleted]bool // the trash at the last change of an index; tiering serializes these changes
+}
+
+// watchTrash begins to report the shards that go to the trash of a mounted disk without a rename, in their packs.
+func (m *processDisk) watchTrash(disk *tiering.Disk) {
+	m.disk = disk
+	m.trashed = m.listTrash()
+}
+
+// listTrash returns the trash without the files that Rename has reported.
+func (m *processDisk) listTrash() map[tiering.Deleted]bool {
+	all, _ := m.disk.Deleted() // fails only without power
+	trash := map[tiering.Deleted]bool{}
+	for _, f := range all {
+		if _, err := m.fs.Open(fmt.Sprintf("%s/trash/%016x/%s", mountAt, f.Index, f.Name)); err != nil {
+			trash[f] = true
+		}
+	}
+	return trash
+}
+
+// noteIndexChange reports the shards of packs that have gone to the trash, except those that the disk has set aside as
+// duplicates, those that are damaged, and those that repair has written again since.
+func (m *processDisk) noteIndexChange() {
+	before := m.trashed
+	m.trashed = m.listTrash()
+	for f := range m.trashed {
+		if before[f] || f.Index == 0 || f.IsDamaged {
+			continue
+		}
+		if _, err := m.disk.Locate(f.Name); tiering.IsNotExist(err) {
+			m.process.c.check.trashed(m.drive.id, f.Name)
+		}
+	}
 }
 
 func (m *processDisk) change() error {
@@ -75,7 +111,18 @@ func (m *processDisk) Create(name string, mode fs.FileMode) (tiering.Handle, err
 	if err := m.change(); err != nil {
 		return nil, err
 	}
+	if strings.HasSuffix(name, ".index.tmp") {
+		m.noteIndexChange()
+	}
 	h, err := m.fs.Create(name, mode)
+	return &handle{h, m, name}, err
+}
+
+func (m *processDisk) Append(name string) (tiering.Handle, error) {
+	if err := m.read(""); err != nil {
+		return nil, err
+	}
+	h, err := m.fs.Append(name)
 	return &handle{h, m, name}, err
 }
 
@@ -173,16 +220,28 @@ func (h *handle) ReadAt(p []byte, off int64) (int, error) {
 	if err := h.disk.read(h.name); err != nil {
 		return 0, err
 	}
+	if h.disk.drive.broken.Load() && strings.HasSuffix(h.name, ".pack") {
+		return 0, &fs.PathError{Op: "read", Path: h.name, Err: syscall.EIO}
+	}
 	return h.Handle.ReadAt(p, off)
 }
 
-// path returns where a file lies on a drive, once that has been mounted.
-func (d *drive) path(f catalog.ShardFile) (string, bool) {
-	m := d.disk.Load()
-	if m == nil {
-		return "", false
+// locate returns where a file lies on a drive, as its running process knows it, or else as the next one would.
+func (d *drive) locate(f catalog.ShardFile) (tiering.Extent, error) {
+	if m := d.disk.Load(); m != nil {
+		if at, err := m.Locate(f.String()); err == nil {
+			return at, nil
+		}
 	}
-	return m.Path(f.String()), true
+	return d.locateIn(d.fs.Load().Image(nil), f)
+}
+
+func (d *drive) locateIn(image *crashfs.FS, f catalog.ShardFile) (tiering.Extent, error) {
+	m, err := tiering.Mount(image, mountAt, d.node.c.id)
+	if err != nil {
+		return tiering.Extent{}, err
+	}
+	return m.Locate(f.String())
 }
 
 // drive returns a disk by its id; nil: it was replaced.
@@ -200,14 +259,27 @@ func (c *cluster) drive(id string) *drive {
 
 // holds returns nil if the disk has an intact and durable shard.
 func (d *drive) holds(file catalog.ShardFile, want catalog.Shard) error {
-	path, ok := d.path(file)
-	if !ok {
-		return errors.New("the disk was never mounted")
+	if at, err := d.locate(file); err == nil && checkDurable(d.fs.Load(), at, want) == nil {
+		return nil
 	}
-	b, ok := d.fs.Load().Durable(path)
+
+	// A rewrite may have moved the shard meanwhile, so a copy of the disk decides.
+	image := d.fs.Load().Image(nil)
+	at, err := d.locateIn(image, file)
+	if err != nil {
+		return fmt.Errorf("a power cut would lose it: %w", err)
+	}
+	return checkDurable(image, at, want)
+}
+
+// checkDurable returns nil if an extent durably has the bytes of a shard.
+func checkDurable(disk *crashfs.FS, at tiering.Extent, want catalog.Shard) error {
+	b, ok := disk.Durable(at.Path)
 	if !ok {
 		return errors.New("its name is not durable")
 	}
+	size := int64(len(b))
+	b = b[min(at.Offset, size):min(at.Offset+at.Size, size)]
 	if sum := xxh3.Hash128(b).Bytes(); int64(len(b)) != want.Bytes || hex.EncodeToString(sum[:]) != want.Hash {
 		return fmt.Errorf("durable are %d bytes of hash %x; the catalog says %d of hash %s",
 			len(b), sum, want.Bytes, want.Hash)

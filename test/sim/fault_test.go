@@ -235,11 +235,14 @@ func (c *cluster) flip(f disturbance, view *catalog.State, d *drive) {
 	c.check.lastFlip.Store(view.Index())
 	eachShard(view, func(at catalog.Location, slot int, disk string) {
 		m, _ := at.Shard(at.Group.Scheme, slot)
-		path, ok := d.path(at.FileOf(at.Group.Scheme, slot))
-		if disk != d.id || !ok || m.Bytes == 0 || left == 0 {
+		if disk != d.id || m.Bytes == 0 || left == 0 {
 			return
 		}
-		if d.fs.Load().Flip(path, int64(f.n)*7919%(m.Bytes*8)) == nil {
+		place, err := d.locate(at.FileOf(at.Group.Scheme, slot))
+		if err != nil || place.Size != m.Bytes {
+			return
+		}
+		if d.fs.Load().Flip(place.Path, place.Offset*8+int64(f.n)*7919%(m.Bytes*8)) == nil {
 			c.check.flipped(catalog.ShardAt{Stripe: at.ID, Slot: slot, Disk: disk})
 			left--
 		}

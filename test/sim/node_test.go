@@ -218,13 +218,15 @@ const maintainEvery = 15 * time.Second
 func (l *process) open(join bool) error {
 	var disks []*tiering.Disk
 	for _, d := range l.node.drives {
-		m, err := tiering.Mount(d.mount(l), mountAt, l.c.id)
+		files := d.mount(l)
+		m, err := tiering.Mount(files, mountAt, l.c.id)
 		if err == nil {
 			err = m.RemoveLeftovers()
 		}
 		if err != nil {
 			return err
 		}
+		files.watchTrash(m)
 		d.disk.Store(m)
 		disks = append(disks, m)
 	}

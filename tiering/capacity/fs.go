@@ -1,6 +1,7 @@
 package capacity
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 
@@ -44,6 +45,19 @@ func (f FS) Create(path string, mode fs.FileMode) (tiering.Handle, error) {
 		return file, err
 	}
 	return &limitedFile{Handle: file, path: path}, nil
+}
+
+// Append takes the blocks by which the file grows.
+func (f FS) Append(path string) (tiering.Handle, error) {
+	file, err := f.OSFS.Append(path)
+	if err != nil || journal.Load() == nil {
+		return file, err
+	}
+	info, err := file.Stat()
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return &limitedFile{Handle: file, path: path, size: info.Size()}, nil
 }
 
 // Rename frees the space of the file that it replaces.

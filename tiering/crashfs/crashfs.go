@@ -26,12 +26,11 @@ var ErrCrashed = errors.New("power cut")
 //	…                       // write, rename, sync
 //	fs = fs.Reboot(rng)     // what was not synced is kept or lost at random
 //
-// It keeps the durable state of each file and directory apart from the cached one, and
-// does the worst that POSIX allows: unsynced data may survive in part, and a rename
-// between directories may leave the file in both. (It is in neither only if just the old
-// directory was synced.) It can also cut the power before any operation, fail an fsync
-// and then, like Linux, report success although the data is gone, be full, and flip bits.
-// It is safe for concurrent use.
+// It keeps the durable state of each file and directory apart from the cached one, and does the worst that POSIX and
+// devices allow: any sectors of unsynced data may survive, an append may destroy the synced bytes in its first block,
+// and a rename between directories may leave the file in both. (It is in neither only if just the old directory was
+// synced.) It can also cut the power before any operation, fail an fsync and then, like Linux, report success although
+// the data is gone, be full, and flip bits. It is safe for concurrent use.
 type FS struct {
 	mu       sync.Mutex
 	root     *crashNode
@@ -208,22 +207,37 @@ func (n *crashNode) reboot(rng *rand.Rand, named map[*crashNode]bool) *crashNode
 	return kept
 }
 
-// survivor returns a file's content after a crash: the synced data, all written data, or the full length with a torn
-// unsynced tail.
+// A device writes a sector atomically, but not a block.
+const (
+	sectorBytes = 512
+	blockBytes  = 4096
+)
+
+// survivor returns a file's content after a crash: the synced data, all written data, or an unsynced tail that is
+// short, torn, or written out of order.
 func (n *crashNode) survivor(rng *rand.Rand) []byte {
-	rest := len(n.data) - len(n.durable)
+	synced := len(n.durable)
+	rest := len(n.data) - synced
 	if rng == nil || n.lost || rest == 0 {
-		return n.durable
+		return slices.Clip(n.durable)
 	}
-	switch rng.IntN(3) {
+
+	b := slices.Clone(n.data)
+	switch rng.IntN(6) {
 	case 0:
-		return n.durable
+		return slices.Clip(n.durable)
 	case 1:
-		return n.data
+		return slices.Clip(b[:synced+rng.IntN(rest)])
+	case 2:
+		clear(b[synced+rng.IntN(rest):])
+	case 3, 4:
+		for sector := range slices.Chunk(b[synced/blockBytes*blockBytes:], sectorBytes) {
+			if rng.IntN(3) == 0 {
+				clear(sector)
+			}
+		}
 	}
-	torn := make([]byte, len(n.data))
-	copy(torn, n.data[:len(n.durable)+rng.IntN(rest)])
-	return torn
+	return b
 }
 
 // countChange counts a modifying operation, and fails if the power is cut.
@@ -296,6 +310,9 @@ func (c *FS) Create(name string, mode fs.FileMode) (tiering.Handle, error) {
 	}
 	return &crashHandle{c, n, name}, nil
 }
+
+// Append opens a file for writing at its end.
+func (c *FS) Append(name string) (tiering.Handle, error) { return c.Open(name) }
 
 // Mkdir creates a directory.
 func (c *FS) Mkdir(name string, mode fs.FileMode) error {

@@ -121,7 +121,8 @@ func storedTrial(data string) harness.TrialFunc {
 			return nil, fmt.Errorf("%s has %d folders of segments; expected 1", p.place.Lake, len(dirs))
 		}
 		once := func(int) (harness.Sample, error) {
-			return harness.Sample{Value: float64(harness.BytesBelow(dirs[0])) / 1e6}, nil
+			bytes := harness.BytesBelow(dirs[0]) + harness.BytesBelow(filepath.Join(dirs[0], "..", "packs"))
+			return harness.Sample{Value: float64(bytes) / 1e6}, nil
 		}
 		return &harness.Trial{Unit: "MB", Rounds: 1, Once: once, Close: nothing}, nil
 	}

@@ -2,7 +2,6 @@ package bucket_test
 
 import (
 	"fmt"
-	"os"
 	"reflect"
 	"testing"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/testnode"
+	"github.com/tarnlake/tarn/test/kit/testshard"
 )
 
 // loadLaterObjects loads the later rows of the bucket, checks the numbers of loaded and skipped versions, and returns
@@ -120,7 +120,7 @@ func TestLaterObjectsWithoutVersioning(t *testing.T) {
 		torn = max(torn, seg.ID)
 	}
 	for _, d := range r.Engine.Shards.LocalDisks() {
-		kit.NoError(t, os.Remove(d.Path(catalog.SegmentFile(torn).String())))
+		testshard.Remove(t, d, catalog.SegmentFile(torn).String())
 	}
 	r.Crash()
 	r.RecoverFromDisks()

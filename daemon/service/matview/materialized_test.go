@@ -2,7 +2,6 @@ package matview_test
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
+	"github.com/tarnlake/tarn/test/kit/testshard"
 	"github.com/tarnlake/tarn/test/kit/webhooktest"
 )
 
@@ -123,9 +123,8 @@ func TestQuerySkipsAnUnreadableView(t *testing.T) {
 		"CREATE MATERIALIZED VIEW v AS " + query)
 	state := kit.Must(r.Engine.Catalog.View().Table("v" + wire.StateSuffix))
 	for seg := range state.All() {
-		path := r.Engine.Shards.LocalDisks()[0].Path(catalog.SegmentFile(seg.ID).String())
-		kit.NoError(t, os.Chmod(path, 0o600)) // shards are read-only
-		kit.NoError(t, os.Truncate(path, 0))
+		name := catalog.SegmentFile(seg.ID).String()
+		testshard.Overwrite(t, r.Engine.Shards.LocalDisks()[0], name, make([]byte, seg.Bytes))
 	}
 	r.Stop() // its caches have the segments
 	r.Start()

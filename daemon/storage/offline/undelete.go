@@ -4,12 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/tiering"
+	"golang.org/x/sys/unix"
 )
 
 // Trashed lists the files in a disk's trash, in the order of their deletion. The node may be running.
@@ -65,7 +67,23 @@ func undelete(m *tiering.Disk, trash []tiering.Deleted, name string) error {
 		return fault.Errorf(fault.Conflict, "%s exists and was not replaced", m.Path(name)).
 			WithHint("if it is damaged its node rebuilds it: tarn disk scrub %s", m.ID())
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return giveToOwner(m, name)
+}
+
+// giveToOwner gives a restored file to the owner of its disk. A shard from a pack is a new file, which the node could
+// not read if root has restored it.
+func giveToOwner(m *tiering.Disk, name string) error {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	var dir unix.Stat_t
+	if err := unix.Stat(m.Dir(), &dir); err != nil {
+		return &fs.PathError{Op: "stat", Path: m.Dir(), Err: err}
+	}
+	return os.Lchown(m.Path(name), int(dir.Uid), int(dir.Gid))
 }
 
 // mountDisk opens the formatted disk in a directory, whichever cluster it belongs to.

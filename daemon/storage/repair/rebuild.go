@@ -237,8 +237,7 @@ func (r *Rebuilder) rebuild(ctx context.Context, view *catalog.State, shard stri
 	return errors.Join(errs...)
 }
 
-// syncExisting syncs the directory entry of a shard file that already exists, because its writer may have failed before
-// that.
+// syncExisting makes a shard that already exists durable, because its writer may have failed before that.
 func (r *Rebuilder) syncExisting(shard stripeShard) error {
 	disk, here := r.Shards.LocalDisk(shard.disk())
 	if !here {
@@ -355,7 +354,7 @@ func (r *Rebuilder) rebuildBy(
 		return err
 	}
 
-	w, err := disk.Create(name)
+	w, err := r.Shards.CreateLocal(disk, shard.file(), tiering.ForData)
 	if err != nil {
 		return err
 	}

@@ -152,13 +152,15 @@ func (s *Sweeper) trash(dead []catalog.GarbageStripe, index uint64, force bool) 
 func (s *Sweeper) Reconcile(ctx context.Context, disks ...*tiering.Disk) (missing int, err error) {
 	var errs []error
 	there := map[string]map[catalog.ShardFile]bool{}
+	damaged := map[*tiering.Disk][]catalog.ShardFile{}
 	for _, m := range disks {
-		files, err := s.inventory(m)
+		files, someDamaged, err := s.inventory(m)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("the files of disk %s cannot be listed: %w", m.ID(), err))
 			continue
 		}
 		there[m.ID()] = files
+		damaged[m] = someDamaged
 	}
 
 	view, err := s.Read(ctx) // the catalog is read after the lists: see State.Verdict
@@ -168,6 +170,11 @@ func (s *Sweeper) Reconcile(ctx context.Context, disks ...*tiering.Disk) (missin
 
 	// Missing shards are reported first, because they keep the rest of their stripe from being garbage.
 	missing = s.reportMissing(ctx, view, there)
+	for m, files := range damaged {
+		for _, f := range files {
+			s.resolveDamaged(ctx, view, m, f)
+		}
+	}
 
 	inManifestOrder := func(a, b catalog.ShardFile) int { return cmp.Compare(a.ID, b.ID) }
 	for disk, files := range there {
@@ -197,9 +204,10 @@ func (s *Sweeper) ReconcileDisk(ctx context.Context, disk string) (missing int, 
 	return s.Reconcile(ctx, m)
 }
 
-func (s *Sweeper) inventory(m *tiering.Disk) (map[catalog.ShardFile]bool, error) {
+// inventory returns the shards on a disk, and those of them that are known to be damaged.
+func (s *Sweeper) inventory(m *tiering.Disk) (files map[catalog.ShardFile]bool, damaged []catalog.ShardFile, _ error) {
 	entries, err := m.Inventory()
-	files := make(map[catalog.ShardFile]bool, len(entries))
+	files = make(map[catalog.ShardFile]bool, len(entries))
 	for _, e := range entries {
 		f, err := catalog.ParseShardFile(e.Name)
 		if err != nil {
@@ -207,8 +215,27 @@ func (s *Sweeper) inventory(m *tiering.Disk) (map[catalog.ShardFile]bool, error)
 			continue
 		}
 		files[f] = true
+		if e.IsDamaged {
+			damaged = append(damaged, f)
+		}
 	}
-	return files, err
+	return files, damaged, err
+}
+
+// resolveDamaged decides about a damaged record of a pack. If the catalog counts on it, it was committed and must be
+// rebuilt. If the catalog does not know its stripe, a crash has torn its write.
+func (s *Sweeper) resolveDamaged(ctx context.Context, view *catalog.State, m *tiering.Disk, f catalog.ShardFile) {
+	at, isCommitted := view.Topology.Locate(f.ID)
+	if !isCommitted {
+		s.trashTorn(view, m, f)
+		return
+	}
+	for slot := range at.Group.Slots {
+		if usesSlot(at, slot) && at.FileOf(at.Group.Scheme, slot) == f && slices.Contains(at.DisksOf(slot), m.ID()) {
+			s.Logger.Error("a shard in a pack is damaged", "file", f, "disk", m.ID())
+			s.Damaged(ctx, catalog.ShardAt{Stripe: at.ID, Slot: slot, Disk: m.ID()}, tiering.ErrCorrupt)
+		}
+	}
 }
 
 // reportMissing reports the shards that the catalog expects on the listed disks and that

@@ -45,6 +45,18 @@ func (s *Sweeper) trashIfGarbage(m *tiering.Disk, f catalog.ShardFile, force boo
 	}
 }
 
+// trashTorn moves a damaged shard of an unknown stripe to the trash. Unlike an intact one, it need not wait for its
+// epoch to close, because no commit has a use for it. Waiting would hold up purges, which cannot tell whose rows it has.
+func (s *Sweeper) trashTorn(view *catalog.State, m *tiering.Disk, f catalog.ShardFile) {
+	if view.Verdict(m.ID(), f) != catalog.Wait || view.InDoubt(f) {
+		return // it is ordinary garbage, or a recovery may have lost its commit
+	}
+	isStillUnknown := func() bool { return !inStripe(s.View(), f) } // otherwise repair may have replaced it
+	if _, err := m.TrashIf(f.String(), view.Index(), isStillUnknown); err != nil {
+		s.Logger.Warn("a torn shard could not be moved to the trash", "file", f, "disk", m.ID(), "error", err)
+	}
+}
+
 // trashCount counts trashed files, so that they are logged in at most one line per minute. It is safe for concurrent
 // use; the zero value is empty.
 type trashCount struct {

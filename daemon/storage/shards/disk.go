@@ -58,10 +58,13 @@ type File interface {
 }
 
 // attachedDisk implements Disk for a disk attached to this node.
-type attachedDisk struct{ disk *tiering.Disk }
+type attachedDisk struct {
+	store *Store
+	disk  *tiering.Disk
+}
 
 func (d attachedDisk) Create(_ context.Context, file catalog.ShardFile, purpose tiering.Purpose) (NewShard, error) {
-	w, err := d.disk.CreateFor(purpose, file.String())
+	w, err := d.store.CreateLocal(d.disk, file, purpose)
 	if err != nil {
 		return nil, err
 	}

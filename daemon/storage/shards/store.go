@@ -10,12 +10,17 @@ import (
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/internal/recent"
 	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/disktier"
 )
 
 // Store gives access to the disks of this node and to the disks of other nodes. It is
 // safe for concurrent use.
 type Store struct {
 	Keys *crypt.Keyring // encrypts new segments; nil: no encryption. Set it before the first use
+
+	// View returns the newest catalog state, for the tiers of the disks. Set it before the first use. If it is nil, no
+	// shard goes to a pack.
+	View func() *catalog.State
 
 	mu     sync.RWMutex                   // guards the four fields below
 	disks  map[string]*tiering.Disk       // local disks by id
@@ -108,10 +113,27 @@ func (s *Store) LocalDisk(disk string) (*tiering.Disk, bool) {
 	return m, ok
 }
 
+// CreateLocal begins a shard on a disk of this node. On a hot disk, a small shard goes to a pack; the other tiers get
+// too few of them to gain from it.
+func (s *Store) CreateLocal(m *tiering.Disk, file catalog.ShardFile, purpose tiering.Purpose) (*tiering.Writer, error) {
+	if s.isHot(m.ID()) {
+		return m.CreatePacked(purpose, file.String())
+	}
+	return m.CreateFor(purpose, file.String())
+}
+
+func (s *Store) isHot(disk string) bool {
+	if s.View == nil {
+		return false
+	}
+	d, ok := s.View().Topology.Disk(disk)
+	return ok && d.Tier == disktier.Names[0]
+}
+
 // Local returns a local disk through the Disk interface, which remote disks implement too.
 func (s *Store) Local(disk string) (Disk, bool) {
 	m, here := s.LocalDisk(disk)
-	return attachedDisk{m}, here
+	return attachedDisk{s, m}, here
 }
 
 // Disk returns a disk of any node. Without SetRemoteDisks, a disk of another node is an
@@ -120,7 +142,7 @@ func (s *Store) Disk(disk string) (Disk, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if m, here := s.disks[disk]; here {
-		return attachedDisk{m}, nil
+		return attachedDisk{s, m}, nil
 	}
 	if s.remote == nil {
 		return nil, fault.Errorf(fault.Unavailable, "%w: the disk is not attached to this node", ErrUnreachable)

@@ -229,7 +229,7 @@ func (w *Writer) begin(view *catalog.State, slot int, standby bool) (*replicaWri
 				return nil, err
 			}
 		}
-		to, err := m.CreateFor(w.purpose, file.String())
+		to, err := w.store.CreateLocal(m, file, w.purpose)
 		if err != nil {
 			return nil, err
 		}

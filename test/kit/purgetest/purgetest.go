@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/crypt"
+	"github.com/tarnlake/tarn/test/kit/testshard"
 )
 
 // Find returns the sorted names of the files that have a marker: in their name, or in their content after decryption,
@@ -29,7 +30,7 @@ func Find(files map[string][]byte, keys *crypt.Keyring, marker string) (found []
 	for skip := range 3 {
 		s.forms = append(s.forms, base64.StdEncoding.AppendEncode(nil, []byte(marker[skip:][:(len(marker)-skip)/3*3])))
 	}
-	for name, content := range files {
+	for name, content := range testshard.WithRecords(files) {
 		if s.has([]byte(name)) || s.has(content) {
 			found = append(found, name)
 		}
@@ -41,7 +42,7 @@ func Find(files map[string][]byte, keys *crypt.Keyring, marker string) (found []
 // OldParity returns the base names of the parity files whose stripe a catalog state lacks. They could give back a
 // deleted segment, whereas other parity only gives back segments that Find has searched.
 func OldParity(files map[string][]byte, view *catalog.State) (found []string) {
-	for name := range files {
+	for name := range testshard.WithRecords(files) {
 		file, err := catalog.ParseShardFile(path.Base(name))
 		if _, isKnown := view.Topology.Locate(file.ID); err == nil && file.Parity >= 0 && !isKnown {
 			found = append(found, file.String())

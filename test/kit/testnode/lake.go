@@ -1,7 +1,6 @@
 package testnode
 
 import (
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -11,7 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/internal/client/rpc"
-	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testshard"
 )
 
 // NewManual is New for a test that inspects files. The node writes no routine checkpoints, and merges only if cfg has
@@ -27,6 +26,15 @@ func NewManual(t testing.TB, cfg daemon.Config) *Node {
 func StartWithDisks(t testing.TB, disks int) *Node {
 	n := NewManual(t, daemon.Config{})
 	n.AddDisks(disks)
+	n.Start()
+	return n
+}
+
+// StartWithoutPacks starts a node of NewManual whose disk is warm, so that each shard is a file.
+func StartWithoutPacks(t testing.TB) *Node {
+	n := NewManual(t, daemon.Config{})
+	n.AddDisks(1)
+	n.Config.Disks[0].Tier = "warm"
 	n.Start()
 	return n
 }
@@ -54,12 +62,12 @@ func (n *Node) Commit(change catalog.Change) {
 	}
 }
 
-// SegmentFiles returns the names of the data files on the node's disks.
+// SegmentFiles returns the names of the shards on the disks of a running node.
 func (n *Node) SegmentFiles() map[string]bool {
 	names := map[string]bool{}
-	for _, d := range n.Config.Disks {
-		for _, path := range kit.Must(filepath.Glob(filepath.Join(d.Path, "data", "*", "*"))) {
-			names[filepath.Base(path)] = true
+	for _, disk := range n.Engine.Shards.LocalDisks() {
+		for _, name := range testshard.Names(n.T, disk) {
+			names[name] = true
 		}
 	}
 	return names

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -171,7 +172,13 @@ func TestSegmentFiles(t *testing.T) {
 	if err != nil || len(list) != 1 {
 		t.Fatalf("%d segments, %v", len(list), err)
 	}
-	file, err := os.ReadFile(list[0].Path)
+	c.run("segment", "verify", list[0].Path).matches(`\.pack:.*: intact`)
+	packed, err := openSegmentFile(list[0].Path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer packed.Close()
+	file, err := io.ReadAll(packed)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -164,7 +164,7 @@ func verifyFiles(c *cobra.Command, term *terminal, names []string) error {
 }
 
 func verifyFile(c *cobra.Command, term *terminal, name string) (size int64, err error) {
-	file, size, err := openRegular(name)
+	file, err := openSegmentFile(name)
 	if errors.Is(err, os.ErrNotExist) {
 		return 0, fault.Errorf(fault.InvalidArgument, "file %s does not exist", name).
 			WithHint("tarn segment verify TABLE")
@@ -173,7 +173,7 @@ func verifyFile(c *cobra.Command, term *terminal, name string) (size int64, err 
 		return 0, err
 	}
 	defer file.Close()
-	return size, withContent(c, term, file, size, func(content io.ReaderAt, size int64) error {
+	return file.Size(), withContent(c, term, file, func(content io.ReaderAt, size int64) error {
 		r, err := format.Open(content, size)
 		if err != nil {
 			return err
@@ -334,30 +334,28 @@ file. ID is the id of a segment on a node that runs on this machine.`,
 
 // withSegment calls f with the open segment file. name is a local path or a segment id.
 func withSegment(c *cobra.Command, conn *connection, name string, f func(file io.ReaderAt, size int64) error) error {
-	file, size, err := openRegular(name)
+	file, err := openSegmentFile(name)
 	if errors.Is(err, os.ErrNotExist) {
-		file, size, err = openSegmentOf(c.Context(), conn, name)
+		file, err = openSegmentOf(c.Context(), conn, name)
 	}
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	err = withContent(c, conn.term, file, size, f)
+	err = withContent(c, conn.term, file, f)
 	if isDamage(err) {
-		return fault.Errorf(fault.Corrupt, "%s: %w", file.Name(), err)
+		return fault.Errorf(fault.Corrupt, "%s: %w", file.name, err)
 	}
 	return err
 }
 
 // withContent calls f with the decrypted content of a segment file.
-func withContent(
-	c *cobra.Command, term *terminal, file *os.File, size int64, f func(file io.ReaderAt, size int64) error,
-) error {
+func withContent(c *cobra.Command, term *terminal, file *segmentFile, f func(file io.ReaderAt, size int64) error) error {
 	master, err := term.masterKey(c)
 	if err != nil {
 		return err
 	}
-	content, err := decryptFile(c.Context(), master, file.Name(), file, size)
+	content, err := decryptFile(c.Context(), master, file.name, file, file.Size())
 	if err != nil {
 		return err
 	}
@@ -368,34 +366,14 @@ func isDamage(err error) bool {
 	return errors.Is(err, format.ErrCorrupt) || errors.Is(err, crypt.ErrDamaged)
 }
 
-// openRegular opens a regular file. It checks the file type first, because opening a named pipe blocks and cannot be
-// interrupted.
-func openRegular(name string) (*os.File, int64, error) {
-	info, err := os.Stat(name)
-	switch {
-	case errors.Is(err, os.ErrNotExist):
-		return nil, 0, err
-	case err != nil:
-		return nil, 0, fault.Errorf(fault.BadInput, "%w", err)
-	case !info.Mode().IsRegular():
-		return nil, 0, fault.Errorf(fault.BadInput, "%s is not a regular file: its mode is %s", name, info.Mode()).
-			WithHint("copy the data to a regular file")
-	}
-	file, err := os.Open(name)
-	if err != nil {
-		return nil, 0, fault.Errorf(fault.BadInput, "%w", err)
-	}
-	return file, info.Size(), nil
-}
-
 // openSegmentOf opens a segment's local file, at the path that the node reports.
-func openSegmentOf(ctx context.Context, conn *connection, id string) (file *os.File, size int64, err error) {
+func openSegmentOf(ctx context.Context, conn *connection, id string) (file *segmentFile, err error) {
 	err = conn.withClient(ctx, func(n *rpc.Client) error {
 		path, err := findSegment(ctx, n, id)
 		if err != nil {
 			return err
 		}
-		file, size, err = openRegular(path)
+		file, err = openSegmentFile(path)
 		if errors.Is(err, fs.ErrPermission) {
 			return fault.Errorf(fault.PermissionDenied, "segment %s: %w", id, err).
 				WithHint("run this as the user of the node, or as root")
@@ -406,7 +384,7 @@ func openSegmentOf(ctx context.Context, conn *connection, id string) (file *os.F
 		}
 		return nil
 	})
-	return file, size, err
+	return file, err
 }
 
 func findSegment(ctx context.Context, n *rpc.Client, id string) (path string, err error) {

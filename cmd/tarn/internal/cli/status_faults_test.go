@@ -335,7 +335,7 @@ func (o *outage) reboot(node string) {
 	o.cluster.Start(i)
 }
 
-// brokenFS cannot create files while its directory has a fault. With ENOENT it cannot open them either, and with
+// brokenFS cannot write files while its directory has a fault. With ENOENT it cannot open them either, and with
 // ETIMEDOUT it hangs.
 type brokenFS struct {
 	capacity.FS
@@ -359,6 +359,13 @@ func (b brokenFS) Create(path string, mode fs.FileMode) (tiering.Handle, error) 
 		return nil, &fs.PathError{Op: "open", Path: path, Err: err}
 	}
 	return b.FS.Create(path, mode)
+}
+
+func (b brokenFS) Append(path string) (tiering.Handle, error) {
+	if err := b.fault(); err != nil {
+		return nil, &fs.PathError{Op: "open", Path: path, Err: err}
+	}
+	return b.FS.Append(path)
 }
 
 func (b brokenFS) Open(path string) (tiering.Handle, error) {
