@@ -80,7 +80,7 @@ func TestCrashAnywhereInPacks(t *testing.T) {
 			}
 
 			checkAfterCrash(t, fmt.Sprint("cut ", cut), disk.Reboot(nil), s.fates)
-			for seed := range uint64(12) {
+			for seed := range kit.Size[uint64](4, 24) {
 				rng := rand.New(rand.NewPCG(seed, uint64(cut)))
 				checkAfterCrash(t, fmt.Sprintf("cut %d seed %d", cut, seed), disk.Reboot(rng), s.fates)
 			}

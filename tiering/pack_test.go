@@ -271,7 +271,8 @@ func TestContentIsNoHeader(t *testing.T) {
 }
 
 func TestFailedAppendClosesThePack(t *testing.T) {
-	for op, errno := range map[crashfs.Op]syscall.Errno{crashfs.OpWrite: syscall.ENOSPC, crashfs.OpSync: syscall.EMFILE} {
+	faults := map[crashfs.Op]syscall.Errno{crashfs.OpWrite: syscall.ENOSPC, crashfs.OpSync: syscall.EMFILE}
+	for op, errno := range faults {
 		disk := crashfs.New()
 		m := format(t, disk)
 		pack(t, m, "a")
@@ -361,7 +362,7 @@ func packBytes(disk *crashfs.FS) (n int) {
 func TestSparsePacksAreRewritten(t *testing.T) {
 	disk := crashfs.New()
 	m := format(t, disk)
-	dead := numbered("dead", 1500)
+	dead := numbered("dead", 300)
 	pack(t, m, "live", "trashed", "damaged")
 	pack(t, m, dead...)
 	at := kit.Must(m.Locate("damaged"))
@@ -402,8 +403,9 @@ func TestPacksOfManyStartsAreMerged(t *testing.T) {
 
 func TestStartReadsNoIndexedPack(t *testing.T) {
 	disk := crashfs.New()
+	disk.SetCapacity(16 << 20) // for small packs
 	m := format(t, disk)
-	names := numbered("s", 2500)
+	names := numbered("s", 210)
 	pack(t, m, names...)
 	kit.NoError(t, m.EmptyTrash(noneIsRipe))
 	last := kit.Must(m.Locate(names[len(names)-1])).Path

@@ -12,7 +12,7 @@ import (
 
 // Deletes work on full and suspect disks, because they only affect garbage. If the filesystem has no block or inode
 // left for an entry in the trash, the file is removed instead: the trash of such a disk is emptied at once anyway. A
-// file in a pack needs room for the pack's index. Without it the move fails, but emptying the trash still frees the file.
+// file in a pack needs room for the pack's index. Without it the move fails, but emptying the trash still frees it.
 
 // trashAt returns the trash directory for files that were deleted at a catalog log index. Its name has 16 hexadecimal
 // digits, so that names sort like indexes.

@@ -46,7 +46,7 @@ func (s *Sweeper) trashIfGarbage(m *tiering.Disk, f catalog.ShardFile, force boo
 }
 
 // trashTorn moves a damaged shard of an unknown stripe to the trash. Unlike an intact one, it need not wait for its
-// epoch to close, because no commit has a use for it. Waiting would hold up purges, which cannot tell whose rows it has.
+// epoch to close, because no commit has a use for it. Waiting would hold up purges, which cannot read it.
 func (s *Sweeper) trashTorn(view *catalog.State, m *tiering.Disk, f catalog.ShardFile) {
 	if view.Verdict(m.ID(), f) != catalog.Wait || view.InDoubt(f) {
 		return // it is ordinary garbage, or a recovery may have lost its commit

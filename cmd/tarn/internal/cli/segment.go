@@ -350,7 +350,7 @@ func withSegment(c *cobra.Command, conn *connection, name string, f func(file io
 }
 
 // withContent calls f with the decrypted content of a segment file.
-func withContent(c *cobra.Command, term *terminal, file *segmentFile, f func(file io.ReaderAt, size int64) error) error {
+func withContent(c *cobra.Command, term *terminal, file *segmentFile, f func(io.ReaderAt, int64) error) error {
 	master, err := term.masterKey(c)
 	if err != nil {
 		return err
