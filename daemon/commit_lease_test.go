@@ -3,13 +3,17 @@ package daemon_test
 import (
 	"context"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
@@ -71,13 +75,57 @@ func TestAppendsDoNotStarveReplace(t *testing.T) {
 	}
 }
 
+// TestUpsertsDoNotStarveRestarts changes the row of every attempt of a statement that has no lease. Under the lease
+// that upsert waits, with the table's lock, and the statement must not queue behind it.
+func TestUpsertsDoNotStarveRestarts(t *testing.T) {
+	t.Parallel()
+	r := testnode.StartWithDisks(t, 1)
+	r.RunAll("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT); INSERT INTO t VALUES (1, 1)")
+	g := r.Engine.Ingester()
+	var blocked sync.WaitGroup
+	overtake := func() { upsert(t, r.Client, "t", sequenced(`[{"id": 1, "value": 2}]`)) }
+
+	contender := conflict.NewContender(conflict.Commit, g.Leases, r.Table().ID) // its leases outlast a slow machine
+	err := contender.Retry(auth.AsNode(t.Context()), func(ctx context.Context) error {
+		load, _, err := g.NewStatement(ctx, "t", wire.Sent{}, access.Write)
+		if err != nil {
+			return err
+		}
+		defer load.Abort()
+		ids, _, err := load.FindKeys(ctx, sequenced(`[{"id": 1, "value": 0}]`))
+		if err != nil {
+			return err
+		}
+		if err := load.Delete(ids); err != nil {
+			return err
+		}
+		if conflict.HasLease(ctx) {
+			blocked.Go(overtake)
+		} else {
+			overtake()
+		}
+		_, err = load.Commit()
+		return err
+	})
+	blocked.Wait()
+	if err != nil || hasCommitLease(r) {
+		t.Errorf("%v; lease still held: %v", err, hasCommitLease(r))
+	}
+	r.Want("SELECT value FROM t", "2")
+}
+
 // TestWritersOutwaitAbandonedLease leaves a lease behind, as a crashed node would.
 func TestWritersOutwaitAbandonedLease(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartWithDisks(t, 1)
 	r.Query("CREATE TABLE t (id BIGINT)")
 	abandon := func() {
-		r.Commit(&catalog.HoldSegments{Table: r.Table().ID, ID: "abandoned", For: time.Second, IsCommitLease: true})
+		r.Commit(&catalog.TakeTableLease{
+			Table:  r.Table().ID,
+			ID:     "abandoned",
+			Blocks: catalog.BlocksWriters,
+			For:    time.Second,
+		})
 	}
 
 	abandon()

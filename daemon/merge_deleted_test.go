@@ -16,7 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
-	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/client/rpc"
@@ -157,12 +157,12 @@ func TestMergeGivesWayToStatement(t *testing.T) {
 	cfg := engine.MergeConfig(engine.Ingester())
 	open := cfg.Open
 	deleteRow := sync.OnceFunc(func() { firstRow(r, "DELETE FROM t WHERE x = 1") })
-	var statement *ingest.Hold
+	var statement *conflict.Lease
 	cfg.Open = func(ctx context.Context, s *catalog.Segment) (*format.Reader, error) {
 		deleteRow()
 		if isDeletionFile := table.Segment(s.ID) == nil; isDeletionFile && statement == nil {
 			// it is read under the merge's hold
-			statement = kit.Must(engine.Ingester().HoldMerges(ctx, table.ID, r.Table().Version))
+			statement = kit.Must(engine.Ingester().Leases.BlockMerges(ctx, table.ID, r.Table().Version))
 		}
 		return open(ctx, s)
 	}
@@ -173,10 +173,11 @@ func TestMergeGivesWayToStatement(t *testing.T) {
 	if err != nil || done.Version != 0 || statement == nil {
 		t.Fatalf("the merge ended with %+v, %v; want no version", done, err)
 	}
-	statement.Release(false)
-	next := &catalog.HoldSegments{
+	statement.Release(t.Context())
+	next := &catalog.TakeTableLease{
 		Table:    table.ID,
 		ID:       "next",
+		Blocks:   catalog.BlocksChanges,
 		For:      time.Second,
 		Segments: []catalog.SegmentID{table.SegmentAt(0).ID},
 	}
@@ -185,9 +186,9 @@ func TestMergeGivesWayToStatement(t *testing.T) {
 	}
 }
 
-// TestHoldMerges: while a statement runs, the segments that it reads are not merged. Newer ones are, and its commit
+// TestBlockMerges: while a statement runs, the segments that it reads are not merged. Newer ones are, and its commit
 // does not fail.
-func TestHoldMerges(t *testing.T) {
+func TestBlockMerges(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
 		r := testnode.StartMerging(t, 1, 16<<10)
 		makeTable(t, r.Client)
@@ -196,7 +197,7 @@ func TestHoldMerges(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := load.HoldMerges(t.Context()); err != nil {
+		if err := load.BlockMerges(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		table := load.Table()

@@ -8,7 +8,6 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
@@ -91,20 +90,6 @@ func TestWriteTablesConcurrently(t *testing.T) {
 	}
 	writers.Wait()
 	wantWritten(r, "[0 1 2 3 4] [0 1 2 3 4]")
-}
-
-// TestPriorityExpires takes a table's lock and never releases it. Other writers must not wait for ever.
-func TestPriorityExpires(t *testing.T) {
-	t.Parallel()
-	r := testnode.StartWithDisks(t, 1)
-	r.Queries("CREATE TABLE a "+testnode.AccountColumns, "CREATE TABLE b "+testnode.AccountColumns)
-	id := r.Engine.Catalog.View().Tables()[0].ID
-	_, priority := r.Engine.Ingester().WithPriority(t.Context())
-	priority.Take([]catalog.TableID{id, id})
-	r.WantCode(
-		r.Client.Write(t.Context(), []rpc.TableWrite{changeOf("a", wire.ModeUpsert, 1), changeOf("b", "", 2)}), "",
-	)
-	wantWritten(r, "[1] [2]")
 }
 
 // TestDuplicateKeyOnBusyTable expects KEY_EXISTS although other rows change all the time, because a client would retry

@@ -57,8 +57,8 @@ type CommitSegments struct {
 	// Restarts is set if the new rows have values from sequences, unless the commit is part of a Transaction.
 	Restarts wire.Restarts `json:"restarts,omitempty"`
 
-	// Hold is the id of a segment lease (see HoldSegments) that the commit releases.
-	Hold string `json:"hold,omitempty"`
+	// Lease is the id of a table lease (see TakeTableLease) that the commit ends.
+	Lease string `json:"lease,omitempty"`
 
 	// Producers lists the batches in the segments. If any of them was committed before, the commit
 	// is rejected with Result.Duplicates, and the client sends the others again. The batches
@@ -393,7 +393,7 @@ func (c *CommitSegments) commit(s *State, t tableState) (Result, error) {
 
 	isMerge := c.Operation == OperationMerge
 	changedIDs := slices.Sorted(maps.Keys(changes))
-	if err := s.TableStore.checkNotLeased(s.time, &t, c.Hold, changedIDs, isMerge); err != nil {
+	if err := s.TableStore.checkNotLeased(s.time, &t, c.Lease, changedIDs, isMerge); err != nil {
 		return Result{}, err
 	}
 	for _, move := range c.Positions {
@@ -418,8 +418,8 @@ func (c *CommitSegments) commit(s *State, t tableState) (Result, error) {
 		s.TableStore.segments.Set(c.Delete.File.Segment, segmentRef{t.id, version})
 		t.leaveFormatVersion1()
 	}
-	if c.Hold != "" {
-		t.leases = t.leasesExcept(c.Hold, s.time)
+	if c.Lease != "" {
+		t.leases = t.leasesExcept(c.Lease, s.time)
 	}
 	for _, id := range c.Remove {
 		if !s.TableStore.isLiveIn(id, t.id) {

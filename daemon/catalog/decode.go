@@ -278,7 +278,7 @@ func (d *stateDecoder) takeTable(r tableRecord) error {
 	t.viewHashes = r.ViewHashes
 	t.predecessors = r.Replaces
 	t.keyedSince = r.KeyedSince
-	t.leases = r.Holds
+	t.leases = r.Leases
 	t.legalHolds = r.Legal
 	t.namedVersions = r.Named
 	if err := errors.Join(t.checkHeldVersions(), t.setPositions(r.Positions)); err != nil {

@@ -140,7 +140,7 @@ type tableRecord struct {
 	Dropped *dropRecord `json:"dropped,omitempty"`
 	Provenance
 	KeyedSince int                 `json:"keyed_since,omitempty"`
-	Holds      []segmentLease      `json:"holds,omitempty"`
+	Leases     []tableLease        `json:"leases,omitempty"`
 	Legal      []legalHold         `json:"legal_holds,omitempty"`
 	Named      []wire.NamedVersion `json:"named_versions,omitempty"`
 	Positions  []storedPosition    `json:"positions,omitempty"`
@@ -388,7 +388,7 @@ func (t *tableState) record(dropped *dropRecord) tableRecord {
 		Dropped:         dropped,
 		Provenance:      t.provenance(),
 		KeyedSince:      t.keyedSince,
-		Holds:           t.leases,
+		Leases:          t.leases,
 		Legal:           t.legalHolds,
 		Named:           t.namedVersions,
 		Positions:       t.positions.Values(),

@@ -22,6 +22,9 @@ func init() { register(&SetHold{}, &ReleaseHold{}) }
 // A legal hold ends by its date, or when an administrator releases it. Until then, each command that would remove its
 // rows is rejected here, whoever sends it. The rules are in the package legal.
 
+// maxLegalHolds limits the legal holds of a table.
+const maxLegalHolds = 1000
+
 // legalHold is a legal hold of a table. Like legal.Hold, it is part of the disk format.
 type legalHold struct {
 	legal.Hold
@@ -67,9 +70,9 @@ func (c *SetHold) apply(s *State) (Result, error) {
 
 	t := *old
 	t.putLegalHold(next, s.time)
-	if len(t.legalHolds) > maxHolds {
+	if len(t.legalHolds) > maxLegalHolds {
 		return Result{}, fault.Errorf(fault.LimitExceeded, "table %q has %d holds, which is the limit",
-			t.name, maxHolds).
+			t.name, maxLegalHolds).
 			WithHint("tarn hold list")
 	}
 	s.TableStore.set(&t)

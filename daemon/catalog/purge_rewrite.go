@@ -32,7 +32,7 @@ type RewriteSegments struct {
 	Segments []Rewritten `json:"segments"`
 	Replaces int         `json:"replaces"`          // the number of stripes and archived segments
 	Stripes  []NewStripe `json:"stripes,omitempty"` // they hold the new segments and deletion files
-	Hold     string      `json:"hold,omitempty"`    // a segment lease to release
+	Lease    string      `json:"lease,omitempty"`   // a table lease to end
 }
 
 // Rewritten is a segment and its successor.
@@ -168,7 +168,7 @@ func (c *RewriteSegments) rewriteTable(s *State, p *Purge, t tableState, all []R
 	}
 
 	replaceEntries(s, p, &t, old, next)
-	t.leases = t.leasesExcept(c.Hold, s.time)
+	t.leases = t.leasesExcept(c.Lease, s.time)
 	storePurged(s, p, &t, commits)
 	return nil
 }

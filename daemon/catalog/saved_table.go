@@ -30,7 +30,7 @@ type SavedTable struct {
 func SaveTable(s *State, id TableID) (SavedTable, SavedTree) {
 	t, _ := s.TableStore.tables.Get(id)
 	record := t.record(nil)
-	record.Holds = nil // leases end with their processes
+	record.Leases = nil // leases end with their processes
 	record.Positions = nil
 	record.Named = t.lastingNames(s.time)
 	record.Legal = slices.DeleteFunc(slices.Clone(t.legalHolds), func(h legalHold) bool { return !h.Active(s.time) })

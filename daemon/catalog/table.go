@@ -26,7 +26,7 @@ type tableState struct {
 	partition     []schema.Transform
 	sort          []schema.SortKey
 	rules         *wire.Rules // nil: none
-	leases        []segmentLease
+	leases        []tableLease
 	legalHolds    []legalHold
 	namedVersions []wire.NamedVersion
 	positions     collections.Map[string, storedPosition] // maps names to positions

@@ -10,7 +10,6 @@ import (
 	"iter"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -21,10 +20,10 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/tarnlake/tarn/daemon/write/transaction"
-	"github.com/tarnlake/tarn/internal/retry"
 )
 
 // Lake is a node's access to tables. All fields are required. It is safe for concurrent use.
@@ -132,13 +131,10 @@ func (l *Lake) Delete(
 	columns []*expr.Expr,
 	matches func([]arrow.Array, int) bool,
 ) error {
-	return deleteRetries.Do(ctx, func() (again bool, _ error) {
-		err := l.deleteOnce(ctx, t, where, columns, matches)
-		return fault.IsCode(err, fault.Conflict) && replica.TransactionOf(ctx) == nil, err
+	return conflict.Statement.Retry(ctx, func(ctx context.Context) error {
+		return l.deleteOnce(ctx, t, where, columns, matches)
 	})
 }
-
-var deleteRetries = retry.Policy{Attempts: 10, Delay: 10 * time.Millisecond, Jitter: true}
 
 func (l *Lake) deleteOnce(
 	ctx context.Context,
@@ -169,7 +165,7 @@ func (l *Lake) deleteOnce(
 func (l *Lake) markDeleted(
 	ctx context.Context, load *ingest.Load, q *expr.Query, matches func([]arrow.Array, int) bool,
 ) (deleted int, _ error) {
-	if err := load.HoldMerges(ctx); err != nil {
+	if err := load.BlockMerges(ctx); err != nil {
 		return 0, err
 	}
 	for batch, err := range l.Rows(ctx, q) {

@@ -16,7 +16,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
-	"github.com/tarnlake/tarn/daemon/write/transaction"
+	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/internal/receive"
 	"github.com/tarnlake/tarn/internal/share"
 )
@@ -160,23 +160,13 @@ func (s *writes) commitWrite(ctx context.Context, req *wire.Write, batches []arr
 	}
 	defer end()
 
-	ctx, priority := s.engine.Ingester().WithPriority(ctx)
-	defer priority.Release()
+	tables := changedTables(ctx, s.engine.Catalog.View(), req)
+	contender := conflict.NewContender(conflict.Transaction, s.engine.Ingester().Leases, tables...)
 	rows := int64(0)
-	retried := false
-	err = s.statements.atomically(ctx, func(ctx context.Context) (err error) {
-		if retried {
-			priority.Take(changedTables(ctx, s.engine.Catalog.View(), req))
-		}
-		retried = true
-		defer func() {
-			if err != nil { // the holder of a row lock may be waiting for the tables
-				priority.Release()
-			}
-		}()
+	err = s.statements.atomicallyWith(ctx, contender, func(ctx context.Context) (err error) {
 		for _, move := range req.Positions { // first, so that a stale writer writes no files
 			if err := s.positions.move(ctx, move); err != nil {
-				return transaction.Final(err) // a retry would find the same conflict
+				return conflict.Final(err) // a retry would find the same conflict
 			}
 		}
 		rows, err = s.applyChanges(ctx, req.Changes, batches)

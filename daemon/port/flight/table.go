@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/service/matview"
+	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/index"
 )
 
@@ -171,19 +172,23 @@ func checkNewName(ctx context.Context, name, to string) error {
 
 // proposeAlter changes a table. It validates the rows against a new constraint first, and again if rows are added
 // concurrently.
-func (s *tables) proposeAlter(ctx context.Context, req wire.AlterTable) (catalog.Result, error) {
-	const tries = 20
+func (s *tables) proposeAlter(ctx context.Context, req wire.AlterTable) (r catalog.Result, _ error) {
 	rows := &validation{s, map[catalog.SegmentID]bool{}}
-	for try := 1; ; try++ {
+	err := conflict.Commit.Retry(ctx, func(ctx context.Context) (err error) {
 		changed := req
-		if err := cmp.Or(s.checkNewKey(ctx, &changed), rows.run(ctx, &changed)); err != nil {
-			return catalog.Result{}, err
+		if err := s.checkNewKey(ctx, &changed); err != nil {
+			return conflict.Final(err)
 		}
-		r, err := propose(ctx, s.engine.Catalog, catalog.Command{Change: (*catalog.AlterTable)(&changed)})
-		if changed.ValidatedAt == req.ValidatedAt || try == tries || !fault.IsCode(err, fault.Conflict) {
-			return r, err
+		if err := rows.run(ctx, &changed); err != nil {
+			return conflict.Final(err)
 		}
-	}
+		r, err = propose(ctx, s.engine.Catalog, catalog.Command{Change: (*catalog.AlterTable)(&changed)})
+		if changed.ValidatedAt == req.ValidatedAt { // nothing was validated, so the command would be the same
+			return conflict.Final(err)
+		}
+		return err
+	})
+	return r, err
 }
 
 // checkNewKey checks that a new primary key is unique, and then sets ValidatedAt.

@@ -2,14 +2,15 @@ package kafka
 
 import (
 	"cmp"
+	"context"
 	"time"
 
-	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/port/kafka/group"
 	"github.com/tarnlake/tarn/daemon/service/topic"
 	"github.com/tarnlake/tarn/daemon/service/topic/code"
+	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -22,29 +23,25 @@ type offsetChanges struct {
 	codes   []*code.Code
 }
 
-// maxOffsetTries limits the attempts of a request whose offsets are changed concurrently.
-const maxOffsetTries = 5
-
 // changeOffsets commits the changes that collect makes, if check accepts the group. The compare-and-set of each offset
 // keeps a former coordinator from overwriting a later commit. It returns the code for the whole group.
 func (r *call) changeOffsets(id string, check func(*group.Group) code.Code, collect func(*offsetChanges)) code.Code {
-	for try := 1; ; try++ {
-		c := &offsetChanges{call: r, changes: topic.OffsetChanges{Group: id}}
+	var c *offsetChanges
+	err := conflict.Statement.Retry(r.ctx, func(ctx context.Context) error {
+		c = &offsetChanges{call: r, changes: topic.OffsetChanges{Group: id}}
 		c.view, c.refusal = r.withGroup(id, 0, check)
 		collect(c)
-		err := r.Topics.CommitOffsets(r.ctx, &c.changes)
-		if fault.IsCode(err, fault.Conflict) && try < maxOffsetTries {
-			continue
-		}
-		failure := r.codeOf(r.ctx, err)
-		if failure == code.NotLeaderOrFollower || failure == code.RequestTimedOut || failure == code.StorageError {
-			failure = code.CoordinatorNotAvailable
-		}
-		for _, result := range c.codes {
-			*result = failure
-		}
-		return cmp.Or(c.refusal, failure)
+		return r.Topics.CommitOffsets(ctx, &c.changes)
+	})
+
+	failure := r.codeOf(r.ctx, err)
+	if failure == code.NotLeaderOrFollower || failure == code.RequestTimedOut || failure == code.StorageError {
+		failure = code.CoordinatorNotAvailable
 	}
+	for _, result := range c.codes {
+		*result = failure
+	}
+	return cmp.Or(c.refusal, failure)
 }
 
 // set changes the offset of a partition, and sets result now or after the commit. A nil offset deletes it.

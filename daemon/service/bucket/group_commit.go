@@ -2,22 +2,17 @@ package bucket
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
-	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
 	"github.com/tarnlake/tarn/internal/contain"
-	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering"
 )
-
-// maxConflicts limits the attempts of a commit that conflicts with merges and other nodes.
-const maxConflicts = 30
 
 // pending is a change that waits for its commit.
 type pending struct {
@@ -45,12 +40,11 @@ func (w *writer) commit(all []*pending) (rest []*pending) {
 		return err != nil
 	})
 
-	taken, rest, err := w.attemptOrFail(all)
-	for conflicts := 1; fault.IsCode(err, fault.Conflict) && conflicts < maxConflicts; conflicts++ {
-		// after Close, the attempt fails
-		_ = retry.Sleep(w.ctx, rand.N(time.Duration(conflicts*conflicts)*time.Millisecond))
+	var taken []*pending
+	err := conflict.Statement.Retry(w.ctx, func(context.Context) (err error) {
 		taken, rest, err = w.attemptOrFail(all)
-	}
+		return err
+	})
 	if err != nil && len(taken) > 1 && mayBeOneFault(err) {
 		half := len(all) / 2
 		w.commitAll(all[:half])

@@ -16,9 +16,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/constraint"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
-	"github.com/tarnlake/tarn/daemon/write/transaction"
 	"github.com/tarnlake/tarn/format/files/source"
 	"github.com/tarnlake/tarn/internal/client/load"
 	"github.com/tarnlake/tarn/internal/contain"
@@ -263,7 +263,7 @@ func (l *loader) write(
 		}
 		f := loadedFile{url: url, number: numbers[url], object: b.objects[url]}
 		if err := l.writeFile(ctx, rows, files, &f); err != nil {
-			return nil, transaction.Final(err)
+			return nil, conflict.Final(err)
 		}
 		loaded = append(loaded, f)
 	}

@@ -22,7 +22,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/service/copy"
-	"github.com/tarnlake/tarn/daemon/write/transaction"
+	"github.com/tarnlake/tarn/daemon/write/conflict"
 )
 
 // Service runs commits with the rights of the caller in the context. All exported fields are required. It is safe for
@@ -66,7 +66,7 @@ func (s *Service) Commit(ctx context.Context, req wire.IcebergCommit) (none wire
 			}
 		}
 		if err != nil {
-			return transaction.Final(err) // the engine must see the new state before it tries again
+			return conflict.Final(err) // the engine must see the new state before it tries again
 		}
 		return nil
 	})
@@ -304,7 +304,7 @@ func (s *Service) ChangeSchema(ctx context.Context, req wire.ChangeSchema) (wire
 	return wire.None{}, s.Transaction(ctx, func(ctx context.Context) error {
 		for _, c := range changes {
 			if _, err := s.Engine.Catalog.Change(ctx, catalog.Command{Change: c}); err != nil {
-				return transaction.Final(err)
+				return conflict.Final(err)
 			}
 		}
 		return nil

@@ -7,13 +7,13 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
@@ -180,36 +180,43 @@ func (w *rewrite) write(
 	return err
 }
 
-// A rewrite that has lost against concurrent deletions tries again with a lease on its segments.
-const (
-	maxTries = 5
-	leaseFor = 2 * time.Second
-)
-
-// commit writes the deletion files and replaces the segments, unless there was a failure. It discards the files unless
-// they may be committed.
+// commit writes the deletion files and replaces the segments, unless there was a failure. After a conflict with
+// concurrent deletions, it tries again under a lease. It discards the files unless they may be committed.
 func (w *rewrite) commit(ctx context.Context, failure error) error {
-	for try := 1; failure == nil; try++ {
-		var rejected bool
-		failure = w.writeDeletions(ctx)
-		if failure == nil {
-			rejected, failure = w.Engine.Ingester().OfferRewrite(ctx, w.cmd)
-			if !rejected {
-				return failure
+	if failure != nil {
+		w.Engine.Ingester().Discard(w.cmd.Stripes)
+		return failure
+	}
+
+	isRetry := false
+	mayBeCommitted := false
+	err := conflict.Rewrite.Retry(ctx, func(ctx context.Context) error {
+		if isRetry {
+			if err := w.lease(ctx); err != nil {
+				return conflict.Final(err)
 			}
 		}
-		if try < maxTries && fault.IsCode(failure, fault.Conflict) {
-			failure = w.lease(ctx)
+		isRetry = true
+		if err := w.writeDeletions(ctx); err != nil {
+			return err
 		}
+		rejected, err := w.Engine.Ingester().OfferRewrite(ctx, w.cmd)
+		if !rejected {
+			mayBeCommitted = true
+			return conflict.Final(err)
+		}
+		return err
+	})
+	if !mayBeCommitted {
+		w.Engine.Ingester().Discard(w.cmd.Stripes)
 	}
-	w.Engine.Ingester().Discard(w.cmd.Stripes)
-	return failure
+	return err
 }
 
 // lease stops the deletions from the live segments until the commit.
 func (w *rewrite) lease(ctx context.Context) error {
 	view := w.Engine.Catalog.View()
-	w.cmd.Hold = "purge " + w.sources[0].id.String()
+	w.cmd.Lease = "purge " + w.sources[0].id.String()
 	live := map[catalog.TableID][]catalog.SegmentID{}
 	for _, src := range w.sources {
 		if !view.TableStore.IsReferenced(src.id) {
@@ -222,12 +229,7 @@ func (w *rewrite) lease(ctx context.Context) error {
 		}
 	}
 	for table, segments := range live { // without a lease, the commit may still succeed
-		_, err := w.Engine.Catalog.Propose(ctx, catalog.Command{Change: &catalog.HoldSegments{
-			Table:    table,
-			ID:       w.cmd.Hold,
-			For:      leaseFor,
-			Segments: segments,
-		}})
+		_, err := w.Engine.Ingester().Leases.BlockChanges(ctx, w.cmd.Lease, table, segments, 0 /* patience */)
 		if err != nil {
 			return err
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/service/topic/typed"
-	"github.com/tarnlake/tarn/daemon/write/transaction"
+	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/longlock"
 )
@@ -141,7 +141,7 @@ func (g *groupCommit) writeTyped(
 			continue
 		}
 		if t.Table.ID != g.topic.Table.ID || t.applied(int32(p)) != g.w.ends[p] {
-			return transaction.Final(errOtherLeader)
+			return conflict.Final(errOtherLeader)
 		}
 		moves = append(moves, t.moveApplied(int32(p), end))
 	}
@@ -150,7 +150,7 @@ func (g *groupCommit) writeTyped(
 		return err
 	}
 	if err := appendLog(ctx); err != nil {
-		return transaction.Final(err)
+		return conflict.Final(err)
 	}
 	return g.w.Move(ctx, moves...)
 }

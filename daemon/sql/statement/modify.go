@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -15,8 +14,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
-	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -30,12 +29,6 @@ import (
 // has moved its rows to unknown positions. A restart after a merge blocks further merges, because they would starve a
 // long statement.
 
-// maxConflicts limits the retries of a statement after write conflicts.
-const maxConflicts = 50
-
-// starvedAfter is the number of write conflicts after which a statement pauses the other writers of its table.
-const starvedAfter = 8
-
 // untilCommitted runs a statement that changes rows, and retries it after write conflicts. collect reads the affected
 // rows and returns their number.
 func (n *Node) untilCommitted(
@@ -45,32 +38,27 @@ func (n *Node) untilCommitted(
 	need access.Need,
 	collect func(*ingest.Load) (rows int64, err error),
 ) (*wire.Receipt, error) {
-	ctx, priority := n.Ingester.WithPriority(ctx)
+	contender := conflict.NewContender(conflict.Statement, n.Ingester.Leases)
+	var receipt *wire.Receipt
+	var read *catalog.Snapshot // by the previous attempt
 	lostToMerge := false
-	var read *catalog.Snapshot
-	for try := 0; ; try++ {
-		if try >= starvedAfter && read != nil && n.Ingester.Forwarder().RemoteOwner(read.ID) == "" {
-			priority.Take([]catalog.TableID{read.ID})
+	err := contender.Retry(ctx, func(ctx context.Context) (err error) {
+		if read != nil && n.Ingester.Catalog.View().TableStore.MergedSince(read.ID, read.Version) {
+			lostToMerge = true
 		}
-		r, err := n.tryOnce(ctx, table, sent, need, func(load *ingest.Load) (int64, error) {
+		receipt, err = n.tryOnce(ctx, table, sent, need, func(load *ingest.Load) (int64, error) {
 			read = load.Table()
+			contender.AddTable(read.ID)
 			if lostToMerge {
-				if err := load.HoldMerges(ctx); err != nil {
+				if err := load.BlockMerges(ctx); err != nil {
 					return 0, err
 				}
 			}
 			return collect(load)
 		})
-		priority.Release()
-		if !fault.IsCode(err, fault.Conflict) || try == maxConflicts || replica.TransactionOf(ctx) != nil {
-			return r, n.withoutValues(table, err, fault.KeyExists, fault.Conflict)
-		}
-		lostToMerge = lostToMerge ||
-			(read != nil && n.Ingester.Catalog.View().TableStore.MergedSince(read.ID, read.Version))
-		if retry.Sleep(ctx, time.Duration(min(try, 20))*5*time.Millisecond) != nil {
-			return nil, ctx.Err()
-		}
-	}
+		return err
+	})
+	return receipt, n.withoutValues(table, err, fault.KeyExists, fault.Conflict)
 }
 
 func (n *Node) tryOnce(

@@ -3,15 +3,14 @@ package ingest
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"slices"
-	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/internal/retry"
@@ -39,52 +38,63 @@ type prepareCommit func(context.Context) (cmd catalog.CommitSegments, at catalog
 func (g *Ingester) commit(
 	ctx context.Context, table catalog.TableID, prepare prepareCommit, segments []newSegment, by []audit.Caller,
 ) (catalog.Result, error) {
-	ctx = audit.WithCallers(ctx, by)
-	last := catalog.Version(0)
-	contender := g.newContender(ctx, table)
-	defer contender.release()
-	for try := 1; ; try++ {
-		contender.beginAttempt()
-		cmd, at, err := prepare(ctx)
-		if err != nil {
-			g.discard(segments, g.Catalog.View().Index())
-			return catalog.Result{}, err
-		}
-
-		files := cmd.Stripes
-		cmd.Stripes = slices.Clone(files)
-		for _, s := range segments {
-			cmd.Segments = append(cmd.Segments, s.Segment)
-			cmd.Stripes = append(cmd.Stripes, s.stripe)
-		}
-
-		cmd.Txn = g.newTxn()
-		cmd.Epoch = g.Epoch
-		r, rejected, err := g.offer(ctx, cmd.Txn, catalog.Command{Change: &cmd}, g.Catalog.Propose)
-		mayDiffer := at > last || r.Err == catalog.ErrLeased
-		again := rejected && err == nil && mayDiffer && try < maxKeyConflicts && r.Err != nil &&
-			r.Err.Code == fault.Conflict && r.Err != catalog.ErrFenced && len(r.Duplicates) == 0
-		if !again {
-			if rejected {
-				g.discardStripes(cmd.Stripes, max(r.Index, g.Catalog.View().Index()))
-			}
-			return r, err
-		}
-		g.discardStripes(files, r.Index)
-		last = at
-		contender.noteRejection()
-		if !contender.hasLease() {
-			retry.Sleep(ctx, conflictPause(try))
-		}
+	c := &segmentCommit{g: g, prepare: prepare, segments: segments}
+	err := conflict.NewContender(conflict.Commit, g.Leases, table).Retry(audit.WithCallers(ctx, by), c.attempt)
+	if !c.mayBeCommitted {
+		g.discard(segments, max(c.result.Index, g.Catalog.View().Index()))
 	}
+	if c.result.Err != nil && err == error(c.result.Err) { // callers find a rejection in the result
+		return c.result, nil
+	}
+	return c.result, err
 }
 
-// maxKeyConflicts limits how often a commit is prepared again after a write conflict.
-const maxKeyConflicts = 100
+// segmentCommit has the state of the attempts of Ingester.commit.
+type segmentCommit struct {
+	g        *Ingester
+	prepare  prepareCommit
+	segments []newSegment
 
-// conflictPause returns a random pause that grows with the number of conflicts, so that several nodes take turns.
-func conflictPause(conflicts int) time.Duration {
-	return rand.N(time.Duration(min(conflicts, 50)) * 2 * time.Millisecond)
+	checked        catalog.Version // on which the last rejected command depended
+	result         catalog.Result  // of the last attempt
+	mayBeCommitted bool            // so the segments must stay
+}
+
+// attempt prepares and proposes the commit once. After a rejection it discards the deletion files, but not the
+// segments.
+func (c *segmentCommit) attempt(ctx context.Context) error {
+	g := c.g
+	c.result = catalog.Result{}
+	cmd, at, err := c.prepare(ctx)
+	if err != nil {
+		return conflict.Final(err)
+	}
+
+	deletionFiles := cmd.Stripes
+	cmd.Stripes = slices.Clone(deletionFiles)
+	for _, s := range c.segments {
+		cmd.Segments = append(cmd.Segments, s.Segment)
+		cmd.Stripes = append(cmd.Stripes, s.stripe)
+	}
+	cmd.Txn = g.newTxn()
+	cmd.Epoch = g.Epoch
+	r, rejected, err := g.offer(ctx, cmd.Txn, catalog.Command{Change: &cmd}, g.Catalog.Propose)
+	c.result = r
+	if !rejected {
+		c.mayBeCommitted = true
+		return conflict.Final(err)
+	}
+
+	g.discardStripes(deletionFiles, max(r.Index, g.Catalog.View().Index()))
+	if err != nil || r.Err == nil {
+		return conflict.Final(err)
+	}
+	mayDiffer := at > c.checked || r.Err == catalog.ErrLeased
+	if !mayDiffer || r.Err == catalog.ErrFenced || len(r.Duplicates) > 0 {
+		return conflict.Final(r.Err)
+	}
+	c.checked = at
+	return r.Err
 }
 
 // Commit proposes a segment commit to the catalog, setting its Txn and Epoch. While the outcome is unknown, it proposes

@@ -30,7 +30,7 @@
 //     can still succeed.
 //   - Defaults and constraints are applied here, so no protocol can bypass them. A bad batch fails alone, not with its
 //     group.
-//   - The catalog validates every commit. Table owners and commit leases affect only progress.
+//   - The catalog validates every commit. Table owners and the leases of package conflict affect only progress.
 //
 // # Files to read first
 //

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/keys"
 )
 
@@ -40,8 +41,7 @@ const (
 // isSmallStatement reports whether the load changes few rows outside of a transaction, and all new rows are still in
 // memory.
 func (l *Load) isSmallStatement() bool {
-	if l.mode != "" || replica.TransactionOf(l.ctx) != nil || hasPriority(l.ctx, l.table.ID) ||
-		l.writer.failed() != nil {
+	if l.mode != "" || replica.TransactionOf(l.ctx) != nil || conflict.HasLease(l.ctx) || l.writer.failed() != nil {
 		return false
 	}
 	buffered := 0

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
 	"github.com/tarnlake/tarn/format"
@@ -53,6 +54,8 @@ const defaultMemory = 128 << 20
 // Ingester writes appends and loads of all tables. It is safe for concurrent use.
 type Ingester struct {
 	Config
+	Leases *conflict.Leases // for the writes, merges and purges of this node
+
 	lastID  atomic.Uint32
 	lastTxn atomic.Uint64
 	files   fileBudget
@@ -93,6 +96,7 @@ func New(cfg Config) *Ingester {
 		choices: lru.New[choiceKey, recentChoices](cfg.Memory / 32),
 	}
 	g.ctx, g.cancel = context.WithCancel(auth.AsNode(context.Background()))
+	g.Leases = conflict.NewLeases(g.ctx, cfg.Catalog, g.newTxn, cfg.Logger)
 	g.commits = pipeline.New(g.ctx, g.pipelineConfig())
 	g.forwarder = &owner.Forwarder{
 		Node:    cfg.Node,

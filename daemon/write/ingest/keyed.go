@@ -6,6 +6,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/write/conflict"
 )
 
 // A table with a primary key has each key at most once, in every version. So all new rows take the same way:
@@ -17,11 +18,11 @@ import (
 //  4. Then the node looks at the segments of these rows, too, and commits again.
 
 // lockTable serializes this node's commits that depend on a table's newest version, because they delete rows or the
-// table has a primary key. It does nothing for other commits. The lock only saves retries: the catalog detects all
-// conflicts.
+// table has a primary key. It does nothing for other commits, or under a commit lease, for which the lock's holder may
+// be waiting. The lock only saves retries: the catalog detects all conflicts.
 func (g *Ingester) lockTable(ctx context.Context, id catalog.TableID, deletes bool) (unlock func()) {
 	t, err := g.Catalog.View().TableByID(id)
-	if err != nil || (len(t.Options.PrimaryKey) == 0 && !deletes) || hasPriority(ctx, id) {
+	if err != nil || (len(t.Options.PrimaryKey) == 0 && !deletes) || conflict.HasLease(ctx) {
 		return func() {}
 	}
 

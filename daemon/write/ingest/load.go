@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/keys"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
 	"github.com/tarnlake/tarn/internal/contain"
@@ -77,7 +78,7 @@ type Load struct {
 	proposed  []*keys.Set       // see FindKeys
 	keys      *loadKeys         // during the commit; nil: no key lookup is needed
 	gone      int64             // rows that the commit deletes
-	hold      *Hold             // against merges; nil: none
+	lease     *conflict.Lease   // against merges; nil: none
 	batch     wire.BatchID      // identifies the load or SQL statement, if it has a producer
 	create    *wire.CreateTable // the commit creates the table; nil: it exists
 
@@ -218,7 +219,7 @@ func (g *Ingester) begin(ctx context.Context, t *catalog.Snapshot, mode string, 
 	l := &Load{
 		slot:  slot,
 		g:     g,
-		ctx:   inheritPriority(g.within(ctx), ctx),
+		ctx:   conflict.InheritLease(g.within(ctx), ctx),
 		table: t,
 		mode:  mode,
 		by:    audit.CallersOf(ctx),
@@ -402,13 +403,13 @@ func (l *Load) checkCommand(s *newSegment) error {
 // commandOverhead is the space that a load's commit command reserves for everything other than segments, in bytes.
 const commandOverhead = 64 << 10
 
-// HoldMerges blocks merges of the segments that the table had when the load began, until the load ends. See
-// Ingester.HoldMerges.
-func (l *Load) HoldMerges(ctx context.Context) (err error) {
+// BlockMerges blocks merges of the segments that the table had when the load began, until the load ends. See
+// conflict.Leases.BlockMerges.
+func (l *Load) BlockMerges(ctx context.Context) (err error) {
 	if replica.TransactionOf(ctx) != nil { // the transaction does it
 		return nil
 	}
-	l.hold, err = l.g.HoldMerges(ctx, l.table.ID, l.table.Version)
+	l.lease, err = l.g.Leases.BlockMerges(ctx, l.table.ID, l.table.Version)
 	return err
 }
 
@@ -462,7 +463,11 @@ func (l *Load) Abort() {
 
 func (l *Load) end() {
 	l.hasEnded = true
-	l.hold.Release(l.committed)
+	if l.committed {
+		l.lease.Committed()
+	} else {
+		l.lease.Release(l.g.ctx)
+	}
 	l.g.loads.Add(-1)
 	l.slot.Close()
 }

@@ -133,9 +133,7 @@ func (l *Load) prepare(ctx context.Context) (cmd catalog.CommitSegments, at cata
 		Where:        l.where(),
 		IsCleanup:    l.writer.isCleanup,
 		Restarts:     l.Restarts.Restarts(),
-	}
-	if l.hold != nil {
-		cmd.Hold = l.hold.ID
+		Lease:        l.lease.ID(),
 	}
 	if l.batch.Producer != "" {
 		cmd.Producers = []wire.BatchID{l.batch}

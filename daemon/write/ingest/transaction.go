@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/internal/failpoint"
-	"github.com/tarnlake/tarn/internal/retry"
 )
 
 // A transaction writes its segments and deletions like other commits, but only its own state of the catalog knows them;
@@ -62,23 +62,20 @@ func (l *Load) deleteWithin(t *catalog.Snapshot, deleted *deletedRows) error {
 // rows again.
 func (l *Load) holdWithin(tx *replica.Transaction, table catalog.TableID) error {
 	return tx.Hold(table, func() (func(), error) {
-		for {
-			now, err := l.g.Catalog.Read(l.g.ctx)
+		var lease *conflict.Lease
+		err := conflict.Commit.Retry(l.g.ctx, func(ctx context.Context) error { // a merge may be faster
+			now, err := l.g.Catalog.Read(ctx)
 			if err != nil {
-				return nil, err
+				return err
 			}
 			t, err := now.TableByID(table)
 			if err != nil {
-				return func() {}, nil // dropped: the commit will see that
+				return nil // dropped: the commit will see that
 			}
-			h, err := l.g.HoldMerges(l.g.ctx, table, t.Version)
-			if err == nil {
-				return func() { h.Release(false) }, nil
-			}
-			if !fault.IsCode(err, fault.Conflict) { // otherwise a merge was faster
-				return nil, err
-			}
-		}
+			lease, err = l.g.Leases.BlockMerges(ctx, table, t.Version)
+			return err
+		})
+		return func() { lease.Release(l.g.ctx) }, err
 	})
 }
 
@@ -91,7 +88,7 @@ func (l *Load) claim(tx *replica.Transaction, base, t *catalog.Snapshot, deleted
 	}
 	current, err := view.TableByID(t.ID)
 	if err != nil {
-		return conflict(t, "it was dropped or replaced concurrently")
+		return transactionConflict(t, "it was dropped or replaced concurrently")
 	}
 	now := l.g.newPlaces(l.g.ctx, current)
 	for at, rows := range deleted.by {
@@ -137,9 +134,6 @@ func changedSegments(
 	return added, before
 }
 
-// commitAttempts limits how often a transaction's commit is rebuilt after concurrent changes to its tables.
-const commitAttempts = 50
-
 // CommitTransaction makes all changes of a transaction visible at once. id identifies it in the whole cluster. After
 // fault.Conflict nothing has changed, and the transaction has to run again. After fault.OutcomeUnknown it may still be
 // committed. In all cases the transaction has ended.
@@ -155,14 +149,12 @@ func (g *Ingester) CommitTransaction(ctx context.Context, t *replica.Transaction
 		defer g.lockTable(ctx, table, deletes[table])()
 	}
 
-	ctx = audit.WithCallers(g.ctx, audit.CallersOf(ctx)) // it goes on without its client
+	ctx = conflict.InheritLease(audit.WithCallers(g.ctx, audit.CallersOf(ctx)), ctx) // it goes on without its client
 	kept := &keptKeys{keys: map[catalog.TableID]*ownKeys{}}
 	checked := map[segmentEntry]bool{}
-	contender := g.newContender(ctx, tables...)
-	defer contender.release()
-	for attempt := 1; ; attempt++ {
-		contender.beginAttempt()
-		c := &transactionCommit{
+	var last *transactionCommit
+	err := conflict.NewContender(conflict.Commit, g.Leases, tables...).Retry(ctx, func(ctx context.Context) error {
+		last = &transactionCommit{
 			g:       g,
 			t:       t,
 			kept:    kept,
@@ -170,40 +162,47 @@ func (g *Ingester) CommitTransaction(ctx context.Context, t *replica.Transaction
 			stripes: stripesOf(changes),
 			used:    map[catalog.SegmentID]bool{},
 		}
-		cmd, err := c.command(ctx, changes)
-		if err != nil {
-			g.Discard(c.made)
-			g.DiscardChanges(changes)
-			return err
-		}
-
-		if failpoint.On(failpoint.CommitByTable) {
-			g.commitAllButLast(ctx, cmd.Change.(*catalog.Transaction))
-		}
-		cmd.Statement = id
-		r, rejected, err := g.offer(ctx, id, cmd, g.Catalog.Propose)
-		switch {
-		case err == nil && r.Err == nil:
-			c.discardUnused()
-			return nil
-		case !rejected:
-			return errOutcomeUnknown
-		}
-
-		g.Discard(c.made)
-		if r.Err == catalog.ErrLeased {
-			retry.Sleep(ctx, conflictPause(attempt))
-		}
-		if err == nil && r.Err.Code == fault.Conflict && r.Err != catalog.ErrFenced && attempt < commitAttempts {
-			contender.noteRejection()
-			continue // another commit came first: compute the difference again
-		}
+		return last.attempt(ctx, id, changes)
+	})
+	if !last.mayBeCommitted {
 		g.DiscardChanges(changes)
-		if err == nil {
-			err = r.Err
-		}
-		return err
 	}
+	return err
+}
+
+// attempt computes the difference that a transaction has made, and proposes it. After a rejection it discards only the
+// files that it has written itself.
+func (c *transactionCommit) attempt(ctx context.Context, id string, changes []catalog.Command) error {
+	g := c.g
+	cmd, err := c.command(ctx, changes)
+	if err != nil {
+		g.Discard(c.made)
+		return conflict.Final(err)
+	}
+
+	if failpoint.On(failpoint.CommitByTable) {
+		g.commitAllButLast(ctx, cmd.Change.(*catalog.Transaction))
+	}
+	cmd.Statement = id
+	r, rejected, err := g.offer(ctx, id, cmd, g.Catalog.Propose)
+	switch {
+	case err == nil && r.Err == nil:
+		c.mayBeCommitted = true
+		c.discardUnused()
+		return nil
+	case !rejected:
+		c.mayBeCommitted = true
+		return errOutcomeUnknown
+	}
+
+	g.Discard(c.made)
+	switch {
+	case err != nil:
+		return conflict.Final(err)
+	case r.Err == catalog.ErrFenced:
+		return conflict.Final(r.Err)
+	}
+	return r.Err
 }
 
 // deletesByTable returns the tables whose rows a transaction changes, and whether it deletes any.
@@ -260,6 +259,8 @@ type transactionCommit struct {
 	now     *catalog.State                          // the cluster's current catalog state
 
 	superseded map[catalog.TableID]bool // see supersede
+
+	mayBeCommitted bool // so the transaction's files must stay
 }
 
 // discardUnused frees the files that the commit does not refer to, such as segments that the transaction wrote and then
@@ -355,15 +356,15 @@ func (c *transactionCommit) checkSchema(t *catalog.Snapshot) error {
 	case base == nil:
 		return nil
 	case now == nil:
-		return conflict(t, "it was dropped or replaced concurrently")
+		return transactionConflict(t, "it was dropped or replaced concurrently")
 	case t.Schema.ID != base.Schema.ID && now.Schema.ID != base.Schema.ID:
-		return conflict(t, "its schema was changed concurrently")
+		return transactionConflict(t, "its schema was changed concurrently")
 	}
 	return nil
 }
 
-// conflict returns the error for a transaction that cannot commit its changes to table t.
-func conflict(t *catalog.Snapshot, reason string) error {
+// transactionConflict returns the error for a transaction that cannot commit its changes to table t.
+func transactionConflict(t *catalog.Snapshot, reason string) error {
 	return fault.Errorf(fault.Conflict, "write conflict in table %q: %s; nothing was committed", t.Name, reason).
 		WithHint("run the transaction again")
 }

@@ -51,7 +51,7 @@ func (d *transactionDeletions) addRemoved(removed map[catalog.SegmentID]*catalog
 func (d *transactionDeletions) addOlder(old *catalog.Segment, rows *roaring.Bitmap) error {
 	free, err := d.places.add(old, rows)
 	if err == nil && !free {
-		return conflict(d.table, d.places.conflictReason())
+		return transactionConflict(d.table, d.places.conflictReason())
 	}
 	return err
 }

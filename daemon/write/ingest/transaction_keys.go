@@ -42,7 +42,7 @@ func (c *transactionCommit) keepKeys(
 // fail checkSequences or checkTombstones.
 func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places) error {
 	if base == nil || !sameKey(base, t) || !sameKey(base, deleted.table) {
-		return conflict(t, "its primary key was altered, and rows were added concurrently")
+		return transactionConflict(t, "its primary key was altered, and rows were added concurrently")
 	}
 
 	changed, _ := changedSegments(base, deleted.table) // not only new ones: a rollback brings deleted rows back
@@ -56,7 +56,7 @@ func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places)
 			return err
 		}
 		if len(added) > 0 {
-			return conflict(t, "a concurrent transaction or rollback has added the same primary keys")
+			return transactionConflict(t, "a concurrent transaction or rollback has added the same primary keys")
 		}
 		if t.Options.SequenceBy == "" {
 			continue
@@ -107,7 +107,7 @@ func (c *transactionCommit) checkTombstones(t, theirs *catalog.Snapshot, own *ow
 		}
 	}
 	if len(added) > 0 {
-		return conflict(t, "a concurrent commit has added a primary key that the transaction deletes")
+		return transactionConflict(t, "a concurrent commit has added a primary key that the transaction deletes")
 	}
 	return nil
 }
@@ -208,7 +208,7 @@ func (c *transactionCommit) collectKeys(w writtenSegments, part keys.Part, size 
 // transaction wrote or deleted. t and now are the transaction's and the cluster's version of the table.
 func (c *transactionCommit) checkSequences(t, now *catalog.Snapshot, own *ownKeys) error {
 	if t.Schema.ID != now.Schema.ID || t.Options.SequenceBy != now.Options.SequenceBy {
-		return conflict(t, "it was altered, and rows were added concurrently")
+		return transactionConflict(t, "it was altered, and rows were added concurrently")
 	}
 	kept := c.t.Base().TableStore.Tombstones(t.ID).Only(func(seg *catalog.Segment) bool {
 		return c.now.TableStore.IsReferenced(seg.ID)
@@ -220,7 +220,7 @@ func (c *transactionCommit) checkSequences(t, now *catalog.Snapshot, own *ownKey
 	after, err := own.sequenced.Sequences(c.g.ctx, now, c.now.TableStore.Tombstones(t.ID), nil)
 	for key := range after {
 		if before[key].Less(after[key]) {
-			return conflict(t, "a concurrent commit has deleted the same primary keys")
+			return transactionConflict(t, "a concurrent commit has deleted the same primary keys")
 		}
 	}
 	return err

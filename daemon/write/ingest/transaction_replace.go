@@ -32,7 +32,7 @@ func (d *transactionDeletions) guardReplacement(base *catalog.Snapshot, commits 
 	}
 	hasNewRows := d.c.now.TableStore.MayHaveNewKeys(base.ID, base.Version)
 	if hasNewRows && d.truncates && d.table.Options.SequenceBy != "" { // their sequence values must not be reset
-		return conflict(d.table, "it was truncated, and rows or tombstones were added concurrently")
+		return transactionConflict(d.table, "it was truncated, and rows or tombstones were added concurrently")
 	}
 
 	first := slices.IndexFunc(commits, func(c *catalog.CommitSegments) bool { return len(c.Segments) > 0 })
@@ -105,7 +105,7 @@ func (d *transactionDeletions) checkAddedRows(r *replacement, old, seg *catalog.
 		isInside, err = d.isInRange(r.ranges, seg, rows)
 	}
 	if isInside && !rows.IsEmpty() {
-		return conflict(d.table,
+		return transactionConflict(d.table,
 			"rows were added concurrently to the table, partition or range that the transaction replaces")
 	}
 	return err

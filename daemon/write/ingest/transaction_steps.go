@@ -26,7 +26,7 @@ func (c *transactionCommit) stepsOf(base, t *catalog.Snapshot) (commits []*catal
 	_, changed := changedSegments(base, t)
 	for id, old := range changed {
 		if seg := now.Segment(id); seg == nil || seg.DeletedFile() != old.DeletedFile() {
-			return nil, conflict(t, "rows of the same segments were changed concurrently")
+			return nil, transactionConflict(t, "rows of the same segments were changed concurrently")
 		}
 	}
 

@@ -10,20 +10,8 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
-	"github.com/tarnlake/tarn/internal/retry"
+	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/tiering"
-)
-
-const (
-	// holdFor is how long a merge locks its inputs while it applies concurrent deletions to its outputs. That takes
-	// milliseconds; the rest allows for slow disks.
-	holdFor = 2 * time.Second
-
-	// holdPause is the delay between attempts to lock a merge's inputs.
-	holdPause = 100 * time.Millisecond
-
-	// maxCarries limits how often a merge applies concurrent deletions. Once is enough, unless a disk is very slow.
-	maxCarries = 5
 )
 
 // commit replaces a merge's input segments with its output segments in the table. Rows that were deleted from the
@@ -41,33 +29,42 @@ func (m *Merger) commit(ctx context.Context, out *output) (merged Result, _ erro
 	}()
 
 	cmd := out.command()
-	for try := 0; ; try++ {
+	var lease *conflict.Lease // on the inputs, from the second attempt on
+	isRetry := false
+	err := conflict.Rewrite.Retry(ctx, func(ctx context.Context) (err error) {
+		if isRetry {
+			cmd, lease, err = m.carryOver(ctx, out)
+			if err != nil || lease == nil {
+				return conflict.Final(err)
+			}
+		}
+		isRetry = true
+
 		r, rejected, err := m.Ingest.Offer(ctx, cmd)
 		if !rejected { // the table has the outputs, or may have them in spite of an error
-			done := out.result(r.Version)
-			out.stripes = nil
-			if err != nil || r.Err != nil {
-				return Result{}, unlessOutdated(r, err)
+			if err == nil && r.Err == nil {
+				merged = out.result(r.Version)
 			}
-			return done, nil
+			out.stripes = nil
+			return conflict.Final(unlessOutdated(r, err))
 		}
 
 		m.Ingest.Discard(cmd.Stripes[len(out.stripes):]) // the file with deleted rows
-		// A statement that began after the merge's hold blocks this commit, and would itself wait until that hold
+		// A statement that began after the merge's lease blocks this commit, and would itself wait until that lease
 		// expires.
-		if cmd.Hold != "" {
-			m.release(ctx, out)
+		lease.Release(ctx)
+		if err == nil && r.Err != nil && r.Err.Code == fault.Conflict {
+			return errInputsChanged
 		}
-		if err != nil || r.Err.Code != fault.Conflict || try == maxCarries {
-			return Result{}, unlessOutdated(r, err)
-		}
-		again := false
-		cmd, again, err = m.carryOver(ctx, out)
-		if err != nil || !again {
-			return Result{}, err
-		}
+		return conflict.Final(unlessOutdated(r, err))
+	})
+	if err == error(errInputsChanged) { // a later merge tries again
+		return Result{}, nil
 	}
+	return merged, err
 }
+
+var errInputsChanged = fault.Errorf(fault.Conflict, "the inputs of the merge were changed concurrently")
 
 // isObsolete reports whether another merge or a rollback has replaced an input.
 func (o *output) isObsolete(view *catalog.State) bool {
@@ -79,8 +76,11 @@ func (o *output) isObsolete(view *catalog.State) bool {
 
 // unlessOutdated returns the error of a commit, or nil if a concurrent change has made the merge obsolete.
 func unlessOutdated(r catalog.Result, err error) error {
-	if err != nil || r.Err.Code == fault.Conflict || r.Err.Code == fault.ReadOnly || r.Err.Code == fault.TableNotFound {
+	if err != nil || r.Err == nil {
 		return err
+	}
+	if r.Err.Code == fault.Conflict || r.Err.Code == fault.ReadOnly || r.Err.Code == fault.TableNotFound {
+		return nil
 	}
 	return r.Err
 }
@@ -120,69 +120,43 @@ func (o *output) result(version catalog.Version) Result {
 	return done
 }
 
-// carryOver locks a merge's input segments and rebuilds its commit, so that rows deleted from the inputs meanwhile are
-// also deleted from the outputs. again is false if the outputs are obsolete.
-func (m *Merger) carryOver(ctx context.Context, out *output) (cmd catalog.CommitSegments, again bool, err error) {
+// carryOver leases a merge's input segments and rebuilds its commit, so that rows deleted from the inputs meanwhile are
+// also deleted from the outputs. The lease is nil if the outputs are obsolete.
+func (m *Merger) carryOver(ctx context.Context, out *output) (cmd catalog.CommitSegments, _ *conflict.Lease, _ error) {
 	if out.sources.tooMany || len(out.segments) == 0 {
-		return cmd, false, nil
-	}
-	held, err := m.holdInputs(ctx, out)
-	if err != nil || !held {
-		return cmd, false, err
-	}
-	defer func() {
-		if !again {
-			m.release(ctx, out)
-		}
-	}()
-
-	view, err := m.Ingest.Catalog.Read(ctx)
-	if err != nil {
-		return cmd, false, err
+		return cmd, nil, nil
 	}
 	cmd = out.command()
-	cmd.Hold = out.holdID()
+	id := "merge " + out.segments[0].ID.String()
+	patience := time.Since(out.began) // for a statement's lease: longer would cost more than merging again
+	lease, err := m.Ingest.Leases.BlockChanges(ctx, id, out.table.ID, cmd.Remove, patience)
+	if err != nil || lease == nil {
+		return cmd, nil, err
+	}
+
+	cmd.Lease = lease.ID()
+	isCurrent, err := m.addDeletions(ctx, out, &cmd)
+	if err != nil || !isCurrent {
+		lease.Release(ctx)
+		return cmd, nil, err
+	}
+	return cmd, lease, nil
+}
+
+// addDeletions makes a merge's commit fit the newest state of its inputs. It returns false if the outputs are obsolete.
+func (m *Merger) addDeletions(ctx context.Context, out *output, cmd *catalog.CommitSegments) (bool, error) {
+	view, err := m.Ingest.Catalog.Read(ctx)
+	if err != nil {
+		return false, err
+	}
 	cmd.Remove = nil
 	cmd.Seen = []catalog.SegmentID{}
-	lost, ok, err := m.lostRows(ctx, view, out, &cmd)
+	lost, ok, err := m.lostRows(ctx, view, out, cmd)
 	if err != nil || !ok {
-		return cmd, false, err
+		return false, err
 	}
-	err = m.deleteFromOutputs(ctx, out, lost, &cmd)
-	return cmd, err == nil, err
+	return true, m.deleteFromOutputs(ctx, out, lost, cmd)
 }
-
-// holdInputs locks a merge's input segments against changes. If a SQL statement has locked them, it waits at most as
-// long as the merge has taken so far.
-func (m *Merger) holdInputs(ctx context.Context, out *output) (held bool, err error) {
-	worked := time.Since(out.began)
-	for waited := time.Duration(0); ; waited += holdPause {
-		r, err := m.hold(ctx, out, holdFor)
-		if err != nil || r.Err == nil {
-			return err == nil, err
-		}
-		if r.Err.Code != fault.Conflict || waited > worked {
-			return false, nil
-		}
-		if retry.Sleep(ctx, holdPause) != nil {
-			return false, ctx.Err()
-		}
-	}
-}
-
-func (m *Merger) hold(ctx context.Context, out *output, d time.Duration) (catalog.Result, error) {
-	hold := catalog.HoldSegments{Table: out.table.ID, ID: out.holdID(), For: d}
-	for _, in := range out.inputs {
-		hold.Segments = append(hold.Segments, in.ID)
-	}
-	return m.Ingest.Catalog.Propose(ctx, catalog.Command{Change: &hold})
-}
-
-func (m *Merger) release(ctx context.Context, out *output) {
-	_, _ = m.hold(ctx, out, 0) // otherwise it expires
-}
-
-func (o *output) holdID() string { return "merge " + o.segments[0].ID.String() }
 
 // lostRows returns the rows that were deleted from each input segment since the merge read it, as positions among the
 // rows read. It adds the remaining inputs to the commit. ok is false if the outputs are obsolete: another merge

@@ -2,38 +2,25 @@ package transaction
 
 import (
 	"context"
-	"errors"
-	"time"
 
-	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/internal/contain"
-	"github.com/tarnlake/tarn/internal/retry"
 )
 
-// conflictRetries applies to write conflicts of an implicit transaction. The backoff lets the other transaction end.
-var conflictRetries = retry.Policy{Attempts: 10, Delay: 10 * time.Millisecond, MaxDelay: time.Second, Jitter: true}
-
-// Final marks an error that Run must not retry, even if it is a conflict.
-func Final(err error) error { return finalError{err} }
-
-type finalError struct{ error }
-
-func (e finalError) Unwrap() error { return e.error }
-
 // Run makes the changes of run atomic: under a savepoint of the transaction in ctx, or else in an implicit transaction.
-// That is retried after write conflicts, and skipped if its id was committed before.
+// That is retried after write conflicts, unless they are marked with conflict.Final, and skipped if its id was
+// committed before.
 func (o *Open) Run(ctx context.Context, id string, run func(context.Context) error) error {
+	return o.RunWith(ctx, id, conflict.NewContender(conflict.Transaction, nil), run)
+}
+
+// RunWith is Run with a contender for the implicit transaction, so that other writers of its tables cannot starve it.
+func (o *Open) RunWith(ctx context.Context, id string, c *conflict.Contender, run func(context.Context) error) error {
 	if t := replica.TransactionOf(ctx); t != nil {
 		return o.underSavepoint(ctx, t, run)
 	}
-	return conflictRetries.Do(ctx, func() (bool, error) {
-		err := o.runOnce(ctx, id, run)
-		if final, is := errors.AsType[finalError](err); is {
-			return false, final.error
-		}
-		return fault.IsCode(err, fault.Conflict), err
-	})
+	return c.Retry(ctx, func(ctx context.Context) error { return o.runOnce(ctx, id, run) })
 }
 
 func (o *Open) underSavepoint(ctx context.Context, t *replica.Transaction, run func(context.Context) error) error {

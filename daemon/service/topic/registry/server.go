@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/subjects"
 	"github.com/tarnlake/tarn/daemon/service/topic/decode"
+	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/internal/share"
 )
 
@@ -166,26 +167,25 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 }
 
 // run calls a handler with the newest catalog state, and again if another node has changed the registry meanwhile.
-func (c *call) run(h handler) (result any, err error) {
-	for {
-		before := c.state
-		view, readErr := c.catalog.Read(c.ctx)
-		if readErr != nil {
-			return nil, readErr
+func (c *call) run(h handler) (result any, _ error) {
+	var failure error // of the previous attempt
+	err := conflict.Statement.Retry(c.ctx, func(ctx context.Context) error {
+		view, err := c.catalog.Read(ctx)
+		if err != nil {
+			return conflict.Final(err)
 		}
-		if before != nil && before.Revision == view.Registry.Revision { // the conflict has another cause
-			return nil, err
+		if failure != nil && c.state.Revision == view.Registry.Revision { // the conflict has another cause
+			return conflict.Final(failure)
 		}
 
 		c.view = view
 		c.state = view.Registry
-		c.who = access.Caller(c.ctx, view)
+		c.who = access.Caller(ctx, view)
 		c.imported = nil
-		result, err = h(c)
-		if !fault.IsCode(err, fault.Conflict) {
-			return result, err
-		}
-	}
+		result, failure = h(c)
+		return failure
+	})
+	return result, err
 }
 
 // commit applies an edit, unless the registry has changed since the call has read it.

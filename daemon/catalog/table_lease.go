@@ -1,0 +1,246 @@
+package catalog
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+)
+
+func init() { register(&TakeTableLease{}, &EndTableLease{}) }
+
+// A write that would always lose its race against other commits takes a short lease on its table. Its commit or an
+// EndTableLease ends the lease. Otherwise the lease expires, because its holder may have crashed. Package
+// daemon/write/conflict is the client. Version leases and legal holds are unrelated.
+
+// LeaseTarget is what a table lease blocks. Its values are part of the disk format.
+type LeaseTarget string
+
+// The targets of table leases.
+const (
+	// BlocksMerges protects the segments of the version that a statement reads. Newer segments are merged as usual.
+	BlocksMerges LeaseTarget = "merges"
+
+	// BlocksChanges protects the inputs of a merge or purge from all other commits.
+	BlocksChanges LeaseTarget = "changes"
+
+	// BlocksWriters asks the table's writers to wait, and protects no segments; see State.CommitLeases.
+	BlocksWriters LeaseTarget = "writers"
+)
+
+// TakeTableLease takes a lease on a table, or renews the lease with the same id.
+type TakeTableLease struct {
+	Table    TableID       `json:"table"`
+	ID       string        `json:"id"` // for CommitSegments.Lease and EndTableLease
+	Blocks   LeaseTarget   `json:"blocks"`
+	For      time.Duration `json:"for"`                // from now on; positive, and at most MaxTableLease
+	Version  Version       `json:"version,omitempty"`  // for BlocksMerges
+	Segments []SegmentID   `json:"segments,omitempty"` // for BlocksChanges
+}
+
+func (*TakeTableLease) kind() changeKind {
+	return changeKind{"take_table_lease", routine | onFollower | onFullDisk}
+}
+
+func (*TakeTableLease) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *TakeTableLease) apply(s *State) (Result, error) {
+	if err := c.validate(); err != nil {
+		return Result{}, err
+	}
+	old, err := leasedTable(s, c.Table)
+	if err != nil {
+		return Result{}, err
+	}
+
+	t := *old
+	t.leases = t.leasesExcept(c.ID, s.time)
+	isRenewal := slices.ContainsFunc(old.leases, func(l tableLease) bool {
+		return l.ID == c.ID && l.Until.After(s.time)
+	})
+	if err := c.check(s, &t); err != nil && !isRenewal {
+		return Result{}, err
+	}
+	t.leases = append(t.leases, tableLease{
+		ID:       c.ID,
+		Blocks:   c.Blocks,
+		Until:    s.time.Add(c.For),
+		Version:  c.Version,
+		Segments: c.Segments,
+	})
+	s.TableStore.set(&t)
+	return Result{Table: t.newest, Version: t.newest.Version}, nil
+}
+
+func (c *TakeTableLease) validate() error {
+	if err := CheckText("lease id", c.ID, MaxIDBytes); err != nil {
+		return err
+	}
+	if c.For <= 0 || c.For > MaxTableLease {
+		return fault.Errorf(fault.InvalidArgument, "a table lease can last up to %v, not %v", MaxTableLease, c.For)
+	}
+	if !slices.Contains([]LeaseTarget{BlocksMerges, BlocksChanges, BlocksWriters}, c.Blocks) {
+		return fault.Errorf(fault.InvalidArgument, "a table lease cannot block %q", c.Blocks)
+	}
+	return nil
+}
+
+// EndTableLease ends a table lease, if it still exists.
+type EndTableLease struct {
+	Table TableID `json:"table"`
+	ID    string  `json:"id"`
+}
+
+func (*EndTableLease) kind() changeKind {
+	return changeKind{"end_table_lease", routine | onFollower | onFullDisk}
+}
+
+func (*EndTableLease) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *EndTableLease) apply(s *State) (Result, error) {
+	old, err := leasedTable(s, c.Table)
+	if err != nil {
+		return Result{}, err
+	}
+	t := *old
+	t.leases = t.leasesExcept(c.ID, s.time)
+	s.TableStore.set(&t)
+	return Result{Table: t.newest, Version: t.newest.Version}, nil
+}
+
+func leasedTable(s *State, id TableID) (*tableState, error) {
+	t, ok := s.TableStore.tables.Get(id)
+	if !ok {
+		return nil, fault.Errorf(fault.TableNotFound, "table id %d does not exist or was dropped", id)
+	}
+	return t, nil
+}
+
+// ErrLeased rejects a change of segments under another lease. The same change may succeed later. Compare it with ==.
+var ErrLeased = fault.Errorf(fault.Conflict, "a segment of the table is locked by a concurrent statement or merge")
+
+// Limits for table leases.
+const (
+	MaxTableLease  = time.Minute
+	maxTableLeases = 1000 // per table
+)
+
+// tableLease is the state of a TakeTableLease. Its JSON is part of the disk format.
+type tableLease struct {
+	ID       string      `json:"id"`
+	Blocks   LeaseTarget `json:"blocks"`
+	Until    time.Time   `json:"until"`
+	Version  Version     `json:"version,omitempty"`
+	Segments []SegmentID `json:"segments,omitempty"`
+}
+
+// blocks reports whether the lease blocks a commit that changes a segment.
+func (l tableLease) blocks(seg *Segment, isMerge bool) bool {
+	switch l.Blocks {
+	case BlocksMerges:
+		return isMerge && seg.Added <= l.Version
+	case BlocksChanges:
+		return slices.Contains(l.Segments, seg.ID)
+	}
+	return false
+}
+
+// leasesExcept returns the table's unexpired leases, except the lease with this id.
+func (t *tableState) leasesExcept(id string, now time.Time) (others []tableLease) {
+	for _, l := range t.leases {
+		if l.ID != id && l.Until.After(now) {
+			others = append(others, l)
+		}
+	}
+	return others
+}
+
+// check rejects a lease if the table has too many, or the segments are already merged or leased. t has the other
+// leases.
+func (c *TakeTableLease) check(s *State, t *tableState) error {
+	switch {
+	case len(t.leases) >= maxTableLeases:
+		return fault.Errorf(fault.LimitExceeded,
+			"too many concurrent statements and merges (%d) hold segments of table %q", len(t.leases), t.name)
+	case c.Blocks == BlocksMerges && t.mergedSince(c.Version):
+		return fault.Errorf(fault.Conflict, "segments of version %d of table %q were merged concurrently",
+			c.Version, t.name)
+	case c.Blocks == BlocksChanges:
+		return s.TableStore.checkNotLeased(s.time, t, c.ID, c.Segments, true /* merges */)
+	}
+	return nil
+}
+
+// checkNotLeased rejects a commit or lease that affects segments under another lease.
+func (ts *TableStore) checkNotLeased(now time.Time, t *tableState, id string, changed []SegmentID, merges bool) error {
+	others := t.leasesExcept(id, now)
+	if len(others) == 0 {
+		return nil
+	}
+	for _, segment := range changed {
+		seg := ts.liveEntry(t, segment)
+		if seg == nil {
+			continue
+		}
+		for _, lease := range others {
+			if lease.blocks(seg, merges) {
+				return ErrLeased
+			}
+		}
+	}
+	return nil
+}
+
+// mergedSince reports whether merges have replaced segments after a version.
+func (t *tableState) mergedSince(v Version) bool {
+	commits := t.commits.View()
+	for i := len(commits) - 1; i >= 0 && commits[i].Version > v; i-- {
+		if commits[i].Operation == OperationMerge {
+			return true
+		}
+	}
+	return false
+}
+
+// MergedSince reports whether merges have replaced segments of a table after a version.
+func (ts *TableStore) MergedSince(table TableID, v Version) bool {
+	t, ok := ts.tables.Get(table)
+	return ok && t.mergedSince(v)
+}
+
+// HeldVersion returns a table's newest version whose segments a statement has leased to keep merges away, or 0. now is
+// the caller's clock, because cluster time advances only with commands.
+func (s *State) HeldVersion(table TableID, now time.Time) (newest Version) {
+	t, ok := s.TableStore.tables.Get(table)
+	if !ok {
+		return 0
+	}
+	for _, h := range t.leases {
+		if h.Blocks == BlocksMerges && h.Until.After(now) && h.Until.After(s.time) {
+			newest = max(newest, h.Version)
+		}
+	}
+	return newest
+}
+
+// CommitLease is an advisory lease of a commit that other writers have repeatedly overtaken. The catalog does not
+// enforce it.
+type CommitLease struct {
+	ID        string
+	Remaining time.Duration // in cluster time; at most MaxTableLease
+}
+
+// CommitLeases returns a table's unexpired commit leases, oldest first.
+func (s *State) CommitLeases(table TableID) (leases []CommitLease) {
+	t, ok := s.TableStore.tables.Get(table)
+	if !ok {
+		return nil
+	}
+	for _, h := range t.leases {
+		if h.Blocks == BlocksWriters && h.Until.After(s.time) {
+			leases = append(leases, CommitLease{h.ID, min(h.Until.Sub(s.time), MaxTableLease)})
+		}
+	}
+	return leases
+}
