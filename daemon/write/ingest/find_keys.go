@@ -34,37 +34,34 @@ func (g *Ingester) FindRows(ctx context.Context, t *catalog.Snapshot, key []arro
 }
 
 func (l *Load) findKeys(ctx context.Context, cols []arrow.Array) (ids []int64, again []bool, _ error) {
-	columns := keys.Of(l.table)
-	filter := columns.NewFilter()
-	filter.Add(cols)
-	set := columns.NewSet(cols[0].Len())
+	resolver, numbers := keys.Of(l.table).NewResolver(l.g.Open, cols)
 	var firsts []int // rows by the number of their key
-	for row, key := range columns.Keys(nil, cols) {
-		ids = append(ids, -1)
-		_, added := set.Add(key)
-		again = append(
-			again, !added || slices.ContainsFunc(l.proposed, func(s *keys.Set) bool { return s.Find(key) >= 0 }),
-		)
-		if added {
+	for row, number := range numbers[0] {
+		isFirst := int(number) == len(firsts)
+		if isFirst {
 			firsts = append(firsts, row)
 		}
+		key := resolver.Set().Key(number)
+		wasProposed := slices.ContainsFunc(l.proposed, func(s *keys.Set) bool { return s.Find(key) >= 0 })
+		ids = append(ids, -1)
+		again = append(again, !isFirst || wasProposed)
 	}
+	l.remember(resolver.Set())
 
-	l.remember(set)
-
-	found, err := (&keys.Search{Open: l.g.Open, Columns: columns, Set: set, Filter: filter}).In(ctx, l.table)
-	for segment, matches := range found {
-		for _, m := range matches {
-			ids[firsts[m.Key]] = deletion.RowID(segment, m.Row)
-		}
+	found, err := resolver.Resolve(ctx, l.table, nil)
+	if err != nil {
+		return nil, nil, err
 	}
-	return ids, again, err
+	for segment, m := range found.Remaining {
+		ids[firsts[m.Key]] = deletion.RowID(segment, m.Row)
+	}
+	return ids, again, nil
 }
 
 // remember keeps the keys of new rows for FindKeys, and forgets the oldest sets that exceed the load's memory.
 func (l *Load) remember(set *keys.Set) {
 	l.proposed = append(l.proposed, set)
-	left := l.g.loadMemory() / 2
+	left := l.g.keyMemory()
 	for i, s := range slices.Backward(l.proposed) {
 		left -= keys.SetBytes(int64(s.Len()))
 		if left < 0 {

@@ -13,19 +13,15 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/keys"
 )
 
-// resolver applies the requests of a group commit in order, and enforces the primary key. For example, if the table has
-// the key 1:
-//
-//	request   keys    outcome
-//	upsert    1, 2    replaces the row of the table with the key 1
-//	delete    1, 3    deletes the new row with the key 1, which is never written
+// resolver applies the requests of a group commit in order; see keys.Resolution.
 type resolver struct {
 	g       *Ingester
 	table   *catalog.Snapshot // version in which the keys were looked up
-	search  *keys.Search      // nil: no request needs a primary key lookup
 	all     []fitting
-	first   []int32    // by request: number of rows in earlier requests
-	numbers [][]uint32 // by request: the number of the key of each row
+	columns *keys.Columns
+	keys    *keys.Resolver // nil: no request needs a primary key lookup
+	first   []int          // by request: number of rows in earlier requests
+	numbers [][]uint32     // by request: the number of the key of each row
 }
 
 // fitting is an append whose rows were converted to the table's schema.
@@ -44,195 +40,106 @@ func (r fitting) needsKeys() bool {
 // outcome says what a group commit's appends, upserts and deletes do when applied in order to one table version: which
 // row owns each primary key, which requests fail, and which existing rows are deleted.
 type outcome struct {
-	owners   []int32         // by the number of a key, see below
-	highest  []keys.Sequence // by the number of a key: its sequence value; nil: the last row wins
+	keys     *keys.Resolution // nil if resolver.keys is
 	receipts []wire.Receipt
 	errs     []error                 // by request; nil: it succeeds
 	deleted  map[int]*roaring.Bitmap // rows of the table, by the position of their segment
 }
 
-// Special owners of a primary key in a group commit: an existing table row, or no row. Higher values are 1 + the number
-// of a new row.
-const (
-	ownerTable int32 = -1
-	ownerNone  int32 = 0
-)
-
 func newResolver(g *Ingester, t *catalog.Snapshot, all []fitting) *resolver {
-	k := &resolver{g: g, all: all}
-	columns := sequencedKeys(t)
-	if columns == nil || !slices.ContainsFunc(all, fitting.needsKeys) {
+	k := &resolver{g: g, all: all, columns: sequencedKeys(t)}
+	if k.columns == nil || !slices.ContainsFunc(all, fitting.needsKeys) {
 		return k
 	}
 
+	var batches [][]arrow.Array
 	rows := 0
 	for _, r := range all {
+		batches = append(batches, r.keys)
+		k.first = append(k.first, rows)
 		rows += int(r.batch.NumRows())
 	}
-
-	set := columns.NewSet(rows)
-	filter := columns.NewFilter()
-	var of []keys.Key
-	rows = 0
-	for _, r := range all {
-		filter.Add(r.keys)
-		of = columns.Keys(of[:0], r.keys)
-		numbers := make([]uint32, len(of))
-		for row, key := range of {
-			n, _ := set.Add(key)
-			numbers[row] = uint32(n)
-		}
-		k.numbers = append(k.numbers, numbers)
-		k.first = append(k.first, int32(rows))
-		rows += len(of)
-	}
-	k.search = &keys.Search{Open: g.Open, Columns: columns, Set: set, Filter: filter}
+	k.keys, k.numbers = k.columns.NewResolver(g.Open, batches...)
 	return k
 }
 
 // resolve looks up a group commit's primary keys in a table version, and computes the effect of its requests, in order.
 func (k *resolver) resolve(ctx context.Context, t *catalog.Snapshot) (*outcome, error) {
 	k.table = t
+	found, err := k.lookUp(ctx)
+	if err != nil {
+		return nil, err
+	}
 	o := &outcome{
+		keys:     found,
 		receipts: make([]wire.Receipt, len(k.all)),
 		errs:     make([]error, len(k.all)),
 		deleted:  map[int]*roaring.Bitmap{},
-	}
-	found, err := k.lookUp(ctx, o)
-	if err != nil {
-		return nil, err
 	}
 
 	newest := k.g.newPlaces(ctx, t)
 	for i, r := range k.all {
 		switch {
 		case r.statement != nil:
-			o.errs[i] = k.applyStatement(o, i, newest, found)
+			o.errs[i] = k.applyStatement(o, i, newest)
 		case r.mode == wire.ModeDelete:
-			o.receipts[i].Deleted = o.delete(k.numbers[i])
+			o.receipts[i].Deleted = o.keys.Delete(k.numbers[i])
 		case r.mode == wire.ModeUpsert:
-			o.upsert(&o.receipts[i], k.numbers[i], r.sequence, k.first[i])
+			o.receipts[i].Rows, o.receipts[i].Replaced = o.keys.Upsert(k.numbers[i], r.sequence, k.first[i])
 		default:
-			o.errs[i] = k.append(o, i)
+			o.errs[i] = k.insert(o, i, nil)
 		}
 	}
 
-	for at, rows := range found {
-		gone := roaring.New()
-		for _, m := range rows {
-			if o.owners[m.Key] != ownerTable {
-				gone.Add(m.Row)
-			}
-		}
-		if !gone.IsEmpty() {
-			addRows(o.deleted, at, gone)
+	if o.keys != nil {
+		for segment, rows := range o.keys.Displaced {
+			addRows(o.deleted, segment, rows)
 		}
 	}
 	return o, nil
 }
 
-// lookUp returns the table's rows with the group's primary keys, and records their state in o.
-func (k *resolver) lookUp(ctx context.Context, o *outcome) (map[int][]keys.Match, error) {
-	if k.search == nil {
+// lookUp resolves the group's primary keys in k.table, or returns nil if it needs none.
+func (k *resolver) lookUp(ctx context.Context) (*keys.Resolution, error) {
+	if k.keys == nil {
 		return nil, nil
 	}
-	found, err := k.search.In(ctx, k.table)
-	if err != nil {
-		return nil, err
-	}
-
-	o.owners = make([]int32, k.search.Set.Len())
-	for _, rows := range found {
-		for _, m := range rows {
-			o.owners[m.Key] = ownerTable
-		}
-	}
+	var tombstones catalog.Walker
 	if slices.ContainsFunc(k.all, func(r fitting) bool { return r.mode == wire.ModeUpsert && r.sequence != nil }) {
-		o.highest, err = k.search.Sequences(ctx, k.table, k.g.Catalog.View().TableStore.Tombstones(k.table.ID), found)
+		tombstones = k.g.Catalog.View().TableStore.Tombstones(k.table.ID)
 	}
-	return found, err
-}
-
-func (o *outcome) assign(numbers []uint32, owner int32) {
-	for _, n := range numbers {
-		o.owners[n] = owner
-	}
-}
-
-// advance raises a key's sequence value to a row's value. It returns false if the row is older.
-func (o *outcome) advance(key uint32, sequence []keys.Sequence, row int) bool {
-	if o.highest == nil {
-		return true
-	}
-	if sequence[row].Less(o.highest[key]) {
-		return false
-	}
-	o.highest[key] = sequence[row]
-	return true
+	return k.keys.Resolve(ctx, k.table, tombstones)
 }
 
 // writesSame reports whether the same requests succeed in two outcomes, with the same new rows.
 func (o *outcome) writesSame(other *outcome) bool {
-	return slices.EqualFunc(o.errs, other.errs, func(a, b error) bool { return (a == nil) == (b == nil) }) &&
-		slices.EqualFunc(o.owners, other.owners, func(a, b int32) bool {
-			return max(a, ownerNone) == max(b, ownerNone)
-		})
+	sameErrors := slices.EqualFunc(o.errs, other.errs, func(a, b error) bool { return (a == nil) == (b == nil) })
+	return sameErrors && (o.keys == nil || o.keys.KeepsSameRows(other.keys))
 }
 
-func (o *outcome) delete(numbers []uint32) (rows int64) {
-	for _, n := range numbers {
-		if o.owners[n] != ownerNone {
-			rows++
-			o.owners[n] = ownerNone
-		}
-	}
-	return rows
-}
-
-// upsert assigns each primary key in a request to its new row. first is the number of rows in earlier requests.
-func (o *outcome) upsert(r *wire.Receipt, numbers []uint32, sequence []keys.Sequence, first int32) {
-	for row, n := range numbers {
-		if !o.advance(n, sequence, row) {
-			continue
-		}
-		before := o.owners[n]
-		if before <= first { // otherwise this request has the key twice
-			r.Rows++
-		}
-		if before <= first && before != ownerNone {
-			r.Replaced++
-		}
-		o.owners[n] = first + int32(row) + 1
-	}
-}
-
-// append assigns each primary key in a request to its new row. The whole request fails if any key already exists.
-func (k *resolver) append(o *outcome, request int) error {
+// insert adds the rows of a request, which may take the keys of the table's rows that it deletes. If any other key
+// exists, the whole request fails and changes no key.
+func (k *resolver) insert(o *outcome, request int, deleted map[int]*roaring.Bitmap) error {
 	o.receipts[request].Rows = k.all[request].batch.NumRows()
-	if k.search == nil {
+	if o.keys == nil {
 		return nil
 	}
 
-	first := k.first[request]
-	numbers := k.numbers[request]
-	for row, n := range numbers {
-		before := o.owners[n]
-		if before == ownerNone {
-			o.owners[n] = first + int32(row) + 1
-			continue
-		}
-		o.assign(numbers[:row], ownerNone)
-		if before > first {
-			return k.search.Columns.TwiceError(k.all[request].keys, row)
-		}
-		return k.search.Columns.ExistsError(k.all[request].keys, row)
+	undo := o.keys.DeleteRows(deleted)
+	duplicate := o.keys.Insert(k.numbers[request], k.first[request])
+	if duplicate == nil {
+		return nil
 	}
-	return nil
+	undo()
+	if duplicate.IsTwice {
+		return k.columns.TwiceError(k.all[request].keys, duplicate.Row)
+	}
+	return k.columns.ExistsError(k.all[request].keys, duplicate.Row)
 }
 
 // lasting returns a request's rows by partition, except rows that a later request replaces.
 func (k *resolver) lasting(o *outcome, request int) ([]part, error) {
-	if k.search == nil {
+	if k.keys == nil {
 		return k.all[request].parts, nil
 	}
 
@@ -244,7 +151,7 @@ func (k *resolver) lasting(o *outcome, request int) ([]part, error) {
 			if p.at != nil {
 				row = int(p.at[i])
 			}
-			if o.owners[k.numbers[request][row]] == k.first[request]+int32(row)+1 {
+			if o.keys.Keeps(k.numbers[request][row], k.first[request]+row) {
 				kept = append(kept, int32(i))
 			}
 		}
@@ -273,7 +180,7 @@ func (k *resolver) lasting(o *outcome, request int) ([]part, error) {
 func (k *resolver) complete(
 	ctx context.Context, o *outcome, cmd catalog.CommitSegments,
 ) (catalog.CommitSegments, error) {
-	if k.search != nil {
+	if k.keys != nil {
 		cmd.KeysAt = k.table.Version
 	} else if len(k.table.Options.PrimaryKey) > 0 {
 		cmd.KeysAt = catalog.KeysKept

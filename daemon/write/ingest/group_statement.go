@@ -10,7 +10,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
-	"github.com/tarnlake/tarn/daemon/write/keys"
 )
 
 // Statements that change few rows share group commits. Each has read some version, and its rows are located in the
@@ -101,29 +100,19 @@ func (l *Load) bufferedRows() (arrow.RecordBatch, error) {
 	return schema.TakeBatches(batches, rows)
 }
 
-// applyStatement adds the effect of a statement to o, or returns an error and leaves o unchanged. found has the table's
-// rows with the group's new primary keys.
-func (k *resolver) applyStatement(o *outcome, request int, newest *places, found map[int][]keys.Match) error {
+// applyStatement adds the effect of a statement to o, or returns an error and leaves o unchanged.
+func (k *resolver) applyStatement(o *outcome, request int, newest *places) error {
 	deleted, err := newest.rebase(k.all[request].statement.deleted)
 	if err != nil {
 		return err
 	}
-
-	var freed []uint32
 	for at, rows := range deleted {
 		if o.deleted[at] != nil && o.deleted[at].Intersects(rows) {
 			return rowConflict(k.table)
 		}
-		for _, m := range found[at] {
-			if rows.Contains(m.Row) {
-				freed = append(freed, m.Key)
-			}
-		}
 	}
 
-	o.assign(freed, ownerNone)
-	if err := k.append(o, request); err != nil {
-		o.assign(freed, ownerTable)
+	if err := k.insert(o, request, deleted); err != nil {
 		return err
 	}
 	for at, rows := range deleted {

@@ -98,7 +98,7 @@ func (l *Load) receipt(r catalog.Result, err error) (wire.Receipt, error) {
 		out.Deleted = l.gone
 	}
 	if l.keys != nil {
-		for _, rows := range l.keys.notAdded() {
+		for _, rows := range l.keys.notAdded {
 			out.Rows -= int64(rows.GetCardinality())
 		}
 	}
@@ -167,7 +167,7 @@ func (l *Load) prepare(ctx context.Context) (cmd catalog.CommitSegments, at cata
 			return cmd, 0, err
 		}
 		cmd.KeysAt = t.Version
-		lost = l.keys.notAdded()
+		lost = l.keys.notAdded
 	}
 	if l.mode == wire.ModeDelete {
 		lost = l.allRows()

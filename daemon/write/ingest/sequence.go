@@ -3,9 +3,7 @@ package ingest
 import (
 	"cmp"
 	"context"
-	"slices"
 
-	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
@@ -88,30 +86,4 @@ func (g *Ingester) changeAlone(
 	r, err := l.Commit()
 	r.Seq = sent.Seq
 	return r, err
-}
-
-// dropLate finds the load's rows whose sequence value is lower than that of the table's row or tombstone. It removes
-// their keys from found, so that the table's rows stay.
-func (k *loadKeys) dropLate(ctx context.Context, t *catalog.Snapshot, part *keyPart, found map[int][]keys.Match) error {
-	highest, err := part.search.Sequences(ctx, t, k.l.g.Catalog.ViewIn(ctx).TableStore.Tombstones(t.ID), found)
-	if err != nil {
-		return err
-	}
-	late, rows := part.newest.Late(highest)
-	for source, some := range rows {
-		id := k.l.written[source].ID
-		if k.late[id] == nil {
-			k.late[id] = roaring.New()
-		}
-		k.late[id].Or(some)
-	}
-	for at, rows := range found {
-		rows = slices.DeleteFunc(slices.Clone(rows), func(m keys.Match) bool { return late[m.Key] })
-		if len(rows) > 0 {
-			found[at] = rows
-		} else {
-			delete(found, at)
-		}
-	}
-	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
+	"github.com/tarnlake/tarn/daemon/write/keys"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
@@ -150,7 +151,7 @@ func (g *Ingester) CommitTransaction(ctx context.Context, t *replica.Transaction
 	}
 
 	ctx = conflict.InheritLease(audit.WithCallers(g.ctx, audit.CallersOf(ctx)), ctx) // it goes on without its client
-	kept := &keptKeys{keys: map[catalog.TableID]*ownKeys{}}
+	kept := &keptKeys{keys: map[catalog.TableID]*keys.Written{}}
 	checked := map[segmentEntry]bool{}
 	var last *transactionCommit
 	err := conflict.NewContender(conflict.Commit, g.Leases, tables...).Retry(ctx, func(ctx context.Context) error {

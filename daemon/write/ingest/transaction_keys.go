@@ -1,7 +1,6 @@
 package ingest
 
 import (
-	"iter"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -45,65 +44,78 @@ func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places)
 		return transactionConflict(t, "its primary key was altered, and rows were added concurrently")
 	}
 
-	changed, _ := changedSegments(base, deleted.table) // not only new ones: a rollback brings deleted rows back
-	theirs := deleted.table.WithSegments(changed)
-	for own, err := range c.ownKeys(base, t) {
+	isSequenced := t.Options.SequenceBy != ""
+	now := deleted.table
+	if isSequenced && (t.Schema.ID != now.Schema.ID || t.Options.SequenceBy != now.Options.SequenceBy) {
+		return transactionConflict(t, "it was altered, and rows were added concurrently")
+	}
+	own, err := c.writtenKeys(base, t)
+	if err != nil {
+		return err
+	}
+
+	changed, _ := changedSegments(base, now) // not only new ones: a rollback brings deleted rows back
+	theirs := now.WithSegments(changed)
+	for resolver, err := range own.Resolvers(c.t.In(c.g.ctx), c.g.keyMemory()) {
 		if err != nil {
 			return err
 		}
-		added, err := c.survivors(&own.live, theirs, deleted)
+		added, err := c.survivors(resolver, theirs, deleted)
 		if err != nil {
 			return err
 		}
-		if len(added) > 0 {
-			return transactionConflict(t, "a concurrent transaction or rollback has added the same primary keys")
+		for key := range added {
+			if resolver.IsLive(key) {
+				return transactionConflict(t, "a concurrent transaction or rollback has added the same primary keys")
+			}
 		}
-		if t.Options.SequenceBy == "" {
+		if !isSequenced {
 			continue
 		}
-		if err := c.checkSequences(t, deleted.table, own); err != nil {
+		if err := c.checkSequences(t, now, resolver); err != nil {
 			return err
 		}
-		if err := c.checkTombstones(t, theirs, own, deleted); err != nil {
+		if err := c.checkTombstones(t, resolver, added); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// survivors returns the sequence values of the searched keys that have a live row in a concurrently changed segment. It
-// omits rows that the transaction deletes.
+// survivors returns the sequence values of the transaction's keys that have a live row in a concurrently changed
+// segment. It omits rows that the transaction deletes.
 func (c *transactionCommit) survivors(
-	search *keys.Search, theirs *catalog.Snapshot, deleted *places,
+	own *keys.Resolver, theirs *catalog.Snapshot, deleted *places,
 ) (map[uint32]keys.Sequence, error) {
-	found, err := search.In(c.g.ctx, theirs)
+	found, err := own.Resolve(c.g.ctx, theirs, nil)
+	if err != nil {
+		return nil, err
+	}
 	live := map[uint32]keys.Sequence{}
-	for segment, matches := range found {
+	for segment, m := range found.Remaining {
 		gone := deleted.found[deleted.table.IndexOf(theirs.SegmentAt(segment))]
-		for _, m := range matches {
-			if gone == nil || !gone.Contains(m.Row) {
-				live[m.Key] = m.Sequence
-			}
+		if gone == nil || !gone.Contains(m.Row) {
+			live[m.Key] = m.Sequence
 		}
 	}
-	return live, err
+	return live, nil
 }
 
-// checkTombstones returns fault.Conflict if a key that the transaction has deleted was added concurrently.
-func (c *transactionCommit) checkTombstones(t, theirs *catalog.Snapshot, own *ownKeys, deleted *places) error {
-	added, err := c.survivors(&own.sequenced, theirs, deleted)
-	if err != nil || len(added) == 0 {
-		return err
+// checkTombstones returns fault.Conflict if a key that the transaction has deleted was added concurrently. added is the
+// result of survivors, and is modified.
+func (c *transactionCommit) checkTombstones(
+	t *catalog.Snapshot, own *keys.Resolver, added map[uint32]keys.Sequence,
+) error {
+	if len(added) == 0 {
+		return nil
 	}
-	unchanged, err := own.sequenced.In(c.t.In(c.g.ctx), t) // the transaction's changes of these keys were late
+	unchanged, err := own.Resolve(c.t.In(c.g.ctx), t, nil) // the transaction's changes of these keys were late
 	if err != nil {
 		return err
 	}
-	for _, matches := range unchanged {
-		for _, m := range matches {
-			if !added[m.Key].Less(m.Sequence) { // against a lower concurrent value, the change might take effect
-				delete(added, m.Key)
-			}
+	for _, m := range unchanged.Remaining {
+		if !added[m.Key].Less(m.Sequence) { // against a lower concurrent value, the change might take effect
+			delete(added, m.Key)
 		}
 	}
 	if len(added) > 0 {
@@ -112,112 +124,58 @@ func (c *transactionCommit) checkTombstones(t, theirs *catalog.Snapshot, own *ow
 	return nil
 }
 
-// ownKeys has the searches for a part of the primary keys that a transaction has written to a table.
-type ownKeys struct {
-	live      keys.Search // for its new rows
-	sequenced keys.Search // also for its tombstones; unused without a sequence column
-}
-
-// keptKeys has the keys that the attempts of a commit share.
+// keptKeys has the keys that the attempts of a commit share, as far as they fit in memory together.
 type keptKeys struct {
-	keys  map[catalog.TableID]*ownKeys
+	keys  map[catalog.TableID]*keys.Written
 	bytes int64
 }
 
-// ownKeys yields the transaction's keys of a table, in parts that fit in memory. A single part is kept for later
-// attempts, which then search only the newest segments. Otherwise steady commits of other nodes would starve a large
-// transaction.
-func (c *transactionCommit) ownKeys(base, t *catalog.Snapshot) iter.Seq2[*ownKeys, error] {
-	return func(yield func(*ownKeys, error) bool) {
-		if kept := c.kept.keys[t.ID]; kept != nil {
-			yield(kept, nil)
-			return
-		}
-		segments, before := changedSegments(base, t)
-		segments = slices.DeleteFunc(slices.Clone(segments), func(seg *catalog.Segment) bool {
-			return before[seg.ID] != nil
-		})
-		rows := int64(0)
-		for _, seg := range segments {
-			rows += seg.Rows
-		}
-
-		bytes := keys.SetBytes(rows)
-		if t.Options.SequenceBy != "" {
-			bytes *= 2
-		}
-		parts := int(bytes/(c.g.loadMemory()/2)) + 1
-		written, err := c.openWritten(t.WithSegments(segments))
-		if err != nil {
-			yield(nil, err)
-			return
-		}
-		for n := range parts {
-			own, err := c.collectKeys(written, keys.Part{Number: n, Of: parts}, int(rows/int64(parts)*5/4)+1000)
-			if err == nil && c.kept.bytes+bytes < c.g.loadMemory()/2 {
-				c.kept.bytes += bytes
-				c.kept.keys[t.ID] = own
-			}
-			if !yield(own, err) {
-				return
-			}
-		}
+// writtenKeys returns the keys of the transaction's new segments of a table. With a sequence column, they include its
+// tombstones and late rows.
+func (c *transactionCommit) writtenKeys(base, t *catalog.Snapshot) (*keys.Written, error) {
+	if kept := c.kept.keys[t.ID]; kept != nil {
+		return kept, nil
 	}
-}
+	w := &keys.Written{Open: c.g.Open, Columns: sequencedKeys(t), Rule: keys.Unique}
+	if t.Options.SequenceBy != "" {
+		w.Rule = keys.WithDeleted
+	}
+	segments, before := changedSegments(base, t)
+	segments = slices.DeleteFunc(slices.Clone(segments), func(seg *catalog.Segment) bool {
+		return before[seg.ID] != nil
+	})
+	for _, seg := range segments {
+		w.Rows += seg.Rows
+	}
 
-// writtenSegments are a transaction's new segments of one table, opened for reading their primary keys.
-type writtenSegments struct {
-	table   *catalog.Snapshot
-	columns *keys.Columns
-	sources []keys.Source
-	filter  *keys.Filter
-}
-
-func (c *transactionCommit) openWritten(table *catalog.Snapshot) (w writtenSegments, err error) {
 	inside := c.t.In(c.g.ctx)
-	w = writtenSegments{table: table, columns: keys.Of(table)}
-	w.sources, err = w.columns.Sources(inside, c.g.Open, table)
-	if err == nil {
-		w.filter, err = w.columns.FilterOf(inside, w.sources)
+	var err error
+	w.Sources, err = w.Columns.Sources(inside, c.g.Open, t.WithSegments(segments))
+	if err != nil {
+		return nil, err
 	}
-	return w, err
-}
-
-// collectKeys reads a part of the keys in the transaction's new segments. size is the expected number of keys.
-func (c *transactionCommit) collectKeys(w writtenSegments, part keys.Part, size int) (*ownKeys, error) {
-	inside := c.t.In(c.g.ctx)
-	own := &ownKeys{live: keys.Search{
-		Open:    c.g.Open,
-		Columns: w.columns,
-		Set:     w.columns.NewSet(size),
-		Filter:  w.filter,
-	}}
-	if err := w.columns.Collect(inside, own.live.Set, part, w.sources); err != nil || w.table.Options.SequenceBy == "" {
-		return own, err
+	w.Filter, err = w.Columns.FilterOf(inside, w.Sources)
+	if err != nil {
+		return nil, err
 	}
-	own.sequenced = keys.Search{
-		Open:    c.g.Open,
-		Columns: sequencedKeys(w.table),
-		Set:     w.columns.NewSet(size),
-		Filter:  w.filter,
+	if c.kept.bytes+w.Bytes() < c.g.keyMemory() {
+		c.kept.bytes += w.Bytes()
+		c.kept.keys[t.ID] = w
 	}
-	return own, keys.CollectAll(inside, own.sequenced.Set, part, w.sources)
+	return w, nil
 }
 
 // checkSequences returns fault.Conflict if a concurrent commit has added a higher tombstone for a key that the
 // transaction wrote or deleted. t and now are the transaction's and the cluster's version of the table.
-func (c *transactionCommit) checkSequences(t, now *catalog.Snapshot, own *ownKeys) error {
-	if t.Schema.ID != now.Schema.ID || t.Options.SequenceBy != now.Options.SequenceBy {
-		return transactionConflict(t, "it was altered, and rows were added concurrently")
-	}
+func (c *transactionCommit) checkSequences(t, now *catalog.Snapshot, own *keys.Resolver) error {
 	kept := c.t.Base().TableStore.Tombstones(t.ID).Only(func(seg *catalog.Segment) bool {
 		return c.now.TableStore.IsReferenced(seg.ID)
 	})
-	before, err := own.sequenced.Sequences(c.g.ctx, now, kept, nil)
+	before, err := own.HighestTombstones(c.g.ctx, now, kept)
 	if err != nil {
 		return err
 	}
-	after, err := own.sequenced.Sequences(c.g.ctx, now, c.now.TableStore.Tombstones(t.ID), nil)
+	after, err := own.HighestTombstones(c.g.ctx, now, c.now.TableStore.Tombstones(t.ID))
 	for key := range after {
 		if before[key].Less(after[key]) {
 			return transactionConflict(t, "a concurrent commit has deleted the same primary keys")

@@ -60,8 +60,8 @@ func (c *Columns) Collect(ctx context.Context, to *Set, part Part, from []Source
 	return nil
 }
 
-// CollectAll is Collect with the keys of deleted rows, too. Duplicates are allowed.
-func CollectAll(ctx context.Context, to *Set, part Part, from []Source) error {
+// collectAll is Collect with the keys of deleted rows, too. Duplicates are allowed.
+func collectAll(ctx context.Context, to *Set, part Part, from []Source) error {
 	for _, s := range from {
 		for b := range s.Blocks() {
 			keys, err := s.Keys(ctx, b, nil)

@@ -92,9 +92,6 @@ func (s *Search) Sequences(
 	return values, nil
 }
 
-// Matched reports whether a segment has a live or deleted row with a searched key.
-func (s *Search) Matched(id catalog.SegmentID) bool { return len(s.found[id]) > 0 }
-
 // Numbers of blocks in one unit of parallel work.
 const (
 	blocksAtOnce           = 4

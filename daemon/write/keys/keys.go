@@ -1,12 +1,15 @@
-// Package keys finds rows of a table by its primary key. For example, for new rows of a table with the key id:
+// Package keys enforces primary keys and sequence columns. Group commits, loads and transactions all take the same
+// steps:
 //
-//	columns := keys.Of(table)
-//	search := keys.Search{Open: open, Columns: columns, Set: columns.NewSet(2), Filter: columns.NewFilter()}
-//	search.Set.Add(…)                 // 7 and 42, and the same in the filter
-//	found, err := search.In(ctx, table)
+//	resolver, numbers := keys.Of(table).NewResolver(open, batch)   // or Written.Resolvers, for rows in segments
+//	res, err := resolver.Resolve(ctx, table, nil)                  // finds the table's rows with these keys
+//	res.Upsert(numbers[0], nil, 0)                                 // or Insert, or Delete
+//	for segment, rows := range res.Displaced { … }                 // the commit deletes them
 //
-// found then has the rows of the table whose id is 7 or 42, by segment. Zone maps and indexes rule out segments and
-// blocks. Only the key columns of the remaining blocks are read.
+// After a write conflict, the same [Resolver] resolves its keys in the newer version. Zone maps and indexes rule out
+// segments and blocks; see [Search]. Only the key columns of the remaining blocks are read.
+//
+// The design is described in docs/internals/writes.md#primary-keys.
 package keys
 
 import (

@@ -89,25 +89,6 @@ func (w *Newest) add(k Key, place uint64, arrived int64, sequence Sequence) {
 	}
 }
 
-// Late finds out-of-order changes: primary keys whose newest loaded row has a lower sequence value than the table has
-// (highest). It returns a flag for each key, and the outdated rows by source segment.
-func (w *Newest) Late(highest []Sequence) (keys []bool, rows map[int]*roaring.Bitmap) {
-	keys = make([]bool, len(highest))
-	rows = map[int]*roaring.Bitmap{}
-	for n, place := range w.places {
-		if !w.order[n].Less(highest[n]) {
-			continue
-		}
-		keys[n] = true
-		source := int(place >> 32)
-		if rows[source] == nil {
-			rows[source] = roaring.New()
-		}
-		rows[source].Add(uint32(place))
-	}
-	return keys, rows
-}
-
 func (w *Newest) lose(place uint64) {
 	source := place >> 32
 	if w.Lost[source] == nil {

@@ -67,6 +67,14 @@ func (s *Set) Add(k Key) (number int, added bool) {
 	}
 }
 
+// Key returns the key with an insertion number.
+func (s *Set) Key(number uint32) Key {
+	if s.wide {
+		return Key{s.lo[number], s.hi[number]}
+	}
+	return Key{lo: s.lo[number]}
+}
+
 // Find returns a key's insertion number, or -1.
 func (s *Set) Find(k Key) int {
 	h := hashOf(k)
