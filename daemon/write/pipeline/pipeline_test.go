@@ -250,6 +250,47 @@ func TestGroupStaysOpenUntilItsSlot(t *testing.T) {
 	}
 }
 
+// TestSlotsHalveTheLatencyOfASaturatedNode sends 10 requests a second to each of 200 tables. A commit needs the only
+// processor several times, so a round of commits takes 600 ms.
+func TestSlotsHalveTheLatencyOfASaturatedNode(t *testing.T) {
+	const tables, steps, stepTime = 200, 6, ms / 2
+	medianMillis := func(slots int) (median float64) {
+		synctest.Test(t, func(t *testing.T) {
+			processor := make(chan struct{}, 1)
+			p := start(t, Config[*testRequest]{}, Pace{}, func(group []*testRequest) []*testRequest {
+				for range steps {
+					processor <- struct{}{}
+					time.Sleep(stepTime)
+					<-processor
+				}
+				return succeedAfter(0)(group)
+			})
+			p.slots = make(commitSlots, slots)
+
+			latencies := make([]float64, 50*tables)
+			var clients sync.WaitGroup
+			for i := range latencies {
+				clients.Go(func() {
+					began := time.Now()
+					<-submit(p, catalog.TableID(i%tables), "").Done()
+					latencies[i] = float64(time.Since(began) / ms)
+				})
+				time.Sleep(100 * ms / tables)
+			}
+			clients.Wait()
+			median = kit.Median(latencies)
+		})
+		return median
+	}
+
+	limited := medianMillis(maxRunningCommits)
+	unlimited := medianMillis(tables)
+	t.Logf("median latency: %.0f ms with slots, %.0f ms without", limited, unlimited)
+	if limited > unlimited/2 {
+		t.Error("the slots do not halve it")
+	}
+}
+
 func TestWithdraw(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var committed string

@@ -9,8 +9,9 @@ import (
 // run at once, each takes T: a request waits T/2 for its table's running commit, and then T for its own. If the tables
 // take turns, and a group stays open until its turn, the request still waits T/2, but its own commit is short.
 const (
-	// maxRunningCommits is large enough for the commits to share their disk flushes and Raft entries.
-	maxRunningCommits = 64
+	// maxRunningCommits is large enough for the commits to share their disk flushes and Raft entries. If each takes
+	// 15 ms, it allows 2,000 a second.
+	maxRunningCommits = 32
 
 	// maxSlotTime is the time after which a commit no longer counts, because it may be waiting for a lock or a lease.
 	maxSlotTime = 250 * time.Millisecond
