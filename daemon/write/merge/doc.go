@@ -13,7 +13,7 @@
 //
 // Appended rows do not depend on a merge: package ingest has already stored them on two nodes. When the merging node
 // dies before the commit, the inputs are still part of the table, no version refers to the outputs, and another node
-// does the merge again (see ingest.OwnerOf). Two nodes that disagree on who is up may do the same merge; the second
+// does the merge again (see owner.OfMerges). Two nodes that disagree on who is up may do the same merge; the second
 // commit is rejected.
 //
 // The design is described in docs/internals/writes.md#merges.
