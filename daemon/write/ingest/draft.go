@@ -67,12 +67,9 @@ const draftTimeout = 30 * time.Second
 // than fault.OutcomeUnknown nothing was committed, and the caller must discard its drafts.
 func (g *Ingester) CommitDrafts(drafts []*catalog.CommitSegments, move catalog.MovePosition, by []audit.Caller) error {
 	all := &catalog.Transaction{Changes: []catalog.Command{{Change: &move}}}
-	files := 0
 	for _, draft := range drafts {
 		all.Changes = append(all.Changes, catalog.Command{Change: draft})
-		files += len(draft.Stripes)
 	}
-	g.files.chargeTable(move.Table, files)
 
 	ctx, cancel := context.WithTimeout(audit.WithCallers(g.ctx, by), draftTimeout)
 	defer cancel()

@@ -422,7 +422,6 @@ func (gr *group) writeFiles(t *catalog.Snapshot, next *plannedCommit) (segments 
 		return nil, err
 	}
 	next.first = &first
-	gr.g.files.chargeTable(gr.table, len(segments)+len(first.Stripes))
 	return segments, nil
 }
 

@@ -58,7 +58,6 @@ type Ingester struct {
 
 	lastID  atomic.Uint32
 	lastTxn atomic.Uint64
-	files   fileBudget
 	appends workMemory
 	commits *pipeline.Pipeline[*request]
 	pending pendingBatches

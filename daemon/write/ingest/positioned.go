@@ -26,7 +26,6 @@ func (g *Ingester) AppendAt(
 	if err != nil {
 		return r, err
 	}
-	g.files.chargeTable(t.ID, 1)
 
 	r, err = g.commit(g.within(ctx), t.ID, func(context.Context) (catalog.CommitSegments, catalog.Version, error) {
 		return catalog.CommitSegments{Table: t.ID, SchemaID: t.Schema.ID, Positions: moves}, 0, nil

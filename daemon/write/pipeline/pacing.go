@@ -26,8 +26,6 @@ const (
 type Pace struct {
 	FlushInterval time.Duration // for requests with AfterInterval, unless their group is full
 	Backpressure  time.Duration // while merges lag; see Config.ThrottlesFullGroups
-
-	NotBefore time.Time // counts as backpressure
 }
 
 // Clients that wait for each answer tend to split into two groups that alternate, with twice the segments and flushes.
@@ -81,7 +79,7 @@ func (g previousGroup) nextDue(rules groupRules, pace Pace, waiting demand) time
 		return time.Time{}
 	}
 
-	due := later(g.began.Add(pace.Backpressure), pace.NotBefore)
+	due := g.began.Add(pace.Backpressure)
 	if isFull {
 		return due
 	}
