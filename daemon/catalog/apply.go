@@ -85,6 +85,9 @@ func (s *State) execute(cmd Command) (*State, Result) {
 		r.Err = fault.FromError(err)
 		return s, r
 	}
+	if r.Each != nil { // these results are final, so nothing may reject the entry as a whole
+		return &next, r
+	}
 	if err := updateViews(&next, s, cmd.Change); err != nil {
 		r.Err = fault.FromError(err)
 		return s, r

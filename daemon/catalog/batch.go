@@ -23,11 +23,25 @@ func (*Batch) kind() changeKind { return changeKind{"batch", routine | onFollowe
 func (*Batch) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *Batch) apply(s *State) (all Result, _ error) {
-	for _, one := range c.Commits {
-		s.by = audit.Named(one.By, s.Topology.nodeName)
-		next, r := s.execute(Command{Change: &one.Commit})
-		*s = *next
-		all.Each = append(all.Each, r)
+	for _, cmd := range c.commands() {
+		all.Each = append(all.Each, s.executeAlone(cmd))
 	}
 	return all, nil
+}
+
+func (c *Batch) commands() []Command {
+	all := make([]Command, len(c.Commits))
+	for i := range c.Commits {
+		all[i] = Command{By: c.Commits[i].By, Change: &c.Commits[i].Commit}
+	}
+	return all
+}
+
+// executeAlone executes one of several commands of a log entry, with its own callers. It changes s, an unpublished
+// copy, unless the command is rejected.
+func (s *State) executeAlone(cmd Command) Result {
+	s.by = audit.Named(cmd.By, s.Topology.nodeName)
+	next, r := s.execute(cmd)
+	*s = *next
+	return r
 }

@@ -30,6 +30,10 @@ type Command struct {
 	// second effect.
 	Statement string `json:"statement,omitempty"`
 
+	// MayWait marks background work, which the leader may defer for up to a second, so that it shares the entry of
+	// another command; see SharedEntry. It has no effect on the state.
+	MayWait bool `json:"may_wait,omitempty"`
+
 	Change Change `json:"change"`
 }
 
@@ -137,7 +141,7 @@ type Result struct {
 	Keyed      Keyed        // CommitSegments, Duplicate: the earlier commit with the idempotency key
 	Deleted    int64        // Fence, Duplicate: the rows that the commit removed
 	Duplicates []Duplicate  // batches for which CommitSegments was rejected
-	Each       []Result     // Batch: the result of each commit
+	Each       []Result     // Batch, SharedEntry: the result of each command
 }
 
 // Duplicate identifies a producer's batch that was already committed, so that a retried append adds no rows twice.

@@ -226,7 +226,7 @@ func takeEntry[V any](w collections.Window[V], key string, value V) error {
 
 func (d *stateDecoder) takeProposal(r proposalRecord) error {
 	isInWindow := r.Index <= d.s.index && d.s.index-r.Index < ProposalWindow
-	if r.Index <= d.proposed || !isInWindow || len(r.ID) > MaxIDBytes {
+	if r.Index < max(d.proposed, 1) || !isInWindow || len(r.ID) > MaxIDBytes {
 		return fmt.Errorf("proposal %q at index %d of %d is invalid", r.ID, r.Index, d.s.index)
 	}
 	d.proposed = r.Index

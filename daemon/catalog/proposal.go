@@ -9,7 +9,7 @@ import (
 // times, which happens when a node without an answer sends the same entry to the next leader.
 //
 // The memory for this deduplication is bounded: an entry counts only if its index is at most ProposalWindow above
-// After, and the state remembers the proposals of the last ProposalWindow indexes.
+// After, and the state remembers the proposals of the last ProposalWindow indexes. A SharedEntry has several.
 type Proposal struct {
 	ID    string `json:"id"`    // unique forever
 	After uint64 `json:"after"` // index of an entry that was committed before the proposal was created

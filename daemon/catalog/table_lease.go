@@ -224,6 +224,12 @@ func (s *State) HeldVersion(table TableID, now time.Time) (newest Version) {
 	return newest
 }
 
+// HasTableLease reports whether a table has a lease with this id, even if it has expired.
+func (s *State) HasTableLease(table TableID, id string) bool {
+	t, ok := s.TableStore.tables.Get(table)
+	return ok && slices.ContainsFunc(t.leases, func(l tableLease) bool { return l.ID == id })
+}
+
 // CommitLease is an advisory lease of a commit that other writers have repeatedly overtaken. The catalog does not
 // enforce it.
 type CommitLease struct {

@@ -61,7 +61,7 @@ func (e *Engine) sweep(ctx context.Context) {
 		return
 	}
 	e.swept.Store(time.Now().UnixNano())
-	e.Sweeper.Sweep(ctx, view)
+	e.Sweeper.SweepInBackground(ctx, view)
 }
 
 // EraseManifests is SweepManifests for a purge; see replica.Manifests.Erase.

@@ -36,11 +36,11 @@ type queuedCommit struct {
 // smallCommit returns the change of a command that may share a Raft log entry, or nil.
 func smallCommit(cmd catalog.Command) *catalog.CommitSegments {
 	c, _ := cmd.Change.(*catalog.CommitSegments)
-	if c == nil || cmd.Statement != "" || cmd.Needs != 0 {
+	if c == nil || cmd.Statement != "" || cmd.Needs != 0 || cmd.MayWait {
 		return nil
 	}
 	isLarge := len(c.Segments)+len(c.Remove) > maxBatchedSegments
-	if isLarge || c.Create != nil {
+	if _, mayShare := cmd.Claims(); isLarge || !mayShare {
 		return nil
 	}
 	return c

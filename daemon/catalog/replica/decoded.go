@@ -41,6 +41,9 @@ func (d decodedCommands) take(entry []byte) (catalog.Command, error) {
 	return catalog.DecodeCommand(entry)
 }
 
+// forget removes an entry that will not be applied from the cache.
+func (d decodedCommands) forget(entry []byte) { d.cache.Remove(xxh3.Hash128(entry)) }
+
 // largeBytes is the size from which an entry is decoded before it is proposed. Decoding it takes about 10 ms.
 const largeBytes = 256 << 10
 

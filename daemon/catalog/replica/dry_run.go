@@ -53,21 +53,38 @@ func applyContained(
 	return next, r, nil
 }
 
-// appendChecked passes an entry to Raft, unless its dry run panics. If Raft then fails, the leader changes.
-func (c *Catalog) appendChecked(ctx context.Context, entry []byte) error {
-	if c.cfg.skipsDryRun {
-		c.raft.Apply(entry, 0)
-		return nil
+// encodeContained is Command.Encode, with a panic as a refusal.
+func encodeContained(cmd catalog.Command) (entry []byte, _ error) {
+	err := contain.Call("a catalog command", func() (err error) {
+		entry, err = cmd.Encode()
+		return err
+	})
+	if contain.IsPanic(err) {
+		return nil, refusal(err)
 	}
+	return entry, err
+}
 
-	var cmd catalog.Command
+// decodeContained returns the command in an entry for its dry run. Every failure is a refusal.
+func (c *Catalog) decodeContained(entry []byte) (cmd catalog.Command, _ error) {
 	err := contain.Call("a catalog command", func() (err error) {
 		cmd, err = c.fsm.decoded.decode(entry)
 		return err
 	})
 	if err != nil {
-		return refusal(err)
+		return cmd, refusal(err)
 	}
+	return cmd, nil
+}
+
+// appendChecked passes an entry to Raft, unless the dry run of its command panics. After an error, Raft has not
+// received the entry. If Raft fails later, the leader changes.
+func (c *Catalog) appendChecked(ctx context.Context, entry []byte, cmd catalog.Command) error {
+	if c.cfg.skipsDryRun {
+		c.raft.Apply(entry, 0)
+		return nil
+	}
+
 	term := c.raft.CurrentTerm()
 	if err := c.applyEarlier(ctx, term); err != nil {
 		return err
@@ -99,7 +116,7 @@ func (f *catalogFSM) addPending(next *pendingEntry) error {
 	s := now.state
 	index := now.applied.index
 	advance := func(e *pendingEntry) error {
-		index = max(index, e.cmd.Proposal.After) + 1 // at a lower index, Apply would not run the command
+		index = max(index, proposedAfter(e.cmd)) + 1 // at a lower index, Apply would not run the command
 		if !e.hasRunOn(s, index) {
 			after, r, err := applyContained(f.node, s, e.cmd, index)
 			if err != nil {

@@ -108,7 +108,7 @@ func (f *catalogFSM) ApplyBatch(logs []*raft.Log) []any {
 		if l.Type != raft.LogCommand || isBarrier(l.Data) {
 			continue
 		}
-		next, answer, err := f.applyEntry(s, l, dryRun)
+		next, results, err := f.applyEntry(s, l, dryRun)
 		if err != nil {
 			// Skipping the entry would make this replica differ from the others.
 			failure := &ApplyError{Index: l.Index, Cause: err}
@@ -116,7 +116,7 @@ func (f *catalogFSM) ApplyBatch(logs []*raft.Log) []any {
 		}
 		s = next
 		f.replayBytes.Add(int64(len(l.Data)))
-		answers = append(answers, answer)
+		answers = append(answers, results...)
 	}
 
 	if err := f.protocols.Understands(s); err != nil {
@@ -129,27 +129,27 @@ func (f *catalogFSM) ApplyBatch(logs []*raft.Log) []any {
 	return make([]any, len(logs)) // not used: see proposalWaiters
 }
 
-// applyEntry returns the state after a committed entry. dryRun may be nil.
+// applyEntry returns the state after a committed entry, and the results of its proposals. dryRun may be nil.
 func (f *catalogFSM) applyEntry(
 	s *catalog.State, l *raft.Log, dryRun *pendingEntry,
-) (next *catalog.State, answer proposalResult, err error) {
+) (next *catalog.State, _ []proposalResult, err error) {
 	defer contain.Recover("a catalog command", &err)
 	cmd, err := f.decoded.take(l.Data)
 	if err != nil {
-		return nil, answer, err
+		return nil, nil, err
 	}
 
-	answer.id = cmd.Proposal.ID
+	var r catalog.Result
 	if dryRun != nil && dryRun.hasRunOn(s, l.Index) {
 		next = dryRun.after
-		answer.result = dryRun.result
+		r = dryRun.result
 	} else {
-		next, answer.result, err = applyContained(f.node, s, cmd, l.Index)
+		next, r, err = applyContained(f.node, s, cmd, l.Index)
 		if err != nil {
-			return nil, answer, fmt.Errorf("command %s: %w", cmd.Name(), err)
+			return nil, nil, fmt.Errorf("command %s: %w", cmd.Name(), err)
 		}
 	}
-	return next.Spill(f.manifests.Store, f.spillAfter), answer, nil
+	return next.Spill(f.manifests.Store, f.spillAfter), appendResults(nil, cmd, r), nil
 }
 
 // ApplyError means that a log entry is intact, but that this build cannot apply it.

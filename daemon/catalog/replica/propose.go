@@ -9,7 +9,6 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/internal/contain"
 )
 
 // callTimeout is how long a Raft proposal or a linearizable read is retried. A cluster with a majority of its voters
@@ -95,14 +94,7 @@ func (c *Catalog) proposeWhole(ctx context.Context, cmd catalog.Command) (catalo
 // applied it.
 func (c *Catalog) proposeOnce(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
 	cmd.Proposal = c.newProposal()
-	var entry []byte
-	err := contain.Call("a catalog command", func() (err error) {
-		entry, err = cmd.Encode()
-		return err
-	})
-	if contain.IsPanic(err) {
-		return catalog.Result{}, refusal(err)
-	}
+	entry, err := encodeContained(cmd)
 	if err != nil {
 		return catalog.Result{}, err
 	}
@@ -192,7 +184,7 @@ func (c *Catalog) sendTo(ctx context.Context, leader string, entry []byte, w *pr
 
 func (c *Catalog) appendOn(ctx context.Context, leader string, entry []byte) error {
 	if leader == c.cfg.Node {
-		return c.appendChecked(ctx, entry)
+		return c.appendShared(ctx, entry)
 	}
 	_, err := c.cfg.Peers.Propose(ctx, leader, entry)
 	return err

@@ -122,6 +122,9 @@ type Catalog struct {
 	claims  rowClaims // rows deleted by open transactions
 	commits commitQueue
 
+	deferrals    deferralQueue // used while this node leads
+	isExpediting atomic.Bool   // see Expedite
+
 	appending longlock.Mutex // gives entries to Raft in the order of their dry runs
 
 	runID     string // names this process in its proposals

@@ -38,6 +38,9 @@ type Transaction struct {
 	// ByEngine is set by an Iceberg commit; see catalog.Transaction.ByEngine.
 	ByEngine bool
 
+	// MayWait is set before the commit if no client waits for the transaction; see catalog.Command.MayWait.
+	MayWait bool
+
 	// Requirements are checked atomically with the commit. Only the transaction's owner may change them.
 	Requirements []catalog.SnapshotRequirement
 
@@ -47,9 +50,9 @@ type Transaction struct {
 	mu      sync.Mutex // guards the fields below
 	state   *catalog.State
 	changes []catalog.Command
-	claimed []rowClaim                 // the claims in order, for RollBack
-	later   []func(context.Context)    // see AfterCommit
-	held    map[catalog.TableID]func() // release functions registered by Hold
+	claimed []rowClaim              // the claims in order, for RollBack
+	later   []func(context.Context) // see AfterCommit
+	held    map[catalog.TableID]MergeHold
 
 	commitCPU time.Duration // see maxCommitCPU
 	statement StatementStart
@@ -158,24 +161,36 @@ func (t *Transaction) Changes() []catalog.Command {
 	return slices.Clip(t.changes)
 }
 
-// Hold calls begin to protect a table's segments from merges, the first time that the transaction changes its rows. The
-// transaction's End calls the returned release function.
-func (t *Transaction) Hold(table catalog.TableID, begin func() (release func(), err error)) error {
+// MergeHold is a transaction's lease on the segments of a table; see catalog.TakeTableLease.
+type MergeHold struct {
+	ID      string // for CommitSegments.Lease, so that the release needs no log entry of its own
+	Release func() // is called by Transaction.End, also after a commit
+}
+
+// Hold calls begin to protect a table's segments from merges, the first time that the transaction changes its rows.
+func (t *Transaction) Hold(table catalog.TableID, begin func() (MergeHold, error)) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.held[table] != nil {
+	if _, isHeld := t.held[table]; isHeld {
 		return nil
 	}
 
-	release, err := begin()
+	hold, err := begin()
 	if err != nil {
 		return err
 	}
 	if t.held == nil {
-		t.held = map[catalog.TableID]func(){}
+		t.held = map[catalog.TableID]MergeHold{}
 	}
-	t.held[table] = release
+	t.held[table] = hold
 	return nil
+}
+
+// HoldID returns the id of the transaction's MergeHold on a table, or "".
+func (t *Transaction) HoldID(table catalog.TableID) string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.held[table].ID
 }
 
 // AfterCommit registers a function for Committed. A rollback discards the function.
@@ -195,8 +210,8 @@ func (t *Transaction) Committed(ctx context.Context) {
 // End releases the transaction's segment leases and its locks on deleted rows. Call it once, after the last use.
 func (t *Transaction) End() {
 	t.catalog.claims.release(t)
-	for _, release := range t.held {
-		release()
+	for _, hold := range t.held {
+		hold.Release()
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/internal/job"
@@ -90,6 +91,7 @@ func (s *Service) Advance(ctx context.Context, table string) error {
 		return err
 	}
 	return s.Atomically(access.Trusted(ctx), func(ctx context.Context, view *catalog.State) error {
+		replica.TransactionOf(ctx).MayWait = true
 		f, err := catalog.FeedOf(view, table)
 		if err != nil || !f.IsBehind() {
 			return err

@@ -44,10 +44,20 @@ func (s *Service) CatchUp(ctx context.Context, table string) (*catalog.Feed, err
 	if err != nil || view.Following() != nil || replica.TransactionOf(ctx) != nil {
 		return now, err
 	}
-	return s.await(ctx, table, wire.MaxChangesWait, func(f *catalog.Feed) bool {
+
+	hasCaughtUp := func(f *catalog.Feed) bool {
 		return (!f.IsBroken && f.Reached >= now.Source.Version) || f.Source.ID != now.Source.ID
-	})
+	}
+	f, err := s.await(ctx, table, expediteAfter, hasCaughtUp)
+	if err != nil || hasCaughtUp(f) {
+		return f, err
+	}
+	s.Engine.Catalog.Expedite(ctx)
+	return s.await(ctx, table, wire.MaxChangesWait-expediteAfter, hasCaughtUp)
 }
+
+// expediteAfter is the wait after which a reader assumes that the leader has deferred the feed's commit.
+const expediteAfter = 2 * writeInterval
 
 // await returns the feed of a table once it meets a condition, or after a timeout.
 func (s *Service) await(

@@ -92,11 +92,11 @@ func pauseAfter(took time.Duration) time.Duration {
 
 // runDue refreshes a view, and sets the time of its next refresh.
 func (s *Service) runDue(ctx context.Context, view *catalog.Snapshot) error {
-	began := time.Now()
+	var workTime time.Duration
 	failure := contain.Call("a refresh", func() error {
-		return s.refreshAsOwner(ctx, view, refresh{isScheduled: true})
+		return s.refreshAsOwner(ctx, view, refresh{isScheduled: true, workTime: &workTime})
 	})
-	pause := pauseAfter(time.Since(began))
+	pause := pauseAfter(workTime)
 	defer func() {
 		s.nextRefresh.Store(view.ID, time.Now().Add(pause))
 		time.AfterFunc(pause, func() { s.forget(view.ID) })

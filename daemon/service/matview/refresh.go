@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/expr"
@@ -132,6 +133,10 @@ type refresh struct {
 	keepsInputs bool // outdated views among the inputs are not retyped first
 	isForced    bool // it must not be skipped
 
+	// workTime, if not nil, marks the job's refresh, whose commit may wait for another commit. It receives the duration
+	// without that commit.
+	workTime *time.Duration
+
 	*work
 	view      *catalog.Snapshot
 	isRetyped bool
@@ -141,6 +146,11 @@ func (s *Service) refreshOnce(request refresh, name string) (isRetyped bool, _ e
 	err := request.atomically(request.outer, func(ctx context.Context) error {
 		ctx, evict := context.WithCancelCause(ctx)
 		defer evict(nil)
+		if request.workTime != nil {
+			replica.TransactionOf(ctx).MayWait = true
+			began := time.Now()
+			defer func() { *request.workTime += time.Since(began) }()
+		}
 		r := request
 		r.work = s.begin(ctx, s.Engine.Catalog.ViewIn(ctx), evict)
 		var err error

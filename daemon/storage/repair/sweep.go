@@ -51,25 +51,38 @@ const maxPerCommand = 1000
 // Sweep moves garbage on the disks of this node to the trash, and then confirms that to the catalog. After a crash in
 // between the move is repeated. Sweep also rechecks the old copies of moved shards, which are kept until their stripe
 // is complete.
-func (s *Sweeper) Sweep(ctx context.Context, view *catalog.State) { s.sweep(ctx, view, false) }
+func (s *Sweeper) Sweep(ctx context.Context, view *catalog.State) { s.sweep(ctx, view, sweepOptions{}) }
+
+// SweepInBackground is Sweep for a job. Its confirmation may wait for the Raft log entry of another commit.
+func (s *Sweeper) SweepInBackground(ctx context.Context, view *catalog.State) {
+	s.sweep(ctx, view, sweepOptions{mayWait: true})
+}
 
 // Reclaim is Sweep for a command that frees space. If even the reserve of the disks is used up, it collects garbage
 // that the newest checkpoint needs, because nothing else could end that state.
-func (s *Sweeper) Reclaim(ctx context.Context, view *catalog.State) { s.sweep(ctx, view, true) }
+func (s *Sweeper) Reclaim(ctx context.Context, view *catalog.State) {
+	s.sweep(ctx, view, sweepOptions{force: true})
+}
 
-func (s *Sweeper) sweep(ctx context.Context, view *catalog.State, force bool) {
+type sweepOptions struct {
+	force   bool // see Reclaim
+	mayWait bool // see catalog.Command.MayWait
+}
+
+func (s *Sweeper) sweep(ctx context.Context, view *catalog.State, o sweepOptions) {
 	for _, w := range s.waiting.all() {
 		if m, here := s.Shards.LocalDisk(w.disk); here {
-			s.trashIfGarbage(m, w.file, force)
+			s.trashIfGarbage(m, w.file, o.force)
 		}
 	}
 
 	for some := range slices.Chunk(view.Topology.Garbage(), maxPerCommand) {
-		gone := s.trash(some, view.Index(), force)
+		gone := s.trash(some, view.Index(), o.force)
 		if len(gone) == 0 {
 			continue
 		}
-		if err := s.Propose(ctx, catalog.Command{Change: &catalog.ForgetShards{Shards: gone}}); err != nil {
+		forget := catalog.Command{Change: &catalog.ForgetShards{Shards: gone}, MayWait: o.mayWait}
+		if err := s.Propose(ctx, forget); err != nil {
 			s.Logger.Warn("confirming garbage in the trash", "error", err)
 			break // the next sweep continues
 		}

@@ -62,7 +62,7 @@ func (l *Load) deleteWithin(t *catalog.Snapshot, deleted *deletedRows) error {
 // holdWithin blocks merges of a table from which a transaction deletes rows, so that the commit need not locate the
 // rows again.
 func (l *Load) holdWithin(tx *replica.Transaction, table catalog.TableID) error {
-	return tx.Hold(table, func() (func(), error) {
+	return tx.Hold(table, func() (replica.MergeHold, error) {
 		var lease *conflict.Lease
 		err := conflict.Commit.Retry(l.g.ctx, func(ctx context.Context) error { // a merge may be faster
 			now, err := l.g.Catalog.Read(ctx)
@@ -76,7 +76,14 @@ func (l *Load) holdWithin(tx *replica.Transaction, table catalog.TableID) error 
 			lease, err = l.g.Leases.BlockMerges(ctx, table, t.Version)
 			return err
 		})
-		return func() { lease.Release(l.g.ctx) }, err
+		release := func() {
+			if l.g.Catalog.View().HasTableLease(table, lease.ID()) {
+				lease.Release(l.g.ctx)
+			} else {
+				lease.Committed()
+			}
+		}
+		return replica.MergeHold{ID: lease.ID(), Release: release}, err
 	})
 }
 
@@ -323,7 +330,8 @@ func (c *transactionCommit) command(ctx context.Context, changes []catalog.Comma
 			all.Changes = append(all.Changes, catalog.Command{Change: rows})
 		}
 	}
-	return catalog.Command{Change: &all}, all.CheckSequences(now) // no further attempt could succeed
+	cmd := catalog.Command{Change: &all, MayWait: c.t.MayWait}
+	return cmd, all.CheckSequences(now) // no further attempt could succeed
 }
 
 // rebased makes an ALTER TABLE refer to the cluster's versions instead of the transaction's own: of the committed rows,
@@ -476,6 +484,7 @@ func (c *transactionCommit) newCommit(t *catalog.Snapshot, schema int) *catalog.
 		Detail:      catalog.DetailTransaction,
 		FromRecords: c.t.AppliesRecords && t.Traits().DecodesRecords,
 		IsCleanup:   c.isCleanup(t.ID),
+		Lease:       c.t.HoldID(t.ID),
 	}
 }
 
