@@ -9,6 +9,7 @@ import (
 
 	"github.com/tarnlake/tarn/bench/harness"
 	"github.com/tarnlake/tarn/bench/scale"
+	"github.com/tarnlake/tarn/bench/workload/devices"
 	"github.com/tarnlake/tarn/bench/workload/external"
 	"github.com/tarnlake/tarn/bench/workload/files"
 	"github.com/tarnlake/tarn/bench/workload/growth"
@@ -32,7 +33,7 @@ var groups = []struct {
 	{"sizes", tables.Sizes()},
 	{"loads", tables.Loads},
 	{"changes", tables.Changes},
-	{"writes", external.Writes},
+	{"writes", slices.Concat(external.Writes, []harness.Workload{tables.AppendTables}, devices.Workloads)},
 	{"reads", append(tables.Reads, external.TrainingReader)},
 	{"library", []harness.Workload{structs.Workload}},
 	{"mount", files.Mount},

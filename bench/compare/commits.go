@@ -133,8 +133,8 @@ func (c *comparison) all(ctx context.Context, ws []harness.Workload, p pass) (pi
 		}
 		fmt.Printf("%-22s %10.3f %10.3f %-6s %6.2f  %.2f to %.2f  %s\n",
 			w.Name, s.Before, s.Now, unit, s.Ratio, s.Low, s.High, mark)
-		if worst := worstParts(all); worst != "" {
-			fmt.Println("  highest ratios:", worst)
+		for _, line := range describeParts(all) {
+			fmt.Println(line)
 		}
 	}
 	return picked

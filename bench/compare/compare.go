@@ -20,7 +20,7 @@ const Limit = 1.10
 // where lower is better.
 type Pairs struct {
 	before, now []float64
-	parts       map[string][]float64 // the ratios of each query of a suite
+	parts       map[string]*Pairs // see AddParts
 }
 
 // Add records one measurement of the old binary and the matching measurement of the new binary.
@@ -29,37 +29,48 @@ func (p *Pairs) Add(before, now float64) {
 	p.now = append(p.now, now)
 }
 
-// AddParts records the measurements of a suite's single queries.
+// AddParts records the measurements of a suite's single queries, or the further figures of a workload.
 func (p *Pairs) AddParts(before, now map[string]float64) {
 	if p.parts == nil {
-		p.parts = map[string][]float64{}
+		p.parts = map[string]*Pairs{}
 	}
 	for name, value := range now {
-		p.parts[name] = append(p.parts[name], value/before[name])
+		if p.parts[name] == nil {
+			p.parts[name] = &Pairs{}
+		}
+		p.parts[name].Add(before[name], value)
 	}
 }
 
-// worstParts describes the queries with the highest median ratios. It returns "" unless there are several queries.
-func worstParts(sessions []*Pairs) string {
-	const shown = 5
-	medians := map[string]float64{}
+// describeParts returns a line for each part of a workload, or one line with the highest ratios if there are many.
+func describeParts(sessions []*Pairs) (lines []string) {
+	const maxLines, maxWorst = 8, 5
+	summaries := map[string]Summary{}
 	for name := range sessions[0].parts {
-		var ratios []float64
+		var parts []*Pairs
 		for _, p := range sessions {
-			ratios = append(ratios, p.parts[name]...)
+			if p.parts[name] != nil {
+				parts = append(parts, p.parts[name])
+			}
 		}
-		medians[name] = quantile(ratios, 0.5)
-	}
-	if len(medians) < 2 {
-		return ""
+		summaries[name] = Summarize(parts)
 	}
 
-	names := slices.SortedFunc(maps.Keys(medians), func(a, b string) int { return cmp.Compare(medians[b], medians[a]) })
-	var worst []string
-	for _, name := range names[:min(shown, len(names))] {
-		worst = append(worst, fmt.Sprintf("%s %.2f", name, medians[name]))
+	names := slices.Sorted(maps.Keys(summaries))
+	if len(names) <= maxLines {
+		for _, name := range names {
+			s := summaries[name]
+			lines = append(lines, fmt.Sprintf("  %-20s %10.3f %10.3f %-6s %6.2f", name, s.Before, s.Now, "", s.Ratio))
+		}
+		return lines
 	}
-	return strings.Join(worst, ", ")
+
+	slices.SortFunc(names, func(a, b string) int { return cmp.Compare(summaries[b].Ratio, summaries[a].Ratio) })
+	var worst []string
+	for _, name := range names[:maxWorst] {
+		worst = append(worst, fmt.Sprintf("%s %.2f", name, summaries[name].Ratio))
+	}
+	return []string{"  highest ratios: " + strings.Join(worst, ", ")}
 }
 
 // ratio returns the median ratio of the new binary's measurements to the old binary's.

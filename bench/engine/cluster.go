@@ -11,7 +11,14 @@ import (
 
 // StartCluster starts nodes on loopback, with their lakes below dir, and waits until all are voters. The caller must
 // close the returned nodes, also after an error.
-func StartCluster(ctx context.Context, bin, dir string, size, threads int) (nodes []*Node, err error) {
+func StartCluster(ctx context.Context, bin, dir string, size, threads int) ([]*Node, error) {
+	return StartClusterWith(ctx, bin, dir, size, threads, func(int) []string { return nil })
+}
+
+// StartClusterWith is StartCluster with further flags for each node. Node i has the directory dir/i.
+func StartClusterWith(
+	ctx context.Context, bin, dir string, size, threads int, flagsOf func(node int) []string,
+) (nodes []*Node, err error) {
 	first := testproc.Config{Program: bin, Dir: filepath.Join(dir, "0")}
 	cert, err := first.InitCluster()
 	if err != nil {
@@ -27,6 +34,7 @@ func StartCluster(ctx context.Context, bin, dir string, size, threads int) (node
 			}
 		}
 		flags = append(flags, "--listen", kit.Loopback()+":7460", "--name", fmt.Sprint("n", i))
+		flags = append(flags, flagsOf(i)...)
 		n := &Node{bin: bin, cert: cert}
 		if err := n.start(ctx, filepath.Join(dir, fmt.Sprint(i)), threads, flags); err != nil {
 			return nodes, err

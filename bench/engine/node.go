@@ -26,6 +26,8 @@ type Node struct {
 	child  *testproc.Child
 	bin    string
 	cert   string // file with the administrator's certificate; "": a single node
+
+	startAgain func(context.Context) error
 }
 
 // HasFlag reports whether the server command of bin has a flag. make bench BASE=COMMIT also starts older binaries.
@@ -42,6 +44,7 @@ func StartNode(ctx context.Context, bin, lake string, threads int, flags ...stri
 }
 
 func (n *Node) start(ctx context.Context, lake string, threads int, flags []string) error {
+	n.startAgain = func(ctx context.Context) error { return n.start(ctx, lake, threads, flags) }
 	config := testproc.Config{Program: n.bin, Dir: lake, Production: true}
 	config.Flags = []string{"--listen", "127.0.0.1:0", "--http", "none", "--merge", "off", "--log-level", "warn"}
 	if HasFlag(n.bin, "--result-cache") {
@@ -121,6 +124,17 @@ func (n *Node) CPU() (time.Duration, error) { return ProcessCPU(n.PID()) }
 func (n *Node) Close() error {
 	n.Client.Close()
 	return n.child.Stop()
+}
+
+// Restart stops the node, calls whileStopped, and starts the node with the same flags and a new Client.
+func (n *Node) Restart(ctx context.Context, whileStopped func() error) error {
+	if err := n.Close(); err != nil {
+		return err
+	}
+	if err := whileStopped(); err != nil {
+		return err
+	}
+	return n.startAgain(ctx)
 }
 
 // flight queries a node through the Go client.

@@ -40,10 +40,20 @@ type Trial struct {
 	Close  func() error
 }
 
+// SingleRound returns the Trial of a workload that starts and stops its own nodes in each round.
+func SingleRound(unit string, once func() (Sample, error)) *Trial {
+	return &Trial{
+		Unit:   unit,
+		Rounds: 1,
+		Once:   func(int) (Sample, error) { return once() },
+		Close:  func() error { return nil },
+	}
+}
+
 // Sample is the outcome of one round.
 type Sample struct {
 	Value   float64            // less is better
-	Parts   map[string]float64 // the value of each query of a suite
+	Parts   map[string]float64 // the value of each query of a suite, or other figures
 	SQL     []string
 	Answers []engine.Answer
 }

@@ -120,6 +120,24 @@ func measureLatency(b *testing.B, nodes []*testproc.Node, token string, rate int
 	return max(consumed.report(b, "consumer"), queried.report(b, "sql"))
 }
 
+// countFileCalls returns a function that reports how many files a process has created and flushed in a second. Without
+// root, it reports nothing.
+func countFileCalls(b *testing.B, pid int) (report func()) {
+	calls, err := testproc.CountFileCalls(pid)
+	if err != nil {
+		b.Log("files and flushes are not counted:", err)
+		return func() {}
+	}
+	b.Cleanup(calls.Close)
+
+	began := time.Now()
+	return func() {
+		seconds := time.Since(began).Seconds()
+		b.ReportMetric(float64(kit.Must(calls.Creates()))/seconds, "files-per-s")
+		b.ReportMetric(float64(kit.Must(calls.Flushes()))/seconds, "flushes-per-s")
+	}
+}
+
 // BenchmarkManyTopics produces 10 records a second to each of 200 topics, and consumes them, on a node with little
 // memory.
 func BenchmarkManyTopics(b *testing.B) {
@@ -138,8 +156,9 @@ func BenchmarkManyTopics(b *testing.B) {
 	consumer := connect(b, n.Broker(), kgo.ConsumeTopics(names...))
 
 	defer profile(b, n.Process)()
-	before := n.CPU()
 	values := events(1 << 16)
+	reportFileCalls := countFileCalls(b, n.PID())
+	before := n.CPU()
 	records := 10 * topics * int(runTime().Seconds())
 	go atRate(10*topics, records, func(i int, due time.Time) {
 		producer.Produce(ctx, &kgo.Record{Topic: names[i%topics], Value: values[i%len(values)], Timestamp: due}, nil)
@@ -150,6 +169,7 @@ func BenchmarkManyTopics(b *testing.B) {
 	}
 	consumed.report(b, "consumer")
 	b.ReportMetric(float64((n.CPU()-before).Microseconds())/float64(records), "cpu-µs/record")
+	reportFileCalls()
 
 	peakMiB := n.PeakMiB()
 	b.ReportMetric(peakMiB, "peak-MiB")

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/bench/harness"
+	"github.com/tarnlake/tarn/bench/result"
 )
 
 // goBench runs the Go benchmarks of a package that match a pattern. Under -short, each has one iteration. The test
@@ -26,6 +27,29 @@ func goBench(dir, pattern, benchtime string, flags ...string) harness.RunFunc {
 		cmd := exec.CommandContext(ctx, "go", append(args, flags...)...)
 		cmd.Dir = dir
 		return Record(b, cmd)
+	}
+}
+
+// trialOf compares two builds with a measurement that has one case and starts TARN_BIN. The figure with the given unit
+// decides, and all figures are shown.
+func trialOf(run harness.RunFunc, unit string) harness.TrialFunc {
+	return func(ctx context.Context, b *harness.Bench) (*harness.Trial, error) {
+		return harness.SingleRound(unit, func() (harness.Sample, error) {
+			round := &harness.Bench{Options: b.Options, Dir: b.Dir}
+			if err := run(ctx, round); err != nil {
+				return harness.Sample{}, err
+			}
+
+			figures := map[string]float64{}
+			for _, c := range round.Cases {
+				figures[c.Unit] = c.Value(result.Tarn)
+			}
+			value, isReported := figures[unit]
+			if !isReported {
+				return harness.Sample{}, fmt.Errorf("the measurement has not reported %s", unit)
+			}
+			return harness.Sample{Value: value, Parts: figures}, nil
+		}), nil
 	}
 }
 

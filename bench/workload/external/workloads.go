@@ -28,6 +28,8 @@ var Writes = []harness.Workload{
 	},
 }
 
+var manyTopics = goBench("test/kafka", "ManyTopics", "1x")
+
 // Streams measures topics through the Kafka port.
 var Streams = []harness.Workload{
 	{
@@ -44,7 +46,8 @@ var Streams = []harness.Workload{
 	{
 		Name:  "streams-topics",
 		Title: "200 topics on a node with 512 MiB",
-		Run:   goBench("test/kafka", "ManyTopics", "1x"),
+		Run:   manyTopics,
+		Trial: trialOf(manyTopics, "consumer-p50-ms"),
 	},
 }
 

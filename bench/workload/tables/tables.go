@@ -71,6 +71,14 @@ var Changes = []harness.Workload{
 	{Name: "deleted-rows", Title: "Grouped aggregation of a table with 5 % of its rows deleted", Run: deletedRows},
 }
 
+// AppendTables measures what concurrent appends to many tables cost a node.
+var AppendTables = harness.Workload{
+	Name:  "append-tables",
+	Title: "A node's CPU time for the appends of 32 clients, with merges",
+	Run:   appendTables,
+	Trial: appendTablesTrial,
+}
+
 // Reads fetch data without computing on it.
 var Reads = []harness.Workload{
 	{Name: "export", Title: "Full export over Flight on loopback", Run: export, Trial: exportTrial},
