@@ -51,6 +51,7 @@ var timesAndIDs = regexp.MustCompile(strings.Join([]string{
 	// UUIDs, random ids, restriction ids and ETags
 	`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`, `\b[A-Z2-7]{26}\b`, `\b[0-9a-f]{32}\b`,
 	`[0-9a-f]{8}-[0-9a-f]{8}\b`, `-[0-9a-f]{12}\b`, `(-[0-9a-f]+){4}\.avro`, // segment ids, and the ids in file names
+	`snapshot[-_]id\W+(long\W+)?\d{19}\b`, // they are derived from the restriction id
 	// table ids, also with the restriction id in a listing's marker
 	`"(id|table)":"\d+"`, `\.iceberg/\d+`, `!\d+@\d+@\d+<`,
 	`"id":"[a-z2-7]{8}"`, `"path":"[^"]+`, // token ids, and the paths of segments

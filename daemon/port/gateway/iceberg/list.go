@@ -86,7 +86,8 @@ func (t *Table) idOf(l List) int64 {
 	return t.SnapshotID(l.Version)
 }
 
-func derivedID(text string) int64 { return int64(xxh3.HashString(text)>>1) | minSnapshotID }
+// derivedID returns a snapshot id of 63 bits. The constant length keeps the sizes of metadata files independent of it.
+func derivedID(text string) int64 { return int64(xxh3.HashString(text)>>2) | 1<<62 }
 
 // VersionsToLease returns versions that have all files of a list. For a run of appends that is the last, so that a
 // stream does not lease every commit.
