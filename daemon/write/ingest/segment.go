@@ -187,9 +187,9 @@ const storageProperty = "storage"
 
 // storageOf describes profile, indexes and sort key of new segments, for example "compact lookup=3,5 text= sort=2".
 func storageOf(t *catalog.Snapshot) string {
-	return fmt.Sprintf("%s lookup=%v text=%v sort=%v",
-		cmp.Or(t.Options.Profile, "default"), fieldIDs(t.Schema, t.IndexedLookups()), fieldIDs(t.Schema, t.Options.Text),
-		t.SortBy)
+	lookup := fieldIDs(t.Schema, t.IndexedLookups())
+	text := fieldIDs(t.Schema, t.Options.Text)
+	return fmt.Sprintf("%s lookup=%v text=%v sort=%v", cmp.Or(t.Options.Profile, "default"), lookup, text, t.SortBy)
 }
 
 // abort discards the segment. It does nothing after commit.
