@@ -189,14 +189,30 @@ func (s *packStore) scanTail(p *pack, from int64) error {
 	}
 	for _, r := range found {
 		mayBeUnread := r.isDamaged && p.readErr != nil
-		if !isKnown[r.offset] && !mayBeUnread {
-			s.table.add(p, r)
+		if isKnown[r.offset] || mayBeUnread {
+			continue
 		}
+		other := s.table.live[r.name]
+		wasRebuilt := other != nil && !other.isDamaged && other.pack.id > p.id
+		if wasRebuilt { // while its block could not be read
+			r.state = recordTrashed
+		}
+		s.table.add(p, r)
 	}
 	return nil
 }
 
 func (p *pack) hasReadError() bool { return p.readErr != nil }
+
+// CheckPacks returns an error if the last Inventory may lack files, because a part of a pack could not be read.
+func (d *Disk) CheckPacks() (err error) {
+	d.packs.withLock(func() {
+		for _, p := range d.packs.table.packs {
+			err = errors.Join(err, p.readErr)
+		}
+	})
+	return err
+}
 
 // rescan tries again to read the packs that had read errors. The caller holds Disk.trashLock.
 func (s *packStore) rescan() error {

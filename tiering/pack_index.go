@@ -56,8 +56,10 @@ func encodeIndex(p *pack) []byte {
 // decodeIndex returns the pack that an index file describes, and its records, which are yet to be added to it. If both
 // halves of the file are damaged, the result describes none of the pack's bytes.
 func decodeIndex(id packID, file []byte) (*pack, []*record) {
-	for _, half := range [][]byte{file[:len(file)/2], file[len(file)/2:]} {
+	halves := [][]byte{file[:len(file)/2], file[len(file)/2:]}
+	for _, half := range halves {
 		if p, records := decodeIndexHalf(half); p != nil && p.id == id {
+			p.isDirty = !slices.Equal(halves[0], halves[1]) // so that the next save replaces the damaged half
 			return p, records
 		}
 	}

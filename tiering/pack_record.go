@@ -31,6 +31,9 @@ const (
 	packBlockBytes = 4096
 )
 
+// fragmentSuffix ends the name of a record that a scan has made of bytes without a header.
+const fragmentSuffix = ".damaged"
+
 // recordHeader describes the shard in a record.
 type recordHeader struct {
 	name string
@@ -129,7 +132,7 @@ func (c packCodec) scan(b []byte, offset int64) []*record {
 		h, ok := c.parseHeader(b, at)
 		if !ok {
 			n := c.nextHeader(b, at)
-			h = recordHeaderOf(fmt.Sprintf("%s-%d.damaged", c.id, at), b[:n])
+			h = recordHeaderOf(fmt.Sprintf("%s-%d%s", c.id, at, fragmentSuffix), b[:n])
 			found = append(found, &record{recordHeader: h, offset: at, state: recordTrashed, isDamaged: true})
 			b = b[n:]
 			continue

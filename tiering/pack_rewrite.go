@@ -57,28 +57,26 @@ func (s *packStore) erase() error {
 	hasDead := func(p *pack) bool { return p.deadBytes > 0 }
 	s.closeActiveIf(hasDead)
 	saveErr := s.save()
-	errs := []error{saveErr, s.rewriteAll(s.rewritable(hasDead))}
+	rewriteErr := s.rewriteAll(s.rewritable(hasDead))
 
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, p := range s.table.packs {
-		if p.readErr != nil {
-			errs = append(errs, fmt.Errorf("a pack cannot be searched for deleted shards: %w", p.readErr))
-		}
+	readErr := s.disk.CheckPacks()
+	if readErr != nil {
+		readErr = fmt.Errorf("a pack cannot be searched for deleted shards, so replace the disk: %w", readErr)
 	}
-	return errors.Join(errs...)
+	return errors.Join(saveErr, rewriteErr, readErr)
 }
 
 // keep makes a live shard durable that an earlier process may have failed to sync. It copies the pack, because another
 // sync could succeed without writing anything.
 func (s *packStore) keep(name string) error {
 	s.mu.Lock()
-	p := s.table.live[name].pack
+	r := s.table.live[name]
+	p := r.pack
 	state := *p
 	s.mu.Unlock()
 
-	if state.readErr != nil {
-		return fmt.Errorf("%w: %w", ErrSuspect, state.readErr)
+	if state.readErr != nil { // such a pack is never rewritten
+		return s.appendCopy(r)
 	}
 	if !state.mayBeUnsynced {
 		return s.disk.syncDir(s.dir())
@@ -88,6 +86,18 @@ func (s *packStore) keep(name string) error {
 		return err
 	}
 	return s.rewriteAll([]*pack{p})
+}
+
+// appendCopy replaces a live record with a durable copy in the active pack.
+func (s *packStore) appendCopy(r *record) error {
+	content, err := s.read(r)
+	if err != nil {
+		return err
+	}
+	if !r.matches(content) {
+		return fmt.Errorf("%w: shard %s differs from its checksum", ErrCorrupt, r.name)
+	}
+	return s.append(r.name, content)
 }
 
 // closeActiveIf ends the appends to the active pack if it satisfies a condition, which runs under mu.

@@ -228,6 +228,11 @@ func TestFlippedBitInAnIndex(t *testing.T) {
 		kit.NoError(t, disk.Flip(path, 8*i+i%8))
 	}
 
+	kit.NoError(t, disk.Flip(path, 100))
+	kit.NoError(t, remount(t, disk).EmptyTrash(noneIsRipe))
+	_, repaired := onlyPackFile(t, disk, ".index")
+	kit.WantEqual(t, "the repaired index", repaired, file)
+
 	kit.NoError(t, disk.Remove(path))
 	wantShards(t, "without the index", remount(t, disk), "live", "trashed", "dead")
 }
@@ -486,6 +491,30 @@ func TestUnreadableBlockCostsOnlyItsRecords(t *testing.T) {
 	wantErased(t, disk.FS, "d")
 }
 
+func TestRepairLeavesAnUnreadablePack(t *testing.T) {
+	disk := badBlockFS{crashfs.New(), new(atomic.Bool)}
+	pack(t, format(t, disk), "a", "b", "c")
+	bad, _ := onlyPackFile(t, disk.FS, ".pack")
+
+	disk.isBad.Store(true)
+	m := remount(t, disk)
+	wantShards(t, "with a bad block", m, "a", "c")
+	if err := m.CheckPacks(); !errors.Is(err, syscall.EIO) {
+		t.Errorf("CheckPacks: %v; want the read error", err)
+	}
+	kit.NoError(t, m.Keep("a"))
+	pack(t, m, "b")
+
+	disk.isBad.Store(false)
+	wantShards(t, "when it can be read again", m, "a", "b", "c")
+	kit.NoError(t, m.CheckPacks())
+	for _, name := range []string{"a", "b"} {
+		if kit.Must(m.Locate(name)).Path == bad {
+			t.Errorf("shard %s is still read from the bad pack", name)
+		}
+	}
+}
+
 func TestVanishedPack(t *testing.T) {
 	disk := crashfs.New()
 	m := format(t, disk)
@@ -530,7 +559,10 @@ func TestPacksAreFreedOnAFullDisk(t *testing.T) {
 	}
 
 	kit.NoError(t, errors.Join(m.TrashAll(garbage, 7)...))
+	kit.NoError(t, m.Trash("s1", 8))
+	m = remount(t, disk) // a recent refusal would empty all of the trash
 	kit.Must(m.EmptyTrashEarly())
+	kit.WantEqual(t, "the trash that need not go", trashText(m), "8/s1")
 	if free := kit.Must(m.Space()).Free; free < capacity/5 {
 		t.Errorf("%d bytes are free; want the space of the garbage", free)
 	}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // Deletes work on full and suspect disks, because they only affect garbage. If the filesystem has no block or inode
@@ -296,13 +297,16 @@ func (d *Disk) bins() ([]uint64, error) {
 // EmptyTrashEarly permanently deletes trash, oldest first, while the disk is short of space. It returns the number of
 // catalog indexes whose trash was deleted. Like EmptyTrash it does not sync.
 func (d *Disk) EmptyTrashEarly() (emptied int, err error) {
-	err = d.EmptyTrash(func(uint64) bool { // called in ascending order of index
-		if !d.NeedsCleanup() {
-			return false
-		}
-		emptied++
-		return true
-	})
+	// Packs shrink only at the end of a round. Its error may be for lack of the space that the next round frees.
+	for limit := 1; emptied == limit/2; limit *= 2 {
+		err = d.EmptyTrash(func(uint64) bool { // called in ascending order of index
+			if emptied == limit || !d.NeedsCleanup() {
+				return false
+			}
+			emptied++
+			return true
+		})
+	}
 	_, spaceErr := d.Space() // updates the fill level, so that writes resume
 	return emptied, errors.Join(err, spaceErr)
 }
@@ -328,6 +332,9 @@ type Deleted struct {
 	Entry
 	Index uint64 // the catalog index that allowed the delete
 }
+
+// IsFragment reports whether d is not a file, but bytes of a pack whose header is torn or damaged.
+func (d Deleted) IsFragment() bool { return strings.HasSuffix(d.Name, fragmentSuffix) }
 
 // Deleted lists all files in the trash, in ascending order of catalog index and name.
 func (d *Disk) Deleted() ([]Deleted, error) {

@@ -62,6 +62,10 @@ func undelete(m *tiering.Disk, trash []tiering.Deleted, name string) error {
 			WithHint("tarn disk undelete %s lists the trash", m.Dir())
 	}
 	name = trash[i].Name
+	if trash[i].IsFragment() { // a purge would not search it
+		return fault.Errorf(fault.InvalidArgument, "%s is a damaged part of a pack, and not a shard", name).
+			WithHint("the node rebuilds the shards that it needs: tarn disk scrub %s", m.ID())
+	}
 	err := m.Undelete(name, trash[i].Index)
 	if errors.Is(err, fs.ErrExist) {
 		return fault.Errorf(fault.Conflict, "%s exists and was not replaced", m.Path(name)).

@@ -94,6 +94,11 @@ func (c *Checker) Disk(ctx context.Context, m *tiering.Disk) (DiskReport, error)
 		return r, nil
 	}
 
+	if err := m.CheckPacks(); err != nil {
+		c.problem(Unreadable, m.Dir(), "tarn disk list: stop using the disk if the problem persists",
+			"not all of its small shards can be listed: %v", err)
+	}
+
 	for _, f := range files {
 		if err := ctx.Err(); err != nil {
 			return r, err

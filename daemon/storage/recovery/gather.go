@@ -94,8 +94,15 @@ func (g *Gatherer) Add(m *tiering.Disk) error {
 		g.files[f] = append(g.files[f], diskFile{m, f, e.Size})
 	}
 
+	if err := m.CheckPacks(); err != nil {
+		g.problem(Unreadable, m.Dir(), "small shards may be missing: %v", err)
+	}
+
 	trash, err := m.Deleted()
 	for _, e := range trash {
+		if e.IsFragment() {
+			g.problem(Damaged, m.Dir(), "%s in the trash is a torn or damaged part of a pack", e.Name)
+		}
 		if f, err := catalog.ParseShardFile(e.Name); err == nil {
 			g.trashed[f] = append(g.trashed[f], trashedFile{m, e.Index})
 		}
