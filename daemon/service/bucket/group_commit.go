@@ -45,6 +45,9 @@ func (w *writer) commit(all []*pending) (rest []*pending) {
 		taken, rest, err = w.attemptOrFail(all)
 		return err
 	})
+	if err == context.Canceled { // between two attempts, so nothing is committed
+		err = pipeline.ErrStopping
+	}
 	if err != nil && len(taken) > 1 && mayBeOneFault(err) {
 		half := len(all) / 2
 		w.commitAll(all[:half])

@@ -19,11 +19,24 @@ func (s *Service) submit(ctx context.Context, r *request) ([]wire.ObjectResult, 
 	return owner.Commit(ctx, s.Engine.Ingester().Forwarder(), owner.Change[[]wire.ObjectResult]{
 		Table:      r.Table,
 		Tag:        forwardTag,
-		Bytes:      int64(len(r.content)),
+		Bytes:      r.approximateBytes(),
 		Encode:     func() (any, []byte, error) { return r, r.content, nil },
 		CommitHere: func() ([]wire.ObjectResult, error) { return s.commitHere(ctx, r) },
 		IsAtomic:   len(r.Changes) == 1,
 	})
+}
+
+// approximateBytes returns the size of a request's content, or else of its keys and attributes.
+func (r *request) approximateBytes() int64 {
+	if len(r.content) > 0 { // it has only one change
+		return int64(len(r.content))
+	}
+	size := 0
+	for i := range r.Changes {
+		c := &r.Changes[i]
+		size += len(c.Object.Key) + len(c.From) + attributeBytes(&c.Object)
+	}
+	return int64(size)
 }
 
 // receive commits a request that another node has authorized and forwarded.

@@ -84,7 +84,8 @@ func (c *Contender) noteConflict(ctx context.Context) {
 
 	c.overtaken++
 	sinceFirstLease := c.overtaken - c.policy.leaseAfter
-	if sinceFirstLease < 0 || sinceFirstLease%attemptsPerLease != 0 {
+	needsNewLease := sinceFirstLease >= 0 && sinceFirstLease%attemptsPerLease == 0
+	if !needsNewLease {
 		return
 	}
 	c.release()
@@ -105,9 +106,10 @@ func (c *Contender) noteVersions() (changed bool) {
 	return changed
 }
 
-// acquire queues for the contended tables in id order. After an error, the write continues without the remaining
-// leases.
-func (c *Contender) acquire(ctx context.Context, d time.Duration) {
+// acquire queues for the contended tables in id order, so as to have them for the time turn. After an error, the write
+// continues without the remaining leases.
+func (c *Contender) acquire(ctx context.Context, turn time.Duration) {
+	d := min(c.longestWait()+turn, catalog.MaxTableLease) // a lease also ages in the queue
 	c.expires = time.Now().Add(d)
 	for _, table := range slices.Sorted(maps.Keys(c.contended)) {
 		lease, err := c.leases.blockWriters(table, d)
@@ -117,6 +119,17 @@ func (c *Contender) acquire(ctx context.Context, d time.Duration) {
 		c.held = append(c.held, lease)
 		c.leases.awaitCommitLeases(ctx, table, lease.ID())
 	}
+}
+
+// longestWait returns the time until all commit leases on the contended tables have expired.
+func (c *Contender) longestWait() (wait time.Duration) {
+	view := c.leases.catalog.View()
+	for table := range c.contended {
+		for _, ahead := range view.CommitLeases(table) {
+			wait = max(wait, ahead.Remaining)
+		}
+	}
+	return wait
 }
 
 func (c *Contender) release() {

@@ -158,8 +158,9 @@ func (c *transactionCommit) writtenKeys(base, t *catalog.Snapshot) (*keys.Writte
 	if err != nil {
 		return nil, err
 	}
-	if c.kept.bytes+w.Bytes() < c.g.keyMemory() {
-		c.kept.bytes += w.Bytes()
+	keptBytes := w.KeptBytes(c.g.keyMemory())
+	if c.kept.bytes+keptBytes < c.g.keyMemory() {
+		c.kept.bytes += keptBytes
 		c.kept.keys[t.ID] = w
 	}
 	return w, nil

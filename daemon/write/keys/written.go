@@ -3,6 +3,7 @@ package keys
 import (
 	"context"
 	"iter"
+	"unsafe"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
@@ -38,11 +39,23 @@ type Written struct {
 
 // Bytes returns the memory for resolving all keys at once.
 func (w *Written) Bytes() int64 {
-	const holderBytes = 4
-	if w.Rule == NewestWins {
-		return NewestBytes(w.Rows) + holderBytes*w.Rows
+	const foundBytes = int64(unsafe.Sizeof(noRow) + unsafe.Sizeof(Match{})) // the table may have every key
+	const tombstoneBytes = 2 * int64(unsafe.Sizeof(Sequence{}))             // before and after concurrent commits
+	switch w.Rule {
+	case NewestWins:
+		return NewestBytes(w.Rows) + foundBytes*w.Rows
+	case WithDeleted:
+		return SetBytes(w.Rows) + (foundBytes+tombstoneBytes)*w.Rows
 	}
-	return SetBytes(w.Rows) + holderBytes*w.Rows
+	return SetBytes(w.Rows) + foundBytes*w.Rows
+}
+
+// KeptBytes returns the memory that stays in use between calls of Resolvers with the same limit.
+func (w *Written) KeptBytes(memory int64) int64 {
+	if w.Bytes() >= memory {
+		return 0
+	}
+	return w.Bytes()
 }
 
 // Resolvers yields a Resolver for each hash partition of the keys, with so many partitions that each needs less than
