@@ -57,10 +57,15 @@ func (e *Engine) SaveCheckpoint(wakesIdleDisks bool) {
 func (e *Engine) sweep(ctx context.Context) {
 	view := e.Catalog.View()
 	lastSweep := time.Unix(0, e.swept.Load())
-	if time.Since(lastSweep) < e.Checkpoints.Spacing() && !e.isSpaceShort(view) {
+	isShort := e.isSpaceShort(view)
+	if time.Since(lastSweep) < e.Checkpoints.Spacing() && !isShort {
 		return
 	}
 	e.swept.Store(time.Now().UnixNano())
+	if isShort { // writers are waiting
+		e.Sweeper.Sweep(ctx, view)
+		return
+	}
 	e.Sweeper.SweepInBackground(ctx, view)
 }
 
