@@ -61,9 +61,10 @@ func firingAlerts(t *testing.T, n *testnode.Node) string {
 }
 
 // startOnEmptyDisk starts a node whose health does not depend on the disk of the machine.
-func startOnEmptyDisk(t *testing.T, watermarks tiering.Watermarks) *testnode.Node {
+func startOnEmptyDisk(t *testing.T, tier string, watermarks tiering.Watermarks) *testnode.Node {
 	n := testnode.New(t, daemon.Config{Watermarks: watermarks, NoMerge: true})
 	n.AddDisks(1)
+	n.Config.Disks[0].Tier = tier
 	testdisk.Limit(t, n.Config.Dir, 1<<30)
 	testdisk.Limit(t, n.Config.Disks[0].Path, 2<<30)
 	n.Start()
@@ -73,7 +74,7 @@ func startOnEmptyDisk(t *testing.T, watermarks tiering.Watermarks) *testnode.Nod
 
 func TestAlerts(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
-		n := startOnEmptyDisk(t, tiering.DefaultWatermarks)
+		n := startOnEmptyDisk(t, "hot", tiering.DefaultWatermarks)
 		kit.WantEqual(t, "a new node", firingAlerts(t, n), "")
 		n.RunAll("CREATE TABLE t (x INT NOT NULL); INSERT INTO t VALUES (1)")
 		kit.WantEqual(t, "a healthy node", firingAlerts(t, n), "")
@@ -94,7 +95,7 @@ func TestAlerts(t *testing.T) {
 
 func TestFillingVaultIsAWarning(t *testing.T) {
 	testnode.Virtual(t, func(t *testing.T) {
-		n := startOnEmptyDisk(t, tiering.DefaultWatermarks)
+		n := startOnEmptyDisk(t, "hot", tiering.DefaultWatermarks)
 		place := t.TempDir()
 		testnode.Call(t, n.Client, wire.ActionAddVault, wire.AddVault{Name: "shelf", Place: place})
 		want := func(problem, alert string) {
@@ -118,7 +119,7 @@ func TestFillingVaultIsAWarning(t *testing.T) {
 func TestUpdatesUseUpTheInodes(t *testing.T) {
 	for _, watermarks := range []tiering.Watermarks{tiering.DefaultWatermarks, {}} {
 		testnode.Virtual(t, func(t *testing.T) {
-			n := startOnEmptyDisk(t, watermarks)
+			n := startOnEmptyDisk(t, "warm", watermarks) // without packs, so each shard takes an inode
 			disk := n.Config.Disks[0].Path
 			testdisk.LimitInodes(t, disk, 400)
 			testdisk.FillInodes(t, disk)

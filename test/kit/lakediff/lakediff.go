@@ -27,7 +27,7 @@ type Lake map[string]map[string]string
 // localFields matches the fields that belong to one cluster, by kind: ids, version numbers and the progress of jobs.
 var localFields = map[string]*regexp.Regexp{
 	"table": fields(`Commits|Producers|Keys|Table\.(` +
-		`id|created|producers_evicted_at|keyed_since|originals|holds|parent|sources|inputs|replaces|layouts|` +
+		`id|created|producers_evicted_at|keyed_since|originals|leases|parent|sources|inputs|replaces|layouts|` +
 		`options\.view\.sources\.\d+\.(table|view)|` +
 		`positions|webhooks|legal_holds|named_versions)`), // these are kinds of their own
 	"view":            fields(`id|sources\.\d+\.(table|view)`),
