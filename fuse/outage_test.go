@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -91,6 +92,9 @@ func TestDroppedTableIsNotMissing(t *testing.T) {
 // TestOutageIsNotSkipped: while no node answers, each table has a file that
 // cannot be opened, whether it was listed before or not.
 func TestOutageIsNotSkipped(t *testing.T) {
+	runtime.LockOSThread() // another thread's listing could join the traversal from before the outage
+	defer runtime.UnlockOSThread()
+
 	l := shopLake()
 	dir := mountLake(t, l, Options{OutageTimeout: time.Nanosecond})
 	names(t, filepath.Join(dir, "orders"))
