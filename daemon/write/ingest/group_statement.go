@@ -40,7 +40,8 @@ const (
 // isSmallStatement reports whether the load changes few rows outside of a transaction, and all new rows are still in
 // memory.
 func (l *Load) isSmallStatement() bool {
-	if l.mode != "" || replica.TransactionOf(l.ctx) != nil || conflict.HasLease(l.ctx) || l.writer.failed() != nil {
+	mustCommitAlone := replica.TransactionOf(l.ctx) != nil || conflict.HasLease(l.ctx)
+	if l.mode != "" || mustCommitAlone || l.writer.failed() != nil {
 		return false
 	}
 	buffered := 0

@@ -22,7 +22,11 @@ import (
 // be waiting. The lock only saves retries: the catalog detects all conflicts.
 func (g *Ingester) lockTable(ctx context.Context, id catalog.TableID, deletes bool) (unlock func()) {
 	t, err := g.Catalog.View().TableByID(id)
-	if err != nil || (len(t.Options.PrimaryKey) == 0 && !deletes) || conflict.HasLease(ctx) {
+	if err != nil {
+		return func() {}
+	}
+	dependsOnVersion := deletes || len(t.Options.PrimaryKey) > 0
+	if !dependsOnVersion || conflict.HasLease(ctx) {
 		return func() {}
 	}
 
