@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"flag"
 	"log"
 	"os"
@@ -10,10 +11,10 @@ import (
 	"runtime"
 
 	"github.com/tarnlake/tarn/bench/harness"
+	"github.com/tarnlake/tarn/internal/flock"
 	"github.com/tarnlake/tarn/internal/generate"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
-	"golang.org/x/sys/unix"
 )
 
 // shortRows is the scale factor 0.02 of TPC-H, and more than one block.
@@ -66,18 +67,21 @@ func cacheDir() string {
 	return kit.Must(filepath.Abs(cmp.Or(os.Getenv("TARN_BENCH_CACHE"), filepath.Join(parent, "tarn-bench"))))
 }
 
-// lockCache excludes other runs, which would share the cached lakes and the cores, until the file is closed.
-func lockCache(dir string) (*os.File, error) {
+// lockCache excludes other runs, which would share the cached lakes and the cores, until the lock is closed.
+func lockCache(dir string) (flock.Lock, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, err
+		return flock.Lock{}, err
 	}
-	lock, err := os.Create(filepath.Join(dir, "LOCK"))
-	if err != nil {
-		return nil, err
+	take := func(lock func(*os.File, flock.Mode) (flock.Lock, error)) (flock.Lock, error) {
+		file, err := os.Create(filepath.Join(dir, "LOCK"))
+		if err != nil {
+			return flock.Lock{}, err
+		}
+		return lock(file, flock.Exclusive)
 	}
-	if unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil {
-		return lock, nil
+	if lock, err := take(flock.Try); !errors.Is(err, flock.ErrHeld) {
+		return lock, err
 	}
 	log.Printf("waiting for another run that uses %s (TARN_BENCH_CACHE names another directory)", dir)
-	return lock, unix.Flock(int(lock.Fd()), unix.LOCK_EX)
+	return take(flock.Wait)
 }

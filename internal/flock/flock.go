@@ -35,8 +35,13 @@ type Lock struct{ *os.File }
 
 // Try locks a file without waiting, and takes ownership of it: after an error it is closed. The error is [ErrHeld], or
 // says why the file system cannot lock.
-func Try(f *os.File, mode Mode) (Lock, error) {
-	if err := unix.Flock(int(f.Fd()), int(mode)|unix.LOCK_NB); err != nil {
+func Try(f *os.File, mode Mode) (Lock, error) { return take(f, int(mode)|unix.LOCK_NB) }
+
+// Wait is like [Try], but waits while another open file has a conflicting lock.
+func Wait(f *os.File, mode Mode) (Lock, error) { return take(f, int(mode)) }
+
+func take(f *os.File, how int) (Lock, error) {
+	if err := unix.Flock(int(f.Fd()), how); err != nil {
 		f.Close()
 		return Lock{}, err
 	}

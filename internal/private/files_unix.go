@@ -5,6 +5,7 @@ package private
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"os/user"
@@ -13,6 +14,7 @@ import (
 	"syscall"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/internal/flock"
 )
 
 // Dir creates the directory base/names… durably with mode 0700, if it does not exist, and returns its path without
@@ -171,8 +173,9 @@ func OpenLog(path string) (*os.File, error) {
 	return os.OpenFile(path, flags, 0o600)
 }
 
-// Lock waits for an exclusive lock on a file. Closing the file releases it.
-func Lock(f *os.File) error { return syscall.Flock(int(f.Fd()), syscall.LOCK_EX) }
+// Lock waits for an exclusive lock on a file, and takes ownership of it: the file is closed with the lock, or after an
+// error.
+func Lock(f *os.File) (io.Closer, error) { return flock.Wait(f, flock.Exclusive) }
 
 func stat(info fs.FileInfo) *syscall.Stat_t { return info.Sys().(*syscall.Stat_t) }
 

@@ -1,6 +1,7 @@
 package private
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 
@@ -28,7 +29,13 @@ func Resolve(path string) (string, error) {
 	return filepath.EvalSymlinks(path)
 }
 
-// Lock waits for an exclusive lock on a file. Closing the file releases it.
-func Lock(f *os.File) error {
-	return windows.LockFileEx(windows.Handle(f.Fd()), windows.LOCKFILE_EXCLUSIVE_LOCK, 0, 1, 0, new(windows.Overlapped))
+// Lock waits for an exclusive lock on a file, and takes ownership of it: the file is closed with the lock, or after an
+// error.
+func Lock(f *os.File) (io.Closer, error) {
+	err := windows.LockFileEx(windows.Handle(f.Fd()), windows.LOCKFILE_EXCLUSIVE_LOCK, 0, 1, 0, new(windows.Overlapped))
+	if err != nil {
+		f.Close()
+		return nil, err
+	}
+	return f, nil
 }

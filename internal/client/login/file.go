@@ -79,14 +79,15 @@ func (c Cluster) locked(f func() error) error {
 	if _, err := private.Dir(filepath.Dir(c.File)); err != nil {
 		return err
 	}
-	lock, err := os.OpenFile(c.File+".lock", os.O_RDWR|os.O_CREATE, 0o600)
+	file, err := os.OpenFile(c.File+".lock", os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}
-	defer lock.Close()
-	if err := private.Lock(lock); err != nil {
-		return fault.Errorf(fault.Unavailable, "locking %s: %w", lock.Name(), err)
+	lock, err := private.Lock(file)
+	if err != nil {
+		return fault.Errorf(fault.Unavailable, "locking %s: %w", file.Name(), err)
 	}
+	defer lock.Close()
 	return f()
 }
 

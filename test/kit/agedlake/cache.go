@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tarnlake/tarn/internal/flock"
 	"github.com/tarnlake/tarn/internal/tuning"
 	"github.com/tarnlake/tarn/test/kit"
-	"golang.org/x/sys/unix"
 )
 
 // sources has everything in the repository on which the content of a lake can depend.
@@ -48,14 +48,15 @@ func openArchive(size Size) (*os.File, error) {
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
 		return nil, err
 	}
-	lock, err := os.Create(dir + ".lock")
+	file, err := os.Create(dir + ".lock")
+	if err != nil {
+		return nil, err
+	}
+	lock, err := flock.Wait(file, flock.Exclusive)
 	if err != nil {
 		return nil, err
 	}
 	defer lock.Close()
-	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
-		return nil, err
-	}
 
 	path := filepath.Join(dir, cacheKey()+".tar")
 	if archive, err := os.Open(path); !errors.Is(err, fs.ErrNotExist) {
