@@ -193,7 +193,11 @@ const (
 func digitLimit(c cdc.Column) string {
 	typ, _ := schema.ParseType(c.Type) // choose reports the error
 	decimal, isDecimal := typ.(*arrow.Decimal128Type)
-	if !isDecimal || c.IsText || (decimal.Precision <= safePrecision && decimal.Scale <= safeScale) {
+	if !isDecimal || c.IsText {
+		return ""
+	}
+	hasRoom := decimal.Precision <= safePrecision && decimal.Scale <= safeScale
+	if hasRoom {
 		return ""
 	}
 	return "the lake lacks decimals of more than 38 digits"

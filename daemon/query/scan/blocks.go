@@ -444,7 +444,9 @@ func (p *Plan) setColumn(ctx context.Context, t task, s *selection, slot int, c 
 	}
 
 	hasDetour := p.older[t.seg.SchemaID].hasDetour(f.ID)
-	if c.IsFramed() && s.Rows != nil && sameType(c.Type(), f.Type) && !hasDetour {
+	selectsFrames := c.IsFramed() && s.Rows != nil
+	canTakeAsStored := selectsFrames && !hasDetour && sameType(c.Type(), f.Type)
+	if canTakeAsStored {
 		a, err := c.Take(ctx, s.Rows)
 		if err != nil {
 			return readError(t, err)

@@ -175,12 +175,15 @@ func (c *avroCompiler) resolve(n *avro.SchemaNode, into *Target) (fields []resol
 			return nil, errors.New("the Avro schema has too many fields and aliases")
 		}
 		name := r.choose(names, into, isTaken)
-		if i < len(n.Fields) {
+		column := into.Member(name)
+		isWritten := i < len(n.Fields)
+		suppliesDefault := column != nil && !column.HasDefault && f.Default != nil
+		switch {
+		case isWritten:
 			fields = append(fields, resolvedField{&n.Fields[i], c.icebergName(&f, name), false})
-		} else if m := into.Member(name); m != nil && !m.HasDefault && f.Default != nil &&
-			!slices.ContainsFunc(names, isTaken) {
-			fields = append(fields, resolvedField{&f, m.Name, true})
-		} else {
+		case suppliesDefault && !slices.ContainsFunc(names, isTaken):
+			fields = append(fields, resolvedField{&f, column.Name, true})
+		default:
 			continue
 		}
 		taken[into.id(name)] = true
