@@ -62,6 +62,9 @@ func (s *Source) startAvro(opts Options) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := s.fitAvroDecimals(r, fields, opts); err != nil {
+		return err
+	}
 	isSkipped := func(f arrow.Field) bool { return f.Name == "" }
 	columns := slices.DeleteFunc(slices.Clone(fields), isSkipped)
 	r.conform, err = s.conformTo(arrow.NewSchema(columns, nil), opts)
@@ -161,7 +164,7 @@ func (s *Source) icebergColumns(root *avro.SchemaNode, fields []arrow.Field, opt
 			return nil, err
 		}
 		fields[i].Name = opts.FieldNames[id]
-		if fields[i].Name != "" && containsJSON(fields[i].Type) {
+		if fields[i].Name != "" && containsLeaf(fields[i].Type, schema.IsJSON) {
 			return nil, fault.Errorf(fault.Unsupported, "%s: column %q has no type of Iceberg: it has a union or "+
 				"contains itself, or the expanded Avro schema has more than %d fields or %d levels",
 				s.name, f.Name, transcode.MaxLeaves, transcode.MaxLevels)
@@ -170,11 +173,12 @@ func (s *Source) icebergColumns(root *avro.SchemaNode, fields []arrow.Field, opt
 	return fields, nil
 }
 
-func containsJSON(t arrow.DataType) bool {
+func containsLeaf(t arrow.DataType, matches func(arrow.DataType) bool) bool {
 	if !isNestedType(t) {
-		return schema.IsJSON(t)
+		return matches(t)
 	}
-	return slices.ContainsFunc(t.(arrow.NestedType).Fields(), func(f arrow.Field) bool { return containsJSON(f.Type) })
+	inField := func(f arrow.Field) bool { return containsLeaf(f.Type, matches) }
+	return slices.ContainsFunc(t.(arrow.NestedType).Fields(), inField)
 }
 
 func (r *avroReader) close() error { return r.blocks.close() }
@@ -230,18 +234,29 @@ func (r *avroReader) decodeRow() (err error) {
 	return err
 }
 
-// appendRow appends r.value to the current batch. The members of a record are in the order of its fields.
-func (r *avroReader) appendRow() error {
-	r.batch.rows++
+// cells yields the value of each field in r.value. The members of a record are in the order of its fields.
+func (r *avroReader) cells(yield func(field int, value Node) bool) {
+	row := Node{&r.value, 0}
 	if !r.isRecord {
-		return r.appendCell(0, 0)
+		yield(0, row)
+		return
 	}
 	field := 0
-	for _, member := range (Node{&r.value, 0}).Members {
-		if err := r.appendCell(field, member.i); err != nil {
-			return err
+	for _, member := range row.Members {
+		if !yield(field, member) {
+			return
 		}
 		field++
+	}
+}
+
+// appendRow appends r.value to the current batch.
+func (r *avroReader) appendRow() error {
+	r.batch.rows++
+	for field, value := range r.cells {
+		if err := r.appendCell(field, value.i); err != nil {
+			return err
+		}
 	}
 	return nil
 }

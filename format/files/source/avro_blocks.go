@@ -23,6 +23,8 @@ type avroBlocks struct {
 	codec    ocf.Codec // nil: the blocks are not compressed
 	maxBytes int
 	stored   bytes.Buffer
+
+	headerBytes int64 // the offset of the first block
 }
 
 const (
@@ -46,6 +48,7 @@ func openAvroBlocks(in io.Reader, memory Reservation) (_ *avroBlocks, err error)
 	if err != nil {
 		return nil, cutOff("Avro", err)
 	}
+	b.headerBytes = int64(limit) - limited.N - int64(b.in.Buffered())
 	limited.N = math.MaxInt64
 
 	switch b.Codec {
@@ -60,6 +63,11 @@ func openAvroBlocks(in io.Reader, memory Reservation) (_ *avroBlocks, err error)
 		err = fmt.Errorf("the Avro codec is %.40q; want null, deflate, snappy or zstandard", b.Codec)
 	}
 	return b, err
+}
+
+// readingFrom returns a reader with b's header and codec for the blocks in another stream.
+func (b *avroBlocks) readingFrom(blocks io.Reader) *avroBlocks {
+	return &avroBlocks{Header: b.Header, in: bufio.NewReader(blocks), codec: b.codec, maxBytes: b.maxBytes}
 }
 
 func (b *avroBlocks) close() error {

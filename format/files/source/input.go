@@ -451,7 +451,7 @@ func (in *inputStream) randomAccess() (io.ReaderAt, int64, error) {
 			WithHint("store it uncompressed, or load it with tarn ingest")
 	}
 
-	f, err := in.spool()
+	f, err := in.spool(in.head)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -19,7 +19,7 @@ func Spool(ctx context.Context, path string, opts Options) (File, error) {
 		return nil, err
 	}
 	defer in.close()
-	return in.spool()
+	return in.spool(in.head)
 }
 
 // spoolFile is an unlinked temporary file.
@@ -30,8 +30,8 @@ type spoolFile struct {
 
 func (f spoolFile) Size() int64 { return f.size }
 
-// spool copies the rest of the input.
-func (in *inputStream) spool() (File, error) {
+// spool copies the rest of the input, which r reads.
+func (in *inputStream) spool(r io.Reader) (File, error) {
 	f, err := os.CreateTemp("", "tarn-spool-*")
 	if err != nil {
 		return nil, in.spoolError(err)
@@ -40,7 +40,7 @@ func (in *inputStream) spool() (File, error) {
 		f.Close()
 		return nil, in.spoolError(err)
 	}
-	size, err := io.Copy(f, in.head)
+	size, err := io.Copy(f, r)
 	if err != nil {
 		f.Close()
 		return nil, in.spoolError(err)

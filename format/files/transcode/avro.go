@@ -133,11 +133,7 @@ func qualify(namespace, name string) string {
 
 func (c *avroCompiler) record(n *avro.SchemaNode, namespace string, into *Target) (avroType, error) {
 	if isAvroVariableDecimal(n) {
-		declared := AnyDecimal
-		if c.Into == nil { // the types of a file are known before its values
-			declared = arrow.BinaryTypes.String
-		}
-		return avroType{Leaf(declared), func(w *Writer, in *avroInput) error {
+		return avroType{Leaf(AnyDecimal), func(w *Writer, in *avroInput) error {
 			scale := in.long()
 			return w.Decimal(in.bytes(), scale)
 		}}, nil

@@ -312,3 +312,18 @@ func TestDebeziumInfinity(t *testing.T) {
 		)
 	}
 }
+
+func TestProtobufDecimalsFollowTheirValues(t *testing.T) {
+	file, err := ParseProtobuf(protoSample)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := Config{Format: Protobuf, Table: tableOf(t, "id UBIGINT"), Evolves: true, Schemas: registry(protoSample)}
+	_, added := decodeAll(t, c, []Record{
+		protoRecord(t, file, 1, `total {value: "\x5f" scale: 1}`),
+		protoRecord(t, file, 1, `total {value: "\x01" scale: 5}`),
+	})
+	if want := "total DECIMAL(17,5)"; !strings.Contains(added, want) {
+		t.Errorf("got the columns %s; want %s", added, want)
+	}
+}

@@ -21,7 +21,7 @@ var knownMessages = map[protoreflect.FullName]knownMessage{
 	"google.protobuf.Timestamp": {"int64 int32", arrow.FixedWidthTypes.Timestamp_ns, writeProtoTimestamp},
 	"google.protobuf.Duration":  {"int64 int32", arrow.FixedWidthTypes.Duration_ns, writeProtoDuration},
 	"confluent.type.Decimal": {
-		"bytes uint32 int32", arrow.BinaryTypes.String, func(w *writer, f []protoreflect.Value) error {
+		"bytes uint32 int32", transcode.AnyDecimal, func(w *writer, f []protoreflect.Value) error {
 			return w.Decimal(f[0].Bytes(), f[2].Int())
 		},
 	},
