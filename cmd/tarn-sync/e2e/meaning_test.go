@@ -135,6 +135,43 @@ func TestPostgresEncodings(t *testing.T) {
 	}
 }
 
+func TestPostgresNamesWithoutUnicode(t *testing.T) {
+	kit.Long(t)
+	for _, encoding := range []string{"WIN1252", "SQL_ASCII"} {
+		t.Run(encoding, func(t *testing.T) {
+			p, db := postgresPair(t, "CREATE DATABASE old TEMPLATE template0 LOCALE 'C' ENCODING "+encoding)
+			db.database = "old"
+			// The server puts the byte 0x81 in the place of each ?, because this connection cannot send it.
+			define := func(statements string) {
+				p.exec(`DO $$BEGIN EXECUTE replace('` + statements + `', '?', E'\x81'); END$$`)
+			}
+			define(`CREATE TABLE "größe" (id int PRIMARY KEY); CREATE TABLE "early?" (id int PRIMARY KEY);
+				CREATE TABLE renamed (id int PRIMARY KEY); INSERT INTO renamed VALUES (1)`)
+			p.refuse(p.args("check"), "public.early\ufffd81 has a name", "--exclude-tables public.early\ufffd81")
+			p.follow("--exclude-tables", "public.early\ufffd81")
+
+			define(`CREATE TABLE "late?" (id int PRIMARY KEY);
+				CREATE SCHEMA "s?"; CREATE TABLE "s?".t (id int PRIMARY KEY);
+				CREATE TABLE named ("id?" int PRIMARY KEY);
+				CREATE DOMAIN "d?" AS int; CREATE TABLE typed (id "d?" PRIMARY KEY);
+				CREATE TABLE parted (id int PRIMARY KEY) PARTITION BY LIST (id);
+				CREATE TABLE "p?" PARTITION OF parted DEFAULT;
+				ALTER TABLE renamed RENAME TO "renamed?"; INSERT INTO "renamed?" VALUES (2)`)
+			for _, table := range []string{"late_81", "s_81_t", "named", "typed", "parted", "renamed_81"} {
+				p.awaitState(table, wire.SyncStopped, "bytes that have no Unicode character")
+			}
+			p.awaitState("renamed", wire.SyncStopped, "renamed in the source")
+
+			p.exec(`INSERT INTO "größe" VALUES (1); CREATE TABLE fresh (id int PRIMARY KEY)`)
+			p.await("SELECT * FROM shop.gru00f6u00dfe", "1")
+			p.awaitEqual("fresh")
+
+			define(`ALTER TABLE "renamed?" RENAME TO renamed; ALTER TABLE "late?" RENAME TO late`)
+			p.awaitEqual("renamed", "late")
+		})
+	}
+}
+
 // The type's output function fails for large numbers, as that of bytea does for 512 MB.
 func TestPostgresUndecodableRow(t *testing.T) {
 	kit.Long(t)

@@ -143,6 +143,9 @@ func (s *source) relations(ctx context.Context, conn querier, names ...string) (
 	if len(names) == 0 {
 		return nil, nil
 	}
+	if slices.ContainsFunc(names, s.isInconvertibleName) {
+		return s.isolateInconvertible(ctx, conn, names)
+	}
 	rows, _ := conn.Query(ctx, relationQuery, names, s.Name) // CollectRows returns the error
 	all, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (*relation, error) {
 		var r relation
@@ -163,7 +166,7 @@ func (s *source) relations(ctx context.Context, conn querier, names ...string) (
 	return all, classify(err)
 }
 
-// isolateInconvertible is relations for tables of which some have a definition that the server cannot send in UTF-8.
+// isolateInconvertible is relations for tables of which some have a name or a definition without a form in UTF-8.
 func (s *source) isolateInconvertible(ctx context.Context, conn querier, names []string) ([]*relation, error) {
 	if len(names) == 1 {
 		r := &relation{isInconvertible: true}
@@ -191,10 +194,21 @@ func (s *source) Describe(ctx context.Context, names []string) ([]cdc.Table, err
 }
 
 func (s *source) Names(ctx context.Context) ([]string, error) {
-	return s.texts(ctx, `SELECT n.nspname || '.' || c.relname
+	names, err := s.rawTexts(ctx, `SELECT convert_to(n.nspname || '.' || c.relname, getdatabaseencoding())
 		FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 		WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition
 		AND n.nspname !~ '^pg_' AND n.nspname <> 'information_schema' ORDER BY 1`)
+	if err != nil {
+		return nil, err
+	}
+	return s.convertTableNames(ctx, names)
+}
+
+// rawTexts returns the only column of a query, a bytea with texts in the database's encoding.
+func (s *source) rawTexts(ctx context.Context, query string, args ...any) ([][]byte, error) {
+	rows, _ := s.pool.Query(ctx, query, args...) // CollectRows returns the error
+	all, err := pgx.CollectRows(rows, pgx.RowTo[[]byte])
+	return all, classify(err)
 }
 
 // texts returns the only column of a query.

@@ -88,8 +88,8 @@ func (r *relation) findings(isOnce bool) (all []cdc.Finding) {
 		}
 	}
 	if r.isInconvertible {
-		reject(true, "has a column name, an enum label or a default with bytes that have no Unicode character",
-			"correct it in the source")
+		reject(true, "has a name, an enum label or a default with bytes that have no Unicode character",
+			"correct it in the source; it may be the name of the table, or of its schema, columns, types or partitions")
 		return all
 	}
 	f := r.facts

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/jackc/pglogrepl"
@@ -41,6 +42,50 @@ func isConversionError(err error) bool {
 
 // needsTranscoder is false for SQL_ASCII, whose bytes have no declared meaning, and are taken for UTF-8.
 func needsTranscoder(encoding string) bool { return encoding != "UTF8" && encoding != "SQL_ASCII" }
+
+func (s *source) newTranscoder() *transcoder {
+	return &transcoder{pool: s.pool, encoding: s.encoding, known: map[string][]byte{}}
+}
+
+// nameMark precedes the hexadecimal digits of a code in a table's name that has no Unicode character. Among the
+// encodings of databases only UTF-8 has this character, so the result is not the name of another table.
+const nameMark = string(utf8.RuneError)
+
+func (s *source) isInconvertibleName(name string) bool {
+	return s.encoding != "UTF8" && strings.Contains(name, nameMark)
+}
+
+// convertTableNames converts names from the database's encoding. The server would fail all names because of one.
+func (s *source) convertTableNames(ctx context.Context, names [][]byte) (converted []string, _ error) {
+	s.namesMu.Lock()
+	defer s.namesMu.Unlock()
+	for _, name := range names {
+		if !needsTranscoder(s.encoding) {
+			converted = append(converted, markInvalidBytes(name))
+			continue
+		}
+		text, err := s.names.convert(ctx, name)
+		if err != nil {
+			return nil, classify(err)
+		}
+		converted = append(converted, strings.ReplaceAll(string(text), lossMark, nameMark))
+	}
+	return converted, nil
+}
+
+func markInvalidBytes(name []byte) string {
+	var marked []byte
+	for len(name) > 0 {
+		_, size := utf8.DecodeRune(name)
+		if utf8.Valid(name[:size]) {
+			marked = append(marked, name[:size]...)
+		} else {
+			marked = fmt.Appendf(marked, "%s%x", nameMark, name[:size])
+		}
+		name = name[size:]
+	}
+	return string(marked)
+}
 
 // convertMessage changes the names and the cells of a message.
 func (t *transcoder) convertMessage(ctx context.Context, message pglogrepl.Message) error {

@@ -35,7 +35,7 @@ type log struct {
 func (s *source) Follow(ctx context.Context, from string, tables []cdc.Followed) (cdc.Log, error) {
 	l := &log{source: s, byOID: map[uint32]*followed{}, position: parseLSN(from)}
 	if needsTranscoder(s.encoding) {
-		l.transcoder = &transcoder{pool: s.pool, encoding: s.encoding, known: map[string][]byte{}}
+		l.transcoder = s.newTranscoder()
 	}
 	for i, t := range tables {
 		f := &followed{index: i, after: parseLSN(t.After), have: relationOf(t.Table)}

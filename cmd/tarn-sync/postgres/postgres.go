@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/jackc/pglogrepl"
@@ -42,6 +43,9 @@ type source struct {
 
 	version  int // major
 	encoding string
+
+	namesMu sync.Mutex
+	names   *transcoder // for the names of tables
 }
 
 // Connect returns the source at a URL such as postgres://ana@db1/shop?sslmode=verify-full. It honors libpq's
@@ -73,6 +77,7 @@ func Connect(ctx context.Context, o cdc.Options) (cdc.Source, error) {
 		c.RuntimeParams["transaction_timeout"] = "0"
 	}
 	s.pool, err = pgxpool.NewWithConfig(ctx, config)
+	s.names = s.newTranscoder()
 	return s, classify(err)
 }
 

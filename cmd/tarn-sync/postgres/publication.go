@@ -44,9 +44,12 @@ func (s *source) Reset(ctx context.Context, keep bool) (position string, _ error
 	return position, classify(err)
 }
 
-// define runs DDL. It gives up on a lock soon, because other statements would queue behind it.
+// limitLockWait makes DDL give up on a lock soon, because other statements would queue behind it.
+const limitLockWait = "SET LOCAL lock_timeout = '3s'; "
+
+// define runs DDL.
 func (s *source) define(ctx context.Context, statement string) error {
-	_, err := s.pool.Exec(ctx, "SET LOCAL lock_timeout = '3s'; "+statement, pgx.QueryExecModeSimpleProtocol)
+	_, err := s.pool.Exec(ctx, limitLockWait+statement, pgx.QueryExecModeSimpleProtocol)
 	if err != nil {
 		return fmt.Errorf("%s: %w", statement, err)
 	}
@@ -69,10 +72,11 @@ func (s *source) Publish(ctx context.Context, names []string) error {
 		JOIN pg_namespace n ON n.oid = c.relnamespace WHERE p.pubname = $1`
 	const isSurplus = `n.nspname || '.' || c.relname <> ALL ($2) OR coalesce(to_json(r) ->> 'prqual', ` +
 		`to_json(r) ->> 'prattrs') IS NOT NULL`
-	surplus, err := s.texts(ctx, "SELECT c.oid::regclass::text "+members+" AND ("+isSurplus+")", s.Name,
+	const rawName = "convert_to(c.oid::regclass::text, getdatabaseencoding()) "
+	surplus, err := s.rawTexts(ctx, "SELECT "+rawName+members+" AND ("+isSurplus+")", s.Name,
 		append([]string{}, names...))
-	for i := 0; err == nil && i < len(surplus); i++ {
-		err = s.define(ctx, "ALTER PUBLICATION "+s.Name+" DROP TABLE ONLY "+surplus[i])
+	if err == nil && len(surplus) > 0 {
+		err = s.unpublish(ctx, surplus)
 	}
 	if err != nil {
 		return classify(err)
@@ -92,4 +96,21 @@ func (s *source) Publish(ctx context.Context, names []string) error {
 		}
 	}
 	return classify(err)
+}
+
+// unpublish takes quoted names in the database's encoding, because a table may have been renamed to one without a form
+// in UTF-8. Only a replication connection has that encoding.
+func (s *source) unpublish(ctx context.Context, tables [][]byte) error {
+	conn, err := s.connectForReplication(ctx)
+	if err != nil {
+		return err
+	}
+	defer disconnect(conn)
+	for _, table := range tables {
+		statement := fmt.Sprintf("ALTER PUBLICATION %s DROP TABLE ONLY %s", s.Name, table)
+		if err := conn.Exec(ctx, limitLockWait+statement).Close(); err != nil {
+			return fmt.Errorf("%s: %w", markInvalidBytes([]byte(statement)), err)
+		}
+	}
+	return nil
 }
