@@ -154,7 +154,7 @@ func CommitsAfter(history []Commit, v Version) iter.Seq[[]Commit] {
 		first, _ := findVersion(history, v+1)
 		for rest := history[first:]; len(rest) > 0; {
 			n := 1
-			for n < len(rest) && rest[n].isAtomicWith(rest[0]) && rest[n].Detail == DetailTransaction {
+			for n < len(rest) && rest[n].continuesTransaction(rest[0]) {
 				n++
 			}
 			if !yield(rest[:n]) {
@@ -163,6 +163,11 @@ func CommitsAfter(history []Commit, v Version) iter.Seq[[]Commit] {
 			rest = rest[n:]
 		}
 	}
+}
+
+// continuesTransaction reports whether a version has further DDL, or the rows, of the transaction of an earlier one.
+func (c Commit) continuesTransaction(first Commit) bool {
+	return c.isAtomicWith(first) && (c.Operation == "alter" || c.Detail == DetailTransaction)
 }
 
 // ChangesRows reports whether a version may have other rows than the previous version.

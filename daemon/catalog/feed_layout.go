@@ -67,7 +67,7 @@ func (s companionSync) replaySchemas(parent, old *tableState) (*tableState, erro
 }
 
 // LayoutsOf returns the layouts for the rows that a commit of the feed's table removes and adds. They differ if its
-// transaction has given a column a type, or the table a key, for which the removed rows have no values.
+// transaction has given a column a type to which the removed rows do not convert.
 func (f *Feed) LayoutsOf(c Commit) (removed, added FeedLayout) {
 	i := f.layoutIndex(c.SchemaID)
 	added = f.layouts[i]
@@ -77,8 +77,7 @@ func (f *Feed) LayoutsOf(c Commit) (removed, added FeedLayout) {
 
 	before := f.Table.Schemas[f.layouts[i-1].Schema]
 	for _, field := range f.Table.Schemas[added.Schema].Fields {
-		isNewKey := before.ByID(field.ID) < 0 && slices.Contains(added.Key, field.Name)
-		if isNewKey || isRefilled(before, field) {
+		if isRefilled(before, field) {
 			return f.layouts[i-1], added
 		}
 	}
@@ -94,8 +93,29 @@ func (f *Feed) layoutIndex(sourceSchema int) int {
 	return i
 }
 
-// Rekeying is a commit that gives the rows of a table other keys, as from 1 to "1" or from 1.5 to 1.50. A sink compares
-// keys as text, so the feed must delete each old key, even if the commit has written no row.
+// KeyNames returns a name for each column of a layout's key: the one that it had when the feed got this key. So a
+// rename keeps the text of the keys.
+func (f *Feed) KeyNames(l FeedLayout) []string {
+	i := f.layoutIndex(l.Source)
+	for i > 0 && slices.EqualFunc(f.keyFields(f.layouts[i-1]), f.keyFields(l), hasSameIdentity) {
+		i--
+	}
+	return f.layouts[i].Key
+}
+
+func (f *Feed) keyFields(l FeedLayout) (key []schema.Field) {
+	columns := f.Table.Schemas[l.Schema]
+	for _, name := range l.Key {
+		key = append(key, columns.Fields[columns.Index(name)])
+	}
+	return key
+}
+
+func hasSameIdentity(a, b schema.Field) bool { return a.Identity() == b.Identity() }
+
+// Rekeying is a commit that gives the rows of a table other keys: the key gains or loses columns, or a new type changes
+// its text, as from 1 to "1" or from 1.5 to 1.50. A sink compares keys as text, so the feed must delete each old key
+// and insert each new one, even if the commit has written no row.
 type Rekeying struct {
 	Before, After        *Snapshot // all rows
 	OldLayout, NewLayout FeedLayout
@@ -114,16 +134,12 @@ func (f *Feed) RekeyingBy(versions []Commit) (*Rekeying, error) {
 	}
 
 	old := f.layouts[f.layoutIndex(before.Schema.ID)]
-	changesText := func(column string) bool {
-		from := before.Schema.Fields[before.Schema.Index(column)]
-		i := after.Schema.ByIdentity(from.Identity())
-		return i >= 0 && !keepsText(from.Type, after.Schema.Fields[i].Type)
-	}
-	if !slices.ContainsFunc(old.Key, changesText) {
+	isKept := func(from, to schema.Field) bool { return hasSameIdentity(from, to) && keepsText(from.Type, to.Type) }
+	if slices.EqualFunc(f.keyFields(old), f.keyFields(next), isKept) {
 		return nil, nil
 	}
 	return &Rekeying{
-		Before:    f.state.TableStore.WithRestored(before),
+		Before:    f.state.TableStore.WithRestored(before.WithSchema(old.Source)),
 		After:     f.state.TableStore.WithRestored(after),
 		OldLayout: old,
 		NewLayout: next,

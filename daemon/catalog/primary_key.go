@@ -88,7 +88,8 @@ func (c *Commit) addsKeys() bool { return c.Segments > 0 && c.Operation != Opera
 // version in which a node has verified that the keys are unique and not null.
 func (t *tableState) alterKey(at Version) error {
 	hasKey := len(t.options.PrimaryKey) > 0
-	if !hasKey && t.options.Changes == "" { // a change feed needs a new schema for its changes without a key
+	hasFeed := t.options.Changes != "" || t.positions.Contains(feedPosition) // it outlives a RESET within a transaction
+	if !hasKey && !hasFeed { // a change feed needs a new schema for its changes without a key
 		return nil
 	}
 	if hasKey && t.newest.Commit.TotalRows > 0 && t.mayHaveNewKeys(at) {

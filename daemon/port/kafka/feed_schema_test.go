@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -34,22 +35,24 @@ func TestEventsKeepTheirColumns(t *testing.T) {
 		INSERT INTO t VALUES (1, 5);
 		ALTER TABLE t RENAME id TO k; INSERT INTO t VALUES (2, 6);
 		ALTER TABLE t ALTER a TYPE VARCHAR; DELETE FROM t WHERE k = 1;
-		ALTER TABLE t DROP a, ADD a BIGINT; INSERT INTO t VALUES (3, 9007199254740993);
-		ALTER TABLE t DROP CONSTRAINT t_pkey; DELETE FROM t WHERE k = 3;
+		ALTER TABLE t DROP a, ADD a BIGINT; ALTER TABLE t DROP CONSTRAINT t_pkey;
+		INSERT INTO t VALUES (3, 9007199254740993); DELETE FROM t WHERE k = 3;
 		ALTER TABLE t ALTER a TYPE DOUBLE`)
 	const want = `0:{id:1}={before:null,after:{id:1,a:5},op:c
-1:{k:2}={before:null,after:{k:2,a:6},op:c
-2:{k:1}={before:{k:1,a:5},after:null,op:d
-3:{k:3}={before:null,after:{k:3,a:9007199254740993},op:c
-4:={before:{k:3,a:9007199254740993},after:null,op:d`
-	r.Want("SELECT k FROM t$changes ORDER BY _change_offset", "1 2 1 3 3")
-	kit.WantEqual(t, "events", eventsUpTo(k, 5), want)
+1:{id:2}={before:null,after:{k:2,a:6},op:c
+2:{id:1}={before:{k:1,a:5},after:null,op:d
+3:{id:2}={before:{k:2,a:null},after:null,op:d
+4:={before:null,after:{k:2,a:null},op:c
+5:={before:null,after:{k:3,a:9007199254740993},op:c
+6:={before:{k:3,a:9007199254740993},after:null,op:d`
+	r.Want("SELECT k FROM t$changes ORDER BY _change_offset", "1 2 1 2 2 3 3")
+	kit.WantEqual(t, "events", eventsUpTo(k, 7), want)
 	testnode.WantRefusal(t, r.Client, "SELECT a FROM t$changes", "9007199254740993")
 
 	feed := kit.Must(r.Engine.Catalog.View().Table("t$changes"))
 	job := &merge.Job{Table: feed, Parts: []merge.Part{{Inputs: feed.Segments()}}}
 	kit.WantEqual(t, "merged segments", kit.Must(r.Merger().Run(t.Context(), job)).Inputs, 1)
-	kit.WantEqual(t, "events after a merge", eventsUpTo(k, 5), want)
+	kit.WantEqual(t, "events after a merge", eventsUpTo(k, 7), want)
 }
 
 func TestNewKeyTypeDeletesOldKeys(t *testing.T) {
@@ -71,6 +74,73 @@ func TestNewKeyTypeDeletesOldKeys(t *testing.T) {
 4:{id:1.0}={before:null,after:{id:1.0,a:5.0},op:c
 5:{id:1.0}={before:{id:1.0,a:5.0},after:null,op:d
 6:{id:1.00}={before:null,after:{id:1.00,a:7.0},op:c`)
+}
+
+// Each case changes the key in one transaction, and then deletes the only row.
+func TestOtherKeyColumnsDeleteOldKeys(t *testing.T) {
+	t.Parallel()
+	const drop, keyed = "DROP CONSTRAINT t_pkey", ", PRIMARY KEY (a)"
+	for name, c := range map[string]struct {
+		key     string
+		changes []string
+		want    string
+	}{
+		"added":    {"", []string{"ADD PRIMARY KEY (b)"}, "c d c{b:2} d{b:2}"},
+		"dropped":  {keyed, []string{drop}, "c{a:1} d{a:1} c d"},
+		"replaced": {keyed, []string{drop, "DROP a", "ADD PRIMARY KEY (b)"}, "c{a:1} d{a:1} c{b:2} d{b:2}"},
+		"restored": {keyed, []string{drop, "RENAME a TO x", "ADD PRIMARY KEY (x)"}, "c{a:1} d{a:1}"},
+		"swapped names": {
+			keyed, []string{"RENAME a TO x", "RENAME b TO a", "RENAME x TO b"}, "c{a:1} d{a:1}",
+		},
+		"same name": {
+			keyed, []string{drop, "DROP a", "RENAME b TO a", "ADD PRIMARY KEY (a)"}, "c{a:1} d{a:1} c{a:2} d{a:2}",
+		},
+		"reordered": {
+			", PRIMARY KEY (a, b)", []string{drop, "ADD PRIMARY KEY (b, a)"},
+			"c{a:1,b:2} d{a:1,b:2} c{b:2,a:1} d{b:2,a:1}",
+		},
+		"renamed and retyped": {
+			keyed, []string{"RENAME a TO x", "ALTER x TYPE DECIMAL(12,1)"}, "c{a:1} d{a:1} c{a:1.0} d{a:1.0}",
+		},
+		"dropped behind the feed": {
+			keyed, []string{"RESET (changes)", drop, "SET (changes = '1 day')"}, "c{a:1} d{a:1} c d",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, k := kafkatest.StartNode(t,
+				"CREATE TABLE t (a INT, b INT"+c.key+") WITH (changes = '1 day'); INSERT INTO t VALUES (1, 2)")
+			tx := kit.Must(r.Client.Begin(t.Context()))
+			for _, change := range c.changes {
+				testnode.RunIn(tx.In(t.Context()), t, r.Client, "ALTER TABLE t "+change)
+			}
+			kit.NoError(t, tx.Commit(t.Context()))
+			r.Query("DELETE FROM t")
+
+			count := len(strings.Fields(c.want))
+			r.Want("SELECT count(*) FROM t$changes", fmt.Sprint(count))
+			event := regexp.MustCompile(`\d+:(.*)=.*op:(.)`)
+			got := strings.Fields(event.ReplaceAllString(eventsUpTo(k, count), "$2$1"))
+			kit.WantEqual(t, "operations and keys", strings.Join(got, " "), c.want)
+		})
+	}
+}
+
+// The rows of a transaction follow its last ALTER TABLE, so the versions before that have the key 1 twice.
+func TestNewKeyHasTheRowsOfItsTransaction(t *testing.T) {
+	t.Parallel()
+	r, k := kafkatest.StartNode(t, "CREATE TABLE t (a INT, b INT) WITH (changes = '1 day'); "+
+		"INSERT INTO t VALUES (1, 2), (1, 3)")
+	tx := kit.Must(r.Client.Begin(t.Context()))
+	for _, statement := range []string{
+		"DELETE FROM t WHERE b = 3", "ALTER TABLE t ADD PRIMARY KEY (a)", "COMMENT ON TABLE t IS 'unique'",
+	} {
+		testnode.RunIn(tx.In(t.Context()), t, r.Client, statement)
+	}
+	kit.NoError(t, tx.Commit(t.Context()))
+
+	r.Want("SELECT count(*) FROM t$changes", "5")
+	_, keyed, _ := strings.Cut(eventsUpTo(k, 5), "\n4:")
+	kit.WantEqual(t, "the last event", keyed, "{a:1}={before:null,after:{a:1,b:2},op:c")
 }
 
 func TestNewGroupTypeDeletesOldKeys(t *testing.T) {

@@ -45,7 +45,7 @@ func (s *Service) Events(
 	where = rights.WithNames(rights.ConditionForSchema(where, t.Schemas, t.Schema), t.Schema)
 	end = min(end, layoutEnd, windowEnd(f, from, int64(limit)))
 	for {
-		r := newEventReader(f, s.readable(ctx, t), layout.Key, end, limit)
+		r := newEventReader(f, s.readable(ctx, t), layout, end, limit)
 		q := changesQuery(t, r.columns, from, end)
 		q.Select = append(q.Select, expr.Item{
 			Expr: asBoolean(cmp.Or(where, expr.Lit(expr.Bool, "true"))),
@@ -69,10 +69,11 @@ func asBoolean(condition *expr.Expr) *expr.Expr {
 
 // eventReader joins the rows of a changesQuery, with a last column for the condition, into events.
 type eventReader struct {
-	columns []string
-	key     []int  // of the query's columns; nil: none
-	source  []byte // the constant fields of "source"
-	limit   int
+	columns  []string
+	key      []int    // of the query's columns; nil: none
+	keyNames []string // see catalog.Feed.KeyNames
+	source   []byte   // the constant fields of "source"
+	limit    int
 
 	events []Event
 	end    int64
@@ -86,9 +87,9 @@ type eventReader struct {
 	}
 }
 
-func newEventReader(f *catalog.Feed, columns, key []string, end int64, limit int) *eventReader {
-	r := &eventReader{columns: columns, end: end, limit: limit}
-	for _, name := range key {
+func newEventReader(f *catalog.Feed, columns []string, layout catalog.FeedLayout, end int64, limit int) *eventReader {
+	r := &eventReader{columns: columns, keyNames: f.KeyNames(layout), end: end, limit: limit}
+	for _, name := range layout.Key {
 		r.key = append(r.key, slices.Index(columns, name))
 	}
 	if slices.Contains(r.key, -1) {
@@ -121,8 +122,8 @@ func (r *eventReader) add(batch arrow.RecordBatch) bool {
 	for i := range values {
 		values[i] = ownColumns + i
 	}
-	objects := jsonObjects(batch, values)
-	keys := jsonObjects(batch, r.key)
+	objects := jsonObjects(batch, values, r.columns[ownColumns:])
+	keys := jsonObjects(batch, r.key, r.keyNames)
 	matches := batch.Column(last).(*array.Boolean)
 
 	c := &r.current
@@ -146,16 +147,18 @@ func (r *eventReader) add(batch arrow.RecordBatch) bool {
 	return true
 }
 
-// jsonObjects returns an object with some columns for each row, or nil for each row if there are no columns.
-func jsonObjects(batch arrow.RecordBatch, columns []int) [][]byte {
+// jsonObjects returns for each row an object with some columns under the given names, or nil if there are no columns.
+func jsonObjects(batch arrow.RecordBatch, columns []int, names []string) [][]byte {
 	if len(columns) == 0 {
 		return make([][]byte, batch.NumRows())
 	}
 	var fields []arrow.Field
 	var arrays []arrow.Array
-	for _, i := range columns {
-		fields = append(fields, batch.Schema().Field(i))
-		arrays = append(arrays, batch.Column(i))
+	for i, column := range columns {
+		field := batch.Schema().Field(column)
+		field.Name = names[i]
+		fields = append(fields, field)
+		arrays = append(arrays, batch.Column(column))
 	}
 	part := array.NewRecordBatch(arrow.NewSchema(fields, nil), arrays, batch.NumRows())
 	return bytes.Split(sink.NewJSONLines(part.Schema()).Append(nil, part), []byte("\n"))
