@@ -516,7 +516,7 @@ func (n *Node) startNetwork(background context.Context) {
 // begin waits until the catalog has caught up, registers the node and its disks, and opens a new epoch, which fences
 // the previous process's uncommitted writes. Then it cleans up after that process.
 func (n *Node) begin(ctx context.Context) error {
-	err := n.engine.Register(ctx)
+	err := n.engine.Catalog.UntilAnswered(ctx, n.engine.Register)
 	if errors.Is(err, engine.ErrOldCopy) {
 		err = n.oldCatalogError(err)
 	}
@@ -534,7 +534,7 @@ func (n *Node) begin(ctx context.Context) error {
 		n.network.announceEpoch(n.ownEpoch())
 	}
 
-	return n.engine.Begin(ctx)
+	return n.engine.Catalog.UntilAnswered(ctx, n.engine.Begin)
 }
 
 // serve answers Flight calls in the background.

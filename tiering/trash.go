@@ -28,7 +28,7 @@ func (d *Disk) Trash(name string, index uint64) error {
 }
 
 // TrashIf is TrashAll for the files for which isGarbage returns true, and returns how many it has trashed. No Keep
-// succeeds between that call and the move.
+// succeeds between that call and the move. A file that is gone is no error, because several sweeps may have listed it.
 func (d *Disk) TrashIf(names []string, index uint64, isGarbage func(name string) bool) (trashed int, _ error) {
 	d.trashLock.lock()
 	defer d.trashLock.unlock()
@@ -43,7 +43,7 @@ func (d *Disk) TrashIf(names []string, index uint64, isGarbage func(name string)
 			trashed++
 		}
 	}
-	return trashed, cmp.Or(errs...)
+	return trashed, cmp.Or(slices.DeleteFunc(errs, IsNotExist)...)
 }
 
 // TrashAll moves several files to the disk's trash, with one sync per directory. It returns an error or nil for each

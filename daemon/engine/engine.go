@@ -319,18 +319,15 @@ func (e *Engine) Register(ctx context.Context) error {
 	return nil
 }
 
-// register registers the node and opens its epoch (incarnation). Registering is idempotent: it is repeated if its
-// outcome is unknown, or if the cluster evicts the node between these steps.
+// register registers the node and opens its epoch (incarnation). Both are repeated if the cluster evicts the
+// node between them.
 func (e *Engine) register(ctx context.Context) (catalog.Epoch, error) {
 	for tries := 3; ; tries-- {
 		reg, err := e.cfg.Registration()
 		if err != nil {
 			return 0, err
 		}
-		switch err := e.Must(ctx, catalog.Command{Change: reg}); {
-		case tries > 0 && fault.IsCode(err, fault.OutcomeUnknown):
-			continue
-		case err != nil:
+		if err := e.Must(ctx, catalog.Command{Change: reg}); err != nil {
 			return 0, fmt.Errorf("registering the node: %w", err)
 		}
 

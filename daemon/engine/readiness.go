@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/retry"
 )
@@ -19,13 +18,9 @@ func (e *Engine) DeclareReady(ctx context.Context) error {
 		From:  catalog.Starting,
 		To:    catalog.Ready,
 	}
-	for {
-		err := e.Must(ctx, catalog.Command{Change: ready})
-		isTransient := fault.IsCode(err, fault.Unavailable) || fault.IsCode(err, fault.OutcomeUnknown)
-		if !isTransient || retry.Sleep(ctx, time.Second) != nil {
-			return err
-		}
-	}
+	return e.Catalog.UntilAnswered(ctx, func(ctx context.Context) error {
+		return e.Must(ctx, catalog.Command{Change: ready})
+	})
 }
 
 // stoppingTimeout limits DeclareStopping, because the cluster may have lost its majority.

@@ -338,6 +338,23 @@ func (c *Catalog) Ready(ctx context.Context) error {
 	}
 }
 
+// UntilAnswered calls step again, as soon as the replica is Ready, after each fault.Unavailable or fault.OutcomeUnknown.
+// It is for a node's start, which must outlast elections and the installation of snapshots. step must be safe to
+// repeat after an unknown outcome. If ctx ends or the catalog closes first, it returns the last error of step.
+func (c *Catalog) UntilAnswered(ctx context.Context, step func(context.Context) error) error {
+	for {
+		err := step(ctx)
+		isUnanswered := fault.IsCode(err, fault.Unavailable) || fault.IsCode(err, fault.OutcomeUnknown)
+		if !isUnanswered {
+			return err
+		}
+		if !waitFor(ctx, c.open, maxPause) || c.Ready(ctx) != nil {
+			return err
+		}
+		c.cfg.Logger.Info("a step of the start is repeated", "error", err)
+	}
+}
+
 // HasOtherVoters reports whether another node votes in the newest Raft configuration that this node knows.
 func (c *Catalog) HasOtherVoters() bool {
 	return slices.ContainsFunc(c.Servers(), func(s Server) bool { return s.Voter && s.Node != c.cfg.Node })

@@ -526,3 +526,23 @@ func BenchmarkPropose(b *testing.B) {
 		}
 	})
 }
+
+func TestUntilAnswered(t *testing.T) {
+	c := openCatalog(t, testConfig(t.TempDir()))
+	lost := errors.New("lost")
+	rejection := fault.Errorf(fault.Conflict, "rejected")
+	outcomes := []error{unknownOutcome(lost), notProposed(lost), rejection, unknownOutcome(lost), nil}
+	step := func(context.Context) error {
+		next := outcomes[0]
+		outcomes = outcomes[1:]
+		return next
+	}
+	if err := c.UntilAnswered(t.Context(), step); !errors.Is(err, rejection) {
+		t.Fatalf("got %v; want the first answer, a rejection", err)
+	}
+
+	closeCatalog(t, c)
+	if err := c.UntilAnswered(t.Context(), step); !fault.IsCode(err, fault.OutcomeUnknown) {
+		t.Errorf("a closed catalog: got %v; want the step's error", err)
+	}
+}

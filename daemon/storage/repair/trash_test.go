@@ -64,6 +64,9 @@ func TestKeepAfterTrash(t *testing.T) {
 			t.Errorf("garbage %v: Keep returns %v", garbage, err)
 		}
 	}
+	if trashed, err := disk.TrashIf([]string{name}, 2, func(string) bool { return true }); trashed != 0 || err != nil {
+		t.Errorf("a second sweep has trashed %v, %v; want nothing", trashed, err)
+	}
 }
 
 // TestWaitingFileIsTrashed expects that a file on an old disk stays until its stripe is
