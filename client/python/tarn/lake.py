@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 import os
+import warnings
 import weakref
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
@@ -18,7 +19,7 @@ from .error import Error, error
 from .frames import sparse_keys, to_arrow
 from .interrupt import interruptible
 from .part import PartReader
-from .program import find_program, flags, run_program
+from .program import find_program, flags, run_program, schema_changes
 from .result import Result
 from .split import Lease
 from .statement import Statement, request
@@ -203,7 +204,8 @@ class Lake:
         This runs the tarn program, so types are inferred as on the command line. options are the flags of
         "tarn ingest": max_rejects=100 is --max-rejects 100. With a key, each file is loaded only once.
 
-        In place of files it takes rows, as append does. With evolve=True, the table gets the columns and types that they need.
+        In place of files it takes rows, as append does. With evolve=True, the table gets the columns and types that they need,
+        and a warning reports each change.
         """
         stdin = b""
         if len(files) == 1 and not isinstance(files[0], (str, os.PathLike)):
@@ -217,9 +219,11 @@ class Lake:
         arguments = flags({"create": create, "key": key, **options})
         paths = [os.path.expanduser(os.fspath(file)) for file in files]
         try:
-            run_program(program, ["ingest", *arguments, "--", table, *paths], environment, stdin)
+            output = run_program(program, ["ingest", *arguments, "--", table, *paths], environment, stdin)
         except Error as failure:
             raise _with_create(failure) from None
+        for change in schema_changes(output):
+            warnings.warn(change, stacklevel=2)
         return self.table(table)
 
     def _arrow_stream(self, table: str, rows: Any, options: dict[str, Any]) -> bytes:

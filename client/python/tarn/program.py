@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import subprocess
 import warnings
@@ -43,6 +44,11 @@ def run_program(program: str, arguments: Sequence[str], environment: Mapping[str
     if messages:
         warnings.warn(messages, stacklevel=4)
     return done.stdout.decode()
+
+
+def schema_changes(output: str) -> list[str]:
+    """Returns the schema changes in the output of "tarn ingest --evolve", such as "visits: new column country VARCHAR"."""
+    return re.findall(r"^(.+?: (?:new column .+|column .+ now)), for .+$", output, re.MULTILINE)
 
 
 def flags(options: Mapping[str, object]) -> list[str]:

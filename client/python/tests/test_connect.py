@@ -105,8 +105,14 @@ def test_rows_evolve_a_table(lake: tarn.Lake) -> None:
     rows = [{"id": 2.5, "user": {"a": 2, "b": "x"}, "new": True}]
     with pytest.raises(tarn.Error):
         lake.load("growing", rows)
-    for _ in range(2):
-        lake.load("growing", rows, evolve=True, key="once")
+    with pytest.warns(UserWarning) as reports:
+        for _ in range(2):
+            lake.load("growing", rows, evolve=True, key="once")
+    assert [str(report.message) for report in reports] == [
+        "growing: column id is DOUBLE now",
+        "growing: new column user.b VARCHAR",
+        "growing: new column new BOOLEAN",
+    ]
     lake.append("growing", [{"id": 3.5}])
     assert lake.sql("FROM growing ORDER BY id").arrow().to_pylist() == [
         {"id": 1, "user": {"a": 1, "b": None}, "new": None},
