@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/tarnlake/tarn/api/expr"
@@ -53,12 +54,41 @@ func TestLoadBesideEvolution(t *testing.T) {
 	}
 }
 
+// TestCreateAgreesWithEvolution has files whose samples conflict: a column that CSV has too becomes text.
+func TestCreateAgreesWithEvolution(t *testing.T) {
+	t.Parallel()
+	for _, evolves := range []bool{false, true} {
+		r := testnode.StartWithDisks(t, 1)
+		csv := filepath.Join(t.TempDir(), "rows.csv")
+		kit.NoError(t, os.WriteFile(csv, []byte("id,shared\n1,x\n"), 0o600))
+		kit.NoError(t, loadJSON(r, load.Options{Create: true, Evolve: evolves, Files: []string{csv}},
+			`{"id":2,"shared":17,"big":9007199254740993}`, `{"id":3,"big":1e300}`))
+		r.Want("SELECT shared, big FROM t ORDER BY id", "x|null 17|9007199254740993 (null)|1e300")
+	}
+}
+
 func TestEvolutionFitsAllFiles(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartWithDisks(t, 1)
 	r.Query("CREATE TABLE t (id INT, c BIGINT INFERRED)")
 	kit.NoError(t, loadJSON(r, load.Options{Evolve: true}, `{"id":1,"c":9007199254740993}`, `{"id":2,"c":1e300}`))
 	r.Want("SELECT c FROM t ORDER BY id", "9007199254740993 1e300")
+}
+
+func TestLoadKeepsKeysOfHiddenRowsOutOfTheSchema(t *testing.T) {
+	t.Parallel()
+	r := testnode.StartWithDisks(t, 1)
+	r.RunAll(`CREATE TABLE t (id INT, u STRUCT(a BIGINT) INFERRED, fixed STRUCT(a BIGINT));
+		ALTER TABLE t ENABLE ROW LEVEL SECURITY`)
+	evolve := load.Options{Evolve: true}
+	kit.NoError(t, loadJSON(r, evolve, `{"id":1,"u":{"ana@x.org":1},"to":{"bob@x.org":2},"city":"Rome"}`))
+	r.Want(`SELECT u, "to", city FROM t`, `{"ana@x.org":1}|{"bob@x.org":2}|Rome`)
+
+	err := loadJSON(r, evolve, `{"id":2,"fixed":{"eve@x.org":3}}`)
+	kit.WantEqual(t, "state", fault.FromError(err).State, fault.NotInPrerequisiteState)
+	if definition := r.Query("SHOW CREATE TABLE t")[0]; strings.Contains(definition, "@") {
+		t.Errorf("the schema has a key: %s", definition)
+	}
 }
 
 func TestRollbackNeedsValuesToFit(t *testing.T) {

@@ -24,6 +24,24 @@ func (c TypeChange) String() string {
 	return fmt.Sprintf("column %s is %s now", c.Path, TypeText(c.To))
 }
 
+// IsTextToJSON reports whether text becomes JSON. A cast parses such text, whereas stored values become strings.
+func (c TypeChange) IsTextToJSON() bool {
+	return c.From != nil && c.To != nil && c.From.ID() == arrow.STRING && IsJSON(c.To)
+}
+
+// HasFieldNames reports whether a canonical type is a struct, or has one within its lists and maps. t may be nil.
+func HasFieldNames(t arrow.DataType) bool {
+	switch t := t.(type) {
+	case *arrow.MapType:
+		return HasFieldNames(t.KeyType()) || HasFieldNames(t.ItemType())
+	case *arrow.ListType:
+		return HasFieldNames(t.Elem())
+	case *arrow.StructType:
+		return true
+	}
+	return false
+}
+
 // TypeChanges returns the innermost differences between two canonical types of the column or field at path. Struct
 // fields correspond by name. from is nil for a new column.
 func TypeChanges(path string, from, to arrow.DataType) []TypeChange {

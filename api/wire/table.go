@@ -367,6 +367,11 @@ type AlterTable struct {
 	// Cascade stops the views, policies and webhooks that cannot follow the change. Otherwise they prevent it.
 	Cascade bool `json:"cascade,omitempty"`
 
+	// NamesAreData marks an Add or Widen of schema evolution whose new names may be keys of JSON objects. It fails with
+	// the state fault.NotInPrerequisiteState if it adds field names to a tagged column, or to a table with row
+	// security.
+	NamesAreData bool `json:"names_are_data,omitempty"`
+
 	// ValidatedAt is the table version whose rows the node has validated against a new constraint. Clients leave it
 	// out.
 	ValidatedAt int64 `json:"validated_at,omitempty"`

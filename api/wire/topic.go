@@ -50,8 +50,11 @@ const (
 	MaxTopicBatchBytes = 8 << 20
 )
 
+// TopicJSON is the typed format whose records need no schema.
+const TopicJSON = "json"
+
 // TypedFormats lists the formats of typed topics, whose records become rows.
-var TypedFormats = []string{"json", "avro", "protobuf", "debezium"}
+var TypedFormats = []string{TopicJSON, "avro", "protobuf", "debezium"}
 
 // ActionReplay applies a typed topic's rejected records again.
 var ActionReplay = declareByGrants[Replay, Replayed]("tarn.topic.replay", credential.Writer, once,

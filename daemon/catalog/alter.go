@@ -138,6 +138,9 @@ func (t *tableState) preview() *Snapshot {
 // alterDefinition changes the definition of t, an unpublished copy, and returns a description for its history. It does
 // not change s.
 func (s *State) alterDefinition(t *tableState, a wire.AlterTable) (string, error) {
+	if err := t.checkNamesFromData(a); err != nil {
+		return "", err
+	}
 	switch {
 	case a.Options != nil:
 		if err := t.alterOptions(a); err != nil {

@@ -51,7 +51,8 @@ func (t *tableState) widenColumn(next *schema.Schema, w wire.Widen) (string, err
 	if err := t.checkWiden(next, *f, to); err != nil {
 		return "", err
 	}
-	if !w.IsAutomatic && parsesText(f.Type, to) && t.proveFit(t.live[byPosition], *f, to) != nil {
+	parsesText := slices.ContainsFunc(schema.TypeChanges("", f.Type, to), schema.TypeChange.IsTextToJSON)
+	if !w.IsAutomatic && parsesText && t.proveFit(t.live[byPosition], *f, to) != nil {
 		return "", t.errUncheckedValues(*f, to)
 	}
 	if !schema.Widens(f.Type, to) || arrow.IsFloating(to.ID()) {
@@ -64,13 +65,6 @@ func (t *tableState) widenColumn(next *schema.Schema, w wire.Widen) (string, err
 	}
 	f.Type = to
 	return detail, nil
-}
-
-// parsesText reports whether text becomes JSON. In SQL that parses the text, but stored values would become strings.
-func parsesText(from, to arrow.DataType) bool {
-	return slices.ContainsFunc(schema.TypeChanges("", from, to), func(c schema.TypeChange) bool {
-		return c.From != nil && c.From.ID() == arrow.STRING && schema.IsJSON(c.To)
-	})
 }
 
 func (t *tableState) errConversion(f schema.Field, to arrow.DataType, reason string) *fault.Error {

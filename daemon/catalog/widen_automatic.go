@@ -54,6 +54,57 @@ func (s *State) checkAutomatic(t *tableState, w wire.Widen) error {
 	return nil
 }
 
+// checkNamesFromData rejects a step of schema evolution that could publish hidden values: an object's keys may be data,
+// such as addresses, and no policy or mask hides a name in the schema. The errors have no key.
+func (t *tableState) checkNamesFromData(a wire.AlterTable) error {
+	if !a.NamesAreData || t.rules == nil {
+		return nil
+	}
+	hidesRows := t.rules.RowSecurity || len(t.rules.Policies) > 0
+	const keysAreVisible = "the keys of objects do not become field names, which every reader sees"
+	refuseKeys := func(reason string) error {
+		return fault.Errorf(fault.SchemaMismatch, "table %q: %s, so %s", t.name, reason, keysAreVisible).
+			WithState(fault.NotInPrerequisiteState).
+			WithHint("add the field, or make the column JSON: tarn table alter %s widen COLUMN TYPE",
+				fault.ShellWord(t.name))
+	}
+
+	if a.Add != nil && hidesRows {
+		addsByDefault := t.options.Topic.Format != "" && t.options.Topic.NewFields == ""
+		switch {
+		case addsByDefault:
+			return fault.Errorf(fault.SchemaMismatch,
+				"table %q has row security, and every reader sees its column names; "+
+					"add the column, or set topic_new_fields = 'add'", t.name)
+		case schema.HasFieldNames(a.Add.Type):
+			return refuseKeys("it has row security")
+		}
+	}
+	if a.Widen == nil {
+		return nil
+	}
+
+	i, err := t.columnIndex(t.newest.Schema, a.Widen.Column)
+	if err != nil {
+		return err
+	}
+	to, err := schema.ParseType(a.Widen.Type)
+	if err != nil {
+		return invalid(err)
+	}
+	f := t.newest.Schema.Fields[i]
+	isNewField := func(c schema.TypeChange) bool { return c.From == nil }
+	isTagged := slices.ContainsFunc(t.rules.Tags, func(tag wire.Tag) bool { return tag.Field == f.ID })
+	switch {
+	case !slices.ContainsFunc(schema.TypeChanges("", f.Type, to), isNewField):
+	case isTagged:
+		return refuseKeys("the column has a tag")
+	case hidesRows:
+		return refuseKeys("it has row security")
+	}
+	return nil
+}
+
 // changesMeaning reports whether the values of a conflict become JSON, or dates become text. Integers become text only
 // in a load, for which the node binds the views and masks.
 func changesMeaning(c schema.TypeChange) bool {

@@ -33,6 +33,8 @@ func (t ValueTrace) Add(names ...string) {
 	}
 }
 
+func (t ValueTrace) has(name string) bool { return t[ident.Fold(name)] }
+
 // Follow adds the names that a query gives to the values.
 func (t ValueTrace) Follow(query string) {
 	tree := syntax.First(query).Tree()
@@ -42,19 +44,7 @@ func (t ValueTrace) Follow(query string) {
 		}
 	}
 
-	var renamed []syntax.Ident // by position
-	for cte := range syntax.All[*syntax.CTE](tree) {
-		renamed = append(renamed, cte.Columns...)
-	}
-	for table := range syntax.All[*syntax.DerivedTable](tree) {
-		renamed = append(renamed, table.Alias.Columns...)
-	}
-	for table := range syntax.All[*syntax.TableRef](tree) {
-		renamed = append(renamed, table.Alias.Columns...)
-	}
-	for _, column := range renamed {
-		t.Add(column.Name)
-	}
+	t.Add(positionalNames(tree)...)
 
 	for known := -1; known < len(t); {
 		known = len(t)
@@ -64,6 +54,30 @@ func (t ValueTrace) Follow(query string) {
 			}
 		}
 	}
+}
+
+// positionalNames returns the names that a query gives to columns by their position.
+func positionalNames(tree syntax.Node) (names []string) {
+	for n := range syntax.All[syntax.Node](tree) {
+		switch n := n.(type) {
+		case *syntax.CTE:
+			names = append(names, identNames(n.Columns)...)
+		case *syntax.DerivedTable:
+			names = append(names, identNames(n.Alias.Columns)...)
+		case *syntax.ParenTable:
+			names = append(names, identNames(n.Alias.Columns)...)
+		case *syntax.TableRef:
+			names = append(names, identNames(n.Alias.Columns)...)
+		}
+	}
+	return names
+}
+
+func identNames(idents []syntax.Ident) (names []string) {
+	for _, id := range idents {
+		names = append(names, id.Name)
+	}
+	return names
 }
 
 // hidesNames reports whether a node may pass values on without naming them, or under a name that is no alias.
@@ -85,13 +99,12 @@ func (t ValueTrace) reaches(x syntax.Node) bool {
 	if t[anyName] {
 		return true
 	}
-	isTraced := func(name string) bool { return t[ident.Fold(name)] }
 	for literal := range syntax.All[*syntax.Literal](x) {
-		if literal.Kind != syntax.NumberLiteral && isTraced(literal.Value) {
+		if literal.Kind != syntax.NumberLiteral && t.has(literal.Value) {
 			return true
 		}
 	}
-	return slices.ContainsFunc(syntax.Identifiers(syntax.Format(x)), isTraced)
+	return slices.ContainsFunc(syntax.Identifiers(syntax.Format(x)), t.has)
 }
 
 // IsDivided reports whether a query may use the values in a division that truncates only integers.

@@ -195,6 +195,14 @@ func (e *Editor) changeTags(c wire.ColumnTags) error {
 		return err
 	}
 
+	// A mask hides values, but not the names in the column's type.
+	if f := e.columns.Fields[e.columns.ByID(field)]; !c.Unset && f.IsInferred && schema.HasFieldNames(f.Type) {
+		return invalid("column %q of table %q cannot get a tag: its field names come from its values, "+
+			"and a mask would not hide them", f.Name, e.name).
+			WithHint("hide the names: tarn table alter %s widen %s JSON; or declare them, with the current type "+
+				"in place of JSON", fault.ShellWord(e.name), fault.ShellWord(f.Name))
+	}
+
 	for _, name := range c.Names {
 		tag := wire.Tag{Field: field, Name: name}
 		isSame := func(other wire.Tag) bool { return other.Field == field && other.Name == name }

@@ -1,6 +1,8 @@
 package rights
 
 import (
+	"slices"
+
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/schema"
@@ -21,8 +23,12 @@ func (a Access) CheckVersion(table string, version int64, then, now *schema.Sche
 	}
 
 	for _, f := range then.Fields {
-		if now.ByID(f.ID) < 0 {
+		i := now.ByID(f.ID)
+		if i < 0 {
 			return refuse("a column was dropped or replaced later")
+		}
+		if slices.ContainsFunc(schema.TypeChanges("", f.Type, now.Fields[i].Type), removesNames) {
+			return refuse("field names were removed from a column later")
 		}
 	}
 	hasChanged := func(e *expr.Expr) bool { return e.Op == expr.Column && !isSameColumn(FieldOf(e), then, now) }
@@ -33,6 +39,10 @@ func (a Access) CheckVersion(table string, version int64, then, now *schema.Sche
 	}
 	return nil
 }
+
+// removesNames reports whether a change takes field names out of the schema. They may have been the keys of hidden
+// values.
+func removesNames(c schema.TypeChange) bool { return c.To == nil || schema.HasFieldNames(c.From) }
 
 func isSameColumn(field int32, then, now *schema.Schema) bool {
 	i := then.ByID(field)

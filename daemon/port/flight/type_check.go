@@ -1,7 +1,6 @@
 package flight
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -29,7 +28,7 @@ func (s *tables) checkDependentsAcceptType(ctx context.Context, req wire.AlterTa
 }
 
 // checkViewsKeepResults rejects a step of schema evolution after which a view may compute other results from the same
-// values; see sql.ValueTrace.
+// values; see sql.ValueTrace and sql.EnclosingTrace.
 func (s *tables) checkViewsKeepResults(ctx context.Context, req wire.AlterTable) error {
 	if req.Widen == nil || !req.Widen.IsAutomatic {
 		return nil
@@ -49,16 +48,48 @@ func (s *tables) checkViewsKeepResults(ctx context.Context, req wire.AlterTable)
 
 	f := t.Schema.Fields[t.Schema.Index(req.Widen.Column)]
 	views := catalog.ViewsDerivedFrom(state, t.Name, f.Name)
+	refuse := func(path string, to arrow.DataType, use string) error {
+		return fault.Errorf(fault.SchemaMismatch, "table %q: column %.200q does not become %.80s automatically: "+
+			"a view that depends on it %s, and would get other results", t.Name, path, schema.TypeText(to), use).
+			WithHint("correct the values, or check the views and change the type: "+
+				"tarn table alter %s widen %s TYPE", fault.ShellWord(t.Name), fault.ShellWord(f.Name))
+	}
 	for _, c := range schema.TypeChanges("", f.Type, to) {
 		if changesResults(views, f.Name, c) {
-			return fault.Errorf(fault.SchemaMismatch, "table %q: column %.200q does not become %.80s automatically: "+
-				"a view that depends on it divides or prints its values, and would get other results",
-				t.Name, f.Name+c.Path, schema.TypeText(c.To)).
-				WithHint("correct the values, or check the views and change the type: "+
-					"tarn table alter %s widen %s TYPE", fault.ShellWord(t.Name), fault.ShellWord(f.Name))
+			return refuse(f.Name+c.Path, c.To, "divides or prints its values")
 		}
 	}
+	if usesEnclosingValues(views, f, to) {
+		return refuse(f.Name, to, "uses whole structs, lists or rows")
+	}
 	return nil
+}
+
+// namesOfColumn returns a column's name, and those that it has in the queries of views from before a rename.
+func namesOfColumn(views []catalog.BoundView, column string) []string {
+	names := []string{column}
+	for _, v := range views {
+		for _, source := range v.Sources {
+			for _, read := range source.Columns {
+				if read.Current == column {
+					names = append(names, read.Name)
+				}
+			}
+		}
+	}
+	return names
+}
+
+// usesEnclosingValues reports whether a view may notice a column's new type in a value around the change.
+func usesEnclosingValues(views []catalog.BoundView, f schema.Field, to arrow.DataType) bool {
+	trace := sql.TraceEnclosing(namesOfColumn(views, f.Name), f.Type, to)
+	for known := -1; known < trace.Len(); {
+		known = trace.Len()
+		for _, v := range views {
+			trace.Follow(v.Query, v.Columns)
+		}
+	}
+	return slices.ContainsFunc(views, func(v catalog.BoundView) bool { return trace.IsUsed(v.Query) })
 }
 
 // changesResults reports whether a view may notice a change within a column. The change's path begins below the column.
@@ -71,17 +102,16 @@ func changesResults(views []catalog.BoundView, column string, c schema.TypeChang
 	}
 
 	trace := sql.ValueTrace{}
-	field := strings.ReplaceAll(c.Path[strings.LastIndex(c.Path, ".")+1:], "[]", "")
-	trace.Add(cmp.Or(field, column))
+	path := strings.ReplaceAll(c.Path, "[]", "")
+	if path == "" {
+		trace.Add(namesOfColumn(views, column)...)
+	}
+	for path != "" { // each suffix, because the field's name may have dots
+		_, path, _ = strings.Cut(path, ".")
+		trace.Add(path)
+	}
 	for _, v := range views {
 		trace.Add(v.Columns...)
-		for _, source := range v.Sources {
-			for _, read := range source.Columns {
-				if field == "" && read.Current == column { // the query has the name before any rename
-					trace.Add(read.Name)
-				}
-			}
-		}
 	}
 	for known := -1; known < len(trace); {
 		known = len(trace)

@@ -1,6 +1,7 @@
 package kafka_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -135,6 +136,78 @@ func TestWideningRevealsNothing(t *testing.T) {
 		kit.WantEqual(t, use, schema.TypeText(r.Table().Schema.Fields[1].Type), "BIGINT")
 		r.Want("SELECT reason LIKE '%depends on it%' FROM t$rejects", "true")
 	}
+}
+
+func TestViewOfFieldsKeepsItsResults(t *testing.T) {
+	t.Parallel()
+	r, k := kafkatest.StartNode(t, `CREATE TABLE t (u STRUCT(pay BIGINT, "a.b" BIGINT) INFERRED) WITH (topic = 'json');
+		CREATE MATERIALIZED VIEW v AS SELECT u IS NULL AS missing, u."a.b" // 10 AS band FROM t`)
+	produceEach(k, `{"u":{"pay":0.5,"new":1}}`, `{"u":{"a.b":0.5}}`)
+	r.Want(`SELECT "offset", reason LIKE '%divides%' FROM t$rejects`, "1|true")
+}
+
+func TestKeysOfHiddenRowsStayOutOfTheSchema(t *testing.T) {
+	t.Parallel()
+	r, k := kafkatest.StartNode(t, "CREATE TABLE t (id INT, fixed STRUCT(a INT)) WITH (topic = 'json')")
+	produceEach(k, `{"id":1,"u":{"a":1},"kept":{"n":1}}`)
+	created := kit.Must(r.Client.SQL(t.Context(), "CREATE POLICY shown ON t USING (id = 1)"))
+	for _, err := range created.Batches() {
+		kit.NoError(t, err)
+	}
+	kit.WantEqual(t, "a warning", strings.Contains(created.Notice(), `inferred columns such as "u"`), true)
+	produceEach(k, `{"id":2,"city":"Rome"}`)
+	r.Want("SELECT reason LIKE '%set topic_new_fields%' FROM t$rejects", "true")
+
+	r.Query("ALTER TABLE t SET (topic_new_fields = 'add')")
+	wantReplayed(r, wire.Replayed{Applied: 1})
+	produceEach(k,
+		`{"id":3,"u":{"ana@x.org":1},"kept":{"n":0.5},"to":{"bob@x.org":2},"cc":[{"eve@x.org":3}]}`,
+		`{"id":4,"fixed":{"joe@x.org":4}}`)
+	wantColumns(r, "id INTEGER, fixed STRUCT(a INTEGER), u JSON, kept STRUCT(n DECIMAL(22,3)), city VARCHAR, "+
+		"to JSON, cc JSON")
+	r.Want(`SELECT u, "to", cc FROM t WHERE id = 3`, `{"ana@x.org":1}|{"bob@x.org":2}|[{"eve@x.org":3}]`)
+	r.Want("SELECT reason LIKE '%row security%' FROM t$rejects", "true")
+}
+
+func TestMaskedColumnHasNoNamesFromData(t *testing.T) {
+	t.Parallel()
+	r, k := kafkatest.StartNode(t, "CREATE TABLE t (id INT) WITH (topic = 'json'); CREATE MASK m ON TAG pii USING NULL")
+	produceEach(k, `{"to":{"ana@x.org":1},"u":{"a":1},"open":{"a":1}}`)
+	testnode.WantRefusal(t, r.Client, `ALTER TABLE t ALTER "to" SET TAG pii`, "field names come from its values")
+	r.RunAll(`ALTER TABLE t ALTER "to" TYPE JSON; ALTER TABLE t ALTER "to" SET TAG pii;
+		ALTER TABLE t ALTER u TYPE STRUCT(a BIGINT); ALTER TABLE t ALTER u SET TAG pii`)
+
+	produceEach(k, `{"to":{"bob@x.org":2},"open":{"b":2},"new":{"c":3}}`, `{"u":{"eve@x.org":3}}`)
+	wantColumns(r, "id INTEGER, to JSON, u STRUCT(a BIGINT), open STRUCT(a BIGINT, b BIGINT), new STRUCT(c BIGINT)")
+	r.Want("SELECT reason LIKE '%the column has a tag%' FROM t$rejects", "true")
+}
+
+func TestProtectedTopicFollowsRegisteredSchemas(t *testing.T) {
+	t.Parallel()
+	r, k := kafkatest.StartNode(t, `CREATE TABLE t (id INT, p STRUCT(x INT)) WITH (topic = 'protobuf');
+		CREATE POLICY shown ON t USING (id = 1); ALTER TABLE t ALTER p SET TAG pii`)
+	registryClient{t: t, node: r}.want("POST /subjects/t-value/versions",
+		protobufBody("message P { int32 x = 1; int32 y = 2; } P p = 1; P q = 2;"), "id 1")
+	produceEach(k, "\x00\x00\x00\x00\x01\x00"+"\x0a\x02\x10\x07"+"\x12\x02\x08\x01")
+	wantColumns(r, "id INTEGER, p STRUCT(x INTEGER, y INTEGER), q STRUCT(x INTEGER, y INTEGER)")
+	r.Want("SELECT p.y FROM t", "7")
+}
+
+func protobufBody(fields string) string {
+	return fmt.Sprintf(`{"schemaType":"PROTOBUF","schema":%q}`, `syntax = "proto3"; message M { `+fields+` }`)
+}
+
+func TestCompatibleMapKeysLoad(t *testing.T) {
+	t.Parallel()
+	r, k := kafkatest.StartNode(t, "CREATE TABLE t (id INT) WITH (topic = 'protobuf')")
+	for i, key := range []string{"int32", "uint64", "bool"} {
+		id := byte(i + 1)
+		registryClient{t: t, node: r}.want("POST /subjects/t-value/versions",
+			protobufBody("int32 id = 1; map<"+key+", int32> m = 2;"), fmt.Sprint("id ", id))
+		produceEach(k, string([]byte{0, 0, 0, 0, id, 0, 0x08, id, 0x12, 4, 0x08, 1, 0x10, 7}))
+	}
+	r.Want("SELECT reason FROM t$rejects", "")
+	r.Want("SELECT m FROM t ORDER BY id", `[{"key":1,"value":7}] [{"key":1,"value":7}] {"true":7}`)
 }
 
 func TestKeyStillTakesLargeIntegers(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/format/files/source"
 	"github.com/tarnlake/tarn/internal/contain"
 )
@@ -84,7 +85,8 @@ func (b *batch) revealsTypes(opts source.Options) bool {
 		for range src.Batches() {
 			return true
 		}
-		return !slices.ContainsFunc(src.Explain(), source.IsEmpty)
+		hasNoType := func(c source.SampledColumn) bool { return c.Type.ID() == arrow.NULL }
+		return !slices.ContainsFunc(src.SampledColumns(), hasNoType)
 	})
 }
 

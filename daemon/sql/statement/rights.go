@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/api/expr"
@@ -36,7 +38,37 @@ func (n *Node) changeRights(ctx context.Context, c wire.ChangeRights) error {
 	if err == nil {
 		_, err = n.Propose(ctx, catalog.Command{Change: (*catalog.ChangeRights)(&c)})
 	}
+	if err == nil && c.Rules != nil {
+		n.warnVisibleNames(ctx, view, *c.Rules)
+	}
 	return err
+}
+
+// warnVisibleNames warns if a change hides rows of a table whose schema has names from those rows.
+func (n *Node) warnVisibleNames(ctx context.Context, view *catalog.State, c wire.AlterRules) {
+	hidesRows := c.CreatePolicy != nil || (c.RowSecurity != nil && *c.RowSecurity)
+	t, err := access.Resolve(ctx, view, c.Name, expr.At{}, access.Alter)
+	if err != nil || !hidesRows {
+		return
+	}
+
+	var effects []string
+	hasKeys := func(f schema.Field) bool { return f.IsInferred && schema.HasFieldNames(f.Type) }
+	if i := slices.IndexFunc(t.Schema.Fields, hasKeys); i >= 0 {
+		effects = append(effects, fmt.Sprintf("the field names of inferred columns such as %q come from all rows, "+
+			"and the type JSON hides them", t.Schema.Fields[i].Name))
+	}
+	switch topic := t.Options.Topic; {
+	case topic.Format != wire.TopicJSON:
+	case topic.NewFields == wire.NewFieldsAdd:
+		effects = append(effects, "topic_new_fields = 'add' makes columns of the keys of all records")
+	case topic.NewFields == "":
+		effects = append(effects, "new columns need topic_new_fields = 'add', or their records are rejected")
+	}
+	if effects != nil {
+		n.Notice = wire.WarningPrefix + fmt.Sprintf("policies do not hide the names in the schema of table %q: %s",
+			t.Name, strings.Join(effects, "; "))
+	}
 }
 
 // checkRules validates a new policy or tag, and returns the change with the exact names of its columns.

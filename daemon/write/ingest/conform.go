@@ -93,27 +93,24 @@ func checkFormerText(t *catalog.Snapshot, batch *arrow.Schema) error {
 		if err != nil || arrow.TypeEqual(from, f.Type) { // conform reports the error
 			continue
 		}
-		parsed := textToJSON(from, f.Type)
-		isParsed := func(path string) bool { return slices.Contains(parsed, path) }
-		wasText := func(former arrow.DataType) bool { return slices.ContainsFunc(textToJSON(former, f.Type), isParsed) }
-		if parsed != nil && slices.ContainsFunc(t.TypesSince(0, f.ID), wasText) {
-			return fault.Errorf(fault.SchemaMismatch,
-				"table %q: column %q has evolved from text to %.200s, so its text may mean strings or documents",
-				t.Name, f.Name, schema.TypeText(f.Type)).
-				WithHint("read the table's columns again, and send values of the type JSON")
+		for _, c := range schema.TypeChanges("", from, f.Type) {
+			if c.IsTextToJSON() && wasText(t, f, c.Path) {
+				return fault.Errorf(fault.SchemaMismatch,
+					"table %q: column %q has evolved from text to %.200s, so its text may mean strings or documents",
+					t.Name, f.Name, schema.TypeText(f.Type)).
+					WithHint("read the table's columns again, and send values of the type JSON")
+			}
 		}
 	}
 	return nil
 }
 
-// textToJSON returns the paths that are text in one type and JSON in another.
-func textToJSON(from, to arrow.DataType) (paths []string) {
-	for _, c := range schema.TypeChanges("", from, to) {
-		if c.From != nil && c.To != nil && c.From.ID() == arrow.STRING && schema.IsJSON(c.To) {
-			paths = append(paths, c.Path)
-		}
-	}
-	return paths
+// wasText reports whether the JSON at a path below a column was text in an earlier schema.
+func wasText(t *catalog.Snapshot, f schema.Field, path string) bool {
+	isConverted := func(c schema.TypeChange) bool { return c.Path == path && c.IsTextToJSON() }
+	return slices.ContainsFunc(t.TypesSince(0, f.ID), func(former arrow.DataType) bool {
+		return slices.ContainsFunc(schema.TypeChanges("", former, f.Type), isConverted)
+	})
 }
 
 // sourceColumns maps each field in s to its column index in the batch, or -1.

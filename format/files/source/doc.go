@@ -21,6 +21,7 @@
 //   - input.go detects compression, encoding and format.
 //   - csv.go is a typical reader. It infers types with infer.go, and parses cells with text.go.
 //   - evolution.go and widen.go change a table's schema so that values fit, for files and topics.
+//     evolution_sample.go plans the columns of a new table.
 //   - conform.go and cast.go convert the columns of binary formats.
 //
 // See docs/internals/files.md for the design.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 )
@@ -33,6 +34,9 @@ type Evolution struct {
 	byName   map[string]int // positions in planned
 	leaves   int            // of planned
 	revision int            // counts the changes of planned
+
+	isFromCSV map[int]bool // the new columns with values from CSV, whose conflicts become text in all files
+	hasSchema map[int]bool // the columns for which only records with a schema were seen
 }
 
 // Refusals has the catalog's errors for earlier changes, by column name.
@@ -45,24 +49,56 @@ const (
 	refusalsOfAll       = 3
 )
 
+// HidesKeys reports whether an error refuses only field names, because they would reveal data; see
+// wire.AlterTable.NamesAreData. The column then keeps its objects as JSON, if it may.
+func HidesKeys(refusal error) bool {
+	return fault.FromError(refusal).State == fault.NotInPrerequisiteState
+}
+
+// OfTypes returns the refusals of a column, except the first one for which HidesKeys holds.
+func (r Refusals) OfTypes(column string) []error {
+	all := r[column]
+	if i := slices.IndexFunc(all, HidesKeys); i >= 0 {
+		return slices.Concat(all[:i], all[i+1:])
+	}
+	return all
+}
+
+// ofKeys returns the refusal of a column's field names, or nil.
+func (r Refusals) ofKeys(column string) error {
+	if i := slices.IndexFunc(r[column], HidesKeys); i >= 0 {
+		return r[column][i]
+	}
+	return nil
+}
+
 // Final returns the refusal because of which some values of a stored column do not fit, or nil.
-func (r Refusals) Final(column string) error {
-	if len(r[column]) < refusalsOfConflicts {
+func (r Refusals) Final(column schema.Field) error {
+	if ofTypes := r.OfTypes(column.Name); len(ofTypes) >= refusalsOfConflicts {
+		return ofTypes[len(ofTypes)-1]
+	}
+	if column.IsInferred {
 		return nil
 	}
-	return r[column][len(r[column])-1]
+	return r.ofKeys(column.Name)
 }
 
 // NewEvolution returns an evolution of a table, which may have no columns. refusals may be nil.
 func NewEvolution(table *schema.Schema, refusals Refusals) *Evolution {
-	e := &Evolution{stored: table, refusals: refusals, byName: map[string]int{}}
+	e := &Evolution{
+		stored:    table,
+		refusals:  refusals,
+		byName:    map[string]int{},
+		isFromCSV: map[int]bool{},
+		hasSchema: map[int]bool{},
+	}
 	for _, f := range table.Fields {
 		e.Add(f)
 	}
 	return e
 }
 
-// Add plans a new column, whose name must be valid and unused. Its type may be a result of Source.SampledType.
+// Add plans a new column, whose name must be valid and unused. Its type may be that of a SampledColumn.
 func (e *Evolution) Add(f schema.Field) {
 	e.byName[f.Name] = len(e.planned.Fields)
 	e.planned.Fields = append(e.planned.Fields, f)
@@ -94,6 +130,10 @@ func (e *Evolution) Schema() *schema.Schema {
 	fields := slices.Clone(e.planned.Fields)
 	for i := range fields {
 		fields[i].Type = StoredType(fields[i].Type)
+		isNew := i >= len(e.stored.Fields)
+		if isNew && schema.HasFieldNames(fields[i].Type) && e.refusals.ofKeys(fields[i].Name) != nil {
+			fields[i].Type = schema.JSON
+		}
 	}
 	return &schema.Schema{ID: e.stored.ID, Fields: fields}
 }
@@ -102,6 +142,7 @@ func (e *Evolution) Schema() *schema.Schema {
 type ColumnChange struct {
 	schema.Field                // after the change
 	From         arrow.DataType // nil: the column is new
+	NamesAreData bool           // the new names are not from the schema of a record
 }
 
 // Changes returns the planned changes, in the order of the columns.
@@ -109,9 +150,9 @@ func (e *Evolution) Changes() (changes []ColumnChange) {
 	for i, f := range e.Schema().Fields {
 		switch {
 		case i >= len(e.stored.Fields):
-			changes = append(changes, ColumnChange{Field: f})
+			changes = append(changes, ColumnChange{f, nil, !e.hasSchema[i]})
 		case !arrow.TypeEqual(f.Type, e.stored.Fields[i].Type):
-			changes = append(changes, ColumnChange{f, e.stored.Fields[i].Type})
+			changes = append(changes, ColumnChange{f, e.stored.Fields[i].Type, !e.hasSchema[i]})
 		}
 	}
 	return changes
@@ -120,10 +161,10 @@ func (e *Evolution) Changes() (changes []ColumnChange) {
 // Request returns the change as a request for a table.
 func (c ColumnChange) Request(table string) wire.AlterTable {
 	if c.From == nil {
-		return wire.AlterTable{Name: table, Add: &c.Field}
+		return wire.AlterTable{Name: table, Add: &c.Field, NamesAreData: c.NamesAreData}
 	}
 	widen := &wire.Widen{Column: c.Name, Type: schema.TypeText(c.Type), IsAutomatic: true}
-	return wire.AlterTable{Name: table, Widen: widen}
+	return wire.AlterTable{Name: table, Widen: widen, NamesAreData: c.NamesAreData}
 }
 
 // IsStale reports whether another writer has changed the column, so that the failure of the change is no refusal.
@@ -156,6 +197,8 @@ func (e *Evolution) SeeField(name string, n Node, declared arrow.DataType) {
 	if i < 0 {
 		i = e.addUntyped(name)
 	}
+	hadSchema, wasSeen := e.hasSchema[i]
+	e.hasSchema[i] = declared != nil && (hadSchema || !wasSeen)
 	e.plan(i, e.typeForRecord(i, n, declared))
 }
 
@@ -178,10 +221,10 @@ func (e *Evolution) typeForRecord(column int, n Node, declared arrow.DataType) a
 
 func (e *Evolution) widenerOf(column int) widener {
 	f := &e.planned.Fields[column]
-	refusals := len(e.refusals[f.Name])
+	refusals := len(e.refusals.OfTypes(f.Name))
 	return widener{
 		isNew:             column >= len(e.stored.Fields),
-		isFull:            e.stored.ID >= maxSchemas,
+		isFull:            e.stored.ID >= maxSchemas || e.refusals.ofKeys(f.Name) != nil,
 		changesScalars:    f.IsInferred,
 		resolvesConflicts: f.IsInferred && refusals < refusalsOfConflicts,
 		narrowsRange:      refusals < refusalsOfRanges,
@@ -192,7 +235,7 @@ func (e *Evolution) widenerOf(column int) widener {
 func (e *Evolution) allowed(column int, w widener, wider arrow.DataType) arrow.DataType {
 	f := &e.planned.Fields[column]
 	switch {
-	case wider == f.Type, len(e.refusals[f.Name]) >= refusalsOfAll:
+	case wider == f.Type, len(e.refusals.OfTypes(f.Name)) >= refusalsOfAll:
 		return f.Type
 	case !w.hasKinds && !w.isNew && schema.BecomesText(e.stored.Fields[column].Type, wider, losesSpelling):
 		return f.Type

@@ -3,6 +3,7 @@ package source
 import (
 	"context"
 	"errors"
+	"io"
 	"math"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -14,8 +15,18 @@ import (
 // then need another pass. The error is that of Open with the planned schema, as for columns that must be added first.
 // Later errors only end the pass, because the load will report them. Of opts, only the settings of the format apply.
 func (e *Evolution) SeeFile(ctx context.Context, path string, opts Options) (hasChanged bool, _ error) {
+	return e.seeBatches(ctx, path, opts, math.MaxInt)
+}
+
+// SeeFirstRows is SeeFile for the first batch of a file.
+func (e *Evolution) SeeFirstRows(ctx context.Context, path string, opts Options) (hasChanged bool, _ error) {
+	return e.seeBatches(ctx, path, opts, 1)
+}
+
+func (e *Evolution) seeBatches(ctx context.Context, path string, opts Options, limit int) (hasChanged bool, _ error) {
 	before := e.revision
 	opts.evolution = e
+	opts.surveyedBatches = limit
 	opts.Want = e.Schema()
 	opts.Types = nil
 	opts.Sequences = convert.Placeholders
@@ -26,8 +37,13 @@ func (e *Evolution) SeeFile(ctx context.Context, path string, opts Options) (has
 	}
 	defer src.Close()
 
-	if !src.fitsByType {
-		for range src.Batches() {
+	if src.fitsByType {
+		return e.revision != before, nil
+	}
+	for range src.Batches() {
+		limit--
+		if limit == 0 {
+			break
 		}
 	}
 	return e.revision != before, nil
@@ -66,7 +82,7 @@ type columnSurvey struct {
 func (e *Evolution) surveyColumn(column schema.Field, values arrow.DataType, epochUnit string) *columnSurvey {
 	s := &columnSurvey{evolution: e, column: e.Index(column.Name), stored: column.Type, values: values}
 	s.widener = e.widenerOf(s.column)
-	s.widener.hasKinds = true
+	s.widener.hasKinds = !e.isFromCSV[s.column]
 	s.widener.hasEpochUnit = epochUnit != ""
 	s.changesKind = s.widener.resolvesConflicts && s.widener.changesKind(column.Type, values)
 	return s
@@ -127,10 +143,14 @@ type jsonSurvey struct {
 	*jsonReader
 	ctx       context.Context
 	evolution *Evolution
+	batches   int // it ends after the rows of that many full batches
 }
 
 func (s *jsonSurvey) next() (arrow.RecordBatch, error) {
-	for s.ctx.Err() == nil {
+	for rows := 0; s.ctx.Err() == nil; rows++ {
+		if rows/batchRows >= s.batches {
+			return nil, io.EOF
+		}
 		err := s.scan.next()
 		if _, isBadLine := errors.AsType[errLine](err); isBadLine {
 			continue
@@ -172,6 +192,6 @@ func (s *jsonSurvey) seeLateKey(key string, member Node) {
 func (s *jsonSurvey) seeValue(column int, n Node) {
 	e := s.evolution
 	w := e.widenerOf(column)
-	w.hasKinds = true
+	w.hasKinds = !e.isFromCSV[column]
 	e.plan(column, e.allowed(column, w, w.forValue(e.planned.Fields[column].Type, n, 1)))
 }

@@ -185,16 +185,6 @@ const maxNanoDays = 106_750
 // NoValue is the reason given when a column defaults to string because the sample has no value for it.
 const NoValue = "no value in the sample"
 
-// IsEmpty reports whether a type inference result says that a column had only nulls, empty lists or empty objects in
-// the sample. Another file may then decide the column's type.
-func IsEmpty(f Finding) bool {
-	why := f.Why
-	for strings.HasPrefix(why, elementsWhy) {
-		why = strings.TrimPrefix(why, elementsWhy)
-	}
-	return why == NoValue || why == noKeysWhy
-}
-
 // decide returns the narrowest type that holds all values of the sample exactly, and the reason.
 func (g *typeGuess) decide() (arrow.DataType, string) {
 	all := fmt.Sprintf("all %s sampled values", formatCount(g.nonNullCount()))

@@ -326,7 +326,7 @@ func (s *Source) startJSON(format string, opts Options) error {
 	s.rows = r
 	r.scan.v.rules.epochUnit = opts.EpochUnit
 	if opts.evolution != nil {
-		s.rows = &jsonSurvey{jsonReader: r, ctx: s.ctx, evolution: opts.evolution}
+		s.rows = &jsonSurvey{jsonReader: r, ctx: s.ctx, evolution: opts.evolution, batches: opts.surveyedBatches}
 	}
 	return nil
 }

@@ -75,7 +75,7 @@ func scalarAppender(b array.Builder, s *integerSpelling, checksKind bool) jsonAp
 		isNested := n.kind == nodeArray || n.kind == nodeObject
 		isWrongScalar := (n.kind == nodeBool && kind != nodeBool) || (n.kind == nodeNumber && kind == nodeBool)
 		keepsKind := checksKind && v.rules.keepsKinds
-		isOtherKind := keepsKind && (n.kind != kind || lacksZone(n.text, t) || isLooseTime(n.text, t))
+		isOtherKind := keepsKind && (n.kind != kind || isOtherTime(n.text, t))
 		changesKind := isOtherKind && !standsFor(Node{v, i}, t)
 		switch {
 		case isNested, isWrongScalar, changesKind:

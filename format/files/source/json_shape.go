@@ -32,12 +32,6 @@ const (
 	maxShapedDepth = 24  // what nests deeper becomes JSON
 )
 
-// Type inference reasons for JSON columns. IsEmpty matches them to recognize columns with only empty lists or objects.
-const (
-	elementsWhy = "elements: "
-	noKeysWhy   = "objects without keys"
-)
-
 var nodeNames = [...]string{"null", "bool", "number", "string", "array", "object"}
 
 // see records the JSON value at node i for type inference.
@@ -144,7 +138,7 @@ func (s *jsonShape) decide(depth int) (arrow.DataType, string) {
 		return s.decideString()
 	case s.only(nodeArray):
 		elem, why := s.elem.decide(depth + 1)
-		return arrow.ListOfField(arrow.Field{Name: "item", Type: elem, Nullable: true}), elementsWhy + why
+		return arrow.ListOfField(arrow.Field{Name: "item", Type: elem, Nullable: true}), "elements: " + why
 	case s.only(nodeObject):
 		return s.decideObject(all, depth)
 	}
@@ -165,7 +159,7 @@ func (s *jsonShape) decideString() (arrow.DataType, string) {
 func (s *jsonShape) decideObject(all string, depth int) (arrow.DataType, string) {
 	switch {
 	case len(s.keys) == 0:
-		return arrow.StructOf(), noKeysWhy
+		return arrow.StructOf(), "objects without keys"
 	case s.repeated > 0:
 		return schema.JSON, "some objects have a key twice"
 	case len(s.keys) > maxNestedKeys:

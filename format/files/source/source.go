@@ -108,6 +108,8 @@ type Options struct {
 	Memory Reservation
 
 	evolution *Evolution // if not nil, it sees the values that do not fit Want, and the batches are meaningless
+
+	surveyedBatches int // how many batches the evolution wants to see
 }
 
 // File is the result of Options.Open or Spool.
@@ -261,18 +263,6 @@ func (s *Source) found(column, what, why string) {
 // Schema returns the output schema: Options.Want, or else the file's schema with field ids from 1. The caller must not
 // change it.
 func (s *Source) Schema() *schema.Schema { return s.schema }
-
-// SampledType returns a column's type as seen in the sample. Nested fields without any value have the type arrow.Null:
-// {"a":null,"b":1} is a struct<a: null, b: int64>.
-func (s *Source) SampledType(column schema.Field) arrow.DataType {
-	if t := s.sampled[column.Name]; t != nil {
-		return t
-	}
-	return column.Type
-}
-
-// HasKinds reports whether a column's type is from JSON values or the file's schema, where 17 and "17" differ.
-func (s *Source) HasKinds(column string) bool { return s.hasKinds && s.sampled[column] != nil }
 
 func (s *Source) keepSampled(column string, t arrow.DataType) {
 	if s.sampled == nil {

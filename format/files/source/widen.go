@@ -30,14 +30,6 @@ type widener struct {
 	narrowsRange      bool // the catalog may prove by zone maps that the stored values fit, as BIGINT in DOUBLE
 }
 
-// UnionOfJSON is schema.Union for the types of columns for which Source.HasKinds holds. There always is one.
-func UnionOfJSON(a, b arrow.DataType) arrow.DataType {
-	if union := schema.Union(a, b); union != nil && schema.Dimensions(a) > 0 { // a stored vector would not change
-		return union
-	}
-	return widener{hasKinds: true, isNew: true, changesScalars: true, resolvesConflicts: true}.forType(a, b, 1)
-}
-
 // kindOf returns the kind of the JSON form of a type other than JSON.
 func kindOf(t arrow.DataType) nodeKind {
 	switch {
@@ -61,23 +53,23 @@ func standsFor(n Node, t arrow.DataType) bool {
 	return arrow.IsFloating(t.ID()) && isFloatWord(n.Text())
 }
 
-// lacksZone reports whether a text is a date or a local time, which type t would turn into an instant by assuming UTC.
-func lacksZone(text []byte, t arrow.DataType) bool {
-	stamp, isTimestamp := t.(*arrow.TimestampType)
-	if !isTimestamp || stamp.TimeZone == "" || bytes.HasSuffix(text, []byte("Z")) {
-		return false
-	}
-	s, err := convert.File.ScanDateTime(stringView(text))
-	return err == nil && !s.HasZone() && isDigit(text[len(text)-1]) // not a word such as infinity
-}
-
-// isLooseTime reports whether t is a date or timestamp, and a text does not begin like 2026-03-01. The parser accepts
-// more, such as infinity or 1-2-3, but a record that has such a string does not mean a time.
-func isLooseTime(text []byte, t arrow.DataType) bool {
+// isOtherTime reports whether t is a date or timestamp type that would change the meaning of a text which it can parse:
+//
+//   - The parser accepts infinity or 1-2-3, but a record that has such a string does not mean a time.
+//   - A type with a zone would turn a date or a local time into an instant, by assuming UTC.
+func isOtherTime(text []byte, t arrow.DataType) bool {
 	if t.ID() != arrow.DATE32 && t.ID() != arrow.TIMESTAMP {
 		return false
 	}
-	return len(text) < len(time.DateOnly) || text[4] != '-' || text[7] != '-'
+	beginsWithDate := len(text) >= len(time.DateOnly) && text[4] == '-' && text[7] == '-'
+	if !beginsWithDate {
+		return true
+	}
+	if !schema.IsZoned(t) || bytes.HasSuffix(text, []byte("Z")) {
+		return false
+	}
+	s, err := convert.File.ScanDateTime(stringView(text))
+	return err == nil && !s.HasZone()
 }
 
 // conflict returns the type for a conflict between t and another type.
@@ -121,7 +113,7 @@ func (w widener) forValue(t arrow.DataType, n Node, depth int) arrow.DataType {
 		return w.infer(n, depth)
 	case standsFor(n, t):
 		return t
-	case !n.is(kindOf(t)), lacksZone(n.Text(), t):
+	case !n.is(kindOf(t)):
 		return w.conflict(t)
 	case n.IsObject():
 		return w.forObject(t.(*arrow.StructType), n, depth)
@@ -133,7 +125,7 @@ func (w widener) forValue(t arrow.DataType, n Node, depth int) arrow.DataType {
 		return withElement(t.(*arrow.ListType), element)
 	}
 
-	holds := func(t arrow.DataType) bool { return !isLooseTime(n.Text(), t) && parses(numberRules(t), t, n.Text()) }
+	holds := func(t arrow.DataType) bool { return !isOtherTime(n.Text(), t) && parses(numberRules(t), t, n.Text()) }
 	if t.ID() == arrow.STRING || holds(t) {
 		return t
 	}
@@ -143,7 +135,9 @@ func (w widener) forValue(t arrow.DataType, n Node, depth int) arrow.DataType {
 // forText widens t for a CSV field that does not fit it.
 func (w widener) forText(t arrow.DataType, text []byte) arrow.DataType {
 	holds := func(t arrow.DataType) bool { return parses(convert.Load, t, text) }
-	if isNestedType(t) || schema.IsJSON(t) || !holds(arrow.BinaryTypes.String) || holds(t) {
+	isDocument := isNestedType(t) || schema.IsJSON(t)
+	noTypeHelps := isDocument || !holds(arrow.BinaryTypes.String) // as for invalid UTF-8
+	if noTypeHelps || holds(t) {
 		return t
 	}
 	var guess typeGuess
@@ -256,9 +250,10 @@ func (w widener) forNestedType(t, values arrow.DataType, depth int) arrow.DataTy
 	case *arrow.ListType:
 		return withElement(t, w.forType(t.Elem(), values.(*arrow.ListType).Elem(), depth+1))
 	case *arrow.MapType:
-		keys := w
-		keys.resolvesConflicts = false // JSON cannot be a key
-		key := keys.forType(t.KeyType(), values.(*arrow.MapType).KeyType(), depth+1)
+		key := w.forType(t.KeyType(), values.(*arrow.MapType).KeyType(), depth+1)
+		if key != t.KeyType() && schema.HoldsExtension(key) { // JSON cannot be a key
+			return w.conflict(t)
+		}
 		item := w.forType(t.ItemType(), values.(*arrow.MapType).ItemType(), depth+1)
 		if key == t.KeyType() && item == t.ItemType() {
 			return t

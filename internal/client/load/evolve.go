@@ -2,13 +2,11 @@ package load
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/files/source"
 )
@@ -92,7 +90,7 @@ func (l *Loader) evolve(ctx context.Context, path string) error {
 		}
 	}
 
-	for _, column := range slices.Sorted(maps.Keys(refusals)) {
+	for _, column := range l.want.Fields {
 		switch err := refusals.Final(column); {
 		case err == nil:
 		case l.opts.MaxRejects == 0:
@@ -106,36 +104,41 @@ func (l *Loader) evolve(ctx context.Context, path string) error {
 
 // plan shows a file to an evolution, with the columns that the table lacks.
 func (o Options) plan(ctx context.Context, e *source.Evolution, path string) error {
-	if o.survey(ctx, e, path) {
+	if o.survey(ctx, e.SeeFile, path) {
 		return ctx.Err()
 	}
 
-	fit, err := inferSchema(ctx, []string{path}, o.Roots, o.Source, nil)
+	sampled, err := sampleFiles(ctx, []string{path}, o.Roots, o.Source, nil)
 	if err != nil {
 		return err
 	}
-	if err := fit.checkNames(path, e.Schema()); err != nil {
+	file := sampled[0]
+	if err := file.checkNames(e.Schema()); err != nil {
 		return err
 	}
-	for _, f := range fit.fields {
-		if e.Index(f.Name) < 0 && !fit.unnamed() { // a file without names is matched by position
-			e.Add(schema.Field{Name: f.Name, Type: f.Type, Nullable: true, IsInferred: true})
+	hasNames := file.hasNames()
+	for _, c := range file.columns {
+		if hasNames && e.Index(c.Name) < 0 {
+			e.Add(schema.Field{Name: c.Name, Type: c.Type, Nullable: true, IsInferred: true})
 		}
 	}
-	o.survey(ctx, e, path) // the load itself will report a mismatch
+	o.survey(ctx, e.SeeFile, path) // the load itself will report a mismatch
 	return ctx.Err()
 }
 
+// fileSurvey is Evolution.SeeFile or Evolution.SeeFirstRows.
+type fileSurvey func(ctx context.Context, path string, opts source.Options) (hasChanged bool, _ error)
+
 // survey shows files to an evolution until its plan no longer changes: a type that was chosen for a later value may not
 // hold an earlier one, as DOUBLE does not hold each BIGINT. It reports whether all files can be opened for the plan.
-func (o Options) survey(ctx context.Context, e *source.Evolution, files ...string) (allOpen bool) {
+func (o Options) survey(ctx context.Context, see fileSurvey, files ...string) (allOpen bool) {
 	opts := o.Source
 	for isStable := false; !isStable; {
 		isStable = true
 		allOpen = true
 		for _, path := range files {
 			opts.Parts = source.PathParts(o.Roots, path)
-			hasChanged, err := e.SeeFile(ctx, path, opts)
+			hasChanged, err := see(ctx, path, opts)
 			isStable = isStable && !hasChanged
 			allOpen = allOpen && err == nil
 		}
@@ -143,36 +146,14 @@ func (o Options) survey(ctx context.Context, e *source.Evolution, files ...strin
 	return allOpen
 }
 
-// newColumns returns the columns of a new table. With Options.Evolve they fit all rows, and not only the samples.
-func (l *Loader) newColumns(ctx context.Context, fit *schemaUnion) ([]schema.Field, error) {
-	declared := slices.Collect(maps.Keys(l.opts.NewTable.Types))
-	hasDefinition := l.opts.Source.Table != nil
-	e := source.NewEvolution(&schema.Schema{}, nil)
-	for _, f := range fit.fields {
-		isDeclared := slices.ContainsFunc(declared, func(name string) bool { return ident.Equal(name, f.Name) })
-		f.IsInferred = !isDeclared && !hasDefinition
-		e.Add(f)
-	}
-	if l.opts.Evolve && !hasDefinition {
-		l.opts.survey(ctx, e, l.opts.Files...)
-	}
-
-	columns := e.Schema().Fields
-	for i := range columns {
-		columns[i].ID = int32(i + 1)
-	}
-	return columns, ctx.Err()
-}
-
 // checkNames rejects a file whose guessed header shares no name with the table, because that row may be data.
-func (f *schemaUnion) checkNames(path string, table *schema.Schema) error {
-	known := func(field schema.Field) bool { return table.Index(field.Name) >= 0 }
-	if !f.byLook || slices.ContainsFunc(f.fields, known) {
+func (s fileSample) checkNames(table *schema.Schema) error {
+	if !s.isHeaderGuessed || slices.ContainsFunc(table.Names(), s.hasColumn) {
 		return nil
 	}
 	return fault.Errorf(fault.SchemaMismatch,
 		"%s: cannot tell whether the first row is a header or data: %s; the table has none of these columns",
-		path, strings.Join(f.schema().Names(), ", ")).
+		s.path, strings.Join(s.names(), ", ")).
 		WithHint("specify --header or --header=false")
 }
 
@@ -197,9 +178,10 @@ func (l *Loader) apply(
 		return false, nil
 	}
 	cause := fault.FromError(err)
-	err = fault.Errorf(cause.Code, "%s: %s", path, cause.Message).WithHint("%s", cause.Hint)
+	err = fault.Errorf(cause.Code, "%s: %s", path, cause.Message).WithHint("%s", cause.Hint).WithState(cause.State)
 	isRefusal := cause.Code == fault.InvalidArgument || cause.Code == fault.SchemaMismatch
-	if change.From == nil || !isRefusal {
+	hasAlternative := change.From != nil || source.HidesKeys(err)
+	if !isRefusal || !hasAlternative {
 		return false, err
 	}
 	refusals[change.Name] = append(refusals[change.Name], err)

@@ -1,28 +1,49 @@
 package load
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"github.com/tarnlake/tarn/api/convert"
-	"math"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/format/files/source"
 )
 
-// inferSchema samples each file and returns a schema that fits all files. Hive-style directories (key=value) below
+// inferSchema samples each file and plans a table that fits all samples. Hive-style directories (key=value) below
 // roots add columns. each, if not nil, receives each file's inferred properties, such as its delimiter and column
 // types.
 func inferSchema(
 	ctx context.Context, files, roots []string, opts source.Options, each func(path string, found []source.Finding),
-) (*schemaUnion, error) {
-	fit := &schemaUnion{}
+) (*inference, error) {
+	sampled, err := sampleFiles(ctx, files, roots, opts, each)
+	if err != nil {
+		return nil, err
+	}
+	fit, err := infer(sampled, opts)
+	if err != nil {
+		return nil, err
+	}
+
+	var doubtful []string
+	for _, file := range sampled {
+		if slices.ContainsFunc(file.columns, fit.plan.MayLack) {
+			doubtful = append(doubtful, file.path)
+		}
+	}
+	Options{Roots: roots, Source: opts}.survey(ctx, fit.plan.SeeFirstRows, doubtful...)
+	return fit, ctx.Err()
+}
+
+// sampleFiles returns the samples of the files that have rows, or of the only file.
+func sampleFiles(
+	ctx context.Context, files, roots []string, opts source.Options, each func(path string, found []source.Finding),
+) (sampled []fileSample, _ error) {
 	for _, path := range files {
 		if readOnce(path) && opts.Spooled[path] == nil && len(files) > 1 {
 			return nil, fault.Errorf(fault.Unsupported,
@@ -44,271 +65,149 @@ func inferSchema(
 			each(path, src.Explain())
 		}
 		if len(files) == 1 || !src.NoRows() {
-			err = fit.add(path, src)
+			sampled = append(sampled, sampleOf(path, src))
 		}
 		src.Close()
-		if err != nil {
-			return nil, err
-		}
 	}
-	if len(fit.fields) == 0 {
+	if len(sampled) == 0 || len(sampled[0].columns) == 0 {
 		return nil, fault.Errorf(fault.BadInput, "%s and %d more: all files are empty: no columns to infer",
 			files[0], len(files)-1).
 			WithHint("create the table first: tarn table create")
 	}
-	if err := fit.checkHeaders(); err != nil {
-		return nil, err
+	return sampled, nil
+}
+
+// fileSample is what the beginning of a file says about its columns.
+type fileSample struct {
+	path            string
+	columns         []source.SampledColumn
+	isHeaderGuessed bool
+	titleWarning    string // "", unless the first row may be a title
+}
+
+func sampleOf(path string, src *source.Source) fileSample {
+	s := fileSample{path: path, columns: src.SampledColumns()}
+	for _, found := range src.Explain() {
+		s.isHeaderGuessed = s.isHeaderGuessed || found.Why == source.NamesByLook
+		if found.Found == source.MaybeTitle {
+			s.titleWarning = path + ": " + found.Why
+		}
 	}
-	return fit, fit.replaceMisfits(ctx, roots, opts)
+	return s
+}
+
+func (s fileSample) names() (names []string) {
+	for _, c := range s.columns {
+		names = append(names, c.Name)
+	}
+	return names
+}
+
+// hasNames reports whether the file names its columns. Otherwise they are matched by position.
+func (s fileSample) hasNames() bool {
+	for i, c := range s.columns {
+		if c.Name != fmt.Sprintf("column%d", i+1) {
+			return true
+		}
+	}
+	return false
+}
+
+func (s fileSample) hasColumn(name string) bool {
+	return slices.ContainsFunc(s.columns, func(c source.SampledColumn) bool { return ident.Equal(c.Name, name) })
+}
+
+// inference is the plan for a new table: the evolution of a table without columns, which has seen the samples.
+type inference struct {
+	plan            *source.Evolution
+	samples         []fileSample
+	isHeaderGuessed bool // in any file
+}
+
+// infer plans the columns of all samples, in the order of their appearance. It names the columns of the samples that
+// have no names.
+func infer(samples []fileSample, opts source.Options) (*inference, error) {
+	f := &inference{plan: source.NewEvolution(&schema.Schema{}, nil), samples: samples}
+	var named, unnamed []fileSample
+	for _, s := range samples {
+		f.isHeaderGuessed = f.isHeaderGuessed || s.isHeaderGuessed
+		if s.hasNames() {
+			named = append(named, s)
+		} else {
+			unnamed = append(unnamed, s)
+		}
+	}
+
+	for _, s := range named {
+		if err := f.see(s, opts); err != nil {
+			return nil, err
+		}
+	}
+	names := f.plan.Schema().Names()
+	for _, s := range unnamed {
+		if len(s.columns) == len(names) {
+			for i, name := range names {
+				s.columns[i].Name = name
+			}
+		}
+		if err := f.see(s, opts); err != nil {
+			return nil, err
+		}
+	}
+	return f, f.checkHeaders()
+}
+
+// see shows a sample to the plan.
+func (f *inference) see(s fileSample, opts source.Options) error {
+	declared := slices.Collect(maps.Keys(opts.Types))
+	for _, c := range s.columns {
+		isDeclared := slices.ContainsFunc(declared, func(name string) bool { return ident.Equal(name, c.Name) })
+		c.IsInferred = !isDeclared && opts.Table == nil
+		c.Nullable = true
+		if f.plan.SeeColumn(c) {
+			continue
+		}
+		planned := f.plan.Schema().Fields[f.plan.Index(c.Name)].Type
+		return fault.Errorf(fault.SchemaMismatch, "column %q is %s in %s and %s in other files; no type can hold both",
+			c.Name, schema.TypeText(source.StoredType(c.Type)), s.path, schema.TypeText(planned)).
+			WithHint("ingest the files into two tables, or convert the column in one file first")
+	}
+	return nil
 }
 
 // checkHeaders fails if the guessed header rows of two CSV files have no name in common, because those rows may be
 // data, as in the parts of a split file.
-func (f *schemaUnion) checkHeaders() error {
-	for _, file := range f.files {
-		known := func(field schema.Field) bool { return f.files[0].Index(field.Name) >= 0 }
-		if !f.byLook || slices.ContainsFunc(file.Fields, known) {
+func (f *inference) checkHeaders() error {
+	first := f.samples[0]
+	for _, s := range f.samples {
+		if !f.isHeaderGuessed || slices.ContainsFunc(s.names(), first.hasColumn) {
 			continue
 		}
 		return fault.Errorf(fault.SchemaMismatch,
-			"cannot tell whether the first rows of %s and %s are headers or data: %s; %s", f.files[0].path, file.path,
-			strings.Join(f.files[0].Names(), ", "), strings.Join(file.Names(), ", ")).
+			"cannot tell whether the first rows of %s and %s are headers or data: %s; %s", first.path, s.path,
+			strings.Join(first.names(), ", "), strings.Join(s.names(), ", ")).
 			WithHint("specify --header or --header=false")
 	}
 	return nil
 }
 
-// schemaUnion is a schema that fits several files: it has the columns of all files,
-// in order of appearance, each with a type that holds all values seen.
-type schemaUnion struct {
-	fields   []schema.Field // all-null columns and nested fields have type arrow.Null
-	from     []string       // for each column the file that determined its type; "" if no file had a value
-	hasKinds []bool         // for each column, whether a conflict makes it JSON: no CSV file has it
-	byLook   bool           // some file's header was a guess
-	titles   []string       // a warning for each file whose first row may be a title
-	files    []fileSchema
-}
-
-// fileSchema is the inferred schema of a single file.
-type fileSchema struct {
-	path string
-	*schema.Schema
-}
-
-// schema returns the combined schema of all input files, with types that a table can store.
-func (f *schemaUnion) schema() *schema.Schema {
-	fields := slices.Clone(f.fields)
-	for i := range fields {
-		fields[i].Type = source.StoredType(fields[i].Type)
+// schema returns the planned columns, with ids.
+func (f *inference) schema() *schema.Schema {
+	columns := f.plan.Schema().Fields
+	for i := range columns {
+		columns[i].ID = int32(i + 1)
 	}
-	return &schema.Schema{ID: 1, Fields: fields}
+	return &schema.Schema{ID: 1, Fields: columns}
 }
 
 // maybeDataNames returns the column names if the guessed header may be data, because all columns are strings. Otherwise
 // it returns nil.
-func (f *schemaUnion) maybeDataNames() []string {
+func (f *inference) maybeDataNames() []string {
 	notText := func(x schema.Field) bool { return x.Type.ID() != arrow.STRING }
-	if !f.byLook || slices.ContainsFunc(f.schema().Fields, notText) {
+	if !f.isHeaderGuessed || slices.ContainsFunc(f.schema().Fields, notText) {
 		return nil
 	}
 	return f.schema().Names()
-}
-
-// replaceMisfits makes a column a string if a sampled value does not fit the union type. For example, the union of
-// timestamp[us] and timestamp[ns] is timestamp[ns], which cannot hold the year 9999.
-func (f *schemaUnion) replaceMisfits(ctx context.Context, roots []string, opts source.Options) error {
-	for _, file := range f.files {
-		doubtful := f.doubtful(file.Schema)
-		if len(doubtful) == 0 {
-			continue
-		}
-		found, err := readMisfits(ctx, file.path, roots, opts, f.schema())
-		if found[""] && len(doubtful) > 1 { // the reader did not name the column
-			found, err = f.tryEach(ctx, file.path, roots, opts, doubtful)
-		}
-		if err != nil {
-			return err
-		}
-		for _, i := range doubtful {
-			if found.has(f.fields[i].Name) {
-				f.fields[i].Type = f.conflictType(i)
-			}
-		}
-	}
-	return nil
-}
-
-// conflictType returns the type of a column whose values no narrower type holds.
-func (f *schemaUnion) conflictType(column int) arrow.DataType {
-	t := f.fields[column].Type
-	if f.hasKinds[column] && t.ID() != arrow.TIMESTAMP { // times are strings in JSON
-		return schema.JSON
-	}
-	return arrow.BinaryTypes.String
-}
-
-// tryEach finds the columns whose values do not fit, by sampling a file once per column with the remaining columns as
-// strings.
-func (f *schemaUnion) tryEach(
-	ctx context.Context, path string, roots []string, opts source.Options, columns []int,
-) (misfits, error) {
-	all := misfits{}
-	for _, alone := range columns {
-		fields := f.schema().Fields
-		for _, i := range columns {
-			if i != alone {
-				fields[i].Type = arrow.BinaryTypes.String
-			}
-		}
-		found, err := readMisfits(ctx, path, roots, opts, &schema.Schema{ID: 1, Fields: fields})
-		if err != nil {
-			return nil, err
-		}
-		if len(found) > 0 {
-			all[fields[alone].Name] = true
-		}
-	}
-	return all, nil
-}
-
-// doubtful returns the columns whose combined type, chosen for all input files, may not hold every value of this file.
-func (f *schemaUnion) doubtful(file *schema.Schema) (columns []int) {
-	for i, field := range f.fields {
-		at := file.Index(field.Name)
-		if at >= 0 && f.from[i] != "" && schema.Converts(file.Fields[at].Type, field.Type) == schema.SomeValues {
-			columns = append(columns, i)
-		}
-	}
-	return columns
-}
-
-// misfits are the columns with values that do not fit a schema. The key "" stands for
-// any column.
-type misfits map[string]bool
-
-func (m misfits) has(column string) bool { return m[column] || m[""] }
-
-// readMisfits samples a file and returns the columns that do not fit the schema want. For an unreadable file, every
-// column may be at fault. The only error is the context's.
-func readMisfits(
-	ctx context.Context, path string, roots []string, opts source.Options, want *schema.Schema,
-) (misfits, error) {
-	found := misfits{}
-	opts.Parts = source.PathParts(roots, path)
-	opts.Types = nil
-	opts.Want = &schema.Schema{ID: want.ID, Fields: slices.Clone(want.Fields)}
-	for i := range want.Fields {
-		opts.Want.Fields[i].IsInferred = true // like the new table, so that its JSON columns take any value
-	}
-	opts.Sequences = convert.Placeholders
-	opts.MaxRejects = math.MaxInt64
-	opts.OnReject = func(r source.Reject) { found[r.Column] = true }
-	src, err := source.Open(ctx, path, opts)
-	if err != nil {
-		found[""] = true
-		return found, ctx.Err()
-	}
-	defer src.Close()
-	for _, err := range src.Batches() {
-		if err != nil {
-			found[""] = true
-		}
-		break
-	}
-	return found, ctx.Err()
-}
-
-func (f *schemaUnion) add(path string, src *source.Source) error {
-	empty := map[string]bool{}
-	for _, found := range src.Explain() {
-		empty[found.Column] = source.IsEmpty(found)
-		f.byLook = f.byLook || found.Why == source.NamesByLook
-		if found.Found == source.MaybeTitle {
-			f.titles = append(f.titles, path+": "+found.Why)
-		}
-	}
-	fields := slices.Clone(src.Schema().Fields)
-	for i, field := range fields {
-		fields[i].Type = src.SampledType(field)
-	}
-	fields = f.shareNames(fields)
-	f.files = append(f.files, fileSchema{path, &schema.Schema{ID: 1, Fields: fields}})
-	for _, field := range fields {
-		from := path
-		if empty[field.Name] {
-			from = ""
-		}
-		if err := f.fit(field, from, src.HasKinds(field.Name)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// shareNames copies column names between files with and without a header, because files without a header are matched by
-// position.
-func (f *schemaUnion) shareNames(fields []schema.Field) []schema.Field {
-	if len(f.fields) != len(fields) || unnamed(f.fields) == unnamed(fields) {
-		return fields
-	}
-	from := fields
-	to := f.fields
-	if unnamed(fields) {
-		from = f.fields
-		to = fields
-	}
-	for i := range to {
-		to[i].Name = from[i].Name
-	}
-	return fields
-}
-
-// fit merges one file's column into the combined schema: it adds the column, or widens its type. A column that was all
-// null so far accepts any type.
-func (f *schemaUnion) fit(field schema.Field, from string, hasKinds bool) error {
-	i := (&schema.Schema{Fields: f.fields}).Index(field.Name)
-	if i >= 0 {
-		f.hasKinds[i] = f.hasKinds[i] && hasKinds
-	}
-	switch {
-	case i < 0:
-		field.ID = int32(len(f.fields) + 1)
-		field.Nullable = true
-		f.fields = append(f.fields, field)
-		f.from = append(f.from, from)
-		f.hasKinds = append(f.hasKinds, hasKinds)
-		return nil
-	case f.hasKinds[i]:
-		f.fields[i].Type = source.UnionOfJSON(f.fields[i].Type, field.Type)
-		f.from[i] = cmp.Or(f.from[i], from)
-		return nil
-	case from == "":
-		return nil
-	case f.from[i] == "":
-		f.fields[i].Type = field.Type
-		f.from[i] = from
-		return nil
-	}
-	t := schema.Union(f.fields[i].Type, field.Type)
-	if t == nil {
-		return fault.Errorf(fault.SchemaMismatch, "column %q is %s in %s and %s in %s; no type can hold both",
-			field.Name, schema.TypeText(f.fields[i].Type), f.from[i], schema.TypeText(field.Type), from).
-			WithHint("ingest the files into two tables, or convert the column in one file first")
-	}
-	f.fields[i].Type = t
-	return nil
-}
-
-// unnamed reports whether the columns have no names in the file.
-func (f *schemaUnion) unnamed() bool { return unnamed(f.fields) }
-
-func unnamed(fields []schema.Field) bool {
-	for i, field := range fields {
-		if field.Name != fmt.Sprintf("column%d", i+1) {
-			return false
-		}
-	}
-	return true
 }
 
 // Finding is an inferred property of a file, with the reason for it.

@@ -39,6 +39,9 @@ func TestInference(t *testing.T) {
 		"a BIGINT, b BOOLEAN": {"a\n1\n", "", "a,b\n2,true\n"},
 		"a VARCHAR":           {"a\n1\n2\n", "a\n3\nx\n"},
 		"a BIGINT, b DATE":    {"a,b\n1,\n", "a,b\n2,2024-01-01\n"},
+		"t VARCHAR":           {"t\n9999-01-01 10:00:00\n", "t\n2024-01-01 10:00:00.123456789\n"},
+		"x DOUBLE":            {"x\n1\n", "x\n1e300\n"},
+		"y VARCHAR":           {"y\n9007199254740993\n", "y\n1e300\n"},
 		"a TIMESTAMP":         {"a\n2024-01-01\n", "a\n2024-01-01 10:00:00\n"},
 	} {
 		var got []string
@@ -53,9 +56,6 @@ func TestInference(t *testing.T) {
 
 func TestEvolution(t *testing.T) {
 	table := inferred(t, "id,price\n1,1.10\n")
-	for i := range table.Fields {
-		table.Fields[i].IsInferred = true
-	}
 	for text, want := range map[string][]string{
 		"id,price\n2,2.5\n":         nil,
 		"id,price,ok\n2,2.5,true\n": {"new column ok BOOLEAN"},

@@ -60,21 +60,25 @@ func (l *Loader) createTable(ctx context.Context) (wire.TableInfo, error) {
 		l.notice("the first row was used as the header: %s; use --header=false if it is data",
 			strings.Join(names, ", "))
 	}
-	for _, warning := range fit.titles {
-		l.notice("%s", warning)
+	for _, s := range fit.samples {
+		if s.titleWarning != "" {
+			l.notice("%s", s.titleWarning)
+		}
 	}
 	if err := l.checkKey(fit.schema()); err != nil {
 		return wire.TableInfo{}, err
 	}
 
-	columns, err := l.newColumns(ctx, fit)
-	if err != nil {
+	if l.opts.Evolve && l.opts.Source.Table == nil { // the columns must fit all rows, and not only the samples
+		l.opts.survey(ctx, fit.plan.SeeFile, l.opts.Files...)
+	}
+	if err := ctx.Err(); err != nil {
 		return wire.TableInfo{}, err
 	}
 
 	t := l.opts.NewTable
 	create := wire.CreateTable{
-		Name: l.opts.Table, Fields: columns, PartitionBy: t.PartitionBy, SortBy: t.SortBy,
+		Name: l.opts.Table, Fields: fit.schema().Fields, PartitionBy: t.PartitionBy, SortBy: t.SortBy,
 		Options: wire.TableOptions{
 			Profile:    t.Profile,
 			Lookup:     t.Lookup,
@@ -203,7 +207,7 @@ func plainList(parts []string) string {
 
 // inferAll infers a schema from the beginning of each input file. A pipe cannot be reopened, so it is spooled for an
 // evolution, and otherwise stays open for the load.
-func (l *Loader) inferAll(ctx context.Context) (*schemaUnion, error) {
+func (l *Loader) inferAll(ctx context.Context) (*inference, error) {
 	if l.opts.Evolve {
 		if err := l.spoolPipes(ctx); err != nil {
 			return nil, err
@@ -218,8 +222,7 @@ func (l *Loader) inferAll(ctx context.Context) (*schemaUnion, error) {
 			return nil, err
 		}
 		l.pipe = src
-		fit := &schemaUnion{}
-		return fit, fit.add(l.opts.Files[0], l.pipe)
+		return infer([]fileSample{sampleOf(l.opts.Files[0], src)}, opts)
 	}
 	return inferSchema(ctx, l.opts.Files, l.opts.Roots, opts, nil)
 }

@@ -60,7 +60,7 @@ func (d *Decoder) checkWidens() error {
 		if c.err == nil || (hasMeaning && d.evolution.CanWiden(i, c.Node, c.declared)) {
 			continue
 		}
-		if refusal := d.config.Refusals.Final(d.rows.fields[i].Name); refusal != nil {
+		if refusal := d.config.Refusals.Final(d.rows.fields[i]); refusal != nil {
 			return fmt.Errorf("%w; %s", c.err, fault.FromError(refusal).Message)
 		}
 		return c.err
@@ -94,8 +94,8 @@ func (d *Decoder) checkNewColumns(fields []field) error {
 				name, MaxColumns)
 		case 0 <= planned && planned < len(d.config.Table.Fields):
 			return fmt.Errorf("field %.60q differs from a column only in case", name)
-		case len(d.config.Refusals[name]) > 0:
-			refusal := fault.FromError(d.config.Refusals[name][0])
+		case len(d.config.Refusals.OfTypes(name)) > 0:
+			refusal := fault.FromError(d.config.Refusals.OfTypes(name)[0])
 			return fmt.Errorf("field %.60q cannot become a column: %s", name, refusal.Message)
 		}
 		added.Fields = append(added.Fields, schema.Field{ID: int32(i + 1), Name: name, Type: arrow.BinaryTypes.String})

@@ -1,0 +1,24 @@
+package rights
+
+import (
+	"testing"
+
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/test/kit"
+)
+
+func TestOldVersionShowsNoRemovedNames(t *testing.T) {
+	withColumn := func(text string) *schema.Schema {
+		return &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "c", Type: kit.Must(schema.ParseType(text))}}}
+	}
+	then := withColumn("STRUCT(n INT, sent STRUCT(ana INT, bob INT)[])")
+	for now, isAllowed := range map[string]bool{
+		"STRUCT(n JSON, sent STRUCT(ana INT, bob INT, eve INT)[])": true,
+		"STRUCT(n INT, sent STRUCT(ana INT)[])":                    false,
+		"STRUCT(n INT, sent JSON)":                                 false,
+		"JSON":                                                     false,
+	} {
+		err := Access{filtered: true}.CheckVersion("t", 1, then, withColumn(now))
+		kit.WantEqual(t, now, err == nil, isAllowed)
+	}
+}

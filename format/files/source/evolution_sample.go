@@ -1,0 +1,93 @@
+package source
+
+import (
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/schema"
+)
+
+// SampledColumn is a column with the type of a file's sample. A column or field without any value has the type
+// arrow.Null: {"a":null,"b":1} is a struct<a: null, b: int64>.
+type SampledColumn struct {
+	schema.Field
+	hasKinds bool // the type is from JSON values or the file's schema, where 17 and "17" differ
+}
+
+// SampledColumns returns the columns of a source that was opened without Options.Want.
+func (s *Source) SampledColumns() []SampledColumn {
+	hasNoValue := map[string]bool{}
+	for _, found := range s.findings {
+		hasNoValue[found.Column] = found.Why == NoValue
+	}
+
+	columns := make([]SampledColumn, len(s.schema.Fields))
+	for i, f := range s.schema.Fields {
+		sampled := s.sampled[f.Name]
+		switch {
+		case sampled != nil:
+			f.Type = sampled
+		case hasNoValue[f.Name]:
+			f.Type = arrow.Null
+		}
+		columns[i] = SampledColumn{Field: f, hasKinds: s.hasKinds && sampled != nil}
+	}
+	return columns
+}
+
+// SeeColumn plans a column that the table lacks for the sample of one more file. It returns false if no type holds both
+// this and the earlier samples, as for a struct and a column of a CSV file. The planned type may lack a few values of
+// each sample; see MayLack.
+func (e *Evolution) SeeColumn(c SampledColumn) (fits bool) {
+	i := e.Index(c.Name)
+	if i < 0 {
+		i = e.Columns()
+		e.Add(c.Field)
+	}
+	if !c.hasKinds && c.IsInferred && c.Type.ID() != arrow.NULL {
+		e.isFromCSV[i] = true
+	}
+
+	w := widener{hasKinds: !e.isFromCSV[i], isNew: true, changesScalars: true, resolvesConflicts: true}
+	wider := w.forSample(e.planned.Fields[i].Type, c.Type)
+	if wider == nil {
+		return false
+	}
+	e.plan(i, e.allowed(i, w, wider))
+	return true
+}
+
+// forSample widens the type of a new column for the type of a sample. It returns nil if it cannot.
+func (w widener) forSample(t, sample arrow.DataType) arrow.DataType {
+	union := schema.Union(t, sample)
+	isVector := schema.Dimensions(t) > 0 // forType would not change it
+	switch {
+	case arrow.TypeEqual(t, sample):
+		return t
+	case isVector && union != nil:
+		return union
+	case w.hasKinds:
+		return w.forType(t, sample, 1)
+	case hasNoValues(sample):
+		return t
+	case hasNoValues(t):
+		return sample
+	}
+	return union
+}
+
+// hasNoValues reports whether a sampled type stands only for nulls, empty lists and empty objects.
+func hasNoValues(t arrow.DataType) bool {
+	switch t := t.(type) {
+	case *arrow.ListType:
+		return hasNoValues(t.Elem())
+	case *arrow.StructType:
+		return t.NumFields() == 0
+	}
+	return t.ID() == arrow.NULL
+}
+
+// MayLack reports whether the type that SeeColumn has planned may lack values of a sample, as TIMESTAMP_NS lacks the
+// year 9999. SeeFirstRows then finds them.
+func (e *Evolution) MayLack(c SampledColumn) bool {
+	planned := e.planned.Fields[e.Index(c.Name)].Type
+	return schema.Converts(c.Type, planned) == schema.SomeValues
+}
