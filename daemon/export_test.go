@@ -54,10 +54,6 @@ func (n *Node) SavedKeysIndex() uint64         { return n.network.savedKeysIndex
 
 func (n *Node) CheckConnection(p auth.Peer) error { return n.network.checkConnection(p) }
 
-func (n *Node) Admit(ctx context.Context, r auth.JoinRequest) (auth.JoinAnswer, error) {
-	return n.admit(ctx, r)
-}
-
 func (n *Node) ExpiredRows(ctx context.Context, t *catalog.Snapshot) *expr.Expr {
 	return n.expiredRows(ctx, t)
 }

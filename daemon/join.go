@@ -210,12 +210,6 @@ func (n *Node) admit(ctx context.Context, r auth.JoinRequest) (auth.JoinAnswer, 
 		return auth.JoinAnswer{}, err
 	}
 
-	if r.Facts.Protocols == "" {
-		return auth.JoinAnswer{}, fault.Errorf(fault.Unsupported,
-			"the joining node runs a development build before Tarn 0.1.0, which this cluster does not support").
-			WithHint("start it with the same tarn as the other nodes, in an empty directory")
-	}
-
 	protocols, err := catalog.ParseProtocolRange(r.Facts.Protocols)
 	if err != nil {
 		return auth.JoinAnswer{}, fault.Errorf(fault.InvalidArgument, "%w", err)

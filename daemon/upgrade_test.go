@@ -1,15 +1,12 @@
 package daemon_test
 
 import (
-	"context"
 	"reflect"
 	"testing"
-	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
-	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
@@ -72,8 +69,6 @@ func TestUpgradeOneByOne(t *testing.T) {
 		kit.WantEqual(t, "the finalization", kit.Must(finalize(c, 2)), wire.Finalized{From: 1, To: 2})
 		kit.WantEqual(t, "its repetition", kit.Must(finalize(c, 0)), wire.Finalized{From: 2, To: 2})
 
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
 		back := configAs(c, 2, olderBuild)
 		c.Stop(2)
 		if err := testnode.New(t, back).TryStart(); !fault.IsCode(err, fault.Unsupported) {
@@ -84,9 +79,6 @@ func TestUpgradeOneByOne(t *testing.T) {
 		joiner.Protocols = olderBuild
 		if err := testnode.New(t, joiner).TryStart(); !fault.IsCode(err, fault.Unsupported) {
 			t.Errorf("an older build joins: %v; want that it is too old", err)
-		}
-		if _, err := c.Nodes[0].Admit(ctx, auth.JoinRequest{}); !fault.IsCode(err, fault.Unsupported) {
-			t.Errorf("a build before 0.1.0, which reports no protocols, joins: %v; want that it is too old", err)
 		}
 		back.Protocols = newerBuild
 		c.StartWith(2, back)

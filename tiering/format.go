@@ -179,9 +179,6 @@ func writeHeader(fsys FS, dir string, h diskHeader) error {
 // ErrForeign is wrapped by the error for a disk of another cluster.
 var ErrForeign = errors.New("the disk belongs to another cluster")
 
-// ErrOldFormat is wrapped by the error for a disk that was formatted before Tarn 0.1.0.
-var ErrOldFormat = errors.New("the disk was formatted by a development build before Tarn 0.1.0")
-
 // Mount opens the disk in dir. It fails if there is no header, which is how an unmounted
 // device looks, if the header is damaged, and for disks of another cluster or a newer
 // format. It changes nothing on the disk.
@@ -213,9 +210,6 @@ func ClusterOf(fsys FS, dir string) (string, error) {
 func readHeader(fsys FS, dir string) (diskHeader, error) {
 	at := filepath.Join(dir, HeaderName)
 	f, err := fsys.Open(at)
-	if IsNotExist(err) && hasOldHeader(fsys, dir) {
-		return diskHeader{}, fmt.Errorf("mount %s: %w", dir, ErrOldFormat)
-	}
 	if IsNotExist(err) {
 		return diskHeader{}, fmt.Errorf(
 			"mount %s: there is no %s: the directory is not a disk, or its disk is not mounted: %w",
@@ -242,12 +236,6 @@ func readHeader(fsys FS, dir string) (diskHeader, error) {
 	return h, nil
 }
 
-// hasOldHeader reports whether dir has the header file of the builds before 0.1.0.
-func hasOldHeader(fsys FS, dir string) bool {
-	entries, _ := fsys.ReadDir(dir) // the caller reports the missing header
-	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == "medium.json" })
-}
-
 // parseHeader parses and verifies the content of disk.json.
 func parseHeader(b []byte) (diskHeader, error) {
 	var h diskHeader
@@ -259,8 +247,6 @@ func parseHeader(b []byte) (diskHeader, error) {
 		return h, fmt.Errorf("has the format %.40q, not %q", h.Format, headerFormat)
 	case h.Version > compat.Disk.Version && !h.hasDamagedVersion(): // the rule of the checksum may have changed
 		return h, compat.Disk.Check(h.Version)
-	case h.Version == 1 && h.PackKey == "":
-		return h, fmt.Errorf("has version 1: %w", ErrOldFormat)
 	case h.Version != compat.Disk.Version || h.Checksum != h.sum():
 		return h, errors.New("is damaged: its checksum does not match")
 	}

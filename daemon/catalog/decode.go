@@ -60,11 +60,6 @@ func openRecords(r io.Reader) (*zstd.Decoder, error) {
 	if err := compat.CatalogSnapshot.CheckMagic(statePrefix, magic); err != nil {
 		return nil, err
 	}
-	if string(magic) > statePrefix && string(magic) < stateMagic {
-		return nil, errors.New(
-			"catalog snapshot: written by a development build before Tarn 0.1.0, whose format this build cannot read",
-		)
-	}
 	if string(magic) != stateMagic {
 		return nil, fmt.Errorf("catalog snapshot: unknown magic bytes %q; this build reads %q", magic, stateMagic)
 	}

@@ -17,27 +17,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// A state on disk (a Raft snapshot) is the eight bytes stateMagic and one zstd stream of JSON records, one per line, in
-// this order:
-//
-//	meta
-//	{proposal}
-//	{epoch {txn}} {attempts}
-//	trust {join} {token} {certificate}
-//	audit_ends {audit}
-//	{node} {disk} {group}
-//	{table {commit} trees {producer} {key}}, and the same again for dropped and staged tables
-//	{object}, for each ObjectKind
-//	{statement} outcomes
-//	files {incomplete} {garbage}
-//	{wanted} {part}
-//	{manifest}, in an export
-//	end
-//
-// The records trees and files have the roots and the changed nodes of B+ trees in binary form, with references to
-// manifests. Proposals, txns, producers, keys and statements are ordered by age, everything else by id. The same state
-// always has the same bytes. The end record has the number and the hash of all other records, so that truncation and
-// damage are detected.
+// A state on disk (a Raft snapshot) is the eight bytes stateMagic and one zstd stream of JSON records, one per line.
+// docs/internals/catalog-format.md specifies them and their order. The same state always has the same bytes.
 
 // stateMagic begins the catalog's Raft snapshots. Its last byte is the format version.
 var stateMagic = compat.CatalogSnapshot.Magic(statePrefix)

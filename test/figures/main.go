@@ -1,6 +1,6 @@
 // Figures prints the size of the repository at some commits, in a column for each:
 //
-//	go run ./test/figures v0.1.0 HEAD
+//	go run ./test/figures v1.0.0-rc.1 HEAD
 //
 // Code is measured in Go's tokens, so that neither wrapping nor longer names or comments count as growth.
 package main

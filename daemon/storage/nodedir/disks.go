@@ -331,10 +331,6 @@ func deviceOf(dir string) (uint64, bool) {
 
 func mountOrFormat(disk tiering.FS, at, cluster string) (*tiering.Disk, error) {
 	m, err := tiering.Mount(disk, at, cluster)
-	if errors.Is(err, tiering.ErrOldFormat) {
-		return nil, oldFormatError("disk", at)
-	}
-
 	if errors.Is(err, tiering.ErrForeign) {
 		return nil, fault.Errorf(fault.Conflict, "%w", err).
 			WithHint("use an empty directory; the existing files were left unchanged")

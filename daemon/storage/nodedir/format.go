@@ -15,10 +15,7 @@ import (
 // build cannot read. It writes nothing, and must be called before anything in dir is changed.
 // Missing and damaged files are not its concern.
 func CheckFormat(dir string) error {
-	switch _, err := tiering.ClusterOf(tiering.Host, dir); {
-	case errors.Is(err, tiering.ErrOldFormat):
-		return oldFormatError("disk", dir)
-	case errors.Is(err, compat.ErrNewer):
+	if _, err := tiering.ClusterOf(tiering.Host, dir); errors.Is(err, compat.ErrNewer) {
 		return err
 	}
 
@@ -29,17 +26,12 @@ func CheckFormat(dir string) error {
 	}
 
 	if id.FormatVersion < compat.NodeDirectory.Version {
-		return oldFormatError("node directory", dir)
+		return fault.Errorf(fault.Unsupported,
+			"the node directory %s has format version %d, which no release has written", dir, id.FormatVersion).
+			WithHint("use an empty directory; the existing files were left unchanged")
 	}
 	if err := compat.NodeDirectory.Check(id.FormatVersion); err != nil {
 		return compat.In(dir, err)
 	}
 	return nil
-}
-
-func oldFormatError(kind, dir string) error {
-	return fault.Errorf(fault.Unsupported, "the %s %s was written by a development build before Tarn 0.1.0, "+
-		"whose format this build cannot read; it was left unchanged", kind, dir).
-		WithHint("use an empty directory; to keep the tables, run with the old build: " +
-			"tarn backup create PATH --new, and then with this build: tarn backup restore PATH")
 }
