@@ -48,6 +48,8 @@ func TestGenerate(t *testing.T) {
 	sealed.VaultKey = encrypted.NewKey()
 	kit.NoError(t, os.WriteFile(sealed.path("master.key"), []byte(crypt.NewMasterKey().Line()), 0o600))
 	sealed.run(t, filepath.Join(set, "encrypted"), func() {}, func() {})
+
+	newGenerator(t).runCluster(t, filepath.Join(set, "cluster"))
 }
 
 // generator writes a golden lake. Its answers follow from what it writes, and are never read back from the lake.

@@ -33,6 +33,8 @@ type expectation struct {
 	Files   []file            `json:"files,omitempty"`
 	Topics  map[string]string `json:"topics,omitempty"` // see kafkatest.Client.Log
 	Objects lakediff.Lake     `json:"objects"`
+
+	Nodes []addresses `json:"nodes,omitempty"` // only of a golden cluster
 }
 
 // answer is a query with its result; see testnode.TrySQL and abridged.
@@ -159,7 +161,9 @@ func readJSON(t *testing.T, path string, value any) {
 // pack writes the lake to an archive.
 func (l *lake) pack(t *testing.T, path string) {
 	writeJSON(t, l.path("secrets.json"), l.secrets)
-	kit.NoError(t, os.RemoveAll(l.path("node/raft/ballast"))) // a start creates it again
+	for _, ballast := range kit.Must(filepath.Glob(l.path("*/raft/ballast"))) {
+		kit.NoError(t, os.RemoveAll(ballast)) // a start creates it again
+	}
 
 	f := kit.Must(os.Create(path))
 	compressed := kit.Must(zstd.NewWriter(f, zstd.WithEncoderLevel(zstd.SpeedBestCompression)))

@@ -201,6 +201,38 @@ func TestNewerVault(t *testing.T) {
 	n.Want("SELECT x FROM u", "7")
 }
 
+// A backup that took a newer key ring for a damaged one would replace it, and the vault would lose its keys.
+func TestNewerKeyRingInVault(t *testing.T) {
+	key := crypt.NewMasterKey()
+	start := func(keys keystore.Config) *testnode.Node {
+		n := testnode.NewManual(t, daemon.Config{Keys: keys})
+		n.AddDisks(1)
+		n.Start()
+		return n
+	}
+	n := start(keystore.Config{Master: key})
+	testnode.Call(t, n.Client, wire.ActionKeyConfirm, wire.ConfirmKey{Proof: key.Proof()})
+	n.RunAll("CREATE TABLE t (x INT); INSERT INTO t VALUES (7)")
+	place := t.TempDir()
+	n.BackUpTo(place)
+
+	rings := filepath.Join(place, crypt.RingFolder)
+	undo := edit(t, filepath.Join(rings, "ring-*"), replacedBy(`{"format_version":%d}`, compat.KeyRing))
+	other := start(keystore.Config{Backup: key})
+	wantUnchanged(t, rings, func() {
+		for _, err := range []error{
+			errorOf(n, wire.ActionCreateBackup, wire.CreateBackup{Vault: place}),
+			errorOf(other, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: place}),
+		} {
+			wantRefusal(t, err, compat.KeyRing, "in the vault")
+		}
+	})
+
+	undo()
+	kit.Must(other.Restore(wire.RestoreBackup{Vault: place}))
+	other.Want("SELECT x FROM t", "7")
+}
+
 func TestNewerEncryptionIsNotDamage(t *testing.T) {
 	master := newMaster(t, filepath.Join(t.TempDir(), "key"))
 	ring := kit.Must(crypt.Ring{Cluster: "c"}.Rotate(t.Context(), master, nil))

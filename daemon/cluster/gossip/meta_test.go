@@ -32,6 +32,26 @@ func TestMetaRoundTrip(t *testing.T) {
 	})
 }
 
+// TestMetaBytes pins version 1, which nodes of other releases send and read.
+func TestMetaBytes(t *testing.T) {
+	const released = "\x01" + "\x01\x23\x45\x67\x89\xab\xcd\xef\x01\x23\x45\x67\x89\xab\xcd\xef" + "\x01" + "\xac\x02" +
+		"\x0d10.0.0.1:7460" + "\x0a1.0.0-rc.1" + "\x05rack1"
+	want := Meta{
+		Node:    "01234567-89ab-cdef-0123-456789abcdef",
+		Address: "10.0.0.1:7460",
+		Epoch:   300,
+		Version: "1.0.0-rc.1",
+		Zone:    "rack1",
+		Leaving: true,
+	}
+	if got, err := decodeMeta([]byte(released)); err != nil || got != want {
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
+	}
+	if got, err := want.encode(); err != nil || string(got) != released {
+		t.Errorf("got %q, %v; want %q", got, err, released)
+	}
+}
+
 func TestMetaLimits(t *testing.T) {
 	node := uuid.NewString()
 	for _, m := range []Meta{
