@@ -30,8 +30,9 @@ func wantReplicaProblem(t *testing.T, n *testnode.Node, code, advice string) {
 	t.Helper()
 	alerts := firingAlerts(t, n)
 	for other, alert := range map[string]string{
-		health.ReplicaDiverged: "TarnReplicaDiverged:critical",
-		health.ReplicasDiffer:  "TarnReplicasDiffer:critical",
+		health.ReplicaDiverged:   "TarnReplicaDiverged:critical",
+		health.ReplicasDiffer:    "TarnReplicasDiffer:critical",
+		health.ReplicaUncompared: "TarnReplicaUncompared:warning",
 	} {
 		kit.WantEqual(t, "the problem "+other, len(problemTexts(n, other)) == 1, other == code)
 		kit.WantEqual(t, "the alert "+alert, strings.Contains(alerts, alert), other == code)

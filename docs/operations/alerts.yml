@@ -54,6 +54,10 @@ groups:
         expr: max by (job, severity) (tarn_problems{code="replicas_differ"}) > 0
         for: 0s
         annotations: {summary: "The catalogs of two nodes differ, and no majority decides: tarn status"}
+      - alert: TarnReplicaUncompared
+        expr: max by (job, severity) (tarn_problems{code="replica_uncompared"}) > 0
+        for: 300s
+        annotations: {summary: "A node has stopped comparing its catalog with the others: tarn status"}
       - alert: TarnNodeDown
         expr: max by (job, severity) (tarn_problems{code="node_down"}) > 0
         for: 120s

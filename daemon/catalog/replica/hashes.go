@@ -144,6 +144,18 @@ func (c hashComparison) compareWith(voter string) (_ *Mismatch, isCompared bool)
 	return nil, false
 }
 
+// newestComparedIndex returns the newest index that this replica and any voter have both hashed.
+func (c hashComparison) newestComparedIndex() (index uint64, exists bool) {
+	for _, own := range slices.Backward(c.own) {
+		for _, history := range c.others {
+			if _, ok := history.at(own.Index); ok {
+				return own.Index, true
+			}
+		}
+	}
+	return 0, false
+}
+
 // hashCheck is the state of the job that compares hashes.
 type hashCheck struct {
 	cache statehash.Cache // only the job uses it
@@ -151,6 +163,20 @@ type hashCheck struct {
 	mu         sync.Mutex
 	own        hashHistory
 	mismatches map[string]Mismatch // by node; they stay while the node does not answer
+
+	comparedIndex uint64    // the newest that was compared with a voter
+	comparedAt    time.Time // see Uncompared; zero: there is no job
+}
+
+// Uncompared returns how long this replica has gone without comparing a current hash with a voter. It does not count
+// the time without a leader, which has its own alarm, or without another voter.
+func (c *Catalog) Uncompared() time.Duration {
+	c.hashes.mu.Lock()
+	defer c.hashes.mu.Unlock()
+	if c.hashes.comparedAt.IsZero() {
+		return 0
+	}
+	return time.Since(c.hashes.comparedAt)
 }
 
 // Hashes returns the hashes of this replica's recent states, by ascending index. Do not change the slice.
@@ -179,6 +205,10 @@ func (c *Catalog) Mismatches() (all []Mismatch) {
 // If a majority of three or more voters agree on another hash, the job marks the replica, which then never opens again,
 // and calls diverged once. That must stop the node, without waiting for the job.
 func (c *Catalog) HashJob(diverged func(context.Context, error)) job.Job {
+	c.hashes.mu.Lock()
+	defer c.hashes.mu.Unlock()
+	c.hashes.comparedAt = time.Now()
+
 	hasDiverged := false
 	run := func(ctx context.Context) error {
 		if hasDiverged {
@@ -192,7 +222,7 @@ func (c *Catalog) HashJob(diverged func(context.Context, error)) job.Job {
 			return fmt.Errorf("marking the catalog as diverged: %w", err)
 		}
 		hasDiverged = true
-		diverged(ctx, c.cfg.withAdvice(errDiverged(index)))
+		diverged(ctx, c.cfg.withAdvice(DivergedError(index)))
 		return nil
 	}
 	return job.Job{Name: "catalog-hash", Every: hashInterval, Wake: c.fsm.sampler.wake, Run: run}
@@ -209,6 +239,7 @@ func (c *Catalog) compareHashes(ctx context.Context) (index uint64, isOutvoted b
 
 	comparison := c.askVoters(ctx, servers)
 	c.recordMismatches(comparison)
+	c.recordProgress(comparison)
 	return comparison.outvotedAt()
 }
 
@@ -278,23 +309,45 @@ func (c *Catalog) recordMismatches(comparison hashComparison) {
 	c.hashes.mismatches = next
 }
 
+// recordProgress restarts the time of Uncompared. An old index does not count again, because a voter that has stopped
+// hashing still sends its old hashes.
+func (c *Catalog) recordProgress(comparison hashComparison) {
+	isExpected := c.Leader() != "" && len(comparison.others) > 0
+	index, isCompared := comparison.newestComparedIndex()
+	isCurrent := isCompared && index == comparison.own[len(comparison.own)-1].Index
+
+	c.hashes.mu.Lock()
+	defer c.hashes.mu.Unlock()
+	if !isExpected || isCurrent || index > c.hashes.comparedIndex {
+		c.hashes.comparedAt = time.Now()
+	}
+	c.hashes.comparedIndex = max(c.hashes.comparedIndex, index)
+}
+
 // keyDiverged is the stable store key with the index at which the voters have outvoted this replica. Without it, a
 // restarted node would serve its wrong catalog until the next comparison. It is part of the disk format.
 var keyDiverged = []byte("tarn.diverged")
 
-func errDiverged(index uint64) error {
+// DivergedError returns the error of a replica that the voters have outvoted at a log index.
+func DivergedError(index uint64) *fault.Error {
 	return fault.Errorf(fault.Corrupt,
 		"the catalog of this node has diverged: at log entry %d, a majority of the voters agree on another hash", index)
 }
 
-// checkNotDiverged rejects the Raft store of a replica that was outvoted.
-func checkNotDiverged(store raft.StableStore) error {
+// divergedAt returns the index at which a replica was outvoted, or 0.
+func divergedAt(store raft.StableStore) (uint64, error) {
 	index, err := store.GetUint64(keyDiverged)
 	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
-		return nil
+		return 0, nil
 	}
-	if err != nil {
+	return index, err
+}
+
+// checkNotDiverged rejects the Raft store of a replica that was outvoted.
+func checkNotDiverged(store raft.StableStore) error {
+	index, err := divergedAt(store)
+	if err != nil || index == 0 {
 		return err
 	}
-	return errDiverged(index)
+	return DivergedError(index)
 }

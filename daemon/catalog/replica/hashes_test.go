@@ -148,3 +148,40 @@ func TestDivergenceWithoutAMajorityStopsNobody(t *testing.T) {
 		}
 	})
 }
+
+func TestUncompared(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		runner := &job.Runner{Logger: slog.New(slog.DiscardHandler)}
+		t.Cleanup(runner.Wait)
+		stop := map[*member]context.CancelFunc{}
+		for _, m := range c.nodes {
+			ctx, cancel := context.WithCancel(t.Context())
+			stop[m] = cancel
+			runner.Start(ctx, m.HashJob(func(context.Context, error) {}))
+		}
+		const period = 5 * hashInterval
+		wantStalled := func(when string, m *member, want bool) {
+			t.Helper()
+			kit.WantEqual(t, "stalled "+when, m.Uncompared() > 3*hashInterval, want)
+		}
+		leader := c.leader()
+		others := c.others(leader)
+
+		c.whileBusy(period)
+		wantStalled("under load", leader, false)
+		time.Sleep(period)
+		wantStalled("while idle", leader, false)
+
+		stop[others[0]]()
+		stop[others[1]]()
+		c.whileBusy(period)
+		wantStalled("without its job", others[0], true)
+		wantStalled("with only old hashes of the voters", leader, true)
+
+		c.stop(others[0])
+		c.stop(others[1])
+		time.Sleep(period)
+		wantStalled("without a leader", leader, false)
+	})
+}

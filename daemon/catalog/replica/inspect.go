@@ -42,6 +42,9 @@ type Contents struct {
 	Omitted  uint64   // number of later entries that InspectBefore has ignored
 	Servers  []Server // members of the newest configuration; none if the node was never added
 
+	// Diverged is the index at which the voters have outvoted this replica, or 0. Its State is then intact, but wrong.
+	Diverged uint64
+
 	// State is the newest snapshot with the log applied: every command that was acknowledged to this replica. It may
 	// include commands that were never acknowledged, because the replica does not know the commit index. Nil if
 	// Problems leave a gap.
@@ -279,6 +282,11 @@ func (x *storeInspector) replayLog(at string) error {
 	x.r.Node = string(node)
 	x.r.Cluster = string(cluster)
 	if err := log.verifyVotes(); err != nil {
+		x.problem(damagedLog(at, err))
+	}
+
+	x.r.Diverged, err = divergedAt(log)
+	if err != nil {
 		x.problem(damagedLog(at, err))
 	}
 

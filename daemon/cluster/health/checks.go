@@ -30,8 +30,10 @@ var (
 	LeaderUnstable = declare("leader_unstable", 0, "The leader changes again and again")
 	ZoneRisk       = declare("zone_risk", 10*time.Minute, "The cluster does not survive the failure of a zone")
 
-	ReplicaDiverged = declare("replica_diverged", 0, "The catalog of a node differs from that of the majority")
-	ReplicasDiffer  = declare("replicas_differ", 0, "The catalogs of two nodes differ, and no majority decides")
+	ReplicaDiverged   = declare("replica_diverged", 0, "The catalog of a node differs from that of the majority")
+	ReplicasDiffer    = declare("replicas_differ", 0, "The catalogs of two nodes differ, and no majority decides")
+	ReplicaUncompared = declare("replica_uncompared", 5*time.Minute,
+		"A node has stopped comparing its catalog with the others")
 
 	NodeDown     = declare("node_down", 2*time.Minute, "A node is down")
 	NodeLost     = declare("node_lost", 2*time.Minute, "A node was evicted")

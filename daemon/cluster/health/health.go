@@ -86,6 +86,7 @@ type Report struct {
 	LostManifests int `json:"lost_manifests,omitempty"` // without an intact copy on the node
 
 	Mismatches []replica.Mismatch `json:"mismatches,omitempty"` // voters with another catalog
+	Uncompared time.Duration      `json:"uncompared,omitempty"` // see replica.Catalog.Uncompared
 
 	Panics     []string `json:"panics,omitempty"` // see contain.Recent
 	IsSafeMode bool     `json:"is_safe_mode,omitempty"`

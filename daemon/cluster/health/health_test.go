@@ -627,6 +627,21 @@ replicas_differ danger: the catalogs of nodes n1 and n3 differ at log entry 9; `
   if this lasts, make a backup, and check that the leader has the right tables; then stop node n3, ` + rejoinN3 + `
 next if this lasts, make a backup, and check that the leader has the right tables; then stop node n3, ` + rejoinN3 + `
 `},
+	{"a node has stopped comparing", func(f *Facts) {
+		f.Reports["N1"] = Report{Uncompared: maxUncompared}
+		f.Reports["N3"] = Report{Uncompared: maxUncompared + time.Second}
+	}, `
+warning: any 2 disks or 2 nodes may be lost
+if one more disk fails, nothing is lost
+writing goes on if any 1 node fails
+votes 3/3 n1
+replica_uncompared warning: node n3 has not compared its catalog with a voter for more than 5 minutes, ` +
+		`so a divergence would go unnoticed
+  check that node n3 reaches the voters, and keeps up with them: tarn node list; ` +
+		`otherwise restart it, and then the voters one by one
+next check that node n3 reaches the voters, and keeps up with them: tarn node list; ` +
+		`otherwise restart it, and then the voters one by one
+`},
 	{"the only vote", func(f *Facts) {
 		f.Nodes = f.Nodes[:2]
 		f.Disks = f.Disks[:2]

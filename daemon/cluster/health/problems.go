@@ -31,7 +31,7 @@ func (f Facts) problems() []wire.Problem {
 		f.rows(), f.agreement(), f.directories(), f.writes(), f.nodes(), f.copied(), f.disks(), f.quarantined(),
 		f.merges(), f.manifests(), f.calls(), f.elections(), f.nodeClocks(), f.clock(), f.certificates(), f.authority(),
 		f.keys(), f.damagedBackups(), f.damagedArchives(), f.schedules(), f.restores(), f.standby(), f.replications(),
-		f.replicas(), f.rejectedRecords(), f.jobs(), f.maintenance(), f.zones(), f.leases(),
+		f.replicas(), f.uncompared(), f.rejectedRecords(), f.jobs(), f.maintenance(), f.zones(), f.leases(),
 	)
 	slices.SortStableFunc(all, func(a, b wire.Problem) int { return cmp.Compare(rank(a.Level), rank(b.Level)) })
 	return all

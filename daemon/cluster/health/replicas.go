@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -78,4 +79,22 @@ func (f Facts) undecidedMismatch(a, b *catalog.Node, index uint64) wire.Problem 
 	return wire.Problem{Code: ReplicasDiffer, Level: wire.LevelDanger, Node: suspect.Name, Next: next,
 		Text: fmt.Sprintf("the catalogs of nodes %s and %s differ at log entry %d; "+
 			"both go on, because no majority of three or more voters shows which is right", a.Name, b.Name, index)}
+}
+
+// maxUncompared is the time of 30 comparisons.
+const maxUncompared = 5 * time.Minute
+
+// uncompared returns a problem for each node on which a divergence would go unnoticed.
+func (f Facts) uncompared() (all []wire.Problem) {
+	for _, n := range f.Nodes {
+		if f.Reports[n.ID].Uncompared <= maxUncompared {
+			continue
+		}
+		all = append(all, wire.Problem{Code: ReplicaUncompared, Level: wire.LevelWarning, Node: n.Name,
+			Text: fmt.Sprintf("node %s has not compared its catalog with a voter for more than %.0f minutes, "+
+				"so a divergence would go unnoticed", n.Name, maxUncompared.Minutes()),
+			Next: fmt.Sprintf("check that node %s reaches the voters, and keeps up with them: tarn node list; "+
+				"otherwise restart it, and then the voters one by one", n.Name)})
+	}
+	return all
 }

@@ -137,6 +137,7 @@ type CatalogReport struct {
 
 	Unapplied uint64 `json:"unapplied,omitempty"` // index of the entry that cannot be applied
 	Omitted   uint64 `json:"omitted,omitempty"`   // number of entries that RecoverBefore discards
+	Diverged  uint64 `json:"diverged,omitempty"`  // index at which the voters have outvoted this replica
 }
 
 func reportCatalog(r *replica.Contents) CatalogReport {
@@ -149,6 +150,7 @@ func reportCatalog(r *replica.Contents) CatalogReport {
 		Snapshot: r.Snapshot,
 		Entries:  r.Entries,
 		Omitted:  r.Omitted,
+		Diverged: r.Diverged,
 	}
 	if failure := r.Unapplied(); failure != nil {
 		c.Unapplied = failure.Index
@@ -250,6 +252,15 @@ func (c *FsckReport) checkCatalog(n offlineNode, catalogAdvice string) (*catalog
 			found.Next = failure.Advice()
 		}
 		c.problem(found)
+	}
+
+	if r.Diverged != 0 {
+		c.problem(recovery.Problem{
+			Kind:  recovery.Diverged,
+			Where: nodedir.RaftDir(dir),
+			What:  replica.DivergedError(r.Diverged).Error(),
+			Next:  catalogAdvice,
+		})
 	}
 
 	if r.Node != "" && (r.Node != id.Node || r.Cluster != id.Cluster) {

@@ -34,6 +34,19 @@ type RecoveryPlan struct {
 	Missing    []recovery.MissingRows `json:"missing"`
 	Problems   []recovery.Problem     `json:"problems"`
 	NoTrust    bool                   `json:"no_trust"` // see RecoveryResult
+
+	diverged uint64 // see CheckNotDiverged
+}
+
+// CheckNotDiverged returns an error if the recovery would build on a replica that the voters have outvoted, or on the
+// checkpoints that it has written. Only the operator's explicit choice may confirm such a plan.
+func (p RecoveryPlan) CheckNotDiverged() error {
+	if p.diverged == 0 {
+		return nil
+	}
+	return replica.DivergedError(p.diverged).
+		WithHint("recover another node, even if its log is shorter, or restore a backup; " +
+			"to make this wrong catalog that of the cluster, add --force")
 }
 
 // RecoveryResult describes a completed catalog recovery.
@@ -80,7 +93,7 @@ func RecoverBefore(
 		return done, err
 	}
 
-	r := &catalogRecoverer{offlineNode: n, ownReplica: own, disks: disks, base: own.State}
+	r := &catalogRecoverer{offlineNode: n, ownReplica: own, disks: disks, base: own.State, diverged: own.Diverged}
 	if index == 0 {
 		if err := r.chooseNewest(); err != nil {
 			return done, err

@@ -115,8 +115,12 @@ func (r *catalogRecoverer) readOwnReplica() error {
 	if errors.Is(err, compat.ErrNewer) {
 		return err
 	}
-	if err != nil || x.State == nil || x.Last == 0 {
-		return nil // missing or damaged: the checkpoints remain
+	if err != nil {
+		return nil // missing: the checkpoints remain
+	}
+	r.diverged = x.Diverged
+	if x.State == nil || x.Last == 0 {
+		return nil // damaged or empty
 	}
 	r.ownReplica = x
 	return checkReplica(x, r.id)

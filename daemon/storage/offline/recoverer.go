@@ -25,6 +25,7 @@ type catalogRecoverer struct {
 	offlineNode
 	hasIdentity bool              // dir had an identity before RecoverFromDisks
 	ownReplica  *replica.Contents // nil: none, or damaged
+	diverged    uint64            // of the node's own replica, even if that is damaged; see replica.Contents
 	disks       []*tiering.Disk
 	base        *catalog.State
 	keyless     bool // the cluster's keys for the checkpoint were not found
@@ -155,6 +156,7 @@ func (r *catalogRecoverer) plan(next *catalog.State, g *recovery.Gatherer) Recov
 		Missing:    g.Missing(next),
 		Problems:   r.problems,
 		NoTrust:    next.Trust().Cluster == "" && (r.id.Secured || r.keyless),
+		diverged:   r.diverged,
 	}
 	if p.Checkpoint {
 		p.Catalog = reportCatalog(&replica.Contents{State: r.base, Last: r.base.Index(), Time: r.base.Time()})

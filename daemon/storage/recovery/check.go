@@ -25,6 +25,7 @@ const (
 	Missing    Kind = "missing"    // a file that the catalog lists does not exist
 	Unknown    Kind = "unknown"    // a file that the catalog does not know, perhaps of a lost commit
 	Unapplied  Kind = "unapplied"  // an intact entry of the Raft log whose command panics
+	Diverged   Kind = "diverged"   // the voters have outvoted the catalog of this node
 )
 
 // Problem is one finding of a disk check or recovery, with the suggested next step.

@@ -72,6 +72,8 @@ func printCatalog(w io.Writer, c offline.CatalogReport) {
 	whole := "intact"
 	if !c.Intact {
 		whole = "DAMAGED"
+	} else if c.Diverged != 0 {
+		whole = "DIVERGED"
 	}
 	if c.Unapplied != 0 {
 		fmt.Fprintf(w, "catalog: %s; entry %d CANNOT BE APPLIED; last entry %d of term %d\n",

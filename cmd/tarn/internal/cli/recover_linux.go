@@ -37,7 +37,8 @@ If the voters can still be started, start them instead: then no data is lost.
 Rows that were stored only on the lost nodes are lost.
 
 --rejoin alone cures a node with a damaged Raft log or snapshot, or with a catalog that has
-diverged, if the others have a leader.
+diverged, if the others have a leader. A recovery refuses to build on a diverged catalog,
+unless you add --force.
 
 --before-entry returns to the state before a log entry that stops every node. The
 node's last message and "tarn fsck" name that entry.
@@ -51,7 +52,8 @@ found on the disks, by table. "tarn recover rows" loads their rows afterwards.`,
 	}
 	c.Flags().StringVar(&dir, "dir", "", "`DIR` data directory of the node")
 	c.Flags().BoolVar(&rejoin, "rejoin", false, "discard this node's catalog and rejoin the recovered cluster")
-	c.Flags().BoolVar(&force, "force", false, "with --rejoin: proceed even if this node's catalog lists no other voter")
+	c.Flags().BoolVar(&force, "force", false,
+		"recover a diverged catalog; with --rejoin: proceed even if the catalog lists no other voter")
 	c.Flags().StringVar(&checkpoint, "from-checkpoint", "", "`FILE` restore the catalog from this checkpoint file")
 	c.Flags().BoolVar(&fromDisks, "from-disks", false, "restore the catalog from the newest checkpoint on the disks")
 	c.Flags().StringArrayVar(&disks, "disk", nil,
@@ -72,15 +74,15 @@ found on the disks, by table. "tarn recover rows" loads their rows afterwards.`,
 			return fault.Errorf(fault.InvalidArgument,
 				"--before-entry cannot be combined with --rejoin, --from-checkpoint or --from-disks")
 		}
-		if force && !rejoin {
-			return fault.Errorf(fault.InvalidArgument, "--force requires --rejoin")
+		if force && fromFile {
+			return fault.Errorf(fault.InvalidArgument, "--force cannot be combined with --from-checkpoint")
 		}
 		master, err := term.masterKey(c)
 		if err != nil {
 			return err
 		}
 		privateFiles()
-		confirm := confirmCluster(term, sure)
+		confirm := confirmCluster(term, sure, force)
 		if rejoin {
 			before, err := offline.Rejoin(c.Context(), master, dir, force, confirm)
 			if err != nil {
@@ -203,8 +205,9 @@ func laterText(t wire.LaterRows) string {
 	return text
 }
 
-// confirmCluster returns a callback that prints the recovery plan and prompts for the cluster id.
-func confirmCluster(term *terminal, sure bool) func(offline.RecoveryPlan) (string, error) {
+// confirmCluster returns a callback that prints the recovery plan and prompts for the cluster id. Without force,
+// it refuses a diverged catalog.
+func confirmCluster(term *terminal, sure, force bool) func(offline.RecoveryPlan) (string, error) {
 	return func(s offline.RecoveryPlan) (string, error) {
 		fmt.Fprintf(term.stdout, "node %s of cluster %s\n", s.Node, s.Cluster)
 		printRecovered(term.stdout, s)
@@ -216,6 +219,9 @@ func confirmCluster(term *terminal, sure bool) func(offline.RecoveryPlan) (strin
 		}
 		if len(s.Others) > 0 {
 			fmt.Fprintf(term.stdout, "  other nodes, which must rejoin: %s\n", strings.Join(s.Others, ", "))
+		}
+		if err := s.CheckNotDiverged(); err != nil && !force {
+			return "", err
 		}
 		if sure {
 			return s.Cluster, nil
