@@ -132,7 +132,7 @@ func (s companionSync) attach(id TableID, kind *tablekind.Traits) error {
 	}
 	edit(&s.Namespace.tables).Set(want.name, old.id)
 	if old.kind == wire.KindFeed {
-		old, err = s.replaySchemas(parent, old)
+		old, err = s.replaySchemas(parent, s.skipFormerOffsets(parent, old))
 		if err != nil {
 			return err
 		}

@@ -47,6 +47,34 @@ func (ts *TableStore) lastFormerVersion(name string, except TableID) (last Versi
 	return last
 }
 
+// skipFormerOffsets returns the feed of source. If it has just taken its name from another feed, it continues beyond
+// that one's offsets, as if its changes so far had expired: a Kafka consumer knows only a name and an offset, and must
+// get an error instead of another table's changes.
+func (s companionSync) skipFormerOffsets(source, feed *tableState) *tableState {
+	holder, _ := s.before.Namespace.tables.Get(source.name + wire.FeedSuffix)
+	if holder == feed.id || !s.TableStore.wasLastOfAnother(source.name, source.id) {
+		return feed
+	}
+
+	feed = new(*feed)
+	reached, _ := source.positions.Get(feedPosition)
+	next := max(feed.positionNumber(feedEnd)+1, s.time.UnixMicro())
+	feed.setPositionNumber(s.State, feedSince, max(reached.Retain, feed.positionNumber(feedSince)))
+	feed.setPositionNumber(s.State, feedStart, next)
+	feed.setPositionNumber(s.State, feedEnd, next)
+	return feed
+}
+
+// wasLastOfAnother reports whether the last retired change feed under a table name belonged to a table other than id.
+func (ts *TableStore) wasLastOfAnother(name string, id TableID) bool {
+	for _, f := range slices.Backward(ts.formerFeeds) {
+		if f.Name == name {
+			return f.Table != id
+		}
+	}
+	return false
+}
+
 // lastReservedVersion returns the highest version that the readers of a feed may know, if t is an earlier state or a
 // copy of their table.
 func (t *tableState) lastReservedVersion() Version {

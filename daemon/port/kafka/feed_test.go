@@ -375,6 +375,38 @@ func TestVersionOfAnotherTableIsAnError(t *testing.T) {
 	}
 }
 
+func TestOffsetOfAnotherFeedIsAnError(t *testing.T) {
+	t.Parallel()
+	for name, takeName := range map[string]func(*testnode.Node){
+		"renamed": func(r *testnode.Node) { r.RunAll("ALTER TABLE t RENAME TO old; ALTER TABLE u RENAME TO t") },
+		"swapped": func(r *testnode.Node) {
+			tx := kit.Must(r.Client.Begin(t.Context()))
+			for _, rename := range []string{"t RENAME TO x", "u RENAME TO t", "x RENAME TO u"} {
+				kit.Must(testnode.TrySQL(tx.In(t.Context()), r.Client, "ALTER TABLE "+rename))
+			}
+			r.WantCode(tx.Commit(t.Context()), "")
+		},
+		"undropped": func(r *testnode.Node) {
+			r.RunAll("DROP TABLE t; DROP TABLE u")
+			kit.Must(rpc.Call(t.Context(), r.Client, wire.ActionUndropTable, wire.UndropTable{Name: "u", As: "t"}))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, k := kafkatest.StartNode(t, ordersWithFeed+`; CREATE TABLE u (id BIGINT) WITH (changes = '1 day');
+				INSERT INTO u VALUES (1), (2), (3), (4), (5), (6), (7)`)
+			r.Want("SELECT count(*) FROM u$changes", "7")
+			takeName(r)
+			kit.WantEqual(t, "consumer", k.Log("t.changes", 4), kafkatest.ErrorText(code.OffsetOutOfRange))
+
+			var reader follower
+			reader.wantEqual(t, r.Client, "t", r.Query("SELECT * FROM t"))
+			r.Query("INSERT INTO t VALUES (8)")
+			reader.wantEqual(t, r.Client, "t", r.Query("SELECT * FROM t"))
+			r.Want("SELECT count(*) FROM t$changes", "8")
+		})
+	}
+}
+
 func TestTableKeepsItsOwnVersions(t *testing.T) {
 	t.Parallel()
 	r, _ := kafkatest.StartNode(
