@@ -114,6 +114,7 @@ func (mo *healthMonitor) facts(view *catalog.State, reports map[string]health.Re
 	}
 	f.Shards = mo.healthCache.healthOf(view, f.Silent())
 	f.LacksWritableDisks = !shards.CanIngest(view, f.AcceptsRows)
+	f.StoresOnOneNode = !shards.SpansNodes(view)
 	return f
 }
 

@@ -1,15 +1,23 @@
 package daemon_test
 
 import (
+	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/cluster/liveness"
 	"github.com/tarnlake/tarn/daemon/engine/leader"
+	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
@@ -72,6 +80,55 @@ func TestDiskIsKept(t *testing.T) {
 	if d, _ := r.Engine.Catalog.View().Topology.Disk(gone); d.State != catalog.DiskDown {
 		t.Errorf("the disk is %s; want down", d.State)
 	}
+}
+
+// TestSecondNodeKeepsADisk expects that only the end of the other nodes lets one node store all new rows.
+func TestSecondNodeKeepsADisk(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		c := &testnode.Cluster{T: t, Configure: func(i int, cfg *daemon.Config) {
+			for disk := range []int{3, 1, 1}[i] {
+				path := filepath.Join(cfg.Dir, fmt.Sprint("disk", disk))
+				cfg.Disks = append(cfg.Disks, nodedir.DiskConfig{Path: path, Tier: "hot"})
+			}
+		}}
+		c.Form(3)
+		n := c.Nodes[0]
+		diskOf := func(i int) string { return c.Nodes[i].Engine.Shards.LocalDisks()[0].ID() }
+		testnode.Call(t, n.Client, wire.ActionSetDisk, wire.SetDisk{ID: diskOf(2), Change: wire.DiskEvict})
+
+		for _, req := range []wire.SetDisk{
+			{ID: diskOf(1), Change: wire.DiskEvict, Force: true},
+			{ID: diskOf(1), Change: wire.DiskDrain},
+			{ID: diskOf(1), Change: wire.DiskDescribe, Tier: "cold"},
+		} {
+			n.WantCode(rpc.Do(t.Context(), n.Client, wire.ActionSetDisk, req), fault.Conflict)
+		}
+		replace := wire.ReplaceDisk{ID: diskOf(1), By: diskOf(0)}
+		n.WantCode(rpc.Do(t.Context(), n.Client, wire.ActionReplaceDisk, replace), fault.Conflict)
+		evict := wire.NodeName{Node: "node1", Force: true}
+		n.WantCode(rpc.Do(t.Context(), n.Client, wire.ActionEvictNode, evict), fault.Conflict)
+		kit.WantEqual(t, "warnings with disks on two nodes", len(problemTexts(n, health.OneNodeStores)), 0)
+
+		testnode.Call(t, n.Client, wire.ActionDrainNode, wire.NodeName{Node: "node1"})
+		kit.WantEqual(t, "warnings after the drain of a node", len(problemTexts(n, health.OneNodeStores)), 1)
+	})
+}
+
+// TestLastDiskOfSecondNodeIsKept expects no automatic eviction, although the first node has room for the shards.
+func TestLastDiskOfSecondNodeIsKept(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		c := &testnode.Cluster{T: t, Disks: 4}
+		c.Form(1)
+		c.Disks = 2
+		c.Configure = func(_ int, cfg *daemon.Config) { cfg.Disks[1].Tier = "cold" }
+		c.Join(1)
+		path := c.Nodes[1].Config.Disks[0].Path
+		cfg := c.SameAddresses(1)
+		c.Stop(1)
+		kit.NoError(t, os.RemoveAll(path))
+		c.StartWith(1, cfg)
+		wantEviction(c.Nodes[c.Leader()], time.Hour, "one node would store all new rows")
+	})
 }
 
 // watchDownDisks runs a detector for down disks with simulated time.

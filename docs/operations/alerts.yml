@@ -42,6 +42,10 @@ groups:
         expr: max by (job, severity) (tarn_problems{code="leader_unstable"}) > 0
         for: 0s
         annotations: {summary: "The leader changes again and again: tarn status"}
+      - alert: TarnOneNodeStores
+        expr: max by (job, severity) (tarn_problems{code="one_node_stores"}) > 0
+        for: 120s
+        annotations: {summary: "One node of several stores all copies of new rows: tarn status"}
       - alert: TarnZoneRisk
         expr: max by (job, severity) (tarn_problems{code="zone_risk"}) > 0
         for: 600s

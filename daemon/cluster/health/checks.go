@@ -28,6 +28,7 @@ var (
 	NoLeader       = declare("no_leader", 30*time.Second, "A node knows no leader, so it cannot write")
 	VotesShort     = declare("votes_short", 2*time.Minute, "Too few voters are up")
 	LeaderUnstable = declare("leader_unstable", 0, "The leader changes again and again")
+	OneNodeStores  = declare("one_node_stores", 2*time.Minute, "One node of several stores all copies of new rows")
 	ZoneRisk       = declare("zone_risk", 10*time.Minute, "The cluster does not survive the failure of a zone")
 
 	ReplicaDiverged   = declare("replica_diverged", 0, "The catalog of a node differs from that of the majority")

@@ -51,6 +51,9 @@ type Facts struct {
 	// LacksWritableDisks means that no placement group has enough disks that accept rows; see AcceptsRows.
 	LacksWritableDisks bool
 
+	// StoresOnOneNode means that no tier has disks on two nodes, apart from evicted and draining disks.
+	StoresOnOneNode bool
+
 	// IsForAdmin lets problems name jobs, topics and clients. It changes only their texts.
 	IsForAdmin bool
 

@@ -125,6 +125,8 @@ var problemCases = []healthCase{
 	{"no scrub", onNodes(1, func(r *Report) { r.Disks[0].ScrubAge = 31 * day; r.Uptime = day }),
 		"warning…scrub_overdue…31 days…next tarn disk scrub D1"},
 
+	{"disks on one node", func(f *Facts) { f.StoresOnOneNode = true }, "warning…one_node_stores…next add a disk"},
+
 	{"one zone", inZones(0, "a", "a", "a"), "ok…any 1 node fails\n"},
 	{"two zones", inZones(1, "a", "a", "b"), `warning…zone_risk warning: zone "a" has 2 of 3 voters…next join…third`},
 	{"three zones", inZones(1, "a", "b", "c"), "ok…any 1 node fails, or any 1 of 3 zones"},

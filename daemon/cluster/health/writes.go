@@ -67,6 +67,22 @@ func (f Facts) writes() (all []wire.Problem) {
 	return all
 }
 
+// secondNode returns a problem if one node stores all new rows although the cluster has others. A starting node does
+// not count, because it may have joined without registering its disks yet.
+func (f Facts) secondNode() []wire.Problem {
+	isJoining := func(n *catalog.Node) bool { return n.Unready == catalog.Starting && n.State == catalog.NodeUp }
+	if !f.StoresOnOneNode || len(slices.DeleteFunc(slices.Clone(f.Nodes), isJoining)) < 2 {
+		return nil
+	}
+	return []wire.Problem{{
+		Code:  OneNodeStores,
+		Level: wire.LevelWarning,
+		Text:  "no tier has disks on two nodes: one node stores all new rows, which would be lost with it",
+		Next: "add a disk of the same tier to a second node: tarn disk add PATH --node NODE; " +
+			"or, to run a single node, remove the others: tarn node remove NODE",
+	}}
+}
+
 // makeRoom returns the advice for one full disk, or "". A write needs two disks of one tier on different nodes, so it
 // prefers the fastest tier, and there a node without a writable disk.
 func (f Facts) makeRoom(isFull func(DiskReport) bool) string {

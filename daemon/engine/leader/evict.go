@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/cluster/liveness"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/internal/job"
 )
 
@@ -81,10 +82,13 @@ func diskSigns(view *catalog.State, now time.Time) (all []liveness.DiskSign) {
 }
 
 // whyKept returns why a disk that is down must not be evicted, or "": rows would be lost, it may be needed to read rows
-// while other disks are unreachable, or no other disk has space for any of its shards.
+// while other disks are unreachable, one node would store all new rows, or no other disk has space for its shards.
 func (le *Leader) whyKept(disk string) string {
 	after, err := le.CheckRowLoss(evictCommand(disk), "")
 	if err != nil {
+		return fault.FromError(err).Message
+	}
+	if err := shards.CheckSecondNode(le.Engine.Catalog.View(), after); err != nil {
 		return fault.FromError(err).Message
 	}
 	if away := repair.CountUnreadable(after); away > 0 {

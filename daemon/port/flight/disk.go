@@ -7,10 +7,12 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/tiering/disktier"
 )
 
@@ -140,12 +142,24 @@ func (s *disks) setDisk(ctx context.Context, req wire.SetDisk) (wire.None, error
 		return wire.None{}, fault.Errorf(fault.InvalidArgument, "unknown disk operation %q", req.Change)
 	}
 
+	if err := checkSecondNode(s.engine.Catalog, cmd); err != nil {
+		return wire.None{}, err
+	}
 	if _, err := propose(ctx, s.engine.Catalog, cmd); err != nil {
 		return wire.None{}, err
 	}
 
 	s.engine.WakeRepair()
 	return wire.None{}, nil
+}
+
+// checkSecondNode is shards.CheckSecondNode for a command. No flag overrides it.
+func checkSecondNode(c *replica.Catalog, cmd catalog.Command) error {
+	before, after, r := c.DryRun(cmd)
+	if r.Err != nil {
+		return nil // proposing it returns the error
+	}
+	return shards.CheckSecondNode(before, after)
 }
 
 // disk looks up a disk in the newest catalog state, and returns both; see findDisk.

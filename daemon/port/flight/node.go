@@ -161,6 +161,9 @@ func (s *nodes) evictNode(ctx context.Context, req wire.NodeName) (wire.None, er
 	if _, err := s.checkRowLoss(cmd, "tarn node evict "+n.Name); err != nil && !req.Force {
 		return wire.None{}, err
 	}
+	if err := checkSecondNode(s.engine.Catalog, cmd); err != nil {
+		return wire.None{}, err
+	}
 
 	_, err = propose(ctx, s.engine.Catalog, cmd)
 	s.engine.WakeRepair()

@@ -42,6 +42,9 @@ func (s *disks) replaceDisk(ctx context.Context, req wire.ReplaceDisk) (wire.Non
 	if err != nil {
 		return wire.None{}, err
 	}
+	if err := checkSecondNode(s.engine.Catalog, catalog.Command{Change: cmd}); err != nil {
+		return wire.None{}, err
+	}
 
 	_, err = propose(ctx, s.engine.Catalog, catalog.Command{Change: cmd})
 	s.engine.WakeRepair()

@@ -49,13 +49,12 @@ func quorumOf(view *catalog.State, g catalog.Group, tierNodes int) writeQuorum {
 	return writeQuorum{view.Topology.CopiesNeeded(g.ID), min(2, len(nodes))}
 }
 
-// nodesOf counts the nodes that are up and have a writable disk of a tier.
+// nodesOf counts the nodes with a disk of a tier that is neither evicted nor leaving. A disk that is down counts,
+// because a failure must not lower the write quorum.
 func nodesOf(view *catalog.State, tier string) int {
 	nodes := map[string]bool{}
 	for _, d := range view.Topology.Disks() {
-		n, ok := view.Topology.Node(d.Node)
-		isUp := ok && n.State == catalog.NodeUp && d.State == catalog.DiskUp
-		if isUp && d.Tier == tier {
+		if d.Tier == tier && d.State != catalog.DiskLost && !d.Leaves() {
 			nodes[d.Node] = true
 		}
 	}

@@ -81,15 +81,16 @@ func TestCompleteFails(t *testing.T) {
 // TestCompleteAfterSecondNodeJoins has both copies on the first node, while one slot is moving to the second.
 func TestCompleteAfterSecondNodeJoins(t *testing.T) {
 	r := shardstest.New(t, 2, 2)
-	setSecondNode := func(state catalog.NodeState) {
-		r.Apply(catalog.Command{Change: &catalog.SetNodeState{Node: "n2", State: state}})
+	setSecondNode := func(state catalog.DiskState) {
+		r.Apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n2d1", State: state}})
+		r.Apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n2d2", State: state}})
 	}
-	setSecondNode(catalog.NodeDown)
+	setSecondNode(catalog.DiskLost)
 	id := r.Group(copies(2), "n1d1", "n1d2")
 	r.Apply(r.CommitOf(kit.Must(write(r, "n1", r.NewID("n1"), content(1, 100))))) // keeps the slot moving
 	st := kit.Must(write(r, "n1", r.NewID("n1"), content(2, 100)))
 
-	setSecondNode(catalog.NodeUp)
+	setSecondNode(catalog.DiskUp)
 	r.Apply(catalog.Command{Change: &catalog.SetGroup{
 		ID:      id,
 		IfIndex: r.State().Topology.Groups()[0].Index,

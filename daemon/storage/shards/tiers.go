@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/tiering"
@@ -92,6 +93,24 @@ func quorumsByTier(view *catalog.State) map[string]writeQuorum {
 		safe[d.Tier] = q
 	}
 	return safe
+}
+
+// SpansNodes reports whether a tier has disks on two nodes, so that new rows get copies on two nodes.
+func SpansNodes(view *catalog.State) bool {
+	return slices.ContainsFunc(disktier.Names, func(tier string) bool { return nodesOf(view, tier) > 1 })
+}
+
+// CheckSecondNode rejects a change of the topology after which one node would store all copies of new rows, although
+// the cluster has other nodes. A cluster becomes a single node only by draining or evicting the other nodes.
+func CheckSecondNode(before, after *catalog.State) error {
+	isEvicted := func(n *catalog.Node) bool { return n.LockedOut() }
+	members := slices.DeleteFunc(after.Topology.Nodes(), isEvicted)
+	if !SpansNodes(before) || SpansNodes(after) || len(members) < 2 {
+		return nil
+	}
+	return fault.Errorf(fault.Conflict, "no tier would have disks on two nodes, so one node would store all new rows").
+		WithHint("first add a disk: tarn disk add PATH --node NODE; " +
+			"to continue with a single node, drain or evict the other nodes, first those without a disk")
 }
 
 func (q writeQuorum) compare(p writeQuorum) int {

@@ -551,6 +551,10 @@ func TestTwoNodesTwoCopies(t *testing.T) {
 		t.Errorf("placed on %v, %v; want UNAVAILABLE", st.Placed, err)
 	}
 	r.Apply(catalog.Command{Change: &catalog.SetNodeState{Node: "n2", State: catalog.NodeDown}})
+	if st, err := write(r, "n1", r.NewID("n1"), nil); !fault.IsCode(err, fault.Unavailable) {
+		t.Errorf("while n2 is down: placed on %v, %v; want UNAVAILABLE", st.Placed, err)
+	}
+	r.Apply(catalog.Command{Change: &catalog.SetNodeState{Node: "n2", State: catalog.NodeLost}})
 	if st, err := write(r, "n1", r.NewID("n1"), nil); err != nil || st.Group != 2 {
 		t.Errorf("alone: placed on %v, %v; want both disks of n1", st.Placed, err)
 	}
