@@ -7,11 +7,13 @@ import (
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
@@ -182,4 +184,19 @@ func TestHoldSurvivesRecovery(t *testing.T) {
 	if err != nil || len(list.Holds) != 2 || list.Holds[0].Name != "audit" || list.Holds[1].Partition != "country=DE" {
 		t.Errorf("the holds are %+v, %v", list.Holds, err)
 	}
+}
+
+func TestHeldViewKeepsItsTypes(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		r := testnode.StartWithDisks(t, 1)
+		r.RunAll(`CREATE TABLE t (n INTEGER); INSERT INTO t VALUES (2);
+			CREATE MATERIALIZED VIEW m AS SELECT n FROM t; REFRESH MATERIALIZED VIEW m`)
+		testnode.Call(t, r.Client, wire.ActionSetHold, wire.SetHold{Name: "case", Table: "m"})
+
+		r.RunAll("ALTER TABLE t ALTER n TYPE DECIMAL(12,2)")
+		_, err := testnode.TrySQL(t.Context(), r.Client, "REFRESH MATERIALIZED VIEW m")
+		r.WantCode(err, fault.Held)
+		view := kit.Must(r.Engine.Catalog.View().Snapshot("m", expr.At{}))
+		kit.WantEqual(t, "the type", schema.TypeText(view.Schema.Fields[0].Type), "INTEGER")
+	})
 }

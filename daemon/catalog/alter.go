@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -174,7 +175,11 @@ func (s *State) alterDefinition(t *tableState, a wire.AlterTable) (string, error
 			return "", err
 		}
 	case a.Widen != nil && a.Widen.IsAutomatic:
-		if err := s.checkAutomatic(t, *a.Widen); err != nil {
+		if err := cmp.Or(s.checkAutomatic(t, *a.Widen), t.checkHeldType(s.time, *a.Widen)); err != nil {
+			return "", err
+		}
+	case a.Widen != nil:
+		if err := t.checkHeldType(s.time, *a.Widen); err != nil {
 			return "", err
 		}
 	case a.Field != nil:

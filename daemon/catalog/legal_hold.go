@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
@@ -360,6 +361,38 @@ func (t *tableState) checkHeldRollback(now time.Time, to Version, ended, again [
 func (t *tableState) checkHeldColumn(now time.Time, column, changed string) error {
 	change := fmt.Sprintf("column %q of table %q cannot be %s", column, t.name, changed)
 	return t.checkLegalHolds(now, change, func(h legalHold) bool { return h.Version == 0 })
+}
+
+// checkHeldType rejects a new type for a column with rows under a legal hold, unless all values read as before. Schema
+// evolution gets fault.SchemaMismatch, so that only the record that needs the type is rejected.
+func (t *tableState) checkHeldType(now time.Time, w wire.Widen) error {
+	i := t.newest.Schema.Index(w.Column)
+	to, err := schema.ParseType(w.Type)
+	if i < 0 || err != nil {
+		return nil // widenColumn reports it
+	}
+	f := t.newest.Schema.Fields[i]
+	if !slices.ContainsFunc(schema.TypeChanges(f.Name, f.Type, to), altersValues) {
+		return nil
+	}
+
+	err = t.checkHeldColumn(now, f.Name, fmt.Sprintf("converted to %.80s", schema.TypeText(to)))
+	if err != nil && w.IsAutomatic {
+		return fault.Errorf(fault.SchemaMismatch, "table %q: column %q does not become %.80s automatically: "+
+			"a legal hold keeps its values", t.name, f.Name, schema.TypeText(to)).
+			WithHint("correct the values, or load them into another column")
+	}
+	return err
+}
+
+// altersValues reports whether a change does more than add a struct field, or digits to an integer or a decimal. Even a
+// wider float shows other digits.
+func altersValues(c schema.TypeChange) bool {
+	if c.From == nil {
+		return false
+	}
+	isExact := arrow.IsInteger(c.From.ID()) || arrow.IsDecimal(c.From.ID())
+	return c.To == nil || !isExact || !schema.Widens(c.From, c.To)
 }
 
 // heldVersion returns the commit of a version that a legal hold keeps.

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // heldTable is the table s.t, partitioned by price. Version 2 has the segments 1 and 2, version 3 also 3 and 4, version
@@ -199,6 +200,40 @@ func TestRollbackOfOtherRows(t *testing.T) {
 	}
 	h.must(h.commit("append", nil, 27))
 	h.refuse(Command{Change: &RollbackTable{Name: "s.t", To: 5}}, fault.Held)
+}
+
+func TestHeldValuesKeepTheirType(t *testing.T) {
+	for _, c := range []struct {
+		from, to    string
+		isAutomatic bool
+		want        fault.Code
+	}{
+		{"int32", "int64", false, ""},
+		{"int32", "int64", true, ""},
+		{"decimal(9,2)", "decimal(18,2)", false, ""},
+		{"struct<a: int32>", "struct<a: int64, b: string>", true, ""},
+		{"int32", "string", false, fault.Held},
+		{"int32", "decimal(18,2)", false, fault.Held},
+		{"float32", "float64", false, fault.Held},
+		{"date", "timestamp[us]", false, fault.Held},
+		{"list<int32>", "list<string>", false, fault.Held},
+		{"int32", "json", true, fault.SchemaMismatch},
+	} {
+		h := newHeldTable(t)
+		column := schema.Field{Name: "x", Type: kit.Must(schema.ParseType(c.from)), Nullable: true, IsInferred: true}
+		h.must(Command{Change: &AlterTable{Name: "s.t", Add: &column}})
+		widen := Command{Change: &AlterTable{
+			Name:  "s.t",
+			Widen: &wire.Widen{Column: "x", Type: c.to, IsAutomatic: c.isAutomatic},
+		}}
+
+		h.must(setHold("case", wire.SetHold{}))
+		if c.want != "" {
+			h.refuse(widen, c.want)
+			h.must(Command{Change: &ReleaseHold{Name: "case"}})
+		}
+		h.must(widen)
+	}
 }
 
 // TestHeldVersion: a held version outlives retention, with its segments and deleted rows. After the release all of it

@@ -7,6 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
@@ -57,6 +58,12 @@ func (c *RetypeView) apply(s *State) (Result, error) {
 	next, err := c.addSchema(&t)
 	if err != nil {
 		return Result{}, err
+	}
+
+	for _, f := range next.Fields {
+		if err := old.checkHeldType(s.time, wire.Widen{Column: f.Name, Type: schema.TypeText(f.Type)}); err != nil {
+			return Result{}, err
+		}
 	}
 
 	change := &definitionChange{old: old, next: &t, cascade: true} // like a replica, it cannot refuse
