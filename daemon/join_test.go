@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -87,6 +88,34 @@ func TestUnknownNodeMayBeTheLeader(t *testing.T) {
 		c.Stop(1)
 		kit.Until(t, func() error { return n.CheckConnection(unknown) })
 		n.WantCode(n.Guard().Check(unknown), fault.Unauthenticated)
+	})
+}
+
+// TestRemovedNodeStaysOut expects a node without a leader to tell a removed node from an unknown one.
+func TestRemovedNodeStaysOut(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		c := testnode.NewCluster(t, 3)
+		beforeJoin := c.View(0)
+		c.Grow(4)
+		asMember := c.View(0)
+		id := c.Nodes[3].ID.Node
+		c.Stop(3)
+		admin := c.Dial(c.Leader())
+		testnode.Call(t, admin, wire.ActionEvictNode, wire.NodeName{Node: id})
+		kit.Until(t, func() error { return rpc.Do(t.Context(), admin, wire.ActionRemoveNode, wire.NodeName{Node: id}) })
+		c.View(2) // waits until the node has applied the removal
+
+		c.Stop(0)
+		c.Stop(1)
+		n := c.Nodes[2]
+		peer := func(id string) auth.Peer { return auth.Peer{Identity: auth.Identity{Role: auth.Node, Name: id}} }
+		kit.Until(t, func() error { return n.CheckConnection(peer(uuid.NewString())) })
+		n.WantCode(n.CheckConnection(peer(id)), fault.Unauthenticated)
+
+		c.Stop(2)
+		known := kit.Must(nodedir.LoadKnownPeers(nil, c.Dirs[2]))
+		kit.WantEqual(t, "refused with a snapshot from before the join", known.Refuses(beforeJoin, id), true)
+		kit.WantEqual(t, "refused with a snapshot from before the eviction", known.Refuses(asMember, id), true)
 	})
 }
 

@@ -276,33 +276,40 @@ func (w *clusterNetwork) issueCertificate(ctx context.Context, csr []byte) ([][]
 // checkPeer rejects nodes that were removed from the cluster, or evicted by an operator. The code
 // fault.PermissionDenied tells a starting node that it cannot return; see watchLockout.
 func (w *clusterNetwork) checkPeer(p auth.Peer) error {
-	view := w.view()
-	if p.Role != auth.Node || len(view.Topology.Nodes()) == 0 {
+	if p.Role != auth.Node {
 		return nil
 	}
+	view := w.view()
 	switch n, known := view.Topology.Node(p.Name); {
 	case known && n.LockedOut():
 		return fault.Errorf(fault.PermissionDenied,
 			"node %s was evicted, and the cluster refuses its certificate since %s", n.Name, credential.Stamp(n.Since)).
 			WithHint("%s", rejoinHint)
-	case known:
+	case known && w.ready(): // the common case, which must not wait for a write of the known peers
+		return nil
+	case w.known.Refuses(view, p.Name):
+		return errRemoved(p.Name)
+	case known, len(view.Topology.Nodes()) == 0:
 		return nil
 	case !w.ready(): // it may have joined while this node was stopped
 		return fault.Errorf(fault.Unavailable,
 			"node %s is not in the catalog of this node, which is starting and may be behind", p.Name).
 			WithHint("wait until it has caught up")
 	default:
-		return fault.Errorf(fault.Unauthenticated, "node %s was removed from the cluster", p.Name).
-			WithHint("%s", rejoinHint)
+		return errRemoved(p.Name)
 	}
 }
 
+func errRemoved(node string) error {
+	return fault.Errorf(fault.Unauthenticated, "node %s was removed from the cluster", node).WithHint("%s", rejoinHint)
+}
+
 // checkConnection is checkPeer for a connection instead of a call. A node that has been stopped or cut off accepts
-// Raft's connections from nodes that its catalog lacks, because only the leader can update that, and may be such a
-// node.
+// Raft's connections from nodes that it has never heard of, because only the leader can update its catalog, and may be
+// such a node.
 func (w *clusterNetwork) checkConnection(p auth.Peer) error {
 	err := w.checkPeer(p)
-	if err == nil || fault.IsCode(err, fault.PermissionDenied) {
+	if err == nil || fault.IsCode(err, fault.PermissionDenied) || w.known.Refuses(w.view(), p.Name) {
 		return err
 	}
 	if leader := w.catalog.Load().Leader(); leader == "" || leader == p.Name {

@@ -80,6 +80,8 @@ type metaRecord struct {
 
 	IsSuccessor bool `json:"is_successor,omitempty"`
 
+	RemovedNodes []string `json:"removed_nodes,omitempty"`
+
 	Backups  []NoteBackup     `json:"backups,omitempty"`
 	Verified *wire.LastBackup `json:"verified,omitempty"`
 	Keys     Keys             `json:"keys,omitzero"`
@@ -276,20 +278,21 @@ func (e *stateEncoder) end() {
 
 func (e *stateEncoder) state(s *State) {
 	meta := metaRecord{
-		Index:       s.index,
-		Time:        s.time,
-		LastEpoch:   s.Epochs.last,
-		LastTable:   s.TableStore.lastID,
-		Protocol:    s.protocol,
-		Follow:      s.follow,
-		IsSuccessor: s.isSuccessor,
-		Backups:     s.Vaults.backups,
-		Verified:    s.Vaults.verified,
-		Keys:        s.Keys,
-		Restores:    s.TableStore.restores,
-		FormerFeeds: s.TableStore.formerFeeds,
-		Manifests:   s.manifests.Listing(),
-		Unspilled:   s.TableStore.unspilled,
+		Index:        s.index,
+		Time:         s.time,
+		LastEpoch:    s.Epochs.last,
+		LastTable:    s.TableStore.lastID,
+		Protocol:     s.protocol,
+		Follow:       s.follow,
+		IsSuccessor:  s.isSuccessor,
+		RemovedNodes: s.Topology.removedNodes,
+		Backups:      s.Vaults.backups,
+		Verified:     s.Vaults.verified,
+		Keys:         s.Keys,
+		Restores:     s.TableStore.restores,
+		FormerFeeds:  s.TableStore.formerFeeds,
+		Manifests:    s.manifests.Listing(),
+		Unspilled:    s.TableStore.unspilled,
 	}
 	if s.recovery.Number > 0 {
 		meta.Recovery = &s.recovery

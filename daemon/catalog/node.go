@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tarnlake/tarn/api/credential"
@@ -60,6 +61,9 @@ func (c *RegisterNode) apply(s *State) (Result, error) {
 	}
 
 	edit(&s.Topology.nodes).Set(n.ID, n)
+	if i := slices.Index(s.Topology.removedNodes, n.ID); i >= 0 { // a new join token or a recovery has admitted it
+		s.Topology.removedNodes = slices.Concat(s.Topology.removedNodes[:i], s.Topology.removedNodes[i+1:])
+	}
 	attached := map[string]bool{}
 	for _, facts := range c.Disks {
 		attached[facts.ID] = true
@@ -177,6 +181,7 @@ func (c *RemoveNode) apply(s *State) (Result, error) {
 	}
 	s.Epochs.close(c.Node)
 	edit(&s.Topology.nodes).Delete(c.Node)
+	s.Topology.removedNodes = append(slices.Clip(s.Topology.removedNodes), c.Node)
 	return Result{}, nil
 }
 
@@ -232,6 +237,18 @@ func (top *Topology) NameOwner(name string) *Node {
 
 // Nodes returns all nodes, ordered by id. Do not change them, because they are shared.
 func (top *Topology) Nodes() []*Node { return top.nodes.Values() }
+
+// RefusedNodes returns the ids of the nodes that were removed or locked out. Their certificates are still valid, so
+// only this list tells a removed node from one that has joined after this state.
+func (top *Topology) RefusedNodes() []string {
+	refused := slices.Clone(top.removedNodes)
+	for _, n := range top.Nodes() {
+		if n.LockedOut() {
+			refused = append(refused, n.ID)
+		}
+	}
+	return refused
+}
 
 // NodeIDs returns the ids of nodes.
 func NodeIDs(nodes []*Node) []string {

@@ -19,6 +19,8 @@ type Topology struct {
 	incomplete collections.Map[SegmentID, struct{}]       // stripes with missing shards
 	garbage    collections.Map[SegmentID, *garbageStripe] // stripes without references, whose files may still exist
 	shards     fileMap[SegmentID]                         // the stripe of each segment, also in garbage
+
+	removedNodes []string // ids, oldest first; see RefusedNodes
 }
 
 func newTopology() Topology {

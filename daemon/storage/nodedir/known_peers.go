@@ -34,6 +34,9 @@ type KnownPeersFile struct {
 	Nodes []auth.NodeAddress `json:"nodes"`
 	Index uint64             `json:"index"` // the catalog index at which the content last changed
 
+	// Refused has the ids of removed and locked out nodes, which the Raft snapshot of a starting node may lack.
+	Refused []string `json:"refused,omitempty"`
+
 	// IsSoleVoter means that no other node votes. It decides the cure for a damaged Raft log.
 	IsSoleVoter bool `json:"sole_voter,omitempty"`
 
@@ -106,6 +109,7 @@ func (f *KnownPeers) Update(view *catalog.State, caughtUp, isSoleVoter bool) err
 	return f.Save(KnownPeersFile{
 		Index:       view.Index(),
 		Nodes:       Addresses(view),
+		Refused:     view.Topology.RefusedNodes(),
 		IsSoleVoter: isSoleVoter,
 		Keys:        trust.GossipKeys,
 		CAs:         trust.CAs,
@@ -129,6 +133,16 @@ func (f *KnownPeers) IsAheadOf(view *catalog.State) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.known.Index > view.Index()
+}
+
+// Refuses reports whether a node was removed or locked out, according to the file or to view, whichever is newer.
+func (f *KnownPeers) Refuses(view *catalog.State, node string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.known.Index > view.Index() {
+		return slices.Contains(f.known.Refused, node)
+	}
+	return slices.Contains(view.Topology.RefusedNodes(), node)
 }
 
 // Address returns the last known host:port of a node, or "".
