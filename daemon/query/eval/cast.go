@@ -41,6 +41,9 @@ func (c *CastNode) Eval(b *Batch, live Bits) (*Vec, error) {
 // mayFail reports whether the cast can fail for a value of its operand's type.
 func (c *CastNode) mayFail() bool {
 	from := c.X.Typ()
+	if c.T.ID() == arrow.STRING { // see castFunc
+		return false
+	}
 	if isExact(from) && isExact(c.T) {
 		return !holds(c.T, from)
 	}

@@ -36,7 +36,7 @@ func (c *compiler) applyPolicy() error {
 	}
 	policy, err := c.restrictionBinder(forFilter).Condition(r.Where)
 	if err == nil && eval.MayFail(policy) {
-		err = errMayFail
+		err = ErrMayFail
 	}
 	switch {
 	case err != nil:
@@ -78,7 +78,7 @@ func (c *compiler) mask(s step, name string) (eval.Node, error) {
 		n, err = b.Cast(n, want)
 	}
 	if err == nil && eval.MayFail(n) {
-		err = errMayFail
+		err = ErrMayFail
 	}
 	if err != nil {
 		return nil, c.unusable("the mask of column "+expr.Col(name).String(), err)
@@ -86,7 +86,8 @@ func (c *compiler) mask(s step, name string) (eval.Node, error) {
 	return n, nil
 }
 
-var errMayFail = fault.Errorf(fault.InvalidArgument, "it can fail for some values, and the error would reveal them").
+// ErrMayFail is why a policy or mask that can fail for some value is invalid. Only Options.Validate reveals it.
+var ErrMayFail = fault.Errorf(fault.InvalidArgument, "it can fail for some values, and the error would reveal them").
 	WithHint("arithmetic, narrowing casts and date_trunc can overflow; compare the column with a constant, or use CASE")
 
 // unusable returns the error for a policy or mask that cannot be bound. The cause may quote the key of a mask, so only

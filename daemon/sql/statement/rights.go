@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -157,19 +158,61 @@ func checkMask(ctx context.Context, t *catalog.Snapshot, column string, m wire.M
 	})
 }
 
-// forAnyUser validates an expression whose attributes are not known yet. It must be valid for a sample value, or else
-// for null.
+// sampleAttributes has a text for each kind of value that an attribute may stand for.
+var sampleAttributes = []string{"1", "2000-01-01", "00:00:00", "00000000-0000-0000-0000-000000000000", "UTC", "day"}
+
+// forAnyUser validates an expression whose attributes are not known yet. Each use of an attribute must be valid for one
+// of the samples. Null would prove nothing, because a comparison with null is bound without its other operand.
 func forAnyUser(e *expr.Expr, validate func(*expr.Expr) error) error {
-	err := validate(expr.Rewrite(e, func(e *expr.Expr) *expr.Expr {
-		if e.Op == expr.Call && e.Name == wire.UserAttribute {
-			return expr.Str("1")
-		}
-		return e
-	}))
-	if err == nil || validate(e) == nil {
+	if validate(withAttributes(e, func(int) *expr.Expr { return expr.Str(sampleAttributes[0]) })) == nil {
 		return nil
 	}
-	return err
+
+	var values []*expr.Expr
+	withNulls := withAttributes(e, func(int) *expr.Expr {
+		values = append(values, expr.Lit(expr.Null, ""))
+		return values[len(values)-1]
+	})
+	if err := validate(withNulls); err != nil {
+		return err
+	}
+	for use := range values {
+		err := findSample(func(sample string) error {
+			values[use] = expr.Str(sample)
+			return validate(withAttributes(e, func(use int) *expr.Expr { return values[use] }))
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// findSample calls try with each sample until one is valid. If none is, it prefers the error of a sample that has the
+// right type.
+func findSample(try func(sample string) error) (cause error) {
+	for _, sample := range sampleAttributes {
+		err := try(sample)
+		if err == nil {
+			return nil
+		}
+		if cause == nil || errors.Is(err, scan.ErrMayFail) {
+			cause = err
+		}
+	}
+	return cause
+}
+
+// withAttributes replaces the calls of user_attribute, which are numbered from 0.
+func withAttributes(e *expr.Expr, value func(use int) *expr.Expr) *expr.Expr {
+	use := -1
+	return expr.Rewrite(e, func(e *expr.Expr) *expr.Expr {
+		if e.Op != expr.Call || e.Name != wire.UserAttribute {
+			return e
+		}
+		use++
+		return value(use)
+	})
 }
 
 // bind plans a query of one value under a restriction.
