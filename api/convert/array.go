@@ -24,7 +24,7 @@ func (r Rules) Array(mem memory.Allocator, a arrow.Array, to arrow.DataType) (ar
 	switch {
 	case a.NullN() == a.Len() || from.ID() == arrow.NULL:
 		return schema.UncheckedNulls(mem, to, a.Len()), nil
-	case r.embedsInJSON && schema.IsJSON(to):
+	case r.isReplay && schema.IsJSON(to):
 		return embedInJSON(mem, a), nil
 	case r.keepsBytes(from, to):
 		return schema.WithType(a, to), nil
@@ -130,8 +130,9 @@ func Widen(mem memory.Allocator, a arrow.Array, to arrow.DataType) (arrow.Array,
 	return typeChange.Array(mem, a, to)
 }
 
-// replay has the rules for the stored values of a column whose type has changed; see schema.Evolves.
-var replay = Rules{Mode: Exact, Dialect: File, isTypeChange: true, embedsInJSON: true}
+// replay has the rules for the stored values of a column whose type has changed; see schema.Evolves. A value is
+// embedded in JSON instead of parsed, and becomes the text that a cast in UTC gives.
+var replay = Rules{Mode: Exact, Dialect: File, isTypeChange: true, isReplay: true}
 
 // Through converts an array to each of types in turn, replaying a column's type changes. The intermediate types affect
 // strings: the INTEGER 5 becomes the DECIMAL(12,2) 5.00, and then "5.00". A struct field that is dropped and added

@@ -23,8 +23,8 @@ func toText(mem memory.Allocator, a arrow.Array, format formatter) arrow.Array {
 	return b.NewArray()
 }
 
-// formatter returns the text of the non-null value i: as it is exported in the dialect File, and otherwise as DuckDB
-// casts it to VARCHAR.
+// formatter returns the text of the non-null value i: as it is exported in the dialect File, and otherwise, also in a
+// replay, as DuckDB casts it to VARCHAR.
 type formatter func(i int) string
 
 func (r Rules) formatterOf(a arrow.Array) formatter {
@@ -41,7 +41,7 @@ func (r Rules) formatterOf(a arrow.Array) formatter {
 	}
 
 	read := ReaderOf(a)
-	if r.Dialect == File || read == nil {
+	if (r.Dialect == File && !r.isReplay) || read == nil {
 		text := schema.TextOf(a)
 		var room []byte
 		return func(i int) string {

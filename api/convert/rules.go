@@ -53,7 +53,7 @@ type Rules struct {
 	DateOrder DateOrder
 
 	isTypeChange bool // see typeChange
-	embedsInJSON bool // see replay
+	isReplay     bool // see replay
 	isParsed     bool // strings are the texts of a nested value's elements, and not a column of a file
 }
 

@@ -78,6 +78,10 @@ func (n *Node) runAction(ctx context.Context, name string, a sql.Action) error {
 		}
 	case a.Optional && isDone(t, a.Changes[0]), hasType(t, a.Changes[0].Widen):
 		return nil
+	case a.Changes[0].Widen != nil:
+		if err := n.checkNewText(t, *a.Changes[0].Widen); err != nil {
+			return err
+		}
 	case a.Identity != nil:
 		if err := n.alterIdentity(ctx, t, a.Changes[0].Column.Name, *a.Identity); err != nil {
 			return err
@@ -130,6 +134,37 @@ func hasType(t *catalog.Snapshot, change *wire.Widen) bool {
 	}
 	f := t.Schema.Fields[i]
 	return schema.TypeText(f.Type) == schema.TypeText(to) && f.Declared == change.Declared && !f.IsInferred
+}
+
+// checkNewText rejects a change to text if this session's cast would give another text. Stored values are converted
+// whenever they are read, so their text cannot depend on a session: it is that of DuckDB in UTC.
+func (n *Node) checkNewText(t *catalog.Snapshot, change wire.Widen) error {
+	i := t.Schema.Index(change.Column)
+	to, err := schema.ParseType(change.Type)
+	if i < 0 || err != nil || t.Commit.TotalRows == 0 {
+		return nil // the catalog reports an error
+	}
+	f := t.Schema.Fields[i]
+	isUTC := slices.Contains([]string{"UTC", "Etc/UTC"}, n.now.Location().String())
+	differs := func(from arrow.DataType) bool {
+		return (schema.IsZoned(from) && !isUTC) || (n.Source.IsPostgreSQL() && hasOwnPostgresText(from))
+	}
+	if !schema.BecomesText(f.Type, to, differs) {
+		return nil
+	}
+	return fault.Errorf(fault.Unsupported, "table %q: column %q cannot be converted from %s to %s in this session, "+
+		"because its casts give another text", t.Name, f.Name, schema.TypeText(f.Type), schema.TypeText(to)).
+		WithHint("add a column of that type, and fill it with UPDATE; "+
+			"or, for DuckDB's text in UTC: tarn table alter %s widen %s %q",
+			fault.ShellWord(t.Name), fault.ShellWord(f.Name), schema.TypeText(to))
+}
+
+// hasOwnPostgresText reports whether PostgreSQL and DuckDB print a type differently, as in 2 and 2.0, or 0.5 and .5.
+func hasOwnPostgresText(t arrow.DataType) bool {
+	if d, isDecimal := t.(*arrow.Decimal128Type); isDecimal {
+		return d.Precision == d.Scale || schema.IsPlainNumeric(t) // a plain numeric has no trailing zeros
+	}
+	return arrow.IsFloating(t.ID()) || schema.IsInterval(t) || t.ID() == arrow.DURATION
 }
 
 // runChange applies one change to table t, which is nil for a view.
