@@ -135,6 +135,12 @@ func (u *upserter) flush(ctx context.Context) error {
 		}
 	}
 
+	if len(fresh) < count { // as in PostgreSQL, a conflict excuses no row from the constraints
+		if err := u.load.Verify(ctx, batchOf(fields, proposed, count)); err != nil {
+			return err
+		}
+	}
+
 	var written scattered
 	inserted, err := schema.TakeColumns(proposed, fresh)
 	if err != nil {

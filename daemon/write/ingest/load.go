@@ -272,6 +272,12 @@ func (l *Load) Write(ctx context.Context, batch arrow.RecordBatch, message int64
 	return nil
 }
 
+// Verify checks the NOT NULL and CHECK constraints of rows without writing them.
+func (l *Load) Verify(ctx context.Context, batch arrow.RecordBatch) error {
+	_, err := admit(ctx, l.table, batch, l.began)
+	return err
+}
+
 // take converts a size-limited slice of a batch to the table's schema, and buffers its rows for the load.
 func (l *Load) take(ctx context.Context, batch arrow.RecordBatch, message int64) error {
 	release, err := l.g.slices.reserve(ctx, plainBytes(l.table.Schema, batch, maxRowBytes))
