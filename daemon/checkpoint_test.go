@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"testing"
+	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
@@ -16,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/buckettest"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -231,6 +233,30 @@ func TestRevocationInSQLIsCheckpointed(t *testing.T) {
 	tx, in := begin(t, r.Client)
 	testnode.RunIn(in, t, r.Client, "ALTER USER ana NOLOGIN")
 	wantCheckpoint("a transaction", func() { kit.NoError(t, tx.Commit(t.Context())) })
+}
+
+func TestObjectLockIsCheckpointed(t *testing.T) {
+	t.Parallel()
+	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{Versioning: wire.VersioningEnabled})
+	b.Put("a", "content")
+	wantCheckpoint := func(what string, change func()) {
+		before := r.Engine.Catalog.View().Index()
+		change()
+		saved := r.Engine.Checkpoints.Newest()
+		kit.WantEqual(t, "a checkpoint after "+what, saved != nil && saved.Index() > before, true)
+	}
+
+	wantCheckpoint("enabling the lock", func() {
+		kit.NoError(t, b.Alter(wire.BucketOptions{ObjectLock: &wire.DefaultRetention{}}))
+	})
+
+	hold := buckettest.Change(wire.SetLegalHold, "a")
+	hold.Object.LegalHold = wire.HoldOn
+	wantCheckpoint("a legal hold", func() { b.Want("", hold, "") })
+
+	retain := buckettest.Change(wire.SetRetention, "a")
+	retain.Object.Retention = wire.Retention{Mode: wire.Compliance, Until: time.Now().Add(24 * time.Hour)}
+	wantCheckpoint("a retention", func() { b.Want("", retain, "") })
 }
 
 // TestNoCheckpointOnLeavingDisks checks that draining and removed disks keep no secrets

@@ -90,8 +90,11 @@ func (s *service) DoAction(req *flight.Action, stream flight.FlightService_DoAct
 	if err != nil {
 		return err
 	}
-	if a.Role == credential.Admin && !a.Retry {
+	switch {
+	case a.Role == credential.Admin && !a.Retry:
 		checkpoint(stream.Context(), s.engine, !routineActions[a.Name])
+	case protectiveActions[a.Name]:
+		checkpoint(stream.Context(), s.engine, false /* wakesIdleDisks */)
 	}
 
 	body, err := wire.EncodeResponse(res)
@@ -112,6 +115,13 @@ var routineActions = map[string]bool{
 	wire.ActionClock.Name:        true,
 	wire.ActionCreateToken.Name:  true,
 	wire.ActionIssueCert.Name:    true,
+}
+
+// protectiveActions are the actions of users that end an access or set an object lock. They wake no idle disk, because
+// any user can repeat them; a node always has an active disk.
+var protectiveActions = map[string]bool{
+	wire.ActionLogout.Name:      true,
+	wire.ActionAlterBucket.Name: true,
 }
 
 // checkpoint saves the catalog after a change that a recovery from disks must not undo, such as a revocation or a legal

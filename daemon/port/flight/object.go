@@ -61,7 +61,21 @@ func (s *buckets) exchange(stream objectStream) error {
 	if err != nil {
 		return err
 	}
+	if setsLock(call.Changes, results) {
+		checkpoint(ctx, s.Engine, false /* wakesIdleDisks */)
+	}
 	return sendObjectMessage(stream, wire.ObjectResults{Results: results, IsComplete: true})
+}
+
+// setsLock reports whether a change has set the retention or legal hold of an existing version. A recovery would
+// otherwise return that version without its lock. A new version is recovered with its lock, as a later row.
+func setsLock(changes []wire.ObjectChange, results []wire.ObjectResult) bool {
+	for i, r := range results {
+		if op := changes[i].Op; r.Refusal == "" && (op == wire.SetRetention || op == wire.SetLegalHold) {
+			return true
+		}
+	}
+	return false
 }
 
 func sendObjectMessage(stream objectStream, metadata any, content ...mem.Buffer) error {

@@ -110,6 +110,16 @@ func (l *loginLake) dial(option rpc.Option) *rpc.Client {
 	return testnode.Dial(l.t, l.node.Addr(), option)
 }
 
+func TestLogoutIsCheckpointed(t *testing.T) {
+	l := newLoginLake(t)
+	l.logIn()
+	l.node.Checkpoint()
+	savedTokens := func() int { return len(l.node.Engine.Checkpoints.Newest().Trust().Tokens) }
+	before := savedTokens()
+	l.user.run("logout").ok("")
+	kit.WantEqual(t, "tokens in the checkpoint", savedTokens(), before-1)
+}
+
 func TestLogoutRevokesRefreshToken(t *testing.T) {
 	l := newLoginLake(t)
 	l.logIn()
