@@ -323,6 +323,10 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return nil, err
 	}
 
+	if err := replica.MakeRoomToStart(nodedir.RaftDir(cfg.Dir), cfg.Logger); err != nil {
+		return nil, err
+	}
+
 	if err := n.identify(ctx); err != nil {
 		return nil, err
 	}

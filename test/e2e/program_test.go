@@ -214,6 +214,31 @@ func TestFullDisk(t *testing.T) {
 	n.Tarn("status")
 }
 
+// TestStartOnAFullDisk lets another program take all room, also that which the running node has released.
+func TestStartOnAFullDisk(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=96m"); err != nil {
+		t.Skipf("needs root, to mount a small disk: %v", err)
+	}
+	t.Cleanup(func() { syscall.Unmount(dir, syscall.MNT_DETACH) })
+	n := testproc.NewNode(t)
+	n.Dir = filepath.Join(dir, "lake")
+	n.Start()
+	for _, table := range []string{"t", "a", "b"} {
+		n.Tarn("table", "create", table, "--schema", "x int64")
+	}
+	n.Query("INSERT INTO t VALUES (7)")
+	fillUp(t, filepath.Join(dir, "first"))
+	n.Tarn("table", "drop", "a", "--yes")
+	n.Kill()
+	fillUp(t, filepath.Join(dir, "second"))
+
+	n.Start()
+	n.WantQuery("SELECT x FROM t", "7")
+	n.Tarn("table", "drop", "b", "--yes")
+}
+
 // fillUp takes all room of a disk.
 func fillUp(t *testing.T, path string) {
 	t.Helper()

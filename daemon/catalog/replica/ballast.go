@@ -3,21 +3,23 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/tiering"
 	"golang.org/x/sys/unix"
 )
 
 // A failed append to the log stops the node, because the state of the disk is then unknown. A full disk must not cause
 // that, so proposals check the free space first. The ballast is a file that only reserves space. When the disk is full
-// it is removed, so that deletes can still be committed.
+// it shrinks, so that deletes can still be committed. Its rest is for the next start, whose election writes to the log.
 const (
 	ballastBytes = 16 << 20
+	startBytes   = 4 << 20 // the part of the ballast that only a start releases
 	lowSpace     = 8 << 20 // with less free bytes, only deletes are proposed
 	noSpace      = 1 << 20 // with less free bytes, nothing is proposed
 	lowInodes    = 16      // like lowSpace; snapshots and manifests need new files
@@ -65,8 +67,8 @@ func (c *Catalog) checkSpace(cmd catalog.Command) error {
 	if err != nil || space.Free >= lowSpace {
 		return nil // a log entry needs no inode
 	}
-	if err := os.Remove(ballastPath(c.cfg.Dir)); err == nil {
-		c.cfg.Logger.Warn("the catalog's disk is full: the ballast was removed so that deletes still work",
+	if path := ballastPath(c.cfg.Dir); sizeOf(path) > startBytes && os.Truncate(path, startBytes) == nil {
+		c.cfg.Logger.Warn("the catalog's disk is full: the ballast was released so that deletes still work",
 			"dir", c.cfg.Dir, "free", space.Free)
 		return nil
 	}
@@ -76,12 +78,39 @@ func (c *Catalog) checkSpace(cmd catalog.Command) error {
 	return full
 }
 
+// sizeOf returns the size of a file, or 0 if it is missing.
+func sizeOf(path string) int64 {
+	info, err := os.Stat(path)
+	if err != nil {
+		return 0
+	}
+	return info.Size()
+}
+
+// MakeRoomToStart removes the ballast in a catalog's directory if the disk is too full for a start. It returns
+// fault.DiskFull if there is neither room nor a ballast. Call it before the node writes any file.
+func MakeRoomToStart(dir string, logger *slog.Logger) error {
+	space, err := tiering.Host.Space(dir)
+	if err != nil || space.Free >= noSpace {
+		return nil // a new node has no such directory
+	}
+	if err := os.Remove(ballastPath(dir)); err != nil {
+		return fault.Errorf(fault.DiskFull,
+			"the node cannot start: the disk of %s has %s free, and the ballast is used up",
+			dir, fault.Count(space.Free, "byte")).
+			WithHint("free a few MiB on that disk, but delete no file of the node; then start the node again")
+	}
+	logger.Warn("the catalog's disk is full: the ballast was removed so that the node can start", "dir", dir)
+	return nil
+}
+
 // KeepBallast recreates the ballast file, which reserves disk space so that deletes can be committed on a full disk. It
 // does nothing while space is short.
 func (c *Catalog) KeepBallast() error {
 	path := ballastPath(c.cfg.Dir)
-	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
-		return err
+	had := sizeOf(path)
+	if had >= ballastBytes {
+		return nil
 	}
 	if space, err := c.cfg.space(c.cfg.Dir); err != nil || space.Free < 4*ballastBytes || space.IsBelowReserve() {
 		return err
@@ -99,7 +128,7 @@ func (c *Catalog) KeepBallast() error {
 
 	err = errors.Join(err, f.Close())
 	if err != nil {
-		return errors.Join(fmt.Errorf("ballast: %w", err), os.Remove(path))
+		return errors.Join(fmt.Errorf("ballast: %w", err), os.Truncate(path, had))
 	}
 
 	return nil

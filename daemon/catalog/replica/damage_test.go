@@ -96,10 +96,8 @@ func TestFullDisk(t *testing.T) {
 		t.Errorf("create on a full disk: %v; want DISK_FULL", err)
 	}
 	propose(t, c, dropTable("t"))
-	if _, err := os.Stat(ballastPath(cfg.Dir)); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the ballast after a drop: %v; want it given up", err)
-	}
-	free = 0 // and the ballast is gone
+	kit.WantEqual(t, "the ballast after a drop", sizeOf(ballastPath(cfg.Dir)), startBytes)
+	free = 0 // and the rest of the ballast is for a start
 	_, err := c.Propose(t.Context(), catalog.Command{Change: &catalog.ExpireVersions{}, Time: time.Now()})
 	if !fault.IsCode(err, fault.DiskFull) {
 		t.Errorf("a delete without any room: %v; want DISK_FULL", err)
