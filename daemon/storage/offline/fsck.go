@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/user"
 	"path/filepath"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/internal/flock"
 	"github.com/tarnlake/tarn/tiering"
+	"golang.org/x/sys/unix"
 )
 
 // lockStopped locks a stopped node's existing directory. It creates nothing.
@@ -35,9 +37,15 @@ func lockStopped(dir string, mode flock.Mode) (flock.Lock, error) {
 		return flock.Lock{}, err
 	}
 
-	if _, err := os.Stat(filepath.Join(dir, "node.json")); err != nil {
+	if _, err := os.Stat(filepath.Join(dir, nodedir.IdentityName)); err != nil {
 		return flock.Lock{}, fault.Errorf(fault.InvalidArgument, "%s is not a node's directory: %w", dir, err).
 			WithHint("give the --dir that the node is started with")
+	}
+
+	if mode == flock.Exclusive {
+		if err := checkOwner(dir); err != nil {
+			return flock.Lock{}, err
+		}
 	}
 
 	f, err := os.Open(filepath.Join(dir, nodedir.LockName))
@@ -51,6 +59,41 @@ func lockStopped(dir string, mode flock.Mode) (flock.Lock, error) {
 	}
 
 	return lock, nil
+}
+
+// lockOrCreate is lockStopped for a command that changes the directory, which may be new.
+func lockOrCreate(dir string) (flock.Lock, error) {
+	if err := checkOwner(dir); err != nil {
+		return flock.Lock{}, err
+	}
+	lock, err := nodedir.LockDir(dir)
+	if err != nil {
+		return flock.Lock{}, err
+	}
+	if err := checkProtocol(dir); err != nil {
+		lock.Close()
+		return flock.Lock{}, err
+	}
+	return lock, nil
+}
+
+// checkOwner keeps root from changing the directory of another user's node, which could not read the new files.
+func checkOwner(dir string) error {
+	var identity unix.Stat_t
+	if err := unix.Stat(filepath.Join(dir, nodedir.IdentityName), &identity); err != nil {
+		return nil // the directory is new, or the command reports it
+	}
+	if os.Geteuid() != 0 || identity.Uid == 0 {
+		return nil
+	}
+
+	owner := fmt.Sprint("#", identity.Uid) // as sudo spells a user without a name
+	if u, err := user.LookupId(fmt.Sprint(identity.Uid)); err == nil {
+		owner = u.Username
+	}
+	return fault.Errorf(fault.InvalidArgument,
+		"the node in %s runs as the user %s, who could not read the files that root writes", dir, owner).
+		WithHint("repeat the command with: sudo -u %s", fault.ShellWord(owner))
 }
 
 // checkProtocol refuses a node directory that a newer release has finalized, which this build would take for damaged.

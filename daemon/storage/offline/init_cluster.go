@@ -34,15 +34,12 @@ const (
 // keeps all its data; an empty directory becomes a new node. After an interruption, call
 // it again.
 func InitCluster(ctx context.Context, master crypt.Master, dir string, logger *slog.Logger) (f InitResult, err error) {
-	lock, err := nodedir.LockDir(dir)
+	lock, err := lockOrCreate(dir)
 	if err != nil {
 		return f, err
 	}
 	defer lock.Close()
 
-	if err := checkProtocol(dir); err != nil {
-		return f, err
-	}
 	if err := nodedir.CheckMasterKey(ctx, master, dir, nil); err != nil {
 		return f, err
 	}

@@ -37,15 +37,11 @@ func RecoverFromDisks(
 		}
 	}
 
-	lock, err := nodedir.LockDir(dir)
+	lock, err := lockOrCreate(dir)
 	if err != nil {
 		return done, err
 	}
 	defer lock.Close()
-
-	if err := checkProtocol(dir); err != nil {
-		return done, err
-	}
 
 	r := &catalogRecoverer{offlineNode: offlineNode{dir: dir}}
 	if err := r.identify(ctx, master, more); err != nil {

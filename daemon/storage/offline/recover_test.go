@@ -2,12 +2,17 @@ package offline
 
 import (
 	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 func TestCheckReplica(t *testing.T) {
@@ -36,4 +41,28 @@ func TestConfirmationNeedsClusterID(t *testing.T) {
 			t.Errorf("%q: %v", typed, err)
 		}
 	}
+}
+
+// A file that root had replaced would keep the node from starting.
+func TestRootChangesNoNodeOfAnotherUser(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root can give a file to another user")
+	}
+	ctx := t.Context()
+	dir := t.TempDir()
+	logger := slog.New(slog.DiscardHandler)
+	kit.Must(InitCluster(ctx, nil, dir, logger))
+	kit.NoError(t, os.Chown(filepath.Join(dir, nodedir.IdentityName), 54321, -1))
+
+	errs := map[string]error{}
+	decline := func(RecoveryPlan) (string, error) { return "", nil }
+	_, errs["InitCluster"] = InitCluster(ctx, nil, dir, logger)
+	_, errs["Rejoin"] = Rejoin(ctx, nil, dir, true, decline)
+	_, errs["RecoverFromDisks"] = RecoverFromDisks(ctx, nil, dir, nil, decline)
+	for command, err := range errs {
+		if err == nil || !strings.Contains(fault.FromError(err).Hint, "sudo -u") {
+			t.Errorf("%s: got %v; want the advice to run it as the node's user", command, err)
+		}
+	}
+	kit.Must(Fsck(ctx, nil, dir, nil))
 }
