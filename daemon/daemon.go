@@ -346,6 +346,9 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if tuning.IsTest() {
 		n.cfg.Logger.Warn("TARN_TUNING=test is only for Tarn's own tests: it shortens the history of tables")
 	}
+	if os.Getenv(tuning.AccelerateVariable) != "" {
+		n.cfg.Logger.Warn(tuning.AccelerateVariable + " is only for Tarn's own tests: data expires within minutes")
+	}
 
 	if err := n.openStorage(background); err != nil {
 		return nil, err
