@@ -1,7 +1,6 @@
 package flight
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"strconv"
@@ -41,7 +40,7 @@ func (s *gate) guardUnary(
 ) (res any, err error) {
 	defer func() { err = s.report(ctx, info.FullMethod, err) }()
 	defer contain.Recover(contain.InCall, &err)
-	if err := cmp.Or(checkProtocol(ctx), s.checkStarted(info.FullMethod)); err != nil {
+	if err := s.admit(ctx, info.FullMethod); err != nil {
 		return nil, err
 	}
 	leave, err := s.waitForTurn(ctx)
@@ -60,7 +59,7 @@ func (s *gate) guardStream(
 	cpu.GrowStack()
 	defer func() { err = s.report(stream.Context(), info.FullMethod, err) }()
 	defer contain.Recover(contain.InCall, &err)
-	if err := cmp.Or(checkProtocol(stream.Context()), s.checkStarted(info.FullMethod)); err != nil {
+	if err := s.admit(stream.Context(), info.FullMethod); err != nil {
 		return err
 	}
 	if info.FullMethod == doPut || info.FullMethod == doExchange {
@@ -96,9 +95,12 @@ func checkProtocol(ctx context.Context) error {
 var ErrStarting = fault.Errorf(fault.Unavailable, wire.Starting+": it is catching up with its cluster").
 	WithHint("try again, or use another node")
 
-// checkStarted rejects clients until the node has started. Other nodes are served, because their own start may depend
-// on this node.
-func (s *gate) checkStarted(method string) error {
+// admit rejects a call of a newer protocol, and clients until the node has started. Other nodes are served meanwhile,
+// because their own start may depend on this node.
+func (s *gate) admit(ctx context.Context, method string) error {
+	if err := checkProtocol(ctx); err != nil {
+		return err
+	}
 	if s.ready() || strings.HasPrefix(method, "/"+peer.ServiceName+"/") {
 		return nil
 	}

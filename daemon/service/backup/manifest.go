@@ -139,10 +139,9 @@ func decodeManifest(name, file string, text []byte) (m storedManifest, _ error) 
 		compat.Mark
 		Protocol catalog.Protocol `json:"protocol"`
 	}
-	if err := json.Unmarshal(text, &version); err == nil && version.Mark != compat.Backup.Mark() {
-		return m, compat.Newer("backup %s has format version %d, but this build reads only version %d",
-			name, version.FormatVersion, compat.Backup.Version).
-			WithHint("use the release of Tarn that has written it; to discard it, remove %s from the vault", file)
+	_ = json.Unmarshal(text, &version) // StrictJSON reports what is malformed
+	if err := compat.Backup.Check(version.FormatVersion); err != nil {
+		return m, compat.In("backup "+name, err)
 	}
 	if err := catalog.BuildProtocols().Understands("backup "+name, version.Protocol); err != nil {
 		return m, err

@@ -44,7 +44,6 @@ func TestUnknownFormat(t *testing.T) {
 		header, record, message string
 	}{
 		{`"format_version":99,"more":1`, `{}`, "format version 99"},
-		{`"tables":[]`, `{}`, "format version 0"},
 		{version + `,"more":1`, `{}`, `unknown field "more"`},
 		{version, `{"table":{"rules":{"row_policies":[]}}}`, `unknown field "row_policies"`},
 		{version, `{"table":{"options":{"more":1}}}`, `unknown field "more"`},

@@ -130,8 +130,10 @@ func (s *Service) Verify(ctx context.Context, req wire.VerifyBackup) (report wir
 			report.Problems = append(report.Problems, "the manifest of the last backup "+missing+" is missing")
 		}
 	}
-	_, unnamed := s.Engine.Catalog.View().Vaults.Named(req.Vault) // a named vault may have only archived rows
-	if unnamed != nil && report.Files == 0 && len(report.Problems) == 0 {
+	_, err = s.Engine.Catalog.View().Vaults.Named(req.Vault)
+	isNamed := err == nil
+	hasFoundNothing := report.Files == 0 && len(report.Problems) == 0
+	if hasFoundNothing && !isNamed { // probably a wrong path, whereas a named vault may await its first files
 		if _, err := s.withKeys(v).Find(ctx, ""); err != nil {
 			return report, err
 		}
