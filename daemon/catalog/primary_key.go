@@ -89,8 +89,8 @@ func (c *Commit) addsKeys() bool { return c.Segments > 0 && c.Operation != Opera
 func (t *tableState) alterKey(at Version) error {
 	hasKey := len(t.options.PrimaryKey) > 0
 	hasFeed := t.options.Changes != "" || t.positions.Contains(feedPosition) // it outlives a RESET within a transaction
-	if !hasKey && !hasFeed { // a change feed needs a new schema for its changes without a key
-		return nil
+	if !hasKey && !hasFeed {
+		return nil // with a change feed, it would need a new schema for its changes without a key
 	}
 	if hasKey && t.newest.Commit.TotalRows > 0 && t.mayHaveNewKeys(at) {
 		return fault.Errorf(fault.Conflict,

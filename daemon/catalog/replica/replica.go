@@ -338,7 +338,7 @@ func (c *Catalog) Ready(ctx context.Context) error {
 	}
 }
 
-// UntilAnswered calls step again, as soon as the replica is Ready, after each fault.Unavailable or fault.OutcomeUnknown.
+// UntilAnswered repeats step, as soon as the replica is Ready, after each fault.Unavailable or fault.OutcomeUnknown.
 // It is for a node's start, which must outlast elections and the installation of snapshots. step must be safe to
 // repeat after an unknown outcome. If ctx ends or the catalog closes first, it returns the last error of step.
 func (c *Catalog) UntilAnswered(ctx context.Context, step func(context.Context) error) error {
