@@ -12,6 +12,26 @@ import (
 	"github.com/tarnlake/tarn/test/kit"
 )
 
+func TestConvertHelpWithGroups(t *testing.T) {
+	roff, subcommands := convertHelp("tarn", `For example:
+
+Usage:
+  tarn COMMAND
+
+Load and query data:
+  ingest  Load files
+
+Run a cluster:
+  server  Run a node
+`)
+	if !slices.Equal(subcommands, []subcommand{{"ingest", "Load files"}, {"server", "Run a node"}}) {
+		t.Errorf("subcommands: %v", subcommands)
+	}
+	if want := ".SH DESCRIPTION\nFor example:\n.SH COMMANDS\n.SS Load and query data\n"; !strings.Contains(roff, want) {
+		t.Errorf("got:\n%s\nwant within it:\n%s", roff, want)
+	}
+}
+
 func TestConvertHelp(t *testing.T) {
 	roff, subcommands := convertHelp("tarn-mount", `Mount tables.
 .status is a JSON file.

@@ -15,6 +15,7 @@ type manual struct{ bin, dir, version string }
 
 var (
 	headingLine = regexp.MustCompile(`^(Usage|Examples|Commands|Flags|Connection):$`)
+	groupLine   = regexp.MustCompile(`^\S.*:$`)                // after the description: a group of commands
 	itemLine    = regexp.MustCompile(`^ +(\S.*?) {2,}(\S.*)$`) // a command or flag, and its description
 	roffEscapes = strings.NewReplacer(
 		`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, "^", `\(ha`, "~", `\(ti`, "…", "...",
@@ -47,6 +48,9 @@ func (m manual) writeCommand(summary string, command ...string) error {
 
 	name := strings.Join(command, "-")
 	body, subcommands := convertHelp(name, string(help))
+	if name == "tarn" && len(subcommands) == 0 {
+		return fmt.Errorf("%s lists no commands in a form that convertHelp knows", cmd)
+	}
 	for _, sub := range subcommands {
 		if err := m.writeCommand(sub.summary, append(slices.Clone(command), sub.name)...); err != nil {
 			return err
@@ -72,6 +76,9 @@ func convertHelp(name, help string) (roff string, subcommands []subcommand) {
 		switch {
 		case headingLine.MatchString(line):
 			heading = strings.TrimSuffix(line, ":")
+		case groupLine.MatchString(line) && heading != "Description":
+			heading = "Commands"
+			sections[heading] += ".SS " + escape(strings.TrimSuffix(line, ":")) + "\n"
 		case item != nil && heading == "Commands":
 			subcommands = append(subcommands, subcommand{item[1], item[2]})
 			sections[heading] += fmt.Sprintf(".TP\n.BR %s (1)\n%s\n", escape(name+"-"+item[1]), escape(item[2]))
