@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -44,6 +45,8 @@ type network struct {
 	wires   map[string]*raft.InmemTransport
 	mishaps func(from, to string) mishap // of calls of Peers
 	starved string                       // a node that gets heartbeats, and no entries
+
+	snapshotDelay atomic.Int64 // the time.Duration that a snapshot takes
 }
 
 // mishap is what happens to a call between nodes.
@@ -154,6 +157,7 @@ func (w *wired) InstallSnapshot(
 	data io.Reader,
 ) error {
 	return w.net.call(w.node, string(id), func() error {
+		time.Sleep(time.Duration(w.net.snapshotDelay.Load()))
 		return w.InmemTransport.InstallSnapshot(id, at, req, resp, data)
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -22,6 +23,7 @@ type guardedTransport struct {
 	Transport
 	node    string
 	acks    leaderAcks
+	holds   logHolds
 	stalled func() bool // whether the log's disk hangs
 	catchUp *catchUp
 	inbox   *raftInbox
@@ -62,6 +64,9 @@ func (l *guardedTransport) AppendEntries(
 	}
 
 	l.acks.record(string(id), leaderAck{req.Term, probe})
+	if n := len(req.Entries); n > 0 && req.Entries[n-1].Index >= req.LeaderCommitIndex {
+		l.holds.release(id) // it has caught up
+	}
 	if notice := commitNotice(req); notice != nil {
 		l.notices.Go(func() { l.sendWhenCommitted(id, at, notice) })
 	}
@@ -87,7 +92,15 @@ func (l *guardedTransport) InstallSnapshot(
 	if l.stalled() {
 		return errStalled
 	}
-	return l.Transport.InstallSnapshot(id, at, req, resp, data)
+
+	l.holds.set(id, logHold{index: req.LastLogIndex})
+	err := l.Transport.InstallSnapshot(id, at, req, resp, data)
+	if err != nil || !resp.Success {
+		l.holds.release(id)
+		return err
+	}
+	l.holds.set(id, logHold{index: req.LastLogIndex, until: time.Now().Add(replayTime)})
+	return nil
 }
 
 // leaderAck is a voter's confirmation of Raft leadership for a linearizable read: it has answered a request sent in

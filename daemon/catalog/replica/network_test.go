@@ -304,6 +304,40 @@ func TestSnapshotForAFollowerFarBehind(t *testing.T) {
 	})
 }
 
+// TestSlowSnapshotUnderLoad: more entries are committed during each snapshot than the log keeps by itself.
+func TestSlowSnapshotUnderLoad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const trailing = 2
+		c := newCluster(t, 3)
+		l := newLedger()
+		leader := c.leader()
+		behind := c.others(leader)[0]
+		config := leader.raft.ReloadableConfig()
+		config.TrailingLogs = trailing
+		c.must(leader.raft.ReloadConfig(config))
+		commitFor := func(seconds int) {
+			for range seconds {
+				l.propose(t, t.Context(), leader.Catalog)
+				c.must(leader.raft.Snapshot().Error())
+				time.Sleep(time.Second)
+			}
+		}
+
+		c.stop(behind)
+		commitFor(2 * trailing)
+		c.net.snapshotDelay.Store(int64(5 * trailing * time.Second))
+		c.start(behind)
+		commitFor(15 * trailing)
+		if got, want := behind.View().Index(), leader.View().Index(); got != want {
+			t.Errorf("the follower is at index %d; want %d", got, want)
+		}
+		if first, _ := leader.store.FirstIndex(); leader.raft.LastIndex()-first > trailing {
+			t.Errorf("the leader's log still begins at index %d of %d", first, leader.raft.LastIndex())
+		}
+		c.same()
+	})
+}
+
 func TestRestartOfAll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 5)

@@ -238,7 +238,7 @@ func open(cfg Config) (*Catalog, error) {
 	}
 
 	snapshots := receivedSnapshots{replacingSnapshots{disk.snapshots, c.Manifests}, c.fsm.check}
-	c.raft, err = raft.NewRaft(raftConfig(cfg), c.fsm, c.store, c.store, snapshots, c.link)
+	c.raft, err = raft.NewRaft(raftConfig(cfg), c.fsm, heldLog{c.store, &c.link.holds}, c.store, snapshots, c.link)
 	if err != nil {
 		c.end(err)
 		return nil, errors.Join(fmt.Errorf("catalog in %s: %w", cfg.Dir, err), disk.Close())
