@@ -86,7 +86,7 @@ func (n *Node) insertValues(ctx context.Context, i *sql.Insert, sent wire.Sent) 
 		return nil, err
 	}
 
-	r, err := n.Ingester.AppendRetry(ctx, i.Table, rows, sent.BatchID, sent.Waited)
+	r, err := n.Ingester.AppendRetry(ctx, i.Table, ingest.Bind(t.Schema, rows), sent.BatchID, sent.Waited)
 	r.Rows = rows.NumRows() // also of a duplicate
 	n.repeatable = r.Duplicate && isRepeatable(t, i)
 	return &r, err

@@ -3,10 +3,12 @@ package ingest
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
@@ -113,6 +115,20 @@ func wasText(t *catalog.Snapshot, f schema.Field, path string) bool {
 	})
 }
 
+// boundIDKey is the key of a column's id in the metadata of an Arrow field; see Bind.
+const boundIDKey = "tarn.bound_id"
+
+// Bind returns batch with the ids that its columns have in s, which must have them all. An append finds columns by
+// name only when it commits, and then fails with fault.Conflict if a name has passed to another column.
+func Bind(s *schema.Schema, batch arrow.RecordBatch) arrow.RecordBatch {
+	fields := batch.Schema().Fields() // a copy
+	for i, f := range fields {
+		id := s.Fields[s.Index(f.Name)].ID
+		fields[i].Metadata = arrow.NewMetadata([]string{boundIDKey}, []string{fmt.Sprint(id)})
+	}
+	return array.NewRecordBatch(arrow.NewSchema(fields, nil), batch.Columns(), batch.NumRows())
+}
+
 // sourceColumns maps each field in s to its column index in the batch, or -1.
 func sourceColumns(table string, s *schema.Schema, batch *arrow.Schema) ([]int, error) {
 	from := make([]int, len(s.Fields))
@@ -122,6 +138,12 @@ func sourceColumns(table string, s *schema.Schema, batch *arrow.Schema) ([]int, 
 
 	for i, f := range batch.Fields() {
 		at := s.Index(f.Name)
+		id, isBound := f.Metadata.GetValue(boundIDKey)
+		if isBound && (at < 0 || id != fmt.Sprint(s.Fields[at].ID)) {
+			return nil, fault.Errorf(fault.Conflict,
+				"column %q of table %q was renamed or dropped during the statement", f.Name, table).
+				WithHint("run the statement again")
+		}
 		if at < 0 {
 			return nil, fault.Errorf(fault.SchemaMismatch, "table %q has no column %q%s",
 				table, f.Name, fault.DidYouMean(f.Name, s.Names())).

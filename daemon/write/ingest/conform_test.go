@@ -56,6 +56,21 @@ func TestConformFitsBatchToTable(t *testing.T) {
 	}
 }
 
+func TestBoundBatchKeepsItsColumns(t *testing.T) {
+	before := testSchema(t, "a int64", "b int64")
+	batch := Bind(before, batchOf(t, `[{"a":1}]`, arrow.Field{Name: "a", Type: arrow.PrimitiveTypes.Int64}))
+	for columns, conflicts := range map[[2]string]bool{
+		{"a int64", "c int64"}: false,
+		{"b int64", "a int64"}: true,
+		{"c int64", "b int64"}: true,
+	} {
+		_, err := conform(memory.DefaultAllocator, "t", testSchema(t, columns[:]...), batch, time.Time{})
+		if (err != nil) != conflicts || fault.IsCode(err, fault.Conflict) != conflicts {
+			t.Errorf("%v: got %v; want a conflict: %v", columns, err, conflicts)
+		}
+	}
+}
+
 func TestConformRefuses(t *testing.T) {
 	s := testSchema(t, "id int32 not null", "name string")
 	id := arrow.Field{Name: "id", Type: arrow.PrimitiveTypes.Int32, Nullable: true}
