@@ -50,7 +50,17 @@ func TestLaterObjectVersions(t *testing.T) {
 	old := b.Put("a", "checkpointed")
 	upload := b.Want("", buckettest.Change(wire.CreateUpload, "parts"), "").Sequence
 	parts := []wire.ObjectPart{b.PutPart("parts", upload, 2, "second")}
-	r.Checkpoint()
+	// This also writes a checkpoint.
+	longer := wire.Retention{Mode: wire.Compliance, Until: old.Retention.Until.Add(time.Hour)}
+	b.Want(
+		"",
+		wire.ObjectChange{
+			Op:      wire.SetRetention,
+			Object:  wire.Object{Key: "a", Retention: longer},
+			Version: &old.Version,
+		},
+		"",
+	)
 
 	parts = []wire.ObjectPart{b.PutPart("parts", upload, 1, large), parts[0]}
 	later := []wire.Object{
@@ -63,16 +73,6 @@ func TestLaterObjectVersions(t *testing.T) {
 	}
 	b.Want(
 		"", wire.ObjectChange{Op: wire.SetTags, Object: wire.Object{Key: "b", Tags: map[string]string{"k": "v"}}}, "",
-	)
-	longer := wire.Retention{Mode: wire.Compliance, Until: old.Retention.Until.Add(time.Hour)}
-	b.Want(
-		"",
-		wire.ObjectChange{
-			Op:      wire.SetRetention,
-			Object:  wire.Object{Key: "a", Retention: longer},
-			Version: &old.Version,
-		},
-		"",
 	)
 	for i, o := range later {
 		later[i] = head(b, o)
