@@ -65,7 +65,7 @@ func (o *Object) Uploaded() time.Time {
 
 // MetadataHash returns a hash of Metadata and Tags, which can change without a new version.
 func (o *Object) MetadataHash() string {
-	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q%q", o.Metadata, o.Tags)))
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%+q%+q", o.Metadata, o.Tags)))
 }
 
 // Checksum is an additional checksum, as S3 spells it. The node stores it without verifying it.

@@ -22,7 +22,7 @@ func (c *PublishBucket) audit(*State, Result) audit.Entry {
 	e := audit.Entry{
 		Change: "bucket publish",
 		Object: wire.BucketTable(c.Bucket),
-		Detail: fmt.Sprintf("prefix %q", c.Prefix),
+		Detail: fmt.Sprintf("prefix %+q", c.Prefix),
 	}
 	if c.Revoke {
 		e.Change = "bucket unpublish"

@@ -104,11 +104,11 @@ func (ts *TableStore) passNamesToClones(source *tableState) {
 // hashOfView returns an element of Provenance.ViewHashes.
 func hashOfView(v *wire.View) uint64 {
 	h := fnv.New64a()
-	fmt.Fprintf(h, "%q %q", v.Query, v.Output)
+	fmt.Fprintf(h, "%+q %+q", v.Query, v.Output)
 	for _, source := range v.Sources { // the same text reads other columns after a swap of their names
 		for _, column := range source.Columns {
 			if column.IsRead {
-				fmt.Fprintf(h, " %q %d", column.Name, column.Field)
+				fmt.Fprintf(h, " %+q %d", column.Name, column.Field)
 			}
 		}
 	}

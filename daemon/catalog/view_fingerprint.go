@@ -33,7 +33,7 @@ func fingerprintOf(s *State, source wire.ViewSource) uint64 {
 		}
 		if v, isView := s.Namespace.View(name); isView && !visited[name] {
 			visited[name] = true
-			fmt.Fprintf(h, "view %q %q\n", v.Query, v.Output)
+			fmt.Fprintf(h, "view %+q %+q\n", v.Query, v.Output)
 			queue = append(queue, v.Sources...)
 		}
 	}

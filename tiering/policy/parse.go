@@ -129,9 +129,10 @@ func (r *policyParser) next() {
 	r.word = strings.ToLower(r.text[r.at:r.end])
 }
 
-// endsWord reports whether c cannot be part of a keyword, a number or an unquoted name.
+// endsWord reports whether c cannot be part of a keyword, a number or an unquoted name. As in SQL, only ASCII can
+// end one: replicas parse and store policies, and Go's tables of letters differ between its releases.
 func endsWord(c rune) bool {
-	return !unicode.IsLetter(c) && !unicode.IsDigit(c) && c != '_' && c != '.'
+	return c <= unicode.MaxASCII && !unicode.IsLetter(c) && !unicode.IsDigit(c) && c != '_' && c != '.'
 }
 
 // fail ends the parse with an error about the current word.

@@ -295,7 +295,7 @@ func (in *inputs) digest(older ...*catalog.Snapshot) uint64 {
 		t = versionAmong(older, t)
 		fmt.Fprintln(h, t.ID, t.Created.UnixNano(), t.Commit.TotalRows, t.Commit.TotalDeleted, t.Schema.ID)
 	}
-	fmt.Fprintf(h, "%q", in.definitions)
+	fmt.Fprintf(h, "%+q", in.definitions)
 	return cmp.Or(h.Sum64(), 1)
 }
 
