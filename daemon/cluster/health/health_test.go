@@ -696,6 +696,16 @@ votes 1/1 n1
 }
 
 // TestWords compares the texts for many states of a cluster.
+// A voter that is far behind would copy the catalog of a wrong leader, and outvote the right one with it.
+func TestMismatchWithAnAbsentVoter(t *testing.T) {
+	f := healthy()
+	f.Nodes[1].State = catalog.NodeDown
+	next := f.undecidedMismatch(f.Nodes[0], f.Nodes[2], 9).Next
+	if !strings.HasPrefix(next, "check the leader's tables") || !strings.Contains(next, "then start node n2") {
+		t.Errorf("the advice is %q; want to check the leader before n2 starts", next)
+	}
+}
+
 func TestWords(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {

@@ -74,7 +74,8 @@ func (f Facts) undecidedMismatch(a, b *catalog.Node, index uint64) wire.Problem 
 	next := fmt.Sprintf("if this lasts, make a backup, and check that the leader has the right tables; "+
 		"then stop node %s, %s", suspect.Name, rejoin(suspect))
 	if away := f.votersAway(); len(away) > 0 {
-		next = "start node " + strings.Join(away, " and ") + " again, so that a majority can decide"
+		next = "check the leader's tables, and stop it if they are wrong, because a node that is far behind copies " +
+			"its catalog; then start node " + strings.Join(away, " and ") + " again, so that a majority can decide"
 	}
 	return wire.Problem{Code: ReplicasDiffer, Level: wire.LevelDanger, Node: suspect.Name, Next: next,
 		Text: fmt.Sprintf("the catalogs of nodes %s and %s differ at log entry %d; "+
