@@ -281,12 +281,13 @@ func checkMasterKey(ring crypt.Ring, given string) error {
 // was recovered without this node, or uses a protocol that this build does not support, this node stops.
 func (n *Node) refuseForeign(other replica.Hello, why error) {
 	own := n.engine.Catalog.Hello()
+	hasWrongBuild := other.Protocol > own.Protocols.Known().Newest || own.HasSkippedRelease(other)
 	switch {
 	case catalog.NewerLineage(other.Lineage, own.Lineage):
 		why = fault.Errorf(fault.Conflict,
 			"the cluster was recovered without this node, whose catalog is no longer valid").
 			WithHint("stop this node, then: %s", nodedir.RecoverCommand("--rejoin", n.cfg.Keys.Master, n.cfg.Dir))
-	case !catalog.SameLineage(other.Lineage, own.Lineage) || other.Protocol <= own.Protocols.Known().Newest:
+	case !catalog.SameLineage(other.Lineage, own.Lineage) || !hasWrongBuild:
 		n.cfg.Logger.Warn("a node was rejected", "lineage", other.Lineage, "protocols", other.Protocols, "error", why)
 		return
 	}

@@ -1,13 +1,18 @@
 package daemon_test
 
 import (
+	"os"
+	"path/filepath"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -86,4 +91,84 @@ func TestUpgradeOneByOne(t *testing.T) {
 			t.Errorf("%d rows; want %d", got, rows)
 		}
 	})
+}
+
+// wantUnsupported checks a refusal and its advice.
+func wantUnsupported(t *testing.T, what string, err error, advice string) {
+	t.Helper()
+	if !fault.IsCode(err, fault.Unsupported) || !strings.Contains(fault.FromError(err).Hint, advice) {
+		t.Errorf("%s: %v; want a refusal with the advice %q", what, err, advice)
+	}
+}
+
+// TestNodeThatMissesTheFinalization keeps a node with the older build down. It blocks the finalization until it is
+// evicted, and returns only with the newer build.
+func TestNodeThatMissesTheFinalization(t *testing.T) {
+	testnode.Virtual(t, func(t *testing.T) {
+		c := newLoadedCluster(t, 4)
+		for i := range 3 {
+			restartAs(c, i, newerBuild)
+		}
+		absent := configAs(c, 3, olderBuild)
+		c.Stop(3)
+		if _, err := finalize(c, 0); !fault.IsCode(err, fault.Conflict) {
+			t.Fatalf("finalizing without a node: %v; want a conflict", err)
+		}
+
+		id := c.View(0).Topology.NameOwner("node3").ID
+		c.Until("the node is down", func() bool {
+			n, _ := c.View(0).Topology.Node(id)
+			return n.State == catalog.NodeDown
+		})
+		c.Nodes[0].Commit(&catalog.SetNodeState{Node: id, State: catalog.NodeLost}) // as after 15 minutes
+		kit.WantEqual(t, "the finalization", kit.Must(finalize(c, 0)), wire.Finalized{From: 1, To: 2})
+		wantUnsupported(t, "the older build", testnode.New(t, absent).TryStart(), "upgrade tarn")
+
+		absent.Protocols = newerBuild
+		c.StartWith(3, absent)
+		c.Nodes[3].Want("SELECT count(*) FROM t", "100")
+	})
+}
+
+// TestSkippedRelease starts a build that no longer supports the cluster's protocol, and then the previous one again.
+func TestSkippedRelease(t *testing.T) {
+	for name, before := range map[string]catalog.ProtocolRange{"skipped": olderBuild, "not finalized": newerBuild} {
+		t.Run(name, func(t *testing.T) {
+			testnode.Virtual(t, func(t *testing.T) {
+				c := newLoadedCluster(t, 3)
+				for i := range 3 {
+					restartAs(c, i, before)
+				}
+				cfg := configAs(c, 2, catalog.ProtocolRange{Oldest: 2, Newest: 3})
+				c.Stop(2)
+				wantUnsupported(t, "the start", testnode.New(t, cfg).TryStart(), "tarn cluster finalize")
+
+				cfg.Protocols = before
+				c.StartWith(2, cfg)
+				c.Nodes[2].Want("SELECT count(*) FROM t", "100")
+			})
+		})
+	}
+}
+
+// TestOfflineToolsRefuseAFinalizedCatalog has no protocol marker, as on a node that has stopped before it applied the
+// finalization. The catalog has nothing else that is new to this build.
+func TestOfflineToolsRefuseAFinalizedCatalog(t *testing.T) {
+	n := testnode.StartWithDisks(t, 1)
+	n.Stop()
+	n.Config.Protocols = catalog.ProtocolRange{Oldest: 1, Newest: catalog.NewestProtocol + 1}
+	n.Start()
+	testnode.Call(t, n.Client, wire.ActionFinalize, wire.None{})
+	n.Stop()
+	dir := n.Config.Dir
+	for _, marker := range kit.Must(filepath.Glob(nodedir.RaftDir(dir) + "/protocol-*")) {
+		kit.NoError(t, os.Remove(marker))
+	}
+
+	_, err := offline.Fsck(t.Context(), nil, dir, nil)
+	wantUnsupported(t, "fsck", err, "upgrade tarn")
+	_, err = offline.RecoverFromDisks(t.Context(), nil, t.TempDir(), n.Config.Disks, yes)
+	wantUnsupported(t, "a recovery from the disks", err, "upgrade tarn")
+	_, err = offline.Recover(t.Context(), nil, dir, yes)
+	wantUnsupported(t, "a recovery", err, "upgrade tarn")
 }

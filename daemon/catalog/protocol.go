@@ -86,6 +86,14 @@ func (s ProtocolRange) Understands(what string, p Protocol) error {
 // be written.
 func (s *State) Protocol() Protocol { return max(s.protocol, 1) }
 
+// AfterFinalization returns the state with at least the protocol p. A recovery of an earlier state must not undo a
+// finalization, because the later rows and the vaults may have the new formats.
+func (s *State) AfterFinalization(p Protocol) *State {
+	next := *s
+	next.protocol = max(s.protocol, p)
+	return &next
+}
+
 // PendingUpgrade returns the upgrade that is not finalized yet, or nil. Evicted nodes do not count.
 func (s *State) PendingUpgrade() *wire.Upgrade {
 	var supported []Protocol

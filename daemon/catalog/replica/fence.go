@@ -68,7 +68,18 @@ func (h Hello) CheckPeer(other Hello) error {
 			other.Protocols.Known().Newest, h.Protocol).
 			WithHint("upgrade tarn on that node, because a finalized upgrade cannot be undone")
 	}
+	if h.HasSkippedRelease(other) {
+		return fault.Errorf(fault.Unsupported,
+			"this node supports protocols from %d; the other node supports up to %d, in a cluster that uses %d",
+			h.Protocols.Oldest, other.Protocols.Known().Newest, other.Protocol).
+			WithHint("first upgrade all nodes to an intermediate release, then: tarn cluster finalize")
+	}
 	return nil
+}
+
+// HasSkippedRelease reports whether this node's build is too new both for a peer and for the cluster.
+func (h Hello) HasSkippedRelease(other Hello) bool {
+	return h.Protocols.Oldest > max(h.Protocol, other.Protocols.Known().Newest)
 }
 
 // maxHello is the size limit for the handshake between nodes (Hello), in bytes.

@@ -29,6 +29,7 @@ func TestHellos(t *testing.T) {
 		{both, raised, ""},
 		{raised, behind, ""},
 		{lone, raised, fault.Unsupported},
+		{lone, behind, fault.Unsupported},
 		{lone, recovered, fault.Conflict},
 		{recovered, recovered, ""},
 		{recovered, empty, ""},

@@ -55,8 +55,9 @@ type Contents struct {
 }
 
 // Inspect reads the catalog in a directory and changes nothing. Damage is reported in
-// Contents.Problems. The error is for a directory that cannot be read at all, or that a process
-// uses (fault.Conflict). The data disks have further copies of the manifests. keys is as in Config.
+// Contents.Problems. The error is for a directory that cannot be read at all, that a process
+// uses (fault.Conflict), or that needs a newer build (compat.ErrNewer). The data disks have
+// further copies of the manifests. keys is as in Config.
 func Inspect(keys *crypt.Keyring, dir string, disks ...*tiering.Disk) (*Contents, error) {
 	return InspectBefore(0, keys, dir, disks...)
 }
@@ -87,6 +88,12 @@ func InspectBefore(end uint64, keys *crypt.Keyring, dir string, disks ...*tierin
 	if err != nil {
 		x.problem(err)
 		x.broken = true
+	}
+
+	if x.state != nil { // the node may have stopped before it has created the protocol marker
+		if err := catalog.BuildProtocols().Understands("the catalog in "+dir, x.state.Protocol()); err != nil {
+			return nil, err
+		}
 	}
 
 	x.conclude()

@@ -16,19 +16,19 @@ const protocolMarker = "protocol-%d"
 // CheckProtocol returns fault.Unsupported if the catalog in dir belongs to a cluster whose protocol is too new for a
 // build. It changes nothing, and needs no key. A missing or unreadable directory is no error.
 func CheckProtocol(dir string, build catalog.ProtocolRange) error {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return nil // whoever opens the catalog reports it
-	}
+	return build.Understands("the lake in "+filepath.Dir(dir), MarkedProtocol(dir))
+}
 
-	var newest catalog.Protocol
+// MarkedProtocol returns the newest protocol that has a marker in dir, or 0.
+func MarkedProtocol(dir string) (newest catalog.Protocol) {
+	entries, _ := os.ReadDir(dir) // whoever opens the catalog reports an error
 	for _, e := range entries {
 		var marked catalog.Protocol
 		if _, err := fmt.Sscanf(e.Name(), protocolMarker, &marked); err == nil {
 			newest = max(newest, marked)
 		}
 	}
-	return build.Understands("the lake in "+filepath.Dir(dir), newest)
+	return newest
 }
 
 // markProtocol durably creates the marker of a protocol.

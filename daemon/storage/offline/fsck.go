@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
+	"github.com/tarnlake/tarn/internal/compat"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/internal/flock"
 	"github.com/tarnlake/tarn/tiering"
@@ -269,7 +270,7 @@ func (c *FsckReport) checkCatalog(n offlineNode, catalogAdvice string) (*catalog
 	id := n.id
 	disks := availableDisks(dir, id)
 	r, err := n.inspect(disks)
-	if fault.IsCode(err, fault.Conflict) {
+	if fault.IsCode(err, fault.Conflict) || errors.Is(err, compat.ErrNewer) {
 		return nil, err
 	}
 

@@ -2,6 +2,7 @@ package offline
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/internal/compat"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -65,4 +67,18 @@ func TestRootChangesNoNodeOfAnotherUser(t *testing.T) {
 		}
 	}
 	kit.Must(Fsck(ctx, nil, dir, nil))
+}
+
+// TestRecoveryKeepsAFinalization recovers a state from before the protocol's marker, as the next release would.
+func TestRecoveryKeepsAFinalization(t *testing.T) {
+	n := offlineNode{dir: t.TempDir(), id: nodedir.Identity{Node: "n", Cluster: "c"}}
+	marker := filepath.Join(nodedir.RaftDir(n.dir), fmt.Sprint("protocol-", catalog.NewestProtocol+1))
+	kit.NoError(t, os.Mkdir(filepath.Dir(marker), 0o700))
+	kit.NoError(t, os.WriteFile(marker, nil, 0o600))
+
+	r := &catalogRecoverer{offlineNode: n, base: catalog.NewState()}
+	kit.Must(r.run(t.Context(), func(p RecoveryPlan) (string, error) { return p.Cluster, nil }))
+	if _, err := n.inspect(nil); !errors.Is(err, compat.ErrNewer) {
+		t.Errorf("reading the recovered catalog: %v; want that it has the newer protocol", err)
+	}
 }

@@ -79,6 +79,10 @@ func (r *catalogRecoverer) run(
 			t, r.id.Cluster)
 	}
 
+	if err := catalog.BuildProtocols().Understands("the checkpoint", r.base.Protocol()); err != nil {
+		return done, err
+	}
+
 	g := &recovery.Gatherer{Keys: r.keys, Report: r.problem}
 	for _, m := range r.disks {
 		if err := g.Add(m); err != nil {
@@ -98,6 +102,7 @@ func (r *catalogRecoverer) run(
 	next := r.base.AfterRecovery(r.lastRecovery())
 	next = next.Recovered(r.id.Node, uuid.NewString(), time.Now(), g.LastEpoch())
 	next = next.WithLaterRows(later)
+	next = next.AfterFinalization(replica.MarkedProtocol(nodedir.RaftDir(r.dir)))
 	if err := checkRecovered(next); err != nil {
 		return done, fault.Errorf(fault.Internal, "the recovered catalog is inconsistent; nothing was changed: %w", err)
 	}

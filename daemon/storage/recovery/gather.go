@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/compat"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -30,6 +31,7 @@ type Gatherer struct {
 	trashed map[catalog.ShardFile][]trashedFile
 	copied  map[catalog.SegmentID]bool // segments without a stripe with parity
 	found   Found
+	newer   error // of a file that only a later release can read
 }
 
 // Found lists the intact or decodable files on the disks of a recovery.
@@ -132,7 +134,7 @@ func (g *Gatherer) problem(kind Kind, where, what string, args ...any) {
 }
 
 // Gather verifies the shard files that want selects, and returns their segments and stripes. Damage is reported;
-// an error is returned only if ctx ends.
+// an error is returned only if ctx ends, or if a segment needs a newer build (compat.ErrNewer).
 func (g *Gatherer) Gather(ctx context.Context, want func(catalog.ShardFile) bool) (Found, error) {
 	g.found = Found{}
 	g.copied = map[catalog.SegmentID]bool{}
@@ -159,7 +161,15 @@ func (g *Gatherer) Gather(ctx context.Context, want func(catalog.ShardFile) bool
 		}
 	}
 
-	return g.found, ctx.Err()
+	return g.found, cmp.Or(ctx.Err(), g.newer)
+}
+
+// noteIfNewer makes Gather fail for a segment of a later release, which a recovery would otherwise drop as damaged.
+// A checksum covers the features of a segment, so damage cannot cause this.
+func (g *Gatherer) noteIfNewer(where string, err error) {
+	if errors.Is(err, format.ErrUnsupported) {
+		g.newer = compat.Newer("%s: %v", where, err)
+	}
 }
 
 // lineage returns the merge inputs that a segment's file lists; nil if no merge wrote it, or if it cannot be read.
@@ -187,6 +197,7 @@ func (g *Gatherer) gatherCopies(ctx context.Context, id catalog.SegmentID) error
 			return ctx.Err()
 		}
 		if err != nil {
+			g.noteIfNewer(p.path(), err)
 			g.problem(Damaged, p.path(), "%v", err)
 			continue
 		}
@@ -251,6 +262,7 @@ func (g *Gatherer) recordFile(src tiering.Source, m catalog.Shard, where string)
 	}
 	s, err := g.describe(src, m)
 	if err != nil {
+		g.noteIfNewer(where, err)
 		g.problem(Unknown, where, "the metadata of segment %s is invalid: %v", m.Segment, err)
 		return
 	}

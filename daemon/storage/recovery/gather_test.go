@@ -2,6 +2,8 @@ package recovery
 
 import (
 	"bytes"
+	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -14,8 +16,11 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/compat"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/crashfs"
+	"github.com/zeebo/xxh3"
 )
 
 const cluster = "c1"
@@ -220,5 +225,25 @@ func TestGatherOnlyWhatIsWanted(t *testing.T) {
 	if len(problems) > 0 || len(found.Segments) != 1 || len(found.Stripes) != 1 || found.Stripes[0].ID != fresh ||
 		!slices.Equal(found.Stripes[0].Disks, []string{"disk0", "disk1"}) {
 		t.Errorf("it finds %+v, %v; want one stripe of two copies, and its segment", found, problems)
+	}
+}
+
+// TestNewerSegmentIsNotDamage has a segment of a later release, which a recovery must not drop.
+func TestNewerSegmentIsNotDamage(t *testing.T) {
+	id := catalog.NewSegmentID(1, 3)
+	for _, isIntact := range []bool{true, false} {
+		file := segment(t, id, 10)
+		trailer := file[len(file)-64:]
+		trailer[39] |= 0x80 // the highest required feature
+		if isIntact {
+			binary.LittleEndian.PutUint64(trailer[56:], xxh3.Hash(trailer[:56]))
+		}
+		s := newDiskSet(t)
+		s.put(0, catalog.SegmentFile(id).String(), file)
+
+		g := &Gatherer{Report: func(Problem) {}}
+		kit.NoError(t, g.Add(s.disks[0]))
+		_, err := g.Later(t.Context(), catalog.NewState())
+		kit.WantEqual(t, fmt.Sprint("a refusal: ", err), errors.Is(err, compat.ErrNewer), isIntact)
 	}
 }

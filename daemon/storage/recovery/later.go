@@ -14,8 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
-// Later finds the rows on the disks that are newer than a catalog state, by table. It returns an error only if ctx
-// ends.
+// Later finds the rows on the disks that are newer than a catalog state, by table. Its errors are those of Gather.
 //
 // For example, the checkpoint has segment A. Then B and C were appended, and all three were merged into M. The later
 // rows are B and C. They still exist, because collecting them would have saved a newer checkpoint. M is ignored, so no
