@@ -16,6 +16,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/statehash"
 	"github.com/tarnlake/tarn/test/kit"
 )
@@ -135,6 +136,22 @@ func TestGoldenLog(t *testing.T) {
 	}
 	if len(got) != len(want) {
 		t.Errorf("%s has %d lines, but there are %d results; run this test with -update", path, len(got), len(want))
+	}
+}
+
+// TestGoldenLogOnAnotherReplica replays the log on a replica that spills after each entry, and often restarts.
+func TestGoldenLogOnAnotherReplica(t *testing.T) {
+	want := readLines("testdata/golden_log/results.txt")
+	replay := logReplay{hasEffect: map[string]bool{}}
+	restartEvery := kit.Size(7, 1)
+	for i, line := range readLines("testdata/golden_log/commands.txt") {
+		if got := kit.Must(replay.step(line)); got != want[i] {
+			t.Fatalf("line %d: got %s; want %s", i+1, got, want[i])
+		}
+		replay.s = replay.s.Spill(manifest.Offline(nil), 0)
+		if i%restartEvery == 0 {
+			replay.s = reencoded(t, replay.s)
+		}
 	}
 }
 

@@ -192,6 +192,38 @@ func TestHashCoversManifestsWithoutReadingThem(t *testing.T) {
 	wantSameHash(t, withoutManifests, s)
 }
 
+// Builds may spill differently, and a recovery replays the log without spilling.
+func TestPurgeIgnoresHowAReplicaHasSpilled(t *testing.T) {
+	withManifests := withSpilledSegments(t, 100, 1)
+	erasure := Erasure{
+		UID:     "u",
+		Names:   []string{"id"},
+		Hashes:  make([]byte, HashBytes),
+		Targets: []Target{{Table: kit.Must(withManifests.Table("t")).ID}},
+	}
+	old := withManifests.manifests.Names()
+	neverSpills := withManifests
+	apply := func(change Change) {
+		cmd := Command{Change: change}.ByNode()
+		neverSpills, _ = neverSpills.Apply(cmd, neverSpills.index+1)
+		withManifests, _ = withManifests.Apply(cmd, withManifests.index+1)
+		withManifests = withManifests.Spill(nil, SpillAfter)
+		wantSameHash(t, neverSpills, withManifests)
+	}
+
+	apply(&BeginPurge{Erasure: erasure})
+	for p := withManifests.purges[0]; p.Stage != Cleaning; p = withManifests.purges[0] {
+		apply(NextStage(withManifests, p))
+	}
+
+	recovered := reencoded(t, neverSpills).Spill(nil, SpillAfter)
+	for _, s := range []*State{withManifests, recovered} {
+		if s.hasManifestsBefore(s.purges[0]) || s.manifests.Listing().First < len(old) {
+			t.Errorf("the purge has left old manifests: %+v", s.manifests.Listing())
+		}
+	}
+}
+
 // BenchmarkHashAfterCommit includes the commit. Its time must not grow with the catalog.
 func BenchmarkHashAfterCommit(b *testing.B) {
 	for _, commits := range []int{100, 50_000} {

@@ -242,6 +242,28 @@ type AdvancePurge struct {
 	ID      int64               `json:"id"`
 	Index   uint64              `json:"index"`             // the expected Purge.Index
 	Rebuilt map[TableID]Version `json:"rebuilt,omitempty"` // it is set when Rewriting ends
+
+	// KeepsCompacting rewrites some more manifests instead of ending Compacting. The proposer decides this, because
+	// replicas may have different manifests, and must nevertheless agree on the stage.
+	KeepsCompacting bool `json:"keeps_compacting,omitempty"`
+}
+
+// NextStage returns the command that advances a purge of s, without AdvancePurge.Rebuilt.
+func NextStage(s *State, p *Purge) *AdvancePurge {
+	return &AdvancePurge{ID: p.ID, Index: p.Index, KeepsCompacting: p.Stage == Compacting && s.hasManifestsBefore(p)}
+}
+
+// hasManifestsBefore reports whether this replica has manifests that may contain the rows of a purge.
+func (s *State) hasManifestsBefore(p *Purge) bool { return s.manifests.Listing().First < p.Manifests }
+
+// purgedManifests returns the number of the first manifest that may stay after the purges that have left Compacting.
+func (s *State) purgedManifests() (first int) {
+	for _, p := range s.purges {
+		if p.Stage == Cleaning {
+			first = max(first, p.Manifests)
+		}
+	}
+	return first
 }
 
 func (*AdvancePurge) kind() changeKind { return changeKind{"advance_purge", onFollower | onFullDisk} }
@@ -271,8 +293,8 @@ func (c *AdvancePurge) apply(s *State) (Result, error) {
 		p.Manifests = s.manifests.End()
 		p.finishTables(s.time)
 	case Compacting:
-		if s.manifests.Listing().First < p.Manifests {
-			s.cleansManifests = true
+		if c.KeepsCompacting {
+			s.cleansManifests = s.hasManifestsBefore(p)
 			next = Compacting
 		}
 	}

@@ -21,13 +21,15 @@ func (s *State) Manifests() manifest.Set { return s.manifests }
 // since the last time. Otherwise it returns s. store gets the manifests, unless s already has a store.
 //
 // It is deterministic like Apply, and has the same rule for concurrent use. Replicas that call it after each command
-// get equal manifests.
+// get equal manifests, if their builds are equal. No hashed state may depend on that.
 func (s *State) Spill(store *manifest.Store, limit int) *State {
 	changed := s.TableStore.unspilled
 	for _, root := range s.fileMaps() {
 		changed += (*root).Unspilled()
 	}
-	if changed < limit && !s.cleansManifests {
+	purged := s.purgedManifests()
+	isBehindPurge := s.manifests.Listing().First < purged // its proposer had fewer manifests to rewrite
+	if changed < limit && !s.cleansManifests && !isBehindPurge {
 		return s
 	}
 
@@ -39,6 +41,7 @@ func (s *State) Spill(store *manifest.Store, limit int) *State {
 	if s.cleansManifests {
 		w.Clean()
 	}
+	w.CleanBefore(purged)
 	next := *s
 	next.cleansManifests = false
 	for _, root := range next.fileMaps() {

@@ -60,6 +60,9 @@ func (w *Writer) Clean() {
 	}
 }
 
+// CleanBefore is Clean for all manifests with a number below first, whatever their size.
+func (w *Writer) CleanBefore(first int) { w.horizon = max(w.horizon, min(first, w.span.end())) }
+
 // Keeps reports whether a subtree can stay in its manifests.
 func (w *Writer) Keeps(r *Ref) bool { return !r.IsZero() && r.oldest >= w.horizon }
 

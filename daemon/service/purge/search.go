@@ -40,7 +40,7 @@ func (s *Service) lead(ctx context.Context, p *catalog.Purge, r *run) error {
 			return err
 		}
 	}
-	next := &catalog.AdvancePurge{ID: p.ID, Index: p.Index}
+	next := catalog.NextStage(view, p)
 	if p.Stage == catalog.Rewriting {
 		next.Rebuilt, err = s.rebuildViews(ctx, view, p)
 	}
