@@ -109,8 +109,8 @@ func (s *State) PendingUpgrade() *wire.Upgrade {
 	return &wire.Upgrade{Protocol: int(to), Blockers: s.Topology.upgradeBlockers(to)}
 }
 
-// upgradeBlockers says which nodes keep the cluster from using a protocol. A node that is down does, because an
-// operator may be rolling it back.
+// upgradeBlockers says which nodes keep the cluster from using a protocol. A node that is down or stopping
+// does, because an operator may be rolling it back.
 func (top *Topology) upgradeBlockers(to Protocol) (blockers []string) {
 	for _, n := range top.Nodes() {
 		switch {
@@ -119,6 +119,8 @@ func (top *Topology) upgradeBlockers(to Protocol) (blockers []string) {
 			blockers = append(blockers, fmt.Sprintf("node %s runs %s", n.Name, n.Version))
 		case n.State != NodeUp:
 			blockers = append(blockers, fmt.Sprintf("node %s is %s", n.Name, n.State))
+		case n.Unready == Stopping:
+			blockers = append(blockers, fmt.Sprintf("node %s is stopping", n.Name))
 		}
 	}
 	slices.Sort(blockers)
