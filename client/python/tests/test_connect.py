@@ -135,7 +135,8 @@ def test_load(lake: tarn.Lake, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
         lake.load("loaded", tmp_path / "bad.csv")
     assert failure.value.code in ("BAD_INPUT", "SCHEMA_MISMATCH") and "is the argument" in failure.value.hint
     lake.load("evolved", tmp_path / "1.csv", create=True)
-    assert str(lake.load("evolved", tmp_path / "bad.csv", evolve=True).schema.field("day").type) == "string"
+    with pytest.warns(UserWarning, match="column day is VARCHAR now"):
+        assert str(lake.load("evolved", tmp_path / "bad.csv", evolve=True).schema.field("day").type) == "string"
     with pytest.raises(tarn.Error, match="not a dict"):
         lake.load("loaded", tmp_path / "1.csv", {"id": [1]})
     with lake.transaction() as tx, pytest.raises(tarn.Error, match="in a transaction"):
