@@ -59,8 +59,9 @@ func TestHungryClient(t *testing.T) {
 func TestEverydaySQLInPsql(t *testing.T) {
 	t.Parallel()
 	n, _ := startShop(t)
-	// psql gets PostgreSQL's names of types, and its integer division
-	comparePsql(t, n, readStatements(t, "everyday.sql"), regexp.MustCompile(`^EXPLAIN|information_schema|7 / 2`))
+	// psql gets PostgreSQL's names of types, its integer division, and its percentiles, which are floats
+	differs := regexp.MustCompile(`^EXPLAIN|information_schema|7 / 2|percentile_cont`)
+	comparePsql(t, n, readStatements(t, "everyday.sql"), differs)
 }
 
 // psqlProgram returns the path of psql, or skips the test.
