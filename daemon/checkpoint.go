@@ -38,5 +38,5 @@ func (n *Node) oldCatalogError(newer error) error {
 	return fault.Errorf(fault.Conflict,
 		"the catalog of this node is an older copy that lacks acknowledged rows: %w", newer).
 		WithHint("nothing was changed; %s restores a newer checkpoint and lists the later rows",
-			nodedir.RecoverCommand("--from-disks", n.cfg.Keys.Master, n.cfg.Dir))
+			n.commandLine("tarn recover --from-disks"))
 }

@@ -346,7 +346,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if tuning.IsTest() {
 		n.cfg.Logger.Warn("TARN_TUNING=test is only for Tarn's own tests: it shortens the history of tables")
 	}
-	if os.Getenv(tuning.AccelerateVariable) != "" {
+	if tuning.IsAccelerated() {
 		n.cfg.Logger.Warn(tuning.AccelerateVariable + " is only for Tarn's own tests: data expires within minutes")
 	}
 
@@ -429,11 +429,16 @@ func (n *Node) checkExposed() error {
 		return fault.Errorf(fault.InvalidArgument, "a new node in %s would listen on %s without TLS",
 			n.cfg.Dir, n.listener.Addr()).
 			WithHint("restart a cluster node with its previous directory; join a new node with --join HOST:PORT "+
-				"--token TOKEN; only for a new cluster: tarn cluster init --dir %s", n.cfg.Dir)
+				"--token TOKEN; only for a new cluster: %s", n.commandLine("tarn cluster init"))
 	}
 	return fault.Errorf(fault.InvalidArgument, "a node without TLS listens on loopback only, not on %s",
 		n.listener.Addr()).
-		WithHint("tarn cluster init --dir %s creates its certificates; then restart the node", n.cfg.Dir)
+		WithHint("%s creates its certificates; then restart the node", n.commandLine("tarn cluster init"))
+}
+
+// commandLine completes a command that opens this node's directory, for a hint.
+func (n *Node) commandLine(command string) string {
+	return nodedir.CommandLine(command, n.cfg.Keys.Master, n.cfg.Dir)
 }
 
 // openStorage mounts the disks and opens the engine. In a cluster the node then answers

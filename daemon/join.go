@@ -286,7 +286,7 @@ func (n *Node) refuseForeign(other replica.Hello, why error) {
 	case catalog.NewerLineage(other.Lineage, own.Lineage):
 		why = fault.Errorf(fault.Conflict,
 			"the cluster was recovered without this node, whose catalog is no longer valid").
-			WithHint("stop this node, then: %s", nodedir.RecoverCommand("--rejoin", n.cfg.Keys.Master, n.cfg.Dir))
+			WithHint("stop this node, then: %s", n.commandLine("tarn recover --rejoin"))
 	case !catalog.SameLineage(other.Lineage, own.Lineage) || !hasWrongBuild:
 		n.cfg.Logger.Warn("a node was rejected", "lineage", other.Lineage, "protocols", other.Protocols, "error", why)
 		return

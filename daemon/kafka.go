@@ -52,7 +52,7 @@ func (n *Node) listenKafka() (err error) {
 	case !n.id.Secured:
 		return fault.Errorf(fault.InvalidArgument,
 			"a node without logins serves Kafka clients on loopback only, not on %s", addr).
-			WithHint("tarn cluster init --dir %s enables logins; then restart the node with --kafka-cert", n.cfg.Dir)
+			WithHint("%s enables logins; then restart the node with --kafka-cert", n.commandLine("tarn cluster init"))
 	case cfg.Cert == nil:
 		return fault.Errorf(fault.InvalidArgument,
 			"the Kafka port %s needs TLS, because clients send access tokens", addr).

@@ -24,7 +24,7 @@ var version = ""
 const heapSampleBytes = 8 << 20
 
 func main() {
-	if os.Getenv(tuning.AccelerateVariable) == "" { // the soak test looks for leaks of less than that
+	if !tuning.IsAccelerated() { // the soak test looks for leaks of less than that
 		runtime.MemProfileRate = heapSampleBytes
 	}
 	os.Exit(cli.Main(version))

@@ -11,6 +11,9 @@ const AccelerateVariable = "TARN_TEST_ACCELERATE"
 
 var isAccelerated = os.Getenv(AccelerateVariable) != ""
 
+// IsAccelerated reports whether AccelerateVariable was set when the process started.
+func IsAccelerated() bool { return isAccelerated }
+
 const (
 	periodSpeedup = 24 * 60
 	windowSpeedup = 32

@@ -5,23 +5,23 @@ import (
 	"github.com/tarnlake/tarn/internal/crypt"
 )
 
-// RecoverCommand returns the command line of tarn recover with a flag, for the node in dir. master may be nil.
-func RecoverCommand(flag string, master crypt.Master, dir string) string {
-	arguments := []string{flag, "--dir", dir}
+// CommandLine completes a command that opens the node in dir, such as "tarn recover --rejoin". master may be nil.
+func CommandLine(command string, master crypt.Master, dir string) string {
+	arguments := []string{"--dir", dir}
 	if master != nil {
 		arguments = append(arguments, "--master-key", crypt.SourceOf(master))
 	}
-	return fault.Command("tarn recover", arguments...)
+	return fault.Command(command, arguments...)
 }
 
 // CatalogAdvice returns the cure for a damaged Raft log or snapshot of the node in dir. An older copy of the files is
 // no cure: the node could vote twice in one term, and forget entries that it has confirmed.
 func (id Identity) CatalogAdvice(keys *crypt.Keyring, master crypt.Master, dir string) string {
 	if id.WasSoleVoter(keys, dir) {
-		return RecoverCommand("--from-disks", master, dir) +
+		return CommandLine("tarn recover --from-disks", master, dir) +
 			"; no other node votes, so this returns to the newest intact state on the disks, after a preview"
 	}
-	return RecoverCommand("--rejoin", master, dir) +
+	return CommandLine("tarn recover --rejoin", master, dir) +
 		"; the next start then copies the catalog from the leader. " +
 		"If the other nodes cannot elect one, see tarn recover --help instead"
 }

@@ -80,16 +80,20 @@ func lockOrCreate(dir string) (flock.Lock, error) {
 
 // checkOwner keeps root from changing the directory of another user's node, which could not read the new files.
 func checkOwner(dir string) error {
-	var identity unix.Stat_t
-	if err := unix.Stat(filepath.Join(dir, nodedir.IdentityName), &identity); err != nil {
+	var file unix.Stat_t
+	err := unix.Stat(filepath.Join(dir, nodedir.IdentityName), &file)
+	if err != nil { // the package creates an empty directory for its user
+		err = unix.Stat(dir, &file)
+	}
+	if err != nil {
 		return nil // the directory is new, or the command reports it
 	}
-	if os.Geteuid() != 0 || identity.Uid == 0 {
+	if os.Geteuid() != 0 || file.Uid == 0 {
 		return nil
 	}
 
-	owner := fmt.Sprint("#", identity.Uid) // as sudo spells a user without a name
-	if u, err := user.LookupId(fmt.Sprint(identity.Uid)); err == nil {
+	owner := fmt.Sprint("#", file.Uid) // as sudo spells a user without a name
+	if u, err := user.LookupId(fmt.Sprint(file.Uid)); err == nil {
 		owner = u.Username
 	}
 	return fault.Errorf(fault.InvalidArgument,

@@ -50,7 +50,7 @@ func InitCluster(ctx context.Context, master crypt.Master, dir string, logger *s
 
 	if id.Secured || id.Joining {
 		return f, fault.Errorf(fault.Conflict, "the node in %s belongs to cluster %s already", dir, id.Cluster).
-			WithHint("tarn server --dir %s", dir)
+			WithHint("%s", nodedir.CommandLine("tarn server", master, dir))
 	}
 
 	store, err := id.OpenKeys(ctx, keystore.Config{Master: master}, dir)

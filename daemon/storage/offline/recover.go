@@ -201,7 +201,8 @@ func Rejoin(
 		return "", fault.Errorf(fault.Conflict,
 			"the catalog in %s may be the only one, because it names no other voter", dir).
 			WithHint("start this node, and run --rejoin on the node that missed the recovery; "+
-				"if the cluster runs without this node: tarn recover --rejoin --force --dir %s", dir)
+				"if the cluster runs without this node: %s",
+				nodedir.CommandLine("tarn recover --rejoin --force", master, dir))
 	}
 
 	if err := checkConfirmation(confirm, s); err != nil {

@@ -99,7 +99,7 @@ func (r *catalogRecoverer) identify(ctx context.Context, master crypt.Master, mo
 	if isIntactSoleVoter && recovery.AheadOf(r.ownReplica.State, r.disks) == nil {
 		return fault.Errorf(fault.Conflict,
 			"the node in %s needs no recovery: its catalog is intact and it is the only voter", r.dir).
-			WithHint("tarn server --dir %s", r.dir)
+			WithHint("%s", nodedir.CommandLine("tarn server", master, r.dir))
 	}
 
 	return nil

@@ -61,6 +61,11 @@ func TestRootChangesNoNodeOfAnotherUser(t *testing.T) {
 	_, errs["InitCluster"] = InitCluster(ctx, nil, dir, logger)
 	_, errs["Rejoin"] = Rejoin(ctx, nil, dir, true, decline)
 	_, errs["RecoverFromDisks"] = RecoverFromDisks(ctx, nil, dir, nil, decline)
+
+	empty := t.TempDir()
+	kit.NoError(t, os.Chown(empty, 54321, -1))
+	_, errs["InitCluster in an empty directory"] = InitCluster(ctx, nil, empty, logger)
+	_, errs["RecoverFromDisks in an empty directory"] = RecoverFromDisks(ctx, nil, empty, nil, decline)
 	for command, err := range errs {
 		if err == nil || !strings.Contains(fault.FromError(err).Hint, "sudo -u") {
 			t.Errorf("%s: got %v; want the advice to run it as the node's user", command, err)

@@ -9,7 +9,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/internal/bytesize"
-	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -166,7 +165,7 @@ TARN_CERT.`,
 			return err
 		}
 		fmt.Fprintf(term.stdout, "cluster %s\nfirst node %s\nadmin certificate %s\nnext: %s --listen HOST:PORT\n",
-			f.Cluster, f.Node, f.Admin, serverLine(*dir, master))
+			f.Cluster, f.Node, f.Admin, nodedir.CommandLine("tarn server", master, *dir))
 		if master != nil {
 			fmt.Fprintf(term.stdout, "the lake is encrypted, but %s is not: move it off this machine\n", f.Admin)
 		}
@@ -213,12 +212,4 @@ func listTrash(out *output, dir string) error {
 		sizes("bytes", trash, func(r row) int64 { return r.Size }),
 		numbers("index", trash, func(r row) int64 { return int64(r.Index) }),
 	)
-}
-
-// serverLine returns the command that starts the node in a directory.
-func serverLine(dir string, master crypt.Master) string {
-	if master == nil {
-		return "tarn server --dir " + dir
-	}
-	return "tarn server --dir " + dir + " --master-key SOURCE"
 }

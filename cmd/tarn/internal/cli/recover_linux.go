@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/internal/crypt"
 )
@@ -90,7 +91,7 @@ found on the disks, by table. "tarn recover rows" loads their rows afterwards.`,
 			}
 			return term.printLine(
 				"this node joins the cluster at its next start; its old catalog is in %s\nnext: %s",
-				before, serverLine(dir, master))
+				before, nodedir.CommandLine("tarn server", master, dir))
 		}
 		done, err := recovered(c.Context(), master, dir, checkpoint, beforeEntry, fromDisks, disks, confirm)
 		if err != nil {
@@ -111,11 +112,12 @@ found on the disks, by table. "tarn recover rows" loads their rows afterwards.`,
 			}
 		}
 		if done.NoTrust {
-			return term.printLine("next: tarn cluster init --dir %s, because the cluster's CA key is lost; "+
-				"other nodes must join again with empty directories", dir)
+			return term.printLine("next: %s, because the cluster's CA key is lost; "+
+				"other nodes must join again with empty directories",
+				nodedir.CommandLine("tarn cluster init", master, dir))
 		}
 		return term.printLine("next: %s, then on each node that comes back: tarn recover --rejoin --dir DIR",
-			serverLine(dir, master))
+			nodedir.CommandLine("tarn server", master, dir))
 	}
 	return masterKeyFlag(c)
 }
