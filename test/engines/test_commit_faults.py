@@ -21,9 +21,13 @@ def test_kills_lose_and_double_nothing(tmp_path: Path) -> None:
         gateway = lake.start_gateway(role="write-gateway")
         want: list[int] = []
         unanswered = 0
-        for step in range(40):
+
+        def plan(step: int):
             table = load(lake, name, token, gateway.url)
-            request = request_of(table, lambda t: (t.delete(f"id = {step - 2}"), t.append(ids(step, 1000 + step))))
+            return table, request_of(table, lambda t: (t.delete(f"id = {step - 2}"), t.append(ids(step, 1000 + step))))
+
+        for step in range(40):
+            table, request = plan(step)
 
             node = rng.randrange(3) if step % 8 == 7 else None
             killer = threading.Timer(rng.uniform(0, 0.04), gateway.process.kill if node is None else lake.nodes[node].kill)
@@ -39,6 +43,10 @@ def test_kills_lose_and_double_nothing(tmp_path: Path) -> None:
                 lake.restart(node)
             unanswered += status != 204
             response = send(table, request, url=gateway.url)
+            if response.status_code == 409 and node is not None:  # only that node knew where its merge had put the row
+                assert "after a merge" in response.text
+                assert stored(lake, name) == want, f"step {step} was refused"
+                response = send(*plan(step))
             assert response.status_code == 204, response.text
             want = sorted({*want, step, 1000 + step} - {step - 2})
             assert stored(lake, name) == want, f"step {step}"

@@ -83,7 +83,7 @@ func (l *Load) DeleteOlder(deleted map[*catalog.Segment]*roaring.Bitmap) (some b
 		}
 		free, err := now.add(seg, rows)
 		if err != nil || !free {
-			return false, cmp.Or(err, rowConflict(l.table))
+			return false, cmp.Or(err, now.conflict())
 		}
 	}
 	maps.DeleteFunc(now.found, func(_ int, rows *roaring.Bitmap) bool { return rows.IsEmpty() })

@@ -36,7 +36,7 @@ func (p *places) rebase(deleted map[catalog.SegmentID]*roaring.Bitmap) (map[int]
 			return nil, err
 		}
 		if !free {
-			return nil, rowConflict(p.table)
+			return nil, p.conflict()
 		}
 	}
 	return p.found, nil
@@ -44,6 +44,12 @@ func (p *places) rebase(deleted map[catalog.SegmentID]*roaring.Bitmap) (map[int]
 
 func rowConflict(t *catalog.Snapshot) error {
 	return fault.Errorf(fault.Conflict, "write conflict in table %q: the same rows were changed concurrently", t.Name).
+		WithHint("try again")
+}
+
+// conflict is the error for rows that follow has not found.
+func (p *places) conflict() error {
+	return fault.Errorf(fault.Conflict, "write conflict in table %q: %s", p.table.Name, p.conflictReason()).
 		WithHint("try again")
 }
 
