@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"math"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -39,6 +40,13 @@ const (
 	mebibyte = 1 << 20
 )
 
+// A sample of the heap is the least of several readings. A snapshot or a merge may still be running, and a sync.Pool
+// is empty only after two collections.
+const (
+	heapReadings        = 4
+	heapReadingInterval = 500 * time.Millisecond
+)
+
 // measure samples the steady node and the mount while the clients pause, and saves the node's profiles under a prefix.
 func (s *soak) measure(profiles string) map[string]float64 {
 	http.DefaultClient.CloseIdleConnections()
@@ -47,16 +55,26 @@ func (s *soak) measure(profiles string) map[string]float64 {
 		kit.NoError(s.t, err)
 		return body
 	}
+
+	heap := math.Inf(1)
+	for range heapReadings {
+		heap = min(heap, numberAfter("# HeapAlloc = ", get("/debug/pprof/heap?gc=1&debug=1")))
+		time.Sleep(heapReadingInterval)
+	}
 	kit.NoError(s.t, os.WriteFile(profiles+".heap", get("/debug/pprof/heap?gc=1"), 0o644))
-	heap := get("/debug/pprof/heap?gc=1&debug=1") // the second collection empties each sync.Pool
 	goroutines := get("/debug/pprof/goroutine?debug=1")
 	kit.NoError(s.t, os.WriteFile(profiles+".goroutines", goroutines, 0o644))
 
 	values := map[string]float64{
-		judgedPrefix + "node, live heap (MiB)": numberAfter("# HeapAlloc = ", heap) / mebibyte,
+		judgedPrefix + "node, live heap (MiB)": heap / mebibyte,
 		judgedPrefix + "node, goroutines":      numberAfter("goroutine profile: total ", goroutines),
 		"node, segment cache (MiB)":            numberAfter("tarn_cache_bytes ", get("/metrics")) / mebibyte,
 	}
+	table := "http://" + s.steady.IP + agedlake.S3Port + "/v1/namespaces/public/tables/appended"
+	metadata, err := callHTTP(s.t.Context(), http.MethodGet, table, s.settings.token, "")
+	kit.NoError(s.t, err)
+	values["Iceberg metadata (KiB)"] = float64(len(metadata)) / 1024
+
 	processes := map[string][]int{"node": {s.steady.PID()}, "tarn-sqld": s.steady.Children(), "mount": {s.mountPID}}
 	for name, pids := range processes {
 		for _, pid := range pids {

@@ -97,6 +97,7 @@ func startSoak(t testing.TB) *soak {
 		id := kit.Must(nodedir.LoadIdentity(lake.NodeDir(i), ""))
 		t.Cleanup(func() { _ = os.RemoveAll("/dev/shm/tarn-" + id.Node) })
 	}
+	// The caches are small enough to be full in the first half. Until then, they look like leaks.
 	a := startLake(t, lake, agedlake.Small,
 		"--profiles", "on", "--result-cache", "1MiB", "--read-cache", "16MiB",
 		"--system-retention", "2d", "--audit-retention", "2d")
@@ -114,7 +115,7 @@ func startSoak(t testing.TB) *soak {
 	receiver := webhooktest.NewReceiver(t, admin, hook)
 
 	var mount string
-	mount, s.mountPID = a.StartMount()
+	mount, s.mountPID = a.StartMount("--memory-limit", "8MiB")
 	committed := new(atomic.Int64)
 	s.clients["mount"] = &mountClient{t: t, dir: mount, committed: committed}
 	s.clients["console"] = &consoleClient{t: t, committed: committed}

@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"maps"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -22,5 +23,21 @@ func TestNamesOfOverlappingSpans(t *testing.T) {
 	})
 	if got := strings.Join(slices.Sorted(maps.Keys(names)), ""); got != "abcdehxy" {
 		t.Errorf("manifests %q; want abcdehxy", got)
+	}
+}
+
+func TestPinsShrinkAfterABurst(t *testing.T) {
+	s := Offline(nil)
+	burst := make([]*manifestSpan, 10_000)
+	for i := range burst {
+		burst[i] = s.pin(&manifestSpan{})
+	}
+	kept := burst[0]
+	clear(burst)
+	runtime.GC()
+
+	s.pinnedManifests(Set{})
+	if len(s.pins) != 1 || s.pins[0].Value() != kept || cap(s.pins) > 2 {
+		t.Errorf("got %d pins with room for %d; want only the one that is in use", len(s.pins), cap(s.pins))
 	}
 }

@@ -14,16 +14,22 @@ func (s *Store) pin(p *manifestSpan) *manifestSpan {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.pins) == cap(s.pins) {
-		s.pins = slices.DeleteFunc(s.pins, func(p weak.Pointer[manifestSpan]) bool { return p.Value() == nil })
-		s.pins = slices.Grow(s.pins, len(s.pins))
+		s.dropFreedPins()
 	}
 	s.pins = append(s.pins, weak.Make(p))
 	return p
 }
 
+// dropFreedPins leaves room for as many pins as remain, so the memory of a burst is returned. s.mu must be held.
+func (s *Store) dropFreedPins() {
+	live := slices.DeleteFunc(s.pins, func(p weak.Pointer[manifestSpan]) bool { return p.Value() == nil })
+	s.pins = append(make([]weak.Pointer[manifestSpan], 0, 2*len(live)), live...)
+}
+
 // pinnedManifests returns the manifests that this process may still read. Most spans lie within newest.
 func (s *Store) pinnedManifests(newest Set) map[string]bool {
 	s.mu.Lock()
+	s.dropFreedPins()
 	pins := slices.Clone(s.pins)
 	s.mu.Unlock()
 
