@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/service/matview"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
@@ -230,7 +231,8 @@ func (s *tables) dropTable(ctx context.Context, req wire.DropTable) (wire.None, 
 		drop.ID = catalog.TableID(id)
 	}
 	_, err := propose(ctx, s.engine.Catalog, catalog.Command{Change: &drop})
-	if err == nil {
+	isCommitted := err == nil && replica.TransactionOf(ctx) == nil
+	if isCommitted {
 		s.engine.Sweeper.Sweep(context.WithoutCancel(ctx), s.engine.Catalog.View())
 	}
 	return wire.None{}, err
