@@ -262,7 +262,11 @@ func lastWord(text string) string { return text[strings.LastIndexByte(text, ' ')
 
 // exempts reports whether the rules of docs/reference/sql.md allow these errors to differ: only one plan has reached a
 // value that cannot be computed, or Tarn refuses to drop nanoseconds or to let an interval overflow in Arrow.
+// A failed assertion in DuckDB leaves no answer to compare with.
 func (s diffStatement) exempts(tarn, duck error) bool {
+	if e, ok := errors.AsType[*duckdb.Error](duck); ok && e.Type == duckdb.ErrorTypeInternal {
+		return true
+	}
 	if tarn != nil && strings.Contains(tarn.Error(), "nanosecond") && usesNanoseconds.MatchString(s.format) {
 		return true
 	}
