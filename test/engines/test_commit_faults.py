@@ -43,7 +43,8 @@ def test_kills_lose_and_double_nothing(tmp_path: Path) -> None:
                 lake.restart(node)
             unanswered += status != 204
             response = send(table, request, url=gateway.url)
-            if response.status_code == 409 and node is not None:  # only that node knew where its merge had put the row
+            # Only the merging node knows where a row has moved. A killed node forgets that, and is not asked for a while.
+            if response.status_code == 409 and step >= 7:
                 assert "after a merge" in response.text
                 assert stored(lake, name) == want, f"step {step} was refused"
                 response = send(*plan(step))
