@@ -1,7 +1,6 @@
 package ingest
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -82,8 +81,11 @@ func (l *Load) DeleteOlder(deleted map[*catalog.Segment]*roaring.Bitmap) (some b
 				WithHint("tarn tier restore %s --for 7d", fault.ShellWord(l.table.Name))
 		}
 		free, err := now.add(seg, rows)
-		if err != nil || !free {
-			return false, cmp.Or(err, now.conflict())
+		if err != nil {
+			return false, err
+		}
+		if !free {
+			return false, now.conflict()
 		}
 	}
 	maps.DeleteFunc(now.found, func(_ int, rows *roaring.Bitmap) bool { return rows.IsEmpty() })
