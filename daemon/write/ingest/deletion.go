@@ -85,7 +85,7 @@ func (l *Load) DeleteOlder(deleted map[*catalog.Segment]*roaring.Bitmap) (some b
 			return false, err
 		}
 		if !free {
-			return false, now.conflict()
+			return false, writeConflict(now.table, now.conflictReason())
 		}
 	}
 	maps.DeleteFunc(now.found, func(_ int, rows *roaring.Bitmap) bool { return rows.IsEmpty() })

@@ -271,7 +271,7 @@ func (p *plannedCommit) prepare(ctx context.Context) (catalog.CommitSegments, ca
 	if slices.ContainsFunc(p.requests, func(r *request) bool {
 		return r.mayBeForgotten(k.g.Catalog.View(), k.table.ID)
 	}) {
-		return p.base, 0, rowConflict(k.table)
+		return p.base, 0, writeConflict(k.table, rowsChanged)
 	}
 	cmd, err := k.complete(ctx, p.outcome, p.base)
 	return cmd, k.table.Version, err

@@ -205,7 +205,7 @@ func (k *resolver) resolveAgain(ctx context.Context, o *outcome) error {
 		return err
 	}
 	if !now.writesSame(o) {
-		return rowConflict(t)
+		return writeConflict(t, rowsChanged)
 	}
 	*o = *now
 	return nil

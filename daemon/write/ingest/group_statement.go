@@ -109,7 +109,7 @@ func (k *resolver) applyStatement(o *outcome, request int, newest *places) error
 	}
 	for at, rows := range deleted {
 		if o.deleted[at] != nil && o.deleted[at].Intersects(rows) {
-			return rowConflict(k.table)
+			return writeConflict(k.table, rowsChanged)
 		}
 	}
 

@@ -36,30 +36,25 @@ func (p *places) rebase(deleted map[catalog.SegmentID]*roaring.Bitmap) (map[int]
 			return nil, err
 		}
 		if !free {
-			return nil, p.conflict()
+			return nil, writeConflict(p.table, p.conflictReason())
 		}
 	}
 	return p.found, nil
 }
 
-func rowConflict(t *catalog.Snapshot) error {
-	return fault.Errorf(fault.Conflict, "write conflict in table %q: the same rows were changed concurrently", t.Name).
-		WithHint("try again")
+// rowsChanged is the usual reason of a write conflict.
+const rowsChanged = "a concurrent transaction has changed the same rows"
+
+func writeConflict(t *catalog.Snapshot, reason string) error {
+	return fault.Errorf(fault.Conflict, "write conflict in table %q: %s", t.Name, reason).WithHint("try again")
 }
 
-// conflict is the error for rows that follow has not found.
-func (p *places) conflict() error {
-	return fault.Errorf(fault.Conflict, "write conflict in table %q: %s", p.table.Name, p.conflictReason()).
-		WithHint("try again")
-}
-
-// conflictReason explains why a transaction cannot delete its rows.
+// conflictReason explains why follow has not found a transaction's rows.
 func (p *places) conflictReason() string {
-	const changed = "a concurrent transaction has changed the same rows"
 	if p.untraced {
-		return changed + ", or they cannot be located after a merge"
+		return rowsChanged + ", or they cannot be located after a merge"
 	}
-	return changed
+	return rowsChanged
 }
 
 // add finds rows of the older snapshot's segment old in the newest table version, and records them for deletion. It
