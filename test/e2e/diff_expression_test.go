@@ -296,7 +296,7 @@ func (d *differ) compareExpression(t *testing.T, e string, row int) string {
 }
 
 // maySkipOperands matches the expressions whose result can be known without one of the operands.
-var maySkipOperands = regexp.MustCompile(`NULL| IN |BETWEEN|coalesce`)
+var maySkipOperands = regexp.MustCompile(`NULL| IN |BETWEEN`)
 
 // compareRows returns how the results of a query differ, or "". If a plan may skip rows or operands, only one engine
 // may fail.

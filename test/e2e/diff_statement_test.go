@@ -273,7 +273,10 @@ func (s diffStatement) exempts(tarn, duck error) bool {
 	if tarn != nil && strings.Contains(tarn.Error(), "does not fit the type INTERVAL") {
 		return true
 	}
-	return s.maySkip && (tarn == nil) != (duck == nil) && errorClass(errors.Join(tarn, duck)) == "data exception"
+	// DuckDB computes a repeated operand ahead, even y in coalesce(x, y, y) where x is not null.
+	duckMayComputeMore := tarn == nil && strings.Contains(s.format, "coalesce(")
+	onlyOneFails := (tarn == nil) != (duck == nil) && errorClass(errors.Join(tarn, duck)) == "data exception"
+	return onlyOneFails && (s.maySkip || duckMayComputeMore)
 }
 
 func errorDifference(tarn, duck error) string {
