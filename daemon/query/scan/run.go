@@ -237,6 +237,7 @@ type writer struct {
 	waiting   []*blockResult
 	rows      int   // buffered rows
 	bytes     int64 // approximate size of the buffered rows
+	held      int64 // the part of bytes that is charged to budget
 	shared    dictionaries
 }
 
@@ -268,7 +269,9 @@ func (w *writer) write(arrays []arrow.Array, n int) error {
 		w.waiting = append(w.waiting, &blockResult{n: int(to - from), arrays: sliced(arrays, from, to)})
 	}
 
-	if w.rows < w.p.opts.BatchRows && w.bytes < maxWaitingRows && w.remaining > 0 {
+	hasRoom := w.rows < w.p.opts.BatchRows && w.bytes < maxWaitingRows && w.remaining > 0
+	if hasRoom && w.budget.TryHold(w.bytes-w.held) { // under memory pressure, batches are smaller
+		w.held = w.bytes
 		return nil
 	}
 
@@ -296,6 +299,8 @@ func sliced(arrays []arrow.Array, from, to int64) []arrow.Array {
 
 // flush yields the buffered rows.
 func (w *writer) flush() error {
+	defer w.budget.Hold(-w.held)
+	w.held = 0
 	w.bytes = 0
 	if w.rows == 0 {
 		return nil

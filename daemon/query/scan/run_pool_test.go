@@ -51,3 +51,36 @@ func TestSorterWithoutLimitSortsOnce(t *testing.T) {
 		t.Errorf("%d results are held; want all 5", len(s.runs))
 	}
 }
+
+// TestBufferedRowsCount checks that the rows that wait to fill a batch count as query memory. Otherwise each client
+// that stops reading would keep maxWaitingRows outside the pool.
+func TestBufferedRowsCount(t *testing.T) {
+	const segments, rows = 50, 100
+	l := numbers(t, segments, rows)
+
+	roomy := NewPool(1<<30, 1)
+	for batch, err := range mustPlan(t, l, `SELECT id FROM t`, Options{Pool: roomy}).Run(t.Context(), l) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		if batch.NumRows() != segments*rows || roomy.Held() < 8*segments*rows {
+			t.Errorf("%d bytes are held for a batch of %d rows; want one batch, and 8 bytes a row",
+				roomy.Held(), batch.NumRows())
+		}
+	}
+
+	const limit = 8 * 10 * rows
+	total := int64(0)
+	for batch, err := range mustPlan(t, l, `SELECT id FROM t`, Options{Pool: NewPool(limit, 1)}).Run(t.Context(), l) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		if 8*batch.NumRows() > limit {
+			t.Errorf("a batch of %d rows exceeds the pool's %d bytes", batch.NumRows(), limit)
+		}
+		total += batch.NumRows()
+	}
+	if total != segments*rows {
+		t.Errorf("got %d rows; want %d", total, segments*rows)
+	}
+}
