@@ -23,8 +23,8 @@ type PortConfig struct {
 }
 
 // Port has the connections of a listening port. Anonymous connections have their own limit, at which a new one replaces
-// the oldest from the address with the most. So they never displace a user's connection, and never keep a new one out.
-// It is safe for concurrent use.
+// the oldest from the address with the most. So they never displace a user's connection, or a login from another
+// address. It is safe for concurrent use.
 type Port struct {
 	linger    time.Duration
 	anonymous *Pool

@@ -36,8 +36,11 @@ func (f *fuzzer) anyPort() string {
 }
 
 // dialPort opens a TCP connection until ctx ends, or returns nil.
-func dialPort(ctx context.Context, addr string) net.Conn {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+func dialPort(ctx context.Context, addr string) net.Conn { return dialFrom(ctx, nil, addr) }
+
+// dialFrom is dialPort from a local address, or from the default one if from is nil.
+func dialFrom(ctx context.Context, from net.Addr, addr string) net.Conn {
+	conn, err := (&net.Dialer{LocalAddr: from}).DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return nil
 	}
@@ -50,12 +53,14 @@ func (f *fuzzer) pause(ctx context.Context) {
 	within(ctx.Done(), time.Duration(f.pick(3000))*time.Millisecond)
 }
 
-// flood opens many connections that never log in.
+// flood opens many connections that never log in. They come from an address of their own, because a flood also closes
+// the slow logins from its address.
 func (f *fuzzer) flood(ctx context.Context) {
+	from := &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(1+f.pick(250)))}
 	addr := f.anyPort()
 	start := one(f, "", "G", "\x16\x03\x01\x40\x00", "\x00\x00\x00\x08\x04\xd2\x16\x2f")
 	for range f.pick(4 << f.pick(11)) {
-		if conn := dialPort(ctx, addr); conn != nil {
+		if conn := dialFrom(ctx, from, addr); conn != nil {
 			_, _ = io.WriteString(conn, start)
 		}
 	}
