@@ -182,7 +182,7 @@ func (c *Column) Ints() *codec.Ints { return c.ints }
 // Floats returns a searchable view of a float64 column, and nil for other types. The value of a null row is undefined.
 func (c *Column) Floats() *codec.Floats { return c.floats }
 
-// Text returns a searchable view of a string or binary column, and nil for other types.
+// Text returns a searchable view of a string or binary column. It returns nil for other types, and for a framed page.
 func (c *Column) Text() *codec.Text { return c.text }
 
 // Array decodes the column into an array allocated from mem, or returns the cached array of a hot page. The caller

@@ -179,6 +179,9 @@ func checkViews(t *testing.T, r *Reader, want arrow.Array) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		if cols[0].IsFramed() {
+			continue // large values have no view
+		}
 		if err := cols[0].Open(); err != nil {
 			t.Fatal(err)
 		}
