@@ -6,19 +6,18 @@ import (
 	"github.com/tarnlake/tarn/api/ident"
 )
 
-// keywords are the reserved words of SQL, which must be double-quoted to name a column. The parser (see internal/sql)
-// treats the additional keywords of other dialects as identifiers.
+// keywords are the words that are double-quoted to name a column. They include those that the parser (see internal/sql)
+// accepts as names only in most places: trim(both), a % offset END. It treats all other keywords as identifiers.
 var keywords = map[string]bool{}
 
 func init() {
 	for _, w := range strings.Fields(`
-		all and as asc between binary by case collate cross current_date current_role current_time
-		current_timestamp current_user delete desc distinct else except exists false fetch
-		for force from group having ignore ilike in inner insert intersect interval into is join
-		lateral left like limit localtime localtimestamp lock match natural not null of on or
-		order outer over partition recursive regexp right rlike row rows select tablesample then
-		true union update use using values when where window with
-		xor`) {
+		all and any array as asc asymmetric between binary both by case collate cross current_date current_role
+		current_time current_timestamp current_user delete desc distinct else except exists false fetch for force
+		from group having ignore ilike in inner insert intersect interval into is join lambda lateral leading left
+		like limit localtime localtimestamp lock match natural not null of offset on or order outer over partition
+		placing qualify recursive regexp returning right rlike row rows select some symmetric tablesample then
+		trailing true union update use using values when where window with xor`) {
 		keywords[w] = true
 	}
 }

@@ -170,7 +170,8 @@ func isStrayKeyword(tokens []token) bool {
 	t := tokens[0]
 	switch upper(t.text) {
 	case "SELECT", "DISTINCT", "FROM", "WHERE", "HAVING", "LIMIT", "BY", "AND", "OR", "NOT", "IN", "IS", "LIKE",
-		"ILIKE", "BETWEEN", "AS", "NULL", "TRUE", "FALSE", "CASE", "WHEN", "THEN", "ELSE", "END":
+		"ILIKE", "BETWEEN", "AS", "NULL", "TRUE", "FALSE", "CASE", "WHEN", "THEN", "ELSE", "END", "ANY", "SOME",
+		"ARRAY", "OFFSET", "QUALIFY", "RETURNING":
 		return false
 	case "GROUP", "ORDER":
 		return len(tokens) > 1 && !tokens[1].is("BY")

@@ -64,7 +64,7 @@ func FuzzParse(f *testing.F) {
 var name = rapid.OneOf(
 	rapid.SampledFrom([]string{
 		"a", "b", "order", "group", "key", "select", "date", "timestamp", "nulls", "offset", "A b", `q"q`, "a.b",
-		"größe", "1st", "tab\tnew\nline", "--", "x'y",
+		"größe", "1st", "tab\tnew\nline", "--", "x'y", "lambda", "any", "end", "returning", "table", "show",
 	}),
 	rapid.StringMatching(`[a-zA-Z_][a-zA-Z0-9_$]{0,8}`),
 )

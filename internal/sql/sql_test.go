@@ -528,6 +528,23 @@ func TestWordsAsNames(t *testing.T) {
 	}
 }
 
+// TestKeywordsReadBack: the text of a column that is named like any keyword reads back as that column, also where the
+// parser looks ahead.
+func TestKeywordsReadBack(t *testing.T) {
+	const template = "SELECT abs((@ = 1) = @), trim(@), @[1], 1 = @[1], CASE WHEN @ THEN 1 % @ ELSE @ END FROM @ " +
+		"WHERE 1 BETWEEN @ AND @ GROUP BY 1 = @, @ OFFSET 1"
+	for word := range duckDBKeywords {
+		name := strings.ToLower(word)
+		want, err := Parse(strings.ReplaceAll(template, "@", `"`+name+`"`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := Parse(Format(want)); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s does not read back; error: %v", Format(want), err)
+		}
+	}
+}
+
 func TestParseTime(t *testing.T) {
 	for in, want := range map[string]string{
 		"2024-01-02":                    "2024-01-02T00:00:00Z",

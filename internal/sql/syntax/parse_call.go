@@ -10,8 +10,9 @@ func (p *parser) call(name Path) *Call {
 	c := &Call{Name: name}
 	p.expect("(")
 	c.Distinct = p.acceptAny("DISTINCT", "ALL") == "DISTINCT"
+	hasNullTreatment := p.seesAny("IGNORE", "RESPECT") && p.key(1) == "NULLS"
 	switch {
-	case p.sees(")") || p.sees("ORDER", "BY") || p.key(1) == "NULLS":
+	case p.sees(")") || p.sees("ORDER", "BY") || hasNullTreatment: // there are no arguments
 	case name.Is("extract", "overlay", "position", "substring", "trim"):
 		p.specialArguments(c)
 	default:

@@ -3,8 +3,13 @@ package syntax
 import (
 	"cmp"
 	"errors"
+	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // groupings has expressions with all their implied parentheses. postgres is "" where the dialects agree.
@@ -48,6 +53,66 @@ func TestPrecedence(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestKeywordsAsColumns puts each word that DuckDB accepts as a column's name where the parser looks ahead.
+func TestKeywordsAsColumns(t *testing.T) {
+	expressions := []string{
+		"@", "-@", "(@)", "NOT @", "@ + @", "@ IS NULL", "@ IN (@)", "@ BETWEEN @ AND @", "@::int", "@[@]", "[@]",
+		"t.@", "@.a", "CASE @ WHEN @ THEN @ ELSE @ END",
+	}
+	places := []string{
+		"SELECT #, # AS a FROM t WHERE # GROUP BY #, # HAVING # ORDER BY #, # DESC, # NULLS FIRST",
+		"SELECT f(#), f(#, #), f(DISTINCT #), f(# ORDER BY #), f(# IGNORE NULLS), trim(#), CAST(# AS int)",
+		"SELECT f() FILTER (WHERE #) OVER (PARTITION BY # ORDER BY #) FROM t JOIN u ON #",
+		"UPDATE t SET a = #, b = # WHERE # RETURNING #",
+	}
+	for word := range parserWords(t) {
+		if isRestricted(word) || structuralWords[word] {
+			continue
+		}
+		for _, place := range places {
+			for _, e := range expressions {
+				checkAsName(t, strings.ReplaceAll(place, "#", e), word)
+			}
+		}
+	}
+}
+
+// TestReservedWordsBeforeOffset: a column that DuckDB would need in quotes may be the last word before a row limit.
+func TestReservedWordsBeforeOffset(t *testing.T) {
+	for _, word := range []string{"offset", "fetch", "window", "returning", "lambda", "any"} {
+		for _, limit := range []string{"OFFSET 1", "OFFSET $1", "FETCH FIRST 1 ROW ONLY"} {
+			for _, clause := range []string{"GROUP BY a, @ ", "ORDER BY @ ", "WHERE a = @ "} {
+				checkAsName(t, "SELECT a FROM t "+clause+limit, word)
+			}
+		}
+	}
+}
+
+// checkAsName puts a word in the place of each @, and wants the same tree with and without quotes.
+func checkAsName(t *testing.T, template, word string) {
+	t.Helper()
+	text := strings.ReplaceAll(template, "@", word)
+	want := kit.Must(First(strings.ReplaceAll(template, "@", `"`+word+`"`)).Parse())
+	if got, err := First(text).Parse(); err != nil || shapeOf(got) != shapeOf(want) {
+		t.Errorf("%s has another tree than with quotes; error: %v", text, err)
+	}
+}
+
+// parserWords returns the keywords in the source of the parser.
+func parserWords(t *testing.T) map[string]bool {
+	words := map[string]bool{}
+	keyword := regexp.MustCompile(`"([A-Z_]+)"`)
+	for _, path := range kit.Must(filepath.Glob("parse*.go")) {
+		for _, match := range keyword.FindAllSubmatch(kit.Must(os.ReadFile(path)), -1) {
+			words[string(match[1])] = true
+		}
+	}
+	if !words["NULLS"] {
+		t.Fatal("the parser's source was not found")
+	}
+	return words
 }
 
 // TestErrorPosition has statements with a mark before the offending token.

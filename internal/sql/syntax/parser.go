@@ -303,6 +303,10 @@ func (p *parser) continuesClause(n int) bool {
 		return true
 	case "BETWEEN", "NULLS":
 		return false
+	case "OFFSET": // ORDER BY lambda OFFSET 5, but DESCRIBE offset
+		return p.token(n+1).Kind != Number && p.token(n+1).Kind != Parameter
+	case "FETCH":
+		return p.key(n+1) != "FIRST" && p.key(n+1) != "NEXT"
 	default:
 		return p.token(n).Kind != Symbol && !structuralWords[key]
 	}
