@@ -48,8 +48,8 @@ var timesAndIDs = regexp.MustCompile(strings.Join([]string{
 	`\d+ (s|min) ago`, `[\d.]+(s|ms|µs)</span>`, // durations in the console
 	`form=\d+`,                                                  // the console numbers the forms of a session
 	`127(\.\d+){3}:\d+`, `"index":\d+`, `^{"version":"[^"]+"}$`, // addresses, and versions of the catalog
-	// UUIDs, random ids, restriction ids and ETags
-	`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`, `\b[A-Z2-7]{26}\b`, `\b[0-9a-f]{32}\b`,
+	// UUIDs, random ids, ETags, and restriction ids, also at the end of a ledger's tag
+	`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`, `\b[A-Z2-7]{26}\b`, `[0-9a-f]{32}\b`,
 	`[0-9a-f]{8}-[0-9a-f]{8}\b`, `-[0-9a-f]{12}\b`, `(-[0-9a-f]+){4}\.avro`, // segment ids, and the ids in file names
 	`snapshot[-_]id\W+(long\W+)?\d{19}\b`, // they are derived from the restriction id
 	// table ids, also with the restriction id in a listing's marker
