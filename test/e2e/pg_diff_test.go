@@ -39,7 +39,7 @@ func TestDifferentialPostgres(t *testing.T) {
 		seed = rand.Uint64N(1e12)
 		rounds += int(statementsPerMinute*duration.Minutes()) / pgRoundStatements
 	default:
-		rounds = kit.Size(1, 3)
+		rounds = kit.Size(1, 12) // enough for a share of 1 %
 	}
 
 	for start := time.Now(); (rounds > 0 || time.Since(start) < duration) && d.failures < maxPgFailures; rounds-- {
