@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // diffLake is the tables as segments in memory, one a batch, scanned without
@@ -125,16 +126,15 @@ func (l *diffLake) countPruned(ctx context.Context, text string) {
 	}
 }
 
-// compareWays holds the scan by scalar kernels without pruning against the
-// scan by every other tier, with and without: the same rows in the same order,
-// to the last digit. Pruning may only leave out rows whose values cannot be
-// computed, and so turn an error into rows. It returns the answer.
+// compareWays holds the scan by scalar kernels without pruning against the scan by every other tier, with and without.
+// Pruning may only leave out rows whose values cannot be computed, and so turn an error into rows. It returns the
+// answer.
 //
 // The tier is global, so the test must not be parallel.
-func (l *diffLake) compareWays(t *testing.T, text string) ([]cells, error) {
+func (l *diffLake) compareWays(t *testing.T, q *diffQuery) ([]cells, error) {
 	t.Helper()
 	defer kern.SetTier(kern.Tier())
-	l.countPruned(t.Context(), text)
+	l.countPruned(t.Context(), q.sql)
 	var want []cells
 	var wantErr error
 	for i, tier := range kern.Tiers() { // the first one is scalar
@@ -142,7 +142,7 @@ func (l *diffLake) compareWays(t *testing.T, text string) ([]cells, error) {
 			t.Fatal(err)
 		}
 		for _, noPrune := range []bool{true, false} {
-			got, err := l.run(t.Context(), text, noPrune)
+			got, err := l.run(t.Context(), q.sql, noPrune)
 			switch {
 			case i == 0 && noPrune:
 				want, wantErr = got, err
@@ -151,12 +151,21 @@ func (l *diffLake) compareWays(t *testing.T, text string) ([]cells, error) {
 			case wantErr != nil:
 			case err != nil:
 				t.Errorf("tier %s, pruned %v: %v; scalar, not pruned: %d rows", tier, !noPrune, err, len(want))
-			case !slices.EqualFunc(got, want, slices.Equal):
+			case !l.isSameAnswer(q, got, want):
 				t.Errorf("tier %s, pruned %v: another answer\n got %.800s\nwant %.800s", tier, !noPrune, got, want)
 			}
 		}
 	}
 	return want, wantErr
+}
+
+// isSameAnswer reports whether two runs of a query agree. Plain scans have the same rows in the same order, to the last
+// digit. The order of groups, and that of the floats in a sum, depends on which worker has got which block.
+func (l *diffLake) isSameAnswer(q *diffQuery, a, b []cells) bool {
+	if slices.EqualFunc(a, b, slices.Equal) {
+		return true
+	}
+	return kit.Must(l.plan(q.sql, false)).IsGrouped() && firstDifference(q, a, b) == ""
 }
 
 // lookups are the columns that can have an index for lookups: all of them get

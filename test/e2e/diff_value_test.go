@@ -15,6 +15,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/duckdb/duckdb-go/v2"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // A cell is a value as text that is the same for equal values, whoever gave
@@ -137,9 +138,17 @@ func duckCell(v any, kind string) string {
 	return fmt.Sprint(v) // integers, *big.Int and booleans
 }
 
+// duckOptimizerBug is the error of DuckDB 2.0 for some valid conditions.
+const duckOptimizerBug = "BindBuiltinScalarFunction did not return"
+
 // duckRows reads a result of DuckDB.
 func duckRows(db *sql.DB, query string) ([]cells, error) {
 	rows, err := db.Query(query)
+	if err != nil && strings.Contains(err.Error(), duckOptimizerBug) {
+		kit.Must(db.Exec("PRAGMA disable_optimizer"))
+		defer func() { kit.Must(db.Exec("PRAGMA enable_optimizer")) }()
+		rows, err = db.Query(query)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -187,7 +196,8 @@ func firstDifference(q *diffQuery, tarn, duck []cells) string {
 	}
 	for i := range min(len(tarn), len(duck)) {
 		for j := range duck[i] {
-			if !sameCell(tarn[i][j], duck[i][j], q.approx[j]) {
+			isApproximate := q.approx != nil && q.approx[j]
+			if !sameCell(tarn[i][j], duck[i][j], isApproximate) {
 				return fmt.Sprintf("row %d of %d and %d, column %d:\n tarn %.800s\n duck %.800s",
 					i, len(tarn), len(duck), j, tarn[i], duck[i])
 			}

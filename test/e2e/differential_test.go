@@ -72,10 +72,10 @@ func TestPruning(t *testing.T) {
 		if i%50 == 0 {
 			table = tables[0]
 		}
-		query := (&asker{Rand: rng, table: table}).pruned()
-		lake.compareWays(t, query)
+		q := &diffQuery{sql: (&asker{Rand: rng, table: table}).pruned()}
+		lake.compareWays(t, q)
 		if t.Failed() {
-			t.Fatalf("TARN_DIFF_SEED=%d TARN_DIFF_ONLY=%d TARN_DIFF_QUERIES=%d\n%s", seed, i, queries/4, query)
+			t.Fatalf("TARN_DIFF_SEED=%d TARN_DIFF_ONLY=%d TARN_DIFF_QUERIES=%d\n%s", seed, i, queries/4, q.sql)
 		}
 	}
 	t.Logf("pruning at work in %d of %d", lake.pruned, queries)
@@ -97,7 +97,7 @@ func TestShapes(t *testing.T) {
 		rng := rand.New(rand.NewPCG(uint64(seed), uint64(i+1)))
 		q := (&shapeAsker{asker{Rand: rng, table: tables[rng.IntN(len(tables))]}}).query()
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
-			got, err := d.lake.compareWays(t, q.sql)
+			got, err := d.lake.compareWays(t, q)
 			d.compareDuck(t, q, got, err)
 			if t.Failed() {
 				t.Logf("TARN_DIFF_SEED=%d TARN_DIFF_ONLY=%d TARN_DIFF_QUERIES=%d\n%s", seed, i, queries, q.sql)
@@ -165,7 +165,7 @@ type differ struct {
 
 func (d *differ) compare(t *testing.T, q *diffQuery) {
 	t.Helper()
-	d.lake.compareWays(t, q.sql)
+	d.lake.compareWays(t, q)
 	got, err := d.askTarn(t.Context(), q.sql)
 	d.compareDuck(t, q, got, err)
 }
