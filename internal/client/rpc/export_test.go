@@ -10,6 +10,12 @@ import (
 // UploadInParts is Client.UploadObject with a given part size.
 var UploadInParts = (*Client).uploadObject
 
+// IsAborted reports whether the client remembers a failed write of a transaction.
+func (c *Client) IsAborted(id string) bool {
+	_, found := c.aborted.Load(id)
+	return found
+}
+
 // StatusAcrossStop is a retried call. Its second attempt begins with a ready connection, which stop breaks before
 // anything is sent. To a client, the moment after a node's death looks like that.
 func (c *Client) StatusAcrossStop(ctx context.Context, stop func()) (status wire.Status, _ error) {

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/internal/client/rpc"
+	"github.com/tarnlake/tarn/test/kit"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -151,4 +152,30 @@ func TestLateAttempt(t *testing.T) {
 	if err := c.DropTable(late, "log"); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("action: %v", err)
 	}
+}
+
+// TestUnansweredRollback: the client remembers a failed write only for as long as its transaction could be committed.
+func TestUnansweredRollback(t *testing.T) {
+	t.Parallel()
+	c := dial(t, startNode(t, t.TempDir(), "127.0.0.1:0").Addr())
+	createLog(t, c)
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	failAndRollBack := func(tx *rpc.Transaction) {
+		move := wire.MovePosition{Table: "log", Name: "source", To: "1"}
+		if c.MovePosition(tx.In(canceled), move) == nil || tx.Rollback(canceled) == nil {
+			t.Fatal("a canceled call has succeeded")
+		}
+	}
+
+	own := kit.Must(c.Begin(t.Context()))
+	failAndRollBack(own)
+	kit.WantEqual(t, "the failure of a transaction without another handle is kept", c.IsAborted(own.ID()), false)
+
+	id := kit.Must(c.Begin(t.Context())).ID()
+	failAndRollBack(c.Transaction(id))
+	if err := c.Transaction(id).Commit(t.Context()); err == nil {
+		t.Error("another handle has committed a transaction with a failed write")
+	}
+	kit.WantEqual(t, "the failure of an ended transaction is kept", c.IsAborted(id), false)
 }

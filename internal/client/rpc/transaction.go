@@ -22,6 +22,7 @@ import (
 type Transaction struct {
 	c        *Client
 	id       string
+	isJoined bool // the handle is from Client.Transaction
 	ended    bool
 	attempts write // to commit
 }
@@ -39,7 +40,9 @@ func (c *Client) BeginAs(ctx context.Context, writer string) (*Transaction, erro
 func (t *Transaction) ID() string { return t.id }
 
 // Transaction returns a handle for a transaction that another Client of the same user has begun on the same node.
-func (c *Client) Transaction(id string) *Transaction { return &Transaction{c: c, id: id} }
+func (c *Client) Transaction(id string) *Transaction {
+	return &Transaction{c: c, id: id, isJoined: true}
+}
 
 // In returns a context for calls that belong to the transaction.
 func (t *Transaction) In(ctx context.Context) context.Context {
@@ -112,14 +115,16 @@ func (t *Transaction) refuse(ctx context.Context, failure *fault.Error) error {
 // HasEnded reports whether Commit or Rollback has ended the transaction, or may have.
 func (t *Transaction) HasEnded() bool { return t.ended }
 
-// Rollback ends the transaction without any change. After Commit it does nothing.
+// Rollback ends the transaction without any change. After Commit it does nothing. Whatever it returns, a caller that
+// has begun the transaction must not commit it afterwards.
 func (t *Transaction) Rollback(ctx context.Context) error {
 	if t.ended {
 		return nil
 	}
 	t.ended = true
 	err := t.step(ctx, wire.StepRollBack, "")
-	if isDecided(err) {
+	mayStillBeCommitted := t.isJoined && !isDecided(err) // through another handle
+	if !mayStillBeCommitted {
 		t.c.aborted.Delete(t.id)
 	}
 	return err
