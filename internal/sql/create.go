@@ -267,6 +267,9 @@ func (p ddlParser) stringLiteral() string {
 // columnDefinition parses a column with its constraints. It adds keys and checks to o.
 func (p ddlParser) columnDefinition(o *wire.TableOptions) schema.Field {
 	f := schema.Field{Name: p.name(), Nullable: true}
+	if p.sees("AS", "(") || p.sees("GENERATED", "ALWAYS", "AS", "(") { // in DuckDB, it needs no type
+		p.fail(unsupported("a computed column").WithHint("%s", noComputedColumns))
+	}
 	if !p.serial(&f) {
 		f.Type, f.Declared = p.declaredType()
 		f.IsInferred = p.accept("INFERRED")
