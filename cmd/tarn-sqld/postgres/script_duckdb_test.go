@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/sqllogic"
 )
@@ -62,6 +63,7 @@ func TestDuckDBChanges(t *testing.T) {
 // logicStops has the files that count and stop, with a part of the reason.
 var logicStops = map[string]string{
 	"delete/full_vector_delete_conflict.test":        conflictsLate,
+	"insert/insert_by_name.test":                     "a computed column",
 	"update/test_update_same_value.test":             conflictsLate,
 	"update/test_update_with_non_regular_type.test":  "GEOMETRY",
 	"update/update_string_null_merge_dict_fsst.test": `no column "rowid"`,
@@ -170,6 +172,8 @@ func (f *duckDBFile) check(r *sqllogic.Record) error {
 	switch {
 	case fails && got.err == nil && len(f.sessions) > 1:
 		return fault.Errorf(fault.Unsupported, conflictsLate)
+	case fails && got.err == nil && strings.Contains(strings.Join(r.Want, ""), "SUBQUERY is not supported"):
+		return fault.Errorf(fault.Unsupported, "like PostgreSQL, Tarn has subqueries in RETURNING")
 	case fails && got.err == nil:
 		return fault.Errorf(fault.Internal, "works; want the error %q", r.Want)
 	case fails && got.err.Code != fault.Internal:
@@ -180,7 +184,7 @@ func (f *duckDBFile) check(r *sqllogic.Record) error {
 		return nil
 	}
 
-	isOrdered := orderAtEnd.MatchString(text)
+	isOrdered := syntax.First(text).IsQuery() && orderAtEnd.MatchString(text)
 	if !slices.Equal(canonicalRows(got.rows, isOrdered), canonicalRows(r.Want, isOrdered)) {
 		return fault.Errorf(fault.Internal, "got %q; want %q", got.rows, r.Want)
 	}
