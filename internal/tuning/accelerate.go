@@ -29,8 +29,9 @@ func Period(d time.Duration) time.Duration {
 	return max(d/periodSpeedup, min(d, time.Minute))
 }
 
-// Window is Period for a history of the last n events. In an accelerated process, a modest load fills it in minutes.
-func Window(n int) int {
+// Window is Period for a history of the last n events, or for a cache of n bytes. In an accelerated process, a modest
+// load fills it in minutes.
+func Window[N int | int64](n N) N {
 	if !isAccelerated {
 		return n
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
+	"github.com/tarnlake/tarn/internal/tuning"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -22,7 +23,8 @@ func (m *Merger) commit(ctx context.Context, out *output) (Result, error) {
 		return Result{}, nil
 	}
 	c := &mergeCommit{m: m, out: out, cmd: out.command()}
-	forget := m.moves.keep(out, m.Memory/8) // first, because a statement may see the commit before this goroutine does
+	// The move comes first, because a statement may see the commit before this goroutine does.
+	forget := m.moves.keep(out, tuning.Window(m.Memory/8))
 	defer func() {
 		if c.result.Version == 0 {
 			forget()
@@ -207,7 +209,7 @@ func (m *Merger) lostRows(
 func (m *Merger) deleteFromOutputs(
 	ctx context.Context, out *output, lost []*roaring.Bitmap, cmd *catalog.CommitSegments,
 ) error {
-	rows, err := placesOf(out.sources, out.segments, lost)
+	rows, err := placesOf(out.sources, out.outputRows(), lost)
 	if err != nil {
 		return fault.Errorf(fault.Internal, "cannot locate the rows that were deleted during a merge of table %q: %w",
 			out.table.Name, err)
@@ -217,7 +219,7 @@ func (m *Merger) deleteFromOutputs(
 
 // placesOf maps row positions in a merge's inputs to rows in each output.
 func placesOf(
-	sources *rowSources, outputs []catalog.Segment, positions []*roaring.Bitmap,
+	sources *rowSources, outputs []outputRows, positions []*roaring.Bitmap,
 ) (map[catalog.SegmentID]*roaring.Bitmap, error) {
 	rows := map[catalog.SegmentID]*roaring.Bitmap{}
 	at := 0           // segment of the next row
@@ -226,11 +228,11 @@ func placesOf(
 		if err != nil {
 			return nil, err
 		}
-		for row >= first+outputs[at].Rows {
-			first += outputs[at].Rows
+		for row >= first+outputs[at].rows {
+			first += outputs[at].rows
 			at++
 		}
-		id := outputs[at].ID
+		id := outputs[at].id
 		if rows[id] == nil {
 			rows[id] = roaring.New()
 		}

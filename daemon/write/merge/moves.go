@@ -33,14 +33,26 @@ type tableSegment struct {
 	segment catalog.SegmentID
 }
 
-// move records where a merge put its input rows.
+// move records where a merge put its input rows. It refers to no catalog entry, because those grow with the columns.
 type move struct {
 	table   catalog.TableID
-	inputs  []inputRows
-	outputs []catalog.Segment
+	inputs  []movedInput
+	outputs []outputRows
 	sources *rowSources
 	bytes   int64
 }
+
+// movedInput is a merge's input segment, with the rows that were already deleted when the merge read it.
+type movedInput struct {
+	id      catalog.SegmentID
+	deleted index.RowNumbers
+}
+
+// The memory of a move and of each of its segments, with their entries in moves, besides row numbers.
+const (
+	moveOverhead    = 256
+	segmentOverhead = 200
+)
 
 // keep records a merge, and evicts the oldest records above limit bytes.
 func (k *moves) keep(out *output, limit int64) (forget func()) {
@@ -50,13 +62,13 @@ func (k *moves) keep(out *output, limit int64) (forget func()) {
 	last := bytes.Clone(out.sources.inputs) // without the unused rest of its memory
 	m := &move{
 		table:   out.table.ID,
-		inputs:  out.inputs,
-		outputs: out.segments,
+		outputs: out.outputRows(),
 		sources: &rowSources{inputs: last, packed: out.sources.packed},
-		bytes:   out.sources.bytes + int64(len(last)),
+		bytes:   moveOverhead + out.sources.bytes + int64(len(last)+len(out.segments)*segmentOverhead),
 	}
-	for _, in := range m.inputs {
-		m.bytes += int64(len(in.deleted)) + 200
+	for _, in := range out.inputs {
+		m.inputs = append(m.inputs, movedInput{in.ID, in.deleted})
+		m.bytes += int64(len(in.deleted)) + segmentOverhead
 	}
 
 	k.mu.Lock()
@@ -67,7 +79,7 @@ func (k *moves) keep(out *output, limit int64) (forget func()) {
 	k.all = append(k.all, m)
 	k.bytes += m.bytes
 	for _, in := range m.inputs {
-		key := tableSegment{m.table, in.ID}
+		key := tableSegment{m.table, in.id}
 		k.of[key] = append(k.of[key], m)
 	}
 	for k.bytes > limit {
@@ -88,7 +100,7 @@ func (k *moves) remove(m *move) {
 	k.all = slices.Delete(k.all, at, at+1)
 	k.bytes -= m.bytes
 	for _, in := range m.inputs {
-		key := tableSegment{m.table, in.ID}
+		key := tableSegment{m.table, in.id}
 		k.of[key] = slices.DeleteFunc(k.of[key], func(other *move) bool { return other == m })
 		if len(k.of[key]) == 0 {
 			delete(k.of, key)
@@ -118,7 +130,7 @@ func (m *Merger) Moved(
 	wanted := make([]*roaring.Bitmap, len(of.inputs))
 	for i, in := range of.inputs {
 		wanted[i] = roaring.New()
-		if in.ID != id {
+		if in.id != id {
 			continue
 		}
 		positions, ok, err := positionsOf(rows, in.deleted)

@@ -56,6 +56,20 @@ type inputRows struct {
 	deleted index.RowNumbers
 }
 
+// outputRows is the number of rows in one of a merge's new segments.
+type outputRows struct {
+	id   catalog.SegmentID
+	rows int64
+}
+
+func (o *output) outputRows() []outputRows {
+	all := make([]outputRows, len(o.segments))
+	for i, s := range o.segments {
+		all[i] = outputRows{s.ID, s.Rows}
+	}
+	return all
+}
+
 // took records a partition's input segments and their deleted rows, for the merge's commit.
 func (o *output) took(inputs []*input) {
 	for _, in := range inputs {
