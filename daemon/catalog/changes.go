@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/internal/tuning"
 )
 
 // ChangesSince returns the segment entries that the snapshot has and an earlier version v lacks, and the reverse, in
@@ -134,7 +135,7 @@ func (l changeLog) since(before changeLog) (ids []TableID) {
 }
 
 func (l *changeLog) add(table TableID, changesAccess bool) {
-	if l.len == keptChanges {
+	if l.len == tuning.Window(keptChanges) {
 		if l.older != nil {
 			l.horizon = l.older.index
 		}

@@ -4,6 +4,8 @@ package lru
 import (
 	"container/list"
 	"sync"
+
+	"github.com/tarnlake/tarn/internal/tuning"
 )
 
 // Cache is an LRU cache. It keeps the latest value even if that value alone exceeds the limit. It is safe for
@@ -23,9 +25,10 @@ type entry[K comparable, V any] struct {
 	bytes int64
 }
 
-// New returns an empty cache with a limit in bytes.
+// New returns an empty cache with a limit in bytes. The soak test lowers it, or a cache that fills would look like a
+// leak.
 func New[K comparable, V any](limit int64) *Cache[K, V] {
-	return &Cache[K, V]{limit: limit, byKey: map[K]*list.Element{}}
+	return &Cache[K, V]{limit: tuning.Window(limit), byKey: map[K]*list.Element{}}
 }
 
 // Get returns the value of a key, and marks it as recently used.

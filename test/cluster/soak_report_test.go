@@ -186,7 +186,8 @@ func (r *soakReport) judge(span time.Duration) {
 		r.t.Logf("growth is judged only in a complete run of %v or more", minJudgedSpan)
 	}
 	for _, name := range r.series() {
-		middle := r.levelAt(name, r.duration()/2)
+		// A level that was reached before is no growth: open files and connections come and go with the events.
+		middle := max(r.levelAt(name, r.duration()/3), r.levelAt(name, r.duration()/2))
 		end := r.levelAt(name, r.duration())
 		r.t.Logf("%-40s %8.1f in the middle, %8.1f at the end", name, middle, end)
 		if isJudged && strings.HasPrefix(name, judgedPrefix) && end >= middle*(1+maxGrowth) {
@@ -240,6 +241,12 @@ func (r *soakReport) drawPanel(d *svg.Drawing, name string, left, top int) {
 func TestSoakJudgesGrowth(t *testing.T) {
 	const judged = judgedPrefix + "heap"
 	leak := func(minute int) int { return 200 + minute }
+	dip := func(minute int) int {
+		if 35 <= minute && minute < 45 {
+			return 55
+		}
+		return 75
+	}
 	for _, c := range []struct {
 		name, series string
 		minutes      int
@@ -251,6 +258,7 @@ func TestSoakJudgesGrowth(t *testing.T) {
 		{"growth below the limit", judged, 90, func(minute int) int { return 500 + minute }, false},
 		{"a cache that fills", judged, 90, func(minute int) int { return min(25, minute) }, false},
 		{"peaks", judged, 90, func(minute int) int { return 100 + minute%2*minute }, false},
+		{"a dip in the middle", judged, 90, dip, false},
 		{"a short run", judged, 30, func(minute int) int { return minute }, false},
 		{"a series without a limit", "files", 90, leak, false},
 	} {

@@ -23,7 +23,6 @@ import (
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/share"
-	"github.com/tarnlake/tarn/internal/tuning"
 )
 
 // Bucket is the name of the bucket with the files of tables.
@@ -111,7 +110,6 @@ func newGateway(lake *rpc.Client, cluster wire.Hello, cfg Config) *Gateway {
 	}
 
 	unit := cfg.MemoryBytes / 64
-	bodiesBytes := int64(tuning.Window(int(4 * unit))) // each commit to a table leaves a metadata file
 	g := &Gateway{
 		cfg:       cfg,
 		lake:      lake,
@@ -128,7 +126,7 @@ func newGateway(lake *rpc.Client, cluster wire.Hello, cfg Config) *Gateway {
 		versions:  newMemo(cfg.now, 4*unit, versionBytes),
 		segments:  newMemo(cfg.now, unit, constant[wire.Segment](500)),
 		formats:   newMemo(cfg.now, unit/4, dataFormatBytes),
-		bodies:    newMemo(cfg.now, bodiesBytes, func(b body) int64 { return int64(len(b.bytes)) }),
+		bodies:    newMemo(cfg.now, 4*unit, func(b body) int64 { return int64(len(b.bytes)) }),
 		summaries: newMemo(cfg.now, unit, constant[iceberg.Summary](300)),
 		pieces:    part.NewServerCache(48 * unit),
 	}
