@@ -78,8 +78,9 @@ func (s *soak) measure(profiles string) map[string]float64 {
 	processes := map[string][]int{"node": {s.steady.PID()}, "tarn-sqld": s.steady.Children(), "mount": {s.mountPID}}
 	for name, pids := range processes {
 		for _, pid := range pids {
-			descriptors, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid))
-			values[judgedPrefix+name+", descriptors"] += float64(len(descriptors))
+			descriptors, sockets := descriptorsOf(pid)
+			values[judgedPrefix+name+", descriptors"] += descriptors
+			values[name+", sockets"] += sockets
 			values[name+", resident (MiB)"] += float64(testproc.MemoryBytes(s.t, pid, "RssAnon")) / mebibyte
 		}
 	}
@@ -102,6 +103,17 @@ func (s *soak) measure(profiles string) map[string]float64 {
 func numberAfter(prefix string, text []byte) float64 {
 	line := regexp.MustCompile(`(?m)^` + prefix + `(.*)$`).FindSubmatch(text)
 	return kit.Must(strconv.ParseFloat(string(line[1]), 64))
+}
+
+// descriptorsOf counts the descriptors of a process, and the sockets among them.
+func descriptorsOf(pid int) (descriptors, sockets float64) {
+	paths, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
+	for _, path := range paths {
+		if target, _ := os.Readlink(path); strings.HasPrefix(target, "socket:") {
+			sockets++
+		}
+	}
+	return float64(len(paths)), sockets
 }
 
 func usageOf(dirs []string) (files, mebibytes float64) {
