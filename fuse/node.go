@@ -23,6 +23,7 @@ type lakeFS struct {
 	life     context.Context // ends with the mount
 	past     pastViews
 	newest   *lakeView
+	root     *dirNode
 	opened   openedFiles
 	pins     *share.Pool // see newPinPool
 	inodes   *objectInodes

@@ -99,14 +99,15 @@ func mount(ctx, life context.Context, dir string, lake Lake, opts Options) (*Ser
 	}
 
 	m.lease = lease.New("mount "+point, m.lake.UpdateLease, m.log)
-	root, err := m.rootView(ctx)
+	view, err := m.rootView(ctx)
 	if err != nil {
 		m.lease.Close()
 		return nil, err
 	}
 
 	m.lake.failsFast.Store(false)
-	kernel, entry, err := m.serve(root, point)
+	m.root = view.newDir(part.Parquet, "")
+	kernel, entry, err := m.serve(point)
 	if err != nil {
 		m.lease.Close()
 		return nil, explainMountFailure(point, opts, err)
@@ -114,6 +115,7 @@ func mount(ctx, life context.Context, dir string, lake Lake, opts Options) (*Ser
 
 	go m.lease.Run(life)
 	go m.releaseUnused()
+	go m.pruneInodes()
 	go m.measure()
 	go m.watchRevocations()
 	s := &Server{
@@ -142,10 +144,9 @@ func (m *lakeFS) rootView(ctx context.Context) (*lakeView, error) {
 }
 
 // serve mounts the filesystem and starts to serve it.
-func (m *lakeFS) serve(view *lakeView, point string) (*fuse.Server, mountEntry, error) {
+func (m *lakeFS) serve(point string) (*fuse.Server, mountEntry, error) {
 	o := mountOptions(m.opts, sourceOf(m.opts))
-	root := fs.NewNodeFS(view.newDir(part.Parquet, ""), o)
-	kernel, err := fuse.NewServer(root, point, &o.MountOptions)
+	kernel, err := fuse.NewServer(fs.NewNodeFS(m.root, o), point, &o.MountOptions)
 	if err != nil {
 		return nil, mountEntry{}, err
 	}

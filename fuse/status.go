@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"runtime/metrics"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -34,6 +35,7 @@ type mountStatus struct {
 	Started     time.Time        `json:"started"`
 	MemoryBytes int64            `json:"memory_bytes"`
 	MemoryLimit int64            `json:"memory_limit"`
+	HeapBytes   uint64           `json:"heap_bytes"` // live after the last garbage collection
 	ReadBytes   int64            `json:"read_bytes"`
 	Failures    int64            `json:"failures"`
 	LastFailure *failedOperation `json:"last_failure,omitempty"`
@@ -76,6 +78,7 @@ func (m *lakeFS) status() mountStatus {
 		Started:     m.started.UTC(),
 		MemoryBytes: m.cache.Bytes(),
 		MemoryLimit: m.opts.MemoryBytes,
+		HeapBytes:   liveHeapBytes(),
 		ReadBytes:   m.counters.bytes.Load(),
 		Failures:    m.counters.failures.Load(),
 		LastFailure: m.counters.last.Load(),
@@ -88,6 +91,12 @@ func (m *lakeFS) status() mountStatus {
 	s.Tables = l.infos.Len() - len(l.buckets())
 	s.Listed = l.currentAt.UTC()
 	return s
+}
+
+func liveHeapBytes() uint64 {
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(samples)
+	return samples[0].Value.Uint64()
 }
 
 // clusterError returns why the tables cannot be listed, or nil. It does not wait through an outage.

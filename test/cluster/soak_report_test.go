@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"encoding/json"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -74,6 +75,13 @@ func (s *soak) measure(profiles string) map[string]float64 {
 	metadata, err := callHTTP(s.t.Context(), http.MethodGet, table, s.settings.token, "")
 	kit.NoError(s.t, err)
 	values["Iceberg metadata (KiB)"] = float64(len(metadata)) / 1024
+
+	// Resident memory would hide a leak, because the mount collects garbage more often as it nears its limit.
+	var mount struct {
+		HeapBytes float64 `json:"heap_bytes"`
+	}
+	kit.NoError(s.t, json.Unmarshal(kit.Must(os.ReadFile(filepath.Join(s.mount, ".status"))), &mount))
+	values["mount, live heap (MiB)"] = mount.HeapBytes / mebibyte
 
 	processes := map[string][]int{"node": {s.steady.PID()}, "tarn-sqld": s.steady.Children(), "mount": {s.mountPID}}
 	for name, pids := range processes {

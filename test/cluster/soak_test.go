@@ -32,6 +32,7 @@ import (
 type soak struct {
 	*portWorkload
 	steady   *testproc.Node // is never restarted
+	mount    string         // its directory
 	mountPID int
 	rng      *rand.Rand // chooses the events and their nodes
 }
@@ -114,10 +115,9 @@ func startSoak(t testing.TB) *soak {
 	hook := wire.CreateWebhook{WebhookName: wire.WebhookName{Table: "debits", Name: "all"}}
 	receiver := webhooktest.NewReceiver(t, admin, hook)
 
-	var mount string
-	mount, s.mountPID = a.StartMount("--memory-limit", "8MiB")
+	s.mount, s.mountPID = a.StartMount("--memory-limit", "8MiB")
 	committed := new(atomic.Int64)
-	s.clients["mount"] = &mountClient{t: t, dir: mount, committed: committed}
+	s.clients["mount"] = &mountClient{t: t, dir: s.mount, committed: committed}
 	s.clients["console"] = &consoleClient{t: t, committed: committed}
 	s.clients["features"] = &featureClient{t: t, bank: s.bank, receiver: receiver, committed: committed}
 	return s
