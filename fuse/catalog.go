@@ -243,7 +243,7 @@ func (c *catalogCache) find(ctx context.Context, path string) (treeEntry, error)
 	if err == nil {
 		return e, nil
 	}
-	if e := c.findCached(path, names); e.ok() {
+	if e := c.findCached(names); e.ok() {
 		return e, nil
 	}
 	return treeEntry{}, err
@@ -312,8 +312,8 @@ func (c *catalogCache) addOutageAt(table, dir string, root *treeFolder) *treeFol
 	return f
 }
 
-// findCached resolves a path, whose components are names, from the cached snapshots and removed entries alone.
-func (c *catalogCache) findCached(path string, names []string) treeEntry {
+// findCached resolves the components of a path from the cached snapshots and removed entries alone.
+func (c *catalogCache) findCached(names []string) treeEntry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if t := c.tables[names[0]]; t != nil {
@@ -321,7 +321,7 @@ func (c *catalogCache) findCached(path string, names []string) treeEntry {
 			return e
 		}
 	}
-	if l, ok := c.removed[path]; ok && c.now().Before(l.until) {
+	if l, ok := c.removed["/"+strings.Join(names, "/")]; ok && c.now().Before(l.until) {
 		return l.entry
 	}
 	for _, root := range slices.Backward(c.leased[names[0]]) {

@@ -2,7 +2,6 @@ package fuse
 
 import (
 	"context"
-	"path"
 	"slices"
 
 	"github.com/tarnlake/tarn/api/fault"
@@ -156,8 +155,7 @@ func (f partFile) knownVersion() wire.TableVersion {
 // listings have another one if the part has come back, as after a rollback.
 func (f partFile) listedVersion() wire.TableVersion {
 	p := f.part
-	names := append([]string{p.dir}, p.path()...)
-	current := f.view.catalog.findCached("/"+path.Join(names...), names).part
+	current := f.view.catalog.findCached(p.pathFromRoot()).part
 	if current != nil && current.identity == p.identity && current.listed.Load() != 0 {
 		p = current
 	}

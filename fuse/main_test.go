@@ -186,8 +186,13 @@ func needMount(t testing.TB) {
 	dev.Close()
 }
 
-// mountLake mounts l for the length of the test.
+// mountLake mounts l for the length of the test, and returns the mount point.
 func mountLake(t testing.TB, l Lake, opts Options) string {
+	t.Helper()
+	return serveLake(t, l, opts).Dir()
+}
+
+func serveLake(t testing.TB, l Lake, opts Options) *Server {
 	t.Helper()
 	needMount(t)
 	if opts.CacheDir == "" {
@@ -212,7 +217,7 @@ func mountLake(t testing.TB, l Lake, opts Options) string {
 			t.Error(err)
 		}
 	})
-	return s.Dir()
+	return s
 }
 
 // startServer starts helperServe and returns once it has mounted.

@@ -36,7 +36,7 @@ func TestCatalogFollowsChanges(t *testing.T) {
 			t.Fatalf("step %d: got %q; want %q", step, got, want)
 		}
 		for _, path := range before {
-			if !follower.findCached(path, strings.Split(path[1:], "/")).ok() {
+			if !follower.findCached(strings.Split(path[1:], "/")).ok() {
 				t.Fatalf("step %d: %s has no lease", step, path)
 			}
 		}

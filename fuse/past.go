@@ -134,6 +134,12 @@ func (p *pastViews) use(v *lakeView) {
 	}
 }
 
+func (p *pastViews) isLoaded(v *lakeView) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Contains(p.loaded, v)
+}
+
 // expire makes all time travel directories refresh their listings.
 func (p *pastViews) expire() {
 	p.mu.Lock()

@@ -1,7 +1,6 @@
 package fuse
 
 import (
-	"slices"
 	"strings"
 	"time"
 
@@ -85,38 +84,29 @@ func (c *inodeCensus) visit(dir *fs.Inode) {
 func (c *inodeCensus) isGone(inode *fs.Inode) bool {
 	switch n := inode.Operations().(type) {
 	case *partNode:
-		return n.view == c.m.newest && !n.view.catalog.hasCached(append([]string{n.part.dir}, n.part.path()...))
+		return n.view == c.m.newest && !n.view.catalog.findCached(n.part.pathFromRoot()).ok()
 	case *dirNode:
 		if n.isTop() {
 			return n.view.snapshot != nil && c.m.snapshots.find(n.view.snapshot.name) == nil
 		}
-		return n.view == c.m.newest && n.path != "" && !n.view.catalog.hasCached(strings.Split(n.path[1:], "/"))
+		return n.view == c.m.newest && n.path != "" && !n.view.catalog.findCached(strings.Split(n.path[1:], "/")).ok()
 	}
 	return false
 }
 
 // isIdle reports whether an inode is an unused directory of .at, or an unused entry of a bucket. Only a request could
 // tell whether a key still exists.
-func (c *inodeCensus) isIdle(inode *fs.Inode) (isIdle bool) {
+func (c *inodeCensus) isIdle(inode *fs.Inode) bool {
+	var isUnused bool
 	switch n := inode.Operations().(type) {
 	case *dirNode:
 		return n.isTop() && !c.m.past.isLoaded(n.view)
 	case *objectNode:
-		n.guarded(func() { isIdle = len(n.handles) == 0 && n.confirmed.Before(c.idleSince) })
+		n.guarded(func() { isUnused = len(n.handles) == 0 && n.confirmed.Before(c.idleSince) })
+		return isUnused
 	case *folderNode:
-		n.guarded(func() { isIdle = n.confirmed.Before(c.idleSince) })
-		return isIdle && len(n.Children()) == 0
+		n.guarded(func() { isUnused = n.confirmed.Before(c.idleSince) })
+		return isUnused && len(n.Children()) == 0
 	}
-	return isIdle
-}
-
-// hasCached reports whether findCached resolves the path with these components.
-func (c *catalogCache) hasCached(names []string) bool {
-	return c.findCached("/"+strings.Join(names, "/"), names).ok()
-}
-
-func (p *pastViews) isLoaded(v *lakeView) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return slices.Contains(p.loaded, v)
+	return false
 }

@@ -1,12 +1,14 @@
 package fuse
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -14,6 +16,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fs"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -24,12 +27,7 @@ type prunedMount struct {
 }
 
 func newPrunedMount(t *testing.T, lake Lake, opts Options) prunedMount {
-	needMount(t)
-	opts.CacheDir = t.TempDir()
-	opts.Refresh = 2 * time.Nanosecond
-	s := kit.Must(Mount(t.Context(), t.TempDir(), lake, opts))
-	t.Cleanup(func() { kit.NoError(t, s.Unmount()) })
-	return prunedMount{s, t}
+	return prunedMount{serveLake(t, lake, opts), t}
 }
 
 // read reads the files that match a pattern, and wants at least one.
@@ -163,5 +161,41 @@ func TestIdleObjectsArePrunedBeyondTheLimit(t *testing.T) {
 		m.wantAfterPrune(bucket+"/*", want...)
 		m.read(bucket + "/old/*")
 		kit.NoError(t, open.Close())
+	}
+}
+
+func TestPruningDoesNotDisturbWriters(t *testing.T) {
+	l := newBucketLake(t)
+	m := newPrunedMount(t, l.c, Options{Buckets: l.c, Writable: true, Refresh: time.Hour, MemoryBytes: inodeBytes})
+	ctx, stop := context.WithCancel(t.Context())
+	var pruner sync.WaitGroup
+	defer pruner.Wait()
+	defer stop()
+	pruner.Go(func() {
+		for retry.Sleep(ctx, time.Millisecond) == nil {
+			m.fs.prune(time.Now())
+		}
+	})
+
+	const script = `set -e
+for i in {1..8}; do
+  mkdir d$i
+  exec 3> d$i/new
+  echo 1 >&3
+  ls d$i > /dev/null
+  echo 2 >&3
+  exec 3>&-
+  mv d$i/new d$i/file
+  echo 3 >> d$i/file
+  cp d$i/file d$i/copy
+  rm d$i/file
+done`
+	if out, err := runIn(filepath.Join(m.Dir(), bucketsName, "photos"), script); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	for i := 1; i <= 8; i++ {
+		l.wantStored(fmt.Sprintf("d%d/new", i), noObject)
+		l.wantStored(fmt.Sprintf("d%d/file", i), noObject)
+		l.wantStored(fmt.Sprintf("d%d/copy", i), "1\n2\n3\n")
 	}
 }

@@ -41,6 +41,9 @@ type tablePart struct {
 // path returns the part's path in its table's directory.
 func (p *tablePart) path() []string { return append(slices.Clip(p.dirs), p.name) }
 
+// pathFromRoot is like path, but begins with the table's directory.
+func (p *tablePart) pathFromRoot() []string { return append([]string{p.dir}, p.path()...) }
+
 // tableSnapshot is one table snapshot as a directory tree of partitions and data files. It is immutable.
 type tableSnapshot struct {
 	info   wire.TableInfo
