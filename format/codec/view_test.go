@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/format/kern"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // columns are runs of integers that make encoders choose each encoding.
@@ -182,7 +183,8 @@ func checkVectors(t *testing.T, x *Ints, want []int64) {
 	}
 	var values [kern.Vector]int64
 	var codes [kern.Vector]uint16
-	if len(want) > 0 && testing.AllocsPerRun(10, func() { x.ReadVector(&values, 0) }) > 0 {
+	countsAllocations := len(want) > 0 && !kit.RaceEnabled
+	if countsAllocations && testing.AllocsPerRun(10, func() { x.ReadVector(&values, 0) }) > 0 {
 		t.Errorf("a vector of %T is read into new memory", x.v)
 	}
 	for k := range vectors(len(want)) {

@@ -13,6 +13,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // allocQueries are queries and what a block may cost them, in allocations,
@@ -44,7 +45,7 @@ var allocQueries = []struct {
 // TestBlockAllocations compares the allocations of a query over few and over many blocks. The
 // difference is the cost of a block in the steady state.
 func TestBlockAllocations(t *testing.T) {
-	if raced {
+	if kit.RaceEnabled {
 		t.Skip("under the race detector memory is thrown away on purpose")
 	}
 	const few = 2
