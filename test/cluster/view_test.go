@@ -91,10 +91,15 @@ func TestViewsEqualTheirQueries(t *testing.T) {
 	}
 }
 
+// maxChangesWithTestTuning is the longest run whose catalog is small enough for a Raft snapshot after every 16 entries.
+// A longer run ages its lake with the production values, because a change writes more than 20 entries.
+const maxChangesWithTestTuning = 250
+
 func checkViewModel(t *testing.T, seed uint64, changes int) {
 	t.Parallel()
+	isLong := changes > maxChangesWithTestTuning
 	m := &viewModel{
-		cluster: &cluster{t: t, disks: 1, small: "256m", cache: "16MiB"},
+		cluster: &cluster{t: t, disks: 1, small: "256m", cache: "16MiB", production: isLong},
 		rng:     rand.New(rand.NewPCG(seed, 0)),
 		scale:   2,
 	}
