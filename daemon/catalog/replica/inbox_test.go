@@ -16,6 +16,7 @@ func TestInboxKeepsPanicsOut(t *testing.T) {
 	end := make(chan struct{})
 	defer close(end)
 	b := newRaftInbox(from, &catchUp{}, end)
+	go b.run(func() uint64 { return 0 })
 	for name, req := range map[string]*raft.InstallSnapshotRequest{
 		"garbage":     {SnapshotVersion: raft.SnapshotVersionMax, Configuration: []byte{0xc1}},
 		"old version": {SnapshotVersion: 0, Peers: []byte{0xc1}},

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
@@ -14,8 +15,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 func TestProposeOnAnyNode(t *testing.T) {
@@ -335,6 +338,50 @@ func TestSlowSnapshotUnderLoad(t *testing.T) {
 			t.Errorf("the leader's log still begins at index %d of %d", first, leader.raft.LastIndex())
 		}
 		c.same()
+	})
+}
+
+// TestStaleSnapshotIsIgnored: after a node was removed and added again, two goroutines of the leader replicate to it.
+// The slower one must not take the follower's catalog back in time.
+func TestStaleSnapshotIsIgnored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		leader := c.leader()
+		follower := c.others(leader)[0]
+		l := newLedger()
+		l.propose(t, t.Context(), leader.Catalog)
+		snapshot := leader.raft.Snapshot()
+		c.must(snapshot.Error())
+		meta, data, err := snapshot.Open()
+		c.must(err)
+		defer data.Close()
+
+		l.propose(t, t.Context(), follower.Catalog)
+		before := follower.View().Index()
+		req := &raft.InstallSnapshotRequest{
+			RPCHeader: raft.RPCHeader{
+				ProtocolVersion: raft.ProtocolVersionMax,
+				ID:              []byte(leader.cfg.Node),
+				Addr:            []byte(leader.cfg.Node),
+			},
+			SnapshotVersion:    meta.Version,
+			Term:               leader.raft.CurrentTerm(),
+			LastLogIndex:       meta.Index,
+			LastLogTerm:        meta.Term,
+			Configuration:      raft.EncodeConfiguration(meta.Configuration),
+			ConfigurationIndex: meta.ConfigurationIndex,
+			Size:               meta.Size,
+		}
+		var resp raft.InstallSnapshotResponse
+		to := follower.cfg.Node
+		c.must(leader.link.InstallSnapshot(raft.ServerID(to), raft.ServerAddress(to), req, &resp, data))
+		kit.WantEqual(t, "the leader may send the next entries", resp.Success, true)
+		kit.WantEqual(t, "the follower's index", follower.View().Index(), before)
+		kit.WantEqual(t, "unread bytes", len(kit.Must(io.ReadAll(data))), 0)
+
+		l.propose(t, t.Context(), follower.Catalog)
+		c.same()
+		l.check(t, follower.View())
 	})
 }
 

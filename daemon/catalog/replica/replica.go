@@ -244,6 +244,7 @@ func open(cfg Config) (*Catalog, error) {
 		return nil, errors.Join(fmt.Errorf("catalog in %s: %w", cfg.Dir, err), disk.Close())
 	}
 
+	go c.link.inbox.run(c.raft.AppliedIndex)
 	c.Manifests.start()
 	c.raft.RegisterObserver(c.lead.observer())
 	c.lead.setLeader(c.Leader() != "")
