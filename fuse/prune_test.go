@@ -164,6 +164,23 @@ func TestIdleObjectsArePrunedBeyondTheLimit(t *testing.T) {
 	}
 }
 
+func TestWriterContinuesAfterEachPruning(t *testing.T) {
+	l := newBucketLake(t)
+	m := newPrunedMount(t, l.c, Options{Buckets: l.c, Writable: true, Refresh: time.Hour, MemoryBytes: inodeBytes})
+	const bucket = bucketsName + "/photos"
+	for _, step := range []string{
+		"mkdir d", "echo 1 > d/new", "mv d/new d/file", "echo 2 >> d/file", "cp d/file d/copy", "rm d/file",
+	} {
+		if out, err := runIn(filepath.Join(m.Dir(), bucket), step); err != nil {
+			t.Fatalf("%s: %v: %s", step, err, out)
+		}
+		m.wantAfterPrune(bucket + "/*")
+	}
+	l.wantStored("d/new", noObject)
+	l.wantStored("d/file", noObject)
+	l.wantStored("d/copy", "1\n2\n")
+}
+
 func TestPruningDoesNotDisturbWriters(t *testing.T) {
 	l := newBucketLake(t)
 	m := newPrunedMount(t, l.c, Options{Buckets: l.c, Writable: true, Refresh: time.Hour, MemoryBytes: inodeBytes})
@@ -177,8 +194,9 @@ func TestPruningDoesNotDisturbWriters(t *testing.T) {
 		}
 	})
 
-	const script = `set -e
-for i in {1..8}; do
+	const rounds = 8
+	script := fmt.Sprintf(`set -e
+for i in {1..%d}; do
   mkdir d$i
   exec 3> d$i/new
   echo 1 >&3
@@ -189,11 +207,11 @@ for i in {1..8}; do
   echo 3 >> d$i/file
   cp d$i/file d$i/copy
   rm d$i/file
-done`
+done`, rounds)
 	if out, err := runIn(filepath.Join(m.Dir(), bucketsName, "photos"), script); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	for i := 1; i <= 8; i++ {
+	for i := 1; i <= rounds; i++ {
 		l.wantStored(fmt.Sprintf("d%d/new", i), noObject)
 		l.wantStored(fmt.Sprintf("d%d/file", i), noObject)
 		l.wantStored(fmt.Sprintf("d%d/copy", i), "1\n2\n3\n")
