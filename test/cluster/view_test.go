@@ -91,8 +91,9 @@ func TestViewsEqualTheirQueries(t *testing.T) {
 	}
 }
 
-// maxChangesWithTestTuning is the longest run whose catalog is small enough for a Raft snapshot after every 16 entries.
-// A longer run ages its lake with the production values, because a change writes more than 20 entries.
+// maxChangesWithTestTuning separates short runs from long ones. The test tuning takes a Raft snapshot after every 16
+// entries, which suits 60 changes and is too slow for 1,000. A long run ages its lake with the production values,
+// because a change writes more than 20 entries.
 const maxChangesWithTestTuning = 250
 
 func checkViewModel(t *testing.T, seed uint64, changes int) {
