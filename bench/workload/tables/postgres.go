@@ -18,12 +18,14 @@ var Postgres = []harness.Workload{
 	{
 		Name:  "postgres-dashboard",
 		Title: "Dashboard queries through the PostgreSQL port",
+		Needs: clickHouse, // which the tables are prepared for
 		Run:   dashboardSuite.runOnPort,
 		Trial: dashboardSuite.trialOnPort,
 	},
 	{
 		Name:  "postgres-tools",
 		Title: "The queries of BI tools through the PostgreSQL port",
+		Needs: clickHouse,
 		Run:   toolsSuite.runOnPort,
 		Trial: toolsSuite.trialOnPort,
 	},
