@@ -93,6 +93,30 @@ func TestClientIsLight(t *testing.T) {
 	}
 }
 
+// TestTestsRecompileFewPackages keeps make test fast. If a package has internal test files, Go compiles again each of
+// its importers that its external tests use. One small file can thus repeat the build of half the node.
+func TestTestsRecompileFewPackages(t *testing.T) {
+	const maxRecompiled = 12 // with the tested package and its external tests
+	list := exec.Command("go", "list", "-test", "-deps", "-f", "{{.ForTest}}", "./...")
+	list.Env = append(os.Environ(), "GOFLAGS=") // the patterns of -gcflags make the list ten times slower
+	out, err := list.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	recompiled := map[string]int{}
+	for tested := range strings.FieldsSeq(string(out)) {
+		recompiled[tested]++
+	}
+	if recompiled[module+"daemon"] == 0 {
+		t.Fatal("go list gave no tests of the node")
+	}
+	for tested, count := range recompiled {
+		if count > maxRecompiled {
+			t.Errorf("the tests of %s compile %d packages; make its internal test files external", tested, count)
+		}
+	}
+}
+
 func readImportTable(t *testing.T) importTable {
 	t.Helper()
 	f, err := os.Open("docs/internals/architecture.md")

@@ -1,4 +1,4 @@
-package bucket
+package bucket_test
 
 import (
 	"encoding/json"
@@ -7,11 +7,12 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/service/bucket"
 )
 
 func TestLifecycleIsValidatedAsInS3(t *testing.T) {
 	const valid = "<nil>"
-	longID := strings.Repeat("é", maxRuleID)
+	longID := strings.Repeat("é", 255)
 	for _, c := range []struct{ rules, want string }{
 		{`{"expire_date": "2035-01-01T00:00:00Z"}`, valid},
 		{`{"expire_date": "2035-01-01T01:00:00+01:00"}`, valid},
@@ -34,7 +35,7 @@ func TestLifecycleIsValidatedAsInS3(t *testing.T) {
 		if err := json.Unmarshal([]byte("["+c.rules+"]"), &o.Lifecycle); err != nil {
 			t.Fatal(err)
 		}
-		if err := CheckOptions(o); !strings.Contains(fmt.Sprint(err), c.want) {
+		if err := bucket.CheckOptions(o); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: %v; want %s", c.rules, err, c.want)
 		}
 	}
