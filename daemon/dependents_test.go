@@ -200,9 +200,13 @@ func TestDependentMatrix(t *testing.T) {
 	ana := cluster.DialAs(0, "ana", "ana")
 
 	kinds, effects := parseDependentMatrix()
-	for _, name := range slices.Sorted(maps.Keys(columnChanges)) {
+	for row, name := range slices.Sorted(maps.Keys(columnChanges)) {
 		change := columnChanges[name]
 		for i, effect := range effects[name] {
+			isInShortForm := effect != "follows" || (row+i)%3 == 0
+			if testing.Short() && !isInShortForm {
+				continue
+			}
 			for _, mode := range change.modes(effect) {
 				table := name + "_" + kinds[i] + "_" + mode
 				t.Run(table, func(t *testing.T) {

@@ -310,6 +310,9 @@ func TestFullLakeIsEmptied(t *testing.T) {
 			testnode.Virtual(t, func(t *testing.T) { startFullLake(t, 1, 64<<20).empty(cases) })
 		})
 		t.Run(name+" with a full log", func(t *testing.T) {
+			if name != "rows" {
+				kit.Long(t)
+			}
 			testnode.Virtual(t, func(t *testing.T) {
 				l := startFullLake(t, 1, 64<<20)
 				l.isLogFull = true

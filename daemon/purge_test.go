@@ -236,9 +236,10 @@ func TestPurgeRewritesOnlyItsStripes(t *testing.T) {
 	r.Engine.StopMerging()
 	before := stripesOf(r)
 
+	deletions := kit.Size(10, 40)
 	var clients sync.WaitGroup
 	clients.Go(func() {
-		for id := 31; id < 71; id++ {
+		for id := 31; id < 31+deletions; id++ {
 			r.Query(fmt.Sprint("DELETE FROM t WHERE id = ", id))
 			r.Want("SELECT count(*) FROM t WHERE id > 30 AND length(mail) > 1", fmt.Sprint(1199-id))
 		}
@@ -246,7 +247,7 @@ func TestPurgeRewritesOnlyItsStripes(t *testing.T) {
 	runPurge(r, wire.PurgeDone, "t", "mail", person)
 	clients.Wait()
 	wantErased(r)
-	r.Want("SELECT count(*) FROM t", "1160")
+	r.Want("SELECT count(*) FROM t", fmt.Sprint(1200-deletions))
 
 	after := stripesOf(r)
 	replaced := slices.DeleteFunc(slices.Clone(before), func(old catalog.Location) bool {

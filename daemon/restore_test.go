@@ -155,7 +155,7 @@ func TestRestoreLosesANodeWithinAStripe(t *testing.T) {
 		v := kit.Must(vault.Open(files))
 		v.Has(vault.Ref{}) // loads the index, so that only the reads of segments open a volume
 
-		for victim := 1; victim <= 2; victim++ {
+		for victim := 1; victim <= kit.Size(1, 2); victim++ {
 			c.Until("a restore that writes parity", func() bool {
 				kit.Must(r.Restore(req))
 				defer r.Query("DROP TABLE t")

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
@@ -24,11 +25,12 @@ func TestNoLostUpdate(t *testing.T) {
 	cluster := newQuietCluster(t, 3)
 	first := cluster.Dial(0)
 	testnode.CreateAccounts(t, first, "t", 1000)
+	rounds := kit.Size(3, 6)
 	var wg sync.WaitGroup
 	for i := range 9 {
 		c := cluster.Dial(i % 3)
 		wg.Go(func() {
-			for round := range 6 {
+			for round := range rounds {
 				if got := testnode.Execute(t, c, "UPDATE t SET n = n + 1 WHERE id = %d", i); got != "1" {
 					t.Errorf("%s rows were updated; want 1", got)
 				}
@@ -42,9 +44,9 @@ func TestNoLostUpdate(t *testing.T) {
 	wg.Wait()
 
 	for of, want := range map[string]int{
-		"sum(n)":             2*9*6 + 6,
-		"count(*)":           1000 - 9*6 + 6,
-		"count(DISTINCT id)": 1000 - 9*6 + 6,
+		"sum(n)":             2*9*rounds + rounds,
+		"count(*)":           1000 - 9*rounds + rounds,
+		"count(DISTINCT id)": 1000 - 9*rounds + rounds,
 	} {
 		if got := testnode.Execute(t, first, "SELECT %s FROM t", of); got != fmt.Sprint(want) {
 			t.Errorf("%s is %s; want %d", of, got, want)

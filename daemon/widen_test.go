@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/write/merge"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
@@ -42,11 +43,7 @@ var wideningColumns = []struct {
 func TestWidenedLikeNew(t *testing.T) {
 	t.Parallel()
 	r := testnode.StartWithDisks(t, 1)
-	seeds := uint64(5)
-	if testing.Short() {
-		seeds = 2
-	}
-	for seed := range seeds {
+	for seed := range kit.Size(1, uint64(5)) {
 		w := &widening{
 			Rand: rand.New(rand.NewPCG(seed, 120)),
 			Node: r,

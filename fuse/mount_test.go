@@ -27,6 +27,7 @@ import (
 	"github.com/apache/arrow-go/v18/parquet/file"
 	"github.com/apache/arrow-go/v18/parquet/pqarrow"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/test/kit"
 	"golang.org/x/sys/unix"
 )
 
@@ -475,7 +476,7 @@ func TestConcurrentReaders(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 4 {
 		wg.Go(func() {
-			for range 5 {
+			for range kit.Size(2, 5) {
 				for _, name := range files(dir) {
 					data, err := os.ReadFile(name)
 					if err != nil {

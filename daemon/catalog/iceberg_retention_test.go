@@ -75,6 +75,7 @@ func TestSnapshotsOfEnginesAreRetained(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := newMergedTable(t)
 			if c.properties != nil {
+				kit.Long(t)
 				m.must(Command{Change: &AlterTable{Name: "t", Properties: c.properties}})
 			}
 			m.appendAndMerge(600, true)

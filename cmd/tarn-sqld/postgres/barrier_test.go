@@ -2,11 +2,13 @@ package postgres
 
 import (
 	"context"
+	"fmt"
 	"path/filepath"
 	"sync"
 	"testing"
 
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
@@ -35,13 +37,14 @@ func TestBarrierScansAgree(t *testing.T) {
 		}
 	})
 
+	rounds := kit.Size(3, 10)
 	const difference = "abs((SELECT count(md5(a)) FROM v) - (SELECT count(md5(b)) FROM v))"
 	for node, token := range []string{"local", "relayed"} {
 		ana := c.DialAs(node, token, "ana")
-		for range 10 {
+		for range rounds {
 			testnode.WantSQL(t, ana, "SELECT "+difference, "0")
 			testnode.RunScript(t, ana, "UPDATE drift SET updates = updates + 1, n = n + "+difference)
 		}
 	}
-	testnode.WantSQL(t, admin, "SELECT * FROM drift", "0|20")
+	testnode.WantSQL(t, admin, "SELECT * FROM drift", fmt.Sprint("0|", 2*rounds))
 }

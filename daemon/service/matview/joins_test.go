@@ -150,10 +150,6 @@ var randomJoins = []string{
 
 func TestJoinsEqualTheirQueries(t *testing.T) {
 	t.Parallel()
-	steps := 200
-	if testing.Short() {
-		steps = 15
-	}
 	rng := rand.New(rand.NewPCG(95, 0))
 	value := func(n int) string {
 		if rng.IntN(8) == 0 {
@@ -186,7 +182,7 @@ func TestJoinsEqualTheirQueries(t *testing.T) {
 		func() string { return fmt.Sprint("DELETE FROM d WHERE k = ", 3+rng.IntN(5)) },
 		func() string { return fmt.Sprintf("UPDATE e SET name = '%s' WHERE n = %d", value(3), rng.IntN(3)) },
 	}
-	for range steps {
+	for range kit.Size(8, 200) {
 		for range 1 + rng.IntN(3) {
 			r.Query(changes[rng.IntN(len(changes))]())
 		}
