@@ -57,8 +57,12 @@ var mountQueries = slices.Concat(queries, []query{
 	},
 })
 
-// allColumns is a query that reads every value of the order lines table.
-var allColumns = query{name: "all columns", text: "SELECT bit_xor(hash(COLUMNS(*))) FROM LINES"}
+// allColumns is a query that reads every value of the order lines table. It leaves out the column that DuckDB makes of
+// the mount's partition directories, which the local files lack.
+var allColumns = query{
+	name: "all columns",
+	text: "SELECT bit_xor(hash(COLUMNS(lambda name: name <> 'region_part'))) FROM LINES",
+}
 
 // on returns the query's SQL for the tables below a directory.
 func (q query) on(root string) string {
