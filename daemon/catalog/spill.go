@@ -87,7 +87,7 @@ func (s *State) pages() (refs []*manifest.Ref) {
 func (ts *TableStore) spill(w *manifest.Writer) {
 	ts.unspilled = 0
 	for _, tables := range []*collections.Map[TableID, *tableState]{&ts.tables, &ts.purging} {
-		for _, t := range tables.Values() {
+		for _, t := range (*tables).Values() {
 			if next := t.spilled(w); next != t {
 				edit(tables).Set(t.id, next)
 			}

@@ -83,7 +83,7 @@ func (ts *TableStore) updateTableSets(t *tableState, exists bool) {
 
 func setMember(set *tableSet, id TableID, isMember bool) {
 	switch {
-	case isMember == set.Contains(id):
+	case isMember == (*set).Contains(id):
 	case isMember:
 		edit(set).Set(id, true)
 	default:

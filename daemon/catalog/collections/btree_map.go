@@ -2,6 +2,7 @@ package collections
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"sort"
 	"sync/atomic"
@@ -11,8 +12,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/statehash"
 )
 
-// btreeMap is the mapTree. It uses the catalog's own tree, because that remembers the hashes of its subtrees.
-type btreeMap[K cmp.Ordered] struct{ root *mapNode[K] }
+// btreeMap implements Map with the catalog's own tree, because that remembers the hashes of its subtrees. The tree's
+// values have the type any, so that it is compiled only once for each type of key.
+type btreeMap[K cmp.Ordered, V any] struct{ root *mapNode[K] }
 
 type mapNode[K cmp.Ordered] = btree.Node[*mapEntry[K], struct{}]
 
@@ -43,20 +45,99 @@ func (mapLayout[K]) CodeEntry(*manifest.Codec, **mapEntry[K]) { panic("BUG: a Ma
 // CodeSummary implements btree.Layout.
 func (mapLayout[K]) CodeSummary(*manifest.Codec, *mapNode[K]) { panic("BUG: a Map has no pages") }
 
-func newBTreeMap[K cmp.Ordered]() mapTree[K] {
-	return &btreeMap[K]{btree.New[*mapEntry[K], struct{}](mapLayout[K]{}, nil)}
+// NewMap returns an empty map.
+func NewMap[K cmp.Ordered, V any]() Map[K, V] {
+	return &btreeMap[K, V]{btree.New[*mapEntry[K], struct{}](mapLayout[K]{}, nil)}
 }
 
-func (m *btreeMap[K]) clone() mapTree[K] { return &btreeMap[K]{m.root} }
+// Clone implements Map.
+func (m *btreeMap[K, V]) Clone() Map[K, V] { return &btreeMap[K, V]{m.root} }
 
-func (m *btreeMap[K]) len() int { return m.root.Entries }
+// Len implements Map.
+func (m *btreeMap[K, V]) Len() int { return m.root.Entries }
 
-// StateHash implements statehash.Hasher.
-func (m *btreeMap[K]) StateHash() statehash.Hash { return m.root.StateHash() }
+// StateHash implements Map.
+func (m *btreeMap[K, V]) StateHash() statehash.Hash { return m.root.StateHash() }
 
-// find returns the entry of a key, or nil. Node.Get would allocate an entry for the key.
-func (m *btreeMap[K]) find(key K) *mapEntry[K] {
-	children, entries := m.root.Items()
+// Get implements Map.
+func (m *btreeMap[K, V]) Get(key K) (value V, found bool) {
+	if e := findEntry(m.root, key); e != nil {
+		return e.value.(V), true
+	}
+	return value, false
+}
+
+// Contains implements Map.
+func (m *btreeMap[K, V]) Contains(key K) bool { return findEntry(m.root, key) != nil }
+
+// Set implements Map.
+func (m *btreeMap[K, V]) Set(key K, value V) (V, bool) {
+	old, found := m.Get(key)
+	m.root = m.root.Update(nil, []*mapEntry[K]{{key: key, value: value}})
+	return old, found
+}
+
+// Delete implements Map.
+func (m *btreeMap[K, V]) Delete(key K) (value V, found bool) {
+	e := findEntry(m.root, key)
+	if e == nil {
+		return value, false
+	}
+	m.root = m.root.Update([]*mapEntry[K]{e}, nil)
+	return e.value.(V), true
+}
+
+// Keys implements Map.
+func (m *btreeMap[K, V]) Keys() []K {
+	keys := make([]K, 0, m.Len())
+	for key := range m.Scan {
+		keys = append(keys, key)
+	}
+	return keys
+}
+
+// Values implements Map.
+func (m *btreeMap[K, V]) Values() []V {
+	values := make([]V, 0, m.Len())
+	for _, value := range m.Scan {
+		values = append(values, value)
+	}
+	return values
+}
+
+// Min implements Map.
+func (m *btreeMap[K, V]) Min() K { return m.keyAt(0) }
+
+// Max implements Map.
+func (m *btreeMap[K, V]) Max() K { return m.keyAt(m.Len() - 1) }
+
+func (m *btreeMap[K, V]) keyAt(i int) (key K) {
+	if m.Len() == 0 {
+		return key
+	}
+	return m.root.At(i).key
+}
+
+// Scan implements Map.
+func (m *btreeMap[K, V]) Scan(yield func(K, V) bool) {
+	m.root.Walk(func(*mapNode[K]) bool { return true }, yieldEntry(yield))
+}
+
+// From implements Map.
+func (m *btreeMap[K, V]) From(first K) iter.Seq2[K, V] {
+	return func(yield func(K, V) bool) { m.root.From(&mapEntry[K]{key: first}, yieldEntry(yield)) }
+}
+
+// Reverse implements Map.
+func (m *btreeMap[K, V]) Reverse(yield func(K, V) bool) { walkBackward(m.root, yieldEntry(yield)) }
+
+func yieldEntry[K cmp.Ordered, V any](yield func(K, V) bool) func(*mapEntry[K]) bool {
+	return func(e *mapEntry[K]) bool { return yield(e.key, e.value.(V)) }
+}
+
+// findEntry returns the entry of a key, or nil. Node.Get would allocate an entry for the key.
+func findEntry[K cmp.Ordered](root *mapNode[K], key K) *mapEntry[K] {
+	children, entries := root.Items()
 	for children != nil {
 		i := sort.Search(len(children)-1, func(i int) bool { return key < children[i+1].First.key })
 		children, entries = children[i].Items()
@@ -68,50 +149,11 @@ func (m *btreeMap[K]) find(key K) *mapEntry[K] {
 	return entries[i]
 }
 
-func (m *btreeMap[K]) get(key K) (any, bool) {
-	if e := m.find(key); e != nil {
-		return e.value, true
-	}
-	return nil, false
-}
-
-func (m *btreeMap[K]) set(key K, value any) (any, bool) {
-	old, found := m.get(key)
-	m.root = m.root.Update(nil, []*mapEntry[K]{{key: key, value: value}})
-	return old, found
-}
-
-func (m *btreeMap[K]) delete(key K) (any, bool) {
-	e := m.find(key)
-	if e == nil {
-		return nil, false
-	}
-	m.root = m.root.Update([]*mapEntry[K]{e}, nil)
-	return e.value, true
-}
-
-func (m *btreeMap[K]) keyAt(i int) (key K) {
-	if m.len() == 0 {
-		return key
-	}
-	return m.root.At(i).key
-}
-
-func (m *btreeMap[K]) scan(yield func(K, any) bool) {
-	m.root.Walk(func(*mapNode[K]) bool { return true }, func(e *mapEntry[K]) bool { return yield(e.key, e.value) })
-}
-
-func (m *btreeMap[K]) ascend(first K, yield func(K, any) bool) {
-	m.root.From(&mapEntry[K]{key: first}, func(e *mapEntry[K]) bool { return yield(e.key, e.value) })
-}
-
-func (m *btreeMap[K]) reverse(yield func(K, any) bool) { walkBackward(m.root, yield) }
-
 // walkBackward reports whether yield wants more.
-func walkBackward[K cmp.Ordered](n *mapNode[K], yield func(K, any) bool) bool {
+func walkBackward[K cmp.Ordered](n *mapNode[K], yield func(*mapEntry[K]) bool) bool {
 	children, entries := n.Items()
 	for _, e := range slices.Backward(entries) {
-		if !yield(e.key, e.value) {
+		if !yield(e) {
 			return false
 		}
 	}

@@ -65,10 +65,12 @@ func (w Window[V]) Delete(key string) {
 
 // Map returns a new window with the results of f, in the same order. It omits the entries for which f returns false.
 func (w Window[V]) Map(f func(V) (V, bool)) Window[V] {
-	next := NewWindow[V]()
+	next := w.Edit() // with NewWindow, each package that can reach a Window would compile its trees
 	w.Each(func(key string, old V) {
 		if value, keep := f(old); keep {
 			next.Put(key, value)
+		} else {
+			next.Delete(key)
 		}
 	})
 	return next
