@@ -10,7 +10,7 @@ T = TypeVar("T")
 
 
 def interruptible(call: Callable[[], T], cancel: Callable[[], object]) -> T:
-    """Returns call(). If Ctrl-C interrupts it, cancel() is called, which should end it soon.
+    """Returns call(). If Ctrl-C interrupts it, cancel() is called, and again each second until call has ended.
 
     pyarrow ignores signals while it waits for a node, so the call runs in its own thread. Only the main
     thread gets signals; in others, call runs directly.
@@ -30,12 +30,18 @@ def interruptible(call: Callable[[], T], cancel: Callable[[], object]) -> T:
         finally:
             done.set()
 
-    threading.Thread(target=run, daemon=True, name="tarn").start()
+    def repeat_cancel() -> None:  # the first one may have reached the node before the request
+        while not done.wait(1) and caller.is_alive():
+            cancel()
+
+    caller = threading.Thread(target=run, daemon=True, name="tarn")
     try:
+        caller.start()  # waits for the thread, so the call may be running when Ctrl-C interrupts this
         while not done.wait(1):  # on Windows, a signal waits for the end of the second
             pass
     except BaseException:
         cancel()
+        threading.Thread(target=repeat_cancel, daemon=True, name="tarn-cancel").start()
         raise
 
     if errors:

@@ -9,6 +9,7 @@ from decimal import Decimal
 import pyarrow as pa
 import pytest
 import tarn
+from tarn.interrupt import interruptible
 from tarnkit import until
 
 
@@ -147,6 +148,28 @@ def test_killed_query_is_not_retried(lake: tarn.Lake, joins: None) -> None:
     with pytest.raises(tarn.Error, match="killed"):
         lake.sql("SELECT sum(cbrt(a.n * b.n)) FROM numbers a, numbers b, numbers c").fetchall()
     killer.join()
+
+
+def test_early_interrupt_is_repeated(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Ctrl-C comes while the call's thread starts, and the first cancellation has no effect."""
+    cancellations = threading.Semaphore(0)
+    has_ended = threading.Event()
+    start = threading.Thread.start
+
+    def call() -> None:
+        cancellations.acquire()
+        cancellations.acquire()
+        has_ended.set()
+
+    def interrupted_start(thread: threading.Thread) -> None:
+        monkeypatch.undo()
+        start(thread)
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(threading.Thread, "start", interrupted_start)
+    with pytest.raises(KeyboardInterrupt):
+        interruptible(call, cancellations.release)
+    until(has_ended.is_set, "the end of the call")
 
 
 def test_interrupt_cancels(lake: tarn.Lake, joins: None) -> None:
