@@ -32,7 +32,7 @@ func (w *portWorkload) recoverWith(script string) {
 	w.AwaitVoters()
 	w.awaitProblem("job_failing", 1)
 	w.sh(`tarn webhook list
-		tarn webhook skip hooked all`)
+		eventually tarn webhook skip hooked all`)
 }
 
 // writeLaterRows starts node 0, and creates a table that the saved state lacks. The node has a copy of some rows,

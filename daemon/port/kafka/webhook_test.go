@@ -101,3 +101,32 @@ func TestWebhookSkipsOnlyTheFailingChange(t *testing.T) {
 	})
 	r.Want("cmap[] map[s:7]", "cmap[] map[s:9]")
 }
+
+// TestWebhookCommandsFailUntilTheFeedHasRestarted covers the first seconds after a recovery. A position that is chosen
+// then would be in the gap after the restart.
+func TestWebhookCommandsFailUntilTheFeedHasRestarted(t *testing.T) {
+	t.Parallel()
+	node, _ := kafkatest.StartNode(t, "CREATE TABLE t (id BIGINT) WITH (changes = '1 day')")
+	name := wire.WebhookName{Table: "t", Name: "all"}
+	r := webhooktest.NewReceiver(t, node.Client, wire.CreateWebhook{WebhookName: name})
+
+	view := node.Engine.Catalog.View()
+	table := kit.Must(view.Table("t")).ID
+	for epoch := range catalog.Epoch(catalog.MaxUnfinishedAttempts + 1) { // suspends the feed's job
+		node.Commit(&catalog.BeginAttempt{Job: catalog.JobID{Kind: catalog.JobFeed, Table: table}, Epoch: 100 + epoch})
+	}
+	reached := view.TableStore.Position(table, wire.FeedSuffix)
+	node.Commit(&catalog.MovePosition{Table: table, Name: reached.Name, From: reached.Value})
+
+	skipped := make(chan error, 1) // each command waits for wire.MaxChangesWait
+	go func() { skipped <- rpc.Do(t.Context(), node.Client, wire.ActionSkipWebhook, name) }()
+	other := wire.CreateWebhook{WebhookName: wire.WebhookName{Table: "t", Name: "other"}, URL: "http://hook.invalid"}
+	_, err := rpc.Call(t.Context(), node.Client, wire.ActionCreateWebhook, other)
+	node.WantCode(err, fault.Unavailable)
+	node.WantCode(<-skipped, fault.Unavailable)
+
+	node.Commit(&catalog.ResumeJobs{Table: table})
+	node.WantCode(rpc.Do(t.Context(), node.Client, wire.ActionSkipWebhook, name), "")
+	node.Query("INSERT INTO t VALUES (1)")
+	kit.Await(t, "the delivery of the change", r.Has(1, 0))
+}

@@ -34,8 +34,16 @@ func Resolve(ctx context.Context, view *catalog.State, table string) (*catalog.F
 }
 
 // CatchUp waits until the feed of a table has all changes that were committed before the call, for at most
-// wire.MaxChangesWait.
+// wire.MaxChangesWait. It fails if the feed must still restart, because its offsets are then about to change.
 func (s *Service) CatchUp(ctx context.Context, table string) (*catalog.Feed, error) {
+	f, err := s.awaitChanges(ctx, table)
+	if err == nil && f.IsBroken {
+		return nil, errBroken(s.Engine.Catalog.View(), f)
+	}
+	return f, err
+}
+
+func (s *Service) awaitChanges(ctx context.Context, table string) (*catalog.Feed, error) {
 	view, err := s.Engine.Catalog.Read(ctx)
 	if err != nil {
 		return nil, err
@@ -94,8 +102,6 @@ func (s *Service) Next(ctx context.Context, req wire.NextChanges) (page wire.Cha
 	case f.Source.Name != req.Table:
 		return page, fault.Errorf(fault.InvalidArgument, "%q is a change feed", req.Table).
 			WithHint("name its table: tarn changes %s", fault.ShellWord(f.Source.Name))
-	case f.IsBroken:
-		return page, errBroken(s.Engine.Catalog.View(), f)
 	case req.Since == "":
 		return s.snapshot(ctx, f)
 	}
