@@ -111,7 +111,7 @@ func withServer(ctx context.Context, b *harness.Bench, start starter, use func(c
 	}
 	defer os.RemoveAll(dir)
 
-	s := &server{bench: b, dir: dir, addr: harness.FreeAddress()}
+	s := &server{bench: b, dir: dir, addr: harness.FreeAddress(), idleShare: 0.04}
 	defer s.stop()
 	if err := start(ctx, s); err != nil {
 		return err

@@ -31,6 +31,7 @@ type server struct {
 	dir, addr string
 	pid       int
 	s3        *minio.Client
+	idleShare float64 // of one core; the server is idle below it
 
 	node *engine.Node // of Tarn
 	peer *testproc.Child
@@ -67,6 +68,7 @@ func startMinIO(ctx context.Context, s *server) error {
 func startSeaweedFS(ctx context.Context, s *server) error {
 	const host = "127.0.0.46"
 	s.addr = host + ":8333"
+	s.idleShare = 0.12 // without requests, it uses up to 6 %
 	cmd := s.command(ctx, "weed", "server", "-dir="+s.dir, "-ip="+host, "-ip.bind="+host, "-master.telemetry=false",
 		"-volume.max=5000", "-s3")
 	cmd.Env = append(cmd.Env, "AWS_ACCESS_KEY_ID="+accessKey, "AWS_SECRET_ACCESS_KEY="+secretKey)
