@@ -203,11 +203,7 @@ func TestDependentMatrix(t *testing.T) {
 	for row, name := range slices.Sorted(maps.Keys(columnChanges)) {
 		change := columnChanges[name]
 		for i, effect := range effects[name] {
-			isInShortForm := effect != "follows" || (row+i)%3 == 0
-			if testing.Short() && !isInShortForm {
-				continue
-			}
-			for _, mode := range change.modes(effect) {
+			for _, mode := range change.modes(effect, row+i) {
 				table := name + "_" + kinds[i] + "_" + mode
 				t.Run(table, func(t *testing.T) {
 					c := &dependentCase{T: t, admin: admin, ana: ana, table: table, view: table + "_v", column: "c"}
@@ -219,10 +215,10 @@ func TestDependentMatrix(t *testing.T) {
 	}
 }
 
-// modes returns the ways in which a change is tried.
-func (c columnChange) modes(effect string) []string {
+// modes returns the ways in which a change is tried. The short form has "follows" only on every third diagonal.
+func (c columnChange) modes(effect string, diagonal int) []string {
 	switch {
-	case effect == "-":
+	case effect == "-", testing.Short() && effect == "follows" && diagonal%3 != 0:
 		return nil
 	case c.refill != "":
 		return []string{"replica"}

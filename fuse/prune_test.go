@@ -164,9 +164,22 @@ func TestIdleObjectsArePrunedBeyondTheLimit(t *testing.T) {
 	}
 }
 
-func TestWriterContinuesAfterEachPruning(t *testing.T) {
+// newCrampedMount returns a writable mount that is always above its limit of inodes.
+func newCrampedMount(t *testing.T) (bucketLake, prunedMount) {
 	l := newBucketLake(t)
-	m := newPrunedMount(t, l.c, Options{Buckets: l.c, Writable: true, Refresh: time.Hour, MemoryBytes: inodeBytes})
+	return l, newPrunedMount(t, l.c, Options{Buckets: l.c, Writable: true, Refresh: time.Hour, MemoryBytes: inodeBytes})
+}
+
+// wantOnlyCopy checks a directory in which "new" was renamed to "file", which was copied to "copy" and removed.
+func (l bucketLake) wantOnlyCopy(dir, content string) {
+	l.Helper()
+	l.wantStored(dir+"/new", noObject)
+	l.wantStored(dir+"/file", noObject)
+	l.wantStored(dir+"/copy", content)
+}
+
+func TestWriterContinuesAfterEachPruning(t *testing.T) {
+	l, m := newCrampedMount(t)
 	const bucket = bucketsName + "/photos"
 	for _, step := range []string{
 		"mkdir d", "echo 1 > d/new", "mv d/new d/file", "echo 2 >> d/file", "cp d/file d/copy", "rm d/file",
@@ -176,14 +189,11 @@ func TestWriterContinuesAfterEachPruning(t *testing.T) {
 		}
 		m.wantAfterPrune(bucket + "/*")
 	}
-	l.wantStored("d/new", noObject)
-	l.wantStored("d/file", noObject)
-	l.wantStored("d/copy", "1\n2\n")
+	l.wantOnlyCopy("d", "1\n2\n")
 }
 
 func TestPruningDoesNotDisturbWriters(t *testing.T) {
-	l := newBucketLake(t)
-	m := newPrunedMount(t, l.c, Options{Buckets: l.c, Writable: true, Refresh: time.Hour, MemoryBytes: inodeBytes})
+	l, m := newCrampedMount(t)
 	ctx, stop := context.WithCancel(t.Context())
 	var pruner sync.WaitGroup
 	defer pruner.Wait()
@@ -212,8 +222,6 @@ done`, rounds)
 		t.Fatalf("%v: %s", err, out)
 	}
 	for i := 1; i <= rounds; i++ {
-		l.wantStored(fmt.Sprintf("d%d/new", i), noObject)
-		l.wantStored(fmt.Sprintf("d%d/file", i), noObject)
-		l.wantStored(fmt.Sprintf("d%d/copy", i), "1\n2\n3\n")
+		l.wantOnlyCopy(fmt.Sprint("d", i), "1\n2\n3\n")
 	}
 }
