@@ -62,7 +62,7 @@ func loadSortedOnce(ctx context.Context, b *harness.Bench) (harness.Sample, erro
 	if _, err := n.Run(ctx, append([]string{"ingest", "e", "--create", "--sort-by", "ts"}, files...)...); err != nil {
 		return harness.Sample{}, err
 	}
-	used := b.AwaitIdle(n.PID(), mergePause, 0.01)
+	used := b.AwaitIdle(n.PID(), mergePause, 0.04)
 	written, err := engine.ProcessWritten(n.PID())
 	if err != nil {
 		return harness.Sample{}, err
