@@ -63,6 +63,8 @@ var topics = []topic{
 	{"Scans with little memory", "memory", "growth-rows", "/growth-rows/.*/peak-MB"},
 	{"Functions that the engine lacks", "CPU time", "fallback", "^fallback/"},
 	{"Prepared lookups by key", "CPU time", "serving", "^serving/.*/lookup"},
+	{"Inserts with executemany", "server CPU time", "serving", "^serving/executemany-"},
+	{"A query of information_schema", "server CPU time", "serving-columns", "/serving-columns/"},
 	{"Stored size", "bytes", "sizes", "/bytes-"},
 	{"Stored size on slow tiers", "bytes", "sizes", "/compact-"},
 	{"Opening a wide file", "time", "open-wide", "/open-wide/open"},
