@@ -85,4 +85,6 @@ func (s *server) measure(name, label string, count int, request func(i int) erro
 	return nil
 }
 
-func (s *server) awaitIdle() time.Duration { return s.bench.AwaitIdle(s.pid, 2*time.Second, s.idleShare) }
+func (s *server) awaitIdle() time.Duration {
+	return s.bench.AwaitIdle(s.pid, 2*time.Second, s.idleShare)
+}
