@@ -150,6 +150,43 @@ func TestRestoredTableSkipsLostVersionNumbers(t *testing.T) {
 	testnode.WantRefusal(t, other.Client, fmt.Sprint("SELECT * FROM t AS OF VERSION ", lost), "has no version")
 }
 
+// formerNames leaves the name t to a table that has had the numbers of its predecessor, and the name gone to none.
+const formerNames = savedTable + `; ALTER TABLE t RENAME TO gone; DROP TABLE gone; ALTER TABLE u RENAME TO t;
+	CREATE TABLE own (id BIGINT); INSERT INTO own VALUES (1);
+	ALTER TABLE own RENAME TO other; ALTER TABLE other RENAME TO own`
+
+func TestBackupRemembersFormerTables(t *testing.T) {
+	t.Parallel()
+	primary := testnode.StartWithDisks(t, 1)
+	primary.RunAll(formerNames)
+	for _, table := range []string{"t", "own"} {
+		id := kit.Must(primary.Client.Table(t.Context(), table, expr.At{})).ID
+		named := wire.NameVersion{Table: table, Name: "saved", At: expr.At{Table: id, Version: 2}}
+		testnode.Call(t, primary.Client, wire.ActionNameVersion, named)
+	}
+	vault := t.TempDir()
+	primary.BackUpTo(vault)
+
+	for name, takeOver := range map[string]func(*testnode.Node){
+		"restored": func(n *testnode.Node) { kit.Must(n.Restore(wire.RestoreBackup{Vault: vault})) },
+		"promoted": func(n *testnode.Node) {
+			kit.Must(n.Follow(vault))
+			testnode.Call(n.T, n.Client, wire.ActionPromote, wire.Promote{})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := testnode.StartWithDisks(t, 1)
+			takeOver(n)
+			testnode.WantRefusal(t, n.Client, "SELECT * FROM t AS OF VERSION 2", "another table has had")
+			n.Want("SELECT id FROM t AS OF VERSION 'saved'", "70")
+			n.Want("SELECT id FROM own AS OF VERSION 2", "1")
+
+			n.RunAll("CREATE TABLE gone (id BIGINT)")
+			kit.WantEqual(t, "the first version under a former name", n.VersionOf("gone"), 6)
+		})
+	}
+}
+
 func TestRecoveredTableSkipsLostVersionNumbers(t *testing.T) {
 	t.Parallel()
 	n := testnode.StartWithDisks(t, 1)

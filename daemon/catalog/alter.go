@@ -104,7 +104,7 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 	}
 	entry := Commit{Operation: "alter", Detail: detail, SchemaID: t.lastSchema()}
 	if t.name != old.name {
-		s.retireName(old)
+		s.retireNames(old)
 		entry = s.underNewName(&t, entry)
 	}
 	return s.commitTo(&t, entry), nil

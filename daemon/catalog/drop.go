@@ -103,7 +103,7 @@ func (s *State) drop(t *tableState, replaced, purge bool) error {
 		return nil
 	}
 
-	s.retireName(t)
+	s.retireNames(t)
 	if replaced {
 		t = new(*t)
 		t.predecessors = nil

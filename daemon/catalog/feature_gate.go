@@ -29,7 +29,10 @@ var featureGates = []FeatureGate{
 	{
 		Protocol: 2,
 		Feature:  "unique version numbers",
-		Stored:   []string{"catalog.Commit.Skipped", "catalog.formerTable", "catalog.metaRecord.FormerTables"},
+		Stored: []string{
+			"catalog.Commit.Skipped", "catalog.formerTable", "catalog.metaRecord.FormerTables",
+			"catalog.savedFormerTable",
+		},
 	},
 	{
 		Protocol: PurgedKeysProtocol,

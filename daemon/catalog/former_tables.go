@@ -41,35 +41,58 @@ func (s *State) keepsVersionsUnique(t *tableState) bool {
 	return s.Protocol() >= 2 && !isInternal && !wire.IsTemporary(t.name)
 }
 
-// retireName records the last version of a table that loses its name.
-func (s *State) retireName(t *tableState) {
-	if !s.keepsVersionsUnique(t) {
+// retireNames records the last versions of tables that lose their names.
+func (s *State) retireNames(tables ...*tableState) {
+	var retired []formerTable
+	for _, t := range tables {
+		if s.keepsVersionsUnique(t) {
+			retired = append(retired, formerTable{t.name, t.id, t.newest.Version})
+		}
+	}
+	s.TableStore.addFormerTables(retired)
+}
+
+// addFormerTables appends to the list of former tables, and keeps it within its limits.
+func (ts *TableStore) addFormerTables(added []formerTable) {
+	if len(added) == 0 {
 		return
 	}
 
-	all := slices.Clone(lastN(s.TableStore.formerTables, maxFormerTables-1))
-	var same []int
-	for i, f := range all {
-		if f.Name == t.name {
-			same = append(same, i)
+	all := slices.Concat(ts.formerTables, added)
+	kept := make([]formerTable, 0, len(all))
+	positions := map[string][]int{} // in kept, for the added names
+	for _, f := range added {
+		positions[f.Name] = nil
+	}
+	for _, f := range slices.Backward(all) {
+		same, isAdded := positions[f.Name]
+		if len(same) < maxFormerTablesPerName {
+			if isAdded {
+				positions[f.Name] = append(same, len(kept))
+			}
+			kept = append(kept, f)
+			continue
+		}
+
+		oldest := &kept[same[len(same)-1]] // it stands for the earlier ones too
+		oldest.Version = max(oldest.Version, f.Version)
+		if oldest.Table != f.Table {
+			oldest.Table = 0
 		}
 	}
-	if len(same) == maxFormerTablesPerName { // the second oldest then stands for the oldest too
-		if all[same[0]].Table != all[same[1]].Table {
-			all[same[1]].Table = 0
-		}
-		all = slices.Delete(all, same[0], same[0]+1)
-	}
-	s.TableStore.formerTables = append(all, formerTable{t.name, t.id, t.newest.Version})
+	slices.Reverse(kept)
+	ts.formerTables = lastN(kept, maxFormerTables)
 }
 
-// retireDroppedNames is retireName for the tables that were dropped before the upgrade to protocol 2.
+// retireDroppedNames is retireNames for the tables that were dropped before the upgrade to protocol 2.
 func (s *State) retireDroppedNames() {
-	for _, d := range lastN(s.TableStore.droppedByAge(), maxFormerTables) {
+	var tables []*tableState
+	for _, d := range s.TableStore.droppedByAge() {
 		if !s.Namespace.IsTaken(d.name) { // the table that has the name has used the same numbers already
-			s.retireName(d.tableState)
+			tables = append(tables, d.tableState)
 		}
 	}
+	s.retireNames(tables...)
 }
 
 // lastVersionNamed returns the highest version that earlier tables are known to have had under a name, or 0.

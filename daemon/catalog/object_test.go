@@ -50,7 +50,7 @@ var notObjects = []struct{ part, fields string }{
 
 	// Counters, and indexes of the tables.
 	{"TableStore", "lastID segments shared topics syncStates materialized referencing companions"},
-	{"TableStore", "formerFeeds formerTables unspilled changes altered"},
+	{"TableStore", "formerFeeds unspilled changes altered"},
 
 	// The definition and the history of a table itself.
 	{"tableState", "id name kind parent created options lastField schemas partition formerPartitions sort keyedSince"},
@@ -175,6 +175,8 @@ func withAllObjects(t *testing.T) *world {
 	w.s.trust.Provider = &wire.Provider{Issuer: "https://example.com"}
 	w.s.purges = []*Purge{{ID: 1, Erasure: Erasure{Names: []string{"id"}, Targets: []Target{{Table: id}}}}}
 	w.s.RestoredReceipts = []wire.PurgeReceipt{{ID: 7, RestoredFrom: "earlier"}}
+	w.s.protocol = NewestProtocol
+	w.s.TableStore.formerTables = []formerTable{{Name: "gone", Version: 1}}
 	return w
 }
 
@@ -248,6 +250,7 @@ func TestInventoryReportsAllThatItDoesNotRestore(t *testing.T) {
 	isMissing := func(s *State, kind string) bool { return len(inventory.ofKind(kind).MissingIn(s)) > 0 }
 
 	w := newWorld(t)
+	w.s.protocol = NewestProtocol
 	w.change((*InitTrust)(&testTrust().state), createTable("t").Change)
 	own := kit.Must(withObjects(w.s, inventory, ObjectSelection{IsWhole: true, IsOwn: true, Tables: []string{"t"}}))
 	if len(own.Tasks)+len(own.External.Jobs) > 0 || !isMissing(own, taskObject) {
