@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/service/system/systable"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/auditchain"
 	"github.com/tarnlake/tarn/internal/client/rpc"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -229,10 +230,9 @@ func TestAuditorNeedsAGrant(t *testing.T) {
 // tamper changes rows with the rights of the node itself.
 func tamper(r *testnode.Node, text string) {
 	parsed := kit.Must(sql.ParseStatement(wire.Statement{SQL: text}))
-	kit.Must(
-		r.Services.SQL.NewStatement(auth.AsNode(r.T.Context())).
-			Run(auth.AsNode(r.T.Context()), parsed.Change, wire.Sent{}),
-	)
+	ctx := auth.AsNode(r.T.Context())
+	sess := session.Default(ctx)
+	kit.Must(r.Services.SQL.NewStatement(sess).Run(ctx, sess, parsed.Change, wire.Sent{}))
 }
 
 func TestAuditVerifyAndRetention(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/sql/statement"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/test/kit/testnode"
@@ -22,7 +23,9 @@ func TestRenamedMeanwhile(t *testing.T) {
 	defer n.Close()
 
 	var before func() // the next query
-	node := n.Services.SQL.NewStatement(auth.AsNode(t.Context()))
+	ctx := auth.AsNode(t.Context())
+	sess := session.Default(ctx)
+	node := n.Services.SQL.NewStatement(sess)
 	node.Queries = hookedQueries{node.Queries, func() {
 		if f := before; f != nil {
 			before = nil
@@ -35,7 +38,7 @@ func TestRenamedMeanwhile(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := node.Run(auth.AsNode(t.Context()), parsed.Change, wire.Sent{})
+		r, err := node.Run(ctx, sess, parsed.Change, wire.Sent{})
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
@@ -77,7 +80,9 @@ type hookedQueries struct {
 	before func()
 }
 
-func (q hookedQueries) Query(ctx context.Context, request wire.Forwarded, out resultset.Sink) error {
+func (q hookedQueries) Query(
+	ctx context.Context, sess session.Session, request wire.Forwarded, out resultset.Sink,
+) error {
 	q.before()
-	return q.Queries.Query(ctx, request, out)
+	return q.Queries.Query(ctx, sess, request, out)
 }

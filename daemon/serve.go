@@ -61,7 +61,7 @@ func (n *Node) newGRPC() *grpc.Server {
 	s := n.api.NewGRPC(guard.ServerOptions()...)
 	peer.Register(s, peer.ServerConfig{
 		Scan:         n.api.ScanFragment,
-		Statement:    n.services.SQL.Planner.AnswerStatement,
+		Statement:    n.api.AnswerStatement,
 		Activity:     n.services.System.AnswerPeer,
 		Cluster:      n.id.Cluster,
 		Node:         n.id.Node,

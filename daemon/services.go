@@ -29,8 +29,10 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/ddl"
 	"github.com/tarnlake/tarn/daemon/sql/exec"
 	"github.com/tarnlake/tarn/daemon/sql/planner"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/sql/statement"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/internal/client/load"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/internal/receive"
@@ -122,7 +124,12 @@ func (n *Node) peers() *peer.Client {
 func (n *Node) newServicesOn(executor *exec.Executor, requests requestState) *Services {
 	e := n.engine
 	now := func() (time.Time, error) { return n.clock.Now(), e.CheckClock() }
-	lake := &stream.Lake{Engine: e, Node: n.id.Node, Rows: executor.Planner.Rows, CheckSpace: n.disks.checkLogSpace}
+	lake := &stream.Lake{
+		Engine:     e,
+		Node:       n.id.Node,
+		Rows:       executor.Planner.ServiceRows,
+		CheckSpace: n.disks.checkLogSpace,
+	}
 	s := &Services{
 		SQL:     executor,
 		Actions: action.Handlers{},
@@ -149,7 +156,7 @@ func (n *Node) newServicesOn(executor *exec.Executor, requests requestState) *Se
 	s.copies = &copy.Service{
 		Lake:    lake,
 		Buckets: s.Buckets,
-		Tables:  executor.Tables.Loader(),
+		Tables:  func(sess session.Session) load.Tables { return executor.Tables.Loader(sess) },
 		Limits:  executor.Planner.ScanOptions,
 	}
 	s.iceberg = &iceberg.Service{
@@ -249,8 +256,8 @@ func (n *Node) statementParts(s *Services) exec.Services {
 }
 
 func (n *Node) queryParts(s *Services) planner.Services {
-	planFiles := func(ctx context.Context, q *expr.Query) (*planner.FileScan, error) {
-		files, err := s.copies.Plan(ctx, q)
+	planFiles := func(ctx context.Context, sess session.Session, q *expr.Query) (*planner.FileScan, error) {
+		files, err := s.copies.Plan(ctx, sess, q)
 		if err != nil {
 			return nil, err
 		}

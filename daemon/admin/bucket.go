@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/iceberg"
 	"github.com/tarnlake/tarn/daemon/sql/action"
 	"github.com/tarnlake/tarn/daemon/sql/ddl"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 )
 
 // buckets handles the actions on buckets.
@@ -29,17 +30,17 @@ type buckets struct {
 func (s *buckets) register(h action.Handlers) {
 	action.HandleOutsideTransactions(h, wire.ActionCreateBucket, s.create)
 	action.HandleOutsideTransactions(h, wire.ActionAlterBucket, s.alter)
-	action.HandleOutsideTransactions(h, wire.ActionDropBucket, s.drop)
-	action.HandleOutsideTransactions(h, wire.ActionGetBucket, s.Describe)
-	action.HandleOutsideTransactions(h, wire.ActionListBuckets, s.List)
-	action.HandleOutsideTransactions(h, wire.ActionListObjects, s.ListObjects)
-	action.HandleOutsideTransactions(h, wire.ActionListParts, s.listParts)
-	action.HandleOutsideTransactions(h, wire.ActionRestoreObject, s.restore)
-	action.HandleOutsideTransactions(h, wire.ActionPublish, s.publish)
-	action.HandleOutsideTransactions(h, wire.ActionCORS, s.CORS)
+	action.HandleOutsideTransactions(h, wire.ActionDropBucket, action.WithoutSession(s.drop))
+	action.HandleOutsideTransactions(h, wire.ActionGetBucket, action.WithoutSession(s.Describe))
+	action.HandleOutsideTransactions(h, wire.ActionListBuckets, action.WithoutSession(s.List))
+	action.HandleOutsideTransactions(h, wire.ActionListObjects, action.WithoutSession(s.ListObjects))
+	action.HandleOutsideTransactions(h, wire.ActionListParts, action.WithoutSession(s.listParts))
+	action.HandleOutsideTransactions(h, wire.ActionRestoreObject, action.WithoutSession(s.restore))
+	action.HandleOutsideTransactions(h, wire.ActionPublish, action.WithoutSession(s.publish))
+	action.HandleOutsideTransactions(h, wire.ActionCORS, action.WithoutSession(s.CORS))
 }
 
-func (s *buckets) create(ctx context.Context, req wire.AlterBucket) (wire.None, error) {
+func (s *buckets) create(ctx context.Context, sess session.Session, req wire.AlterBucket) (wire.None, error) {
 	options, err := s.TableOptions(ctx, req)
 	if err := cmp.Or(tablekind.CheckBucketName(req.Name), err); err != nil {
 		return wire.None{}, err
@@ -47,17 +48,17 @@ func (s *buckets) create(ctx context.Context, req wire.AlterBucket) (wire.None, 
 	if options.StoragePolicy == wire.Auto {
 		options.StoragePolicy = ""
 	}
-	_, err = s.tables.Create(ctx, wire.CreateTable{Name: wire.BucketTable(req.Name), Options: options})
+	_, err = s.tables.Create(ctx, sess, wire.CreateTable{Name: wire.BucketTable(req.Name), Options: options})
 	return wire.None{}, err
 }
 
-func (s *buckets) alter(ctx context.Context, req wire.AlterBucket) (wire.None, error) {
+func (s *buckets) alter(ctx context.Context, sess session.Session, req wire.AlterBucket) (wire.None, error) {
 	if _, err := s.Describe(ctx, wire.BucketName{Name: req.Name}); err != nil {
 		return wire.None{}, err
 	}
 	options, err := s.TableOptions(ctx, req)
 	if err == nil {
-		_, err = s.tables.Alter(ctx, wire.AlterTable{Name: wire.BucketTable(req.Name), Options: &options})
+		_, err = s.tables.Alter(ctx, sess, wire.AlterTable{Name: wire.BucketTable(req.Name), Options: &options})
 	}
 	return wire.None{}, err
 }
@@ -68,7 +69,7 @@ func (s *buckets) drop(ctx context.Context, req wire.BucketName) (wire.None, err
 	if err := cmp.Or(err, access.Authorize(ctx, table, access.Alter)); err != nil {
 		return wire.None{}, err
 	}
-	_, err = action.Propose(ctx, s.Engine.Catalog, catalog.Command{Change: &catalog.DropTable{
+	_, err = s.Engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.DropTable{
 		Name:          table,
 		IsEmptyBucket: true,
 	}})
@@ -76,7 +77,7 @@ func (s *buckets) drop(ctx context.Context, req wire.BucketName) (wire.None, err
 }
 
 func (s *buckets) publish(ctx context.Context, req wire.Publish) (wire.None, error) {
-	_, err := action.Propose(ctx, s.Engine.Catalog, catalog.Command{Change: new(catalog.PublishBucket(req))})
+	_, err := s.Engine.Catalog.Change(ctx, catalog.Command{Change: new(catalog.PublishBucket(req))})
 	return wire.None{}, err
 }
 

@@ -146,7 +146,7 @@ func (s *disks) setDisk(ctx context.Context, req wire.SetDisk) (wire.None, error
 	if err := checkSecondNode(s.engine.Catalog, cmd); err != nil {
 		return wire.None{}, err
 	}
-	if _, err := action.Propose(ctx, s.engine.Catalog, cmd); err != nil {
+	if _, err := s.engine.Catalog.Change(ctx, cmd); err != nil {
 		return wire.None{}, err
 	}
 
@@ -199,7 +199,7 @@ func (s *disks) addDisk(ctx context.Context, req wire.AddDisk) (added wire.Added
 		return added, fault.Errorf(fault.Conflict, "%s is disk %s, which is %s", req.Path, d.ID, d.State).
 			WithHint("tarn disk use %s", d.ID)
 	}
-	_, err = action.Propose(ctx, s.engine.Catalog, catalog.Command{Change: &catalog.AddDisk{Node: n.ID, Disk: facts}})
+	_, err = s.engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.AddDisk{Node: n.ID, Disk: facts}})
 	s.engine.WakeRepair()
 	return wire.AddedDisk{ID: facts.ID}, err
 }

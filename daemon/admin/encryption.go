@@ -122,10 +122,6 @@ func (s *encryption) confirm(ctx context.Context, req wire.ConfirmKey) (wire.Non
 				WithHint("save the first key of the node's key file again")
 		}
 	}
-	_, err := action.Propose(
-		ctx,
-		s.engine.Catalog,
-		catalog.Command{Change: &catalog.ConfirmMasterKey{Fingerprint: given}},
-	)
+	_, err := s.engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.ConfirmMasterKey{Fingerprint: given}})
 	return wire.None{}, err
 }

@@ -78,7 +78,7 @@ func (s *retention) expire(ctx context.Context, req wire.Expire) (done wire.Expi
 	if limit := s.engine.Catalog.Now().Add(-req.OlderThan); req.OlderThan > 0 && limit.Before(early.Before) {
 		early.Before = limit
 	}
-	r, err := action.Propose(ctx, s.engine.Catalog, catalog.Command{Change: early})
+	r, err := s.engine.Catalog.Change(ctx, catalog.Command{Change: early})
 	if err != nil {
 		return done, err
 	}

@@ -27,7 +27,7 @@ func (s *holds) setHold(ctx context.Context, req wire.SetHold) (wire.Hold, error
 	if err := s.checkVersion(ctx, req); err != nil {
 		return wire.Hold{}, err
 	}
-	if _, err := action.Propose(ctx, s.catalog, catalog.Command{Change: (*catalog.SetHold)(&req)}); err != nil {
+	if _, err := s.catalog.Change(ctx, catalog.Command{Change: (*catalog.SetHold)(&req)}); err != nil {
 		return wire.Hold{}, err
 	}
 	view, err := s.catalog.Read(ctx)
@@ -69,6 +69,6 @@ func (s *holds) holds(ctx context.Context, _ wire.None) (wire.HoldList, error) {
 
 // releaseHold ends a legal hold.
 func (s *holds) releaseHold(ctx context.Context, req wire.ReleaseHold) (wire.None, error) {
-	_, err := action.Propose(ctx, s.catalog, catalog.Command{Change: (*catalog.ReleaseHold)(&req)})
+	_, err := s.catalog.Change(ctx, catalog.Command{Change: (*catalog.ReleaseHold)(&req)})
 	return wire.None{}, err
 }

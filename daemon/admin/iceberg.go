@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/history"
 	"github.com/tarnlake/tarn/daemon/service/iceberg"
 	"github.com/tarnlake/tarn/daemon/sql/action"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 )
 
 // icebergWrites handles the actions with which gateways write for Iceberg engines.
@@ -22,8 +23,8 @@ func (s icebergWrites) register(h action.Handlers) {
 	action.Handle(h, wire.ActionSchemaProperties, s.SchemaProperties)
 }
 
-func (s icebergWrites) stage(ctx context.Context, req wire.CreateTable) (wire.Ledger, error) {
-	t, err := s.Stage(ctx, req)
+func (s icebergWrites) stage(ctx context.Context, sess session.Session, req wire.CreateTable) (wire.Ledger, error) {
+	t, err := s.Stage(ctx, sess, req)
 	if err != nil {
 		return wire.Ledger{}, err
 	}

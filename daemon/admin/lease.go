@@ -17,9 +17,9 @@ import (
 type versionLeases struct{ catalog *replica.Catalog }
 
 func (s versionLeases) register(h action.Handlers) {
-	action.HandleOutsideTransactions(h, wire.ActionUpdateLease, s.updateForReader)
-	action.HandleOutsideTransactions(h, wire.ActionGatewayLease, s.updateForGateway)
-	action.HandleOutsideTransactions(h, wire.ActionEndLease, s.end)
+	action.HandleOutsideTransactions(h, wire.ActionUpdateLease, action.WithoutSession(s.updateForReader))
+	action.HandleOutsideTransactions(h, wire.ActionGatewayLease, action.WithoutSession(s.updateForGateway))
+	action.HandleOutsideTransactions(h, wire.ActionEndLease, action.WithoutSession(s.end))
 	action.Handle(h, wire.ActionLeases, s.list)
 }
 
@@ -95,7 +95,7 @@ func parseTableVersion(v wire.TableVersion) catalog.TableVersion {
 }
 
 func (s versionLeases) end(ctx context.Context, req wire.EndLease) (wire.None, error) {
-	_, err := action.Propose(ctx, s.catalog, catalog.Command{Change: &catalog.EndLease{ID: req.ID}})
+	_, err := s.catalog.Change(ctx, catalog.Command{Change: &catalog.EndLease{ID: req.ID}})
 	return wire.None{}, err
 }
 

@@ -88,11 +88,7 @@ func (s *nodes) setMaintenance(ctx context.Context, req wire.SetMaintenance) (wi
 	if err != nil {
 		return wire.Maintenance{}, err
 	}
-	_, err = action.Propose(
-		ctx,
-		s.engine.Catalog,
-		catalog.Command{Change: &catalog.SetMaintenance{Node: n.ID, For: req.For}},
-	)
+	_, err = s.engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.SetMaintenance{Node: n.ID, For: req.For}})
 	if err != nil {
 		return wire.Maintenance{}, err
 	}
@@ -138,7 +134,7 @@ func (s *nodes) removeNode(ctx context.Context, req wire.NodeName) (wire.None, e
 		return wire.None{}, err
 	}
 
-	_, err = action.Propose(ctx, s.engine.Catalog, catalog.Command{Change: &catalog.RemoveNode{Node: n.ID}})
+	_, err = s.engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.RemoveNode{Node: n.ID}})
 	return wire.None{}, err
 }
 
@@ -170,7 +166,7 @@ func (s *nodes) evictNode(ctx context.Context, req wire.NodeName) (wire.None, er
 		return wire.None{}, err
 	}
 
-	_, err = action.Propose(ctx, s.engine.Catalog, cmd)
+	_, err = s.engine.Catalog.Change(ctx, cmd)
 	s.engine.WakeRepair()
 	return wire.None{}, err
 }
@@ -193,7 +189,7 @@ func (s *nodes) eachDisk(
 		if d.Node != n.ID {
 			continue
 		}
-		if _, err := action.Propose(ctx, s.engine.Catalog, cmd(d)); err != nil {
+		if _, err := s.engine.Catalog.Change(ctx, cmd(d)); err != nil {
 			return err
 		}
 	}

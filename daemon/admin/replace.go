@@ -12,7 +12,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
-	"github.com/tarnlake/tarn/daemon/sql/action"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/internal/bytesize"
 )
@@ -47,7 +46,7 @@ func (s *disks) replaceDisk(ctx context.Context, req wire.ReplaceDisk) (wire.Non
 		return wire.None{}, err
 	}
 
-	_, err = action.Propose(ctx, s.engine.Catalog, catalog.Command{Change: cmd})
+	_, err = s.engine.Catalog.Change(ctx, catalog.Command{Change: cmd})
 	s.engine.WakeRepair()
 	return wire.None{}, err
 }
@@ -132,7 +131,7 @@ func (s *nodes) replaceNode(ctx context.Context, req wire.ReplaceNode) (wire.Non
 	}
 
 	for _, cmd := range pairs {
-		if _, err := action.Propose(ctx, s.engine.Catalog, catalog.Command{Change: &cmd}); err != nil {
+		if _, err := s.engine.Catalog.Change(ctx, catalog.Command{Change: &cmd}); err != nil {
 			return wire.None{}, err
 		}
 	}

@@ -55,7 +55,7 @@ func (s *rotation) rekey(ctx context.Context, _ wire.None) (wire.None, error) {
 	keys := t.GossipKeys
 	for _, next := range [][][]byte{{sealing, fresh}, {fresh, sealing}, {fresh}} {
 		cmd := catalog.Command{Change: &catalog.SetGossipKeys{Old: keys, Keys: next}}
-		r, err := action.Propose(ctx, s.catalog, cmd)
+		r, err := s.catalog.Change(ctx, cmd)
 		if err == nil {
 			err = s.untilApplied(ctx, r.Index)
 		}
@@ -112,7 +112,7 @@ func (s *rotation) beginRotation(ctx context.Context, t auth.State) (auth.State,
 // rotate commits one CA rotation step, and returns its catalog log index.
 func (s *rotation) rotate(ctx context.Context, to auth.Rotation, next *auth.CA) (uint64, error) {
 	cmd := catalog.Command{Change: &catalog.RotateAuthority{To: to, Next: next}}
-	r, err := action.Propose(ctx, s.catalog, cmd)
+	r, err := s.catalog.Change(ctx, cmd)
 	return r.Index, err
 }
 

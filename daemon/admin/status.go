@@ -83,7 +83,7 @@ func (s *status) whoAmI(ctx context.Context, _ wire.None) (wire.User, error) {
 // setClock returns the time of the catalog's commit clock. With req.Set, it first resets that clock to wall-clock time.
 func (s *status) setClock(ctx context.Context, req wire.SetClock) (wire.Clock, error) {
 	if req.Set {
-		_, err := action.Propose(ctx, s.catalog, catalog.Command{Change: &catalog.SetClock{To: s.clock.Accept()}})
+		_, err := s.catalog.Change(ctx, catalog.Command{Change: &catalog.SetClock{To: s.clock.Accept()}})
 		if err != nil {
 			return wire.Clock{}, err
 		}
@@ -105,7 +105,7 @@ func (s *status) finalize(ctx context.Context, _ wire.None) (wire.Finalized, err
 	}
 
 	change := &catalog.FinalizeUpgrade{To: catalog.Protocol(upgrade.Protocol)}
-	if _, err := action.Propose(ctx, s.catalog, catalog.Command{Change: change}); err != nil {
+	if _, err := s.catalog.Change(ctx, catalog.Command{Change: change}); err != nil {
 		return wire.Finalized{}, err
 	}
 	s.logger.Info("the upgrade was finalized", "from", from, "to", upgrade.Protocol)

@@ -180,7 +180,7 @@ func nodeOfDisk(view *catalog.State, disk string) string {
 
 // retryQuarantined makes repair retry all shards that it has given up rebuilding (quarantined shards).
 func (s *stripes) retryQuarantined(ctx context.Context, _ wire.None) (wire.None, error) {
-	_, err := action.Propose(ctx, s.engine.Catalog, catalog.Command{Change: &catalog.ReadmitShards{}})
+	_, err := s.engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.ReadmitShards{}})
 	s.engine.WakeRepair()
 	return wire.None{}, err
 }

@@ -69,7 +69,7 @@ const publishTimeout = 2 * time.Second
 // publish commits a change of credentials, and waits until the nodes that are up have applied it, because each node
 // authenticates callers with its own replica. Otherwise a node could refuse a token that was just created.
 func (s *tokens) publish(ctx context.Context, change catalog.Change) error {
-	r, err := action.Propose(ctx, s.catalog, catalog.Command{Change: change})
+	r, err := s.catalog.Change(ctx, catalog.Command{Change: change})
 	if err != nil {
 		return err
 	}
@@ -98,7 +98,7 @@ func (s *tokens) joinToken(ctx context.Context, req wire.CreateJoinToken) (wire.
 	if err != nil {
 		return wire.Secret{}, err
 	}
-	if _, err := action.Propose(ctx, s.catalog, catalog.Command{Change: (*catalog.CreateJoin)(&secret)}); err != nil {
+	if _, err := s.catalog.Change(ctx, catalog.Command{Change: (*catalog.CreateJoin)(&secret)}); err != nil {
 		return wire.Secret{}, err
 	}
 	return wire.Secret{Text: text, ID: secret.ID, Expires: secret.Expires}, nil
@@ -120,7 +120,7 @@ func (s *tokens) joinTokens(ctx context.Context, _ wire.None) (list wire.JoinTok
 }
 
 func (s *tokens) revokeJoin(ctx context.Context, req wire.Revoke) (wire.None, error) {
-	_, err := action.Propose(ctx, s.catalog, catalog.Command{Change: &catalog.RevokeJoin{ID: req.Name}})
+	_, err := s.catalog.Change(ctx, catalog.Command{Change: &catalog.RevokeJoin{ID: req.Name}})
 	return wire.None{}, err
 }
 

@@ -7,7 +7,6 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/sql/action"
 )
 
 // trustWithS3 returns the cluster's authentication state, including the root secret from which S3 keys are derived. The
@@ -21,7 +20,7 @@ func (s *tokens) trustWithS3(ctx context.Context) (auth.State, error) {
 	if err != nil {
 		return t, err
 	}
-	if _, err := action.Propose(ctx, s.catalog, catalog.Command{Change: &catalog.SetS3Root{Root: root}}); err != nil {
+	if _, err := s.catalog.Change(ctx, catalog.Command{Change: &catalog.SetS3Root{Root: root}}); err != nil {
 		return t, err
 	}
 	return s.trustWithS3(ctx)

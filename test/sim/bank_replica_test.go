@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/test/kit/bank"
 )
 
@@ -64,7 +65,8 @@ func commitToJournal(ctx context.Context, rng *rand.Rand, l *process) error {
 	}
 	change, err := upload(ctx, l, batchID{table: bank.Tables[bank.Journal]}, plan, 1<<40+rng.Int64N(1<<60))
 	if err == nil {
-		_, err = l.icebergWrites().Commit(ctx, wire.IcebergCommit{Tables: []wire.IcebergChange{change}})
+		commit := wire.IcebergCommit{Tables: []wire.IcebergChange{change}}
+		_, err = l.icebergWrites().Commit(ctx, session.Default(ctx), commit)
 	}
 	return err
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/service/copy"
 	"github.com/tarnlake/tarn/daemon/service/iceberg"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format/files/icebergfile"
 )
@@ -23,7 +24,7 @@ import (
 func (l *process) icebergWrites() *iceberg.Service {
 	return &iceberg.Service{
 		Service:     &copy.Service{Lake: l.lake(), Buckets: l.buckets, Limits: scanOptions},
-		Transaction: l.inTransaction,
+		Transaction: l.atomically,
 	}
 }
 
@@ -70,7 +71,8 @@ func (w *work) commitSnapshot(rng *rand.Rand, b batchID, plan planner) bool {
 		}
 		pause(rng, 3*time.Second)
 		if !w.until(rng, func(ctx context.Context, l *process) error {
-			_, err := l.icebergWrites().Commit(ctx, wire.IcebergCommit{Tables: []wire.IcebergChange{change}})
+			commit := wire.IcebergCommit{Tables: []wire.IcebergChange{change}}
+			_, err := l.icebergWrites().Commit(ctx, session.Default(ctx), commit)
 			isRejected = change.Writes[0].IsOrdered &&
 				(fault.IsCode(err, fault.Conflict) || fault.IsCode(err, fault.Archived))
 			if isRejected {

@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/matview"
 	"github.com/tarnlake/tarn/daemon/service/task"
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/sql"
 )
@@ -35,12 +36,16 @@ var viewQueries = map[string]string{
 
 const rewritten = "SELECT day, avg(n) FROM plain GROUP BY 1"
 
-func scanOptions(context.Context, func(error)) scan.Options {
+func scanOptions(context.Context, session.Session, func(error)) scan.Options {
 	return scan.Options{Pool: scan.NewPool(1<<40, 1), MemoryBytes: 1 << 30}
 }
 
 func (l *process) inTransaction(ctx context.Context, run func(context.Context) error) error {
 	return l.transactions.Run(ctx, "", run)
+}
+
+func (l *process) atomically(ctx context.Context, _ session.Session, run session.Func) error {
+	return l.inTransaction(ctx, func(ctx context.Context) error { return run(ctx, session.Default(ctx)) })
 }
 
 func (l *process) views() *matview.Service {
@@ -49,10 +54,10 @@ func (l *process) views() *matview.Service {
 		Logger:       slog.New(slog.DiscardHandler),
 		Limits:       scanOptions,
 		Query:        l.sendRows,
-		InSnapshot:   l.inTransaction,
-		Transaction:  l.inTransaction,
+		InSnapshot:   l.atomically,
+		Transaction:  l.atomically,
 		CheckCreate:  func(context.Context, wire.CreateTable) error { return nil },
-		CheckReplace: func(context.Context, wire.CreateTable) error { return nil },
+		CheckReplace: func(context.Context, session.Session, wire.CreateTable) error { return nil },
 		AsOwner:      func(ctx context.Context, _ *wire.Rules) context.Context { return ctx },
 		RecordRead: func(context.Context, *catalog.State, *catalog.Snapshot, *expr.Query, *scan.Plan) error {
 			return nil
@@ -70,10 +75,10 @@ func (l *process) planSQL(ctx context.Context, state *catalog.State, text string
 	if err != nil {
 		return nil, err
 	}
-	return scan.NewWithOverlay(ctx, t, o, parsed.Query, scanOptions(ctx, nil))
+	return scan.NewWithOverlay(ctx, t, o, parsed.Query, scanOptions(ctx, session.Default(ctx), nil))
 }
 
-func (l *process) sendRows(ctx context.Context, query wire.Forwarded, out resultset.Sink) error {
+func (l *process) sendRows(ctx context.Context, _ session.Session, query wire.Forwarded, out resultset.Sink) error {
 	p, err := l.planSQL(ctx, l.catalog().ViewIn(ctx), query.SQL, scan.Overlay{})
 	if err != nil {
 		return err
@@ -106,6 +111,7 @@ func (w *work) viewWork(rng *rand.Rand) {
 			case !state.HasName(name):
 				_, err = l.views().Create(
 					ctx,
+					session.Default(ctx),
 					wire.CreateTable{
 						Name:    name,
 						Options: wire.TableOptions{View: &wire.Materialized{Query: viewQueries[name]}},
@@ -113,7 +119,7 @@ func (w *work) viewWork(rng *rand.Rand) {
 					false,
 				)
 			case refreshes:
-				err = l.views().Refresh(ctx, name)
+				err = l.views().Refresh(ctx, session.Default(ctx), name)
 			default:
 				err = w.auditView(ctx, l, state, name)
 			}
@@ -152,11 +158,12 @@ func (w *work) auditView(ctx context.Context, l *process, state *catalog.State, 
 	compare("stored", plan("SELECT * FROM "+name, scan.Overlay{}), plan(then, scan.Overlay{}))
 	if view.Options.View.IsAdditive() && err == nil {
 		var pending scan.Overlay
-		pending, err = l.views().Pending(ctx, state, view, matview.SourceVersion(state, view), nil)
+		version := matview.SourceVersion(state, view)
+		pending, err = l.views().Pending(ctx, session.Default(ctx), state, view, version, nil)
 		compare("current", plan("SELECT * FROM "+name, pending), plan(viewQueries[name], scan.Overlay{}))
 	}
 	if plain := plan(rewritten, scan.Overlay{}); err == nil {
-		if p, _ := l.views().Rewrite(ctx, state, plain, nil); p != nil {
+		if p, _ := l.views().Rewrite(ctx, session.Default(ctx), state, plain, nil); p != nil {
 			compare("rewritten", p, plain)
 		}
 	}

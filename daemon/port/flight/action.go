@@ -17,7 +17,8 @@ func (s *service) ListActions(_ *flight.Empty, stream flight.FlightService_ListA
 
 // DoAction runs one action.
 func (s *service) DoAction(req *flight.Action, stream flight.FlightService_DoActionServer) error {
-	body, err := s.handlers.Dispatch(stream.Context(), s.engine, req.GetType(), req.GetBody())
+	ctx := stream.Context()
+	body, err := s.handlers.Dispatch(ctx, sessionOf(ctx), s.engine, req.GetType(), req.GetBody())
 	if err != nil {
 		return err
 	}

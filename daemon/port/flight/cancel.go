@@ -19,8 +19,8 @@ type running struct {
 type callID struct{ user, statement string }
 
 // enter registers a call that has a statement id, and returns its cancelable context. The caller must call leave.
-func (r *running) enter(ctx context.Context) (_ context.Context, leave func()) {
-	id := callID{session.User(ctx), session.Of(ctx).StatementID}
+func (r *running) enter(ctx context.Context, statementID string) (_ context.Context, leave func()) {
+	id := callID{session.User(ctx), statementID}
 	if id.statement == "" {
 		return ctx, func() {}
 	}

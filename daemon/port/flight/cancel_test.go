@@ -5,21 +5,19 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/sql/session"
 )
 
 // TestCancelByID checks that a client can cancel its own calls, and no others.
 func TestCancelByID(t *testing.T) {
 	var r running
-	named := session.Session{StatementID: "s1"}.In(t.Context())
-	ctx, leave := r.enter(named)
+	ctx, leave := r.enter(t.Context(), "s1")
 	for _, other := range []callID{{"", "s2"}, {"ana", "s1"}} {
 		if r.cancel(other) || ctx.Err() != nil {
 			t.Errorf("%v has canceled the call", other)
 		}
 	}
 
-	again, leaveAgain := r.enter(named) // the client has sent the statement again
+	again, leaveAgain := r.enter(t.Context(), "s1") // the client has sent the statement again
 	leave()
 	if !r.cancel(callID{"", "s1"}) || !fault.IsCode(context.Cause(again), fault.Canceled) {
 		t.Errorf("the call was not canceled: %v", context.Cause(again))

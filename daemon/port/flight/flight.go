@@ -12,7 +12,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/sql/action"
 	"github.com/tarnlake/tarn/daemon/sql/exec"
-	"github.com/tarnlake/tarn/daemon/sql/session"
 	"google.golang.org/grpc"
 )
 
@@ -39,7 +38,7 @@ func (s *service) GetFlightInfo(ctx context.Context, d *flight.FlightDescriptor)
 	if err != nil {
 		return nil, err
 	}
-	found, ticket, err := s.executor.Ticket(ctx, session.Of(ctx), request)
+	found, ticket, err := s.executor.Ticket(ctx, sessionOf(ctx), request)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +59,7 @@ func (s *service) GetSchema(ctx context.Context, d *flight.FlightDescriptor) (*f
 	if err != nil {
 		return nil, err
 	}
-	found, err := s.executor.Describe(ctx, session.Of(ctx), request)
+	found, err := s.executor.Describe(ctx, sessionOf(ctx), request)
 	if err != nil {
 		return nil, err
 	}
@@ -88,11 +87,12 @@ func (s *service) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServe
 }
 
 func (s *service) serveTicket(ticket []byte, stream grpc.ServerStream) error {
-	ctx, leave := s.running.enter(stream.Context())
+	sess := sessionOf(stream.Context())
+	ctx, leave := s.running.enter(stream.Context(), sess.StatementID)
 	defer leave()
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	return s.executor.Run(ctx, session.Of(ctx), ticket, &resultStream{stream: stream, limits: s.sending, end: end})
+	return s.executor.Run(ctx, sess, ticket, &resultStream{stream: stream, sess: sess, limits: s.sending, end: end})
 }
 
 // DoPut receives rows; see wire.Put and wire.Write.

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/sql/activity"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -34,28 +35,35 @@ type contextStream struct {
 // Context implements grpc.ServerStream.
 func (s *contextStream) Context() context.Context { return s.ctx }
 
-// withSession returns a context with the settings in the headers of a call.
-func withSession(ctx context.Context) context.Context {
-	waited, _ := time.ParseDuration(headerOf(ctx, wire.WaitedHeader)) // absent in the first attempt
-	return session.Session{
-		Caller:        auth.ActorOf(ctx),
-		TransactionID: headerOf(ctx, wire.TransactionHeader),
-		StatementID:   headerOf(ctx, wire.StatementHeader),
-		Waited:        waited,
-		ProgressID:    headerOf(ctx, wire.ProgressHeader),
-		QuotaUser:     headerOf(ctx, wire.UserHeader),
-		TimeZone:      headerOf(ctx, wire.TimeZoneHeader),
-		Archived:      headerOf(ctx, wire.ArchivedHeader),
-		IsDryRun:      headerOf(ctx, wire.DryRunHeader) != "",
-		IsSuspect:     headerOf(ctx, wire.SuspectHeader) != "",
-	}.In(ctx)
+// sessionOf returns the session of a call: its caller, its transaction once entered, and the settings in its headers.
+func sessionOf(ctx context.Context) session.Session {
+	sess := session.Default(ctx)
+	sess.TransactionID = headerOf(ctx, wire.TransactionHeader)
+	sess.StatementID = headerOf(ctx, wire.StatementHeader)
+	sess.Waited, _ = time.ParseDuration(headerOf(ctx, wire.WaitedHeader)) // absent in the first attempt
+	sess.TimeZone = headerOf(ctx, wire.TimeZoneHeader)
+	sess.Archived = headerOf(ctx, wire.ArchivedHeader)
+	sess.IsDryRun = headerOf(ctx, wire.DryRunHeader) != ""
+	sess.IsSuspect = headerOf(ctx, wire.SuspectHeader) != ""
+	if caller, _ := auth.PrincipalOf(ctx); caller.Role == auth.Node {
+		sess.QuotaUser = headerOf(ctx, wire.UserHeader)
+	}
+	return sess
 }
 
-// enterUnary runs a call in its session and transaction.
+// enter returns the context of a call, with its progress id and its transaction. Call leave when the call ends.
+func (s *service) enter(ctx context.Context) (_ context.Context, leave func(), _ error) {
+	if id := headerOf(ctx, wire.ProgressHeader); id != "" {
+		ctx = activity.WithProgressID(ctx, id)
+	}
+	return s.executor.Transactions.Enter(ctx, headerOf(ctx, wire.TransactionHeader))
+}
+
+// enterUnary runs a call in its transaction.
 func (s *service) enterUnary(
 	ctx context.Context, req any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler,
 ) (any, error) {
-	ctx, leave, err := s.executor.Transactions.Enter(withSession(ctx))
+	ctx, leave, err := s.enter(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +75,7 @@ func (s *service) enterUnary(
 func (s *service) enterStream(
 	srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler,
 ) error {
-	ctx, leave, err := s.executor.Transactions.Enter(withSession(stream.Context()))
+	ctx, leave, err := s.enter(stream.Context())
 	if err != nil {
 		return err
 	}
@@ -76,7 +84,7 @@ func (s *service) enterStream(
 	call := &hangUpStream{ServerStream: &contextStream{stream, ctx}}
 	err = handle(srv, call)
 	if isStatement(ctx, info.FullMethod) && !call.hasHungUp.Load() {
-		s.executor.Transactions.EndStatement(ctx, err)
+		s.executor.Transactions.EndStatement(ctx, sessionOf(ctx), err)
 	}
 	return err
 }

@@ -32,7 +32,7 @@ type objects struct {
 // exchange serves a call with wire.ObjectHeader.
 func (s *objects) exchange(stream objectStream) error {
 	ctx := auth.ForGatewayWrite(stream.Context())
-	if err := action.CheckNoTransaction(ctx); err != nil {
+	if err := action.CheckNoTransaction(sessionOf(ctx)); err != nil {
 		return err
 	}
 	m, err := stream.Recv()

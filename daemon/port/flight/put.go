@@ -216,7 +216,7 @@ func (s *writes) load(ctx context.Context, stream *receive.Put, rows *receive.Ro
 	defer l.Abort()
 
 	if put.Where != "" {
-		if err := s.executor.ReplaceWhere(ctx, l, put); err != nil {
+		if err := s.executor.ReplaceWhere(ctx, sessionOf(ctx), l, put); err != nil {
 			return err
 		}
 	}

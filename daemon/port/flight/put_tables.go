@@ -22,7 +22,7 @@ import (
 // client holds no row locks, and a write conflict can be retried.
 func (s *writes) writeTables(stream flight.FlightService_DoPutServer, req *wire.Write, requestBytes int64) error {
 	ctx := stream.Context()
-	if err := cmp.Or(checkWrite(req), session.CheckStatementID(session.Of(ctx).StatementID)); err != nil {
+	if err := cmp.Or(checkWrite(req), session.CheckStatementID(sessionOf(ctx).StatementID)); err != nil {
 		return err
 	}
 	kept := s.memory.Keep(ctx)
@@ -156,5 +156,5 @@ func (s *writes) commit(ctx context.Context, req *wire.Write, batches []arrow.Re
 		return err
 	}
 	defer end()
-	return s.executor.CommitWrite(ctx, req, batches)
+	return s.executor.CommitWrite(ctx, sessionOf(ctx), req, batches)
 }

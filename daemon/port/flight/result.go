@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/activity"
 	"github.com/tarnlake/tarn/daemon/sql/resultcache"
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/format"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
@@ -22,6 +23,7 @@ import (
 // resultStream turns the result of a statement into the messages of a DoGet call. It implements exec.Output.
 type resultStream struct {
 	stream grpc.ServerStream
+	sess   session.Session
 	limits sendLimits
 	end    context.CancelCauseFunc // ends the statement if the client receives nothing
 
@@ -49,6 +51,9 @@ func (r *resultStream) SetReads(reads func() []wire.Read) error {
 	return r.stream.SetHeader(metadata.Pairs(wire.ReadsHeader, string(text)))
 }
 
+// SetDiagnostic implements exec.Output.
+func (r *resultStream) SetDiagnostic() { r.sess.IsDiagnostic = true }
+
 // Record copies the result to a cache entry while it is sent.
 func (r *resultStream) Record(entry *resultcache.Entry) { r.entry = entry }
 
@@ -74,7 +79,7 @@ func (r *resultStream) Begin(ctx context.Context, version int64, columns *arrow.
 }
 
 func (r *resultStream) begin(ctx context.Context, version string) error {
-	r.sender = r.limits.newSender(ctx, r.end)
+	r.sender = r.limits.newSender(ctx, r.sess, r.end)
 	r.query = activity.Of(ctx)
 	if r.entry != nil {
 		r.entry.Version = version

@@ -36,18 +36,20 @@ type sender struct {
 }
 
 // newSender returns the sender for a result that begins now. end cancels ctx.
-func (l sendLimits) newSender(ctx context.Context, end context.CancelCauseFunc) *sender {
-	if session.Of(ctx).IsSuspect {
+func (l sendLimits) newSender(ctx context.Context, sess session.Session, end context.CancelCauseFunc) *sender {
+	if sess.IsSuspect {
 		l.timeout = min(l.timeout, suspectSendTimeout)
 	}
-	return &sender{sendLimits: l, ctx: ctx, end: end, quorum: session.NewQuorum(l.catalog)}
+	return &sender{sendLimits: l, ctx: ctx, end: end, quorum: sess.NewQuorum(l.catalog)}
 }
 
 // sendRows calls run, which sends rows on the stream of a call, and returns its error. end cancels ctx. If the node
 // calls end, because a send exceeds its timeout or other queries need the memory, a blocked send is abandoned and
 // sendRows returns the reason. The caller must then end the gRPC call at once, which unblocks the send.
-func (l sendLimits) sendRows(ctx context.Context, end context.CancelCauseFunc, run func(*sender) error) error {
-	return session.OrEndReason(ctx, run(l.newSender(ctx, end)))
+func (l sendLimits) sendRows(
+	ctx context.Context, sess session.Session, end context.CancelCauseFunc, run func(*sender) error,
+) error {
+	return session.OrEndReason(ctx, run(l.newSender(ctx, sess, end)))
 }
 
 // maxBuffered is the size in bytes up to which gRPC buffers a response without waiting for the client.
@@ -91,11 +93,19 @@ func (s *Server) ScanFragment(
 	if !s.gate.ready() {
 		return ErrStarting
 	}
+	sess := sessionOf(ctx)
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	return betweenNodes.sendRows(ctx, end, func(out *sender) error {
-		return s.service.executor.Planner.ServeFragment(ctx, request, meter, end, func(frame []byte) error {
+	return betweenNodes.sendRows(ctx, sess, end, func(out *sender) error {
+		return s.service.executor.Planner.ServeFragment(ctx, sess, request, meter, end, func(frame []byte) error {
 			return out.send(len(frame), func() error { return send(frame) })
 		})
 	})
+}
+
+// AnswerStatement implements peer.ServerConfig.Statement.
+func (s *Server) AnswerStatement(
+	ctx context.Context, request []byte, meter *progress.Meter, send func([]byte) error,
+) error {
+	return s.service.executor.Planner.AnswerStatement(ctx, sessionOf(ctx), request, meter, send)
 }

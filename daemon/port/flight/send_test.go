@@ -9,6 +9,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/contain"
 )
 
@@ -16,7 +17,8 @@ import (
 func runSender(ctx context.Context, run func(context.Context, *sender) error) error {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	return sendLimits{timeout: time.Minute}.sendRows(ctx, end, func(s *sender) error { return run(ctx, s) })
+	limits := sendLimits{timeout: time.Minute}
+	return limits.sendRows(ctx, session.Session{}, end, func(s *sender) error { return run(ctx, s) })
 }
 
 func TestStalledSendEnds(t *testing.T) {
@@ -55,7 +57,7 @@ func TestEvictedCallEnds(t *testing.T) {
 		defer close(ended)
 		ctx, evict := context.WithCancelCause(t.Context())
 		time.AfterFunc(time.Second, func() { evict(fault.Errorf(fault.LimitExceeded, "others need the memory")) })
-		err := betweenNodes.sendRows(ctx, evict, func(s *sender) error {
+		err := betweenNodes.sendRows(ctx, session.Session{}, evict, func(s *sender) error {
 			return s.send(resultset.MaxBatchBytes, func() error { <-ended; return nil })
 		})
 		if !fault.IsCode(err, fault.LimitExceeded) {

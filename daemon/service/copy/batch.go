@@ -21,15 +21,15 @@ const (
 
 // batch has the objects that are read together, and committed together.
 type batch struct {
-	*session
+	*transfer
 	urls    []string // in order
 	objects map[string]object
 	fetched map[string][]byte
 }
 
 // nextBatch returns a batch with at least one of the first objects, and the remaining objects.
-func (n *session) nextBatch(objects []object) (_ *batch, rest []object, _ error) {
-	b := &batch{session: n, objects: map[string]object{}, fetched: map[string][]byte{}}
+func (n *transfer) nextBatch(objects []object) (_ *batch, rest []object, _ error) {
+	b := &batch{transfer: n, objects: map[string]object{}, fetched: map[string][]byte{}}
 	requests, failed := contain.WithContext(n.ctx)
 	requests.SetLimit(fetchers)
 	var small, total int64
@@ -51,7 +51,7 @@ func (n *session) nextBatch(objects []object) (_ *batch, rest []object, _ error)
 	return b, objects[len(b.urls):], requests.Wait()
 }
 
-func (n *session) fetch(o object, content []byte) error {
+func (n *transfer) fetch(o object, content []byte) error {
 	f, err := n.open(o)
 	if err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/format/files/sink"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -86,9 +87,10 @@ var errAborted = fault.Errorf(fault.Canceled, "the export was aborted")
 // Export runs COPY … TO for a result, which each passes to its argument. It returns the number of rows. The object
 // appears only after all of them.
 func (s *Service) Export(
-	ctx context.Context, c *sql.Copy, columns *arrow.Schema, each func(func(arrow.RecordBatch) error) error,
+	ctx context.Context, sess session.Session, c *sql.Copy, columns *arrow.Schema,
+	each func(func(arrow.RecordBatch) error) error,
 ) (int64, error) {
-	n, err := s.begin(ctx, c.URL)
+	n, err := s.begin(ctx, sess, c.URL)
 	if err != nil {
 		return 0, err
 	}

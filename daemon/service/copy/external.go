@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/service/bucket"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/format/files/source"
 	"github.com/tarnlake/tarn/internal/client/load"
 	"github.com/tarnlake/tarn/internal/retry"
@@ -26,10 +27,12 @@ import (
 type Service struct {
 	*stream.Lake
 	Buckets *bucket.Service
-	Tables  load.Tables
+
+	// Tables returns the tables as a session may change them.
+	Tables func(session.Session) load.Tables
 
 	// Limits returns the caller's limits for query memory.
-	Limits func(ctx context.Context, evict func(error)) scan.Options
+	Limits func(ctx context.Context, sess session.Session, evict func(error)) scan.Options
 
 	runs sync.Map // the lastRun of copy jobs on this node, by id
 }
@@ -58,8 +61,8 @@ type store interface {
 // pageObjects is the size of a listing's page, and so the largest number of objects in one commit.
 const pageObjects = wire.MaxListed
 
-// session is the use of a URL by one statement.
-type session struct {
+// transfer is the use of a URL by one statement.
+type transfer struct {
 	location
 	store
 	ctx    context.Context // also ends if other queries need the memory
@@ -68,28 +71,28 @@ type session struct {
 	bytes  int64 // reserved for decoding or encoding
 }
 
-// Limits of the query memory that a session reserves, in bytes.
+// Limits of the query memory that a transfer reserves, in bytes.
 const (
 	minMemory = 64 << 20
 	maxMemory = wire.MaxBatchMemory
 )
 
-// memoryWait makes a session wait about 30 seconds for other queries to free memory.
+// memoryWait makes a transfer wait about 30 seconds for other queries to free memory.
 var memoryWait = retry.Policy{Attempts: 120, Delay: 10 * time.Millisecond, MaxDelay: 250 * time.Millisecond}
 
-// begin returns a session, which the caller must close.
-func (s *Service) begin(ctx context.Context, url string) (*session, error) {
+// begin returns a transfer, which the caller must close.
+func (s *Service) begin(ctx context.Context, sess session.Session, url string) (*transfer, error) {
 	at, err := parseURL(url)
 	if err != nil {
 		return nil, err
 	}
-	return s.reserve(ctx, at)
+	return s.reserve(ctx, sess, at)
 }
 
-func (s *Service) reserve(ctx context.Context, at location) (_ *session, err error) {
-	n := &session{location: at}
+func (s *Service) reserve(ctx context.Context, sess session.Session, at location) (_ *transfer, err error) {
+	n := &transfer{location: at}
 	n.ctx, n.end = context.WithCancelCause(ctx)
-	limits := s.Limits(n.ctx, n.end)
+	limits := s.Limits(n.ctx, sess, n.end)
 	n.memory = limits.Pool.Open(n.ctx, quota.Config{
 		User:  limits.User,
 		Limit: limits.MemoryLimit(),
@@ -112,13 +115,13 @@ func (s *Service) reserve(ctx context.Context, at location) (_ *session, err err
 	return n, nil
 }
 
-func (n *session) close() {
+func (n *transfer) close() {
 	n.end(nil)
 	n.memory.Close()
 }
 
 // pages yields the objects that match the URL, in the order of their keys. No page is empty.
-func (n *session) pages() iter.Seq2[[]object, error] {
+func (n *transfer) pages() iter.Seq2[[]object, error] {
 	return func(yield func([]object, error) bool) {
 		after := ""
 		tables := tableFinder{n, map[string]bool{}}
@@ -145,18 +148,18 @@ func (n *session) pages() iter.Seq2[[]object, error] {
 	}
 }
 
-func (n *session) selects(o object) bool { return o.size > 0 && n.matches(o.key) }
+func (n *transfer) selects(o object) bool { return o.size > 0 && n.matches(o.key) }
 
-func (n *session) errNoMatch() error {
+func (n *transfer) errNoMatch() error {
 	return fault.Errorf(fault.BadInput, "no object matches %s", n.urlOf(n.pattern)).
 		WithHint("check the prefix; ** matches any number of folders")
 }
 
 var inputErrors = []fault.Code{fault.BadInput, fault.SchemaMismatch, fault.InvalidArgument, fault.Unsupported}
 
-// explain returns the reason if the node has ended the session. hint, unless it is "", replaces the hints that name
+// explain returns the reason if the node has ended the transfer. hint, unless it is "", replaces the hints that name
 // flags of tarn ingest.
-func (n *session) explain(err error, hint string) error {
+func (n *transfer) explain(err error, hint string) error {
 	if err == nil || errors.Is(err, source.ErrTableFiles) {
 		return err
 	}

@@ -7,19 +7,20 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/format/files/source"
 )
 
 // Files reads objects of one of the cluster's buckets by key, with query memory for decoding them. It is not safe for
 // concurrent use.
 type Files struct {
-	session *session
-	bucket  *ownBucket
+	transfer *transfer
+	bucket   *ownBucket
 }
 
 // OpenBucket returns the files of a bucket. The caller must close them.
-func (s *Service) OpenBucket(ctx context.Context, name string) (*Files, error) {
-	n, err := s.reserve(ctx, location{bucket: name})
+func (s *Service) OpenBucket(ctx context.Context, sess session.Session, name string) (*Files, error) {
+	n, err := s.reserve(ctx, sess, location{bucket: name})
 	if err != nil {
 		return nil, err
 	}
@@ -27,15 +28,15 @@ func (s *Service) OpenBucket(ctx context.Context, name string) (*Files, error) {
 }
 
 // Close releases the memory.
-func (f *Files) Close() { f.session.close() }
+func (f *Files) Close() { f.transfer.close() }
 
 // Memory returns the memory for decoding one file at a time.
-func (f *Files) Memory() source.Reservation { return source.Reservation(f.session.bytes) }
+func (f *Files) Memory() source.Reservation { return source.Reservation(f.transfer.bytes) }
 
 // Explain replaces hints of the file readers that name flags of tarn ingest. It returns the reason if the node has
 // ended the reading.
 func (f *Files) Explain(err error) error {
-	return f.session.explain(err, "correct the file, or alter the table")
+	return f.transfer.explain(err, "correct the file, or alter the table")
 }
 
 // Open opens the current version of an object. name appears in the error for a missing object, which is fault.BadInput.

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/engine/stream"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/retry"
@@ -139,7 +140,8 @@ func (s *Service) isDue(j catalog.CopyJob, now inputs) bool {
 func (s *Service) runJob(ctx context.Context, j catalog.CopyJob, table string, now inputs) error {
 	defer s.forgetDropped()
 	bad := &badObjects{earlier: s.lastRunOf(j).bad, found: map[string]badObject{}}
-	failure := s.loadAs(auth.AsJob(ctx, "copy job", j.Name, j.Role), j, table, bad)
+	asOwner := auth.AsJob(ctx, "copy job", j.Name, j.Role)
+	failure := s.loadAs(asOwner, session.Default(asOwner), j, table, bad)
 	run := lastRun{ended: time.Now(), bad: bad.found, retryAt: bad.retryAt}
 	s.runs.Store(j.ID, run)
 	if ctx.Err() != nil {
@@ -172,9 +174,11 @@ func (s *Service) forgetDropped() {
 	}
 }
 
-func (s *Service) loadAs(ctx context.Context, j catalog.CopyJob, table string, bad *badObjects) (err error) {
+func (s *Service) loadAs(
+	ctx context.Context, sess session.Session, j catalog.CopyJob, table string, bad *badObjects,
+) (err error) {
 	defer contain.Recover("COPY FROM", &err)
-	l, err := s.newLoader(ctx, table, j.URL, j.Options)
+	l, err := s.newLoader(ctx, sess, table, j.URL, j.Options)
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/constraint"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
@@ -30,14 +31,14 @@ const activeTransaction fault.State = "25001"
 
 // Load runs COPY … FROM, and returns the number of loaded rows, and a notice if the schema has evolved. Each batch of
 // objects is one commit, which remains after an error.
-func (s *Service) Load(ctx context.Context, c *sql.Copy) (rows int64, notice string, _ error) {
+func (s *Service) Load(ctx context.Context, sess session.Session, c *sql.Copy) (rows int64, notice string, _ error) {
 	if replica.TransactionOf(ctx) != nil {
 		return 0, "", fault.Errorf(fault.Unsupported,
 			"COPY from a bucket cannot run inside a transaction, because it commits each batch of objects").
 			WithState(activeTransaction).
 			WithHint("run it alone, in autocommit mode; or: INSERT INTO t SELECT * FROM 's3://…'")
 	}
-	l, err := s.newLoader(ctx, c.Table, c.URL, c.Options)
+	l, err := s.newLoader(ctx, sess, c.Table, c.URL, c.Options)
 	if err != nil {
 		return 0, "", err
 	}
@@ -72,7 +73,8 @@ func (l *loader) evolutionNotice() string {
 
 // loader is one pass over the objects that match a URL.
 type loader struct {
-	*session
+	*transfer
+	sess  session.Session
 	s     *Service
 	opts  loadOptions
 	table catalog.TableID // 0: it does not exist yet
@@ -89,12 +91,14 @@ type loader struct {
 	rejectBytes int             // of the current commit
 }
 
-func (s *Service) newLoader(ctx context.Context, table, url string, options map[string]string) (*loader, error) {
+func (s *Service) newLoader(
+	ctx context.Context, sess session.Session, table, url string, options map[string]string,
+) (*loader, error) {
 	opts, err := parseLoadOptions(options)
 	if err != nil {
 		return nil, err
 	}
-	n, err := s.begin(ctx, url)
+	n, err := s.begin(ctx, sess, url)
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +115,7 @@ func (s *Service) newLoader(ctx context.Context, table, url string, options map[
 	if opts.isHive {
 		opts.Roots = n.roots()
 	}
-	return &loader{session: n, s: s, opts: opts}, nil
+	return &loader{transfer: n, sess: sess, s: s, opts: opts}, nil
 }
 
 func (l *loader) run() error {
@@ -218,7 +222,7 @@ func (l *loader) loadBatch(b *batch, numbers map[string]int64) error {
 	opts.Files = b.urls
 	opts.Source = b.reading(opts.Source)
 	opts.Create = l.table == 0
-	files, err := load.Prepare(l.ctx, l.s.Tables, opts, l.reject)
+	files, err := load.Prepare(l.ctx, l.s.Tables(l.sess), opts, l.reject)
 	if err != nil {
 		return err
 	}

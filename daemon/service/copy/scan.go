@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/format/files/source"
 	"github.com/tarnlake/tarn/internal/client/load"
 )
@@ -25,8 +26,8 @@ var scanHint = "a query infers its columns from a sample of " + fault.Count(samp
 
 // Describe returns the columns of the files that match a URL. Bytes is the size of the objects up to the first page
 // with rows.
-func (s *Service) Describe(ctx context.Context, url string) (wire.TableInfo, error) {
-	n, err := s.begin(ctx, url)
+func (s *Service) Describe(ctx context.Context, sess session.Session, url string) (wire.TableInfo, error) {
+	n, err := s.begin(ctx, sess, url)
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
@@ -36,7 +37,7 @@ func (s *Service) Describe(ctx context.Context, url string) (wire.TableInfo, err
 	return info, n.explain(err, scanHint)
 }
 
-func (n *session) describe() (info wire.TableInfo, _ error) {
+func (n *transfer) describe() (info wire.TableInfo, _ error) {
 	for page, err := range n.pages() {
 		if err != nil {
 			return info, err
@@ -88,13 +89,13 @@ type Scan struct {
 }
 
 // Plan returns the scan for a query whose table is a URL; see wire.IsURL.
-func (s *Service) Plan(ctx context.Context, q *expr.Query) (*Scan, error) {
+func (s *Service) Plan(ctx context.Context, sess session.Session, q *expr.Query) (*Scan, error) {
 	errClause := fault.Errorf(fault.Unsupported, "a query of files without SQL can only select columns").
 		WithHint("send it as SQL: SELECT … FROM 's3://…'")
 	if !reflect.DeepEqual(q, &expr.Query{Table: q.Table, Select: q.Select}) {
 		return nil, errClause
 	}
-	info, err := s.Describe(ctx, q.Table)
+	info, err := s.Describe(ctx, sess, q.Table)
 	if err != nil {
 		return nil, err
 	}
@@ -127,8 +128,10 @@ func pick[T any](all []T, indexes []int) []T {
 
 // Run calls send with the rows of each object, in the order of the keys. evict cancels the call if other queries need
 // its memory.
-func (p *Scan) Run(ctx context.Context, evict func(error), send func(arrow.RecordBatch) error) error {
-	n, err := p.s.begin(ctx, p.url)
+func (p *Scan) Run(
+	ctx context.Context, sess session.Session, evict func(error), send func(arrow.RecordBatch) error,
+) error {
+	n, err := p.s.begin(ctx, sess, p.url)
 	if err != nil {
 		return err
 	}
@@ -147,7 +150,7 @@ func (p *Scan) Run(ctx context.Context, evict func(error), send func(arrow.Recor
 }
 
 // batches yields all objects that match the URL.
-func (n *session) batches() iter.Seq2[*batch, error] {
+func (n *transfer) batches() iter.Seq2[*batch, error] {
 	return func(yield func(*batch, error) bool) {
 		for page, err := range n.pages() {
 			for err == nil && len(page) > 0 {

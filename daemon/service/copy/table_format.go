@@ -11,7 +11,7 @@ import (
 // tableFinder rejects the objects of Delta, Hudi and Iceberg tables. A page of a listing shows the logs of the folders
 // that it contains whole. Only the few folders that extend beyond the page cost further requests.
 type tableFinder struct {
-	*session
+	*transfer
 	probed map[string]bool
 }
 

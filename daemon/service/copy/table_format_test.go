@@ -52,7 +52,7 @@ func TestNoPageHasFilesOfATable(t *testing.T) {
 	} {
 		bucket := &listedKeys{keys: append([]string{c.log}, data...), allowed: c.allowed}
 		slices.Sort(bucket.keys)
-		n := &session{location: location{bucket: "b", pattern: c.pattern}, store: bucket}
+		n := &transfer{location: location{bucket: "b", pattern: c.pattern}, store: bucket}
 		pages := 0
 		for _, err := range n.pages() {
 			pages++

@@ -22,6 +22,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/sql/filesizes"
 	"github.com/tarnlake/tarn/daemon/sql/filtered"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
@@ -38,7 +39,7 @@ type Service struct {
 }
 
 // Ledger lists the segments in each retained version of a table.
-func (s Service) Ledger(ctx context.Context, req wire.GetLedger) (wire.Ledger, error) {
+func (s Service) Ledger(ctx context.Context, sess session.Session, req wire.GetLedger) (wire.Ledger, error) {
 	view, err := s.Read(ctx)
 	if err != nil {
 		return wire.Ledger{}, err
@@ -47,7 +48,7 @@ func (s Service) Ledger(ctx context.Context, req wire.GetLedger) (wire.Ledger, e
 	if err != nil {
 		return wire.Ledger{}, err
 	}
-	switch f, err := s.Filtered.Open(ctx, view, t); {
+	switch f, err := s.Filtered.Open(ctx, sess, view, t); {
 	case err != nil:
 		return wire.Ledger{}, err
 	case f != nil:
@@ -249,7 +250,7 @@ func listed(
 }
 
 // Stored returns the metadata and zone maps of segments as written, that is, including rows deleted since.
-func (s Service) Stored(ctx context.Context, req wire.GetStored) (list wire.StoredList, _ error) {
+func (s Service) Stored(ctx context.Context, sess session.Session, req wire.GetStored) (list wire.StoredList, _ error) {
 	view, err := s.Read(ctx)
 	if err != nil {
 		return list, err
@@ -264,7 +265,7 @@ func (s Service) Stored(ctx context.Context, req wire.GetStored) (list wire.Stor
 	if err != nil {
 		return list, err
 	}
-	switch f, err := s.Filtered.Open(ctx, view, t); {
+	switch f, err := s.Filtered.Open(ctx, sess, view, t); {
 	case err != nil:
 		return list, err
 	case f != nil:

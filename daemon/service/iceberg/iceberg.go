@@ -22,6 +22,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/service/copy"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 )
 
@@ -31,13 +32,13 @@ type Service struct {
 	*copy.Service
 
 	// Transaction runs changes atomically, at most once for the caller's statement id; see transaction.Open.Run.
-	Transaction func(context.Context, func(context.Context) error) error
+	Transaction func(context.Context, session.Session, session.Func) error
 
 	// PrepareCreate authorizes and validates a new table, and evaluates the defaults of its fields in place.
-	PrepareCreate func(context.Context, wire.CreateTable) error
+	PrepareCreate func(context.Context, session.Session, wire.CreateTable) error
 
 	// Alter applies a change as ALTER TABLE does.
-	Alter func(context.Context, wire.AlterTable) error
+	Alter func(context.Context, session.Session, wire.AlterTable) error
 
 	running sync.Map // by the key of a commit's first write, a channel that is closed when the commit ends
 }
@@ -46,7 +47,7 @@ type Service struct {
 const maxTables = 1000
 
 // Commit handles wire.ActionIcebergCommit.
-func (s *Service) Commit(ctx context.Context, req wire.IcebergCommit) (none wire.None, _ error) {
+func (s *Service) Commit(ctx context.Context, sess session.Session, req wire.IcebergCommit) (none wire.None, _ error) {
 	if len(req.Tables) > maxTables {
 		return none, fault.Errorf(fault.LimitExceeded, "the commit changes %d tables; the limit is %d",
 			len(req.Tables), maxTables)
@@ -57,10 +58,11 @@ func (s *Service) Commit(ctx context.Context, req wire.IcebergCommit) (none wire
 	}
 	defer end()
 
-	err = s.Transaction(ctx, func(ctx context.Context) error {
+	err = s.Transaction(ctx, sess, func(ctx context.Context, sess session.Session) error {
 		replica.TransactionOf(ctx).ByEngine = true
 		isDone, err := s.isCommitted(ctx, req)
-		for _, step := range []func(context.Context, wire.IcebergChange) error{s.require, s.rollBack, s.change} {
+		change := func(ctx context.Context, c wire.IcebergChange) error { return s.change(ctx, sess, c) }
+		for _, step := range []func(context.Context, wire.IcebergChange) error{s.require, s.rollBack, change} {
 			for i := 0; i < len(req.Tables) && err == nil && !isDone; i++ {
 				err = step(ctx, req.Tables[i])
 			}
@@ -165,18 +167,20 @@ func (s *Service) rollBack(ctx context.Context, c wire.IcebergChange) error {
 	})
 }
 
-func (s *Service) change(ctx context.Context, c wire.IcebergChange) error {
-	prepare := s.checkTable
+func (s *Service) change(ctx context.Context, sess session.Session, c wire.IcebergChange) error {
+	var err error
 	if c.Create != nil {
-		prepare = s.create
+		err = s.create(ctx, sess, c)
+	} else {
+		err = s.checkTable(ctx, c)
 	}
-	if err := prepare(ctx, c); err != nil {
+	if err != nil {
 		return err
 	}
 	for _, a := range c.Alter {
 		a.Name = c.Name
 		a.ValidatedAt = 0
-		if err := s.Alter(ctx, a); err != nil {
+		if err := s.Alter(ctx, sess, a); err != nil {
 			return err
 		}
 	}
@@ -185,7 +189,7 @@ func (s *Service) change(ctx context.Context, c wire.IcebergChange) error {
 	}
 	var earlier earlierWrites
 	for i := range c.Writes {
-		if err := s.write(ctx, c, &c.Writes[i], &earlier); err != nil {
+		if err := s.write(ctx, sess, c, &c.Writes[i], &earlier); err != nil {
 			return err
 		}
 	}
@@ -232,10 +236,10 @@ func (s *Service) checkTable(ctx context.Context, c wire.IcebergChange) error {
 	return nil
 }
 
-func (s *Service) create(ctx context.Context, c wire.IcebergChange) error {
+func (s *Service) create(ctx context.Context, sess session.Session, c wire.IcebergChange) error {
 	create := &catalog.CreateTable{CreateTable: *c.Create}
 	create.Name = c.Name
-	if err := s.checkNew(ctx, create.CreateTable); err != nil {
+	if err := s.checkNew(ctx, sess, create.CreateTable); err != nil {
 		return err
 	}
 	if create.Replace {
@@ -253,11 +257,11 @@ func (s *Service) create(ctx context.Context, c wire.IcebergChange) error {
 }
 
 // checkNew rejects a table that is temporary, or whose name is taken by a table that it does not replace.
-func (s *Service) checkNew(ctx context.Context, c wire.CreateTable) error {
+func (s *Service) checkNew(ctx context.Context, sess session.Session, c wire.CreateTable) error {
 	if c.IfNotExists || wire.IsTemporary(c.Name) {
 		return fault.Errorf(fault.Unsupported, "an Iceberg commit supports neither TEMPORARY nor IF NOT EXISTS")
 	}
-	if err := s.PrepareCreate(ctx, c); err != nil {
+	if err := s.PrepareCreate(ctx, sess, c); err != nil {
 		return err
 	}
 	view, err := s.Engine.Catalog.Read(ctx)
@@ -272,8 +276,8 @@ func (s *Service) checkNew(ctx context.Context, c wire.CreateTable) error {
 }
 
 // Stage returns the first version of a table that a later commit creates. The caller may then upload files for its id.
-func (s *Service) Stage(ctx context.Context, c wire.CreateTable) (*catalog.Snapshot, error) {
-	if err := s.checkNew(ctx, c); err != nil {
+func (s *Service) Stage(ctx context.Context, sess session.Session, c wire.CreateTable) (*catalog.Snapshot, error) {
+	if err := s.checkNew(ctx, sess, c); err != nil {
 		return nil, err
 	}
 	r, err := s.Engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.ReserveTable{}})
@@ -288,7 +292,7 @@ func (s *Service) Stage(ctx context.Context, c wire.CreateTable) (*catalog.Snaps
 }
 
 // ChangeSchema handles wire.ActionIcebergNamespace.
-func (s *Service) ChangeSchema(ctx context.Context, req wire.ChangeSchema) (wire.None, error) {
+func (s *Service) ChangeSchema(ctx context.Context, sess session.Session, req wire.ChangeSchema) (wire.None, error) {
 	var changes []catalog.Change
 	switch {
 	case wire.IsTemporary(req.Name):
@@ -308,7 +312,7 @@ func (s *Service) ChangeSchema(ctx context.Context, req wire.ChangeSchema) (wire
 	if len(req.Properties) > 0 {
 		changes = append(changes, &catalog.AlterSchema{Name: req.Name, Properties: req.Properties})
 	}
-	return wire.None{}, s.Transaction(ctx, func(ctx context.Context) error {
+	return wire.None{}, s.Transaction(ctx, sess, func(ctx context.Context, sess session.Session) error {
 		for _, c := range changes {
 			if _, err := s.Engine.Catalog.Change(ctx, catalog.Command{Change: c}); err != nil {
 				return conflict.Final(err)

@@ -68,7 +68,7 @@ func (w *write) storedRows(seg catalog.Segment, rows *roaring.Bitmap) iter.Seq2[
 		for _, name := range w.table.Schema.Names() {
 			q.Select = append(q.Select, expr.Item{Expr: expr.Col(name)})
 		}
-		p, err := scan.New(ctx, w.table.WithSegments([]*catalog.Segment{&seg}), q, w.Limits(ctx, evict))
+		p, err := scan.New(ctx, w.table.WithSegments([]*catalog.Segment{&seg}), q, w.Limits(ctx, w.sess, evict))
 		if err != nil {
 			yield(nil, err)
 			return

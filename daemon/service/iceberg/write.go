@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/format/files/icebergfile"
@@ -39,6 +40,7 @@ type write struct {
 	*Service
 	*wire.IcebergWrite
 	ctx       context.Context
+	sess      session.Session
 	table     *catalog.Snapshot // before the rows change
 	location  string            // id of the table whose location has the uploads
 	earlier   *earlierWrites
@@ -46,7 +48,9 @@ type write struct {
 	positions icebergfile.Positions
 }
 
-func (s *Service) write(ctx context.Context, c wire.IcebergChange, one *wire.IcebergWrite, e *earlierWrites) error {
+func (s *Service) write(
+	ctx context.Context, sess session.Session, c wire.IcebergChange, one *wire.IcebergWrite, e *earlierWrites,
+) error {
 	t, err := resolveForWrite(ctx, s.Engine.Catalog.ViewIn(ctx), c.Name, "")
 	if err != nil {
 		return err
@@ -65,7 +69,7 @@ func (s *Service) write(ctx context.Context, c wire.IcebergChange, one *wire.Ice
 	if e.deleted == nil {
 		*e = earlierWrites{rowsBefore: t.Commit.TotalRows, deleted: map[string]*roaring.Bitmap{}}
 	}
-	w := &write{Service: s, IcebergWrite: one, ctx: ctx, table: t, earlier: e}
+	w := &write{Service: s, IcebergWrite: one, ctx: ctx, sess: sess, table: t, earlier: e}
 	w.location = cmp.Or(c.Table, fmt.Sprint(t.ID))
 	if w.IsOrdered && w.Checkpoint == nil && w.Parent != 0 {
 		if err := w.checkUnseenRows(); err != nil {
@@ -108,7 +112,7 @@ func (w *write) record(snapshot *catalog.NewSnapshot) error {
 }
 
 func (w *write) changeRows() error {
-	uploads, err := w.OpenBucket(inUploads(w.ctx), wire.UploadsBucket)
+	uploads, err := w.OpenBucket(inUploads(w.ctx), w.sess, wire.UploadsBucket)
 	if err != nil {
 		return err
 	}

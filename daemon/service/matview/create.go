@@ -13,13 +13,16 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/span"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
 // Create creates a view as the caller. c has no fields, and no mode in its View. The notice says how the view is
 // maintained.
-func (s *Service) Create(outer context.Context, c wire.CreateTable, withNoData bool) (notice string, _ error) {
+func (s *Service) Create(
+	outer context.Context, outerSession session.Session, c wire.CreateTable, withNoData bool,
+) (notice string, _ error) {
 	if err := cmp.Or(s.CheckSpace(), access.Authorize(outer, c.Name, access.Alter)); err != nil {
 		return "", err
 	}
@@ -28,11 +31,11 @@ func (s *Service) Create(outer context.Context, c wire.CreateTable, withNoData b
 	}
 	v := c.Options.View
 	v.TimeZone = zoneName(v.TimeZone)
-	s.retypeOutdatedInputs(outer, outer, v.Query)
-	err := s.Transaction(outer, func(ctx context.Context) error {
+	s.retypeOutdatedInputs(outer, outer, outerSession, v.Query)
+	err := s.Transaction(outer, outerSession, func(ctx context.Context, sess session.Session) error {
 		ctx, evict := context.WithCancelCause(ctx)
 		defer evict(nil)
-		w := s.begin(ctx, s.Engine.Catalog.ViewIn(ctx), evict)
+		w := s.begin(ctx, sess, s.Engine.Catalog.ViewIn(ctx), evict)
 		if _, err := access.Resolve(ctx, w.catalog, c.Name, expr.At{}, access.Describe); err == nil && c.IfNotExists {
 			notice = fmt.Sprintf("%q already exists", c.Name)
 			return nil
@@ -52,16 +55,17 @@ func (s *Service) Create(outer context.Context, c wire.CreateTable, withNoData b
 		if err := w.chooseMode(c.Name, v); err != nil {
 			return err
 		}
-		if err := w.checkReplace(outer, c); err != nil {
+		if err := w.checkReplace(outer, outerSession, c); err != nil {
 			return err
 		}
 		notice = describeMode(c.Name, v)
 		if withNoData {
-			return w.createUnpopulated(outer, c)
+			return w.createUnpopulated(outer, outerSession, c)
 		}
-		return w.withResult(outer, c.Name, bind, func(columns *schema.Schema, rows batches, p progress) error {
+		create := func(columns *schema.Schema, rows batches, p progress) error {
 			return w.create(c, columns, rows, p)
-		})
+		}
+		return w.withResult(outer, outerSession, c.Name, bind, create)
 	})
 	if err == nil && v.State != nil {
 		s.fillState(outer, c.Name)
@@ -140,10 +144,10 @@ func describeMode(name string, v *wire.Materialized) string {
 // withResult runs a view's query in one catalog state, with the principal and the transaction of ctx. define
 // returns the definition for that state.
 func (w *work) withResult(
-	ctx context.Context, name string, define func(*catalog.State) (*wire.Materialized, error),
+	ctx context.Context, sess session.Session, name string, define func(*catalog.State) (*wire.Materialized, error),
 	consume func(*schema.Schema, batches, progress) error,
 ) error {
-	return w.InSnapshot(ctx, func(ctx context.Context) error {
+	return w.InSnapshot(ctx, sess, func(ctx context.Context, sess session.Session) error {
 		in := newInputs(ctx, w.Engine.Catalog.ViewIn(ctx))
 		v, err := define(in.catalog)
 		if err != nil {
@@ -162,7 +166,7 @@ func (w *work) withResult(
 			p.IsAhead = true
 		}
 
-		return w.Query.Stream(ctx, wire.Forwarded{Statement: statementOf(v)},
+		return w.Query.Stream(ctx, sess, wire.Forwarded{Statement: statementOf(v)},
 			func(fields []schema.Field, rows batches) error {
 				noteQueryColumns(v, fields)
 				columns, err := named(fields, v)
@@ -190,8 +194,8 @@ func (w *work) followedSource(v *wire.Materialized, in *inputs) *catalog.Snapsho
 }
 
 // newColumns returns the columns of a new view without running its query. ctx belongs to the statement.
-func (w *work) newColumns(ctx context.Context, v *wire.Materialized) (*schema.Schema, error) {
-	fields, err := w.Columns(ctx, statementOf(v))
+func (w *work) newColumns(ctx context.Context, sess session.Session, v *wire.Materialized) (*schema.Schema, error) {
+	fields, err := w.Columns(ctx, sess, statementOf(v))
 	if err != nil {
 		return nil, err
 	}
@@ -200,22 +204,22 @@ func (w *work) newColumns(ctx context.Context, v *wire.Materialized) (*schema.Sc
 }
 
 // checkReplace is Service.CheckReplace for a view whose columns are not known yet. ctx belongs to the statement.
-func (w *work) checkReplace(ctx context.Context, c wire.CreateTable) error {
+func (w *work) checkReplace(ctx context.Context, sess session.Session, c wire.CreateTable) error {
 	old, err := w.catalog.Table(c.Name)
 	if !c.Replace || err != nil || len(catalog.ViewsOfColumns(w.catalog, c.Name, old.Schema.Names()...)) == 0 {
 		return nil
 	}
-	columns, err := w.newColumns(ctx, c.Options.View)
+	columns, err := w.newColumns(ctx, sess, c.Options.View)
 	if err != nil {
 		return err
 	}
 	c.Fields = columns.Fields
-	return w.CheckReplace(ctx, c)
+	return w.CheckReplace(ctx, sess, c)
 }
 
 // createUnpopulated commits a new view without running its query. ctx belongs to the statement.
-func (w *work) createUnpopulated(ctx context.Context, c wire.CreateTable) error {
-	columns, err := w.newColumns(ctx, c.Options.View)
+func (w *work) createUnpopulated(ctx context.Context, sess session.Session, c wire.CreateTable) error {
+	columns, err := w.newColumns(ctx, sess, c.Options.View)
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 )
 
 // Service maintains the views that this node owns, and reads any view. All fields are required. It is safe for
@@ -27,17 +28,17 @@ type Service struct {
 	Logger *slog.Logger
 
 	// Limits returns the caller's limits for query memory.
-	Limits func(ctx context.Context, evict func(error)) scan.Options
+	Limits func(ctx context.Context, sess session.Session, evict func(error)) scan.Options
 
 	// Describe returns a table's definition and size.
 	Describe func(*catalog.Snapshot) wire.TableInfo
 
 	// Query runs any query as the caller, and InSnapshot gives the queries of a function one catalog state.
 	Query      resultset.Runner
-	InSnapshot func(context.Context, func(context.Context) error) error
+	InSnapshot transactor
 
 	// Columns returns the result columns of a query without running it.
-	Columns func(context.Context, wire.Statement) ([]schema.Field, error)
+	Columns func(context.Context, session.Session, wire.Statement) ([]schema.Field, error)
 
 	// Transaction runs a statement's changes atomically; see transaction.Open.Run.
 	Transaction transactor
@@ -46,7 +47,7 @@ type Service struct {
 	CheckCreate func(context.Context, wire.CreateTable) error
 
 	// CheckReplace rejects a replacement whose column types would break a view. No query may be running meanwhile.
-	CheckReplace func(context.Context, wire.CreateTable) error
+	CheckReplace func(context.Context, session.Session, wire.CreateTable) error
 
 	// AsOwner returns the context for queries with the rights of the owner in rules.
 	AsOwner func(ctx context.Context, rules *wire.Rules) context.Context
@@ -61,7 +62,7 @@ type Service struct {
 	retyping    sync.Map // a channel with one slot for each view that a read is retyping, by table id
 }
 
-type transactor = func(context.Context, func(context.Context) error) error
+type transactor = func(context.Context, session.Session, session.Func) error
 
 type batches = iter.Seq2[arrow.RecordBatch, error]
 
@@ -78,8 +79,8 @@ type work struct {
 }
 
 // begin returns work on a catalog state. evict cancels ctx.
-func (s *Service) begin(ctx context.Context, state *catalog.State, evict func(error)) *work {
-	w := &work{Service: s, ctx: ctx, catalog: state, options: s.Limits(ctx, evict)}
+func (s *Service) begin(ctx context.Context, sess session.Session, state *catalog.State, evict func(error)) *work {
+	w := &work{Service: s, ctx: ctx, catalog: state, options: s.Limits(ctx, sess, evict)}
 	w.options.Meter = nil // it would count the rows of sources
 	return w
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 )
 
 // RetypeOutdated refreshes an additive view, and the additive views that it reads, if their queries now have other
@@ -16,17 +17,19 @@ import (
 //
 // A transaction's snapshot cannot change, and neither can a second site. There Pending decides, as it does after a
 // permanent failure.
-func (s *Service) RetypeOutdated(ctx context.Context, read *catalog.State, view *catalog.Snapshot) (bool, error) {
+func (s *Service) RetypeOutdated(
+	ctx context.Context, sess session.Session, read *catalog.State, view *catalog.Snapshot,
+) (bool, error) {
 	state := s.Engine.Catalog.View()
 	if replica.TransactionOf(ctx) != nil || state.Following() != nil {
 		return false, nil
 	}
 	views := withSources(read, view)
 	for _, t := range views {
-		if !s.isOutdated(ctx, t.ID) {
+		if !s.isOutdated(ctx, sess, t.ID) {
 			continue
 		}
-		if err := s.retypeOnce(ctx, t); fault.IsCode(err, fault.Unavailable) {
+		if err := s.retypeOnce(ctx, sess, t); fault.IsCode(err, fault.Unavailable) {
 			return false, fault.Errorf(fault.Unavailable,
 				"materialized view %q cannot be rebuilt for its new columns now: %w", view.Name, err)
 		}
@@ -39,18 +42,18 @@ func (s *Service) RetypeOutdated(ctx context.Context, read *catalog.State, view 
 
 // retypeOutdatedInputs is RetypeOutdated for the inputs of a query, which then runs in a transaction. The query
 // reports any error.
-func (s *Service) retypeOutdatedInputs(ctx, reader context.Context, query string) {
+func (s *Service) retypeOutdatedInputs(ctx, reader context.Context, sess session.Session, query string) {
 	in := newInputs(reader, s.Engine.Catalog.View())
 	if in.add(query, []string{""}) == nil {
 		for _, t := range in.tables {
-			_, _ = s.RetypeOutdated(ctx, in.catalog, t)
+			_, _ = s.RetypeOutdated(ctx, sess, in.catalog, t)
 		}
 	}
 }
 
 // isOutdated reports whether a table is a populated additive view whose query now has other column types, or
 // needs another mode.
-func (s *Service) isOutdated(ctx context.Context, id catalog.TableID) bool {
+func (s *Service) isOutdated(ctx context.Context, sess session.Session, id catalog.TableID) bool {
 	state := s.Engine.Catalog.View()
 	view, err := state.TableByID(id)
 	if err != nil || !view.Options.View.IsAdditive() {
@@ -69,12 +72,12 @@ func (s *Service) isOutdated(ctx context.Context, id catalog.TableID) bool {
 	}
 	ctx, evict := context.WithCancelCause(ctx)
 	defer evict(nil)
-	d, err := s.begin(ctx, state, evict).analyze(view.Options.View, in)
+	d, err := s.begin(ctx, sess, state, evict).analyze(view.Options.View, in)
 	return err == nil && !sameColumns(view.Schema.Fields, d.columns.Fields)
 }
 
 // retypeOnce refreshes an outdated view. The concurrent reads of this node wait for one refresh.
-func (s *Service) retypeOnce(ctx context.Context, view *catalog.Snapshot) error {
+func (s *Service) retypeOnce(ctx context.Context, sess session.Session, view *catalog.Snapshot) error {
 	entry, _ := s.retyping.LoadOrStore(view.ID, make(chan struct{}, 1))
 	slot := entry.(chan struct{})
 	select {
@@ -86,7 +89,7 @@ func (s *Service) retypeOnce(ctx context.Context, view *catalog.Snapshot) error 
 		s.retyping.CompareAndDelete(view.ID, slot)
 		<-slot
 	}()
-	if !s.isOutdated(ctx, view.ID) {
+	if !s.isOutdated(ctx, sess, view.ID) {
 		return nil
 	}
 	// RetypeOutdated has tried the sources. Trying those that failed again would double the work at each layer.

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 )
 
 // Sources returns the tables whose newest commits a read of a view adds: the source of an additive view, its source if
@@ -55,9 +56,10 @@ func SourceVersion(state *catalog.State, t *catalog.Snapshot) int64 {
 // Pending returns the changes that the newest version of an additive view lacks at a version of its last source; see
 // Sources. Their memory is reserved until ctx ends. evict cancels ctx.
 func (s *Service) Pending(
-	ctx context.Context, state *catalog.State, view *catalog.Snapshot, version int64, evict func(error),
+	ctx context.Context, sess session.Session, state *catalog.State, view *catalog.Snapshot, version int64,
+	evict func(error),
 ) (scan.Overlay, error) {
-	o, err := s.begin(ctx, state, evict).pending(view, catalog.Version(version))
+	o, err := s.begin(ctx, sess, state, evict).pending(view, catalog.Version(version))
 	if err != nil {
 		return o, readError(ctx, state, view, err)
 	}

@@ -21,13 +21,14 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/syncstate"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 )
 
 // Refresh brings a view's stored rows up to date, in one commit. The caller must be allowed to alter the view. Its
 // query runs as its owner.
-func (s *Service) Refresh(ctx context.Context, name string) error {
-	return s.refresh(refresh{outer: ctx, atomically: s.Transaction, isRequested: true}, name)
+func (s *Service) Refresh(ctx context.Context, sess session.Session, name string) error {
+	return s.refresh(refresh{outer: ctx, outerSession: sess, atomically: s.Transaction, isRequested: true}, name)
 }
 
 func (s *Service) refresh(r refresh, name string) error {
@@ -36,7 +37,7 @@ func (s *Service) refresh(r refresh, name string) error {
 	}
 	view, err := access.Resolve(r.outer, s.Engine.Catalog.View(), name, expr.At{}, access.Alter)
 	if err == nil && view.Options.View != nil && !r.keepsInputs {
-		s.retypeOutdatedInputs(r.outer, ownerOf(view), statementOf(view.Options.View).SQL)
+		s.retypeOutdatedInputs(r.outer, ownerOf(view), r.outerSession, statementOf(view.Options.View).SQL)
 	}
 	isRetyped, err := s.refreshOnce(r, name)
 	if err != nil && r.outer.Err() == nil && errors.Is(err, errIncremental) {
@@ -107,6 +108,7 @@ func (s *Service) refreshLikeJob(ctx context.Context, view *catalog.Snapshot, r 
 func (s *Service) refreshAsOwner(ctx context.Context, view *catalog.Snapshot, r refresh) error {
 	name, role := rights.OwnerOf(view.Rules)
 	r.outer = s.AsJob(ctx, viaRefresh, name, role)
+	r.outerSession = session.Default(r.outer)
 	r.atomically = s.Transaction
 	return s.refresh(r, view.Name)
 }
@@ -126,13 +128,14 @@ var errIncremental = errors.New("incremental refresh")
 
 // refresh is one attempt to refresh a view, within a transaction.
 type refresh struct {
-	outer       context.Context // of the statement
-	atomically  transactor
-	isRequested bool // by a statement
-	isScheduled bool // by the job; another refresh may have run since it became due
-	isComplete  bool // it must not use the changed rows
-	keepsInputs bool // outdated views among the inputs are not retyped first
-	isForced    bool // it must not be skipped
+	outer        context.Context // of the statement
+	outerSession session.Session
+	atomically   transactor
+	isRequested  bool // by a statement
+	isScheduled  bool // by the job; another refresh may have run since it became due
+	isComplete   bool // it must not use the changed rows
+	keepsInputs  bool // outdated views among the inputs are not retyped first
+	isForced     bool // it must not be skipped
 
 	// workTime, if not nil, marks the job's refresh, whose commit may wait for another commit. It receives the duration
 	// without that commit.
@@ -144,7 +147,7 @@ type refresh struct {
 }
 
 func (s *Service) refreshOnce(request refresh, name string) (isRetyped bool, _ error) {
-	err := request.atomically(request.outer, func(ctx context.Context) error {
+	attempt := func(ctx context.Context, sess session.Session) error {
 		ctx, evict := context.WithCancelCause(ctx)
 		defer evict(nil)
 		if request.workTime != nil {
@@ -153,7 +156,7 @@ func (s *Service) refreshOnce(request refresh, name string) (isRetyped bool, _ e
 			defer func() { *request.workTime += time.Since(began) }()
 		}
 		r := request
-		r.work = s.begin(ctx, s.Engine.Catalog.ViewIn(ctx), evict)
+		r.work = s.begin(ctx, sess, s.Engine.Catalog.ViewIn(ctx), evict)
 		var err error
 		r.view, err = access.Resolve(ctx, r.catalog, name, expr.At{}, access.Alter)
 		if err == nil && r.view.Options.View == nil {
@@ -164,7 +167,8 @@ func (s *Service) refreshOnce(request refresh, name string) (isRetyped bool, _ e
 		}
 		isRetyped = r.isRetyped
 		return err
-	})
+	}
+	err := request.atomically(request.outer, request.outerSession, attempt)
 	return isRetyped, err
 }
 
@@ -479,7 +483,7 @@ func (r *refresh) definitionIn(state *catalog.State) (*wire.Materialized, error)
 // runQuery replaces a view's rows with the result of its query, which may run in tarn-sqld.
 func (r *refresh) runQuery() error {
 	v := r.view.Options.View
-	return r.withResult(r.AsOwner(r.outer, r.view.Rules), r.view.Name, r.definitionIn,
+	return r.withResult(r.AsOwner(r.outer, r.view.Rules), r.outerSession, r.view.Name, r.definitionIn,
 		func(columns *schema.Schema, rows batches, p progress) error {
 			if !sameColumns(columns.Fields, r.view.Schema.Fields) {
 				return r.retype(v, columns, rows, p)

@@ -7,15 +7,16 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
 // CheckBinds returns the error that the owner of a view or materialized view gets for its query in the transaction of
 // ctx, without running it. It checks no privilege of the caller, who may not be allowed to see the error.
-func (s *Service) CheckBinds(ctx context.Context, name string) error {
+func (s *Service) CheckBinds(ctx context.Context, sess session.Session, name string) error {
 	state := s.Engine.Catalog.ViewIn(ctx)
 	if v, isView := state.Namespace.View(name); isView {
-		_, err := s.Columns(s.AsOwner(ctx, v.Rules), wire.Statement{SQL: sql.CurrentQuery(v.Query, v.Sources)})
+		_, err := s.Columns(s.AsOwner(ctx, v.Rules), sess, wire.Statement{SQL: sql.CurrentQuery(v.Query, v.Sources)})
 		return err
 	}
 	view, err := state.Table(name)
@@ -27,7 +28,7 @@ func (s *Service) CheckBinds(ctx context.Context, name string) error {
 		return tablekind.NotMaterializedError(name)
 	}
 	if !v.Incremental && !v.IsAdditive() {
-		_, err := s.Columns(s.AsOwner(ctx, view.Rules), statementOf(v))
+		_, err := s.Columns(s.AsOwner(ctx, view.Rules), sess, statementOf(v))
 		return err
 	}
 
@@ -37,7 +38,7 @@ func (s *Service) CheckBinds(ctx context.Context, name string) error {
 	}
 	ctx, evict := context.WithCancelCause(ctx)
 	defer evict(nil)
-	_, err = s.begin(ctx, state, evict).analyze(v, in)
+	_, err = s.begin(ctx, sess, state, evict).analyze(v, in)
 	return err
 }
 
@@ -72,7 +73,7 @@ func (r *refresh) retypeByQuery(d *definition) error {
 		d.describe(&next)
 		return &next, nil
 	}
-	return r.withResult(r.AsOwner(r.outer, r.view.Rules), r.view.Name, define,
+	return r.withResult(r.AsOwner(r.outer, r.view.Rules), r.outerSession, r.view.Name, define,
 		func(columns *schema.Schema, rows batches, p progress) error { return r.retype(&next, columns, rows, p) })
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 )
 
 // viewsOn returns the views that follow a table, and the positions that belong to no view.
@@ -38,7 +39,7 @@ func viewsOn(state *catalog.State, source catalog.TableID) (views []*catalog.Sna
 // returns nil if no view can answer the query, or if plain is cheaper. The plan's memory is reserved until ctx ends.
 // evict cancels ctx.
 func (s *Service) Rewrite(
-	ctx context.Context, state *catalog.State, plain *scan.Plan, evict func(error),
+	ctx context.Context, sess session.Session, state *catalog.State, plain *scan.Plan, evict func(error),
 ) (*scan.Plan, *catalog.Snapshot) {
 	source := plain.Snapshot()
 	if !plain.IsGrouped() || plain.IsRestricted() || plain.IsLocal() {
@@ -57,7 +58,7 @@ func (s *Service) Rewrite(
 		return nil, nil
 	}
 
-	w := s.begin(ctx, state, evict)
+	w := s.begin(ctx, sess, state, evict)
 	for _, c := range w.candidatesFor(views, q, rows) {
 		if p, err := c.plan(plain, *q); err == nil && p.Schema().Equal(plain.Schema()) {
 			return p, c.view

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/job"
 )
 
@@ -48,17 +49,17 @@ func (c *typeChecker) run(ctx context.Context) error {
 	for _, v := range catalog.RetypedViews(state) {
 		if slices.Equal(known[v.Name], v.Types) {
 			c.accepted[v.Name] = v.Types
-		} else if err := c.check(ctx, v); fault.IsCode(err, fault.Unavailable) {
+		} else if err := c.check(ctx, session.Default(ctx), v); fault.IsCode(err, fault.Unavailable) {
 			c.checked = catalog.Definitions{} // other errors wait for the next change; reads of the view report them
 		}
 	}
 	return nil
 }
 
-func (c *typeChecker) check(ctx context.Context, v catalog.RetypedView) error {
+func (c *typeChecker) check(ctx context.Context, sess session.Session, v catalog.RetypedView) error {
 	ctx, cancel := context.WithTimeout(ctx, bindTimeout)
 	defer cancel()
-	err := c.CheckBinds(ctx, v.Name)
+	err := c.CheckBinds(ctx, sess, v.Name)
 	isRejected := c.isRejection(v.Name, err)
 	if err != nil && !isRejected {
 		return err

@@ -5,9 +5,11 @@ package segments
 import (
 	"cmp"
 	"context"
+	"iter"
 	"slices"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -18,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/filesizes"
 	"github.com/tarnlake/tarn/daemon/sql/filtered"
 	"github.com/tarnlake/tarn/daemon/sql/planner"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 )
 
 // Auditor records reads of tagged columns. A read must not happen if its record fails.
@@ -41,7 +44,7 @@ func Register(h action.Handlers, cluster string, e *engine.Engine, p *planner.Pl
 	s := &segments{engine: e, planner: p, filtered: p.Filtered(), auditor: auditor}
 	action.Handle(h, wire.ActionSegments, s.segments)
 	action.Handle(h, wire.ActionSegment, s.verify)
-	action.Handle(h, wire.ActionLayout, s.layout)
+	action.HandleInSession(h, wire.ActionLayout, s.layout)
 
 	ledgers := history.Service{
 		Cluster:  cluster,
@@ -49,21 +52,23 @@ func Register(h action.Handlers, cluster string, e *engine.Engine, p *planner.Pl
 		Open:     s.engine.Readers.OpenSegment,
 		Filtered: s.filtered,
 	}
-	action.Handle(h, wire.ActionLedger, func(ctx context.Context, req wire.GetLedger) (wire.Ledger, error) {
-		ledger, err := ledgers.Ledger(ctx, req)
+	ledger := func(ctx context.Context, sess session.Session, req wire.GetLedger) (wire.Ledger, error) {
+		ledger, err := ledgers.Ledger(ctx, sess, req)
 		if err != nil {
 			return ledger, err
 		}
 		ledger.Stopped = planner.ReplicaReads(ctx, s.engine.Catalog.View()).Stopped(ledger.Name)
 		return ledger, nil
-	})
-	action.Handle(h, wire.ActionStored, func(ctx context.Context, req wire.GetStored) (wire.StoredList, error) {
+	}
+	action.HandleInSession(h, wire.ActionLedger, ledger)
+	stored := func(ctx context.Context, sess session.Session, req wire.GetStored) (wire.StoredList, error) {
 		if _, err := s.auditor.RecordDownload(ctx, wire.AuditDownload{Table: req.Table}); err != nil {
 			// zone maps have values
 			return wire.StoredList{}, err
 		}
-		return ledgers.Stored(ctx, req)
-	})
+		return ledgers.Stored(ctx, sess, req)
+	}
+	action.HandleInSession(h, wire.ActionStored, stored)
 	action.Handle(h, wire.ActionDeleted, ledgers.Deleted)
 	watcher{s.engine.Catalog, ledgers, s.auditor}.register(h)
 }
@@ -117,13 +122,13 @@ func committed(history []catalog.Commit, v catalog.Version) time.Time {
 // layout returns a segment's per-block row counts and sizes, for clients that present it as a Parquet, Arrow or text
 // file. layout forbids the caching of layouts in an encrypted lake, because they have values of rows and clients cache
 // them in files.
-func (s *segments) layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error) {
-	layout, err := s.measure(ctx, req)
+func (s *segments) layout(ctx context.Context, sess session.Session, req wire.GetLayout) (wire.Layout, error) {
+	layout, err := s.measure(ctx, sess, req)
 	layout.Measured = layout.Measured && s.engine.Shards.Keys == nil
 	return layout, err
 }
 
-func (s *segments) measure(ctx context.Context, req wire.GetLayout) (wire.Layout, error) {
+func (s *segments) measure(ctx context.Context, sess session.Session, req wire.GetLayout) (wire.Layout, error) {
 	view, at, err := s.engine.Catalog.ReadAt(ctx, req.Table, req.At)
 	if err != nil {
 		return wire.Layout{}, err
@@ -138,7 +143,7 @@ func (s *segments) measure(ctx context.Context, req wire.GetLayout) (wire.Layout
 	if err != nil {
 		return wire.Layout{}, err
 	}
-	switch f, err := s.filtered.Open(ctx, view, t); {
+	switch f, err := s.filtered.Open(ctx, sess, view, t); {
 	case err != nil:
 		return wire.Layout{}, err
 	case f != nil:
@@ -149,7 +154,10 @@ func (s *segments) measure(ctx context.Context, req wire.GetLayout) (wire.Layout
 	if err != nil {
 		return wire.Layout{}, err
 	}
-	source := filesizes.Source{Open: s.engine.Readers.OpenSegment, Rows: s.planner.Rows}
+	rows := func(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
+		return s.planner.Rows(ctx, sess, q)
+	}
+	source := filesizes.Source{Open: s.engine.Readers.OpenSegment, Rows: rows}
 	if req.Text {
 		return source.Text(ctx, t, segments[0])
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/action"
 	"github.com/tarnlake/tarn/daemon/sql/filtered"
 	"github.com/tarnlake/tarn/daemon/sql/planner"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 )
 
 // watcher returns the changes after a cursor. It keeps no state about its callers.
@@ -27,7 +28,7 @@ type watcher struct {
 
 func (w watcher) register(h action.Handlers) {
 	action.Handle(h, wire.ActionWatch, w.watch)
-	action.Handle(h, wire.ActionWatchTable, w.watchTable)
+	action.HandleInSession(h, wire.ActionWatchTable, w.watchTable)
 }
 
 // read rejects transactions, because other commits may get the numbers of their uncommitted versions.
@@ -86,7 +87,7 @@ func watchedInfo(
 	return info
 }
 
-func (w watcher) watchTable(ctx context.Context, req wire.WatchTable) (wire.TableChanges, error) {
+func (w watcher) watchTable(ctx context.Context, sess session.Session, req wire.WatchTable) (wire.TableChanges, error) {
 	view, at, err := w.read(ctx, req.Name, req.At)
 	if err != nil {
 		return wire.TableChanges{}, err
@@ -99,7 +100,7 @@ func (w watcher) watchTable(ctx context.Context, req wire.WatchTable) (wire.Tabl
 		return wire.TableChanges{}, err
 	}
 
-	changes, err := w.changesAfter(ctx, view, t, req.After)
+	changes, err := w.changesAfter(ctx, sess, view, t, req.After)
 	if incomplete := view.TableStore.CheckComplete(t); incomplete != nil {
 		changes.Incomplete = fault.FromError(incomplete)
 	}
@@ -108,13 +109,13 @@ func (w watcher) watchTable(ctx context.Context, req wire.WatchTable) (wire.Tabl
 
 // changesAfter returns the segment changes from a cursor to the version t.
 func (w watcher) changesAfter(
-	ctx context.Context, view *catalog.State, t *catalog.Snapshot, after wire.TableCursor,
+	ctx context.Context, sess session.Session, view *catalog.State, t *catalog.Snapshot, after wire.TableCursor,
 ) (wire.TableChanges, error) {
 	commits, err := view.History(t.Name)
 	if err != nil {
 		return wire.TableChanges{}, err
 	}
-	switch f, err := w.history.Filtered.Open(ctx, view, t); {
+	switch f, err := w.history.Filtered.Open(ctx, sess, view, t); {
 	case err != nil:
 		return wire.TableChanges{}, err
 	case f != nil:

@@ -49,7 +49,7 @@ func listed[Response, T any](
 				return nil, err
 			}
 		}
-		response, err := h[action.Name](ctx, []byte("{}"))
+		response, err := h[action.Name](ctx, session.Default(ctx), []byte("{}"))
 		if err != nil {
 			return nil, err
 		}

@@ -13,7 +13,7 @@ import (
 )
 
 // Handler runs an action. body is the request in JSON.
-type Handler func(ctx context.Context, body []byte) (any, error)
+type Handler func(ctx context.Context, sess session.Session, body []byte) (any, error)
 
 // Handlers has the handler of each action, by name.
 type Handlers map[string]Handler
@@ -22,30 +22,47 @@ type Handlers map[string]Handler
 func Handle[Request, Response any](
 	h Handlers, action wire.Action[Request, Response], f func(context.Context, Request) (Response, error),
 ) {
-	h[action.Name] = func(ctx context.Context, body []byte) (any, error) {
+	HandleInSession(h, action, WithoutSession(f))
+}
+
+// WithoutSession adapts a handler that needs no settings of the session.
+func WithoutSession[Request, Response any](
+	f func(context.Context, Request) (Response, error),
+) SessionHandler[Request, Response] {
+	return func(ctx context.Context, _ session.Session, req Request) (Response, error) { return f(ctx, req) }
+}
+
+// SessionHandler runs an action that depends on the session, as a query or a commit under a statement id does.
+type SessionHandler[Request, Response any] = func(context.Context, session.Session, Request) (Response, error)
+
+// HandleInSession is Handle for a SessionHandler.
+func HandleInSession[Request, Response any](
+	h Handlers, action wire.Action[Request, Response], f SessionHandler[Request, Response],
+) {
+	h[action.Name] = func(ctx context.Context, sess session.Session, body []byte) (any, error) {
 		var req Request
 		if err := Decode(body, &req); err != nil {
 			return nil, err
 		}
-		return f(ctx, req)
+		return f(ctx, sess, req)
 	}
 }
 
-// HandleOutsideTransactions is Handle for an action that cannot be part of a transaction.
+// HandleOutsideTransactions is HandleInSession for an action that cannot be part of a transaction.
 func HandleOutsideTransactions[Request, Response any](
-	h Handlers, action wire.Action[Request, Response], f func(context.Context, Request) (Response, error),
+	h Handlers, action wire.Action[Request, Response], f SessionHandler[Request, Response],
 ) {
-	Handle(h, action, func(ctx context.Context, req Request) (res Response, _ error) {
-		if err := CheckNoTransaction(ctx); err != nil {
+	HandleInSession(h, action, func(ctx context.Context, sess session.Session, req Request) (res Response, _ error) {
+		if err := CheckNoTransaction(sess); err != nil {
 			return res, err
 		}
-		return f(ctx, req)
+		return f(ctx, sess, req)
 	})
 }
 
 // CheckNoTransaction rejects an operation that cannot be part of a transaction, if the session has one.
-func CheckNoTransaction(ctx context.Context) error {
-	if session.Of(ctx).TransactionID != "" {
+func CheckNoTransaction(sess session.Session) error {
+	if sess.TransactionID != "" {
 		return fault.Errorf(fault.Unsupported,
 			"operations on buckets, objects and named versions, and Iceberg commits, cannot be part of a transaction")
 	}
@@ -59,6 +76,6 @@ func (h Handlers) Do(ctx context.Context, name string, request any) error {
 	if err != nil {
 		return err
 	}
-	_, err = h[name](ctx, body)
+	_, err = h[name](ctx, session.Default(ctx), body)
 	return err
 }

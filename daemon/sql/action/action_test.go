@@ -13,9 +13,8 @@ import (
 
 func TestRequestsAreChecked(t *testing.T) {
 	h := Handlers{}
-	HandleOutsideTransactions(h, wire.ActionEndLease, func(context.Context, wire.EndLease) (wire.None, error) {
-		return wire.None{}, nil
-	})
+	end := func(context.Context, wire.EndLease) (wire.None, error) { return wire.None{}, nil }
+	HandleOutsideTransactions(h, wire.ActionEndLease, WithoutSession(end))
 	run := h[wire.ActionEndLease.Name]
 
 	kit.NoError(t, h.Do(t.Context(), wire.ActionEndLease.Name, wire.EndLease{ID: "l1"}))
@@ -24,11 +23,11 @@ func TestRequestsAreChecked(t *testing.T) {
 		`{"newer":true}`: fault.Unsupported,
 		`{"id":"` + strings.Repeat("x", MaxRequestBytes) + `"}`: fault.LimitExceeded,
 	} {
-		if _, err := run(t.Context(), []byte(body)); !fault.IsCode(err, want) {
+		if _, err := run(t.Context(), session.Session{}, []byte(body)); !fault.IsCode(err, want) {
 			t.Errorf("%.20s: %v; want %s", body, err, want)
 		}
 	}
-	if _, err := run(session.Session{TransactionID: "t1"}.In(t.Context()), []byte("{}")); err == nil {
+	if _, err := run(t.Context(), session.Session{TransactionID: "t1"}, []byte("{}")); err == nil {
 		t.Error("the action has run in a transaction")
 	}
 }

@@ -22,8 +22,10 @@ func Checkpoint(ctx context.Context, e *engine.Engine, wakesIdleDisks bool) {
 }
 
 // Propose commits a command in the catalog, at most once for each statement id. A rejection is an error.
-func Propose(ctx context.Context, c *replica.Catalog, cmd catalog.Command) (catalog.Result, error) {
-	id, err := session.StatementID(ctx)
+func Propose(
+	ctx context.Context, sess session.Session, c *replica.Catalog, cmd catalog.Command,
+) (catalog.Result, error) {
+	id, err := sess.ScopedStatementID(ctx)
 	if err != nil {
 		return catalog.Result{}, err
 	}

@@ -11,11 +11,15 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 )
 
 // Dispatch runs a client's action, and returns its encoded response. auth.Guard must have checked the caller's role
 // against the declaration.
-func (h Handlers) Dispatch(call context.Context, e *engine.Engine, name string, body []byte) ([]byte, error) {
+func (h Handlers) Dispatch(
+	call context.Context, sess session.Session, e *engine.Engine, name string, body []byte,
+) ([]byte, error) {
+	call = sess.Bind(call)
 	run, known := h[name]
 	if !known {
 		return nil, fault.Errorf(fault.Unsupported, "no action %q; known: %s",
@@ -26,7 +30,7 @@ func (h Handlers) Dispatch(call context.Context, e *engine.Engine, name string, 
 	if a.IsGatewayWrite() {
 		ctx = auth.ForGatewayWrite(ctx)
 	}
-	res, err := run(ctx, body)
+	res, err := run(ctx, sess, body)
 	if err != nil {
 		return nil, err
 	}

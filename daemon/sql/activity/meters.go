@@ -6,12 +6,24 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
-	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/progress"
 )
 
 // Meters has the progress meters of running calls, by the id in wire.ProgressHeader. The zero value is ready for use.
 type Meters struct{ byID progress.Meters }
+
+type progressKey struct{}
+
+// WithProgressID returns a context whose progress is reported under an id.
+func WithProgressID(ctx context.Context, id string) context.Context {
+	return context.WithValue(ctx, progressKey{}, id)
+}
+
+// ProgressID returns the id under which the progress of a call is reported, or "".
+func ProgressID(ctx context.Context) string {
+	id, _ := ctx.Value(progressKey{}).(string)
+	return id
+}
 
 // Of returns a call's progress meter, or nil if it has none. The query of a view that runs as its owner has none,
 // because the reader may not know the sizes of its tables. A trusted query has none either, because it reads hidden
@@ -23,26 +35,25 @@ func (m *Meters) Of(ctx context.Context) *progress.Meter {
 	if q := Of(ctx); q != nil {
 		return &q.Meter
 	}
-	return m.byID.Of(session.Of(ctx).ProgressID)
+	return m.byID.Of(ProgressID(ctx))
 }
 
-// Share returns a context whose session identifies meter, until end is called. tarn-sqld passes the id on with its
+// Share returns a context whose progress id identifies meter, until end is called. tarn-sqld passes the id on with its
 // scans.
 func (m *Meters) Share(ctx context.Context, meter *progress.Meter) (_ context.Context, end func()) {
-	sess := session.Of(ctx)
-	sess.ProgressID, end = m.byID.Add(meter)
-	return progress.With(sess.In(ctx), meter), end
+	id, end := m.byID.Add(meter)
+	return progress.With(WithProgressID(ctx, id), meter), end
 }
 
 // Begin registers a call's progress meter until end is called.
 func (m *Meters) Begin(ctx context.Context) (_ *progress.Meter, end func()) {
-	end = m.byID.Begin(session.Of(ctx).ProgressID)
+	end = m.byID.Begin(ProgressID(ctx))
 	return m.Of(ctx), end
 }
 
-// Keep reports the progress of a tracked statement under the session's progress id, until end is called.
+// Keep reports the progress of a tracked statement under the call's progress id, until end is called.
 func (m *Meters) Keep(ctx context.Context, q *Query) (end func()) {
-	return m.byID.Keep(session.Of(ctx).ProgressID, &q.Meter)
+	return m.byID.Keep(ProgressID(ctx), &q.Meter)
 }
 
 // Progress handles wire.ActionProgress.

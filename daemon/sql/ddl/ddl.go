@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/sql/planner"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/sql/txn"
 )
 
@@ -34,7 +35,7 @@ type Services struct {
 	// CheckPopulated, StorePending and CheckBinds are the functions of package matview with these names.
 	CheckPopulated func(*catalog.State, *catalog.Snapshot) error
 	StorePending   func(ctx context.Context, view *catalog.Snapshot) error
-	CheckBinds     func(ctx context.Context, view string) error
+	CheckBinds     func(ctx context.Context, sess session.Session, view string) error
 
 	// CheckBucket validates the options of a bucket.
 	CheckBucket func(wire.BucketOptions) error

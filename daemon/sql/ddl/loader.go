@@ -9,26 +9,29 @@ import (
 )
 
 // Loader implements load.Tables for COPY, which makes several changes in one statement.
-type Loader struct{ tables *Tables }
+type Loader struct {
+	tables *Tables
+	sess   session.Session
+}
 
 // Table implements load.Tables.
 func (l Loader) Table(ctx context.Context, name string, at expr.At) (wire.TableInfo, error) {
-	return l.tables.planner.GetTable(ctx, wire.GetTable{Name: name, At: at})
+	return l.tables.planner.GetTable(ctx, l.sess, wire.GetTable{Name: name, At: at})
 }
 
 // CreateTable implements load.Tables.
 func (l Loader) CreateTable(ctx context.Context, req wire.CreateTable) (wire.TableInfo, error) {
-	return l.tables.Create(session.WithoutStatementID(ctx), req)
+	return l.tables.Create(ctx, l.sess, req)
 }
 
 // AlterTable implements load.Tables.
 func (l Loader) AlterTable(ctx context.Context, req wire.AlterTable) (wire.TableInfo, error) {
-	return l.tables.Alter(session.WithoutStatementID(ctx), req)
+	return l.tables.Alter(ctx, l.sess, req)
 }
 
 // DropTableIf implements load.Tables.
 func (l Loader) DropTableIf(ctx context.Context, req wire.DropTable) error {
-	_, err := l.tables.Drop(session.WithoutStatementID(ctx), req)
+	_, err := l.tables.Drop(ctx, l.sess, req)
 	return err
 }
 
@@ -38,4 +41,4 @@ func (l Loader) NextValues(ctx context.Context, req wire.NextValues) ([]int64, e
 }
 
 // Loader returns the tables as COPY uses them.
-func (s *Tables) Loader() Loader { return Loader{s} }
+func (s *Tables) Loader(sess session.Session) Loader { return Loader{s, sess.WithoutStatementID()} }

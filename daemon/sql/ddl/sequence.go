@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/sql/action"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 )
 
 // nextValues handles wire.ActionNextValues.
@@ -53,7 +54,7 @@ func authorizeNextValues(ctx context.Context, view *catalog.State, req wire.Next
 }
 
 // setValue handles wire.ActionSetValue.
-func (s *Tables) setValue(ctx context.Context, req wire.SetValue) (wire.None, error) {
+func (s *Tables) setValue(ctx context.Context, sess session.Session, req wire.SetValue) (wire.None, error) {
 	view, err := s.engine.Catalog.Read(ctx)
 	if err != nil {
 		return wire.None{}, err
@@ -62,6 +63,6 @@ func (s *Tables) setValue(ctx context.Context, req wire.SetValue) (wire.None, er
 		return wire.None{}, err
 	}
 	ctx = s.engine.Catalog.ForSequence(ctx, req.Sequence)
-	_, err = action.Propose(ctx, s.engine.Catalog, catalog.Command{Change: (*catalog.SetSequence)(&req)})
+	_, err = action.Propose(ctx, sess, s.engine.Catalog, catalog.Command{Change: (*catalog.SetSequence)(&req)})
 	return wire.None{}, err
 }

@@ -16,42 +16,44 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/sql/action"
 	"github.com/tarnlake/tarn/daemon/sql/planner"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/index"
 )
 
 // Register adds the actions on tables and sequences that need no SQL.
 func (s *Tables) Register(h action.Handlers) {
-	action.Handle(h, wire.ActionDropTable, s.Drop)
-	action.Handle(h, wire.ActionUndropTable, s.Undrop)
-	action.Handle(h, wire.ActionRollback, s.Rollback)
-	action.Handle(h, wire.ActionClone, func(ctx context.Context, req wire.CloneTable) (wire.TableInfo, error) {
+	action.HandleInSession(h, wire.ActionDropTable, s.Drop)
+	action.HandleInSession(h, wire.ActionUndropTable, s.Undrop)
+	action.HandleInSession(h, wire.ActionRollback, s.Rollback)
+	clone := func(ctx context.Context, sess session.Session, req wire.CloneTable) (wire.TableInfo, error) {
 		if err := s.CheckSpelling(ctx, req.As, ""); err != nil {
 			return wire.TableInfo{}, err
 		}
-		return s.Clone(ctx, req)
-	})
+		return s.Clone(ctx, sess, req)
+	}
+	action.HandleInSession(h, wire.ActionClone, clone)
 	action.Handle(h, wire.ActionNextValues, s.nextValues)
-	action.Handle(h, wire.ActionSetValue, s.setValue)
+	action.HandleInSession(h, wire.ActionSetValue, s.setValue)
 }
 
 // Create validates and creates a table.
-func (s *Tables) Create(ctx context.Context, req wire.CreateTable) (wire.TableInfo, error) {
+func (s *Tables) Create(ctx context.Context, sess session.Session, req wire.CreateTable) (wire.TableInfo, error) {
 	if err := s.CheckCreate(ctx, req); err != nil {
 		return wire.TableInfo{}, err
 	}
 	if err := s.CheckRoom(catalog.SchemaBytes(req.Fields)); err != nil {
 		return wire.TableInfo{}, err
 	}
-	if err := s.CheckReplace(ctx, req); err != nil {
+	if err := s.CheckReplace(ctx, sess, req); err != nil {
 		return wire.TableInfo{}, err
 	}
-	return s.commit(ctx, &catalog.CreateTable{CreateTable: req})
+	return s.commit(ctx, sess, &catalog.CreateTable{CreateTable: req})
 }
 
 // commit proposes a change, and describes its table.
-func (s *Tables) commit(ctx context.Context, c catalog.Change) (wire.TableInfo, error) {
-	r, err := action.Propose(ctx, s.engine.Catalog, catalog.Command{Change: c})
+func (s *Tables) commit(ctx context.Context, sess session.Session, c catalog.Change) (wire.TableInfo, error) {
+	r, err := action.Propose(ctx, sess, s.engine.Catalog, catalog.Command{Change: c})
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
@@ -73,7 +75,7 @@ func (s *Tables) describeResult(ctx context.Context, r catalog.Result) (wire.Tab
 }
 
 // Alter validates and applies a change of a table or view.
-func (s *Tables) Alter(ctx context.Context, req wire.AlterTable) (wire.TableInfo, error) {
+func (s *Tables) Alter(ctx context.Context, sess session.Session, req wire.AlterTable) (wire.TableInfo, error) {
 	if err := access.Authorize(ctx, req.Name, access.Alter); err != nil {
 		return wire.TableInfo{}, err
 	}
@@ -132,13 +134,13 @@ func (s *Tables) Alter(ctx context.Context, req wire.AlterTable) (wire.TableInfo
 	if typed, err := s.services.TypedTopic(ctx, req); err != nil {
 		return wire.TableInfo{}, err
 	} else if typed != nil {
-		return s.Create(ctx, *typed)
+		return s.Create(ctx, sess, *typed)
 	}
 
-	if err := s.checkDependentsAcceptType(ctx, req); err != nil {
+	if err := s.checkDependentsAcceptType(ctx, sess, req); err != nil {
 		return wire.TableInfo{}, err
 	}
-	r, err := s.proposeAlter(ctx, req)
+	r, err := s.proposeAlter(ctx, sess, req)
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
@@ -164,17 +166,19 @@ func checkNewName(ctx context.Context, name, to string) error {
 
 // proposeAlter changes a table. It validates the rows against a new constraint first, and again if rows are added
 // concurrently.
-func (s *Tables) proposeAlter(ctx context.Context, req wire.AlterTable) (r catalog.Result, _ error) {
+func (s *Tables) proposeAlter(
+	ctx context.Context, sess session.Session, req wire.AlterTable,
+) (r catalog.Result, _ error) {
 	rows := &validation{s, map[catalog.SegmentID]bool{}}
 	err := conflict.Commit.Retry(ctx, func(ctx context.Context) (err error) {
 		changed := req
-		if err := s.checkNewKey(ctx, &changed); err != nil {
+		if err := s.checkNewKey(ctx, sess, &changed); err != nil {
 			return conflict.Final(err)
 		}
-		if err := rows.run(ctx, &changed); err != nil {
+		if err := rows.run(ctx, sess, &changed); err != nil {
 			return conflict.Final(err)
 		}
-		r, err = action.Propose(ctx, s.engine.Catalog, catalog.Command{Change: (*catalog.AlterTable)(&changed)})
+		r, err = action.Propose(ctx, sess, s.engine.Catalog, catalog.Command{Change: (*catalog.AlterTable)(&changed)})
 		if changed.ValidatedAt == req.ValidatedAt { // nothing was validated, so the command would be the same
 			return conflict.Final(err)
 		}
@@ -184,7 +188,7 @@ func (s *Tables) proposeAlter(ctx context.Context, req wire.AlterTable) (r catal
 }
 
 // checkNewKey checks that a new primary key is unique, and then sets ValidatedAt.
-func (s *Tables) checkNewKey(ctx context.Context, req *wire.AlterTable) error {
+func (s *Tables) checkNewKey(ctx context.Context, sess session.Session, req *wire.AlterTable) error {
 	if req.Options == nil || len(req.Options.PrimaryKey) == 0 {
 		return nil
 	}
@@ -213,7 +217,7 @@ func (s *Tables) checkNewKey(ctx context.Context, req *wire.AlterTable) error {
 }
 
 // Drop drops a table.
-func (s *Tables) Drop(ctx context.Context, req wire.DropTable) (wire.None, error) {
+func (s *Tables) Drop(ctx context.Context, sess session.Session, req wire.DropTable) (wire.None, error) {
 	if err := access.Authorize(ctx, req.Name, access.Alter); err != nil {
 		return wire.None{}, err
 	}
@@ -225,7 +229,7 @@ func (s *Tables) Drop(ctx context.Context, req wire.DropTable) (wire.None, error
 		}
 		drop.ID = catalog.TableID(id)
 	}
-	_, err := action.Propose(ctx, s.engine.Catalog, catalog.Command{Change: &drop})
+	_, err := action.Propose(ctx, sess, s.engine.Catalog, catalog.Command{Change: &drop})
 	isCommitted := err == nil && replica.TransactionOf(ctx) == nil
 	if isCommitted {
 		s.engine.Sweeper.Sweep(context.WithoutCancel(ctx), s.engine.Catalog.View())
@@ -234,7 +238,7 @@ func (s *Tables) Drop(ctx context.Context, req wire.DropTable) (wire.None, error
 }
 
 // Undrop restores a dropped table.
-func (s *Tables) Undrop(ctx context.Context, req wire.UndropTable) (wire.TableInfo, error) {
+func (s *Tables) Undrop(ctx context.Context, sess session.Session, req wire.UndropTable) (wire.TableInfo, error) {
 	if err := access.Authorize(ctx, req.Name, access.Alter); err != nil {
 		return wire.TableInfo{}, err
 	}
@@ -244,7 +248,7 @@ func (s *Tables) Undrop(ctx context.Context, req wire.UndropTable) (wire.TableIn
 	if err := s.checkUndropSpelling(ctx, req); err != nil {
 		return wire.TableInfo{}, err
 	}
-	return s.commit(ctx, &catalog.UndropTable{Name: req.Name, As: req.As})
+	return s.commit(ctx, sess, &catalog.UndropTable{Name: req.Name, As: req.As})
 }
 
 // resolveNamed is action.Resolve for a command that names its table. A table id in at would override the name, so
@@ -259,12 +263,12 @@ func (s *Tables) resolveNamed(ctx context.Context, name string, at expr.At, p ac
 }
 
 // Rollback rolls back a table to an earlier version.
-func (s *Tables) Rollback(ctx context.Context, req wire.RollbackTable) (wire.TableInfo, error) {
+func (s *Tables) Rollback(ctx context.Context, sess session.Session, req wire.RollbackTable) (wire.TableInfo, error) {
 	before, err := s.resolveNamed(ctx, req.Name, req.To, access.Alter)
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
-	return s.commit(ctx, &catalog.RollbackTable{Name: req.Name, To: before.Version})
+	return s.commit(ctx, sess, &catalog.RollbackTable{Name: req.Name, To: before.Version})
 }
 
 // cloneSource returns the table version that a clone copies.
@@ -286,7 +290,7 @@ func (s *Tables) cloneSource(ctx context.Context, req wire.CloneTable) (*catalog
 }
 
 // Clone creates a zero-copy clone of a table.
-func (s *Tables) Clone(ctx context.Context, req wire.CloneTable) (wire.TableInfo, error) {
+func (s *Tables) Clone(ctx context.Context, sess session.Session, req wire.CloneTable) (wire.TableInfo, error) {
 	if err := access.Authorize(ctx, req.As, access.Alter); err != nil {
 		return wire.TableInfo{}, err
 	}
@@ -306,5 +310,5 @@ func (s *Tables) Clone(ctx context.Context, req wire.CloneTable) (wire.TableInfo
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
-	return s.commit(ctx, clone)
+	return s.commit(ctx, sess, clone)
 }

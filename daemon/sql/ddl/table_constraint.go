@@ -51,7 +51,7 @@ type validation struct {
 }
 
 // run validates the newest rows, and sets ValidatedAt if the request adds a constraint, or a type that may round.
-func (v *validation) run(ctx context.Context, req *wire.AlterTable) error {
+func (v *validation) run(ctx context.Context, sess session.Session, req *wire.AlterTable) error {
 	if req.RenameTo != "" || req.Options != nil {
 		return nil
 	}
@@ -82,11 +82,13 @@ func (v *validation) run(ctx context.Context, req *wire.AlterTable) error {
 	if req.Add != nil { // the table is empty
 		return nil
 	}
-	return v.scan(ctx, t, next, added)
+	return v.scan(ctx, sess, t, next, added)
 }
 
 // scan verifies the rows of t against constraints of its next definition.
-func (v *validation) scan(ctx context.Context, t, next *catalog.Snapshot, added catalog.Constraints) error {
+func (v *validation) scan(
+	ctx context.Context, sess session.Session, t, next *catalog.Snapshot, added catalog.Constraints,
+) error {
 	read := columnsOf(next.Schema, added)
 	checks, err := constraint.Bind(ctx, t.Name, read, added.Checks)
 	if err != nil {
@@ -106,7 +108,7 @@ func (v *validation) scan(ctx context.Context, t, next *catalog.Snapshot, added 
 		return nil
 	}
 
-	for batch, err := range v.planner.Rows(session.WithArchived(ctx, wire.ArchivedFail), q) {
+	for batch, err := range v.planner.Rows(ctx, sess.WithArchived(wire.ArchivedFail), q) {
 		if err == nil {
 			err = verify(t.Name, read, checks, batch)
 		}

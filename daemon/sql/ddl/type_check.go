@@ -13,18 +13,19 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
 // checkDependentsAcceptType rejects a new column type that would break a mask or a view.
-func (s *Tables) checkDependentsAcceptType(ctx context.Context, req wire.AlterTable) error {
+func (s *Tables) checkDependentsAcceptType(ctx context.Context, sess session.Session, req wire.AlterTable) error {
 	if err := s.checkMaskAcceptsType(ctx, req); err != nil {
 		return err
 	}
 	if err := s.checkViewsKeepResults(ctx, req); err != nil {
 		return err
 	}
-	return s.checkViewsAcceptType(ctx, req)
+	return s.checkViewsAcceptType(ctx, sess, req)
 }
 
 // checkViewsKeepResults rejects a step of schema evolution after which a view may compute other results from the same
@@ -132,12 +133,13 @@ func (s *Tables) CheckEvolution(producer context.Context, t *catalog.Snapshot, r
 
 	owner, role := rights.OwnerOf(t.Rules)
 	ctx = s.planner.AsJob(ctx, "topic", owner, role)
+	sess := session.Default(ctx)
 	refuse := func(reason string) error {
 		return fault.Errorf(fault.SchemaMismatch, "table %q: column %.200q does not become %.80s automatically: %s",
 			t.Name, req.Widen.Column, req.Widen.Type, reason)
 	}
 
-	err := s.checkDependentsAcceptType(ctx, *req)
+	err := s.checkDependentsAcceptType(ctx, sess, *req)
 	if err != nil && fault.FromError(err).State == fault.DependentObjects {
 		return refuse("a view or mask that depends on it would fail")
 	}
@@ -149,7 +151,7 @@ func (s *Tables) CheckEvolution(producer context.Context, t *catalog.Snapshot, r
 		return nil
 	}
 	rows := &validation{s, map[catalog.SegmentID]bool{}}
-	err = rows.run(ctx, req)
+	err = rows.run(ctx, sess, req)
 	if fault.IsCode(err, fault.InvalidArgument) { // it quotes the value
 		return refuse("a stored value would be rounded")
 	}

@@ -27,12 +27,14 @@ import (
 
 // BindView sets the sources and the columns of a new view. It rejects a view whose query fails, or that would read
 // itself.
-func (s *Tables) BindView(ctx context.Context, v *wire.CreateView, source wire.Statement) (err error) {
+func (s *Tables) BindView(
+	ctx context.Context, sess session.Session, v *wire.CreateView, source wire.Statement,
+) (err error) {
 	if err := access.Authorize(ctx, v.Name, access.Alter); err != nil {
 		return err
 	}
 	if v.Security.MayRunAsOwner() {
-		v.Query, err = s.pinInstants(ctx, v.Query, source.TimeZone)
+		v.Query, err = s.pinInstants(ctx, sess, v.Query, source.TimeZone)
 		if err != nil {
 			return err
 		}
@@ -41,7 +43,9 @@ func (s *Tables) BindView(ctx context.Context, v *wire.CreateView, source wire.S
 	if err != nil {
 		return err
 	}
-	output, err := s.outputOf(ctx, &wire.View{Name: v.Name, Columns: v.Columns, Query: v.Query}, source.ExactDecimals)
+	output, err := s.outputOf(
+		ctx, sess, &wire.View{Name: v.Name, Columns: v.Columns, Query: v.Query}, source.ExactDecimals,
+	)
 	if err != nil {
 		return err
 	}
@@ -54,21 +58,21 @@ func (s *Tables) BindView(ctx context.Context, v *wire.CreateView, source wire.S
 	if !reflect.DeepEqual(sources, v.Sources) {
 		return planner.SourceChanged(v.Name)
 	}
-	if err := s.checkReplaceView(ctx, v, output); err != nil {
+	if err := s.checkReplaceView(ctx, sess, v, output); err != nil {
 		return err
 	}
 	return s.CheckRoom(catalog.ViewBytes(v.Query, v.Sources, v.Output))
 }
 
 // pinInstants calls barrier.PinInstants with the types that DuckDB infers.
-func (s *Tables) pinInstants(ctx context.Context, query, timeZone string) (string, error) {
+func (s *Tables) pinInstants(ctx context.Context, sess session.Session, query, timeZone string) (string, error) {
 	zone, err := schema.LoadZone(timeZone)
 	if err != nil {
 		return "", err
 	}
 	return barrier.PinInstants(query, zone, func(probe string) (bool, error) {
 		request := wire.Statement{SQL: probe, Postgres: &wire.PostgresSession{Probe: wire.ProbeParameters}}
-		found, err := s.planner.InDuckDB(wire.Forwarded{Statement: request}, nil, sql.Lacks("a view")).Schema(ctx)
+		found, err := s.planner.InDuckDB(wire.Forwarded{Statement: request}, nil, sql.Lacks("a view")).Schema(ctx, sess)
 		if err != nil {
 			return false, err
 		}
@@ -95,8 +99,10 @@ func (s *Tables) sourcesOf(ctx context.Context, query string) (wire.ViewSources,
 }
 
 // outputOf returns the names and types of a view's columns.
-func (s *Tables) outputOf(ctx context.Context, v *wire.View, exactDecimals bool) (*schema.Schema, error) {
-	found, err := s.planner.ViewSchema(ctx, v, exactDecimals)
+func (s *Tables) outputOf(
+	ctx context.Context, sess session.Session, v *wire.View, exactDecimals bool,
+) (*schema.Schema, error) {
+	found, err := s.planner.ViewSchema(ctx, sess, v, exactDecimals)
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +121,7 @@ func (s *Tables) outputOf(ctx context.Context, v *wire.View, exactDecimals bool)
 var errTrialEnded = errors.New("the trial has ended")
 
 // checkViewsAcceptType rejects a new column type with which the query of a view would no longer be valid.
-func (s *Tables) checkViewsAcceptType(ctx context.Context, req wire.AlterTable) error {
+func (s *Tables) checkViewsAcceptType(ctx context.Context, sess session.Session, req wire.AlterTable) error {
 	if req.Cascade || (req.Widen == nil && req.Field == nil) {
 		return nil
 	}
@@ -123,7 +129,7 @@ func (s *Tables) checkViewsAcceptType(ctx context.Context, req wire.AlterTable) 
 	if err != nil {
 		return err
 	}
-	return s.checkViewsAccept(ctx, state, typeChange{
+	return s.checkViewsAccept(ctx, sess, state, typeChange{
 		relation: req.Name,
 		columns:  []string{retypedColumn(ctx, state, req)},
 		alter:    req,
@@ -131,7 +137,7 @@ func (s *Tables) checkViewsAcceptType(ctx context.Context, req wire.AlterTable) 
 }
 
 // CheckReplace is checkViewsAcceptType for a new table or materialized view, which may replace another.
-func (s *Tables) CheckReplace(ctx context.Context, req wire.CreateTable) error {
+func (s *Tables) CheckReplace(ctx context.Context, sess session.Session, req wire.CreateTable) error {
 	if !req.Replace {
 		return nil
 	}
@@ -143,7 +149,7 @@ func (s *Tables) CheckReplace(ctx context.Context, req wire.CreateTable) error {
 	if err != nil {
 		return nil // nothing is replaced, or the catalog rejects it
 	}
-	return s.checkViewsAccept(ctx, state, typeChange{
+	return s.checkViewsAccept(ctx, sess, state, typeChange{
 		relation:    req.Name,
 		columns:     retypedColumns(old.Schema.Fields, req.Fields),
 		replacement: &catalog.CreateTable{CreateTable: req},
@@ -151,7 +157,9 @@ func (s *Tables) CheckReplace(ctx context.Context, req wire.CreateTable) error {
 }
 
 // checkReplaceView is checkViewsAcceptType for a new view, which may replace another.
-func (s *Tables) checkReplaceView(ctx context.Context, v *wire.CreateView, output *schema.Schema) error {
+func (s *Tables) checkReplaceView(
+	ctx context.Context, sess session.Session, v *wire.CreateView, output *schema.Schema,
+) error {
 	state := s.engine.Catalog.ViewIn(ctx)
 	old, exists := access.View(access.ForDDL(ctx), state, v.Name)
 	if !v.Replace || !exists || len(catalog.ViewsOfColumns(state, v.Name, old.Output...)) == 0 {
@@ -160,11 +168,13 @@ func (s *Tables) checkReplaceView(ctx context.Context, v *wire.CreateView, outpu
 
 	change := typeChange{relation: v.Name, columns: old.Output, replacement: &catalog.CreateView{CreateView: *v}}
 	current := sql.CurrentView(old)
-	before, err := s.outputOf(ctx, &wire.View{Name: v.Name, Columns: current.Columns, Query: current.Query}, false)
+	before, err := s.outputOf(
+		ctx, sess, &wire.View{Name: v.Name, Columns: current.Columns, Query: current.Query}, false,
+	)
 	if err == nil { // otherwise any type may change
 		change.columns = retypedColumns(before.Fields, output.Fields)
 	}
-	return s.checkViewsAccept(ctx, state, change)
+	return s.checkViewsAccept(ctx, sess, state, change)
 }
 
 // retypedColumns returns the names of the old columns that have another type in their relation's replacement.
@@ -193,23 +203,23 @@ type typeChange struct {
 // checkViewsAccept rejects a change after which the query of a view would be invalid. Only a binder can tell, so it
 // makes the change in a transaction, binds the views there, and rolls back. No query may be running in the caller's
 // transaction, because it would see the change.
-func (s *Tables) checkViewsAccept(ctx context.Context, state *catalog.State, c typeChange) error {
+func (s *Tables) checkViewsAccept(ctx context.Context, sess session.Session, state *catalog.State, c typeChange) error {
 	views := catalog.ViewsOfColumns(state, c.relation, c.columns...)
 	if len(views) == 0 || catalog.IsReplica(state, c.relation) {
 		return nil
 	}
 
-	if session.Of(ctx).TransactionID == "" { // tarn-sqld cannot enter an implicit transaction
+	if sess.TransactionID == "" { // tarn-sqld cannot enter an implicit transaction
 		ctx = replica.OutsideTransaction(ctx)
 	}
-	failures, err := s.bindAfter(ctx, c, views)
+	failures, err := s.bindAfter(ctx, sess, c, views)
 	if err != nil {
 		return err
 	}
 	caller := access.Caller(ctx, state)
 	columns := `"` + strings.Join(c.columns, `" or "`) + `"`
 	for i, v := range views {
-		if failures[i] == nil || s.checkBinds(ctx, v) != nil { // a view that is broken already prevents nothing
+		if failures[i] == nil || s.checkBinds(ctx, sess, v) != nil { // a view that is broken already prevents nothing
 			continue
 		}
 		problem := fmt.Sprintf("its query does not accept the new type of column %.200s", columns)
@@ -240,14 +250,16 @@ func retypedColumn(ctx context.Context, state *catalog.State, req wire.AlterTabl
 }
 
 // bindAfter returns the result of checkBinds for each view after a change, which it rolls back.
-func (s *Tables) bindAfter(ctx context.Context, c typeChange, views []catalog.BoundView) ([]error, error) {
+func (s *Tables) bindAfter(
+	ctx context.Context, sess session.Session, c typeChange, views []catalog.BoundView,
+) ([]error, error) {
 	failures := make([]error, len(views))
-	trial := func(ctx context.Context) error {
-		if _, err := s.proposeTypeChange(ctx, c); err != nil {
+	trial := func(ctx context.Context, sess session.Session) error {
+		if _, err := s.proposeTypeChange(ctx, sess, c); err != nil {
 			return errTrialEnded // the real change reports it
 		}
 		for i, v := range views {
-			failures[i] = s.checkBinds(ctx, v)
+			failures[i] = s.checkBinds(ctx, sess, v)
 			if ctx.Err() != nil || fault.IsCode(failures[i], fault.Unavailable) {
 				return errors.Join(ctx.Err(), failures[i])
 			}
@@ -255,8 +267,8 @@ func (s *Tables) bindAfter(ctx context.Context, c typeChange, views []catalog.Bo
 		return errTrialEnded
 	}
 
-	err := s.transactions.InSnapshot(ctx, func(ctx context.Context) error {
-		return s.transactions.Atomically(ctx, trial)
+	err := s.transactions.InSnapshot(ctx, sess, func(ctx context.Context, sess session.Session) error {
+		return s.transactions.Atomically(ctx, sess, trial)
 	})
 	if !errors.Is(err, errTrialEnded) {
 		return nil, err
@@ -264,15 +276,15 @@ func (s *Tables) bindAfter(ctx context.Context, c typeChange, views []catalog.Bo
 	return failures, nil
 }
 
-func (s *Tables) proposeTypeChange(ctx context.Context, c typeChange) (catalog.Result, error) {
+func (s *Tables) proposeTypeChange(ctx context.Context, sess session.Session, c typeChange) (catalog.Result, error) {
 	if c.replacement == nil {
-		return s.proposeAlter(ctx, c.alter)
+		return s.proposeAlter(ctx, sess, c.alter)
 	}
-	return action.Propose(ctx, s.engine.Catalog, catalog.Command{Change: c.replacement})
+	return action.Propose(ctx, sess, s.engine.Catalog, catalog.Command{Change: c.replacement})
 }
 
 // checkBinds returns the error that the owner of a view gets for its query, without running it.
-func (s *Tables) checkBinds(ctx context.Context, v catalog.BoundView) error {
-	ctx = session.WithState(ctx, s.engine.Catalog.ViewIn(ctx))
-	return s.services.CheckBinds(ctx, v.Name)
+func (s *Tables) checkBinds(ctx context.Context, sess session.Session, v catalog.BoundView) error {
+	sess = sess.WithState(s.engine.Catalog.ViewIn(ctx))
+	return s.services.CheckBinds(ctx, sess, v.Name)
 }

@@ -86,7 +86,9 @@ func newExecutor(t *testing.T) *Executor {
 	})
 }
 
-func withoutView(context.Context, *catalog.State, *scan.Plan, func(error)) (*scan.Plan, *catalog.Snapshot) {
+func withoutView(
+	context.Context, session.Session, *catalog.State, *scan.Plan, func(error),
+) (*scan.Plan, *catalog.Snapshot) {
 	return nil, nil
 }
 
@@ -106,6 +108,7 @@ type recordedOutput struct {
 }
 
 func (o *recordedOutput) Pages() format.Features                            { return o.pages }
+func (o *recordedOutput) SetDiagnostic()                                    {}
 func (o *recordedOutput) Record(*resultcache.Entry)                         {}
 func (o *recordedOutput) Begin(context.Context, int64, *arrow.Schema) error { return nil }
 func (o *recordedOutput) End() error                                        { return nil }
@@ -122,7 +125,7 @@ func (o *recordedOutput) Write(part scan.Part) error {
 }
 
 func localSession(t *testing.T) session.Session {
-	return session.Session{Caller: auth.ActorOf(auth.AsLocalClient(t.Context()))}
+	return session.Default(auth.AsLocalClient(t.Context()))
 }
 
 // run returns the first column of a statement's result.

@@ -5,14 +5,15 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 )
 
 // PrepareCreate completes and validates a table that an Iceberg engine defines, without creating it.
-func (s *Executor) PrepareCreate(ctx context.Context, req wire.CreateTable) error {
+func (s *Executor) PrepareCreate(ctx context.Context, sess session.Session, req wire.CreateTable) error {
 	if err := s.Tables.CheckSpelling(ctx, req.Name, ""); err != nil {
 		return err
 	}
-	if err := s.bindCreate(ctx, req); err != nil {
+	if err := s.bindCreate(ctx, sess, req); err != nil {
 		return err
 	}
 	if err := s.Tables.CheckCreate(ctx, req); err != nil {
@@ -22,9 +23,9 @@ func (s *Executor) PrepareCreate(ctx context.Context, req wire.CreateTable) erro
 }
 
 // Alter applies a change of an Iceberg engine as ALTER TABLE does. ctx must have a transaction.
-func (s *Executor) Alter(ctx context.Context, req wire.AlterTable) error {
+func (s *Executor) Alter(ctx context.Context, sess session.Session, req wire.AlterTable) error {
 	if err := s.Tables.CheckSpelling(ctx, req.RenameTo, req.Name); err != nil {
 		return err
 	}
-	return s.NewStatement(ctx).RunAlter(ctx, req)
+	return s.NewStatement(sess).RunAlter(ctx, sess, req)
 }

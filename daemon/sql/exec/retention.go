@@ -14,14 +14,15 @@ import (
 
 // DeleteUnheld deletes the rows of a table that match a condition, except archived rows and rows under a legal hold.
 func (s *Executor) DeleteUnheld(ctx context.Context, table string, where *expr.Expr) error {
-	ctx = session.WithArchived(auth.AsNode(ctx), wire.ArchivedSkip)
-	run := s.NewStatement(ctx)
+	ctx = auth.AsNode(ctx)
+	sess := session.Default(ctx).WithArchived(wire.ArchivedSkip)
+	run := s.NewStatement(sess)
 	run.Queries = unheldQueries{s.Planner}
 	m, err := sql.DeleteWhere(table, where.String())
 	if err != nil {
 		return err
 	}
-	_, err = run.Run(ctx, &sql.Change{Modify: m}, wire.Sent{})
+	_, err = run.Run(ctx, sess, &sql.Change{Modify: m}, wire.Sent{})
 	return err
 }
 
@@ -29,6 +30,8 @@ func (s *Executor) DeleteUnheld(ctx context.Context, table string, where *expr.E
 type unheldQueries struct{ *planner.Planner }
 
 // Query implements statement.Queries.
-func (q unheldQueries) Query(ctx context.Context, request wire.Forwarded, out resultset.Sink) error {
-	return q.QueryUnheld(ctx, request, out)
+func (q unheldQueries) Query(
+	ctx context.Context, sess session.Session, request wire.Forwarded, out resultset.Sink,
+) error {
+	return q.QueryUnheld(ctx, sess, request, out)
 }

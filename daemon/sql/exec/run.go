@@ -23,6 +23,9 @@ type Output interface {
 	// SetReads reports what the statement reads, if the client has asked for that.
 	SetReads(reads func() []wire.Read) error
 
+	// SetDiagnostic makes the output send the result even if the node has no quorum.
+	SetDiagnostic()
+
 	// Record makes the output copy the result to a cache entry. Replay sends the result of such an entry.
 	Record(entry *resultcache.Entry)
 	Replay(ctx context.Context, entry *resultcache.Entry) error
@@ -30,7 +33,7 @@ type Output interface {
 
 // Run runs a request in a session, and writes its result to out. A request is SQL, or a wire.Descriptor in JSON.
 func (s *Executor) Run(ctx context.Context, sess session.Session, request []byte, out Output) (err error) {
-	ctx, cancel := context.WithCancelCause(sess.In(ctx))
+	ctx, cancel := context.WithCancelCause(sess.Bind(ctx))
 	defer cancel(nil)
 	ctx, end, err := s.Planner.Track(ctx, cancel)
 	defer func() { err = end(err) }()
@@ -39,18 +42,18 @@ func (s *Executor) Run(ctx context.Context, sess session.Session, request []byte
 	}
 
 	newest := s.engine.Catalog.View()
-	planning := session.WithOneState(ctx, s.engine.Catalog)
-	p, entry, err := s.Planner.PrepareCached(planning, request, out.Pages(), cancel)
+	planning := sess.WithOneState(ctx, s.engine.Catalog)
+	p, entry, err := s.Planner.PrepareCached(ctx, planning, request, out.Pages(), cancel)
 	defer entry.Close()
 	if err != nil {
 		return err
 	}
-	if err := s.Planner.WatchStatement(planning, &p, entry, newest, cancel, out.SetReads); err != nil {
+	if err := s.Planner.WatchStatement(ctx, planning, &p, entry, newest, cancel, out.SetReads); err != nil {
 		return err
 	}
 	if session.IsRevocable(ctx) && planner.IsDiagnostic(p, entry) {
 		sess.IsDiagnostic = true
-		ctx = sess.In(ctx)
+		out.SetDiagnostic()
 	}
 
 	query := activity.Of(ctx)
@@ -60,7 +63,7 @@ func (s *Executor) Run(ctx context.Context, sess session.Session, request []byte
 		return session.OrEndReason(ctx, out.Replay(ctx, entry.Entry))
 	}
 	out.Record(entry.Entry)
-	if err := s.execute(ctx, p, request, cancel, out); err != nil {
+	if err := s.execute(ctx, sess, p, request, cancel, out); err != nil {
 		return err
 	}
 	if entry.Entry != nil {
@@ -72,7 +75,8 @@ func (s *Executor) Run(ctx context.Context, sess session.Session, request []byte
 
 // execute chooses the plan of a prepared request, and runs it. evict cancels ctx.
 func (s *Executor) execute(
-	ctx context.Context, p planner.Prepared, request []byte, evict func(error), out resultset.Sink,
+	ctx context.Context, sess session.Session, p planner.Prepared, request []byte, evict func(error),
+	out resultset.Sink,
 ) error {
 	releaseText, err := s.keepText(ctx, p.Source.SQL)
 	if err != nil {
@@ -82,9 +86,9 @@ func (s *Executor) execute(
 
 	if plan := s.commandPlan(p); plan != nil {
 		activity.Of(ctx).SetPlan(planner.Summarize(p))
-		return plan.Run(ctx, out)
+		return plan.Run(ctx, sess, out)
 	}
-	return s.Planner.RunPrepared(ctx, p, request, evict, out)
+	return s.Planner.RunPrepared(ctx, sess, p, request, evict, out)
 }
 
 // commandPlan returns the plan of a statement that is not a query, or nil.
@@ -100,8 +104,8 @@ func (s *Executor) commandPlan(p planner.Prepared) planner.Plan {
 
 // Describe returns the serialized result schema of a request, without running it.
 func (s *Executor) Describe(ctx context.Context, sess session.Session, request []byte) ([]byte, error) {
-	ctx = sess.In(ctx)
-	p, entry, err := s.Planner.PrepareCached(session.WithOneState(ctx, s.engine.Catalog), request, 0, nil)
+	ctx = sess.Bind(ctx)
+	p, entry, err := s.Planner.PrepareCached(ctx, sess.WithOneState(ctx, s.engine.Catalog), request, 0, nil)
 	defer entry.Close()
 	if err != nil {
 		return nil, err
@@ -110,7 +114,7 @@ func (s *Executor) Describe(ctx context.Context, sess session.Session, request [
 		return entry.Messages[0], nil
 	}
 
-	found, err := s.schemaOf(ctx, p)
+	found, err := s.schemaOf(ctx, sess, p)
 	if err != nil {
 		return nil, err
 	}
@@ -125,12 +129,12 @@ func (s *Executor) Describe(ctx context.Context, sess session.Session, request [
 func (s *Executor) Ticket(
 	ctx context.Context, sess session.Session, request []byte,
 ) (columns, ticket []byte, _ error) {
-	ctx = sess.In(ctx)
-	p, err := s.Planner.PrepareRequest(ctx, request)
+	ctx = sess.Bind(ctx)
+	p, err := s.Planner.PrepareRequest(ctx, sess, request)
 	if err != nil {
 		return nil, nil, err
 	}
-	columns, err = s.schemaOf(ctx, p)
+	columns, err = s.schemaOf(ctx, sess, p)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -138,11 +142,11 @@ func (s *Executor) Ticket(
 	return columns, ticket, err
 }
 
-func (s *Executor) schemaOf(ctx context.Context, p planner.Prepared) ([]byte, error) {
+func (s *Executor) schemaOf(ctx context.Context, sess session.Session, p planner.Prepared) ([]byte, error) {
 	if plan := s.commandPlan(p); plan != nil {
-		return plan.Schema(ctx)
+		return plan.Schema(ctx, sess)
 	}
-	return s.Planner.DescribePrepared(ctx, p)
+	return s.Planner.DescribePrepared(ctx, sess, p)
 }
 
 // writePlan runs a statement that changes tables, rights or other objects of the catalog.
@@ -153,13 +157,13 @@ type writePlan struct {
 }
 
 // Schema implements planner.Plan.
-func (p writePlan) Schema(ctx context.Context) ([]byte, error) {
-	return p.executor.schema(ctx, p.statement)
+func (p writePlan) Schema(ctx context.Context, sess session.Session) ([]byte, error) {
+	return p.executor.schema(ctx, sess, p.statement)
 }
 
 // Run implements planner.Plan.
-func (p writePlan) Run(ctx context.Context, out resultset.Sink) error {
-	if err := p.executor.change(ctx, p.statement, p.watchResult, out); err != nil {
+func (p writePlan) Run(ctx context.Context, sess session.Session, out resultset.Sink) error {
+	if err := p.executor.change(ctx, sess, p.statement, p.watchResult, out); err != nil {
 		return err
 	}
 	if p.statement.Change.Rights != nil {
@@ -175,14 +179,16 @@ type killPlan struct {
 }
 
 // Schema implements planner.Plan.
-func (killPlan) Schema(ctx context.Context) ([]byte, error) { return planner.KilledPlan().Schema(ctx) }
+func (killPlan) Schema(ctx context.Context, sess session.Session) ([]byte, error) {
+	return planner.KilledPlan().Schema(ctx, sess)
+}
 
 // Run implements planner.Plan.
-func (p killPlan) Run(ctx context.Context, out resultset.Sink) error {
+func (p killPlan) Run(ctx context.Context, sess session.Session, out resultset.Sink) error {
 	if _, err := p.kill(ctx, p.request); err != nil {
 		return err
 	}
-	return planner.KilledPlan().Run(ctx, out)
+	return planner.KilledPlan().Run(ctx, sess, out)
 }
 
 // TableRequest returns the request for all rows of a table.

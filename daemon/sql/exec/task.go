@@ -34,7 +34,7 @@ func (s *Executor) ExecuteTask(ctx context.Context, t *catalog.Task, sent wire.S
 		return 0, err
 	}
 	sess := session.Session{Caller: auth.ActorOf(s.asOwnerOf(ctx, t)), Waited: sent.Waited}
-	ctx, cancel := context.WithCancelCause(sess.In(ctx))
+	ctx, cancel := context.WithCancelCause(sess.Bind(ctx))
 	defer cancel(nil)
 	ctx, end, err := s.Planner.Track(ctx, cancel)
 	defer func() {
@@ -46,14 +46,14 @@ func (s *Executor) ExecuteTask(ctx context.Context, t *catalog.Task, sent wire.S
 	}
 
 	planner.NoteText(ctx, wire.Descriptor{Statement: parsed.Source})
-	parsed, err = s.Planner.ResolveNames(ctx, parsed)
+	parsed, err = s.Planner.ResolveNames(ctx, sess, parsed)
 	if err != nil {
 		return 0, err
 	}
-	run := func(ctx context.Context, _ wire.Forwarded, out resultset.Sink) error {
-		return s.change(ctx, parsed, nil, out)
+	run := func(ctx context.Context, sess session.Session, _ wire.Forwarded, out resultset.Sink) error {
+		return s.change(ctx, sess, parsed, nil, out)
 	}
-	_, err = resultset.Collect(ctx, run, wire.Forwarded{}, func(count arrow.RecordBatch) error {
+	_, err = resultset.Collect(ctx, sess, run, wire.Forwarded{}, func(count arrow.RecordBatch) error {
 		for _, n := range count.Column(0).(*array.Int64).Int64Values() {
 			rows += n
 		}

@@ -30,9 +30,10 @@ import (
 // change runs a SQL statement that changes tables, and sends its row count or its RETURNING rows. watchResult may be
 // nil.
 func (s *Executor) change(
-	ctx context.Context, parsed *sql.Statement, watchResult func() error, out resultset.Sink,
+	ctx context.Context, sess session.Session, parsed *sql.Statement, watchResult func() error, out resultset.Sink,
 ) error {
-	ctx, sent, err := sentAs(ctx, parsed.Source.ID)
+	sess.StatementID = cmp.Or(parsed.Source.ID, sess.StatementID)
+	sent, err := sentAs(ctx, sess, parsed.Source.ID)
 	if err != nil {
 		return err
 	}
@@ -47,17 +48,17 @@ func (s *Executor) change(
 
 	kept := s.memory.Keep(ctx)
 	defer kept.Close()
-	wanted := ctx
+	wanted := sess
 	if c.Modified() != "" {
 		// skipping archived rows would change the result, and they cannot be restored while the statement blocks merges
-		ctx = session.WithArchived(ctx, wire.ArchivedFail)
+		sess = sess.WithArchived(wire.ArchivedFail)
 	}
-	node := s.NewStatement(ctx)
+	node := s.NewStatement(sess)
 	node.Source = parsed.Source
 	node.Memory = kept
 	isKnown := s.engine.Catalog.ViewIn(ctx).HasStatement(sent.Producer)
-	receipt, err := node.Run(ctx, c, sent)
-	mayRestore := session.Of(wanted).Archived == wire.ArchivedRestore
+	receipt, err := node.Run(ctx, sess, c, sent)
+	mayRestore := wanted.Archived == wire.ArchivedRestore
 	for try := 0; fault.IsCode(err, fault.Archived) && mayRestore && try < 3; try++ {
 		if needed, is := errors.AsType[*scan.ArchivedError](err); is {
 			if fault.IsCode(s.orHeld(ctx, c.Modified(), err), fault.Held) {
@@ -66,16 +67,16 @@ func (s *Executor) change(
 			if err := s.Planner.RestoreArchived(ctx, needed); err != nil {
 				return err
 			}
-			receipt, err = node.Run(ctx, c, sent)
+			receipt, err = node.Run(ctx, sess, c, sent)
 			continue
 		}
-		receipt, err = node.Run(wanted, c, sent) // tarn-sqld requests the rows, which are restored by now
+		receipt, err = node.Run(ctx, wanted, c, sent) // tarn-sqld requests the rows, which are restored by now
 	}
 	if err != nil && parsed.Source.IsPostgreSQL() && txn.IsSentAgain(err) {
 		return err // the transaction goes on
 	}
 	if err != nil {
-		s.Transactions.Abort(ctx, err) // also if the client has canceled the statement
+		s.Transactions.Abort(ctx, sess, err) // also if the client has canceled the statement
 		return s.FenceKilled(ctx, sent.BatchID, s.orHeld(ctx, c.Modified(), err))
 	}
 
@@ -128,11 +129,11 @@ func (s *Executor) keepText(ctx context.Context, text string) (release func(), _
 }
 
 // bindCreate evaluates the defaults in a client's table definition. Only CREATE MATERIALIZED VIEW may define a view.
-func (s *Executor) bindCreate(ctx context.Context, req wire.CreateTable) error {
+func (s *Executor) bindCreate(ctx context.Context, sess session.Session, req wire.CreateTable) error {
 	if req.Options.View != nil {
 		return fault.Errorf(fault.InvalidArgument, "the option view cannot be set").WithHint("CREATE MATERIALIZED VIEW")
 	}
-	return s.NewStatement(ctx).BindDefaults(ctx, req.Fields)
+	return s.NewStatement(sess).BindDefaults(ctx, sess, req.Fields)
 }
 
 // Register adds the actions of the SQL layer. Those that may have defaults are handled here, because the node must
@@ -143,36 +144,38 @@ func (s *Executor) Register(h action.Handlers) {
 	s.Transactions.Register(h)
 
 	action.Handle(h, wire.ActionResolve, s.resolveWrite)
-	action.Handle(h, wire.ActionCreateTable, func(ctx context.Context, req wire.CreateTable) (wire.TableInfo, error) {
+	create := func(ctx context.Context, sess session.Session, req wire.CreateTable) (wire.TableInfo, error) {
 		if err := s.Tables.CheckSpelling(ctx, req.Name, ""); err != nil {
 			return wire.TableInfo{}, err
 		}
-		if err := s.bindCreate(ctx, req); err != nil {
+		if err := s.bindCreate(ctx, sess, req); err != nil {
 			return wire.TableInfo{}, err
 		}
-		return s.Tables.Create(ctx, req)
-	})
-	action.Handle(h, wire.ActionAlterTable, func(ctx context.Context, req wire.AlterTable) (wire.TableInfo, error) {
+		return s.Tables.Create(ctx, sess, req)
+	}
+	action.HandleInSession(h, wire.ActionCreateTable, create)
+	alter := func(ctx context.Context, sess session.Session, req wire.AlterTable) (wire.TableInfo, error) {
 		if err := s.Tables.CheckSpelling(ctx, req.RenameTo, req.Name); err != nil {
 			return wire.TableInfo{}, err
 		}
 		req.ValidatedAt = 0
-		if err := s.NewStatement(ctx).BindAlter(ctx, &req); err != nil {
+		if err := s.NewStatement(sess).BindAlter(ctx, sess, &req); err != nil {
 			return wire.TableInfo{}, err
 		}
-		return s.Tables.Alter(ctx, req)
-	})
+		return s.Tables.Alter(ctx, sess, req)
+	}
+	action.HandleInSession(h, wire.ActionAlterTable, alter)
 }
 
 // NewStatement returns the executor for a call's SQL statement.
-func (s *Executor) NewStatement(ctx context.Context) *statement.Node {
+func (s *Executor) NewStatement(sess session.Session) *statement.Node {
 	return &statement.Node{
 		Ingester:     s.engine.Ingester(),
 		Queries:      s.Planner,
 		Tables:       s.Tables,
 		Transactions: s.Transactions,
 		Services:     s.services.Statements,
-		DryRun:       session.Of(ctx).IsDryRun,
+		DryRun:       sess.IsDryRun,
 	}
 }
 
@@ -193,27 +196,23 @@ func (s *Executor) orHeld(ctx context.Context, table string, err error) error {
 	)))
 }
 
-// sentAs identifies a statement by the id that the client has assigned. The session of the returned context has that
-// id.
-func sentAs(ctx context.Context, id string) (context.Context, wire.Sent, error) {
+// sentAs identifies a statement by the id that the client has assigned.
+func sentAs(ctx context.Context, sess session.Session, id string) (wire.Sent, error) {
 	if id == "" { // the client will not send the statement again
-		return ctx, wire.Sent{}, nil
+		return wire.Sent{}, nil
 	}
 	if err := session.CheckStatementID(id); err != nil {
-		return ctx, wire.Sent{}, err
+		return wire.Sent{}, err
 	}
-
-	sess := session.Of(ctx)
-	sess.StatementID = id
 	batch := wire.BatchID{Producer: session.Scoped(ctx, id), Seq: 1}
-	return sess.In(ctx), wire.Sent{BatchID: batch, Waited: sess.Waited}, nil
+	return wire.Sent{BatchID: batch, Waited: sess.Waited}, nil
 }
 
 // schema returns the serialized result schema of a statement that changes tables, without running it.
-func (s *Executor) schema(ctx context.Context, parsed *sql.Statement) ([]byte, error) {
-	node := s.NewStatement(ctx)
+func (s *Executor) schema(ctx context.Context, sess session.Session, parsed *sql.Statement) ([]byte, error) {
+	node := s.NewStatement(sess)
 	node.Source = parsed.Source
-	found, err := node.Schema(ctx, parsed.Change)
+	found, err := node.Schema(ctx, sess, parsed.Change)
 	if err != nil {
 		return nil, err
 	}
@@ -237,7 +236,7 @@ func withCommand(result *arrow.Schema, parsed *sql.Statement, node *statement.No
 }
 
 // ReplaceWhere makes a load replace the rows that match a condition; see statement.Node.ReplaceWhere.
-func (s *Executor) ReplaceWhere(ctx context.Context, load *ingest.Load, put *wire.Put) error {
-	err := s.NewStatement(ctx).ReplaceWhere(session.WithArchived(ctx, wire.ArchivedFail), load, put.Where)
+func (s *Executor) ReplaceWhere(ctx context.Context, sess session.Session, load *ingest.Load, put *wire.Put) error {
+	err := s.NewStatement(sess).ReplaceWhere(ctx, sess.WithArchived(wire.ArchivedFail), load, put.Where)
 	return s.orHeld(ctx, put.Table, err)
 }

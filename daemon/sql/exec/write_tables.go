@@ -9,24 +9,28 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 )
 
 // CommitWrite commits the changes and positions of a write together. batches has the rows of each change.
-func (s *Executor) CommitWrite(ctx context.Context, req *wire.Write, batches []arrow.RecordBatch) error {
+func (s *Executor) CommitWrite(
+	ctx context.Context, sess session.Session, req *wire.Write, batches []arrow.RecordBatch,
+) error {
 
 	tables := changedTables(ctx, s.engine.Catalog.View(), req)
 	contender := conflict.NewContender(conflict.Transaction, s.engine.Ingester().Leases, tables...)
 	rows := int64(0)
-	err := s.Transactions.AtomicallyWith(ctx, contender, func(ctx context.Context) (err error) {
+	write := func(ctx context.Context, sess session.Session) (err error) {
 		for _, move := range req.Positions { // first, so that a stale writer writes no files
-			if err := s.Transactions.MovePosition(ctx, move); err != nil {
+			if err := s.Transactions.MovePosition(ctx, sess, move); err != nil {
 				return conflict.Final(err) // a retry would find the same conflict
 			}
 		}
 		rows, err = s.applyChanges(ctx, req.Changes, batches)
 		return err
-	})
+	}
+	err := s.Transactions.AtomicallyWith(ctx, sess, contender, write)
 	if err == nil {
 		s.committed.Add(rows)
 	}

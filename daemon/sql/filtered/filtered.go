@@ -23,14 +23,15 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/lru"
 )
 
 // Rows runs a query as the caller, in a catalog state. Each batch is valid until the next.
-type Rows func(context.Context, *catalog.State, *expr.Query) iter.Seq2[arrow.RecordBatch, error]
+type Rows func(context.Context, session.Session, *catalog.State, *expr.Query) iter.Seq2[arrow.RecordBatch, error]
 
 // Scan runs a query on a snapshot, without the caller's restriction. Each batch is valid until the next.
-type Scan func(context.Context, *catalog.Snapshot, *expr.Query) iter.Seq2[arrow.RecordBatch, error]
+type Scan func(context.Context, session.Session, *catalog.Snapshot, *expr.Query) iter.Seq2[arrow.RecordBatch, error]
 
 // Service caches the counts and sizes of filtered segments. It is safe for concurrent use.
 type Service struct {
@@ -57,6 +58,7 @@ type Table struct {
 	Info wire.TableInfo
 
 	*Service
+	sess   session.Session
 	view   *catalog.State
 	snap   *catalog.Snapshot
 	policy *expr.Expr // the condition for visible rows; nil: no row policy applies
@@ -95,7 +97,9 @@ func Describe(ctx context.Context, view *catalog.State, t *catalog.Snapshot) wir
 
 // Open returns the caller's part of a table version, or nil if the caller may read all of it. The caller must meet
 // access.Select. It fails with fault.PermissionDenied if that part cannot be presented as files.
-func (s *Service) Open(ctx context.Context, view *catalog.State, t *catalog.Snapshot) (*Table, error) {
+func (s *Service) Open(
+	ctx context.Context, sess session.Session, view *catalog.State, t *catalog.Snapshot,
+) (*Table, error) {
 	r := access.Of(ctx, view, t).Restriction(t.Schema, time.Time{})
 	if r == nil {
 		return nil, nil
@@ -103,7 +107,7 @@ func (s *Service) Open(ctx context.Context, view *catalog.State, t *catalog.Snap
 	if replica.TransactionOf(ctx) != nil { // other commits may get the ids of its schemas, which are cache keys
 		return nil, fault.Errorf(fault.Unsupported, "filtered files cannot be read in a transaction")
 	}
-	f := &Table{Info: Describe(ctx, view, t), Service: s, view: view, snap: t, policy: r.Where}
+	f := &Table{Info: Describe(ctx, view, t), Service: s, sess: sess, view: view, snap: t, policy: r.Where}
 	return f, f.checkImmutable(ctx, r)
 }
 

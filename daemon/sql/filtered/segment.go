@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/sql/filesizes"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/format"
 )
 
@@ -64,11 +65,10 @@ func (t *Table) count(ctx context.Context, seg *catalog.Segment, v catalog.Versi
 	if found {
 		return n, nil
 	}
-	for batch, err := range t.rows(
-		context.WithValue(ctx, countingKey{}, true),
-		t.view,
-		t.query(seg, v, []expr.Item{{Expr: &expr.Expr{Op: expr.Count, Args: []*expr.Expr{{Op: expr.Star}}}}}),
-	) {
+	sess := t.sess
+	sess.MayNameHidden = true
+	countAll := &expr.Expr{Op: expr.Count, Args: []*expr.Expr{{Op: expr.Star}}}
+	for batch, err := range t.rows(ctx, sess, t.view, t.query(seg, v, []expr.Item{{Expr: countAll}})) {
 		if err != nil {
 			return 0, err
 		}
@@ -116,17 +116,16 @@ func (t *Table) withFile(ctx context.Context, segment string) (*catalog.Segment,
 	return seg, nil
 }
 
-// countingKey marks the queries that find out whether a segment has visible rows.
-type countingKey struct{}
-
 // CheckSegments rejects a query under a row policy that names a segment without visible rows, as if the segment did not
 // exist. Otherwise the caller could find the hidden segments and their numbers of blocks. snap is the result of
 // access.Query.
-func (s *Service) CheckSegments(ctx context.Context, view *catalog.State, snap *catalog.Snapshot, q *expr.Query) error {
-	if len(q.Segments) == 0 || q.Restriction == nil || q.Restriction.Where == nil || ctx.Value(countingKey{}) != nil {
+func (s *Service) CheckSegments(
+	ctx context.Context, sess session.Session, view *catalog.State, snap *catalog.Snapshot, q *expr.Query,
+) error {
+	if len(q.Segments) == 0 || q.Restriction == nil || q.Restriction.Where == nil || sess.MayNameHidden {
 		return nil
 	}
-	t, err := s.Open(ctx, view, snap)
+	t, err := s.Open(ctx, sess, view, snap)
 	if t == nil || err != nil {
 		return err
 	}
@@ -158,7 +157,7 @@ func (t *Table) Layout(ctx context.Context, segment string, text bool) (wire.Lay
 		func(block int) iter.Seq2[arrow.RecordBatch, error] {
 			q := t.query(seg, t.snap.Version, t.columns())
 			q.Blocks = &expr.Blocks{First: block, End: block + 1}
-			return t.rows(ctx, t.view, q)
+			return t.rows(ctx, t.sess, t.view, q)
 		})
 	if err == nil {
 		const columnBytes, blockBytes = 100, 80 // estimates; blockBytes is for each column

@@ -41,7 +41,7 @@ func (t *Table) State(ctx context.Context, seg *catalog.Segment) (int64, error) 
 func (t *Table) visibleRows(ctx context.Context, seg *catalog.Segment) (*roaring.Bitmap, error) {
 	rows := roaring.New()
 	q := &expr.Query{Table: t.Info.Name, Select: []expr.Item{{Expr: expr.Col(wire.RowID)}}, Where: t.policy}
-	for batch, err := range t.scan(ctx, t.snap.WithSegments([]*catalog.Segment{seg}), q) {
+	for batch, err := range t.scan(ctx, t.sess, t.snap.WithSegments([]*catalog.Segment{seg}), q) {
 		if err != nil {
 			return nil, err
 		}

@@ -20,8 +20,8 @@ import (
 
 // exchange returns the nodes over which a scan can be distributed. A retried call that may have crashed a node (see
 // wire.SuspectHeader) runs only locally, so that it cannot crash more nodes.
-func (s *Planner) exchange(ctx context.Context, p *scan.Plan) scan.Exchange {
-	if s.peers == nil || session.Of(ctx).IsSuspect || !session.CanDistribute(ctx) || p.IsLocal() {
+func (s *Planner) exchange(ctx context.Context, sess session.Session, p *scan.Plan) scan.Exchange {
+	if s.peers == nil || sess.IsSuspect || !session.CanDistribute(ctx) || p.IsLocal() {
 		return scan.Exchange{}
 	}
 	view := s.engine.Catalog.View()
@@ -143,7 +143,8 @@ const catchUpTimeout = 5 * time.Second
 
 // ServeFragment executes a fragment of another node's scan. evict cancels ctx. send may keep its argument.
 func (s *Planner) ServeFragment(
-	ctx context.Context, request []byte, meter *progress.Meter, evict func(error), send func([]byte) error,
+	ctx context.Context, sess session.Session, request []byte, meter *progress.Meter, evict func(error),
+	send func([]byte) error,
 ) error {
 	share, err := scan.ParseFragment(request)
 	if err != nil {
@@ -154,7 +155,7 @@ func (s *Planner) ServeFragment(
 	defer cancel()
 	view, _ := s.engine.Catalog.StateAt(catchingUp, share.Index) // with an older state Serve returns an error
 
-	opts := s.ScanOptions(ctx, evict)
+	opts := s.ScanOptions(ctx, sess, evict)
 	opts.Meter = meter
 	return share.Serve(ctx, view, s.engine.Readers, opts, send)
 }

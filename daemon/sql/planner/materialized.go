@@ -12,14 +12,16 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/session"
 )
 
-// withNewestState returns a context for planning a query again, after the query has retyped a view; see
+// withNewestState returns a session for planning a query again, after the query has retyped a view; see
 // MaterializedViews.RetypeOutdated.
-func (s *Planner) withNewestState(ctx context.Context) context.Context {
-	return session.WithState(ctx, s.engine.Catalog.View())
+func (s *Planner) withNewestState(sess session.Session) session.Session {
+	return sess.WithState(s.engine.Catalog.View())
 }
 
 // retypeOutdated is MaterializedViews.RetypeOutdated for a name that the caller may query.
-func (s *Planner) retypeOutdated(ctx context.Context, state *catalog.State, name string) (bool, error) {
+func (s *Planner) retypeOutdated(
+	ctx context.Context, sess session.Session, state *catalog.State, name string,
+) (bool, error) {
 	if !catalog.IsAdditiveView(state, name) { // cheaper than Resolve, for every table of every query
 		return false, nil
 	}
@@ -27,7 +29,7 @@ func (s *Planner) retypeOutdated(ctx context.Context, state *catalog.State, name
 	if err != nil {
 		return false, nil // the query reports any error
 	}
-	return s.services.Views.RetypeOutdated(ctx, state, t)
+	return s.services.Views.RetypeOutdated(ctx, sess, state, t)
 }
 
 // currentInfo is InfoFor for a query of a table's current rows.
@@ -48,7 +50,8 @@ func readsCurrent(q *expr.Query) bool {
 // planCurrent is scan.New for the newest version of an additive or stopped view. It pins q to a version of the view's
 // source, unless it is pinned.
 func (s *Planner) planCurrent(
-	ctx context.Context, view *catalog.State, t *catalog.Snapshot, q *expr.Query, opts scan.Options,
+	ctx context.Context, sess session.Session, view *catalog.State, t *catalog.Snapshot, q *expr.Query,
+	opts scan.Options,
 ) (*scan.Plan, error) {
 	if q.At.Source == 0 {
 		q.At.Source = s.services.Views.SourceVersion(view, t)
@@ -56,7 +59,7 @@ func (s *Planner) planCurrent(
 	if opts.Evict == nil { // the plan is not run
 		return scan.New(ctx, t, q, opts)
 	}
-	pending, err := s.services.Views.Pending(ctx, view, t, q.At.Source, opts.Evict)
+	pending, err := s.services.Views.Pending(ctx, sess, view, t, q.At.Source, opts.Evict)
 	if err != nil {
 		return nil, err
 	}
@@ -65,12 +68,12 @@ func (s *Planner) planCurrent(
 
 // useView replaces the plan of a query with a plan over a materialized view, if a view has its result. evict cancels
 // ctx.
-func (s *Planner) useView(ctx context.Context, p *Prepared, evict func(error)) {
-	if p.plan == nil || p.Refusal != nil || session.Of(ctx).Archived == wire.ArchivedSkip {
+func (s *Planner) useView(ctx context.Context, sess session.Session, p *Prepared, evict func(error)) {
+	if p.plan == nil || p.Refusal != nil || sess.Archived == wire.ArchivedSkip {
 		return
 	}
 	state := s.engine.Catalog.ViewIn(ctx)
-	plan, view := s.services.Views.Rewrite(ctx, state, p.plan, evict)
+	plan, view := s.services.Views.Rewrite(ctx, sess, state, p.plan, evict)
 	if plan == nil {
 		return
 	}

@@ -7,19 +7,22 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
 // ResolveNames gives the names in a statement their stored spelling. Reads, writes and DDL all pass through it, and
 // everything after it compares names exactly.
-func (s *Planner) ResolveNames(ctx context.Context, parsed *sql.Statement) (*sql.Statement, error) {
+func (s *Planner) ResolveNames(
+	ctx context.Context, sess session.Session, parsed *sql.Statement,
+) (*sql.Statement, error) {
 	return parsed.Resolve(func(name sql.Name) (string, error) {
 		// An exact match needs no linearizable read: if the table is gone, the statement will not find it.
 		isExact := name.Class == sql.RelationName && access.SeesName(ctx, s.engine.Catalog.ViewIn(ctx), name.Text)
 		if isExact || !needsQuorum(name.Text) {
 			return name.Text, nil
 		}
-		view, err := s.state(ctx)
+		view, err := sess.State(ctx, s.engine.Catalog)
 		if err != nil {
 			return "", err
 		}

@@ -21,15 +21,17 @@ import (
 const maxParameterTypeBytes = 2 << 20
 
 // parameterTypes handles wire.ActionParameterTypes.
-func (s *Planner) parameterTypes(ctx context.Context, req wire.Statement) (types wire.ParameterTypes, _ error) {
+func (s *Planner) parameterTypes(
+	ctx context.Context, sess session.Session, req wire.Statement,
+) (types wire.ParameterTypes, _ error) {
 	tree, count, err := s.parseForInference(ctx, req.SQL)
 	if err != nil {
 		return types, err
 	}
-	ctx = session.WithOneState(ctx, s.engine.Catalog)
+	sess = sess.WithOneState(ctx, s.engine.Catalog)
 	parameters, err := infer.Parameters(ctx, tree, count, infer.Catalog{
-		Columns:  func(table *syntax.TableRef) (*schema.Schema, error) { return s.targetColumns(ctx, table) },
-		Describe: func(query string) (arrow.DataType, error) { return s.columnType(ctx, query, req.TimeZone) },
+		Columns:  func(table *syntax.TableRef) (*schema.Schema, error) { return s.targetColumns(ctx, sess, table) },
+		Describe: func(query string) (arrow.DataType, error) { return s.columnType(ctx, sess, query, req.TimeZone) },
 	})
 	if err != nil {
 		return types, err
@@ -68,9 +70,11 @@ func (s *Planner) parseForInference(ctx context.Context, text string) (_ syntax.
 }
 
 // targetColumns implements infer.Catalog.Columns. Unlike a query, it needs no SELECT privilege.
-func (s *Planner) targetColumns(ctx context.Context, table *syntax.TableRef) (*schema.Schema, error) {
+func (s *Planner) targetColumns(
+	ctx context.Context, sess session.Session, table *syntax.TableRef,
+) (*schema.Schema, error) {
 	name := wire.JoinName(table.Schema(), table.Name())
-	list, err := s.findTables(ctx, wire.FindTables{Names: []string{name}})
+	list, err := s.findTables(ctx, sess, wire.FindTables{Names: []string{name}})
 	if err != nil {
 		return nil, unlessInvalid(err)
 	}
@@ -82,14 +86,14 @@ func (s *Planner) targetColumns(ctx context.Context, table *syntax.TableRef) (*s
 }
 
 // columnType implements infer.Catalog.Describe.
-func (s *Planner) columnType(ctx context.Context, query, zone string) (arrow.DataType, error) {
+func (s *Planner) columnType(ctx context.Context, sess session.Session, query, zone string) (arrow.DataType, error) {
 	parse := func() (*sql.Statement, error) { return sql.ParseStatement(wire.Statement{SQL: query, TimeZone: zone}) }
-	p, err := s.prepare(ctx, len(query), parse, nil)
+	p, err := s.prepare(ctx, sess, len(query), parse, nil)
 	if err != nil || p.Change != nil {
 		return nil, unlessInvalid(err)
 	}
-	defer s.planJoins(ctx, &p, nil, true)()
-	serialized, err := s.resultSchema(ctx, p)
+	defer s.planJoins(ctx, sess, &p, nil, true)()
+	serialized, err := s.resultSchema(ctx, sess, p)
 	if err != nil {
 		return nil, unlessInvalid(err)
 	}

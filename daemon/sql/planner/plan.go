@@ -14,13 +14,13 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/session"
 )
 
-// Plan is one way to run a statement. It belongs to the session in which it was prepared.
+// Plan is one way to run a statement. It must run for the caller for whom it was prepared.
 type Plan interface {
 	// Schema returns the serialized Arrow schema of the result, without running the statement.
-	Schema(ctx context.Context) ([]byte, error)
+	Schema(ctx context.Context, sess session.Session) ([]byte, error)
 
 	// Run runs the statement once, and writes its result to out.
-	Run(ctx context.Context, out resultset.Sink) error
+	Run(ctx context.Context, sess session.Session, out resultset.Sink) error
 }
 
 // queryPlan returns the plan of a prepared query. source returns its SQL, in case tarn-sqld has to run it.
@@ -39,8 +39,8 @@ func (s *Planner) queryPlan(p Prepared, source func() wire.Forwarded) Plan {
 }
 
 // resultSchema returns the serialized result schema of a query whose joins are planned.
-func (s *Planner) resultSchema(ctx context.Context, p Prepared) ([]byte, error) {
-	return s.queryPlan(p, func() wire.Forwarded { return wire.Forwarded{Statement: p.Source} }).Schema(ctx)
+func (s *Planner) resultSchema(ctx context.Context, sess session.Session, p Prepared) ([]byte, error) {
+	return s.queryPlan(p, func() wire.Forwarded { return wire.Forwarded{Statement: p.Source} }).Schema(ctx, sess)
 }
 
 // SerializeSchema returns the result of Plan.Schema for some columns.
@@ -52,12 +52,12 @@ func SerializeSchema(columns *arrow.Schema) []byte {
 type constantPlan struct{ rows arrow.RecordBatch }
 
 // Schema implements Plan.
-func (p constantPlan) Schema(context.Context) ([]byte, error) {
+func (p constantPlan) Schema(context.Context, session.Session) ([]byte, error) {
 	return SerializeSchema(p.rows.Schema()), nil
 }
 
 // Run implements Plan.
-func (p constantPlan) Run(ctx context.Context, out resultset.Sink) error {
+func (p constantPlan) Run(ctx context.Context, sess session.Session, out resultset.Sink) error {
 	activity.Of(ctx).AddResult(p.rows.NumRows(), 0)
 	return resultset.Send(ctx, out, p.rows.Schema(), p.rows)
 }
@@ -69,17 +69,17 @@ type filesPlan struct {
 }
 
 // Schema implements Plan.
-func (p filesPlan) Schema(context.Context) ([]byte, error) {
+func (p filesPlan) Schema(context.Context, session.Session) ([]byte, error) {
 	return SerializeSchema(p.files.Schema), nil
 }
 
 // Run implements Plan.
-func (p filesPlan) Run(ctx context.Context, out resultset.Sink) error {
+func (p filesPlan) Run(ctx context.Context, sess session.Session, out resultset.Sink) error {
 	if err := out.Begin(ctx, 0, p.files.Schema); err != nil {
 		return err
 	}
 	write := func(rows arrow.RecordBatch) error { return out.Write(scan.Part{Batch: rows}) }
-	if err := p.files.Run(ctx, p.evict, write); err != nil {
+	if err := p.files.Run(ctx, sess, p.evict, write); err != nil {
 		return session.OrEndReason(ctx, err)
 	}
 	return out.End()
@@ -88,18 +88,18 @@ func (p filesPlan) Run(ctx context.Context, out resultset.Sink) error {
 // RunPrepared completes the plan of a client's query with its joins and materialized views, and runs it. p must be
 // prepared from request. evict cancels ctx.
 func (s *Planner) RunPrepared(
-	ctx context.Context, p Prepared, request []byte, evict func(error), out resultset.Sink,
+	ctx context.Context, sess session.Session, p Prepared, request []byte, evict func(error), out resultset.Sink,
 ) error {
-	defer s.planJoins(ctx, &p, evict, false /* schemaOnly */)()
-	s.useView(ctx, &p, evict)
+	defer s.planJoins(ctx, sess, &p, evict, false /* schemaOnly */)()
+	s.useView(ctx, sess, &p, evict)
 	activity.Of(ctx).SetPlan(Summarize(p))
-	return s.clientPlan(p, request).Run(ctx, out)
+	return s.clientPlan(p, request).Run(ctx, sess, out)
 }
 
 // DescribePrepared returns the serialized result schema of a client's query. It reads no rows.
-func (s *Planner) DescribePrepared(ctx context.Context, p Prepared) ([]byte, error) {
-	defer s.planJoins(ctx, &p, nil, true /* schemaOnly */)()
-	return s.clientPlan(p, nil).Schema(ctx)
+func (s *Planner) DescribePrepared(ctx context.Context, sess session.Session, p Prepared) ([]byte, error) {
+	defer s.planJoins(ctx, sess, &p, nil, true /* schemaOnly */)()
+	return s.clientPlan(p, nil).Schema(ctx, sess)
 }
 
 // clientPlan is queryPlan for a client's request, which may also be a setting or a ping.

@@ -42,18 +42,18 @@ func (p *duckDBPlan) parsed() syntax.Stmt {
 }
 
 // Schema implements Plan.
-func (p *duckDBPlan) Schema(ctx context.Context) ([]byte, error) {
+func (p *duckDBPlan) Schema(ctx context.Context, sess session.Session) ([]byte, error) {
 	request, node, err := p.planner.beyondEngine(ctx, p.request, p.refusal)
 	if err != nil {
 		return nil, err
 	}
-	return p.planner.relay.Schema(ctx, node, request)
+	return p.planner.relay.Schema(ctx, sess, node, request)
 }
 
 // Run implements Plan.
-func (p *duckDBPlan) Run(ctx context.Context, out resultset.Sink) error {
+func (p *duckDBPlan) Run(ctx context.Context, sess session.Session, out resultset.Sink) error {
 	if p.request.SQL != "" && syncstate.HasReplicas(p.planner.engine.Catalog.View()) {
-		state, err := p.planner.state(ctx)
+		state, err := sess.State(ctx, p.planner.engine.Catalog)
 		if err != nil {
 			return err
 		}
@@ -61,18 +61,18 @@ func (p *duckDBPlan) Run(ctx context.Context, out resultset.Sink) error {
 			return err
 		}
 	}
-	return p.forward(ctx, out)
+	return p.forward(ctx, sess, out)
 }
 
 // forward sends the request to a tarn-sqld, and passes its messages on.
-func (p *duckDBPlan) forward(ctx context.Context, out resultset.Sink) error {
+func (p *duckDBPlan) forward(ctx context.Context, sess session.Session, out resultset.Sink) error {
 	s := p.planner
 	statement, node, err := s.beyondEngine(ctx, p.request, p.refusal)
 	if err != nil {
 		return err
 	}
 	if node == "" {
-		statement.Tables = p.prefetchTables(ctx)
+		statement.Tables = p.prefetchTables(ctx, sess)
 	} else if tx := replica.TransactionOf(ctx); tx != nil {
 		tx.NoteUnknownReads()
 	}
@@ -83,9 +83,10 @@ func (p *duckDBPlan) forward(ctx context.Context, out resultset.Sink) error {
 	case node != "" && p.readsBarrier(ctx, statement.Tables):
 		run = s.relay.QueryInSnapshot
 	case node == "" && replica.TransactionOf(ctx) == nil && p.readsBarrier(ctx, statement.Tables):
-		return s.transactions.InNewSnapshot(ctx, session.User(ctx), func(snapshot context.Context) error {
-			return p.forward(snapshot, out)
-		})
+		forward := func(ctx context.Context, sess session.Session) error {
+			return p.forward(ctx, sess, out)
+		}
+		return s.transactions.InNewSnapshot(ctx, sess, session.User(ctx), forward)
 	}
 
 	if err := out.Begin(ctx, 0, nil); err != nil { // there may be several tables
@@ -98,7 +99,7 @@ func (p *duckDBPlan) forward(ctx context.Context, out resultset.Sink) error {
 	ctx, forget := s.meters.Share(ctx, s.meters.Of(ctx))
 	defer forget()
 
-	err = session.OrEndReason(ctx, run(ctx, node, statement, func(m *flight.FlightData) error {
+	err = session.OrEndReason(ctx, run(ctx, sess, node, statement, func(m *flight.FlightData) error {
 		if header, err := wire.VerifyMessage(m.DataHeader); err == nil && !statement.Generated {
 			query.AddResult(header.Rows, 0)
 		}
@@ -119,7 +120,7 @@ const maxShortStatement = 1024
 
 // prefetchTables describes the tables of a client's short query, which saves tarn-sqld a call to the node. Otherwise it
 // returns nil; tarn-sqld then calls the node itself, and reports any error.
-func (p *duckDBPlan) prefetchTables(ctx context.Context) *wire.TableList {
+func (p *duckDBPlan) prefetchTables(ctx context.Context, sess session.Session) *wire.TableList {
 	if p.request.Generated || p.request.View != nil || len(p.request.SQL) > maxShortStatement {
 		return nil
 	}
@@ -131,7 +132,7 @@ func (p *duckDBPlan) prefetchTables(ctx context.Context) *wire.TableList {
 		names = append(names, describedTable(p.parsed())...)
 	}
 
-	list, err := p.planner.findTables(ctx, wire.FindTables{Names: names})
+	list, err := p.planner.findTables(ctx, sess, wire.FindTables{Names: names})
 	if err != nil {
 		return nil
 	}
@@ -172,13 +173,15 @@ func tableNames(statement syntax.Stmt) (names []string) {
 }
 
 // ViewSchema returns the schema of a view, which may not be in the catalog yet.
-func (s *Planner) ViewSchema(ctx context.Context, v *wire.View, exactDecimals bool) ([]byte, error) {
+func (s *Planner) ViewSchema(
+	ctx context.Context, sess session.Session, v *wire.View, exactDecimals bool,
+) ([]byte, error) {
 	request := wire.Forward(syntax.Format(syntax.SelectAll(syntax.NewTable(v.Name))))
 	request.View = v
 	request.ExactDecimals = exactDecimals
 	request.Generated = true
 	refusal := sql.Lacks(fmt.Sprintf("view %q", v.Name)).WithHint("query its tables")
-	return s.InDuckDB(request, nil, refusal).Schema(ctx)
+	return s.InDuckDB(request, nil, refusal).Schema(ctx, sess)
 }
 
 // beyondEngine builds the tarn-sqld request for a statement that the built-in engine has rejected, and finds a node
@@ -232,7 +235,7 @@ func withoutSQLD(text string, refusal error, state, remedy string) error {
 
 // AnswerStatement runs a statement for a node that has no tarn-sqld. meter counts the rows read.
 func (s *Planner) AnswerStatement(
-	ctx context.Context, request []byte, meter *progress.Meter, send func([]byte) error,
+	ctx context.Context, sess session.Session, request []byte, meter *progress.Meter, send func([]byte) error,
 ) error {
 	if s.relay == nil {
 		return fault.Errorf(fault.Unsupported, "this node has no tarn-sqld")
@@ -240,5 +243,5 @@ func (s *Planner) AnswerStatement(
 
 	ctx, end := s.meters.Share(ctx, meter) // as if the client had called this node
 	defer end()
-	return s.relay.Answer(ctx, request, s.transactions.InNewSnapshot, send)
+	return s.relay.Answer(ctx, sess, request, s.transactions.InNewSnapshot, send)
 }

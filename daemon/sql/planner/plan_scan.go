@@ -24,15 +24,15 @@ type scanPlan struct {
 }
 
 // Schema implements Plan.
-func (p *scanPlan) Schema(context.Context) ([]byte, error) {
+func (p *scanPlan) Schema(context.Context, session.Session) ([]byte, error) {
 	return SerializeSchema(p.query.plan.Schema()), nil
 }
 
 // Run implements Plan. If the query exceeds its memory limit before the first row, tarn-sqld runs its source instead,
 // because DuckDB spills sorts and groups to disk. It also runs a join that has failed on a value, because DuckDB's plan
 // may skip that row.
-func (p *scanPlan) Run(ctx context.Context, out resultset.Sink) error {
-	err := p.runOrSkipView(ctx, out)
+func (p *scanPlan) Run(ctx context.Context, sess session.Session, out resultset.Sink) error {
+	err := p.runOrSkipView(ctx, sess, out)
 	if err == nil || p.hasBegun || ctx.Err() != nil {
 		return err
 	}
@@ -48,7 +48,7 @@ func (p *scanPlan) Run(ctx context.Context, out resultset.Sink) error {
 	if _, _, unavailable := p.planner.beyondEngine(ctx, request, refusal); unavailable != nil {
 		return err
 	}
-	return p.planner.InDuckDB(request, p.query.Tree, refusal).Run(ctx, out)
+	return p.planner.InDuckDB(request, p.query.Tree, refusal).Run(ctx, sess, out)
 }
 
 // dataException is the SQLSTATE class of overflows and invalid casts.
@@ -56,14 +56,14 @@ const dataException = "22"
 
 // runOrSkipView is like run. If a query that uses a materialized view fails before the first row, its plain plan runs
 // instead, because the view may have been replaced or damaged.
-func (p *scanPlan) runOrSkipView(ctx context.Context, out resultset.Sink) error {
+func (p *scanPlan) runOrSkipView(ctx context.Context, sess session.Session, out resultset.Sink) error {
 	query := &p.query
 	if query.plain == nil {
-		return p.run(ctx, out)
+		return p.run(ctx, sess, out)
 	}
 
 	defer p.planner.engine.InUse.Begin(query.plain.Version())(false)
-	err := p.run(ctx, out)
+	err := p.run(ctx, sess, out)
 	if err == nil || p.hasBegun || ctx.Err() != nil {
 		return err
 	}
@@ -76,11 +76,11 @@ func (p *scanPlan) runOrSkipView(ctx context.Context, out resultset.Sink) error 
 	if !query.isGenerated {
 		activity.Of(ctx).SetPlan(Summarize(*query))
 	}
-	return p.run(ctx, out)
+	return p.run(ctx, sess, out)
 }
 
 // run writes the rows of the scan.
-func (p *scanPlan) run(ctx context.Context, out resultset.Sink) (err error) {
+func (p *scanPlan) run(ctx context.Context, sess session.Session, out resultset.Sink) (err error) {
 	defer func() { err = session.OrEndReason(ctx, err) }()
 	s := p.planner
 	query := &p.query
@@ -96,7 +96,7 @@ func (p *scanPlan) run(ctx context.Context, out resultset.Sink) (err error) {
 		pages = 0
 	}
 
-	quorum := session.NewQuorum(s.engine.Catalog)
+	quorum := sess.NewQuorum(s.engine.Catalog)
 	begin := sync.OnceValue(func() error {
 		p.hasBegun = true
 		if err := quorum.Confirm(ctx); err != nil { // the first row may have taken long
@@ -104,7 +104,7 @@ func (p *scanPlan) run(ctx context.Context, out resultset.Sink) (err error) {
 		}
 		return out.Begin(ctx, version, query.plan.Schema())
 	})
-	for part, err := range query.plan.RunExchange(ctx, s.engine.Readers, pages, s.exchange(ctx, query.plan)) {
+	for part, err := range query.plan.RunExchange(ctx, s.engine.Readers, pages, s.exchange(ctx, sess, query.plan)) {
 		if err != nil {
 			return session.ScanError(ctx, err)
 		}

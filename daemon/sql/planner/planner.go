@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/sql/filtered"
 	"github.com/tarnlake/tarn/daemon/sql/relay"
 	"github.com/tarnlake/tarn/daemon/sql/resultcache"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/sql/txn"
 	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/share"
@@ -92,28 +93,28 @@ func (s *Planner) Filtered() *filtered.Service { return s.filtered }
 // Register adds the actions that plan queries and describe tables.
 func (s *Planner) Register(h action.Handlers) {
 	action.Handle(h, wire.ActionProgress, s.meters.Progress)
-	action.Handle(h, wire.ActionSchemaVersion, s.schemaVersion)
-	action.Handle(h, wire.ActionExplain, s.explain)
-	action.Handle(h, wire.ActionParameterTypes, s.parameterTypes)
+	action.HandleInSession(h, wire.ActionSchemaVersion, s.schemaVersion)
+	action.HandleInSession(h, wire.ActionExplain, s.explain)
+	action.HandleInSession(h, wire.ActionParameterTypes, s.parameterTypes)
 	action.HandleOutsideTransactions(h, wire.ActionSplit, s.split)
-	action.Handle(h, wire.ActionCountBlocks, s.countBlocks)
+	action.HandleInSession(h, wire.ActionCountBlocks, s.countBlocks)
 	action.HandleOutsideTransactions(h, wire.ActionNameVersion, s.nameVersion)
 	action.Handle(h, wire.ActionNamedVersions, s.namedVersions)
 	action.Handle(h, wire.ActionListTables, s.listTables)
 	action.Handle(h, wire.ActionTableSizes, s.listSizes)
-	action.Handle(h, wire.ActionFindTables, s.findTables)
-	action.Handle(h, wire.ActionGetTable, s.GetTable)
+	action.HandleInSession(h, wire.ActionFindTables, s.findTables)
+	action.HandleInSession(h, wire.ActionGetTable, s.GetTable)
 	action.Handle(h, wire.ActionHistory, s.history)
 	action.Handle(h, wire.ActionDiff, s.diffVersions)
 
 	explain := h[wire.ActionExplain.Name]
 	// waits for its turn as the query would
-	h[wire.ActionExplain.Name] = func(ctx context.Context, body []byte) (any, error) {
+	h[wire.ActionExplain.Name] = func(ctx context.Context, sess session.Session, body []byte) (any, error) {
 		done, err := s.awaitPlanning(ctx, len(body))
 		if err != nil {
 			return nil, err
 		}
 		defer done()
-		return explain(ctx, body)
+		return explain(ctx, sess, body)
 	}
 }

@@ -21,11 +21,11 @@ import (
 )
 
 // Rows runs an internal query within the caller's quota.
-func (s *Planner) Rows(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
+func (s *Planner) Rows(ctx context.Context, sess session.Session, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		ctx, end := context.WithCancelCause(ctx)
 		defer end(nil)
-		p, _, err := s.plan(ctx, q, end)
+		p, _, err := s.plan(ctx, sess, q, end)
 		if err != nil {
 			yield(nil, err)
 			return
@@ -38,11 +38,16 @@ func (s *Planner) Rows(ctx context.Context, q *expr.Query) iter.Seq2[arrow.Recor
 	}
 }
 
+// ServiceRows is Rows with the default settings, for a service that reads its own tables.
+func (s *Planner) ServiceRows(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
+	return s.Rows(ctx, session.Default(ctx), q)
+}
+
 // scanUnrestricted implements filtered.Scan.
 func (s *Planner) scanUnrestricted(
-	ctx context.Context, snap *catalog.Snapshot, q *expr.Query,
+	ctx context.Context, sess session.Session, snap *catalog.Snapshot, q *expr.Query,
 ) iter.Seq2[arrow.RecordBatch, error] {
-	opts := s.ScanOptions(ctx, nil)
+	opts := s.ScanOptions(ctx, sess, nil)
 	opts.Meter = nil // it would count hidden rows
 	p, err := scan.New(ctx, snap, q, opts)
 	if err != nil {
@@ -53,19 +58,19 @@ func (s *Planner) scanUnrestricted(
 
 // Query runs a query that a statement has generated, and implements resultset.Runner. The node's engine is tried first,
 // unless the request has a refusal.
-func (s *Planner) Query(ctx context.Context, request wire.Forwarded, out resultset.Sink) error {
+func (s *Planner) Query(ctx context.Context, sess session.Session, request wire.Forwarded, out resultset.Sink) error {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	out = &confirmedSink{Sink: out, catalog: s.engine.Catalog}
+	out = &confirmedSink{Sink: out, sess: sess, catalog: s.engine.Catalog}
 	request.Generated = true
 	if request.Refusal != nil {
-		return s.InDuckDB(request, nil, request.Refusal).Run(ctx, out)
+		return s.InDuckDB(request, nil, request.Refusal).Run(ctx, sess, out)
 	}
 	if request.Target != nil { // the statement began with a linearizable read
-		ctx = session.WithState(ctx, s.engine.Catalog.ViewIn(ctx))
+		sess = sess.WithState(s.engine.Catalog.ViewIn(ctx))
 	}
 
-	p, err := s.prepare(ctx, len(request.SQL), func() (*sql.Statement, error) {
+	p, err := s.prepare(ctx, sess, len(request.SQL), func() (*sql.Statement, error) {
 		parsed, err := sql.ParseGenerated(request.Statement)
 		if err == nil {
 			request.Target.Resolve(parsed.Query)
@@ -77,20 +82,21 @@ func (s *Planner) Query(ctx context.Context, request wire.Forwarded, out results
 	}
 	if request.Target == nil && request.Now.IsZero() && request.Rows == nil {
 		// it needs nothing of its statement
-		defer s.planJoins(ctx, &p, end, false)()
+		defer s.planJoins(ctx, sess, &p, end, false)()
 	}
 	if p.Query == nil && p.Refusal == nil {
 		return fault.Errorf(fault.InvalidArgument, "expected a query, but found %s", p.Verb)
 	}
 
 	p.isGenerated = true
-	s.useView(ctx, &p, end)
-	return s.queryPlan(p, func() wire.Forwarded { return request }).Run(ctx, out)
+	s.useView(ctx, sess, &p, end)
+	return s.queryPlan(p, func() wire.Forwarded { return request }).Run(ctx, sess, out)
 }
 
 // confirmedSink fails a long result within the node if the node is cut off, as a port does for its clients.
 type confirmedSink struct {
 	resultset.Sink
+	sess    session.Session
 	catalog *replica.Catalog
 
 	ctx    context.Context // from Begin
@@ -100,7 +106,7 @@ type confirmedSink struct {
 // Begin implements resultset.Sink.
 func (s *confirmedSink) Begin(ctx context.Context, version int64, columns *arrow.Schema) error {
 	s.ctx = ctx
-	s.quorum = session.NewQuorum(s.catalog)
+	s.quorum = s.sess.NewQuorum(s.catalog)
 	return s.Sink.Begin(ctx, version, columns)
 }
 
@@ -121,7 +127,9 @@ func (s *confirmedSink) Forward(m *flight.FlightData) error {
 }
 
 // QueryUnheld runs a query over the segments that are not under a legal hold.
-func (s *Planner) QueryUnheld(ctx context.Context, request wire.Forwarded, out resultset.Sink) error {
+func (s *Planner) QueryUnheld(
+	ctx context.Context, sess session.Session, request wire.Forwarded, out resultset.Sink,
+) error {
 	q, err := sql.Parse(request.SQL)
 	if err != nil {
 		return err
@@ -151,21 +159,23 @@ func (s *Planner) QueryUnheld(ctx context.Context, request wire.Forwarded, out r
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	p := Prepared{Statement: &sql.Statement{Query: q}}
-	p.plan, p.pinned, err = s.plan(ctx, q, end)
+	p.plan, p.pinned, err = s.plan(ctx, sess, q, end)
 	if err != nil {
 		return err
 	}
-	return (&scanPlan{planner: s, query: p}).run(ctx, out)
+	return (&scanPlan{planner: s, query: p}).run(ctx, sess, out)
 }
 
 // ColumnsOf returns the result columns of a query without running it.
-func (s *Planner) ColumnsOf(ctx context.Context, query wire.Statement) ([]schema.Field, error) {
-	p, err := s.prepare(ctx, len(query.SQL), func() (*sql.Statement, error) { return sql.ParseStatement(query) }, nil)
+func (s *Planner) ColumnsOf(ctx context.Context, sess session.Session, query wire.Statement) ([]schema.Field, error) {
+	p, err := s.prepare(
+		ctx, sess, len(query.SQL), func() (*sql.Statement, error) { return sql.ParseStatement(query) }, nil,
+	)
 	if err != nil {
 		return nil, err
 	}
-	defer s.planJoins(ctx, &p, nil, true)()
-	found, err := s.resultSchema(ctx, p)
+	defer s.planJoins(ctx, sess, &p, nil, true)()
+	found, err := s.resultSchema(ctx, sess, p)
 	if err != nil {
 		return nil, err
 	}
@@ -177,6 +187,8 @@ func (s *Planner) ColumnsOf(ctx context.Context, query wire.Statement) ([]schema
 }
 
 // rowsIn is Rows in a given catalog state.
-func (s *Planner) rowsIn(ctx context.Context, state *catalog.State, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
-	return s.Rows(session.WithState(ctx, state), q)
+func (s *Planner) rowsIn(
+	ctx context.Context, sess session.Session, state *catalog.State, q *expr.Query,
+) iter.Seq2[arrow.RecordBatch, error] {
+	return s.Rows(ctx, sess.WithState(state), q)
 }

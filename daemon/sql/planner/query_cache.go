@@ -28,13 +28,13 @@ type CacheLookup struct {
 }
 
 // PrepareCached is like prepare for the request of a client, who decodes pages. If the result cache has the response,
-// it neither parses nor plans the statement. Without evict, the response is the schema. ctx must be from
-// session.WithOneState. The caller must close the entry, even after an error.
+// it neither parses nor plans the statement. Without evict, the response is the schema. sess must be from
+// Session.WithOneState. The caller must close the entry, even after an error.
 func (s *Planner) PrepareCached(
-	ctx context.Context, request []byte, pages format.Features, evict func(error),
+	ctx context.Context, sess session.Session, request []byte, pages format.Features, evict func(error),
 ) (p Prepared, c CacheLookup, err error) {
-	p, err = s.prepare(ctx, len(request), func() (*sql.Statement, error) {
-		d, err := descriptorOf(ctx, request)
+	p, err = s.prepare(ctx, sess, len(request), func() (*sql.Statement, error) {
+		d, err := descriptorOf(ctx, sess, request)
 		if err != nil {
 			return nil, err
 		}
@@ -43,11 +43,11 @@ func (s *Planner) PrepareCached(
 			return nil, err
 		}
 		s.awaitFeeds(ctx, d.SQL)
-		if err := s.checkSchemaVersion(ctx, d.SchemaVersion); err != nil {
+		if err := s.checkSchemaVersion(ctx, sess, d.SchemaVersion); err != nil {
 			return nil, err
 		}
 		if len(request) <= maxCachedRequest && s.mayCache(ctx, d) {
-			c = s.lookUp(ctx, d.Statement, responseForm{IsSchema: evict == nil, Pages: pages})
+			c = s.lookUp(ctx, sess, d.Statement, responseForm{IsSchema: evict == nil, Pages: pages})
 		}
 		if c.IsHit() {
 			return &sql.Statement{}, nil
@@ -72,14 +72,16 @@ type responseForm struct {
 }
 
 // lookUp opens the entry of a statement, if it is a deterministic query.
-func (s *Planner) lookUp(ctx context.Context, statement wire.Statement, form responseForm) (c CacheLookup) {
+func (s *Planner) lookUp(
+	ctx context.Context, sess session.Session, statement wire.Statement, form responseForm,
+) (c CacheLookup) {
 	p, err := s.parsed.Prepare(statement)
 	if err != nil || p.Cacheable() == nil {
 		return CacheLookup{}
 	}
 	c.query = p.Cacheable()
 
-	c.state, err = s.state(ctx)
+	c.state, err = sess.State(ctx, s.engine.Catalog)
 	if err != nil {
 		return CacheLookup{}
 	}
@@ -91,7 +93,7 @@ func (s *Planner) lookUp(ctx context.Context, statement wire.Statement, form res
 
 	caller, _ := auth.PrincipalOf(ctx)
 	key, err := json.Marshal([]any{
-		form, caller, session.Of(ctx).Archived, statement.TimeZone, statement.ExactDecimals,
+		form, caller, sess.Archived, statement.TimeZone, statement.ExactDecimals,
 		statement.Parameters,
 	})
 	if err != nil {
@@ -112,22 +114,10 @@ func (s *Planner) Store(ctx context.Context, c CacheLookup) {
 		if err != nil || state.Definitions() != c.state.Definitions() || !session.CanDistribute(ctx) {
 			return
 		}
-		if sources, _ := resultcache.Resolve(
-			ctx,
-			state,
-			c.query,
-			s.services.Views.Sources,
-		); !slices.Equal(
-			sources,
-			c.sources,
-		) {
+		sources, _ := resultcache.Resolve(ctx, state, c.query, s.services.Views.Sources)
+		if !slices.Equal(sources, c.sources) {
 			return
 		}
 	}
 	c.Store()
-}
-
-// state returns the catalog state that a query reads.
-func (s *Planner) state(ctx context.Context) (*catalog.State, error) {
-	return session.State(ctx, s.engine.Catalog)
 }

@@ -23,25 +23,27 @@ var explainSchema = arrow.NewSchema([]arrow.Field{
 }, nil)
 
 // explain handles wire.ActionExplain.
-func (s *Planner) explain(ctx context.Context, q expr.Query) (_ wire.Explanation, err error) {
+func (s *Planner) explain(ctx context.Context, sess session.Session, q expr.Query) (_ wire.Explanation, err error) {
 	p := Prepared{Statement: &sql.Statement{}}
-	p.plan, p.pinned, err = s.plan(ctx, &q, nil)
+	p.plan, p.pinned, err = s.plan(ctx, sess, &q, nil)
 	if err != nil {
 		return wire.Explanation{}, err
 	}
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	s.useView(ctx, &p, end)
-	return s.explanation(ctx, p, false)
+	s.useView(ctx, sess, &p, end)
+	return s.explanation(ctx, sess, p, false)
 }
 
 // explanation describes a planned query. With analyze it also runs the query, and discards the rows.
-func (s *Planner) explanation(ctx context.Context, p Prepared, analyze bool) (wire.Explanation, error) {
+func (s *Planner) explanation(
+	ctx context.Context, sess session.Session, p Prepared, analyze bool,
+) (wire.Explanation, error) {
 	if p.plan.IsRestricted() { // counts after pruning would reveal hidden values
 		return wire.Explanation{Query: sql.Format(p.pinned), Plan: p.sides, Restricted: true}, nil
 	}
 	defer s.engine.InUse.Begin(p.plan.Version())(false)
-	e, err := p.plan.Explain(ctx, s.engine.Readers, s.exchange(ctx, p.plan))
+	e, err := p.plan.Explain(ctx, s.engine.Readers, s.exchange(ctx, sess, p.plan))
 	e.Query = sql.Format(p.pinned)
 	if p.hidesView {
 		for i, step := range e.Plan {
@@ -50,7 +52,7 @@ func (s *Planner) explanation(ctx context.Context, p Prepared, analyze bool) (wi
 	}
 	e.Plan = append(e.Plan, p.sides...)
 	if err == nil && analyze {
-		e.Actual, err = p.plan.Analyze(ctx, s.engine.Readers, s.exchange(ctx, p.plan))
+		e.Actual, err = p.plan.Analyze(ctx, s.engine.Readers, s.exchange(ctx, sess, p.plan))
 	}
 	if err != nil {
 		return e, session.ScanError(ctx, err)
@@ -59,7 +61,7 @@ func (s *Planner) explanation(ctx context.Context, p Prepared, analyze bool) (wi
 }
 
 // explainText returns the plan of a query in the format of its EXPLAIN. A UNION ALL has a plan for each branch.
-func (s *Planner) explainText(ctx context.Context, p Prepared) (string, error) {
+func (s *Planner) explainText(ctx context.Context, sess session.Session, p Prepared) (string, error) {
 	branches := p.branches
 	if branches == nil {
 		branches = []Prepared{p}
@@ -67,7 +69,7 @@ func (s *Planner) explainText(ctx context.Context, p Prepared) (string, error) {
 
 	texts := make([]string, len(branches))
 	for i, branch := range branches {
-		e, err := s.explanation(ctx, branch, p.Explain.Analyze)
+		e, err := s.explanation(ctx, sess, branch, p.Explain.Analyze)
 		if err != nil {
 			return "", err
 		}
@@ -91,19 +93,19 @@ type explainPlan struct {
 }
 
 // Schema implements Plan.
-func (explainPlan) Schema(context.Context) ([]byte, error) {
+func (explainPlan) Schema(context.Context, session.Session) ([]byte, error) {
 	return SerializeSchema(explainSchema), nil
 }
 
 // Run implements Plan.
-func (e explainPlan) Run(ctx context.Context, out resultset.Sink) error {
+func (e explainPlan) Run(ctx context.Context, sess session.Session, out resultset.Sink) error {
 	p := e.query
 	if format := p.Explain.Format; format != "" && format != "json" {
 		return fault.Errorf(fault.Unsupported, "the node's engine runs this query, and has no EXPLAIN format %s",
 			format).
 			WithHint("use FORMAT text or json")
 	}
-	plan, err := e.planner.explainText(ctx, p)
+	plan, err := e.planner.explainText(ctx, sess, p)
 	if err != nil {
 		return err
 	}

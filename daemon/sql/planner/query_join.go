@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/query/quota"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/pushdown"
 )
@@ -19,11 +20,13 @@ import (
 // planJoins plans a refused query with joins, subqueries, views or UNION ALL in the engine, if that is possible, and
 // clears the refusal. It reads the small sides, unless only the schema is needed. Their memory is accounted for until
 // release is called.
-func (s *Planner) planJoins(ctx context.Context, p *Prepared, evict func(error), schemaOnly bool) (release func()) {
+func (s *Planner) planJoins(
+	ctx context.Context, sess session.Session, p *Prepared, evict func(error), schemaOnly bool,
+) (release func()) {
 	if p.Refusal == nil || p.Tree == nil || p.Show != nil || p.Source.Postgres != nil || p.Source.NoPushdown {
 		return func() {}
 	}
-	state, err := s.state(ctx)
+	state, err := sess.State(ctx, s.engine.Catalog)
 	if err != nil {
 		return func() {}
 	}
@@ -37,9 +40,10 @@ func (s *Planner) planJoins(ctx context.Context, p *Prepared, evict func(error),
 		return func() {}
 	}
 
-	opts := s.ScanOptions(ctx, evict)
+	opts := s.ScanOptions(ctx, sess, evict)
 	sides := &sideReader{
 		Planner: s,
+		sess:    sess,
 		evict:   evict,
 		budget: opts.Pool.Open(ctx, quota.Config{
 			User:  opts.User,
@@ -60,7 +64,7 @@ func (s *Planner) planJoins(ctx context.Context, p *Prepared, evict func(error),
 	lookUp := s.lookUpSource(ctx, state)
 	hasRetyped := false
 	text := pushdown.Resolve(p.Tree, func(name string) (wire.TableInfo, bool) {
-		isRetyped, err := s.retypeOutdated(ctx, state, name)
+		isRetyped, err := s.retypeOutdated(ctx, sess, state, name)
 		if err != nil { // tarn-sqld reports it
 			return wire.TableInfo{}, false
 		}
@@ -73,11 +77,11 @@ func (s *Planner) planJoins(ctx context.Context, p *Prepared, evict func(error),
 	})
 	if hasRetyped {
 		sides.budget.Close()
-		return s.planJoins(s.withNewestState(ctx), p, evict, schemaOnly)
+		return s.planJoins(ctx, s.withNewestState(sess), p, evict, schemaOnly)
 	}
 	text.Parameters = p.Source.Parameters
 	joined := Prepared{Statement: new(*p.Statement), isJoined: true}
-	isUnion, err := s.planWhole(ctx, &joined, planner, text, evict)
+	isUnion, err := s.planWhole(ctx, sess, &joined, planner, text, evict)
 	if err != nil && err != pushdown.ErrNeedsDuckDB && planner.Alone && ctx.Err() == nil {
 		p.Refusal = sql.Lacks("this query (" + fault.FromError(err).Message + ")")
 	}
@@ -96,21 +100,22 @@ func (s *Planner) planJoins(ctx context.Context, p *Prepared, evict func(error),
 
 // planWhole sets the plan of p. For a UNION ALL it sets the result instead, or for its EXPLAIN the branches.
 func (s *Planner) planWhole(
-	ctx context.Context, p *Prepared, planner *pushdown.Planner, text *pushdown.Text, evict func(error),
+	ctx context.Context, sess session.Session, p *Prepared, planner *pushdown.Planner, text *pushdown.Text,
+	evict func(error),
 ) (isUnion bool, _ error) {
 	queries, err := planner.Whole(ctx, text)
 	p.sides = planner.Sides
 	switch {
 	case err != nil:
 	case len(queries) == 1:
-		p.plan, p.pinned, err = s.plan(ctx, queries[0], evict)
+		p.plan, p.pinned, err = s.plan(ctx, sess, queries[0], evict)
 	case p.Explain == nil:
 		p.result, err = planner.Union(ctx, queries)
 	default:
 		p.branches = make([]Prepared, len(queries))
 		p.branches[0].sides = p.sides
 		for i := 0; i < len(queries) && err == nil; i++ {
-			p.branches[i].plan, p.branches[i].pinned, err = s.plan(ctx, queries[i], evict)
+			p.branches[i].plan, p.branches[i].pinned, err = s.plan(ctx, sess, queries[i], evict)
 		}
 	}
 	return len(queries) > 1, err
@@ -144,6 +149,7 @@ func (s *Planner) lookUpSource(ctx context.Context, state *catalog.State) func(n
 // sideReader runs the queries of a planner.
 type sideReader struct {
 	*Planner
+	sess   session.Session
 	evict  func(error)
 	budget *quota.Query
 	bytes  int64 // of all results
@@ -156,13 +162,13 @@ const sideCopies = 3
 func (r *sideReader) scan(
 	ctx context.Context, q *expr.Query,
 ) (*arrow.Schema, iter.Seq2[arrow.RecordBatch, error], error) {
-	p, _, err := r.plan(ctx, q, r.evict)
+	p, _, err := r.plan(ctx, r.sess, q, r.evict)
 	if err != nil {
 		return nil, nil, err
 	}
 	return p.Schema(), func(yield func(arrow.RecordBatch, error) bool) {
 		defer r.engine.InUse.Begin(p.Version())(false)
-		for part, err := range p.RunExchange(ctx, r.engine.Readers, 0, r.exchange(ctx, p)) {
+		for part, err := range p.RunExchange(ctx, r.engine.Readers, 0, r.exchange(ctx, r.sess, p)) {
 			if err == nil {
 				size := pushdown.BytesOf(part.Batch)
 				r.bytes += size

@@ -22,7 +22,9 @@ import (
 
 // plan plans a query. The returned query is pinned to the version that it reads. evict cancels the call if other
 // queries need its memory; nil if the plan will not be run.
-func (s *Planner) plan(ctx context.Context, q *expr.Query, evict func(error)) (*scan.Plan, *expr.Query, error) {
+func (s *Planner) plan(
+	ctx context.Context, sess session.Session, q *expr.Query, evict func(error),
+) (*scan.Plan, *expr.Query, error) {
 	if err := scan.Check(q); err != nil {
 		return nil, nil, err
 	}
@@ -30,10 +32,10 @@ func (s *Planner) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 	fixed.Now = cmp.Or(q.Now, time.Now())
 	if wire.IsSystemTable(q.Table) && !auth.IsNode(ctx) {
 		s.revocations.watchName(ctx, s.engine.Catalog.ViewIn(ctx), q.Table, evict)
-		p, err := s.services.System.Plan(ctx, &fixed, s.ScanOptions(ctx, evict))
+		p, err := s.services.System.Plan(ctx, &fixed, s.ScanOptions(ctx, sess, evict))
 		return p, &fixed, err
 	}
-	view, err := s.readFor(ctx, &fixed)
+	view, err := s.readFor(ctx, sess, &fixed)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -42,16 +44,16 @@ func (s *Planner) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 		if err := CheckReplicas(ctx, view, v.Name); err != nil && evict != nil {
 			return nil, nil, err
 		}
-		p, err := s.planBarrier(ctx, view, v, &fixed, evict)
+		p, err := s.planBarrier(ctx, sess, view, v, &fixed, evict)
 		return p, &fixed, err
 	}
 	isCurrent := readsCurrent(&fixed)
 	if isCurrent && fixed.At == (expr.At{}) {
-		switch isRetyped, err := s.retypeOutdated(ctx, view, q.Table); {
+		switch isRetyped, err := s.retypeOutdated(ctx, sess, view, q.Table); {
 		case err != nil:
 			return nil, nil, err
 		case isRetyped:
-			return s.plan(s.withNewestState(ctx), q, evict)
+			return s.plan(ctx, s.withNewestState(sess), q, evict)
 		}
 	}
 	if isCurrent {
@@ -59,7 +61,7 @@ func (s *Planner) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 	}
 	snap, err := access.Query(ctx, view, &fixed)
 	if err == nil {
-		err = s.filtered.CheckSegments(ctx, view, snap, &fixed)
+		err = s.filtered.CheckSegments(ctx, sess, view, snap, &fixed)
 	}
 	if err == nil && travelsToVersion(ctx, &fixed) {
 		err = view.TableStore.CheckComplete(snap)
@@ -76,18 +78,18 @@ func (s *Planner) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 		}
 	}
 	fixed.At = expr.At{Version: int64(snap.Version), Schema: q.At.Schema}
-	opts := s.ScanOptions(ctx, evict)
-	opts.SkipArchived = session.Of(ctx).Archived == wire.ArchivedSkip || evict == nil // it is not run
+	opts := s.ScanOptions(ctx, sess, evict)
+	opts.SkipArchived = sess.Archived == wire.ArchivedSkip || evict == nil // it is not run
 	opts.Content = s.services.ContentFor(ctx, view, snap)
 	var p *scan.Plan
 	if isCurrent && s.services.Views.NeedsPending(snap) {
 		fixed.At.Source = q.At.Source
-		p, err = s.planCurrent(ctx, view, snap, &fixed, opts)
+		p, err = s.planCurrent(ctx, sess, view, snap, &fixed, opts)
 	} else {
 		p, err = scan.New(ctx, snap, &fixed, opts)
 	}
 	if needed, is := errors.AsType[*scan.ArchivedError](err); is {
-		p, err = s.restored(ctx, &fixed, opts, needed)
+		p, err = s.restored(ctx, sess, &fixed, opts, needed)
 	}
 	if err == nil && evict != nil {
 		s.engine.Places.Reads.Count(snap, p.Opened)
@@ -98,9 +100,9 @@ func (s *Planner) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 }
 
 // readFor returns the catalog state for a query, and adjusts the query's times to it; see replica.Catalog.ReadAt.
-func (s *Planner) readFor(ctx context.Context, q *expr.Query) (view *catalog.State, err error) {
+func (s *Planner) readFor(ctx context.Context, sess session.Session, q *expr.Query) (view *catalog.State, err error) {
 	if q.At.Time.IsZero() && q.Except.Time.IsZero() {
-		return s.state(ctx)
+		return sess.State(ctx, s.engine.Catalog)
 	}
 	if !q.Except.Time.IsZero() {
 		_, q.Except, err = s.engine.Catalog.ReadAt(ctx, q.Table, q.Except)
@@ -113,9 +115,9 @@ func (s *Planner) readFor(ctx context.Context, q *expr.Query) (view *catalog.Sta
 
 // restored replans a query that needs archived rows, after restoring the rows if the client has requested that.
 func (s *Planner) restored(
-	ctx context.Context, q *expr.Query, opts scan.Options, needed *scan.ArchivedError,
+	ctx context.Context, sess session.Session, q *expr.Query, opts scan.Options, needed *scan.ArchivedError,
 ) (*scan.Plan, error) {
-	if session.Of(ctx).Archived == wire.ArchivedRestore {
+	if sess.Archived == wire.ArchivedRestore {
 		if err := auth.CheckRole(ctx, auth.Writer, "restoring archived rows"); err != nil {
 			return nil, err
 		}
@@ -147,16 +149,16 @@ func (s *Planner) restored(
 
 // ScanOptions returns a query's memory limits. It may use all query memory until other queries need some; then evict
 // cancels it (see quota.Config). A retried call that may have crashed a node gets a small separate pool.
-func (s *Planner) ScanOptions(ctx context.Context, evict func(error)) scan.Options {
+func (s *Planner) ScanOptions(ctx context.Context, sess session.Session, evict func(error)) scan.Options {
 	opts := scan.Options{
 		MemoryBytes: s.scanMemory.Limit(),
 		Pool:        s.scanMemory,
-		User:        session.User(ctx),
+		User:        cmp.Or(sess.QuotaUser, session.User(ctx)),
 		Evict:       evict,
 		Meter:       s.meters.Of(ctx),
 	}
 	opts.RoleMemory = s.limitsOf(ctx).Memory
-	if session.Of(ctx).IsSuspect {
+	if sess.IsSuspect {
 		opts.Pool = s.scanMemory.Suspects()
 		opts.MemoryBytes = opts.Pool.Limit()
 	}
@@ -201,7 +203,7 @@ type Prepared struct {
 
 // prepare parses and plans a request. size is its length in bytes.
 func (s *Planner) prepare(
-	ctx context.Context, size int, parse func() (*sql.Statement, error), evict func(error),
+	ctx context.Context, sess session.Session, size int, parse func() (*sql.Statement, error), evict func(error),
 ) (p Prepared, err error) {
 	done, err := s.awaitPlanning(ctx, size)
 	if err != nil {
@@ -213,7 +215,7 @@ func (s *Planner) prepare(
 	if err != nil {
 		return p, err
 	}
-	resolved, err := s.ResolveNames(ctx, p.Statement)
+	resolved, err := s.ResolveNames(ctx, sess, p.Statement)
 	if err != nil {
 		return p, err
 	}
@@ -230,7 +232,7 @@ func (s *Planner) prepare(
 	}
 	if !p.Query.SQL && wire.IsURL(p.Query.Table) {
 		p.evict = evict
-		p.files, err = s.services.PlanFiles(ctx, p.Query)
+		p.files, err = s.services.PlanFiles(ctx, sess, p.Query)
 		return p, err
 	}
 	// A trusted query stays in the engine, because tarn-sqld would read with the caller's rights.
@@ -241,7 +243,7 @@ func (s *Planner) prepare(
 	if p.Explain != nil && !p.Explain.Analyze {
 		evict = nil
 	}
-	p.plan, p.pinned, p.Refusal = s.plan(ctx, p.Query, evict)
+	p.plan, p.pinned, p.Refusal = s.plan(ctx, sess, p.Query, evict)
 	return p, nil
 }
 

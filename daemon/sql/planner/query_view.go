@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
@@ -30,6 +31,7 @@ import (
 // reader's query, which scans its result as a stream. See docs/internals/security.md#security-barriers.
 type barrierView struct {
 	planner *Planner
+	sess    session.Session // of the reader
 	state   *catalog.State
 	view    *wire.View
 	access  rights.Access  // of the reader
@@ -40,14 +42,14 @@ type barrierView struct {
 
 // planBarrier is plan for a view that runs as its owner.
 func (s *Planner) planBarrier(
-	ctx context.Context, state *catalog.State, v *wire.View, q *expr.Query, evict func(error),
+	ctx context.Context, sess session.Session, state *catalog.State, v *wire.View, q *expr.Query, evict func(error),
 ) (*scan.Plan, error) {
 	if q.At.IsPinned() || q.Except != (expr.At{}) || q.Stored != 0 || q.Segments != nil || q.Take != nil {
 		return nil, fault.Errorf(fault.Unsupported, "view %q has no old versions and no segments", v.Name).
 			WithHint("query its current rows")
 	}
 	// The view does not get q.Now, because a client can choose it.
-	b, err := s.openBarrier(ctx, state, v, wire.Statement{TimeZone: q.TimeZone, ExactDecimals: q.ExactDecimals})
+	b, err := s.openBarrier(ctx, sess, state, v, wire.Statement{TimeZone: q.TimeZone, ExactDecimals: q.ExactDecimals})
 	if err != nil {
 		return nil, err
 	}
@@ -55,25 +57,26 @@ func (s *Planner) planBarrier(
 	q.At = expr.At{}
 	q.Restriction = b.access.Restriction(b.columns, time.Now())
 	t := &catalog.Snapshot{Name: v.Name, Schema: b.columns, Schemas: map[int]*schema.Schema{b.columns.ID: b.columns}}
-	return scan.NewStreamed(ctx, t, b.stream, q, s.ScanOptions(ctx, evict))
+	return scan.NewStreamed(ctx, t, b.stream, q, s.ScanOptions(ctx, sess, evict))
 }
 
 // openBarrier authorizes the reader of a view, and finds its columns. It reads no rows.
 func (s *Planner) openBarrier(
-	ctx context.Context, state *catalog.State, v *wire.View, settings wire.Statement,
+	ctx context.Context, sess session.Session, state *catalog.State, v *wire.View, settings wire.Statement,
 ) (_ *barrierView, err error) {
 	current := sql.CurrentView(v)
 	if current.Stopped != nil {
 		return nil, current.Stopped
 	}
-	b := &barrierView{planner: s, state: state, view: v, request: settings}
+	b := &barrierView{planner: s, sess: sess, state: state, view: v, request: settings}
 	b.request.SQL = current.Query
 	b.access, err = access.ToBarrier(ctx, state, v)
 	if err != nil {
 		return nil, err
 	}
 
-	fields, err := s.ColumnsOf(b.ownerContext(ctx), b.request)
+	ownerCtx, owner := b.asOwner(ctx)
+	fields, err := s.ColumnsOf(ownerCtx, owner, b.request)
 	if isInvalidQuery(err) {
 		return nil, fault.Errorf(fault.SchemaMismatch,
 			"view %q is stopped: its query can no longer be planned", v.Name).
@@ -107,8 +110,12 @@ func isInvalidQuery(err error) bool {
 		fault.IsCode(err, fault.Unsupported)
 }
 
-func (b *barrierView) ownerContext(reader context.Context) context.Context {
-	return access.AsViewOwner(session.WithArchived(reader, wire.ArchivedFail), b.state, b.view)
+// asOwner returns the context and the session of the view's own query.
+func (b *barrierView) asOwner(reader context.Context) (context.Context, session.Session) {
+	ctx := access.AsViewOwner(reader, b.state, b.view)
+	sess := b.sess.WithArchived(wire.ArchivedFail)
+	sess.Caller = auth.ActorOf(ctx)
+	return ctx, sess
 }
 
 // stream implements scan.Stream.
@@ -138,7 +145,8 @@ func (b *barrierView) stream(
 		}
 		return nil
 	}
-	if err := resultset.Runner(b.planner.Query).Stream(b.ownerContext(ctx), request, consume); err != nil {
+	ownerCtx, owner := b.asOwner(ctx)
+	if err := resultset.Runner(b.planner.Query).Stream(ownerCtx, owner, request, consume); err != nil {
 		return b.hideError(ctx, err)
 	}
 	return nil

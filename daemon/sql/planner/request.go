@@ -18,8 +18,8 @@ import (
 
 // parseRequest parses a ticket or command: plain SQL, or a wire.Descriptor in JSON. The result has no Source if
 // tarn-sqld must not run it.
-func (s *Planner) parseRequest(ctx context.Context, request []byte) (*sql.Statement, error) {
-	d, err := descriptorOf(ctx, request)
+func (s *Planner) parseRequest(ctx context.Context, sess session.Session, request []byte) (*sql.Statement, error) {
+	d, err := descriptorOf(ctx, sess, request)
 	if err != nil {
 		return nil, err
 	}
@@ -55,10 +55,10 @@ func (s *Planner) parseDescriptor(d wire.Descriptor) (*sql.Statement, error) {
 }
 
 // descriptorOf decodes a ticket or command, and fills in the defaults from the call's headers.
-func descriptorOf(ctx context.Context, request []byte) (wire.Descriptor, error) {
+func descriptorOf(ctx context.Context, sess session.Session, request []byte) (wire.Descriptor, error) {
 	d, err := decodeDescriptor(request)
-	d.TimeZone = cmp.Or(d.TimeZone, session.Of(ctx).TimeZone)
-	d.ID = cmp.Or(d.ID, session.Of(ctx).StatementID)
+	d.TimeZone = cmp.Or(d.TimeZone, sess.TimeZone)
+	d.ID = cmp.Or(d.ID, sess.StatementID)
 	return d, err
 }
 
@@ -89,8 +89,10 @@ func decodeDescriptor(request []byte) (d wire.Descriptor, err error) {
 }
 
 // PrepareRequest parses a client's request, and plans it without running it or using the result cache.
-func (s *Planner) PrepareRequest(ctx context.Context, request []byte) (Prepared, error) {
-	return s.prepare(ctx, len(request), func() (*sql.Statement, error) { return s.parseRequest(ctx, request) }, nil)
+func (s *Planner) PrepareRequest(ctx context.Context, sess session.Session, request []byte) (Prepared, error) {
+	return s.prepare(
+		ctx, sess, len(request), func() (*sql.Statement, error) { return s.parseRequest(ctx, sess, request) }, nil,
+	)
 }
 
 // TicketFor returns a ticket for a statement. The ticket of a write has a new statement id, so the write takes effect

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/sql/action"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -24,7 +25,7 @@ func TestLargeRequests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if q, err := s.parseRequest(t.Context(), long); err != nil || expr.Check(q.Query) != nil {
+	if q, err := s.parseRequest(t.Context(), session.Session{}, long); err != nil || expr.Check(q.Query) != nil {
 		t.Errorf("a list of %d: %v", len(in.Args)-1, err)
 	}
 	for name, cmd := range map[string]string{
@@ -33,7 +34,8 @@ func TestLargeRequests(t *testing.T) {
 		"bytes": `{"sql":"` + strings.Repeat(" ", action.MaxRequestBytes) + `"}`,
 		"signs": "SELECT " + strings.Repeat(",", 9*expr.MaxNodes) + "1",
 	} {
-		if _, err := s.parseRequest(t.Context(), []byte(cmd)); !fault.IsCode(err, fault.LimitExceeded) {
+		_, err := s.parseRequest(t.Context(), session.Session{}, []byte(cmd))
+		if !fault.IsCode(err, fault.LimitExceeded) {
 			t.Errorf("%s: %.200v; want %s", name, err, fault.LimitExceeded)
 		}
 	}

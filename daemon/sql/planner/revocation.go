@@ -65,7 +65,7 @@ func (r *revocations) watchName(ctx context.Context, view *catalog.State, name s
 // write it only sets p.WatchResult, because a commit must not be canceled. newest is the newest committed state before
 // planning.
 func (s *Planner) WatchStatement(
-	ctx context.Context, p *Prepared, c CacheLookup, newest *catalog.State, cancel func(error),
+	ctx context.Context, sess session.Session, p *Prepared, c CacheLookup, newest *catalog.State, cancel func(error),
 	report func(reads func() []wire.Read) error,
 ) (err error) {
 	if !session.IsRevocable(ctx) || auth.IsDelegated(ctx) {
@@ -77,7 +77,7 @@ func (s *Planner) WatchStatement(
 	}
 	view := s.engine.Catalog.ViewIn(ctx)
 	if slices.ContainsFunc(names, needsQuorum) {
-		view, err = s.state(ctx)
+		view, err = sess.State(ctx, s.engine.Catalog)
 	}
 	if err != nil {
 		return err

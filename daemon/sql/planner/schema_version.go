@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 )
 
 // schemaVersions names the definitions of the catalog for clients; see wire.ActionSchemaVersion. The zero value is
@@ -30,8 +31,8 @@ func (v *schemaVersions) of(state *catalog.State) string {
 }
 
 // schemaVersion handles wire.ActionSchemaVersion.
-func (s *Planner) schemaVersion(ctx context.Context, _ wire.None) (wire.SchemaVersion, error) {
-	state, err := s.state(ctx)
+func (s *Planner) schemaVersion(ctx context.Context, sess session.Session, _ wire.None) (wire.SchemaVersion, error) {
+	state, err := sess.State(ctx, s.engine.Catalog)
 	if err != nil {
 		return wire.SchemaVersion{}, err
 	}
@@ -39,11 +40,11 @@ func (s *Planner) schemaVersion(ctx context.Context, _ wire.None) (wire.SchemaVe
 }
 
 // checkSchemaVersion rejects a statement that was planned for another schema version. "" matches all versions.
-func (s *Planner) checkSchemaVersion(ctx context.Context, planned string) error {
+func (s *Planner) checkSchemaVersion(ctx context.Context, sess session.Session, planned string) error {
 	if planned == "" {
 		return nil
 	}
-	current, err := s.schemaVersion(ctx, wire.None{})
+	current, err := s.schemaVersion(ctx, sess, wire.None{})
 	if err == nil && current.Version != planned {
 		return fault.Errorf(fault.InvalidArgument, "tables or views have changed since the statement was planned").
 			WithState(wire.StalePlan)

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/sql/resultcache"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/progress"
 )
 
@@ -20,8 +21,8 @@ type Services struct {
 	Auditor Auditor
 
 	// PlanFiles plans a query of the files at a URL. DescribeFiles returns their columns.
-	PlanFiles     func(context.Context, *expr.Query) (*FileScan, error)
-	DescribeFiles func(ctx context.Context, url string) (wire.TableInfo, error)
+	PlanFiles     func(context.Context, session.Session, *expr.Query) (*FileScan, error)
+	DescribeFiles func(ctx context.Context, sess session.Session, url string) (wire.TableInfo, error)
 
 	// ContentFor returns the reader for the content of a bucket's objects, or nil for other tables.
 	ContentFor func(context.Context, *catalog.State, *catalog.Snapshot) scan.ContentReader
@@ -41,13 +42,14 @@ type MaterializedViews struct {
 	SourceVersion  func(*catalog.State, *catalog.Snapshot) int64
 	NeedsPending   func(*catalog.Snapshot) bool
 	CheckPopulated func(*catalog.State, *catalog.Snapshot) error
-	RetypeOutdated func(context.Context, *catalog.State, *catalog.Snapshot) (bool, error)
+	RetypeOutdated func(context.Context, session.Session, *catalog.State, *catalog.Snapshot) (bool, error)
 
 	Pending func(
-		ctx context.Context, state *catalog.State, view *catalog.Snapshot, version int64, evict func(error),
+		ctx context.Context, sess session.Session, state *catalog.State, view *catalog.Snapshot, version int64,
+		evict func(error),
 	) (scan.Overlay, error)
 	Rewrite func(
-		ctx context.Context, state *catalog.State, plain *scan.Plan, evict func(error),
+		ctx context.Context, sess session.Session, state *catalog.State, plain *scan.Plan, evict func(error),
 	) (*scan.Plan, *catalog.Snapshot)
 }
 
@@ -81,5 +83,5 @@ type Auditor interface {
 // FileScan is a planned query of files.
 type FileScan struct {
 	Schema *arrow.Schema
-	Run    func(ctx context.Context, evict func(error), send func(arrow.RecordBatch) error) error
+	Run    func(ctx context.Context, sess session.Session, evict func(error), send func(arrow.RecordBatch) error) error
 }

@@ -8,17 +8,18 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/split"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/format"
 )
 
 // split handles wire.ActionSplit.
-func (s *Planner) split(ctx context.Context, req wire.Split) (plan wire.SplitPlan, _ error) {
+func (s *Planner) split(ctx context.Context, sess session.Session, req wire.Split) (plan wire.SplitPlan, _ error) {
 	if req.Parts < 1 || req.Parts > wire.MaxScanParts {
 		return plan, fault.Errorf(fault.InvalidArgument, "a scan can be split into 1 to %d parts, not %d",
 			wire.MaxScanParts, req.Parts)
 	}
-	err := s.withNumbered(ctx, req.Statement, func(ctx context.Context, p Prepared, pinned expr.Query) error {
-		segments, err := s.segmentsToSplit(ctx, p)
+	err := s.withNumbered(ctx, sess, req.Statement, func(ctx context.Context, p Prepared, pinned expr.Query) error {
+		segments, err := s.segmentsToSplit(ctx, sess, p)
 		if err != nil {
 			return err
 		}
@@ -31,7 +32,9 @@ func (s *Planner) split(ctx context.Context, req wire.Split) (plan wire.SplitPla
 
 // segmentsToSplit returns the segments that a query reads. Under a row policy it counts the visible rows, because the
 // result of pruning would reveal the values of hidden rows.
-func (s *Planner) segmentsToSplit(ctx context.Context, p Prepared) (segments []split.Segment, _ error) {
+func (s *Planner) segmentsToSplit(
+	ctx context.Context, sess session.Session, p Prepared,
+) (segments []split.Segment, _ error) {
 	holders := &locations{view: s.engine.Catalog.View()}
 	if !p.plan.IsRestricted() {
 		for _, seg := range p.plan.Segments() {
@@ -46,10 +49,10 @@ func (s *Planner) segmentsToSplit(ctx context.Context, p Prepared) (segments []s
 	}
 
 	// A policy that reads the clock would fail each part.
-	if _, err := s.filtered.Open(ctx, holders.view, p.plan.Snapshot()); err != nil {
+	if _, err := s.filtered.Open(ctx, sess, holders.view, p.plan.Snapshot()); err != nil {
 		return nil, err
 	}
-	blocks, err := s.rowsByBlock(ctx, p.plan, *p.pinned)
+	blocks, err := s.rowsByBlock(ctx, sess, p.plan, *p.pinned)
 	for i, b := range blocks {
 		if i == 0 || b.Segment != blocks[i-1].Segment {
 			id, _ := catalog.ParseSegmentID(b.Segment) // rowsByBlock has formatted it

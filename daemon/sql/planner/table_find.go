@@ -10,10 +10,13 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 )
 
 // findTables handles wire.ActionFindTables.
-func (s *Planner) findTables(ctx context.Context, req wire.FindTables) (list wire.TableList, _ error) {
+func (s *Planner) findTables(
+	ctx context.Context, sess session.Session, req wire.FindTables,
+) (list wire.TableList, _ error) {
 	view, err := s.engine.Catalog.Read(ctx)
 	if err != nil {
 		return list, err
@@ -21,7 +24,7 @@ func (s *Planner) findTables(ctx context.Context, req wire.FindTables) (list wir
 
 	names := s.withDependencies(ctx, view, req.Names)
 	for _, name := range names {
-		isRetyped, err := s.retypeOutdated(ctx, view, name)
+		isRetyped, err := s.retypeOutdated(ctx, sess, view, name)
 		if err != nil {
 			return list, err
 		}

@@ -21,16 +21,16 @@ import (
 )
 
 // GetTable handles wire.ActionGetTable.
-func (s *Planner) GetTable(ctx context.Context, req wire.GetTable) (wire.TableInfo, error) {
+func (s *Planner) GetTable(ctx context.Context, sess session.Session, req wire.GetTable) (wire.TableInfo, error) {
 	if wire.IsURL(req.Name) && req.At == (expr.At{}) {
-		return s.services.DescribeFiles(ctx, req.Name)
+		return s.services.DescribeFiles(ctx, sess, req.Name)
 	}
 	view, at, err := s.engine.Catalog.ReadAt(ctx, req.Name, req.At)
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
 	if v, ok := access.View(ctx, view, req.Name); ok && req.At.Table == "" {
-		return s.describeView(ctx, view, v)
+		return s.describeView(ctx, sess, view, v)
 	}
 
 	t, err := access.Resolve(ctx, view, req.Name, at, access.Describe)
@@ -46,16 +46,18 @@ func (s *Planner) GetTable(ctx context.Context, req wire.GetTable) (wire.TableIn
 }
 
 // describeView describes a view with its current result columns.
-func (s *Planner) describeView(ctx context.Context, view *catalog.State, v *wire.View) (wire.TableInfo, error) {
+func (s *Planner) describeView(
+	ctx context.Context, sess session.Session, view *catalog.State, v *wire.View,
+) (wire.TableInfo, error) {
 	info := viewInfo(ctx, view, v)
 	if info.View.IsBarrier {
-		b, err := s.openBarrier(ctx, view, v, wire.Statement{})
+		b, err := s.openBarrier(ctx, sess, view, v, wire.Statement{})
 		if err == nil {
 			info.Schema = wire.SchemaInfo{ID: b.columns.ID, Fields: b.columns.Fields}
 		}
 		return info, err
 	}
-	found, err := s.ViewSchema(ctx, info.View, false)
+	found, err := s.ViewSchema(ctx, sess, info.View, false)
 	if err != nil {
 		return info, err
 	}

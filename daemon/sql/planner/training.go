@@ -21,7 +21,9 @@ import (
 )
 
 // nameVersion handles wire.ActionNameVersion.
-func (s *Planner) nameVersion(ctx context.Context, req wire.NameVersion) (named wire.NamedVersion, _ error) {
+func (s *Planner) nameVersion(
+	ctx context.Context, sess session.Session, req wire.NameVersion,
+) (named wire.NamedVersion, _ error) {
 	view, at, err := s.engine.Catalog.ReadAt(ctx, req.Table, req.At)
 	if err != nil {
 		return named, err
@@ -35,7 +37,9 @@ func (s *Planner) nameVersion(ctx context.Context, req wire.NameVersion) (named 
 	}
 	req.At = at
 	req.At.Table = fmt.Sprint(t.ID)
-	r, err := action.Propose(ctx, s.engine.Catalog, catalog.Command{Change: &catalog.NameVersion{NameVersion: req}})
+	r, err := action.Propose(
+		ctx, sess, s.engine.Catalog, catalog.Command{Change: &catalog.NameVersion{NameVersion: req}},
+	)
 	if err != nil {
 		return named, err
 	}
@@ -62,15 +66,17 @@ func (s *Planner) namedVersions(ctx context.Context, req wire.GetTable) (list wi
 }
 
 // countBlocks handles wire.ActionCountBlocks.
-func (s *Planner) countBlocks(ctx context.Context, req wire.Statement) (counts wire.BlockCounts, _ error) {
-	err := s.withNumbered(ctx, req, func(ctx context.Context, p Prepared, pinned expr.Query) (err error) {
+func (s *Planner) countBlocks(
+	ctx context.Context, sess session.Session, req wire.Statement,
+) (counts wire.BlockCounts, _ error) {
+	err := s.withNumbered(ctx, sess, req, func(ctx context.Context, p Prepared, pinned expr.Query) (err error) {
 		t := p.plan.Snapshot()
 		counts.Query = pinned
 		counts.IsVolatile = expr.Contains(p.pinned.Where, func(e *expr.Expr) bool {
 			return (e.Op == expr.Call && e.Name == "now") ||
 				(e.Op == expr.Column && expr.Clock(e.Name) != nil && t.Schema.Index(e.Name) < 0)
 		})
-		counts.Blocks, err = s.rowsByBlock(ctx, p.plan, *p.pinned)
+		counts.Blocks, err = s.rowsByBlock(ctx, sess, p.plan, *p.pinned)
 		return err
 	})
 	return counts, err
@@ -80,7 +86,8 @@ func (s *Planner) countBlocks(ctx context.Context, req wire.Statement) (counts w
 // statement, because it may scan. pinned is the query for these calls, which fails if the table or the caller's
 // restriction has changed. Its version is kept for a while afterwards.
 func (s *Planner) withNumbered(
-	ctx context.Context, req wire.Statement, use func(_ context.Context, p Prepared, pinned expr.Query) error,
+	ctx context.Context, sess session.Session, req wire.Statement,
+	use func(_ context.Context, p Prepared, pinned expr.Query) error,
 ) (err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -91,11 +98,13 @@ func (s *Planner) withNumbered(
 	}
 	NoteText(ctx, wire.Descriptor{Statement: req})
 
-	view, err := s.state(ctx)
+	view, err := sess.State(ctx, s.engine.Catalog)
 	if err != nil {
 		return err
 	}
-	p, err := s.prepare(ctx, len(req.SQL), func() (*sql.Statement, error) { return sql.ParseStatement(req) }, cancel)
+	p, err := s.prepare(
+		ctx, sess, len(req.SQL), func() (*sql.Statement, error) { return sql.ParseStatement(req) }, cancel,
+	)
 	if err != nil {
 		return err
 	}
@@ -138,7 +147,9 @@ func checkNumbered(ctx context.Context, view *catalog.State, p Prepared) error {
 }
 
 // rowsByBlock counts the result rows of q, which is the query of p.
-func (s *Planner) rowsByBlock(ctx context.Context, p *scan.Plan, q expr.Query) (blocks []wire.BlockCount, _ error) {
+func (s *Planner) rowsByBlock(
+	ctx context.Context, sess session.Session, p *scan.Plan, q expr.Query,
+) (blocks []wire.BlockCount, _ error) {
 	q.Select = []expr.Item{{Expr: expr.Col(wire.RowID)}}
 	if q.Restriction != nil {
 		q.Restriction = new(*q.Restriction)
@@ -151,7 +162,8 @@ func (s *Planner) rowsByBlock(ctx context.Context, p *scan.Plan, q expr.Query) (
 				counts[b] = min(seg.Rows-int64(b)*format.BlockRows, format.BlockRows)
 			}
 		} else {
-			for batch, err := range s.scanUnrestricted(ctx, p.Snapshot().WithSegments([]*catalog.Segment{seg}), &q) {
+			one := p.Snapshot().WithSegments([]*catalog.Segment{seg})
+			for batch, err := range s.scanUnrestricted(ctx, sess, one, &q) {
 				if err != nil {
 					return nil, session.ScanError(ctx, err)
 				}

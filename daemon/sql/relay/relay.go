@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/sql/activity"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/sql/sidecar"
 	"google.golang.org/grpc/metadata"
@@ -46,7 +47,7 @@ type request struct {
 }
 
 // InSnapshot calls run in a new read-only transaction of a user, which also applies to the scans of tarn-sqld.
-type InSnapshot func(ctx context.Context, user string, run func(context.Context) error) error
+type InSnapshot func(ctx context.Context, sess session.Session, user string, run session.Func) error
 
 // Find returns the node whose tarn-sqld can run a statement. "" is this node. ok is false if there is none.
 func (r *Relay) Find(ctx context.Context) (node string, ok bool) {
@@ -83,18 +84,19 @@ func (r *Relay) has(ctx context.Context, node string) bool {
 // Query runs a statement in the tarn-sqld of the given node (see Find), with the calling user's rights, and sends the
 // rows to out.
 func (r *Relay) Query(
-	ctx context.Context, node string, statement wire.Forwarded, out func(*flight.FlightData) error,
+	ctx context.Context, sess session.Session, node string, statement wire.Forwarded,
+	out func(*flight.FlightData) error,
 ) error {
 	caller, _ := auth.PrincipalOf(ctx)
 	if node == "" {
-		return r.query(ctx, caller, statement, out)
+		return r.query(ctx, sess, caller, statement, out)
 	}
 	return r.askForRows(ctx, node, request{Statement: statement, Caller: caller}, out)
 }
 
 // QueryInSnapshot is Query for another node, on which all scans of the statement then read the same catalog state.
 func (r *Relay) QueryInSnapshot(
-	ctx context.Context, node string, statement wire.Forwarded, out func(*flight.FlightData) error,
+	ctx context.Context, _ session.Session, node string, statement wire.Forwarded, out func(*flight.FlightData) error,
 ) error {
 	caller, _ := auth.PrincipalOf(ctx)
 	return r.askForRows(ctx, node, request{Statement: statement, Caller: caller, NeedsSnapshot: true}, out)
@@ -117,10 +119,12 @@ func (r *Relay) askForRows(ctx context.Context, node string, q request, out func
 }
 
 // Schema returns the result schema of a statement, as GetSchema does.
-func (r *Relay) Schema(ctx context.Context, node string, statement wire.Forwarded) ([]byte, error) {
+func (r *Relay) Schema(
+	ctx context.Context, sess session.Session, node string, statement wire.Forwarded,
+) ([]byte, error) {
 	caller, _ := auth.PrincipalOf(ctx)
 	if node == "" {
-		return r.schema(ctx, caller, statement)
+		return r.schema(ctx, sess, caller, statement)
 	}
 	var found []byte
 	for frame, err := range r.ask(ctx, node, request{Statement: statement, Caller: caller, Schema: true}) {
@@ -142,7 +146,9 @@ func (r *Relay) ask(ctx context.Context, node string, q request) iter.Seq2[[]byt
 }
 
 // Answer serves a request that another node has relayed to this node's tarn-sqld.
-func (r *Relay) Answer(ctx context.Context, text []byte, inSnapshot InSnapshot, send func([]byte) error) error {
+func (r *Relay) Answer(
+	ctx context.Context, sess session.Session, text []byte, inSnapshot InSnapshot, send func([]byte) error,
+) error {
 	var q request
 	if err := json.Unmarshal(text, &q); err != nil {
 		return fault.Errorf(fault.InvalidArgument, "invalid relayed statement: %w", err)
@@ -155,15 +161,15 @@ func (r *Relay) Answer(ctx context.Context, text []byte, inSnapshot InSnapshot, 
 	case q.Probe:
 		return nil
 	case q.Schema:
-		found, err := r.schema(ctx, q.Caller, q.Statement)
+		found, err := r.schema(ctx, sess, q.Caller, q.Statement)
 		if err != nil {
 			return err
 		}
 		return send(found)
 	}
 
-	run := func(ctx context.Context) error {
-		return r.query(ctx, q.Caller, q.Statement, func(m *flight.FlightData) error {
+	run := func(ctx context.Context, sess session.Session) error {
+		return r.query(ctx, sess, q.Caller, q.Statement, func(m *flight.FlightData) error {
 			frame, err := proto.Marshal(m)
 			if err != nil {
 				return err
@@ -172,23 +178,23 @@ func (r *Relay) Answer(ctx context.Context, text []byte, inSnapshot InSnapshot, 
 		})
 	}
 	if q.NeedsSnapshot {
-		return inSnapshot(ctx, q.Caller.User(), run)
+		return inSnapshot(ctx, sess, q.Caller.User(), run)
 	}
-	return run(ctx)
+	return run(ctx, sess)
 }
 
 // query runs a statement in the tarn-sqld of this node.
 func (r *Relay) query(
-	ctx context.Context, caller auth.Principal, statement wire.Forwarded, out func(*flight.FlightData) error,
+	ctx context.Context, sess session.Session, caller auth.Principal, statement wire.Forwarded,
+	out func(*flight.FlightData) error,
 ) error {
 	id, done := r.Delegates.Begin(caller)
 	defer done()
-	return r.Own.Query(forOwn(ctx, id), caller, statement, out)
+	return r.Own.Query(forOwn(ctx, sess, id), caller, statement, out)
 }
 
 // forOwn returns the outgoing context for a call to the local tarn-sqld, which sends these headers with its scans.
-func forOwn(ctx context.Context, delegate string) context.Context {
-	sess := session.Of(ctx)
+func forOwn(ctx context.Context, sess session.Session, delegate string) context.Context {
 	headers := []string{wire.DelegateHeader, delegate}
 	add := func(name, value string) {
 		if value != "" {
@@ -196,15 +202,17 @@ func forOwn(ctx context.Context, delegate string) context.Context {
 		}
 	}
 
-	add(wire.ProgressHeader, sess.ProgressID)
+	add(wire.ProgressHeader, activity.ProgressID(ctx))
 	add(wire.TransactionHeader, sess.TransactionID)
 	add(wire.ArchivedHeader, sess.Archived)
 	add(wire.SessionHeader, string(access.SessionOf(ctx)))
 	return metadata.AppendToOutgoingContext(ctx, headers...)
 }
 
-func (r *Relay) schema(ctx context.Context, caller auth.Principal, statement wire.Forwarded) ([]byte, error) {
+func (r *Relay) schema(
+	ctx context.Context, sess session.Session, caller auth.Principal, statement wire.Forwarded,
+) ([]byte, error) {
 	id, done := r.Delegates.Begin(caller)
 	defer done()
-	return r.Own.Schema(forOwn(ctx, id), caller, statement)
+	return r.Own.Schema(forOwn(ctx, sess, id), caller, statement)
 }

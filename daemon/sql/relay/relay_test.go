@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/sql/sidecar"
 )
 
@@ -28,7 +29,7 @@ func TestFind(t *testing.T) {
 			asked += node
 			other := map[bool]*Relay{true: with, false: without}[strings.Contains(step.installed, node)]
 			return func(yield func([]byte, error) bool) {
-				if err := other.Answer(ctx, request, nil, nil); err != nil {
+				if err := other.Answer(ctx, session.Session{}, request, nil, nil); err != nil {
 					yield(nil, err)
 				}
 			}

@@ -16,8 +16,8 @@ import (
 	"github.com/tarnlake/tarn/internal/cpu"
 )
 
-// Runner runs a query that the node has generated, with the rights of the session in ctx, and writes its result to out.
-type Runner func(ctx context.Context, request wire.Forwarded, out Sink) error
+// Runner runs a query that the node has generated, with the rights of the caller of ctx, and writes its result to out.
+type Runner func(ctx context.Context, sess session.Session, request wire.Forwarded, out Sink) error
 
 // Rows is the result of a running query. The caller must close it. It is not safe for concurrent use.
 type Rows struct {
@@ -29,10 +29,10 @@ type Rows struct {
 }
 
 // Start runs a query until its columns are known. The query then computes its next batch while the caller uses one.
-func (run Runner) Start(ctx context.Context, request wire.Forwarded) (*Rows, error) {
+func (run Runner) Start(ctx context.Context, sess session.Session, request wire.Forwarded) (*Rows, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	r := &Rows{pipe: &pipe{items: make(chan item)}, cancel: cancel}
-	go r.pipe.fill(func() error { return run(ctx, request, r.pipe) })
+	go r.pipe.fill(func() error { return run(ctx, sess, request, r.pipe) })
 
 	if err := r.readColumns(); err != nil {
 		r.Close()

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 )
 
 var errStopped = errors.New("the consumer has stopped")
@@ -18,11 +19,10 @@ var errStopped = errors.New("the consumer has stopped")
 // Stream runs a query, and calls consume with the columns of a table for its result, and with its rows in these types.
 // consume may range over the rows once, and must retain a batch to keep it.
 func (run Runner) Stream(
-	ctx context.Context,
-	request wire.Forwarded,
+	ctx context.Context, sess session.Session, request wire.Forwarded,
 	consume func([]schema.Field, iter.Seq2[arrow.RecordBatch, error]) error,
 ) error {
-	rows, err := run.Start(ctx, request)
+	rows, err := run.Start(ctx, sess, request)
 	if err != nil {
 		return err
 	}
@@ -47,9 +47,9 @@ func (run Runner) Stream(
 
 // Collect is like Runner.Stream, but calls add with each batch, and returns the columns.
 func Collect(
-	ctx context.Context, run Runner, request wire.Forwarded, add func(arrow.RecordBatch) error,
+	ctx context.Context, sess session.Session, run Runner, request wire.Forwarded, add func(arrow.RecordBatch) error,
 ) (columns []schema.Field, _ error) {
-	err := run.Stream(ctx, request, func(fields []schema.Field, rows iter.Seq2[arrow.RecordBatch, error]) error {
+	err := run.Stream(ctx, sess, request, func(fields []schema.Field, rows iter.Seq2[arrow.RecordBatch, error]) error {
 		columns = fields
 		for batch, err := range rows {
 			if err == nil {

@@ -51,16 +51,14 @@ func Unscoped(id string) string {
 	return id
 }
 
-// StatementID returns the session's statement id, scoped to its caller, or "".
-func StatementID(ctx context.Context) (string, error) {
-	id := Of(ctx).StatementID
-	return Scoped(ctx, id), CheckStatementID(id)
+// ScopedStatementID returns the session's statement id, scoped to the caller of ctx, or "".
+func (s Session) ScopedStatementID(ctx context.Context) (string, error) {
+	return Scoped(ctx, s.StatementID), CheckStatementID(s.StatementID)
 }
 
-// WithoutStatementID returns the context for a statement with several changes. With its id, the second would count as a
+// WithoutStatementID returns the session for a statement with several changes. With its id, the second would count as a
 // retry of the first.
-func WithoutStatementID(ctx context.Context) context.Context {
-	s := Of(ctx)
+func (s Session) WithoutStatementID() Session {
 	s.StatementID = ""
-	return s.In(ctx)
+	return s
 }

@@ -14,6 +14,16 @@ func CheckWriter(ctx context.Context) error {
 	return auth.CheckRoleOrUser(ctx, auth.Writer, "a statement that changes tables")
 }
 
+// User returns the user whose memory and worker quota a request uses: the owner of its token or certificate. It is ""
+// for a node; see Session.QuotaUser.
+func User(ctx context.Context) string {
+	caller, _ := auth.PrincipalOf(ctx)
+	if caller.Role == auth.Node {
+		return ""
+	}
+	return caller.User()
+}
+
 // IsRevocable reports whether a caller can lose privileges while its token or certificate stays valid.
 func IsRevocable(ctx context.Context) bool {
 	p, guarded := auth.PrincipalOf(ctx)
@@ -28,7 +38,12 @@ type Quorum struct {
 }
 
 // NewQuorum returns the Quorum for a result that begins now. If c is nil, it checks nothing.
-func NewQuorum(c *replica.Catalog) Quorum { return Quorum{c, time.Now()} }
+func (s Session) NewQuorum(c *replica.Catalog) Quorum {
+	if s.IsDiagnostic {
+		return Quorum{}
+	}
+	return Quorum{c, time.Now()}
+}
 
 // Confirm makes a linearizable read, at most once in wire.ReadCheckInterval. It pauses during an election, and fails
 // with fault.Unavailable if there is no quorum.
@@ -37,7 +52,7 @@ func (q *Quorum) Confirm(ctx context.Context) error {
 	if q.catalog == nil || now.Sub(q.confirmed) < wire.ReadCheckInterval {
 		return nil
 	}
-	if !IsRevocable(ctx) || Of(ctx).IsDiagnostic {
+	if !IsRevocable(ctx) {
 		return nil
 	}
 

@@ -1,10 +1,12 @@
 // Package session describes on whose behalf, and with which settings, a node runs a request.
 //
-// A port builds a [Session] from its own protocol, and a background job from the owner of its work. The entry points of
-// package exec take it as an argument. The catalog and the services receive only a context, so below these entry points
-// the session travels in the context: [Session.In] puts it there, and [Of] reads it.
+// A port builds a [Session] from its own protocol, and a background job from the owner of its work. The SQL layer and
+// the services pass it as an argument. The catalog and the write path know no settings, but they authorize, audit and
+// apply each change by its caller and its transaction. So an entry point binds these two to the context, once, with
+// [Session.Bind], and no function below it can forget them. From there on the context decides: a view that runs as its
+// owner, for example, derives a context with another caller.
 //
-// The zero Session has no rights, and neither has a context without one.
+// The zero Session has no rights.
 package session
 
 import (
@@ -25,10 +27,9 @@ type Session struct {
 	Transaction   *replica.Transaction
 	TransactionID string
 
-	StatementID string        // as the client has sent it; see StatementID
+	StatementID string        // as the client has sent it; see ScopedStatementID
 	Waited      time.Duration // since the first attempt of the statement
-	ProgressID  string        // under which the progress of the request is reported
-	QuotaUser   string        // the user for whom another node calls; see User
+	QuotaUser   string        // whose quota a scan uses, if the caller is another node
 	TimeZone    string        // for a statement that names none
 	Archived    string        // the mode for archived rows, such as wire.ArchivedSkip
 
@@ -36,66 +37,54 @@ type Session struct {
 	IsSuspect    bool // a node has died during an earlier attempt of the request
 	IsDiagnostic bool // the result is sent even if the node has no quorum
 
+	// MayNameHidden lets a query name segments without visible rows, because it finds out whether they have any.
+	MayNameHidden bool
+
 	state func() (*catalog.State, error) // nil: each call of State reads the catalog
 }
 
-type sessionKey struct{}
+// Func is work in a session. Its context is bound to that session.
+type Func = func(context.Context, Session) error
 
-// Of returns the session of a context, with the caller and the transaction that apply there.
-func Of(ctx context.Context) Session {
-	s, _ := ctx.Value(sessionKey{}).(Session)
-	s.Caller = auth.ActorOf(ctx)
-	s.Transaction = replica.TransactionOf(ctx)
-	return s
+// Default returns a session with the default settings, for the caller and the transaction that ctx is bound to.
+func Default(ctx context.Context) Session {
+	return Session{Caller: auth.ActorOf(ctx), Transaction: replica.TransactionOf(ctx)}
 }
 
-// In returns a context for work in the session. It replaces the caller, the transaction and the settings of ctx.
-func (s Session) In(ctx context.Context) context.Context {
+// Bind returns a context with the session's caller and transaction, in place of those that ctx has.
+func (s Session) Bind(ctx context.Context) context.Context {
 	if s.Caller != auth.ActorOf(ctx) {
 		ctx = s.Caller.In(ctx)
 	}
 	if s.Transaction != replica.TransactionOf(ctx) {
 		ctx = s.Transaction.In(ctx)
 	}
-	return context.WithValue(ctx, sessionKey{}, s)
-}
-
-// User returns the user whose memory and worker quota a request uses: the owner of its token or certificate, or the
-// user for whom another node calls.
-func User(ctx context.Context) string {
-	caller, _ := auth.PrincipalOf(ctx)
-	if caller.Role != auth.Node {
-		return caller.User()
-	}
-	return Of(ctx).QuotaUser
+	return ctx
 }
 
 // WithArchived overrides the client's mode for archived rows, also in tarn-sqld.
-func WithArchived(ctx context.Context, mode string) context.Context {
-	s := Of(ctx)
+func (s Session) WithArchived(mode string) Session {
 	s.Archived = mode
-	return s.In(ctx)
+	return s
 }
 
-// WithOneState returns a context in which State reads the catalog at most once, because a read may cost a round trip to
+// WithOneState returns a session in which State reads the catalog at most once, because a read may cost a round trip to
 // the leader.
-func WithOneState(ctx context.Context, c *replica.Catalog) context.Context {
-	s := Of(ctx)
+func (s Session) WithOneState(ctx context.Context, c *replica.Catalog) Session {
 	s.state = sync.OnceValues(func() (*catalog.State, error) { return c.Read(ctx) })
-	return s.In(ctx)
+	return s
 }
 
-// WithState returns a context in which State returns state.
-func WithState(ctx context.Context, state *catalog.State) context.Context {
-	s := Of(ctx)
+// WithState returns a session in which State returns state.
+func (s Session) WithState(state *catalog.State) Session {
 	s.state = func() (*catalog.State, error) { return state, nil }
-	return s.In(ctx)
+	return s
 }
 
 // State returns the catalog state that a query reads.
-func State(ctx context.Context, c *replica.Catalog) (*catalog.State, error) {
-	if read := Of(ctx).state; read != nil {
-		return read()
+func (s Session) State(ctx context.Context, c *replica.Catalog) (*catalog.State, error) {
+	if s.state != nil {
+		return s.state()
 	}
 	return c.Read(ctx)
 }

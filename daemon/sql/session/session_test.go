@@ -4,16 +4,16 @@ import (
 	"context"
 	"testing"
 
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
 func TestMissingSessionHasNoRights(t *testing.T) {
 	for name, ctx := range map[string]context.Context{
 		"no session":            t.Context(),
-		"the zero session":      Session{}.In(t.Context()),
-		"one over another user": Session{}.In(auth.AsNode(t.Context())),
+		"the zero session":      Session{}.Bind(t.Context()),
+		"one over another user": Session{}.Bind(auth.AsNode(t.Context())),
 	} {
 		if !auth.IsAnonymous(ctx) || CheckWriter(ctx) == nil {
 			t.Errorf("%s: the context has rights", name)
@@ -21,16 +21,15 @@ func TestMissingSessionHasNoRights(t *testing.T) {
 	}
 }
 
-// TestSettingsKeepTheCaller checks that a changed setting does not bring back the caller who began the session.
-func TestSettingsKeepTheCaller(t *testing.T) {
-	ctx := Session{Caller: auth.ActorOf(auth.AsNode(t.Context())), StatementID: "s1"}.In(t.Context())
-	ctx = WithArchived(auth.AsJob(ctx, "task", "ana", auth.Reader), wire.ArchivedFail)
+func TestBindReplacesTheTransaction(t *testing.T) {
+	inside := new(replica.Transaction).In(auth.AsNode(t.Context()))
+	sess := Default(inside)
+	kit.WantEqual(t, "the transaction", replica.TransactionOf(sess.Bind(t.Context())), replica.TransactionOf(inside))
 
-	caller, _ := auth.PrincipalOf(ctx)
-	kit.WantEqual(t, "the caller", caller.Name, "ana")
-	kit.WantEqual(t, "the mode for archived rows", Of(ctx).Archived, wire.ArchivedFail)
-	kit.WantEqual(t, "the statement id", Of(ctx).StatementID, "s1")
-	kit.WantEqual(t, "the removed statement id", Of(WithoutStatementID(ctx)).StatementID, "")
+	sess.Transaction = nil
+	if ctx := sess.Bind(inside); replica.TransactionOf(ctx) != nil || !auth.IsNode(ctx) {
+		t.Error("want the session's caller, without a transaction")
+	}
 }
 
 func TestUsersHaveTheirOwnIDs(t *testing.T) {

@@ -16,12 +16,13 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
 // alter runs ALTER TABLE, ALTER VIEW or COMMENT ON. If that takes several catalog changes, they are one transaction.
-func (n *Node) alter(ctx context.Context, a *sql.Alter) error {
+func (n *Node) alter(ctx context.Context, sess session.Session, a *sql.Alter) error {
 	view, err := n.Ingester.Catalog.Read(ctx)
 	if err != nil {
 		return err
@@ -42,12 +43,12 @@ func (n *Node) alter(ctx context.Context, a *sql.Alter) error {
 		return fault.Errorf(fault.Unsupported, "the columns of view %q cannot have defaults or constraints",
 			a.Name)
 	case len(a.Actions) == 1 && len(a.Actions[0].Changes) == 1 && !readsTable:
-		return n.runAction(ctx, a.Name, a.Actions[0])
+		return n.runAction(ctx, sess, a.Name, a.Actions[0])
 	}
 
-	return n.Transactions.Atomically(ctx, func(ctx context.Context) error {
+	return n.Transactions.Atomically(ctx, sess, func(ctx context.Context, sess session.Session) error {
 		for _, action := range a.Actions {
-			if err := n.runAction(ctx, a.Name, action); err != nil {
+			if err := n.runAction(ctx, sess, a.Name, action); err != nil {
 				return err
 			}
 		}
@@ -60,12 +61,12 @@ func fills(change wire.AlterTable) bool { return change.Add != nil && change.Add
 
 // RunAlter applies a change as ALTER TABLE does, so existing rows receive the default of a new column. ctx must have a
 // transaction.
-func (n *Node) RunAlter(ctx context.Context, change wire.AlterTable) error {
+func (n *Node) RunAlter(ctx context.Context, sess session.Session, change wire.AlterTable) error {
 	n.now = time.Now().Truncate(time.Microsecond).UTC()
-	return n.runAction(ctx, change.Name, sql.Action{Changes: []wire.AlterTable{change}})
+	return n.runAction(ctx, sess, change.Name, sql.Action{Changes: []wire.AlterTable{change}})
 }
 
-func (n *Node) runAction(ctx context.Context, name string, a sql.Action) error {
+func (n *Node) runAction(ctx context.Context, sess session.Session, name string, a sql.Action) error {
 	view, err := n.Ingester.Catalog.Read(ctx)
 	if err != nil {
 		return err
@@ -75,7 +76,7 @@ func (n *Node) runAction(ctx context.Context, name string, a sql.Action) error {
 	case a.Field != nil && err != nil:
 		return err
 	case a.Field != nil:
-		return n.setFieldType(ctx, t, a)
+		return n.setFieldType(ctx, sess, t, a)
 	case err != nil: // Alter reports it, unless the name is a view or the statement is a retry
 	case a.Optional && a.Changes[0].AddIndex != nil:
 		if view.HasIndexName(t.ID, a.Changes[0].AddIndex.Name) {
@@ -88,7 +89,7 @@ func (n *Node) runAction(ctx context.Context, name string, a sql.Action) error {
 			return err
 		}
 	case a.Identity != nil:
-		if err := n.alterIdentity(ctx, t, a.Changes[0].Column.Name, *a.Identity); err != nil {
+		if err := n.alterIdentity(ctx, sess, t, a.Changes[0].Column.Name, *a.Identity); err != nil {
 			return err
 		}
 	case a.AddsKey && len(t.Options.PrimaryKey) > 0:
@@ -102,7 +103,7 @@ func (n *Node) runAction(ctx context.Context, name string, a sql.Action) error {
 		if change.AddForeignKey != nil || (change.AddIndex != nil && change.AddIndex.IsUnique) {
 			n.warnUnenforced(name)
 		}
-		if err := n.runChange(ctx, t, change); err != nil {
+		if err := n.runChange(ctx, sess, t, change); err != nil {
 			return err
 		}
 	}
@@ -110,7 +111,7 @@ func (n *Node) runAction(ctx context.Context, name string, a sql.Action) error {
 }
 
 // setFieldType adds or retypes a struct field, as a change of its column's type.
-func (n *Node) setFieldType(ctx context.Context, t *catalog.Snapshot, a sql.Action) error {
+func (n *Node) setFieldType(ctx context.Context, sess session.Session, t *catalog.Snapshot, a sql.Action) error {
 	change := a.Changes[0]
 	column := change.Widen.Column
 	i := t.Schema.Index(column)
@@ -141,7 +142,7 @@ func (n *Node) setFieldType(ctx context.Context, t *catalog.Snapshot, a sql.Acti
 				wire.SQLName(t.Name), expr.Col(column), schema.TypeText(to))
 	}
 	change.Widen = &wire.Widen{Column: column, Type: schema.TypeText(to), IsAutomatic: f.IsInferred}
-	return n.runAction(ctx, t.Name, sql.Action{Changes: []wire.AlterTable{change}})
+	return n.runAction(ctx, sess, t.Name, sql.Action{Changes: []wire.AlterTable{change}})
 }
 
 // isDone reports whether the column that a change adds exists, or the column or constraint that it drops does not.
@@ -208,24 +209,24 @@ func hasOwnPostgresText(t arrow.DataType) bool {
 }
 
 // runChange applies one change to table t, which is nil for a view.
-func (n *Node) runChange(ctx context.Context, t *catalog.Snapshot, change wire.AlterTable) error {
-	if err := n.BindAlter(ctx, &change); err != nil {
+func (n *Node) runChange(ctx context.Context, sess session.Session, t *catalog.Snapshot, change wire.AlterTable) error {
+	if err := n.BindAlter(ctx, sess, &change); err != nil {
 		return err
 	}
 	if t == nil || !fills(change) {
-		_, err := n.Tables.Alter(ctx, change)
+		_, err := n.Tables.Alter(ctx, sess, change)
 		return err
 	}
 
 	change.ValidatedAt = int64(t.Version)
-	if _, err := n.Tables.Alter(ctx, change); err != nil {
+	if _, err := n.Tables.Alter(ctx, sess, change); err != nil {
 		return err
 	}
-	return n.fill(ctx, t.Name)
+	return n.fill(ctx, sess, t.Name)
 }
 
 // fill rewrites all rows of a table with the default of its last column, which the current transaction has added.
-func (n *Node) fill(ctx context.Context, table string) error {
+func (n *Node) fill(ctx context.Context, sess session.Session, table string) error {
 	if err := n.Tables.CheckSpace(); err != nil {
 		return err
 	}
@@ -237,14 +238,14 @@ func (n *Node) fill(ctx context.Context, table string) error {
 	load.KeepsKeys = true
 	load.Effect = &catalog.RowEffect{}
 	load.MarkUpdate()
-	if err := n.refill(ctx, load); err != nil {
+	if err := n.refill(ctx, sess, load); err != nil {
 		return err
 	}
 	_, err = load.Commit()
 	return err
 }
 
-func (n *Node) refill(ctx context.Context, load *ingest.Load) error {
+func (n *Node) refill(ctx context.Context, sess session.Session, load *ingest.Load) error {
 	t := load.Table()
 	last := len(t.Schema.Fields) - 1
 	q := &expr.Query{Table: t.Name, Select: []expr.Item{{Expr: expr.Col(wire.RowID)}}}
@@ -255,7 +256,7 @@ func (n *Node) refill(ctx context.Context, load *ingest.Load) error {
 		return err
 	}
 
-	for batch, err := range n.Queries.Rows(ctx, q) {
+	for batch, err := range n.Queries.Rows(ctx, sess, q) {
 		if err != nil {
 			return err
 		}
@@ -278,8 +279,8 @@ func (n *Node) refill(ctx context.Context, load *ingest.Load) error {
 }
 
 // clone runs CREATE TABLE … CLONE.
-func (n *Node) clone(ctx context.Context, c *sql.Clone) error {
-	_, err := n.Tables.Clone(ctx, c.CloneTable)
+func (n *Node) clone(ctx context.Context, sess session.Session, c *sql.Clone) error {
+	_, err := n.Tables.Clone(ctx, sess, c.CloneTable)
 	if c.IfNotExists && fault.IsCode(err, fault.TableExists) {
 		return nil
 	}

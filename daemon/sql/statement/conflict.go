@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -60,7 +61,8 @@ func (u *conflictUpdate) unchanged(p *rowPlan, f schema.Field) columnSource {
 // apply calls f with the new values and the numbers of the pairs that satisfy the condition. Unassigned columns come
 // from stored, because the existing rows in pairs may be masked.
 func (u *conflictUpdate) apply(
-	ctx context.Context, pairs, stored []arrow.Array, f func(updated arrow.RecordBatch, rows []int32) error,
+	ctx context.Context, sess session.Session, pairs, stored []arrow.Array,
+	f func(updated arrow.RecordBatch, rows []int32) error,
 ) error {
 	update := func(computed []arrow.Array, rows []int32) error {
 		existing, err := schema.TakeColumns(stored, rows)
@@ -82,21 +84,19 @@ func (u *conflictUpdate) apply(
 	u.hasQueried = true
 	fields := append(slices.Clip(u.pair.Fields), schema.Field{Name: sql.RowNumber, Type: numbers.DataType()})
 	input := batchOf(fields, append(slices.Clip(pairs), numbers), numbers.Len())
-	return u.node.project(ctx, u.insert.ConflictQuery(u.plan.computed), fields, input,
+	return u.node.project(ctx, sess, u.insert.ConflictQuery(u.plan.computed), fields, input,
 		func(batch arrow.RecordBatch) error {
 			return update(batch.Columns()[1:], batch.Column(0).(*array.Int32).Int32Values())
 		})
 }
 
 // validate reports errors in the expressions, even though no row has had a conflict.
-func (u *conflictUpdate) validate(ctx context.Context) error {
+func (u *conflictUpdate) validate(ctx context.Context, sess session.Session) error {
 	if u.hasQueried {
 		return nil
 	}
 	return u.apply(
-		ctx,
-		noRows(u.pair.Fields).Columns(),
-		noRows(u.plan.fields).Columns(),
+		ctx, sess, noRows(u.pair.Fields).Columns(), noRows(u.plan.fields).Columns(),
 		func(arrow.RecordBatch, []int32) error { return nil },
 	)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -19,9 +20,9 @@ import (
 const maxDefault = 4_000
 
 // BindDefaults evaluates the defaults of new columns from their SQL text, in place.
-func (n *Node) BindDefaults(ctx context.Context, fields []schema.Field) (err error) {
+func (n *Node) BindDefaults(ctx context.Context, sess session.Session, fields []schema.Field) (err error) {
 	for i, f := range fields {
-		fields[i].Default, err = n.bindDefault(ctx, f)
+		fields[i].Default, err = n.bindDefault(ctx, sess, f)
 		if err != nil {
 			return err
 		}
@@ -30,11 +31,11 @@ func (n *Node) BindDefaults(ctx context.Context, fields []schema.Field) (err err
 }
 
 // BindAlter evaluates the default in an ALTER TABLE request, if it has one.
-func (n *Node) BindAlter(ctx context.Context, a *wire.AlterTable) error {
+func (n *Node) BindAlter(ctx context.Context, sess session.Session, a *wire.AlterTable) error {
 	if a.Add != nil {
 		added := []schema.Field{*a.Add}
 		a.Add = &added[0]
-		return n.BindDefaults(ctx, added)
+		return n.BindDefaults(ctx, sess, added)
 	}
 	if a.Column == nil || a.Column.Default == nil {
 		return nil
@@ -55,14 +56,14 @@ func (n *Node) BindAlter(ctx context.Context, a *wire.AlterTable) error {
 
 	f := t.Schema.Fields[i]
 	f.Default = *a.Column.Default
-	bound, err := n.bindDefault(ctx, f)
+	bound, err := n.bindDefault(ctx, sess, f)
 	a.Column = new(*a.Column)
 	a.Column.Default = &bound
 	return err
 }
 
 // bindDefault returns a column's default in its stored form. A null constant becomes no default.
-func (n *Node) bindDefault(ctx context.Context, f schema.Field) (schema.Default, error) {
+func (n *Node) bindDefault(ctx context.Context, sess session.Session, f schema.Field) (schema.Default, error) {
 	if !f.HasDefault() || f.Type == nil {
 		return schema.Default{}, nil
 	}
@@ -82,7 +83,7 @@ func (n *Node) bindDefault(ctx context.Context, f schema.Field) (schema.Default,
 		return f.Default, err
 	}
 
-	value, err := n.defaultValue(ctx, d.Constant, f)
+	value, err := n.defaultValue(ctx, sess, d.Constant, f)
 	if err != nil {
 		code := fault.InvalidArgument
 		if known := fault.FromError(err).Code; known != fault.Internal {
@@ -105,11 +106,13 @@ func (n *Node) bindDefault(ctx context.Context, f schema.Field) (schema.Default,
 }
 
 // defaultValue evaluates a column's constant default like a value of INSERT.
-func (n *Node) defaultValue(ctx context.Context, e syntax.Expr, f schema.Field) (value arrow.Array, err error) {
+func (n *Node) defaultValue(
+	ctx context.Context, sess session.Session, e syntax.Expr, f schema.Field,
+) (value arrow.Array, err error) {
 	if c := n.evaluator().Constant(e); c != nil {
 		value, err = n.evaluator().Value(c, f.Type)
 	} else {
-		value, err = n.computeDefault(ctx, e)
+		value, err = n.computeDefault(ctx, sess, e)
 	}
 	if err != nil {
 		return nil, err
@@ -126,10 +129,10 @@ func (n *Node) defaultValue(ctx context.Context, e syntax.Expr, f schema.Field) 
 }
 
 // computeDefault evaluates a constant expression in tarn-sqld.
-func (n *Node) computeDefault(ctx context.Context, e syntax.Expr) (value arrow.Array, err error) {
+func (n *Node) computeDefault(ctx context.Context, sess session.Session, e syntax.Expr) (value arrow.Array, err error) {
 	query := syntax.NewQuery(&syntax.Select{Items: []*syntax.SelectItem{{X: e}}})
 	request := inDuckDB(n.request(syntax.Format(query)), "an expression in DEFAULT", "use a literal")
-	_, err = n.each(ctx, request, func(batch arrow.RecordBatch) (err error) {
+	_, err = n.each(ctx, sess, request, func(batch arrow.RecordBatch) (err error) {
 		if batch.NumRows() > 0 {
 			value, err = array.Concatenate(batch.Columns()[:1], mem)
 		}

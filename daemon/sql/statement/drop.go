@@ -11,11 +11,12 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
 // drop runs DROP TABLE or DROP VIEW. Several objects are dropped in one transaction.
-func (n *Node) drop(ctx context.Context, d *sql.Drop) error {
+func (n *Node) drop(ctx context.Context, sess session.Session, d *sql.Drop) error {
 	ctx = access.ForDDL(ctx)
 	dependents, err := n.dependents(ctx, d)
 	switch {
@@ -26,21 +27,21 @@ func (n *Node) drop(ctx context.Context, d *sql.Drop) error {
 			strings.Join(d.Names, ", "), dependents[0]).
 			WithHint("CASCADE drops dependent views, too")
 	case len(d.Names)+len(dependents) == 1:
-		return n.dropAll(ctx, d)
+		return n.dropAll(ctx, sess, d)
 	}
 
-	return n.Transactions.Atomically(ctx, func(ctx context.Context) error {
-		if err := n.dropAll(ctx, d); err != nil {
+	return n.Transactions.Atomically(ctx, sess, func(ctx context.Context, sess session.Session) error {
+		if err := n.dropAll(ctx, sess, d); err != nil {
 			return err
 		}
-		return n.dropDependents(ctx, dependents)
+		return n.dropDependents(ctx, sess, dependents)
 	})
 }
 
-func (n *Node) dropDependents(ctx context.Context, views []string) error {
+func (n *Node) dropDependents(ctx context.Context, sess session.Session, views []string) error {
 	for _, name := range views {
 		_, isView := access.View(access.Trusted(ctx), n.Ingester.Catalog.ViewIn(ctx), name)
-		if err := n.dropAll(ctx, &sql.Drop{Names: []string{name}, View: isView, IfExists: true}); err != nil {
+		if err := n.dropAll(ctx, sess, &sql.Drop{Names: []string{name}, View: isView, IfExists: true}); err != nil {
 			return err
 		}
 	}
@@ -48,7 +49,7 @@ func (n *Node) dropDependents(ctx context.Context, views []string) error {
 }
 
 // dropSchema runs DROP SCHEMA. CASCADE also drops the dependent views in other schemas, as DROP TABLE does.
-func (n *Node) dropSchema(ctx context.Context, d *wire.DropSchema) error {
+func (n *Node) dropSchema(ctx context.Context, sess session.Session, d *wire.DropSchema) error {
 	if err := access.AuthorizeSchema(ctx, d.Name); err != nil {
 		return err
 	}
@@ -57,16 +58,16 @@ func (n *Node) dropSchema(ctx context.Context, d *wire.DropSchema) error {
 		return err
 	}
 
-	drop := func(ctx context.Context) error {
-		if _, err := n.propose(ctx, catalog.Command{Change: (*catalog.DropSchema)(d)}); err != nil {
+	drop := func(ctx context.Context, sess session.Session) error {
+		if _, err := n.propose(ctx, sess, catalog.Command{Change: (*catalog.DropSchema)(d)}); err != nil {
 			return err
 		}
-		return n.dropDependents(access.ForDDL(ctx), dependents)
+		return n.dropDependents(access.ForDDL(ctx), sess, dependents)
 	}
 	if len(dependents) == 0 {
-		return drop(ctx)
+		return drop(ctx, sess)
 	}
-	return n.Transactions.Atomically(ctx, drop)
+	return n.Transactions.Atomically(ctx, sess, drop)
 }
 
 // dependentsOfSchema returns the views in other schemas that CASCADE drops. None can read a temporary schema.
@@ -147,7 +148,7 @@ func readersOf(ctx context.Context, state *catalog.State, gone []string) []strin
 	return gone[named:]
 }
 
-func (n *Node) dropAll(ctx context.Context, d *sql.Drop) error {
+func (n *Node) dropAll(ctx context.Context, sess session.Session, d *sql.Drop) error {
 	for _, name := range d.Names {
 		err := access.Authorize(ctx, name, access.Alter)
 		switch {
@@ -155,11 +156,10 @@ func (n *Node) dropAll(ctx context.Context, d *sql.Drop) error {
 		case d.Materialized && n.isOtherKind(ctx, name):
 			err = tablekind.NotMaterializedError(name)
 		case d.View:
-			_, err = n.propose(ctx, catalog.Command{Change: &catalog.DropView{Name: name, IfExists: d.IfExists}})
+			_, err = n.propose(ctx, sess, catalog.Command{Change: &catalog.DropView{Name: name, IfExists: d.IfExists}})
 		default:
 			_, err = n.Tables.Drop(
-				ctx,
-				wire.DropTable{Name: name, Cascade: d.Cascade || n.dropsReferencing(ctx, d, name)},
+				ctx, sess, wire.DropTable{Name: name, Cascade: d.Cascade || n.dropsReferencing(ctx, d, name)},
 			)
 		}
 		if err != nil && !(d.IfExists && fault.IsCode(err, fault.TableNotFound)) {

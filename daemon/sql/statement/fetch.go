@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
 )
@@ -19,10 +20,16 @@ import (
 // block identifies a block by its segment's position in a table version.
 type block struct{ segment, number int }
 
-// scanFunc is Queries.Rows.
+// scanFunc is Queries.Rows in one session.
 type scanFunc = func(context.Context, *expr.Query) iter.Seq2[arrow.RecordBatch, error]
 
-// Fetch returns all columns of the rows with the given distinct ids, in that order. scan is Queries.Rows.
+func (n *Node) rowsIn(sess session.Session) scanFunc {
+	return func(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
+		return n.Queries.Rows(ctx, sess, q)
+	}
+}
+
+// Fetch returns all columns of the rows with the given distinct ids, in that order.
 func Fetch(
 	ctx context.Context,
 	scan scanFunc,

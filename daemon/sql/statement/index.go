@@ -9,14 +9,15 @@ import (
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
 // dropIndexes runs DROP INDEX.
-func (n *Node) dropIndexes(ctx context.Context, d *sql.DropIndex) error {
-	return n.Transactions.Atomically(access.ForDDL(ctx), func(ctx context.Context) error {
+func (n *Node) dropIndexes(ctx context.Context, sess session.Session, d *sql.DropIndex) error {
+	return n.Transactions.Atomically(access.ForDDL(ctx), sess, func(ctx context.Context, sess session.Session) error {
 		for _, name := range d.Names {
-			if err := n.dropIndex(ctx, d, name); err != nil {
+			if err := n.dropIndex(ctx, sess, d, name); err != nil {
 				return err
 			}
 		}
@@ -25,7 +26,7 @@ func (n *Node) dropIndexes(ctx context.Context, d *sql.DropIndex) error {
 }
 
 // dropIndex drops one index. It searches only the tables that the caller sees.
-func (n *Node) dropIndex(ctx context.Context, d *sql.DropIndex, name string) error {
+func (n *Node) dropIndex(ctx context.Context, sess session.Session, d *sql.DropIndex, name string) error {
 	drops := map[string][]wire.AlterTable{} // by the qualified name of the index
 	for _, t := range access.Tables(ctx, n.Ingester.Catalog.ViewIn(ctx), access.Describe) {
 		in, _ := wire.SplitName(t.Name)
@@ -56,6 +57,6 @@ func (n *Node) dropIndex(ctx context.Context, d *sql.DropIndex, name string) err
 			found[0].Name, found[1].Name, name).
 			WithHint("rename one of the tables, which gives its index a new name")
 	}
-	_, err = n.Tables.Alter(ctx, found[0])
+	_, err = n.Tables.Alter(ctx, sess, found[0])
 	return err
 }

@@ -12,11 +12,12 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-func (n *Node) insert(ctx context.Context, i *sql.Insert, sent wire.Sent) (*wire.Receipt, error) {
+func (n *Node) insert(ctx context.Context, sess session.Session, i *sql.Insert, sent wire.Sent) (*wire.Receipt, error) {
 	if err := n.Tables.CheckSpace(); err != nil {
 		return nil, err
 	}
@@ -24,17 +25,17 @@ func (n *Node) insert(ctx context.Context, i *sql.Insert, sent wire.Sent) (*wire
 	switch {
 	case i.Conflict != nil:
 		return n.untilCommitted(ctx, i.Table, sent, need, func(load *ingest.Load) (int64, error) {
-			return n.upsert(ctx, load, i)
+			return n.upsert(ctx, sess, load, i)
 		})
 	case i.Overwrite:
 		return n.untilCommitted(ctx, i.Table, sent, need, func(load *ingest.Load) (int64, error) {
-			return n.overwrite(ctx, load, i)
+			return n.overwrite(ctx, sess, load, i)
 		})
 	case i.Rows != nil:
-		return n.insertValues(ctx, i, sent)
+		return n.insertValues(ctx, sess, i, sent)
 	}
 
-	return n.insertAlone(ctx, i, sent)
+	return n.insertAlone(ctx, sess, i, sent)
 }
 
 // insertNeed returns what an INSERT needs of its caller. INSERT OVERWRITE refuses a caller with a row policy or mask.
@@ -51,17 +52,21 @@ func insertNeed(i *sql.Insert) access.Need {
 }
 
 // insertAlone runs INSERT as a load.
-func (n *Node) insertAlone(ctx context.Context, i *sql.Insert, sent wire.Sent) (*wire.Receipt, error) {
+func (n *Node) insertAlone(
+	ctx context.Context, sess session.Session, i *sql.Insert, sent wire.Sent,
+) (*wire.Receipt, error) {
 	load, before, err := n.newLoad(ctx, i.Table, sent, insertNeed(i))
 	if err != nil || before != nil {
 		return before, err
 	}
 	defer load.Abort()
-	return n.commit(ctx, load, n.insertInto(ctx, load, i))
+	return n.commit(ctx, load, n.insertInto(ctx, sess, load, i))
 }
 
 // insertValues runs INSERT … VALUES as an append, so that concurrent statements share a commit.
-func (n *Node) insertValues(ctx context.Context, i *sql.Insert, sent wire.Sent) (*wire.Receipt, error) {
+func (n *Node) insertValues(
+	ctx context.Context, sess session.Session, i *sql.Insert, sent wire.Sent,
+) (*wire.Receipt, error) {
 	view, err := n.Ingester.Catalog.Read(ctx)
 	if err != nil {
 		return nil, err
@@ -73,15 +78,15 @@ func (n *Node) insertValues(ctx context.Context, i *sql.Insert, sent wire.Sent) 
 	n.access = access.Of(ctx, view, t)
 	isLarge := int64(len(i.Rows))*schema.OmittedBytes(t.Schema.Fields) > 2*maxAddedBytes
 	if !n.access.Has(wire.Insert) || n.access.IsRestricted() || isLarge {
-		return n.insertAlone(ctx, i, sent)
+		return n.insertAlone(ctx, sess, i, sent)
 	}
-	if err := n.beginAnswer(ctx, t.Schema.Fields); err != nil {
+	if err := n.beginAnswer(ctx, sess, t.Schema.Fields); err != nil {
 		return nil, err
 	}
 
-	rows, err := n.values(ctx, t, i)
+	rows, err := n.values(ctx, sess, t, i)
 	if err == nil {
-		rows, err = n.inserted(ctx, t, rows)
+		rows, err = n.inserted(ctx, sess, t, rows)
 	}
 	if err != nil {
 		return nil, err
@@ -112,19 +117,19 @@ func isRepeatable(t *catalog.Snapshot, i *sql.Insert) bool {
 }
 
 // overwrite adds the rows of INSERT OVERWRITE to a load, and returns their number.
-func (n *Node) overwrite(ctx context.Context, load *ingest.Load, i *sql.Insert) (int64, error) {
+func (n *Node) overwrite(ctx context.Context, sess session.Session, load *ingest.Load, i *sql.Insert) (int64, error) {
 	load.Overwrite(mayRead(ctx, n.Ingester.Catalog.ViewIn(ctx), load.Table().Name, i.Mentions))
-	err := n.insertInto(ctx, load, i)
+	err := n.insertInto(ctx, sess, load, i)
 	return load.Rows(), err
 }
 
 // insertInto adds the rows of an INSERT to a load.
-func (n *Node) insertInto(ctx context.Context, load *ingest.Load, i *sql.Insert) error {
-	if err := n.beginAnswer(ctx, load.Table().Schema.Fields); err != nil {
+func (n *Node) insertInto(ctx context.Context, sess session.Session, load *ingest.Load, i *sql.Insert) error {
+	if err := n.beginAnswer(ctx, sess, load.Table().Schema.Fields); err != nil {
 		return err
 	}
-	return n.eachProposed(ctx, load.Table(), i, func(rows arrow.RecordBatch) error {
-		rows, err := n.inserted(ctx, load.Table(), rows)
+	return n.eachProposed(ctx, sess, load.Table(), i, func(rows arrow.RecordBatch) error {
+		rows, err := n.inserted(ctx, sess, load.Table(), rows)
 		if err != nil {
 			return err
 		}
@@ -134,13 +139,13 @@ func (n *Node) insertInto(ctx context.Context, load *ingest.Load, i *sql.Insert)
 
 // eachProposed calls f with the rows of an INSERT's VALUES or query, assigned to its target columns.
 func (n *Node) eachProposed(
-	ctx context.Context, t *catalog.Snapshot, i *sql.Insert, f func(arrow.RecordBatch) error,
+	ctx context.Context, sess session.Session, t *catalog.Snapshot, i *sql.Insert, f func(arrow.RecordBatch) error,
 ) error {
 	if err := n.expectGrowth(schema.OmittedBytes(t.Schema.Fields)); err != nil {
 		return err
 	}
 	if i.Rows != nil {
-		rows, err := n.values(ctx, t, i)
+		rows, err := n.values(ctx, sess, t, i)
 		if err == nil {
 			err = n.checkInserted(t, resultset.ColumnNames(rows.Schema()))
 		}
@@ -150,7 +155,7 @@ func (n *Node) eachProposed(
 		return n.inSlices(ctx, f)(rows)
 	}
 
-	result, err := n.run(ctx, n.generated(i.SourceQuery()))
+	result, err := n.run(ctx, sess, n.generated(i.SourceQuery()))
 	if err != nil {
 		return n.withoutGenerated(err)
 	}
@@ -186,12 +191,14 @@ func (n *Node) eachProposed(
 
 // inserted completes new rows, and evaluates RETURNING for them. Omitted columns without a default are added only for
 // RETURNING.
-func (n *Node) inserted(ctx context.Context, t *catalog.Snapshot, rows arrow.RecordBatch) (arrow.RecordBatch, error) {
+func (n *Node) inserted(
+	ctx context.Context, sess session.Session, t *catalog.Snapshot, rows arrow.RecordBatch,
+) (arrow.RecordBatch, error) {
 	rows, err := n.withDefaults(ctx, t, rows, n.answer != nil)
 	if err != nil {
 		return nil, err
 	}
-	return rows, n.answer.add(ctx, rows)
+	return rows, n.answer.add(ctx, sess, rows)
 }
 
 // withDefaults returns rows in the table's column order, with the defaults of omitted columns. nulls is whether to add

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -31,7 +32,7 @@ var mergeChecks = map[sql.MergeAction]wire.Privileges{
 }
 
 // merge runs MERGE.
-func (n *Node) merge(ctx context.Context, m *sql.Merge, sent wire.Sent) (*wire.Receipt, error) {
+func (n *Node) merge(ctx context.Context, sess session.Session, m *sql.Merge, sent wire.Sent) (*wire.Receipt, error) {
 	privileges := wire.Select
 	for _, c := range m.Clauses {
 		privileges |= mergePrivileges[c.Action]
@@ -42,12 +43,14 @@ func (n *Node) merge(ctx context.Context, m *sql.Merge, sent wire.Sent) (*wire.R
 	}
 	need := access.Changing(privileges).WithPolicies().WithColumns()
 	return n.untilCommitted(ctx, m.Table, sent, need, func(load *ingest.Load) (int64, error) {
-		return n.mergeInto(ctx, load, m)
+		return n.mergeInto(ctx, sess, load, m)
 	})
 }
 
 // mergeInto adds the changes of a MERGE to a load, and returns the affected row count.
-func (n *Node) mergeInto(ctx context.Context, load *ingest.Load, m *sql.Merge) (count int64, err error) {
+func (n *Node) mergeInto(
+	ctx context.Context, sess session.Session, load *ingest.Load, m *sql.Merge,
+) (count int64, err error) {
 	t := load.Table()
 	load.VerifiesPolicies = true
 	load.Effect = mergeEffect(t, m)
@@ -58,17 +61,17 @@ func (n *Node) mergeInto(ctx context.Context, load *ingest.Load, m *sql.Merge) (
 	plans := make([]*rowPlan, len(m.Clauses))
 	values := make([][]syntax.Expr, len(m.Clauses))
 	for i, c := range m.Clauses {
-		plans[i], err = n.planClause(ctx, t, m, c)
+		plans[i], err = n.planClause(ctx, sess, t, m, c)
 		if err != nil {
 			return 0, err
 		}
 		values[i] = plans[i].computed
 	}
-	if err := n.beginAnswer(ctx, append(slices.Clip(t.Schema.Fields), mergeAction)); err != nil {
+	if err := n.beginAnswer(ctx, sess, append(slices.Clip(t.Schema.Fields), mergeAction)); err != nil {
 		return 0, err
 	}
 
-	_, err = n.each(ctx, n.mergeRequest(m.Query(values)), func(batch arrow.RecordBatch) error {
+	_, err = n.each(ctx, sess, n.mergeRequest(m.Query(values)), func(batch arrow.RecordBatch) error {
 		count += batch.NumRows()
 		byClause := make([][]int32, len(m.Clauses))
 		for row, clause := range batch.Column(0).(*array.Int32).Int32Values() {
@@ -79,7 +82,7 @@ func (n *Node) mergeInto(ctx context.Context, load *ingest.Load, m *sql.Merge) (
 		for i, rows := range byClause {
 			columns := append([]arrow.Array{batch.Column(1)}, rest[:len(values[i])]...)
 			rest = rest[len(values[i]):]
-			if err := n.applyClause(ctx, load, m.Clauses[i].Action, plans[i], columns, rows); err != nil {
+			if err := n.applyClause(ctx, sess, load, m.Clauses[i].Action, plans[i], columns, rows); err != nil {
 				return err
 			}
 		}
@@ -93,7 +96,9 @@ func (n *Node) mergeRequest(query *syntax.Query) wire.Forwarded {
 }
 
 // planClause plans the rows that a WHEN clause writes or returns. An ERROR clause computes only its message.
-func (n *Node) planClause(ctx context.Context, t *catalog.Snapshot, m *sql.Merge, c sql.WhenClause) (*rowPlan, error) {
+func (n *Node) planClause(
+	ctx context.Context, sess session.Session, t *catalog.Snapshot, m *sql.Merge, c sql.WhenClause,
+) (*rowPlan, error) {
 	unchanged := oldValues(m.Alias)
 	if !n.access.ReadsAll() {
 		unchanged = storedValues
@@ -107,7 +112,7 @@ func (n *Node) planClause(ctx context.Context, t *catalog.Snapshot, m *sql.Merge
 		return &rowPlan{}, nil
 	}
 
-	set, err := n.assignmentsOf(ctx, t, m, c)
+	set, err := n.assignmentsOf(ctx, sess, t, m, c)
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +138,7 @@ func withOverriding(set []sql.Assignment, overriding syntax.Overriding) []sql.As
 
 // assignmentsOf returns the assignments of a MERGE's UPDATE or INSERT, also if it does not name its columns.
 func (n *Node) assignmentsOf(
-	ctx context.Context, t *catalog.Snapshot, m *sql.Merge, c sql.WhenClause,
+	ctx context.Context, sess session.Session, t *catalog.Snapshot, m *sql.Merge, c sql.WhenClause,
 ) (set []sql.Assignment, err error) {
 	if c.Set != nil {
 		return c.Set, nil
@@ -142,7 +147,7 @@ func (n *Node) assignmentsOf(
 	var names []string
 	values := c.Values
 	if values == nil {
-		source, err := n.each(ctx, n.mergeRequest(m.SourceQuery()), func(arrow.RecordBatch) error { return nil })
+		source, err := n.each(ctx, sess, n.mergeRequest(m.SourceQuery()), func(arrow.RecordBatch) error { return nil })
 		if err != nil {
 			return nil, err
 		}
@@ -169,7 +174,8 @@ func (n *Node) assignmentsOf(
 // applyClause applies a WHEN clause to some rows of a result batch. columns has the row ids and then the clause's
 // values.
 func (n *Node) applyClause(
-	ctx context.Context, load *ingest.Load, action sql.MergeAction, plan *rowPlan, columns []arrow.Array, rows []int32,
+	ctx context.Context, sess session.Session, load *ingest.Load, action sql.MergeAction, plan *rowPlan,
+	columns []arrow.Array, rows []int32,
 ) error {
 	if len(rows) == 0 {
 		return nil
@@ -183,7 +189,7 @@ func (n *Node) applyClause(
 	}
 	var stored []arrow.Array
 	if action != sql.MergeInsert {
-		stored, err = n.deleteMatched(ctx, load, plan.fields, columns[0], mergePrivileges[action])
+		stored, err = n.deleteMatched(ctx, sess, load, plan.fields, columns[0], mergePrivileges[action])
 	}
 	if err != nil || plan.fields == nil {
 		return err
@@ -194,7 +200,7 @@ func (n *Node) applyClause(
 		err = load.VerifyPolicy(ctx, mergeChecks[action], changed.Columns())
 	}
 	if err == nil {
-		err = n.answer.addMerged(ctx, changed, action)
+		err = n.answer.addMerged(ctx, sess, changed, action)
 	}
 	if err != nil || action == sql.MergeDelete {
 		return err
@@ -205,7 +211,8 @@ func (n *Node) applyClause(
 // deleteMatched deletes the rows that a WHEN clause updates or deletes. For a restricted caller, it returns their
 // stored columns.
 func (n *Node) deleteMatched(
-	ctx context.Context, load *ingest.Load, columns []schema.Field, rowIDs arrow.Array, command wire.Privileges,
+	ctx context.Context, sess session.Session, load *ingest.Load, columns []schema.Field, rowIDs arrow.Array,
+	command wire.Privileges,
 ) ([]arrow.Array, error) {
 	ids, err := n.plainIDs(ctx, load.Table(), rowIDs)
 	if err == nil {
@@ -214,7 +221,7 @@ func (n *Node) deleteMatched(
 	if err != nil || n.access.ReadsAll() {
 		return nil, err
 	}
-	return n.fetchMatched(ctx, load.Table(), columns, ids, command)
+	return n.fetchMatched(ctx, sess, load.Table(), columns, ids, command)
 }
 
 // mergeError returns the error of WHEN … THEN ERROR. messages has one column, or none if the clause has no message.

@@ -144,19 +144,21 @@ func (n *Node) checkName(ctx context.Context, t *catalog.Snapshot, err error) er
 }
 
 // modify runs DELETE, UPDATE or TRUNCATE.
-func (n *Node) modify(ctx context.Context, m *sql.Modify, sent wire.Sent) (*wire.Receipt, error) {
+func (n *Node) modify(ctx context.Context, sess session.Session, m *sql.Modify, sent wire.Sent) (*wire.Receipt, error) {
 	if m.Set != nil {
 		if err := n.Tables.CheckSpace(); err != nil {
 			return nil, err
 		}
 	}
 	return n.untilCommitted(ctx, m.Table, sent, needOf(m), func(load *ingest.Load) (int64, error) {
-		return n.modifyRows(ctx, load, m)
+		return n.modifyRows(ctx, sess, load, m)
 	})
 }
 
 // modifyRows adds the changes of a DELETE, UPDATE or TRUNCATE to a load, and returns the affected row count.
-func (n *Node) modifyRows(ctx context.Context, load *ingest.Load, m *sql.Modify) (count int64, err error) {
+func (n *Node) modifyRows(
+	ctx context.Context, sess session.Session, load *ingest.Load, m *sql.Modify,
+) (count int64, err error) {
 	t := load.Table()
 	load.Effect = &catalog.RowEffect{Deletes: m.Set == nil && !m.Truncate, Updates: assignedColumns(t, m.Set)}
 	if m.Truncate {
@@ -181,25 +183,25 @@ func (n *Node) modifyRows(ctx context.Context, load *ingest.Load, m *sql.Modify)
 		load.KeepsKeys = !assignsKey(t, m.Set)
 	}
 	if !n.access.ReadsAll() || !n.access.Has(needOf(m).Privileges()) {
-		return n.modifyRestricted(ctx, load, m, columns)
+		return n.modifyRestricted(ctx, sess, load, m, columns)
 	}
 
 	plan, err := n.planRows(ctx, t, columns, m.Set, oldValues(m.Alias))
 	if err != nil {
 		return 0, err
 	}
-	if err := n.beginAnswer(ctx, columns); err != nil {
+	if err := n.beginAnswer(ctx, sess, columns); err != nil {
 		return 0, err
 	}
 
-	_, err = n.each(ctx, n.generated(m.Query(plan.computed)), func(batch arrow.RecordBatch) error {
+	_, err = n.each(ctx, sess, n.generated(m.Query(plan.computed)), func(batch arrow.RecordBatch) error {
 		count += batch.NumRows()
 		if err := load.Delete(batch.Column(0).(*array.Int64).Int64Values()); err != nil || columns == nil {
 			return err
 		}
 		rows, err := plan.rows(batch.Columns()[1:], int(batch.NumRows()))
 		if err == nil {
-			err = n.answer.add(ctx, rows)
+			err = n.answer.add(ctx, sess, rows)
 		}
 		if err != nil || m.Set == nil {
 			return err

@@ -27,17 +27,17 @@ func (n *Node) checkSchema(ctx context.Context, name string) error {
 }
 
 // changeNames creates a view, or changes a task or a schema.
-func (n *Node) changeNames(ctx context.Context, c *sql.Change) error {
+func (n *Node) changeNames(ctx context.Context, sess session.Session, c *sql.Change) error {
 	var change catalog.Change
 	var err error
 	switch {
 	case c.CreateView != nil:
-		return n.createView(ctx, c.CreateView)
+		return n.createView(ctx, sess, c.CreateView)
 	case c.CreateMaterialized != nil:
 		v := c.CreateMaterialized.Options.View
 		v.TimeZone = n.Source.TimeZone
 		v.ExactDecimals = n.Source.ExactDecimals
-		n.Notice, err = n.CreateMaterialized(ctx, *c.CreateMaterialized, c.WithNoData)
+		n.Notice, err = n.CreateMaterialized(ctx, sess, *c.CreateMaterialized, c.WithNoData)
 		return err
 	case c.CreateTask != nil:
 		c.CreateTask.ExactDecimals = n.Source.ExactDecimals
@@ -47,26 +47,28 @@ func (n *Node) changeNames(ctx context.Context, c *sql.Change) error {
 		change = (*catalog.AlterTask)(c.AlterTask)
 	case c.CreateSchema != nil && c.CreateSchema.RenamedFrom != "":
 		return n.Transactions.Atomically(
-			ctx,
-			func(ctx context.Context) error { return n.renameSchema(ctx, c.CreateSchema) },
+			ctx, sess,
+			func(ctx context.Context, sess session.Session) error {
+				return n.renameSchema(ctx, sess, c.CreateSchema)
+			},
 		)
 	case c.CreateSchema != nil:
 		change = (*catalog.CreateSchema)(c.CreateSchema)
 		err = access.Authorize(ctx, c.CreateSchema.Name, access.Alter)
 	default:
-		return n.dropSchema(ctx, c.DropSchema)
+		return n.dropSchema(ctx, sess, c.DropSchema)
 	}
 	if err != nil {
 		return err
 	}
-	_, err = n.propose(ctx, catalog.Command{Change: change})
+	_, err = n.propose(ctx, sess, catalog.Command{Change: change})
 	return err
 }
 
 // renameSchema runs ALTER SCHEMA … RENAME TO in a transaction. Each table and view moves as by SET SCHEMA, so its
 // dependents follow it.
-func (n *Node) renameSchema(ctx context.Context, c *wire.CreateSchema) error {
-	if _, err := n.propose(ctx, catalog.Command{Change: (*catalog.CreateSchema)(c)}); err != nil {
+func (n *Node) renameSchema(ctx context.Context, sess session.Session, c *wire.CreateSchema) error {
+	if _, err := n.propose(ctx, sess, catalog.Command{Change: (*catalog.CreateSchema)(c)}); err != nil {
 		return err
 	}
 
@@ -77,8 +79,7 @@ func (n *Node) renameSchema(ctx context.Context, c *wire.CreateSchema) error {
 		}
 		_, relation := wire.SplitName(name)
 		if _, err := n.Tables.Alter(
-			ctx,
-			wire.AlterTable{Name: name, RenameTo: wire.JoinName(c.Name, relation)},
+			ctx, sess, wire.AlterTable{Name: name, RenameTo: wire.JoinName(c.Name, relation)},
 		); err != nil {
 			return err
 		}
@@ -86,27 +87,27 @@ func (n *Node) renameSchema(ctx context.Context, c *wire.CreateSchema) error {
 	for _, q := range access.Sequences(ctx, view) {
 		if in, name := wire.SplitName(q.Name); in == c.RenamedFrom && q.Table == 0 { // the others follow their tables
 			move := catalog.AlterSequence{ID: q.ID, RenameTo: wire.JoinName(c.Name, name)}
-			if err := n.alterSequence(ctx, move); err != nil {
+			if err := n.alterSequence(ctx, sess, move); err != nil {
 				return err
 			}
 		}
 	}
-	_, err := n.propose(ctx, catalog.Command{Change: &catalog.DropSchema{Name: c.RenamedFrom}})
+	_, err := n.propose(ctx, sess, catalog.Command{Change: &catalog.DropSchema{Name: c.RenamedFrom}})
 	return err
 }
 
 // createView validates and stores a view.
-func (n *Node) createView(ctx context.Context, v *wire.CreateView) error {
+func (n *Node) createView(ctx context.Context, sess session.Session, v *wire.CreateView) error {
 	v = new(*v) // the parsed statement may run again
 	if v.Security == "" && n.Source.IsPostgreSQL() && !wire.IsTemporary(v.Name) {
 		v.Security = wire.SecurityBarrier
 	}
-	if err := n.Tables.BindView(ctx, v, n.Source); err != nil {
+	if err := n.Tables.BindView(ctx, sess, v, n.Source); err != nil {
 		return err
 	}
 	if err := session.CheckWriter(ctx); err != nil { // rights may have changed during the check
 		return err
 	}
-	_, err := n.propose(ctx, catalog.Command{Change: &catalog.CreateView{CreateView: *v}})
+	_, err := n.propose(ctx, sess, catalog.Command{Change: &catalog.CreateView{CreateView: *v}})
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -20,12 +21,12 @@ type projection struct {
 // project is like eachOver, but spares the request to tarn-sqld if the engine can run the query. That request would
 // double the cost of a small statement. The result's columns then have stored types, and no names.
 func (n *Node) project(
-	ctx context.Context, query *syntax.Query, fields []schema.Field, rows arrow.RecordBatch,
+	ctx context.Context, sess session.Session, query *syntax.Query, fields []schema.Field, rows arrow.RecordBatch,
 	f func(arrow.RecordBatch) error,
 ) error {
 	p := n.bindProjection(ctx, query, &schema.Schema{Fields: fields})
 	if p == nil {
-		_, err := n.eachOver(ctx, n.generated(query), rows, f)
+		_, err := n.eachOver(ctx, sess, n.generated(query), rows, f)
 		return err
 	}
 	for part := range wire.Slices(rows, sentBytes) {

@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/ipc"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -34,15 +35,17 @@ func inDuckDB(r wire.Forwarded, feature, otherwise string) wire.Forwarded {
 }
 
 // run starts a query, with the rights of the statement's caller.
-func (n *Node) run(ctx context.Context, r wire.Forwarded) (*resultset.Rows, error) {
-	rows, err := resultset.Runner(n.Queries.Query).Start(ctx, r)
+func (n *Node) run(ctx context.Context, sess session.Session, r wire.Forwarded) (*resultset.Rows, error) {
+	rows, err := resultset.Runner(n.Queries.Query).Start(ctx, sess, r)
 	n.mayLag = n.mayLag || err != nil || !rows.IsLocal()
 	return rows, err
 }
 
 // each runs a generated query, and calls f for each result batch. It returns the result schema.
-func (n *Node) each(ctx context.Context, r wire.Forwarded, f func(arrow.RecordBatch) error) (*arrow.Schema, error) {
-	rows, err := n.run(ctx, r)
+func (n *Node) each(
+	ctx context.Context, sess session.Session, r wire.Forwarded, f func(arrow.RecordBatch) error,
+) (*arrow.Schema, error) {
+	rows, err := n.run(ctx, sess, r)
 	if err != nil {
 		return nil, n.withoutGenerated(err)
 	}
@@ -55,14 +58,15 @@ const sentBytes = 1 << 20
 
 // eachOver is like each, for a query that reads rows as sql.ReturnedRows. It runs once for each slice of the rows.
 func (n *Node) eachOver(
-	ctx context.Context, r wire.Forwarded, rows arrow.RecordBatch, f func(arrow.RecordBatch) error,
+	ctx context.Context, sess session.Session, r wire.Forwarded, rows arrow.RecordBatch,
+	f func(arrow.RecordBatch) error,
 ) (result *arrow.Schema, err error) {
 	r = inDuckDB(r, "an expression in RETURNING or DO UPDATE", "use only plain column names in these clauses")
 	r.Target = nil
 	for part := range wire.Slices(rows, sentBytes) {
 		r.Rows, err = encode(part)
 		if err == nil {
-			result, err = n.each(ctx, r, f)
+			result, err = n.each(ctx, sess, r, f)
 		}
 		if err != nil {
 			return nil, err

@@ -7,13 +7,14 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // ReplaceWhere makes a load replace the rows that match a condition. Every new row must also match the condition.
-func (n *Node) ReplaceWhere(ctx context.Context, l *ingest.Load, where string) error {
+func (n *Node) ReplaceWhere(ctx context.Context, sess session.Session, l *ingest.Load, where string) error {
 	e, err := sql.ParseExpr(l.Table().Name, where)
 	if err != nil {
 		return err
@@ -23,14 +24,16 @@ func (n *Node) ReplaceWhere(ctx context.Context, l *ingest.Load, where string) e
 		return err
 	}
 	return l.Replace(ctx, e, func(at catalog.Version, found func(ids []int64) error) error {
-		return n.rowIDs(ctx, m, at, found)
+		return n.rowIDs(ctx, sess, m, at, found)
 	})
 }
 
 // rowIDs calls found with the ids of the rows that a DELETE matches in the given table version.
-func (n *Node) rowIDs(ctx context.Context, m *sql.Modify, at catalog.Version, found func(ids []int64) error) error {
+func (n *Node) rowIDs(
+	ctx context.Context, sess session.Session, m *sql.Modify, at catalog.Version, found func(ids []int64) error,
+) error {
 	n.target = &wire.Target{Table: m.Table, Version: int64(at)}
-	_, err := n.each(ctx, n.request(syntax.Format(m.Query(nil))), func(batch arrow.RecordBatch) error {
+	_, err := n.each(ctx, sess, n.request(syntax.Format(m.Query(nil))), func(batch arrow.RecordBatch) error {
 		return found(batch.Column(0).(*array.Int64).Int64Values())
 	})
 	return err

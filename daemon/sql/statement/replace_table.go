@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -18,9 +19,11 @@ import (
 
 // replaceAs runs CREATE OR REPLACE TABLE … AS SELECT. If the query may read the old table, the statement is a
 // transaction, whose commit conflicts with the changes that the query has missed.
-func (n *Node) replaceAs(ctx context.Context, c *sql.Create, sent wire.Sent) (*wire.Receipt, error) {
+func (n *Node) replaceAs(
+	ctx context.Context, sess session.Session, c *sql.Create, sent wire.Sent,
+) (*wire.Receipt, error) {
 	if replica.TransactionOf(ctx) != nil {
-		return n.createAs(ctx, c, sent)
+		return n.createAs(ctx, sess, c, sent)
 	}
 	view, err := n.Ingester.Catalog.Read(ctx)
 	if err != nil {
@@ -29,20 +32,21 @@ func (n *Node) replaceAs(ctx context.Context, c *sql.Create, sent wire.Sent) (*w
 	query := syntax.First(c.Query).Tree()
 	mentions := func(name string) bool { return sql.Mentions(query, name) }
 	if !mayRead(ctx, view, c.Table.Name, mentions) {
-		return n.createAs(ctx, c, sent)
+		return n.createAs(ctx, sess, c, sent)
 	}
 
 	var receipt *wire.Receipt
 	contender := conflict.NewContender(conflict.Replace, n.Ingester.Leases)
-	err = n.Transactions.AtomicallyWith(ctx, contender, func(ctx context.Context) (err error) {
+	replace := func(ctx context.Context, sess session.Session) (err error) {
 		tx := replica.TransactionOf(ctx)
 		if old, err := access.Resolve(ctx, tx.Base(), c.Table.Name, expr.At{}, access.Describe); err == nil {
 			tx.NoteRead(old.ID) // the scans of tarn-sqld do not know an implicit transaction
 			contender.AddTable(old.ID)
 		}
-		receipt, err = n.createAs(ctx, new(*c), wire.Sent{})
+		receipt, err = n.createAs(ctx, sess, new(*c), wire.Sent{})
 		return err
-	})
+	}
+	err = n.Transactions.AtomicallyWith(ctx, sess, contender, replace)
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -36,7 +37,7 @@ func needOf(m *sql.Modify) access.Need {
 
 // modifyRestricted is modifyRows for a restricted caller.
 func (n *Node) modifyRestricted(
-	ctx context.Context, load *ingest.Load, m *sql.Modify, columns []schema.Field,
+	ctx context.Context, sess session.Session, load *ingest.Load, m *sql.Modify, columns []schema.Field,
 ) (count int64, err error) {
 	t := load.Table()
 	plan, err := n.planRows(ctx, t, columns, m.Set, storedValues)
@@ -44,7 +45,7 @@ func (n *Node) modifyRestricted(
 		err = n.checkAssignments(t, m.Set)
 	}
 	if err == nil {
-		err = n.beginAnswer(ctx, columns)
+		err = n.beginAnswer(ctx, sess, columns)
 	}
 	if err != nil {
 		return 0, err
@@ -59,12 +60,12 @@ func (n *Node) modifyRestricted(
 		commands |= wire.Select // again, so that the policies do not depend on the row ids from the caller's query
 	}
 
-	_, err = n.each(asCaller, n.generated(m.Query(plan.computed)), func(batch arrow.RecordBatch) error {
+	_, err = n.each(asCaller, sess, n.generated(m.Query(plan.computed)), func(batch arrow.RecordBatch) error {
 		ids, err := n.plainIDs(asCaller, t, batch.Column(0))
 		if err != nil {
 			return err
 		}
-		stored, kept, err := n.fetchAllowed(ctx, t, columns, ids, commands)
+		stored, kept, err := n.fetchAllowed(ctx, sess, t, columns, ids, commands)
 		if err != nil || len(kept) == 0 {
 			return err
 		}
@@ -79,7 +80,7 @@ func (n *Node) modifyRestricted(
 		}
 		rows, err := plan.rows(slices.Concat(computed, stored), len(kept))
 		if err == nil {
-			err = n.answer.add(ctx, rows)
+			err = n.answer.add(ctx, sess, rows)
 		}
 		if err != nil || m.Set == nil {
 			return err
@@ -110,10 +111,11 @@ func (n *Node) plainIDs(ctx context.Context, t *catalog.Snapshot, column arrow.A
 // fetchAllowed returns the stored columns of those rows with the given distinct ids that the caller's policies for
 // commands allow, and the ascending positions of these rows in ids.
 func (n *Node) fetchAllowed(
-	ctx context.Context, t *catalog.Snapshot, columns []schema.Field, ids []int64, commands wire.Privileges,
+	ctx context.Context, sess session.Session, t *catalog.Snapshot, columns []schema.Field, ids []int64,
+	commands wire.Privileges,
 ) (stored []arrow.Array, kept []int32, err error) {
 	allowed := &expr.Restriction{Where: n.access.Using(t.Schema, commands), Now: n.now}
-	found, err := fetchSome(access.Trusted(ctx), n.Queries.Rows, t, columns, ids, allowed)
+	found, err := fetchSome(access.Trusted(ctx), n.rowsIn(sess), t, columns, ids, allowed)
 	if err != nil || len(found.positions) == 0 {
 		return nil, nil, err
 	}
@@ -124,9 +126,10 @@ func (n *Node) fetchAllowed(
 // fetchMatched returns the stored columns of the rows that a MERGE or upsert changes. As in PostgreSQL, it fails if a
 // policy does not allow the command for a row.
 func (n *Node) fetchMatched(
-	ctx context.Context, t *catalog.Snapshot, columns []schema.Field, ids []int64, command wire.Privileges,
+	ctx context.Context, sess session.Session, t *catalog.Snapshot, columns []schema.Field, ids []int64,
+	command wire.Privileges,
 ) ([]arrow.Array, error) {
-	stored, kept, err := n.fetchAllowed(ctx, t, columns, ids, wire.Select|command)
+	stored, kept, err := n.fetchAllowed(ctx, sess, t, columns, ids, wire.Select|command)
 	if err == nil && len(kept) < len(ids) {
 		err = rights.Denied("existing row violates row-level security policy (USING expression) for table %q", t.Name).
 			WithHint("SHOW POLICIES ON %s", wire.SQLName(t.Name))

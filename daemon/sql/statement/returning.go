@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -78,7 +79,7 @@ func placesOf(r *sql.Returning, columns []schema.Field) (places []int) {
 }
 
 // beginAnswer prepares the RETURNING result for rows with these columns, and validates the list.
-func (n *Node) beginAnswer(ctx context.Context, columns []schema.Field) error {
+func (n *Node) beginAnswer(ctx context.Context, sess session.Session, columns []schema.Field) error {
 	if n.answer != nil { // of an attempt that had a conflict
 		n.Memory.Add(-n.answer.bytes)
 		n.answer = nil
@@ -107,7 +108,7 @@ func (n *Node) beginAnswer(ctx context.Context, columns []schema.Field) error {
 		}
 	}
 	a.query = n.returning.Query(names)
-	found, err := n.eachOver(ctx, n.request(syntax.Format(a.query)), noRows(columns),
+	found, err := n.eachOver(ctx, sess, n.request(syntax.Format(a.query)), noRows(columns),
 		func(batch arrow.RecordBatch) error {
 			if batch.NumRows() > 0 {
 				return n.aggregateError()
@@ -179,12 +180,12 @@ func noRows(columns []schema.Field) arrow.RecordBatch {
 }
 
 // add evaluates RETURNING for table rows, and buffers the result.
-func (a *answer) add(ctx context.Context, rows arrow.RecordBatch) (err error) {
+func (a *answer) add(ctx context.Context, sess session.Session, rows arrow.RecordBatch) (err error) {
 	if a == nil || rows.NumRows() == 0 {
 		return nil
 	}
 	if a.places == nil {
-		_, err = a.node.eachOver(ctx, a.node.generated(a.query), rows, func(batch arrow.RecordBatch) error {
+		_, err = a.node.eachOver(ctx, sess, a.node.generated(a.query), rows, func(batch arrow.RecordBatch) error {
 			return a.keep(batch.Columns(), batch.NumRows())
 		})
 		return err
@@ -215,7 +216,9 @@ func (a *answer) keep(values []arrow.Array, rows int64) error {
 }
 
 // addMerged is like add, for rows to which a MERGE has applied an action.
-func (a *answer) addMerged(ctx context.Context, rows arrow.RecordBatch, action sql.MergeAction) error {
+func (a *answer) addMerged(
+	ctx context.Context, sess session.Session, rows arrow.RecordBatch, action sql.MergeAction,
+) error {
 	if a == nil {
 		return nil
 	}
@@ -224,13 +227,13 @@ func (a *answer) addMerged(ctx context.Context, rows arrow.RecordBatch, action s
 		return err
 	}
 	fields := append(rows.Schema().Fields(), arrow.Field{Name: mergeAction.Name, Type: mergeAction.Type})
-	return a.add(ctx, array.NewRecordBatch(
+	return a.add(ctx, sess, array.NewRecordBatch(
 		arrow.NewSchema(fields, nil), append(slices.Clip(rows.Columns()), actions), rows.NumRows(),
 	))
 }
 
 // Schema returns a statement's result schema without running the statement.
-func (n *Node) Schema(ctx context.Context, c *sql.Change) (*arrow.Schema, error) {
+func (n *Node) Schema(ctx context.Context, sess session.Session, c *sql.Change) (*arrow.Schema, error) {
 	if c.Returning == nil {
 		return countSchema, nil
 	}
@@ -249,7 +252,7 @@ func (n *Node) Schema(ctx context.Context, c *sql.Change) (*arrow.Schema, error)
 	}
 	n.returning = c.Returning
 	n.access = access.Of(ctx, view, t)
-	if err := n.beginAnswer(ctx, columns); err != nil {
+	if err := n.beginAnswer(ctx, sess, columns); err != nil {
 		return nil, err
 	}
 	return n.answer.schema, nil

@@ -12,11 +12,12 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/sql/ddl"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 )
 
 // changeRights runs GRANT, CREATE POLICY and the other statements that change roles or access rules. It validates the
 // expressions of policies and masks. The catalog checks everything else, including the caller's rights.
-func (n *Node) changeRights(ctx context.Context, c wire.ChangeRights) error {
+func (n *Node) changeRights(ctx context.Context, sess session.Session, c wire.ChangeRights) error {
 	view, err := n.Ingester.Catalog.Read(ctx)
 	switch {
 	case err != nil:
@@ -30,7 +31,7 @@ func (n *Node) changeRights(ctx context.Context, c wire.ChangeRights) error {
 		}
 	}
 	if err == nil {
-		_, err = n.propose(ctx, catalog.Command{Change: (*catalog.ChangeRights)(&c)})
+		_, err = n.propose(ctx, sess, catalog.Command{Change: (*catalog.ChangeRights)(&c)})
 	}
 	if err == nil && c.Rules != nil {
 		n.warnVisibleNames(ctx, view, *c.Rules)

@@ -15,16 +15,17 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // changeSequences runs CREATE, ALTER or DROP SEQUENCE. It is a transaction, so that a retry does not look the names up
 // again.
-func (n *Node) changeSequences(ctx context.Context, s *sql.Sequence) error {
-	return n.Transactions.Atomically(ctx, func(ctx context.Context) error {
+func (n *Node) changeSequences(ctx context.Context, sess session.Session, s *sql.Sequence) error {
+	return n.Transactions.Atomically(ctx, sess, func(ctx context.Context, sess session.Session) error {
 		for _, name := range s.Names {
-			if err := n.changeSequence(ctx, s, name); err != nil {
+			if err := n.changeSequence(ctx, sess, s, name); err != nil {
 				return err
 			}
 		}
@@ -32,12 +33,12 @@ func (n *Node) changeSequences(ctx context.Context, s *sql.Sequence) error {
 	})
 }
 
-func (n *Node) changeSequence(ctx context.Context, s *sql.Sequence, name string) error {
+func (n *Node) changeSequence(ctx context.Context, sess session.Session, s *sql.Sequence, name string) error {
 	if err := access.Authorize(ctx, cmp.Or(s.RenameTo, name), access.Alter); err != nil {
 		return err
 	}
 	if s.Verb == "CREATE" {
-		return n.createSequence(ctx, s, name)
+		return n.createSequence(ctx, sess, s, name)
 	}
 
 	q, err := access.Sequence(ctx, n.Ingester.Catalog.ViewIn(ctx), name)
@@ -47,10 +48,10 @@ func (n *Node) changeSequence(ctx context.Context, s *sql.Sequence, name string)
 	case err != nil:
 		return err
 	case s.Verb == "DROP":
-		_, err := n.propose(ctx, catalog.Command{Change: &catalog.DropSequence{ID: q.ID, Cascade: s.Cascade}})
+		_, err := n.propose(ctx, sess, catalog.Command{Change: &catalog.DropSequence{ID: q.ID, Cascade: s.Cascade}})
 		return err
 	}
-	return n.alterSequence(ctx, catalog.AlterSequence{
+	return n.alterSequence(ctx, sess, catalog.AlterSequence{
 		ID:       q.ID,
 		RenameTo: s.RenameTo,
 		Options:  s.Options,
@@ -58,11 +59,11 @@ func (n *Node) changeSequence(ctx context.Context, s *sql.Sequence, name string)
 	})
 }
 
-func (n *Node) createSequence(ctx context.Context, s *sql.Sequence, name string) error {
+func (n *Node) createSequence(ctx context.Context, sess session.Session, s *sql.Sequence, name string) error {
 	if err := n.Tables.CheckRoom(catalog.SequenceBytes); err != nil {
 		return err
 	}
-	_, err := n.propose(ctx, catalog.Command{Change: &catalog.CreateSequence{
+	_, err := n.propose(ctx, sess, catalog.Command{Change: &catalog.CreateSequence{
 		ID:          rand.Text(),
 		Name:        name,
 		IfNotExists: s.Optional,
@@ -72,17 +73,19 @@ func (n *Node) createSequence(ctx context.Context, s *sql.Sequence, name string)
 	return err
 }
 
-func (n *Node) alterSequence(ctx context.Context, alter catalog.AlterSequence) error {
+func (n *Node) alterSequence(ctx context.Context, sess session.Session, alter catalog.AlterSequence) error {
 	cmd, err := n.Ingester.Catalog.AlterSequence(ctx, alter)
 	if err != nil {
 		return err
 	}
-	_, err = n.propose(ctx, cmd)
+	_, err = n.propose(ctx, sess, cmd)
 	return err
 }
 
 // alterIdentity changes the sequence of an identity column.
-func (n *Node) alterIdentity(ctx context.Context, t *catalog.Snapshot, column string, o schema.SequenceOptions) error {
+func (n *Node) alterIdentity(
+	ctx context.Context, sess session.Session, t *catalog.Snapshot, column string, o schema.SequenceOptions,
+) error {
 	fields, err := targetColumns(t, []string{column}, 1)
 	if err != nil {
 		return err
@@ -91,13 +94,13 @@ func (n *Node) alterIdentity(ctx context.Context, t *catalog.Snapshot, column st
 		return fault.Errorf(fault.InvalidArgument, "column %q is not an identity column", column).
 			WithState(fault.NotInPrerequisiteState).WithHint("ALTER SEQUENCE changes the sequence of a serial column")
 	}
-	return n.alterSequence(ctx, catalog.AlterSequence{ID: fields[0].Default.Sequence, Options: o})
+	return n.alterSequence(ctx, sess, catalog.AlterSequence{ID: fields[0].Default.Sequence, Options: o})
 }
 
 // truncateAndRestart runs TRUNCATE … RESTART IDENTITY.
-func (n *Node) truncateAndRestart(ctx context.Context, m *sql.Modify) (*wire.Receipt, error) {
+func (n *Node) truncateAndRestart(ctx context.Context, sess session.Session, m *sql.Modify) (*wire.Receipt, error) {
 	receipt := &wire.Receipt{Duplicate: true} // a retry does not run the function
-	err := n.Transactions.Atomically(ctx, func(ctx context.Context) error {
+	err := n.Transactions.Atomically(ctx, sess, func(ctx context.Context, sess session.Session) error {
 		view := n.Ingester.Catalog.ViewIn(ctx)
 		t, err := access.Resolve(ctx, view, m.Table, expr.At{}, needOf(m))
 		if err != nil {
@@ -105,11 +108,11 @@ func (n *Node) truncateAndRestart(ctx context.Context, m *sql.Modify) (*wire.Rec
 		}
 		for _, q := range view.SequencesOf(t.ID) {
 			restart := catalog.AlterSequence{ID: q.ID, Options: schema.SequenceOptions{Restart: true}}
-			if err := n.alterSequence(ctx, restart); err != nil {
+			if err := n.alterSequence(ctx, sess, restart); err != nil {
 				return err
 			}
 		}
-		receipt, err = n.modify(ctx, m, wire.Sent{})
+		receipt, err = n.modify(ctx, sess, m, wire.Sent{})
 		return err
 	})
 	return receipt, err

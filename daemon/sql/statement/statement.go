@@ -31,26 +31,29 @@ import (
 // packages are above this one.
 type Services struct {
 	// CopyFrom loads files into a table. CopyTo writes the batches that each yields to files. Both return a row count.
-	CopyFrom func(ctx context.Context, c *sql.Copy) (rows int64, notice string, _ error)
+	CopyFrom func(ctx context.Context, sess session.Session, c *sql.Copy) (rows int64, notice string, _ error)
 	CopyTo   func(
-		ctx context.Context, c *sql.Copy, columns *arrow.Schema, each func(func(arrow.RecordBatch) error) error,
+		ctx context.Context, sess session.Session, c *sql.Copy, columns *arrow.Schema,
+		each func(func(arrow.RecordBatch) error) error,
 	) (int64, error)
 
 	// CheckTask validates the definition of a task.
 	CheckTask func(task wire.Task, now time.Time) (notice string, _ error)
 
 	// CreateMaterialized creates a materialized view, and returns a notice. Refresh refreshes it.
-	CreateMaterialized func(ctx context.Context, view wire.CreateTable, withNoData bool) (string, error)
-	Refresh            func(ctx context.Context, view string) error
+	CreateMaterialized func(
+		ctx context.Context, sess session.Session, view wire.CreateTable, withNoData bool,
+	) (string, error)
+	Refresh func(ctx context.Context, sess session.Session, view string) error
 }
 
-// Queries runs the queries of a statement, with the rights of the session in ctx.
+// Queries runs the queries of a statement, with the rights of the caller of ctx.
 type Queries interface {
 	// Query implements resultset.Runner. With a refusal, the request runs in tarn-sqld.
-	Query(ctx context.Context, request wire.Forwarded, out resultset.Sink) error
+	Query(ctx context.Context, sess session.Session, request wire.Forwarded, out resultset.Sink) error
 
 	// Rows runs a query in the node's engine, and yields the stored types.
-	Rows(context.Context, *expr.Query) iter.Seq2[arrow.RecordBatch, error]
+	Rows(context.Context, session.Session, *expr.Query) iter.Seq2[arrow.RecordBatch, error]
 }
 
 // Node executes one DML or DDL statement.
@@ -92,7 +95,7 @@ type Node struct {
 }
 
 // Run executes a statement. The receipt has the affected row count; it is nil for statements that write no rows.
-func (n *Node) Run(ctx context.Context, c *sql.Change, sent wire.Sent) (*wire.Receipt, error) {
+func (n *Node) Run(ctx context.Context, sess session.Session, c *sql.Change, sent wire.Sent) (*wire.Receipt, error) {
 	if c.Transaction != "" {
 		return nil, transaction(c.Transaction)
 	}
@@ -131,51 +134,51 @@ func (n *Node) Run(ctx context.Context, c *sql.Change, sent wire.Sent) (*wire.Re
 	}
 	switch {
 	case c.Insert != nil:
-		return n.insert(ctx, c.Insert, sent)
+		return n.insert(ctx, sess, c.Insert, sent)
 	case c.Sequence != nil:
-		return nil, n.changeSequences(ctx, c.Sequence)
+		return nil, n.changeSequences(ctx, sess, c.Sequence)
 	case c.Modify != nil && c.Modify.RestartsIdentity && !n.DryRun:
-		return n.truncateAndRestart(ctx, c.Modify)
+		return n.truncateAndRestart(ctx, sess, c.Modify)
 	case c.Modify != nil:
-		return n.modify(ctx, c.Modify, sent)
+		return n.modify(ctx, sess, c.Modify, sent)
 	case c.Merge != nil:
-		return n.merge(ctx, c.Merge, sent)
+		return n.merge(ctx, sess, c.Merge, sent)
 	case c.Create != nil && c.Create.Query != "" && c.Create.Table.Replace:
-		return n.replaceAs(ctx, c.Create, sent)
+		return n.replaceAs(ctx, sess, c.Create, sent)
 	case c.Create != nil && c.Create.Query != "":
-		return n.createAs(ctx, c.Create, sent)
+		return n.createAs(ctx, sess, c.Create, sent)
 	case c.Create != nil:
-		return nil, n.create(ctx, c.Create)
+		return nil, n.create(ctx, sess, c.Create)
 	case c.Alter != nil:
-		return nil, n.alter(ctx, c.Alter)
+		return nil, n.alter(ctx, sess, c.Alter)
 	case c.Clone != nil:
-		return nil, n.clone(ctx, c.Clone)
+		return nil, n.clone(ctx, sess, c.Clone)
 	case c.Rollback != nil:
-		_, err := n.Tables.Rollback(ctx, *c.Rollback)
+		_, err := n.Tables.Rollback(ctx, sess, *c.Rollback)
 		return nil, err
 	case c.Undrop != nil:
-		_, err := n.Tables.Undrop(ctx, *c.Undrop)
+		_, err := n.Tables.Undrop(ctx, sess, *c.Undrop)
 		return nil, err
 	case c.Skipped != "":
 		n.Notice = wire.WarningPrefix + c.Skipped
 		return nil, nil
 	case c.DropIndex != nil:
-		return nil, n.dropIndexes(ctx, c.DropIndex)
+		return nil, n.dropIndexes(ctx, sess, c.DropIndex)
 	case c.Rights != nil:
-		return nil, n.changeRights(ctx, *c.Rights)
+		return nil, n.changeRights(ctx, sess, *c.Rights)
 	case c.Copy != nil:
-		return n.copyFiles(ctx, c.Copy)
+		return n.copyFiles(ctx, sess, c.Copy)
 	case c.DropCopyJob != nil:
-		return nil, n.dropCopyJob(ctx, c.DropCopyJob)
+		return nil, n.dropCopyJob(ctx, sess, c.DropCopyJob)
 	case c.Drop != nil:
-		return nil, n.drop(ctx, c.Drop)
+		return nil, n.drop(ctx, sess, c.Drop)
 	case c.Refresh != "":
-		return nil, n.Refresh(ctx, c.Refresh)
+		return nil, n.Refresh(ctx, sess, c.Refresh)
 	}
-	return nil, n.changeNames(ctx, c)
+	return nil, n.changeNames(ctx, sess, c)
 }
 
-func (n *Node) create(ctx context.Context, c *sql.Create) error {
+func (n *Node) create(ctx context.Context, sess session.Session, c *sql.Create) error {
 	t, err := n.expandLike(ctx, c)
 	if err != nil {
 		return err
@@ -184,10 +187,10 @@ func (n *Node) create(ctx context.Context, c *sql.Create) error {
 	if len(t.Options.ForeignKeys) > 0 || slices.ContainsFunc(t.Options.Indexes, isUnique) {
 		n.warnUnenforced(t.Name)
 	}
-	if err := n.BindDefaults(ctx, t.Fields); err != nil {
+	if err := n.BindDefaults(ctx, sess, t.Fields); err != nil {
 		return err
 	}
-	_, err = n.Tables.Create(ctx, t)
+	_, err = n.Tables.Create(ctx, sess, t)
 	return err
 }
 
@@ -198,12 +201,14 @@ func transaction(word string) error {
 }
 
 // createAs runs CREATE TABLE … AS SELECT.
-func (n *Node) createAs(ctx context.Context, c *sql.Create, sent wire.Sent) (*wire.Receipt, error) {
+func (n *Node) createAs(
+	ctx context.Context, sess session.Session, c *sql.Create, sent wire.Sent,
+) (*wire.Receipt, error) {
 	if err := n.Tables.CheckSpace(); err != nil {
 		return nil, err
 	}
 
-	rows, err := n.run(ctx, n.request(c.Query))
+	rows, err := n.run(ctx, sess, n.request(c.Query))
 	if err != nil {
 		return nil, err
 	}
@@ -238,7 +243,7 @@ func (n *Node) createAs(ctx context.Context, c *sql.Create, sent wire.Sent) (*wi
 	if err != nil {
 		return nil, err
 	}
-	return n.commit(ctx, load, n.Tables.CheckReplace(ctx, c.Table))
+	return n.commit(ctx, load, n.Tables.CheckReplace(ctx, sess, c.Table))
 }
 
 // newLoad begins the load of a statement that changes the rows of a table; see ingest.Ingester.NewStatement.
@@ -280,6 +285,6 @@ func countOf(r *wire.Receipt) arrow.RecordBatch {
 var countSchema = arrow.NewSchema([]arrow.Field{{Name: "count", Type: arrow.PrimitiveTypes.Int64}}, nil)
 
 // propose commits a catalog command, once for each statement.
-func (n *Node) propose(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
-	return action.Propose(ctx, n.Ingester.Catalog, cmd)
+func (n *Node) propose(ctx context.Context, sess session.Session, cmd catalog.Command) (catalog.Result, error) {
+	return action.Propose(ctx, sess, n.Ingester.Catalog, cmd)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/sql/resultset"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/daemon/write/keys"
@@ -32,16 +33,18 @@ type upserter struct {
 const lookupBytes = 16 << 20
 
 // upsert adds the changes of an upsert to a load, and returns the affected row count.
-func (n *Node) upsert(ctx context.Context, load *ingest.Load, i *sql.Insert) (_ int64, err error) {
+func (n *Node) upsert(
+	ctx context.Context, sess session.Session, load *ingest.Load, i *sql.Insert,
+) (_ int64, err error) {
 	t := load.Table()
 	if n.Source.IsPostgreSQL() && i.Conflict.NeverOccursIn(t.Options) {
-		err := n.insertInto(ctx, load, i)
+		err := n.insertInto(ctx, sess, load, i)
 		return load.Rows(), err
 	}
 	if err := i.CheckKey(wire.TableInfo{Name: t.Name, Options: t.Options}); err != nil {
 		return 0, err
 	}
-	if err := n.beginAnswer(ctx, t.Schema.Fields); err != nil {
+	if err := n.beginAnswer(ctx, sess, t.Schema.Fields); err != nil {
 		return 0, err
 	}
 
@@ -61,19 +64,19 @@ func (n *Node) upsert(ctx context.Context, load *ingest.Load, i *sql.Insert) (_ 
 		u.update, err = n.planUpdate(ctx, t, i, i.Conflict.Set)
 	}
 	if err == nil {
-		err = n.eachProposed(ctx, t, i, func(rows arrow.RecordBatch) error { return u.add(ctx, rows) })
+		err = n.eachProposed(ctx, sess, t, i, func(rows arrow.RecordBatch) error { return u.add(ctx, sess, rows) })
 	}
 	if err == nil {
-		err = u.flush(ctx)
+		err = u.flush(ctx, sess)
 	}
 	if err == nil && u.update != nil {
-		err = u.update.validate(ctx)
+		err = u.update.validate(ctx, sess)
 	}
 	return load.Rows(), err
 }
 
 // add buffers proposed rows, which have the INSERT's target columns.
-func (u *upserter) add(ctx context.Context, rows arrow.RecordBatch) (err error) {
+func (u *upserter) add(ctx context.Context, sess session.Session, rows arrow.RecordBatch) (err error) {
 	t := u.load.Table()
 	if u.insert.Conflict.Replace && u.update == nil {
 		var set []sql.Assignment
@@ -97,12 +100,12 @@ func (u *upserter) add(ctx context.Context, rows arrow.RecordBatch) (err error) 
 	if u.pendingBytes < lookupBytes {
 		return nil
 	}
-	return u.flush(ctx)
+	return u.flush(ctx, sess)
 }
 
 // flush inserts the buffered rows, or updates the rows with their keys. The new rows keep the order of the proposed
 // rows, because ORMs match RETURNING to VALUES by position.
-func (u *upserter) flush(ctx context.Context) error {
+func (u *upserter) flush(ctx context.Context, sess session.Session) error {
 	if u.pending == nil {
 		return nil
 	}
@@ -149,7 +152,7 @@ func (u *upserter) flush(ctx context.Context) error {
 	}
 	written.add(inserted, fresh)
 	if conflicting != nil {
-		err = u.updateRows(ctx, proposed, ids, conflicting, &written)
+		err = u.updateRows(ctx, sess, proposed, ids, conflicting, &written)
 	}
 	if err != nil || len(written.positions) == 0 {
 		return err
@@ -160,7 +163,7 @@ func (u *upserter) flush(ctx context.Context) error {
 		return err
 	}
 	rows := batchOf(fields, columns, len(written.positions))
-	if err := u.node.answer.add(ctx, rows); err != nil {
+	if err := u.node.answer.add(ctx, sess, rows); err != nil {
 		return err
 	}
 	return u.node.writeChanged(ctx, u.load, rows)
@@ -180,18 +183,19 @@ func (u *upserter) isFromEarlierPart(id int64) bool {
 // updateRows applies DO UPDATE to the conflicting proposed rows: it deletes the existing rows, and adds their new
 // values to written. ids has the existing row's id for each proposed row.
 func (u *upserter) updateRows(
-	ctx context.Context, proposed []arrow.Array, ids []int64, conflicting []int32, written *scattered,
+	ctx context.Context, sess session.Session, proposed []arrow.Array, ids []int64, conflicting []int32,
+	written *scattered,
 ) error {
 	excluded, err := schema.TakeColumns(proposed, conflicting)
 	if err != nil {
 		return err
 	}
-	visible, stored, err := u.existingRows(ctx, pick(ids, conflicting), excluded)
+	visible, stored, err := u.existingRows(ctx, sess, pick(ids, conflicting), excluded)
 	if err != nil {
 		return err
 	}
 
-	return u.update.apply(ctx, slices.Concat(visible, excluded), stored,
+	return u.update.apply(ctx, sess, slices.Concat(visible, excluded), stored,
 		func(updated arrow.RecordBatch, rows []int32) error {
 			if err := u.load.VerifyPolicy(ctx, wire.Update, updated.Columns()); err != nil {
 				return err
@@ -205,20 +209,20 @@ func (u *upserter) updateRows(
 // existingRows returns the rows with these ids as the caller sees them, and as they are stored. excluded has the same
 // keys, so it stands for both if the update needs no other column.
 func (u *upserter) existingRows(
-	ctx context.Context, ids []int64, excluded []arrow.Array,
+	ctx context.Context, sess session.Session, ids []int64, excluded []arrow.Array,
 ) (visible, stored []arrow.Array, err error) {
 	n := u.node
 	t := u.load.Table()
 	switch {
 	case !n.access.ReadsAll():
-		stored, err = n.fetchMatched(ctx, t, t.Schema.Fields, ids, wire.Update)
+		stored, err = n.fetchMatched(ctx, sess, t, t.Schema.Fields, ids, wire.Update)
 		if err != nil {
 			return nil, nil, err
 		}
-		visible, err = fetch(access.Trusted(ctx), n.Queries.Rows, t, ids, n.access.Restriction(t.Schema, n.now))
+		visible, err = fetch(access.Trusted(ctx), n.rowsIn(sess), t, ids, n.access.Restriction(t.Schema, n.now))
 		return visible, stored, err
 	case u.update.readsExisting:
-		stored, err = fetch(ctx, n.Queries.Rows, t, ids, nil)
+		stored, err = fetch(ctx, n.rowsIn(sess), t, ids, nil)
 		return stored, stored, err
 	}
 	return excluded, excluded, nil

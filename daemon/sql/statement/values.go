@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -35,7 +36,9 @@ type pendingValue struct {
 const valuesPerQuery = 2000
 
 // values evaluates the rows of INSERT … VALUES, and assigns them to the target columns.
-func (n *Node) values(ctx context.Context, t *catalog.Snapshot, i *sql.Insert) (arrow.RecordBatch, error) {
+func (n *Node) values(
+	ctx context.Context, sess session.Session, t *catalog.Snapshot, i *sql.Insert,
+) (arrow.RecordBatch, error) {
 	fields, err := n.insertedColumns(t, i.Columns, len(i.Rows[0]))
 	if err != nil {
 		return nil, err
@@ -75,7 +78,7 @@ func (n *Node) values(ctx context.Context, t *catalog.Snapshot, i *sql.Insert) (
 			}
 		}
 	}
-	if err := n.addComputed(ctx, i, expressions, pending); err != nil {
+	if err := n.addComputed(ctx, sess, i, expressions, pending); err != nil {
 		return nil, err
 	}
 
@@ -110,7 +113,7 @@ func (n *Node) addConstant(to *valuesColumn, row int32, c *sql.TypedConstant) er
 
 // addComputed has tarn-sqld evaluate expressions, and adds each value to its column.
 func (n *Node) addComputed(
-	ctx context.Context, i *sql.Insert, expressions []syntax.Expr, pending []pendingValue,
+	ctx context.Context, sess session.Session, i *sql.Insert, expressions []syntax.Expr, pending []pendingValue,
 ) error {
 	size := valuesPerQuery
 	if i.HasWith() {
@@ -118,7 +121,7 @@ func (n *Node) addComputed(
 	}
 	for some := range slices.Chunk(expressions, size) {
 		request := inDuckDB(n.generated(i.ValuesQuery(some)), "an expression in VALUES", "use literals and parameters")
-		_, err := n.each(ctx, request, func(batch arrow.RecordBatch) error {
+		_, err := n.each(ctx, sess, request, func(batch arrow.RecordBatch) error {
 			if batch.NumRows() != 1 || int(batch.NumCols()) != len(some) {
 				return fault.Errorf(fault.InvalidArgument, "each expression in VALUES must have exactly one value")
 			}

@@ -11,20 +11,21 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/sql/action"
+	"github.com/tarnlake/tarn/daemon/sql/session"
 )
 
 // moveOrAbort handles wire.ActionMovePosition. A failure aborts the call's transaction, whose rows must not be
 // committed without the position.
-func (s *Manager) moveOrAbort(ctx context.Context, req wire.MovePosition) (wire.None, error) {
-	err := s.MovePosition(ctx, req)
+func (s *Manager) moveOrAbort(ctx context.Context, sess session.Session, req wire.MovePosition) (wire.None, error) {
+	err := s.MovePosition(ctx, sess, req)
 	if err != nil {
-		s.Abort(ctx, err)
+		s.Abort(ctx, sess, err)
 	}
 	return wire.None{}, err
 }
 
 // MovePosition moves a position of a table, in the session's transaction if it has one.
-func (s *Manager) MovePosition(ctx context.Context, req wire.MovePosition) error {
+func (s *Manager) MovePosition(ctx context.Context, sess session.Session, req wire.MovePosition) error {
 	need := access.Write.For(tablekind.MovePosition)
 	dropsHistory := req.Name == catalog.FilesPosition && req.To == ""
 	if dropsHistory {
@@ -53,7 +54,7 @@ func (s *Manager) MovePosition(ctx context.Context, req wire.MovePosition) error
 		To:     req.To,
 		Retain: catalog.Version(req.Retain),
 	}
-	_, err = action.Propose(ctx, s.engine.Catalog, catalog.Command{Change: move})
+	_, err = action.Propose(ctx, sess, s.engine.Catalog, catalog.Command{Change: move})
 	return err
 }
 

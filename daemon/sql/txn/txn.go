@@ -46,7 +46,7 @@ func New(e *engine.Engine) *Manager {
 func (s *Manager) Register(h action.Handlers) {
 	action.Handle(h, wire.ActionBegin, s.beginTransaction)
 	action.Handle(h, wire.ActionTransaction, s.stepTransaction)
-	action.Handle(h, wire.ActionMovePosition, s.moveOrAbort)
+	action.HandleInSession(h, wire.ActionMovePosition, s.moveOrAbort)
 	action.Handle(h, wire.ActionPositions, s.listPositions)
 }
 
@@ -108,15 +108,14 @@ func changesRights(cmd catalog.Command) bool {
 	return is
 }
 
-// Enter attaches the transaction that a call names, if any, to its context. Call leave when the call ends.
-func (s *Manager) Enter(ctx context.Context) (_ context.Context, leave func(), err error) {
-	id := session.Of(ctx).TransactionID
+// Enter binds the transaction with an id, which may be "", to a call's context. Call leave when the call ends.
+func (s *Manager) Enter(ctx context.Context, id string) (_ context.Context, leave func(), err error) {
 	if id == "" {
 		return ctx, func() {}, nil
 	}
 	if err := s.awaitRevocations(ctx); err != nil {
 		if ctx.Err() == nil { // the call may be a write
-			s.Abort(ctx, err)
+			s.open.Abort(session.User(ctx), id, err)
 		}
 		return nil, nil, err
 	}
@@ -135,8 +134,8 @@ func (s *Manager) awaitRevocations(ctx context.Context) error {
 }
 
 // Abort aborts the call's transaction, if it has one.
-func (s *Manager) Abort(ctx context.Context, failure error) {
-	s.open.Abort(session.User(ctx), session.Of(ctx).TransactionID, failure)
+func (s *Manager) Abort(ctx context.Context, sess session.Session, failure error) {
+	s.open.Abort(session.User(ctx), sess.TransactionID, failure)
 }
 
 // IsSentAgain reports whether the PostgreSQL port answers an error with another translation of its statement.
@@ -147,46 +146,52 @@ func IsSentAgain(err error) bool {
 
 // InSnapshot calls run in the caller's transaction, or else in a read-only transaction, which also applies to the scans
 // of tarn-sqld.
-func (s *Manager) InSnapshot(ctx context.Context, run func(context.Context) error) error {
-	ctx = session.WithArchived(ctx, wire.ArchivedFail)
+func (s *Manager) InSnapshot(ctx context.Context, sess session.Session, run session.Func) error {
+	sess = sess.WithArchived(wire.ArchivedFail)
 	if replica.TransactionOf(ctx) != nil {
-		return run(ctx)
+		return run(ctx, sess)
 	}
-	return s.InNewSnapshot(ctx, session.User(ctx), run)
+	return s.InNewSnapshot(ctx, sess, session.User(ctx), run)
 }
 
 // InNewSnapshot implements relay.InSnapshot.
-func (s *Manager) InNewSnapshot(ctx context.Context, user string, run func(context.Context) error) error {
+func (s *Manager) InNewSnapshot(ctx context.Context, sess session.Session, user string, run session.Func) error {
 	open := &s.open
 	id, err := open.Begin(ctx, user)
 	if err != nil {
 		return err
 	}
 	defer open.RollBack(context.WithoutCancel(ctx), user, id)
-	sess := session.Of(ctx)
-	sess.TransactionID = id
-	ctx, leave, err := open.Enter(sess.In(ctx), user, id)
+	ctx, leave, err := open.Enter(ctx, user, id)
 	if err != nil {
 		return err
 	}
 	defer leave()
-	return run(ctx)
+
+	sess.TransactionID = id
+	sess.Transaction = replica.TransactionOf(ctx)
+	return run(ctx, sess)
 }
 
 // Atomically runs a statement whose changes take effect together or not at all: under a savepoint of the client's
 // transaction, or else in a transaction of its own.
-func (s *Manager) Atomically(ctx context.Context, run func(context.Context) error) error {
-	return s.AtomicallyWith(ctx, conflict.NewContender(conflict.Transaction, nil), run)
+func (s *Manager) Atomically(ctx context.Context, sess session.Session, run session.Func) error {
+	return s.AtomicallyWith(ctx, sess, conflict.NewContender(conflict.Transaction, nil), run)
 }
 
 // AtomicallyWith is Atomically with a contender; see transaction.Open.RunWith.
-func (s *Manager) AtomicallyWith(ctx context.Context, c *conflict.Contender, run func(context.Context) error) error {
-	id, err := session.StatementID(ctx)
+func (s *Manager) AtomicallyWith(
+	ctx context.Context, sess session.Session, c *conflict.Contender, run session.Func,
+) error {
+	id, err := sess.ScopedStatementID(ctx)
 	if err != nil {
 		return err
 	}
-	ctx = session.WithArchived(session.WithoutStatementID(ctx), wire.ArchivedFail) // a rewrite must not skip rows
-	return s.open.RunWith(ctx, cmp.Or(id, rand.Text()), c, run)
+	sess = sess.WithoutStatementID().WithArchived(wire.ArchivedFail) // a rewrite must not skip rows
+	return s.open.RunWith(ctx, cmp.Or(id, rand.Text()), c, func(ctx context.Context) error {
+		sess.Transaction = replica.TransactionOf(ctx)
+		return run(ctx, sess)
+	})
 }
 
 // Close rolls back all open transactions.
@@ -194,8 +199,8 @@ func (s *Manager) Close() { s.open.Close() }
 
 // EndStatement aborts the session's transaction if a statement has failed. A result that the client abandons is no
 // failure, and neither is a refusal after which the PostgreSQL port sends the statement again.
-func (s *Manager) EndStatement(ctx context.Context, err error) {
+func (s *Manager) EndStatement(ctx context.Context, sess session.Session, err error) {
 	if err != nil && replica.TransactionOf(ctx) != nil && ctx.Err() == nil && !IsSentAgain(err) {
-		s.Abort(ctx, err)
+		s.Abort(ctx, sess, err)
 	}
 }
