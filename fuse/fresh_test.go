@@ -67,7 +67,7 @@ func (l *watchCounter) Watch(ctx context.Context, after wire.Cursor) (wire.Chang
 	return l.fakeLake.Watch(ctx, after)
 }
 
-// TestTraversalCostsOneRequest lists and reads each partition.
+// TestTraversalCostsOneRequest lists and reads each partition, and looks for the files of other table formats.
 func TestTraversalCostsOneRequest(t *testing.T) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -82,6 +82,11 @@ func TestTraversalCostsOneRequest(t *testing.T) {
 	for range 3 {
 		for _, name := range kit.Must(filepath.Glob(dir + "/t/*/*")) {
 			kit.Must(os.ReadFile(name))
+		}
+		for _, probed := range []string{"_metadata", "_common_metadata", "p_part=_0/.hoodie"} {
+			if _, err := os.Stat(filepath.Join(dir, "t", probed)); !os.IsNotExist(err) {
+				t.Errorf("%s: %v; want no such file", probed, err)
+			}
 		}
 	}
 	kit.WantEqual(t, "the requests of three traversals", l.watches.Load(), 3)

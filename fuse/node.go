@@ -243,6 +243,9 @@ func (d *dirNode) lookupHidden(ctx context.Context, name string, out *fuse.Entry
 
 // findCurrent is like find, but also finds a name that a commit has just created.
 func (d *dirNode) findCurrent(ctx context.Context, name string) (treeEntry, error) {
+	if d.path != "" && part.IsNeverListed(name) {
+		return treeEntry{}, syscall.ENOENT
+	}
 	e, err := d.find(ctx, name)
 	if err != syscall.ENOENT {
 		return e, err

@@ -130,6 +130,12 @@ func plainKey(name string) string {
 	return string(key[:min(len(key), maxKeyRunes)])
 }
 
+// IsNeverListed reports whether no partition or part can have a name, whatever is committed. Readers probe such names
+// in each query, as pandas does _metadata and _common_metadata.
+func IsNeverListed(name string) bool {
+	return strings.HasPrefix(name, "_") || strings.HasPrefix(name, ".")
+}
+
 // partitionDir returns the directory name for one partition value.
 func partitionDir(key string, v schema.PartitionValue) string {
 	if v.Null {
