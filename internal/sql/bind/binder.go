@@ -28,6 +28,8 @@ type Visitor[V any] interface {
 // Binder finds the columns of the nodes of a statement and its views. It is not safe for concurrent use.
 type Binder[V any] struct {
 	visitor   Visitor[V]
+	clauses   ClauseVisitor[V] // the visitor, or nil
+	selects   map[syntax.QueryBody]*Scope[V]
 	ctes      map[*syntax.TableRef]*syntax.CTE
 	with      map[*syntax.CTE]Relation[V]
 	stepsLeft int
@@ -39,8 +41,11 @@ const stepsPerCopy = 32
 // New returns a binder for which all nodes are unknown after maxSteps. A limit is needed because each level of
 // SELECT *, * doubles the columns.
 func New[V any](visitor Visitor[V], maxSteps int) *Binder[V] {
+	clauses, _ := visitor.(ClauseVisitor[V])
 	return &Binder[V]{
 		visitor:   visitor,
+		clauses:   clauses,
+		selects:   map[syntax.QueryBody]*Scope[V]{},
 		ctes:      map[*syntax.TableRef]*syntax.CTE{},
 		with:      map[*syntax.CTE]Relation[V]{},
 		stepsLeft: maxSteps,
@@ -63,13 +68,13 @@ func (b *Binder[V]) Spend(steps int) bool {
 func (b *Binder[V]) SpendOn(s *Scope[V]) bool {
 	steps := 0
 	for ; s != nil; s = s.Outer {
-		steps += 1 + len(s.Columns) + len(s.results)
+		steps += 1 + len(s.Columns) + len(s.Results)
 	}
 	return b.Spend(steps)
 }
 
-// Bind returns the columns of a node, whose parts it passes to the visitor. It skips conditions and sort keys, which
-// add no columns.
+// Bind returns the columns of a node, whose parts it passes to the visitor. Only a ClauseVisitor gets conditions and
+// sort keys, which add no columns.
 func (b *Binder[V]) Bind(n syntax.Node, scope *Scope[V]) Relation[V] {
 	if !b.Spend(1) {
 		return Unknown[V]()
@@ -79,7 +84,9 @@ func (b *Binder[V]) Bind(n syntax.Node, scope *Scope[V]) Relation[V] {
 		if n.With != nil {
 			b.Define(scope, n.With.CTEs...)
 		}
-		return b.visitor.Visit(n.Body, scope)
+		result := b.visitor.Visit(n.Body, scope)
+		b.bindTail(n, result, scope)
+		return result
 	case *syntax.CTE:
 		return b.rename(b.visitor.Visit(n.Body, scope), n.Columns)
 	case *syntax.SetOp:
@@ -91,6 +98,7 @@ func (b *Binder[V]) Bind(n syntax.Node, scope *Scope[V]) Relation[V] {
 	case *syntax.TableQuery:
 		return b.visitor.Visit(n.Table, scope).Star()
 	case *syntax.TableRef:
+		b.bindClauses(n, scope)
 		return b.rename(b.table(n, scope), n.Alias.Columns).As(Source{Name: cmp.Or(n.Alias.Name, n.Name())})
 	case *syntax.DerivedTable:
 		return b.Alias(b.visitor.Visit(n.Query, scope), n.Alias)
@@ -103,6 +111,7 @@ func (b *Binder[V]) Bind(n syntax.Node, scope *Scope[V]) Relation[V] {
 		}
 		return b.Alias(inner.Star(), n.Alias)
 	}
+	b.bindClauses(n, scope)
 	return Unknown[V]()
 }
 
@@ -162,7 +171,7 @@ func (b *Binder[V]) setOperation(op *syntax.SetOp, outer *Scope[V]) Relation[V] 
 // FromClause binds the FROM clause of a SELECT, and returns the scope of its other clauses. Each item sees the earlier
 // ones, because DuckDB needs no LATERAL.
 func (b *Binder[V]) FromClause(s *syntax.Select, outer *Scope[V]) *Scope[V] {
-	scope := &Scope[V]{Outer: outer}
+	scope := &Scope[V]{Select: s, Outer: outer}
 	for _, item := range s.From {
 		scope.Columns = append(scope.Columns, b.visitor.Visit(item, scope)...)
 	}
@@ -187,6 +196,7 @@ func (b *Binder[V]) Sides(j *syntax.JoinedTable, lateral *Scope[V]) (left, right
 
 func (b *Binder[V]) join(j *syntax.JoinedTable, lateral *Scope[V]) Relation[V] {
 	left, right := b.Sides(j, lateral)
+	b.bindJoinCondition(j, left, right, lateral)
 	if j.Kind == syntax.SemiJoin || j.Kind == syntax.AntiJoin {
 		return left
 	}
@@ -201,13 +211,15 @@ func (b *Binder[V]) join(j *syntax.JoinedTable, lateral *Scope[V]) Relation[V] {
 // SelectList returns the result of the SELECT for which FromClause has returned the scope.
 func (b *Binder[V]) SelectList(scope *Scope[V]) Relation[V] {
 	for _, item := range scope.items {
-		scope.results = append(scope.results, b.visitor.Visit(item, scope)...)
+		scope.Results = append(scope.Results, b.visitor.Visit(item, scope)...)
 	}
-	return scope.results
+	b.bindSelectClauses(scope)
+	return scope.Results
 }
 
 func (b *Binder[V]) item(item *syntax.SelectItem, scope *Scope[V]) Relation[V] {
 	if star, isStar := item.X.(*syntax.Star); isStar && item.Alias.Name == "" {
+		b.bindClauses(&syntax.Star{Replace: star.Replace}, scope)
 		result := expandStar(star, scope.Columns)
 		if !b.Spend(len(scope.Columns)*(1+len(star.Exclude)+len(star.Replace)) + stepsPerCopy*len(result)) {
 			return Unknown[V]()

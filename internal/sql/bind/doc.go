@@ -13,4 +13,5 @@
 //	join.go        USING and NATURAL
 //	scope.go       the lookup of a name
 //	binder.go      the walk over a tree
+//	clause.go      the scopes of conditions and sort keys
 package bind

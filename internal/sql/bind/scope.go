@@ -15,11 +15,12 @@ import (
 // Its lookups differ in their answer to doubt. Resolve returns no column, for a caller that acts on one. Candidates
 // returns all, for a caller that must miss none. Visible ignores doubt, for a caller that assumes a valid statement.
 type Scope[V any] struct {
-	Columns Relation[V] // of the FROM clause
-	Outer   *Scope[V]   // of the enclosing query, or of the FROM items to the left
+	Select  *syntax.Select // nil for a part of a FROM clause
+	Columns Relation[V]    // of the FROM clause
+	Results Relation[V]    // of the select items that are bound so far
+	Outer   *Scope[V]      // of the enclosing query, or of the FROM items to the left
 
 	items      []*syntax.SelectItem // of the select list, whose aliases are names too
-	results    Relation[V]          // of the items that are bound so far
 	isJoinSide bool                 // Outer has the earlier items of the same FROM clause
 }
 
@@ -95,8 +96,17 @@ func (s *Scope[V]) mayDefine(name string, isScalar func(V) bool) bool {
 	i, isColumn := s.Columns.Find(name)
 	mayHaveFields := isColumn && (i < 0 || !isScalar(s.Columns[i].Value))
 	isSource := s.Columns.HasSource(name) || IsImplicitSource(name)
-	isAlias := slices.ContainsFunc(s.items, func(item *syntax.SelectItem) bool { return item.Alias.Is(name) })
-	return s.Columns.HasGap() || mayHaveFields || isSource || isAlias
+	return s.Columns.HasGap() || mayHaveFields || isSource || s.Aliased(name) != nil
+}
+
+// Aliased returns the first item of the select list that has an alias, or nil.
+func (s *Scope[V]) Aliased(name string) *syntax.SelectItem {
+	for _, item := range s.items {
+		if item.Alias.Is(name) {
+			return item
+		}
+	}
+	return nil
 }
 
 // IsImplicitSource reports whether DuckDB may give a name to a subquery without an alias.
@@ -130,7 +140,7 @@ func (s *Scope[V]) Candidates(path ...string) (values []V) {
 			break
 		}
 		found = append(found, guesses...)
-		for _, c := range s.results {
+		for _, c := range s.Results {
 			if c.Matches(path[0]) {
 				found = append(found, c)
 			}
