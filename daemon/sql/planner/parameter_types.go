@@ -31,7 +31,7 @@ func (s *Planner) parameterTypes(
 	sess = sess.WithOneState(ctx, s.engine.Catalog)
 	parameters, err := infer.Parameters(ctx, tree, count, infer.Catalog{
 		Columns:  func(table *syntax.TableRef) (*schema.Schema, error) { return s.targetColumns(ctx, sess, table) },
-		Describe: func(query string) (arrow.DataType, error) { return s.columnType(ctx, sess, query, req.TimeZone) },
+		Describe: func(query string) ([]schema.Field, error) { return s.probeColumns(ctx, sess, query, req.TimeZone) },
 	})
 	if err != nil {
 		return types, err
@@ -85,8 +85,10 @@ func (s *Planner) targetColumns(
 	return info.Schema.Schema(), nil
 }
 
-// columnType implements infer.Catalog.Describe.
-func (s *Planner) columnType(ctx context.Context, sess session.Session, query, zone string) (arrow.DataType, error) {
+// probeColumns implements infer.Catalog.Describe.
+func (s *Planner) probeColumns(
+	ctx context.Context, sess session.Session, query, zone string,
+) ([]schema.Field, error) {
 	parse := func() (*sql.Statement, error) { return sql.ParseStatement(wire.Statement{SQL: query, TimeZone: zone}) }
 	p, err := s.prepare(ctx, sess, len(query), parse, nil)
 	if err != nil || p.Change != nil {
@@ -99,11 +101,15 @@ func (s *Planner) columnType(ctx context.Context, sess session.Session, query, z
 	}
 
 	columns, err := flight.DeserializeSchema(serialized, memory.DefaultAllocator)
-	if err != nil || columns.NumFields() != 1 {
+	if err != nil {
 		return nil, err
 	}
-	t, _ := schema.ResultType(columns.Field(0).Type) // nil for a type that no parameter can have
-	return t, nil
+	var fields []schema.Field
+	for _, f := range columns.Fields() {
+		t, _ := schema.ResultType(f.Type) // nil for a type that no parameter can have
+		fields = append(fields, schema.Field{Name: f.Name, Type: t})
+	}
+	return fields, nil
 }
 
 // unlessInvalid returns nil if an error, which may be nil, is the fault of a probe. Other errors must not change what a

@@ -3,8 +3,8 @@
 //	UPDATE orders SET day = $1 WHERE paid > $2 AND id = ANY($3)
 //	-- $1 is assigned to a DATE; $2 and $3 are compared with a TIMESTAMP and a BIGINT[]
 //
-// It has no binder. It describes the other operand of each comparison with a query of its own, so it works with the
-// node's engine alone, and also through views and subqueries. See docs/internals/protocol.md#parameters.
+// The binder finds the type of a column. Any other operand is described with a query of its own, so the inference works
+// with the node's engine alone. See docs/internals/protocol.md#parameters.
 package infer
 
 import (
@@ -13,6 +13,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/sql/bind"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -22,8 +23,8 @@ type Catalog struct {
 	// Columns returns the columns of a table that is written, or nil if it is unknown.
 	Columns func(table *syntax.TableRef) (*schema.Schema, error)
 
-	// Describe returns the type of a query's only column, or nil if the query is invalid.
-	Describe func(query string) (arrow.DataType, error)
+	// Describe returns the columns of a query, or nil if it is invalid. A type that no parameter can have is nil.
+	Describe func(query string) ([]schema.Field, error)
 }
 
 // Parameter is the type of a parameter. Type is nil for wire.UseUnknown and wire.UseConflicting.
@@ -40,9 +41,17 @@ func Parameters(ctx context.Context, tree syntax.Stmt, count int, catalog Catalo
 		catalog:   catalog,
 		found:     make([]Parameter, count),
 		operands:  map[syntax.Expr]arrow.DataType{},
-		described: map[string]arrow.DataType{},
+		described: map[string][]schema.Field{},
 	}
-	f.visit(tree, nil)
+	tree = syntax.Rewrite(tree, f.splitWrite)
+
+	f.binder = bind.New(f, maxSteps)
+	f.binder.Declare(tree)
+	f.needsColumns = comparesParameter(tree)
+	f.Clause(tree, nil)
+	if !f.binder.Spend(0) {
+		f.failWithLimit()
+	}
 	return f.found, f.err
 }
 
@@ -53,8 +62,12 @@ type finder struct {
 	found   []Parameter
 	err     error
 
+	binder       *bind.Binder[arrow.DataType]
+	needsColumns bool
+	with         syntax.With // the visible WITH queries
+
 	operands   map[syntax.Expr]arrow.DataType
-	described  map[string]arrow.DataType // by query
+	described  map[string][]schema.Field // by query
 	probeBytes int
 }
 
@@ -66,48 +79,46 @@ func (f *finder) hasFailed() bool {
 	return f.err != nil
 }
 
-func (f *finder) visit(n syntax.Node, outer *scope) {
-	if f.hasFailed() {
-		return
-	}
-	switch n := n.(type) {
+// splitWrite types the assignments of a write, and returns a query with its other expressions. It keeps other nodes.
+func (f *finder) splitWrite(n syntax.Node) syntax.Node {
+	switch n.(type) {
 	case *syntax.Insert, *syntax.Update, *syntax.Delete, *syntax.Merge:
 		w := SplitWrite(n.(syntax.Stmt))
 		f.assign(w)
-		f.visit(w.Query(), outer)
-		return
-	case *syntax.Query:
-		outer = f.visitWith(n.With, outer)
-	case *syntax.With: // its query has visited it
-		return
-	case *syntax.Select:
-		outer = &scope{outer: outer, query: n}
-	case *syntax.AsOf:
-		if n.Unit == "TIMESTAMP" { // the times of commits have nanoseconds
-			f.expect(n.Value, Parameter{arrow.FixedWidthTypes.Timestamp_ns, wire.UseCompared})
-		}
-	case syntax.Expr:
-		f.visitExpression(n, outer)
+		return w.Query()
 	}
-	for child := range syntax.Children(n) {
-		f.visit(child, outer)
-	}
+	return n
 }
 
-// visitWith returns the scope after a WITH clause, which may be nil.
-func (f *finder) visitWith(with *syntax.With, outer *scope) *scope {
-	if with == nil {
-		return outer
-	}
-	for _, cte := range with.CTEs {
-		before := outer
-		outer = &scope{outer: outer, cte: cte, isRecursive: with.Recursive}
-		if with.Recursive {
-			before = outer
+// comparesParameter reports whether a comparison has a parameter. Otherwise no table needs to be described.
+func comparesParameter(tree syntax.Node) (found bool) {
+	syntax.Inspect(tree, func(n syntax.Node) bool {
+		switch n.(type) {
+		case *syntax.Binary, *syntax.Between, *syntax.In, *syntax.Quantified, *syntax.Case:
+			found = found || syntax.Has[*syntax.Param](n)
+			return false
 		}
-		f.visit(cte.Body, before)
-	}
-	return outer
+		return !found
+	})
+	return found
+}
+
+// Clause implements bind.ClauseVisitor.
+func (f *finder) Clause(part syntax.Node, s *typeScope) {
+	syntax.Inspect(part, func(n syntax.Node) bool {
+		switch n := n.(type) {
+		case *syntax.Query:
+			f.Visit(n, s)
+			return false
+		case *syntax.AsOf:
+			if n.Unit == "TIMESTAMP" { // the times of commits have nanoseconds
+				f.expect(n.Value, Parameter{arrow.FixedWidthTypes.Timestamp_ns, wire.UseCompared})
+			}
+		case syntax.Expr:
+			f.visitExpression(n, s)
+		}
+		return !f.hasFailed()
+	})
 }
 
 func (f *finder) assign(w *Write) {
@@ -135,7 +146,7 @@ var comparisons = map[string]bool{
 	"IS DISTINCT FROM": true, "IS NOT DISTINCT FROM": true, "@>": true, "<@": true, "&&": true,
 }
 
-func (f *finder) visitExpression(x syntax.Expr, s *scope) {
+func (f *finder) visitExpression(x syntax.Expr, s *typeScope) {
 	switch x := x.(type) {
 	case *syntax.Cast:
 		if takesType(x.X) {
@@ -161,7 +172,7 @@ func (f *finder) visitExpression(x syntax.Expr, s *scope) {
 }
 
 // compare handles the comparisons of x, which may be nil, with other operands.
-func (f *finder) compare(s *scope, x syntax.Expr, others ...syntax.Expr) {
+func (f *finder) compare(s *typeScope, x syntax.Expr, others ...syntax.Expr) {
 	if x == nil {
 		return
 	}
@@ -185,7 +196,7 @@ func (f *finder) compare(s *scope, x syntax.Expr, others ...syntax.Expr) {
 }
 
 // compareWithSet handles the comparison of x with the elements of an array or the rows of a query. Both may be nil.
-func (f *finder) compareWithSet(s *scope, x, array syntax.Expr, query *syntax.Query) {
+func (f *finder) compareWithSet(s *typeScope, x, array syntax.Expr, query *syntax.Query) {
 	switch {
 	case query != nil:
 		f.compare(s, x, &syntax.Subquery{Query: query})

@@ -11,14 +11,16 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
-// probes has the only valid queries, without SELECT and LIMIT.
+var tables = map[string]string{"t": "a INTEGER, d DATE, tags DATE[]", "u": "e TIME"}
+
+// probes has the only other valid queries, without SELECT and LIMIT.
 var probes = map[string]string{
-	"a FROM t": "INTEGER", "d FROM t": "DATE", "t.d FROM t": "DATE", "tags FROM t": "DATE[]", "x.d FROM t AS x": "DATE",
-	"max(d) FROM t": "DATE", "(SELECT d FROM t)": "DATE", "e FROM u": "TIME",
-	"k FROM (SELECT d AS k FROM t WHERE a = NULL) q":   "DATE",
-	"WITH q AS (SELECT d AS k FROM t) SELECT k FROM q": "DATE",
+	"max(d) FROM t": "x DATE", "(SELECT d FROM t)": "x DATE",
+	"k FROM (SELECT d + 1 AS k FROM t WHERE a = NULL) q":   "k DATE",
+	"WITH q AS (SELECT d + 1 AS k FROM t) SELECT k FROM q": "k DATE",
 }
 
 var catalog = Catalog{
@@ -30,9 +32,14 @@ var catalog = Catalog{
 			{Name: "a", Type: arrow.PrimitiveTypes.Int32}, {Name: "d", Type: arrow.FixedWidthTypes.Date32},
 		}}, nil
 	},
-	Describe: func(query string) (arrow.DataType, error) {
-		t, _ := schema.ParseType(probes[strings.TrimSuffix(strings.TrimPrefix(query, "SELECT "), " LIMIT 0")])
-		return t, nil
+	Describe: func(query string) (fields []schema.Field, _ error) {
+		query = strings.TrimSuffix(strings.TrimPrefix(query, "SELECT "), " LIMIT 0")
+		for column := range strings.SplitSeq(probes[query]+tables[strings.TrimPrefix(query, "* FROM ")], ", ") {
+			if name, typeName, isColumn := strings.Cut(column, " "); isColumn {
+				fields = append(fields, schema.Field{Name: name, Type: kit.Must(schema.ParseType(typeName))})
+			}
+		}
+		return fields, nil
 	},
 }
 
@@ -55,6 +62,10 @@ func TestParameters(t *testing.T) {
 		"SELECT max(d) AS last FROM t HAVING last > $1":                      "compared DATE",
 		"FROM (SELECT d AS k FROM t WHERE a = $2) q WHERE k = $1":            "compared DATE, compared INTEGER",
 		"WITH q AS (SELECT d AS k FROM t) FROM q WHERE k = $1":               "compared DATE",
+		"FROM (SELECT d + 1 AS k FROM t WHERE a = $2) q WHERE k = $1":        "compared DATE, compared INTEGER",
+		"WITH q AS (SELECT d + 1 AS k FROM t) FROM q WHERE k = $1":           "compared DATE",
+		"FROM t x (p, q) JOIN u ON q = $1 ORDER BY e = $2":                   "compared DATE, compared TIME",
+		"SELECT * REPLACE (d = $1 AS a) FROM t, range((a = $2)::INT)":        "compared DATE, compared INTEGER",
 		"FROM t AS OF VERSION $1 WHERE d = $2":                               "-, compared DATE",
 		"SELECT FROM WHERE $1":                                               "-",
 	} {
@@ -86,8 +97,8 @@ func TestLimits(t *testing.T) {
 	if _, err := parametersOf(t.Context(), "FROM t WHERE "+long+" IN (?"+strings.Repeat(", ?", 1000)+")"); err != nil {
 		t.Errorf("a long operand is described more than once: %v", err)
 	}
-	repeated := "WITH q AS (SELECT '" + strings.Repeat("x", 1<<20) + "') FROM t WHERE a = ?" +
-		strings.Repeat(" OR a = ?", 20)
+	repeated := "WITH q AS (SELECT '" + strings.Repeat("x", 1<<20) + "') FROM t WHERE -a = ?" +
+		strings.Repeat(" OR -a = ?", 20)
 	if _, err := parametersOf(t.Context(), repeated); !errors.Is(err, fault.LimitExceeded) {
 		t.Errorf("long probes: %v", err)
 	}
