@@ -20,28 +20,35 @@ func FullNameAliases(query syntax.Node) map[string]bool {
 
 func (u *columnUsage) fullNameAliases() map[string]bool {
 	nameOf := func(t *syntax.TableRef) string { return ident.Fold(sourceName(t)) }
-	byQualifier := map[string][]int{}
-	byTable := map[string][]int{}  // without an alias
-	hasSchema := map[string]bool{} // a column is named like s.t.a
-	for _, t := range u.tables {
-		qualifier := qualifierOf(t)
-		byQualifier[qualifier] = append(byQualifier[qualifier], u.numbers[t])
-		if t.Alias.Name == "" {
-			byTable[nameOf(t)] = append(byTable[nameOf(t)], u.numbers[t])
+	isUnaliased := map[string]bool{}
+	hasNamesake := map[*syntax.TableRef]bool{}
+	for _, other := range u.tables {
+		isUnaliased[nameOf(other)] = isUnaliased[nameOf(other)] || other.Alias.Name == ""
+		if !u.binder.SpendOn(u.scopes[other]) {
+			continue
+		}
+		for gap := range u.scopes[other].Visible(qualifierOf(other)) {
+			t := gap.Value
+			if qualifierOf(t) == qualifierOf(other) && (other.Alias.Name != "" || nameOf(other) != nameOf(t)) {
+				hasNamesake[t] = true
+			}
 		}
 	}
-	for m := range u.prefixes {
-		if m.qualifier != "" && byTable[wire.JoinName(m.qualifier, m.name)] != nil {
+
+	beginsPath := map[string]bool{}
+	hasSchema := map[string]bool{} // a column is named like s.t.a
+	for m := range u.mentions {
+		if m.qualifier == "" {
+			beginsPath[m.name] = true
+		} else if !m.isLast && isUnaliased[wire.JoinName(m.qualifier, m.name)] {
 			hasSchema[m.name] = true
 		}
 	}
 
 	names := map[string]bool{}
 	for _, t := range u.tables {
-		qualifier := qualifierOf(t)
-		hasNamesake := u.countInScope(t, byQualifier[qualifier]) > u.countInScope(t, byTable[nameOf(t)])
-		needsShortName := u.mentions[columnMention{"", qualifier}] != nil && !hasSchema[qualifier]
-		if t.Alias.Name == "" && hasNamesake && !needsShortName {
+		needsShortName := beginsPath[qualifierOf(t)] && !hasSchema[qualifierOf(t)]
+		if t.Alias.Name == "" && (hasNamesake[t] || !u.binder.Spend(0)) && !needsShortName {
 			names[nameOf(t)] = true
 		}
 	}

@@ -61,11 +61,8 @@ func BindView(query string, find SourceFinder) (wire.ViewSources, error) {
 		source.References++
 		source.IsPinned = source.IsPinned && readsOldVersion(t)
 		source.HasTimeTravel = source.HasTimeTravel || readsOldVersion(t)
-		source.ReadsAll = source.ReadsAll || usage.readsAll(t, columns)
-		for i, c := range source.Columns {
-			source.Columns[i].IsRead = c.IsRead || source.ReadsAll || usage.names(t, c.Name)
-		}
 	}
+	usage.markReads(sources)
 	traceLineage(tree, sources)
 	return slices.Clip(sources), nil
 }

@@ -135,8 +135,8 @@ func TestUnknownOpaqueSyntaxReadsAllColumns(t *testing.T) {
 	}
 
 	query := syntax.NewStatement("SELECT (SELECT $1) FROM p", &syntax.Opaque{Kind: "new syntax"})
-	usage := newColumnUsage(query)
-	if !usage.readsAll(usage.tables[0], nil) {
+	newColumnUsage(query).markReads(sources)
+	if !sources[0].ReadsAll {
 		t.Error("the query does not count as reading all columns")
 	}
 	traceLineage(query, sources)

@@ -2,10 +2,10 @@ package sql
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/internal/sql/bind"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -13,67 +13,68 @@ import (
 //
 //	SELECT o.id, name FROM o JOIN c USING (k) UNION SELECT * FROM d     o: id, name, k     c: name, k     d: all
 //
-// In case of doubt a column counts as read. The nodes are numbered in the order of the visit, so that a scope is a
-// range of numbers, and the usage takes linear time to build.
+// In case of doubt a column counts as read. So a scope has all tables of its SELECT, even the later ones, and a name
+// counts for each table that is visible. Views store the result, so it must not change within a protocol version.
 type columnUsage struct {
-	tables   []*syntax.TableRef
-	numbers  map[*syntax.TableRef]int
-	scopes   map[*syntax.TableRef]*usageScope
-	mentions map[columnMention][]int // ascending node numbers
-	rows     map[string][]int        // the names that end a path, and so may mean a whole row
-	prefixes map[columnMention]bool  // the mentions that another name follows, such as s.t in s.t.a
-	visited  int                     // the number of the current node
+	binder    *bind.Binder[*syntax.TableRef] // only counts steps
+	tables    []*syntax.TableRef
+	scopes    map[*syntax.TableRef]*usageScope // of the tables
+	mentions  map[columnMention]bool
+	wholeRows map[*usageScope]bool // see readsWholeRows
 }
+
+// usageScope has a gap for each name of a table, because the tree does not show the columns.
+type usageScope = bind.Scope[*syntax.TableRef]
 
 // columnMention is a name or a * with the name before its dot, if any, in lower case.
-type columnMention struct{ qualifier, name string }
-
-// usageScope is the range of the nodes of one SELECT with its subqueries. Only there can its tables' columns be named.
-type usageScope struct {
-	start, end int
-	readsAll   bool
+type columnMention struct {
+	scope           *usageScope
+	qualifier, name string
+	isLast          bool // it ends a path, and so may mean a whole row
 }
+
+// maxUsageSteps bounds the time. Beyond it, all columns count as read, and all tables have namesakes.
+const maxUsageSteps = 10_000_000
 
 func newColumnUsage(query syntax.Node) *columnUsage {
 	u := &columnUsage{
-		tables:   syntax.Tables(query),
-		numbers:  map[*syntax.TableRef]int{},
-		scopes:   map[*syntax.TableRef]*usageScope{},
-		mentions: map[columnMention][]int{},
-		rows:     map[string][]int{},
-		prefixes: map[columnMention]bool{},
+		binder:    bind.New[*syntax.TableRef](nil, maxUsageSteps),
+		tables:    syntax.Tables(query),
+		scopes:    map[*syntax.TableRef]*usageScope{},
+		mentions:  map[columnMention]bool{},
+		wholeRows: map[*usageScope]bool{},
 	}
-	u.visitScope(query)
+	u.visit(query, &usageScope{})
+
+	for _, t := range u.tables {
+		for _, name := range []string{qualifierOf(t), fullNameAlias(t)} {
+			gap := bind.Column[*syntax.TableRef]{Source: &bind.Source{Name: name}, IsGap: true, Value: t}
+			u.scopes[t].Columns = append(u.scopes[t].Columns, gap)
+		}
+	}
 	return u
 }
 
-// visitScope visits a query, or an operand of a set operation, in a new scope.
-func (u *columnUsage) visitScope(n syntax.Node) {
-	scope := &usageScope{start: u.visited + 1}
-	u.visit(n, scope)
-	scope.end = u.visited + 1
-}
-
 func (u *columnUsage) visit(n syntax.Node, scope *usageScope) {
-	u.visited++
-	scope.readsAll = scope.readsAll || readsWholeRows(n)
-	u.noteNames(n)
+	if readsWholeRows(n) {
+		u.wholeRows[scope] = true
+	}
+	u.noteNames(n, scope)
 
 	switch n := n.(type) {
 	case *syntax.Query:
 		u.visitQuery(n, scope)
 		return
 	case *syntax.SetOp:
-		u.visitScope(n.Left)
-		u.visitScope(n.Right)
+		u.visit(n.Left, &usageScope{Outer: scope})
+		u.visit(n.Right, &usageScope{Outer: scope})
 		return
 	case *syntax.TableRef:
-		u.numbers[n] = u.visited
 		u.scopes[n] = scope
 	}
 	for child := range syntax.Children(n) {
 		if _, isQuery := child.(*syntax.Query); isQuery {
-			u.visitScope(child)
+			u.visit(child, &usageScope{Outer: scope})
 		} else if !isCountStar(n, child) {
 			u.visit(child, scope)
 		}
@@ -104,7 +105,7 @@ func (u *columnUsage) visitQuery(q *syntax.Query, scope *usageScope) {
 func isCountStar(parent, n syntax.Node) bool {
 	call, isCall := parent.(*syntax.Call)
 	star, isStar := n.(*syntax.Star)
-	return isCall && isStar && call.Name.Is("count") && len(star.Table) == 0
+	return isCall && isStar && call.Name.Is("count") && len(star.Table) == 0 && len(star.Replace) == 0
 }
 
 // readsWholeRows reports whether a node may read columns of its scope without their names, or under other names.
@@ -138,27 +139,27 @@ func readsOnlyByName(o *syntax.Opaque) bool {
 }
 
 // noteNames records the names in a node that may be columns.
-func (u *columnUsage) noteNames(n syntax.Node) {
+func (u *columnUsage) noteNames(n syntax.Node, scope *usageScope) {
 	switch n := n.(type) {
 	case *syntax.ColumnRef:
-		u.notePath(syntax.Names(n.Path)...)
+		u.notePath(scope, syntax.Names(n.Path)...)
 	case *syntax.Call:
-		u.notePath(receiverPath(n)...)
+		u.notePath(scope, receiverPath(n)...)
 	case *syntax.Star:
 		if len(n.Table) > 0 {
-			u.notePath(append(syntax.Names(n.Table), "*")...)
+			u.notePath(scope, append(syntax.Names(n.Table), "*")...)
 		}
 	case *syntax.JoinedTable:
 		for _, column := range n.Using {
-			u.notePath(column.Name)
+			u.notePath(scope, column.Name)
 		}
 	case *syntax.Opaque:
 		if !readsOnlyByName(n) {
-			u.notePath("*") // which also reaches the outer scopes
+			u.notePath(scope, "*") // which also reaches the outer scopes
 		}
 	case *syntax.Verbatim: // the parser has not interpreted these words
 		for _, name := range n.Names() {
-			u.notePath(name)
+			u.notePath(scope, name)
 		}
 	}
 }
@@ -166,50 +167,59 @@ func (u *columnUsage) noteNames(n syntax.Node) {
 // receiverPath returns the qualifiers of a function's name. They may be a column, because x.f() is f(x).
 func receiverPath(call *syntax.Call) []string { return syntax.Names(call.Name[:len(call.Name)-1]) }
 
-func (u *columnUsage) notePath(path ...string) {
+func (u *columnUsage) notePath(scope *usageScope, path ...string) {
 	var m columnMention
 	for i, name := range path {
-		m = columnMention{qualifier: m.name, name: ident.Fold(name)}
-		u.mentions[m] = append(u.mentions[m], u.visited)
-		if i+1 < len(path) {
-			u.prefixes[m] = true
-		} else {
-			u.rows[m.name] = append(u.rows[m.name], u.visited)
+		m = columnMention{scope: scope, qualifier: m.name, name: ident.Fold(name), isLast: i == len(path)-1}
+		u.mentions[m] = true
+	}
+}
+
+// markReads sets ReadsAll and IsRead in the sources of the query.
+func (u *columnUsage) markReads(sources wire.ViewSources) {
+	columns := map[sourceColumn]bool{} // whether the query may name them
+	for _, source := range sources {
+		for _, c := range source.Columns {
+			columns[sourceColumn{source.Name, ident.Fold(c.Name)}] = false
+		}
+	}
+	readsAll := map[string]bool{}
+	for _, t := range u.tables {
+		readsAll[sourceName(t)] = readsAll[sourceName(t)] || u.wholeRows[u.scopes[t]]
+	}
+
+	for m := range u.mentions {
+		if !u.binder.SpendOn(m.scope) {
+			break
+		}
+		for gap := range m.scope.Visible("") {
+			column := sourceColumn{sourceName(gap.Value), m.name}
+			_, exists := columns[column]
+			isNamed := m.qualifier == "" || ident.Equal(m.qualifier, gap.Source.Name)
+			if isNamed && exists {
+				columns[column] = true
+			}
+
+			hidesRow := exists && m.name == qualifierOf(gap.Value)
+			isRow := m.isLast && ident.Equal(m.name, gap.Source.Name) && !hidesRow
+			if isRow || (isNamed && m.name == "*") {
+				readsAll[column.source] = true
+			}
+		}
+	}
+
+	for i, source := range sources {
+		sources[i].ReadsAll = readsAll[source.Name] || !u.binder.Spend(0)
+		for j, c := range source.Columns {
+			source.Columns[j].IsRead = sources[i].ReadsAll || columns[sourceColumn{source.Name, ident.Fold(c.Name)}]
 		}
 	}
 }
 
-// names reports whether the query may name a column of a table reference.
-func (u *columnUsage) names(t *syntax.TableRef, column string) bool {
-	return slices.ContainsFunc(append(qualifiersOf(t), ""), func(qualifier string) bool {
-		return u.countInScope(t, u.mentions[columnMention{qualifier, ident.Fold(column)}]) > 0
-	})
-}
-
-// readsAll reports whether the query depends on the whole list of the columns of a table reference.
-func (u *columnUsage) readsAll(t *syntax.TableRef, columns []string) bool {
-	namesRow := func(qualifier string) bool {
-		hidesRow := func(column string) bool {
-			return qualifier == qualifierOf(t) && ident.Equal(column, qualifier)
-		}
-		return u.countInScope(t, u.rows[qualifier]) > 0 && !slices.ContainsFunc(columns, hidesRow)
-	}
-	return u.scopes[t].readsAll || u.names(t, "*") || slices.ContainsFunc(qualifiersOf(t), namesRow)
-}
-
-// countInScope returns at how many of some ascending node numbers the columns of a table reference are visible.
-func (u *columnUsage) countInScope(t *syntax.TableRef, numbers []int) int {
-	start, _ := slices.BinarySearch(numbers, u.scopes[t].start)
-	end, _ := slices.BinarySearch(numbers, u.scopes[t].end)
-	return end - start
-}
+// sourceColumn is a ViewSource.Name with a folded column name.
+type sourceColumn struct{ source, name string }
 
 // sourceName returns the name of a table reference in the catalog's notation.
 func sourceName(t *syntax.TableRef) string { return wire.JoinName(t.Schema(), t.Name()) }
 
 func qualifierOf(t *syntax.TableRef) string { return ident.Fold(cmp.Or(t.Alias.Name, t.Name())) }
-
-// qualifiersOf returns all names, in lower case, under which a query may find the columns of a table reference.
-func qualifiersOf(t *syntax.TableRef) []string {
-	return []string{qualifierOf(t), ident.Fold(fullNameAlias(t))}
-}
