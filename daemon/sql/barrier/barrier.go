@@ -24,9 +24,8 @@ import (
 // View describes a view that runs as its owner.
 type View struct {
 	Query  string
-	Names  []string       // that Query gives to its columns
 	Fields []schema.Field // their ids are their positions, from 1
-	Nested []*wire.View   // the views that Query reads, at any depth
+	Plain  []int          // the indexes of the fields that may be compared; see pushdown.Text.PlainColumns
 }
 
 // Select returns a query for some fields of the view, or for a constant if there is none. It returns at least the rows
@@ -37,14 +36,13 @@ func (v View) Select(fields []schema.Field, filter *index.Pred) (string, wire.Pa
 		return "", nil, fault.Errorf(fault.Internal, "the definition of the view is not a query")
 	}
 
-	computed := findComputed(query, v.Nested)
-	conditions := conditionBuilder{types: map[int32]arrow.DataType{}}
 	var aliases []string
-	for i, f := range v.Fields {
+	for _, f := range v.Fields {
 		aliases = append(aliases, columnName(f.ID))
-		if !computed.has(v.Names[i]) {
-			conditions.types[f.ID] = f.Type
-		}
+	}
+	conditions := conditionBuilder{types: map[int32]arrow.DataType{}}
+	for _, i := range v.Plain {
+		conditions.types[v.Fields[i].ID] = v.Fields[i].Type
 	}
 
 	from := &syntax.DerivedTable{Query: query, Alias: syntax.NewAlias("v", aliases...)}

@@ -122,7 +122,10 @@ func (b *barrierView) asOwner(reader context.Context) (context.Context, session.
 func (b *barrierView) stream(
 	ctx context.Context, fields []schema.Field, filter *index.Pred, yield func(arrow.RecordBatch) bool,
 ) (err error) {
-	view := barrier.View{Query: b.request.SQL, Names: b.names, Fields: b.columns.Fields, Nested: b.nestedViews()}
+	view := barrier.View{Query: b.request.SQL, Fields: b.columns.Fields}
+	if filter != nil {
+		view.Plain = b.planner.resolveDefinition(ctx, b.state, view.Query).PlainColumns(b.names)
+	}
 	request := wire.Forwarded{Statement: b.request}
 	request.SQL, request.Parameters, err = view.Select(fields, filter)
 	if err != nil {
@@ -152,17 +155,13 @@ func (b *barrierView) stream(
 	return nil
 }
 
-// nestedViews returns the current definitions of the views that the view reads, at any depth.
-func (b *barrierView) nestedViews() (nested []*wire.View) {
-	visited := map[string]bool{}
-	for queue := slices.Clone(b.view.Dependencies); len(queue) > 0; queue = queue[1:] {
-		if v, isView := access.BehindBarrier(b.state, queue[0]); isView && !visited[v.Name] {
-			visited[v.Name] = true
-			nested = append(nested, sql.CurrentView(v))
-			queue = append(queue, v.Dependencies...)
-		}
-	}
-	return nested
+// resolveDefinition resolves a view's query through all barriers, whatever the caller may see.
+func (s *Planner) resolveDefinition(ctx context.Context, state *catalog.State, query string) *pushdown.Text {
+	lookUp := s.lookUpSource(access.ForDDL(access.Trusted(ctx)), state)
+	return pushdown.Resolve(syntax.First(query).Tree(), func(name string) (wire.TableInfo, bool) {
+		info, found := lookUp(name)
+		return info, found || info.View != nil
+	})
 }
 
 // checkBinding rejects a result that may have other columns than the view, because its query may have read a newer
@@ -205,12 +204,8 @@ func (b *barrierView) hideError(ctx context.Context, err error) error {
 // from char(n) is reported as char without a length, although it may have any type.
 func (s *Planner) storedColumnsOf(ctx context.Context, state *catalog.State, v *wire.View) (fields []schema.Field) {
 	ctx = access.ForDDL(access.Trusted(ctx))
-	lookUp := s.lookUpSource(ctx, state)
 	current := sql.CurrentView(v)
-	text := pushdown.Resolve(syntax.First(current.Query).Tree(), func(name string) (wire.TableInfo, bool) {
-		info, found := lookUp(name)
-		return info, found || info.View != nil
-	})
+	text := s.resolveDefinition(ctx, state, current.Query)
 	text.Columns = current.Columns
 	fromCharacter := characterLineage{state, map[string][]bool{}}.of(ctx, v)
 	for i, name := range v.Output {

@@ -133,20 +133,14 @@ func (t *Text) markOutermost(body syntax.QueryBody) {
 // blockOf returns the SELECT that a query consists of, apart from parentheses and WITH clauses. It is nil for other
 // nodes and for unusual blocks.
 func (t *Text) blockOf(n syntax.Node) *block {
-	if b := t.selectOf(n); b != nil && !b.unusual {
-		return b
-	}
-	return nil
-}
-
-// selectOf is like blockOf, but also returns an unusual block.
-func (t *Text) selectOf(n syntax.Node) *block {
 	t.prepare()
 	switch n := n.(type) {
 	case *syntax.Query:
-		return t.selectOf(n.Body)
+		return t.blockOf(n.Body)
 	case *syntax.Select:
-		return t.bySelect[n]
+		if b := t.bySelect[n]; b != nil && !b.unusual {
+			return b
+		}
 	}
 	return nil
 }

@@ -102,12 +102,12 @@ func (p *Planner) scoresOf(ctx context.Context, b *block, call *syntax.Call) (*F
 	if written == nil || len(written.Args) == 0 {
 		return nil, wire.RefuseRanking()
 	}
-	stored := new(columnTracer).trace(b, call.Args[0])
-	if stored == nil {
+	stored := b.storedColumnOf(call.Args[0])
+	if stored.table == nil {
 		return nil, wire.RefuseRanking()
 	}
 
-	text := expr.Col(stored.name)
+	text := expr.Col(stored.field.Name)
 	score := &expr.Expr{Op: expr.Call, Name: expr.BM25, Args: []*expr.Expr{text}}
 	p.inputs = 0
 	constants := &scope{p: p, text: b.text, tables: new([]string)}

@@ -1,122 +1,188 @@
 package pushdown
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/internal/sql/bind"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+)
+
+// storedColumn is the origin of a column's values. Unlike a columnValue, it also passes through the joins and filters
+// that the engine lacks. The zero value stands for a computed or unknown column.
+type storedColumn struct {
+	table *Table // nil unless the column has the values of one field, unchanged
+	field *schema.Field
+
+	isPlain bool // it has only stored values, their fields and constants
+}
+
+type (
+	storedColumns = bind.Relation[storedColumn]
+	storedScope   = bind.Scope[storedColumn]
 )
 
 // StoredField returns the table column whose values a result column of the text has, unchanged.
 func (t *Text) StoredField(name string) (_ schema.Field, found bool) {
-	c := new(columnTracer).output(t, t.Tree, t.Columns, name)
-	if c == nil {
-		return schema.Field{}, false
+	if t.stored == nil {
+		t.stored = newColumnTracer(t).result(t).As(bind.Source{})
 	}
-	columns := c.table.Info.Schema.Schema()
-	return columns.Fields[columns.Index(c.name)], true
+	if i, _ := t.stored.Find(name); i >= 0 && t.stored[i].Value.field != nil {
+		return *t.stored[i].Value.field, true
+	}
+	return schema.Field{}, false
 }
 
-// columnTracer follows one name to its table.
+// PlainColumns returns the positions of the result columns on which a condition cannot reach an expression. In
+// SELECT CAST(code AS INT) AS n FROM t WHERE is_public, an optimizer could evaluate n > 1 first, and fail on a hidden
+// row. A join on n would pass such a condition on from the other side. names are those of the actual result.
+func (t *Text) PlainColumns(names []string) (positions []int) {
+	tr := newColumnTracer(t)
+	result := tr.result(t).Placed()
+	if tr.joinsComputed || !tr.binder.Spend(0) {
+		return nil
+	}
+	for i := range min(len(result), len(names)) {
+		if result[i].Value.isPlain && ident.Equal(result[i].Name, names[i]) {
+			positions = append(positions, i)
+		}
+	}
+	return positions
+}
+
+// storedColumnOf returns the origin of an expression over the block's FROM clause.
+func (b *block) storedColumnOf(x syntax.Expr) storedColumn {
+	tr := newColumnTracer(b.text)
+	return tr.Value(x, tr.binder.FromClause(b.node, nil))
+}
+
+// columnTracer follows columns to their tables, through subqueries, WITH queries and views.
 type columnTracer struct {
-	queries int // visited so far; see maxInputs
+	binder  *bind.Binder[storedColumn]
+	sources map[*syntax.TableRef]Source
+	ctes    map[*syntax.CTE]storedColumns
+
+	joinsComputed bool // a computed column is equated with another column
 }
 
-// storedColumn is a column of a table.
-type storedColumn struct {
-	table *Table
-	name  string
+const maxTracerSteps = 20_000_000
+
+func newColumnTracer(t *Text) *columnTracer {
+	tr := &columnTracer{sources: t.Sources, ctes: map[*syntax.CTE]storedColumns{}}
+	tr.binder = bind.New(tr, maxTracerSteps)
+	tr.binder.Declare(t.Tree)
+	return tr
 }
 
-// trace returns the column whose values an expression of a block has, or nil in case of doubt. Unlike a scope,
-// it also passes through the joins and filters that the engine lacks. DuckDB rejects an ambiguous name.
-func (tr *columnTracer) trace(b *block, x syntax.Expr) *storedColumn {
-	column, ok := syntax.Unparen(x).(*syntax.ColumnRef)
-	if !ok {
-		return nil
+// result returns the columns of a statement or view.
+func (tr *columnTracer) result(t *Text) storedColumns {
+	if t.Tree == nil || !tr.binder.Spend(len(t.Tree.Pos().Input())) {
+		return bind.Unknown[storedColumn]()
 	}
-	return tr.inFrom(b.text, column.Path, b.node.From...)
+	defer func(outer map[*syntax.TableRef]Source) { tr.sources = outer }(tr.sources)
+	tr.sources = t.Sources
+	tr.binder.Declare(t.Tree)
+	return tr.Visit(t.Tree, nil).Rename(t.Columns...)
 }
 
-// inFrom is trace for a name in some FROM items.
-func (tr *columnTracer) inFrom(t *Text, path syntax.Path, from ...syntax.FromItem) *storedColumn {
-	var found []*storedColumn
-	for _, item := range from {
-		if c := tr.inItem(t, path, item); c != nil {
-			found = append(found, c)
+// Table implements bind.Visitor.
+func (tr *columnTracer) Table(ref *syntax.TableRef) (columns storedColumns) {
+	source := tr.sources[ref]
+	if source.View != nil {
+		return tr.result(source.View)
+	}
+	if source.Table == nil {
+		return bind.Unknown[storedColumn]()
+	}
+	fields := source.Table.Info.Schema.Fields
+	for i, f := range fields {
+		stored := storedColumn{table: source.Table, field: &fields[i], isPlain: true}
+		columns = append(columns, bind.Column[storedColumn]{Name: f.Name, Value: stored})
+	}
+	return columns
+}
+
+// Visit implements bind.Visitor.
+func (tr *columnTracer) Visit(n syntax.Node, s *storedScope) storedColumns {
+	switch n := n.(type) {
+	case *syntax.CTE: // a trace may begin below its WITH clause
+		if _, isKnown := tr.ctes[n]; !isKnown {
+			tr.ctes[n] = bind.Unknown[storedColumn]()
+			tr.ctes[n] = tr.binder.Bind(n, nil)
 		}
-	}
-	if len(found) != 1 {
-		return nil
-	}
-	return found[0]
-}
-
-func (tr *columnTracer) inItem(t *Text, path syntax.Path, item syntax.FromItem) *storedColumn {
-	name := path.Last().Name
-	isCalled := func(table string) bool { return len(path) == 1 || ident.Equal(path[len(path)-2].Name, table) }
-	switch item := item.(type) {
+		return tr.ctes[n]
 	case *syntax.JoinedTable:
-		mayMerge := item.Natural || slices.ContainsFunc(item.Using, func(key syntax.Ident) bool { return key.Is(name) })
-		if item.Kind == syntax.SemiJoin || item.Kind == syntax.AntiJoin {
-			return tr.inFrom(t, path, item.Left)
+		joined := tr.binder.Bind(n, s)
+		if n.Kind != syntax.InnerJoin && (n.Natural || n.Using != nil) && joined.HasGap() {
+			return bind.Unknown[storedColumn]() // a common column may have the values of the gap
 		}
-		if item.Kind == syntax.InnerJoin || len(path) > 1 || !mayMerge {
-			return tr.inFrom(t, path, item.Left, item.Right)
-		}
-	case *syntax.ParenTable:
-		if item.Alias.Name == "" {
-			return tr.inFrom(t, path, item.X)
-		}
-	case *syntax.DerivedTable:
-		if isCalled(item.Alias.Name) {
-			return tr.output(t, item.Query, syntax.Names(item.Alias.Columns), name)
-		}
-	case *syntax.TableRef:
-		if isCalled(cmp.Or(item.Alias.Name, item.Name())) && item.Alias.Columns == nil {
-			return tr.inTable(t, item, name)
-		}
+		return joined
 	}
-	return nil
+	return tr.binder.Bind(n, s)
 }
 
-func (tr *columnTracer) inTable(t *Text, ref *syntax.TableRef, name string) *storedColumn {
-	switch source := t.Sources[ref]; {
-	case source.Table != nil && source.Table.Info.Schema.Schema().Index(name) >= 0:
-		return &storedColumn{source.Table, name}
-	case source.View != nil:
-		return tr.output(source.View, source.View.Tree, source.View.Columns, name)
-	case t.ctes[ref] != nil:
-		return tr.output(t, t.ctes[ref].Body, syntax.Names(t.ctes[ref].Columns), name)
+// Value implements bind.Visitor.
+func (tr *columnTracer) Value(x syntax.Expr, s *storedScope) storedColumn {
+	switch x := syntax.Unparen(x).(type) {
+	case *syntax.Literal:
+		return storedColumn{isPlain: true}
+	case *syntax.ColumnRef:
+		if tr.binder.SpendOn(s) {
+			return findStored(s.Columns, syntax.Names(x.Path))
+		}
 	}
-	return nil
+	return storedColumn{}
 }
 
-// output is trace for a result column of a query. aliases rename its first columns.
-func (tr *columnTracer) output(t *Text, query syntax.Node, aliases []string, name string) *storedColumn {
-	tr.queries++
-	b := t.selectOf(query)
-	if b == nil || tr.queries > maxInputs || (len(aliases) > 0 && b.hasStar()) {
-		return nil
+// findStored returns the origin of a column or of a field within one.
+func findStored(from storedColumns, path []string) storedColumn {
+	if _, isColumn := from.Find(path[0]); len(path) > 2 && !isColumn && !from.HasSource(path[0]) {
+		path = path[1:] // a schema
 	}
-	for i, it := range b.items {
-		if i < len(aliases) {
-			it.name = aliases[i]
+	length := 1
+	if len(path) > 1 && from.HasSource(path[0]) {
+		length = 2
+	}
+
+	i, _ := from.Find(path[:length]...)
+	switch {
+	case i < 0:
+		return storedColumn{}
+	case length < len(path):
+		return storedColumn{isPlain: from[i].Value.isPlain && !from.HasGap()} // a gap may be a source with this name
+	}
+	return from[i].Value
+}
+
+// Combine implements bind.Visitor.
+func (tr *columnTracer) Combine(_ *syntax.SetOp, left storedColumn, right bind.Column[storedColumn]) storedColumn {
+	return storedColumn{isPlain: left.isPlain && right.Value.isPlain}
+}
+
+// Clause implements bind.ClauseVisitor. It looks for computed join keys.
+func (tr *columnTracer) Clause(part syntax.Node, s *storedScope) {
+	isComputed := func(c storedColumn) bool { return !c.isPlain }
+	note := func(key syntax.Node) {
+		for column := range syntax.All[*syntax.ColumnRef](key) {
+			tr.joinsComputed = tr.joinsComputed || !tr.binder.SpendOn(s) ||
+				slices.ContainsFunc(s.Candidates(syntax.Names(column.Path)...), isComputed)
 		}
-		switch {
-		case ident.Equal(it.name, name):
-			return tr.trace(b, it.node.X)
-		case !it.isStar():
-		case len(it.star.Replace)+len(it.star.Rename) > 0 || it.node.X != it.star:
-			return nil
-		case !contains(it.star, func(excluded *syntax.ColumnRef) bool { return excluded.Path.Last().Is(name) }):
-			path := slices.Concat(it.star.Table, syntax.NewPath(name))
-			if c := tr.inFrom(t, path, b.node.From...); c != nil {
-				return c
+	}
+
+	if _, isCommonName := part.(*syntax.ColumnRef); isCommonName && s != nil && s.Select == nil {
+		note(part)
+	}
+	syntax.Inspect(part, func(n syntax.Node) bool {
+		switch n := n.(type) {
+		case *syntax.Query:
+			tr.Visit(n, s)
+			return false
+		case *syntax.Binary:
+			if n.Op == "=" && syntax.Has[*syntax.ColumnRef](n.Left) && syntax.Has[*syntax.ColumnRef](n.Right) {
+				note(n)
 			}
 		}
-	}
-	return nil
+		return true
+	})
 }
