@@ -2,10 +2,7 @@ package ddl
 
 import (
 	"context"
-	"slices"
-	"strings"
 
-	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
@@ -29,7 +26,7 @@ func (s *Tables) checkDependentsAcceptType(ctx context.Context, sess session.Ses
 }
 
 // checkViewsKeepResults rejects a step of schema evolution after which a view may compute other results from the same
-// values; see sql.ValueTrace and sql.EnclosingTrace.
+// values; see sql.FindTypeUse.
 func (s *Tables) checkViewsKeepResults(ctx context.Context, req wire.AlterTable) error {
 	if req.Widen == nil || !req.Widen.IsAutomatic {
 		return nil
@@ -48,81 +45,18 @@ func (s *Tables) checkViewsKeepResults(ctx context.Context, req wire.AlterTable)
 	}
 
 	f := t.Schema.Fields[t.Schema.Index(req.Widen.Column)]
-	views := catalog.ViewsDerivedFrom(state, t.Name, f.Name)
-	refuse := func(path string, to arrow.DataType, use string) error {
-		return fault.Errorf(fault.SchemaMismatch, "table %q: column %.200q does not become %.80s automatically: "+
-			"a view that depends on it %s, and would get other results", t.Name, path, schema.TypeText(to), use).
-			WithHint("correct the values, or check the views and change the type: "+
-				"tarn table alter %s widen %s TYPE", fault.ShellWord(t.Name), fault.ShellWord(f.Name))
+	var views []wire.View
+	for _, v := range catalog.ViewsDerivedFrom(state, t.Name, f.Name) {
+		views = append(views, wire.View{Name: v.Name, Query: v.Query, Columns: v.Columns, Sources: v.Sources})
 	}
-	for _, c := range schema.TypeChanges("", f.Type, to) {
-		if changesResults(views, f.Name, c) {
-			return refuse(f.Name+c.Path, c.To, "divides or prints its values")
-		}
+	use := sql.FindTypeUse(views, t.Name, f, to)
+	if use == "" {
+		return nil
 	}
-	if usesEnclosingValues(views, f, to) {
-		return refuse(f.Name, to, "uses whole structs, lists or rows")
-	}
-	return nil
-}
-
-// namesOfColumn returns a column's name, and those that it has in the queries of views from before a rename.
-func namesOfColumn(views []catalog.BoundView, column string) []string {
-	names := []string{column}
-	for _, v := range views {
-		for _, source := range v.Sources {
-			for _, read := range source.Columns {
-				if read.Current == column {
-					names = append(names, read.Name)
-				}
-			}
-		}
-	}
-	return names
-}
-
-// usesEnclosingValues reports whether a view may notice a column's new type in a value around the change.
-func usesEnclosingValues(views []catalog.BoundView, f schema.Field, to arrow.DataType) bool {
-	trace := sql.TraceEnclosing(namesOfColumn(views, f.Name), f.Type, to)
-	for known := -1; known < trace.Len(); {
-		known = trace.Len()
-		for _, v := range views {
-			trace.Follow(v.Query, v.Columns)
-		}
-	}
-	return slices.ContainsFunc(views, func(v catalog.BoundView) bool { return trace.IsUsed(v.Query) })
-}
-
-// changesResults reports whether a view may notice a change within a column. The change's path begins below the column.
-func changesResults(views []catalog.BoundView, column string, c schema.TypeChange) bool {
-	if c.From == nil || c.To == nil || schema.Widens(c.From, c.To) {
-		return false
-	}
-	if schema.IsJSON(c.To) || c.To.ID() == arrow.STRING { // the catalog or the binder decides
-		return false
-	}
-
-	trace := sql.ValueTrace{}
-	path := strings.ReplaceAll(c.Path, "[]", "")
-	if path == "" {
-		trace.Add(namesOfColumn(views, column)...)
-	}
-	for path != "" { // each suffix, because the field's name may have dots
-		_, path, _ = strings.Cut(path, ".")
-		trace.Add(path)
-	}
-	for _, v := range views {
-		trace.Add(v.Columns...)
-	}
-	for known := -1; known < len(trace); {
-		known = len(trace)
-		for _, v := range views {
-			trace.Follow(v.Query)
-		}
-	}
-	return slices.ContainsFunc(views, func(v catalog.BoundView) bool {
-		return trace.IsPrinted(v.Query) || (arrow.IsInteger(c.From.ID()) && trace.IsDivided(v.Query))
-	})
+	return fault.Errorf(fault.SchemaMismatch, "table %q: column %.200q does not become %.80s automatically: "+
+		"a view that depends on it %s, and would get other results", t.Name, f.Name, schema.TypeText(to), use).
+		WithHint("correct the values, or check the views and change the type: "+
+			"tarn table alter %s widen %s TYPE", fault.ShellWord(t.Name), fault.ShellWord(f.Name))
 }
 
 // CheckEvolution is a typed.TypeCheck. It tries the change as the table's owner, because a producer may not alter it.
