@@ -76,7 +76,7 @@ type (
 	exposedScope   = bind.Scope[*exposure]
 )
 
-const maxTypeTraceSteps = 100_000_000
+const maxTypeTraceSteps = 20_000_000
 
 // typeTracer follows the values of a column through views. In case of doubt it reports a use.
 type typeTracer struct {

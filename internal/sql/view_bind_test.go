@@ -17,6 +17,7 @@ func TestBindViewFindsReadColumns(t *testing.T) {
 		{"SELECT x.a FROM t x JOIN u ON u.b = 1", "t.a u.b"},
 		{"SELECT 1 FROM (t JOIN u USING (b))", "t.b u.b"},
 		{"SELECT a FROM t UNION SELECT b FROM u", "t.a u.b"},
+		{strings.Repeat("SELECT a FROM t UNION ", 5000) + "SELECT b FROM u", "t.a u.b"},
 		{"SELECT * FROM (SELECT a FROM t)", "t.a"},
 		{"SELECT (SELECT t.b FROM u) FROM t ORDER BY a", "t.a t.b"},
 		{"SELECT extract(year FROM a) FROM t", "t.a"},

@@ -66,8 +66,8 @@ func (u *columnUsage) visit(n syntax.Node, scope *usageScope) {
 		u.visitQuery(n, scope)
 		return
 	case *syntax.SetOp:
-		u.visit(n.Left, &usageScope{Outer: scope})
-		u.visit(n.Right, &usageScope{Outer: scope})
+		u.visitOperand(n.Left, scope)
+		u.visitOperand(n.Right, scope)
 		return
 	case *syntax.TableRef:
 		u.scopes[n] = scope
@@ -79,6 +79,14 @@ func (u *columnUsage) visit(n syntax.Node, scope *usageScope) {
 			u.visit(child, scope)
 		}
 	}
+}
+
+// visitOperand visits an operand of a set operation. A chain of them adds only one scope, so that lookups stay short.
+func (u *columnUsage) visitOperand(operand syntax.QueryBody, scope *usageScope) {
+	if _, isChain := operand.(*syntax.SetOp); !isChain {
+		scope = &usageScope{Outer: scope}
+	}
+	u.visit(operand, scope)
 }
 
 // visitQuery visits a query and its body in one scope, because (SELECT a FROM t) ORDER BY b reads t.b. It skips sort

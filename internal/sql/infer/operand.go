@@ -120,7 +120,7 @@ func (f *finder) probeIn(s *syntax.Select, x syntax.Expr) arrow.DataType {
 const (
 	maxProbes     = 500     // distinct ones
 	maxProbeBytes = 8 << 20 // of all, including the repeated ones
-	maxSteps      = 20_000_000
+	maxSteps      = 50_000_000
 )
 
 // describe returns the columns of a query, or nil.
