@@ -26,10 +26,10 @@ type (
 // StoredField returns the table column whose values a result column of the text has, unchanged.
 func (t *Text) StoredField(name string) (_ schema.Field, found bool) {
 	if t.stored == nil {
-		t.stored = newColumnTracer(t).result(t).As(bind.Source{})
+		t.stored = t.tracer().result(t).As(bind.Source{})
 	}
-	if i, _ := t.stored.Find(name); i >= 0 && t.stored[i].Value.field != nil {
-		return *t.stored[i].Value.field, true
+	if field := findOrigin(t.stored, name).field; field != nil {
+		return *field, true
 	}
 	return schema.Field{}, false
 }
@@ -38,7 +38,7 @@ func (t *Text) StoredField(name string) (_ schema.Field, found bool) {
 // SELECT CAST(code AS INT) AS n FROM t WHERE is_public, an optimizer could evaluate n > 1 first, and fail on a hidden
 // row. A join on n would pass such a condition on from the other side. names are those of the actual result.
 func (t *Text) PlainColumns(names []string) (positions []int) {
-	tr := newColumnTracer(t)
+	tr := t.tracer()
 	result := tr.result(t).Placed()
 	if tr.joinsComputed || !tr.binder.Spend(0) {
 		return nil
@@ -53,7 +53,7 @@ func (t *Text) PlainColumns(names []string) (positions []int) {
 
 // storedColumnOf returns the origin of an expression over the block's FROM clause.
 func (b *block) storedColumnOf(x syntax.Expr) storedColumn {
-	tr := newColumnTracer(b.text)
+	tr := b.text.tracer()
 	return tr.Value(x, tr.binder.FromClause(b.node, nil))
 }
 
@@ -68,11 +68,14 @@ type columnTracer struct {
 
 const maxTracerSteps = 20_000_000
 
-func newColumnTracer(t *Text) *columnTracer {
-	tr := &columnTracer{sources: t.Sources, ctes: map[*syntax.CTE]storedColumns{}}
-	tr.binder = bind.New(tr, maxTracerSteps)
-	tr.binder.Declare(t.Tree)
-	return tr
+// tracer returns the tracer for all names of the text.
+func (t *Text) tracer() *columnTracer {
+	if t.traced == nil {
+		t.traced = &columnTracer{sources: t.Sources, ctes: map[*syntax.CTE]storedColumns{}}
+		t.traced.binder = bind.New(t.traced, maxTracerSteps)
+		t.traced.binder.Declare(t.Tree)
+	}
+	return t.traced
 }
 
 // result returns the columns of a statement or view.
@@ -145,14 +148,24 @@ func findStored(from storedColumns, path []string) storedColumn {
 		length = 2
 	}
 
-	i, _ := from.Find(path[:length]...)
-	switch {
-	case i < 0:
-		return storedColumn{}
-	case length < len(path):
-		return storedColumn{isPlain: from[i].Value.isPlain && !from.HasGap()} // a gap may be a source with this name
+	column := findOrigin(from, path[:length]...)
+	if length < len(path) {
+		return storedColumn{isPlain: column.isPlain && !from.HasGap()} // a gap may be a source with this name
 	}
-	return from[i].Value
+	return column
+}
+
+// findOrigin returns the value of a column. It may follow a gap in its subquery, such as an unnest. It does not count
+// as plain then, because the gap could have taken its name.
+func findOrigin(from storedColumns, path ...string) storedColumn {
+	if i, _ := from.Find(path...); i >= 0 {
+		return from[i].Value
+	}
+	known := slices.DeleteFunc(slices.Clone(from), func(c bind.Column[storedColumn]) bool { return c.IsGap })
+	if i, _ := known.Find(path...); i >= 0 {
+		return storedColumn{table: known[i].Value.table, field: known[i].Value.field}
+	}
+	return storedColumn{}
 }
 
 // Combine implements bind.Visitor.

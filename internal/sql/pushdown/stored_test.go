@@ -43,6 +43,7 @@ func TestPlainColumns(t *testing.T) {
 func TestStoredField(t *testing.T) {
 	for query, want := range map[string]string{
 		"SELECT a AS x, b AS x FROM t":                           "a",
+		"FROM (SELECT unnest(a), b AS x FROM t)":                 "b",
 		"WITH c(x) AS (SELECT b FROM t) SELECT * FROM c":         "b",
 		"SELECT public.t.a AS x FROM t FULL JOIN u USING (a)":    "a",
 		"SELECT a AS x FROM t FULL JOIN u USING (a)":             "",

@@ -17,6 +17,7 @@ type Text struct {
 
 	edits  map[syntax.Node][]func(syntax.Node) syntax.Node
 	isView bool
+	traced *columnTracer // see tracer
 	stored storedColumns // of the result; see StoredField
 
 	// These are set by prepare.
