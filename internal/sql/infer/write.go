@@ -149,7 +149,7 @@ func (w *Write) insert(st *syntax.Insert) {
 	}
 
 	w.subquery(source)
-	for i, item := range firstItems(source) {
+	for i, item := range syntax.FirstItems(source) {
 		switch _, isStar := item.X.(*syntax.Star); {
 		case st.ByName && item.Alias.Name != "":
 			w.assign([]syntax.Ident{item.Alias}, 0, item.X)
@@ -160,19 +160,6 @@ func (w *Write) insert(st *syntax.Insert) {
 			w.assign(st.Columns, i, item.X)
 		}
 	}
-}
-
-// firstItems returns the list of a query's leftmost SELECT, or nil.
-func firstItems(body syntax.QueryBody) []*syntax.SelectItem {
-	switch body := body.(type) {
-	case *syntax.Select:
-		return body.Items
-	case *syntax.Query:
-		return firstItems(body.Body)
-	case *syntax.SetOp:
-		return firstItems(body.Left)
-	}
-	return nil
 }
 
 func (w *Write) onConflict(c *syntax.OnConflict) {

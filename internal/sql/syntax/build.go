@@ -193,6 +193,19 @@ func appendConjuncts(all []Expr, x Expr) []Expr {
 	return all
 }
 
+// FirstItems returns the list of a query's leftmost SELECT, or nil.
+func FirstItems(body QueryBody) []*SelectItem {
+	switch body := body.(type) {
+	case *Select:
+		return body.Items
+	case *Query:
+		return FirstItems(body.Body)
+	case *SetOp:
+		return FirstItems(body.Left)
+	}
+	return nil
+}
+
 // StringValue returns the value of x if it is a string literal, perhaps in parentheses.
 func StringValue(x Expr) (value string, ok bool) {
 	literal, ok := Unparen(x).(*Literal)

@@ -137,11 +137,11 @@ func callName(c *syntax.Call) string {
 }
 
 func firstColumnName(body syntax.QueryBody) (name string, weak bool) {
-	query := firstSelect(body)
-	if query == nil || len(query.Items) == 0 {
+	items := syntax.FirstItems(body)
+	if len(items) == 0 {
 		return "", true
 	}
-	first := query.Items[0]
+	first := items[0]
 	if first.Alias.Name != "" {
 		return first.Alias.Folded(), false
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// The port has no binder. A rule that needs types is deferred to the end of its pass, where one probe answers all such
+// Scopes have no types. A rule that needs types is deferred to the end of its pass, where one probe answers all such
 // rules. The probe is the statement with a parameter for each question, whose type Session.Infer finds:
 //
 //	SELECT length(f(a))               FROM t WHERE b = '\x00'

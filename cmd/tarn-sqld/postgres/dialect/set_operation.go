@@ -160,19 +160,6 @@ func firstOperation(body syntax.QueryBody) syntax.QueryBody {
 	return body
 }
 
-// firstSelect returns the leftmost SELECT of a query, or nil.
-func firstSelect(body syntax.QueryBody) *syntax.Select {
-	switch body := body.(type) {
-	case *syntax.Query:
-		return firstSelect(body.Body)
-	case *syntax.SetOp:
-		return firstSelect(body.Left)
-	case *syntax.Select:
-		return body
-	}
-	return nil
-}
-
 // characterSetOperation trims the right side of a set operation where the left side is char(n), which decides the type:
 //
 //	SELECT c FROM t UNION SELECT v FROM u
