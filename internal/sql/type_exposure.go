@@ -119,7 +119,8 @@ func (t *typeTracer) traceName(path syntax.Path, s *exposedScope) (e exposure) {
 
 // mayBeSource reports whether a name may mean a FROM item, also as its fullNameAlias.
 func mayBeSource(name string, s *exposedScope) bool {
-	return s.Source(name) != nil || bind.IsImplicitSource(name) || strings.Contains(name, ".")
+	_, table, hasSchema := strings.Cut(name, ".")
+	return s.Source(name) != nil || bind.IsImplicitSource(name) || (hasSchema && s.Source(table) != nil)
 }
 
 // isCertain reports whether a name certainly begins with a known column.

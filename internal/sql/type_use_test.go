@@ -77,6 +77,7 @@ func TestUsesOfEnclosingValues(t *testing.T) {
 			[]string{
 				"SELECT *, u, t.u.job AS j, u.job.pay + 1, upper(u.name) FROM t WHERE u IS NOT NULL",
 				"SELECT count(u), count(*), max(to_json(u.other)) FROM t WHERE EXISTS (SELECT * FROM t)",
+				`SELECT u."a.b" // 2 FROM t`,
 				"SELECT upper(n) FROM (SELECT u.name AS n FROM t UNION SELECT 'x')",
 			},
 			[]string{
@@ -84,6 +85,7 @@ func TestUsesOfEnclosingValues(t *testing.T) {
 				"SELECT md5(to_json(t.u.job)) FROM t",
 				"SELECT any_function((u).job) FROM t",
 				"SELECT u.to_json() FROM t",
+				`SELECT "public.t".u::TEXT FROM t`,
 				"SELECT hash(u['job']) FROM t",
 				"SELECT id FROM t WHERE u = {'name': 'x'}",
 				"SELECT concat(b) FROM (SELECT a.job AS b FROM (SELECT u AS a FROM t))",
