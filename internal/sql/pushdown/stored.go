@@ -63,7 +63,7 @@ type columnTracer struct {
 	sources map[*syntax.TableRef]Source
 	ctes    map[*syntax.CTE]storedColumns
 
-	joinsComputed bool // a computed column is equated with another column
+	joinsComputed bool // a computed value is compared with another column
 }
 
 const maxTracerSteps = 20_000_000
@@ -175,16 +175,8 @@ func (tr *columnTracer) Combine(_ *syntax.SetOp, left storedColumn, right bind.C
 
 // Clause implements bind.ClauseVisitor. It looks for computed join keys.
 func (tr *columnTracer) Clause(part syntax.Node, s *storedScope) {
-	isComputed := func(c storedColumn) bool { return !c.isPlain }
-	note := func(key syntax.Node) {
-		for column := range syntax.All[*syntax.ColumnRef](key) {
-			tr.joinsComputed = tr.joinsComputed || !tr.binder.SpendOn(s) ||
-				slices.ContainsFunc(s.Candidates(syntax.Names(column.Path)...), isComputed)
-		}
-	}
-
-	if _, isCommonName := part.(*syntax.ColumnRef); isCommonName && s != nil && s.Select == nil {
-		note(part)
+	if common, isColumn := part.(*syntax.ColumnRef); isColumn && s != nil && s.Select == nil { // of USING or NATURAL
+		tr.noteJoinKey(common, s)
 	}
 	syntax.Inspect(part, func(n syntax.Node) bool {
 		switch n := n.(type) {
@@ -192,10 +184,44 @@ func (tr *columnTracer) Clause(part syntax.Node, s *storedScope) {
 			tr.Visit(n, s)
 			return false
 		case *syntax.Binary:
-			if n.Op == "=" && syntax.Has[*syntax.ColumnRef](n.Left) && syntax.Has[*syntax.ColumnRef](n.Right) {
-				note(n)
-			}
+			tr.noteComparison(s, n.Op, n.Left, n.Right)
+		case *syntax.Between:
+			tr.noteComparison(s, ">=", n.X, n.Low)
+			tr.noteComparison(s, "<=", n.X, n.High)
 		}
 		return true
 	})
+}
+
+// transitiveOperators are those through which an optimizer passes a condition from one operand to the other.
+var transitiveOperators = map[string]bool{
+	"=": true, "==": true, "<": true, "<=": true, ">": true, ">=": true, "IS NOT DISTINCT FROM": true,
+}
+
+func (tr *columnTracer) noteComparison(s *storedScope, op string, left, right syntax.Expr) {
+	if transitiveOperators[op] && tr.readsColumn(left, s) && tr.readsColumn(right, s) {
+		tr.noteJoinKey(left, s)
+		tr.noteJoinKey(right, s)
+	}
+}
+
+// readsColumn is false for constants, and for keywords such as current_user.
+func (tr *columnTracer) readsColumn(x syntax.Expr, s *storedScope) bool {
+	for column := range syntax.All[*syntax.ColumnRef](x) {
+		if !tr.binder.SpendOn(s) || len(s.Candidates(syntax.Names(column.Path)...)) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+func (tr *columnTracer) noteJoinKey(key syntax.Expr, s *storedScope) {
+	column, isColumn := syntax.Unparen(key).(*syntax.ColumnRef)
+	if !isColumn || !tr.binder.SpendOn(s) {
+		tr.joinsComputed = true
+		return
+	}
+	for _, origin := range s.Candidates(syntax.Names(column.Path)...) {
+		tr.joinsComputed = tr.joinsComputed || !origin.isPlain
+	}
 }

@@ -34,6 +34,10 @@ func TestPlainColumns(t *testing.T) {
 		"SELECT t.a, t.b FROM t JOIN nested USING (a)":       "[0 1]",
 		"SELECT t.a, t.b FROM t JOIN nested USING (b)":       "[]",
 		"SELECT t.a, t.b FROM t, nested n WHERE n.b = t.a":   "[]",
+		"SELECT t.a, t.b FROM t JOIN u ON u.b::INT = t.a":    "[]",
+		"SELECT t.a, t.b FROM t, u WHERE t.a < f(u.b)":       "[]",
+		"SELECT * FROM t WHERE f(b) = current_user":          "[0 1]",
+		"FROM t WHERE EXISTS (FROM u WHERE u.a = t.a)":       "[0 1]",
 		"SELECT b, a FROM t":                                 "[]",
 	} {
 		kit.WantEqual(t, query, fmt.Sprint(viewOf(query).PlainColumns([]string{"a", "b"})), want)
