@@ -2,11 +2,10 @@ package daemon
 
 import (
 	"context"
-	"time"
 
 	"github.com/tarnlake/tarn/daemon/storage/repair"
-	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering/disktier"
+	"golang.org/x/time/rate"
 )
 
 // RepairRates has the default rate limit for moving shards to a node, in bytes per second, by the node's fastest tier.
@@ -16,12 +15,13 @@ var RepairRates = map[string]int64{"hot": 256 << 20, "warm": 128 << 20, "cold": 
 // repairThrottle limits the speed of repair, so that ingest and queries have enough
 // bandwidth. By default it limits only moves, and lost shards are rebuilt at full speed.
 func (dm *diskManager) repairThrottle() func(ctx context.Context, lost bool, bytes int64) error {
-	limiter := repair.NewLimiter(dm.repairRate(), time.Now, retry.Sleep)
+	perSecond := dm.repairRate()
+	limiter := rate.NewLimiter(rate.Limit(perSecond), int(perSecond)) // a burst makes up for one idle second
 	return func(ctx context.Context, lost bool, bytes int64) error {
 		if lost && dm.n.cfg.RepairRate <= 0 {
 			return nil
 		}
-		return limiter.Wait(ctx, bytes)
+		return repair.Throttle(ctx, limiter, bytes)
 	}
 }
 
@@ -31,9 +31,9 @@ func (dm *diskManager) repairRate() int64 {
 	}
 	dm.listMu.Lock()
 	defer dm.listMu.Unlock()
-	rate := RepairRates[disktier.Names[len(disktier.Names)-1]]
+	fastest := RepairRates[disktier.Names[len(disktier.Names)-1]]
 	for _, d := range dm.n.id.Disks {
-		rate = max(rate, RepairRates[d.Tier])
+		fastest = max(fastest, RepairRates[d.Tier])
 	}
-	return rate
+	return fastest
 }
