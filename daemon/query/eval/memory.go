@@ -23,3 +23,61 @@ func TakeArray(a arrow.Array, rows []int32) arrow.Array {
 	}
 	return out
 }
+
+// FirstRows returns the row numbers below n.
+func FirstRows(n int) []int32 { return RowRange(0, n) }
+
+// RowRange returns the row numbers [from, to).
+func RowRange(from, to int) []int32 {
+	out := make([]int32, to-from)
+	for i := range out {
+		out[i] = int32(from + i)
+	}
+	return out
+}
+
+// Resized returns s with n elements, which may have old values.
+func Resized[T any](s []T, n int) []T {
+	if cap(s) < n {
+		return make([]T, n)
+	}
+	return s[:n]
+}
+
+// Cleared returns n zero values, in the memory of s if that is large enough.
+func Cleared[T any](s []T, n int) []T {
+	s = Resized(s, n)
+	clear(s)
+	return s
+}
+
+// SliceArrays returns the rows [from, to) of arrays.
+func SliceArrays(arrays []arrow.Array, from, to int64) []arrow.Array {
+	if from == 0 && len(arrays) > 0 && to == int64(arrays[0].Len()) {
+		return arrays
+	}
+	out := make([]arrow.Array, len(arrays))
+	for i, a := range arrays {
+		out[i] = array.NewSlice(a, from, to)
+	}
+	return out
+}
+
+// ArrayBytes returns the total buffer size of an array.
+func ArrayBytes(a arrow.Array) int64 { return int64(a.Data().SizeInBytes()) }
+
+// UsualValueBytes is the assumed size of a string or a list.
+const UsualValueBytes = 32
+
+// ValueBytes estimates the size of a value of type t.
+func ValueBytes(t arrow.DataType) int64 {
+	switch PhysicalOf(t) {
+	case PhysicalDec:
+		return 16
+	case PhysicalStr, PhysicalNested:
+		return max(UsualValueBytes, schema.NullBytes(t, 1))
+	case PhysicalBool:
+		return 1
+	}
+	return 8
+}

@@ -440,3 +440,15 @@ func Ranks(floats []float64) []int64 {
 	}
 	return out
 }
+
+// WholeInts returns v's values as a plain int64 slice, or nil if v is a constant, has nulls or is not stored as
+// integers.
+func WholeInts(v *Vec) []int64 {
+	switch {
+	case v.Valid != nil || v.One:
+		return nil
+	case PhysicalOf(v.Typ) == PhysicalInt:
+		return v.Ints
+	}
+	return v.Small
+}

@@ -147,7 +147,7 @@ func (s *sharedSet[T]) put(values []T, mem *eval.Arena) (grown int64) {
 	stored := s.split(of, values, mem)
 	var own []T
 	_ = s.shards.visit(of, mem, func(shard *keySet[T], rows []int32) error { // cannot fail
-		own = resized(own, len(rows))
+		own = eval.Resized(own, len(rows))
 		for i, row := range rows {
 			own[i] = stored[row]
 		}

@@ -235,7 +235,7 @@ func (e *extreme[T]) save(from, to int) ([]arrow.Array, error) {
 func (e *extreme[T]) load(columns []arrow.Array) {
 	v := eval.VecOf(columns[0])
 	e.grow(v.N)
-	e.add(firstRows(v.N), v.N, v)
+	e.add(eval.FirstRows(v.N), v.N, v)
 }
 
 func (e *extreme[T]) result() (*eval.Vec, error) {

@@ -109,7 +109,7 @@ func (s *sketches) densify(g int32) *ranks {
 
 func (s *sketches) add(groups []int32, n int, v *eval.Vec) {
 	hash := hasherOf(v)
-	if ints := wholeInts(v); ints != nil {
+	if ints := eval.WholeInts(v); ints != nil {
 		for i, x := range ints {
 			if g := groupAt(groups, i); i == 0 || x != ints[i-1] || g != groupAt(groups, i-1) { // once per run
 				s.update(g, updateOf(hash(i)))

@@ -98,7 +98,7 @@ func (s *exactSum) sumOf(g int) eval.Wide {
 }
 
 func (s *exactSum) add(groups []int32, n int, v *eval.Vec) {
-	if ints := wholeInts(v); ints != nil {
+	if ints := eval.WholeInts(v); ints != nil {
 		s.addInts(groups, ints)
 		return
 	}
@@ -115,18 +115,6 @@ func (s *exactSum) add(groups []int32, n int, v *eval.Vec) {
 		}
 		each(groups, n, v, func(g int32, i int) { s.put(g, eval.WideOfDec(v.Decs[i])) })
 	}
-}
-
-// wholeInts returns v's values as a plain int64 slice, or nil if v is a constant, has nulls or is not stored as
-// integers.
-func wholeInts(v *eval.Vec) []int64 {
-	switch {
-	case v.Valid != nil || v.One:
-		return nil
-	case eval.PhysicalOf(v.Typ) == eval.PhysicalInt:
-		return v.Ints
-	}
-	return v.Small
 }
 
 // addInts adds each row's integer to its group's sum.

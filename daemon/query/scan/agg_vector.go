@@ -265,7 +265,7 @@ func (t *vectorAgg) begin(p *Plan, b blockRows) (ok bool) {
 
 	t.byRow = false
 	t.registers = extend(t.registers, plan.len())
-	t.rowCounts = cleared(t.rowCounts, t.codeCount)
+	t.rowCounts = eval.Cleared(t.rowCounts, t.codeCount)
 	t.states = extend(t.states, len(plan.inputs))
 	for i := range plan.inputs {
 		if !t.states[i].begin(&plan.inputs[i], b.Batch, t.codeCount) ||
@@ -292,7 +292,7 @@ func (t *vectorAgg) pickJointInput(plan *vectorAggPlan) {
 		if t.codeCount > maxPasses && plan.inputs[i].wantSum && !t.states[i].hasNulls &&
 			t.span(plan, i).magnitude() < 1<<(63-kern.CountBits-16) {
 			t.jointInput = i
-			t.jointCountSums = cleared(t.jointCountSums, t.codeCount)
+			t.jointCountSums = eval.Cleared(t.jointCountSums, t.codeCount)
 			return
 		}
 	}
@@ -326,16 +326,16 @@ func (l *vectorAggState) begin(input *vectorAggInput, b *eval.Batch, codes int) 
 	}
 
 	if l.hasNulls {
-		l.counts = cleared(l.counts, codes)
+		l.counts = eval.Cleared(l.counts, codes)
 	}
 
 	if input.wantSum {
-		l.sums = cleared(l.sums, codes)
+		l.sums = eval.Cleared(l.sums, codes)
 	}
 
 	if input.wantMin || input.wantMax {
-		l.mins = cleared(l.mins, codes)
-		l.maxs = cleared(l.maxs, codes)
+		l.mins = eval.Cleared(l.mins, codes)
+		l.maxs = eval.Cleared(l.maxs, codes)
 		for i := range codes {
 			l.mins[i] = math.MaxInt64
 			l.maxs[i] = math.MinInt64
@@ -343,13 +343,6 @@ func (l *vectorAggState) begin(input *vectorAggInput, b *eval.Batch, codes int) 
 	}
 
 	return true
-}
-
-// cleared returns n zero values, in the memory of s if that is large enough.
-func cleared[T any](s []T, n int) []T {
-	s = resized(s, n)
-	clear(s)
-	return s
 }
 
 // reset drops the aggregation state's references to the scanned block, so that the state can be pooled.
@@ -411,7 +404,7 @@ func (t *vectorAgg) addVector(plan *vectorAggPlan, b *eval.Batch, m *kern.Mask, 
 // addSums is the fast path for ungrouped sums: it adds up vector k of each column without decoding it. It returns
 // false, and adds nothing, if a column has nulls or an unsuitable encoding.
 func (t *vectorAgg) addSums(plan *vectorAggPlan, b *eval.Batch, k int) bool {
-	t.vectorSums = resized(t.vectorSums, len(plan.inputs))
+	t.vectorSums = eval.Resized(t.vectorSums, len(plan.inputs))
 	for i := range plan.inputs {
 		sum, ok := b.Cols[plan.inputs[i].slots[0]].Enc.Ints().SumVector(k)
 		if !ok || t.states[i].hasNulls {

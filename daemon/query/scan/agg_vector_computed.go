@@ -158,7 +158,7 @@ func codedGroups(p *Plan, g *groups, b blockRows) []int32 {
 	}
 
 	ids := make([]int32, 0, b.selected)
-	t.rowCounts = cleared(t.rowCounts, t.codeCount)
+	t.rowCounts = eval.Cleared(t.rowCounts, t.codeCount)
 	numbers := t.rowCounts // by code: its number in the block, plus one
 	var codes []int32
 	var rows [kern.Vector]uint16

@@ -148,7 +148,7 @@ func (t *vectorAgg) splitCodes(codes []int32) [][]int32 {
 	t.codesByKey[last] = left
 	for i := last - 1; i >= 0; i-- {
 		size := int32(t.keys[i].size)
-		own := resized(t.codesByKey[i], len(left))
+		own := eval.Resized(t.codesByKey[i], len(left))
 		for j, c := range left {
 			own[j] = c % size
 			left[j] = c / size

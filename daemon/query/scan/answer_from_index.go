@@ -207,7 +207,7 @@ func groupPerValue(p *Plan, n int) []int32 {
 	if len(p.keys) == 0 {
 		return nil
 	}
-	return firstRows(n)
+	return eval.FirstRows(n)
 }
 
 // groupsOfValues returns the distinct values and row counts in a column's index. Null counts as a value.

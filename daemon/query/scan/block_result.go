@@ -169,12 +169,9 @@ func (p *Plan) work(ctx context.Context, t task, accept format.Features, g *grou
 	return p.outputRows(s.Batch)
 }
 
-// arrayBytes returns the total buffer size of an array.
-func arrayBytes(a arrow.Array) int64 { return int64(a.Data().SizeInBytes()) }
-
 func (p *blockResult) measure() {
 	for _, a := range p.arrays {
-		p.bytes += arrayBytes(a)
+		p.bytes += eval.ArrayBytes(a)
 	}
 	p.bytes += p.keys.Bytes() + 4*int64(len(p.nths))
 }

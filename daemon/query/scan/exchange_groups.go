@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/ordered"
 	"github.com/tarnlake/tarn/daemon/query/quota"
 )
 
@@ -63,7 +64,7 @@ func sendGroups(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func
 	}
 	schema := stateSchema(p)
 	save := func(_ context.Context, r groupRange) (groupRange, error) { return r.saved(schema) }
-	for r, err := range inWorkers(ctx, p, b, ranges, save) {
+	for r, err := range ordered.Map(ctx, p.limits(b), ranges, save) {
 		if err != nil {
 			return err
 		}
@@ -89,7 +90,7 @@ func (r groupRange) Size() int64 { return 2 * r.states.weight } // with the keys
 
 // saved returns r with its keys and states.
 func (r groupRange) saved(schema *arrow.Schema) (groupRange, error) {
-	r.keys = r.part.groups.keysAt(rowRange(r.from, r.to))
+	r.keys = r.part.groups.keysAt(eval.RowRange(r.from, r.to))
 	arrays := eval.Convert(r.keys, (*eval.Vec).Array)
 	for _, a := range r.part.aggs {
 		if a, ok := a.(columnState); ok {
@@ -156,7 +157,7 @@ func (g *gather) mergeGroups(ctx context.Context, w *writer) error {
 		}
 		return groups.addChunk(it)
 	}
-	return groups.run(ctx, inWorkers(ctx, g.p, g.budget, chunks, add), w)
+	return groups.run(ctx, ordered.Map(ctx, g.p.limits(g.budget), chunks, add), w)
 }
 
 // addChunk is like addRows, for the aggregate states or the members that a node has sent.

@@ -39,7 +39,7 @@ func (it *chunk) rows() int64 {
 func batchChunk(kind frameKind, nth int, s *arrow.Schema, arrays []arrow.Array, n int) chunk {
 	it := chunk{kind: kind, nth: nth, batch: array.NewRecordBatch(s, arrays, int64(n))}
 	for _, a := range arrays {
-		it.weight += arrayBytes(a)
+		it.weight += eval.ArrayBytes(a)
 	}
 	return it
 }
@@ -95,7 +95,7 @@ func sendRows(
 			continue
 		}
 		n := min(left, int64(result.n))
-		if err := put(batchChunk(frameRows, result.nth, p.schema, sliced(result.arrays, 0, n), int(n))); err != nil {
+		if err := put(batchChunk(frameRows, result.nth, p.schema, eval.SliceArrays(result.arrays, 0, n), int(n))); err != nil {
 			return err
 		}
 		left -= n
@@ -172,7 +172,7 @@ func sortedChunk(s *arrow.Schema, r runRange) chunk {
 		nths[i] = r.run.nthOf(r.from + i)
 	}
 	data, offsets := r.keys().Binary()
-	arrays := append(slices.Clone(sliced(r.run.arrays, int64(r.from), int64(r.to))),
+	arrays := append(slices.Clone(eval.SliceArrays(r.run.arrays, int64(r.from), int64(r.to))),
 		arrayOfBuffers(arrow.BinaryTypes.Binary, r.rows(), arrow.GetBytes(offsets), data),
 		arrayOfBuffers(arrow.PrimitiveTypes.Int32, r.rows(), arrow.GetBytes(nths)))
 	return batchChunk(frameRows, 0, s, arrays, r.rows())

@@ -8,6 +8,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/index"
 )
 
@@ -193,7 +194,7 @@ func (g *gather) writeMerged(part *blockResult, w *writer) error {
 	if n == 0 {
 		return nil
 	}
-	arrays, err := projectShown(w.ctx, g.p, sliced(part.arrays, skipped, int64(part.n)), n)
+	arrays, err := projectShown(w.ctx, g.p, eval.SliceArrays(part.arrays, skipped, int64(part.n)), n)
 	if err != nil {
 		return err
 	}

@@ -72,7 +72,7 @@ func (g *groups) setKeys(keys []*eval.Vec, n int) {
 
 // numberGroups maps each group of o to its number in g, adding new groups. The result is valid until the next call.
 func (g *groups) numberGroups(o *groups) []int32 {
-	g.into = resized(g.into, o.n)
+	g.into = eval.Resized(g.into, o.n)
 	if g.shared == nil || o.n == 0 {
 		return g.into
 	}

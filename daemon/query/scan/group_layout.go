@@ -125,7 +125,7 @@ func (d *packedDigit) coverNumbers(count int) {
 
 // pack returns the words of n rows, row by row, in the memory of dst if that is large enough.
 func (l *packedLayout) pack(dst []int64, keys []rowKey, n int) []int64 {
-	packed := cleared(dst, n*l.width)
+	packed := eval.Cleared(dst, n*l.width)
 	for i := 0; i < len(keys) && n > 0; i++ {
 		l.digits[i].add(packed[l.digits[i].word:], l.width, &keys[i])
 	}
@@ -140,7 +140,7 @@ func (d *packedDigit) add(words []int64, width int, k *rowKey) {
 // gather returns some rows of packed, in the memory of dst if that is large enough.
 func (l *packedLayout) gather(dst, packed []int64, rows []int32) []int64 {
 	width := l.width
-	dst = resized(dst, len(rows)*width)
+	dst = eval.Resized(dst, len(rows)*width)
 	for w := range width {
 		for i, row := range rows {
 			dst[i*width+w] = packed[int(row)*width+w]

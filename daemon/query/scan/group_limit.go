@@ -44,7 +44,7 @@ func (l *groupLimit) narrow(g *groups) {
 		return
 	}
 	wanted := make([]eval.VecKeys, len(l.p.keys))
-	for i, v := range g.keysAt(firstRows(int(l.p.window()))) {
+	for i, v := range g.keysAt(eval.FirstRows(int(l.p.window()))) {
 		wanted[i].Number(make([]int32, v.N), v, func(int) {})
 	}
 	l.wanted.CompareAndSwap(nil, &wanted)
@@ -78,7 +78,7 @@ func (l *groupLimit) completeGroups(g *groups, rows []int32) []int32 {
 	if !l.isNarrowed() {
 		return rows
 	}
-	kept := firstRows(len(rows))
+	kept := eval.FirstRows(len(rows))
 	for i, v := range g.keysAt(rows) {
 		kept = eval.Gather(kept, l.wantedRows(i, v.Pick(kept), nil))
 	}

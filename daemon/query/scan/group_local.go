@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/tarnlake/tarn/daemon/query/ordered"
 	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/format"
 )
@@ -358,7 +359,7 @@ func (g *grouping) combine(ctx context.Context, locals []localGroups) ([]*partia
 	}
 
 	scatter := func(_ context.Context, local localGroups) (*blockResult, error) { return nil, g.scatter(local) }
-	for _, err := range inWorkers(ctx, g.p, g.budget, locals, scatter) {
+	for _, err := range ordered.Map(ctx, g.p.limits(g.budget), locals, scatter) {
 		if err != nil {
 			return nil, err
 		}

@@ -248,7 +248,7 @@ func TestKeySplit(t *testing.T) {
 	const n = 1 << 14
 	for _, step := range []int64{1, -1, 64, 1000, 1 << 20, 1 << 49} {
 		for _, split := range []keySplit{minPartitionBits, setSplit, maxShardBits} {
-			want := eval.Convert(firstRows(n), func(i int32) int64 { return (int64(i) - n/2) * step })
+			want := eval.Convert(eval.FirstRows(n), func(i int32) int64 { return (int64(i) - n/2) * step })
 			of := make([]uint8, n)
 			stored := split.apply(of, []rowKey{{ints: want}}, nil)[0].ints
 

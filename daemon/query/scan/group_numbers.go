@@ -245,7 +245,7 @@ func (n *keyNumbers) addToHead(out []int32, v *eval.Vec) bool {
 func (n *keyNumbers) addToTail(out []int32, v *eval.Vec) {
 	var ids []int32
 	_ = n.tail.visit(eval.ShardsOf(v, minShardBits), nil, func(t *valueTable, rows []int32) error { // cannot fail
-		ids = resized(ids, len(rows))
+		ids = eval.Resized(ids, len(rows))
 		n.add(t, ids, v.Pick(rows))
 		for i, row := range rows {
 			out[row] = t.first + ids[i]*t.step

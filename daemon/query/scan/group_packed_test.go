@@ -105,7 +105,7 @@ func checkGroups(t *testing.T, r *rand.Rand, keys []string, what string) {
 		}
 	}
 
-	got := total.keysAt(firstRows(total.n))
+	got := total.keysAt(eval.FirstRows(total.n))
 	for g, text := range order {
 		if rowText(got, g) != text {
 			t.Fatalf("%s: group %d is %s; want %s", what, g, rowText(got, g), text)

@@ -73,7 +73,7 @@ func (t *partitions) merge(o *partial) error {
 	step := min(format.BlockRows, t.p.opts.SliceRows)
 	for from := 0; from < o.groups.n; from += step {
 		mem.Reset()
-		rows := rowRange(from, min(o.groups.n, from+step))
+		rows := eval.RowRange(from, min(o.groups.n, from+step))
 		_, err := t.scatter(o.groups.unpack(rows), len(rows), mem, func(part *partial, into, some []int32) {
 			translate(some, rows)
 			for i, a := range part.aggs {
@@ -137,7 +137,7 @@ func (t *partitions) scatter(
 		g := s.part.groups
 		if layout != nil {
 			own = layout.gather(own, packed, rows)
-			into = g.numberPacked(resized(into, len(rows)), g.inSameLayout(own, layout))
+			into = g.numberPacked(eval.Resized(into, len(rows)), g.inSameLayout(own, layout))
 		}
 		s.part.grow()
 		update(s.part, into, rows)

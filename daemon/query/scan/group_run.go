@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/ordered"
 )
 
 // run finishes a grouped query: it collects the results of all blocks, applies HAVING and ORDER BY, and writes the
@@ -19,7 +20,7 @@ func (g *grouping) run(ctx context.Context, results iter.Seq2[*blockResult, erro
 
 	p := g.p
 	var chunks []finishedGroups
-	for f, err := range inWorkers(ctx, p, g.budget, parts, g.finish) {
+	for f, err := range ordered.Map(ctx, p.limits(g.budget), parts, g.finish) {
 		if err != nil {
 			return err
 		}
@@ -28,7 +29,7 @@ func (g *grouping) run(ctx context.Context, results iter.Seq2[*blockResult, erro
 		}
 	}
 
-	return p.writeResults(inWorkers(ctx, p, g.budget, chunks, p.outputOfGroups), w)
+	return p.writeResults(ordered.Map(ctx, p.limits(g.budget), chunks, p.outputOfGroups), w)
 }
 
 // groupChunk returns how many groups are converted to rows at a time.
@@ -66,7 +67,7 @@ func (g *grouping) finish(ctx context.Context, part *partial) (f finishedGroups,
 	part.aggs = nil
 	f.groups.setPacked(f.groups.packed.Keys, f.groups.layout, f.groups.n) // frees the hash table
 
-	all := firstRows(f.groups.n)
+	all := eval.FirstRows(f.groups.n)
 	f.rows = all[:0]
 	for rows := range slices.Chunk(all, p.groupChunk()) {
 		if err := ctx.Err(); err != nil {
@@ -91,7 +92,7 @@ func (g *grouping) finish(ctx context.Context, part *partial) (f finishedGroups,
 func finishedBytes(p *Plan) int64 {
 	n := int64(4)
 	for _, a := range p.aggs {
-		n += valueBytes(a.out)
+		n += eval.ValueBytes(a.out)
 	}
 	return n
 }

@@ -119,6 +119,18 @@ func taskBytes(p *Plan) int64 {
 	return p.opts.Pool.TaskBytes()
 }
 
+// limits returns the resources of the run whose budget is b.
+func (p *Plan) limits(b *quota.Query) ordered.Limits {
+	return ordered.Limits{
+		Pool:      p.opts.Pool,
+		Budget:    b,
+		HeldBytes: heldBytes(p),
+		TaskBytes: taskBytes(p),
+		SliceRows: p.opts.SliceRows,
+		BatchRows: p.opts.BatchRows,
+	}
+}
+
 func (p *Plan) run(ctx context.Context, o Opener, accept format.Features, w *writer) error {
 	if p.limit == 0 {
 		return nil
@@ -193,17 +205,6 @@ func (p *Plan) blockResults(
 	}
 }
 
-// inWorkers yields the result of work for each task, in order. The caller does a single task itself.
-func inWorkers[T any, R ordered.Sized](
-	ctx context.Context, p *Plan, b *quota.Query, tasks []T, work func(context.Context, T) (R, error),
-) iter.Seq2[R, error] {
-	if len(tasks) == 1 {
-		return func(yield func(R, error) bool) { yield(work(ctx, tasks[0])) }
-	}
-	workers := &ordered.Workers[T, R]{HeldBytes: heldBytes(p), TaskBytes: taskBytes(p), Budget: b, Work: work}
-	return workers.Run(ctx, withoutErrors(tasks))
-}
-
 func (p *Plan) runSorted(results iter.Seq2[*blockResult, error], w *writer) error {
 	s, err := p.collectSorted(results, w.budget)
 	if err != nil {
@@ -266,7 +267,7 @@ func (w *writer) write(arrays []arrow.Array, n int) error {
 	}
 	if to > from {
 		w.rows += int(to - from)
-		w.waiting = append(w.waiting, &blockResult{n: int(to - from), arrays: sliced(arrays, from, to)})
+		w.waiting = append(w.waiting, &blockResult{n: int(to - from), arrays: eval.SliceArrays(arrays, from, to)})
 	}
 
 	hasRoom := w.rows < w.p.opts.BatchRows && w.bytes < maxWaitingRows && w.remaining > 0
@@ -284,17 +285,6 @@ func (w *writer) write(arrays []arrow.Array, n int) error {
 	}
 
 	return nil
-}
-
-func sliced(arrays []arrow.Array, from, to int64) []arrow.Array {
-	if from == 0 && len(arrays) > 0 && to == int64(arrays[0].Len()) {
-		return arrays
-	}
-	out := make([]arrow.Array, len(arrays))
-	for i, a := range arrays {
-		out[i] = array.NewSlice(a, from, to)
-	}
-	return out
 }
 
 // flush yields the buffered rows.
@@ -320,7 +310,7 @@ func (w *writer) flush() error {
 
 	for from := 0; from < all.n; from += w.p.opts.BatchRows {
 		to := min(all.n, from+w.p.opts.BatchRows)
-		rec := array.NewRecordBatch(w.p.output, sliced(arrays, int64(from), int64(to)), int64(to-from))
+		rec := array.NewRecordBatch(w.p.output, eval.SliceArrays(arrays, int64(from), int64(to)), int64(to-from))
 		ok := w.yield(Part{Batch: rec, Rows: to - from}, nil)
 		rec.Release()
 		if !ok {

@@ -37,7 +37,7 @@ func (s *selection) atMost(limit int64) bool {
 	}
 	if int64(left) > limit {
 		s.materialize()
-		s.keep(firstRows(int(limit)))
+		s.keep(eval.FirstRows(int(limit)))
 	}
 	return left > 0 && limit > 0
 }
@@ -92,17 +92,6 @@ func (s *selection) rowOf(i int) int {
 	return int(s.Rows[i])
 }
 
-func firstRows(n int) []int32 { return rowRange(0, n) }
-
-// rowRange returns the row numbers [from, to).
-func rowRange(from, to int) []int32 {
-	out := make([]int32, to-from)
-	for i := range out {
-		out[i] = int32(from + i)
-	}
-	return out
-}
-
 // keep reduces the batch to the given rows.
 func (s *selection) keep(picks []int32) { s.Batch = s.Take(picks) }
 
@@ -139,8 +128,8 @@ var scratches = sync.Pool{New: func() any { return new(scratch) }}
 // newSelection returns a selection of all rows in a block, with no columns read yet. The caller must release it.
 func newSelection(ctx context.Context, p *Plan, t task) *selection {
 	m := scratches.Get().(*scratch)
-	m.cols = resized(m.cols, len(p.inputs))
-	m.stored = resized(m.stored, len(p.inputs))
+	m.cols = eval.Resized(m.cols, len(p.inputs))
+	m.stored = eval.Resized(m.stored, len(p.inputs))
 	m.whole = eval.Batch{Ctx: ctx, N: t.rows, Cols: m.cols}
 	m.all = selection{Batch: &m.whole, scratch: m}
 	return &m.all
@@ -184,16 +173,8 @@ func (m *scratch) masksOf(b eval.Bits, n int) []kern.Mask {
 
 // doneOf returns n cleared flags from scratch memory, to track which filter conditions have been evaluated.
 func (m *scratch) doneOf(n int) []bool {
-	m.done = cleared(m.done, n)
+	m.done = eval.Cleared(m.done, n)
 	return m.done
-}
-
-// resized returns s with n elements, which may have old values.
-func resized[T any](s []T, n int) []T {
-	if cap(s) < n {
-		return make([]T, n)
-	}
-	return s[:n]
 }
 
 // The column wire.RowID is the id of each row (see deletion.RowID). UPDATE and DELETE find their rows by it.

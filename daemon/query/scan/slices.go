@@ -3,8 +3,6 @@ package scan
 import (
 	"context"
 
-	"github.com/apache/arrow-go/v18/arrow"
-
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/format"
@@ -54,7 +52,7 @@ const codeBytes = 48
 func workOf(p *Plan) (bytes, steps int64) {
 	operands := int64(0)
 	add := func(n eval.Node, copies int64) {
-		bytes += copies * (valueBytes(n.Typ()) + eval.ResultTextBytes(n))
+		bytes += copies * (eval.ValueBytes(n.Typ()) + eval.ResultTextBytes(n))
 		bytes += (1 + copies) * eval.JoinedBytes(n)
 		operands = max(operands, operandBytes(n))
 		steps += stepsOf(n)
@@ -64,7 +62,7 @@ func workOf(p *Plan) (bytes, steps int64) {
 		add(p.filter, 0)
 	}
 	for _, in := range p.inputs {
-		bytes += valueBytes(in.typ())
+		bytes += eval.ValueBytes(in.typ())
 		if p.nearest == nil || in.step == forFilter { // otherwise the index selects a few rows first
 			bytes += 2 * 4 * int64(schema.Dimensions(in.field.Type)) // the frames and the array
 		}
@@ -90,27 +88,11 @@ func workOf(p *Plan) (bytes, steps int64) {
 	for _, n := range p.items {
 		if _, bare := n.(*eval.ColNode); !bare {
 			add(n, 1)
-		} else if valueBytes(n.Typ()) > usualValueBytes { // a wide column may be listed many times
-			bytes += valueBytes(n.Typ())
+		} else if eval.ValueBytes(n.Typ()) > eval.UsualValueBytes { // a wide column may be listed many times
+			bytes += eval.ValueBytes(n.Typ())
 		}
 	}
 	return bytes + operands, steps + int64(len(p.items)) + keySteps*int64(len(p.order)+len(p.keys))
-}
-
-// usualValueBytes is the assumed size of a string or a list.
-const usualValueBytes = 32
-
-// valueBytes estimates the size of a value of type t.
-func valueBytes(t arrow.DataType) int64 {
-	switch eval.PhysicalOf(t) {
-	case eval.PhysicalDec:
-		return 16
-	case eval.PhysicalStr, eval.PhysicalNested:
-		return max(usualValueBytes, schema.NullBytes(t, 1))
-	case eval.PhysicalBool:
-		return 1
-	}
-	return 8
 }
 
 // stateBytes estimates the size of an aggregate's state for one group.
@@ -119,9 +101,9 @@ func stateBytes(a *aggSpec) int64 {
 		return 2*setBytes + eval.ResultTextBytes(a.arg)
 	}
 	if a.arg == nil {
-		return 8 + 2*valueBytes(a.out)
+		return 8 + 2*eval.ValueBytes(a.out)
 	}
-	return 8 + 2*valueBytes(a.out) + eval.ResultTextBytes(a.arg)
+	return 8 + 2*eval.ValueBytes(a.out) + eval.ResultTextBytes(a.arg)
 }
 
 // operandBytes estimates the peak per-row memory of the intermediate values of an expression.
@@ -130,9 +112,9 @@ func operandBytes(n eval.Node) int64 {
 	waiting := int64(0) // finished operands, held while the next operand is computed
 	for _, o := range eval.Operands(n) {
 		most = max(most, waiting+operandBytes(o))
-		waiting += valueBytes(o.Typ()) + eval.NewTextBytes(o)
+		waiting += eval.ValueBytes(o.Typ()) + eval.NewTextBytes(o)
 	}
-	return max(most, waiting+valueBytes(n.Typ())+eval.NewTextBytes(n))
+	return max(most, waiting+eval.ValueBytes(n.Typ())+eval.NewTextBytes(n))
 }
 
 // stepsOf returns the number of operations in an expression.

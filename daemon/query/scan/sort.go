@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/ordered"
 	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/index"
 )
@@ -139,7 +140,7 @@ func (s *sorter) hold(run *blockResult) error {
 // sorted yields the first LIMIT + OFFSET rows in order, in several parts. withKeys makes each part a run.
 func (s *sorter) sorted(withKeys bool) iter.Seq2[*blockResult, error] {
 	if len(s.runs) == 1 {
-		return withoutErrors([]*blockResult{s.runs[0].run})
+		return ordered.WithoutErrors([]*blockResult{s.runs[0].run})
 	}
 	m := &runMerge{p: s.p, budget: s.budget, inputs: s.runs, withKeys: withKeys}
 	return m.results(s.p.window())

@@ -74,13 +74,13 @@ func (m *runMerge) results(limit int64) iter.Seq2[*blockResult, error] {
 			Work:      m.merge,
 			Drains:    true,
 		}
-		for part, err := range workers.Run(m.budget.Context(), withoutErrors(m.partitions())) {
+		for part, err := range workers.Run(m.budget.Context(), ordered.WithoutErrors(m.partitions())) {
 			if err != nil {
 				yield(nil, err)
 				return
 			}
 			if int64(part.n) > limit {
-				part = part.take(firstRows(int(limit)))
+				part = part.take(eval.FirstRows(int(limit)))
 			}
 			limit -= int64(part.n)
 			if !yield(part, nil) || limit == 0 {
@@ -175,7 +175,7 @@ func (m *runMerge) merge(_ context.Context, part mergePartition) (*blockResult, 
 			continue
 		}
 
-		piece := &blockResult{n: in.rows(), arrays: sliced(in.run.arrays, int64(in.from), int64(in.to))}
+		piece := &blockResult{n: in.rows(), arrays: eval.SliceArrays(in.run.arrays, int64(in.from), int64(in.to))}
 		pieces = append(pieces, piece)
 		keys = append(keys, in.keys())
 		size += in.keys().Bytes()

@@ -25,7 +25,7 @@ func TestSortInPartitions(t *testing.T) {
 			return cmp.Or(cmp.Compare(a%10, b%10), cmp.Compare(text(b), text(a)))
 		},
 	} {
-		ids := eval.Convert(firstRows(segments*segmentRows), func(id int32) int { return int(id) })
+		ids := eval.Convert(eval.FirstRows(segments*segmentRows), func(id int32) int { return int(id) })
 		slices.SortStableFunc(ids, compare)
 		sorted := eval.Convert(ids, func(id int) string { return fmt.Sprint(id) })
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/ordered"
 	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/daemon/query/readahead"
 	"github.com/tarnlake/tarn/format"
@@ -61,7 +61,7 @@ func cacheColumns(p *Plan, s *selection) *cachedColumns {
 	for slot := range s.Cols {
 		if c := &s.Cols[slot]; p.inputs[slot].kept && (c.Enc != nil || c.Arr != nil) {
 			seen.cols[slot] = s.Array(slot)
-			seen.bytes += arrayBytes(seen.cols[slot])
+			seen.bytes += eval.ArrayBytes(seen.cols[slot])
 		}
 	}
 	if seen.bytes > maxCachedBytes {
@@ -318,7 +318,7 @@ func readTopRows(
 	}
 
 	scan := blockScan[[]rowPlace, *blockResult]{
-		tasks: func(context.Context) iter.Seq2[[]rowPlace, error] { return withoutErrors(blocks) },
+		tasks: func(context.Context) iter.Seq2[[]rowPlace, error] { return ordered.WithoutErrors(blocks) },
 		need:  p.needOfPlaces,
 		work:  read,
 		brief: true,
@@ -377,17 +377,6 @@ func byBlock(rows []topRow) (blocks [][]rowPlace, places []int32) {
 	}
 
 	return blocks, places
-}
-
-// withoutErrors yields items with nil errors.
-func withoutErrors[T any](items []T) iter.Seq2[T, error] {
-	return func(yield func(T, error) bool) {
-		for _, item := range items {
-			if !yield(item, nil) {
-				return
-			}
-		}
-	}
 }
 
 // readPlaces computes the output columns for the given rows of one block.

@@ -116,7 +116,7 @@ func (k *topKey) ordered(v int64) int64 {
 // means that rows with equal abbreviations tie in ORDER BY.
 func (k *topKey) prefixesIn(s *selection) (prefixes []int64, exact bool, err error) {
 	if text := k.plainText(s); text != nil {
-		s.scratch.prefixes = resized(s.scratch.prefixes, s.N)
+		s.scratch.prefixes = eval.Resized(s.scratch.prefixes, s.N)
 		text.Heads(s.scratch.prefixes)
 		return s.scratch.prefixes, false, nil
 	}
@@ -148,12 +148,12 @@ func (k *topKey) plainText(s *selection) *codec.Text {
 // prefixes abbreviates the ORDER BY values in v to order-preserving int64s. exact means that rows with equal
 // abbreviations tie.
 func (k *topKey) prefixes(m *scratch, v *eval.Vec) (prefixes []int64, exact bool) {
-	if ints := wholeInts(v); ints != nil {
+	if ints := eval.WholeInts(v); ints != nil {
 		return ints, k.alone
 	}
 
 	v = v.Expand()
-	m.prefixes = resized(m.prefixes, v.N)
+	m.prefixes = eval.Resized(m.prefixes, v.N)
 	prefixes = m.prefixes
 	prefixesOf(prefixes, v)
 	if v.Valid == nil {
