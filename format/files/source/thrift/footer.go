@@ -1,10 +1,10 @@
 package thrift
 
 import (
-	"bufio"
-	"bytes"
 	"encoding/binary"
 	"io"
+
+	"github.com/apache/thrift/lib/go/thrift"
 )
 
 // Ids of fields in the footer of a Parquet file.
@@ -64,19 +64,16 @@ func hide(footer []byte, head int) {
 
 // unknownTypes returns the offsets of the logical types that arrow-go does not know.
 func unknownTypes(footer []byte) (heads []int) {
-	t := &compactReader{r: bufio.NewReader(bytes.NewReader(footer)), left: len(footer)}
-	for id := int16(0); t.err == nil; {
-		kind := t.field(&id)
-		if kind == 0 {
-			return nil
-		}
-		if id != schemaOfFile || kind != kindList {
-			t.skip(kind, 0)
+	t, rest := newFooterReader(footer)
+	offset := func() int { return len(footer) - rest.Len() }
+	for id, kind := range t.fields() {
+		if id != schemaOfFile || kind != thrift.LIST {
+			t.skip(kind)
 			continue
 		}
-		n, _ := t.list()
-		for ; n > 0 && t.err == nil; n-- {
-			heads = append(heads, t.unknownTypeOf(len(footer))...)
+
+		for n := t.list(); n > 0 && t.err == nil; n-- {
+			heads = append(heads, t.unknownTypeOf(offset)...)
 		}
 		if t.err == nil {
 			return heads
@@ -87,33 +84,28 @@ func unknownTypes(footer []byte) (heads []int) {
 
 // unknownTypeOf reads one Parquet SchemaElement, and returns the footer offset of its logical type if arrow-go does not
 // know that type.
-func (t *compactReader) unknownTypeOf(length int) (head []int) {
-	for id := int16(0); t.err == nil; {
-		at := length - t.left
-		kind := t.field(&id)
-		switch {
-		case kind == 0:
-			return head
-		case id == logicalTypeOfField && kind == kindStruct:
-			if !t.isKnownType() {
-				head = []int{at}
-			}
-		default:
-			t.skip(kind, 0)
+func (t *compactReader) unknownTypeOf(offset func() int) (head []int) {
+	at := offset()
+	for id, kind := range t.fields() {
+		if id != logicalTypeOfField || kind != thrift.STRUCT {
+			t.skip(kind)
+		} else if !t.isKnownType() {
+			head = []int{at}
 		}
+		at = offset()
 	}
-	return nil
+	return head
 }
 
 // isKnownType reads a Parquet LogicalType, and reports whether arrow-go supports it.
 func (t *compactReader) isKnownType() (known bool) {
 	for id, kind := range t.fields() {
-		known = kind == kindStruct && 0 < id && id <= newestType && id != unusedType
+		known = kind == thrift.STRUCT && 0 < id && id <= newestType && id != unusedType
 		if known && (id == timeType || id == timestampType) {
 			known = t.isKnownTime()
 			continue
 		}
-		t.skip(kind, 0)
+		t.skip(kind)
 	}
 	return known
 }
@@ -122,10 +114,10 @@ func (t *compactReader) isKnownType() (known bool) {
 func (t *compactReader) isKnownTime() bool {
 	unit := int16(0)
 	for id, kind := range t.fields() {
-		if id == unitOfTime && kind == kindStruct {
+		if id == unitOfTime && kind == thrift.STRUCT {
 			unit = t.member()
 		} else {
-			t.skip(kind, 0)
+			t.skip(kind)
 		}
 	}
 	return 0 < unit && unit <= newestUnit
@@ -135,7 +127,7 @@ func (t *compactReader) isKnownTime() bool {
 func (t *compactReader) member() (member int16) {
 	for id, kind := range t.fields() {
 		member = id
-		t.skip(kind, 0)
+		t.skip(kind)
 	}
 	return member
 }

@@ -1,9 +1,9 @@
 package thrift
 
 import (
-	"bufio"
-	"bytes"
 	"fmt"
+
+	"github.com/apache/thrift/lib/go/thrift"
 )
 
 // arrow-go recurses into the groups of a schema, stores the path of each column, and allocates lists by the lengths
@@ -20,11 +20,11 @@ const (
 	childrenOfField = 5
 )
 
-// checkFooter reads a whole footer without allocating its values, and rejects a schema beyond the limits.
+// checkFooter reads a whole footer without keeping its values, and rejects a schema beyond the limits.
 func checkFooter(footer []byte) error {
-	t := &compactReader{r: bufio.NewReader(bytes.NewReader(footer)), left: len(footer)}
+	t, _ := newFooterReader(footer)
 	for id, kind := range t.fields() {
-		if id == schemaOfFile && kind == kindList {
+		if id == schemaOfFile && kind == thrift.LIST {
 			t.checkSchema()
 		} else {
 			t.skipField(kind, fileLayout[id])
@@ -44,7 +44,7 @@ type schemaGroup struct {
 
 // checkSchema reads the elements of a schema, which are in depth-first order.
 func (t *compactReader) checkSchema() {
-	n, _ := t.list()
+	n := t.list()
 	if n > maxSchemaElements {
 		t.fail(fmt.Sprintf("its schema has more than %d fields", maxSchemaElements))
 	}
@@ -64,7 +64,7 @@ func (t *compactReader) checkSchema() {
 		allPaths += pathBytes
 
 		switch {
-		case children < 0 || uint64(children) >= n:
+		case children < 0 || children >= int64(n):
 			t.fail("a group has more children than the schema has fields")
 		case len(open) > maxSchemaDepth:
 			t.fail(fmt.Sprintf("its schema is nested more than %d levels deep", maxSchemaDepth))
@@ -78,13 +78,12 @@ func (t *compactReader) checkSchema() {
 func (t *compactReader) schemaElement() (nameBytes uint64, children int64) {
 	for id, kind := range t.fields() {
 		switch {
-		case id == nameOfField && kind == kindBinary:
-			nameBytes = t.varint()
-			t.discard(nameBytes)
-		case id == childrenOfField && kind == kindI32:
-			children = t.zigzag()
+		case id == nameOfField && kind == thrift.STRING:
+			nameBytes = uint64(len(t.text()))
+		case id == childrenOfField && kind == thrift.I32:
+			children = int64(t.i32())
 		default:
-			t.skip(kind, 0)
+			t.skip(kind)
 		}
 	}
 	return nameBytes, children

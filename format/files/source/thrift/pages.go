@@ -11,6 +11,7 @@ import (
 	"io"
 
 	"github.com/apache/arrow-go/v18/parquet/metadata"
+	"github.com/apache/thrift/lib/go/thrift"
 )
 
 // ChunkRange returns where the pages of a column chunk are in the file.
@@ -56,24 +57,21 @@ type pageHeader struct {
 	hasCRC bool // field 4
 }
 
-func readPageHeader(r *bufio.Reader) (h pageHeader, err error) {
-	t := &compactReader{r: r, left: 16 << 20}
-	for id := int16(0); ; {
-		kind := t.field(&id)
-		if t.err != nil || kind == 0 {
-			return h, t.err
-		}
+func readPageHeader(r io.Reader) (h pageHeader, _ error) {
+	t := newCompactReader(&thrift.StreamTransport{Reader: io.LimitReader(r, 16<<20)})
+	for id, kind := range t.fields() {
 		switch {
-		case id == 3 && kind == kindI32:
-			h.size = t.zigzag()
+		case id == 3 && kind == thrift.I32:
+			h.size = int64(t.i32())
 			if h.size < 0 {
 				return h, fmt.Errorf("size %d", h.size)
 			}
-		case id == 4 && kind == kindI32:
-			h.crc = uint32(t.zigzag())
+		case id == 4 && kind == thrift.I32:
+			h.crc = uint32(t.i32())
 			h.hasCRC = true
 		default:
-			t.skip(kind, 0)
+			t.skip(kind)
 		}
 	}
+	return h, t.err
 }

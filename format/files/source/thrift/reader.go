@@ -1,58 +1,35 @@
 package thrift
 
 import (
-	"bufio"
+	"bytes"
+	"context"
 	"errors"
-	"fmt"
 	"iter"
+
+	"github.com/apache/thrift/lib/go/thrift"
 )
 
-// Type codes in the Thrift compact protocol.
-const (
-	kindTrue   = 1
-	kindFalse  = 2
-	kindByte   = 3
-	kindI16    = 4
-	kindI32    = 5
-	kindI64    = 6
-	kindDouble = 7
-	kindBinary = 8
-	kindList   = 9
-	kindSet    = 10
-	kindStruct = 12
-)
+// maxSkippedDepth limits the nesting of a value that is skipped.
+const maxSkippedDepth = 17
 
-// A compactReader decodes the Thrift compact protocol. After its first error, it returns only zeros. left limits the
-// bytes that it may consume.
+// noContext is passed to the protocol, which ignores it.
+var noContext = context.Background()
+
+// A compactReader reads the Thrift compact protocol with the decoder that arrow-go uses, so both see the same fields.
+// After its first error, it returns only zeros.
 type compactReader struct {
-	r    *bufio.Reader
-	left int
-	err  error
+	protocol *thrift.TCompactProtocol
+	err      error
 }
 
-func (t *compactReader) byte() byte {
-	if t.err == nil && t.left == 0 {
-		t.err = errors.New("Thrift struct exceeds the available bytes")
-	}
-	if t.err != nil {
-		return 0
-	}
-	t.left--
-	b, err := t.r.ReadByte()
-	t.err = err
-	return b
+func newCompactReader(in thrift.TTransport) *compactReader {
+	return &compactReader{protocol: thrift.NewTCompactProtocolConf(in, nil)}
 }
 
-func (t *compactReader) varint() (v uint64) {
-	for shift := 0; shift < 64; shift += 7 {
-		b := t.byte()
-		v |= uint64(b&0x7f) << shift
-		if b < 0x80 {
-			return v
-		}
-	}
-	t.fail("Thrift varint is longer than 64 bits")
-	return 0
+// newFooterReader also returns the unread rest of the footer.
+func newFooterReader(footer []byte) (_ *compactReader, rest *bytes.Buffer) {
+	rest = bytes.NewBuffer(footer)
+	return newCompactReader(&thrift.TMemoryBuffer{Buffer: rest}), rest
 }
 
 func (t *compactReader) fail(why string) {
@@ -61,95 +38,46 @@ func (t *compactReader) fail(why string) {
 	}
 }
 
-func (t *compactReader) zigzag() int64 {
-	v := t.varint()
-	return int64(v>>1) ^ -int64(v&1)
-}
-
-// field reads the next Thrift field header: it updates id, and returns the field's type code, or 0 at the end of the
-// struct.
-func (t *compactReader) field(id *int16) (kind byte) {
-	b := t.byte()
-	if b == 0 {
-		return 0
-	}
-	if delta := int16(b >> 4); delta != 0 {
-		*id += delta
-	} else {
-		*id = int16(t.zigzag())
-	}
-	return b & 0x0f
-}
-
 // fields yields the id and the kind of each field, until the end of the struct or an error.
 // The caller reads or skips each value.
-func (t *compactReader) fields() iter.Seq2[int16, byte] {
-	return func(yield func(int16, byte) bool) {
-		id := int16(0)
-		for {
-			kind := t.field(&id)
-			if t.err != nil || kind == 0 || !yield(id, kind) {
+func (t *compactReader) fields() iter.Seq2[int16, thrift.TType] {
+	return func(yield func(int16, thrift.TType) bool) {
+		t.protocol.ReadStructBegin(noContext)
+		defer t.protocol.ReadStructEnd(noContext)
+		for t.err == nil {
+			_, kind, id, err := t.protocol.ReadFieldBegin(noContext)
+			t.err = err
+			if err != nil || kind == thrift.STOP || !yield(id, kind) {
 				return
 			}
 		}
 	}
 }
 
-func (t *compactReader) skip(kind byte, depth int) {
-	if depth > 16 {
-		t.fail("Thrift struct is nested too deeply")
+func (t *compactReader) i32() (v int32) {
+	if t.err == nil {
+		v, t.err = t.protocol.ReadI32(noContext)
 	}
-	if t.err != nil {
-		return
-	}
-	switch kind {
-	case kindTrue, kindFalse:
-	case kindByte:
-		t.byte()
-	case kindI16, kindI32, kindI64:
-		t.varint()
-	case kindDouble:
-		t.discard(8)
-	case kindBinary:
-		t.discard(t.varint())
-	case kindList, kindSet:
-		t.skipList(depth)
-	case kindStruct:
-		for _, inner := range t.fields() {
-			t.skip(inner, depth+1)
-		}
-	default:
-		t.fail(fmt.Sprintf("unsupported Thrift type %d", kind)) // page headers have no maps
-	}
+	return v
 }
 
-// list reads a Thrift list header, and returns the element count and the element type code.
-func (t *compactReader) list() (n uint64, kind byte) {
-	b := t.byte()
-	n = uint64(b >> 4)
-	if n == 15 {
-		n = t.varint()
+func (t *compactReader) text() (s string) {
+	if t.err == nil {
+		s, t.err = t.protocol.ReadString(noContext)
 	}
-	return n, b & 0x0f
+	return s
 }
 
-func (t *compactReader) skipList(depth int) {
-	n, kind := t.list()
-	if kind == kindTrue || kind == kindFalse {
-		kind = kindByte // a bool in a list takes a byte
+// list reads a Thrift list header, and returns the element count.
+func (t *compactReader) list() (n int) {
+	if t.err == nil {
+		_, n, t.err = t.protocol.ReadListBegin(noContext)
 	}
-	for ; n > 0 && t.err == nil; n-- {
-		t.skip(kind, depth+1)
-	}
+	return n
 }
 
-func (t *compactReader) discard(n uint64) {
-	if n > uint64(t.left) {
-		t.fail("too long")
-		return
-	}
-	t.left -= int(n)
-	if _, err := t.r.Discard(int(n)); err != nil {
-		t.fail(err.Error())
+func (t *compactReader) skip(kind thrift.TType) {
+	if t.err == nil {
+		t.err = thrift.Skip(noContext, t.protocol, kind, maxSkippedDepth)
 	}
 }
