@@ -33,8 +33,8 @@ type registers struct {
 	used   []bool  // by operation: its values are needed, not only their range
 	limits []limit
 
-	conditions []conjunction // of CASE and FILTER
-	notNull    []int         // slots in the branches of a CASE; a null there would not make each row null
+	conditions []*whereClause // of CASE and FILTER
+	notNull    []int          // slots in the branches of a CASE; a null there would not make each row null
 }
 
 // limit is the range of the type of a register's expression. Beyond it, the expression is an error.
@@ -120,7 +120,7 @@ func (r *registers) choice(n eval.Node) (operand, bool) {
 
 // addCondition returns the index of a new condition.
 func (r *registers) addCondition(n eval.Node) int {
-	r.conditions = append(r.conditions, conjuncts(n, eval.SlotsOf))
+	r.conditions = append(r.conditions, newWhereClause(n))
 	return len(r.conditions) - 1
 }
 
@@ -348,6 +348,9 @@ func (r *registers) bounds(dst []valueSpan, b *eval.Batch) (_ []valueSpan, ok bo
 	}
 	return dst, true
 }
+
+// valueSpan is an inclusive integer range.
+type valueSpan struct{ lo, hi int64 }
 
 func spanSum(a, b valueSpan) (valueSpan, bool) {
 	lo, okLo := eval.AddInt(a.lo, b.lo)

@@ -17,43 +17,11 @@ import (
 // They are computed for the whole block. If that fails, the block takes the general path, which ignores errors in
 // excluded rows.
 
-// conjunction is a condition of CASE or FILTER, split at its ANDs.
-type conjunction []*conjunct
-
-// blockRows is a whole block with the rows that passed WHERE.
-type blockRows struct {
-	*eval.Batch
-	masks    []kern.Mask
-	selected int
-}
-
-// where returns the selected rows for which c is true, or nil if the block needs the general path.
-func (b blockRows) where(c conjunction) []kern.Mask {
-	masks := slices.Clone(b.masks)
-	for _, part := range c {
-		if part.tryStored(b.Batch, masks) {
-			continue
-		}
-		if 4*b.selected < b.N { // most of the work would be wasted
-			return nil
-		}
-		v, err := part.node.Eval(b.Batch, nil)
-		if err != nil {
-			return nil
-		}
-		truth := v.Truth()
-		for w, word := range truth {
-			masks[w/kern.MaskWords][w%kern.MaskWords] &= word
-		}
-	}
-	return masks
-}
-
 // keyPlan is a GROUP BY key. If it is a CASE with constant results, branches and values are as in
 // eval.ConstantBranches.
 type keyPlan struct {
 	node     eval.Node
-	branches []conjunction
+	branches []*whereClause
 	values   *eval.Vec
 }
 
@@ -61,7 +29,7 @@ func newKeyPlan(n eval.Node) keyPlan {
 	k := keyPlan{node: n}
 	if conditions, values := eval.ConstantBranches(n); len(conditions) <= maxBranchMasks {
 		k.values = values
-		k.branches = eval.Convert(conditions, func(n eval.Node) conjunction { return conjuncts(n, eval.SlotsOf) })
+		k.branches = eval.Convert(conditions, newWhereClause)
 	}
 	return k
 }

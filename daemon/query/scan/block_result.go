@@ -279,7 +279,7 @@ func (p *Plan) groupsOf(part *partial, s *selection) (ids []int32, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	return part.groups.number(keys, s.N, &s.scratch.arena), nil
+	return part.groups.number(keys, s.N, &s.arena), nil
 }
 
 // answeredBy reports whether the catalog's zone maps answer the query for a segment, without

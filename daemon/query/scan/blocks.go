@@ -376,10 +376,9 @@ func (p *Plan) readSlots(ctx context.Context, t task, s *selection, wanted func(
 		return err
 	}
 
-	m := s.scratch
-	slots := m.slots[:0]
-	ids := m.ids[:0]
-	columns := m.columns[:0]
+	slots := s.slots[:0]
+	ids := s.ids[:0]
+	columns := s.columns[:0]
 	var source pathSource
 	for slot, in := range p.inputs {
 		switch {
@@ -397,13 +396,13 @@ func (p *Plan) readSlots(ctx context.Context, t task, s *selection, wanted func(
 		default:
 			slots = append(slots, slot)
 			ids = append(ids, in.field.ID)
-			columns = append(columns, &m.stored[slot])
+			columns = append(columns, &s.stored[slot])
 		}
 	}
 
-	m.slots = slots
-	m.ids = ids
-	m.columns = columns
+	s.slots = slots
+	s.ids = ids
+	s.columns = columns
 	if len(ids) == 0 {
 		return nil
 	}
@@ -457,7 +456,7 @@ func (p *Plan) setColumn(ctx context.Context, t task, s *selection, slot int, c 
 
 	var arena *eval.Arena
 	if eval.PhysicalOf(f.Type) == eval.PhysicalFloat && !p.inputs[slot].kept {
-		arena = &s.scratch.arena
+		arena = &s.arena
 	}
 
 	if s.Rows != nil || !p.inputs[slot].bare {
@@ -469,7 +468,7 @@ func (p *Plan) setColumn(ctx context.Context, t task, s *selection, slot int, c 
 			s.Cols[slot].Typ = f.Type
 			s.Cols[slot].Mem = arena
 			if p.grouped { // groups and aggregates copy their values
-				s.Cols[slot].Mem = &s.scratch.arena
+				s.Cols[slot].Mem = &s.arena
 			}
 			return nil
 		}
@@ -478,7 +477,7 @@ func (p *Plan) setColumn(ctx context.Context, t task, s *selection, slot int, c 
 	mem := format.Unzeroed
 	if arena != nil || (len(s.Rows) > 0 && eval.PhysicalOf(f.Type) == eval.PhysicalFloat) {
 		// convertColumn copies the selected rows
-		mem = &s.scratch.arena
+		mem = &s.arena
 	}
 
 	a, err := c.Array(mem)

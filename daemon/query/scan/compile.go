@@ -138,7 +138,7 @@ func (c *compiler) where(e *expr.Expr) error {
 		return err
 	}
 	c.p.filter = eval.WithKeyBounds(c.p.filter)
-	c.p.conjuncts = conjuncts(c.p.filter, eval.SlotsOf)
+	c.p.conjuncts = newWhereClause(c.p.filter)
 	c.p.pred = eval.BoundedPredOf(c.p.filter)
 	return nil
 }
@@ -462,6 +462,9 @@ func (c *compiler) output(b *eval.Binder) error {
 		c.p.keyPlans = eval.Convert(c.p.keys, newKeyPlan)
 		c.p.keyPacker = newKeyPacker(c.p)
 		c.p.vectorAgg = newVectorAggPlan(c.p)
+		if c.p.vectorAgg != nil && c.p.filter != nil {
+			c.p.conjuncts.prefersMasks = true
+		}
 	} else {
 		c.p.markShown()
 	}

@@ -21,12 +21,12 @@ type triedTexts struct {
 	ok     bool // false: evaluation failed for a string, so rows must be evaluated
 }
 
-// valueSpan is an inclusive integer range. Floats are first mapped to order-preserving integers (see eval.Ranks).
-type valueSpan struct{ lo, hi int64 }
+// valueRange is an inclusive integer range. Floats are first mapped to order-preserving integers (see eval.Ranks).
+type valueRange struct{ lo, hi int64 }
 
 // spanOf converts a comparison between a column and a constant to the range of matching values, or nil. Both have the
 // same type, which must be stored as integers or floats.
-func spanOf(n eval.Node) *valueSpan {
+func spanOf(n eval.Node) *valueRange {
 	c, ok := n.(*eval.CmpNode)
 	if !ok {
 		return nil
@@ -53,25 +53,25 @@ func spanOf(n eval.Node) *valueSpan {
 	return rangeOf(c.Op, v)
 }
 
-func rangeOf(op expr.Op, v int64) *valueSpan {
-	none := &valueSpan{1, 0}
+func rangeOf(op expr.Op, v int64) *valueRange {
+	none := &valueRange{1, 0}
 	switch op {
 	case expr.Eq:
-		return &valueSpan{v, v}
+		return &valueRange{v, v}
 	case expr.Le:
-		return &valueSpan{math.MinInt64, v}
+		return &valueRange{math.MinInt64, v}
 	case expr.Ge:
-		return &valueSpan{v, math.MaxInt64}
+		return &valueRange{v, math.MaxInt64}
 	case expr.Lt:
 		if v == math.MinInt64 {
 			return none
 		}
-		return &valueSpan{math.MinInt64, v - 1}
+		return &valueRange{math.MinInt64, v - 1}
 	case expr.Gt:
 		if v == math.MaxInt64 {
 			return none
 		}
-		return &valueSpan{v + 1, math.MaxInt64}
+		return &valueRange{v + 1, math.MaxInt64}
 	}
 
 	return nil

@@ -64,7 +64,7 @@ func (l *groupLimit) keepRows(s *selection) (some bool, _ error) {
 		if err != nil {
 			return false, err
 		}
-		rows := l.wantedRows(i, v.Expand(), &s.scratch.arena)
+		rows := l.wantedRows(i, v.Expand(), &s.arena)
 		if len(rows) == 0 {
 			return false, nil
 		}

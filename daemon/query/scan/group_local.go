@@ -146,8 +146,8 @@ func (g *grouping) scatterRows(s *selection) error {
 		return err
 	}
 
-	g.p.keyPacker.number(keys, &s.scratch.arena)
-	most, err := g.partitioned().addRows(keys, args, s.N, &s.scratch.arena)
+	g.p.keyPacker.number(keys, &s.arena)
+	most, err := g.partitioned().addRows(keys, args, s.N, &s.arena)
 	if err != nil {
 		return err
 	}

@@ -203,12 +203,13 @@ func (p *Plan) groupPrefixes(
 ) (all []int64, exact bool, _ error) {
 	all = make([]int64, 0, len(rows))
 	exact = true
-	mem := new(scratch)
+	mem := new(eval.Arena)
 	for some := range slices.Chunk(rows, p.groupChunk()) {
 		b, err := p.groupBatch(ctx, f, some, func(s int) bool { return s == slot })
 		if err != nil {
 			return nil, false, err
 		}
+		mem.Reset()
 		prefixes, isExact := k.prefixes(mem, b.Cols[slot].Vec.Expand())
 		all = append(all, prefixes...)
 		exact = exact && isExact

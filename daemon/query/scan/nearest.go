@@ -62,7 +62,7 @@ func (p *Plan) keepNearest(ctx context.Context, t task, s *selection) error {
 	if err != nil {
 		return readError(t, err)
 	}
-	rows, err := blocks[t.block].Search(p.nearest.query, s.blockMask(t.rows), read)
+	rows, err := blocks[t.block].Search(p.nearest.query, s.blockMask(&s.searched), read)
 	if err != nil {
 		return readError(t, err)
 	}

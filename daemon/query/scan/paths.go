@@ -95,7 +95,7 @@ func (p *Plan) readPath(ctx context.Context, t task, s *selection, slot int, las
 	}
 
 	isTyped := page.IsJSONPath && page.Kind != shred.Text
-	c := &s.scratch.stored[slot]
+	c := &s.stored[slot]
 	if !isTyped && !in.path.IsStoredIn(page) {
 		c = new(format.Column) // the scratch memory would keep the pages of all paths
 	}

@@ -98,10 +98,10 @@ type Plan struct {
 	inputs    []input                            // columns of the table that are read, by slot
 	columns   [forOutput + 1][]format.ColumnPath // what is needed up to each step
 	filter    eval.Node                          // WHERE; nil: all rows
-	conjuncts []*conjunct                        // the conditions that filter combines with AND
+	conjuncts *whereClause                       // the conditions that filter combines with AND
 	pred      *index.Pred                        // filter for zone maps and indexes
 
-	matchingBlocks *passRate // counts the blocks in which the filter ran, and those in which a row passed
+	matchingBlocks *blockMatches
 
 	grouped   bool
 	keys      []eval.Node // GROUP BY, over the inputs
@@ -218,7 +218,7 @@ func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Option
 		return nil, err
 	}
 	p := &Plan{snap: snap, q: q, opts: opts.withDefaults(), limit: math.MaxInt64, offset: q.Offset}
-	p.matchingBlocks = new(passRate)
+	p.matchingBlocks = new(blockMatches)
 	if p.IsRestricted() {
 		p.opts.Meter = nil
 	}

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
-
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
@@ -17,7 +16,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
-	"github.com/tarnlake/tarn/index"
 )
 
 // A call of bm25 is an input column that the scan computes instead of reading it. For
@@ -135,7 +133,7 @@ func (p *Plan) findTerms(ctx context.Context, seg *catalog.Segment, r *format.Re
 // readTerms returns the occurrences of the terms of search i, which are valid until the next call. They have all rows
 // of the block if the segment has an index, and otherwise the rows of s.Batch.
 func (p *Plan) readTerms(ctx context.Context, t task, s *selection, i int) (*bm25.Block, error) {
-	block := &s.scratch.terms
+	block := &s.terms
 	if t.terms[i] != nil {
 		if err := t.terms[i].Read(t.block, block); err != nil {
 			return nil, readError(t, err)
@@ -205,7 +203,7 @@ func (p *Plan) keepBest(ctx context.Context, t task, s *selection, bound *topBou
 	}
 
 	floor := p.lowestScore(i, bound)
-	candidates := s.blockMask(t.rows)
+	candidates := s.blockMask(&s.searched)
 	hits := p.scorers[i].Top(block, candidates, bound.window, floor)
 	if floor == 0 && len(hits) < bound.window { // the other candidates all have the score 0
 		for row := range candidates.All {
@@ -231,35 +229,6 @@ func (p *Plan) lowestScore(i int, bound *topBound) (floor float64) {
 		floor = max(floor, kern.Unrank(p.topKey.ordered(cutoff)))
 	}
 	return floor
-}
-
-// blockMask returns the selected rows of a block with the given size. The mask is valid until the next call.
-func (s *selection) blockMask(rows int) *index.Mask {
-	m := &s.scratch.selected
-	*m = index.Mask{}
-	switch {
-	case s.masks != nil:
-		for k := range s.masks {
-			copy(m[k*kern.MaskWords:], s.masks[k][:])
-		}
-	case s.Rows == nil:
-		m.First(rows)
-	}
-	for _, row := range s.Rows {
-		m.Add(int(row))
-	}
-	return m
-}
-
-// keepBlockRows reduces the selection to some of its rows, given by their ascending numbers in the block. It keeps the
-// slice.
-func (s *selection) keepBlockRows(rows []int32) {
-	for i := 0; i < len(rows) && s.Rows != nil; i++ {
-		at, _ := slices.BinarySearch(s.Rows, rows[i])
-		rows[i] = int32(at)
-	}
-	s.masks = nil
-	s.keep(rows)
 }
 
 // checkRanking rejects a query with bm25 unless it is a top-N or a subquery over one whole table. LIMIT 0 needs no

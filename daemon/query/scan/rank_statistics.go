@@ -110,7 +110,7 @@ func (p *Plan) countBlock(ctx context.Context, t task) (*blockResult, error) {
 		if err != nil {
 			return nil, err
 		}
-		rows := s.blockMask(t.rows)
+		rows := s.blockMask(&s.searched)
 		if t.terms[i] == nil { // only the selected rows were tokenized
 			rows.First(s.N)
 		}

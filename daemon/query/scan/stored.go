@@ -151,14 +151,10 @@ func (p *Plan) filteredResult(ctx context.Context, t task, s *selection, accept 
 	if accept&format.Masks == 0 || !t.whole() {
 		return nil, nil
 	}
-	left := s.N
-	if s.masks != nil {
-		left = s.left
-	}
-	if left < t.rows/2 {
+	if s.selected() < t.rows/2 {
 		return nil, nil
 	}
-	return p.storedResult(ctx, t, accept, s.mask(t.rows))
+	return p.storedResult(ctx, t, accept, s.mask())
 }
 
 // canSendStored reports whether a block can be sent without decoding: its columns exist, have the result's types, and

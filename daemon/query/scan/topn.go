@@ -254,15 +254,14 @@ func cutToTop(ctx context.Context, p *Plan, t task, s *selection, bound *topBoun
 // OFFSET rows. It reports whether any row is left.
 func (k *topKey) cut(s *selection, bound *topBound) (some bool, err error) {
 	if k.col != nil && s.Rows == nil && s.Cols[k.col.Slot].Vec == nil {
-		if s.masks == nil {
-			s.masks = s.scratch.allMasks(s.N)
-		}
-		k.dropPast(bound, &s.Cols[k.col.Slot], s.masks)
-		s.left = kern.CountMasks(s.masks)
-		if s.left == 0 {
+		masks := s.blockRows().masks
+		k.dropPast(bound, &s.Cols[k.col.Slot], masks)
+		left := kern.CountMasks(masks)
+		if left == 0 {
 			return false, nil
-		} else if s.left == s.N {
-			s.masks = nil
+		}
+		if left < s.N {
+			s.setMasks(masks, left)
 		}
 	}
 

@@ -112,19 +112,19 @@ func (k *topKey) ordered(v int64) int64 {
 	return v
 }
 
-// prefixesIn returns each selected row's first ORDER BY key, abbreviated to an int64, valid until the next call. exact
+// prefixesIn returns each selected row's first ORDER BY key, abbreviated to an int64, in the arena of s. exact
 // means that rows with equal abbreviations tie in ORDER BY.
 func (k *topKey) prefixesIn(s *selection) (prefixes []int64, exact bool, err error) {
 	if text := k.plainText(s); text != nil {
-		s.scratch.prefixes = eval.Resized(s.scratch.prefixes, s.N)
-		text.Heads(s.scratch.prefixes)
-		return s.scratch.prefixes, false, nil
+		prefixes = eval.Allocate[int64](&s.arena, s.N)
+		text.Heads(prefixes)
+		return prefixes, false, nil
 	}
 	v, err := k.Eval(s.Batch, nil)
 	if err != nil {
 		return nil, false, err
 	}
-	prefixes, exact = k.prefixes(s.scratch, v)
+	prefixes, exact = k.prefixes(&s.arena, v)
 	return prefixes, exact, nil
 }
 
@@ -147,14 +147,13 @@ func (k *topKey) plainText(s *selection) *codec.Text {
 
 // prefixes abbreviates the ORDER BY values in v to order-preserving int64s. exact means that rows with equal
 // abbreviations tie.
-func (k *topKey) prefixes(m *scratch, v *eval.Vec) (prefixes []int64, exact bool) {
+func (k *topKey) prefixes(mem *eval.Arena, v *eval.Vec) (prefixes []int64, exact bool) {
 	if ints := eval.WholeInts(v); ints != nil {
 		return ints, k.alone
 	}
 
 	v = v.Expand()
-	m.prefixes = eval.Resized(m.prefixes, v.N)
-	prefixes = m.prefixes
+	prefixes = eval.Allocate[int64](mem, v.N)
 	prefixesOf(prefixes, v)
 	if v.Valid == nil {
 		return prefixes, k.alone && eval.PhysicalOf(v.Typ) != eval.PhysicalStr &&
