@@ -7,6 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/filter"
 	"github.com/tarnlake/tarn/format/kern"
 )
 
@@ -33,8 +34,8 @@ type registers struct {
 	used   []bool  // by operation: its values are needed, not only their range
 	limits []limit
 
-	conditions []*whereClause // of CASE and FILTER
-	notNull    []int          // slots in the branches of a CASE; a null there would not make each row null
+	conditions []*filter.Filter // of CASE and FILTER
+	notNull    []int            // slots in the branches of a CASE; a null there would not make each row null
 }
 
 // limit is the range of the type of a register's expression. Beyond it, the expression is an error.
@@ -120,7 +121,7 @@ func (r *registers) choice(n eval.Node) (operand, bool) {
 
 // addCondition returns the index of a new condition.
 func (r *registers) addCondition(n eval.Node) int {
-	r.conditions = append(r.conditions, newWhereClause(n))
+	r.conditions = append(r.conditions, filter.New(n))
 	return len(r.conditions) - 1
 }
 

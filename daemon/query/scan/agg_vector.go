@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/filter"
 	"github.com/tarnlake/tarn/format/kern"
 )
 
@@ -223,7 +224,7 @@ var freeVectorAggs = sync.Pool{New: func() any { return new(vectorAgg) }}
 
 // aggregateVectors runs vectorized aggregation over the block's selected rows. It returns nil if the columns'
 // encodings do not allow it.
-func aggregateVectors(p *Plan, b blockRows) *partial {
+func aggregateVectors(p *Plan, b filter.Masked) *partial {
 	plan := p.vectorAgg
 	if plan == nil {
 		return nil
@@ -236,9 +237,9 @@ func aggregateVectors(p *Plan, b blockRows) *partial {
 		return nil
 	}
 
-	for k := range b.masks {
-		if b.masks[k].Any() {
-			t.addVector(plan, b.Batch, &b.masks[k], k)
+	for k := range b.Masks {
+		if b.Masks[k].Any() {
+			t.addVector(plan, b.Batch, &b.Masks[k], k)
 		}
 	}
 
@@ -248,7 +249,7 @@ func aggregateVectors(p *Plan, b blockRows) *partial {
 
 // begin prepares vectorized aggregation for a block. It returns false if the columns' encodings or value ranges do not
 // allow it.
-func (t *vectorAgg) begin(p *Plan, b blockRows) (ok bool) {
+func (t *vectorAgg) begin(p *Plan, b filter.Masked) (ok bool) {
 	plan := p.vectorAgg
 	t.spans, ok = plan.bounds(t.spans[:0], b.Batch)
 	if !ok || !t.beginKeys(p.keyPlans, b) || t.codeCount*len(plan.outputs) > maxStates {
@@ -256,7 +257,7 @@ func (t *vectorAgg) begin(p *Plan, b blockRows) (ok bool) {
 	}
 
 	for _, c := range plan.conditions {
-		masks := b.where(c)
+		masks := b.Where(c)
 		if masks == nil {
 			return false
 		}
@@ -380,7 +381,7 @@ func (t *vectorAgg) addVector(plan *vectorAggPlan, b *eval.Batch, m *kern.Mask, 
 				own = t.conditions[input.filter][k]
 			}
 			for _, slot := range input.slots {
-				dropNullsOf(b.Cols[slot].Enc, &own, k)
+				filter.DropNulls(b.Cols[slot].Enc, &own, k)
 			}
 			rows = &own
 			t.count(state.counts, rows)

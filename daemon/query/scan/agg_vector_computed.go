@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/filter"
 	"github.com/tarnlake/tarn/format/kern"
 )
 
@@ -21,7 +22,7 @@ import (
 // eval.ConstantBranches.
 type keyPlan struct {
 	node     eval.Node
-	branches []*whereClause
+	branches []*filter.Filter
 	values   *eval.Vec
 }
 
@@ -29,7 +30,7 @@ func newKeyPlan(n eval.Node) keyPlan {
 	k := keyPlan{node: n}
 	if conditions, values := eval.ConstantBranches(n); len(conditions) <= maxBranchMasks {
 		k.values = values
-		k.branches = eval.Convert(conditions, newWhereClause)
+		k.branches = eval.Convert(conditions, filter.New)
 	}
 	return k
 }
@@ -47,9 +48,9 @@ type computedCodes struct {
 }
 
 // computed returns the key's codes for a block, or nil.
-func (k *keyPlan) computed(b blockRows) *computedCodes {
+func (k *keyPlan) computed(b filter.Masked) *computedCodes {
 	if codes, dictionary := encodedLookup(k.node); codes != nil {
-		table := eval.Tabulate(codes, b.Batch, b.selected/2)
+		table := eval.Tabulate(codes, b.Batch, b.Selected/2)
 		if table == nil {
 			return nil
 		}
@@ -63,14 +64,14 @@ func (k *keyPlan) computed(b blockRows) *computedCodes {
 	c := &computedCodes{}
 	values := k.values
 	for _, branch := range k.branches {
-		masks := b.where(branch)
+		masks := b.Where(branch)
 		if masks == nil {
 			return nil
 		}
 		c.branches = append(c.branches, masks)
 	}
 	if values == nil {
-		c.table = eval.Tabulate(k.node, b.Batch, b.selected/2)
+		c.table = eval.Tabulate(k.node, b.Batch, b.Selected/2)
 		if c.table == nil {
 			return nil
 		}
@@ -117,25 +118,25 @@ const minRowsPerCode = 4
 
 // codedGroups returns the group of each selected row by the codes of the keys, and adds groups for new keys. It serves
 // aggregates that are not vectorized. It returns nil if a key has no codes.
-func codedGroups(p *Plan, g *groups, b blockRows) []int32 {
+func codedGroups(p *Plan, g *groups, b filter.Masked) []int32 {
 	t := freeVectorAggs.Get().(*vectorAgg)
 	defer freeVectorAggs.Put(t)
 	defer t.reset()
-	if 8*b.selected < b.N || !t.beginKeys(p.keyPlans, b) || t.codeCount > b.N/minRowsPerCode {
+	if 8*b.Selected < b.N || !t.beginKeys(p.keyPlans, b) || t.codeCount > b.N/minRowsPerCode {
 		return nil
 	}
 
-	ids := make([]int32, 0, b.selected)
+	ids := make([]int32, 0, b.Selected)
 	t.rowCounts = eval.Cleared(t.rowCounts, t.codeCount)
 	numbers := t.rowCounts // by code: its number in the block, plus one
 	var codes []int32
 	var rows [kern.Vector]uint16
-	for k := range b.masks {
-		if !b.masks[k].Any() {
+	for k := range b.Masks {
+		if !b.Masks[k].Any() {
 			continue
 		}
 		t.readCodes(k)
-		for _, row := range rows[:kern.Rows(&rows, &b.masks[k], 0)] {
+		for _, row := range rows[:kern.Rows(&rows, &b.Masks[k], 0)] {
 			code := t.rowCodes[row%kern.Vector]
 			if numbers[code] == 0 {
 				codes = append(codes, int32(code))

@@ -2,6 +2,7 @@ package scan
 
 import (
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/filter"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/format/kern"
 )
@@ -24,7 +25,7 @@ type vectorAggKey struct {
 
 // beginKeys prepares the codes of the GROUP BY keys for a block. It returns false if a key has none, or if there are
 // too many.
-func (t *vectorAgg) beginKeys(keys []keyPlan, b blockRows) bool {
+func (t *vectorAgg) beginKeys(keys []keyPlan, b filter.Masked) bool {
 	t.codeCount = 1
 	for i := range keys {
 		key, ok := keys[i].codesIn(b)
@@ -37,7 +38,7 @@ func (t *vectorAgg) beginKeys(keys []keyPlan, b blockRows) bool {
 	return true
 }
 
-func (k *keyPlan) codesIn(b blockRows) (_ vectorAggKey, ok bool) {
+func (k *keyPlan) codesIn(b filter.Masked) (_ vectorAggKey, ok bool) {
 	if col, ok := k.node.(*eval.ColNode); ok {
 		return vectorAggKeyOf(&b.Cols[col.Slot])
 	}
@@ -92,7 +93,7 @@ func (k *vectorAggKey) read(dst *[kern.Vector]uint16, n int) {
 	}
 	var null kern.Mask
 	null.Fill(true)
-	onlyNulls(k.column.Enc, &null, n)
+	filter.OnlyNulls(k.column.Enc, &null, n)
 	var rows [kern.Vector]uint16
 	for _, row := range rows[:kern.Rows(&rows, &null, 0)] {
 		dst[row] = uint16(k.size - 1)

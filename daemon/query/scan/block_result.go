@@ -162,7 +162,7 @@ func (p *Plan) work(ctx context.Context, t task, accept format.Features, g *grou
 		return out, err
 	}
 
-	s.materialize()
+	s.Compact()
 	if err := p.read(ctx, t, s, forOutput); err != nil {
 		return nil, err
 	}
@@ -261,16 +261,16 @@ func (p *Plan) aggregateMasks(s *selection) *partial {
 	if p.vectorAgg == nil || s.Rows != nil {
 		return nil
 	}
-	return aggregateVectors(p, s.blockRows())
+	return aggregateVectors(p, s.Masked())
 }
 
 // groupsOf returns each selected row's group number, and adds groups for new keys. Without GROUP BY it returns nil: all
 // rows are in group 0. It materializes the selection.
 func (p *Plan) groupsOf(part *partial, s *selection) (ids []int32, _ error) {
 	if len(p.keys) > 0 && s.Rows == nil {
-		ids = codedGroups(p, part.groups, s.blockRows())
+		ids = codedGroups(p, part.groups, s.Masked())
 	}
-	s.materialize()
+	s.Compact()
 	if len(p.keys) == 0 || ids != nil {
 		return ids, nil
 	}
@@ -279,7 +279,7 @@ func (p *Plan) groupsOf(part *partial, s *selection) (ids []int32, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	return part.groups.number(keys, s.N, &s.arena), nil
+	return part.groups.number(keys, s.N, &s.Arena), nil
 }
 
 // answeredBy reports whether the catalog's zone maps answer the query for a segment, without

@@ -456,7 +456,7 @@ func (p *Plan) setColumn(ctx context.Context, t task, s *selection, slot int, c 
 
 	var arena *eval.Arena
 	if eval.PhysicalOf(f.Type) == eval.PhysicalFloat && !p.inputs[slot].kept {
-		arena = &s.arena
+		arena = &s.Arena
 	}
 
 	if s.Rows != nil || !p.inputs[slot].bare {
@@ -468,7 +468,7 @@ func (p *Plan) setColumn(ctx context.Context, t task, s *selection, slot int, c 
 			s.Cols[slot].Typ = f.Type
 			s.Cols[slot].Mem = arena
 			if p.grouped { // groups and aggregates copy their values
-				s.Cols[slot].Mem = &s.arena
+				s.Cols[slot].Mem = &s.Arena
 			}
 			return nil
 		}
@@ -477,7 +477,7 @@ func (p *Plan) setColumn(ctx context.Context, t task, s *selection, slot int, c 
 	mem := format.Unzeroed
 	if arena != nil || (len(s.Rows) > 0 && eval.PhysicalOf(f.Type) == eval.PhysicalFloat) {
 		// convertColumn copies the selected rows
-		mem = &s.arena
+		mem = &s.Arena
 	}
 
 	a, err := c.Array(mem)

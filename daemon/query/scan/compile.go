@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/filter"
 )
 
 // compiler fills a Plan from a query: it resolves names, binds expressions, and notes which stage (filter, sort or
@@ -138,7 +139,7 @@ func (c *compiler) where(e *expr.Expr) error {
 		return err
 	}
 	c.p.filter = eval.WithKeyBounds(c.p.filter)
-	c.p.conjuncts = newWhereClause(c.p.filter)
+	c.p.conjuncts = filter.New(c.p.filter)
 	c.p.pred = eval.BoundedPredOf(c.p.filter)
 	return nil
 }
@@ -463,7 +464,7 @@ func (c *compiler) output(b *eval.Binder) error {
 		c.p.keyPacker = newKeyPacker(c.p)
 		c.p.vectorAgg = newVectorAggPlan(c.p)
 		if c.p.vectorAgg != nil && c.p.filter != nil {
-			c.p.conjuncts.prefersMasks = true
+			c.p.conjuncts.PrefersMasks = true
 		}
 	} else {
 		c.p.markShown()

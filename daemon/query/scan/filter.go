@@ -19,18 +19,18 @@ func applyFilter(ctx context.Context, p *Plan, t task, s *selection, limit int64
 			return false, err
 		}
 	case isCertain: // the exact rows are known without reading columns
-		s.setMasks(t.candidates(s))
+		s.SetMasks(t.candidates(s))
 	default:
 		if err := p.read(ctx, t, s, forFilter); err != nil {
 			return false, err
 		}
 		masks, rows := t.candidates(s)
-		if err := p.conjuncts.apply(&s.rowSelection, masks, rows); err != nil {
+		if err := p.conjuncts.Apply(&s.Selection, masks, rows); err != nil {
 			return false, err
 		}
 	}
 
-	some = s.atMost(limit)
+	some = s.AtMost(limit)
 	if !isCertain {
 		p.matchingBlocks.tried.Add(1)
 	}
@@ -46,11 +46,11 @@ type blockMatches struct{ tried, passed atomic.Int64 }
 // filterSlice reduces s to the rows of a slice before it reads any column, and then applies the filter. Otherwise the
 // columns and fields that the segment lacks would get nulls for the whole block, and paths would be computed for it.
 func filterSlice(ctx context.Context, p *Plan, t task, s *selection) error {
-	s.setMasks(t.candidates(s))
-	if s.selected() == 0 {
+	s.SetMasks(t.candidates(s))
+	if s.Selected() == 0 {
 		return nil
 	}
-	s.materialize()
+	s.Compact()
 	if t.all || t.found == index.Exact {
 		return nil
 	}
@@ -58,13 +58,13 @@ func filterSlice(ctx context.Context, p *Plan, t task, s *selection) error {
 	if err := p.read(ctx, t, s, forFilter); err != nil {
 		return err
 	}
-	return p.conjuncts.applyDecoded(&s.rowSelection)
+	return p.conjuncts.ApplyDecoded(&s.Selection)
 }
 
 // candidates returns the masks and the number of the task's rows that may pass the filter: the index hits, or all rows.
 // It releases t.mask, so call it only once.
 func (t *task) candidates(s *selection) (masks []kern.Mask, rows int) {
-	masks = s.allMasks()
+	masks = s.AllMasks()
 	if t.mask == nil && t.whole() {
 		return masks, t.rows
 	}

@@ -58,17 +58,17 @@ func (l *groupLimit) keepRows(s *selection) (some bool, _ error) {
 		return true, nil
 	}
 
-	s.materialize()
+	s.Compact()
 	for i, key := range l.p.keys {
 		v, err := key.Eval(s.Batch, nil)
 		if err != nil {
 			return false, err
 		}
-		rows := l.wantedRows(i, v.Expand(), &s.arena)
+		rows := l.wantedRows(i, v.Expand(), &s.Arena)
 		if len(rows) == 0 {
 			return false, nil
 		}
-		s.keep(rows)
+		s.Keep(rows)
 	}
 	return true, nil
 }

@@ -84,7 +84,7 @@ func newGrouping(p *Plan, limit *groupLimit, b *quota.Query) *grouping {
 
 // addRows adds the selected rows of a block. It returns the block's result, or nil if it has kept the groups.
 func (g *grouping) addRows(s *selection) (*blockResult, error) {
-	switch g.wayOf(s.selected()) {
+	switch g.wayOf(s.Selected()) {
 	case rowByRow:
 		return nil, g.scatterRows(s)
 	case blockByBlock:
@@ -136,7 +136,7 @@ const maxSkew = 8
 
 // scatterRows adds the selected rows of a block to the partitions.
 func (g *grouping) scatterRows(s *selection) error {
-	s.materialize()
+	s.Compact()
 	keys, err := rowKeysOf(g.p, s)
 	if err != nil {
 		return err
@@ -146,8 +146,8 @@ func (g *grouping) scatterRows(s *selection) error {
 		return err
 	}
 
-	g.p.keyPacker.number(keys, &s.arena)
-	most, err := g.partitioned().addRows(keys, args, s.N, &s.arena)
+	g.p.keyPacker.number(keys, &s.Arena)
+	most, err := g.partitioned().addRows(keys, args, s.N, &s.Arena)
 	if err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ func checkMask(t *testing.T, p *Plan, task task) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	left.materialize()
+	left.Compact()
 	if want := truth.Rows(task.rows); some != (len(want) > 0) || (some && left.N != len(want)) ||
 		(some && left.Rows != nil && !slices.Equal(left.Rows, want)) {
 		t.Fatalf("%s: block %d of %s, found %d: got %+v; want rows %v",

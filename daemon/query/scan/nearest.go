@@ -62,12 +62,12 @@ func (p *Plan) keepNearest(ctx context.Context, t task, s *selection) error {
 	if err != nil {
 		return readError(t, err)
 	}
-	rows, err := blocks[t.block].Search(p.nearest.query, s.blockMask(&s.searched), read)
+	rows, err := blocks[t.block].Search(p.nearest.query, s.BlockMask(&s.searched), read)
 	if err != nil {
 		return readError(t, err)
 	}
 	if len(rows) >= p.nearest.query.K { // otherwise the result may need rows with a null
-		s.keepBlockRows(rows)
+		s.KeepBlockRows(rows)
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/bm25"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/filter"
 	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
@@ -98,7 +99,7 @@ type Plan struct {
 	inputs    []input                            // columns of the table that are read, by slot
 	columns   [forOutput + 1][]format.ColumnPath // what is needed up to each step
 	filter    eval.Node                          // WHERE; nil: all rows
-	conjuncts *whereClause                       // the conditions that filter combines with AND
+	conjuncts *filter.Filter                     // the conditions that filter combines with AND
 	pred      *index.Pred                        // filter for zone maps and indexes
 
 	matchingBlocks *blockMatches

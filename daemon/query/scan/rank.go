@@ -172,7 +172,7 @@ func (p *Plan) readScores(ctx context.Context, t task, s *selection, wanted func
 		for k := range scores {
 			row := k
 			if t.terms[i] != nil {
-				row = s.rowOf(k)
+				row = s.RowOf(k)
 			}
 			scores[k] = p.scorers[i].Score(block, row)
 		}
@@ -194,7 +194,7 @@ func (p *Plan) leadingSearch() int {
 func (p *Plan) keepBest(ctx context.Context, t task, s *selection, bound *topBound) error {
 	i := p.leadingSearch()
 	if i < 0 || t.terms[i] == nil || s.Cols[p.searches[i].slot].Arr != nil {
-		s.materialize()
+		s.Compact()
 		return nil
 	}
 	block, err := p.readTerms(ctx, t, s, i)
@@ -203,7 +203,7 @@ func (p *Plan) keepBest(ctx context.Context, t task, s *selection, bound *topBou
 	}
 
 	floor := p.lowestScore(i, bound)
-	candidates := s.blockMask(&s.searched)
+	candidates := s.BlockMask(&s.searched)
 	hits := p.scorers[i].Top(block, candidates, bound.window, floor)
 	if floor == 0 && len(hits) < bound.window { // the other candidates all have the score 0
 		for row := range candidates.All {
@@ -215,7 +215,7 @@ func (p *Plan) keepBest(ctx context.Context, t task, s *selection, bound *topBou
 	}
 
 	slices.SortFunc(hits, func(a, b bm25.Hit) int { return cmp.Compare(a.Row, b.Row) })
-	s.keepBlockRows(eval.Convert(hits, func(h bm25.Hit) int32 { return h.Row }))
+	s.KeepBlockRows(eval.Convert(hits, func(h bm25.Hit) int32 { return h.Row }))
 	s.Cols[p.searches[i].slot].Arr = floatArray(eval.Convert(hits, func(h bm25.Hit) float64 { return h.Score }))
 	return nil
 }

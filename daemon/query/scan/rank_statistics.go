@@ -104,13 +104,13 @@ func (p *Plan) countBlock(ctx context.Context, t task) (*blockResult, error) {
 	var counts []int64
 	for i := range p.searches {
 		if t.terms[i] == nil {
-			s.materialize()
+			s.Compact()
 		}
 		block, err := p.readTerms(ctx, t, s, i)
 		if err != nil {
 			return nil, err
 		}
-		rows := s.blockMask(&s.searched)
+		rows := s.BlockMask(&s.searched)
 		if t.terms[i] == nil { // only the selected rows were tokenized
 			rows.First(s.N)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/query/bm25"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/filter"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
@@ -19,7 +20,7 @@ import (
 // read so far. It is reused for the next block, so results must not refer to it: arrays, keys and groups use their own
 // memory or cached pages.
 type selection struct {
-	rowSelection
+	filter.Selection
 	stored []format.Column // by slot, for columns in their stored form
 
 	// Used for searches.
@@ -37,14 +38,14 @@ var freeSelections = sync.Pool{New: func() any { return new(selection) }}
 // newSelection returns a selection of all rows in a block, with no columns read yet. The caller must release it.
 func newSelection(ctx context.Context, p *Plan, t task) *selection {
 	s := freeSelections.Get().(*selection)
-	s.begin(ctx, t.rows, len(p.inputs))
+	s.Begin(ctx, t.rows, len(p.inputs))
 	s.stored = eval.Resized(s.stored, len(p.inputs))
 	return s
 }
 
 // release returns the memory to the pool. The selection must not be used afterwards.
 func (s *selection) release() {
-	s.end()
+	s.End()
 	clear(s.stored)
 	freeSelections.Put(s)
 }
@@ -66,7 +67,7 @@ func rowIDs(p *Plan, t task, s *selection) arrow.Array {
 	defer b.Release()
 	b.Reserve(s.N)
 	for i := range s.N {
-		b.UnsafeAppend(encrypt(first + int64(s.rowOf(i))))
+		b.UnsafeAppend(encrypt(first + int64(s.RowOf(i))))
 	}
 	return b.NewArray()
 }

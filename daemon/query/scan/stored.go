@@ -151,10 +151,10 @@ func (p *Plan) filteredResult(ctx context.Context, t task, s *selection, accept 
 	if accept&format.Masks == 0 || !t.whole() {
 		return nil, nil
 	}
-	if s.selected() < t.rows/2 {
+	if s.Selected() < t.rows/2 {
 		return nil, nil
 	}
-	return p.storedResult(ctx, t, accept, s.mask())
+	return p.storedResult(ctx, t, accept, s.Bitmap())
 }
 
 // canSendStored reports whether a block can be sent without decoding: its columns exist, have the result's types, and

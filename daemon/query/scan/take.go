@@ -70,9 +70,9 @@ func (p *Plan) rowsAt(ctx context.Context, block task, ranks expr.Ranks) (rows *
 		var some bool
 		some, err = applyFilter(ctx, p, t, s, int64(t.rows))
 		if some {
-			s.materialize()
+			s.Compact()
 			for i := range s.N {
-				add(s.rowOf(i))
+				add(s.RowOf(i))
 			}
 		}
 		return err == nil && rank < ranks.End()

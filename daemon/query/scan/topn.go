@@ -208,7 +208,7 @@ func findTopInBlock(ctx context.Context, p *Plan, t rankedTask, bound *topBound)
 	cached := cacheColumns(p, s)
 	for i := range out.rows {
 		key := bytes.Clone(keys.At(i)) // lets the block's keys be freed
-		out.rows[i] = topRow{key, rowPlace{t.position, int32(s.rowOf(i)), t.task, cached, int32(i)}}
+		out.rows[i] = topRow{key, rowPlace{t.position, int32(s.RowOf(i)), t.task, cached, int32(i)}}
 	}
 
 	return out, nil
@@ -236,7 +236,7 @@ func cutToTop(ctx context.Context, p *Plan, t task, s *selection, bound *topBoun
 		}
 	}
 
-	s.materialize()
+	s.Compact()
 	if err := p.read(ctx, t, s, forOrder); err != nil {
 		return keys, err
 	}
@@ -246,7 +246,7 @@ func cutToTop(ctx context.Context, p *Plan, t task, s *selection, bound *topBoun
 		return keys, err
 	}
 	best := smallest(keys, int(p.window()))
-	s.keep(best)
+	s.Keep(best)
 	return keys.Take(best), nil
 }
 
@@ -254,25 +254,25 @@ func cutToTop(ctx context.Context, p *Plan, t task, s *selection, bound *topBoun
 // OFFSET rows. It reports whether any row is left.
 func (k *topKey) cut(s *selection, bound *topBound) (some bool, err error) {
 	if k.col != nil && s.Rows == nil && s.Cols[k.col.Slot].Vec == nil {
-		masks := s.blockRows().masks
+		masks := s.Masked().Masks
 		k.dropPast(bound, &s.Cols[k.col.Slot], masks)
 		left := kern.CountMasks(masks)
 		if left == 0 {
 			return false, nil
 		}
 		if left < s.N {
-			s.setMasks(masks, left)
+			s.SetMasks(masks, left)
 		}
 	}
 
-	s.materialize()
+	s.Compact()
 	prefixes, exact, err := k.prefixesIn(s)
 	if err != nil {
 		return false, err
 	}
 
 	if rows := k.top(bound, prefixes, exact); len(rows) < s.N {
-		s.keep(rows)
+		s.Keep(rows)
 	}
 
 	return s.N > 0, nil
@@ -385,7 +385,7 @@ func readPlaces(
 	t := places[0].t
 	s := newSelection(ctx, p, t)
 	defer s.release()
-	s.keep(eval.Convert(places, func(l rowPlace) int32 { return l.row }))
+	s.Keep(eval.Convert(places, func(l rowPlace) int32 { return l.row }))
 	restoreCached(s, places)
 	if err := p.readSlots(ctx, t, s, p.shown); err != nil {
 		return nil, err

@@ -116,7 +116,7 @@ func (k *topKey) ordered(v int64) int64 {
 // means that rows with equal abbreviations tie in ORDER BY.
 func (k *topKey) prefixesIn(s *selection) (prefixes []int64, exact bool, err error) {
 	if text := k.plainText(s); text != nil {
-		prefixes = eval.Allocate[int64](&s.arena, s.N)
+		prefixes = eval.Allocate[int64](&s.Arena, s.N)
 		text.Heads(prefixes)
 		return prefixes, false, nil
 	}
@@ -124,7 +124,7 @@ func (k *topKey) prefixesIn(s *selection) (prefixes []int64, exact bool, err err
 	if err != nil {
 		return nil, false, err
 	}
-	prefixes, exact = k.prefixes(&s.arena, v)
+	prefixes, exact = k.prefixes(&s.Arena, v)
 	return prefixes, exact, nil
 }
 

@@ -1,4 +1,4 @@
-package scan
+package filter
 
 import (
 	"cmp"
@@ -10,24 +10,24 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// whereClause is a filter, split at its ANDs. It is safe for concurrent use.
-type whereClause struct {
+// Filter is a filter, split at its ANDs. It is safe for concurrent use.
+type Filter struct {
 	conjuncts []*conjunct
 
-	// prefersMasks keeps the result of the last decoded condition as masks, which vectorized aggregation needs. It must
+	// PrefersMasks keeps the result of the last decoded condition as masks, which vectorized aggregation needs. It must
 	// be set before the first block.
-	prefersMasks bool
+	PrefersMasks bool
 }
 
-// newWhereClause splits a bound condition at its ANDs.
-func newWhereClause(condition eval.Node) *whereClause {
-	return &whereClause{conjuncts: conjuncts(condition)}
+// New splits a bound condition at its ANDs.
+func New(condition eval.Node) *Filter {
+	return &Filter{conjuncts: conjuncts(condition)}
 }
 
-// apply reduces s to the rows in masks that pass the filter. Conditions that work on encoded columns cannot fail, so
+// Apply reduces s to the rows in masks that pass the filter. Conditions that work on encoded columns cannot fail, so
 // they run first, cheapest first. The remaining conditions run in query order, because an earlier condition may exclude
 // rows for which a later condition raises an error. left is the number of rows in masks.
-func (f *whereClause) apply(s *rowSelection, masks []kern.Mask, left int) error {
+func (f *Filter) Apply(s *Selection, masks []kern.Mask, left int) error {
 	s.done = eval.Cleared(s.done, len(f.conjuncts))
 	done := s.done
 	s.order = f.conjunctOrder(s.order[:0])
@@ -61,18 +61,18 @@ func (f *whereClause) apply(s *rowSelection, masks []kern.Mask, left int) error 
 		return nil
 	}
 
-	s.materialize()
+	s.Compact()
 	return f.filterDecoded(s, done)
 }
 
-// applyDecoded is like apply, for a compact selection.
-func (f *whereClause) applyDecoded(s *rowSelection) error {
+// ApplyDecoded is like apply, for a compact selection.
+func (f *Filter) ApplyDecoded(s *Selection) error {
 	s.done = eval.Cleared(s.done, len(f.conjuncts))
 	return f.filterDecoded(s, s.done)
 }
 
 // filterDecoded applies the conditions that are not done yet to a compact selection, in query order.
-func (f *whereClause) filterDecoded(s *rowSelection, done []bool) error {
+func (f *Filter) filterDecoded(s *Selection, done []bool) error {
 	for i, c := range f.conjuncts {
 		if done[i] || s.N == 0 {
 			continue
@@ -88,11 +88,11 @@ func (f *whereClause) filterDecoded(s *rowSelection, done []bool) error {
 		done[i] = true
 		switch {
 		case passed == s.N:
-		case f.prefersMasks && s.Rows == nil && !slices.Contains(done, false):
+		case f.PrefersMasks && s.Rows == nil && !slices.Contains(done, false):
 			s.masks = s.masksOf(truth, s.N)
 			s.left = passed
 		default:
-			s.keep(truth.Rows(s.N))
+			s.Keep(truth.Rows(s.N))
 		}
 	}
 
@@ -158,7 +158,7 @@ func conjuncts(filter eval.Node) []*conjunct {
 
 // conjunctOrder appends the conditions to dst, ordered by the time needed to eliminate one row. A cheap range check may
 // thus precede a more selective text search. This order is optimal for independent conditions.
-func (f *whereClause) conjunctOrder(dst []priced) []priced {
+func (f *Filter) conjunctOrder(dst []priced) []priced {
 	for i, c := range f.conjuncts {
 		dst = append(dst, priced{i, c.price()})
 	}

@@ -1,4 +1,4 @@
-package scan
+package filter
 
 import (
 	"fmt"
@@ -13,12 +13,12 @@ import (
 )
 
 // filtered returns the rows of the table's first block that pass f.
-func filtered(t *testing.T, table *blocktest.Table, f *whereClause) *rowSelection {
+func filtered(t *testing.T, table *blocktest.Table, f *Filter) *Selection {
 	t.Helper()
-	s := new(rowSelection)
-	s.begin(t.Context(), table.Reader.BlockRows(0), len(table.Schema.Fields))
+	s := new(Selection)
+	s.Begin(t.Context(), table.Reader.BlockRows(0), len(table.Schema.Fields))
 	table.Read(t, 0, s.Batch)
-	if err := f.apply(s, s.allMasks(), s.N); err != nil {
+	if err := f.Apply(s, s.AllMasks(), s.N); err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -52,7 +52,7 @@ func TestConditionOrder(t *testing.T) {
 			seen{rows, rows / 2, time.Millisecond}, "s",
 		},
 	} {
-		f := newWhereClause(block.Condition(t, "s LIKE '%b%' AND k < 500"))
+		f := New(block.Condition(t, "s LIKE '%b%' AND k < 500"))
 		for _, cond := range f.conjuncts {
 			known := c.span
 			if cond.find != nil {
@@ -70,8 +70,8 @@ func TestConditionOrder(t *testing.T) {
 // TestConditionTimes checks that the time of each condition is measured.
 func TestConditionTimes(t *testing.T) {
 	block := blocktest.FromJSON(t, `[{"k":1,"s":"ab"},{"k":2,"s":"cb"},{"k":900,"s":"b"}]`, "k int32", "s string")
-	f := newWhereClause(block.Condition(t, "s LIKE '%b%' AND k < 500 AND k % 2 = 0"))
-	if s := filtered(t, block, f); s.selected() != 1 || s.rowOf(0) != 1 {
+	f := New(block.Condition(t, "s LIKE '%b%' AND k < 500 AND k % 2 = 0"))
+	if s := filtered(t, block, f); s.Selected() != 1 || s.RowOf(0) != 1 {
 		t.Errorf("the rows %v have passed; want row 1", s.Rows)
 	}
 	for i, c := range f.conjuncts {
@@ -107,11 +107,11 @@ func TestStoredTextSearches(t *testing.T) {
 		`lower(msg) LIKE '%timeout to%'`:                 "decoded",
 	} {
 		computed := strings.ReplaceAll("("+condition+")", "msg", "substr(msg, 1)") + " AND msg IS NOT NULL"
-		want := filtered(t, table, newWhereClause(table.Condition(t, computed)))
-		f := newWhereClause(table.Condition(t, condition))
+		want := filtered(t, table, New(table.Condition(t, computed)))
+		f := New(table.Condition(t, condition))
 		got := filtered(t, table, f)
-		if want.selected() == 0 || !slices.Equal(got.mask(), want.mask()) {
-			t.Errorf("%s: got %d rows; want %d", condition, got.selected(), want.selected())
+		if want.Selected() == 0 || !slices.Equal(got.Bitmap(), want.Bitmap()) {
+			t.Errorf("%s: got %d rows; want %d", condition, got.Selected(), want.Selected())
 		}
 
 		c := f.conjuncts[0]

@@ -1,4 +1,4 @@
-package scan
+package filter
 
 import (
 	"encoding/binary"
@@ -253,7 +253,7 @@ func keepCodes(masks []kern.Mask, col *format.Column, codes *codec.Ints, set eva
 	keepSet(masks, codes, set)
 	dropNulls(masks, col)
 	for k := range before {
-		onlyNulls(col, &before[k], k)
+		OnlyNulls(col, &before[k], k)
 	}
 	kern.OrMasks(masks, before)
 }
@@ -271,21 +271,21 @@ func keepSet(masks []kern.Mask, codes *codec.Ints, set eval.Bits) {
 func dropNulls(masks []kern.Mask, col *format.Column) {
 	if _, nulls := col.Validity(); nulls > 0 {
 		for k := range masks {
-			dropNullsOf(col, &masks[k], k)
+			DropNulls(col, &masks[k], k)
 		}
 	}
 }
 
-// dropNullsOf deselects the rows in which the column is null, in the row mask m for vector k.
-func dropNullsOf(col *format.Column, m *kern.Mask, k int) {
+// DropNulls deselects the rows in which the column is null, in the row mask m for vector k.
+func DropNulls(col *format.Column, m *kern.Mask, k int) {
 	if valid, nulls := col.Validity(); nulls > 0 {
 		own := maskOf(valid, k)
 		m.And(&own)
 	}
 }
 
-// onlyNulls deselects the rows in which the column is not null, in the row mask m for vector k.
-func onlyNulls(col *format.Column, m *kern.Mask, k int) {
+// OnlyNulls deselects the rows in which the column is not null, in the row mask m for vector k.
+func OnlyNulls(col *format.Column, m *kern.Mask, k int) {
 	valid, _ := col.Validity()
 	own := maskOf(valid, k)
 	m.AndNot(&own)
