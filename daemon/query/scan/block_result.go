@@ -14,15 +14,10 @@ import (
 // blockResult is the result of scanning one block: output columns and, for ORDER BY, a sort key for each row. In a
 // grouped query it is the block's partial aggregation.
 type blockResult struct {
-	n      int
-	nth    int     // index of the segment in Plan.segments
-	nths   []int32 // segment index per row, if the rows come from several segments
-	arrays []arrow.Array
+	outRows
 	stored *storedBlock // instead of arrays: a block in its stored form
 	block  *Part        // instead of arrays: a stored block received from another node
-	keys   index.RowKeys
 	part   *partial
-	bytes  int64
 }
 
 func (p *blockResult) Size() int64 {
@@ -30,14 +25,6 @@ func (p *blockResult) Size() int64 {
 		return 0
 	}
 	return p.bytes
-}
-
-// nthOf returns the index of a row's segment in Plan.segments.
-func (p *blockResult) nthOf(row int) int32 {
-	if p.nths == nil {
-		return int32(p.nth)
-	}
-	return p.nths[row]
 }
 
 // partial is a partial aggregation: a set of groups with their aggregate states.
@@ -53,7 +40,7 @@ type partial struct {
 
 // asResult wraps a partial aggregation as one block's scan result, which is valid until p is released.
 func (p *partial) asResult() *blockResult {
-	p.result = blockResult{part: p, bytes: p.Bytes()}
+	p.result = blockResult{outRows: outRows{bytes: p.Bytes()}, part: p}
 	return &p.result
 }
 
@@ -169,11 +156,33 @@ func (p *Plan) work(ctx context.Context, t task, accept format.Features, g *grou
 	return p.outputRows(s.Batch)
 }
 
-func (p *blockResult) measure() {
-	for _, a := range p.arrays {
-		p.bytes += eval.ArrayBytes(a)
+// outputRows computes the output of some rows or groups. With ORDER BY the result is a run, without the rows beyond
+// LIMIT + OFFSET.
+func (p *Plan) outputRows(rows *eval.Batch) (out *blockResult, err error) {
+	out = &blockResult{}
+	if len(p.order) > 0 {
+		out.keys, err = sortKeys(p.order, rows)
+		if err != nil {
+			return nil, err
+		}
+		if (p.grouped || p.isTop()) && int64(rows.N) > p.window() {
+			top := smallest(out.keys, int(p.window()))
+			rows = rows.Take(top)
+			out.keys = out.keys.Take(top)
+		}
 	}
-	p.bytes += p.keys.Bytes() + 4*int64(len(p.nths))
+
+	out.n = rows.N
+	out.arrays, err = p.project(rows)
+	if err != nil {
+		return nil, err
+	}
+	if len(p.order) == 0 {
+		out.measure()
+		return out, nil
+	}
+	out.outRows = *out.take(out.keys.Sort()[:min(int64(out.n), p.window())])
+	return out, nil
 }
 
 // project computes the output columns.

@@ -426,7 +426,7 @@ func (c *compiler) orderKeys(order []*expr.Expr, binderOf func(i int) *eval.Bind
 				e, schema.TypeText(n.Typ()))
 		}
 		o := c.p.q.OrderBy[i]
-		c.p.order = append(c.p.order, orderKey{n, o.Desc, o.NullsFirst})
+		c.p.order = append(c.p.order, orderKey{n: n, desc: o.Desc, nullsFirst: o.NullsFirst})
 		c.p.orderBy = append(c.p.orderBy, orderText(e, o))
 	}
 	return nil
@@ -476,7 +476,7 @@ func (c *compiler) output(b *eval.Binder) error {
 		c.p.output = c.sqlSchema()
 	}
 	c.p.listColumns()
-	c.p.topKey = newTopKey(c.p)
+	c.p.topKey = newTopKey(c.p.order, c.p.window())
 	return nil
 }
 

@@ -184,9 +184,9 @@ func (g *gather) inOrder(ctx context.Context) iter.Seq2[*chunk, error] {
 // result returns the rows of a chunk.
 func (it *chunk) result() *blockResult {
 	if it.block != nil {
-		return &blockResult{n: it.block.Count(), block: it.block}
+		return &blockResult{block: it.block}
 	}
-	return &blockResult{n: int(it.batch.NumRows()), arrays: it.batch.Columns()}
+	return &blockResult{outRows: outRows{n: int(it.batch.NumRows()), arrays: it.batch.Columns()}}
 }
 
 // text returns the EXPLAIN line that says which nodes scan the segments. It is empty for a purely local scan.

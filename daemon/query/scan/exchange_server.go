@@ -21,9 +21,9 @@ type chunk struct {
 	agg    int               // for members: index of the aggregate
 	batch  arrow.RecordBatch // nil: a block
 	block  *Part
-	run    *blockResult // on the coordinator: the sorted rows of batch
-	err    error        // instead of rows: the fragment failed in that segment
-	weight int64        // approximate memory use in bytes
+	run    *outRows // on the coordinator: the sorted rows of batch
+	err    error    // instead of rows: the fragment failed in that segment
+	weight int64    // approximate memory use in bytes
 }
 
 func (it *chunk) rows() int64 {
@@ -150,13 +150,12 @@ func sendSorted(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func
 	}
 
 	schema := rowSchema(p)
-	for run, err := range s.sorted(true /* withKeys */) {
+	for run, err := range s.runs() {
 		if err != nil {
 			return err
 		}
 		for from := 0; from < run.n; from += p.opts.BatchRows {
-			rows := runRange{run, from, min(run.n, from+p.opts.BatchRows)}
-			if err := put(sortedChunk(schema, rows)); err != nil {
+			if err := put(sortedChunk(schema, run, from, min(run.n, from+p.opts.BatchRows))); err != nil {
 				return err
 			}
 		}
@@ -165,17 +164,17 @@ func sendSorted(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func
 	return nil
 }
 
-// sortedChunk returns rows of a run with their sort columns.
-func sortedChunk(s *arrow.Schema, r runRange) chunk {
-	nths := make([]int32, r.rows())
+// sortedChunk returns the rows [from, to) of a run with their sort columns.
+func sortedChunk(s *arrow.Schema, run *outRows, from, to int) chunk {
+	nths := make([]int32, to-from)
 	for i := range nths {
-		nths[i] = r.run.nthOf(r.from + i)
+		nths[i] = run.nthOf(from + i)
 	}
-	data, offsets := r.keys().Binary()
-	arrays := append(slices.Clone(eval.SliceArrays(r.run.arrays, int64(r.from), int64(r.to))),
-		arrayOfBuffers(arrow.BinaryTypes.Binary, r.rows(), arrow.GetBytes(offsets), data),
-		arrayOfBuffers(arrow.PrimitiveTypes.Int32, r.rows(), arrow.GetBytes(nths)))
-	return batchChunk(frameRows, 0, s, arrays, r.rows())
+	data, offsets := index.KeyRange{Keys: &run.keys, From: from, To: to}.Binary()
+	arrays := append(slices.Clone(eval.SliceArrays(run.arrays, int64(from), int64(to))),
+		arrayOfBuffers(arrow.BinaryTypes.Binary, to-from, arrow.GetBytes(offsets), data),
+		arrayOfBuffers(arrow.PrimitiveTypes.Int32, to-from, arrow.GetBytes(nths)))
+	return batchChunk(frameRows, 0, s, arrays, to-from)
 }
 
 // arrayOfBuffers returns an array of n values without nulls.
@@ -198,7 +197,7 @@ func sendTop(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(ch
 		return err
 	}
 
-	run := &blockResult{n: len(rows), arrays: arrays}
+	run := &outRows{n: len(rows), arrays: arrays}
 	var keys []byte
 	var ends []int
 	for _, r := range rows {
@@ -207,7 +206,7 @@ func sendTop(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(ch
 		run.nths = append(run.nths, int32(r.t.nth))
 	}
 	run.keys = index.NewRowKeys(keys, ends)
-	return put(sortedChunk(rowSchema(p), wholeRun(run)))
+	return put(sortedChunk(rowSchema(p), run, 0, run.n))
 }
 
 // projectShown evaluates the select list on the input columns that nodes have sent for a distributed ORDER BY with

@@ -59,7 +59,7 @@ func (g *grouping) finish(ctx context.Context, part *partial) (f finishedGroups,
 		if err != nil {
 			return f, err
 		}
-		if v.Valid.Count() == v.N { // which is faster, and lets topGroups decide ties
+		if v.Valid.Count() == v.N { // which is faster, and lets topCandidates decide ties
 			v.Valid = nil
 		}
 		f.values = append(f.values, v)
@@ -82,9 +82,16 @@ func (g *grouping) finish(ctx context.Context, part *partial) (f finishedGroups,
 
 	if len(p.order) == 0 {
 		f.rows = f.rows[:min(int64(len(f.rows)), p.window())]
-	} else if p.hasTopGroups(len(f.rows)) {
-		f.rows, err = p.topGroups(ctx, f)
+		return f, nil
 	}
+	column := func(rows []int32, slot int) (*eval.Vec, error) {
+		b, err := p.groupBatch(ctx, f, rows, func(s int) bool { return s == slot })
+		if err != nil {
+			return nil, err
+		}
+		return b.Cols[slot].Vec, nil
+	}
+	f.rows, err = topCandidates(p.order, p.window(), f.rows, p.groupChunk(), column)
 	return f, err
 }
 
@@ -158,61 +165,4 @@ func (p *Plan) outputOfGroups(ctx context.Context, f finishedGroups) (*blockResu
 		return nil, err
 	}
 	return p.outputRows(rows)
-}
-
-// hasTopGroups reports whether ORDER BY has only columns, and LIMIT excludes some of n groups.
-func (p *Plan) hasTopGroups(n int) bool {
-	return p.topKey != nil && p.topKey.col != nil && p.window() > 0 && int64(n) > p.window()
-}
-
-// topGroups returns those of f.rows that may be in the result of ORDER BY with LIMIT, in ascending order. Each sort key
-// only decides among the groups that tie for the last place so far.
-func (p *Plan) topGroups(ctx context.Context, f finishedGroups) ([]int32, error) {
-	var top []int32
-	tied := f.rows
-	for _, o := range p.order {
-		k := topKey{desc: o.desc, nullsFirst: o.nullsFirst, alone: true}
-		prefixes, exact, err := p.groupPrefixes(ctx, f, tied, &k, o.n.(*eval.ColNode).Slot)
-		if err != nil {
-			return nil, err
-		}
-		_, bound := k.bestOf(newTopBound(int(p.window())-len(top)), prefixes)
-
-		rows := tied
-		tied = tied[:0]
-		for i, prefix := range prefixes {
-			if k.ordered(prefix) < bound {
-				top = append(top, rows[i])
-			} else if k.ordered(prefix) == bound {
-				tied = append(tied, rows[i])
-			}
-		}
-		if !exact || int64(len(top)+len(tied)) <= p.window() {
-			break
-		}
-	}
-
-	top = append(top, tied...)
-	slices.Sort(top)
-	return top, nil
-}
-
-// groupPrefixes is topKey.prefixes for one column of some groups.
-func (p *Plan) groupPrefixes(
-	ctx context.Context, f finishedGroups, rows []int32, k *topKey, slot int,
-) (all []int64, exact bool, _ error) {
-	all = make([]int64, 0, len(rows))
-	exact = true
-	mem := new(eval.Arena)
-	for some := range slices.Chunk(rows, p.groupChunk()) {
-		b, err := p.groupBatch(ctx, f, some, func(s int) bool { return s == slot })
-		if err != nil {
-			return nil, false, err
-		}
-		mem.Reset()
-		prefixes, isExact := k.prefixes(mem, b.Cols[slot].Vec.Expand())
-		all = append(all, prefixes...)
-		exact = exact && isExact
-	}
-	return all, exact, nil
 }

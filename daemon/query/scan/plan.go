@@ -174,12 +174,6 @@ const (
 	onDemand // the text of a search, which is only read in a segment without an index
 )
 
-// orderKey is one key of ORDER BY.
-type orderKey struct {
-	n                eval.Node
-	desc, nullsFirst bool
-}
-
 // Version returns the version of the table that the plan reads.
 func (p *Plan) Version() catalog.TableVersion {
 	return catalog.TableVersion{Table: p.snap.ID, Version: p.snap.Version}

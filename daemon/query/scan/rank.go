@@ -225,7 +225,7 @@ func (p *Plan) lowestScore(i int, bound *topBound) (floor float64) {
 	if p.q.Where == nil && p.scorers[i].Matches >= p.window() {
 		floor = math.SmallestNonzeroFloat64
 	}
-	if cutoff := bound.bound.Load(); cutoff != math.MaxInt64 {
+	if cutoff := bound.cutoff(); cutoff != math.MaxInt64 {
 		floor = max(floor, kern.Unrank(p.topKey.ordered(cutoff)))
 	}
 	return floor

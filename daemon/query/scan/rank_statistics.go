@@ -118,7 +118,7 @@ func (p *Plan) countBlock(ctx context.Context, t task) (*blockResult, error) {
 	}
 
 	column := &eval.Vec{Typ: arrow.PrimitiveTypes.Int64, N: len(counts), Ints: counts}
-	out := &blockResult{n: len(counts), arrays: []arrow.Array{column.Array()}}
+	out := &blockResult{outRows: outRows{n: len(counts), arrays: []arrow.Array{column.Array()}}}
 	out.measure()
 	return out, nil
 }

@@ -210,15 +210,23 @@ func (p *Plan) runSorted(results iter.Seq2[*blockResult, error], w *writer) erro
 	if err != nil {
 		return err
 	}
-	return s.emit(w)
+	for part, err := range s.rows() {
+		if err != nil {
+			return err
+		}
+		if err := w.writeSorted(part); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // collectSorted buffers the rows for an ORDER BY in a sorter, which drops rows that cannot be within LIMIT + OFFSET.
 func (p *Plan) collectSorted(results iter.Seq2[*blockResult, error], b *quota.Query) (*sorter, error) {
-	s := &sorter{p: p, budget: b}
+	s := newSorter(p.limits(b), p.window())
 	for result, err := range results {
 		if err == nil {
-			err = s.add(result)
+			err = s.add(&result.outRows)
 		}
 		if err != nil {
 			return nil, err
@@ -235,7 +243,7 @@ type writer struct {
 	yield     func(Part, error) bool
 	skip      int64 // rows of OFFSET to skip
 	remaining int64
-	waiting   []*blockResult
+	waiting   []*outRows
 	rows      int   // buffered rows
 	bytes     int64 // approximate size of the buffered rows
 	held      int64 // the part of bytes that is charged to budget
@@ -267,7 +275,7 @@ func (w *writer) write(arrays []arrow.Array, n int) error {
 	}
 	if to > from {
 		w.rows += int(to - from)
-		w.waiting = append(w.waiting, &blockResult{n: int(to - from), arrays: eval.SliceArrays(arrays, from, to)})
+		w.waiting = append(w.waiting, &outRows{n: int(to - from), arrays: eval.SliceArrays(arrays, from, to)})
 	}
 
 	hasRoom := w.rows < w.p.opts.BatchRows && w.bytes < maxWaitingRows && w.remaining > 0
@@ -285,6 +293,14 @@ func (w *writer) write(arrays []arrow.Array, n int) error {
 	}
 
 	return nil
+}
+
+// writeSorted writes a part of a sorted result at once. Collecting several would copy them on one core.
+func (w *writer) writeSorted(part *outRows) error {
+	if err := w.write(part.arrays, part.n); err != nil {
+		return err
+	}
+	return w.flush()
 }
 
 // flush yields the buffered rows.

@@ -38,20 +38,6 @@ func TestPoolBorrows(t *testing.T) {
 	b.Close()
 }
 
-// TestSorterWithoutLimitSortsOnce checks that ORDER BY without LIMIT does not sort again for
-// each block.
-func TestSorterWithoutLimitSortsOnce(t *testing.T) {
-	s := &sorter{p: &Plan{limit: math.MaxInt64}, budget: openPool(NewPool(math.MaxInt64, 1))}
-	for range 5 {
-		if err := s.add(&blockResult{n: 10 * defaultBatchRows, bytes: 1}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if len(s.runs) != 5 {
-		t.Errorf("%d results are held; want all 5", len(s.runs))
-	}
-}
-
 // TestBufferedRowsCount checks that the rows that wait to fill a batch count as query memory. Otherwise each client
 // that stops reading would keep maxWaitingRows outside the pool.
 func TestBufferedRowsCount(t *testing.T) {

@@ -2,7 +2,6 @@ package scan
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -153,13 +152,6 @@ func TestCanceledEarly(t *testing.T) {
 	cancel()
 	if _, err := New(ctx, l.snap, parse(t, `SELECT id FROM t`), Options{}); !fault.IsCode(err, fault.Canceled) {
 		t.Errorf("planning: %v; want CANCELED", err)
-	}
-
-	p := mustPlan(t, l, `SELECT id FROM t ORDER BY id`, Options{})
-	run := wholeRun(&blockResult{n: 1})
-	s := &sorter{p: p, budget: openQuery(ctx, p), runs: []runRange{run, run}}
-	if err := s.emit(nil); !errors.Is(err, context.Canceled) {
-		t.Errorf("sorting: %v; want %v", err, context.Canceled)
 	}
 }
 

@@ -3,28 +3,21 @@ package scan
 import (
 	"bytes"
 	"container/heap"
-	"fmt"
 	"iter"
 	"slices"
 
-	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/ordered"
-	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/index"
 )
-
-// ORDER BY takes two steps, both in all workers. Each block becomes a run: its output rows, sorted by their normalized
-// keys. Then the runs are merged; see sort_merge.go.
 
 // forSort is the clause that out-of-memory errors name for sorting.
 const forSort = "ORDER BY"
 
 // sortKeys encodes each row's ORDER BY values as one byte string, so that byte order is the requested order.
-func sortKeys(p *Plan, b *eval.Batch) (index.RowKeys, error) {
-	columns := make([]eval.SortColumn, len(p.order))
-	for i, o := range p.order {
+func sortKeys(order []orderKey, b *eval.Batch) (index.RowKeys, error) {
+	columns := make([]eval.SortColumn, len(order))
+	for i, o := range order {
 		v, err := b.Materialize(o.n)
 		if err != nil {
 			return index.RowKeys{}, err
@@ -32,34 +25,6 @@ func sortKeys(p *Plan, b *eval.Batch) (index.RowKeys, error) {
 		columns[i] = eval.SortColumn{Values: v, Desc: o.desc, NullsFirst: o.nullsFirst}
 	}
 	return eval.SortKeys(columns, b.N), nil
-}
-
-// outputRows computes the output of some rows or groups. With ORDER BY the result is a run, without the rows beyond
-// LIMIT + OFFSET.
-func (p *Plan) outputRows(rows *eval.Batch) (out *blockResult, err error) {
-	out = &blockResult{}
-	if len(p.order) > 0 {
-		out.keys, err = sortKeys(p, rows)
-		if err != nil {
-			return nil, err
-		}
-		if (p.grouped || p.isTop()) && int64(rows.N) > p.window() {
-			top := smallest(out.keys, int(p.window()))
-			rows = rows.Take(top)
-			out.keys = out.keys.Take(top)
-		}
-	}
-
-	out.n = rows.N
-	out.arrays, err = p.project(rows)
-	if err != nil {
-		return nil, err
-	}
-	if len(p.order) == 0 {
-		out.measure()
-		return out, nil
-	}
-	return out.take(out.keys.Sort()[:min(int64(out.n), p.window())]), nil
 }
 
 // smallest returns the rows with the n smallest sort keys, in row order. Among equal keys, the earlier row counts as
@@ -108,48 +73,61 @@ func (h *topHeap) Pop() any {
 // sorter is the in-memory sort for ORDER BY. It holds runs, up to about twice LIMIT + OFFSET rows. It is not safe for
 // concurrent use.
 type sorter struct {
-	p      *Plan
-	budget *quota.Query
+	limits ordered.Limits
+	window int64
 
-	runs []runRange
-	rows int64
-	held int64
+	inputs []runRange
+	count  int64 // rows in runs
+	held   int64
 }
 
-// add takes a run; see outputRows. Among equal keys, its rows follow those of earlier runs.
-func (s *sorter) add(run *blockResult) error {
+// newSorter returns a sorter for the first window rows: LIMIT + OFFSET.
+func newSorter(limits ordered.Limits, window int64) *sorter {
+	return &sorter{limits: limits, window: window}
+}
+
+// compactSlack keeps a sorter with a small window from compacting after each run.
+const compactSlack = 16 << 10
+
+// add takes a run. Among equal keys, its rows follow those of earlier runs.
+func (s *sorter) add(run *outRows) error {
 	if err := s.hold(run); err != nil {
 		return err
 	}
-	if s.rows/2-defaultBatchRows > s.p.window() { // avoids an overflow of 2*window
+	if s.count/2-compactSlack > s.window { // avoids an overflow of 2*window
 		return s.compact()
 	}
 	return nil
 }
 
-func (s *sorter) hold(run *blockResult) error {
+func (s *sorter) hold(run *outRows) error {
 	if run.n == 0 {
 		return nil
 	}
-	s.runs = append(s.runs, wholeRun(run))
-	s.rows += int64(run.n)
+	s.inputs = append(s.inputs, wholeRun(run))
+	s.count += int64(run.n)
 	s.held += run.bytes
-	return s.budget.Take(run.bytes, forSort)
+	return s.limits.Budget.Take(run.bytes, forSort)
 }
 
-// sorted yields the first LIMIT + OFFSET rows in order, in several parts. withKeys makes each part a run.
-func (s *sorter) sorted(withKeys bool) iter.Seq2[*blockResult, error] {
-	if len(s.runs) == 1 {
-		return ordered.WithoutErrors([]*blockResult{s.runs[0].run})
+// rows yields the first LIMIT + OFFSET rows in order, in several parts.
+func (s *sorter) rows() iter.Seq2[*outRows, error] { return s.sorted(false /* withKeys */) }
+
+// runs is like rows, but each part is a run.
+func (s *sorter) runs() iter.Seq2[*outRows, error] { return s.sorted(true /* withKeys */) }
+
+func (s *sorter) sorted(withKeys bool) iter.Seq2[*outRows, error] {
+	if len(s.inputs) == 1 {
+		return ordered.WithoutErrors([]*outRows{s.inputs[0].run})
 	}
-	m := &runMerge{p: s.p, budget: s.budget, inputs: s.runs, withKeys: withKeys}
-	return m.results(s.p.window())
+	m := &runMerge{limits: s.limits, inputs: s.inputs, withKeys: withKeys}
+	return m.results(s.window)
 }
 
 // compact drops the rows beyond LIMIT + OFFSET.
 func (s *sorter) compact() error {
-	kept := sorter{p: s.p, budget: s.budget}
-	for run, err := range s.sorted(true /* withKeys */) {
+	kept := sorter{limits: s.limits, window: s.window}
+	for run, err := range s.runs() {
 		if err != nil {
 			return err
 		}
@@ -159,52 +137,11 @@ func (s *sorter) compact() error {
 	}
 	freed := s.held
 	*s = kept
-	return s.budget.Take(-freed, forSort)
+	return s.limits.Budget.Take(-freed, forSort)
 }
 
-// emit writes all rows in order.
-func (s *sorter) emit(w *writer) error {
-	for part, err := range s.sorted(false /* withKeys */) {
-		if err != nil {
-			return err
-		}
-		if err := w.writeSorted(part); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// writeSorted writes a part of a sorted result at once. Collecting several would copy them on one core.
-func (w *writer) writeSorted(part *blockResult) error {
-	if err := w.write(part.arrays, part.n); err != nil {
-		return err
-	}
-	return w.flush()
-}
-
-// joined concatenates block results, without their sort keys.
-func joined(results []*blockResult) (*blockResult, error) {
-	if len(results) == 1 {
-		return results[0], nil
-	}
-
-	out := &blockResult{}
-	for _, p := range results {
-		out.n += p.n
-	}
-
-	for col := range results[0].arrays {
-		parts := make([]arrow.Array, len(results))
-		for i, p := range results {
-			parts[i] = p.arrays[col]
-		}
-		a, err := array.Concatenate(parts, eval.Mem)
-		if err != nil {
-			return nil, fmt.Errorf("join %d rows: %w", out.n, err)
-		}
-		out.arrays = append(out.arrays, a)
-	}
-
-	return out, nil
+// orderKey is one key of ORDER BY.
+type orderKey struct {
+	n                eval.Node
+	desc, nullsFirst bool
 }

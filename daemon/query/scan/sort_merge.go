@@ -10,7 +10,6 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/ordered"
-	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/index"
 )
 
@@ -26,11 +25,11 @@ import (
 
 // runRange is the rows [from, to) of a sorted run.
 type runRange struct {
-	run      *blockResult
+	run      *outRows
 	from, to int
 }
 
-func wholeRun(run *blockResult) runRange { return runRange{run, 0, run.n} }
+func wholeRun(run *outRows) runRange { return runRange{run, 0, run.n} }
 
 func (r runRange) rows() int { return r.to - r.from }
 
@@ -56,25 +55,24 @@ type mergePartition struct{ from, to *splitter }
 
 // runMerge is a parallel merge of sorted runs.
 type runMerge struct {
-	p        *Plan
-	budget   *quota.Query
+	limits   ordered.Limits
 	inputs   []runRange // not empty ones, in the order that decides among equal keys
 	withKeys bool       // the results have keys and segments, and so are runs again
 }
 
 // results yields the first rows of the merged runs, up to limit, in several parts.
-func (m *runMerge) results(limit int64) iter.Seq2[*blockResult, error] {
-	return func(yield func(*blockResult, error) bool) {
+func (m *runMerge) results(limit int64) iter.Seq2[*outRows, error] {
+	return func(yield func(*outRows, error) bool) {
 		if len(m.inputs) == 0 || limit == 0 {
 			return
 		}
-		workers := &ordered.Workers[mergePartition, *blockResult]{
-			HeldBytes: heldBytes(m.p),
-			Budget:    m.budget,
+		workers := &ordered.Workers[mergePartition, *outRows]{
+			HeldBytes: m.limits.HeldBytes,
+			Budget:    m.limits.Budget,
 			Work:      m.merge,
 			Drains:    true,
 		}
-		for part, err := range workers.Run(m.budget.Context(), ordered.WithoutErrors(m.partitions())) {
+		for part, err := range workers.Run(m.limits.Budget.Context(), ordered.WithoutErrors(m.partitions())) {
 			if err != nil {
 				yield(nil, err)
 				return
@@ -109,8 +107,8 @@ func (m *runMerge) partitionRows() int {
 	}
 	rowBytes = max(1, rowBytes/rows)
 
-	maxBytes := min(m.p.opts.Pool.TaskBytes()/(2*mergeCopies), heldBytes(m.p)/int64(2*m.budget.Workers()))
-	wanted := max(2*m.p.opts.BatchRows, rangeRows*len(m.inputs))
+	maxBytes := min(m.limits.Pool.TaskBytes()/(2*mergeCopies), m.limits.HeldBytes/int64(2*m.limits.Budget.Workers()))
+	wanted := max(2*m.limits.BatchRows, rangeRows*len(m.inputs))
 	return min(wanted, max(1, int(maxBytes/rowBytes)))
 }
 
@@ -159,8 +157,8 @@ func (m *runMerge) cut(input int, s splitter) int {
 
 // merge returns the sorted rows of a partition. It concatenates the ranges of all runs and sorts them again, because a
 // radix sort within the cache is faster than a tree of comparisons.
-func (m *runMerge) merge(_ context.Context, part mergePartition) (*blockResult, error) {
-	var pieces []*blockResult
+func (m *runMerge) merge(_ context.Context, part mergePartition) (*outRows, error) {
+	var pieces []*outRows
 	var keys []index.KeyRange
 	var nths []int32
 	size := int64(0)
@@ -175,7 +173,7 @@ func (m *runMerge) merge(_ context.Context, part mergePartition) (*blockResult, 
 			continue
 		}
 
-		piece := &blockResult{n: in.rows(), arrays: eval.SliceArrays(in.run.arrays, int64(in.from), int64(in.to))}
+		piece := &outRows{n: in.rows(), arrays: eval.SliceArrays(in.run.arrays, int64(in.from), int64(in.to))}
 		pieces = append(pieces, piece)
 		keys = append(keys, in.keys())
 		size += in.keys().Bytes()
@@ -188,11 +186,11 @@ func (m *runMerge) merge(_ context.Context, part mergePartition) (*blockResult, 
 	}
 
 	// A partition exceeds the memory of a task only if its rows are much wider than the average.
-	if excess := mergeCopies*size - m.p.opts.Pool.TaskBytes(); excess > 0 {
-		if err := m.budget.Take(excess, forSort); err != nil {
+	if excess := mergeCopies*size - m.limits.Pool.TaskBytes(); excess > 0 {
+		if err := m.limits.Budget.Take(excess, forSort); err != nil {
 			return nil, err
 		}
-		defer m.budget.Take(-excess, forSort)
+		defer m.limits.Budget.Take(-excess, forSort)
 	}
 
 	all, err := joined(pieces)
@@ -206,20 +204,4 @@ func (m *runMerge) merge(_ context.Context, part mergePartition) (*blockResult, 
 		all.nths = nths
 	}
 	return all.take(order), nil
-}
-
-// take returns a copy of the given rows.
-func (p *blockResult) take(rows []int32) *blockResult {
-	out := &blockResult{n: len(rows)}
-	for _, a := range p.arrays {
-		out.arrays = append(out.arrays, eval.TakeArray(a, rows))
-	}
-	if p.keys.Len() > 0 {
-		out.keys = p.keys.Take(rows)
-	}
-	if p.nths != nil {
-		out.nths = eval.Gather(p.nths, rows)
-	}
-	out.measure()
-	return out
 }

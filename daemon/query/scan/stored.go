@@ -134,7 +134,7 @@ func (p *Plan) storedResult(
 		return nil, readError(t, err)
 	}
 
-	out := &blockResult{n: t.rows, stored: b, bytes: int64(len(mask))}
+	out := &blockResult{outRows: outRows{n: t.rows, bytes: int64(len(mask))}, stored: b}
 	if mask != nil {
 		out.n = mask.Count()
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/daemon/query/readahead"
 	"github.com/tarnlake/tarn/format"
-	"github.com/tarnlake/tarn/format/kern"
 	"github.com/tarnlake/tarn/index"
 )
 
@@ -126,7 +125,7 @@ func findTopRows(ctx context.Context, p *Plan, o Opener, b *quota.Query) ([]topR
 	find := func(ctx context.Context, t rankedTask) (*topResult, error) {
 		defer p.opts.Meter.Done(t.count())
 		defer p.opts.Meter.AddBusy(time.Now())
-		if p.analyzed != nil && !bound.excludes(t) {
+		if p.analyzed != nil && !bound.excludes(t.best) {
 			p.analyzed.add(t.task)
 		}
 		return findTopInBlock(ctx, p, t, bound)
@@ -136,7 +135,7 @@ func findTopRows(ctx context.Context, p *Plan, o Opener, b *quota.Query) ([]topR
 			return bestFirst(p, p.markingSmall(b, p.tasksOf(ctx, o, 0, p.rankedSegments(bound))), bound)
 		},
 		need: func(ctx context.Context, t rankedTask) readahead.Need {
-			if bound.excludes(t) {
+			if bound.excludes(t.best) {
 				return readahead.Need{Reader: t.r}
 			}
 			return p.need(ctx, t.task)
@@ -187,7 +186,7 @@ func findTopInBlock(ctx context.Context, p *Plan, t rankedTask, bound *topBound)
 		return nil, err
 	}
 
-	if bound.excludes(t) && (t.all || !eval.MayFail(p.filter)) {
+	if bound.excludes(t.best) && (t.all || !eval.MayFail(p.filter)) {
 		// whether a filter fails must not depend on the order of blocks
 		return nil, nil
 	}
@@ -231,7 +230,7 @@ func cutToTop(ctx context.Context, p *Plan, t task, s *selection, bound *topBoun
 		if err := p.read(ctx, t, s, forTop); err != nil {
 			return keys, err
 		}
-		if some, err := p.topKey.cut(s, bound); !some || err != nil {
+		if some, err := p.topKey.cut(&s.Selection, bound); !some || err != nil {
 			return keys, err
 		}
 	}
@@ -241,41 +240,13 @@ func cutToTop(ctx context.Context, p *Plan, t task, s *selection, bound *topBoun
 		return keys, err
 	}
 
-	keys, err := sortKeys(p, s.Batch)
+	keys, err := sortKeys(p.order, s.Batch)
 	if err != nil || int64(s.N) <= p.window() {
 		return keys, err
 	}
 	best := smallest(keys, int(p.window()))
 	s.Keep(best)
 	return keys.Take(best), nil
-}
-
-// cut drops the rows whose first ORDER BY key sorts after the current top-N cutoff, or after the block's first LIMIT +
-// OFFSET rows. It reports whether any row is left.
-func (k *topKey) cut(s *selection, bound *topBound) (some bool, err error) {
-	if k.col != nil && s.Rows == nil && s.Cols[k.col.Slot].Vec == nil {
-		masks := s.Masked().Masks
-		k.dropPast(bound, &s.Cols[k.col.Slot], masks)
-		left := kern.CountMasks(masks)
-		if left == 0 {
-			return false, nil
-		}
-		if left < s.N {
-			s.SetMasks(masks, left)
-		}
-	}
-
-	s.Compact()
-	prefixes, exact, err := k.prefixesIn(s)
-	if err != nil {
-		return false, err
-	}
-
-	if rows := k.top(bound, prefixes, exact); len(rows) < s.N {
-		s.Keep(rows)
-	}
-
-	return s.N > 0, nil
 }
 
 // topRows collects all blocks' candidate rows for ORDER BY with LIMIT, up to about twice LIMIT + OFFSET.
@@ -312,17 +283,17 @@ func readTopRows(
 	ctx context.Context, p *Plan, rows []topRow, b *quota.Query, output func(*eval.Batch) ([]arrow.Array, error),
 ) ([]arrow.Array, error) {
 	blocks, places := byBlock(rows)
-	read := func(ctx context.Context, places []rowPlace) (*blockResult, error) {
+	read := func(ctx context.Context, places []rowPlace) (*outRows, error) {
 		return readPlaces(ctx, p, places, output)
 	}
 
-	scan := blockScan[[]rowPlace, *blockResult]{
+	scan := blockScan[[]rowPlace, *outRows]{
 		tasks: func(context.Context) iter.Seq2[[]rowPlace, error] { return ordered.WithoutErrors(blocks) },
 		need:  p.needOfPlaces,
 		work:  read,
 		brief: true,
 	}
-	var parts []*blockResult
+	var parts []*outRows
 	for part, err := range scan.run(ctx, p, b) {
 		if err == nil {
 			err = b.Take(part.bytes, forSort)
@@ -381,7 +352,7 @@ func byBlock(rows []topRow) (blocks [][]rowPlace, places []int32) {
 // readPlaces computes the output columns for the given rows of one block.
 func readPlaces(
 	ctx context.Context, p *Plan, places []rowPlace, output func(*eval.Batch) ([]arrow.Array, error),
-) (*blockResult, error) {
+) (*outRows, error) {
 	t := places[0].t
 	s := newSelection(ctx, p, t)
 	defer s.release()
@@ -390,7 +361,7 @@ func readPlaces(
 	if err := p.readSlots(ctx, t, s, p.shown); err != nil {
 		return nil, err
 	}
-	out := &blockResult{n: s.N}
+	out := &outRows{n: s.N}
 	var err error
 	out.arrays, err = output(s.Batch)
 	out.measure()
@@ -416,7 +387,7 @@ func bestFirst(p *Plan, tasks iter.Seq2[task, error], bound *topBound) iter.Seq2
 		segments := 0 // whose blocks are all in some
 		flush := func() bool {
 			slices.SortStableFunc(some, func(a, b rankedTask) int { return cmp.Compare(a.best, b.best) })
-			bound.lowerTo(some)
+			lowerByZones(bound, some)
 			for _, t := range some {
 				if !yield(t, nil) {
 					return false
@@ -457,6 +428,22 @@ func bestFirst(p *Plan, tasks iter.Seq2[task, error], bound *topBound) iter.Seq2
 	}
 }
 
+// lowerByZones tightens the top-N bound if enough blocks certainly contain their zone map's best sort key. Blocks must
+// be sorted by that key.
+func lowerByZones(t *topBound, blocks []rankedTask) {
+	enough := 0
+	for _, b := range blocks {
+		if !b.attained {
+			continue
+		}
+		enough++
+		if enough == t.window {
+			t.lower(b.best)
+			return
+		}
+	}
+}
+
 // leadingNulls counts the nulls of a single sort key with NULLS FIRST, which is PostgreSQL's order for DESC. They tie,
 // so the first ones in the table win, and the blocks after them need not be read.
 type leadingNulls struct {
@@ -486,29 +473,3 @@ const (
 	sortedTasks    = 4096
 	sortedSegments = 16
 )
-
-// best returns the best sort key that a zone map allows, and whether a row certainly has that key.
-func (k *topKey) best(zoneOf zones) (best int64, has bool) {
-	if k == nil || k.col == nil {
-		return minPrefix, false
-	}
-
-	z, ok := zoneOf(k.col.Field) // an error counts as unknown
-	bound := z.Min
-	exact := z.MinExact
-	if k.desc {
-		bound = z.Max
-		exact = z.MaxExact
-	}
-
-	if !ok || (z.Nulls > 0 && k.nullsFirst) || bound == nil {
-		return minPrefix, false
-	}
-
-	prefix, ok := eval.PrefixOfKey(k.col.T, bound)
-	if !ok {
-		return minPrefix, false
-	}
-
-	return k.ordered(prefix), exact
-}

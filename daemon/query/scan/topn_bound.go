@@ -2,12 +2,15 @@ package scan
 
 import (
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/filter"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/format/kern"
+	"github.com/tarnlake/tarn/index"
 )
 
 // topBound is the cutoff for ORDER BY with LIMIT, shared by all workers: once LIMIT + OFFSET rows are known, rows and
@@ -21,6 +24,7 @@ type topBound struct {
 	best eval.IntHeap // best values of all blocks so far; at most window values
 }
 
+// newTopBound returns the cutoff for the first window rows: LIMIT + OFFSET.
 func newTopBound(window int) *topBound {
 	t := &topBound{window: window}
 	t.bound.Store(math.MaxInt64)
@@ -42,24 +46,11 @@ func (t *topBound) add(rows []eval.RowValue) {
 	}
 }
 
-// lowerTo tightens the top-N bound if enough blocks certainly contain their zone map's best sort key. Blocks must be
-// sorted by that key.
-func (t *topBound) lowerTo(blocks []rankedTask) {
-	enough := 0
-	for _, b := range blocks {
-		if !b.attained {
-			continue
-		}
-		enough++
-		if enough == t.window {
-			t.lower(b.best)
-			return
-		}
-	}
-}
+// excludes reports whether rows whose best abbreviated key is best all sort after the top-N cutoff.
+func (t *topBound) excludes(best int64) bool { return best > t.bound.Load() }
 
-// excludes reports whether a block's zone map shows that all its rows sort after the top-N cutoff.
-func (t *topBound) excludes(b rankedTask) bool { return b.best > t.bound.Load() }
+// cutoff returns an abbreviated sort key that no result row exceeds, or math.MaxInt64.
+func (t *topBound) cutoff() int64 { return t.bound.Load() }
 
 // lower sets the top-N bound to v if v is smaller.
 func (t *topBound) lower(v int64) {
@@ -87,18 +78,18 @@ const minPrefix = math.MinInt64
 
 // newTopKey returns the first ORDER BY key if a top-N query can drop rows by it early, or nil. The other keys must be
 // plain columns, because an expression may fail, and the rows that it is evaluated for would depend on block order.
-func newTopKey(p *Plan) *topKey {
-	if len(p.order) == 0 || p.window() > maxTop {
+func newTopKey(order []orderKey, window int64) *topKey {
+	if len(order) == 0 || window > maxTop {
 		return nil
 	}
-	for _, o := range p.order[1:] {
+	for _, o := range order[1:] {
 		if _, isCol := o.n.(*eval.ColNode); !isCol {
 			return nil
 		}
 	}
-	o := p.order[0]
+	o := order[0]
 	col, _ := o.n.(*eval.ColNode)
-	return &topKey{Node: o.n, col: col, desc: o.desc, nullsFirst: o.nullsFirst, alone: len(p.order) == 1}
+	return &topKey{Node: o.n, col: col, desc: o.desc, nullsFirst: o.nullsFirst, alone: len(order) == 1}
 }
 
 // maxTop is the largest LIMIT + OFFSET for which the top-N algorithm is used.
@@ -112,9 +103,63 @@ func (k *topKey) ordered(v int64) int64 {
 	return v
 }
 
+// best returns the best sort key that a zone map allows, and whether a row certainly has that key.
+func (k *topKey) best(zoneOf func(field int32) (index.Zone, bool)) (best int64, has bool) {
+	if k == nil || k.col == nil {
+		return minPrefix, false
+	}
+
+	z, ok := zoneOf(k.col.Field) // an error counts as unknown
+	bound := z.Min
+	exact := z.MinExact
+	if k.desc {
+		bound = z.Max
+		exact = z.MaxExact
+	}
+
+	if !ok || (z.Nulls > 0 && k.nullsFirst) || bound == nil {
+		return minPrefix, false
+	}
+
+	prefix, ok := eval.PrefixOfKey(k.col.T, bound)
+	if !ok {
+		return minPrefix, false
+	}
+
+	return k.ordered(prefix), exact
+}
+
+// cut drops the rows whose first ORDER BY key sorts after the current top-N cutoff, or after the block's first LIMIT +
+// OFFSET rows. It reports whether any row is left.
+func (k *topKey) cut(s *filter.Selection, bound *topBound) (some bool, err error) {
+	if k.col != nil && s.Rows == nil && s.Cols[k.col.Slot].Vec == nil {
+		masks := s.Masked().Masks
+		k.dropPast(bound, &s.Cols[k.col.Slot], masks)
+		left := kern.CountMasks(masks)
+		if left == 0 {
+			return false, nil
+		}
+		if left < s.N {
+			s.SetMasks(masks, left)
+		}
+	}
+
+	s.Compact()
+	prefixes, exact, err := k.prefixesIn(s)
+	if err != nil {
+		return false, err
+	}
+
+	if rows := k.top(bound, prefixes, exact); len(rows) < s.N {
+		s.Keep(rows)
+	}
+
+	return s.N > 0, nil
+}
+
 // prefixesIn returns each selected row's first ORDER BY key, abbreviated to an int64, in the arena of s. exact
 // means that rows with equal abbreviations tie in ORDER BY.
-func (k *topKey) prefixesIn(s *selection) (prefixes []int64, exact bool, err error) {
+func (k *topKey) prefixesIn(s *filter.Selection) (prefixes []int64, exact bool, err error) {
 	if text := k.plainText(s); text != nil {
 		prefixes = eval.Allocate[int64](&s.Arena, s.N)
 		text.Heads(prefixes)
@@ -130,7 +175,7 @@ func (k *topKey) prefixesIn(s *selection) (prefixes []int64, exact bool, err err
 
 // plainText returns the first ORDER BY key's encoded string column if it has neither dictionary nor nulls and the whole
 // block is selected, or nil. Its leading bytes can be read without decoding.
-func (k *topKey) plainText(s *selection) *codec.Text {
+func (k *topKey) plainText(s *filter.Selection) *codec.Text {
 	if k.col == nil || s.Rows != nil {
 		return nil
 	}
@@ -269,4 +314,63 @@ func (k *topKey) bestOf(t *topBound, prefixes []int64) (best *eval.IntHeap, boun
 	}
 
 	return best, bound
+}
+
+// columnReader returns some rows of the column in a slot.
+type columnReader func(rows []int32, slot int) (*eval.Vec, error)
+
+// topCandidates returns those of some ascending rows that may be among the first window, reusing their memory. It reads
+// up to step rows at a time, and each sort key only for the rows that tie for the last place so far. It keeps all rows
+// unless each key is a column.
+func topCandidates(order []orderKey, window int64, rows []int32, step int, read columnReader) ([]int32, error) {
+	first := newTopKey(order, window)
+	if first == nil || first.col == nil || window == 0 || int64(len(rows)) <= window {
+		return rows, nil
+	}
+
+	var top []int32
+	tied := rows
+	for _, o := range order {
+		k := topKey{col: o.n.(*eval.ColNode), desc: o.desc, nullsFirst: o.nullsFirst, alone: true}
+		prefixes, exact, err := k.readPrefixes(tied, step, read)
+		if err != nil {
+			return nil, err
+		}
+
+		_, bound := k.bestOf(newTopBound(int(window)-len(top)), prefixes)
+		rows := tied
+		tied = tied[:0]
+		for i, prefix := range prefixes {
+			if k.ordered(prefix) < bound {
+				top = append(top, rows[i])
+			} else if k.ordered(prefix) == bound {
+				tied = append(tied, rows[i])
+			}
+		}
+		if !exact || int64(len(top)+len(tied)) <= window {
+			break
+		}
+	}
+
+	top = append(top, tied...)
+	slices.Sort(top)
+	return top, nil
+}
+
+// readPrefixes is like prefixes, for some rows of the key's column.
+func (k *topKey) readPrefixes(rows []int32, step int, read columnReader) (all []int64, exact bool, _ error) {
+	all = make([]int64, 0, len(rows))
+	exact = true
+	mem := new(eval.Arena)
+	for some := range slices.Chunk(rows, step) {
+		v, err := read(some, k.col.Slot)
+		if err != nil {
+			return nil, false, err
+		}
+		mem.Reset()
+		prefixes, isExact := k.prefixes(mem, v.Expand())
+		all = append(all, prefixes...)
+		exact = exact && isExact
+	}
+	return all, exact, nil
 }

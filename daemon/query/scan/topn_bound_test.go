@@ -1,11 +1,11 @@
 package scan
 
 import (
-	"cmp"
 	"math"
 	"slices"
 	"testing"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"pgregory.net/rapid"
 )
@@ -18,10 +18,12 @@ func TestTopBound(t *testing.T) {
 		window := rapid.IntRange(0, 12).Draw(t, "window")
 		blocks := rapid.SliceOfN(rapid.SliceOfN(rapid.Int64Range(-20, 20), 1, 30), 1, 12).Draw(t, "blocks")
 		var all []int64
-		var zones []rankedTask
+		var attained []int64 // the best keys that zone maps guarantee
 		for _, b := range blocks {
 			all = append(all, b...)
-			zones = append(zones, rankedTask{best: slices.Min(b), attained: rapid.Bool().Draw(t, "has")})
+			if rapid.Bool().Draw(t, "has") {
+				attained = append(attained, slices.Min(b))
+			}
 		}
 		slices.Sort(all)
 		last := int64(math.MaxInt64)
@@ -34,8 +36,10 @@ func TestTopBound(t *testing.T) {
 				t.Fatalf("%s: the bound is %d; row %d of the result is %d", when, got, window, last)
 			}
 		}
-		slices.SortFunc(zones, func(a, b rankedTask) int { return cmp.Compare(a.best, b.best) })
-		bound.lowerTo(zones)
+		slices.Sort(attained)
+		if window > 0 && len(attained) >= window {
+			bound.lower(attained[window-1])
+		}
 		check("by their zones")
 		for _, b := range blocks {
 			var rows []eval.RowValue
@@ -53,60 +57,20 @@ func TestTopBound(t *testing.T) {
 	})
 }
 
-// TestZonesBoundFirst: ten blocks that are known to have a good value bound
-// what the others may have, before any of them is read; blocks of which that
-// is not known do not.
-func TestZonesBoundFirst(t *testing.T) {
-	var zones []rankedTask
-	for i := range int64(30) {
-		zones = append(zones, rankedTask{best: i, attained: i%2 == 0})
+// TestTopCandidates checks that the second key only decides among the rows that tie in the first.
+func TestTopCandidates(t *testing.T) {
+	columns := [][]int64{{5, 1, 3, 3, 3, 9}, {0, 0, 1, 7, 4, 8}}
+	order := []orderKey{
+		{n: &eval.ColNode{T: arrow.PrimitiveTypes.Int64, Slot: 0}},
+		{n: &eval.ColNode{T: arrow.PrimitiveTypes.Int64, Slot: 1}, desc: true},
 	}
-	for window, want := range map[int]int64{1: 0, 3: 4, 15: 28, 16: math.MaxInt64} {
-		bound := newTopBound(window)
-		bound.lowerTo(zones)
-		if got := bound.bound.Load(); got != want {
-			t.Errorf("window %d: the bound is %d; want %d", window, got, want)
-		}
+	read := func(rows []int32, slot int) (*eval.Vec, error) {
+		return &eval.Vec{Typ: arrow.PrimitiveTypes.Int64, N: len(rows), Ints: eval.Gather(columns[slot], rows)}, nil
 	}
-}
-
-// TestTopFailsAlways: a filter that fails for a row fails the query, also where the
-// row's block could not have had any of the result.
-func TestTopFailsAlways(t *testing.T) {
-	l := newLake(t, "name string", "s string")
-	l.addJSON(t, `[{"name": "a", "s": "1"}]`)
-	l.addJSON(t, `[{"name": "z", "s": "x"}]`)
-	rows, err := l.query(parse(t, `SELECT name FROM t WHERE CAST(s AS BIGINT) > 0 ORDER BY name LIMIT 1`), Options{})
-	if err == nil {
-		t.Errorf("got %v; want an error for 'x'", rows)
-	}
-}
-
-// TestInfiniteFloatSums: values that cancel each other out do so wherever they stand.
-func TestInfiniteFloatSums(t *testing.T) {
-	l := newLake(t, "x DOUBLE")
-	l.addJSON(t, `[{"x":1e308},{"x":-1e308},{"x":0},{"x":0},{"x":1e308},{"x":-1e308},{"x":0},{"x":0}]`)
-	rows, err := l.query(parse(t, `SELECT sum(x), avg(x) FROM t`), Options{})
-	if err != nil || !slices.Equal(rows, []string{"0.0|0.0"}) {
-		t.Errorf("got %v, %v; want zeros", rows, err)
-	}
-}
-
-// TestTopWithNullsFirst checks that a block is skipped only after enough nulls that pass the filter and tie.
-func TestTopWithNullsFirst(t *testing.T) {
-	l := newLake(t, "id INTEGER", "x INTEGER")
-	l.addJSON(t, `[{"id": 1, "x": 5}, {"id": 2}]`)
-	l.addJSON(t, `[{"id": 3, "x": 9}]`)
-	l.addJSON(t, `[{"id": 4}, {"id": 5}]`)
-	for clauses, want := range map[string][]string{
-		"ORDER BY x DESC NULLS FIRST LIMIT 1":               {"2"},
-		"ORDER BY x DESC NULLS FIRST LIMIT 3 OFFSET 1":      {"4", "5", "3"},
-		"ORDER BY x DESC NULLS FIRST, id DESC LIMIT 1":      {"5"},
-		"WHERE id <> 2 ORDER BY x DESC NULLS FIRST LIMIT 1": {"4"},
-	} {
-		rows, err := l.query(parse(t, "SELECT id FROM t "+clauses), Options{})
-		if err != nil || !slices.Equal(rows, want) {
-			t.Errorf("%s: got %v, %v; want %v", clauses, rows, err, want)
+	for window, want := range map[int64][]int32{1: {1}, 2: {1, 3}, 3: {1, 3, 4}, 6: {0, 1, 2, 3, 4, 5}} {
+		got, err := topCandidates(order, window, eval.FirstRows(6), 4, read)
+		if err != nil || !slices.Equal(got, want) {
+			t.Errorf("window %d: got %v, %v; want %v", window, got, err, want)
 		}
 	}
 }

@@ -110,7 +110,7 @@ func (p *Plan) rankedSegments(bound *topBound) iter.Seq2[int, *catalog.Segment] 
 	}
 	return func(yield func(int, *catalog.Segment) bool) {
 		for i, best := range ascending(len(p.segments), func(i int) int64 { return p.bestKeyOf(p.segments[i]) }) {
-			if bound.excludes(rankedTask{best: best}) {
+			if bound.excludes(best) {
 				p.opts.Meter.Done(p.segments[i].Rows)
 			} else if !yield(i, p.segments[i]) {
 				return

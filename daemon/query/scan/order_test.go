@@ -45,24 +45,3 @@ func TestSortInPartitions(t *testing.T) {
 		}
 	}
 }
-
-// TestPartitionsDivideEqualKeys checks that skewed keys do not leave the merge to one worker.
-func TestPartitionsDivideEqualKeys(t *testing.T) {
-	l := numbers(t, 4, 5000)
-	p := mustPlan(t, l, `SELECT id FROM t ORDER BY id < 100`, Options{BatchRows: 1000})
-	b := openQuery(t.Context(), p)
-	defer b.Close()
-	s, err := p.collectSorted(p.blockResults(t.Context(), l, 0, nil, b), b)
-	if err != nil {
-		t.Fatal(err)
-	}
-	target := (&runMerge{p: p, budget: b, inputs: s.runs}).partitionRows()
-	for part, err := range s.sorted(false /* withKeys */) {
-		if err != nil {
-			t.Fatal(err)
-		}
-		if part.n > 2*target {
-			t.Errorf("a partition has %d rows; want about %d", part.n, target)
-		}
-	}
-}
