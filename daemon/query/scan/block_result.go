@@ -7,6 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/sorting"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
 )
@@ -14,7 +15,7 @@ import (
 // blockResult is the result of scanning one block: output columns and, for ORDER BY, a sort key for each row. In a
 // grouped query it is the block's partial aggregation.
 type blockResult struct {
-	outRows
+	sorting.Rows
 	stored *storedBlock // instead of arrays: a block in its stored form
 	block  *Part        // instead of arrays: a stored block received from another node
 	part   *partial
@@ -24,7 +25,7 @@ func (p *blockResult) Size() int64 {
 	if p == nil {
 		return 0
 	}
-	return p.bytes
+	return p.Bytes
 }
 
 // partial is a partial aggregation: a set of groups with their aggregate states.
@@ -40,7 +41,7 @@ type partial struct {
 
 // asResult wraps a partial aggregation as one block's scan result, which is valid until p is released.
 func (p *partial) asResult() *blockResult {
-	p.result = blockResult{outRows: outRows{bytes: p.Bytes()}, part: p}
+	p.result = blockResult{Rows: sorting.Rows{Bytes: p.Bytes()}, part: p}
 	return &p.result
 }
 
@@ -161,27 +162,27 @@ func (p *Plan) work(ctx context.Context, t task, accept format.Features, g *grou
 func (p *Plan) outputRows(rows *eval.Batch) (out *blockResult, err error) {
 	out = &blockResult{}
 	if len(p.order) > 0 {
-		out.keys, err = sortKeys(p.order, rows)
+		out.Keys, err = sorting.EncodeKeys(p.order, rows)
 		if err != nil {
 			return nil, err
 		}
 		if (p.grouped || p.isTop()) && int64(rows.N) > p.window() {
-			top := smallest(out.keys, int(p.window()))
+			top := sorting.Smallest(out.Keys, int(p.window()))
 			rows = rows.Take(top)
-			out.keys = out.keys.Take(top)
+			out.Keys = out.Keys.Take(top)
 		}
 	}
 
-	out.n = rows.N
-	out.arrays, err = p.project(rows)
+	out.N = rows.N
+	out.Arrays, err = p.project(rows)
 	if err != nil {
 		return nil, err
 	}
 	if len(p.order) == 0 {
-		out.measure()
+		out.Measure()
 		return out, nil
 	}
-	out.outRows = *out.take(out.keys.Sort()[:min(int64(out.n), p.window())])
+	out.Rows = *out.Take(out.Keys.Sort()[:min(int64(out.N), p.window())])
 	return out, nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/filter"
+	"github.com/tarnlake/tarn/daemon/query/sorting"
 )
 
 // compiler fills a Plan from a query: it resolves names, binds expressions, and notes which stage (filter, sort or
@@ -426,7 +427,7 @@ func (c *compiler) orderKeys(order []*expr.Expr, binderOf func(i int) *eval.Bind
 				e, schema.TypeText(n.Typ()))
 		}
 		o := c.p.q.OrderBy[i]
-		c.p.order = append(c.p.order, orderKey{n: n, desc: o.Desc, nullsFirst: o.NullsFirst})
+		c.p.order = append(c.p.order, sorting.Key{Node: n, Desc: o.Desc, NullsFirst: o.NullsFirst})
 		c.p.orderBy = append(c.p.orderBy, orderText(e, o))
 	}
 	return nil
@@ -476,7 +477,7 @@ func (c *compiler) output(b *eval.Binder) error {
 		c.p.output = c.sqlSchema()
 	}
 	c.p.listColumns()
-	c.p.topKey = newTopKey(c.p.order, c.p.window())
+	c.p.topKey = sorting.NewTopKey(c.p.order, c.p.window())
 	return nil
 }
 

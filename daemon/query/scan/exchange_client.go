@@ -258,7 +258,7 @@ func (c *remoteFragment) deliver(ctx context.Context, it chunk) error {
 
 	if len(c.part.order) > 0 && it.err == nil { // here, because each fragment has its own goroutine
 		it.run = sortedRowsOf(it.batch).asRun(c.places)
-		it.weight += it.run.keys.Bytes()
+		it.weight += it.run.Keys.Bytes()
 	}
 
 	c.hold(it.weight)

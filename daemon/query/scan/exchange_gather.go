@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/quota"
+	"github.com/tarnlake/tarn/daemon/query/sorting"
 	"github.com/tarnlake/tarn/format"
 )
 
@@ -186,7 +187,7 @@ func (it *chunk) result() *blockResult {
 	if it.block != nil {
 		return &blockResult{block: it.block}
 	}
-	return &blockResult{outRows: outRows{n: int(it.batch.NumRows()), arrays: it.batch.Columns()}}
+	return &blockResult{Rows: sorting.Rows{N: int(it.batch.NumRows()), Arrays: it.batch.Columns()}}
 }
 
 // text returns the EXPLAIN line that says which nodes scan the segments. It is empty for a purely local scan.

@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/quota"
+	"github.com/tarnlake/tarn/daemon/query/sorting"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
 )
@@ -21,9 +22,9 @@ type chunk struct {
 	agg    int               // for members: index of the aggregate
 	batch  arrow.RecordBatch // nil: a block
 	block  *Part
-	run    *outRows // on the coordinator: the sorted rows of batch
-	err    error    // instead of rows: the fragment failed in that segment
-	weight int64    // approximate memory use in bytes
+	run    *sorting.Rows // on the coordinator: the sorted rows of batch
+	err    error         // instead of rows: the fragment failed in that segment
+	weight int64         // approximate memory use in bytes
 }
 
 func (it *chunk) rows() int64 {
@@ -87,15 +88,15 @@ func sendRows(
 		if result.stored != nil {
 			part, err := shared.part(ctx, result.stored)
 			if err == nil {
-				err = put(blockChunk(result.nth, part))
+				err = put(blockChunk(result.Segment, part))
 			}
 			if err != nil {
-				return &failure{result.nth, err}
+				return &failure{result.Segment, err}
 			}
 			continue
 		}
-		n := min(left, int64(result.n))
-		if err := put(batchChunk(frameRows, result.nth, p.schema, eval.SliceArrays(result.arrays, 0, n), int(n))); err != nil {
+		n := min(left, int64(result.N))
+		if err := put(batchChunk(frameRows, result.Segment, p.schema, eval.SliceArrays(result.Arrays, 0, n), int(n))); err != nil {
 			return err
 		}
 		left -= n
@@ -150,12 +151,12 @@ func sendSorted(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func
 	}
 
 	schema := rowSchema(p)
-	for run, err := range s.runs() {
+	for run, err := range s.Runs() {
 		if err != nil {
 			return err
 		}
-		for from := 0; from < run.n; from += p.opts.BatchRows {
-			if err := put(sortedChunk(schema, run, from, min(run.n, from+p.opts.BatchRows))); err != nil {
+		for from := 0; from < run.N; from += p.opts.BatchRows {
+			if err := put(sortedChunk(schema, run, from, min(run.N, from+p.opts.BatchRows))); err != nil {
 				return err
 			}
 		}
@@ -165,13 +166,13 @@ func sendSorted(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func
 }
 
 // sortedChunk returns the rows [from, to) of a run with their sort columns.
-func sortedChunk(s *arrow.Schema, run *outRows, from, to int) chunk {
+func sortedChunk(s *arrow.Schema, run *sorting.Rows, from, to int) chunk {
 	nths := make([]int32, to-from)
 	for i := range nths {
-		nths[i] = run.nthOf(from + i)
+		nths[i] = run.SegmentOf(from + i)
 	}
-	data, offsets := index.KeyRange{Keys: &run.keys, From: from, To: to}.Binary()
-	arrays := append(slices.Clone(eval.SliceArrays(run.arrays, int64(from), int64(to))),
+	data, offsets := index.KeyRange{Keys: &run.Keys, From: from, To: to}.Binary()
+	arrays := append(slices.Clone(eval.SliceArrays(run.Arrays, int64(from), int64(to))),
 		arrayOfBuffers(arrow.BinaryTypes.Binary, to-from, arrow.GetBytes(offsets), data),
 		arrayOfBuffers(arrow.PrimitiveTypes.Int32, to-from, arrow.GetBytes(nths)))
 	return batchChunk(frameRows, 0, s, arrays, to-from)
@@ -197,16 +198,16 @@ func sendTop(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(ch
 		return err
 	}
 
-	run := &outRows{n: len(rows), arrays: arrays}
+	run := &sorting.Rows{N: len(rows), Arrays: arrays}
 	var keys []byte
 	var ends []int
 	for _, r := range rows {
 		keys = append(keys, r.key...)
 		ends = append(ends, len(keys))
-		run.nths = append(run.nths, int32(r.t.nth))
+		run.Segments = append(run.Segments, int32(r.t.nth))
 	}
-	run.keys = index.NewRowKeys(keys, ends)
-	return put(sortedChunk(rowSchema(p), run, 0, run.n))
+	run.Keys = index.NewRowKeys(keys, ends)
+	return put(sortedChunk(rowSchema(p), run, 0, run.N))
 }
 
 // projectShown evaluates the select list on the input columns that nodes have sent for a distributed ORDER BY with

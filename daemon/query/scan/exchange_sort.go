@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/sorting"
 	"github.com/tarnlake/tarn/index"
 )
 
@@ -42,7 +43,7 @@ func (r sortedRows) place(i int) sortPlace { return sortPlace{r.keys.Value(i), r
 
 // asRun returns the rows as a run. Each key ends with the index of the row's segment in the whole plan, which places
 // has, so rows of different nodes never tie.
-func (r sortedRows) asRun(places []int) *outRows {
+func (r sortedRows) asRun(places []int) *sorting.Rows {
 	data := make([]byte, 0, len(r.keys.ValueBytes())+4*r.n)
 	ends := make([]int, r.n)
 	for i := range ends {
@@ -50,17 +51,17 @@ func (r sortedRows) asRun(places []int) *outRows {
 		data = binary.BigEndian.AppendUint32(data, uint32(places[r.nths.Value(i)]))
 		ends[i] = len(data)
 	}
-	run := &outRows{n: r.n, arrays: r.arrays, keys: index.NewRowKeys(data, ends)}
-	run.measure()
+	run := &sorting.Rows{N: r.n, Arrays: r.arrays, Keys: index.NewRowKeys(data, ends)}
+	run.Measure()
 	return run
 }
 
 // mergeSorted merges all nodes' sorted rows into the query result.
 func (g *gather) mergeSorted(ctx context.Context, w *writer) error {
-	sources := eval.Convert(g.fragments, func(c *remoteFragment) runSource {
-		return func() (*outRows, error) { return c.nextRun(ctx) }
+	sources := eval.Convert(g.fragments, func(c *remoteFragment) sorting.RunSource {
+		return func() (*sorting.Rows, error) { return c.nextRun(ctx) }
 	})
-	for part, err := range mergeStreams(g.p.limits(g.budget), sources, g.p.window()) {
+	for part, err := range sorting.MergeStreams(g.p.limits(g.budget), sources, g.p.window()) {
 		if err != nil {
 			return err
 		}
@@ -72,7 +73,7 @@ func (g *gather) mergeSorted(ctx context.Context, w *writer) error {
 }
 
 // nextRun consumes the fragment's next sorted rows, or returns nil at its end.
-func (c *remoteFragment) nextRun(ctx context.Context) (*outRows, error) {
+func (c *remoteFragment) nextRun(ctx context.Context) (*sorting.Rows, error) {
 	it, err := c.peek(ctx)
 	if it == nil || err != nil {
 		return nil, err
@@ -83,18 +84,18 @@ func (c *remoteFragment) nextRun(ctx context.Context) (*outRows, error) {
 
 // writeMerged adds merged rows to the query result. For a top-N it computes the output, but not for the rows that
 // OFFSET skips.
-func (g *gather) writeMerged(part *outRows, w *writer) error {
+func (g *gather) writeMerged(part *sorting.Rows, w *writer) error {
 	if !g.p.isTop() {
 		return w.writeSorted(part)
 	}
 
-	skipped := min(w.skip, int64(part.n))
+	skipped := min(w.skip, int64(part.N))
 	w.skip -= skipped
-	n := part.n - int(skipped)
+	n := part.N - int(skipped)
 	if n == 0 {
 		return nil
 	}
-	arrays, err := projectShown(w.ctx, g.p, eval.SliceArrays(part.arrays, skipped, int64(part.n)), n)
+	arrays, err := projectShown(w.ctx, g.p, eval.SliceArrays(part.Arrays, skipped, int64(part.N)), n)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/sorting"
 )
 
 // groupLimit applies LIMIT without ORDER BY while a query is still grouping. In
@@ -26,7 +27,7 @@ const minGroupsPerResult = 64
 // newGroupLimit returns nil unless the query can skip rows without hiding an error.
 func newGroupLimit(p *Plan) *groupLimit {
 	mayFail := func(a *aggSpec) bool { return eval.MayFail(a.arg) }
-	if len(p.keys) == 0 || len(p.order) > 0 || p.window() > maxTop || p.having != nil || p.derived != nil ||
+	if len(p.keys) == 0 || len(p.order) > 0 || p.window() > sorting.MaxTop || p.having != nil || p.derived != nil ||
 		eval.MayFail(p.filter) || slices.ContainsFunc(p.keys, eval.MayFail) || slices.ContainsFunc(p.aggs, mayFail) {
 		return nil
 	}

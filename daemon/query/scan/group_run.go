@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/ordered"
+	"github.com/tarnlake/tarn/daemon/query/sorting"
 )
 
 // run finishes a grouped query: it collects the results of all blocks, applies HAVING and ORDER BY, and writes the
@@ -59,7 +60,7 @@ func (g *grouping) finish(ctx context.Context, part *partial) (f finishedGroups,
 		if err != nil {
 			return f, err
 		}
-		if v.Valid.Count() == v.N { // which is faster, and lets topCandidates decide ties
+		if v.Valid.Count() == v.N { // which is faster, and lets sorting.TopCandidates decide ties
 			v.Valid = nil
 		}
 		f.values = append(f.values, v)
@@ -91,7 +92,7 @@ func (g *grouping) finish(ctx context.Context, part *partial) (f finishedGroups,
 		}
 		return b.Cols[slot].Vec, nil
 	}
-	f.rows, err = topCandidates(p.order, p.window(), f.rows, p.groupChunk(), column)
+	f.rows, err = sorting.TopCandidates(p.order, p.window(), f.rows, p.groupChunk(), column)
 	return f, err
 }
 

@@ -35,7 +35,7 @@ func (p *Plan) planNearest() {
 	}
 	for _, d := range p.distances {
 		column, isStored := d.Vector.(*eval.ColNode)
-		if key := p.order[0]; isStored && d.Query != nil && key.n == d.Node && !key.desc && !key.nullsFirst {
+		if key := p.order[0]; isStored && d.Query != nil && key.Node == d.Node && !key.Desc && !key.NullsFirst {
 			p.nearest = &nearest{ivf.NewQuery(d.Query, d.Metric, int(p.window())), column}
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/filter"
 	"github.com/tarnlake/tarn/daemon/query/quota"
+	"github.com/tarnlake/tarn/daemon/query/sorting"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/cpu"
@@ -114,10 +115,10 @@ type Plan struct {
 	items     []eval.Node    // output columns, over the inputs, or over keys and aggregates
 	derived   []eval.Node    // GROUP BY keys that are computed from the groups, see bindKeys
 	labels    []string       // names of keys and aggregates, for Explain
-	order     []orderKey
-	orderBy   []string // ORDER BY keys as text, for Explain
-	topKey    *topKey  // see newTopKey
-	limit     int64    // math.MaxInt64: none
+	order     []sorting.Key
+	orderBy   []string        // ORDER BY keys as text, for Explain
+	topKey    *sorting.TopKey // see sorting.NewTopKey
+	limit     int64           // math.MaxInt64: none
 	offset    int64
 	schema    *arrow.Schema      // of items
 	output    *arrow.Schema      // of the result; see expr.Query.SQL
@@ -348,7 +349,7 @@ func (p *Plan) window() int64 {
 }
 
 // isTop reports whether an ungrouped query has ORDER BY with a LIMIT small enough for the top-N algorithm.
-func (p *Plan) isTop() bool { return !p.grouped && len(p.order) > 0 && p.window() <= maxTop }
+func (p *Plan) isTop() bool { return !p.grouped && len(p.order) > 0 && p.window() <= sorting.MaxTop }
 
 // IsKeyLookup reports whether the filter compares each column of the primary key with a constant.
 func (p *Plan) IsKeyLookup() bool {

@@ -62,7 +62,7 @@ func (p *Plan) searchFields() []int32 {
 		}
 	}
 	if len(fields) == 0 && p.ranksSegments() {
-		return []int32{p.topKey.col.Field}
+		return []int32{p.topKey.Column.Field}
 	}
 	return fields
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/bm25"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/sorting"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
 )
@@ -185,13 +186,13 @@ func (p *Plan) readScores(ctx context.Context, t task, s *selection, wanted func
 func (p *Plan) leadingSearch() int {
 	k := p.topKey
 	return slices.IndexFunc(p.searches, func(s *search) bool {
-		return k != nil && k.col != nil && k.desc && k.col.Slot == s.slot
+		return k != nil && k.Column != nil && k.Desc && k.Column.Slot == s.slot
 	})
 }
 
 // keepBest materializes the selection. If the query sorts by a score that an index can compute, it keeps only the rows
 // that may be in the result.
-func (p *Plan) keepBest(ctx context.Context, t task, s *selection, bound *topBound) error {
+func (p *Plan) keepBest(ctx context.Context, t task, s *selection, bound *sorting.Bound) error {
 	i := p.leadingSearch()
 	if i < 0 || t.terms[i] == nil || s.Cols[p.searches[i].slot].Arr != nil {
 		s.Compact()
@@ -204,10 +205,10 @@ func (p *Plan) keepBest(ctx context.Context, t task, s *selection, bound *topBou
 
 	floor := p.lowestScore(i, bound)
 	candidates := s.BlockMask(&s.searched)
-	hits := p.scorers[i].Top(block, candidates, bound.window, floor)
-	if floor == 0 && len(hits) < bound.window { // the other candidates all have the score 0
+	hits := p.scorers[i].Top(block, candidates, bound.Window, floor)
+	if floor == 0 && len(hits) < bound.Window { // the other candidates all have the score 0
 		for row := range candidates.All {
-			if p.topKey.alone && len(hits) == bound.window {
+			if p.topKey.Alone && len(hits) == bound.Window {
 				break
 			}
 			hits = append(hits, bm25.Hit{Row: int32(row)})
@@ -221,12 +222,12 @@ func (p *Plan) keepBest(ctx context.Context, t task, s *selection, bound *topBou
 }
 
 // lowestScore returns a lower bound for the scores in the result of a query that sorts by search i.
-func (p *Plan) lowestScore(i int, bound *topBound) (floor float64) {
+func (p *Plan) lowestScore(i int, bound *sorting.Bound) (floor float64) {
 	if p.q.Where == nil && p.scorers[i].Matches >= p.window() {
 		floor = math.SmallestNonzeroFloat64
 	}
-	if cutoff := bound.cutoff(); cutoff != math.MaxInt64 {
-		floor = max(floor, kern.Unrank(p.topKey.ordered(cutoff)))
+	if cutoff := bound.Cutoff(); cutoff != math.MaxInt64 {
+		floor = max(floor, kern.Unrank(p.topKey.Ordered(cutoff)))
 	}
 	return floor
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/sorting"
 )
 
 // A query with bm25 first runs a counting plan on the same version. That plan has the caller's row policy and masks,
@@ -118,7 +119,7 @@ func (p *Plan) countBlock(ctx context.Context, t task) (*blockResult, error) {
 	}
 
 	column := &eval.Vec{Typ: arrow.PrimitiveTypes.Int64, N: len(counts), Ints: counts}
-	out := &blockResult{outRows: outRows{n: len(counts), arrays: []arrow.Array{column.Array()}}}
-	out.measure()
+	out := &blockResult{Rows: sorting.Rows{N: len(counts), Arrays: []arrow.Array{column.Array()}}}
+	out.Measure()
 	return out, nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/ordered"
 	"github.com/tarnlake/tarn/daemon/query/quota"
+	"github.com/tarnlake/tarn/daemon/query/sorting"
 	"github.com/tarnlake/tarn/format"
 )
 
@@ -188,7 +189,7 @@ func (p *Plan) blockResults(
 				p.analyzed.add(t)
 			}
 			if out != nil {
-				out.nth = t.nth
+				out.Segment = t.nth
 			}
 			return out, nil
 		},
@@ -210,7 +211,7 @@ func (p *Plan) runSorted(results iter.Seq2[*blockResult, error], w *writer) erro
 	if err != nil {
 		return err
 	}
-	for part, err := range s.rows() {
+	for part, err := range s.Rows() {
 		if err != nil {
 			return err
 		}
@@ -222,11 +223,11 @@ func (p *Plan) runSorted(results iter.Seq2[*blockResult, error], w *writer) erro
 }
 
 // collectSorted buffers the rows for an ORDER BY in a sorter, which drops rows that cannot be within LIMIT + OFFSET.
-func (p *Plan) collectSorted(results iter.Seq2[*blockResult, error], b *quota.Query) (*sorter, error) {
-	s := newSorter(p.limits(b), p.window())
+func (p *Plan) collectSorted(results iter.Seq2[*blockResult, error], b *quota.Query) (*sorting.Sorter, error) {
+	s := sorting.NewSorter(p.limits(b), p.window())
 	for result, err := range results {
 		if err == nil {
-			err = s.add(&result.outRows)
+			err = s.Add(&result.Rows)
 		}
 		if err != nil {
 			return nil, err
@@ -243,7 +244,7 @@ type writer struct {
 	yield     func(Part, error) bool
 	skip      int64 // rows of OFFSET to skip
 	remaining int64
-	waiting   []*outRows
+	waiting   []*sorting.Rows
 	rows      int   // buffered rows
 	bytes     int64 // approximate size of the buffered rows
 	held      int64 // the part of bytes that is charged to budget
@@ -258,8 +259,8 @@ func (w *writer) writeBlockResult(out *blockResult) error {
 	case out.block != nil:
 		return w.writeBlock(*out.block)
 	}
-	w.bytes += out.bytes
-	return w.write(out.arrays, out.n)
+	w.bytes += out.Bytes
+	return w.write(out.Arrays, out.N)
 }
 
 // write adds rows to the query result, applying OFFSET and LIMIT. It returns errEnough when LIMIT is reached.
@@ -275,7 +276,7 @@ func (w *writer) write(arrays []arrow.Array, n int) error {
 	}
 	if to > from {
 		w.rows += int(to - from)
-		w.waiting = append(w.waiting, &outRows{n: int(to - from), arrays: eval.SliceArrays(arrays, from, to)})
+		w.waiting = append(w.waiting, &sorting.Rows{N: int(to - from), Arrays: eval.SliceArrays(arrays, from, to)})
 	}
 
 	hasRoom := w.rows < w.p.opts.BatchRows && w.bytes < maxWaitingRows && w.remaining > 0
@@ -296,8 +297,8 @@ func (w *writer) write(arrays []arrow.Array, n int) error {
 }
 
 // writeSorted writes a part of a sorted result at once. Collecting several would copy them on one core.
-func (w *writer) writeSorted(part *outRows) error {
-	if err := w.write(part.arrays, part.n); err != nil {
+func (w *writer) writeSorted(part *sorting.Rows) error {
+	if err := w.write(part.Arrays, part.N); err != nil {
 		return err
 	}
 	return w.flush()
@@ -312,20 +313,20 @@ func (w *writer) flush() error {
 		return nil
 	}
 
-	all, err := joined(w.waiting)
+	all, err := sorting.Concat(w.waiting)
 	w.waiting = nil
 	w.rows = 0
 	if err != nil {
 		return err
 	}
 
-	arrays, err := w.p.outputArrays(all.arrays)
+	arrays, err := w.p.outputArrays(all.Arrays)
 	if err != nil {
 		return err
 	}
 
-	for from := 0; from < all.n; from += w.p.opts.BatchRows {
-		to := min(all.n, from+w.p.opts.BatchRows)
+	for from := 0; from < all.N; from += w.p.opts.BatchRows {
+		to := min(all.N, from+w.p.opts.BatchRows)
 		rec := array.NewRecordBatch(w.p.output, eval.SliceArrays(arrays, int64(from), int64(to)), int64(to-from))
 		ok := w.yield(Part{Batch: rec, Rows: to - from}, nil)
 		rec.Release()

@@ -68,7 +68,7 @@ func workOf(p *Plan) (bytes, steps int64) {
 		}
 	}
 	for _, o := range p.order {
-		add(o.n, 2) // the value and its part of the sort key
+		add(o.Node, 2) // the value and its part of the sort key
 	}
 	for _, k := range p.keys {
 		add(k, 2)

@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/sorting"
 	"github.com/tarnlake/tarn/format"
 )
 
@@ -134,12 +135,12 @@ func (p *Plan) storedResult(
 		return nil, readError(t, err)
 	}
 
-	out := &blockResult{outRows: outRows{n: t.rows, bytes: int64(len(mask))}, stored: b}
+	out := &blockResult{Rows: sorting.Rows{N: t.rows, Bytes: int64(len(mask))}, stored: b}
 	if mask != nil {
-		out.n = mask.Count()
+		out.N = mask.Count()
 	}
 	for _, page := range b.pages {
-		out.bytes += int64(len(page))
+		out.Bytes += int64(len(page))
 	}
 
 	return out, nil

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/ordered"
 	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/daemon/query/readahead"
+	"github.com/tarnlake/tarn/daemon/query/sorting"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
 )
@@ -24,7 +25,7 @@ import (
 //
 // findTopRows first reads only country and price, starting with the blocks that may have
 // the highest prices. Once 10 rows are known, blocks with lower prices are skipped (see
-// topBound). readTopRows then reads the other columns of these 10 rows.
+// sorting.Bound). readTopRows then reads the other columns of these 10 rows.
 
 // rowPlace locates a top-N candidate row by block and row number, so that its other columns can be read later.
 type rowPlace struct {
@@ -121,11 +122,11 @@ func runTop(ctx context.Context, p *Plan, o Opener, b *quota.Query, w *writer) e
 // findTopRows returns the first LIMIT + OFFSET rows, sorted.
 func findTopRows(ctx context.Context, p *Plan, o Opener, b *quota.Query) ([]topRow, error) {
 	best := &topRows{window: int(p.window()), budget: b}
-	bound := newTopBound(best.window)
+	bound := sorting.NewBound(best.window)
 	find := func(ctx context.Context, t rankedTask) (*topResult, error) {
 		defer p.opts.Meter.Done(t.count())
 		defer p.opts.Meter.AddBusy(time.Now())
-		if p.analyzed != nil && !bound.excludes(t.best) {
+		if p.analyzed != nil && !bound.Excludes(t.best) {
 			p.analyzed.add(t.task)
 		}
 		return findTopInBlock(ctx, p, t, bound)
@@ -135,7 +136,7 @@ func findTopRows(ctx context.Context, p *Plan, o Opener, b *quota.Query) ([]topR
 			return bestFirst(p, p.markingSmall(b, p.tasksOf(ctx, o, 0, p.rankedSegments(bound))), bound)
 		},
 		need: func(ctx context.Context, t rankedTask) readahead.Need {
-			if bound.excludes(t.best) {
+			if bound.Excludes(t.best) {
 				return readahead.Need{Reader: t.r}
 			}
 			return p.need(ctx, t.task)
@@ -181,12 +182,12 @@ func topBytes(rows []topRow) (n int64) {
 const topRowBytes = 128
 
 // findTopInBlock filters a block and returns its candidate rows for ORDER BY with LIMIT.
-func findTopInBlock(ctx context.Context, p *Plan, t rankedTask, bound *topBound) (*topResult, error) {
+func findTopInBlock(ctx context.Context, p *Plan, t rankedTask, bound *sorting.Bound) (*topResult, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 
-	if bound.excludes(t.best) && (t.all || !eval.MayFail(p.filter)) {
+	if bound.Excludes(t.best) && (t.all || !eval.MayFail(p.filter)) {
 		// whether a filter fails must not depend on the order of blocks
 		return nil, nil
 	}
@@ -215,7 +216,7 @@ func findTopInBlock(ctx context.Context, p *Plan, t rankedTask, bound *topBound)
 
 // cutToTop drops a block's rows that cannot be in the top-N result, because enough other rows sort before them. It
 // returns the sort keys of the remaining rows.
-func cutToTop(ctx context.Context, p *Plan, t task, s *selection, bound *topBound) (keys index.RowKeys, _ error) {
+func cutToTop(ctx context.Context, p *Plan, t task, s *selection, bound *sorting.Bound) (keys index.RowKeys, _ error) {
 	if p.nearest != nil {
 		if err := p.keepNearest(ctx, t, s); err != nil {
 			return keys, err
@@ -230,7 +231,7 @@ func cutToTop(ctx context.Context, p *Plan, t task, s *selection, bound *topBoun
 		if err := p.read(ctx, t, s, forTop); err != nil {
 			return keys, err
 		}
-		if some, err := p.topKey.cut(&s.Selection, bound); !some || err != nil {
+		if some, err := p.topKey.Cut(&s.Selection, bound); !some || err != nil {
 			return keys, err
 		}
 	}
@@ -240,11 +241,11 @@ func cutToTop(ctx context.Context, p *Plan, t task, s *selection, bound *topBoun
 		return keys, err
 	}
 
-	keys, err := sortKeys(p.order, s.Batch)
+	keys, err := sorting.EncodeKeys(p.order, s.Batch)
 	if err != nil || int64(s.N) <= p.window() {
 		return keys, err
 	}
-	best := smallest(keys, int(p.window()))
+	best := sorting.Smallest(keys, int(p.window()))
 	s.Keep(best)
 	return keys.Take(best), nil
 }
@@ -263,7 +264,7 @@ func (r *topRows) add(rows []topRow) error {
 		r.cut()
 	}
 	now := topBytes(r.rows)
-	err := r.budget.Take(now-r.held, forSort)
+	err := r.budget.Take(now-r.held, sorting.Clause)
 	r.held = now
 	return err
 }
@@ -283,20 +284,20 @@ func readTopRows(
 	ctx context.Context, p *Plan, rows []topRow, b *quota.Query, output func(*eval.Batch) ([]arrow.Array, error),
 ) ([]arrow.Array, error) {
 	blocks, places := byBlock(rows)
-	read := func(ctx context.Context, places []rowPlace) (*outRows, error) {
+	read := func(ctx context.Context, places []rowPlace) (*sorting.Rows, error) {
 		return readPlaces(ctx, p, places, output)
 	}
 
-	scan := blockScan[[]rowPlace, *outRows]{
+	scan := blockScan[[]rowPlace, *sorting.Rows]{
 		tasks: func(context.Context) iter.Seq2[[]rowPlace, error] { return ordered.WithoutErrors(blocks) },
 		need:  p.needOfPlaces,
 		work:  read,
 		brief: true,
 	}
-	var parts []*outRows
+	var parts []*sorting.Rows
 	for part, err := range scan.run(ctx, p, b) {
 		if err == nil {
-			err = b.Take(part.bytes, forSort)
+			err = b.Take(part.Bytes, sorting.Clause)
 		}
 		if err != nil {
 			return nil, err
@@ -304,12 +305,12 @@ func readTopRows(
 		parts = append(parts, part)
 	}
 
-	all, err := joined(parts)
+	all, err := sorting.Concat(parts)
 	if err != nil {
 		return nil, err
 	}
 
-	return all.take(places).arrays, nil
+	return all.Take(places).Arrays, nil
 }
 
 // needOfPlaces returns what readPlaces will have to read from a disk.
@@ -352,7 +353,7 @@ func byBlock(rows []topRow) (blocks [][]rowPlace, places []int32) {
 // readPlaces computes the output columns for the given rows of one block.
 func readPlaces(
 	ctx context.Context, p *Plan, places []rowPlace, output func(*eval.Batch) ([]arrow.Array, error),
-) (*outRows, error) {
+) (*sorting.Rows, error) {
 	t := places[0].t
 	s := newSelection(ctx, p, t)
 	defer s.release()
@@ -361,10 +362,10 @@ func readPlaces(
 	if err := p.readSlots(ctx, t, s, p.shown); err != nil {
 		return nil, err
 	}
-	out := &outRows{n: s.N}
+	out := &sorting.Rows{N: s.N}
 	var err error
-	out.arrays, err = output(s.Batch)
-	out.measure()
+	out.Arrays, err = output(s.Batch)
+	out.Measure()
 	return out, err
 }
 
@@ -379,7 +380,7 @@ type rankedTask struct {
 
 // bestFirst orders the blocks of a top-N query so that those with the best sort keys come first, and later blocks can
 // be skipped. If enough blocks certainly contain their best key, the worst of these keys is the initial cutoff.
-func bestFirst(p *Plan, tasks iter.Seq2[task, error], bound *topBound) iter.Seq2[rankedTask, error] {
+func bestFirst(p *Plan, tasks iter.Seq2[task, error], bound *sorting.Bound) iter.Seq2[rankedTask, error] {
 	key := p.topKey
 	return func(yield func(rankedTask, error) bool) {
 		var some []rankedTask
@@ -402,13 +403,13 @@ func bestFirst(p *Plan, tasks iter.Seq2[task, error], bound *topBound) iter.Seq2
 				yield(rankedTask{}, err)
 				return
 			}
-			best := int64(minPrefix)
+			best := int64(sorting.MinPrefix)
 			has := false
 			if !p.opts.NoPrune {
 				zones := p.zonesOf(t.seg, t.r, t.block)
-				best, has = key.best(zones.of)
-				if nulls.fillWindowBefore(t, bound.window) {
-					bound.lower(minPrefix)
+				best, has = key.Best(zones.of)
+				if nulls.fillWindowBefore(t, bound.Window) {
+					bound.Lower(sorting.MinPrefix)
 					best = math.MaxInt64
 				} else {
 					nulls.add(t, key, zones.of)
@@ -430,15 +431,15 @@ func bestFirst(p *Plan, tasks iter.Seq2[task, error], bound *topBound) iter.Seq2
 
 // lowerByZones tightens the top-N bound if enough blocks certainly contain their zone map's best sort key. Blocks must
 // be sorted by that key.
-func lowerByZones(t *topBound, blocks []rankedTask) {
+func lowerByZones(t *sorting.Bound, blocks []rankedTask) {
 	enough := 0
 	for _, b := range blocks {
 		if !b.attained {
 			continue
 		}
 		enough++
-		if enough == t.window {
-			t.lower(b.best)
+		if enough == t.Window {
+			t.Lower(b.best)
 			return
 		}
 	}
@@ -454,11 +455,11 @@ type leadingNulls struct {
 // blockNumber orders the blocks of a table.
 func blockNumber(t task) int { return t.nth<<32 + t.block }
 
-func (n *leadingNulls) add(t task, k *topKey, zoneOf zones) {
-	if k == nil || k.col == nil || !k.alone || !k.nullsFirst || !t.all || t.from > 0 {
+func (n *leadingNulls) add(t task, k *sorting.TopKey, zoneOf zones) {
+	if k == nil || k.Column == nil || !k.Alone || !k.NullsFirst || !t.all || t.from > 0 {
 		return
 	}
-	if z, ok := zoneOf(k.col.Field); ok && z.Nulls > 0 {
+	if z, ok := zoneOf(k.Column.Field); ok && z.Nulls > 0 {
 		n.count += int64(z.Nulls)
 		n.last = max(n.last, blockNumber(t))
 	}

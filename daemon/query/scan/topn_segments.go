@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/sorting"
 	"github.com/tarnlake/tarn/index"
 )
 
@@ -22,7 +23,7 @@ import (
 // ranksSegments reports whether the sort key can prune segments. A filter that may fail must see all rows, so that an
 // error does not depend on the order of the scan.
 func (p *Plan) ranksSegments() bool {
-	return p.isTop() && p.topKey != nil && p.topKey.col != nil && p.topKey.col.Field > 0 && !p.opts.NoPrune &&
+	return p.isTop() && p.topKey != nil && p.topKey.Column != nil && p.topKey.Column.Field > 0 && !p.opts.NoPrune &&
 		(p.filter == nil || !eval.MayFail(p.filter))
 }
 
@@ -30,7 +31,7 @@ func (p *Plan) ranksSegments() bool {
 func (p *Plan) bestKeyOf(segments ...*catalog.Segment) int64 {
 	best := int64(math.MaxInt64)
 	for _, seg := range segments {
-		key, _ := p.topKey.best(p.catalogZones(seg))
+		key, _ := p.topKey.Best(p.catalogZones(seg))
 		best = min(best, key)
 	}
 	return best
@@ -45,7 +46,7 @@ func (p *Plan) topCutoff(tree *catalog.Tree) int64 {
 		return math.MaxInt64
 	}
 
-	cutoff := int64(minPrefix)
+	cutoff := int64(sorting.MinPrefix)
 	needed := p.window()
 	uncertain := 0
 	p.descendBestFirst(tree, func(seg *catalog.Segment) bool {
@@ -86,31 +87,31 @@ func (p *Plan) descendBestFirst(tree *catalog.Tree, visit func(*catalog.Segment)
 // abbreviated key.
 func (p *Plan) certainRows(seg *catalog.Segment) (rows, worst int64) {
 	zones := p.catalogZones(seg)
-	z, known := zones(p.topKey.col.Field)
+	z, known := zones(p.topKey.Column.Field)
 	bound := z.Max
-	if p.topKey.desc {
+	if p.topKey.Desc {
 		bound = z.Min
 	}
 	if !known || bound == nil || seg.Except != nil || seg.IsArchived() || p.pruneBy(seg, zones) != index.All {
 		return 0, 0
 	}
 
-	prefix, ok := eval.PrefixOfKey(p.topKey.col.T, bound)
+	prefix, ok := eval.PrefixOfKey(p.topKey.Column.T, bound)
 	if !ok {
 		return 0, 0
 	}
-	return seg.LiveRows() - z.Nulls, p.topKey.ordered(prefix)
+	return seg.LiveRows() - z.Nulls, p.topKey.Ordered(prefix)
 }
 
 // rankedSegments yields the plan's segments with their indexes, best first, except those that are beyond the bound by
 // their turn.
-func (p *Plan) rankedSegments(bound *topBound) iter.Seq2[int, *catalog.Segment] {
+func (p *Plan) rankedSegments(bound *sorting.Bound) iter.Seq2[int, *catalog.Segment] {
 	if !p.ranksSegments() {
 		return slices.All(p.segments)
 	}
 	return func(yield func(int, *catalog.Segment) bool) {
 		for i, best := range ascending(len(p.segments), func(i int) int64 { return p.bestKeyOf(p.segments[i]) }) {
-			if bound.excludes(best) {
+			if bound.Excludes(best) {
 				p.opts.Meter.Done(p.segments[i].Rows)
 			} else if !yield(i, p.segments[i]) {
 				return

@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"testing"
+
+	"github.com/tarnlake/tarn/daemon/query/sorting"
 )
 
 // TestZonesBoundFirst: ten blocks that are known to have a good value bound
@@ -15,9 +17,9 @@ func TestZonesBoundFirst(t *testing.T) {
 		zones = append(zones, rankedTask{best: i, attained: i%2 == 0})
 	}
 	for window, want := range map[int]int64{1: 0, 3: 4, 15: 28, 16: math.MaxInt64} {
-		bound := newTopBound(window)
+		bound := sorting.NewBound(window)
 		lowerByZones(bound, zones)
-		if got := bound.cutoff(); got != want {
+		if got := bound.Cutoff(); got != want {
 			t.Errorf("window %d: the bound is %d; want %d", window, got, want)
 		}
 	}

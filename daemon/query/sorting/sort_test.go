@@ -1,4 +1,4 @@
-package scan
+package sorting
 
 import (
 	"context"
@@ -22,40 +22,40 @@ func testLimits(ctx context.Context, t *testing.T) ordered.Limits {
 }
 
 // testRun returns the numbers [from, to), sorted by key.
-func testRun(from, to int, key func(int64) int64) *outRows {
+func testRun(from, to int, key func(int64) int64) *Rows {
 	ints := func(values []int64) *eval.Vec {
 		return &eval.Vec{Typ: arrow.PrimitiveTypes.Int64, N: len(values), Ints: values}
 	}
 	ids := eval.Convert(eval.RowRange(from, to), func(i int32) int64 { return int64(i) })
-	rows := &outRows{n: len(ids), arrays: []arrow.Array{ints(ids).Array()}}
-	rows.keys = eval.SortKeys([]eval.SortColumn{{Values: ints(eval.Convert(ids, key))}}, len(ids))
-	return rows.take(rows.keys.Sort())
+	rows := &Rows{N: len(ids), Arrays: []arrow.Array{ints(ids).Array()}}
+	rows.Keys = eval.SortKeys([]eval.SortColumn{{Values: ints(eval.Convert(ids, key))}}, len(ids))
+	return rows.Take(rows.Keys.Sort())
 }
 
 // numbersIn returns the numbers in some parts, and the rows of the largest part.
-func numbersIn(t *testing.T, parts iter.Seq2[*outRows, error]) (all []int64, largest int) {
+func numbersIn(t *testing.T, parts iter.Seq2[*Rows, error]) (all []int64, largest int) {
 	t.Helper()
 	for part, err := range parts {
 		if err != nil {
 			t.Fatal(err)
 		}
-		all = append(all, eval.VecOf(part.arrays[0]).Ints...)
-		largest = max(largest, part.n)
+		all = append(all, eval.VecOf(part.Arrays[0]).Ints...)
+		largest = max(largest, part.N)
 	}
 	return all, largest
 }
 
 // TestPartitionsDivideEqualKeys checks that skewed keys keep their order, and do not leave the merge to one worker.
 func TestPartitionsDivideEqualKeys(t *testing.T) {
-	s := newSorter(testLimits(t.Context(), t), math.MaxInt64)
+	s := NewSorter(testLimits(t.Context(), t), math.MaxInt64)
 	for from := 0; from < 20_000; from += 5000 {
-		if err := s.add(testRun(from, from+5000, func(id int64) int64 { return min(id/100, 1) })); err != nil {
+		if err := s.Add(testRun(from, from+5000, func(id int64) int64 { return min(id/100, 1) })); err != nil {
 			t.Fatal(err)
 		}
 	}
 
 	target := (&runMerge{limits: s.limits, inputs: s.inputs}).partitionRows()
-	got, largest := numbersIn(t, s.rows())
+	got, largest := numbersIn(t, s.Rows())
 	if len(got) != 20_000 || !slices.IsSorted(got) || largest > 2*target {
 		t.Errorf("%d rows, %d in one partition; want all in stable order, and about %d", len(got), largest, target)
 	}
@@ -63,9 +63,9 @@ func TestPartitionsDivideEqualKeys(t *testing.T) {
 
 // TestSorterWithoutLimitSortsOnce checks that ORDER BY without LIMIT does not sort again for each block.
 func TestSorterWithoutLimitSortsOnce(t *testing.T) {
-	s := newSorter(testLimits(t.Context(), t), math.MaxInt64)
+	s := NewSorter(testLimits(t.Context(), t), math.MaxInt64)
 	for range 5 {
-		if err := s.add(&outRows{n: 10 * compactSlack, bytes: 1}); err != nil {
+		if err := s.Add(&Rows{N: 10 * compactSlack, Bytes: 1}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -77,10 +77,10 @@ func TestSorterWithoutLimitSortsOnce(t *testing.T) {
 func TestCanceledSort(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	run := wholeRun(&outRows{n: 1})
-	s := &sorter{limits: testLimits(ctx, t), window: math.MaxInt64, inputs: []runRange{run, run}}
+	run := wholeRun(&Rows{N: 1})
+	s := &Sorter{limits: testLimits(ctx, t), window: math.MaxInt64, inputs: []runRange{run, run}}
 	var last error
-	for _, err := range s.rows() {
+	for _, err := range s.Rows() {
 		last = err
 	}
 	if !errors.Is(last, context.Canceled) {
@@ -94,13 +94,13 @@ func TestMergeStreams(t *testing.T) {
 	limits := testLimits(t.Context(), t)
 	limits.BatchRows = 10
 	key := func(id int64) int64 { return id%rows*(1+id/rows)*streams + id/rows }
-	want := eval.VecOf(testRun(0, streams*rows, key).arrays[0]).Ints
+	want := eval.VecOf(testRun(0, streams*rows, key).Arrays[0]).Ints
 
 	for _, window := range []int64{1, 1234, streams * rows} {
-		var sources []runSource
+		var sources []RunSource
 		for i := range streams {
 			next := i * rows
-			sources = append(sources, func() (*outRows, error) {
+			sources = append(sources, func() (*Rows, error) {
 				if next == (i+1)*rows {
 					return nil, nil
 				}
@@ -108,7 +108,7 @@ func TestMergeStreams(t *testing.T) {
 				return testRun(next-runRows, next, key), nil
 			})
 		}
-		if got, _ := numbersIn(t, mergeStreams(limits, sources, window)); !slices.Equal(got, want[:window]) {
+		if got, _ := numbersIn(t, MergeStreams(limits, sources, window)); !slices.Equal(got, want[:window]) {
 			t.Errorf("got %d rows; want the first %d in order", len(got), window)
 		}
 	}

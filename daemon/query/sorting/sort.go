@@ -1,4 +1,4 @@
-package scan
+package sorting
 
 import (
 	"bytes"
@@ -11,25 +11,25 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// forSort is the clause that out-of-memory errors name for sorting.
-const forSort = "ORDER BY"
+// Clause is the clause that out-of-memory errors name for sorting.
+const Clause = "ORDER BY"
 
-// sortKeys encodes each row's ORDER BY values as one byte string, so that byte order is the requested order.
-func sortKeys(order []orderKey, b *eval.Batch) (index.RowKeys, error) {
+// EncodeKeys encodes each row's ORDER BY values as one byte string, so that byte order is the requested order.
+func EncodeKeys(order []Key, b *eval.Batch) (index.RowKeys, error) {
 	columns := make([]eval.SortColumn, len(order))
 	for i, o := range order {
-		v, err := b.Materialize(o.n)
+		v, err := b.Materialize(o.Node)
 		if err != nil {
 			return index.RowKeys{}, err
 		}
-		columns[i] = eval.SortColumn{Values: v, Desc: o.desc, NullsFirst: o.nullsFirst}
+		columns[i] = eval.SortColumn{Values: v, Desc: o.Desc, NullsFirst: o.NullsFirst}
 	}
 	return eval.SortKeys(columns, b.N), nil
 }
 
-// smallest returns the rows with the n smallest sort keys, in row order. Among equal keys, the earlier row counts as
+// Smallest returns the rows with the n smallest sort keys, in row order. Among equal keys, the earlier row counts as
 // smaller.
-func smallest(keys index.RowKeys, n int) []int32 {
+func Smallest(keys index.RowKeys, n int) []int32 {
 	if n == 0 {
 		return nil
 	}
@@ -70,9 +70,9 @@ func (h *topHeap) Pop() any {
 	return last
 }
 
-// sorter is the in-memory sort for ORDER BY. It holds runs, up to about twice LIMIT + OFFSET rows. It is not safe for
+// Sorter is the in-memory sort for ORDER BY. It holds runs, up to about twice LIMIT + OFFSET rows. It is not safe for
 // concurrent use.
-type sorter struct {
+type Sorter struct {
 	limits ordered.Limits
 	window int64
 
@@ -81,16 +81,16 @@ type sorter struct {
 	held   int64
 }
 
-// newSorter returns a sorter for the first window rows: LIMIT + OFFSET.
-func newSorter(limits ordered.Limits, window int64) *sorter {
-	return &sorter{limits: limits, window: window}
+// NewSorter returns a sorter for the first window rows: LIMIT + OFFSET.
+func NewSorter(limits ordered.Limits, window int64) *Sorter {
+	return &Sorter{limits: limits, window: window}
 }
 
 // compactSlack keeps a sorter with a small window from compacting after each run.
 const compactSlack = 16 << 10
 
-// add takes a run. Among equal keys, its rows follow those of earlier runs.
-func (s *sorter) add(run *outRows) error {
+// Add takes a run. Among equal keys, its rows follow those of earlier runs.
+func (s *Sorter) Add(run *Rows) error {
 	if err := s.hold(run); err != nil {
 		return err
 	}
@@ -100,34 +100,34 @@ func (s *sorter) add(run *outRows) error {
 	return nil
 }
 
-func (s *sorter) hold(run *outRows) error {
-	if run.n == 0 {
+func (s *Sorter) hold(run *Rows) error {
+	if run.N == 0 {
 		return nil
 	}
 	s.inputs = append(s.inputs, wholeRun(run))
-	s.count += int64(run.n)
-	s.held += run.bytes
-	return s.limits.Budget.Take(run.bytes, forSort)
+	s.count += int64(run.N)
+	s.held += run.Bytes
+	return s.limits.Budget.Take(run.Bytes, Clause)
 }
 
-// rows yields the first LIMIT + OFFSET rows in order, in several parts.
-func (s *sorter) rows() iter.Seq2[*outRows, error] { return s.sorted(false /* withKeys */) }
+// Rows yields the first LIMIT + OFFSET rows in order, in several parts.
+func (s *Sorter) Rows() iter.Seq2[*Rows, error] { return s.sorted(false /* withKeys */) }
 
-// runs is like rows, but each part is a run.
-func (s *sorter) runs() iter.Seq2[*outRows, error] { return s.sorted(true /* withKeys */) }
+// Runs is like rows, but each part is a run.
+func (s *Sorter) Runs() iter.Seq2[*Rows, error] { return s.sorted(true /* withKeys */) }
 
-func (s *sorter) sorted(withKeys bool) iter.Seq2[*outRows, error] {
+func (s *Sorter) sorted(withKeys bool) iter.Seq2[*Rows, error] {
 	if len(s.inputs) == 1 {
-		return ordered.WithoutErrors([]*outRows{s.inputs[0].run})
+		return ordered.WithoutErrors([]*Rows{s.inputs[0].run})
 	}
 	m := &runMerge{limits: s.limits, inputs: s.inputs, withKeys: withKeys}
 	return m.results(s.window)
 }
 
 // compact drops the rows beyond LIMIT + OFFSET.
-func (s *sorter) compact() error {
-	kept := sorter{limits: s.limits, window: s.window}
-	for run, err := range s.runs() {
+func (s *Sorter) compact() error {
+	kept := Sorter{limits: s.limits, window: s.window}
+	for run, err := range s.Runs() {
 		if err != nil {
 			return err
 		}
@@ -137,11 +137,11 @@ func (s *sorter) compact() error {
 	}
 	freed := s.held
 	*s = kept
-	return s.limits.Budget.Take(-freed, forSort)
+	return s.limits.Budget.Take(-freed, Clause)
 }
 
-// orderKey is one key of ORDER BY.
-type orderKey struct {
-	n                eval.Node
-	desc, nullsFirst bool
+// Key is one key of ORDER BY.
+type Key struct {
+	Node             eval.Node
+	Desc, NullsFirst bool
 }

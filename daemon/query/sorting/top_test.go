@@ -1,4 +1,4 @@
-package scan
+package sorting
 
 import (
 	"math"
@@ -30,7 +30,7 @@ func TestTopBound(t *testing.T) {
 		if window > 0 && len(all) >= window {
 			last = all[window-1]
 		}
-		bound := newTopBound(window)
+		bound := NewBound(window)
 		check := func(when string) {
 			if got := bound.bound.Load(); got < last {
 				t.Fatalf("%s: the bound is %d; row %d of the result is %d", when, got, window, last)
@@ -38,7 +38,7 @@ func TestTopBound(t *testing.T) {
 		}
 		slices.Sort(attained)
 		if window > 0 && len(attained) >= window {
-			bound.lower(attained[window-1])
+			bound.Lower(attained[window-1])
 		}
 		check("by their zones")
 		for _, b := range blocks {
@@ -60,15 +60,15 @@ func TestTopBound(t *testing.T) {
 // TestTopCandidates checks that the second key only decides among the rows that tie in the first.
 func TestTopCandidates(t *testing.T) {
 	columns := [][]int64{{5, 1, 3, 3, 3, 9}, {0, 0, 1, 7, 4, 8}}
-	order := []orderKey{
-		{n: &eval.ColNode{T: arrow.PrimitiveTypes.Int64, Slot: 0}},
-		{n: &eval.ColNode{T: arrow.PrimitiveTypes.Int64, Slot: 1}, desc: true},
+	order := []Key{
+		{Node: &eval.ColNode{T: arrow.PrimitiveTypes.Int64, Slot: 0}},
+		{Node: &eval.ColNode{T: arrow.PrimitiveTypes.Int64, Slot: 1}, Desc: true},
 	}
 	read := func(rows []int32, slot int) (*eval.Vec, error) {
 		return &eval.Vec{Typ: arrow.PrimitiveTypes.Int64, N: len(rows), Ints: eval.Gather(columns[slot], rows)}, nil
 	}
 	for window, want := range map[int64][]int32{1: {1}, 2: {1, 3}, 3: {1, 3, 4}, 6: {0, 1, 2, 3, 4, 5}} {
-		got, err := topCandidates(order, window, eval.FirstRows(6), 4, read)
+		got, err := TopCandidates(order, window, eval.FirstRows(6), 4, read)
 		if err != nil || !slices.Equal(got, want) {
 			t.Errorf("window %d: got %v, %v; want %v", window, got, err, want)
 		}

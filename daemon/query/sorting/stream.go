@@ -1,4 +1,4 @@
-package scan
+package sorting
 
 import (
 	"bytes"
@@ -17,12 +17,12 @@ import (
 //
 // in its buffers, no row that is still to come sorts before 8. So a round merges the rows up to 8, with all workers.
 
-// runSource returns the next run of a sorted stream, or nil at its end. It may block.
-type runSource func() (*outRows, error)
+// RunSource returns the next run of a sorted stream, or nil at its end. It may block.
+type RunSource func() (*Rows, error)
 
 // sortedStream has the rows of one node that were received, but not merged yet.
 type sortedStream struct {
-	next    runSource
+	next    RunSource
 	pending []runRange
 	rows    int   // in pending
 	held    int64 // bytes of the runs in pending
@@ -44,9 +44,9 @@ func (s *sortedStream) fill(budget *quota.Query, rows int, maxHeld int64) error 
 			return err
 		}
 		s.pending = append(s.pending, wholeRun(run))
-		s.rows += run.n
-		s.held += run.bytes
-		budget.Hold(run.bytes)
+		s.rows += run.N
+		s.held += run.Bytes
+		budget.Hold(run.Bytes)
 	}
 	return nil
 }
@@ -54,7 +54,7 @@ func (s *sortedStream) fill(budget *quota.Query, rows int, maxHeld int64) error 
 // lastKey returns the key of the last row that was received. The stream must have pending rows.
 func (s *sortedStream) lastKey() []byte {
 	last := s.pending[len(s.pending)-1]
-	return last.run.keys.At(last.to - 1)
+	return last.run.Keys.At(last.to - 1)
 }
 
 // takeThrough removes the rows whose keys are at most bound, or all for nil, and appends them to dst. It also returns
@@ -74,7 +74,7 @@ func (s *sortedStream) takeThrough(dst []runRange, bound []byte) (_ []runRange, 
 		if first.rows() > 0 {
 			break
 		}
-		freed += first.run.bytes
+		freed += first.run.Bytes
 		s.pending = slices.Delete(s.pending, 0, 1)
 	}
 	s.held -= freed
@@ -84,11 +84,11 @@ func (s *sortedStream) takeThrough(dst []runRange, bound []byte) (_ []runRange, 
 // roundBatches is the size of a round of a distributed merge, in batches for each worker.
 const roundBatches = 8
 
-// mergeStreams yields the first window rows of sorted streams in order, in several parts. Rows of different streams
+// MergeStreams yields the first window rows of sorted streams in order, in several parts. Rows of different streams
 // must not have equal keys.
-func mergeStreams(limits ordered.Limits, sources []runSource, window int64) iter.Seq2[*outRows, error] {
-	return func(yield func(*outRows, error) bool) {
-		streams := eval.Convert(sources, func(next runSource) sortedStream { return sortedStream{next: next} })
+func MergeStreams(limits ordered.Limits, sources []RunSource, window int64) iter.Seq2[*Rows, error] {
+	return func(yield func(*Rows, error) bool) {
+		streams := eval.Convert(sources, func(next RunSource) sortedStream { return sortedStream{next: next} })
 		for left := window; left > 0; {
 			inputs, freed, err := nextRound(limits, streams)
 			if err != nil {
@@ -103,7 +103,7 @@ func mergeStreams(limits ordered.Limits, sources []runSource, window int64) iter
 				if !yield(part, err) || err != nil {
 					return
 				}
-				left -= int64(part.n)
+				left -= int64(part.N)
 			}
 			limits.Budget.Hold(-freed)
 		}

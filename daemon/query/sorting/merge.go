@@ -1,4 +1,4 @@
-package scan
+package sorting
 
 import (
 	"bytes"
@@ -25,26 +25,26 @@ import (
 
 // runRange is the rows [from, to) of a sorted run.
 type runRange struct {
-	run      *outRows
+	run      *Rows
 	from, to int
 }
 
-func wholeRun(run *outRows) runRange { return runRange{run, 0, run.n} }
+func wholeRun(run *Rows) runRange { return runRange{run, 0, run.N} }
 
 func (r runRange) rows() int { return r.to - r.from }
 
 func (r runRange) keys() index.KeyRange {
-	return index.KeyRange{Keys: &r.run.keys, From: r.from, To: r.to}
+	return index.KeyRange{Keys: &r.run.Keys, From: r.from, To: r.to}
 }
 
 // firstAbove returns the first row whose key is greater than key, or else to.
 func (r runRange) firstAbove(key []byte) int {
-	return r.from + sort.Search(r.rows(), func(i int) bool { return bytes.Compare(r.run.keys.At(r.from+i), key) > 0 })
+	return r.from + sort.Search(r.rows(), func(i int) bool { return bytes.Compare(r.run.Keys.At(r.from+i), key) > 0 })
 }
 
 // firstFrom returns the first row whose key is at least key, or else to.
 func (r runRange) firstFrom(key []byte) int {
-	return r.from + sort.Search(r.rows(), func(i int) bool { return bytes.Compare(r.run.keys.At(r.from+i), key) >= 0 })
+	return r.from + sort.Search(r.rows(), func(i int) bool { return bytes.Compare(r.run.Keys.At(r.from+i), key) >= 0 })
 }
 
 // splitter is the row with which a partition begins.
@@ -61,12 +61,12 @@ type runMerge struct {
 }
 
 // results yields the first rows of the merged runs, up to limit, in several parts.
-func (m *runMerge) results(limit int64) iter.Seq2[*outRows, error] {
-	return func(yield func(*outRows, error) bool) {
+func (m *runMerge) results(limit int64) iter.Seq2[*Rows, error] {
+	return func(yield func(*Rows, error) bool) {
 		if len(m.inputs) == 0 || limit == 0 {
 			return
 		}
-		workers := &ordered.Workers[mergePartition, *outRows]{
+		workers := &ordered.Workers[mergePartition, *Rows]{
 			HeldBytes: m.limits.HeldBytes,
 			Budget:    m.limits.Budget,
 			Work:      m.merge,
@@ -77,10 +77,10 @@ func (m *runMerge) results(limit int64) iter.Seq2[*outRows, error] {
 				yield(nil, err)
 				return
 			}
-			if int64(part.n) > limit {
-				part = part.take(eval.FirstRows(int(limit)))
+			if int64(part.N) > limit {
+				part = part.Take(eval.FirstRows(int(limit)))
 			}
-			limit -= int64(part.n)
+			limit -= int64(part.N)
 			if !yield(part, nil) || limit == 0 {
 				return
 			}
@@ -102,8 +102,8 @@ func (m *runMerge) partitionRows() int {
 	rowBytes := int64(0)
 	rows := int64(0)
 	for _, in := range m.inputs {
-		rowBytes += in.run.bytes
-		rows += int64(in.run.n)
+		rowBytes += in.run.Bytes
+		rows += int64(in.run.N)
 	}
 	rowBytes = max(1, rowBytes/rows)
 
@@ -145,7 +145,7 @@ func (m *runMerge) partitions() []mergePartition {
 
 // cut returns the first row of an input that is not before a splitter.
 func (m *runMerge) cut(input int, s splitter) int {
-	key := m.inputs[s.input].run.keys.At(s.row)
+	key := m.inputs[s.input].run.Keys.At(s.row)
 	switch {
 	case input < s.input:
 		return m.inputs[input].firstAbove(key)
@@ -157,8 +157,8 @@ func (m *runMerge) cut(input int, s splitter) int {
 
 // merge returns the sorted rows of a partition. It concatenates the ranges of all runs and sorts them again, because a
 // radix sort within the cache is faster than a tree of comparisons.
-func (m *runMerge) merge(_ context.Context, part mergePartition) (*outRows, error) {
-	var pieces []*outRows
+func (m *runMerge) merge(_ context.Context, part mergePartition) (*Rows, error) {
+	var pieces []*Rows
 	var keys []index.KeyRange
 	var nths []int32
 	size := int64(0)
@@ -173,35 +173,35 @@ func (m *runMerge) merge(_ context.Context, part mergePartition) (*outRows, erro
 			continue
 		}
 
-		piece := &outRows{n: in.rows(), arrays: eval.SliceArrays(in.run.arrays, int64(in.from), int64(in.to))}
+		piece := &Rows{N: in.rows(), Arrays: eval.SliceArrays(in.run.Arrays, int64(in.from), int64(in.to))}
 		pieces = append(pieces, piece)
 		keys = append(keys, in.keys())
 		size += in.keys().Bytes()
-		for _, a := range piece.arrays {
+		for _, a := range piece.Arrays {
 			size += schema.Bytes(a)
 		}
 		for row := in.from; m.withKeys && row < in.to; row++ {
-			nths = append(nths, in.run.nthOf(row))
+			nths = append(nths, in.run.SegmentOf(row))
 		}
 	}
 
 	// A partition exceeds the memory of a task only if its rows are much wider than the average.
 	if excess := mergeCopies*size - m.limits.Pool.TaskBytes(); excess > 0 {
-		if err := m.limits.Budget.Take(excess, forSort); err != nil {
+		if err := m.limits.Budget.Take(excess, Clause); err != nil {
 			return nil, err
 		}
-		defer m.limits.Budget.Take(-excess, forSort)
+		defer m.limits.Budget.Take(-excess, Clause)
 	}
 
-	all, err := joined(pieces)
+	all, err := Concat(pieces)
 	if err != nil {
 		return nil, err
 	}
 	allKeys := index.ConcatKeys(keys)
 	order := allKeys.Sort()
 	if m.withKeys {
-		all.keys = allKeys
-		all.nths = nths
+		all.Keys = allKeys
+		all.Segments = nths
 	}
-	return all.take(order), nil
+	return all.Take(order), nil
 }
