@@ -4,6 +4,8 @@ package blocktest
 
 import (
 	"bytes"
+	"context"
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +15,8 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/ordered"
+	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/sql"
 )
@@ -97,4 +101,12 @@ func check(t testing.TB, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+// Limits returns the resources of a query with two workers and unlimited memory, until the test ends.
+func Limits(ctx context.Context, t testing.TB) ordered.Limits {
+	pool := quota.NewPool(math.MaxInt64, 2)
+	budget := pool.Open(ctx, quota.Config{Limit: math.MaxInt64})
+	t.Cleanup(budget.Close)
+	return ordered.Limits{Pool: pool, Budget: budget, HeldBytes: 64 << 20, SliceRows: format.BlockRows, BatchRows: 1000}
 }

@@ -63,8 +63,13 @@ func SliceArrays(arrays []arrow.Array, from, to int64) []arrow.Array {
 	return out
 }
 
-// ArrayBytes returns the total buffer size of an array.
-func ArrayBytes(a arrow.Array) int64 { return int64(a.Data().SizeInBytes()) }
+// ArrayBytes returns the total buffer size of arrays.
+func ArrayBytes(arrays ...arrow.Array) (n int64) {
+	for _, a := range arrays {
+		n += int64(a.Data().SizeInBytes())
+	}
+	return n
+}
 
 // UsualValueBytes is the assumed size of a string or a list.
 const UsualValueBytes = 32

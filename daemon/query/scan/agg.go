@@ -8,7 +8,6 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/query/eval"
-	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/pgmath"
 )
 
@@ -144,6 +143,17 @@ func (s *aggSpec) isSimple() bool {
 	return s.op == expr.Count || s.op == expr.Sum || s.op == expr.Avg || s.op == expr.Min || s.op == expr.Max
 }
 
+// stateBytes estimates the size of an aggregate's state for one group.
+func (s *aggSpec) stateBytes() int64 {
+	if s.distinct {
+		return 2*setBytes + eval.ResultTextBytes(s.arg)
+	}
+	if s.arg == nil {
+		return 8 + 2*eval.ValueBytes(s.out)
+	}
+	return 8 + 2*eval.ValueBytes(s.out) + eval.ResultTextBytes(s.arg)
+}
+
 // sumType returns the type of a sum of integers or decimals.
 func sumType(t arrow.DataType) arrow.DataType {
 	if eval.IsInteger(t) {
@@ -205,50 +215,6 @@ func each(groups []int32, n int, v *eval.Vec, f func(group int32, i int)) {
 			f(groupAt(groups, i), i&step)
 		}
 	}
-}
-
-// fromZone aggregates a block or segment from its zone maps alone, and reports whether that was possible.
-func (s *aggSpec) fromZone(a aggregate, rows int, zone zones) bool {
-	if s.arg == nil {
-		a.add(nil, rows, nil)
-		return true
-	}
-
-	col, ok := s.arg.(*eval.ColNode)
-	if !ok || s.distinct {
-		return false
-	}
-
-	z, ok := zone(col.Field)
-	if !ok || z.Rows != int64(rows) { // the zone map includes deleted rows
-		return false
-	}
-
-	switch s.op {
-	case expr.Count:
-		a.add(nil, int(z.Rows-z.Nulls), nil)
-		return true
-	case expr.Min:
-		return addBound(a, col.T, z, z.Min, z.MinExact)
-	case expr.Max:
-		return addBound(a, col.T, z, z.Max, z.MaxExact)
-	}
-
-	return false
-}
-
-func addBound(a aggregate, t arrow.DataType, z index.Zone, key []byte, exact bool) bool {
-	if z.Nulls == z.Rows {
-		return true
-	}
-	if !exact || key == nil {
-		return false
-	}
-	v, ok := eval.VecOfKeys(t, [][]byte{key})
-	if ok {
-		a.add(nil, 1, v)
-	}
-	return ok
 }
 
 // countAgg is count(*) and count(x).

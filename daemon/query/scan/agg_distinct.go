@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/filter"
 	"github.com/tarnlake/tarn/format/kern"
 )
 
@@ -350,7 +351,7 @@ func (d *distinct[T]) result() (*eval.Vec, error) {
 
 // codedValues returns the distinct (group, value) pairs for count(DISTINCT) over a dictionary-encoded column, reading
 // only the rows' codes. It returns nil if this fast path does not apply.
-func (a *aggSpec) codedValues(s *selection, ids []int32, groups int) ([]int32, *eval.Vec) {
+func (a *aggSpec) codedValues(s *filter.Selection, ids []int32, groups int) ([]int32, *eval.Vec) {
 	col, ok := a.arg.(*eval.ColNode)
 	if !ok || !a.distinct || s.Cols[col.Slot].Enc == nil {
 		return nil, nil

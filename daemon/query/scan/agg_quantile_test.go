@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/query/blocktest"
 )
 
 func TestNthSmallest(t *testing.T) {
@@ -27,25 +27,12 @@ func TestNthSmallest(t *testing.T) {
 }
 
 func TestQuantilesShareValues(t *testing.T) {
-	l := shop(t)
-	p := mustPlan(t, l,
-		"SELECT median(qty), quantile_disc(qty, 0.9), median(price), median(qty) FILTER (WHERE ok) FROM t", Options{})
+	table := blocktest.New(t, "qty INTEGER", "price DECIMAL(10,2)", "ok BOOLEAN")
+	q := testQuery{aggs: "median(qty), quantile_disc(qty, 0.9), median(price), median(qty) FILTER (WHERE ok)"}
+	p := q.plan(t, table)
 	for i, a := range p.newPartial().aggs {
 		if _, shares := a.(*sharedQuantile); shares != (i == 1) {
 			t.Errorf("%s shares its values: %v", p.aggs[i].text, shares)
-		}
-	}
-}
-
-func TestStatisticsCountAsMemory(t *testing.T) {
-	l := far(t, 0)
-	for items, fits := range map[string]bool{
-		"stddev(id), approx_count_distinct(s), arg_max(s, id)": true,
-		"median(id)": false,
-	} {
-		_, err := l.query(parse(t, "SELECT "+items+" FROM t"), Options{MemoryBytes: 512 << 10})
-		if (fits && err != nil) || (!fits && fault.FromError(err).Code != fault.LimitExceeded) {
-			t.Errorf("%s: got the error %v; want it to fit: %v", items, err, fits)
 		}
 	}
 }

@@ -69,10 +69,7 @@ type vectorAggOutput struct {
 
 // newVectorAggPlan plans vectorized aggregation. It returns nil unless all aggregates are counts or operate on integers
 // and decimals.
-func newVectorAggPlan(p *Plan) *vectorAggPlan {
-	if !p.grouped {
-		return nil
-	}
+func newVectorAggPlan(p *groupPlan) *vectorAggPlan {
 
 	t := &vectorAggPlan{}
 	for _, a := range p.aggs {
@@ -224,7 +221,7 @@ var freeVectorAggs = sync.Pool{New: func() any { return new(vectorAgg) }}
 
 // aggregateVectors runs vectorized aggregation over the block's selected rows. It returns nil if the columns'
 // encodings do not allow it.
-func aggregateVectors(p *Plan, b filter.Masked) *partial {
+func aggregateVectors(p *groupPlan, b filter.Masked) *partial {
 	plan := p.vectorAgg
 	if plan == nil {
 		return nil
@@ -249,7 +246,7 @@ func aggregateVectors(p *Plan, b filter.Masked) *partial {
 
 // begin prepares vectorized aggregation for a block. It returns false if the columns' encodings or value ranges do not
 // allow it.
-func (t *vectorAgg) begin(p *Plan, b filter.Masked) (ok bool) {
+func (t *vectorAgg) begin(p *groupPlan, b filter.Masked) (ok bool) {
 	plan := p.vectorAgg
 	t.spans, ok = plan.bounds(t.spans[:0], b.Batch)
 	if !ok || !t.beginKeys(p.keyPlans, b) || t.codeCount*len(plan.outputs) > maxStates {
@@ -501,7 +498,7 @@ func (t *vectorAgg) bound(into *vectorAggState, v *[kern.Vector]int64, m *kern.M
 }
 
 // finish returns the block's partial aggregation, with one group for each GROUP BY key combination that has rows.
-func (t *vectorAgg) finish(p *Plan) *partial {
+func (t *vectorAgg) finish(p *groupPlan) *partial {
 	part := p.blockPartial()
 	codes := t.listPresentCodes()
 	if len(t.keys) > 0 {

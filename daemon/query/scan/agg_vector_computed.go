@@ -118,7 +118,7 @@ const minRowsPerCode = 4
 
 // codedGroups returns the group of each selected row by the codes of the keys, and adds groups for new keys. It serves
 // aggregates that are not vectorized. It returns nil if a key has no codes.
-func codedGroups(p *Plan, g *groups, b filter.Masked) []int32 {
+func codedGroups(p *groupPlan, g *groups, b filter.Masked) []int32 {
 	t := freeVectorAggs.Get().(*vectorAgg)
 	defer freeVectorAggs.Put(t)
 	defer t.reset()

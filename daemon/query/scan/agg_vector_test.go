@@ -2,7 +2,6 @@ package scan
 
 import (
 	"fmt"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -11,15 +10,16 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
+	"github.com/tarnlake/tarn/daemon/query/blocktest"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 )
 
-// vectorAggLake returns two blocks with columns in many encodings: runs, dictionaries, packed
+// vectorAggTable returns two blocks with columns in many encodings: runs, dictionaries, packed
 // words with and without nulls, decimals, wide integers.
-func vectorAggLake(t testing.TB, rng *rand.Rand, n int) *lake {
-	l := newLake(t, "runs int16", "tiny tinyint", "some int32", "day date", "price decimal(12,2)", "rate decimal(4,2)",
+func vectorAggTable(t testing.TB, rng *rand.Rand, n int) *blocktest.Table {
+	l := blocktest.New(t, "runs int16", "tiny tinyint", "some int32", "day date", "price decimal(12,2)", "rate decimal(4,2)",
 		"wide int64", "huge int64", "word string", "flag string", "f float64")
-	b := array.NewRecordBuilder(eval.Mem, l.snap.Schema.Arrow())
+	b := array.NewRecordBuilder(eval.Mem, l.Schema.Arrow())
 	at := func(i int) array.Builder { return b.Field(i) }
 	orNull := func(f array.Builder, rare int, add func()) {
 		if rng.IntN(rare) == 0 {
@@ -41,14 +41,14 @@ func vectorAggLake(t testing.TB, rng *rand.Rand, n int) *lake {
 		at(9).(*array.StringBuilder).Append([]string{"N", "Y", "?"}[rng.IntN(3)])
 		at(10).(*array.Float64Builder).Append(rng.NormFloat64())
 	}
-	l.add(t, b.NewRecordBatch())
+	l.Write(t, b.NewRecordBatch())
 	return l
 }
 
 // TestVectorAgg compares vectorized aggregation with aggregation by rows.
 func TestVectorAgg(t *testing.T) {
 	rng := rand.New(rand.NewPCG(11, 1))
-	l := vectorAggLake(t, rng, 1<<16+5000)
+	l := vectorAggTable(t, rng, 1<<16+5000)
 	keys := []string{"tiny", "some", "day", "word", "flag", "runs", "rate",
 		"month(day)", "some % 3", "substr(word, 6, 1)",
 		"CASE WHEN price < 100 THEN 'a' WHEN some > tiny THEN NULL WHEN flag = 'Y' THEN 'a' ELSE 'b' END"}
@@ -63,9 +63,9 @@ func TestVectorAgg(t *testing.T) {
 		"sum(CASE WHEN tiny = 0 THEN some ELSE 1 END)",
 	}
 	filters := []string{
-		"", " WHERE tiny > 0", " WHERE price BETWEEN 100 AND 20000.5 AND flag = 'Y'", " WHERE some IS NULL",
-		" WHERE word LIKE '%7' OR some < 0", " WHERE day = DATE '2019-07-01'", " WHERE runs = 3", " WHERE tiny > 100",
-		" WHERE huge > 0",
+		"", "tiny > 0", "price BETWEEN 100 AND 20000.5 AND flag = 'Y'", "some IS NULL",
+		"word LIKE '%7' OR some < 0", "day = DATE '2019-07-01'", "runs = 3", "tiny > 100",
+		"huge > 0",
 	}
 	vectorized := 0
 	queries := 80
@@ -73,16 +73,16 @@ func TestVectorAgg(t *testing.T) {
 		queries = 10
 	}
 	for n := range queries {
-		by := sample(rng, keys, rng.IntN(4))
-		list := strings.Join(append(slices.Clone(by), sample(rng, aggs, 1+rng.IntN(5))...), ", ")
-		query := "SELECT " + list + " FROM t" + filters[rng.IntN(len(filters))]
-		if len(by) > 0 {
-			query += " GROUP BY " + strings.Join(by, ", ")
+		by := someOf(rng, keys, rng.IntN(4))
+		query := testQuery{
+			keys:  strings.Join(by, ", "),
+			aggs:  strings.Join(someOf(rng, aggs, 1+rng.IntN(5)), ", "),
+			where: filters[rng.IntN(len(filters))],
 		}
 		got, want := runBothWays(t, l, query)
 		if !slices.Equal(got, want) {
-			t.Fatalf("query %d: %s\n got %d rows: %q\nwant %d rows: %q",
-				n, query, len(got), clip(got), len(want), clip(want))
+			t.Fatalf("query %d: %+v\n got %d rows: %q\nwant %d rows: %q",
+				n, query, len(got), firstFew(got), len(want), firstFew(want))
 		}
 		if isVectorized(t, l, query) {
 			vectorized++
@@ -93,9 +93,51 @@ func TestVectorAgg(t *testing.T) {
 	}
 }
 
-func clip(rows []string) []string { return rows[:min(5, len(rows))] }
+// TestVectorAggApplies checks for which queries vectorized aggregation is used. It must not be
+// used if a result may overflow.
+func TestVectorAggApplies(t *testing.T) {
+	l := vectorAggTable(t, rand.New(rand.NewPCG(3, 3)), 5000)
+	for query, want := range map[testQuery]bool{
+		{"", "count(*)", "tiny = 1"}:           true,
+		{"flag", "sum(price * rate)", ""}:      true,
+		{"some", "count(*)", ""}:               true,
+		{"some, flag", "count(*)", ""}:         true,
+		{"wide", "count(*)", ""}:               false, // too far apart
+		{"some, day", "count(*)", ""}:          false, // too many
+		{"", "sum(huge)", ""}:                  false, // could overflow
+		{"", "sum(wide * wide)", "wide < 2"}:   false, // could overflow
+		{"", "sum(f)", ""}:                     false, // a float
+		{"", "count(DISTINCT some)", ""}:       false,
+		{"10 // tiny", "count(*)", "tiny > 0"}: false, // fails for an excluded row
+		{"", "sum(if(tiny > 0, some, 0))", ""}: false, // a branch has nulls
+		{"", "sum(some / 2)", ""}:              false,
 
-func sample(rng *rand.Rand, from []string, n int) []string {
+		{"year(day), lower(word)", "count(*) FILTER (WHERE some > 0)", ""}:      true,
+		{"CASE WHEN price > 5 THEN 'a' END", "sum(if(some > 0, price, 0))", ""}: true,
+	} {
+		if got := isVectorized(t, l, query); got != want {
+			t.Errorf("%+v: vectorized: %v; want %v", query, got, want)
+		}
+	}
+}
+
+// TestVectorAggClustered groups by keys that form runs. The filter makes the rest of a block switch to aggregation by
+// row.
+func TestVectorAggClustered(t *testing.T) {
+	l := vectorAggTable(t, rand.New(rand.NewPCG(5, 5)), 20_000)
+	for _, key := range []string{"runs", "runs * 7 % 11", "flag"} {
+		for _, where := range []string{"runs <> 3", "runs < 9 OR tiny = 0", "tiny < 2"} {
+			query := testQuery{key, "count(*), sum(price), min(wide), sum(some) FILTER (WHERE tiny > 0)", where}
+			if got, want := runBothWays(t, l, query); !slices.Equal(got, want) || !isVectorized(t, l, query) {
+				t.Errorf("%+v\n got %q\nwant %q, vectorized", query, firstFew(got), firstFew(want))
+			}
+		}
+	}
+}
+
+func firstFew(rows []string) []string { return rows[:min(5, len(rows))] }
+
+func someOf(rng *rand.Rand, from []string, n int) []string {
 	var out []string
 	for _, i := range rng.Perm(len(from))[:n] {
 		out = append(out, from[i])
@@ -104,87 +146,37 @@ func sample(rng *rand.Rand, from []string, n int) []string {
 }
 
 // runBothWays runs a query with and without vectorized aggregation.
-func runBothWays(t *testing.T, l *lake, query string) (with, without []string) {
+func runBothWays(t *testing.T, table *blocktest.Table, q testQuery) (with, without []string) {
 	t.Helper()
-	p := mustPlan(t, l, query, Options{Pool: NewPool(math.MaxInt64, 2)})
-	with, err := rowsOf(p, l)
-	if err != nil {
-		t.Fatalf("%s: %v", query, err)
-	}
+	p := q.plan(t, table)
+	with = q.run(t, table, p)
 	p.vectorAgg = nil
 	p.keyPlans = []keyPlan{{node: &eval.ConstNode{}}} // a key without codes
-	without, err = rowsOf(p, l)
-	if err != nil {
-		t.Fatalf("%s: %v", query, err)
-	}
-	return with, without
+	return with, q.run(t, table, p)
 }
 
 // isVectorized reports whether all rows of the first block are aggregated by vectors.
-func isVectorized(t *testing.T, l *lake, query string) bool {
+func isVectorized(t *testing.T, table *blocktest.Table, q testQuery) bool {
 	t.Helper()
-	p := mustPlan(t, l, query, Options{NoPrune: true})
-	for task, err := range p.tasks(t.Context(), l, 0) {
-		if err != nil {
-			t.Fatal(err)
-		}
-		task.all = true
-		s := newSelection(t.Context(), p, task)
-		defer s.release()
-		if _, err := applyFilter(t.Context(), p, task, s, int64(task.rows)); err != nil {
-			t.Fatal(err)
-		}
-		if err := p.read(t.Context(), task, s, forOutput); err != nil {
-			t.Fatal(err)
-		}
-		return p.aggregateMasks(s) != nil
-	}
-	return false
+	p := q.plan(t, table)
+	return p.aggregateMasks(q.selectRows(t, table, p, 0)) != nil
 }
 
-// TestVectorAggApplies checks for which queries vectorized aggregation is used. It must not be
-// used if a result may overflow.
-func TestVectorAggApplies(t *testing.T) {
-	l := vectorAggLake(t, rand.New(rand.NewPCG(3, 3)), 5000)
-	for query, want := range map[string]bool{
-		"SELECT count(*) FROM t WHERE tiny = 1":                  true,
-		"SELECT flag, sum(price * rate) FROM t GROUP BY flag":    true,
-		"SELECT some, count(*) FROM t GROUP BY some":             true,
-		"SELECT some, flag, count(*) FROM t GROUP BY some, flag": true,
-		// too far apart
-		"SELECT wide, count(*) FROM t GROUP BY wide":           false,
-		"SELECT some, day, count(*) FROM t GROUP BY some, day": false, // too many
-		// could overflow
-		"SELECT sum(huge) FROM t": false,
-		// could overflow
-		"SELECT sum(wide * wide) FROM t WHERE wide < 2": false,
-		"SELECT sum(f) FROM t":                          false, // a float
-		"SELECT count(DISTINCT some) FROM t":            false,
-		"SELECT year(day), lower(word), count(*) FILTER (WHERE some > 0) FROM t GROUP BY 1, 2":   true,
-		"SELECT CASE WHEN price > 5 THEN 'a' END, sum(if(some > 0, price, 0)) FROM t GROUP BY 1": true,
-		// fails for an excluded row
-		"SELECT 10 // tiny, count(*) FROM t WHERE tiny > 0 GROUP BY 1": false,
-		// a branch has nulls
-		"SELECT sum(if(tiny > 0, some, 0)) FROM t": false,
-		"SELECT sum(some / 2) FROM t":              false,
-	} {
-		if got := isVectorized(t, l, query); got != want {
-			t.Errorf("%s: vectorized: %v; want %v", query, got, want)
-		}
+// TestVectorAggMemory checks that a worker keeps little memory for many sums of many groups.
+func TestVectorAggMemory(t *testing.T) {
+	l := blocktest.New(t, "n int64")
+	b := array.NewRecordBuilder(eval.Mem, l.Schema.Arrow())
+	for i := range 40_000 {
+		b.Field(0).(*array.Int64Builder).Append(int64(i))
 	}
-}
-
-// TestVectorAggClustered groups by keys that form runs. The filter makes the rest of a block switch to aggregation by
-// row.
-func TestVectorAggClustered(t *testing.T) {
-	l := vectorAggLake(t, rand.New(rand.NewPCG(5, 5)), 20_000)
-	for _, key := range []string{"runs", "runs * 7 % 11", "flag"} {
-		for _, filter := range []string{"runs <> 3", "runs < 9 OR tiny = 0", "tiny < 2"} {
-			query := fmt.Sprintf("SELECT %s, count(*), sum(price), min(wide), "+
-				"sum(some) FILTER (WHERE tiny > 0) FROM t WHERE %s GROUP BY 1", key, filter)
-			if got, want := runBothWays(t, l, query); !slices.Equal(got, want) || !isVectorized(t, l, query) {
-				t.Errorf("%s\n got %q\nwant %q, vectorized", query, clip(got), clip(want))
-			}
+	l.Write(t, b.NewRecordBatch())
+	for sums, vectorized := range map[int]bool{5: true, 200: false} {
+		var aggs []string
+		for i := range sums {
+			aggs = append(aggs, fmt.Sprintf("sum(n+%d)", i))
+		}
+		if got := isVectorized(t, l, testQuery{keys: "n", aggs: strings.Join(aggs, ", ")}); got != vectorized {
+			t.Errorf("%d sums: vectorized %v; want %v", sums, got, vectorized)
 		}
 	}
 }

@@ -43,5 +43,5 @@ func (p *Plan) readsRows(t task) bool {
 		return false
 	}
 	_, answered := p.fromZones(t)
-	return !answered || !p.grouped
+	return !answered
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/format"
@@ -35,32 +34,17 @@ func groupsFromIndexes(ctx context.Context, p *Plan, seg *catalog.Segment, r *fo
 // distinctFromIndexes aggregates a segment for a query without WHERE and GROUP BY: count(DISTINCT) from the distinct
 // values in the column's index, and other aggregates from zone maps. It returns nil if that is impossible.
 func distinctFromIndexes(ctx context.Context, p *Plan, seg *catalog.Segment, r *format.Reader) (*partial, error) {
-	if !p.grouped || p.opts.NoPrune || len(p.keys) > 0 || p.filter != nil {
+	if !p.grouped || p.opts.NoPrune || len(p.groupBy.keys) > 0 || p.filter != nil {
 		return nil, nil
 	}
-
-	part := p.newPartial()
-	zone := p.catalogZones(seg)
-	for i, spec := range p.aggs {
-		if spec.fromZone(part.aggs[i], int(seg.Rows), zone) {
-			continue
-		}
-		col, ok := spec.arg.(*eval.ColNode)
-		if !ok || !spec.distinct {
-			return nil, nil
-		}
+	return p.groups.fromDistinct(int(seg.Rows), p.catalogZones(seg), func(col *eval.ColNode) (*eval.Vec, error) {
 		values, err := valueDirectory(ctx, p, r, col)
 		if values == nil || err != nil {
 			return nil, err
 		}
-		groups, _, err := groupsOfValues(col.T, values)
-		if err != nil {
-			return nil, err
-		}
-		part.aggs[i].add(nil, groups.N, groups)
-	}
-
-	return part, nil
+		distinct, _, err := groupsOfValues(col.T, values)
+		return distinct, err
+	})
 }
 
 // valueDirectory returns the index part that lists a column's distinct values with their row counts. It returns nil if
@@ -77,28 +61,11 @@ func valueDirectory(ctx context.Context, p *Plan, r *format.Reader, col *eval.Co
 // countedColumn returns the only column of a grouped query, if that column's distinct values and their row counts can
 // answer the query.
 func countedColumn(p *Plan) (*eval.ColNode, bool) {
-	if !p.grouped || p.opts.NoPrune || len(p.keys) > 1 || p.IsRestricted() {
+	if !p.grouped || p.opts.NoPrune || p.IsRestricted() {
 		return nil, false
 	}
-
-	col := onlyColumn(append(slices.Clone(p.keys), p.filter)...)
-	if col == nil {
-		return nil, false
-	}
-
-	if len(p.keys) == 1 && p.keys[0] != eval.Node(col) {
-		return nil, false
-	}
-
-	for _, a := range p.aggs {
-		arg, isCol := a.arg.(*eval.ColNode)
-		needsRows := !a.distinct && a.op != expr.Count && a.op != expr.Min && a.op != expr.Max
-		if needsRows || (a.arg != nil && (!isCol || arg.Field != col.Field)) {
-			return nil, false
-		}
-	}
-
-	return col, true
+	col := onlyColumn(append(slices.Clone(p.groupBy.keys), p.filter)...)
+	return col, col != nil && p.groups.canUseCounts(col)
 }
 
 // onlyColumn returns the single column that the expressions read, or nil if they read none or several. Nil expressions
@@ -154,7 +121,7 @@ func groupsFromValues(ctx context.Context, p *Plan, r *format.Reader) (*partial,
 		}
 	}
 
-	return partialOfCounts(p, groups, counts), nil
+	return p.groups.fromCounts(groups, counts), nil
 }
 
 // passingValues returns the values that pass a single-column filter. It returns false if evaluation fails for a value.
@@ -176,38 +143,6 @@ func passingValues(
 		}
 	}
 	return groups.Take(rows), eval.Gather(counts, rows), true
-}
-
-// partialOfCounts returns the partial aggregation for a segment that has counts[i] rows with value i.
-func partialOfCounts(p *Plan, groups *eval.Vec, counts []int64) *partial {
-	part := p.newPartial()
-	if len(p.keys) > 0 {
-		part.groups.setKeys([]*eval.Vec{groups}, groups.N)
-	}
-
-	for i, a := range p.aggs {
-		part.aggs[i].grow(part.groups.n)
-		count, ok := part.aggs[i].(*countAgg)
-		if !ok { // min, max and count(DISTINCT) need each value once
-			part.aggs[i].add(groupPerValue(p, groups.N), groups.N, groups)
-			continue
-		}
-		for row, n := range counts {
-			if a.arg == nil || !groups.Null(row) {
-				count.counts[row*len(p.keys)] += n // without keys there is one group
-			}
-		}
-	}
-
-	return part
-}
-
-// groupPerValue returns a separate group number for each of n values, or nil if the query has a single group.
-func groupPerValue(p *Plan, n int) []int32 {
-	if len(p.keys) == 0 {
-		return nil
-	}
-	return eval.FirstRows(n)
 }
 
 // groupsOfValues returns the distinct values and row counts in a column's index. Null counts as a value.

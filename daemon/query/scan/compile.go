@@ -310,7 +310,7 @@ func (c *compiler) groupedQuery(all, order []*expr.Expr, having *expr.Expr) erro
 	}
 	c.known = outer.Known
 	if having != nil {
-		c.p.having, err = outer.Condition(having)
+		c.p.groupBy.having, err = outer.Condition(having)
 		if err != nil {
 			return err
 		}
@@ -352,13 +352,13 @@ func (c *compiler) outer(all []*expr.Expr) (*eval.Binder, error) {
 		if err != nil {
 			return nil, err
 		}
-		outer.Known[s.text] = &eval.ColNode{T: s.out, Slot: len(c.p.keys) + len(c.p.aggs)}
-		c.p.aggs = append(c.p.aggs, s)
+		outer.Known[s.text] = &eval.ColNode{T: s.out, Slot: len(c.p.groupBy.keys) + len(c.p.groupBy.aggs)}
+		c.p.groupBy.aggs = append(c.p.groupBy.aggs, s)
 		c.p.labels = append(c.p.labels, s.text)
 	}
 
 	for i, e := range derived {
-		outer.Known[e.String()] = &eval.ColNode{T: c.p.derived[i].Typ(), Slot: len(c.p.keys) + len(c.p.aggs) + i}
+		outer.Known[e.String()] = &eval.ColNode{T: c.p.groupBy.derived[i].Typ(), Slot: len(c.p.groupBy.keys) + len(c.p.groupBy.aggs) + i}
 	}
 	return outer, nil
 }
@@ -388,15 +388,15 @@ func (c *compiler) bindKeys(inner, outer *eval.Binder) (derived []*expr.Expr, _ 
 	for i, e := range c.groupBy {
 		if len(columns.Known) > 0 && e.Op != expr.Column {
 			if n, err := columns.Result(e); err == nil {
-				c.p.derived = append(c.p.derived, n)
+				c.p.groupBy.derived = append(c.p.groupBy.derived, n)
 				derived = append(derived, e)
 				continue
 			}
 		}
 		col := cmp.Or(columns.Known[e.String()], &eval.ColNode{T: nodes[i].Typ()})
-		col.Slot = len(c.p.keys)
+		col.Slot = len(c.p.groupBy.keys)
 		outer.Known[e.String()] = col
-		c.p.keys = append(c.p.keys, nodes[i])
+		c.p.groupBy.keys = append(c.p.groupBy.keys, nodes[i])
 		c.p.labels = append(c.p.labels, e.String())
 	}
 	return derived, nil
@@ -461,12 +461,7 @@ func (c *compiler) output(b *eval.Binder) error {
 	}
 
 	if c.p.grouped {
-		c.p.keyPlans = eval.Convert(c.p.keys, newKeyPlan)
-		c.p.keyPacker = newKeyPacker(c.p)
-		c.p.vectorAgg = newVectorAggPlan(c.p)
-		if c.p.vectorAgg != nil && c.p.filter != nil {
-			c.p.conjuncts.PrefersMasks = true
-		}
+		c.planGroups()
 	} else {
 		c.p.markShown()
 	}
@@ -479,6 +474,18 @@ func (c *compiler) output(b *eval.Binder) error {
 	c.p.listColumns()
 	c.p.topKey = sorting.NewTopKey(c.p.order, c.p.window())
 	return nil
+}
+
+// planGroups completes the aggregation, once all clauses are bound.
+func (c *compiler) planGroups() {
+	p := c.p
+	p.groupBy.order = p.order
+	p.groupBy.window = p.window()
+	p.groupBy.thresholds = p.opts.thresholds
+	p.groups = newGroupPlan(p.groupBy)
+	if p.filter != nil {
+		p.conjuncts.PrefersMasks = p.groups.isVectorized()
+	}
 }
 
 // sqlSchema returns the result schema that tarn-sqld would return for the statement.

@@ -98,7 +98,7 @@ func (p *Plan) need(ctx context.Context, t task) readahead.Need {
 		need.Bytes = maskBytes
 	}
 	if t.groups != nil {
-		need.Bytes = t.groups.Bytes()
+		need.Bytes = t.groups.Size()
 	}
 	if t.r == nil || t.groups != nil || p.opts.counts {
 		return need

@@ -284,8 +284,9 @@ func (a *answer) read(frames [][]byte) (ended bool, err error) {
 func mergeChunk(p *Plan, it *chunk) error {
 	b := openQuery(context.Background(), p)
 	defer b.Close()
-	g := newGrouping(p, nil, b)
-	_, err := g.collect(b.Context(), func(yield func(*blockResult, error) bool) { yield(g.addChunk(it)) })
+	g := p.groups.newGrouping(p.limits(b))
+	groups := groupBatch{rows: it.batch, isMembers: it.kind == frameMembers, agg: it.agg}
+	_, err := g.finish(b.Context(), func(yield func(*partial, error) bool) { yield(g.addBatch(groups)) })
 	return err
 }
 

@@ -197,7 +197,7 @@ func newFrameReader(p *Plan, request []byte, accept format.Features) *frameReade
 		shapes:  map[frameKind]*arrow.Schema{},
 	}
 	if p.grouped {
-		r.shapes[frameStates] = stateSchema(p)
+		r.shapes[frameStates] = p.groups.stateSchema()
 	} else {
 		r.shapes[frameRows] = rowSchema(p)
 	}
@@ -349,10 +349,8 @@ func (r *frameReader) block(body []byte) (*Part, error) {
 // batch decodes a frame's Arrow batch, and checks that it has the schema that the frame kind requires.
 func (r *frameReader) batch(it *chunk, body []byte) (arrow.RecordBatch, error) {
 	want := r.shapes[it.kind]
-	if it.kind == frameMembers && r.p.grouped && it.agg < len(r.p.aggs) {
-		if _, ok := r.p.newPartial().aggs[it.agg].(setState); ok {
-			want = memberSchema(r.p, it.agg)
-		}
+	if it.kind == frameMembers && r.p.grouped {
+		want = r.p.groups.memberSchema(it.agg)
 	}
 
 	if want == nil {
@@ -365,7 +363,7 @@ func (r *frameReader) batch(it *chunk, body []byte) (arrow.RecordBatch, error) {
 		return nil, badFrame("%w", err)
 	}
 
-	one := it.kind == frameStates && len(r.p.keys) == 0
+	one := it.kind == frameStates && len(r.p.groupBy.keys) == 0
 	if n := batch.NumRows(); n == 0 || (one && n != 1) {
 		return nil, badFrame("invalid batch size of %d rows", n)
 	}

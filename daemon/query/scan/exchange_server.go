@@ -38,11 +38,8 @@ func (it *chunk) rows() int64 {
 }
 
 func batchChunk(kind frameKind, nth int, s *arrow.Schema, arrays []arrow.Array, n int) chunk {
-	it := chunk{kind: kind, nth: nth, batch: array.NewRecordBatch(s, arrays, int64(n))}
-	for _, a := range arrays {
-		it.weight += eval.ArrayBytes(a)
-	}
-	return it
+	batch := array.NewRecordBatch(s, arrays, int64(n))
+	return chunk{kind: kind, nth: nth, batch: batch, weight: eval.ArrayBytes(arrays...)}
 }
 
 func blockChunk(nth int, part Part) chunk {
@@ -81,7 +78,7 @@ func sendRows(
 ) error {
 	left := p.window()
 	var shared dictionaries
-	for result, err := range p.blockResults(ctx, o, accept, nil, b) {
+	for result, err := range p.blockResults(ctx, o, accept, b) {
 		if err != nil {
 			return err
 		}
@@ -145,7 +142,7 @@ func shownSlots(p *Plan) (slots []int) {
 
 // sendSorted sends this node's rows for a distributed scan, sorted by ORDER BY.
 func sendSorted(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(chunk) error) error {
-	s, err := p.collectSorted(p.blockResults(ctx, o, 0, nil, b), b)
+	s, err := p.collectSorted(p.blockResults(ctx, o, 0, b), b)
 	if err != nil {
 		return err
 	}

@@ -97,7 +97,7 @@ func (p *Plan) count(ctx context.Context, o Opener, e *wire.Explanation) (done u
 			if err != nil {
 				return false
 			}
-			if _, ok := p.fromZones(t); ok && p.grouped {
+			if _, ok := p.fromZones(t); ok {
 				done.blocks++
 				return true
 			}
@@ -137,7 +137,7 @@ func (p *Plan) steps(e wire.Explanation, done unread, exchange string) []string 
 	}
 
 	add("compute %s", strings.Join(fieldNames(p.schema), ", "))
-	if p.having != nil {
+	if p.groupBy.having != nil {
 		add("keep groups where %s", p.q.Having)
 	}
 
@@ -189,8 +189,8 @@ func (p *Plan) steps(e wire.Explanation, done unread, exchange string) []string 
 }
 
 func (p *Plan) groupStep() string {
-	keys := p.labels[:len(p.keys)]
-	aggs := p.labels[len(p.keys):]
+	keys := p.labels[:len(p.groupBy.keys)]
+	aggs := p.labels[len(p.groupBy.keys):]
 	text := "group"
 	if len(keys) > 0 {
 		text += " by " + strings.Join(keys, ", ")

@@ -17,7 +17,7 @@ type groups struct {
 	into []int32 // memory for the result of numberGroups
 }
 
-func newGroups(p *Plan) *groups {
+func newGroups(p *groupPlan) *groups {
 	g := &groups{shared: p.keyPacker}
 	g.empty()
 	return g

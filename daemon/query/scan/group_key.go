@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/filter"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/format/kern"
 )
@@ -30,7 +31,7 @@ type rowKey struct {
 }
 
 // rowKeysOf evaluates the GROUP BY keys for the selected rows.
-func rowKeysOf(p *Plan, s *selection) ([]rowKey, error) {
+func rowKeysOf(p *groupPlan, s *filter.Selection) ([]rowKey, error) {
 	keys := make([]rowKey, len(p.keys))
 	for i, n := range p.keys {
 		var ok bool
@@ -49,7 +50,7 @@ func rowKeysOf(p *Plan, s *selection) ([]rowKey, error) {
 
 // computedKey evaluates a GROUP BY key. Strings are computed and hashed once for each dictionary value or branch of a
 // CASE, if that is possible.
-func computedKey(n eval.Node, s *selection) (k rowKey, err error) {
+func computedKey(n eval.Node, s *filter.Selection) (k rowKey, err error) {
 	if codes, dictionary := encodedLookup(n); codes != nil && dictionary.N <= s.N {
 		v, err := codes.Eval(s.Batch, nil)
 		if err != nil {
@@ -97,7 +98,7 @@ func encodedLookup(n eval.Node) (codes eval.Node, dictionary *eval.Vec) {
 }
 
 // codedKey returns a dictionary-encoded string column as a GROUP BY key.
-func codedKey(n eval.Node, s *selection) (k rowKey, ok bool) {
+func codedKey(n eval.Node, s *filter.Selection) (k rowKey, ok bool) {
 	col, ok := n.(*eval.ColNode)
 	if !ok || s.Cols[col.Slot].Enc == nil || eval.PhysicalOf(n.Typ()) != eval.PhysicalStr {
 		return k, false

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/filter"
 	"github.com/tarnlake/tarn/daemon/query/sorting"
 )
 
@@ -17,35 +18,37 @@ import (
 //
 // The nil groupLimit keeps all rows. It is safe for concurrent use.
 type groupLimit struct {
-	p      *Plan
+	p      *groupPlan
 	wanted atomic.Pointer[[]eval.VecKeys] // by key: its values in the chosen groups
 }
 
 // minGroupsPerResult is the ratio of groups to result rows from which dropping rows is faster than grouping them.
 const minGroupsPerResult = 64
 
-// newGroupLimit returns nil unless the query can skip rows without hiding an error.
-func newGroupLimit(p *Plan) *groupLimit {
-	mayFail := func(a *aggSpec) bool { return eval.MayFail(a.arg) }
-	if len(p.keys) == 0 || len(p.order) > 0 || p.window() > sorting.MaxTop || p.having != nil || p.derived != nil ||
-		eval.MayFail(p.filter) || slices.ContainsFunc(p.keys, eval.MayFail) || slices.ContainsFunc(p.aggs, mayFail) {
-		return nil
+// pushDownLimit lets g skip the rows of groups beyond LIMIT, unless that could hide an error. It must be called before
+// the first block, and only if the filter cannot fail.
+func (g *grouping) pushDownLimit() {
+	p := g.p
+	argMayFail := func(a *aggSpec) bool { return eval.MayFail(a.arg) }
+	mayFail := slices.ContainsFunc(p.keys, eval.MayFail) || slices.ContainsFunc(p.aggs, argMayFail)
+	takesAnyGroups := len(p.keys) > 0 && len(p.order) == 0 && p.having == nil && p.derived == nil
+	if takesAnyGroups && p.window <= sorting.MaxTop && !mayFail {
+		g.limit = &groupLimit{p: p}
 	}
-	return &groupLimit{p: p}
 }
 
 // isReached reports whether g has enough groups for the result, and further rows cannot change them.
 func (l *groupLimit) isReached(g *groups) bool {
-	return l != nil && len(l.p.aggs) == 0 && int64(g.n) >= l.p.window()
+	return l != nil && len(l.p.aggs) == 0 && int64(g.n) >= l.p.window
 }
 
 // narrow chooses the groups of the result from g, if it has many and none are chosen yet.
 func (l *groupLimit) narrow(g *groups) {
-	if l == nil || l.isNarrowed() || int64(g.n) < minGroupsPerResult*l.p.window() {
+	if l == nil || l.isNarrowed() || int64(g.n) < minGroupsPerResult*l.p.window {
 		return
 	}
 	wanted := make([]eval.VecKeys, len(l.p.keys))
-	for i, v := range g.keysAt(eval.FirstRows(int(l.p.window()))) {
+	for i, v := range g.keysAt(eval.FirstRows(int(l.p.window))) {
 		wanted[i].Number(make([]int32, v.N), v, func(int) {})
 	}
 	l.wanted.CompareAndSwap(nil, &wanted)
@@ -54,7 +57,7 @@ func (l *groupLimit) narrow(g *groups) {
 func (l *groupLimit) isNarrowed() bool { return l != nil && l.wanted.Load() != nil }
 
 // keepRows drops the rows with a key value that no chosen group has, and reports whether any row is left.
-func (l *groupLimit) keepRows(s *selection) (some bool, _ error) {
+func (l *groupLimit) keepRows(s *filter.Selection) (some bool, _ error) {
 	if !l.isNarrowed() {
 		return true, nil
 	}

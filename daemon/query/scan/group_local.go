@@ -8,8 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/tarnlake/tarn/daemon/query/filter"
 	"github.com/tarnlake/tarn/daemon/query/ordered"
-	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/format"
 )
 
@@ -21,8 +21,8 @@ import (
 //
 // It is safe for concurrent use. A local table belongs to one worker from take to put.
 type grouping struct {
-	p          *Plan
-	budget     *quota.Query
+	p          *groupPlan
+	limits     ordered.Limits
 	limit      *groupLimit // may be nil
 	thresholds groupThresholds
 
@@ -76,14 +76,27 @@ var defaultThresholds = groupThresholds{
 // forGroups is the clause that out-of-memory errors name for grouping.
 const forGroups = "GROUP BY and DISTINCT"
 
-func newGrouping(p *Plan, limit *groupLimit, b *quota.Query) *grouping {
-	t := cmp.Or(p.opts.thresholds, defaultThresholds)
-	t.localBytes = min(t.localBytes, heldBytes(p)/int64(b.Workers()))
-	return &grouping{p: p, budget: b, limit: limit, thresholds: t, trialRows: 2 * t.trialRows}
+// newGrouping begins a run of the query.
+func (p *groupPlan) newGrouping(limits ordered.Limits) *grouping {
+	t := cmp.Or(p.thresholds, defaultThresholds)
+	t.localBytes = min(t.localBytes, limits.HeldBytes/int64(limits.Budget.Workers()))
+	return &grouping{p: p, limits: limits, thresholds: t, trialRows: 2 * t.trialRows}
 }
 
-// addRows adds the selected rows of a block. It returns the block's result, or nil if it has kept the groups.
-func (g *grouping) addRows(s *selection) (*blockResult, error) {
+// addBlock adds the selected rows of a block, whose columns have been read. It returns the block's result, which the
+// caller must pass on to finish or export, or nil if it has kept the groups.
+func (g *grouping) addBlock(s *filter.Selection) (*partial, error) {
+	if part := g.p.aggregateMasks(s); part != nil {
+		return g.addGroups(part)
+	}
+	if some, err := g.limit.keepRows(s); !some || err != nil {
+		return nil, err
+	}
+	return g.addRows(s)
+}
+
+// addRows is the general path of addBlock.
+func (g *grouping) addRows(s *filter.Selection) (*partial, error) {
 	switch g.wayOf(s.Selected()) {
 	case rowByRow:
 		return nil, g.scatterRows(s)
@@ -99,7 +112,7 @@ func (g *grouping) addRows(s *selection) (*blockResult, error) {
 }
 
 // scatterBlock groups the selected rows of a block, and adds the groups to the partitions.
-func (g *grouping) scatterBlock(s *selection) error {
+func (g *grouping) scatterBlock(s *filter.Selection) error {
 	part := g.p.blockPartial()
 	defer part.release()
 	for _, a := range part.sharingStates() {
@@ -112,7 +125,7 @@ func (g *grouping) scatterBlock(s *selection) error {
 }
 
 // aggregate adds the selected rows of a block to part.
-func (g *grouping) aggregate(part *partial, s *selection) error {
+func (g *grouping) aggregate(part *partial, s *filter.Selection) error {
 	ids, err := g.p.groupsOf(part, s)
 	if err != nil {
 		return err
@@ -135,7 +148,7 @@ func (g *grouping) aggregate(part *partial, s *selection) error {
 const maxSkew = 8
 
 // scatterRows adds the selected rows of a block to the partitions.
-func (g *grouping) scatterRows(s *selection) error {
+func (g *grouping) scatterRows(s *filter.Selection) error {
 	s.Compact()
 	keys, err := rowKeysOf(g.p, s)
 	if err != nil {
@@ -159,10 +172,10 @@ func (g *grouping) scatterRows(s *selection) error {
 	return g.chargeDictionaries()
 }
 
-// addGroups is like addRows, for rows that are already grouped. It takes ownership of part.
-func (g *grouping) addGroups(part *partial) (*blockResult, error) {
-	if part.Bytes() <= g.thresholds.blockResultBytes {
-		return part.asResult(), nil
+// addGroups is like addBlock, for rows that are already grouped. It takes ownership of part.
+func (g *grouping) addGroups(part *partial) (*partial, error) {
+	if part.Size() <= g.thresholds.blockResultBytes {
+		return part, nil
 	}
 
 	defer part.release()
@@ -189,18 +202,18 @@ func (g *grouping) take() localGroups {
 
 // put takes back a local table, to which some rows were added. If the consumer should merge it, put returns it as the
 // block's result.
-func (g *grouping) put(local localGroups, rows int) (*blockResult, error) {
+func (g *grouping) put(local localGroups, rows int) (*partial, error) {
 	local.rows += rows
-	size := local.part.Bytes()
+	size := local.part.Size()
 	if size <= g.thresholds.blockResultBytes || g.limit.isReached(local.part.groups) {
-		g.budget.Hold(-local.held)
-		return local.part.asResult(), nil
+		g.limits.Budget.Hold(-local.held)
+		return local.part, nil
 	}
 
 	g.limit.narrow(local.part.groups)
-	g.budget.Hold(size - local.held)
+	g.limits.Budget.Hold(size - local.held)
 	local.held = size
-	isFull := size > g.thresholds.localBytes || g.budget.Crowded()
+	isFull := size > g.thresholds.localBytes || g.limits.Budget.Crowded()
 	if g.failsTrial(local, rows, isFull) || isFull {
 		return nil, g.scatter(local)
 	}
@@ -214,7 +227,7 @@ func (g *grouping) put(local localGroups, rows int) (*blockResult, error) {
 
 // scatter moves the groups of a local table to the partitions.
 func (g *grouping) scatter(local localGroups) error {
-	defer g.budget.Hold(-local.held)
+	defer g.limits.Budget.Hold(-local.held)
 	if err := g.partitioned().merge(local.part); err != nil {
 		return err
 	}
@@ -225,7 +238,7 @@ func (g *grouping) partitioned() *partitions {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.partitions == nil {
-		g.partitions = newPartitions(g.p, g.budget)
+		g.partitions = newPartitions(g.p, g.limits)
 	}
 	return g.partitions
 }
@@ -239,7 +252,7 @@ func (g *grouping) chargeDictionaries() error {
 			return nil
 		}
 		if g.dictionaryBytes.CompareAndSwap(charged, now) {
-			return g.budget.Take(now-charged, forGroups)
+			return g.limits.Budget.Take(now-charged, forGroups)
 		}
 	}
 }
@@ -300,7 +313,7 @@ func (g *grouping) wayOf(rows int) way {
 }
 
 // collect consumes the results of all blocks, which may be nil. It returns all groups, each in one of the partials.
-func (g *grouping) collect(ctx context.Context, results iter.Seq2[*blockResult, error]) ([]*partial, error) {
+func (g *grouping) collect(ctx context.Context, results iter.Seq2[*partial, error]) ([]*partial, error) {
 	few := g.p.newPartial()
 	taken := int64(0)
 	for result, err := range results {
@@ -310,7 +323,7 @@ func (g *grouping) collect(ctx context.Context, results iter.Seq2[*blockResult, 
 		if result == nil {
 			continue
 		}
-		if err := g.mergeCharged(few, result.part, &taken); err != nil {
+		if err := g.mergeCharged(few, result, &taken); err != nil {
 			return nil, err
 		}
 		if g.limit.isReached(few.groups) {
@@ -322,8 +335,8 @@ func (g *grouping) collect(ctx context.Context, results iter.Seq2[*blockResult, 
 		return []*partial{few}, nil
 	}
 
-	g.budget.Hold(taken)
-	if err := g.budget.Take(-taken, forGroups); err != nil {
+	g.limits.Budget.Hold(taken)
+	if err := g.limits.Budget.Take(-taken, forGroups); err != nil {
 		return nil, err
 	}
 	locals := append(g.free, localGroups{part: few, held: taken})
@@ -334,14 +347,14 @@ func (g *grouping) collect(ctx context.Context, results iter.Seq2[*blockResult, 
 // mergeCharged merges part into total, and releases it. taken is what the query has been charged for total.
 func (g *grouping) mergeCharged(total, part *partial, taken *int64) error {
 	defer part.release()
-	most := part.Bytes() // if all its groups are new
-	if err := g.budget.Take(most, forGroups); err != nil {
+	most := part.Size() // if all its groups are new
+	if err := g.limits.Budget.Take(most, forGroups); err != nil {
 		return err
 	}
 	total.merge(part)
-	grown := total.Bytes() - *taken
+	grown := total.Size() - *taken
 	*taken += grown
-	if err := g.budget.Take(grown-most, forGroups); err != nil {
+	if err := g.limits.Budget.Take(grown-most, forGroups); err != nil {
 		return err
 	}
 	return g.chargeDictionaries()
@@ -358,8 +371,8 @@ func (g *grouping) combine(ctx context.Context, locals []localGroups) ([]*partia
 		return g.combineSerially(locals)
 	}
 
-	scatter := func(_ context.Context, local localGroups) (*blockResult, error) { return nil, g.scatter(local) }
-	for _, err := range ordered.Map(ctx, g.p.limits(g.budget), locals, scatter) {
+	scatter := func(_ context.Context, local localGroups) (*partial, error) { return nil, g.scatter(local) }
+	for _, err := range ordered.Map(ctx, g.limits, locals, scatter) {
 		if err != nil {
 			return nil, err
 		}
@@ -370,7 +383,7 @@ func (g *grouping) combine(ctx context.Context, locals []localGroups) ([]*partia
 // combineSerially merges local tables into the first one.
 func (g *grouping) combineSerially(locals []localGroups) ([]*partial, error) {
 	for _, local := range locals {
-		g.budget.Hold(-local.held)
+		g.limits.Budget.Hold(-local.held)
 	}
 	total := locals[0].part
 	taken := int64(0)

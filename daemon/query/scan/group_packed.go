@@ -32,7 +32,7 @@ type keyPacker struct {
 }
 
 // newKeyPacker returns the packer for a query's GROUP BY keys, or nil if there are none.
-func newKeyPacker(p *Plan) *keyPacker {
+func newKeyPacker(p *groupPlan) *keyPacker {
 	if len(p.keys) == 0 {
 		return nil
 	}

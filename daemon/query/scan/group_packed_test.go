@@ -79,7 +79,7 @@ func TestGroupsOfBlocks(t *testing.T) {
 
 func checkGroups(t *testing.T, r *rand.Rand, keys []string, what string) {
 	t.Helper()
-	p := &Plan{}
+	p := &groupPlan{}
 	for _, k := range keys {
 		p.keys = append(p.keys, &eval.ColNode{T: keySources[k].typ})
 	}
@@ -118,7 +118,7 @@ func checkGroups(t *testing.T, r *rand.Rand, keys []string, what string) {
 
 // Another block may choose a layout in which the digit of null is that of an existing group's key.
 func TestRepackKeepsKeysApartFromNull(t *testing.T) {
-	p := newKeyPacker(&Plan{keys: []eval.Node{&eval.ColNode{T: arrow.PrimitiveTypes.Int64}}})
+	p := newGroupPlan(groupQuery{keys: []eval.Node{&eval.ColNode{T: arrow.PrimitiveTypes.Int64}}}).keyPacker
 	want := []int64{math.MinInt64 + 1, 7, math.MaxInt64}
 	packed, from := p.pack(
 		nil, []rowKey{keyOfVec(&eval.Vec{Typ: arrow.PrimitiveTypes.Int64, N: len(want), Ints: want})}, len(want),

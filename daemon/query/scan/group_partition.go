@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/tarnlake/tarn/daemon/query/eval"
-	"github.com/tarnlake/tarn/daemon/query/quota"
+	"github.com/tarnlake/tarn/daemon/query/ordered"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/seeded"
 )
@@ -14,8 +14,7 @@ import (
 // partitions has the groups of a query that has many. Each group is in one partition, so all workers can add to them at
 // once, and each partition is finished alone. It is safe for concurrent use.
 type partitions struct {
-	p      *Plan
-	budget *quota.Query
+	limits ordered.Limits
 	packer *keyPacker // for the keys within a partition; nil without keys
 	shards shards[partition]
 }
@@ -33,10 +32,10 @@ const partitionsPerWorker = 4
 // can be an array, so more of them slow down medium groupings. Fewer would look skewed; see maxSkew.
 const minPartitionBits = 4
 
-func newPartitions(p *Plan, b *quota.Query) *partitions {
-	t := &partitions{p: p, budget: b, shards: make(shards[partition], 1)}
+func newPartitions(p *groupPlan, limits ordered.Limits) *partitions {
+	t := &partitions{limits: limits, shards: make(shards[partition], 1)}
 	if len(p.keys) > 0 {
-		log2 := min(max(bits.Len(uint(partitionsPerWorker*b.Workers()-1)), minPartitionBits), maxShardBits)
+		log2 := min(max(bits.Len(uint(partitionsPerWorker*limits.Budget.Workers()-1)), minPartitionBits), maxShardBits)
 		t.packer = p.keyPacker.partitioned(keySplit(log2))
 		t.shards = make(shards[partition], 1<<log2)
 	}
@@ -70,7 +69,7 @@ func (t *partitions) merge(o *partial) error {
 
 	mem := freeArenas.Get().(*eval.Arena)
 	defer freeArenas.Put(mem)
-	step := min(format.BlockRows, t.p.opts.SliceRows)
+	step := min(format.BlockRows, t.limits.SliceRows)
 	for from := 0; from < o.groups.n; from += step {
 		mem.Reset()
 		rows := eval.RowRange(from, min(o.groups.n, from+step))
@@ -86,7 +85,7 @@ func (t *partitions) merge(o *partial) error {
 	}
 
 	for _, a := range sharing {
-		if err := a.finishLeaving(t.budget); err != nil {
+		if err := a.finishLeaving(t.limits.Budget); err != nil {
 			return err
 		}
 	}
@@ -142,19 +141,19 @@ func (t *partitions) scatter(
 		s.part.grow()
 		update(s.part, into, rows)
 
-		bytes := s.part.Bytes()
+		bytes := s.part.Size()
 		grown += bytes - s.bytes
 		s.bytes = bytes
 		if grown < chargeStep {
 			return nil
 		}
 		bytes, grown = grown, 0
-		return t.budget.Take(bytes, forGroups)
+		return t.limits.Budget.Take(bytes, forGroups)
 	})
 	if err != nil {
 		return 0, err
 	}
-	return most, t.budget.Take(grown, forGroups)
+	return most, t.limits.Budget.Take(grown, forGroups)
 }
 
 // keySplit assigns GROUP BY keys to partitions; its value is the log2 of their number. It works on integers and value

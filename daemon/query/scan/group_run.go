@@ -10,31 +10,34 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/sorting"
 )
 
-// run finishes a grouped query: it collects the results of all blocks, applies HAVING and ORDER BY, and writes the
-// result. All partials are finished before the first row is written, so that an overflow or a lack of memory comes
-// while another engine can still take over.
-func (g *grouping) run(ctx context.Context, results iter.Seq2[*blockResult, error], w *writer) error {
+// finish consumes the results of all blocks, which may be nil, and returns the groups that may be in the query's
+// result. All are finished before it returns, so that an overflow or a lack of memory comes before the first row, while
+// another engine can still take over.
+func (g *grouping) finish(ctx context.Context, results iter.Seq2[*partial, error]) ([]finishedGroups, error) {
 	parts, err := g.collect(ctx, results)
 	if err != nil {
-		return err
+		return nil, err
 	}
 
-	p := g.p
 	var chunks []finishedGroups
-	for f, err := range ordered.Map(ctx, p.limits(g.budget), parts, g.finish) {
+	for f, err := range ordered.Map(ctx, g.limits, parts, g.finishPartial) {
 		if err != nil {
-			return err
+			return nil, err
 		}
-		for rows := range slices.Chunk(f.rows, p.groupChunk()) {
+		for rows := range slices.Chunk(f.rows, g.groupChunk()) {
 			chunks = append(chunks, finishedGroups{f.groups, f.values, rows})
 		}
 	}
-
-	return p.writeResults(ordered.Map(ctx, p.limits(g.budget), chunks, p.outputOfGroups), w)
+	return chunks, nil
 }
 
 // groupChunk returns how many groups are converted to rows at a time.
-func (p *Plan) groupChunk() int { return min(defaultBatchRows, p.opts.SliceRows) }
+func (g *grouping) groupChunk() int { return min(16<<10, g.limits.SliceRows) }
+
+// batch returns finished groups as rows, with a column for each key, aggregate and derived key.
+func (p *groupPlan) batch(ctx context.Context, f finishedGroups) (*eval.Batch, error) {
+	return p.someColumns(ctx, f, f.rows, func(int) bool { return true })
+}
 
 // finishedGroups has the results of the aggregates for some groups. Their keys are still packed.
 type finishedGroups struct {
@@ -46,11 +49,11 @@ type finishedGroups struct {
 // Size implements ordered.Sized. The query has been charged already.
 func (finishedGroups) Size() int64 { return 0 }
 
-// finish computes the aggregates of a partial, which it consumes. It omits the groups that HAVING excludes, and most
-// groups that LIMIT excludes.
-func (g *grouping) finish(ctx context.Context, part *partial) (f finishedGroups, err error) {
+// finishPartial computes the aggregates of a partial, which it consumes. It omits the groups that HAVING excludes, and
+// most groups that LIMIT excludes.
+func (g *grouping) finishPartial(ctx context.Context, part *partial) (f finishedGroups, err error) {
 	p := g.p
-	if err := g.budget.Take(finishedBytes(p)*int64(part.groups.n), forGroups); err != nil {
+	if err := g.limits.Budget.Take(finishedBytes(p)*int64(part.groups.n), forGroups); err != nil {
 		return f, err
 	}
 
@@ -70,7 +73,7 @@ func (g *grouping) finish(ctx context.Context, part *partial) (f finishedGroups,
 
 	all := eval.FirstRows(f.groups.n)
 	f.rows = all[:0]
-	for rows := range slices.Chunk(all, p.groupChunk()) {
+	for rows := range slices.Chunk(all, g.groupChunk()) {
 		if err := ctx.Err(); err != nil {
 			return f, err
 		}
@@ -82,22 +85,22 @@ func (g *grouping) finish(ctx context.Context, part *partial) (f finishedGroups,
 	}
 
 	if len(p.order) == 0 {
-		f.rows = f.rows[:min(int64(len(f.rows)), p.window())]
+		f.rows = f.rows[:min(int64(len(f.rows)), p.window)]
 		return f, nil
 	}
 	column := func(rows []int32, slot int) (*eval.Vec, error) {
-		b, err := p.groupBatch(ctx, f, rows, func(s int) bool { return s == slot })
+		b, err := p.someColumns(ctx, f, rows, func(s int) bool { return s == slot })
 		if err != nil {
 			return nil, err
 		}
 		return b.Cols[slot].Vec, nil
 	}
-	f.rows, err = sorting.TopCandidates(p.order, p.window(), f.rows, p.groupChunk(), column)
+	f.rows, err = sorting.TopCandidates(p.order, p.window, f.rows, g.groupChunk(), column)
 	return f, err
 }
 
 // finishedBytes estimates the memory of one group in a finishedGroups.
-func finishedBytes(p *Plan) int64 {
+func finishedBytes(p *groupPlan) int64 {
 	n := int64(4)
 	for _, a := range p.aggs {
 		n += eval.ValueBytes(a.out)
@@ -106,7 +109,7 @@ func finishedBytes(p *Plan) int64 {
 }
 
 // passingGroups returns those of some groups that pass HAVING. A derived key fails if it would fail for any row.
-func (p *Plan) passingGroups(ctx context.Context, f finishedGroups, rows []int32) ([]int32, error) {
+func (p *groupPlan) passingGroups(ctx context.Context, f finishedGroups, rows []int32) ([]int32, error) {
 	mayFail := slices.ContainsFunc(p.derived, eval.MayFail)
 	if len(rows) == 0 || (p.having == nil && !mayFail) {
 		return rows, nil
@@ -116,7 +119,7 @@ func (p *Plan) passingGroups(ctx context.Context, f finishedGroups, rows []int32
 	if p.having != nil {
 		slots = eval.SlotsOf(p.having)
 	}
-	b, err := p.groupBatch(ctx, f, rows, func(slot int) bool {
+	b, err := p.someColumns(ctx, f, rows, func(slot int) bool {
 		return slices.Contains(slots, slot) || (mayFail && slot >= len(p.keys)+len(p.aggs))
 	})
 	if err != nil || p.having == nil {
@@ -129,9 +132,8 @@ func (p *Plan) passingGroups(ctx context.Context, f finishedGroups, rows []int32
 	return eval.Gather(rows, v.Truth().Rows(b.N)), nil
 }
 
-// groupBatch returns some groups as rows, with a column for each key, aggregate and derived key. It may leave the
-// columns empty that are not needed.
-func (p *Plan) groupBatch(
+// someColumns is like batch, for some groups. It may leave the columns empty that are not needed.
+func (p *groupPlan) someColumns(
 	ctx context.Context, f finishedGroups, rows []int32, isNeeded func(slot int) bool,
 ) (_ *eval.Batch, err error) {
 	firstDerived := len(p.keys) + len(p.aggs)
@@ -157,13 +159,4 @@ func (p *Plan) groupBatch(
 		}
 	}
 	return b, nil
-}
-
-// outputOfGroups returns the output rows of a chunk of groups.
-func (p *Plan) outputOfGroups(ctx context.Context, f finishedGroups) (*blockResult, error) {
-	rows, err := p.groupBatch(ctx, f, f.rows, func(int) bool { return true })
-	if err != nil {
-		return nil, err
-	}
-	return p.outputRows(rows)
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -212,4 +213,14 @@ func cellText(a arrow.Array, i int) string {
 		return a.ValueStr(i)
 	}
 	return eval.TextOf(eval.VecOf(array.NewSlice(a, int64(i), int64(i+1))))(0)
+}
+
+func clip(rows []string) []string { return rows[:min(5, len(rows))] }
+
+func sample(rng *rand.Rand, from []string, n int) []string {
+	var out []string
+	for _, i := range rng.Perm(len(from))[:n] {
+		out = append(out, from[i])
+	}
+	return out
 }

@@ -105,26 +105,21 @@ type Plan struct {
 
 	matchingBlocks *blockMatches
 
-	grouped   bool
-	keys      []eval.Node // GROUP BY, over the inputs
-	keyPlans  []keyPlan   // by key
-	keyPacker *keyPacker  // nil without GROUP BY keys
-	aggs      []*aggSpec
-	vectorAgg *vectorAggPlan // see agg_vector.go; nil: not possible
-	having    eval.Node      // over keys and aggregates
-	items     []eval.Node    // output columns, over the inputs, or over keys and aggregates
-	derived   []eval.Node    // GROUP BY keys that are computed from the groups, see bindKeys
-	labels    []string       // names of keys and aggregates, for Explain
-	order     []sorting.Key
-	orderBy   []string        // ORDER BY keys as text, for Explain
-	topKey    *sorting.TopKey // see sorting.NewTopKey
-	limit     int64           // math.MaxInt64: none
-	offset    int64
-	schema    *arrow.Schema      // of items
-	output    *arrow.Schema      // of the result; see expr.Query.SQL
-	segments  []*catalog.Segment // remaining after pruning, in table order; then summaries, see isSummary
-	pruned    pruneCount
-	older     map[int]olderTypes // by schema of the segment
+	grouped  bool
+	groupBy  groupQuery  // empty unless grouped
+	groups   *groupPlan  // nil unless grouped
+	items    []eval.Node // output columns, over the inputs, or over keys and aggregates
+	labels   []string    // names of keys and aggregates, for Explain
+	order    []sorting.Key
+	orderBy  []string        // ORDER BY keys as text, for Explain
+	topKey   *sorting.TopKey // see sorting.NewTopKey
+	limit    int64           // math.MaxInt64: none
+	offset   int64
+	schema   *arrow.Schema      // of items
+	output   *arrow.Schema      // of the result; see expr.Query.SQL
+	segments []*catalog.Segment // remaining after pruning, in table order; then summaries, see isSummary
+	pruned   pruneCount
+	older    map[int]olderTypes // by schema of the segment
 
 	readsContent bool // see content.go
 

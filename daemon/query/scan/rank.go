@@ -177,7 +177,7 @@ func (p *Plan) readScores(ctx context.Context, t task, s *selection, wanted func
 			}
 			scores[k] = p.scorers[i].Score(block, row)
 		}
-		s.Cols[search.slot].Arr = floatArray(scores)
+		s.Cols[search.slot].Arr = scoreArray(scores)
 	}
 	return nil
 }
@@ -217,7 +217,7 @@ func (p *Plan) keepBest(ctx context.Context, t task, s *selection, bound *sortin
 
 	slices.SortFunc(hits, func(a, b bm25.Hit) int { return cmp.Compare(a.Row, b.Row) })
 	s.KeepBlockRows(eval.Convert(hits, func(h bm25.Hit) int32 { return h.Row }))
-	s.Cols[p.searches[i].slot].Arr = floatArray(eval.Convert(hits, func(h bm25.Hit) float64 { return h.Score }))
+	s.Cols[p.searches[i].slot].Arr = scoreArray(eval.Convert(hits, func(h bm25.Hit) float64 { return h.Score }))
 	return nil
 }
 
@@ -242,4 +242,9 @@ func (p *Plan) checkRanking() error {
 		return wire.RefuseRanking()
 	}
 	return nil
+}
+
+// scoreArray returns scores as an array.
+func scoreArray(values []float64) arrow.Array {
+	return (&eval.Vec{Typ: arrow.PrimitiveTypes.Float64, N: len(values), Floats: values}).Array()
 }

@@ -142,10 +142,9 @@ func (p *Plan) run(ctx context.Context, o Opener, accept format.Features, w *wri
 	}
 
 	if p.grouped {
-		g := newGrouping(p, newGroupLimit(p), w.budget)
-		return g.run(ctx, p.blockResults(ctx, o, accept, g, w.budget), w)
+		return p.runGrouped(ctx, o, w)
 	}
-	return p.writeResults(p.blockResults(ctx, o, accept, nil, w.budget), w)
+	return p.writeResults(p.blockResults(ctx, o, accept, w.budget), w)
 }
 
 // writeResults writes the output rows of blocks or of groups, sorted if the query has ORDER BY.
@@ -166,37 +165,64 @@ func (p *Plan) writeResults(results iter.Seq2[*blockResult, error], w *writer) e
 	return nil
 }
 
-// blockResults scans the plan's blocks in parallel and yields their results in table order. g is nil unless the
-// query is grouped.
+// blockResults yields the output rows of an ungrouped query's blocks, in table order.
 func (p *Plan) blockResults(
-	ctx context.Context, o Opener, accept format.Features, g *grouping, b *quota.Query,
+	ctx context.Context, o Opener, accept format.Features, b *quota.Query,
 ) iter.Seq2[*blockResult, error] {
 	if p.isStreamed() {
-		return p.streamedResults(ctx, o, g, b)
+		accept = 0
 	}
-	scan := blockScan[task, *blockResult]{
+	return scanBlocks(ctx, p, o, accept, b, func(ctx context.Context, p *Plan, t task) (*blockResult, error) {
+		out, err := p.work(ctx, t, accept)
+		if out != nil {
+			out.Segment = t.nth
+		}
+		return out, err
+	})
+}
+
+// blockOutput is a pointer to the result of one block.
+type blockOutput interface {
+	comparable
+	ordered.Sized
+}
+
+// blockWork processes one block. p has the task's segment, so for a Stream it is the plan of a chunk.
+type blockWork[R blockOutput] func(ctx context.Context, p *Plan, t task) (R, error)
+
+// scanBlocks processes the plan's blocks in parallel, and yields the results that are not nil in table order.
+func scanBlocks[R blockOutput](
+	ctx context.Context, p *Plan, o Opener, accept format.Features, b *quota.Query, work blockWork[R],
+) iter.Seq2[R, error] {
+	if p.isStreamed() {
+		return scanStream(ctx, p, o, b, work)
+	}
+
+	var none R
+	scan := blockScan[task, R]{
 		tasks: func(ctx context.Context) iter.Seq2[task, error] { return p.markingSmall(b, p.tasks(ctx, o, accept)) },
 		need:  p.need,
 		brief: p.opts.counts,
-		work: func(ctx context.Context, t task) (*blockResult, error) {
+		work: func(ctx context.Context, t task) (R, error) {
 			defer p.opts.Meter.AddBusy(time.Now())
-			out, err := p.work(ctx, t, accept, g)
-			if err != nil {
-				return nil, &failure{t.nth, err}
+			if err := ctx.Err(); err != nil {
+				return none, &failure{t.nth, err}
 			}
+			out, err := work(ctx, p, t)
+			if err != nil {
+				return none, &failure{t.nth, err}
+			}
+
 			p.opts.Meter.Done(t.count())
 			if p.analyzed != nil && p.readsRows(t) {
 				p.analyzed.add(t)
 			}
-			if out != nil {
-				out.Segment = t.nth
-			}
 			return out, nil
 		},
 	}
-	return func(yield func(*blockResult, error) bool) {
+	return func(yield func(R, error) bool) {
 		for result, err := range scan.run(ctx, p, b) {
-			if result == nil && err == nil {
+			if result == none && err == nil {
 				continue
 			}
 			if !yield(result, err) || err != nil {

@@ -70,19 +70,19 @@ func workOf(p *Plan) (bytes, steps int64) {
 	for _, o := range p.order {
 		add(o.Node, 2) // the value and its part of the sort key
 	}
-	for _, k := range p.keys {
+	for _, k := range p.groupBy.keys {
 		add(k, 2)
 		bytes += codeBytes
 	}
-	for _, n := range p.derived {
+	for _, n := range p.groupBy.derived {
 		add(n, 1)
 	}
-	for _, a := range p.aggs {
+	for _, a := range p.groupBy.aggs {
 		if a.arg != nil {
 			add(a.arg, 0)
 		}
-		if len(p.keys) > 0 {
-			bytes += stateBytes(a) // every row may have a group of its own
+		if len(p.groupBy.keys) > 0 {
+			bytes += a.stateBytes() // every row may have a group of its own
 		}
 	}
 	for _, n := range p.items {
@@ -92,18 +92,7 @@ func workOf(p *Plan) (bytes, steps int64) {
 			bytes += eval.ValueBytes(n.Typ())
 		}
 	}
-	return bytes + operands, steps + int64(len(p.items)) + keySteps*int64(len(p.order)+len(p.keys))
-}
-
-// stateBytes estimates the size of an aggregate's state for one group.
-func stateBytes(a *aggSpec) int64 {
-	if a.distinct {
-		return 2*setBytes + eval.ResultTextBytes(a.arg)
-	}
-	if a.arg == nil {
-		return 8 + 2*eval.ValueBytes(a.out)
-	}
-	return 8 + 2*eval.ValueBytes(a.out) + eval.ResultTextBytes(a.arg)
+	return bytes + operands, steps + int64(len(p.items)) + keySteps*int64(len(p.order)+len(p.groupBy.keys))
 }
 
 // operandBytes estimates the peak per-row memory of the intermediate values of an expression.

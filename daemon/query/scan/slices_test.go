@@ -51,7 +51,7 @@ func TestWideRowsAreSliced(t *testing.T) {
 		case bytes > pool.TaskBytes():
 			t.Errorf("%.60s: a slice of %d rows needs at least %d MiB; want at most %d",
 				test.query, p.opts.SliceRows, bytes>>20, pool.TaskBytes()>>20)
-		case (len(p.order)+len(p.keys))*p.opts.SliceRows > 1<<20:
+		case (len(p.order)+len(p.groupBy.keys))*p.opts.SliceRows > 1<<20:
 			t.Errorf("%.60s: a slice of %d rows has more than a million keys", test.query, p.opts.SliceRows)
 		case test.values == 0 && p.opts.SliceRows != format.BlockRows:
 			t.Errorf("%.60s: slices of %d rows; want whole blocks", test.query, p.opts.SliceRows)
@@ -92,33 +92,6 @@ func numbersFrom(first, step, count int) string {
 		list[i] = fmt.Sprint(first + i*step)
 	}
 	return strings.Join(list, "|")
-}
-
-// TestVectorAggMemory checks that a worker keeps little memory for many sums of many groups.
-func TestVectorAggMemory(t *testing.T) {
-	l := newLake(t, "n int64")
-	b := array.NewRecordBuilder(eval.Mem, l.snap.Schema.Arrow())
-	for i := range 40_000 {
-		b.Field(0).(*array.Int64Builder).Append(int64(i))
-	}
-	l.addPlain(t, b.NewRecordBatch())
-	for sums, vectorized := range map[int]bool{5: true, 200: false} {
-		p := mustPlan(t, l, `SELECT n, `+terms("sum(n+%d)", sums)+` FROM t GROUP BY n`, Options{})
-		for task, err := range p.tasks(t.Context(), l, 0) {
-			if err != nil {
-				t.Fatal(err)
-			}
-			s := newSelection(t.Context(), p, task)
-			if err := p.read(t.Context(), task, s, forOutput); err != nil {
-				t.Fatal(err)
-			}
-			if got := p.aggregateMasks(s) != nil; got != vectorized {
-				t.Errorf("%d sums of %d groups: vectorized %v; want %v", sums, task.rows, got, vectorized)
-			}
-			s.release()
-			break
-		}
-	}
 }
 
 func TestQueryLimits(t *testing.T) {

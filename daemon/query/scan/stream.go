@@ -51,18 +51,19 @@ type streamChunk struct {
 	rows, bytes int64
 }
 
-// streamedResults is blockResults for a Stream. It holds no worker while it waits for rows, because the query that
+// scanStream is scanBlocks for a Stream. It holds no worker while it waits for rows, because the query that
 // computes them needs workers of the same pool.
-func (p *Plan) streamedResults(
-	ctx context.Context, o Opener, g *grouping, b *quota.Query,
-) iter.Seq2[*blockResult, error] {
-	return func(yield func(*blockResult, error) bool) {
+func scanStream[R blockOutput](
+	ctx context.Context, p *Plan, o Opener, b *quota.Query, work blockWork[R],
+) iter.Seq2[R, error] {
+	return func(yield func(R, error) bool) {
 		for chunk, err := range p.chunkPlans(ctx, b) {
 			if err != nil {
-				yield(nil, err)
+				var none R
+				yield(none, err)
 				return
 			}
-			for result, err := range chunk.blockResults(ctx, o, 0, g, b) {
+			for result, err := range scanBlocks(ctx, chunk, o, 0, b, work) {
 				if !yield(result, err) || err != nil {
 					return
 				}

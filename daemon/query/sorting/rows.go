@@ -37,10 +37,7 @@ func (r *Rows) SegmentOf(row int) int32 {
 
 // Measure adds the memory of the rows to their size.
 func (r *Rows) Measure() {
-	for _, a := range r.Arrays {
-		r.Bytes += eval.ArrayBytes(a)
-	}
-	r.Bytes += r.Keys.Bytes() + 4*int64(len(r.Segments))
+	r.Bytes += eval.ArrayBytes(r.Arrays...) + r.Keys.Bytes() + 4*int64(len(r.Segments))
 }
 
 // Take returns a copy of the given rows.

@@ -9,17 +9,9 @@ import (
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/daemon/query/blocktest"
 	"github.com/tarnlake/tarn/daemon/query/eval"
-	"github.com/tarnlake/tarn/daemon/query/ordered"
-	"github.com/tarnlake/tarn/daemon/query/quota"
 )
-
-func testLimits(ctx context.Context, t *testing.T) ordered.Limits {
-	pool := quota.NewPool(math.MaxInt64, 2)
-	budget := pool.Open(ctx, quota.Config{Limit: math.MaxInt64})
-	t.Cleanup(budget.Close)
-	return ordered.Limits{Pool: pool, Budget: budget, HeldBytes: 64 << 20, BatchRows: 1000}
-}
 
 // testRun returns the numbers [from, to), sorted by key.
 func testRun(from, to int, key func(int64) int64) *Rows {
@@ -47,7 +39,7 @@ func numbersIn(t *testing.T, parts iter.Seq2[*Rows, error]) (all []int64, larges
 
 // TestPartitionsDivideEqualKeys checks that skewed keys keep their order, and do not leave the merge to one worker.
 func TestPartitionsDivideEqualKeys(t *testing.T) {
-	s := NewSorter(testLimits(t.Context(), t), math.MaxInt64)
+	s := NewSorter(blocktest.Limits(t.Context(), t), math.MaxInt64)
 	for from := 0; from < 20_000; from += 5000 {
 		if err := s.Add(testRun(from, from+5000, func(id int64) int64 { return min(id/100, 1) })); err != nil {
 			t.Fatal(err)
@@ -63,7 +55,7 @@ func TestPartitionsDivideEqualKeys(t *testing.T) {
 
 // TestSorterWithoutLimitSortsOnce checks that ORDER BY without LIMIT does not sort again for each block.
 func TestSorterWithoutLimitSortsOnce(t *testing.T) {
-	s := NewSorter(testLimits(t.Context(), t), math.MaxInt64)
+	s := NewSorter(blocktest.Limits(t.Context(), t), math.MaxInt64)
 	for range 5 {
 		if err := s.Add(&Rows{N: 10 * compactSlack, Bytes: 1}); err != nil {
 			t.Fatal(err)
@@ -78,7 +70,7 @@ func TestCanceledSort(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	run := wholeRun(&Rows{N: 1})
-	s := &Sorter{limits: testLimits(ctx, t), window: math.MaxInt64, inputs: []runRange{run, run}}
+	s := &Sorter{limits: blocktest.Limits(ctx, t), window: math.MaxInt64, inputs: []runRange{run, run}}
 	var last error
 	for _, err := range s.Rows() {
 		last = err
@@ -91,7 +83,7 @@ func TestCanceledSort(t *testing.T) {
 // TestMergeStreams merges streams that advance at different speeds, and need several rounds.
 func TestMergeStreams(t *testing.T) {
 	const streams, runRows, rows = 3, 50, 900
-	limits := testLimits(t.Context(), t)
+	limits := blocktest.Limits(t.Context(), t)
 	limits.BatchRows = 10
 	key := func(id int64) int64 { return id%rows*(1+id/rows)*streams + id/rows }
 	want := eval.VecOf(testRun(0, streams*rows, key).Arrays[0]).Ints

@@ -49,7 +49,7 @@ func TestDistinctByGroup(t *testing.T) {
 		want := eval.Convert(slices.Sorted(maps.Keys(counts)), func(a int64) string {
 			return fmt.Sprintf("%d|%d", a, counts[a])
 		})
-		for _, thresholds := range []groupThresholds{defaultThresholds, lowThresholds[2]} {
+		for _, thresholds := range []groupThresholds{{}, lowThresholds[2]} {
 			got, err := l.query(
 				parse(t, "SELECT a, count(DISTINCT n) FROM t GROUP BY a ORDER BY a"),
 				Options{Pool: NewPool(1<<30, 3), thresholds: thresholds},
@@ -84,7 +84,7 @@ func (r manyGroupsRow) text(column string) string {
 	return manyGroupsColumns[column](r.a)
 }
 
-// manyGroupsLake has more distinct values than the head of a keyNumbers, in four segments.
+// manyGroupsLake has more distinct values than one dictionary of a key takes before it is sharded, in four segments.
 func manyGroupsLake(t *testing.T) (l *lake, rows []manyGroupsRow) {
 	l = newLake(t, "a int64", "sparse int64", "s string", "f float64", "d decimal(12,2)", "u uint64",
 		"b int64", "n int64")
@@ -93,7 +93,7 @@ func manyGroupsLake(t *testing.T) (l *lake, rows []manyGroupsRow) {
 	for range 4 {
 		b := array.NewRecordBuilder(eval.Mem, l.snap.Schema.Arrow())
 		for range kit.Size(33_000, 90_000) {
-			r := manyGroupsRow{max(-1, rng.Int64N(2*maxHeadValues)-100), rng.Int64N(3), int64(len(rows))}
+			r := manyGroupsRow{max(-1, rng.Int64N(128<<10)-100), rng.Int64N(3), int64(len(rows))}
 			rows = append(rows, r)
 			b.Field(6).(*array.Int64Builder).Append(r.b)
 			b.Field(7).(*array.Int64Builder).Append(r.n)
@@ -243,24 +243,15 @@ func TestPartsHaveNoGroups(t *testing.T) {
 	}
 }
 
-// TestKeySplit checks that keys with a regular pattern are spread evenly, and can be restored.
-func TestKeySplit(t *testing.T) {
-	const n = 1 << 14
-	for _, step := range []int64{1, -1, 64, 1000, 1 << 20, 1 << 49} {
-		for _, split := range []keySplit{minPartitionBits, setSplit, maxShardBits} {
-			want := eval.Convert(eval.FirstRows(n), func(i int32) int64 { return (int64(i) - n/2) * step })
-			of := make([]uint8, n)
-			stored := split.apply(of, []rowKey{{ints: want}}, nil)[0].ints
-
-			counts := make([]int, 1<<split)
-			for row, partition := range of {
-				counts[partition]++
-				split.undo(partition, []rowKey{{ints: stored[row : row+1]}}, 1)
-			}
-			if most := slices.Max(counts); most > 3*n>>split || !slices.Equal(stored, want) {
-				t.Errorf("step %d, %d bits: %d keys in one partition; restored: %v",
-					step, split, most, slices.Equal(stored, want))
-			}
+func TestStatisticsCountAsMemory(t *testing.T) {
+	l := far(t, 0)
+	for items, fits := range map[string]bool{
+		"stddev(id), approx_count_distinct(s), arg_max(s, id)": true,
+		"median(id)": false,
+	} {
+		_, err := l.query(parse(t, "SELECT "+items+" FROM t"), Options{MemoryBytes: 512 << 10})
+		if (fits && err != nil) || (!fits && fault.FromError(err).Code != fault.LimitExceeded) {
+			t.Errorf("%s: got the error %v; want it to fit: %v", items, err, fits)
 		}
 	}
 }

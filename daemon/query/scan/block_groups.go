@@ -1,0 +1,94 @@
+package scan
+
+import (
+	"context"
+	"iter"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/ordered"
+	"github.com/tarnlake/tarn/daemon/query/quota"
+	"github.com/tarnlake/tarn/index"
+)
+
+// runGrouped executes a grouped query.
+func (p *Plan) runGrouped(ctx context.Context, o Opener, w *writer) error {
+	g := p.groups.newGrouping(p.limits(w.budget))
+	if !eval.MayFail(p.filter) {
+		g.pushDownLimit()
+	}
+	return p.writeGroups(ctx, g, p.groupResults(ctx, o, g, w.budget), w)
+}
+
+// writeGroups finishes a grouping with the results of all blocks, and writes its output rows.
+func (p *Plan) writeGroups(ctx context.Context, g *grouping, results iter.Seq2[*partial, error], w *writer) error {
+	chunks, err := g.finish(ctx, results)
+	if err != nil {
+		return err
+	}
+	output := func(ctx context.Context, f finishedGroups) (*blockResult, error) {
+		rows, err := p.groups.batch(ctx, f)
+		if err != nil {
+			return nil, err
+		}
+		return p.outputRows(rows)
+	}
+	return p.writeResults(ordered.Map(ctx, p.limits(w.budget), chunks, output), w)
+}
+
+// groupResults adds the plan's blocks to g in parallel, and yields the groups that g has not kept.
+func (p *Plan) groupResults(ctx context.Context, o Opener, g *grouping, b *quota.Query) iter.Seq2[*partial, error] {
+	return scanBlocks(ctx, p, o, 0, b, func(ctx context.Context, p *Plan, t task) (*partial, error) {
+		return p.workGrouped(ctx, t, g)
+	})
+}
+
+// workGrouped scans one block of a grouped query. It returns nil if no row passes the filter, or if g has kept the
+// groups.
+func (p *Plan) workGrouped(ctx context.Context, t task, g *grouping) (*partial, error) {
+	if t.groups != nil {
+		return g.addGroups(t.groups)
+	}
+
+	if part, ok := p.fromZones(t); ok {
+		return part, nil
+	}
+
+	s := newSelection(ctx, p, t)
+	defer s.release()
+	if some, err := applyFilter(ctx, p, t, s, int64(t.rows)); !some || err != nil {
+		return nil, err
+	}
+
+	if err := p.read(ctx, t, s, forOutput); err != nil {
+		return nil, err
+	}
+	return g.addBlock(&s.Selection)
+}
+
+// answeredBy reports whether the catalog's zone maps answer the query for a segment, without
+// opening it. If rows are deleted, they answer only count(*).
+func (p *Plan) answeredBy(seg *catalog.Segment) bool {
+	t := task{seg: seg, rows: int(seg.LiveRows())}
+	if !p.grouped || len(p.groupBy.keys) > 0 || p.opts.NoPrune || seg.Except != nil {
+		return false
+	}
+	t.all = p.pruneBy(seg, p.catalogZones(seg)) == index.All
+	_, ok := p.fromZones(t)
+	return ok
+}
+
+// fromZones computes count, min and max for a block or segment from zone maps, if all its rows pass the filter. It
+// reports whether that was possible.
+func (p *Plan) fromZones(t task) (*partial, bool) {
+	if !p.grouped || !t.all || !t.whole() || len(p.groupBy.keys) > 0 || p.opts.NoPrune {
+		return nil, false
+	}
+	zone := p.catalogZones(t.seg)
+	if t.r != nil {
+		zones := p.zonesOf(t.seg, t.r, t.block) // an unreadable zone map counts as unknown
+		zone = zones.of
+	}
+	part := p.groups.fromZones(t.rows, zone)
+	return part, part != nil
+}
