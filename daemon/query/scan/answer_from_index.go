@@ -7,6 +7,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/aggregate"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
@@ -21,7 +22,7 @@ import (
 
 // groupsFromIndexes computes a segment's partial aggregation from its indexes, without reading rows. It returns nil if
 // that is impossible.
-func groupsFromIndexes(ctx context.Context, p *Plan, seg *catalog.Segment, r *format.Reader) (*partial, error) {
+func groupsFromIndexes(ctx context.Context, p *Plan, seg *catalog.Segment, r *format.Reader) (*aggregate.Partial, error) {
 	if !seg.IsWhole() { // indexes include deleted rows
 		return nil, nil
 	}
@@ -33,11 +34,11 @@ func groupsFromIndexes(ctx context.Context, p *Plan, seg *catalog.Segment, r *fo
 
 // distinctFromIndexes aggregates a segment for a query without WHERE and GROUP BY: count(DISTINCT) from the distinct
 // values in the column's index, and other aggregates from zone maps. It returns nil if that is impossible.
-func distinctFromIndexes(ctx context.Context, p *Plan, seg *catalog.Segment, r *format.Reader) (*partial, error) {
-	if !p.grouped || p.opts.NoPrune || len(p.groupBy.keys) > 0 || p.filter != nil {
+func distinctFromIndexes(ctx context.Context, p *Plan, seg *catalog.Segment, r *format.Reader) (*aggregate.Partial, error) {
+	if !p.grouped || p.opts.NoPrune || len(p.groupBy.Keys) > 0 || p.filter != nil {
 		return nil, nil
 	}
-	return p.groups.fromDistinct(int(seg.Rows), p.catalogZones(seg), func(col *eval.ColNode) (*eval.Vec, error) {
+	return p.groups.FromDistinct(int(seg.Rows), p.catalogZones(seg), func(col *eval.ColNode) (*eval.Vec, error) {
 		values, err := valueDirectory(ctx, p, r, col)
 		if values == nil || err != nil {
 			return nil, err
@@ -64,8 +65,8 @@ func countedColumn(p *Plan) (*eval.ColNode, bool) {
 	if !p.grouped || p.opts.NoPrune || p.IsRestricted() {
 		return nil, false
 	}
-	col := onlyColumn(append(slices.Clone(p.groupBy.keys), p.filter)...)
-	return col, col != nil && p.groups.canUseCounts(col)
+	col := onlyColumn(append(slices.Clone(p.groupBy.Keys), p.filter)...)
+	return col, col != nil && p.groups.CanUseCounts(col)
 }
 
 // onlyColumn returns the single column that the expressions read, or nil if they read none or several. Nil expressions
@@ -97,7 +98,7 @@ const rowsPerValue = 16
 
 // groupsFromValues aggregates a segment for a single-column query from the distinct values and row counts in the
 // column's index. It returns nil if there is no suitable index.
-func groupsFromValues(ctx context.Context, p *Plan, r *format.Reader) (*partial, error) {
+func groupsFromValues(ctx context.Context, p *Plan, r *format.Reader) (*aggregate.Partial, error) {
 	col, ok := countedColumn(p)
 	if !ok {
 		return nil, nil
@@ -121,7 +122,7 @@ func groupsFromValues(ctx context.Context, p *Plan, r *format.Reader) (*partial,
 		}
 	}
 
-	return p.groups.fromCounts(groups, counts), nil
+	return p.groups.FromCounts(groups, counts), nil
 }
 
 // passingValues returns the values that pass a single-column filter. It returns false if evaluation fails for a value.

@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/aggregate"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/ordered"
 	"github.com/tarnlake/tarn/daemon/query/quota"
@@ -13,21 +14,21 @@ import (
 
 // runGrouped executes a grouped query.
 func (p *Plan) runGrouped(ctx context.Context, o Opener, w *writer) error {
-	g := p.groups.newGrouping(p.limits(w.budget))
+	g := p.groups.NewGrouping(p.limits(w.budget))
 	if !eval.MayFail(p.filter) {
-		g.pushDownLimit()
+		g.PushDownLimit()
 	}
 	return p.writeGroups(ctx, g, p.groupResults(ctx, o, g, w.budget), w)
 }
 
 // writeGroups finishes a grouping with the results of all blocks, and writes its output rows.
-func (p *Plan) writeGroups(ctx context.Context, g *grouping, results iter.Seq2[*partial, error], w *writer) error {
-	chunks, err := g.finish(ctx, results)
+func (p *Plan) writeGroups(ctx context.Context, g *aggregate.Grouping, results iter.Seq2[*aggregate.Partial, error], w *writer) error {
+	chunks, err := g.Finish(ctx, results)
 	if err != nil {
 		return err
 	}
-	output := func(ctx context.Context, f finishedGroups) (*blockResult, error) {
-		rows, err := p.groups.batch(ctx, f)
+	output := func(ctx context.Context, f aggregate.Finished) (*blockResult, error) {
+		rows, err := p.groups.Batch(ctx, f)
 		if err != nil {
 			return nil, err
 		}
@@ -37,17 +38,17 @@ func (p *Plan) writeGroups(ctx context.Context, g *grouping, results iter.Seq2[*
 }
 
 // groupResults adds the plan's blocks to g in parallel, and yields the groups that g has not kept.
-func (p *Plan) groupResults(ctx context.Context, o Opener, g *grouping, b *quota.Query) iter.Seq2[*partial, error] {
-	return scanBlocks(ctx, p, o, 0, b, func(ctx context.Context, p *Plan, t task) (*partial, error) {
+func (p *Plan) groupResults(ctx context.Context, o Opener, g *aggregate.Grouping, b *quota.Query) iter.Seq2[*aggregate.Partial, error] {
+	return scanBlocks(ctx, p, o, 0, b, func(ctx context.Context, p *Plan, t task) (*aggregate.Partial, error) {
 		return p.workGrouped(ctx, t, g)
 	})
 }
 
 // workGrouped scans one block of a grouped query. It returns nil if no row passes the filter, or if g has kept the
 // groups.
-func (p *Plan) workGrouped(ctx context.Context, t task, g *grouping) (*partial, error) {
+func (p *Plan) workGrouped(ctx context.Context, t task, g *aggregate.Grouping) (*aggregate.Partial, error) {
 	if t.groups != nil {
-		return g.addGroups(t.groups)
+		return g.AddPartial(t.groups)
 	}
 
 	if part, ok := p.fromZones(t); ok {
@@ -63,14 +64,14 @@ func (p *Plan) workGrouped(ctx context.Context, t task, g *grouping) (*partial, 
 	if err := p.read(ctx, t, s, forOutput); err != nil {
 		return nil, err
 	}
-	return g.addBlock(&s.Selection)
+	return g.AddBlock(&s.Selection)
 }
 
 // answeredBy reports whether the catalog's zone maps answer the query for a segment, without
 // opening it. If rows are deleted, they answer only count(*).
 func (p *Plan) answeredBy(seg *catalog.Segment) bool {
 	t := task{seg: seg, rows: int(seg.LiveRows())}
-	if !p.grouped || len(p.groupBy.keys) > 0 || p.opts.NoPrune || seg.Except != nil {
+	if !p.grouped || len(p.groupBy.Keys) > 0 || p.opts.NoPrune || seg.Except != nil {
 		return false
 	}
 	t.all = p.pruneBy(seg, p.catalogZones(seg)) == index.All
@@ -80,8 +81,8 @@ func (p *Plan) answeredBy(seg *catalog.Segment) bool {
 
 // fromZones computes count, min and max for a block or segment from zone maps, if all its rows pass the filter. It
 // reports whether that was possible.
-func (p *Plan) fromZones(t task) (*partial, bool) {
-	if !p.grouped || !t.all || !t.whole() || len(p.groupBy.keys) > 0 || p.opts.NoPrune {
+func (p *Plan) fromZones(t task) (*aggregate.Partial, bool) {
+	if !p.grouped || !t.all || !t.whole() || len(p.groupBy.Keys) > 0 || p.opts.NoPrune {
 		return nil, false
 	}
 	zone := p.catalogZones(t.seg)
@@ -89,6 +90,6 @@ func (p *Plan) fromZones(t task) (*partial, bool) {
 		zones := p.zonesOf(t.seg, t.r, t.block) // an unreadable zone map counts as unknown
 		zone = zones.of
 	}
-	part := p.groups.fromZones(t.rows, zone)
+	part := p.groups.FromZones(t.rows, zone)
 	return part, part != nil
 }

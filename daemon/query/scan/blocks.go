@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/aggregate"
 	"github.com/tarnlake/tarn/daemon/query/bm25"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
@@ -39,7 +40,7 @@ type task struct {
 
 	taken func() (*index.Mask, error) // see Plan.taking
 
-	groups *partial // set if the indexes of the segment answer the query
+	groups *aggregate.Partial // set if the indexes of the segment answer the query
 
 	terms []*bm25.Segment // see Plan.findTerms
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/query/aggregate"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/filter"
 	"github.com/tarnlake/tarn/daemon/query/sorting"
@@ -310,7 +311,7 @@ func (c *compiler) groupedQuery(all, order []*expr.Expr, having *expr.Expr) erro
 	}
 	c.known = outer.Known
 	if having != nil {
-		c.p.groupBy.having, err = outer.Condition(having)
+		c.p.groupBy.Having, err = outer.Condition(having)
 		if err != nil {
 			return err
 		}
@@ -348,17 +349,17 @@ func (c *compiler) outer(all []*expr.Expr) (*eval.Binder, error) {
 		if outer.Known[e.String()] != nil {
 			continue
 		}
-		s, err := bindAggregate(e, inner, len(c.groupBy) > 0)
+		s, err := aggregate.Bind(e, inner, len(c.groupBy) > 0)
 		if err != nil {
 			return nil, err
 		}
-		outer.Known[s.text] = &eval.ColNode{T: s.out, Slot: len(c.p.groupBy.keys) + len(c.p.groupBy.aggs)}
-		c.p.groupBy.aggs = append(c.p.groupBy.aggs, s)
-		c.p.labels = append(c.p.labels, s.text)
+		outer.Known[s.Text] = &eval.ColNode{T: s.Type, Slot: len(c.p.groupBy.Keys) + len(c.p.groupBy.Aggs)}
+		c.p.groupBy.Aggs = append(c.p.groupBy.Aggs, s)
+		c.p.labels = append(c.p.labels, s.Text)
 	}
 
 	for i, e := range derived {
-		outer.Known[e.String()] = &eval.ColNode{T: c.p.groupBy.derived[i].Typ(), Slot: len(c.p.groupBy.keys) + len(c.p.groupBy.aggs) + i}
+		outer.Known[e.String()] = &eval.ColNode{T: c.p.groupBy.Derived[i].Typ(), Slot: len(c.p.groupBy.Keys) + len(c.p.groupBy.Aggs) + i}
 	}
 	return outer, nil
 }
@@ -388,15 +389,15 @@ func (c *compiler) bindKeys(inner, outer *eval.Binder) (derived []*expr.Expr, _ 
 	for i, e := range c.groupBy {
 		if len(columns.Known) > 0 && e.Op != expr.Column {
 			if n, err := columns.Result(e); err == nil {
-				c.p.groupBy.derived = append(c.p.groupBy.derived, n)
+				c.p.groupBy.Derived = append(c.p.groupBy.Derived, n)
 				derived = append(derived, e)
 				continue
 			}
 		}
 		col := cmp.Or(columns.Known[e.String()], &eval.ColNode{T: nodes[i].Typ()})
-		col.Slot = len(c.p.groupBy.keys)
+		col.Slot = len(c.p.groupBy.Keys)
 		outer.Known[e.String()] = col
-		c.p.groupBy.keys = append(c.p.groupBy.keys, nodes[i])
+		c.p.groupBy.Keys = append(c.p.groupBy.Keys, nodes[i])
 		c.p.labels = append(c.p.labels, e.String())
 	}
 	return derived, nil
@@ -479,12 +480,12 @@ func (c *compiler) output(b *eval.Binder) error {
 // planGroups completes the aggregation, once all clauses are bound.
 func (c *compiler) planGroups() {
 	p := c.p
-	p.groupBy.order = p.order
-	p.groupBy.window = p.window()
-	p.groupBy.thresholds = p.opts.thresholds
-	p.groups = newGroupPlan(p.groupBy)
+	p.groupBy.Order = p.order
+	p.groupBy.Window = p.window()
+	p.groupBy.Thresholds = p.opts.thresholds
+	p.groups = aggregate.NewPlan(p.groupBy)
 	if p.filter != nil {
-		p.conjuncts.PrefersMasks = p.groups.isVectorized()
+		p.conjuncts.PrefersMasks = p.groups.IsVectorized()
 	}
 }
 

@@ -7,7 +7,7 @@
 // groups.
 //
 // A new SQL function goes into package eval, file call.go. A new aggregate function goes into agg.go: see aggregate and
-// aggSpec.
+// aggregate.Spec.
 //
 // The package neither locates segments (see Opener) nor parses SQL.
 //

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/query/aggregate"
 	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/contain"
@@ -250,7 +251,7 @@ func (c *remoteFragment) localChunks(ctx context.Context, part *Plan) iter.Seq2[
 func (c *remoteFragment) deliver(ctx context.Context, it chunk) error {
 	if c.part.grouped && it.err == nil {
 		c.kept = append(c.kept, it)
-		if err := c.budget.Take(it.weight, forGroups); err != nil {
+		if err := c.budget.Take(it.weight, aggregate.Clause); err != nil {
 			return &failure{it.nth, err}
 		}
 		return nil
@@ -291,7 +292,7 @@ func (d *delivered) add(it *chunk, bySegment bool) {
 // discardGroups drops the partial aggregates received from a node that failed during its scan.
 func (c *remoteFragment) discardGroups() {
 	for _, it := range c.kept {
-		c.budget.Take(-it.weight, forGroups)
+		c.budget.Take(-it.weight, aggregate.Clause)
 	}
 	c.kept = nil
 }
@@ -347,7 +348,7 @@ func (c *remoteFragment) peek(ctx context.Context) (*chunk, error) {
 // take consumes the result batch that peek returned, and releases its memory.
 func (c *remoteFragment) take() {
 	if c.part.grouped {
-		c.budget.Take(-c.next.weight, forGroups)
+		c.budget.Take(-c.next.weight, aggregate.Clause)
 	} else {
 		c.hold(-c.next.weight)
 		select {

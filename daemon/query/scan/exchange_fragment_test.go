@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/aggregate"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/tiering"
@@ -284,9 +285,9 @@ func (a *answer) read(frames [][]byte) (ended bool, err error) {
 func mergeChunk(p *Plan, it *chunk) error {
 	b := openQuery(context.Background(), p)
 	defer b.Close()
-	g := p.groups.newGrouping(p.limits(b))
-	groups := groupBatch{rows: it.batch, isMembers: it.kind == frameMembers, agg: it.agg}
-	_, err := g.finish(b.Context(), func(yield func(*partial, error) bool) { yield(g.addBatch(groups)) })
+	g := p.groups.NewGrouping(p.limits(b))
+	groups := aggregate.Exported{Rows: it.batch, IsMembers: it.kind == frameMembers, Agg: it.agg}
+	_, err := g.Finish(b.Context(), func(yield func(*aggregate.Partial, error) bool) { yield(g.AddExported(groups)) })
 	return err
 }
 

@@ -197,7 +197,7 @@ func newFrameReader(p *Plan, request []byte, accept format.Features) *frameReade
 		shapes:  map[frameKind]*arrow.Schema{},
 	}
 	if p.grouped {
-		r.shapes[frameStates] = p.groups.stateSchema()
+		r.shapes[frameStates] = p.groups.StateSchema()
 	} else {
 		r.shapes[frameRows] = rowSchema(p)
 	}
@@ -350,7 +350,7 @@ func (r *frameReader) block(body []byte) (*Part, error) {
 func (r *frameReader) batch(it *chunk, body []byte) (arrow.RecordBatch, error) {
 	want := r.shapes[it.kind]
 	if it.kind == frameMembers && r.p.grouped {
-		want = r.p.groups.memberSchema(it.agg)
+		want = r.p.groups.MemberSchema(it.agg)
 	}
 
 	if want == nil {
@@ -363,7 +363,7 @@ func (r *frameReader) batch(it *chunk, body []byte) (arrow.RecordBatch, error) {
 		return nil, badFrame("%w", err)
 	}
 
-	one := it.kind == frameStates && len(r.p.groupBy.keys) == 0
+	one := it.kind == frameStates && len(r.p.groupBy.Keys) == 0
 	if n := batch.NumRows(); n == 0 || (one && n != 1) {
 		return nil, badFrame("invalid batch size of %d rows", n)
 	}

@@ -3,6 +3,7 @@ package scan
 import (
 	"context"
 
+	"github.com/tarnlake/tarn/daemon/query/aggregate"
 	"github.com/tarnlake/tarn/daemon/query/ordered"
 	"github.com/tarnlake/tarn/daemon/query/quota"
 )
@@ -10,12 +11,12 @@ import (
 // sendGroups aggregates this node's share of a distributed scan, and sends the groups with their partial aggregate
 // states.
 func sendGroups(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(chunk) error) error {
-	g := p.groups.newGrouping(p.limits(b))
-	return g.export(ctx, p.groupResults(ctx, o, g, b), func(groups groupBatch) error {
-		it := batchChunk(frameStates, 0, groups.rows.Schema(), groups.rows.Columns(), int(groups.rows.NumRows()))
-		if groups.isMembers {
+	g := p.groups.NewGrouping(p.limits(b))
+	return g.Export(ctx, p.groupResults(ctx, o, g, b), func(groups aggregate.Exported) error {
+		it := batchChunk(frameStates, 0, groups.Rows.Schema(), groups.Rows.Columns(), int(groups.Rows.NumRows()))
+		if groups.IsMembers {
 			it.kind = frameMembers
-			it.agg = groups.agg
+			it.agg = groups.Agg
 		}
 		return put(it)
 	})
@@ -29,19 +30,19 @@ func (g *gather) mergeGroups(ctx context.Context, w *writer) error {
 		if err != nil {
 			return err
 		}
-		if err := g.budget.Take(it.weight, forGroups); err != nil {
+		if err := g.budget.Take(it.weight, aggregate.Clause); err != nil {
 			return err
 		}
 		chunks = append(chunks, it)
 	}
 
-	groups := g.p.groups.newGrouping(g.p.limits(g.budget))
-	add := func(_ context.Context, it *chunk) (*partial, error) {
+	groups := g.p.groups.NewGrouping(g.p.limits(g.budget))
+	add := func(_ context.Context, it *chunk) (*aggregate.Partial, error) {
 		defer func() { *it = chunk{} }() // frees the batch
-		if err := g.budget.Take(-it.weight, forGroups); err != nil {
+		if err := g.budget.Take(-it.weight, aggregate.Clause); err != nil {
 			return nil, err
 		}
-		return groups.addBatch(groupBatch{rows: it.batch, isMembers: it.kind == frameMembers, agg: it.agg})
+		return groups.AddExported(aggregate.Exported{Rows: it.batch, IsMembers: it.kind == frameMembers, Agg: it.agg})
 	}
 	return g.p.writeGroups(ctx, groups, ordered.Map(ctx, g.p.limits(g.budget), chunks, add), w)
 }

@@ -137,7 +137,7 @@ func (p *Plan) steps(e wire.Explanation, done unread, exchange string) []string 
 	}
 
 	add("compute %s", strings.Join(fieldNames(p.schema), ", "))
-	if p.groupBy.having != nil {
+	if p.groupBy.Having != nil {
 		add("keep groups where %s", p.q.Having)
 	}
 
@@ -189,8 +189,8 @@ func (p *Plan) steps(e wire.Explanation, done unread, exchange string) []string 
 }
 
 func (p *Plan) groupStep() string {
-	keys := p.labels[:len(p.groupBy.keys)]
-	aggs := p.labels[len(p.groupBy.keys):]
+	keys := p.labels[:len(p.groupBy.Keys)]
+	aggs := p.labels[len(p.groupBy.Keys):]
 	text := "group"
 	if len(keys) > 0 {
 		text += " by " + strings.Join(keys, ", ")

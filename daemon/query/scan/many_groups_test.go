@@ -14,17 +14,18 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/aggregate"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
 // lowThresholds send even a few groups to the partitions.
-var lowThresholds = []groupThresholds{
-	{localBytes: 1 << 20, trialRows: 1 << 20}, // at the end
-	{localBytes: 1, trialRows: 1 << 20},       // after each block
-	{localBytes: 1, trialRows: 1},             // mostly row by row
-	{blockResultBytes: 200, serialBytes: 2000, localBytes: 2000, trialRows: 4},
+var lowThresholds = []aggregate.Thresholds{
+	{LocalBytes: 1 << 20, TrialRows: 1 << 20}, // at the end
+	{LocalBytes: 1, TrialRows: 1 << 20},       // after each block
+	{LocalBytes: 1, TrialRows: 1},             // mostly row by row
+	{BlockResultBytes: 200, SerialBytes: 2000, LocalBytes: 2000, TrialRows: 4},
 }
 
 // TestDistinctByGroup counts distinct values in few groups, whose sets are filled at once, and in many, whose values
@@ -49,7 +50,7 @@ func TestDistinctByGroup(t *testing.T) {
 		want := eval.Convert(slices.Sorted(maps.Keys(counts)), func(a int64) string {
 			return fmt.Sprintf("%d|%d", a, counts[a])
 		})
-		for _, thresholds := range []groupThresholds{{}, lowThresholds[2]} {
+		for _, thresholds := range []aggregate.Thresholds{{}, lowThresholds[2]} {
 			got, err := l.query(
 				parse(t, "SELECT a, count(DISTINCT n) FROM t GROUP BY a ORDER BY a"),
 				Options{Pool: NewPool(1<<30, 3), thresholds: thresholds},

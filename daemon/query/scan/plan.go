@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/aggregate"
 	"github.com/tarnlake/tarn/daemon/query/bm25"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/filter"
@@ -59,7 +60,7 @@ type Options struct {
 	stream     Stream   // see NewStreamed
 	isFragment bool     // the segments are one node's share of a query
 
-	thresholds groupThresholds // zero: defaultThresholds
+	thresholds aggregate.Thresholds // zero: defaultThresholds
 
 	// See rank_statistics.go.
 	counts     bool    // the plan returns the statistics of its searches instead of rows
@@ -106,10 +107,10 @@ type Plan struct {
 	matchingBlocks *blockMatches
 
 	grouped  bool
-	groupBy  groupQuery  // empty unless grouped
-	groups   *groupPlan  // nil unless grouped
-	items    []eval.Node // output columns, over the inputs, or over keys and aggregates
-	labels   []string    // names of keys and aggregates, for Explain
+	groupBy  aggregate.Query // empty unless grouped
+	groups   *aggregate.Plan // nil unless grouped
+	items    []eval.Node     // output columns, over the inputs, or over keys and aggregates
+	labels   []string        // names of keys and aggregates, for Explain
 	order    []sorting.Key
 	orderBy  []string        // ORDER BY keys as text, for Explain
 	topKey   *sorting.TopKey // see sorting.NewTopKey

@@ -70,19 +70,19 @@ func workOf(p *Plan) (bytes, steps int64) {
 	for _, o := range p.order {
 		add(o.Node, 2) // the value and its part of the sort key
 	}
-	for _, k := range p.groupBy.keys {
+	for _, k := range p.groupBy.Keys {
 		add(k, 2)
 		bytes += codeBytes
 	}
-	for _, n := range p.groupBy.derived {
+	for _, n := range p.groupBy.Derived {
 		add(n, 1)
 	}
-	for _, a := range p.groupBy.aggs {
-		if a.arg != nil {
-			add(a.arg, 0)
+	for _, a := range p.groupBy.Aggs {
+		if a.Arg != nil {
+			add(a.Arg, 0)
 		}
-		if len(p.groupBy.keys) > 0 {
-			bytes += a.stateBytes() // every row may have a group of its own
+		if len(p.groupBy.Keys) > 0 {
+			bytes += a.StateBytes() // every row may have a group of its own
 		}
 	}
 	for _, n := range p.items {
@@ -92,7 +92,7 @@ func workOf(p *Plan) (bytes, steps int64) {
 			bytes += eval.ValueBytes(n.Typ())
 		}
 	}
-	return bytes + operands, steps + int64(len(p.items)) + keySteps*int64(len(p.order)+len(p.groupBy.keys))
+	return bytes + operands, steps + int64(len(p.items)) + keySteps*int64(len(p.order)+len(p.groupBy.Keys))
 }
 
 // operandBytes estimates the peak per-row memory of the intermediate values of an expression.
@@ -152,7 +152,7 @@ func needsNoRows(ctx context.Context, p *Plan, t task, accept format.Features) b
 	if p.grouped {
 		part, ok := p.fromZones(t)
 		if ok {
-			part.release()
+			part.Release()
 		}
 		return ok
 	}

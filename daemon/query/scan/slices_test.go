@@ -51,7 +51,7 @@ func TestWideRowsAreSliced(t *testing.T) {
 		case bytes > pool.TaskBytes():
 			t.Errorf("%.60s: a slice of %d rows needs at least %d MiB; want at most %d",
 				test.query, p.opts.SliceRows, bytes>>20, pool.TaskBytes()>>20)
-		case (len(p.order)+len(p.groupBy.keys))*p.opts.SliceRows > 1<<20:
+		case (len(p.order)+len(p.groupBy.Keys))*p.opts.SliceRows > 1<<20:
 			t.Errorf("%.60s: a slice of %d rows has more than a million keys", test.query, p.opts.SliceRows)
 		case test.values == 0 && p.opts.SliceRows != format.BlockRows:
 			t.Errorf("%.60s: slices of %d rows; want whole blocks", test.query, p.opts.SliceRows)
