@@ -13,7 +13,6 @@ import (
 type blockResult struct {
 	sorting.Rows
 	stored *storedBlock // instead of arrays: a block in its stored form
-	block  *Part        // instead of arrays: a stored block received from another node
 }
 
 func (p *blockResult) Size() int64 {

@@ -91,7 +91,7 @@ func (p *Plan) tasksOf(
 				}
 				t.nth = s.nth
 				if err != nil {
-					return yield(t, &failure{s.nth, err})
+					return yield(t, &failure{nth: s.nth, err: err})
 				}
 				return inSlices(ctx, p, t, accept, yield)
 			})
@@ -143,16 +143,6 @@ func (p *Plan) segmentTasks(
 
 	return p.blockTasks(ctx, s, gone, &skippedBlocks{}, yield)
 }
-
-// failure is a scan error with the index of the segment in which it occurred. Results of earlier segments are still
-// valid.
-type failure struct {
-	nth int
-	err error
-}
-
-func (f *failure) Error() string { return f.err.Error() }
-func (f *failure) Unwrap() error { return f.err }
 
 // blockTasks yields the blocks of a segment that remain after pruning by zone maps, indexes and deleted rows, and
 // counts the pruned blocks.

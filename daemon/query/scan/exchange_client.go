@@ -10,7 +10,6 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/query/aggregate"
 	"github.com/tarnlake/tarn/daemon/query/quota"
-	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/longlock"
 )
@@ -19,9 +18,7 @@ import (
 // once all have arrived; rows are streamed. After a failure, another node restarts at the interrupted segment. It must
 // send the same rows, and rows that were already delivered are skipped.
 type remoteFragment struct {
-	part     *Plan // with the segments of the fragment only
-	opener   Opener
-	accept   format.Features
+	part     *sharedScan // with the segments of the fragment only
 	exchange Exchange
 	node     string
 	budget   *quota.Query
@@ -44,23 +41,6 @@ type remoteFragment struct {
 // maxWaiting limits the result batches buffered from one node in a distributed scan. Usually the byte limit maxHeld is
 // reached first.
 const maxWaiting = 64
-
-func newRemoteFragment(
-	p *Plan, part assignment, o Opener, accept format.Features, s Exchange, g *gather,
-) *remoteFragment {
-	return &remoteFragment{
-		part:     withSegments(p, part.segments),
-		node:     part.node,
-		places:   part.places,
-		opener:   o,
-		accept:   accept,
-		exchange: s,
-		budget:   g.budget,
-		suspects: &g.suspects,
-		waiting:  make(chan chunk, maxWaiting),
-		taken:    make(chan struct{}, 1),
-	}
-}
 
 // delivered records how much of a node's scan result was passed on, for failover: all segments before nth, plus the
 // given rows of segment nth. Sorted rows are counted across all segments.
@@ -106,7 +86,7 @@ func (c *remoteFragment) fetchWithFailover(ctx context.Context) error {
 // All scan fragments that the query reruns there share it, because one fragment may have to wait for the rows of
 // another.
 type suspectTurn struct {
-	pool  *Pool
+	pool  *quota.Pool
 	mu    longlock.Mutex
 	leave func() // nil until the turn is acquired
 }
@@ -125,16 +105,6 @@ func (t *suspectTurn) end() {
 	if t.leave != nil {
 		t.leave()
 	}
-}
-
-// asSuspect returns a copy of p that runs in the small pool for queries that may have crashed a node.
-func asSuspect(p *Plan) *Plan {
-	s := *p
-	s.opts.Pool = p.opts.Pool.Suspects()
-	s.opts.MemoryBytes = min(p.opts.MemoryBytes, s.opts.Pool.Limit())
-	s.opts.SliceRows = min(p.opts.SliceRows, sliceRows(&s))
-	s.opts.BatchRows = min(p.opts.BatchRows, s.opts.SliceRows)
-	return &s
 }
 
 // placeOf returns the index of the segment in which a scan error occurred, or 0 if it is unknown.
@@ -163,7 +133,7 @@ func (c *remoteFragment) attempt(ctx context.Context) error {
 	base := c.done.nth
 	again := &replay{want: &c.done.rows, left: c.done.rows.rows}
 	c.discardGroups()
-	for it, err := range c.chunks(ctx, withSegments(c.part, c.part.segments[base:])) {
+	for it, err := range c.chunks(ctx, c.part.restrictedTo(c.part.segments[base:])) {
 		if err == nil {
 			err = again.cut(&it)
 		}
@@ -196,18 +166,18 @@ func shifted(err error, base int) error {
 
 // chunks runs a scan fragment on its assigned node, remote or local, and yields the result batches. Scan errors have
 // the type failure; other errors come from the node or the connection.
-func (c *remoteFragment) chunks(ctx context.Context, part *Plan) iter.Seq2[chunk, error] {
+func (c *remoteFragment) chunks(ctx context.Context, part *sharedScan) iter.Seq2[chunk, error] {
 	if c.node == "" {
 		return c.localChunks(ctx, part)
 	}
 
 	return func(yield func(chunk, error) bool) {
-		request, err := newFragment(part, c.exchange.Index, c.accept).Bytes()
+		request, err := part.fragment(c.exchange.Index).Bytes()
 		if err != nil {
 			yield(chunk{}, &failure{0, err})
 			return
 		}
-		in := newFrameReader(part, request, c.accept)
+		in := newFrameReader(part, request)
 		for frame, err := range c.exchange.Nodes.Scan(ctx, c.node, request) {
 			var it chunk
 			any := false
@@ -224,23 +194,27 @@ func (c *remoteFragment) chunks(ctx context.Context, part *Plan) iter.Seq2[chunk
 	}
 }
 
-func (c *remoteFragment) localChunks(ctx context.Context, part *Plan) iter.Seq2[chunk, error] {
+// errStopped ends a local fragment whose consumer has stopped.
+var errStopped = errors.New("the consumer has stopped")
+
+func (c *remoteFragment) localChunks(ctx context.Context, part *sharedScan) iter.Seq2[chunk, error] {
 	return func(yield func(chunk, error) bool) {
 		err := contain.Call("a scan", func() error {
+			run := part.run
 			if c.suspect {
 				if err := c.suspects.wait(ctx); err != nil {
 					return err
 				}
-				part = asSuspect(part)
+				run = part.runSuspect
 			}
-			return runFragment(ctx, part, c.opener, c.accept, func(it chunk) error {
+			return run(ctx, part.segments, func(it chunk) error {
 				if !yield(it, nil) {
-					return errEnough
+					return errStopped
 				}
 				return nil
 			})
 		})
-		if err != nil && err != errEnough {
+		if err != nil && !errors.Is(err, errStopped) {
 			yield(chunk{}, err)
 		}
 	}
@@ -249,7 +223,7 @@ func (c *remoteFragment) localChunks(ctx context.Context, part *Plan) iter.Seq2[
 // deliver queues a scan fragment's result batch for the gather step, and blocks while the queue is full. Partial
 // aggregates are held back until the fragment is complete.
 func (c *remoteFragment) deliver(ctx context.Context, it chunk) error {
-	if c.part.grouped && it.err == nil {
+	if c.part.groups != nil && it.err == nil {
 		c.kept = append(c.kept, it)
 		if err := c.budget.Take(it.weight, aggregate.Clause); err != nil {
 			return &failure{it.nth, err}
@@ -257,7 +231,7 @@ func (c *remoteFragment) deliver(ctx context.Context, it chunk) error {
 		return nil
 	}
 
-	if len(c.part.order) > 0 && it.err == nil { // here, because each fragment has its own goroutine
+	if c.part.isSorted() && it.err == nil { // here, because each fragment has its own goroutine
 		it.run = sortedRowsOf(it.batch).asRun(c.places)
 		it.weight += it.run.Keys.Bytes()
 	}
@@ -268,7 +242,7 @@ func (c *remoteFragment) deliver(ctx context.Context, it chunk) error {
 	}
 
 	if it.err == nil && c.node != "" { // the local node has no failover
-		c.done.add(&it, yieldOf(c.part) == YieldRows)
+		c.done.add(&it, c.part.request.Yield == YieldRows)
 	}
 
 	for c.full() {
@@ -347,7 +321,7 @@ func (c *remoteFragment) peek(ctx context.Context) (*chunk, error) {
 
 // take consumes the result batch that peek returned, and releases its memory.
 func (c *remoteFragment) take() {
-	if c.part.grouped {
+	if c.part.groups != nil {
 		c.budget.Take(-c.next.weight, aggregate.Clause)
 	} else {
 		c.hold(-c.next.weight)

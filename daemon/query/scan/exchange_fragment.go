@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"slices"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/aggregate"
+	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/compat"
 	"github.com/tarnlake/tarn/internal/contain"
@@ -22,10 +24,10 @@ type Fragment struct {
 	Index  uint64          `json:"index"`
 	Query  expr.Query      `json:"query"`            // with a pinned version, and segments in table order
 	Yield  Yield           `json:"yield"`            // must match what the node derives from the query
-	Pages  format.Features `json:"pages,omitempty"`  // accepted features of stored pages, as in RunStored
-	Memory int64           `json:"memory,omitempty"` // Options.RoleMemory
+	Pages  format.Features `json:"pages,omitempty"`  // accepted features of stored pages, see pageBlock
+	Memory int64           `json:"memory,omitempty"` // the caller's max_memory
 
-	// The two rounds of a query with bm25; see rank_statistics.go.
+	// The two rounds of a query with bm25; see rank_statistics.go of package scan.
 	Counts     bool    `json:"counts,omitempty"`
 	Statistics []int64 `json:"statistics,omitempty"`
 
@@ -47,45 +49,39 @@ const (
 // MaxFragment is the maximum size of a scan request to another node, in bytes: enough for about a million segments.
 const MaxFragment = 32 << 20
 
-// yieldOf returns what other nodes send back for a plan: rows, sorted rows, top-N candidates or partial aggregates.
-func yieldOf(p *Plan) Yield {
-	switch {
-	case p.grouped:
-		return YieldGroups
-	case p.isTop():
-		return YieldTop
-	case len(p.order) > 0:
-		return YieldSorted
-	}
-	return YieldRows
+// sharedScan is a plan as the exchange sees it, on the coordinator or on a node that responds to a fragment.
+type sharedScan struct {
+	request  Fragment           // the fields that are the same for all fragments, without Format and Index
+	segments []*catalog.Segment // in table order
+	columns  *arrow.Schema      // of the rows that nodes send, without the sort columns
+	groups   *aggregate.Plan    // for YieldGroups
+
+	run        producer
+	runSuspect producer // runs in the pool for queries that may have crashed a node; see ErrNodeLost
 }
 
-// newFragment returns the request that asks another node to scan p's segments.
-func newFragment(p *Plan, index uint64, accept format.Features) *Fragment {
-	q := *p.q
-	q.At = expr.At{Version: int64(p.snap.Version), Schema: q.At.Schema}
-	q.Segments = make([]string, len(p.segments))
-	for i, seg := range p.segments {
-		q.Segments[i] = seg.ID.String()
-	}
-	return &Fragment{
-		Format:     compat.ScanFragment.Version,
-		Table:      p.snap.ID,
-		Index:      index,
-		Query:      q,
-		Yield:      yieldOf(p),
-		Pages:      accept,
-		Memory:     p.opts.RoleMemory,
-		Counts:     p.opts.counts,
-		Statistics: p.opts.statistics,
-	}
-}
+// producer scans segments on this node, and calls put for each chunk of the result until that fails. Chunks and errors
+// refer to a segment by its index in segments.
+type producer func(ctx context.Context, segments []*catalog.Segment, put func(chunk) error) error
 
-// withSegments returns a copy of p that scans the given segments.
-func withSegments(p *Plan, segments []*catalog.Segment) *Plan {
-	part := *p
+// restrictedTo returns a copy of s that scans the given segments.
+func (s *sharedScan) restrictedTo(segments []*catalog.Segment) *sharedScan {
+	part := *s
 	part.segments = segments
 	return &part
+}
+
+// fragment returns the request that asks another node to scan the segments of s.
+func (s *sharedScan) fragment(index uint64) *Fragment {
+	f := s.request
+	f.Format = compat.ScanFragment.Version
+	f.Index = index
+	f.Query.Segments = eval.Convert(s.segments, func(seg *catalog.Segment) string { return seg.ID.String() })
+	return &f
+}
+
+func (s *sharedScan) isSorted() bool {
+	return s.request.Yield == YieldSorted || s.request.Yield == YieldTop
 }
 
 // Bytes returns the request as JSON, which ParseFragment reads. It fails with LIMIT_EXCEEDED
@@ -101,8 +97,8 @@ func (s *Fragment) Bytes() ([]byte, error) {
 	return b, err
 }
 
-// ParseFragment parses an untrusted scan request from another node. It checks the syntax; Serve checks the request
-// against the catalog.
+// ParseFragment parses an untrusted scan request from another node. It checks the syntax; the planner checks the
+// request against the catalog.
 func ParseFragment(request []byte) (*Fragment, error) {
 	s := &Fragment{request: request}
 	if len(request) > MaxFragment {
@@ -138,80 +134,25 @@ func ParseFragment(request []byte) (*Fragment, error) {
 	return s, nil
 }
 
+// badFragment returns the error for a request that no node of this version sends.
 func badFragment(format string, args ...any) error {
 	return fault.Errorf(fault.InvalidArgument, "invalid scan fragment: "+format, args...).
 		WithHint("run the same version of tarn on all nodes")
 }
 
-// plan compiles another node's scan request against the local catalog.
-func (s *Fragment) plan(ctx context.Context, view *catalog.State, opts Options) (*Plan, error) {
-	if view.Index() < s.Index {
-		return nil, fault.Errorf(fault.Unavailable,
-			"the catalog of this node is behind: it is at entry %d, and the query needs entry %d",
-			view.Index(), s.Index)
-	}
-	newest, err := view.TableByID(s.Table)
-	if err != nil {
-		return nil, err
-	}
-	snap, err := view.Queried(newest.Name, &s.Query)
-	if err != nil {
-		return nil, err
-	}
-	return s.planOn(ctx, snap, opts)
-}
-
-func (s *Fragment) planOn(ctx context.Context, snap *catalog.Snapshot, opts Options) (*Plan, error) {
-	opts.RoleMemory = s.Memory
-	opts.isFragment = true
-	opts.counts = s.Counts
-	opts.statistics = s.Statistics
-	p, err := New(ctx, snap, &s.Query, opts)
-	if err != nil {
-		return nil, err
-	}
-
-	// Keep all requested segments, even if this node could exclude some, because
-	// the result refers to them by their index.
-	p.segments, err = snap.Named(s.Query.Segments)
-	if err != nil {
-		return nil, err
-	}
-
-	same := slices.EqualFunc(p.segments, s.Query.Segments, func(seg *catalog.Segment, id string) bool {
-		return seg.ID.String() == id
-	})
-	if !same {
-		return nil, badFragment("segments are not in table order")
-	}
-
-	if yieldOf(p) != s.Yield {
-		return nil, badFragment("result kind %q was requested, but the query returns %q", s.Yield, yieldOf(p))
-	}
-
-	return p, nil
-}
-
-// Serve scans the requested segments locally, using o and the limits of opts. It calls send for each result frame, of
-// at most MaxFrame bytes; send may retain the frames. A scan error is sent in the last frame, so Serve returns only
-// errors of send. The local catalog must have applied Index.
-func (s *Fragment) Serve(
-	ctx context.Context, view *catalog.State, o Opener, opts Options, send func(frame []byte) error,
-) error {
-	return s.serve(ctx, o, send, func() (*Plan, error) { return s.plan(ctx, view, opts) })
-}
-
-func (s *Fragment) serve(ctx context.Context, o Opener, send func([]byte) error, plan func() (*Plan, error)) error {
+// respond calls plan, runs the scan that it returns, and calls send for each result frame, of at most MaxFrame bytes.
+// send may retain the frames. A scan error is sent in the last frame, so respond returns only errors of send.
+func (s *Fragment) respond(ctx context.Context, send func(frame []byte) error, plan func() (*sharedScan, error)) error {
 	out := &frameWriter{send: send}
 	err := contain.Call("a scan", func() error {
-		p, err := plan()
+		scan, err := plan()
 		if err != nil {
 			return err
 		}
-		if err := out.begin(s.request, p.snap.Version); err != nil {
+		if err := out.begin(s.request, scan.request.Query.At.Version); err != nil {
 			return err
 		}
-		return runFragment(ctx, p, o, s.Pages, out.chunk)
+		return scan.run(ctx, scan.segments, out.chunk)
 	})
 	if out.failed != nil {
 		return out.failed

@@ -16,7 +16,6 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/format"
@@ -111,7 +110,7 @@ func (w *frameWriter) batch(it *chunk, batch arrow.RecordBatch) error {
 	return w.put(out.Bytes())
 }
 
-func (w *frameWriter) begin(request []byte, v catalog.Version) error {
+func (w *frameWriter) begin(request []byte, v int64) error {
 	b := binary.LittleEndian.AppendUint64(nil, xxh3.Hash(request))
 	return w.frame(frameBegin, 0, 0, binary.LittleEndian.AppendUint64(b, uint64(v)))
 }
@@ -138,8 +137,9 @@ func (w *frameWriter) end(err error) error {
 	nth := 0
 	if f, ok := err.(*failure); ok {
 		nth = f.nth
+		err = f.err
 	}
-	e := *fault.FromError(wrapError(err))
+	e := *fault.FromError(err)
 	e.Message = clipped(e.Message)
 	e.Hint = clipped(e.Hint)
 	text, err := json.Marshal(e)
@@ -157,7 +157,7 @@ func clipped(s string) string { return s[:min(len(s), maxFailure/16)] }
 // of dictionaries, and the size of each page and dictionary, 4 bytes each; then the pages and
 // the dictionaries. Size 0 means that a column has no dictionary. A mask comes after the pages of
 // the columns, as one more page.
-func blockFrame(b *Part) [][]byte {
+func blockFrame(b *pageBlock) [][]byte {
 	pages := b.Pages
 	if b.Mask != nil {
 		pages = append(slices.Clone(pages), b.Mask)
@@ -175,7 +175,7 @@ func blockFrame(b *Part) [][]byte {
 // frameReader decodes the frames of another node's scan result. The sender may run another version, be damaged or be
 // hostile, so everything that does not match the request is an error.
 type frameReader struct {
-	p       *Plan // with the segments of the fragment
+	scan    *sharedScan // with the segments of the fragment
 	request []byte
 	pages   bool // the request accepts stored blocks
 	masks   bool // stored blocks may have a row mask
@@ -188,18 +188,21 @@ type frameReader struct {
 	ended  bool
 }
 
-func newFrameReader(p *Plan, request []byte, accept format.Features) *frameReader {
+func newFrameReader(s *sharedScan, request []byte) *frameReader {
 	r := &frameReader{
-		p:       p,
+		scan:    s,
 		request: request,
-		pages:   accept != 0,
-		masks:   accept&format.Masks != 0,
+		pages:   s.request.Pages != 0,
+		masks:   s.request.Pages&format.Masks != 0,
 		shapes:  map[frameKind]*arrow.Schema{},
 	}
-	if p.grouped {
-		r.shapes[frameStates] = p.groups.StateSchema()
-	} else {
-		r.shapes[frameRows] = rowSchema(p)
+	switch {
+	case s.groups != nil:
+		r.shapes[frameStates] = s.groups.StateSchema()
+	case s.isSorted():
+		r.shapes[frameRows] = withSortColumns(s.columns)
+	default:
+		r.shapes[frameRows] = s.columns
 	}
 	return r
 }
@@ -234,8 +237,8 @@ func (r *frameReader) read(frame []byte) (it chunk, any bool, err error) {
 	switch {
 	case r.ended || number != r.next || ((number == 0) != (it.kind == frameBegin) && it.kind != frameFailed):
 		return it, false, badFrame("frame %d of kind %d instead of frame %d", number, it.kind, r.next)
-	case it.nth >= len(r.p.segments):
-		return it, false, badFrame("frame %d refers to segment %d of %d", number, it.nth, len(r.p.segments))
+	case it.nth >= len(r.scan.segments):
+		return it, false, badFrame("frame %d refers to segment %d of %d", number, it.nth, len(r.scan.segments))
 	}
 
 	r.next++
@@ -273,8 +276,8 @@ func (r *frameReader) begin(body []byte) error {
 	if len(body) != 16 || binary.LittleEndian.Uint64(body) != xxh3.Hash(r.request) {
 		return badFrame("the response belongs to another request")
 	}
-	if v := binary.LittleEndian.Uint64(body[8:]); v != uint64(r.p.snap.Version) {
-		return badFrame("table version %d instead of %d", v, r.p.snap.Version)
+	if v := binary.LittleEndian.Uint64(body[8:]); v != uint64(r.scan.request.Query.At.Version) {
+		return badFrame("table version %d instead of %d", v, r.scan.request.Query.At.Version)
 	}
 	return nil
 }
@@ -296,16 +299,16 @@ func failureOf(nth int, body []byte) error {
 	return &failure{nth, e}
 }
 
-func (r *frameReader) block(body []byte) (*Part, error) {
+func (r *frameReader) block(body []byte) (*pageBlock, error) {
 	if !r.pages || len(body) < 12 {
 		return nil, badFrame("unexpected or truncated stored block of %d bytes", len(body))
 	}
 
 	le := binary.LittleEndian
-	b := &Part{Rows: int(le.Uint32(body))}
+	b := &pageBlock{Rows: int(le.Uint32(body))}
 	pages := le.Uint32(body[4:])
 	dictionaries := le.Uint32(body[8:])
-	width := uint32(r.p.schema.NumFields())
+	width := uint32(r.scan.columns.NumFields())
 	masked := pages == width+1 && r.masks
 	if b.Rows == 0 || (pages != width && !masked) || (dictionaries != 0 && dictionaries != width) ||
 		len(body) < 12+4*int(pages+dictionaries) {
@@ -349,13 +352,13 @@ func (r *frameReader) block(body []byte) (*Part, error) {
 // batch decodes a frame's Arrow batch, and checks that it has the schema that the frame kind requires.
 func (r *frameReader) batch(it *chunk, body []byte) (arrow.RecordBatch, error) {
 	want := r.shapes[it.kind]
-	if it.kind == frameMembers && r.p.grouped {
-		want = r.p.groups.MemberSchema(it.agg)
+	if it.kind == frameMembers && r.scan.groups != nil {
+		want = r.scan.groups.MemberSchema(it.agg)
 	}
 
 	if want == nil {
 		return nil, badFrame("unexpected frame of kind %d (aggregate %d) in a result of kind %s",
-			it.kind, it.agg, yieldOf(r.p))
+			it.kind, it.agg, r.scan.request.Yield)
 	}
 
 	batch, err := readStream(body, want)
@@ -363,12 +366,12 @@ func (r *frameReader) batch(it *chunk, body []byte) (arrow.RecordBatch, error) {
 		return nil, badFrame("%w", err)
 	}
 
-	one := it.kind == frameStates && len(r.p.groupBy.Keys) == 0
+	one := it.kind == frameStates && len(r.scan.groups.Keys) == 0
 	if n := batch.NumRows(); n == 0 || (one && n != 1) {
 		return nil, badFrame("invalid batch size of %d rows", n)
 	}
 
-	if it.kind == frameRows && len(r.p.order) > 0 {
+	if it.kind == frameRows && r.scan.isSorted() {
 		return batch, r.inOrder(batch)
 	}
 
@@ -380,8 +383,8 @@ func (r *frameReader) inOrder(batch arrow.RecordBatch) error {
 	rows := sortedRowsOf(batch)
 	for i := range rows.n {
 		at := rows.place(i)
-		if at.nth < 0 || int(at.nth) >= len(r.p.segments) {
-			return badFrame("a row refers to segment %d of %d", at.nth, len(r.p.segments))
+		if at.nth < 0 || int(at.nth) >= len(r.scan.segments) {
+			return badFrame("a row refers to segment %d of %d", at.nth, len(r.scan.segments))
 		}
 		if at.before(r.last) {
 			return badFrame("the rows are not in order")

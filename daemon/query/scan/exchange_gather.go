@@ -12,9 +12,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/query/quota"
-	"github.com/tarnlake/tarn/daemon/query/sorting"
-	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/daemon/query/aggregate"
+	"github.com/tarnlake/tarn/daemon/query/ordered"
 )
 
 // Nodes gives a scan access to the other nodes. An instance serves one query and must be safe for concurrent use. The
@@ -53,13 +52,22 @@ type assignment struct {
 	places   []int // index of each segment in the whole plan
 }
 
-// assignments divides the segments of p among nodes, with the local assignment last. It also returns the assignment
-// index of each segment.
-func (p *Plan) assignments(s Exchange) (all []assignment, of []int) {
+// placement divides the segments of a scan among nodes.
+type placement struct {
+	cluster     Exchange
+	assignments []assignment // the local one is last
+	bySegment   []int        // the index of its assignment
+}
+
+// place assigns each segment to a node. Segments that are not read stay on the local node.
+func (s Exchange) place(segments []*catalog.Segment, isUnread func(*catalog.Segment) bool) placement {
+	if s.Nodes == nil {
+		return placement{}
+	}
 	places := map[string][]int{}
-	for i, seg := range p.segments {
+	for i, seg := range segments {
 		node := ""
-		if s.Nodes != nil && !p.answeredBy(seg) { // otherwise it is not read
+		if !isUnread(seg) {
 			node = s.Nodes.Place(seg)
 		}
 		places[node] = append(places[node], i)
@@ -70,100 +78,85 @@ func (p *Plan) assignments(s Exchange) (all []assignment, of []int) {
 		names = append(names[1:], "")
 	}
 
-	of = make([]int, len(p.segments))
+	p := placement{cluster: s, bySegment: make([]int, len(segments))}
 	for _, node := range names {
 		part := assignment{node: node, places: places[node]}
 		for _, i := range part.places {
-			of[i] = len(all)
-			part.segments = append(part.segments, p.segments[i])
+			p.bySegment[i] = len(p.assignments)
+			part.segments = append(part.segments, segments[i])
 		}
-		all = append(all, part)
+		p.assignments = append(p.assignments, part)
 	}
-
-	return all, of
+	return p
 }
 
 // isLocal reports whether all of a query's segments are assigned to the local node.
-func isLocal(all []assignment) bool { return len(all) == 0 || (len(all) == 1 && all[0].node == "") }
+func (p placement) isLocal() bool { return len(p.assignments) == 0 || p.assignments[0].node == "" }
 
-// RunExchange is the distributed form of RunStored: each node scans its own segments, and o opens the local segments.
-// It returns the same rows as RunStored, and in the same order unless they are groups. If a node fails, another node
-// takes over, until all nodes have been tried. The result is complete, or the last item is an error.
-func (p *Plan) RunExchange(ctx context.Context, o Opener, accept format.Features, s Exchange) iter.Seq2[Part, error] {
-	if p.counting != nil {
-		return p.runRanked(ctx, o, s)
+// text returns the EXPLAIN line that says which nodes scan the segments. It is empty for a purely local scan.
+func (p placement) text(yield Yield) string {
+	if p.isLocal() {
+		return ""
 	}
-	if s.Nodes == nil || p.limit == 0 {
-		return p.RunStored(ctx, o, accept)
-	}
-
-	all, of := p.assignments(s)
-	if isLocal(all) {
-		return p.RunStored(ctx, o, accept)
-	}
-
-	if !p.passesThrough() {
-		accept = 0
-	}
-
-	return p.result(ctx, func(w *writer) error {
-		g := &gather{p: p, fragmentOf: of, budget: w.budget, suspects: suspectTurn{pool: p.opts.Pool}}
-		ctx, cancel := context.WithCancel(ctx)
-		var running sync.WaitGroup
-		defer func() {
-			cancel()
-			running.Wait()
-			g.release()
-		}()
-		for _, part := range all {
-			c := newRemoteFragment(p, part, o, accept, s, g)
-			c.maxHeld = heldBytes(p) / int64(len(all))
-			g.fragments = append(g.fragments, c)
-			running.Go(func() { c.run(ctx) })
+	where := make([]string, len(p.assignments))
+	for i, part := range p.assignments {
+		where[i] = fmt.Sprintf("%d on node %s", len(part.segments), part.node)
+		if part.node == "" {
+			where[i] = fmt.Sprintf("%d here", len(part.segments))
 		}
-		return g.run(ctx, w)
-	})
+	}
+	return fmt.Sprintf("gather %s of %s: %s",
+		yield, fault.Count(len(p.bySegment), "segment"), strings.Join(where, ", "))
 }
 
-// gather combines the results from all nodes of a distributed scan.
+// gather combines the results from all nodes of a distributed scan. Its consumer calls the one method that fits the
+// scan's Yield.
 type gather struct {
-	p          *Plan
-	fragmentOf []int // by segment of p: its fragment
+	fragmentOf []int // by segment: its fragment
 	fragments  []*remoteFragment
-	budget     *quota.Query
+	limits     ordered.Limits
 	suspects   suspectTurn
+	cancel     context.CancelFunc
+	running    sync.WaitGroup
 }
 
-func (g *gather) release() {
+// start runs a fragment of s on each node. The caller must close the result.
+func (p placement) start(ctx context.Context, s *sharedScan, limits ordered.Limits) *gather {
+	g := &gather{fragmentOf: p.bySegment, limits: limits, suspects: suspectTurn{pool: limits.Pool}}
+	ctx, g.cancel = context.WithCancel(ctx)
+	for _, part := range p.assignments {
+		c := &remoteFragment{
+			part:     s.restrictedTo(part.segments),
+			node:     part.node,
+			places:   part.places,
+			exchange: p.cluster,
+			budget:   limits.Budget,
+			suspects: &g.suspects,
+			maxHeld:  limits.HeldBytes / int64(len(p.assignments)),
+			waiting:  make(chan chunk, maxWaiting),
+			taken:    make(chan struct{}, 1),
+		}
+		g.fragments = append(g.fragments, c)
+		g.running.Go(func() { c.run(ctx) })
+	}
+	return g
+}
+
+// close stops all fragments, waits for them, and releases their memory.
+func (g *gather) close() {
+	g.cancel()
+	g.running.Wait()
 	for _, c := range g.fragments {
 		c.release()
 	}
 	g.suspects.end()
 }
 
-func (g *gather) run(ctx context.Context, w *writer) error {
-	switch yieldOf(g.p) {
-	case YieldSorted, YieldTop:
-		return g.mergeSorted(ctx, w)
-	case YieldGroups:
-		return g.mergeGroups(ctx, w)
-	}
-	for it, err := range g.inOrder(ctx) {
-		if err == nil {
-			err = w.writeBlockResult(it.result())
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // inOrder yields the results from all nodes of a distributed scan, in table order.
 func (g *gather) inOrder(ctx context.Context) iter.Seq2[*chunk, error] {
 	return func(yield func(*chunk, error) bool) {
-		for i := range g.p.segments {
-			c := g.fragments[g.fragmentOf[i]]
+		for i, fragment := range g.fragmentOf {
+			c := g.fragments[fragment]
 			for {
 				it, err := c.peek(ctx)
 				if err != nil {
@@ -182,30 +175,28 @@ func (g *gather) inOrder(ctx context.Context) iter.Seq2[*chunk, error] {
 	}
 }
 
-// result returns the rows of a chunk.
-func (it *chunk) result() *blockResult {
-	if it.block != nil {
-		return &blockResult{block: it.block}
-	}
-	return &blockResult{Rows: sorting.Rows{N: int(it.batch.NumRows()), Arrays: it.batch.Columns()}}
-}
-
-// text returns the EXPLAIN line that says which nodes scan the segments. It is empty for a purely local scan.
-func (s Exchange) text(p *Plan) string {
-	if s.Nodes == nil {
-		return ""
-	}
-	all, _ := p.assignments(s)
-	if isLocal(all) {
-		return ""
-	}
-	where := make([]string, len(all))
-	for i, part := range all {
-		where[i] = fmt.Sprintf("%d on node %s", len(part.segments), part.node)
-		if part.node == "" {
-			where[i] = fmt.Sprintf("%d here", len(part.segments))
+// mergeGroups waits for the groups of all nodes, and returns the results of adding them to groups. The workers start
+// when all chunks have arrived, because a worker that waited for the local fragment might keep it from running.
+func (g *gather) mergeGroups(
+	ctx context.Context, groups *aggregate.Grouping,
+) (iter.Seq2[*aggregate.Partial, error], error) {
+	var chunks []*chunk
+	for it, err := range g.inOrder(ctx) {
+		if err != nil {
+			return nil, err
 		}
+		if err := g.limits.Budget.Take(it.weight, aggregate.Clause); err != nil {
+			return nil, err
+		}
+		chunks = append(chunks, it)
 	}
-	return fmt.Sprintf("gather %s of %s: %s",
-		yieldOf(p), fault.Count(len(p.segments), "segment"), strings.Join(where, ", "))
+
+	add := func(_ context.Context, it *chunk) (*aggregate.Partial, error) {
+		defer func() { *it = chunk{} }() // frees the batch
+		if err := g.limits.Budget.Take(-it.weight, aggregate.Clause); err != nil {
+			return nil, err
+		}
+		return groups.AddExported(it.groups())
+	}
+	return ordered.Map(ctx, g.limits, chunks, add), nil
 }

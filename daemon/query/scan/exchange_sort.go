@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"iter"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/sorting"
 	"github.com/tarnlake/tarn/index"
@@ -56,20 +59,12 @@ func (r sortedRows) asRun(places []int) *sorting.Rows {
 	return run
 }
 
-// mergeSorted merges all nodes' sorted rows into the query result.
-func (g *gather) mergeSorted(ctx context.Context, w *writer) error {
+// mergeSorted yields the first window rows of all nodes in order, without their sort columns.
+func (g *gather) mergeSorted(ctx context.Context, window int64) iter.Seq2[*sorting.Rows, error] {
 	sources := eval.Convert(g.fragments, func(c *remoteFragment) sorting.RunSource {
 		return func() (*sorting.Rows, error) { return c.nextRun(ctx) }
 	})
-	for part, err := range sorting.MergeStreams(g.p.limits(g.budget), sources, g.p.window()) {
-		if err != nil {
-			return err
-		}
-		if err := g.writeMerged(part, w); err != nil {
-			return err
-		}
-	}
-	return nil
+	return sorting.MergeStreams(g.limits, sources, window)
 }
 
 // nextRun consumes the fragment's next sorted rows, or returns nil at its end.
@@ -82,22 +77,30 @@ func (c *remoteFragment) nextRun(ctx context.Context) (*sorting.Rows, error) {
 	return it.run, it.err
 }
 
-// writeMerged adds merged rows to the query result. For a top-N it computes the output, but not for the rows that
-// OFFSET skips.
-func (g *gather) writeMerged(part *sorting.Rows, w *writer) error {
-	if !g.p.isTop() {
-		return w.writeSorted(part)
-	}
+// sortColumns is the number of extra columns in sorted rows sent between nodes: the sort key and the segment index.
+const sortColumns = 2
 
-	skipped := min(w.skip, int64(part.N))
-	w.skip -= skipped
-	n := part.N - int(skipped)
-	if n == 0 {
-		return nil
+func withSortColumns(columns *arrow.Schema) *arrow.Schema {
+	return arrow.NewSchema(append(columns.Fields(),
+		arrow.Field{Name: "sort_key", Type: arrow.BinaryTypes.Binary},
+		arrow.Field{Name: "segment", Type: arrow.PrimitiveTypes.Int32}), nil)
+}
+
+// sortedChunk returns the rows [from, to) of a run with their sort columns. columns describes its arrays.
+func sortedChunk(columns *arrow.Schema, run *sorting.Rows, from, to int) chunk {
+	nths := make([]int32, to-from)
+	for i := range nths {
+		nths[i] = run.SegmentOf(from + i)
 	}
-	arrays, err := projectShown(w.ctx, g.p, eval.SliceArrays(part.Arrays, skipped, int64(part.N)), n)
-	if err != nil {
-		return err
-	}
-	return w.write(arrays, n)
+	data, offsets := index.KeyRange{Keys: &run.Keys, From: from, To: to}.Binary()
+	arrays := append(slices.Clone(eval.SliceArrays(run.Arrays, int64(from), int64(to))),
+		arrayOfBuffers(arrow.BinaryTypes.Binary, to-from, arrow.GetBytes(offsets), data),
+		arrayOfBuffers(arrow.PrimitiveTypes.Int32, to-from, arrow.GetBytes(nths)))
+	return rowsChunk(0, withSortColumns(columns), arrays, to-from)
+}
+
+// arrayOfBuffers returns an array of n values without nulls.
+func arrayOfBuffers(t arrow.DataType, n int, buffers ...[]byte) arrow.Array {
+	withValidity := append([]*memory.Buffer{nil}, eval.Convert(buffers, memory.NewBufferBytes)...)
+	return array.MakeFromData(array.NewData(t, n, withValidity, nil, 0, 0))
 }

@@ -38,7 +38,7 @@ func (p *Plan) Explain(ctx context.Context, o Opener, s Exchange) (wire.Explanat
 		}
 	}
 
-	e.Plan = p.steps(e, done, s.text(p))
+	e.Plan = p.steps(e, done, p.place(s).text(yieldOf(p)))
 	return e, nil
 }
 

@@ -37,7 +37,7 @@ func TestSortInPartitions(t *testing.T) {
 				t.Errorf("%s: %d rows, %v; want %d in stable order", query, len(got), err, len(want))
 			}
 
-			all := newNodes(l, opts, exchange(rand.New(rand.NewPCG(uint64(len(query)), 1))))
+			all := newNodes(l, opts, randomPlaces(rand.New(rand.NewPCG(uint64(len(query)), 1))))
 			got, err = exchangeRows(l, parse(t, query), opts, all)
 			if err != nil || !slices.Equal(got, want) {
 				t.Errorf("%s on several nodes: %d rows, %v; want %d in stable order", query, len(got), err, len(want))

@@ -222,7 +222,7 @@ func TestRanking(t *testing.T) {
 			want := mustQuery(t, l, q, Options{})
 			c.check(t, docs, want)
 
-			all := newNodes(l, Options{}, exchange(r))
+			all := newNodes(l, Options{}, randomPlaces(r))
 			all.fault = randomFaults(seed)
 			distributed, err := exchangeRows(l, q, Options{}, all)
 			for name, got := range map[string][]string{
@@ -294,7 +294,7 @@ func TestRankingUnderRestriction(t *testing.T) {
 			c := randomCase(r)
 			q := parse(t, c.sql())
 			q.Restriction = &test.Restriction
-			got, err := exchangeRows(l, q, Options{}, newNodes(l, Options{}, exchange(r)))
+			got, err := exchangeRows(l, q, Options{}, newNodes(l, Options{}, randomPlaces(r)))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -206,11 +206,11 @@ func scanBlocks[R blockOutput](
 		work: func(ctx context.Context, t task) (R, error) {
 			defer p.opts.Meter.AddBusy(time.Now())
 			if err := ctx.Err(); err != nil {
-				return none, &failure{t.nth, err}
+				return none, &failure{nth: t.nth, err: err}
 			}
 			out, err := work(ctx, p, t)
 			if err != nil {
-				return none, &failure{t.nth, err}
+				return none, &failure{nth: t.nth, err: err}
 			}
 
 			p.opts.Meter.Done(t.count())
@@ -279,11 +279,8 @@ type writer struct {
 
 // writeBlockResult adds one block's result rows, decoded or still encoded, to the query result.
 func (w *writer) writeBlockResult(out *blockResult) error {
-	switch {
-	case out.stored != nil:
+	if out.stored != nil {
 		return w.writeStored(out.stored)
-	case out.block != nil:
-		return w.writeBlock(*out.block)
 	}
 	w.bytes += out.Bytes
 	return w.write(out.Arrays, out.N)

@@ -197,14 +197,14 @@ func sameEncoding(stored, t arrow.DataType) bool {
 // sent only once.
 type dictionaries struct{ of *format.Reader }
 
-// part converts an encoded block to a result Part, including its segment's dictionaries unless they were already sent.
-func (d *dictionaries) part(ctx context.Context, b *storedBlock) (Part, error) {
-	part := Part{Rows: b.rows, Pages: b.pages, Mask: b.mask}
+// part converts an encoded block to its result, including its segment's dictionaries unless they were already sent.
+func (d *dictionaries) part(ctx context.Context, b *storedBlock) (pageBlock, error) {
+	part := pageBlock{Rows: b.rows, Pages: b.pages, Mask: b.mask}
 	if b.usesDictionaries && d.of != b.r {
 		var err error
 		part.Dictionaries, err = b.r.Dictionaries(ctx, b.fields)
 		if err != nil {
-			return Part{}, readError(b.task, err)
+			return pageBlock{}, readError(b.task, err)
 		}
 		d.of = b.r
 	}
@@ -220,11 +220,11 @@ func (w *writer) writeStored(b *storedBlock) error {
 }
 
 // writeBlock flushes the buffered result rows, and then yields a block that is still encoded.
-func (w *writer) writeBlock(part Part) error {
+func (w *writer) writeBlock(b pageBlock) error {
 	if err := w.flush(); err != nil {
 		return err
 	}
-	if !w.yield(part, nil) {
+	if !w.yield(Part{Rows: b.Rows, Pages: b.Pages, Mask: b.Mask, Dictionaries: b.Dictionaries}, nil) {
 		return errEnough
 	}
 	return nil

@@ -157,5 +157,5 @@ func (s *Planner) ServeFragment(
 
 	opts := s.ScanOptions(ctx, sess, evict)
 	opts.Meter = meter
-	return share.Serve(ctx, view, s.engine.Readers, opts, send)
+	return scan.Serve(ctx, share, view, s.engine.Readers, opts, send)
 }

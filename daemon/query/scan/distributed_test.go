@@ -137,11 +137,11 @@ func (n *nodes) Scan(ctx context.Context, node string, request []byte) iter.Seq2
 		if f.kind == rots {
 			o = damagedOpener{o, fragment.Query.Segments[min(f.frame, len(fragment.Query.Segments)-1)]}
 		}
-		fragment.serve(ctx, o, send, func() (*Plan, error) {
+		serve(ctx, fragment, o, send, func() (*Plan, error) {
 			if f.kind == behind {
 				return nil, fault.Errorf(fault.Unavailable, "this node is behind")
 			}
-			return fragment.planOn(ctx, n.lake.snap, n.opts)
+			return planFragmentOn(ctx, fragment, n.lake.snap, n.opts)
 		})
 	}
 }
@@ -166,8 +166,8 @@ func orCut(more bool) error {
 	return errCut
 }
 
-// Expand returns a random way to divide a lake's segments among nodes 0 to 3.
-func exchange(rng *rand.Rand) func(*catalog.Segment) string {
+// randomPlaces returns a random way to divide a lake's segments among nodes 0 to 3.
+func randomPlaces(rng *rand.Rand) func(*catalog.Segment) string {
 	count := 1 + rng.IntN(3)
 	here := rng.IntN(2)
 	by := rng.IntN(3)
@@ -211,7 +211,7 @@ func TestExchange(t *testing.T) {
 			if n%3 == 0 {
 				opts.thresholds = lowThresholds[g.IntN(len(lowThresholds))]
 			}
-			all := newNodes(g.lake, opts, exchange(g.Rand))
+			all := newNodes(g.lake, opts, randomPlaces(g.Rand))
 			if n%2 == 1 {
 				all.fault = randomFaults(seed)
 			}

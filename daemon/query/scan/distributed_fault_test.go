@@ -160,15 +160,15 @@ func TestExchangeStored(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := newNodes(l, Options{}, inTurn(3))
-	got, _, exchange, err := decoded(
+	got, _, sent, err := decoded(
 		p, p.RunExchange(t.Context(), openLake{l}, format.PageAbilities, Exchange{Nodes: all}),
 	)
-	if err != nil || exchange != blocks || !sameRows(t, p.Schema(), got, want) {
-		t.Errorf("%d blocks, %v; want the rows of one node in %d", exchange, err, blocks)
+	if err != nil || sent != blocks || !sameRows(t, p.Schema(), got, want) {
+		t.Errorf("%d blocks, %v; want the rows of one node in %d", sent, err, blocks)
 	}
-	got, _, exchange, err = decoded(p, p.RunExchange(t.Context(), openLake{l}, 0, Exchange{Nodes: all}))
-	if err != nil || exchange != 0 || !sameRows(t, p.Schema(), got, want) {
-		t.Errorf("for a client that takes none: %d blocks, %v; want the rows of one node in batches", exchange, err)
+	got, _, sent, err = decoded(p, p.RunExchange(t.Context(), openLake{l}, 0, Exchange{Nodes: all}))
+	if err != nil || sent != 0 || !sameRows(t, p.Schema(), got, want) {
+		t.Errorf("for a client that takes none: %d blocks, %v; want the rows of one node in batches", sent, err)
 	}
 }
 
@@ -191,7 +191,7 @@ func TestExchangeOtherRows(t *testing.T) {
 		_, rows, _, err := decoded(
 			p, p.RunExchange(t.Context(), openLake{l}, format.PageAbilities, Exchange{Nodes: all}),
 		)
-		if !fault.IsCode(err, fault.Internal) || !strings.Contains(err.Error(), errDiffers.Error()) {
+		if !fault.IsCode(err, fault.Internal) || !strings.Contains(err.Error(), "the rows differ") {
 			t.Errorf("%s: %d rows, %v; want an error that tells of other rows", query, rows, err)
 		}
 	}
@@ -383,7 +383,7 @@ func TestExchangeFloats(t *testing.T) {
 		return batches[0].Column(0).(*array.Float64).Float64Values()
 	}
 	for range 20 {
-		for g, sum := range sums(exchange(rng)) {
+		for g, sum := range sums(randomPlaces(rng)) {
 			want, _ := exact[g].Float64()
 			if sum != want && sum != math.Nextafter(want, math.Inf(1)) && sum != math.Nextafter(want, math.Inf(-1)) {
 				t.Errorf("group %d: got %v; want %v, or its neighbour", g, sum, want)

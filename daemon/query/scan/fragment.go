@@ -1,0 +1,274 @@
+package scan
+
+import (
+	"context"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/aggregate"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/quota"
+	"github.com/tarnlake/tarn/daemon/query/sorting"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/index"
+)
+
+// yieldOf returns what other nodes send back for a plan: rows, sorted rows, top-N candidates or partial aggregates.
+func yieldOf(p *Plan) Yield {
+	switch {
+	case p.grouped:
+		return YieldGroups
+	case p.isTop():
+		return YieldTop
+	case len(p.order) > 0:
+		return YieldSorted
+	}
+	return YieldRows
+}
+
+// exchanged describes the plan to the exchange.
+func (p *Plan) exchanged(o Opener, accept format.Features) *sharedScan {
+	q := *p.q
+	q.At = expr.At{Version: int64(p.snap.Version), Schema: q.At.Schema}
+	return &sharedScan{
+		request: Fragment{
+			Table:      p.snap.ID,
+			Query:      q,
+			Yield:      yieldOf(p),
+			Pages:      accept,
+			Memory:     p.opts.RoleMemory,
+			Counts:     p.opts.counts,
+			Statistics: p.opts.statistics,
+		},
+		segments: p.segments,
+		columns:  sentColumns(p),
+		groups:   p.groups,
+		run: func(ctx context.Context, segments []*catalog.Segment, put func(chunk) error) error {
+			return withCode(runFragment(ctx, withSegments(p, segments), o, accept, put))
+		},
+		runSuspect: func(ctx context.Context, segments []*catalog.Segment, put func(chunk) error) error {
+			return withCode(runFragment(ctx, asSuspect(withSegments(p, segments)), o, accept, put))
+		},
+	}
+}
+
+// withCode is like wrapError, but keeps the segment of the error.
+func withCode(err error) error {
+	if f, ok := err.(*failure); ok {
+		return &failure{nth: f.nth, err: wrapError(f.err)}
+	}
+	return wrapError(err)
+}
+
+// sentColumns returns the columns of the rows that nodes send: the output, or for a top-N its inputs.
+func sentColumns(p *Plan) *arrow.Schema {
+	if !p.isTop() {
+		return p.schema
+	}
+	return arrow.NewSchema(eval.Convert(shownSlots(p), func(slot int) arrow.Field {
+		in := &p.inputs[slot]
+		return arrow.Field{Name: in.field.Name, Type: in.typ(), Nullable: true}
+	}), nil)
+}
+
+// withSegments returns a copy of p that scans the given segments.
+func withSegments(p *Plan, segments []*catalog.Segment) *Plan {
+	part := *p
+	part.segments = segments
+	return &part
+}
+
+// planFragment compiles another node's scan request against the local catalog.
+func planFragment(ctx context.Context, s *Fragment, view *catalog.State, opts Options) (*Plan, error) {
+	if view.Index() < s.Index {
+		return nil, fault.Errorf(fault.Unavailable,
+			"the catalog of this node is behind: it is at entry %d, and the query needs entry %d",
+			view.Index(), s.Index)
+	}
+	newest, err := view.TableByID(s.Table)
+	if err != nil {
+		return nil, err
+	}
+	snap, err := view.Queried(newest.Name, &s.Query)
+	if err != nil {
+		return nil, err
+	}
+	return planFragmentOn(ctx, s, snap, opts)
+}
+
+func planFragmentOn(ctx context.Context, s *Fragment, snap *catalog.Snapshot, opts Options) (*Plan, error) {
+	opts.RoleMemory = s.Memory
+	opts.isFragment = true
+	opts.counts = s.Counts
+	opts.statistics = s.Statistics
+	p, err := New(ctx, snap, &s.Query, opts)
+	if err != nil {
+		return nil, err
+	}
+
+	// Keep all requested segments, even if this node could exclude some, because
+	// the result refers to them by their index.
+	p.segments, err = snap.Named(s.Query.Segments)
+	if err != nil {
+		return nil, err
+	}
+
+	same := slices.EqualFunc(p.segments, s.Query.Segments, func(seg *catalog.Segment, id string) bool {
+		return seg.ID.String() == id
+	})
+	if !same {
+		return nil, badFragment("segments are not in table order")
+	}
+
+	if yieldOf(p) != s.Yield {
+		return nil, badFragment("result kind %q was requested, but the query returns %q", s.Yield, yieldOf(p))
+	}
+
+	return p, nil
+}
+
+// Serve scans the segments that another node has requested, using o and the limits of opts. The catalog must have
+// applied the request's Index. See Fragment.respond for send and the result.
+func Serve(
+	ctx context.Context, s *Fragment, view *catalog.State, o Opener, opts Options, send func(frame []byte) error,
+) error {
+	return serve(ctx, s, o, send, func() (*Plan, error) { return planFragment(ctx, s, view, opts) })
+}
+
+func serve(ctx context.Context, s *Fragment, o Opener, send func([]byte) error, plan func() (*Plan, error)) error {
+	return s.respond(ctx, send, func() (*sharedScan, error) {
+		p, err := plan()
+		if err != nil {
+			return nil, wrapError(err)
+		}
+		return p.exchanged(o, s.Pages), nil
+	})
+}
+
+// asSuspect returns a copy of p that runs in the small pool for queries that may have crashed a node.
+func asSuspect(p *Plan) *Plan {
+	s := *p
+	s.opts.Pool = p.opts.Pool.Suspects()
+	s.opts.MemoryBytes = min(p.opts.MemoryBytes, s.opts.Pool.Limit())
+	s.opts.SliceRows = min(p.opts.SliceRows, sliceRows(&s))
+	s.opts.BatchRows = min(p.opts.BatchRows, s.opts.SliceRows)
+	return &s
+}
+
+// runFragment executes one node's share of a distributed scan, and calls put for each result batch. Rows come by
+// segment, or by sort key and segment, so that another node can resume them. Groups come in any order.
+func runFragment(ctx context.Context, p *Plan, o Opener, accept format.Features, put func(chunk) error) error {
+	b := openQuery(ctx, p)
+	defer b.Close()
+	send := put
+	put = func(it chunk) (err error) {
+		b.Send(func() bool { err = send(it); return err == nil })
+		return err
+	}
+
+	switch yieldOf(p) {
+	case YieldGroups:
+		g := p.groups.NewGrouping(p.limits(b))
+		return g.Export(ctx, p.groupResults(ctx, o, g, b), func(e aggregate.Exported) error {
+			return put(groupsChunk(e))
+		})
+	case YieldTop:
+		return sendTop(ctx, p, o, b, put)
+	case YieldSorted:
+		return sendSorted(ctx, p, o, b, put)
+	}
+	return sendRows(ctx, p, o, accept, b, put)
+}
+
+// sendRows sends this node's rows for a distributed scan without ORDER BY or aggregates, in table order.
+func sendRows(
+	ctx context.Context, p *Plan, o Opener, accept format.Features, b *quota.Query, put func(chunk) error,
+) error {
+	left := p.window()
+	var shared dictionaries
+	for result, err := range p.blockResults(ctx, o, accept, b) {
+		if err != nil {
+			return err
+		}
+		if result.stored != nil {
+			part, err := shared.part(ctx, result.stored)
+			if err == nil {
+				err = put(blockChunk(result.Segment, part))
+			}
+			if err != nil {
+				return &failure{nth: result.Segment, err: err}
+			}
+			continue
+		}
+		n := min(left, int64(result.N))
+		if err := put(rowsChunk(result.Segment, p.schema, eval.SliceArrays(result.Arrays, 0, n), int(n))); err != nil {
+			return err
+		}
+		left -= n
+		if left == 0 {
+			return nil
+		}
+	}
+
+	return nil
+}
+
+// shownSlots returns the indexes of the input columns that the select list reads.
+func shownSlots(p *Plan) (slots []int) {
+	for slot := range p.inputs {
+		if p.shown(slot) {
+			slots = append(slots, slot)
+		}
+	}
+	return slots
+}
+
+// sendSorted sends this node's rows for a distributed scan, sorted by ORDER BY.
+func sendSorted(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(chunk) error) error {
+	s, err := p.collectSorted(p.blockResults(ctx, o, 0, b), b)
+	if err != nil {
+		return err
+	}
+
+	for run, err := range s.Runs() {
+		if err != nil {
+			return err
+		}
+		for from := 0; from < run.N; from += p.opts.BatchRows {
+			if err := put(sortedChunk(p.schema, run, from, min(run.N, from+p.opts.BatchRows))); err != nil {
+				return err
+			}
+		}
+	}
+
+	return nil
+}
+
+// sendTop sends this node's candidate rows for a distributed ORDER BY with LIMIT. It sends the select list's input
+// columns, not the computed output, because an expression may only raise errors for rows of the final result.
+func sendTop(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(chunk) error) error {
+	rows, err := findTopRows(ctx, p, o, b)
+	if len(rows) == 0 || err != nil {
+		return err
+	}
+	arrays, err := readTopRows(ctx, p, rows, b, func(b *eval.Batch) ([]arrow.Array, error) {
+		return eval.Convert(shownSlots(p), b.Array), nil
+	})
+	if err != nil {
+		return err
+	}
+
+	run := &sorting.Rows{N: len(rows), Arrays: arrays}
+	var keys []byte
+	var ends []int
+	for _, r := range rows {
+		keys = append(keys, r.key...)
+		ends = append(ends, len(keys))
+		run.Segments = append(run.Segments, int32(r.t.nth))
+	}
+	run.Keys = index.NewRowKeys(keys, ends)
+	return put(sortedChunk(sentColumns(p), run, 0, run.N))
+}
