@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/query/exchange"
 )
 
 // readCount counts the blocks and rows that a query reads on this node. It is safe for concurrent use.
@@ -20,7 +21,7 @@ func (c *readCount) add(t task) {
 }
 
 // Analyze runs the query, discards its rows, and reports the work done. The plan must not be running.
-func (p *Plan) Analyze(ctx context.Context, o Opener, s Exchange) (*wire.Actual, error) {
+func (p *Plan) Analyze(ctx context.Context, o Opener, s exchange.Cluster) (*wire.Actual, error) {
 	p.analyzed = &readCount{}
 	actual := &wire.Actual{}
 	started := time.Now()

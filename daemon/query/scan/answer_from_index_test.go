@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/tarnlake/tarn/daemon/query/exchange"
 )
 
 // TestCountsFromDirectories compares the number of rows for each value with and without the
@@ -35,7 +37,7 @@ func TestCountsFromDirectories(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("%s: got %v; want %v", query, got, want)
 		}
-		e, err := indexed.Explain(t.Context(), l, Exchange{})
+		e, err := indexed.Explain(t.Context(), l, exchange.Cluster{})
 		if err != nil || e.RowsRead != 0 {
 			t.Errorf("%s: %d rows are read, %v; want none", query, e.RowsRead, err)
 		}
@@ -52,7 +54,7 @@ func TestCountsFromDirectories(t *testing.T) {
 		`SELECT k, count(*) FROM t WHERE id > 5 GROUP BY k`,
 		`SELECT count(id) FROM t WHERE k = 3`,
 	} {
-		e, err := mustPlan(t, l, query, Options{}).Explain(t.Context(), l, Exchange{})
+		e, err := mustPlan(t, l, query, Options{}).Explain(t.Context(), l, exchange.Cluster{})
 		if err != nil || e.RowsRead == 0 {
 			t.Errorf("%s: %d rows are read, %v; want some, the directory of k is not all it asks for",
 				query, e.RowsRead, err)
@@ -75,7 +77,7 @@ func TestCountsOfFailingFilters(t *testing.T) {
 			if (want == "") != (err != nil) || (err == nil && !slices.Equal(got, []string{want})) {
 				t.Errorf("%s, %+v: got %v, %v; want %q", query, opts, got, err, want)
 			}
-			if _, err := p.Explain(t.Context(), l, Exchange{}); err != nil {
+			if _, err := p.Explain(t.Context(), l, exchange.Cluster{}); err != nil {
 				t.Errorf("%s: explain: %v", query, err)
 			}
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/aggregate"
 	"github.com/tarnlake/tarn/daemon/query/bm25"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/exchange"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
@@ -91,7 +92,7 @@ func (p *Plan) tasksOf(
 				}
 				t.nth = s.nth
 				if err != nil {
-					return yield(t, &failure{nth: s.nth, err: err})
+					return yield(t, &exchange.SegmentError{Segment: s.nth, Err: err})
 				}
 				return inSlices(ctx, p, t, accept, yield)
 			})

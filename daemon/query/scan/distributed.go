@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/exchange"
 	"github.com/tarnlake/tarn/daemon/query/sorting"
 	"github.com/tarnlake/tarn/format"
 )
@@ -13,7 +14,7 @@ import (
 // RunExchange is the distributed form of RunStored: each node scans its own segments, and o opens the local segments.
 // It returns the same rows as RunStored, and in the same order unless they are groups. If a node fails, another node
 // takes over, until all nodes have been tried. The result is complete, or the last item is an error.
-func (p *Plan) RunExchange(ctx context.Context, o Opener, accept format.Features, s Exchange) iter.Seq2[Part, error] {
+func (p *Plan) RunExchange(ctx context.Context, o Opener, accept format.Features, s exchange.Cluster) iter.Seq2[Part, error] {
 	if p.counting != nil {
 		return p.runRanked(ctx, o, s)
 	}
@@ -22,7 +23,7 @@ func (p *Plan) RunExchange(ctx context.Context, o Opener, accept format.Features
 	}
 
 	placed := p.place(s)
-	if placed.isLocal() {
+	if placed.IsLocal() {
 		return p.RunStored(ctx, o, accept)
 	}
 
@@ -30,8 +31,8 @@ func (p *Plan) RunExchange(ctx context.Context, o Opener, accept format.Features
 		accept = 0
 	}
 	return p.result(ctx, func(w *writer) error {
-		g := placed.start(ctx, p.exchanged(o, accept), p.limits(w.budget))
-		defer g.close()
+		g := placed.Start(ctx, p.exchanged(o, accept), p.limits(w.budget))
+		defer g.Close()
 		switch {
 		case p.grouped:
 			return p.gatherGroups(ctx, g, w)
@@ -43,17 +44,17 @@ func (p *Plan) RunExchange(ctx context.Context, o Opener, accept format.Features
 }
 
 // place assigns the plan's segments to nodes.
-func (p *Plan) place(s Exchange) placement { return s.place(p.segments, p.answeredBy) }
+func (p *Plan) place(s exchange.Cluster) exchange.Placement { return s.Place(p.segments, p.answeredBy) }
 
-func gatherRows(ctx context.Context, g *gather, w *writer) error {
-	for it, err := range g.inOrder(ctx) {
+func gatherRows(ctx context.Context, g *exchange.Gather, w *writer) error {
+	for it, err := range g.Rows(ctx) {
 		if err != nil {
 			return err
 		}
-		if it.block != nil {
-			err = w.writeBlock(*it.block)
+		if it.Block != nil {
+			err = w.writeBlock(*it.Block)
 		} else {
-			err = w.write(it.batch.Columns(), int(it.batch.NumRows()))
+			err = w.write(it.Batch.Columns(), int(it.Batch.NumRows()))
 		}
 		if err != nil {
 			return err
@@ -62,17 +63,17 @@ func gatherRows(ctx context.Context, g *gather, w *writer) error {
 	return nil
 }
 
-func (p *Plan) gatherGroups(ctx context.Context, g *gather, w *writer) error {
+func (p *Plan) gatherGroups(ctx context.Context, g *exchange.Gather, w *writer) error {
 	groups := p.groups.NewGrouping(p.limits(w.budget))
-	results, err := g.mergeGroups(ctx, groups)
+	results, err := g.Groups(ctx, groups)
 	if err != nil {
 		return err
 	}
 	return p.writeGroups(ctx, groups, results, w)
 }
 
-func (p *Plan) gatherSorted(ctx context.Context, g *gather, w *writer) error {
-	for part, err := range g.mergeSorted(ctx, p.window()) {
+func (p *Plan) gatherSorted(ctx context.Context, g *exchange.Gather, w *writer) error {
+	for part, err := range g.Sorted(ctx, p.window()) {
 		if err != nil {
 			return err
 		}

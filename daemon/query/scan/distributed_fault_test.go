@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/exchange"
 	"github.com/tarnlake/tarn/format"
 )
 
@@ -112,7 +113,7 @@ func countFrames(t *testing.T, p *Plan, l *lake, opts Options) map[string]int {
 	t.Helper()
 	all := newNodes(l, opts, inTurn(3))
 	counts := &counted{nodes: all, frames: map[string]int{}}
-	_, _, _, err := decoded(p, p.RunExchange(t.Context(), openLake{l}, format.PageAbilities, Exchange{Nodes: counts}))
+	_, _, _, err := decoded(p, p.RunExchange(t.Context(), openLake{l}, format.PageAbilities, exchange.Cluster{Nodes: counts}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,7 +145,7 @@ func (c *counted) Scan(ctx context.Context, node string, request []byte) iter.Se
 // stored.
 func checkSame(t *testing.T, what string, p *Plan, l *lake, all *nodes, want []arrow.RecordBatch) {
 	t.Helper()
-	got, _, _, err := decoded(p, p.RunExchange(t.Context(), openLake{l}, format.PageAbilities, Exchange{Nodes: all}))
+	got, _, _, err := decoded(p, p.RunExchange(t.Context(), openLake{l}, format.PageAbilities, exchange.Cluster{Nodes: all}))
 	if err != nil || !sameRows(t, p.Schema(), got, want) {
 		t.Fatalf("%s: %d batches, %v; want the rows of one node (failed %q)", what, len(got), err, all.failed)
 	}
@@ -161,12 +162,12 @@ func TestExchangeStored(t *testing.T) {
 	}
 	all := newNodes(l, Options{}, inTurn(3))
 	got, _, sent, err := decoded(
-		p, p.RunExchange(t.Context(), openLake{l}, format.PageAbilities, Exchange{Nodes: all}),
+		p, p.RunExchange(t.Context(), openLake{l}, format.PageAbilities, exchange.Cluster{Nodes: all}),
 	)
 	if err != nil || sent != blocks || !sameRows(t, p.Schema(), got, want) {
 		t.Errorf("%d blocks, %v; want the rows of one node in %d", sent, err, blocks)
 	}
-	got, _, sent, err = decoded(p, p.RunExchange(t.Context(), openLake{l}, 0, Exchange{Nodes: all}))
+	got, _, sent, err = decoded(p, p.RunExchange(t.Context(), openLake{l}, 0, exchange.Cluster{Nodes: all}))
 	if err != nil || sent != 0 || !sameRows(t, p.Schema(), got, want) {
 		t.Errorf("for a client that takes none: %d blocks, %v; want the rows of one node in batches", sent, err)
 	}
@@ -189,7 +190,7 @@ func TestExchangeOtherRows(t *testing.T) {
 			return nodeFault{breaks, 3}
 		}
 		_, rows, _, err := decoded(
-			p, p.RunExchange(t.Context(), openLake{l}, format.PageAbilities, Exchange{Nodes: all}),
+			p, p.RunExchange(t.Context(), openLake{l}, format.PageAbilities, exchange.Cluster{Nodes: all}),
 		)
 		if !fault.IsCode(err, fault.Internal) || !strings.Contains(err.Error(), "the rows differ") {
 			t.Errorf("%s: %d rows, %v; want an error that tells of other rows", query, rows, err)
@@ -247,13 +248,13 @@ func TestExchangeLimits(t *testing.T) {
 	opts := Options{MemoryBytes: 1 << 20, Pool: pool}
 	p := mustPlan(t, l, `SELECT id, count(*) FROM t GROUP BY id`, opts)
 	all := newNodes(l, Options{}, inTurn(3))
-	_, rows, _, err := decoded(p, p.RunExchange(t.Context(), openLake{l}, 0, Exchange{Nodes: all}))
+	_, rows, _, err := decoded(p, p.RunExchange(t.Context(), openLake{l}, 0, exchange.Cluster{Nodes: all}))
 	if !fault.IsCode(err, fault.LimitExceeded) || len(all.failed) > 0 {
 		t.Errorf("%d rows, %v, failed %q; want LIMIT_EXCEEDED", rows, err, all.failed)
 	}
 	for _, query := range farQueries {
 		p := mustPlan(t, l, query, Options{Pool: pool})
-		for part, err := range p.RunExchange(t.Context(), openLake{l}, format.PageAbilities, Exchange{
+		for part, err := range p.RunExchange(t.Context(), openLake{l}, format.PageAbilities, exchange.Cluster{
 			Nodes: newNodes(l, Options{}, inTurn(3)),
 		}) {
 			if err != nil {
@@ -289,7 +290,7 @@ func TestExchangeCanceled(t *testing.T) {
 			nodes := silent{newNodes(l, Options{}, inTurn(3))}
 			failed := make(chan error, 1)
 			go func() {
-				_, _, _, err := decoded(p, p.RunExchange(ctx, openLake{l}, 0, Exchange{Nodes: nodes}))
+				_, _, _, err := decoded(p, p.RunExchange(ctx, openLake{l}, 0, exchange.Cluster{Nodes: nodes}))
 				failed <- err
 			}()
 			synctest.Wait()
@@ -318,7 +319,7 @@ func TestExchangeLimitsBytes(t *testing.T) {
 		})
 		all := newNodes(l, Options{}, func(seg *catalog.Segment) string { return nodeName(1 + int(seg.ID&0xffff)/20) })
 		counts := &counted{nodes: all, frames: map[string]int{}}
-		for _, err := range p.RunExchange(t.Context(), openLake{l}, 0, Exchange{Nodes: counts}) {
+		for _, err := range p.RunExchange(t.Context(), openLake{l}, 0, exchange.Cluster{Nodes: counts}) {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -375,7 +376,7 @@ func TestExchangeFloats(t *testing.T) {
 	p := mustPlan(t, l, `SELECT sum(f) FROM t GROUP BY g ORDER BY g`, Options{})
 	sums := func(place func(*catalog.Segment) string) (out []float64) {
 		batches, _, _, err := decoded(
-			p, p.RunExchange(t.Context(), openLake{l}, 0, Exchange{Nodes: newNodes(l, Options{}, place)}),
+			p, p.RunExchange(t.Context(), openLake{l}, 0, exchange.Cluster{Nodes: newNodes(l, Options{}, place)}),
 		)
 		if err != nil {
 			t.Fatal(err)
@@ -406,7 +407,7 @@ func TestExchangeExplain(t *testing.T) {
 	}
 	for _, test := range tests {
 		p := mustPlan(t, l, test.query, Options{})
-		e, err := p.Explain(t.Context(), l, Exchange{Nodes: newNodes(l, Options{}, inTurn(3))})
+		e, err := p.Explain(t.Context(), l, exchange.Cluster{Nodes: newNodes(l, Options{}, inTurn(3))})
 		if err != nil {
 			t.Fatal(err)
 		}

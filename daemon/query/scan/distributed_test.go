@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/exchange"
 	"github.com/tarnlake/tarn/format"
 	"github.com/zeebo/xxh3"
 )
@@ -112,7 +113,7 @@ func (n *nodes) Scan(ctx context.Context, node string, request []byte) iter.Seq2
 				yield(nil, errCut)
 				return errCut
 			case ends:
-				yield(nil, fmt.Errorf("%w: %w", ErrNodeLost, errCut))
+				yield(nil, fmt.Errorf("%w: %w", exchange.ErrNodeLost, errCut))
 				return errCut
 			case stops:
 				return errCut
@@ -128,7 +129,7 @@ func (n *nodes) Scan(ctx context.Context, node string, request []byte) iter.Seq2
 			}
 			return orCut(yield(slices.Clone(frame), nil))
 		}
-		fragment, err := ParseFragment(request)
+		fragment, err := exchange.ParseFragment(request)
 		if err != nil {
 			yield(nil, err)
 			return
@@ -246,5 +247,5 @@ func exchangeRows(l *lake, q *expr.Query, opts Options, all *nodes) ([]string, e
 	if err != nil {
 		return nil, err
 	}
-	return textRows(p, p.RunExchange(context.Background(), openLake{l}, 0, Exchange{Nodes: all}))
+	return textRows(p, p.RunExchange(context.Background(), openLake{l}, 0, exchange.Cluster{Nodes: all}))
 }

@@ -9,13 +9,14 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/query/exchange"
 	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 )
 
 // Explain reports what Run would read. It opens the segments that the catalog cannot prune, to consult their zone maps
 // and indexes, but reads no rows. The caller adds the SQL text of the query.
-func (p *Plan) Explain(ctx context.Context, o Opener, s Exchange) (wire.Explanation, error) {
+func (p *Plan) Explain(ctx context.Context, o Opener, s exchange.Cluster) (wire.Explanation, error) {
 	e := wire.Explanation{
 		Version: int64(p.snap.Version), Segments: p.pruned.requested, Rows: p.pruned.rows,
 		PrunedPartition: p.pruned.partition, PrunedZone: p.pruned.zone, Columns: []string{},
@@ -38,7 +39,7 @@ func (p *Plan) Explain(ctx context.Context, o Opener, s Exchange) (wire.Explanat
 		}
 	}
 
-	e.Plan = p.steps(e, done, p.place(s).text(yieldOf(p)))
+	e.Plan = p.steps(e, done, p.place(s).Explain(yieldOf(p)))
 	return e, nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/exchange"
 )
 
 // fewValues is a lake of several segments whose columns have few values, so
@@ -113,7 +114,7 @@ func TestFewValues(t *testing.T) {
 				if !slices.Equal(got, want) {
 					t.Fatalf("seed %d: %s: got %v; want %v", seed, query, got, want)
 				}
-				e, err := mustPlan(t, l, query, many).Explain(t.Context(), l, Exchange{})
+				e, err := mustPlan(t, l, query, many).Explain(t.Context(), l, exchange.Cluster{})
 				if err != nil {
 					t.Fatal(err)
 				}

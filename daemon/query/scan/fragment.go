@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/aggregate"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/exchange"
 	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/daemon/query/sorting"
 	"github.com/tarnlake/tarn/format"
@@ -17,24 +18,24 @@ import (
 )
 
 // yieldOf returns what other nodes send back for a plan: rows, sorted rows, top-N candidates or partial aggregates.
-func yieldOf(p *Plan) Yield {
+func yieldOf(p *Plan) exchange.Yield {
 	switch {
 	case p.grouped:
-		return YieldGroups
+		return exchange.YieldGroups
 	case p.isTop():
-		return YieldTop
+		return exchange.YieldTop
 	case len(p.order) > 0:
-		return YieldSorted
+		return exchange.YieldSorted
 	}
-	return YieldRows
+	return exchange.YieldRows
 }
 
 // exchanged describes the plan to the exchange.
-func (p *Plan) exchanged(o Opener, accept format.Features) *sharedScan {
+func (p *Plan) exchanged(o Opener, accept format.Features) *exchange.Scan {
 	q := *p.q
 	q.At = expr.At{Version: int64(p.snap.Version), Schema: q.At.Schema}
-	return &sharedScan{
-		request: Fragment{
+	return &exchange.Scan{
+		Request: exchange.Fragment{
 			Table:      p.snap.ID,
 			Query:      q,
 			Yield:      yieldOf(p),
@@ -43,13 +44,13 @@ func (p *Plan) exchanged(o Opener, accept format.Features) *sharedScan {
 			Counts:     p.opts.counts,
 			Statistics: p.opts.statistics,
 		},
-		segments: p.segments,
-		columns:  sentColumns(p),
-		groups:   p.groups,
-		run: func(ctx context.Context, segments []*catalog.Segment, put func(chunk) error) error {
+		Segments: p.segments,
+		Columns:  sentColumns(p),
+		Groups:   p.groups,
+		Run: func(ctx context.Context, segments []*catalog.Segment, put func(exchange.Chunk) error) error {
 			return withCode(runFragment(ctx, withSegments(p, segments), o, accept, put))
 		},
-		runSuspect: func(ctx context.Context, segments []*catalog.Segment, put func(chunk) error) error {
+		RunSuspect: func(ctx context.Context, segments []*catalog.Segment, put func(exchange.Chunk) error) error {
 			return withCode(runFragment(ctx, asSuspect(withSegments(p, segments)), o, accept, put))
 		},
 	}
@@ -57,8 +58,8 @@ func (p *Plan) exchanged(o Opener, accept format.Features) *sharedScan {
 
 // withCode is like wrapError, but keeps the segment of the error.
 func withCode(err error) error {
-	if f, ok := err.(*failure); ok {
-		return &failure{nth: f.nth, err: wrapError(f.err)}
+	if f, ok := err.(*exchange.SegmentError); ok {
+		return &exchange.SegmentError{Segment: f.Segment, Err: wrapError(f.Err)}
 	}
 	return wrapError(err)
 }
@@ -82,7 +83,7 @@ func withSegments(p *Plan, segments []*catalog.Segment) *Plan {
 }
 
 // planFragment compiles another node's scan request against the local catalog.
-func planFragment(ctx context.Context, s *Fragment, view *catalog.State, opts Options) (*Plan, error) {
+func planFragment(ctx context.Context, s *exchange.Fragment, view *catalog.State, opts Options) (*Plan, error) {
 	if view.Index() < s.Index {
 		return nil, fault.Errorf(fault.Unavailable,
 			"the catalog of this node is behind: it is at entry %d, and the query needs entry %d",
@@ -99,7 +100,7 @@ func planFragment(ctx context.Context, s *Fragment, view *catalog.State, opts Op
 	return planFragmentOn(ctx, s, snap, opts)
 }
 
-func planFragmentOn(ctx context.Context, s *Fragment, snap *catalog.Snapshot, opts Options) (*Plan, error) {
+func planFragmentOn(ctx context.Context, s *exchange.Fragment, snap *catalog.Snapshot, opts Options) (*Plan, error) {
 	opts.RoleMemory = s.Memory
 	opts.isFragment = true
 	opts.counts = s.Counts
@@ -120,11 +121,11 @@ func planFragmentOn(ctx context.Context, s *Fragment, snap *catalog.Snapshot, op
 		return seg.ID.String() == id
 	})
 	if !same {
-		return nil, badFragment("segments are not in table order")
+		return nil, exchange.BadFragment("segments are not in table order")
 	}
 
 	if yieldOf(p) != s.Yield {
-		return nil, badFragment("result kind %q was requested, but the query returns %q", s.Yield, yieldOf(p))
+		return nil, exchange.BadFragment("result kind %q was requested, but the query returns %q", s.Yield, yieldOf(p))
 	}
 
 	return p, nil
@@ -133,13 +134,13 @@ func planFragmentOn(ctx context.Context, s *Fragment, snap *catalog.Snapshot, op
 // Serve scans the segments that another node has requested, using o and the limits of opts. The catalog must have
 // applied the request's Index. See Fragment.respond for send and the result.
 func Serve(
-	ctx context.Context, s *Fragment, view *catalog.State, o Opener, opts Options, send func(frame []byte) error,
+	ctx context.Context, s *exchange.Fragment, view *catalog.State, o Opener, opts Options, send func(frame []byte) error,
 ) error {
 	return serve(ctx, s, o, send, func() (*Plan, error) { return planFragment(ctx, s, view, opts) })
 }
 
-func serve(ctx context.Context, s *Fragment, o Opener, send func([]byte) error, plan func() (*Plan, error)) error {
-	return s.respond(ctx, send, func() (*sharedScan, error) {
+func serve(ctx context.Context, s *exchange.Fragment, o Opener, send func([]byte) error, plan func() (*Plan, error)) error {
+	return s.Respond(ctx, send, func() (*exchange.Scan, error) {
 		p, err := plan()
 		if err != nil {
 			return nil, wrapError(err)
@@ -160,24 +161,24 @@ func asSuspect(p *Plan) *Plan {
 
 // runFragment executes one node's share of a distributed scan, and calls put for each result batch. Rows come by
 // segment, or by sort key and segment, so that another node can resume them. Groups come in any order.
-func runFragment(ctx context.Context, p *Plan, o Opener, accept format.Features, put func(chunk) error) error {
+func runFragment(ctx context.Context, p *Plan, o Opener, accept format.Features, put func(exchange.Chunk) error) error {
 	b := openQuery(ctx, p)
 	defer b.Close()
 	send := put
-	put = func(it chunk) (err error) {
+	put = func(it exchange.Chunk) (err error) {
 		b.Send(func() bool { err = send(it); return err == nil })
 		return err
 	}
 
 	switch yieldOf(p) {
-	case YieldGroups:
+	case exchange.YieldGroups:
 		g := p.groups.NewGrouping(p.limits(b))
 		return g.Export(ctx, p.groupResults(ctx, o, g, b), func(e aggregate.Exported) error {
-			return put(groupsChunk(e))
+			return put(exchange.GroupsChunk(e))
 		})
-	case YieldTop:
+	case exchange.YieldTop:
 		return sendTop(ctx, p, o, b, put)
-	case YieldSorted:
+	case exchange.YieldSorted:
 		return sendSorted(ctx, p, o, b, put)
 	}
 	return sendRows(ctx, p, o, accept, b, put)
@@ -185,7 +186,7 @@ func runFragment(ctx context.Context, p *Plan, o Opener, accept format.Features,
 
 // sendRows sends this node's rows for a distributed scan without ORDER BY or aggregates, in table order.
 func sendRows(
-	ctx context.Context, p *Plan, o Opener, accept format.Features, b *quota.Query, put func(chunk) error,
+	ctx context.Context, p *Plan, o Opener, accept format.Features, b *quota.Query, put func(exchange.Chunk) error,
 ) error {
 	left := p.window()
 	var shared dictionaries
@@ -196,15 +197,15 @@ func sendRows(
 		if result.stored != nil {
 			part, err := shared.part(ctx, result.stored)
 			if err == nil {
-				err = put(blockChunk(result.Segment, part))
+				err = put(exchange.BlockChunk(result.Segment, part))
 			}
 			if err != nil {
-				return &failure{nth: result.Segment, err: err}
+				return &exchange.SegmentError{Segment: result.Segment, Err: err}
 			}
 			continue
 		}
 		n := min(left, int64(result.N))
-		if err := put(rowsChunk(result.Segment, p.schema, eval.SliceArrays(result.Arrays, 0, n), int(n))); err != nil {
+		if err := put(exchange.RowsChunk(result.Segment, p.schema, eval.SliceArrays(result.Arrays, 0, n), int(n))); err != nil {
 			return err
 		}
 		left -= n
@@ -227,7 +228,7 @@ func shownSlots(p *Plan) (slots []int) {
 }
 
 // sendSorted sends this node's rows for a distributed scan, sorted by ORDER BY.
-func sendSorted(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(chunk) error) error {
+func sendSorted(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(exchange.Chunk) error) error {
 	s, err := p.collectSorted(p.blockResults(ctx, o, 0, b), b)
 	if err != nil {
 		return err
@@ -238,7 +239,7 @@ func sendSorted(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func
 			return err
 		}
 		for from := 0; from < run.N; from += p.opts.BatchRows {
-			if err := put(sortedChunk(p.schema, run, from, min(run.N, from+p.opts.BatchRows))); err != nil {
+			if err := put(exchange.SortedChunk(p.schema, run, from, min(run.N, from+p.opts.BatchRows))); err != nil {
 				return err
 			}
 		}
@@ -249,7 +250,7 @@ func sendSorted(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func
 
 // sendTop sends this node's candidate rows for a distributed ORDER BY with LIMIT. It sends the select list's input
 // columns, not the computed output, because an expression may only raise errors for rows of the final result.
-func sendTop(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(chunk) error) error {
+func sendTop(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(exchange.Chunk) error) error {
 	rows, err := findTopRows(ctx, p, o, b)
 	if len(rows) == 0 || err != nil {
 		return err
@@ -270,5 +271,5 @@ func sendTop(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(ch
 		run.Segments = append(run.Segments, int32(r.t.nth))
 	}
 	run.Keys = index.NewRowKeys(keys, ends)
-	return put(sortedChunk(sentColumns(p), run, 0, run.N))
+	return put(exchange.SortedChunk(sentColumns(p), run, 0, run.N))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/exchange"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -69,43 +70,43 @@ func TestFragmentServe(t *testing.T) {
 	}
 	foreign := catalog.NewSegmentID(7, 7).String()
 	tests := map[string]struct {
-		change func(*Fragment)
+		change func(*exchange.Fragment)
 		code   fault.Code // none: it is served
 		text   string
 	}{
-		"as it is":        {func(*Fragment) {}, "", ""},
-		"some segments":   {func(s *Fragment) { s.Query.Segments = s.Query.Segments[1:] }, "", ""},
-		"a newer catalog": {func(s *Fragment) { s.Index = 6 }, fault.Unavailable, "is behind"},
-		"another table":   {func(s *Fragment) { s.Table = 9 }, fault.TableNotFound, "table id 9"},
-		"another version": {func(s *Fragment) { s.Query.At.Version = 3 }, fault.VersionNotFound, "version 3"},
+		"as it is":        {func(*exchange.Fragment) {}, "", ""},
+		"some segments":   {func(s *exchange.Fragment) { s.Query.Segments = s.Query.Segments[1:] }, "", ""},
+		"a newer catalog": {func(s *exchange.Fragment) { s.Index = 6 }, fault.Unavailable, "is behind"},
+		"another table":   {func(s *exchange.Fragment) { s.Table = 9 }, fault.TableNotFound, "table id 9"},
+		"another version": {func(s *exchange.Fragment) { s.Query.At.Version = 3 }, fault.VersionNotFound, "version 3"},
 		"an earlier version": {
-			func(s *Fragment) { s.Query.At.Version = 1 },
+			func(s *exchange.Fragment) { s.Query.At.Version = 1 },
 			fault.InvalidArgument,
 			"is not part of table t",
 		},
 		"a foreign segment": {
-			func(s *Fragment) { s.Query.Segments[1] = foreign },
+			func(s *exchange.Fragment) { s.Query.Segments[1] = foreign },
 			fault.InvalidArgument,
 			"is not part of table t",
 		},
 		"a segment twice": {
-			func(s *Fragment) { s.Query.Segments[1] = s.Query.Segments[0] },
+			func(s *exchange.Fragment) { s.Query.Segments[1] = s.Query.Segments[0] },
 			fault.InvalidArgument,
 			"not in table order",
 		},
 		"segments turned": {
-			func(s *Fragment) { slices.Reverse(s.Query.Segments) },
+			func(s *exchange.Fragment) { slices.Reverse(s.Query.Segments) },
 			fault.InvalidArgument,
 			"not in table order",
 		},
 		"another kind": {
-			func(s *Fragment) { s.Yield = YieldGroups },
+			func(s *exchange.Fragment) { s.Yield = exchange.YieldGroups },
 			fault.InvalidArgument,
 			`result kind "groups" was requested`,
 		},
-		"no such column": {func(s *Fragment) { s.Query.Select[0].Expr.Name = "x" }, fault.ColumnNotFound, `"x"`},
+		"no such column": {func(s *exchange.Fragment) { s.Query.Select[0].Expr.Name = "x" }, fault.ColumnNotFound, `"x"`},
 		"a name of a segment": {
-			func(s *Fragment) { s.Query.Segments[0] = "../x" },
+			func(s *exchange.Fragment) { s.Query.Segments[0] = "../x" },
 			fault.InvalidArgument,
 			"is not part of table t",
 		},
@@ -124,13 +125,13 @@ func TestFragmentServe(t *testing.T) {
 }
 
 // served has a share served and returns its rows.
-func served(t *testing.T, fragment *Fragment, view *catalog.State, l *lake) (rows int64, err error) {
+func served(t *testing.T, fragment *exchange.Fragment, view *catalog.State, l *lake) (rows int64, err error) {
 	t.Helper()
 	request, err := fragment.Bytes()
 	if err != nil {
 		t.Fatal(err)
 	}
-	read, err := ParseFragment(request)
+	read, err := exchange.ParseFragment(request)
 	if err != nil {
 		return 0, err
 	}
@@ -155,14 +156,14 @@ func served(t *testing.T, fragment *Fragment, view *catalog.State, l *lake) (row
 }
 
 // requestFor returns the fragment that p sends to a node with all segments.
-func requestFor(t testing.TB, l *lake, p *Plan, index uint64) (fragment *Fragment) {
+func requestFor(t testing.TB, l *lake, p *Plan, index uint64) (fragment *exchange.Fragment) {
 	t.Helper()
 	all := newNodes(l, Options{}, func(*catalog.Segment) string { return "n1" })
 	all.fault = func(_ string, request []byte) nodeFault {
-		fragment, _ = ParseFragment(request)
+		fragment, _ = exchange.ParseFragment(request)
 		return nodeFault{kind: breaks}
 	}
-	_, err := textRows(p, p.RunExchange(t.Context(), openLake{l}, 0, Exchange{Nodes: all, Index: index}))
+	_, err := textRows(p, p.RunExchange(t.Context(), openLake{l}, 0, exchange.Cluster{Nodes: all, Index: index}))
 	if err != nil || fragment == nil {
 		t.Fatalf("got the fragment %v, %v; want one", fragment, err)
 	}
@@ -186,7 +187,7 @@ func FuzzFragment(f *testing.F) {
 		f.Add(request)
 	}
 	f.Fuzz(func(t *testing.T, request []byte) {
-		fragment, err := ParseFragment(request)
+		fragment, err := exchange.ParseFragment(request)
 		if err != nil {
 			return
 		}
@@ -195,7 +196,7 @@ func FuzzFragment(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := ParseFragment(again); err != nil {
+		if _, err := exchange.ParseFragment(again); err != nil {
 			t.Errorf("what was read is written as %s, which cannot be read: %v", again, err)
 		}
 	})

@@ -10,11 +10,11 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/exchange"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/randomjson"
 )
@@ -177,7 +177,7 @@ func TestPathsPruneBlocks(t *testing.T) {
 		"CAST(j ->> 'x' AS DOUBLE) = 310.5": documents,
 	} {
 		p := mustPlan(t, l, "SELECT id FROM t WHERE "+condition, Options{})
-		e := kit.Must(p.Explain(t.Context(), l, Exchange{}))
+		e := kit.Must(p.Explain(t.Context(), l, exchange.Cluster{}))
 		if got := kit.Must(rowsOf(p, l)); !slices.Equal(got, []string{"310"}) || e.BlocksRead != 1 {
 			t.Errorf("%s: got %q from %d blocks; want 310 from one", condition, got, e.BlocksRead)
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/exchange"
 	"github.com/tarnlake/tarn/daemon/query/sorting"
 )
 
@@ -50,7 +51,7 @@ func (p *Plan) statisticsLen() (n int) {
 // setStatistics makes the plan ready to score rows.
 func (p *Plan) setStatistics(all []int64) error {
 	if len(all) != p.statisticsLen() {
-		return badFragment("%d statistics, but the query needs %d", len(all), p.statisticsLen())
+		return exchange.BadFragment("%d statistics, but the query needs %d", len(all), p.statisticsLen())
 	}
 	p.counting = nil
 	p.opts.statistics = all
@@ -63,7 +64,7 @@ func (p *Plan) setStatistics(all []int64) error {
 }
 
 // runRanked is RunExchange for a plan that needs statistics. The two rounds wait for the pool separately.
-func (p *Plan) runRanked(ctx context.Context, o Opener, s Exchange) iter.Seq2[Part, error] {
+func (p *Plan) runRanked(ctx context.Context, o Opener, s exchange.Cluster) iter.Seq2[Part, error] {
 	return func(yield func(Part, error) bool) {
 		ranked := *p
 		sums, err := p.counting.sumCounts(ctx, o, s)
@@ -79,7 +80,7 @@ func (p *Plan) runRanked(ctx context.Context, o Opener, s Exchange) iter.Seq2[Pa
 }
 
 // sumCounts runs a counting plan, and adds the statistics of all blocks.
-func (p *Plan) sumCounts(ctx context.Context, o Opener, s Exchange) ([]int64, error) {
+func (p *Plan) sumCounts(ctx context.Context, o Opener, s exchange.Cluster) ([]int64, error) {
 	sums := make([]int64, p.statisticsLen())
 	at := 0
 	for part, err := range p.RunExchange(ctx, o, 0, s) {

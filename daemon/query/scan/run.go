@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/convert"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/exchange"
 	"github.com/tarnlake/tarn/daemon/query/ordered"
 	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/daemon/query/sorting"
@@ -33,8 +34,8 @@ func (p *Plan) Run(ctx context.Context, o Opener) iter.Seq2[arrow.RecordBatch, e
 
 // wrapError adds error codes to context errors and to errors from segment files.
 func wrapError(err error) error {
-	if f, ok := errors.AsType[*failure](err); ok {
-		err = f.err
+	if f, ok := errors.AsType[*exchange.SegmentError](err); ok {
+		err = f.Err
 	}
 
 	var e *fault.Error
@@ -206,11 +207,11 @@ func scanBlocks[R blockOutput](
 		work: func(ctx context.Context, t task) (R, error) {
 			defer p.opts.Meter.AddBusy(time.Now())
 			if err := ctx.Err(); err != nil {
-				return none, &failure{nth: t.nth, err: err}
+				return none, &exchange.SegmentError{Segment: t.nth, Err: err}
 			}
 			out, err := work(ctx, p, t)
 			if err != nil {
-				return none, &failure{nth: t.nth, err: err}
+				return none, &exchange.SegmentError{Segment: t.nth, Err: err}
 			}
 
 			p.opts.Meter.Done(t.count())

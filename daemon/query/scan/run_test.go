@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/exchange"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/progress"
 )
@@ -331,7 +332,7 @@ func TestExplain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e, err := p.Explain(t.Context(), l, Exchange{})
+	e, err := p.Explain(t.Context(), l, exchange.Cluster{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/exchange"
 	"github.com/tarnlake/tarn/daemon/query/sorting"
 	"github.com/tarnlake/tarn/format"
 )
@@ -48,7 +49,7 @@ const (
 // The rows and their order are the same as for Run.
 func (p *Plan) RunStored(ctx context.Context, o Opener, accept format.Features) iter.Seq2[Part, error] {
 	if p.counting != nil {
-		return p.runRanked(ctx, o, Exchange{})
+		return p.runRanked(ctx, o, exchange.Cluster{})
 	}
 	if !p.passesThrough() {
 		accept = 0
@@ -198,13 +199,13 @@ func sameEncoding(stored, t arrow.DataType) bool {
 type dictionaries struct{ of *format.Reader }
 
 // part converts an encoded block to its result, including its segment's dictionaries unless they were already sent.
-func (d *dictionaries) part(ctx context.Context, b *storedBlock) (pageBlock, error) {
-	part := pageBlock{Rows: b.rows, Pages: b.pages, Mask: b.mask}
+func (d *dictionaries) part(ctx context.Context, b *storedBlock) (exchange.Block, error) {
+	part := exchange.Block{Rows: b.rows, Pages: b.pages, Mask: b.mask}
 	if b.usesDictionaries && d.of != b.r {
 		var err error
 		part.Dictionaries, err = b.r.Dictionaries(ctx, b.fields)
 		if err != nil {
-			return pageBlock{}, readError(b.task, err)
+			return exchange.Block{}, readError(b.task, err)
 		}
 		d.of = b.r
 	}
@@ -220,7 +221,7 @@ func (w *writer) writeStored(b *storedBlock) error {
 }
 
 // writeBlock flushes the buffered result rows, and then yields a block that is still encoded.
-func (w *writer) writeBlock(b pageBlock) error {
+func (w *writer) writeBlock(b exchange.Block) error {
 	if err := w.flush(); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/daemon/query/exchange"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -126,7 +127,7 @@ func TestIndexSkipsBlocks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		e, err := p.Explain(t.Context(), l, Exchange{})
+		e, err := p.Explain(t.Context(), l, exchange.Cluster{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
+	"github.com/tarnlake/tarn/daemon/query/exchange"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/sql/session"
 	"github.com/tarnlake/tarn/internal/progress"
@@ -20,9 +21,9 @@ import (
 
 // exchange returns the nodes over which a scan can be distributed. A retried call that may have crashed a node (see
 // wire.SuspectHeader) runs only locally, so that it cannot crash more nodes.
-func (s *Planner) exchange(ctx context.Context, sess session.Session, p *scan.Plan) scan.Exchange {
+func (s *Planner) exchange(ctx context.Context, sess session.Session, p *scan.Plan) exchange.Cluster {
 	if s.peers == nil || sess.IsSuspect || !session.CanDistribute(ctx) || p.IsLocal() {
-		return scan.Exchange{}
+		return exchange.Cluster{}
 	}
 	view := s.engine.Catalog.View()
 	nodes := &locations{
@@ -34,7 +35,7 @@ func (s *Planner) exchange(ctx context.Context, sess session.Session, p *scan.Pl
 		load:  map[string]int64{},
 	}
 	nodes.prefersSelf = p.IsKeyLookup() || p.IsPart()
-	return scan.Exchange{Index: view.Index(), Nodes: nodes}
+	return exchange.Cluster{Index: view.Index(), Nodes: nodes}
 }
 
 // locations assigns each segment of a distributed scan to a node that stores it. It is safe for concurrent use.
@@ -93,7 +94,7 @@ func (h *locations) Scan(ctx context.Context, node string, share []byte) iter.Se
 	return func(yield func([]byte, error) bool) {
 		for frame, err := range h.peers.Scan(ctx, node, share, h.meter) {
 			if errors.Is(err, peer.ErrLost) {
-				err = fmt.Errorf("%w: %w", scan.ErrNodeLost, err)
+				err = fmt.Errorf("%w: %w", exchange.ErrNodeLost, err)
 			}
 			if !yield(frame, err) {
 				return
@@ -146,7 +147,7 @@ func (s *Planner) ServeFragment(
 	ctx context.Context, sess session.Session, request []byte, meter *progress.Meter, evict func(error),
 	send func([]byte) error,
 ) error {
-	share, err := scan.ParseFragment(request)
+	share, err := exchange.ParseFragment(request)
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package scan
+package exchange
 
 import (
 	"context"
@@ -39,8 +39,8 @@ type Nodes interface {
 // another node: the local node scans the remainder in a small, separate memory pool (see quota.Pool.Suspects).
 var ErrNodeLost = errors.New("a node was lost during a scan")
 
-// Exchange describes the nodes that run a plan. The zero value runs the plan locally.
-type Exchange struct {
+// Cluster describes the nodes that run a plan. The zero value runs the plan locally.
+type Cluster struct {
 	Nodes Nodes  // nil: local node only
 	Index uint64 // catalog log index at planning time
 }
@@ -52,17 +52,17 @@ type assignment struct {
 	places   []int // index of each segment in the whole plan
 }
 
-// placement divides the segments of a scan among nodes.
-type placement struct {
-	cluster     Exchange
+// Placement divides the segments of a scan among nodes.
+type Placement struct {
+	cluster     Cluster
 	assignments []assignment // the local one is last
 	bySegment   []int        // the index of its assignment
 }
 
-// place assigns each segment to a node. Segments that are not read stay on the local node.
-func (s Exchange) place(segments []*catalog.Segment, isUnread func(*catalog.Segment) bool) placement {
+// Place assigns each segment to a node. Segments that are not read stay on the local node.
+func (s Cluster) Place(segments []*catalog.Segment, isUnread func(*catalog.Segment) bool) Placement {
 	if s.Nodes == nil {
-		return placement{}
+		return Placement{}
 	}
 	places := map[string][]int{}
 	for i, seg := range segments {
@@ -78,7 +78,7 @@ func (s Exchange) place(segments []*catalog.Segment, isUnread func(*catalog.Segm
 		names = append(names[1:], "")
 	}
 
-	p := placement{cluster: s, bySegment: make([]int, len(segments))}
+	p := Placement{cluster: s, bySegment: make([]int, len(segments))}
 	for _, node := range names {
 		part := assignment{node: node, places: places[node]}
 		for _, i := range part.places {
@@ -90,12 +90,12 @@ func (s Exchange) place(segments []*catalog.Segment, isUnread func(*catalog.Segm
 	return p
 }
 
-// isLocal reports whether all of a query's segments are assigned to the local node.
-func (p placement) isLocal() bool { return len(p.assignments) == 0 || p.assignments[0].node == "" }
+// IsLocal reports whether all of a query's segments are assigned to the local node.
+func (p Placement) IsLocal() bool { return len(p.assignments) == 0 || p.assignments[0].node == "" }
 
-// text returns the EXPLAIN line that says which nodes scan the segments. It is empty for a purely local scan.
-func (p placement) text(yield Yield) string {
-	if p.isLocal() {
+// Explain returns the EXPLAIN line that says which nodes scan the segments. It is empty for a purely local scan.
+func (p Placement) Explain(yield Yield) string {
+	if p.IsLocal() {
 		return ""
 	}
 	where := make([]string, len(p.assignments))
@@ -109,9 +109,9 @@ func (p placement) text(yield Yield) string {
 		yield, fault.Count(len(p.bySegment), "segment"), strings.Join(where, ", "))
 }
 
-// gather combines the results from all nodes of a distributed scan. Its consumer calls the one method that fits the
+// Gather combines the results from all nodes of a distributed scan. Its consumer calls the one method that fits the
 // scan's Yield.
-type gather struct {
+type Gather struct {
 	fragmentOf []int // by segment: its fragment
 	fragments  []*remoteFragment
 	limits     ordered.Limits
@@ -120,9 +120,9 @@ type gather struct {
 	running    sync.WaitGroup
 }
 
-// start runs a fragment of s on each node. The caller must close the result.
-func (p placement) start(ctx context.Context, s *sharedScan, limits ordered.Limits) *gather {
-	g := &gather{fragmentOf: p.bySegment, limits: limits, suspects: suspectTurn{pool: limits.Pool}}
+// Start runs a fragment of s on each node. The caller must close the result.
+func (p Placement) Start(ctx context.Context, s *Scan, limits ordered.Limits) *Gather {
+	g := &Gather{fragmentOf: p.bySegment, limits: limits, suspects: suspectTurn{pool: limits.Pool}}
 	ctx, g.cancel = context.WithCancel(ctx)
 	for _, part := range p.assignments {
 		c := &remoteFragment{
@@ -133,7 +133,7 @@ func (p placement) start(ctx context.Context, s *sharedScan, limits ordered.Limi
 			budget:   limits.Budget,
 			suspects: &g.suspects,
 			maxHeld:  limits.HeldBytes / int64(len(p.assignments)),
-			waiting:  make(chan chunk, maxWaiting),
+			waiting:  make(chan Chunk, maxWaiting),
 			taken:    make(chan struct{}, 1),
 		}
 		g.fragments = append(g.fragments, c)
@@ -142,8 +142,8 @@ func (p placement) start(ctx context.Context, s *sharedScan, limits ordered.Limi
 	return g
 }
 
-// close stops all fragments, waits for them, and releases their memory.
-func (g *gather) close() {
+// Close stops all fragments, waits for them, and releases their memory.
+func (g *Gather) Close() {
 	g.cancel()
 	g.running.Wait()
 	for _, c := range g.fragments {
@@ -152,9 +152,9 @@ func (g *gather) close() {
 	g.suspects.end()
 }
 
-// inOrder yields the results from all nodes of a distributed scan, in table order.
-func (g *gather) inOrder(ctx context.Context) iter.Seq2[*chunk, error] {
-	return func(yield func(*chunk, error) bool) {
+// Rows yields the results from all nodes of a distributed scan, in table order.
+func (g *Gather) Rows(ctx context.Context) iter.Seq2[*Chunk, error] {
+	return func(yield func(*Chunk, error) bool) {
 		for i, fragment := range g.fragmentOf {
 			c := g.fragments[fragment]
 			for {
@@ -175,13 +175,13 @@ func (g *gather) inOrder(ctx context.Context) iter.Seq2[*chunk, error] {
 	}
 }
 
-// mergeGroups waits for the groups of all nodes, and returns the results of adding them to groups. The workers start
+// Groups waits for the groups of all nodes, and returns the results of adding them to groups. The workers start
 // when all chunks have arrived, because a worker that waited for the local fragment might keep it from running.
-func (g *gather) mergeGroups(
+func (g *Gather) Groups(
 	ctx context.Context, groups *aggregate.Grouping,
 ) (iter.Seq2[*aggregate.Partial, error], error) {
-	var chunks []*chunk
-	for it, err := range g.inOrder(ctx) {
+	var chunks []*Chunk
+	for it, err := range g.Rows(ctx) {
 		if err != nil {
 			return nil, err
 		}
@@ -191,8 +191,8 @@ func (g *gather) mergeGroups(
 		chunks = append(chunks, it)
 	}
 
-	add := func(_ context.Context, it *chunk) (*aggregate.Partial, error) {
-		defer func() { *it = chunk{} }() // frees the batch
+	add := func(_ context.Context, it *Chunk) (*aggregate.Partial, error) {
+		defer func() { *it = Chunk{} }() // frees the batch
 		if err := g.limits.Budget.Take(-it.weight, aggregate.Clause); err != nil {
 			return nil, err
 		}

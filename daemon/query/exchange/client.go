@@ -1,4 +1,4 @@
-package scan
+package exchange
 
 import (
 	"context"
@@ -18,8 +18,8 @@ import (
 // once all have arrived; rows are streamed. After a failure, another node restarts at the interrupted segment. It must
 // send the same rows, and rows that were already delivered are skipped.
 type remoteFragment struct {
-	part     *sharedScan // with the segments of the fragment only
-	exchange Exchange
+	part     *Scan // with the segments of the fragment only
+	exchange Cluster
 	node     string
 	budget   *quota.Query
 	suspects *suspectTurn
@@ -27,15 +27,15 @@ type remoteFragment struct {
 	maxHeld  int64 // limit on buffered bytes; one chunk is always allowed
 	places   []int // index of each segment in the whole plan
 
-	waiting chan chunk
-	next    *chunk // returned by peek
+	waiting chan Chunk
+	next    *Chunk // returned by peek
 
 	mu    sync.Mutex
 	held  int64         // bytes of buffered chunks, also charged to the pool
 	taken chan struct{} // signals that a chunk was taken
 
 	done delivered
-	kept []chunk // groups, buffered until all have arrived
+	kept []Chunk // groups, buffered until all have arrived
 }
 
 // maxWaiting limits the result batches buffered from one node in a distributed scan. Usually the byte limit maxHeld is
@@ -55,7 +55,7 @@ func (c *remoteFragment) run(ctx context.Context) {
 	defer close(c.waiting)
 	err := contain.Call("a scan", func() error { return c.fetchWithFailover(ctx) })
 	if err != nil {
-		c.deliver(ctx, chunk{nth: max(c.done.nth, placeOf(err)), err: err})
+		c.deliver(ctx, Chunk{nth: max(c.done.nth, placeOf(err)), err: err})
 	}
 }
 
@@ -75,7 +75,7 @@ func (c *remoteFragment) fetchWithFailover(ctx context.Context) error {
 			continue
 		}
 		failed = append(failed, c.node)
-		c.node = c.exchange.Nodes.Instead(c.part.segments[c.done.nth:], failed, err)
+		c.node = c.exchange.Nodes.Instead(c.part.Segments[c.done.nth:], failed, err)
 		if slices.Contains(failed, c.node) {
 			c.node = ""
 		}
@@ -109,19 +109,19 @@ func (t *suspectTurn) end() {
 
 // placeOf returns the index of the segment in which a scan error occurred, or 0 if it is unknown.
 func placeOf(err error) int {
-	if f, ok := err.(*failure); ok {
-		return f.nth
+	if f, ok := err.(*SegmentError); ok {
+		return f.Segment
 	}
 	return 0
 }
 
 // canRetryElsewhere reports whether another node may succeed. It is false if the query itself is invalid or too large.
 func canRetryElsewhere(err error) bool {
-	f, ok := err.(*failure)
+	f, ok := err.(*SegmentError)
 	if !ok {
 		return !errors.Is(err, errDiffers)
 	}
-	switch fault.FromError(f.err).Code {
+	switch fault.FromError(f.Err).Code {
 	case fault.InvalidArgument, fault.Unsupported, fault.LimitExceeded, fault.ColumnNotFound, fault.SchemaMismatch:
 		return false
 	}
@@ -133,7 +133,7 @@ func (c *remoteFragment) attempt(ctx context.Context) error {
 	base := c.done.nth
 	again := &replay{want: &c.done.rows, left: c.done.rows.rows}
 	c.discardGroups()
-	for it, err := range c.chunks(ctx, c.part.restrictedTo(c.part.segments[base:])) {
+	for it, err := range c.chunks(ctx, c.part.restrictedTo(c.part.Segments[base:])) {
 		if err == nil {
 			err = again.cut(&it)
 		}
@@ -158,28 +158,28 @@ func (c *remoteFragment) attempt(ctx context.Context) error {
 
 // shifted adds base to a scan error's segment index, because a failover node numbers only the remaining segments.
 func shifted(err error, base int) error {
-	if f, ok := err.(*failure); ok {
-		return &failure{f.nth + base, f.err}
+	if f, ok := err.(*SegmentError); ok {
+		return &SegmentError{f.Segment + base, f.Err}
 	}
 	return err
 }
 
 // chunks runs a scan fragment on its assigned node, remote or local, and yields the result batches. Scan errors have
 // the type failure; other errors come from the node or the connection.
-func (c *remoteFragment) chunks(ctx context.Context, part *sharedScan) iter.Seq2[chunk, error] {
+func (c *remoteFragment) chunks(ctx context.Context, part *Scan) iter.Seq2[Chunk, error] {
 	if c.node == "" {
 		return c.localChunks(ctx, part)
 	}
 
-	return func(yield func(chunk, error) bool) {
+	return func(yield func(Chunk, error) bool) {
 		request, err := part.fragment(c.exchange.Index).Bytes()
 		if err != nil {
-			yield(chunk{}, &failure{0, err})
+			yield(Chunk{}, &SegmentError{0, err})
 			return
 		}
 		in := newFrameReader(part, request)
 		for frame, err := range c.exchange.Nodes.Scan(ctx, c.node, request) {
-			var it chunk
+			var it Chunk
 			any := false
 			if err == nil {
 				it, any, err = in.chunk(frame)
@@ -189,7 +189,7 @@ func (c *remoteFragment) chunks(ctx context.Context, part *sharedScan) iter.Seq2
 			}
 		}
 		if !in.ended {
-			yield(chunk{}, fault.Errorf(fault.Unavailable, "node %s stopped before the end of its result", c.node))
+			yield(Chunk{}, fault.Errorf(fault.Unavailable, "node %s stopped before the end of its result", c.node))
 		}
 	}
 }
@@ -197,17 +197,17 @@ func (c *remoteFragment) chunks(ctx context.Context, part *sharedScan) iter.Seq2
 // errStopped ends a local fragment whose consumer has stopped.
 var errStopped = errors.New("the consumer has stopped")
 
-func (c *remoteFragment) localChunks(ctx context.Context, part *sharedScan) iter.Seq2[chunk, error] {
-	return func(yield func(chunk, error) bool) {
+func (c *remoteFragment) localChunks(ctx context.Context, part *Scan) iter.Seq2[Chunk, error] {
+	return func(yield func(Chunk, error) bool) {
 		err := contain.Call("a scan", func() error {
-			run := part.run
+			run := part.Run
 			if c.suspect {
 				if err := c.suspects.wait(ctx); err != nil {
 					return err
 				}
-				run = part.runSuspect
+				run = part.RunSuspect
 			}
-			return run(ctx, part.segments, func(it chunk) error {
+			return run(ctx, part.Segments, func(it Chunk) error {
 				if !yield(it, nil) {
 					return errStopped
 				}
@@ -215,24 +215,24 @@ func (c *remoteFragment) localChunks(ctx context.Context, part *sharedScan) iter
 			})
 		})
 		if err != nil && !errors.Is(err, errStopped) {
-			yield(chunk{}, err)
+			yield(Chunk{}, err)
 		}
 	}
 }
 
 // deliver queues a scan fragment's result batch for the gather step, and blocks while the queue is full. Partial
 // aggregates are held back until the fragment is complete.
-func (c *remoteFragment) deliver(ctx context.Context, it chunk) error {
-	if c.part.groups != nil && it.err == nil {
+func (c *remoteFragment) deliver(ctx context.Context, it Chunk) error {
+	if c.part.Groups != nil && it.err == nil {
 		c.kept = append(c.kept, it)
 		if err := c.budget.Take(it.weight, aggregate.Clause); err != nil {
-			return &failure{it.nth, err}
+			return &SegmentError{it.nth, err}
 		}
 		return nil
 	}
 
 	if c.part.isSorted() && it.err == nil { // here, because each fragment has its own goroutine
-		it.run = sortedRowsOf(it.batch).asRun(c.places)
+		it.run = sortedRowsOf(it.Batch).asRun(c.places)
 		it.weight += it.run.Keys.Bytes()
 	}
 
@@ -242,7 +242,7 @@ func (c *remoteFragment) deliver(ctx context.Context, it chunk) error {
 	}
 
 	if it.err == nil && c.node != "" { // the local node has no failover
-		c.done.add(&it, c.part.request.Yield == YieldRows)
+		c.done.add(&it, c.part.Request.Yield == YieldRows)
 	}
 
 	for c.full() {
@@ -256,7 +256,7 @@ func (c *remoteFragment) deliver(ctx context.Context, it chunk) error {
 	return nil
 }
 
-func (d *delivered) add(it *chunk, bySegment bool) {
+func (d *delivered) add(it *Chunk, bySegment bool) {
 	if bySegment && it.nth > d.nth {
 		*d = delivered{nth: it.nth}
 	}
@@ -274,7 +274,7 @@ func (c *remoteFragment) discardGroups() {
 // deliverGroups queues a scan fragment's partial aggregates for the gather step, once all have arrived.
 func (c *remoteFragment) deliverGroups(ctx context.Context) error {
 	for i, it := range c.kept {
-		c.kept[i] = chunk{}
+		c.kept[i] = Chunk{}
 		if !send(ctx, c.waiting, it) {
 			return ctx.Err()
 		}
@@ -301,7 +301,7 @@ func (c *remoteFragment) hold(bytes int64) {
 func (c *remoteFragment) release() { c.hold(-c.held) }
 
 // peek returns a scan fragment's next result batch without consuming it, or nil at the end.
-func (c *remoteFragment) peek(ctx context.Context) (*chunk, error) {
+func (c *remoteFragment) peek(ctx context.Context) (*Chunk, error) {
 	if c.next != nil {
 		return c.next, nil
 	}
@@ -321,7 +321,7 @@ func (c *remoteFragment) peek(ctx context.Context) (*chunk, error) {
 
 // take consumes the result batch that peek returned, and releases its memory.
 func (c *remoteFragment) take() {
-	if c.part.groups != nil {
+	if c.part.Groups != nil {
 		c.budget.Take(-c.next.weight, aggregate.Clause)
 	} else {
 		c.hold(-c.next.weight)
@@ -342,14 +342,14 @@ type replay struct {
 }
 
 // cut removes from a failover node's result batch the rows that the failed node has already delivered.
-func (r *replay) cut(it *chunk) error {
+func (r *replay) cut(it *Chunk) error {
 	if r.left == 0 {
 		return nil
 	}
 
 	n := it.rows()
 	again := min(n, r.left)
-	if it.nth > 0 || (it.block != nil && again < n) {
+	if it.nth > 0 || (it.Block != nil && again < n) {
 		return r.differs()
 	}
 
@@ -359,12 +359,12 @@ func (r *replay) cut(it *chunk) error {
 		return r.differs()
 	}
 
-	if it.block != nil {
-		*it = chunk{kind: it.kind, nth: it.nth}
+	if it.Block != nil {
+		*it = Chunk{kind: it.kind, nth: it.nth}
 		return nil
 	}
 
-	it.batch = it.batch.NewSlice(again, n)
+	it.Batch = it.Batch.NewSlice(again, n)
 	return nil
 }
 

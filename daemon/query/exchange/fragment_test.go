@@ -1,4 +1,4 @@
-package scan
+package exchange
 
 import (
 	"bytes"
@@ -11,10 +11,10 @@ import (
 )
 
 // testScan returns a scan of table 1 at version 7, without columns and without a producer.
-func testScan(yield Yield, segments int) *sharedScan {
-	s := &sharedScan{request: Fragment{Table: 1, Yield: yield, Query: expr.Query{Table: "t", At: expr.At{Version: 7}}}}
+func testScan(yield Yield, segments int) *Scan {
+	s := &Scan{Request: Fragment{Table: 1, Yield: yield, Query: expr.Query{Table: "t", At: expr.At{Version: 7}}}}
 	for i := range segments {
-		s.segments = append(s.segments, &catalog.Segment{ID: catalog.NewSegmentID(1, uint32(i+1))})
+		s.Segments = append(s.Segments, &catalog.Segment{ID: catalog.NewSegmentID(1, uint32(i+1))})
 	}
 	return s
 }

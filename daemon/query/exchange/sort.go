@@ -1,4 +1,4 @@
-package scan
+package exchange
 
 import (
 	"bytes"
@@ -59,8 +59,8 @@ func (r sortedRows) asRun(places []int) *sorting.Rows {
 	return run
 }
 
-// mergeSorted yields the first window rows of all nodes in order, without their sort columns.
-func (g *gather) mergeSorted(ctx context.Context, window int64) iter.Seq2[*sorting.Rows, error] {
+// Sorted yields the first window rows of all nodes in order, without their sort columns.
+func (g *Gather) Sorted(ctx context.Context, window int64) iter.Seq2[*sorting.Rows, error] {
 	sources := eval.Convert(g.fragments, func(c *remoteFragment) sorting.RunSource {
 		return func() (*sorting.Rows, error) { return c.nextRun(ctx) }
 	})
@@ -86,8 +86,8 @@ func withSortColumns(columns *arrow.Schema) *arrow.Schema {
 		arrow.Field{Name: "segment", Type: arrow.PrimitiveTypes.Int32}), nil)
 }
 
-// sortedChunk returns the rows [from, to) of a run with their sort columns. columns describes its arrays.
-func sortedChunk(columns *arrow.Schema, run *sorting.Rows, from, to int) chunk {
+// SortedChunk returns the rows [from, to) of a run with their sort columns. columns describes its arrays.
+func SortedChunk(columns *arrow.Schema, run *sorting.Rows, from, to int) Chunk {
 	nths := make([]int32, to-from)
 	for i := range nths {
 		nths[i] = run.SegmentOf(from + i)
@@ -96,7 +96,7 @@ func sortedChunk(columns *arrow.Schema, run *sorting.Rows, from, to int) chunk {
 	arrays := append(slices.Clone(eval.SliceArrays(run.Arrays, int64(from), int64(to))),
 		arrayOfBuffers(arrow.BinaryTypes.Binary, to-from, arrow.GetBytes(offsets), data),
 		arrayOfBuffers(arrow.PrimitiveTypes.Int32, to-from, arrow.GetBytes(nths)))
-	return rowsChunk(0, withSortColumns(columns), arrays, to-from)
+	return RowsChunk(0, withSortColumns(columns), arrays, to-from)
 }
 
 // arrayOfBuffers returns an array of n values without nulls.

@@ -1,4 +1,4 @@
-package scan
+package exchange
 
 import (
 	"bytes"
@@ -24,7 +24,7 @@ type Fragment struct {
 	Index  uint64          `json:"index"`
 	Query  expr.Query      `json:"query"`            // with a pinned version, and segments in table order
 	Yield  Yield           `json:"yield"`            // must match what the node derives from the query
-	Pages  format.Features `json:"pages,omitempty"`  // accepted features of stored pages, see pageBlock
+	Pages  format.Features `json:"pages,omitempty"`  // accepted features of stored pages, see Block
 	Memory int64           `json:"memory,omitempty"` // the caller's max_memory
 
 	// The two rounds of a query with bm25; see rank_statistics.go of package scan.
@@ -49,39 +49,39 @@ const (
 // MaxFragment is the maximum size of a scan request to another node, in bytes: enough for about a million segments.
 const MaxFragment = 32 << 20
 
-// sharedScan is a plan as the exchange sees it, on the coordinator or on a node that responds to a fragment.
-type sharedScan struct {
-	request  Fragment           // the fields that are the same for all fragments, without Format and Index
-	segments []*catalog.Segment // in table order
-	columns  *arrow.Schema      // of the rows that nodes send, without the sort columns
-	groups   *aggregate.Plan    // for YieldGroups
+// Scan is a plan as the exchange sees it, on the coordinator or on a node that responds to a fragment.
+type Scan struct {
+	Request  Fragment           // the fields that are the same for all fragments, without Format and Index
+	Segments []*catalog.Segment // in table order
+	Columns  *arrow.Schema      // of the rows that nodes send, without the sort columns
+	Groups   *aggregate.Plan    // for YieldGroups
 
-	run        producer
-	runSuspect producer // runs in the pool for queries that may have crashed a node; see ErrNodeLost
+	Run        Producer
+	RunSuspect Producer // runs in the pool for queries that may have crashed a node; see ErrNodeLost
 }
 
-// producer scans segments on this node, and calls put for each chunk of the result until that fails. Chunks and errors
+// Producer scans segments on this node, and calls put for each chunk of the result until that fails. Chunks and errors
 // refer to a segment by its index in segments.
-type producer func(ctx context.Context, segments []*catalog.Segment, put func(chunk) error) error
+type Producer func(ctx context.Context, segments []*catalog.Segment, put func(Chunk) error) error
 
 // restrictedTo returns a copy of s that scans the given segments.
-func (s *sharedScan) restrictedTo(segments []*catalog.Segment) *sharedScan {
+func (s *Scan) restrictedTo(segments []*catalog.Segment) *Scan {
 	part := *s
-	part.segments = segments
+	part.Segments = segments
 	return &part
 }
 
 // fragment returns the request that asks another node to scan the segments of s.
-func (s *sharedScan) fragment(index uint64) *Fragment {
-	f := s.request
+func (s *Scan) fragment(index uint64) *Fragment {
+	f := s.Request
 	f.Format = compat.ScanFragment.Version
 	f.Index = index
-	f.Query.Segments = eval.Convert(s.segments, func(seg *catalog.Segment) string { return seg.ID.String() })
+	f.Query.Segments = eval.Convert(s.Segments, func(seg *catalog.Segment) string { return seg.ID.String() })
 	return &f
 }
 
-func (s *sharedScan) isSorted() bool {
-	return s.request.Yield == YieldSorted || s.request.Yield == YieldTop
+func (s *Scan) isSorted() bool {
+	return s.Request.Yield == YieldSorted || s.Request.Yield == YieldTop
 }
 
 // Bytes returns the request as JSON, which ParseFragment reads. It fails with LIMIT_EXCEEDED
@@ -102,7 +102,7 @@ func (s *Fragment) Bytes() ([]byte, error) {
 func ParseFragment(request []byte) (*Fragment, error) {
 	s := &Fragment{request: request}
 	if len(request) > MaxFragment {
-		return nil, badFragment("%d bytes; the limit is %d", len(request), MaxFragment)
+		return nil, BadFragment("%d bytes; the limit is %d", len(request), MaxFragment)
 	}
 
 	in := json.NewDecoder(bytes.NewReader(request))
@@ -112,47 +112,47 @@ func ParseFragment(request []byte) (*Fragment, error) {
 		return nil, err
 	}
 	if err != nil {
-		return nil, badFragment("%w", err)
+		return nil, BadFragment("%w", err)
 	}
 
 	if s.Format < 1 {
-		return nil, badFragment("no format version")
+		return nil, BadFragment("no format version")
 	}
 
 	if in.More() {
-		return nil, badFragment("unexpected trailing data")
+		return nil, BadFragment("unexpected trailing data")
 	}
 
 	if err := expr.Check(&s.Query); err != nil {
-		return nil, badFragment("%w", err)
+		return nil, BadFragment("%w", err)
 	}
 
 	if s.Query.At.Version <= 0 || len(s.Query.Segments) == 0 {
-		return nil, badFragment("the version or the segment list is missing")
+		return nil, BadFragment("the version or the segment list is missing")
 	}
 
 	return s, nil
 }
 
-// badFragment returns the error for a request that no node of this version sends.
-func badFragment(format string, args ...any) error {
+// BadFragment returns the error for a request that no node of this version sends.
+func BadFragment(format string, args ...any) error {
 	return fault.Errorf(fault.InvalidArgument, "invalid scan fragment: "+format, args...).
 		WithHint("run the same version of tarn on all nodes")
 }
 
-// respond calls plan, runs the scan that it returns, and calls send for each result frame, of at most MaxFrame bytes.
+// Respond calls plan, runs the scan that it returns, and calls send for each result frame, of at most MaxFrame bytes.
 // send may retain the frames. A scan error is sent in the last frame, so respond returns only errors of send.
-func (s *Fragment) respond(ctx context.Context, send func(frame []byte) error, plan func() (*sharedScan, error)) error {
+func (s *Fragment) Respond(ctx context.Context, send func(frame []byte) error, plan func() (*Scan, error)) error {
 	out := &frameWriter{send: send}
 	err := contain.Call("a scan", func() error {
 		scan, err := plan()
 		if err != nil {
 			return err
 		}
-		if err := out.begin(s.request, scan.request.Query.At.Version); err != nil {
+		if err := out.begin(s.request, scan.Request.Query.At.Version); err != nil {
 			return err
 		}
-		return scan.run(ctx, scan.segments, out.chunk)
+		return scan.Run(ctx, scan.Segments, out.chunk)
 	})
 	if out.failed != nil {
 		return out.failed

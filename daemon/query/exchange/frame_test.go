@@ -1,4 +1,4 @@
-package scan
+package exchange
 
 import (
 	"context"
@@ -33,20 +33,20 @@ func answers(t testing.TB) []answer {
 	}
 
 	plain := testScan(YieldRows, 2)
-	plain.columns = columns
-	stored := plain.restrictedTo(plain.segments)
-	stored.request.Pages = format.PageAbilities | format.Masks
+	plain.Columns = columns
+	stored := plain.restrictedTo(plain.Segments)
+	stored.Request.Pages = format.PageAbilities | format.Masks
 	pages := [][]byte{[]byte("id"), []byte("s"), []byte("tags"), []byte("a page that is never decoded")}
 	sorted := testScan(YieldSorted, 2)
-	sorted.columns = columns
+	sorted.Columns = columns
 	run := &sorting.Rows{N: 3, Arrays: rows.Columns(), Keys: index.NewRowKeys([]byte("abc"), []int{1, 2, 3})}
 
 	return []answer{
-		answerOf(t, plain, rowsChunk(0, columns, rows.Columns(), 3), rowsChunk(1, columns, rows.Columns(), 3)),
-		answerOf(t, sorted, sortedChunk(columns, run, 0, 2), sortedChunk(columns, run, 2, 3)),
+		answerOf(t, plain, RowsChunk(0, columns, rows.Columns(), 3), RowsChunk(1, columns, rows.Columns(), 3)),
+		answerOf(t, sorted, SortedChunk(columns, run, 0, 2), SortedChunk(columns, run, 2, 3)),
 		answerOf(t, stored,
-			blockChunk(0, pageBlock{Rows: 9, Pages: pages, Dictionaries: [][]byte{nil, []byte("ab"), nil, nil}}),
-			blockChunk(1, pageBlock{Rows: 8, Pages: pages, Mask: schema.Mask{0b1101}})),
+			BlockChunk(0, Block{Rows: 9, Pages: pages, Dictionaries: [][]byte{nil, []byte("ab"), nil, nil}}),
+			BlockChunk(1, Block{Rows: 8, Pages: pages, Mask: schema.Mask{0b1101}})),
 		groupedAnswer(t, table, rows, "s", "count(*), sum(d), avg(id), sum(id / 2), min(s), max(d), count(DISTINCT d)"),
 		groupedAnswer(t, table, rows, "", "count(DISTINCT s)"),
 	}
@@ -55,26 +55,26 @@ func answers(t testing.TB) []answer {
 // groupedAnswer returns the answer with the groups of some rows. key is a column, or empty.
 func groupedAnswer(t testing.TB, table *blocktest.Table, rows arrow.RecordBatch, key, aggs string) answer {
 	s := testScan(YieldGroups, 2)
-	s.request.Query.GroupBy = blocktest.Parse(t, key)
+	s.Request.Query.GroupBy = blocktest.Parse(t, key)
 	var q aggregate.Query
-	for _, e := range s.request.Query.GroupBy {
+	for _, e := range s.Request.Query.GroupBy {
 		q.Keys = append(q.Keys, kit.Must(table.Binder().Result(e)))
 	}
 	for _, e := range blocktest.Parse(t, aggs) {
 		q.Aggs = append(q.Aggs, kit.Must(aggregate.Bind(e, table.Binder(), key != "")))
 	}
-	s.groups = aggregate.NewPlan(q)
+	s.Groups = aggregate.NewPlan(q)
 
 	block := new(filter.Selection)
 	block.Begin(t.Context(), int(rows.NumRows()), int(rows.NumCols()))
 	for slot, a := range rows.Columns() {
 		block.Cols[slot].Arr = a
 	}
-	var chunks []chunk
-	g := s.groups.NewGrouping(blocktest.Limits(t.Context(), t))
+	var chunks []Chunk
+	g := s.Groups.NewGrouping(blocktest.Limits(t.Context(), t))
 	results := func(yield func(*aggregate.Partial, error) bool) { yield(g.AddBlock(block)) }
 	err := g.Export(t.Context(), results, func(e aggregate.Exported) error {
-		chunks = append(chunks, groupsChunk(e))
+		chunks = append(chunks, GroupsChunk(e))
 		return nil
 	})
 	if err != nil {
@@ -83,8 +83,8 @@ func groupedAnswer(t testing.TB, table *blocktest.Table, rows arrow.RecordBatch,
 	return answerOf(t, s, chunks...)
 }
 
-func answerOf(t testing.TB, s *sharedScan, chunks ...chunk) answer {
-	s.run = func(_ context.Context, _ []*catalog.Segment, put func(chunk) error) error {
+func answerOf(t testing.TB, s *Scan, chunks ...Chunk) answer {
+	s.Run = func(_ context.Context, _ []*catalog.Segment, put func(Chunk) error) error {
 		for _, it := range chunks {
 			if err := put(it); err != nil {
 				return err
@@ -97,14 +97,14 @@ func answerOf(t testing.TB, s *sharedScan, chunks ...chunk) answer {
 		a.frames = append(a.frames, frame)
 		return nil
 	}
-	plan := func() (*sharedScan, error) { return s, nil }
-	if err := kit.Must(ParseFragment(a.request)).respond(t.Context(), send, plan); err != nil {
+	plan := func() (*Scan, error) { return s, nil }
+	if err := kit.Must(ParseFragment(a.request)).Respond(t.Context(), send, plan); err != nil {
 		t.Fatal(err)
 	}
 	return a
 }
 
-func mergeChunk(t *testing.T, p *aggregate.Plan, it *chunk) error {
+func mergeChunk(t *testing.T, p *aggregate.Plan, it *Chunk) error {
 	g := p.NewGrouping(blocktest.Limits(t.Context(), t))
 	_, err := g.Finish(t.Context(), func(yield func(*aggregate.Partial, error) bool) {
 		yield(g.AddExported(it.groups()))
@@ -113,7 +113,7 @@ func mergeChunk(t *testing.T, p *aggregate.Plan, it *chunk) error {
 }
 
 type answer struct {
-	scan    *sharedScan
+	scan    *Scan
 	request []byte
 	frames  [][]byte
 }
@@ -126,8 +126,8 @@ func (a *answer) read(t *testing.T, frames [][]byte) (ended bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if any && a.scan.groups != nil {
-			if err := mergeChunk(t, a.scan.groups, &it); err != nil {
+		if any && a.scan.Groups != nil {
+			if err := mergeChunk(t, a.scan.Groups, &it); err != nil {
 				return false, err
 			}
 		}
@@ -217,12 +217,12 @@ func TestFailedFrame(t *testing.T) {
 	} {
 		var frame []byte
 		w := &frameWriter{send: func(b []byte) error { frame = b; return nil }}
-		if err := w.end(&failure{1, want}); err != nil {
+		if err := w.end(&SegmentError{1, want}); err != nil {
 			t.Fatal(err)
 		}
 		_, _, err := newFrameReader(testScan(YieldRows, 2), nil).chunk(frame)
-		f, ok := err.(*failure)
-		if !ok || f.nth != 1 || !fault.IsCode(err, want.Code) ||
+		f, ok := err.(*SegmentError)
+		if !ok || f.Segment != 1 || !fault.IsCode(err, want.Code) ||
 			!strings.HasPrefix(want.Message, fault.FromError(err).Message) {
 			t.Errorf("got %.100v; want %.100v in segment 1", err, want)
 		}

@@ -1,4 +1,4 @@
-package scan
+package exchange
 
 import (
 	"bytes"
@@ -98,7 +98,7 @@ func (w *frameWriter) put(frame []byte) error {
 }
 
 // batch sends a batch as a separate Arrow IPC stream.
-func (w *frameWriter) batch(it *chunk, batch arrow.RecordBatch) error {
+func (w *frameWriter) batch(it *Chunk, batch arrow.RecordBatch) error {
 	out := bytes.NewBuffer(newFrame(it.kind, w.next, it.nth, it.agg, schema.BatchBytes(batch)+4<<10))
 	stream := ipc.NewWriter(out, ipc.WithSchema(batch.Schema()), ipc.WithAllocator(eval.Mem))
 	if err := stream.Write(batch); err != nil {
@@ -116,12 +116,12 @@ func (w *frameWriter) begin(request []byte, v int64) error {
 }
 
 // chunk sends one batch or encoded block of a scan result. A large batch becomes several frames.
-func (w *frameWriter) chunk(it chunk) error {
+func (w *frameWriter) chunk(it Chunk) error {
 	w.rows += it.rows()
-	if it.block != nil {
-		return w.frame(it.kind, it.nth, 0, blockFrame(it.block)...)
+	if it.Block != nil {
+		return w.frame(it.kind, it.nth, 0, blockFrame(it.Block)...)
 	}
-	for batch := range wire.Slices(it.batch, frameBytes) {
+	for batch := range wire.Slices(it.Batch, frameBytes) {
 		if err := w.batch(&it, batch); err != nil {
 			return err
 		}
@@ -135,9 +135,9 @@ func (w *frameWriter) end(err error) error {
 		return w.frame(frameEnd, 0, 0, binary.LittleEndian.AppendUint64(nil, uint64(w.rows)))
 	}
 	nth := 0
-	if f, ok := err.(*failure); ok {
-		nth = f.nth
-		err = f.err
+	if f, ok := err.(*SegmentError); ok {
+		nth = f.Segment
+		err = f.Err
 	}
 	e := *fault.FromError(err)
 	e.Message = clipped(e.Message)
@@ -157,7 +157,7 @@ func clipped(s string) string { return s[:min(len(s), maxFailure/16)] }
 // of dictionaries, and the size of each page and dictionary, 4 bytes each; then the pages and
 // the dictionaries. Size 0 means that a column has no dictionary. A mask comes after the pages of
 // the columns, as one more page.
-func blockFrame(b *pageBlock) [][]byte {
+func blockFrame(b *Block) [][]byte {
 	pages := b.Pages
 	if b.Mask != nil {
 		pages = append(slices.Clone(pages), b.Mask)
@@ -175,7 +175,7 @@ func blockFrame(b *pageBlock) [][]byte {
 // frameReader decodes the frames of another node's scan result. The sender may run another version, be damaged or be
 // hostile, so everything that does not match the request is an error.
 type frameReader struct {
-	scan    *sharedScan // with the segments of the fragment
+	scan    *Scan // with the segments of the fragment
 	request []byte
 	pages   bool // the request accepts stored blocks
 	masks   bool // stored blocks may have a row mask
@@ -188,21 +188,21 @@ type frameReader struct {
 	ended  bool
 }
 
-func newFrameReader(s *sharedScan, request []byte) *frameReader {
+func newFrameReader(s *Scan, request []byte) *frameReader {
 	r := &frameReader{
 		scan:    s,
 		request: request,
-		pages:   s.request.Pages != 0,
-		masks:   s.request.Pages&format.Masks != 0,
+		pages:   s.Request.Pages != 0,
+		masks:   s.Request.Pages&format.Masks != 0,
 		shapes:  map[frameKind]*arrow.Schema{},
 	}
 	switch {
-	case s.groups != nil:
-		r.shapes[frameStates] = s.groups.StateSchema()
+	case s.Groups != nil:
+		r.shapes[frameStates] = s.Groups.StateSchema()
 	case s.isSorted():
-		r.shapes[frameRows] = withSortColumns(s.columns)
+		r.shapes[frameRows] = withSortColumns(s.Columns)
 	default:
-		r.shapes[frameRows] = s.columns
+		r.shapes[frameRows] = s.Columns
 	}
 	return r
 }
@@ -214,7 +214,7 @@ func badFrame(format string, args ...any) error {
 
 // chunk decodes and validates the next frame of a scan result. any is false for a control frame, which has no data. The
 // data shares the frame's memory.
-func (r *frameReader) chunk(frame []byte) (it chunk, any bool, err error) {
+func (r *frameReader) chunk(frame []byte) (it Chunk, any bool, err error) {
 	defer func() {
 		if v := recover(); v != nil { // Arrow panics on some damaged input
 			err = badFrame("%v", v)
@@ -223,13 +223,13 @@ func (r *frameReader) chunk(frame []byte) (it chunk, any bool, err error) {
 	return r.read(frame)
 }
 
-func (r *frameReader) read(frame []byte) (it chunk, any bool, err error) {
+func (r *frameReader) read(frame []byte) (it Chunk, any bool, err error) {
 	if len(frame) < frameHeader || len(frame) > MaxFrame {
 		return it, false, badFrame("invalid frame size of %d bytes", len(frame))
 	}
 
 	number := binary.LittleEndian.Uint32(frame[4:])
-	it = chunk{
+	it = Chunk{
 		kind: frameKind(frame[0]),
 		nth:  int(binary.LittleEndian.Uint32(frame[8:])),
 		agg:  int(binary.LittleEndian.Uint32(frame[12:])),
@@ -237,8 +237,8 @@ func (r *frameReader) read(frame []byte) (it chunk, any bool, err error) {
 	switch {
 	case r.ended || number != r.next || ((number == 0) != (it.kind == frameBegin) && it.kind != frameFailed):
 		return it, false, badFrame("frame %d of kind %d instead of frame %d", number, it.kind, r.next)
-	case it.nth >= len(r.scan.segments):
-		return it, false, badFrame("frame %d refers to segment %d of %d", number, it.nth, len(r.scan.segments))
+	case it.nth >= len(r.scan.Segments):
+		return it, false, badFrame("frame %d refers to segment %d of %d", number, it.nth, len(r.scan.Segments))
 	}
 
 	r.next++
@@ -257,16 +257,16 @@ func (r *frameReader) read(frame []byte) (it chunk, any bool, err error) {
 }
 
 // content decodes a data frame's body, an Arrow batch or an encoded block, into it.
-func (r *frameReader) content(it *chunk, body []byte) (err error) {
+func (r *frameReader) content(it *Chunk, body []byte) (err error) {
 	if it.nth < r.nth {
 		return badFrame("segment %d after segment %d", it.nth, r.nth)
 	}
 	r.nth = it.nth
 	it.weight = int64(len(body))
 	if it.kind == frameBlock {
-		it.block, err = r.block(body)
+		it.Block, err = r.block(body)
 	} else {
-		it.batch, err = r.batch(it, body)
+		it.Batch, err = r.batch(it, body)
 	}
 	r.rows += it.rows()
 	return err
@@ -276,8 +276,8 @@ func (r *frameReader) begin(body []byte) error {
 	if len(body) != 16 || binary.LittleEndian.Uint64(body) != xxh3.Hash(r.request) {
 		return badFrame("the response belongs to another request")
 	}
-	if v := binary.LittleEndian.Uint64(body[8:]); v != uint64(r.scan.request.Query.At.Version) {
-		return badFrame("table version %d instead of %d", v, r.scan.request.Query.At.Version)
+	if v := binary.LittleEndian.Uint64(body[8:]); v != uint64(r.scan.Request.Query.At.Version) {
+		return badFrame("table version %d instead of %d", v, r.scan.Request.Query.At.Version)
 	}
 	return nil
 }
@@ -296,19 +296,19 @@ func failureOf(nth int, body []byte) error {
 	if len(body) > maxFailure || json.Unmarshal(body, e) != nil || e.Code == "" {
 		return badFrame("malformed error frame")
 	}
-	return &failure{nth, e}
+	return &SegmentError{nth, e}
 }
 
-func (r *frameReader) block(body []byte) (*pageBlock, error) {
+func (r *frameReader) block(body []byte) (*Block, error) {
 	if !r.pages || len(body) < 12 {
 		return nil, badFrame("unexpected or truncated stored block of %d bytes", len(body))
 	}
 
 	le := binary.LittleEndian
-	b := &pageBlock{Rows: int(le.Uint32(body))}
+	b := &Block{Rows: int(le.Uint32(body))}
 	pages := le.Uint32(body[4:])
 	dictionaries := le.Uint32(body[8:])
-	width := uint32(r.scan.columns.NumFields())
+	width := uint32(r.scan.Columns.NumFields())
 	masked := pages == width+1 && r.masks
 	if b.Rows == 0 || (pages != width && !masked) || (dictionaries != 0 && dictionaries != width) ||
 		len(body) < 12+4*int(pages+dictionaries) {
@@ -350,15 +350,15 @@ func (r *frameReader) block(body []byte) (*pageBlock, error) {
 }
 
 // batch decodes a frame's Arrow batch, and checks that it has the schema that the frame kind requires.
-func (r *frameReader) batch(it *chunk, body []byte) (arrow.RecordBatch, error) {
+func (r *frameReader) batch(it *Chunk, body []byte) (arrow.RecordBatch, error) {
 	want := r.shapes[it.kind]
-	if it.kind == frameMembers && r.scan.groups != nil {
-		want = r.scan.groups.MemberSchema(it.agg)
+	if it.kind == frameMembers && r.scan.Groups != nil {
+		want = r.scan.Groups.MemberSchema(it.agg)
 	}
 
 	if want == nil {
 		return nil, badFrame("unexpected frame of kind %d (aggregate %d) in a result of kind %s",
-			it.kind, it.agg, r.scan.request.Yield)
+			it.kind, it.agg, r.scan.Request.Yield)
 	}
 
 	batch, err := readStream(body, want)
@@ -366,7 +366,7 @@ func (r *frameReader) batch(it *chunk, body []byte) (arrow.RecordBatch, error) {
 		return nil, badFrame("%w", err)
 	}
 
-	one := it.kind == frameStates && len(r.scan.groups.Keys) == 0
+	one := it.kind == frameStates && len(r.scan.Groups.Keys) == 0
 	if n := batch.NumRows(); n == 0 || (one && n != 1) {
 		return nil, badFrame("invalid batch size of %d rows", n)
 	}
@@ -378,13 +378,13 @@ func (r *frameReader) batch(it *chunk, body []byte) (arrow.RecordBatch, error) {
 	return batch, nil
 }
 
-// inOrder verifies that rows received from another node are sorted and have valid segment indexes.
+// Rows verifies that rows received from another node are sorted and have valid segment indexes.
 func (r *frameReader) inOrder(batch arrow.RecordBatch) error {
 	rows := sortedRowsOf(batch)
 	for i := range rows.n {
 		at := rows.place(i)
-		if at.nth < 0 || int(at.nth) >= len(r.scan.segments) {
-			return badFrame("a row refers to segment %d of %d", at.nth, len(r.scan.segments))
+		if at.nth < 0 || int(at.nth) >= len(r.scan.Segments) {
+			return badFrame("a row refers to segment %d of %d", at.nth, len(r.scan.Segments))
 		}
 		if at.before(r.last) {
 			return badFrame("the rows are not in order")

@@ -1,4 +1,4 @@
-package scan
+package exchange
 
 import (
 	"strings"
@@ -51,7 +51,7 @@ func TestRowHash(t *testing.T) {
 		h := &rowHash{}
 		from := int64(0)
 		for _, end := range append(ends, rec.NumRows()) {
-			h.add(&chunk{batch: rec.NewSlice(from, rec.NumRows())}, end-from)
+			h.add(&Chunk{Batch: rec.NewSlice(from, rec.NumRows())}, end-from)
 			from = end
 		}
 		return h

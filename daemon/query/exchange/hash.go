@@ -1,4 +1,4 @@
-package scan
+package exchange
 
 import (
 	"encoding/binary"
@@ -20,21 +20,21 @@ type rowHash struct {
 }
 
 // add hashes the first n rows of a result batch. An encoded block is always hashed as a whole.
-func (h *rowHash) add(it *chunk, n int64) {
+func (h *rowHash) add(it *Chunk, n int64) {
 	h.rows += n
-	if it.block != nil {
-		for _, page := range it.block.Pages {
+	if it.Block != nil {
+		for _, page := range it.Block.Pages {
 			h.blocks.Write(page)
 		}
 		return
 	}
 
 	if h.columns == nil {
-		h.columns = make([]columnHash, it.batch.NumCols())
+		h.columns = make([]columnHash, it.Batch.NumCols())
 	}
 
-	for i, col := range it.batch.Columns() {
-		if n < it.batch.NumRows() {
+	for i, col := range it.Batch.Columns() {
+		if n < it.Batch.NumRows() {
 			col = array.NewSlice(col, 0, n)
 		}
 		h.columns[i].add(col)
