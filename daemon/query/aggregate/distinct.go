@@ -27,7 +27,7 @@ type distinct[T comparable] struct {
 	groups   []int32 // of buffered; it may be empty if there is one group
 	ends     []int32 // by group, instead of groups after sortBuffer: the end of its run in buffered
 
-	// See agg_distinct_shared.go.
+	// See distinct_shared.go.
 	newShared func() *sharedSet[T]
 	passes    bool
 	isLeaving bool

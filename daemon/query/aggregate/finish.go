@@ -132,7 +132,7 @@ func (p *Plan) passingGroups(ctx context.Context, f Finished, rows []int32) ([]i
 	return eval.Gather(rows, v.Truth().Rows(b.N)), nil
 }
 
-// someColumns is like batch, for some groups. It may leave the columns empty that are not needed.
+// someColumns is like Batch, for some groups. It may leave the columns empty that are not needed.
 func (p *Plan) someColumns(
 	ctx context.Context, f Finished, rows []int32, isNeeded func(slot int) bool,
 ) (_ *eval.Batch, err error) {

@@ -84,7 +84,7 @@ func (p *Plan) NewGrouping(limits ordered.Limits) *Grouping {
 }
 
 // AddBlock adds the selected rows of a block, whose columns have been read. It returns the block's result, which the
-// caller must pass on to finish or export, or nil if it has kept the groups.
+// caller must pass on to Finish or Export, or nil if it has kept the groups.
 func (g *Grouping) AddBlock(s *filter.Selection) (*Partial, error) {
 	if part := g.p.aggregateMasks(s); part != nil {
 		return g.AddPartial(part)

@@ -61,7 +61,7 @@ func (p *Plan) MemberSchema(agg int) *arrow.Schema {
 	return arrow.NewSchema(append(keyFields(p), arrow.Field{Name: "member", Type: p.Aggs[agg].Arg.Typ()}), nil)
 }
 
-// Export is like finish, but passes on the groups with their states. The batches can be merged in any order.
+// Export is like Finish, but passes on the groups with their states. The batches can be merged in any order.
 func (g *Grouping) Export(ctx context.Context, results iter.Seq2[*Partial, error], put func(Exported) error) error {
 	parts, err := g.collect(ctx, results)
 	if err != nil {

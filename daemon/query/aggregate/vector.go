@@ -22,7 +22,7 @@ import (
 //	row            0   1   2   3   4
 //	country        FR  DE  FR  IT  DE
 //	rowCodes       1   0   1   2   0     the group of each row
-//	qty            5   1   3   2   7     a register, see agg_registers.go
+//	qty            5   1   3   2   7     a register, see registers.go
 //	mask           x       x       x     rows that passed WHERE
 //
 //	code           0   1   2
@@ -36,7 +36,7 @@ import (
 // unless each vector has only a few of them, like the days of a time series.
 //
 // This works if keys are dictionaries or integers in a narrow range, and if the aggregates are counts, or sums, minima
-// and maxima of integers and decimals. agg_vector_computed.go extends it to computed keys and to conditions.
+// and maxima of integers and decimals. vector_computed.go extends it to computed keys and to conditions.
 
 // vectorAggPlan is the per-query plan of vectorized aggregation.
 type vectorAggPlan struct {

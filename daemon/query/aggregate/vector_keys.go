@@ -8,7 +8,7 @@ import (
 )
 
 // Keys in vectorized aggregation: GROUP BY columns are converted to codes, and codes to the groups of a block. See the
-// example in agg_vector.go.
+// example in vector.go.
 
 // vectorAggKey is one GROUP BY column in a block, as small integer codes from 0 to size-1: dictionary codes, or offsets
 // from the minimum.

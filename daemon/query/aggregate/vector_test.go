@@ -17,8 +17,8 @@ import (
 // vectorAggTable returns two blocks with columns in many encodings: runs, dictionaries, packed
 // words with and without nulls, decimals, wide integers.
 func vectorAggTable(t testing.TB, rng *rand.Rand, n int) *blocktest.Table {
-	l := blocktest.New(t, "runs int16", "tiny tinyint", "some int32", "day date", "price decimal(12,2)", "rate decimal(4,2)",
-		"wide int64", "huge int64", "word string", "flag string", "f float64")
+	l := blocktest.New(t, "runs int16", "tiny tinyint", "some int32", "day date", "price decimal(12,2)",
+		"rate decimal(4,2)", "wide int64", "huge int64", "word string", "flag string", "f float64")
 	b := array.NewRecordBuilder(eval.Mem, l.Schema.Arrow())
 	at := func(i int) array.Builder { return b.Field(i) }
 	orNull := func(f array.Builder, rare int, add func()) {

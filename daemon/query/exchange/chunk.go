@@ -74,8 +74,8 @@ func BlockChunk(nth int, part Block) Chunk {
 	return it
 }
 
-// SegmentError is a scan error with the index of the segment in which it occurred. Results of earlier segments are still
-// valid.
+// SegmentError is a scan error with the index of the segment in which it occurred. Results of earlier segments are
+// still valid.
 type SegmentError struct {
 	Segment int
 	Err     error

@@ -141,7 +141,7 @@ func BadFragment(format string, args ...any) error {
 }
 
 // Respond calls plan, runs the scan that it returns, and calls send for each result frame, of at most MaxFrame bytes.
-// send may retain the frames. A scan error is sent in the last frame, so respond returns only errors of send.
+// send may retain the frames. A scan error is sent in the last frame, so Respond returns only errors of send.
 func (s *Fragment) Respond(ctx context.Context, send func(frame []byte) error, plan func() (*Scan, error)) error {
 	out := &frameWriter{send: send}
 	err := contain.Call("a scan", func() error {

@@ -10,7 +10,7 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Filter is a filter, split at its ANDs. It is safe for concurrent use.
+// Filter is a condition, split at its ANDs. It is safe for concurrent use.
 type Filter struct {
 	conjuncts []*conjunct
 
@@ -65,7 +65,7 @@ func (f *Filter) Apply(s *Selection, masks []kern.Mask, left int) error {
 	return f.filterDecoded(s, done)
 }
 
-// ApplyDecoded is like apply, for a compact selection.
+// ApplyDecoded is like Apply, for a compact selection.
 func (f *Filter) ApplyDecoded(s *Selection) error {
 	s.done = eval.Cleared(s.done, len(f.conjuncts))
 	return f.filterDecoded(s, s.done)

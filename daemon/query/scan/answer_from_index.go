@@ -22,7 +22,9 @@ import (
 
 // groupsFromIndexes computes a segment's partial aggregation from its indexes, without reading rows. It returns nil if
 // that is impossible.
-func groupsFromIndexes(ctx context.Context, p *Plan, seg *catalog.Segment, r *format.Reader) (*aggregate.Partial, error) {
+func groupsFromIndexes(
+	ctx context.Context, p *Plan, seg *catalog.Segment, r *format.Reader,
+) (*aggregate.Partial, error) {
 	if !seg.IsWhole() { // indexes include deleted rows
 		return nil, nil
 	}
@@ -34,7 +36,9 @@ func groupsFromIndexes(ctx context.Context, p *Plan, seg *catalog.Segment, r *fo
 
 // distinctFromIndexes aggregates a segment for a query without WHERE and GROUP BY: count(DISTINCT) from the distinct
 // values in the column's index, and other aggregates from zone maps. It returns nil if that is impossible.
-func distinctFromIndexes(ctx context.Context, p *Plan, seg *catalog.Segment, r *format.Reader) (*aggregate.Partial, error) {
+func distinctFromIndexes(
+	ctx context.Context, p *Plan, seg *catalog.Segment, r *format.Reader,
+) (*aggregate.Partial, error) {
 	if !p.grouped || p.opts.NoPrune || len(p.groupBy.Keys) > 0 || p.filter != nil {
 		return nil, nil
 	}

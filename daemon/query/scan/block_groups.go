@@ -8,39 +8,41 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/aggregate"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/ordered"
-	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/index"
 )
 
+// partials yields the groups of blocks, or of other nodes.
+type partials = iter.Seq2[*aggregate.Partial, error]
+
 // runGrouped executes a grouped query.
-func (p *Plan) runGrouped(ctx context.Context, o Opener, w *writer) error {
-	g := p.groups.NewGrouping(p.limits(w.budget))
-	if !eval.MayFail(p.filter) {
+func (e *execution) runGrouped(ctx context.Context, w *writer) error {
+	g := e.groups.NewGrouping(e.limits)
+	if !eval.MayFail(e.filter) {
 		g.PushDownLimit()
 	}
-	return p.writeGroups(ctx, g, p.groupResults(ctx, o, g, w.budget), w)
+	return e.writeGroups(ctx, g, e.groupResults(ctx, g), w)
 }
 
 // writeGroups finishes a grouping with the results of all blocks, and writes its output rows.
-func (p *Plan) writeGroups(ctx context.Context, g *aggregate.Grouping, results iter.Seq2[*aggregate.Partial, error], w *writer) error {
+func (e *execution) writeGroups(ctx context.Context, g *aggregate.Grouping, results partials, w *writer) error {
 	chunks, err := g.Finish(ctx, results)
 	if err != nil {
 		return err
 	}
 	output := func(ctx context.Context, f aggregate.Finished) (*blockResult, error) {
-		rows, err := p.groups.Batch(ctx, f)
+		rows, err := e.groups.Batch(ctx, f)
 		if err != nil {
 			return nil, err
 		}
-		return p.outputRows(rows)
+		return e.outputRows(rows)
 	}
-	return p.writeResults(ordered.Map(ctx, p.limits(w.budget), chunks, output), w)
+	return e.writeResults(ordered.Map(ctx, e.limits, chunks, output), w)
 }
 
 // groupResults adds the plan's blocks to g in parallel, and yields the groups that g has not kept.
-func (p *Plan) groupResults(ctx context.Context, o Opener, g *aggregate.Grouping, b *quota.Query) iter.Seq2[*aggregate.Partial, error] {
-	return scanBlocks(ctx, p, o, 0, b, func(ctx context.Context, p *Plan, t task) (*aggregate.Partial, error) {
-		return p.workGrouped(ctx, t, g)
+func (e *execution) groupResults(ctx context.Context, g *aggregate.Grouping) partials {
+	return scanBlocks(ctx, e, func(ctx context.Context, e *execution, t task) (*aggregate.Partial, error) {
+		return e.workGrouped(ctx, t, g)
 	})
 }
 

@@ -358,8 +358,9 @@ func (c *compiler) outer(all []*expr.Expr) (*eval.Binder, error) {
 		c.p.labels = append(c.p.labels, s.Text)
 	}
 
+	firstDerived := len(c.p.groupBy.Keys) + len(c.p.groupBy.Aggs)
 	for i, e := range derived {
-		outer.Known[e.String()] = &eval.ColNode{T: c.p.groupBy.Derived[i].Typ(), Slot: len(c.p.groupBy.Keys) + len(c.p.groupBy.Aggs) + i}
+		outer.Known[e.String()] = &eval.ColNode{T: c.p.groupBy.Derived[i].Typ(), Slot: firstDerived + i}
 	}
 	return outer, nil
 }

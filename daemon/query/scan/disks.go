@@ -8,7 +8,6 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/ordered"
-	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/daemon/query/readahead"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
@@ -32,19 +31,19 @@ type blockScan[T any, R ordered.Sized] struct {
 }
 
 // run yields the results in the order of the tasks. When the loop ends, all work and all reads have stopped.
-func (s blockScan[T, R]) run(ctx context.Context, p *Plan, b *quota.Query) iter.Seq2[R, error] {
+func (s blockScan[T, R]) run(ctx context.Context, e *execution) iter.Seq2[R, error] {
 	return func(yield func(R, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		ahead := readahead.Scan[T]{
-			Budget:   b,
+			Budget:   e.budget,
 			Need:     func(t T) readahead.Need { return s.need(ctx, t) },
-			Cautious: p.mayStopEarly() || p.hasLateColumns(),
+			Cautious: e.mayStopEarly() || e.hasLateColumns(),
 		}
 		workers := &ordered.Workers[readahead.Task[T], R]{
-			HeldBytes: heldBytes(p),
-			TaskBytes: taskBytes(p),
-			Budget:    b,
+			HeldBytes: e.limits.HeldBytes,
+			TaskBytes: e.limits.TaskBytes,
+			Budget:    e.budget,
 			Brief:     s.brief,
 			Work: func(ctx context.Context, t readahead.Task[T]) (R, error) {
 				defer t.Release()
@@ -52,7 +51,7 @@ func (s blockScan[T, R]) run(ctx context.Context, p *Plan, b *quota.Query) iter.
 			},
 		}
 
-		suspend := func() func() { return b.Suspend(p.scratchBytes()) }
+		suspend := func() func() { return e.budget.Suspend(e.scratchBytes()) }
 		for result, err := range workers.Run(format.WithWaiter(ctx, suspend), ahead.Run(ctx, s.tasks(ctx))) {
 			if !yield(result, err) || err != nil {
 				cancel() // Run waits for its helpers, and these may wait for a disk
@@ -230,9 +229,9 @@ const fewSegments = 4
 
 // markingSmall passes tasks on, and gives the query the priority of small queries if zone maps and indexes have left
 // few blocks. It holds the first tasks back until it knows, so none has a worker yet.
-func (p *Plan) markingSmall(b *quota.Query, tasks iter.Seq2[task, error]) iter.Seq2[task, error] {
-	mayPlanInVain := p.limit != math.MaxInt64 && len(p.segments) > fewSegments
-	if mayPlanInVain || p.opts.SliceRows < format.BlockRows || p.IsInMemory() || isSmall(p) {
+func (e *execution) markingSmall(tasks iter.Seq2[task, error]) iter.Seq2[task, error] {
+	mayPlanInVain := e.limit != math.MaxInt64 && len(e.segments) > fewSegments
+	if mayPlanInVain || e.opts.SliceRows < format.BlockRows || e.IsInMemory() || isSmall(e.Plan) {
 		return tasks
 	}
 
@@ -259,7 +258,7 @@ func (p *Plan) markingSmall(b *quota.Query, tasks iter.Seq2[task, error]) iter.S
 			}
 		}
 		if rows <= smallRows {
-			b.MarkSmall()
+			e.budget.MarkSmall()
 		}
 		flush()
 	}

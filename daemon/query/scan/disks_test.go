@@ -292,7 +292,7 @@ func TestPrunedQueriesAreSmall(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			opts := Options{Pool: NewPool(1<<30, 1)}
-			large := openQuery(t.Context(), mustPlan(t, l, `SELECT sum(a) FROM t`, opts))
+			large := mustPlan(t, l, `SELECT sum(a) FROM t`, opts).begin(t.Context(), l, 0).budget
 			kit.WantEqual(t, "a free worker", large.TryEnter(), true)
 			time.AfterFunc(time.Second, func() { large.Leave(0) })
 

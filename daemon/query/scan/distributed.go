@@ -14,7 +14,9 @@ import (
 // RunExchange is the distributed form of RunStored: each node scans its own segments, and o opens the local segments.
 // It returns the same rows as RunStored, and in the same order unless they are groups. If a node fails, another node
 // takes over, until all nodes have been tried. The result is complete, or the last item is an error.
-func (p *Plan) RunExchange(ctx context.Context, o Opener, accept format.Features, s exchange.Cluster) iter.Seq2[Part, error] {
+func (p *Plan) RunExchange(
+	ctx context.Context, o Opener, accept format.Features, s exchange.Cluster,
+) iter.Seq2[Part, error] {
 	if p.counting != nil {
 		return p.runRanked(ctx, o, s)
 	}
@@ -27,17 +29,14 @@ func (p *Plan) RunExchange(ctx context.Context, o Opener, accept format.Features
 		return p.RunStored(ctx, o, accept)
 	}
 
-	if !p.passesThrough() {
-		accept = 0
-	}
-	return p.result(ctx, func(w *writer) error {
-		g := placed.Start(ctx, p.exchanged(o, accept), p.limits(w.budget))
+	return p.result(ctx, o, accept, func(e *execution, w *writer) error {
+		g := placed.Start(ctx, p.exchanged(o, e.accept), e.limits)
 		defer g.Close()
 		switch {
 		case p.grouped:
-			return p.gatherGroups(ctx, g, w)
+			return e.gatherGroups(ctx, g, w)
 		case len(p.order) > 0:
-			return p.gatherSorted(ctx, g, w)
+			return e.gatherSorted(ctx, g, w)
 		}
 		return gatherRows(ctx, g, w)
 	})
@@ -63,21 +62,21 @@ func gatherRows(ctx context.Context, g *exchange.Gather, w *writer) error {
 	return nil
 }
 
-func (p *Plan) gatherGroups(ctx context.Context, g *exchange.Gather, w *writer) error {
-	groups := p.groups.NewGrouping(p.limits(w.budget))
+func (e *execution) gatherGroups(ctx context.Context, g *exchange.Gather, w *writer) error {
+	groups := e.groups.NewGrouping(e.limits)
 	results, err := g.Groups(ctx, groups)
 	if err != nil {
 		return err
 	}
-	return p.writeGroups(ctx, groups, results, w)
+	return e.writeGroups(ctx, groups, results, w)
 }
 
-func (p *Plan) gatherSorted(ctx context.Context, g *exchange.Gather, w *writer) error {
-	for part, err := range g.Sorted(ctx, p.window()) {
+func (e *execution) gatherSorted(ctx context.Context, g *exchange.Gather, w *writer) error {
+	for part, err := range g.Sorted(ctx, e.window()) {
 		if err != nil {
 			return err
 		}
-		if err := p.writeMerged(part, w); err != nil {
+		if err := e.writeMerged(part, w); err != nil {
 			return err
 		}
 	}
@@ -86,8 +85,8 @@ func (p *Plan) gatherSorted(ctx context.Context, g *exchange.Gather, w *writer) 
 
 // writeMerged adds merged rows to the query result. For a top-N it computes the output, but not for the rows that
 // OFFSET skips.
-func (p *Plan) writeMerged(part *sorting.Rows, w *writer) error {
-	if !p.isTop() {
+func (e *execution) writeMerged(part *sorting.Rows, w *writer) error {
+	if !e.isTop() {
 		return w.writeSorted(part)
 	}
 
@@ -97,7 +96,7 @@ func (p *Plan) writeMerged(part *sorting.Rows, w *writer) error {
 	if n == 0 {
 		return nil
 	}
-	arrays, err := projectShown(w.ctx, p, eval.SliceArrays(part.Arrays, skipped, int64(part.N)), n)
+	arrays, err := projectShown(w.ctx, e.Plan, eval.SliceArrays(part.Arrays, skipped, int64(part.N)), n)
 	if err != nil {
 		return err
 	}

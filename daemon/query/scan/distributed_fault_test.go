@@ -113,7 +113,8 @@ func countFrames(t *testing.T, p *Plan, l *lake, opts Options) map[string]int {
 	t.Helper()
 	all := newNodes(l, opts, inTurn(3))
 	counts := &counted{nodes: all, frames: map[string]int{}}
-	_, _, _, err := decoded(p, p.RunExchange(t.Context(), openLake{l}, format.PageAbilities, exchange.Cluster{Nodes: counts}))
+	cluster := exchange.Cluster{Nodes: counts}
+	_, _, _, err := decoded(p, p.RunExchange(t.Context(), openLake{l}, format.PageAbilities, cluster))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,7 +146,8 @@ func (c *counted) Scan(ctx context.Context, node string, request []byte) iter.Se
 // stored.
 func checkSame(t *testing.T, what string, p *Plan, l *lake, all *nodes, want []arrow.RecordBatch) {
 	t.Helper()
-	got, _, _, err := decoded(p, p.RunExchange(t.Context(), openLake{l}, format.PageAbilities, exchange.Cluster{Nodes: all}))
+	cluster := exchange.Cluster{Nodes: all}
+	got, _, _, err := decoded(p, p.RunExchange(t.Context(), openLake{l}, format.PageAbilities, cluster))
 	if err != nil || !sameRows(t, p.Schema(), got, want) {
 		t.Fatalf("%s: %d batches, %v; want the rows of one node (failed %q)", what, len(got), err, all.failed)
 	}

@@ -6,10 +6,9 @@
 // it skips the segments and blocks that end before that day, filters and groups each other block, and merges the
 // groups.
 //
-// A new SQL function goes into package eval, file call.go. A new aggregate function goes into agg.go: see aggregate and
-// aggregate.Spec.
-//
-// The package neither locates segments (see Opener) nor parses SQL.
+// The package decides what to read, reads it, and passes each block to the steps of the query: packages filter,
+// aggregate and sorting. Package exchange connects the nodes, and a new SQL function goes into package eval. It neither
+// locates segments (see Opener) nor parses SQL.
 //
 // The design is described in docs/internals/scans.md.
 //
@@ -30,15 +29,13 @@
 //	blocks.go             prunes blocks by zone maps and indexes; reads columns
 //	paths.go              reads fields, subscripts and JSON paths as columns
 //	disks.go              opens segments and reads their pages ahead of the workers
-//	filter.go             evaluates WHERE: applyFilter keeps the rows of a block that pass
-//	block_result.go       computes the output rows, or the groups, of a block
-//	group.go, agg.go      groups and aggregates; agg_vector.go is the fast path
-//	group_local.go        collects the groups of all workers, in partitions if they are many
-//	run.go                merges the block results in table order
-//	sort.go, topn.go      ORDER BY, without and with a small LIMIT
+//	filter.go             applyFilter keeps the rows of a block that pass
+//	block_result.go       computes the output rows of a block; block_groups.go groups them
+//	run.go                an execution: merges the block results in table order
+//	topn.go               ORDER BY with a small LIMIT, which reads blocks twice
 //	rank.go               scores of bm25, as computed columns of a top-N
 //	nearest.go            approximate vector search, as a filter of a top-N
 //	take.go               rows by number, for training readers
 //	slices.go, quota      memory and time limits, per block and across queries
-//	exchange_gather.go    divides the segments among nodes, and merges their results
+//	distributed.go        the coordinator of a scan on several nodes; fragment.go has the share of each node
 package scan

@@ -11,7 +11,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/aggregate"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/exchange"
-	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/daemon/query/sorting"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
@@ -132,14 +131,16 @@ func planFragmentOn(ctx context.Context, s *exchange.Fragment, snap *catalog.Sna
 }
 
 // Serve scans the segments that another node has requested, using o and the limits of opts. The catalog must have
-// applied the request's Index. See Fragment.respond for send and the result.
+// applied the request's Index. See exchange.Fragment.Respond for send and the result.
 func Serve(
-	ctx context.Context, s *exchange.Fragment, view *catalog.State, o Opener, opts Options, send func(frame []byte) error,
+	ctx context.Context, s *exchange.Fragment, view *catalog.State, o Opener, opts Options, send func([]byte) error,
 ) error {
 	return serve(ctx, s, o, send, func() (*Plan, error) { return planFragment(ctx, s, view, opts) })
 }
 
-func serve(ctx context.Context, s *exchange.Fragment, o Opener, send func([]byte) error, plan func() (*Plan, error)) error {
+func serve(
+	ctx context.Context, s *exchange.Fragment, o Opener, send func([]byte) error, plan func() (*Plan, error),
+) error {
 	return s.Respond(ctx, send, func() (*exchange.Scan, error) {
 		p, err := plan()
 		if err != nil {
@@ -161,36 +162,36 @@ func asSuspect(p *Plan) *Plan {
 
 // runFragment executes one node's share of a distributed scan, and calls put for each result batch. Rows come by
 // segment, or by sort key and segment, so that another node can resume them. Groups come in any order.
-func runFragment(ctx context.Context, p *Plan, o Opener, accept format.Features, put func(exchange.Chunk) error) error {
-	b := openQuery(ctx, p)
-	defer b.Close()
+func runFragment(
+	ctx context.Context, p *Plan, o Opener, accept format.Features, put func(exchange.Chunk) error,
+) error {
+	e := p.begin(ctx, o, accept)
+	defer e.budget.Close()
 	send := put
 	put = func(it exchange.Chunk) (err error) {
-		b.Send(func() bool { err = send(it); return err == nil })
+		e.budget.Send(func() bool { err = send(it); return err == nil })
 		return err
 	}
 
 	switch yieldOf(p) {
 	case exchange.YieldGroups:
-		g := p.groups.NewGrouping(p.limits(b))
-		return g.Export(ctx, p.groupResults(ctx, o, g, b), func(e aggregate.Exported) error {
-			return put(exchange.GroupsChunk(e))
+		g := e.groups.NewGrouping(e.limits)
+		return g.Export(ctx, e.groupResults(ctx, g), func(groups aggregate.Exported) error {
+			return put(exchange.GroupsChunk(groups))
 		})
 	case exchange.YieldTop:
-		return sendTop(ctx, p, o, b, put)
+		return e.sendTop(ctx, put)
 	case exchange.YieldSorted:
-		return sendSorted(ctx, p, o, b, put)
+		return e.sendSorted(ctx, put)
 	}
-	return sendRows(ctx, p, o, accept, b, put)
+	return e.sendRows(ctx, put)
 }
 
 // sendRows sends this node's rows for a distributed scan without ORDER BY or aggregates, in table order.
-func sendRows(
-	ctx context.Context, p *Plan, o Opener, accept format.Features, b *quota.Query, put func(exchange.Chunk) error,
-) error {
-	left := p.window()
+func (e *execution) sendRows(ctx context.Context, put func(exchange.Chunk) error) error {
+	left := e.window()
 	var shared dictionaries
-	for result, err := range p.blockResults(ctx, o, accept, b) {
+	for result, err := range e.blockResults(ctx) {
 		if err != nil {
 			return err
 		}
@@ -205,7 +206,8 @@ func sendRows(
 			continue
 		}
 		n := min(left, int64(result.N))
-		if err := put(exchange.RowsChunk(result.Segment, p.schema, eval.SliceArrays(result.Arrays, 0, n), int(n))); err != nil {
+		arrays := eval.SliceArrays(result.Arrays, 0, n)
+		if err := put(exchange.RowsChunk(result.Segment, e.schema, arrays, int(n))); err != nil {
 			return err
 		}
 		left -= n
@@ -228,8 +230,8 @@ func shownSlots(p *Plan) (slots []int) {
 }
 
 // sendSorted sends this node's rows for a distributed scan, sorted by ORDER BY.
-func sendSorted(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(exchange.Chunk) error) error {
-	s, err := p.collectSorted(p.blockResults(ctx, o, 0, b), b)
+func (e *execution) sendSorted(ctx context.Context, put func(exchange.Chunk) error) error {
+	s, err := e.collectSorted(e.blockResults(ctx))
 	if err != nil {
 		return err
 	}
@@ -238,8 +240,8 @@ func sendSorted(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func
 		if err != nil {
 			return err
 		}
-		for from := 0; from < run.N; from += p.opts.BatchRows {
-			if err := put(exchange.SortedChunk(p.schema, run, from, min(run.N, from+p.opts.BatchRows))); err != nil {
+		for from := 0; from < run.N; from += e.opts.BatchRows {
+			if err := put(exchange.SortedChunk(e.schema, run, from, min(run.N, from+e.opts.BatchRows))); err != nil {
 				return err
 			}
 		}
@@ -250,13 +252,13 @@ func sendSorted(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func
 
 // sendTop sends this node's candidate rows for a distributed ORDER BY with LIMIT. It sends the select list's input
 // columns, not the computed output, because an expression may only raise errors for rows of the final result.
-func sendTop(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(exchange.Chunk) error) error {
-	rows, err := findTopRows(ctx, p, o, b)
+func (e *execution) sendTop(ctx context.Context, put func(exchange.Chunk) error) error {
+	rows, err := e.findTopRows(ctx)
 	if len(rows) == 0 || err != nil {
 		return err
 	}
-	arrays, err := readTopRows(ctx, p, rows, b, func(b *eval.Batch) ([]arrow.Array, error) {
-		return eval.Convert(shownSlots(p), b.Array), nil
+	arrays, err := e.readTopRows(ctx, rows, func(batch *eval.Batch) ([]arrow.Array, error) {
+		return eval.Convert(shownSlots(e.Plan), batch.Array), nil
 	})
 	if err != nil {
 		return err
@@ -271,5 +273,5 @@ func sendTop(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(ex
 		run.Segments = append(run.Segments, int32(r.t.nth))
 	}
 	run.Keys = index.NewRowKeys(keys, ends)
-	return put(exchange.SortedChunk(sentColumns(p), run, 0, run.N))
+	return put(exchange.SortedChunk(sentColumns(e.Plan), run, 0, run.N))
 }

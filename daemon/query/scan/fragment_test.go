@@ -104,7 +104,11 @@ func TestFragmentServe(t *testing.T) {
 			fault.InvalidArgument,
 			`result kind "groups" was requested`,
 		},
-		"no such column": {func(s *exchange.Fragment) { s.Query.Select[0].Expr.Name = "x" }, fault.ColumnNotFound, `"x"`},
+		"no such column": {
+			func(s *exchange.Fragment) { s.Query.Select[0].Expr.Name = "x" },
+			fault.ColumnNotFound,
+			`"x"`,
+		},
 		"a name of a segment": {
 			func(s *exchange.Fragment) { s.Query.Segments[0] = "../x" },
 			fault.InvalidArgument,

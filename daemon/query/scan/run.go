@@ -58,8 +58,20 @@ func wrapError(err error) error {
 // errEnough ends a scan early, because LIMIT is reached or the consumer has stopped.
 var errEnough = errors.New("enough rows")
 
-// openQuery registers one execution of the plan with the node's pool of query workers and memory.
-func openQuery(ctx context.Context, p *Plan) *quota.Query {
+// execution is one run of a plan on this node.
+type execution struct {
+	*Plan
+	opener Opener
+	accept format.Features // of the stored blocks that the consumer can decode; 0: all blocks are decoded
+	budget *quota.Query
+	limits ordered.Limits
+}
+
+// begin registers an execution with the node's pool of query workers and memory. The caller must close its budget.
+func (p *Plan) begin(ctx context.Context, o Opener, accept format.Features) *execution {
+	if !p.passesThrough() || p.isStreamed() {
+		accept = 0
+	}
 	b := p.opts.Pool.Open(ctx, quota.Config{
 		User:  p.opts.User,
 		Limit: p.opts.MemoryBytes,
@@ -69,7 +81,14 @@ func openQuery(ctx context.Context, p *Plan) *quota.Query {
 	for _, j := range p.q.Joins {
 		b.Hold(joinCopies * int64(len(j.Rows)))
 	}
-	return b
+	return &execution{Plan: p, opener: o, accept: accept, budget: b, limits: ordered.Limits{
+		Pool:      p.opts.Pool,
+		Budget:    b,
+		HeldBytes: heldBytes(p),
+		TaskBytes: taskBytes(p),
+		SliceRows: p.opts.SliceRows,
+		BatchRows: p.opts.BatchRows,
+	}}
 }
 
 // joinCopies estimates the memory of a join, with its decoded columns and its index, as a multiple of its encoded size.
@@ -121,37 +140,25 @@ func taskBytes(p *Plan) int64 {
 	return p.opts.Pool.TaskBytes()
 }
 
-// limits returns the resources of the run whose budget is b.
-func (p *Plan) limits(b *quota.Query) ordered.Limits {
-	return ordered.Limits{
-		Pool:      p.opts.Pool,
-		Budget:    b,
-		HeldBytes: heldBytes(p),
-		TaskBytes: taskBytes(p),
-		SliceRows: p.opts.SliceRows,
-		BatchRows: p.opts.BatchRows,
-	}
-}
-
-func (p *Plan) run(ctx context.Context, o Opener, accept format.Features, w *writer) error {
-	if p.limit == 0 {
+func (e *execution) run(ctx context.Context, w *writer) error {
+	if e.limit == 0 {
 		return nil
 	}
 
-	if p.isTop() && !p.isStreamed() { // it reads blocks twice
-		return runTop(ctx, p, o, w.budget, w)
+	if e.isTop() && !e.isStreamed() { // it reads blocks twice
+		return e.runTop(ctx, w)
 	}
 
-	if p.grouped {
-		return p.runGrouped(ctx, o, w)
+	if e.grouped {
+		return e.runGrouped(ctx, w)
 	}
-	return p.writeResults(p.blockResults(ctx, o, accept, w.budget), w)
+	return e.writeResults(e.blockResults(ctx), w)
 }
 
 // writeResults writes the output rows of blocks or of groups, sorted if the query has ORDER BY.
-func (p *Plan) writeResults(results iter.Seq2[*blockResult, error], w *writer) error {
-	if len(p.order) > 0 {
-		return p.runSorted(results, w)
+func (e *execution) writeResults(results iter.Seq2[*blockResult, error], w *writer) error {
+	if len(e.order) > 0 {
+		return e.runSorted(results, w)
 	}
 
 	for result, err := range results {
@@ -167,14 +174,9 @@ func (p *Plan) writeResults(results iter.Seq2[*blockResult, error], w *writer) e
 }
 
 // blockResults yields the output rows of an ungrouped query's blocks, in table order.
-func (p *Plan) blockResults(
-	ctx context.Context, o Opener, accept format.Features, b *quota.Query,
-) iter.Seq2[*blockResult, error] {
-	if p.isStreamed() {
-		accept = 0
-	}
-	return scanBlocks(ctx, p, o, accept, b, func(ctx context.Context, p *Plan, t task) (*blockResult, error) {
-		out, err := p.work(ctx, t, accept)
+func (e *execution) blockResults(ctx context.Context) iter.Seq2[*blockResult, error] {
+	return scanBlocks(ctx, e, func(ctx context.Context, e *execution, t task) (*blockResult, error) {
+		out, err := e.work(ctx, t, e.accept)
 		if out != nil {
 			out.Segment = t.nth
 		}
@@ -188,41 +190,41 @@ type blockOutput interface {
 	ordered.Sized
 }
 
-// blockWork processes one block. p has the task's segment, so for a Stream it is the plan of a chunk.
-type blockWork[R blockOutput] func(ctx context.Context, p *Plan, t task) (R, error)
+// blockWork processes one block. e has the task's segment, so for a Stream it has the plan of a chunk.
+type blockWork[R blockOutput] func(ctx context.Context, e *execution, t task) (R, error)
 
 // scanBlocks processes the plan's blocks in parallel, and yields the results that are not nil in table order.
-func scanBlocks[R blockOutput](
-	ctx context.Context, p *Plan, o Opener, accept format.Features, b *quota.Query, work blockWork[R],
-) iter.Seq2[R, error] {
-	if p.isStreamed() {
-		return scanStream(ctx, p, o, b, work)
+func scanBlocks[R blockOutput](ctx context.Context, e *execution, work blockWork[R]) iter.Seq2[R, error] {
+	if e.isStreamed() {
+		return scanStream(ctx, e, work)
 	}
 
 	var none R
 	scan := blockScan[task, R]{
-		tasks: func(ctx context.Context) iter.Seq2[task, error] { return p.markingSmall(b, p.tasks(ctx, o, accept)) },
-		need:  p.need,
-		brief: p.opts.counts,
+		tasks: func(ctx context.Context) iter.Seq2[task, error] {
+			return e.markingSmall(e.tasks(ctx, e.opener, e.accept))
+		},
+		need:  e.need,
+		brief: e.opts.counts,
 		work: func(ctx context.Context, t task) (R, error) {
-			defer p.opts.Meter.AddBusy(time.Now())
+			defer e.opts.Meter.AddBusy(time.Now())
 			if err := ctx.Err(); err != nil {
 				return none, &exchange.SegmentError{Segment: t.nth, Err: err}
 			}
-			out, err := work(ctx, p, t)
+			out, err := work(ctx, e, t)
 			if err != nil {
 				return none, &exchange.SegmentError{Segment: t.nth, Err: err}
 			}
 
-			p.opts.Meter.Done(t.count())
-			if p.analyzed != nil && p.readsRows(t) {
-				p.analyzed.add(t)
+			e.opts.Meter.Done(t.count())
+			if e.analyzed != nil && e.readsRows(t) {
+				e.analyzed.add(t)
 			}
 			return out, nil
 		},
 	}
 	return func(yield func(R, error) bool) {
-		for result, err := range scan.run(ctx, p, b) {
+		for result, err := range scan.run(ctx, e) {
 			if result == none && err == nil {
 				continue
 			}
@@ -233,8 +235,8 @@ func scanBlocks[R blockOutput](
 	}
 }
 
-func (p *Plan) runSorted(results iter.Seq2[*blockResult, error], w *writer) error {
-	s, err := p.collectSorted(results, w.budget)
+func (e *execution) runSorted(results iter.Seq2[*blockResult, error], w *writer) error {
+	s, err := e.collectSorted(results)
 	if err != nil {
 		return err
 	}
@@ -250,8 +252,8 @@ func (p *Plan) runSorted(results iter.Seq2[*blockResult, error], w *writer) erro
 }
 
 // collectSorted buffers the rows for an ORDER BY in a sorter, which drops rows that cannot be within LIMIT + OFFSET.
-func (p *Plan) collectSorted(results iter.Seq2[*blockResult, error], b *quota.Query) (*sorting.Sorter, error) {
-	s := sorting.NewSorter(p.limits(b), p.window())
+func (e *execution) collectSorted(results iter.Seq2[*blockResult, error]) (*sorting.Sorter, error) {
+	s := sorting.NewSorter(e.limits, e.window())
 	for result, err := range results {
 		if err == nil {
 			err = s.Add(&result.Rows)

@@ -51,24 +51,23 @@ func (p *Plan) RunStored(ctx context.Context, o Opener, accept format.Features) 
 	if p.counting != nil {
 		return p.runRanked(ctx, o, exchange.Cluster{})
 	}
-	if !p.passesThrough() {
-		accept = 0
-	}
-	return p.result(ctx, func(w *writer) error { return p.run(ctx, o, accept, w) })
+	return p.result(ctx, o, accept, func(e *execution, w *writer) error { return e.run(ctx, w) })
 }
 
 // result registers the query with the node's pool, calls run with a result writer, and yields the batches and blocks
 // that it writes.
-func (p *Plan) result(ctx context.Context, run func(*writer) error) iter.Seq2[Part, error] {
+func (p *Plan) result(
+	ctx context.Context, o Opener, accept format.Features, run func(*execution, *writer) error,
+) iter.Seq2[Part, error] {
 	return func(yield func(Part, error) bool) {
-		b := openQuery(ctx, p)
-		defer b.Close()
+		e := p.begin(ctx, o, accept)
+		defer e.budget.Close()
 		if p.opts.Meter != nil {
 			p.opts.Meter.Expect(p.segmentRows())
 		}
-		send := func(part Part, err error) bool { return b.Send(func() bool { return yield(part, err) }) }
-		w := &writer{ctx: ctx, p: p, budget: b, yield: send, skip: p.offset, remaining: p.limit}
-		err := run(w)
+		send := func(part Part, err error) bool { return e.budget.Send(func() bool { return yield(part, err) }) }
+		w := &writer{ctx: ctx, p: p, budget: e.budget, yield: send, skip: p.offset, remaining: p.limit}
+		err := run(e, w)
 		if err == nil {
 			err = w.flush()
 		}

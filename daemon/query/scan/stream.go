@@ -12,7 +12,6 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/eval"
-	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
 )
@@ -53,17 +52,17 @@ type streamChunk struct {
 
 // scanStream is scanBlocks for a Stream. It holds no worker while it waits for rows, because the query that
 // computes them needs workers of the same pool.
-func scanStream[R blockOutput](
-	ctx context.Context, p *Plan, o Opener, b *quota.Query, work blockWork[R],
-) iter.Seq2[R, error] {
+func scanStream[R blockOutput](ctx context.Context, e *execution, work blockWork[R]) iter.Seq2[R, error] {
 	return func(yield func(R, error) bool) {
-		for chunk, err := range p.chunkPlans(ctx, b) {
+		chunk := *e
+		for plan, err := range e.chunkPlans(ctx) {
 			if err != nil {
 				var none R
 				yield(none, err)
 				return
 			}
-			for result, err := range scanBlocks(ctx, chunk, o, 0, b, work) {
+			chunk.Plan = plan
+			for result, err := range scanBlocks(ctx, &chunk, work) {
 				if !yield(result, err) || err != nil {
 					return
 				}
@@ -73,28 +72,28 @@ func scanStream[R blockOutput](
 }
 
 // chunkPlans runs the stream, and yields a copy of the plan for each chunk.
-func (p *Plan) chunkPlans(ctx context.Context, b *quota.Query) iter.Seq2[*Plan, error] {
-	fields := slices.DeleteFunc(slices.Clone(p.snap.Schema.Fields), func(f schema.Field) bool { return !p.Reads(f.ID) })
-	columns := &schema.Schema{ID: p.snap.Schema.ID, Fields: fields}
+func (e *execution) chunkPlans(ctx context.Context) iter.Seq2[*Plan, error] {
+	fields := slices.DeleteFunc(slices.Clone(e.snap.Schema.Fields), func(f schema.Field) bool { return !e.Reads(f.ID) })
+	columns := &schema.Schema{ID: e.snap.Schema.ID, Fields: fields}
 	if len(fields) == 0 { // a segment needs a column
 		columns.Fields = []schema.Field{{ID: 1, Name: "row", Type: arrow.FixedWidthTypes.Boolean, Nullable: true}}
 	}
 	maxRows := int64(format.BlockRows)
-	if !p.grouped && len(p.order) == 0 {
-		maxRows = min(maxRows, p.window())
+	if !e.grouped && len(e.order) == 0 {
+		maxRows = min(maxRows, e.window())
 	}
 
 	return func(yield func(*Plan, error) bool) {
 		var chunk streamChunk
 		flush := func() bool {
-			b.Hold(chunkCopies * chunk.bytes)
-			defer b.Hold(-chunkCopies * chunk.bytes)
-			plan, err := p.withChunk(columns, chunk.batches)
+			e.budget.Hold(chunkCopies * chunk.bytes)
+			defer e.budget.Hold(-chunkCopies * chunk.bytes)
+			plan, err := e.withChunk(columns, chunk.batches)
 			chunk = streamChunk{}
 			return yield(plan, err)
 		}
-		filter := index.WithoutFields(p.pred, eval.IsPathField)
-		err := p.opts.stream(ctx, fields, filter, func(batch arrow.RecordBatch) bool {
+		filter := index.WithoutFields(e.pred, eval.IsPathField)
+		err := e.opts.stream(ctx, fields, filter, func(batch arrow.RecordBatch) bool {
 			chunk.batches = append(
 				chunk.batches, array.NewRecordBatch(columns.Arrow(), batch.Columns(), batch.NumRows()),
 			)

@@ -102,8 +102,8 @@ func compareTopRows(a, b topRow) int {
 
 // runTop executes ORDER BY with a small LIMIT: it finds the top rows by their sort keys, and then reads their other
 // columns.
-func runTop(ctx context.Context, p *Plan, o Opener, b *quota.Query, w *writer) error {
-	best, err := findTopRows(ctx, p, o, b)
+func (e *execution) runTop(ctx context.Context, w *writer) error {
+	best, err := e.findTopRows(ctx)
 	if err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func runTop(ctx context.Context, p *Plan, o Opener, b *quota.Query, w *writer) e
 	if len(wanted) == 0 {
 		return nil
 	}
-	arrays, err := readTopRows(ctx, p, wanted, b, p.project)
+	arrays, err := e.readTopRows(ctx, wanted, e.project)
 	if err != nil {
 		return err
 	}
@@ -120,32 +120,32 @@ func runTop(ctx context.Context, p *Plan, o Opener, b *quota.Query, w *writer) e
 }
 
 // findTopRows returns the first LIMIT + OFFSET rows, sorted.
-func findTopRows(ctx context.Context, p *Plan, o Opener, b *quota.Query) ([]topRow, error) {
-	best := &topRows{window: int(p.window()), budget: b}
+func (e *execution) findTopRows(ctx context.Context) ([]topRow, error) {
+	best := &topRows{window: int(e.window()), budget: e.budget}
 	bound := sorting.NewBound(best.window)
 	find := func(ctx context.Context, t rankedTask) (*topResult, error) {
-		defer p.opts.Meter.Done(t.count())
-		defer p.opts.Meter.AddBusy(time.Now())
-		if p.analyzed != nil && !bound.Excludes(t.best) {
-			p.analyzed.add(t.task)
+		defer e.opts.Meter.Done(t.count())
+		defer e.opts.Meter.AddBusy(time.Now())
+		if e.analyzed != nil && !bound.Excludes(t.best) {
+			e.analyzed.add(t.task)
 		}
-		return findTopInBlock(ctx, p, t, bound)
+		return findTopInBlock(ctx, e.Plan, t, bound)
 	}
 	scan := blockScan[rankedTask, *topResult]{
 		tasks: func(ctx context.Context) iter.Seq2[rankedTask, error] {
-			return bestFirst(p, p.markingSmall(b, p.tasksOf(ctx, o, 0, p.rankedSegments(bound))), bound)
+			return bestFirst(e.Plan, e.markingSmall(e.tasksOf(ctx, e.opener, 0, e.rankedSegments(bound))), bound)
 		},
 		need: func(ctx context.Context, t rankedTask) readahead.Need {
 			if bound.Excludes(t.best) {
 				return readahead.Need{Reader: t.r}
 			}
-			return p.need(ctx, t.task)
+			return e.need(ctx, t.task)
 		},
 		work:  find,
-		brief: p.leadingSearch() >= 0,
+		brief: e.leadingSearch() >= 0,
 	}
 
-	for found, err := range scan.run(ctx, p, b) {
+	for found, err := range scan.run(ctx, e) {
 		if err == nil && found != nil {
 			err = best.add(found.rows)
 		}
@@ -280,24 +280,24 @@ func (r *topRows) cut() {
 
 // readTopRows reads the remaining columns of the top-N rows, block by block. It returns the output columns in the order
 // of rows.
-func readTopRows(
-	ctx context.Context, p *Plan, rows []topRow, b *quota.Query, output func(*eval.Batch) ([]arrow.Array, error),
+func (e *execution) readTopRows(
+	ctx context.Context, rows []topRow, output func(*eval.Batch) ([]arrow.Array, error),
 ) ([]arrow.Array, error) {
 	blocks, places := byBlock(rows)
 	read := func(ctx context.Context, places []rowPlace) (*sorting.Rows, error) {
-		return readPlaces(ctx, p, places, output)
+		return readPlaces(ctx, e.Plan, places, output)
 	}
 
 	scan := blockScan[[]rowPlace, *sorting.Rows]{
 		tasks: func(context.Context) iter.Seq2[[]rowPlace, error] { return ordered.WithoutErrors(blocks) },
-		need:  p.needOfPlaces,
+		need:  e.needOfPlaces,
 		work:  read,
 		brief: true,
 	}
 	var parts []*sorting.Rows
-	for part, err := range scan.run(ctx, p, b) {
+	for part, err := range scan.run(ctx, e) {
 		if err == nil {
-			err = b.Take(part.Bytes, sorting.Clause)
+			err = e.budget.Take(part.Bytes, sorting.Clause)
 		}
 		if err != nil {
 			return nil, err

@@ -113,7 +113,7 @@ func (s *Sorter) hold(run *Rows) error {
 // Rows yields the first LIMIT + OFFSET rows in order, in several parts.
 func (s *Sorter) Rows() iter.Seq2[*Rows, error] { return s.sorted(false /* withKeys */) }
 
-// Runs is like rows, but each part is a run.
+// Runs is like Rows, but each part is a run.
 func (s *Sorter) Runs() iter.Seq2[*Rows, error] { return s.sorted(true /* withKeys */) }
 
 func (s *Sorter) sorted(withKeys bool) iter.Seq2[*Rows, error] {
