@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/exchange"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
@@ -120,7 +121,7 @@ func (l *diffLake) countPruned(ctx context.Context, text string) {
 	if err != nil {
 		return
 	}
-	x, err := p.Explain(ctx, l, scan.Exchange{})
+	x, err := p.Explain(ctx, l, exchange.Cluster{})
 	if err == nil && (x.BlocksRead < x.Blocks || x.SegmentsRead < x.Segments) {
 		l.pruned++
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/daemon/query/exchange"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/internal/client/rpc"
@@ -257,7 +257,7 @@ func TestNewerMessagesAndShards(t *testing.T) {
 	_, err := catalog.DecodeCommand([]byte("\x02 another checksum"))
 	wantRefusal(t, err, compat.CatalogCommand, "")
 
-	_, err = scan.ParseFragment([]byte(`{"sample":0.1,"format":2}`))
+	_, err = exchange.ParseFragment([]byte(`{"sample":0.1,"format":2}`))
 	wantRefusal(t, err, compat.ScanFragment, "")
 
 	tail := append(make([]byte, 48), "TPAR\x02\x00\x00\x00"...)
