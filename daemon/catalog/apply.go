@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
 // Apply returns the catalog state after a command at a Raft log index, and the command's result. It is a pure function,
@@ -51,7 +52,7 @@ func (s *State) WithPlacement(newer *State, stripes []NewStripe) *State {
 		oldSlots := len(g.load.Missing)
 		newSlots := max(0, len(g.Slots)-oldSlots)
 		g.load.Missing = append(slices.Clone(g.load.Missing), make([]int, newSlots)...)
-		edit(&top.groups).Set(g.ID, g)
+		collections.Edit(&top.groups).Set(g.ID, g)
 		for i := oldSlots; i < len(g.Slots); i++ {
 			top.markSlotMissing(g, i)
 		}

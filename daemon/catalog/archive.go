@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
 func init() { register(&NoteCopies{}, &WantSegments{}) }
@@ -76,7 +77,7 @@ func (c *NoteCopies) apply(s *State) (Result, error) {
 		c.noteOrigins(s)
 		return Result{}, nil
 	}
-	copies := &s.Vaults.copies
+	copies := collections.Edit(&s.Vaults.copies)
 	for _, id := range c.Segments {
 		names, _ := copies.Get(id)
 		_, onDisks := s.Topology.shards.Get(id)
@@ -104,7 +105,7 @@ func (*WantSegments) kind() changeKind { return changeKind{"want_segments", onFo
 func (*WantSegments) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *WantSegments) apply(s *State) (Result, error) {
-	wanted := edit(&s.Vaults.wanted)
+	wanted := collections.Edit(&s.Vaults.wanted)
 	for _, id := range c.Segments {
 		seg, _, ok := s.TableStore.SegmentOf(id)
 		switch {

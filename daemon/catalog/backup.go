@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
 func init() { register(&ApplyBackup{}, &NoteBackup{}) }
@@ -129,7 +130,7 @@ func (c *ApplyBackup) admit(s *State) error {
 func (c *ApplyBackup) freeNames(s *State) {
 	for _, id := range c.Tables {
 		if t, ok := s.TableStore.tables.Get(id); ok && t.name != s.TableStore.Staged(id).Name {
-			edit(&s.Namespace.tables).Delete(t.name)
+			collections.Edit(&s.Namespace.tables).Delete(t.name)
 		}
 	}
 
@@ -143,7 +144,7 @@ func (c *ApplyBackup) freeNames(s *State) {
 	}
 	for _, name := range s.Namespace.views.Keys() {
 		if !kept[name] {
-			edit(&s.Namespace.views).Delete(name)
+			collections.Edit(&s.Namespace.views).Delete(name)
 		}
 	}
 }
@@ -217,7 +218,7 @@ func (c *ApplyBackup) setViews(s *State) error {
 			v.ID = fmt.Sprint(s.TableStore.lastID)
 		}
 		if !reflect.DeepEqual(old, &v) {
-			edit(&s.Namespace.views).Set(v.Name, &v)
+			collections.Edit(&s.Namespace.views).Set(v.Name, &v)
 			changed = append(changed, &v)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
 // OperationObjects is the CommitSegments.Operation of writes to a bucket.
@@ -28,7 +29,7 @@ func (t *tableState) skipSequences() {
 		p, _ := t.positions.Get(SequencePosition)
 		p.Name = SequencePosition
 		p.Value = strconv.FormatInt(t.positionNumber(SequencePosition)+reservedSequences, 10)
-		edit(&t.positions).Set(p.Name, p)
+		collections.Edit(&t.positions).Set(p.Name, p)
 	}
 }
 

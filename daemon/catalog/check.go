@@ -125,7 +125,7 @@ func (s *State) checkStripes() error {
 	var stripes, incomplete, shards int
 	for _, g := range top.groups.Values() {
 		load := groupLoad{Missing: make([]int, len(g.Slots))}
-		for id := range top.members.stripesOf(g.ID, 0) {
+		for id := range top.members.From(uint32(g.ID), 0) {
 			st, ok := top.stripes.Get(id)
 			isMember := ok && st.ID == id && st.Group == g.ID
 			if !isMember || !s.isValidStripe(&st.Stripe, st.live, retired) || !top.hasValidShards(g, st) {
@@ -150,7 +150,7 @@ func (s *State) checkStripes() error {
 		shards += len(d.Data)
 	}
 
-	hasAllStripes := stripes == top.stripes.Len() && stripes == top.members.root.Entries
+	hasAllStripes := stripes == top.stripes.Len() && stripes == top.members.Len()
 	if !hasAllStripes || incomplete != top.incomplete.Len() || shards != top.shards.Len() {
 		return fmt.Errorf("the catalog lists more than the %d stripes of its placement groups", stripes)
 	}

@@ -63,7 +63,7 @@ func (c *SetClock) apply(s *State) (Result, error) {
 		if at.After(to) {
 			at = to
 		}
-		edit(&s.TableStore.dropped).Set(d.id, &droppedTable{d.withClock(to), at, d.by, d.replaced})
+		collections.Edit(&s.TableStore.dropped).Set(d.id, &droppedTable{d.withClock(to), at, d.by, d.replaced})
 	}
 
 	return Result{}, nil

@@ -110,7 +110,7 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	t.setSegments(live)
 	t.all = t.all.update(nil, tombstones)
 
-	edit(&s.Namespace.tables).Set(t.name, t.id)
+	collections.Edit(&s.Namespace.tables).Set(t.name, t.id)
 	if err := s.cloneSequences(t, before.Schema.ID); err != nil {
 		return Result{}, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
@@ -428,7 +429,7 @@ func (c *CommitSegments) commit(s *State, t tableState) (Result, error) {
 	}
 	s.Topology.addStripes(c.Stripes)
 	if c.Delete != nil {
-		s.TableStore.segments.Set(c.Delete.File.Segment, segmentRef{t.id, version})
+		collections.Edit(&s.TableStore.segments).Set(c.Delete.File.Segment, segmentRef{t.id, version})
 		t.leaveFormatVersion1()
 	}
 	if c.Lease != "" {
@@ -436,7 +437,7 @@ func (c *CommitSegments) commit(s *State, t tableState) (Result, error) {
 	}
 	for _, id := range c.Remove {
 		if !s.TableStore.isLiveIn(id, t.id) {
-			edit(&s.Vaults.wanted).Delete(id)
+			collections.Edit(&s.Vaults.wanted).Delete(id)
 		}
 	}
 	added := s.TableStore.addSegments(&t, c.newSegments(version), version)
@@ -486,10 +487,11 @@ func (c *CommitSegments) commit(s *State, t tableState) (Result, error) {
 	if failpoint.On(failpoint.CommitAnyEpoch) && !open {
 		return r, nil
 	}
-	txns := e.txns.Edit()
+	txns := e.txns
+	collections.Edit(&txns)
 	txns.Put(c.Txn, commitOutcome{index: s.index, table: t.id, version: version})
 	txns.Trim(tuning.Window(txnWindow), func(commitOutcome) bool { return false })
-	edit(&s.Epochs.open).Set(c.Epoch, &epochState{e.node, txns})
+	collections.Edit(&s.Epochs.open).Set(c.Epoch, &epochState{e.node, txns})
 	return r, nil
 }
 
@@ -520,7 +522,7 @@ func (ts *TableStore) addSegments(t *tableState, segments []Segment, version Ver
 		added[i] = &seg
 		ids[i] = seg.ID
 	}
-	ts.segments.SetAll(ids, segmentRef{t.id, version})
+	collections.Edit(&ts.segments).SetAll(ids, segmentRef{t.id, version})
 	slices.SortFunc(added, func(a, b *Segment) int { return cmp.Compare(a.ID, b.ID) })
 	t.all = t.all.update(nil, added)
 	t.live = t.live.update(nil, added)
@@ -531,7 +533,7 @@ func (ts *TableStore) addSegments(t *tableState, segments []Segment, version Ver
 // oldest records.
 func (t *tableState) rememberCommit(c *CommitSegments, version Version, at time.Time) {
 	if len(c.Producers) > 0 {
-		t.producers = t.producers.Edit()
+		collections.Edit(&t.producers)
 		for _, b := range c.Producers {
 			last, known := t.producers.Get(b.Producer)
 			if !known || b.Seq > last.seq {
@@ -552,7 +554,7 @@ func (t *tableState) rememberCommit(c *CommitSegments, version Version, at time.
 	}
 
 	if c.Key != "" {
-		t.keys = t.keys.Edit()
+		collections.Edit(&t.keys)
 		t.keys.Put(c.Key, Keyed{Version: version, Content: c.Content})
 		t.trimKeys()
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
@@ -83,7 +84,7 @@ func (s *State) syncCompanions(before *State, changed []TableID) error {
 	sync := companionSync{State: s, before: before}
 	for _, c := range changes { // all names are freed first, so that two parents can swap their names
 		for _, companion := range s.TableStore.companionsOf(c.id) {
-			edit(&s.Namespace.tables).Delete(companion.name)
+			collections.Edit(&s.Namespace.tables).Delete(companion.name)
 		}
 	}
 	for _, c := range changes {
@@ -129,11 +130,11 @@ func (s companionSync) attach(id TableID, kind *tablekind.Traits) error {
 		s.TableStore.lastID++
 		want.id = s.TableStore.lastID
 		s.TableStore.set(s.beginCompanion(*parent, want))
-		edit(&s.Namespace.tables).Set(want.name, want.id)
+		collections.Edit(&s.Namespace.tables).Set(want.name, want.id)
 		s.commitTo(want, Commit{Operation: "create", SchemaID: 1})
 		return nil
 	}
-	edit(&s.Namespace.tables).Set(want.name, old.id)
+	collections.Edit(&s.Namespace.tables).Set(want.name, old.id)
 	if old.kind == wire.KindFeed {
 		old, err = s.replaySchemas(parent, s.skipFormerOffsets(parent, old))
 		if err != nil {
@@ -184,7 +185,7 @@ func (s companionSync) find(parent *tableState, kind wire.TableKind) *tableState
 }
 
 func (s companionSync) undrop(d *droppedTable) *tableState {
-	edit(&s.TableStore.dropped).Delete(d.id)
+	collections.Edit(&s.TableStore.dropped).Delete(d.id)
 	s.TableStore.set(d.tableState)
 	return d.tableState
 }

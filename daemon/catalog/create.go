@@ -156,7 +156,7 @@ func (s *State) createAs(c wire.CreateTable, id TableID, replaced *tableState) (
 		t.rules = rights.Inheritance{}.ApplyTo(t.rules) // it has no rows of its former sources
 	}
 
-	edit(&s.Namespace.tables).Set(t.name, t.id)
+	collections.Edit(&s.Namespace.tables).Set(t.name, t.id)
 	if err := s.syncSequences(t, t.schemas[1]); err != nil {
 		return Result{}, err
 	}

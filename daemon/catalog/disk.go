@@ -9,6 +9,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/tiering/disktier"
 )
@@ -68,7 +69,7 @@ func (c *RemoveDisk) apply(s *State) (Result, error) {
 			c.Disk, fault.Count(len(groups), "placement group")).
 			WithHint("tarn disk drain %s", c.Disk)
 	}
-	edit(&s.Topology.disks).Delete(c.Disk)
+	collections.Edit(&s.Topology.disks).Delete(c.Disk)
 	return Result{}, nil
 }
 
@@ -152,7 +153,7 @@ func (c *DescribeDisk) apply(s *State) (Result, error) {
 	if c.Cost != nil {
 		next.Cost = *c.Cost
 	}
-	edit(&s.Topology.disks).Set(d.ID, &next)
+	collections.Edit(&s.Topology.disks).Set(d.ID, &next)
 	return Result{}, nil
 }
 
@@ -212,7 +213,7 @@ func (top *Topology) attachDisk(now time.Time, node string, facts DiskFacts) {
 		next.Reason = OperatorSaid
 	}
 
-	edit(&top.disks).Set(next.ID, &next)
+	collections.Edit(&top.disks).Set(next.ID, &next)
 	if d.State == DiskLost { // its slots have moved to other disks
 		top.readmitIncomplete()
 		return
@@ -230,7 +231,7 @@ func (top *Topology) setDisk(now time.Time, d *Disk, state DiskState, reason str
 	}
 	next.State = state
 	next.Reason = reason
-	edit(&top.disks).Set(next.ID, &next)
+	collections.Edit(&top.disks).Set(next.ID, &next)
 }
 
 func noSuchDisk(id string) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/internal/tuning"
@@ -75,7 +76,7 @@ func (c *DropTable) apply(s *State) (Result, error) {
 		t.namedVersions = nil
 	}
 
-	edit(&s.Namespace.tables).Delete(t.name)
+	collections.Edit(&s.Namespace.tables).Delete(t.name)
 	isFailedLoad := c.IfVersion != 0 && !t.hasRows()
 	purge := isFailedLoad || t.traits().IsPurgedAtDrop
 	return Result{Version: t.newest.Version}, s.drop(t, c.replaced, purge)
@@ -94,7 +95,7 @@ func (s *State) drop(t *tableState, replaced, purge bool) error {
 	s.releaseSequences(t)
 	s.TableStore.passNamesToClones(t)
 	s.TableStore.retireFeed(t)
-	edit(&s.TableStore.tables).Delete(t.id)
+	collections.Edit(&s.TableStore.tables).Delete(t.id)
 	s.TableStore.updateTableSets(t, false /* exists */)
 	s.TableStore.changes.add(t.id, true /* changesAccess */)
 	if purge {
@@ -108,7 +109,7 @@ func (s *State) drop(t *tableState, replaced, purge bool) error {
 		t = new(*t)
 		t.predecessors = nil
 	}
-	edit(&s.TableStore.dropped).Set(t.id, &droppedTable{t, s.time, audit.Names(s.by), replaced})
+	collections.Edit(&s.TableStore.dropped).Set(t.id, &droppedTable{t, s.time, audit.Names(s.by), replaced})
 	s.limitDropped(t.name)
 	return nil
 }
@@ -177,7 +178,7 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 	t.name = cmp.Or(c.As, t.name)
 	t.webhooks = nil
 	t.layouts = nil
-	edit(&t.positions).Delete(wire.SyncLock) // it has missed changes of its source
+	collections.Edit(&t.positions).Delete(wire.SyncLock) // it has missed changes of its source
 	if parent := t.traits().ParentName(t.name); parent != t.name {
 		return Result{}, fault.Errorf(fault.InvalidArgument,
 			"table %q is restored together with table %q, or under another name", t.name, parent).
@@ -212,11 +213,11 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 	}
 
 	t.endPeriod(d.at)
-	edit(&s.TableStore.dropped).Delete(t.id)
+	collections.Edit(&s.TableStore.dropped).Delete(t.id)
 	if err := s.Namespace.checkFree(t.name); err != nil {
 		return Result{}, err
 	}
-	edit(&s.Namespace.tables).Set(t.name, t.id)
+	collections.Edit(&s.Namespace.tables).Set(t.name, t.id)
 	if err := s.undropSequences(&t); err != nil {
 		return Result{}, err
 	}

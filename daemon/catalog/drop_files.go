@@ -1,5 +1,7 @@
 package catalog
 
+import "github.com/tarnlake/tarn/daemon/catalog/collections"
+
 // purgeStep is the number of segment entries that one command purges of a table. A larger table waits in
 // TableStore.purging, where users cannot see it, and ExpireVersions continues. That bounds the memory of a command, and
 // the garbage list.
@@ -7,7 +9,7 @@ var purgeStep = 4 * WindowSize
 
 // purge deletes a dropped table: its segments become garbage.
 func (s *State) purge(d *droppedTable) {
-	edit(&s.TableStore.dropped).Delete(d.id)
+	collections.Edit(&s.TableStore.dropped).Delete(d.id)
 	s.purgeSequences(d.id)
 	s.purgeEntries(d.tableState)
 }
@@ -27,9 +29,9 @@ func (s *State) purgeEntries(t *tableState) {
 	rest.all = t.all.update(gone, nil)
 	s.discard(t.id, unreferencedFiles(gone, rest.sharingFiles(gone)), false /* replaced */)
 	if rest.hasRows() {
-		edit(&s.TableStore.purging).Set(t.id, rest.publish())
+		collections.Edit(&s.TableStore.purging).Set(t.id, rest.publish())
 	} else {
-		edit(&s.TableStore.purging).Delete(t.id)
+		collections.Edit(&s.TableStore.purging).Delete(t.id)
 	}
 }
 

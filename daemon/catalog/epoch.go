@@ -36,7 +36,7 @@ func (c *OpenEpoch) apply(s *State) (Result, error) {
 	}
 	s.Epochs.close(c.Node)
 	s.Epochs.last++
-	edit(&s.Epochs.open).Set(s.Epochs.last, &epochState{c.Node, collections.NewWindow[commitOutcome]()})
+	collections.Edit(&s.Epochs.open).Set(s.Epochs.last, &epochState{c.Node, collections.NewWindow[commitOutcome]()})
 	return Result{Epoch: s.Epochs.last}, nil
 }
 
@@ -75,7 +75,7 @@ func (es *Epochs) Of(node string) Epoch {
 // close ends a node's current incarnation (epoch), so that its files can no longer be committed.
 func (es *Epochs) close(node string) {
 	for e := es.Of(node); e != 0; e = es.Of(node) {
-		edit(&es.open).Delete(e)
+		collections.Edit(&es.open).Delete(e)
 	}
 }
 

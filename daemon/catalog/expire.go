@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
 func init() { register(&ExpireVersions{}, &ExpireEarly{}) }
@@ -193,7 +194,7 @@ func (s *State) expire(kept *versionSelection, inUse []TableVersion) {
 	t.namedVersions = t.lastingNames(s.ExpiryTime())
 	t.markLostPositions()
 	s.dropUnreferenced(&t, kept.dropsInherited)
-	t.keys = t.keys.Edit()
+	collections.Edit(&t.keys)
 	t.trimKeys()
 	s.TableStore.set(t.publish())
 }

@@ -84,7 +84,7 @@ func (p Protocol) CheckWritable(value any) error {
 	if len(closed) == 0 {
 		return nil
 	}
-	g := closed.usedBy(reflect.ValueOf(value))
+	g := gateUsedBy(closed, reflect.ValueOf(value))
 	if g == nil {
 		return nil
 	}
@@ -103,19 +103,20 @@ func (all Gates) Of(name string) *FeatureGate {
 	return nil
 }
 
-// usedBy returns a gate whose feature a value uses, or nil. It follows the fields that encoding/json follows.
-func (all Gates) usedBy(v reflect.Value) *FeatureGate {
+// gateUsedBy returns a gate whose feature a value uses, or nil. It follows the fields that encoding/json follows.
+// As a method, it would make each importer compile the generic iterators of reflect.Value.
+func gateUsedBy(all Gates, v reflect.Value) *FeatureGate {
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
-		return all.usedBy(v.Elem())
+		return gateUsedBy(all, v.Elem())
 	case reflect.Struct:
-		return all.usedByStruct(v)
+		return gateUsedByStruct(all, v)
 	case reflect.Slice, reflect.Array, reflect.Map:
 		if v.Type().Elem().Kind() == reflect.Uint8 {
 			return nil
 		}
 		for _, item := range v.Seq2() {
-			if g := all.usedBy(item); g != nil {
+			if g := gateUsedBy(all, item); g != nil {
 				return g
 			}
 		}
@@ -123,7 +124,7 @@ func (all Gates) usedBy(v reflect.Value) *FeatureGate {
 	return nil
 }
 
-func (all Gates) usedByStruct(v reflect.Value) *FeatureGate {
+func gateUsedByStruct(all Gates, v reflect.Value) *FeatureGate {
 	typ := v.Type()
 	if g := all.Of(typ.String()); g != nil {
 		return g
@@ -137,7 +138,7 @@ func (all Gates) usedByStruct(v reflect.Value) *FeatureGate {
 		if g := all.Of(typ.String() + "." + field.Name); g != nil {
 			return g
 		}
-		if g := all.usedBy(v.Field(i)); g != nil {
+		if g := gateUsedBy(all, v.Field(i)); g != nil {
 			return g
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/internal/span"
 )
 
@@ -100,7 +101,7 @@ func (t *tableState) positionNumber(name string) int64 {
 // setPositionNumber sets a position of t, an unpublished copy.
 func (t *tableState) setPositionNumber(s *State, name string, n int64) {
 	p := wire.Position{Name: name, Value: strconv.FormatInt(n, 10), Moved: s.time}
-	edit(&t.positions).Set(name, storedPosition{Position: p, Index: s.index})
+	collections.Edit(&t.positions).Set(name, storedPosition{Position: p, Index: s.index})
 }
 
 func feedRetention(o wire.TableOptions) time.Duration {
@@ -206,7 +207,7 @@ func (s companionSync) beginFeed(source, feed *tableState) {
 	version := int64(source.newest.Version)
 	set := func(t *tableState, name string, value, retain int64) {
 		p := wire.Position{Name: name, Value: strconv.FormatInt(value, 10), Moved: s.time, Retain: retain}
-		edit(&t.positions).Set(name, storedPosition{Position: p, Index: s.index})
+		collections.Edit(&t.positions).Set(name, storedPosition{Position: p, Index: s.index})
 	}
 	set(source, feedPosition, version, version)
 	set(feed, feedSince, version, 0)

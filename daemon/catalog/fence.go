@@ -6,6 +6,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
@@ -111,7 +112,7 @@ func (c *Fence) mayBeForgotten(s *State, sent time.Time) bool {
 }
 
 func (s *State) addFence(id string) error {
-	fences := edit(&s.fences)
+	fences := collections.Edit(&s.fences)
 	if fences.Len() >= maxFences {
 		oldest := fences.Min()
 		if issued, _ := wire.TimeOfID(oldest); s.time.Sub(issued) < keepFences {

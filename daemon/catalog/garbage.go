@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
 func init() { register(&ForgetShards{}) }
@@ -45,7 +46,7 @@ func (top *Topology) release(id SegmentID, replaced bool) {
 	if old.live > 1 {
 		next := *old
 		next.live--
-		top.stripes.Set(at, &next)
+		collections.Edit(&top.stripes).Set(at, &next)
 		return
 	}
 
@@ -55,14 +56,14 @@ func (top *Topology) release(id SegmentID, replaced bool) {
 		st.gone = 0
 	})
 
-	top.members.remove(old)
+	collections.Edit(&top.members).Remove(uint32(old.Group), old.ID)
 	g.load.count(old, -1)
-	top.stripes.Delete(at)
+	collections.Edit(&top.stripes).Delete(at)
 	for i := range g.Slots {
 		top.finishMove(g, i)
 	}
 
-	edit(&top.garbage).Set(at, &garbageStripe{old.Stripe, old.usedSlots(g.Scheme), replaced})
+	collections.Edit(&top.garbage).Set(at, &garbageStripe{old.Stripe, old.usedSlots(g.Scheme), replaced})
 	top.forgetGarbage(at, top.lostSlots(g))
 }
 
@@ -85,12 +86,12 @@ func (top *Topology) forgetGarbage(id SegmentID, slots Slots) {
 	left := *d
 	left.slots &^= slots
 	if left.slots != 0 {
-		edit(&top.garbage).Set(id, &left)
+		collections.Edit(&top.garbage).Set(id, &left)
 		return
 	}
-	edit(&top.garbage).Delete(id)
+	collections.Edit(&top.garbage).Delete(id)
 	for _, m := range left.Data {
-		top.shards.Delete(m.Segment)
+		collections.Edit(&top.shards).Delete(m.Segment)
 	}
 }
 

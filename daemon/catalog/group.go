@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -39,7 +40,7 @@ func (c *SetGroup) apply(s *State) (Result, error) {
 		g = s.Topology.editGroup(c.ID)
 	} else {
 		g = &groupState{Group: Group{ID: c.ID, Tier: c.Tier}}
-		edit(&s.Topology.groups).Set(g.ID, g)
+		collections.Edit(&s.Topology.groups).Set(g.ID, g)
 	}
 
 	g.Tier = c.Tier
@@ -83,7 +84,7 @@ func (c *RemoveGroup) apply(s *State) (Result, error) {
 		return Result{}, fault.Errorf(fault.Conflict, "placement group %d cannot be removed: it still has stripes",
 			c.ID)
 	}
-	edit(&s.Topology.groups).Delete(c.ID)
+	collections.Edit(&s.Topology.groups).Delete(c.ID)
 	return Result{}, nil
 }
 
@@ -197,7 +198,7 @@ func (top *Topology) finishMove(g *groupState, i int) {
 
 // eachStripe applies change to every stripe of a placement group that has a shard at the position slot.
 func (top *Topology) eachStripe(g *groupState, slot int, change func(*stripeState)) {
-	for id := range top.members.stripesOf(g.ID, 0) {
+	for id := range top.members.From(uint32(g.ID), 0) {
 		if st, _ := top.stripes.Get(id); st.usedSlots(g.Scheme).Has(slot) {
 			top.changeStripe(g, st, change)
 		}

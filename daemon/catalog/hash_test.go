@@ -13,6 +13,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/statehash"
 	"github.com/tarnlake/tarn/test/kit"
@@ -48,10 +49,10 @@ type fieldLister struct {
 
 // contentOf returns the type of the items of a container that hashes them itself, or nil.
 func contentOf(t reflect.Type) reflect.Type {
-	switch name, _, _ := strings.Cut(t.String(), "["); name {
-	case "collections.Map", "collections.Window", "catalog.fileMap":
-		get, _ := t.MethodByName("Get")
+	if get, isMap := t.MethodByName("Get"); isMap && t.Implements(reflect.TypeFor[collections.Cloner]()) {
 		return get.Type.Out(0)
+	}
+	switch name, _, _ := strings.Cut(t.String(), "["); name {
 	case "collections.List":
 		view, _ := t.MethodByName("View")
 		return view.Type.Out(0)

@@ -93,7 +93,7 @@ func (s *State) Recovered(node, id string, at time.Time, seen Epoch) *State {
 		down.State = NodeDown
 		down.Reason = "the cluster was recovered without it"
 		down.Since = next.time
-		edit(&next.Topology.nodes).Set(down.ID, &down)
+		collections.Edit(&next.Topology.nodes).Set(down.ID, &down)
 	}
 
 	return &next

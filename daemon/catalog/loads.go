@@ -29,7 +29,7 @@ func (k Keyed) isIn(v Version) bool {
 // rollBackKeys records in t, a copy of the table, which loads a rollback undoes or brings back. version is the
 // rollback's own.
 func (t *tableState) rollBackKeys(to, version Version) {
-	t.keys = t.keys.Map(func(k Keyed) (Keyed, bool) {
+	collections.Edit(&t.keys).Update(func(k Keyed) (Keyed, bool) {
 		if k.isIn(to) == k.IsUndone() {
 			k.Rollbacks = append(slices.Clip(k.Rollbacks), version)
 		}
@@ -39,7 +39,11 @@ func (t *tableState) rollBackKeys(to, version Version) {
 
 // keysIn returns the idempotency keys of the loads that a table version includes.
 func (t *tableState) keysIn(v Version) collections.Window[Keyed] {
-	return t.keys.Map(func(k Keyed) (Keyed, bool) { return Keyed{Version: k.Version, Content: k.Content}, k.isIn(v) })
+	keys := t.keys
+	collections.Edit(&keys).Update(func(k Keyed) (Keyed, bool) {
+		return Keyed{Version: k.Version, Content: k.Content}, k.isIn(v)
+	})
+	return keys
 }
 
 // Loads has the records with which a table detects repeated loads and batches, oldest first. Its JSON is part of the
@@ -118,7 +122,7 @@ func (l Loads) check() error {
 // replaceLoads changes the records of t, a copy of the table. The new records refer to the version that copies their
 // rows.
 func (t *tableState) replaceLoads(forget, remember Loads, version Version) {
-	t.keys = t.keys.Edit()
+	collections.Edit(&t.keys)
 	for _, k := range forget.Keys {
 		t.keys.Delete(k.Key)
 	}
@@ -126,7 +130,7 @@ func (t *tableState) replaceLoads(forget, remember Loads, version Version) {
 		t.keys.Put(k.Key, Keyed{Version: version, Content: k.Content})
 	}
 
-	t.producers = t.producers.Edit()
+	collections.Edit(&t.producers)
 	for _, b := range forget.Producers {
 		t.producers.Delete(b.Producer)
 	}

@@ -184,7 +184,7 @@ func (top *Topology) StripeCount() int { return top.stripes.Len() }
 
 // Stripes calls f for every stripe of a placement group, ordered by id and starting at from, until f returns false.
 func (top *Topology) Stripes(id GroupID, from SegmentID, f func(Location) bool) {
-	for id := range top.members.stripesOf(id, from) {
+	for id := range top.members.From(uint32(id), from) {
 		if st, _ := top.stripes.Get(id); !f(top.location(st, 0)) {
 			return
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/internal/span"
 )
 
@@ -49,7 +50,7 @@ func (c *SetMaintenance) apply(s *State) (Result, error) {
 	if c.For > 0 {
 		next.MaintenanceUntil = s.time.Add(c.For)
 	}
-	edit(&s.Topology.nodes).Set(n.ID, &next)
+	collections.Edit(&s.Topology.nodes).Set(n.ID, &next)
 	return Result{}, nil
 }
 

@@ -194,7 +194,7 @@ func (ns *Namespace) renameTable(t *tableState, to string) (string, error) {
 	if err := ns.checkFree(to); err != nil {
 		return "", err
 	}
-	names := edit(&ns.tables)
+	names := collections.Edit(&ns.tables)
 	names.Delete(t.name)
 	names.Set(to, t.id)
 	detail := fmt.Sprintf("rename table %s to %s", t.name, to)

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
 func init() { register(&RegisterNode{}, &SetNodeState{}, &RemoveNode{}) }
@@ -60,7 +61,7 @@ func (c *RegisterNode) apply(s *State) (Result, error) {
 		}
 	}
 
-	edit(&s.Topology.nodes).Set(n.ID, n)
+	collections.Edit(&s.Topology.nodes).Set(n.ID, n)
 	if i := slices.Index(s.Topology.removedNodes, n.ID); i >= 0 { // a new join token or a recovery has admitted it
 		s.Topology.removedNodes = slices.Concat(s.Topology.removedNodes[:i], s.Topology.removedNodes[i+1:])
 	}
@@ -150,7 +151,7 @@ func (c *SetNodeState) apply(s *State) (Result, error) {
 	next.State = c.State
 	next.Reason = c.Reason
 	next.Since = s.time
-	edit(&s.Topology.nodes).Set(n.ID, &next)
+	collections.Edit(&s.Topology.nodes).Set(n.ID, &next)
 	if c.State == NodeLost {
 		s.Epochs.close(n.ID)
 		s.Topology.evictNode(s.time, n.ID)
@@ -180,7 +181,7 @@ func (c *RemoveNode) apply(s *State) (Result, error) {
 			WithHint("tarn node drain %s", n.Name)
 	}
 	s.Epochs.close(c.Node)
-	edit(&s.Topology.nodes).Delete(c.Node)
+	collections.Edit(&s.Topology.nodes).Delete(c.Node)
 	s.Topology.removedNodes = append(slices.Clip(s.Topology.removedNodes), c.Node)
 	return Result{}, nil
 }

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -219,6 +220,6 @@ func (s *State) editTables(change func(*tableState)) {
 		d := *old
 		d.tableState = new(*old.tableState)
 		change(d.tableState)
-		edit(&s.TableStore.dropped).Set(d.id, &d)
+		collections.Edit(&s.TableStore.dropped).Set(d.id, &d)
 	}
 }

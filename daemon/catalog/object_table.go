@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -257,7 +258,7 @@ func revokeOnDroppedTables(s *State, role string) {
 		if rules := rights.WithoutRole(d.rules, role); rules != d.rules {
 			next := *d
 			next.tableState = d.withRules(rules)
-			edit(&s.TableStore.dropped).Set(d.id, &next)
+			collections.Edit(&s.TableStore.dropped).Set(d.id, &next)
 		}
 	}
 }

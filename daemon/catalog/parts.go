@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
 func init() { register(&CommandPart{}) }
@@ -29,7 +30,7 @@ func (*CommandPart) kind() changeKind { return changeKind{"command_part", onFoll
 func (*CommandPart) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *CommandPart) apply(s *State) (Result, error) {
-	all := edit(&s.parts)
+	all := collections.Edit(&s.parts)
 	p, known := all.Get(c.Of)
 	if !known {
 		p.since = s.time
@@ -86,7 +87,7 @@ type partialCommand struct {
 func (s *State) forgetParts() {
 	for _, id := range s.parts.Keys() {
 		if p, _ := s.parts.Get(id); s.time.Sub(p.since) > keepParts {
-			edit(&s.parts).Delete(id)
+			collections.Edit(&s.parts).Delete(id)
 		}
 	}
 }

@@ -59,7 +59,7 @@ func IsOwnPosition(name string) bool { return strings.HasPrefix(name, "$") }
 func (t *tableState) dropPositions(prefix string) {
 	for _, name := range t.positions.Keys() {
 		if strings.HasPrefix(name, prefix) {
-			edit(&t.positions).Delete(name)
+			collections.Edit(&t.positions).Delete(name)
 		}
 	}
 }
@@ -132,7 +132,7 @@ func (c *MovePosition) applyTo(s *State, t *tableState) error {
 
 	if c.To != "" {
 		moved := wire.Position{Name: c.Name, Value: c.To, Moved: s.time, Retain: int64(c.Retain)}
-		edit(&t.positions).Set(c.Name, storedPosition{Position: moved, Index: s.index})
+		collections.Edit(&t.positions).Set(c.Name, storedPosition{Position: moved, Index: s.index})
 		return nil
 	}
 
@@ -142,7 +142,7 @@ func (c *MovePosition) applyTo(s *State, t *tableState) error {
 			WithState(fault.DependentObjects).
 			WithHint("DROP COPY JOB")
 	}
-	edit(&t.positions).Delete(c.Name)
+	collections.Edit(&t.positions).Delete(c.Name)
 	return nil
 }
 
@@ -241,7 +241,7 @@ func (t *tableState) markLostPositions() {
 	for _, p := range t.positions.Scan {
 		if !p.Lost && p.Retain != 0 && !t.keepsAllFrom(Version(p.Retain)) {
 			p.Lost = true
-			edit(&t.positions).Set(p.Name, p)
+			collections.Edit(&t.positions).Set(p.Name, p)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -48,7 +49,7 @@ func (c *AlterSchema) apply(s *State) (Result, error) {
 	if err := checkProperties(e.properties); err != nil {
 		return Result{}, err
 	}
-	edit(&s.Namespace.schemas).Set(c.Name, e)
+	collections.Edit(&s.Namespace.schemas).Set(c.Name, e)
 	return Result{}, nil
 }
 

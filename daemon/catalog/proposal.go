@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
@@ -51,7 +52,7 @@ func (s *State) admitProposal(p Proposal) error {
 		return ErrAgain
 	}
 
-	s.Proposals = s.Proposals.Edit()
+	collections.Edit(&s.Proposals)
 	s.Proposals.Put(p.ID, s.index)
 	return nil
 }
@@ -60,7 +61,7 @@ func (s *State) admitProposal(p Proposal) error {
 func (s *State) forgetProposals() {
 	inWindow := func(at uint64) bool { return s.index-at < ProposalWindow }
 	if at, ok := s.Proposals.Oldest(); ok && !inWindow(at) {
-		s.Proposals = s.Proposals.Edit()
+		collections.Edit(&s.Proposals)
 		s.Proposals.Trim(0, inWindow)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
 // A purge must find the copies of a table's rows, and must not touch an unrelated table that has taken a name. So the
@@ -96,7 +97,7 @@ func (ts *TableStore) passNamesToClones(source *tableState) {
 		if slices.Contains(d.sources, source.id) {
 			next := *d.tableState
 			next.noteSourceNames(source)
-			edit(&ts.dropped).Set(d.id, &droppedTable{next.publish(), d.at, d.by, d.replaced})
+			collections.Edit(&ts.dropped).Set(d.id, &droppedTable{next.publish(), d.at, d.by, d.replaced})
 		}
 	}
 }

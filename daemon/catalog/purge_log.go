@@ -3,6 +3,7 @@ package catalog
 import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
 func init() { register(&SetLogErasure{}) }
@@ -31,7 +32,7 @@ func (c *SetLogErasure) apply(s *State) (Result, error) {
 	}
 	next := *n
 	next.ErasesLog = c.IsRunning
-	edit(&s.Topology.nodes).Set(n.ID, &next)
+	collections.Edit(&s.Topology.nodes).Set(n.ID, &next)
 	return Result{}, nil
 }
 

@@ -218,7 +218,7 @@ func storePurged(s *State, p *Purge, t *tableState, commits []Commit) {
 	if d, isDropped := s.TableStore.dropped.Get(t.id); isDropped {
 		next := *d
 		next.tableState = t.publish()
-		edit(&s.TableStore.dropped).Set(t.id, &next)
+		collections.Edit(&s.TableStore.dropped).Set(t.id, &next)
 		return
 	}
 	s.commitTo(t, Commit{Operation: OperationPurge, Detail: fmt.Sprint("purge ", p.ID), SchemaID: t.newest.Schema.ID})

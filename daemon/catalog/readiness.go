@@ -1,6 +1,9 @@
 package catalog
 
-import "github.com/tarnlake/tarn/daemon/catalog/audit"
+import (
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
+)
 
 func init() { register(&SetReadiness{}) }
 
@@ -73,5 +76,5 @@ func (c *SetReadiness) apply(s *State) (Result, error) {
 func (top *Topology) setUnready(n *Node, why Unreadiness) {
 	next := *n
 	next.Unready = why
-	edit(&top.nodes).Set(n.ID, &next)
+	collections.Edit(&top.nodes).Set(n.ID, &next)
 }

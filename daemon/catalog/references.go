@@ -1,6 +1,10 @@
 package catalog
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
+)
 
 // After a clone, segments and deletion files belong to several tables. A file stays while any table has an entry for
 // it, including a table that can be undropped. For example, orders was cloned to trial, and a merge in trial replaced
@@ -22,9 +26,9 @@ func (ts *TableStore) refer(id SegmentID, table TableID, added Version) {
 	if !known {
 		all = slices.Insert(slices.Clone(all), at, table)
 	}
-	ts.segments.Set(id, segmentRef{all[0], added})
+	collections.Edit(&ts.segments).Set(id, segmentRef{all[0], added})
 	if len(all) > 1 {
-		ts.shared.Set(id, all)
+		collections.Edit(&ts.shared).Set(id, all)
 	}
 }
 
@@ -66,8 +70,8 @@ func (s *State) discard(table TableID, ids []SegmentID, replaced bool) {
 // unrefer removes a table's references to files, and returns the files that have no other references.
 func (s *State) unrefer(table TableID, ids []SegmentID) (unused []SegmentID) {
 	s.TableStore.unspilled += len(ids)
-	refs := &s.TableStore.segments
-	shared := &s.TableStore.shared
+	refs := collections.Edit(&s.TableStore.segments)
+	shared := collections.Edit(&s.TableStore.shared)
 	for _, id := range ids {
 		left := slices.DeleteFunc(slices.Clone(s.TableStore.tablesOf(id)), func(t TableID) bool { return t == table })
 		if len(left) > 1 {

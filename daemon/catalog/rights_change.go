@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
@@ -262,7 +263,7 @@ func editedRules(e *rights.Editor, change func(*rights.Editor) error) (*wire.Rul
 func (s *State) setViewRules(v *wire.View, rules *wire.Rules) {
 	next := *v
 	next.Rules = rules
-	edit(&s.Namespace.views).Set(v.Name, &next)
+	collections.Edit(&s.Namespace.views).Set(v.Name, &next)
 }
 
 // withRules returns a published copy of t with other rules.
@@ -283,7 +284,7 @@ func (s *State) editSchemaRules(who rights.Subject, name string, change func(*ri
 	}
 	s.editRights().SetSchema(name, rules)
 	if _, created := s.Namespace.schemas.Get(name); !created && name != wire.Public {
-		edit(&s.Namespace.schemas).Set(name, schemaEntry{})
+		collections.Edit(&s.Namespace.schemas).Set(name, schemaEntry{})
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -66,7 +67,7 @@ func (c *CreateSchema) apply(s *State) (Result, error) {
 	if wire.IsTemporary(c.Name) && len(s.by) == 1 {
 		token = s.by[0].Token()
 	}
-	edit(&s.Namespace.schemas).Set(c.Name, schemaEntry{token: token})
+	collections.Edit(&s.Namespace.schemas).Set(c.Name, schemaEntry{token: token})
 	return Result{}, nil
 }
 
@@ -99,8 +100,8 @@ func (c *CreateSchema) beginRename(s *State) error {
 	}
 
 	entry, _ := s.Namespace.schemas.Get(old)
-	edit(&s.Namespace.schemas).Set(c.Name, entry)
-	edit(&s.Namespace.schemas).Set(old, entry) // it must exist until it is dropped with its rules
+	collections.Edit(&s.Namespace.schemas).Set(c.Name, entry)
+	collections.Edit(&s.Namespace.schemas).Set(old, entry) // it must exist until it is dropped with its rules
 	if s.Rights.Mentions(old) || s.Rights.Mentions(c.Name) {
 		s.editRights().CopySchema(old, c.Name)
 	}
@@ -189,7 +190,7 @@ func (c *DropSchema) apply(s *State) (Result, error) {
 			WithHint("tarn table list")
 	}
 
-	edit(&s.Namespace.schemas).Delete(c.Name)
+	collections.Edit(&s.Namespace.schemas).Delete(c.Name)
 	if s.Rights.Mentions(c.Name) {
 		s.editRights().DropSchema(c.Name)
 	}
@@ -305,7 +306,7 @@ func restoreSchemas(r *restoration, all []decodedObject[savedSchema]) error {
 		if err := checkProperties(o.value.Properties); err != nil {
 			return err
 		}
-		edit(&r.Namespace.schemas).Set(o.Name, schemaEntry{properties: o.value.Properties})
+		collections.Edit(&r.Namespace.schemas).Set(o.Name, schemaEntry{properties: o.value.Properties})
 	}
 	if !r.IsOwn {
 		r.Rights.Add(&rights.State{Schemas: rules})

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -86,7 +87,7 @@ var ErrSequenceDropped = fault.Errorf(fault.InvalidArgument, "the sequence was d
 
 // storeSequence stores a copy of q, and returns it for further changes. It leaves the names as they are.
 func (s *State) storeSequence(q Sequence) *Sequence {
-	edit(&s.sequences).Set(q.ID, &q)
+	collections.Edit(&s.sequences).Set(q.ID, &q)
 	return &q
 }
 
@@ -100,7 +101,7 @@ func (s *State) nameSequence(q *Sequence, name string) error {
 	}
 	s.freeSequenceName(q)
 	q.Name = name
-	edit(&s.Namespace.sequences).Set(name, q.ID)
+	collections.Edit(&s.Namespace.sequences).Set(name, q.ID)
 	return nil
 }
 
@@ -111,13 +112,13 @@ func (s *State) hasSequenceName(q *Sequence) bool {
 
 func (s *State) freeSequenceName(q *Sequence) {
 	if s.hasSequenceName(q) {
-		edit(&s.Namespace.sequences).Delete(q.Name)
+		collections.Edit(&s.Namespace.sequences).Delete(q.Name)
 	}
 }
 
 func (s *State) removeSequence(q *Sequence) {
 	s.freeSequenceName(q)
-	edit(&s.sequences).Delete(q.ID)
+	collections.Edit(&s.sequences).Delete(q.ID)
 }
 
 // addSequence stores a new sequence of the caller, without a name, and returns it for further changes.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
 func init() { register(&PlaceShards{}, &MissShards{}, &QuarantineShard{}, &ReadmitShards{}) }
@@ -99,7 +100,7 @@ func (c *QuarantineShard) apply(s *State) (Result, error) {
 	isSameSlot := func(q Quarantined) bool { return q.Slot == c.Slot }
 	next.quarantined = slices.DeleteFunc(slices.Clone(st.quarantined), isSameSlot)
 	next.quarantined = append(next.quarantined, Quarantined{Slot: c.Slot, Reason: reason, Since: s.time})
-	s.Topology.stripes.Set(next.ID, &next)
+	collections.Edit(&s.Topology.stripes).Set(next.ID, &next)
 	return Result{}, nil
 }
 
@@ -132,7 +133,7 @@ func (top *Topology) shardAt(m ShardAt) (*stripeState, *groupState) {
 // readmit is endQuarantine for the stripes of a placement group.
 func (top *Topology) readmit(g *groupState) {
 	if slices.Max(g.load.Missing) > 0 {
-		top.endQuarantine(top.members.stripesOf(g.ID, 0))
+		top.endQuarantine(top.members.From(uint32(g.ID), 0))
 	}
 }
 
@@ -142,7 +143,7 @@ func (top *Topology) endQuarantine(stripes iter.Seq[SegmentID]) {
 		if st, _ := top.stripes.Get(id); len(st.quarantined) > 0 {
 			next := *st
 			next.quarantined = nil
-			top.stripes.Set(id, &next)
+			collections.Edit(&top.stripes).Set(id, &next)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package catalog
 import (
 	"slices"
 
-	"github.com/tarnlake/tarn/daemon/catalog/btree"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/internal/tuning"
@@ -22,10 +21,10 @@ func (s *State) Manifests() manifest.Set { return s.manifests }
 //
 // It is deterministic like Apply, and has the same rule for concurrent use. Replicas that call it after each command
 // get equal manifests, if their builds are equal. No hashed state may depend on that.
-func (s *State) Spill(store *manifest.Store, limit int) *State {
+func (s *State) Spill(store manifest.Keeper, limit int) *State {
 	changed := s.TableStore.unspilled
-	for _, root := range s.fileMaps() {
-		changed += (*root).Unspilled()
+	for _, tree := range s.fileMaps() {
+		changed += tree.Unspilled()
 	}
 	purged := s.purgedManifests()
 	isBehindPurge := s.manifests.Listing().First < purged // its proposer had fewer manifests to rewrite
@@ -44,36 +43,35 @@ func (s *State) Spill(store *manifest.Store, limit int) *State {
 	w.CleanBefore(purged)
 	next := *s
 	next.cleansManifests = false
-	for _, root := range next.fileMaps() {
-		*root = (*root).Spill(w)
-	}
+	collections.Edit(&next.Topology.stripes).Spill(w)
+	collections.Edit(&next.Topology.shards).Spill(w)
+	collections.Edit(&next.Topology.members).Spill(w)
+	collections.Edit(&next.TableStore.segments).Spill(w)
+	collections.Edit(&next.TableStore.shared).Spill(w)
+	collections.Edit(&next.Vaults.copies).Spill(w)
 	next.TableStore.spill(w)
 	next.manifests = w.Finish(next.pages()...)
 	return &next
 }
 
-func (s *State) fileMaps() [6]**fileNode {
+// fileMaps returns the trees with an entry for each file. Their order is part of the disk format.
+func (s *State) fileMaps() [6]fileTree {
 	top := &s.Topology
-	return [...]**fileNode{
-		&top.stripes.root,
-		&top.shards.root,
-		&top.members.root,
-		&s.TableStore.segments.root,
-		&s.TableStore.shared.root,
-		&s.Vaults.copies.root,
+	return [...]fileTree{
+		top.stripes, top.shards, top.members, s.TableStore.segments, s.TableStore.shared, s.Vaults.copies,
 	}
 }
 
 func (s *State) codeFileMaps(c *manifest.Codec) {
-	for _, root := range s.fileMaps() {
-		btree.Code(c, (*root).Layout, root)
+	for _, tree := range s.fileMaps() {
+		tree.Code(c)
 	}
 }
 
 // pages returns the references to the highest subtrees that are in manifests.
 func (s *State) pages() (refs []*manifest.Ref) {
-	for _, root := range s.fileMaps() {
-		refs = (*root).AppendPages(refs)
+	for _, tree := range s.fileMaps() {
+		refs = tree.AppendPages(refs)
 	}
 	for t := range s.TableStore.referrers {
 		for tree := range t.trees {
@@ -89,20 +87,20 @@ func (ts *TableStore) spill(w *manifest.Writer) {
 	for _, tables := range []*collections.Map[TableID, *tableState]{&ts.tables, &ts.purging} {
 		for _, t := range (*tables).Values() {
 			if next := t.spilled(w); next != t {
-				edit(tables).Set(t.id, next)
+				collections.Edit(tables).Set(t.id, next)
 			}
 		}
 	}
 	for _, t := range ts.staged.Values() {
 		if next := t.spilled(w); next != t.tableState {
-			edit(&ts.staged).Set(t.id, &stagedTable{next, t.staging})
+			collections.Edit(&ts.staged).Set(t.id, &stagedTable{next, t.staging})
 		}
 	}
 	for _, d := range ts.dropped.Values() {
 		next := *d
 		next.tableState = d.spilled(w)
 		if next.tableState != d.tableState {
-			edit(&ts.dropped).Set(d.id, &next)
+			collections.Edit(&ts.dropped).Set(d.id, &next)
 		}
 	}
 }

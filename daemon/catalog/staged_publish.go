@@ -69,9 +69,9 @@ func (p publication) apply(s *State) (Result, error) {
 		t.leaveFormatVersion1()
 	}
 
-	edit(&s.TableStore.staged).Delete(t.id)
-	edit(&s.TableStore.dropped).Delete(t.id)
-	edit(&s.Namespace.tables).Set(t.name, t.id)
+	collections.Edit(&s.TableStore.staged).Delete(t.id)
+	collections.Edit(&s.TableStore.dropped).Delete(t.id)
+	collections.Edit(&s.Namespace.tables).Set(t.name, t.id)
 	s.TableStore.set(t.publish())
 	return Result{Table: t.newest, Version: t.newest.Version}, nil
 }

@@ -233,7 +233,7 @@ func (ts *TableStore) begin(t *stagedTable) {
 // setStaged stores a staged table, which is immutable from then on.
 func (ts *TableStore) setStaged(t *stagedTable) {
 	nodes := t.publish().unspilledNodes()
-	if old, ok := edit(&ts.staged).Set(t.id, t); ok {
+	if old, ok := collections.Edit(&ts.staged).Set(t.id, t); ok {
 		nodes -= old.unspilledNodes()
 	}
 	ts.unspilled += max(0, nodes)
@@ -246,7 +246,7 @@ func (s *State) unstage(id TableID, unchanged *State) {
 	if !isStaged {
 		return
 	}
-	edit(&s.TableStore.staged).Delete(id)
+	collections.Edit(&s.TableStore.staged).Delete(id)
 	s.TableStore.editRestore(t.Restore).Revision++
 	if t.Base == 0 {
 		s.discardStaged(t.tableState)
@@ -271,7 +271,7 @@ func (s *State) discardStaged(t *tableState) {
 		s.purgeEntries(t)
 		return
 	}
-	edit(&s.TableStore.purging).Set(t.id, t)
+	collections.Edit(&s.TableStore.purging).Set(t.id, t)
 }
 
 // unstageOutdated drops the staged tables whose bases a command has changed.

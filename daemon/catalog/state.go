@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"strconv"
 	"strings"
 	"time"
@@ -241,11 +240,4 @@ func (s *State) Snapshot(name string, at expr.At) (*Snapshot, error) {
 		return t.snapshotAt(c).recordedWith(at.Schema, t.newest.Schema)
 	}
 	return t.snapshotAt(c), nil
-}
-
-// edit replaces *m with a copy-on-write clone and returns it. The clone may be changed until readers can see the new
-// catalog state.
-func edit[K cmp.Ordered, V any](m *collections.Map[K, V]) collections.Map[K, V] {
-	*m = (*m).Clone()
-	return *m
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
 
@@ -47,7 +48,7 @@ func (s *State) rememberStatement(id string, r Result) {
 		done.Table = r.Table.ID
 	}
 
-	s.statements = s.statements.Edit()
+	collections.Edit(&s.statements)
 	s.statements.Put(id, done)
 	s.statements.Trim(tuning.Window(statementWindow), func(oldest statementOutcome) bool {
 		if s.statementsEvictedAt.Before(oldest.Time) {

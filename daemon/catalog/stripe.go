@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
@@ -174,7 +175,7 @@ func (top *Topology) addStripes(stripes []NewStripe) {
 		g := top.editGroup(ns.Group)
 		st := &stripeState{Stripe: ns.Stripe, live: len(ns.Data)}
 		g.load.count(st, 1)
-		top.members.add(st)
+		collections.Edit(&top.members).Add(uint32(st.Group), st.ID)
 		top.changeStripe(g, st, func(st *stripeState) {
 			for i, slot := range g.Slots {
 				if !st.usedSlots(g.Scheme).Has(i) {
@@ -193,7 +194,7 @@ func (top *Topology) addStripes(stripes []NewStripe) {
 		for i, m := range ns.Data {
 			ids[i] = m.Segment
 		}
-		top.shards.SetAll(ids, st.ID)
+		collections.Edit(&top.shards).SetAll(ids, st.ID)
 	}
 }
 
@@ -215,12 +216,12 @@ func (top *Topology) changeStripe(g *groupState, st *stripeState, change func(*s
 	next.quarantined = slices.DeleteFunc(slices.Clone(next.quarantined), func(p Quarantined) bool {
 		return !next.missing.Has(p.Slot)
 	})
-	top.stripes.Set(next.ID, &next)
+	collections.Edit(&top.stripes).Set(next.ID, &next)
 	switch {
 	case next.missing != 0 && before == 0:
-		edit(&top.incomplete).Set(next.ID, struct{}{})
+		collections.Edit(&top.incomplete).Set(next.ID, struct{}{})
 	case next.missing == 0 && before != 0:
-		edit(&top.incomplete).Delete(next.ID)
+		collections.Edit(&top.incomplete).Delete(next.ID)
 	}
 }
 
@@ -237,6 +238,6 @@ func (top *Topology) editGroup(id GroupID) *groupState {
 	next := *g
 	next.Slots = slices.Clone(g.Slots)
 	next.load.Missing = slices.Clone(g.load.Missing)
-	edit(&top.groups).Set(id, &next)
+	collections.Edit(&top.groups).Set(id, &next)
 	return &next
 }

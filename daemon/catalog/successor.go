@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -37,7 +38,8 @@ func (s *State) setPredecessors(name string, ids []TableID) error {
 		if d, ok := s.TableStore.dropped.Get(id); ok && !d.replaced {
 			old := *d.tableState
 			old.predecessors = nil
-			edit(&s.TableStore.dropped).Set(id, &droppedTable{tableState: &old, at: d.at, by: d.by, replaced: true})
+			replaced := &droppedTable{tableState: &old, at: d.at, by: d.by, replaced: true}
+			collections.Edit(&s.TableStore.dropped).Set(id, replaced)
 		}
 	}
 	next := *t

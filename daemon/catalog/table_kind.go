@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
@@ -121,10 +122,10 @@ func (ts *TableStore) indexCompanion(t *tableState, exists bool) {
 	switch {
 	case isListed == exists:
 	case exists:
-		edit(&ts.companions).Set(t.parent, slices.Insert(slices.Clone(ids), i, t.id))
+		collections.Edit(&ts.companions).Set(t.parent, slices.Insert(slices.Clone(ids), i, t.id))
 	case len(ids) == 1:
-		edit(&ts.companions).Delete(t.parent)
+		collections.Edit(&ts.companions).Delete(t.parent)
 	default:
-		edit(&ts.companions).Set(t.parent, slices.Delete(slices.Clone(ids), i, i+1))
+		collections.Edit(&ts.companions).Set(t.parent, slices.Delete(slices.Clone(ids), i, i+1))
 	}
 }

@@ -57,7 +57,7 @@ func newTableStore() TableStore {
 
 // set stores a table under its id, replacing its previous state.
 func (ts *TableStore) set(t *tableState) {
-	old, ok := edit(&ts.tables).Set(t.id, t)
+	old, ok := collections.Edit(&ts.tables).Set(t.id, t)
 	changesAccess := ok && (old.name != t.name || old.rules != t.rules)
 	ts.changes.add(t.id, changesAccess)
 	ts.unspilled += max(0, t.unspilledNodes()-old.unspilledNodes())
@@ -86,9 +86,9 @@ func setMember(set *tableSet, id TableID, isMember bool) {
 	switch {
 	case isMember == (*set).Contains(id):
 	case isMember:
-		edit(set).Set(id, true)
+		collections.Edit(set).Set(id, true)
 	default:
-		edit(set).Delete(id)
+		collections.Edit(set).Delete(id)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -108,6 +109,6 @@ func (s *State) keepReadersOfDropped() {
 		parent := s.TableStore.tableEvenDropped(d.parent)
 		next := *d
 		next.tableState = d.withRules(rights.WithReadersOf(d.rules, parent.rules))
-		edit(&s.TableStore.dropped).Set(d.id, &next)
+		collections.Edit(&s.TableStore.dropped).Set(d.id, &next)
 	}
 }

@@ -85,7 +85,7 @@ func (c *NoteLostFiles) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 	v.LostFiles = c.Count
-	edit(&s.Vaults.byName).Set(v.Name, v)
+	collections.Edit(&s.Vaults.byName).Set(v.Name, v)
 	return Result{}, nil
 }
 
@@ -143,7 +143,7 @@ func (c *AddVault) apply(s *State) (Result, error) {
 	v.Added = s.time
 	v.Durable = v.Durable || (isSame && old.Durable)
 	v.Encrypted = v.Encrypted || v.Key != ""
-	edit(&s.Vaults.byName).Set(v.Name, v)
+	collections.Edit(&s.Vaults.byName).Set(v.Name, v)
 	return Result{}, nil
 }
 
@@ -174,10 +174,10 @@ func (c *RemoveVault) apply(s *State) (Result, error) {
 	}
 	s.TableStore.forgetVault(c.Name)
 	v.Removed = true
-	edit(&s.Vaults.byName).Set(v.Name, v)
+	collections.Edit(&s.Vaults.byName).Set(v.Name, v)
 	for id, names := range s.Vaults.copies.Scan {
 		if slices.Contains(names, c.Name) {
-			s.Vaults.copies.Set(id, withoutName(names, c.Name))
+			collections.Edit(&s.Vaults.copies).Set(id, withoutName(names, c.Name))
 		}
 	}
 	return Result{}, nil
@@ -329,8 +329,8 @@ func (vs *Vaults) checkSafe(names []string) error {
 
 // forget removes the vault copy records and the restore request of a segment that no table references.
 func (vs *Vaults) forget(id SegmentID) {
-	vs.copies.Delete(id)
-	edit(&vs.wanted).Delete(id)
+	collections.Edit(&vs.copies).Delete(id)
+	collections.Edit(&vs.wanted).Delete(id)
 }
 
 func describeVault(v Vault) Object {

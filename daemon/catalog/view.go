@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -74,7 +75,7 @@ func (c *CreateView) apply(s *State) (Result, error) {
 	if err := checkView(v); err != nil {
 		return Result{}, err
 	}
-	edit(&s.Namespace.views).Set(v.Name, v)
+	collections.Edit(&s.Namespace.views).Set(v.Name, v)
 	return Result{}, s.Namespace.checkCycles(v)
 }
 
@@ -114,7 +115,7 @@ func (c *DropView) apply(s *State) (Result, error) {
 		return Result{}, fault.Errorf(fault.InvalidArgument, "%q is a table, not a view", c.Name).
 			WithHint("to delete the table with all its rows: DROP TABLE %s", wire.SQLName(c.Name))
 	case s.Namespace.kindOf(c.Name) == "view":
-		edit(&s.Namespace.views).Delete(c.Name)
+		collections.Edit(&s.Namespace.views).Delete(c.Name)
 		return Result{}, nil
 	case c.IfExists:
 		return Result{Duplicate: true}, nil
@@ -144,7 +145,7 @@ func checkView(v *wire.View) error {
 func (ns *Namespace) commentView(old *wire.View, comment string) (Result, error) {
 	v := *old
 	v.Comment = comment
-	edit(&ns.views).Set(v.Name, &v)
+	collections.Edit(&ns.views).Set(v.Name, &v)
 	return Result{}, nil
 }
 
@@ -163,7 +164,7 @@ func (ns *Namespace) commentViewColumn(old *wire.View, name, comment string) (Re
 	v.ColumnComments = map[string]string{}
 	maps.Copy(v.ColumnComments, old.ColumnComments)
 	v.ColumnComments[column] = comment
-	edit(&ns.views).Set(v.Name, &v)
+	collections.Edit(&ns.views).Set(v.Name, &v)
 	return Result{}, nil
 }
 
@@ -177,7 +178,7 @@ func (ns *Namespace) renameView(old *wire.View, to string) (Result, error) {
 	}
 	v := *old
 	v.Name = to
-	views := edit(&ns.views)
+	views := collections.Edit(&ns.views)
 	views.Delete(old.Name)
 	views.Set(to, &v)
 	return Result{}, ns.checkCycles(&v)

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -56,7 +57,7 @@ func (s *State) setViewSources(name string, sources wire.ViewSources) {
 	v := *old
 	v.Dependencies = renameDependencies(v.Dependencies, v.Sources, sources)
 	v.Sources = sources
-	edit(&s.Namespace.views).Set(v.Name, &v)
+	collections.Edit(&s.Namespace.views).Set(v.Name, &v)
 }
 
 func (s *State) setMaterializedSources(old *tableState, sources wire.ViewSources) {

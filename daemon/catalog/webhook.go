@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -119,7 +120,7 @@ func (c *DropWebhook) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 	t.webhooks = slices.DeleteFunc(slices.Clone(t.webhooks), func(w wire.Webhook) bool { return w.Name == c.Name })
-	edit(&t.positions).Delete(WebhookPrefix + c.Name)
+	collections.Edit(&t.positions).Delete(WebhookPrefix + c.Name)
 	s.TableStore.set(t)
 	return Result{}, nil
 }

@@ -67,7 +67,12 @@ func NewLog() Log {
 	}
 }
 
-func (l Log) clone() Log { return Log{l.Ends, l.open.Clone(), l.sealed.Clone(), l.bytes.Clone()} }
+func (l Log) clone() Log {
+	collections.Edit(&l.open)
+	collections.Edit(&l.sealed)
+	collections.Edit(&l.bytes)
+	return l
+}
 
 // With returns the log with an event. It never removes an entry. If the event's user has reached a limit, the event is
 // only counted.

@@ -50,8 +50,8 @@ func NewMap[K cmp.Ordered, V any]() Map[K, V] {
 	return &btreeMap[K, V]{btree.New[*mapEntry[K], struct{}](mapLayout[K]{}, nil)}
 }
 
-// Clone implements Map.
-func (m *btreeMap[K, V]) Clone() Map[K, V] { return &btreeMap[K, V]{m.root} }
+// Clone implements Cloner.
+func (m *btreeMap[K, V]) Clone() any { return &btreeMap[K, V]{m.root} }
 
 // Len implements Map.
 func (m *btreeMap[K, V]) Len() int { return m.root.Entries }

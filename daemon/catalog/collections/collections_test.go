@@ -15,7 +15,7 @@ func TestMapAgainstABuiltinMap(t *testing.T) {
 	m := NewMap[int, int]()
 	want := map[int]int{}
 	for step := range 5000 {
-		m = m.Clone()
+		Edit(&m)
 		key := random.IntN(2000)
 		wantOld, wantFound := want[key]
 		var old int
@@ -64,7 +64,7 @@ func TestHashingFollowsTheChange(t *testing.T) {
 	for i := range 2000 {
 		calls = 0
 		list = list.Append(counted{&calls})
-		window = window.Edit()
+		Edit(&window)
 		window.Put(fmt.Sprint(i), counted{&calls})
 		window.Trim(1000, func(counted) bool { return false })
 		statehash.Of(list)

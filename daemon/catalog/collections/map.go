@@ -7,14 +7,10 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/statehash"
 )
 
-// Map is an ordered map with copy-on-write clones. Change only a map from [NewMap] or [Map.Clone], before readers can
-// see it.
-//
-// It is an interface because Go compiles all methods of a generic type again in each package that can reach the type,
-// even through unexported fields (docs/internals/build.md).
-type Map[K cmp.Ordered, V any] interface {
-	// Clone returns a copy that may be changed. It takes constant time.
-	Clone() Map[K, V]
+// Map is an ordered map with copy-on-write clones. Change only a map from [NewMap] or [Edit], before readers can see
+// it.
+type Map[K cmp.Ordered, V any] = interface {
+	Cloner
 
 	// Get returns the value of a key.
 	Get(key K) (V, bool)

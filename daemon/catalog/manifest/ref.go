@@ -50,19 +50,22 @@ type pageKey struct {
 
 // Read returns the value that decode makes of the page, from the cache if possible. kind is comparable, and
 // distinguishes the decoders. If no disk and no node has an intact copy, Read calls Config.Fatal.
-func (r *Ref) Read(kind any, decode func(*Codec) any) (value any) {
-	store := r.span.store
+func (r *Ref) Read(kind any, decode func(*Codec) any) any {
+	return r.span.store.decodedPage(r, kind, decode)
+}
+
+func (s *Store) decodedPage(r *Ref, kind any, decode func(*Codec) any) (value any) {
 	key := pageKey{r.span.manifestHistory, r.file, r.page, r.oldest, kind}
-	if value, ok := store.cache.Get(key); ok {
+	if value, ok := s.cache.Get(key); ok {
 		return value
 	}
 
 	name := r.span.files[r.file-r.span.first].Name
-	page := store.mustRead(name, key.page)
+	page := s.mustRead(name, key.page)
 	c := &Codec{buf: page, memory: len(page), within: r.span}
 	if err := c.decode(func(c *Codec) { value = decode(c) }); err != nil {
-		store.cfg.Fatal(fmt.Errorf("manifest %s, page %d: %w", name, key.page, err))
+		s.cfg.Fatal(fmt.Errorf("manifest %s, page %d: %w", name, key.page, err))
 	}
-	store.cache.Put(key, value, int64(c.memory))
+	s.cache.Put(key, value, int64(c.memory))
 	return value
 }

@@ -36,7 +36,17 @@ type manifestSpan struct {
 }
 
 // manifestHistory is a sequence of sets that follow from each other, so that equal numbers mean equal manifests.
-type manifestHistory struct{ store *Store }
+type manifestHistory struct{ store Keeper }
+
+// Keeper is a *Store, as a Set sees it. Through the concrete type, each package that mentions a catalog state would
+// reach the generic types of disks and caches, and compile them again (docs/internals/build.md).
+type Keeper interface {
+	Content(name string) ([]byte, error)
+
+	pin(*manifestSpan) *manifestSpan
+	hold(name string, content []byte)
+	decodedPage(r *Ref, kind any, decode func(*Codec) any) any
+}
 
 // subspan returns a pinned span with the manifests from first to end-1.
 func (s *manifestSpan) subspan(first, end int) *manifestSpan {

@@ -22,7 +22,7 @@ type Writer struct {
 
 // NewWriter begins the set that follows s, in the store of s or else in the given store. live is the sum of Ref.Bytes
 // over all subtrees that are still in use.
-func (s Set) NewWriter(store *Store, live int64) *Writer {
+func (s Set) NewWriter(store Keeper, live int64) *Writer {
 	h := &manifestHistory{store}
 	if s.span != nil {
 		h = s.span.manifestHistory
