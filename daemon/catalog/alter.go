@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
@@ -268,7 +269,7 @@ func (t *tableState) alterSchema(a wire.AlterTable) (string, error) {
 		return "", err
 	}
 	if err := next.Validate(); err != nil {
-		return "", invalid(fmt.Errorf("table %q: %w", t.name, err))
+		return "", base.Invalid(fmt.Errorf("table %q: %w", t.name, err))
 	}
 	if err := checkPartitionNames(next, t.partition); err != nil {
 		return "", err

@@ -142,24 +142,6 @@ func (s *State) tick(cmd Command, index uint64) *State {
 	return &next
 }
 
-// Limits for texts in commands, in bytes.
-const (
-	MaxIDBytes  = 255  // node, transaction, producer, operation
-	maxKeyBytes = 1024 // idempotency key, detail
-)
-
-// CheckText returns fault.InvalidArgument if a text is empty or longer than limit bytes. The parameter what labels the
-// text in the error.
-func CheckText(what, text string, limit int) error {
-	if text == "" {
-		return fault.Errorf(fault.InvalidArgument, "the %s is empty", what)
-	}
-	if len(text) > limit {
-		return fault.Errorf(fault.InvalidArgument, "the %s has %d bytes; the limit is %d", what, len(text), limit)
-	}
-	return nil
-}
-
 // commitTo adds a version to t, an unpublished copy, and stores t in s. c.Version is a lower bound for its number.
 func (s *State) commitTo(t *tableState, c Commit) Result {
 	c.Version = cmp.Or(c.Version, 1)
@@ -192,5 +174,3 @@ func (s *State) commitTo(t *tableState, c Commit) Result {
 	s.TableStore.set(t.publish())
 	return Result{Table: t.newest, Version: c.Version}
 }
-
-func invalid(err error) error { return fault.Errorf(fault.InvalidArgument, "%w", err) }

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/btree"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/test/kit"
@@ -230,7 +231,7 @@ func TestCommitRefuses(t *testing.T) {
 			fault.SchemaMismatch,
 		},
 		"other schema": {func(c *CommitSegments) { c.Segments[0].SchemaID = 2 }, fault.InvalidArgument},
-		"other epoch":  {func(c *CommitSegments) { c.Segments[0].ID = NewSegmentID(9, 1) }, fault.InvalidArgument},
+		"other epoch":  {func(c *CommitSegments) { c.Segments[0].ID = base.NewSegmentID(9, 1) }, fault.InvalidArgument},
 		"segment twice": {
 			func(c *CommitSegments) { c.Segments = append(c.Segments, c.Segments[0]) },
 			fault.InvalidArgument,
@@ -326,7 +327,7 @@ func TestKeys(t *testing.T) {
 	if v, ok := w.s.TableStore.CommittedKey(table.ID, "2026-03-01.csv"); !ok || v.Version != first.Version {
 		t.Errorf("committed key: got %+v, %v; want version %d", v, ok, first.Version)
 	}
-	if got := verdict(w.s, NewSegmentID(e, 2)); got != Wait {
+	if got := verdict(w.s, base.NewSegmentID(e, 2)); got != Wait {
 		t.Errorf("segment of the duplicate: got verdict %v; want Wait", got)
 	}
 	second := w.must(createTable("u")).Table
@@ -569,7 +570,7 @@ func TestTimeTravel(t *testing.T) {
 	w.must(commitOf(e, table, 1))
 	w.must(commitOf(e, table, 2))
 	swap := commitOf(e, table, 3)
-	swap.Change.(*CommitSegments).Remove = []SegmentID{NewSegmentID(e, 1)}
+	swap.Change.(*CommitSegments).Remove = []SegmentID{base.NewSegmentID(e, 1)}
 	last := w.must(swap).Table // version 4 at second 5
 	if last.Commit.TotalRows != 20 || last.Commit.Rows != 10 {
 		t.Errorf("swap: got %+v; want 10 rows added, 20 in all", last.Commit)
@@ -717,9 +718,9 @@ func TestGarbageNeedsAnExpiredVersion(t *testing.T) {
 	w.must(commitOf(e, table, 1))
 	w.must(commitOf(e, table, 2))
 	swap := commitOf(e, table, 3)
-	swap.Change.(*CommitSegments).Remove = []SegmentID{NewSegmentID(e, 1)}
+	swap.Change.(*CommitSegments).Remove = []SegmentID{base.NewSegmentID(e, 1)}
 	w.must(swap)
-	gone := NewSegmentID(e, 1)
+	gone := base.NewSegmentID(e, 1)
 	if verdict(w.s, gone) != Keep || len(garbage(w.s)) != 0 {
 		t.Errorf("a segment that version 3 sees: verdict %v, garbage %v", verdict(w.s, gone), garbage(w.s))
 	}
@@ -727,7 +728,7 @@ func TestGarbageNeedsAnExpiredVersion(t *testing.T) {
 	if got := garbage(w.s); len(got) != 1 || got[0] != gone || verdict(w.s, gone) != Trash {
 		t.Errorf("after its last version: garbage %v, verdict %v; want %v", got, verdict(w.s, gone), gone)
 	}
-	if verdict(w.s, NewSegmentID(e, 2)) != Keep {
+	if verdict(w.s, base.NewSegmentID(e, 2)) != Keep {
 		t.Error("a live segment is not kept")
 	}
 	w.must(forget(gone, 4711))
@@ -761,7 +762,7 @@ func TestDropTable(t *testing.T) {
 	if again.ID == table.ID || again.Version != 1 {
 		t.Errorf("the name comes back: got table %d version %d; want a new id and version 1", again.ID, again.Version)
 	}
-	if verdict(w.s, NewSegmentID(e, 1)) != Trash {
+	if verdict(w.s, base.NewSegmentID(e, 1)) != Trash {
 		t.Error("a segment of the dropped table is not garbage")
 	}
 }
@@ -772,12 +773,12 @@ func TestVerdictOfUnknownFiles(t *testing.T) {
 	other := w.must(openEpoch("n2")).Epoch
 	open := w.must(openEpoch("n1")).Epoch
 	for id, want := range map[SegmentID]Verdict{
-		NewSegmentID(closed, 1):   Trash,
-		NewSegmentID(other, 1):    Wait,
-		NewSegmentID(open, 1):     Wait,
-		NewSegmentID(open+1, 1):   Wait, // from a future that this node has not heard of
-		NewSegmentID(0, 1):        Wait, // from nobody
-		NewSegmentID(1<<32-1, 99): Wait,
+		base.NewSegmentID(closed, 1):   Trash,
+		base.NewSegmentID(other, 1):    Wait,
+		base.NewSegmentID(open, 1):     Wait,
+		base.NewSegmentID(open+1, 1):   Wait, // from a future that this node has not heard of
+		base.NewSegmentID(0, 1):        Wait, // from nobody
+		base.NewSegmentID(1<<32-1, 99): Wait,
 	} {
 		if got := verdict(w.s, id); got != want {
 			t.Errorf("%s: got %v; want %v", id, got, want)
@@ -798,14 +799,14 @@ func TestUpTo(t *testing.T) {
 			t.Errorf("%s: got %v; want %v", what, got, want)
 		}
 	}
-	fresh := NewSegmentID(e, 2)
+	fresh := base.NewSegmentID(e, 2)
 	check(true, "a segment of its own", node, e, SegmentFile(fresh))
 	check(true, "parity of its own", node, e, ShardFile{fresh, 0})
-	check(false, "a segment of a commit", node, e, SegmentFile(NewSegmentID(e, 1)))
-	check(false, "parity of a commit", node, e, ShardFile{NewSegmentID(e, 1), 0})
+	check(false, "a segment of a commit", node, e, SegmentFile(base.NewSegmentID(e, 1)))
+	check(false, "parity of a commit", node, e, ShardFile{base.NewSegmentID(e, 1), 0})
 	check(false, "another node's", "n2", other, SegmentFile(fresh))
 	check(false, "another node that says to be in its epoch", "n2", e, SegmentFile(fresh))
-	check(false, "from the future", node, other+1, SegmentFile(NewSegmentID(other+1, 1)))
+	check(false, "from the future", node, other+1, SegmentFile(base.NewSegmentID(other+1, 1)))
 	next := w.must(openEpoch(node)).Epoch
 	check(false, "of an earlier life", node, next, SegmentFile(fresh))
 	check(false, "by an earlier life", node, e, SegmentFile(fresh))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
@@ -81,7 +82,7 @@ func (c *NoteCopies) apply(s *State) (Result, error) {
 	for _, id := range c.Segments {
 		names, _ := copies.Get(id)
 		_, onDisks := s.Topology.shards.Get(id)
-		others := withoutName(names, c.Vault)
+		others := base.WithoutName(names, c.Vault)
 		switch {
 		case !onDisks || !s.TableStore.IsReferenced(id):
 		case c.Damaged:
@@ -197,12 +198,12 @@ func (c *NoteCopies) noteOrigins(s *State) {
 		}
 		s.TableStore.editArchived(seg, func(a *Archived) {
 			if seg.IsArchived() {
-				a.Vaults = append(withoutName(a.Vaults, c.Vault), c.Vault)
+				a.Vaults = append(base.WithoutName(a.Vaults, c.Vault), c.Vault)
 				return
 			}
-			a.Intact = withoutName(a.Intact, c.Vault)
+			a.Intact = base.WithoutName(a.Intact, c.Vault)
 			if c.Damaged {
-				a.Vaults = withoutName(a.Vaults, c.Vault)
+				a.Vaults = base.WithoutName(a.Vaults, c.Vault)
 			} else {
 				a.Intact = append(a.Intact, c.Vault)
 			}

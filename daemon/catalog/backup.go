@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
@@ -269,10 +270,10 @@ func (c *NoteBackup) audit(*State, Result) audit.Entry {
 }
 
 func (c *NoteBackup) apply(s *State) (Result, error) {
-	if err := CheckText("vault id", c.Vault, MaxIDBytes); err != nil {
+	if err := base.CheckText("vault id", c.Vault, base.MaxIDBytes); err != nil {
 		return Result{}, err
 	}
-	if err := CheckText("manifest digest", c.Digest, MaxIDBytes); err != nil {
+	if err := base.CheckText("manifest digest", c.Digest, base.MaxIDBytes); err != nil {
 		return Result{}, err
 	}
 
@@ -285,7 +286,7 @@ func (c *NoteBackup) apply(s *State) (Result, error) {
 		return Result{}, nil
 	}
 	others := slices.DeleteFunc(slices.Clone(s.Vaults.backups), func(n NoteBackup) bool { return n.Vault == c.Vault })
-	s.Vaults.backups = append(lastN(others, maxBackupNotes-1), *c)
+	s.Vaults.backups = append(base.LastN(others, maxBackupNotes-1), *c)
 	return Result{}, nil
 }
 

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 // Check returns an error if companions, segment entries, references, stripes and placement groups contradict each
@@ -67,7 +69,7 @@ func (s *State) checkEntries(t *tableState) (files int, _ error) {
 		for d := range seg.Deleted.Chain() {
 			deletions[d.File] = true
 		}
-		files += btoi(!isSameSegment)
+		files += base.Btoi(!isSameSegment)
 		last = seg
 	}
 	return files + len(deletions), nil
@@ -133,7 +135,7 @@ func (s *State) checkStripes() error {
 			}
 			load.count(st, 1)
 			load.countMissing(0, st.missing)
-			incomplete += btoi(st.missing != 0)
+			incomplete += base.Btoi(st.missing != 0)
 			shards += len(st.Data)
 		}
 		stripes += load.Stripes
@@ -169,7 +171,7 @@ func (s *State) isValidStripe(st *Stripe, live int, retired map[SegmentID]bool) 
 		if at, _ := s.Topology.shards.Get(m.Segment); at != st.ID {
 			return false
 		}
-		live -= btoi(s.TableStore.IsReferenced(m.Segment) || retired[m.Segment])
+		live -= base.Btoi(s.TableStore.IsReferenced(m.Segment) || retired[m.Segment])
 	}
 	hasValidParity := len(st.Parity) == g.Scheme.Parity || (g.Scheme.Copies() && len(st.Parity) == 0)
 	return live == 0 && hasValidParity

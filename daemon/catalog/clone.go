@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
@@ -44,7 +45,7 @@ func (*CloneTable) audit(_ *State, r Result) audit.Entry {
 // version numbers, so that the entries keep their order and their commits.
 func (c *CloneTable) apply(s *State) (Result, error) {
 	who := s.caller()
-	if err := checkTableName(c.As); err != nil {
+	if err := base.CheckTableName(c.As); err != nil {
 		return Result{}, err
 	}
 	if err := s.require(who, c.Name, rights.Access.ReadsAll); err != nil {
@@ -177,7 +178,7 @@ func (t *tableState) optionsFor(older *schema.Schema) wire.TableOptions {
 	o.Text = named("text", o.Text)
 	o.Noncanonical = named("", o.Noncanonical)
 	o.StoragePolicy = t.policyIn(older)
-	o.Checks = omit(o.Checks, func(c wire.Check) bool { return c.Since > older.ID })
+	o.Checks = base.Omit(o.Checks, func(c wire.Check) bool { return c.Since > older.ID })
 	o.Checks = renameChecked(o.Checks, func(name string) string { return named("", []string{name})[0] })
 	o.Indexes = renameIndexKeys(o.Indexes, func(name string) string { return cmp.Or(named("", []string{name})...) })
 	o.SequenceBy = ""

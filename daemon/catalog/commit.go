@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/internal/tuning"
@@ -213,23 +214,23 @@ const (
 
 // check validates the commit without looking at the catalog state.
 func (c *CommitSegments) check() error {
-	if err := CheckText("transaction id", c.Txn, MaxIDBytes); err != nil {
+	if err := base.CheckText("transaction id", c.Txn, base.MaxIDBytes); err != nil {
 		return err
 	}
-	if len(c.Content) > MaxIDBytes || (c.Content != "" && c.Key == "") {
+	if len(c.Content) > base.MaxIDBytes || (c.Content != "" && c.Key == "") {
 		return fault.Errorf(fault.InvalidArgument,
-			"the content hash has more than %d bytes, or the commit has no idempotency key", MaxIDBytes)
+			"the content hash has more than %d bytes, or the commit has no idempotency key", base.MaxIDBytes)
 	}
-	if len(c.Key) > maxKeyBytes || len(c.Detail) > maxKeyBytes || len(c.Operation) > MaxIDBytes {
+	if len(c.Key) > base.MaxKeyBytes || len(c.Detail) > base.MaxKeyBytes || len(c.Operation) > base.MaxIDBytes {
 		return fault.Errorf(fault.InvalidArgument,
 			"the key or detail of a commit has more than %d bytes, or the operation more than %d",
-			maxKeyBytes, MaxIDBytes).
+			base.MaxKeyBytes, base.MaxIDBytes).
 			WithHint("use a shorter --key")
 	}
 
 	batches := map[wire.BatchID]bool{}
 	for _, b := range c.Producers {
-		if err := CheckText("producer id", b.Producer, MaxIDBytes); err != nil {
+		if err := base.CheckText("producer id", b.Producer, base.MaxIDBytes); err != nil {
 			return err
 		}
 		if batches[b] {

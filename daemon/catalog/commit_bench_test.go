@@ -3,6 +3,8 @@ package catalog
 import (
 	"fmt"
 	"testing"
+
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 // BenchmarkCommitToLargeTable commits to a table of 100,000 segments: appends, and deletions of some rows, each with
@@ -46,7 +48,7 @@ func BenchmarkCommitToLargeTable(b *testing.B) {
 						c := cmd.Change.(*CommitSegments)
 						c.Delete = &DeleteRows{
 							File: c.Stripes[0].Data[0],
-							From: []DeletedFrom{{NewSegmentID(e, 1+n%(segments/2)), 1, 0, 0}},
+							From: []DeletedFrom{{base.NewSegmentID(e, 1+n%(segments/2)), 1, 0, 0}},
 						}
 						c.Segments = nil
 					}

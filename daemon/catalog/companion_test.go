@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
@@ -70,7 +71,7 @@ func TestCompanionIsHeldWithRenamedParent(t *testing.T) {
 	w.must(Command{Change: &SetHold{Name: "case", Table: "t", For: time.Hour}})
 
 	remove := commitOf(epoch, rejects).Change.(*CommitSegments)
-	remove.Remove = []SegmentID{NewSegmentID(epoch, 1)}
+	remove.Remove = []SegmentID{base.NewSegmentID(epoch, 1)}
 	w.refuse(inOneTransaction(&AlterTable{Name: "t", RenameTo: "u"}, remove), fault.Held)
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 // The catalog cannot read rows, so nodes verify constraints, and the catalog orders their commits. Each new constraint
@@ -212,7 +213,7 @@ func (t *tableState) checkConstraintName(name string) error {
 	if t.hasConstraint(name) {
 		return fault.Errorf(fault.InvalidArgument, "table %q already has a constraint %q", t.name, name)
 	}
-	return CheckText("constraint name", name, 2*schema.MaxNameBytes)
+	return base.CheckText("constraint name", name, 2*schema.MaxNameBytes)
 }
 
 func (t *tableState) hasConstraint(name string) bool {
@@ -253,9 +254,9 @@ func (t *tableState) dropConstraint(name string) error {
 		return t.alterOptions(wire.AlterTable{Options: &wire.TableOptions{PrimaryKey: []string{}}})
 	}
 
-	o.Checks = omit(o.Checks, func(c wire.Check) bool { return c.Name == name })
-	o.Indexes = omit(o.Indexes, func(i wire.Index) bool { return i.Name == name && i.IsConstraint })
-	o.ForeignKeys = omit(o.ForeignKeys, func(k wire.ForeignKey) bool { return k.Name == name })
+	o.Checks = base.Omit(o.Checks, func(c wire.Check) bool { return c.Name == name })
+	o.Indexes = base.Omit(o.Indexes, func(i wire.Index) bool { return i.Name == name && i.IsConstraint })
+	o.ForeignKeys = base.Omit(o.ForeignKeys, func(k wire.ForeignKey) bool { return k.Name == name })
 	return nil
 }
 

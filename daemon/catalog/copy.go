@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/internal/span"
 )
@@ -229,7 +230,7 @@ func (e External) jobIndex(id uint64) int {
 }
 
 func (e *External) removeJobs(match func(CopyJob) bool) {
-	e.Jobs = omit(e.Jobs, match)
+	e.Jobs = base.Omit(e.Jobs, match)
 }
 
 func listCopyJobs(s *State) []Object {

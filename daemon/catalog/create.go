@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
@@ -32,7 +33,7 @@ func (c *CreateTable) audit(*State, Result) audit.Entry {
 }
 
 func (c *CreateTable) apply(s *State) (Result, error) {
-	if err := checkTableName(c.Name); err != nil {
+	if err := base.CheckTableName(c.Name); err != nil {
 		return Result{}, err
 	}
 	old, err := s.authorizeCreate(c.Name)
@@ -171,7 +172,7 @@ func (s *State) createAs(c wire.CreateTable, id TableID, replaced *tableState) (
 // result (IF NOT EXISTS), a replacement or an error. For a retried commit, the result lists the batches that were
 // already committed.
 func (c *CommitSegments) createFor(s *State) (Result, error) {
-	if err := checkTableName(c.Create.Name); err != nil {
+	if err := base.CheckTableName(c.Create.Name); err != nil {
 		return Result{}, err
 	}
 
@@ -217,7 +218,7 @@ func ExistsError(name string) error {
 // FutureTable returns the first version of a table that does not exist yet, so that segments can be written for it. id
 // comes from ReserveTable.
 func FutureTable(c wire.CreateTable, id TableID) (*Snapshot, error) {
-	if err := checkTableName(c.Name); err != nil {
+	if err := base.CheckTableName(c.Name); err != nil {
 		return nil, err
 	}
 	t, err := newTable(c)
@@ -292,7 +293,7 @@ func firstSchema(fields []schema.Field) (*schema.Schema, error) {
 		first.Fields[i] = f
 	}
 	if err := first.Validate(); err != nil {
-		return nil, invalid(err)
+		return nil, base.Invalid(err)
 	}
 	return first, nil
 }
@@ -303,7 +304,7 @@ func checkType(f schema.Field) error {
 	}
 	one := schema.Schema{Fields: []schema.Field{{ID: 1, Name: f.Name, Type: f.Type}}}
 	if err := one.Validate(); err != nil {
-		return invalid(err)
+		return base.Invalid(err)
 	}
 	return nil
 }
@@ -313,7 +314,7 @@ func parsePartition(s *schema.Schema, texts []string) ([]schema.Transform, error
 	for _, text := range texts {
 		t, err := schema.ParseTransform(s, text)
 		if err != nil {
-			return nil, invalid(err)
+			return nil, base.Invalid(err)
 		}
 		transforms = append(transforms, t)
 	}

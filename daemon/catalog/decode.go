@@ -10,8 +10,10 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/internal/compat"
 	"github.com/zeebo/xxh3"
 )
@@ -70,7 +72,7 @@ func openRecords(r io.Reader) (*zstd.Decoder, error) {
 func decodeRecords(r io.Reader, store *manifest.Store) (*State, error) {
 	d := &stateDecoder{s: NewState(), store: store, hash: xxh3.New()}
 	if err := d.read(r); err != nil {
-		if err := BuildProtocols().Understands("the catalog snapshot", d.protocol); err != nil {
+		if err := protocols.BuildProtocols().Understands("the catalog snapshot", d.protocol); err != nil {
 			return nil, err
 		}
 		return nil, fmt.Errorf("catalog snapshot: record %d: %w", d.records+1, err)
@@ -89,7 +91,7 @@ type stateDecoder struct {
 	records  int64
 	ended    bool
 	hasFiles bool
-	protocol Protocol // of the first record, even if that has unknown fields
+	protocol protocols.Protocol // of the first record, even if that has unknown fields
 
 	proposed   uint64 // index of the last proposal
 	lastObject objectRecord
@@ -236,7 +238,7 @@ func takeEntry[V any](w collections.Window[V], key string, value V) error {
 
 func (d *stateDecoder) takeProposal(r proposalRecord) error {
 	isInWindow := r.Index <= d.s.index && d.s.index-r.Index < ProposalWindow
-	if r.Index < max(d.proposed, 1) || !isInWindow || len(r.ID) > MaxIDBytes {
+	if r.Index < max(d.proposed, 1) || !isInWindow || len(r.ID) > base.MaxIDBytes {
 		return fmt.Errorf("proposal %q at index %d of %d is invalid", r.ID, r.Index, d.s.index)
 	}
 	d.proposed = r.Index

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
@@ -155,7 +156,7 @@ func (d TableDefinition) table() (*tableState, error) {
 	if err := t.checkFormerPartitions(); err != nil {
 		return nil, err
 	}
-	return t, errors.Join(checkTableName(t.traits().ParentName(t.name)), t.checkDefinition())
+	return t, errors.Join(base.CheckTableName(t.traits().ParentName(t.name)), t.checkDefinition())
 }
 
 // newEmptyTable builds an empty table from a backup's table definition. Its version is 0 until the first commit.
@@ -165,11 +166,11 @@ func (d TableDefinition) newEmptyTable(id TableID) (*tableState, error) {
 	}
 	t, err := d.table()
 	if err != nil {
-		return nil, invalid(err)
+		return nil, base.Invalid(err)
 	}
 	newest := d.Schemas[len(d.Schemas)-1]
 	if err := t.checkFieldsOf(newest.Schema()); err != nil {
-		return nil, invalid(err)
+		return nil, base.Invalid(err)
 	}
 	resolved, err := resolveIndexes(newest.Schema(), t.options)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/tiering/disktier"
@@ -39,7 +40,7 @@ func (c *AddDisk) apply(s *State) (Result, error) {
 	if err := s.Topology.checkNodeUp(c.Node); err != nil {
 		return Result{}, err
 	}
-	if err := CheckText("disk id", c.Disk.ID, MaxIDBytes); err != nil {
+	if err := base.CheckText("disk id", c.Disk.ID, base.MaxIDBytes); err != nil {
 		return Result{}, err
 	}
 	if err := s.Topology.CheckAttach(c.Node, c.Disk.ID); err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
@@ -184,7 +185,7 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 			"table %q is restored together with table %q, or under another name", t.name, parent).
 			WithHint("tarn table undrop '%s' --as NAME", c.Name)
 	}
-	if err := checkTableName(t.name); err != nil {
+	if err := base.CheckTableName(t.name); err != nil {
 		return Result{}, err
 	}
 	if err := s.CheckCreates(who, t.name); err != nil {

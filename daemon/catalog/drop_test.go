@@ -9,6 +9,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 )
 
 // withTable returns a world with an open epoch of the storage node, and a table.
@@ -18,7 +20,7 @@ func withTable(t *testing.T) (*world, Epoch, *Snapshot) {
 	w.must(Command{Change: &RegisterNode{
 		Node:      "storage",
 		Name:      "storage",
-		Protocols: BuildProtocols(),
+		Protocols: protocols.BuildProtocols(),
 		Disks:     []DiskFacts{{"d1", "hot", 1 << 40}},
 	}})
 	e := w.must(openEpoch("storage")).Epoch
@@ -37,7 +39,7 @@ func TestUndropTable(t *testing.T) {
 	w.must(commitOf(e, table, 1))
 	w.must(commitOf(e, table, 2))
 	w.must(by("ana", dropTable("t")))
-	if got := garbage(w.s); len(got) != 0 || verdict(w.s, NewSegmentID(e, 1)) != Keep {
+	if got := garbage(w.s); len(got) != 0 || verdict(w.s, base.NewSegmentID(e, 1)) != Keep {
 		t.Errorf("after the drop: garbage %v; want the files kept", got)
 	}
 

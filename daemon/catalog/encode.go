@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/internal/compat"
 	"github.com/zeebo/xxh3"
 )
@@ -70,13 +71,13 @@ type stateRecord struct {
 }
 
 type metaRecord struct {
-	Index     uint64    `json:"index"`
-	Time      time.Time `json:"time,omitzero"`
-	LastEpoch Epoch     `json:"last_epoch"`
-	LastTable TableID   `json:"last_table"`
-	Recovery  *Recovery `json:"recovery,omitempty"` // nil: none
-	Protocol  Protocol  `json:"protocol,omitempty"`
-	Follow    *Follow   `json:"follow,omitempty"`
+	Index     uint64             `json:"index"`
+	Time      time.Time          `json:"time,omitzero"`
+	LastEpoch Epoch              `json:"last_epoch"`
+	LastTable TableID            `json:"last_table"`
+	Recovery  *Recovery          `json:"recovery,omitempty"` // nil: none
+	Protocol  protocols.Protocol `json:"protocol,omitempty"`
+	Follow    *Follow            `json:"follow,omitempty"`
 
 	LeapFrom    time.Time `json:"leap_from,omitzero"`
 	IsSuccessor bool      `json:"is_successor,omitempty"`
@@ -228,7 +229,7 @@ func (s *State) encode(w io.Writer, attached manifest.Set) error {
 type stateEncoder struct {
 	out      *bufio.Writer
 	hash     *xxh3.Hasher
-	protocol Protocol
+	protocol protocols.Protocol
 	records  int64
 	err      error
 }

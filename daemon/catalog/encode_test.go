@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/test/kit"
@@ -43,7 +44,7 @@ func storyCommands() []Command {
 		{Field: 1}, {Field: 2, Zone: index.Zone{Rows: 10, Nulls: 1, Min: []byte{0, 255}, MinExact: true}},
 	}
 	swap := commitOf(3, table, 1)
-	swap.Change.(*CommitSegments).Remove = []SegmentID{NewSegmentID(1, 1)}
+	swap.Change.(*CommitSegments).Remove = []SegmentID{base.NewSegmentID(1, 1)}
 	swap.Change.(*CommitSegments).Producers = []wire.BatchID{{Producer: "p", Seq: 2}}
 	return []Command{
 		proposed(openEpoch("n1"), "p-1", 7), proposed(openEpoch("n2"), "p-2", 7), create, first, openEpoch("n1"),

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 // trustRecord is the Raft snapshot record for the cluster id, the certificate authorities, the gossip keys, the S3 root
@@ -59,7 +60,7 @@ func (d *stateDecoder) takeTrust(r stateRecord) error {
 			S3Root:     r.Trust.S3Root,
 			Provider:   r.Trust.Provider,
 		}
-		return CheckText("cluster id", t.Cluster, MaxIDBytes)
+		return base.CheckText("cluster id", t.Cluster, base.MaxIDBytes)
 	case r.Join != nil:
 		return takeNew(&t.Joins, r.Join.ID, *r.Join)
 	case r.Token != nil:

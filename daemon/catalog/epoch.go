@@ -3,6 +3,7 @@ package catalog
 import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
@@ -19,7 +20,7 @@ func (*OpenEpoch) kind() changeKind { return changeKind{"open_epoch", onFollower
 func (*OpenEpoch) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *OpenEpoch) apply(s *State) (Result, error) {
-	if err := CheckText("node id", c.Node, MaxIDBytes); err != nil {
+	if err := base.CheckText("node id", c.Node, base.MaxIDBytes); err != nil {
 		return Result{}, err
 	}
 	if s.Topology.nodeIs(c.Node, NodeLost) { // its disks count as lost, so it must register first

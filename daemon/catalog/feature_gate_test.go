@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/formatlist"
@@ -18,22 +19,23 @@ import (
 // finalized the upgrade. Package backup has the same test for its records.
 func TestFeatureGates(t *testing.T) {
 	s := withAllObjects(t).s
-	for p := OldestProtocol; p <= NewestProtocol; p++ {
+	for p := protocols.OldestProtocol; p <= protocols.NewestProtocol; p++ {
 		storedFormats(s, p).Check(t, int(p))
 	}
 
-	ungated := format.KnownFeatures &^ (format.BaseFeatures | NewestProtocol.SegmentFeatures())
+	ungated := format.KnownFeatures &^ (format.BaseFeatures | protocols.NewestProtocol.SegmentFeatures())
 	if ungated != 0 {
 		t.Errorf("the segment features %#x have no entry in featureGates", ungated)
 	}
-	kit.WantEqual(t, "the segment features of Tarn 1.0", format.BaseFeatures|Protocol(1).SegmentFeatures(), 0xffffe)
-	for _, g := range NewestProtocol.ClosedGates() {
+	first := format.BaseFeatures | protocols.Protocol(1).SegmentFeatures()
+	kit.WantEqual(t, "the segment features of Tarn 1.0", first, 0xffffe)
+	for _, g := range protocols.NewestProtocol.ClosedGates() {
 		t.Errorf("the gate of %s never opens: raise NewestProtocol", g.Feature)
 	}
 }
 
 // storedFormats lists what a cluster with a protocol may write. s has an object of each kind.
-func storedFormats(s *State, p Protocol) *formatlist.List {
+func storedFormats(s *State, p protocols.Protocol) *formatlist.List {
 	list := formatlist.New(func(name string) bool { return p.ClosedGates().Of(name) != nil })
 	list.Add("snapshot", reflect.TypeFor[stateRecord]())
 	list.Add("entry", reflect.TypeFor[storedCommand]())
@@ -61,9 +63,11 @@ func storedFormats(s *State, p Protocol) *formatlist.List {
 // withGate pretends that a struct or a field is new in the next protocol, until the test ends. The test must not be
 // parallel.
 func withGate(t *testing.T, name string) {
-	declared := featureGates
-	featureGates = []FeatureGate{{Protocol: NewestProtocol + 1, Feature: "the novelty", Stored: []string{name}}}
-	t.Cleanup(func() { featureGates = declared })
+	declared := protocols.FeatureGates
+	protocols.FeatureGates = []protocols.FeatureGate{
+		{Protocol: protocols.NewestProtocol + 1, Feature: "the novelty", Stored: []string{name}},
+	}
+	t.Cleanup(func() { protocols.FeatureGates = declared })
 }
 
 func TestClosedGateRefusesCommands(t *testing.T) {
@@ -86,11 +90,11 @@ func TestClosedGateRefusesCommands(t *testing.T) {
 		{"schema.Field.Name", plain, true},
 	} {
 		withGate(t, c.gated)
-		err := NewestProtocol.CheckWritable(c.cmd)
+		err := protocols.NewestProtocol.CheckWritable(c.cmd)
 		if (err != nil) != c.isRefused || (err != nil && !fault.IsCode(err, fault.Unsupported)) {
 			t.Errorf("%s with a gate for %s: %v; want a refusal: %v", c.cmd.Name(), c.gated, err, c.isRefused)
 		}
-		kit.NoError(t, (NewestProtocol + 1).CheckWritable(c.cmd))
+		kit.NoError(t, (protocols.NewestProtocol + 1).CheckWritable(c.cmd))
 	}
 }
 
@@ -111,13 +115,13 @@ func TestClosedGateRefusesSnapshotsAndBackups(t *testing.T) {
 // TestAdditionWithoutGateIsFound takes the formats without a command or a field for those of the last release.
 func TestAdditionWithoutGateIsFound(t *testing.T) {
 	s := withAllObjects(t).s
-	current := storedFormats(s, NewestProtocol)
+	current := storedFormats(s, protocols.NewestProtocol)
 	for name, want := range map[string]string{
 		"catalog.Expedite":              "added: command:expedite {} (catalog.Expedite)",
 		"catalog.Node.MaintenanceUntil": "added: snapshot.node.maintenance_until time (catalog.Node.MaintenanceUntil)",
 	} {
 		withGate(t, name)
-		released := storedFormats(s, NewestProtocol).String()
+		released := storedFormats(s, protocols.NewestProtocol).String()
 		kit.WantEqual(t, "the differences", strings.Join(current.Differences(released), "\n"), want)
 	}
 }

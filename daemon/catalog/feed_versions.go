@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 // The versions of a table with a change feed are unique under its name with any protocol; see former_tables.go. The
@@ -21,7 +22,7 @@ const maxFormerFeeds = 10_000
 // retireFeed records the last version of a table that loses its name or its change feed.
 func (ts *TableStore) retireFeed(t *tableState) {
 	if t.options.Changes != "" {
-		kept := lastN(ts.formerFeeds, maxFormerFeeds-1)
+		kept := base.LastN(ts.formerFeeds, maxFormerFeeds-1)
 		ts.formerFeeds = append(slices.Clip(kept), formerFeed{t.name, t.id, t.newest.Version})
 	}
 }

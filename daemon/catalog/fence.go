@@ -6,6 +6,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
@@ -68,7 +69,7 @@ func (c *Fence) apply(s *State) (Result, error) {
 
 	issued, ok := wire.TimeOfID(c.Producer)
 	switch {
-	case !ok || len(c.Producer) > MaxIDBytes || issued.Sub(s.time) > maxIDAhead:
+	case !ok || len(c.Producer) > base.MaxIDBytes || issued.Sub(s.time) > maxIDAhead:
 		return Result{}, fault.Errorf(fault.OutcomeUnknown,
 			"the id %.80q is not a version 7 UUID with the current time", c.Producer)
 	case c.mayBeForgotten(s, issued):

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -224,7 +225,7 @@ func (c *definitionChange) redirect(s *State, child TableID, name string, refere
 	isNamed := func(k wire.ForeignKey) bool { return k.Name == name }
 	keys := slices.Clone(t.options.ForeignKeys)
 	if referenced == nil {
-		keys = omit(keys, isNamed)
+		keys = base.Omit(keys, isNamed)
 	} else {
 		k := &keys[slices.IndexFunc(keys, isNamed)]
 		k.Table = c.next.name

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 // A reader may know only a table's name and a version number, which is also the id of an Iceberg snapshot. So from
@@ -81,7 +82,7 @@ func (ts *TableStore) addFormerTables(added []formerTable) {
 		}
 	}
 	slices.Reverse(kept)
-	ts.formerTables = lastN(kept, maxFormerTables)
+	ts.formerTables = base.LastN(kept, maxFormerTables)
 }
 
 // retireDroppedNames is retireNames for the tables that were dropped before the upgrade to protocol 2.

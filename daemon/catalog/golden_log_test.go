@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"encoding/base64"
 	"flag"
 	"fmt"
@@ -158,12 +159,11 @@ func TestGoldenLogOnAnotherReplica(t *testing.T) {
 // TestGoldenLogConstants pins the limits and periods, because a short log reaches few of them.
 func TestGoldenLogConstants(t *testing.T) {
 	var current []string
-	for _, dir := range []string{".", "audit", "legal", "rights", "subjects", "tablekind"} {
-		for _, path := range kit.Must(filepath.Glob(filepath.Join(dir, "*.go"))) {
-			if !strings.HasSuffix(path, "_test.go") {
-				current = append(current, numericConstants(path)...)
-			}
-		}
+	for _, dir := range []string{"audit", "legal", "rights", "subjects", "tablekind"} {
+		current = append(current, packageConstants(dir, dir)...)
+	}
+	for _, dir := range sharedConstantDirs {
+		current = append(current, packageConstants(dir, "catalog")...)
 	}
 	slices.Sort(current)
 
@@ -175,10 +175,25 @@ func TestGoldenLogConstants(t *testing.T) {
 	}
 }
 
+// sharedConstantDirs are the packages whose constants are pinned as "catalog.name", so that they can move between them.
+var sharedConstantDirs = []string{".", "base", "protocols"}
+
+// pinnedNames has the names under which renamed constants are pinned.
+var pinnedNames = map[string]string{"MaxKeyBytes": "maxKeyBytes"}
+
+func packageConstants(dir, prefix string) (lines []string) {
+	for _, path := range kit.Must(filepath.Glob(filepath.Join(dir, "*.go"))) {
+		if !strings.HasSuffix(path, "_test.go") {
+			lines = append(lines, numericConstants(path, prefix)...)
+		}
+	}
+	return lines
+}
+
 var numericValue = regexp.MustCompile(`^(tuning\.Period\()?(\d[\d_]*|time\.[A-Z]\w+| \* | << )+\)?$`)
 
 // numericConstants returns the numbers and durations that a source file declares, as in "audit.maxText = 2 << 10".
-func numericConstants(path string) (lines []string) {
+func numericConstants(path, prefix string) (lines []string) {
 	file := kit.Must(parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution))
 	for node := range ast.Preorder(file) {
 		spec, isDeclaration := node.(*ast.ValueSpec)
@@ -187,7 +202,8 @@ func numericConstants(path string) (lines []string) {
 		}
 		for i, value := range spec.Values {
 			if text := types.ExprString(value); numericValue.MatchString(text) {
-				lines = append(lines, fmt.Sprintf("%s.%s = %s", file.Name, spec.Names[i], text))
+				name := spec.Names[i].Name
+				lines = append(lines, fmt.Sprintf("%s.%s = %s", prefix, cmp.Or(pinnedNames[name], name), text))
 			}
 		}
 	}

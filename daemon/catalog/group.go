@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/tiering"
@@ -146,7 +147,7 @@ func isSchemeGrowth(from, to tiering.Scheme) bool {
 
 func checkScheme(sc tiering.Scheme) error {
 	if err := sc.Check(); err != nil {
-		return invalid(err)
+		return base.Invalid(err)
 	}
 	return nil
 }

@@ -58,7 +58,7 @@ func contentOf(t reflect.Type) reflect.Type {
 		return view.Type.Out(0)
 	case "catalog.Tree", "catalog.segmentTrees":
 		return reflect.TypeFor[Segment]()
-	case "catalog.groupMembers":
+	case "filemap.GroupMembers":
 		return reflect.TypeFor[SegmentID]()
 	}
 	return nil

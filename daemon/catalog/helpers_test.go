@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/btree"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/tiering"
@@ -107,7 +108,7 @@ func forget(ids ...SegmentID) Command {
 }
 
 func segmentOf(e Epoch, t *Snapshot, n uint32) Segment {
-	seg := Segment{ID: NewSegmentID(e, n), SchemaID: t.Schema.ID, Rows: 10, Bytes: 100, Hash: "00"}
+	seg := Segment{ID: base.NewSegmentID(e, n), SchemaID: t.Schema.ID, Rows: 10, Bytes: 100, Hash: "00"}
 	if len(t.PartitionBy) > 0 { // otherwise nil, as in a decoded entry
 		seg.Partition = make([]schema.PartitionValue, len(t.PartitionBy))
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 // Entries returns a table's newest snapshot, its retained versions and their segment entries, in order. The table is
@@ -20,7 +21,7 @@ func (s *State) Entries(name, id string) (*Snapshot, []Commit, *Tree, error) {
 // EntriesOf returns a segment's catalog entries in a table, oldest first: each row deletion or rollback adds an entry.
 // It fails with fault.VersionNotFound if there are none.
 func (ts *TableStore) EntriesOf(table *Snapshot, segment string) (found []*Segment, _ error) {
-	id, _ := ParseSegmentID(segment) // no segment has id 0
+	id, _ := base.ParseSegmentID(segment) // no segment has id 0
 	if t, ok := ts.tables.Get(table.ID); ok {
 		found = slices.Collect(ts.entriesOf(t, id))
 	}

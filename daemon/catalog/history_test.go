@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 // merged returns a commit that replaces segments of this size.
@@ -13,7 +14,7 @@ func merged(e Epoch, table *Snapshot, id uint32, bytes int64, replaced ...uint32
 	cmd := sized(commitOf(e, table, id), bytes)
 	cmd.Change.(*CommitSegments).Operation = OperationMerge
 	for _, n := range replaced {
-		cmd.Change.(*CommitSegments).Remove = append(cmd.Change.(*CommitSegments).Remove, NewSegmentID(e, n))
+		cmd.Change.(*CommitSegments).Remove = append(cmd.Change.(*CommitSegments).Remove, base.NewSegmentID(e, n))
 	}
 	return cmd
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/internal/crypt"
 )
 
@@ -93,7 +94,7 @@ func (c *SetKeyRing) apply(s *State) (Result, error) {
 		s.Keys.Active = ring.Newest
 	}
 	if ring.Master != s.Keys.Ring.Master { // a return to the retired master key needs a new confirmation
-		s.Keys.Saved = withoutName(s.Keys.Saved, s.Keys.Ring.Master)
+		s.Keys.Saved = base.WithoutName(s.Keys.Saved, s.Keys.Ring.Master)
 	}
 	s.Keys.Ring = ring
 	s.Keys.Changed = s.time
@@ -158,9 +159,9 @@ func (c *ConfirmMasterKey) audit(*State, Result) audit.Entry {
 }
 
 func (c *ConfirmMasterKey) apply(s *State) (Result, error) {
-	if err := CheckText("fingerprint of the master key", c.Fingerprint, MaxIDBytes); err != nil {
+	if err := base.CheckText("fingerprint of the master key", c.Fingerprint, base.MaxIDBytes); err != nil {
 		return Result{}, err
 	}
-	s.Keys.Saved = append(withoutName(s.Keys.Saved, c.Fingerprint), c.Fingerprint)
+	s.Keys.Saved = append(base.WithoutName(s.Keys.Saved, c.Fingerprint), c.Fingerprint)
 	return Result{}, nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/legal"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
@@ -83,9 +84,9 @@ func (c *SetHold) apply(s *State) (Result, error) {
 // check validates a request for a legal hold without looking at the catalog state.
 func (c *SetHold) check() error {
 	switch {
-	case len(c.Reason) > maxKeyBytes:
+	case len(c.Reason) > base.MaxKeyBytes:
 		return fault.Errorf(fault.InvalidArgument, "the reason of hold %q has %d bytes; the limit is %d",
-			c.Name, len(c.Reason), maxKeyBytes)
+			c.Name, len(c.Reason), base.MaxKeyBytes)
 	case c.For != 0 && !c.Until.IsZero():
 		return fault.Errorf(fault.InvalidArgument, "hold %q has both a duration and an end date", c.Name).
 			WithHint("use --for or --until")
@@ -93,7 +94,7 @@ func (c *SetHold) check() error {
 		return fault.Errorf(fault.InvalidArgument, "hold %q is on a partition and on a version", c.Name).
 			WithHint("set two holds")
 	}
-	return CheckText("hold name", c.Name, MaxIDBytes)
+	return base.CheckText("hold name", c.Name, base.MaxIDBytes)
 }
 
 func (c *SetHold) newHold(s *State, t *tableState) (h legalHold, err error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -36,7 +37,7 @@ func newHeldTable(t *testing.T) *heldTable {
 
 func (h *heldTable) ids(ns []uint32) (ids []SegmentID) {
 	for _, n := range ns {
-		ids = append(ids, NewSegmentID(h.e, n))
+		ids = append(ids, base.NewSegmentID(h.e, n))
 	}
 	return ids
 }
@@ -62,7 +63,7 @@ func (h *heldTable) deleteRows(from uint32) Command {
 	cmd.Change.(*CommitSegments).Stripes = []NewStripe{stripeOf(file)}
 	cmd.Change.(*CommitSegments).Delete = &DeleteRows{
 		File: Shard{file.ID, file.Bytes, file.Hash},
-		From: []DeletedFrom{{Segment: NewSegmentID(h.e, from), Rows: 3}},
+		From: []DeletedFrom{{Segment: base.NewSegmentID(h.e, from), Rows: 3}},
 	}
 	return cmd
 }
@@ -82,7 +83,7 @@ func (h *heldTable) archive(from, to uint32) Command {
 	cmd := h.commit(OperationMerge, []uint32{from}, to)
 	c := cmd.Change.(*CommitSegments)
 	c.Stripes = nil
-	c.Segments[0].Archived = &Archived{File: NewSegmentID(h.e, from), Vaults: []string{"tape"}}
+	c.Segments[0].Archived = &Archived{File: base.NewSegmentID(h.e, from), Vaults: []string{"tape"}}
 	return cmd
 }
 
@@ -276,7 +277,7 @@ func TestHeldVersion(t *testing.T) {
 	}
 	h.must(expire)
 	check("a year later", true)
-	if got := verdict(h.s, NewSegmentID(h.e, 1)); got != Trash {
+	if got := verdict(h.s, base.NewSegmentID(h.e, 1)); got != Trash {
 		t.Errorf("a segment that was merged away before the held version: %v; want trash", got)
 	}
 	if h.s.Expirable(h.s.Time()) {
@@ -343,7 +344,7 @@ func TestSetHold(t *testing.T) {
 			setHold("x", wire.SetHold{Partition: "price=2", Version: 2}), fault.InvalidArgument,
 		},
 		"a long reason": {
-			setHold("x", wire.SetHold{Reason: strings.Repeat("x", maxKeyBytes+1)}), fault.InvalidArgument,
+			setHold("x", wire.SetHold{Reason: strings.Repeat("x", base.MaxKeyBytes+1)}), fault.InvalidArgument,
 		},
 		"no name": {setHold("", wire.SetHold{}), fault.InvalidArgument},
 	} {
@@ -382,7 +383,7 @@ func TestHoldOfOneTable(t *testing.T) {
 	h.must(clone("s.t", "c", 4))
 	h.must(dropTable("c"))
 	h.must(Command{Change: &PurgeDropped{}})
-	if got := verdict(h.s, NewSegmentID(h.e, 5)); got != Keep {
+	if got := verdict(h.s, base.NewSegmentID(h.e, 5)); got != Keep {
 		t.Errorf("after the clone was dropped: verdict of a held segment: %v", got)
 	}
 	h.refuse(dropTable("s.t"), fault.Held)

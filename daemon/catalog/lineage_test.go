@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -36,7 +37,7 @@ func TestRecoveredState(t *testing.T) {
 		t.Errorf("the other node is %s; want down", n.State)
 	}
 	for epoch, want := range map[Epoch]Verdict{1: Trash, 2: Wait, 3: Wait, 1 << 16: Wait} {
-		if got := next.Verdict("d", SegmentFile(NewSegmentID(epoch, 7))); got != want {
+		if got := next.Verdict("d", SegmentFile(base.NewSegmentID(epoch, 7))); got != want {
 			t.Errorf("a file of epoch %d: %v; want %v", epoch, got, want)
 		}
 	}
@@ -79,7 +80,7 @@ func TestNothingGoesFromTheWrongPlaceAfterARecovery(t *testing.T) {
 		Name:   "t",
 		Fields: []schema.Field{{Name: "n", Type: arrow.PrimitiveTypes.Int64}},
 	}}})
-	id := NewSegmentID(1, 1)
+	id := base.NewSegmentID(1, 1)
 	apply(Command{Change: &CommitSegments{
 		Txn:      "x",
 		Epoch:    1,

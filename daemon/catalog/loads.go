@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
@@ -107,12 +108,12 @@ func (l Loads) check() error {
 		return fault.Errorf(fault.InvalidArgument, "the eviction time %s is out of range", l.Evicted)
 	}
 	for _, k := range l.Keys {
-		if err := CheckText("idempotency key", k.Key, maxKeyBytes); err != nil {
+		if err := base.CheckText("idempotency key", k.Key, base.MaxKeyBytes); err != nil {
 			return err
 		}
 	}
 	for _, b := range l.Producers {
-		if err := CheckText("producer id", b.Producer, MaxIDBytes); err != nil {
+		if err := base.CheckText("producer id", b.Producer, base.MaxIDBytes); err != nil {
 			return err
 		}
 	}

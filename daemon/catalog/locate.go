@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -43,7 +44,7 @@ func ParseShardFile(name string) (ShardFile, error) {
 	id, kind, _ := strings.Cut(name, ".")
 	f := ShardFile{Parity: -1}
 	var err error
-	f.ID, err = ParseSegmentID(id)
+	f.ID, err = base.ParseSegmentID(id)
 	if err != nil {
 		return f, fmt.Errorf("%q is not the name of a shard", name)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 // Limits for the indexes and the foreign keys of a table. Each segment file repeats the indexes.
@@ -199,7 +200,7 @@ func (t *tableState) dropIndex(name string) error {
 	isNamed := func(i wire.Index) bool { return i.Name == name && !i.IsConstraint }
 	switch {
 	case slices.ContainsFunc(t.options.Indexes, isNamed):
-		t.options.Indexes = omit(t.options.Indexes, isNamed)
+		t.options.Indexes = base.Omit(t.options.Indexes, isNamed)
 		return nil
 	case t.hasConstraint(name):
 		return fault.Errorf(fault.InvalidArgument,

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
@@ -188,7 +189,7 @@ func notATable(name string) error {
 
 // renameTable gives t, a copy of a table, another name. It returns a description for the table's history.
 func (ns *Namespace) renameTable(t *tableState, to string) (string, error) {
-	if err := checkTableName(to); err != nil {
+	if err := base.CheckTableName(to); err != nil {
 		return "", err
 	}
 	if err := ns.checkFree(to); err != nil {

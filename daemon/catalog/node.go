@@ -7,7 +7,9 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 )
 
 func init() { register(&RegisterNode{}, &SetNodeState{}, &RemoveNode{}) }
@@ -15,16 +17,16 @@ func init() { register(&RegisterNode{}, &SetNodeState{}, &RemoveNode{}) }
 // RegisterNode adds or updates a node. The node is up from then on, and so are its disks, except disks that were
 // evicted individually.
 type RegisterNode struct {
-	Node      string        `json:"node"` // UUID
-	Name      string        `json:"name"`
-	Address   string        `json:"address,omitempty"` // host:port
-	Gossip    string        `json:"gossip,omitempty"`  // host:port
-	Kafka     string        `json:"kafka,omitempty"`   // host:port for Kafka clients; "": none
-	Zone      string        `json:"zone,omitempty"`
-	Version   string        `json:"version,omitempty"`
-	Protocols ProtocolRange `json:"protocols,omitzero"`
-	NoMerge   bool          `json:"no_merge,omitempty"` // the node does not merge
-	Disks     []DiskFacts   `json:"disks,omitempty"`    // all disks of the node
+	Node      string                  `json:"node"` // UUID
+	Name      string                  `json:"name"`
+	Address   string                  `json:"address,omitempty"` // host:port
+	Gossip    string                  `json:"gossip,omitempty"`  // host:port
+	Kafka     string                  `json:"kafka,omitempty"`   // host:port for Kafka clients; "": none
+	Zone      string                  `json:"zone,omitempty"`
+	Version   string                  `json:"version,omitempty"`
+	Protocols protocols.ProtocolRange `json:"protocols,omitzero"`
+	NoMerge   bool                    `json:"no_merge,omitempty"` // the node does not merge
+	Disks     []DiskFacts             `json:"disks,omitempty"`    // all disks of the node
 }
 
 func (*RegisterNode) kind() changeKind { return changeKind{"register_node", onFollower | onFullDisk} }
@@ -81,7 +83,7 @@ func (c *RegisterNode) apply(s *State) (Result, error) {
 }
 
 func (c *RegisterNode) check(s *State) error {
-	if err := CheckText("node id", c.Node, MaxIDBytes); err != nil {
+	if err := base.CheckText("node id", c.Node, base.MaxIDBytes); err != nil {
 		return err
 	}
 	if err := CheckNodeNames(c.Name, c.Zone); err != nil {
@@ -98,7 +100,7 @@ func (c *RegisterNode) check(s *State) error {
 
 	seen := map[string]bool{}
 	for _, facts := range c.Disks {
-		if err := CheckText("disk id", facts.ID, MaxIDBytes); err != nil {
+		if err := base.CheckText("disk id", facts.ID, base.MaxIDBytes); err != nil {
 			return err
 		}
 		if seen[facts.ID] {

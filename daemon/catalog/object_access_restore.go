@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/internal/span"
 )
@@ -23,7 +24,7 @@ import (
 func restoreRoles(r *restoration, all []decodedObject[wire.Role]) error {
 	roles := map[string]wire.Role{}
 	for _, o := range all {
-		if err := CheckText("role name", o.Name, maxKeyBytes); err != nil {
+		if err := base.CheckText("role name", o.Name, base.MaxKeyBytes); err != nil {
 			return err
 		}
 		roles[o.Name] = o.value
@@ -136,7 +137,7 @@ func restoreProvider(r *restoration, all []decodedObject[*wire.Provider]) error 
 	var saved *wire.Provider
 	for _, o := range all {
 		saved = o.value
-		if err := CheckText("issuer", saved.Issuer, maxKeyBytes); err != nil {
+		if err := base.CheckText("issuer", saved.Issuer, base.MaxKeyBytes); err != nil {
 			return err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/subjects"
 	"github.com/tarnlake/tarn/test/kit"
@@ -175,7 +176,7 @@ func withAllObjects(t *testing.T) *world {
 	w.s.trust.Provider = &wire.Provider{Issuer: "https://example.com"}
 	w.s.purges = []*Purge{{ID: 1, Erasure: Erasure{Names: []string{"id"}, Targets: []Target{{Table: id}}}}}
 	w.s.RestoredReceipts = []wire.PurgeReceipt{{ID: 7, RestoredFrom: "earlier"}}
-	w.s.protocol = NewestProtocol
+	w.s.protocol = protocols.NewestProtocol
 	w.s.TableStore.formerTables = []formerTable{{Name: "gone", Version: 1}}
 	return w
 }
@@ -250,7 +251,7 @@ func TestInventoryReportsAllThatItDoesNotRestore(t *testing.T) {
 	isMissing := func(s *State, kind string) bool { return len(inventory.ofKind(kind).MissingIn(s)) > 0 }
 
 	w := newWorld(t)
-	w.s.protocol = NewestProtocol
+	w.s.protocol = protocols.NewestProtocol
 	w.change((*InitTrust)(&testTrust().state), createTable("t").Change)
 	own := kit.Must(withObjects(w.s, inventory, ObjectSelection{IsWhole: true, IsOwn: true, Tables: []string{"t"}}))
 	if len(own.Tasks)+len(own.External.Jobs) > 0 || !isMissing(own, taskObject) {

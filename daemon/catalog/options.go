@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/disktier"
@@ -48,7 +49,7 @@ func checkOptions(o wire.TableOptions) error {
 		err = checkOwnScheme(o.Scheme)
 	}
 	if err != nil {
-		return invalid(err)
+		return base.Invalid(err)
 	}
 
 	return checkProperties(o.Properties)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/idset"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
@@ -135,7 +136,7 @@ func ParseOrigin(text string) (o Origin, err error) {
 
 func (o Origin) check() error {
 	parent := tablekind.Of(o.TableKind()).ParentName(o.Table)
-	if err := checkTableName(parent); err != nil {
+	if err := base.CheckTableName(parent); err != nil {
 		return err
 	}
 	if len(o.Partition) != len(o.PartitionBy) || o.Version < 1 {

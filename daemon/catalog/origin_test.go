@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/idset"
 )
 
@@ -11,13 +12,13 @@ import (
 // say longer for ever, and what is left out is said.
 func TestMergedIsBounded(t *testing.T) {
 	m := (*Merged)(nil)
-	last := NewSegmentID(1, 1)
+	last := base.NewSegmentID(1, 1)
 	for n := range uint32(300) {
 		inputs := []Input{{last, m}}
 		for i := range uint32(63) {
-			inputs = append(inputs, Input{ID: NewSegmentID(1, 2+n*200+3*i)})
+			inputs = append(inputs, Input{ID: base.NewSegmentID(1, 2+n*200+3*i)})
 		}
-		part := NewSegmentID(1, 2+n*200+199)
+		part := base.NewSegmentID(1, 2+n*200+199)
 		var err error
 		m, err = NewMerged(part, 1, inputs)
 		if err != nil {
@@ -29,8 +30,8 @@ func TestMergedIsBounded(t *testing.T) {
 	if size > 2*maxSetBytes*4/3+4096 || len(m.Older) < maxSetBytes/2 {
 		t.Errorf("the origin has %d bytes, of which %d are for what is older", size, len(m.Older))
 	}
-	oldest := NewSegmentID(1, 5)
-	newest := NewSegmentID(1, 2+298*200+3)
+	oldest := base.NewSegmentID(1, 5)
+	newest := base.NewSegmentID(1, 2+298*200+3)
 	if m.Cut <= oldest || m.Cut > newest || len(idset.Among(m.Older, []SegmentID{oldest, newest})) != 1 {
 		t.Errorf("cut at %s: %v is listed of %s and %s; want the newer one",
 			m.Cut, idset.Among(m.Older, []SegmentID{oldest, newest}), oldest, newest)

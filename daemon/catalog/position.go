@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
@@ -150,7 +151,7 @@ func (c *MovePosition) check() error {
 	if c.To == "" && c.Retain != 0 {
 		return fault.Errorf(fault.InvalidArgument, "a dropped position cannot retain a version")
 	}
-	if err := CheckText("position name", c.Name, MaxIDBytes); err != nil {
+	if err := base.CheckText("position name", c.Name, base.MaxIDBytes); err != nil {
 		return err
 	}
 
@@ -158,7 +159,7 @@ func (c *MovePosition) check() error {
 	if c.Name == wire.SyncLog {
 		limit = maxSyncLogBytes
 	}
-	return CheckText("position value", cmp.Or(c.To, c.From), limit)
+	return base.CheckText("position value", cmp.Or(c.To, c.From), limit)
 }
 
 // admit compares the move with the current position, which is zero if it does not exist.

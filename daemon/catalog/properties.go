@@ -4,6 +4,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
@@ -40,7 +41,7 @@ func (c *AlterSchema) apply(s *State) (Result, error) {
 	if err := s.checkOwnsSchema(c.Name); err != nil {
 		return Result{}, err
 	}
-	if err := checkSchemaName(c.Name); err != nil {
+	if err := base.CheckSchemaName(c.Name); err != nil {
 		return Result{}, err
 	}
 

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
@@ -29,7 +30,7 @@ var (
 
 // CheckProposal rejects a Raft proposal whose deduplication id is empty or too long.
 func CheckProposal(p Proposal) error {
-	return CheckText("proposal id", p.ID, MaxIDBytes)
+	return base.CheckText("proposal id", p.ID, base.MaxIDBytes)
 }
 
 // admitProposal deduplicates Raft log entries: it rejects a repeated or expired proposal, and records a new proposal's

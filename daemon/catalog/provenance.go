@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
@@ -70,7 +71,7 @@ const maxFormerNames = 100
 // noteRename records the published name of t, a copy of a table, if the copy has another name.
 func (t *tableState) noteRename() {
 	if name := t.newest.Name; name != t.name && !slices.Contains(t.formerNames, name) {
-		t.formerNames = append(slices.Clip(lastN(t.formerNames, maxFormerNames-1)), name)
+		t.formerNames = append(slices.Clip(base.LastN(t.formerNames, maxFormerNames-1)), name)
 	}
 }
 

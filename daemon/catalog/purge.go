@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 func init() { register(&BeginPurge{}, &AdvancePurge{}) }
@@ -365,7 +366,7 @@ func expireArchivedOnSecondSite(s *State, p *Purge) {
 		}
 		s.expire(kept, nil)
 	}
-	p.Archived = omit(p.Archived, func(id SegmentID) bool { return !s.TableStore.IsReferenced(id) })
+	p.Archived = base.Omit(p.Archived, func(id SegmentID) bool { return !s.TableStore.IsReferenced(id) })
 }
 
 // checkPurges rejects a commit that would move rows to or from a vault before a purge has searched them.

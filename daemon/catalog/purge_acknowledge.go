@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 func init() { register(&AcknowledgePurge{}) }
@@ -36,7 +37,7 @@ func (c *AcknowledgePurge) apply(s *State) (Result, error) {
 	if err != nil {
 		return Result{}, c.refusal("it does not exist, or was refused")
 	}
-	if err := CheckText("reason", strings.TrimSpace(c.Reason), maxAcknowledgmentBytes); err != nil {
+	if err := base.CheckText("reason", strings.TrimSpace(c.Reason), maxAcknowledgmentBytes); err != nil {
 		return Result{}, err
 	}
 	if p.Stage != Cleaning {

@@ -22,9 +22,6 @@ type PurgedKeys struct {
 	IsPartial bool `json:"is_partial,omitempty"`
 }
 
-// PurgedKeysProtocol is the first protocol that has PurgedKeys.
-const PurgedKeysProtocol Protocol = 2
-
 // IsSearchable reports whether a purge can tell which rows of a segment with a schema it must erase: by its column,
 // or else by their keys. keys may be nil.
 func (t Target) IsSearchable(keys *PurgedKeys, written *schema.Schema) bool {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
@@ -194,7 +195,7 @@ func replaceEntries(s *State, p *Purge, t *tableState, old, next []*Segment) {
 func (ts *TableStore) swapEntries(t *tableState, old, next []*Segment) {
 	isOld := func(seg *Segment) bool { return seg.Removed != 0 }
 	t.all = t.all.update(old, next)
-	t.live = t.live.update(omit(old, isOld), omit(next, isOld))
+	t.live = t.live.update(base.Omit(old, isOld), base.Omit(next, isOld))
 	for _, seg := range next {
 		ts.refer(seg.ID, t.id, seg.Added)
 		if file := seg.DeletedFile(); file != 0 {

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 func init() { register(&NotePurge{}) }
@@ -186,7 +187,7 @@ func (c *NotePurge) apply(s *State) (Result, error) {
 	if slices.ContainsFunc(c.Archived, isGone) { // manifests still have the zone maps of such a segment
 		p.enter(Rewriting, s.index)
 	}
-	p.Abandoned = omit(slices.Concat(p.Abandoned, c.Abandon), func(id SegmentID) bool {
+	p.Abandoned = base.Omit(slices.Concat(p.Abandoned, c.Abandon), func(id SegmentID) bool {
 		_, isCommitted := s.Topology.shards.Get(id)
 		// after a recovery, such a file may have acknowledged rows
 		return isCommitted || !s.Epochs.open.Contains(id.Epoch())
@@ -223,7 +224,7 @@ func (c *NotePurge) apply(s *State) (Result, error) {
 }
 
 func (p *Purge) noteSearched(archived []SegmentID) {
-	p.Archived = omit(p.Archived, func(id SegmentID) bool {
+	p.Archived = base.Omit(p.Archived, func(id SegmentID) bool {
 		_, isSearched := slices.BinarySearch(archived, id)
 		return isSearched
 	})

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 )
 
 // After a clone, segments and deletion files belong to several tables. A file stays while any table has an entry for
@@ -98,4 +99,15 @@ func (ts *TableStore) IsShared(id SegmentID) bool { return len(ts.tablesOf(id)) 
 func (ts *TableStore) IsReferenced(id SegmentID) bool {
 	_, ok := ts.segments.Get(id)
 	return ok
+}
+
+func (r *segmentRef) code(c *manifest.Codec) {
+	manifest.Int(c, &r.table)
+	manifest.Int(c, &r.added)
+}
+
+func codeTableIDs(ids *[]TableID, c *manifest.Codec) {
+	for i := range manifest.Slice(c, ids) {
+		manifest.Int(c, &(*ids)[i])
+	}
 }

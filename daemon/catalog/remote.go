@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 func init() {
@@ -61,12 +62,12 @@ func (c *SetRemote) store(s *State) (Result, error) {
 	roles := slices.Concat(c.Readers, c.Writers)
 	size := len(c.Endpoint + c.Region + c.KeyID + c.Secret + strings.Join(roles, ","))
 	switch {
-	case !isPlainName(c.Name):
+	case !base.IsPlainName(c.Name):
 		return Result{}, fault.Errorf(fault.InvalidArgument, "remote name %.80q: want letters, digits, '_', '-' or '.'",
 			c.Name)
-	case size > 4*maxKeyBytes:
+	case size > 4*base.MaxKeyBytes:
 		return Result{}, fault.Errorf(fault.LimitExceeded, "the definition of remote %q exceeds %d bytes",
-			c.Name, 4*maxKeyBytes)
+			c.Name, 4*base.MaxKeyBytes)
 	case len(others) >= maxRemotes:
 		return Result{}, fault.Errorf(fault.LimitExceeded, "the cluster has reached the limit of %d remotes",
 			maxRemotes).
@@ -107,16 +108,8 @@ func (e External) Remote(name string) (_ wire.Remote, exists bool) {
 }
 
 func (e External) remotesBut(name string) []wire.Remote {
-	return omit(e.Remotes, func(r wire.Remote) bool { return r.Name == name })
+	return base.Omit(e.Remotes, func(r wire.Remote) bool { return r.Name == name })
 }
-
-// omit returns a new slice without the matching elements. It is nil instead of empty, as after decoding.
-func omit[T any](all []T, match func(T) bool) []T {
-	return append([]T(nil), slices.DeleteFunc(slices.Clone(all), match)...)
-}
-
-// lastN returns the last n elements of a slice, or all if it has fewer. The result shares its memory.
-func lastN[T any](all []T, n int) []T { return all[max(0, len(all)-n):] }
 
 // WithoutSecrets returns a copy of e whose remotes have no secret keys.
 func (e External) WithoutSecrets() External {
@@ -155,8 +148,8 @@ func remoteDetail(r wire.Remote) string {
 
 func revokeOnRemotes(s *State, role string) {
 	s.External.editRemotes(func(r *wire.Remote) {
-		r.Readers = withoutName(r.Readers, role)
-		r.Writers = withoutName(r.Writers, role)
+		r.Readers = base.WithoutName(r.Readers, role)
+		r.Writers = base.WithoutName(r.Writers, role)
 	})
 }
 
@@ -164,7 +157,7 @@ func revokeOnRemotes(s *State, role string) {
 func restoreRemotes(r *restoration, all []decodedObject[wire.Remote]) error {
 	former := r.External
 	if r.isSecondSite() {
-		r.External.Remotes = omit(former.Remotes, func(old wire.Remote) bool { return old.IsReplicated })
+		r.External.Remotes = base.Omit(former.Remotes, func(old wire.Remote) bool { return old.IsReplicated })
 	}
 	for _, o := range all {
 		remote := SetRemote(o.value)

@@ -3,6 +3,7 @@ package catalog
 import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 func init() { register(&ReplaceDisk{}) }
@@ -47,7 +48,7 @@ func (c *ReplaceDisk) apply(s *State) (Result, error) {
 }
 
 func (c *ReplaceDisk) check(s *State, old *Disk) error {
-	if err := CheckText("disk id", c.By.ID, MaxIDBytes); err != nil {
+	if err := base.CheckText("disk id", c.By.ID, base.MaxIDBytes); err != nil {
 		return err
 	}
 

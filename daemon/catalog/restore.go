@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 func init() { register(&BeginRestore{}, &AbandonRestore{}) }
@@ -181,7 +182,7 @@ func (s *State) endRestore(table string) {
 	for _, t := range s.TableStore.stagedBy(table) {
 		s.unstage(t.id, s)
 	}
-	s.TableStore.restores = omit(s.TableStore.restores, func(r Restore) bool { return r.Table == table })
+	s.TableStore.restores = base.Omit(s.TableStore.restores, func(r Restore) bool { return r.Table == table })
 }
 
 // abandonRestoresOf ends the restores whose staged tables may have the rows of a new purge, and makes these tables its

@@ -1,6 +1,9 @@
 package catalog
 
-import "github.com/tarnlake/tarn/api/wire"
+import (
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
+)
 
 // fileBlock is the file system's allocation unit.
 const fileBlock = 4096
@@ -84,7 +87,7 @@ func (s *versionSelection) budget(files versionedFiles) int64 {
 func (files versionedFiles) costs(kept []bool) (each, from []int64) {
 	before := make([]int, len(kept)+1) // how many kept versions come before an index
 	for i, k := range kept {
-		before[i+1] = before[i] + btoi(k)
+		before[i+1] = before[i] + base.Btoi(k)
 	}
 
 	each = make([]int64, len(kept)+1)

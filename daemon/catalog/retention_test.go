@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"pgregory.net/rapid"
 )
 
@@ -365,7 +366,7 @@ func TestExpireEarly(t *testing.T) {
 	w.must(commitOf(e, table, 1))
 	for n := range uint32(5) { // versions 3 to 7
 		overwrite := commitOf(e, table, n+2)
-		overwrite.Change.(*CommitSegments).Remove = []SegmentID{NewSegmentID(e, n+1)}
+		overwrite.Change.(*CommitSegments).Remove = []SegmentID{base.NewSegmentID(e, n+1)}
 		table = w.must(overwrite).Table
 	}
 	w.must(Command{Change: &SetHold{Name: "case", Table: "t", Version: 3}})

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/internal/span"
 )
 
@@ -64,7 +65,7 @@ func scheduleDetail(c wire.Schedule) string {
 }
 
 func (c *SetSchedule) apply(s *State) (Result, error) {
-	if err := CheckText("vault", c.Vault, maxKeyBytes); err != nil {
+	if err := base.CheckText("vault", c.Vault, base.MaxKeyBytes); err != nil {
 		return Result{}, err
 	}
 	if err := c.check(s); err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
@@ -56,7 +57,7 @@ func (c *CreateSchema) apply(s *State) (Result, error) {
 		return Result{Duplicate: true}, nil
 	}
 
-	if err := checkSchemaName(c.Name); err != nil {
+	if err := base.CheckSchemaName(c.Name); err != nil {
 		return Result{}, err
 	}
 	if err := s.setSchemaOwner(c.Name, c.Owner); err != nil {
@@ -78,7 +79,7 @@ func (c *CreateSchema) beginRename(s *State) error {
 	if err := s.checkSchemaVisible(s.caller(), old); err != nil {
 		return err
 	}
-	if err := checkSchemaName(c.Name); err != nil {
+	if err := base.CheckSchemaName(c.Name); err != nil {
 		return err
 	}
 	if wire.IsDefaultSchema(old) || wire.IsTemporary(c.Name) {
@@ -214,26 +215,6 @@ func (c *DropSchema) dropObjects(s *State, k *ObjectKind, inside []Object) error
 	return k.drop(s, inside)
 }
 
-func checkSchemaName(name string) error {
-	err := checkTableName(withoutLevels(name))
-	isReserved := wire.IsDefaultSchema(name) || wire.IsSystemSchema(name)
-	if err != nil || strings.Contains(name, ".") || isReserved {
-		return fault.Errorf(fault.InvalidArgument, "schema name %.80q: "+
-			"want a table name without '.', with '~' only between levels, and not a reserved schema name", name)
-	}
-	return nil
-}
-
-// withoutLevels replaces the separators of a schema name by valid characters, unless a level is empty or the first
-// level is reserved.
-func withoutLevels(name string) string {
-	levels := strings.Split(name, wire.LevelSeparator)
-	if slices.Contains(levels, "") || wire.IsSystemSchema(levels[0]) {
-		return name
-	}
-	return strings.Join(levels, "-")
-}
-
 // schemaRecord is a created schema in a Raft snapshot.
 type schemaRecord struct {
 	Name       string          `json:"name"`
@@ -252,7 +233,7 @@ func takeSchema(s *State, r schemaRecord) error {
 	if _, twice := s.Namespace.schemas.Set(r.Name, schemaEntry{r.Token, r.Properties}); twice {
 		return fmt.Errorf("schema %q is a duplicate", r.Name)
 	}
-	return checkSchemaName(r.Name)
+	return base.CheckSchemaName(r.Name)
 }
 
 // savedSchema is a schema in a backup.
@@ -300,7 +281,7 @@ func restoreSchemas(r *restoration, all []decodedObject[savedSchema]) error {
 		if o.IsInternal {
 			continue
 		}
-		if err := checkSchemaName(o.Name); err != nil {
+		if err := base.CheckSchemaName(o.Name); err != nil {
 			return err
 		}
 		if err := checkProperties(o.value.Properties); err != nil {

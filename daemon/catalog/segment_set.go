@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/btree"
 )
 
@@ -173,7 +174,7 @@ func (t *Snapshot) IndexOf(seg *Segment) int {
 func (t *Snapshot) Named(ids []string) ([]*Segment, error) {
 	found := make([]*Segment, len(ids))
 	for i, text := range ids {
-		id, _ := ParseSegmentID(text) // no segment has id 0
+		id, _ := base.ParseSegmentID(text) // no segment has id 0
 		found[i] = t.Segment(id)
 		if found[i] == nil {
 			return nil, fault.Errorf(fault.InvalidArgument, "segment %s is not part of table %s at version %d",
@@ -260,7 +261,7 @@ func (t *Snapshot) PartitionsWith(n int, holds func(Totals) bool, yield func([]s
 			current = seg.Partition
 			count = 0
 		}
-		count += btoi(holds(totalsOf(seg)))
+		count += base.Btoi(holds(totalsOf(seg)))
 		if count == n {
 			yield(current)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
@@ -93,7 +94,7 @@ func (s *State) storeSequence(q Sequence) *Sequence {
 
 // nameSequence gives a name to a sequence that is unpublished.
 func (s *State) nameSequence(q *Sequence, name string) error {
-	if err := checkTableName(name); err != nil {
+	if err := base.CheckTableName(name); err != nil {
 		return err
 	}
 	if err := s.Namespace.checkFree(name); err != nil {
@@ -198,7 +199,7 @@ func (s *State) grantOnSequences(who rights.Subject, c wire.GrantOn, change func
 			if err := s.checkSchemaVisible(who, rights.SchemaName(name)); err != nil {
 				return err
 			}
-			found = omit(s.Sequences(), func(q *Sequence) bool {
+			found = base.Omit(s.Sequences(), func(q *Sequence) bool {
 				return rights.SchemaOf(q.Name) != rights.SchemaName(name) || !s.SeesSequence(who, q)
 			})
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -100,7 +101,7 @@ func restoreSequences(r *restoration, all []decodedObject[Sequence]) error {
 		if err := q.check(); err != nil {
 			return err
 		}
-		users := omit(uses[q.ID], func(use sequenceUse) bool { return !slices.Contains(restored, use.table.id) })
+		users := base.Omit(uses[q.ID], func(use sequenceUse) bool { return !slices.Contains(restored, use.table.id) })
 		isMissing := q.Table == 0 && !r.sequences.Contains(q.ID) && r.Namespace.checkFree(q.Name) == nil
 		if len(users) > 0 || r.tables[q.Table] != 0 || (r.isWhole && isMissing) {
 			if err := r.restoreSequence(q, users); err != nil {

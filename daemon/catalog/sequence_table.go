@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -183,7 +184,7 @@ func (s *State) attachSequence(q *Sequence, t *tableState, f schema.Field, prefe
 	}
 
 	name := t.name + "_" + strings.ReplaceAll(f.Name, ".", "_") + "_seq"
-	if checkTableName(name+"99") != nil { // the name of a column has fewer restrictions
+	if base.CheckTableName(name+"99") != nil { // the name of a column has fewer restrictions
 		name = inSchemaOf(t.name, "seq")
 	}
 	return s.nameSequence(q, s.Namespace.numberedName(name))

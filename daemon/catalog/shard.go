@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
@@ -93,8 +94,8 @@ func (c *QuarantineShard) apply(s *State) (Result, error) {
 		return Result{}, fault.Errorf(fault.Conflict, "shard %d of stripe %s is not missing", c.Slot, c.Stripe)
 	}
 	reason := c.Reason
-	if len(reason) > maxKeyBytes {
-		reason = strings.ToValidUTF8(reason[:maxKeyBytes], "")
+	if len(reason) > base.MaxKeyBytes {
+		reason = strings.ToValidUTF8(reason[:base.MaxKeyBytes], "")
 	}
 	next := *st
 	isSameSlot := func(q Quarantined) bool { return q.Slot == c.Slot }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/filemap"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
@@ -55,9 +56,9 @@ func (s *State) Spill(store manifest.Keeper, limit int) *State {
 }
 
 // fileMaps returns the trees with an entry for each file. Their order is part of the disk format.
-func (s *State) fileMaps() [6]fileTree {
+func (s *State) fileMaps() [6]filemap.Tree {
 	top := &s.Topology
-	return [...]fileTree{
+	return [...]filemap.Tree{
 		top.stripes, top.shards, top.members, s.TableStore.segments, s.TableStore.shared, s.Vaults.copies,
 	}
 }

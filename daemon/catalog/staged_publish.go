@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
@@ -45,23 +46,23 @@ func (p publication) apply(s *State) (Result, error) {
 			return Result{}, err
 		}
 	}
-	base := s.TableStore.tableEvenDropped(p.id)
-	if base == nil && p.Base != 0 {
+	old := s.TableStore.tableEvenDropped(p.id)
+	if old == nil && p.Base != 0 {
 		return Result{}, ErrRestoreChanged
 	}
 
 	t := new(*p.tableState)
 	t.rules = s.Rights.WithKnownRoles(t.rules)
 	switch {
-	case base == nil:
+	case old == nil:
 		t.created = s.time
 		t.commits = p.history(s, nil)
-	case p.hasNewVersion(s, base):
-		t.commits = p.history(s, base.commits.View())
+	case p.hasNewVersion(s, old):
+		t.commits = p.history(s, old.commits.View())
 	default:
-		t.commits = base.commits
+		t.commits = old.commits
 	}
-	t.namedVersions = omit(t.namedVersions, func(n wire.NamedVersion) bool {
+	t.namedVersions = base.Omit(t.namedVersions, func(n wire.NamedVersion) bool {
 		_, isRetained := findVersion(t.commits.View(), Version(n.Version))
 		return !isRetained
 	})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 func init() { register(&StageSegments{}) }
@@ -321,7 +322,7 @@ func (t *stagedTable) noteChange(old, next *Segment) error {
 		c.HasRevised = c.HasRevised || next.isRevised()
 		t.noteArchive(next)
 		if err := t.checkOlderReadable(next, t.newest.Schema.ID); err != nil {
-			return invalid(err)
+			return base.Invalid(err)
 		}
 	case old != nil && next == nil:
 		c.Changed++

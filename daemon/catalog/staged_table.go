@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
@@ -148,7 +149,7 @@ func (c *TableCopy) build(s *State, isStep bool) (*tableState, error) {
 	t.inputs = c.Inputs
 	t.viewHashes = c.ViewHashes
 	t.sourceNames = c.SourceNames
-	t.formerNames = lastN(c.FormerNames, maxFormerNames)
+	t.formerNames = base.LastN(c.FormerNames, maxFormerNames)
 	return t, nil
 }
 

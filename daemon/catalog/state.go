@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/subjects"
 )
@@ -43,9 +44,9 @@ type State struct {
 	purges   []*Purge
 	trust    auth.State // zero before InitTrust
 	audit    audit.Log
-	follow   *Follow  // nil: the cluster is not a second site
-	recovery Recovery // the latest recovery
-	protocol Protocol // 0: no node has registered yet
+	follow   *Follow            // nil: the cluster is not a second site
+	recovery Recovery           // the latest recovery
+	protocol protocols.Protocol // 0: no node has registered yet
 
 	isSuccessor bool // the cluster has restored another cluster as a whole, or was promoted
 

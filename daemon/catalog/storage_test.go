@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/tiering"
 	"pgregory.net/rapid"
 )
@@ -176,7 +177,7 @@ func (r *clusterModel) Commit(t *rapid.T) {
 	}
 	holding := 0
 	for _, slot := range g.Slots {
-		holding += btoi(r.s.Topology.diskHolds(slot.Disk))
+		holding += base.Btoi(r.s.Topology.diskHolds(slot.Disk))
 	}
 	l, _ := r.s.Topology.Locate(st.ID)
 	there := st.usedSlots(g.Scheme).Len() - l.Lost().Len()

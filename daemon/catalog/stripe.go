@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
@@ -225,13 +226,6 @@ func (top *Topology) changeStripe(g *groupState, st *stripeState, change func(*s
 	}
 }
 
-func btoi(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
-}
-
 // editGroup replaces a placement group with a copy that may be changed until readers can see the new catalog state.
 func (top *Topology) editGroup(id GroupID) *groupState {
 	g, _ := top.groups.Get(id)
@@ -240,4 +234,24 @@ func (top *Topology) editGroup(id GroupID) *groupState {
 	next.load.Missing = slices.Clone(g.load.Missing)
 	collections.Edit(&top.groups).Set(id, &next)
 	return &next
+}
+
+func codeStripe(p **stripeState, c *manifest.Codec) {
+	st := manifest.Pointer(c, p)
+	manifest.Int(c, &st.ID)
+	manifest.Int(c, &st.Group)
+	manifest.Int(c, &st.live)
+	manifest.Int(c, &st.missing)
+	manifest.Int(c, &st.gone)
+	for _, shards := range []*[]Shard{&st.Data, &st.Parity} {
+		for i := range manifest.Slice(c, shards) {
+			shard := &(*shards)[i]
+			manifest.Int(c, &shard.Segment)
+			manifest.Int(c, &shard.Bytes)
+			c.String(&shard.Hash)
+		}
+	}
+	for i := range manifest.Slice(c, &st.quarantined) {
+		c.JSON(&st.quarantined[i])
+	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
@@ -18,7 +19,7 @@ const maxPredecessors = 10_000
 
 // lineageAfter returns the predecessors of the table that replaces t.
 func (t *tableState) lineageAfter() []TableID {
-	kept := lastN(t.predecessors, maxPredecessors-1)
+	kept := base.LastN(t.predecessors, maxPredecessors-1)
 	return append(slices.Clip(kept), t.id)
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
@@ -26,7 +27,7 @@ func (t *tableState) checkDefinition() error {
 	if err := checkOptions(t.options); err != nil {
 		return err
 	}
-	if t.options.Topic.Format != "" && !isPlainName(tablekind.TopicName(t.traits().ParentName(t.name))) {
+	if t.options.Topic.Format != "" && !base.IsPlainName(tablekind.TopicName(t.traits().ParentName(t.name))) {
 		return fault.Errorf(fault.InvalidArgument, "topic name %.80q: Kafka allows letters, digits, '_', '-' and '.'",
 			t.name)
 	}

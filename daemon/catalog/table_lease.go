@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 func init() { register(&TakeTableLease{}, &EndTableLease{}) }
@@ -75,7 +76,7 @@ func (c *TakeTableLease) apply(s *State) (Result, error) {
 }
 
 func (c *TakeTableLease) validate() error {
-	if err := CheckText("lease id", c.ID, MaxIDBytes); err != nil {
+	if err := base.CheckText("lease id", c.ID, base.MaxIDBytes); err != nil {
 		return err
 	}
 	if c.For <= 0 || c.For > MaxTableLease {

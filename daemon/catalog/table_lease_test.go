@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 // TestTableLeases: a statement keeps merges away from the version that it reads, and a merge keeps everybody away from
@@ -18,7 +19,7 @@ func TestTableLeases(t *testing.T) {
 		c := &TakeTableLease{Table: table.ID, ID: id, Blocks: BlocksMerges, For: d, Version: v}
 		for _, n := range segments {
 			c.Blocks = BlocksChanges
-			c.Segments = append(c.Segments, NewSegmentID(e, n))
+			c.Segments = append(c.Segments, base.NewSegmentID(e, n))
 		}
 		return Command{Change: c}
 	}
@@ -28,7 +29,7 @@ func TestTableLeases(t *testing.T) {
 		cmd := commitOf(e, table, next)
 		cmd.Change.(*CommitSegments).Operation = operation
 		cmd.Change.(*CommitSegments).Lease = id
-		cmd.Change.(*CommitSegments).Remove = []SegmentID{NewSegmentID(e, segment)}
+		cmd.Change.(*CommitSegments).Remove = []SegmentID{base.NewSegmentID(e, segment)}
 		return cmd
 	}
 

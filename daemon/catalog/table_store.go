@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/filemap"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
@@ -17,8 +18,8 @@ type TableStore struct {
 	tables   collections.Map[TableID, *tableState]
 	dropped  collections.Map[TableID, *droppedTable]
 	purging  collections.Map[TableID, *tableState] // see purgeStep
-	segments fileMap[segmentRef]                   // all referenced segments, including old versions and dropped tables
-	shared   fileMap[[]TableID]                    // maps a shared segment to its tables, ordered by id
+	segments filemap.Map[segmentRef]               // all referenced segments, including old versions and dropped tables
+	shared   filemap.Map[[]TableID]                // maps a shared segment to its tables, ordered by id
 
 	topics       tableSet `hash:"-"` // see Topics
 	syncStates   tableSet `hash:"-"` // see SyncStates
@@ -50,8 +51,8 @@ func newTableStore() TableStore {
 		dropped:      collections.NewMap[TableID, *droppedTable](),
 		purging:      collections.NewMap[TableID, *tableState](),
 		staged:       collections.NewMap[TableID, *stagedTable](),
-		segments:     newFileMap((*segmentRef).code),
-		shared:       newFileMap(codeTableIDs),
+		segments:     filemap.New((*segmentRef).code),
+		shared:       filemap.New(codeTableIDs),
 	}
 }
 

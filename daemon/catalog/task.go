@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -168,10 +169,10 @@ func (c *CreateTask) apply(s *State) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if err := checkTableName(c.Name); err != nil {
+	if err := base.CheckTableName(c.Name); err != nil {
 		return Result{}, err
 	}
-	if err := CheckText("task statement", c.Statement, maxTaskBytes); err != nil {
+	if err := base.CheckText("task statement", c.Statement, maxTaskBytes); err != nil {
 		return Result{}, err
 	}
 	if err := s.CheckCreates(s.caller(), c.Name); err != nil {
@@ -297,7 +298,7 @@ func (all *Tasks) remove(who rights.Subject, t *Task) error {
 			t.Name, dependent).
 			WithState(fault.DependentObjects).WithHint("%s", hint)
 	}
-	*all = omit(*all, func(other *Task) bool { return other.Name == t.Name })
+	*all = base.Omit(*all, func(other *Task) bool { return other.Name == t.Name })
 	return nil
 }
 
@@ -320,7 +321,7 @@ func (c *StartTask) apply(s *State) (Result, error) {
 	if !isSameTask || !isNextRun || !mayRun {
 		return Result{}, fault.Errorf(fault.Conflict, "task %q was changed or started concurrently", c.Name)
 	}
-	t.Runs = slices.Concat(lastN(t.Runs, maxTaskRuns-1), []TaskRun{c.Run})
+	t.Runs = slices.Concat(base.LastN(t.Runs, maxTaskRuns-1), []TaskRun{c.Run})
 	t.Since = c.Run.Started
 	t.Ready = nil
 	t.IsRequested = false
@@ -378,7 +379,7 @@ func restoreTasks(r *restoration, all []decodedObject[Task]) error {
 	}
 	for _, o := range all {
 		t := o.value
-		if err := checkTableName(t.Name); err != nil {
+		if err := base.CheckTableName(t.Name); err != nil {
 			return err
 		}
 		_, exists := r.Tasks.find(t.Name)
@@ -421,7 +422,7 @@ func describeTask(t *Task) Object {
 }
 
 func tasksInSchema(s *State, schema string) []Object {
-	inside := Tasks(omit(s.Tasks, func(t *Task) bool { return rights.SchemaOf(t.Name) != schema }))
+	inside := Tasks(base.Omit(s.Tasks, func(t *Task) bool { return rights.SchemaOf(t.Name) != schema }))
 	return describeEach(inside.InDependencyOrder(), describeTask)
 }
 

@@ -6,13 +6,14 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
 // ownReadersProtocol is the first protocol in which the companions with tablekind.Companion.HasOwnReaders keep their
 // grants of SELECT. Before it, each has a copy of its parent's grants, in the catalog and in backups. That copy becomes
 // its own, so whoever can consume a topic still can after the finalization, and after the restore of an older backup.
-const ownReadersProtocol Protocol = 2
+const ownReadersProtocol protocols.Protocol = 2
 
 func (s *State) hasOwnReaders(t *tableState) bool {
 	return t.traits().HasOwnReaders && s.Protocol() >= ownReadersProtocol

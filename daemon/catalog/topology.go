@@ -4,7 +4,11 @@ import (
 	"math/bits"
 	"time"
 
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/filemap"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -14,11 +18,11 @@ type Topology struct {
 	nodes      collections.Map[string, *Node]
 	disks      collections.Map[string, *Disk]
 	groups     collections.Map[GroupID, *groupState]
-	stripes    fileMap[*stripeState] // the stripes with at least one referenced segment
-	members    groupMembers
+	stripes    filemap.Map[*stripeState] // the stripes with at least one referenced segment
+	members    filemap.GroupMembers
 	incomplete collections.Map[SegmentID, struct{}]       // stripes with missing shards
 	garbage    collections.Map[SegmentID, *garbageStripe] // stripes without references, whose files may still exist
-	shards     fileMap[SegmentID]                         // the stripe of each segment, also in garbage
+	shards     filemap.Map[SegmentID]                     // the stripe of each segment, also in garbage
 
 	removedNodes []string // ids, oldest first; see RefusedNodes
 }
@@ -28,28 +32,28 @@ func newTopology() Topology {
 		nodes:      collections.NewMap[string, *Node](),
 		disks:      collections.NewMap[string, *Disk](),
 		groups:     collections.NewMap[GroupID, *groupState](),
-		stripes:    newFileMap(codeStripe),
-		members:    newGroupMembers(),
+		stripes:    filemap.New(codeStripe),
+		members:    filemap.NewGroupMembers(),
 		incomplete: collections.NewMap[SegmentID, struct{}](),
 		garbage:    collections.NewMap[SegmentID, *garbageStripe](),
-		shards:     newFileMap((*SegmentID).code),
+		shards:     filemap.New(func(id *SegmentID, c *manifest.Codec) { manifest.Int(c, id) }),
 	}
 }
 
 // Node is one machine of the cluster. Its identity is its UUID and incarnation (epoch), never its name or address.
 type Node struct {
-	ID        string        `json:"id"`   // UUID
-	Name      string        `json:"name"` // for display
-	Address   string        `json:"address,omitempty"`
-	Gossip    string        `json:"gossip,omitempty"`  // host:port, as a hint
-	Zone      string        `json:"zone,omitempty"`    // failure domain above the node; empty: none
-	Version   string        `json:"version,omitempty"` // build version
-	Protocols ProtocolRange `json:"protocols,omitzero"`
-	Kafka     string        `json:"kafka,omitempty"`    // host:port for Kafka clients; "": none
-	NoMerge   bool          `json:"no_merge,omitempty"` // the node does not merge
-	State     NodeState     `json:"state"`
-	Reason    string        `json:"reason,omitempty"` // why it is in this state, for display
-	Since     time.Time     `json:"since,omitzero"`   // when it entered this state
+	ID        string                  `json:"id"`   // UUID
+	Name      string                  `json:"name"` // for display
+	Address   string                  `json:"address,omitempty"`
+	Gossip    string                  `json:"gossip,omitempty"`  // host:port, as a hint
+	Zone      string                  `json:"zone,omitempty"`    // failure domain above the node; empty: none
+	Version   string                  `json:"version,omitempty"` // build version
+	Protocols protocols.ProtocolRange `json:"protocols,omitzero"`
+	Kafka     string                  `json:"kafka,omitempty"`    // host:port for Kafka clients; "": none
+	NoMerge   bool                    `json:"no_merge,omitempty"` // the node does not merge
+	State     NodeState               `json:"state"`
+	Reason    string                  `json:"reason,omitempty"` // why it is in this state, for display
+	Since     time.Time               `json:"since,omitzero"`   // when it entered this state
 
 	MaintenanceUntil time.Time   `json:"maintenance_until,omitzero"` // see SetMaintenance
 	Unready          Unreadiness `json:"unready,omitempty"`
@@ -272,7 +276,7 @@ func (l *groupLoad) count(st *stripeState, sign int) {
 // countMissing records a change of a stripe's missing shards.
 func (l *groupLoad) countMissing(before, after Slots) {
 	for i := range l.Missing {
-		l.Missing[i] += btoi(after.Has(i)) - btoi(before.Has(i))
+		l.Missing[i] += base.Btoi(after.Has(i)) - base.Btoi(before.Has(i))
 	}
 }
 

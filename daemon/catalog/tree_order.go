@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 // treeOrder is the sort order of a Tree. Ties are in table order (compareSegments), which is also the zero value.
@@ -38,7 +39,7 @@ func (o treeOrder) Compare(a, b *Segment) int {
 // together.
 func comparePartitions(a, b []schema.PartitionValue) int {
 	return slices.CompareFunc(a, b, func(a, b schema.PartitionValue) int {
-		return cmp.Or(btoi(a.Null)-btoi(b.Null), len(a.Text)-len(b.Text), strings.Compare(a.Text, b.Text))
+		return cmp.Or(base.Btoi(a.Null)-base.Btoi(b.Null), len(a.Text)-len(b.Text), strings.Compare(a.Text, b.Text))
 	})
 }
 

@@ -6,6 +6,8 @@ import (
 	"math"
 	"slices"
 	"sync/atomic"
+
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 // FinalLevel is the level of a segment that is large enough, and is not merged with other segments again.
@@ -79,16 +81,16 @@ func totalsOf(seg *Segment) Totals {
 	t := Totals{
 		Rows:       seg.Rows,
 		Bytes:      seg.Bytes,
-		Archived:   btoi(seg.Archived != nil),
+		Archived:   base.Btoi(seg.Archived != nil),
 		Smallest:   math.MaxInt64,
-		Fresh:      btoi(seg.Level == 0),
-		Final:      btoi(seg.Level >= FinalLevel),
-		tombstones: btoi(seg.Tombstones),
+		Fresh:      base.Btoi(seg.Level == 0),
+		Final:      base.Btoi(seg.Level >= FinalLevel),
+		tombstones: base.Btoi(seg.Tombstones),
 		last:       seg,
 		partitions: 1,
 		changed:    max(seg.Since(), seg.Removed),
-		revised:    btoi(seg.isRevised()),
-		removed:    btoi(seg.Removed != 0),
+		revised:    base.Btoi(seg.isRevised()),
+		removed:    base.Btoi(seg.Removed != 0),
 	}
 	if seg.Level < FinalLevel && !seg.IsArchived() {
 		t.Smallest = seg.Bytes
@@ -116,7 +118,7 @@ func (t *Totals) add(first *Segment, next Totals) {
 	t.Final += next.Final
 	t.Smallest = min(t.Smallest, next.Smallest)
 	continuesPartition := t.last != nil && slices.Equal(t.last.Partition, first.Partition)
-	t.partitions += next.partitions - btoi(continuesPartition)
+	t.partitions += next.partitions - base.Btoi(continuesPartition)
 	t.last = next.last
 	t.changed = max(t.changed, next.changed)
 	t.revised += next.revised

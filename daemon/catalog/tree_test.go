@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/btree"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/index"
@@ -217,7 +218,7 @@ func TestPartitionsWith(t *testing.T) {
 		for range size {
 			seg := randomEntry(r)
 			entries = append(entries, seg)
-			counts[schema.PartitionKey(seg.Partition)] += btoi(small(totalsOf(seg)))
+			counts[schema.PartitionKey(seg.Partition)] += base.Btoi(small(totalsOf(seg)))
 		}
 		n := 2 + size%5
 		new(Snapshot).WithSegments(entries).PartitionsWith(n, small, func(p []schema.PartitionValue) {

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 )
 
 // trustOf is what a test cluster believes, made once: its keys are random.
@@ -219,7 +220,7 @@ func TestWhoChangedTheCluster(t *testing.T) {
 	w.must(Command{Change: &RegisterNode{
 		Node:      "other",
 		Name:      "n2",
-		Protocols: BuildProtocols(),
+		Protocols: protocols.BuildProtocols(),
 		Disks:     []DiskFacts{{"d2", "hot", 1 << 40}},
 	}})
 	old := w.s.Trust().GossipKeys

@@ -9,7 +9,9 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/filemap"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 )
 
@@ -34,7 +36,7 @@ func init() {
 // Vaults has the backup and archive targets, and the progress of copies to them and restores from them.
 type Vaults struct {
 	byName collections.Map[string, Vault]
-	copies fileMap[[]string]                     // vaults with a copy of a segment that is still on disks
+	copies filemap.Map[[]string]                 // vaults with a copy of a segment that is still on disks
 	wanted collections.Map[SegmentID, time.Time] // archived segments to restore, and until when
 
 	backups   []NoteBackup         // oldest first
@@ -45,7 +47,7 @@ type Vaults struct {
 func newVaults() Vaults {
 	return Vaults{
 		byName: collections.NewMap[string, Vault](),
-		copies: newFileMap(func(names *[]string, c *manifest.Codec) { c.Strings(names) }),
+		copies: filemap.New(func(names *[]string, c *manifest.Codec) { c.Strings(names) }),
 		wanted: collections.NewMap[SegmentID, time.Time](),
 	}
 }
@@ -100,11 +102,11 @@ func (c *AddVault) audit(*State, Result) audit.Entry {
 
 func (c *AddVault) apply(s *State) (Result, error) {
 	v := Vault(*c)
-	if !isPlainName(v.Name) {
+	if !base.IsPlainName(v.Name) {
 		return Result{}, fault.Errorf(fault.InvalidArgument,
 			"%q cannot be the name of a vault: want letters, digits, '_', '-' or '.'", v.Name)
 	}
-	if err := CheckText("vault location", v.Place, maxKeyBytes); err != nil {
+	if err := base.CheckText("vault location", v.Place, base.MaxKeyBytes); err != nil {
 		return Result{}, err
 	}
 
@@ -161,7 +163,7 @@ func (c *RemoveVault) audit(*State, Result) audit.Entry {
 
 func (c *RemoveVault) apply(s *State) (Result, error) {
 	v, err := s.Vaults.Named(c.Name)
-	others := omit(s.Vaults.backups, func(last NoteBackup) bool { return last.Place == c.Name })
+	others := base.Omit(s.Vaults.backups, func(last NoteBackup) bool { return last.Place == c.Name })
 	if len(others) < len(s.Vaults.backups) && s.Vaults.scheduleOf(c.Name) < 0 {
 		s.Vaults.backups = others
 		return Result{}, nil
@@ -177,7 +179,7 @@ func (c *RemoveVault) apply(s *State) (Result, error) {
 	collections.Edit(&s.Vaults.byName).Set(v.Name, v)
 	for id, names := range s.Vaults.copies.Scan {
 		if slices.Contains(names, c.Name) {
-			collections.Edit(&s.Vaults.copies).Set(id, withoutName(names, c.Name))
+			collections.Edit(&s.Vaults.copies).Set(id, base.WithoutName(names, c.Name))
 		}
 	}
 	return Result{}, nil
@@ -266,7 +268,7 @@ func (vs *Vaults) checkRowsIn(t *tableState, vault string) error {
 		if !seg.IsArchived() || !slices.Contains(seg.Archived.Vaults, vault) {
 			continue
 		}
-		others := withoutName(seg.Archived.Vaults, vault)
+		others := base.WithoutName(seg.Archived.Vaults, vault)
 		switch {
 		case len(others) > 0 && vs.checkSafe(others) == nil:
 		case seg.Removed == 0:
@@ -294,15 +296,10 @@ func (ts *TableStore) forgetVault(vault string) {
 	})
 	for _, seg := range in {
 		ts.editArchived(seg, func(a *Archived) {
-			a.Vaults = withoutName(a.Vaults, vault)
-			a.Intact = withoutName(a.Intact, vault)
+			a.Vaults = base.WithoutName(a.Vaults, vault)
+			a.Intact = base.WithoutName(a.Intact, vault)
 		})
 	}
-}
-
-// withoutName returns a copy of names with name removed.
-func withoutName(names []string, name string) []string {
-	return slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n == name })
 }
 
 // checkSafe requires that archived rows be in two locations, or in one vault that is declared durable.

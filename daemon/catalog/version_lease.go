@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 func init() { register(&UpdateLease{}, &EndLease{}, &ExpireLeases{}) }
@@ -161,7 +162,7 @@ func (all VersionLeases) Find(id string) *VersionLease {
 }
 
 func (all VersionLeases) without(id string) VersionLeases {
-	return omit(all, func(l *VersionLease) bool { return l.ID == id })
+	return base.Omit(all, func(l *VersionLease) bool { return l.ID == id })
 }
 
 func (all VersionLeases) with(l *VersionLease) VersionLeases {
@@ -211,7 +212,7 @@ func (c *UpdateLease) Check() error {
 	if len(c.ID) != 16 || strings.Trim(c.ID, "0123456789abcdef") != "" {
 		return fault.Errorf(fault.InvalidArgument, "the id of a lease must have 16 hexadecimal digits")
 	}
-	return CheckText("client of the lease", c.Client, maxKeyBytes)
+	return base.CheckText("client of the lease", c.Client, base.MaxKeyBytes)
 }
 
 func (c *UpdateLease) apply(s *State) (Result, error) {
@@ -320,7 +321,7 @@ func (*ExpireLeases) kind() changeKind {
 func (*ExpireLeases) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *ExpireLeases) apply(s *State) (Result, error) {
-	s.Leases = omit(s.Leases, func(l *VersionLease) bool {
+	s.Leases = base.Omit(s.Leases, func(l *VersionLease) bool {
 		return slices.Contains(c.Leases, LeaseRenewal{l.ID, l.Sequence})
 	})
 	return Result{}, nil

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
@@ -126,7 +127,7 @@ func (c *DropView) apply(s *State) (Result, error) {
 }
 
 func checkView(v *wire.View) error {
-	if err := checkTableName(v.Name); err != nil {
+	if err := base.CheckTableName(v.Name); err != nil {
 		return err
 	}
 	if len(v.Columns) > maxViewColumns {
@@ -134,11 +135,11 @@ func checkView(v *wire.View) error {
 			v.Name, len(v.Columns), maxViewColumns)
 	}
 	for _, column := range v.Columns {
-		if err := CheckText("column name", column, schema.MaxNameBytes); err != nil {
+		if err := base.CheckText("column name", column, schema.MaxNameBytes); err != nil {
 			return err
 		}
 	}
-	return CheckText("view query", v.Query, maxViewBytes)
+	return base.CheckText("view query", v.Query, maxViewBytes)
 }
 
 // commentView sets a view's comment. The result has no table.
@@ -170,7 +171,7 @@ func (ns *Namespace) commentViewColumn(old *wire.View, name, comment string) (Re
 
 // renameView gives a view another name. The result has no table.
 func (ns *Namespace) renameView(old *wire.View, to string) (Result, error) {
-	if err := checkTableName(to); err != nil {
+	if err := base.CheckTableName(to); err != nil {
 		return Result{}, err
 	}
 	if err := ns.checkFree(to); err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
@@ -44,7 +45,7 @@ func (c *CreateWebhook) apply(s *State) (Result, error) {
 	switch {
 	case !ok || old.id != c.Feed:
 		return Result{}, fault.Errorf(fault.Conflict, "the change feed of table %q was dropped concurrently", c.Table)
-	case !isPlainName(w.Name) || len(WebhookPrefix+w.Name) > MaxIDBytes:
+	case !base.IsPlainName(w.Name) || len(WebhookPrefix+w.Name) > base.MaxIDBytes:
 		return Result{}, fault.Errorf(fault.InvalidArgument,
 			"webhook name %.80q: want up to 240 letters, digits, '_', '-' or '.'", w.Name)
 	case old.webhookIndex(w.Name) >= 0 && !old.hasStoppedWebhook(w.Name):

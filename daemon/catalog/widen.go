@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/index"
 )
 
@@ -26,7 +27,7 @@ func (t *tableState) widenColumn(next *schema.Schema, w wire.Widen) (string, err
 	}
 	to, err := schema.ParseType(w.Type)
 	if err != nil {
-		return "", invalid(err)
+		return "", base.Invalid(err)
 	}
 	f := &next.Fields[i]
 	becomesDeclared := f.IsInferred && !w.IsAutomatic

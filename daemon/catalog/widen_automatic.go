@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 // Data decides the steps of schema evolution, so whoever may write a record must not break the table's other users with
@@ -23,7 +24,7 @@ func (s *State) checkAutomatic(t *tableState, w wire.Widen) error {
 	}
 	to, err := schema.ParseType(w.Type)
 	if err != nil {
-		return invalid(err)
+		return base.Invalid(err)
 	}
 
 	f := t.newest.Schema.Fields[i]
@@ -92,7 +93,7 @@ func (t *tableState) checkNamesFromData(a wire.AlterTable) error {
 	}
 	to, err := schema.ParseType(a.Widen.Type)
 	if err != nil {
-		return invalid(err)
+		return base.Invalid(err)
 	}
 	f := t.newest.Schema.Fields[i]
 	isNewField := func(c schema.TypeChange) bool { return c.From == nil }

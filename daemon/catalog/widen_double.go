@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 )
 
 // Zone maps prove that a decimal is exact in a DOUBLE only up to 15 digits, and struct fields and list elements have
@@ -15,7 +16,7 @@ import (
 // them live; see checkOlderSegment.
 
 // roundsToDoubleSince is the first protocol with the changes of schema.RoundsToDouble.
-const roundsToDoubleSince Protocol = 2
+const roundsToDoubleSince protocols.Protocol = 2
 
 // roundingChange returns the column and the new type of a change for which schema.RoundsToDouble holds. w may be nil.
 func (t *tableState) roundingChange(w *wire.Widen) (f schema.Field, to arrow.DataType, isRounding bool) {

@@ -1,53 +1,61 @@
-package catalog
+// Package filemap has the ordered maps with an entry for each segment or stripe. A lake has millions of these, so the
+// subtrees are in manifests, and are read on demand.
+//
+// # Invariants
+//
+//   - A map that readers can see never changes. Change only a new map, or a clone from collections.Edit.
+//   - The same changes give the same pages on every node. The hash does not depend on what was spilled.
+package filemap
 
 import (
 	"cmp"
 	"iter"
 	"slices"
 
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/btree"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/statehash"
 )
 
-// fileMap is an ordered map with an entry for each segment or stripe, so its subtrees are in manifests. Like
+// Map is an ordered map with an entry for each segment or stripe, so its subtrees are in manifests. Like
 // collections.Map it is an alias, and only a new map or a clone from collections.Edit may be changed.
-type fileMap[V any] = interface {
-	fileTree
+type Map[V any] = interface {
+	Tree
 
 	// Get returns the value of a key.
-	Get(id SegmentID) (V, bool)
+	Get(id base.SegmentID) (V, bool)
 
 	// Scan yields the entries in ascending order. It can be the operand of range, and the loop may change the map.
-	Scan(yield func(SegmentID, V) bool)
+	Scan(yield func(base.SegmentID, V) bool)
 
 	// Set stores a value.
-	Set(id SegmentID, value V)
+	Set(id base.SegmentID, value V)
 
 	// SetAll stores one value for distinct keys.
-	SetAll(ids []SegmentID, value V)
+	SetAll(ids []base.SegmentID, value V)
 
 	// Delete removes a key, if it exists.
-	Delete(id SegmentID)
+	Delete(id base.SegmentID)
 }
 
-// groupMembers lists the stripes of all placement groups. Change only a new list, or a clone from collections.Edit.
-type groupMembers interface {
-	fileTree
+// GroupMembers lists the stripes of all placement groups. Change only a new list, or a clone from collections.Edit.
+type GroupMembers interface {
+	Tree
 
 	// Add lists a stripe in a group.
-	Add(group uint32, id SegmentID)
+	Add(group uint32, id base.SegmentID)
 
 	// Remove removes a listed stripe.
-	Remove(group uint32, id SegmentID)
+	Remove(group uint32, id base.SegmentID)
 
 	// From yields the ids of a group's stripes in ascending order, starting at first.
-	From(group uint32, first SegmentID) iter.Seq[SegmentID]
+	From(group uint32, first base.SegmentID) iter.Seq[base.SegmentID]
 }
 
-// fileTree has the methods that do not depend on the type of the values.
-type fileTree interface {
+// Tree has the methods that do not depend on the type of the values.
+type Tree interface {
 	collections.Cloner
 
 	// Len returns the number of entries.
@@ -66,29 +74,29 @@ type fileTree interface {
 	Code(c *manifest.Codec)
 }
 
-// fileRoot implements fileTree, except for Clone.
+// fileRoot implements Tree, except for Clone.
 type fileRoot struct{ root *fileNode }
 
-// Len implements fileTree.
+// Len implements Tree.
 func (t *fileRoot) Len() int { return t.root.Entries }
 
-// Unspilled implements fileTree.
+// Unspilled implements Tree.
 func (t *fileRoot) Unspilled() int { return t.root.Unspilled() }
 
-// AppendPages implements fileTree.
+// AppendPages implements Tree.
 func (t *fileRoot) AppendPages(refs []*manifest.Ref) []*manifest.Ref { return t.root.AppendPages(refs) }
 
-// Spill implements fileTree.
+// Spill implements Tree.
 func (t *fileRoot) Spill(w *manifest.Writer) { t.root = t.root.Spill(w) }
 
-// Code implements fileTree.
+// Code implements Tree.
 func (t *fileRoot) Code(c *manifest.Codec) { btree.Code(c, t.root.Layout, &t.root) }
 
 // StateHash implements statehash.Hasher, so that a statehash.Cache keeps neither the tree nor its manifests. The name
 // of the field is part of the hash.
 func (t *fileRoot) StateHash() statehash.Hash { return statehash.Of(struct{ root *fileNode }{t.root}) }
 
-// fileValues implements fileMap.
+// fileValues implements Map.
 type fileValues[V any] struct{ fileRoot }
 
 // Clone implements collections.Cloner.
@@ -98,17 +106,18 @@ type fileNode = btree.Node[fileEntry, struct{}]
 
 // fileEntry has one type for all maps, so that the tree is compiled once (docs/internals/build.md).
 type fileEntry struct {
-	group uint32 // only in groupMembers
-	id    SegmentID
+	group uint32 // only in GroupMembers
+	id    base.SegmentID
 	value any
 }
 
-// fileLayout is the btree.Layout of a fileMap.
+// fileLayout is the btree.Layout of a Map.
 type fileLayout struct {
 	codeValue func(c *manifest.Codec, value *any)
 }
 
-func newFileMap[V any](code func(*V, *manifest.Codec)) fileMap[V] {
+// New returns an empty map. code encodes or decodes a value.
+func New[V any](code func(*V, *manifest.Codec)) Map[V] {
 	codeValue := func(c *manifest.Codec, value *any) {
 		v, _ := (*value).(*V)
 		code(manifest.Pointer(c, &v), c)
@@ -144,8 +153,8 @@ func (e *fileEntry) codeKey(c *manifest.Codec) {
 	manifest.Int(c, &e.id)
 }
 
-// Get implements fileMap.
-func (m *fileValues[V]) Get(id SegmentID) (value V, found bool) {
+// Get implements Map.
+func (m *fileValues[V]) Get(id base.SegmentID) (value V, found bool) {
 	e, found := m.root.Get(fileEntry{id: id})
 	if found {
 		value = *e.value.(*V)
@@ -153,16 +162,16 @@ func (m *fileValues[V]) Get(id SegmentID) (value V, found bool) {
 	return value, found
 }
 
-// Scan implements fileMap.
-func (m *fileValues[V]) Scan(yield func(SegmentID, V) bool) {
+// Scan implements Map.
+func (m *fileValues[V]) Scan(yield func(base.SegmentID, V) bool) {
 	m.root.From(fileEntry{}, func(e fileEntry) bool { return yield(e.id, *e.value.(*V)) })
 }
 
-// Set implements fileMap.
-func (m *fileValues[V]) Set(id SegmentID, value V) { m.SetAll([]SegmentID{id}, value) }
+// Set implements Map.
+func (m *fileValues[V]) Set(id base.SegmentID, value V) { m.SetAll([]base.SegmentID{id}, value) }
 
-// SetAll implements fileMap.
-func (m *fileValues[V]) SetAll(ids []SegmentID, value V) {
+// SetAll implements Map.
+func (m *fileValues[V]) SetAll(ids []base.SegmentID, value V) {
 	entries := make([]fileEntry, len(ids))
 	for i, id := range ids {
 		entries[i] = fileEntry{id: id, value: &value}
@@ -171,17 +180,18 @@ func (m *fileValues[V]) SetAll(ids []SegmentID, value V) {
 	m.root = m.root.Update(nil, entries)
 }
 
-// Delete implements fileMap.
-func (m *fileValues[V]) Delete(id SegmentID) {
+// Delete implements Map.
+func (m *fileValues[V]) Delete(id base.SegmentID) {
 	if _, found := m.Get(id); found {
 		m.root = m.root.Update([]fileEntry{{id: id}}, nil)
 	}
 }
 
-// groupIndex implements groupMembers.
+// groupIndex implements GroupMembers.
 type groupIndex struct{ fileRoot }
 
-func newGroupMembers() groupMembers {
+// NewGroupMembers returns an empty list.
+func NewGroupMembers() GroupMembers {
 	noValue := func(*manifest.Codec, *any) {}
 	return &groupIndex{fileRoot{btree.New(&fileLayout{noValue}, nil)}}
 }
@@ -189,54 +199,21 @@ func newGroupMembers() groupMembers {
 // Clone implements collections.Cloner.
 func (m *groupIndex) Clone() any { return &groupIndex{m.fileRoot} }
 
-// Add implements groupMembers.
-func (m *groupIndex) Add(group uint32, id SegmentID) {
+// Add implements GroupMembers.
+func (m *groupIndex) Add(group uint32, id base.SegmentID) {
 	m.root = m.root.Update(nil, []fileEntry{{group: group, id: id}})
 }
 
-// Remove implements groupMembers.
-func (m *groupIndex) Remove(group uint32, id SegmentID) {
+// Remove implements GroupMembers.
+func (m *groupIndex) Remove(group uint32, id base.SegmentID) {
 	m.root = m.root.Update([]fileEntry{{group: group, id: id}}, nil)
 }
 
-// From implements groupMembers.
-func (m *groupIndex) From(group uint32, first SegmentID) iter.Seq[SegmentID] {
-	return func(yield func(SegmentID) bool) {
+// From implements GroupMembers.
+func (m *groupIndex) From(group uint32, first base.SegmentID) iter.Seq[base.SegmentID] {
+	return func(yield func(base.SegmentID) bool) {
 		m.root.From(fileEntry{group: group, id: first}, func(e fileEntry) bool {
 			return e.group == group && yield(e.id)
 		})
-	}
-}
-
-func (id *SegmentID) code(c *manifest.Codec) { manifest.Int(c, id) }
-
-func (r *segmentRef) code(c *manifest.Codec) {
-	manifest.Int(c, &r.table)
-	manifest.Int(c, &r.added)
-}
-
-func codeTableIDs(ids *[]TableID, c *manifest.Codec) {
-	for i := range manifest.Slice(c, ids) {
-		manifest.Int(c, &(*ids)[i])
-	}
-}
-
-func codeStripe(p **stripeState, c *manifest.Codec) {
-	st := manifest.Pointer(c, p)
-	manifest.Int(c, &st.ID)
-	manifest.Int(c, &st.Group)
-	manifest.Int(c, &st.live)
-	manifest.Int(c, &st.missing)
-	manifest.Int(c, &st.gone)
-	for _, shards := range []*[]Shard{&st.Data, &st.Parity} {
-		for i := range manifest.Slice(c, shards) {
-			shard := &(*shards)[i]
-			manifest.Int(c, &shard.Segment)
-			manifest.Int(c, &shard.Bytes)
-			c.String(&shard.Hash)
-		}
-	}
-	for i := range manifest.Slice(c, &st.quarantined) {
-		c.JSON(&st.quarantined[i])
 	}
 }

@@ -8,15 +8,16 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 )
 
 // speaking registers a node of a build.
-func speaking(node string, oldest, newest Protocol) Command {
-	build := ProtocolRange{oldest, newest}
+func speaking(node string, oldest, newest protocols.Protocol) Command {
+	build := protocols.ProtocolRange{Oldest: oldest, Newest: newest}
 	return Command{Change: &RegisterNode{Node: node, Name: node, Version: fmt.Sprint("v", newest), Protocols: build}}
 }
 
-func finalize(to Protocol) Command { return Command{Change: &FinalizeUpgrade{To: to}} }
+func finalize(to protocols.Protocol) Command { return Command{Change: &FinalizeUpgrade{To: to}} }
 
 // TestRollingUpgrade: the cluster can finalize when all nodes are up with the newer build, and never goes back.
 func TestRollingUpgrade(t *testing.T) {
@@ -64,7 +65,7 @@ func TestRollingUpgrade(t *testing.T) {
 	if err != nil || again.Protocol() != 2 {
 		t.Errorf("after a restart: %v, %v; want protocol 2", again, err)
 	}
-	if n, _ := again.Topology.Node("c"); n.Protocols != (ProtocolRange{1, 3}) {
+	if n, _ := again.Topology.Node("c"); n.Protocols != (protocols.ProtocolRange{Oldest: 1, Newest: 3}) {
 		t.Errorf("node c speaks %v; want 1-3", n.Protocols)
 	}
 }
@@ -82,19 +83,6 @@ func TestNodesOfOtherTimesAreRefused(t *testing.T) {
 	w.refuse(speaking("new", 4, 5), fault.Unsupported)
 	w.must(speaking("new", 3, 4))
 	w.refuse(Command{Change: &RegisterNode{Node: "ancient", Name: "ancient"}}, fault.Unsupported)
-}
-
-func TestProtocolText(t *testing.T) {
-	for _, s := range []ProtocolRange{{1, 1}, {1, 2}, {7, 40}} {
-		if got, err := ParseProtocolRange(s.String()); err != nil || got != s {
-			t.Errorf("%v is read as %v, %v", s, got, err)
-		}
-	}
-	for _, text := range []string{"", "1", "2-1", "0-1", "1-2 ", "01-2", "1-99999999999", "x-y"} {
-		if got, err := ParseProtocolRange(text); err == nil {
-			t.Errorf("%q is read as %v; want an error", text, got)
-		}
-	}
 }
 
 func TestNewClusterUsesTheNewestProtocol(t *testing.T) {

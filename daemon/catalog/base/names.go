@@ -1,6 +1,7 @@
-package catalog
+package base
 
 import (
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -16,8 +17,8 @@ import (
 // within a statement have an @ too, so no table can hide them.
 const reservedInNames = "/$@" + wire.LevelSeparator
 
-// checkTableName accepts the name of a table, view or task, with its schema.
-func checkTableName(name string) error {
+// CheckTableName accepts the name of a table, view or task, with its schema.
+func CheckTableName(name string) error {
 	in, table := wire.SplitName(name)
 	isReserved := func(r rune) bool {
 		return strings.ContainsRune(reservedInNames, r) || unicode.In(r, unicode.Cc, unicode.Bidi_Control)
@@ -30,11 +31,32 @@ func checkTableName(name string) error {
 	return nil
 }
 
-// isPlainName reports whether a name has only ASCII letters, digits, '_', '-' and '.'.
-func isPlainName(name string) bool {
+// IsPlainName reports whether a name has only ASCII letters, digits, '_', '-' and '.'.
+func IsPlainName(name string) bool {
 	return isFileName(name) && strings.Trim(ident.Fold(name), "abcdefghijklmnopqrstuvwxyz0123456789_-.") == ""
 }
 
 func isFileName(name string) bool {
 	return name != "" && len(name) <= schema.MaxNameBytes && name[0] != '.' && utf8.ValidString(name)
+}
+
+// CheckSchemaName accepts the name of a schema that a user may create.
+func CheckSchemaName(name string) error {
+	err := CheckTableName(withoutLevels(name))
+	isReserved := wire.IsDefaultSchema(name) || wire.IsSystemSchema(name)
+	if err != nil || strings.Contains(name, ".") || isReserved {
+		return fault.Errorf(fault.InvalidArgument, "schema name %.80q: "+
+			"want a table name without '.', with '~' only between levels, and not a reserved schema name", name)
+	}
+	return nil
+}
+
+// withoutLevels replaces the separators of a schema name by valid characters, unless a level is empty or the first
+// level is reserved.
+func withoutLevels(name string) string {
+	levels := strings.Split(name, wire.LevelSeparator)
+	if slices.Contains(levels, "") || wire.IsSystemSchema(levels[0]) {
+		return name
+	}
+	return strings.Join(levels, "-")
 }

@@ -1,4 +1,4 @@
-package catalog
+package protocols
 
 import (
 	"reflect"
@@ -8,8 +8,9 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// featureGates lists what each protocol after the first has added to the stored formats. A cluster writes none of it
+// FeatureGates lists what each protocol after the first has added to the stored formats. A cluster writes none of it
 // until an operator has finalized the upgrade to that protocol, so that the previous release can still read everything.
+// Only tests change the list.
 //
 // To add a catalog command, a stored field or a segment feature, raise NewestProtocol (once for each release) and
 // declare the addition here:
@@ -18,7 +19,7 @@ import (
 //	{Protocol: 2, Feature: "the encoding Gorilla", Segments: 1 << codec.Gorilla},
 //
 // TestFeatureGates fails for an addition without a gate. See docs/internals/extending.md#a-change-of-a-stored-format.
-var featureGates = []FeatureGate{
+var FeatureGates = []FeatureGate{
 	{Protocol: 2, Feature: "recording a leap of the clock", Stored: []string{"catalog.metaRecord.LeapFrom"}},
 	{Protocol: 2, Feature: "inherited snapshot properties", Stored: []string{"catalog.Commit.Inherited"}},
 	{
@@ -59,7 +60,7 @@ type Gates []FeatureGate
 
 // ClosedGates returns the features of this build that a cluster with the protocol p must not write.
 func (p Protocol) ClosedGates() (closed Gates) {
-	for _, g := range featureGates {
+	for _, g := range FeatureGates {
 		if g.Protocol > p {
 			closed = append(closed, g)
 		}
@@ -69,7 +70,7 @@ func (p Protocol) ClosedGates() (closed Gates) {
 
 // SegmentFeatures returns the value of format.Options.Allowed for a cluster with the protocol p.
 func (p Protocol) SegmentFeatures() (allowed format.Features) {
-	for _, g := range featureGates {
+	for _, g := range FeatureGates {
 		if g.Protocol <= p {
 			allowed |= g.Segments
 		}
