@@ -2,11 +2,9 @@ package catalog
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
 // Apply returns the catalog state after a command at a Raft log index, and the command's result. It is a pure function,
@@ -36,27 +34,7 @@ func (s *State) Private() *State {
 // snapshot.
 func (s *State) WithPlacement(newer *State, stripes []NewStripe) *State {
 	next := s.Private()
-	top := &next.Topology
-	top.nodes = newer.Topology.nodes
-	top.disks = newer.Topology.disks
-	for _, st := range stripes {
-		now, exists := newer.Topology.groups.Get(st.Group)
-		old, isKnown := top.groups.Get(st.Group)
-		if !exists || (isKnown && slices.Equal(old.Slots, now.Slots)) {
-			continue
-		}
-		g := &groupState{Group: now.Group}
-		if isKnown {
-			g.load = old.load
-		}
-		oldSlots := len(g.load.Missing)
-		newSlots := max(0, len(g.Slots)-oldSlots)
-		g.load.Missing = append(slices.Clone(g.load.Missing), make([]int, newSlots)...)
-		collections.Edit(&top.groups).Set(g.ID, g)
-		for i := oldSlots; i < len(g.Slots); i++ {
-			top.markSlotMissing(g, i)
-		}
-	}
+	next.Topology = s.Topology.WithPlacement(&newer.Topology, stripes)
 	return next
 }
 
@@ -136,7 +114,7 @@ func (s *State) tick(cmd Command, index uint64) *State {
 		next.barrier = index
 	}
 	next.advance(cmd.Time)
-	next.by = audit.Named(cmd.By, s.Topology.nodeName)
+	next.by = audit.Named(cmd.By, s.Topology.NodeName)
 	next.forgetProposals()
 	next.forgetParts()
 	return &next

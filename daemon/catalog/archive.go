@@ -81,10 +81,9 @@ func (c *NoteCopies) apply(s *State) (Result, error) {
 	copies := collections.Edit(&s.Vaults.copies)
 	for _, id := range c.Segments {
 		names, _ := copies.Get(id)
-		_, onDisks := s.Topology.shards.Get(id)
 		others := base.WithoutName(names, c.Vault)
 		switch {
-		case !onDisks || !s.TableStore.IsReferenced(id):
+		case !s.Topology.HasFile(id) || !s.TableStore.IsReferenced(id):
 		case c.Damaged:
 			copies.Set(id, others)
 		default:

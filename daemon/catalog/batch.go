@@ -42,7 +42,7 @@ func (c *Batch) commands() []Command {
 // executeAlone executes one of several commands of a log entry, with its own callers. It changes s, an unpublished
 // copy, unless the command is rejected.
 func (s *State) executeAlone(cmd Command) Result {
-	s.by = audit.Named(cmd.By, s.Topology.nodeName)
+	s.by = audit.Named(cmd.By, s.Topology.NodeName)
 	next, r := s.execute(cmd)
 	*s = *next
 	return r

@@ -195,13 +195,6 @@ func (c *CommitSegments) newFields() []schema.Field {
 	return c.Create.Fields
 }
 
-// NewStripe is a stripe being committed. Placed lists, by shard position, the disk on which the shard is durable; an
-// empty or missing element means none.
-type NewStripe struct {
-	Stripe
-	Placed []string `json:"placed"`
-}
-
 // OperationMerge is the CommitSegments.Operation of a merge, which leaves the table's rows unchanged.
 const OperationMerge = "merge"
 
@@ -349,7 +342,7 @@ func (c *CommitSegments) admit(s *State) (*tableState, error) {
 		if _, known := s.TableStore.segments.Get(id); known {
 			return nil, fault.Errorf(fault.Conflict, "segment %s was committed by another commit", id)
 		}
-		if _, gone := s.Topology.shards.Get(id); gone {
+		if s.Topology.HasFile(id) {
 			return nil, fault.Errorf(fault.Conflict, "segment %s was committed and has expired", id)
 		}
 	}
@@ -368,7 +361,7 @@ func (c *CommitSegments) admit(s *State) (*tableState, error) {
 	if err := t.checkCommit(c); err != nil {
 		return nil, err
 	}
-	return t, s.Topology.admitStripes(c.Stripes)
+	return t, s.Topology.AdmitStripes(c.Stripes)
 }
 
 // checkCommit rejects a commit that the table's kind does not allow, or whose writer has missed a concurrent change.
@@ -428,7 +421,7 @@ func (c *CommitSegments) commit(s *State, t tableState) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	s.Topology.addStripes(c.Stripes)
+	s.Topology = s.Topology.AddStripes(c.Stripes)
 	if c.Delete != nil {
 		collections.Edit(&s.TableStore.segments).Set(c.Delete.File.Segment, segmentRef{t.id, version})
 		t.leaveFormatVersion1()

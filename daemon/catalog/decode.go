@@ -194,7 +194,7 @@ func (d *stateDecoder) takeMeta(m *metaRecord) (err error) {
 	d.s.protocol = m.Protocol
 	d.s.follow = m.Follow
 	d.s.isSuccessor = m.IsSuccessor
-	d.s.Topology.removedNodes = m.RemovedNodes
+	d.s.Topology.LoadRemovedNodes(m.RemovedNodes)
 	d.s.Epochs.last = m.LastEpoch
 	d.s.TableStore.changes.horizon = m.Index
 	d.s.TableStore.lastID = m.LastTable

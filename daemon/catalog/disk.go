@@ -2,20 +2,16 @@ package catalog
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/tiering/disktier"
 )
-
-func init() { register(&AddDisk{}, &RemoveDisk{}, &SetDiskState{}, &DescribeDisk{}) }
 
 // DiskFacts is a disk's id, tier and size, as its node reports them.
 type DiskFacts struct {
@@ -25,149 +21,85 @@ type DiskFacts struct {
 }
 
 // AddDisk adds a disk to a node that is up.
-type AddDisk struct {
-	Node string    `json:"node"`
-	Disk DiskFacts `json:"disk"`
-}
-
-func (*AddDisk) kind() changeKind { return changeKind{"add_disk", onFollower} }
-
-func (c *AddDisk) audit(before *State, _ Result) audit.Entry {
-	return audit.Entry{Change: "disk add", Object: c.Disk.ID, Detail: "node " + before.Topology.nodeName(c.Node)}
-}
-
-func (c *AddDisk) apply(s *State) (Result, error) {
-	if err := s.Topology.checkNodeUp(c.Node); err != nil {
-		return Result{}, err
+func (top Topology) AddDisk(node string, disk DiskFacts, now time.Time) (Topology, error) {
+	if err := top.checkNodeUp(node); err != nil {
+		return top, err
 	}
-	if err := base.CheckText("disk id", c.Disk.ID, base.MaxIDBytes); err != nil {
-		return Result{}, err
+	if err := base.CheckText("disk id", disk.ID, base.MaxIDBytes); err != nil {
+		return top, err
 	}
-	if err := s.Topology.CheckAttach(c.Node, c.Disk.ID); err != nil {
-		return Result{}, err
+	if err := top.CheckAttach(node, disk.ID); err != nil {
+		return top, err
 	}
-	s.Topology.attachDisk(s.time, c.Node, c.Disk)
-	return Result{}, nil
+	top.attachDisk(now, node, disk)
+	return top, nil
 }
 
 // RemoveDisk removes a disk that no placement group uses.
-type RemoveDisk struct {
-	Disk string `json:"disk"`
-}
-
-func (*RemoveDisk) kind() changeKind { return changeKind{"remove_disk", onFollower} }
-
-func (c *RemoveDisk) audit(*State, Result) audit.Entry {
-	return audit.Entry{Change: "disk remove", Object: c.Disk}
-}
-
-func (c *RemoveDisk) apply(s *State) (Result, error) {
-	if _, ok := s.Topology.disks.Get(c.Disk); !ok {
-		return Result{}, noSuchDisk(c.Disk)
+func (top Topology) RemoveDisk(id string) (Topology, error) {
+	if !top.disks.Contains(id) {
+		return top, noSuchDisk(id)
 	}
-	if groups := s.Topology.groupsOn(c.Disk); len(groups) > 0 {
-		return Result{}, fault.Errorf(fault.Conflict, "disk %s still has slots in %s",
-			c.Disk, fault.Count(len(groups), "placement group")).
-			WithHint("tarn disk drain %s", c.Disk)
+	if groups := top.groupsOn(id); len(groups) > 0 {
+		return top, fault.Errorf(fault.Conflict, "disk %s still has slots in %s",
+			id, fault.Count(len(groups), "placement group")).
+			WithHint("tarn disk drain %s", id)
 	}
-	collections.Edit(&s.Topology.disks).Delete(c.Disk)
-	return Result{}, nil
+	collections.Edit(&top.disks).Delete(id)
+	return top, nil
 }
 
-// SetDiskState marks a disk as up, suspect, down, draining or lost.
-type SetDiskState struct {
-	Disk   string    `json:"disk"`
-	State  DiskState `json:"state"`
-	Reason string    `json:"reason,omitempty"`
-}
-
-func (*SetDiskState) kind() changeKind { return changeKind{"set_disk_state", onFollower} }
-
-func (c *SetDiskState) audit(before *State, _ Result) audit.Entry {
-	isAutomatic := len(before.by) == 0 && c.Reason != OperatorSaid
-	if isAutomatic && c.State != DiskLost {
-		return audit.Entry{}
-	}
-	return audit.Entry{Change: diskChanges[c.State], Object: c.Disk, Detail: c.Reason}
-}
-
-func (c *SetDiskState) apply(s *State) (Result, error) {
-	d, ok := s.Topology.disks.Get(c.Disk)
+// SetDiskState changes the state of a disk. The shards on a lost disk are missing from then on.
+func (top Topology) SetDiskState(id string, state DiskState, reason string, now time.Time) (Topology, error) {
+	d, ok := top.disks.Get(id)
 	if !ok {
-		return Result{}, noSuchDisk(c.Disk)
+		return top, noSuchDisk(id)
 	}
-	if !c.State.isValid() {
-		return Result{}, fault.Errorf(fault.InvalidArgument, "invalid disk state %q", c.State)
+	if !state.isValid() {
+		return top, fault.Errorf(fault.InvalidArgument, "invalid disk state %q", state)
 	}
 
 	next := *d
 	next.LostWithNode = false
-	switch c.State {
+	switch state {
 	case DiskUp:
 		next.ReplacedBy = ""
 		next.Drains = false
 	case DiskDraining:
 		next.Drains = true
 	}
+	top.setDisk(now, &next, state, reason)
 
-	s.Topology.setDisk(s.time, &next, c.State, c.Reason)
 	switch {
-	case c.State == DiskLost && d.State != DiskLost:
-		s.Topology.markDiskMissing(d.ID)
-	case c.State != DiskLost && d.State == DiskLost:
-		s.Topology.readmitIncomplete() // the disk may have shards that could not be rebuilt
+	case state == DiskLost && d.State != DiskLost:
+		top.markDiskMissing(id)
+	case state != DiskLost && d.State == DiskLost:
+		top.readmitIncomplete() // the disk may have shards that could not be rebuilt
 	}
-
-	return Result{}, nil
+	return top, nil
 }
 
-// diskChanges has the audit log's name for each disk state change, such as "disk drain".
-var diskChanges = map[DiskState]string{DiskUp: "disk use", DiskDraining: "disk drain", DiskLost: "disk evict"}
-
-// DescribeDisk changes the tier of a disk, its price, or both.
-type DescribeDisk struct {
-	Disk string   `json:"disk"`
-	Tier string   `json:"tier,omitempty"` // "": unchanged; shards of other tiers then move to other disks
-	Cost *float64 `json:"cost,omitempty"` // per TB (10^12 bytes) and month; nil: unchanged
-}
-
-func (*DescribeDisk) kind() changeKind { return changeKind{"describe_disk", onFollower} }
-
-func (c *DescribeDisk) audit(*State, Result) audit.Entry {
-	return audit.Entry{Change: "disk alter", Object: c.Disk, Detail: c.String()}
-}
-
-func (c *DescribeDisk) apply(s *State) (Result, error) {
-	d, ok := s.Topology.disks.Get(c.Disk)
+// DescribeDisk changes the tier of a disk unless tier is "", and its price unless cost is nil.
+func (top Topology) DescribeDisk(id, tier string, cost *float64) (Topology, error) {
+	d, ok := top.disks.Get(id)
 	if !ok {
-		return Result{}, noSuchDisk(c.Disk)
+		return top, noSuchDisk(id)
 	}
-	if c.Cost != nil && !(*c.Cost >= 0 && *c.Cost <= 1e9) { // also rejects NaN
-		return Result{}, fault.Errorf(fault.InvalidArgument, "invalid disk cost %v per TB and month", *c.Cost)
+	if cost != nil && !(*cost >= 0 && *cost <= 1e9) { // also rejects NaN
+		return top, fault.Errorf(fault.InvalidArgument, "invalid disk cost %v per TB and month", *cost)
 	}
-	if c.Tier != "" && !slices.Contains(disktier.Names, c.Tier) {
-		return Result{}, fault.Errorf(fault.InvalidArgument, "unknown tier %q; want %s",
-			c.Tier, strings.Join(disktier.Names, ", "))
+	if tier != "" && !slices.Contains(disktier.Names, tier) {
+		return top, fault.Errorf(fault.InvalidArgument, "unknown tier %q; want %s",
+			tier, strings.Join(disktier.Names, ", "))
 	}
-	next := *d
-	next.Tier = cmp.Or(c.Tier, d.Tier)
-	if c.Cost != nil {
-		next.Cost = *c.Cost
-	}
-	collections.Edit(&s.Topology.disks).Set(d.ID, &next)
-	return Result{}, nil
-}
 
-// String returns the changed settings, such as "tier=cold cost=4".
-func (c DescribeDisk) String() string {
-	var changes []string
-	if c.Tier != "" {
-		changes = append(changes, "tier="+c.Tier)
+	next := *d
+	next.Tier = cmp.Or(tier, d.Tier)
+	if cost != nil {
+		next.Cost = *cost
 	}
-	if c.Cost != nil {
-		changes = append(changes, fmt.Sprintf("cost=%v", *c.Cost))
-	}
-	return strings.Join(changes, " ")
+	collections.Edit(&top.disks).Set(id, &next)
+	return top, nil
 }
 
 // CheckAttach returns fault.Conflict if the disk is attached to another node that is up.
@@ -178,7 +110,7 @@ func (top *Topology) CheckAttach(node, disk string) error {
 	}
 	if top.nodeIs(d.Node, NodeUp) && d.State != DiskDown {
 		return fault.Errorf(fault.Conflict, "disk %s is attached to node %s, which is up: this disk is a copy",
-			disk, top.nodeName(d.Node)).
+			disk, top.NodeName(d.Node)).
 			WithHint("remove one of the two disks, or stop that node if the disk has moved")
 	}
 	return nil

@@ -37,7 +37,7 @@ func (s *State) purgeEntries(t *tableState) {
 
 // purgeIsDue reports whether a purge is unfinished, and the nodes have collected most of its garbage.
 func (s *State) purgeIsDue() bool {
-	return s.TableStore.purging.Len() > 0 && s.Topology.garbage.Len() <= purgeStep
+	return s.TableStore.purging.Len() > 0 && s.Topology.GarbageCount() <= purgeStep
 }
 
 // continuePurge takes one step of the unfinished purges, and reports whether there were any.

@@ -168,20 +168,9 @@ type outcomesRecord struct {
 	Fences  []string  `json:"fences,omitempty"`
 }
 
-type groupRecord struct {
-	Group
-	groupLoad
-}
-
 type manifestRecord struct {
 	Name    string `json:"name"`
 	Content []byte `json:"content"`
-}
-
-type garbageRecord struct {
-	Stripe
-	Slots    Slots `json:"slots"`
-	Replaced bool  `json:"replaced,omitempty"`
 }
 
 // wantedRecord is the Raft snapshot record for a request to restore an archived segment.
@@ -289,7 +278,7 @@ func (e *stateEncoder) state(s *State) {
 		Protocol:     s.protocol,
 		Follow:       s.follow,
 		IsSuccessor:  s.isSuccessor,
-		RemovedNodes: s.Topology.removedNodes,
+		RemovedNodes: s.Topology.RemovedNodes(),
 		Backups:      s.Vaults.backups,
 		Verified:     s.Vaults.verified,
 		Keys:         s.Keys,
@@ -350,14 +339,13 @@ func (e *stateEncoder) state(s *State) {
 	e.objects(s)
 	e.outcomes(s)
 	e.put(stateRecord{Files: manifest.Encode(s.codeFileMaps)})
-	for id := range s.Topology.incomplete.Scan {
+	for _, id := range s.Topology.IncompleteIDs() {
 		e.put(stateRecord{Incomplete: id})
 	}
 
-	s.Topology.garbage.Scan(func(_ SegmentID, d *garbageStripe) bool {
-		e.put(stateRecord{Garbage: &garbageRecord{d.Stripe, d.slots, d.replaced}})
-		return e.err == nil
-	})
+	for garbage := range s.Topology.GarbageRecords {
+		e.put(stateRecord{Garbage: &garbage})
+	}
 	e.pending(s)
 }
 
@@ -377,8 +365,8 @@ func (e *stateEncoder) storage(s *State) {
 	for _, d := range s.Topology.Disks() {
 		e.put(stateRecord{Disk: d})
 	}
-	for _, g := range s.Topology.groups.Values() {
-		e.put(stateRecord{Group: &groupRecord{g.Group, g.load}})
+	for g := range s.Topology.GroupRecords {
+		e.put(stateRecord{Group: &g})
 	}
 }
 

@@ -23,18 +23,16 @@ func (c *OpenEpoch) apply(s *State) (Result, error) {
 	if err := base.CheckText("node id", c.Node, base.MaxIDBytes); err != nil {
 		return Result{}, err
 	}
-	if s.Topology.nodeIs(c.Node, NodeLost) { // its disks count as lost, so it must register first
-		return Result{}, fault.Errorf(fault.Conflict, "node %s was evicted after it registered",
-			s.Topology.nodeName(c.Node)).
+	if n, ok := s.Topology.Node(c.Node); ok && n.State == NodeLost {
+		// its disks count as lost, so it must register first
+		return Result{}, fault.Errorf(fault.Conflict, "node %s was evicted after it registered", n.Name).
 			WithHint("restart the node")
 	}
 	if s.Epochs.last+1 == 0 {
 		return Result{}, fault.Errorf(fault.LimitExceeded, "no epoch numbers are left")
 	}
 
-	if n, ok := s.Topology.nodes.Get(c.Node); ok {
-		s.Topology.setUnready(n, Starting)
-	}
+	s.Topology = s.Topology.SetUnready(c.Node, Starting)
 	s.Epochs.close(c.Node)
 	s.Epochs.last++
 	collections.Edit(&s.Epochs.open).Set(s.Epochs.last, &epochState{c.Node, collections.NewWindow[commitOutcome]()})

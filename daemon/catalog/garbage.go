@@ -3,31 +3,8 @@ package catalog
 import (
 	"slices"
 
-	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
-
-func init() { register(&ForgetShards{}) }
-
-// ForgetShards removes shards from the catalog's list of files to delete, after they were moved to the disk's trash.
-type ForgetShards struct {
-	Shards []GarbageShards `json:"shards"`
-}
-
-func (*ForgetShards) kind() changeKind {
-	return changeKind{"forget_shards", routine | onFollower | onFullDisk}
-}
-
-func (*ForgetShards) audit(*State, Result) audit.Entry { return audit.Entry{} }
-
-// apply removes trashed shards from the list of files to delete. Unknown ids are ignored, because an interrupted sweep
-// is repeated.
-func (c *ForgetShards) apply(s *State) (Result, error) {
-	for _, m := range c.Shards {
-		s.Topology.forgetGarbage(m.Stripe, m.Slots)
-	}
-	return Result{}, nil
-}
 
 // GarbageShards identifies shards of a stripe that no table version references.
 type GarbageShards struct {
@@ -35,8 +12,24 @@ type GarbageShards struct {
 	Slots  Slots     `json:"slots"`
 }
 
-// release removes the last reference to a segment. If no segment of its stripe has references, the
-// stripe becomes garbage. replaced says whether newer segments have its rows.
+// ForgetShards removes trashed shards from the list of files to delete. Unknown ids are ignored, because an interrupted
+// sweep is repeated.
+func (top Topology) ForgetShards(shards []GarbageShards) Topology {
+	for _, m := range shards {
+		top.forgetGarbage(m.Stripe, m.Slots)
+	}
+	return top
+}
+
+// Release removes the last references to segments. A stripe becomes garbage when none of its segments has references.
+// replaced says whether newer segments have their rows.
+func (top Topology) Release(ids []SegmentID, replaced bool) Topology {
+	for _, id := range ids {
+		top.release(id, replaced)
+	}
+	return top
+}
+
 func (top *Topology) release(id SegmentID, replaced bool) {
 	at, onDisks := top.shards.Get(id)
 	if !onDisks { // it is archived
@@ -63,7 +56,7 @@ func (top *Topology) release(id SegmentID, replaced bool) {
 		top.finishMove(g, i)
 	}
 
-	collections.Edit(&top.garbage).Set(at, &garbageStripe{old.Stripe, old.usedSlots(g.Scheme), replaced})
+	collections.Edit(&top.garbage).Set(at, &garbageStripe{old.Stripe, old.UsedSlots(g.Scheme), replaced})
 	top.forgetGarbage(at, top.lostSlots(g))
 }
 
@@ -109,6 +102,9 @@ func (top *Topology) dropGarbageOn(disk string) {
 		}
 	}
 }
+
+// GarbageCount returns the number of stripes that are garbage.
+func (top *Topology) GarbageCount() int { return top.garbage.Len() }
 
 // HasGarbage reports whether files of deleted stripes may still be on a placement group's disks.
 func (top *Topology) HasGarbage(id GroupID) bool {

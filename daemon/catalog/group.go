@@ -5,18 +5,14 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/tiering"
 )
 
-func init() { register(&SetGroup{}, &RemoveGroup{}) }
-
-// SetGroup creates a placement group (IfIndex 0), or changes its disks if its last change was at the Raft index
-// IfIndex. A replicated group may also get more copies.
-type SetGroup struct {
+// GroupChange describes a placement group as it should be. IfIndex is its Group.Index, or 0 for a new group.
+type GroupChange struct {
 	ID      GroupID        `json:"id"`
 	IfIndex uint64         `json:"if_index,omitempty"`
 	Tier    string         `json:"tier"`
@@ -24,73 +20,58 @@ type SetGroup struct {
 	Disks   []string       `json:"disks"` // the disk of each slot
 }
 
-func (*SetGroup) kind() changeKind { return changeKind{"set_group", onFollower} }
-
-func (*SetGroup) audit(*State, Result) audit.Entry { return audit.Entry{} }
-
-// apply creates a placement group, or changes its disks. Shards count as missing on a new disk until they were copied
-// there.
-func (c *SetGroup) apply(s *State) (Result, error) {
-	old, exists := s.Topology.groups.Get(c.ID)
-	if err := c.check(s, old); err != nil {
-		return Result{}, err
+// SetGroup creates a placement group, or changes its disks, at a Raft index. Shards count as missing on a new disk
+// until they were copied there.
+func (top Topology) SetGroup(c GroupChange, index uint64) (Topology, error) {
+	old, exists := top.groups.Get(c.ID)
+	if err := top.checkGroup(c, old); err != nil {
+		return top, err
 	}
 
 	var g *groupState
 	if exists {
-		g = s.Topology.editGroup(c.ID)
+		g = top.editGroup(c.ID)
 	} else {
 		g = &groupState{Group: Group{ID: c.ID, Tier: c.Tier}}
-		collections.Edit(&s.Topology.groups).Set(g.ID, g)
+		collections.Edit(&top.groups).Set(g.ID, g)
 	}
 
 	g.Tier = c.Tier
 	g.Scheme = c.Scheme
-	g.Index = s.index
+	g.Index = index
 	for i, disk := range c.Disks {
 		switch {
 		case i == len(g.Slots):
 			g.Slots = append(g.Slots, Slot{Disk: disk})
 			g.load.Missing = append(g.load.Missing, 0)
-			s.Topology.markSlotMissing(g, i)
+			top.markSlotMissing(g, i)
 		case disk == g.Slots[i].From:
-			s.Topology.revertSlot(g, i)
+			top.revertSlot(g, i)
 		case disk != g.Slots[i].Disk:
-			s.Topology.moveSlot(g, i, disk)
+			top.moveSlot(g, i, disk)
 		}
 	}
 
-	s.Topology.readmit(g)
-	return Result{}, nil
+	top.readmit(g)
+	return top, nil
 }
 
-// RemoveGroup removes a placement group without stripes, if its last change was at the Raft index IfIndex.
-type RemoveGroup struct {
-	ID      GroupID `json:"id"`
-	IfIndex uint64  `json:"if_index"`
-}
-
-func (*RemoveGroup) kind() changeKind { return changeKind{"remove_group", onFollower} }
-
-func (*RemoveGroup) audit(*State, Result) audit.Entry { return audit.Entry{} }
-
-// apply removes an empty placement group. A later commit that has already chosen this group is rejected.
-func (c *RemoveGroup) apply(s *State) (Result, error) {
-	g, ok := s.Topology.groups.Get(c.ID)
-	if !ok || g.Index != c.IfIndex {
-		return Result{}, fault.Errorf(fault.Conflict, "placement group %d has changed since catalog index %d",
-			c.ID, c.IfIndex)
+// RemoveGroup removes an empty placement group, if its last change was at the Raft index ifIndex. A later commit that
+// has already chosen this group is rejected.
+func (top Topology) RemoveGroup(id GroupID, ifIndex uint64) (Topology, error) {
+	g, ok := top.groups.Get(id)
+	if !ok || g.Index != ifIndex {
+		return top, fault.Errorf(fault.Conflict, "placement group %d has changed since catalog index %d", id, ifIndex)
 	}
-	if g.load.Stripes > 0 || s.Topology.HasGarbage(c.ID) {
-		return Result{}, fault.Errorf(fault.Conflict, "placement group %d cannot be removed: it still has stripes",
-			c.ID)
+	if g.load.Stripes > 0 || top.HasGarbage(id) {
+		return top, fault.Errorf(fault.Conflict, "placement group %d cannot be removed: it still has stripes", id)
 	}
-	collections.Edit(&s.Topology.groups).Delete(c.ID)
-	return Result{}, nil
+	collections.Edit(&top.groups).Delete(id)
+	return top, nil
 }
 
-// check validates a placement group's scheme and disks. old is nil for a new group.
-func (c *SetGroup) check(s *State, old *groupState) error {
+// checkGroup validates a placement group's scheme and disks. old is nil for a new group.
+func (top *Topology) checkGroup(c GroupChange, old *groupState) error {
 	if err := checkScheme(c.Scheme); err != nil {
 		return err
 	}
@@ -104,10 +85,10 @@ func (c *SetGroup) check(s *State, old *groupState) error {
 		return fault.Errorf(fault.InvalidArgument, "placement group %d cannot change its scheme from %s to %s",
 			c.ID, old.Scheme, c.Scheme)
 	}
-	return c.checkSlots(s, old)
+	return top.checkSlots(c, old)
 }
 
-func (c *SetGroup) checkSlots(s *State, old *groupState) error {
+func (top *Topology) checkSlots(c GroupChange, old *groupState) error {
 	seen := map[string]bool{}
 	for i, id := range c.Disks {
 		if seen[id] {
@@ -122,7 +103,7 @@ func (c *SetGroup) checkSlots(s *State, old *groupState) error {
 		if hadSlot && (id == old.Slots[i].Disk || id == old.Slots[i].From) {
 			continue
 		}
-		if d, ok := s.Topology.disks.Get(id); !ok || d.State != DiskUp || d.Tier != c.Tier {
+		if d, ok := top.disks.Get(id); !ok || d.State != DiskUp || d.Tier != c.Tier {
 			return fault.Errorf(fault.Conflict,
 				"placement group %d: disk %s does not exist, is not up or is not in tier %s", c.ID, id, c.Tier)
 		}
@@ -136,6 +117,31 @@ func (c *SetGroup) checkSlots(s *State, old *groupState) error {
 	}
 
 	return nil
+}
+
+// WithPlacement takes the nodes and disks from a newer topology, and the placement groups of some new stripes.
+func (top Topology) WithPlacement(newer *Topology, stripes []NewStripe) Topology {
+	top.nodes = newer.nodes
+	top.disks = newer.disks
+	for _, st := range stripes {
+		now, exists := newer.groups.Get(st.Group)
+		old, isKnown := top.groups.Get(st.Group)
+		if !exists || (isKnown && slices.Equal(old.Slots, now.Slots)) {
+			continue
+		}
+		g := &groupState{Group: now.Group}
+		if isKnown {
+			g.load = old.load
+		}
+		oldSlots := len(g.load.Missing)
+		newSlots := max(0, len(g.Slots)-oldSlots)
+		g.load.Missing = append(slices.Clone(g.load.Missing), make([]int, newSlots)...)
+		collections.Edit(&top.groups).Set(g.ID, g)
+		for i := oldSlots; i < len(g.Slots); i++ {
+			top.markSlotMissing(g, i)
+		}
+	}
+	return top
 }
 
 // isSchemeGrowth reports whether a placement group can change its scheme in place: only the number of copies can
@@ -200,7 +206,7 @@ func (top *Topology) finishMove(g *groupState, i int) {
 // eachStripe applies change to every stripe of a placement group that has a shard at the position slot.
 func (top *Topology) eachStripe(g *groupState, slot int, change func(*stripeState)) {
 	for id := range top.members.From(uint32(g.ID), 0) {
-		if st, _ := top.stripes.Get(id); st.usedSlots(g.Scheme).Has(slot) {
+		if st, _ := top.stripes.Get(id); st.UsedSlots(g.Scheme).Has(slot) {
 			top.changeStripe(g, st, change)
 		}
 	}

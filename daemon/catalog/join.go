@@ -68,7 +68,7 @@ func (c *AdmitNode) admit(s *State) (auth.State, error) {
 		return s.trust, err
 	}
 
-	_, exists := s.Topology.nodes.Get(c.Node.Node)
+	_, exists := s.Topology.Node(c.Node.Node)
 	isRetry := len(next.Joins[c.Join].Used) == len(s.trust.Joins[c.Join].Used)
 	switch {
 	case !exists && isRetry:

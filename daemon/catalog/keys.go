@@ -117,7 +117,10 @@ func (c *NoteKeyRing) apply(s *State) (Result, error) {
 	nodes := map[string]NodeKeys{}
 	maps.Copy(nodes, s.Keys.Nodes)
 	nodes[c.Node] = c.NodeKeys
-	maps.DeleteFunc(nodes, func(id string, _ NodeKeys) bool { return !s.Topology.nodes.Contains(id) })
+	maps.DeleteFunc(nodes, func(id string, _ NodeKeys) bool {
+		_, exists := s.Topology.Node(id)
+		return !exists
+	})
 	s.Keys.Nodes = nodes
 	if KeyActivationIsDue(s) {
 		s.Keys.Active = s.Keys.Ring.Newest

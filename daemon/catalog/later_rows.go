@@ -42,16 +42,7 @@ type LaterStripe struct {
 }
 
 // Locate returns the location of one of the stripe's segments.
-func (st *LaterStripe) Locate(id SegmentID) Location {
-	at := Location{Stripe: &st.Stripe, Group: Group{Scheme: st.Scheme}, Slot: st.slotOf(id)}
-	for i, disk := range st.Disks {
-		at.Group.Slots = append(at.Group.Slots, Slot{Disk: disk})
-		if disk == "" {
-			at.Missing |= slotBit(i)
-		}
-	}
-	return at
-}
+func (st *LaterStripe) Locate(id SegmentID) Location { return st.LocateOn(st.Scheme, st.Disks, id) }
 
 // WithLaterRows returns a recovered state (see Recovered) that also lists these later rows, and never assigns their
 // table ids again.
@@ -86,8 +77,7 @@ func (ts *TableStore) IsDropped(id TableID) bool {
 
 // Knows reports whether a segment or deletion file was committed and is not yet forgotten.
 func (s *State) Knows(id SegmentID) bool {
-	_, onDisks := s.Topology.shards.Get(id)
-	return onDisks || s.TableStore.IsReferenced(id)
+	return s.Topology.HasFile(id) || s.TableStore.IsReferenced(id)
 }
 
 // MayCommit reports whether a commit after this state can refer to the file as a new one.

@@ -85,16 +85,7 @@ func (s *State) Recovered(node, id string, at time.Time, seen Epoch) *State {
 		Gaps:    append(slices.Clone(s.recovery.Gaps), TimeRange{s.time, next.time}),
 	}
 
-	for _, n := range s.Topology.Nodes() {
-		if n.ID == node || n.State != NodeUp {
-			continue
-		}
-		down := *n
-		down.State = NodeDown
-		down.Reason = "the cluster was recovered without it"
-		down.Since = next.time
-		collections.Edit(&next.Topology.nodes).Set(down.ID, &down)
-	}
+	next.Topology = s.Topology.RecoveredBy(node, next.time)
 
 	return &next
 }
@@ -128,8 +119,7 @@ func (r Recovery) inDoubt(e Epoch) bool {
 // InDoubt reports whether a file that the catalog does not know may belong to a commit that was lost when the catalog
 // was recovered.
 func (s *State) InDoubt(f ShardFile) bool {
-	_, known := s.Topology.shards.Get(f.ID)
-	return !known && s.recovery.inDoubt(f.ID.Epoch())
+	return !s.Topology.HasFile(f.ID) && s.recovery.inDoubt(f.ID.Epoch())
 }
 
 // Lineage identifies the catalog's history: the number and id of its newest recovery from quorum loss, or "0". See

@@ -94,7 +94,7 @@ func (l *Location) DisksOf(slot int) []string {
 
 // Unread returns the stripe's slots (shard positions) whose shard is on no readable disk.
 func (l *Location) Unread(readable func(disk string) bool) (slots Slots) {
-	used := l.usedSlots(l.Group.Scheme)
+	used := l.UsedSlots(l.Group.Scheme)
 	for i := range l.Group.Slots {
 		if used.Has(i) && !slices.ContainsFunc(l.DisksOf(i), readable) {
 			slots |= slotBit(i)
@@ -146,6 +146,19 @@ func (top *Topology) Locate(id SegmentID) (Location, bool) {
 	return top.location(st, max(0, st.slotOf(id))), true
 }
 
+// LocateOn returns the location of a segment in a stripe outside of all placement groups. disks has the disk of each
+// shard, or "" for a missing shard.
+func (s *Stripe) LocateOn(scheme tiering.Scheme, disks []string, id SegmentID) Location {
+	at := Location{Stripe: s, Group: Group{Scheme: scheme}, Slot: s.slotOf(id)}
+	for i, disk := range disks {
+		at.Group.Slots = append(at.Group.Slots, Slot{Disk: disk})
+		if disk == "" {
+			at.Missing |= slotBit(i)
+		}
+	}
+	return at
+}
+
 func (top *Topology) location(st *stripeState, slot int) Location {
 	g, _ := top.groups.Get(st.Group)
 	return Location{
@@ -156,6 +169,25 @@ func (top *Topology) location(st *stripeState, slot int) Location {
 		Gone:        st.gone,
 		Quarantined: st.quarantined,
 	}
+}
+
+// HasFile reports whether a segment or deletion file is in a stripe, which may be garbage.
+func (top *Topology) HasFile(id SegmentID) bool {
+	_, ok := top.shards.Get(id)
+	return ok
+}
+
+// BytesOf returns the size of a segment or deletion file, if it is on the cluster's disks.
+func (top *Topology) BytesOf(id SegmentID) (bytes int64, onDisk bool) {
+	at, _ := top.shards.Get(id)
+	if st, ok := top.stripes.Get(at); ok {
+		for _, shard := range st.Data {
+			if shard.Segment == id {
+				return shard.Bytes, true
+			}
+		}
+	}
+	return 0, false
 }
 
 // Incomplete calls f for every stripe with missing shards, ordered by id, until f returns false.
@@ -202,37 +234,20 @@ const (
 	Wait                 // the shard may be needed later, or the catalog cannot know
 )
 
-// Verdict returns whether a file on a disk is kept or deleted. Only the catalog decides that, never a file's age or a
-// clock. Read s after listing the file, because a file is written after the command that chose its disk.
-func (s *State) Verdict(disk string, f ShardFile) Verdict {
+// Verdict decides about a file of a stripe, or of garbage. Other files are not known. recovering means that the catalog
+// was recovered recently.
+func (top *Topology) Verdict(disk string, f ShardFile, recovering bool) (_ Verdict, isKnown bool) {
 	at := f.ID
 	if f.Parity < 0 {
-		at, _ = s.Topology.shards.Get(f.ID)
+		at, _ = top.shards.Get(f.ID)
 	}
-	if st, ok := s.Topology.stripes.Get(at); ok {
-		return s.Topology.shardVerdict(disk, st, f, s.recovery.isRecent(s.time))
+	if st, ok := top.stripes.Get(at); ok {
+		return top.shardVerdict(disk, st, f, recovering), true
 	}
-	if _, gone := s.Topology.garbage.Get(at); gone {
-		return Trash
+	if top.garbage.Contains(at) {
+		return Trash, true
 	}
-	if s.HasEnded(f.ID.Epoch()) || isAbandoned(s, f.ID) {
-		return Trash
-	}
-	return Wait
-}
-
-// HasEnded reports whether an epoch (node incarnation) is certainly closed, so that its uncommitted files are garbage.
-func (s *State) HasEnded(e Epoch) bool {
-	isAssigned := e != 0 && e <= s.Epochs.last
-	return isAssigned && !s.Epochs.open.Contains(e) && !s.recovery.inDoubt(e)
-}
-
-// OwnedBy reports whether a file is uncommitted and was created by a node in its current incarnation (epoch e). Only
-// that node may then trash the file, by declaring that it will never commit it.
-func (s *State) OwnedBy(node string, e Epoch, f ShardFile) bool {
-	epoch, open := s.Epochs.open.Get(e)
-	_, committed := s.Topology.shards.Get(f.ID)
-	return open && epoch.node == node && f.ID.Epoch() == e && !committed
+	return Wait, false
 }
 
 // shardVerdict decides whether to keep a shard file of a stripe that is in use. A shard on the wrong disk may still be
@@ -245,7 +260,7 @@ func (top *Topology) shardVerdict(disk string, st *stripeState, f ShardFile, rec
 		if slot.Disk != disk && slot.From != disk {
 			continue
 		}
-		if st.usedSlots(g.Scheme).Has(i) && st.FileOf(g.Scheme, i) == f {
+		if st.UsedSlots(g.Scheme).Has(i) && st.FileOf(g.Scheme, i) == f {
 			return Keep
 		}
 	}

@@ -6,100 +6,66 @@ import (
 
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 )
 
-func init() { register(&RegisterNode{}, &SetNodeState{}, &RemoveNode{}) }
-
-// RegisterNode adds or updates a node. The node is up from then on, and so are its disks, except disks that were
-// evicted individually.
-type RegisterNode struct {
-	Node      string                  `json:"node"` // UUID
-	Name      string                  `json:"name"`
-	Address   string                  `json:"address,omitempty"` // host:port
-	Gossip    string                  `json:"gossip,omitempty"`  // host:port
-	Kafka     string                  `json:"kafka,omitempty"`   // host:port for Kafka clients; "": none
-	Zone      string                  `json:"zone,omitempty"`
-	Version   string                  `json:"version,omitempty"`
-	Protocols protocols.ProtocolRange `json:"protocols,omitzero"`
-	NoMerge   bool                    `json:"no_merge,omitempty"` // the node does not merge
-	Disks     []DiskFacts             `json:"disks,omitempty"`    // all disks of the node
-}
-
-func (*RegisterNode) kind() changeKind { return changeKind{"register_node", onFollower | onFullDisk} }
-
-func (*RegisterNode) audit(*State, Result) audit.Entry { return audit.Entry{} }
-
-func (c *RegisterNode) apply(s *State) (Result, error) {
-	if s.protocol == 0 { // the first node of a new cluster
-		s.protocol = c.Protocols.Known().Newest
-	}
-	if err := c.check(s); err != nil {
-		return Result{}, err
+// RegisterNode adds or updates a node, which is up from then on, and attaches all its disks. It ignores the fields of n
+// that describe its state. cluster is the protocol that the node must support.
+func (top Topology) RegisterNode(
+	n Node, disks []DiskFacts, cluster protocols.Protocol, now time.Time,
+) (Topology, error) {
+	if err := top.checkRegistration(&n, disks, cluster); err != nil {
+		return top, err
 	}
 
-	n := &Node{
-		ID:        c.Node,
-		Name:      c.Name,
-		Address:   c.Address,
-		Gossip:    c.Gossip,
-		Kafka:     c.Kafka,
-		Zone:      c.Zone,
-		Version:   c.Version,
-		Protocols: c.Protocols,
-		NoMerge:   c.NoMerge,
-		State:     NodeUp,
-		Since:     s.time,
-		Unready:   Starting,
-	}
-	if old, ok := s.Topology.nodes.Get(c.Node); ok {
+	n.State = NodeUp
+	n.Since = now
+	n.Unready = Starting
+	if old, ok := top.nodes.Get(n.ID); ok {
 		n.MaintenanceUntil = old.MaintenanceUntil
 		n.Unready = old.Unready // until OpenEpoch, because a repeated registration may arrive late
 		if old.State == NodeUp {
 			n.Since = old.Since
 		}
 	}
-
-	collections.Edit(&s.Topology.nodes).Set(n.ID, n)
-	if i := slices.Index(s.Topology.removedNodes, n.ID); i >= 0 { // a new join token or a recovery has admitted it
-		s.Topology.removedNodes = slices.Concat(s.Topology.removedNodes[:i], s.Topology.removedNodes[i+1:])
+	collections.Edit(&top.nodes).Set(n.ID, &n)
+	if i := slices.Index(top.removedNodes, n.ID); i >= 0 { // a new join token or a recovery has admitted it
+		top.removedNodes = slices.Concat(top.removedNodes[:i], top.removedNodes[i+1:])
 	}
+
 	attached := map[string]bool{}
-	for _, facts := range c.Disks {
+	for _, facts := range disks {
 		attached[facts.ID] = true
-		s.Topology.attachDisk(s.time, c.Node, facts)
+		top.attachDisk(now, n.ID, facts)
 	}
-
-	for _, d := range s.Topology.disksOf(c.Node) {
+	for _, d := range top.disksOf(n.ID) {
 		if !attached[d.ID] && d.State != DiskLost {
-			s.Topology.setDisk(s.time, d, DiskDown, "it was missing when its node started")
+			top.setDisk(now, d, DiskDown, "it was missing when its node started")
 		}
 	}
-
-	return Result{}, nil
+	return top, nil
 }
 
-func (c *RegisterNode) check(s *State) error {
-	if err := base.CheckText("node id", c.Node, base.MaxIDBytes); err != nil {
+func (top *Topology) checkRegistration(n *Node, disks []DiskFacts, cluster protocols.Protocol) error {
+	if err := base.CheckText("node id", n.ID, base.MaxIDBytes); err != nil {
 		return err
 	}
-	if err := CheckNodeNames(c.Name, c.Zone); err != nil {
+	if err := CheckNodeNames(n.Name, n.Zone); err != nil {
 		return err
 	}
-	if err := c.Protocols.Check(c.Name, s.Protocol()); err != nil {
+	if err := n.Protocols.Check(n.Name, cluster); err != nil {
 		return err
 	}
-	if other := s.Topology.NameOwner(c.Name); other != nil && other.ID != c.Node {
+	if other := top.NameOwner(n.Name); other != nil && other.ID != n.ID {
 		return fault.Errorf(fault.Conflict, "the name %q belongs to node %s, which is %s",
-			c.Name, other.ID, other.State).
-			WithHint("give the new node another --name; if the other node will not return: tarn node evict %s", c.Name)
+			n.Name, other.ID, other.State).
+			WithHint("give the new node another --name; if the other node will not return: tarn node evict %s", n.Name)
 	}
 
 	seen := map[string]bool{}
-	for _, facts := range c.Disks {
+	for _, facts := range disks {
 		if err := base.CheckText("disk id", facts.ID, base.MaxIDBytes); err != nil {
 			return err
 		}
@@ -107,85 +73,70 @@ func (c *RegisterNode) check(s *State) error {
 			return fault.Errorf(fault.Conflict, "disk %s is attached twice: one is a copy of the other", facts.ID)
 		}
 		seen[facts.ID] = true
-		if err := s.Topology.CheckAttach(c.Node, facts.ID); err != nil {
+		if err := top.CheckAttach(n.ID, facts.ID); err != nil {
 			return err
 		}
 	}
-
 	return nil
 }
 
-// SetNodeState marks a node as up, down or lost. If Epoch is set, the command is rejected if the node has restarted
-// since that epoch.
-type SetNodeState struct {
-	Node   string    `json:"node"`
-	State  NodeState `json:"state"`
-	Epoch  Epoch     `json:"epoch,omitempty"`
-	Reason string    `json:"reason,omitempty"`
-}
-
-func (*SetNodeState) kind() changeKind { return changeKind{"set_node_state", onFollower} }
-
-func (c *SetNodeState) audit(before *State, _ Result) audit.Entry {
-	if c.State != NodeLost {
-		return audit.Entry{}
-	}
-	return audit.Entry{Change: "node evict", Object: before.Topology.nodeName(c.Node), Detail: c.Reason}
-}
-
-func (c *SetNodeState) apply(s *State) (Result, error) {
-	n, ok := s.Topology.nodes.Get(c.Node)
-	if !ok {
-		return Result{}, noSuchNode(c.Node)
-	}
-	if c.Epoch != 0 && c.Epoch != s.Epochs.Of(c.Node) {
-		return Result{}, fault.Errorf(fault.Conflict, "node %q has restarted since epoch %d", n.Name, c.Epoch)
-	}
-
+// SetNodeState marks a node as up, down or lost. The disks of a lost node are lost too.
+func (top Topology) SetNodeState(id string, state NodeState, reason string, now time.Time) (Topology, error) {
+	n, err := top.ExistingNode(id)
 	switch {
-	case !c.State.isValid():
-		return Result{}, fault.Errorf(fault.InvalidArgument, "invalid node state %q", c.State)
-	case n.State == NodeLost && c.State != NodeLost:
-		return Result{}, fault.Errorf(fault.Conflict, "node %q was evicted; start it to rejoin the cluster", n.Name)
+	case err != nil:
+		return top, err
+	case !state.isValid():
+		return top, fault.Errorf(fault.InvalidArgument, "invalid node state %q", state)
+	case n.State == NodeLost && state != NodeLost:
+		return top, fault.Errorf(fault.Conflict, "node %q was evicted; start it to rejoin the cluster", n.Name)
 	}
 
+	top.setNode(now, n, state, reason)
+	if state == NodeLost {
+		top.evictNode(now, id)
+	}
+	return top, nil
+}
+
+// RecoveredBy marks all nodes that are up as down, except the one whose catalog a recovery has used.
+func (top Topology) RecoveredBy(node string, now time.Time) Topology {
+	for _, n := range top.Nodes() {
+		if n.ID != node && n.State == NodeUp {
+			top.setNode(now, n, NodeDown, "the cluster was recovered without it")
+		}
+	}
+	return top
+}
+
+func (top *Topology) setNode(now time.Time, n *Node, state NodeState, reason string) {
+	next := top.editNode(n)
+	next.State = state
+	next.Reason = reason
+	next.Since = now
+}
+
+// editNode replaces a node with a copy that may be changed until readers can see the new catalog state.
+func (top *Topology) editNode(n *Node) *Node {
 	next := *n
-	next.State = c.State
-	next.Reason = c.Reason
-	next.Since = s.time
-	collections.Edit(&s.Topology.nodes).Set(n.ID, &next)
-	if c.State == NodeLost {
-		s.Epochs.close(n.ID)
-		s.Topology.evictNode(s.time, n.ID)
-	}
-
-	return Result{}, nil
+	collections.Edit(&top.nodes).Set(n.ID, &next)
+	return &next
 }
 
 // RemoveNode removes a node without disks.
-type RemoveNode struct {
-	Node string `json:"node"`
-}
-
-func (*RemoveNode) kind() changeKind { return changeKind{"remove_node", onFollower} }
-
-func (c *RemoveNode) audit(before *State, _ Result) audit.Entry {
-	return audit.Entry{Change: "node remove", Object: before.Topology.nodeName(c.Node)}
-}
-
-func (c *RemoveNode) apply(s *State) (Result, error) {
-	n, ok := s.Topology.nodes.Get(c.Node)
-	if !ok {
-		return Result{}, noSuchNode(c.Node)
+func (top Topology) RemoveNode(id string) (Topology, error) {
+	n, err := top.ExistingNode(id)
+	if err != nil {
+		return top, err
 	}
-	if disks := s.Topology.disksOf(c.Node); len(disks) > 0 {
-		return Result{}, fault.Errorf(fault.Conflict, "node %q still has %s", n.Name, fault.Count(len(disks), "disk")).
+	if disks := top.disksOf(id); len(disks) > 0 {
+		return top, fault.Errorf(fault.Conflict, "node %q still has %s", n.Name, fault.Count(len(disks), "disk")).
 			WithHint("tarn node drain %s", n.Name)
 	}
-	s.Epochs.close(c.Node)
-	collections.Edit(&s.Topology.nodes).Delete(c.Node)
-	s.Topology.removedNodes = append(slices.Clip(s.Topology.removedNodes), c.Node)
-	return Result{}, nil
+
+	collections.Edit(&top.nodes).Delete(id)
+	top.removedNodes = append(slices.Clip(top.removedNodes), id)
+	return top, nil
 }
 
 // checkNodeUp rejects a node that is not up and so cannot get a new disk.
@@ -193,7 +144,7 @@ func (top *Topology) checkNodeUp(node string) error {
 	if top.nodeIs(node, NodeUp) {
 		return nil
 	}
-	return fault.Errorf(fault.Conflict, "the new disk cannot be added to node %s, which is not up", top.nodeName(node)).
+	return fault.Errorf(fault.Conflict, "the new disk cannot be added to node %s, which is not up", top.NodeName(node)).
 		WithHint("tarn node list")
 }
 
@@ -212,8 +163,13 @@ func (top *Topology) evictNode(now time.Time, id string) {
 
 func (st NodeState) isValid() bool { return st == NodeUp || st == NodeDown || st == NodeLost }
 
-func noSuchNode(id string) error {
-	return fault.Errorf(fault.InvalidArgument, "node %q does not exist", id).WithHint("tarn node list")
+// ExistingNode is Node for a command, which fails for an unknown id.
+func (top *Topology) ExistingNode(id string) (*Node, error) {
+	n, ok := top.nodes.Get(id)
+	if !ok {
+		return nil, fault.Errorf(fault.InvalidArgument, "node %q does not exist", id).WithHint("tarn node list")
+	}
+	return n, nil
 }
 
 func (top *Topology) nodeIs(id string, state NodeState) bool {
@@ -221,7 +177,8 @@ func (top *Topology) nodeIs(id string, state NodeState) bool {
 	return ok && n.State == state
 }
 
-func (top *Topology) nodeName(id string) string {
+// NodeName returns the name of a node, or the id of an unknown node.
+func (top *Topology) NodeName(id string) string {
 	if n, ok := top.nodes.Get(id); ok {
 		return n.Name
 	}

@@ -318,9 +318,7 @@ func (p *Purge) enter(stage Stage, index uint64) {
 
 // releaseRetired turns the replaced files and the old versions of views into garbage.
 func releaseRetired(s *State, p *Purge) {
-	for _, id := range p.Retired {
-		s.Topology.release(id, true /* replaced */)
-	}
+	s.Topology = s.Topology.Release(p.Retired, true /* replaced */)
 	p.Retired = nil
 
 	for _, id := range slices.Sorted(maps.Keys(p.Rebuilt)) {

@@ -91,7 +91,7 @@ func (c *RewriteSegments) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 	addPurgeTargets(s, p)
-	s.Topology.addStripes(c.Stripes)
+	s.Topology = s.Topology.AddStripes(c.Stripes)
 
 	byTable := map[TableID][]Rewritten{}
 	for _, r := range c.Segments {
@@ -108,7 +108,7 @@ func (c *RewriteSegments) apply(s *State) (Result, error) {
 
 	for _, st := range c.Stripes {
 		if !s.TableStore.IsReferenced(st.ID) { // a deletion file whose versions have expired
-			s.Topology.release(st.ID, true /* replaced */)
+			s.Topology = s.Topology.Release([]SegmentID{st.ID}, true /* replaced */)
 		}
 	}
 	p.Stripes += c.Replaces
@@ -127,14 +127,14 @@ func (c *RewriteSegments) admit(s *State) error {
 		}
 	}
 	for _, st := range c.Stripes {
-		if _, known := s.Topology.shards.Get(st.ID); known || len(st.Data) == 0 || st.ID.Epoch() != c.Epoch {
+		if s.Topology.HasFile(st.ID) || len(st.Data) == 0 || st.ID.Epoch() != c.Epoch {
 			return fault.Errorf(fault.InvalidArgument, "stripe %s is not a new stripe of epoch %d", st.ID, c.Epoch)
 		}
 	}
 	if err := checkNotAbandoned(s, c.Stripes); err != nil {
 		return err
 	}
-	return s.Topology.admitStripes(c.Stripes)
+	return s.Topology.AdmitStripes(c.Stripes)
 }
 
 // rewriteTable replaces segments in t, a copy of a table, and stores it.

@@ -79,7 +79,7 @@ func addPurgeSteps(s *State, p *Purge) {
 		p.addStep(NodeStep, n.ID, "Raft log and caches of node "+n.Name)
 	}
 	for _, d := range s.Topology.Disks() {
-		p.addStep(DiskStep, d.ID, fmt.Sprintf("disk %s of node %s", d.ID, s.Topology.nodeName(d.Node)))
+		p.addStep(DiskStep, d.ID, fmt.Sprintf("disk %s of node %s", d.ID, s.Topology.NodeName(d.Node)))
 	}
 	for _, v := range PurgedVaults(s) {
 		p.addStep(BackupsStep, v.ID, "backups in vault "+cmp.Or(v.Name, v.Place))
@@ -188,9 +188,8 @@ func (c *NotePurge) apply(s *State) (Result, error) {
 		p.enter(Rewriting, s.index)
 	}
 	p.Abandoned = base.Omit(slices.Concat(p.Abandoned, c.Abandon), func(id SegmentID) bool {
-		_, isCommitted := s.Topology.shards.Get(id)
 		// after a recovery, such a file may have acknowledged rows
-		return isCommitted || !s.Epochs.open.Contains(id.Epoch())
+		return s.Topology.HasFile(id) || !s.Epochs.open.Contains(id.Epoch())
 	})
 
 	hasBegun := p.Stripes != 0 || p.Rebuilt != nil || p.Searched

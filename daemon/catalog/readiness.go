@@ -1,12 +1,5 @@
 package catalog
 
-import (
-	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/catalog/collections"
-)
-
-func init() { register(&SetReadiness{}) }
-
 // Unreadiness is the reason why a node owns no tables, topics, consumer groups or buckets. A change of owner moves no
 // data, so it need not wait until the node is down. See docs/internals/cluster.md#readiness.
 type Unreadiness string
@@ -48,33 +41,10 @@ func (top *Topology) Owners(isEligible func(*Node) bool) []*Node {
 	return ready
 }
 
-// SetReadiness changes Node.Unready by compare-and-set. It does nothing if the node is no longer in Epoch or From, so a
-// late or repeated command is harmless. A change to Stopping or Diverged ignores From. Only an epoch ends Diverged.
-type SetReadiness struct {
-	Node  string      `json:"node"`
-	Epoch Epoch       `json:"epoch"`
-	From  Unreadiness `json:"from,omitempty"`
-	To    Unreadiness `json:"to,omitempty"`
-}
-
-func (*SetReadiness) kind() changeKind { return changeKind{"set_readiness", onFollower | onFullDisk} }
-
-func (*SetReadiness) audit(*State, Result) audit.Entry { return audit.Entry{} }
-
-func (c *SetReadiness) apply(s *State) (Result, error) {
-	n, ok := s.Topology.nodes.Get(c.Node)
-	if !ok {
-		return Result{}, noSuchNode(c.Node)
+// SetUnready changes Node.Unready. It ignores an unknown node.
+func (top Topology) SetUnready(node string, why Unreadiness) Topology {
+	if n, ok := top.nodes.Get(node); ok {
+		top.editNode(n).Unready = why
 	}
-	isExpected := n.Unready == c.From || c.To == Stopping || c.To == Diverged
-	if isExpected && n.Unready != Diverged && c.Epoch == s.Epochs.Of(c.Node) {
-		s.Topology.setUnready(n, c.To)
-	}
-	return Result{}, nil
-}
-
-func (top *Topology) setUnready(n *Node, why Unreadiness) {
-	next := *n
-	next.Unready = why
-	collections.Edit(&top.nodes).Set(n.ID, &next)
+	return top
 }

@@ -63,9 +63,8 @@ func (ts *TableStore) cameFrom(id SegmentID, table TableID) bool {
 // discard removes a table's references to segment and deletion files. Files without other references become garbage.
 // replaced says whether their rows are in newer segments.
 func (s *State) discard(table TableID, ids []SegmentID, replaced bool) {
-	for _, id := range s.unrefer(table, ids) {
-		s.Topology.release(id, replaced)
-	}
+	unused := s.unrefer(table, ids)
+	s.Topology = s.Topology.Release(unused, replaced)
 }
 
 // unrefer removes a table's references to files, and returns the files that have no other references.

@@ -1,75 +1,58 @@
 package catalog
 
 import (
+	"time"
+
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
-func init() { register(&ReplaceDisk{}) }
-
-// ReplaceDisk moves all shards of a disk directly to a new disk. The old disk may be up, down or lost. The new disk
-// must be up; if Node is set, the command also adds it to that node.
-type ReplaceDisk struct {
-	Disk string    `json:"disk"`
-	By   DiskFacts `json:"by"`
-	Node string    `json:"node,omitempty"`
-}
-
-func (*ReplaceDisk) kind() changeKind { return changeKind{"replace_disk", onFollower} }
-
-func (c *ReplaceDisk) audit(*State, Result) audit.Entry {
-	return audit.Entry{Change: "disk replace", Object: c.Disk, Detail: "by " + c.By.ID}
-}
-
-// apply only records the disk replacement; the leader then moves a few placement groups at a time. If possible, the old
-// disk is read until it is empty.
-func (c *ReplaceDisk) apply(s *State) (Result, error) {
-	old, ok := s.Topology.disks.Get(c.Disk)
+// ReplaceDisk only records that a disk replaces another; the leader then moves a few placement groups at a time. If
+// possible, the old disk is read until it is empty. Unless node is "", the new disk is also added to that node.
+func (top Topology) ReplaceDisk(id string, by DiskFacts, node string, now time.Time) (Topology, error) {
+	old, ok := top.disks.Get(id)
 	if !ok {
-		return Result{}, noSuchDisk(c.Disk)
+		return top, noSuchDisk(id)
 	}
-	if err := c.check(s, old); err != nil {
-		return Result{}, err
+	if err := top.checkReplacement(old, by, node); err != nil {
+		return top, err
 	}
-	if c.Node != "" {
-		s.Topology.attachDisk(s.time, c.Node, c.By)
+	if node != "" {
+		top.attachDisk(now, node, by)
 	}
 
 	next := *old
-	next.ReplacedBy = c.By.ID
+	next.ReplacedBy = by.ID
 	state := old.State
 	if state == DiskUp || state == DiskSuspect {
 		state = DiskDraining
 	}
-
-	s.Topology.setDisk(s.time, &next, state, "it is replaced")
-	return Result{}, nil
+	top.setDisk(now, &next, state, "it is replaced")
+	return top, nil
 }
 
-func (c *ReplaceDisk) check(s *State, old *Disk) error {
-	if err := base.CheckText("disk id", c.By.ID, base.MaxIDBytes); err != nil {
+func (top *Topology) checkReplacement(old *Disk, facts DiskFacts, node string) error {
+	if err := base.CheckText("disk id", facts.ID, base.MaxIDBytes); err != nil {
 		return err
 	}
 
-	by, known := s.Topology.disks.Get(c.By.ID)
+	by, known := top.disks.Get(facts.ID)
 	switch {
-	case c.By.ID == c.Disk:
-		return fault.Errorf(fault.InvalidArgument, "disk %s cannot replace itself", c.Disk).
+	case facts.ID == old.ID:
+		return fault.Errorf(fault.InvalidArgument, "disk %s cannot replace itself", old.ID).
 			WithHint("mount the new disk first, or name another directory")
-	case c.Node == "" && !known:
-		return noSuchDisk(c.By.ID)
-	case c.Node != "" && known && by.Node != c.Node:
-		return fault.Errorf(fault.Conflict, "disk %s is attached to node %s", c.By.ID, s.Topology.nodeName(by.Node))
-	case c.Node != "" && !s.Topology.nodeIs(c.Node, NodeUp):
-		return s.Topology.checkNodeUp(c.Node)
+	case node == "" && !known:
+		return noSuchDisk(facts.ID)
+	case node != "" && known && by.Node != node:
+		return fault.Errorf(fault.Conflict, "disk %s is attached to node %s", by.ID, top.NodeName(by.Node))
+	case node != "" && !top.nodeIs(node, NodeUp):
+		return top.checkNodeUp(node)
 	case !known:
-		return sameTier(c.By.ID, c.By.Tier, old)
+		return sameTier(facts.ID, facts.Tier, old)
 	case by.State != DiskUp:
 		return fault.Errorf(fault.Conflict, "disk %s is %s: it cannot take new shards", by.ID, by.State).
 			WithHint("tarn disk use %s", by.ID)
 	}
-
 	return sameTier(by.ID, by.Tier, old)
 }
 

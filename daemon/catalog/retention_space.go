@@ -46,26 +46,13 @@ func (s *State) filesOf(t *tableState, after Version) versionedFiles {
 		for _, id := range seg.Files() {
 			if f, known := files[id]; known {
 				files[id] = versionedFile{min(f.first, first), max(f.end, end), f.bytes}
-			} else if bytes, onDisk := s.Topology.bytesOf(id); onDisk {
+			} else if bytes, onDisk := s.Topology.BytesOf(id); onDisk {
 				files[id] = versionedFile{first, end, bytes}
 			}
 		}
 	}
 	files[0] = versionedFile{0, len(commits), earlier}
 	return files
-}
-
-// bytesOf returns the size of a segment or deletion file, if it is on the cluster's disks.
-func (top *Topology) bytesOf(id SegmentID) (bytes int64, onDisk bool) {
-	at, _ := top.shards.Get(id)
-	if st, ok := top.stripes.Get(at); ok {
-		for _, shard := range st.Data {
-			if shard.Segment == id {
-				return shard.Bytes, true
-			}
-		}
-	}
-	return 0, false
 }
 
 // budget returns the disk space for versions that are not guaranteed: the size of the largest kept version. An eighth

@@ -4,14 +4,12 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
-
-func init() { register(&PlaceShards{}, &MissShards{}, &QuarantineShard{}, &ReadmitShards{}) }
 
 // ShardAt identifies a shard by its stripe and position, and names the disk that has it.
 type ShardAt struct {
@@ -20,50 +18,33 @@ type ShardAt struct {
 	Disk   string    `json:"disk"`
 }
 
-// PlaceShards records that rebuilt or moved shards are durable on their assigned disks, and were read back.
-type PlaceShards struct {
-	Shards []ShardAt `json:"shards"`
-}
-
-func (*PlaceShards) kind() changeKind { return changeKind{"place_shards", routine | onFollower} }
-
-func (*PlaceShards) audit(*State, Result) audit.Entry { return audit.Entry{} }
-
-// apply marks shards as present on their assigned disks. It ignores shards whose disk has changed since, or whose
+// PlaceShards marks shards as present on their assigned disks. It ignores shards whose disk has changed since, or whose
 // stripe is gone.
-func (c *PlaceShards) apply(s *State) (Result, error) {
-	for _, m := range c.Shards {
-		st, g := s.Topology.shardAt(m)
+func (top Topology) PlaceShards(shards []ShardAt) Topology {
+	for _, m := range shards {
+		st, g := top.shardAt(m)
 		if st == nil || !st.missing.Has(m.Slot) {
 			continue
 		}
-		if g.Slots[m.Slot].Disk != m.Disk || !s.Topology.diskHolds(m.Disk) {
+		if g.Slots[m.Slot].Disk != m.Disk || !top.diskHolds(m.Disk) {
 			continue
 		}
-		g = s.Topology.editGroup(g.ID)
-		s.Topology.changeStripe(g, st, func(st *stripeState) { st.missing &^= slotBit(m.Slot) })
-		s.Topology.finishMove(g, m.Slot)
+		g = top.editGroup(g.ID)
+		top.changeStripe(g, st, func(st *stripeState) { st.missing &^= slotBit(m.Slot) })
+		top.finishMove(g, m.Slot)
 	}
-	return Result{}, nil
+	return top
 }
 
-// MissShards reports shards as damaged or missing on a disk.
-type MissShards struct {
-	Shards []ShardAt `json:"shards"`
-}
-
-func (*MissShards) kind() changeKind { return changeKind{"miss_shards", routine | onFollower} }
-
-func (*MissShards) audit(*State, Result) audit.Entry { return audit.Entry{} }
-
-func (c *MissShards) apply(s *State) (Result, error) {
-	for _, m := range c.Shards {
-		st, g := s.Topology.shardAt(m)
+// MissShards marks shards as damaged or missing on their disks.
+func (top Topology) MissShards(shards []ShardAt) Topology {
+	for _, m := range shards {
+		st, g := top.shardAt(m)
 		if st == nil {
 			continue
 		}
-		g = s.Topology.editGroup(g.ID)
-		s.Topology.changeStripe(g, st, func(st *stripeState) {
+		g = top.editGroup(g.ID)
+		top.changeStripe(g, st, func(st *stripeState) {
 			switch m.Disk {
 			case g.Slots[m.Slot].Disk:
 				st.missing |= slotBit(m.Slot)
@@ -73,48 +54,31 @@ func (c *MissShards) apply(s *State) (Result, error) {
 		})
 	}
 
-	return Result{}, nil
+	return top
 }
 
-// QuarantineShard stops further attempts to rebuild a shard whose rebuild has failed.
-type QuarantineShard struct {
-	Stripe SegmentID `json:"stripe"`
-	Slot   int       `json:"slot"`
-	Reason string    `json:"reason"`
-}
-
-func (*QuarantineShard) kind() changeKind { return changeKind{"quarantine_shard", onFollower} }
-
-func (*QuarantineShard) audit(*State, Result) audit.Entry { return audit.Entry{} }
-
-func (c *QuarantineShard) apply(s *State) (Result, error) {
-	st, ok := s.Topology.stripes.Get(c.Stripe)
-	isValidSlot := 0 <= c.Slot && c.Slot < maxWidth
-	if !ok || !isValidSlot || !st.missing.Has(c.Slot) {
-		return Result{}, fault.Errorf(fault.Conflict, "shard %d of stripe %s is not missing", c.Slot, c.Stripe)
+// QuarantineShard stops further attempts to rebuild a missing shard.
+func (top Topology) QuarantineShard(stripe SegmentID, slot int, reason string, now time.Time) (Topology, error) {
+	st, ok := top.stripes.Get(stripe)
+	isValidSlot := 0 <= slot && slot < maxWidth
+	if !ok || !isValidSlot || !st.missing.Has(slot) {
+		return top, fault.Errorf(fault.Conflict, "shard %d of stripe %s is not missing", slot, stripe)
 	}
-	reason := c.Reason
 	if len(reason) > base.MaxKeyBytes {
 		reason = strings.ToValidUTF8(reason[:base.MaxKeyBytes], "")
 	}
 	next := *st
-	isSameSlot := func(q Quarantined) bool { return q.Slot == c.Slot }
+	isSameSlot := func(q Quarantined) bool { return q.Slot == slot }
 	next.quarantined = slices.DeleteFunc(slices.Clone(st.quarantined), isSameSlot)
-	next.quarantined = append(next.quarantined, Quarantined{Slot: c.Slot, Reason: reason, Since: s.time})
-	collections.Edit(&s.Topology.stripes).Set(next.ID, &next)
-	return Result{}, nil
+	next.quarantined = append(next.quarantined, Quarantined{Slot: slot, Reason: reason, Since: now})
+	collections.Edit(&top.stripes).Set(next.ID, &next)
+	return top, nil
 }
 
-// ReadmitShards ends the quarantine of all shards whose rebuild has failed, so that it is tried again.
-type ReadmitShards struct{}
-
-func (*ReadmitShards) kind() changeKind { return changeKind{"readmit_shards", onFollower} }
-
-func (*ReadmitShards) audit(*State, Result) audit.Entry { return audit.Entry{} }
-
-func (*ReadmitShards) apply(s *State) (Result, error) {
-	s.Topology.readmitIncomplete()
-	return Result{}, nil
+// ReadmitShards ends the quarantine of all shards.
+func (top Topology) ReadmitShards() Topology {
+	top.readmitIncomplete()
+	return top
 }
 
 // shardAt returns a shard's stripe and placement group, or nil if it does not exist.
@@ -125,7 +89,7 @@ func (top *Topology) shardAt(m ShardAt) (*stripeState, *groupState) {
 		return nil, nil
 	}
 	g, _ := top.groups.Get(st.Group)
-	if !st.usedSlots(g.Scheme).Has(m.Slot) {
+	if !st.UsedSlots(g.Scheme).Has(m.Slot) {
 		return nil, nil
 	}
 	return st, g

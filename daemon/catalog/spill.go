@@ -44,9 +44,7 @@ func (s *State) Spill(store manifest.Keeper, limit int) *State {
 	w.CleanBefore(purged)
 	next := *s
 	next.cleansManifests = false
-	collections.Edit(&next.Topology.stripes).Spill(w)
-	collections.Edit(&next.Topology.shards).Spill(w)
-	collections.Edit(&next.Topology.members).Spill(w)
+	next.Topology = s.Topology.Spill(w)
 	collections.Edit(&next.TableStore.segments).Spill(w)
 	collections.Edit(&next.TableStore.shared).Spill(w)
 	collections.Edit(&next.Vaults.copies).Spill(w)
@@ -57,10 +55,8 @@ func (s *State) Spill(store manifest.Keeper, limit int) *State {
 
 // fileMaps returns the trees with an entry for each file. Their order is part of the disk format.
 func (s *State) fileMaps() [6]filemap.Tree {
-	top := &s.Topology
-	return [...]filemap.Tree{
-		top.stripes, top.shards, top.members, s.TableStore.segments, s.TableStore.shared, s.Vaults.copies,
-	}
+	stripes, shards, members := s.Topology.FileMaps()
+	return [...]filemap.Tree{stripes, shards, members, s.TableStore.segments, s.TableStore.shared, s.Vaults.copies}
 }
 
 func (s *State) codeFileMaps(c *manifest.Codec) {

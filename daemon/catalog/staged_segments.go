@@ -69,7 +69,7 @@ func (c *StageSegments) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 
-	s.Topology.addStripes(c.Stripes)
+	s.Topology = s.Topology.AddStripes(c.Stripes)
 	for _, id := range slices.Sorted(maps.Keys(edits)) {
 		e := edits[id]
 		ts.swapEntries(e.table.tableState, e.old, e.next)
@@ -114,7 +114,7 @@ func (c *StageSegments) admitFiles(s *State) error {
 	if err := checkNotAbandoned(s, c.Stripes); err != nil {
 		return err
 	}
-	return s.Topology.admitStripes(c.Stripes)
+	return s.Topology.AdmitStripes(c.Stripes)
 }
 
 // edits returns the command's effect on each table.

@@ -268,7 +268,7 @@ func (s *State) unstage(id TableID, unchanged *State) {
 // discardStaged deletes a new staged table. A restore may have many, so once there is enough garbage for one command,
 // the table waits in TableStore.purging.
 func (s *State) discardStaged(t *tableState) {
-	if !t.hasRows() || s.Topology.garbage.Len() < purgeStep {
+	if !t.hasRows() || s.Topology.GarbageCount() < purgeStep {
 		s.purgeEntries(t)
 		return
 	}

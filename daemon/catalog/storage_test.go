@@ -165,7 +165,7 @@ func (r *clusterModel) Commit(t *rapid.T) {
 	placed := make([]string, len(g.Slots))
 	for i, slot := range g.Slots {
 		to := rapid.SampledFrom([]string{slot.Disk, slot.Disk, slot.Disk, slot.From, ""}).Draw(t, "to")
-		if files := r.files[to]; files != nil && st.usedSlots(g.Scheme).Has(i) {
+		if files := r.files[to]; files != nil && st.UsedSlots(g.Scheme).Has(i) {
 			files[st.FileOf(g.Scheme, i)] = true
 			placed[i] = to
 		}
@@ -177,10 +177,10 @@ func (r *clusterModel) Commit(t *rapid.T) {
 	}
 	holding := 0
 	for _, slot := range g.Slots {
-		holding += base.Btoi(r.s.Topology.diskHolds(slot.Disk))
+		holding += base.Btoi(r.diskHolds(slot.Disk))
 	}
 	l, _ := r.s.Topology.Locate(st.ID)
-	there := st.usedSlots(g.Scheme).Len() - l.Lost().Len()
+	there := st.UsedSlots(g.Scheme).Len() - l.Lost().Len()
 	if there < min(2, holding) || (!g.Scheme.Copies() && l.Lost() != 0) {
 		t.Fatalf("a stripe was acknowledged on %v, of group %+v", placed, g)
 	}
@@ -272,7 +272,7 @@ func (r *clusterModel) Repair(t *rapid.T) {
 	r.s.Topology.Incomplete(func(l Location) bool {
 		for i, slot := range l.Group.Slots {
 			n++
-			if !l.Missing.Has(i) || n%share != 0 || !r.s.Topology.diskHolds(slot.Disk) {
+			if !l.Missing.Has(i) || n%share != 0 || !r.diskHolds(slot.Disk) {
 				continue
 			}
 			f := l.FileOf(l.Group.Scheme, i)
@@ -336,24 +336,30 @@ func (r *clusterModel) Check(t *rapid.T) {
 	r.checkCounts(t, missing, incomplete)
 	snap, _ := r.s.Table("t")
 	for _, id := range idsOf(snap) {
-		if l, ok := r.s.Topology.Locate(id); !ok || l.Data[l.slotOf(id)].Segment != id {
+		if l, ok := r.s.Topology.Locate(id); !ok || l.Data[l.DataIndex()].Segment != id {
 			t.Fatalf("segment %s is nowhere: %+v", id, l)
 		}
 	}
 }
 
+func (r *clusterModel) diskHolds(id string) bool {
+	d, ok := r.s.Topology.Disk(id)
+	return ok && d.State != DiskLost
+}
+
 func (r *clusterModel) checkCounts(t *rapid.T, missing map[GroupID]int, incomplete map[SegmentID]bool) {
-	for _, g := range r.s.Topology.groups.Values() {
+	for _, g := range r.s.Topology.Groups() {
 		sum := 0
 		r.checkData(t, g)
-		for i, n := range g.load.Missing {
+		_, _, bySlot := r.s.Topology.GroupLoad(g.ID)
+		for i, n := range bySlot {
 			sum += n
 			if n == 0 && g.Slots[i].From != "" {
 				t.Fatalf("slot %d of group %d misses nothing and still moves", i, g.ID)
 			}
 		}
 		if sum != missing[g.ID] {
-			t.Fatalf("group %d: got %v missing members; want %d", g.ID, g.load.Missing, missing[g.ID])
+			t.Fatalf("group %d: got %v missing members; want %d", g.ID, bySlot, missing[g.ID])
 		}
 	}
 	n := 0
@@ -368,7 +374,7 @@ func (r *clusterModel) checkCounts(t *rapid.T, missing map[GroupID]int, incomple
 
 // checkData: a group knows how much its stripes hold, and each segment that a
 // version refers to is found.
-func (r *clusterModel) checkData(t *rapid.T, g *groupState) {
+func (r *clusterModel) checkData(t *rapid.T, g Group) {
 	data := int64(0)
 	r.s.Topology.Stripes(g.ID, 0, func(l Location) bool {
 		for _, m := range l.Data {

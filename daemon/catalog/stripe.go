@@ -5,75 +5,19 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
-	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
-// checkStripes checks that a commit's stripes contain exactly its new segments and its deletion file.
-func (c *CommitSegments) checkStripes() error {
-	segments := map[SegmentID]Segment{}
-	for _, seg := range c.Segments {
-		if !seg.IsArchived() {
-			segments[seg.ID] = seg
-		}
-	}
-
-	if c.Delete != nil {
-		f := c.Delete.File
-		segments[f.Segment] = Segment{ID: f.Segment, Bytes: f.Bytes, Hash: f.Hash}
-	}
-
-	for _, st := range c.Stripes {
-		if len(st.Data) == 0 || st.ID != st.Data[0].Segment {
-			return fault.Errorf(fault.InvalidArgument, "stripe %s is not named after its first segment", st.ID)
-		}
-		for _, m := range st.Data {
-			seg, ok := segments[m.Segment]
-			if !ok || seg.Bytes != m.Bytes || seg.Hash != m.Hash {
-				return fault.Errorf(fault.InvalidArgument, "stripe %s: shard %s is not a segment of the commit",
-					st.ID, m.Segment)
-			}
-			delete(segments, m.Segment)
-		}
-		for _, m := range st.Parity {
-			if m.Segment != 0 || m.Bytes < 0 {
-				return fault.Errorf(fault.InvalidArgument, "stripe %s has invalid parity", st.ID)
-			}
-		}
-	}
-
-	if len(segments) > 0 {
-		return fault.Errorf(fault.InvalidArgument, "%s of the commit are in no stripe",
-			fault.Count(len(segments), "segment"))
-	}
-
-	return nil
+// NewStripe is a stripe being committed. Placed lists, by shard position, the disk on which the shard is durable; an
+// empty or missing element means none.
+type NewStripe struct {
+	Stripe
+	Placed []string `json:"placed"`
 }
 
-// NewStripes returns the stripes that a command adds. Its proposer may change them through the pointers.
-func (c Command) NewStripes() (all []*NewStripe) {
-	var own []NewStripe
-	switch change := c.Change.(type) {
-	case *CommitSegments:
-		own = change.Stripes
-	case *RewriteSegments:
-		own = change.Stripes
-	case *StageSegments:
-		own = change.Stripes
-	case *Transaction:
-		for _, nested := range change.Changes {
-			all = append(all, nested.NewStripes()...)
-		}
-	}
-	for i := range own {
-		all = append(all, &own[i])
-	}
-	return all
-}
-
-// admitStripes rejects new stripes that do not match their placement group's scheme, or that are durable on too few
+// AdmitStripes rejects new stripes that do not match their placement group's scheme, or that are durable on too few
 // disks.
-func (top *Topology) admitStripes(stripes []NewStripe) error {
+func (top *Topology) AdmitStripes(stripes []NewStripe) error {
 	for _, st := range stripes {
 		g, ok := top.groups.Get(st.Group)
 		if !ok {
@@ -102,7 +46,7 @@ func (top *Topology) admitStripes(stripes []NewStripe) error {
 // dropped.
 func (top *Topology) checkDurable(g *groupState, st NewStripe) error {
 	durable, nodes := top.durableSlots(g, st)
-	want := st.usedSlots(g.Scheme).Len()
+	want := st.UsedSlots(g.Scheme).Len()
 	wantNodes := 1
 	if g.Scheme.Copies() {
 		want = top.CopiesNeeded(g.ID)
@@ -124,7 +68,7 @@ func (top *Topology) checkDurable(g *groupState, st NewStripe) error {
 
 // IsDurable reports whether a stripe is on enough disks of its placement group to be committed.
 func (top *Topology) IsDurable(st NewStripe) bool {
-	return top.admitStripes([]NewStripe{st}) == nil
+	return top.AdmitStripes([]NewStripe{st}) == nil
 }
 
 // CopiesNeeded returns how many durable copies, 1 or 2, a segment in a replicated placement group needs before its
@@ -142,7 +86,7 @@ func (top *Topology) CopiesNeeded(id GroupID) int {
 // nodes these disks span.
 func (top *Topology) durableSlots(g *groupState, st NewStripe) (slots Slots, nodes int) {
 	on := map[string]bool{}
-	used := st.usedSlots(g.Scheme)
+	used := st.UsedSlots(g.Scheme)
 	for i, disk := range st.Placed {
 		if disk == "" || !used.Has(i) {
 			continue
@@ -170,8 +114,8 @@ func (top *Topology) countSurviving(g *groupState) (disks, nodes int) {
 	return disks, len(on)
 }
 
-// addStripes adds a commit's stripes. Shards that did not reach their assigned disks are marked as missing.
-func (top *Topology) addStripes(stripes []NewStripe) {
+// AddStripes adds a commit's stripes. Shards that did not reach their assigned disks are marked as missing.
+func (top Topology) AddStripes(stripes []NewStripe) Topology {
 	for _, ns := range stripes {
 		g := top.editGroup(ns.Group)
 		st := &stripeState{Stripe: ns.Stripe, live: len(ns.Data)}
@@ -179,7 +123,7 @@ func (top *Topology) addStripes(stripes []NewStripe) {
 		collections.Edit(&top.members).Add(uint32(st.Group), st.ID)
 		top.changeStripe(g, st, func(st *stripeState) {
 			for i, slot := range g.Slots {
-				if !st.usedSlots(g.Scheme).Has(i) {
+				if !st.UsedSlots(g.Scheme).Has(i) {
 					continue
 				}
 				isDurable := ns.placedOn(i, slot.Disk) && top.diskHolds(slot.Disk)
@@ -197,6 +141,7 @@ func (top *Topology) addStripes(stripes []NewStripe) {
 		}
 		collections.Edit(&top.shards).SetAll(ids, st.ID)
 	}
+	return top
 }
 
 func (ns NewStripe) placedOn(slot int, disk string) bool {
@@ -234,24 +179,4 @@ func (top *Topology) editGroup(id GroupID) *groupState {
 	next.load.Missing = slices.Clone(g.load.Missing)
 	collections.Edit(&top.groups).Set(id, &next)
 	return &next
-}
-
-func codeStripe(p **stripeState, c *manifest.Codec) {
-	st := manifest.Pointer(c, p)
-	manifest.Int(c, &st.ID)
-	manifest.Int(c, &st.Group)
-	manifest.Int(c, &st.live)
-	manifest.Int(c, &st.missing)
-	manifest.Int(c, &st.gone)
-	for _, shards := range []*[]Shard{&st.Data, &st.Parity} {
-		for i := range manifest.Slice(c, shards) {
-			shard := &(*shards)[i]
-			manifest.Int(c, &shard.Segment)
-			manifest.Int(c, &shard.Bytes)
-			c.String(&shard.Hash)
-		}
-	}
-	for i := range manifest.Slice(c, &st.quarantined) {
-		c.JSON(&st.quarantined[i])
-	}
 }

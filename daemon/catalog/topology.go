@@ -27,6 +27,7 @@ type Topology struct {
 	removedNodes []string // ids, oldest first; see RefusedNodes
 }
 
+// newTopology returns the topology of a cluster without nodes.
 func newTopology() Topology {
 	return Topology{
 		nodes:      collections.NewMap[string, *Node](),
@@ -185,8 +186,8 @@ func slotBit(slot int) Slots { return 1 << slot }
 // maxWidth is the maximum number of disks in a placement group, and so of shards in a stripe.
 const maxWidth = 64
 
-// usedSlots returns the slots (shard positions) that the stripe fills in a placement group with this scheme.
-func (s *Stripe) usedSlots(scheme tiering.Scheme) Slots {
+// UsedSlots returns the slots (shard positions) that the stripe fills in a placement group with this scheme.
+func (s *Stripe) UsedSlots(scheme tiering.Scheme) Slots {
 	if scheme.Copies() {
 		return slotBit(scheme.Width()) - 1
 	}

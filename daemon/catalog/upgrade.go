@@ -37,25 +37,7 @@ func (s *State) PendingUpgrade() *wire.Upgrade {
 		return nil
 	}
 	to := max(slices.Min(supported), s.Protocol()+1)
-	return &wire.Upgrade{Protocol: int(to), Blockers: s.Topology.upgradeBlockers(to)}
-}
-
-// upgradeBlockers says which nodes keep the cluster from using a protocol. A node that is down or stopping
-// does, because an operator may be rolling it back.
-func (top *Topology) upgradeBlockers(to protocols.Protocol) (blockers []string) {
-	for _, n := range top.Nodes() {
-		switch {
-		case n.State == NodeLost:
-		case n.Protocols.Known().Newest < to:
-			blockers = append(blockers, fmt.Sprintf("node %s runs %s", n.Name, n.Version))
-		case n.State != NodeUp:
-			blockers = append(blockers, fmt.Sprintf("node %s is %s", n.Name, n.State))
-		case n.Unready == Stopping:
-			blockers = append(blockers, fmt.Sprintf("node %s is stopping", n.Name))
-		}
-	}
-	slices.Sort(blockers)
-	return blockers
+	return &wire.Upgrade{Protocol: int(to), Blockers: s.Topology.UpgradeBlockers(to)}
 }
 
 // FinalizeUpgrade raises the cluster's protocol, which opens its feature gates. Older builds then refuse the lake.
@@ -76,7 +58,7 @@ func (c *FinalizeUpgrade) apply(s *State) (Result, error) {
 	if c.To <= s.Protocol() {
 		return Result{}, nil
 	}
-	if blockers := s.Topology.upgradeBlockers(c.To); len(blockers) > 0 {
+	if blockers := s.Topology.UpgradeBlockers(c.To); len(blockers) > 0 {
 		return Result{}, fault.Errorf(fault.Conflict, "the upgrade to protocol %d cannot be finalized: %s",
 			c.To, strings.Join(blockers, ", ")).
 			WithHint("start all nodes with the new release; for a node that will not return: tarn node evict NODE")

@@ -1,0 +1,26 @@
+package catalog
+
+// Verdict returns whether a file on a disk is kept or deleted. Only the catalog decides that, never a file's age or a
+// clock. Read s after listing the file, because a file is written after the command that chose its disk.
+func (s *State) Verdict(disk string, f ShardFile) Verdict {
+	if v, isKnown := s.Topology.Verdict(disk, f, s.recovery.isRecent(s.time)); isKnown {
+		return v
+	}
+	if s.HasEnded(f.ID.Epoch()) || isAbandoned(s, f.ID) {
+		return Trash
+	}
+	return Wait
+}
+
+// HasEnded reports whether an epoch (node incarnation) is certainly closed, so that its uncommitted files are garbage.
+func (s *State) HasEnded(e Epoch) bool {
+	isAssigned := e != 0 && e <= s.Epochs.last
+	return isAssigned && !s.Epochs.open.Contains(e) && !s.recovery.inDoubt(e)
+}
+
+// OwnedBy reports whether a file is uncommitted and was created by a node in its current incarnation (epoch e). Only
+// that node may then trash the file, by declaring that it will never commit it.
+func (s *State) OwnedBy(node string, e Epoch, f ShardFile) bool {
+	epoch, open := s.Epochs.open.Get(e)
+	return open && epoch.node == node && f.ID.Epoch() == e && !s.Topology.HasFile(f.ID)
+}
