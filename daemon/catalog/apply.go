@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 // Apply returns the catalog state after a command at a Raft log index, and the command's result. It is a pure function,
@@ -32,7 +33,7 @@ func (s *State) Private() *State {
 // WithPlacement returns a private state that has the nodes and disks of a newer state, and its placement groups for
 // some new stripes. A transaction writes its files to the cluster's current disks, which may have changed since its
 // snapshot.
-func (s *State) WithPlacement(newer *State, stripes []NewStripe) *State {
+func (s *State) WithPlacement(newer *State, stripes []topology.NewStripe) *State {
 	next := s.Private()
 	next.Topology = s.Topology.WithPlacement(&newer.Topology, stripes)
 	return next

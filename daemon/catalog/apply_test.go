@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/btree"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/test/kit"
 )
@@ -202,7 +203,7 @@ func TestCommitIsVisibleAtOnce(t *testing.T) {
 	if !reflect.DeepEqual(got.Commit, want) {
 		t.Errorf("commit: got %+v; want %+v", got.Commit, want)
 	}
-	if s := got.Segments()[0]; s.Added != 2 || s.Removed != 0 || verdict(w.s, s.ID) != Keep {
+	if s := got.Segments()[0]; s.Added != 2 || s.Removed != 0 || verdict(w.s, s.ID) != topology.Keep {
 		t.Errorf("segment: got %+v, verdict %v", s, verdict(w.s, s.ID))
 	}
 	if len(table.Segments()) != 0 {
@@ -327,7 +328,7 @@ func TestKeys(t *testing.T) {
 	if v, ok := w.s.TableStore.CommittedKey(table.ID, "2026-03-01.csv"); !ok || v.Version != first.Version {
 		t.Errorf("committed key: got %+v, %v; want version %d", v, ok, first.Version)
 	}
-	if got := verdict(w.s, base.NewSegmentID(e, 2)); got != Wait {
+	if got := verdict(w.s, base.NewSegmentID(e, 2)); got != topology.Wait {
 		t.Errorf("segment of the duplicate: got verdict %v; want Wait", got)
 	}
 	second := w.must(createTable("u")).Table
@@ -721,14 +722,14 @@ func TestGarbageNeedsAnExpiredVersion(t *testing.T) {
 	swap.Change.(*CommitSegments).Remove = []SegmentID{base.NewSegmentID(e, 1)}
 	w.must(swap)
 	gone := base.NewSegmentID(e, 1)
-	if verdict(w.s, gone) != Keep || len(garbage(w.s)) != 0 {
+	if verdict(w.s, gone) != topology.Keep || len(garbage(w.s)) != 0 {
 		t.Errorf("a segment that version 3 sees: verdict %v, garbage %v", verdict(w.s, gone), garbage(w.s))
 	}
 	w.must(Command{Change: &ExpireVersions{}})
-	if got := garbage(w.s); len(got) != 1 || got[0] != gone || verdict(w.s, gone) != Trash {
+	if got := garbage(w.s); len(got) != 1 || got[0] != gone || verdict(w.s, gone) != topology.Trash {
 		t.Errorf("after its last version: garbage %v, verdict %v; want %v", got, verdict(w.s, gone), gone)
 	}
-	if verdict(w.s, base.NewSegmentID(e, 2)) != Keep {
+	if verdict(w.s, base.NewSegmentID(e, 2)) != topology.Keep {
 		t.Error("a live segment is not kept")
 	}
 	w.must(forget(gone, 4711))
@@ -762,7 +763,7 @@ func TestDropTable(t *testing.T) {
 	if again.ID == table.ID || again.Version != 1 {
 		t.Errorf("the name comes back: got table %d version %d; want a new id and version 1", again.ID, again.Version)
 	}
-	if verdict(w.s, base.NewSegmentID(e, 1)) != Trash {
+	if verdict(w.s, base.NewSegmentID(e, 1)) != topology.Trash {
 		t.Error("a segment of the dropped table is not garbage")
 	}
 }
@@ -772,13 +773,13 @@ func TestVerdictOfUnknownFiles(t *testing.T) {
 	closed := w.must(openEpoch("n1")).Epoch
 	other := w.must(openEpoch("n2")).Epoch
 	open := w.must(openEpoch("n1")).Epoch
-	for id, want := range map[SegmentID]Verdict{
-		base.NewSegmentID(closed, 1):   Trash,
-		base.NewSegmentID(other, 1):    Wait,
-		base.NewSegmentID(open, 1):     Wait,
-		base.NewSegmentID(open+1, 1):   Wait, // from a future that this node has not heard of
-		base.NewSegmentID(0, 1):        Wait, // from nobody
-		base.NewSegmentID(1<<32-1, 99): Wait,
+	for id, want := range map[SegmentID]topology.Verdict{
+		base.NewSegmentID(closed, 1):   topology.Trash,
+		base.NewSegmentID(other, 1):    topology.Wait,
+		base.NewSegmentID(open, 1):     topology.Wait,
+		base.NewSegmentID(open+1, 1):   topology.Wait, // from a future that this node has not heard of
+		base.NewSegmentID(0, 1):        topology.Wait, // from nobody
+		base.NewSegmentID(1<<32-1, 99): topology.Wait,
 	} {
 		if got := verdict(w.s, id); got != want {
 			t.Errorf("%s: got %v; want %v", id, got, want)
@@ -793,23 +794,23 @@ func TestUpTo(t *testing.T) {
 	w.must(commitOf(e, table, 1))
 	const node = "n1"
 	other := w.must(openEpoch("n2")).Epoch
-	check := func(want bool, what, node string, e Epoch, f ShardFile) {
+	check := func(want bool, what, node string, e Epoch, f topology.ShardFile) {
 		t.Helper()
 		if got := w.s.OwnedBy(node, e, f); got != want {
 			t.Errorf("%s: got %v; want %v", what, got, want)
 		}
 	}
 	fresh := base.NewSegmentID(e, 2)
-	check(true, "a segment of its own", node, e, SegmentFile(fresh))
-	check(true, "parity of its own", node, e, ShardFile{fresh, 0})
-	check(false, "a segment of a commit", node, e, SegmentFile(base.NewSegmentID(e, 1)))
-	check(false, "parity of a commit", node, e, ShardFile{base.NewSegmentID(e, 1), 0})
-	check(false, "another node's", "n2", other, SegmentFile(fresh))
-	check(false, "another node that says to be in its epoch", "n2", e, SegmentFile(fresh))
-	check(false, "from the future", node, other+1, SegmentFile(base.NewSegmentID(other+1, 1)))
+	check(true, "a segment of its own", node, e, topology.SegmentFile(fresh))
+	check(true, "parity of its own", node, e, topology.ShardFile{ID: fresh, Parity: 0})
+	check(false, "a segment of a commit", node, e, topology.SegmentFile(base.NewSegmentID(e, 1)))
+	check(false, "parity of a commit", node, e, topology.ShardFile{ID: base.NewSegmentID(e, 1), Parity: 0})
+	check(false, "another node's", "n2", other, topology.SegmentFile(fresh))
+	check(false, "another node that says to be in its epoch", "n2", e, topology.SegmentFile(fresh))
+	check(false, "from the future", node, other+1, topology.SegmentFile(base.NewSegmentID(other+1, 1)))
 	next := w.must(openEpoch(node)).Epoch
-	check(false, "of an earlier life", node, next, SegmentFile(fresh))
-	check(false, "by an earlier life", node, e, SegmentFile(fresh))
+	check(false, "of an earlier life", node, next, topology.SegmentFile(fresh))
+	check(false, "by an earlier life", node, e, topology.SegmentFile(fresh))
 }
 
 func TestStatesStayAsTheyWere(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 func clone(name, as string, at Version) Command {
@@ -72,12 +73,12 @@ func TestFilesOfClonesStay(t *testing.T) {
 
 	w.must(dropTable("t"))
 	w.must(Command{Change: &PurgeDropped{}})
-	if _, in, ok := w.s.TableStore.SegmentOf(id); !ok || in.Name != "c" || verdict(w.s, id) != Keep {
+	if _, in, ok := w.s.TableStore.SegmentOf(id); !ok || in.Name != "c" || verdict(w.s, id) != topology.Keep {
 		t.Errorf("after the first drop: segment in %+v, verdict %v; want that the clone has it", in, verdict(w.s, id))
 	}
 	w.must(dropTable("c"))
 	w.must(Command{Change: &PurgeDropped{}})
-	if got := verdict(w.s, id); got != Trash {
+	if got := verdict(w.s, id); got != topology.Trash {
 		t.Errorf("after the last drop: verdict %v; want trash", got)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
@@ -40,7 +41,7 @@ type CommitSegments struct {
 
 	// Stripes contain each segment exactly once and list the disks on which it is durable. A commit
 	// on too few disks is rejected.
-	Stripes []NewStripe `json:"stripes,omitempty"`
+	Stripes []topology.NewStripe `json:"stripes,omitempty"`
 
 	// Remove lists live segments that this version replaces.
 	Remove []SegmentID `json:"remove,omitempty"`

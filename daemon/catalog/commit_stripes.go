@@ -1,6 +1,9 @@
 package catalog
 
-import "github.com/tarnlake/tarn/api/fault"
+import (
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
+)
 
 // checkStripes checks that a commit's stripes contain exactly its new segments and its deletion file.
 func (c *CommitSegments) checkStripes() error {
@@ -44,8 +47,8 @@ func (c *CommitSegments) checkStripes() error {
 }
 
 // NewStripes returns the stripes that a command adds. Its proposer may change them through the pointers.
-func (c Command) NewStripes() (all []*NewStripe) {
-	var own []NewStripe
+func (c Command) NewStripes() (all []*topology.NewStripe) {
+	var own []topology.NewStripe
 	switch change := c.Change.(type) {
 	case *CommitSegments:
 		own = change.Stripes

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
@@ -48,8 +49,8 @@ func (s *Segment) DeletionBytes() (bytes int64) {
 
 // DeleteRows deletes rows of live segments, and of new segments of the same commit.
 type DeleteRows struct {
-	File Shard         `json:"file"` // deletion file; in a stripe of the same commit
-	From []DeletedFrom `json:"from"`
+	File topology.Shard `json:"file"` // deletion file; in a stripe of the same commit
+	From []DeletedFrom  `json:"from"`
 }
 
 // entry returns the record of a segment's deleted rows. The segments share the file size equally.

@@ -5,14 +5,15 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 func init() { register(&AddDisk{}, &RemoveDisk{}, &SetDiskState{}, &DescribeDisk{}, &ReplaceDisk{}) }
 
 // AddDisk adds a disk to a node that is up.
 type AddDisk struct {
-	Node string    `json:"node"`
-	Disk DiskFacts `json:"disk"`
+	Node string             `json:"node"`
+	Disk topology.DiskFacts `json:"disk"`
 }
 
 func (*AddDisk) kind() changeKind { return changeKind{"add_disk", onFollower} }
@@ -44,16 +45,16 @@ func (c *RemoveDisk) apply(s *State) (_ Result, err error) {
 
 // SetDiskState marks a disk as up, suspect, down, draining or lost.
 type SetDiskState struct {
-	Disk   string    `json:"disk"`
-	State  DiskState `json:"state"`
-	Reason string    `json:"reason,omitempty"`
+	Disk   string             `json:"disk"`
+	State  topology.DiskState `json:"state"`
+	Reason string             `json:"reason,omitempty"`
 }
 
 func (*SetDiskState) kind() changeKind { return changeKind{"set_disk_state", onFollower} }
 
 func (c *SetDiskState) audit(before *State, _ Result) audit.Entry {
-	isAutomatic := len(before.by) == 0 && c.Reason != OperatorSaid
-	if isAutomatic && c.State != DiskLost {
+	isAutomatic := len(before.by) == 0 && c.Reason != topology.OperatorSaid
+	if isAutomatic && c.State != topology.DiskLost {
 		return audit.Entry{}
 	}
 	return audit.Entry{Change: diskChanges[c.State], Object: c.Disk, Detail: c.Reason}
@@ -65,7 +66,11 @@ func (c *SetDiskState) apply(s *State) (_ Result, err error) {
 }
 
 // diskChanges has the audit log's name for each disk state change, such as "disk drain".
-var diskChanges = map[DiskState]string{DiskUp: "disk use", DiskDraining: "disk drain", DiskLost: "disk evict"}
+var diskChanges = map[topology.DiskState]string{
+	topology.DiskUp:       "disk use",
+	topology.DiskDraining: "disk drain",
+	topology.DiskLost:     "disk evict",
+}
 
 // DescribeDisk changes the tier of a disk, its price, or both.
 type DescribeDisk struct {
@@ -100,9 +105,9 @@ func (c DescribeDisk) String() string {
 // ReplaceDisk moves all shards of a disk directly to a new disk. The old disk may be up, down or lost. The new disk
 // must be up; if Node is set, the command also adds it to that node.
 type ReplaceDisk struct {
-	Disk string    `json:"disk"`
-	By   DiskFacts `json:"by"`
-	Node string    `json:"node,omitempty"`
+	Disk string             `json:"disk"`
+	By   topology.DiskFacts `json:"by"`
+	Node string             `json:"node,omitempty"`
 }
 
 func (*ReplaceDisk) kind() changeKind { return changeKind{"replace_disk", onFollower} }

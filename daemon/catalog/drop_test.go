@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 // withTable returns a world with an open epoch of the storage node, and a table.
@@ -21,7 +22,7 @@ func withTable(t *testing.T) (*world, Epoch, *Snapshot) {
 		Node:      "storage",
 		Name:      "storage",
 		Protocols: protocols.BuildProtocols(),
-		Disks:     []DiskFacts{{"d1", "hot", 1 << 40}},
+		Disks:     []topology.DiskFacts{{ID: "d1", Tier: "hot", Bytes: 1 << 40}},
 	}})
 	e := w.must(openEpoch("storage")).Epoch
 	return w, e, w.must(createTable("t")).Table
@@ -39,7 +40,7 @@ func TestUndropTable(t *testing.T) {
 	w.must(commitOf(e, table, 1))
 	w.must(commitOf(e, table, 2))
 	w.must(by("ana", dropTable("t")))
-	if got := garbage(w.s); len(got) != 0 || verdict(w.s, base.NewSegmentID(e, 1)) != Keep {
+	if got := garbage(w.s); len(got) != 0 || verdict(w.s, base.NewSegmentID(e, 1)) != topology.Keep {
 		t.Errorf("after the drop: garbage %v; want the files kept", got)
 	}
 

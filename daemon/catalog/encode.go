@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/compat"
 	"github.com/zeebo/xxh3"
 )
@@ -33,22 +34,22 @@ const maxRecordBytes = 512 << 20
 // stateRecord is one JSON line of the catalog's Raft snapshot. Exactly one field is set. The JSON names are part of the
 // disk format.
 type stateRecord struct {
-	Meta     *metaRecord     `json:"meta,omitempty"`
-	Proposal *proposalRecord `json:"proposal,omitempty"`
-	Epoch    *epochRecord    `json:"epoch,omitempty"`
-	Txn      *txnRecord      `json:"txn,omitempty"`
-	Table    *tableRecord    `json:"table,omitempty"`
-	Commit   *Commit         `json:"commit,omitempty"`
-	Trees    []byte          `json:"trees,omitempty"`
-	Producer *producerRecord `json:"producer,omitempty"`
-	Key      *keyRecord      `json:"key,omitempty"`
-	Node     *Node           `json:"node,omitempty"`
-	Disk     *Disk           `json:"disk,omitempty"`
-	Group    *groupRecord    `json:"group,omitempty"`
-	Files    []byte          `json:"files,omitempty"`
-	Garbage  *garbageRecord  `json:"garbage,omitempty"`
-	Audit    *audit.Entry    `json:"audit,omitempty"`
-	End      *endRecord      `json:"end,omitempty"`
+	Meta     *metaRecord             `json:"meta,omitempty"`
+	Proposal *proposalRecord         `json:"proposal,omitempty"`
+	Epoch    *epochRecord            `json:"epoch,omitempty"`
+	Txn      *txnRecord              `json:"txn,omitempty"`
+	Table    *tableRecord            `json:"table,omitempty"`
+	Commit   *Commit                 `json:"commit,omitempty"`
+	Trees    []byte                  `json:"trees,omitempty"`
+	Producer *producerRecord         `json:"producer,omitempty"`
+	Key      *keyRecord              `json:"key,omitempty"`
+	Node     *topology.Node          `json:"node,omitempty"`
+	Disk     *topology.Disk          `json:"disk,omitempty"`
+	Group    *topology.GroupRecord   `json:"group,omitempty"`
+	Files    []byte                  `json:"files,omitempty"`
+	Garbage  *topology.GarbageRecord `json:"garbage,omitempty"`
+	Audit    *audit.Entry            `json:"audit,omitempty"`
+	End      *endRecord              `json:"end,omitempty"`
 
 	AuditEnds  *audit.Ends     `json:"audit_ends,omitempty"`
 	Incomplete SegmentID       `json:"incomplete,omitempty"`

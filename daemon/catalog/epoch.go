@@ -5,6 +5,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 func init() { register(&OpenEpoch{}) }
@@ -23,7 +24,7 @@ func (c *OpenEpoch) apply(s *State) (Result, error) {
 	if err := base.CheckText("node id", c.Node, base.MaxIDBytes); err != nil {
 		return Result{}, err
 	}
-	if n, ok := s.Topology.Node(c.Node); ok && n.State == NodeLost {
+	if n, ok := s.Topology.Node(c.Node); ok && n.State == topology.NodeLost {
 		// its disks count as lost, so it must register first
 		return Result{}, fault.Errorf(fault.Conflict, "node %s was evicted after it registered", n.Name).
 			WithHint("restart the node")
@@ -32,7 +33,7 @@ func (c *OpenEpoch) apply(s *State) (Result, error) {
 		return Result{}, fault.Errorf(fault.LimitExceeded, "no epoch numbers are left")
 	}
 
-	s.Topology = s.Topology.SetUnready(c.Node, Starting)
+	s.Topology = s.Topology.SetUnready(c.Node, topology.Starting)
 	s.Epochs.close(c.Node)
 	s.Epochs.last++
 	collections.Edit(&s.Epochs.open).Set(s.Epochs.last, &epochState{c.Node, collections.NewWindow[commitOutcome]()})

@@ -100,7 +100,7 @@ func TestClosedGateRefusesCommands(t *testing.T) {
 
 func TestClosedGateRefusesSnapshotsAndBackups(t *testing.T) {
 	s := withAllObjects(t).s
-	for _, name := range []string{"catalog.Node.Name", "catalog.Sequence"} {
+	for _, name := range []string{"topology.Node.Name", "catalog.Sequence"} {
 		withGate(t, name)
 		if err := s.EncodeRoot(io.Discard); !fault.IsCode(err, fault.Unsupported) {
 			t.Errorf("a snapshot with a gate for %s: %v; want a refusal", name, err)
@@ -118,7 +118,7 @@ func TestAdditionWithoutGateIsFound(t *testing.T) {
 	current := storedFormats(s, protocols.NewestProtocol)
 	for name, want := range map[string]string{
 		"catalog.Expedite":              "added: command:expedite {} (catalog.Expedite)",
-		"catalog.Node.MaintenanceUntil": "added: snapshot.node.maintenance_until time (catalog.Node.MaintenanceUntil)",
+		"topology.Node.MaintenanceUntil": "added: snapshot.node.maintenance_until time (topology.Node.MaintenanceUntil)",
 	} {
 		withGate(t, name)
 		released := storedFormats(s, protocols.NewestProtocol).String()

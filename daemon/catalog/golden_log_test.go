@@ -176,7 +176,7 @@ func TestGoldenLogConstants(t *testing.T) {
 }
 
 // sharedConstantDirs are the packages whose constants are pinned as "catalog.name", so that they can move between them.
-var sharedConstantDirs = []string{".", "base", "protocols"}
+var sharedConstantDirs = []string{".", "base", "protocols", "topology"}
 
 // pinnedNames has the names under which renamed constants are pinned.
 var pinnedNames = map[string]string{"MaxKeyBytes": "maxKeyBytes"}

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/btree"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -65,14 +66,25 @@ func commitOf(e Epoch, t *Snapshot, ns ...uint32) Command {
 }
 
 // stripeOf is a segment alone on the only disk of withDisk.
-func stripeOf(seg Segment) NewStripe {
-	return NewStripe{Stripe{ID: seg.ID, Group: 1, Data: []Shard{{seg.ID, seg.Bytes, seg.Hash}}}, []string{"d1"}}
+func stripeOf(seg Segment) topology.NewStripe {
+	return topology.NewStripe{
+		Stripe: topology.Stripe{
+			ID:    seg.ID,
+			Group: 1,
+			Data:  []topology.Shard{{Segment: seg.ID, Bytes: seg.Bytes, Hash: seg.Hash}},
+		},
+		Placed: []string{"d1"},
+	}
 }
 
 // oneDisk makes a node with one disk, and a group on it.
 func oneDisk() []Command {
 	return []Command{
-		{Change: &RegisterNode{Node: "storage", Name: "storage", Disks: []DiskFacts{{"d1", "hot", 1 << 40}}}},
+		{Change: &RegisterNode{
+			Node:  "storage",
+			Name:  "storage",
+			Disks: []topology.DiskFacts{{ID: "d1", Tier: "hot", Bytes: 1 << 40}},
+		}},
 		{Change: &SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{"d1"}}},
 	}
 }
@@ -87,7 +99,9 @@ func withDisk() *State {
 }
 
 // verdict is that on the segment's file on the only disk.
-func verdict(s *State, id SegmentID) Verdict { return s.Verdict("d1", SegmentFile(id)) }
+func verdict(s *State, id SegmentID) topology.Verdict {
+	return s.Verdict("d1", topology.SegmentFile(id))
+}
 
 // garbage returns the ids of the garbage.
 func garbage(s *State) []SegmentID {
@@ -102,7 +116,7 @@ func garbage(s *State) []SegmentID {
 func forget(ids ...SegmentID) Command {
 	c := &ForgetShards{}
 	for _, id := range ids {
-		c.Shards = append(c.Shards, GarbageShards{id, 1})
+		c.Shards = append(c.Shards, topology.GarbageShards{Stripe: id, Slots: 1})
 	}
 	return Command{Change: c}
 }

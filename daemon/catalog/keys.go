@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/crypt"
 )
 
@@ -54,11 +55,11 @@ func (k Keys) CheckSaved(r crypt.Ring) error {
 
 // NodesWithoutKeyRing returns the nodes for which a rotation waits: they have not stored the current key ring, and are
 // up or have refused it.
-func NodesWithoutKeyRing(s *State) []*Node {
-	return slices.DeleteFunc(s.Topology.Nodes(), func(n *Node) bool {
+func NodesWithoutKeyRing(s *State) []*topology.Node {
+	return slices.DeleteFunc(s.Topology.Nodes(), func(n *topology.Node) bool {
 		note := s.Keys.Nodes[n.ID]
-		hasRefused := note.Refused == s.Keys.Ring.Revision && n.State != NodeLost
-		return note.Revision == s.Keys.Ring.Revision || (n.State != NodeUp && !hasRefused)
+		hasRefused := note.Refused == s.Keys.Ring.Revision && n.State != topology.NodeLost
+		return note.Revision == s.Keys.Ring.Revision || (n.State != topology.NodeUp && !hasRefused)
 	})
 }
 

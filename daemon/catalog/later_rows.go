@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -36,13 +37,15 @@ type LaterSegment struct {
 
 // LaterStripe is a stripe outside of all placement groups, with the disk of each shard; "" if the shard was not found.
 type LaterStripe struct {
-	Stripe
+	topology.Stripe
 	Scheme tiering.Scheme `json:"scheme"`
 	Disks  []string       `json:"disks"`
 }
 
 // Locate returns the location of one of the stripe's segments.
-func (st *LaterStripe) Locate(id SegmentID) Location { return st.LocateOn(st.Scheme, st.Disks, id) }
+func (st *LaterStripe) Locate(id SegmentID) topology.Location {
+	return st.LocateOn(st.Scheme, st.Disks, id)
+}
 
 // WithLaterRows returns a recovered state (see Recovered) that also lists these later rows, and never assigns their
 // table ids again.
@@ -81,7 +84,7 @@ func (s *State) Knows(id SegmentID) bool {
 }
 
 // MayCommit reports whether a commit after this state can refer to the file as a new one.
-func (s *State) MayCommit(f ShardFile) bool {
+func (s *State) MayCommit(f topology.ShardFile) bool {
 	_, open := s.Epochs.open.Get(f.ID.Epoch())
 	return !s.Knows(f.ID) && (open || f.ID.Epoch() > s.Epochs.last)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -60,9 +61,9 @@ func (h *heldTable) deleteRows(from uint32) Command {
 	h.last++
 	file := segmentOf(h.e, h.table, h.last)
 	cmd := h.commit("delete", nil)
-	cmd.Change.(*CommitSegments).Stripes = []NewStripe{stripeOf(file)}
+	cmd.Change.(*CommitSegments).Stripes = []topology.NewStripe{stripeOf(file)}
 	cmd.Change.(*CommitSegments).Delete = &DeleteRows{
-		File: Shard{file.ID, file.Bytes, file.Hash},
+		File: topology.Shard{Segment: file.ID, Bytes: file.Bytes, Hash: file.Hash},
 		From: []DeletedFrom{{Segment: base.NewSegmentID(h.e, from), Rows: 3}},
 	}
 	return cmd
@@ -270,14 +271,14 @@ func TestHeldVersion(t *testing.T) {
 				when, at.Commit.TotalRows, len(at.Segments()), len(want))
 		}
 		for _, id := range append(h.ids([]uint32{2, 4, 5, 7}), file) {
-			if got := verdict(h.s, id); (got == Keep) != kept {
+			if got := verdict(h.s, id); (got == topology.Keep) != kept {
 				t.Errorf("%s: verdict of %s: %v; want it kept: %v", when, id, got, kept)
 			}
 		}
 	}
 	h.must(expire)
 	check("a year later", true)
-	if got := verdict(h.s, base.NewSegmentID(h.e, 1)); got != Trash {
+	if got := verdict(h.s, base.NewSegmentID(h.e, 1)); got != topology.Trash {
 		t.Errorf("a segment that was merged away before the held version: %v; want trash", got)
 	}
 	if h.s.Expirable(h.s.Time()) {
@@ -383,7 +384,7 @@ func TestHoldOfOneTable(t *testing.T) {
 	h.must(clone("s.t", "c", 4))
 	h.must(dropTable("c"))
 	h.must(Command{Change: &PurgeDropped{}})
-	if got := verdict(h.s, base.NewSegmentID(h.e, 5)); got != Keep {
+	if got := verdict(h.s, base.NewSegmentID(h.e, 5)); got != topology.Keep {
 		t.Errorf("after the clone was dropped: verdict of a held segment: %v", got)
 	}
 	h.refuse(dropTable("s.t"), fault.Held)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 // Recovery records that the catalog was restored from one node's files, because the majority of the Raft voters was
@@ -118,7 +119,7 @@ func (r Recovery) inDoubt(e Epoch) bool {
 
 // InDoubt reports whether a file that the catalog does not know may belong to a commit that was lost when the catalog
 // was recovered.
-func (s *State) InDoubt(f ShardFile) bool {
+func (s *State) InDoubt(f topology.ShardFile) bool {
 	return !s.Topology.HasFile(f.ID) && s.recovery.inDoubt(f.ID.Epoch())
 }
 

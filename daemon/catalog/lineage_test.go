@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -33,11 +34,12 @@ func TestRecoveredState(t *testing.T) {
 		t.Errorf("index %d, lineage %s after %s, open epoch %d; want 5, 1-x after 0, none",
 			next.Index(), next.Lineage(), s.Lineage(), next.Epochs.Of("a"))
 	}
-	if n, _ := next.Topology.Node("b"); n.State != NodeDown {
+	if n, _ := next.Topology.Node("b"); n.State != topology.NodeDown {
 		t.Errorf("the other node is %s; want down", n.State)
 	}
-	for epoch, want := range map[Epoch]Verdict{1: Trash, 2: Wait, 3: Wait, 1 << 16: Wait} {
-		if got := next.Verdict("d", SegmentFile(base.NewSegmentID(epoch, 7))); got != want {
+	wanted := map[Epoch]topology.Verdict{1: topology.Trash, 2: topology.Wait, 3: topology.Wait, 1 << 16: topology.Wait}
+	for epoch, want := range wanted {
+		if got := next.Verdict("d", topology.SegmentFile(base.NewSegmentID(epoch, 7))); got != want {
 			t.Errorf("a file of epoch %d: %v; want %v", epoch, got, want)
 		}
 	}
@@ -67,7 +69,7 @@ func TestNothingGoesFromTheWrongPlaceAfterARecovery(t *testing.T) {
 	apply(Command{Change: &RegisterNode{
 		Node:  "a",
 		Name:  "a",
-		Disks: []DiskFacts{{ID: "d1", Tier: "hot"}, {ID: "d2", Tier: "hot"}, {ID: "d3", Tier: "hot"}},
+		Disks: []topology.DiskFacts{{ID: "d1", Tier: "hot"}, {ID: "d2", Tier: "hot"}, {ID: "d3", Tier: "hot"}},
 	}})
 	apply(Command{Change: &OpenEpoch{Node: "a"}})
 	apply(Command{Change: &SetGroup{
@@ -87,26 +89,26 @@ func TestNothingGoesFromTheWrongPlaceAfterARecovery(t *testing.T) {
 		Table:    1,
 		SchemaID: 1,
 		Segments: []Segment{{ID: id, SchemaID: 1, Rows: 1, Bytes: 1, Hash: "h"}},
-		Stripes: []NewStripe{{
-			Stripe{ID: id, Group: 1, Data: []Shard{{Segment: id, Bytes: 1, Hash: "h"}}},
-			[]string{"d1", "d2"},
+		Stripes: []topology.NewStripe{{
+			Stripe: topology.Stripe{ID: id, Group: 1, Data: []topology.Shard{{Segment: id, Bytes: 1, Hash: "h"}}},
+			Placed: []string{"d1", "d2"},
 		}},
 	}})
-	if got := s.Verdict("d3", SegmentFile(id)); got != Trash {
-		t.Errorf("without a recovery: %v; want %v", got, Trash)
+	if got := s.Verdict("d3", topology.SegmentFile(id)); got != topology.Trash {
+		t.Errorf("without a recovery: %v; want %v", got, topology.Trash)
 	}
 	s = s.Recovered("a", "x", time.Unix(1, 0), 0)
-	apply(Command{Change: &MissShards{[]ShardAt{{id, 0, "d1"}}}})
-	if got := s.Verdict("d3", SegmentFile(id)); got != Wait {
-		t.Errorf("while a member is missing: %v; want %v", got, Wait)
+	apply(Command{Change: &MissShards{[]topology.ShardAt{{Stripe: id, Slot: 0, Disk: "d1"}}}})
+	if got := s.Verdict("d3", topology.SegmentFile(id)); got != topology.Wait {
+		t.Errorf("while a member is missing: %v; want %v", got, topology.Wait)
 	}
-	apply(Command{Change: &PlaceShards{[]ShardAt{{id, 0, "d1"}}}})
-	if got := s.Verdict("d3", SegmentFile(id)); got != Wait {
-		t.Errorf("when all are there, as far as nodes have looked: %v; want %v", got, Wait)
+	apply(Command{Change: &PlaceShards{[]topology.ShardAt{{Stripe: id, Slot: 0, Disk: "d1"}}}})
+	if got := s.Verdict("d3", topology.SegmentFile(id)); got != topology.Wait {
+		t.Errorf("when all are there, as far as nodes have looked: %v; want %v", got, topology.Wait)
 	}
 	apply(Command{Time: time.Unix(1, 0).Add(24 * time.Hour), Change: &OpenEpoch{Node: "a"}})
-	if got := s.Verdict("d3", SegmentFile(id)); got != Trash {
-		t.Errorf("when all are there: %v; want %v", got, Trash)
+	if got := s.Verdict("d3", topology.SegmentFile(id)); got != topology.Trash {
+		t.Errorf("when all are there: %v; want %v", got, topology.Trash)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"pgregory.net/rapid"
 )
 
@@ -400,7 +401,7 @@ func (m *machine) delete(t *rapid.T, table *modelTable, snap *Snapshot, c *Commi
 	file := segmentOf(c.Epoch, snap, m.lastN)
 	m.ids[file.ID] = c.Epoch
 	c.Stripes = append(c.Stripes, stripeOf(file))
-	c.Delete = &DeleteRows{File: Shard{file.ID, file.Bytes, file.Hash}}
+	c.Delete = &DeleteRows{File: topology.Shard{Segment: file.ID, Bytes: file.Bytes, Hash: file.Hash}}
 	for _, seg := range c.Segments { // as a merge whose inputs have lost rows meanwhile
 		if rows := rapid.Int64Range(-9, 10).Draw(t, "new rows"); rows > 0 {
 			c.Delete.From = append(c.Delete.From, DeletedFrom{Segment: seg.ID, Rows: rows})
@@ -676,8 +677,8 @@ func (m *machine) Retry(t *rapid.T) {
 		if r := m.apply(x.cmd); outcomeOf(r) != "committed" || r.Version != x.version {
 			t.Fatalf("retry of a commit: got %+v; want version %d again", r, x.version)
 		}
-	case len(c.files()) > 0 && verdict(m.s, c.files()[0]) == Keep:
-		all := !slices.ContainsFunc(c.files(), func(id SegmentID) bool { return verdict(m.s, id) != Keep })
+	case len(c.files()) > 0 && verdict(m.s, c.files()[0]) == topology.Keep:
+		all := !slices.ContainsFunc(c.files(), func(id SegmentID) bool { return verdict(m.s, id) != topology.Keep })
 		if r := m.apply(x.cmd); all && (outcomeOf(r) != "committed" || r.Version != x.version) {
 			t.Fatalf("late retry of a commit: got %+v; want version %d again", r, x.version)
 		}
@@ -752,12 +753,12 @@ func (m *machine) Check(t *rapid.T) {
 		t.Fatalf("garbage: got %v; want %v", got, want)
 	}
 	for id, epoch := range m.ids {
-		want := Trash
+		want := topology.Trash
 		switch {
 		case referenced[id]:
-			want = Keep
+			want = topology.Keep
 		case !m.gone[id] && (m.isOpen(epoch) || epoch > m.lastE):
-			want = Wait
+			want = topology.Wait
 		}
 		if got := verdict(m.s, id); got != want {
 			t.Fatalf("verdict of %s: got %v; want %v", id, got, want)

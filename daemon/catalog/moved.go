@@ -3,6 +3,7 @@ package catalog
 import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 // This file forwards the names that have moved to the parts, until their callers are updated.
@@ -19,6 +20,16 @@ func CheckText(what string, text string, limit int) error {
 //go:fix inline
 const MaxIDBytes = base.MaxIDBytes
 
+// NewStripe is topology.NewStripe.
+//
+//go:fix inline
+type NewStripe = topology.NewStripe
+
+// DiskFacts is topology.DiskFacts.
+//
+//go:fix inline
+type DiskFacts = topology.DiskFacts
+
 // FeatureGate is protocols.FeatureGate.
 //
 //go:fix inline
@@ -28,6 +39,74 @@ type FeatureGate = protocols.FeatureGate
 //
 //go:fix inline
 type Gates = protocols.Gates
+
+// GarbageShards is topology.GarbageShards.
+//
+//go:fix inline
+type GarbageShards = topology.GarbageShards
+
+// GarbageStripe is topology.GarbageStripe.
+//
+//go:fix inline
+type GarbageStripe = topology.GarbageStripe
+
+// ShardFile is topology.ShardFile.
+//
+//go:fix inline
+type ShardFile = topology.ShardFile
+
+// SegmentFile is topology.SegmentFile.
+//
+//go:fix inline
+func SegmentFile(id base.SegmentID) topology.ShardFile {
+	return topology.SegmentFile(id)
+}
+
+// ParseShardFile is topology.ParseShardFile.
+//
+//go:fix inline
+func ParseShardFile(name string) (topology.ShardFile, error) {
+	return topology.ParseShardFile(name)
+}
+
+// Location is topology.Location.
+//
+//go:fix inline
+type Location = topology.Location
+
+// Verdict is topology.Verdict.
+//
+//go:fix inline
+type Verdict = topology.Verdict
+
+// Keep is topology.Keep.
+//
+//go:fix inline
+const Keep = topology.Keep
+
+// Trash is topology.Trash.
+//
+//go:fix inline
+const Trash = topology.Trash
+
+// Wait is topology.Wait.
+//
+//go:fix inline
+const Wait = topology.Wait
+
+// NodeIDs is topology.NodeIDs.
+//
+//go:fix inline
+func NodeIDs(nodes []*topology.Node) []string {
+	return topology.NodeIDs(nodes)
+}
+
+// CheckNodeNames is topology.CheckNodeNames.
+//
+//go:fix inline
+func CheckNodeNames(name string, zone string) error {
+	return topology.CheckNodeNames(name, zone)
+}
 
 // Protocol is protocols.Protocol.
 //
@@ -67,6 +146,156 @@ const NewestProtocol = protocols.NewestProtocol
 //
 //go:fix inline
 const PurgedKeysProtocol = protocols.PurgedKeysProtocol
+
+// Unreadiness is topology.Unreadiness.
+//
+//go:fix inline
+type Unreadiness = topology.Unreadiness
+
+// Ready is topology.Ready.
+//
+//go:fix inline
+const Ready = topology.Ready
+
+// Starting is topology.Starting.
+//
+//go:fix inline
+const Starting = topology.Starting
+
+// Stopping is topology.Stopping.
+//
+//go:fix inline
+const Stopping = topology.Stopping
+
+// Silent is topology.Silent.
+//
+//go:fix inline
+const Silent = topology.Silent
+
+// LogFull is topology.LogFull.
+//
+//go:fix inline
+const LogFull = topology.LogFull
+
+// Diverged is topology.Diverged.
+//
+//go:fix inline
+const Diverged = topology.Diverged
+
+// ShardAt is topology.ShardAt.
+//
+//go:fix inline
+type ShardAt = topology.ShardAt
+
+// Topology is topology.Topology.
+//
+//go:fix inline
+type Topology = topology.Topology
+
+// Node is topology.Node.
+//
+//go:fix inline
+type Node = topology.Node
+
+// NodeState is topology.NodeState.
+//
+//go:fix inline
+type NodeState = topology.NodeState
+
+// Disk is topology.Disk.
+//
+//go:fix inline
+type Disk = topology.Disk
+
+// DiskState is topology.DiskState.
+//
+//go:fix inline
+type DiskState = topology.DiskState
+
+// GroupID is topology.GroupID.
+//
+//go:fix inline
+type GroupID = topology.GroupID
+
+// Group is topology.Group.
+//
+//go:fix inline
+type Group = topology.Group
+
+// Slot is topology.Slot.
+//
+//go:fix inline
+type Slot = topology.Slot
+
+// Stripe is topology.Stripe.
+//
+//go:fix inline
+type Stripe = topology.Stripe
+
+// Shard is topology.Shard.
+//
+//go:fix inline
+type Shard = topology.Shard
+
+// Slots is topology.Slots.
+//
+//go:fix inline
+type Slots = topology.Slots
+
+// Quarantined is topology.Quarantined.
+//
+//go:fix inline
+type Quarantined = topology.Quarantined
+
+// NodeUp is topology.NodeUp.
+//
+//go:fix inline
+const NodeUp = topology.NodeUp
+
+// NodeDown is topology.NodeDown.
+//
+//go:fix inline
+const NodeDown = topology.NodeDown
+
+// NodeLost is topology.NodeLost.
+//
+//go:fix inline
+const NodeLost = topology.NodeLost
+
+// StayedDown is topology.StayedDown.
+//
+//go:fix inline
+const StayedDown = topology.StayedDown
+
+// OperatorSaid is topology.OperatorSaid.
+//
+//go:fix inline
+const OperatorSaid = topology.OperatorSaid
+
+// DiskUp is topology.DiskUp.
+//
+//go:fix inline
+const DiskUp = topology.DiskUp
+
+// DiskSuspect is topology.DiskSuspect.
+//
+//go:fix inline
+const DiskSuspect = topology.DiskSuspect
+
+// DiskDown is topology.DiskDown.
+//
+//go:fix inline
+const DiskDown = topology.DiskDown
+
+// DiskDraining is topology.DiskDraining.
+//
+//go:fix inline
+const DiskDraining = topology.DiskDraining
+
+// DiskLost is topology.DiskLost.
+//
+//go:fix inline
+const DiskLost = topology.DiskLost
 
 // NewSegmentID is base.NewSegmentID.
 //

@@ -6,6 +6,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/span"
 )
 
@@ -25,7 +26,7 @@ type RegisterNode struct {
 	Version   string                  `json:"version,omitempty"`
 	Protocols protocols.ProtocolRange `json:"protocols,omitzero"`
 	NoMerge   bool                    `json:"no_merge,omitempty"` // the node does not merge
-	Disks     []DiskFacts             `json:"disks,omitempty"`    // all disks of the node
+	Disks     []topology.DiskFacts    `json:"disks,omitempty"`    // all disks of the node
 }
 
 func (*RegisterNode) kind() changeKind { return changeKind{"register_node", onFollower | onFullDisk} }
@@ -37,7 +38,7 @@ func (c *RegisterNode) apply(s *State) (_ Result, err error) {
 		s.protocol = c.Protocols.Known().Newest
 	}
 
-	n := Node{
+	n := topology.Node{
 		ID:        c.Node,
 		Name:      c.Name,
 		Address:   c.Address,
@@ -55,16 +56,16 @@ func (c *RegisterNode) apply(s *State) (_ Result, err error) {
 // SetNodeState marks a node as up, down or lost. If Epoch is set, the command is rejected if the node has restarted
 // since that epoch.
 type SetNodeState struct {
-	Node   string    `json:"node"`
-	State  NodeState `json:"state"`
-	Epoch  Epoch     `json:"epoch,omitempty"`
-	Reason string    `json:"reason,omitempty"`
+	Node   string             `json:"node"`
+	State  topology.NodeState `json:"state"`
+	Epoch  Epoch              `json:"epoch,omitempty"`
+	Reason string             `json:"reason,omitempty"`
 }
 
 func (*SetNodeState) kind() changeKind { return changeKind{"set_node_state", onFollower} }
 
 func (c *SetNodeState) audit(before *State, _ Result) audit.Entry {
-	if c.State != NodeLost {
+	if c.State != topology.NodeLost {
 		return audit.Entry{}
 	}
 	return audit.Entry{Change: "node evict", Object: before.Topology.NodeName(c.Node), Detail: c.Reason}
@@ -74,7 +75,7 @@ func (c *SetNodeState) apply(s *State) (_ Result, err error) {
 	if n, ok := s.Topology.Node(c.Node); ok && c.Epoch != 0 && c.Epoch != s.Epochs.Of(c.Node) {
 		return Result{}, fault.Errorf(fault.Conflict, "node %q has restarted since epoch %d", n.Name, c.Epoch)
 	}
-	if c.State == NodeLost {
+	if c.State == topology.NodeLost {
 		s.Epochs.close(c.Node)
 	}
 	s.Topology, err = s.Topology.SetNodeState(c.Node, c.State, c.Reason, s.time)
@@ -101,10 +102,10 @@ func (c *RemoveNode) apply(s *State) (_ Result, err error) {
 // SetReadiness changes Node.Unready by compare-and-set. It does nothing if the node is no longer in Epoch or From, so a
 // late or repeated command is harmless. A change to Stopping or Diverged ignores From. Only an epoch ends Diverged.
 type SetReadiness struct {
-	Node  string      `json:"node"`
-	Epoch Epoch       `json:"epoch"`
-	From  Unreadiness `json:"from,omitempty"`
-	To    Unreadiness `json:"to,omitempty"`
+	Node  string               `json:"node"`
+	Epoch Epoch                `json:"epoch"`
+	From  topology.Unreadiness `json:"from,omitempty"`
+	To    topology.Unreadiness `json:"to,omitempty"`
 }
 
 func (*SetReadiness) kind() changeKind { return changeKind{"set_readiness", onFollower | onFullDisk} }
@@ -116,8 +117,8 @@ func (c *SetReadiness) apply(s *State) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	isExpected := n.Unready == c.From || c.To == Stopping || c.To == Diverged
-	if isExpected && n.Unready != Diverged && c.Epoch == s.Epochs.Of(c.Node) {
+	isExpected := n.Unready == c.From || c.To == topology.Stopping || c.To == topology.Diverged
+	if isExpected && n.Unready != topology.Diverged && c.Epoch == s.Epochs.Of(c.Node) {
 		s.Topology = s.Topology.SetUnready(c.Node, c.To)
 	}
 	return Result{}, nil

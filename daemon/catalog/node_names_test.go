@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 var misnomers = []string{" ", "x\ny", "\x1b[31mred", "-x", "*", "a b", "a/b", "é", ".", strings.Repeat("x", 65)}
@@ -26,7 +27,7 @@ func TestNodeNames(t *testing.T) {
 func TestReusedNodeNameIsUnique(t *testing.T) {
 	w := newWorld(t)
 	w.must(Command{Change: &RegisterNode{Node: "a", Name: "x"}})
-	w.must(Command{Change: &SetNodeState{Node: "a", State: NodeLost}})
+	w.must(Command{Change: &SetNodeState{Node: "a", State: topology.NodeLost}})
 	w.must(Command{Change: &RegisterNode{Node: "b", Name: "x"}})
 	w.refuse(Command{Change: &RegisterNode{Node: "c", Name: "x"}}, fault.Conflict)
 	w.refuse(Command{Change: &RegisterNode{Node: "a", Name: "x"}}, fault.Conflict)

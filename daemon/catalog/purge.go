@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 func init() { register(&BeginPurge{}, &AdvancePurge{}) }
@@ -395,9 +396,9 @@ func isAbandoned(s *State, id SegmentID) bool {
 	return slices.ContainsFunc(s.purges, func(p *Purge) bool { return slices.Contains(p.Abandoned, id) })
 }
 
-func checkNotAbandoned(s *State, stripes []NewStripe) error {
+func checkNotAbandoned(s *State, stripes []topology.NewStripe) error {
 	for _, st := range stripes {
-		if slices.ContainsFunc(st.Data, func(m Shard) bool { return isAbandoned(s, m.Segment) }) {
+		if slices.ContainsFunc(st.Data, func(m topology.Shard) bool { return isAbandoned(s, m.Segment) }) {
 			return fault.Errorf(fault.InvalidArgument, "a concurrent purge has deleted the uncommitted segment %s",
 				st.ID).
 				WithHint("write the rows again, without the purged rows")

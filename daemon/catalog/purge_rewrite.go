@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 func init() { register(&RewriteSegments{}) }
@@ -28,12 +29,12 @@ const OperationPurge = "purge"
 // It fails with fault.Conflict if a segment has expired or lost more rows concurrently. Propose it with a
 // Command.Statement.
 type RewriteSegments struct {
-	Purge    int64       `json:"purge"`
-	Epoch    Epoch       `json:"epoch"`
-	Segments []Rewritten `json:"segments"`
-	Replaces int         `json:"replaces"`          // the number of stripes and archived segments
-	Stripes  []NewStripe `json:"stripes,omitempty"` // they hold the new segments and deletion files
-	Lease    string      `json:"lease,omitempty"`   // a table lease to end
+	Purge    int64                `json:"purge"`
+	Epoch    Epoch                `json:"epoch"`
+	Segments []Rewritten          `json:"segments"`
+	Replaces int                  `json:"replaces"`          // the number of stripes and archived segments
+	Stripes  []topology.NewStripe `json:"stripes,omitempty"` // they hold the new segments and deletion files
+	Lease    string               `json:"lease,omitempty"`   // a table lease to end
 }
 
 // Rewritten is a segment and its successor.

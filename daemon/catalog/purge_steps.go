@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 func init() { register(&NotePurge{}) }
@@ -294,7 +295,7 @@ func purgeObstacle(s *State, p *Purge, step Step) string {
 	switch step.Kind {
 	case DiskStep:
 		d, ok := s.Topology.Disk(step.ID)
-		if !ok || d.State == DiskLost {
+		if !ok || d.State == topology.DiskLost {
 			return "the disk has left the cluster: wipe or destroy it"
 		}
 		node = d.Node
@@ -310,7 +311,7 @@ func purgeObstacle(s *State, p *Purge, step Step) string {
 	switch n, ok := s.Topology.Node(node); {
 	case !ok || n.LockedOut():
 		return "the node has left the cluster: wipe or destroy its disks"
-	case n.State != NodeUp:
+	case n.State != topology.NodeUp:
 		return "the node is " + string(n.State)
 	}
 	return ""

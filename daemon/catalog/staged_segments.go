@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 func init() { register(&StageSegments{}) }
@@ -19,9 +20,9 @@ type StageSegments struct {
 	Epoch    Epoch           `json:"epoch"` // of the new files
 	Segments []StagedSegment `json:"segments"`
 
-	Deletions []Shard     `json:"deletions,omitempty"` // the new deletion files
-	Stripes   []NewStripe `json:"stripes,omitempty"`   // they hold all new files
-	Bytes     int64       `json:"bytes,omitempty"`     // the size of the new segments in the vault
+	Deletions []topology.Shard     `json:"deletions,omitempty"` // the new deletion files
+	Stripes   []topology.NewStripe `json:"stripes,omitempty"`   // they hold all new files
+	Bytes     int64                `json:"bytes,omitempty"`     // the size of the new segments in the vault
 }
 
 // StagedSegment is a segment with its uses in staged tables. Here table 7 has all rows in its named version and only
@@ -76,7 +77,7 @@ func (c *StageSegments) apply(s *State) (Result, error) {
 		ts.setStaged(e.table)
 	}
 	for _, st := range c.Stripes {
-		if slices.ContainsFunc(st.Data, func(m Shard) bool { return !ts.IsReferenced(m.Segment) }) {
+		if slices.ContainsFunc(st.Data, func(m topology.Shard) bool { return !ts.IsReferenced(m.Segment) }) {
 			return Result{}, fault.Errorf(fault.InvalidArgument, "no staged table uses a file of stripe %s", st.ID)
 		}
 	}
@@ -153,7 +154,7 @@ func (c *StageSegments) variantsOf(ts *TableStore, seg StagedSegment) (all []*Se
 			return nil, ErrRestoreChanged
 		}
 		for d := range v.Deleted.Chain() {
-			isNew := slices.ContainsFunc(c.Deletions, func(f Shard) bool { return f.Segment == d.File })
+			isNew := slices.ContainsFunc(c.Deletions, func(f topology.Shard) bool { return f.Segment == d.File })
 			if !isNew && !ts.IsReferenced(d.File) {
 				return nil, ErrRestoreChanged
 			}

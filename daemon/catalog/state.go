@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/subjects"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 // State is everything that the cluster has agreed on at one index of the Raft log. It is immutable: Apply returns a new
@@ -23,7 +24,7 @@ import (
 // Its components, such as Topology and TableStore, do not know each other. Rules that span them are methods of State or
 // of a Change.
 type State struct {
-	Topology   Topology
+	Topology   topology.Topology
 	TableStore TableStore
 	Namespace  Namespace
 	Vaults     Vaults
@@ -77,7 +78,7 @@ type State struct {
 // NewState returns the empty state before the first command.
 func NewState() *State {
 	return &State{
-		Topology:   newTopology(),
+		Topology:   topology.New(),
 		TableStore: newTableStore(),
 		Namespace:  newNamespace(),
 		Vaults:     newVaults(),

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/tiering"
 	"pgregory.net/rapid"
 )
@@ -18,8 +19,8 @@ import (
 // come to lack a file that the catalog counts on.
 type clusterModel struct {
 	s     *State
-	files map[string]map[ShardFile]bool // by disk; a disk that is not there was taken out
-	node  map[string]string             // of each disk
+	files map[string]map[topology.ShardFile]bool // by disk; a disk that is not there was taken out
+	node  map[string]string                      // of each disk
 	table *Snapshot
 	epoch map[string]Epoch // of each node
 	lastN uint32
@@ -28,7 +29,7 @@ type clusterModel struct {
 func newClusterModel() *clusterModel {
 	r := &clusterModel{
 		s:     NewState(),
-		files: map[string]map[ShardFile]bool{},
+		files: map[string]map[topology.ShardFile]bool{},
 		node:  map[string]string{},
 		epoch: map[string]Epoch{},
 	}
@@ -36,7 +37,7 @@ func newClusterModel() *clusterModel {
 		for j := range 2 {
 			disk := fmt.Sprintf("d%d%d", i, j)
 			r.node[disk] = fmt.Sprintf("n%d", i)
-			r.files[disk] = map[ShardFile]bool{}
+			r.files[disk] = map[topology.ShardFile]bool{}
 		}
 		r.start(fmt.Sprintf("n%d", i))
 	}
@@ -57,7 +58,7 @@ func (r *clusterModel) start(node string) {
 	reg := &RegisterNode{Node: node, Name: node}
 	for _, disk := range slices.Sorted(maps.Keys(r.files)) {
 		if r.node[disk] == node {
-			reg.Disks = append(reg.Disks, DiskFacts{disk, "hot", 1 << 40})
+			reg.Disks = append(reg.Disks, topology.DiskFacts{ID: disk, Tier: "hot", Bytes: 1 << 40})
 		}
 	}
 	r.apply(Command{Change: reg})
@@ -72,7 +73,7 @@ func (r *clusterModel) anyDisk(t *rapid.T) string {
 	return rapid.SampledFrom(slices.Sorted(maps.Keys(r.node))).Draw(t, "disk")
 }
 
-func (r *clusterModel) anyGroup(t *rapid.T) Group {
+func (r *clusterModel) anyGroup(t *rapid.T) topology.Group {
 	all := r.s.Topology.Groups()
 	if len(all) == 0 {
 		t.Skip("no group")
@@ -90,7 +91,7 @@ func (r *clusterModel) AddGroup(t *rapid.T) {
 		{Data: 1}, {Data: 1, Parity: 1}, {Data: 1, Parity: 2}, {Data: 2, Parity: 2}, {Data: 3, Parity: 2},
 	}).Draw(t, "scheme")
 	disks := rapid.Permutation(slices.Sorted(maps.Keys(r.node))).Draw(t, "disks")
-	last := GroupID(0)
+	last := topology.GroupID(0)
 	for _, g := range r.s.Topology.Groups() {
 		last = max(last, g.ID)
 	}
@@ -102,7 +103,9 @@ func (r *clusterModel) RemoveGroup(t *rapid.T) {
 	g := r.anyGroup(t)
 	stripes, _, _ := r.s.Topology.GroupLoad(g.ID)
 	inUse := stripes > 0 ||
-		slices.ContainsFunc(r.s.Topology.Garbage(), func(d GarbageStripe) bool { return d.Stripe.Group == g.ID })
+		slices.ContainsFunc(r.s.Topology.Garbage(), func(d topology.GarbageStripe) bool {
+			return d.Stripe.Group == g.ID
+		})
 	if res := r.apply(Command{Change: &RemoveGroup{ID: g.ID, IfIndex: g.Index}}); (res.Err != nil) != inUse {
 		t.Fatalf("removing group %+v of %d stripes: %v", g, stripes, res.Err)
 	}
@@ -127,11 +130,11 @@ func (r *clusterModel) Move(t *rapid.T) {
 // Instead has a disk replaced by any other, or ends that.
 func (r *clusterModel) Instead(t *rapid.T) {
 	old := r.anyDisk(t)
-	if d, _ := r.s.Topology.Disk(old); d.State != DiskLost && rapid.Bool().Draw(t, "use again") {
-		r.apply(Command{Change: &SetDiskState{Disk: old, State: DiskUp}})
+	if d, _ := r.s.Topology.Disk(old); d.State != topology.DiskLost && rapid.Bool().Draw(t, "use again") {
+		r.apply(Command{Change: &SetDiskState{Disk: old, State: topology.DiskUp}})
 		return
 	}
-	r.apply(Command{Change: &ReplaceDisk{Disk: old, By: DiskFacts{ID: r.anyDisk(t), Tier: "hot"}}})
+	r.apply(Command{Change: &ReplaceDisk{Disk: old, By: topology.DiskFacts{ID: r.anyDisk(t), Tier: "hot"}}})
 }
 
 // Add gives a node one more disk, or one that it has, or that another has.
@@ -140,7 +143,10 @@ func (r *clusterModel) Add(t *rapid.T) {
 	if len(r.s.Topology.Disks()) < 12 && rapid.Bool().Draw(t, "new") {
 		id = fmt.Sprintf("new%02d", len(r.s.Topology.Disks()))
 	}
-	r.apply(Command{Change: &AddDisk{Node: r.anyNode(t), Disk: DiskFacts{ID: id, Tier: "hot", Bytes: 1 << 40}}})
+	r.apply(Command{Change: &AddDisk{
+		Node: r.anyNode(t),
+		Disk: topology.DiskFacts{ID: id, Tier: "hot", Bytes: 1 << 40},
+	}})
 }
 
 // Commit writes a stripe to some of the disks that a state of before said.
@@ -148,17 +154,17 @@ func (r *clusterModel) Commit(t *rapid.T) {
 	g := r.anyGroup(t)
 	node := r.anyNode(t)
 	var c CommitSegments
-	var st Stripe
+	var st topology.Stripe
 	st.Group = g.ID
 	c.Epoch, c.Table, c.SchemaID = r.epoch[node], r.table.ID, r.table.Schema.ID
 	for range rapid.IntRange(min(2, g.Scheme.Data), g.Scheme.Data).Draw(t, "data") {
 		r.lastN++
 		seg := segmentOf(c.Epoch, r.table, r.lastN)
 		c.Segments = append(c.Segments, seg)
-		st.Data = append(st.Data, Shard{seg.ID, seg.Bytes, seg.Hash})
+		st.Data = append(st.Data, topology.Shard{Segment: seg.ID, Bytes: seg.Bytes, Hash: seg.Hash})
 	}
 	if g.Scheme.Data > 1 {
-		st.Parity = make([]Shard, g.Scheme.Parity)
+		st.Parity = make([]topology.Shard, g.Scheme.Parity)
 	}
 	st.ID = c.Segments[0].ID
 	c.Txn = fmt.Sprint(r.lastN)
@@ -170,7 +176,7 @@ func (r *clusterModel) Commit(t *rapid.T) {
 			placed[i] = to
 		}
 	}
-	c.Stripes = []NewStripe{{st, placed}}
+	c.Stripes = []topology.NewStripe{{Stripe: st, Placed: placed}}
 	res := r.apply(Command{Change: &c})
 	if res.Err != nil {
 		return
@@ -211,23 +217,28 @@ func (r *clusterModel) Replace(t *rapid.T) {
 func (r *clusterModel) Break(t *rapid.T) {
 	disk := r.anyDisk(t)
 	clear(r.files[disk])
-	r.apply(Command{Change: &SetDiskState{Disk: disk, State: DiskLost}})
-	r.apply(Command{Change: &SetDiskState{Disk: disk, State: DiskUp}}) // an empty one in its place
+	r.apply(Command{Change: &SetDiskState{Disk: disk, State: topology.DiskLost}})
+	r.apply(Command{Change: &SetDiskState{Disk: disk, State: topology.DiskUp}}) // an empty one in its place
 }
 
 // Lose gives a node up; its disks stay as they are and come back with it.
 func (r *clusterModel) Lose(t *rapid.T) {
 	node := r.anyNode(t)
-	r.apply(Command{Change: &SetNodeState{Node: node, State: NodeLost}})
+	r.apply(Command{Change: &SetNodeState{Node: node, State: topology.NodeLost}})
 	if rapid.Bool().Draw(t, "back") {
 		r.start(node)
 	}
 }
 
 func (r *clusterModel) SetState(t *rapid.T) {
-	state := rapid.SampledFrom([]DiskState{DiskUp, DiskSuspect, DiskDraining, DiskDown}).Draw(t, "state")
+	state := rapid.SampledFrom([]topology.DiskState{
+		topology.DiskUp,
+		topology.DiskSuspect,
+		topology.DiskDraining,
+		topology.DiskDown,
+	}).Draw(t, "state")
 	disk := r.anyDisk(t)
-	if d, _ := r.s.Topology.Disk(disk); d.State != DiskLost {
+	if d, _ := r.s.Topology.Disk(disk); d.State != topology.DiskLost {
 		r.apply(Command{Change: &SetDiskState{Disk: disk, State: state}})
 	}
 }
@@ -238,22 +249,22 @@ func (r *clusterModel) Rot(t *rapid.T) {
 	if len(r.files[disk]) == 0 {
 		t.Skip("no file")
 	}
-	name := func(f ShardFile) string { return f.String() }
-	files := slices.SortedFunc(maps.Keys(r.files[disk]), func(a, b ShardFile) int {
+	name := func(f topology.ShardFile) string { return f.String() }
+	files := slices.SortedFunc(maps.Keys(r.files[disk]), func(a, b topology.ShardFile) int {
 		return bytes.Compare([]byte(name(a)), []byte(name(b)))
 	})
 	f := rapid.SampledFrom(files).Draw(t, "file")
 	delete(r.files[disk], f)
-	r.eachShard(func(l Location, i int) {
+	r.eachShard(func(l topology.Location, i int) {
 		if l.FileOf(l.Group.Scheme, i) == f && (l.Group.Slots[i].Disk == disk || l.Group.Slots[i].From == disk) {
-			r.apply(Command{Change: &MissShards{[]ShardAt{{l.ID, i, disk}}}})
+			r.apply(Command{Change: &MissShards{[]topology.ShardAt{{Stripe: l.ID, Slot: i, Disk: disk}}}})
 		}
 	})
 }
 
-func (r *clusterModel) eachShard(f func(l Location, slot int)) {
+func (r *clusterModel) eachShard(f func(l topology.Location, slot int)) {
 	for _, g := range r.s.Topology.Groups() {
-		r.s.Topology.Stripes(g.ID, 0, func(l Location) bool {
+		r.s.Topology.Stripes(g.ID, 0, func(l topology.Location) bool {
 			for i := range g.Slots {
 				if _, ok := l.Shard(g.Scheme, i); ok {
 					f(l, i)
@@ -269,7 +280,7 @@ func (r *clusterModel) Repair(t *rapid.T) {
 	share := rapid.IntRange(1, 4).Draw(t, "share")
 	var placed PlaceShards
 	n := 0
-	r.s.Topology.Incomplete(func(l Location) bool {
+	r.s.Topology.Incomplete(func(l topology.Location) bool {
 		for i, slot := range l.Group.Slots {
 			n++
 			if !l.Missing.Has(i) || n%share != 0 || !r.diskHolds(slot.Disk) {
@@ -278,7 +289,7 @@ func (r *clusterModel) Repair(t *rapid.T) {
 			f := l.FileOf(l.Group.Scheme, i)
 			if r.files[slot.Disk][f] || l.Spare() >= 0 {
 				r.files[slot.Disk][f] = true
-				placed.Shards = append(placed.Shards, ShardAt{l.ID, i, slot.Disk})
+				placed.Shards = append(placed.Shards, topology.ShardAt{Stripe: l.ID, Slot: i, Disk: slot.Disk})
 			}
 		}
 		return true
@@ -290,14 +301,14 @@ func (r *clusterModel) Repair(t *rapid.T) {
 func (r *clusterModel) Sweep(*rapid.T) {
 	for disk, files := range r.files {
 		for f := range files {
-			if r.s.Verdict(disk, f) == Trash {
+			if r.s.Verdict(disk, f) == topology.Trash {
 				delete(files, f)
 			}
 		}
 	}
 	var c ForgetShards
 	for _, d := range r.s.Topology.Garbage() {
-		c.Shards = append(c.Shards, GarbageShards{d.ID, d.Slots})
+		c.Shards = append(c.Shards, topology.GarbageShards{Stripe: d.ID, Slots: d.Slots})
 	}
 	r.apply(Command{Change: &c})
 }
@@ -316,15 +327,15 @@ func (r *clusterModel) Restore(t *rapid.T) {
 
 // Check: whatever the catalog counts on is there, and is kept.
 func (r *clusterModel) Check(t *rapid.T) {
-	missing := map[GroupID]int{}
+	missing := map[topology.GroupID]int{}
 	incomplete := map[SegmentID]bool{}
-	r.eachShard(func(l Location, i int) {
+	r.eachShard(func(l topology.Location, i int) {
 		f := l.FileOf(l.Group.Scheme, i)
 		for _, disk := range l.DisksOf(i) {
 			if !r.files[disk][f] {
 				t.Fatalf("the catalog counts on %s on disk %s: %+v", f, disk, l)
 			}
-			if v := r.s.Verdict(disk, f); v != Keep {
+			if v := r.s.Verdict(disk, f); v != topology.Keep {
 				t.Fatalf("%s on disk %s is needed, and its verdict is %d", f, disk, v)
 			}
 		}
@@ -344,10 +355,10 @@ func (r *clusterModel) Check(t *rapid.T) {
 
 func (r *clusterModel) diskHolds(id string) bool {
 	d, ok := r.s.Topology.Disk(id)
-	return ok && d.State != DiskLost
+	return ok && d.State != topology.DiskLost
 }
 
-func (r *clusterModel) checkCounts(t *rapid.T, missing map[GroupID]int, incomplete map[SegmentID]bool) {
+func (r *clusterModel) checkCounts(t *rapid.T, missing map[topology.GroupID]int, incomplete map[SegmentID]bool) {
 	for _, g := range r.s.Topology.Groups() {
 		sum := 0
 		r.checkData(t, g)
@@ -363,7 +374,7 @@ func (r *clusterModel) checkCounts(t *rapid.T, missing map[GroupID]int, incomple
 		}
 	}
 	n := 0
-	r.s.Topology.Incomplete(func(l Location) bool {
+	r.s.Topology.Incomplete(func(l topology.Location) bool {
 		n++
 		return incomplete[l.ID]
 	})
@@ -374,9 +385,9 @@ func (r *clusterModel) checkCounts(t *rapid.T, missing map[GroupID]int, incomple
 
 // checkData: a group knows how much its stripes hold, and each segment that a
 // version refers to is found.
-func (r *clusterModel) checkData(t *rapid.T, g Group) {
+func (r *clusterModel) checkData(t *rapid.T, g topology.Group) {
 	data := int64(0)
-	r.s.Topology.Stripes(g.ID, 0, func(l Location) bool {
+	r.s.Topology.Stripes(g.ID, 0, func(l topology.Location) bool {
 		for _, m := range l.Data {
 			data += m.Bytes
 			seg, in, ok := r.s.TableStore.SegmentOf(m.Segment)

@@ -1,6 +1,9 @@
 package catalog
 
-import "github.com/tarnlake/tarn/daemon/catalog/audit"
+import (
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
+)
 
 func init() {
 	register(&SetGroup{}, &RemoveGroup{})
@@ -9,21 +12,21 @@ func init() {
 
 // SetGroup creates a placement group (IfIndex 0), or changes its disks if its last change was at the Raft index
 // IfIndex. A replicated group may also get more copies.
-type SetGroup GroupChange
+type SetGroup topology.GroupChange
 
 func (*SetGroup) kind() changeKind { return changeKind{"set_group", onFollower} }
 
 func (*SetGroup) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *SetGroup) apply(s *State) (_ Result, err error) {
-	s.Topology, err = s.Topology.SetGroup(GroupChange(*c), s.index)
+	s.Topology, err = s.Topology.SetGroup(topology.GroupChange(*c), s.index)
 	return Result{}, err
 }
 
 // RemoveGroup removes a placement group without stripes, if its last change was at the Raft index IfIndex.
 type RemoveGroup struct {
-	ID      GroupID `json:"id"`
-	IfIndex uint64  `json:"if_index"`
+	ID      topology.GroupID `json:"id"`
+	IfIndex uint64           `json:"if_index"`
 }
 
 func (*RemoveGroup) kind() changeKind { return changeKind{"remove_group", onFollower} }
@@ -37,7 +40,7 @@ func (c *RemoveGroup) apply(s *State) (_ Result, err error) {
 
 // PlaceShards records that rebuilt or moved shards are durable on their assigned disks, and were read back.
 type PlaceShards struct {
-	Shards []ShardAt `json:"shards"`
+	Shards []topology.ShardAt `json:"shards"`
 }
 
 func (*PlaceShards) kind() changeKind { return changeKind{"place_shards", routine | onFollower} }
@@ -51,7 +54,7 @@ func (c *PlaceShards) apply(s *State) (Result, error) {
 
 // MissShards reports shards as damaged or missing on a disk.
 type MissShards struct {
-	Shards []ShardAt `json:"shards"`
+	Shards []topology.ShardAt `json:"shards"`
 }
 
 func (*MissShards) kind() changeKind { return changeKind{"miss_shards", routine | onFollower} }
@@ -93,7 +96,7 @@ func (*ReadmitShards) apply(s *State) (Result, error) {
 
 // ForgetShards removes shards from the catalog's list of files to delete, after they were moved to the disk's trash.
 type ForgetShards struct {
-	Shards []GarbageShards `json:"shards"`
+	Shards []topology.GarbageShards `json:"shards"`
 }
 
 func (*ForgetShards) kind() changeKind {

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 // trustOf is what a test cluster believes, made once: its keys are random.
@@ -86,12 +87,16 @@ func TestTrustIsMadeOnce(t *testing.T) {
 func TestANodeIsLetInOnce(t *testing.T) {
 	w := trustedWorld(t)
 	w.must(admit("a", "ka"))
-	w.must(Command{Change: &RegisterNode{Node: "a", Name: "renamed", Disks: []DiskFacts{{"da", "hot", 1}}}})
+	w.must(Command{Change: &RegisterNode{
+		Node:  "a",
+		Name:  "renamed",
+		Disks: []topology.DiskFacts{{ID: "da", Tier: "hot", Bytes: 1}},
+	}})
 	w.must(admit("a", "ka")) // its answer got lost
 	if n, ok := w.s.Topology.Node("a"); !ok || n.Name != "renamed" {
 		t.Errorf("asked again: node is %+v; want what it was", n)
 	}
-	if d, ok := w.s.Topology.Disk("da"); !ok || d.State != DiskUp {
+	if d, ok := w.s.Topology.Disk("da"); !ok || d.State != topology.DiskUp {
 		t.Errorf("asked again: its disk is %+v; want it up", d)
 	}
 	w.refuse(admit("a", "other key"), fault.Conflict)
@@ -221,7 +226,7 @@ func TestWhoChangedTheCluster(t *testing.T) {
 		Node:      "other",
 		Name:      "n2",
 		Protocols: protocols.BuildProtocols(),
-		Disks:     []DiskFacts{{"d2", "hot", 1 << 40}},
+		Disks:     []topology.DiskFacts{{ID: "d2", Tier: "hot", Bytes: 1 << 40}},
 	}})
 	old := w.s.Trust().GossipKeys
 	fresh := make([]byte, 32)
@@ -233,8 +238,8 @@ func TestWhoChangedTheCluster(t *testing.T) {
 		{Change: &RevokeCertificate{Certificate: "ana"}},
 		{Change: &SetGossipKeys{Old: old, Keys: [][]byte{old[0], fresh}}},
 		{Change: &SetGossipKeys{Old: [][]byte{old[0], fresh}, Keys: [][]byte{fresh}}},
-		{Change: &SetDiskState{Disk: "d2", State: DiskDraining, Reason: OperatorSaid}},
-		{Change: &SetNodeState{Node: "other", State: NodeLost, Reason: OperatorSaid}},
+		{Change: &SetDiskState{Disk: "d2", State: topology.DiskDraining, Reason: topology.OperatorSaid}},
+		{Change: &SetNodeState{Node: "other", State: topology.NodeLost, Reason: topology.OperatorSaid}},
 	} {
 		w.must(by("eve", cmd))
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 func init() { register(&FinalizeUpgrade{}) }
@@ -29,7 +30,7 @@ func (s *State) AfterFinalization(p protocols.Protocol) *State {
 func (s *State) PendingUpgrade() *wire.Upgrade {
 	var supported []protocols.Protocol
 	for _, n := range s.Topology.Nodes() {
-		if n.State != NodeLost {
+		if n.State != topology.NodeLost {
 			supported = append(supported, n.Protocols.Known().Newest)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 // speaking registers a node of a build.
@@ -28,7 +29,7 @@ func TestRollingUpgrade(t *testing.T) {
 			t.Fatalf("protocol %d with the upgrade %+v; want 1 with %+v", w.s.Protocol(), got, want)
 		}
 	}
-	w.must(Command{Change: &SetNodeState{Node: "storage", State: NodeLost}}) // of withDisk
+	w.must(Command{Change: &SetNodeState{Node: "storage", State: topology.NodeLost}}) // of withDisk
 	for _, n := range []string{"a", "b", "c"} {
 		w.must(speaking(n, 1, 1))
 	}
@@ -42,11 +43,11 @@ func TestRollingUpgrade(t *testing.T) {
 	w.must(speaking("a", 1, 2))
 	w.must(speaking("b", 1, 2))
 	w.must(speaking("c", 1, 3))
-	w.must(Command{Change: &SetNodeState{Node: "c", State: NodeDown}})
+	w.must(Command{Change: &SetNodeState{Node: "c", State: topology.NodeDown}})
 	wantPending(&wire.Upgrade{Protocol: 2, Blockers: []string{"node c is down"}})
 	w.refuse(finalize(2), fault.Conflict)
 	w.must(speaking("c", 1, 3))
-	w.must(Command{Change: &SetReadiness{Node: "c", To: Stopping}})
+	w.must(Command{Change: &SetReadiness{Node: "c", To: topology.Stopping}})
 	wantPending(&wire.Upgrade{Protocol: 2, Blockers: []string{"node c is stopping"}})
 	w.refuse(finalize(2), fault.Conflict)
 	w.must(openEpoch("c"))
@@ -74,10 +75,10 @@ func TestRollingUpgrade(t *testing.T) {
 // it, nor come back to it.
 func TestNodesOfOtherTimesAreRefused(t *testing.T) {
 	w := newWorld(t)
-	w.must(Command{Change: &SetNodeState{Node: "storage", State: NodeLost}})
+	w.must(Command{Change: &SetNodeState{Node: "storage", State: topology.NodeLost}})
 	w.must(speaking("a", 1, 3))
 	w.must(speaking("old", 1, 2))
-	w.must(Command{Change: &SetNodeState{Node: "old", State: NodeLost}})
+	w.must(Command{Change: &SetNodeState{Node: "old", State: topology.NodeLost}})
 	w.must(finalize(3)) // an evicted node does not count
 	w.refuse(speaking("old", 1, 2), fault.Unsupported)
 	w.refuse(speaking("new", 4, 5), fault.Unsupported)
@@ -99,14 +100,14 @@ func TestNoEpochForAnEvictedNode(t *testing.T) {
 	register := Command{Change: &RegisterNode{
 		Node:  "a",
 		Name:  "a",
-		Disks: []DiskFacts{{ID: "d", Tier: "hot", Bytes: 1 << 40}},
+		Disks: []topology.DiskFacts{{ID: "d", Tier: "hot", Bytes: 1 << 40}},
 	}}
 	w.must(register)
-	w.must(Command{Change: &SetNodeState{Node: "a", State: NodeLost}})
+	w.must(Command{Change: &SetNodeState{Node: "a", State: topology.NodeLost}})
 	w.refuse(openEpoch("a"), fault.Conflict)
 	w.must(register)
 	w.must(openEpoch("a"))
-	if n, _ := w.s.Topology.Node("a"); n.State != NodeUp {
+	if n, _ := w.s.Topology.Node("a"); n.State != topology.NodeUp {
 		t.Errorf("node a is %s; want up", n.State)
 	}
 }

@@ -1,15 +1,17 @@
 package catalog
 
+import "github.com/tarnlake/tarn/daemon/catalog/topology"
+
 // Verdict returns whether a file on a disk is kept or deleted. Only the catalog decides that, never a file's age or a
 // clock. Read s after listing the file, because a file is written after the command that chose its disk.
-func (s *State) Verdict(disk string, f ShardFile) Verdict {
+func (s *State) Verdict(disk string, f topology.ShardFile) topology.Verdict {
 	if v, isKnown := s.Topology.Verdict(disk, f, s.recovery.isRecent(s.time)); isKnown {
 		return v
 	}
 	if s.HasEnded(f.ID.Epoch()) || isAbandoned(s, f.ID) {
-		return Trash
+		return topology.Trash
 	}
-	return Wait
+	return topology.Wait
 }
 
 // HasEnded reports whether an epoch (node incarnation) is certainly closed, so that its uncommitted files are garbage.
@@ -20,7 +22,7 @@ func (s *State) HasEnded(e Epoch) bool {
 
 // OwnedBy reports whether a file is uncommitted and was created by a node in its current incarnation (epoch e). Only
 // that node may then trash the file, by declaring that it will never commit it.
-func (s *State) OwnedBy(node string, e Epoch, f ShardFile) bool {
+func (s *State) OwnedBy(node string, e Epoch, f topology.ShardFile) bool {
 	epoch, open := s.Epochs.open.Get(e)
 	return open && epoch.node == node && f.ID.Epoch() == e && !s.Topology.HasFile(f.ID)
 }

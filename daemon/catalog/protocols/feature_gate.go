@@ -15,7 +15,7 @@ import (
 // To add a catalog command, a stored field or a segment feature, raise NewestProtocol (once for each release) and
 // declare the addition here:
 //
-//	{Protocol: 2, Feature: "labeling nodes", Stored: []string{"catalog.LabelNode", "catalog.Node.Label"}},
+//	{Protocol: 2, Feature: "labeling nodes", Stored: []string{"catalog.LabelNode", "topology.Node.Label"}},
 //	{Protocol: 2, Feature: "the encoding Gorilla", Segments: 1 << codec.Gorilla},
 //
 // TestFeatureGates fails for an addition without a gate. See docs/internals/extending.md#a-change-of-a-stored-format.

@@ -1,15 +1,16 @@
-package catalog
+package topology
 
 import (
 	"slices"
 
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
 // GarbageShards identifies shards of a stripe that no table version references.
 type GarbageShards struct {
-	Stripe SegmentID `json:"stripe"`
-	Slots  Slots     `json:"slots"`
+	Stripe base.SegmentID `json:"stripe"`
+	Slots  Slots          `json:"slots"`
 }
 
 // ForgetShards removes trashed shards from the list of files to delete. Unknown ids are ignored, because an interrupted
@@ -23,14 +24,14 @@ func (top Topology) ForgetShards(shards []GarbageShards) Topology {
 
 // Release removes the last references to segments. A stripe becomes garbage when none of its segments has references.
 // replaced says whether newer segments have their rows.
-func (top Topology) Release(ids []SegmentID, replaced bool) Topology {
+func (top Topology) Release(ids []base.SegmentID, replaced bool) Topology {
 	for _, id := range ids {
 		top.release(id, replaced)
 	}
 	return top
 }
 
-func (top *Topology) release(id SegmentID, replaced bool) {
+func (top *Topology) release(id base.SegmentID, replaced bool) {
 	at, onDisks := top.shards.Get(id)
 	if !onDisks { // it is archived
 		return
@@ -71,7 +72,7 @@ func (top *Topology) lostSlots(g *groupState) Slots {
 	return lost
 }
 
-func (top *Topology) forgetGarbage(id SegmentID, slots Slots) {
+func (top *Topology) forgetGarbage(id base.SegmentID, slots Slots) {
 	d, ok := top.garbage.Get(id)
 	if !ok {
 		return

@@ -1,4 +1,4 @@
-package catalog
+package topology
 
 import (
 	"math/bits"
@@ -20,24 +20,24 @@ type Topology struct {
 	groups     collections.Map[GroupID, *groupState]
 	stripes    filemap.Map[*stripeState] // the stripes with at least one referenced segment
 	members    filemap.GroupMembers
-	incomplete collections.Map[SegmentID, struct{}]       // stripes with missing shards
-	garbage    collections.Map[SegmentID, *garbageStripe] // stripes without references, whose files may still exist
-	shards     filemap.Map[SegmentID]                     // the stripe of each segment, also in garbage
+	incomplete collections.Map[base.SegmentID, struct{}]       // stripes with missing shards
+	garbage    collections.Map[base.SegmentID, *garbageStripe] // unreferenced stripes, whose files may still exist
+	shards     filemap.Map[base.SegmentID]                     // the stripe of each segment, also in garbage
 
 	removedNodes []string // ids, oldest first; see RefusedNodes
 }
 
-// newTopology returns the topology of a cluster without nodes.
-func newTopology() Topology {
+// New returns the topology of a cluster without nodes.
+func New() Topology {
 	return Topology{
 		nodes:      collections.NewMap[string, *Node](),
 		disks:      collections.NewMap[string, *Disk](),
 		groups:     collections.NewMap[GroupID, *groupState](),
 		stripes:    filemap.New(codeStripe),
 		members:    filemap.NewGroupMembers(),
-		incomplete: collections.NewMap[SegmentID, struct{}](),
-		garbage:    collections.NewMap[SegmentID, *garbageStripe](),
-		shards:     filemap.New(func(id *SegmentID, c *manifest.Codec) { manifest.Int(c, id) }),
+		incomplete: collections.NewMap[base.SegmentID, struct{}](),
+		garbage:    collections.NewMap[base.SegmentID, *garbageStripe](),
+		shards:     filemap.New(func(id *base.SegmentID, c *manifest.Codec) { manifest.Int(c, id) }),
 	}
 }
 
@@ -157,16 +157,16 @@ type Slot struct {
 // Otherwise data shard i is in slot i, and parity shard i in slot k+i. For example, a 4+2 stripe with three segments
 // uses the slots 0, 1, 2, 4 and 5, and leaves slot 3 empty.
 type Stripe struct {
-	ID     SegmentID `json:"id"`
-	Group  GroupID   `json:"group"`
-	Data   []Shard   `json:"data"`             // 2 to k; 1 for copies
-	Parity []Shard   `json:"parity,omitempty"` // m; none for copies
+	ID     base.SegmentID `json:"id"`
+	Group  GroupID        `json:"group"`
+	Data   []Shard        `json:"data"`             // 2 to k; 1 for copies
+	Parity []Shard        `json:"parity,omitempty"` // m; none for copies
 }
 
 // Shard is one file of a stripe.
 type Shard struct {
-	Segment SegmentID `json:"segment,omitempty"` // 0: parity
-	Bytes   int64     `json:"bytes"`
+	Segment base.SegmentID `json:"segment,omitempty"` // 0: parity
+	Bytes   int64          `json:"bytes"`
 
 	// Hash is the xxh3-128 of the file in hexadecimal, computed by the node that wrote it to its disk.
 	Hash string `json:"hash"`
@@ -227,7 +227,7 @@ func (s *Stripe) dataBytes() (bytes int64) {
 }
 
 // slotOf returns a segment's shard position in the stripe, or -1. In a replicated stripe it is 0.
-func (s *Stripe) slotOf(id SegmentID) int {
+func (s *Stripe) slotOf(id base.SegmentID) int {
 	for i, m := range s.Data {
 		if m.Segment == id {
 			return i

@@ -1,4 +1,4 @@
-package catalog
+package topology
 
 import (
 	"iter"
@@ -13,9 +13,9 @@ import (
 
 // ShardAt identifies a shard by its stripe and position, and names the disk that has it.
 type ShardAt struct {
-	Stripe SegmentID `json:"stripe"`
-	Slot   int       `json:"slot"`
-	Disk   string    `json:"disk"`
+	Stripe base.SegmentID `json:"stripe"`
+	Slot   int            `json:"slot"`
+	Disk   string         `json:"disk"`
 }
 
 // PlaceShards marks shards as present on their assigned disks. It ignores shards whose disk has changed since, or whose
@@ -58,7 +58,7 @@ func (top Topology) MissShards(shards []ShardAt) Topology {
 }
 
 // QuarantineShard stops further attempts to rebuild a missing shard.
-func (top Topology) QuarantineShard(stripe SegmentID, slot int, reason string, now time.Time) (Topology, error) {
+func (top Topology) QuarantineShard(stripe base.SegmentID, slot int, reason string, now time.Time) (Topology, error) {
 	st, ok := top.stripes.Get(stripe)
 	isValidSlot := 0 <= slot && slot < maxWidth
 	if !ok || !isValidSlot || !st.missing.Has(slot) {
@@ -103,7 +103,7 @@ func (top *Topology) readmit(g *groupState) {
 }
 
 // endQuarantine ends the quarantine of shards whose rebuild has failed, so that it is tried again.
-func (top *Topology) endQuarantine(stripes iter.Seq[SegmentID]) {
+func (top *Topology) endQuarantine(stripes iter.Seq[base.SegmentID]) {
 	for id := range stripes {
 		if st, _ := top.stripes.Get(id); len(st.quarantined) > 0 {
 			next := *st

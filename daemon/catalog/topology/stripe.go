@@ -1,9 +1,10 @@
-package catalog
+package topology
 
 import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
@@ -135,7 +136,7 @@ func (top Topology) AddStripes(stripes []NewStripe) Topology {
 				}
 			}
 		})
-		ids := make([]SegmentID, len(ns.Data))
+		ids := make([]base.SegmentID, len(ns.Data))
 		for i, m := range ns.Data {
 			ids[i] = m.Segment
 		}

@@ -1,42 +1,43 @@
-package catalog
+package topology
 
 import (
 	"fmt"
 
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/filemap"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 )
 
-// The methods named Load decode a Raft snapshot. They change a result of newTopology in place, before readers see it.
+// The methods named Load decode a Raft snapshot. They change a result of New in place, before readers see it.
 
-// groupRecord is a placement group in a Raft snapshot.
-type groupRecord struct {
+// GroupRecord is a placement group in a Raft snapshot.
+type GroupRecord struct {
 	Group
 	groupLoad
 }
 
-// garbageRecord is a stripe without references in a Raft snapshot.
-type garbageRecord struct {
+// GarbageRecord is a stripe without references in a Raft snapshot.
+type GarbageRecord struct {
 	Stripe
 	Slots    Slots `json:"slots"`
 	Replaced bool  `json:"replaced,omitempty"`
 }
 
 // GroupRecords yields the placement groups, ordered by id.
-func (top *Topology) GroupRecords(yield func(groupRecord) bool) {
-	top.groups.Scan(func(_ GroupID, g *groupState) bool { return yield(groupRecord{g.Group, g.load}) })
+func (top *Topology) GroupRecords(yield func(GroupRecord) bool) {
+	top.groups.Scan(func(_ GroupID, g *groupState) bool { return yield(GroupRecord{g.Group, g.load}) })
 }
 
 // GarbageRecords yields the stripes without references, ordered by id.
-func (top *Topology) GarbageRecords(yield func(garbageRecord) bool) {
-	top.garbage.Scan(func(_ SegmentID, d *garbageStripe) bool {
-		return yield(garbageRecord{d.Stripe, d.slots, d.replaced})
+func (top *Topology) GarbageRecords(yield func(GarbageRecord) bool) {
+	top.garbage.Scan(func(_ base.SegmentID, d *garbageStripe) bool {
+		return yield(GarbageRecord{d.Stripe, d.slots, d.replaced})
 	})
 }
 
 // IncompleteIDs returns the ids of the stripes with missing shards, in ascending order. It reads no manifest.
-func (top *Topology) IncompleteIDs() []SegmentID { return top.incomplete.Keys() }
+func (top *Topology) IncompleteIDs() []base.SegmentID { return top.incomplete.Keys() }
 
 // RemovedNodes returns the ids of the removed nodes, oldest first. Do not change the slice, because it is shared.
 func (top *Topology) RemovedNodes() []string { return top.removedNodes }
@@ -65,7 +66,7 @@ func (top *Topology) LoadDisk(k *Disk) error {
 }
 
 // LoadGroup adds a placement group, after its disks. index is the Raft index of the snapshot.
-func (top *Topology) LoadGroup(g groupRecord, index uint64) error {
+func (top *Topology) LoadGroup(g GroupRecord, index uint64) error {
 	if err := checkScheme(g.Scheme); err != nil {
 		return err
 	}
@@ -93,16 +94,16 @@ func (top *Topology) LoadGroup(g groupRecord, index uint64) error {
 }
 
 // LoadIncomplete adds a result of IncompleteIDs.
-func (top *Topology) LoadIncomplete(id SegmentID) error {
+func (top *Topology) LoadIncomplete(id base.SegmentID) error {
 	return takeStripe(top.incomplete, id, struct{}{})
 }
 
 // LoadGarbage adds a stripe without references.
-func (top *Topology) LoadGarbage(r garbageRecord) error {
+func (top *Topology) LoadGarbage(r GarbageRecord) error {
 	return takeStripe(top.garbage, r.ID, &garbageStripe{Stripe: r.Stripe, slots: r.Slots, replaced: r.Replaced})
 }
 
-func takeStripe[V any](to collections.Map[SegmentID, V], id SegmentID, value V) error {
+func takeStripe[V any](to collections.Map[base.SegmentID, V], id base.SegmentID, value V) error {
 	if _, twice := to.Set(id, value); twice {
 		return fmt.Errorf("stripe %s is a duplicate", id)
 	}

@@ -1,4 +1,4 @@
-package catalog
+package topology
 
 import (
 	"fmt"
@@ -9,7 +9,7 @@ import (
 
 // Check checks all stripes, and the maps and counts that are derived from them. isLive reports whether a segment has
 // not been released. It reads all manifests.
-func (top *Topology) Check(isLive func(SegmentID) bool) error {
+func (top *Topology) Check(isLive func(base.SegmentID) bool) error {
 	var stripes, incomplete, shards int
 	for _, g := range top.groups.Values() {
 		load := groupLoad{Missing: make([]int, len(g.Slots))}
@@ -46,7 +46,7 @@ func (top *Topology) Check(isLive func(SegmentID) bool) error {
 }
 
 // isValidStripe reports whether a stripe matches its placement group, and has the given number of live segments.
-func (top *Topology) isValidStripe(st *Stripe, live int, isLive func(SegmentID) bool) bool {
+func (top *Topology) isValidStripe(st *Stripe, live int, isLive func(base.SegmentID) bool) bool {
 	g, ok := top.groups.Get(st.Group)
 	startsWithOwnID := len(st.Data) > 0 && st.Data[0].Segment == st.ID
 	if !ok || !startsWithOwnID || len(st.Data) > g.Scheme.Data {

@@ -1,4 +1,4 @@
-package catalog
+package topology
 
 import (
 	"fmt"
@@ -12,12 +12,12 @@ import (
 
 // ShardFile identifies a file on a disk: a segment, or a parity shard of the stripe ID.
 type ShardFile struct {
-	ID     SegmentID
+	ID     base.SegmentID
 	Parity int // parity shard number, from 0; -1: the file is the segment itself
 }
 
 // SegmentFile returns the shard file that holds a segment itself, as opposed to parity.
-func SegmentFile(id SegmentID) ShardFile { return ShardFile{id, -1} }
+func SegmentFile(id base.SegmentID) ShardFile { return ShardFile{id, -1} }
 
 // FileOf returns the stripe's file at a shard position (slot), for a placement group with the given scheme.
 func (s *Stripe) FileOf(scheme tiering.Scheme, slot int) ShardFile {
@@ -134,7 +134,7 @@ func (l *Location) Spare() int { return l.Group.Scheme.Parity - l.Lost().Len() }
 
 // Locate returns a segment's stripe and disks. It also finds expired segments, as long as their stripe has other live
 // segments.
-func (top *Topology) Locate(id SegmentID) (Location, bool) {
+func (top *Topology) Locate(id base.SegmentID) (Location, bool) {
 	at, ok := top.shards.Get(id)
 	if !ok {
 		return Location{}, false
@@ -148,7 +148,7 @@ func (top *Topology) Locate(id SegmentID) (Location, bool) {
 
 // LocateOn returns the location of a segment in a stripe outside of all placement groups. disks has the disk of each
 // shard, or "" for a missing shard.
-func (s *Stripe) LocateOn(scheme tiering.Scheme, disks []string, id SegmentID) Location {
+func (s *Stripe) LocateOn(scheme tiering.Scheme, disks []string, id base.SegmentID) Location {
 	at := Location{Stripe: s, Group: Group{Scheme: scheme}, Slot: s.slotOf(id)}
 	for i, disk := range disks {
 		at.Group.Slots = append(at.Group.Slots, Slot{Disk: disk})
@@ -172,13 +172,13 @@ func (top *Topology) location(st *stripeState, slot int) Location {
 }
 
 // HasFile reports whether a segment or deletion file is in a stripe, which may be garbage.
-func (top *Topology) HasFile(id SegmentID) bool {
+func (top *Topology) HasFile(id base.SegmentID) bool {
 	_, ok := top.shards.Get(id)
 	return ok
 }
 
 // BytesOf returns the size of a segment or deletion file, if it is on the cluster's disks.
-func (top *Topology) BytesOf(id SegmentID) (bytes int64, onDisk bool) {
+func (top *Topology) BytesOf(id base.SegmentID) (bytes int64, onDisk bool) {
 	at, _ := top.shards.Get(id)
 	if st, ok := top.stripes.Get(at); ok {
 		for _, shard := range st.Data {
@@ -192,7 +192,7 @@ func (top *Topology) BytesOf(id SegmentID) (bytes int64, onDisk bool) {
 
 // Incomplete calls f for every stripe with missing shards, ordered by id, until f returns false.
 func (top *Topology) Incomplete(f func(Location) bool) {
-	top.incomplete.Scan(func(id SegmentID, _ struct{}) bool {
+	top.incomplete.Scan(func(id base.SegmentID, _ struct{}) bool {
 		st, _ := top.stripes.Get(id)
 		return f(top.location(st, 0))
 	})
@@ -216,7 +216,7 @@ func (top *Topology) IncompleteDisks(yield func(string) bool) {
 func (top *Topology) StripeCount() int { return top.stripes.Len() }
 
 // Stripes calls f for every stripe of a placement group, ordered by id and starting at from, until f returns false.
-func (top *Topology) Stripes(id GroupID, from SegmentID, f func(Location) bool) {
+func (top *Topology) Stripes(id GroupID, from base.SegmentID, f func(Location) bool) {
 	for id := range top.members.From(uint32(id), from) {
 		if st, _ := top.stripes.Get(id); !f(top.location(st, 0)) {
 			return

@@ -1,4 +1,4 @@
-package catalog
+package topology
 
 // Unreadiness is the reason why a node owns no tables, topics, consumer groups or buckets. A change of owner moves no
 // data, so it need not wait until the node is down. See docs/internals/cluster.md#readiness.
