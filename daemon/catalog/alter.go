@@ -159,7 +159,7 @@ func (s *State) alterDefinition(t *tableState, a wire.AlterTable) (string, error
 		if err := t.alterOptions(a); err != nil {
 			return "", err
 		}
-		return "options", s.Vaults.checkPolicy(t)
+		return "options", t.checkArchivePolicy(&s.Vaults)
 	case a.Comment != nil:
 		t.options.Comment = *a.Comment
 		return "comment", nil

@@ -76,7 +76,7 @@ func (s *State) execute(cmd Command) (*State, Result) {
 		}
 	}
 
-	next.JobAttempts.forgetDropped(&next)
+	next.JobAttempts = next.JobAttempts.ForgetDropped(next.hasJob)
 	next.rememberStatement(cmd.Statement, r)
 	next.recordAudit(cmd.Change, s, r)
 	return &next, r

@@ -39,7 +39,7 @@ func TestEpochsOfOneNodeCloseEachOther(t *testing.T) {
 
 func TestEpochsRunOut(t *testing.T) {
 	w := newWorld(t)
-	w.s.Epochs.last = 1<<32 - 2
+	w.s.Epochs.LoadLast(1<<32 - 2)
 	w.must(openEpoch("n1"))
 	w.refuse(openEpoch("n1"), fault.LimitExceeded)
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
-	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
 func init() { register(&NoteCopies{}, &WantSegments{}) }
@@ -78,16 +77,9 @@ func (c *NoteCopies) apply(s *State) (Result, error) {
 		c.noteOrigins(s)
 		return Result{}, nil
 	}
-	copies := collections.Edit(&s.Vaults.copies)
 	for _, id := range c.Segments {
-		names, _ := copies.Get(id)
-		others := base.WithoutName(names, c.Vault)
-		switch {
-		case !s.Topology.HasFile(id) || !s.TableStore.IsReferenced(id):
-		case c.Damaged:
-			copies.Set(id, others)
-		default:
-			copies.Set(id, append(others, c.Vault))
+		if s.Topology.HasFile(id) && s.TableStore.IsReferenced(id) {
+			s.Vaults = s.Vaults.NoteCopy(id, c.Vault, !c.Damaged)
 		}
 	}
 	return Result{}, nil
@@ -105,15 +97,14 @@ func (*WantSegments) kind() changeKind { return changeKind{"want_segments", onFo
 func (*WantSegments) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *WantSegments) apply(s *State) (Result, error) {
-	wanted := collections.Edit(&s.Vaults.wanted)
 	for _, id := range c.Segments {
 		seg, _, ok := s.TableStore.SegmentOf(id)
 		switch {
 		case c.Until.IsZero():
-			wanted.Delete(id)
+			s.Vaults = s.Vaults.CancelWant(id)
 		case !ok || seg.Archived == nil || seg.Removed != 0:
 		case seg.IsArchived():
-			wanted.Set(id, c.Until)
+			s.Vaults = s.Vaults.Want(id, c.Until)
 		case seg.Archived.Until.Before(c.Until):
 			s.TableStore.editArchived(seg, func(a *Archived) {
 				a.Until = c.Until
@@ -248,7 +239,7 @@ func (c *CommitSegments) checkArchived(s *State) error {
 		if !replacesSegments {
 			return fault.Errorf(fault.InvalidArgument, "segment %s is archived, but replaces nothing", seg.ID)
 		}
-		if err := s.Vaults.checkSafe(seg.Archived.Vaults); err != nil {
+		if err := s.Vaults.CheckSafe(seg.Archived.Vaults); err != nil {
 			return err
 		}
 		if err := CheckMayArchive(s, c.Table, &seg, seg.Archived.Vaults); err != nil {
@@ -274,10 +265,10 @@ func (c *CommitSegments) checkKeepsArchived(s *State, t *tableState, changes map
 	return nil
 }
 
-// checkKnown rejects a table version with archived rows whose vaults were all removed since.
-func (vs *Vaults) checkKnown(t *Snapshot) error {
+// checkVaultsExist rejects a table version with archived rows whose vaults were all removed since.
+func checkVaultsExist(vs *Vaults, t *Snapshot) error {
 	for seg := range t.InVaults() {
-		if seg.IsArchived() && !slices.ContainsFunc(seg.Archived.Vaults, vs.isRegistered) {
+		if seg.IsArchived() && !slices.ContainsFunc(seg.Archived.Vaults, vs.IsRegistered) {
 			return fault.Errorf(fault.Archived, "version %d of table %q has rows in vault %s, which was removed",
 				t.Version, t.Name, strings.Join(seg.Archived.Vaults, " and ")).
 				WithHint("tarn vault create %s PLACE", seg.Archived.Vaults[0])
@@ -297,10 +288,9 @@ func (s *State) EachInVaults(f func(FileHash)) {
 		}
 		return true
 	})
-	s.Vaults.copies.Scan(func(id SegmentID, _ []string) bool {
+	for id := range s.Vaults.Copies {
 		if at, ok := s.Topology.Locate(id); ok {
 			f(FileHash{id, at.Data[at.DataIndex()].Hash})
 		}
-		return true
-	})
+	}
 }

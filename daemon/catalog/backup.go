@@ -9,7 +9,6 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
@@ -237,28 +236,14 @@ func (c *ApplyBackup) setViews(s *State) error {
 func restoreHolds(s *State, holds []wire.Hold) {
 	for _, h := range holds {
 		again := SetHold(h.Again())
-		again.Vaults = s.Vaults.onlyRegistered(again.Vaults)
+		again.Vaults = s.Vaults.OnlyRegistered(again.Vaults)
 		_ = s.applyNested(&again) // after an error it has changed nothing
 	}
 }
 
 // NoteBackup records the last backup that this cluster has written to a vault. Pruning relies on it, because anyone who
 // can write to an unencrypted vault can forge a newer manifest.
-type NoteBackup struct {
-	Vault  string `json:"vault"`           // Vault.ID
-	Place  string `json:"place,omitempty"` // the location of the vault
-	Digest string `json:"digest"`          // the digest of the manifest, which includes its name
-
-	Replaces string `json:"replaces,omitempty"` // the digest before a purge has rewritten the manifest
-
-	Backup  wire.LastBackup `json:"backup,omitzero"`
-	KeyRing int64           `json:"key_ring,omitempty"` // the revision that the vault has
-
-	DamagedIn string `json:"damaged_in,omitempty"` // NoteVerified.Vault if the backup was found damaged
-}
-
-// maxBackupNotes limits the vaults whose last backup is recorded.
-const maxBackupNotes = 1000
+type NoteBackup BackupNote
 
 func (*NoteBackup) kind() changeKind { return changeKind{"note_backup", onFollower | onFullDisk} }
 
@@ -269,41 +254,7 @@ func (c *NoteBackup) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "backup create", Object: c.Backup.Name, Detail: "vault id " + c.Vault}
 }
 
-func (c *NoteBackup) apply(s *State) (Result, error) {
-	if err := base.CheckText("vault id", c.Vault, base.MaxIDBytes); err != nil {
-		return Result{}, err
-	}
-	if err := base.CheckText("manifest digest", c.Digest, base.MaxIDBytes); err != nil {
-		return Result{}, err
-	}
-
-	if c.Replaces != "" {
-		s.Vaults.backups = slices.Clone(s.Vaults.backups)
-		i := slices.IndexFunc(s.Vaults.backups, func(n NoteBackup) bool { return n.Digest == c.Replaces })
-		if i >= 0 {
-			s.Vaults.backups[i].Digest = c.Digest
-		}
-		return Result{}, nil
-	}
-	others := slices.DeleteFunc(slices.Clone(s.Vaults.backups), func(n NoteBackup) bool { return n.Vault == c.Vault })
-	s.Vaults.backups = append(base.LastN(others, maxBackupNotes-1), *c)
-	return Result{}, nil
-}
-
-// IsLastBackup reports whether the manifest with this digest is the last that this cluster has written to one of its
-// vaults.
-func (vs *Vaults) IsLastBackup(digest string) bool {
-	return slices.ContainsFunc(vs.backups, func(n NoteBackup) bool { return n.Digest == digest })
-}
-
-// LastBackups returns the last backup in each vault, oldest first. Do not change the slice, because it is shared.
-func (vs *Vaults) LastBackups() []NoteBackup { return vs.backups }
-
-// LastBackup returns the last backup that this cluster has written to any vault, or nil.
-func (vs *Vaults) LastBackup() *wire.LastBackup {
-	if len(vs.backups) == 0 {
-		return nil
-	}
-	last := vs.backups[len(vs.backups)-1].Backup
-	return &last
+func (c *NoteBackup) apply(s *State) (_ Result, err error) {
+	s.Vaults, err = s.Vaults.NoteBackup(BackupNote(*c))
+	return Result{}, err
 }

@@ -62,7 +62,7 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if err := s.Vaults.checkKnown(before); err != nil {
+	if err := checkVaultsExist(&s.Vaults, before); err != nil {
 		return Result{}, err
 	}
 	from, err := s.tableNamed(c.Name)

@@ -201,7 +201,6 @@ const OperationMerge = "merge"
 
 // How many commits the catalog remembers to recognize retries.
 const (
-	txnWindow      = 65536 // newest commits of an epoch; older commits are recognized by their segments
 	producerWindow = 10000 // most recent producers of a table
 	keyWindow      = 10000 // newest idempotency keys of a table; keys of retained versions always stay
 )
@@ -264,10 +263,8 @@ func (c *CommitSegments) check() error {
 // earlierResult returns the result of an earlier, successful attempt of this commit. It finds it by transaction id or,
 // after the node has restarted, by the commit's segments, even if only a clone of the table still has them.
 func (c *CommitSegments) earlierResult(s *State) (Result, bool) {
-	if e, ok := s.Epochs.open.Get(c.Epoch); ok {
-		if x, ok := e.txns.Get(c.Txn); ok {
-			return s.TableStore.outcome(x), true
-		}
+	if x, ok := s.Epochs.Outcome(c.Epoch, c.Txn); ok {
+		return s.TableStore.outcome(x), true
 	}
 
 	files := c.files()
@@ -287,12 +284,12 @@ func (c *CommitSegments) earlierResult(s *State) (Result, bool) {
 		version = ref.added
 	}
 
-	return s.TableStore.outcome(commitOutcome{index: s.index, table: c.Table, version: version}), true
+	return s.TableStore.outcome(commitOutcome{Index: s.index, Table: c.Table, Version: version}), true
 }
 
 func (ts *TableStore) outcome(x commitOutcome) Result {
-	r := Result{Index: x.index, Version: x.version}
-	if t, ok := ts.tables.Get(x.table); ok {
+	r := Result{Index: x.Index, Version: x.Version}
+	if t, ok := ts.tables.Get(x.Table); ok {
 		r.Table = t.newest
 	}
 	return r
@@ -309,7 +306,7 @@ func (c *CommitSegments) admit(s *State) (*tableState, error) {
 	if !ok {
 		return nil, fault.Errorf(fault.TableNotFound, "table id %d does not exist or was dropped", c.Table)
 	}
-	if _, open := s.Epochs.open.Get(c.Epoch); !open && !failpoint.On(failpoint.CommitAnyEpoch) {
+	if !s.Epochs.IsOpen(c.Epoch) && !failpoint.On(failpoint.CommitAnyEpoch) {
 		return nil, fault.Errorf(fault.Conflict, "epoch %d is closed: the node has restarted since then", c.Epoch)
 	}
 	if t.schemas[c.SchemaID] == nil {
@@ -432,7 +429,7 @@ func (c *CommitSegments) commit(s *State, t tableState) (Result, error) {
 	}
 	for _, id := range c.Remove {
 		if !s.TableStore.isLiveIn(id, t.id) {
-			collections.Edit(&s.Vaults.wanted).Delete(id)
+			s.Vaults = s.Vaults.CancelWant(id)
 		}
 	}
 	added := s.TableStore.addSegments(&t, c.newSegments(version), version)
@@ -477,16 +474,7 @@ func (c *CommitSegments) commit(s *State, t tableState) (Result, error) {
 	t.rememberCommit(c, version, s.time)
 	r := s.commitTo(&t, entry)
 
-	// Remember the outcome for a retry.
-	e, open := s.Epochs.open.Get(c.Epoch)
-	if failpoint.On(failpoint.CommitAnyEpoch) && !open {
-		return r, nil
-	}
-	txns := e.txns
-	collections.Edit(&txns)
-	txns.Put(c.Txn, commitOutcome{index: s.index, table: t.id, version: version})
-	txns.Trim(tuning.Window(txnWindow), func(commitOutcome) bool { return false })
-	collections.Edit(&s.Epochs.open).Set(c.Epoch, &epochState{e.node, txns})
+	s.Epochs = s.Epochs.Remember(c.Epoch, c.Txn, commitOutcome{Index: s.index, Table: t.id, Version: version})
 	return r, nil
 }
 

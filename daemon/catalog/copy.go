@@ -2,14 +2,10 @@ package catalog
 
 import (
 	"fmt"
-	"slices"
-	"time"
 
-	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/internal/span"
 )
@@ -95,31 +91,6 @@ func (c *NoteFiles) isOvertaken(s *State) bool {
 	return position.Index > c.CheckedAt
 }
 
-// CopyJob repeats a COPY … FROM. A table has at most one for each URL. The job of a dropped table is idle.
-type CopyJob struct {
-	ID      uint64            `json:"id,omitempty"` // see nextCopyJobID
-	Table   TableID           `json:"table"`
-	URL     string            `json:"url"`
-	Options map[string]string `json:"options,omitempty"`
-	Every   time.Duration     `json:"every"`
-
-	// Name and Role identify the creator's credential, whose privileges the job has.
-	Name string          `json:"name"`
-	Role credential.Role `json:"role"`
-
-	Failures int       `json:"failures,omitempty"` // the number of consecutive failed runs
-	Error    string    `json:"error,omitempty"`
-	Updated  time.Time `json:"updated,omitzero"` // when the definition or the state last changed
-
-	// BadObjects names the objects that the last run has left out, in a sentence. Error then has the reasons. Such a
-	// run has not failed, so that new objects wait for no backoff.
-	BadObjects string `json:"bad_objects,omitempty"`
-
-	IsSuspended bool `json:"is_suspended,omitempty"` // it was restored; see ResumeRestored
-}
-
-const maxCopyJobs = 1000
-
 // SetCopyJob adds or replaces a copy job. The proposer has validated its URL and options.
 type SetCopyJob CopyJob
 
@@ -141,21 +112,18 @@ func (c *SetCopyJob) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 
-	id := nextCopyJobID(s)
-	s.External.removeJobs(func(j CopyJob) bool {
+	job := CopyJob(*c)
+	job.ID = s.External.NextJobID(s.index)
+	job.Updated = s.time
+	s.External = s.External.RemoveJobs(func(j CopyJob) bool {
 		isReplaced := j.Table == c.Table && j.URL == c.URL
 		isOrphaned := s.TableStore.tableEvenDropped(j.Table) == nil
 		return isReplaced || isOrphaned
 	})
-	if len(s.External.Jobs) >= maxCopyJobs {
-		return Result{}, fault.Errorf(fault.LimitExceeded, "the cluster has reached the limit of %d copy jobs",
-			maxCopyJobs).
-			WithHint("SELECT * FROM system.copy_jobs")
+	s.External, err = s.External.AddJob(job)
+	if err != nil {
+		return Result{}, err
 	}
-	job := CopyJob(*c)
-	job.ID = id
-	job.Updated = s.time
-	s.External.Jobs = append(s.External.Jobs, job)
 	return Result{Table: t}, nil
 }
 
@@ -182,7 +150,7 @@ func (c *DropCopyJob) apply(s *State) (Result, error) {
 	}
 
 	before := len(s.External.Jobs)
-	s.External.removeJobs(func(j CopyJob) bool { return j.Table == t.id && j.URL == c.URL })
+	s.External = s.External.RemoveJobs(func(j CopyJob) bool { return j.Table == t.id && j.URL == c.URL })
 	if len(s.External.Jobs) == before && !c.IfExists {
 		return Result{}, fault.Errorf(fault.InvalidArgument, "table %q has no copy job for this URL", c.Table).
 			WithState(fault.UndefinedObject).
@@ -204,33 +172,8 @@ func (*NoteCopyJob) kind() changeKind { return changeKind{"note_copy_job", routi
 func (*NoteCopyJob) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *NoteCopyJob) apply(s *State) (Result, error) {
-	i := s.External.jobIndex(c.ID)
-	if i < 0 { // dropped during the run
-		return Result{}, nil
-	}
-
-	s.External.Jobs = slices.Clone(s.External.Jobs)
-	job := &s.External.Jobs[i]
-	job.Failures++
-	if c.Error == "" || c.BadObjects != "" {
-		job.Failures = 0
-	}
-	job.Error = c.Error
-	job.BadObjects = c.BadObjects
-	job.Updated = s.time
+	s.External = s.External.NoteRun(c.ID, c.Error, c.BadObjects, s.time)
 	return Result{}, nil
-}
-
-// HasJob reports whether a copy job exists.
-func (e External) HasJob(id uint64) bool { return e.jobIndex(id) >= 0 }
-
-// jobIndex returns the index of a copy job, or -1.
-func (e External) jobIndex(id uint64) int {
-	return slices.IndexFunc(e.Jobs, func(j CopyJob) bool { return j.ID == id })
-}
-
-func (e *External) removeJobs(match func(CopyJob) bool) {
-	e.Jobs = base.Omit(e.Jobs, match)
 }
 
 func listCopyJobs(s *State) []Object {
@@ -254,22 +197,13 @@ func listCopyJobs(s *State) []Object {
 
 // removeCopyJobsOf removes the jobs that a role has left on dropped tables.
 func removeCopyJobsOf(s *State, role string) {
-	s.External.removeJobs(func(j CopyJob) bool { return string(j.Role) == role })
-}
-
-// nextCopyJobID returns the Raft index, or a higher number, because a restore adds many jobs in one command.
-func nextCopyJobID(s *State) uint64 {
-	id := s.index
-	for _, j := range s.External.Jobs {
-		id = max(id, j.ID+1)
-	}
-	return id
+	s.External = s.External.RemoveJobs(func(j CopyJob) bool { return string(j.Role) == role })
 }
 
 // restoreCopyJobs suspends the jobs. Their load histories are restored with their tables.
 func restoreCopyJobs(r *restoration, all []decodedObject[CopyJob]) error {
 	if r.isSecondSite() {
-		r.External.Jobs = nil
+		r.External = r.External.RemoveJobs(func(CopyJob) bool { return true })
 	}
 	for _, o := range all {
 		job := o.value
@@ -277,24 +211,19 @@ func restoreCopyJobs(r *restoration, all []decodedObject[CopyJob]) error {
 			return fault.Errorf(fault.InvalidArgument, "copy job %.80q of the backup has no interval", job.URL)
 		}
 		t, exists := r.findTable(o.Table)
-		if !exists || r.Rights.CheckRoles(string(job.Role)) != nil || len(r.External.Jobs) >= maxCopyJobs {
+		if !exists || r.Rights.CheckRoles(string(job.Role)) != nil {
 			continue
 		}
-		job.ID = nextCopyJobID(r.State)
+		job.ID = r.External.NextJobID(r.index)
 		job.Table = t.id
 		job.IsSuspended = true
-		r.External.Jobs = append(slices.Clip(r.External.Jobs), job)
+		r.External, _ = r.External.AddJob(job) // the report lists a job that exceeds the limit
 	}
 	return nil
 }
 
 func resumeCopyJob(s *State, c *ResumeRestored) error {
 	table, _ := s.Namespace.tables.Get(c.Table)
-	s.External.Jobs = slices.Clone(s.External.Jobs)
-	for i, j := range s.External.Jobs {
-		if j.Table == table && j.URL == c.Name {
-			s.External.Jobs[i].IsSuspended = false
-		}
-	}
+	s.External = s.External.ResumeJob(table, c.Name)
 	return nil
 }

@@ -120,7 +120,7 @@ func (s *State) createAs(c wire.CreateTable, id TableID, replaced *tableState) (
 		}
 	}
 
-	if err := s.Vaults.checkPolicy(t); err != nil {
+	if err := t.checkArchivePolicy(&s.Vaults); err != nil {
 		return Result{}, err
 	}
 

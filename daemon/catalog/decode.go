@@ -96,7 +96,7 @@ type stateDecoder struct {
 	proposed   uint64 // index of the last proposal
 	lastObject objectRecord
 
-	epoch   *epochState // epoch to which the next txn records belong
+	epoch   Epoch       // epoch to which the next txn records belong
 	table   *tableState // table to which the next records belong; added to s when complete
 	dropped *dropRecord // nil: table was not dropped
 	commits []Commit
@@ -149,15 +149,16 @@ func (d *stateDecoder) addRecord(r stateRecord) error {
 	case r.Proposal != nil:
 		return d.takeProposal(*r.Proposal)
 	case r.Epoch != nil:
-		return d.takeEpoch(*r.Epoch)
+		d.epoch = r.Epoch.ID
+		return d.s.Epochs.LoadEpoch(r.Epoch.ID, r.Epoch.Node)
 	case r.Lease != nil:
 		d.s.Leases = d.s.Leases.with(r.Lease)
 		return nil
 	case r.Attempts != nil:
-		d.s.JobAttempts.set(*r.Attempts)
+		d.s.JobAttempts = d.s.JobAttempts.With(*r.Attempts)
 		return nil
 	case r.Txn != nil:
-		return d.takeTxn(*r.Txn)
+		return d.s.Epochs.LoadOutcome(d.epoch, r.Txn.ID, r.Txn.commitOutcome)
 	case r.Trust != nil, r.Join != nil, r.Token != nil, r.Certificate != nil:
 		return d.takeTrust(r)
 	case r.Object != nil:
@@ -195,12 +196,11 @@ func (d *stateDecoder) takeMeta(m *metaRecord) (err error) {
 	d.s.follow = m.Follow
 	d.s.isSuccessor = m.IsSuccessor
 	d.s.Topology.LoadRemovedNodes(m.RemovedNodes)
-	d.s.Epochs.last = m.LastEpoch
+	d.s.Epochs.LoadLast(m.LastEpoch)
 	d.s.TableStore.changes.horizon = m.Index
 	d.s.TableStore.lastID = m.LastTable
 	d.s.TableStore.unspilled = m.Unspilled
-	d.s.Vaults.backups = m.Backups
-	d.s.Vaults.verified = m.Verified
+	d.s.Vaults.LoadBackups(m.Backups, m.Verified)
 	d.s.Keys = m.Keys
 	d.s.TableStore.restores = m.Restores
 	d.s.TableStore.formerFeeds = m.FormerFeeds
@@ -221,19 +221,11 @@ func (d *stateDecoder) takeTableDetail(r stateRecord) error {
 	case r.Producer != nil:
 		p := r.Producer
 		last := producerState{seq: p.Seq, version: p.Version, at: p.At, affected: p.Affected}
-		return takeEntry(d.table.producers, p.ID, last)
+		return collections.PutNew(d.table.producers, p.ID, last)
 	case r.Key != nil:
-		return takeEntry(d.table.keys, r.Key.Key, r.Key.Keyed)
+		return collections.PutNew(d.table.keys, r.Key.Key, r.Key.Keyed)
 	}
 	return errors.New("the record is empty or a duplicate")
-}
-
-func takeEntry[V any](w collections.Window[V], key string, value V) error {
-	if _, exists := w.Get(key); exists || key == "" {
-		return fmt.Errorf("the entry key %q is empty or a duplicate", key)
-	}
-	w.Put(key, value)
-	return nil
 }
 
 func (d *stateDecoder) takeProposal(r proposalRecord) error {
@@ -242,24 +234,7 @@ func (d *stateDecoder) takeProposal(r proposalRecord) error {
 		return fmt.Errorf("proposal %q at index %d of %d is invalid", r.ID, r.Index, d.s.index)
 	}
 	d.proposed = r.Index
-	return takeEntry(d.s.Proposals, r.ID, r.Index)
-}
-
-func (d *stateDecoder) takeEpoch(r epochRecord) error {
-	isAssigned := r.ID != 0 && r.ID <= d.s.Epochs.last
-	if d.s.Epochs.open.Contains(r.ID) || !isAssigned || r.Node == "" {
-		return fmt.Errorf("epoch %d of node %q is invalid or a duplicate", r.ID, r.Node)
-	}
-	d.epoch = &epochState{r.Node, collections.NewWindow[commitOutcome]()}
-	d.s.Epochs.open.Set(r.ID, d.epoch)
-	return nil
-}
-
-func (d *stateDecoder) takeTxn(r txnRecord) error {
-	if d.epoch == nil {
-		return errors.New("there is no epoch record before a txn record")
-	}
-	return takeEntry(d.epoch.txns, r.ID, commitOutcome{r.Index, r.Table, r.Version})
+	return collections.PutNew(d.s.Proposals, r.ID, r.Index)
 }
 
 func (d *stateDecoder) takeTable(r tableRecord) error {
@@ -404,14 +379,14 @@ func (d *stateDecoder) takePending(r stateRecord) error {
 		d.s.parts.Set(r.Part.Of, partialCommand{r.Part.Since, append(p.bytes, r.Part.Bytes)})
 		return nil
 	}
-	d.s.Vaults.wanted.Set(r.Wanted.Segment, r.Wanted.Until)
+	d.s.Vaults = d.s.Vaults.Want(r.Wanted.Segment, r.Wanted.Until)
 	return nil
 }
 
 // takeOutcomes decodes a Raft snapshot record for the outcomes of writes.
 func (d *stateDecoder) takeOutcomes(r stateRecord) error {
 	if r.Statement != nil {
-		return takeEntry(d.s.statements, r.Statement.ID, r.Statement.statementOutcome)
+		return collections.PutNew(d.s.statements, r.Statement.ID, r.Statement.statementOutcome)
 	}
 	d.s.statementsEvictedAt = r.Outcomes.Forgot
 	d.s.fenceHorizon = r.Outcomes.Horizon
@@ -426,7 +401,7 @@ func (d *stateDecoder) takeRecovery(r *Recovery) error {
 		return nil
 	}
 	for _, x := range r.InDoubt {
-		if x.First > x.Last || x.Last > d.s.Epochs.last {
+		if x.First > x.Last || x.Last > d.s.Epochs.Last() {
 			return fmt.Errorf("epochs %d to %d are invalid", x.First, x.Last)
 		}
 	}

@@ -85,7 +85,7 @@ type metaRecord struct {
 
 	RemovedNodes []string `json:"removed_nodes,omitempty"`
 
-	Backups  []NoteBackup     `json:"backups,omitempty"`
+	Backups  []BackupNote     `json:"backups,omitempty"`
 	Verified *wire.LastBackup `json:"verified,omitempty"`
 	Keys     Keys             `json:"keys,omitzero"`
 
@@ -116,10 +116,8 @@ type epochRecord struct {
 }
 
 type txnRecord struct {
-	ID      string  `json:"id"`
-	Index   uint64  `json:"index"`
-	Table   TableID `json:"table"`
-	Version Version `json:"version"`
+	ID string `json:"id"`
+	commitOutcome
 }
 
 type tableRecord struct {
@@ -274,14 +272,14 @@ func (e *stateEncoder) state(s *State) {
 		Index:        s.index,
 		Time:         s.time,
 		LeapFrom:     s.leapFrom,
-		LastEpoch:    s.Epochs.last,
+		LastEpoch:    s.Epochs.Last(),
 		LastTable:    s.TableStore.lastID,
 		Protocol:     s.protocol,
 		Follow:       s.follow,
 		IsSuccessor:  s.isSuccessor,
 		RemovedNodes: s.Topology.RemovedNodes(),
-		Backups:      s.Vaults.backups,
-		Verified:     s.Vaults.verified,
+		Backups:      s.Vaults.LastBackups(),
+		Verified:     s.Vaults.LastVerifiedBackup(),
 		Keys:         s.Keys,
 		Restores:     s.TableStore.restores,
 		FormerFeeds:  s.TableStore.formerFeeds,
@@ -297,13 +295,12 @@ func (e *stateEncoder) state(s *State) {
 	s.Proposals.Each(func(id string, index uint64) {
 		e.put(stateRecord{Proposal: &proposalRecord{id, index}})
 	})
-	s.Epochs.open.Scan(func(id Epoch, o *epochState) bool {
-		e.put(stateRecord{Epoch: &epochRecord{id, o.node}})
-		o.txns.Each(func(name string, x commitOutcome) {
-			e.put(stateRecord{Txn: &txnRecord{name, x.index, x.table, x.version}})
+	for epoch, node := range s.Epochs.All {
+		e.put(stateRecord{Epoch: &epochRecord{epoch, node}})
+		s.Epochs.EachOutcome(epoch, func(txn string, outcome commitOutcome) {
+			e.put(stateRecord{Txn: &txnRecord{txn, outcome}})
 		})
-		return e.err == nil
-	})
+	}
 	for _, l := range s.Leases {
 		e.put(stateRecord{Lease: l})
 	}
@@ -408,10 +405,9 @@ func hashText(h *xxh3.Hasher) string {
 
 // pending writes the restore requests and the parts of incomplete commands.
 func (e *stateEncoder) pending(s *State) {
-	s.Vaults.wanted.Scan(func(id SegmentID, until time.Time) bool {
+	for id, until := range s.Vaults.WantedInOrder {
 		e.put(stateRecord{Wanted: &wantedRecord{id, until}})
-		return e.err == nil
-	})
+	}
 	s.parts.Scan(func(of string, p partialCommand) bool {
 		for _, b := range p.bytes {
 			e.put(stateRecord{Part: &partRecord{of, p.since, b}})

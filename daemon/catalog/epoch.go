@@ -1,44 +1,14 @@
 package catalog
 
 import (
+	"errors"
+	"fmt"
+	"math"
+
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
-	"github.com/tarnlake/tarn/daemon/catalog/topology"
+	"github.com/tarnlake/tarn/internal/tuning"
 )
-
-func init() { register(&OpenEpoch{}) }
-
-// OpenEpoch starts a new epoch (incarnation) of a node, in which it allocates segment ids. Files of its previous epoch
-// can then no longer be committed.
-type OpenEpoch struct {
-	Node string `json:"node"`
-}
-
-func (*OpenEpoch) kind() changeKind { return changeKind{"open_epoch", onFollower | onFullDisk} }
-
-func (*OpenEpoch) audit(*State, Result) audit.Entry { return audit.Entry{} }
-
-func (c *OpenEpoch) apply(s *State) (Result, error) {
-	if err := base.CheckText("node id", c.Node, base.MaxIDBytes); err != nil {
-		return Result{}, err
-	}
-	if n, ok := s.Topology.Node(c.Node); ok && n.State == topology.NodeLost {
-		// its disks count as lost, so it must register first
-		return Result{}, fault.Errorf(fault.Conflict, "node %s was evicted after it registered", n.Name).
-			WithHint("restart the node")
-	}
-	if s.Epochs.last+1 == 0 {
-		return Result{}, fault.Errorf(fault.LimitExceeded, "no epoch numbers are left")
-	}
-
-	s.Topology = s.Topology.SetUnready(c.Node, topology.Starting)
-	s.Epochs.close(c.Node)
-	s.Epochs.last++
-	collections.Edit(&s.Epochs.open).Set(s.Epochs.last, &epochState{c.Node, collections.NewWindow[commitOutcome]()})
-	return Result{Epoch: s.Epochs.last}, nil
-}
 
 // Epochs tracks each node's open epoch: its current incarnation, from start to stop. Only files of an open epoch can be
 // committed.
@@ -47,17 +17,28 @@ type Epochs struct {
 	open collections.Map[Epoch, *epochState]
 }
 
+// newEpochs returns the state before the first epoch.
+func newEpochs() Epochs { return Epochs{open: collections.NewMap[Epoch, *epochState]()} }
+
+const (
+	// txnWindow is the number of commits that an epoch remembers. Older commits are recognized by their segments.
+	txnWindow = 65536
+
+	// reservedEpochs is the number of epochs that a recovery skips, because the lost catalog may have used them.
+	reservedEpochs = 1 << 16
+)
+
 // epochState is a node's current incarnation, with the results of its recent commits, for recognizing retries.
 type epochState struct {
 	node string
 	txns collections.Window[commitOutcome] // its newest commits, by transaction id
 }
 
-// commitOutcome is the result of a commit, in case the node retries it.
+// commitOutcome is the result of a commit, in case the node retries it. Its JSON is part of the disk format.
 type commitOutcome struct {
-	index   uint64
-	table   TableID
-	version Version
+	Index   uint64  `json:"index"`
+	Table   TableID `json:"table"`
+	Version Version `json:"version"`
 }
 
 // Of returns the number of a node's current incarnation (its open epoch), or 0.
@@ -72,11 +53,59 @@ func (es *Epochs) Of(node string) Epoch {
 	return open
 }
 
-// close ends a node's current incarnation (epoch), so that its files can no longer be committed.
-func (es *Epochs) close(node string) {
+// Open ends a node's current incarnation, and begins the next. Its number is the Last of the result.
+func (es Epochs) Open(node string) (Epochs, error) {
+	if es.last+1 == 0 {
+		return es, fault.Errorf(fault.LimitExceeded, "no epoch numbers are left")
+	}
+	es = es.Close(node)
+	es.last++
+	collections.Edit(&es.open).Set(es.last, &epochState{node, collections.NewWindow[commitOutcome]()})
+	return es, nil
+}
+
+// Close ends a node's current incarnation (epoch), so that its files can no longer be committed.
+func (es Epochs) Close(node string) Epochs {
 	for e := es.Of(node); e != 0; e = es.Of(node) {
 		collections.Edit(&es.open).Delete(e)
 	}
+	return es
+}
+
+// Recovered closes all epochs after a catalog recovery, and skips those that the lost catalog may have opened. seen is
+// the newest epoch of a file on any disk, or 0. The epochs from firstInDoubt to Last may have lost commits.
+func (es Epochs) Recovered(seen Epoch) (next Epochs, firstInDoubt Epoch) {
+	firstInDoubt = es.last + 1
+	if es.open.Len() > 0 {
+		firstInDoubt = min(firstInDoubt, es.open.Min())
+	}
+
+	last := max(es.last, seen)
+	next = newEpochs()
+	next.last = last + min(reservedEpochs, math.MaxUint32-last)
+	return next, firstInDoubt
+}
+
+// Remember records the outcome of a commit, for a retry. It ignores a closed epoch.
+func (es Epochs) Remember(e Epoch, txn string, outcome commitOutcome) Epochs {
+	old, isOpen := es.open.Get(e)
+	if !isOpen {
+		return es
+	}
+
+	next := *old
+	collections.Edit(&next.txns).Put(txn, outcome)
+	next.txns.Trim(tuning.Window(txnWindow), func(commitOutcome) bool { return false })
+	collections.Edit(&es.open).Set(e, &next)
+	return es
+}
+
+// Outcome returns the outcome of a recent commit of an open epoch.
+func (es *Epochs) Outcome(e Epoch, txn string) (_ commitOutcome, isKnown bool) {
+	if open, ok := es.open.Get(e); ok {
+		return open.txns.Get(txn)
+	}
+	return commitOutcome{}, false
 }
 
 // Last returns the highest epoch (node incarnation number) that the catalog has assigned, or 0.
@@ -88,3 +117,38 @@ func (es *Epochs) Misses(e Epoch) bool { return e > es.last && e-es.last < reser
 
 // IsOpen reports whether files of an epoch can still be committed.
 func (es *Epochs) IsOpen(e Epoch) bool { return es.open.Contains(e) }
+
+// All yields the open epochs in ascending order, with their nodes.
+func (es *Epochs) All(yield func(e Epoch, node string) bool) {
+	es.open.Scan(func(e Epoch, open *epochState) bool { return yield(e, open.node) })
+}
+
+// EachOutcome calls f for the remembered commits of an open epoch, oldest first.
+func (es *Epochs) EachOutcome(e Epoch, f func(txn string, outcome commitOutcome)) {
+	if open, ok := es.open.Get(e); ok {
+		open.txns.Each(f)
+	}
+}
+
+// LoadLast sets the result of Last. Like the other methods named Load, it decodes a Raft snapshot, and changes a result
+// of newEpochs in place, before readers see it.
+func (es *Epochs) LoadLast(last Epoch) { es.last = last }
+
+// LoadEpoch adds an open epoch, after LoadLast.
+func (es *Epochs) LoadEpoch(e Epoch, node string) error {
+	isAssigned := e != 0 && e <= es.last
+	if es.open.Contains(e) || !isAssigned || node == "" {
+		return fmt.Errorf("epoch %d of node %q is invalid or a duplicate", e, node)
+	}
+	es.open.Set(e, &epochState{node, collections.NewWindow[commitOutcome]()})
+	return nil
+}
+
+// LoadOutcome adds the next commit of an epoch, after LoadEpoch.
+func (es *Epochs) LoadOutcome(e Epoch, txn string, outcome commitOutcome) error {
+	open, ok := es.open.Get(e)
+	if !ok {
+		return errors.New("there is no epoch record before a txn record")
+	}
+	return collections.PutNew(open.txns, txn, outcome)
+}

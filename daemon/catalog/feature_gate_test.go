@@ -40,7 +40,11 @@ func storedFormats(s *State, p protocols.Protocol) *formatlist.List {
 	list.Add("snapshot", reflect.TypeFor[stateRecord]())
 	list.Add("entry", reflect.TypeFor[storedCommand]())
 	for _, name := range slices.Sorted(maps.Keys(changeTypes)) {
-		list.Add("command:"+name, changeTypes[name])
+		typ := changeTypes[name]
+		if typ == reflect.TypeFor[NoteBackup]() { // the lists show it as the same type; a gate must name both
+			typ = reflect.TypeFor[BackupNote]()
+		}
+		list.Add("command:"+name, typ)
 	}
 	list.Add("origin", reflect.TypeFor[Origin]())
 

@@ -116,7 +116,7 @@ func (c *Promote) apply(s *State) (Result, error) {
 	s.isSuccessor = true
 	s.Registry = s.Registry.SkipIDs()
 	skipReservedVersions(s)
-	s.Vaults.removeSchedules(func(schedule wire.ScheduleState) bool { return schedule.Follow })
+	s.Vaults = s.Vaults.StopFollowing()
 	if err := continueAfterPromotion(s, last); err != nil {
 		return Result{}, err
 	}

@@ -85,8 +85,7 @@ func (s *State) Knows(id SegmentID) bool {
 
 // MayCommit reports whether a commit after this state can refer to the file as a new one.
 func (s *State) MayCommit(f topology.ShardFile) bool {
-	_, open := s.Epochs.open.Get(f.ID.Epoch())
-	return !s.Knows(f.ID) && (open || f.ID.Epoch() > s.Epochs.last)
+	return !s.Knows(f.ID) && (s.Epochs.IsOpen(f.ID.Epoch()) || f.ID.Epoch() > s.Epochs.Last())
 }
 
 // MarkLaterRowsLoaded records that the later rows of a table were loaded, for longer than the table remembers the

@@ -129,9 +129,9 @@ func (c *SetHold) newHold(s *State, t *tableState) (h legalHold, err error) {
 	}
 	vaults := c.Vaults
 	if in == nil {
-		vaults = slices.Concat(vaults, s.Vaults.onlyRegistered(t.vaultsOf(h)))
+		vaults = slices.Concat(vaults, s.Vaults.OnlyRegistered(t.vaultsOf(h)))
 	}
-	h.Vaults, err = s.Vaults.placesOf(vaults)
+	h.Vaults, err = s.Vaults.PlacesOf(vaults)
 	if err != nil {
 		return h, err
 	}

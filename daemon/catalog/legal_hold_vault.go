@@ -47,29 +47,3 @@ func checkVaultIsNotHeld(s *State, t *tableState, vault string) error {
 		return h.Vaults[vault] != "" && slices.Contains(t.vaultsOf(h), vault)
 	})
 }
-
-// onlyRegistered returns the names that are registered vaults.
-func (vs *Vaults) onlyRegistered(names []string) []string {
-	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !vs.isRegistered(name) })
-}
-
-func (vs *Vaults) isRegistered(name string) bool {
-	_, err := vs.Named(name)
-	return err == nil
-}
-
-// placesOf maps the names of vaults to their locations. It returns nil for no names.
-func (vs *Vaults) placesOf(names []string) (map[string]string, error) {
-	if len(names) == 0 {
-		return nil, nil
-	}
-	places := map[string]string{}
-	for _, name := range names {
-		v, err := vs.Named(name)
-		if err != nil {
-			return nil, err
-		}
-		places[name] = v.Place
-	}
-	return places, nil
-}

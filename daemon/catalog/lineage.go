@@ -2,13 +2,11 @@ package catalog
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
@@ -38,12 +36,8 @@ type EpochRange struct {
 	Last  Epoch `json:"last"`
 }
 
-// The numbers of epochs (node incarnations) and table ids that a catalog recovery skips, because the lost catalog may
-// have used them.
-const (
-	reservedEpochs = 1 << 16
-	reservedTables = 1000
-)
+// reservedTables is the number of table ids that a catalog recovery skips, because the lost catalog may have used them.
+const reservedTables = 1000
 
 // Recovered returns the state with which the catalog starts after a recovery from quorum loss. Only the given node is
 // up. All epochs (node incarnations) are closed, but their uncommitted files are kept: see Verdict. seen is the newest
@@ -59,14 +53,8 @@ func (s *State) Recovered(node, id string, at time.Time, seen Epoch) *State {
 		next.time = at
 	}
 
-	first := s.Epochs.last + 1
-	s.Epochs.open.Scan(func(e Epoch, _ *epochState) bool {
-		first = min(first, e)
-		return true
-	})
-
-	last := max(s.Epochs.last, seen)
-	next.Epochs.last = last + min(reservedEpochs, math.MaxUint32-last)
+	var first Epoch
+	next.Epochs, first = s.Epochs.Recovered(seen)
 	next.TableStore.lastID += reservedTables
 	next.Registry = s.Registry.SkipIDs()
 	next.TableStore.changes.index = next.index
@@ -75,13 +63,12 @@ func (s *State) Recovered(node, id string, at time.Time, seen Epoch) *State {
 	skipReservedVersions(&next)
 	next.skipLostSequenceValues()
 	next.editTables(func(t *tableState) { t.skipOffsets(&next) })
-	next.Epochs.open = collections.NewMap[Epoch, *epochState]()
 	next.recovery = Recovery{
 		Number:  s.recovery.Number + 1,
 		ID:      id,
 		Node:    node,
 		Time:    next.time,
-		InDoubt: append(slices.Clone(s.recovery.InDoubt), EpochRange{first, next.Epochs.last}),
+		InDoubt: append(slices.Clone(s.recovery.InDoubt), EpochRange{first, next.Epochs.Last()}),
 		Later:   s.recovery.Later,
 		Gaps:    append(slices.Clone(s.recovery.Gaps), TimeRange{s.time, next.time}),
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/span"
@@ -12,6 +13,7 @@ import (
 
 func init() {
 	register(&RegisterNode{}, &SetNodeState{}, &RemoveNode{}, &SetReadiness{}, &SetMaintenance{}, &SetLogErasure{})
+	register(&OpenEpoch{})
 }
 
 // RegisterNode adds or updates a node. The node is up from then on, and so are its disks, except disks that were
@@ -76,7 +78,7 @@ func (c *SetNodeState) apply(s *State) (_ Result, err error) {
 		return Result{}, fault.Errorf(fault.Conflict, "node %q has restarted since epoch %d", n.Name, c.Epoch)
 	}
 	if c.State == topology.NodeLost {
-		s.Epochs.close(c.Node)
+		s.Epochs = s.Epochs.Close(c.Node)
 	}
 	s.Topology, err = s.Topology.SetNodeState(c.Node, c.State, c.Reason, s.time)
 	return Result{}, err
@@ -94,7 +96,7 @@ func (c *RemoveNode) audit(before *State, _ Result) audit.Entry {
 }
 
 func (c *RemoveNode) apply(s *State) (_ Result, err error) {
-	s.Epochs.close(c.Node)
+	s.Epochs = s.Epochs.Close(c.Node)
 	s.Topology, err = s.Topology.RemoveNode(c.Node)
 	return Result{}, err
 }
@@ -164,4 +166,33 @@ func (*SetLogErasure) audit(*State, Result) audit.Entry { return audit.Entry{} }
 func (c *SetLogErasure) apply(s *State) (_ Result, err error) {
 	s.Topology, err = s.Topology.SetLogErasure(c.Node, c.IsRunning)
 	return Result{}, err
+}
+
+// OpenEpoch starts a new epoch (incarnation) of a node, in which it allocates segment ids. Files of its previous epoch
+// can then no longer be committed.
+type OpenEpoch struct {
+	Node string `json:"node"`
+}
+
+func (*OpenEpoch) kind() changeKind { return changeKind{"open_epoch", onFollower | onFullDisk} }
+
+func (*OpenEpoch) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *OpenEpoch) apply(s *State) (Result, error) {
+	if err := base.CheckText("node id", c.Node, base.MaxIDBytes); err != nil {
+		return Result{}, err
+	}
+	if n, ok := s.Topology.Node(c.Node); ok && n.State == topology.NodeLost {
+		// its disks count as lost, so it must register first
+		return Result{}, fault.Errorf(fault.Conflict, "node %s was evicted after it registered", n.Name).
+			WithHint("restart the node")
+	}
+
+	opened, err := s.Epochs.Open(c.Node)
+	if err != nil {
+		return Result{}, err
+	}
+	s.Epochs = opened
+	s.Topology = s.Topology.SetUnready(c.Node, topology.Starting)
+	return Result{Epoch: opened.Last()}, nil
 }

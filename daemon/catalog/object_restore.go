@@ -131,8 +131,8 @@ func (s *State) settingsOnly() *State {
 	trial.Registry = s.Registry
 	trial.External = s.External
 	trial.trust = s.trust
-	for name, v := range s.Vaults.byName.Scan {
-		trial.Vaults.byName.Set(name, v)
+	for _, v := range s.Vaults.WithRemoved() {
+		_ = trial.Vaults.LoadVault(v) // it is valid
 	}
 	return trial
 }

@@ -24,8 +24,8 @@ func TestAProposalCountsOnce(t *testing.T) {
 	}
 	for index := uint64(2); index < 5; index++ {
 		s, r = s.Apply(proposed(openEpoch("n"), "a", 0), index)
-		if r.Err != ErrAgain || s.Epochs.last != 1 {
-			t.Errorf("at %d again: got %v, epoch %d; want %v", index, r.Err, s.Epochs.last, ErrAgain)
+		if r.Err != ErrAgain || s.Epochs.Last() != 1 {
+			t.Errorf("at %d again: got %v, epoch %d; want %v", index, r.Err, s.Epochs.Last(), ErrAgain)
 		}
 	}
 	_, r = s.Apply(proposed(openEpoch("n"), "b", 5), 5)
@@ -61,10 +61,10 @@ func TestProposalsAgainstAModel(t *testing.T) {
 			id := fmt.Sprint("p", n)
 			after := uint64(n) * ProposalWindow / 3
 			late := after >= index || index > after+ProposalWindow
-			before := s.Epochs.last
+			before := s.Epochs.Last()
 			decided := s.Decided(Proposal{id, after})
 			s, _ = s.Apply(proposed(openEpoch("n"), id, after), index)
-			took := s.Epochs.last == before+1
+			took := s.Epochs.Last() == before+1
 			if want := !late && !counted[id]; took != want {
 				t.Fatalf("%s at %d: took effect %v; want %v", id, index, took, want)
 			}

@@ -118,7 +118,7 @@ func (c *RewriteSegments) apply(s *State) (Result, error) {
 }
 
 func (c *RewriteSegments) admit(s *State) error {
-	if !s.Epochs.open.Contains(c.Epoch) {
+	if !s.Epochs.IsOpen(c.Epoch) {
 		return fault.Errorf(fault.Conflict, "epoch %d is closed: the node has restarted since then", c.Epoch)
 	}
 	for _, r := range c.Segments {

@@ -95,7 +95,7 @@ func PurgedVaults(s *State) (all []Vault) {
 		return nil
 	}
 	all = s.Vaults.All()
-	for _, last := range s.Vaults.backups {
+	for _, last := range s.Vaults.LastBackups() {
 		if !slices.ContainsFunc(all, func(v Vault) bool { return v.ID == last.Vault }) {
 			all = append(all, Vault{Place: last.Place, ID: last.Vault})
 		}
@@ -190,7 +190,7 @@ func (c *NotePurge) apply(s *State) (Result, error) {
 	}
 	p.Abandoned = base.Omit(slices.Concat(p.Abandoned, c.Abandon), func(id SegmentID) bool {
 		// after a recovery, such a file may have acknowledged rows
-		return s.Topology.HasFile(id) || !s.Epochs.open.Contains(id.Epoch())
+		return s.Topology.HasFile(id) || !s.Epochs.IsOpen(id.Epoch())
 	})
 
 	hasBegun := p.Stripes != 0 || p.Rebuilt != nil || p.Searched

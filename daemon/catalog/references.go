@@ -81,7 +81,7 @@ func (s *State) unrefer(table TableID, ids []SegmentID) (unused []SegmentID) {
 		}
 		if len(left) == 0 {
 			refs.Delete(id)
-			s.Vaults.forget(id)
+			s.Vaults = s.Vaults.Forget(id)
 			unused = append(unused, id)
 			continue
 		}

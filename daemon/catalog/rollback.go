@@ -64,7 +64,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 	if err := s.TableStore.checkRollbackPartition(old, before); err != nil {
 		return Result{}, err
 	}
-	if err := s.Vaults.checkKnown(before); err != nil {
+	if err := checkVaultsExist(&s.Vaults, before); err != nil {
 		return Result{}, err
 	}
 

@@ -47,7 +47,7 @@ func (s *State) Spill(store manifest.Keeper, limit int) *State {
 	next.Topology = s.Topology.Spill(w)
 	collections.Edit(&next.TableStore.segments).Spill(w)
 	collections.Edit(&next.TableStore.shared).Spill(w)
-	collections.Edit(&next.Vaults.copies).Spill(w)
+	next.Vaults = s.Vaults.Spill(w)
 	next.TableStore.spill(w)
 	next.manifests = w.Finish(next.pages()...)
 	return &next
@@ -56,7 +56,7 @@ func (s *State) Spill(store manifest.Keeper, limit int) *State {
 // fileMaps returns the trees with an entry for each file. Their order is part of the disk format.
 func (s *State) fileMaps() [6]filemap.Tree {
 	stripes, shards, members := s.Topology.FileMaps()
-	return [...]filemap.Tree{stripes, shards, members, s.TableStore.segments, s.TableStore.shared, s.Vaults.copies}
+	return [...]filemap.Tree{stripes, shards, members, s.TableStore.segments, s.TableStore.shared, s.Vaults.FileMap()}
 }
 
 func (s *State) codeFileMaps(c *manifest.Codec) {

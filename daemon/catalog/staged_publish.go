@@ -42,7 +42,7 @@ func (p publication) apply(s *State) (Result, error) {
 		if len(vaults) == 0 {
 			return Result{}, fault.Errorf(fault.InvalidArgument, "archived rows of table %q are in no vault", p.name)
 		}
-		if err := s.Vaults.checkSafe(vaults); err != nil {
+		if err := s.Vaults.CheckSafe(vaults); err != nil {
 			return Result{}, err
 		}
 	}

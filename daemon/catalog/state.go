@@ -83,7 +83,7 @@ func NewState() *State {
 		Namespace:  newNamespace(),
 		Vaults:     newVaults(),
 		sequences:  collections.NewMap[string, *Sequence](),
-		Epochs:     Epochs{open: collections.NewMap[Epoch, *epochState]()},
+		Epochs:     newEpochs(),
 		Rights:     &rights.State{},
 		Registry:   &subjects.State{},
 		audit:      audit.NewLog(),

@@ -86,8 +86,8 @@ func (t *tableState) policyIn(older *schema.Schema) string {
 	return p.String()
 }
 
-// checkPolicy rejects a storage policy that archives to too few vaults, or that archives a table with a primary key.
-func (vs *Vaults) checkPolicy(t *tableState) error {
+// checkArchivePolicy rejects a storage policy that archives to too few vaults, or a table with a primary key.
+func (t *tableState) checkArchivePolicy(vs *Vaults) error {
 	by := tablekind.ParsePolicy(t.options.StoragePolicy)
 	if by == nil || by.Vaults == nil {
 		return nil
@@ -98,5 +98,5 @@ func (vs *Vaults) checkPolicy(t *tableState) error {
 			t.name).
 			WithHint("end the policy with a tier: …, then archive")
 	}
-	return vs.checkSafe(by.Vaults)
+	return vs.CheckSafe(by.Vaults)
 }

@@ -26,7 +26,7 @@ func restoreVaults(r *restoration, all []decodedObject[Vault]) error {
 
 // restoreVault changes nothing if it fails.
 func restoreVault(r *restoration, v Vault) error {
-	if name := r.Vaults.nameOfID(v.ID); name != "" && name != v.Name {
+	if name := r.Vaults.NameOfID(v.ID); name != "" && name != v.Name {
 		return fault.Errorf(fault.Conflict, "the backup refers to vault %q, which has the name %q in this cluster",
 			v.Name, name).
 			WithHint("tarn vault drop %s; then add it under the name %q", name, v.Name)
@@ -86,16 +86,6 @@ func (r *restoration) removeFormerVaults() {
 	}
 }
 
-// nameOfID returns the name of the vault with an id, or "".
-func (vs *Vaults) nameOfID(id string) string {
-	for _, v := range vs.All() {
-		if v.ID == id && id != "" {
-			return v.Name
-		}
-	}
-	return ""
-}
-
 func vaultSetting(v Vault) string {
 	text := fmt.Sprintf("vault %+q at %+q", v.Name, v.Place)
 	if v.Encrypted {
@@ -116,14 +106,14 @@ func adviseVault(m *missingObject, v Vault) {
 		arguments = append(arguments, "--key-file", v.Name+".key")
 	}
 
-	switch name := m.state.Vaults.nameOfID(v.ID); {
+	switch name := m.state.Vaults.NameOfID(v.ID); {
 	case name == v.Name:
 		m.Reason = secretOmitted
 	case name != "":
 		m.Reason = "it has the name " + name + " here"
 		m.Next = "tarn vault list"
 		return
-	case m.state.Vaults.isRegistered(v.Name):
+	case m.state.Vaults.IsRegistered(v.Name):
 		arguments[0] += "-restored"
 	}
 	m.Next = fault.Command("tarn vault create", arguments...)

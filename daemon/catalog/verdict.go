@@ -16,13 +16,12 @@ func (s *State) Verdict(disk string, f topology.ShardFile) topology.Verdict {
 
 // HasEnded reports whether an epoch (node incarnation) is certainly closed, so that its uncommitted files are garbage.
 func (s *State) HasEnded(e Epoch) bool {
-	isAssigned := e != 0 && e <= s.Epochs.last
-	return isAssigned && !s.Epochs.open.Contains(e) && !s.recovery.inDoubt(e)
+	isAssigned := e != 0 && e <= s.Epochs.Last()
+	return isAssigned && !s.Epochs.IsOpen(e) && !s.recovery.inDoubt(e)
 }
 
 // OwnedBy reports whether a file is uncommitted and was created by a node in its current incarnation (epoch e). Only
 // that node may then trash the file, by declaring that it will never commit it.
 func (s *State) OwnedBy(node string, e Epoch, f topology.ShardFile) bool {
-	epoch, open := s.Epochs.open.Get(e)
-	return open && epoch.node == node && f.ID.Epoch() == e && !s.Topology.HasFile(f.ID)
+	return e != 0 && s.Epochs.Of(node) == e && f.ID.Epoch() == e && !s.Topology.HasFile(f.ID)
 }

@@ -1,6 +1,10 @@
 package collections
 
-import "github.com/tarnlake/tarn/daemon/catalog/statehash"
+import (
+	"fmt"
+
+	"github.com/tarnlake/tarn/daemon/catalog/statehash"
+)
 
 // Window is a map that knows the age of its entries, so that the oldest can be dropped. Change only a window from
 // [NewWindow] or [Edit], before readers can see it.
@@ -131,3 +135,12 @@ func (w *agedMap[V]) Each(f func(key string, value V)) {
 
 // Len implements Window.
 func (w *agedMap[V]) Len() int { return w.byAge.Len() }
+
+// PutNew is Window.Put for a decoder. It rejects an empty key and a duplicate.
+func PutNew[V any](w Window[V], key string, value V) error {
+	if _, exists := w.Get(key); exists || key == "" {
+		return fmt.Errorf("the entry key %q is empty or a duplicate", key)
+	}
+	w.Put(key, value)
+	return nil
+}
