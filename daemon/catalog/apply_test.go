@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/btree"
+	"github.com/tarnlake/tarn/daemon/catalog/epochs"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/test/kit"
@@ -300,13 +301,13 @@ func TestTransactionsAreForgottenInOrder(t *testing.T) {
 	empty := func(n int) Command {
 		return Command{Change: &CommitSegments{Txn: fmt.Sprint(n), Epoch: e, Table: table.ID, SchemaID: 1}}
 	}
-	for n := range txnWindow + 1 {
+	for n := range epochs.TxnWindow + 1 {
 		w.must(empty(n))
 	}
 	if r := w.must(empty(1)); r.Version != 3 {
 		t.Errorf("transaction 1 was made as version 3; its retry says %d", r.Version)
 	}
-	if r := w.must(empty(0)); r.Version != txnWindow+3 {
+	if r := w.must(empty(0)); r.Version != epochs.TxnWindow+3 {
 		t.Errorf("transaction 0 is older than the window; its retry says version %d", r.Version)
 	}
 }

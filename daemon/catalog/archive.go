@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 )
 
 func init() { register(&NoteCopies{}, &WantSegments{}) }
@@ -266,7 +267,7 @@ func (c *CommitSegments) checkKeepsArchived(s *State, t *tableState, changes map
 }
 
 // checkVaultsExist rejects a table version with archived rows whose vaults were all removed since.
-func checkVaultsExist(vs *Vaults, t *Snapshot) error {
+func checkVaultsExist(vs *vaults.Vaults, t *Snapshot) error {
 	for seg := range t.InVaults() {
 		if seg.IsArchived() && !slices.ContainsFunc(seg.Archived.Vaults, vs.IsRegistered) {
 			return fault.Errorf(fault.Archived, "version %d of table %q has rows in vault %s, which was removed",

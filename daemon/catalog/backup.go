@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 )
 
 func init() { register(&ApplyBackup{}, &NoteBackup{}) }
@@ -243,7 +244,7 @@ func restoreHolds(s *State, holds []wire.Hold) {
 
 // NoteBackup records the last backup that this cluster has written to a vault. Pruning relies on it, because anyone who
 // can write to an unencrypted vault can forge a newer manifest.
-type NoteBackup BackupNote
+type NoteBackup vaults.BackupNote
 
 func (*NoteBackup) kind() changeKind { return changeKind{"note_backup", onFollower | onFullDisk} }
 
@@ -255,6 +256,6 @@ func (c *NoteBackup) audit(*State, Result) audit.Entry {
 }
 
 func (c *NoteBackup) apply(s *State) (_ Result, err error) {
-	s.Vaults, err = s.Vaults.NoteBackup(BackupNote(*c))
+	s.Vaults, err = s.Vaults.NoteBackup(vaults.BackupNote(*c))
 	return Result{}, err
 }

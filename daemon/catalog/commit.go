@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/epochs"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/internal/tuning"
@@ -284,10 +285,10 @@ func (c *CommitSegments) earlierResult(s *State) (Result, bool) {
 		version = ref.added
 	}
 
-	return s.TableStore.outcome(commitOutcome{Index: s.index, Table: c.Table, Version: version}), true
+	return s.TableStore.outcome(epochs.Outcome{Index: s.index, Table: c.Table, Version: version}), true
 }
 
-func (ts *TableStore) outcome(x commitOutcome) Result {
+func (ts *TableStore) outcome(x epochs.Outcome) Result {
 	r := Result{Index: x.Index, Version: x.Version}
 	if t, ok := ts.tables.Get(x.Table); ok {
 		r.Table = t.newest
@@ -474,7 +475,7 @@ func (c *CommitSegments) commit(s *State, t tableState) (Result, error) {
 	t.rememberCommit(c, version, s.time)
 	r := s.commitTo(&t, entry)
 
-	s.Epochs = s.Epochs.Remember(c.Epoch, c.Txn, commitOutcome{Index: s.index, Table: t.id, Version: version})
+	s.Epochs = s.Epochs.Remember(c.Epoch, c.Txn, epochs.Outcome{Index: s.index, Table: t.id, Version: version})
 	return r, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/external"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/internal/span"
 )
@@ -20,7 +21,7 @@ func init() {
 		Dump:        DumpWarns,
 		fields:      []string{"External.Jobs"},
 		list:        listCopyJobs,
-		snapshot:    storeSlice(func(s *State) *[]CopyJob { return &s.External.Jobs }),
+		snapshot:    storeSlice(func(s *State) *[]external.CopyJob { return &s.External.Jobs }),
 		isVisible:   managesTable,
 		revoke:      removeCopyJobsOf,
 		restore:     restoreIn(afterTables, restoreCopyJobs),
@@ -92,7 +93,7 @@ func (c *NoteFiles) isOvertaken(s *State) bool {
 }
 
 // SetCopyJob adds or replaces a copy job. The proposer has validated its URL and options.
-type SetCopyJob CopyJob
+type SetCopyJob external.CopyJob
 
 func (*SetCopyJob) kind() changeKind { return changeKind{"set_copy_job", routine} }
 
@@ -112,10 +113,10 @@ func (c *SetCopyJob) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 
-	job := CopyJob(*c)
+	job := external.CopyJob(*c)
 	job.ID = s.External.NextJobID(s.index)
 	job.Updated = s.time
-	s.External = s.External.RemoveJobs(func(j CopyJob) bool {
+	s.External = s.External.RemoveJobs(func(j external.CopyJob) bool {
 		isReplaced := j.Table == c.Table && j.URL == c.URL
 		isOrphaned := s.TableStore.tableEvenDropped(j.Table) == nil
 		return isReplaced || isOrphaned
@@ -150,7 +151,7 @@ func (c *DropCopyJob) apply(s *State) (Result, error) {
 	}
 
 	before := len(s.External.Jobs)
-	s.External = s.External.RemoveJobs(func(j CopyJob) bool { return j.Table == t.id && j.URL == c.URL })
+	s.External = s.External.RemoveJobs(func(j external.CopyJob) bool { return j.Table == t.id && j.URL == c.URL })
 	if len(s.External.Jobs) == before && !c.IfExists {
 		return Result{}, fault.Errorf(fault.InvalidArgument, "table %q has no copy job for this URL", c.Table).
 			WithState(fault.UndefinedObject).
@@ -177,7 +178,7 @@ func (c *NoteCopyJob) apply(s *State) (Result, error) {
 }
 
 func listCopyJobs(s *State) []Object {
-	return describeEach(s.External.Jobs, func(j CopyJob) Object {
+	return describeEach(s.External.Jobs, func(j external.CopyJob) Object {
 		t, isLive := s.TableStore.tables.Get(j.Table)
 		if !isLive {
 			return Object{Name: j.URL, Value: j, IsInternal: true}
@@ -197,13 +198,13 @@ func listCopyJobs(s *State) []Object {
 
 // removeCopyJobsOf removes the jobs that a role has left on dropped tables.
 func removeCopyJobsOf(s *State, role string) {
-	s.External = s.External.RemoveJobs(func(j CopyJob) bool { return string(j.Role) == role })
+	s.External = s.External.RemoveJobs(func(j external.CopyJob) bool { return string(j.Role) == role })
 }
 
 // restoreCopyJobs suspends the jobs. Their load histories are restored with their tables.
-func restoreCopyJobs(r *restoration, all []decodedObject[CopyJob]) error {
+func restoreCopyJobs(r *restoration, all []decodedObject[external.CopyJob]) error {
 	if r.isSecondSite() {
-		r.External = r.External.RemoveJobs(func(CopyJob) bool { return true })
+		r.External = r.External.RemoveJobs(func(external.CopyJob) bool { return true })
 	}
 	for _, o := range all {
 		job := o.value

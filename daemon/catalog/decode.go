@@ -158,7 +158,7 @@ func (d *stateDecoder) addRecord(r stateRecord) error {
 		d.s.JobAttempts = d.s.JobAttempts.With(*r.Attempts)
 		return nil
 	case r.Txn != nil:
-		return d.s.Epochs.LoadOutcome(d.epoch, r.Txn.ID, r.Txn.commitOutcome)
+		return d.s.Epochs.LoadOutcome(d.epoch, r.Txn.ID, r.Txn.Outcome)
 	case r.Trust != nil, r.Join != nil, r.Token != nil, r.Certificate != nil:
 		return d.takeTrust(r)
 	case r.Object != nil:

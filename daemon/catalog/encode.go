@@ -11,10 +11,13 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog/attempts"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/epochs"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/internal/compat"
 	"github.com/zeebo/xxh3"
 )
@@ -59,8 +62,8 @@ type stateRecord struct {
 	Statement *statementRecord `json:"statement,omitempty"`
 	Outcomes  *outcomesRecord  `json:"outcomes,omitempty"`
 
-	Attempts *UnfinishedAttempts `json:"attempts,omitempty"`
-	Lease    *VersionLease       `json:"lease,omitempty"`
+	Attempts *attempts.UnfinishedAttempts `json:"attempts,omitempty"`
+	Lease    *VersionLease                `json:"lease,omitempty"`
 
 	Wanted *wantedRecord `json:"wanted,omitempty"`
 	Part   *partRecord   `json:"part,omitempty"`
@@ -85,9 +88,9 @@ type metaRecord struct {
 
 	RemovedNodes []string `json:"removed_nodes,omitempty"`
 
-	Backups  []BackupNote     `json:"backups,omitempty"`
-	Verified *wire.LastBackup `json:"verified,omitempty"`
-	Keys     Keys             `json:"keys,omitzero"`
+	Backups  []vaults.BackupNote `json:"backups,omitempty"`
+	Verified *wire.LastBackup    `json:"verified,omitempty"`
+	Keys     Keys                `json:"keys,omitzero"`
 
 	Restores     []Restore     `json:"restores,omitempty"`
 	FormerFeeds  []formerFeed  `json:"former_feeds,omitempty"`
@@ -117,7 +120,7 @@ type epochRecord struct {
 
 type txnRecord struct {
 	ID string `json:"id"`
-	commitOutcome
+	epochs.Outcome
 }
 
 type tableRecord struct {
@@ -297,7 +300,7 @@ func (e *stateEncoder) state(s *State) {
 	})
 	for epoch, node := range s.Epochs.All {
 		e.put(stateRecord{Epoch: &epochRecord{epoch, node}})
-		s.Epochs.EachOutcome(epoch, func(txn string, outcome commitOutcome) {
+		s.Epochs.EachOutcome(epoch, func(txn string, outcome epochs.Outcome) {
 			e.put(stateRecord{Txn: &txnRecord{txn, outcome}})
 		})
 	}

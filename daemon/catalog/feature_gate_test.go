@@ -10,6 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/formatlist"
@@ -42,7 +43,7 @@ func storedFormats(s *State, p protocols.Protocol) *formatlist.List {
 	for _, name := range slices.Sorted(maps.Keys(changeTypes)) {
 		typ := changeTypes[name]
 		if typ == reflect.TypeFor[NoteBackup]() { // the lists show it as the same type; a gate must name both
-			typ = reflect.TypeFor[BackupNote]()
+			typ = reflect.TypeFor[vaults.BackupNote]()
 		}
 		list.Add("command:"+name, typ)
 	}

@@ -176,10 +176,20 @@ func TestGoldenLogConstants(t *testing.T) {
 }
 
 // sharedConstantDirs are the packages whose constants are pinned as "catalog.name", so that they can move between them.
-var sharedConstantDirs = []string{".", "base", "protocols", "topology"}
+var sharedConstantDirs = []string{
+	".",
+	"base",
+	"protocols",
+	"topology",
+	"epochs",
+	"tasks",
+	"attempts",
+	"external",
+	"vaults",
+}
 
 // pinnedNames has the names under which renamed constants are pinned.
-var pinnedNames = map[string]string{"MaxKeyBytes": "maxKeyBytes"}
+var pinnedNames = map[string]string{"MaxKeyBytes": "maxKeyBytes", "TxnWindow": "txnWindow"}
 
 func packageConstants(dir, prefix string) (lines []string) {
 	for _, path := range kit.Must(filepath.Glob(filepath.Join(dir, "*.go"))) {

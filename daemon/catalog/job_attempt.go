@@ -3,18 +3,19 @@ package catalog
 import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/attempts"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 )
 
 func init() { register(&BeginAttempt{}, &EndAttempt{}, &ResumeJobs{}) }
 
 // hasJob reports whether a job can still have attempts. For a task, that ends with its run.
-func (s *State) hasJob(id JobID) bool {
+func (s *State) hasJob(id attempts.JobID) bool {
 	switch id.Kind {
-	case JobTask:
+	case attempts.JobTask:
 		t := s.Tasks.Named(id.Name)
 		return t != nil && t.IsRunning()
-	case JobCopy:
+	case attempts.JobCopy:
 		return s.External.HasJob(id.Number)
 	}
 
@@ -23,20 +24,20 @@ func (s *State) hasJob(id JobID) bool {
 	}
 	feed := s.TableStore.Companion(id.Table, wire.KindFeed)
 	switch id.Kind {
-	case JobFeed:
+	case attempts.JobFeed:
 		return feed != nil
-	case JobWebhook:
+	case attempts.JobWebhook:
 		return feed != nil && s.TableStore.Position(feed.ID, WebhookPrefix+id.Name).Value != ""
-	case JobBackfill:
+	case attempts.JobBackfill:
 		return s.TableStore.Companion(id.Table, wire.KindTopicLog) != nil
 	}
-	return id.Kind == JobRefresh
+	return id.Kind == attempts.JobRefresh
 }
 
 // BeginAttempt records an attempt before it starts, or suspends the job if it has too many unfinished attempts.
 type BeginAttempt struct {
-	Job   JobID `json:"job"`
-	Epoch Epoch `json:"epoch"`
+	Job   attempts.JobID `json:"job"`
+	Epoch Epoch          `json:"epoch"`
 
 	// Progress is any number that changes when the job commits some of its work.
 	Progress int64 `json:"progress,omitempty"`
@@ -57,9 +58,9 @@ func (c *BeginAttempt) apply(s *State) (Result, error) {
 // EndAttempt records that a process has outlived its attempt. Only a success also clears the attempts of other
 // processes, because a job may fail for a passing reason between any two crashes.
 type EndAttempt struct {
-	Job          JobID `json:"job,omitzero"` // zero: all jobs, because the process is shutting down
-	Epoch        Epoch `json:"epoch"`
-	HasSucceeded bool  `json:"has_succeeded,omitempty"`
+	Job          attempts.JobID `json:"job,omitzero"` // zero: all jobs, because the process is shutting down
+	Epoch        Epoch          `json:"epoch"`
+	HasSucceeded bool           `json:"has_succeeded,omitempty"`
 }
 
 func (*EndAttempt) kind() changeKind { return changeKind{"end_attempt", routine | onFullDisk} }

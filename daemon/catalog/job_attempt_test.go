@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+
+	"github.com/tarnlake/tarn/daemon/catalog/attempts"
 )
 
 func TestSuspension(t *testing.T) {
-	for attempts, isSuspended := range map[string]bool{
+	for outcomes, isSuspended := range map[string]bool{
 		"crash crash":                      false,
 		"crash crash crash":                true,
 		"crash fail crash fail crash":      true,
@@ -17,9 +19,9 @@ func TestSuspension(t *testing.T) {
 		"stop stop stop fail fail fail":    false,
 	} {
 		s := story(t)
-		begin := BeginAttempt{Job: JobID{Kind: JobRefresh, Table: s.Tables()[0].ID}}
+		begin := BeginAttempt{Job: attempts.JobID{Kind: attempts.JobRefresh, Table: s.Tables()[0].ID}}
 		apply := func(c Change) { s, _ = s.Apply(Command{Change: c}.ByNode(), s.Index()+1) }
-		for _, outcome := range strings.Fields(attempts) {
+		for _, outcome := range strings.Fields(outcomes) {
 			apply(&begin)
 			switch outcome {
 			case "fail", "succeed":
@@ -38,7 +40,7 @@ func TestSuspension(t *testing.T) {
 		}
 		apply(&begin)
 		if got := s.JobAttempts.Of(begin.Job); got.IsSuspended != isSuspended {
-			t.Errorf("after %q: got %+v; want suspended: %v", attempts, got, isSuspended)
+			t.Errorf("after %q: got %+v; want suspended: %v", outcomes, got, isSuspended)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func TestRecoveredState(t *testing.T) {
 		}
 	}
 	_, r := next.Apply(Command{Change: &OpenEpoch{Node: "a"}}, 6)
-	if r.Epoch <= 2+reservedEpochs {
+	if r.Epoch <= 2+1<<16 {
 		t.Errorf("the next epoch is %d; want one that the lost branch cannot have given out", r.Epoch)
 	}
 	again := next.Recovered("a", "y", time.Unix(200, 0), 0)

@@ -1,9 +1,14 @@
 package catalog
 
 import (
+	"github.com/tarnlake/tarn/daemon/catalog/attempts"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/epochs"
+	"github.com/tarnlake/tarn/daemon/catalog/external"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/tasks"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 )
 
 // This file forwards the names that have moved to the parts, until their callers are updated.
@@ -25,10 +30,20 @@ const MaxIDBytes = base.MaxIDBytes
 //go:fix inline
 type NewStripe = topology.NewStripe
 
+// CopyJob is external.CopyJob.
+//
+//go:fix inline
+type CopyJob = external.CopyJob
+
 // DiskFacts is topology.DiskFacts.
 //
 //go:fix inline
 type DiskFacts = topology.DiskFacts
+
+// Epochs is epochs.Epochs.
+//
+//go:fix inline
+type Epochs = epochs.Epochs
 
 // FeatureGate is protocols.FeatureGate.
 //
@@ -49,6 +64,61 @@ type GarbageShards = topology.GarbageShards
 //
 //go:fix inline
 type GarbageStripe = topology.GarbageStripe
+
+// MaxUnfinishedAttempts is attempts.MaxUnfinishedAttempts.
+//
+//go:fix inline
+const MaxUnfinishedAttempts = attempts.MaxUnfinishedAttempts
+
+// JobKind is attempts.JobKind.
+//
+//go:fix inline
+type JobKind = attempts.JobKind
+
+// JobID is attempts.JobID.
+//
+//go:fix inline
+type JobID = attempts.JobID
+
+// UnfinishedAttempts is attempts.UnfinishedAttempts.
+//
+//go:fix inline
+type UnfinishedAttempts = attempts.UnfinishedAttempts
+
+// JobAttempts is attempts.JobAttempts.
+//
+//go:fix inline
+type JobAttempts = attempts.JobAttempts
+
+// JobTask is attempts.JobTask.
+//
+//go:fix inline
+const JobTask = attempts.JobTask
+
+// JobRefresh is attempts.JobRefresh.
+//
+//go:fix inline
+const JobRefresh = attempts.JobRefresh
+
+// JobCopy is attempts.JobCopy.
+//
+//go:fix inline
+const JobCopy = attempts.JobCopy
+
+// JobBackfill is attempts.JobBackfill.
+//
+//go:fix inline
+const JobBackfill = attempts.JobBackfill
+
+// JobFeed is attempts.JobFeed.
+//
+//go:fix inline
+const JobFeed = attempts.JobFeed
+
+// JobWebhook is attempts.JobWebhook.
+//
+//go:fix inline
+const JobWebhook = attempts.JobWebhook
 
 // ShardFile is topology.ShardFile.
 //
@@ -182,10 +252,37 @@ const LogFull = topology.LogFull
 //go:fix inline
 const Diverged = topology.Diverged
 
+// External is external.External.
+//
+//go:fix inline
+type External = external.External
+
 // ShardAt is topology.ShardAt.
 //
 //go:fix inline
 type ShardAt = topology.ShardAt
+
+// Task is tasks.Task.
+//
+//go:fix inline
+type Task = tasks.Task
+
+// TaskRun is tasks.TaskRun.
+//
+//go:fix inline
+type TaskRun = tasks.TaskRun
+
+// Tasks is tasks.Tasks.
+//
+//go:fix inline
+type Tasks = tasks.Tasks
+
+// NoTaskError is tasks.NoTaskError.
+//
+//go:fix inline
+func NoTaskError(name string) error {
+	return tasks.NoTaskError(name)
+}
 
 // Topology is topology.Topology.
 //
@@ -310,3 +407,13 @@ func NewSegmentID(epoch base.Epoch, n uint32) base.SegmentID {
 func ParseSegmentID(s string) (base.SegmentID, error) {
 	return base.ParseSegmentID(s)
 }
+
+// Vaults is vaults.Vaults.
+//
+//go:fix inline
+type Vaults = vaults.Vaults
+
+// Vault is vaults.Vault.
+//
+//go:fix inline
+type Vault = vaults.Vault

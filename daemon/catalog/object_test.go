@@ -12,9 +12,11 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog/external"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/subjects"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -24,8 +26,8 @@ var stateParts = map[string]any{
 	"TableStore": TableStore{},
 	"tableState": tableState{},
 	"Namespace":  Namespace{},
-	"Vaults":     Vaults{},
-	"External":   External{},
+	"Vaults":     vaults.Vaults{},
+	"External":   external.External{},
 	"Rights":     rights.State{},
 	"trust":      auth.State{},
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/external"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
@@ -137,7 +138,7 @@ func (c *MovePosition) applyTo(s *State, t *tableState) error {
 		return nil
 	}
 
-	loadsTable := func(j CopyJob) bool { return j.Table == t.id }
+	loadsTable := func(j external.CopyJob) bool { return j.Table == t.id }
 	if c.Name == FilesPosition && slices.ContainsFunc(s.External.Jobs, loadsTable) {
 		return fault.Errorf(fault.InvalidArgument, "a copy job of table %q needs its load history", t.name).
 			WithState(fault.DependentObjects).

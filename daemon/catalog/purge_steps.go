@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 )
 
 func init() { register(&NotePurge{}) }
@@ -90,14 +91,14 @@ func addPurgeSteps(s *State, p *Purge) {
 
 // PurgedVaults returns the registered vaults, and the other locations to which the cluster has written backups. A
 // second site has none, because its vaults belong to the primary cluster.
-func PurgedVaults(s *State) (all []Vault) {
+func PurgedVaults(s *State) (all []vaults.Vault) {
 	if s.follow != nil {
 		return nil
 	}
 	all = s.Vaults.All()
 	for _, last := range s.Vaults.LastBackups() {
-		if !slices.ContainsFunc(all, func(v Vault) bool { return v.ID == last.Vault }) {
-			all = append(all, Vault{Place: last.Place, ID: last.Vault})
+		if !slices.ContainsFunc(all, func(v vaults.Vault) bool { return v.ID == last.Vault }) {
+			all = append(all, vaults.Vault{Place: last.Place, ID: last.Vault})
 		}
 	}
 	return all
@@ -300,7 +301,7 @@ func purgeObstacle(s *State, p *Purge, step Step) string {
 		}
 		node = d.Node
 	case BackupsStep, VolumesStep:
-		if !slices.ContainsFunc(PurgedVaults(s), func(v Vault) bool { return v.ID == step.ID }) {
+		if !slices.ContainsFunc(PurgedVaults(s), func(v vaults.Vault) bool { return v.ID == step.ID }) {
 			return "the vault was removed: wipe or destroy it"
 		}
 		return p.Problem(BackupsStep, step.ID)
@@ -319,23 +320,23 @@ func purgeObstacle(s *State, p *Purge, step Step) string {
 
 // archiveStep describes the archived segments that have yet to be searched.
 func archiveStep(s *State, p *Purge) wire.PurgeStep {
-	var vaults []string
+	var names []string
 	for _, id := range p.Archived {
 		if seg, _, ok := s.TableStore.SegmentOf(id); ok {
-			vaults = append(vaults, seg.Archived.Vaults...)
+			names = append(names, seg.Archived.Vaults...)
 		}
 	}
-	slices.Sort(vaults)
+	slices.Sort(names)
 	step := wire.PurgeStep{Place: fault.Count(len(p.Archived), "archived segment")}
-	isUsable := func(v Vault) bool {
-		return slices.Contains(vaults, v.Name) && p.Problem(BackupsStep, v.ID) == ""
+	isUsable := func(v vaults.Vault) bool {
+		return slices.Contains(names, v.Name) && p.Problem(BackupsStep, v.ID) == ""
 	}
 	switch {
 	case s.follow != nil:
 		step.Problem = "a second site cannot rewrite archived rows; " +
 			"the purge waits until their old versions or dropped tables expire"
 	case !slices.ContainsFunc(PurgedVaults(s), isUsable):
-		step.Problem = "waits for vault " + strings.Join(slices.Compact(vaults), " or ")
+		step.Problem = "waits for vault " + strings.Join(slices.Compact(names), " or ")
 	}
 	return step
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/internal/span"
 )
 
@@ -61,7 +62,7 @@ func (c *SetSchedule) apply(s *State) (_ Result, err error) {
 	if err := base.CheckText("vault", c.Vault, base.MaxKeyBytes); err != nil {
 		return Result{}, err
 	}
-	if err := CheckSchedule(wire.Schedule(*c)); err != nil {
+	if err := vaults.CheckSchedule(wire.Schedule(*c)); err != nil {
 		return Result{}, err
 	}
 	if c.Follow && s.follow == nil {
@@ -164,7 +165,7 @@ func restoreSchedules(r *restoration, all []decodedObject[savedSchedule]) error 
 		if schedule.Follow {
 			continue
 		}
-		if err := CheckSchedule(schedule); err != nil {
+		if err := vaults.CheckSchedule(schedule); err != nil {
 			return err
 		}
 		if o.value.VaultID != "" {

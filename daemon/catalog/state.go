@@ -9,13 +9,18 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog/attempts"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/epochs"
+	"github.com/tarnlake/tarn/daemon/catalog/external"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/subjects"
+	"github.com/tarnlake/tarn/daemon/catalog/tasks"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 )
 
 // State is everything that the cluster has agreed on at one index of the Raft log. It is immutable: Apply returns a new
@@ -27,15 +32,15 @@ type State struct {
 	Topology   topology.Topology
 	TableStore TableStore
 	Namespace  Namespace
-	Vaults     Vaults
-	External   External
-	Tasks      Tasks
-	Epochs     Epochs
+	Vaults     vaults.Vaults
+	External   external.External
+	Tasks      tasks.Tasks
+	Epochs     epochs.Epochs
 	Keys       Keys
 	Rights     *rights.State   // never nil
 	Registry   *subjects.State // the schema registry; never nil
 
-	JobAttempts JobAttempts
+	JobAttempts attempts.JobAttempts
 	Leases      VersionLeases
 
 	RestoredReceipts []wire.PurgeReceipt // of the purges of other clusters, oldest first
@@ -81,9 +86,9 @@ func NewState() *State {
 		Topology:   topology.New(),
 		TableStore: newTableStore(),
 		Namespace:  newNamespace(),
-		Vaults:     newVaults(),
+		Vaults:     vaults.New(),
 		sequences:  collections.NewMap[string, *Sequence](),
-		Epochs:     newEpochs(),
+		Epochs:     epochs.New(),
 		Rights:     &rights.State{},
 		Registry:   &subjects.State{},
 		audit:      audit.NewLog(),

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 
@@ -87,7 +88,7 @@ func (t *tableState) policyIn(older *schema.Schema) string {
 }
 
 // checkArchivePolicy rejects a storage policy that archives to too few vaults, or a table with a primary key.
-func (t *tableState) checkArchivePolicy(vs *Vaults) error {
+func (t *tableState) checkArchivePolicy(vs *vaults.Vaults) error {
 	by := tablekind.ParsePolicy(t.options.StoragePolicy)
 	if by == nil || by.Vaults == nil {
 		return nil

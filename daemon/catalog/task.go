@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tasks"
 )
 
 func init() {
@@ -21,7 +22,7 @@ func init() {
 		Dump:        DumpWarns,
 		fields:      []string{"State.Tasks"},
 		list:        func(s *State) []Object { return describeEach(s.Tasks, describeTask) },
-		snapshot:    storeSlice(func(s *State) *Tasks { return &s.Tasks }),
+		snapshot:    storeSlice(func(s *State) *tasks.Tasks { return &s.Tasks }),
 		inSchema:    tasksInSchema,
 		drop:        dropTasks,
 		restore:     restoreIn(afterTables, restoreTasks),
@@ -43,7 +44,7 @@ func (c *CreateTask) apply(s *State) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if err := CheckDefinition(c.Task); err != nil {
+	if err := tasks.CheckDefinition(c.Task); err != nil {
 		return Result{}, err
 	}
 	if err := s.CheckCreates(s.caller(), c.Name); err != nil {
@@ -88,9 +89,9 @@ func (c *AlterTask) apply(s *State) (r Result, err error) {
 
 // StartTask records the start of a run, unless the task has changed or another node has started the run.
 type StartTask struct {
-	Name string  `json:"name"`
-	ID   uint64  `json:"id"`
-	Run  TaskRun `json:"run"`
+	Name string        `json:"name"`
+	ID   uint64        `json:"id"`
+	Run  tasks.TaskRun `json:"run"`
 }
 
 func (*StartTask) kind() changeKind { return changeKind{"start_task", routine | onFullDisk} }
@@ -104,8 +105,8 @@ func (c *StartTask) apply(s *State) (_ Result, err error) {
 
 // FinishTask records the outcome of a run. The statement must be committed or fenced.
 type FinishTask struct {
-	Name string  `json:"name"`
-	Run  TaskRun `json:"run"`
+	Name string        `json:"name"`
+	Run  tasks.TaskRun `json:"run"`
 }
 
 func (*FinishTask) kind() changeKind { return changeKind{"finish_task", routine | onFullDisk} }
@@ -117,7 +118,7 @@ func (c *FinishTask) apply(s *State) (r Result, _ error) {
 	return r, nil
 }
 
-func restoreTasks(r *restoration, all []decodedObject[Task]) error {
+func restoreTasks(r *restoration, all []decodedObject[tasks.Task]) error {
 	if r.isSecondSite() {
 		r.Tasks = nil
 	}
@@ -140,7 +141,7 @@ func resumeTask(s *State, c *ResumeRestored) error {
 	return nil
 }
 
-func describeTask(t *Task) Object {
+func describeTask(t *tasks.Task) Object {
 	return Object{
 		Name:         t.Name,
 		Owner:        t.Owner,
@@ -154,7 +155,7 @@ func describeTask(t *Task) Object {
 }
 
 func tasksInSchema(s *State, schema string) []Object {
-	inside := Tasks(base.Omit(s.Tasks, func(t *Task) bool { return rights.SchemaOf(t.Name) != schema }))
+	inside := tasks.Tasks(base.Omit(s.Tasks, func(t *tasks.Task) bool { return rights.SchemaOf(t.Name) != schema }))
 	return describeEach(inside.InDependencyOrder(), describeTask)
 }
 

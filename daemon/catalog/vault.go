@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 )
 
 func init() {
@@ -21,7 +22,7 @@ func init() {
 		Dump:          DumpIgnores,
 		fields:        []string{"Vaults.byName"},
 		list:          func(s *State) []Object { return describeEach(s.Vaults.WithRemoved(), describeVault) },
-		snapshot:      storeEach(func(s *State) []Vault { return s.Vaults.WithRemoved() }, takeVault),
+		snapshot:      storeEach(func(s *State) []vaults.Vault { return s.Vaults.WithRemoved() }, takeVault),
 		removeSecrets: func(s *State) { s.Vaults = s.Vaults.WithoutKeys() },
 		restore:       restoreIn(beforeTables, restoreVaults),
 		staysDropped:  true,
@@ -47,7 +48,7 @@ func (c *NoteLostFiles) apply(s *State) (_ Result, err error) {
 }
 
 // AddVault adds a vault, or records the new location or key of a known vault.
-type AddVault Vault
+type AddVault vaults.Vault
 
 func (*AddVault) kind() changeKind { return changeKind{"add_vault", onFollower} }
 
@@ -56,7 +57,7 @@ func (c *AddVault) audit(*State, Result) audit.Entry {
 }
 
 func (c *AddVault) apply(s *State) (_ Result, err error) {
-	s.Vaults, err = s.Vaults.Add(Vault(*c), s.TableStore.refersTo, s.time)
+	s.Vaults, err = s.Vaults.Add(vaults.Vault(*c), s.TableStore.refersTo, s.time)
 	return Result{}, err
 }
 
@@ -136,7 +137,7 @@ func (ts *TableStore) refersTo(vault string) (name string) {
 }
 
 // checkRowsIn rejects the removal of a vault with rows of a table, unless enough other vaults have them.
-func (t *tableState) checkRowsIn(vs *Vaults, vault string) error {
+func (t *tableState) checkRowsIn(vs *vaults.Vaults, vault string) error {
 	for seg := range t.all.inVaults() {
 		if !seg.IsArchived() || !slices.Contains(seg.Archived.Vaults, vault) {
 			continue
@@ -175,7 +176,7 @@ func (ts *TableStore) forgetVault(vault string) {
 	}
 }
 
-func describeVault(v Vault) Object {
+func describeVault(v vaults.Vault) Object {
 	o := Object{Name: v.Name, Detail: "id " + v.ID, IsInternal: v.Removed, secret: v.Key}
 	if v.Key != "" {
 		o.Detail += ", with its key"
@@ -204,4 +205,4 @@ func describeVault(v Vault) Object {
 	return o
 }
 
-func takeVault(s *State, v Vault) error { return s.Vaults.LoadVault(v) }
+func takeVault(s *State, v vaults.Vault) error { return s.Vaults.LoadVault(v) }

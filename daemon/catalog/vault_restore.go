@@ -5,11 +5,12 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 )
 
 // restoreVaults registers vaults, which still belong to the backed-up cluster. A conflict with a known vault is only an
 // error if a table needs the vault.
-func restoreVaults(r *restoration, all []decodedObject[Vault]) error {
+func restoreVaults(r *restoration, all []decodedObject[vaults.Vault]) error {
 	r.removeFormerVaults() // other vaults may have their names or ids now
 	for _, o := range all {
 		v := o.value
@@ -25,7 +26,7 @@ func restoreVaults(r *restoration, all []decodedObject[Vault]) error {
 }
 
 // restoreVault changes nothing if it fails.
-func restoreVault(r *restoration, v Vault) error {
+func restoreVault(r *restoration, v vaults.Vault) error {
 	if name := r.Vaults.NameOfID(v.ID); name != "" && name != v.Name {
 		return fault.Errorf(fault.Conflict, "the backup refers to vault %q, which has the name %q in this cluster",
 			v.Name, name).
@@ -47,7 +48,7 @@ func restoreVault(r *restoration, v Vault) error {
 }
 
 // registerVault adds or moves a vault.
-func (r *restoration) registerVault(v Vault) error {
+func (r *restoration) registerVault(v vaults.Vault) error {
 	if err := r.applyNested((*AddVault)(&v)); err != nil {
 		return err
 	}
@@ -64,7 +65,7 @@ func (r *restoration) registerVault(v Vault) error {
 
 // followsPrimary reports whether a second site moves and removes a vault when its primary does. It keeps the vault from
 // which it reads the backups.
-func (r *restoration) followsPrimary(v Vault) bool {
+func (r *restoration) followsPrimary(v vaults.Vault) bool {
 	return r.isSecondSite() && r.follow.Copied.Vaults[v.Name] == v.Place && v.Name != r.follow.Vault
 }
 
@@ -74,7 +75,7 @@ func (r *restoration) removeFormerVaults() {
 	saved := r.Inventory.ofKind(vaultObject)
 	for _, v := range r.Vaults.All() {
 		isInBackup := slices.ContainsFunc(saved, func(o SavedObject) bool {
-			other, err := decodeSaved[Vault](o)
+			other, err := decodeSaved[vaults.Vault](o)
 			return err == nil && other.value.Name == v.Name && other.value.ID == v.ID
 		})
 		if isInBackup || !r.followsPrimary(v) || r.TableStore.refersTo(v.Name) != "" {
@@ -86,7 +87,7 @@ func (r *restoration) removeFormerVaults() {
 	}
 }
 
-func vaultSetting(v Vault) string {
+func vaultSetting(v vaults.Vault) string {
 	text := fmt.Sprintf("vault %+q at %+q", v.Name, v.Place)
 	if v.Encrypted {
 		text += ", encrypted"
@@ -97,7 +98,7 @@ func vaultSetting(v Vault) string {
 	return text
 }
 
-func adviseVault(m *missingObject, v Vault) {
+func adviseVault(m *missingObject, v vaults.Vault) {
 	arguments := []string{v.Name, v.Place}
 	if v.Durable {
 		arguments = append(arguments, "--durable")

@@ -1,4 +1,4 @@
-package catalog
+package vaults
 
 import (
 	"fmt"
@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 )
 
-// The methods named Load decode a Raft snapshot. They change a result of newVaults in place, before readers see it.
+// The methods named Load decode a Raft snapshot. They change a result of New in place, before readers see it.
 
 // LoadVault adds a result of WithRemoved.
 func (vs *Vaults) LoadVault(v Vault) error {

@@ -1,4 +1,4 @@
-package catalog
+package vaults
 
 import (
 	"slices"
@@ -16,20 +16,20 @@ import (
 // Vaults has the backup and archive targets, and the progress of copies to them and restores from them.
 type Vaults struct {
 	byName collections.Map[string, Vault]
-	copies filemap.Map[[]string]                 // vaults with a copy of a segment that is still on disks
-	wanted collections.Map[SegmentID, time.Time] // archived segments to restore, and until when
+	copies filemap.Map[[]string]                      // vaults with a copy of a segment that is still on disks
+	wanted collections.Map[base.SegmentID, time.Time] // archived segments to restore, and until when
 
 	backups   []BackupNote         // oldest first
 	schedules []wire.ScheduleState // oldest first
 	verified  *wire.LastBackup     // nil: none
 }
 
-// newVaults returns the state of a cluster without vaults.
-func newVaults() Vaults {
+// New returns the state of a cluster without vaults.
+func New() Vaults {
 	return Vaults{
 		byName: collections.NewMap[string, Vault](),
 		copies: filemap.New(func(names *[]string, c *manifest.Codec) { c.Strings(names) }),
-		wanted: collections.NewMap[SegmentID, time.Time](),
+		wanted: collections.NewMap[base.SegmentID, time.Time](),
 	}
 }
 

@@ -1,4 +1,4 @@
-package catalog
+package external
 
 import (
 	"slices"
@@ -12,7 +12,7 @@ import (
 // CopyJob repeats a COPY … FROM. A table has at most one for each URL. The job of a dropped table is idle.
 type CopyJob struct {
 	ID      uint64            `json:"id,omitempty"` // see External.NextJobID
-	Table   TableID           `json:"table"`
+	Table   base.TableID      `json:"table"`
 	URL     string            `json:"url"`
 	Options map[string]string `json:"options,omitempty"`
 	Every   time.Duration     `json:"every"`
@@ -88,7 +88,7 @@ func (e External) NoteRun(id uint64, problem, badObjects string, now time.Time) 
 }
 
 // ResumeJob ends the suspension of a restored copy job.
-func (e External) ResumeJob(table TableID, url string) External {
+func (e External) ResumeJob(table base.TableID, url string) External {
 	e.Jobs = slices.Clone(e.Jobs)
 	for i, j := range e.Jobs {
 		if j.Table == table && j.URL == url {

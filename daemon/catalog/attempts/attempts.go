@@ -1,8 +1,10 @@
-package catalog
+package attempts
 
 import (
 	"fmt"
 	"slices"
+
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 // MaxUnfinishedAttempts is the number of attempts that may end with their node before a user's job is suspended.
@@ -23,10 +25,10 @@ const (
 
 // JobID identifies a user's job. It does not change when a table is renamed.
 type JobID struct {
-	Kind   JobKind `json:"kind"`
-	Table  TableID `json:"table,omitempty"`  // never a companion; 0 for a task
-	Number uint64  `json:"number,omitempty"` // of a copy job
-	Name   string  `json:"name,omitempty"`   // of a task or webhook
+	Kind   JobKind      `json:"kind"`
+	Table  base.TableID `json:"table,omitempty"`  // never a companion; 0 for a task
+	Number uint64       `json:"number,omitempty"` // of a copy job
+	Name   string       `json:"name,omitempty"`   // of a task or webhook
 }
 
 // Label names the job among those of its table, such as "copy job 7".
@@ -43,10 +45,10 @@ func (id JobID) Label() string {
 // UnfinishedAttempts are the attempts of a job that have begun since its last progress, and have not reported their
 // end. Each is still running, or has ended with its node. See docs/internals/cluster.md#containing-faults.
 type UnfinishedAttempts struct {
-	Job         JobID   `json:"job"`
-	Progress    int64   `json:"progress,omitempty"` // see BeginAttempt
-	Epochs      []Epoch `json:"epochs"`             // of the processes that made the attempts
-	IsSuspended bool    `json:"is_suspended,omitempty"`
+	Job         JobID        `json:"job"`
+	Progress    int64        `json:"progress,omitempty"` // see BeginAttempt
+	Epochs      []base.Epoch `json:"epochs"`             // of the processes that made the attempts
+	IsSuspended bool         `json:"is_suspended,omitempty"`
 }
 
 // JobAttempts has the jobs with unfinished attempts. The slice is shared, so it is replaced instead of changed.
@@ -96,7 +98,7 @@ func (all JobAttempts) ForgetDropped(exists func(JobID) bool) JobAttempts {
 
 // Begin records an attempt of a process, or suspends the job if it has too many unfinished attempts. progress is any
 // number that changes when the job commits some of its work. It forgets the jobs that no longer exist.
-func (all JobAttempts) Begin(job JobID, process Epoch, progress int64, exists func(JobID) bool) JobAttempts {
+func (all JobAttempts) Begin(job JobID, process base.Epoch, progress int64, exists func(JobID) bool) JobAttempts {
 	all = all.without(func(a UnfinishedAttempts) bool { return !exists(a.Job) })
 
 	a := all.Of(job)
@@ -104,7 +106,7 @@ func (all JobAttempts) Begin(job JobID, process Epoch, progress int64, exists fu
 	case a.IsSuspended:
 	case a.Progress != progress:
 		a.Progress = progress
-		a.Epochs = []Epoch{process}
+		a.Epochs = []base.Epoch{process}
 	case slices.Contains(a.Epochs, process): // the process has outlived its last attempt
 	case len(a.Epochs) >= MaxUnfinishedAttempts:
 		a.IsSuspended = true
@@ -116,7 +118,7 @@ func (all JobAttempts) Begin(job JobID, process Epoch, progress int64, exists fu
 
 // End records that a process has outlived its attempt of a job, or of all jobs if job is zero. A success also clears
 // the attempts of other processes.
-func (all JobAttempts) End(job JobID, process Epoch, hasSucceeded bool) (left JobAttempts) {
+func (all JobAttempts) End(job JobID, process base.Epoch, hasSucceeded bool) (left JobAttempts) {
 	for _, a := range all {
 		isNamed := job == a.Job || job == JobID{}
 		if isNamed && hasSucceeded {
@@ -134,7 +136,7 @@ func (all JobAttempts) End(job JobID, process Epoch, hasSucceeded bool) (left Jo
 }
 
 // Resume gives the suspended jobs of a table new attempts, and reports whether it has any.
-func (all JobAttempts) Resume(table TableID) (_ JobAttempts, hasAny bool) {
+func (all JobAttempts) Resume(table base.TableID) (_ JobAttempts, hasAny bool) {
 	left := all.without(func(a UnfinishedAttempts) bool { return a.IsSuspended && a.Job.Table == table })
 	return left, len(left) < len(all)
 }

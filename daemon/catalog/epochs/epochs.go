@@ -1,4 +1,4 @@
-package catalog
+package epochs
 
 import (
 	"errors"
@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
@@ -13,16 +14,16 @@ import (
 // Epochs tracks each node's open epoch: its current incarnation, from start to stop. Only files of an open epoch can be
 // committed.
 type Epochs struct {
-	last Epoch
-	open collections.Map[Epoch, *epochState]
+	last base.Epoch
+	open collections.Map[base.Epoch, *epochState]
 }
 
-// newEpochs returns the state before the first epoch.
-func newEpochs() Epochs { return Epochs{open: collections.NewMap[Epoch, *epochState]()} }
+// New returns the state before the first epoch.
+func New() Epochs { return Epochs{open: collections.NewMap[base.Epoch, *epochState]()} }
 
 const (
-	// txnWindow is the number of commits that an epoch remembers. Older commits are recognized by their segments.
-	txnWindow = 65536
+	// TxnWindow is the number of commits that an epoch remembers. Older commits are recognized by their segments.
+	TxnWindow = 65536
 
 	// reservedEpochs is the number of epochs that a recovery skips, because the lost catalog may have used them.
 	reservedEpochs = 1 << 16
@@ -31,20 +32,20 @@ const (
 // epochState is a node's current incarnation, with the results of its recent commits, for recognizing retries.
 type epochState struct {
 	node string
-	txns collections.Window[commitOutcome] // its newest commits, by transaction id
+	txns collections.Window[Outcome] // its newest commits, by transaction id
 }
 
-// commitOutcome is the result of a commit, in case the node retries it. Its JSON is part of the disk format.
-type commitOutcome struct {
-	Index   uint64  `json:"index"`
-	Table   TableID `json:"table"`
-	Version Version `json:"version"`
+// Outcome is the result of a commit, in case the node retries it. Its JSON is part of the disk format.
+type Outcome struct {
+	Index   uint64       `json:"index"`
+	Table   base.TableID `json:"table"`
+	Version base.Version `json:"version"`
 }
 
 // Of returns the number of a node's current incarnation (its open epoch), or 0.
-func (es *Epochs) Of(node string) Epoch {
-	var open Epoch
-	es.open.Scan(func(e Epoch, o *epochState) bool {
+func (es *Epochs) Of(node string) base.Epoch {
+	var open base.Epoch
+	es.open.Scan(func(e base.Epoch, o *epochState) bool {
 		if o.node == node {
 			open = e
 		}
@@ -60,7 +61,7 @@ func (es Epochs) Open(node string) (Epochs, error) {
 	}
 	es = es.Close(node)
 	es.last++
-	collections.Edit(&es.open).Set(es.last, &epochState{node, collections.NewWindow[commitOutcome]()})
+	collections.Edit(&es.open).Set(es.last, &epochState{node, collections.NewWindow[Outcome]()})
 	return es, nil
 }
 
@@ -74,20 +75,20 @@ func (es Epochs) Close(node string) Epochs {
 
 // Recovered closes all epochs after a catalog recovery, and skips those that the lost catalog may have opened. seen is
 // the newest epoch of a file on any disk, or 0. The epochs from firstInDoubt to Last may have lost commits.
-func (es Epochs) Recovered(seen Epoch) (next Epochs, firstInDoubt Epoch) {
+func (es Epochs) Recovered(seen base.Epoch) (next Epochs, firstInDoubt base.Epoch) {
 	firstInDoubt = es.last + 1
 	if es.open.Len() > 0 {
 		firstInDoubt = min(firstInDoubt, es.open.Min())
 	}
 
 	last := max(es.last, seen)
-	next = newEpochs()
+	next = New()
 	next.last = last + min(reservedEpochs, math.MaxUint32-last)
 	return next, firstInDoubt
 }
 
 // Remember records the outcome of a commit, for a retry. It ignores a closed epoch.
-func (es Epochs) Remember(e Epoch, txn string, outcome commitOutcome) Epochs {
+func (es Epochs) Remember(e base.Epoch, txn string, outcome Outcome) Epochs {
 	old, isOpen := es.open.Get(e)
 	if !isOpen {
 		return es
@@ -95,57 +96,57 @@ func (es Epochs) Remember(e Epoch, txn string, outcome commitOutcome) Epochs {
 
 	next := *old
 	collections.Edit(&next.txns).Put(txn, outcome)
-	next.txns.Trim(tuning.Window(txnWindow), func(commitOutcome) bool { return false })
+	next.txns.Trim(tuning.Window(TxnWindow), func(Outcome) bool { return false })
 	collections.Edit(&es.open).Set(e, &next)
 	return es
 }
 
 // Outcome returns the outcome of a recent commit of an open epoch.
-func (es *Epochs) Outcome(e Epoch, txn string) (_ commitOutcome, isKnown bool) {
+func (es *Epochs) Outcome(e base.Epoch, txn string) (_ Outcome, isKnown bool) {
 	if open, ok := es.open.Get(e); ok {
 		return open.txns.Get(txn)
 	}
-	return commitOutcome{}, false
+	return Outcome{}, false
 }
 
 // Last returns the highest epoch (node incarnation number) that the catalog has assigned, or 0.
-func (es *Epochs) Last() Epoch { return es.last }
+func (es *Epochs) Last() base.Epoch { return es.last }
 
 // Misses reports whether the node incarnation (epoch) e began after this catalog state, which is then an outdated copy.
 // Much higher epochs belong to an abandoned recovery and do not count.
-func (es *Epochs) Misses(e Epoch) bool { return e > es.last && e-es.last < reservedEpochs/2 }
+func (es *Epochs) Misses(e base.Epoch) bool { return e > es.last && e-es.last < reservedEpochs/2 }
 
 // IsOpen reports whether files of an epoch can still be committed.
-func (es *Epochs) IsOpen(e Epoch) bool { return es.open.Contains(e) }
+func (es *Epochs) IsOpen(e base.Epoch) bool { return es.open.Contains(e) }
 
 // All yields the open epochs in ascending order, with their nodes.
-func (es *Epochs) All(yield func(e Epoch, node string) bool) {
-	es.open.Scan(func(e Epoch, open *epochState) bool { return yield(e, open.node) })
+func (es *Epochs) All(yield func(e base.Epoch, node string) bool) {
+	es.open.Scan(func(e base.Epoch, open *epochState) bool { return yield(e, open.node) })
 }
 
 // EachOutcome calls f for the remembered commits of an open epoch, oldest first.
-func (es *Epochs) EachOutcome(e Epoch, f func(txn string, outcome commitOutcome)) {
+func (es *Epochs) EachOutcome(e base.Epoch, f func(txn string, outcome Outcome)) {
 	if open, ok := es.open.Get(e); ok {
 		open.txns.Each(f)
 	}
 }
 
 // LoadLast sets the result of Last. Like the other methods named Load, it decodes a Raft snapshot, and changes a result
-// of newEpochs in place, before readers see it.
-func (es *Epochs) LoadLast(last Epoch) { es.last = last }
+// of New in place, before readers see it.
+func (es *Epochs) LoadLast(last base.Epoch) { es.last = last }
 
 // LoadEpoch adds an open epoch, after LoadLast.
-func (es *Epochs) LoadEpoch(e Epoch, node string) error {
+func (es *Epochs) LoadEpoch(e base.Epoch, node string) error {
 	isAssigned := e != 0 && e <= es.last
 	if es.open.Contains(e) || !isAssigned || node == "" {
 		return fmt.Errorf("epoch %d of node %q is invalid or a duplicate", e, node)
 	}
-	es.open.Set(e, &epochState{node, collections.NewWindow[commitOutcome]()})
+	es.open.Set(e, &epochState{node, collections.NewWindow[Outcome]()})
 	return nil
 }
 
 // LoadOutcome adds the next commit of an epoch, after LoadEpoch.
-func (es *Epochs) LoadOutcome(e Epoch, txn string, outcome commitOutcome) error {
+func (es *Epochs) LoadOutcome(e base.Epoch, txn string, outcome Outcome) error {
 	open, ok := es.open.Get(e)
 	if !ok {
 		return errors.New("there is no epoch record before a txn record")
