@@ -50,7 +50,8 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 		}
 	}
 
-	v, isView := s.Namespace.views.Get(a.Name)
+	var err error
+	v, isView := s.Namespace.View(a.Name)
 	switch {
 	case countAlterations(a) != 1:
 		return Result{}, fault.Errorf(fault.InvalidArgument, "ALTER of table %q has %d changes; want 1",
@@ -58,11 +59,14 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 	case isView && a.RenameTo != "":
 		renamed := *v
 		renamed.Rules = rights.Redefined(s.caller(), v.Rules)
-		return s.Namespace.renameView(&renamed, a.RenameTo)
+		s.Namespace, err = s.Namespace.RenameView(&renamed, a.RenameTo)
+		return Result{}, err
 	case isView && a.Comment != nil:
-		return s.Namespace.commentView(v, *a.Comment)
+		s.Namespace = s.Namespace.CommentView(v, *a.Comment)
+		return Result{}, nil
 	case isView && a.Column.IsComment() && a.Column.Comment != nil:
-		return s.Namespace.commentViewColumn(v, a.Column.Name, *a.Column.Comment)
+		s.Namespace, err = s.Namespace.CommentViewColumn(v, a.Column.Name, *a.Column.Comment)
+		return Result{}, err
 	}
 
 	old, err := s.tableNamed(a.Name)
@@ -75,7 +79,7 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 	t := *old
 	detail := ""
 	if a.RenameTo != "" {
-		detail, err = s.Namespace.renameTable(&t, a.RenameTo)
+		detail, err = s.renameTable(&t, a.RenameTo)
 		s.renameTakenIndexes(&t)
 	} else {
 		detail, err = s.alterDefinition(&t, a)
@@ -466,4 +470,16 @@ func (t *tableState) columnIndex(s *schema.Schema, name string) (int, error) {
 		return 0, noColumn(s, fmt.Sprintf("table %q", t.name), name)
 	}
 	return i, nil
+}
+
+// renameTable gives t, a copy of a table, another name. It returns a description for the table's history.
+func (s *State) renameTable(t *tableState, to string) (string, error) {
+	if err := s.Namespace.CheckNew(to); err != nil {
+		return "", err
+	}
+	s.Namespace = s.Namespace.WithoutTable(t.name).WithTable(to, t.id)
+
+	detail := fmt.Sprintf("rename table %s to %s", t.name, to)
+	t.name = to
+	return detail, t.alterKind()
 }

@@ -18,7 +18,7 @@ func (s *State) AuditLog() audit.Log { return s.audit }
 
 // RestoredAuditLogs returns the names of the tables with the audit logs of other clusters.
 func RestoredAuditLogs(s *State) (names []string) {
-	for name := range s.Namespace.tables.From(wire.RestoredAuditTable("")) {
+	for name := range s.Namespace.TablesFrom(wire.RestoredAuditTable("")) {
 		if !wire.IsRestoredAudit(name) {
 			break
 		}

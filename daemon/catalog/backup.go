@@ -9,7 +9,6 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 )
 
@@ -131,21 +130,21 @@ func (c *ApplyBackup) admit(s *State) error {
 func (c *ApplyBackup) freeNames(s *State) {
 	for _, id := range c.Tables {
 		if t, ok := s.TableStore.tables.Get(id); ok && t.name != s.TableStore.Staged(id).Name {
-			collections.Edit(&s.Namespace.tables).Delete(t.name)
+			s.Namespace = s.Namespace.WithoutTable(t.name)
 		}
 	}
 
 	for _, q := range s.Sequences() {
-		s.freeSequenceName(q)
+		s.Namespace = s.Namespace.WithoutSequence(q.Name, q.ID)
 	}
 
 	kept := map[string]bool{}
 	for _, v := range c.Views {
 		kept[v.Name] = true
 	}
-	for _, name := range s.Namespace.views.Keys() {
+	for _, name := range s.Namespace.ViewNames() {
 		if !kept[name] {
-			collections.Edit(&s.Namespace.views).Delete(name)
+			s.Namespace = s.Namespace.WithoutView(name)
 		}
 	}
 }
@@ -208,18 +207,18 @@ func (c *ApplyBackup) setViews(s *State) error {
 			v.Sources = v.Sources.WithoutIDs()
 		}
 		v.Rules = s.Rights.WithKnownRoles(v.Rules)
-		old, exists := s.Namespace.views.Get(v.Name)
+		old, exists := s.Namespace.View(v.Name)
 		if exists && c.Follow != nil {
 			v.ID = old.ID
 		} else {
-			if err := s.Namespace.checkFree(v.Name); err != nil {
+			if err := s.Namespace.CheckFree(v.Name); err != nil {
 				return err
 			}
 			s.TableStore.lastID++
 			v.ID = fmt.Sprint(s.TableStore.lastID)
 		}
 		if !reflect.DeepEqual(old, &v) {
-			collections.Edit(&s.Namespace.views).Set(v.Name, &v)
+			s.Namespace = s.Namespace.WithView(&v)
 			changed = append(changed, &v)
 		}
 	}
@@ -229,7 +228,7 @@ func (c *ApplyBackup) setViews(s *State) error {
 			return err
 		}
 	}
-	return s.Namespace.checkCycles(changed...)
+	return s.Namespace.CheckCycles(changed...)
 }
 
 // restoreHolds sets the legal holds of a backup. It skips a hold that cannot be set, because that must not prevent a

@@ -54,7 +54,7 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	if err := s.CheckCreates(who, c.As); err != nil {
 		return Result{}, err
 	}
-	if err := s.Namespace.checkFree(c.As); err != nil {
+	if err := s.Namespace.CheckFree(c.As); err != nil {
 		return Result{}, err
 	}
 
@@ -111,7 +111,7 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	t.setSegments(live)
 	t.all = t.all.update(nil, tombstones)
 
-	collections.Edit(&s.Namespace.tables).Set(t.name, t.id)
+	s.Namespace = s.Namespace.WithTable(t.name, t.id)
 	if err := s.cloneSequences(t, before.Schema.ID); err != nil {
 		return Result{}, err
 	}

@@ -183,7 +183,7 @@ func (c *CommitSegments) apply(s *State) (Result, error) {
 	if slices.ContainsFunc(c.Producers, func(b wire.BatchID) bool { return s.IsFenced(b.Producer) }) {
 		return Result{}, ErrFenced
 	}
-	if err := s.CheckRestarts(c.Restarts); err != nil {
+	if err := s.SequenceStore.CheckRestarts(c.Restarts); err != nil {
 		return Result{}, err
 	}
 

@@ -44,7 +44,7 @@ func (c *CommitSegments) CheckNames(s *State) error {
 // CheckTableName returns fault.Conflict if the name by which a writer has found a table now belongs to another table
 // or to a view.
 func (s *State) CheckTableName(name string, table TableID) error {
-	if holder, _ := s.Namespace.tables.Get(name); holder == table || !s.Namespace.IsTaken(name) {
+	if s.Namespace.TableID(name) == table || !s.Namespace.IsTaken(name) {
 		return nil
 	}
 	return fault.Errorf(fault.Conflict, "table %q was replaced concurrently; nothing was committed", name).

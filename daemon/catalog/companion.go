@@ -84,7 +84,7 @@ func (s *State) syncCompanions(before *State, changed []TableID) error {
 	sync := companionSync{State: s, before: before}
 	for _, c := range changes { // all names are freed first, so that two parents can swap their names
 		for _, companion := range s.TableStore.companionsOf(c.id) {
-			collections.Edit(&s.Namespace.tables).Delete(companion.name)
+			s.Namespace = s.Namespace.WithoutTable(companion.name)
 		}
 	}
 	for _, c := range changes {
@@ -130,11 +130,11 @@ func (s companionSync) attach(id TableID, kind *tablekind.Traits) error {
 		s.TableStore.lastID++
 		want.id = s.TableStore.lastID
 		s.TableStore.set(s.beginCompanion(*parent, want))
-		collections.Edit(&s.Namespace.tables).Set(want.name, want.id)
+		s.Namespace = s.Namespace.WithTable(want.name, want.id)
 		s.commitTo(want, Commit{Operation: "create", SchemaID: 1})
 		return nil
 	}
-	collections.Edit(&s.Namespace.tables).Set(want.name, old.id)
+	s.Namespace = s.Namespace.WithTable(want.name, old.id)
 	if old.kind == wire.KindFeed {
 		old, err = s.replaySchemas(parent, s.skipFormerOffsets(parent, old))
 		if err != nil {

@@ -224,7 +224,7 @@ func restoreCopyJobs(r *restoration, all []decodedObject[external.CopyJob]) erro
 }
 
 func resumeCopyJob(s *State, c *ResumeRestored) error {
-	table, _ := s.Namespace.tables.Get(c.Table)
+	table := s.Namespace.TableID(c.Table)
 	s.External = s.External.ResumeJob(table, c.Name)
 	return nil
 }

@@ -102,7 +102,7 @@ func (s *State) createAs(c wire.CreateTable, id TableID, replaced *tableState) (
 			return r, err
 		}
 	}
-	if err := s.Namespace.checkFree(c.Name); err != nil {
+	if err := s.Namespace.CheckFree(c.Name); err != nil {
 		return Result{}, err
 	}
 	if v := c.Options.View; v != nil {
@@ -157,7 +157,7 @@ func (s *State) createAs(c wire.CreateTable, id TableID, replaced *tableState) (
 		t.rules = rights.Inheritance{}.ApplyTo(t.rules) // it has no rows of its former sources
 	}
 
-	collections.Edit(&s.Namespace.tables).Set(t.name, t.id)
+	s.Namespace = s.Namespace.WithTable(t.name, t.id)
 	if err := s.syncSequences(t, t.schemas[1]); err != nil {
 		return Result{}, err
 	}
@@ -207,12 +207,6 @@ func (ts *TableStore) checkReserved(id TableID) error {
 		return fault.Errorf(fault.InvalidArgument, "table id %d is not reserved", id)
 	}
 	return nil
-}
-
-// ExistsError returns the error for a new table whose name is taken.
-func ExistsError(name string) error {
-	return fault.Errorf(fault.TableExists, "table %q already exists", name).
-		WithHint("tarn table show %s", fault.ShellWord(name))
 }
 
 // FutureTable returns the first version of a table that does not exist yet, so that segments can be written for it. id

@@ -242,7 +242,7 @@ func (d *stateDecoder) takeTable(r tableRecord) error {
 		return err
 	}
 
-	isNameTaken := r.Dropped == nil && d.s.Namespace.tables.Contains(r.Name)
+	isNameTaken := r.Dropped == nil && d.s.Namespace.TableID(r.Name) != 0
 	isStaged := r.Dropped != nil && r.Dropped.Staged != nil
 	isIDTaken := d.s.TableStore.referrer(r.ID) != nil && !isStaged
 	isAssigned := 0 < r.ID && r.ID <= d.s.TableStore.lastID
@@ -327,7 +327,7 @@ func (d *stateDecoder) finishTable() error {
 
 	d.s.TableStore.tables.Set(t.id, t)
 	d.s.TableStore.updateTableSets(t, true)
-	d.s.Namespace.tables.Set(t.name, t.id)
+	d.s.Namespace = d.s.Namespace.WithTable(t.name, t.id)
 	return nil
 }
 

@@ -220,14 +220,14 @@ func (s *State) DefinitionBytes() (total int64) {
 			total += SchemaBytes(schema.Fields)
 		}
 	}
-	for _, v := range s.Namespace.views.Scan {
+	for _, v := range s.Namespace.AllViews {
 		total += ViewBytes(v.Query, v.Sources, v.Output)
 		for _, comment := range v.ColumnComments {
 			total += int64(len(comment))
 		}
 	}
-	total += int64(s.sequences.Len()) * SequenceBytes
-	return total + int64(s.Namespace.schemas.Len())*columnBytes
+	total += int64(s.SequenceStore.Len()) * SequenceBytes
+	return total + int64(s.Namespace.CreatedCount())*columnBytes
 }
 
 // ViewBytes estimates the memory of a view.

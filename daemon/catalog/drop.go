@@ -77,7 +77,7 @@ func (c *DropTable) apply(s *State) (Result, error) {
 		t.namedVersions = nil
 	}
 
-	collections.Edit(&s.Namespace.tables).Delete(t.name)
+	s.Namespace = s.Namespace.WithoutTable(t.name)
 	isFailedLoad := c.IfVersion != 0 && !t.hasRows()
 	purge := isFailedLoad || t.traits().IsPurgedAtDrop
 	return Result{Version: t.newest.Version}, s.drop(t, c.replaced, purge)
@@ -191,11 +191,11 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 	if err := s.CheckCreates(who, t.name); err != nil {
 		return Result{}, err
 	}
-	if kind := s.Namespace.kindOf(t.name); kind != "" {
+	if kind := s.Namespace.KindOf(t.name); kind != "" {
 		return Result{}, fault.Errorf(fault.TableExists, "%s %q exists, so the dropped table needs another name",
 			kind, t.name).
 			WithHint("tarn table undrop %s --as %s",
-				fault.ShellWord(c.Name), fault.ShellWord(s.Namespace.unusedName(t.name)))
+				fault.ShellWord(c.Name), fault.ShellWord(s.Namespace.UnusedName(t.name)))
 	}
 
 	if t.traits().KeepsSchemas {
@@ -215,10 +215,10 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 
 	t.endPeriod(d.at)
 	collections.Edit(&s.TableStore.dropped).Delete(t.id)
-	if err := s.Namespace.checkFree(t.name); err != nil {
+	if err := s.Namespace.CheckFree(t.name); err != nil {
 		return Result{}, err
 	}
-	collections.Edit(&s.Namespace.tables).Set(t.name, t.id)
+	s.Namespace = s.Namespace.WithTable(t.name, t.id)
 	if err := s.undropSequences(&t); err != nil {
 		return Result{}, err
 	}
@@ -321,7 +321,7 @@ func (s *State) droppedNamed(name string) (*droppedTable, error) {
 			return d, nil
 		}
 	}
-	if _, exists := s.Namespace.tables.Get(name); exists {
+	if s.Namespace.TableID(name) != 0 {
 		return nil, fault.Errorf(fault.TableExists, "table %q exists: it was not dropped", name).
 			WithHint("tarn table list")
 	}

@@ -122,8 +122,9 @@ func TestAdditionWithoutGateIsFound(t *testing.T) {
 	s := withAllObjects(t).s
 	current := storedFormats(s, protocols.NewestProtocol)
 	for name, want := range map[string]string{
-		"catalog.Expedite":              "added: command:expedite {} (catalog.Expedite)",
-		"topology.Node.MaintenanceUntil": "added: snapshot.node.maintenance_until time (topology.Node.MaintenanceUntil)",
+		"catalog.Expedite": "added: command:expedite {} (catalog.Expedite)",
+		"topology.Node.MaintenanceUntil": "added: snapshot.node.maintenance_until time " +
+			"(topology.Node.MaintenanceUntil)",
 	} {
 		withGate(t, name)
 		released := storedFormats(s, protocols.NewestProtocol).String()

@@ -86,7 +86,7 @@ func HasFeed(s *State, table string) bool {
 
 // findFeed returns the change feed of the table with a name.
 func findFeed(s *State, table string) (*tableState, bool) {
-	id, _ := s.Namespace.tables.Get(table)
+	id := s.Namespace.TableID(table)
 	feed := s.TableStore.companion(id, wire.KindFeed)
 	return feed, feed != nil
 }

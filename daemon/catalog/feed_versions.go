@@ -42,7 +42,7 @@ func (ts *TableStore) lastFormerVersion(name string, except TableID) (last Versi
 // that one's offsets, as if its changes so far had expired: a Kafka consumer knows only a name and an offset, and must
 // get an error instead of another table's changes.
 func (s companionSync) skipFormerOffsets(source, feed *tableState) *tableState {
-	holder, _ := s.before.Namespace.tables.Get(source.name + wire.FeedSuffix)
+	holder := s.before.Namespace.TableID(source.name + wire.FeedSuffix)
 	if holder == feed.id || !s.TableStore.wasLastOfAnother(source.name, source.id) {
 		return feed
 	}

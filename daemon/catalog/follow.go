@@ -138,7 +138,7 @@ func CheckFollows(s *State, backup string) error {
 
 // CheckMayFollow returns fault.Conflict unless the cluster can become a second site.
 func CheckMayFollow(s *State) error {
-	if s.follow != nil || s.UserTables()+s.Namespace.views.Len()+len(s.Registry.Schemas) > 0 {
+	if s.follow != nil || s.UserTables()+len(s.Namespace.Views())+len(s.Registry.Schemas) > 0 {
 		return fault.Errorf(fault.Conflict, "the cluster is not empty, so it cannot follow another cluster").
 			WithHint("use an empty cluster; or restore single tables: tarn backup restore VAULT --table NAME")
 	}

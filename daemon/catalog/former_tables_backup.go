@@ -36,7 +36,7 @@ func listFormerTables(s *State) []Object {
 		}
 
 		o := Object{Name: f.Name, Value: f.Name, IsInternal: true, saved: saved}
-		id, _ := s.Namespace.tables.Get(f.Name)
+		id := s.Namespace.TableID(f.Name)
 		if successor, exists := s.TableStore.tables.Get(id); exists {
 			o.Table = successor.newest
 		}
@@ -54,7 +54,7 @@ func restoreFormerTables(r *restoration, all []decodedObject[savedFormerTable]) 
 		if o.Name == "" || o.value.Version < 1 || o.value.Version > math.MaxInt64/2 {
 			return fault.Errorf(fault.InvalidArgument, "a former table of the backup has no valid name or version")
 		}
-		id, _ := r.Namespace.tables.Get(o.value.CurrentName)
+		id := r.Namespace.TableID(o.value.CurrentName)
 		restored[i] = formerTable{Name: o.Name, Table: id, Version: o.value.Version}
 	}
 

@@ -58,6 +58,8 @@ func contentOf(t reflect.Type) reflect.Type {
 		return view.Type.Out(0)
 	case "catalog.Tree", "catalog.segmentTrees":
 		return reflect.TypeFor[Segment]()
+	case "catalog.SequenceStore":
+		return reflect.TypeFor[Sequence]()
 	case "filemap.GroupMembers":
 		return reflect.TypeFor[SegmentID]()
 	}

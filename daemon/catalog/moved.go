@@ -1,6 +1,8 @@
 package catalog
 
 import (
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/attempts"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/epochs"
@@ -417,3 +419,37 @@ type Vaults = vaults.Vaults
 //
 //go:fix inline
 type Vault = vaults.Vault
+
+// HasName is Namespace.IsTaken.
+//
+//go:fix inline
+func (s *State) HasName(name string) bool { return s.Namespace.IsTaken(name) }
+
+// SequenceByID is SequenceStore.ByID.
+//
+//go:fix inline
+func (s *State) SequenceByID(id string) *Sequence { return s.SequenceStore.ByID(id) }
+
+// SequencesOf is SequenceStore.OwnedBy.
+//
+//go:fix inline
+func (s *State) SequencesOf(table TableID) []*Sequence { return s.SequenceStore.OwnedBy(table) }
+
+// DescribeDefaults is SequenceStore.DescribeDefaults.
+//
+//go:fix inline
+func (s *State) DescribeDefaults(fields []schema.Field) []schema.Field {
+	return s.SequenceStore.DescribeDefaults(fields)
+}
+
+// CheckRestarts is SequenceStore.CheckRestarts.
+//
+//go:fix inline
+func (s *State) CheckRestarts(seen wire.Restarts) error { return s.SequenceStore.CheckRestarts(seen) }
+
+// HasRestartedSince is SequenceStore.HasRestartedSince.
+//
+//go:fix inline
+func (s *State) HasRestartedSince(earlier *State, t *Snapshot) bool {
+	return s.SequenceStore.HasRestartedSince(&earlier.SequenceStore, t.Schema)
+}

@@ -101,7 +101,7 @@ func (s *State) namesBeside(t *tableState) func(string) bool {
 		}
 	}
 	return func(name string) bool {
-		return taken[name] || s.Namespace.kindOf(wire.JoinName(schemaName, name)) != ""
+		return taken[name] || s.Namespace.IsTaken(wire.JoinName(schemaName, name))
 	}
 }
 
@@ -179,7 +179,7 @@ func (s *State) renameRestoredIndexes(restored []TableID) {
 		}
 	}
 
-	isTaken := func(name string) bool { return uses[name] > 1 || s.Namespace.kindOf(name) != "" }
+	isTaken := func(name string) bool { return uses[name] > 1 || s.Namespace.IsTaken(name) }
 	for _, id := range restored {
 		t, _ := s.TableStore.tables.Get(id)
 		if slices.ContainsFunc(t.qualifiedIndexNames(), isTaken) {

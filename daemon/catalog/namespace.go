@@ -1,17 +1,14 @@
 package catalog
 
 import (
-	"fmt"
+	"iter"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
-	"github.com/tarnlake/tarn/daemon/catalog/rights"
-	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
 // Namespace has the names of tables, views and schemas. Tables and views share one set of names. The part before the
@@ -20,97 +17,78 @@ import (
 type Namespace struct {
 	tables  collections.Map[string, TableID]
 	views   collections.Map[string, *wire.View]
-	schemas collections.Map[string, schemaEntry] // created explicitly
+	schemas collections.Map[string, CreatedSchema] // created explicitly
 
 	sequences collections.Map[string, string] // their ids; no table or view has one of these names
 }
 
-type schemaEntry struct {
-	token      string // id of a temporary schema's access token, if any
-	properties wire.Properties
-}
-
+// newNamespace returns a namespace without names.
 func newNamespace() Namespace {
 	return Namespace{
 		tables:    collections.NewMap[string, TableID](),
 		views:     collections.NewMap[string, *wire.View](),
-		schemas:   collections.NewMap[string, schemaEntry](),
+		schemas:   collections.NewMap[string, CreatedSchema](),
 		sequences: collections.NewMap[string, string](),
 	}
 }
 
-const (
-	maxViewBytes   = tablekind.MaxQueryBytes
-	maxViewColumns = 10_000
-)
-
-// Views returns all views, ordered by name. Do not change them, because they are shared.
-func (ns *Namespace) Views() []*wire.View { return ns.views.Values() }
-
-// View returns a view.
-func (ns *Namespace) View(name string) (*wire.View, bool) { return ns.views.Get(name) }
-
-// HasViewOfFeed reports whether any view reads a change feed. It takes linear time.
-func (ns *Namespace) HasViewOfFeed() bool {
-	isFeed := func(source wire.ViewSource) bool { return strings.HasSuffix(source.Current, wire.FeedSuffix) }
-	return slices.ContainsFunc(ns.Views(), func(v *wire.View) bool { return slices.ContainsFunc(v.Sources, isFeed) })
+// TableID returns the id of the table with exactly this name, or 0.
+func (ns *Namespace) TableID(name string) TableID {
+	id, _ := ns.tables.Get(name)
+	return id
 }
 
-// Schemas returns the sorted names of all schemas except the default schema.
-func (ns *Namespace) Schemas() []string {
-	all := ns.schemas.Keys()
-	for _, name := range slices.Concat(ns.tables.Keys(), ns.views.Keys(), ns.sequences.Keys()) {
-		if in, _ := wire.SplitName(name); in != "" {
-			all = append(all, in)
-		}
-	}
-	slices.Sort(all)
-	return slices.Compact(all)
+// TableNames returns the names of all tables, sorted.
+func (ns *Namespace) TableNames() []string { return ns.tables.Keys() }
+
+// TableCount returns the number of tables.
+func (ns *Namespace) TableCount() int { return ns.tables.Len() }
+
+// TablesFrom yields the tables whose names are not less than first, ordered by name.
+func (ns *Namespace) TablesFrom(first string) iter.Seq2[string, TableID] {
+	return ns.tables.From(first)
 }
 
-// HasSchema reports whether a schema exists.
-func (ns *Namespace) HasSchema(name string) bool {
-	for sequence := range ns.sequences.From(name + ".") {
-		if strings.HasPrefix(sequence, name+".") {
-			return true
-		}
-		break
-	}
-	_, created := ns.schemas.Get(name)
-	return created || wire.IsDefaultSchema(name) || wire.IsSystemSchema(name) || len(ns.NamesInSchema(name)) > 0
+// WithTable gives a name to a table. The caller has checked that the name is free.
+func (ns Namespace) WithTable(name string, id TableID) Namespace {
+	collections.Edit(&ns.tables).Set(name, id)
+	return ns
 }
 
-// NamesInSchema returns the names of the tables and views in a schema.
-func (ns *Namespace) NamesInSchema(schemaName string) []string {
-	var found []string
-	prefix := schemaName + "."
-	add := func(name string) bool {
-		if !strings.HasPrefix(name, prefix) {
-			return false
-		}
-		if in, _ := wire.SplitName(name); in == schemaName {
-			found = append(found, name)
-		}
-		return true
+// WithoutTable frees the name of a table.
+func (ns Namespace) WithoutTable(name string) Namespace {
+	collections.Edit(&ns.tables).Delete(name)
+	return ns
+}
+
+// SequenceID returns the id of the sequence with exactly this name, or "".
+func (ns *Namespace) SequenceID(name string) string {
+	id, _ := ns.sequences.Get(name)
+	return id
+}
+
+// SequenceIDs returns the ids of the sequences that have a name, sorted by it.
+func (ns *Namespace) SequenceIDs() []string { return ns.sequences.Values() }
+
+// WithSequence gives a name to a sequence. The caller has checked that the name is free.
+func (ns Namespace) WithSequence(name, id string) Namespace {
+	collections.Edit(&ns.sequences).Set(name, id)
+	return ns
+}
+
+// WithoutSequence frees a name, if the sequence with this id has it.
+func (ns Namespace) WithoutSequence(name, id string) Namespace {
+	if ns.SequenceID(name) == id {
+		collections.Edit(&ns.sequences).Delete(name)
 	}
-	for name := range ns.tables.From(prefix) {
-		if !add(name) {
-			break
-		}
-	}
-	for name := range ns.views.From(prefix) {
-		if !add(name) {
-			break
-		}
-	}
-	return found
+	return ns
 }
 
 // IsTaken reports whether a table or a view has a name.
-func (ns *Namespace) IsTaken(name string) bool { return ns.kindOf(name) != "" }
+func (ns *Namespace) IsTaken(name string) bool { return ns.KindOf(name) != "" }
 
-// kindOf returns whether a name belongs to a "table" or a "view", or "" if it is free.
-func (ns *Namespace) kindOf(name string) string {
+// KindOf returns whether a name belongs to a "table" or a "view", or "" if it is free.
+func (ns *Namespace) KindOf(name string) string {
 	if _, ok := ns.tables.Get(name); ok {
 		return "table"
 	}
@@ -120,30 +98,15 @@ func (ns *Namespace) kindOf(name string) string {
 	return ""
 }
 
-// Definitions identifies the names, definitions and access rules of all tables and views within one process. States
-// with equal Definitions differ at most in rows. Commits of rows do not change it.
-type Definitions struct {
-	names   Namespace
-	altered *bool
-	rights  *rights.State
-}
-
-// Definitions returns the identity of the state's definitions, in constant time.
-func (s *State) Definitions() Definitions {
-	return Definitions{s.Namespace, s.TableStore.altered, s.Rights}
-}
-
-// WithoutTemporary returns a read-only state in which system tables and temporary tables, views and schemas have no
-// names, for a backup.
-func (s *State) WithoutTemporary() *State {
-	next := *s
-	next.Namespace = Namespace{
-		tables:    permanent(s.Namespace.tables),
-		views:     permanent(s.Namespace.views),
-		schemas:   permanent(s.Namespace.schemas),
-		sequences: permanent(s.Namespace.sequences),
+// WithoutTemporary returns the names that a backup has: none of a system table or a temporary object. It builds new
+// maps, so it may run concurrently with Apply.
+func (ns *Namespace) WithoutTemporary() Namespace {
+	return Namespace{
+		tables:    permanent(ns.tables),
+		views:     permanent(ns.views),
+		schemas:   permanent(ns.schemas),
+		sequences: permanent(ns.sequences),
 	}
-	return &next
 }
 
 func permanent[V any](all collections.Map[string, V]) collections.Map[string, V] {
@@ -166,12 +129,12 @@ func suggest(name string, names []string) string {
 	return fault.DidYouMean(name, visible)
 }
 
-// checkFree rejects a name that a table, view or sequence already uses.
-func (ns *Namespace) checkFree(name string) error {
+// CheckFree rejects a name that a table, view or sequence already uses.
+func (ns *Namespace) CheckFree(name string) error {
 	if ns.sequences.Contains(name) {
 		return fault.Errorf(fault.TableExists, "sequence %q already exists", name)
 	}
-	switch ns.kindOf(name) {
+	switch ns.KindOf(name) {
 	case "table":
 		return ExistsError(name)
 	case "view":
@@ -181,33 +144,34 @@ func (ns *Namespace) checkFree(name string) error {
 	return nil
 }
 
-// notATable returns the error for a view where a table is required.
-func notATable(name string) error {
-	return fault.Errorf(fault.Unsupported, "%q is a view, not a table", name).
-		WithHint("tarn table show %s shows its query", fault.ShellWord(name))
+// CheckNew rejects a name that is invalid or in use.
+func (ns *Namespace) CheckNew(name string) error {
+	if err := base.CheckTableName(name); err != nil {
+		return err
+	}
+	return ns.CheckFree(name)
 }
 
-// renameTable gives t, a copy of a table, another name. It returns a description for the table's history.
-func (ns *Namespace) renameTable(t *tableState, to string) (string, error) {
-	if err := base.CheckTableName(to); err != nil {
-		return "", err
-	}
-	if err := ns.checkFree(to); err != nil {
-		return "", err
-	}
-	names := collections.Edit(&ns.tables)
-	names.Delete(t.name)
-	names.Set(to, t.id)
-	detail := fmt.Sprintf("rename table %s to %s", t.name, to)
-	t.name = to
-	return detail, t.alterKind()
+// ExistsError returns the error for a new table whose name is taken.
+func ExistsError(name string) error {
+	return fault.Errorf(fault.TableExists, "table %q already exists", name).
+		WithHint("tarn table show %s", fault.ShellWord(name))
 }
 
-// unusedName derives a free table name from a taken name, such as "orders_2" from "orders".
-func (ns *Namespace) unusedName(name string) string {
+// NumberedName returns the first free name of name, name1, name2 and so on.
+func (ns *Namespace) NumberedName(name string) string {
+	next := name
+	for n := 1; ns.CheckFree(next) != nil; n++ {
+		next = name + strconv.Itoa(n)
+	}
+	return next
+}
+
+// UnusedName derives a free table name from a taken name, such as "orders_2" from "orders".
+func (ns *Namespace) UnusedName(name string) string {
 	for n := 2; ; n++ {
 		next := name + "_" + strconv.Itoa(n)
-		if ns.kindOf(next) == "" {
+		if ns.KindOf(next) == "" {
 			return next
 		}
 	}

@@ -12,6 +12,11 @@ func (ns *Namespace) Matching(name string) []string {
 	return append(matchingKeys(ns.tables, "", name), matchingKeys(ns.views, "", name)...)
 }
 
+// MatchingSequences is Matching for the names of sequences.
+func (ns *Namespace) MatchingSequences(name string) []string {
+	return matchingKeys(ns.sequences, "", name)
+}
+
 // matchingKeys returns the keys that are prefix followed by rest in any case. It descends the map like a trie: for "ab"
 // it seeks "A" and "a", and tries "aB" and "ab" only if a key starts with "a".
 func matchingKeys[V any](m collections.Map[string, V], prefix, rest string) (keys []string) {

@@ -57,7 +57,7 @@ func (m *missingObject) explain() {
 	switch {
 	case k == nil:
 		m.Reason = "this version of Tarn does not know the kind"
-	case m.Table != "" && !m.state.HasName(m.Table):
+	case m.Table != "" && !m.state.Namespace.IsTaken(m.Table):
 		m.Reason = "its table was excluded"
 		m.Next = m.restoreCommand("--table", m.Table)
 	default:

@@ -280,10 +280,10 @@ func describeView(v *wire.View) Object {
 }
 
 func takeView(s *State, v *wire.View) error {
-	if err := s.Namespace.checkFree(v.Name); err != nil {
+	if err := s.Namespace.CheckFree(v.Name); err != nil {
 		return err
 	}
-	s.Namespace.views.Set(v.Name, v)
+	s.Namespace = s.Namespace.WithView(v)
 	return checkView(v)
 }
 

@@ -5,7 +5,6 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
-	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -45,12 +44,12 @@ func (c *AlterSchema) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 
-	e, _ := s.Namespace.schemas.Get(c.Name)
-	e.properties = e.properties.With(c.Properties)
-	if err := checkProperties(e.properties); err != nil {
+	e, _ := s.Namespace.Created(c.Name)
+	e.Properties = e.Properties.With(c.Properties)
+	if err := checkProperties(e.Properties); err != nil {
 		return Result{}, err
 	}
-	collections.Edit(&s.Namespace.schemas).Set(c.Name, e)
+	s.Namespace = s.Namespace.WithSchema(c.Name, e)
 	return Result{}, nil
 }
 
@@ -62,6 +61,6 @@ func PropertiesOf(s *State, who rights.Subject, schema string) (wire.Properties,
 	if IsBucketSchema(s, schema) {
 		return nil, fault.Errorf(fault.TableNotFound, "schema %q was never created", schema)
 	}
-	e, _ := s.Namespace.schemas.Get(schema)
-	return e.properties, nil
+	e, _ := s.Namespace.Created(schema)
+	return e.Properties, nil
 }

@@ -132,11 +132,11 @@ func (s *State) noteInputs(t *tableState) {
 	for range maxViewDepth + 1 {
 		var next []string
 		for _, dependency := range layer {
-			name := s.Namespace.resolve(dependency)
-			if id, isTable := s.Namespace.tables.Get(name); isTable {
+			name := s.Namespace.Resolve(dependency)
+			if id := s.Namespace.TableID(name); id != 0 {
 				inputs = append(inputs, id)
 			}
-			if v, isView := s.Namespace.views.Get(name); isView && !visited[name] {
+			if v, isView := s.Namespace.View(name); isView && !visited[name] {
 				visited[name] = true
 				if i, isKnown := slices.BinarySearch(t.viewHashes, hashOfView(v)); !isKnown {
 					t.viewHashes = slices.Insert(slices.Clip(t.viewHashes), i, hashOfView(v))

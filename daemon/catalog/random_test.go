@@ -190,7 +190,7 @@ func (l *randomLake) transaction(cmd Command) *Transaction {
 
 // change returns a random change for a state, and adds one line to the history.
 func (l *randomLake) change(s *State) Change {
-	if s.Namespace.tables.Len() == 0 || l.random.IntN(5) < 3 {
+	if s.Namespace.TableCount() == 0 || l.random.IntN(5) < 3 {
 		text := l.expand(s, oneOf(l, randomStatements...))
 		l.history = append(l.history, text)
 		return l.parse(s, text)
@@ -236,7 +236,7 @@ func (l *randomLake) commit(t *Snapshot) Change {
 
 // expand fills in a template of randomStatements.
 func (l *randomLake) expand(s *State, template string) string {
-	names := append(s.Namespace.tables.Keys(), s.Namespace.views.Keys()...)
+	names := append(s.Namespace.TableNames(), s.Namespace.ViewNames()...)
 	name := oneOf(l, append(names, "a")...)
 	return templateChoice.ReplaceAllStringFunc(template, func(choice string) string {
 		switch choice {

@@ -9,7 +9,6 @@ import (
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
@@ -157,7 +156,7 @@ func mayNeedGrant(s *State, who rights.Subject, name string) bool {
 	if !s.AccessTo(who, name).IsVisible() {
 		return false
 	}
-	if v, isView := s.Namespace.views.Get(name); isView {
+	if v, isView := s.Namespace.View(name); isView {
 		return v.Security.MayRunAsOwner()
 	}
 	t, exists := s.findTable(name)
@@ -166,7 +165,7 @@ func mayNeedGrant(s *State, who rights.Subject, name string) bool {
 
 // grantOnAll changes the grants on all tables and views of a schema, which the subject must own.
 func (s *State) grantOnAll(who rights.Subject, schema string, c wire.GrantOn, change func(*rights.Editor) error) error {
-	names := slices.Concat(s.Namespace.tables.Keys(), s.Namespace.views.Keys())
+	names := slices.Concat(s.Namespace.TableNames(), s.Namespace.ViewNames())
 	names = slices.DeleteFunc(names, func(name string) bool {
 		t, isTable := s.findTable(name)
 		return rights.SchemaOf(name) != schema || (isTable && t.parent != 0)
@@ -228,7 +227,7 @@ func (s *State) editRules(who rights.Subject, name string, change func(*rights.E
 		return err
 	}
 
-	if v, ok := s.Namespace.views.Get(name); ok {
+	if v, ok := s.Namespace.View(name); ok {
 		rules, err := editedRules(s.Rights.Edit(name, v.Rules, nil), change)
 		if err != nil {
 			return err
@@ -263,7 +262,7 @@ func editedRules(e *rights.Editor, change func(*rights.Editor) error) (*wire.Rul
 func (s *State) setViewRules(v *wire.View, rules *wire.Rules) {
 	next := *v
 	next.Rules = rules
-	collections.Edit(&s.Namespace.views).Set(v.Name, &next)
+	s.Namespace = s.Namespace.WithView(&next)
 }
 
 // withRules returns a published copy of t with other rules.
@@ -283,8 +282,8 @@ func (s *State) editSchemaRules(who rights.Subject, name string, change func(*ri
 		return err
 	}
 	s.editRights().SetSchema(name, rules)
-	if _, created := s.Namespace.schemas.Get(name); !created && name != wire.Public {
-		collections.Edit(&s.Namespace.schemas).Set(name, schemaEntry{})
+	if !s.Namespace.IsCreated(name) && name != wire.Public {
+		s.Namespace = s.Namespace.WithSchema(name, CreatedSchema{})
 	}
 	return nil
 }

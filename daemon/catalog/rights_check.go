@@ -39,7 +39,7 @@ func (s *State) AccessTo(who rights.Subject, name string) rights.Access {
 	var rules *wire.Rules
 	if t, ok := s.findTable(name); ok {
 		rules = t.rules
-	} else if v, ok := s.Namespace.views.Get(name); ok {
+	} else if v, ok := s.Namespace.View(name); ok {
 		rules = v.Rules
 	}
 	return s.Rights.Access(who, name, rules)
@@ -49,7 +49,7 @@ func (s *State) AccessTo(who rights.Subject, name string) rights.Access {
 // that sees all tables, because the later error suggests other names.
 func (s *State) require(who rights.Subject, name string, isEnough func(rights.Access) bool) error {
 	a := s.AccessTo(who, name)
-	if isEnough(a) || (who.Rank != "" && s.Namespace.kindOf(name) == "") {
+	if isEnough(a) || (who.Rank != "" && !s.Namespace.IsTaken(name)) {
 		return nil
 	}
 	return a.NeedsOwner(name)

@@ -120,7 +120,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 	t.replace(ended, again, version)
-	s.passPeaks(t.newest.Schema)
+	s.SequenceStore = s.SequenceStore.PassPeaks(t.newest.Schema)
 	t.rollBackKeys(before.Version, version)
 	entry.DirectWrite = t.directWriteAt(s.time)
 	return s.commitTo(&t, entry), nil

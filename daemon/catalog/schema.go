@@ -13,7 +13,6 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
-	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -46,7 +45,7 @@ func (c *CreateSchema) apply(s *State) (Result, error) {
 	if c.RenamedFrom != "" {
 		return Result{}, c.beginRename(s)
 	}
-	_, created := s.Namespace.schemas.Get(c.Name)
+	created := s.Namespace.IsCreated(c.Name)
 	// A bucket leaves its name free, but not for another owner, who would control the access to the bucket.
 	isFree := !s.Namespace.HasSchema(c.Name) || (IsBucketSchema(s, c.Name) && c.Owner == "")
 	switch {
@@ -68,7 +67,7 @@ func (c *CreateSchema) apply(s *State) (Result, error) {
 	if wire.IsTemporary(c.Name) && len(s.by) == 1 {
 		token = s.by[0].Token()
 	}
-	collections.Edit(&s.Namespace.schemas).Set(c.Name, schemaEntry{token: token})
+	s.Namespace = s.Namespace.WithSchema(c.Name, CreatedSchema{Token: token})
 	return Result{}, nil
 }
 
@@ -100,9 +99,9 @@ func (c *CreateSchema) beginRename(s *State) error {
 			WithHint("save the output of SHOW CREATE ALL TASKS, and drop them first")
 	}
 
-	entry, _ := s.Namespace.schemas.Get(old)
-	collections.Edit(&s.Namespace.schemas).Set(c.Name, entry)
-	collections.Edit(&s.Namespace.schemas).Set(old, entry) // it must exist until it is dropped with its rules
+	entry, _ := s.Namespace.Created(old)
+	s.Namespace = s.Namespace.WithSchema(c.Name, entry)
+	s.Namespace = s.Namespace.WithSchema(old, entry) // it must exist until it is dropped with its rules
 	if s.Rights.Mentions(old) || s.Rights.Mentions(c.Name) {
 		s.editRights().CopySchema(old, c.Name)
 	}
@@ -112,7 +111,7 @@ func (c *CreateSchema) beginRename(s *State) error {
 // IsBucketSchema reports whether a schema exists only as the prefix of buckets' tables, like photos in photos.objects.
 // Such a schema is no Iceberg namespace, and can still be created.
 func IsBucketSchema(s *State, name string) bool {
-	return !s.Namespace.schemas.Contains(name) && hasOnlyBuckets(s, name)
+	return !s.Namespace.IsCreated(name) && hasOnlyBuckets(s, name)
 }
 
 // hasOnlyBuckets reports whether a schema has a bucket, and no other table or view.
@@ -130,11 +129,11 @@ func hasOnlyBuckets(s *State, schema string) bool {
 // abandonedSchemas returns the temporary schemas whose access token was revoked or has expired, so that their session
 // cannot drop them.
 func abandonedSchemas(s *State, now time.Time) (names []string) {
-	for name, e := range s.Namespace.schemas.From(wire.TemporaryPrefix) {
+	for name, e := range s.Namespace.CreatedFrom(wire.TemporaryPrefix) {
 		if !strings.HasPrefix(name, wire.TemporaryPrefix) {
 			break
 		}
-		if e.token != "" && !s.trust.HasToken(now, e.token) {
+		if e.Token != "" && !s.trust.HasToken(now, e.Token) {
 			names = append(names, name)
 		}
 	}
@@ -165,7 +164,7 @@ func (c *DropSchema) apply(s *State) (Result, error) {
 		return Result{}, fault.Errorf(fault.InvalidArgument, "schema %q cannot be dropped", c.Name)
 	}
 
-	exists := s.Namespace.schemas.Contains(c.Name)
+	exists := s.Namespace.IsCreated(c.Name)
 	keepsBuckets := exists && !c.Cascade && hasOnlyBuckets(s, c.Name)
 	if rules := s.Rights.Schema(c.Name); keepsBuckets && rules != nil && len(rules.Grants) > 0 {
 		return Result{}, fault.Errorf(fault.InvalidArgument,
@@ -191,7 +190,7 @@ func (c *DropSchema) apply(s *State) (Result, error) {
 			WithHint("tarn table list")
 	}
 
-	collections.Edit(&s.Namespace.schemas).Delete(c.Name)
+	s.Namespace = s.Namespace.WithoutSchema(c.Name)
 	if s.Rights.Mentions(c.Name) {
 		s.editRights().DropSchema(c.Name)
 	}
@@ -223,16 +222,17 @@ type schemaRecord struct {
 }
 
 func schemaRecords(s *State) (all []schemaRecord) {
-	for name, e := range s.Namespace.schemas.Scan {
-		all = append(all, schemaRecord{name, e.token, e.properties})
+	for name, e := range s.Namespace.CreatedFrom("") {
+		all = append(all, schemaRecord{name, e.Token, e.Properties})
 	}
 	return all
 }
 
 func takeSchema(s *State, r schemaRecord) error {
-	if _, twice := s.Namespace.schemas.Set(r.Name, schemaEntry{r.Token, r.Properties}); twice {
+	if s.Namespace.IsCreated(r.Name) {
 		return fmt.Errorf("schema %q is a duplicate", r.Name)
 	}
+	s.Namespace = s.Namespace.WithSchema(r.Name, CreatedSchema{r.Token, r.Properties})
 	return base.CheckSchemaName(r.Name)
 }
 
@@ -246,7 +246,7 @@ type savedSchema struct {
 func listSchemas(s *State) []Object {
 	all := schemaRecords(s)
 	for _, name := range slices.Sorted(maps.Keys(s.Rights.Schemas)) {
-		if !s.Namespace.schemas.Contains(name) {
+		if !s.Namespace.IsCreated(name) {
 			all = append(all, schemaRecord{Name: name})
 		}
 	}
@@ -256,9 +256,9 @@ func listSchemas(s *State) []Object {
 			Name:       r.Name,
 			Value:      []any{r, value.Rules},
 			Hint:       "ALTER SCHEMA " + wire.SQLName(r.Name) + " OWNER TO admin",
-			IsInternal: !s.Namespace.schemas.Contains(r.Name) || wire.IsTemporary(r.Name),
+			IsInternal: !s.Namespace.IsCreated(r.Name) || wire.IsTemporary(r.Name),
 		}
-		if s.Namespace.schemas.Contains(r.Name) || r.Name == wire.DefaultSchema {
+		if s.Namespace.IsCreated(r.Name) || r.Name == wire.DefaultSchema {
 			o.Owner = ownerIn(value.Rules)
 		}
 		if !wire.IsTemporary(r.Name) {
@@ -271,7 +271,7 @@ func listSchemas(s *State) []Object {
 // restoreSchemas also gives existing schemas the properties that they have in the backup.
 func restoreSchemas(r *restoration, all []decodedObject[savedSchema]) error {
 	if r.isSecondSite() {
-		r.Namespace.schemas = newNamespace().schemas
+		r.Namespace = r.Namespace.WithoutSchemas()
 	}
 	rules := map[string]*wire.Rules{}
 	for _, o := range all {
@@ -287,7 +287,7 @@ func restoreSchemas(r *restoration, all []decodedObject[savedSchema]) error {
 		if err := checkProperties(o.value.Properties); err != nil {
 			return err
 		}
-		collections.Edit(&r.Namespace.schemas).Set(o.Name, schemaEntry{properties: o.value.Properties})
+		r.Namespace = r.Namespace.WithSchema(o.Name, CreatedSchema{Properties: o.value.Properties})
 	}
 	if !r.IsOwn {
 		r.Rights.Add(&rights.State{Schemas: rules})

@@ -3,15 +3,12 @@ package catalog
 import (
 	"cmp"
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
-	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -19,43 +16,17 @@ func init() {
 	register(&CreateSequence{}, &AlterSequence{}, &DropSequence{}, &AdvanceSequence{}, &SetSequence{})
 }
 
-// Sequence is a generator of integers; see docs/internals/catalog.md#sequences. It is immutable once it is in a State.
-// Its JSON is part of the disk and vault formats.
-type Sequence struct {
-	wire.SequenceDefinition
-	wire.SequenceCounter
-
-	// Peak is the furthest value that the sequence had returned when its counter was last set. Old versions of a table
-	// may have all values up to it.
-	Peak *int64 `json:"peak,omitempty"`
-
-	Restarts int `json:"restarts,omitempty"` // see wire.Restarts
-
-	// Original is the id of the first sequence in a series of copies that restores have made.
-	Original string `json:"original,omitempty"`
-
-	// The column that owns the sequence, if any. While its table is dropped, the sequence's name is free.
-	Table  TableID `json:"table,omitempty"`
-	Column int32   `json:"column,omitempty"` // a schema.Field.Identity
-
-	Rules *wire.Rules `json:"rules,omitempty"` // see State.SequenceRules
-
-	// IsUncommitted is set in the state of a transaction that has created the sequence or changed its options. Only
-	// then does the transaction have a counter of its own.
-	IsUncommitted bool `json:"-"`
-}
-
 // Sequences returns the sequences that have a name, sorted by it.
 func (s *State) Sequences() (all []*Sequence) {
-	for name := range s.Namespace.sequences.Scan {
-		all = append(all, s.sequenceNamed(name))
+	for _, id := range s.Namespace.SequenceIDs() {
+		all = append(all, s.SequenceStore.ByID(id))
 	}
 	return all
 }
 
 // MatchingSequences returns the sequences whose names equal name if case is ignored.
 func (s *State) MatchingSequences(name string) (all []*Sequence) {
-	for _, stored := range matchingKeys(s.Namespace.sequences, "", name) {
+	for _, stored := range s.Namespace.MatchingSequences(name) {
 		all = append(all, s.sequenceNamed(stored))
 	}
 	return all
@@ -63,19 +34,12 @@ func (s *State) MatchingSequences(name string) (all []*Sequence) {
 
 // sequenceNamed returns a sequence, or nil.
 func (s *State) sequenceNamed(name string) *Sequence {
-	id, _ := s.Namespace.sequences.Get(name)
-	return s.SequenceByID(id)
-}
-
-// SequenceByID returns a sequence, or nil.
-func (s *State) SequenceByID(id string) *Sequence {
-	q, _ := s.sequences.Get(id)
-	return q
+	return s.SequenceStore.ByID(s.Namespace.SequenceID(name))
 }
 
 // editSequence returns an unpublished copy of a sequence, which is already stored.
 func (s *State) editSequence(id string) (*Sequence, error) {
-	old := s.SequenceByID(id)
+	old := s.SequenceStore.ByID(id)
 	if old == nil {
 		return nil, ErrSequenceDropped
 	}
@@ -87,44 +51,31 @@ var ErrSequenceDropped = fault.Errorf(fault.InvalidArgument, "the sequence was d
 	WithState(fault.UndefinedObject).WithHint("give the column another default: ALTER TABLE … ALTER COLUMN …")
 
 // storeSequence stores a copy of q, and returns it for further changes. It leaves the names as they are.
-func (s *State) storeSequence(q Sequence) *Sequence {
-	collections.Edit(&s.sequences).Set(q.ID, &q)
-	return &q
+func (s *State) storeSequence(q Sequence) (stored *Sequence) {
+	s.SequenceStore, stored = s.SequenceStore.With(q)
+	return stored
 }
 
 // nameSequence gives a name to a sequence that is unpublished.
 func (s *State) nameSequence(q *Sequence, name string) error {
-	if err := base.CheckTableName(name); err != nil {
+	if err := s.Namespace.CheckNew(name); err != nil {
 		return err
 	}
-	if err := s.Namespace.checkFree(name); err != nil {
-		return err
-	}
-	s.freeSequenceName(q)
+	s.Namespace = s.Namespace.WithoutSequence(q.Name, q.ID).WithSequence(name, q.ID)
 	q.Name = name
-	collections.Edit(&s.Namespace.sequences).Set(name, q.ID)
 	return nil
 }
 
-func (s *State) hasSequenceName(q *Sequence) bool {
-	id, _ := s.Namespace.sequences.Get(q.Name)
-	return id == q.ID
-}
-
-func (s *State) freeSequenceName(q *Sequence) {
-	if s.hasSequenceName(q) {
-		collections.Edit(&s.Namespace.sequences).Delete(q.Name)
-	}
-}
+func (s *State) hasSequenceName(q *Sequence) bool { return s.Namespace.SequenceID(q.Name) == q.ID }
 
 func (s *State) removeSequence(q *Sequence) {
-	s.freeSequenceName(q)
-	collections.Edit(&s.sequences).Delete(q.ID)
+	s.Namespace = s.Namespace.WithoutSequence(q.Name, q.ID)
+	s.SequenceStore = s.SequenceStore.Without(q.ID)
 }
 
 // addSequence stores a new sequence of the caller, without a name, and returns it for further changes.
 func (s *State) addSequence(id string, o schema.SequenceOptions) (*Sequence, error) {
-	if id == "" || s.sequences.Contains(id) {
+	if id == "" || s.SequenceStore.ByID(id) != nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "the sequence id %.80q is not new", id)
 	}
 	q, err := newSequence(id, o)
@@ -246,7 +197,7 @@ func (c *CreateSequence) apply(s *State) (Result, error) {
 	if err := s.CheckCreates(s.caller(), c.Name); err != nil {
 		return Result{}, err
 	}
-	if c.IfNotExists && s.Namespace.checkFree(c.Name) != nil {
+	if c.IfNotExists && s.Namespace.CheckFree(c.Name) != nil {
 		return Result{Duplicate: true}, nil
 	}
 	q, err := s.addSequence(c.ID, c.Options)
@@ -276,7 +227,7 @@ func (*AlterSequence) kind() changeKind {
 }
 
 func (c *AlterSequence) audit(before *State, _ Result) audit.Entry {
-	return audit.Entry{Change: "sequence alter", Object: before.SequenceByID(c.ID).Name}
+	return audit.Entry{Change: "sequence alter", Object: before.SequenceStore.ByID(c.ID).Name}
 }
 
 func (c *AlterSequence) apply(s *State) (Result, error) {
@@ -300,7 +251,7 @@ func (c *AlterSequence) apply(s *State) (Result, error) {
 	if c.Options.Restart {
 		q.Restarts++
 	}
-	if err := q.setOptions(c.Options); err != nil {
+	if err := q.SetOptions(c.Options); err != nil {
 		return Result{}, err
 	}
 	return Result{}, s.setOwningColumn(q, c.OwnedBy)
@@ -358,28 +309,6 @@ func (s *State) disownSequence(q *Sequence) {
 	q.IsIdentity = false
 }
 
-// CheckRestarts rejects a write if a sequence was restarted after the write took values from it. PostgreSQL would make
-// the restart wait.
-func (s *State) CheckRestarts(seen wire.Restarts) error {
-	for _, id := range slices.Sorted(maps.Keys(seen)) {
-		if q := s.SequenceByID(id); q != nil && q.Restarts != seen[id] {
-			return fault.Errorf(fault.Conflict, "another session has restarted sequence %q; nothing was committed",
-				q.Name).
-				WithHint("run the write or its transaction again")
-		}
-	}
-	return nil
-}
-
-// HasRestartedSince reports whether a sequence that fills a table was restarted after an earlier state.
-func (s *State) HasRestartedSince(earlier *State, t *Snapshot) bool {
-	return slices.ContainsFunc(t.Schema.Fields, func(f schema.Field) bool {
-		before := earlier.SequenceByID(f.Default.Sequence)
-		now := s.SequenceByID(f.Default.Sequence)
-		return before != nil && now != nil && now.Restarts != before.Restarts
-	})
-}
-
 // DropSequence drops a sequence. Cascade also drops the defaults that use it.
 type DropSequence struct {
 	ID      string `json:"id"`
@@ -391,7 +320,7 @@ func (*DropSequence) kind() changeKind {
 }
 
 func (c *DropSequence) audit(before *State, _ Result) audit.Entry {
-	return audit.Entry{Change: "sequence drop", Object: before.SequenceByID(c.ID).Name}
+	return audit.Entry{Change: "sequence drop", Object: before.SequenceStore.ByID(c.ID).Name}
 }
 
 func (c *DropSequence) apply(s *State) (Result, error) {
@@ -434,12 +363,12 @@ func (*AdvanceSequence) kind() changeKind { return changeKind{"advance_sequence"
 func (*AdvanceSequence) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *AdvanceSequence) apply(s *State) (Result, error) {
-	before := s.SequenceByID(c.ID)
+	before := s.SequenceStore.ByID(c.ID)
 	q, err := s.editSequence(c.ID)
 	if err != nil {
 		return Result{}, err
 	}
-	return Result{Sequence: before}, q.advance(uint64(max(1, c.Count)))
+	return Result{Sequence: before}, q.Advance(uint64(max(1, c.Count)))
 }
 
 // SetSequence sets the counter of a sequence. The proposer has authorized it.
@@ -448,7 +377,7 @@ type SetSequence wire.SetValue
 func (*SetSequence) kind() changeKind { return changeKind{"set_sequence", transactional} }
 
 func (c *SetSequence) audit(before *State, _ Result) audit.Entry {
-	return audit.Entry{Change: "sequence set", Object: before.SequenceByID(c.Sequence).Name}
+	return audit.Entry{Change: "sequence set", Object: before.SequenceStore.ByID(c.Sequence).Name}
 }
 
 func (c *SetSequence) apply(s *State) (Result, error) {
@@ -456,10 +385,5 @@ func (c *SetSequence) apply(s *State) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if !q.contains(c.Last) {
-		return Result{}, fault.Errorf(fault.InvalidArgument, "value %d is out of bounds for sequence %q (%d..%d)",
-			c.Last, q.Name, q.Min, q.Max).WithState(fault.OutOfRange)
-	}
-	q.setCounter(c.SequenceCounter)
-	return Result{}, nil
+	return Result{}, q.SetValue(c.SequenceCounter)
 }

@@ -25,7 +25,7 @@ func newSequence(id string, o schema.SequenceOptions) (*Sequence, error) {
 	}
 	q.Start, _ = q.ends()
 	o.Restart = true
-	return q, q.setOptions(o)
+	return q, q.SetOptions(o)
 }
 
 // setRange applies the options that decide the direction and the limits.
@@ -57,7 +57,8 @@ func (q *Sequence) setRange(o schema.SequenceOptions) error {
 	return nil
 }
 
-func (q *Sequence) setOptions(o schema.SequenceOptions) error {
+// SetOptions applies the options of CREATE SEQUENCE or ALTER SEQUENCE.
+func (q *Sequence) SetOptions(o schema.SequenceOptions) error {
 	if err := q.setRange(o); err != nil {
 		return err
 	}
@@ -67,7 +68,7 @@ func (q *Sequence) setOptions(o schema.SequenceOptions) error {
 	if o.Restart {
 		q.setCounter(wire.SequenceCounter{Last: *cmp.Or(o.RestartWith, &q.Start)})
 	}
-	return q.check()
+	return q.Check()
 }
 
 // options returns the options that a new identity column needs for the same definition.
@@ -102,7 +103,8 @@ func (q *Sequence) checkType() error {
 	return nil
 }
 
-func (q *Sequence) check() error {
+// Check rejects a definition or a counter that contradicts itself.
+func (q *Sequence) Check() error {
 	if err := q.checkType(); err != nil {
 		return err
 	}
@@ -147,8 +149,8 @@ func (q *Sequence) steps(a, b int64) uint64 {
 	return uint64(b-a) / uint64(q.Increment)
 }
 
-// advance takes at least one value, in constant time. It takes none if too few are left.
-func (q *Sequence) advance(count uint64) error {
+// Advance takes at least one value, in constant time. It takes none if too few are left.
+func (q *Sequence) Advance(count uint64) error {
 	if !q.IsCalled {
 		count--
 	}
@@ -173,23 +175,33 @@ func (q *Sequence) advance(count uint64) error {
 func (q Sequence) Values(count int) []int64 {
 	values := make([]int64, count)
 	for i := range values {
-		_ = q.advance(1) // the command has taken them all
+		_ = q.Advance(1) // the command has taken them all
 		values[i] = q.Last
 	}
 	return values
 }
 
+// SetValue sets the counter, as setval does.
+func (q *Sequence) SetValue(to wire.SequenceCounter) error {
+	if !q.contains(to.Last) {
+		return fault.Errorf(fault.InvalidArgument, "value %d is out of bounds for sequence %q (%d..%d)",
+			to.Last, q.Name, q.Min, q.Max).WithState(fault.OutOfRange)
+	}
+	q.setCounter(to)
+	return nil
+}
+
 // setCounter moves the counter, perhaps backwards.
 func (q *Sequence) setCounter(to wire.SequenceCounter) {
-	q.passValuesOf(q)
+	q.PassValuesOf(q)
 	if q.IsCalled {
 		q.Peak = new(q.Last)
 	}
 	q.SequenceCounter = to
 }
 
-// passValuesOf advances q beyond all values that a sequence, perhaps q itself, has ever returned.
-func (q *Sequence) passValuesOf(other *Sequence) {
+// PassValuesOf advances q beyond all values that a sequence, perhaps q itself, has ever returned.
+func (q *Sequence) PassValuesOf(other *Sequence) {
 	if other.IsCalled {
 		q.pass(other.Last)
 	}
@@ -208,15 +220,15 @@ func (q *Sequence) pass(value int64) {
 // minSkippedValues is the least number of values that skipLostValues assumes to be lost.
 const minSkippedValues = 100_000_000
 
-// skipLostValues advances a sequence from a backup or checkpoint beyond the values that its original may have returned
+// SkipLostValues advances a sequence from a backup or checkpoint beyond the values that its original may have returned
 // since. It skips as many values as the sequence has used, and at least minSkippedValues. But it skips at most a
 // sixteenth of those that are left in an integer of so many bits, so that inserts never fail because of it.
-func (q *Sequence) skipLostValues(bits int) {
+func (q *Sequence) SkipLostValues(bits int) {
 	least, most := integerRange(bits)
 	_, last := q.ends()
 	left := q.steps(q.Last, min(max(last, least), most))
 	count := min(max(minSkippedValues, q.steps(q.Start, q.Last)), left/16)
 	if count > 0 && !q.Cycle {
-		_ = q.advance(count) // enough are left
+		_ = q.Advance(count) // enough are left
 	}
 }

@@ -20,9 +20,9 @@ func init() {
 		NotRestored: "its table was excluded, or its name is taken",
 		Purge:       PurgeSearch,
 		Dump:        DumpIncludes,
-		fields:      []string{"State.sequences", "Namespace.sequences"},
-		list:        func(s *State) []Object { return describeEach(s.sequences.Values(), s.describeSequence) },
-		snapshot:    storeEach(func(s *State) []*Sequence { return s.sequences.Values() }, takeSequence),
+		fields:      []string{"State.SequenceStore", "Namespace.sequences"},
+		list:        func(s *State) []Object { return describeEach(s.SequenceStore.All(), s.describeSequence) },
+		snapshot:    storeEach(func(s *State) []*Sequence { return s.SequenceStore.All() }, takeSequence),
 		restore:     restoreIn(afterTables, restoreSequences),
 		isVisible:   seesSequence,
 		inSchema:    sequencesInSchema,
@@ -51,7 +51,7 @@ func seesSequence(s *State, who rights.Subject, o Object) bool {
 
 // takeSequence adds a sequence from a Raft snapshot or, on a second site, from a backup.
 func takeSequence(s *State, from *Sequence) error {
-	if err := from.check(); err != nil {
+	if err := from.Check(); err != nil {
 		return err
 	}
 	q := s.storeSequence(*from)
@@ -65,7 +65,7 @@ func takeSequence(s *State, from *Sequence) error {
 func sequencesInSchema(s *State, schema string) (all []Object) {
 	uses := s.sequenceUses()
 	for _, q := range s.Sequences() {
-		if rights.SchemaOf(q.Name) == schema && (q.Table == 0 || q.isShared(uses)) {
+		if rights.SchemaOf(q.Name) == schema && (q.Table == 0 || isSharedSequence(q, uses)) {
 			all = append(all, s.describeSequence(q))
 		}
 	}
@@ -83,7 +83,7 @@ func dropSequences(s *State, sequences []Object) error {
 }
 
 func revokeOnSequences(s *State, role string) {
-	for _, q := range s.sequences.Values() {
+	for _, q := range s.SequenceStore.All() {
 		if rules := rights.WithoutRole(q.Rules, role); rules != q.Rules {
 			s.storeSequence(*q).Rules = rules
 		}
@@ -98,11 +98,11 @@ func restoreSequences(r *restoration, all []decodedObject[Sequence]) error {
 	uses := r.sequenceUses()
 	for _, o := range all {
 		q := o.value
-		if err := q.check(); err != nil {
+		if err := q.Check(); err != nil {
 			return err
 		}
 		users := base.Omit(uses[q.ID], func(use sequenceUse) bool { return !slices.Contains(restored, use.table.id) })
-		isMissing := q.Table == 0 && !r.sequences.Contains(q.ID) && r.Namespace.checkFree(q.Name) == nil
+		isMissing := q.Table == 0 && r.SequenceStore.ByID(q.ID) == nil && r.Namespace.CheckFree(q.Name) == nil
 		if len(users) > 0 || r.tables[q.Table] != 0 || (r.isWhole && isMissing) {
 			if err := r.restoreSequence(q, users); err != nil {
 				return err
@@ -115,27 +115,27 @@ func restoreSequences(r *restoration, all []decodedObject[Sequence]) error {
 // restoreSequence adds a sequence for the restored columns that use it. If the cluster still has the sequence, the
 // restored one continues after it and its earlier copies. That is a copy, unless the columns can share the sequence.
 func (r *restoration) restoreSequence(saved Sequence, users []sequenceUse) error {
-	live := r.SequenceByID(saved.ID)
+	live := r.SequenceStore.ByID(saved.ID)
 	saved.Rules = r.Rights.WithKnownRoles(saved.Rules)
 	if r.IsOwn { // its grants may have been revoked since
 		saved.Rules = &wire.Rules{Owner: ownerIn(saved.Rules)}
 	}
-	saved.passValuesOf(&saved)
+	saved.PassValuesOf(&saved)
 	if live == nil || !r.IsOwn {
-		saved.skipLostValues(narrowestBits(users))
+		saved.SkipLostValues(narrowestBits(users))
 	}
 
 	original := cmp.Or(saved.Original, saved.ID)
-	for _, q := range r.sequences.Scan {
+	for _, q := range r.SequenceStore.All() {
 		if q.ID == original || q.Original == original {
-			saved.passValuesOf(q)
+			saved.PassValuesOf(q)
 		}
 	}
 
 	isBorrowed := live != nil && r.tables[saved.Table] == 0 && r.hasSequenceName(live) // its table is not restored
 	switch {
 	case live != nil && (live.Table == 0 || isBorrowed) && !saved.IsIdentity:
-		r.storeSequence(*live).passValuesOf(&saved)
+		r.storeSequence(*live).PassValuesOf(&saved)
 		return nil
 	case live != nil:
 		saved.Original = original
@@ -153,7 +153,7 @@ func (r *restoration) restoreSequence(saved Sequence, users []sequenceUse) error
 	t, isOwned := r.TableStore.tables.Get(q.Table)
 	if !isOwned {
 		r.disownSequence(q)
-		return r.nameSequence(q, r.Namespace.numberedName(q.Name))
+		return r.nameSequence(q, r.Namespace.NumberedName(q.Name))
 	}
 	i := t.newest.Schema.ByIdentity(q.Column)
 	if i < 0 {
@@ -165,7 +165,7 @@ func (r *restoration) restoreSequence(saved Sequence, users []sequenceUse) error
 // followSequences replaces the sequences of a second site, whose names ApplyBackup has freed. Those of dropped tables
 // stay, because the tables can be undropped after a promotion.
 func followSequences(s *State, all []decodedObject[Sequence]) error {
-	for _, q := range s.sequences.Values() {
+	for _, q := range s.SequenceStore.All() {
 		if !s.TableStore.IsDropped(q.Table) {
 			s.removeSequence(q)
 		}

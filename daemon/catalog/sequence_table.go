@@ -6,11 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
@@ -38,79 +35,11 @@ func (s *State) sequenceUses() map[string][]sequenceUse {
 	return uses
 }
 
-// SequencesOf returns the sequences that the columns of a table own.
-func (s *State) SequencesOf(table TableID) (owned []*Sequence) {
-	for _, q := range s.sequences.Scan {
-		if q.Table == table {
-			owned = append(owned, q)
-		}
-	}
-	return owned
-}
-
-// isShared reports whether a column other than its owner uses a sequence.
-func (q *Sequence) isShared(uses map[string][]sequenceUse) bool {
+// isSharedSequence reports whether a column other than its owner uses a sequence.
+func isSharedSequence(q *Sequence, uses map[string][]sequenceUse) bool {
 	return slices.ContainsFunc(uses[q.ID], func(use sequenceUse) bool {
 		return use.table.id != q.Table || use.column.Identity() != q.Column
 	})
-}
-
-// DescribeDefaults returns columns whose defaults have the current names and options of their sequences. A schema has
-// only the ids, so that it need not change with a sequence.
-func (s *State) DescribeDefaults(fields []schema.Field) []schema.Field {
-	if !slices.ContainsFunc(fields, schema.Field.HasSequence) {
-		return fields
-	}
-	fields = slices.Clone(fields)
-	for i, f := range fields {
-		switch q := s.SequenceByID(f.Default.Sequence); {
-		case q == nil:
-		case f.Default.Identity != "":
-			fields[i].Default.Options = q.options()
-			fallthrough
-		default:
-			fields[i].Default.SQL = fmt.Sprintf("nextval(%s)", expr.Str(wire.SQLName(q.Name)))
-		}
-	}
-	return fields
-}
-
-// checkSequenceColumn rejects a column that cannot be the serial or identity column that it is declared as.
-func checkSequenceColumn(f schema.Field) error {
-	isIdentity := f.Default.Identity != ""
-	switch {
-	case (isIdentity || f.Default.Options != nil) && schema.SequenceBits(f.Type) == 0:
-		return invalidSequence("the type of identity column %q must be SMALLINT, INTEGER or BIGINT", f.Name)
-	case isIdentity && f.Nullable:
-		return fault.Errorf(fault.InvalidArgument, "identity column %q must be NOT NULL", f.Name).
-			WithState(fault.NotInPrerequisiteState)
-	}
-	return nil
-}
-
-// alterDefault applies the changes of a default or an identity to a column.
-func alterDefault(f *schema.Field, c wire.AlterColumn) error {
-	refuse := func(reason string) *fault.Error {
-		return fault.Errorf(fault.InvalidArgument, "column %q %s", f.Name, reason).
-			WithState(fault.NotInPrerequisiteState)
-	}
-	isIdentity := f.Default.Identity != ""
-	switch {
-	case c.Default != nil && isIdentity:
-		return refuse("is an identity column").WithHint("ALTER TABLE … ALTER COLUMN … DROP IDENTITY")
-	case c.Default != nil && c.Default.Identity != "" && f.HasDefault():
-		return refuse("already has a default").WithHint("ALTER TABLE … ALTER COLUMN … DROP DEFAULT")
-	case c.Default != nil:
-		f.Default = *c.Default
-	case c.Identity == nil, !isIdentity && c.Identity.IfExists:
-	case !isIdentity:
-		return refuse("is not an identity column")
-	case c.Identity.Generated == "":
-		f.Default = schema.Default{}
-	default:
-		f.Default.Identity = c.Identity.Generated
-	}
-	return nil
 }
 
 // syncSequences creates, changes and drops the sequences of a table after it was created or altered.
@@ -121,7 +50,7 @@ func (s *State) syncSequences(t *tableState, columns *schema.Schema) error {
 		}
 	}
 
-	for _, old := range s.SequencesOf(t.id) {
+	for _, old := range s.SequenceStore.OwnedBy(t.id) {
 		q := s.storeSequence(*old)
 		i := columns.ByIdentity(q.Column)
 		switch {
@@ -129,7 +58,7 @@ func (s *State) syncSequences(t *tableState, columns *schema.Schema) error {
 			if err := s.followColumn(q, t, columns.Fields[i]); err != nil {
 				return err
 			}
-		case q.isShared(s.sequenceUses()):
+		case isSharedSequence(q, s.sequenceUses()):
 			s.disownSequence(q)
 		default:
 			s.removeSequence(q)
@@ -145,7 +74,7 @@ func (s *State) provideSequence(t *tableState, f *schema.Field) error {
 		return err
 	}
 	if f.Default.Options == nil {
-		if q := s.SequenceByID(f.Default.Sequence); q != nil && slices.Contains(t.predecessors, q.Table) {
+		if q := s.SequenceStore.ByID(f.Default.Sequence); q != nil && slices.Contains(t.predecessors, q.Table) {
 			return s.attachSequence(s.storeSequence(*q), t, *f, q.Name)
 		}
 		return nil
@@ -159,7 +88,7 @@ func (s *State) provideSequence(t *tableState, f *schema.Field) error {
 		return err
 	}
 	if options.Name != "" {
-		if err := s.Namespace.checkFree(inSchemaOf(t.name, options.Name)); err != nil {
+		if err := s.Namespace.CheckFree(inSchemaOf(t.name, options.Name)); err != nil {
 			return err
 		}
 	}
@@ -187,16 +116,7 @@ func (s *State) attachSequence(q *Sequence, t *tableState, f schema.Field, prefe
 	if base.CheckTableName(name+"99") != nil { // the name of a column has fewer restrictions
 		name = inSchemaOf(t.name, "seq")
 	}
-	return s.nameSequence(q, s.Namespace.numberedName(name))
-}
-
-// numberedName returns the first free name of name, name1, name2 and so on.
-func (ns *Namespace) numberedName(name string) string {
-	next := name
-	for n := 1; ns.checkFree(next) != nil; n++ {
-		next = name + strconv.Itoa(n)
-	}
-	return next
+	return s.nameSequence(q, s.Namespace.NumberedName(name))
 }
 
 // followColumn keeps an unpublished sequence in the schema of its table, and widens it with an identity column.
@@ -205,7 +125,7 @@ func (s *State) followColumn(q *Sequence, t *tableState, f schema.Field) error {
 		return s.nameSequence(q, inSchemaOf(t.name, q.Name))
 	}
 	if q.IsIdentity {
-		return q.setOptions(schema.SequenceOptions{Bits: max(q.Bits, schema.SequenceBits(f.Type))})
+		return q.SetOptions(schema.SequenceOptions{Bits: max(q.Bits, schema.SequenceBits(f.Type))})
 	}
 	return nil
 }
@@ -213,18 +133,18 @@ func (s *State) followColumn(q *Sequence, t *tableState, f schema.Field) error {
 // releaseSequences frees the names of the sequences of a table that is being dropped. One that another table uses
 // stays, without an owning column.
 func (s *State) releaseSequences(t *tableState) {
-	for _, q := range s.SequencesOf(t.id) {
+	for _, q := range s.SequenceStore.OwnedBy(t.id) {
 		isOtherTable := func(use sequenceUse) bool { return use.table.id != t.id }
 		if slices.ContainsFunc(s.sequenceUses()[q.ID], isOtherTable) {
 			s.disownSequence(s.storeSequence(*q))
 		} else {
-			s.freeSequenceName(q)
+			s.Namespace = s.Namespace.WithoutSequence(q.Name, q.ID)
 		}
 	}
 }
 
 func (s *State) purgeSequences(table TableID) {
-	for _, q := range s.SequencesOf(table) {
+	for _, q := range s.SequenceStore.OwnedBy(table) {
 		s.removeSequence(q)
 	}
 }
@@ -232,7 +152,7 @@ func (s *State) purgeSequences(table TableID) {
 // undropSequences names the sequences of a table that was undropped, and those of other dropped tables that it uses.
 func (s *State) undropSequences(t *tableState) error {
 	for _, f := range t.newest.Schema.Fields {
-		for _, q := range s.sequences.Values() {
+		for _, q := range s.SequenceStore.All() {
 			isOwned := q.Table == t.id && q.Column == f.Identity()
 			if (!isOwned && q.ID != f.Default.Sequence) || s.hasSequenceName(q) {
 				continue
@@ -242,24 +162,15 @@ func (s *State) undropSequences(t *tableState) error {
 			}
 		}
 	}
-	s.passPeaks(t.newest.Schema)
+	s.SequenceStore = s.SequenceStore.PassPeaks(t.newest.Schema)
 	return nil
-}
-
-// passPeaks advances the sequences of columns whose earlier rows have come back, in case they were restarted since.
-func (s *State) passPeaks(columns *schema.Schema) {
-	for _, f := range columns.Fields {
-		if q := s.SequenceByID(f.Default.Sequence); q != nil && q.Peak != nil {
-			s.storeSequence(*q).passValuesOf(q)
-		}
-	}
 }
 
 // cloneSequences gives a clone a copy of each sequence that it uses, so that neither table can restart or exhaust the
 // sequences of the other.
 func (s *State) cloneSequences(t *tableState, schemaID int) error {
 	for i, f := range t.schemas[schemaID].Fields {
-		original := s.SequenceByID(f.Default.Sequence)
+		original := s.SequenceStore.ByID(f.Default.Sequence)
 		isCopied := t.schemas[schemaID].Fields[i].Default.Sequence != f.Default.Sequence // for an earlier column
 		if original == nil || isCopied {
 			continue
@@ -273,7 +184,7 @@ func (s *State) cloneSequences(t *tableState, schemaID int) error {
 		q.ID = s.derivedSequenceID(q.ID)
 		q.Original = ""
 		q.Rules = nil
-		q.passValuesOf(original)
+		q.PassValuesOf(original)
 		t.replaceSequence(schemaID, original.ID, q.ID)
 		if err := s.attachSequence(s.storeSequence(q), t, f, ""); err != nil {
 			return err
@@ -311,7 +222,7 @@ func narrowestBits(uses []sequenceUse) int {
 // skipLostSequenceValues calls skipLostValues for all sequences, after a promotion or a recovery.
 func (s *State) skipLostSequenceValues() {
 	uses := s.sequenceUses()
-	for _, q := range s.sequences.Values() {
-		s.storeSequence(*q).skipLostValues(narrowestBits(uses[q.ID]))
+	for _, q := range s.SequenceStore.All() {
+		s.storeSequence(*q).SkipLostValues(narrowestBits(uses[q.ID]))
 	}
 }

@@ -33,8 +33,8 @@ func (p publication) audit(_ *State, r Result) audit.Entry {
 }
 
 func (p publication) apply(s *State) (Result, error) {
-	if id, _ := s.Namespace.tables.Get(p.name); id != p.id {
-		if err := s.Namespace.checkFree(p.name); err != nil {
+	if s.Namespace.TableID(p.name) != p.id {
+		if err := s.Namespace.CheckFree(p.name); err != nil {
 			return Result{}, err
 		}
 	}
@@ -72,7 +72,7 @@ func (p publication) apply(s *State) (Result, error) {
 
 	collections.Edit(&s.TableStore.staged).Delete(t.id)
 	collections.Edit(&s.TableStore.dropped).Delete(t.id)
-	collections.Edit(&s.Namespace.tables).Set(t.name, t.id)
+	s.Namespace = s.Namespace.WithTable(t.name, t.id)
 	s.TableStore.set(t.publish())
 	return Result{Table: t.newest, Version: t.newest.Version}, nil
 }

@@ -45,7 +45,7 @@ type State struct {
 
 	RestoredReceipts []wire.PurgeReceipt // of the purges of other clusters, oldest first
 
-	sequences collections.Map[string, *Sequence] // by id; outside of Namespace, which no nextval may change
+	SequenceStore SequenceStore `hash:"sequences"` // outside of Namespace, which no nextval may change
 
 	purges   []*Purge
 	trust    auth.State // zero before InitTrust
@@ -83,19 +83,19 @@ type State struct {
 // NewState returns the empty state before the first command.
 func NewState() *State {
 	return &State{
-		Topology:   topology.New(),
-		TableStore: newTableStore(),
-		Namespace:  newNamespace(),
-		Vaults:     vaults.New(),
-		sequences:  collections.NewMap[string, *Sequence](),
-		Epochs:     epochs.New(),
-		Rights:     &rights.State{},
-		Registry:   &subjects.State{},
-		audit:      audit.NewLog(),
-		Proposals:  collections.NewWindow[uint64](),
-		statements: collections.NewWindow[statementOutcome](),
-		fences:     collections.NewMap[string, struct{}](),
-		parts:      collections.NewMap[string, partialCommand](),
+		Topology:      topology.New(),
+		TableStore:    newTableStore(),
+		Namespace:     newNamespace(),
+		Vaults:        vaults.New(),
+		SequenceStore: newSequenceStore(),
+		Epochs:        epochs.New(),
+		Rights:        &rights.State{},
+		Registry:      &subjects.State{},
+		audit:         audit.NewLog(),
+		Proposals:     collections.NewWindow[uint64](),
+		statements:    collections.NewWindow[statementOutcome](),
+		fences:        collections.NewMap[string, struct{}](),
+		parts:         collections.NewMap[string, partialCommand](),
 	}
 }
 
@@ -127,17 +127,10 @@ func (s *State) TableByID(id TableID) (*Snapshot, error) {
 	return t.newest, nil
 }
 
-// HasName reports whether a table or view has exactly this name.
-func (s *State) HasName(name string) bool { return s.Namespace.kindOf(name) != "" }
-
 // findTable is tableNamed for callers that expect a missing table: the error of tableNamed compares the name with all
 // table names.
 func (s *State) findTable(name string) (*tableState, bool) {
-	id, ok := s.Namespace.tables.Get(name)
-	if !ok {
-		return nil, false
-	}
-	return s.TableStore.tables.Get(id)
+	return s.TableStore.tables.Get(s.Namespace.TableID(name))
 }
 
 // tableNamed finds a table by its exact name. The result type is error, not *fault.Error, so that a
@@ -146,20 +139,20 @@ func (s *State) tableNamed(name string) (*tableState, error) {
 	if t, ok := s.findTable(name); ok {
 		return t, nil
 	}
-	if s.Namespace.kindOf(name) == "view" {
+	if s.Namespace.KindOf(name) == "view" {
 		return nil, notATable(name)
 	}
-	if s.Namespace.sequences.Contains(name) {
+	if s.Namespace.SequenceID(name) != "" {
 		return nil, fault.Errorf(fault.TableNotFound, "%q is a sequence, not a table", name).
 			WithHint("use ALTER SEQUENCE or DROP SEQUENCE; on the PostgreSQL port: SELECT last_value, is_called FROM …")
 	}
 	if d := s.TableStore.lastDropped(name); d != nil {
 		return nil, d.notFoundError()
 	}
-	if parent, ok := strings.CutSuffix(name, wire.FeedSuffix); ok && s.Namespace.tables.Contains(parent) {
+	if parent, ok := strings.CutSuffix(name, wire.FeedSuffix); ok && s.Namespace.TableID(parent) != 0 {
 		return nil, errNoFeed(parent)
 	}
-	near := suggest(name, s.Namespace.tables.Keys())
+	near := suggest(name, s.Namespace.TableNames())
 	return nil, fault.Errorf(fault.TableNotFound, "table %q does not exist%s", name, near).WithHint("tarn table list")
 }
 
@@ -178,19 +171,18 @@ func (s *State) tableOf(name, id string) (*tableState, error) {
 
 // Tables returns the newest snapshots of all tables, ordered by name.
 func (s *State) Tables() []*Snapshot {
-	all := make([]*Snapshot, 0, s.Namespace.tables.Len())
-	s.Namespace.tables.Scan(func(_ string, id TableID) bool {
+	all := make([]*Snapshot, 0, s.Namespace.TableCount())
+	for _, id := range s.Namespace.TablesFrom("") {
 		t, _ := s.TableStore.tables.Get(id)
 		all = append(all, t.newest)
-		return true
-	})
+	}
 	return all
 }
 
 // UserTables returns the number of tables that are not system tables.
 func (s *State) UserTables() int {
-	n := s.Namespace.tables.Len()
-	for name := range s.Namespace.tables.From("system.") {
+	n := s.Namespace.TableCount()
+	for name := range s.Namespace.TablesFrom("system.") {
 		if !wire.IsSystemTable(name) {
 			break
 		}
@@ -247,4 +239,10 @@ func (s *State) Snapshot(name string, at expr.At) (*Snapshot, error) {
 		return t.snapshotAt(c).recordedWith(at.Schema, t.newest.Schema)
 	}
 	return t.snapshotAt(c), nil
+}
+
+// notATable returns the error for a view where a table is required.
+func notATable(name string) error {
+	return fault.Errorf(fault.Unsupported, "%q is a view, not a table", name).
+		WithHint("tarn table show %s shows its query", fault.ShellWord(name))
 }

@@ -167,7 +167,7 @@ func (s *State) notCreated(t *tableState, at time.Time) error {
 	for _, d := range s.TableStore.droppedByAge() {
 		if d.name == t.name && !at.Before(d.created) && at.Before(d.at) {
 			return err.WithHint("another table had this name at that time; to read it: tarn table undrop %d --as %s",
-				d.id, s.Namespace.unusedName(t.name))
+				d.id, s.Namespace.UnusedName(t.name))
 		}
 	}
 	return err.WithHint("tarn table history %s", fault.ShellWord(t.name))

@@ -47,7 +47,7 @@ func (*Transaction) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *Transaction) apply(s *State) (Result, error) {
 	for _, name := range slices.Sorted(maps.Keys(c.Names)) {
-		if now, _ := s.Namespace.tables.Get(name); now != c.Names[name] {
+		if s.Namespace.TableID(name) != c.Names[name] {
 			return Result{}, fault.Errorf(fault.Conflict,
 				"table %q was created, renamed or dropped by another session during the transaction", name)
 		}
@@ -114,5 +114,5 @@ func (c *Transaction) CheckSequences(s *State) error {
 				WithHint("run the transaction again")
 		}
 	}
-	return s.CheckRestarts(c.Restarts)
+	return s.SequenceStore.CheckRestarts(c.Restarts)
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -24,7 +23,7 @@ func TestEffectsIgnoreUnicodeTables(t *testing.T) {
 
 	view := &wire.View{Name: "v", Query: "SELECT 'é\U00010d4a'", Output: []string{"é\U00010d4a"}}
 	s := NewState()
-	collections.Edit(&s.Namespace.views).Set(view.Name, view)
+	s.Namespace = s.Namespace.WithView(view)
 	kit.WantEqual(t, "the hash of a view", hashOfView(view), 0x52d3c1ff1cb8aa5f)
 	kit.WantEqual(t, "its fingerprint", fingerprintOf(s, wire.ViewSource{Current: view.Name}), 0x520e0c0c84d8edd8)
 }

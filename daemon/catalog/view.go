@@ -6,11 +6,8 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/catalog/base"
-	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -29,7 +26,7 @@ func (c *CreateView) apply(s *State) (Result, error) {
 	if err := s.CheckCreates(s.caller(), c.Name); err != nil {
 		return Result{}, err
 	}
-	old, exists := s.Namespace.views.Get(c.Name)
+	old, exists := s.Namespace.View(c.Name)
 	if exists && c.IfNotExists {
 		return Result{Duplicate: true}, nil
 	}
@@ -37,7 +34,7 @@ func (c *CreateView) apply(s *State) (Result, error) {
 		if err := s.checkManages(c.Name); err != nil {
 			return Result{}, err
 		}
-	} else if err := s.Namespace.checkFree(c.Name); err != nil {
+	} else if err := s.Namespace.CheckFree(c.Name); err != nil {
 		return Result{}, err
 	}
 
@@ -76,8 +73,8 @@ func (c *CreateView) apply(s *State) (Result, error) {
 	if err := checkView(v); err != nil {
 		return Result{}, err
 	}
-	collections.Edit(&s.Namespace.views).Set(v.Name, v)
-	return Result{}, s.Namespace.checkCycles(v)
+	s.Namespace = s.Namespace.WithView(v)
+	return Result{}, s.Namespace.CheckCycles(v)
 }
 
 // checkPermanent rejects a permanent view of a temporary table, which only one session could read.
@@ -112,75 +109,39 @@ func (c *DropView) apply(s *State) (Result, error) {
 	case err == nil && t.Kind == wire.KindMaterializedView:
 		return Result{}, fault.Errorf(fault.InvalidArgument, "%q is a materialized view", c.Name).
 			WithHint("DROP MATERIALIZED VIEW %s", wire.SQLName(c.Name))
-	case s.Namespace.kindOf(c.Name) == "table":
+	case s.Namespace.KindOf(c.Name) == "table":
 		return Result{}, fault.Errorf(fault.InvalidArgument, "%q is a table, not a view", c.Name).
 			WithHint("to delete the table with all its rows: DROP TABLE %s", wire.SQLName(c.Name))
-	case s.Namespace.kindOf(c.Name) == "view":
-		collections.Edit(&s.Namespace.views).Delete(c.Name)
+	case s.Namespace.KindOf(c.Name) == "view":
+		s.Namespace = s.Namespace.WithoutView(c.Name)
 		return Result{}, nil
 	case c.IfExists:
 		return Result{Duplicate: true}, nil
 	}
-	near := suggest(c.Name, s.Namespace.views.Keys())
+	near := suggest(c.Name, s.Namespace.ViewNames())
 	return Result{}, fault.Errorf(fault.TableNotFound, "view %q does not exist%s", c.Name, near).
 		WithHint("tarn table list")
 }
 
-func checkView(v *wire.View) error {
-	if err := base.CheckTableName(v.Name); err != nil {
-		return err
+// dependenciesOf returns the names that a view or materialized view reads. It returns nil for other names.
+func dependenciesOf(s *State, name string) []string {
+	if v, ok := s.Namespace.View(name); ok {
+		return v.Dependencies
 	}
-	if len(v.Columns) > maxViewColumns {
-		return fault.Errorf(fault.LimitExceeded, "view %q names %d columns; the limit is %d",
-			v.Name, len(v.Columns), maxViewColumns)
+	if t, ok := s.findTable(name); ok && t.traits().IsRefreshed {
+		return t.options.View.Dependencies
 	}
-	for _, column := range v.Columns {
-		if err := base.CheckText("column name", column, schema.MaxNameBytes); err != nil {
-			return err
+	return nil
+}
+
+// transitiveInputs returns a name and the names that it reads at any depth.
+func transitiveInputs(s *State, name string) map[string]bool {
+	found := map[string]bool{}
+	for queue := []string{name}; len(queue) > 0; queue = queue[1:] {
+		if !found[queue[0]] {
+			found[queue[0]] = true
+			queue = append(queue, dependenciesOf(s, queue[0])...)
 		}
 	}
-	return base.CheckText("view query", v.Query, maxViewBytes)
-}
-
-// commentView sets a view's comment. The result has no table.
-func (ns *Namespace) commentView(old *wire.View, comment string) (Result, error) {
-	v := *old
-	v.Comment = comment
-	collections.Edit(&ns.views).Set(v.Name, &v)
-	return Result{}, nil
-}
-
-// commentViewColumn sets the comment on a view's column. The result has no table.
-func (ns *Namespace) commentViewColumn(old *wire.View, name, comment string) (Result, error) {
-	column, err := wire.ResolveName(name, old.Output)
-	if err != nil {
-		return Result{}, err
-	}
-	if column == "" {
-		return Result{}, fault.Errorf(fault.ColumnNotFound, "view %q has no column %q%s",
-			old.Name, name, fault.DidYouMean(name, old.Output))
-	}
-
-	v := *old
-	v.ColumnComments = map[string]string{}
-	maps.Copy(v.ColumnComments, old.ColumnComments)
-	v.ColumnComments[column] = comment
-	collections.Edit(&ns.views).Set(v.Name, &v)
-	return Result{}, nil
-}
-
-// renameView gives a view another name. The result has no table.
-func (ns *Namespace) renameView(old *wire.View, to string) (Result, error) {
-	if err := base.CheckTableName(to); err != nil {
-		return Result{}, err
-	}
-	if err := ns.checkFree(to); err != nil {
-		return Result{}, err
-	}
-	v := *old
-	v.Name = to
-	views := collections.Edit(&ns.views)
-	views.Delete(old.Name)
-	views.Set(to, &v)
-	return Result{}, ns.checkCycles(&v)
+	return found
 }

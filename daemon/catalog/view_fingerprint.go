@@ -27,7 +27,7 @@ func fingerprintOf(s *State, source wire.ViewSource) uint64 {
 	for queue := []wire.ViewSource{source}; len(queue) > 0; queue = queue[1:] {
 		name := queue[0].Current
 		if t, isTable := s.findTable(name); isTable {
-			id, _ := s.Namespace.tables.Get(t.traits().ParentName(name))
+			id := s.Namespace.TableID(t.traits().ParentName(name))
 			fmt.Fprintln(h, "table", id)
 			writeReadColumns(h, t, queue[0])
 		}

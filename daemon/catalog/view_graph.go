@@ -1,8 +1,6 @@
 package catalog
 
 import (
-	"strings"
-
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 )
@@ -10,41 +8,18 @@ import (
 // The number of paths through layered views is exponential, so each walk visits a view once or has a limit.
 // None is recursive, because users choose the depth.
 
-// dependenciesOf returns the names that a view or materialized view reads. It returns nil for other names.
-func dependenciesOf(s *State, name string) []string {
-	if v, ok := s.Namespace.View(name); ok {
-		return v.Dependencies
-	}
-	if t, ok := s.findTable(name); ok && t.traits().IsRefreshed {
-		return t.options.View.Dependencies
-	}
-	return nil
-}
-
-// transitiveInputs returns a name and the names that it reads at any depth.
-func transitiveInputs(s *State, name string) map[string]bool {
-	found := map[string]bool{}
-	for queue := []string{name}; len(queue) > 0; queue = queue[1:] {
-		if !found[queue[0]] {
-			found[queue[0]] = true
-			queue = append(queue, dependenciesOf(s, queue[0])...)
-		}
-	}
-	return found
-}
-
-// resolve returns the stored name for a dependency, or "" if there is none or several.
-func (ns *Namespace) resolve(name string) string {
-	if ns.kindOf(name) != "" {
+// Resolve returns the stored name for a dependency, or "" if there is none or several.
+func (ns *Namespace) Resolve(name string) string {
+	if ns.KindOf(name) != "" {
 		return name
 	}
 	stored, _ := wire.ResolveName(name, ns.Matching(name))
 	return stored
 }
 
-// checkCycles rejects stored views that read themselves. The proposer has checked that too, but two clients can
+// CheckCycles rejects stored views that read themselves. The proposer has checked that too, but two clients can
 // validate views concurrently, such as a view a that reads b, and b that reads a.
-func (ns *Namespace) checkCycles(views ...*wire.View) error {
+func (ns *Namespace) CheckCycles(views ...*wire.View) error {
 	type step struct {
 		view      string
 		remaining []string
@@ -58,7 +33,7 @@ func (ns *Namespace) checkCycles(views ...*wire.View) error {
 				path = path[:len(path)-1]
 				continue
 			}
-			name := ns.resolve(last.remaining[0])
+			name := ns.Resolve(last.remaining[0])
 			last.remaining = last.remaining[1:]
 
 			v, isView := ns.View(name)
@@ -99,15 +74,4 @@ func (ns *Namespace) CheckExpansion(v *wire.View) error {
 		}
 	}
 	return nil
-}
-
-// foldASCII returns a name with its ASCII letters in lower case. Other letters stay, because nodes may have different
-// Unicode tables.
-func foldASCII(name string) string {
-	return strings.Map(func(r rune) rune {
-		if 'A' <= r && r <= 'Z' {
-			return r - 'A' + 'a'
-		}
-		return r
-	}, name)
 }

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -32,7 +32,8 @@ func (s *State) followSources(before *State) {
 
 	b := newSourceBinder(before, s)
 	for _, old := range s.Namespace.Views() {
-		isNew := !before.Namespace.views.Contains(old.Name)
+		_, existed := before.Namespace.View(old.Name)
+		isNew := !existed
 		if sources := b.follow(old.Name, old.Sources, isNew); sources != nil {
 			s.setViewSources(old.Name, sources)
 		}
@@ -57,7 +58,7 @@ func (s *State) setViewSources(name string, sources wire.ViewSources) {
 	v := *old
 	v.Dependencies = renameDependencies(v.Dependencies, v.Sources, sources)
 	v.Sources = sources
-	collections.Edit(&s.Namespace.views).Set(v.Name, &v)
+	s.Namespace = s.Namespace.WithView(&v)
 }
 
 func (s *State) setMaterializedSources(old *tableState, sources wire.ViewSources) {
@@ -154,7 +155,7 @@ func (f *relationFinder) byID(id sourceID) sourceRelation {
 	}
 	if id.view != "" && f.viewNames == nil {
 		f.viewNames = map[string]string{}
-		for name, v := range f.Namespace.views.Scan {
+		for name, v := range f.Namespace.AllViews {
 			f.viewNames[v.ID] = name
 		}
 	}
@@ -364,4 +365,15 @@ func bindColumns(source *wire.ViewSource, columns *sourceColumns, isSameRelation
 	if slices.EqualFunc(source.Columns, columns.names, isUnchanged) {
 		source.Altered = nil
 	}
+}
+
+// foldASCII returns a name with its ASCII letters in lower case. Other letters stay, because nodes may have different
+// Unicode tables.
+func foldASCII(name string) string {
+	return strings.Map(func(r rune) rune {
+		if 'A' <= r && r <= 'Z' {
+			return r - 'A' + 'a'
+		}
+		return r
+	}, name)
 }

@@ -1,0 +1,45 @@
+package catalog
+
+import (
+	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/api/wire"
+)
+
+// checkSequenceColumn rejects a column that cannot be the serial or identity column that it is declared as.
+func checkSequenceColumn(f schema.Field) error {
+	isIdentity := f.Default.Identity != ""
+	switch {
+	case (isIdentity || f.Default.Options != nil) && schema.SequenceBits(f.Type) == 0:
+		return invalidSequence("the type of identity column %q must be SMALLINT, INTEGER or BIGINT", f.Name)
+	case isIdentity && f.Nullable:
+		return fault.Errorf(fault.InvalidArgument, "identity column %q must be NOT NULL", f.Name).
+			WithState(fault.NotInPrerequisiteState)
+	}
+	return nil
+}
+
+// alterDefault applies the changes of a default or an identity to a column.
+func alterDefault(f *schema.Field, c wire.AlterColumn) error {
+	refuse := func(reason string) *fault.Error {
+		return fault.Errorf(fault.InvalidArgument, "column %q %s", f.Name, reason).
+			WithState(fault.NotInPrerequisiteState)
+	}
+	isIdentity := f.Default.Identity != ""
+	switch {
+	case c.Default != nil && isIdentity:
+		return refuse("is an identity column").WithHint("ALTER TABLE … ALTER COLUMN … DROP IDENTITY")
+	case c.Default != nil && c.Default.Identity != "" && f.HasDefault():
+		return refuse("already has a default").WithHint("ALTER TABLE … ALTER COLUMN … DROP DEFAULT")
+	case c.Default != nil:
+		f.Default = *c.Default
+	case c.Identity == nil, !isIdentity && c.Identity.IfExists:
+	case !isIdentity:
+		return refuse("is not an identity column")
+	case c.Identity.Generated == "":
+		f.Default = schema.Default{}
+	default:
+		f.Default.Identity = c.Identity.Generated
+	}
+	return nil
+}
