@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/sequences"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
@@ -312,7 +313,7 @@ func (t *tableState) alterColumn(next *schema.Schema, c wire.AlterColumn) (strin
 	}
 
 	f := &next.Fields[i]
-	if err := alterDefault(f, c); err != nil {
+	if err := sequences.AlterDefault(f, c); err != nil {
 		return "", err
 	}
 	if c.Comment != nil {

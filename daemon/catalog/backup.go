@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 )
 
@@ -224,7 +225,7 @@ func (c *ApplyBackup) setViews(s *State) error {
 	}
 
 	for _, v := range changed {
-		if err := checkView(v); err != nil {
+		if err := namespace.CheckView(v); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/sequences"
 )
 
 // Command is one entry of the Raft log: a catalog change with its time, author and deduplication ids. The JSON names
@@ -130,18 +131,18 @@ func register(changes ...Change) {
 
 // Result is the outcome of a catalog command.
 type Result struct {
-	Index      uint64       // the index of the log entry with the effect
-	Err        *fault.Error // why the command was rejected; nil: success
-	Epoch      Epoch        // result of OpenEpoch
-	Table      *Snapshot    // newest snapshot of the command's table; nil if the table does not exist
-	Sequence   *Sequence    // AdvanceSequence: as it was before
-	Reserved   TableID      // result of ReserveTable
-	Version    Version      // CommitSegments, CreateTable, AlterTable: the version of the change
-	Duplicate  bool         // the idempotency key, or the table to create, existed before
-	Keyed      Keyed        // CommitSegments, Duplicate: the earlier commit with the idempotency key
-	Deleted    int64        // Fence, Duplicate: the rows that the commit removed
-	Duplicates []Duplicate  // batches for which CommitSegments was rejected
-	Each       []Result     // Batch, SharedEntry: the result of each command
+	Index      uint64              // the index of the log entry with the effect
+	Err        *fault.Error        // why the command was rejected; nil: success
+	Epoch      Epoch               // result of OpenEpoch
+	Table      *Snapshot           // newest snapshot of the command's table; nil if the table does not exist
+	Sequence   *sequences.Sequence // AdvanceSequence: as it was before
+	Reserved   TableID             // result of ReserveTable
+	Version    Version             // CommitSegments, CreateTable, AlterTable: the version of the change
+	Duplicate  bool                // the idempotency key, or the table to create, existed before
+	Keyed      Keyed               // CommitSegments, Duplicate: the earlier commit with the idempotency key
+	Deleted    int64               // Fence, Duplicate: the rows that the commit removed
+	Duplicates []Duplicate         // batches for which CommitSegments was rejected
+	Each       []Result            // Batch, SharedEntry: the result of each command
 }
 
 // Duplicate identifies a producer's batch that was already committed, so that a retried append adds no rows twice.

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/index"
@@ -43,7 +44,7 @@ func (c *CreateTable) apply(s *State) (Result, error) {
 	case old != nil && c.IfNotExists:
 		return Result{Table: old.newest, Version: old.newest.Version, Duplicate: true}, nil
 	case old != nil && !c.Replace:
-		return Result{}, ExistsError(c.Name)
+		return Result{}, namespace.ExistsError(c.Name)
 	case c.Reserved == 0:
 		s.TableStore.lastID++
 		return s.createAs(c.CreateTable, s.TableStore.lastID, old)
@@ -62,7 +63,7 @@ func (s *State) authorizeCreate(name string) (*tableState, error) {
 	}
 	t, exists := s.findTable(name)
 	if exists && !s.AccessTo(who, name).IsVisible() {
-		return nil, ExistsError(name)
+		return nil, namespace.ExistsError(name)
 	}
 	return t, nil
 }
@@ -188,7 +189,7 @@ func (c *CommitSegments) createFor(s *State) (Result, error) {
 			return r, nil
 		}
 		if !c.Create.Replace || len(r.Duplicates) > 0 {
-			return r, ExistsError(c.Create.Name)
+			return r, namespace.ExistsError(c.Create.Name)
 		}
 	}
 	if old.passesLogTo(*c.Create) {

@@ -1,11 +1,14 @@
 package catalog
 
-import "github.com/tarnlake/tarn/daemon/catalog/rights"
+import (
+	"github.com/tarnlake/tarn/daemon/catalog/namespace"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+)
 
 // Definitions identifies the names, definitions and access rules of all tables and views within one process. States
 // with equal Definitions differ at most in rows. Commits of rows do not change it.
 type Definitions struct {
-	names   Namespace
+	names   namespace.Namespace
 	altered *bool
 	rights  *rights.State
 }

@@ -105,7 +105,7 @@ func TestClosedGateRefusesCommands(t *testing.T) {
 
 func TestClosedGateRefusesSnapshotsAndBackups(t *testing.T) {
 	s := withAllObjects(t).s
-	for _, name := range []string{"topology.Node.Name", "catalog.Sequence"} {
+	for _, name := range []string{"topology.Node.Name", "sequences.Sequence"} {
 		withGate(t, name)
 		if err := s.EncodeRoot(io.Discard); !fault.IsCode(err, fault.Unsupported) {
 			t.Errorf("a snapshot with a gate for %s: %v; want a refusal", name, err)

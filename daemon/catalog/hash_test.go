@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/sequences"
 	"github.com/tarnlake/tarn/daemon/catalog/statehash"
 	"github.com/tarnlake/tarn/test/kit"
 )
@@ -58,8 +59,8 @@ func contentOf(t reflect.Type) reflect.Type {
 		return view.Type.Out(0)
 	case "catalog.Tree", "catalog.segmentTrees":
 		return reflect.TypeFor[Segment]()
-	case "catalog.SequenceStore":
-		return reflect.TypeFor[Sequence]()
+	case "sequences.Store":
+		return reflect.TypeFor[sequences.Sequence]()
 	case "filemap.GroupMembers":
 		return reflect.TypeFor[SegmentID]()
 	}

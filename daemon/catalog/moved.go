@@ -7,7 +7,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/epochs"
 	"github.com/tarnlake/tarn/daemon/catalog/external"
+	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/sequences"
 	"github.com/tarnlake/tarn/daemon/catalog/tasks"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/catalog/vaults"
@@ -36,6 +38,13 @@ type NewStripe = topology.NewStripe
 //
 //go:fix inline
 type CopyJob = external.CopyJob
+
+// ExistsError is namespace.ExistsError.
+//
+//go:fix inline
+func ExistsError(name string) error {
+	return namespace.ExistsError(name)
+}
 
 // DiskFacts is topology.DiskFacts.
 //
@@ -166,6 +175,11 @@ const Trash = topology.Trash
 //go:fix inline
 const Wait = topology.Wait
 
+// Namespace is namespace.Namespace.
+//
+//go:fix inline
+type Namespace = namespace.Namespace
+
 // NodeIDs is topology.NodeIDs.
 //
 //go:fix inline
@@ -258,6 +272,11 @@ const Diverged = topology.Diverged
 //
 //go:fix inline
 type External = external.External
+
+// Sequence is sequences.Sequence.
+//
+//go:fix inline
+type Sequence = sequences.Sequence
 
 // ShardAt is topology.ShardAt.
 //
@@ -428,12 +447,14 @@ func (s *State) HasName(name string) bool { return s.Namespace.IsTaken(name) }
 // SequenceByID is SequenceStore.ByID.
 //
 //go:fix inline
-func (s *State) SequenceByID(id string) *Sequence { return s.SequenceStore.ByID(id) }
+func (s *State) SequenceByID(id string) *sequences.Sequence { return s.SequenceStore.ByID(id) }
 
 // SequencesOf is SequenceStore.OwnedBy.
 //
 //go:fix inline
-func (s *State) SequencesOf(table TableID) []*Sequence { return s.SequenceStore.OwnedBy(table) }
+func (s *State) SequencesOf(table TableID) []*sequences.Sequence {
+	return s.SequenceStore.OwnedBy(table)
+}
 
 // DescribeDefaults is SequenceStore.DescribeDefaults.
 //

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
 func createView(name, query string) Command {
@@ -27,7 +28,7 @@ func TestViews(t *testing.T) {
 	w.refuse(createTable("v"), fault.TableExists)
 	w.refuse(createView("", "SELECT 1"), fault.InvalidArgument)
 	w.refuse(createView("u", ""), fault.InvalidArgument)
-	w.refuse(createView("u", string(make([]byte, maxViewBytes+1))), fault.InvalidArgument)
+	w.refuse(createView("u", string(make([]byte, tablekind.MaxQueryBytes+1))), fault.InvalidArgument)
 	w.refuse(dropTable("v"), fault.Unsupported)
 	w.must(rename("v", "u"))
 	w.refuse(rename("u", table.Name), fault.TableExists)

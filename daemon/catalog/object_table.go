@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -284,7 +285,7 @@ func takeView(s *State, v *wire.View) error {
 		return err
 	}
 	s.Namespace = s.Namespace.WithView(v)
-	return checkView(v)
+	return namespace.CheckView(v)
 }
 
 func viewsInSchema(s *State, schema string) (all []Object) {

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/external"
+	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/subjects"
@@ -25,7 +26,7 @@ var stateParts = map[string]any{
 	"State":      State{},
 	"TableStore": TableStore{},
 	"tableState": tableState{},
-	"Namespace":  Namespace{},
+	"Namespace":  namespace.Namespace{},
 	"Vaults":     vaults.Vaults{},
 	"External":   external.External{},
 	"Rights":     rights.State{},

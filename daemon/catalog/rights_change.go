@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
@@ -283,7 +284,7 @@ func (s *State) editSchemaRules(who rights.Subject, name string, change func(*ri
 	}
 	s.editRights().SetSchema(name, rules)
 	if !s.Namespace.IsCreated(name) && name != wire.Public {
-		s.Namespace = s.Namespace.WithSchema(name, CreatedSchema{})
+		s.Namespace = s.Namespace.WithSchema(name, namespace.CreatedSchema{})
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -67,7 +68,7 @@ func (c *CreateSchema) apply(s *State) (Result, error) {
 	if wire.IsTemporary(c.Name) && len(s.by) == 1 {
 		token = s.by[0].Token()
 	}
-	s.Namespace = s.Namespace.WithSchema(c.Name, CreatedSchema{Token: token})
+	s.Namespace = s.Namespace.WithSchema(c.Name, namespace.CreatedSchema{Token: token})
 	return Result{}, nil
 }
 
@@ -185,7 +186,7 @@ func (c *DropSchema) apply(s *State) (Result, error) {
 		return Result{Duplicate: true}, nil
 	}
 	if !exists {
-		near := suggest(c.Name, s.Namespace.Schemas())
+		near := namespace.Suggest(c.Name, s.Namespace.Schemas())
 		return Result{}, fault.Errorf(fault.TableNotFound, "schema %q does not exist%s", c.Name, near).
 			WithHint("tarn table list")
 	}
@@ -232,7 +233,7 @@ func takeSchema(s *State, r schemaRecord) error {
 	if s.Namespace.IsCreated(r.Name) {
 		return fmt.Errorf("schema %q is a duplicate", r.Name)
 	}
-	s.Namespace = s.Namespace.WithSchema(r.Name, CreatedSchema{r.Token, r.Properties})
+	s.Namespace = s.Namespace.WithSchema(r.Name, namespace.CreatedSchema{Token: r.Token, Properties: r.Properties})
 	return base.CheckSchemaName(r.Name)
 }
 
@@ -287,7 +288,7 @@ func restoreSchemas(r *restoration, all []decodedObject[savedSchema]) error {
 		if err := checkProperties(o.value.Properties); err != nil {
 			return err
 		}
-		r.Namespace = r.Namespace.WithSchema(o.Name, CreatedSchema{Properties: o.value.Properties})
+		r.Namespace = r.Namespace.WithSchema(o.Name, namespace.CreatedSchema{Properties: o.value.Properties})
 	}
 	if !r.IsOwn {
 		r.Rights.Add(&rights.State{Schemas: rules})

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/sequences"
 )
 
 func init() {
@@ -17,7 +18,7 @@ func init() {
 }
 
 // Sequences returns the sequences that have a name, sorted by it.
-func (s *State) Sequences() (all []*Sequence) {
+func (s *State) Sequences() (all []*sequences.Sequence) {
 	for _, id := range s.Namespace.SequenceIDs() {
 		all = append(all, s.SequenceStore.ByID(id))
 	}
@@ -25,7 +26,7 @@ func (s *State) Sequences() (all []*Sequence) {
 }
 
 // MatchingSequences returns the sequences whose names equal name if case is ignored.
-func (s *State) MatchingSequences(name string) (all []*Sequence) {
+func (s *State) MatchingSequences(name string) (all []*sequences.Sequence) {
 	for _, stored := range s.Namespace.MatchingSequences(name) {
 		all = append(all, s.sequenceNamed(stored))
 	}
@@ -33,12 +34,12 @@ func (s *State) MatchingSequences(name string) (all []*Sequence) {
 }
 
 // sequenceNamed returns a sequence, or nil.
-func (s *State) sequenceNamed(name string) *Sequence {
+func (s *State) sequenceNamed(name string) *sequences.Sequence {
 	return s.SequenceStore.ByID(s.Namespace.SequenceID(name))
 }
 
 // editSequence returns an unpublished copy of a sequence, which is already stored.
-func (s *State) editSequence(id string) (*Sequence, error) {
+func (s *State) editSequence(id string) (*sequences.Sequence, error) {
 	old := s.SequenceStore.ByID(id)
 	if old == nil {
 		return nil, ErrSequenceDropped
@@ -51,13 +52,13 @@ var ErrSequenceDropped = fault.Errorf(fault.InvalidArgument, "the sequence was d
 	WithState(fault.UndefinedObject).WithHint("give the column another default: ALTER TABLE … ALTER COLUMN …")
 
 // storeSequence stores a copy of q, and returns it for further changes. It leaves the names as they are.
-func (s *State) storeSequence(q Sequence) (stored *Sequence) {
+func (s *State) storeSequence(q sequences.Sequence) (stored *sequences.Sequence) {
 	s.SequenceStore, stored = s.SequenceStore.With(q)
 	return stored
 }
 
 // nameSequence gives a name to a sequence that is unpublished.
-func (s *State) nameSequence(q *Sequence, name string) error {
+func (s *State) nameSequence(q *sequences.Sequence, name string) error {
 	if err := s.Namespace.CheckNew(name); err != nil {
 		return err
 	}
@@ -66,19 +67,21 @@ func (s *State) nameSequence(q *Sequence, name string) error {
 	return nil
 }
 
-func (s *State) hasSequenceName(q *Sequence) bool { return s.Namespace.SequenceID(q.Name) == q.ID }
+func (s *State) hasSequenceName(q *sequences.Sequence) bool {
+	return s.Namespace.SequenceID(q.Name) == q.ID
+}
 
-func (s *State) removeSequence(q *Sequence) {
+func (s *State) removeSequence(q *sequences.Sequence) {
 	s.Namespace = s.Namespace.WithoutSequence(q.Name, q.ID)
 	s.SequenceStore = s.SequenceStore.Without(q.ID)
 }
 
 // addSequence stores a new sequence of the caller, without a name, and returns it for further changes.
-func (s *State) addSequence(id string, o schema.SequenceOptions) (*Sequence, error) {
+func (s *State) addSequence(id string, o schema.SequenceOptions) (*sequences.Sequence, error) {
 	if id == "" || s.SequenceStore.ByID(id) != nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "the sequence id %.80q is not new", id)
 	}
-	q, err := newSequence(id, o)
+	q, err := sequences.New(id, o)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +91,7 @@ func (s *State) addSequence(id string, o schema.SequenceOptions) (*Sequence, err
 }
 
 // SequenceRules returns a copy of the access rules of a sequence. That of a column has the owner of its table.
-func (s *State) SequenceRules(q *Sequence) *wire.Rules {
+func (s *State) SequenceRules(q *sequences.Sequence) *wire.Rules {
 	rules := *cmp.Or(q.Rules, &wire.Rules{})
 	if t := s.TableStore.tableEvenDropped(q.Table); t != nil {
 		rules.Owner = ownerIn(t.rules)
@@ -98,7 +101,7 @@ func (s *State) SequenceRules(q *Sequence) *wire.Rules {
 
 // SequenceAccess returns the access of a subject to a sequence. A built-in role gives none if the subject may read only
 // a part of the sequence's table, because the counter reveals the number of rows.
-func (s *State) SequenceAccess(who rights.Subject, q *Sequence) rights.Access {
+func (s *State) SequenceAccess(who rights.Subject, q *sequences.Sequence) rights.Access {
 	rules := s.SequenceRules(q)
 	if t := s.TableStore.tableEvenDropped(q.Table); t != nil {
 		rules.NeedsGrant = !s.Rights.Access(who, t.name, t.rules).ReadsAll()
@@ -107,13 +110,13 @@ func (s *State) SequenceAccess(who rights.Subject, q *Sequence) rights.Access {
 }
 
 // SeesSequence reports whether a subject may know the definition of a sequence.
-func (s *State) SeesSequence(who rights.Subject, q *Sequence) bool {
+func (s *State) SeesSequence(who rights.Subject, q *sequences.Sequence) bool {
 	t, isOwned := s.TableStore.tables.Get(q.Table)
 	return s.SequenceAccess(who, q).IsVisible() || (isOwned && s.AccessTo(who, t.name).IsVisible())
 }
 
 // editOwnSequence is editSequence for DDL, which it authorizes.
-func (s *State) editOwnSequence(id string) (*Sequence, error) {
+func (s *State) editOwnSequence(id string) (*sequences.Sequence, error) {
 	q, err := s.editSequence(id)
 	if err != nil {
 		return nil, err
@@ -125,7 +128,7 @@ func (s *State) editOwnSequence(id string) (*Sequence, error) {
 }
 
 // editSequenceRules is editRules for a sequence.
-func (s *State) editSequenceRules(who rights.Subject, q *Sequence, change func(*rights.Editor) error) error {
+func (s *State) editSequenceRules(who rights.Subject, q *sequences.Sequence, change func(*rights.Editor) error) error {
 	if a := s.SequenceAccess(who, q); !a.IsOwner || !a.Manages() {
 		return a.NeedsOwner(q.Name)
 	}
@@ -145,12 +148,12 @@ func (s *State) editSequenceRules(who rights.Subject, q *Sequence, change func(*
 // grantOnSequences changes the rules of some sequences, or of all that the subject sees in some schemas.
 func (s *State) grantOnSequences(who rights.Subject, c wire.GrantOn, change func(*rights.Editor) error) error {
 	for _, name := range c.Names {
-		found := []*Sequence{s.sequenceNamed(name)}
+		found := []*sequences.Sequence{s.sequenceNamed(name)}
 		if c.On == wire.OnAllSequences {
 			if err := s.checkSchemaVisible(who, rights.SchemaName(name)); err != nil {
 				return err
 			}
-			found = base.Omit(s.Sequences(), func(q *Sequence) bool {
+			found = base.Omit(s.Sequences(), func(q *sequences.Sequence) bool {
 				return rights.SchemaOf(q.Name) != rights.SchemaName(name) || !s.SeesSequence(who, q)
 			})
 		}
@@ -257,7 +260,7 @@ func (c *AlterSequence) apply(s *State) (Result, error) {
 	return Result{}, s.setOwningColumn(q, c.OwnedBy)
 }
 
-func (c *AlterSequence) rename(s *State, q *Sequence) error {
+func (c *AlterSequence) rename(s *State, q *sequences.Sequence) error {
 	if err := s.CheckCreates(s.caller(), c.RenameTo); err != nil {
 		return err
 	}
@@ -270,7 +273,7 @@ func (c *AlterSequence) rename(s *State, q *Sequence) error {
 }
 
 // setOwningColumn applies OWNED BY, which may be nil, to an unpublished sequence.
-func (s *State) setOwningColumn(q *Sequence, by *OwnedBy) error {
+func (s *State) setOwningColumn(q *sequences.Sequence, by *OwnedBy) error {
 	switch {
 	case by == nil:
 		return nil
@@ -302,7 +305,7 @@ func (s *State) setOwningColumn(q *Sequence, by *OwnedBy) error {
 }
 
 // disownSequence separates an unpublished sequence from its column.
-func (s *State) disownSequence(q *Sequence) {
+func (s *State) disownSequence(q *sequences.Sequence) {
 	q.Rules = s.SequenceRules(q)
 	q.Table = 0
 	q.Column = 0

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/sequences"
 )
 
 const sequenceObject = "sequence"
@@ -22,7 +23,7 @@ func init() {
 		Dump:        DumpIncludes,
 		fields:      []string{"State.SequenceStore", "Namespace.sequences"},
 		list:        func(s *State) []Object { return describeEach(s.SequenceStore.All(), s.describeSequence) },
-		snapshot:    storeEach(func(s *State) []*Sequence { return s.SequenceStore.All() }, takeSequence),
+		snapshot:    storeEach(func(s *State) []*sequences.Sequence { return s.SequenceStore.All() }, takeSequence),
 		restore:     restoreIn(afterTables, restoreSequences),
 		isVisible:   seesSequence,
 		inSchema:    sequencesInSchema,
@@ -31,7 +32,7 @@ func init() {
 	})
 }
 
-func (s *State) describeSequence(q *Sequence) Object {
+func (s *State) describeSequence(q *sequences.Sequence) Object {
 	value := *q
 	value.Rules = s.SequenceRules(q)
 	o := Object{Name: q.Name, Value: value, IsInternal: !s.hasSequenceName(q) || wire.IsTemporary(q.Name)}
@@ -46,11 +47,11 @@ func (s *State) describeSequence(q *Sequence) Object {
 }
 
 func seesSequence(s *State, who rights.Subject, o Object) bool {
-	return s.SeesSequence(who, new(o.Value.(Sequence)))
+	return s.SeesSequence(who, new(o.Value.(sequences.Sequence)))
 }
 
 // takeSequence adds a sequence from a Raft snapshot or, on a second site, from a backup.
-func takeSequence(s *State, from *Sequence) error {
+func takeSequence(s *State, from *sequences.Sequence) error {
 	if err := from.Check(); err != nil {
 		return err
 	}
@@ -90,7 +91,7 @@ func revokeOnSequences(s *State, role string) {
 	}
 }
 
-func restoreSequences(r *restoration, all []decodedObject[Sequence]) error {
+func restoreSequences(r *restoration, all []decodedObject[sequences.Sequence]) error {
 	if r.isSecondSite() {
 		return followSequences(r.State, all)
 	}
@@ -114,7 +115,7 @@ func restoreSequences(r *restoration, all []decodedObject[Sequence]) error {
 
 // restoreSequence adds a sequence for the restored columns that use it. If the cluster still has the sequence, the
 // restored one continues after it and its earlier copies. That is a copy, unless the columns can share the sequence.
-func (r *restoration) restoreSequence(saved Sequence, users []sequenceUse) error {
+func (r *restoration) restoreSequence(saved sequences.Sequence, users []sequenceUse) error {
 	live := r.SequenceStore.ByID(saved.ID)
 	saved.Rules = r.Rights.WithKnownRoles(saved.Rules)
 	if r.IsOwn { // its grants may have been revoked since
@@ -164,7 +165,7 @@ func (r *restoration) restoreSequence(saved Sequence, users []sequenceUse) error
 
 // followSequences replaces the sequences of a second site, whose names ApplyBackup has freed. Those of dropped tables
 // stay, because the tables can be undropped after a promotion.
-func followSequences(s *State, all []decodedObject[Sequence]) error {
+func followSequences(s *State, all []decodedObject[sequences.Sequence]) error {
 	for _, q := range s.SequenceStore.All() {
 		if !s.TableStore.IsDropped(q.Table) {
 			s.removeSequence(q)

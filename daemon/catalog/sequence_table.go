@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/sequences"
 )
 
 // This file makes sequences follow the tables that own or use them. Each *tableState that it changes is unpublished.
@@ -36,7 +37,7 @@ func (s *State) sequenceUses() map[string][]sequenceUse {
 }
 
 // isSharedSequence reports whether a column other than its owner uses a sequence.
-func isSharedSequence(q *Sequence, uses map[string][]sequenceUse) bool {
+func isSharedSequence(q *sequences.Sequence, uses map[string][]sequenceUse) bool {
 	return slices.ContainsFunc(uses[q.ID], func(use sequenceUse) bool {
 		return use.table.id != q.Table || use.column.Identity() != q.Column
 	})
@@ -70,7 +71,7 @@ func (s *State) syncSequences(t *tableState, columns *schema.Schema) error {
 // provideSequence creates the sequence of a new serial or identity column. A table that replaces the owner of its
 // sequence takes it over.
 func (s *State) provideSequence(t *tableState, f *schema.Field) error {
-	if err := checkSequenceColumn(*f); err != nil {
+	if err := sequences.CheckColumn(*f); err != nil {
 		return err
 	}
 	if f.Default.Options == nil {
@@ -104,7 +105,7 @@ func inSchemaOf(table, name string) string {
 
 // attachSequence makes a column the owner of an unpublished sequence without a name. The sequence gets the preferred
 // name if that is free, or else one like orders_id_seq.
-func (s *State) attachSequence(q *Sequence, t *tableState, f schema.Field, preferred string) error {
+func (s *State) attachSequence(q *sequences.Sequence, t *tableState, f schema.Field, preferred string) error {
 	q.Table = t.id
 	q.Column = f.Identity()
 	q.IsIdentity = f.Default.Identity != ""
@@ -120,7 +121,7 @@ func (s *State) attachSequence(q *Sequence, t *tableState, f schema.Field, prefe
 }
 
 // followColumn keeps an unpublished sequence in the schema of its table, and widens it with an identity column.
-func (s *State) followColumn(q *Sequence, t *tableState, f schema.Field) error {
+func (s *State) followColumn(q *sequences.Sequence, t *tableState, f schema.Field) error {
 	if rights.SchemaOf(q.Name) != rights.SchemaOf(t.name) {
 		return s.nameSequence(q, inSchemaOf(t.name, q.Name))
 	}

@@ -15,8 +15,10 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/epochs"
 	"github.com/tarnlake/tarn/daemon/catalog/external"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/sequences"
 	"github.com/tarnlake/tarn/daemon/catalog/subjects"
 	"github.com/tarnlake/tarn/daemon/catalog/tasks"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
@@ -31,7 +33,7 @@ import (
 type State struct {
 	Topology   topology.Topology
 	TableStore TableStore
-	Namespace  Namespace
+	Namespace  namespace.Namespace
 	Vaults     vaults.Vaults
 	External   external.External
 	Tasks      tasks.Tasks
@@ -45,7 +47,7 @@ type State struct {
 
 	RestoredReceipts []wire.PurgeReceipt // of the purges of other clusters, oldest first
 
-	SequenceStore SequenceStore `hash:"sequences"` // outside of Namespace, which no nextval may change
+	SequenceStore sequences.Store `hash:"sequences"` // outside of Namespace, which no nextval may change
 
 	purges   []*Purge
 	trust    auth.State // zero before InitTrust
@@ -85,9 +87,9 @@ func NewState() *State {
 	return &State{
 		Topology:      topology.New(),
 		TableStore:    newTableStore(),
-		Namespace:     newNamespace(),
+		Namespace:     namespace.New(),
 		Vaults:        vaults.New(),
-		SequenceStore: newSequenceStore(),
+		SequenceStore: sequences.NewStore(),
 		Epochs:        epochs.New(),
 		Rights:        &rights.State{},
 		Registry:      &subjects.State{},
@@ -152,7 +154,7 @@ func (s *State) tableNamed(name string) (*tableState, error) {
 	if parent, ok := strings.CutSuffix(name, wire.FeedSuffix); ok && s.Namespace.TableID(parent) != 0 {
 		return nil, errNoFeed(parent)
 	}
-	near := suggest(name, s.Namespace.TableNames())
+	near := namespace.Suggest(name, s.Namespace.TableNames())
 	return nil, fault.Errorf(fault.TableNotFound, "table %q does not exist%s", name, near).WithHint("tarn table list")
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -70,7 +71,7 @@ func (c *CreateView) apply(s *State) (Result, error) {
 		s.TableStore.lastID++
 		v.ID = fmt.Sprint(s.TableStore.lastID)
 	}
-	if err := checkView(v); err != nil {
+	if err := namespace.CheckView(v); err != nil {
 		return Result{}, err
 	}
 	s.Namespace = s.Namespace.WithView(v)
@@ -118,7 +119,7 @@ func (c *DropView) apply(s *State) (Result, error) {
 	case c.IfExists:
 		return Result{Duplicate: true}, nil
 	}
-	near := suggest(c.Name, s.Namespace.ViewNames())
+	near := namespace.Suggest(c.Name, s.Namespace.ViewNames())
 	return Result{}, fault.Errorf(fault.TableNotFound, "view %q does not exist%s", c.Name, near).
 		WithHint("tarn table list")
 }

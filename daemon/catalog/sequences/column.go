@@ -1,4 +1,4 @@
-package catalog
+package sequences
 
 import (
 	"github.com/tarnlake/tarn/api/fault"
@@ -6,8 +6,8 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 )
 
-// checkSequenceColumn rejects a column that cannot be the serial or identity column that it is declared as.
-func checkSequenceColumn(f schema.Field) error {
+// CheckColumn rejects a column that cannot be the serial or identity column that it is declared as.
+func CheckColumn(f schema.Field) error {
 	isIdentity := f.Default.Identity != ""
 	switch {
 	case (isIdentity || f.Default.Options != nil) && schema.SequenceBits(f.Type) == 0:
@@ -19,8 +19,8 @@ func checkSequenceColumn(f schema.Field) error {
 	return nil
 }
 
-// alterDefault applies the changes of a default or an identity to a column.
-func alterDefault(f *schema.Field, c wire.AlterColumn) error {
+// AlterDefault applies the changes of a default or an identity to a column.
+func AlterDefault(f *schema.Field, c wire.AlterColumn) error {
 	refuse := func(reason string) *fault.Error {
 		return fault.Errorf(fault.InvalidArgument, "column %q %s", f.Name, reason).
 			WithState(fault.NotInPrerequisiteState)

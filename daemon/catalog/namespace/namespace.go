@@ -1,4 +1,4 @@
-package catalog
+package namespace
 
 import (
 	"iter"
@@ -15,17 +15,17 @@ import (
 // first dot is the schema: "shop.orders" is the table orders in the schema shop. A schema exists if it was created or
 // contains a table or view. See docs/internals/sql.md.
 type Namespace struct {
-	tables  collections.Map[string, TableID]
+	tables  collections.Map[string, base.TableID]
 	views   collections.Map[string, *wire.View]
 	schemas collections.Map[string, CreatedSchema] // created explicitly
 
 	sequences collections.Map[string, string] // their ids; no table or view has one of these names
 }
 
-// newNamespace returns a namespace without names.
-func newNamespace() Namespace {
+// New returns a namespace without names.
+func New() Namespace {
 	return Namespace{
-		tables:    collections.NewMap[string, TableID](),
+		tables:    collections.NewMap[string, base.TableID](),
 		views:     collections.NewMap[string, *wire.View](),
 		schemas:   collections.NewMap[string, CreatedSchema](),
 		sequences: collections.NewMap[string, string](),
@@ -33,7 +33,7 @@ func newNamespace() Namespace {
 }
 
 // TableID returns the id of the table with exactly this name, or 0.
-func (ns *Namespace) TableID(name string) TableID {
+func (ns *Namespace) TableID(name string) base.TableID {
 	id, _ := ns.tables.Get(name)
 	return id
 }
@@ -45,12 +45,12 @@ func (ns *Namespace) TableNames() []string { return ns.tables.Keys() }
 func (ns *Namespace) TableCount() int { return ns.tables.Len() }
 
 // TablesFrom yields the tables whose names are not less than first, ordered by name.
-func (ns *Namespace) TablesFrom(first string) iter.Seq2[string, TableID] {
+func (ns *Namespace) TablesFrom(first string) iter.Seq2[string, base.TableID] {
 	return ns.tables.From(first)
 }
 
 // WithTable gives a name to a table. The caller has checked that the name is free.
-func (ns Namespace) WithTable(name string, id TableID) Namespace {
+func (ns Namespace) WithTable(name string, id base.TableID) Namespace {
 	collections.Edit(&ns.tables).Set(name, id)
 	return ns
 }
@@ -120,8 +120,8 @@ func permanent[V any](all collections.Map[string, V]) collections.Map[string, V]
 	return kept
 }
 
-// suggest is fault.DidYouMean without hidden tables and the temporary objects of other sessions. It modifies names.
-func suggest(name string, names []string) string {
+// Suggest is fault.DidYouMean without hidden tables and the temporary objects of other sessions. It modifies names.
+func Suggest(name string, names []string) string {
 	own := wire.TemporarySchema(name)
 	visible := slices.DeleteFunc(names, func(other string) bool {
 		return wire.TemporarySchema(other) != own || wire.IsSyncInternal(other)

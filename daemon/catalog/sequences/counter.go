@@ -1,4 +1,4 @@
-package catalog
+package sequences
 
 import (
 	"cmp"
@@ -15,8 +15,8 @@ func integerRange(bits int) (least, most int64) {
 	return math.MinInt64 >> (64 - bits), math.MaxInt64 >> (64 - bits)
 }
 
-// newSequence returns a sequence without a name, with PostgreSQL's defaults for the missing options.
-func newSequence(id string, o schema.SequenceOptions) (*Sequence, error) {
+// New returns a sequence without a name, with PostgreSQL's defaults for the missing options.
+func New(id string, o schema.SequenceOptions) (*Sequence, error) {
 	q := &Sequence{SequenceDefinition: wire.SequenceDefinition{ID: id, Bits: 64, Increment: 1, Cache: 1}}
 	o.NoMin = true
 	o.NoMax = true
@@ -73,7 +73,7 @@ func (q *Sequence) SetOptions(o schema.SequenceOptions) error {
 
 // options returns the options that a new identity column needs for the same definition.
 func (q *Sequence) options() *schema.SequenceOptions {
-	plain, _ := newSequence("", schema.SequenceOptions{Bits: q.Bits, Increment: &q.Increment}) // q is valid
+	plain, _ := New("", schema.SequenceOptions{Bits: q.Bits, Increment: &q.Increment}) // q is valid
 	first, _ := q.ends()
 	return &schema.SequenceOptions{
 		Increment: unlessEqual(q.Increment, 1),

@@ -1,4 +1,4 @@
-package catalog
+package namespace
 
 import (
 	"maps"
@@ -36,8 +36,8 @@ func (ns *Namespace) AllViews(yield func(string, *wire.View) bool) { ns.views.Sc
 // ViewNames returns the names of all views, sorted.
 func (ns *Namespace) ViewNames() []string { return ns.views.Keys() }
 
-// checkView rejects a view with an invalid name, or that exceeds a limit.
-func checkView(v *wire.View) error {
+// CheckView rejects a view with an invalid name, or that exceeds a limit.
+func CheckView(v *wire.View) error {
 	if err := base.CheckTableName(v.Name); err != nil {
 		return err
 	}

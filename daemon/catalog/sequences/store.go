@@ -1,4 +1,4 @@
-package catalog
+package sequences
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/statehash"
 )
@@ -29,41 +30,41 @@ type Sequence struct {
 	Original string `json:"original,omitempty"`
 
 	// The column that owns the sequence, if any. While its table is dropped, the sequence's name is free.
-	Table  TableID `json:"table,omitempty"`
-	Column int32   `json:"column,omitempty"` // a schema.Field.Identity
+	Table  base.TableID `json:"table,omitempty"`
+	Column int32        `json:"column,omitempty"` // a schema.Field.Identity
 
-	Rules *wire.Rules `json:"rules,omitempty"` // see State.SequenceRules
+	Rules *wire.Rules `json:"rules,omitempty"` // see catalog.State.SequenceRules
 
 	// IsUncommitted is set in the state of a transaction that has created the sequence or changed its options. Only
 	// then does the transaction have a counter of its own.
 	IsUncommitted bool `json:"-"`
 }
 
-// SequenceStore has all sequences by id, including those of dropped tables.
-type SequenceStore struct {
+// Store has all sequences by id, including those of dropped tables.
+type Store struct {
 	byID collections.Map[string, *Sequence]
 }
 
-// newSequenceStore returns a store without sequences.
-func newSequenceStore() SequenceStore { return SequenceStore{collections.NewMap[string, *Sequence]()} }
+// NewStore returns a store without sequences.
+func NewStore() Store { return Store{collections.NewMap[string, *Sequence]()} }
 
 // StateHash implements statehash.Hasher. The store counts as its map.
-func (st *SequenceStore) StateHash() statehash.Hash { return st.byID.StateHash() }
+func (st *Store) StateHash() statehash.Hash { return st.byID.StateHash() }
 
 // Len returns the number of sequences.
-func (st *SequenceStore) Len() int { return st.byID.Len() }
+func (st *Store) Len() int { return st.byID.Len() }
 
 // All returns the sequences, ordered by id. Do not change them, because they are shared.
-func (st *SequenceStore) All() []*Sequence { return st.byID.Values() }
+func (st *Store) All() []*Sequence { return st.byID.Values() }
 
 // ByID returns a sequence, or nil.
-func (st *SequenceStore) ByID(id string) *Sequence {
+func (st *Store) ByID(id string) *Sequence {
 	q, _ := st.byID.Get(id)
 	return q
 }
 
 // OwnedBy returns the sequences that the columns of a table own.
-func (st *SequenceStore) OwnedBy(table TableID) (owned []*Sequence) {
+func (st *Store) OwnedBy(table base.TableID) (owned []*Sequence) {
 	for _, q := range st.byID.Scan {
 		if q.Table == table {
 			owned = append(owned, q)
@@ -74,7 +75,7 @@ func (st *SequenceStore) OwnedBy(table TableID) (owned []*Sequence) {
 
 // DescribeDefaults returns columns whose defaults have the current names and options of their sequences. A schema has
 // only the ids, so that it need not change with a sequence.
-func (st *SequenceStore) DescribeDefaults(fields []schema.Field) []schema.Field {
+func (st *Store) DescribeDefaults(fields []schema.Field) []schema.Field {
 	if !slices.ContainsFunc(fields, schema.Field.HasSequence) {
 		return fields
 	}
@@ -94,7 +95,7 @@ func (st *SequenceStore) DescribeDefaults(fields []schema.Field) []schema.Field 
 
 // CheckRestarts rejects a write if a sequence was restarted after the write took values from it. PostgreSQL would make
 // the restart wait.
-func (st *SequenceStore) CheckRestarts(seen wire.Restarts) error {
+func (st *Store) CheckRestarts(seen wire.Restarts) error {
 	for _, id := range slices.Sorted(maps.Keys(seen)) {
 		if q := st.ByID(id); q != nil && q.Restarts != seen[id] {
 			return fault.Errorf(fault.Conflict, "another session has restarted sequence %q; nothing was committed",
@@ -106,7 +107,7 @@ func (st *SequenceStore) CheckRestarts(seen wire.Restarts) error {
 }
 
 // HasRestartedSince reports whether a sequence that fills one of the columns was restarted after an earlier state.
-func (st *SequenceStore) HasRestartedSince(earlier *SequenceStore, columns *schema.Schema) bool {
+func (st *Store) HasRestartedSince(earlier *Store, columns *schema.Schema) bool {
 	return slices.ContainsFunc(columns.Fields, func(f schema.Field) bool {
 		before := earlier.ByID(f.Default.Sequence)
 		now := st.ByID(f.Default.Sequence)
@@ -115,19 +116,19 @@ func (st *SequenceStore) HasRestartedSince(earlier *SequenceStore, columns *sche
 }
 
 // With stores a copy of q, and returns that too. The copy may be changed until readers can see the new store.
-func (st SequenceStore) With(q Sequence) (SequenceStore, *Sequence) {
+func (st Store) With(q Sequence) (Store, *Sequence) {
 	collections.Edit(&st.byID).Set(q.ID, &q)
 	return st, &q
 }
 
 // Without removes a sequence.
-func (st SequenceStore) Without(id string) SequenceStore {
+func (st Store) Without(id string) Store {
 	collections.Edit(&st.byID).Delete(id)
 	return st
 }
 
 // PassPeaks advances the sequences of columns whose earlier rows have come back, in case they were restarted since.
-func (st SequenceStore) PassPeaks(columns *schema.Schema) SequenceStore {
+func (st Store) PassPeaks(columns *schema.Schema) Store {
 	for _, f := range columns.Fields {
 		if q := st.ByID(f.Default.Sequence); q != nil && q.Peak != nil {
 			next := *q
