@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/sequences"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
 func init() { register(&AlterTable{}) }
@@ -96,7 +97,7 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 	if err := change.updateDependents(s); err != nil {
 		return Result{}, err
 	}
-	if _, err := resolveIndexes(change.columns(), t.options); err != nil { // a new type may not suit a key
+	if _, err := tablerules.ResolveIndexes(change.columns(), t.options); err != nil { // a new type may not suit a key
 		return Result{}, err
 	}
 	if err := s.syncSequences(&t, change.columns()); err != nil {
@@ -172,7 +173,7 @@ func (s *State) alterDefinition(t *tableState, a wire.AlterTable) (string, error
 		return "refresh interval", t.setRefreshInterval(a)
 	case a.Properties != nil:
 		t.options.Properties = t.options.Properties.With(a.Properties)
-		return "properties", checkProperties(t.options.Properties)
+		return "properties", tablerules.CheckProperties(t.options.Properties)
 	case a.PartitionBy != nil:
 		return "partition key", s.alterPartition(t, a.PartitionBy)
 	case a.AddIndex != nil:
@@ -235,7 +236,7 @@ func (t *tableState) alterOptions(a wire.AlterTable) (err error) {
 			return err
 		}
 	}
-	t.options, err = resolveIndexes(t.newest.Schema, MergeOptions(t.options, *a.Options))
+	t.options, err = tablerules.ResolveIndexes(t.newest.Schema, tablerules.MergeOptions(t.options, *a.Options))
 	if err != nil {
 		return err
 	}
@@ -276,7 +277,7 @@ func (t *tableState) alterSchema(a wire.AlterTable) (string, error) {
 	if err := next.Validate(); err != nil {
 		return "", base.Invalid(fmt.Errorf("table %q: %w", t.name, err))
 	}
-	if err := checkPartitionNames(next, t.partition); err != nil {
+	if err := tablerules.CheckPartitionNames(next, t.partition); err != nil {
 		return "", err
 	}
 	t.schemas = maps.Clone(t.schemas)
@@ -384,7 +385,7 @@ func (t *tableState) alterField(next *schema.Schema, a wire.AlterField) (string,
 
 // addColumn appends a column. filled is whether the node has made sure that all existing rows get a value.
 func (t *tableState) addColumn(next *schema.Schema, f schema.Field, filled bool) (string, error) {
-	if err := checkType(f); err != nil {
+	if err := tablerules.CheckType(f); err != nil {
 		return "", err
 	}
 	needsValue := !f.Nullable || f.HasDefault()
@@ -421,7 +422,7 @@ func (t *tableState) dropColumn(next *schema.Schema, column string) (string, err
 				fault.ShellWord(t.name))
 	}
 	next.Fields = slices.Delete(next.Fields, i, i+1)
-	t.options = renameIndexed(t.options, f.Name, "")
+	t.options = tablerules.RenameIndexed(t.options, f.Name, "")
 	return "drop " + f.Name, nil
 }
 
@@ -445,7 +446,7 @@ func (t *tableState) useOf(s *schema.Schema, id int32) string {
 	if t.options.SequenceBy == name {
 		return "it is the sequence column"
 	}
-	if p := PolicyOf(t.options); p != nil && p.By == name {
+	if p := tablerules.PolicyOf(t.options); p != nil && p.By == name {
 		return "the storage policy uses it"
 	}
 	return ""
@@ -461,14 +462,14 @@ func (t *tableState) renameColumn(next *schema.Schema, r wire.Rename) (string, e
 		return "", fault.Errorf(fault.InvalidArgument, "table %q: column %q already has that name", t.name, r.To)
 	}
 	next.Fields[i].Name = r.To
-	t.options = renameIndexed(t.options, from, r.To)
+	t.options = tablerules.RenameIndexed(t.options, from, r.To)
 	return fmt.Sprintf("rename %s to %s", from, r.To), nil
 }
 
 func (t *tableState) columnIndex(s *schema.Schema, name string) (int, error) {
 	i := s.Index(name)
 	if i < 0 {
-		return 0, noColumn(s, fmt.Sprintf("table %q", t.name), name)
+		return 0, tablerules.NoColumn(s, fmt.Sprintf("table %q", t.name), name)
 	}
 	return i, nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/btree"
 	"github.com/tarnlake/tarn/daemon/catalog/epochs"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/test/kit"
@@ -138,26 +139,6 @@ func TestCreateTableRefuses(t *testing.T) {
 	r := newWorld(t).refuse(cmd, fault.ColumnNotFound)
 	if !strings.Contains(r.Err.Message, `did you mean "price"?`) {
 		t.Errorf("got %q; want a suggestion", r.Err.Message)
-	}
-}
-
-func TestSortKeyText(t *testing.T) {
-	s := &schema.Schema{ID: 1, Fields: []schema.Field{
-		{ID: 1, Name: "a", Type: arrow.PrimitiveTypes.Int8}, {ID: 2, Name: "b desc", Type: arrow.PrimitiveTypes.Int8},
-	}}
-	for text, want := range map[string]schema.SortKey{
-		"a":            {FieldID: 1},
-		" A\tDESC ":    {FieldID: 1, Desc: true},
-		"a asc":        {FieldID: 1},
-		`"a" desc`:     {FieldID: 1, Desc: true},
-		"b desc":       {FieldID: 2},
-		`"b desc"`:     {FieldID: 2},
-		"b desc desc":  {FieldID: 2, Desc: true},
-		`"b desc" asc`: {FieldID: 2},
-	} {
-		if got, err := parseSortKey(s, text); err != nil || got != want {
-			t.Errorf("sort key %q: got %v, %v; want %v", text, got, err, want)
-		}
 	}
 }
 
@@ -492,7 +473,7 @@ func TestAlterTable(t *testing.T) {
 		t.Errorf("widen: got %+v, %q", f, wide.Commit.Detail)
 	}
 	options := w.must(alter(wire.AlterTable{Options: &wire.TableOptions{RetainVersions: 5}})).Table
-	if options.Options.RetainVersions != 5 || options.Options.FlushInterval != DefaultFlushInterval ||
+	if options.Options.RetainVersions != 5 || options.Options.FlushInterval != tablerules.DefaultFlushInterval ||
 		options.Schema != wide.Schema {
 		t.Errorf("options: got %+v under schema %d", options.Options, options.Schema.ID)
 	}

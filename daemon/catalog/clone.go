@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
 func init() { register(&CloneTable{}) }
@@ -92,7 +93,7 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 	t.rules = s.Rights.ForNew(who, t.name, rights.ForCopy(before.Rules))
-	if by := PolicyOf(t.options); by != nil && c.KeepOld {
+	if by := tablerules.PolicyOf(t.options); by != nil && c.KeepOld {
 		by.Delete = 0
 		t.options.StoragePolicy = by.String()
 	}
@@ -163,7 +164,7 @@ func (t *tableState) optionsFor(older *schema.Schema) wire.TableOptions {
 				continue
 			}
 			i := older.ByID(t.newest.Schema.Fields[now].ID)
-			if i >= 0 && (option == "" || checkIndexed(option, older.Fields[i]) == nil) {
+			if i >= 0 && (option == "" || tablerules.CheckIndexed(option, older.Fields[i]) == nil) {
 				olderNames = append(olderNames, older.Fields[i].Name)
 			}
 		}
@@ -179,8 +180,10 @@ func (t *tableState) optionsFor(older *schema.Schema) wire.TableOptions {
 	o.Noncanonical = named("", o.Noncanonical)
 	o.StoragePolicy = t.policyIn(older)
 	o.Checks = base.Omit(o.Checks, func(c wire.Check) bool { return c.Since > older.ID })
-	o.Checks = renameChecked(o.Checks, func(name string) string { return named("", []string{name})[0] })
-	o.Indexes = renameIndexKeys(o.Indexes, func(name string) string { return cmp.Or(named("", []string{name})...) })
+	o.Checks = tablerules.RenameChecked(o.Checks, func(name string) string { return named("", []string{name})[0] })
+	o.Indexes = tablerules.RenameIndexKeys(o.Indexes, func(name string) string {
+		return cmp.Or(named("", []string{name})...)
+	})
 	o.SequenceBy = ""
 	if older.ID < t.keyedSince { // its rows may have duplicate keys
 		o.PrimaryKey = nil

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/internal/compat"
 	"github.com/zeebo/xxh3"
 )
@@ -54,7 +55,7 @@ func SealCommand(body []byte) []byte {
 func (c Command) checkTypes() error {
 	if ddl, ok := c.Change.(interface{ newFields() []schema.Field }); ok {
 		for _, f := range ddl.newFields() {
-			if err := checkType(f); err != nil {
+			if err := tablerules.CheckType(f); err != nil {
 				return err
 			}
 		}

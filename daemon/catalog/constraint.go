@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
 // The catalog cannot read rows, so nodes verify constraints, and the catalog orders their commits. Each new constraint
@@ -178,7 +179,7 @@ func (t *tableState) checkComplete(at *Snapshot) error {
 
 // addCheck adds a check constraint that holds from schema s on.
 func (t *tableState) addCheck(s *schema.Schema, c wire.Check) (string, error) {
-	c, err := resolveCheck(s, c)
+	c, err := tablerules.ResolveCheck(s, c)
 	if err != nil {
 		return "", err
 	}
@@ -194,12 +195,12 @@ func (t *tableState) addCheck(s *schema.Schema, c wire.Check) (string, error) {
 // defaultCheckName generates a name for a check constraint, as PostgreSQL does: orders_price_check, or orders_check1.
 func (t *tableState) defaultCheckName(c wire.Check) string {
 	_, stem := wire.SplitName(t.name)
-	columns := CheckedColumns(c)
+	columns := tablerules.CheckedColumns(c)
 	if len(columns) == 1 && len(stem)+len(columns[0]) < schema.MaxNameBytes-len("__check9999") {
 		stem += "_" + columns[0]
 	}
 	taken := map[string]bool{}
-	for _, name := range ConstraintNames(t.name, t.options) {
+	for _, name := range tablerules.ConstraintNames(t.name, t.options) {
 		taken[name] = true
 	}
 	name := stem + "_check"
@@ -217,32 +218,13 @@ func (t *tableState) checkConstraintName(name string) error {
 }
 
 func (t *tableState) hasConstraint(name string) bool {
-	return slices.Contains(ConstraintNames(t.name, t.options), name)
-}
-
-// ConstraintNames returns the names of a table's constraints. That of its primary key comes last.
-func ConstraintNames(table string, o wire.TableOptions) (names []string) {
-	for _, c := range o.Checks {
-		names = append(names, c.Name)
-	}
-	for _, i := range o.Indexes {
-		if i.IsConstraint {
-			names = append(names, i.Name)
-		}
-	}
-	for _, k := range o.ForeignKeys {
-		names = append(names, k.Name)
-	}
-	if len(o.PrimaryKey) > 0 {
-		names = append(names, wire.TableInfo{Name: table, Options: o}.PrimaryKeyName())
-	}
-	return names
+	return slices.Contains(tablerules.ConstraintNames(t.name, t.options), name)
 }
 
 // dropConstraint removes a constraint. The columns of a primary key stay NOT NULL.
 func (t *tableState) dropConstraint(name string) error {
 	o := &t.options
-	names := ConstraintNames(t.name, *o)
+	names := tablerules.ConstraintNames(t.name, *o)
 	i := slices.Index(names, name)
 	if i < 0 {
 		return fault.Errorf(fault.InvalidArgument, "table %q has no constraint %q%s",
@@ -260,61 +242,12 @@ func (t *tableState) dropConstraint(name string) error {
 	return nil
 }
 
-// resolveCheck returns a check constraint with its columns spelled as in s.
-func resolveCheck(s *schema.Schema, c wire.Check) (wire.Check, error) {
-	query := &expr.Query{Table: "t", Select: []expr.Item{{Expr: c.Condition}}}
-	if err := expr.Check(query); err != nil {
-		return c, fault.Errorf(fault.InvalidArgument, "check constraint: %w", err)
-	}
-	for _, name := range CheckedColumns(c) {
-		if s.Index(name) < 0 {
-			return c, noColumn(s, fmt.Sprintf("CHECK (%s)", c.Condition), name)
-		}
-	}
-	c.Condition = renameColumns(c.Condition, func(name string) string { return s.Fields[s.Index(name)].Name })
-	return c, nil
-}
-
-// CheckedColumns returns the distinct columns that a check constraint reads.
-func CheckedColumns(c wire.Check) (names []string) {
-	seen := map[string]bool{}
-	expr.Walk(c.Condition, func(e *expr.Expr) bool {
-		if e.Op == expr.Column && !seen[e.Name] {
-			seen[e.Name] = true
-			names = append(names, e.Name)
-		}
-		return true
-	})
-	return names
-}
-
-// renameChecked renames the columns in check constraints. A check is dropped with any of its columns, whose new name is
-// then "".
-func renameChecked(checks []wire.Check, rename func(string) string) (renamed []wire.Check) {
-	for _, c := range checks {
-		c.Condition = renameColumns(c.Condition, rename)
-		if !slices.Contains(CheckedColumns(c), "") {
-			renamed = append(renamed, c)
-		}
-	}
-	return renamed
-}
-
-func renameColumns(condition *expr.Expr, rename func(string) string) *expr.Expr {
-	return expr.Rewrite(condition, func(e *expr.Expr) *expr.Expr {
-		if e.Op == expr.Column {
-			e.Name = rename(e.Name)
-		}
-		return e
-	})
-}
-
 // revalidateChecks marks the check constraints on a column as new in a schema, because its new type may change their
 // results.
 func (t *tableState) revalidateChecks(column string, schemaID int) {
 	t.options.Checks = slices.Clone(t.options.Checks)
 	for i, c := range t.options.Checks {
-		if slices.Contains(CheckedColumns(c), column) {
+		if slices.Contains(tablerules.CheckedColumns(c), column) {
 			t.options.Checks[i].Since = schemaID
 		}
 	}

@@ -1,10 +1,7 @@
 package catalog
 
 import (
-	"strings"
-
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
@@ -13,7 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
-	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
 func init() { register(&CreateTable{}, &ReserveTable{}) }
@@ -234,7 +231,7 @@ func newTableOfKind(kind *tablekind.Traits, c wire.CreateTable) (*tableState, er
 	if err != nil {
 		return nil, err
 	}
-	first, err := firstSchema(c.Fields)
+	first, err := tablerules.FirstSchema(c.Fields)
 	if err != nil {
 		return nil, err
 	}
@@ -255,7 +252,7 @@ func newTableOfKind(kind *tablekind.Traits, c wire.CreateTable) (*tableState, er
 		return nil, err
 	}
 
-	t.options, err = resolveIndexes(first, c.Options)
+	t.options, err = tablerules.ResolveIndexes(first, c.Options)
 	if err != nil {
 		return nil, err
 	}
@@ -267,116 +264,12 @@ func newTableOfKind(kind *tablekind.Traits, c wire.CreateTable) (*tableState, er
 		}
 	}
 
-	requireValues(first, t.options.PrimaryKey)
-	t.partition, err = parsePartition(first, c.PartitionBy)
+	tablerules.RequireValues(first, t.options.PrimaryKey)
+	t.partition, err = tablerules.ParsePartition(first, c.PartitionBy)
 	if err != nil {
 		return nil, err
 	}
 
-	t.sort, err = parseSort(first, c.SortBy)
+	t.sort, err = tablerules.ParseSort(first, c.SortBy)
 	return t, err
-}
-
-func firstSchema(fields []schema.Field) (*schema.Schema, error) {
-	first := &schema.Schema{ID: 1, Fields: make([]schema.Field, len(fields))}
-	for i, f := range fields {
-		if err := checkType(f); err != nil {
-			return nil, err
-		}
-		f.ID = int32(i + 1)
-		f.Origin = 0
-		first.Fields[i] = f
-	}
-	if err := first.Validate(); err != nil {
-		return nil, base.Invalid(err)
-	}
-	return first, nil
-}
-
-func checkType(f schema.Field) error {
-	if f.Type == nil {
-		return fault.Errorf(fault.InvalidArgument, "column %q has no type", f.Name)
-	}
-	one := schema.Schema{Fields: []schema.Field{{ID: 1, Name: f.Name, Type: f.Type}}}
-	if err := one.Validate(); err != nil {
-		return base.Invalid(err)
-	}
-	return nil
-}
-
-func parsePartition(s *schema.Schema, texts []string) ([]schema.Transform, error) {
-	var transforms []schema.Transform
-	for _, text := range texts {
-		t, err := schema.ParseTransform(s, text)
-		if err != nil {
-			return nil, base.Invalid(err)
-		}
-		transforms = append(transforms, t)
-	}
-	return transforms, checkPartitionNames(s, transforms)
-}
-
-// checkPartitionNames rejects two partition expressions with the same name, because each name is a directory level in
-// the mount.
-func checkPartitionNames(s *schema.Schema, transforms []schema.Transform) error {
-	seen := map[string]string{}
-	for _, t := range transforms {
-		name := ident.Fold(t.Name(s))
-		if other, ok := seen[name]; ok {
-			return fault.Errorf(fault.InvalidArgument, "partition expressions %q and %q would both be called %q",
-				other, t.Text(s), name).
-				WithHint("rename a column or remove one of them")
-		}
-		seen[name] = t.Text(s)
-	}
-	return nil
-}
-
-// parseSort parses sort keys such as "price desc": a column, optionally followed by asc or desc.
-func parseSort(s *schema.Schema, texts []string) ([]schema.SortKey, error) {
-	var keys []schema.SortKey
-	seen := map[int32]bool{}
-	for _, text := range texts {
-		k, err := parseSortKey(s, text)
-		if err != nil {
-			return nil, err
-		}
-		if seen[k.FieldID] {
-			return nil, fault.Errorf(fault.InvalidArgument, "sort key %q: the column is already in the sort key", text)
-		}
-		seen[k.FieldID] = true
-		keys = append(keys, k)
-	}
-	return keys, nil
-}
-
-func parseSortKey(s *schema.Schema, text string) (schema.SortKey, error) {
-	column := strings.TrimSpace(text)
-	desc := false
-	if s.Index(column) < 0 { // a column may be called "price desc"
-		if cut := strings.LastIndexAny(column, " \t"); cut >= 0 {
-			switch strings.ToLower(column[cut+1:]) {
-			case "desc":
-				column = strings.TrimSpace(column[:cut])
-				desc = true
-			case "asc":
-				column = strings.TrimSpace(column[:cut])
-			}
-		}
-	}
-	column = strings.Trim(column, `"`)
-	i := s.Index(column)
-	if i < 0 {
-		return schema.SortKey{}, noColumn(s, "sort key", column)
-	}
-	if f := s.Fields[i]; !index.Bounded(f.Type) {
-		return schema.SortKey{}, fault.Errorf(fault.InvalidArgument, "sort key %q: type %s has no order in storage",
-			text, schema.TypeText(f.Type))
-	}
-	return schema.SortKey{FieldID: s.Fields[i].ID, Desc: desc}, nil
-}
-
-func noColumn(s *schema.Schema, where, column string) error {
-	return fault.Errorf(fault.ColumnNotFound, "%s: no column %q%s", where, column, fault.DidYouMean(column, s.Names())).
-		WithHint("columns are %s", strings.Join(s.Names(), ", "))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
 // TableDefinition is a table's metadata, without rows and history. Its JSON is part of the disk format.
@@ -172,11 +173,11 @@ func (d TableDefinition) newEmptyTable(id TableID) (*tableState, error) {
 	if err := t.checkFieldsOf(newest.Schema()); err != nil {
 		return nil, base.Invalid(err)
 	}
-	resolved, err := resolveIndexes(newest.Schema(), t.options)
+	resolved, err := tablerules.ResolveIndexes(newest.Schema(), t.options)
 	if err != nil {
 		return nil, err
 	}
-	if PolicyOf(t.options) != nil && resolved.StoragePolicy != t.options.StoragePolicy {
+	if tablerules.PolicyOf(t.options) != nil && resolved.StoragePolicy != t.options.StoragePolicy {
 		return nil, fault.Errorf(fault.InvalidArgument, "the storage policy %q of table %q is not in canonical form",
 			t.options.StoragePolicy, d.Name)
 	}

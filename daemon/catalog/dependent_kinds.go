@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
 // dependentIndexes finds the indexes that do not support a column's new type. Such an index stops by being dropped.
@@ -28,7 +29,7 @@ func (c *definitionChange) brokenIndexes(option string, indexed *[]string) (foun
 		if !slices.Contains(*indexed, f.Name) {
 			continue
 		}
-		err := checkIndexed(option, f)
+		err := tablerules.CheckIndexed(option, f)
 		if err == nil {
 			continue
 		}
@@ -64,7 +65,7 @@ func dependentTags(_ *State, c *definitionChange) (found []dependent) {
 			isVisible: true,
 			removal: fmt.Sprintf("ALTER TABLE %s ALTER COLUMN %s UNSET TAG %s",
 				wire.SQLName(c.old.name), expr.Col(before.Name), tag.Name),
-			problem: columnProblem(before, nil),
+			problem: tablerules.ColumnProblem(before, nil),
 		})
 	}
 	return found
@@ -77,10 +78,11 @@ func dependentPolicies(s *State, c *definitionChange) (found []dependent) {
 	}
 	for i, p := range rules.Policies {
 		if !c.isReplacement() { // which gets the rules as they are
-			p.Using = withTextLiterals(c.column, p.Using)
-			p.Check = withTextLiterals(c.column, p.Check)
+			p.Using = tablerules.WithTextLiterals(c.column, p.Using)
+			p.Check = tablerules.WithTextLiterals(c.column, p.Check)
 		}
-		problem := cmp.Or(conditionProblem(c.column, p.Using), conditionProblem(c.column, p.Check))
+		problem := cmp.Or(tablerules.ConditionProblem(c.column, p.Using),
+			tablerules.ConditionProblem(c.column, p.Check))
 		if problem == "" && reflect.DeepEqual(p, rules.Policies[i]) {
 			continue
 		}
@@ -118,8 +120,8 @@ func dependentWebhooks(s *State, c *definitionChange) (found []dependent) {
 			next.webhooks[i] = changed
 			s.TableStore.set(&next)
 		}
-		where := withTextLiterals(c.column, w.Where)
-		d.problem = conditionProblem(c.column, where)
+		where := tablerules.WithTextLiterals(c.column, w.Where)
+		d.problem = tablerules.ConditionProblem(c.column, where)
 		d.follow = func() {
 			w.Where = rights.ConditionForSchema(where, c.schemas(), c.columns())
 			store(w)

@@ -195,12 +195,3 @@ func dependentsRefusal(relation, override string, broken []dependent) error {
 	return fault.Errorf(fault.InvalidArgument, "the change of %s would break %s", relation, strings.Join(named, ", ")).
 		WithState(fault.DependentObjects).WithHint("%s", hint)
 }
-
-// columnProblem describes the removal or the new type of a column, for dependent.problem. after may be nil.
-func columnProblem(before, after *schema.Field) string {
-	if after == nil {
-		return fmt.Sprintf("column %q is dropped", before.Name)
-	}
-	return fmt.Sprintf("column %q changes from %.200s to %.200s",
-		before.Name, schema.TypeText(before.Type), schema.TypeText(after.Type))
-}

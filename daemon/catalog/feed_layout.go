@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/index"
 )
 
@@ -218,7 +219,7 @@ func withoutMisfitPolicies(rules *wire.Rules, then, now *schema.Schema) *wire.Ru
 		return &then.Fields[i], after
 	}
 	for i, p := range rules.Policies {
-		if problem := conditionProblem(history, p.Using); problem != "" {
+		if problem := tablerules.ConditionProblem(history, p.Using); problem != "" {
 			rules = rights.StopPolicy(rules, i, then, problem)
 		}
 	}

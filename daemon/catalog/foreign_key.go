@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
 // A foreign key is stored with its own table, and names the referenced table and columns. It is a dependent of that
@@ -127,24 +128,6 @@ func (s *State) revalidateRestoredKeys(restored []TableID) {
 	}
 }
 
-// renameReferencing is like renameChecked, for a table's own columns in its foreign keys.
-func renameReferencing(keys []wire.ForeignKey, rename func(string) string) (renamed []wire.ForeignKey) {
-	for _, k := range keys {
-		k.Columns = renameEach(k.Columns, rename)
-		if !slices.Contains(k.Columns, "") {
-			renamed = append(renamed, k)
-		}
-	}
-	return renamed
-}
-
-func renameEach(names []string, rename func(string) string) (renamed []string) {
-	for _, name := range names {
-		renamed = append(renamed, rename(name))
-	}
-	return renamed
-}
-
 // IsReferencedOnlyBy reports whether foreign keys refer to a table, and all of them belong to the named tables.
 func (ts *TableStore) IsReferencedOnlyBy(table string, names []string) bool {
 	isReferenced := false
@@ -185,7 +168,7 @@ func dependentForeignKeys(s *State, c *definitionChange) (found []dependent) {
 			removal:   fmt.Sprintf("ALTER TABLE %s DROP CONSTRAINT %s", child.Name, expr.Col(k.Name)),
 			stop:      func() { c.redirect(s, child.ID, k.Name, nil) },
 		}
-		switch referenced := renameEach(k.Referenced, c.newName); {
+		switch referenced := tablerules.RenameEach(k.Referenced, c.newName); {
 		case c.next == nil:
 			d.problem = "the referenced table is dropped"
 		case c.isReplacement():

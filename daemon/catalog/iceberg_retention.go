@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
 
@@ -118,7 +119,7 @@ func (s *versionSelection) delayExpiry(now time.Time, grace time.Duration) {
 func ListedVersions(s *State, id TableID) []bool {
 	t, _ := s.TableStore.tables.Get(id)
 	listed := newVersionSelection(t, nil)
-	listed.keepFrom(listed.newest(max(DefaultRetainVersions, t.options.RetainVersions)))
+	listed.keepFrom(listed.newest(max(tablerules.DefaultRetainVersions, t.options.RetainVersions)))
 	listed.keepGuaranteed(s.time)
 	listed.keepInstants(s.time)
 	listed.keepSnapshots(s.time)

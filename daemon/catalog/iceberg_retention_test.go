@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -108,7 +109,7 @@ func TestVersionsAreDelistedBeforeTheyExpire(t *testing.T) {
 	lease.Add = []TableVersion{{m.table.ID, 7}}
 	m.must(Command{Change: lease, By: []audit.Caller{{Name: "gateway", Role: credential.Gateway}}})
 
-	for _, d := range []time.Duration{2 * DefaultRetainFor, engineGrace / 2} {
+	for _, d := range []time.Duration{2 * tablerules.DefaultRetainFor, engineGrace / 2} {
 		if retained, listed := m.expireAfter(t, d); len(retained) != 7 || slices.Contains(listed, 4) {
 			t.Fatalf("retained: %v; listed: %v", retained, listed)
 		}

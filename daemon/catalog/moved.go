@@ -10,9 +10,11 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/sequences"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/daemon/catalog/tasks"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/catalog/vaults"
+	"github.com/tarnlake/tarn/tiering/policy"
 )
 
 // This file forwards the names that have moved to the parts, until their callers are updated.
@@ -33,6 +35,20 @@ const MaxIDBytes = base.MaxIDBytes
 //
 //go:fix inline
 type NewStripe = topology.NewStripe
+
+// ConstraintNames is tablerules.ConstraintNames.
+//
+//go:fix inline
+func ConstraintNames(table string, o wire.TableOptions) (names []string) {
+	return tablerules.ConstraintNames(table, o)
+}
+
+// CheckedColumns is tablerules.CheckedColumns.
+//
+//go:fix inline
+func CheckedColumns(c wire.Check) (names []string) {
+	return tablerules.CheckedColumns(c)
+}
 
 // CopyJob is external.CopyJob.
 //
@@ -194,6 +210,38 @@ func CheckNodeNames(name string, zone string) error {
 	return topology.CheckNodeNames(name, zone)
 }
 
+// MergeOptions is tablerules.MergeOptions.
+//
+//go:fix inline
+func MergeOptions(old wire.TableOptions, changed wire.TableOptions) wire.TableOptions {
+	return tablerules.MergeOptions(old, changed)
+}
+
+// DefaultFlushInterval is tablerules.DefaultFlushInterval.
+//
+//go:fix inline
+const DefaultFlushInterval = tablerules.DefaultFlushInterval
+
+// MinFlushInterval is tablerules.MinFlushInterval.
+//
+//go:fix inline
+const MinFlushInterval = tablerules.MinFlushInterval
+
+// MaxFlushInterval is tablerules.MaxFlushInterval.
+//
+//go:fix inline
+const MaxFlushInterval = tablerules.MaxFlushInterval
+
+// DefaultRetainVersions is tablerules.DefaultRetainVersions.
+//
+//go:fix inline
+const DefaultRetainVersions = tablerules.DefaultRetainVersions
+
+// DefaultRetainFor is tablerules.DefaultRetainFor.
+//
+//go:fix inline
+const DefaultRetainFor = tablerules.DefaultRetainFor
+
 // Protocol is protocols.Protocol.
 //
 //go:fix inline
@@ -282,6 +330,13 @@ type Sequence = sequences.Sequence
 //
 //go:fix inline
 type ShardAt = topology.ShardAt
+
+// PolicyOf is tablerules.PolicyOf.
+//
+//go:fix inline
+func PolicyOf(o wire.TableOptions) *policy.Policy {
+	return tablerules.PolicyOf(o)
+}
 
 // Task is tasks.Task.
 //
@@ -474,3 +529,6 @@ func (s *State) CheckRestarts(seen wire.Restarts) error { return s.SequenceStore
 func (s *State) HasRestartedSince(earlier *State, t *Snapshot) bool {
 	return s.SequenceStore.HasRestartedSince(&earlier.SequenceStore, t.Schema)
 }
+
+// Profiles is tablerules.Profiles.
+var Profiles = tablerules.Profiles

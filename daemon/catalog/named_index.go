@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
 // Limits for the indexes and the foreign keys of a table. Each segment file repeats the indexes.
@@ -76,7 +77,7 @@ func (t *tableState) keyColumns(kind string, names []string) ([]string, error) {
 		return nil, fault.Errorf(fault.InvalidArgument, "the %s has %d columns; want 1 to %d",
 			kind, len(names), maxKeyColumns)
 	}
-	return indexedColumns(t.schemas[t.lastSchema()], kind, names)
+	return tablerules.IndexedColumns(t.schemas[t.lastSchema()], kind, names)
 }
 
 // takenIndexNames returns a test for the names that a new index of t, an unpublished copy, cannot have. As in
@@ -192,7 +193,9 @@ func (s *State) renameRestoredIndexes(restored []TableID) {
 
 func (t *tableState) qualifiedIndexNames() []string {
 	schemaName, _ := wire.SplitName(t.name)
-	return renameEach(t.keyInfo().IndexNames(), func(name string) string { return wire.JoinName(schemaName, name) })
+	return tablerules.RenameEach(t.keyInfo().IndexNames(), func(name string) string {
+		return wire.JoinName(schemaName, name)
+	})
 }
 
 // dropIndex removes an index that is not a constraint.
@@ -212,20 +215,6 @@ func (t *tableState) dropIndex(name string) error {
 		WithState(fault.UndefinedObject)
 }
 
-// renameIndexKeys is like renameChecked, for indexes.
-func renameIndexKeys(indexes []wire.Index, rename func(string) string) (renamed []wire.Index) {
-	for _, i := range indexes {
-		i.Keys = slices.Clone(i.Keys)
-		for n, key := range i.Keys {
-			i.Keys[n].Column = rename(key.Column)
-		}
-		if !slices.Contains(i.Columns(), "") {
-			renamed = append(renamed, i)
-		}
-	}
-	return renamed
-}
-
 // LookupColumns returns the columns of the option lookup, and those of the named indexes that can be lookup keys.
 func (t *Snapshot) LookupColumns() []string {
 	names := slices.Clip(t.Options.Lookup)
@@ -233,7 +222,7 @@ func (t *Snapshot) LookupColumns() []string {
 		for _, name := range i.Columns() {
 			at := t.Schema.Index(name)
 			isCovered := slices.Contains(names, name) || slices.Contains(t.Options.PrimaryKey, name)
-			if at >= 0 && !isCovered && checkIndexed("lookup", t.Schema.Fields[at]) == nil {
+			if at >= 0 && !isCovered && tablerules.CheckIndexed("lookup", t.Schema.Fields[at]) == nil {
 				names = append(names, name)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
 // This file declares tables, views, and the objects that the record of a table includes.
@@ -205,7 +206,7 @@ func describeTable(t *tableState) Object {
 		Hint:       "ALTER TABLE " + wire.SQLName(t.name) + " OWNER TO admin",
 		IsInternal: isInternalTable(t.newest),
 	}
-	if by := PolicyOf(t.options); by != nil {
+	if by := tablerules.PolicyOf(t.options); by != nil {
 		o.Dependencies = dependenciesOn(vaultObject, by.Vaults...)
 	}
 	if t.traits().IsRefreshed {

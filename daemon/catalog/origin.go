@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/idset"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
 // Origin is the table metadata in a segment file, with which a recovery finds the rows that its checkpoint lacks. It is
@@ -146,7 +147,7 @@ func (o Origin) check() error {
 	if err := o.Merged.check(); err != nil {
 		return err
 	}
-	return checkOptions(o.Options)
+	return tablerules.CheckOptions(o.Options)
 }
 
 // CheckColumns returns an error if the partition expressions or sort keys refer to a column that a segment's schema

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
 // Only an empty table gets a new partition key, and the key begins with a new schema. So all segments of a version have
@@ -29,7 +30,7 @@ func (t *Snapshot) PartitionedAs(seg *Segment) *Snapshot {
 // alterPartition sets the partition key of t, an unpublished copy.
 func (s *State) alterPartition(t *tableState, texts []string) error {
 	current := t.newest.Schema
-	key, err := parsePartition(current, texts)
+	key, err := tablerules.ParsePartition(current, texts)
 	if err != nil {
 		return err
 	}
@@ -58,7 +59,7 @@ func (s *State) checkNewPartition(t *tableState, key []schema.Transform) error {
 		return fault.Errorf(fault.Unsupported, "the partition key of table %q cannot be changed: %s", t.name, reason)
 	}
 	holdsPartition := func(h legalHold) bool { return h.Active(s.ExpiryTime()) && len(h.Partition) > 0 }
-	policy := PolicyOf(t.options)
+	policy := tablerules.PolicyOf(t.options)
 
 	switch {
 	case t.newest.Commit.TotalRows > 0: // a transaction commits its definitions before its deletions

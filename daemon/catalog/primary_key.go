@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
 // The catalog does not know the keys of a table's rows. A node looks for the keys of new rows in the newest version
@@ -37,13 +38,6 @@ func WithoutArrival(s *schema.Schema) *schema.Schema {
 // KeysKept is the CommitSegments.KeysAt value that skips the uniqueness check: the commit's new rows have the same
 // primary keys as its deleted rows.
 const KeysKept Version = -1
-
-// requireValues makes columns of s NOT NULL.
-func requireValues(s *schema.Schema, columns []string) {
-	for _, name := range columns {
-		s.Fields[s.Index(name)].Nullable = false
-	}
-}
 
 // checkKeysAt rejects new rows whose primary keys were not checked against all current rows of the table.
 func (t *tableState) checkKeysAt(c *CommitSegments) error {
@@ -100,7 +94,7 @@ func (t *tableState) alterKey(at Version) error {
 
 	current := t.newest.Schema
 	next := &schema.Schema{ID: t.lastSchema() + 1, Fields: slices.Clone(current.Fields)}
-	requireValues(next, t.options.PrimaryKey)
+	tablerules.RequireValues(next, t.options.PrimaryKey)
 	t.schemas = maps.Clone(t.schemas)
 	t.schemas[next.ID] = next
 	t.keyedSince = next.ID
@@ -124,6 +118,9 @@ func (t *tableState) checkRollbackKey(to *Snapshot) error {
 // CheckSequence rejects a column that cannot be a table's sequence column (SequenceBy), which orders rows with the same
 // primary key.
 func CheckSequence(t *Snapshot, column string) error {
-	_, err := resolveIndexes(t.Schema, wire.TableOptions{PrimaryKey: t.Options.PrimaryKey, SequenceBy: column})
+	_, err := tablerules.ResolveIndexes(t.Schema, wire.TableOptions{
+		PrimaryKey: t.Options.PrimaryKey,
+		SequenceBy: column,
+	})
 	return err
 }

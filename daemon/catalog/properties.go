@@ -6,20 +6,10 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
 func init() { register(&AlterSchema{}) }
-
-// maxPropertyBytes limits the properties of a table or schema, because every node keeps them in memory.
-const maxPropertyBytes = 64 << 10
-
-func checkProperties(p wire.Properties) error {
-	const overhead = 32
-	if n := p.Bytes() + overhead*len(p); n > maxPropertyBytes {
-		return fault.Errorf(fault.LimitExceeded, "the properties take %d bytes; the limit is %d", n, maxPropertyBytes)
-	}
-	return nil
-}
 
 // AlterSchema changes the properties of a schema, which then exists even without tables or views.
 type AlterSchema struct {
@@ -46,7 +36,7 @@ func (c *AlterSchema) apply(s *State) (Result, error) {
 
 	e, _ := s.Namespace.Created(c.Name)
 	e.Properties = e.Properties.With(c.Properties)
-	if err := checkProperties(e.Properties); err != nil {
+	if err := tablerules.CheckProperties(e.Properties); err != nil {
 		return Result{}, err
 	}
 	s.Namespace = s.Namespace.WithSchema(c.Name, e)

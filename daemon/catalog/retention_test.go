@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"pgregory.net/rapid"
 )
 
@@ -195,7 +196,7 @@ func (l *lake) expire(t *rapid.T) {
 // checkGuarantee reads the state before each of the last statements that removed rows.
 func (l *lake) checkGuarantee(t *rapid.T, name string) {
 	past := l.past[name]
-	left := withDefaults(l.options).RetainVersions
+	left := tablerules.WithDefaults(l.options).RetainVersions
 	for i := len(past) - 1; i > 0 && left > 0 && l.now.Sub(past[i].time) < l.options.RetainFor; i-- {
 		if !past[i].removes {
 			continue

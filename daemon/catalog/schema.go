@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
 func init() {
@@ -285,7 +286,7 @@ func restoreSchemas(r *restoration, all []decodedObject[savedSchema]) error {
 		if err := base.CheckSchemaName(o.Name); err != nil {
 			return err
 		}
-		if err := checkProperties(o.value.Properties); err != nil {
+		if err := tablerules.CheckProperties(o.value.Properties); err != nil {
 			return err
 		}
 		r.Namespace = r.Namespace.WithSchema(o.Name, namespace.CreatedSchema{Properties: o.value.Properties})

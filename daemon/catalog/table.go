@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
 // tableState is one table at its newest version, with the history that retention has kept. It is immutable once it is
@@ -99,7 +100,7 @@ func (t *tableState) snapshot(c Commit, segments *segmentSet) *Snapshot {
 		Schemas:     t.schemas,
 		PartitionBy: t.partitionAt(c.SchemaID),
 		SortBy:      t.sort,
-		Options:     withDefaults(t.options),
+		Options:     tablerules.WithDefaults(t.options),
 		Rules:       t.rules,
 		segments:    segments,
 

@@ -4,11 +4,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
 // Traits returns the declaration of the table's kind.
@@ -22,16 +21,8 @@ func (t *Snapshot) Check(op tablekind.Operation) error { return t.Traits().Check
 // ReportedName returns the name under which the table's storage is reported; see tablekind.Traits.ReportedName.
 func (t *Snapshot) ReportedName() string { return t.Traits().ReportedName(t.Name) }
 
-// checkDefinition rejects options that are invalid, and a name or options that the table's kind does not allow.
 func (t *tableState) checkDefinition() error {
-	if err := checkOptions(t.options); err != nil {
-		return err
-	}
-	if t.options.Topic.Format != "" && !base.IsPlainName(tablekind.TopicName(t.traits().ParentName(t.name))) {
-		return fault.Errorf(fault.InvalidArgument, "topic name %.80q: Kafka allows letters, digits, '_', '-' and '.'",
-			t.name)
-	}
-	return t.traits().CheckDefinition(t.name, t.options)
+	return tablerules.CheckDefinition(t.traits(), t.name, t.options)
 }
 
 // assignKind gives t, an unpublished copy, the kind that its new name and options ask for. It is then no companion.

@@ -7,6 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/test/kit"
 )
 
@@ -15,7 +16,7 @@ import (
 func TestEffectsIgnoreUnicodeTables(t *testing.T) {
 	for _, name := range []string{"é", "\U00010d4a" /* a letter since Unicode 16 */, "\U00050000" /* not assigned */} {
 		dated := &schema.Schema{Fields: []schema.Field{{Name: name, Type: arrow.FixedWidthTypes.Date32}}}
-		kit.WantEqual(t, "a storage policy", kit.Must(resolvePolicy(dated, "cold")), "cold; by "+name)
+		kit.WantEqual(t, "a storage policy", kit.Must(tablerules.ResolvePolicy(dated, "cold")), "cold; by "+name)
 
 		entry := (&PublishBucket{Prefix: name}).audit(nil, Result{})
 		kit.WantEqual(t, "an audit entry", entry.Detail, "prefix "+strconv.QuoteToASCII(name))

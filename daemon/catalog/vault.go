@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 )
 
@@ -98,7 +99,7 @@ func (c *RemoveVault) check(s *State) error {
 	}
 
 	for _, t := range s.TableStore.tables.Scan {
-		if by := PolicyOf(t.newest.Options); by != nil && slices.Contains(by.Vaults, c.Name) {
+		if by := tablerules.PolicyOf(t.newest.Options); by != nil && slices.Contains(by.Vaults, c.Name) {
 			return fault.Errorf(fault.Conflict, "the storage policy of table %q names vault %q",
 				t.newest.ReportedName(), c.Name).
 				WithHint("give it another policy first: tarn tier set %s POLICY; or tarn tier set %[1]s auto",

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
 // BoundView is the common part of a view and a materialized view. Its fields are shared, and must not be changed.
@@ -97,7 +98,8 @@ func (c *definitionChange) brokenViews(s *State, list func(*State) []BoundView) 
 			column = v.readColumn(c.old.name+wire.FeedSuffix, isLost)
 		}
 		if column != "" {
-			found = append(found, v.dependent(s, s.caller(), columnProblem(&schema.Field{Name: column}, nil)))
+			found = append(found,
+				v.dependent(s, s.caller(), tablerules.ColumnProblem(&schema.Field{Name: column}, nil)))
 		}
 	}
 	return found
@@ -127,7 +129,7 @@ func checkKeepsColumns(s *State, old, next *wire.View) error {
 			continue
 		}
 		return v.BrokenError(
-			s, s.caller(), old.Name, columnProblem(&schema.Field{Name: column}, nil), true, /* isReplaced */
+			s, s.caller(), old.Name, tablerules.ColumnProblem(&schema.Field{Name: column}, nil), true, /* isReplaced */
 		)
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
 func init() { register(&RetypeView{}) }
@@ -71,7 +72,7 @@ func (c *RetypeView) apply(s *State) (Result, error) {
 	if err := change.updateDependents(s); err != nil {
 		return Result{}, err
 	}
-	if _, err := resolveIndexes(next, t.options); err != nil {
+	if _, err := tablerules.ResolveIndexes(next, t.options); err != nil {
 		return Result{}, err
 	}
 	t.rules = rights.ForSchema(t.rules, t.schemas, next)
@@ -90,7 +91,7 @@ func (c *RetypeView) addSchema(t *tableState) (*schema.Schema, error) {
 			t.name, len(next.Fields), len(c.Fields))
 	}
 	for i, to := range c.Fields {
-		if err := checkType(to); err != nil {
+		if err := tablerules.CheckType(to); err != nil {
 			return nil, err
 		}
 		switch f := &next.Fields[i]; {

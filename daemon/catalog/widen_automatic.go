@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
 // Data decides the steps of schema evolution, so whoever may write a record must not break the table's other users with
@@ -133,7 +134,7 @@ func (t *tableState) anyUseOf(f schema.Field) string {
 	o := t.options
 	isIndexKey := func(k wire.IndexKey) bool { return k.Column == f.Name }
 	isInIndex := func(index wire.Index) bool { return slices.ContainsFunc(index.Keys, isIndexKey) }
-	isInCheck := func(c wire.Check) bool { return slices.Contains(CheckedColumns(c), f.Name) }
+	isInCheck := func(c wire.Check) bool { return slices.Contains(tablerules.CheckedColumns(c), f.Name) }
 	isInForeignKey := func(k wire.ForeignKey) bool { return slices.Contains(k.Columns, f.Name) }
 
 	switch use := t.useOf(t.newest.Schema, f.ID); {

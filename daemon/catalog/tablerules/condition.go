@@ -1,6 +1,7 @@
-package catalog
+package tablerules
 
 import (
+	"fmt"
 	"math/big"
 	"slices"
 
@@ -20,13 +21,13 @@ import (
 //	zip = '10115'  VARCHAR → INTEGER         follows
 //	page = 2       INTEGER → VARCHAR         follows as page = '2'
 
-// columnHistory returns a column before and after a change; see definitionChange.column.
-type columnHistory func(field int32) (before, after *schema.Field)
+// ColumnHistory returns a column before and after a change; see definitionChange.column.
+type ColumnHistory func(field int32) (before, after *schema.Field)
 
-// withTextLiterals returns a stored condition, which may be nil, in which an integer column that becomes text is
+// WithTextLiterals returns a stored condition, which may be nil, in which an integer column that becomes text is
 // compared with the text of each integer. The result has the same meaning in the old type, in which a feed
 // still evaluates it for the earlier changes.
-func withTextLiterals(history columnHistory, condition *expr.Expr) *expr.Expr {
+func WithTextLiterals(history ColumnHistory, condition *expr.Expr) *expr.Expr {
 	becomesText := func(operand *expr.Expr) bool {
 		column, path := splitFieldPath(operand)
 		if column.Op != expr.Column {
@@ -66,16 +67,16 @@ func integerText(e *expr.Expr) (text string, isInteger bool) {
 	return n.String(), isInteger
 }
 
-// conditionProblem returns why a stored condition, which may be nil, cannot follow a change, or "".
-func conditionProblem(history columnHistory, condition *expr.Expr) string {
+// ConditionProblem returns why a stored condition, which may be nil, cannot follow a change, or "".
+func ConditionProblem(history ColumnHistory, condition *expr.Expr) string {
 	if condition == nil {
 		return ""
 	}
 	return operandProblem(history, expr.New(expr.Not, condition), condition)
 }
 
-// operandProblem is conditionProblem for an argument of the expression parent.
-func operandProblem(history columnHistory, parent, operand *expr.Expr) string {
+// operandProblem is ConditionProblem for an argument of the expression parent.
+func operandProblem(history ColumnHistory, parent, operand *expr.Expr) string {
 	column, path := splitFieldPath(operand)
 	if column.Op != expr.Column {
 		for _, arg := range operand.Args {
@@ -93,7 +94,7 @@ func operandProblem(history columnHistory, parent, operand *expr.Expr) string {
 	if after != nil && keepsMeaning(parent, operand, typeAtPath(before.Type, path), typeAtPath(after.Type, path)) {
 		return ""
 	}
-	return columnProblem(before, after)
+	return ColumnProblem(before, after)
 }
 
 // splitFieldPath splits a.b.c into a and the names b and c.
@@ -177,4 +178,13 @@ func isTextOf(e *expr.Expr, t arrow.DataType) bool {
 func parsesAs(text string, t arrow.DataType) bool {
 	_, err := convert.Rules{Mode: convert.Exact, Dialect: convert.DuckDB}.Parser(t)(text)
 	return err == nil
+}
+
+// ColumnProblem describes the removal or the new type of a column, for dependent.problem. after may be nil.
+func ColumnProblem(before, after *schema.Field) string {
+	if after == nil {
+		return fmt.Sprintf("column %q is dropped", before.Name)
+	}
+	return fmt.Sprintf("column %q changes from %.200s to %.200s",
+		before.Name, schema.TypeText(before.Type), schema.TypeText(after.Type))
 }

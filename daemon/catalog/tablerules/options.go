@@ -1,4 +1,4 @@
-package catalog
+package tablerules
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
@@ -26,7 +27,8 @@ const (
 // with format/codec.
 var Profiles = []string{"default", "fast", "compact"}
 
-func checkOptions(o wire.TableOptions) error {
+// CheckOptions rejects values that no table can have. ResolveIndexes checks the options that name columns.
+func CheckOptions(o wire.TableOptions) error {
 	hasTier := o.Tier != "" && o.Tier != wire.Auto
 	hasPolicy := o.StoragePolicy != "" && o.StoragePolicy != wire.Auto
 
@@ -52,7 +54,7 @@ func checkOptions(o wire.TableOptions) error {
 		return base.Invalid(err)
 	}
 
-	return checkProperties(o.Properties)
+	return CheckProperties(o.Properties)
 }
 
 func checkOwnScheme(text string) error {
@@ -68,7 +70,8 @@ func checkOwnScheme(text string) error {
 	return nil
 }
 
-func withDefaults(o wire.TableOptions) wire.TableOptions {
+// WithDefaults returns the options in effect: o, with the default for each option that it does not set.
+func WithDefaults(o wire.TableOptions) wire.TableOptions {
 	all := MergeOptions(wire.DefaultTableOptions(), o)
 	all.Checks = o.Checks
 	all.Indexes = o.Indexes
@@ -117,4 +120,28 @@ func MergeOptions(old, changed wire.TableOptions) wire.TableOptions {
 	}
 
 	return old
+}
+
+// maxPropertyBytes limits the properties of a table or schema, because every node keeps them in memory.
+const maxPropertyBytes = 64 << 10
+
+// CheckProperties rejects properties that are too large.
+func CheckProperties(p wire.Properties) error {
+	const overhead = 32
+	if n := p.Bytes() + overhead*len(p); n > maxPropertyBytes {
+		return fault.Errorf(fault.LimitExceeded, "the properties take %d bytes; the limit is %d", n, maxPropertyBytes)
+	}
+	return nil
+}
+
+// CheckDefinition rejects options that are invalid, and a name or options that the table's kind does not allow.
+func CheckDefinition(kind *tablekind.Traits, name string, o wire.TableOptions) error {
+	if err := CheckOptions(o); err != nil {
+		return err
+	}
+	if o.Topic.Format != "" && !base.IsPlainName(tablekind.TopicName(kind.ParentName(name))) {
+		return fault.Errorf(fault.InvalidArgument, "topic name %.80q: Kafka allows letters, digits, '_', '-' and '.'",
+			name)
+	}
+	return kind.CheckDefinition(name, o)
 }

@@ -1,4 +1,4 @@
-package catalog
+package tablerules
 
 import (
 	"slices"
@@ -11,14 +11,14 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// resolveIndexes returns the table options with their column names spelled as in the schema s. It rejects index and key
+// ResolveIndexes returns the table options with their column names spelled as in the schema s. It rejects index and key
 // columns that do not exist, are listed twice, or have an unsupported type.
-func resolveIndexes(s *schema.Schema, o wire.TableOptions) (_ wire.TableOptions, err error) {
-	o.Lookup, err = indexedColumns(s, "lookup", o.Lookup)
+func ResolveIndexes(s *schema.Schema, o wire.TableOptions) (_ wire.TableOptions, err error) {
+	o.Lookup, err = IndexedColumns(s, "lookup", o.Lookup)
 	if err != nil {
 		return o, err
 	}
-	o.Text, err = indexedColumns(s, "text", o.Text)
+	o.Text, err = IndexedColumns(s, "text", o.Text)
 	if err != nil {
 		return o, err
 	}
@@ -27,17 +27,17 @@ func resolveIndexes(s *schema.Schema, o wire.TableOptions) (_ wire.TableOptions,
 	if o.Bucket != nil {
 		aging = &schema.Schema{Fields: wire.ChunkFields()}
 	}
-	o.StoragePolicy, err = resolvePolicy(aging, o.StoragePolicy)
+	o.StoragePolicy, err = ResolvePolicy(aging, o.StoragePolicy)
 	if err != nil {
 		return o, err
 	}
 	for _, c := range o.Checks {
-		if _, err := resolveCheck(s, c); err != nil {
+		if _, err := ResolveCheck(s, c); err != nil {
 			return o, err
 		}
 	}
 
-	key, err := indexedColumns(s, "primary key", o.PrimaryKey)
+	key, err := IndexedColumns(s, "primary key", o.PrimaryKey)
 	if o.PrimaryKey != nil {
 		o.PrimaryKey = append([]string{}, key...)
 	}
@@ -49,7 +49,7 @@ func resolveIndexes(s *schema.Schema, o wire.TableOptions) (_ wire.TableOptions,
 		return o, fault.Errorf(fault.InvalidArgument, "sequence column %q requires a primary key", o.SequenceBy).
 			WithHint("define a primary key; before dropping a primary key: ALTER TABLE … RESET (sequence_by)")
 	}
-	sequence, err := indexedColumns(s, "sequence", []string{o.SequenceBy})
+	sequence, err := IndexedColumns(s, "sequence", []string{o.SequenceBy})
 	if err != nil {
 		return o, err
 	}
@@ -57,7 +57,8 @@ func resolveIndexes(s *schema.Schema, o wire.TableOptions) (_ wire.TableOptions,
 	return o, nil
 }
 
-func indexedColumns(s *schema.Schema, option string, names []string) ([]string, error) {
+// IndexedColumns returns the columns of an option as s spells them; see CheckIndexed.
+func IndexedColumns(s *schema.Schema, option string, names []string) ([]string, error) {
 	var out []string
 	for _, name := range names {
 		i := s.Index(name)
@@ -66,13 +67,13 @@ func indexedColumns(s *schema.Schema, option string, names []string) ([]string, 
 			i = s.Index(name)
 		}
 		if i < 0 {
-			return nil, noColumn(s, option, name)
+			return nil, NoColumn(s, option, name)
 		}
 		f := s.Fields[i]
 		if slices.Contains(out, f.Name) {
 			return nil, fault.Errorf(fault.InvalidArgument, "%s: column %q is listed twice", option, f.Name)
 		}
-		if err := checkIndexed(option, f); err != nil {
+		if err := CheckIndexed(option, f); err != nil {
 			return nil, err
 		}
 		out = append(out, f.Name)
@@ -80,7 +81,8 @@ func indexedColumns(s *schema.Schema, option string, names []string) ([]string, 
 	return out, nil
 }
 
-func checkIndexed(option string, f schema.Field) error {
+// CheckIndexed rejects a column whose type does not suit an option: "lookup", "text", "sequence" or "primary key".
+func CheckIndexed(option string, f schema.Field) error {
 	switch typ := schema.TypeText(f.Type); {
 	case option == "text" && f.Type.ID() != arrow.STRING:
 		return fault.Errorf(fault.InvalidArgument, "column %q cannot have a text index: it is %s, not VARCHAR",
@@ -102,9 +104,9 @@ func checkIndexed(option string, f schema.Field) error {
 	return nil
 }
 
-// renameIndexed renames a column in a table's options: indexes, constraints and storage policy. If to is "", the column
+// RenameIndexed renames a column in a table's options: indexes, constraints and storage policy. If to is "", the column
 // is removed.
-func renameIndexed(o wire.TableOptions, from, to string) wire.TableOptions {
+func RenameIndexed(o wire.TableOptions, from, to string) wire.TableOptions {
 	rename := func(names []string) []string {
 		var out []string
 		for _, n := range names {
@@ -126,8 +128,8 @@ func renameIndexed(o wire.TableOptions, from, to string) wire.TableOptions {
 		}
 		return name
 	}
-	o.Checks = renameChecked(o.Checks, newName)
-	o.Indexes = renameIndexKeys(o.Indexes, newName)
+	o.Checks = RenameChecked(o.Checks, newName)
+	o.Indexes = RenameIndexKeys(o.Indexes, newName)
 	o.ForeignKeys = renameReferencing(o.ForeignKeys, newName)
 	if o.PrimaryKey != nil {
 		o.PrimaryKey = append([]string{}, rename(o.PrimaryKey)...)
