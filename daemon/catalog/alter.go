@@ -120,8 +120,10 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 // checkAlter rejects a change that the table's rows do not allow. altered is the changed copy of t.
 func (t *tableState) checkAlter(a wire.AlterTable, altered *tableState) error {
 	next := altered.preview()
-	if err := t.newest.checkOrders(next); err != nil {
-		return err
+	if t.newest.NeedsNewTree(next) {
+		if err := checkCopyable(t.newest, "a new sort key or primary key"); err != nil {
+			return err
+		}
 	}
 	if err := t.checkValuesValidated(a); err != nil {
 		return err
@@ -148,7 +150,7 @@ func (s *State) Preview(table string, a wire.AlterTable) (*Snapshot, error) {
 
 // preview returns the definition of t, an unpublished copy, without segments.
 func (t *tableState) preview() *Snapshot {
-	return t.snapshot(Commit{SchemaID: t.lastSchema()}, nil)
+	return t.snapshot(Commit{SchemaID: t.lastSchema()})
 }
 
 // alterDefinition changes the definition of t, an unpublished copy, and returns a description for its history. It does

@@ -129,8 +129,8 @@ func (s *State) commitTo(t *tableState, c Commit) Result {
 	c.Index = s.index
 	c.By = audit.Names(s.by)
 	c.IsEngineDDL = s.byEngine && (c.Operation == "create" || c.Operation == "alter")
-	if t.commits.Len() > 0 {
-		last := t.lastCommit()
+	if len(t.Commits()) > 0 {
+		last := t.LastCommit()
 		c.Version = max(c.Version, last.Version+1)
 		c.TotalRows += last.TotalRows
 		c.TotalDeleted += last.TotalDeleted
@@ -141,7 +141,7 @@ func (s *State) commitTo(t *tableState, c Commit) Result {
 		}
 		c.DirectWrite = cmp.Or(c.DirectWrite, last.DirectWrite)
 		c.continueSnapshot(last)
-		c.Inherited = s.inheritedBy(&c, t.commits.View())
+		c.Inherited = s.inheritedBy(&c, t.Commits())
 		t.noteRename()
 	} else {
 		t.created = s.time
@@ -149,7 +149,7 @@ func (s *State) commitTo(t *tableState, c Commit) Result {
 	if t.traits().IsRefreshed {
 		s.noteInputs(t)
 	}
-	t.commits = t.commits.Append(c)
+	t.History = t.Append(c)
 	s.TableStore.set(t.publish())
 	return Result{Table: t.newest, Version: c.Version}
 }

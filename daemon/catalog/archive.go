@@ -219,15 +219,9 @@ func (ts *TableStore) editArchived(seg *Segment, change func(*Archived)) {
 		change(&archived)
 		next.Archived = &archived
 		t := *old
-		t.replaceEntry(entry, &next)
+		t.History = t.Replace([]*Segment{entry}, []*Segment{&next}) // in place, without a new version
 		ts.set(t.publish())
 	}
-}
-
-// replaceEntry replaces a live segment's catalog entry in place, without a new table version.
-func (t *tableState) replaceEntry(old, next *Segment) {
-	t.all = t.all.update([]*Segment{old}, []*Segment{next})
-	t.live = t.live.update([]*Segment{old}, []*Segment{next})
 }
 
 // checkArchived rejects a commit that archives rows without enough copies in vaults.
@@ -282,7 +276,7 @@ func checkVaultsExist(vs *vaults.Vaults, t *Snapshot) error {
 // that are still on disk. Backup files are not included.
 func (s *State) EachInVaults(f func(FileHash)) {
 	s.TableStore.referrers(func(t *tableState) bool {
-		for seg := range t.all.inVaults() {
+		for seg := range t.Entries().inVaults() {
 			for _, file := range seg.vaultFiles() {
 				f(file)
 			}

@@ -13,17 +13,17 @@ import (
 //
 // ok is false if v has expired or never existed. removed is then incomplete, but added is still right.
 func (t *Snapshot) ChangesSince(v Version) (added, removed []*Segment, ok bool) {
-	from := t.set().table
+	from := t.set().history
 	if from == nil || v > t.Version {
 		return t.Segments(), nil, false
 	}
 	added, removed = from.changesBetween(v, t.Version)
-	_, ok = findVersion(from.commits.View(), v)
+	_, ok = findVersion(from.Commits(), v)
 	return added, removed, ok
 }
 
-func (t *tableState) changesBetween(old, next Version) (added, removed []*Segment) {
-	for seg := range t.all.ChangedAfter(min(old, next)) {
+func (h *History) changesBetween(old, next Version) (added, removed []*Segment) {
+	for seg := range h.all.ChangedAfter(min(old, next)) {
 		switch {
 		case seg.IsIn(old) == seg.IsIn(next):
 		case seg.IsIn(next):
@@ -42,8 +42,8 @@ func (t *Tree) ChangedAfter(v Version) iter.Seq[*Segment] {
 
 // entriesNotIn returns at least the entries that another snapshot lacks, in table order.
 func (t *Snapshot) entriesNotIn(other *Snapshot) []*Segment {
-	from := t.set().table
-	if from == nil || from != other.set().table {
+	from := t.set().history
+	if from == nil || from != other.set().history {
 		return t.Segments()
 	}
 	own, _ := from.changesBetween(other.Version, t.Version)

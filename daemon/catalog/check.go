@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"fmt"
-	"reflect"
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog/base"
@@ -33,7 +32,7 @@ func (s *State) Check() error {
 		if s.TableStore.purging.Contains(t.id) { // it has no live trees any more
 			continue
 		}
-		if err := t.checkTrees(); err != nil {
+		if err := t.CheckTrees(); err != nil {
 			return fmt.Errorf("table %q: %w", t.name, err)
 		}
 	}
@@ -51,7 +50,7 @@ func (s *State) Check() error {
 func (s *State) checkEntries(t *tableState) (files int, _ error) {
 	deletions := map[SegmentID]bool{}
 	var last *Segment
-	for seg := range t.all.All() {
+	for seg := range t.Entries().All() {
 		isSameSegment := last != nil && last.ID == seg.ID
 		isUnsorted := last != nil && compareSegments(last, seg) >= 0
 		overlaps := isSameSegment && (last.Removed == 0 || last.Removed > seg.Since())
@@ -99,25 +98,4 @@ func (t *tableState) isValidEntry(s *Segment) bool {
 		}
 	}
 	return t.schemas[s.SchemaID] != nil && len(s.Partition) == len(t.partitionAt(s.SchemaID))
-}
-
-// checkTrees checks that each tree of the newest version has exactly the live entries.
-func (t *tableState) checkTrees() error {
-	live := 0
-	for seg := range t.all.All() {
-		if seg.Removed != 0 {
-			continue
-		}
-		live++
-		for _, tree := range t.live {
-			same, _, found := tree.node().Find(seg)
-			if !found || same.Hash != seg.Hash || !reflect.DeepEqual(same.Deleted, seg.Deleted) {
-				return fmt.Errorf("segment %s differs between the trees", seg.ID)
-			}
-		}
-	}
-	if slices.ContainsFunc(t.live[:], func(tree *Tree) bool { return tree.Len() != live }) {
-		return fmt.Errorf("a tree has more than the %d live segments", live)
-	}
-	return nil
 }

@@ -48,7 +48,7 @@ func (c *SetClock) apply(s *State) (Result, error) {
 
 	var wrong []*tableState
 	s.TableStore.tables.Scan(func(_ TableID, t *tableState) bool {
-		if t.lastCommit().Time.After(to) {
+		if t.LastCommit().Time.After(to) {
 			wrong = append(wrong, t)
 		}
 		return true
@@ -106,12 +106,12 @@ func (s *State) proposedAt() time.Time {
 // backwards.
 func (t *tableState) withClock(now time.Time) *tableState {
 	right := *t
-	right.commits = collections.ListOf(correctTimes(t.commits.View(), now))
+	right.History = right.WithCommits(correctTimes(t.Commits(), now))
 	if right.producersEvictedAt.After(now) {
 		right.producersEvictedAt = now
 	}
 	if right.created.After(now) {
-		right.created = right.commits.View()[0].Time
+		right.created = right.Commits()[0].Time
 	}
 	return right.publish()
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
@@ -73,7 +74,7 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	if err := from.checkComplete(before); err != nil {
 		return Result{}, err
 	}
-	if err := before.checkCopyable("a clone"); err != nil {
+	if err := checkCopyable(before, "a clone"); err != nil {
 		return Result{}, err
 	}
 	if err := before.Check(tablekind.Clone); err != nil {
@@ -109,8 +110,7 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 			s.TableStore.refer(d.File, t.id, d.Version)
 		}
 	}
-	t.setSegments(live)
-	t.all = t.all.update(nil, tombstones)
+	t.History = t.WithLive(live).Replace(nil, tombstones)
 
 	s.Namespace = s.Namespace.WithTable(t.name, t.id)
 	if err := s.cloneSequences(t, before.Schema.ID); err != nil {
@@ -146,7 +146,7 @@ func (t *tableState) branch(at *Snapshot) *tableState {
 	next.formerNames = nil
 	next.noteSourceNames(t)
 	next.sources = append([]TableID{t.id}, t.sources...)
-	next.commits = collections.List[Commit]{}
+	next.History = t.WithCommits(nil)
 	next.producers = collections.NewWindow[producerState]()
 	next.producersEvictedAt = time.Time{}
 	next.keys = t.keysIn(at.Version)
@@ -195,4 +195,17 @@ func (t *tableState) optionsFor(older *schema.Schema) wire.TableOptions {
 		o.SequenceBy = sequence[0]
 	}
 	return o
+}
+
+// maxCopiedEntries limits the commands that have all entries of a table in memory, on all nodes at once. Each entry
+// takes about 2 KB.
+var maxCopiedEntries = 1_000_000
+
+func checkCopyable(t *Snapshot, what string) error {
+	if t.SegmentCount() <= maxCopiedEntries {
+		return nil
+	}
+	return fault.Errorf(fault.LimitExceeded, "table %q has %d segments; the limit for %s is %d",
+		t.Name, t.SegmentCount(), what, maxCopiedEntries).
+		WithHint("copy the rows to a new table with INSERT … SELECT")
 }

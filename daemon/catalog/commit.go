@@ -508,8 +508,7 @@ func (ts *TableStore) addSegments(t *tableState, segments []Segment, version Ver
 	}
 	collections.Edit(&ts.segments).SetAll(ids, segmentRef{t.id, version})
 	slices.SortFunc(added, func(a, b *Segment) int { return cmp.Compare(a.ID, b.ID) })
-	t.all = t.all.update(nil, added)
-	t.live = t.live.update(nil, added)
+	t.History = t.Replace(nil, added)
 	return added
 }
 
@@ -546,6 +545,6 @@ func (t *tableState) rememberCommit(c *CommitSegments, version Version, at time.
 
 // trimKeys drops the oldest idempotency keys whose versions have expired.
 func (t *tableState) trimKeys() {
-	oldest := t.commits.View()[0].Version
+	oldest := t.Commits()[0].Version
 	t.keys.Trim(tuning.Window(keyWindow), func(k Keyed) bool { return k.Version >= oldest })
 }

@@ -158,7 +158,7 @@ func (ts *TableStore) CheckComplete(at *Snapshot) error {
 // transaction commits its DDL before its rows, so the version may violate its own constraints, or lack the rows of a
 // writer's position.
 func (t *tableState) checkComplete(at *Snapshot) error {
-	commits := t.commits.View()
+	commits := t.Commits()
 	last, isRetained := findVersion(commits, at.Version)
 	if !isRetained { // only a legal hold keeps it, so the next version in the history is unrelated
 		return nil

@@ -218,7 +218,7 @@ func FutureTable(c wire.CreateTable, id TableID) (*Snapshot, error) {
 		return nil, err
 	}
 	t.id = id
-	t.commits = t.commits.Append(Commit{Version: 1, Operation: "create", SchemaID: 1})
+	t.History = t.Append(Commit{Version: 1, Operation: "create", SchemaID: 1})
 	return t.publish().newest, nil
 }
 
@@ -246,7 +246,7 @@ func newTableOfKind(kind *tablekind.Traits, c wire.CreateTable) (*tableState, er
 		keys:      collections.NewWindow[Keyed](),
 		positions: newPositions(),
 	}
-	t.setSegments(nil)
+	t.History = t.WithLive(nil)
 
 	if err := t.checkDefinition(); err != nil {
 		return nil, err

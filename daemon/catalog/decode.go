@@ -304,7 +304,7 @@ func (d *stateDecoder) finishTable() error {
 		return fmt.Errorf("table %q has no version", t.name)
 	}
 
-	t.commits = collections.ListOf(d.commits)
+	t.History = t.WithCommits(d.commits)
 	if err := d.s.manifests.Decode(d.trees, t.codeTrees); err != nil {
 		return fmt.Errorf("the segments of table %q: %w", t.name, err)
 	}

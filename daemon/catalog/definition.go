@@ -183,8 +183,8 @@ func (d TableDefinition) newEmptyTable(id TableID) (*tableState, error) {
 	}
 
 	t.id = id
-	t.setSegments(nil)
-	t.newest = t.snapshot(Commit{SchemaID: newest.ID}, nil)
+	t.History = t.WithLive(nil)
+	t.newest = t.snapshot(Commit{SchemaID: newest.ID})
 	return t, nil
 }
 
@@ -194,7 +194,7 @@ func (d TableDefinition) RestoredTable(id TableID) (*Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	t.commits = t.commits.Append(Commit{Version: 1, SchemaID: t.newest.Schema.ID})
+	t.History = t.Append(Commit{Version: 1, SchemaID: t.newest.Schema.ID})
 	return t.publish().newest, nil
 }
 

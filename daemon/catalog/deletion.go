@@ -158,20 +158,8 @@ func (ts *TableStore) changeSegments(
 		return 0, fault.Errorf(fault.Conflict, "write conflict: a concurrent commit removed %s of table %q",
 			fault.Count(missing, "segment"), t.name)
 	}
-	t.replace(old, next, version)
+	t.History = t.End(old, next, version)
 	return rows, nil
-}
-
-// replace marks the live segment entries old as removed at a version, and adds the entries next.
-func (t *tableState) replace(old, next []*Segment, version Version) {
-	ended := make([]*Segment, len(old))
-	for i, seg := range old {
-		last := *seg
-		last.Removed = version
-		ended[i] = &last
-	}
-	t.all = t.all.update(nil, append(ended, next...))
-	t.live = t.live.update(old, next)
 }
 
 // changedEntry returns a live segment's entry after a commit deletes rows, or nil if the whole segment is removed. A
@@ -239,31 +227,4 @@ func (c *CommitSegments) checkDelete() error {
 		}
 	}
 	return nil
-}
-
-// unreferencedFiles returns the segment and deletion files that only dropped segment entries (gone) refer to, and no
-// kept entry.
-func unreferencedFiles(gone []*Segment, kept iter.Seq[*Segment]) (files []SegmentID) {
-	only := map[SegmentID]bool{}
-	for _, seg := range gone {
-		for _, id := range seg.Files() {
-			only[id] = true
-		}
-	}
-	for seg := range kept {
-		delete(only, seg.ID)
-		for d := range seg.Deleted.Chain() {
-			delete(only, d.File)
-		}
-	}
-
-	for _, seg := range gone {
-		for _, id := range seg.Files() {
-			if only[id] {
-				files = append(files, id)
-				delete(only, id)
-			}
-		}
-	}
-	return files
 }

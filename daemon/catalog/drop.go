@@ -136,7 +136,7 @@ func (s *State) limitDropped(name string) {
 }
 
 // hasRows reports whether any kept version of the table has a segment.
-func (t *tableState) hasRows() bool { return t.all.Len() > 0 }
+func (t *tableState) hasRows() bool { return t.Entries().Len() > 0 }
 
 func (c *DropTable) tableNames() []string { return []string{c.Name} }
 
@@ -208,7 +208,7 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 	}
 
 	s.renameTakenIndexes(&t)
-	entry := Commit{Operation: "undrop", SchemaID: t.lastCommit().SchemaID}
+	entry := Commit{Operation: "undrop", SchemaID: t.LastCommit().SchemaID}
 	if lost := s.revalidateForeignKeys(&t); lost != nil {
 		entry.Detail = "drop constraint " + strings.Join(lost, ", ")
 	}
@@ -338,10 +338,10 @@ func (ts *TableStore) expiredDrops(now time.Time) []*droppedTable {
 
 // bytesOnlyOf returns the size of a table's segments that no clone shares.
 func (ts *TableStore) bytesOnlyOf(t *tableState) (total int64) {
-	if ts.shared.Len() == 0 && !t.hasOldEntries() {
+	if ts.shared.Len() == 0 && !t.HasOldEntries() {
 		return t.newest.Bytes()
 	}
-	for seg := range t.lastEntries() {
+	for seg := range t.LastEntries() {
 		if _, shared := ts.shared.Get(seg.ID); !shared {
 			total += seg.Bytes
 		}

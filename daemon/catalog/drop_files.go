@@ -17,7 +17,7 @@ func (s *State) purge(d *droppedTable) {
 // purgeEntries removes the references of a deleted table's first entries.
 func (s *State) purgeEntries(t *tableState) {
 	var gone []*Segment
-	for seg := range t.all.All() {
+	for seg := range t.Entries().All() {
 		if len(gone) == purgeStep {
 			break
 		}
@@ -25,9 +25,8 @@ func (s *State) purgeEntries(t *tableState) {
 	}
 
 	rest := *t
-	rest.setSegments(nil)
-	rest.all = t.all.update(gone, nil)
-	s.discard(t.id, unreferencedFiles(gone, rest.sharingFiles(gone)), false /* replaced */)
+	rest.History = t.Purge(gone)
+	s.discard(t.id, unreferencedFiles(gone, rest.SharingFiles(gone)), false /* replaced */)
 	if rest.hasRows() {
 		collections.Edit(&s.TableStore.purging).Set(t.id, rest.publish())
 	} else {
@@ -48,7 +47,7 @@ func (s *State) continuePurge() bool {
 		if entries >= purgeStep {
 			break
 		}
-		entries += t.all.Len()
+		entries += t.Entries().Len()
 		s.purgeEntries(t)
 	}
 	return len(unfinished) > 0

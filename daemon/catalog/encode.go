@@ -389,7 +389,7 @@ func (t *tableState) record(dropped *dropRecord) tableRecord {
 
 func (e *stateEncoder) table(t *tableState, dropped *dropRecord) {
 	e.put(stateRecord{Table: new(t.record(dropped))})
-	for _, c := range t.commits.View() {
+	for _, c := range t.Commits() {
 		e.put(stateRecord{Commit: &c})
 	}
 	e.put(stateRecord{Trees: manifest.Encode(t.codeTrees)})
@@ -400,6 +400,8 @@ func (e *stateEncoder) table(t *tableState, dropped *dropRecord) {
 		e.put(stateRecord{Key: &keyRecord{key, k}})
 	})
 }
+
+func (t *tableState) codeTrees(c *manifest.Codec) { t.CodeTrees(c, t.snapshot(t.LastCommit())) }
 
 func hashText(h *xxh3.Hasher) string {
 	b := h.Sum128().Bytes()

@@ -91,7 +91,7 @@ func TestTheStoryHoldsEverything(t *testing.T) {
 			t.Errorf("no %s record in the story: the tests with it do not cover that", kind)
 		}
 	}
-	if orders, _ := story(t).tableNamed("orders"); !orders.hasOldEntries() {
+	if orders, _ := story(t).tableNamed("orders"); !orders.HasOldEntries() {
 		t.Error("no removed segment in the story")
 	}
 }
@@ -249,7 +249,7 @@ func checkDecoded(t testing.TB) func(*State, error) error {
 		}
 		for _, table := range s.Tables() {
 			tbl, _ := s.TableStore.tables.Get(table.ID)
-			for _, c := range tbl.commits.View() {
+			for _, c := range tbl.Commits() {
 				if tbl.snapshotAt(c).Schema == nil {
 					t.Fatalf("table %q version %d has no schema", table.Name, c.Version)
 				}

@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"cmp"
-	"iter"
 	"slices"
 	"time"
 
@@ -71,13 +70,9 @@ func (s *State) Expirable(now time.Time, inUse ...TableVersion) bool {
 // mayExpire is false for a table of which retention certainly keeps everything: its versions are few, and take no extra
 // space.
 func (t *tableState) mayExpire() bool {
-	span := int64(t.newest.Version - t.commits.View()[0].Version)
-	return len(t.legalHolds)+len(t.namedVersions) > 0 || t.hasOldEntries() || span >= t.newest.Options.RetainVersions
+	span := int64(t.newest.Version - t.Commits()[0].Version)
+	return len(t.legalHolds)+len(t.namedVersions) > 0 || t.HasOldEntries() || span >= t.newest.Options.RetainVersions
 }
-
-// hasOldEntries reports whether old versions have segment entries that the newest version lacks, and so take extra
-// space.
-func (t *tableState) hasOldEntries() bool { return t.all.Len() > t.live[byPosition].Len() }
 
 // retainedVersions selects the versions of a table that retention keeps at a time.
 func (s *State) retainedVersions(t *tableState, now time.Time, inUse []TableVersion) *versionSelection {
@@ -89,7 +84,7 @@ func (s *State) retainedVersions(t *tableState, now time.Time, inUse []TableVers
 	s.follow.keepHeld(kept)
 	kept.keepLeased(s)
 	files := versionedFiles{}
-	if t.hasOldEntries() {
+	if t.HasOldEntries() {
 		files = s.filesOf(t, t.retentionHorizon())
 	}
 	kept.retain(files, now)
@@ -189,7 +184,7 @@ func (s *State) expire(kept *versionSelection, inUse []TableVersion) {
 		return
 	}
 	t := *kept.table
-	t.commits = kept.commits()
+	t.History = kept.history()
 	t.legalHolds = t.lastingLegalHolds(s.ExpiryTime(), inUse)
 	t.namedVersions = t.lastingNames(s.ExpiryTime())
 	t.markLostPositions()
@@ -202,31 +197,14 @@ func (s *State) expire(kept *versionSelection, inUse []TableVersion) {
 // dropUnreferenced turns the segments of t that no retained version contains into garbage.
 func (s *State) dropUnreferenced(t *tableState, dropsInherited bool) {
 	var gone []*Segment
-	hasRemoved := func(sum Totals) bool { return sum.removed > 0 }
-	for seg := range t.all.where(hasRemoved) {
-		if !t.retainsEntry(seg) && (dropsInherited || !t.isInherited(seg)) {
+	for seg := range t.RemovedEntries() {
+		if !t.retainsEntry(seg) && (dropsInherited || !t.IsInherited(seg)) {
 			gone = append(gone, seg)
 		}
 	}
 	if len(gone) > 0 {
-		t.all = t.all.update(gone, nil)
-		s.discard(t.id, unreferencedFiles(gone, t.sharingFiles(gone)), true /* replaced */)
-	}
-}
-
-// sharingFiles yields at least one entry for each file of the given entries that the table still references.
-func (t *tableState) sharingFiles(entries []*Segment) iter.Seq[*Segment] {
-	return func(yield func(*Segment) bool) {
-		var deletions []SegmentID
-		for _, seg := range entries {
-			if other := t.all.firstOf(seg.ID, seg.Added); other != nil && !yield(other) {
-				return
-			}
-			deletions = append(deletions, seg.Files()[1:]...)
-		}
-		slices.Sort(deletions)
-		mayShareDeletion := func(sum Totals) bool { return sum.deletions.containsAny(deletions) }
-		t.all.where(mayShareDeletion)(yield)
+		t.History = t.Replace(gone, nil)
+		s.discard(t.id, unreferencedFiles(gone, t.SharingFiles(gone)), true /* replaced */)
 	}
 }
 
@@ -235,6 +213,6 @@ func (t *tableState) retainsEntry(seg *Segment) bool {
 	if seg.Removed == 0 || t.isHeldEntry(seg) {
 		return true
 	}
-	i, _ := findVersion(t.commits.View(), seg.Since())
-	return t.commits.View()[i].Version < seg.Removed // i is valid: the newest version is at least since
+	i, _ := findVersion(t.Commits(), seg.Since())
+	return t.Commits()[i].Version < seg.Removed // i is valid: the newest version is at least since
 }

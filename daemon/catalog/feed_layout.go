@@ -54,7 +54,7 @@ func (s companionSync) replaySchemas(parent, old *tableState) (*tableState, erro
 	last := feed.lastSchema()
 	for id := first; id <= newest; id++ {
 		step := *parent
-		step.newest = parent.snapshot(Commit{SchemaID: id}, nil)
+		step.newest = parent.snapshot(Commit{SchemaID: id})
 		want, err := step.companion(feed.traits())
 		if err != nil {
 			return nil, err
@@ -159,7 +159,7 @@ func (f *Feed) LayoutAt(offset int64) (_ FeedLayout, end int64) {
 	offsetField := f.Table.Schema.Fields[f.Table.Schema.Index(wire.ChangeOffsetColumn)].ID
 	found := 0
 	end = f.End
-	for _, bounds := range f.Table.set().tree(byPosition).Bounds() {
+	for _, bounds := range f.Table.Bounds() {
 		if bounds.Rows == 0 { // after a purge
 			continue
 		}
@@ -189,12 +189,12 @@ func (t *Snapshot) WithSchema(id int) *Snapshot {
 }
 
 // recordedWith implements expr.At.Schema. newest is the schema for which the rules were written.
-func (t *Snapshot) recordedWith(id int, newest *schema.Schema) (*Snapshot, error) {
+func recordedWith(t *Snapshot, id int, newest *schema.Schema) (*Snapshot, error) {
 	if !t.Traits().KeepsSchemas || t.Schemas[id] == nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "table %q is not a change feed with the schema %d", t.Name, id)
 	}
 	hasOtherSchema := func(seg *Segment) bool { return seg.SchemaID != id }
-	if slices.ContainsFunc(t.set().tree(byPosition).Bounds(), hasOtherSchema) {
+	if slices.ContainsFunc(t.Bounds(), hasOtherSchema) {
 		t = t.WithSegments(slices.DeleteFunc(t.Segments(), hasOtherSchema))
 	}
 	recorded := t.WithSchema(id)

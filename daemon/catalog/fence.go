@@ -84,7 +84,7 @@ func (c *Fence) apply(s *State) (Result, error) {
 // committedAs returns the result for a write that became version v of a table.
 func (s *State) committedAs(in *Snapshot, v Version) Result {
 	r := Result{Table: in, Version: v, Duplicate: true}
-	commits := s.TableStore.tableEvenDropped(in.ID).commits.View()
+	commits := s.TableStore.tableEvenDropped(in.ID).Commits()
 	if i, kept := findVersion(commits, v); kept {
 		r.Deleted = commits[i].Deleted
 	}

@@ -15,7 +15,7 @@ func (s *State) Entries(name, id string) (*Snapshot, []Commit, *Tree, error) {
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	return t.newest, t.commits.View(), t.all, nil
+	return t.newest, t.Commits(), t.Entries(), nil
 }
 
 // EntriesOf returns a segment's catalog entries in a table, oldest first: each row deletion or rollback adds an entry.
@@ -62,38 +62,14 @@ func (s *State) Stored(name, id string, schemaID int, segments []string) (*Snaps
 		whole[i] = &seg
 	}
 
-	commit := t.lastCommit()
-	if i, _ := findVersion(t.commits.View(), whole[len(whole)-1].Removed); i > 0 {
-		commit = t.commits.View()[i-1]
+	commit := t.LastCommit()
+	if i, _ := findVersion(t.Commits(), whole[len(whole)-1].Removed); i > 0 {
+		commit = t.Commits()[i-1]
 	}
 	commit.SchemaID = schemaID
-	stored := t.snapshot(commit, listedSegments(whole))
+	stored := t.snapshot(commit).WithSegments(whole)
 	stored.Stored = true
 	return stored, nil
-}
-
-// undoneAt returns a test for the entries whose commit was rolled back or truncated as of a version. On a second site,
-// it also holds for the entries that a backup has ended, because each backup has all tombstones that still count.
-func (t *tableState) undoneAt(at *Snapshot) func(*Segment) bool {
-	v := at.Version
-	var rollbacks [][2]Version // each has undone the versions between these
-	for _, c := range slices.Backward(t.commits.View()) {
-		to, ok := c.rolledBackTo()
-		if ok && c.Version <= v { // a later rollback does not count, and neither does a rollback that was undone itself
-			rollbacks = append(rollbacks, [2]Version{to, c.Version})
-			v = to
-		}
-	}
-	return func(seg *Segment) bool {
-		if seg.Removed == 0 {
-			return false
-		}
-		if seg.Removed <= at.Commit.LastTruncate || t.operationOf(seg.Removed) == OperationRestore {
-			return true
-		}
-		undoes := func(r [2]Version) bool { return r[0] < seg.Since() && seg.Removed <= r[1] }
-		return slices.ContainsFunc(rollbacks, undoes)
-	}
 }
 
 // rolledBackTo returns the target version of a rollback.
@@ -109,5 +85,5 @@ func (ts *TableStore) OldestSchemaOfCopy(id TableID) int {
 	if t == nil || len(t.sources)+len(t.originals) == 0 {
 		return 0
 	}
-	return t.commits.View()[0].SchemaID
+	return t.Commits()[0].SchemaID
 }

@@ -25,7 +25,7 @@ func (n *NewSnapshot) Check(t *Snapshot) error {
 			"snapshot %d has a summary of %d bytes; want a nonzero id and at most %d bytes",
 			n.ID, n.Summary.Bytes(), maxSummaryBytes)
 	case n.After != 0:
-		return t.checkNoSnapshotAfter(n.After)
+		return checkNoSnapshotAfter(t, n.After)
 	}
 	return nil
 }
@@ -44,7 +44,7 @@ func CheckRequirements(s *State, requirements ...SnapshotRequirement) error {
 		if err != nil {
 			return fault.Errorf(fault.Conflict, "table id %d was dropped or replaced concurrently", r.Table)
 		}
-		if err := t.checkNoSnapshotAfter(r.After); err != nil {
+		if err := checkNoSnapshotAfter(t, r.After); err != nil {
 			return err
 		}
 	}
@@ -52,7 +52,7 @@ func CheckRequirements(s *State, requirements ...SnapshotRequirement) error {
 }
 
 // checkNoSnapshotAfter reads only the newest commit, so it also finds snapshots that have expired.
-func (s *Snapshot) checkNoSnapshotAfter(version Version) error {
+func checkNoSnapshotAfter(s *Snapshot, version Version) error {
 	if s.Commit.LastSnapshot <= version {
 		return nil
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/internal/tuning"
@@ -170,14 +169,14 @@ func (c *ExpireSnapshots) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 
-	commits := slices.Clone(old.commits.View())
+	commits := slices.Clone(old.Commits())
 	for i := range commits[:len(commits)-1] {
 		if _, found := wire.FindRange(c.Versions, int64(commits[i].Version)); found {
 			commits[i].IsExpiredSnapshot = true
 		}
 	}
 	t := *old
-	t.commits = collections.ListOf(commits)
+	t.History = t.WithCommits(commits)
 	s.TableStore.set(&t)
 	return Result{Table: t.newest, Version: t.newest.Version}, nil
 }

@@ -184,7 +184,7 @@ func (c *ReleaseHold) apply(s *State) (Result, error) {
 // may be omitted.
 func (t *tableState) partitionNamed(text string) (found []schema.PartitionValue, err error) {
 	texts := map[string]string{} // maps partition keys to their text
-	for seg := range t.live.All() {
+	for seg := range t.Live().All() {
 		for n := range seg.Partition {
 			values := seg.Partition[:n+1]
 			key := schema.PartitionKey(values)

@@ -82,7 +82,7 @@ func (c *NameVersion) resolve(s *State, t *tableState) (named wire.NamedVersion,
 // check rejects an invalid name, and a table or version that cannot get it.
 func (c *NameVersion) check(s *State, t *tableState, at *Snapshot) error {
 	old, missing := t.versionNamed(c.Name, s.ExpiryTime())
-	_, isRetained := findVersion(t.commits.View(), at.Version)
+	_, isRetained := findVersion(t.Commits(), at.Version)
 	switch {
 	case !versionName.MatchString(c.Name) || utf8.RuneCountInString(c.Name) > maxVersionName:
 		return fault.Errorf(fault.InvalidArgument, "invalid version name %.200q", c.Name).

@@ -150,7 +150,7 @@ func (v tableValue) MarshalJSON() ([]byte, error) {
 		Commits   []Commit
 		Producers []string
 		Keys      []string
-	}{Table: v.table.record(nil), Commits: v.table.commits.View()}
+	}{Table: v.table.record(nil), Commits: v.table.Commits()}
 	v.table.producers.Each(func(id string, _ producerState) { value.Producers = append(value.Producers, id) })
 	v.table.keys.Each(func(key string, _ Keyed) { value.Keys = append(value.Keys, key) })
 

@@ -204,7 +204,7 @@ func (c *MovePosition) admit(t *tableState, current storedPosition) error {
 
 // keepsAllFrom reports whether the table has a version and all later versions.
 func (t *tableState) keepsAllFrom(v Version) bool {
-	commits := t.commits.View()
+	commits := t.Commits()
 	i, found := findVersion(commits, v)
 	if !found {
 		return false
@@ -284,7 +284,7 @@ func (t *tableState) wasNewestAt(v Version, index uint64) bool {
 	if v == t.newest.Version {
 		return true
 	}
-	commits := t.commits.View()
+	commits := t.Commits()
 	i, _ := findVersion(commits, v+1)
 	return i < len(commits) && commits[i].Previous() == v && commits[i].Index > index
 }

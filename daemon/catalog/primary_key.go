@@ -56,7 +56,7 @@ func (t *tableState) checkKeysAt(c *CommitSegments) error {
 // mayHaveNewKeys reports whether a table version after v may have added rows, and so primary keys. An expired version
 // counts as yes.
 func (t *tableState) mayHaveNewKeys(v Version) bool {
-	commits := t.commits.View()
+	commits := t.Commits()
 	if commits[0].Operation == "create" { // a replacement may begin at a later version than its writer has assumed
 		v = max(v, commits[0].Version)
 	}

@@ -225,7 +225,7 @@ func addPurgeTargets(s *State, p *Purge) {
 		if p.Repeats == "" {
 			p.Originals = slices.Concat(p.Originals, t.originals)
 		}
-		for seg := range t.all.inVaults() {
+		for seg := range t.Entries().inVaults() {
 			if seg.IsArchived() && MaySearch(s, seg) {
 				p.Archived = append(slices.Clip(p.Archived), seg.ID)
 			}

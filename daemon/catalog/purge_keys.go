@@ -51,7 +51,7 @@ func (p *Purge) HasUnsearchablePast(s *State, target Target) bool {
 	}
 
 	end := t.firstVersionAfter(p.Requested)
-	for seg := range t.all.All() {
+	for seg := range t.Entries().All() {
 		isPast := t.kind == wire.KindFeed || (seg.Removed != 0 && seg.Removed <= end)
 		if isPast && isUnsearchable[seg.SchemaID] && seg.LiveRows() > 0 {
 			return true
@@ -62,7 +62,7 @@ func (p *Purge) HasUnsearchablePast(s *State, target Target) bool {
 
 // firstVersionAfter returns the first retained version that was committed after a time, or else the newest.
 func (t *tableState) firstVersionAfter(at time.Time) Version {
-	commits := t.commits.View()
+	commits := t.Commits()
 	i := sort.Search(len(commits)-1, func(i int) bool { return commits[i].Time.After(at) })
 	return commits[i].Version
 }

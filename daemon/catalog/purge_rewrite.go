@@ -9,7 +9,6 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
@@ -141,7 +140,7 @@ func (c *RewriteSegments) admit(s *State) error {
 // rewriteTable replaces segments in t, a copy of a table, and stores it.
 func (c *RewriteSegments) rewriteTable(s *State, p *Purge, t tableState, all []Rewritten) error {
 	var old, next []*Segment
-	commits := slices.Clone(t.commits.View())
+	commits := slices.Clone(t.Commits())
 	for _, r := range all {
 		var purged int64
 		for seg := range s.TableStore.entriesOf(&t, r.Old) {
@@ -187,16 +186,14 @@ func subtractRows(commits []Commit, seg *Segment, rows int64) {
 // reference.
 func replaceEntries(s *State, p *Purge, t *tableState, old, next []*Segment) {
 	s.TableStore.swapEntries(t, old, next)
-	files := unreferencedFiles(old, t.sharingFiles(old))
+	files := unreferencedFiles(old, t.SharingFiles(old))
 	p.Retired = append(p.Retired, s.unrefer(t.id, files)...)
 }
 
 // swapEntries replaces entries of any versions in t, a copy of a table, and references the files of the new entries,
 // whose deletion files have no bases.
 func (ts *TableStore) swapEntries(t *tableState, old, next []*Segment) {
-	isOld := func(seg *Segment) bool { return seg.Removed != 0 }
-	t.all = t.all.update(old, next)
-	t.live = t.live.update(base.Omit(old, isOld), base.Omit(next, isOld))
+	t.History = t.Replace(old, next)
 	for _, seg := range next {
 		ts.refer(seg.ID, t.id, seg.Added)
 		if file := seg.DeletedFile(); file != 0 {
@@ -208,14 +205,13 @@ func (ts *TableStore) swapEntries(t *tableState, old, next []*Segment) {
 // storePurged stores a table with corrected commits. Commit.TotalDeleted grows in all versions, because caches and
 // views compare it.
 func storePurged(s *State, p *Purge, t *tableState, commits []Commit) {
-	t.commits = collections.List[Commit]{}
 	commits[len(commits)-1].LastPurge = t.newest.Version + 1
-	for _, c := range commits {
-		if s.follow == nil {
-			c.TotalDeleted++
+	if s.follow == nil {
+		for i := range commits {
+			commits[i].TotalDeleted++
 		}
-		t.commits = t.commits.Append(c)
 	}
+	t.History = t.WithCommits(commits)
 
 	if d, isDropped := s.TableStore.dropped.Get(t.id); isDropped {
 		next := *d
@@ -228,14 +224,8 @@ func storePurged(s *State, p *Purge, t *tableState, commits []Commit) {
 
 // entriesOf yields a segment's entries in a table, oldest first.
 func (ts *TableStore) entriesOf(t *tableState, id SegmentID) iter.Seq[*Segment] {
-	return func(yield func(*Segment) bool) {
-		ref, _ := ts.segments.Get(id)
-		for seg := range t.all.from(&Segment{ID: id, Added: ref.added}) {
-			if seg.ID != id || !yield(seg) {
-				return
-			}
-		}
-	}
+	ref, _ := ts.segments.Get(id)
+	return t.EntriesOf(id, ref.added)
 }
 
 // AllEntries yields a segment's entries in all tables, including dropped tables, with the newest snapshots of these
@@ -257,7 +247,7 @@ func (ts *TableStore) AllEntries(id SegmentID) iter.Seq2[*Snapshot, *Segment] {
 func (s *State) AllSegments(id TableID) iter.Seq[*Segment] {
 	return func(yield func(*Segment) bool) {
 		if t := s.TableStore.tableEvenDropped(id); t != nil {
-			t.lastEntries()(yield)
+			t.LastEntries()(yield)
 		}
 	}
 }

@@ -308,5 +308,5 @@ func (l *randomLake) recentVersion(s *State, name string) Version {
 	if !isTable {
 		return 1
 	}
-	return oneOf(l, t.newest.Version, oneOf(l, t.commits.View()...).Version)
+	return oneOf(l, t.newest.Version, oneOf(l, t.Commits()...).Version)
 }

@@ -41,14 +41,14 @@ func (c *ReclaimVersions) IsDue(s *State, now time.Time) bool { return len(c.sel
 // selections returns the versions that stay, for each table that loses some.
 func (c *ReclaimVersions) selections(s *State, now time.Time) (all []*versionSelection) {
 	for _, t := range s.TableStore.tables.Values() {
-		if !t.hasOldEntries() {
+		if !t.HasOldEntries() {
 			continue
 		}
 		earlier := 0 // the number of versions with other rows that must stay
 		if !t.traits().HasDisposableHistory(t.newest.Options) {
-			earlier = t.periodOf(t.commits.Len() - 1).first
+			earlier = t.periodOf(len(t.Commits()) - 1).first
 		}
-		if earlier > 0 && t.commits.View()[earlier-1].Version > t.lastPinned() {
+		if earlier > 0 && t.Commits()[earlier-1].Version > t.lastPinned() {
 			continue
 		}
 
@@ -89,7 +89,7 @@ func (ts *TableStore) ShrinkableAfter(id TableID) (pinned Version, ok bool) {
 		return 0, false
 	}
 	pinned = t.lastPinned()
-	for seg := range t.all.where(func(sum Totals) bool { return sum.removed > 0 }) {
+	for seg := range t.RemovedEntries() {
 		if seg.Removed != 0 && seg.Since() > pinned {
 			return 0, false
 		}
@@ -148,7 +148,7 @@ func (c *PurgeDropped) covers(s *State, family []*droppedTable) bool {
 
 	var total, onFullTiers int64
 	for _, d := range family {
-		for seg := range d.lastEntries() {
+		for seg := range d.LastEntries() {
 			at, isOnDisks := s.Topology.Locate(seg.ID)
 			if !isOnDisks || s.TableStore.isLiveIn(seg.ID, d.id) {
 				continue

@@ -5,7 +5,6 @@ import (
 	"sort"
 	"time"
 
-	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
@@ -105,9 +104,9 @@ type versionSelection struct {
 func newVersionSelection(t *tableState, inUse []TableVersion) *versionSelection {
 	s := &versionSelection{
 		table:    t,
-		versions: t.commits.View(),
+		versions: t.Commits(),
 		periods:  t.periods(),
-		kept:     make([]bool, t.commits.Len()),
+		kept:     make([]bool, len(t.Commits())),
 	}
 	s.keepFrom(len(s.versions) - 1)
 	for _, v := range inUse {
@@ -197,7 +196,7 @@ func (s *versionSelection) retain(files versionedFiles, now time.Time) {
 }
 
 // keepRollbacks selects the rollbacks of selected versions, because nothing else records that a version was undone; see
-// undoneAt.
+// UndoneAt.
 func (s *versionSelection) keepRollbacks() {
 	last := Version(0) // the newest selected version so far
 	for i := range s.versions {
@@ -234,10 +233,10 @@ func (s *versionSelection) keepInstants(now time.Time) {
 	}
 }
 
-// commits returns the selected versions, with the bounds of their periods where their neighbours expire.
-func (s *versionSelection) commits() collections.List[Commit] {
+// history returns the selected versions, with the bounds of their periods where their neighbours expire.
+func (s *versionSelection) history() History {
 	if !s.isRevised && !slices.Contains(s.kept, false) {
-		return s.table.commits
+		return s.table.History
 	}
 
 	var stay []Commit
@@ -258,5 +257,5 @@ func (s *versionSelection) commits() collections.List[Commit] {
 			stay[len(stay)-1].Until = new(p.until)
 		}
 	}
-	return collections.ListOf(stay)
+	return s.table.WithCommits(stay)
 }

@@ -24,19 +24,19 @@ type versionedFiles map[SegmentID]versionedFile
 // retentionHorizon returns the version up to which retention takes revised entries from Totals instead of visiting
 // them. That ignores their deletion files, so it is done only if there are many.
 func (t *tableState) retentionHorizon() Version {
-	if t.all.Totals().revised <= WindowSize {
+	if t.Entries().Totals().revised <= WindowSize {
 		return 0
 	}
-	return t.commits.View()[0].Version
+	return t.Commits()[0].Version
 }
 
 // filesOf returns the files of a table's entries that were revised after a version. The live segments that were revised
 // earlier count as one file with id 0. Archived segments take no disk space, and are left out.
 func (s *State) filesOf(t *tableState, after Version) versionedFiles {
 	files := versionedFiles{}
-	commits := t.commits.View()
-	earlier := t.all.Totals().revisedSpace
-	for seg := range t.all.revisedAfter(after) {
+	commits := t.Commits()
+	earlier := t.Entries().Totals().revisedSpace
+	for seg := range t.Entries().revisedAfter(after) {
 		earlier -= totalsOf(seg).revisedSpace
 		first, _ := findVersion(commits, seg.Since())
 		end := len(commits)
@@ -63,7 +63,7 @@ func (s *versionSelection) budget(files versionedFiles) int64 {
 	largest := int64(0)
 	for i, size := range sizes {
 		if s.kept[i] {
-			largest = max(largest, size+s.table.all.plainSpaceAt(s.versions[i].Version))
+			largest = max(largest, size+s.table.Entries().plainSpaceAt(s.versions[i].Version))
 		}
 	}
 	return max(minHistoryBytes, largest+largest/8)
@@ -98,13 +98,13 @@ func (files versionedFiles) costs(kept []bool) (each, from []int64) {
 // dropped tables, and in the segments if the table has deleted rows.
 func (s *State) OldVersions(id TableID) wire.OldVersions {
 	t, _ := s.TableStore.tables.Get(id)
-	old := wire.OldVersions{Table: t.name, Versions: t.commits.Len() - 1, Since: t.periodOf(0).since.Time}
+	old := wire.OldVersions{Table: t.name, Versions: len(t.Commits()) - 1, Since: t.periodOf(0).since.Time}
 	for file, f := range s.filesOf(t, 0) {
-		if f.end < t.commits.Len() && !s.TableStore.isLiveIn(file, id) {
+		if f.end < len(t.Commits()) && !s.TableStore.isLiveIn(file, id) {
 			old.Bytes += f.bytes
 		}
 	}
-	old.DeletedBytes = t.newest.deletedBytes()
+	old.DeletedBytes = deletedBytes(t.newest)
 
 	for _, d := range s.TableStore.dropped.Values() {
 		if d.replaced && d.name == t.name {
@@ -116,7 +116,7 @@ func (s *State) OldVersions(id TableID) wire.OldVersions {
 }
 
 // deletedBytes estimates the share of deleted rows in the segments on disks.
-func (t *Snapshot) deletedBytes() (bytes int64) {
+func deletedBytes(t *Snapshot) (bytes int64) {
 	if t.Commit.TotalDeleted == 0 {
 		return 0
 	}

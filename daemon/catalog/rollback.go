@@ -73,7 +73,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 	entry := Commit{
 		Operation:    OperationRollback,
 		Detail:       fmt.Sprintf(rollbackDetail, c.To),
-		SchemaID:     t.lastCommit().SchemaID,
+		SchemaID:     t.LastCommit().SchemaID,
 		LastTruncate: before.Commit.LastTruncate,
 	}
 	if c.ByEngine {
@@ -119,7 +119,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 	if err := t.checkRollbackTypes(c.To, again); err != nil {
 		return Result{}, err
 	}
-	t.replace(ended, again, version)
+	t.History = t.End(ended, again, version)
 	s.SequenceStore = s.SequenceStore.PassPeaks(t.newest.Schema)
 	t.rollBackKeys(before.Version, version)
 	entry.DirectWrite = t.directWriteAt(s.time)

@@ -46,14 +46,14 @@ func SaveTable(s *State, id TableID) (SavedTable, SavedTree) {
 		Loads:        s.TableStore.Loads(id),
 		FailedPurges: FailedPurgesOf(s, t.newest),
 	}
-	tree := SavedTree{tree: t.all, tombstones: s.TableStore.RemovedTombstones(t.newest)}
+	var kept []Version
 	for _, v := range record.heldAndNamedVersions() {
 		if c, err := t.commitOf(v); err == nil { // a name may end before the state's time has advanced
 			saved.Kept = append(saved.Kept, c)
-			tree.kept = append(tree.kept, v)
+			kept = append(kept, v)
 		}
 	}
-	return saved, tree.narrowedTo(t.all)
+	return saved, t.Saved(kept, s.TableStore.RemovedTombstones(t.newest))
 }
 
 func (r tableRecord) heldAndNamedVersions() (versions []Version) {
@@ -105,6 +105,11 @@ type SavedTree struct {
 	tree       *Tree
 	kept       []Version  // those that may have removed entries of the subtree
 	tombstones []*Segment // the results of RemovedTombstones within the subtree's range
+}
+
+// Saved returns the entries for a backup that keeps some old versions, which are sorted, and some removed tombstones.
+func (h *History) Saved(kept []Version, tombstones []*Segment) SavedTree {
+	return SavedTree{h.all, kept, tombstones}.narrowedTo(h.all)
 }
 
 // narrowedTo returns a subtree with only the versions and tombstones that can affect it, so that others do not change

@@ -47,14 +47,11 @@ func (trees segmentTrees) sortedBy(orders [treeKinds]treeOrder) segmentTrees {
 		if same := slices.Index(orders[:kind], o); same >= 0 {
 			trees[kind] = trees[same]
 		} else if trees[kind].order() != o {
-			trees[kind] = newTree(o, slices.Collect(trees.All()))
+			trees[kind] = newTree(o, slices.Collect(trees[byPosition].All()))
 		}
 	}
 	return trees
 }
-
-// All yields the entries in table order.
-func (trees segmentTrees) All() iter.Seq[*Segment] { return trees[byPosition].All() }
 
 // treeOrders returns the order of each kind of tree.
 func (t *Snapshot) treeOrders() (orders [treeKinds]treeOrder) {
@@ -69,6 +66,19 @@ func (t *Snapshot) treeOrders() (orders [treeKinds]treeOrder) {
 	return orders
 }
 
+// NeedsNewTree reports whether a later definition of the table needs a tree in a new order. Building it reads all
+// entries.
+func (t *Snapshot) NeedsNewTree(next *Snapshot) bool {
+	old := t.treeOrders()
+	orders := next.treeOrders()
+	for kind, o := range orders {
+		if o != old[kind] && !slices.Contains(orders[:kind], o) {
+			return true
+		}
+	}
+	return false
+}
+
 // segmentSet has the segments of a Snapshot. Its trees are built on first use.
 type segmentSet struct {
 	build func(kind int) *Tree
@@ -77,19 +87,20 @@ type segmentSet struct {
 		*Tree
 	}
 
-	table     *tableState // nil: the segments were listed, see Snapshot.WithSegments
+	history   *History // nil: the segments were listed, see Snapshot.WithSegments
 	list      []*Segment
 	positions func() map[SegmentID]int // the indexes of listed segments, which may have any order
 }
 
 // segmentsAt returns the segments of a retained version. An old version's trees are the newest trees with the later
 // changes undone.
-func (t *tableState) segmentsAt(v Version) *segmentSet {
-	return &segmentSet{table: t, build: func(kind int) *Tree {
-		if v == t.newest.Version {
-			return t.live[kind]
+func (h *History) segmentsAt(v Version) *segmentSet {
+	return &segmentSet{history: h, build: func(kind int) *Tree {
+		newest := h.LastCommit().Version
+		if v == newest {
+			return h.live[kind]
 		}
-		return t.live[kind].update(t.changesBetween(v, t.newest.Version))
+		return h.live[kind].update(h.changesBetween(v, newest))
 	}}
 }
 
@@ -126,7 +137,7 @@ func (t *Snapshot) set() *segmentSet { return cmp.Or(t.segments, noSegments) }
 // All yields all segments in table order: by the version that added them, then by id. It takes linear time, so a
 // statement should use Search, Segment or SegmentAt instead.
 func (t *Snapshot) All() iter.Seq[*Segment] {
-	if set := t.set(); set.table != nil {
+	if set := t.set(); set.history != nil {
 		return set.tree(byPosition).All()
 	}
 	return slices.Values(t.set().list)
@@ -140,6 +151,12 @@ func (t *Snapshot) SegmentCount() int { return t.set().tree(byPosition).Len() }
 
 // Totals returns the summary of all segments. Do not change it, because it is shared.
 func (t *Snapshot) Totals() *Totals { return t.set().tree(byPosition).Totals() }
+
+// Bounds is Tree.Bounds for all segments.
+func (t *Snapshot) Bounds() []*Segment { return t.set().tree(byPosition).Bounds() }
+
+// History returns all retained versions of the snapshot's table, or nil if the segments were listed.
+func (t *Snapshot) History() *History { return t.set().history }
 
 // Bytes returns the size of the segments and their deletion files.
 func (t *Snapshot) Bytes() int64 { return t.Totals().Bytes + t.Totals().deletionBytes }
@@ -162,7 +179,7 @@ func (t *Snapshot) IndexOf(seg *Segment) int {
 	switch set := t.set(); {
 	case own == nil:
 		return -1
-	case set.table == nil:
+	case set.history == nil:
 		return set.positions()[seg.ID]
 	default:
 		_, rank, _ := set.tree(byPosition).node().Find(own)
@@ -188,7 +205,7 @@ func (t *Snapshot) Named(ids []string) ([]*Segment, error) {
 
 // Sort puts some of the snapshot's segments into table order.
 func (t *Snapshot) Sort(segments []*Segment) {
-	if t.set().table != nil {
+	if t.set().history != nil {
 		slices.SortFunc(segments, compareSegments)
 		return
 	}
@@ -205,7 +222,7 @@ func (t *Snapshot) Search(fields ...int32) *Tree {
 	}
 
 	switch key := orders[byKey].field; {
-	case set.table == nil: // sorting would cost more than it saves
+	case set.history == nil: // sorting would cost more than it saves
 	case slices.Contains(fields, key) && !partitions(key):
 		return set.tree(byKey)
 	case slices.Contains(fields, orders[byPartition].field), slices.ContainsFunc(fields, partitions):

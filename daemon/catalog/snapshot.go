@@ -57,6 +57,13 @@ func (t *Snapshot) WithSegments(segments []*Segment) *Snapshot {
 	return &next
 }
 
+// WithSegmentsOf returns a copy of the snapshot with the segments of another.
+func (t *Snapshot) WithSegmentsOf(other *Snapshot) *Snapshot {
+	next := *t
+	next.segments = other.segments
+	return &next
+}
+
 // PartitionText formats a partition's leading values, as in "country=DE/year=2024", or returns "" for an unpartitioned
 // table.
 func (t *Snapshot) PartitionText(values []schema.PartitionValue) string {

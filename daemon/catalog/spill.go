@@ -1,8 +1,6 @@
 package catalog
 
 import (
-	"slices"
-
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/filemap"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
@@ -71,9 +69,7 @@ func (s *State) pages() (refs []*manifest.Ref) {
 		refs = tree.AppendPages(refs)
 	}
 	for t := range s.TableStore.referrers {
-		for tree := range t.trees {
-			refs = tree.node().AppendPages(refs)
-		}
+		refs = t.AppendPages(refs)
 	}
 	return refs
 }
@@ -103,34 +99,11 @@ func (ts *TableStore) spill(w *manifest.Writer) {
 }
 
 func (t *tableState) spilled(w *manifest.Writer) *tableState {
-	spill := func(tree *Tree) *Tree { return (*Tree)(tree.node().Spill(w)) }
-	all := spill(t.all)
-	live := t.live.mapTrees(spill)
-	if all == t.all && live == t.live {
+	spilled, isChanged := t.History.Spill(w)
+	if !isChanged {
 		return t
 	}
 	next := *t
-	next.all = all
-	next.live = live
+	next.History = spilled
 	return next.publish()
-}
-
-// trees yields each of the table's trees once.
-func (t *tableState) trees(yield func(*Tree) bool) {
-	for kind, tree := range t.live {
-		if !slices.Contains(t.live[:kind], tree) && !yield(tree) {
-			return
-		}
-	}
-	yield(t.all)
-}
-
-// unspilledNodes returns the number of tree nodes that are only in memory, without the roots. t may be nil.
-func (t *tableState) unspilledNodes() (nodes int) {
-	if t != nil {
-		for tree := range t.trees {
-			nodes += tree.node().Unspilled()
-		}
-	}
-	return nodes
 }

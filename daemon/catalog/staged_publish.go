@@ -56,17 +56,17 @@ func (p publication) apply(s *State) (Result, error) {
 	switch {
 	case old == nil:
 		t.created = s.time
-		t.commits = p.history(s, nil)
+		t.History = t.WithCommits(p.history(s, nil))
 	case p.hasNewVersion(s, old):
-		t.commits = p.history(s, old.commits.View())
+		t.History = t.WithCommits(p.history(s, old.Commits()))
 	default:
-		t.commits = old.commits
+		t.History = old.WithEntriesOf(&t.History)
 	}
 	t.namedVersions = base.Omit(t.namedVersions, func(n wire.NamedVersion) bool {
-		_, isRetained := findVersion(t.commits.View(), Version(n.Version))
+		_, isRetained := findVersion(t.Commits(), Version(n.Version))
 		return !isRetained
 	})
-	if t.all.Totals().deletionBytes > 0 {
+	if t.Entries().Totals().deletionBytes > 0 {
 		t.leaveFormatVersion1()
 	}
 
@@ -88,7 +88,7 @@ func (p publication) hasNewVersion(s *State, base *tableState) bool {
 }
 
 // history returns the versions of the base, the kept versions and the new version, in the order of their numbers.
-func (p publication) history(s *State, base []Commit) collections.List[Commit] {
+func (p publication) history(s *State, base []Commit) []Commit {
 	var last Commit
 	if len(base) > 0 {
 		last = base[len(base)-1]
@@ -117,7 +117,7 @@ func (p publication) history(s *State, base []Commit) collections.List[Commit] {
 		next.SnapshotFrom = previous + 1
 	}
 	commits[len(commits)-1] = next
-	return collections.ListOf(commits)
+	return commits
 }
 
 // commitAfter returns the new version. last is the newest version of the base, or zero.

@@ -178,9 +178,9 @@ func (ts *TableStore) anyEntry(id SegmentID) *Segment {
 		return nil
 	}
 	if t, isStaged := ts.staged.Get(ref.table); isStaged {
-		return t.lastEntry(id, ref.added)
+		return t.LastEntry(id, ref.added)
 	}
-	return ts.referrer(ref.table).lastEntry(id, ref.added)
+	return ts.referrer(ref.table).LastEntry(id, ref.added)
 }
 
 // stagedEdit collects the changes of one command to the entries of a staged table.
@@ -194,7 +194,7 @@ type stagedEdit struct {
 func newStagedEdit(ts *TableStore, t *stagedTable) *stagedEdit {
 	versions := t.targets()
 	if t.Base != 0 {
-		for _, c := range ts.tableEvenDropped(t.Base).commits.View() {
+		for _, c := range ts.tableEvenDropped(t.Base).Commits() {
 			versions = append(versions, c.Version)
 		}
 	}
@@ -258,7 +258,7 @@ func spliceEntries(old []*Segment, versions []Version, wanted map[Version]*Segme
 			last := len(next) - 1
 			end := v
 			if entry != nil {
-				next = append(next, entry.beginningAt(v, previous))
+				next = append(next, beginningAt(*entry, v, previous))
 				end = next[last+1].Since()
 			}
 			if current != nil {
@@ -273,7 +273,7 @@ func spliceEntries(old []*Segment, versions []Version, wanted map[Version]*Segme
 
 // beginningAt returns a live copy of an entry that is in version v, but not in the previous retained version. It keeps
 // Since if it can, because that identifies the entry for the readers of a ledger.
-func (s Segment) beginningAt(v, previous Version) *Segment {
+func beginningAt(s Segment, v, previous Version) *Segment {
 	s.Removed = 0
 	if s.Since() <= previous {
 		s.From = v

@@ -142,7 +142,7 @@ func (c *TableCopy) build(s *State, isStep bool) (*tableState, error) {
 		last = lastVersionBefore(s, t)
 	}
 	future := Commit{Version: max(c.Newest.Version, last+1), SchemaID: t.newest.Schema.ID}
-	t.commits = collections.ListOf([]Commit{future})
+	t.History = t.WithCommits([]Commit{future})
 	t.replaceLoads(c.Forget, c.Remember, future.Version)
 	t.keyedSince = c.KeyedSince
 	t.namedVersions = c.Named
@@ -192,9 +192,9 @@ func (t tableState) withDefinitionOf(as *tableState) *tableState {
 	t.layouts = as.layouts
 	t.originals = as.originals
 
-	pending := t.lastCommit()
+	pending := t.LastCommit()
 	pending.SchemaID = as.newest.Schema.ID
-	t.newest = t.snapshot(pending, t.newest.segments)
+	t.newest = t.snapshot(pending).WithSegmentsOf(t.newest)
 	return &t
 }
 
@@ -204,7 +204,7 @@ func (t *stagedTable) targets() (all []Version) {
 	for _, v := range t.Kept {
 		all = append(all, v.Version)
 	}
-	return append(all, t.lastCommit().Version)
+	return append(all, t.LastCommit().Version)
 }
 
 func (t *stagedTable) canContinue(old *stagedTable) bool {
@@ -214,8 +214,7 @@ func (t *stagedTable) canContinue(old *stagedTable) bool {
 // continueFrom gives an unpublished table the id and the entries of its earlier definition.
 func (t *stagedTable) continueFrom(old *stagedTable) {
 	t.id = old.id
-	t.all = old.all
-	t.live = old.live
+	t.History = t.WithEntriesOf(&old.History)
 	t.Unchanged = old.Unchanged
 	t.Changes = old.Changes
 	t.Archives = old.Archives
@@ -227,15 +226,15 @@ func (ts *TableStore) begin(t *stagedTable) {
 		ts.lastID++
 		t.id = ts.lastID
 	}
-	t.Unchanged = t.lastCommit().Version
+	t.Unchanged = t.LastCommit().Version
 	ts.editRestore(t.Restore).Revision++
 }
 
 // setStaged stores a staged table, which is immutable from then on.
 func (ts *TableStore) setStaged(t *stagedTable) {
-	nodes := t.publish().unspilledNodes()
+	nodes := t.publish().Unspilled()
 	if old, ok := collections.Edit(&ts.staged).Set(t.id, t); ok {
-		nodes -= old.unspilledNodes()
+		nodes -= old.Unspilled()
 	}
 	ts.unspilled += max(0, nodes)
 }
@@ -255,9 +254,9 @@ func (s *State) unstage(id TableID, unchanged *State) {
 	}
 
 	base := unchanged.TableStore.tableEvenDropped(id)
-	for seg := range t.all.ChangedAfter(t.Unchanged) {
+	for seg := range t.Entries().ChangedAfter(t.Unchanged) {
 		entry := []*Segment{seg}
-		for _, file := range unreferencedFiles(entry, base.sharingFiles(entry)) {
+		for _, file := range unreferencedFiles(entry, base.SharingFiles(entry)) {
 			if slices.Contains(s.TableStore.tablesOf(file), id) { // several entries may have the file
 				s.discard(id, []SegmentID{file}, false /* replaced */)
 			}
@@ -286,7 +285,7 @@ func (s *State) unstageOutdated(before *State) {
 		}
 		old := before.TableStore.tableEvenDropped(id)
 		now := s.TableStore.tableEvenDropped(id)
-		if now == nil || now.all != old.all || now.newest.Version != old.newest.Version {
+		if now == nil || now.Entries() != old.Entries() || now.newest.Version != old.newest.Version {
 			s.unstage(id, before)
 		}
 	}
@@ -324,7 +323,7 @@ func (ts *TableStore) hasPublished(table TableID, file SegmentID) bool {
 	}
 	ref, _ := ts.segments.Get(file)
 	either := []*Segment{{ID: file, Added: ref.added, Deleted: &Deleted{File: file}}} // a segment or a deletion file
-	return len(unreferencedFiles(either, base.sharingFiles(either))) == 0
+	return len(unreferencedFiles(either, base.SharingFiles(either))) == 0
 }
 
 // stagedBy returns the staged tables of the restore of a table, ordered by id.
@@ -360,12 +359,12 @@ func (ts *TableStore) AllStaged(yield func(*Snapshot) bool) {
 }
 
 // AllEntriesOf yields the entries of all versions of a snapshot's table, in table order.
-func AllEntriesOf(t *Snapshot) iter.Seq[*Segment] { return t.set().table.all.All() }
+func AllEntriesOf(t *Snapshot) iter.Seq[*Segment] { return t.History().Entries().All() }
 
 // MissingVersions returns the versions of the primary cluster that a table of a second site lacks. isFree is false if
 // the table has used one of their numbers for other rows, as after its own purge or a recovery of the primary.
 func (ts *TableStore) MissingVersions(id TableID, versions []SourceVersion) (missing []SourceVersion, isFree bool) {
-	commits := ts.tableEvenDropped(id).commits.View()
+	commits := ts.tableEvenDropped(id).Commits()
 	for _, v := range versions {
 		i, found := findVersion(commits, v.Version)
 		if found && !commits[i].SourceTime.Equal(v.Time) {

@@ -200,7 +200,7 @@ func (s *State) History(name string) ([]Commit, error) {
 	if err != nil {
 		return nil, err
 	}
-	return t.commits.View(), nil
+	return t.Commits(), nil
 }
 
 // Snapshot returns a table at a version, at a time, or at its newest version. For a time it has exactly the rows of
@@ -218,7 +218,7 @@ func (s *State) Snapshot(name string, at expr.At) (*Snapshot, error) {
 		}
 	}
 
-	c := t.lastCommit()
+	c := t.LastCommit()
 	switch {
 	case at.Name != "" && at.Version == 0 && at.Time.IsZero():
 		named, missing := t.versionNamed(at.Name, s.ExpiryTime())
@@ -238,7 +238,7 @@ func (s *State) Snapshot(name string, at expr.At) (*Snapshot, error) {
 		return nil, err
 	}
 	if at.Schema != 0 {
-		return t.snapshotAt(c).recordedWith(at.Schema, t.newest.Schema)
+		return recordedWith(t.snapshotAt(c), at.Schema, t.newest.Schema)
 	}
 	return t.snapshotAt(c), nil
 }

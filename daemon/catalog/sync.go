@@ -42,7 +42,7 @@ func checkReplicas(s *State, before *State, changed []TableID) error {
 }
 
 func (t *tableState) changedRowsAfter(v Version) bool {
-	commits := t.commits.View()
+	commits := t.Commits()
 	first, _ := findVersion(commits, v+1)
 	return slices.ContainsFunc(commits[first:], Commit.ChangesRows)
 }

@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"cmp"
-	"iter"
 	"slices"
 	"time"
 
@@ -48,9 +47,8 @@ type tableState struct {
 
 	keyedSince int // the first schema whose versions have the primary key; 0: all have it
 
-	commits            collections.List[Commit] // kept versions, oldest first
-	all                *Tree                    // the entries of all kept versions, in the order of compareSegments
-	live               segmentTrees             // the segment entries in the newest version
+	History
+
 	producers          collections.Window[producerState]
 	keys               collections.Window[Keyed]
 	producersEvictedAt time.Time // time of the newest commit of an evicted producer; zero: none was evicted
@@ -66,26 +64,19 @@ type producerState struct {
 	affected int64     // see CommitSegments.Affected
 }
 
-func (t *tableState) lastCommit() Commit { return t.commits.View()[t.commits.Len()-1] }
-
-// setSegments gives a new table its segments, which are all live.
-func (t *tableState) setSegments(all []*Segment) {
-	t.all = newTree(treeOrder{}, all)
-	t.live = segmentTrees{t.all, t.all, t.all, t.all} // publish sorts them
-}
-
 // publish creates the snapshot of the table's newest version, after a change. t is immutable from then on.
 func (t *tableState) publish() *tableState {
-	t.rules = rights.WithoutDropped(t.rules, t.schemas[t.lastCommit().SchemaID])
-	t.newest = t.snapshot(t.lastCommit(), t.segmentsAt(t.lastCommit().Version))
-	t.live = t.live.sortedBy(t.newest.treeOrders())
+	t.rules = rights.WithoutDropped(t.rules, t.schemas[t.LastCommit().SchemaID])
+	t.newest = t.Attach(t.snapshot(t.LastCommit()))
+	t.History = t.SortedFor(t.newest)
 	return t
 }
 
-func (t *tableState) snapshot(c Commit, segments *segmentSet) *Snapshot {
+// snapshot returns the table at a version, without its segments.
+func (t *tableState) snapshot(c Commit) *Snapshot {
 	var lastPurge Version
-	if t.commits.Len() > 0 {
-		lastPurge = t.lastCommit().LastPurge
+	if len(t.Commits()) > 0 {
+		lastPurge = t.LastCommit().LastPurge
 	}
 	return &Snapshot{
 		LastPurge:   lastPurge,
@@ -102,7 +93,6 @@ func (t *tableState) snapshot(c Commit, segments *segmentSet) *Snapshot {
 		SortBy:      t.sort,
 		Options:     tablerules.WithDefaults(t.options),
 		Rules:       t.rules,
-		segments:    segments,
 
 		FormerPartitions: t.formerPartitions,
 	}
@@ -113,7 +103,7 @@ func (t *tableState) snapshotAt(c Commit) *Snapshot {
 	if c.Version == t.newest.Version {
 		return t.newest
 	}
-	old := t.snapshot(c, t.segmentsAt(c.Version))
+	old := t.Attach(t.snapshot(c))
 	if old.Schema != t.newest.Schema {
 		old.Rules = rights.ForSchema(t.rules, t.schemas, old.Schema)
 	}
@@ -123,33 +113,4 @@ func (t *tableState) snapshotAt(c Commit) *Snapshot {
 // findVersion returns the position of a version in commits, or where it would be inserted.
 func findVersion(commits []Commit, v Version) (i int, found bool) {
 	return slices.BinarySearchFunc(commits, v, func(c Commit, v Version) int { return cmp.Compare(c.Version, v) })
-}
-
-// lastEntry returns a segment's newest catalog entry in the table, or nil. added is the table version that added the
-// segment.
-func (t *tableState) lastEntry(id SegmentID, added Version) (last *Segment) {
-	for seg := range t.all.from(&Segment{ID: id, Added: added}) {
-		if seg.ID != id {
-			break
-		}
-		last = seg
-	}
-	return last
-}
-
-// lastEntries returns the newest catalog entry of each segment in the table. A segment gets a new entry when rows are
-// deleted from it.
-func (t *tableState) lastEntries() iter.Seq[*Segment] {
-	return func(yield func(*Segment) bool) {
-		var last *Segment
-		for seg := range t.all.All() {
-			if last != nil && last.ID != seg.ID && !yield(last) {
-				return
-			}
-			last = seg
-		}
-		if last != nil {
-			yield(last)
-		}
-	}
 }

@@ -215,7 +215,7 @@ func (ts *TableStore) checkNotLeased(now time.Time, t *tableState, id string, ch
 
 // mergedSince reports whether merges have replaced segments after a version.
 func (t *tableState) mergedSince(v Version) bool {
-	commits := t.commits.View()
+	commits := t.Commits()
 	for i := len(commits) - 1; i >= 0 && commits[i].Version > v; i-- {
 		if commits[i].Operation == OperationMerge {
 			return true

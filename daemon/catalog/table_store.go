@@ -61,7 +61,11 @@ func (ts *TableStore) set(t *tableState) {
 	old, ok := collections.Edit(&ts.tables).Set(t.id, t)
 	changesAccess := ok && (old.name != t.name || old.rules != t.rules)
 	ts.changes.add(t.id, changesAccess)
-	ts.unspilled += max(0, t.unspilledNodes()-old.unspilledNodes())
+	unspilled := t.Unspilled()
+	if ok {
+		unspilled -= old.Unspilled()
+	}
+	ts.unspilled += max(0, unspilled)
 	if ok && (old.newest.Schema != t.newest.Schema || old.rules != t.rules) {
 		ts.altered = new(bool)
 	}
@@ -139,7 +143,7 @@ func (ts *TableStore) eachTable(f func(*tableState) bool) {
 // liveEntry returns the entry of a segment in the newest version of a table, or nil.
 func (ts *TableStore) liveEntry(t *tableState, id SegmentID) *Segment {
 	ref, _ := ts.segments.Get(id)
-	return t.live[byPosition].firstOf(id, ref.added)
+	return t.LiveEntry(id, ref.added)
 }
 
 // SegmentOf returns a segment's newest catalog entry, and its table's newest snapshot. If clones share the segment, it
@@ -149,7 +153,7 @@ func (ts *TableStore) SegmentOf(id SegmentID) (seg *Segment, in *Snapshot, ok bo
 	ref, _ := ts.segments.Get(id)
 	for _, table := range ts.tablesOf(id) {
 		t := ts.referrer(table)
-		next := t.lastEntry(id, ref.added)
+		next := t.LastEntry(id, ref.added)
 		if next == nil || !ts.hasPublished(table, id) { // a deletion file has no entry
 			continue
 		}
@@ -170,7 +174,7 @@ func (ts *TableStore) Current(table TableID, id SegmentID) (seg *Segment, moved 
 	if !known || !ok {
 		return nil, true
 	}
-	last := t.lastEntry(id, ref.added)
+	last := t.LastEntry(id, ref.added)
 	if last == nil {
 		return nil, true
 	}
@@ -178,7 +182,7 @@ func (ts *TableStore) Current(table TableID, id SegmentID) (seg *Segment, moved 
 		return last, false
 	}
 
-	commits := t.commits.View()
+	commits := t.Commits()
 	i, kept := findVersion(commits, last.Removed)
 	if !kept {
 		return nil, true

@@ -9,7 +9,6 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
@@ -48,7 +47,7 @@ func (p versionPeriod) contains(at time.Time) bool {
 
 // periods returns the periods that have a retained version, oldest first.
 func (t *tableState) periods() (all []versionPeriod) {
-	for i := 0; i < t.commits.Len(); i = all[len(all)-1].last + 1 {
+	for i := 0; i < len(t.Commits()); i = all[len(all)-1].last + 1 {
 		all = append(all, t.periodOf(i))
 	}
 	return all
@@ -56,7 +55,7 @@ func (t *tableState) periods() (all []versionPeriod) {
 
 // periodOf returns the period of the version at index i of the history.
 func (t *tableState) periodOf(i int) versionPeriod {
-	commits := t.commits.View()
+	commits := t.Commits()
 	continues := func(i int) bool { return commits[i].Operation == OperationMerge && commits[i-1].Until == nil }
 	p := versionPeriod{first: i, last: i}
 	for p.first > 0 && continues(p.first) {
@@ -82,7 +81,7 @@ func (t *tableState) periodOf(i int) versionPeriod {
 // removesAfter reports whether the next statement or transaction after the version at index i removed or changed rows,
 // or dropped a column. It is false for a version in the middle of a transaction.
 func (t *tableState) removesAfter(i int) bool {
-	commits := t.commits.View()
+	commits := t.Commits()
 	if commits[i].isAtomicWith(commits[i+1]) {
 		return false
 	}
@@ -115,11 +114,11 @@ func (c Commit) isAtomicWith(other Commit) bool {
 // endPeriod records in t, a copy of a table, that its current period ended before the next commit, because the table
 // was dropped.
 func (t *tableState) endPeriod(at time.Time) {
-	last := t.lastCommit()
+	last := t.LastCommit()
 	last.Until = &Bound{Version: last.Version + 1, Time: at}
-	commits := slices.Clone(t.commits.View())
+	commits := slices.Clone(t.Commits())
 	commits[len(commits)-1] = last
-	t.commits = collections.ListOf(commits)
+	t.History = t.WithCommits(commits)
 }
 
 // commitAt returns a retained version with exactly the rows that the table had at a time, or fault.VersionNotFound.
@@ -127,7 +126,7 @@ func (s *State) commitAt(t *tableState, at time.Time) (Commit, error) {
 	if at.After(s.time) {
 		return Commit{}, fault.Errorf(fault.VersionNotFound,
 			"table %q cannot be read as of %s, which is in the future; its newest version is from %s",
-			t.name, timeText(at), timeText(t.lastCommit().Time)).
+			t.name, timeText(at), timeText(t.LastCommit().Time)).
 			WithHint("check the time zone, or omit the timestamp to read the newest version")
 	}
 
@@ -141,7 +140,7 @@ func (s *State) commitAt(t *tableState, at time.Time) (Commit, error) {
 		}
 	}
 
-	commits := t.commits.View()
+	commits := t.Commits()
 	next := sort.Search(len(commits), func(i int) bool { return commits[i].Time.After(at) })
 	for _, i := range []int{next - 1, next} {
 		if i < 0 || i >= len(commits) {
@@ -204,7 +203,7 @@ func timeText(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
 // commitOf returns a retained or held version, or fault.VersionNotFound.
 func (t *tableState) commitOf(v Version) (Commit, error) {
-	commits := t.commits.View()
+	commits := t.Commits()
 	next, kept := findVersion(commits, v)
 	if kept {
 		return commits[next], nil
@@ -217,7 +216,7 @@ func (t *tableState) commitOf(v Version) (Commit, error) {
 
 // notRetained returns the error for a missing version, which would be at index next of the history.
 func (t *tableState) notRetained(v Version, next int) *fault.Error {
-	commits := t.commits.View()
+	commits := t.Commits()
 	if next < len(commits) && commits[next].Previous() < v {
 		return fault.Errorf(fault.VersionNotFound, "table %q has no version %d: version %d follows version %d",
 			t.name, v, commits[next].Version, commits[next].Previous())
@@ -244,7 +243,7 @@ func (ts *TableStore) Validity(id TableID) []wire.Validity {
 	t, _ := ts.tables.Get(id)
 	periods := t.periods()
 	guarantees := t.guarantees(periods)
-	all := make([]wire.Validity, t.commits.Len())
+	all := make([]wire.Validity, len(t.Commits()))
 	for n, p := range periods {
 		for i := p.first; i <= p.last; i++ {
 			all[i] = wire.Validity{From: p.since.Time, To: p.until.Time}

@@ -43,5 +43,5 @@ func (t *tableState) skipOffsets(s *State) {
 // IsUnusedTopic reports whether a name belongs to a raw topic that has had no commit since its creation.
 func IsUnusedTopic(s *State, name string) bool {
 	t, exists := s.findTable(name)
-	return exists && t.kind == wire.KindTopic && t.lastCommit().Operation == "create" && !t.hasRows()
+	return exists && t.kind == wire.KindTopic && t.LastCommit().Operation == "create" && !t.hasRows()
 }

@@ -8,15 +8,16 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// codeTrees codes a table's trees. Kinds with the same order share a tree.
-func (t *tableState) codeTrees(c *manifest.Codec) {
-	codeTree(c, treeOrder{}, &t.all)
-	orders := t.snapshot(t.lastCommit(), nil).treeOrders()
+// CodeTrees encodes the trees, or decodes them into a new history. newest has the table's keys. Kinds with the same
+// order share a tree.
+func (h *History) CodeTrees(c *manifest.Codec, newest *Snapshot) {
+	codeTree(c, treeOrder{}, &h.all)
+	orders := newest.treeOrders()
 	for kind, o := range orders {
 		if same := slices.Index(orders[:kind], o); same < 0 {
-			codeTree(c, o, &t.live[kind])
+			codeTree(c, o, &h.live[kind])
 		} else if c.Decoding() {
-			t.live[kind] = t.live[same]
+			h.live[kind] = h.live[same]
 		}
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/btree"
-	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/index"
 )
 
@@ -196,15 +195,15 @@ func TestRetentionSkipsOldDeletions(t *testing.T) {
 		})
 	}
 	gone := entries[:3]
-	kept := &tableState{all: newTree(treeOrder{}, entries[3:]), commits: collections.ListOf([]Commit{{Version: 3}})}
+	kept := &tableState{History: History{}.WithLive(entries[3:]).Append(Commit{Version: 3})}
 
-	sharing := slices.Collect(kept.sharingFiles(gone))
+	sharing := slices.Collect(kept.SharingFiles(gone))
 	got := unreferencedFiles(gone, slices.Values(sharing))
-	if len(sharing) != 1 || !slices.Equal(got, unreferencedFiles(gone, kept.all.All())) {
+	if len(sharing) != 1 || !slices.Equal(got, unreferencedFiles(gone, kept.Entries().All())) {
 		t.Errorf("%d entries share files, and %v are garbage", len(sharing), got)
 	}
 	files := NewState().filesOf(kept, kept.retentionHorizon())
-	if len(files) != 1 || files[0].bytes != kept.all.Totals().Bytes {
+	if len(files) != 1 || files[0].bytes != kept.Entries().Totals().Bytes {
 		t.Errorf("got %v; want one file with the space of all segments", files)
 	}
 }

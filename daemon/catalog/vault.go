@@ -126,7 +126,7 @@ func (c *RemoveVault) check(s *State) error {
 // refersTo returns a table, dropped or not, with a version that references a vault, or "".
 func (ts *TableStore) refersTo(vault string) (name string) {
 	ts.eachTable(func(t *tableState) bool {
-		for seg := range t.all.inVaults() {
+		for seg := range t.Entries().inVaults() {
 			if seg.Archived != nil && slices.Contains(seg.Archived.Vaults, vault) {
 				name = t.name
 				return false
@@ -139,7 +139,7 @@ func (ts *TableStore) refersTo(vault string) (name string) {
 
 // checkRowsIn rejects the removal of a vault with rows of a table, unless enough other vaults have them.
 func (t *tableState) checkRowsIn(vs *vaults.Vaults, vault string) error {
-	for seg := range t.all.inVaults() {
+	for seg := range t.Entries().inVaults() {
 		if !seg.IsArchived() || !slices.Contains(seg.Archived.Vaults, vault) {
 			continue
 		}

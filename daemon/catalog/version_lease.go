@@ -86,7 +86,7 @@ func (l *VersionLease) keptOf(s *State, t *tableState) (indexes []int) {
 		return nil
 	}
 	for _, v := range versions {
-		if i, found := findVersion(t.commits.View(), v); found {
+		if i, found := findVersion(t.Commits(), v); found {
 			indexes = append(indexes, i)
 		}
 	}
@@ -109,7 +109,7 @@ func (l *VersionLease) KeepsOldVersions(s *State, id TableID) bool {
 		return false
 	}
 	kept := l.keptOf(s, t)
-	return len(kept) > 0 && kept[0] < t.commits.Len()-1
+	return len(kept) > 0 && kept[0] < len(t.Commits())-1
 }
 
 // DescribeLeases returns the leases that keep any version. Its cost follows the changes since their versions.
@@ -137,7 +137,7 @@ func DescribeLeases(s *State) (all []wire.Lease) {
 // replacedBytes returns the size of the files that the versions at some sorted indexes of a table's history have, and
 // that its newest version lacks.
 func replacedBytes(s *State, t *tableState, indexes []int) (bytes int64) {
-	commits := t.commits.View()
+	commits := t.Commits()
 	for _, f := range s.filesOf(t, commits[indexes[0]].Version) {
 		next, _ := slices.BinarySearch(indexes, f.first)
 		isKept := next < len(indexes) && indexes[next] < f.end

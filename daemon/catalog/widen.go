@@ -53,7 +53,7 @@ func (t *tableState) widenColumn(next *schema.Schema, w wire.Widen) (string, err
 		return "", err
 	}
 	parsesText := slices.ContainsFunc(schema.TypeChanges("", f.Type, to), schema.TypeChange.IsTextToJSON)
-	if !w.IsAutomatic && parsesText && t.proveFit(t.live[byPosition], *f, to) != nil {
+	if !w.IsAutomatic && parsesText && t.proveFit(t.Live(), *f, to) != nil {
 		return "", t.errUncheckedValues(*f, to)
 	}
 	if !schema.Widens(f.Type, to) || arrow.IsFloating(to.ID()) {
@@ -133,7 +133,7 @@ func (t *tableState) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataT
 		return nil
 	}
 
-	err := t.proveFit(t.live[byPosition], f, to)
+	err := t.proveFit(t.Live(), f, to)
 	if err != nil && !schema.HasOrder(to) {
 		return t.errUncheckedValues(f, to)
 	}

@@ -118,7 +118,7 @@ func changesMeaning(c schema.TypeChange) bool {
 // fitsEverywhere reports whether a type holds a column's values also where a rollback, a diff or the feed reads them.
 func (s *State) fitsEverywhere(t *tableState, f schema.Field, to arrow.DataType) bool {
 	feed := s.TableStore.companion(t.id, wire.KindFeed)
-	return t.proveFit(t.all, f, to) == nil && (feed == nil || feed.proveFit(feed.live[byPosition], f, to) == nil)
+	return t.proveFit(t.Entries(), f, to) == nil && (feed == nil || feed.proveFit(feed.Live(), f, to) == nil)
 }
 
 func (s *State) isMasked(t *tableState, f schema.Field) bool {

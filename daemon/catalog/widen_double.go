@@ -35,7 +35,7 @@ func (t *tableState) roundingChange(w *wire.Widen) (f schema.Field, to arrow.Dat
 // needsValueCheck reports whether only the values of a column can tell if they are exact in its new type. w may be nil.
 func (t *tableState) needsValueCheck(w *wire.Widen) bool {
 	f, to, isRounding := t.roundingChange(w)
-	return isRounding && t.proveFit(t.live[byPosition], f, to) != nil
+	return isRounding && t.proveFit(t.Live(), f, to) != nil
 }
 
 // NeedsValueCheck reports whether a node must check the live rows with convert.CheckUnrounded before it proposes a

@@ -1,11 +1,6 @@
 package catalog
 
-import (
-	"cmp"
-	"slices"
-
-	"github.com/tarnlake/tarn/api/fault"
-)
+import "cmp"
 
 // WindowSize is the number of segments of a large table that a background job reads at once.
 const WindowSize = 4096
@@ -52,29 +47,4 @@ func (t *Snapshot) Windows(yield func(*Snapshot) bool) {
 	for yield(window) && next != nil {
 		window, next = t.Window(next, nil)
 	}
-}
-
-// maxCopiedEntries limits the commands that have all entries of a table in memory, on all nodes at once. Each entry
-// takes about 2 KB.
-var maxCopiedEntries = 1_000_000
-
-func (t *Snapshot) checkCopyable(what string) error {
-	if t.SegmentCount() <= maxCopiedEntries {
-		return nil
-	}
-	return fault.Errorf(fault.LimitExceeded, "table %q has %d segments; the limit for %s is %d",
-		t.Name, t.SegmentCount(), what, maxCopiedEntries).
-		WithHint("copy the rows to a new table with INSERT … SELECT")
-}
-
-// checkOrders applies maxCopiedEntries to a table definition that needs a tree in a new order.
-func (t *Snapshot) checkOrders(next *Snapshot) error {
-	old := t.treeOrders()
-	orders := next.treeOrders()
-	for kind, o := range orders {
-		if o != old[kind] && !slices.Contains(orders[:kind], o) {
-			return t.checkCopyable("a new sort key or primary key")
-		}
-	}
-	return nil
 }
