@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
@@ -136,12 +137,14 @@ func (s *State) commitTo(t *tableState, c Commit) Result {
 		c.TotalDeleted += last.TotalDeleted
 		c.LastSnapshot = max(c.LastSnapshot, last.LastSnapshot)
 		c.LastPurge = last.LastPurge
-		if c.Operation != OperationRollback {
+		if c.Operation != mvcc.OperationRollback {
 			c.LastTruncate = max(c.LastTruncate, last.LastTruncate)
 		}
 		c.DirectWrite = cmp.Or(c.DirectWrite, last.DirectWrite)
-		c.continueSnapshot(last)
-		c.Inherited = s.inheritedBy(&c, t.Commits())
+		c.ContinueSnapshot(last)
+		if s.Protocol() >= 2 {
+			c.Inherited = c.InheritedFrom(t.Commits())
+		}
 		t.noteRename()
 	} else {
 		t.created = s.time

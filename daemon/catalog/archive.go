@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 )
 
@@ -23,35 +24,6 @@ func init() { register(&NoteCopies{}, &WantSegments{}) }
 // S2 has no stripe. Before that, NoteCopies has recorded that both vaults have S, because they may never be connected
 // at the same time. A restore replaces S2 by a segment with a stripe; it remembers the file in the vaults, so that it
 // can go back without a copy.
-
-// Archived locates a segment's data in vaults. It is set on archived segments, and on segments restored from an
-// archive.
-type Archived struct {
-	File    SegmentID `json:"file"` // file name in the vaults
-	Hash    string    `json:"hash"`
-	Bytes   int64     `json:"bytes"`
-	Vaults  []string  `json:"vaults"`
-	Until   time.Time `json:"until,omitzero"`    // expiry of the restored copy on disk; zero: not restored
-	Intact  []string  `json:"intact,omitempty"`  // vaults whose copy was verified since the restore
-	Deleted *FileHash `json:"deleted,omitempty"` // the newest deletion file in the vaults; nil: no deleted rows
-
-	DeletedRows int64      `json:"deleted_rows,omitempty"`
-	Bases       []FileHash `json:"bases,omitempty"` // the files that Deleted extends, if it is a delta
-}
-
-// DeletionFiles returns the chain of deletion files in the vaults, the newest first.
-func (a *Archived) DeletionFiles() []FileHash {
-	if a.Deleted == nil {
-		return nil
-	}
-	return append([]FileHash{*a.Deleted}, a.Bases...)
-}
-
-// FileHash identifies a segment file or deletion file in a vault, with its content hash.
-type FileHash struct {
-	File SegmentID `json:"file"`
-	Hash string    `json:"hash"`
-}
 
 // NoteCopies records that a vault has verified copies of segments, or that its copies are damaged or missing.
 type NoteCopies struct {
@@ -107,37 +79,13 @@ func (c *WantSegments) apply(s *State) (Result, error) {
 		case seg.IsArchived():
 			s.Vaults = s.Vaults.Want(id, c.Until)
 		case seg.Archived.Until.Before(c.Until):
-			s.TableStore.editArchived(seg, func(a *Archived) {
+			s.TableStore.editArchived(seg, func(a *mvcc.Archived) {
 				a.Until = c.Until
 				a.Intact = nil
 			})
 		}
 	}
 	return Result{}, nil
-}
-
-// IsCopied reports whether a segment that was restored from vaults still matches its copy there: no rows were deleted
-// since.
-func (s *Segment) IsCopied() bool {
-	if s.Archived == nil {
-		return false
-	}
-	deletedRows := int64(0)
-	if s.Archived.Deleted != nil {
-		deletedRows = s.Archived.DeletedRows
-	}
-	return s.Rows-s.LiveRows() == deletedRows
-}
-
-// IsArchived reports whether the rows of a segment are in vaults only.
-func (s *Segment) IsArchived() bool { return s.Archived != nil && s.Archived.Until.IsZero() }
-
-// vaultFiles returns a segment's files in its vaults: the segment file and its deletion files.
-func (s *Segment) vaultFiles() []FileHash {
-	if s.Archived == nil {
-		return nil
-	}
-	return append([]FileHash{{s.Archived.File, s.Archived.Hash}}, s.Archived.DeletionFiles()...)
 }
 
 // WithRestored returns a snapshot in which archived segments are replaced by their restored copies, where these exist.
@@ -148,9 +96,9 @@ func (ts *TableStore) WithRestored(t *Snapshot) *Snapshot {
 		return t
 	}
 
-	type archivedFiles struct{ rows, deleted FileHash }
+	type archivedFiles struct{ rows, deleted mvcc.FileHash }
 	filesOf := func(seg *Segment) (f archivedFiles) {
-		f.rows = FileHash{seg.Archived.File, seg.Archived.Hash}
+		f.rows = mvcc.FileHash{File: seg.Archived.File, Hash: seg.Archived.Hash}
 		if seg.Archived.Deleted != nil {
 			f.deleted = *seg.Archived.Deleted
 		}
@@ -187,7 +135,7 @@ func (c *NoteCopies) noteOrigins(s *State) {
 		if !ok || seg.Archived == nil || seg.Removed != 0 {
 			continue
 		}
-		s.TableStore.editArchived(seg, func(a *Archived) {
+		s.TableStore.editArchived(seg, func(a *mvcc.Archived) {
 			if seg.IsArchived() {
 				a.Vaults = append(base.WithoutName(a.Vaults, c.Vault), c.Vault)
 				return
@@ -204,7 +152,7 @@ func (c *NoteCopies) noteOrigins(s *State) {
 
 // editArchived changes a segment's vault locations or restore status (Segment.Archived) in all tables that share the
 // segment.
-func (ts *TableStore) editArchived(seg *Segment, change func(*Archived)) {
+func (ts *TableStore) editArchived(seg *Segment, change func(*mvcc.Archived)) {
 	for _, id := range ts.tablesOf(seg.ID) {
 		old, ok := ts.tables.Get(id)
 		if !ok {
@@ -230,7 +178,7 @@ func (c *CommitSegments) checkArchived(s *State) error {
 		if !seg.IsArchived() {
 			continue
 		}
-		replacesSegments := len(c.Remove) > 0 && c.Operation == OperationMerge
+		replacesSegments := len(c.Remove) > 0 && c.Operation == mvcc.OperationMerge
 		if !replacesSegments {
 			return fault.Errorf(fault.InvalidArgument, "segment %s is archived, but replaces nothing", seg.ID)
 		}
@@ -246,7 +194,7 @@ func (c *CommitSegments) checkArchived(s *State) error {
 
 // checkKeepsArchived rejects a change of archived rows, except by a merge or the storage policy.
 func (c *CommitSegments) checkKeepsArchived(s *State, t *tableState, changes map[SegmentID]segmentChange) error {
-	if c.Operation == OperationMerge || c.Expired {
+	if c.Operation == mvcc.OperationMerge || c.Expired {
 		return nil
 	}
 	for id := range changes {
@@ -274,10 +222,10 @@ func checkVaultsExist(vs *vaults.Vaults, t *Snapshot) error {
 
 // EachInVaults calls f for the files that vaults must keep: archived segments of any version, and copies of segments
 // that are still on disk. Backup files are not included.
-func (s *State) EachInVaults(f func(FileHash)) {
+func (s *State) EachInVaults(f func(mvcc.FileHash)) {
 	s.TableStore.referrers(func(t *tableState) bool {
-		for seg := range t.Entries().inVaults() {
-			for _, file := range seg.vaultFiles() {
+		for seg := range t.Entries().InVaults() {
+			for _, file := range seg.VaultFiles() {
 				f(file)
 			}
 		}
@@ -285,7 +233,7 @@ func (s *State) EachInVaults(f func(FileHash)) {
 	})
 	for id := range s.Vaults.Copies {
 		if at, ok := s.Topology.Locate(id); ok {
-			f(FileHash{id, at.Data[at.DataIndex()].Hash})
+			f(mvcc.FileHash{File: id, Hash: at.Data[at.DataIndex()].Hash})
 		}
 	}
 }

@@ -2,12 +2,10 @@ package catalog
 
 import (
 	"cmp"
-	"slices"
 	"strconv"
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
@@ -31,25 +29,6 @@ func (t *tableState) skipSequences() {
 		p.Value = strconv.FormatInt(t.positionNumber(SequencePosition)+reservedSequences, 10)
 		collections.Edit(&t.positions).Set(p.Name, p)
 	}
-}
-
-// ContentField returns the id of the column whose values are computed from a bucket's chunks, or 0. Segments store null
-// for it.
-func (t *Snapshot) ContentField() int32 {
-	if t.Traits().ContentIn == "" {
-		return 0
-	}
-	i := t.Schema.Index(wire.ContentColumn)
-	if i < 0 { // the definition comes from a damaged backup or segment file
-		return 0
-	}
-	return t.Schema.Fields[i].ID
-}
-
-// StoredFields returns the columns other than ContentField.
-func (t *Snapshot) StoredFields() []schema.Field {
-	content := t.ContentField()
-	return slices.DeleteFunc(slices.Clone(t.Schema.Fields), func(f schema.Field) bool { return f.ID == content })
 }
 
 // checkBucketDrop rejects the drop of a bucket with objects if it has object lock, or if it must be empty.

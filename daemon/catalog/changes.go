@@ -1,57 +1,12 @@
 package catalog
 
 import (
-	"iter"
 	"slices"
 
 	"github.com/tarnlake/tarn/api/expr"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
-
-// ChangesSince returns the segment entries that the snapshot has and an earlier version v lacks, and the reverse, in
-// table order. A segment that lost rows is in both. The cost follows the number of changes after v.
-//
-// ok is false if v has expired or never existed. removed is then incomplete, but added is still right.
-func (t *Snapshot) ChangesSince(v Version) (added, removed []*Segment, ok bool) {
-	from := t.set().history
-	if from == nil || v > t.Version {
-		return t.Segments(), nil, false
-	}
-	added, removed = from.changesBetween(v, t.Version)
-	_, ok = findVersion(from.Commits(), v)
-	return added, removed, ok
-}
-
-func (h *History) changesBetween(old, next Version) (added, removed []*Segment) {
-	for seg := range h.all.ChangedAfter(min(old, next)) {
-		switch {
-		case seg.IsIn(old) == seg.IsIn(next):
-		case seg.IsIn(next):
-			added = append(added, seg)
-		default:
-			removed = append(removed, seg)
-		}
-	}
-	return added, removed
-}
-
-// ChangedAfter yields the entries that a version after v has added or removed. The cost follows their number.
-func (t *Tree) ChangedAfter(v Version) iter.Seq[*Segment] {
-	return t.where(func(sum Totals) bool { return sum.ChangedAfter(v) })
-}
-
-// entriesNotIn returns at least the entries that another snapshot lacks, in table order.
-func (t *Snapshot) entriesNotIn(other *Snapshot) []*Segment {
-	from := t.set().history
-	if from == nil || from != other.set().history {
-		return t.Segments()
-	}
-	own, _ := from.changesBetween(other.Version, t.Version)
-	return own
-}
-
-// IsIn reports whether a table version has the entry.
-func (s *Segment) IsIn(v Version) bool { return s.Since() <= v && (s.Removed == 0 || v < s.Removed) }
 
 // ChangedTables returns the ids of the tables that were created, changed, renamed or dropped after a Raft index, in
 // ascending order. Expiry of old versions is a change. The index must be from the same Lineage.
@@ -145,40 +100,6 @@ func (l *changeLog) add(table TableID, changesAccess bool) {
 	l.len++
 }
 
-// DetailTransaction is the Commit.Detail of the versions with a transaction's rows.
-const DetailTransaction = "in a transaction"
-
-// CommitsAfter yields the part of a table's history after a version. The versions of a transaction come together,
-// because only the last of them is a consistent state.
-func CommitsAfter(history []Commit, v Version) iter.Seq[[]Commit] {
-	return func(yield func([]Commit) bool) {
-		first, _ := findVersion(history, v+1)
-		for rest := history[first:]; len(rest) > 0; {
-			n := 1
-			for n < len(rest) && rest[n].continuesTransaction(rest[0]) {
-				n++
-			}
-			if !yield(rest[:n]) {
-				return
-			}
-			rest = rest[n:]
-		}
-	}
-}
-
-// continuesTransaction reports whether a version has further DDL, or the rows, of the transaction of an earlier one.
-func (c Commit) continuesTransaction(first Commit) bool {
-	return c.isAtomicWith(first) && (c.Operation == "alter" || c.Detail == DetailTransaction)
-}
-
-// Previous returns the version that a commit has followed.
-func (c Commit) Previous() Version { return c.Version - c.Skipped - 1 }
-
-// ChangesRows reports whether a version may have other rows than the previous version.
-func (c Commit) ChangesRows() bool {
-	return c.Operation == OperationRollback || (c.Operation != OperationMerge && c.Rows+c.Deleted > 0)
-}
-
 // Difference returns the rows that consecutive versions of a table have added and removed, with the columns of t, its
 // newest version. Both contain the rows that were written again.
 func (s *State) Difference(t *Snapshot, versions []Commit) (added, removed *Snapshot, _ error) {
@@ -188,7 +109,7 @@ func (s *State) Difference(t *Snapshot, versions []Commit) (added, removed *Snap
 	}
 
 	gained := after.Except(before).Segments()
-	if versions[0].Operation != OperationRollback { // only a rollback undeletes rows
+	if versions[0].Operation != mvcc.OperationRollback { // only a rollback undeletes rows
 		gained = slices.DeleteFunc(gained, func(seg *Segment) bool { return seg.Except != nil })
 	}
 	added = s.TableStore.WithRestored(after.WithSegments(gained))

@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"reflect"
 	"slices"
+	"testing"
 
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"pgregory.net/rapid"
 )
 
@@ -16,7 +18,7 @@ func checkChanges(t *rapid.T, old, newest *Snapshot) {
 			describe(added), describe(removed), ok, describe(onlyIn(newest, old)), describe(onlyIn(old, newest)))
 	}
 	for i, seg := range old.Segments() {
-		inPartition := old.InPartition(seg.Partition, func(Totals) bool { return true })
+		inPartition := old.InPartition(seg.Partition, func(mvcc.Totals) bool { return true })
 		same := func(other *Segment) bool { return reflect.DeepEqual(other, seg) }
 		if !same(old.SegmentAt(i)) || !same(old.Segment(seg.ID)) || old.IndexOf(seg) != i ||
 			!slices.ContainsFunc(inPartition, same) {
@@ -52,6 +54,25 @@ func checkChangedTables(t *rapid.T, before, after *State) {
 		now, _ := after.TableStore.tables.Get(table.ID)
 		if ok && slices.Contains(ids, table.ID) != (old != now) {
 			t.Fatalf("changed tables: %v; table %d has changed: %v", ids, table.ID, old != now)
+		}
+	}
+}
+
+func TestChangeLogForgetsOldChanges(t *testing.T) {
+	s := NewState()
+	for s.index < 2*keptChanges+5 {
+		s = s.tick(Command{}, s.index+1)
+		s.TableStore.changes.add(TableID(s.index), false)
+	}
+	for after, want := range map[uint64]int{
+		keptChanges - 1: -1,
+		keptChanges:     keptChanges + 5,
+		s.index - 1:     1,
+		s.index:         0,
+		s.index + 1:     -1,
+	} {
+		if ids, ok := s.ChangedTables(after); ok != (want >= 0) || len(ids) != max(0, want) {
+			t.Errorf("after index %d: %d tables, %v; want %d", after, len(ids), ok, want)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
 // Check returns an error if companions, segment entries, references, stripes and placement groups contradict each
@@ -52,7 +53,7 @@ func (s *State) checkEntries(t *tableState) (files int, _ error) {
 	var last *Segment
 	for seg := range t.Entries().All() {
 		isSameSegment := last != nil && last.ID == seg.ID
-		isUnsorted := last != nil && compareSegments(last, seg) >= 0
+		isUnsorted := last != nil && mvcc.CompareSegments(last, seg) >= 0
 		overlaps := isSameSegment && (last.Removed == 0 || last.Removed > seg.Since())
 		if isUnsorted || overlaps {
 			return 0, fmt.Errorf("segment %s is out of order after segment %s", seg.ID, last.ID)

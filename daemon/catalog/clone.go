@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
@@ -32,8 +33,6 @@ type CloneTable struct {
 	// version within minutes.
 	KeepOld bool `json:"keep_old,omitempty"`
 }
-
-const operationClone = "clone"
 
 func (*CloneTable) kind() changeKind { return changeKind{"clone_table", 0} }
 
@@ -119,7 +118,7 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	last := max(before.Version, s.TableStore.lastVersionNamed(t.name))
 	return s.commitTo(t, Commit{
 		Version:   last + 1,
-		Operation: operationClone,
+		Operation: mvcc.OperationClone,
 		Detail:    fmt.Sprintf("of %s at version %d", c.Name, before.Version),
 		SchemaID:  before.Schema.ID,
 		Segments:  len(live),

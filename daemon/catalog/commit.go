@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/epochs"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/internal/tuning"
@@ -123,14 +124,14 @@ func (c *CommitSegments) freesSpace() bool {
 }
 
 func (c *CommitSegments) kind() changeKind {
-	if c.Operation == OperationMerge {
+	if c.Operation == mvcc.OperationMerge {
 		return changeKind{"commit_segments", transactional | onFollower}
 	}
 	return changeKind{"commit_segments", transactional}
 }
 
 func (c *CommitSegments) audit(_ *State, r Result) audit.Entry {
-	if r.Table == nil || c.Operation == OperationMerge {
+	if r.Table == nil || c.Operation == mvcc.OperationMerge {
 		return audit.Entry{}
 	}
 	if r.Table.Traits().SkipsWriteAudit {
@@ -196,9 +197,6 @@ func (c *CommitSegments) newFields() []schema.Field {
 	}
 	return c.Create.Fields
 }
-
-// OperationMerge is the CommitSegments.Operation of a merge, which leaves the table's rows unchanged.
-const OperationMerge = "merge"
 
 // How many commits the catalog remembers to recognize retries.
 const (
@@ -315,7 +313,7 @@ func (c *CommitSegments) admit(s *State) (*tableState, error) {
 	}
 
 	checkOlder := t.checkOlderSegment
-	if c.Operation == OperationMerge {
+	if c.Operation == mvcc.OperationMerge {
 		checkOlder = t.checkOlderReadable
 	}
 	for _, seg := range c.Segments {
@@ -398,7 +396,7 @@ func (c *CommitSegments) commit(s *State, t tableState) (Result, error) {
 		return Result{}, err
 	}
 
-	isMerge := c.Operation == OperationMerge
+	isMerge := c.Operation == mvcc.OperationMerge
 	changedIDs := slices.Sorted(maps.Keys(changes))
 	if err := s.TableStore.checkNotLeased(s.time, &t, c.Lease, changedIDs, isMerge); err != nil {
 		return Result{}, err
@@ -487,7 +485,7 @@ func (c *CommitSegments) newSegments(version Version) []Segment {
 		if rows, some := deleted[all[i].ID]; some {
 			all[i].Deleted = c.Delete.entry(all[i].ID, rows, version)
 		} else if all[i].Deleted != nil { // the segment is archived
-			all[i].Deleted = &Deleted{Version: version, Rows: all[i].Deleted.Rows}
+			all[i].Deleted = &mvcc.Deleted{Version: version, Rows: all[i].Deleted.Rows}
 		}
 	}
 	return all

@@ -3,15 +3,14 @@ package catalog
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
-	"sort"
 
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
@@ -25,79 +24,6 @@ import (
 //
 // A rollback to version 7 is rejected for the same reason.
 
-// Constraints are rules for a table's rows.
-type Constraints struct {
-	NotNull []schema.Field
-	Checks  []wire.Check
-	Filled  []schema.Field // columns that were added with a default, which all earlier rows received
-	Limited []schema.Field // columns whose declared type has become narrower
-}
-
-// IsEmpty reports whether there are no constraints.
-func (c Constraints) IsEmpty() bool {
-	return len(c.NotNull)+len(c.Checks)+len(c.Filled)+len(c.Limited) == 0
-}
-
-// first describes the first constraint, and returns the ALTER TABLE action that removes it.
-func (c Constraints) first() (name, removal string) {
-	switch {
-	case len(c.Checks) > 0:
-		name = fmt.Sprintf("check constraint %q", c.Checks[0].Name)
-		removal = "DROP CONSTRAINT " + expr.Col(c.Checks[0].Name).String()
-	case len(c.Filled) > 0:
-		name = fmt.Sprintf("column %q, whose default filled the existing rows", c.Filled[0].Name)
-		removal = "DROP COLUMN " + expr.Col(c.Filled[0].Name).String()
-	case len(c.Limited) > 0:
-		f := c.Limited[0]
-		name = fmt.Sprintf("the type %s of column %q", f.Declared, f.Name)
-		removal = fmt.Sprintf("ALTER COLUMN %s TYPE %s", expr.Col(f.Name), schema.TypeText(f.Type))
-	default:
-		name = fmt.Sprintf("NOT NULL on column %q", c.NotNull[0].Name)
-		removal = fmt.Sprintf("ALTER COLUMN %s DROP NOT NULL", expr.Col(c.NotNull[0].Name))
-	}
-	return name, removal
-}
-
-// ConstraintsAfter returns the table's constraints that rows of an earlier schema may violate.
-func (t *Snapshot) ConstraintsAfter(schemaID int) (added Constraints) {
-	if schemaID >= t.Schema.ID {
-		return added
-	}
-	for _, c := range t.Options.Checks {
-		if c.Since > schemaID {
-			added.Checks = append(added.Checks, c)
-		}
-	}
-
-	history := slices.Sorted(maps.Keys(t.Schemas))
-	earlier := map[int32]schema.Field{}
-	for _, f := range t.Schemas[schemaID].Fields {
-		earlier[f.ID] = f
-	}
-	for _, f := range t.Schema.Fields {
-		old, existed := earlier[f.ID]
-		if existed && !f.Declared.Holds(old.Declared) {
-			added.Limited = append(added.Limited, f)
-		}
-		switch {
-		case !existed && t.asAdded(history, f.ID).HasDefault():
-			added.Filled = append(added.Filled, f)
-		case !f.Nullable && (old.Nullable || !existed):
-			added.NotNull = append(added.NotNull, f)
-		}
-	}
-	return added
-}
-
-// asAdded returns the first definition of a current column. history has the ids of the schemas, in order.
-func (t *Snapshot) asAdded(history []int, field int32) schema.Field {
-	at := sort.Search(len(history), func(i int) bool {
-		return history[i] >= t.Schema.ID || t.Schemas[history[i]].ByID(field) >= 0
-	})
-	first := t.Schemas[history[at]]
-	return first.Fields[first.ByID(field)]
-}
-
 // checkValidated rejects an ALTER TABLE whose new constraints were not validated against all rows. next is the altered
 // table.
 func (t *tableState) checkValidated(next *Snapshot, at Version) error {
@@ -105,7 +31,7 @@ func (t *tableState) checkValidated(next *Snapshot, at Version) error {
 	if added.IsEmpty() || t.newest.Commit.TotalRows == 0 || !t.mayHaveNewKeys(at) {
 		return nil
 	}
-	name, _ := added.first()
+	name, _ := added.First()
 	return fault.Errorf(fault.Conflict, "write conflict in table %q: rows were added concurrently with %s",
 		t.name, name).
 		WithHint("try again; if the conflict persists, pause the table's writers")
@@ -113,7 +39,7 @@ func (t *tableState) checkValidated(next *Snapshot, at Version) error {
 
 // checkWriter rejects new rows whose writer has not seen all of the table's constraints.
 func (t *tableState) checkWriter(c *CommitSegments) error {
-	if len(c.Segments) == 0 || c.Operation == OperationMerge {
+	if len(c.Segments) == 0 || c.Operation == mvcc.OperationMerge {
 		return nil
 	}
 	seen := cmp.Or(c.ValidatedIn, c.SchemaID)
@@ -128,7 +54,7 @@ func (t *tableState) checkWriter(c *CommitSegments) error {
 	if added.IsEmpty() {
 		return nil
 	}
-	name, _ := added.first()
+	name, _ := added.First()
 	return fault.Errorf(fault.Conflict, "table %q was altered concurrently: it now has %s", t.name, name).
 		WithHint("try again")
 }
@@ -139,7 +65,7 @@ func (t *tableState) checkRollbackConstraints(to *Snapshot) error {
 	if added.IsEmpty() || to.Commit.TotalRows == 0 {
 		return nil
 	}
-	name, removal := added.first()
+	name, removal := added.First()
 	return fault.Errorf(fault.InvalidArgument, "table %q cannot be rolled back to version %d, which is older than %s",
 		t.name, to.Version, name).
 		WithHint("first run ALTER TABLE %s %s, or clone the version: tarn table clone %s NEW --at %d",
@@ -159,11 +85,11 @@ func (ts *TableStore) CheckComplete(at *Snapshot) error {
 // writer's position.
 func (t *tableState) checkComplete(at *Snapshot) error {
 	commits := t.Commits()
-	last, isRetained := findVersion(commits, at.Version)
+	last, isRetained := mvcc.FindVersion(commits, at.Version)
 	if !isRetained { // only a legal hold keeps it, so the next version in the history is unrelated
 		return nil
 	}
-	for last+1 < len(commits) && commits[last+1].isAtomicWith(commits[last]) {
+	for last+1 < len(commits) && commits[last+1].IsAtomicWith(commits[last]) {
 		last++
 	}
 	hasMoved := slices.ContainsFunc(t.positions.Values(), func(p storedPosition) bool {

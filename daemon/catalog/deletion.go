@@ -1,11 +1,11 @@
 package catalog
 
 import (
-	"iter"
 	"maps"
 	"slices"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
@@ -19,34 +19,6 @@ import (
 // The deletion file F is stored like a segment, in a stripe of copies, and has the bitmaps of all segments that version
 // 7 changes. It stays as long as an entry refers to it, also as the base of a delta. See package deletion.
 
-// Chain yields d and its bases, the newest first. It is empty for nil and for an archived segment.
-func (d *Deleted) Chain() iter.Seq[*Deleted] {
-	return func(yield func(*Deleted) bool) {
-		for at := d; at != nil && at.File != 0; at = at.Base {
-			if !yield(at) {
-				return
-			}
-		}
-	}
-}
-
-// Files returns the ids of the segment and of its deletion files.
-func (s *Segment) Files() []SegmentID {
-	ids := []SegmentID{s.ID}
-	for d := range s.Deleted.Chain() {
-		ids = append(ids, d.File)
-	}
-	return ids
-}
-
-// DeletionBytes returns the segment's share of its deletion files, in bytes.
-func (s *Segment) DeletionBytes() (bytes int64) {
-	for d := range s.Deleted.Chain() {
-		bytes += d.Bytes
-	}
-	return bytes
-}
-
 // DeleteRows deletes rows of live segments, and of new segments of the same commit.
 type DeleteRows struct {
 	File topology.Shard `json:"file"` // deletion file; in a stripe of the same commit
@@ -54,13 +26,13 @@ type DeleteRows struct {
 }
 
 // entry returns the record of a segment's deleted rows. The segments share the file size equally.
-func (d *DeleteRows) entry(segment SegmentID, rows int64, version Version) *Deleted {
+func (d *DeleteRows) entry(segment SegmentID, rows int64, version Version) *mvcc.Deleted {
 	shares := int64(len(d.From))
 	bytes := d.File.Bytes / shares
 	if segment == d.From[0].Segment {
 		bytes += d.File.Bytes % shares
 	}
-	return &Deleted{Version: version, File: d.File.Segment, Rows: rows, Bytes: bytes}
+	return &mvcc.Deleted{Version: version, File: d.File.Segment, Rows: rows, Bytes: bytes}
 }
 
 // DeletedFrom is the total number of deleted rows in a segment, including earlier deletions.
@@ -73,9 +45,9 @@ type DeletedFrom struct {
 
 // segmentChange is a commit's effect on a live segment.
 type segmentChange struct {
-	seen    SegmentID // the deletion file that the writer read
-	base    SegmentID // see DeletedFrom.Base
-	deleted *Deleted  // nil: the whole segment is removed
+	seen    SegmentID     // the deletion file that the writer read
+	base    SegmentID     // see DeletedFrom.Base
+	deleted *mvcc.Deleted // nil: the whole segment is removed
 }
 
 // changes returns the commit's effect on segments that were live before it.

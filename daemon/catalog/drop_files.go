@@ -1,11 +1,14 @@
 package catalog
 
-import "github.com/tarnlake/tarn/daemon/catalog/collections"
+import (
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+)
 
 // purgeStep is the number of segment entries that one command purges of a table. A larger table waits in
 // TableStore.purging, where users cannot see it, and ExpireVersions continues. That bounds the memory of a command, and
 // the garbage list.
-var purgeStep = 4 * WindowSize
+var purgeStep = 4 * mvcc.WindowSize
 
 // purge deletes a dropped table: its segments become garbage.
 func (s *State) purge(d *droppedTable) {
@@ -26,7 +29,7 @@ func (s *State) purgeEntries(t *tableState) {
 
 	rest := *t
 	rest.History = t.Purge(gone)
-	s.discard(t.id, unreferencedFiles(gone, rest.SharingFiles(gone)), false /* replaced */)
+	s.discard(t.id, mvcc.UnreferencedFiles(gone, rest.SharingFiles(gone)), false /* replaced */)
 	if rest.hasRows() {
 		collections.Edit(&s.TableStore.purging).Set(t.id, rest.publish())
 	} else {

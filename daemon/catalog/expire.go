@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
 func init() { register(&ExpireVersions{}, &ExpireEarly{}) }
@@ -204,7 +205,7 @@ func (s *State) dropUnreferenced(t *tableState, dropsInherited bool) {
 	}
 	if len(gone) > 0 {
 		t.History = t.Replace(gone, nil)
-		s.discard(t.id, unreferencedFiles(gone, t.SharingFiles(gone)), true /* replaced */)
+		s.discard(t.id, mvcc.UnreferencedFiles(gone, t.SharingFiles(gone)), true /* replaced */)
 	}
 }
 
@@ -213,6 +214,6 @@ func (t *tableState) retainsEntry(seg *Segment) bool {
 	if seg.Removed == 0 || t.isHeldEntry(seg) {
 		return true
 	}
-	i, _ := findVersion(t.Commits(), seg.Since())
+	i, _ := mvcc.FindVersion(t.Commits(), seg.Since())
 	return t.Commits()[i].Version < seg.Removed // i is valid: the newest version is at least since
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/format"
@@ -47,7 +48,7 @@ func storedFormats(s *State, p protocols.Protocol) *formatlist.List {
 		}
 		list.Add("command:"+name, typ)
 	}
-	list.Add("origin", reflect.TypeFor[Origin]())
+	list.Add("origin", reflect.TypeFor[mvcc.Origin]())
 
 	add := func(path string, values ...any) {
 		if len(values) > 0 && values[0] != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/index"
@@ -78,7 +79,7 @@ func (f *Feed) LayoutsOf(c Commit) (removed, added FeedLayout) {
 
 	before := f.Table.Schemas[f.layouts[i-1].Schema]
 	for _, field := range f.Table.Schemas[added.Schema].Fields {
-		if isRefilled(before, field) {
+		if mvcc.IsRefilled(before, field) {
 			return f.layouts[i-1], added
 		}
 	}
@@ -163,7 +164,7 @@ func (f *Feed) LayoutAt(offset int64) (_ FeedLayout, end int64) {
 		if bounds.Rows == 0 { // after a purge
 			continue
 		}
-		if first := index.IntOfKey(zoneOf(bounds, offsetField).Min); first > offset {
+		if first := index.IntOfKey(mvcc.ZoneOf(bounds, offsetField).Min); first > offset {
 			end = min(end, first)
 		} else {
 			found = max(found, bounds.SchemaID)
@@ -175,17 +176,6 @@ func (f *Feed) LayoutAt(offset int64) (_ FeedLayout, end int64) {
 		}
 	}
 	return f.layouts[len(f.layouts)-1], end // a purge has removed the changes before end
-}
-
-// WithSchema returns a copy of the snapshot that has the columns of another of its schemas, which must exist.
-func (t *Snapshot) WithSchema(id int) *Snapshot {
-	next := *t
-	next.Schema = t.Schemas[id]
-	if t.FormerPartitions.ChangesBetween(t.Schema.ID, id) {
-		next.PartitionBy = nil // its columns may be gone, or have types that hash differently
-	}
-	next.Rules = rights.ForSchema(t.Rules, t.Schemas, next.Schema)
-	return &next
 }
 
 // recordedWith implements expr.At.Schema. newest is the schema for which the rules were written.
@@ -224,35 +214,4 @@ func withoutMisfitPolicies(rules *wire.Rules, then, now *schema.Schema) *wire.Ru
 		}
 	}
 	return rules
-}
-
-// IsUnconvertible reports whether the rows of an earlier schema have values in a column that cannot be read in its
-// present type.
-func (t *Snapshot) IsUnconvertible(schemaID int, field int32) bool {
-	i := t.Schema.ByID(field)
-	return i >= 0 && isRefilled(t.Schemas[schemaID], t.Schema.Fields[i])
-}
-
-// isRefilled reports whether a column had another field id in an earlier schema; see retypeColumn.
-func isRefilled(earlier *schema.Schema, f schema.Field) bool {
-	return f.Origin != 0 && earlier.ByID(f.ID) < 0 && earlier.ByIdentity(f.Origin) >= 0
-}
-
-// CheckConvertible rejects the copy of segments into an ordinary table with t's columns, if they have values that
-// cannot be read in a column's present type. The copy would have nulls instead.
-func (t *Snapshot) CheckConvertible(segments []*Segment) error {
-	for _, f := range t.Schema.Fields {
-		isUnconvertible := func(seg *Segment) bool {
-			written := t.Schemas[seg.SchemaID] // nil in a damaged backup, whose commit is refused
-			return written != nil && seg.Rows > 0 && isRefilled(written, f)
-		}
-		if f.Origin != 0 && slices.ContainsFunc(segments, isUnconvertible) {
-			return fault.Errorf(fault.SchemaMismatch,
-				"table %q cannot become an ordinary table, because it has rows from before column %q got the type %s",
-				t.Name, f.Name, schema.TypeText(f.Type)).
-				WithHint("copy the other columns or the later rows with CREATE TABLE … AS SELECT; " +
-					"restore a change feed together with its table")
-		}
-	}
-	return nil
 }

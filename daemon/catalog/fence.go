@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
@@ -85,7 +86,7 @@ func (c *Fence) apply(s *State) (Result, error) {
 func (s *State) committedAs(in *Snapshot, v Version) Result {
 	r := Result{Table: in, Version: v, Duplicate: true}
 	commits := s.TableStore.tableEvenDropped(in.ID).Commits()
-	if i, kept := findVersion(commits, v); kept {
+	if i, kept := mvcc.FindVersion(commits, v); kept {
 		r.Deleted = commits[i].Deleted
 	}
 	return r

@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
 func init() {
@@ -62,30 +62,13 @@ func (f *Follow) continuedBy(next Follow) *Follow {
 	return &next
 }
 
-// Source identifies the segment of a backup from which a segment was copied.
-type Source struct {
-	File    FileHash `json:"file"`
-	Deleted FileHash `json:"deleted,omitzero"` // its deletion file; File if Segment.IsAllDeleted
-	Added   Version  `json:"added"`            // the copy has the same, until it moves from or to a vault
-	Vaults  string   `json:"vaults,omitempty"` // of an archived segment, sorted
-}
-
-func (s *Source) code(c *manifest.Codec) {
-	for _, f := range []*FileHash{&s.File, &s.Deleted} {
-		manifest.Int(c, &f.File)
-		c.String(&f.Hash)
-	}
-	manifest.Int(c, &s.Added)
-	c.String(&s.Vaults)
-}
-
 // keepHeld selects the versions that the primary cluster holds. f may be nil.
 func (f *Follow) keepHeld(kept *versionSelection) {
 	if f == nil {
 		return
 	}
 	for _, h := range f.Holds {
-		if i, found := findVersion(kept.versions, Version(h.Version)); found && h.Table == kept.table.name {
+		if i, found := mvcc.FindVersion(kept.versions, Version(h.Version)); found && h.Table == kept.table.name {
 			kept.keep(i)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
 // A reader may know only a table's name and a version number, which is also the id of an Iceberg snapshot. So from
@@ -32,9 +33,6 @@ const (
 	// version hint as an int32.
 	reservedVersions = 100_000_000
 )
-
-// DetailSkipsLost is the Commit.Detail of the empty version after a restore, a promotion or a recovery.
-const DetailSkipsLost = "skips version numbers that may have been used"
 
 // keepsVersionsUnique reports whether readers outside the cluster may rely on the version numbers of a table.
 func (s *State) keepsVersionsUnique(t *tableState) bool {
@@ -166,6 +164,6 @@ func (s *State) skipVersionsUpTo(t *tableState, last Version) {
 	if !s.keepsVersionsUnique(t) || last <= t.newest.Version {
 		return
 	}
-	c := Commit{Operation: "alter", Detail: DetailSkipsLost, SchemaID: t.newest.Schema.ID}
+	c := Commit{Operation: "alter", Detail: mvcc.DetailSkipsLost, SchemaID: t.newest.Schema.ID}
 	s.commitTo(new(*t), t.skippingTo(last, c))
 }

@@ -16,9 +16,3 @@ func (s *State) Hash(cache *statehash.Cache) statehash.Hash {
 	}
 	return cache.Of(*s) // not the pointer, because the cache would keep s and its manifests
 }
-
-// StateHash implements statehash.Hasher.
-func (t *Tree) StateHash() statehash.Hash { return t.node().StateHash() }
-
-// StateHash implements statehash.Hasher. The other trees are indexes of the same entries.
-func (trees segmentTrees) StateHash() statehash.Hash { return statehash.Of(trees[byPosition]) }

@@ -57,7 +57,7 @@ func contentOf(t reflect.Type) reflect.Type {
 	case "collections.List":
 		view, _ := t.MethodByName("View")
 		return view.Type.Out(0)
-	case "catalog.Tree", "catalog.segmentTrees":
+	case "mvcc.Tree", "mvcc.segmentTrees":
 		return reflect.TypeFor[Segment]()
 	case "sequences.Store":
 		return reflect.TypeFor[sequences.Sequence]()

@@ -1,16 +1,18 @@
 package catalog
 
 import (
+	"fmt"
 	"slices"
 
+	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
 // Entries returns a table's newest snapshot, its retained versions and their segment entries, in order. The table is
 // found by id, or by name if the id is "". Do not change the results, because they are shared.
-func (s *State) Entries(name, id string) (*Snapshot, []Commit, *Tree, error) {
+func (s *State) Entries(name, id string) (*Snapshot, []Commit, *mvcc.Tree, error) {
 	t, err := s.tableOf(name, id)
 	if err != nil {
 		return nil, nil, nil, err
@@ -63,19 +65,13 @@ func (s *State) Stored(name, id string, schemaID int, segments []string) (*Snaps
 	}
 
 	commit := t.LastCommit()
-	if i, _ := findVersion(t.Commits(), whole[len(whole)-1].Removed); i > 0 {
+	if i, _ := mvcc.FindVersion(t.Commits(), whole[len(whole)-1].Removed); i > 0 {
 		commit = t.Commits()[i-1]
 	}
 	commit.SchemaID = schemaID
 	stored := t.snapshot(commit).WithSegments(whole)
 	stored.Stored = true
 	return stored, nil
-}
-
-// rolledBackTo returns the target version of a rollback.
-func (c *Commit) rolledBackTo() (_ Version, isRollback bool) {
-	to, ok := wire.Commit{Operation: c.Operation, Detail: c.Detail}.RolledBackTo()
-	return Version(to), ok
 }
 
 // OldestSchemaOfCopy returns the schema id of the oldest retained version of a clone or a restored table, and 0 for any
@@ -86,4 +82,28 @@ func (ts *TableStore) OldestSchemaOfCopy(id TableID) int {
 		return 0
 	}
 	return t.Commits()[0].SchemaID
+}
+
+// Queried returns the table snapshot that a query reads: one version, the difference of two versions, or given segments
+// with their deleted rows.
+func (s *State) Queried(name string, q *expr.Query) (*Snapshot, error) {
+	if q.Stored != 0 {
+		return s.Stored(name, q.At.Table, q.Stored, q.Segments)
+	}
+	t, err := s.Snapshot(name, q.At)
+	if err != nil || q.Except == (expr.At{}) {
+		return t, err
+	}
+	except := q.Except
+	except.Table = fmt.Sprint(t.ID)
+	if q.Except.Table != "" && q.Except.Table != except.Table {
+		return nil, fault.Errorf(fault.InvalidArgument, `"except" must be a version of table %q, which has the id %s`,
+			t.Name, except.Table).
+			WithHint("give only the version or the time")
+	}
+	other, err := s.Snapshot(name, except)
+	if err != nil {
+		return nil, err
+	}
+	return t.Except(other), nil
 }

@@ -7,12 +7,13 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
 // merged returns a commit that replaces segments of this size.
 func merged(e Epoch, table *Snapshot, id uint32, bytes int64, replaced ...uint32) Command {
 	cmd := sized(commitOf(e, table, id), bytes)
-	cmd.Change.(*CommitSegments).Operation = OperationMerge
+	cmd.Change.(*CommitSegments).Operation = mvcc.OperationMerge
 	for _, n := range replaced {
 		cmd.Change.(*CommitSegments).Remove = append(cmd.Change.(*CommitSegments).Remove, base.NewSegmentID(e, n))
 	}

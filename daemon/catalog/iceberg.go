@@ -1,8 +1,6 @@
 package catalog
 
 import (
-	"cmp"
-
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 )
@@ -65,21 +63,6 @@ func (n *NewSnapshot) addTo(c *Commit) {
 	if n != nil {
 		c.Snapshot = &n.IcebergSnapshot
 		c.LastSnapshot = c.Version
-	}
-}
-
-// continueSnapshot joins the commit to the Iceberg snapshot of the previous commit, if both belong to one transaction.
-// An engine's version and a rollback end a snapshot, because the engine knows these states.
-func (c *Commit) continueSnapshot(previous Commit) {
-	if !c.isAtomicWith(previous) || previous.Snapshot != nil || previous.Operation == OperationRollback {
-		return
-	}
-	c.SnapshotFrom = cmp.Or(previous.SnapshotFrom, previous.Version)
-	switch earlier := cmp.Or(previous.SnapshotOperation, previous.Operation); {
-	case c.Operation == "alter":
-		c.SnapshotOperation = earlier
-	case earlier != "alter" && earlier != "create" && earlier != c.Operation:
-		c.SnapshotOperation = "overwrite"
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/internal/tuning"
@@ -27,9 +28,6 @@ const maxLinkingVersions = 32
 
 // engineGrace is the time that an engine has between two loads of a table, and between a load and its use.
 var engineGrace = time.Minute
-
-// IsByEngine reports whether the version is a snapshot or a rollback of an Iceberg engine.
-func (c *Commit) IsByEngine() bool { return c.LastSnapshot == c.Version }
 
 // keepSnapshots selects the versions of engines, and the versions that link them.
 func (s *versionSelection) keepSnapshots(now time.Time) {
@@ -50,7 +48,7 @@ func (s *versionSelection) keepSnapshots(now time.Time) {
 		}
 
 		first := cmp.Or(c.SnapshotFrom, c.Version)
-		if parent, found := findVersion(s.versions, first-1); found { // it has the files that the snapshot removes
+		if parent, found := mvcc.FindVersion(s.versions, first-1); found { // it has the files that the snapshot removes
 			s.keep(parent)
 		}
 		s.keep(i)
@@ -65,7 +63,7 @@ func (s *versionSelection) keepLinks(i int, end Version) {
 	areFew := end-s.versions[i].Version <= maxLinkingVersions+1
 	for i++; i < len(s.versions) && s.versions[i].Version < end; i++ {
 		c := &s.versions[i]
-		keepsRows := c.Operation == OperationMerge || c.Operation == "alter"
+		keepsRows := c.Operation == mvcc.OperationMerge || c.Operation == "alter"
 		if !areFew && (!keepsRows || c.Previous() != s.versions[i-1].Version) {
 			return
 		}

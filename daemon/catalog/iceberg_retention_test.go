@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/test/kit"
 )
@@ -37,7 +38,7 @@ func (m *mergedTable) appendAndMerge(times int, byEngine bool) {
 		}
 		merged := commitOf(m.epoch, m.table, m.segments+1)
 		merge := merged.Change.(*CommitSegments)
-		merge.Operation = OperationMerge
+		merge.Operation = mvcc.OperationMerge
 		for seg := range m.must(appended).Table.All() {
 			merge.Remove = append(merge.Remove, seg.ID)
 		}

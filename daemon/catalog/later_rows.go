@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -28,11 +29,11 @@ type LaterTable struct {
 
 // LaterSegment is a segment that is newer than a recovered catalog state.
 type LaterSegment struct {
-	ID      SegmentID `json:"id"`
-	Rows    int64     `json:"rows"`
-	Deleted *Deleted  `json:"deleted,omitempty"`
-	Updates bool      `json:"updates,omitempty"` // its rows may be new versions of other rows
-	Key     string    `json:"key,omitempty"`     // idempotency key of its load
+	ID      SegmentID     `json:"id"`
+	Rows    int64         `json:"rows"`
+	Deleted *mvcc.Deleted `json:"deleted,omitempty"`
+	Updates bool          `json:"updates,omitempty"` // its rows may be new versions of other rows
+	Key     string        `json:"key,omitempty"`     // idempotency key of its load
 }
 
 // LaterStripe is a stripe outside of all placement groups, with the disk of each shard; "" if the shard was not found.

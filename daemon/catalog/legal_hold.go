@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/legal"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
@@ -310,7 +311,7 @@ func (h legalHold) rows(of []*Segment) (n int64) {
 // checkHeldRows rejects a commit that removes rows under a legal hold. A merge may replace their segments if the row
 // count stays the same.
 func (c *CommitSegments) checkHeldRows(s *State, t *tableState, changes map[SegmentID]segmentChange) error {
-	if len(changes) > 0 && c.Operation != OperationMerge {
+	if len(changes) > 0 && c.Operation != mvcc.OperationMerge {
 		if err := s.checkParentHolds(t); err != nil {
 			return err
 		}
@@ -331,7 +332,7 @@ func (c *CommitSegments) checkHeldRows(s *State, t *tableState, changes map[Segm
 			after = append(after, &left)
 		}
 	}
-	if c.Operation == OperationMerge {
+	if c.Operation == mvcc.OperationMerge {
 		for _, seg := range c.newSegments(0) {
 			after = append(after, &seg)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/test/kit"
 )
@@ -32,7 +33,7 @@ func newHeldTable(t *testing.T) *heldTable {
 	h := &heldTable{w, e, w.must(create).Table, 100}
 	h.must(h.commit("append", nil, 1, 2))
 	h.must(h.commit("append", nil, 3, 4))
-	h.must(h.commit(OperationMerge, []uint32{1, 3}, 5, 7))
+	h.must(h.commit(mvcc.OperationMerge, []uint32{1, 3}, 5, 7))
 	return h
 }
 
@@ -81,10 +82,10 @@ func releaseHold(name string) Command { return Command{Change: &ReleaseHold{Name
 
 // archive replaces a segment by an entry in the vault tape.
 func (h *heldTable) archive(from, to uint32) Command {
-	cmd := h.commit(OperationMerge, []uint32{from}, to)
+	cmd := h.commit(mvcc.OperationMerge, []uint32{from}, to)
 	c := cmd.Change.(*CommitSegments)
 	c.Stripes = nil
-	c.Segments[0].Archived = &Archived{File: base.NewSegmentID(h.e, from), Vaults: []string{"tape"}}
+	c.Segments[0].Archived = &mvcc.Archived{File: base.NewSegmentID(h.e, from), Vaults: []string{"tape"}}
 	return cmd
 }
 
@@ -120,16 +121,19 @@ func TestHeldRowsStay(t *testing.T) {
 			Command{Change: &DropSchema{Name: "s", Cascade: true}},
 			[]string{table, partition, version},
 		},
-		"drop column":                    {alter(wire.AlterTable{Drop: "day"}), []string{table, partition}},
-		"truncate":                       {h.commit("delete", []uint32{2, 4, 5, 7}), []string{table, partition}},
-		"delete a held segment":          {h.commit("delete", []uint32{5}), []string{table, partition}},
-		"delete held rows":               {h.deleteRows(5), []string{table, partition}},
-		"delete another segment":         {h.commit("delete", []uint32{2}), []string{table}},
-		"delete other rows":              {h.deleteRows(2), []string{table}},
-		"update":                         {h.commit("update", []uint32{5}, 23), []string{table, partition}},
-		"replace by an append":           {h.commit("append", []uint32{5}, 23), []string{table, partition}},
-		"a merge that loses a segment":   {h.commit(OperationMerge, []uint32{5, 7}, 23), []string{table, partition}},
-		"a merge into another partition": {h.commit(OperationMerge, []uint32{5}, 22), []string{partition}},
+		"drop column":            {alter(wire.AlterTable{Drop: "day"}), []string{table, partition}},
+		"truncate":               {h.commit("delete", []uint32{2, 4, 5, 7}), []string{table, partition}},
+		"delete a held segment":  {h.commit("delete", []uint32{5}), []string{table, partition}},
+		"delete held rows":       {h.deleteRows(5), []string{table, partition}},
+		"delete another segment": {h.commit("delete", []uint32{2}), []string{table}},
+		"delete other rows":      {h.deleteRows(2), []string{table}},
+		"update":                 {h.commit("update", []uint32{5}, 23), []string{table, partition}},
+		"replace by an append":   {h.commit("append", []uint32{5}, 23), []string{table, partition}},
+		"a merge that loses a segment": {
+			h.commit(mvcc.OperationMerge, []uint32{5, 7}, 23),
+			[]string{table, partition},
+		},
+		"a merge into another partition": {h.commit(mvcc.OperationMerge, []uint32{5}, 22), []string{partition}},
 		"a transaction with a drop": {
 			Command{Change: &Transaction{Changes: []Command{h.commit("append", nil, 23), dropTable("s.t")}}},
 			[]string{table, partition, version},
@@ -144,7 +148,7 @@ func TestHeldRowsStay(t *testing.T) {
 		},
 		"archive": {h.archive(5, 23), []string{table, partition}},
 		"append":  {h.commit("append", nil, 23), nil},
-		"merge":   {h.commit(OperationMerge, []uint32{5, 7}, 23, 25), nil},
+		"merge":   {h.commit(mvcc.OperationMerge, []uint32{5, 7}, 23, 25), nil},
 		"rename":  {rename("s.t", "other"), nil},
 		"add a column": {
 			alter(wire.AlterTable{Add: &schema.Field{Name: "x", Type: fields()[0].Type, Nullable: true}}), nil,
@@ -195,7 +199,7 @@ func TestRollbackOfOtherRows(t *testing.T) {
 	h.must(setHold("case", wire.SetHold{Partition: "price=1"}))
 	h.must(h.commit("append", nil, 12)) // version 5, which comes back
 	h.must(h.commit("append", nil, 14))
-	h.must(h.commit(OperationMerge, []uint32{5, 7}, 23, 25))
+	h.must(h.commit(mvcc.OperationMerge, []uint32{5, 7}, 23, 25))
 	back := h.must(Command{Change: &RollbackTable{Name: "s.t", To: 5}}).Table
 	if back.Commit.TotalRows != 50 {
 		t.Errorf("the table has %d rows; want 50", back.Commit.TotalRows)

@@ -27,7 +27,7 @@ func CheckMayArchive(s *State, table TableID, seg *Segment, vaults []string) err
 
 // vaultsOf returns the vaults that have archived rows under a legal hold. A new hold names them.
 func (t *tableState) vaultsOf(h legalHold) (names []string) {
-	for seg := range t.Entries().inVaults() {
+	for seg := range t.Entries().InVaults() {
 		isHeld := seg.Removed == 0 && h.Covers(seg.Partition)
 		if h.Commit != nil {
 			isHeld = seg.IsIn(h.Commit.Version)

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"pgregory.net/rapid"
 )
@@ -697,7 +698,7 @@ func (m *machine) Expire(t *rapid.T) {
 	for name, table := range m.tables { // TestRetentionAgainstModel checks the choice of versions
 		kept, _ := m.s.History(name)
 		for i := range table.versions {
-			_, found := findVersion(kept, Version(i+1))
+			_, found := mvcc.FindVersion(kept, Version(i+1))
 			table.versions[i].gone = !found
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/epochs"
 	"github.com/tarnlake/tarn/daemon/catalog/external"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
 	"github.com/tarnlake/tarn/daemon/catalog/sequences"
@@ -15,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/tiering/policy"
+	"iter"
 )
 
 // This file forwards the names that have moved to the parts, until their callers are updated.
@@ -31,10 +33,42 @@ func CheckText(what string, text string, limit int) error {
 //go:fix inline
 const MaxIDBytes = base.MaxIDBytes
 
+// Archived is mvcc.Archived.
+//
+//go:fix inline
+type Archived = mvcc.Archived
+
+// FileHash is mvcc.FileHash.
+//
+//go:fix inline
+type FileHash = mvcc.FileHash
+
+// DetailTransaction is mvcc.DetailTransaction.
+//
+//go:fix inline
+const DetailTransaction = mvcc.DetailTransaction
+
+// CommitsAfter is mvcc.CommitsAfter.
+//
+//go:fix inline
+func CommitsAfter(history []mvcc.Commit, v base.Version) iter.Seq[[]mvcc.Commit] {
+	return mvcc.CommitsAfter(history, v)
+}
+
 // NewStripe is topology.NewStripe.
 //
 //go:fix inline
 type NewStripe = topology.NewStripe
+
+// OperationMerge is mvcc.OperationMerge.
+//
+//go:fix inline
+const OperationMerge = mvcc.OperationMerge
+
+// Constraints is mvcc.Constraints.
+//
+//go:fix inline
+type Constraints = mvcc.Constraints
 
 // ConstraintNames is tablerules.ConstraintNames.
 //
@@ -82,6 +116,16 @@ type FeatureGate = protocols.FeatureGate
 //go:fix inline
 type Gates = protocols.Gates
 
+// Source is mvcc.Source.
+//
+//go:fix inline
+type Source = mvcc.Source
+
+// DetailSkipsLost is mvcc.DetailSkipsLost.
+//
+//go:fix inline
+const DetailSkipsLost = mvcc.DetailSkipsLost
+
 // GarbageShards is topology.GarbageShards.
 //
 //go:fix inline
@@ -91,6 +135,13 @@ type GarbageShards = topology.GarbageShards
 //
 //go:fix inline
 type GarbageStripe = topology.GarbageStripe
+
+// InheritedProperties is mvcc.InheritedProperties.
+//
+//go:fix inline
+func InheritedProperties(commits []mvcc.Commit) []wire.Properties {
+	return mvcc.InheritedProperties(commits)
+}
 
 // MaxUnfinishedAttempts is attempts.MaxUnfinishedAttempts.
 //
@@ -242,6 +293,55 @@ const DefaultRetainVersions = tablerules.DefaultRetainVersions
 //go:fix inline
 const DefaultRetainFor = tablerules.DefaultRetainFor
 
+// Origin is mvcc.Origin.
+//
+//go:fix inline
+type Origin = mvcc.Origin
+
+// RowChange is mvcc.RowChange.
+//
+//go:fix inline
+type RowChange = mvcc.RowChange
+
+// OriginProperty is mvcc.OriginProperty.
+//
+//go:fix inline
+const OriginProperty = mvcc.OriginProperty
+
+// ParseOrigin is mvcc.ParseOrigin.
+//
+//go:fix inline
+func ParseOrigin(text string) (o mvcc.Origin, err error) {
+	return mvcc.ParseOrigin(text)
+}
+
+// Merged is mvcc.Merged.
+//
+//go:fix inline
+type Merged = mvcc.Merged
+
+// Input is mvcc.Input.
+//
+//go:fix inline
+type Input = mvcc.Input
+
+// NewMerged is mvcc.NewMerged.
+//
+//go:fix inline
+func NewMerged(part base.SegmentID, rows int64, inputs []mvcc.Input) (*mvcc.Merged, error) {
+	return mvcc.NewMerged(part, rows, inputs)
+}
+
+// ChangeUpdate is mvcc.ChangeUpdate.
+//
+//go:fix inline
+const ChangeUpdate = mvcc.ChangeUpdate
+
+// ChangeDelete is mvcc.ChangeDelete.
+//
+//go:fix inline
+const ChangeDelete = mvcc.ChangeDelete
+
 // Protocol is protocols.Protocol.
 //
 //go:fix inline
@@ -321,6 +421,23 @@ const Diverged = topology.Diverged
 //go:fix inline
 type External = external.External
 
+// DiskSpace is mvcc.DiskSpace.
+//
+//go:fix inline
+func DiskSpace(bytes int64) int64 {
+	return mvcc.DiskSpace(bytes)
+}
+
+// OperationRollback is mvcc.OperationRollback.
+//
+//go:fix inline
+const OperationRollback = mvcc.OperationRollback
+
+// SavedTree is mvcc.SavedTree.
+//
+//go:fix inline
+type SavedTree = mvcc.SavedTree
+
 // Sequence is sequences.Sequence.
 //
 //go:fix inline
@@ -330,6 +447,16 @@ type Sequence = sequences.Sequence
 //
 //go:fix inline
 type ShardAt = topology.ShardAt
+
+// OperationRestore is mvcc.OperationRestore.
+//
+//go:fix inline
+const OperationRestore = mvcc.OperationRestore
+
+// SourceVersion is mvcc.SourceVersion.
+//
+//go:fix inline
+type SourceVersion = mvcc.SourceVersion
 
 // PolicyOf is tablerules.PolicyOf.
 //
@@ -359,6 +486,11 @@ type Tasks = tasks.Tasks
 func NoTaskError(name string) error {
 	return tasks.NoTaskError(name)
 }
+
+// Bound is mvcc.Bound.
+//
+//go:fix inline
+type Bound = mvcc.Bound
 
 // Topology is topology.Topology.
 //
@@ -470,6 +602,31 @@ const DiskDraining = topology.DiskDraining
 //go:fix inline
 const DiskLost = topology.DiskLost
 
+// Tree is mvcc.Tree.
+//
+//go:fix inline
+type Tree = mvcc.Tree
+
+// Walker is mvcc.Walker.
+//
+//go:fix inline
+type Walker = mvcc.Walker
+
+// TreeDigest is mvcc.TreeDigest.
+//
+//go:fix inline
+type TreeDigest = mvcc.TreeDigest
+
+// FinalLevel is mvcc.FinalLevel.
+//
+//go:fix inline
+const FinalLevel = mvcc.FinalLevel
+
+// Totals is mvcc.Totals.
+//
+//go:fix inline
+type Totals = mvcc.Totals
+
 // NewSegmentID is base.NewSegmentID.
 //
 //go:fix inline
@@ -484,6 +641,11 @@ func ParseSegmentID(s string) (base.SegmentID, error) {
 	return base.ParseSegmentID(s)
 }
 
+// Deleted is mvcc.Deleted.
+//
+//go:fix inline
+type Deleted = mvcc.Deleted
+
 // Vaults is vaults.Vaults.
 //
 //go:fix inline
@@ -493,6 +655,11 @@ type Vaults = vaults.Vaults
 //
 //go:fix inline
 type Vault = vaults.Vault
+
+// WindowSize is mvcc.WindowSize.
+//
+//go:fix inline
+const WindowSize = mvcc.WindowSize
 
 // HasName is Namespace.IsTaken.
 //

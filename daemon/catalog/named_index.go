@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
@@ -213,34 +212,4 @@ func (t *tableState) dropIndex(name string) error {
 	}
 	return fault.Errorf(fault.InvalidArgument, "table %q has no index %q", t.name, name).
 		WithState(fault.UndefinedObject)
-}
-
-// LookupColumns returns the columns of the option lookup, and those of the named indexes that can be lookup keys.
-func (t *Snapshot) LookupColumns() []string {
-	names := slices.Clip(t.Options.Lookup)
-	for _, i := range t.Options.Indexes {
-		for _, name := range i.Columns() {
-			at := t.Schema.Index(name)
-			isCovered := slices.Contains(names, name) || slices.Contains(t.Options.PrimaryKey, name)
-			if at >= 0 && !isCovered && tablerules.CheckIndexed("lookup", t.Schema.Fields[at]) == nil {
-				names = append(names, name)
-			}
-		}
-	}
-	return names
-}
-
-// IndexedLookups returns the columns that get a lookup index: LookupColumns, and primary key columns with unordered
-// values such as UUIDs. Zone maps suffice for other key columns.
-func (t *Snapshot) IndexedLookups() []string {
-	names := t.LookupColumns()
-	for _, name := range t.Options.PrimaryKey {
-		f := t.Schema.Fields[t.Schema.Index(name)]
-		isOrdered := arrow.IsInteger(f.Type.ID()) || arrow.IsFloating(f.Type.ID()) || f.Type.ID() == arrow.BOOL ||
-			f.Type.ID() == arrow.DATE32 || f.Type.ID() == arrow.TIMESTAMP
-		if !isOrdered && !slices.Contains(names, name) {
-			names = append(slices.Clip(names), name)
-		}
-	}
-	return names
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
@@ -82,7 +83,7 @@ func (c *NameVersion) resolve(s *State, t *tableState) (named wire.NamedVersion,
 // check rejects an invalid name, and a table or version that cannot get it.
 func (c *NameVersion) check(s *State, t *tableState, at *Snapshot) error {
 	old, missing := t.versionNamed(c.Name, s.ExpiryTime())
-	_, isRetained := findVersion(t.Commits(), at.Version)
+	_, isRetained := mvcc.FindVersion(t.Commits(), at.Version)
 	switch {
 	case !versionName.MatchString(c.Name) || utf8.RuneCountInString(c.Name) > maxVersionName:
 		return fault.Errorf(fault.InvalidArgument, "invalid version name %.200q", c.Name).
@@ -135,7 +136,7 @@ func (t *tableState) lastingNames(now time.Time) (lasting []wire.NamedVersion) {
 // keepNamed selects the named versions that have not expired at a time.
 func (s *versionSelection) keepNamed(now time.Time) {
 	for _, n := range s.table.lastingNames(now) {
-		if i, found := findVersion(s.versions, Version(n.Version)); found {
+		if i, found := mvcc.FindVersion(s.versions, Version(n.Version)); found {
 			s.keep(i)
 		}
 	}

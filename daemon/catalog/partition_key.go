@@ -20,13 +20,6 @@ func (t *tableState) partitionAt(schemaID int) []schema.Transform {
 	return t.formerPartitions.At(schemaID, t.partition)
 }
 
-// PartitionedAs returns a copy of the snapshot with the partition key of a segment of this or an older version.
-func (t *Snapshot) PartitionedAs(seg *Segment) *Snapshot {
-	next := *t
-	next.PartitionBy = t.FormerPartitions.At(seg.SchemaID, t.PartitionBy)
-	return &next
-}
-
 // alterPartition sets the partition key of t, an unpublished copy.
 func (s *State) alterPartition(t *tableState, texts []string) error {
 	current := t.newest.Schema

@@ -1,6 +1,10 @@
 package catalog
 
-import "sort"
+import (
+	"sort"
+
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+)
 
 // allTables is the table id in a pin of a whole state, whose Version is a Raft index.
 const allTables TableID = 0
@@ -12,7 +16,7 @@ func (s *State) Pin() TableVersion { return TableVersion{allTables, Version(s.in
 func (v TableVersion) findIn(table TableID, history []Commit) (i int, found bool) {
 	switch v.Table {
 	case table:
-		return findVersion(history, v.Version)
+		return mvcc.FindVersion(history, v.Version)
 	case allTables:
 		i = sort.Search(len(history), func(i int) bool { return history[i].Index > uint64(v.Version) })
 		return i - 1, i > 0

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/external"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
@@ -205,7 +206,7 @@ func (c *MovePosition) admit(t *tableState, current storedPosition) error {
 // keepsAllFrom reports whether the table has a version and all later versions.
 func (t *tableState) keepsAllFrom(v Version) bool {
 	commits := t.Commits()
-	i, found := findVersion(commits, v)
+	i, found := mvcc.FindVersion(commits, v)
 	if !found {
 		return false
 	}
@@ -226,7 +227,7 @@ func (s *versionSelection) keepPositions(now time.Time) {
 		if p.Name == feedPosition {
 			keep = max(keep, feedRetention(o))
 		}
-		i, found := findVersion(s.versions, Version(p.Retain))
+		i, found := mvcc.FindVersion(s.versions, Version(p.Retain))
 		if !found || p.Lost {
 			continue
 		}
@@ -285,7 +286,7 @@ func (t *tableState) wasNewestAt(v Version, index uint64) bool {
 		return true
 	}
 	commits := t.Commits()
-	i, _ := findVersion(commits, v+1)
+	i, _ := mvcc.FindVersion(commits, v+1)
 	return i < len(commits) && commits[i].Previous() == v && commits[i].Index > index
 }
 

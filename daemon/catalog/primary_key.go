@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
@@ -42,7 +43,7 @@ const KeysKept Version = -1
 // checkKeysAt rejects new rows whose primary keys were not checked against all current rows of the table.
 func (t *tableState) checkKeysAt(c *CommitSegments) error {
 	hasKey := len(t.options.PrimaryKey) > 0 || c.KeysAt != 0
-	addsKeys := len(c.Segments) > 0 && c.Operation != OperationMerge && c.KeysAt != KeysKept
+	addsKeys := len(c.Segments) > 0 && c.Operation != mvcc.OperationMerge && c.KeysAt != KeysKept
 	if !hasKey || !addsKeys {
 		return nil
 	}
@@ -62,7 +63,7 @@ func (t *tableState) mayHaveNewKeys(v Version) bool {
 	}
 	next := t.newest.Version
 	for i := len(commits) - 1; next > v; i-- {
-		if i < 0 || commits[i].Version != next || commits[i].addsKeys() {
+		if i < 0 || commits[i].Version != next || commits[i].AddsKeys() {
 			return true
 		}
 		next = commits[i].Previous()
@@ -75,8 +76,6 @@ func (ts *TableStore) MayHaveNewKeys(id TableID, v Version) bool {
 	t, ok := ts.tables.Get(id)
 	return ok && t.mayHaveNewKeys(v)
 }
-
-func (c *Commit) addsKeys() bool { return c.Segments > 0 && c.Operation != OperationMerge }
 
 // alterKey applies a changed primary key to t, a copy of the table, and makes the key columns NOT NULL. at is the table
 // version in which a node has verified that the keys are unique and not null.

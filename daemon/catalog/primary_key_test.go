@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
 // TestKeysAt: new rows of a table with a primary key are rejected if a version has added rows since their keys were
@@ -30,7 +31,7 @@ func TestKeysAt(t *testing.T) {
 	w.refuse(commit(0, "append"), fault.Conflict)
 	first := w.must(commit(1, "append"))
 	w.refuse(commit(1, "append"), fault.Conflict)
-	w.must(commit(0, OperationMerge, first.Table.Segments()[0].ID))
+	w.must(commit(0, mvcc.OperationMerge, first.Table.Segments()[0].ID))
 	w.must(commit(KeysKept, "update"))
 	w.refuse(commit(3, "append"), fault.Conflict)
 	w.must(commit(4, "append"))

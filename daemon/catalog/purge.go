@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
@@ -225,7 +226,7 @@ func addPurgeTargets(s *State, p *Purge) {
 		if p.Repeats == "" {
 			p.Originals = slices.Concat(p.Originals, t.originals)
 		}
-		for seg := range t.Entries().inVaults() {
+		for seg := range t.Entries().InVaults() {
 			if seg.IsArchived() && MaySearch(s, seg) {
 				p.Archived = append(slices.Clip(p.Archived), seg.ID)
 			}
@@ -325,7 +326,7 @@ func releaseRetired(s *State, p *Purge) {
 	for _, id := range slices.Sorted(maps.Keys(p.Rebuilt)) {
 		if t, isLive := s.TableStore.tables.Get(id); isLive {
 			kept := newVersionSelection(t, nil)
-			first, _ := findVersion(kept.versions, p.Rebuilt[id])
+			first, _ := mvcc.FindVersion(kept.versions, p.Rebuilt[id])
 			kept.keepFrom(first)
 			s.expire(kept, nil)
 		} else if d, isDropped := s.TableStore.dropped.Get(id); isDropped {
@@ -375,7 +376,7 @@ func (c *CommitSegments) checkPurges(s *State) error {
 	}
 	archives := slices.ContainsFunc(c.Segments, func(seg Segment) bool { return seg.IsArchived() })
 	for _, p := range s.purges {
-		if p.IsComplete() || p.Stage == Refused || c.Operation != OperationMerge {
+		if p.IsComplete() || p.Stage == Refused || c.Operation != mvcc.OperationMerge {
 			continue
 		}
 		restoresUnsearched := slices.ContainsFunc(c.Remove, func(id SegmentID) bool {

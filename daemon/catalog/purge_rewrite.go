@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
@@ -42,7 +43,7 @@ type Rewritten struct {
 	New *Segment  `json:"new,omitempty"` // only the fields that describe the file; nil: no row is left
 
 	// Deletions has the deleted rows of the successor for each Segment.DeletedFile of the old entries. It has no bases.
-	Deletions map[SegmentID]Deleted `json:"deletions,omitempty"`
+	Deletions map[SegmentID]mvcc.Deleted `json:"deletions,omitempty"`
 }
 
 // Of returns the successor of an entry, or nil if no row is left. ok is false if r lacks the entry's deleted rows.
@@ -68,7 +69,7 @@ func (r Rewritten) Of(old *Segment) (_ *Segment, ok bool) {
 
 	d, ok := r.Deletions[old.DeletedFile()]
 	if d.Rows > 0 {
-		next.Deleted = &Deleted{Version: old.Deleted.Version, File: d.File, Rows: d.Rows, Bytes: d.Bytes}
+		next.Deleted = &mvcc.Deleted{Version: old.Deleted.Version, File: d.File, Rows: d.Rows, Bytes: d.Bytes}
 	}
 	return &next, ok
 }
@@ -156,7 +157,7 @@ func (c *RewriteSegments) rewriteTable(s *State, p *Purge, t tableState, all []R
 					return err
 				}
 			}
-			subtractRows(commits, seg, seg.LiveRows()-left.LiveRows())
+			mvcc.SubtractRows(commits, seg, seg.LiveRows()-left.LiveRows())
 			old = append(old, seg)
 			if successor != nil {
 				next = append(next, successor)
@@ -174,19 +175,11 @@ func (c *RewriteSegments) rewriteTable(s *State, p *Purge, t tableState, all []R
 	return nil
 }
 
-// subtractRows corrects the row counts of the versions that contain an entry.
-func subtractRows(commits []Commit, seg *Segment, rows int64) {
-	first, _ := findVersion(commits, seg.Since())
-	for i := first; rows != 0 && i < len(commits) && seg.IsIn(commits[i].Version); i++ {
-		commits[i].TotalRows -= rows
-	}
-}
-
 // replaceEntries replaces segment entries of t, a copy of a table. The purge keeps the files that lose their last
 // reference.
 func replaceEntries(s *State, p *Purge, t *tableState, old, next []*Segment) {
 	s.TableStore.swapEntries(t, old, next)
-	files := unreferencedFiles(old, t.SharingFiles(old))
+	files := mvcc.UnreferencedFiles(old, t.SharingFiles(old))
 	p.Retired = append(p.Retired, s.unrefer(t.id, files)...)
 }
 

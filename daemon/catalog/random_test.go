@@ -12,6 +12,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/statehash"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -225,7 +226,7 @@ func (l *randomLake) change(s *State) Change {
 func (l *randomLake) commit(t *Snapshot) Change {
 	l.files++
 	c := commitOf(l.epoch, t, l.files).Change.(*CommitSegments)
-	c.Operation = oneOf(l, "", "", OperationObjects, OperationMerge)
+	c.Operation = oneOf(l, "", "", OperationObjects, mvcc.OperationMerge)
 	c.KeysAt = t.Version
 	c.ValidatedIn = t.Schema.ID
 	if ids := idsOf(t); len(ids) > 0 && oneOf(l, true, false) {

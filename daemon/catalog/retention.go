@@ -5,6 +5,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
@@ -127,7 +128,7 @@ func (s *versionSelection) keep(i int) {
 
 // isPartial reports whether the version at index i is in the middle of a transaction.
 func (s *versionSelection) isPartial(i int) bool {
-	return i+1 < len(s.versions) && s.versions[i].isAtomicWith(s.versions[i+1])
+	return i+1 < len(s.versions) && s.versions[i].IsAtomicWith(s.versions[i+1])
 }
 
 func (s *versionSelection) keepFrom(first int) {
@@ -152,7 +153,7 @@ func (s *versionSelection) newest(n int64) int {
 	for i := len(s.versions) - 1; i >= 0 && s.versions[i].Version > first; i-- {
 		first -= s.versions[i].Skipped
 	}
-	i, _ := findVersion(s.versions, first)
+	i, _ := mvcc.FindVersion(s.versions, first)
 	return i
 }
 
@@ -201,7 +202,7 @@ func (s *versionSelection) keepRollbacks() {
 	last := Version(0) // the newest selected version so far
 	for i := range s.versions {
 		c := &s.versions[i]
-		if to, ok := c.rolledBackTo(); ok && to < last {
+		if to, ok := c.RolledBackTo(); ok && to < last {
 			s.keep(i)
 		}
 		if s.kept[i] {
@@ -234,7 +235,7 @@ func (s *versionSelection) keepInstants(now time.Time) {
 }
 
 // history returns the selected versions, with the bounds of their periods where their neighbours expire.
-func (s *versionSelection) history() History {
+func (s *versionSelection) history() mvcc.History {
 	if !s.isRevised && !slices.Contains(s.kept, false) {
 		return s.table.History
 	}

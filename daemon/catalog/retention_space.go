@@ -3,13 +3,8 @@ package catalog
 import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
-
-// fileBlock is the file system's allocation unit.
-const fileBlock = 4096
-
-// DiskSpace returns the space that a file of this size takes on a disk.
-func DiskSpace(bytes int64) int64 { return (bytes + fileBlock - 1) / fileBlock * fileBlock }
 
 // versionedFile is a segment or deletion file that the versions at the indexes first to end-1 of a table's history
 // contain.
@@ -24,7 +19,7 @@ type versionedFiles map[SegmentID]versionedFile
 // retentionHorizon returns the version up to which retention takes revised entries from Totals instead of visiting
 // them. That ignores their deletion files, so it is done only if there are many.
 func (t *tableState) retentionHorizon() Version {
-	if t.Entries().Totals().revised <= WindowSize {
+	if t.Entries().Totals().Revised <= mvcc.WindowSize {
 		return 0
 	}
 	return t.Commits()[0].Version
@@ -35,13 +30,13 @@ func (t *tableState) retentionHorizon() Version {
 func (s *State) filesOf(t *tableState, after Version) versionedFiles {
 	files := versionedFiles{}
 	commits := t.Commits()
-	earlier := t.Entries().Totals().revisedSpace
-	for seg := range t.Entries().revisedAfter(after) {
-		earlier -= totalsOf(seg).revisedSpace
-		first, _ := findVersion(commits, seg.Since())
+	earlier := t.Entries().Totals().RevisedSpace
+	for seg := range t.Entries().RevisedAfter(after) {
+		earlier -= mvcc.TotalsOf(seg).RevisedSpace
+		first, _ := mvcc.FindVersion(commits, seg.Since())
 		end := len(commits)
 		if seg.Removed != 0 {
-			end, _ = findVersion(commits, seg.Removed)
+			end, _ = mvcc.FindVersion(commits, seg.Removed)
 		}
 		for _, id := range seg.Files() {
 			if f, known := files[id]; known {
@@ -63,7 +58,7 @@ func (s *versionSelection) budget(files versionedFiles) int64 {
 	largest := int64(0)
 	for i, size := range sizes {
 		if s.kept[i] {
-			largest = max(largest, size+s.table.Entries().plainSpaceAt(s.versions[i].Version))
+			largest = max(largest, size+s.table.Entries().PlainSpaceAt(s.versions[i].Version))
 		}
 	}
 	return max(minHistoryBytes, largest+largest/8)
@@ -81,9 +76,9 @@ func (files versionedFiles) costs(kept []bool) (each, from []int64) {
 	from = make([]int64, len(kept)+1)
 	for _, f := range files {
 		if f.first < f.end && before[f.first] == before[f.end] {
-			each[f.first] += DiskSpace(f.bytes)
-			each[f.end] -= DiskSpace(f.bytes)
-			from[f.end-1] += DiskSpace(f.bytes)
+			each[f.first] += mvcc.DiskSpace(f.bytes)
+			each[f.end] -= mvcc.DiskSpace(f.bytes)
+			from[f.end-1] += mvcc.DiskSpace(f.bytes)
 		}
 	}
 

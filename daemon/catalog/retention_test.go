@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"pgregory.net/rapid"
 )
@@ -150,7 +151,7 @@ func (l *lake) merge(t *rapid.T, table *Snapshot) {
 	}
 	if rows != nil {
 		c := l.write(t, table, rows, table.Segments())
-		c.Operation = OperationMerge
+		c.Operation = mvcc.OperationMerge
 		l.run(Command{Change: c}, false, table.Name)
 	}
 }
@@ -393,5 +394,32 @@ func TestTimesThatARecoveryLost(t *testing.T) {
 		if _, err := s.Snapshot("t", expr.At{Time: last.Add(after)}); (err == nil) != want {
 			t.Errorf("%v after the last known commit: got %v; want an answer = %v", after, err, want)
 		}
+	}
+}
+
+// TestRetentionSkipsOldDeletions has many segments that lost rows before the oldest version, in pairs that share a
+// deletion file.
+func TestRetentionSkipsOldDeletions(t *testing.T) {
+	var entries []*Segment
+	for id := range SegmentID(2 * mvcc.WindowSize) {
+		entries = append(entries, &Segment{
+			ID:      1 + id,
+			Added:   1,
+			From:    2,
+			Bytes:   mvcc.DiskSpace(1),
+			Deleted: &mvcc.Deleted{File: 1<<32 + id/2},
+		})
+	}
+	gone := entries[:3]
+	kept := &tableState{History: mvcc.History{}.WithLive(entries[3:]).Append(Commit{Version: 3})}
+
+	sharing := slices.Collect(kept.SharingFiles(gone))
+	got := mvcc.UnreferencedFiles(gone, slices.Values(sharing))
+	if len(sharing) != 1 || !slices.Equal(got, mvcc.UnreferencedFiles(gone, kept.Entries().All())) {
+		t.Errorf("%d entries share files, and %v are garbage", len(sharing), got)
+	}
+	files := NewState().filesOf(kept, kept.retentionHorizon())
+	if len(files) != 1 || files[0].bytes != kept.Entries().Totals().Bytes {
+		t.Errorf("got %v; want one file with the space of all segments", files)
 	}
 }

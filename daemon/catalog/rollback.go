@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/expr"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
@@ -71,7 +72,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 	t := *old
 	version := t.newest.Version + 1
 	entry := Commit{
-		Operation:    OperationRollback,
+		Operation:    mvcc.OperationRollback,
 		Detail:       fmt.Sprintf(rollbackDetail, c.To),
 		SchemaID:     t.LastCommit().SchemaID,
 		LastTruncate: before.Commit.LastTruncate,
@@ -80,13 +81,13 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 		entry.LastSnapshot = version
 	}
 	wanted := map[SegmentID]*Segment{}
-	for _, seg := range before.entriesNotIn(old.newest) {
+	for _, seg := range before.EntriesNotIn(old.newest) {
 		wanted[seg.ID] = seg
 	}
 
 	var ended, again []*Segment
-	for _, seg := range old.newest.entriesNotIn(before) {
-		if seg.sameRows(wanted[seg.ID]) {
+	for _, seg := range old.newest.EntriesNotIn(before) {
+		if seg.SameRows(wanted[seg.ID]) {
 			delete(wanted, seg.ID)
 			continue
 		}
@@ -115,7 +116,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 		}
 	}
 
-	slices.SortFunc(again, compareSegments)
+	slices.SortFunc(again, mvcc.CompareSegments)
 	if err := t.checkRollbackTypes(c.To, again); err != nil {
 		return Result{}, err
 	}
@@ -129,7 +130,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 // checkRollbackRows rejects a version whose rows are incomplete, or may violate the present key or constraints.
 func (t *tableState) checkRollbackRows(to *Snapshot) error {
 	for _, f := range t.newest.Schema.Fields {
-		if isRefilled(to.Schema, f) {
+		if mvcc.IsRefilled(to.Schema, f) {
 			return fault.Errorf(fault.InvalidArgument,
 				"table %q cannot be rolled back to version %d, in which column %q had another type",
 				t.name, to.Version, f.Name).
@@ -158,14 +159,6 @@ func (t *tableState) checkRollbackTypes(to Version, again []*Segment) error {
 	return nil
 }
 
-// OperationRollback is the Commit.Operation of a rollback.
-const OperationRollback = "rollback"
-
 // rollbackDetail is the format of a rollback's text in the table history (Commit.Detail). wire.Commit.RolledBackTo
 // parses it.
 const rollbackDetail = "to version %d"
-
-// sameRows reports whether two catalog entries of a segment have the same deleted rows. other may be nil.
-func (s *Segment) sameRows(other *Segment) bool {
-	return other != nil && s.DeletedFile() == other.DeletedFile()
-}

@@ -9,10 +9,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
-
-// OperationRestore is the Commit.Operation of a version that was copied from a backup.
-const OperationRestore = "restore"
 
 // RestoreDetail returns the Commit.Detail of the version that has the newest rows of a backup.
 func RestoreDetail(backup string) string { return "backup " + backup }
@@ -63,10 +61,10 @@ func (p publication) apply(s *State) (Result, error) {
 		t.History = old.WithEntriesOf(&t.History)
 	}
 	t.namedVersions = base.Omit(t.namedVersions, func(n wire.NamedVersion) bool {
-		_, isRetained := findVersion(t.Commits(), Version(n.Version))
+		_, isRetained := mvcc.FindVersion(t.Commits(), Version(n.Version))
 		return !isRetained
 	})
-	if t.Entries().Totals().deletionBytes > 0 {
+	if t.Entries().Totals().DeletionBytes > 0 {
 		t.leaveFormatVersion1()
 	}
 
@@ -97,18 +95,18 @@ func (p publication) history(s *State, base []Commit) []Commit {
 	commits := append(slices.Clone(base), next)
 	if len(base) > 0 && next.Version > last.Version+1 { // the versions in between may have had other rows
 		removes := next.Deleted > 0 || p.dropsColumn(last.SchemaID, next.SchemaID)
-		commits[len(base)-1].Until = &Bound{Version: last.Version + 1, Time: s.time, Removes: removes}
+		commits[len(base)-1].Until = &mvcc.Bound{Version: last.Version + 1, Time: s.time, Removes: removes}
 	}
 
 	previous := last.Version
 	for _, v := range p.Kept {
-		i, exists := findVersion(commits, v.Version)
+		i, exists := mvcc.FindVersion(commits, v.Version)
 		if exists {
 			continue
 		}
 		commits = slices.Insert(commits, i, p.keptCommit(v, commits[i]))
 		previous = max(previous, v.Version)
-		next.SnapshotOperation = OperationRestore
+		next.SnapshotOperation = mvcc.OperationRestore
 		if v.Version < last.Version { // readers may have cached other entries for the old versions
 			next.LastPurge = next.Version
 		}
@@ -129,7 +127,7 @@ func (p publication) commitAfter(s *State, last Commit) Commit {
 		Clock:             s.proposedAt(),
 		Index:             s.index,
 		By:                audit.Names(s.by),
-		Operation:         OperationRestore,
+		Operation:         mvcc.OperationRestore,
 		Detail:            RestoreDetail(p.backup),
 		SchemaID:          p.newest.Schema.ID,
 		Segments:          p.Changes.Added,
@@ -159,18 +157,18 @@ func (p publication) snapshotOperation(s *State, deletedRows int64) string {
 	if onlyAdds && !succeedsOtherTable {
 		return "append"
 	}
-	return OperationRestore
+	return mvcc.OperationRestore
 }
 
 // keptCommit returns a held or named version. It was never the newest version in this cluster, so it has no Raft index,
 // and its period is empty: no query for a time reads it.
-func (p publication) keptCommit(v SourceVersion, successor Commit) Commit {
+func (p publication) keptCommit(v mvcc.SourceVersion, successor Commit) Commit {
 	return Commit{
 		Version:      v.Version,
 		Time:         successor.Time,
-		Until:        &Bound{Version: v.Version + 1, Time: successor.Time},
+		Until:        &mvcc.Bound{Version: v.Version + 1, Time: successor.Time},
 		SourceTime:   v.Time,
-		Operation:    OperationRestore,
+		Operation:    mvcc.OperationRestore,
 		Detail:       RestoreDetail(p.backup) + ", committed at " + timeText(v.Time),
 		SchemaID:     v.SchemaID,
 		TotalRows:    v.TotalRows,

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
@@ -39,8 +40,8 @@ type StagedSegment struct {
 
 // SegmentVariant is a set of deleted rows of a copied segment.
 type SegmentVariant struct {
-	Source  FileHash `json:"source,omitzero"` // see Source.Deleted
-	Deleted *Deleted `json:"deleted,omitempty"`
+	Source  mvcc.FileHash `json:"source,omitzero"` // see Source.Deleted
+	Deleted *mvcc.Deleted `json:"deleted,omitempty"`
 }
 
 // SegmentUse has an index into StagedSegment.Variants, or Absent, for each kept version of a staged table and then for
@@ -232,7 +233,7 @@ func (e *stagedEdit) replace(old, variants []*Segment, use SegmentUse) error {
 			t.Unchanged = min(t.Unchanged, seg.Since()-1)
 		}
 	}
-	if lost := unreferencedFiles(old, slices.Values(next)); len(lost) > 0 {
+	if lost := mvcc.UnreferencedFiles(old, slices.Values(next)); len(lost) > 0 {
 		return fault.Errorf(fault.InvalidArgument, "staged table %q would lose file %s", t.name, lost[0])
 	}
 	e.old = append(e.old, old...)
@@ -320,7 +321,7 @@ func (t *stagedTable) noteChange(old, next *Segment) error {
 		c.Added++
 		c.AddedRows += next.LiveRows()
 		c.AddedBytes += next.Bytes
-		c.HasRevised = c.HasRevised || next.isRevised()
+		c.HasRevised = c.HasRevised || next.IsRevised()
 		t.noteArchive(next)
 		if err := t.checkOlderReadable(next, t.newest.Schema.ID); err != nil {
 			return base.Invalid(err)

@@ -4,13 +4,13 @@ import (
 	"iter"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
 func init() { register(&StageTables{}) }
@@ -43,22 +43,8 @@ type CopiedVersions struct {
 	Source TableID `json:"source"`         // the table's id in the backup
 	Base   TableID `json:"base,omitempty"` // the table of a second site, which may be dropped; 0: the table is new
 
-	Newest SourceVersion   `json:"newest"`
-	Kept   []SourceVersion `json:"kept,omitempty"` // the held and named versions that Base lacks, ascending
-}
-
-// SourceVersion is a table version of the backed-up cluster, with some fields of its Commit.
-type SourceVersion struct {
-	Version      Version   `json:"version"`
-	Time         time.Time `json:"time"`
-	SchemaID     int       `json:"schema"`
-	TotalRows    int64     `json:"total_rows,omitempty"`
-	TotalDeleted int64     `json:"total_deleted,omitempty"`
-}
-
-// AsSource returns the description of a commit for its copy.
-func (c Commit) AsSource() SourceVersion {
-	return SourceVersion{c.Version, c.Time, c.SchemaID, c.TotalRows, c.TotalDeleted}
+	Newest mvcc.SourceVersion   `json:"newest"`
+	Kept   []mvcc.SourceVersion `json:"kept,omitempty"` // the held and named versions that Base lacks, ascending
 }
 
 // TableCopy defines a staged table.
@@ -256,7 +242,7 @@ func (s *State) unstage(id TableID, unchanged *State) {
 	base := unchanged.TableStore.tableEvenDropped(id)
 	for seg := range t.Entries().ChangedAfter(t.Unchanged) {
 		entry := []*Segment{seg}
-		for _, file := range unreferencedFiles(entry, base.SharingFiles(entry)) {
+		for _, file := range mvcc.UnreferencedFiles(entry, base.SharingFiles(entry)) {
 			if slices.Contains(s.TableStore.tablesOf(file), id) { // several entries may have the file
 				s.discard(id, []SegmentID{file}, false /* replaced */)
 			}
@@ -322,8 +308,9 @@ func (ts *TableStore) hasPublished(table TableID, file SegmentID) bool {
 		return false
 	}
 	ref, _ := ts.segments.Get(file)
-	either := []*Segment{{ID: file, Added: ref.added, Deleted: &Deleted{File: file}}} // a segment or a deletion file
-	return len(unreferencedFiles(either, base.SharingFiles(either))) == 0
+	// The file is a segment or a deletion file.
+	either := []*Segment{{ID: file, Added: ref.added, Deleted: &mvcc.Deleted{File: file}}}
+	return len(mvcc.UnreferencedFiles(either, base.SharingFiles(either))) == 0
 }
 
 // stagedBy returns the staged tables of the restore of a table, ordered by id.
@@ -363,10 +350,12 @@ func AllEntriesOf(t *Snapshot) iter.Seq[*Segment] { return t.History().Entries()
 
 // MissingVersions returns the versions of the primary cluster that a table of a second site lacks. isFree is false if
 // the table has used one of their numbers for other rows, as after its own purge or a recovery of the primary.
-func (ts *TableStore) MissingVersions(id TableID, versions []SourceVersion) (missing []SourceVersion, isFree bool) {
+func (ts *TableStore) MissingVersions(
+	id TableID, versions []mvcc.SourceVersion,
+) (missing []mvcc.SourceVersion, isFree bool) {
 	commits := ts.tableEvenDropped(id).Commits()
 	for _, v := range versions {
-		i, found := findVersion(commits, v.Version)
+		i, found := mvcc.FindVersion(commits, v.Version)
 		if found && !commits[i].SourceTime.Equal(v.Time) {
 			return nil, false
 		}

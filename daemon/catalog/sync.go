@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
@@ -43,7 +44,7 @@ func checkReplicas(s *State, before *State, changed []TableID) error {
 
 func (t *tableState) changedRowsAfter(v Version) bool {
 	commits := t.Commits()
-	first, _ := findVersion(commits, v+1)
+	first, _ := mvcc.FindVersion(commits, v+1)
 	return slices.ContainsFunc(commits[first:], Commit.ChangesRows)
 }
 

@@ -1,13 +1,12 @@
 package catalog
 
 import (
-	"cmp"
-	"slices"
 	"time"
 
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
@@ -47,7 +46,7 @@ type tableState struct {
 
 	keyedSince int // the first schema whose versions have the primary key; 0: all have it
 
-	History
+	mvcc.History
 
 	producers          collections.Window[producerState]
 	keys               collections.Window[Keyed]
@@ -108,9 +107,4 @@ func (t *tableState) snapshotAt(c Commit) *Snapshot {
 		old.Rules = rights.ForSchema(t.rules, t.schemas, old.Schema)
 	}
 	return old
-}
-
-// findVersion returns the position of a version in commits, or where it would be inserted.
-func findVersion(commits []Commit, v Version) (i int, found bool) {
-	return slices.BinarySearchFunc(commits, v, func(c Commit, v Version) int { return cmp.Compare(c.Version, v) })
 }

@@ -6,20 +6,12 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
-// Traits returns the declaration of the table's kind.
-func (t *Snapshot) Traits() *tablekind.Traits { return tablekind.Of(t.Kind) }
-
 func (t *tableState) traits() *tablekind.Traits { return tablekind.Of(t.kind) }
-
-// Check returns fault.Unsupported unless the table's kind allows a client to run an operation.
-func (t *Snapshot) Check(op tablekind.Operation) error { return t.Traits().Check(t.Name, op) }
-
-// ReportedName returns the name under which the table's storage is reported; see tablekind.Traits.ReportedName.
-func (t *Snapshot) ReportedName() string { return t.Traits().ReportedName(t.Name) }
 
 func (t *tableState) checkDefinition() error {
 	return tablerules.CheckDefinition(t.traits(), t.name, t.options)
@@ -45,7 +37,7 @@ func (t *tableState) alterKind() error {
 func (t *tableState) checkKindAllows(c *CommitSegments) error {
 	kind := t.traits()
 	switch {
-	case c.Operation == OperationMerge:
+	case c.Operation == mvcc.OperationMerge:
 		return nil
 	case c.Operation == OperationObjects:
 		return kind.CheckInternal(t.name, tablekind.WriteObjects)

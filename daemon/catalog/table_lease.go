@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
 func init() { register(&TakeTableLease{}, &EndTableLease{}) }
@@ -217,7 +218,7 @@ func (ts *TableStore) checkNotLeased(now time.Time, t *tableState, id string, ch
 func (t *tableState) mergedSince(v Version) bool {
 	commits := t.Commits()
 	for i := len(commits) - 1; i >= 0 && commits[i].Version > v; i-- {
-		if commits[i].Operation == OperationMerge {
+		if commits[i].Operation == mvcc.OperationMerge {
 			return true
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
 // TestTableLeases: a statement keeps merges away from the version that it reads, and a merge keeps everybody away from
@@ -34,20 +35,20 @@ func TestTableLeases(t *testing.T) {
 	}
 
 	w.must(hold("update", MaxTableLease, table.Version))
-	w.refuse(replace(OperationMerge, "", 1), fault.Conflict)
+	w.refuse(replace(mvcc.OperationMerge, "", 1), fault.Conflict)
 	w.refuse(hold("merge", time.Second, 0, 1), fault.Conflict)
-	w.must(replace(OperationMerge, "", 4)) // newer than the version
+	w.must(replace(mvcc.OperationMerge, "", 4)) // newer than the version
 	if got := w.s.MergesBlockedUpTo(table.ID, w.s.Time()); got != table.Version {
 		t.Errorf("version %d is held; want %d", got, table.Version)
 	}
 	w.must(replace("update", "update", 1))
-	w.must(replace(OperationMerge, "", 2))
+	w.must(replace(mvcc.OperationMerge, "", 2))
 	w.refuse(hold("late", MaxTableLease, table.Version), fault.Conflict)
 
 	w.must(hold("merge", 5*time.Second, 0, 3, 12))
 	w = &world{t, reencoded(t, w.s)}
 	w.refuse(replace("delete", "", 3), fault.Conflict)
-	w.must(replace(OperationMerge, "merge", 3))
+	w.must(replace(mvcc.OperationMerge, "merge", 3))
 
 	w.must(hold("merge", time.Second, 0, 12))
 	w.must(createTable("later"))

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/filemap"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/internal/tuning"
 )
@@ -183,12 +184,12 @@ func (ts *TableStore) Current(table TableID, id SegmentID) (seg *Segment, moved 
 	}
 
 	commits := t.Commits()
-	i, kept := findVersion(commits, last.Removed)
+	i, kept := mvcc.FindVersion(commits, last.Removed)
 	if !kept {
 		return nil, true
 	}
 	operation := commits[i].Operation
-	return nil, operation == OperationMerge || operation == OperationRollback
+	return nil, operation == mvcc.OperationMerge || operation == mvcc.OperationRollback
 }
 
 // CommittedBatch reports whether a batch was committed to a table. It returns the version of the producer's newest

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
@@ -22,20 +23,11 @@ import (
 //
 // Here 10:01:30 reads version 5, 10:07:30 reads version 8, and 10:06 fails.
 
-// Bound is the commit at which a table's rows or columns changed.
-type Bound struct {
-	Version Version   `json:"version"`
-	Time    time.Time `json:"time"`
-
-	// Removes is set if the commit's statement or transaction removed or changed rows, or dropped a column.
-	Removes bool `json:"removes,omitempty"`
-}
-
 // versionPeriod is the time during which a table had the same rows. Its retained versions are at the indexes first to
 // last of the history.
 type versionPeriod struct {
 	first, last  int
-	since, until Bound // until is zero for the current period
+	since, until mvcc.Bound // until is zero for the current period
 }
 
 func (p versionPeriod) isCurrent() bool { return p.until.Version == 0 }
@@ -56,7 +48,7 @@ func (t *tableState) periods() (all []versionPeriod) {
 // periodOf returns the period of the version at index i of the history.
 func (t *tableState) periodOf(i int) versionPeriod {
 	commits := t.Commits()
-	continues := func(i int) bool { return commits[i].Operation == OperationMerge && commits[i-1].Until == nil }
+	continues := func(i int) bool { return commits[i].Operation == mvcc.OperationMerge && commits[i-1].Until == nil }
 	p := versionPeriod{first: i, last: i}
 	for p.first > 0 && continues(p.first) {
 		p.first--
@@ -66,14 +58,14 @@ func (t *tableState) periodOf(i int) versionPeriod {
 	}
 
 	first := commits[p.first]
-	p.since = Bound{Version: first.Version, Time: first.Time}
+	p.since = mvcc.Bound{Version: first.Version, Time: first.Time}
 	if first.Since != nil {
 		p.since = *first.Since
 	}
 	if until := commits[p.last].Until; until != nil {
 		p.until = *until
 	} else if next := p.last + 1; next < len(commits) {
-		p.until = Bound{commits[next].Version, commits[next].Time, t.removesAfter(p.last)}
+		p.until = mvcc.Bound{Version: commits[next].Version, Time: commits[next].Time, Removes: t.removesAfter(p.last)}
 	}
 	return p
 }
@@ -82,14 +74,14 @@ func (t *tableState) periodOf(i int) versionPeriod {
 // or dropped a column. It is false for a version in the middle of a transaction.
 func (t *tableState) removesAfter(i int) bool {
 	commits := t.Commits()
-	if commits[i].isAtomicWith(commits[i+1]) {
+	if commits[i].IsAtomicWith(commits[i+1]) {
 		return false
 	}
 	for _, c := range commits[i+1:] {
-		if !c.isAtomicWith(commits[i+1]) {
+		if !c.IsAtomicWith(commits[i+1]) {
 			break
 		}
-		if c.Deleted > 0 || c.Operation == OperationRollback || t.dropsColumn(commits[i].SchemaID, c.SchemaID) {
+		if c.Deleted > 0 || c.Operation == mvcc.OperationRollback || t.dropsColumn(commits[i].SchemaID, c.SchemaID) {
 			return true
 		}
 	}
@@ -104,18 +96,11 @@ func (t *tableState) dropsColumn(before, after int) bool {
 	return slices.ContainsFunc(t.schemas[before].Fields, isDropped)
 }
 
-// isAtomicWith reports whether two versions were committed by the same catalog command, such as a transaction.
-// A restored version is complete without the skip that follows it.
-func (c Commit) isAtomicWith(other Commit) bool {
-	isSameCommand := c.Index != 0 && c.Index == other.Index && c.Time.Equal(other.Time)
-	return isSameCommand && c.Detail != DetailSkipsLost && other.Detail != DetailSkipsLost
-}
-
 // endPeriod records in t, a copy of a table, that its current period ended before the next commit, because the table
 // was dropped.
 func (t *tableState) endPeriod(at time.Time) {
 	last := t.LastCommit()
-	last.Until = &Bound{Version: last.Version + 1, Time: at}
+	last.Until = &mvcc.Bound{Version: last.Version + 1, Time: at}
 	commits := slices.Clone(t.Commits())
 	commits[len(commits)-1] = last
 	t.History = t.WithCommits(commits)
@@ -204,7 +189,7 @@ func timeText(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 // commitOf returns a retained or held version, or fault.VersionNotFound.
 func (t *tableState) commitOf(v Version) (Commit, error) {
 	commits := t.Commits()
-	next, kept := findVersion(commits, v)
+	next, kept := mvcc.FindVersion(commits, v)
 	if kept {
 		return commits[next], nil
 	}

@@ -3,11 +3,13 @@ package catalog
 import (
 	"slices"
 	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
 // Tombstones returns the tombstone segments in all retained versions of a table, except versions that were rolled back
 // or truncated.
-func (ts *TableStore) Tombstones(id TableID) Walker {
+func (ts *TableStore) Tombstones(id TableID) mvcc.Walker {
 	t, ok := ts.tables.Get(id)
 	if !ok {
 		return new(Snapshot).Search().Walk
@@ -44,7 +46,7 @@ func (s *versionSelection) keepTombstones(now time.Time) {
 	}
 	hasTombstones := make([]bool, len(s.versions))
 	for seg := range t.RemovedTombstones() {
-		if i, _ := findVersion(s.versions, seg.Removed); i > 0 && s.versions[i-1].Version >= seg.Since() {
+		if i, _ := mvcc.FindVersion(s.versions, seg.Removed); i > 0 && s.versions[i-1].Version >= seg.Since() {
 			hasTombstones[i-1] = true
 		} else if t.IsInherited(seg) { // it expires with the clone's first version
 			hasTombstones[0] = true
@@ -64,7 +66,7 @@ func (s *versionSelection) keepTombstones(now time.Time) {
 // time. They also expire with the clone's first version.
 func (s *versionSelection) expireInherited(until time.Time) {
 	first := s.versions[0]
-	if first.Operation != operationClone || first.Time.After(until) || len(s.table.options.PrimaryKey) == 0 {
+	if first.Operation != mvcc.OperationClone || first.Time.After(until) || len(s.table.options.PrimaryKey) == 0 {
 		return
 	}
 	for seg := range s.table.RemovedTombstones() {

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 )
@@ -126,7 +127,7 @@ func (c *RemoveVault) check(s *State) error {
 // refersTo returns a table, dropped or not, with a version that references a vault, or "".
 func (ts *TableStore) refersTo(vault string) (name string) {
 	ts.eachTable(func(t *tableState) bool {
-		for seg := range t.Entries().inVaults() {
+		for seg := range t.Entries().InVaults() {
 			if seg.Archived != nil && slices.Contains(seg.Archived.Vaults, vault) {
 				name = t.name
 				return false
@@ -139,7 +140,7 @@ func (ts *TableStore) refersTo(vault string) (name string) {
 
 // checkRowsIn rejects the removal of a vault with rows of a table, unless enough other vaults have them.
 func (t *tableState) checkRowsIn(vs *vaults.Vaults, vault string) error {
-	for seg := range t.Entries().inVaults() {
+	for seg := range t.Entries().InVaults() {
 		if !seg.IsArchived() || !slices.Contains(seg.Archived.Vaults, vault) {
 			continue
 		}
@@ -170,7 +171,7 @@ func (ts *TableStore) forgetVault(vault string) {
 		return true
 	})
 	for _, seg := range in {
-		ts.editArchived(seg, func(a *Archived) {
+		ts.editArchived(seg, func(a *mvcc.Archived) {
 			a.Vaults = base.WithoutName(a.Vaults, vault)
 			a.Intact = base.WithoutName(a.Intact, vault)
 		})

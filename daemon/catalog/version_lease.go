@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
 func init() { register(&UpdateLease{}, &EndLease{}, &ExpireLeases{}) }
@@ -86,7 +87,7 @@ func (l *VersionLease) keptOf(s *State, t *tableState) (indexes []int) {
 		return nil
 	}
 	for _, v := range versions {
-		if i, found := findVersion(t.Commits(), v); found {
+		if i, found := mvcc.FindVersion(t.Commits(), v); found {
 			indexes = append(indexes, i)
 		}
 	}

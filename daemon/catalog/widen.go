@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/index"
 )
 
@@ -162,10 +163,10 @@ func (t *tableState) changesPartitions(f schema.Field, to arrow.DataType) bool {
 }
 
 // proveFit uses zone maps to check that all values of a column in some of the table's segments fit into a new type.
-func (t *tableState) proveFit(segments *Tree, f schema.Field, to arrow.DataType) error {
+func (t *tableState) proveFit(segments *mvcc.Tree, f schema.Field, to arrow.DataType) error {
 	zones := map[int]index.Zone{} // maps schema ids to zones
 	for _, bounds := range segments.Bounds() {
-		zones[bounds.SchemaID] = zoneOf(bounds, f.ID)
+		zones[bounds.SchemaID] = mvcc.ZoneOf(bounds, f.ID)
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(zones)) {
@@ -178,14 +179,6 @@ func (t *tableState) proveFit(segments *Tree, f schema.Field, to arrow.DataType)
 		}
 	}
 	return nil
-}
-
-// zoneOf returns the zone map of a column in a segment. An unknown zone map has no bounds.
-func zoneOf(seg *Segment, field int32) index.Zone {
-	if z, ok := seg.Zones.Of(field); ok {
-		return z
-	}
-	return index.Zone{Rows: seg.Rows}
 }
 
 // suggestedType returns a type to suggest after a rejected conversion: a decimal with to's scale that holds all values
@@ -204,29 +197,8 @@ func suggestedType(from, to arrow.DataType) arrow.DataType {
 	return arrow.BinaryTypes.String
 }
 
-// TypesSince returns the successive types of a column since a schema, ending with the current type. It is empty if the
-// column was dropped.
-func (t *Snapshot) TypesSince(schemaID int, field int32) []arrow.DataType {
-	return typesBetween(t.Schemas, schemaID, t.Schema.ID, field)
-}
-
 func (t *tableState) typesSince(schemaID, upTo int, field int32) []arrow.DataType {
-	return typesBetween(t.schemas, schemaID, upTo, field)
-}
-
-func typesBetween(schemas map[int]*schema.Schema, first, last int, field int32) []arrow.DataType {
-	var types []arrow.DataType
-	for _, id := range slices.Sorted(maps.Keys(schemas)) {
-		i := schemas[id].ByID(field)
-		if id < first || id > last || i < 0 {
-			continue
-		}
-		now := schemas[id].Fields[i].Type
-		if n := len(types); n == 0 || !arrow.TypeEqual(types[n-1], now) {
-			types = append(types, now)
-		}
-	}
-	return types
+	return mvcc.TypesBetween(t.schemas, schemaID, upTo, field)
 }
 
 // checkOlderSegment rejects a segment with an older schema if its values do not fit a column's current type. newest is
@@ -257,7 +229,7 @@ func (t *tableState) checkOlderValues(seg *Segment, newest int, isLossy func(fro
 		if len(types) == 0 {
 			continue
 		}
-		if _, err := index.ConvertZone(zoneOf(seg, f.ID), types...); err != nil {
+		if _, err := index.ConvertZone(mvcc.ZoneOf(seg, f.ID), types...); err != nil {
 			return fmt.Errorf("values of column %q may not fit its new type %s: %w",
 				f.Name, schema.TypeText(types[len(types)-1]), err)
 		}

@@ -21,7 +21,7 @@ import (
 // TestFeatureGates fails for an addition without a gate. See docs/internals/extending.md#a-change-of-a-stored-format.
 var FeatureGates = []FeatureGate{
 	{Protocol: 2, Feature: "recording a leap of the clock", Stored: []string{"catalog.metaRecord.LeapFrom"}},
-	{Protocol: 2, Feature: "inherited snapshot properties", Stored: []string{"catalog.Commit.Inherited"}},
+	{Protocol: 2, Feature: "inherited snapshot properties", Stored: []string{"mvcc.Commit.Inherited"}},
 	{
 		Protocol: 2,
 		Feature:  "the check of replaced tables",
@@ -31,7 +31,7 @@ var FeatureGates = []FeatureGate{
 		Protocol: 2,
 		Feature:  "unique version numbers",
 		Stored: []string{
-			"catalog.Commit.Skipped", "catalog.formerTable", "catalog.metaRecord.FormerTables",
+			"mvcc.Commit.Skipped", "catalog.formerTable", "catalog.metaRecord.FormerTables",
 			"catalog.savedFormerTable",
 		},
 	},

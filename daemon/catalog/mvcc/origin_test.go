@@ -1,4 +1,4 @@
-package catalog
+package mvcc
 
 import (
 	"testing"
@@ -32,9 +32,9 @@ func TestMergedIsBounded(t *testing.T) {
 	}
 	oldest := base.NewSegmentID(1, 5)
 	newest := base.NewSegmentID(1, 2+298*200+3)
-	if m.Cut <= oldest || m.Cut > newest || len(idset.Among(m.Older, []SegmentID{oldest, newest})) != 1 {
+	if m.Cut <= oldest || m.Cut > newest || len(idset.Among(m.Older, []base.SegmentID{oldest, newest})) != 1 {
 		t.Errorf("cut at %s: %v is listed of %s and %s; want the newer one",
-			m.Cut, idset.Among(m.Older, []SegmentID{oldest, newest}), oldest, newest)
+			m.Cut, idset.Among(m.Older, []base.SegmentID{oldest, newest}), oldest, newest)
 	}
 }
 
@@ -45,7 +45,7 @@ func TestOriginRoundTrip(t *testing.T) {
 		PartitionBy: []schema.Transform{{Kind: schema.Identity, FieldID: 1}},
 		Partition:   []schema.PartitionValue{{Text: "x"}},
 		SortBy:      []schema.SortKey{{FieldID: 1, Desc: true}},
-		Merged:      &Merged{Part: 5, Rows: 7, Replaces: []SegmentID{1, 2}},
+		Merged:      &Merged{Part: 5, Rows: 7, Replaces: []base.SegmentID{1, 2}},
 	}
 	got, err := ParseOrigin(o.String())
 	if err != nil || got.String() != o.String() {
@@ -55,7 +55,7 @@ func TestOriginRoundTrip(t *testing.T) {
 
 // FuzzParseOrigin: files are foreign bytes. Accepted metadata can be written and parsed again.
 func FuzzParseOrigin(f *testing.F) {
-	f.Add(Origin{Table: "t", Version: 3, Merged: &Merged{Part: 5, Rows: 7, Replaces: []SegmentID{1, 2}}}.String())
+	f.Add(Origin{Table: "t", Version: 3, Merged: &Merged{Part: 5, Rows: 7, Replaces: []base.SegmentID{1, 2}}}.String())
 	f.Add(Origin{
 		Table:   "t",
 		Version: 3,

@@ -1,4 +1,4 @@
-package catalog
+package mvcc
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/btree"
+	"github.com/tarnlake/tarn/daemon/catalog/statehash"
 )
 
 // A table version has one Tree of its segments for each kind of search. Kinds with the same order share a tree.
@@ -89,12 +90,12 @@ type segmentSet struct {
 
 	history   *History // nil: the segments were listed, see Snapshot.WithSegments
 	list      []*Segment
-	positions func() map[SegmentID]int // the indexes of listed segments, which may have any order
+	positions func() map[base.SegmentID]int // the indexes of listed segments, which may have any order
 }
 
 // segmentsAt returns the segments of a retained version. An old version's trees are the newest trees with the later
 // changes undone.
-func (h *History) segmentsAt(v Version) *segmentSet {
+func (h *History) segmentsAt(v base.Version) *segmentSet {
 	return &segmentSet{history: h, build: func(kind int) *Tree {
 		newest := h.LastCommit().Version
 		if v == newest {
@@ -114,8 +115,8 @@ func listedSegments(list []*Segment) *segmentSet {
 			}
 			return newTree(treeOrder{id: kind == byID, partition: kind == byPartition}, list)
 		},
-		positions: sync.OnceValue(func() map[SegmentID]int {
-			all := make(map[SegmentID]int, len(list))
+		positions: sync.OnceValue(func() map[base.SegmentID]int {
+			all := make(map[base.SegmentID]int, len(list))
 			for i, seg := range list {
 				all[seg.ID] = i
 			}
@@ -159,7 +160,7 @@ func (t *Snapshot) Bounds() []*Segment { return t.set().tree(byPosition).Bounds(
 func (t *Snapshot) History() *History { return t.set().history }
 
 // Bytes returns the size of the segments and their deletion files.
-func (t *Snapshot) Bytes() int64 { return t.Totals().Bytes + t.Totals().deletionBytes }
+func (t *Snapshot) Bytes() int64 { return t.Totals().Bytes + t.Totals().DeletionBytes }
 
 // Partitions returns the number of non-empty partitions.
 func (t *Snapshot) Partitions() int { return t.set().tree(byPartition).Totals().partitions }
@@ -168,7 +169,7 @@ func (t *Snapshot) Partitions() int { return t.set().tree(byPartition).Totals().
 func (t *Snapshot) SegmentAt(i int) *Segment { return t.set().tree(byPosition).node().At(i) }
 
 // Segment returns the entry of a segment, or nil, in logarithmic time.
-func (t *Snapshot) Segment(id SegmentID) *Segment {
+func (t *Snapshot) Segment(id base.SegmentID) *Segment {
 	return t.set().tree(byID).firstOf(id, 0)
 }
 
@@ -206,7 +207,7 @@ func (t *Snapshot) Named(ids []string) ([]*Segment, error) {
 // Sort puts some of the snapshot's segments into table order.
 func (t *Snapshot) Sort(segments []*Segment) {
 	if t.set().history != nil {
-		slices.SortFunc(segments, compareSegments)
+		slices.SortFunc(segments, CompareSegments)
 		return
 	}
 	positions := t.set().positions()
@@ -235,7 +236,7 @@ func (t *Snapshot) Search(fields ...int32) *Tree {
 func (t *Snapshot) InPartition(values []schema.PartitionValue, holds func(Totals) bool) (found []*Segment) {
 	mayMatch := func(sub *Tree) bool { return holds(*sub.Totals()) }
 	for seg := range t.WalkPartition(values, mayMatch) {
-		if holds(totalsOf(seg)) {
+		if holds(TotalsOf(seg)) {
 			found = append(found, seg)
 		}
 	}
@@ -278,7 +279,7 @@ func (t *Snapshot) PartitionsWith(n int, holds func(Totals) bool, yield func([]s
 			current = seg.Partition
 			count = 0
 		}
-		count += base.Btoi(holds(totalsOf(seg)))
+		count += base.Btoi(holds(TotalsOf(seg)))
 		if count == n {
 			yield(current)
 		}
@@ -293,5 +294,8 @@ func (t *Snapshot) Where(holds func(Totals) bool) iter.Seq[*Segment] {
 
 // InVaults yields the segments that are archived or were restored from an archive, in table order.
 func (t *Snapshot) InVaults() iter.Seq[*Segment] {
-	return t.set().tree(byPosition).inVaults()
+	return t.set().tree(byPosition).InVaults()
 }
+
+// StateHash implements statehash.Hasher. The other trees are indexes of the same entries.
+func (trees segmentTrees) StateHash() statehash.Hash { return statehash.Of(trees[byPosition]) }

@@ -1,4 +1,4 @@
-package catalog
+package mvcc
 
 import (
 	"bytes"
@@ -10,7 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
-// treeOrder is the sort order of a Tree. Ties are in table order (compareSegments), which is also the zero value.
+// treeOrder is the sort order of a Tree. Ties are in table order (CompareSegments), which is also the zero value.
 type treeOrder struct {
 	id        bool  // sort by segment id
 	partition bool  // sort by partition values
@@ -28,11 +28,11 @@ func (o treeOrder) Compare(a, b *Segment) int {
 		}
 	}
 	if o.field != 0 {
-		if c := bytes.Compare(zoneOf(a, o.field).Min, zoneOf(b, o.field).Min); c != 0 {
+		if c := bytes.Compare(ZoneOf(a, o.field).Min, ZoneOf(b, o.field).Min); c != 0 {
 			return c
 		}
 	}
-	return compareSegments(a, b)
+	return CompareSegments(a, b)
 }
 
 // comparePartitions orders partition values by length and then as text, which keeps consecutive numbers and dates

@@ -1,4 +1,4 @@
-package catalog
+package mvcc
 
 import (
 	"cmp"
@@ -6,30 +6,30 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/api/expr"
-	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
 // Snapshot is one table at one version, with everything that a scan needs. It is immutable and safe
 // for concurrent use.
 type Snapshot struct {
-	ID          TableID
+	ID          base.TableID
 	Name        string
 	Kind        wire.TableKind // the current kind, whatever the version
-	Parent      TableID        // the parent of a companion, even if either is dropped; 0: it is not a companion
+	Parent      base.TableID   // the parent of a companion, even if either is dropped; 0: it is not a companion
 	Created     time.Time      // zero: unknown
-	Version     Version
+	Version     base.Version
 	Commit      Commit
 	Schema      *schema.Schema         // the schema as of Version
 	Schemas     map[int]*schema.Schema // maps ids to schemas, including that of every segment
 	PartitionBy []schema.Transform     // the partition key as of Version
 	SortBy      []schema.SortKey
 	Options     wire.TableOptions
-	Rules       *wire.Rules // the current rules, whatever the version; nil: none
-	LastPurge   Version     // the value of the newest commit, whatever the version
-	Stored      bool        // the snapshot comes from State.Stored and includes deleted rows
+	Rules       *wire.Rules  // the current rules, whatever the version; nil: none
+	LastPurge   base.Version // the value of the newest commit, whatever the version
+	Stored      bool         // the snapshot comes from State.Stored and includes deleted rows
 
 	FormerPartitions schema.PartitionHistory // all of the table, whatever the version
 
@@ -85,9 +85,9 @@ func (t *Snapshot) PartitionText(values []schema.PartitionValue) string {
 // segments. The result has the newer of the two schemas.
 func (t *Snapshot) Except(other *Snapshot) *Snapshot {
 	var left []*Segment
-	for _, seg := range t.entriesNotIn(other) {
+	for _, seg := range t.EntriesNotIn(other) {
 		same := other.Segment(seg.ID)
-		if same != nil && (same.Deleted == nil || seg.sameRows(same)) {
+		if same != nil && (same.Deleted == nil || seg.SameRows(same)) {
 			continue
 		}
 		entry := *seg
@@ -102,34 +102,26 @@ func (t *Snapshot) Except(other *Snapshot) *Snapshot {
 	return next
 }
 
-// Queried returns the table snapshot that a query reads: one version, the difference of two versions, or given segments
-// with their deleted rows.
-func (s *State) Queried(name string, q *expr.Query) (*Snapshot, error) {
-	if q.Stored != 0 {
-		return s.Stored(name, q.At.Table, q.Stored, q.Segments)
-	}
-	t, err := s.Snapshot(name, q.At)
-	if err != nil || q.Except == (expr.At{}) {
-		return t, err
-	}
-	except := q.Except
-	except.Table = fmt.Sprint(t.ID)
-	if q.Except.Table != "" && q.Except.Table != except.Table {
-		return nil, fault.Errorf(fault.InvalidArgument, `"except" must be a version of table %q, which has the id %s`,
-			t.Name, except.Table).
-			WithHint("give only the version or the time")
-	}
-	other, err := s.Snapshot(name, except)
-	if err != nil {
-		return nil, err
-	}
-	return t.Except(other), nil
-}
-
 // ParentText returns the value of wire.TableInfo.Parent.
 func (t *Snapshot) ParentText() string {
 	if t.Parent == 0 {
 		return ""
 	}
 	return fmt.Sprint(t.Parent)
+}
+
+// Traits returns the declaration of the table's kind.
+func (t *Snapshot) Traits() *tablekind.Traits { return tablekind.Of(t.Kind) }
+
+// Check returns fault.Unsupported unless the table's kind allows a client to run an operation.
+func (t *Snapshot) Check(op tablekind.Operation) error { return t.Traits().Check(t.Name, op) }
+
+// ReportedName returns the name under which the table's storage is reported; see tablekind.Traits.ReportedName.
+func (t *Snapshot) ReportedName() string { return t.Traits().ReportedName(t.Name) }
+
+// PartitionedAs returns a copy of the snapshot with the partition key of a segment of this or an older version.
+func (t *Snapshot) PartitionedAs(seg *Segment) *Snapshot {
+	next := *t
+	next.PartitionBy = t.FormerPartitions.At(seg.SchemaID, t.PartitionBy)
+	return &next
 }

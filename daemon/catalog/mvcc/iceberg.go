@@ -1,4 +1,4 @@
-package catalog
+package mvcc
 
 import (
 	"cmp"
@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 // A job may record its progress in the summary of its Iceberg snapshot, and resume from that of the current snapshot.
@@ -27,10 +28,10 @@ func InheritedProperties(commits []Commit) []wire.Properties {
 	return all
 }
 
-// inheritedBy returns Commit.Inherited for a new version.
-func (s *State) inheritedBy(c *Commit, earlier []Commit) wire.Properties {
+// InheritedFrom returns Commit.Inherited for a new version.
+func (c *Commit) InheritedFrom(earlier []Commit) wire.Properties {
 	parent, ok := c.parentWithSameRows(earlier)
-	if !ok || s.Protocol() < 2 {
+	if !ok {
 		return nil
 	}
 	return earlier[parent].customProperties(earlier[parent].Inherited)
@@ -48,11 +49,13 @@ func (c *Commit) parentWithSameRows(earlier []Commit) (index int, ok bool) {
 	case OperationMerge, "replace", "alter", "undrop":
 	case OperationRollback:
 		target, _ := wire.Commit{Operation: c.Operation, Detail: c.Detail}.RolledBackTo()
-		parent = Version(target)
+		parent = base.Version(target)
 	default:
 		return 0, false
 	}
-	return slices.BinarySearchFunc(earlier, parent, func(c Commit, v Version) int { return cmp.Compare(c.Version, v) })
+	return slices.BinarySearchFunc(earlier, parent, func(c Commit, v base.Version) int {
+		return cmp.Compare(c.Version, v)
+	})
 }
 
 // customProperties returns the properties that a version passes on: those that it has inherited, and its own.
@@ -79,3 +82,21 @@ func isEngineProperty(name string) bool {
 	}
 	return strings.HasPrefix(name, "spark.") || strings.HasPrefix(name, "flink.")
 }
+
+// ContinueSnapshot joins the commit to the Iceberg snapshot of the previous commit, if both belong to one transaction.
+// An engine's version and a rollback end a snapshot, because the engine knows these states.
+func (c *Commit) ContinueSnapshot(previous Commit) {
+	if !c.IsAtomicWith(previous) || previous.Snapshot != nil || previous.Operation == OperationRollback {
+		return
+	}
+	c.SnapshotFrom = cmp.Or(previous.SnapshotFrom, previous.Version)
+	switch earlier := cmp.Or(previous.SnapshotOperation, previous.Operation); {
+	case c.Operation == "alter":
+		c.SnapshotOperation = earlier
+	case earlier != "alter" && earlier != "create" && earlier != c.Operation:
+		c.SnapshotOperation = "overwrite"
+	}
+}
+
+// IsByEngine reports whether the version is a snapshot or a rollback of an Iceberg engine.
+func (c *Commit) IsByEngine() bool { return c.LastSnapshot == c.Version }

@@ -1,8 +1,9 @@
-package catalog
+package mvcc
 
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"reflect"
 	"slices"
 	"sync"
@@ -17,8 +18,8 @@ import (
 func randomEntry(r *rand.Rand) *Segment {
 	low := r.Int64N(1000)
 	seg := &Segment{
-		ID:        SegmentID(r.Uint64()),
-		Added:     Version(1 + r.IntN(100)),
+		ID:        base.SegmentID(r.Uint64()),
+		Added:     base.Version(1 + r.IntN(100)),
 		SchemaID:  1 + r.IntN(2),
 		Rows:      10,
 		Bytes:     r.Int64N(1 << 20),
@@ -107,11 +108,11 @@ func checkEntries(t *testing.T, tree *Tree, want []*Segment) {
 			space += DiskSpace(seg.Bytes)
 		}
 	}
-	if got := tree.plainSpaceAt(50); tree.order() == (treeOrder{}) && got != space {
+	if got := tree.PlainSpaceAt(50); tree.order() == (treeOrder{}) && got != space {
 		t.Fatalf("version 50 takes %d bytes, want %d", got, space)
 	}
 	if !slices.Equal(
-		slices.Collect(tree.revisedAfter(0)),
+		slices.Collect(tree.RevisedAfter(0)),
 		slices.DeleteFunc(slices.Clone(want), func(s *Segment) bool { return s.Deleted == nil }),
 	) {
 		t.Fatal("the revised entries differ")
@@ -150,7 +151,7 @@ func checkBounds(t *testing.T, b *Segment, entries []*Segment) {
 	var want index.Zone
 	live := int64(0)
 	for _, seg := range entries {
-		want = want.Merge(zoneOf(seg, 1))
+		want = want.Merge(ZoneOf(seg, 1))
 		live += seg.LiveRows()
 		if !slices.Equal(b.Partition, seg.Partition[:len(b.Partition)]) {
 			t.Fatalf("partition %v does not begin with %v", seg.Partition, b.Partition)
@@ -159,52 +160,6 @@ func checkBounds(t *testing.T, b *Segment, entries []*Segment) {
 	got, known := b.Zones.Of(1)
 	if b.LiveRows() != live || known != (want.Min != nil) || (known && !reflect.DeepEqual(got, want)) {
 		t.Fatalf("bounds %+v with %d rows, want %+v with %d rows", got, b.LiveRows(), want, live)
-	}
-}
-
-func TestChangeLogForgetsOldChanges(t *testing.T) {
-	s := NewState()
-	for s.index < 2*keptChanges+5 {
-		s = s.tick(Command{}, s.index+1)
-		s.TableStore.changes.add(TableID(s.index), false)
-	}
-	for after, want := range map[uint64]int{
-		keptChanges - 1: -1,
-		keptChanges:     keptChanges + 5,
-		s.index - 1:     1,
-		s.index:         0,
-		s.index + 1:     -1,
-	} {
-		if ids, ok := s.ChangedTables(after); ok != (want >= 0) || len(ids) != max(0, want) {
-			t.Errorf("after index %d: %d tables, %v; want %d", after, len(ids), ok, want)
-		}
-	}
-}
-
-// TestRetentionSkipsOldDeletions has many segments that lost rows before the oldest version, in pairs that share a
-// deletion file.
-func TestRetentionSkipsOldDeletions(t *testing.T) {
-	var entries []*Segment
-	for id := range SegmentID(2 * WindowSize) {
-		entries = append(entries, &Segment{
-			ID:      1 + id,
-			Added:   1,
-			From:    2,
-			Bytes:   fileBlock,
-			Deleted: &Deleted{File: 1<<32 + id/2},
-		})
-	}
-	gone := entries[:3]
-	kept := &tableState{History: History{}.WithLive(entries[3:]).Append(Commit{Version: 3})}
-
-	sharing := slices.Collect(kept.SharingFiles(gone))
-	got := unreferencedFiles(gone, slices.Values(sharing))
-	if len(sharing) != 1 || !slices.Equal(got, unreferencedFiles(gone, kept.Entries().All())) {
-		t.Errorf("%d entries share files, and %v are garbage", len(sharing), got)
-	}
-	files := NewState().filesOf(kept, kept.retentionHorizon())
-	if len(files) != 1 || files[0].bytes != kept.Entries().Totals().Bytes {
-		t.Errorf("got %v; want one file with the space of all segments", files)
 	}
 }
 
@@ -217,7 +172,7 @@ func TestPartitionsWith(t *testing.T) {
 		for range size {
 			seg := randomEntry(r)
 			entries = append(entries, seg)
-			counts[schema.PartitionKey(seg.Partition)] += base.Btoi(small(totalsOf(seg)))
+			counts[schema.PartitionKey(seg.Partition)] += base.Btoi(small(TotalsOf(seg)))
 		}
 		n := 2 + size%5
 		new(Snapshot).WithSegments(entries).PartitionsWith(n, small, func(p []schema.PartitionValue) {
@@ -229,4 +184,9 @@ func TestPartitionsWith(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestMain(m *testing.M) {
+	btree.Fanout = 4 // for deep trees
+	os.Exit(m.Run())
 }

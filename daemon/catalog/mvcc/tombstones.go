@@ -1,8 +1,10 @@
-package catalog
+package mvcc
 
 import (
 	"iter"
 	"slices"
+
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 // Tombstones returns the tombstone segments in all retained versions, except versions that were rolled back or
@@ -23,18 +25,18 @@ func (h *History) RemovedTombstones() iter.Seq[*Segment] {
 // IsInherited reports whether an entry has tombstones from a clone's source table.
 func (h *History) IsInherited(seg *Segment) bool {
 	first := &h.Commits()[0]
-	return first.Operation == operationClone && seg.Removed != 0 && seg.Removed < first.Version
+	return first.Operation == OperationClone && seg.Removed != 0 && seg.Removed < first.Version
 }
 
 // UndoneAt returns a test for the entries whose commit was rolled back or truncated as of a version. On a second site,
 // it also holds for the entries that a backup has ended, because each backup has all tombstones that still count.
 func (h *History) UndoneAt(at *Snapshot) func(*Segment) bool {
 	v := at.Version
-	var rollbacks [][2]Version // each has undone the versions between these
+	var rollbacks [][2]base.Version // each has undone the versions between these
 	for _, c := range slices.Backward(h.Commits()) {
-		to, ok := c.rolledBackTo()
+		to, ok := c.RolledBackTo()
 		if ok && c.Version <= v { // a later rollback does not count, and neither does a rollback that was undone itself
-			rollbacks = append(rollbacks, [2]Version{to, c.Version})
+			rollbacks = append(rollbacks, [2]base.Version{to, c.Version})
 			v = to
 		}
 	}
@@ -45,14 +47,14 @@ func (h *History) UndoneAt(at *Snapshot) func(*Segment) bool {
 		if seg.Removed <= at.Commit.LastTruncate || h.OperationOf(seg.Removed) == OperationRestore {
 			return true
 		}
-		undoes := func(r [2]Version) bool { return r[0] < seg.Since() && seg.Removed <= r[1] }
+		undoes := func(r [2]base.Version) bool { return r[0] < seg.Since() && seg.Removed <= r[1] }
 		return slices.ContainsFunc(rollbacks, undoes)
 	}
 }
 
 // OperationOf returns the operation of a version, or "" if it has expired.
-func (h *History) OperationOf(v Version) string {
-	if i, kept := findVersion(h.Commits(), v); kept {
+func (h *History) OperationOf(v base.Version) string {
+	if i, kept := FindVersion(h.Commits(), v); kept {
 		return h.Commits()[i].Operation
 	}
 	return ""

@@ -1,4 +1,4 @@
-package catalog
+package mvcc
 
 import (
 	"slices"
@@ -93,7 +93,7 @@ func (o treeOrder) codeKey(c *manifest.Codec, entry **Segment) {
 	key := **entry
 	key.Zones = nil
 	if o.field != 0 {
-		key.Zones = index.Zones{{Field: o.field, Zone: index.Zone{Min: zoneOf(*entry, o.field).Min}}}
+		key.Zones = index.Zones{{Field: o.field, Zone: index.Zone{Min: ZoneOf(*entry, o.field).Min}}}
 	}
 	key.codeKey(c)
 }
@@ -123,10 +123,10 @@ func (o treeOrder) CodeSummary(c *manifest.Codec, n *treeNode) {
 }
 
 func (t *Totals) code(c *manifest.Codec) {
-	for _, n := range []*int64{&t.Rows, &t.Bytes, &t.Smallest, &t.plainSpace, &t.revisedSpace, &t.deletionBytes} {
+	for _, n := range []*int64{&t.Rows, &t.Bytes, &t.Smallest, &t.plainSpace, &t.RevisedSpace, &t.DeletionBytes} {
 		manifest.Int(c, n)
 	}
-	for _, n := range []*int{&t.Archived, &t.Fresh, &t.Final, &t.partitions, &t.revised, &t.removed, &t.tombstones} {
+	for _, n := range []*int{&t.Archived, &t.Fresh, &t.Final, &t.partitions, &t.Revised, &t.removed, &t.tombstones} {
 		manifest.Int(c, n)
 	}
 	manifest.Int(c, &t.changed)

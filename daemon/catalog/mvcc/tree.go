@@ -1,9 +1,11 @@
-package catalog
+package mvcc
 
 import (
 	"iter"
 
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/btree"
+	"github.com/tarnlake/tarn/daemon/catalog/statehash"
 )
 
 // Tree is an immutable B+ tree of segment entries, or one of its subtrees. Each subtree has Totals and Bounds, so that
@@ -65,7 +67,7 @@ func (t *Tree) from(first *Segment) iter.Seq[*Segment] {
 
 // firstOf returns a segment's first entry, or nil. The tree is in table order, or in id order, for which added may be
 // 0.
-func (t *Tree) firstOf(id SegmentID, added Version) *Segment {
+func (t *Tree) firstOf(id base.SegmentID, added base.Version) *Segment {
 	for seg := range t.from(&Segment{ID: id, Added: added}) {
 		if seg.ID == id {
 			return seg
@@ -80,3 +82,6 @@ func (t *Tree) firstOf(id SegmentID, added Version) *Segment {
 func (t *Tree) update(remove, add []*Segment) *Tree {
 	return (*Tree)(t.node().Update(t.order().sorted(remove), t.order().sorted(add)))
 }
+
+// StateHash implements statehash.Hasher.
+func (t *Tree) StateHash() statehash.Hash { return t.node().StateHash() }

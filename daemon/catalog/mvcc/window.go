@@ -1,4 +1,4 @@
-package catalog
+package mvcc
 
 import "cmp"
 
@@ -23,7 +23,7 @@ func (t *Snapshot) Whole() *Snapshot { return cmp.Or(t.whole, t) }
 // nil.
 func (t *Snapshot) Window(first *Segment, holds func(Totals) bool) (window *Snapshot, next *Segment) {
 	matches := func(sum Totals) bool {
-		reachesFirst := first == nil || compareSegments(sum.last, first) >= 0
+		reachesFirst := first == nil || CompareSegments(sum.last, first) >= 0
 		return reachesFirst && (holds == nil || holds(sum))
 	}
 

@@ -1,4 +1,4 @@
-package catalog
+package mvcc
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/idset"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
@@ -21,7 +22,7 @@ import (
 type Origin struct {
 	Table       string                   `json:"table"`          // name
 	Kind        wire.TableKind           `json:"kind,omitempty"` // see TableKind
-	Version     Version                  `json:"version"`        // table version when the write began
+	Version     base.Version             `json:"version"`        // table version when the write began
 	PartitionBy []schema.Transform       `json:"partition_by,omitempty"`
 	SortBy      []schema.SortKey         `json:"sort_by,omitempty"`
 	Options     wire.TableOptions        `json:"options,omitzero"`
@@ -126,7 +127,7 @@ func (o Origin) String() string {
 
 // ParseOrigin parses and validates the table metadata that a segment file stores for catalog recovery.
 func ParseOrigin(text string) (o Origin, err error) {
-	if err := strictJSON([]byte(text), &o); err != nil {
+	if err := manifest.StrictJSON([]byte(text), &o); err != nil {
 		return Origin{}, fmt.Errorf("table metadata in a segment file: %w", err)
 	}
 	if err := o.check(); err != nil {
@@ -167,51 +168,51 @@ func (o Origin) CheckColumns(s *schema.Schema) error {
 // may find inputs and outputs on a disk, and must count their rows only once. A merge part is a set of outputs that
 // together have exactly the rows of the segments in Replaces.
 type Merged struct {
-	Part     SegmentID   `json:"part"` // identifies the merge part by its first output segment
-	Rows     int64       `json:"rows"` // total over the part's output segments
-	Replaces []SegmentID `json:"replaces"`
+	Part     base.SegmentID   `json:"part"` // identifies the merge part by its first output segment
+	Rows     int64            `json:"rows"` // total over the part's output segments
+	Replaces []base.SegmentID `json:"replaces"`
 
 	// Older lists the segments that earlier merges replaced. Parts lists the ids of earlier merge
 	// parts with several outputs. Both are limited in size; of ids below Cut some may be missing.
-	Older idset.Set `json:"older,omitempty"`
-	Parts idset.Set `json:"parts,omitempty"`
-	Cut   SegmentID `json:"cut,omitempty"`
+	Older idset.Set      `json:"older,omitempty"`
+	Parts idset.Set      `json:"parts,omitempty"`
+	Cut   base.SegmentID `json:"cut,omitempty"`
 }
 
 // Input is a merge's input segment, with the list of earlier merge inputs from its file. Merged is nil if no merge
 // wrote the segment.
 type Input struct {
-	ID     SegmentID
+	ID     base.SegmentID
 	Merged *Merged
 }
 
 // NewMerged returns the list of direct and indirect inputs to store in a merge's output segments, which together get
 // all rows of the inputs. part is the first output's id, and rows the outputs' total row count.
-func NewMerged(part SegmentID, rows int64, inputs []Input) (*Merged, error) {
+func NewMerged(part base.SegmentID, rows int64, inputs []Input) (*Merged, error) {
 	m := &Merged{Part: part, Rows: rows}
-	var older, parts []idset.Run[SegmentID]
+	var older, parts []idset.Run[base.SegmentID]
 	for _, in := range inputs {
 		m.Replaces = append(m.Replaces, in.ID)
 		if in.Merged == nil {
 			continue
 		}
-		o, err1 := idset.Runs[SegmentID](in.Merged.Older)
-		p, err2 := idset.Runs[SegmentID](in.Merged.Parts)
+		o, err1 := idset.Runs[base.SegmentID](in.Merged.Older)
+		p, err2 := idset.Runs[base.SegmentID](in.Merged.Parts)
 		if err := errors.Join(err1, err2); err != nil {
 			return nil, fmt.Errorf("segment %s: %w", in.ID, err)
 		}
 		older = append(older, o...)
 		parts = append(parts, p...)
 		for _, id := range in.Merged.Replaces {
-			older = append(older, idset.Run[SegmentID]{First: id, Last: id})
+			older = append(older, idset.Run[base.SegmentID]{First: id, Last: id})
 		}
 		if in.Merged.Part != in.ID {
-			parts = append(parts, idset.Run[SegmentID]{First: in.Merged.Part, Last: in.Merged.Part})
+			parts = append(parts, idset.Run[base.SegmentID]{First: in.Merged.Part, Last: in.Merged.Part})
 		}
 		m.Cut = max(m.Cut, in.Merged.Cut)
 	}
 
-	var cut1, cut2 SegmentID
+	var cut1, cut2 base.SegmentID
 	m.Older, cut1 = idset.Pack(older, maxSetBytes)
 	m.Parts, cut2 = idset.Pack(parts, maxSetBytes)
 	m.Cut = max(m.Cut, cut1, cut2)

@@ -1,4 +1,4 @@
-package catalog
+package mvcc
 
 import (
 	"fmt"
@@ -14,7 +14,7 @@ import (
 // check that the two agree, because a command changes one after the other.
 type History struct {
 	commits collections.List[Commit] // kept versions, oldest first
-	all     *Tree                    // the entries of all kept versions, in the order of compareSegments
+	all     *Tree                    // the entries of all kept versions, in the order of CompareSegments
 	live    segmentTrees             // the segment entries in the newest version
 }
 
@@ -72,7 +72,7 @@ func onlyLive(entries []*Segment) []*Segment {
 }
 
 // End marks the live entries old as removed at a version, and adds the entries next.
-func (h History) End(old, next []*Segment, version Version) History {
+func (h History) End(old, next []*Segment, version base.Version) History {
 	ended := make([]*Segment, len(old))
 	for i, seg := range old {
 		last := *seg
@@ -105,7 +105,7 @@ func (h *History) Attach(t *Snapshot) *Snapshot {
 
 // LastEntry returns a segment's newest catalog entry in the table, or nil. added is the table version that added the
 // segment.
-func (h *History) LastEntry(id SegmentID, added Version) (last *Segment) {
+func (h *History) LastEntry(id base.SegmentID, added base.Version) (last *Segment) {
 	for seg := range h.all.from(&Segment{ID: id, Added: added}) {
 		if seg.ID != id {
 			break
@@ -133,7 +133,7 @@ func (h *History) LastEntries() iter.Seq[*Segment] {
 }
 
 // EntriesOf yields a segment's entries, oldest first. added is the version that added the segment.
-func (h *History) EntriesOf(id SegmentID, added Version) iter.Seq[*Segment] {
+func (h *History) EntriesOf(id base.SegmentID, added base.Version) iter.Seq[*Segment] {
 	return func(yield func(*Segment) bool) {
 		for seg := range h.all.from(&Segment{ID: id, Added: added}) {
 			if seg.ID != id || !yield(seg) {
@@ -144,7 +144,9 @@ func (h *History) EntriesOf(id SegmentID, added Version) iter.Seq[*Segment] {
 }
 
 // LiveEntry returns a segment's entry in the newest version, or nil. added is the version that added the segment.
-func (h *History) LiveEntry(id SegmentID, added Version) *Segment { return h.Live().firstOf(id, added) }
+func (h *History) LiveEntry(id base.SegmentID, added base.Version) *Segment {
+	return h.Live().firstOf(id, added)
+}
 
 // RemovedEntries yields the entries that only old versions have.
 func (h *History) RemovedEntries() iter.Seq[*Segment] {
@@ -158,7 +160,7 @@ func (h *History) HasOldEntries() bool { return h.all.Len() > h.Live().Len() }
 // SharingFiles yields at least one entry for each file of the given entries that the table still references.
 func (h *History) SharingFiles(entries []*Segment) iter.Seq[*Segment] {
 	return func(yield func(*Segment) bool) {
-		var deletions []SegmentID
+		var deletions []base.SegmentID
 		for _, seg := range entries {
 			if other := h.all.firstOf(seg.ID, seg.Added); other != nil && !yield(other) {
 				return
@@ -171,10 +173,10 @@ func (h *History) SharingFiles(entries []*Segment) iter.Seq[*Segment] {
 	}
 }
 
-// unreferencedFiles returns the segment and deletion files that only dropped segment entries (gone) refer to, and no
+// UnreferencedFiles returns the segment and deletion files that only dropped segment entries (gone) refer to, and no
 // kept entry.
-func unreferencedFiles(gone []*Segment, kept iter.Seq[*Segment]) (files []SegmentID) {
-	only := map[SegmentID]bool{}
+func UnreferencedFiles(gone []*Segment, kept iter.Seq[*Segment]) (files []base.SegmentID) {
+	only := map[base.SegmentID]bool{}
 	for _, seg := range gone {
 		for _, id := range seg.Files() {
 			only[id] = true

@@ -1,4 +1,4 @@
-package catalog
+package mvcc
 
 import (
 	"cmp"
@@ -30,33 +30,33 @@ type Totals struct {
 	Final    int   // entries of FinalLevel
 	Smallest int64 // bytes of the smallest segment below FinalLevel; math.MaxInt64: none
 
-	last       *Segment // may have only the fields of the table order, and Partition
-	partitions int      // runs of entries with the same partition values
-	changed    Version  // the newest version that added or removed an entry
-	revised    int      // see Segment.isRevised
-	plainSpace int64    // disk space of the other entries
+	last       *Segment     // may have only the fields of the table order, and Partition
+	partitions int          // runs of entries with the same partition values
+	changed    base.Version // the newest version that added or removed an entry
+	Revised    int          // see Segment.IsRevised
+	plainSpace int64        // disk space of the other entries
 
 	removed       int     // entries that only old versions have
 	tombstones    int     // entries with Segment.Tombstones
-	revisedSpace  int64   // disk space of the revised entries that are live, without deletion files
+	RevisedSpace  int64   // disk space of the revised entries that are live, without deletion files
 	deletions     idRange // includes the ids of all deletion files
-	deletionBytes int64   // see Deleted.Bytes
+	DeletionBytes int64   // see Deleted.Bytes
 }
 
 // idRange is a closed interval of file ids. The zero value is empty.
-type idRange struct{ low, high SegmentID }
+type idRange struct{ low, high base.SegmentID }
 
 func (r idRange) union(o idRange) idRange {
 	return idRange{min(cmp.Or(r.low, o.low), cmp.Or(o.low, r.low)), max(r.high, o.high)}
 }
 
-func (r idRange) containsAny(sorted []SegmentID) bool {
+func (r idRange) containsAny(sorted []base.SegmentID) bool {
 	i, _ := slices.BinarySearch(sorted, r.low)
 	return i < len(sorted) && sorted[i] <= r.high
 }
 
 // ChangedAfter reports whether a version after v has added or removed an entry.
-func (t *Totals) ChangedAfter(v Version) bool { return t.changed > v }
+func (t *Totals) ChangedAfter(v base.Version) bool { return t.changed > v }
 
 // Totals returns the summary of all entries. Do not change it, because it is shared. After a commit, only the changed
 // paths are summarized again.
@@ -68,7 +68,7 @@ func (t *Tree) Totals() *Totals {
 	sum := &Totals{Smallest: math.MaxInt64}
 	_, entries := t.node().Items()
 	for _, seg := range entries {
-		sum.add(seg, totalsOf(seg))
+		sum.add(seg, TotalsOf(seg))
 	}
 	for _, child := range t.Children() {
 		sum.add(child.First, *child.Totals())
@@ -77,7 +77,8 @@ func (t *Tree) Totals() *Totals {
 	return sum
 }
 
-func totalsOf(seg *Segment) Totals {
+// TotalsOf returns the totals of a single entry.
+func TotalsOf(seg *Segment) Totals {
 	t := Totals{
 		Rows:       seg.Rows,
 		Bytes:      seg.Bytes,
@@ -89,7 +90,7 @@ func totalsOf(seg *Segment) Totals {
 		last:       seg,
 		partitions: 1,
 		changed:    max(seg.Since(), seg.Removed),
-		revised:    base.Btoi(seg.isRevised()),
+		Revised:    base.Btoi(seg.IsRevised()),
 		removed:    base.Btoi(seg.Removed != 0),
 	}
 	if seg.Level < FinalLevel && !seg.IsArchived() {
@@ -97,14 +98,14 @@ func totalsOf(seg *Segment) Totals {
 	}
 	switch {
 	case seg.IsArchived() || seg.Removed != 0:
-	case seg.isRevised():
-		t.revisedSpace = DiskSpace(seg.Bytes)
+	case seg.IsRevised():
+		t.RevisedSpace = DiskSpace(seg.Bytes)
 	default:
 		t.plainSpace = DiskSpace(seg.Bytes)
 	}
 	for d := range seg.Deleted.Chain() {
 		t.deletions = t.deletions.union(idRange{d.File, d.File})
-		t.deletionBytes += d.Bytes
+		t.DeletionBytes += d.Bytes
 	}
 	return t
 }
@@ -121,38 +122,38 @@ func (t *Totals) add(first *Segment, next Totals) {
 	t.partitions += next.partitions - base.Btoi(continuesPartition)
 	t.last = next.last
 	t.changed = max(t.changed, next.changed)
-	t.revised += next.revised
+	t.Revised += next.Revised
 	t.plainSpace += next.plainSpace
 	t.removed += next.removed
 	t.tombstones += next.tombstones
-	t.revisedSpace += next.revisedSpace
-	t.deletionBytes += next.deletionBytes
+	t.RevisedSpace += next.RevisedSpace
+	t.DeletionBytes += next.DeletionBytes
 	t.deletions = t.deletions.union(next.deletions)
 }
 
-// isRevised reports whether a segment was removed or lost rows. Otherwise the entry shares no file with another entry
+// IsRevised reports whether a segment was removed or lost rows. Otherwise the entry shares no file with another entry
 // of its table, and is in every version from Added on, so retention need not visit it.
-func (s *Segment) isRevised() bool { return s.Removed != 0 || s.From != 0 || s.Deleted != nil }
+func (s *Segment) IsRevised() bool { return s.Removed != 0 || s.From != 0 || s.Deleted != nil }
 
 // where yields the entries whose own Totals satisfy a condition, which must then hold for all subtrees that contain
 // them.
 func (t *Tree) where(holds func(Totals) bool) iter.Seq[*Segment] {
-	matching := Walker(t.Walk).Only(func(seg *Segment) bool { return holds(totalsOf(seg)) })
+	matching := Walker(t.Walk).Only(func(seg *Segment) bool { return holds(TotalsOf(seg)) })
 	return matching(func(sub *Tree) bool { return holds(*sub.Totals()) })
 }
 
-// revisedAfter yields the entries for which isRevised holds, and that a version after v has added or removed.
-func (t *Tree) revisedAfter(v Version) iter.Seq[*Segment] {
-	return t.where(func(sum Totals) bool { return sum.revised > 0 && sum.changed > v })
+// RevisedAfter yields the entries for which IsRevised holds, and that a version after v has added or removed.
+func (t *Tree) RevisedAfter(v base.Version) iter.Seq[*Segment] {
+	return t.where(func(sum Totals) bool { return sum.Revised > 0 && sum.changed > v })
 }
 
-// inVaults yields the entries that are archived or were restored from an archive.
-func (t *Tree) inVaults() iter.Seq[*Segment] {
+// InVaults yields the entries that are archived or were restored from an archive.
+func (t *Tree) InVaults() iter.Seq[*Segment] {
 	return t.where(func(sum Totals) bool { return sum.Archived > 0 })
 }
 
-// plainSpaceAt returns the disk space of a version's entries that were never revised. The tree is in table order.
-func (t *Tree) plainSpaceAt(v Version) (space int64) {
+// PlainSpaceAt returns the disk space of a version's entries that were never revised. The tree is in table order.
+func (t *Tree) PlainSpaceAt(v base.Version) (space int64) {
 	straddles := func(sub *Tree) bool {
 		if sum := sub.Totals(); sum.last.Added <= v {
 			space += sum.plainSpace
@@ -162,7 +163,7 @@ func (t *Tree) plainSpaceAt(v Version) (space int64) {
 	}
 	for seg := range t.Walk(straddles) {
 		if seg.Added <= v {
-			space += totalsOf(seg).plainSpace
+			space += TotalsOf(seg).plainSpace
 		}
 	}
 	return space
