@@ -11,7 +11,7 @@ import (
 // Check returns an error if companions, segment entries, references, stripes and placement groups contradict each
 // other. It reads all manifests.
 func (s *State) Check() error {
-	retired := retiredFiles(s)
+	retired := s.purges.RetiredFiles()
 	isLive := func(id SegmentID) bool { return s.TableStore.IsReferenced(id) || retired[id] }
 	if err := s.Topology.Check(isLive); err != nil {
 		return err

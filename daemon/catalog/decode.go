@@ -8,7 +8,6 @@ import (
 	"io"
 
 	"github.com/klauspost/compress/zstd"
-	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
@@ -250,7 +249,7 @@ func (d *stateDecoder) takeTable(r tableRecord) error {
 		return fmt.Errorf("table %d, %q, is invalid or a duplicate", r.ID, r.Name)
 	}
 
-	t, err := r.table()
+	t, err := tableFrom(r.TableDefinition)
 	if err != nil {
 		return err
 	}
@@ -309,7 +308,7 @@ func (d *stateDecoder) finishTable() error {
 		return fmt.Errorf("the segments of table %q: %w", t.name, err)
 	}
 	t.publish()
-	if err := t.checkFieldsOf(t.newest.Schema); err != nil {
+	if err := t.definition().CheckFieldsOf(t.newest.Schema); err != nil {
 		return err
 	}
 
@@ -339,23 +338,6 @@ func (d *stateDecoder) takeStaged(t *stagedTable) error {
 		return fmt.Errorf("staged table %d, %q, is invalid or a duplicate", t.id, t.name)
 	}
 	ts.staged.Set(t.id, t)
-	return nil
-}
-
-// checkFieldsOf checks that a schema has all columns of the table's partition expressions and sort key.
-func (t *tableState) checkFieldsOf(s *schema.Schema) error {
-	var ids []int32
-	for _, p := range t.partition {
-		ids = append(ids, p.FieldID)
-	}
-	for _, k := range t.sort {
-		ids = append(ids, k.FieldID)
-	}
-	for _, id := range ids {
-		if s.ByID(id) < 0 {
-			return fmt.Errorf("table %q: field %d of its partition expressions or sort key is missing", t.name, id)
-		}
-	}
 	return nil
 }
 

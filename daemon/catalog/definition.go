@@ -1,39 +1,15 @@
 package catalog
 
 import (
-	"errors"
-	"fmt"
 	"maps"
 	"reflect"
 	"slices"
 
-	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
-	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
-	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
-
-// TableDefinition is a table's metadata, without rows and history. Its JSON is part of the disk format.
-type TableDefinition struct {
-	Name      string            `json:"name"`
-	Kind      wire.TableKind    `json:"kind"`
-	Options   wire.TableOptions `json:"options,omitzero"`
-	LastField int32             `json:"last_field"`
-
-	// Schemas has the schemas of older segments and the current schema, in ascending order of id.
-	Schemas     []wire.SchemaInfo  `json:"schemas"`
-	PartitionBy []schema.Transform `json:"partition_by,omitempty"`
-	SortBy      []schema.SortKey   `json:"sort_by,omitempty"`
-	Rules       *wire.Rules        `json:"rules,omitempty"`
-	Webhooks    []wire.Webhook     `json:"webhooks,omitempty"`
-	Layouts     []FeedLayout       `json:"layouts,omitempty"`
-	Originals   []Original         `json:"originals,omitempty"` // the sources of a restored table, oldest first
-
-	FormerPartitions schema.PartitionHistory `json:"former_partitions,omitempty"`
-}
 
 func (t *tableState) definition() TableDefinition {
 	d := TableDefinition{
@@ -114,19 +90,19 @@ func (ts *TableStore) Continues(id TableID, d TableDefinition) bool {
 	return newest >= t.newest.Schema.ID && slices.Equal(t.partition, d.PartitionAt(t.newest.Schema.ID))
 }
 
-// PartitionAt returns the partition key of the segments that have a schema.
-func (d TableDefinition) PartitionAt(schemaID int) []schema.Transform {
-	return d.FormerPartitions.At(schemaID, d.PartitionBy)
-}
+// tableFrom builds a table from a definition, without id and versions.
+func tableFrom(d TableDefinition) (*tableState, error) {
+	schemas, err := d.Check()
+	if err != nil {
+		return nil, err
+	}
 
-// table builds a table from the definition, without id and versions.
-func (d TableDefinition) table() (*tableState, error) {
-	t := &tableState{
+	return &tableState{
 		name:      d.Name,
 		kind:      d.Kind,
 		options:   d.Options,
 		lastField: d.LastField,
-		schemas:   map[int]*schema.Schema{},
+		schemas:   schemas,
 		partition: d.PartitionBy,
 		sort:      d.SortBy,
 		rules:     d.Rules,
@@ -138,64 +114,23 @@ func (d TableDefinition) table() (*tableState, error) {
 		positions: newPositions(),
 
 		formerPartitions: d.FormerPartitions,
-	}
-	for _, info := range d.Schemas {
-		s := info.Schema()
-		if t.schemas[s.ID] != nil {
-			return nil, fmt.Errorf("table %q: schema %d is a duplicate", d.Name, s.ID)
-		}
-		if err := s.Validate(); err != nil {
-			return nil, fmt.Errorf("table %q: schema %d: %w", d.Name, s.ID, err)
-		}
-		for _, f := range s.Fields {
-			if f.ID > t.lastField {
-				return nil, fmt.Errorf("table %q: field id %d was never assigned", d.Name, f.ID)
-			}
-		}
-		t.schemas[s.ID] = s
-	}
-	if err := t.checkFormerPartitions(); err != nil {
-		return nil, err
-	}
-	return t, errors.Join(base.CheckTableName(t.traits().ParentName(t.name)), t.checkDefinition())
+	}, nil
 }
 
 // newEmptyTable builds an empty table from a backup's table definition. Its version is 0 until the first commit.
-func (d TableDefinition) newEmptyTable(id TableID) (*tableState, error) {
-	if len(d.Schemas) == 0 {
-		return nil, fault.Errorf(fault.InvalidArgument, "table %q has no columns", d.Name)
-	}
-	t, err := d.table()
-	if err != nil {
-		return nil, base.Invalid(err)
-	}
-	newest := d.Schemas[len(d.Schemas)-1]
-	if err := t.checkFieldsOf(newest.Schema()); err != nil {
-		return nil, base.Invalid(err)
-	}
-	resolved, err := tablerules.ResolveIndexes(newest.Schema(), t.options)
-	if err != nil {
+func newEmptyTable(d TableDefinition, id TableID) (*tableState, error) {
+	if err := d.CheckRestorable(); err != nil {
 		return nil, err
 	}
-	if tablerules.PolicyOf(t.options) != nil && resolved.StoragePolicy != t.options.StoragePolicy {
-		return nil, fault.Errorf(fault.InvalidArgument, "the storage policy %q of table %q is not in canonical form",
-			t.options.StoragePolicy, d.Name)
+	t, err := tableFrom(d)
+	if err != nil {
+		return nil, err
 	}
 
 	t.id = id
 	t.History = t.WithLive(nil)
-	t.newest = t.snapshot(Commit{SchemaID: newest.ID})
+	t.newest = t.snapshot(Commit{SchemaID: d.Schemas[len(d.Schemas)-1].ID})
 	return t, nil
-}
-
-// RestoredTable returns an empty version of a table that is in a backup, or an error if its definition is invalid.
-func (d TableDefinition) RestoredTable(id TableID) (*Snapshot, error) {
-	t, err := d.newEmptyTable(id)
-	if err != nil {
-		return nil, err
-	}
-	t.History = t.Append(Commit{Version: 1, SchemaID: t.newest.Schema.ID})
-	return t.publish().newest, nil
 }
 
 // Estimated memory use per table, excluding columns, and per column, excluding name and comment.

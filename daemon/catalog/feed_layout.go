@@ -22,15 +22,6 @@ import (
 //
 // Merges keep the schema of a feed's segments, and a later offset never has an earlier schema.
 
-// FeedLayout describes the changes that were committed while a table had one schema. Its JSON is part of the disk
-// format.
-type FeedLayout struct {
-	Schema int      `json:"schema"`        // of the feed
-	Source int      `json:"source"`        // the table's schema
-	Key    []string `json:"key,omitempty"` // see wire.TableOptions.RowKey
-	Index  uint64   `json:"index"`         // of the command that gave the table this schema
-}
-
 // layoutOf returns the layout of a table's next changes, given the schema of its feed.
 func (s companionSync) layoutOf(source *tableState, feedSchema int) FeedLayout {
 	l := FeedLayout{Schema: feedSchema, Source: source.newest.Schema.ID, Index: s.index}

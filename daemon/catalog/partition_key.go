@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -92,19 +91,4 @@ func (ts *TableStore) checkRollbackPartition(t *tableState, to *Snapshot) error 
 	return fault.Errorf(fault.InvalidArgument,
 		"table %q cannot be rolled back to version %d, which is older than its partition key", t.name, to.Version).
 		WithHint("tarn table clone %s NEW --at %d", fault.ShellWord(t.name), to.Version)
-}
-
-// checkFormerPartitions validates the former keys of a decoded definition.
-func (t *tableState) checkFormerPartitions() error {
-	previous := 0
-	for _, former := range t.formerPartitions {
-		s := t.schemas[former.LastSchema]
-		lacksSource := func(by schema.Transform) bool { return by.SourceType(s) == nil }
-		isInOrder := s != nil && previous < s.ID && s.ID < t.lastSchema()
-		if !isInOrder || slices.ContainsFunc(former.By, lacksSource) {
-			return fmt.Errorf("table %q: the partition key of schema %d is invalid", t.name, former.LastSchema)
-		}
-		previous = s.ID
-	}
-	return nil
 }

@@ -24,9 +24,9 @@ type Original struct {
 	Provenance Provenance `json:"provenance,omitzero"`
 }
 
-// idsIn translates table ids of the original's cluster for a purge in a cluster. A table of another cluster gets a
+// IdsIn translates table ids of the original's cluster for a purge in a cluster. A table of another cluster gets a
 // negative id, so that it links its copies as a table that is gone does.
-func (o Original) idsIn(cluster string, ids ...TableID) (translated []TableID) {
+func (o Original) IdsIn(cluster string, ids ...TableID) (translated []TableID) {
 	if o.Cluster == cluster {
 		return ids
 	}

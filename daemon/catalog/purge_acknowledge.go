@@ -72,7 +72,7 @@ func (c *AcknowledgePurge) apply(s *State) (Result, error) {
 
 // refuseUnfinished explains what a purge waits for. Its receipt does not yet list all places that have the values.
 func (c *AcknowledgePurge) refuseUnfinished(p *Purge) error {
-	step := p.stuckStep()
+	step := p.StuckStep()
 	if step == nil {
 		return c.refusal("it has not finished rewriting the tables")
 	}
@@ -83,38 +83,4 @@ func (c *AcknowledgePurge) refuseUnfinished(p *Purge) error {
 func (c *AcknowledgePurge) refusal(reason string) error {
 	return fault.Errorf(fault.InvalidArgument, "purge %d cannot be acknowledged: %s", c.ID, reason).
 		WithHint("tarn table receipts %d", c.ID)
-}
-
-// withAcknowledgments marks the acknowledged steps of a receipt. They stay in it, even if they were done later. Another
-// problem of the same place stays open.
-func (p *Purge) withAcknowledgments(steps []wire.PurgeStep) []wire.PurgeStep {
-	for _, closed := range p.Acknowledged {
-		isListed := false
-		for i, step := range steps {
-			if step.Place == closed.Place && step.Problem == closed.Problem {
-				steps[i].Acknowledged = closed.Acknowledged
-				isListed = true
-			}
-		}
-		if !isListed {
-			steps = append(steps, closed)
-		}
-	}
-	return steps
-}
-
-// Exemptions returns wire.PurgeReceipt.Exempt.
-func (e *Erasure) Exemptions() []string {
-	all := []string{
-		"independent copies that users made, as with CREATE TABLE AS, INSERT … SELECT or COPY TO",
-		"the content of other objects in buckets, including the files that COPY has loaded",
-		"copies outside the cluster, and disks and vaults that left it before the purge",
-		"earlier versions that lack the values: a row before an update, and a deleted object before its rename",
-		"other spellings and encodings of the values",
-	}
-	if e.IsNumber {
-		all = append(all,
-			"the same numbers in other columns, and in metadata other than SQL, comments, reasons and user attributes")
-	}
-	return all
 }

@@ -32,16 +32,23 @@ func (t Target) IsSearchable(keys *PurgedKeys, written *schema.Schema) bool {
 	return t.ErasesByKey && keys != nil && !keys.IsPartial && !slices.ContainsFunc(keys.Columns, isMissing)
 }
 
+// Tables is a catalog state, as a purge sees it.
+type Tables interface {
+	// EvenDropped returns the newest snapshot of a table, which may be dropped, or nil.
+	EvenDropped(id TableID) *Snapshot
+}
+
 // HasUnsearchablePast reports whether a target still retains rows that are not Target.IsSearchable, and that were
 // replaced or deleted before the purge. Any of them may be an earlier form of a purged row. In a change feed, all rows
 // count.
-func (p *Purge) HasUnsearchablePast(s *State, target Target) bool {
-	t := s.TableStore.tableEvenDropped(target.Table)
+func (p *Purge) HasUnsearchablePast(tables Tables, target Target) bool {
+	t := tables.EvenDropped(target.Table)
 	if t == nil || target.Match != MatchColumn || len(target.Fields) == 0 { // see Target.Problem
 		return false
 	}
+
 	isUnsearchable := map[int]bool{}
-	for id, written := range t.schemas {
+	for id, written := range t.Schemas {
 		if !target.IsSearchable(p.Keys, written) {
 			isUnsearchable[id] = true
 		}
@@ -50,9 +57,9 @@ func (p *Purge) HasUnsearchablePast(s *State, target Target) bool {
 		return false
 	}
 
-	end := t.firstVersionAfter(p.Requested)
-	for seg := range t.Entries().All() {
-		isPast := t.kind == wire.KindFeed || (seg.Removed != 0 && seg.Removed <= end)
+	end := firstVersionAfter(t.History().Commits(), p.Requested)
+	for seg := range t.History().Entries().All() {
+		isPast := t.Kind == wire.KindFeed || (seg.Removed != 0 && seg.Removed <= end)
 		if isPast && isUnsearchable[seg.SchemaID] && seg.LiveRows() > 0 {
 			return true
 		}
@@ -61,8 +68,7 @@ func (p *Purge) HasUnsearchablePast(s *State, target Target) bool {
 }
 
 // firstVersionAfter returns the first retained version that was committed after a time, or else the newest.
-func (t *tableState) firstVersionAfter(at time.Time) Version {
-	commits := t.Commits()
+func firstVersionAfter(commits []Commit, at time.Time) Version {
 	i := sort.Search(len(commits)-1, func(i int) bool { return commits[i].Time.After(at) })
 	return commits[i].Version
 }

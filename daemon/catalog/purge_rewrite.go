@@ -99,7 +99,7 @@ func (c *RewriteSegments) apply(s *State) (Result, error) {
 		for _, id := range s.TableStore.tablesOf(r.Old) {
 			byTable[id] = append(byTable[id], r)
 		}
-		p.noteSearched([]SegmentID{r.Old})
+		p.NoteSearched([]SegmentID{r.Old})
 	}
 	for _, id := range slices.Sorted(maps.Keys(byTable)) {
 		if err := c.rewriteTable(s, p, *s.TableStore.referrer(id), byTable[id]); err != nil {
@@ -113,7 +113,7 @@ func (c *RewriteSegments) apply(s *State) (Result, error) {
 		}
 	}
 	p.Stripes += c.Replaces
-	p.enter(Rewriting, s.index)
+	p.Enter(Rewriting, s.index)
 	return Result{}, nil
 }
 
@@ -163,10 +163,7 @@ func (c *RewriteSegments) rewriteTable(s *State, p *Purge, t tableState, all []R
 				next = append(next, successor)
 			}
 		}
-		if step := p.findStep(TableStep, fmt.Sprint(t.id)); step != nil {
-			step.Rows += purged
-			step.Problem = ""
-		}
+		p.NoteErased(t.id, purged)
 	}
 
 	replaceEntries(s, p, &t, old, next)

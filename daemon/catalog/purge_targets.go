@@ -76,13 +76,13 @@ func (t Relative) HasHadName(name string) bool {
 func (t Relative) withOriginals(cluster string) Relative {
 	for _, o := range slices.Backward(t.Originals) {
 		if len(t.Sources) == 0 { // a clone has the originals of its source, but not its predecessors
-			t.Replaces = slices.Concat(t.Replaces, o.idsIn(cluster, o.Provenance.Replaces...))
+			t.Replaces = slices.Concat(t.Replaces, o.IdsIn(cluster, o.Provenance.Replaces...))
 		}
-		t.Sources = slices.Concat(t.Sources, o.idsIn(cluster, o.Provenance.Sources...))
-		t.Inputs = slices.Concat(t.Inputs, o.idsIn(cluster, o.Provenance.Inputs...))
-		t.originals = append(t.originals, o.idsIn(cluster, o.Table)...)
+		t.Sources = slices.Concat(t.Sources, o.IdsIn(cluster, o.Provenance.Sources...))
+		t.Inputs = slices.Concat(t.Inputs, o.IdsIn(cluster, o.Provenance.Inputs...))
+		t.originals = append(t.originals, o.IdsIn(cluster, o.Table)...)
 		if parent := o.Provenance.Parent; parent != 0 {
-			t.originalParents = append(t.originalParents, o.idsIn(cluster, parent)...)
+			t.originalParents = append(t.originalParents, o.IdsIn(cluster, parent)...)
 		}
 	}
 	return t

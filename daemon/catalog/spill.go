@@ -25,7 +25,7 @@ func (s *State) Spill(store manifest.Keeper, limit int) *State {
 	for _, tree := range s.fileMaps() {
 		changed += tree.Unspilled()
 	}
-	purged := s.purgedManifests()
+	purged := s.purges.FirstCleanManifest()
 	isBehindPurge := s.manifests.Listing().First < purged // its proposer had fewer manifests to rewrite
 	if changed < limit && !s.cleansManifests && !isBehindPurge {
 		return s

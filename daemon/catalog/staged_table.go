@@ -102,7 +102,7 @@ func (c *StageTables) apply(s *State) (Result, error) {
 
 // build returns the future table, with the entries of its base. A new table has no id yet.
 func (c *TableCopy) build(s *State, isStep bool) (*tableState, error) {
-	t, err := c.newEmptyTable(c.Base)
+	t, err := newEmptyTable(c.TableDefinition, c.Base)
 	if err != nil {
 		return nil, err
 	}

@@ -49,7 +49,7 @@ type State struct {
 
 	SequenceStore sequences.Store `hash:"sequences"` // outside of Namespace, which no nextval may change
 
-	purges   []*Purge
+	purges   Purges
 	trust    auth.State // zero before InitTrust
 	audit    audit.Log
 	follow   *Follow            // nil: the cluster is not a second site

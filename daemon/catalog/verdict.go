@@ -8,7 +8,7 @@ func (s *State) Verdict(disk string, f topology.ShardFile) topology.Verdict {
 	if v, isKnown := s.Topology.Verdict(disk, f, s.recovery.isRecent(s.time)); isKnown {
 		return v
 	}
-	if s.HasEnded(f.ID.Epoch()) || isAbandoned(s, f.ID) {
+	if s.HasEnded(f.ID.Epoch()) || s.purges.IsAbandoned(f.ID) {
 		return topology.Trash
 	}
 	return topology.Wait

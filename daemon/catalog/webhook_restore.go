@@ -13,22 +13,6 @@ import (
 // the feed has restarted.
 const WebhookAtStart = -1
 
-// omittedPath replaces all of a URL but its origin.
-const omittedPath = "/…"
-
-// WithoutSecrets returns the definition for a vault that is not encrypted. Like wire.OriginOf, it treats the URL of a
-// webhook as a secret.
-func (d TableDefinition) WithoutSecrets() TableDefinition {
-	d.Webhooks = slices.Clone(d.Webhooks)
-	for i, w := range d.Webhooks {
-		d.Webhooks[i].Secret = ""
-		if origin := wire.OriginOf(w.URL); strings.TrimSuffix(w.URL, "/") != origin {
-			d.Webhooks[i].URL = origin + omittedPath
-		}
-	}
-	return d
-}
-
 // suspendWebhooks suspends the webhooks of t, an unpublished copy.
 func (t *tableState) suspendWebhooks(s *State) {
 	t.webhooks = slices.Clone(t.webhooks)
