@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
@@ -289,7 +290,7 @@ func (s *State) checkParentHolds(t *tableState) error {
 
 // linkRestored links a table that was copied from a backup to its parent or to its companions. It goes by their names,
 // which are consistent in a backup, because the backup's ids belong to another cluster.
-func linkRestored(s *State, d TableDefinition) error {
+func linkRestored(s *State, d tabledef.TableDefinition) error {
 	kind := tablekind.Of(d.Kind)
 	parent, _ := s.findTable(kind.ParentName(d.Name))
 	needed := parent.companionKinds()

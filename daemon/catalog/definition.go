@@ -9,10 +9,11 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
 )
 
-func (t *tableState) definition() TableDefinition {
-	d := TableDefinition{
+func (t *tableState) definition() tabledef.TableDefinition {
+	d := tabledef.TableDefinition{
 		Name:        t.name,
 		Kind:        t.kind,
 		Options:     t.options,
@@ -33,13 +34,13 @@ func (t *tableState) definition() TableDefinition {
 }
 
 // Definition returns the definition of a table, which must exist.
-func (ts *TableStore) Definition(id TableID) TableDefinition {
+func (ts *TableStore) Definition(id TableID) tabledef.TableDefinition {
 	t, _ := ts.tables.Get(id)
 	return t.definition()
 }
 
 // HasDefinition reports whether a table exists with this definition, ignoring old schemas that d does not need.
-func (ts *TableStore) HasDefinition(id TableID, d TableDefinition) bool {
+func (ts *TableStore) HasDefinition(id TableID, d tabledef.TableDefinition) bool {
 	t, ok := ts.tables.Get(id)
 	if !ok {
 		return false
@@ -54,7 +55,7 @@ func (ts *TableStore) HasDefinition(id TableID, d TableDefinition) bool {
 // WithCurrentRules returns the definition from an earlier backup of a table with the access rules that the table has
 // now, even if it is dropped or replaced. It returns d unchanged if the table is gone without a successor, or its id
 // was reused after a recovery.
-func (s *State) WithCurrentRules(id TableID, d TableDefinition) TableDefinition {
+func (s *State) WithCurrentRules(id TableID, d tabledef.TableDefinition) tabledef.TableDefinition {
 	if len(d.Schemas) == 0 {
 		return d
 	}
@@ -76,7 +77,7 @@ func (s *State) WithCurrentRules(id TableID, d TableDefinition) TableDefinition 
 
 // Continues reports whether d can be a later definition of a table, which may be dropped. A cluster that was recovered
 // to an earlier state may have reused the ids of the table or its schemas.
-func (ts *TableStore) Continues(id TableID, d TableDefinition) bool {
+func (ts *TableStore) Continues(id TableID, d tabledef.TableDefinition) bool {
 	t := ts.tableEvenDropped(id)
 	if t == nil || len(d.Schemas) == 0 {
 		return false
@@ -91,7 +92,7 @@ func (ts *TableStore) Continues(id TableID, d TableDefinition) bool {
 }
 
 // tableFrom builds a table from a definition, without id and versions.
-func tableFrom(d TableDefinition) (*tableState, error) {
+func tableFrom(d tabledef.TableDefinition) (*tableState, error) {
 	schemas, err := d.Check()
 	if err != nil {
 		return nil, err
@@ -118,7 +119,7 @@ func tableFrom(d TableDefinition) (*tableState, error) {
 }
 
 // newEmptyTable builds an empty table from a backup's table definition. Its version is 0 until the first commit.
-func newEmptyTable(d TableDefinition, id TableID) (*tableState, error) {
+func newEmptyTable(d tabledef.TableDefinition, id TableID) (*tableState, error) {
 	if err := d.CheckRestorable(); err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/epochs"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 	"github.com/tarnlake/tarn/internal/compat"
@@ -125,11 +126,11 @@ type txnRecord struct {
 
 type tableRecord struct {
 	ID TableID `json:"id"`
-	TableDefinition
+	tabledef.TableDefinition
 	Created time.Time   `json:"created,omitzero"`
 	Forgot  time.Time   `json:"producers_evicted_at,omitzero"`
 	Dropped *dropRecord `json:"dropped,omitempty"`
-	Provenance
+	tabledef.Provenance
 	KeyedSince int                 `json:"keyed_since,omitempty"`
 	Leases     []tableLease        `json:"leases,omitempty"`
 	Legal      []legalHold         `json:"legal_holds,omitempty"`

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
 	"github.com/tarnlake/tarn/internal/span"
 )
 
@@ -38,7 +39,7 @@ type Feed struct {
 	IsBroken bool
 
 	state   *State
-	layouts []FeedLayout
+	layouts []tabledef.FeedLayout
 }
 
 // FeedOf returns the change feed of a table, given the name of the table or of its feed.
@@ -203,7 +204,7 @@ func (f *Feed) Gap(which string) *fault.Error {
 
 // beginFeed sets the positions of an empty feed and of its source, which are unpublished copies.
 func (s companionSync) beginFeed(source, feed *tableState) {
-	feed.layouts = []FeedLayout{s.layoutOf(source, 1)}
+	feed.layouts = []tabledef.FeedLayout{s.layoutOf(source, 1)}
 	version := int64(source.newest.Version)
 	set := func(t *tableState, name string, value, retain int64) {
 		p := wire.Position{Name: name, Value: strconv.FormatInt(value, 10), Moved: s.time, Retain: retain}

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/index"
 )
@@ -23,8 +24,8 @@ import (
 // Merges keep the schema of a feed's segments, and a later offset never has an earlier schema.
 
 // layoutOf returns the layout of a table's next changes, given the schema of its feed.
-func (s companionSync) layoutOf(source *tableState, feedSchema int) FeedLayout {
-	l := FeedLayout{Schema: feedSchema, Source: source.newest.Schema.ID, Index: s.index}
+func (s companionSync) layoutOf(source *tableState, feedSchema int) tabledef.FeedLayout {
+	l := tabledef.FeedLayout{Schema: feedSchema, Source: source.newest.Schema.ID, Index: s.index}
 	l.Key = append(l.Key, source.options.RowKey()...)
 	return l
 }
@@ -61,7 +62,7 @@ func (s companionSync) replaySchemas(parent, old *tableState) (*tableState, erro
 
 // LayoutsOf returns the layouts for the rows that a commit of the feed's table removes and adds. They differ if its
 // transaction has given a column a type to which the removed rows do not convert.
-func (f *Feed) LayoutsOf(c Commit) (removed, added FeedLayout) {
+func (f *Feed) LayoutsOf(c Commit) (removed, added tabledef.FeedLayout) {
 	i := f.layoutIndex(c.SchemaID)
 	added = f.layouts[i]
 	if i == 0 || added.Index != c.Index {
@@ -88,7 +89,7 @@ func (f *Feed) layoutIndex(sourceSchema int) int {
 
 // KeyNames returns a name for each column of a layout's key: the one that it had when the feed got this key. So a
 // rename keeps the text of the keys.
-func (f *Feed) KeyNames(l FeedLayout) []string {
+func (f *Feed) KeyNames(l tabledef.FeedLayout) []string {
 	i := f.layoutIndex(l.Source)
 	for i > 0 && slices.EqualFunc(f.keyFields(f.layouts[i-1]), f.keyFields(l), hasSameIdentity) {
 		i--
@@ -96,7 +97,7 @@ func (f *Feed) KeyNames(l FeedLayout) []string {
 	return f.layouts[i].Key
 }
 
-func (f *Feed) keyFields(l FeedLayout) (key []schema.Field) {
+func (f *Feed) keyFields(l tabledef.FeedLayout) (key []schema.Field) {
 	columns := f.Table.Schemas[l.Schema]
 	for _, name := range l.Key {
 		key = append(key, columns.Fields[columns.Index(name)])
@@ -111,7 +112,7 @@ func hasSameIdentity(a, b schema.Field) bool { return a.Identity() == b.Identity
 // and insert each new one, even if the commit has written no row.
 type Rekeying struct {
 	Before, After        *Snapshot // all rows
-	OldLayout, NewLayout FeedLayout
+	OldLayout, NewLayout tabledef.FeedLayout
 }
 
 // RekeyingBy returns nil unless the versions of a commit change the text of the feed's keys.
@@ -147,7 +148,7 @@ func keepsText(from, to arrow.DataType) bool {
 }
 
 // LayoutAt returns the layout of the change at an offset, and the offset at which another layout begins, or f.End.
-func (f *Feed) LayoutAt(offset int64) (_ FeedLayout, end int64) {
+func (f *Feed) LayoutAt(offset int64) (_ tabledef.FeedLayout, end int64) {
 	offsetField := f.Table.Schema.Fields[f.Table.Schema.Index(wire.ChangeOffsetColumn)].ID
 	found := 0
 	end = f.End

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/daemon/catalog/sequences"
 	"github.com/tarnlake/tarn/daemon/catalog/statehash"
 	"github.com/tarnlake/tarn/test/kit"
@@ -199,11 +200,11 @@ func TestHashCoversManifestsWithoutReadingThem(t *testing.T) {
 // Builds may spill differently, and a recovery replays the log without spilling.
 func TestPurgeIgnoresHowAReplicaHasSpilled(t *testing.T) {
 	withManifests := withSpilledSegments(t, 100, 1)
-	erasure := Erasure{
+	erasure := purges.Erasure{
 		UID:     "u",
 		Names:   []string{"id"},
-		Hashes:  make([]byte, HashBytes),
-		Targets: []Target{{Table: kit.Must(withManifests.Table("t")).ID}},
+		Hashes:  make([]byte, purges.HashBytes),
+		Targets: []purges.Target{{Table: kit.Must(withManifests.Table("t")).ID}},
 	}
 	old := withManifests.manifests.Names()
 	neverSpills := withManifests
@@ -216,7 +217,7 @@ func TestPurgeIgnoresHowAReplicaHasSpilled(t *testing.T) {
 	}
 
 	apply(&BeginPurge{Erasure: erasure})
-	for p := withManifests.purges[0]; p.Stage != Cleaning; p = withManifests.purges[0] {
+	for p := withManifests.purges[0]; p.Stage != purges.Cleaning; p = withManifests.purges[0] {
 		apply(NextStage(withManifests, p))
 	}
 

@@ -10,7 +10,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/daemon/catalog/sequences"
+	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/daemon/catalog/tasks"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
@@ -96,6 +98,11 @@ func ExistsError(name string) error {
 	return namespace.ExistsError(name)
 }
 
+// TableDefinition is tabledef.TableDefinition.
+//
+//go:fix inline
+type TableDefinition = tabledef.TableDefinition
+
 // DiskFacts is topology.DiskFacts.
 //
 //go:fix inline
@@ -115,6 +122,11 @@ type FeatureGate = protocols.FeatureGate
 //
 //go:fix inline
 type Gates = protocols.Gates
+
+// FeedLayout is tabledef.FeedLayout.
+//
+//go:fix inline
+type FeedLayout = tabledef.FeedLayout
 
 // Source is mvcc.Source.
 //
@@ -376,10 +388,184 @@ const OldestProtocol = protocols.OldestProtocol
 //go:fix inline
 const NewestProtocol = protocols.NewestProtocol
 
+// Original is tabledef.Original.
+//
+//go:fix inline
+type Original = tabledef.Original
+
+// Provenance is tabledef.Provenance.
+//
+//go:fix inline
+type Provenance = tabledef.Provenance
+
+// Stage is purges.Stage.
+//
+//go:fix inline
+type Stage = purges.Stage
+
+// Erasure is purges.Erasure.
+//
+//go:fix inline
+type Erasure = purges.Erasure
+
+// Renamed is purges.Renamed.
+//
+//go:fix inline
+type Renamed = purges.Renamed
+
+// HashBytes is purges.HashBytes.
+//
+//go:fix inline
+const HashBytes = purges.HashBytes
+
+// Purge is purges.Purge.
+//
+//go:fix inline
+type Purge = purges.Purge
+
+// Rewriting is purges.Rewriting.
+//
+//go:fix inline
+const Rewriting = purges.Rewriting
+
+// Draining is purges.Draining.
+//
+//go:fix inline
+const Draining = purges.Draining
+
+// Verifying is purges.Verifying.
+//
+//go:fix inline
+const Verifying = purges.Verifying
+
+// Compacting is purges.Compacting.
+//
+//go:fix inline
+const Compacting = purges.Compacting
+
+// Cleaning is purges.Cleaning.
+//
+//go:fix inline
+const Cleaning = purges.Cleaning
+
+// Refused is purges.Refused.
+//
+//go:fix inline
+const Refused = purges.Refused
+
+// PurgedKeys is purges.PurgedKeys.
+//
+//go:fix inline
+type PurgedKeys = purges.PurgedKeys
+
 // PurgedKeysProtocol is protocols.PurgedKeysProtocol.
 //
 //go:fix inline
 const PurgedKeysProtocol = protocols.PurgedKeysProtocol
+
+// Match is purges.Match.
+//
+//go:fix inline
+type Match = purges.Match
+
+// MatchOf is purges.MatchOf.
+//
+//go:fix inline
+func MatchOf(kind wire.TableKind) purges.Match {
+	return purges.MatchOf(kind)
+}
+
+// MatchColumn is purges.MatchColumn.
+//
+//go:fix inline
+const MatchColumn = purges.MatchColumn
+
+// MatchRecords is purges.MatchRecords.
+//
+//go:fix inline
+const MatchRecords = purges.MatchRecords
+
+// MatchUploads is purges.MatchUploads.
+//
+//go:fix inline
+const MatchUploads = purges.MatchUploads
+
+// MatchParts is purges.MatchParts.
+//
+//go:fix inline
+const MatchParts = purges.MatchParts
+
+// MatchChunks is purges.MatchChunks.
+//
+//go:fix inline
+const MatchChunks = purges.MatchChunks
+
+// MatchView is purges.MatchView.
+//
+//go:fix inline
+const MatchView = purges.MatchView
+
+// MatchNone is purges.MatchNone.
+//
+//go:fix inline
+const MatchNone = purges.MatchNone
+
+// StepKind is purges.StepKind.
+//
+//go:fix inline
+type StepKind = purges.StepKind
+
+// Step is purges.Step.
+//
+//go:fix inline
+type Step = purges.Step
+
+// TableStep is purges.TableStep.
+//
+//go:fix inline
+const TableStep = purges.TableStep
+
+// NodeStep is purges.NodeStep.
+//
+//go:fix inline
+const NodeStep = purges.NodeStep
+
+// DiskStep is purges.DiskStep.
+//
+//go:fix inline
+const DiskStep = purges.DiskStep
+
+// BackupsStep is purges.BackupsStep.
+//
+//go:fix inline
+const BackupsStep = purges.BackupsStep
+
+// VolumesStep is purges.VolumesStep.
+//
+//go:fix inline
+const VolumesStep = purges.VolumesStep
+
+// ManualStep is purges.ManualStep.
+//
+//go:fix inline
+const ManualStep = purges.ManualStep
+
+// Target is purges.Target.
+//
+//go:fix inline
+type Target = purges.Target
+
+// Relative is purges.Relative.
+//
+//go:fix inline
+type Relative = purges.Relative
+
+// IdentifiesRows is purges.IdentifiesRows.
+//
+//go:fix inline
+func IdentifiesRows(f schema.Field) bool {
+	return purges.IdentifiesRows(f)
+}
 
 // Unreadiness is topology.Unreadiness.
 //

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/credential"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
 )
 
 func init() {
@@ -89,7 +90,7 @@ func restoreReceipts(r *restoration, all []decodedObject[savedReceipt]) error {
 
 // purgeRecord is a Raft snapshot record with either a purge or a restored receipt.
 type purgeRecord struct {
-	*Purge
+	*purges.Purge
 	Restored *wire.PurgeReceipt `json:"restored,omitempty"`
 }
 

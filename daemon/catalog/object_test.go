@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/external"
 	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/subjects"
 	"github.com/tarnlake/tarn/daemon/catalog/vaults"
@@ -177,7 +178,10 @@ func withAllObjects(t *testing.T) *world {
 	w.s.Rights.Defaults = []rights.Default{{Grant: grants[0]}}
 	w.s.Rights.Audit = &wire.Rules{Grants: grants}
 	w.s.trust.Provider = &wire.Provider{Issuer: "https://example.com"}
-	w.s.purges = []*Purge{{ID: 1, Erasure: Erasure{Names: []string{"id"}, Targets: []Target{{Table: id}}}}}
+	w.s.purges = []*purges.Purge{{
+		ID:      1,
+		Erasure: purges.Erasure{Names: []string{"id"}, Targets: []purges.Target{{Table: id}}},
+	}}
 	w.s.RestoredReceipts = []wire.PurgeReceipt{{ID: 7, RestoredFrom: "earlier"}}
 	w.s.protocol = protocols.NewestProtocol
 	w.s.TableStore.formerTables = []formerTable{{Name: "gone", Version: 1}}

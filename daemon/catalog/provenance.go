@@ -8,61 +8,25 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
 )
-
-// A purge must find the copies of a table's rows, and must not touch an unrelated table that has taken a name. So the
-// catalog records ids: clone sources, the originals of restored tables, the parents of dropped companions, and the
-// inputs of materialized views.
-
-// Original identifies a table in a backup from which another table was copied. Its JSON is part of the disk format.
-type Original struct {
-	Cluster string  `json:"cluster"`
-	Table   TableID `json:"table"`
-	Vault   string  `json:"vault,omitempty"` // name or location
-
-	// Provenance has the ids of Cluster, because the related tables may be restored later, or never.
-	Provenance Provenance `json:"provenance,omitzero"`
-}
-
-// IdsIn translates table ids of the original's cluster for a purge in a cluster. A table of another cluster gets a
-// negative id, so that it links its copies as a table that is gone does.
-func (o Original) IdsIn(cluster string, ids ...TableID) (translated []TableID) {
-	if o.Cluster == cluster {
-		return ids
-	}
-	for _, id := range ids {
-		h := fnv.New64a()
-		fmt.Fprintln(h, id, o.Cluster)
-		translated = append(translated, ^TableID(h.Sum64()>>1))
-	}
-	return translated
-}
-
-// Provenance lists the tables of the same cluster from which a table has rows. Its JSON is part of the disk format and
-// of the vault format.
-type Provenance struct {
-	Parent   TableID   `json:"parent,omitempty"`   // see Snapshot.Parent
-	Sources  []TableID `json:"sources,omitempty"`  // clone ancestry
-	Replaces []TableID `json:"replaces,omitempty"` // see TableStore.Predecessors
-
-	// Inputs has the tables that a materialized view has ever read, sorted, or the parent of a dropped companion.
-	Inputs []TableID `json:"inputs,omitempty"`
-
-	FormerNames []string `json:"former_names,omitempty"` // distinct, oldest first
-	SourceNames []string `json:"source_names,omitempty"` // the names that Sources have had; they outlast those tables
-
-	// ViewHashes identifies the definitions of the ordinary views that a materialized view has ever read. It is sorted.
-	ViewHashes []uint64 `json:"view_hashes,omitempty"`
-}
 
 // Provenance returns the provenance of a table, which may be dropped. Do not change the slices, because they are
 // shared.
-func (ts *TableStore) Provenance(id TableID) Provenance {
+func (ts *TableStore) Provenance(id TableID) tabledef.Provenance {
 	return ts.tableEvenDropped(id).provenance()
 }
 
-func (t *tableState) provenance() Provenance {
-	return Provenance{t.parent, t.sources, t.predecessors, t.inputs, t.formerNames, t.sourceNames, t.viewHashes}
+func (t *tableState) provenance() tabledef.Provenance {
+	return tabledef.Provenance{
+		Parent:      t.parent,
+		Sources:     t.sources,
+		Replaces:    t.predecessors,
+		Inputs:      t.inputs,
+		FormerNames: t.formerNames,
+		SourceNames: t.sourceNames,
+		ViewHashes:  t.viewHashes,
+	}
 }
 
 // maxFormerNames limits the names that a table remembers.

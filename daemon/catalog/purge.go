@@ -9,23 +9,24 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
 func init() { register(&BeginPurge{}, &AdvancePurge{}) }
 
 // Purges returns all purges, oldest first. Do not change the results, because they are shared.
-func (s *State) Purges() []*Purge { return s.purges }
+func (s *State) Purges() []*purges.Purge { return s.purges }
 
 // editPurge replaces a purge with a copy that may be changed until readers can see the new catalog state.
-func editPurge(s *State, id int64) (p *Purge, err error) {
+func editPurge(s *State, id int64) (p *purges.Purge, err error) {
 	s.purges, p, err = s.purges.Edit(id)
 	return p, err
 }
 
 // BeginPurge starts a purge, unless a purge with its UID exists.
 type BeginPurge struct {
-	Erasure
+	purges.Erasure
 	Searched bool `json:"searched,omitempty"` // only archived segments may have the rows
 }
 
@@ -35,21 +36,21 @@ func (c *BeginPurge) audit(*State, Result) audit.Entry {
 	return audit.Entry{
 		Change: "table purge",
 		Object: c.Table,
-		Detail: fault.Count(len(c.Hashes)/HashBytes, "value") + " of column " + c.Column,
+		Detail: fault.Count(len(c.Hashes)/purges.HashBytes, "value") + " of column " + c.Column,
 	}
 }
 
 func (c *BeginPurge) apply(s *State) (Result, error) {
-	hasWholeHashes := len(c.Hashes) > 0 && len(c.Hashes)%HashBytes == 0
+	hasWholeHashes := len(c.Hashes) > 0 && len(c.Hashes)%purges.HashBytes == 0
 	if !hasWholeHashes || len(c.Names) == 0 || len(c.Targets) == 0 {
 		return Result{}, fault.Errorf(fault.InvalidArgument, "the purge of table %q has no values, column or tables",
 			c.Table)
 	}
-	if slices.ContainsFunc(s.purges, func(p *Purge) bool { return p.UID == c.UID }) {
+	if slices.ContainsFunc(s.purges, func(p *purges.Purge) bool { return p.UID == c.UID }) {
 		return Result{Duplicate: true}, nil
 	}
 
-	p := &Purge{
+	p := &purges.Purge{
 		Erasure:   c.Erasure,
 		By:        audit.Names(s.by),
 		Requested: s.time,
@@ -87,13 +88,13 @@ func PurgedIn(s *State) map[string]bool {
 // FailedPurgesOf returns the UIDs of the purges that could not rebuild a materialized view, since the last that could.
 // It returns nil for other tables.
 func FailedPurgesOf(s *State, t *Snapshot) (uids []string) {
-	if MatchOf(t.Kind) != MatchView {
+	if purges.MatchOf(t.Kind) != purges.MatchView {
 		return nil
 	}
 	for _, p := range s.purges {
 		if p.Rebuilt[t.ID] != 0 {
 			uids = nil
-		} else if p.Searched && p.IsOpen(TableStep, fmt.Sprint(t.ID)) {
+		} else if p.Searched && p.IsOpen(purges.TableStep, fmt.Sprint(t.ID)) {
 			uids = append(uids, p.UID)
 		}
 	}
@@ -102,7 +103,7 @@ func FailedPurgesOf(s *State, t *Snapshot) (uids []string) {
 
 // addPurgeTargets adds the tables that were cloned or created since the last command of a purge, and their archived
 // segments.
-func addPurgeTargets(s *State, p *Purge) {
+func addPurgeTargets(s *State, p *purges.Purge) {
 	if p.Searched {
 		return
 	}
@@ -112,7 +113,7 @@ func addPurgeTargets(s *State, p *Purge) {
 		if t == nil {
 			continue
 		}
-		isNew := p.AddStep(TableStep, fmt.Sprint(t.id), s.TableStore.PlaceOf(t.id))
+		isNew := p.AddStep(purges.TableStep, fmt.Sprint(t.id), s.TableStore.PlaceOf(t.id))
 		if !isNew {
 			continue
 		}
@@ -146,12 +147,18 @@ type AdvancePurge struct {
 }
 
 // NextStage returns the command that advances a purge of s, without AdvancePurge.Rebuilt.
-func NextStage(s *State, p *Purge) *AdvancePurge {
-	return &AdvancePurge{ID: p.ID, Index: p.Index, KeepsCompacting: p.Stage == Compacting && s.hasManifestsBefore(p)}
+func NextStage(s *State, p *purges.Purge) *AdvancePurge {
+	return &AdvancePurge{
+		ID:              p.ID,
+		Index:           p.Index,
+		KeepsCompacting: p.Stage == purges.Compacting && s.hasManifestsBefore(p),
+	}
 }
 
 // hasManifestsBefore reports whether this replica has manifests that may contain the rows of a purge.
-func (s *State) hasManifestsBefore(p *Purge) bool { return s.manifests.Listing().First < p.Manifests }
+func (s *State) hasManifestsBefore(p *purges.Purge) bool {
+	return s.manifests.Listing().First < p.Manifests
+}
 
 func (*AdvancePurge) kind() changeKind { return changeKind{"advance_purge", onFollower | onFullDisk} }
 
@@ -162,7 +169,7 @@ func (c *AdvancePurge) apply(s *State) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if p.Index != c.Index || p.Stage == Cleaning {
+	if p.Index != c.Index || p.Stage == purges.Cleaning {
 		return Result{}, fault.Errorf(fault.Conflict, "purge %d was changed concurrently", c.ID)
 	}
 
@@ -170,19 +177,19 @@ func (c *AdvancePurge) apply(s *State) (Result, error) {
 	addPurgeSteps(s, p)
 	next := p.Stage + 1
 	switch p.Stage {
-	case Rewriting:
+	case purges.Rewriting:
 		p.Rebuilt = c.Rebuilt
-	case Draining:
+	case purges.Draining:
 		releaseRetired(s, p)
 		expireArchivedOnSecondSite(s, p)
-	case Verifying:
+	case purges.Verifying:
 		p.Searched = true
 		p.Manifests = s.manifests.End()
 		p.FinishTables(s.time)
-	case Compacting:
+	case purges.Compacting:
 		if c.KeepsCompacting {
 			s.cleansManifests = s.hasManifestsBefore(p)
-			next = Compacting
+			next = purges.Compacting
 		}
 	}
 	p.Enter(next, s.index)
@@ -190,7 +197,7 @@ func (c *AdvancePurge) apply(s *State) (Result, error) {
 }
 
 // releaseRetired turns the replaced files and the old versions of views into garbage.
-func releaseRetired(s *State, p *Purge) {
+func releaseRetired(s *State, p *purges.Purge) {
 	s.Topology = s.Topology.Release(p.Retired, true /* replaced */)
 	p.Retired = nil
 
@@ -210,7 +217,7 @@ func releaseRetired(s *State, p *Purge) {
 // site cannot rewrite such a segment, because the primary cluster erases its file, but its zone maps may have the
 // values. The next step copies named and held versions again. Dropped tables keep their segments, and so keep the
 // purge open.
-func expireArchivedOnSecondSite(s *State, p *Purge) {
+func expireArchivedOnSecondSite(s *State, p *purges.Purge) {
 	if s.follow == nil {
 		return
 	}
@@ -247,7 +254,7 @@ func (c *CommitSegments) checkPurges(s *State) error {
 	}
 	archives := slices.ContainsFunc(c.Segments, func(seg Segment) bool { return seg.IsArchived() })
 	for _, p := range s.purges {
-		if p.IsComplete() || p.Stage == Refused || c.Operation != mvcc.OperationMerge {
+		if p.IsComplete() || p.Stage == purges.Refused || c.Operation != mvcc.OperationMerge {
 			continue
 		}
 		restoresUnsearched := slices.ContainsFunc(c.Remove, func(id SegmentID) bool {
@@ -273,4 +280,22 @@ func checkNotAbandoned(s *State, stripes []topology.NewStripe) error {
 		}
 	}
 	return nil
+}
+
+// Relatives returns all tables of a catalog state, including dropped and replaced tables.
+func Relatives(s *State) (all []purges.Relative) {
+	for t := range s.TableStore.eachTable {
+		isDropped := s.TableStore.dropped.Contains(t.id)
+		if purges.MatchOf(t.kind) == purges.MatchView && t.parent == 0 && !isDropped {
+			t = new(*t)
+			s.noteInputs(t) // it may have got a source since its last commit
+		}
+		all = append(all, purges.Relative{
+			TableDefinition: t.definition(),
+			Provenance:      t.provenance(),
+			ID:              t.id,
+			IsDropped:       isDropped,
+		})
+	}
+	return all
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
 )
 
 func init() { register(&AcknowledgePurge{}) }
@@ -40,7 +41,7 @@ func (c *AcknowledgePurge) apply(s *State) (Result, error) {
 	if err := base.CheckText("reason", strings.TrimSpace(c.Reason), maxAcknowledgmentBytes); err != nil {
 		return Result{}, err
 	}
-	if p.Stage != Cleaning {
+	if p.Stage != purges.Cleaning {
 		return Result{}, c.refuseUnfinished(p)
 	}
 	if len(c.Places) == 0 {
@@ -71,7 +72,7 @@ func (c *AcknowledgePurge) apply(s *State) (Result, error) {
 }
 
 // refuseUnfinished explains what a purge waits for. Its receipt does not yet list all places that have the values.
-func (c *AcknowledgePurge) refuseUnfinished(p *Purge) error {
+func (c *AcknowledgePurge) refuseUnfinished(p *purges.Purge) error {
 	step := p.StuckStep()
 	if step == nil {
 		return c.refusal("it has not finished rewriting the tables")

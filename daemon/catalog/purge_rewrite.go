@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 )
 
@@ -113,7 +114,7 @@ func (c *RewriteSegments) apply(s *State) (Result, error) {
 		}
 	}
 	p.Stripes += c.Replaces
-	p.Enter(Rewriting, s.index)
+	p.Enter(purges.Rewriting, s.index)
 	return Result{}, nil
 }
 
@@ -139,7 +140,7 @@ func (c *RewriteSegments) admit(s *State) error {
 }
 
 // rewriteTable replaces segments in t, a copy of a table, and stores it.
-func (c *RewriteSegments) rewriteTable(s *State, p *Purge, t tableState, all []Rewritten) error {
+func (c *RewriteSegments) rewriteTable(s *State, p *purges.Purge, t tableState, all []Rewritten) error {
 	var old, next []*Segment
 	commits := slices.Clone(t.Commits())
 	for _, r := range all {
@@ -174,7 +175,7 @@ func (c *RewriteSegments) rewriteTable(s *State, p *Purge, t tableState, all []R
 
 // replaceEntries replaces segment entries of t, a copy of a table. The purge keeps the files that lose their last
 // reference.
-func replaceEntries(s *State, p *Purge, t *tableState, old, next []*Segment) {
+func replaceEntries(s *State, p *purges.Purge, t *tableState, old, next []*Segment) {
 	s.TableStore.swapEntries(t, old, next)
 	files := mvcc.UnreferencedFiles(old, t.SharingFiles(old))
 	p.Retired = append(p.Retired, s.unrefer(t.id, files)...)
@@ -194,7 +195,7 @@ func (ts *TableStore) swapEntries(t *tableState, old, next []*Segment) {
 
 // storePurged stores a table with corrected commits. Commit.TotalDeleted grows in all versions, because caches and
 // views compare it.
-func storePurged(s *State, p *Purge, t *tableState, commits []Commit) {
+func storePurged(s *State, p *purges.Purge, t *tableState, commits []Commit) {
 	commits[len(commits)-1].LastPurge = t.newest.Version + 1
 	if s.follow == nil {
 		for i := range commits {

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/daemon/catalog/vaults"
 )
@@ -17,16 +18,16 @@ import (
 func init() { register(&NotePurge{}) }
 
 // addPurgeSteps adds the nodes, disks and vaults that the cluster has gained since the last command of a purge.
-func addPurgeSteps(s *State, p *Purge) {
+func addPurgeSteps(s *State, p *purges.Purge) {
 	for _, n := range s.Topology.Nodes() {
-		p.AddStep(NodeStep, n.ID, "Raft log and caches of node "+n.Name)
+		p.AddStep(purges.NodeStep, n.ID, "Raft log and caches of node "+n.Name)
 	}
 	for _, d := range s.Topology.Disks() {
-		p.AddStep(DiskStep, d.ID, fmt.Sprintf("disk %s of node %s", d.ID, s.Topology.NodeName(d.Node)))
+		p.AddStep(purges.DiskStep, d.ID, fmt.Sprintf("disk %s of node %s", d.ID, s.Topology.NodeName(d.Node)))
 	}
 	for _, v := range PurgedVaults(s) {
-		p.AddStep(BackupsStep, v.ID, "backups in vault "+cmp.Or(v.Name, v.Place))
-		p.AddStep(VolumesStep, v.ID, "volumes in vault "+cmp.Or(v.Name, v.Place))
+		p.AddStep(purges.BackupsStep, v.ID, "backups in vault "+cmp.Or(v.Name, v.Place))
+		p.AddStep(purges.VolumesStep, v.ID, "volumes in vault "+cmp.Or(v.Name, v.Place))
 	}
 }
 
@@ -46,7 +47,7 @@ func PurgedVaults(s *State) (all []vaults.Vault) {
 }
 
 // addManualSteps lists the known copies outside the cluster.
-func addManualSteps(s *State, p *Purge) {
+func addManualSteps(s *State, p *purges.Purge) {
 	for _, target := range p.Targets {
 		if t := s.TableStore.EvenDropped(target.Table); t != nil && IsReplica(s, t.Name) {
 			p.AddManualStep("source of replica "+t.Name,
@@ -73,14 +74,14 @@ func (ts *TableStore) PlaceOf(id TableID) string {
 // NotePurge records the outcome of a purge's step. It fails with fault.Conflict if the purge has changed since the
 // proposer read it.
 type NotePurge struct {
-	ID       int64       `json:"id"`
-	Index    uint64      `json:"index"` // the expected Purge.Index
-	Kind     StepKind    `json:"kind,omitempty"`
-	Step     string      `json:"step,omitempty"`
-	Problem  string      `json:"problem,omitempty"`  // "": the step is done
-	IsHeld   bool        `json:"is_held,omitempty"`  // the problem is a legal hold or an object lock
-	Archived []SegmentID `json:"archived,omitempty"` // sorted: archived segments that lack the rows
-	Abandon  []SegmentID `json:"abandon,omitempty"`  // see Purge.Abandoned; committed files are skipped
+	ID       int64           `json:"id"`
+	Index    uint64          `json:"index"` // the expected Purge.Index
+	Kind     purges.StepKind `json:"kind,omitempty"`
+	Step     string          `json:"step,omitempty"`
+	Problem  string          `json:"problem,omitempty"`  // "": the step is done
+	IsHeld   bool            `json:"is_held,omitempty"`  // the problem is a legal hold or an object lock
+	Archived []SegmentID     `json:"archived,omitempty"` // sorted: archived segments that lack the rows
+	Abandon  []SegmentID     `json:"abandon,omitempty"`  // see Purge.Abandoned; committed files are skipped
 
 	Manual []wire.PurgeStep `json:"manual,omitempty"` // places that have the values, or that cannot be searched
 }
@@ -106,7 +107,7 @@ func (c *NotePurge) apply(s *State) (Result, error) {
 	p.NoteSearched(c.Archived)
 	isGone := func(id SegmentID) bool { return !s.TableStore.IsReferenced(id) }
 	if slices.ContainsFunc(c.Archived, isGone) { // manifests still have the zone maps of such a segment
-		p.Enter(Rewriting, s.index)
+		p.Enter(purges.Rewriting, s.index)
 	}
 	p.Abandoned = base.Omit(slices.Concat(p.Abandoned, c.Abandon), func(id SegmentID) bool {
 		// after a recovery, such a file may have acknowledged rows
@@ -118,27 +119,27 @@ func (c *NotePurge) apply(s *State) (Result, error) {
 }
 
 // ReceiptOf describes a purge.
-func ReceiptOf(s *State, p *Purge) wire.PurgeReceipt {
-	obstacle := func(step Step) string { return purgeObstacle(s, p, step) }
+func ReceiptOf(s *State, p *purges.Purge) wire.PurgeReceipt {
+	obstacle := func(step purges.Step) string { return purgeObstacle(s, p, step) }
 	return p.Receipt(obstacle, func() wire.PurgeStep { return archiveStep(s, p) })
 }
 
 // purgeObstacle returns why an open step cannot run, if the catalog shows the reason.
-func purgeObstacle(s *State, p *Purge, step Step) string {
+func purgeObstacle(s *State, p *purges.Purge, step purges.Step) string {
 	node := step.ID
 	switch step.Kind {
-	case DiskStep:
+	case purges.DiskStep:
 		d, ok := s.Topology.Disk(step.ID)
 		if !ok || d.State == topology.DiskLost {
 			return "the disk has left the cluster: wipe or destroy it"
 		}
 		node = d.Node
-	case BackupsStep, VolumesStep:
+	case purges.BackupsStep, purges.VolumesStep:
 		if !slices.ContainsFunc(PurgedVaults(s), func(v vaults.Vault) bool { return v.ID == step.ID }) {
 			return "the vault was removed: wipe or destroy it"
 		}
-		return p.Problem(BackupsStep, step.ID)
-	case TableStep, ManualStep:
+		return p.Problem(purges.BackupsStep, step.ID)
+	case purges.TableStep, purges.ManualStep:
 		return ""
 	}
 
@@ -152,7 +153,7 @@ func purgeObstacle(s *State, p *Purge, step Step) string {
 }
 
 // archiveStep describes the archived segments that have yet to be searched.
-func archiveStep(s *State, p *Purge) wire.PurgeStep {
+func archiveStep(s *State, p *purges.Purge) wire.PurgeStep {
 	var names []string
 	for _, id := range p.Archived {
 		if seg, _, ok := s.TableStore.SegmentOf(id); ok {
@@ -162,7 +163,7 @@ func archiveStep(s *State, p *Purge) wire.PurgeStep {
 	slices.Sort(names)
 	step := wire.PurgeStep{Place: fault.Count(len(p.Archived), "archived segment")}
 	isUsable := func(v vaults.Vault) bool {
-		return slices.Contains(names, v.Name) && p.Problem(BackupsStep, v.ID) == ""
+		return slices.Contains(names, v.Name) && p.Problem(purges.BackupsStep, v.ID) == ""
 	}
 	switch {
 	case s.follow != nil:

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
 )
 
 func init() { register(&BeginRestore{}, &AbandonRestore{}) }
@@ -188,18 +189,18 @@ func (s *State) endRestore(table string) {
 // abandonRestoresOf ends the restores whose staged tables may have the rows of a new purge, and makes these tables its
 // targets, so that it also finds their uncommitted files. The restores could not be continued anyway, because the purge
 // rewrites their backups.
-func abandonRestoresOf(s *State, p *Purge) {
+func abandonRestoresOf(s *State, p *purges.Purge) {
 	if p.Repeats != "" || s.TableStore.staged.Len() == 0 {
 		return
 	}
 	staged := s.TableStore.staged
 	tables := Relatives(s)
 	for _, t := range staged.Scan {
-		tables = append(tables, Relative{TableDefinition: t.definition(), Provenance: t.provenance(), ID: t.id})
+		tables = append(tables, purges.Relative{TableDefinition: t.definition(), Provenance: t.provenance(), ID: t.id})
 	}
 	for _, target := range p.TargetsIn(tables) {
 		if t, isStaged := staged.Get(target.Table); isStaged {
-			p.Targets = append(slices.Clip(p.Targets), Target{Table: t.id})
+			p.Targets = append(slices.Clip(p.Targets), purges.Target{Table: t.id})
 			s.endRestore(t.Restore)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
 )
 
 func init() { register(&StageTables{}) }
@@ -49,7 +50,7 @@ type CopiedVersions struct {
 
 // TableCopy defines a staged table.
 type TableCopy struct {
-	TableDefinition
+	tabledef.TableDefinition
 	CopiedVersions
 	KeyedSince int `json:"keyed_since,omitempty"`
 

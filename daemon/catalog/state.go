@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/namespace"
 	"github.com/tarnlake/tarn/daemon/catalog/protocols"
+	"github.com/tarnlake/tarn/daemon/catalog/purges"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/sequences"
 	"github.com/tarnlake/tarn/daemon/catalog/subjects"
@@ -49,7 +50,7 @@ type State struct {
 
 	SequenceStore sequences.Store `hash:"sequences"` // outside of Namespace, which no nextval may change
 
-	purges   Purges
+	purges   purges.Purges
 	trust    auth.State // zero before InitTrust
 	audit    audit.Log
 	follow   *Follow            // nil: the cluster is not a second site

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
 
@@ -30,13 +31,13 @@ type tableState struct {
 	namedVersions []wire.NamedVersion
 	positions     collections.Map[string, storedPosition] // maps names to positions
 	webhooks      []wire.Webhook                          // only in a change feed; sorted by name
-	layouts       []FeedLayout                            // only in a change feed, which has at least one; oldest first
+	layouts       []tabledef.FeedLayout                   // only in a change feed, which has at least one; oldest first
 	sources       []TableID                               // clone ancestry: the source table, its source, and so on
 	inputs        []TableID                               // see Provenance
 	sourceNames   []string                                // likewise
 	viewHashes    []uint64                                // likewise
 	formerNames   []string                                // likewise
-	originals     []Original                              // the sources of a restored table, oldest first
+	originals     []tabledef.Original                     // the sources of a restored table, oldest first
 
 	// predecessors are the tables that this table has replaced, directly or not, oldest first. It is nil once the table
 	// is replaced itself.

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
 )
 
 // WebhookAtStart is the position of a restored webhook. It stands for the start of the feed, which is only known once
@@ -44,7 +45,7 @@ func webhookCommand(table string, feed *tableState, w wire.Webhook) string {
 		arguments = append(arguments, "--where", rights.WithNames(w.Where, feed.newest.Schema).String())
 	}
 	target := fault.ShellWord(w.URL)
-	if strings.HasSuffix(w.URL, omittedPath) {
+	if strings.HasSuffix(w.URL, tabledef.OmittedPath) {
 		target = `"$URL"`
 	}
 	return fault.Command("tarn webhook create", arguments...) + " --url " + target

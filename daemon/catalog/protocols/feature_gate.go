@@ -38,7 +38,7 @@ var FeatureGates = []FeatureGate{
 	{
 		Protocol: PurgedKeysProtocol,
 		Feature:  "purging the earlier rows of a key",
-		Stored:   []string{"catalog.PurgedKeys", "catalog.Erasure.Keys", "catalog.Target.ErasesByKey"},
+		Stored:   []string{"purges.PurgedKeys", "purges.Erasure.Keys", "purges.Target.ErasesByKey"},
 	},
 }
 

@@ -1,4 +1,4 @@
-package catalog
+package purges
 
 import "github.com/tarnlake/tarn/api/wire"
 

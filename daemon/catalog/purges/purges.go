@@ -1,4 +1,4 @@
-package catalog
+package purges
 
 import (
 	"slices"
@@ -6,6 +6,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
 )
 
 // Stage is the progress of a purge on the cluster's disks. Each RewriteSegments returns the purge to Rewriting.
@@ -45,8 +47,8 @@ type Erasure struct {
 	Time           time.Time `json:"time"`
 	DiscardUploads bool      `json:"discard_uploads,omitempty"`
 
-	Targets   []Target   `json:"targets"`             // see Erasure.TargetsIn
-	Originals []Original `json:"originals,omitempty"` // the tables from which the targets were restored
+	Targets   []Target            `json:"targets"`             // see Erasure.TargetsIn
+	Originals []tabledef.Original `json:"originals,omitempty"` // the tables from which the targets were restored
 
 	// Repeats is as in wire.PurgeReceipt. A repeated purge concerns only the restored tables.
 	Repeats string `json:"repeats,omitempty"`
@@ -82,15 +84,16 @@ type Purge struct {
 	Searched bool `json:"searched,omitempty"`
 
 	// Archived has the archived segments that have yet to be searched, sorted.
-	Archived []SegmentID `json:"archived,omitempty"`
+	Archived []base.SegmentID `json:"archived,omitempty"`
 
 	// Retired has the replaced files, which stay on the disks until the end of Draining.
-	Retired []SegmentID `json:"retired,omitempty"`
+	Retired []base.SegmentID `json:"retired,omitempty"`
 
 	// Abandoned has the uncommitted files with the rows, which can no longer be committed.
-	Abandoned []SegmentID `json:"abandoned,omitempty"`
+	Abandoned []base.SegmentID `json:"abandoned,omitempty"`
 
-	Rebuilt map[TableID]Version `json:"rebuilt,omitempty"` // the first version of each view that lacks the rows
+	// Rebuilt has the first version of each view that lacks the rows.
+	Rebuilt map[base.TableID]base.Version `json:"rebuilt,omitempty"`
 
 	// Manifests is the number of the first manifest that lacks the rows.
 	Manifests int `json:"manifests,omitempty" hash:"-"`
@@ -113,7 +116,7 @@ func (p *Purge) Enter(stage Stage, index uint64) {
 }
 
 // HasTarget reports whether a table is among the targets.
-func (e *Erasure) HasTarget(id TableID) bool {
+func (e *Erasure) HasTarget(id base.TableID) bool {
 	return slices.ContainsFunc(e.Targets, func(t Target) bool { return t.Table == id })
 }
 
@@ -141,13 +144,13 @@ func (all Purges) Edit(id int64) (Purges, *Purge, error) {
 }
 
 // IsAbandoned reports whether a purge has deleted an uncommitted file.
-func (all Purges) IsAbandoned(id SegmentID) bool {
+func (all Purges) IsAbandoned(id base.SegmentID) bool {
 	return slices.ContainsFunc(all, func(p *Purge) bool { return slices.Contains(p.Abandoned, id) })
 }
 
 // RetiredFiles returns the files that no table references, but whose stripes are not garbage yet.
-func (all Purges) RetiredFiles() map[SegmentID]bool {
-	retired := map[SegmentID]bool{}
+func (all Purges) RetiredFiles() map[base.SegmentID]bool {
+	retired := map[base.SegmentID]bool{}
 	for _, p := range all {
 		for _, id := range p.Retired {
 			retired[id] = true

@@ -1,4 +1,4 @@
-package catalog
+package purges
 
 import (
 	"cmp"
@@ -108,15 +108,15 @@ func (p *Purge) FinishTables(now time.Time) {
 }
 
 // NoteSearched removes sorted segments from Purge.Archived.
-func (p *Purge) NoteSearched(archived []SegmentID) {
-	p.Archived = base.Omit(p.Archived, func(id SegmentID) bool {
+func (p *Purge) NoteSearched(archived []base.SegmentID) {
+	p.Archived = base.Omit(p.Archived, func(id base.SegmentID) bool {
 		_, isSearched := slices.BinarySearch(archived, id)
 		return isSearched
 	})
 }
 
 // NoteErased adds rows to the step of a table, if the purge has one.
-func (p *Purge) NoteErased(table TableID, rows int64) {
+func (p *Purge) NoteErased(table base.TableID, rows int64) {
 	if step := p.findStep(TableStep, fmt.Sprint(table)); step != nil {
 		step.Rows += rows
 		step.Problem = ""

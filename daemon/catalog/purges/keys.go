@@ -1,4 +1,4 @@
-package catalog
+package purges
 
 import (
 	"slices"
@@ -7,6 +7,8 @@ import (
 
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
 // PurgedKeys has the primary keys of the rows that a purge has matched at its start. Their earlier rows are erased too
@@ -15,8 +17,8 @@ import (
 type PurgedKeys struct {
 	Columns []schema.Field `json:"columns"` // of the key, in the purged table
 
-	Hashes   []byte    `json:"hashes"`   // for each key, HashBytes of an HMAC-SHA256
-	Versions []Version `json:"versions"` // for each key, the last table version whose rows are erased
+	Hashes   []byte         `json:"hashes"`   // for each key, HashBytes of an HMAC-SHA256
+	Versions []base.Version `json:"versions"` // for each key, the last table version whose rows are erased
 
 	// IsPartial is set if a value has matched no row. That row may be gone, while its earlier forms are not.
 	IsPartial bool `json:"is_partial,omitempty"`
@@ -35,7 +37,7 @@ func (t Target) IsSearchable(keys *PurgedKeys, written *schema.Schema) bool {
 // Tables is a catalog state, as a purge sees it.
 type Tables interface {
 	// EvenDropped returns the newest snapshot of a table, which may be dropped, or nil.
-	EvenDropped(id TableID) *Snapshot
+	EvenDropped(id base.TableID) *mvcc.Snapshot
 }
 
 // HasUnsearchablePast reports whether a target still retains rows that are not Target.IsSearchable, and that were
@@ -68,7 +70,7 @@ func (p *Purge) HasUnsearchablePast(tables Tables, target Target) bool {
 }
 
 // firstVersionAfter returns the first retained version that was committed after a time, or else the newest.
-func firstVersionAfter(commits []Commit, at time.Time) Version {
+func firstVersionAfter(commits []mvcc.Commit, at time.Time) base.Version {
 	i := sort.Search(len(commits)-1, func(i int) bool { return commits[i].Time.After(at) })
 	return commits[i].Version
 }

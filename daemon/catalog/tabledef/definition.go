@@ -1,4 +1,4 @@
-package catalog
+package tabledef
 
 import (
 	"errors"
@@ -49,8 +49,8 @@ type FeedLayout struct {
 	Index  uint64   `json:"index"`         // of the command that gave the table this schema
 }
 
-// omittedPath replaces all of a URL but its origin.
-const omittedPath = "/…"
+// OmittedPath replaces all of a URL but its origin.
+const OmittedPath = "/…"
 
 // WithoutSecrets returns the definition for a vault that is not encrypted. Like wire.OriginOf, it treats the URL of a
 // webhook as a secret.
@@ -59,7 +59,7 @@ func (d TableDefinition) WithoutSecrets() TableDefinition {
 	for i, w := range d.Webhooks {
 		d.Webhooks[i].Secret = ""
 		if origin := wire.OriginOf(w.URL); strings.TrimSuffix(w.URL, "/") != origin {
-			d.Webhooks[i].URL = origin + omittedPath
+			d.Webhooks[i].URL = origin + OmittedPath
 		}
 	}
 	return d
@@ -155,7 +155,7 @@ func (d TableDefinition) CheckRestorable() error {
 }
 
 // RestoredTable returns an empty version of a table that is in a backup, or an error if its definition is invalid.
-func (d TableDefinition) RestoredTable(id TableID) (*Snapshot, error) {
+func (d TableDefinition) RestoredTable(id base.TableID) (*mvcc.Snapshot, error) {
 	if err := d.CheckRestorable(); err != nil {
 		return nil, err
 	}
@@ -164,8 +164,8 @@ func (d TableDefinition) RestoredTable(id TableID) (*Snapshot, error) {
 	for _, info := range d.Schemas {
 		schemas[info.ID] = info.Schema()
 	}
-	first := Commit{Version: 1, SchemaID: d.Schemas[len(d.Schemas)-1].ID}
-	t := &Snapshot{
+	first := mvcc.Commit{Version: 1, SchemaID: d.Schemas[len(d.Schemas)-1].ID}
+	t := &mvcc.Snapshot{
 		ID:          id,
 		Name:        d.Name,
 		Kind:        d.Kind,

@@ -1,8 +1,9 @@
-package catalog
+package purges
 
 import (
 	"testing"
 
+	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
@@ -16,7 +17,7 @@ func TestEachTableKindHasPurgeRule(t *testing.T) {
 
 func TestUndeclaredTableKindKeepsPurgeOpen(t *testing.T) {
 	e := Erasure{Table: "t", Column: "email", Names: []string{"email"}, Targets: []Target{{Table: 1}}}
-	suspects := e.SuspectsIn([]Relative{{ID: 2, TableDefinition: TableDefinition{Name: "u", Kind: "future"}}})
+	suspects := e.SuspectsIn([]Relative{{ID: 2, TableDefinition: tabledef.TableDefinition{Name: "u", Kind: "future"}}})
 	if len(suspects) != 1 || suspects[0].Problem == "" {
 		t.Errorf("got the suspects %+v; want table 2 with a problem", suspects)
 	}

@@ -1,4 +1,4 @@
-package catalog
+package purges
 
 import (
 	"cmp"
@@ -10,13 +10,15 @@ import (
 	"github.com/tarnlake/tarn/api/ident"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
+	"github.com/tarnlake/tarn/daemon/catalog/tabledef"
 )
 
 // Target is a table that may have the rows of a purge.
 type Target struct {
-	Table  TableID `json:"table"`
-	Match  Match   `json:"match,omitempty"` // "": the table is gone, but vaults may have its files
-	Fields []int32 `json:"fields,omitempty"`
+	Table  base.TableID `json:"table"`
+	Match  Match        `json:"match,omitempty"` // "": the table is gone, but vaults may have its files
+	Fields []int32      `json:"fields,omitempty"`
 
 	// Problem says why Match may miss rows. The purge then stays open, unless the table is empty.
 	Problem string `json:"problem,omitempty"`
@@ -40,31 +42,13 @@ type Target struct {
 
 // Relative is a table of a catalog or a backup.
 type Relative struct {
-	TableDefinition
-	Provenance
-	ID        TableID
+	tabledef.TableDefinition
+	tabledef.Provenance
+	ID        base.TableID
 	IsDropped bool
 
-	originals       []TableID // set by withOriginals
-	originalParents []TableID // likewise
-}
-
-// Relatives returns all tables of a catalog state, including dropped and replaced tables.
-func Relatives(s *State) (all []Relative) {
-	for t := range s.TableStore.eachTable {
-		isDropped := s.TableStore.dropped.Contains(t.id)
-		if MatchOf(t.kind) == MatchView && t.parent == 0 && !isDropped {
-			t = new(*t)
-			s.noteInputs(t) // it may have got a source since its last commit
-		}
-		all = append(all, Relative{
-			TableDefinition: t.definition(),
-			Provenance:      t.provenance(),
-			ID:              t.id,
-			IsDropped:       isDropped,
-		})
-	}
-	return all
+	originals       []base.TableID // set by withOriginals
+	originalParents []base.TableID // likewise
 }
 
 // HasHadName reports whether a name is the table's current name or a former name.
@@ -76,20 +60,20 @@ func (t Relative) HasHadName(name string) bool {
 func (t Relative) withOriginals(cluster string) Relative {
 	for _, o := range slices.Backward(t.Originals) {
 		if len(t.Sources) == 0 { // a clone has the originals of its source, but not its predecessors
-			t.Replaces = slices.Concat(t.Replaces, o.IdsIn(cluster, o.Provenance.Replaces...))
+			t.Replaces = slices.Concat(t.Replaces, o.IDsIn(cluster, o.Provenance.Replaces...))
 		}
-		t.Sources = slices.Concat(t.Sources, o.IdsIn(cluster, o.Provenance.Sources...))
-		t.Inputs = slices.Concat(t.Inputs, o.IdsIn(cluster, o.Provenance.Inputs...))
-		t.originals = append(t.originals, o.IdsIn(cluster, o.Table)...)
+		t.Sources = slices.Concat(t.Sources, o.IDsIn(cluster, o.Provenance.Sources...))
+		t.Inputs = slices.Concat(t.Inputs, o.IDsIn(cluster, o.Provenance.Inputs...))
+		t.originals = append(t.originals, o.IDsIn(cluster, o.Table)...)
 		if parent := o.Provenance.Parent; parent != 0 {
-			t.originalParents = append(t.originalParents, o.IdsIn(cluster, parent)...)
+			t.originalParents = append(t.originalParents, o.IDsIn(cluster, parent)...)
 		}
 	}
 	return t
 }
 
 // copiedTables returns the tables whose segments a table has copied.
-func (t Relative) copiedTables() []TableID { return slices.Concat(t.Sources, t.originals) }
+func (t Relative) copiedTables() []base.TableID { return slices.Concat(t.Sources, t.originals) }
 
 func (t Relative) isUploadsBucket() bool { return t.Name == wire.BucketTable(wire.UploadsBucket) }
 
@@ -114,7 +98,7 @@ func (e Erasure) Of(cluster string) (_ Erasure, ok bool) {
 // writers. A view comes after the views that it reads.
 func (e *Erasure) TargetsIn(tables []Relative) []Target {
 	f := newPurgeTargetFinder(e, tables)
-	depths := map[TableID]int{}
+	depths := map[base.TableID]int{}
 	for _, t := range f.all {
 		f.depth(t.Table, depths)
 	}
@@ -155,13 +139,13 @@ func (e *Erasure) SuspectsIn(tables []Relative) []Target {
 // purgeTargetFinder collects the targets of a purge.
 type purgeTargetFinder struct {
 	*Erasure
-	tables map[TableID]Relative
+	tables map[base.TableID]Relative
 	all    []Target
 }
 
 // newPurgeTargetFinder returns a finder that has collected the targets.
 func newPurgeTargetFinder(e *Erasure, tables []Relative) *purgeTargetFinder {
-	f := &purgeTargetFinder{Erasure: e, tables: map[TableID]Relative{}, all: slices.Clone(e.Targets)}
+	f := &purgeTargetFinder{Erasure: e, tables: map[base.TableID]Relative{}, all: slices.Clone(e.Targets)}
 	for _, t := range tables {
 		if e.Repeats == "" { // otherwise the original may have newer rows of the person
 			t = t.withOriginals(e.Cluster)
@@ -186,15 +170,15 @@ func newPurgeTargetFinder(e *Erasure, tables []Relative) *purgeTargetFinder {
 
 // copiesAndSources returns the set of all clones and restored tables, and of the tables that they come from. It omits
 // the only copy of another cluster's table.
-func (f *purgeTargetFinder) copiesAndSources() map[TableID]bool {
-	copies := map[TableID][]TableID{}
+func (f *purgeTargetFinder) copiesAndSources() map[base.TableID]bool {
+	copies := map[base.TableID][]base.TableID{}
 	for _, t := range f.tables {
 		for _, source := range t.copiedTables() {
 			copies[source] = append(copies[source], t.ID)
 		}
 	}
 
-	found := map[TableID]bool{}
+	found := map[base.TableID]bool{}
 	for source, ids := range copies {
 		if source < 0 && len(ids) == 1 {
 			continue
@@ -218,16 +202,16 @@ func (f *purgeTargetFinder) addRelatives(tables []Relative) {
 	}
 }
 
-func (f *purgeTargetFinder) find(id TableID) *Target {
+func (f *purgeTargetFinder) find(id base.TableID) *Target {
 	if i := slices.IndexFunc(f.all, func(t Target) bool { return t.Table == id }); i >= 0 {
 		return &f.all[i]
 	}
 	return nil
 }
 
-func (f *purgeTargetFinder) has(id TableID) bool { return f.find(id) != nil }
+func (f *purgeTargetFinder) has(id base.TableID) bool { return f.find(id) != nil }
 
-func (f *purgeTargetFinder) add(ids ...TableID) {
+func (f *purgeTargetFinder) add(ids ...base.TableID) {
 	for _, id := range ids {
 		if !f.has(id) {
 			f.all = append(f.all, Target{Table: id})
@@ -359,7 +343,7 @@ func (t Relative) current() *schema.Schema {
 }
 
 // depth returns the length of the longest chain of views that ends with a table.
-func (f *purgeTargetFinder) depth(id TableID, known map[TableID]int) int {
+func (f *purgeTargetFinder) depth(id base.TableID, known map[base.TableID]int) int {
 	if _, isKnown := known[id]; !isKnown {
 		known[id] = 0 // ends a cycle
 		for _, input := range f.tables[id].Inputs {
