@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
@@ -29,7 +30,7 @@ type SetClock struct {
 func (*SetClock) kind() changeKind { return changeKind{"set_clock", onFollower} }
 
 func (*SetClock) audit(before *State, _ Result) audit.Entry {
-	return audit.Entry{Change: "cluster clock", Detail: "from " + timeText(before.time)}
+	return audit.Entry{Change: "cluster clock", Detail: "from " + base.TimeText(before.time)}
 }
 
 func (c *SetClock) apply(s *State) (Result, error) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 )
 
 // A cluster that starts with its clocks ten years ahead cannot tell that from ten years of downtime. So when cluster
@@ -48,6 +49,6 @@ func (s *State) CheckNoLeap(now time.Time) error {
 		return nil
 	}
 	return fault.Errorf(fault.Conflict, "nothing expires, because the time has leapt by over a month after %s",
-		timeText(from)).
+		base.TimeText(from)).
 		WithHint("check the clocks (date, on each machine); then: tarn cluster clock --set")
 }

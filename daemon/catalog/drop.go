@@ -248,7 +248,7 @@ type droppedTable struct {
 
 // until returns the end of the undrop period.
 func (d *droppedTable) until() time.Time {
-	return d.at.Add(max(tuning.Period(KeepDropped), d.retainFor()))
+	return d.at.Add(max(tuning.Period(KeepDropped), For(d.newest)))
 }
 
 // Dropped describes a dropped table.

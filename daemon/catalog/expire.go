@@ -5,7 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
@@ -75,22 +77,46 @@ func (t *tableState) mayExpire() bool {
 	return len(t.legalHolds)+len(t.namedVersions) > 0 || t.HasOldEntries() || span >= t.newest.Options.RetainVersions
 }
 
+// retained returns the table as retention sees it.
+func (t *tableState) retained() *Table {
+	return &Table{
+		History:     &t.History,
+		Newest:      t.newest,
+		OwnVersions: t.options.RetainVersions,
+		Named:       t.namedVersions,
+		Readers:     t.readers,
+	}
+}
+
+// versionSelection is a table with the versions that stay.
+type versionSelection struct {
+	*Selection
+	table *tableState
+}
+
+// newVersionSelection selects a table's newest version, and the versions that queries read.
+func newVersionSelection(t *tableState, inUse []TableVersion) *versionSelection {
+	kept := t.retained().Select()
+	for _, v := range inUse {
+		if i, found := v.findIn(t.id, t.Commits()); found {
+			kept.Keep(i)
+		}
+	}
+	return &versionSelection{kept, t}
+}
+
 // retainedVersions selects the versions of a table that retention keeps at a time.
 func (s *State) retainedVersions(t *tableState, now time.Time, inUse []TableVersion) *versionSelection {
 	kept := newVersionSelection(t, inUse)
 	if s.TableStore.staged.Contains(t.id) { // an expiry would unstage the table
-		kept.keepFrom(0)
+		kept.KeepFrom(0)
 		return kept
 	}
 	s.follow.keepHeld(kept)
 	kept.keepLeased(s)
-	files := versionedFiles{}
-	if t.HasOldEntries() {
-		files = s.filesOf(t, t.retentionHorizon())
-	}
-	kept.retain(files, now)
-	kept.delayExpiry(now, s.Leases.engineGraceOf(t.id))
-	kept.expireInherited(now.Add(-t.retainFor()))
+	kept.Retain(now, s.Topology.BytesOf)
+	kept.DelayExpiry(now, s.Leases.engineGraceOf(t.id))
+	kept.ExpireInherited(now.Add(-For(t.newest)))
 	return kept
 }
 
@@ -111,7 +137,7 @@ func (c *ExpireEarly) audit(*State, Result) audit.Entry {
 	e := audit.Entry{
 		Change: "table expire",
 		Object: cmp.Or(c.Table, "all tables"),
-		Detail: "versions and dropped tables until " + timeText(c.Before),
+		Detail: "versions and dropped tables until " + base.TimeText(c.Before),
 	}
 	if c.Force {
 		e.Detail += ", forced"
@@ -154,15 +180,15 @@ func (c *ExpireEarly) apply(s *State) (Result, error) {
 			continue
 		}
 		kept := newVersionSelection(t, c.InUse)
-		kept.keepFrom(kept.currentAt(c.Before))
-		kept.keepNamed(s.ExpiryTime())
+		kept.KeepSince(c.Before)
+		kept.KeepNamed(s.ExpiryTime())
 		s.follow.keepHeld(kept)
 		if !c.Force {
-			kept.keepPositions(s.ExpiryTime())
+			kept.KeepPositions(s.ExpiryTime())
 			kept.keepLeased(s)
 		}
-		kept.keepRollbacks()
-		kept.expireInherited(c.Before)
+		kept.KeepRollbacks()
+		kept.ExpireInherited(c.Before)
 		s.expire(kept, c.InUse)
 	}
 	return Result{}, nil
@@ -170,12 +196,12 @@ func (c *ExpireEarly) apply(s *State) (Result, error) {
 
 // changesTable reports whether State.expire would change the table at a time.
 func (s *versionSelection) changesTable(now time.Time, inUse []TableVersion) bool {
-	if s.dropsInherited || s.isRevised || slices.Contains(s.kept, false) {
+	if s.DropsInherited() || s.ChangesHistory() {
 		return true
 	}
 	t := s.table
 	dropsHolds := len(t.lastingLegalHolds(now, inUse)) < len(t.legalHolds)
-	dropsNames := len(t.lastingNames(now)) < len(t.namedVersions)
+	dropsNames := len(LastingNames(t.namedVersions, now)) < len(t.namedVersions)
 	return dropsHolds || dropsNames
 }
 
@@ -185,11 +211,11 @@ func (s *State) expire(kept *versionSelection, inUse []TableVersion) {
 		return
 	}
 	t := *kept.table
-	t.History = kept.history()
+	t.History = kept.History()
 	t.legalHolds = t.lastingLegalHolds(s.ExpiryTime(), inUse)
-	t.namedVersions = t.lastingNames(s.ExpiryTime())
+	t.namedVersions = LastingNames(t.namedVersions, s.ExpiryTime())
 	t.markLostPositions()
-	s.dropUnreferenced(&t, kept.dropsInherited)
+	s.dropUnreferenced(&t, kept.DropsInherited())
 	collections.Edit(&t.keys)
 	t.trimKeys()
 	s.TableStore.set(t.publish())
@@ -216,4 +242,38 @@ func (t *tableState) retainsEntry(seg *Segment) bool {
 	}
 	i, _ := mvcc.FindVersion(t.Commits(), seg.Since())
 	return t.Commits()[i].Version < seg.Removed // i is valid: the newest version is at least since
+}
+
+// OldVersions describes the old versions of a table, which must exist. It takes linear time in their changes, in the
+// dropped tables, and in the segments if the table has deleted rows.
+func (s *State) OldVersions(id TableID) wire.OldVersions {
+	t, _ := s.TableStore.tables.Get(id)
+	old := wire.OldVersions{Table: t.name, Versions: len(t.Commits()) - 1, Since: t.retained().Since()}
+	for file, f := range t.retained().Files(0, s.Topology.BytesOf) {
+		if f.End < len(t.Commits()) && !s.TableStore.isLiveIn(file, id) {
+			old.Bytes += f.Bytes
+		}
+	}
+	old.DeletedBytes = deletedBytes(t.newest)
+
+	for _, d := range s.TableStore.dropped.Values() {
+		if d.replaced && d.name == t.name {
+			old.Replaced++
+			old.Bytes += s.TableStore.bytesOnlyOf(d.tableState)
+		}
+	}
+	return old
+}
+
+// deletedBytes estimates the share of deleted rows in the segments on disks.
+func deletedBytes(t *Snapshot) (bytes int64) {
+	if t.Commit.TotalDeleted == 0 {
+		return 0
+	}
+	for seg := range t.All() {
+		if deleted := seg.Rows - seg.LiveRows(); deleted > 0 && !seg.IsArchived() {
+			bytes += int64(float64(seg.Bytes) * float64(deleted) / float64(seg.Rows))
+		}
+	}
+	return bytes
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
 func init() {
@@ -68,8 +67,8 @@ func (f *Follow) keepHeld(kept *versionSelection) {
 		return
 	}
 	for _, h := range f.Holds {
-		if i, found := mvcc.FindVersion(kept.versions, Version(h.Version)); found && h.Table == kept.table.name {
-			kept.keep(i)
+		if h.Table == kept.table.name {
+			kept.KeepVersion(Version(h.Version))
 		}
 	}
 }

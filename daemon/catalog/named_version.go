@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
@@ -50,7 +51,7 @@ func (c *NameVersion) apply(s *State) (Result, error) {
 	}
 	t := *old
 	hasName := func(n wire.NamedVersion) bool { return n.Name == c.Name }
-	t.namedVersions = slices.DeleteFunc(t.lastingNames(s.ExpiryTime()), hasName)
+	t.namedVersions = slices.DeleteFunc(LastingNames(t.namedVersions, s.ExpiryTime()), hasName)
 
 	var named wire.NamedVersion
 	if c.Drop {
@@ -94,7 +95,7 @@ func (c *NameVersion) check(s *State, t *tableState, at *Snapshot) error {
 		return fault.Errorf(fault.InvalidArgument, "the lifetime of version %q is negative", c.Name)
 	case !c.Until.IsZero() && !c.Until.After(s.time):
 		return fault.Errorf(fault.InvalidArgument, "the name %q would already have expired, at %s",
-			c.Name, timeText(c.Until)).
+			c.Name, base.TimeText(c.Until)).
 			WithHint("retain it for longer; the age of an Iceberg tag counts from its snapshot")
 	case !isRetained: // only a running statement holds it
 		return fault.Errorf(fault.VersionNotFound, "version %d of table %q has expired", at.Version, t.name).
@@ -103,7 +104,7 @@ func (c *NameVersion) check(s *State, t *tableState, at *Snapshot) error {
 		return fault.Errorf(fault.Conflict, "version %d of table %q already has the name %q",
 			old.Version, t.name, c.Name).
 			WithHint("tarn table version drop %s %s", fault.ShellWord(t.name), c.Name)
-	case missing != nil && len(t.lastingNames(s.ExpiryTime())) >= maxNamedVersions:
+	case missing != nil && len(LastingNames(t.namedVersions, s.ExpiryTime())) >= maxNamedVersions:
 		return fault.Errorf(fault.LimitExceeded, "table %q has reached the limit of %d named versions",
 			t.name, maxNamedVersions).
 			WithHint("tarn table version list %s", fault.ShellWord(t.name))
@@ -113,7 +114,7 @@ func (c *NameVersion) check(s *State, t *tableState, at *Snapshot) error {
 }
 
 func (t *tableState) versionNamed(name string, now time.Time) (wire.NamedVersion, error) {
-	for _, n := range t.lastingNames(now) {
+	for _, n := range LastingNames(t.namedVersions, now) {
 		if n.Name == name {
 			return n, nil
 		}
@@ -123,28 +124,9 @@ func (t *tableState) versionNamed(name string, now time.Time) (wire.NamedVersion
 		WithHint("tarn table version list %s", fault.ShellWord(t.name))
 }
 
-// lastingNames returns the named versions that have not expired at a time.
-func (t *tableState) lastingNames(now time.Time) (lasting []wire.NamedVersion) {
-	for _, n := range t.namedVersions {
-		if n.Until.IsZero() || now.Before(n.Until) {
-			lasting = append(lasting, n)
-		}
-	}
-	return lasting
-}
-
-// keepNamed selects the named versions that have not expired at a time.
-func (s *versionSelection) keepNamed(now time.Time) {
-	for _, n := range s.table.lastingNames(now) {
-		if i, found := mvcc.FindVersion(s.versions, Version(n.Version)); found {
-			s.keep(i)
-		}
-	}
-}
-
 // checkNoNames rejects dropping a table with named versions, which would be deleted with it.
 func (t *tableState) checkNoNames(now time.Time) error {
-	lasting := t.lastingNames(now)
+	lasting := LastingNames(t.namedVersions, now)
 	if len(lasting) == 0 {
 		return nil
 	}
@@ -157,7 +139,7 @@ func (t *tableState) checkNoNames(now time.Time) error {
 // NamedVersions returns the named versions of a table that have not expired at a time, in the order of naming.
 func (ts *TableStore) NamedVersions(id TableID, now time.Time) []wire.NamedVersion {
 	if t := ts.tableEvenDropped(id); t != nil {
-		return t.lastingNames(now)
+		return LastingNames(t.namedVersions, now)
 	}
 	return nil
 }

@@ -358,7 +358,7 @@ func listWebhooks(s *State, feed *tableState) []Object {
 }
 
 func listNamedVersions(s *State, t *tableState) []Object {
-	return describeEach(t.lastingNames(s.ExpiryTime()), func(n wire.NamedVersion) Object {
+	return describeEach(LastingNames(t.namedVersions, s.ExpiryTime()), func(n wire.NamedVersion) Object {
 		return Object{Name: n.Name, Detail: fmt.Sprint("version ", n.Version), Value: n}
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
@@ -40,7 +39,6 @@ const (
 	maxPositions     = 1000     // per table
 	maxPositionBytes = 4096     // per value
 	maxSyncLogBytes  = 64 << 10 // for the value of wire.SyncLog, because a GTID set can be long
-	maxPositionLag   = 100_000  // versions that a position retains
 )
 
 // MaxTopicPositions limits the positions of a topic, which has several for each partition and consumer group, and of
@@ -217,26 +215,17 @@ func (t *tableState) keepsAllFrom(v Version) bool {
 	return missing == 0
 }
 
-// keepPositions selects the versions that readers' positions retain. A position loses that right when it is more than
-// RetainFor or maxPositionLag versions behind, so that a forgotten reader cannot fill the disks.
-func (s *versionSelection) keepPositions(now time.Time) {
-	o := s.table.newest.Options
-	first := len(s.versions)
-	for _, p := range s.table.positions.Scan {
-		keep := s.table.retainFor()
+// readers yields the positions that retain versions.
+func (t *tableState) readers(yield func(Reader) bool) {
+	for _, p := range t.positions.Scan {
+		r := Reader{Version: Version(p.Retain)}
 		if p.Name == feedPosition {
-			keep = max(keep, feedRetention(o))
+			r.For = feedRetention(t.newest.Options)
 		}
-		i, found := mvcc.FindVersion(s.versions, Version(p.Retain))
-		if !found || p.Lost {
-			continue
-		}
-		oldestAllowed := max(s.newest(maxPositionLag), s.currentAt(now.Add(-keep)))
-		if i >= oldestAllowed {
-			first = min(first, i)
+		if !p.Lost && !yield(r) {
+			return
 		}
 	}
-	s.keepFrom(first)
 }
 
 // markLostPositions updates the positions of t, a copy of a table, after versions have expired.

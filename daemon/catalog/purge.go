@@ -204,8 +204,8 @@ func releaseRetired(s *State, p *purges.Purge) {
 	for _, id := range slices.Sorted(maps.Keys(p.Rebuilt)) {
 		if t, isLive := s.TableStore.tables.Get(id); isLive {
 			kept := newVersionSelection(t, nil)
-			first, _ := mvcc.FindVersion(kept.versions, p.Rebuilt[id])
-			kept.keepFrom(first)
+			first, _ := mvcc.FindVersion(t.Commits(), p.Rebuilt[id])
+			kept.KeepFrom(first)
 			s.expire(kept, nil)
 		} else if d, isDropped := s.TableStore.dropped.Get(id); isDropped {
 			s.purge(d)
@@ -237,9 +237,9 @@ func expireArchivedOnSecondSite(s *State, p *purges.Purge) {
 			continue
 		}
 		kept := newVersionSelection(t, nil)
-		for i, c := range kept.versions {
+		for i, c := range t.Commits() {
 			if !slices.ContainsFunc(entries[id], func(seg *Segment) bool { return seg.IsIn(c.Version) }) {
-				kept.keep(i)
+				kept.Keep(i)
 			}
 		}
 		s.expire(kept, nil)

@@ -46,7 +46,7 @@ func (c *ReclaimVersions) selections(s *State, now time.Time) (all []*versionSel
 		}
 		earlier := 0 // the number of versions with other rows that must stay
 		if !t.traits().HasDisposableHistory(t.newest.Options) {
-			earlier = t.periodOf(len(t.Commits()) - 1).first
+			earlier = t.retained().FirstWithCurrentRows()
 		}
 		if earlier > 0 && t.Commits()[earlier-1].Version > t.lastPinned() {
 			continue
@@ -54,16 +54,14 @@ func (c *ReclaimVersions) selections(s *State, now time.Time) (all []*versionSel
 
 		kept := newVersionSelection(t, c.InUse)
 		for i := range earlier {
-			kept.keep(i)
+			kept.Keep(i)
 		}
-		kept.keepFrom(kept.currentAt(now.Add(-readersKeep)))
-		kept.keepFrom(kept.newest(t.options.RetainVersions))
-		kept.keepTombstones(now)
-		kept.keepNamed(now)
-		kept.keepPositions(now)
+		kept.KeepMinimum(now)
+		kept.KeepNamed(now)
+		kept.KeepPositions(now)
 		kept.keepLeased(s)
-		kept.keepRollbacks()
-		if slices.Contains(kept.kept, false) {
+		kept.KeepRollbacks()
+		if kept.DropsVersions() {
 			all = append(all, kept)
 		}
 	}

@@ -1,16 +1,15 @@
 package catalog
 
 import (
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
-// versionedFile is a segment or deletion file that the versions at the indexes first to end-1 of a table's history
+// versionedFile is a segment or deletion file that the versions at the indexes First to End-1 of a table's history
 // contain.
 type versionedFile struct {
-	first, end int
-	bytes      int64
+	First, End int
+	Bytes      int64
 }
 
 // versionedFiles are files on disk of the retained versions of a table, by id.
@@ -18,16 +17,19 @@ type versionedFiles map[SegmentID]versionedFile
 
 // retentionHorizon returns the version up to which retention takes revised entries from Totals instead of visiting
 // them. That ignores their deletion files, so it is done only if there are many.
-func (t *tableState) retentionHorizon() Version {
+func (t *Table) retentionHorizon() Version {
 	if t.Entries().Totals().Revised <= mvcc.WindowSize {
 		return 0
 	}
 	return t.Commits()[0].Version
 }
 
-// filesOf returns the files of a table's entries that were revised after a version. The live segments that were revised
+// FileSize returns the size of a segment or deletion file, if it is on the disks.
+type FileSize func(SegmentID) (bytes int64, onDisk bool)
+
+// Files returns the files of a table's entries that were revised after a version. The live segments that were revised
 // earlier count as one file with id 0. Archived segments take no disk space, and are left out.
-func (s *State) filesOf(t *tableState, after Version) versionedFiles {
+func (t *Table) Files(after Version, bytesOf FileSize) versionedFiles {
 	files := versionedFiles{}
 	commits := t.Commits()
 	earlier := t.Entries().Totals().RevisedSpace
@@ -40,8 +42,8 @@ func (s *State) filesOf(t *tableState, after Version) versionedFiles {
 		}
 		for _, id := range seg.Files() {
 			if f, known := files[id]; known {
-				files[id] = versionedFile{min(f.first, first), max(f.end, end), f.bytes}
-			} else if bytes, onDisk := s.Topology.BytesOf(id); onDisk {
+				files[id] = versionedFile{min(f.First, first), max(f.End, end), f.Bytes}
+			} else if bytes, onDisk := bytesOf(id); onDisk {
 				files[id] = versionedFile{first, end, bytes}
 			}
 		}
@@ -53,7 +55,7 @@ func (s *State) filesOf(t *tableState, after Version) versionedFiles {
 // budget returns the disk space for versions that are not guaranteed: the size of the largest kept version. An eighth
 // is added because merged segments are smaller than their inputs, and the versions before a table's first merge should
 // fit.
-func (s *versionSelection) budget(files versionedFiles) int64 {
+func (s *Selection) budget(files versionedFiles) int64 {
 	sizes, _ := files.costs(make([]bool, len(s.kept)))
 	largest := int64(0)
 	for i, size := range sizes {
@@ -75,10 +77,10 @@ func (files versionedFiles) costs(kept []bool) (each, from []int64) {
 	each = make([]int64, len(kept)+1)
 	from = make([]int64, len(kept)+1)
 	for _, f := range files {
-		if f.first < f.end && before[f.first] == before[f.end] {
-			each[f.first] += mvcc.DiskSpace(f.bytes)
-			each[f.end] -= mvcc.DiskSpace(f.bytes)
-			from[f.end-1] += mvcc.DiskSpace(f.bytes)
+		if f.First < f.End && before[f.First] == before[f.End] {
+			each[f.First] += mvcc.DiskSpace(f.Bytes)
+			each[f.End] -= mvcc.DiskSpace(f.Bytes)
+			from[f.End-1] += mvcc.DiskSpace(f.Bytes)
 		}
 	}
 
@@ -87,38 +89,4 @@ func (files versionedFiles) costs(kept []bool) (each, from []int64) {
 		from[len(kept)-1-i] += from[len(kept)-i]
 	}
 	return each[:len(kept)], from[:len(kept)]
-}
-
-// OldVersions describes the old versions of a table, which must exist. It takes linear time in their changes, in the
-// dropped tables, and in the segments if the table has deleted rows.
-func (s *State) OldVersions(id TableID) wire.OldVersions {
-	t, _ := s.TableStore.tables.Get(id)
-	old := wire.OldVersions{Table: t.name, Versions: len(t.Commits()) - 1, Since: t.periodOf(0).since.Time}
-	for file, f := range s.filesOf(t, 0) {
-		if f.end < len(t.Commits()) && !s.TableStore.isLiveIn(file, id) {
-			old.Bytes += f.bytes
-		}
-	}
-	old.DeletedBytes = deletedBytes(t.newest)
-
-	for _, d := range s.TableStore.dropped.Values() {
-		if d.replaced && d.name == t.name {
-			old.Replaced++
-			old.Bytes += s.TableStore.bytesOnlyOf(d.tableState)
-		}
-	}
-	return old
-}
-
-// deletedBytes estimates the share of deleted rows in the segments on disks.
-func deletedBytes(t *Snapshot) (bytes int64) {
-	if t.Commit.TotalDeleted == 0 {
-		return 0
-	}
-	for seg := range t.All() {
-		if deleted := seg.Rows - seg.LiveRows(); deleted > 0 && !seg.IsArchived() {
-			bytes += int64(float64(seg.Bytes) * float64(deleted) / float64(seg.Rows))
-		}
-	}
-	return bytes
 }

@@ -411,15 +411,15 @@ func TestRetentionSkipsOldDeletions(t *testing.T) {
 		})
 	}
 	gone := entries[:3]
-	kept := &tableState{History: mvcc.History{}.WithLive(entries[3:]).Append(Commit{Version: 3})}
+	kept := &Table{History: new(mvcc.History{}.WithLive(entries[3:]).Append(Commit{Version: 3}))}
 
 	sharing := slices.Collect(kept.SharingFiles(gone))
 	got := mvcc.UnreferencedFiles(gone, slices.Values(sharing))
 	if len(sharing) != 1 || !slices.Equal(got, mvcc.UnreferencedFiles(gone, kept.Entries().All())) {
 		t.Errorf("%d entries share files, and %v are garbage", len(sharing), got)
 	}
-	files := NewState().filesOf(kept, kept.retentionHorizon())
-	if len(files) != 1 || files[0].bytes != kept.Entries().Totals().Bytes {
+	files := kept.Files(kept.retentionHorizon(), nil)
+	if len(files) != 1 || files[0].Bytes != kept.Entries().Totals().Bytes {
 		t.Errorf("got %v; want one file with the space of all segments", files)
 	}
 }

@@ -32,7 +32,7 @@ func SaveTable(s *State, id TableID) (SavedTable, mvcc.SavedTree) {
 	record := t.record(nil)
 	record.Leases = nil // leases end with their processes
 	record.Positions = nil
-	record.Named = t.lastingNames(s.ExpiryTime())
+	record.Named = LastingNames(t.namedVersions, s.ExpiryTime())
 	hasEnded := func(h legalHold) bool { return !h.Active(s.ExpiryTime()) }
 	record.Legal = slices.DeleteFunc(slices.Clone(t.legalHolds), hasEnded)
 

@@ -94,7 +94,7 @@ func (p publication) history(s *State, base []Commit) []Commit {
 	next := p.commitAfter(s, last)
 	commits := append(slices.Clone(base), next)
 	if len(base) > 0 && next.Version > last.Version+1 { // the versions in between may have had other rows
-		removes := next.Deleted > 0 || p.dropsColumn(last.SchemaID, next.SchemaID)
+		removes := next.Deleted > 0 || DropsColumn(p.schemas, last.SchemaID, next.SchemaID)
 		commits[len(base)-1].Until = &mvcc.Bound{Version: last.Version + 1, Time: s.time, Removes: removes}
 	}
 
@@ -169,7 +169,7 @@ func (p publication) keptCommit(v mvcc.SourceVersion, successor Commit) Commit {
 		Until:        &mvcc.Bound{Version: v.Version + 1, Time: successor.Time},
 		SourceTime:   v.Time,
 		Operation:    mvcc.OperationRestore,
-		Detail:       RestoreDetail(p.backup) + ", committed at " + timeText(v.Time),
+		Detail:       RestoreDetail(p.backup) + ", committed at " + base.TimeText(v.Time),
 		SchemaID:     v.SchemaID,
 		TotalRows:    v.TotalRows,
 		TotalDeleted: v.TotalDeleted,

@@ -98,7 +98,7 @@ func (l *VersionLease) keptOf(s *State, t *tableState) (indexes []int) {
 func (s *versionSelection) keepLeased(state *State) {
 	for _, l := range state.Leases {
 		for _, i := range l.keptOf(state, s.table) {
-			s.keep(i)
+			s.Keep(i)
 		}
 	}
 }
@@ -139,11 +139,11 @@ func DescribeLeases(s *State) (all []wire.Lease) {
 // that its newest version lacks.
 func replacedBytes(s *State, t *tableState, indexes []int) (bytes int64) {
 	commits := t.Commits()
-	for _, f := range s.filesOf(t, commits[indexes[0]].Version) {
-		next, _ := slices.BinarySearch(indexes, f.first)
-		isKept := next < len(indexes) && indexes[next] < f.end
-		if isKept && f.end < len(commits) {
-			bytes += f.bytes
+	for _, f := range t.retained().Files(commits[indexes[0]].Version, s.Topology.BytesOf) {
+		next, _ := slices.BinarySearch(indexes, f.First)
+		isKept := next < len(indexes) && indexes[next] < f.End
+		if isKept && f.End < len(commits) {
+			bytes += f.Bytes
 		}
 	}
 	return bytes

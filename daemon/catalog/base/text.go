@@ -1,6 +1,10 @@
 package base
 
-import "github.com/tarnlake/tarn/api/fault"
+import (
+	"time"
+
+	"github.com/tarnlake/tarn/api/fault"
+)
 
 // Limits for texts in commands, in bytes.
 const (
@@ -22,3 +26,6 @@ func CheckText(what, text string, limit int) error {
 
 // Invalid returns an error with the code fault.InvalidArgument.
 func Invalid(err error) error { return fault.Errorf(fault.InvalidArgument, "%w", err) }
+
+// TimeText formats a time for a message or the audit log.
+func TimeText(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }

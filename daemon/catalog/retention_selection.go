@@ -1,10 +1,13 @@
 package catalog
 
 import (
+	"iter"
 	"slices"
 	"sort"
 	"time"
 
+	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/internal/tuning"
@@ -18,7 +21,7 @@ import (
 //   - the last RetainVersions versions with tombstones that a merge has since removed, for RetainFor;
 //   - versions that queries read, or may have begun to read;
 //   - versions that a reader's position or a lease retains, and named versions;
-//   - the snapshots of Iceberg engines, for RetainFor; see iceberg_retention.go;
+//   - the snapshots of Iceberg engines, for RetainFor; see iceberg.go;
 //   - the newest RetainVersions versions, if the option was set.
 //
 // Other recent versions stay as far as a space budget allows. They are expensive because they keep the inputs of
@@ -51,8 +54,26 @@ func init() {
 	tuning.InTests(&minHistoryBytes, 0)
 }
 
+// Table is a table, as retention sees it.
+type Table struct {
+	*mvcc.History
+	Newest      *Snapshot
+	OwnVersions int64 // the option RetainVersions, or 0 if it has its default
+	Named       []wire.NamedVersion
+	Readers     iter.Seq[Reader]
+}
+
+// Reader is a position that retains a version and all later ones.
+type Reader struct {
+	Version Version
+	For     time.Duration // how far it may fall behind, if that is more than the table's RetainFor
+}
+
 // retainFor returns the period of the table's option RetainFor.
-func (t *tableState) retainFor() time.Duration { return tuning.Period(t.newest.Options.RetainFor) }
+func (t *Table) retainFor() time.Duration { return For(t.Newest) }
+
+// For returns the period of a table's option RetainFor.
+func For(t *Snapshot) time.Duration { return tuning.Period(t.Options.RetainFor) }
 
 // retentionInterval returns the interval between the instants of a given age that all tables keep: a minute, or later
 // an hour.
@@ -77,8 +98,8 @@ func firstInstant(start, now time.Time) time.Time {
 
 // guarantees returns for each period until when it is guaranteed to stay, because a statement ended it by removing
 // rows; otherwise zero. Only the last RetainVersions such statements count.
-func (t *tableState) guarantees(periods []versionPeriod) []time.Time {
-	o := t.newest.Options
+func (t *Table) guarantees(periods []versionPeriod) []time.Time {
+	o := t.Newest.Options
 	until := make([]time.Time, len(periods))
 	left := o.RetainVersions
 	for n, p := range slices.Backward(periods) {
@@ -90,55 +111,95 @@ func (t *tableState) guarantees(periods []versionPeriod) []time.Time {
 	return until
 }
 
-// versionSelection is a table's history, with a flag for each version that stays.
-type versionSelection struct {
-	table    *tableState
+// Selection is a table's history, with a flag for each version that stays.
+type Selection struct {
+	table    *Table
 	versions []Commit
 	periods  []versionPeriod
 	kept     []bool
 
-	dropsInherited bool // see expireInherited
-	isRevised      bool // versions is a changed copy of the table's history; see delayExpiry
+	dropsInherited bool // see ExpireInherited
+	isRevised      bool // versions is a changed copy of the table's history; see DelayExpiry
 }
 
-// newVersionSelection selects a table's newest version, and the versions that queries read.
-func newVersionSelection(t *tableState, inUse []TableVersion) *versionSelection {
-	s := &versionSelection{
-		table:    t,
-		versions: t.Commits(),
-		periods:  t.periods(),
-		kept:     make([]bool, len(t.Commits())),
-	}
-	s.keepFrom(len(s.versions) - 1)
-	for _, v := range inUse {
-		if i, found := v.findIn(t.id, s.versions); found {
-			s.keep(i)
-		}
-	}
+// Select begins a selection that keeps only the newest version.
+func (t *Table) Select() *Selection {
+	s := &Selection{table: t, versions: t.Commits(), periods: t.periods(), kept: make([]bool, len(t.Commits()))}
+	s.KeepFrom(len(s.versions) - 1)
 	return s
 }
 
-// keep selects the version at index i, and the rest of its transaction.
-func (s *versionSelection) keep(i int) {
+// Keep selects the version at index i, and the rest of its transaction.
+func (s *Selection) Keep(i int) {
 	s.kept[i] = true
 	if s.isPartial(i) {
-		s.keep(i + 1)
+		s.Keep(i + 1)
 	}
 }
 
 // isPartial reports whether the version at index i is in the middle of a transaction.
-func (s *versionSelection) isPartial(i int) bool {
+func (s *Selection) isPartial(i int) bool {
 	return i+1 < len(s.versions) && s.versions[i].IsAtomicWith(s.versions[i+1])
 }
 
-func (s *versionSelection) keepFrom(first int) {
+// KeepFrom selects the version at an index, and all later versions.
+func (s *Selection) KeepFrom(first int) {
 	for i := first; i < len(s.kept); i++ {
 		s.kept[i] = true
 	}
 }
 
+// KeepVersion is Keep for a version number. It ignores a version that is not retained.
+func (s *Selection) KeepVersion(v Version) {
+	if i, found := mvcc.FindVersion(s.versions, v); found {
+		s.Keep(i)
+	}
+}
+
+// KeepSince selects the versions that had not been replaced at a time.
+func (s *Selection) KeepSince(at time.Time) { s.KeepFrom(s.currentAt(at)) }
+
+// KeepMinimum selects the versions that stay even on a full disk, apart from those that a name or a reader retains.
+func (s *Selection) KeepMinimum(now time.Time) {
+	s.KeepSince(now.Add(-readersKeep))
+	s.KeepFrom(s.newest(s.table.OwnVersions))
+	s.keepTombstones(now)
+}
+
+// KeepNamed selects the versions with a name that has not ended.
+func (s *Selection) KeepNamed(now time.Time) {
+	for _, n := range LastingNames(s.table.Named, now) {
+		s.KeepVersion(Version(n.Version))
+	}
+}
+
+// LastingNames returns the names of versions that have not ended at a time.
+func LastingNames(all []wire.NamedVersion, now time.Time) []wire.NamedVersion {
+	return base.Omit(all, func(n wire.NamedVersion) bool { return !n.Until.IsZero() && !now.Before(n.Until) })
+}
+
+// maxPositionLag limits the versions that a position retains.
+const maxPositionLag = 100_000
+
+// KeepPositions selects the versions that readers' positions retain. A position loses that right when it is more than
+// RetainFor or maxPositionLag versions behind, so that a forgotten reader cannot fill the disks.
+func (s *Selection) KeepPositions(now time.Time) {
+	first := len(s.versions)
+	for r := range s.table.Readers {
+		i, found := mvcc.FindVersion(s.versions, r.Version)
+		if !found {
+			continue
+		}
+		oldestAllowed := max(s.newest(maxPositionLag), s.currentAt(now.Add(-max(r.For, s.table.retainFor()))))
+		if i >= oldestAllowed {
+			first = min(first, i)
+		}
+	}
+	s.KeepFrom(first)
+}
+
 // currentAt returns the index of the first version that had not been replaced at a time.
-func (s *versionSelection) currentAt(at time.Time) int {
+func (s *Selection) currentAt(at time.Time) int {
 	return sort.Search(len(s.versions)-1, func(i int) bool {
 		if until := s.versions[i].Until; until != nil {
 			return until.Time.After(at)
@@ -148,8 +209,8 @@ func (s *versionSelection) currentAt(at time.Time) int {
 }
 
 // newest returns the index of the first retained version among the last n that were committed.
-func (s *versionSelection) newest(n int64) int {
-	first := s.table.newest.Version - Version(n) + 1
+func (s *Selection) newest(n int64) int {
+	first := s.table.Newest.Version - Version(n) + 1
 	for i := len(s.versions) - 1; i >= 0 && s.versions[i].Version > first; i-- {
 		first -= s.versions[i].Skipped
 	}
@@ -157,12 +218,17 @@ func (s *versionSelection) newest(n int64) int {
 	return i
 }
 
-// retain selects the versions that retention keeps at a time.
-func (s *versionSelection) retain(files versionedFiles, now time.Time) {
-	o := s.table.newest.Options
+// Retain selects the versions that retention keeps at a time.
+func (s *Selection) Retain(now time.Time, bytesOf FileSize) {
+	var files versionedFiles
+	if s.table.HasOldEntries() {
+		files = s.table.Files(s.table.retentionHorizon(), bytesOf)
+	}
+
+	o := s.table.Newest.Options
 	guaranteed := s.keepGuaranteed(now)
 	s.keepTombstones(now)
-	s.keepNamed(now)
+	s.KeepNamed(now)
 	s.keepSnapshots(now)
 	budget := s.budget(files)
 	_, others := files.costs(s.kept)
@@ -170,12 +236,12 @@ func (s *versionSelection) retain(files versionedFiles, now time.Time) {
 	// These versions stay in any case too, but they use up the budget.
 	recentSince := now.Add(-min(thinAfter, s.table.retainFor()))
 	recent := min(s.newest(o.RetainVersions), s.currentAt(recentSince))
-	s.keepFrom(s.newest(s.table.options.RetainVersions))
-	s.keepFrom(max(recent, s.currentAt(now.Add(-readersKeep))))
-	s.keepFrom(max(recent, s.newest(minRecentVersions)))
+	s.KeepFrom(s.newest(s.table.OwnVersions))
+	s.KeepFrom(max(recent, s.currentAt(now.Add(-readersKeep))))
+	s.KeepFrom(max(recent, s.newest(minRecentVersions)))
 	s.keepInstants(now)
-	s.keepPositions(now)
-	s.keepRollbacks()
+	s.KeepPositions(now)
+	s.KeepRollbacks()
 	each, from := files.costs(s.kept)
 	budget -= others[0] - from[0]
 
@@ -183,7 +249,7 @@ func (s *versionSelection) retain(files versionedFiles, now time.Time) {
 	// though.
 	for _, p := range guaranteed {
 		if s.versions[p.first].Since == nil && each[p.first] <= maxOwnVersionBytes {
-			s.keep(p.first)
+			s.Keep(p.first)
 		}
 	}
 
@@ -196,14 +262,14 @@ func (s *versionSelection) retain(files versionedFiles, now time.Time) {
 	}
 }
 
-// keepRollbacks selects the rollbacks of selected versions, because nothing else records that a version was undone; see
+// KeepRollbacks selects the rollbacks of selected versions, because nothing else records that a version was undone; see
 // UndoneAt.
-func (s *versionSelection) keepRollbacks() {
+func (s *Selection) KeepRollbacks() {
 	last := Version(0) // the newest selected version so far
 	for i := range s.versions {
 		c := &s.versions[i]
 		if to, ok := c.RolledBackTo(); ok && to < last {
-			s.keep(i)
+			s.Keep(i)
 		}
 		if s.kept[i] {
 			last = c.Version
@@ -212,32 +278,41 @@ func (s *versionSelection) keepRollbacks() {
 }
 
 // keepGuaranteed selects the versions before statements that removed rows, and returns their periods.
-func (s *versionSelection) keepGuaranteed(now time.Time) (guaranteed []versionPeriod) {
+func (s *Selection) keepGuaranteed(now time.Time) (guaranteed []versionPeriod) {
 	for n, until := range s.table.guarantees(s.periods) {
 		if !now.Before(until) || failpoint.On(failpoint.ExpireGuaranteed) {
 			continue
 		}
 		p := s.periods[n]
 		guaranteed = append(guaranteed, p)
-		s.keep(p.last)
+		s.Keep(p.last)
 	}
 	return guaranteed
 }
 
 // keepInstants selects a version for each full minute or hour.
-func (s *versionSelection) keepInstants(now time.Time) {
+func (s *Selection) keepInstants(now time.Time) {
 	for _, p := range s.periods[:len(s.periods)-1] {
 		at := lastInstant(p.until.Time, now)
 		if p.contains(at) && now.Sub(at) <= s.table.retainFor() {
-			s.keep(p.last)
+			s.Keep(p.last)
 		}
 	}
 }
 
-// history returns the selected versions, with the bounds of their periods where their neighbours expire.
-func (s *versionSelection) history() mvcc.History {
-	if !s.isRevised && !slices.Contains(s.kept, false) {
-		return s.table.History
+// DropsVersions reports whether any version is not selected.
+func (s *Selection) DropsVersions() bool { return slices.Contains(s.kept, false) }
+
+// DropsInherited reports whether a clone's inherited tombstones expire; see ExpireInherited.
+func (s *Selection) DropsInherited() bool { return s.dropsInherited }
+
+// ChangesHistory reports whether History differs from the table's history.
+func (s *Selection) ChangesHistory() bool { return s.isRevised || s.DropsVersions() }
+
+// History returns the selected versions, with the bounds of their periods where their neighbours expire.
+func (s *Selection) History() mvcc.History {
+	if !s.ChangesHistory() {
+		return *s.table.History
 	}
 
 	var stay []Commit
