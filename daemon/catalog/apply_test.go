@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/btree"
 	"github.com/tarnlake/tarn/daemon/catalog/epochs"
+	"github.com/tarnlake/tarn/daemon/catalog/retention"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 	"github.com/tarnlake/tarn/daemon/catalog/topology"
 	"github.com/tarnlake/tarn/index"
@@ -677,7 +678,7 @@ func TestOldVersionsAreThinned(t *testing.T) {
 		t.Errorf("%d versions are kept, %v; want some %d", len(h), err, want)
 	}
 	for age := time.Duration(0); age < time.Duration(hours-1)*time.Hour; age += time.Minute {
-		at := expr.At{Time: last.Add(-age).Truncate(retentionInterval(age))}
+		at := expr.At{Time: last.Add(-age).Truncate(retention.Interval(age))}
 		got, err := w.s.Snapshot("t", at)
 		want, _ := full.Snapshot("t", at)
 		if err != nil || got.Version != want.Version || len(got.Segments()) != len(want.Segments()) {

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/retention"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 	"github.com/tarnlake/tarn/internal/tuning"
@@ -248,7 +249,7 @@ type droppedTable struct {
 
 // until returns the end of the undrop period.
 func (d *droppedTable) until() time.Time {
-	return d.at.Add(max(tuning.Period(KeepDropped), For(d.newest)))
+	return d.at.Add(max(tuning.Period(KeepDropped), retention.For(d.newest)))
 }
 
 // Dropped describes a dropped table.

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/retention"
 )
 
 func init() { register(&ExpireVersions{}, &ExpireEarly{}) }
@@ -78,8 +79,8 @@ func (t *tableState) mayExpire() bool {
 }
 
 // retained returns the table as retention sees it.
-func (t *tableState) retained() *Table {
-	return &Table{
+func (t *tableState) retained() *retention.Table {
+	return &retention.Table{
 		History:     &t.History,
 		Newest:      t.newest,
 		OwnVersions: t.options.RetainVersions,
@@ -90,7 +91,7 @@ func (t *tableState) retained() *Table {
 
 // versionSelection is a table with the versions that stay.
 type versionSelection struct {
-	*Selection
+	*retention.Selection
 	table *tableState
 }
 
@@ -116,7 +117,7 @@ func (s *State) retainedVersions(t *tableState, now time.Time, inUse []TableVers
 	kept.keepLeased(s)
 	kept.Retain(now, s.Topology.BytesOf)
 	kept.DelayExpiry(now, s.Leases.engineGraceOf(t.id))
-	kept.ExpireInherited(now.Add(-For(t.newest)))
+	kept.ExpireInherited(now.Add(-retention.For(t.newest)))
 	return kept
 }
 
@@ -201,7 +202,7 @@ func (s *versionSelection) changesTable(now time.Time, inUse []TableVersion) boo
 	}
 	t := s.table
 	dropsHolds := len(t.lastingLegalHolds(now, inUse)) < len(t.legalHolds)
-	dropsNames := len(LastingNames(t.namedVersions, now)) < len(t.namedVersions)
+	dropsNames := len(retention.LastingNames(t.namedVersions, now)) < len(t.namedVersions)
 	return dropsHolds || dropsNames
 }
 
@@ -213,7 +214,7 @@ func (s *State) expire(kept *versionSelection, inUse []TableVersion) {
 	t := *kept.table
 	t.History = kept.History()
 	t.legalHolds = t.lastingLegalHolds(s.ExpiryTime(), inUse)
-	t.namedVersions = LastingNames(t.namedVersions, s.ExpiryTime())
+	t.namedVersions = retention.LastingNames(t.namedVersions, s.ExpiryTime())
 	t.markLostPositions()
 	s.dropUnreferenced(&t, kept.DropsInherited())
 	collections.Edit(&t.keys)

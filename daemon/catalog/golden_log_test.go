@@ -178,7 +178,7 @@ func TestGoldenLogConstants(t *testing.T) {
 // sharedConstantDirs are the packages whose constants are pinned as "catalog.name", so that they can move between them.
 var sharedConstantDirs = []string{
 	".", "base", "protocols", "topology", "epochs", "tasks", "attempts", "external", "vaults", "namespace",
-	"sequences", "tablerules", "mvcc", "tabledef", "purges",
+	"sequences", "tablerules", "mvcc", "tabledef", "purges", "retention",
 }
 
 // pinnedNames has the names under which renamed constants are pinned.

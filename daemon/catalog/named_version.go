@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/retention"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
@@ -51,7 +52,7 @@ func (c *NameVersion) apply(s *State) (Result, error) {
 	}
 	t := *old
 	hasName := func(n wire.NamedVersion) bool { return n.Name == c.Name }
-	t.namedVersions = slices.DeleteFunc(LastingNames(t.namedVersions, s.ExpiryTime()), hasName)
+	t.namedVersions = slices.DeleteFunc(retention.LastingNames(t.namedVersions, s.ExpiryTime()), hasName)
 
 	var named wire.NamedVersion
 	if c.Drop {
@@ -104,7 +105,7 @@ func (c *NameVersion) check(s *State, t *tableState, at *Snapshot) error {
 		return fault.Errorf(fault.Conflict, "version %d of table %q already has the name %q",
 			old.Version, t.name, c.Name).
 			WithHint("tarn table version drop %s %s", fault.ShellWord(t.name), c.Name)
-	case missing != nil && len(LastingNames(t.namedVersions, s.ExpiryTime())) >= maxNamedVersions:
+	case missing != nil && len(retention.LastingNames(t.namedVersions, s.ExpiryTime())) >= maxNamedVersions:
 		return fault.Errorf(fault.LimitExceeded, "table %q has reached the limit of %d named versions",
 			t.name, maxNamedVersions).
 			WithHint("tarn table version list %s", fault.ShellWord(t.name))
@@ -114,7 +115,7 @@ func (c *NameVersion) check(s *State, t *tableState, at *Snapshot) error {
 }
 
 func (t *tableState) versionNamed(name string, now time.Time) (wire.NamedVersion, error) {
-	for _, n := range LastingNames(t.namedVersions, now) {
+	for _, n := range retention.LastingNames(t.namedVersions, now) {
 		if n.Name == name {
 			return n, nil
 		}
@@ -126,7 +127,7 @@ func (t *tableState) versionNamed(name string, now time.Time) (wire.NamedVersion
 
 // checkNoNames rejects dropping a table with named versions, which would be deleted with it.
 func (t *tableState) checkNoNames(now time.Time) error {
-	lasting := LastingNames(t.namedVersions, now)
+	lasting := retention.LastingNames(t.namedVersions, now)
 	if len(lasting) == 0 {
 		return nil
 	}
@@ -139,7 +140,7 @@ func (t *tableState) checkNoNames(now time.Time) error {
 // NamedVersions returns the named versions of a table that have not expired at a time, in the order of naming.
 func (ts *TableStore) NamedVersions(id TableID, now time.Time) []wire.NamedVersion {
 	if t := ts.tableEvenDropped(id); t != nil {
-		return LastingNames(t.namedVersions, now)
+		return retention.LastingNames(t.namedVersions, now)
 	}
 	return nil
 }

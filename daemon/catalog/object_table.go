@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/namespace"
+	"github.com/tarnlake/tarn/daemon/catalog/retention"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
@@ -358,7 +359,7 @@ func listWebhooks(s *State, feed *tableState) []Object {
 }
 
 func listNamedVersions(s *State, t *tableState) []Object {
-	return describeEach(LastingNames(t.namedVersions, s.ExpiryTime()), func(n wire.NamedVersion) Object {
+	return describeEach(retention.LastingNames(t.namedVersions, s.ExpiryTime()), func(n wire.NamedVersion) Object {
 		return Object{Name: n.Name, Detail: fmt.Sprint("version ", n.Version), Value: n}
 	})
 }

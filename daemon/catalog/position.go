@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/external"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/retention"
 	"github.com/tarnlake/tarn/daemon/catalog/tablekind"
 )
 
@@ -216,9 +217,9 @@ func (t *tableState) keepsAllFrom(v Version) bool {
 }
 
 // readers yields the positions that retain versions.
-func (t *tableState) readers(yield func(Reader) bool) {
+func (t *tableState) readers(yield func(retention.Reader) bool) {
 	for _, p := range t.positions.Scan {
-		r := Reader{Version: Version(p.Retain)}
+		r := retention.Reader{Version: Version(p.Retain)}
 		if p.Name == feedPosition {
 			r.For = feedRetention(t.newest.Options)
 		}

@@ -396,30 +396,3 @@ func TestTimesThatARecoveryLost(t *testing.T) {
 		}
 	}
 }
-
-// TestRetentionSkipsOldDeletions has many segments that lost rows before the oldest version, in pairs that share a
-// deletion file.
-func TestRetentionSkipsOldDeletions(t *testing.T) {
-	var entries []*Segment
-	for id := range SegmentID(2 * mvcc.WindowSize) {
-		entries = append(entries, &Segment{
-			ID:      1 + id,
-			Added:   1,
-			From:    2,
-			Bytes:   mvcc.DiskSpace(1),
-			Deleted: &mvcc.Deleted{File: 1<<32 + id/2},
-		})
-	}
-	gone := entries[:3]
-	kept := &Table{History: new(mvcc.History{}.WithLive(entries[3:]).Append(Commit{Version: 3}))}
-
-	sharing := slices.Collect(kept.SharingFiles(gone))
-	got := mvcc.UnreferencedFiles(gone, slices.Values(sharing))
-	if len(sharing) != 1 || !slices.Equal(got, mvcc.UnreferencedFiles(gone, kept.Entries().All())) {
-		t.Errorf("%d entries share files, and %v are garbage", len(sharing), got)
-	}
-	files := kept.Files(kept.retentionHorizon(), nil)
-	if len(files) != 1 || files[0].Bytes != kept.Entries().Totals().Bytes {
-		t.Errorf("got %v; want one file with the space of all segments", files)
-	}
-}

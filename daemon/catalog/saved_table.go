@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/retention"
 )
 
 // SavedTable is a table in a backup, without its segments. It extends the table's record in a Raft snapshot, so a new
@@ -32,7 +33,7 @@ func SaveTable(s *State, id TableID) (SavedTable, mvcc.SavedTree) {
 	record := t.record(nil)
 	record.Leases = nil // leases end with their processes
 	record.Positions = nil
-	record.Named = LastingNames(t.namedVersions, s.ExpiryTime())
+	record.Named = retention.LastingNames(t.namedVersions, s.ExpiryTime())
 	hasEnded := func(h legalHold) bool { return !h.Active(s.ExpiryTime()) }
 	record.Legal = slices.DeleteFunc(slices.Clone(t.legalHolds), hasEnded)
 

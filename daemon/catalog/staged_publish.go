@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
+	"github.com/tarnlake/tarn/daemon/catalog/retention"
 )
 
 // RestoreDetail returns the Commit.Detail of the version that has the newest rows of a backup.
@@ -94,7 +95,7 @@ func (p publication) history(s *State, base []Commit) []Commit {
 	next := p.commitAfter(s, last)
 	commits := append(slices.Clone(base), next)
 	if len(base) > 0 && next.Version > last.Version+1 { // the versions in between may have had other rows
-		removes := next.Deleted > 0 || DropsColumn(p.schemas, last.SchemaID, next.SchemaID)
+		removes := next.Deleted > 0 || retention.DropsColumn(p.schemas, last.SchemaID, next.SchemaID)
 		commits[len(base)-1].Until = &mvcc.Bound{Version: last.Version + 1, Time: s.time, Removes: removes}
 	}
 

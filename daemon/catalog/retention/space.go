@@ -1,23 +1,23 @@
-package catalog
+package retention
 
 import (
 	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 )
 
-// versionedFile is a segment or deletion file that the versions at the indexes First to End-1 of a table's history
+// File is a segment or deletion file that the versions at the indexes First to End-1 of a table's history
 // contain.
-type versionedFile struct {
+type File struct {
 	First, End int
 	Bytes      int64
 }
 
-// versionedFiles are files on disk of the retained versions of a table, by id.
-type versionedFiles map[SegmentID]versionedFile
+// Files are files on disk of the retained versions of a table, by id.
+type Files map[base.SegmentID]File
 
 // retentionHorizon returns the version up to which retention takes revised entries from Totals instead of visiting
 // them. That ignores their deletion files, so it is done only if there are many.
-func (t *Table) retentionHorizon() Version {
+func (t *Table) retentionHorizon() base.Version {
 	if t.Entries().Totals().Revised <= mvcc.WindowSize {
 		return 0
 	}
@@ -25,12 +25,12 @@ func (t *Table) retentionHorizon() Version {
 }
 
 // FileSize returns the size of a segment or deletion file, if it is on the disks.
-type FileSize func(SegmentID) (bytes int64, onDisk bool)
+type FileSize func(base.SegmentID) (bytes int64, onDisk bool)
 
 // Files returns the files of a table's entries that were revised after a version. The live segments that were revised
 // earlier count as one file with id 0. Archived segments take no disk space, and are left out.
-func (t *Table) Files(after Version, bytesOf FileSize) versionedFiles {
-	files := versionedFiles{}
+func (t *Table) Files(after base.Version, bytesOf FileSize) Files {
+	files := Files{}
 	commits := t.Commits()
 	earlier := t.Entries().Totals().RevisedSpace
 	for seg := range t.Entries().RevisedAfter(after) {
@@ -42,20 +42,20 @@ func (t *Table) Files(after Version, bytesOf FileSize) versionedFiles {
 		}
 		for _, id := range seg.Files() {
 			if f, known := files[id]; known {
-				files[id] = versionedFile{min(f.First, first), max(f.End, end), f.Bytes}
+				files[id] = File{min(f.First, first), max(f.End, end), f.Bytes}
 			} else if bytes, onDisk := bytesOf(id); onDisk {
-				files[id] = versionedFile{first, end, bytes}
+				files[id] = File{first, end, bytes}
 			}
 		}
 	}
-	files[0] = versionedFile{0, len(commits), earlier}
+	files[0] = File{0, len(commits), earlier}
 	return files
 }
 
 // budget returns the disk space for versions that are not guaranteed: the size of the largest kept version. An eighth
 // is added because merged segments are smaller than their inputs, and the versions before a table's first merge should
 // fit.
-func (s *Selection) budget(files versionedFiles) int64 {
+func (s *Selection) budget(files Files) int64 {
 	sizes, _ := files.costs(make([]bool, len(s.kept)))
 	largest := int64(0)
 	for i, size := range sizes {
@@ -68,7 +68,7 @@ func (s *Selection) budget(files versionedFiles) int64 {
 
 // costs returns the disk space that versions need in addition to the kept versions: each[i] for the version at index i
 // alone, and from[i] for all versions from index i on.
-func (files versionedFiles) costs(kept []bool) (each, from []int64) {
+func (files Files) costs(kept []bool) (each, from []int64) {
 	before := make([]int, len(kept)+1) // how many kept versions come before an index
 	for i, k := range kept {
 		before[i+1] = before[i] + base.Btoi(k)

@@ -1,4 +1,4 @@
-package catalog
+package retention
 
 import (
 	"iter"
@@ -13,20 +13,6 @@ import (
 	"github.com/tarnlake/tarn/internal/tuning"
 )
 
-// Retention keeps these old versions of a table, whatever space they take:
-//
-//   - the version before each of the last RetainVersions statements that removed or changed rows, for RetainFor;
-//   - the table at each full hour, for RetainFor, and at each full minute, for 6 hours. These instants are the same in
-//     all tables;
-//   - the last RetainVersions versions with tombstones that a merge has since removed, for RetainFor;
-//   - versions that queries read, or may have begun to read;
-//   - versions that a reader's position or a lease retains, and named versions;
-//   - the snapshots of Iceberg engines, for RetainFor; see iceberg.go;
-//   - the newest RetainVersions versions, if the option was set.
-//
-// Other recent versions stay as far as a space budget allows. They are expensive because they keep the inputs of
-// merges: a row that is appended alone takes 4 KiB in its first segment, and after merges a few bytes. See
-// docs/internals/catalog.md.
 const (
 	thinAfter   = 16 * time.Minute // versions are recent for this long
 	hourlyAfter = 6 * time.Hour
@@ -57,7 +43,7 @@ func init() {
 // Table is a table, as retention sees it.
 type Table struct {
 	*mvcc.History
-	Newest      *Snapshot
+	Newest      *mvcc.Snapshot
 	OwnVersions int64 // the option RetainVersions, or 0 if it has its default
 	Named       []wire.NamedVersion
 	Readers     iter.Seq[Reader]
@@ -65,7 +51,7 @@ type Table struct {
 
 // Reader is a position that retains a version and all later ones.
 type Reader struct {
-	Version Version
+	Version base.Version
 	For     time.Duration // how far it may fall behind, if that is more than the table's RetainFor
 }
 
@@ -73,11 +59,11 @@ type Reader struct {
 func (t *Table) retainFor() time.Duration { return For(t.Newest) }
 
 // For returns the period of a table's option RetainFor.
-func For(t *Snapshot) time.Duration { return tuning.Period(t.Options.RetainFor) }
+func For(t *mvcc.Snapshot) time.Duration { return tuning.Period(t.Options.RetainFor) }
 
-// retentionInterval returns the interval between the instants of a given age that all tables keep: a minute, or later
+// Interval returns the interval between the instants of a given age that all tables keep: a minute, or later
 // an hour.
-func retentionInterval(age time.Duration) time.Duration {
+func Interval(age time.Duration) time.Duration {
 	if age > hourlyAfter {
 		return time.Hour
 	}
@@ -87,12 +73,12 @@ func retentionInterval(age time.Duration) time.Duration {
 // lastInstant returns the last instant before end that all tables keep, if their RetainFor is long enough.
 func lastInstant(end, now time.Time) time.Time {
 	minute := end.Add(-1).Truncate(time.Minute)
-	return minute.Truncate(retentionInterval(now.Sub(minute)))
+	return minute.Truncate(Interval(now.Sub(minute)))
 }
 
 // firstInstant is like lastInstant, for the first full minute or hour from start on.
 func firstInstant(start, now time.Time) time.Time {
-	every := retentionInterval(now.Sub(start))
+	every := Interval(now.Sub(start))
 	return start.Add(every - 1).Truncate(every)
 }
 
@@ -114,7 +100,7 @@ func (t *Table) guarantees(periods []versionPeriod) []time.Time {
 // Selection is a table's history, with a flag for each version that stays.
 type Selection struct {
 	table    *Table
-	versions []Commit
+	versions []mvcc.Commit
 	periods  []versionPeriod
 	kept     []bool
 
@@ -150,7 +136,7 @@ func (s *Selection) KeepFrom(first int) {
 }
 
 // KeepVersion is Keep for a version number. It ignores a version that is not retained.
-func (s *Selection) KeepVersion(v Version) {
+func (s *Selection) KeepVersion(v base.Version) {
 	if i, found := mvcc.FindVersion(s.versions, v); found {
 		s.Keep(i)
 	}
@@ -169,7 +155,7 @@ func (s *Selection) KeepMinimum(now time.Time) {
 // KeepNamed selects the versions with a name that has not ended.
 func (s *Selection) KeepNamed(now time.Time) {
 	for _, n := range LastingNames(s.table.Named, now) {
-		s.KeepVersion(Version(n.Version))
+		s.KeepVersion(base.Version(n.Version))
 	}
 }
 
@@ -210,7 +196,7 @@ func (s *Selection) currentAt(at time.Time) int {
 
 // newest returns the index of the first retained version among the last n that were committed.
 func (s *Selection) newest(n int64) int {
-	first := s.table.Newest.Version - Version(n) + 1
+	first := s.table.Newest.Version - base.Version(n) + 1
 	for i := len(s.versions) - 1; i >= 0 && s.versions[i].Version > first; i-- {
 		first -= s.versions[i].Skipped
 	}
@@ -220,7 +206,7 @@ func (s *Selection) newest(n int64) int {
 
 // Retain selects the versions that retention keeps at a time.
 func (s *Selection) Retain(now time.Time, bytesOf FileSize) {
-	var files versionedFiles
+	var files Files
 	if s.table.HasOldEntries() {
 		files = s.table.Files(s.table.retentionHorizon(), bytesOf)
 	}
@@ -265,7 +251,7 @@ func (s *Selection) Retain(now time.Time, bytesOf FileSize) {
 // KeepRollbacks selects the rollbacks of selected versions, because nothing else records that a version was undone; see
 // UndoneAt.
 func (s *Selection) KeepRollbacks() {
-	last := Version(0) // the newest selected version so far
+	last := base.Version(0) // the newest selected version so far
 	for i := range s.versions {
 		c := &s.versions[i]
 		if to, ok := c.RolledBackTo(); ok && to < last {
@@ -315,7 +301,7 @@ func (s *Selection) History() mvcc.History {
 		return *s.table.History
 	}
 
-	var stay []Commit
+	var stay []mvcc.Commit
 	for _, p := range s.periods {
 		first := len(stay)
 		for i := p.first; i <= p.last; i++ {

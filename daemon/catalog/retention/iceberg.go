@@ -1,4 +1,4 @@
-package catalog
+package retention
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/api/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/base"
 	"github.com/tarnlake/tarn/daemon/catalog/mvcc"
 	"github.com/tarnlake/tarn/daemon/catalog/tablerules"
 )
@@ -43,7 +44,7 @@ func (s *Selection) keepSnapshots(now time.Time) {
 
 // keepLinks selects the versions between the version at index i and end if they are few, and otherwise those before the
 // first change of rows.
-func (s *Selection) keepLinks(i int, end Version) {
+func (s *Selection) keepLinks(i int, end base.Version) {
 	areFew := end-s.versions[i].Version <= maxLinkingVersions+1
 	for i++; i < len(s.versions) && s.versions[i].Version < end; i++ {
 		c := &s.versions[i]

@@ -1,4 +1,4 @@
-package catalog
+package retention
 
 import (
 	"fmt"
@@ -106,7 +106,7 @@ func (t *Table) Since() time.Time { return t.periodOf(0).since.Time }
 func (t *Table) FirstWithCurrentRows() int { return t.periodOf(len(t.Commits()) - 1).first }
 
 // At returns a retained version with exactly the rows that the table had at a time.
-func (t *Table) At(at time.Time) (_ Commit, isRetained bool) {
+func (t *Table) At(at time.Time) (_ mvcc.Commit, isRetained bool) {
 	commits := t.Commits()
 	next := sort.Search(len(commits), func(i int) bool { return commits[i].Time.After(at) })
 	for _, i := range []int{next - 1, next} {
@@ -117,7 +117,7 @@ func (t *Table) At(at time.Time) (_ Commit, isRetained bool) {
 			return commits[i], true
 		}
 	}
-	return Commit{}, false
+	return mvcc.Commit{}, false
 }
 
 // NearestTimes names a time in the retained periods before and after at. It prefers the instants that all tables keep.
@@ -148,7 +148,7 @@ func (p versionPeriod) prefer(at, now time.Time) time.Time {
 }
 
 // NotRetained returns the error for a missing version, which would be at index next of the history.
-func (t *Table) NotRetained(v Version, next int) *fault.Error {
+func (t *Table) NotRetained(v base.Version, next int) *fault.Error {
 	commits := t.Commits()
 	if next < len(commits) && commits[next].Previous() < v {
 		return fault.Errorf(fault.VersionNotFound, "table %q has no version %d: version %d follows version %d",
