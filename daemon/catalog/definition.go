@@ -157,7 +157,7 @@ func (s *State) DefinitionBytes() (total int64) {
 			total += SchemaBytes(schema.Fields)
 		}
 	}
-	for _, v := range s.Namespace.AllViews {
+	for _, v := range s.Namespace.AllViews() {
 		total += ViewBytes(v.Query, v.Sources, v.Output)
 		for _, comment := range v.ColumnComments {
 			total += int64(len(comment))

@@ -183,7 +183,7 @@ func (c *OpenEpoch) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 	if n, ok := s.Topology.Node(c.Node); ok && n.State == topology.NodeLost {
-		// its disks count as lost, so it must register first
+		// Its disks count as lost, so it must register first.
 		return Result{}, fault.Errorf(fault.Conflict, "node %s was evicted after it registered", n.Name).
 			WithHint("restart the node")
 	}

@@ -220,7 +220,7 @@ func narrowestBits(uses []sequenceUse) int {
 	return bits
 }
 
-// skipLostSequenceValues calls skipLostValues for all sequences, after a promotion or a recovery.
+// skipLostSequenceValues calls SkipLostValues for all sequences, after a promotion or a recovery.
 func (s *State) skipLostSequenceValues() {
 	uses := s.sequenceUses()
 	for _, q := range s.SequenceStore.All() {

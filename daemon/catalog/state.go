@@ -29,7 +29,7 @@ import (
 // State is everything that the cluster has agreed on at one index of the Raft log. It is immutable: Apply returns a new
 // State that shares all unchanged data. So a State can be kept for any time, and concurrent reads are safe.
 //
-// Its components, such as Topology and TableStore, do not know each other. Rules that span them are methods of State or
+// Its parts, such as Topology and TableStore, do not know each other. Rules that span them are methods of State or
 // of a Change.
 type State struct {
 	Topology   topology.Topology

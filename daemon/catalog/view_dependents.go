@@ -21,7 +21,7 @@ type BoundView struct {
 }
 
 func plainViews(s *State) (all []BoundView) {
-	for _, v := range s.Namespace.AllViews {
+	for _, v := range s.Namespace.AllViews() {
 		all = append(all, BoundView{
 			Name:    v.Name,
 			Query:   v.Query,

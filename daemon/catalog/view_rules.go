@@ -131,7 +131,7 @@ func checkTagsUnset(s *State, c *wire.AlterRules) error {
 // Each comes after its inputs. Other names may be among them.
 func viewsToUpdate(s, before *State) []string {
 	var inheriting []string
-	for name, v := range s.Namespace.AllViews {
+	for name, v := range s.Namespace.AllViews() {
 		if v.Security.IsDefiner() || (v.Rules != nil && v.Rules.NeedsGrant) { // a replacement may drop the option
 			inheriting = append(inheriting, name)
 		}

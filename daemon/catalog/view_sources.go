@@ -155,7 +155,7 @@ func (f *relationFinder) byID(id sourceID) sourceRelation {
 	}
 	if id.view != "" && f.viewNames == nil {
 		f.viewNames = map[string]string{}
-		for name, v := range f.Namespace.AllViews {
+		for name, v := range f.Namespace.AllViews() {
 			f.viewNames[v.ID] = name
 		}
 	}

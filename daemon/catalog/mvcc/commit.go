@@ -31,7 +31,7 @@ type Commit struct {
 	// merges by it. A rollback that only restores rows adds 1.
 	TotalDeleted int64 `json:"total_deleted,omitempty"`
 
-	// Skipped counts the numbers before Version that the table has never had; see former_tables.go.
+	// Skipped counts the numbers before Version that the table has never had, because other tables have had them.
 	Skipped base.Version `json:"skipped,omitzero"`
 
 	// Snapshot is set if an Iceberg engine has committed the version. LastSnapshot is the newest such version or
@@ -54,7 +54,7 @@ type Commit struct {
 	// IsExpiredSnapshot hides the version from Iceberg engines; see ExpireSnapshots.
 	IsExpiredSnapshot bool `json:"is_expired_snapshot,omitempty"`
 
-	// Delisted is when retention gave up a version that engines may still be about to read; see delayExpiry.
+	// Delisted is when retention gave up a version that engines may still be about to read; see package retention.
 	Delisted time.Time `json:"delisted,omitzero"`
 
 	// LastPurge is the first version after the last purge, or 0. Earlier versions have other segments than readers may
@@ -96,6 +96,7 @@ const OperationRollback = "rollback"
 // OperationRestore is the Commit.Operation of a version that was copied from a backup.
 const OperationRestore = "restore"
 
+// OperationClone is the Commit.Operation of a clone's first version.
 const OperationClone = "clone"
 
 // DetailTransaction is the Commit.Detail of the versions with a transaction's rows.
@@ -153,6 +154,7 @@ func (c *Commit) RolledBackTo() (_ base.Version, isRollback bool) {
 	return base.Version(to), ok
 }
 
+// AddsKeys reports whether the version may have primary keys that the previous version lacks.
 func (c *Commit) AddsKeys() bool { return c.Segments > 0 && c.Operation != OperationMerge }
 
 // SourceVersion is a table version of the backed-up cluster, with some fields of its Commit.

@@ -30,17 +30,18 @@ type Totals struct {
 	Final    int   // entries of FinalLevel
 	Smallest int64 // bytes of the smallest segment below FinalLevel; math.MaxInt64: none
 
+	Revised       int   // see Segment.IsRevised
+	RevisedSpace  int64 // disk space of the revised entries that are live, without deletion files
+	DeletionBytes int64 // see Deleted.Bytes
+
 	last       *Segment     // may have only the fields of the table order, and Partition
 	partitions int          // runs of entries with the same partition values
 	changed    base.Version // the newest version that added or removed an entry
-	Revised    int          // see Segment.IsRevised
-	plainSpace int64        // disk space of the other entries
+	plainSpace int64        // disk space of the entries that are not revised
 
-	removed       int     // entries that only old versions have
-	tombstones    int     // entries with Segment.Tombstones
-	RevisedSpace  int64   // disk space of the revised entries that are live, without deletion files
-	deletions     idRange // includes the ids of all deletion files
-	DeletionBytes int64   // see Deleted.Bytes
+	removed    int     // entries that only old versions have
+	tombstones int     // entries with Segment.Tombstones
+	deletions  idRange // includes the ids of all deletion files
 }
 
 // idRange is a closed interval of file ids. The zero value is empty.

@@ -1,6 +1,7 @@
 package namespace
 
 import (
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -30,8 +31,8 @@ func (ns *Namespace) HasViewOfFeed() bool {
 	return slices.ContainsFunc(ns.Views(), func(v *wire.View) bool { return slices.ContainsFunc(v.Sources, isFeed) })
 }
 
-// AllViews yields the entries of Views with their names, without allocating. The loop may change the namespace.
-func (ns *Namespace) AllViews(yield func(string, *wire.View) bool) { ns.views.Scan(yield) }
+// AllViews yields the entries of Views with their names, without copying them. The loop may change the namespace.
+func (ns *Namespace) AllViews() iter.Seq2[string, *wire.View] { return ns.views.Scan }
 
 // ViewNames returns the names of all views, sorted.
 func (ns *Namespace) ViewNames() []string { return ns.views.Keys() }

@@ -217,7 +217,7 @@ func (q *Sequence) pass(value int64) {
 	}
 }
 
-// minSkippedValues is the least number of values that skipLostValues assumes to be lost.
+// minSkippedValues is the least number of values that SkipLostValues assumes to be lost.
 const minSkippedValues = 100_000_000
 
 // SkipLostValues advances a sequence from a backup or checkpoint beyond the values that its original may have returned
