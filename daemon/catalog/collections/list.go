@@ -16,7 +16,7 @@ type List[T any] struct {
 // listArray describes the array that several lists share.
 type listArray struct {
 	free   atomic.Int64 // unused elements at its end
-	hashed atomic.Pointer[listPrefix]
+	hashed atomic.Value // a *listPrefix; each importer would compile an atomic.Pointer
 }
 
 // listPrefix is the hash of the first items of an array, which never change.
@@ -68,7 +68,7 @@ func (a *listArray) prefixWithin(n int) listPrefix {
 	if a == nil {
 		return listPrefix{}
 	}
-	if known := a.hashed.Load(); known != nil && known.items <= n {
+	if known, ok := a.hashed.Load().(*listPrefix); ok && known.items <= n {
 		return *known
 	}
 	return listPrefix{}

@@ -20,7 +20,7 @@ func treeDigestOf(code func(*manifest.Codec)) TreeDigest {
 }
 
 func (t *Tree) digest() *TreeDigest {
-	if known := t.Summary.digest.Load(); known != nil {
+	if known, ok := t.Summary.digest.Load().(*TreeDigest); ok {
 		return known
 	}
 

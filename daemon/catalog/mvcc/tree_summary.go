@@ -18,7 +18,10 @@ const FinalLevel = 9
 type treeSummary struct {
 	totals atomic.Pointer[Totals]
 	bounds atomic.Pointer[[]*Segment]
-	digest atomic.Pointer[TreeDigest] // only for trees in table order
+
+	// digest is a *TreeDigest, only for trees in table order. It is rarely read, and each importer would compile an
+	// atomic.Pointer.
+	digest atomic.Value
 }
 
 // Totals summarizes the entries of a Tree.
