@@ -53,7 +53,7 @@ func TestHandlersUseAccess(t *testing.T) {
 // lookupMethods returns the methods of catalog.State and its parts that find tables, views or their commits, with their
 // number of arguments.
 func lookupMethods() map[string]int {
-	tableResult := regexp.MustCompile(`\) .*(catalog\.(Snapshot|Commit|Dropped)|wire\.View)\b`)
+	tableResult := regexp.MustCompile(`\) .*(mvcc\.(Snapshot|Commit)|catalog\.Dropped|wire\.View)\b`)
 	found := map[string]int{}
 	for _, part := range []any{&catalog.State{}, &catalog.TableStore{}, &catalog.Namespace{}} {
 		for m := range reflect.TypeOf(part).Methods() {

@@ -106,7 +106,7 @@ func (l *List) Check(t *testing.T, protocol int) {
 	}
 	if differences := l.Differences(string(committed)); len(differences) > 0 {
 		t.Errorf("the formats of protocol %d differ from %s:\n%s\n"+
-			"Declare additions in featureGates (daemon/catalog/feature_gate.go), and give new fields omitzero. "+
+			"Declare additions in FeatureGates (daemon/catalog/protocols), and give new fields omitzero. "+
 			"Only if no release has this protocol: delete the file, and run this test again.",
 			protocol, file, strings.Join(differences, "\n"))
 	}
