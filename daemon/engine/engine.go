@@ -22,6 +22,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/daemon/write/owner"
+	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/contain"
@@ -266,6 +267,9 @@ func (e *Engine) Epoch() catalog.Epoch { return catalog.Epoch(e.epoch.Load()) }
 
 // Ingester returns the node's ingester, or nil before Begin.
 func (e *Engine) Ingester() *ingest.Ingester { return e.ingest.Load() }
+
+// Segments returns the node's writer of segments. Call it only after Begin.
+func (e *Engine) Segments() *segment.Writer { return e.Ingester().Segments }
 
 // Receive passes a message from another node to the Receiver for its first byte; see owner.Transport. It declines the
 // message if there is none, and before DeclareReady and after DeclareStopping.

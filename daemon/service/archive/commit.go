@@ -114,7 +114,7 @@ func (a *Archiver) expire(ctx context.Context, view *catalog.State, t *catalog.S
 func (a *Archiver) replace(ctx context.Context, t *catalog.Snapshot, changes []change) error {
 	cmd := catalog.CommitSegments{Table: t.ID, SchemaID: t.Schema.ID, Operation: catalog.OperationMerge}
 	for _, c := range changes {
-		id, err := a.Engine.Ingester().NewSegmentID()
+		id, err := a.Engine.Segments().NewID()
 		if err != nil {
 			return err
 		}

@@ -118,7 +118,7 @@ func (w *batchWriter) write(ctx context.Context, b *batch) (catalog.StageSegment
 	}
 
 	for _, file := range w.deletions {
-		st, err := w.engine.Ingester().WriteDeleted(file.table, file.rows)
+		st, err := w.engine.Segments().WriteDeletions(file.table, file.rows)
 		if err != nil {
 			return cmd, err
 		}
@@ -140,7 +140,7 @@ func (w *batchWriter) writeSegments(ctx context.Context, t *catalog.Snapshot, st
 		return nil
 	}
 	if !first.copiesRows() {
-		id, err := w.engine.Ingester().NewSegmentID()
+		id, err := w.engine.Segments().NewID()
 		next := *first.File.Segment
 		next.ID = id
 		first.setNew(next)

@@ -12,7 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
-	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -138,7 +138,7 @@ type Upload struct {
 	s      *Service
 	name   string
 	bucket *bucket
-	stager *ingest.Stager
+	stager *segment.Stager
 	id     int64 // of the content
 	size   int64 // so far
 	began  time.Time

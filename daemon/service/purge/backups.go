@@ -13,8 +13,6 @@ import (
 	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
-	"github.com/zeebo/xxh3"
-
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/service/backup"
@@ -22,11 +20,12 @@ import (
 	"github.com/tarnlake/tarn/daemon/service/matview"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
-	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/vault"
+	"github.com/zeebo/xxh3"
 )
 
 // backupRewrite replaces the segments with purged rows in the backups of a vault. Backups that share a segment share
@@ -264,7 +263,7 @@ func (r *backupRewrite) successor(
 	if r.successors[key] == nil {
 		var next *catalog.Segment
 		stored, err := r.store(t, from.Segment, func(to io.Writer, id catalog.SegmentID) (err error) {
-			next, err = ingest.Rewrite(ctx, to, id, src.reader, rows)
+			next, err = segment.Rewrite(ctx, to, id, src.reader, rows)
 			return err
 		})
 		if err != nil {
@@ -313,7 +312,7 @@ func (r *backupRewrite) store(
 		return file, err
 	}
 	defer temp.Close()
-	id, err1 := r.Engine.Ingester().NewSegmentID()
+	id, err1 := r.Engine.Segments().NewID()
 	keys, err2 := r.Engine.Keys.Keys.WithActive(r.view.Keys.Active)
 	if err := errors.Join(os.Remove(temp.Name()), err1, err2); err != nil {
 		return file, err

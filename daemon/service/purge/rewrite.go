@@ -14,7 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
-	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
 )
@@ -163,7 +163,7 @@ func (w *rewrite) write(
 	create func(catalog.SegmentID) (io.Writer, error),
 	commit func() (catalog.Shard, error),
 ) error {
-	id, err := w.Engine.Ingester().NewSegmentID()
+	id, err := w.Engine.Segments().NewID()
 	if err != nil {
 		return err
 	}
@@ -171,7 +171,7 @@ func (w *rewrite) write(
 	if err != nil {
 		return err
 	}
-	next, err := ingest.Rewrite(ctx, to, id, src.reader, src.purged)
+	next, err := segment.Rewrite(ctx, to, id, src.reader, src.purged)
 	if err != nil {
 		return err
 	}
@@ -277,7 +277,7 @@ func (w *rewrite) writeDeletion(
 	var file catalog.NewStripe
 	share := int64(0)
 	if len(deltas) > 0 {
-		file, err = w.Engine.Ingester().WriteDeleted(
+		file, err = w.Engine.Segments().WriteDeletions(
 			w.sources[slices.Min(slices.Collect(maps.Keys(entries)))].table, deltas,
 		)
 		if err != nil {

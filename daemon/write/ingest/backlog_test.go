@@ -3,41 +3,15 @@ package ingest
 import (
 	"testing"
 
-	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
-	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/daemon/write/segment"
 )
-
-// TestBacklogWithoutRoom expects DISK_FULL if merges have no disk space, because a retry
-// would not help.
-func TestBacklogWithoutRoom(t *testing.T) {
-	g := newLoneIngester(t)
-	waiting := maxBacklog - 1
-	g.Backlog = func(catalog.TableID) int { return waiting }
-	check := func(want fault.Code) {
-		t.Helper()
-		if err := g.checkBacklog(1, "t"); (err == nil && want != "") || (err != nil && !fault.IsCode(err, want)) {
-			t.Errorf("with %d segments waiting: got %v; want %q", waiting, err, want)
-		}
-	}
-	check("")
-	waiting++
-	check(fault.Unavailable)
-	disk := g.Shards.LocalDisks()[0]
-	disk.SetWatermarks(tiering.Watermarks{1e-9, 1e-9, 100, 100})
-	if _, err := disk.Space(); err != nil || disk.Fill() != tiering.FillNoMerges {
-		t.Fatalf("the disk is at level %d, %v; want %d", disk.Fill(), err, tiering.FillNoMerges)
-	}
-	check(fault.DiskFull)
-	waiting--
-	check("")
-}
 
 func TestBacklogAdmitsDeletes(t *testing.T) {
 	g := newLoneIngester(t)
-	g.Backlog = func(catalog.TableID) int { return maxBacklog }
+	g.Segments.Backlog = func(catalog.TableID) int { return segment.MaxBacklog }
 	for _, privilege := range []wire.Privileges{wire.Insert, wire.Update, wire.Delete, wire.Truncate} {
 		load, _, err := g.NewStatement(g.ctx, "t", wire.Sent{}, access.Changing(privilege))
 		if isDelete := privilege == wire.Delete || privilege == wire.Truncate; isDelete != (err == nil) {

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
+	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/internal/retry"
 )
@@ -23,13 +24,6 @@ func (g *Ingester) newTxn() string {
 	return fmt.Sprintf("%d-%d", g.Epoch, g.lastTxn.Add(1))
 }
 
-// newSegment is a durable segment that no version refers to yet.
-type newSegment struct {
-	catalog.Segment
-	stripe catalog.NewStripe
-	held   int64 // bytes of memory that its writer needed in the end
-}
-
 // prepareCommit builds a commit command without the new segments; its only stripes are deletion files. It also returns
 // the table version that the commit depends on, or 0.
 type prepareCommit func(context.Context) (cmd catalog.CommitSegments, at catalog.Version, err error)
@@ -37,7 +31,7 @@ type prepareCommit func(context.Context) (cmd catalog.CommitSegments, at catalog
 // commit adds segments to a table on behalf of the given clients; see Commit. After a write conflict on the table
 // version, it prepares the commit again.
 func (g *Ingester) commit(
-	ctx context.Context, table catalog.TableID, prepare prepareCommit, segments []newSegment, by []audit.Caller,
+	ctx context.Context, table catalog.TableID, prepare prepareCommit, segments []segment.Durable, by []audit.Caller,
 ) (catalog.Result, error) {
 	c := &segmentCommit{g: g, prepare: prepare, segments: segments}
 	err := conflict.NewContender(conflict.Commit, g.Leases, table).Retry(audit.WithCallers(ctx, by), c.attempt)
@@ -54,7 +48,7 @@ func (g *Ingester) commit(
 type segmentCommit struct {
 	g        *Ingester
 	prepare  prepareCommit
-	segments []newSegment
+	segments []segment.Durable
 
 	checked        catalog.Version // on which the last rejected command depended
 	result         catalog.Result  // of the last attempt
@@ -75,7 +69,7 @@ func (c *segmentCommit) attempt(ctx context.Context) error {
 	cmd.Stripes = slices.Clone(deletionFiles)
 	for _, s := range c.segments {
 		cmd.Segments = append(cmd.Segments, s.Segment)
-		cmd.Stripes = append(cmd.Stripes, s.stripe)
+		cmd.Stripes = append(cmd.Stripes, s.Stripe)
 	}
 	if view := g.Catalog.ViewIn(ctx); view.Protocol() < 2 { // its catalog does not check the names
 		if err := cmd.CheckNames(view); err != nil {
@@ -93,7 +87,7 @@ func (c *segmentCommit) attempt(ctx context.Context) error {
 		return conflict.Final(err)
 	}
 
-	g.discardStripes(deletionFiles, max(r.Index, g.Catalog.View().Index()))
+	g.Segments.Discard(deletionFiles, max(r.Index, g.Catalog.View().Index()))
 	if err != nil || r.Err == nil {
 		return conflict.Final(err)
 	}
@@ -130,7 +124,7 @@ func (g *Ingester) Offer(ctx context.Context, cmd catalog.CommitSegments) (r cat
 
 // Discard trashes the files of stripes that will never be committed.
 func (g *Ingester) Discard(stripes []catalog.NewStripe) {
-	g.discardStripes(stripes, g.Catalog.View().Index())
+	g.Segments.Discard(stripes, g.Catalog.View().Index())
 }
 
 type proposer func(context.Context, catalog.Command) (catalog.Result, error)
@@ -142,7 +136,7 @@ func (g *Ingester) proposeUntilAnswered(
 ) (catalog.Result, error) {
 	r, rejected, err := g.offer(ctx, cmd.Txn, catalog.Command{Change: &cmd}, propose)
 	if rejected {
-		g.discardStripes(cmd.Stripes, max(r.Index, g.Catalog.View().Index()))
+		g.Segments.Discard(cmd.Stripes, max(r.Index, g.Catalog.View().Index()))
 	}
 	return r, err
 }
@@ -179,19 +173,67 @@ func isFinal(err error) bool {
 }
 
 // discard trashes segments that no commit refers to or will refer to.
-func (g *Ingester) discard(segments []newSegment, index uint64) {
+func (g *Ingester) discard(segments []segment.Durable, index uint64) {
 	for _, s := range segments {
-		g.discardStripes([]catalog.NewStripe{s.stripe}, index)
+		g.Segments.Discard([]catalog.NewStripe{s.Stripe}, index)
 	}
 }
 
-func (g *Ingester) discardStripes(stripes []catalog.NewStripe, index uint64) {
-	for _, st := range stripes {
-		if completed, ok := g.completed.LoadAndDelete(st.ID); ok {
-			st = completed.(catalog.NewStripe)
-		}
-		if err := g.Shards.Discard(st, index); err != nil {
-			g.Logger.Warn("a stripe of a rejected commit stays until the next start", "stripe", st.ID, "error", err)
+// maxPlacementChanges limits how often a rejected commit follows its placement groups.
+const maxPlacementChanges = 3
+
+// offer is offerUnchanged, except that it adapts the stripes in cmd to the placement groups, and proposes cmd again if
+// they have changed during its proposal.
+func (g *Ingester) offer(
+	ctx context.Context, id string, cmd catalog.Command, propose proposer,
+) (r catalog.Result, rejected bool, err error) {
+	stripes := cmd.NewStripes()
+	g.Segments.Adapt(stripes)
+	for changes := 0; ; changes++ {
+		r, rejected, err = g.offerUnchanged(ctx, id, cmd, propose)
+		mayRetry := rejected && r.Err != nil && changes < maxPlacementChanges
+		if !mayRetry || !g.Segments.Adapt(stripes) {
+			break
 		}
 	}
+
+	if !rejected && replica.TransactionOf(ctx) == nil {
+		g.Segments.Forget(stripes)
+	}
+	return r, rejected, err
+}
+
+// OfferRewrite proposes c until its outcome is known. After a rejection, its files stay until the caller passes them to
+// Discard.
+func (g *Ingester) OfferRewrite(ctx context.Context, c catalog.RewriteSegments) (rejected bool, err error) {
+	c.Epoch = g.Epoch
+	id := "rewrite " + g.newTxn()
+	r, rejected, err := g.offer(ctx, id, catalog.Command{Statement: id, Change: &c}, g.Catalog.Propose)
+	if err == nil && r.Err != nil {
+		err = r.Err
+	}
+	return rejected && err != nil, err
+}
+
+// CommitRestored proposes to add files to staged tables. It treats retries and files as Commit does.
+func (g *Ingester) CommitRestored(ctx context.Context, c catalog.StageSegments) error {
+	c.Epoch = g.Epoch
+	r, rejected, err := g.offer(ctx, g.newTxn(), catalog.Command{Change: &c}, g.Catalog.Propose)
+	if rejected {
+		g.Segments.Discard(c.Stripes, max(r.Index, g.Catalog.View().Index()))
+	}
+	if err == nil && r.Err != nil {
+		return r.Err
+	}
+	return err
+}
+
+// Publish proposes to publish staged tables, until the outcome is known or ctx ends.
+func (g *Ingester) Publish(ctx context.Context, c catalog.ApplyBackup) error {
+	id := "backup " + g.newTxn()
+	r, _, err := g.offer(ctx, id, catalog.Command{Statement: id, Change: &c}, g.Catalog.Propose)
+	if err == nil && r.Err != nil {
+		return r.Err
+	}
+	return err
 }

@@ -2,76 +2,23 @@ package ingest
 
 import (
 	"context"
-	"log/slog"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
-	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/catalog/replica"
-	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/test/kit/testwrite"
 	"github.com/tarnlake/tarn/tiering"
-	"github.com/tarnlake/tarn/tiering/crashfs"
 )
 
 // newLoneIngester returns an Ingester of a node with one disk and the table t.
 func newLoneIngester(t *testing.T) *Ingester {
 	t.Helper()
-	fs := crashfs.New()
-	if err := tiering.Format(fs, "/m", "c", "d"); err != nil {
-		t.Fatal(err)
-	}
-	m, err := tiering.Mount(fs, "/m", "c")
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, err := replica.Open(replica.Config{
-		Dir:       t.TempDir(),
-		Node:      "n",
-		Cluster:   "c",
-		Bootstrap: true,
-		Logger:    slog.New(slog.DiscardHandler),
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { c.Close() })
-	var epoch catalog.Epoch
-	for _, cmd := range []catalog.Command{
-		{Change: &catalog.RegisterNode{
-			Node:  "n",
-			Name:  "n",
-			Disks: []catalog.DiskFacts{{ID: "d", Tier: "hot", Bytes: 1 << 40}},
-		}},
-		{Change: &catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{"d"}}},
-		{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{
-			Name:   "t",
-			Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}},
-		}}},
-		{Change: &catalog.OpenEpoch{Node: "n"}},
-	} {
-		r, err := c.Propose(auth.AsNode(t.Context()), cmd)
-		if err != nil || r.Err != nil {
-			t.Fatal(err, r.Err)
-		}
-		epoch = r.Epoch
-	}
-	ready := &catalog.SetReadiness{Node: "n", Epoch: epoch, From: catalog.Starting, To: catalog.Ready}
-	if _, err := c.Change(t.Context(), catalog.Command{Change: ready}); err != nil {
-		t.Fatal(err)
-	}
-	g := New(Config{
-		Catalog: c,
-		Shards:  shards.NewStore(m),
-		Epoch:   epoch,
-		Cluster: "c",
-		Logger:  slog.New(slog.DiscardHandler),
-	})
+	n := testwrite.Start(t)
+	g := New(Config{Catalog: n.Catalog, Shards: n.Shards, Epoch: n.Epoch, Cluster: "c", Logger: n.Logger, Open: n.Open})
 	t.Cleanup(g.Close)
 	return g
 }
@@ -100,7 +47,7 @@ func TestUnknownOutcomeKeepsFiles(t *testing.T) {
 			}
 			b := array.NewInt64Builder(memory.DefaultAllocator)
 			b.Append(7)
-			s, err := g.writeSegmentWithRetry(t.Context(), table, table.Origin(nil, nil), []arrow.RecordBatch{
+			s, err := g.Segments.Write(t.Context(), table, table.Origin(nil, nil), []arrow.RecordBatch{
 				array.NewRecordBatch(table.Schema.Arrow(), []arrow.Array{b.NewArray()}, 1),
 			}, tiering.ForData)
 			if err != nil {
@@ -108,7 +55,7 @@ func TestUnknownOutcomeKeepsFiles(t *testing.T) {
 			}
 			cmd := catalog.CommitSegments{
 				Txn: g.newTxn(), Epoch: g.Epoch, Table: table.ID, SchemaID: table.Schema.ID,
-				Segments: []catalog.Segment{s.Segment}, Stripes: []catalog.NewStripe{s.stripe},
+				Segments: []catalog.Segment{s.Segment}, Stripes: []catalog.NewStripe{s.Stripe},
 			}
 			n := 0
 			r, err := g.proposeUntilAnswered(t.Context(), cmd,

@@ -9,23 +9,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
-	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/test/kit/testwrite"
 )
-
-func testSchema(t *testing.T, columns ...string) *schema.Schema {
-	t.Helper()
-	s := &schema.Schema{ID: 1}
-	for i, c := range columns {
-		name, text, _ := strings.Cut(c, " ")
-		text, notNull := strings.CutSuffix(text, " not null")
-		typ, err := schema.ParseType(text)
-		if err != nil {
-			t.Fatal(err)
-		}
-		s.Fields = append(s.Fields, schema.Field{ID: int32(i + 1), Name: name, Type: typ, Nullable: !notNull})
-	}
-	return s
-}
 
 // batchOf builds a batch from JSON rows.
 func batchOf(t *testing.T, rows string, fields ...arrow.Field) arrow.RecordBatch {
@@ -38,7 +23,7 @@ func batchOf(t *testing.T, rows string, fields ...arrow.Field) arrow.RecordBatch
 }
 
 func TestConformFitsBatchToTable(t *testing.T) {
-	s := testSchema(t, "id int64", "name string", "extra decimal(5,2)")
+	s := testwrite.Schema(t, "id int64", "name string", "extra decimal(5,2)")
 	batch := batchOf(t, `[{"NAME":"a","id":1},{"NAME":null,"id":2}]`,
 		arrow.Field{Name: "NAME", Type: arrow.BinaryTypes.LargeString, Nullable: true},
 		arrow.Field{Name: "id", Type: arrow.PrimitiveTypes.Int16, Nullable: true})
@@ -57,14 +42,14 @@ func TestConformFitsBatchToTable(t *testing.T) {
 }
 
 func TestBoundBatchKeepsItsColumns(t *testing.T) {
-	before := testSchema(t, "a int64", "b int64")
+	before := testwrite.Schema(t, "a int64", "b int64")
 	batch := Bind(before, batchOf(t, `[{"a":1}]`, arrow.Field{Name: "a", Type: arrow.PrimitiveTypes.Int64}))
 	for columns, conflicts := range map[[2]string]bool{
 		{"a int64", "c int64"}: false,
 		{"b int64", "a int64"}: true,
 		{"c int64", "b int64"}: true,
 	} {
-		_, err := conform(memory.DefaultAllocator, "t", testSchema(t, columns[:]...), batch, time.Time{})
+		_, err := conform(memory.DefaultAllocator, "t", testwrite.Schema(t, columns[:]...), batch, time.Time{})
 		if (err != nil) != conflicts || fault.IsCode(err, fault.Conflict) != conflicts {
 			t.Errorf("%v: got %v; want a conflict: %v", columns, err, conflicts)
 		}
@@ -72,7 +57,7 @@ func TestBoundBatchKeepsItsColumns(t *testing.T) {
 }
 
 func TestConformRefuses(t *testing.T) {
-	s := testSchema(t, "id int32 not null", "name string")
+	s := testwrite.Schema(t, "id int32 not null", "name string")
 	id := arrow.Field{Name: "id", Type: arrow.PrimitiveTypes.Int32, Nullable: true}
 	for _, tc := range []struct {
 		name  string

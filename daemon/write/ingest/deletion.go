@@ -14,7 +14,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/index"
-	"github.com/tarnlake/tarn/tiering"
 )
 
 // deletedRows is the set of rows that a load deletes.
@@ -189,7 +188,7 @@ func (g *Ingester) deleteRows(
 		return nil
 	}
 
-	stripe, err := g.WriteDeleted(t.ID, all)
+	stripe, err := g.Segments.WriteDeletions(t.ID, all)
 	if err != nil {
 		return err
 	}
@@ -204,26 +203,4 @@ func (g *Ingester) DeleteNew(
 	ctx context.Context, cmd *catalog.CommitSegments, t *catalog.Snapshot, rows map[catalog.SegmentID]*roaring.Bitmap,
 ) error {
 	return g.deleteRows(ctx, cmd, t, nil, rows)
-}
-
-// WriteDeleted writes a durable deletion file that is not yet committed. It may use the reserve of full disks.
-func (g *Ingester) WriteDeleted(
-	table catalog.TableID, rows map[catalog.SegmentID]deletion.Delta,
-) (st catalog.NewStripe, err error) {
-	id, err := g.NewSegmentID()
-	if err != nil {
-		return st, err
-	}
-	file, err := g.create(table, id, tiering.ForDeletion)
-	if err != nil {
-		return st, storeError(err)
-	}
-	if err := deletion.Write(file, id, table, rows); err != nil {
-		if failed := file.Abort(); failed != nil {
-			g.Logger.Warn("a file of an aborted deletion stays until the next start", "segment", id, "error", failed)
-		}
-		return st, storeError(err)
-	}
-	st, err = file.Commit()
-	return st, storeError(err)
 }

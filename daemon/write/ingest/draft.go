@@ -9,6 +9,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -24,17 +26,18 @@ func (g *Ingester) Draft(
 	draft := g.newDraft(t)
 	draft.IsCleanup = purpose != tiering.ForData
 	if rows != nil && !draft.IsCleanup {
-		if err := g.checkBacklog(t.ID, t.Name); err != nil {
+		if err := g.Segments.CheckBacklog(t.ID, t.Name); err != nil {
 			return nil, err
 		}
 	}
 	if rows != nil {
-		s, err := g.writeSegmentWithRetry(ctx, asFresh(t, rows), t.Origin(nil, nil), []arrow.RecordBatch{rows}, purpose)
+		fresh := segment.AsFresh(t, rows)
+		s, err := g.Segments.Write(ctx, fresh, t.Origin(nil, nil), []arrow.RecordBatch{rows}, purpose)
 		if err != nil {
 			return nil, err
 		}
 		draft.Segments = []catalog.Segment{s.Segment}
-		draft.Stripes = []catalog.NewStripe{s.stripe}
+		draft.Stripes = []catalog.NewStripe{s.Stripe}
 	}
 
 	bySegment := map[int]*roaring.Bitmap{}
@@ -83,4 +86,9 @@ func (g *Ingester) CommitDrafts(drafts []*catalog.CommitSegments, move catalog.M
 		return r.Err
 	}
 	return err
+}
+
+// Stage begins a draft for a bucket's chunks; see segment.Writer.Stage.
+func (g *Ingester) Stage(t *catalog.Snapshot, class shards.StorageClass, expected int64) (*segment.Stager, error) {
+	return g.Segments.Stage(g.newDraft(t), t, class, expected)
 }

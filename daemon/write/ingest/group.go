@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/keys"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
+	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
@@ -165,7 +166,7 @@ func (gr *group) flush(all []*request) (rest []*request) {
 		return nil
 	}
 
-	if err := gr.g.checkBacklog(t.ID, t.Name); err != nil && !onlyDelete(all...) {
+	if err := gr.g.Segments.CheckBacklog(t.ID, t.Name); err != nil && !onlyDelete(all...) {
 		return refuseNewRows(all, err)
 	}
 
@@ -256,12 +257,12 @@ func (gr *group) prepare(view *catalog.State, t *catalog.Snapshot, all []*reques
 			r.answer(wire.Receipt{Version: int64(t.Version)}, err)
 			continue
 		}
-		if len(fit) > 0 && minCommandBytes(t.Schema, len(partitions)+len(cut.parts)) > maxGroupCommand {
+		if len(fit) > 0 && segment.MinCommandBytes(t.Schema, len(partitions)+len(cut.parts)) > maxGroupCommand {
 			return fit, all[i:]
 		}
 		fit = append(fit, cut)
 		for _, p := range cut.parts {
-			partitions[p.key] = true
+			partitions[p.Key] = true
 		}
 	}
 	return fit, nil
@@ -342,15 +343,15 @@ func (gr *group) plan(t *catalog.Snapshot, all []fitting) (_ *plannedCommit, err
 }
 
 // buffer appends rows to the buffers of their partitions.
-func buffer(t *catalog.Snapshot, to map[string]*buffered, parts []part) {
+func buffer(t *catalog.Snapshot, to map[string]*buffered, parts []segment.Part) {
 	as := t.Schema.Arrow()
 	for _, p := range parts {
-		b := to[p.key]
+		b := to[p.Key]
 		if b == nil {
-			b = &buffered{values: p.values}
-			to[p.key] = b
+			b = &buffered{values: p.Values}
+			to[p.Key] = b
 		}
-		b.batches = append(b.batches, array.NewRecordBatch(as, p.cols, int64(p.rows)))
+		b.batches = append(b.batches, array.NewRecordBatch(as, p.Cols, int64(p.Rows)))
 	}
 }
 
@@ -403,17 +404,17 @@ func (gr *group) cut(t *catalog.Snapshot, r *request) (out fitting, err error) {
 		return out, nil
 	}
 
-	out.parts, err = split(t.Schema, t.PartitionBy, cols, int(r.batch.NumRows()))
+	out.parts, err = segment.Split(t.Schema, t.PartitionBy, cols, int(r.batch.NumRows()))
 	if err != nil {
 		return out, err
 	}
 
-	if minCommandBytes(t.Schema, len(out.parts)) > catalog.MaxCommandBytes {
-		return out, errManyPartitions
+	if segment.MinCommandBytes(t.Schema, len(out.parts)) > catalog.MaxCommandBytes {
+		return out, segment.ErrManyPartitions
 	}
 
 	for i := range out.parts {
-		if err := out.parts[i].take(); err != nil {
+		if err := out.parts[i].Take(); err != nil {
 			return out, err
 		}
 	}
@@ -421,7 +422,7 @@ func (gr *group) cut(t *catalog.Snapshot, r *request) (out fitting, err error) {
 }
 
 // writeFiles writes a group commit's segments and its deletion file concurrently, so that their disk flushes overlap.
-func (gr *group) writeFiles(t *catalog.Snapshot, next *plannedCommit) (segments []newSegment, err error) {
+func (gr *group) writeFiles(t *catalog.Snapshot, next *plannedCommit) (segments []segment.Durable, err error) {
 	var writing contain.WaitGroup
 	write := func() { segments, err = gr.write(t, next.requests, next.parts) }
 	if len(next.outcome.deleted) > 0 {
@@ -441,11 +442,11 @@ func (gr *group) writeFiles(t *catalog.Snapshot, next *plannedCommit) (segments 
 }
 
 // write writes a segment for each partition, unless all clients have disconnected.
-func (gr *group) write(t *catalog.Snapshot, fresh []*request, parts map[string]*buffered) ([]newSegment, error) {
+func (gr *group) write(t *catalog.Snapshot, fresh []*request, parts map[string]*buffered) ([]segment.Durable, error) {
 	writers := contain.NewGroup()
 	writers.SetLimit(8)
 	var mu sync.Mutex
-	var segments []newSegment
+	var segments []segment.Durable
 	for _, b := range parts {
 		if len(parts) == 1 { // a new goroutine would have to grow its stack
 			return gr.writePartition(t, fresh, b)
@@ -471,7 +472,7 @@ func (gr *group) write(t *catalog.Snapshot, fresh []*request, parts map[string]*
 }
 
 // writePartition returns one new segment, or none after an error.
-func (gr *group) writePartition(t *catalog.Snapshot, fresh []*request, b *buffered) ([]newSegment, error) {
+func (gr *group) writePartition(t *catalog.Snapshot, fresh []*request, b *buffered) ([]segment.Durable, error) {
 	if !isWanted(fresh) {
 		return nil, errGone
 	}
@@ -479,16 +480,16 @@ func (gr *group) writePartition(t *catalog.Snapshot, fresh []*request, b *buffer
 	if fresh[0].statement != nil {
 		from.Change = catalog.ChangeUpdate
 	}
-	s, err := gr.g.writeSegmentWithRetry(gr.g.ctx, t, from, b.batches, purposeOf(onlyDelete(fresh...)))
+	s, err := gr.g.Segments.Write(gr.g.ctx, t, from, b.batches, segment.PurposeOf(onlyDelete(fresh...)))
 	if err != nil {
 		return nil, err
 	}
-	return []newSegment{*s}, nil
+	return []segment.Durable{*s}, nil
 }
 
 // commit commits a group commit's segments and replies to its requests. It returns the requests to retry after a
 // rejection.
-func (gr *group) commit(next *plannedCommit, segments []newSegment) (again []*request) {
+func (gr *group) commit(next *plannedCommit, segments []segment.Durable) (again []*request) {
 	by := audit.Distinct(next.requests, func(r *request) []audit.Caller { return r.by })
 	if failpoint.On(failpoint.AckEarly) {
 		next.answerEach(0, 0)
@@ -534,3 +535,7 @@ func (p *plannedCommit) answerEach(version catalog.Version, segments int) {
 		r.answer(receipt, nil)
 	}
 }
+
+// maxGroupCommand limits segment.MinCommandBytes for a commit that several appends share. A larger append is
+// committed alone, so that no other append fails with it.
+const maxGroupCommand = catalog.MaxCommandBytes / 8

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/keys"
+	"github.com/tarnlake/tarn/daemon/write/segment"
 )
 
 // resolver applies the requests of a group commit in order; see keys.Resolution.
@@ -27,7 +28,7 @@ type resolver struct {
 // fitting is an append whose rows were converted to the table's schema.
 type fitting struct {
 	*request
-	parts    []part          // of the rows to add
+	parts    []segment.Part  // of the rows to add
 	keys     []arrow.Array   // the key columns of all rows; nil if the table has no key
 	sequence []keys.Sequence // of all rows; nil if the table has no sequence column
 }
@@ -138,18 +139,18 @@ func (k *resolver) insert(o *outcome, request int, deleted map[int]*roaring.Bitm
 }
 
 // lasting returns a request's rows by partition, except rows that a later request replaces.
-func (k *resolver) lasting(o *outcome, request int) ([]part, error) {
+func (k *resolver) lasting(o *outcome, request int) ([]segment.Part, error) {
 	if k.keys == nil {
 		return k.all[request].parts, nil
 	}
 
-	var parts []part
+	var parts []segment.Part
 	for _, p := range k.all[request].parts {
 		var kept []int32
-		for i := range p.rows {
+		for i := range p.Rows {
 			row := i
-			if p.at != nil {
-				row = int(p.at[i])
+			if p.At != nil {
+				row = int(p.At[i])
 			}
 			if o.keys.Keeps(k.numbers[request][row], k.first[request]+row) {
 				kept = append(kept, int32(i))
@@ -158,17 +159,17 @@ func (k *resolver) lasting(o *outcome, request int) ([]part, error) {
 		if len(kept) == 0 {
 			continue
 		}
-		if len(kept) < p.rows {
-			cols := make([]arrow.Array, len(p.cols))
-			for i, col := range p.cols {
+		if len(kept) < p.Rows {
+			cols := make([]arrow.Array, len(p.Cols))
+			for i, col := range p.Cols {
 				var err error
 				cols[i], err = schema.Take(memAllocator, col, kept)
 				if err != nil {
 					return nil, err
 				}
 			}
-			p.cols = cols
-			p.rows = len(kept)
+			p.Cols = cols
+			p.Rows = len(kept)
 		}
 		parts = append(parts, p)
 	}

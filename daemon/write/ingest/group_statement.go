@@ -41,21 +41,18 @@ const (
 // memory.
 func (l *Load) isSmallStatement() bool {
 	mustCommitAlone := replica.TransactionOf(l.ctx) != nil || conflict.HasLease(l.ctx)
-	if l.mode != "" || mustCommitAlone || l.writer.failed() != nil {
+	if l.mode != "" || mustCommitAlone || l.writer.Failed() != nil {
 		return false
 	}
-	buffered := 0
-	for _, p := range l.writer.parts {
-		buffered += p.rows
-	}
-	changes := len(l.deleted.by) > 0 || (l.rows > 0 && l.writer.change == catalog.ChangeUpdate)
-	return changes && int64(buffered) == l.rows && l.writer.held <= smallStatementBytes &&
+	_, buffered := l.writer.Buffered()
+	changes := len(l.deleted.by) > 0 || (l.rows > 0 && l.writer.Change == catalog.ChangeUpdate)
+	return changes && buffered == l.rows && l.writer.Held() <= smallStatementBytes &&
 		len(l.deleted.by) <= smallStatementSegments
 }
 
 // commitInGroup commits a small statement in a group commit.
 func (l *Load) commitInGroup() (wire.Receipt, error) {
-	defer l.writer.abort()
+	defer l.writer.Abort()
 	if l.deletesRows() {
 		if err := l.checkActions(l.table); err != nil {
 			return wire.Receipt{}, err
@@ -67,7 +64,7 @@ func (l *Load) commitInGroup() (wire.Receipt, error) {
 	}
 
 	r, _, err := l.g.route(l.ctx, l.table, &request{
-		batch: rows, id: l.batch, bytes: l.writer.held, release: func() {}, by: l.by, restarts: l.Restarts.Restarts(),
+		batch: rows, id: l.batch, bytes: l.writer.Held(), release: func() {}, by: l.by, restarts: l.Restarts.Restarts(),
 		statement: &statement{l.table.Schema.ID, l.operation(), l.Affected, l.KeepsKeys, l.deleted.byID(l.table)},
 	})
 	if err != nil || !r.Duplicate {
@@ -83,10 +80,7 @@ func (l *Load) commitInGroup() (wire.Receipt, error) {
 
 // bufferedRows returns the load's unwritten rows as one batch.
 func (l *Load) bufferedRows() (arrow.RecordBatch, error) {
-	var batches []arrow.RecordBatch
-	for _, p := range l.writer.parts {
-		batches = append(batches, p.batches...)
-	}
+	batches, _ := l.writer.Buffered()
 	switch len(batches) {
 	case 0:
 		return array.NewRecordBuilder(memAllocator, l.as).NewRecordBatch(), nil

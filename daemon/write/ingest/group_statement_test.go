@@ -1,7 +1,6 @@
 package ingest
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -16,20 +15,11 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
-	"github.com/tarnlake/tarn/format"
 )
 
 // newKeyedTable returns a table (id, seq) with the ids 0 to 4 in one segment.
 func newKeyedTable(t *testing.T) (*group, *catalog.Snapshot) {
 	g := newLoneIngester(t)
-	g.Open = func(ctx context.Context, seg *catalog.Segment) (*format.Reader, error) {
-		at, _ := g.Catalog.View().Topology.Locate(seg.ID)
-		f, err := g.Shards.OpenOn(ctx, "d", catalog.SegmentFile(seg.ID), at.Data[0].Bytes)
-		if err != nil {
-			return nil, err
-		}
-		return format.Open(f, f.Size())
-	}
 	create := wire.CreateTable{
 		Name: "keyed",
 		Fields: []schema.Field{

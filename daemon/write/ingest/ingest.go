@@ -2,9 +2,7 @@ package ingest
 
 import (
 	"context"
-	"errors"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,9 +14,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/owner"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
+	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
-	"github.com/tarnlake/tarn/internal/lru"
 	"github.com/tarnlake/tarn/internal/share"
 )
 
@@ -60,9 +58,9 @@ const DefaultTarget = 256 << 20
 // Ingester writes appends and loads of all tables. It is safe for concurrent use.
 type Ingester struct {
 	Config
-	Leases *conflict.Leases // for the writes, merges and purges of this node
+	Segments *segment.Writer
+	Leases   *conflict.Leases // for the writes, merges and purges of this node
 
-	lastID  atomic.Uint32
 	lastTxn atomic.Uint64
 	appends workMemory
 	commits *pipeline.Pipeline[*request]
@@ -70,13 +68,9 @@ type Ingester struct {
 
 	forwarder *owner.Forwarder
 
-	// completed has the uncommitted stripes that complete has changed, by id, because writers keep the originals.
-	completed sync.Map
-	slices    workMemory   // for the slices that loads convert
-	loads     atomic.Int64 // running
-	running   *share.Pool  // semaphore for running loads
-	cpus      processors   // limits the CPU use of loads
-	choices   *lru.Cache[choiceKey, recentChoices]
+	slices  workMemory   // for the slices that loads convert
+	loads   atomic.Int64 // running
+	running *share.Pool  // semaphore for running loads
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -98,10 +92,16 @@ func New(cfg Config) *Ingester {
 		appends: newWorkMemory(cfg.Memory / 4),
 		slices:  newWorkMemory(cfg.Memory / 4),
 		running: share.NewPool(share.WithReserve(max(1, cfg.Memory/minLoadMemory))),
-		cpus:    newProcessors(),
-		choices: lru.New[choiceKey, recentChoices](cfg.Memory / 32),
 	}
 	g.ctx, g.cancel = context.WithCancel(auth.AsNode(context.Background()))
+	g.Segments = segment.NewWriter(g.ctx, segment.Config{
+		Catalog:    cfg.Catalog,
+		Shards:     cfg.Shards,
+		Epoch:      cfg.Epoch,
+		Logger:     cfg.Logger,
+		CacheBytes: cfg.Memory / 32,
+		Backlog:    cfg.Backlog,
+	})
 	g.Leases = conflict.NewLeases(g.ctx, cfg.Catalog, g.newTxn, cfg.Logger)
 	g.commits = pipeline.New(g.ctx, g.pipelineConfig())
 	g.forwarder = &owner.Forwarder{
@@ -118,16 +118,6 @@ func New(cfg Config) *Ingester {
 func (g *Ingester) Close() {
 	g.cancel()
 	g.commits.Close()
-}
-
-// NewSegmentID returns an unused segment id. The id contains the epoch, a number that is unique to this node and this
-// start.
-func (g *Ingester) NewSegmentID() (catalog.SegmentID, error) {
-	n := g.lastID.Add(1)
-	if n == 0 {
-		return 0, errors.New("this epoch has no more segment ids: restart the node")
-	}
-	return catalog.NewSegmentID(g.Epoch, n), nil
 }
 
 // errOutcomeUnknown is returned if the rows may have been committed, or may still be.

@@ -21,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/conflict"
 	"github.com/tarnlake/tarn/daemon/write/keys"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
+	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/share"
 )
@@ -37,9 +38,9 @@ type Load struct {
 	sequence *schema.Field // among rows with the same key, the highest value wins; nil: the last row wins
 	mode     string        // wire.ModeUpsert, ModeDelete or ModeReplace; "": the rows are added
 	by       []audit.Caller
-	began    time.Time  // in UTC; the time of defaults such as now()
-	rows     int64      // accepted so far
-	mixed    *mixedRows // rows not yet split by partition
+	began    time.Time          // in UTC; the time of defaults such as now()
+	rows     int64              // accepted so far
+	mixed    *segment.MixedRows // rows not yet split by partition
 
 	// Content is a hash of the input, stored with the idempotency key. Set it before Commit.
 	Content string
@@ -82,11 +83,11 @@ type Load struct {
 	batch     wire.BatchID      // identifies the load or SQL statement, if it has a producer
 	create    *wire.CreateTable // the commit creates the table; nil: it exists
 
-	writer   partitionWriter
+	writer   *segment.PartitionWriter
 	hasEnded bool
 
 	mu        sync.Mutex
-	written   []newSegment
+	written   []segment.Durable
 	committed bool
 	command   int // bytes of the segments in the commit command
 }
@@ -175,7 +176,7 @@ func (g *Ingester) beginChange(
 	l.guard(ctx, view, needOf(put))
 	l.key = put.Key
 	l.batch = wire.BatchID{Producer: put.ID, Seq: 1}
-	l.writer.key = put.Key
+	l.writer.Key = put.Key
 	l.sequence = sequence
 	return l, nil
 }
@@ -207,7 +208,7 @@ func AsCleanup(ctx context.Context) context.Context {
 func (g *Ingester) begin(ctx context.Context, t *catalog.Snapshot, mode string, need access.Need) (*Load, error) {
 	isCleanup := ctx.Value(cleanupKey{}) != nil
 	if addsRows := need.Privileges()&(wire.Insert|wire.Update) != 0; addsRows && !isCleanup {
-		if err := g.checkBacklog(t.ID, t.Name); err != nil {
+		if err := g.Segments.CheckBacklog(t.ID, t.Name); err != nil {
 			return nil, err
 		}
 	}
@@ -231,10 +232,15 @@ func (g *Ingester) begin(ctx context.Context, t *catalog.Snapshot, mode string, 
 		to = staged(t, mode)
 	}
 	l.as = to.Schema.Arrow()
-	l.mixed = newMixedRows(to)
-	l.writer = newPartitionWriter(ctx, g, to, l.add)
-	l.writer.change = changeOf[mode]
-	l.writer.isCleanup = isCleanup
+	l.mixed = segment.NewMixedRows(to)
+	l.writer = g.Segments.NewPartitionWriter(ctx, segment.PartitionOptions{
+		Table:     to,
+		Target:    g.Target,
+		Memory:    g.loadMemory,
+		Written:   l.add,
+		Change:    changeOf[mode],
+		IsCleanup: isCleanup,
+	})
 	return l, nil
 }
 
@@ -246,13 +252,13 @@ var changeOf = map[string]catalog.RowChange{
 
 // MarkUpdate notes in the load's segments that their rows may be new versions of other rows, so that a recovery does
 // not offer them as new rows. Call it before the first Write.
-func (l *Load) MarkUpdate() { l.writer.change = catalog.ChangeUpdate }
+func (l *Load) MarkUpdate() { l.writer.Change = catalog.ChangeUpdate }
 
 // Write adds the rows of a batch. The caller may release the batch afterwards. message is the size in bytes of the
 // enclosing message, or 0; the whole message stays in memory while any part of it is in use.
 func (l *Load) Write(ctx context.Context, batch arrow.RecordBatch, message int64) error {
 	contain.Point("a load")
-	if err := l.writer.failed(); err != nil {
+	if err := l.writer.Failed(); err != nil {
 		return err
 	}
 	if err := check(batch); err != nil {
@@ -297,12 +303,12 @@ func (l *Load) take(ctx context.Context, batch arrow.RecordBatch, message int64)
 		return err
 	}
 
-	var only *part // the partition of all rows
+	var only *segment.Part // the partition of all rows
 	partitioned := len(l.table.PartitionBy) > 0
-	err = l.g.cpus.use(func() (err error) {
+	err = l.g.Segments.CPUs.Use(func() (err error) {
 		err = detach(cols, message)
 		if err == nil && partitioned {
-			only, err = l.mixed.add(cols)
+			only, err = l.mixed.Add(cols)
 		}
 		return err
 	})
@@ -313,13 +319,13 @@ func (l *Load) take(ctx context.Context, batch arrow.RecordBatch, message int64)
 	l.rows += batch.NumRows()
 	switch {
 	case !partitioned:
-		return l.writer.add("", nil, array.NewRecordBatch(l.as, cols, batch.NumRows()))
+		return l.writer.Add("", nil, array.NewRecordBatch(l.as, cols, batch.NumRows()))
 	case only != nil:
 		if err := l.split(ctx); err != nil { // the buffered rows came first
 			return err
 		}
-		return l.writer.addClustered(only.key, only.values, array.NewRecordBatch(l.as, cols, batch.NumRows()))
-	case l.mixed.bytes < min(mixedBytes, l.g.loadMemory()/16): // they take twice that while they are divided
+		return l.writer.AddClustered(only.Key, only.Values, array.NewRecordBatch(l.as, cols, batch.NumRows()))
+	case l.mixed.Bytes < min(mixedBytes, l.g.loadMemory()/16): // they take twice that while they are divided
 		return nil
 	}
 	return l.split(ctx)
@@ -363,10 +369,10 @@ const mixedBytes = 6 << 20
 // split splits the buffered rows by partition and passes them to the writer.
 func (l *Load) split(ctx context.Context) error {
 	all := l.mixed
-	l.mixed = newMixedRows(l.writer.table)
+	l.mixed = segment.NewMixedRows(l.writer.Table)
 	var divided []arrow.RecordBatch
-	err := l.g.cpus.use(func() (err error) {
-		divided, err = all.divide(l.as)
+	err := l.g.Segments.CPUs.Use(func() (err error) {
+		divided, err = all.Divide(l.as)
 		return err
 	})
 	if err != nil {
@@ -377,7 +383,7 @@ func (l *Load) split(ctx context.Context) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := l.writer.add(all.parts[i].key, all.parts[i].values, rows); err != nil {
+		if err := l.writer.Add(all.Parts[i].Key, all.Parts[i].Values, rows); err != nil {
 			return err
 		}
 	}
@@ -385,7 +391,7 @@ func (l *Load) split(ctx context.Context) error {
 }
 
 // add records a finished, durable segment for the load's commit.
-func (l *Load) add(s *newSegment) error {
+func (l *Load) add(s *segment.Durable) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.written = append(l.written, *s)
@@ -394,11 +400,11 @@ func (l *Load) add(s *newSegment) error {
 
 // checkCommand fails a load early if its commit would exceed the size of a catalog
 // command.
-func (l *Load) checkCommand(s *newSegment) error {
-	segment, err1 := json.Marshal(s.Segment)
-	stripe, err2 := json.Marshal(s.stripe)
+func (l *Load) checkCommand(s *segment.Durable) error {
+	entry, err1 := json.Marshal(s.Segment)
+	stripe, err2 := json.Marshal(s.Stripe)
 	err := errors.Join(err1, err2)
-	l.command += len(segment) + len(stripe) + 2
+	l.command += len(entry) + len(stripe) + 2
 	if err == nil && l.command > catalog.MaxCommandBytes-commandOverhead {
 		err = fault.Errorf(fault.LimitExceeded, "the load has %d segments, too many for one commit", len(l.written)).
 			WithHint("load fewer partitions at a time, or partition more coarsely")
@@ -463,7 +469,7 @@ func (l *Load) Abort() {
 		return
 	}
 	defer l.end()
-	l.writer.abort()
+	l.writer.Abort()
 	l.g.discard(l.written, l.g.Catalog.View().Index())
 }
 

@@ -9,13 +9,14 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/write/segment"
 )
 
 // Commit writes the remaining rows and makes the load one version of the table. A load
 // without rows makes no version.
 func (l *Load) Commit() (wire.Receipt, error) {
 	defer l.end()
-	err := l.split(l.writer.ctx)
+	err := l.split(l.writer.Context())
 	if err == nil && l.recheck != nil {
 		err = l.recheck()
 	}
@@ -26,15 +27,15 @@ func (l *Load) Commit() (wire.Receipt, error) {
 		return l.commitInGroup()
 	}
 	if err == nil {
-		err = l.writer.finish()
+		err = l.writer.Finish()
 	} else {
-		l.writer.abort()
+		l.writer.Abort()
 	}
 	if err != nil {
 		l.g.discard(l.written, l.g.Catalog.View().Index())
 		return wire.Receipt{}, err
 	}
-	slices.SortFunc(l.written, func(a, b newSegment) int { return cmp.Compare(a.ID, b.ID) }) // as they were begun
+	slices.SortFunc(l.written, func(a, b segment.Durable) int { return cmp.Compare(a.ID, b.ID) }) // as they were begun
 	if l.rows == 0 && l.create == nil && !l.deletesRows() && l.replaced == nil {
 		return wire.Receipt{Version: int64(l.table.Version)}, nil
 	}
@@ -133,7 +134,7 @@ func (l *Load) prepare(ctx context.Context) (cmd catalog.CommitSegments, at cata
 		Operation:    l.operation(),
 		Truncates:    l.replacesTable(),
 		Where:        l.where(),
-		IsCleanup:    l.writer.isCleanup,
+		IsCleanup:    l.writer.IsCleanup,
 		Restarts:     l.Restarts.Restarts(),
 		Lease:        l.lease.ID(),
 	}

@@ -2,7 +2,6 @@ package ingest
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/write/keys"
+	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
 )
@@ -71,25 +71,6 @@ func (k *loadKeys) addFilter(ctx context.Context) (err error) {
 		w.Filter.AddZones(zones)
 	}
 	return nil
-}
-
-// open returns a function that opens an uncommitted segment on the first disk that has it.
-func (k *loadKeys) open(s newSegment) keys.Opener {
-	return func(ctx context.Context, _ *catalog.Segment) (*format.Reader, error) {
-		var errs []error
-		for _, disk := range s.stripe.Placed {
-			if disk == "" {
-				continue
-			}
-			f, err := k.l.g.Shards.OpenOn(ctx, disk, catalog.SegmentFile(s.ID), s.Bytes)
-			if err == nil {
-				k.files = append(k.files, f)
-				return shards.OpenReader(k.l.g.Shards.Keys, s.ID, f, f.Size())
-			}
-			errs = append(errs, err)
-		}
-		return nil, fmt.Errorf("reading the keys of segment %s: %w", s.ID, errors.Join(errs...))
-	}
 }
 
 func (k *loadKeys) close() {
@@ -212,4 +193,16 @@ func (g *Ingester) CheckKey(ctx context.Context, t *catalog.Snapshot, names []st
 		}
 	}
 	return nil
+}
+
+// open returns a function that opens an uncommitted segment.
+func (k *loadKeys) open(s segment.Durable) keys.Opener {
+	return func(ctx context.Context, _ *catalog.Segment) (*format.Reader, error) {
+		f, err := k.l.g.Segments.Open(ctx, s)
+		if err != nil {
+			return nil, fmt.Errorf("reading the keys of segment %s: %w", s.ID, err)
+		}
+		k.files = append(k.files, f)
+		return shards.OpenReader(k.l.g.Shards.Keys, s.ID, f, f.Size())
+	}
 }

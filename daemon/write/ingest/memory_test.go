@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/share"
+	"github.com/tarnlake/tarn/test/kit/testwrite"
 	"golang.org/x/sync/errgroup"
 )
 
@@ -33,7 +34,7 @@ func repeated(text string, n int) arrow.RecordBatch {
 func TestAppendReservesItsSizeInTheTable(t *testing.T) {
 	g := New(Config{Logger: slog.New(slog.DiscardHandler), Memory: 64 << 20})
 	defer g.Close()
-	table := &catalog.Snapshot{Schema: testSchema(t, "s string")}
+	table := &catalog.Snapshot{Schema: testwrite.Schema(t, "s string")}
 	const text = 10_000
 	bytes, release, err := g.reserveAppend(t.Context(), table, repeated(strings.Repeat("x", text), 700))
 	if err != nil || bytes < 700*text {
@@ -99,7 +100,7 @@ func TestLoadsShareLittleMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	const loads, batches, rows = 6, 3, 100_000
-	batch := numbers(table.Schema, rows)
+	batch := testwrite.Numbers(table.Schema, rows)
 	var all errgroup.Group
 	for range loads {
 		all.Go(func() error {

@@ -80,7 +80,7 @@ func TestParityGroupChangesDuringProposal(t *testing.T) {
 		draft.Operation = "append"
 		st := catalog.NewStripe{Stripe: catalog.Stripe{Group: 2}, Placed: disks}
 		for range 2 {
-			id := kit.Must(g.NewSegmentID())
+			id := kit.Must(g.Segments.NewID())
 			seg := catalog.Segment{ID: id, SchemaID: draft.SchemaID, Rows: 1, Bytes: 100, Hash: "00"}
 			draft.Segments = append(draft.Segments, seg)
 			st.Data = append(st.Data, catalog.Shard{Segment: id, Bytes: 100, Hash: "00"})

@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/pipeline"
 	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testwrite"
 )
 
 // groupOf returns a committer of a table, to which the test passes the requests itself.
@@ -52,7 +53,7 @@ func TestAppendEndsWithItsClient(t *testing.T) {
 			g := newLoneIngester(t)
 			table := kit.Must(g.Catalog.View().Table("t"))
 			hasQueued, proceed := holdRequests(t, g)
-			batch := numbers(table.Schema, 10)
+			batch := testwrite.Numbers(table.Schema, 10)
 			id := wire.BatchID{Producer: "p", Seq: 1}
 			answers := make(chan error, 2)
 			send := func(ctx context.Context) {
@@ -99,7 +100,7 @@ func TestAppendEndsWithItsClient(t *testing.T) {
 func TestWriteEndsWithItsClients(t *testing.T) {
 	g := newLoneIngester(t)
 	gr, table := groupOf(t, g, "t")
-	parts := map[string]*buffered{"": {batches: []arrow.RecordBatch{numbers(table.Schema, 10)}}}
+	parts := map[string]*buffered{"": {batches: []arrow.RecordBatch{testwrite.Numbers(table.Schema, 10)}}}
 	r := &request{batch: parts[""].batches[0]}
 	if _, err := gr.write(table, []*request{r}, parts); err != errGone {
 		t.Errorf("without a client: %v; want %v", err, errGone)

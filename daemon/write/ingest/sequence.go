@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/keys"
+	"github.com/tarnlake/tarn/daemon/write/segment"
 )
 
 // With a sequence column, changes may arrive in any order, as from a queue with several partitions:
@@ -74,7 +75,7 @@ func (g *Ingester) changeAlone(
 		return wire.Receipt{Version: int64(v), Duplicate: true, Seq: sent.Seq}, nil
 	}
 
-	l, err := g.beginChange(ctx, view, asFresh(t, batch), put)
+	l, err := g.beginChange(ctx, view, segment.AsFresh(t, batch), put)
 	if err != nil {
 		return wire.Receipt{}, err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/write/segment"
 )
 
 // Limits of one batch. Dictionaries, runs and missing columns can expand to any size in
@@ -84,7 +85,7 @@ func cut(s *schema.Schema, batch arrow.RecordBatch, yield func(arrow.RecordBatch
 // detach copies columns out of a network message that is much larger than they are, so that the message can be freed.
 // Memory accounting counts only the columns, and a client may send 60 MB with each row.
 func detach(cols []arrow.Array, message int64) (err error) {
-	size := int64(len(cols)) * arrayBytes
+	size := int64(len(cols)) * segment.ArrayBytes
 	for _, col := range cols {
 		size += schema.Bytes(col)
 	}

@@ -27,7 +27,7 @@ func (g *Ingester) pipelineConfig() pipeline.Config[*request] {
 
 // Pace returns the pace of a table's group commits, in any pipeline.
 func (g *Ingester) Pace(table catalog.TableID) pipeline.Pace {
-	pace := pipeline.Pace{Backpressure: backlogInterval(g.backlog(table))}
+	pace := pipeline.Pace{Backpressure: g.Segments.Backpressure(table)}
 	if t, err := g.Catalog.View().TableByID(table); err == nil { // otherwise the commit fails at once
 		pace.FlushInterval = cmp.Or(t.Options.FlushInterval, catalog.DefaultFlushInterval)
 	}

@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/daemon/write/segment"
 )
 
 // copyPart copies a partition's only input segment without re-encoding it, if that gives the same result. That holds
@@ -20,7 +20,7 @@ func (m *Merger) copyPart(ctx context.Context, job *Job, out *output, p Part) (c
 	if err != nil {
 		return false, failed(ctx, &InputError{p.Inputs[0].ID, err})
 	}
-	if !ingest.IsAsNew(job.Table, in.segment, in.reader) {
+	if !segment.IsAsNew(job.Table, in.segment, in.reader) {
 		return false, nil
 	}
 
@@ -47,7 +47,7 @@ func (o *output) copy(ctx context.Context, in *input, throttle func(bytes int64)
 		return err
 	}
 	to := &throttled{Writer: file, wait: throttle}
-	summary, err := ingest.CopySegment(ctx, to, o.table, o.table.Origin(o.part.Values, o.merged), f.id, in.reader)
+	summary, err := segment.Copy(ctx, to, o.table, o.table.Origin(o.part.Values, o.merged), f.id, in.reader)
 	if err != nil && to.err == nil {
 		return failed(ctx, &InputError{in.segment.ID, err})
 	}

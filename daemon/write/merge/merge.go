@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/contain"
@@ -96,7 +97,7 @@ const maxChunkBlock = 64 << 20
 // chunkTarget returns the segment size with which a large merge of a bucket's chunks fills whole stripes. A single
 // output segment would be stored as copies, until a second merge rewrites it together with segments of other sizes.
 func chunkTarget(job *Job, scheme tiering.Scheme) int64 {
-	if job.Tier == FinalLevel || scheme.Copies() || job.Bytes() < 2*ingest.FullTopicSegment {
+	if job.Tier == FinalLevel || scheme.Copies() || job.Bytes() < 2*segment.FullTopicSegment {
 		return math.MaxInt64
 	}
 	width := int64(scheme.Data)

@@ -9,7 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
-	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
 )
@@ -142,11 +142,11 @@ func (o *output) open() error {
 	if err != nil {
 		return err
 	}
-	encoding := o.m.Ingest.Encoding(o.table, o.perFile, o.part.bytes())
+	encoding := o.m.Ingest.Segments.Encoding(o.table, o.perFile, o.part.bytes())
 	if !o.part.isFresh() {
 		encoding.Choices = format.Choices{}
 	}
-	f.rows, err = ingest.NewSegmentWriter(to, o.table, o.table.Origin(o.part.Values, o.merged), f.id, encoding)
+	f.rows, err = segment.NewEncoder(to, o.table, o.table.Origin(o.part.Values, o.merged), f.id, encoding)
 	if err != nil {
 		return err
 	}
@@ -156,7 +156,7 @@ func (o *output) open() error {
 
 // newFile allocates an id and creates the file for the merge's next output segment.
 func (o *output) newFile() (*outputSegment, io.Writer, error) {
-	id, err := o.m.Ingest.NewSegmentID()
+	id, err := o.m.Ingest.Segments.NewID()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -205,7 +205,7 @@ func (o *output) end(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	o.m.Ingest.KeepChoices(o.table, o.file.rows)
+	o.m.Ingest.Segments.KeepChoices(o.table, o.file.rows)
 	return o.commitSegment(ctx, o.file, summary)
 }
 
@@ -216,7 +216,7 @@ func (o *output) commitSegment(ctx context.Context, f *outputSegment, summary fo
 	}
 
 	o.file = nil
-	o.segments = append(o.segments, ingest.NewSegment(o.table, o.part.Values, m, summary))
+	o.segments = append(o.segments, segment.Entry(o.table, o.part.Values, m, summary))
 	if f.copy == nil {
 		o.stripeLeft--
 		if o.stripeLeft == 0 {

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/daemon/write/segment"
 )
 
 // The policy is tiered: within a partition, segments of similar size form a tier, and fanIn of them are merged into one
@@ -22,7 +23,7 @@ const (
 	maxInputs = 64 // inputs of one merge; each is an open file with a block in memory
 	maxTotal  = 8  // size limit for the inputs of one merge, in targets
 
-	// An event log (ingest.IsEventLog) commits many times a second, and is mostly read by offset or time. So it has
+	// An event log (segment.IsEventLog) commits many times a second, and is mostly read by offset or time. So it has
 	// more segments, and is merged less often.
 	topicFanIn = 32
 	// so that one merge makes a full segment; rowSources has one byte for an input's number
@@ -128,7 +129,7 @@ const (
 // them.
 func (p Policy) full(t *catalog.Snapshot) int64 {
 	if t.Traits().HasSmallSegments(t.Options) {
-		return min(p.Target*3/4, ingest.FullTopicSegment)
+		return min(p.Target*3/4, segment.FullTopicSegment)
 	}
 	return p.Target * 3 / 4
 }
@@ -212,12 +213,12 @@ func inflationTest(t *catalog.Snapshot) func(*catalog.Segment) bool {
 
 // isUncompressed reports whether a commit has left the compression of a segment to a merge.
 func isUncompressed(t *catalog.Snapshot, s *catalog.Segment) bool {
-	return s.Level == 0 && s.Bytes < ingest.FullTopicSegment && ingest.IsEventLog(t)
+	return s.Level == 0 && s.Bytes < segment.FullTopicSegment && segment.IsEventLog(t)
 }
 
 // maxInputsOf returns the maximum number of inputs for a merge of a table.
 func maxInputsOf(t *catalog.Snapshot) int {
-	if ingest.IsEventLog(t) {
+	if segment.IsEventLog(t) {
 		return topicMaxInputs
 	}
 	return maxInputs
@@ -228,14 +229,14 @@ func (p Policy) isDue(t *catalog.Snapshot, segments []*catalog.Segment) bool {
 	if len(segments) < fanIn {
 		return false
 	}
-	if !ingest.IsEventLog(t) {
+	if !segment.IsEventLog(t) {
 		return true
 	}
 	goal := p.full(t)
 	output := int64(0)
 	for _, s := range segments {
 		if isUncompressed(t, s) {
-			goal = min(goal, ingest.FullTopicSegment) // so that they do not pile up
+			goal = min(goal, segment.FullTopicSegment) // so that they do not pile up
 			output += s.Bytes / topicCompression
 		} else {
 			output += s.Bytes

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/daemon/write/segment"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
@@ -111,8 +112,8 @@ func (f *Fetcher) fillStripe(
 ) ([]catalog.Segment, error) {
 	written := make([]catalog.Segment, len(sources))
 	for i, s := range sources {
-		err := f.copySegment(ctx, t, s, func(c ingest.SegmentCopy) (err error) {
-			written[i], err = f.ingest.RestoreShard(ctx, c, stripe)
+		err := f.copySegment(ctx, t, s, func(c segment.Restored) (err error) {
+			written[i], err = f.ingest.Segments.RestoreShard(ctx, c, stripe)
 			return err
 		})
 		if err != nil {
@@ -131,8 +132,8 @@ func (f *Fetcher) fetchCopies(
 	ctx context.Context, t *catalog.Snapshot, s Source, tier string,
 ) (next catalog.Segment, _ error) {
 	var written []catalog.NewStripe
-	err := f.copySegment(ctx, t, s, func(c ingest.SegmentCopy) error {
-		seg, stripe, err := f.ingest.RestoreCopies(ctx, c, tier)
+	err := f.copySegment(ctx, t, s, func(c segment.Restored) error {
+		seg, stripe, err := f.ingest.Segments.RestoreCopies(ctx, c, tier)
 		if err != nil {
 			return err
 		}
@@ -150,7 +151,7 @@ func (f *Fetcher) fetchCopies(
 
 // copySegment passes a segment of the vault to write, and then verifies the hash of its file.
 func (f *Fetcher) copySegment(
-	ctx context.Context, t *catalog.Snapshot, s Source, write func(ingest.SegmentCopy) error,
+	ctx context.Context, t *catalog.Snapshot, s Source, write func(segment.Restored) error,
 ) error {
 	src, err := f.open(s.File)
 	if err != nil {
@@ -161,7 +162,7 @@ func (f *Fetcher) copySegment(
 	if err != nil {
 		return f.NoteDamage(s.File, err)
 	}
-	if err := write(ingest.SegmentCopy{Table: t, Segment: s.Segment, Reader: from, Replaces: s.Replaces}); err != nil {
+	if err := write(segment.Restored{Table: t, Segment: s.Segment, Reader: from, Replaces: s.Replaces}); err != nil {
 		return f.NoteDamage(s.File, err)
 	}
 	return f.NoteDamage(s.File, src.verify())

@@ -1,4 +1,4 @@
-package ingest
+package segment
 
 import (
 	"cmp"
@@ -6,35 +6,78 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"math"
 	"strconv"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/fault"
 	"github.com/tarnlake/tarn/api/schema"
 	"github.com/tarnlake/tarn/api/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/contain"
 	"github.com/tarnlake/tarn/internal/cpu"
+	"github.com/tarnlake/tarn/internal/lru"
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// writeSegment writes batches of one partition as one durable segment, sorted by the sort
-// key of the table. No version refers to the segment yet.
-func (g *Ingester) writeSegment(
+// Config has the dependencies and limits of a Writer.
+type Config struct {
+	Catalog *replica.Catalog
+	Shards  *shards.Store
+	Epoch   catalog.Epoch // the current epoch of the node; segment ids contain it
+	Logger  *slog.Logger
+
+	CacheBytes int64 // for the encodings of recent segments
+
+	// Backlog returns how many fresh segments of a table wait for a merge. It is nil if there are no merges.
+	Backlog func(catalog.TableID) int
+}
+
+// Writer writes the segments and deletion files of one node. It is safe for concurrent use.
+type Writer struct {
+	Config
+	CPUs Processors // limits the CPU use of loads
+
+	ctx     context.Context // ends when the node stops
+	lastID  atomic.Uint32
+	choices *lru.Cache[choiceKey, recentChoices]
+
+	// completed has the uncommitted stripes that complete has changed, by id, because writers keep the originals.
+	completed sync.Map
+}
+
+// NewWriter returns the Writer of a node, which stops when ctx ends.
+func NewWriter(ctx context.Context, cfg Config) *Writer {
+	return &Writer{
+		Config:  cfg,
+		CPUs:    newProcessors(),
+		ctx:     ctx,
+		choices: lru.New[choiceKey, recentChoices](cfg.CacheBytes),
+	}
+}
+
+var memAllocator = memory.DefaultAllocator
+
+// writeSegment is one attempt of Write. It sorts the rows by the sort key of the table.
+func (w *Writer) writeSegment(
 	ctx context.Context, t *catalog.Snapshot, from catalog.Origin, batches []arrow.RecordBatch,
 	purpose tiering.Purpose,
-) (*newSegment, error) {
+) (*Durable, error) {
 	var rows, bytes int64
 	for _, b := range batches {
 		rows += b.NumRows()
 		bytes += schema.BatchBytes(b)
 	}
-	s, err := g.openSegment(t, from, g.Encoding(t, rows, bytes), purpose)
+	s, err := w.openSegment(t, from, w.Encoding(t, rows, bytes), purpose)
 	if err != nil {
 		return nil, err
 	}
@@ -48,18 +91,19 @@ func (g *Ingester) writeSegment(
 	return s.commit()
 }
 
-// writeSegmentWithRetry is writeSegment with retries in another placement group after disk failures.
-func (g *Ingester) writeSegmentWithRetry(
+// Write writes batches of one partition as one durable segment. After a disk failure it starts again in another
+// placement group.
+func (w *Writer) Write(
 	ctx context.Context, t *catalog.Snapshot, from catalog.Origin, batches []arrow.RecordBatch,
 	purpose tiering.Purpose,
-) (s *newSegment, err error) {
+) (s *Durable, err error) {
 	for range maxSegmentTries {
-		s, err = g.writeSegment(ctx, t, from, batches, purpose)
+		s, err = w.writeSegment(ctx, t, from, batches, purpose)
 		isDiskError := fault.IsCode(err, fault.Unavailable) || fault.IsCode(err, fault.DiskFull)
-		if !isDiskError || ctx.Err() != nil || !g.Shards.AcceptsFresh(g.Catalog.View()) {
+		if !isDiskError || ctx.Err() != nil || !w.Shards.AcceptsFresh(w.Catalog.View()) {
 			break
 		}
-		g.Logger.Info("a segment is written again to other disks", "table", t.Name, "error", err)
+		w.Logger.Info("a segment is written again to other disks", "table", t.Name, "error", err)
 	}
 	return s, err
 }
@@ -71,7 +115,7 @@ const maxSegmentTries = 3
 // concurrent use. End it with commit or abort. A panic while its rows are encoded fails
 // their commit only.
 type openSegment struct {
-	g       *Ingester
+	writer  *Writer
 	table   *catalog.Snapshot
 	values  []schema.PartitionValue
 	id      catalog.SegmentID
@@ -84,21 +128,21 @@ type openSegment struct {
 }
 
 // openSegment begins a segment with the profile and the encoding choices in opts.
-func (g *Ingester) openSegment(
+func (w *Writer) openSegment(
 	t *catalog.Snapshot, from catalog.Origin, opts format.Options, purpose tiering.Purpose,
 ) (*openSegment, error) {
-	id, err := g.NewSegmentID()
+	id, err := w.NewID()
 	if err != nil {
 		return nil, err
 	}
-	file, err := g.create(t.ID, id, purpose)
+	file, err := w.create(t.ID, id, purpose)
 	if err != nil {
 		return nil, storeError(err)
 	}
-	s := &openSegment{g: g, table: t, values: from.Partition, id: id, file: file, profile: opts.Profile}
+	s := &openSegment{writer: w, table: t, values: from.Partition, id: id, file: file, profile: opts.Profile}
 	opts.Goroutines = cpu.Count()
-	opts.Allowed = g.allowedFeatures()
-	s.rows, err = NewSegmentWriter(file, t, from, id, opts)
+	opts.Allowed = w.allowedFeatures()
+	s.rows, err = NewEncoder(file, t, from, id, opts)
 	if err != nil {
 		s.abort()
 		return nil, storeError(err)
@@ -106,8 +150,8 @@ func (g *Ingester) openSegment(
 	return s, nil
 }
 
-// purposeOf returns the purpose of the segments of a write. Those of a delete hold only keys.
-func purposeOf(isDelete bool) tiering.Purpose {
+// PurposeOf returns the purpose of the segments of a write. Those of a delete hold only keys.
+func PurposeOf(isDelete bool) tiering.Purpose {
 	if isDelete {
 		return tiering.ForCleanup
 	}
@@ -116,19 +160,19 @@ func purposeOf(isDelete bool) tiering.Purpose {
 
 // create creates a new segment's file, with copies on a placement group's disks. If the cluster has just got its second
 // node, create waits until the placement group includes a disk there.
-func (g *Ingester) create(
+func (w *Writer) create(
 	table catalog.TableID, id catalog.SegmentID, purpose tiering.Purpose,
 ) (*shards.Writer, error) {
-	file, err := g.Shards.CreateFor(purpose, g.Catalog.View(), table, id)
+	file, err := w.Shards.CreateFor(purpose, w.Catalog.View(), table, id)
 	if !errors.Is(err, shards.ErrNoSecondNode) {
 		return file, err
 	}
 
-	ctx, cancel := context.WithTimeout(g.ctx, secondNodeTimeout)
+	ctx, cancel := context.WithTimeout(w.ctx, secondNodeTimeout)
 	defer cancel()
 	for {
-		changed := g.Catalog.Changed()
-		file, err = g.Shards.CreateFor(purpose, g.Catalog.View(), table, id)
+		changed := w.Catalog.Changed()
+		file, err = w.Shards.CreateFor(purpose, w.Catalog.View(), table, id)
 		if !errors.Is(err, shards.ErrNoSecondNode) {
 			return file, err
 		}
@@ -143,9 +187,9 @@ func (g *Ingester) create(
 // secondNodeTimeout limits the wait for a placement group to include a newly joined second node.
 const secondNodeTimeout = 10 * time.Second
 
-// NewSegmentWriter returns a writer for a segment of t, with the indexes that the table options ask for. opts is a
-// result of Ingester.Encoding. Close the writer to end the file.
-func NewSegmentWriter(
+// NewEncoder returns a writer for a segment of t, with the indexes that the table options ask for. opts is a
+// result of Writer.Encoding. Close the writer to end the file.
+func NewEncoder(
 	to io.Writer, t *catalog.Snapshot, from catalog.Origin, id catalog.SegmentID, opts format.Options,
 ) (*format.Writer, error) {
 	info := infoOf(t, from, id)
@@ -168,8 +212,8 @@ func infoOf(t *catalog.Snapshot, from catalog.Origin, id catalog.SegmentID) form
 	}
 }
 
-// CopySegment copies a segment of t under a new id without encoding it again; see IsAsNew.
-func CopySegment(
+// Copy copies a segment of t under a new id without encoding it again; see IsAsNew.
+func Copy(
 	ctx context.Context, to io.Writer, t *catalog.Snapshot, from catalog.Origin, id catalog.SegmentID, r *format.Reader,
 ) (format.Summary, error) {
 	info := infoOf(t, from, id)
@@ -197,7 +241,7 @@ func storageOf(t *catalog.Snapshot) string {
 // abort discards the segment. It does nothing after commit.
 func (s *openSegment) abort() {
 	if err := s.file.Abort(); err != nil {
-		s.g.Logger.Warn("a file of an aborted segment stays until the next start", "segment", s.id, "error", err)
+		s.writer.Logger.Warn("a file of an aborted segment stays until the next start", "segment", s.id, "error", err)
 	}
 }
 
@@ -249,23 +293,23 @@ func (s *openSegment) finish() (err error) {
 		return storeError(err)
 	}
 	s.summary = &summary
-	s.g.KeepChoices(s.table, s.rows)
+	s.writer.KeepChoices(s.table, s.rows)
 	return nil
 }
 
 // commit makes the segment durable, after finish.
-func (s *openSegment) commit() (_ *newSegment, err error) {
+func (s *openSegment) commit() (_ *Durable, err error) {
 	defer contain.Recover("writing a segment", &err)
 	stripe, err := s.file.Commit()
 	if err != nil {
 		return nil, storeError(err)
 	}
-	entry := NewSegment(s.table, s.values, stripe.Data[0], *s.summary)
-	return &newSegment{Segment: entry, stripe: stripe, held: s.held}, nil
+	entry := Entry(s.table, s.values, stripe.Data[0], *s.summary)
+	return &Durable{Segment: entry, Stripe: stripe, Held: s.held}, nil
 }
 
-// NewSegment returns the catalog entry of a durable segment.
-func NewSegment(
+// Entry returns the catalog entry of a durable segment.
+func Entry(
 	t *catalog.Snapshot, values []schema.PartitionValue, m catalog.Shard, s format.Summary,
 ) catalog.Segment {
 	return catalog.Segment{

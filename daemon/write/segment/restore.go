@@ -1,4 +1,4 @@
-package ingest
+package segment
 
 import (
 	"context"
@@ -11,9 +11,9 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// SegmentCopy is a segment from a vault that is written to the disks under a new id, with the same rows, encodings and
+// Restored is a segment from a vault that is written to the disks under a new id, with the same rows, encodings and
 // schema.
-type SegmentCopy struct {
+type Restored struct {
 	Table    *catalog.Snapshot
 	Segment  *catalog.Segment
 	Reader   *format.Reader
@@ -22,19 +22,19 @@ type SegmentCopy struct {
 
 // RestoreCopies writes a segment as copies on a tier, or like new rows if tier is "". Its stripe is durable but
 // uncommitted.
-func (g *Ingester) RestoreCopies(
-	ctx context.Context, c SegmentCopy, tier string,
+func (w *Writer) RestoreCopies(
+	ctx context.Context, c Restored, tier string,
 ) (next catalog.Segment, st catalog.NewStripe, _ error) {
-	id, err := g.NewSegmentID()
+	id, err := w.NewID()
 	if err != nil {
 		return next, st, err
 	}
 	var file *shards.Writer
 	if tier == "" {
-		file, err = g.create(c.Table.ID, id, tiering.ForData)
+		file, err = w.create(c.Table.ID, id, tiering.ForData)
 	} else {
 		class := shards.StorageClass{Tier: tier, IsRestored: true}
-		file, err = g.Shards.CreateCopies(g.Catalog.View(), class, c.Table.ID, id)
+		file, err = w.Shards.CreateCopies(w.Catalog.View(), class, c.Table.ID, id)
 	}
 	if err != nil {
 		return next, st, storeError(err)
@@ -52,8 +52,8 @@ func (g *Ingester) RestoreCopies(
 }
 
 // RestoreShard writes a segment as the next data shard of a stripe. After an error, the caller must abort the stripe.
-func (g *Ingester) RestoreShard(ctx context.Context, c SegmentCopy, to *shards.StripeWriter) (catalog.Segment, error) {
-	id, err := g.NewSegmentID()
+func (w *Writer) RestoreShard(ctx context.Context, c Restored, to *shards.StripeWriter) (catalog.Segment, error) {
+	id, err := w.NewID()
 	if err != nil {
 		return catalog.Segment{}, err
 	}
@@ -68,7 +68,7 @@ func (g *Ingester) RestoreShard(ctx context.Context, c SegmentCopy, to *shards.S
 	return c.entry(file, summary), storeError(err)
 }
 
-func (c SegmentCopy) writeTo(ctx context.Context, to io.Writer, id catalog.SegmentID) (_ format.Summary, err error) {
+func (c Restored) writeTo(ctx context.Context, to io.Writer, id catalog.SegmentID) (_ format.Summary, err error) {
 	table := c.Table.PartitionedAs(c.Segment)
 	origin := table.Origin(c.Segment.Partition, nil)
 	origin.IsRestored = c.Replaces == 0
@@ -81,36 +81,13 @@ func (c SegmentCopy) writeTo(ctx context.Context, to io.Writer, id catalog.Segme
 	if c.Segment.Tombstones {
 		origin.Change = catalog.ChangeDelete
 	}
-	return CopySegment(ctx, to, table, origin, id, c.Reader)
+	return Copy(ctx, to, table, origin, id, c.Reader)
 }
 
-func (c SegmentCopy) entry(file catalog.Shard, summary format.Summary) catalog.Segment {
-	next := NewSegment(c.Table, c.Segment.Partition, file, summary)
+func (c Restored) entry(file catalog.Shard, summary format.Summary) catalog.Segment {
+	next := Entry(c.Table, c.Segment.Partition, file, summary)
 	next.SchemaID = c.Segment.SchemaID
 	next.Level = c.Segment.Level
 	next.Tombstones = c.Segment.Tombstones
 	return next
-}
-
-// CommitRestored proposes to add files to staged tables. It treats retries and files as Commit does.
-func (g *Ingester) CommitRestored(ctx context.Context, c catalog.StageSegments) error {
-	c.Epoch = g.Epoch
-	r, rejected, err := g.offer(ctx, g.newTxn(), catalog.Command{Change: &c}, g.Catalog.Propose)
-	if rejected {
-		g.discardStripes(c.Stripes, max(r.Index, g.Catalog.View().Index()))
-	}
-	if err == nil && r.Err != nil {
-		return r.Err
-	}
-	return err
-}
-
-// Publish proposes to publish staged tables, until the outcome is known or ctx ends.
-func (g *Ingester) Publish(ctx context.Context, c catalog.ApplyBackup) error {
-	id := "backup " + g.newTxn()
-	r, _, err := g.offer(ctx, id, catalog.Command{Statement: id, Change: &c}, g.Catalog.Propose)
-	if err == nil && r.Err != nil {
-		return r.Err
-	}
-	return err
 }

@@ -1,4 +1,4 @@
-package ingest
+package segment
 
 import (
 	"testing"
@@ -22,7 +22,7 @@ func TestOnlyEventLogsPostponeCompression(t *testing.T) {
 			PrimaryKey: c.key,
 		}}
 		table.Kind = tablekind.Requested("t", table.Options)
-		if got := asFresh(table, batch).Options.Profile; got != c.want {
+		if got := AsFresh(table, batch).Options.Profile; got != c.want {
 			t.Errorf("format %q with the key %q has the profile %q, want %q", c.format, c.key, got, c.want)
 		}
 	}

@@ -1,11 +1,9 @@
-package ingest
+package segment
 
 import (
 	"cmp"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -16,73 +14,45 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/schema"
-	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/catalog/replica"
-	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/test/kit"
-	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/test/kit/testwrite"
 )
 
-// numbers returns n rows of one column.
-func numbers(s *schema.Schema, n int) arrow.RecordBatch {
-	b := array.NewInt64Builder(memory.DefaultAllocator)
-	for i := range n {
-		b.Append(int64(i) * 7919 % 100_003)
-	}
-	return array.NewRecordBatch(s.Arrow(), []arrow.Array{b.NewArray()}, int64(n))
+func newWriter(t *testing.T) *Writer {
+	n := testwrite.Start(t)
+	return NewWriter(t.Context(), Config{
+		Catalog:    n.Catalog,
+		Shards:     n.Shards,
+		Epoch:      n.Epoch,
+		Logger:     n.Logger,
+		CacheBytes: 1 << 20,
+	})
 }
 
-func newIngester(t *testing.T, memory int64) *Ingester {
-	t.Helper()
-	dir := filepath.Join(t.TempDir(), "m")
-	if err := tiering.Format(tiering.OSFS{}, dir, "c", "m"); err != nil {
-		t.Fatal(err)
-	}
-	m, err := tiering.Mount(tiering.OSFS{}, dir, "c")
-	if err != nil {
-		t.Fatal(err)
-	}
-	m.SetReserve(0)
-	g := New(Config{
-		Catalog: openCatalog(t, "m"),
-		Shards:  shards.NewStore(m),
-		Epoch:   1,
-		Logger:  slog.New(slog.DiscardHandler),
-		Memory:  memory,
-	})
-	g.loads.Add(1)
-	return g
+// collector has the segments of a PartitionWriter.
+type collector struct {
+	mu      sync.Mutex
+	written []Durable
 }
 
-// openCatalog makes a catalog that knows one disk.
-func openCatalog(t *testing.T, disk string) *replica.Catalog {
-	t.Helper()
-	c, err := replica.Open(replica.Config{
-		Dir:       filepath.Join(t.TempDir(), "raft"),
-		Node:      "n",
-		Cluster:   "c",
-		Bootstrap: true,
-		Logger:    slog.New(slog.DiscardHandler),
+func (c *collector) add(s *Durable) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.written = append(c.written, *s)
+	return nil
+}
+
+func newPartitionWriter(
+	t *testing.T, memory int64, table *catalog.Snapshot, written func(*Durable) error,
+) *PartitionWriter {
+	return newWriter(t).NewPartitionWriter(t.Context(), PartitionOptions{
+		Table:   table,
+		Target:  256 << 20,
+		Memory:  func() int64 { return memory },
+		Written: written,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { c.Close() })
-	for _, cmd := range []catalog.Command{
-		{Change: &catalog.RegisterNode{
-			Node:  "n",
-			Name:  "n",
-			Disks: []catalog.DiskFacts{{ID: disk, Tier: "hot", Bytes: 1 << 40}},
-		}},
-		{Change: &catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{disk}}},
-	} {
-		if r, err := c.Propose(auth.AsNode(t.Context()), cmd); err != nil || r.Err != nil {
-			t.Fatal(err, r.Err)
-		}
-	}
-	return c
 }
 
 // written is a segment of a load.
@@ -92,17 +62,16 @@ type written struct{ rows, bytes int64 }
 // little and with much memory. Memory stays within its limit, no row is lost, and the
 // same rows give the same segments.
 func TestPartitionWriterIsBounded(t *testing.T) {
-	table := &catalog.Snapshot{Schema: testSchema(t, "x int64 not null")}
+	table := &catalog.Snapshot{Schema: testwrite.Schema(t, "x int64 not null")}
 	for _, c := range []struct {
 		memory      int64
 		rows, times int
 	}{{64 << 20, format.BlockRows, 3}, {4 << 20, format.BlockRows, 2}, {4 << 20, 20_000, 4}} {
 		var before []written
 		for range 2 {
-			g := newIngester(t, c.memory)
 			var mu sync.Mutex
 			var all []written
-			f := newPartitionWriter(t.Context(), g, table, func(s *newSegment) error {
+			f := newPartitionWriter(t, c.memory, table, func(s *Durable) error {
 				mu.Lock()
 				defer mu.Unlock()
 				all = append(all, written{s.Rows, s.Bytes})
@@ -110,10 +79,10 @@ func TestPartitionWriterIsBounded(t *testing.T) {
 			})
 			f.maxOpen = 3
 			f.maxTasks = 2
-			batch := numbers(table.Schema, c.rows)
+			batch := testwrite.Numbers(table.Schema, c.rows)
 			for range c.times {
 				for part := range 7 {
-					if err := f.add(fmt.Sprint(part), nil, batch); err != nil {
+					if err := f.Add(fmt.Sprint(part), nil, batch); err != nil {
 						t.Fatal(err)
 					}
 					if f.open > f.maxOpen || f.held+f.taskBytes > f.memoryShare() || f.held < 0 || f.taskBytes < 0 ||
@@ -123,7 +92,7 @@ func TestPartitionWriterIsBounded(t *testing.T) {
 					}
 				}
 			}
-			if err := f.finish(); err != nil {
+			if err := f.Finish(); err != nil {
 				t.Fatal(err)
 			}
 			rows := int64(0)
@@ -145,7 +114,7 @@ func TestPartitionWriterIsBounded(t *testing.T) {
 // TestClusteredInput: a partition is closed when the input moves on, unless it is small or the input has returned to a
 // closed one.
 func TestClusteredInput(t *testing.T) {
-	table := &catalog.Snapshot{Schema: testSchema(t, "x int64 not null")}
+	table := &catalog.Snapshot{Schema: testwrite.Schema(t, "x int64 not null")}
 	for _, c := range []struct {
 		keys           string
 		rows           int
@@ -156,18 +125,18 @@ func TestClusteredInput(t *testing.T) {
 		{"aabbc", minClusteredRows, 3, 3},
 	} {
 		var segments atomic.Int64
-		f := newPartitionWriter(t.Context(), newIngester(t, 64<<20), table, func(*newSegment) error {
+		f := newPartitionWriter(t, 64<<20, table, func(*Durable) error {
 			segments.Add(1)
 			return nil
 		})
 		for _, key := range c.keys {
-			if err := f.addClustered(string(key), nil, numbers(table.Schema, c.rows)); err != nil {
+			if err := f.AddClustered(string(key), nil, testwrite.Numbers(table.Schema, c.rows)); err != nil {
 				t.Fatal(err)
 			}
 		}
 
 		open := len(f.parts)
-		if err := f.finish(); err != nil || open != c.open || segments.Load() != int64(c.segments) {
+		if err := f.Finish(); err != nil || open != c.open || segments.Load() != int64(c.segments) {
 			t.Errorf("%+v: %d open partitions, %d segments, %v", c, open, segments.Load(), err)
 		}
 	}
@@ -175,27 +144,27 @@ func TestClusteredInput(t *testing.T) {
 
 // writeSorted adds each slice of keys as a batch to a table that is sorted by them, and returns the keys of each
 // segment. It fails the test if the load exceeds its memory, a segment is not sorted, or rows are lost.
-func writeSorted(t *testing.T, g *Ingester, batches [][]int64) (segments [][]int64) {
+func writeSorted(t *testing.T, memoryBytes int64, batches [][]int64) (segments [][]int64) {
 	t.Helper()
-	table := &catalog.Snapshot{Schema: testSchema(t, "x int64 not null")}
+	table := &catalog.Snapshot{Schema: testwrite.Schema(t, "x int64 not null")}
 	table.SortBy = []schema.SortKey{{FieldID: 1}}
-	l := &Load{g: g}
-	f := newPartitionWriter(t.Context(), g, table, l.add)
+	l := &collector{}
+	f := newPartitionWriter(t, memoryBytes, table, l.add)
 	for _, keys := range batches {
 		b := array.NewInt64Builder(memory.DefaultAllocator)
 		b.AppendValues(keys, nil)
 		batch := array.NewRecordBatch(table.Schema.Arrow(), []arrow.Array{b.NewArray()}, int64(len(keys)))
-		kit.NoError(t, f.add("", nil, batch))
+		kit.NoError(t, f.Add("", nil, batch))
 		if f.held < 0 || f.held+f.taskBytes > f.memoryShare() || f.open > 1 {
 			t.Fatalf("%d bytes are held, %d by tasks, and %d segments are open", f.held, f.taskBytes, f.open)
 		}
 	}
-	kit.NoError(t, f.finish())
+	kit.NoError(t, f.Finish())
 
-	files := &loadKeys{l: l}
-	defer files.close()
 	for _, s := range l.written {
-		r := kit.Must(files.open(s)(t.Context(), nil))
+		file := kit.Must(f.writer.Open(t.Context(), s))
+		defer file.Close()
+		r := kit.Must(format.Open(file, file.Size()))
 		var keys []int64
 		for block := range r.Blocks() {
 			cols := kit.Must(r.ReadBlock(t.Context(), memory.DefaultAllocator, block, []int32{1}))
@@ -241,13 +210,12 @@ func TestRowsInOrderShareASegment(t *testing.T) {
 		{"a late row at the end", 4 << 20, append(ascending(15, rows), []int64{7}), 2},
 		{"short ascents", 128 << 20, slices.Repeat(ascending(2, rows), 5), 1},
 	} {
-		kit.WantEqual(t, "segments with "+c.name, len(writeSorted(t, newIngester(t, c.memory), c.batches)), c.segments)
+		kit.WantEqual(t, "segments with "+c.name, len(writeSorted(t, c.memory, c.batches)), c.segments)
 	}
 }
 
 // TestSegmentsAreSortedInSpiteOfLateRows moves a few rows of a sorted input to random places, often between batches.
 func TestSegmentsAreSortedInSpiteOfLateRows(t *testing.T) {
-	g := newIngester(t, 2<<20)
 	for seed := range uint64(kit.Size(8, 200)) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		rows := []int{10_000, format.BlockRows / 2, format.BlockRows}[r.IntN(3)]
@@ -256,24 +224,24 @@ func TestSegmentsAreSortedInSpiteOfLateRows(t *testing.T) {
 			row := []int{0, rows - 1, r.IntN(rows)}[r.IntN(3)]
 			batches[r.IntN(len(batches))][row] = r.Int64N(200_000)
 		}
-		writeSorted(t, g, batches)
+		writeSorted(t, 2<<20, batches)
 	}
 }
 
 // TestWideRowsInOrderShareASegment loads two blocks, each with more bytes than are sorted at a time.
 func TestWideRowsInOrderShareASegment(t *testing.T) {
 	kit.Long(t)
-	table := &catalog.Snapshot{Schema: testSchema(t, "x int64 not null", "text string")}
+	table := &catalog.Snapshot{Schema: testwrite.Schema(t, "x int64 not null", "text string")}
 	table.SortBy = []schema.SortKey{{FieldID: 1}}
-	l := &Load{}
-	f := newPartitionWriter(t.Context(), newIngester(t, 512<<20), table, l.add)
+	l := &collector{}
+	f := newPartitionWriter(t, 512<<20, table, l.add)
 	text := strings.Repeat("x", 5*gatheredBytes/format.BlockRows/4)
 	b := array.NewRecordBuilder(memory.DefaultAllocator, table.Schema.Arrow())
 	for _, keys := range ascending(32, format.BlockRows/16) {
 		b.Field(0).(*array.Int64Builder).AppendValues(keys, nil)
 		b.Field(1).(*array.StringBuilder).AppendValues(slices.Repeat([]string{text}, len(keys)), nil)
-		kit.NoError(t, f.add("", nil, b.NewRecordBatch()))
+		kit.NoError(t, f.Add("", nil, b.NewRecordBatch()))
 	}
-	kit.NoError(t, f.finish())
+	kit.NoError(t, f.Finish())
 	kit.WantEqual(t, "segments", len(l.written), 1)
 }

@@ -1,4 +1,4 @@
-package ingest
+package segment
 
 import (
 	"cmp"
@@ -8,10 +8,11 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/test/kit/testwrite"
 )
 
 func TestOnlyTinySegmentsAreUncompressed(t *testing.T) {
-	g := newIngester(t, 64<<20)
+	g := newWriter(t)
 	for _, c := range []struct {
 		profile     string
 		rows, bytes int64
@@ -22,7 +23,7 @@ func TestOnlyTinySegmentsAreUncompressed(t *testing.T) {
 		{"", 1, tinyBytes + 1, format.ProfileDefault},
 		{"compact", 1, 1, format.ProfileCompact},
 	} {
-		table := &catalog.Snapshot{Schema: testSchema(t, "x int64 not null")}
+		table := &catalog.Snapshot{Schema: testwrite.Schema(t, "x int64 not null")}
 		table.Options.Profile = c.profile
 		if got := g.Encoding(table, c.rows, c.bytes).Profile; got != c.want {
 			t.Errorf("%+v: got %v", c, got)
@@ -31,11 +32,11 @@ func TestOnlyTinySegmentsAreUncompressed(t *testing.T) {
 }
 
 func TestChoicesServeSegmentsOfSimilarSize(t *testing.T) {
-	g := newIngester(t, 64<<20)
-	table := &catalog.Snapshot{Schema: testSchema(t, "x int64 not null")}
-	w, err := NewSegmentWriter(io.Discard, table, catalog.Origin{}, 1, g.Encoding(table, 1000, 8000))
+	g := newWriter(t)
+	table := &catalog.Snapshot{Schema: testwrite.Schema(t, "x int64 not null")}
+	w, err := NewEncoder(io.Discard, table, catalog.Origin{}, 1, g.Encoding(table, 1000, 8000))
 	if err == nil {
-		err = w.Write(numbers(table.Schema, 1000))
+		err = w.Write(testwrite.Numbers(table.Schema, 1000))
 	}
 	if err == nil {
 		_, err = w.Close()
@@ -54,9 +55,9 @@ func TestChoicesServeSegmentsOfSimilarSize(t *testing.T) {
 
 // TestTinyPartitionGetsNoChoices: the profile fast cannot apply the symbol tables of a larger partition.
 func TestTinyPartitionGetsNoChoices(t *testing.T) {
-	table := &catalog.Snapshot{Schema: testSchema(t, "x int64 not null")}
-	f := newPartitionWriter(t.Context(), newIngester(t, 64<<20), table, func(*newSegment) error { return nil })
-	if err := cmp.Or(f.add("large", nil, numbers(table.Schema, 10_000)), f.end("large")); err != nil {
+	table := &catalog.Snapshot{Schema: testwrite.Schema(t, "x int64 not null")}
+	f := newPartitionWriter(t, 64<<20, table, func(*Durable) error { return nil })
+	if err := cmp.Or(f.Add("large", nil, testwrite.Numbers(table.Schema, 10_000)), f.end("large")); err != nil {
 		t.Fatal(err)
 	}
 	f.awaitOldest()

@@ -1,4 +1,4 @@
-package ingest
+package segment
 
 import (
 	"fmt"
@@ -36,21 +36,21 @@ type recentChoices [6]format.Choices
 // sizeClass returns the base 8 logarithm of a small segment's rows. Symbol tables pay off only above a certain size.
 func sizeClass(rows int64) int { return bits.Len64(uint64(rows)) / 3 }
 
-func (g *Ingester) recentChoices(t *catalog.Snapshot) recentChoices {
-	recent, _ := g.choices.Get(choiceKey{t.Schema, t.Options.Profile})
+func (w *Writer) recentChoices(t *catalog.Snapshot) recentChoices {
+	recent, _ := w.choices.Get(choiceKey{t.Schema, t.Options.Profile})
 	return recent
 }
 
 // Encoding returns the profile and the encoding choices for a new segment of t. bytes is the size of its input.
-func (g *Ingester) Encoding(t *catalog.Snapshot, rows, bytes int64) format.Options {
-	opts := g.recentChoices(t).encoding(t, rows, bytes)
-	opts.Allowed = g.allowedFeatures()
+func (w *Writer) Encoding(t *catalog.Snapshot, rows, bytes int64) format.Options {
+	opts := w.recentChoices(t).encoding(t, rows, bytes)
+	opts.Allowed = w.allowedFeatures()
 	return opts
 }
 
 // allowedFeatures returns the segment features that all nodes read, also after a rollback of an upgrade.
-func (g *Ingester) allowedFeatures() format.Features {
-	return g.Catalog.View().Protocol().SegmentFeatures()
+func (w *Writer) allowedFeatures() format.Features {
+	return w.Catalog.View().Protocol().SegmentFeatures()
 }
 
 func (r recentChoices) encoding(t *catalog.Snapshot, rows, bytes int64) format.Options {
@@ -65,18 +65,18 @@ func (r recentChoices) encoding(t *catalog.Snapshot, rows, bytes int64) format.O
 }
 
 // KeepChoices caches the encodings of a closed segment of t for Encoding.
-func (g *Ingester) KeepChoices(t *catalog.Snapshot, w *format.Writer) {
-	if isSmall(w.Rows()) {
-		recent := g.recentChoices(t)
-		recent[sizeClass(w.Rows())] = w.Choices().Encodings()
-		g.choices.Put(choiceKey{t.Schema, t.Options.Profile}, recent, choiceColumnBytes*int64(len(t.Schema.Fields)))
+func (w *Writer) KeepChoices(t *catalog.Snapshot, rows *format.Writer) {
+	if isSmall(rows.Rows()) {
+		recent := w.recentChoices(t)
+		recent[sizeClass(rows.Rows())] = rows.Choices().Encodings()
+		w.choices.Put(choiceKey{t.Schema, t.Options.Profile}, recent, choiceColumnBytes*int64(len(t.Schema.Fields)))
 	}
 }
 
 func profileOf(t *catalog.Snapshot) format.Profile {
 	profile, ok := codec.ParseProfile(t.Options.Profile)
 	if !ok {
-		panic(fmt.Sprintf("BUG: ingest: the catalog accepted the invalid profile %q", t.Options.Profile))
+		panic(fmt.Sprintf("BUG: segment: the catalog accepted the invalid profile %q", t.Options.Profile))
 	}
 	return profile
 }

@@ -1,4 +1,4 @@
-package ingest
+package segment
 
 import (
 	"context"
@@ -23,10 +23,10 @@ const (
 // number is known and large enough, it writes stripes with parity at once, instead of copies that a merge would have to
 // rewrite. It is not safe for concurrent use.
 type Stager struct {
-	g     *Ingester
-	table *catalog.Snapshot
-	class shards.StorageClass
-	draft *catalog.CommitSegments
+	writer *Writer
+	table  *catalog.Snapshot
+	class  shards.StorageClass
+	draft  *catalog.CommitSegments
 
 	expected, written int64 // rows
 	striped           int64 // planned data shards; 0: segments are stored as copies
@@ -38,17 +38,19 @@ type Stager struct {
 }
 
 // Stage begins a draft for a bucket's chunks. expected is their exact number, or 0. Call Finish or Abort.
-func (g *Ingester) Stage(t *catalog.Snapshot, class shards.StorageClass, expected int64) (*Stager, error) {
-	s := &Stager{g: g, table: t, class: class, draft: g.newDraft(t), expected: expected}
+func (w *Writer) Stage(
+	draft *catalog.CommitSegments, t *catalog.Snapshot, class shards.StorageClass, expected int64,
+) (*Stager, error) {
+	s := &Stager{writer: w, table: t, class: class, draft: draft, expected: expected}
 	width := int64(class.Scheme.Data)
-	if expected >= width*minStripedRows && g.Shards.CanStripe(g.Catalog.View(), class) {
+	if expected >= width*minStripedRows && w.Shards.CanStripe(w.Catalog.View(), class) {
 		s.striped = (expected + width*stagedRows - 1) / (width * stagedRows) * width
 	}
 	if class.Purpose != tiering.ForData {
 		s.draft.IsCleanup = true
 		return s, nil
 	}
-	return s, g.checkBacklog(t.ID, t.Name)
+	return s, w.CheckBacklog(t.ID, t.Name)
 }
 
 // Write appends one row, in the order of the sort key. It does not retain the row's data. After an error, call Abort.
@@ -79,7 +81,7 @@ func (s *Stager) Write(ctx context.Context, row arrow.RecordBatch) error {
 var errStagedSize = fault.Errorf(fault.BadInput, "the content does not have the announced size; nothing was committed")
 
 func (s *Stager) open() (err error) {
-	s.id, err = s.g.NewSegmentID()
+	s.id, err = s.writer.NewID()
 	if err != nil {
 		return err
 	}
@@ -87,18 +89,18 @@ func (s *Stager) open() (err error) {
 	if err != nil {
 		return err
 	}
-	opts := format.Options{Profile: profileOf(s.table), Allowed: s.g.allowedFeatures()}
-	s.rows, err = NewSegmentWriter(file, s.table, s.table.Origin(nil, nil), s.id, opts)
+	opts := format.Options{Profile: profileOf(s.table), Allowed: s.writer.allowedFeatures()}
+	s.rows, err = NewEncoder(file, s.table, s.table.Origin(nil, nil), s.id, opts)
 	return err
 }
 
 func (s *Stager) create() (_ io.Writer, err error) {
 	if s.striped == 0 {
-		s.copies, err = s.g.create(s.table.ID, s.id, s.class.Purpose)
+		s.copies, err = s.writer.create(s.table.ID, s.id, s.class.Purpose)
 		return s.copies, err
 	}
 	if s.stripe == nil {
-		s.stripe, err = s.g.Shards.BeginStripe(s.g.Catalog.View(), s.class, s.table.ID, s.id)
+		s.stripe, err = s.writer.Shards.BeginStripe(s.writer.Catalog.View(), s.class, s.table.ID, s.id)
 		if err != nil {
 			return nil, err
 		}
@@ -118,7 +120,7 @@ func (s *Stager) end(ctx context.Context) error {
 		return err
 	}
 
-	segment := NewSegment(s.table, nil, shard, summary)
+	segment := Entry(s.table, nil, shard, summary)
 	if s.striped > 0 || summary.Rows >= minFinalRows {
 		segment.Level = catalog.FinalLevel
 	}
@@ -171,7 +173,7 @@ func (s *Stager) Abort() {
 		err = s.stripe.Abort()
 	}
 	if err != nil {
-		s.g.Logger.Warn("a file of an aborted upload stays until the next start", "segment", s.id, "error", err)
+		s.writer.Logger.Warn("a file of an aborted upload stays until the next start", "segment", s.id, "error", err)
 	}
-	s.g.Discard(s.draft.Stripes)
+	s.writer.Discard(s.draft.Stripes, s.writer.Catalog.View().Index())
 }

@@ -1,4 +1,4 @@
-package ingest
+package segment
 
 import (
 	"errors"
@@ -12,7 +12,7 @@ import (
 type partitioner struct {
 	schema  *schema.Schema
 	columns []partitionColumn
-	parts   []part // without rows
+	Parts   []Part // without rows
 }
 
 // partitionColumn assigns ids to the values of one partition expression, and in pairs to their combinations with the
@@ -31,14 +31,14 @@ func newPartitioner(s *schema.Schema, by []schema.Transform) *partitioner {
 	return p
 }
 
-// codes returns each row's partition as an index into p.parts, adding new partitions. cols are the table's columns.
+// codes returns each row's partition as an index into p.Parts, adding new partitions. cols are the table's columns.
 func (p *partitioner) codes(cols []arrow.Array) ([]uint32, error) {
 	var all []uint32
 	each := make([][]uint32, len(p.columns))
 	for i, c := range p.columns {
 		codes, err := c.values.Codes(cols[p.schema.ByID(c.by.FieldID)])
 		if errors.Is(err, schema.ErrManyPartitions) {
-			return nil, errManyPartitions
+			return nil, ErrManyPartitions
 		}
 		if err != nil {
 			return nil, err
@@ -76,11 +76,11 @@ func (c partitionColumn) combine(a, b []uint32) []uint32 {
 func (p *partitioner) learn(codes []uint32, each [][]uint32) error {
 	var key []byte
 	for row, code := range codes {
-		if int(code) < len(p.parts) {
+		if int(code) < len(p.Parts) {
 			continue
 		}
-		if len(p.parts) == maxPartitions {
-			return errManyPartitions
+		if len(p.Parts) == maxPartitions {
+			return ErrManyPartitions
 		}
 		values := make([]schema.PartitionValue, len(each))
 		key = key[:0]
@@ -88,7 +88,7 @@ func (p *partitioner) learn(codes []uint32, each [][]uint32) error {
 			values[i] = p.columns[i].values.Values()[each[i][row]]
 			key = values[i].AppendKey(key)
 		}
-		p.parts = append(p.parts, part{key: string(key), values: values})
+		p.Parts = append(p.Parts, Part{Key: string(key), Values: values})
 	}
 	return nil
 }

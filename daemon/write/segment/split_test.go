@@ -1,4 +1,4 @@
-package ingest
+package segment
 
 import (
 	"fmt"
@@ -10,15 +10,16 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/api/schema"
+	"github.com/tarnlake/tarn/test/kit/testwrite"
 )
 
 func TestSplitKeepsEveryRowOnceAndInOrder(t *testing.T) {
-	s := testSchema(t, "id int64", "country string", "tags list<string>")
+	s := testwrite.Schema(t, "id int64", "country string", "tags list<string>")
 	by := []schema.Transform{{Kind: schema.Identity, FieldID: 2}, {Kind: schema.Bucket, FieldID: 1, N: 3}}
 	rng := rand.New(rand.NewPCG(1, 2))
 	const n = 5000
 	cols := randomRows(rng, s, n)
-	parts, err := split(s, by, cols, n)
+	parts, err := Split(s, by, cols, n)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,26 +28,26 @@ func TestSplitKeepsEveryRowOnceAndInOrder(t *testing.T) {
 	}
 	seen := map[int64]bool{}
 	for _, p := range parts {
-		if err := p.take(); err != nil {
+		if err := p.Take(); err != nil {
 			t.Fatal(err)
 		}
 		last := int64(-1)
-		for row := range p.rows {
-			id := p.cols[0].(*array.Int64).Value(row)
+		for row := range p.Rows {
+			id := p.Cols[0].(*array.Int64).Value(row)
 			if seen[id] || id <= last {
 				t.Fatalf("row %d comes twice or out of order", id)
 			}
 			seen[id] = true
 			last = id
 			for c := range cols {
-				got := p.cols[c].ValueStr(row)
+				got := p.Cols[c].ValueStr(row)
 				want := cols[c].ValueStr(int(id))
 				if got != want {
 					t.Fatalf("row %d column %d: got %s; want %s", id, c, got, want)
 				}
 			}
-			if got := country(p.cols[1], row); got != p.values[0] {
-				t.Fatalf("row %d of %v is in partition %v", id, got, p.values[0])
+			if got := country(p.Cols[1], row); got != p.Values[0] {
+				t.Fatalf("row %d of %v is in partition %v", id, got, p.Values[0])
 			}
 		}
 	}
@@ -56,7 +57,7 @@ func TestSplitKeepsEveryRowOnceAndInOrder(t *testing.T) {
 }
 
 func TestSplitTellsNullFromEmpty(t *testing.T) {
-	s := testSchema(t, "id int64", "country string")
+	s := testwrite.Schema(t, "id int64", "country string")
 	cols := []arrow.Array{nil, nil}
 	b := array.NewInt64Builder(memory.DefaultAllocator)
 	b.AppendValues([]int64{0, 1}, nil)
@@ -65,7 +66,7 @@ func TestSplitTellsNullFromEmpty(t *testing.T) {
 	sb.Append("")
 	sb.AppendNull()
 	cols[1] = sb.NewArray()
-	parts, err := split(s, []schema.Transform{{Kind: schema.Identity, FieldID: 2}}, cols, 2)
+	parts, err := Split(s, []schema.Transform{{Kind: schema.Identity, FieldID: 2}}, cols, 2)
 	if err != nil || len(parts) != 2 {
 		t.Errorf("%d partitions, %v; want one for the empty string and one for null", len(parts), err)
 	}

@@ -1,4 +1,4 @@
-package ingest
+package segment
 
 import (
 	"github.com/apache/arrow-go/v18/arrow"
@@ -8,16 +8,17 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// mixedRows gathers batches of a load, and divides them by partition. Each value is copied once.
-type mixedRows struct {
+// MixedRows gathers batches of a load, and divides them by partition. Each value is copied once.
+type MixedRows struct {
 	partitioner
 	batches [][]arrow.Array // by column of the table
-	to      [][]uint32      // by batch: the index in parts of each row
-	bytes   int64           // memory needed after the split
+	to      [][]uint32      // by batch: the index in Parts of each row
+	Bytes   int64           // memory needed after the split
 }
 
-func newMixedRows(t *catalog.Snapshot) *mixedRows {
-	return &mixedRows{
+// NewMixedRows returns an empty buffer for rows of t.
+func NewMixedRows(t *catalog.Snapshot) *MixedRows {
+	return &MixedRows{
 		partitioner: *newPartitioner(t.Schema, t.PartitionBy),
 		batches:     make([][]arrow.Array, len(t.Schema.Fields)),
 	}
@@ -26,34 +27,34 @@ func newMixedRows(t *catalog.Snapshot) *mixedRows {
 // minClusteredRows is the smallest batch that is worth passing on without a copy. Smaller batches are combined.
 const minClusteredRows = 1 << 10
 
-// add buffers a batch, given as table columns, and computes each row's partition for the later split (divide). If a
-// large batch has only one partition, add returns that partition instead.
-func (m *mixedRows) add(cols []arrow.Array) (only *part, err error) {
-	before := len(m.parts)
+// Add buffers a batch, given as table columns, and computes each row's partition for the later split (Divide). If a
+// large batch has only one partition, Add returns that partition instead.
+func (m *MixedRows) Add(cols []arrow.Array) (only *Part, err error) {
+	before := len(m.Parts)
 	codes, err := m.codes(cols)
 	if err != nil {
 		return nil, err
 	}
 	if len(codes) >= minClusteredRows && kern.Runs(codes) == 1 {
-		return &m.parts[codes[0]], nil
+		return &m.Parts[codes[0]], nil
 	}
 
 	m.to = append(m.to, codes)
-	m.bytes += int64(len(m.parts)-before) * int64(len(cols)) * arrayBytes
+	m.Bytes += int64(len(m.Parts)-before) * int64(len(cols)) * ArrayBytes
 	for i, col := range cols {
 		m.batches[i] = append(m.batches[i], col)
-		m.bytes += schema.Bytes(col)
+		m.Bytes += schema.Bytes(col)
 	}
 	return nil, nil
 }
 
-// divide splits the buffered rows into one batch per partition, in order of first appearance, and releases the buffer.
-func (m *mixedRows) divide(as *arrow.Schema) ([]arrow.RecordBatch, error) {
+// Divide splits the buffered rows into one batch for each of Parts, and releases the buffer.
+func (m *MixedRows) Divide(as *arrow.Schema) ([]arrow.RecordBatch, error) {
 	if len(m.to) == 0 {
 		return nil, nil
 	}
 
-	d := schema.NewDivision(m.to, len(m.parts))
+	d := schema.NewDivision(m.to, len(m.Parts))
 	columns := make([][]arrow.Array, len(m.batches))
 	for i, batches := range m.batches {
 		parts, err := d.Divide(as.Field(i).Type, batches)
@@ -64,7 +65,7 @@ func (m *mixedRows) divide(as *arrow.Schema) ([]arrow.RecordBatch, error) {
 		m.batches[i] = nil
 	}
 
-	out := make([]arrow.RecordBatch, len(m.parts))
+	out := make([]arrow.RecordBatch, len(m.Parts))
 	for part := range out {
 		cols := make([]arrow.Array, len(columns))
 		for i, parts := range columns {

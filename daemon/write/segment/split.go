@@ -1,4 +1,4 @@
-package ingest
+package segment
 
 import (
 	"fmt"
@@ -10,22 +10,22 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// part is the rows of one partition in a batch.
-type part struct {
-	key    string // identifies the partition within its table
-	values []schema.PartitionValue
-	rows   int
-	cols   []arrow.Array // after take
+// Part is the rows of one partition in a batch.
+type Part struct {
+	Key    string // identifies the partition within its table
+	Values []schema.PartitionValue
+	Rows   int
+	Cols   []arrow.Array // after Take
 
 	all []arrow.Array // of the batch
-	at  []int32       // rows of the partition in it; nil: all
+	At  []int32       // rows of the partition in it; nil: all
 }
 
-// split splits n rows by partition, in order of first appearance. Rows keep their order within a partition. The caller
+// Split splits n rows by partition, in order of first appearance. Rows keep their order within a partition. The caller
 // copies the columns of one partition at a time, to limit memory.
-func split(s *schema.Schema, by []schema.Transform, cols []arrow.Array, n int) ([]part, error) {
+func Split(s *schema.Schema, by []schema.Transform, cols []arrow.Array, n int) ([]Part, error) {
 	if len(by) == 0 || n == 0 {
-		return []part{{all: cols, rows: n}}, nil
+		return []Part{{all: cols, Rows: n}}, nil
 	}
 
 	p := newPartitioner(s, by)
@@ -33,13 +33,13 @@ func split(s *schema.Schema, by []schema.Transform, cols []arrow.Array, n int) (
 	if err != nil {
 		return nil, err
 	}
-	parts := p.parts
+	parts := p.Parts
 	rowsOf := rowsByCode(codes)
 	for i := range parts {
 		parts[i].all = cols
-		parts[i].rows = len(rowsOf[i])
+		parts[i].Rows = len(rowsOf[i])
 		if len(parts) > 1 {
-			parts[i].at = rowsOf[i]
+			parts[i].At = rowsOf[i]
 		}
 	}
 	return parts, nil
@@ -55,33 +55,30 @@ const (
 	minZoneCommand    = 24
 )
 
-// minCommandBytes returns the minimum size of a commit command with the given segment count.
-func minCommandBytes(s *schema.Schema, segments int) int {
+// MinCommandBytes returns the minimum size of a commit command with the given segment count.
+func MinCommandBytes(s *schema.Schema, segments int) int {
 	return segments * (minSegmentCommand + minZoneCommand*len(s.Fields))
 }
 
-// maxGroupCommand limits minCommandBytes for a commit that several appends share. A larger append is committed alone,
-// so that no other append fails with it.
-const maxGroupCommand = catalog.MaxCommandBytes / 8
-
-var errManyPartitions = fault.Errorf(fault.LimitExceeded, "the rows have too many partitions for one commit").
+// ErrManyPartitions rejects rows whose segments do not fit into one commit.
+var ErrManyPartitions = fault.Errorf(fault.LimitExceeded, "the rows have too many partitions for one commit").
 	WithHint("load fewer partitions at a time, or partition more coarsely")
 
-// arrayBytes is the fixed memory overhead per Arrow array. It matters if many partitions have few rows each.
-const arrayBytes = 256
+// ArrayBytes is the fixed memory overhead per Arrow array. It matters if many partitions have few rows each.
+const ArrayBytes = 256
 
-// take copies one partition's rows out of their batch, into p.cols.
-func (p *part) take() error {
-	if p.at == nil {
-		p.cols = p.all
+// Take copies one partition's rows out of their batch, into p.Cols.
+func (p *Part) Take() error {
+	if p.At == nil {
+		p.Cols = p.all
 		return nil
 	}
-	p.cols = make([]arrow.Array, len(p.all))
+	p.Cols = make([]arrow.Array, len(p.all))
 	for i, col := range p.all {
 		var err error
-		p.cols[i], err = schema.Take(memAllocator, col, p.at)
+		p.Cols[i], err = schema.Take(memAllocator, col, p.At)
 		if err != nil {
-			return fmt.Errorf("taking %d rows of a column of type %s: %w", len(p.at), col.DataType(), err)
+			return fmt.Errorf("taking %d rows of a column of type %s: %w", len(p.At), col.DataType(), err)
 		}
 	}
 	return nil

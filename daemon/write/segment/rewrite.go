@@ -1,4 +1,4 @@
-package ingest
+package segment
 
 import (
 	"context"
@@ -25,7 +25,7 @@ func Rewrite(
 	}
 	var summary format.Summary
 	if without.IsEmpty() {
-		summary, err = CopySegment(ctx, to, t, origin, id, r)
+		summary, err = Copy(ctx, to, t, origin, id, r)
 	} else {
 		summary, err = writeWithout(ctx, to, t, origin, id, r, without)
 	}
@@ -71,7 +71,7 @@ func writeWithout(
 	without *roaring.Bitmap,
 ) (format.Summary, error) {
 	// cached encodings may have parts of the values
-	w, err := NewSegmentWriter(to, t, origin, id, format.Options{Profile: profileOf(t)})
+	w, err := NewEncoder(to, t, origin, id, format.Options{Profile: profileOf(t)})
 	if err != nil {
 		return format.Summary{}, err
 	}
@@ -101,16 +101,4 @@ func writeWithout(
 		}
 	}
 	return w.Close()
-}
-
-// OfferRewrite proposes c until its outcome is known. After a rejection, its files stay until the caller passes them to
-// Discard.
-func (g *Ingester) OfferRewrite(ctx context.Context, c catalog.RewriteSegments) (rejected bool, err error) {
-	c.Epoch = g.Epoch
-	id := "rewrite " + g.newTxn()
-	r, rejected, err := g.offer(ctx, id, catalog.Command{Statement: id, Change: &c}, g.Catalog.Propose)
-	if err == nil && r.Err != nil {
-		err = r.Err
-	}
-	return rejected && err != nil, err
 }

@@ -1,4 +1,4 @@
-package ingest
+package segment
 
 import (
 	"bytes"
@@ -37,10 +37,10 @@ const (
 	segmentsOpen = 128
 )
 
-// partitionWriter writes the rows of one load to segments, one open segment for each
+// PartitionWriter writes the rows of one load to segments, one open segment for each
 // partition:
 //
-//	add    gathers rows of a partition until they fill a block
+//	Add    gathers rows of a partition until they fill a block
 //	task   writes the gathered rows to the partition's segment, in the background
 //	end    closes a segment that is large enough, or the largest one if memory is short
 //
@@ -50,15 +50,10 @@ const (
 // Memory is bounded. The segments depend on the rows and cached encodings, not on timing, because the
 // results of tasks are used in the order in which the tasks began. Not safe for
 // concurrent use.
-type partitionWriter struct {
-	g       *Ingester
-	table   *catalog.Snapshot
-	order   index.Order       // empty without a sort key
-	change  catalog.RowChange // for the segments' metadata, like key
-	key     string
-	written func(*newSegment) error // is called by tasks
-
-	isCleanup bool // see AsCleanup
+type PartitionWriter struct {
+	PartitionOptions
+	writer *Writer
+	order  index.Order // empty without a sort key
 
 	parts     map[string]*openPartition
 	open      int      // parts with a segment
@@ -70,7 +65,7 @@ type partitionWriter struct {
 	taskBytes int64    // memory of tasks, in bytes
 
 	current     string          // key of the last batch with a single partition
-	passed      map[string]bool // keys of partitions that the input has left; see addClustered
+	passed      map[string]bool // keys of partitions that the input has left; see AddClustered
 	interleaved bool            // the input has returned to one of them
 
 	choices    format.Choices // encodings of a finished segment, reused by later segments
@@ -79,6 +74,19 @@ type partitionWriter struct {
 
 	group *contain.Group
 	ctx   context.Context // of tasks: ends when one fails
+}
+
+// PartitionOptions describes the segments of a PartitionWriter.
+type PartitionOptions struct {
+	Table   *catalog.Snapshot
+	Target  int64                // stored bytes at which a segment ends
+	Memory  func() int64         // the present limit of the load, in bytes
+	Written func(*Durable) error // is called by tasks
+
+	// These may be set until the first rows are added.
+	Change    catalog.RowChange // for the segments' metadata, like Key
+	Key       string
+	IsCleanup bool // the segments are written in order to free space
 }
 
 // openPartition is a load's state for one partition: its buffered rows and its unfinished segment.
@@ -116,26 +124,39 @@ type task struct {
 	after   progress
 }
 
-func newPartitionWriter(
-	ctx context.Context, g *Ingester, t *catalog.Snapshot, written func(*newSegment) error,
-) partitionWriter {
-	f := partitionWriter{
-		g:        g,
-		table:    t,
-		order:    index.NewOrder(t.Schema, t.SortBy),
-		written:  written,
-		maxTasks: max(cpu.Count(), tasksPerSegment),
-		maxOpen:  segmentsOpen,
-		parts:    map[string]*openPartition{},
-		passed:   map[string]bool{},
+// NewPartitionWriter returns a PartitionWriter whose tasks end with ctx. Call Finish or Abort.
+func (w *Writer) NewPartitionWriter(ctx context.Context, opts PartitionOptions) *PartitionWriter {
+	f := &PartitionWriter{
+		PartitionOptions: opts,
+		writer:           w,
+		order:            index.NewOrder(opts.Table.Schema, opts.Table.SortBy),
+		maxTasks:         max(cpu.Count(), tasksPerSegment),
+		maxOpen:          segmentsOpen,
+		parts:            map[string]*openPartition{},
+		passed:           map[string]bool{},
 	}
-	f.recent = g.recentChoices(t)
+	f.recent = w.recentChoices(opts.Table)
 	f.group, f.ctx = contain.WithContext(ctx)
 	return f
 }
 
-// failed returns the first error from the load's background segment writes, or nil.
-func (f *partitionWriter) failed() error {
+// Context returns the context of the tasks, which ends when one of them fails.
+func (f *PartitionWriter) Context() context.Context { return f.ctx }
+
+// Buffered returns the gathered rows that no task has taken, and their number.
+func (f *PartitionWriter) Buffered() (batches []arrow.RecordBatch, rows int64) {
+	for _, p := range f.parts {
+		batches = append(batches, p.batches...)
+		rows += int64(p.rows)
+	}
+	return batches, rows
+}
+
+// Held returns the memory of the gathered rows and open segments, in bytes.
+func (f *PartitionWriter) Held() int64 { return f.held }
+
+// Failed returns the first error from the load's background segment writes, or nil.
+func (f *PartitionWriter) Failed() error {
 	if f.ctx.Err() == nil {
 		return nil
 	}
@@ -145,8 +166,8 @@ func (f *partitionWriter) failed() error {
 	return f.ctx.Err()
 }
 
-// add buffers a load's rows for one partition. It blocks while there is not enough memory.
-func (f *partitionWriter) add(key string, values []schema.PartitionValue, batch arrow.RecordBatch) error {
+// Add buffers a load's rows for one partition. It blocks while there is not enough memory.
+func (f *PartitionWriter) Add(key string, values []schema.PartitionValue, batch arrow.RecordBatch) error {
 	if batch.NumRows() == 0 {
 		return nil
 	}
@@ -158,7 +179,7 @@ func (f *partitionWriter) add(key string, values []schema.PartitionValue, batch 
 		f.parts[key] = p
 	}
 
-	size := schema.BatchBytes(batch) + batch.NumCols()*arrayBytes
+	size := schema.BatchBytes(batch) + batch.NumCols()*ArrayBytes
 	p.batches = append(p.batches, batch)
 	p.rows += int(batch.NumRows())
 	p.bytes += size
@@ -170,10 +191,10 @@ func (f *partitionWriter) add(key string, values []schema.PartitionValue, batch 
 	return f.limitMemory()
 }
 
-// addClustered is add for an input batch with a single partition. Such input usually has one partition after the other,
+// AddClustered is Add for an input batch with a single partition. Such input usually has one partition after the other,
 // so the previous partition's segment is closed, which frees its memory early. This stops when the input returns to a
 // closed partition.
-func (f *partitionWriter) addClustered(key string, values []schema.PartitionValue, batch arrow.RecordBatch) error {
+func (f *PartitionWriter) AddClustered(key string, values []schema.PartitionValue, batch arrow.RecordBatch) error {
 	previous := f.current
 	f.current = key
 	p := f.parts[previous]
@@ -183,12 +204,12 @@ func (f *partitionWriter) addClustered(key string, values []schema.PartitionValu
 			return err
 		}
 	}
-	return f.add(key, values, batch)
+	return f.Add(key, values, batch)
 }
 
 // writeFull writes a partition's buffered rows once they reach the write threshold.
-func (f *partitionWriter) writeFull(key string, p *openPartition) error {
-	if p.written.size >= f.g.Target || p.sent+p.rows > maxSegmentRows {
+func (f *PartitionWriter) writeFull(key string, p *openPartition) error {
+	if p.written.size >= f.Target || p.sent+p.rows > maxSegmentRows {
 		return f.end(key)
 	}
 
@@ -207,7 +228,7 @@ func (f *partitionWriter) writeFull(key string, p *openPartition) error {
 }
 
 // mayWriteBlock reports whether the gathered rows go to a segment that stays open, if they pass checkOrder.
-func (f *partitionWriter) mayWriteBlock(p *openPartition) bool {
+func (f *PartitionWriter) mayWriteBlock(p *openPartition) bool {
 	isStreaming := len(f.order) == 0 || p.segment != nil || p.bytes >= gatheredBytes
 	return isStreaming && p.fillsBlock() && !p.isUnordered
 }
@@ -218,8 +239,8 @@ func (p *openPartition) fillsBlock() bool { return p.sent%format.BlockRows+p.row
 // gatherLimit returns the bytes at which gathered rows end their segment: rows that must be sorted, and rows that are
 // too wide to fill a block. Wide rows that may be in order get as much memory as a merge would give them, except for
 // large values, whose readers need the memory of a whole block.
-func (f *partitionWriter) gatherLimit(p *openPartition) int64 {
-	if len(f.order) == 0 || p.isUnordered || f.table.Traits().HasLargeValues {
+func (f *PartitionWriter) gatherLimit(p *openPartition) int64 {
+	if len(f.order) == 0 || p.isUnordered || f.Table.Traits().HasLargeValues {
 		return gatheredBytes
 	}
 	return min(max(f.memoryShare()/8, gatheredBytes), maxWideBlockBytes)
@@ -227,7 +248,7 @@ func (f *partitionWriter) gatherLimit(p *openPartition) int64 {
 
 // checkOrder sets p.isUnordered unless the gathered rows are in order. If they cannot continue the partition's open
 // segment, it closes that segment, and leaves them for the next.
-func (f *partitionWriter) checkOrder(p *openPartition) error {
+func (f *PartitionWriter) checkOrder(p *openPartition) error {
 	if len(f.order) == 0 || p.rows == 0 || p.isUnordered {
 		return nil
 	}
@@ -247,9 +268,9 @@ func (f *partitionWriter) checkOrder(p *openPartition) error {
 
 // memoryShare returns the writer's memory limit in bytes. With partitions, an eighth of the load's share is reserved
 // for rows that are not yet split.
-func (f *partitionWriter) memoryShare() int64 {
-	share := f.g.loadMemory()
-	if len(f.table.PartitionBy) > 0 {
+func (f *PartitionWriter) memoryShare() int64 {
+	share := f.Memory()
+	if len(f.Table.PartitionBy) > 0 {
 		share -= share / 8
 	}
 	return share
@@ -257,11 +278,11 @@ func (f *partitionWriter) memoryShare() int64 {
 
 // runBuffer returns the bytes of encoded pages that each segment may hold back, so that its columns lie in long runs.
 // The open segments share a third of the memory. They count as held, like the rows that the pages replace.
-func (f *partitionWriter) runBuffer() int64 { return f.memoryShare() / 3 / int64(max(f.open, 1)) }
+func (f *PartitionWriter) runBuffer() int64 { return f.memoryShare() / 3 / int64(max(f.open, 1)) }
 
 // limitMemory closes segments and waits for background writes until the load is within its memory and open file limits.
 // A quarter of the memory is for running writes, so that rows can be buffered meanwhile.
-func (f *partitionWriter) limitMemory() error {
+func (f *PartitionWriter) limitMemory() error {
 	for f.held > f.memoryShare()*3/4 {
 		if err := f.relieve(f.nextLargest()); err != nil {
 			return err
@@ -280,7 +301,7 @@ func (f *partitionWriter) limitMemory() error {
 
 // relieve frees memory of a partition. If it has gathered a block of rows in order, they start a segment that stays
 // open, because they are much smaller once they are encoded.
-func (f *partitionWriter) relieve(key string) error {
+func (f *PartitionWriter) relieve(key string) error {
 	p := f.parts[key]
 	if p.segment != nil || !p.fillsBlock() {
 		return f.end(key)
@@ -296,7 +317,7 @@ func (f *partitionWriter) relieve(key string) error {
 
 // nextLargest returns the partition that holds the most memory. With many partitions it sorts only occasionally, so the
 // result may be any partition that was recently in the largest eighth.
-func (f *partitionWriter) nextLargest() string {
+func (f *PartitionWriter) nextLargest() string {
 	for {
 		for len(f.largest) > 0 {
 			key := f.largest[len(f.largest)-1]
@@ -311,7 +332,7 @@ func (f *partitionWriter) nextLargest() string {
 }
 
 // largestOpen returns the partition with an open segment that holds the most memory.
-func (f *partitionWriter) largestOpen() (key string) {
+func (f *PartitionWriter) largestOpen() (key string) {
 	for k, p := range f.parts {
 		if p.segment != nil && (key == "" || f.compareHeld(k, key) > 0) {
 			key = k
@@ -321,7 +342,7 @@ func (f *partitionWriter) largestOpen() (key string) {
 }
 
 // compareHeld orders partitions by their memory.
-func (f *partitionWriter) compareHeld(a, b string) int {
+func (f *PartitionWriter) compareHeld(a, b string) int {
 	return cmp.Or(cmp.Compare(f.parts[a].held(), f.parts[b].held()), cmp.Compare(b, a))
 }
 
@@ -330,7 +351,7 @@ func (f *partitionWriter) compareHeld(a, b string) int {
 func (p *openPartition) held() int64 { return p.bytes + p.written.held }
 
 // end starts a background write that flushes a partition's buffered rows and closes its segment.
-func (f *partitionWriter) end(key string) error {
+func (f *PartitionWriter) end(key string) error {
 	p := f.parts[key]
 	if err := f.checkOrder(p); err != nil {
 		return err
@@ -344,7 +365,7 @@ func (f *partitionWriter) end(key string) error {
 }
 
 // awaitTasks waits for the background writes of a partition, after which its memory is known.
-func (f *partitionWriter) awaitTasks(p *openPartition) {
+func (f *PartitionWriter) awaitTasks(p *openPartition) {
 	for p.tasks > 0 {
 		f.awaitOldest()
 	}
@@ -359,7 +380,7 @@ func (p *openPartition) sortBytes() int64 {
 }
 
 // isBusy reports whether the background write of a partition's gathered rows must wait for running writes.
-func (f *partitionWriter) isBusy(p *openPartition) bool {
+func (f *PartitionWriter) isBusy(p *openPartition) bool {
 	running := len(f.tasks)
 	if running > 0 && p.isUnordered && f.held+f.taskBytes+p.sortBytes() > f.memoryShare() {
 		return true
@@ -370,17 +391,17 @@ func (f *partitionWriter) isBusy(p *openPartition) bool {
 
 // startTask starts a background write of a partition's buffered rows. It first waits for the oldest writes if too many
 // are running. The rows must have passed checkOrder, and only a task that ends a new segment can sort them.
-func (f *partitionWriter) startTask(p *openPartition, end bool) (err error) {
+func (f *PartitionWriter) startTask(p *openPartition, end bool) (err error) {
 	for f.isBusy(p) {
 		f.awaitOldest()
 	}
 
 	if p.segment == nil {
-		from := f.table.Origin(p.values, nil)
-		from.Change = f.change
-		from.Key = f.key
-		p.segment, err = f.g.openSegment(
-			f.table, from, f.encodingOf(p, end), purposeOf(f.isCleanup || f.change == catalog.ChangeDelete),
+		from := f.Table.Origin(p.values, nil)
+		from.Change = f.Change
+		from.Key = f.Key
+		p.segment, err = f.writer.openSegment(
+			f.Table, from, f.encodingOf(p, end), PurposeOf(f.IsCleanup || f.Change == catalog.ChangeDelete),
 		)
 		if err != nil {
 			return err
@@ -423,7 +444,7 @@ func (f *partitionWriter) startTask(p *openPartition, end bool) (err error) {
 
 // run performs one background write to a partition's segment, after the previous write to it. The last write makes the
 // segment durable.
-func (f *partitionWriter) run(t *task) error {
+func (f *PartitionWriter) run(t *task) error {
 	s := t.part.segment
 	if t.end {
 		defer s.abort() // nothing once it is committed
@@ -437,7 +458,7 @@ func (f *partitionWriter) run(t *task) error {
 		return err
 	}
 
-	if err := f.g.cpus.use(func() error { return f.encode(t) }); err != nil {
+	if err := f.writer.CPUs.Use(func() error { return f.encode(t) }); err != nil {
 		return err
 	}
 
@@ -451,16 +472,16 @@ func (f *partitionWriter) run(t *task) error {
 		return err
 	}
 
-	return f.written(segment)
+	return f.Written(segment)
 }
 
 // encode encodes a background write's rows into its segment, and adds the footer after the last rows.
-func (f *partitionWriter) encode(t *task) error {
+func (f *PartitionWriter) encode(t *task) error {
 	batches := t.batches
 	t.batches = nil // so that they are freed as soon as a sorted copy exists
 	s := t.part.segment
 	s.rows.SetBuffer(t.buffer)
-	s.rows.SetGoroutines(f.g.cpus.share())
+	s.rows.SetGoroutines(f.writer.CPUs.share())
 	write := s.writeInOrder
 	if t.sorts {
 		write = s.write
@@ -476,7 +497,7 @@ func (f *partitionWriter) encode(t *task) error {
 }
 
 // awaitOldest waits for the oldest background segment write, and updates the load's memory accounting.
-func (f *partitionWriter) awaitOldest() {
+func (f *PartitionWriter) awaitOldest() {
 	t := f.tasks[0]
 	f.tasks = f.tasks[1:]
 	<-t.done
@@ -493,8 +514,8 @@ func (f *partitionWriter) awaitOldest() {
 
 // learn saves a finished segment's encoding choices, unless the saved choices come from a segment of similar size. With
 // many small partitions, choosing encodings for each would take as long as writing them.
-func (f *partitionWriter) learn(s *openSegment) {
-	if s.profile == profileOf(f.table) && f.outgrowsChoices(s.rows.Rows()) {
+func (f *PartitionWriter) learn(s *openSegment) {
+	if s.profile == profileOf(f.Table) && f.outgrowsChoices(s.rows.Rows()) {
 		f.choices = s.rows.Choices()
 		f.choiceRows = s.rows.Rows()
 	}
@@ -502,12 +523,12 @@ func (f *partitionWriter) learn(s *openSegment) {
 
 // encodingOf returns the options for a partition's new segment. isWhole is false if more rows may follow the buffered
 // rows.
-func (f *partitionWriter) encodingOf(p *openPartition, isWhole bool) format.Options {
-	opts := f.recent.encoding(f.table, int64(p.rows), p.bytes)
+func (f *PartitionWriter) encodingOf(p *openPartition, isWhole bool) format.Options {
+	opts := f.recent.encoding(f.Table, int64(p.rows), p.bytes)
 	if !isWhole {
-		opts.Profile = profileOf(f.table)
+		opts.Profile = profileOf(f.Table)
 	}
-	if opts.Profile == profileOf(f.table) && !f.outgrowsChoices(int64(p.rows)) {
+	if opts.Profile == profileOf(f.Table) && !f.outgrowsChoices(int64(p.rows)) {
 		// choices are valid only for their profile
 		opts.Choices = f.choices
 	}
@@ -516,26 +537,26 @@ func (f *partitionWriter) encodingOf(p *openPartition, isWhole bool) format.Opti
 
 // outgrowsChoices reports whether a segment is much larger than the source of the choices, and so may have room for
 // more indexes.
-func (f *partitionWriter) outgrowsChoices(rows int64) bool { return rows > f.choiceRows+f.choiceRows/4 }
+func (f *PartitionWriter) outgrowsChoices(rows int64) bool { return rows > f.choiceRows+f.choiceRows/4 }
 
-// finish closes all segments and returns when they are durable.
-func (f *partitionWriter) finish() error {
+// Finish closes all segments and returns when they are durable.
+func (f *PartitionWriter) Finish() error {
 	for len(f.parts) > 0 && f.ctx.Err() == nil {
 		if err := f.end(f.nextLargest()); err != nil {
-			f.abort()
+			f.Abort()
 			return err
 		}
 	}
 	err := f.group.Wait()
 	if len(f.parts) > 0 {
 		err = cmp.Or(err, f.ctx.Err())
-		f.abort()
+		f.Abort()
 	}
 	return err
 }
 
-// abort discards open segments and gathered rows. Segments that are already closed stay.
-func (f *partitionWriter) abort() {
+// Abort discards open segments and gathered rows. Segments that are already closed stay.
+func (f *PartitionWriter) Abort() {
 	_ = f.group.Wait() // the caller has the error already
 	for key, p := range f.parts {
 		if p.segment != nil {
